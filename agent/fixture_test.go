@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -19,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"lictor/config"
+	"lictor/internal/testport"
 )
 
 // patience bounds all waits of the tests: it is reached only by what never comes.
@@ -53,24 +53,7 @@ func (r *record) String() string {
 	return r.text.String()
 }
 
-// given are the ports that freePort has returned.
-var given sync.Map
-
-// freePort is a port that nobody listens on, another one each time.
-func freePort(t testing.TB) int {
-	t.Helper()
-	for {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		port := l.Addr().(*net.TCPAddr).Port
-		l.Close()
-		if _, before := given.LoadOrStore(port, true); !before {
-			return port
-		}
-	}
-}
+func freePort(t testing.TB) int { return testport.Reserve(t) }
 
 // ports are HCL for free ports of loopback.
 func ports(t testing.TB) string {

@@ -9,18 +9,11 @@ import (
 	"time"
 
 	"lictor/config"
+	"lictor/internal/testport"
 )
 
-func freePorts(t *testing.T, n int) []int {
-	var out []int
-	for range n {
-		out = append(out, freePort(t))
-	}
-	return out
-}
-
 func startConfig(t *testing.T, more string) (Config, []int) {
-	p := freePorts(t, 5)
+	p := testport.ReserveN(t, 5)
 	dir, err := os.MkdirTemp("", "review")
 	if err != nil {
 		t.Fatal(err)

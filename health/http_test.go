@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/testport"
 )
 
 // check makes a prober of a definition and probes once.
@@ -56,14 +57,7 @@ func contains(t *testing.T, got result, status, output string) {
 }
 
 // closed is an address where nobody listens.
-func closed(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
+func closed(t *testing.T) string { return testport.Addr(t) }
 
 func website(t *testing.T) *httptest.Server {
 	mux := http.NewServeMux()

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"lictor/catalog"
+	"lictor/internal/testport"
 )
 
 func off() *bool { return new(bool) }
@@ -64,7 +65,7 @@ func TestUDP(t *testing.T) {
 }
 
 func TestUDPWithoutAnswer(t *testing.T) {
-	l, err := net.ListenPacket("udp", "127.0.0.1:0")
+	l, err := net.ListenPacket("udp", testport.Addr(t))
 	if err != nil {
 		t.Fatal(err)
 	}

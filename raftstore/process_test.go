@@ -18,6 +18,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"lictor/internal/testport"
 	"lictor/kv"
 	"lictor/rpc"
 )
@@ -112,12 +113,7 @@ func processes(t testing.TB, ids ...string) []*process {
 	var all []*process
 	line := "bootstrap"
 	for _, id := range ids {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		p := &process{id: id, dir: t.TempDir(), address: l.Addr().String()}
-		l.Close()
+		p := &process{id: id, dir: t.TempDir(), address: testport.Addr(t)}
 		p.start(t)
 		t.Cleanup(p.kill)
 		all = append(all, p)

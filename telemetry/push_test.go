@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"lictor/internal/testport"
 	"lictor/telemetry"
 )
 
@@ -145,14 +146,7 @@ func TestStatsite(t *testing.T) {
 }
 
 func TestCollectorThatIsNotThere(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	gone := l.Addr().String()
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	gone := testport.Addr(t)
 	r := newRegistry(t, func(c *telemetry.Config) { c.StatsiteAddress, c.RetryFailedConnection = gone, false })
 	if err := r.Start(); !errors.Is(err, syscall.ECONNREFUSED) || !strings.HasPrefix(err.Error(), "connect to statsite: ") {
 		t.Errorf("got %v", err)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -23,19 +22,15 @@ import (
 
 	"lictor/agent"
 	"lictor/config"
+	"lictor/internal/testport"
 )
 
-// freePorts are ports of loopback that nobody listens at.
+// freePorts reserves n ports, as arguments for fmt.Sprintf.
 func freePorts(t *testing.T, n int) []any {
 	t.Helper()
 	free := make([]any, n)
 	for i := range free {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		free[i] = l.Addr().(*net.TCPAddr).Port
+		free[i] = testport.Reserve(t)
 	}
 	return free
 }

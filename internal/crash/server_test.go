@@ -9,8 +9,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -20,6 +18,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"lictor/internal/testport"
 )
 
 // A server is the binary with a data directory that outlives its processes.
@@ -41,27 +41,9 @@ type server struct {
 func newServer(t *testing.T) *server {
 	t.Helper()
 	return &server{
-		name: "server", dir: t.TempDir(), ports: freePorts(t, 5),
+		name: "server", dir: t.TempDir(), ports: testport.ReserveN(t, 5),
 		client: &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{MaxIdleConnsPerHost: 32}},
 	}
-}
-
-// freePorts finds ports that are free, below those that the kernel gives to outgoing connections: a server that is killed
-// comes back to its own.
-func freePorts(t *testing.T, n int) (ports []int) {
-	t.Helper()
-	for tries := 0; len(ports) < n; tries++ {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 10_000+rand.N(22_000)))
-		if err != nil {
-			if tries > 1000 {
-				t.Fatal(err)
-			}
-			continue
-		}
-		defer l.Close() // once all are found, so that they differ
-		ports = append(ports, l.Addr().(*net.TCPAddr).Port)
-	}
-	return ports
 }
 
 // lictor is what is tested: $LICTOR or bin/lictor.

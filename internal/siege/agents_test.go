@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -19,6 +18,7 @@ import (
 	"time"
 
 	"lictor/certs"
+	"lictor/internal/testport"
 )
 
 // lictor is what is besieged: $LICTOR or bin/lictor.
@@ -34,23 +34,12 @@ type agent struct {
 // address is that of a port on loopback.
 func (a *agent) address(port string) string { return fmt.Sprintf("127.0.0.1:%d", a.ports[port]) }
 
-// freePorts finds ports that are free for TCP and UDP.
+// freePorts reserves a port for each name.
 func freePorts(t *testing.T, names ...string) map[string]int {
 	t.Helper()
 	ports := map[string]int{}
 	for _, name := range names {
-		for ports[name] == 0 {
-			l, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer l.Close()
-			port := l.Addr().(*net.TCPAddr).Port
-			if c, err := net.ListenPacket("udp", fmt.Sprintf("127.0.0.1:%d", port)); err == nil {
-				defer c.Close()
-				ports[name] = port
-			}
-		}
+		ports[name] = testport.Reserve(t)
 	}
 	return ports
 }

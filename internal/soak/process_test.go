@@ -6,8 +6,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -20,6 +18,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/consul/api"
+
+	"lictor/internal/testport"
 )
 
 // lictor is what is tested: $LICTOR or bin/lictor.
@@ -41,27 +41,10 @@ type agent struct {
 	used    float64       // at the last sample
 }
 
-// ports finds free ones below those that the kernel gives to connections, so that a restart finds them free again.
-func ports(t *testing.T, n int) (free []int) {
-	t.Helper()
-	for port := 20000 + rand.IntN(8000); len(free) < n && port < 32000; port++ {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-		if err != nil {
-			continue
-		}
-		_ = l.Close()
-		free = append(free, port)
-	}
-	if len(free) < n {
-		t.Fatal("too few ports are free")
-	}
-	return free
-}
-
 // newAgents lays out three servers and a client agent, which comes last.
 func newAgents(t *testing.T, dir string) (all []*agent) {
 	t.Helper()
-	free := ports(t, 12)
+	free := testport.ReserveN(t, 12)
 	var join []string
 	for i := range 3 {
 		join = append(join, fmt.Sprintf("127.0.0.1:%d", free[3*i+1]))
