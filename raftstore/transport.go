@@ -40,7 +40,7 @@ type transport struct {
 const keptConns = 3
 
 func newTransport(n *Node) *transport {
-	wire := &stream{Listener: n.Listener, advertise: n.Advertise, dial: n.dialer, ended: n.succession.suspect, ctx: n.ctx}
+	wire := &stream{Listener: n.Listener, advertise: n.Advertise, dial: n.dialSliding, ended: n.succession.suspect, ctx: n.ctx}
 	return &transport{
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream: wire, ServerAddressProvider: provider{n}, MaxPool: keptConns, Timeout: 10 * time.Second, Logger: n.RaftLog,
@@ -83,7 +83,7 @@ func (t *transport) untilStop(answer func(raft.RPC)) func(raft.RPC) {
 // AppendEntries sends entries, or none, to a follower.
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) error {
 	sent := time.Now()
-	err := t.NetworkTransport.AppendEntries(id, target, args, answer)
+	err := t.appendInChunks(id, target, args, answer)
 	t.node.lease.note(exchange{
 		id: id, term: args.Term, sent: sent, failed: err != nil && !strings.HasPrefix(err.Error(), diskFails),
 		agrees: err == nil && answer.Success && answer.Term == args.Term, later: err == nil && answer.Term > args.Term,
