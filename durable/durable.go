@@ -1,5 +1,8 @@
 // Package durable changes files such that a loss of power leaves the old content or the new one, and the new one once the
 // change has been reported as done.
+//
+// Always sync through os.File.Sync, as raft-wal and bbolt do on macOS and FreeBSD. On macOS it issues F_FULLFSYNC, whereas
+// fsync(2) leaves the data in the drive's cache.
 package durable
 
 import (

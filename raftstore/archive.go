@@ -11,12 +11,10 @@ import (
 	"fmt"
 	"hash"
 	"io"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
-	"golang.org/x/sys/unix"
 
 	"lictor/state"
 )
@@ -68,7 +66,7 @@ func writeArchive(w io.Writer, meta *raft.SnapshotMeta, content io.Reader) error
 // An archived snapshot that has been read whole and found undamaged. The caller closes it.
 type archived struct {
 	meta  raft.SnapshotMeta
-	state *os.File // unlinked, at its beginning
+	state *scratchFile // at its beginning
 }
 
 func (a *archived) close() error { return a.state.Close() }
@@ -80,7 +78,7 @@ func readArchive(r io.Reader, dir string) (*archived, error) {
 		return nil, fmt.Errorf("failed to decompress snapshot: %w", err)
 	}
 	defer z.Close()
-	file, err := unlinked(dir)
+	file, err := newScratchFile(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -98,34 +96,6 @@ func readArchive(r io.Reader, dir string) (*archived, error) {
 		return nil, err
 	}
 	return a, nil
-}
-
-// inMemory stands for a directory where plaintext may not be put on disk.
-const inMemory = "\x00memory"
-
-// scratch is where temporary files may be.
-func (n *Node) scratch() string {
-	if _, sealed := n.AtRest.Keys().Writes(); sealed {
-		return inMemory
-	}
-	return n.Dir
-}
-
-// unlinked makes a temporary file that is gone once it is closed.
-func unlinked(dir string) (*os.File, error) {
-	if dir == inMemory {
-		fd, err := unix.MemfdCreate("restore", unix.MFD_CLOEXEC)
-		if err != nil {
-			return nil, fmt.Errorf("make a file in memory: %w", err)
-		}
-		return os.NewFile(uintptr(fd), "restore"), nil
-	}
-	file, err := os.CreateTemp(dir, "restore-")
-	if err != nil {
-		return nil, err
-	}
-	os.Remove(file.Name())
-	return file, nil
 }
 
 // read reads the files of an archive and checks their sums. keep is given the state, and reads it to its end.

@@ -67,7 +67,7 @@ func (s *Service) Restore(ctx context.Context, az acl.Authorizer, r io.Reader) (
 	if err := acl.Require(az, acl.ACL, "", acl.Write); err != nil {
 		return nil, err
 	}
-	a, err := readArchive(r, s.Node.scratch())
+	a, err := readArchive(r, s.Node.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +107,7 @@ func (s *Service) prepare(a *archived) (*Imported, error) {
 	now := s.Node.DB().Read().Unwatched()
 	if consulsnap.Begins(head[:n]) {
 		done := heap.Spare()
-		imported, err = a.translate(s.Node.scratch(), now)
+		imported, err = a.translate(s.Node.Dir, now)
 		done()
 	} else {
 		err = state.Verify(a.state, Tables()...)

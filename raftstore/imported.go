@@ -72,7 +72,7 @@ func (a *archived) translate(dir string, now *state.Tx) (*Imported, error) {
 	}
 	ca.Keep(now, tx)
 	tx.Commit()
-	file, err := unlinked(dir)
+	file, err := newScratchFile(dir)
 	if err != nil {
 		return nil, err
 	}

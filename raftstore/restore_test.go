@@ -152,7 +152,7 @@ func overtake(t *testing.T, change func(*Config), kept int) {
 			t.Fatal(err)
 		}
 		c.put("key", "later")
-		a, err := readArchive(&archive, l.scratch())
+		a, err := readArchive(&archive, l.Dir)
 		if err != nil {
 			t.Fatal(err)
 		}

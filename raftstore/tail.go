@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
+	"golang.org/x/sys/unix"
 )
 
 // A tail is the newest file of the write-ahead log. A crash may leave three things in it that raft-wal 0.4 does not
@@ -115,21 +116,20 @@ func mapped(file *os.File) (content []byte, unmap func(), err error) {
 
 // dataEnd is where the last hole of a file begins.
 func dataEnd(file *os.File) (int, error) {
-	const seekData, seekHole = 3, 4
 	info, err := file.Stat()
 	if err != nil {
 		return 0, err
 	}
 	end := int64(0)
 	for end < info.Size() {
-		at, err := file.Seek(end, seekData)
+		at, err := file.Seek(end, unix.SEEK_DATA)
 		if errors.Is(err, syscall.ENXIO) {
 			break
 		}
 		if err != nil { // a file system without holes
 			return int(info.Size()), nil
 		}
-		if end, err = file.Seek(at, seekHole); err != nil {
+		if end, err = file.Seek(at, unix.SEEK_HOLE); err != nil {
 			return int(info.Size()), nil
 		}
 	}

@@ -1,0 +1,67 @@
+package raftstore
+
+import (
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"os"
+)
+
+// A scratchFile holds a snapshot while it is verified and restored. The file is unlinked, and encrypted with AES-CTR under a key
+// that exists in memory only, so a restore leaves no plaintext on disk. Overwriting reuses the key stream: do not overwrite secrets.
+type scratchFile struct {
+	file   *os.File
+	block  cipher.Block
+	stream cipher.Stream // at the file's offset
+}
+
+// newScratchFile creates a file in dir, or in the system's temporary directory if dir is empty. Close frees its space.
+func newScratchFile(dir string) (*scratchFile, error) {
+	key := make([]byte, 32)
+	rand.Read(key)
+	block, err := aes.NewCipher(key)
+	if err != nil {
+		return nil, err
+	}
+	file, err := os.CreateTemp(dir, "restore-")
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Remove(file.Name()); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	f := &scratchFile{file: file, block: block}
+	f.seekStream(0)
+	return f, nil
+}
+
+func (f *scratchFile) seekStream(offset int64) {
+	counter := binary.BigEndian.AppendUint64(make([]byte, 8), uint64(offset/aes.BlockSize))
+	f.stream = cipher.NewCTR(f.block, counter)
+	skip := make([]byte, offset%aes.BlockSize)
+	f.stream.XORKeyStream(skip, skip)
+}
+
+// Read implements io.Reader.
+func (f *scratchFile) Read(p []byte) (int, error) {
+	return cipher.StreamReader{S: f.stream, R: f.file}.Read(p)
+}
+
+// Write implements io.Writer. After an error the file must be discarded.
+func (f *scratchFile) Write(p []byte) (int, error) {
+	return cipher.StreamWriter{S: f.stream, W: f.file}.Write(p)
+}
+
+// Seek implements io.Seeker.
+func (f *scratchFile) Seek(offset int64, whence int) (int64, error) {
+	at, err := f.file.Seek(offset, whence)
+	if err == nil {
+		f.seekStream(at)
+	}
+	return at, err
+}
+
+// Close implements io.Closer.
+func (f *scratchFile) Close() error { return f.file.Close() }
