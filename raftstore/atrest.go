@@ -30,6 +30,9 @@ type sealing struct {
 
 	mu     sync.Mutex // held while marked becomes true
 	marked atomic.Bool
+
+	keyMu sync.Mutex // guards keyID
+	keyID []byte     // as recorded under writeKeyID
 }
 
 var (
@@ -44,7 +47,7 @@ func openSealing(c *Config, stable *boltdb.BoltStore) (*sealing, error) {
 	s := &sealing{ring: c.AtRest, dir: c.Dir, stable: stable}
 	set, err := isSet(stable, sealedKey)
 	s.marked.Store(set)
-	return s, err
+	return s, errors.Join(err, s.loadKeyID())
 }
 
 func isSet(stable *boltdb.BoltStore, key []byte) (bool, error) {
@@ -74,13 +77,17 @@ func (s *sealing) mark() error {
 	return nil
 }
 
-// check refuses what cannot be read, before Raft looks for something that can.
+// check refuses what cannot be read, before Raft looks for something that can. It schedules a compaction if the log has entries
+// under an older key, which end up in free pages.
 func (s *sealing) check(log raft.LogStore, snapshots raft.SnapshotStore) error {
 	if !s.marked.Load() {
 		return nil
 	}
 	keys := s.ring.Keys()
-	return s.look(log, snapshots, func(entry uint64, what string, id atrest.ID, sealed bool) error {
+	current, encrypts := keys.Writes()
+	stale := false
+	err := s.look(log, snapshots, func(entry uint64, what string, id atrest.ID, sealed bool) error {
+		stale = stale || entry != 0 && (sealed != encrypts || sealed && id != current)
 		if !sealed {
 			return nil
 		}
@@ -91,6 +98,10 @@ func (s *sealing) check(log raft.LogStore, snapshots raft.SnapshotStore) error {
 		}
 		return nil
 	})
+	if err != nil || !stale {
+		return err
+	}
+	return s.scheduleCompaction()
 }
 
 // look tells with which key each snapshot, as entry 0, and each entry is sealed.
@@ -222,6 +233,9 @@ func (l *sealedLog) StoreLogs(entries []*raft.Log) error {
 	l.writes.Lock()
 	defer l.writes.Unlock()
 	keys := l.ring.Keys()
+	if err := l.trackKey(keys); err != nil {
+		return err
+	}
 	if _, ok := keys.Writes(); !ok {
 		return l.LogStore.StoreLogs(veiled(entries))
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	boltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"lictor/atrest"
 )
@@ -50,7 +51,10 @@ func (n *Node) Sealed() (*Sealed, error) {
 const small = 256 << 10
 
 // remains tells whether raft.db may have what was deleted from it.
-func (s *sealing) remains() (bool, error) {
+func (s *sealedLog) remains() (bool, error) {
+	if err := s.trackKey(s.ring.Keys()); err != nil {
+		return false, err
+	}
 	due, err := isSet(s.stable, compactKey)
 	if err != nil || !due {
 		return false, err
@@ -59,7 +63,8 @@ func (s *sealing) remains() (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return info.Size() > small, nil
+	_, holdsLog := s.LogStore.(*boltdb.BoltStore)
+	return holdsLog || info.Size() > small, nil
 }
 
 // Stale tells whether anything is not under the one key, or plaintext if that is "".
@@ -117,14 +122,13 @@ func (n *Node) Reseal(ctx context.Context) error {
 			return fmt.Errorf("take a snapshot of all up to entry %d: %w", upTo, err)
 		}
 	}
-	if upTo == 0 {
-		return nil
-	}
-	if err := s.stable.Set(compactKey, markSet); err != nil {
+	if err := s.scheduleCompaction(); err != nil {
 		return err
 	}
-	if err := n.store.logs.DeleteRange(1, upTo); err != nil {
-		return fmt.Errorf("delete the log up to entry %d: %w", upTo, err)
+	if upTo > 0 {
+		if err := n.store.logs.DeleteRange(1, upTo); err != nil {
+			return fmt.Errorf("delete the log up to entry %d: %w", upTo, err)
+		}
 	}
 	return s.unmark(n)
 }

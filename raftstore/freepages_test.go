@@ -1,0 +1,55 @@
+package raftstore
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestRotatedKeyLeavesFreePages(t *testing.T) {
+	// These are the orders in which old entries are deleted by log compaction rather than by Reseal.
+	for _, steps := range []string{"truncate rotate reseal", "rotate truncate reseal", "rotate truncate", "rotate restart restart truncate"} {
+		t.Run(steps, func(t *testing.T) {
+			first := secret()
+			dir, ring := t.TempDir(), ringOf(t, false, first)
+			old := ring.Keys().IDs()[0]
+			change := func(c *Config) { c.Dir, c.Backend, c.AtRest = dir, boltBackend, ring }
+			n := open(t, change)
+			defer func() { n.Stop() }()
+			must := func(err error) {
+				t.Helper()
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			restart := func() { must(n.Stop()); n = open(t, change) }
+			restart() // Runs the compaction that enabling encryption schedules.
+			for i := range 20 {
+				put(t, n, fmt.Sprint(i), strings.Repeat(".", 3000))
+			}
+			for step := range strings.FieldsSeq(steps) {
+				switch step {
+				case "rotate":
+					use(t, ring, false, secret(), first)
+				case "restart":
+					restart()
+				case "reseal":
+					must(n.Reseal(t.Context()))
+				case "truncate":
+					must(n.Snapshot())
+					must(n.store.logs.DeleteRange(1, n.raft.LastIndex()))
+				}
+			}
+			if u, err := n.Sealed(); err != nil || !u.Remains {
+				t.Errorf("no restart is requested: %+v, %v", u, err)
+			}
+			restart()
+			if found := filesWith(t, dir, string(old[:])); found != nil {
+				t.Errorf("data under the old key is in %v", found)
+			}
+			if u, err := n.Sealed(); err != nil || u.Remains || value(n, "19") == "" {
+				t.Errorf("after the restart: %+v, %v", u, err)
+			}
+		})
+	}
+}
