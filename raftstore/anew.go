@@ -46,7 +46,7 @@ func (n *Node) beginAnew(term, index uint64) error {
 	}
 	n.Log.Warn("the leader has another history than this server, as after a snapshot that was restored while servers were cut off: "+
 		"this server drops all that it has when it is started again, and takes over what the leader has", "from", index)
-	n.end("the leader has another history than this server")
+	n.halt(errors.New("its Raft log has diverged from the leader's; the next start discards it and resyncs from the leader"))
 	return errForeign
 }
 

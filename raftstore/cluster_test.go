@@ -118,7 +118,7 @@ func (c *cluster) start(id string) {
 			return from, err
 		},
 		Log: slog.New(slog.DiscardHandler), RaftLog: hclog.NewNullLogger(),
-		ended: func() {
+		Fail: func(error) {
 			if !c.revives {
 				panic(id + " ends itself")
 			}

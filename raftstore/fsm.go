@@ -28,6 +28,11 @@ type fsm struct {
 	reached  *progress
 	members  *witness
 	restores atomic.Int64 // how often the state was replaced
+
+	// failed is set at the first entry that cannot be decoded. Skipping it would make this server diverge, so nothing is applied
+	// and no snapshot is taken from then on.
+	failed error
+	halt   func(error) // may be nil
 }
 
 // applied is the answer of one command, as it travels through a raft future.
@@ -47,12 +52,14 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 		n, ok := f.together(entries[at:], answers[at:])
 		if !ok { // one of them panicked: find it, and keep the others
 			for i := range n {
-				answers[at+i] = f.alone(entries[at+i])
+				if entry := entries[at+i]; entry.Type == raft.LogCommand {
+					answers[at+i] = f.alone(entry)
+				}
 			}
 		}
 		at += n
 	}
-	if f.reached != nil {
+	if f.reached != nil && f.failed == nil {
 		f.reached.set(entries[len(entries)-1].Index)
 	}
 	return answers
@@ -77,11 +84,8 @@ func (f *fsm) together(entries []*raft.Log, answers []any) (n int, ok bool) {
 			n = i + 1
 			continue
 		}
-		kind, cmd, err := f.codec.decode(entry.Data)
-		if err != nil {
-			panic(err)
-		}
-		if _, isolated := cmd.(state.Isolated); isolated {
+		kind, cmd, err := f.decode(entry)
+		if _, isolated := cmd.(state.Isolated); isolated || err != nil {
 			if i == 0 {
 				answers[0] = f.alone(entry)
 				return 1, true
@@ -104,6 +108,19 @@ func (f *fsm) together(entries []*raft.Log, answers []any) (n int, ok bool) {
 	return n, true
 }
 
+// decode returns the command of an entry. It never panics, and fails for every entry once f.failed is set.
+func (f *fsm) decode(entry *raft.Log) (kind *command, cmd state.Command, err error) {
+	if f.failed != nil {
+		return nil, nil, f.failed
+	}
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("decode command: %v", p)
+		}
+	}()
+	return f.codec.decode(entry.Data)
+}
+
 func (f *fsm) run(tx *state.Tx, cmd state.Command) applied {
 	value, err := cmd.Apply(tx)
 	session.Cascade(tx)
@@ -113,10 +130,15 @@ func (f *fsm) run(tx *state.Tx, cmd state.Command) applied {
 
 // alone applies one entry in a transaction of its own, which is undone if the command fails.
 func (f *fsm) alone(entry *raft.Log) (answer applied) {
-	kind, cmd, err := f.codec.decode(entry.Data)
+	kind, cmd, err := f.decode(entry)
 	if err != nil {
-		// To go on without this entry would make this server differ from the others for good.
-		panic(fmt.Sprintf("entry %d: %v", entry.Index, err))
+		if f.failed == nil {
+			f.failed = fmt.Errorf("failed to apply Raft log entry %d; run the same version as the other servers: %w", entry.Index, err)
+		}
+		if f.halt != nil {
+			f.halt(f.failed)
+		}
+		return applied{err: state.ErrUncertain} // It is committed, and other servers may apply it.
 	}
 	begun := time.Now()
 	defer func() { f.times.applied(kind.id, time.Since(begun)) }()
@@ -140,6 +162,9 @@ func (f *fsm) alone(entry *raft.Log) (answer applied) {
 
 // Snapshot takes the state of this moment; it is written while later entries are applied.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
+	if f.failed != nil {
+		return nil, f.failed
+	}
 	restores := f.restores.Load()
 	return snapshot{f.db.Snapshot(), f.times, func() bool { return f.restores.Load() != restores }}, nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -129,7 +130,7 @@ func (n *Node) change(ctx context.Context, id string, how func(have raft.Server,
 		return done{}
 	})
 	if errors.Is(err, errMembers) {
-		go n.end("a change of the members is not in the log, and Raft goes by it") // who has asked may recover from a panic
+		n.halt(fmt.Errorf("failed to persist a Raft configuration change; check the disk: %w", err))
 	}
 	return n.explainPeers(err)
 }

@@ -60,8 +60,11 @@ type Config struct {
 
 	Delays *session.Delays // learns which locks were lost with their sessions; may be nil
 
+	// Fail is called once if the server cannot continue without a restart. The Node has stopped taking part by then; the owner
+	// calls Stop and exits. Fail must not block, and may be nil.
+	Fail func(error)
+
 	reached  func(step string) error // of tests: where crashes and hanging disks are played
-	ended    func()                  // of tests: takes the place of the end of the process; may be nil
 	patience time.Duration           // of tests; 0 means diskPatience
 	memory   *memory                 // of tests: outlives a Node without Dir; may be nil
 	asFound  bool                    // the backend is the one that has the log
@@ -163,11 +166,15 @@ func (n *Node) start() error {
 	n.store.witness.stored.set(last)
 	led := make(chan bool, 8)
 	conf.NotifyCh = led
-	machine := &fsm{db: n.db, codec: n.codec, log: n.Log, delays: n.Delays, times: n.times, reached: &n.applied, members: n.store.witness}
+	machine := &fsm{db: n.db, codec: n.codec, log: n.Log, delays: n.Delays, times: n.times, reached: &n.applied, members: n.store.witness, halt: n.halt}
+	n.store.logs.halt = n.halt
 	stable := ballot{n.store.stable, n.store, n.trans.EncodePeer(conf.LocalID, n.trans.LocalAddr())}
-	r, err := raft.NewRaft(conf, machine, n.store.logs, stable, n.store.snapshots, n.trans)
+	r, err := raft.NewRaft(conf, machine, n.store.logs, haltingStore{stable, n}, n.store.snapshots, n.trans)
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), n.trans.Close())
+	}
+	if err := n.store.logs.fenced(); err != nil {
+		return errors.Join(fmt.Errorf("start raft: %w", err), r.Shutdown().Error(), n.trans.Close())
 	}
 	n.store.witness.started.Store(true)
 	n.raft = r
@@ -308,15 +315,6 @@ func (n *Node) enter() bool {
 		n.asks.Add(1)
 	}
 	return !n.stopped
-}
-
-// end ends the process, whose Raft goes by what is not on the disk, and cannot be told: started again it sees what there is.
-func (n *Node) end(why string) {
-	if n.ended != nil {
-		n.ended()
-		return
-	}
-	panic(why + ": this server is right when it is started again")
 }
 
 // notLeading is why this server takes no writes.

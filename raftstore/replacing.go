@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
@@ -20,6 +21,8 @@ import (
 type replacing struct {
 	raft.LogStore
 	snapshots raft.SnapshotStore
+	halt      func(error)           // nil unless Raft runs on this log
+	fatal     atomic.Pointer[error] // why writes are refused; see fence
 
 	writes sync.Mutex // held to write to the other log, and guards what comes next
 	final  bool       // what was deleted last cannot be undone
@@ -70,6 +73,9 @@ func (r *replacing) hide(from uint64) {
 func (r *replacing) DeleteRange(from, to uint64) error {
 	r.writes.Lock()
 	defer r.writes.Unlock()
+	if err := r.fenced(); err != nil {
+		return err
+	}
 	first, err := r.FirstIndex()
 	if err != nil || first == 0 && !r.torn { // raft.InmemStore would take an empty log for an endless one from then on
 		return err
@@ -135,12 +141,28 @@ func (r *replacing) read(from, to uint64) (entries []raft.Log, members bool) {
 	return entries, members
 }
 
-// check ends the process if something failed and Raft goes on with what is neither there nor can be undone. It would acknowledge what comes behind,
-// or go by members that its log does not have; started again it sees what there is. Raft does the same when it cannot write down its term.
+// check halts the server if a write failed after a deletion that cannot be undone. Raft would otherwise acknowledge entries behind
+// a gap, or use a configuration that its log does not have.
 func (r *replacing) check(err error) {
-	if err != nil && r.final {
-		panic(fmt.Sprintf("the disk failed while entries of the log were replaced, and this cannot be undone while the server runs: start it again: %v", err))
+	if err == nil || !r.final {
+		return
 	}
+	err = fmt.Errorf("failed to replace Raft log entries; check the disk: %w", err)
+	if r.halt != nil {
+		r.halt(err)
+	}
+	r.fence(err)
+}
+
+// fence makes all later writes fail, and reports whether this is the first cause.
+func (r *replacing) fence(cause error) bool { return r.fatal.CompareAndSwap(nil, &cause) }
+
+// fenced returns the first cause given to fence, or nil.
+func (r *replacing) fenced() error {
+	if cause := r.fatal.Load(); cause != nil {
+		return *cause
+	}
+	return nil
 }
 
 // StoreLog stores one entry.
@@ -150,6 +172,9 @@ func (r *replacing) StoreLog(entry *raft.Log) error { return r.StoreLogs([]*raft
 func (r *replacing) StoreLogs(entries []*raft.Log) error {
 	r.writes.Lock()
 	defer r.writes.Unlock()
+	if err := r.fenced(); err != nil {
+		return err
+	}
 	err := r.undo()
 	if err == nil {
 		err = r.clear(entries[0].Index)

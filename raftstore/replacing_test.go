@@ -69,8 +69,8 @@ func (l *leading) run(first bool, change func(*raft.Config)) (stop func() error)
 	_, l.wire = raft.NewInmemTransportWithTimeout("leader", time.Minute)
 	l.wire.Connect("follower", mine)
 	ctx, cancel := context.WithCancel(context.Background())
-	n := &Node{Config: Config{Dir: l.dir, Log: slog.New(slog.DiscardHandler), ended: func() { l.ended.Store(true) }}, store: l.store, ctx: ctx}
-	n.trans = &transport{node: n, calls: make(chan raft.RPC)}
+	n := &Node{Config: Config{Dir: l.dir, Log: slog.New(slog.DiscardHandler), Fail: func(error) { l.ended.Store(true) }}, store: l.store, stop: func() {}, ctx: ctx}
+	n.trans = &transport{node: n, wire: new(stream), calls: make(chan raft.RPC)}
 	conf := raft.DefaultConfig()
 	conf.LocalID, conf.Logger = "follower", hclog.NewNullLogger()
 	conf.HeartbeatTimeout, conf.ElectionTimeout = time.Hour, time.Hour // nobody else is there
@@ -562,12 +562,15 @@ func TestMembersThatWereNotReplaced(t *testing.T) {
 			t.Fatal(err)
 		}
 		disk.now = true
-		defer func() {
-			if recover() == nil {
-				t.Error("the server goes on")
-			}
-		}()
-		_ = s.logs.StoreLogs(of(2, 4, 1))
+		var cause error
+		s.logs.halt = func(err error) { cause = err }
+		if err := s.logs.StoreLogs(of(2, 4, 1)); err == nil || !errors.Is(cause, err) {
+			t.Errorf("the write failed with %v, and the server halted with %v", err, cause)
+		}
+		disk.now = false
+		if s.logs.StoreLogs(of(2, 4, 1)) == nil || s.logs.DeleteRange(3, 3) == nil {
+			t.Error("the log is still writable")
+		}
 	})
 }
 

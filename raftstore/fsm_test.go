@@ -1,0 +1,49 @@
+package raftstore
+
+import (
+	"log/slog"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"lictor/kv"
+	"lictor/state"
+)
+
+type panickingPut struct{ kv.Put }
+
+func (p *panickingPut) Apply(tx *state.Tx) (any, error) {
+	result, err := p.Put.Apply(tx)
+	if p.Key == "bad" {
+		panic("a bug")
+	}
+	return result, err
+}
+
+func TestPanicInBatchWithConfigurationEntry(t *testing.T) {
+	db, err := state.Open(Tables()...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := &fsm{db: db, codec: newCodec(), log: slog.New(slog.DiscardHandler), times: newDurations(nil)}
+	f.codec.byID[1] = &command{id: 1, name: "kvs", new: func() state.Command { return new(panickingPut) }}
+	entry := func(index uint64, key string) *raft.Log {
+		data, err := f.codec.encode(&kv.Put{Key: key, Value: []byte("v")})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return &raft.Log{Index: index, Data: data}
+	}
+	members := &raft.Log{Index: 2, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(both)}
+	results := f.ApplyBatch([]*raft.Log{entry(1, "before"), members, entry(3, "bad"), entry(4, "after")})
+	if results[0].(applied).err != nil || results[1] != nil || results[2].(applied).err == nil || results[3].(applied).err != nil {
+		t.Errorf("results: %v", results)
+	}
+	var keys string
+	for e := range kv.Entries.All(db.Read()) {
+		keys += e.Key + " "
+	}
+	if keys != "after before " {
+		t.Errorf("stored keys: %s", keys)
+	}
+}

@@ -1,0 +1,53 @@
+package raftstore
+
+import (
+	"fmt"
+
+	"github.com/hashicorp/raft"
+)
+
+// halt takes this server out of service when its state in memory no longer matches its disk or the cluster's log, and asks the
+// owner to shut down (see Config.Fail). Raft runs until Stop, so it is fenced first: once halt returns, the server sends no Raft
+// message, accepts no write, and changes neither its log nor its term or vote. Raft's own goroutines may call it.
+func (n *Node) halt(cause error) {
+	first := n.store.logs.fence(cause)
+	n.mu.Lock()
+	n.stopped = true
+	n.mu.Unlock()
+	_ = n.trans.wire.Close() // never fails
+	n.stop()
+	if !first {
+		return
+	}
+	n.Log.Error("shutting down: this server must be restarted", "error", cause)
+	if n.Fail != nil {
+		n.Fail(fmt.Errorf("this server must be restarted: %w", cause))
+	}
+}
+
+// A haltingStore halts the server when the term cannot be persisted, where Raft would panic, and writes nothing after a halt.
+type haltingStore struct {
+	raft.StableStore
+	node *Node
+}
+
+// Set implements raft.StableStore.
+func (s haltingStore) Set(key, value []byte) error {
+	if err := s.node.store.logs.fenced(); err != nil {
+		return err
+	}
+	return s.StableStore.Set(key, value)
+}
+
+// SetUint64 implements raft.StableStore.
+func (s haltingStore) SetUint64(key []byte, value uint64) error {
+	err := s.node.store.logs.fenced()
+	if err == nil {
+		err = s.StableStore.SetUint64(key, value)
+	}
+	if err != nil && string(key) == "CurrentTerm" {
+		s.node.halt(fmt.Errorf("failed to persist the Raft term; check the disk: %w", err))
+		return nil // A fenced server cannot act on the term.
+	}
+	return err
+}
