@@ -16,7 +16,7 @@ func (s *Service) inspect(az acl.Authorizer, ops Ops) []OpError {
 	var refused []OpError
 	set := registered(ops)
 	for i := range ops {
-		err := s.prepare(&ops[i])
+		err := s.prepare(&ops[i], ops[:i])
 		if err == nil {
 			err = s.mayDo(az, &ops[i], set)
 		}
@@ -35,12 +35,12 @@ var (
 )
 
 // prepare validates an operation and fills in what it leaves out.
-func (s *Service) prepare(op *Op) error {
+func (s *Service) prepare(op *Op, earlier Ops) error {
 	switch {
 	case op.KV != nil:
 		return op.KV.prepare()
 	case op.Node != nil:
-		return s.prepareNode(op.Node)
+		return s.prepareNode(op.Node, earlier)
 	case op.Service != nil:
 		return op.Service.prepare()
 	case op.Check != nil:
@@ -74,11 +74,29 @@ func catalogVerb(kind, verb string) error {
 	return rpc.Errorf(rpc.Invalid, "unknown %s operation: %s", kind, verb)
 }
 
-func (s *Service) prepareNode(op *NodeOp) error {
+// nodeNameAfter returns the name of the node that has this ID once ops have run, or "". The ID is resolved before the
+// transaction is logged because ACLs and Apply both work on names.
+func (s *Service) nodeNameAfter(ops Ops, id string) (name string) {
+	if stored := catalog.FindNodeByID(s.Log.DB().Read().Unwatched(), id); stored != nil {
+		name = stored.Node
+	}
+	for i := range ops {
+		switch op := ops[i].Node; {
+		case op == nil || op.Verb == Get:
+		case (op.Verb == Set || op.Verb == CAS) && strings.EqualFold(op.Node.ID, id):
+			name = op.Node.Node
+		case strings.EqualFold(op.Node.Node, name): // deleted, or replaced by a node with another ID
+			name = ""
+		}
+	}
+	return name
+}
+
+func (s *Service) prepareNode(op *NodeOp, earlier Ops) error {
 	n := &op.Node
 	if op.Verb == Get && n.ID != "" { // an ID wins over a name
-		if found := catalog.FindNodeByID(s.Log.DB().Read().Unwatched(), n.ID); found != nil {
-			n.Node = found.Node
+		if name := s.nodeNameAfter(earlier, n.ID); name != "" {
+			n.Node = name
 		} else if n.Node == "" {
 			return rpc.Errorf(rpc.Invalid, "node %q doesn't exist", n.ID)
 		}
