@@ -35,8 +35,22 @@ func (s *Service) Register(ctx context.Context, az acl.Authorizer, r *Register) 
 	if err := s.prepare(r); err != nil {
 		return false, err
 	}
+	s.keepNodeSpelling(r)
 	_, err := s.Log.Apply(ctx, r)
 	return err == nil, err
+}
+
+// keepNodeSpelling uses the stored node name if the registration would change only its letter case. It rewrites the
+// request rather than the result of Apply, so that servers of all versions store the same row.
+func (s *Service) keepNodeSpelling(r *Register) {
+	old := FindNode(s.Log.DB().Read().Unwatched(), r.Node)
+	if old == nil || old.Node == r.Node {
+		return
+	}
+	n := r.node()
+	if n.Node = old.Node; n.same(old) {
+		r.Node = old.Node
+	}
 }
 
 // mayRegister asks for write access to the node, unless it stays as it is, and to all services and nodes that are
