@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -34,6 +35,7 @@ func (s *Server) queryCreate(_ http.ResponseWriter, r *http.Request) (any, error
 	if err != nil {
 		return nil, err
 	}
+	s.warnQuery(&set.Query)
 	return struct{ ID string }{id}, nil
 }
 
@@ -45,7 +47,20 @@ func (s *Server) queryUpdate(w http.ResponseWriter, r *http.Request) (any, error
 	}
 	set.Query.ID = strings.TrimPrefix(r.URL.Path, "/v1/query/")
 	_, err := call(s, r, prepared.UpdateMethod, &set)
+	if err == nil {
+		s.warnQuery(&set.Query)
+	}
 	return nothing(w, err)
+}
+
+// warnQuery logs the parts of a stored prepared query that cannot return instances.
+func (s *Server) warnQuery(q *prepared.Query) {
+	if q.Service.Peer != "" {
+		s.Log.Warn("prepared query finds no instances in its peer: cluster peering is not supported", "query", q.Name, "peer", q.Service.Peer)
+	}
+	if slices.ContainsFunc(q.Service.Failover.Targets, func(t prepared.Target) bool { return t.Peer != "" || t.Datacenter == "" }) {
+		s.Log.Warn("prepared query has an empty or peer failover target: only datacenters are tried", "query", q.Name)
+	}
 }
 
 // queryDelete answers DELETE /v1/query/ID.

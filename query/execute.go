@@ -62,7 +62,7 @@ type search struct {
 // fill adds what a search finds, and gives the index at which that has changed.
 func (k *Keeper) fill(tx *state.Tx, az acl.Authorizer, r *Response, s *search) (uint64, error) {
 	found, at, err := k.Catalog.Instances(tx, az, &catalog.ServiceHealth{Service: s.Service.Service, Connect: s.Connect,
-		NodeMeta: catalog.PairsOf(s.NodeMeta), Near: s.near})
+		NodeMeta: catalog.PairsOf(s.NodeMeta), Near: s.near, Imported: s.Peer != ""})
 	if err != nil {
 		return 0, err
 	}
@@ -70,11 +70,26 @@ func (k *Keeper) fill(tx *state.Tx, az acl.Authorizer, r *Response, s *search) (
 	r.Filtered, r.Sorted = found.Filtered, s.near != ""
 	r.Nodes = slices.DeleteFunc(found.Rows, func(i *catalog.Entry) bool { return !s.takes(i) })
 	for _, i := range r.Nodes {
-		if len(i.Checks) == 0 {
-			i.Checks = nil // as it is shown
-		}
+		nullEmptyLists(i)
 	}
 	return at, nil
+}
+
+// nullEmptyLists makes empty lists encode as null, where the health endpoints return []. Rows are shared, so it copies them.
+func nullEmptyLists(e *catalog.Entry) {
+	if len(e.Service.Tags) == 0 {
+		service := *e.Service
+		service.Tags, e.Service = nil, &service
+	}
+	if len(e.Checks) == 0 {
+		e.Checks = nil
+	}
+	for i, c := range e.Checks {
+		if len(c.ServiceTags) == 0 {
+			check := *c
+			check.ServiceTags, e.Checks[i] = nil, &check
+		}
+	}
 }
 
 // near is the node that the nearest come first to; "" if there is none.

@@ -67,8 +67,10 @@ func (k *Keeper) Elsewhere(ctx context.Context, az acl.Authorizer, e *Elsewhere)
 		token = q.Token
 	}
 	others := slices.DeleteFunc(q.Service.Failover.order(k.Remotes.Nearest()), func(dc string) bool { return dc == k.Datacenter })
+	service := q.Service
+	service.Peer, service.Failover = "", Failover{} // a failover datacenter searches only its own catalog
 	found, tried := searchEach(ctx, others, func(ctx context.Context, dc string) (*Response, error) {
-		return k.Remotes.Search(ctx, dc, token, &Search{q.Service, q.DNS, e.Limit})
+		return k.Remotes.Search(ctx, dc, token, &Search{service, q.DNS, e.Limit})
 	})
 	if ctx.Err() != nil {
 		return nil, ctx.Err()

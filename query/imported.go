@@ -18,7 +18,7 @@ func Import(tx *state.Tx, f consulsnap.Fields) error {
 	if validID(q.ID) != nil || q.Service.Service == "" || q.Session != "" && session.Find(tx, q.Session) == nil {
 		return fmt.Errorf("%w: prepared query %q for service %q with session %q", consulsnap.ErrDamaged, q.ID, q.Service.Service, q.Session)
 	}
-	if q.isTemplate() && q.compile() != nil || q.validate() != nil {
+	if q.Service.Peer != "" || q.isTemplate() && q.compile() != nil || q.validate() != nil {
 		return consulsnap.ErrNotSupported
 	}
 	Queries.Insert(tx, q)

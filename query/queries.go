@@ -135,7 +135,7 @@ func longest(tx *state.Tx, name string) *Query {
 	return nil
 }
 
-// Explain answers ExplainQuery.
+// Explain answers ExplainQuery. An unnamed query requires acl:write, as it does in List.
 func (k *Keeper) Explain(tx *state.Tx, az acl.Authorizer, e *Explain) (*Query, uint64, error) {
 	defer k.Times.Explain.Since(time.Now())
 	index := tx.Changed(Queries.Name())
@@ -143,7 +143,12 @@ func (k *Keeper) Explain(tx *state.Tx, az acl.Authorizer, e *Explain) (*Query, u
 	if err != nil || q == nil {
 		return nil, index, err
 	}
-	if err := mayRead(az, q); err != nil {
+	if q.guarded() {
+		err = mayRead(az, q)
+	} else {
+		err = acl.Require(az, acl.ACL, "", acl.Write)
+	}
+	if err != nil {
 		return nil, 0, err
 	}
 	return q.shown(az), index, nil

@@ -71,7 +71,7 @@ func TestQueriesAreShownToWhoMayReadThem(t *testing.T) {
 	if q, _, err := k.Explain(k.Log.DB().Read(), manager, &Explain{Name: "mine"}); err != nil || q.Token != "secret" {
 		t.Errorf("explained to a manager: %+v, %v", q, err)
 	}
-	for _, name := range []string{"theirs", "anything"} {
+	for _, name := range []string{"theirs", "anything", nameless} {
 		if _, _, err := k.Explain(k.Log.DB().Read(), some, &Explain{Name: name}); !errors.As(err, new(*acl.Denial)) {
 			t.Errorf("%s explained: %v", name, err)
 		}

@@ -133,17 +133,12 @@ func (s *Service) validate() error {
 	switch {
 	case s.Service == "":
 		return errNoService
-	case s.SamenessGroup != "" || s.Peer != "":
+	case s.SamenessGroup != "":
 		return errSameness
 	case f.NearestN < 0:
 		return fmt.Errorf("Service.Failover.NearestN: %d; allowed is 0 or more", f.NearestN)
 	case len(f.Targets) > 0 && (f.NearestN != 0 || len(f.Datacenters) > 0):
 		return errTargets
-	}
-	for _, t := range f.Targets {
-		if (t.Peer == "") == (t.Datacenter == "") {
-			return errNoPlace
-		}
 	}
 	return nil
 }

@@ -33,8 +33,7 @@ var (
 	errNoSession = errors.New("Must be bound to a session")
 	errNoService = errors.New("Must provide a Service name to query")
 	errTargets   = errors.New("Targets cannot be populated with NearestN or Datacenters")
-	errSameness  = errors.New("Service.SamenessGroup and Service.Peer are not supported: leave them empty")
-	errNoPlace   = errors.New("Service.Failover.Targets: each must name a Datacenter or a Peer, and not both")
+	errSameness  = errors.New("Service.SamenessGroup is a Consul Enterprise feature: leave it empty")
 	errHidden    = fmt.Errorf("Token: %q is what is shown in place of a token; allowed are a token's SecretID and \"\", which is none", hidden)
 )
 
