@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"io"
@@ -43,12 +44,13 @@ func decodeSession(r *http.Request, into *session.Session) error {
 	}
 	type Alias session.Session // without its methods; messages name it
 	form := struct {
-		Checks    *[]string
+		Checks    []string
 		LockDelay *lockDelay
 		*Alias
 	}{Alias: (*Alias)(into)}
+	var read bytes.Buffer
 	limited := &io.LimitedReader{R: r.Body, N: maxBody + 1}
-	err := json.NewDecoder(limited).Decode(&form)
+	err := json.NewDecoder(io.TeeReader(limited, &read)).Decode(&form)
 	switch {
 	case err != nil && limited.N <= 0:
 		return bodyTooLarge()
@@ -60,14 +62,19 @@ func decodeSession(r *http.Request, into *session.Session) error {
 	if form.LockDelay != nil {
 		into.LockDelay = time.Duration(*form.LockDelay)
 	}
-	if form.Checks != nil {
-		into.Checks = *form.Checks
-		switch {
-		case len(into.Checks) == 0: // none at all are wanted
-			into.NodeChecks = nil
-		case slices.Equal(into.Checks, []string{catalog.SerfHealth}) && slices.Equal(into.NodeChecks, into.Checks): // nothing is said twice
-			into.Checks = nil
-		}
+	var present struct{ Checks, NodeChecks json.RawMessage } // distinguishes null from absent
+	if err := json.NewDecoder(&read).Decode(&present); err != nil {
+		return badRequest("Request decode failed: " + err.Error())
+	}
+	into.Checks = form.Checks
+	switch {
+	case present.Checks == nil:
+		into.NullNodeChecks = into.NodeChecks == nil
+	case form.Checks == nil && present.NodeChecks != nil: // null removes the default check, not explicit ones
+	case len(into.Checks) == 0:
+		into.NodeChecks = nil
+	case slices.Equal(into.Checks, []string{catalog.SerfHealth}) && slices.Equal(into.NodeChecks, into.Checks): // a duplicate
+		into.Checks = nil
 	}
 	return nil
 }

@@ -28,6 +28,22 @@ type Session struct {
 	TTL           string // as the client sent it; "" is none
 	CreateIndex   uint64
 	ModifyIndex   uint64
+
+	// NullNodeChecks renders an empty NodeChecks as null, as the client sent it. It is a separate field because older
+	// servers cannot decode a nil list. They skip this field, so no command may depend on it.
+	NullNodeChecks bool `json:"-" msg:"NullNodeChecks,omitempty"`
+}
+
+// MarshalJSON encodes the session for the HTTP API.
+func (s *Session) MarshalJSON() ([]byte, error) {
+	type fields Session
+	if !s.NullNodeChecks {
+		return json.Marshal((*fields)(s))
+	}
+	return json.Marshal(struct {
+		*fields
+		NodeChecks []string
+	}{fields: (*fields)(s)})
 }
 
 // CheckIDs are identifiers of checks. Their JSON is [] if there are none.
