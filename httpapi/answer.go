@@ -93,8 +93,7 @@ var compressors = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
 // send writes the body, compressed if it is large and the client takes that.
 func send(w http.ResponseWriter, r *http.Request, body []byte) {
 	h := w.Header()
-	accepts := r.Header["Accept-Encoding"]
-	if len(body) < compressFrom || len(accepts) == 0 || !strings.Contains(accepts[0], "gzip") {
+	if len(body) < compressFrom || !acceptsGzip(r.Header) {
 		h["Content-Length"] = []string{strconv.Itoa(len(body))}
 		w.Write(body)
 		return
@@ -106,4 +105,23 @@ func send(w http.ResponseWriter, r *http.Request, body []byte) {
 	z.Reset(w)
 	z.Write(body)
 	z.Close()
+}
+
+// acceptsGzip reports whether Accept-Encoding lists gzip with a weight above zero (RFC 9110, 12.5.3).
+func acceptsGzip(h http.Header) bool {
+	for _, line := range h["Accept-Encoding"] {
+		for item := range strings.SplitSeq(strings.ToLower(line), ",") {
+			coding, parameter, _ := strings.Cut(item, ";")
+			if strings.TrimSpace(coding) != "gzip" {
+				continue
+			}
+			weight, weighted := strings.CutPrefix(strings.TrimSpace(parameter), "q=")
+			if !weighted {
+				return true
+			}
+			q, err := strconv.ParseFloat(weight, 64)
+			return err == nil && q > 0
+		}
+	}
+	return false
 }

@@ -32,7 +32,7 @@ const (
 
 // checkBrowser tells why a request of a web page is not let in.
 func (s *Server) checkBrowser(r *http.Request) error {
-	if !fromBrowser(r) {
+	if !s.fromBrowser(r) {
 		return nil
 	}
 	if r.TLS == nil && !s.Hosts.include(r.Host) {
@@ -46,9 +46,27 @@ func (s *Server) checkBrowser(r *http.Request) error {
 
 // fromBrowser tells whether a request may be a browser's. Each of these a page may avoid to send in some browsers, but
 // not all of them.
-func fromBrowser(r *http.Request) bool {
+func (s *Server) fromBrowser(r *http.Request) bool {
 	h := r.Header
-	return len(h["Sec-Fetch-Site"]) > 0 || len(h["Origin"]) > 0 || len(h["Referer"]) > 0 || strings.HasPrefix(h.Get("User-Agent"), "Mozilla/")
+	return len(h["Sec-Fetch-Site"]) > 0 || len(h["Origin"]) > 0 || len(h["Referer"]) > 0 && !s.followsRedirect(r) || browserUserAgent(r.UserAgent())
+}
+
+// browserUserAgent reports whether a User-Agent names a browser engine. The Mozilla prefix alone is not enough:
+// PowerShell, WinHTTP and uptime monitors send it too.
+func browserUserAgent(agent string) bool {
+	return strings.HasPrefix(agent, "Mozilla/") &&
+		slices.ContainsFunc([]string{"Gecko", "WebKit", "Trident", "MSIE"}, func(engine string) bool { return strings.Contains(agent, engine) })
+}
+
+// followsRedirect reports whether the Referer is an API path that redirects to the requested one. Go's HTTP client
+// sends such a Referer. A web page gains nothing by forging it, since it could also omit the header.
+func (s *Server) followsRedirect(r *http.Request) bool {
+	from, err := url.Parse(r.Referer())
+	if err != nil {
+		return false
+	}
+	to := s.moved(from.EscapedPath())
+	return strings.HasPrefix(to, "/v1/") && to == r.URL.EscapedPath()
 }
 
 // sameSite tells whether a request comes from a page of this agent, from no page at all, or from one that the configured

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"hash/maphash"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 )
@@ -42,8 +43,28 @@ func asksCached(r *http.Request) bool {
 }
 
 func asksFresh(r *http.Request) bool {
-	control := r.Header.Get("Cache-Control")
-	return strings.Contains(control, "max-age=0") || strings.Contains(control, "must-revalidate")
+	revalidate, _ := parseCacheControl(r.Header) // readOptions rejects an invalid header
+	return revalidate
+}
+
+// parseCacheControl validates the Cache-Control header and reports whether it forbids a cached response. Unknown
+// directives are ignored.
+func parseCacheControl(h http.Header) (revalidate bool, err error) {
+	for _, line := range h["Cache-Control"] {
+		for directive := range strings.SplitSeq(strings.ToLower(line), ",") {
+			switch name, value, hasValue := strings.Cut(strings.TrimSpace(directive), "="); {
+			case name == "must-revalidate":
+				revalidate = true
+			case hasValue && (name == "max-age" || name == "stale-if-error"):
+				seconds, err := strconv.ParseInt(value, 10, 64)
+				if err != nil {
+					return false, badRequest("Invalid Cache-Control header.")
+				}
+				revalidate = revalidate || name == "max-age" && seconds == 0
+			}
+		}
+	}
+	return revalidate, nil
 }
 
 // mark tells whether the answer was asked for before.

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
@@ -29,7 +28,7 @@ var catalogNames = map[string]string{
 // catalogRegister answers PUT /v1/catalog/register. Only the body says which datacenter is meant.
 func (s *Server) catalogRegister(_ http.ResponseWriter, r *http.Request) (any, error) {
 	var reg catalog.Register
-	if err := decode(r, &reg, catalogNames); err != nil {
+	if err := s.decodeRequest(r, &reg, catalogNames); err != nil {
 		return nil, err
 	}
 	return countedCall(s, r, catalog.RegisterMethod, reg.Datacenter, &reg)
@@ -38,7 +37,7 @@ func (s *Server) catalogRegister(_ http.ResponseWriter, r *http.Request) (any, e
 // catalogDeregister answers PUT /v1/catalog/deregister.
 func (s *Server) catalogDeregister(_ http.ResponseWriter, r *http.Request) (any, error) {
 	var d catalog.Deregister
-	if err := decode(r, &d, catalogNames); err != nil {
+	if err := s.decodeRequest(r, &d, catalogNames); err != nil {
 		return nil, err
 	}
 	return countedCall(s, r, catalog.DeregisterMethod, d.Datacenter, &d)
@@ -221,40 +220,48 @@ func (s *Server) operatorUsage(w http.ResponseWriter, r *http.Request) (any, err
 		return nil, err
 	}
 	usage := map[string]catalog.Usage{cmp.Or(opts.Datacenter, s.Datacenter): answer.Value()}
+	var failures map[string]string
 	if parameters(r).Has("global") {
-		if err := s.addUsage(r.Context(), usage, *opts); err != nil {
+		if failures, err = s.addUsage(r.Context(), usage, *opts); err != nil {
 			return nil, err
 		}
 	}
 	writeCatalogMeta(w.Header(), answer, opts)
 	return usageAnswer{
-		ConsistencyLevel: w.Header()["X-Consul-Effective-Consistency"][0],
-		Index:            answer.Index(),
-		KnownLeader:      answer.KnownLeader,
-		LastContact:      answer.LastContact.Milliseconds(),
-		Usage:            usage,
+		ConsistencyLevel:  w.Header()["X-Consul-Effective-Consistency"][0],
+		Index:             answer.Index(),
+		KnownLeader:       answer.KnownLeader,
+		LastContact:       answer.LastContact.Milliseconds(),
+		Usage:             usage,
+		FailedDatacenters: failures,
 	}, nil
 }
 
-// addUsage adds what the datacenters hold that are missing. One that does not answer is an error, as sums without it would mislead.
-func (s *Server) addUsage(ctx context.Context, usage map[string]catalog.Usage, opts view.Options) error {
+// addUsage adds the usage of the remaining datacenters, and returns the error of each one that could not be read.
+func (s *Server) addUsage(ctx context.Context, usage map[string]catalog.Usage, opts view.Options) (map[string]string, error) {
 	names, err := coordinate.NamesMethod.Call(ctx, s.Caller, rpc.Header{Token: opts.Token}, &struct{}{})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	opts.MinIndex = 0
+	failures := map[string]string{}
 	for _, name := range names {
 		if _, ok := usage[name]; ok {
 			continue
 		}
 		opts.Datacenter = name
 		answer, err := view.Read(ctx, s.Views, catalog.UsageQuery, &opts, catalog.Count{})
-		if err != nil {
-			return fmt.Errorf("datacenter %q: %w", name, err)
+		switch {
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		case err != nil:
+			s.Log.Warn("omitting datacenter from usage report", "datacenter", name, "error", err)
+			failures[name] = err.Error()
+		default:
+			usage[name] = answer.Value()
 		}
-		usage[name] = answer.Value()
 	}
-	return nil
+	return failures, nil
 }
 
 // A usageAnswer is what /v1/operator/usage shows.
@@ -267,4 +274,5 @@ type usageAnswer struct {
 	NotModified           bool
 	ResultsFilteredByACLs bool
 	Usage                 map[string]catalog.Usage
+	FailedDatacenters     map[string]string `json:",omitempty"` // the error of each datacenter missing from Usage
 }

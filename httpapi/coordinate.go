@@ -14,7 +14,7 @@ import (
 // coordinateUpdate answers PUT /v1/coordinate/update.
 func (s *Server) coordinateUpdate(w http.ResponseWriter, r *http.Request) (any, error) {
 	var u coordinate.Update
-	if err := decode(r, &u, map[string]string{"Update": "CoordinateUpdateRequest"}); err != nil {
+	if err := s.decodeRequest(r, &u, map[string]string{"Update": "CoordinateUpdateRequest"}); err != nil {
 		return nil, err
 	}
 	h := header(r)

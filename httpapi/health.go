@@ -98,6 +98,9 @@ func (s *Server) healthQuestion(r *http.Request, by *way) (*healthQuestion, erro
 		return q, err
 	}
 	p, query := s.rowParameters(r), parameters(r)
+	if query.Get("sg") != "" || query.Get("sameness-group") != "" {
+		return nil, &statusError{http.StatusInternalServerError, "sameness groups are not supported in consul CE"}
+	}
 	q.args.Tags, q.args.NodeMeta, q.args.Filter, q.args.Near = p.tags, p.meta, p.filter, p.near
 	q.args.Imported = query.Get("peer") != ""
 	q.stream = !by.ingress && p.near == "" && (query.Has("cached") || q.opts.MinIndex > 0)

@@ -27,7 +27,7 @@ func TestHome(t *testing.T) {
 		{nil, "", "/ui", 404, "", "ui_config.enabled"},
 		{nil, "", "/uix", 404, "", "Invalid URL path"},
 		{nil, "", "/v1", 404, "", "Invalid URL path"},
-		{nil, "", "/v1//nothing", 301, "/v1/nothing", ""},
+		{nil, "", "/v1//nothing", 307, "/v1/nothing", ""},
 		{nil, "", "/v1/kv/%01", 400, "", ""},
 		{page, "/v1/ui/", "/v1/ui/x", 200, "", "page"},
 		{page, "/v1/ui/", "/v1/nothing", 404, "", "Invalid URL path"},
@@ -65,7 +65,7 @@ func TestMoved(t *testing.T) {
 	} {
 		w := httptest.NewRecorder()
 		s.ServeHTTP(w, httptest.NewRequest(http.MethodPut, from, nil))
-		if got := w.Header().Get("Location"); got != to || (w.Code == http.StatusMovedPermanently) != (to != "") {
+		if got := w.Header().Get("Location"); got != to || (w.Code == http.StatusTemporaryRedirect) != (to != "") {
 			t.Errorf("%s: %d to %q, want %q", from, w.Code, got, to)
 		}
 	}

@@ -65,9 +65,12 @@ func (s *Server) keyringRemove(w http.ResponseWriter, r *http.Request) (any, err
 	return s.changeKeyring(w, r, gossip.RemoveKey)
 }
 
+// A keyringBody is the body of a request that changes the keyring.
+type keyringBody struct{ Key string }
+
 func (s *Server) changeKeyring(w http.ResponseWriter, r *http.Request, op gossip.KeyringOperation) (any, error) {
-	var body struct{ Key string }
-	if err := decode(r, &body, nil); err != nil {
+	var body keyringBody
+	if err := s.decodeRequest(r, &body, nil); err != nil {
 		return nil, err
 	}
 	args := gossip.KeyringRequest{Operation: op, Key: body.Key}

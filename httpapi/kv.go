@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"net/http"
@@ -21,7 +22,8 @@ func (s *Server) kvGet(w http.ResponseWriter, r *http.Request) (any, error) {
 	}
 	switch {
 	case q.Has("keys"):
-		answer, err := read(s, w, r, kv.KeysQuery, kv.Keys{Prefix: key, Separator: q.Get("separator")})
+		separator := cmp.Or(q.Get("separator"), q.Get("seperator")) // Consul accepts the misspelling
+		answer, err := read(s, w, r, kv.KeysQuery, kv.Keys{Prefix: key, Separator: separator})
 		if err != nil {
 			return nil, err
 		}

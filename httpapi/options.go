@@ -52,6 +52,9 @@ func checkHeaders(h http.Header) error {
 
 // readOptions reads what a request says of the freshness of its answer and of waiting for it.
 func readOptions(r *http.Request) (*view.Options, error) {
+	if _, err := parseCacheControl(r.Header); err != nil {
+		return nil, err
+	}
 	o := &view.Options{}
 	o.Token = token(r)
 	if r.URL.RawQuery == "" {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"path"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 	"unicode"
@@ -72,6 +73,8 @@ type Server struct {
 	cached   cachedMarks
 	counts   map[string]*apiCounts // of the catalog
 	exceeded [4]*telemetry.Counter // requests beyond the rates; see Server.beyond
+
+	warnedFields sync.Map // ignored body fields that have been logged
 }
 
 // New makes a Server of all routes.
@@ -149,12 +152,12 @@ func (s *Server) redirected(w http.ResponseWriter, r *http.Request) bool {
 		to += "?" + r.URL.RawQuery
 	}
 	s.offerHeaders(w.Header())
-	http.Redirect(w, r, to, http.StatusMovedPermanently)
+	http.Redirect(w, r, to, http.StatusTemporaryRedirect) // clients follow a 301 with GET, which loses a write
 	return true
 }
 
 // moved gives the path that is meant by one with slashes or dots too many, or without the slash at the end of a route. The mux
-// sends such requests there by itself, but with another status than Consul.
+// sends such requests there by itself, but without the configured response headers.
 func (s *Server) moved(from string) string {
 	if !strings.HasPrefix(from, "/") {
 		return ""

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -59,8 +60,8 @@ func (s *Server) txnRead(w http.ResponseWriter, r *http.Request, ops txn.Ops) (a
 	return s.txnAnswer(w, r, answer, answer.Errors)
 }
 
-func (s *Server) txnAnswer(w http.ResponseWriter, r *http.Request, answer any, errors []txn.OpError) (any, error) {
-	if len(errors) == 0 {
+func (s *Server) txnAnswer(w http.ResponseWriter, r *http.Request, answer any, failed []txn.OpError) (any, error) {
+	if len(failed) == 0 {
 		return answer, nil
 	}
 	body, err := json.Marshal(answer)
@@ -78,13 +79,16 @@ func (s *Server) txnOps(r *http.Request) (txn.Ops, error) {
 		return nil, err
 	}
 	var ops txn.Ops
-	if err := json.NewDecoder(bytes.NewReader(b)).Decode(&ops); err != nil {
+	if err := s.unmarshalIgnoring(b, &ops, ignoredInTxn); err != nil {
 		text := strings.Replace(wordDecodeError(err, txnNames), "of type structs.", "of type api.", 1)
 		return nil, badRequest("Failed to parse body: " + text)
 	}
 	if len(ops) > txn.MaxOps {
 		return nil, &statusError{http.StatusRequestEntityTooLarge,
 			fmt.Sprintf("Transaction contains too many operations (%d > %d)", len(ops), txn.MaxOps)}
+	}
+	if err := checkNoDroppedOps(b); err != nil {
+		return nil, badRequest("Failed to parse body: " + err.Error())
 	}
 	for i := range ops {
 		if op := ops[i].KV; op != nil && int64(len(op.Value)) > s.MaxValueSize {
@@ -93,4 +97,34 @@ func (s *Server) txnOps(r *http.Request) (txn.Ops, error) {
 		}
 	}
 	return ops, nil
+}
+
+// checkNoDroppedOps rejects a body with operations that would not run: several in one array element, or more after the
+// array. The dropped operation could be the guard for the others.
+func checkNoDroppedOps(body []byte) error {
+	var elements []struct{ KV, Node, Service, Check, Session occurrences }
+	d := json.NewDecoder(bytes.NewReader(body))
+	if err := d.Decode(&elements); err != nil {
+		return err
+	}
+	for i, e := range elements {
+		if n := e.KV + e.Node + e.Service + e.Check + e.Session; n > 1 {
+			return fmt.Errorf("element %d holds %d operations; put each in its own array element", i, n)
+		}
+	}
+	if bytes.ContainsRune(body[d.InputOffset():], '{') {
+		return errors.New("found more operations after the end of the array")
+	}
+	return nil
+}
+
+// occurrences counts how often a key appears in a JSON object.
+type occurrences int
+
+// UnmarshalJSON counts a value. A null counts only if it would erase an earlier value.
+func (n *occurrences) UnmarshalJSON(b []byte) error {
+	if *n > 0 || string(b) != "null" {
+		*n++
+	}
+	return nil
 }

@@ -1,0 +1,128 @@
+package httpapi
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+
+	"lictor/catalog"
+	"lictor/coordinate"
+	"lictor/session"
+	"lictor/txn"
+)
+
+// ignoredFields lists, by type, the JSON fields that Consul clients send and Lictor does not use.
+type ignoredFields map[reflect.Type][]string
+
+var (
+	ignoredInProxy = []string{"AccessLogs", "EnvoyExtensions", "MutualTLSMode"}
+
+	// A Token in a body grants nothing: only the request's own token counts.
+	ignoredInRequest = ignoredFields{
+		reflect.TypeFor[catalog.Register]():   {"Token", "CreateIndex", "ModifyIndex"},
+		reflect.TypeFor[catalog.Deregister](): {"Token"},
+		reflect.TypeFor[catalog.Instance]():   {"ContentHash", "Datacenter"},
+		reflect.TypeFor[catalog.Proxy]():      ignoredInProxy,
+		reflect.TypeFor[coordinate.Update]():  {"Token"},
+		reflect.TypeFor[keyringBody]():        {"Token"},
+	}
+
+	// Transactions accept every field of the api module's types, including those of Consul Enterprise.
+	ignoredInTxn = ignoredFields{
+		reflect.TypeFor[txn.KVOp]():                  {"Namespace", "Partition"},
+		reflect.TypeFor[catalog.Node]():              {"Partition"},
+		reflect.TypeFor[catalog.Instance]():          {"Namespace", "Partition", "ContentHash", "Datacenter"},
+		reflect.TypeFor[catalog.ServiceDefinition](): {"Namespace", "Partition"},
+		reflect.TypeFor[catalog.Check]():             {"Namespace", "Partition"},
+		reflect.TypeFor[catalog.Proxy]():             ignoredInProxy,
+		reflect.TypeFor[session.Session]():           {"Namespace"},
+	}
+)
+
+// decodeRequest is decode for the types in ignoredInRequest. The value that into points to must be zero.
+func (s *Server) decodeRequest(r *http.Request, into any, names map[string]string) error {
+	if r.ContentLength > maxBody {
+		return bodyTooLarge()
+	}
+	b, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
+	if len(b) > maxBody {
+		return bodyTooLarge()
+	}
+	if err == nil {
+		err = s.unmarshalIgnoring(b, into, ignoredInRequest)
+	}
+	if err != nil {
+		return badRequest("Request decode failed: " + wordDecodeError(err, names))
+	}
+	return nil
+}
+
+// unmarshalIgnoring decodes b and rejects any field that is neither known nor ignored. A body without ignored fields
+// is parsed only once.
+func (s *Server) unmarshalIgnoring(b []byte, into any, ignored ignoredFields) error {
+	err := unmarshalStrict(b, into)
+	if err == nil || errors.As(err, new(*json.UnmarshalTypeError)) {
+		return err
+	}
+	var tree any
+	d := json.NewDecoder(bytes.NewReader(b))
+	d.UseNumber()
+	if err := d.Decode(&tree); err != nil {
+		return err
+	}
+	if b, err = json.Marshal(ignored.prune(tree, reflect.TypeOf(into), s.warnIgnored)); err != nil {
+		return err
+	}
+	reflect.ValueOf(into).Elem().SetZero()
+	return unmarshalStrict(b, into)
+}
+
+func unmarshalStrict(b []byte, into any) error {
+	d := json.NewDecoder(bytes.NewReader(b))
+	d.DisallowUnknownFields()
+	return d.Decode(into)
+}
+
+// warnIgnored logs each field name once, because clients repeat their registrations.
+func (s *Server) warnIgnored(field string) {
+	if _, seen := s.warnedFields.LoadOrStore(field, true); !seen {
+		s.Log.Warn("ignoring field in request body", "field", field)
+	}
+}
+
+// prune removes the ignored fields from the decoded JSON of a value of type t, and calls removed for each.
+func (f ignoredFields) prune(value any, t reflect.Type, removed func(field string)) any {
+	for t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	if t == reflect.TypeFor[catalog.Sidecar]() {
+		t = reflect.TypeFor[catalog.ServiceDefinition]()
+	}
+	if list, ok := value.([]any); ok && t.Kind() == reflect.Slice {
+		for i := range list {
+			list[i] = f.prune(list[i], t.Elem(), removed)
+		}
+	}
+	object, ok := value.(map[string]any)
+	if !ok || t.Kind() != reflect.Struct {
+		return value
+	}
+	for key, item := range object {
+		isKey := func(name string) bool { return strings.EqualFold(name, key) }
+		if i := slices.IndexFunc(f[t], isKey); i >= 0 {
+			delete(object, key)
+			removed(f[t][i])
+		} else if field, ok := t.FieldByNameFunc(isKey); ok {
+			object[key] = f.prune(item, field.Type, removed)
+		}
+	}
+	if t == reflect.TypeFor[catalog.Proxy]() || t == reflect.TypeFor[catalog.ServiceDefinition]() {
+		return renameKeys(object, t) // these accept the same keys as in an agent registration
+	}
+	return object
+}

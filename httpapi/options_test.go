@@ -1,0 +1,60 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"lictor/acl"
+	"lictor/coordinate"
+	"lictor/rpc"
+)
+
+func TestAcceptEncoding(t *testing.T) {
+	for lines, want := range map[string]bool{
+		"gzip": true, "br, GZIP ; q=0.5": true, "br\ngzip": true, "br;q=0, gzip": true,
+		"": false, "gzip;q=0": false, "gzip; Q=0.000, br": false, "notgzip": false,
+	} {
+		w := httptest.NewRecorder()
+		send(w, &http.Request{Header: http.Header{"Accept-Encoding": strings.Split(lines, "\n")}}, make([]byte, compressFrom))
+		if got := w.Header().Get("Content-Encoding") == "gzip"; got != want {
+			t.Errorf("%q: compressed is %v", lines, got)
+		}
+	}
+}
+
+func TestCacheControl(t *testing.T) {
+	for value, want := range map[string]struct{ invalid, fresh bool }{
+		"max-age=05": {}, "max-age=-1": {}, "max-age": {}, "nonsense=x": {}, "stale-if-error=0": {},
+		"MAX-AGE=0": {fresh: true}, "max-age=5, must-revalidate": {fresh: true},
+		"max-age=": {invalid: true}, "max-age=1.5": {invalid: true}, "max-age=5, stale-if-error=x": {invalid: true},
+	} {
+		r := httptest.NewRequest("GET", "/", nil)
+		r.Header.Set("Cache-Control", value)
+		if _, err := readOptions(r); (err != nil) != want.invalid || asksFresh(r) != want.fresh {
+			t.Errorf("%q: error %v, fresh %v", value, err, asksFresh(r))
+		}
+	}
+}
+
+func TestSamenessGroupIsRejected(t *testing.T) {
+	s := newCatalogServer(t, acl.AllowAll())
+	for parameter, want := range map[string]int{"sg=x": 500, "sameness-group=x": 500, "sg=": 200} {
+		if status, _, body := s.do("GET", "/v1/health/service/web?"+parameter, ""); status != want {
+			t.Errorf("%s: %d %s", parameter, status, body)
+		}
+	}
+}
+
+func TestGlobalUsageWithUnreachableDatacenter(t *testing.T) {
+	s := newCatalogServer(t, acl.AllowAll())
+	rpc.Handle(&s.registry, coordinate.NamesMethod, func(context.Context, acl.Authorizer, *struct{}) ([]string, error) {
+		return []string{"dc1", "dc2"}, nil
+	})
+	status, _, body := s.do("GET", "/v1/operator/usage?global", "")
+	if status != 200 || !strings.Contains(body, `"Usage":{"dc1":`) || !strings.Contains(body, `"FailedDatacenters":{"dc2":"No path`) {
+		t.Errorf("%d %s", status, body)
+	}
+}
