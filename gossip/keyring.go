@@ -27,6 +27,8 @@ type KeyringReport struct {
 	NumNodes int
 	NumResp  int
 	NumErr   int
+	// Unresponsive names the members that did not respond, in sorted order.
+	Unresponsive []string
 }
 
 // KeyOptions are the options of a keyring operation.
@@ -109,8 +111,13 @@ func (p *Pool) operate(ctx context.Context, opts KeyOptions, op keyOperation) (K
 	var report KeyringReport
 	done := make(chan KeyringReport, 1)
 	err = p.await(ctx, func() error {
+		unresponsive := pingMembers(s, opts)
 		resp, err := op(s.KeyManager(), &serf.KeyRequestOptions{RelayFactor: opts.RelayFactor})
-		done <- reportOf(resp)
+		r := reportOf(resp)
+		if names := unresponsive(); r.NumResp < r.NumNodes {
+			r.Unresponsive = names
+		}
+		done <- r
 		return err
 	})
 	select {

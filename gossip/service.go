@@ -108,6 +108,9 @@ func (s *Service) faults(p *Pool, report KeyringReport, err error) []string {
 	for _, name := range slices.Sorted(maps.Keys(report.Messages)) {
 		out = append(out, name+": "+report.Messages[name])
 	}
+	for _, name := range report.Unresponsive {
+		out = append(out, name+": no response")
+	}
 	return out
 }
 
