@@ -24,7 +24,7 @@ type usageOptions struct{ billable, connect, all bool }
 func newUsageInstances(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
 	var o usageOptions
-	fs.BoolVar(&o.billable, "billable", false, "Print the count of services only.")
+	fs.BoolVar(&o.billable, "billable", false, "Print only billable service and node counts.")
 	fs.BoolVar(&o.connect, "connect", false, "Print the count of instances that take part in the mesh only.")
 	fs.BoolVar(&o.all, "all-datacenters", false, "Count all datacenters.")
 	return func(ctx context.Context, args []string) error {
@@ -39,11 +39,17 @@ func newUsageInstances(fs *flag.FlagSet, c *console) runFunc {
 		if o.all {
 			q.Set("global", "")
 		}
-		var answer struct{ Usage map[string]usage }
+		var answer struct {
+			Usage             map[string]usage
+			FailedDatacenters map[string]string
+		}
 		if err := cl.Get(ctx, "/v1/operator/usage", q, &answer); err != nil {
 			return failf("Error fetching usage information: %w", err)
 		}
 		o.print(c, answer.Usage)
+		for _, name := range slices.Sorted(maps.Keys(answer.FailedDatacenters)) {
+			c.warnf("Warning: the totals exclude datacenter %q: %s\n", name, answer.FailedDatacenters[name])
+		}
 		return nil
 	}
 }
@@ -53,8 +59,6 @@ func (o usageOptions) print(c *console, by map[string]usage) {
 	names := slices.Sorted(maps.Keys(by))
 	if both || o.billable {
 		o.printBillable(c, names, by)
-	}
-	if both {
 		printNodes(c, names, by)
 	}
 	if both || o.connect {
