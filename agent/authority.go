@@ -14,6 +14,7 @@ import (
 	"lictor/raftstore"
 	"lictor/rpc"
 	"lictor/state"
+	"lictor/textfile"
 )
 
 // aclDefaults are what holds where no rule speaks.
@@ -115,7 +116,7 @@ func (a *Agent) newAuthority(log state.Log) *acl.Authority {
 	if dir := a.dataDir(); dir != "" {
 		path := filepath.Join(dir, "acl-bootstrap-reset")
 		s.ResetIndex = func() uint64 {
-			text, err := os.ReadFile(path)
+			text, err := textfile.Read(path)
 			if err != nil {
 				return 0
 			}

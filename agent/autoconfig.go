@@ -23,6 +23,7 @@ import (
 	"lictor/durable"
 	"lictor/gossip"
 	"lictor/rpc"
+	"lictor/textfile"
 )
 
 // With auto_config a client agent needs a token that introduces it and the address of a server, and gets from that its
@@ -195,7 +196,7 @@ func (a *Agent) introToken() (string, error) {
 	if token := cmp.Or(os.Getenv(config.IntroVariable), c.IntroToken); token != "" {
 		return token, nil
 	}
-	text, err := os.ReadFile(c.IntroFile)
+	text, err := textfile.Read(c.IntroFile)
 	if err != nil {
 		return "", fmt.Errorf("intro_token_file: %w", err)
 	}

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"lictor/durable"
+	"lictor/textfile"
 )
 
 // dataDir is where what outlives the process is kept; "" keeps nothing.
@@ -82,7 +83,7 @@ func (a *Agent) nodeID() (string, error) {
 	path := filepath.Join(a.dataDir(), "node-id")
 	id := a.cfg.Node.ID
 	if id == "" {
-		text, err := os.ReadFile(path)
+		text, err := textfile.Read(path)
 		if err == nil {
 			return validID(path, strings.ToLower(strings.TrimSpace(string(text))))
 		}

@@ -17,6 +17,8 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/crypto/chacha20poly1305"
+
+	"lictor/textfile"
 )
 
 // KeySize is how many bytes a key has.
@@ -95,6 +97,10 @@ func Load(path string, plain bool) (*Keys, error) {
 func parse(text []byte) ([]*key, error) {
 	if len(text) > maxFile {
 		return nil, fmt.Errorf("has more than %d bytes", maxFile)
+	}
+	text, err := textfile.Decode(text)
+	if err != nil {
+		return nil, err
 	}
 	var list []*key
 	n := 0

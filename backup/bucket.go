@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 
 	"lictor/awsiam"
 	"lictor/certs"
+	"lictor/textfile"
 )
 
 // BucketConfig says which bucket, and how it is reached. Texts that are "" have the defaults of S3.
@@ -99,7 +99,7 @@ func OpenBucket(c BucketConfig) (*Bucket, error) {
 
 // trusting is how the certificate of an endpoint is verified that authorities of a file vouch for.
 func trusting(file string) (*tls.Config, error) {
-	text, err := os.ReadFile(file)
+	text, err := textfile.Read(file)
 	if err != nil {
 		return nil, err
 	}

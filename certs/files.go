@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"lictor/textfile"
 )
 
 // material is what the files of one protocol hold.
@@ -30,7 +32,7 @@ func read(s *Settings) (*material, error) {
 		return nil, err
 	}
 	if s.CertFile != "" || s.KeyFile != "" {
-		pair, err := tls.LoadX509KeyPair(s.CertFile, s.KeyFile)
+		pair, err := LoadKeyPair(s.CertFile, s.KeyFile)
 		if err != nil {
 			return nil, fmt.Errorf("cert_file: %s with key_file %s: %w", s.CertFile, s.KeyFile, err)
 		}
@@ -48,6 +50,19 @@ func read(s *Settings) (*material, error) {
 		return nil, fmt.Errorf("tls_cipher_suites: %w", err)
 	}
 	return m, nil
+}
+
+// LoadKeyPair is tls.LoadX509KeyPair for PEM files in any encoding that package textfile reads.
+func LoadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, err := textfile.Read(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := textfile.Read(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
 }
 
 // readRoots reads the authorities: those of ca_file, or else those of all files of ca_path.
@@ -113,7 +128,7 @@ func filesBelow(dir string, seen map[string]bool) ([]string, error) {
 }
 
 func rootsOf(path string) ([]*x509.Certificate, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}

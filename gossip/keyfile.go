@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"lictor/durable"
+	"lictor/textfile"
 )
 
 // ParseKey decodes the base64 form of a gossip key and checks that it has 16, 24 or 32 bytes.
@@ -90,7 +91,7 @@ func readKeyring(path string) ([][]byte, error) {
 	if path == "" {
 		return nil, nil
 	}
-	data, err := os.ReadFile(path)
+	data, err := textfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

@@ -16,6 +16,7 @@ import (
 
 	"lictor/durable"
 	"lictor/state"
+	"lictor/textfile"
 )
 
 // A cluster that has lost its quorum for good is recovered by hand: all servers that are left are stopped, a file that
@@ -58,6 +59,10 @@ func readPeers(path string) (servers []Server, found bool, err error) {
 func parsePeers(content []byte) ([]Server, error) {
 	if len(content) > maxPeers {
 		return nil, fmt.Errorf("has more than %d bytes", maxPeers)
+	}
+	content, err := textfile.Decode(content)
+	if err != nil {
+		return nil, err
 	}
 	in := json.NewDecoder(bytes.NewReader(content))
 	in.DisallowUnknownFields()
