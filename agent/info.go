@@ -56,7 +56,7 @@ func (p process) Self(context.Context) (any, error) {
 		DebugConfig: p.current.Load().Sanitized(),
 		Stats:       p.stats(),
 		Meta:        p.node().Meta,
-		XDS:         map[string]any{"SupportedProxies": map[string]any{}, "Port": c.Network.Ports.GRPC},
+		XDS:         map[string]any{"SupportedProxies": map[string]any{}, "Port": -1}, // there is no gRPC listener
 	}
 	out.Coord, _ = p.lan.Coordinate()
 	if m, ok := p.lan.Local(); ok {

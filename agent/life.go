@@ -22,8 +22,9 @@ func (a *Agent) ReloadNow() { _ = a.Reload() }
 // DumpMetrics writes the metrics of the last interval as lines for people.
 func (a *Agent) DumpMetrics(w io.Writer) error { return a.metrics.Summary().Dump(w) }
 
-// Welcome logs where the agent answers.
+// Welcome prints the startup banner and logs the agent's listeners.
 func (a *Agent) Welcome() {
+	a.printBanner()
 	for _, l := range a.listeners {
 		scheme := l.Addr().Network()
 		switch {
