@@ -44,7 +44,4 @@ func defaultACL() ACL {
 func (a *ACL) check(r *report) {
 	r.oneOf("acl.default_policy", a.DefaultPolicy, "allow", "deny")
 	r.oneOf("acl.down_policy", a.DownPolicy, "allow", "deny", "extend-cache", "async-cache")
-	r.notNegative("acl.policy_ttl", a.PolicyTTL)
-	r.notNegative("acl.role_ttl", a.RoleTTL)
-	r.notNegative("acl.token_ttl", a.TokenTTL)
 }

@@ -17,15 +17,15 @@ func TestAudit(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 	for hcl, want := range map[string]string{
-		`enabled = true`:                                                                "audit.enabled",
-		`sink "a" { type = "file" }`:                                                    "audit.sink.a.path",
-		`sink "a" { type = "kafka" }`:                                                   "must be file or syslog",
-		`sink "a" { type = "file" path = "x" mode = "9" }`:                              "audit.sink.a.mode",
-		`sink "a" { type = "file" path = "x" format = "xml" }`:                          "must be json",
-		`sink "a" { type = "file" path = "x" delivery_guarantee = "enforced" }`:         "must be best-effort",
-		`sink "a" { type = "file" path = "x" rotate_bytes = -1 }`:                       "audit.sink.a.rotate_bytes",
-		`sink "a" { type = "file" path = "x" size = 1 }`:                                "audit.sink.a.size",
-		`sink "a" { type = "file" path = "x" } sink "b" { type = "file" path = "./x" }`: "the same place",
+		`enabled = true`: "audit.enabled",
+		`enabled = true sink "a" { type = "file" }`:                                                    "audit.sink.a.path",
+		`enabled = true sink "a" { type = "kafka" }`:                                                   "must be file or syslog",
+		`enabled = true sink "a" { type = "file" path = "x" mode = "9" }`:                              "audit.sink.a.mode",
+		`enabled = true sink "a" { type = "file" path = "x" format = "xml" }`:                          "must be json",
+		`enabled = true sink "a" { type = "file" path = "x" delivery_guarantee = "enforced" }`:         "must be best-effort",
+		`enabled = true sink "a" { type = "file" path = "x" rotate_bytes = -1 }`:                       "audit.sink.a.rotate_bytes",
+		`enabled = true sink "a" { type = "file" path = "x" size = 1 }`:                                "audit.sink.a.size",
+		`enabled = true sink "a" { type = "file" path = "x" } sink "b" { type = "file" path = "./x" }`: "the same place",
 	} {
 		_, err := Load(Options{Fragments: []string{`data_dir = "/tmp/none" bind_addr = "127.0.0.1" audit { ` + hcl + ` }`}})
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -3,6 +3,7 @@ package config
 import (
 	"net/netip"
 	"os"
+	"slices"
 	"time"
 )
 
@@ -62,16 +63,8 @@ func (a *Auto) check(r *report, server bool) {
 	if a.Encrypt.TLS && server {
 		r.refuse("auto_encrypt.tls", "is for clients only: set auto_encrypt.allow_tls on servers")
 	}
-	for _, list := range []struct {
-		key   string
-		texts []string
-	}{{"auto_encrypt.ip_san", a.Encrypt.IPSAN}, {"auto_config.ip_sans", a.Config.IPSANs}} {
-		for _, text := range list.texts {
-			if _, err := netip.ParseAddr(text); err != nil {
-				r.refuse(list.key, "holds %q, which is not an IP address", text)
-			}
-		}
-	}
+	a.Encrypt.IPSAN = validIPs(r, "auto_encrypt.ip_san", a.Encrypt.IPSAN)
+	a.Config.IPSANs = validIPs(r, "auto_config.ip_sans", a.Config.IPSANs)
 	if a.Encrypt.AllowTLS && !server {
 		r.refuse("auto_encrypt.allow_tls", "is for servers only: set auto_encrypt.tls on clients")
 	}
@@ -88,6 +81,17 @@ func (a *Auto) check(r *report, server bool) {
 	if a.Config.Enabled && a.Encrypt.TLS {
 		r.refuse("auto_config.enabled", "cannot be used together with auto_encrypt.tls")
 	}
+}
+
+// validIPs drops the entries that are not IP addresses, with a warning.
+func validIPs(r *report, key string, texts []string) []string {
+	return slices.DeleteFunc(texts, func(text string) bool {
+		_, err := netip.ParseAddr(text)
+		if err != nil {
+			r.warnKey(key, "ignoring %q: not an IP address", text)
+		}
+		return err != nil
+	})
 }
 
 // IntroVariable is the environment variable whose JWT introduces the agent, rather than that of the configuration.

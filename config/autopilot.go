@@ -20,6 +20,4 @@ func defaultAutopilot() Autopilot {
 
 func (a *Autopilot) check(r *report) {
 	atLeast(r, "autopilot.max_trailing_logs", a.MaxTrailingLogs, 0)
-	r.notNegative("autopilot.last_contact_threshold", a.LastContact)
-	r.notNegative("autopilot.server_stabilization_time", a.Stabilization)
 }

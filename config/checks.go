@@ -19,20 +19,41 @@ type Checks struct {
 	AgentTLS       bool                         `config:"enable_agent_tls_for_checks" debug:"EnableAgentTLSForChecks"` // use the agent's certificate in checks over TLS
 }
 
-// ReadServices reads the services of configuration files and directories, for commands that register or deregister
-// them. Other keys may be there and are not checked. The error is that of Load.
-func ReadServices(paths []string) ([]*catalog.ServiceDefinition, error) {
+// ReadServices reads and validates the services in configuration files and directories. Other keys are parsed but not
+// validated. Errors are those of Load.
+func ReadServices(paths []string) (services []*catalog.ServiceDefinition, warnings []string, err error) {
+	return readServices(paths, func(r *report, c *Checks) {
+		checkDefinitions(r, c.Services, nil)
+		if len(r.problems) == 0 {
+			c.validate(r)
+		}
+	})
+}
+
+// ReadServiceIDs is ReadServices for deregistration: a service needs only an ID or a name.
+func ReadServiceIDs(paths []string) (services []*catalog.ServiceDefinition, warnings []string, err error) {
+	return readServices(paths, func(r *report, c *Checks) {
+		for i, s := range c.Services {
+			if s.ID = s.Identity(); s.ID == "" {
+				r.refuse(fmt.Sprintf("services[%d]", i), "a service needs an id or a name")
+			}
+		}
+		c.Services = lastByID(r, "services", c.Services)
+	})
+}
+
+func readServices(paths []string, check func(*report, *Checks)) ([]*catalog.ServiceDefinition, []string, error) {
 	l, d := &Loaded{Config: Default()}, newDecoder()
 	l.read(d, Options{Paths: paths})
 	if len(d.problems) > 0 {
-		return nil, d.problems
+		return nil, nil, d.problems
 	}
-	r := &report{origins: d.origins}
-	checkDefinitions(r, l.Config.Checks.Services, nil)
+	r, c := &report{origins: d.origins, warnings: l.Warnings}, &Checks{Services: l.Config.Checks.Services}
+	check(r, c)
 	if len(r.problems) > 0 {
-		return nil, Invalid{r.problems}
+		return nil, nil, Invalid{r.problems}
 	}
-	return l.Config.Checks.Services, nil
+	return c.Services, r.warnings, nil
 }
 
 func defaultChecks() Checks {
@@ -43,12 +64,12 @@ func (c *Checks) check(r *report) {
 	if c.OutputMaxSize < 1 {
 		r.refuse("check_output_max_size", "is %d, but must be 1 or more", c.OutputMaxSize)
 	}
-	r.notNegative("check_update_interval", c.UpdateInterval)
 	found := len(r.problems)
 	scripts := checkDefinitions(r, c.Services, c.Checks)
 	if len(r.problems) == found {
 		c.validate(r)
 	}
+	c.Services, c.Checks = lastByID(r, "services", c.Services), lastByID(r, "checks", c.Checks)
 	if scripts && !c.Scripts && !c.LocalScripts {
 		r.warn("there are script checks, but neither enable_local_script_checks nor enable_script_checks is true: an agent with them does not start")
 	}

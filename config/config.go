@@ -89,6 +89,7 @@ func (c *Config) develop() {
 
 // check refuses what cannot work, feature by feature, and completes what follows from other keys.
 func (c *Config) check(r *report) {
+	c.applyFallbacks(r)
 	c.Node.check(r)
 	c.Server.check(r, &c.Node)
 	c.Join.complete(r, c.Server.Server)
@@ -109,7 +110,7 @@ func (c *Config) check(r *report) {
 	c.Mesh.check(r)
 	c.Watches.check(r)
 	c.Backup.check(r)
-	c.Paid.Audit.check(r)
+	r.ifUsed(c.Paid.Audit.Enabled, "audit.enabled is false", c.Paid.Audit.check)
 	c.AtRest.check(r, c.Node.DataDir)
 	c.Federate.check(r, c)
 	c.Gossip.checkTransport(r, c)

@@ -2,9 +2,7 @@ package config
 
 import (
 	"fmt"
-	"slices"
 	"strings"
-	"time"
 
 	"lictor/catalog"
 )
@@ -14,14 +12,10 @@ type refusal func(key, format string, args ...any)
 
 // checkDefinitions checks and completes all services and checks of files, and says whether there is a script check.
 func checkDefinitions(r *report, services []*catalog.ServiceDefinition, checks []*catalog.CheckDefinition) (scripts bool) {
-	seen := map[string]string{}
 	for i, s := range services {
 		key := fmt.Sprintf("services[%d]", i)
+		normalizeService(r, key, s)
 		checkService(s, below(r, key))
-		if first, ok := seen[s.ID]; ok && s.ID != "" {
-			r.refuse(key, "has the id %q, which %s has already: give each its own id", s.ID, first)
-		}
-		seen[s.ID] = key
 		if s.Name != "" && (len(s.Name) > 63 || !onlyOf(s.Name, "-")) {
 			r.warn("the service name %q cannot be looked up by DNS: only letters, digits and dashes can, 63 at most", s.Name)
 		}
@@ -29,14 +23,10 @@ func checkDefinitions(r *report, services []*catalog.ServiceDefinition, checks [
 			scripts = scripts || isScript(c)
 		}
 	}
-	seen = map[string]string{}
 	for i, c := range checks {
 		key := fmt.Sprintf("checks[%d]", i)
+		normalizeCheck(r, key, c)
 		checkNodeCheck(c, below(r, key))
-		if first, ok := seen[c.ID]; ok && c.ID != "" {
-			r.refuse(key, "has the id %q, which %s has already: give each its own id", c.ID, first)
-		}
-		seen[c.ID] = key
 		scripts = scripts || isScript(c)
 	}
 	return scripts
@@ -55,7 +45,7 @@ func below(r *report, at string) refusal {
 func isScript(c *catalog.CheckDefinition) bool { return len(c.ScriptArgs) > 0 }
 
 // serviceKinds are the kinds of services; the empty one is an ordinary service.
-const serviceKinds = "typical connect-proxy mesh-gateway terminating-gateway ingress-gateway api-gateway"
+const serviceKinds = "connect-proxy mesh-gateway terminating-gateway ingress-gateway api-gateway"
 
 // checkService checks a service of a file and completes its id.
 func checkService(s *catalog.ServiceDefinition, refuse refusal) {
@@ -70,12 +60,6 @@ func checkService(s *catalog.ServiceDefinition, refuse refusal) {
 
 // checkServiceBody checks what also holds of a sidecar, which gets its name from its service.
 func checkServiceBody(s *catalog.ServiceDefinition, refuse refusal) {
-	if s.Kind != "" && !slices.Contains(strings.Fields(serviceKinds), s.Kind) {
-		refuse("kind", "is %q, but must be one of: %s", s.Kind, strings.Join(strings.Fields(serviceKinds), ", "))
-	}
-	if s.Port < 0 || s.Port > 65535 {
-		refuse("port", "is %d, but must be from 0 to 65535", s.Port)
-	}
 	if s.SocketPath != "" && (s.Port != 0 || s.Address != "") {
 		refuse("socket_path", "cannot be used together with address or port")
 	}
@@ -128,7 +112,7 @@ func checkConnect(s *catalog.ServiceDefinition, refuse refusal) {
 	switch {
 	case s.Connect.Native:
 		refuse(at, "cannot be used together with connect.native")
-	case s.Kind != "" && s.Kind != "typical":
+	case s.Kind != "":
 		refuse(at, "cannot be used in a service of kind %s", s.Kind)
 	case sidecar.Connect != nil && sidecar.Connect.SidecarService != nil:
 		refuse(at, "a sidecar cannot have a sidecar")
@@ -151,33 +135,22 @@ func checkNodeCheck(c *catalog.CheckDefinition, refuse refusal) {
 	checkCheck(c, refuse)
 }
 
-// checkCheck checks that a check is of exactly one kind, and has what the kind needs.
+// checkCheck checks that a check has a kind, and has what the kind needs.
 func checkCheck(c *catalog.CheckDefinition, refuse refusal) {
 	kinds := checkKinds(c)
 	switch {
 	case len(kinds) == 0:
 		refuse("", "a check needs one of: ttl, args, http, tcp, udp, grpc, h2ping, os_service, docker_container_id, alias_service, alias_node")
-	case len(kinds) > 1:
+	case len(kinds) > 1 && c.TTL != 0:
 		refuse("", "a check can be of one kind only, not of %s", strings.Join(kinds, " and "))
 	default:
 		checkTimes(c, kinds[0], refuse)
 	}
-	if c.DockerContainerID != "" && len(c.ScriptArgs) == 0 {
+	if c.DockerContainerID != "" && c.Type() == "" {
 		refuse("args", "must be set with docker_container_id")
 	}
-	if !slices.Contains([]string{"", catalog.Passing, catalog.Warning, catalog.Critical, catalog.Maintenance}, c.Status) {
-		refuse("status", "is %q, but must be one of: passing, warning, critical", c.Status)
-	}
-	for _, n := range []struct {
-		key   string
-		value int
-	}{
-		{"output_max_size", c.OutputMaxSize}, {"success_before_passing", c.SuccessBeforePassing},
-		{"failures_before_warning", c.FailuresBeforeWarning}, {"failures_before_critical", c.FailuresBeforeCritical},
-	} {
-		if n.value < 0 {
-			refuse(n.key, "is %d, but must be 0 or more", n.value)
-		}
+	if c.OutputMaxSize < 0 {
+		refuse("output_max_size", "is %d, but must be 0 or more", c.OutputMaxSize)
 	}
 	if c.FailuresBeforeCritical > 0 && c.FailuresBeforeWarning > c.FailuresBeforeCritical {
 		refuse("failures_before_warning", "is %d, but must not be more than failures_before_critical, which is %d",
@@ -217,11 +190,5 @@ func checkTimes(c *catalog.CheckDefinition, kind string, refuse refusal) {
 		if c.Interval <= 0 {
 			refuse("interval", "must be set, to more than 0s, in a check by %s", kind)
 		}
-	}
-	if c.Timeout < 0 {
-		refuse("timeout", "is %s, but must not be negative", c.Timeout)
-	}
-	if d := time.Duration(c.DeregisterCriticalServiceAfter); d < 0 {
-		refuse("deregister_critical_service_after", "is %s, but must not be negative", d)
 	}
 }

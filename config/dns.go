@@ -66,13 +66,10 @@ func (d *DNS) check(r *report) {
 func (c *DNSConfig) check(r *report) {
 	atLeast(r, "dns_config.a_record_limit", c.ARecordLimit, 0)
 	atLeast(r, "dns_config.udp_answer_limit", c.UDPAnswerLimit, 0)
-	r.notNegative("dns_config.max_stale", c.MaxStale)
-	r.notNegative("dns_config.node_ttl", c.NodeTTL)
-	r.notNegative("dns_config.cache_max_age", c.CacheMaxAge)
-	r.notNegative("dns_config.recursor_timeout", c.RecursorTimeout)
 	r.oneOf("dns_config.recursor_strategy", c.RecursorStrategy, "sequential", "random")
 	for name, ttl := range c.ServiceTTL {
-		r.notNegative("dns_config.service_ttl."+name, ttl)
+		clampNegative(r, "dns_config.service_ttl."+name, &ttl)
+		c.ServiceTTL[name] = ttl
 	}
 }
 

@@ -74,7 +74,7 @@ func (e *Endpoints) collide(r *report, server bool) {
 		key string
 		on  []Listen
 	}{
-		{"ports.http", e.HTTP}, {"ports.https", e.HTTPS}, {"ports.dns", e.DNS}, {"ports.grpc", e.GRPC}, {"ports.grpc_tls", e.GRPCTLS},
+		{"ports.http", e.HTTP}, {"ports.https", e.HTTPS}, {"ports.dns", e.DNS}, // nothing listens on the gRPC ports
 	}
 	for _, c := range clients {
 		for _, l := range c.on {

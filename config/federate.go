@@ -26,11 +26,9 @@ func (f *Federate) check(r *report, c *Config) {
 		f.Primary = c.Node.Datacenter
 	}
 	r.matches("primary_datacenter", f.Primary, `^[a-z0-9_-]{1,64}$`, "1 to 64 letters, digits, dashes and underscores")
-	atLeast(r, "retry_max_wan", f.RetryMax, 0)
-	r.positive("retry_interval_wan", f.RetryInterval)
-	r.positive("primary_gateways_interval", f.GatewaysInterval)
 	if len(f.RetryJoin) > 0 && !c.Server.Server {
-		r.refuse("retry_join_wan", "is for servers only: clients reach other datacenters through the servers of their own")
+		r.warnKey("retry_join_wan", "is ignored on a client: only servers join the WAN pool")
+		f.RetryJoin = nil
 	}
 	if len(f.RetryJoin) > 0 && c.Server.Server && c.Network.Ports.SerfWAN < 0 {
 		r.refuse("retry_join_wan", "needs ports.serf_wan, which is switched off")

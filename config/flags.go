@@ -42,6 +42,7 @@ func AgentFlags() []Flag {
 		{"bind", StringFlag, "bind_addr", "address for other agents to connect to"},
 		{"bootstrap", BoolFlag, "bootstrap", "start a cluster with this server alone"},
 		{"bootstrap-expect", IntFlag, "bootstrap_expect", "number of servers to wait for before the cluster starts"},
+		{"check_output_max_size", IntFlag, "check_output_max_size", "maximum size of a check's output, in bytes"},
 		{"client", StringFlag, "client_addr", "addresses of HTTP, DNS and gRPC, separated by spaces"},
 		{"config-dir", ListFlag, "", "directory of configuration files, *.hcl and *.json in the order of their names; may be repeated"},
 		{"config-file", ListFlag, "", "configuration file, or a directory of them; may be repeated"},

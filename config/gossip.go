@@ -62,8 +62,6 @@ func (g *Gossip) check(r *report) {
 	}
 	g.NetworksLAN = r.networks("serf_lan_allowed_cidrs", g.AllowedLAN)
 	g.NetworksWAN = r.networks("serf_wan_allowed_cidrs", g.AllowedWAN)
-	g.LAN.check(r, "gossip_lan")
-	g.WAN.check(r, "gossip_wan")
 	r.oneOf("gossip_wan.transport", g.WAN.Transport, gossip.Transports()...)
 }
 
@@ -73,13 +71,4 @@ func (g *Gossip) checkTransport(r *report, c *Config) {
 	if c.Server.Server && g.WAN.Transport == gossip.OverTLS.String() && (t.CertFile == "" || t.CAFile == "" && t.CAPath == "") {
 		r.refuse("gossip_wan.transport", "is tls, which needs tls.internal_rpc.ca_file or ca_path, cert_file and key_file")
 	}
-}
-
-func (t *Tuning) check(r *report, key string) {
-	atLeast(r, key+".gossip_nodes", t.GossipNodes, 0)
-	atLeast(r, key+".suspicion_mult", t.SuspicionMult, 1)
-	atLeast(r, key+".retransmit_mult", t.RetransmitMult, 1)
-	r.positive(key+".gossip_interval", t.GossipInterval)
-	r.positive(key+".probe_interval", t.ProbeInterval)
-	r.positive(key+".probe_timeout", t.ProbeTimeout)
 }

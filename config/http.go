@@ -33,10 +33,10 @@ func (h *HTTP) check(r *report) {
 			r.refuse("http_config.allowed_hosts", "holds %q, which is not a host name such as \"consul.example.com\" or \"*.example.com\", without a port", host)
 		}
 	}
-	atLeast(r, "http_config.max_header_bytes", h.Config.MaxHeaderBytes, 0)
 	for name, content := range h.Config.ResponseHeaders {
 		if strings.ContainsAny(name, " \t\r\n:") || name == "" || strings.ContainsAny(content, "\r\n") {
-			r.refuse("http_config.response_headers."+name, "is not a header that can be sent")
+			r.warnKey("http_config.response_headers", "ignoring %q: invalid header name or value", name)
+			delete(h.Config.ResponseHeaders, name)
 		}
 	}
 }

@@ -32,9 +32,6 @@ func (j *Join) complete(r *report, server bool) {
 	if !r.isSet("skip_leave_on_interrupt") {
 		j.SkipLeaveOnInt = server
 	}
-	atLeast(r, "retry_max", j.RetryMax, 0)
-	r.positive("retry_interval", j.RetryInterval)
-	r.notNegative("advertise_reconnect_timeout", j.AdvertiseTimeout)
 	checkReconnect(r, "reconnect_timeout", j.ReconnectTimeout)
 	j.RetryJoin = targets(r, "retry_join", j.RetryJoin)
 }
@@ -80,8 +77,7 @@ const shortReconnect = 8 * time.Hour
 
 // checkReconnect takes any time, and warns of one so short that failed members are gone before somebody has looked.
 func checkReconnect(r *report, key string, d time.Duration) {
-	r.positive(key, d)
-	if d > 0 && d < shortReconnect && r.isSet(key) {
+	if d < shortReconnect && r.isSet(key) {
 		r.warn("%s is %s: members that failed are forgotten so soon, with their services", key, d)
 	}
 }

@@ -41,12 +41,6 @@ func defaultLimits() Limits {
 }
 
 func (l *Limits) check(r *report) {
-	atLeast(r, "limits.http_max_conns_per_client", l.HTTPMaxConns, 0)
-	atLeast(r, "limits.rpc_max_conns_per_client", l.RPCMaxConns, 0)
-	atLeast(r, "limits.rpc_max_burst", l.RPCMaxBurst, 0)
-	r.notNegative("limits.https_handshake_timeout", l.HTTPSHandshake)
-	r.notNegative("limits.rpc_client_timeout", l.RPCClientTimeout)
-	r.notNegative("limits.rpc_handshake_timeout", l.RPCHandshake)
 	r.oneOf("limits.request_limits.mode", l.Requests.Mode, "disabled", "permissive", "enforcing")
 	if l.KVMaxValueSize > suggestedMax {
 		r.warn("limits.kv_max_value_size is above 1 MiB: large values delay the heartbeats of servers")

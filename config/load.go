@@ -12,6 +12,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"lictor/textfile"
 )
 
 // Options are the sources of a configuration.
@@ -124,7 +126,7 @@ func (l *Loaded) read(d *decoder, o Options) {
 		if len(o.Fragments) > 1 {
 			d.file = fmt.Sprintf("-hcl (number %d)", i+1)
 		}
-		l.apply(d, []byte(text), "hcl")
+		l.apply(d, []byte(strings.TrimPrefix(text, "\ufeff")), "hcl")
 	}
 	l.decode(d)
 }
@@ -144,9 +146,6 @@ func expandPath(path, format string) ([]string, *Problem) {
 		return nil, unreadable(path, err)
 	}
 	if !info.IsDir() {
-		if format == "" && formatOf(path) == "" {
-			return nil, &Problem{File: path, Text: "the name must end in .hcl or .json, or -config-format must be given"}
-		}
 		return []string{path}, nil
 	}
 	entries, err := os.ReadDir(path)
@@ -198,20 +197,20 @@ func formatOf(path string) string {
 
 func (l *Loaded) readFile(d *decoder, file, format string) {
 	d.file = file
-	text, err := os.ReadFile(file)
+	if format = cmp.Or(format, formatOf(file)); format == "" {
+		l.Warnings = append(l.Warnings, fmt.Sprintf("skipping file %s: the name must end in .hcl or .json, or -config-format must be given", file))
+		return
+	}
+	text, err := textfile.Read(file)
 	if err != nil {
 		d.newer = append(d.newer, part{file: file, problem: unreadable(file, err)})
 		return
-	}
-	if format == "" {
-		format = formatOf(file)
 	}
 	l.apply(d, text, format)
 }
 
 // apply parses one text and decodes it. An empty text is an empty configuration.
 func (l *Loaded) apply(d *decoder, text []byte, format string) {
-	text = bytes.TrimPrefix(text, []byte("\xef\xbb\xbf"))
 	if len(bytes.TrimSpace(text)) == 0 {
 		return
 	}

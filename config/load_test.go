@@ -258,7 +258,7 @@ func TestTextsOfFilesThatCannotBeRead(t *testing.T) {
 		{"no.json", "config: Open failed on no.json. open no.json: no such file or directory", "no.json: open: no such file or directory"},
 		{"bad.hcl", "failed to parse bad.hcl: ", "bad.hcl:1: "},
 	} {
-		_, err := ReadServices([]string{row.file})
+		_, _, err := ReadServices([]string{row.file})
 		checkError(t, row.file, err, row.want)
 		var ps Problems
 		if !errors.As(err, &ps) || !strings.HasPrefix(ps.Explain(), row.explained) {
@@ -269,11 +269,11 @@ func TestTextsOfFilesThatCannotBeRead(t *testing.T) {
 
 func TestReadServices(t *testing.T) {
 	dir := write(t, map[string]string{"two.hcl": "services { name = \"one\" port = 1 }\nservices { name = \"two\" id = \"2\" }\n", "none.json": "{}"})
-	all, err := ReadServices([]string{dir})
+	all, _, err := ReadServices([]string{dir})
 	if err != nil || len(all) != 2 || all[0].ID != "one" || all[1].ID != "2" {
 		t.Errorf("got %v, %v", all, err)
 	}
-	if _, err := ReadServices([]string{filepath.Join(dir, "none.json")}); err != nil {
+	if _, _, err := ReadServices([]string{filepath.Join(dir, "none.json")}); err != nil {
 		t.Error(err)
 	}
 }

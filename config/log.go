@@ -47,10 +47,13 @@ func (l *Log) check(r *report) {
 		r.refuse("log_level", "is %q, but must be one of: trace, debug, info, warn, error", l.Level)
 	}
 	l.Level = strings.ToUpper(l.Level)
-	r.positive("log_rotate_duration", l.RotateDuration)
-	atLeast(r, "log_rotate_bytes", l.RotateBytes, 0)
-	atLeast(r, "log_rotate_max_files", l.RotateMaxFiles, -1)
+	if l.RotateMaxFiles < -1 {
+		r.warnKey("log_rotate_max_files", "is %d: using -1, which keeps no rotated files", l.RotateMaxFiles)
+		l.RotateMaxFiles = -1
+	}
 	facilities := strings.Fields(`KERN USER MAIL DAEMON AUTH SYSLOG LPR NEWS UUCP CRON AUTHPRIV FTP
 		LOCAL0 LOCAL1 LOCAL2 LOCAL3 LOCAL4 LOCAL5 LOCAL6 LOCAL7`)
-	r.oneOf("syslog_facility", strings.ToUpper(l.Facility), facilities...)
+	r.ifUsed(l.Syslog, "enable_syslog is false", func(r *report) {
+		r.oneOf("syslog_facility", strings.ToUpper(l.Facility), facilities...)
+	})
 }

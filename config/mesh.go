@@ -60,8 +60,6 @@ func (m *Mesh) check(r *report) {
 	if m.Intentions != "" {
 		r.oneOf("default_intention_policy", m.Intentions, "allow", "deny")
 	}
-	r.notNegative("connect.test_ca_leaf_root_change_spread", m.Connect.TestSpread)
-	atLeast(r, "xds.update_max_per_second", m.XDS.UpdateRate, 0)
 	kinds := strings.Fields(entryKinds)
 	for i, entry := range m.ConfigEntries.Bootstrap {
 		var kind any

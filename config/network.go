@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"os/user"
 	"strconv"
+	"strings"
 )
 
 // Network is where this agent listens and what it tells others of its addresses. Addresses may be go-sockaddr
@@ -78,8 +79,13 @@ func (n *Network) complete(r *report, server bool) {
 	if server && !r.isSet("ports.grpc_tls") {
 		n.Ports.GRPCTLS = 8503
 	}
+	if !server && n.Ports.Server <= 0 {
+		n.Ports.Server = defaultNetwork().Ports.Server
+		r.warnKey("ports.server", "is ignored: a client does not listen on it")
+	}
 	n.Ports.check(r)
-	n.Sockets.check(r)
+	sockets := strings.Contains(n.Addresses.HTTP, "unix://") || strings.Contains(n.Addresses.HTTPS, "unix://")
+	r.ifUsed(sockets, "the agent listens on no Unix socket", n.Sockets.check)
 }
 
 func (p *Ports) check(r *report) {
@@ -92,7 +98,7 @@ func (p *Ports) check(r *report) {
 		name     string
 		min, max int
 	}{
-		{"sidecar", p.SidecarMin, p.SidecarMax}, {"expose", p.ExposeMin, p.ExposeMax}, {"proxy", p.ProxyMin, p.ProxyMax},
+		{"sidecar", p.SidecarMin, p.SidecarMax}, {"expose", p.ExposeMin, p.ExposeMax},
 	}
 	for _, port := range p.listeners() {
 		if *port.number > 65535 {
@@ -128,10 +134,10 @@ func (p *Ports) listeners() []listenerPort {
 func (s *Sockets) check(r *report) {
 	if s.Mode != "" {
 		mode, err := strconv.ParseUint(s.Mode, 8, 32)
-		if err != nil || mode > 0o777 {
+		if err != nil || mode > 0o7777 {
 			r.refuse("unix_sockets.mode", "is %q, but must be octal digits such as \"0660\"", s.Mode)
 		}
-		s.Permissions = fs.FileMode(mode)
+		s.Permissions = fs.FileMode(mode).Perm()
 	}
 	if _, err := strconv.Atoi(s.User); s.User != "" && err != nil {
 		if _, err := user.Lookup(s.User); err != nil {

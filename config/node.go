@@ -47,7 +47,8 @@ func (n *Node) check(r *report) {
 	n.checkName(r)
 	n.checkMeta(r)
 	if n.DataDir == "" && !n.DevMode {
-		r.refuse("data_dir", "must be set, except with -dev")
+		o := r.origin("data_dir") // scripts match Consul's text, so no "key:" precedes it
+		r.problems = append(r.problems, Problem{File: o.File, Line: o.Line, Text: "data_dir cannot be empty"})
 	}
 	if info, err := os.Stat(n.DataDir); n.DataDir != "" && err == nil && !info.IsDir() {
 		r.refuse("data_dir", "is %q, which is not a directory", n.DataDir)
@@ -76,7 +77,7 @@ func (n *Node) checkMeta(r *report) {
 			r.refuse(at, "the key %q must be of letters, digits, dashes and underscores", key)
 		case len(key) > maxMetaKey:
 			r.refuse(at, "the key is longer than %d characters", maxMetaKey)
-		case strings.HasPrefix(strings.ToLower(key), "consul-"):
+		case strings.HasPrefix(key, "consul-"):
 			r.refuse(at, "keys that start with \"consul-\" are reserved")
 		case len(content) > maxMetaValue:
 			r.refuse(at, "the value is longer than %d characters", maxMetaValue)

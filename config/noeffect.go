@@ -52,14 +52,7 @@ func notYet() []NoEffect {
 
 // noEffect finds what sources set, to other than its default, that does nothing yet.
 func (c *Config) noEffect(origins map[string]Origin, dev bool) []NoEffect {
-	defaults := Default()
-	if dev {
-		defaults.develop()
-	}
-	standard := map[string]any{}
-	walk(reflect.ValueOf(defaults).Elem(), "", func(key string, _ reflect.StructField, v reflect.Value) {
-		standard[key] = v.Interface()
-	})
+	standard := defaultValues(dev)
 	changed := map[string]bool{}
 	walk(reflect.ValueOf(c).Elem(), "", func(key string, _ reflect.StructField, v reflect.Value) {
 		port, closed := v.Interface().(int)

@@ -32,9 +32,5 @@ func defaultQueries() Queries {
 }
 
 func (q *Queries) check(r *report) {
-	r.positive("default_query_time", q.DefaultTime)
-	r.positive("max_query_time", q.MaxTime)
-	r.notNegative("discovery_max_stale", q.DiscoveryMaxStale)
-	r.notNegative("session_ttl_min", q.SessionTTLMin)
 	atLeast(r, "cache.entry_fetch_max_burst", q.Cache.MaxBurst, 0)
 }

@@ -66,21 +66,13 @@ func (c *Raft) check(r *report) {
 	if m := c.Performance.Multiplier; m < 1 || m > 10 {
 		r.refuse("performance.raft_multiplier", "is %d, but must be from 1 to 10", m)
 	}
-	r.notNegative("performance.leave_drain_time", c.Performance.LeaveDrainTime)
-	r.notNegative("performance.rpc_hold_timeout", c.Performance.RPCHoldTimeout)
-	r.notNegative("performance.grpc_keepalive_interval", c.Performance.KeepaliveInterval)
-	r.notNegative("performance.grpc_keepalive_timeout", c.Performance.KeepaliveTimeout)
 	if c.Protocol != 3 {
 		r.refuse("raft_protocol", "is %d, but only 3 is supported", c.Protocol)
 	}
-	atLeast(r, "raft_snapshot_threshold", c.SnapshotThreshold, 0)
-	atLeast(r, "raft_trailing_logs", c.TrailingLogs, 0)
-	r.positive("raft_snapshot_interval", c.SnapshotInterval)
 	if c.LogStore.Backend == "default" {
 		c.LogStore.Backend = "wal"
 	}
 	r.oneOf("raft_logstore.backend", c.LogStore.Backend, "wal", "boltdb")
-	r.notNegative("raft_logstore.verification.interval", c.LogStore.Verification.Interval)
 	if mb := c.LogStore.WAL.SegmentSizeMB; mb < 1 || mb > 1024 {
 		r.refuse("raft_logstore.wal.segment_size_mb", "is %d, but must be from 1 to 1024", mb)
 	}

@@ -1,6 +1,9 @@
 package config
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // A rename is an older or shorter spelling of a key.
 type rename struct {
@@ -95,6 +98,11 @@ func modernize(root *value) (older *value, warnings []string) {
 	for _, name := range dropped() {
 		if len(root.lift(name)) > 0 {
 			warnings = append(warnings, fmt.Sprintf("'%s' is deprecated and has no effect: remove it", name))
+		}
+	}
+	for i, f := range root.fields { // definitions stay in file order, because the last one with an ID wins
+		if name := strings.ToLower(f.name); name == "service" || name == "check" {
+			root.fields[i].name = name + "s"
 		}
 	}
 	for _, row := range renames() {

@@ -39,6 +39,25 @@ func (r *report) warn(format string, args ...any) {
 	r.warnings = append(r.warnings, fmt.Sprintf(format, args...))
 }
 
+// warnKey adds a warning that names the key, and the file and line that set it.
+func (r *report) warnKey(key, format string, args ...any) {
+	o := r.origin(key)
+	r.warn("%s", Problem{File: o.File, Line: o.Line, Key: key, Text: fmt.Sprintf(format, args...)})
+}
+
+// ifUsed runs check. If the settings it checks are not used, its errors become warnings that give the reason.
+func (r *report) ifUsed(used bool, reason string, check func(*report)) {
+	before := len(r.problems)
+	check(r)
+	if used {
+		return
+	}
+	for _, p := range r.problems[before:] {
+		r.warn("%s (ignored: %s)", p, reason)
+	}
+	r.problems = r.problems[:before]
+}
+
 func (r *report) origin(key string) Origin {
 	for key != "" {
 		if o, ok := r.origins[key]; ok {
@@ -53,20 +72,6 @@ func (r *report) origin(key string) Origin {
 func atLeast[T int | int64 | uint | uint64 | float64](r *report, key string, v, limit T) {
 	if v < limit {
 		r.refuse(key, "is %v, but must be %v or more", v, limit)
-	}
-}
-
-// positive refuses a duration that is negative or zero.
-func (r *report) positive(key string, d time.Duration) {
-	if d <= 0 {
-		r.refuse(key, "is %s, but must be more than 0s", d)
-	}
-}
-
-// notNegative refuses a negative duration.
-func (r *report) notNegative(key string, d time.Duration) {
-	if d < 0 {
-		r.refuse(key, "is %s, but must not be negative", d)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -22,7 +23,7 @@ func (s *resolver) resolve(n *Network, server bool) {
 	before := len(s.report.problems)
 	e := &n.Endpoints
 	e.Bind = s.one("bind_addr", &n.Bind)
-	e.Client = s.several("client_addr", &n.Client)
+	e.Client = s.clientAddrs(&n.Client)
 	if e.Bind.IsValid() {
 		s.advertise(n)
 	}
@@ -47,6 +48,19 @@ func (s *resolver) resolve(n *Network, server bool) {
 	e.assemble(&n.Ports, server)
 	e.tag(n)
 	e.collide(s.report, server)
+}
+
+// clientAddrs resolves client_addr, which may yield no address.
+func (s *resolver) clientAddrs(text *string) []netip.Addr {
+	out, err := *text, error(nil)
+	if strings.Contains(out, "{{") {
+		out, err = template.Parse(out)
+	}
+	if err == nil && strings.TrimSpace(out) == "" {
+		s.report.warnKey("client_addr", "yields no address: HTTP and DNS listen only where the addresses block says")
+		return nil
+	}
+	return s.several("client_addr", text)
 }
 
 // advertise finds the addresses that others are told.
@@ -212,7 +226,10 @@ func (s *resolver) listens(key string, text *string, port int, client []netip.Ad
 		return all
 	}
 	for _, addr := range addrs {
-		all = append(all, Listen{Network: "tcp", Address: net.JoinHostPort(addr.String(), strconv.Itoa(port))})
+		l := Listen{Network: "tcp", Address: net.JoinHostPort(addr.String(), strconv.Itoa(port))}
+		if !slices.Contains(all, l) {
+			all = append(all, l)
+		}
 	}
 	return all
 }

@@ -27,7 +27,8 @@ func (s *Server) check(r *report, n *Node) {
 		s.checkExpect(r, n)
 	}
 	if s.ReadReplica && !s.Server {
-		r.refuse("read_replica", "needs server = true")
+		r.warnKey("read_replica", "is ignored on a client")
+		s.ReadReplica = false
 	}
 	if s.Protocol < 2 || s.Protocol > 3 {
 		r.refuse("protocol", "is %d, but must be 2 or 3", s.Protocol)

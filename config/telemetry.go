@@ -42,16 +42,20 @@ func (t *Telemetry) check(r *report) {
 		}
 		return false
 	})
-	r.notNegative("telemetry.prometheus_retention_time", t.PrometheusRetain)
-	for key, address := range map[string]string{
-		"telemetry.statsd_address": t.StatsdAddr, "telemetry.statsite_address": t.StatsiteAddr,
-		"telemetry.dogstatsd_addr": strings.TrimPrefix(t.DogstatsdAddr, "unix://"),
-	} {
-		if address == "" || strings.HasPrefix(address, "/") {
-			continue
-		}
-		if _, _, err := net.SplitHostPort(address); err != nil {
-			r.refuse(key, "is %q, but must be host:port", address)
-		}
+	checkSink(r, "telemetry.statsd_address", &t.StatsdAddr)
+	checkSink(r, "telemetry.statsite_address", &t.StatsiteAddr)
+	if !strings.HasPrefix(t.DogstatsdAddr, "unix://") {
+		checkSink(r, "telemetry.dogstatsd_addr", &t.DogstatsdAddr)
+	}
+}
+
+// checkSink disables a metrics sink whose address is malformed, with a warning.
+func checkSink(r *report, key string, address *string) {
+	if *address == "" || strings.HasPrefix(*address, "/") {
+		return
+	}
+	if _, _, err := net.SplitHostPort(*address); err != nil {
+		r.warnKey(key, "is %q, not host:port: no metrics are sent to it", *address)
+		*address = ""
 	}
 }

@@ -1,6 +1,8 @@
 package config
 
 import (
+	"cmp"
+	"crypto/tls"
 	"reflect"
 	"slices"
 	"strings"
@@ -44,9 +46,20 @@ func (t *TLS) check(r *report, auto bool) {
 		if i > 0 {
 			inherit(r, p.key, p.to, &t.Defaults)
 		}
+		if p.to.MinVersion == "" {
+			p.to.MinVersion = cmp.Or(t.Defaults.MinVersion, defaultTLS().Defaults.MinVersion)
+			r.warnKey(p.key+".tls_min_version", "is empty: using %s", p.to.MinVersion)
+		}
 		p.to.check(r, p.key)
-		if i > 0 && !auto {
-			p.to.needs(r, p.key)
+		if i == 0 {
+			continue // a protocol may supply the files that the defaults lack
+		}
+		if (p.to.CertFile == "") != (p.to.KeyFile == "") {
+			r.warnKey(p.key, "no certificate is loaded: cert_file and key_file must be set together")
+			p.to.CertFile, p.to.KeyFile = "", ""
+		}
+		if !auto {
+			r.ifUsed(p.to != &t.GRPC, "there is no gRPC listener", func(r *report) { p.to.needs(r, p.key) })
 		}
 	}
 	if rpc := &t.InternalRPC; rpc.VerifyName {
@@ -89,14 +102,25 @@ func (p *TLSProtocol) check(r *report, key string) {
 	if p.MinVersion != "TLS_AUTO" && r.isSet(key+".tls_min_version") {
 		r.oneOf(key+".tls_min_version", p.MinVersion, versions...)
 	}
+	p.dropInsecureSuites(r, key+".tls_cipher_suites")
 	set := r.isSet(key + ".tls_cipher_suites")
 	if _, err := certs.Suites(p.CipherSuites); set && err != nil {
 		r.refuse(key+".tls_cipher_suites", "%s", err)
 	}
 	if p.MinVersion == "TLSv1_3" && p.CipherSuites != "" && (set || r.isSet(key+".tls_min_version")) {
-		r.refuse(key+".tls_cipher_suites", "cannot be used together with tls_min_version TLSv1_3, whose suites are not for choosing")
+		r.warnKey(key+".tls_cipher_suites", "is ignored with tls_min_version TLSv1_3, whose cipher suites are fixed")
 	}
-	if (p.CertFile == "") != (p.KeyFile == "") && (r.isSet(key+".cert_file") || r.isSet(key+".key_file")) {
-		r.refuse(key+".cert_file", "cert_file and key_file must be set together")
-	}
+}
+
+// dropInsecureSuites removes cipher suites with known weaknesses, with a warning. If none remains, the defaults apply.
+func (p *TLSProtocol) dropInsecureSuites(r *report, key string) {
+	names := slices.DeleteFunc(strings.Split(p.CipherSuites, ","), func(name string) bool {
+		name = strings.TrimSpace(name)
+		insecure := slices.ContainsFunc(tls.InsecureCipherSuites(), func(s *tls.CipherSuite) bool { return s.Name == name })
+		if insecure {
+			r.warnKey(key, "ignoring insecure cipher suite %s", name)
+		}
+		return insecure
+	})
+	p.CipherSuites = strings.Join(names, ",")
 }

@@ -48,7 +48,7 @@ func (u *UI) check(r *report) {
 		r.refuse("ui_config.dir", "cannot be used together with ui_config.enabled")
 	}
 	if u.Provider != "" {
-		r.matches("ui_config.metrics_provider", u.Provider, `^[a-z][a-z0-9_-]*$`, "lower-case letters, digits, dashes and underscores")
+		r.matches("ui_config.metrics_provider", u.Provider, `^[a-z0-9_-]+$`, "lower-case letters, digits, dashes and underscores")
 	}
 	var options map[string]any
 	if u.ProviderJSON != "" && json.Unmarshal([]byte(u.ProviderJSON), &options) != nil {
@@ -58,8 +58,8 @@ func (u *UI) check(r *report) {
 		r.refuse("ui_config.metrics_proxy.base_url", "is %q, but must be a URL with http or https", u.Proxy.BaseURL)
 	}
 	for _, p := range u.Proxy.Allowlist {
-		if !path.IsAbs(p) || path.Clean(p) != p {
-			r.refuse("ui_config.metrics_proxy.path_allowlist", "holds %q, which is not a clean absolute path", p)
+		if !path.IsAbs(p) {
+			r.refuse("ui_config.metrics_proxy.path_allowlist", "holds %q, which is not an absolute path", p)
 		}
 	}
 	for name, link := range u.DashboardURLs {

@@ -13,8 +13,13 @@ type Watches struct {
 
 func (w *Watches) check(r *report) {
 	for i, parameters := range w.List {
-		if _, err := watch.Parse(parameters); err != nil {
-			r.refuse(fmt.Sprintf("watches[%d]", i), "%s", err)
+		key := fmt.Sprintf("watches[%d]", i)
+		d, err := watch.Parse(parameters)
+		if err != nil {
+			r.refuse(key, "%s", err)
+		}
+		for _, warning := range d.Warnings {
+			r.warnKey(key, "%s", warning)
 		}
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"lictor/internal/keypath"
 )
 
 // A Definition is a watch of a configuration: what to follow, as whom, and what to do for each change.
@@ -18,6 +20,7 @@ type Definition struct {
 	Token      string
 	Stale      bool
 	Handler    Handler
+	Warnings   []string // mistakes that Parse tolerated
 }
 
 // DefaultTimeout is how long an HTTP handler may take that says nothing else.
@@ -50,13 +53,28 @@ func Parse(parameters map[string]any) (Definition, error) {
 	if d.Type != "" && !slices.Contains(Types(), d.Type) {
 		p.err = fmt.Errorf("Unsupported watch type: %s; allowed are %s", d.Type, strings.Join(Types(), ", "))
 	}
+	if !slices.Contains([]string{"", "any", "passing", "warning", "critical"}, d.State) {
+		p.warn("state %q matches no check: use any, passing, warning or critical", d.State)
+	}
+	for _, key := range []*string{&d.Key, &d.Prefix} {
+		if clean := keypath.Clean(*key); clean != "" && clean != strings.TrimPrefix(*key, "/") {
+			p.warn("watching %q instead of %q", clean, *key)
+			*key = clean
+		}
+	}
+	d.Warnings = p.warnings
 	return d, p.err
 }
 
 // A reader takes parameters one by one, and keeps the first error.
 type reader struct {
-	left map[string]any
-	err  error
+	left     map[string]any
+	err      error
+	warnings []string
+}
+
+func (p *reader) warn(format string, args ...any) {
+	p.warnings = append(p.warnings, fmt.Sprintf(format, args...))
 }
 
 func (p *reader) refuse(format string, args ...any) {
@@ -152,27 +170,35 @@ func (p *reader) http(settings any) Handler {
 		p.refuse("Failed to parse 'http_handler_config': %w", err)
 		return h
 	}
-	inner := &reader{left: maps.Clone(table)}
+	inner := &reader{left: map[string]any{}}
+	for _, name := range slices.Sorted(maps.Keys(table)) {
+		inner.left[strings.ToLower(name)] = table[name]
+	}
 	var timeout string
 	inner.text("path", &h.URL)
 	inner.text("method", &h.Method)
 	inner.text("timeout", &timeout)
 	inner.flag("tls_skip_verify", &h.SkipVerify)
 	h.Header = inner.header()
-	for name := range inner.left {
-		inner.refuse("it has no %s; allowed are path, method, timeout, header and tls_skip_verify", name)
+	for _, name := range slices.Sorted(maps.Keys(inner.left)) {
+		p.warn("http_handler_config: ignoring unknown key %s; allowed are path, method, timeout, header and tls_skip_verify", name)
 	}
 	if timeout != "" {
-		if h.Timeout, err = time.ParseDuration(timeout); err != nil || h.Timeout <= 0 {
+		if h.Timeout, err = time.ParseDuration(timeout); err != nil {
 			inner.refuse("Failed to parse timeout: %q must be a duration such as \"10s\"", timeout)
 		}
 	}
+	if h.Timeout <= 0 {
+		p.warn("http_handler_config: timeout is %s: using %s", h.Timeout, DefaultTimeout)
+		h.Timeout = DefaultTimeout
+	}
 	inner.checkURL(h.URL)
+	p.warnings = append(p.warnings, inner.warnings...)
 	if h.Method == "" {
 		h.Method = http.MethodPost
 	}
 	if _, err := http.NewRequest(h.Method, "http://x", nil); err != nil {
-		inner.refuse("method %q is not one of HTTP", h.Method)
+		p.warn("http_handler_config: invalid method %q: the handler will fail", h.Method)
 	}
 	if inner.err != nil {
 		p.refuse("Failed to parse 'http_handler_config': %w", inner.err)
@@ -187,7 +213,7 @@ func (p *reader) checkURL(address string) {
 	}
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		p.refuse("path %q must be a URL with http or https", address)
+		p.warn("http_handler_config: path is not an http or https URL: the handler will fail")
 	}
 }
 

@@ -47,10 +47,10 @@ func kinds() map[string]kind {
 	}
 	return map[string]kind{
 		"key": {needs: "key", shape: func() shape { return onePair }, absent: true,
-			question: func(q Query) Question { return Question{Path: "/v1/kv/", Name: q.Key} }},
+			question: func(q Query) Question { return Question{Path: "/v1/kv/", Name: strings.TrimPrefix(q.Key, "/")} }},
 		"keyprefix": {needs: "prefix", shape: func() shape { return allPairs }, absent: true,
 			question: func(q Query) Question {
-				return Question{Path: "/v1/kv/", Name: q.Prefix, Query: url.Values{"recurse": {""}}}
+				return Question{Path: "/v1/kv/", Name: strings.TrimPrefix(q.Prefix, "/"), Query: url.Values{"recurse": {""}}}
 			}},
 		"services":      {takes: "filter", shape: whole, question: at("/v1/catalog/services")},
 		"nodes":         {takes: "filter", shape: whole, question: at("/v1/catalog/nodes")},
@@ -123,9 +123,6 @@ func (q Query) kind() (kind, error) {
 	}
 	if q.Service != "" && q.State != "" {
 		return k, errors.New("Cannot specify service and state")
-	}
-	if q.State != "" && !slices.Contains([]string{"any", "passing", "warning", "critical"}, q.State) {
-		return k, fmt.Errorf("Invalid state %q: a check is passing, warning or critical, and any stands for all", q.State)
 	}
 	return k, nil
 }
