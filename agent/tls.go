@@ -24,6 +24,12 @@ func certsConfig(c *config.Config) certs.Config {
 	return out
 }
 
+// CheckCertificates reads the certificates and keys that c names, and returns the error that an agent would fail to start with.
+func CheckCertificates(c *config.Config) error {
+	_, err := certs.Open(certsConfig(c))
+	return err
+}
+
 // openTLS reads the certificates.
 func (a *Agent) openTLS() error {
 	if a.certs == nil {

@@ -77,9 +77,7 @@ func newAutopilotSetConfig(fs *flag.FlagSet, c *console) runFunc {
 	fs.Var(span(&change.stabilization), "server-stabilization-time", "How long a server must be healthy before it may vote, a `duration`.")
 	fs.Var(text(&change.version), "upgrade-version-tag", "The node metadata `key` that holds a server's version for upgrades.")
 	return func(ctx context.Context, args []string) error {
-		if err := noArguments(args); err != nil {
-			return err
-		}
+		c.ignoreArguments(args)
 		cl, err := cn.client()
 		if err != nil {
 			return err

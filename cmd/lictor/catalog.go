@@ -12,8 +12,8 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// noArguments refuses what follows the flags of a command that takes nothing else. Commands that only read pass it over instead, as
-// Consul does, but for those that refuse it there, too.
+// noArguments refuses what follows the flags of a command that takes nothing else. Where Consul tolerates
+// such arguments, use ignoreArguments or ignoreNonFlags.
 func noArguments(args []string) error {
 	if len(args) > 0 {
 		return failf("Too many arguments (expected 0, got %d)", len(args))

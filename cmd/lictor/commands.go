@@ -8,7 +8,7 @@ func commands() []command {
 		{name: "agent", args: "[flags]", about: "Run an agent, as a server or as a client of the servers. It runs until it is told to leave or stop.",
 			example: "lictor agent -dev", new: newAgentCommand, daemon: true},
 		{name: "version", args: "[flags]", about: "Print the version.", example: "lictor version -format=json", new: newVersion},
-		{name: "validate", args: "[flags] FILE-OR-DIRECTORY...", about: "Check configuration files as the agent would read them. Nothing is started.",
+		{name: "validate", args: "[flags] FILE-OR-DIRECTORY...", about: "Check configuration files as the agent would read them. The certificates and keys that they name are read, too. Nothing is started.",
 			example: "lictor validate /etc/lictor.d", new: newValidate, files: true},
 		{name: "info", args: "[flags]", about: "Print figures about the running agent.", example: "lictor info", new: newInfo},
 

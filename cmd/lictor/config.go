@@ -6,14 +6,13 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
-	"os"
 
 	"lictor/cmd/lictor/client"
 	"lictor/configentry"
 	"lictor/hcltext"
+	"lictor/textfile"
 )
 
 // entryName are the flags that name a configuration entry.
@@ -138,13 +137,13 @@ func (c *console) readEntry(file string) (*configentry.Entry, error) {
 // content is what a file holds, or standard input if its name is -.
 func (c *console) content(file string) (string, error) {
 	if file == "-" {
-		text, err := io.ReadAll(c.in)
+		text, err := textfile.ReadAll(c.in)
 		if err != nil {
 			return "", fmt.Errorf("Failed to read stdin: %w", err)
 		}
 		return string(text), nil
 	}
-	text, err := os.ReadFile(file)
+	text, err := textfile.Read(file)
 	if err != nil {
 		return "", fmt.Errorf("Failed to read file: %w", err)
 	}
@@ -177,7 +176,7 @@ func newConfigWrite(fs *flag.FlagSet, c *console) runFunc {
 		case err != nil:
 			return failf("Error writing config entry %s/%s: %w", e.Kind, e.Name, err)
 		case !done:
-			return failf("Config entry not updated: %s/%s has another index than %d", e.Kind, e.Name, f.index)
+			return failf("Config entry not updated: %s/%s", e.Kind, e.Name)
 		}
 		c.printf("Config entry written: %s/%s\n", e.Kind, e.Name)
 		return nil
@@ -192,7 +191,7 @@ func newConfigDelete(fs *flag.FlagSet, c *console) runFunc {
 	f.flags(fs)
 	file := fs.String("filename", "", "Delete the entry that this `file` describes.")
 	return func(ctx context.Context, args []string) error {
-		if err := noArguments(args); err != nil {
+		if err := c.ignoreNonFlags(args); err != nil {
 			return err
 		}
 		if *file != "" {
@@ -221,7 +220,7 @@ func newConfigDelete(fs *flag.FlagSet, c *console) runFunc {
 		case err != nil:
 			return failf("Error deleting config entry %s/%s: %w", e.kind, e.name, err)
 		case answer == false:
-			return failf("Config entry not deleted: %s/%s has another index than %d", e.kind, e.name, f.index)
+			return failf("Config entry not deleted: %s/%s", e.kind, e.name)
 		}
 		c.printf("Config entry deleted: %s/%s\n", e.kind, e.name)
 		return nil

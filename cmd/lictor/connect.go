@@ -28,7 +28,7 @@ func newConnectCASetConfig(fs *flag.FlagSet, c *console) runFunc {
 	file := fs.String("config-file", "", "The `file` with the settings, in JSON or HCL: Provider and Config.")
 	force := fs.Bool("force-without-cross-signing", false, "Accepted for Consul's sake: the built-in authority can always sign across.")
 	return func(ctx context.Context, args []string) error {
-		if err := noArguments(args); err != nil {
+		if err := c.ignoreNonFlags(args); err != nil {
 			return err
 		}
 		if *file == "" {

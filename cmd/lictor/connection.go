@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 
 	"lictor/cmd/lictor/client"
+	"lictor/textfile"
 )
 
 // A connection holds the client flags of one command line. What a flag leaves open, or sets to "", comes from the environment.
@@ -24,6 +24,7 @@ type connection struct {
 	serverName string
 	datacenter string
 	namespace  string
+	partition  string
 	stale      bool
 }
 
@@ -41,6 +42,7 @@ func (c *console) clientFlags(fs *flag.FlagSet) *connection {
 	fs.StringVar(&cn.serverName, "tls-server-name", "", "The `name` to expect in the agent's certificate. Environment: CONSUL_TLS_SERVER_NAME.")
 	fs.StringVar(&cn.datacenter, "datacenter", "", "The `datacenter` to ask. Default: the agent's own.")
 	fs.StringVar(&cn.namespace, "namespace", "", "Sent on as it is, for compatibility; there are no namespaces. Environment: CONSUL_NAMESPACE.")
+	fs.StringVar(&cn.partition, "partition", "", "The admin `partition`, for compatibility. Only the default partition exists.")
 	fs.BoolVar(&cn.stale, "stale", false, "Let any server answer, not only the leader: quicker, and possibly a little out of date.")
 	return cn
 }
@@ -56,6 +58,7 @@ func (cn *connection) client() (*client.Client, error) {
 		Address:    cmp.Or(cn.addr, env("CONSUL_HTTP_ADDR")),
 		Token:      token,
 		Namespace:  cmp.Or(cn.namespace, env("CONSUL_NAMESPACE")),
+		Partition:  cn.partition,
 		Datacenter: cn.datacenter,
 		Stale:      cn.stale,
 		TLS: client.TLS{
@@ -68,14 +71,8 @@ func (cn *connection) client() (*client.Client, error) {
 		Hint: cn.hint(),
 	}
 	config.User, config.Password, _ = strings.Cut(env("CONSUL_HTTP_AUTH"), ":")
-	if config.Secure, err = boolean(env, "CONSUL_HTTP_SSL", false); err != nil {
-		return nil, err
-	}
-	verify, err := boolean(env, "CONSUL_HTTP_SSL_VERIFY", true)
-	if err != nil {
-		return nil, err
-	}
-	config.TLS.SkipVerify = !verify
+	config.Secure = cn.console.boolEnv("CONSUL_HTTP_SSL", false)
+	config.TLS.SkipVerify = !cn.console.boolEnv("CONSUL_HTTP_SSL_VERIFY", true)
 	cl, err := client.New(config)
 	if err != nil {
 		return nil, failf("Error connecting to Consul agent: %w", err)
@@ -93,7 +90,7 @@ func (cn *connection) secret() (string, error) {
 	if file == "" {
 		return token, nil
 	}
-	content, err := os.ReadFile(file)
+	content, err := textfile.Read(file)
 	if err != nil {
 		return "", failf("Error connecting to Consul agent: Error loading token file %s : %w", file, err)
 	}
@@ -112,14 +109,17 @@ func (cn *connection) hint() string {
 	}
 }
 
-func boolean(env func(string) string, name string, fallback bool) (bool, error) {
-	text := env(name)
+// boolEnv reads a boolean environment variable. An invalid value counts as unset, with a warning, so that a typo never
+// disables certificate verification.
+func (c *console) boolEnv(name string, fallback bool) bool {
+	text := c.getenv(name)
 	if text == "" {
-		return fallback, nil
+		return fallback
 	}
 	v, err := strconv.ParseBool(text)
 	if err != nil {
-		return false, fmt.Errorf("%s is %q: it must be true or false", name, text)
+		c.warnf("Warning: %s is %q, not true or false: using %t\n", name, text, fallback)
+		return fallback
 	}
-	return v, nil
+	return v
 }

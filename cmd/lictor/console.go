@@ -27,6 +27,12 @@ func (c *console) printf(format string, args ...any) { fmt.Fprintf(c.out, format
 
 func (c *console) warnf(format string, args ...any) { fmt.Fprintf(c.err, format, args...) }
 
+func (c *console) warnAll(warnings []string) {
+	for _, warning := range warnings {
+		c.warnf("%s\n", warning)
+	}
+}
+
 // columns prints rows with their cells aligned.
 func (c *console) columns(rows [][]string) { writeColumns(c.out, rows, "") }
 

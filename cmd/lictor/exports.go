@@ -24,7 +24,7 @@ func newServicesExport(fs *flag.FlagSet, c *console) runFunc {
 	peers := fs.String("consumer-peers", "", "The `peers` that may call it, with commas between them.")
 	partitions := fs.String("consumer-partitions", "", "Refused: there are no `partitions`.")
 	return func(ctx context.Context, args []string) error {
-		if err := noArguments(args); err != nil {
+		if err := c.ignoreNonFlags(args); err != nil {
 			return err
 		}
 		consumers := strings.FieldsFunc(*peers, func(r rune) bool { return r == ',' || r == ' ' })

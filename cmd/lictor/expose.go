@@ -26,7 +26,7 @@ func newConnectExpose(fs *flag.FlagSet, c *console) runFunc {
 	fs.StringVar(&x.protocol, "protocol", "tcp", "What is spoken there: tcp, http, http2 or grpc.")
 	fs.Var(&x.hosts, "host", "A further `name` by which clients call the service. May be given several times.")
 	return func(ctx context.Context, args []string) error {
-		if err := noArguments(args); err != nil {
+		if err := c.ignoreNonFlags(args); err != nil {
 			return err
 		}
 		switch {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -18,10 +19,62 @@ func parse(fs *flag.FlagSet, args []string) ([]string, error) {
 	fs.SetOutput(io.Discard)
 	fs.Usage = func() {}
 	err := fs.Parse(args)
+	for err == nil && takeBoolWord(fs, args) {
+		args = fs.Args()[1:]
+		err = fs.Parse(args)
+	}
 	if err != nil && !errors.Is(err, flag.ErrHelp) {
 		return nil, usagef("%s", err)
 	}
 	return fs.Args(), err
+}
+
+// A boolWord is a boolean flag whose value may also be the next argument: -name, -name=true or -name true. Empty means false.
+type boolWord bool
+
+func (b *boolWord) String() string { return strconv.FormatBool(bool(*b)) }
+
+func (b *boolWord) IsBoolFlag() bool { return true }
+
+func (b *boolWord) Set(s string) error {
+	v, err := strconv.ParseBool(cmp.Or(s, "false"))
+	if err == nil {
+		*b = boolWord(v)
+	}
+	return err
+}
+
+// takeBoolWord reports whether parsing args stopped at the value of a boolWord flag, and sets the flag if so.
+func takeBoolWord(fs *flag.FlagSet, args []string) bool {
+	last := len(args) - fs.NArg() - 1
+	if fs.NArg() == 0 || last < 0 || !strings.HasPrefix(args[last], "-") {
+		return false
+	}
+	f := fs.Lookup(strings.TrimLeft(args[last], "-"))
+	if f == nil {
+		return false
+	}
+	b, ok := f.Value.(*boolWord)
+	return ok && b.Set(fs.Arg(0)) == nil
+}
+
+// ignoreArguments warns about arguments that a command does not use. Consul ignores them silently.
+func (c *console) ignoreArguments(args []string) {
+	if len(args) > 0 { // not echoed: they may include a token
+		c.warnf("Warning: ignoring %d argument(s) after the flags; write boolean flags as -name=false and quote values with spaces\n", len(args))
+	}
+}
+
+// ignoreNonFlags is ignoreArguments for commands that delete data or grant access. It refuses to skip a flag, such as
+// -cas or -datacenter, that follows a stray argument.
+func (c *console) ignoreNonFlags(args []string) error {
+	for _, arg := range args {
+		if name, _, _ := strings.Cut(arg, "="); strings.HasPrefix(name, "-") {
+			return failf("Too many arguments (expected 0, got %d): %s follows an argument and would be ignored", len(args), name)
+		}
+	}
+	c.ignoreArguments(args)
+	return nil
 }
 
 // An optional value knows whether it was given.

@@ -44,7 +44,7 @@ func newKeyring(fs *flag.FlagSet, c *console) runFunc {
 	fs.BoolVar(&o.localOnly, "local-only", false, "With -list: ask this datacenter only, and not the pool of all servers.")
 	fs.IntVar(&o.relayFactor, "relay-factor", 0, "Ask this `number` of other members, 0 to 5, to pass answers on.")
 	return func(ctx context.Context, args []string) error {
-		if err := o.check(args); err != nil {
+		if err := cmp.Or(c.ignoreNonFlags(args), o.check()); err != nil {
 			return err
 		}
 		cl, err := cn.client()
@@ -58,10 +58,7 @@ func newKeyring(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-func (o keyringOptions) check(args []string) error {
-	if err := noArguments(args); err != nil {
-		return err
-	}
+func (o keyringOptions) check() error {
 	actions := 0
 	for _, chosen := range []bool{o.install != "", o.use != "", o.remove != "", o.list, o.listPrimary} {
 		if chosen {

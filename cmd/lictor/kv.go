@@ -35,6 +35,9 @@ func newKVGet(fs *flag.FlagSet, c *console) runFunc {
 		if err != nil {
 			return err
 		}
+		if key, err = resolveKey(ctx, cl, key, *recurse || v.keys); err != nil {
+			return err
+		}
 		switch {
 		case *recurse && (v.detailed || !v.keys):
 			return v.tree(ctx, cl, key)
@@ -190,7 +193,11 @@ func newKVPut(fs *flag.FlagSet, c *console) runFunc {
 }
 
 func (o putOptions) value(c *console, args []string) (string, error) {
-	value, err := c.data(strings.Join(args, ""))
+	read := c.rawData
+	if o.base64 {
+		read = c.data
+	}
+	value, err := read(strings.Join(args, ""))
 	if err != nil {
 		return "", failf("Error! %w", err)
 	}
@@ -232,6 +239,10 @@ func (o putOptions) put(ctx context.Context, cl *client.Client, key, value strin
 	if strings.HasPrefix(key, "/") {
 		return failf("Error! Failed writing data: Invalid key. Key must not begin with a '/': %s", key)
 	}
+	key, err := resolveKey(ctx, cl, key, false)
+	if err != nil {
+		return err
+	}
 	var done bool
 	r := client.Request{Method: http.MethodPut, Path: "/v1/kv/" + key, Query: q, Body: strings.NewReader(value)}
 	if err := cl.Call(ctx, r, &done); err != nil {
@@ -267,6 +278,12 @@ func newKVDelete(fs *flag.FlagSet, c *console) runFunc {
 		if err != nil {
 			return err
 		}
+		stored := key
+		if *recurse && widens(key) {
+			c.warnf("Warning: %q is taken literally; its parent folder is not deleted\n", key)
+		} else if stored, err = resolveKey(ctx, cl, key, *recurse); err != nil {
+			return err
+		}
 		q := url.Values{}
 		if *cas {
 			q.Set("cas", strconv.FormatUint(*modifyIndex, 10))
@@ -275,7 +292,7 @@ func newKVDelete(fs *flag.FlagSet, c *console) runFunc {
 			q.Set("recurse", "")
 		}
 		var done bool
-		err = cl.Call(ctx, client.Request{Method: http.MethodDelete, Path: "/v1/kv/" + key, Query: q}, &done)
+		err = cl.Call(ctx, client.Request{Method: http.MethodDelete, Path: "/v1/kv/" + stored, Query: q}, &done)
 		switch {
 		case err != nil && *cas:
 			return failf("Error! Did not delete key %s: %w", key, err)

@@ -12,6 +12,7 @@ import (
 
 	"lictor/cmd/lictor/client"
 	"lictor/cmd/lictor/lock"
+	"lictor/internal/keypath"
 )
 
 // lockOptions are the flags of lock.
@@ -52,7 +53,7 @@ func newLock(fs *flag.FlagSet, c *console) runFunc {
 			return err
 		}
 		l := &locked{console: c, client: cl, options: o, child: args[1:], config: lock.Config{Agent: cl,
-			Prefix: strings.TrimPrefix(args[0], "/"), Limit: o.limit, Session: o.sessionName(args), Retries: o.retries}}
+			Prefix: keypath.Clean(args[0]), Limit: o.limit, Session: o.sessionName(args), Retries: o.retries}}
 		if l.config.Node, err = sessionNode(ctx, cl, cn.datacenter); err != nil {
 			return failf("Lock acquisition failed: %w", err)
 		}
@@ -79,7 +80,7 @@ func (o *lockOptions) check(args []string) error {
 	switch {
 	case len(args) < 2:
 		return failf("Key prefix and child command must be specified")
-	case strings.Trim(args[0], "/") == "":
+	case keypath.Clean(args[0]) == "":
 		return failf("Key prefix must not be empty")
 	case o.limit <= 0:
 		return failf("Lock holder limit must be positive")

@@ -28,9 +28,7 @@ func newMaint(fs *flag.FlagSet, c *console) runFunc {
 	service := fs.String("service", "", "The `id` of a service on this agent. Default: the node as a whole.")
 	return func(ctx context.Context, args []string) error {
 		if *enable || *disable {
-			if err := noArguments(args); err != nil {
-				return err
-			}
+			c.ignoreArguments(args)
 		}
 		switch {
 		case *enable && *disable:

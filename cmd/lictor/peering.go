@@ -112,7 +112,7 @@ func newPeeringDelete(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
 	name, named := peerFlag(fs)
 	return func(ctx context.Context, args []string) error {
-		if err := cmp.Or(noArguments(args), named()); err != nil {
+		if err := cmp.Or(c.ignoreNonFlags(args), named()); err != nil {
 			return err
 		}
 		cl, err := cn.client()
@@ -160,7 +160,7 @@ func newPeeringEstablish(fs *flag.FlagSet, c *console) runFunc {
 	fs.Var(meta, "meta", "A `key=value` to keep with the peering. May be given several times.")
 	token := fs.String("peering-token", "", "The `token` that the peer has generated.")
 	return func(ctx context.Context, args []string) error {
-		if err := cmp.Or(noArguments(args), named()); err != nil {
+		if err := cmp.Or(c.ignoreNonFlags(args), named()); err != nil {
 			return err
 		}
 		if *token == "" {

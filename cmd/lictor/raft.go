@@ -64,7 +64,7 @@ func newRaftRemovePeer(fs *flag.FlagSet, c *console) runFunc {
 	address := fs.String("address", "", "The server's `address`, with its port.")
 	id := fs.String("id", "", "The server's `id`.")
 	return func(ctx context.Context, args []string) error {
-		if err := noArguments(args); err != nil {
+		if err := c.ignoreNonFlags(args); err != nil {
 			return err
 		}
 		switch {
@@ -94,7 +94,7 @@ func newRaftTransferLeader(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
 	id := fs.String("id", "", "The `id` of the server to lead. Default: whichever is ready.")
 	return func(ctx context.Context, args []string) error {
-		if err := noArguments(args); err != nil {
+		if err := c.ignoreNonFlags(args); err != nil {
 			return err
 		}
 		cl, err := cn.client()

@@ -17,6 +17,7 @@ import (
 	"lictor/agent/logging"
 	"lictor/atrest"
 	"lictor/raftstore"
+	"lictor/textfile"
 )
 
 // confirmation is what has to be typed before a cluster is recovered.
@@ -36,7 +37,7 @@ func newRaftRecover(fs *flag.FlagSet, c *console) runFunc {
 		if *dir == "" {
 			return failf("Error recovering: -data-dir must be given")
 		}
-		nodeID, err := os.ReadFile(filepath.Join(*dir, "node-id"))
+		nodeID, err := textfile.Read(filepath.Join(*dir, "node-id"))
 		if err != nil {
 			return failf("Error recovering: no server has run with this data directory: %w", err)
 		}

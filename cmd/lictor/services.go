@@ -9,6 +9,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/cmd/lictor/client"
+	"lictor/config"
 )
 
 func newServicesRegister(fs *flag.FlagSet, c *console) runFunc {
@@ -31,16 +32,20 @@ func newServicesRegister(fs *flag.FlagSet, c *console) runFunc {
 		switch {
 		case s.Name == "" && len(args) == 0:
 			return failf("Service registration requires at least one argument or flags.")
-		case flags && len(args) > 0:
+		case s.Name != "" && len(args) > 0:
 			return failf("Service registration requires arguments or -id, not both.")
+		case flags && len(args) > 0:
+			c.warnf("Warning: service flags are ignored when files are given\n")
 		}
-		services := []catalog.ServiceDefinition{s}
+		services := []*catalog.ServiceDefinition{&s}
+		var warnings []string
 		var err error
-		if flags {
-			services[0].TaggedAddresses, err = taggedAddresses(addresses)
+		if len(args) == 0 {
+			s.TaggedAddresses, err = taggedAddresses(addresses)
 		} else {
-			services, err = readDefinitions(args)
+			services, warnings, err = config.ReadServices(args)
 		}
+		c.warnAll(warnings)
 		if err != nil {
 			return failf("Error: %w", err)
 		}
@@ -65,7 +70,7 @@ func taggedAddresses(given pairs) (map[string]catalog.ServiceAddress, error) {
 	return addresses, nil
 }
 
-func registerServices(ctx context.Context, c *console, cn *connection, services []catalog.ServiceDefinition) error {
+func registerServices(ctx context.Context, c *console, cn *connection, services []*catalog.ServiceDefinition) error {
 	cl, err := cn.client()
 	if err != nil {
 		return err
@@ -89,19 +94,21 @@ func newServicesDeregister(fs *flag.FlagSet, c *console) runFunc {
 		case *id != "" && len(args) > 0:
 			return failf("Service deregistration requires arguments or -id, not both.")
 		}
-		services := []catalog.ServiceDefinition{{ID: *id}}
+		services := []*catalog.ServiceDefinition{{ID: *id}}
 		if *id == "" {
-			var err error
-			if services, err = readDefinitions(args); err != nil {
+			found, warnings, err := config.ReadServiceIDs(args)
+			if err != nil {
 				return failf("Error: %w", err)
 			}
+			c.warnAll(warnings)
+			services = found
 		}
 		cl, err := cn.client()
 		if err != nil {
 			return err
 		}
 		for _, s := range services {
-			if err := deregister(ctx, cl, &s); err != nil {
+			if err := deregister(ctx, cl, s); err != nil {
 				return err
 			}
 			c.printf("Deregistered service: %s\n", s.ID)
@@ -110,11 +117,8 @@ func newServicesDeregister(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// deregister removes a service by its id, which it sets to the name if there is none.
+// deregister removes a service by its id.
 func deregister(ctx context.Context, cl *client.Client, s *catalog.ServiceDefinition) error {
-	if s.ID == "" {
-		s.ID = s.Name
-	}
 	if err := cl.Put(ctx, "/v1/agent/service/deregister/"+s.ID, nil, nil); err != nil {
 		return failf("Error deregistering service %q: %w", s.Name, err)
 	}

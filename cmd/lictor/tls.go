@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"lictor/certs"
+	"lictor/textfile"
 )
 
 // The modes of what is written: certificates may be read by all, keys by their owner only.
@@ -89,7 +90,7 @@ func newTLSCACreate(fs *flag.FlagSet, c *console) runFunc {
 	fs.BoolVar(&o.constrain, "name-constraint", false, "Let the authority sign for names of the domain and localhost only.")
 	fs.Var(&o.names, "additional-name-constraint", "A further `domain` that the authority may sign for. It may be repeated.")
 	return func(_ context.Context, args []string) error {
-		if err := noArguments(args); err != nil {
+		if err := c.ignoreNonFlags(args); err != nil {
 			return err
 		}
 		valid, err := validDays(o.days)
@@ -151,7 +152,7 @@ func newTLSCertCreate(fs *flag.FlagSet, c *console) runFunc {
 	fs.Var(&o.addresses, "additional-ipaddress", "A further IP `address` in the certificate. It may be repeated. 127.0.0.1 is always there.")
 	fs.IntVar(&o.days, "days", 365, "For how many `days` the certificate is valid.")
 	return func(_ context.Context, args []string) error {
-		if err := noArguments(args); err != nil {
+		if err := c.ignoreNonFlags(args); err != nil {
 			return err
 		}
 		return o.create(c)
@@ -249,10 +250,10 @@ func (o *certOptions) freeName() (cert, key string) {
 func readPair(cert, key string) (certs.Pair, error) {
 	var p certs.Pair
 	var err error
-	if p.Cert, err = os.ReadFile(cert); err != nil {
+	if p.Cert, err = textfile.Read(cert); err != nil {
 		return p, failf("Error reading CA: %w", err)
 	}
-	if p.Key, err = os.ReadFile(key); err != nil {
+	if p.Key, err = textfile.Read(key); err != nil {
 		return p, failf("Error reading CA key: %w", err)
 	}
 	return p, nil

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -14,6 +15,8 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/client"
+	"lictor/internal/keypath"
+	"lictor/textfile"
 )
 
 // An exportedEntry is how kv export writes a key and kv import reads it.
@@ -34,7 +37,11 @@ func newKVExport(fs *flag.FlagSet, c *console) runFunc {
 		if err != nil {
 			return err
 		}
-		entries, err := readTree(ctx, cl, strings.TrimPrefix(strings.Join(args, ""), "/"))
+		prefix, err := resolveKey(ctx, cl, strings.TrimPrefix(strings.Join(args, ""), "/"), true)
+		if err != nil {
+			return err
+		}
+		entries, err := readTree(ctx, cl, prefix)
 		if err != nil {
 			return err
 		}
@@ -85,8 +92,11 @@ func newKVImport(fs *flag.FlagSet, c *console) runFunc {
 		if err != nil {
 			return err
 		}
+		if err := c.resolveImport(ctx, cl, *prefix, entries); err != nil {
+			return err
+		}
 		for i, e := range entries {
-			if err := importEntry(ctx, cl, *prefix, &e, values[i]); err != nil {
+			if err := importEntry(ctx, cl, &e, values[i]); err != nil {
 				return err
 			}
 			c.printf("Imported: %s\n", e.Key)
@@ -95,14 +105,38 @@ func newKVImport(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// importEntry writes one entry below a prefix and leaves in it the name of the key that was written.
-func importEntry(ctx context.Context, cl *client.Client, prefix string, e *exportedEntry, value []byte) error {
+// resolveImport replaces the key of each entry with the name to write, below prefix. A key is resolved as for kv put,
+// unless it would then overwrite another entry or leave the prefix.
+func (c *console) resolveImport(ctx context.Context, cl *client.Client, prefix string, entries []exportedEntry) error {
 	if strings.HasPrefix(prefix, "/") {
 		return failf("Error! Invalid prefix: it must not begin with a '/': %s", prefix)
 	}
 	if prefix != "" {
-		e.Key = strings.TrimSuffix(prefix, "/") + "/" + e.Key
+		prefix = strings.TrimSuffix(prefix, "/") + "/"
 	}
+	uses := map[string]int{}
+	for _, e := range entries {
+		uses[keypath.Clean(prefix+e.Key)]++
+	}
+	for i := range entries {
+		key := prefix + entries[i].Key
+		switch clean := keypath.Clean(key); {
+		case clean == key, strings.HasPrefix(key, "/"): // Consul cannot import a leading slash, so there is nothing to match
+		case uses[clean] > 1, !strings.HasPrefix(clean, keypath.Clean(prefix)):
+			c.warnf("Warning: importing %q literally: as %q it could overwrite another key\n", key, clean)
+		default:
+			var err error
+			if key, err = resolveKey(ctx, cl, key, false); err != nil {
+				return err
+			}
+		}
+		entries[i].Key = key
+	}
+	return nil
+}
+
+// importEntry writes one entry.
+func importEntry(ctx context.Context, cl *client.Client, e *exportedEntry, value []byte) error {
 	q := url.Values{}
 	if e.Flags != 0 {
 		q.Set("flags", strconv.FormatUint(e.Flags, 10))
@@ -117,8 +151,21 @@ func importEntry(ctx context.Context, cl *client.Client, prefix string, e *expor
 	return nil
 }
 
-// data is what an argument stands for: @ and the name of a file, - for standard input, or the text itself.
+// data is rawData for text: it converts a file or standard input with package textfile.
 func (c *console) data(arg string) (string, error) {
+	raw, err := c.rawData(arg)
+	if err != nil || arg != "-" && !strings.HasPrefix(arg, "@") {
+		return raw, err
+	}
+	text, err := textfile.Decode([]byte(raw))
+	if err != nil {
+		return "", failf("Failed to read %s: %w", cmp.Or(arg[1:], "stdin"), err)
+	}
+	return string(text), nil
+}
+
+// rawData returns the exact bytes that an argument stands for: @ and a file name, - for standard input, or the argument itself.
+func (c *console) rawData(arg string) (string, error) {
 	switch {
 	case arg == "-":
 		content, err := io.ReadAll(c.in)

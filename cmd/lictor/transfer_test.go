@@ -7,13 +7,16 @@ import (
 	"testing"
 )
 
-// What was exported is imported as it was, whatever keys and values look like.
+// An export imports unchanged, including keys that would collide if their paths were cleaned.
 func TestExportAndImport(t *testing.T) {
 	const odd = `[
 	{"key":"/lead","flags":0,"value":"MQ=="},
 	{"key":"a b?c=d&e#f%2Fg+h;i","flags":18446744073709551615,"value":"AP8K"},
 	{"key":"a/./b/../c","flags":0,"value":"MQ=="},
 	{"key":"a/..","flags":0,"value":"MQ=="},
+	{"key":"a/c","flags":0,"value":"Mg=="},
+	{"key":"dir/x","flags":0,"value":"Mg=="},
+	{"key":"lead","flags":0,"value":"Mg=="},
 	{"key":"dir/","flags":3,"value":""},
 	{"key":"dir//","flags":0,"value":""},
 	{"key":"dir//x","flags":0,"value":""},
@@ -26,7 +29,7 @@ func TestExportAndImport(t *testing.T) {
 	}
 	from.finds(0, "kv import @"+file)
 	_, first, _ := from.lictor("kv", "export")
-	if n := strings.Count(first, `"key"`); n != 8 {
+	if n := strings.Count(first, `"key"`); n != 11 {
 		t.Fatalf("%d keys were exported:\n%s", n, first)
 	}
 	for _, want := range []string{`"/lead"`, `"flags": 18446744073709551615`, `"value": "AP8K"`, `"dir//"`, `"a/./b/../c"`} {

@@ -157,13 +157,14 @@ func (c *console) group(node *cobra.Command, row command, args []string) error {
 	if row.name == "" && slices.Contains([]string{"-v", "-version", "--version"}, args[0]) {
 		return writeVersion(c, "pretty")
 	}
+	if name := strings.TrimLeft(args[0], "-"); row.name == "" && (name == "autocomplete-install" || name == "autocomplete-uninstall") {
+		c.warnf("Warning: %s has no effect; see 'lictor completion -help' to set up shell completion\n", args[0])
+		return nil
+	}
 	message := fmt.Sprintf("lictor has no command %q.", strings.TrimSpace(row.name+" "+args[0]))
 	node.SuggestionsMinimumDistance = 2
 	if near := node.SuggestionsFor(args[0]); len(near) > 0 {
 		message += fmt.Sprintf(" Did you mean %q?", strings.TrimSpace(row.name+" "+near[0]))
-	}
-	if strings.HasPrefix(args[0], "-autocomplete-") {
-		return &failure{code: code, err: fmt.Errorf("%s 'lictor completion -help' says how a shell completes its commands", message)}
 	}
 	return &failure{code: code, err: fmt.Errorf("%s '%s -help' lists what there is", message, node.CommandPath())}
 }

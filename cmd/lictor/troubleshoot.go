@@ -142,9 +142,7 @@ func newTroubleshootPorts(fs *flag.FlagSet, c *console) runFunc {
 	host := fs.String("host", "", "The `host` whose ports to try. Default: that of CONSUL_HTTP_ADDR, or localhost.")
 	ports := fs.String("ports", standardPorts, "The `ports` to try, with commas between them.")
 	return func(ctx context.Context, args []string) error {
-		if err := noArguments(args); err != nil {
-			return err
-		}
+		c.ignoreArguments(args)
 		var wanted []string
 		for port := range strings.SplitSeq(*ports, ",") {
 			port = strings.TrimSpace(port)

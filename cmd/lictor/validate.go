@@ -3,7 +3,10 @@ package main
 import (
 	"context"
 	"flag"
+	"fmt"
 
+	"lictor/agent"
+	"lictor/atrest"
 	"lictor/config"
 )
 
@@ -15,6 +18,9 @@ func newValidate(fs *flag.FlagSet, c *console) runFunc {
 			return failf("Must specify at least one config file or directory")
 		}
 		loaded, err := config.Load(config.Options{Paths: args, Format: *format})
+		if err == nil {
+			err = checkKeyFiles(loaded.Config)
+		}
 		if err != nil {
 			if explained := explainConfig(err).Error(); explained != err.Error() {
 				c.printf("%s\n\n", explained)
@@ -24,13 +30,21 @@ func newValidate(fs *flag.FlagSet, c *console) runFunc {
 		if *quiet {
 			return nil
 		}
-		for _, warning := range loaded.Warnings {
-			c.warnf("%s\n", warning)
-		}
+		c.warnAll(loaded.Warnings)
 		for _, n := range loaded.NoEffect {
 			c.warnf("%s has no effect in this version: it belongs to %s\n", n.Key, n.Feature)
 		}
 		c.printf("Configuration is valid!\n")
 		return nil
 	}
+}
+
+// checkKeyFiles reads the TLS files and encryption keys that an agent needs to start.
+func checkKeyFiles(c *config.Config) error {
+	if file := c.AtRest.KeyFile; file != "" {
+		if _, err := atrest.Load(file, !c.AtRest.Enabled); err != nil {
+			return fmt.Errorf("encryption_at_rest.key_file: %w", err)
+		}
+	}
+	return agent.CheckCertificates(c)
 }

@@ -27,7 +27,7 @@ func newWatch(fs *flag.FlagSet, c *console) runFunc {
 	fs.StringVar(&q.Service, "service", "", "The `service` to watch, for types service, checks and connect_leaf.")
 	fs.StringVar(&q.ServiceID, "service-id", "", "The `id` of a service that is registered on the agent, for type agent_service.")
 	fs.Var(&tags, "tag", "Only instances with this `tag`, for type service. May be repeated.")
-	fs.BoolVar(&q.PassingOnly, "passingonly", false, "Only instances whose checks pass, for type service.")
+	fs.Var((*boolWord)(&q.PassingOnly), "passingonly", "Only instances whose checks pass, for type service.")
 	fs.StringVar(&q.State, "state", "", "Only checks in this `state`, for type checks: any, passing, warning or critical.")
 	fs.StringVar(&q.Filter, "filter", "", "Only what this `expression` is true of, for types services, nodes, service and checks.")
 	shell := fs.Bool("shell", true, "Let a shell run the command: that of the environment variable SHELL, or /bin/sh.")
@@ -39,6 +39,16 @@ func newWatch(fs *flag.FlagSet, c *console) runFunc {
 		cl, err := cn.client()
 		if err != nil {
 			return err
+		}
+		for _, name := range []*string{&q.Key, &q.Prefix} {
+			if *name == "" {
+				continue
+			}
+			key, err := resolveKey(ctx, cl, strings.TrimPrefix(*name, "/"), name == &q.Prefix)
+			if err != nil {
+				return err
+			}
+			*name = "/" + key // the watch drops one leading slash
 		}
 		w, err := watch.New(apiSource{cl}, q)
 		if err != nil {

@@ -29,9 +29,9 @@ type Config struct {
 	Token string
 	// User and Password are sent as basic authentication unless User is empty.
 	User, Password string
-	// Namespace, Datacenter and Stale become the query parameters ns, dc and stale of every request.
-	Namespace, Datacenter string
-	Stale                 bool
+	// Namespace, Partition, Datacenter and Stale become the query parameters ns, partition, dc and stale of every request.
+	Namespace, Partition, Datacenter string
+	Stale                            bool
 	// TLS is used if Secure is set, also where Address begins with http://, or if that begins with https://. A socket is
 	// spoken to in plaintext.
 	Secure bool
@@ -142,6 +142,9 @@ func (c *Client) url(r Request) string {
 	}
 	if c.config.Namespace != "" {
 		q.Set("ns", c.config.Namespace)
+	}
+	if p := c.config.Partition; p != "" && p != "default" {
+		q.Set("partition", p)
 	}
 	if c.config.Stale {
 		q.Set("stale", "")

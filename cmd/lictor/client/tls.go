@@ -5,9 +5,9 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net"
-	"os"
 
 	"lictor/certs"
+	"lictor/textfile"
 )
 
 // TLS says whom to trust and who to be. Names are of PEM files, CAPath of a directory with such files, or with directories of them.
@@ -32,7 +32,7 @@ func (t TLS) settings() (*tls.Config, error) {
 		return nil, fmt.Errorf("both client cert and client key must be provided")
 	}
 	if t.CertFile != "" {
-		pair, err := tls.LoadX509KeyPair(t.CertFile, t.KeyFile)
+		pair, err := certs.LoadKeyPair(t.CertFile, t.KeyFile)
 		if err != nil {
 			return nil, fmt.Errorf("load client certificate: %w", err)
 		}
@@ -55,7 +55,7 @@ func (t TLS) roots() (*x509.CertPool, error) {
 	}
 	pool, found := x509.NewCertPool(), false
 	for _, name := range files {
-		pem, err := os.ReadFile(name)
+		pem, err := textfile.Read(name)
 		if err != nil {
 			return nil, fmt.Errorf("Error loading CA File: %w", err)
 		}
