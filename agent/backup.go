@@ -171,7 +171,7 @@ func (k *keeper) open() (*backup.Job, error) {
 		}}
 	if c := &k.conf.S3; c.Bucket != "" {
 		bucket, err := backup.OpenBucket(backup.BucketConfig{Bucket: c.Bucket, Prefix: c.Prefix, Region: c.Region, Endpoint: c.Endpoint, CAFile: c.CAFile,
-			AccessKey: c.AccessKey, SecretKey: c.SecretKey, PathStyle: c.PathStyle, Encrypt: c.Encrypt, KMS: c.KMS, KMSKey: c.KMSKey})
+			AccessKey: c.AccessKey, SecretKey: c.SecretKey, PathStyle: c.PathStyle, HostStyle: c.HostStyle, Encrypt: c.Encrypt, KMS: c.KMS, KMSKey: c.KMSKey})
 		if err != nil {
 			return nil, err
 		}

@@ -28,6 +28,7 @@ type BucketConfig struct {
 	CAFile                 string // authorities of the endpoint's certificate, in PEM; "" is those of the system
 	AccessKey, SecretKey   string // "" takes those of the environment, of ~/.aws/credentials or of the machine
 	PathStyle              bool   // name the bucket in the path, not in the host's name
+	HostStyle              bool   // put the bucket in the host name; with neither style, only AWS, Google and Aliyun get that
 	Encrypt                bool   // with keys of the bucket's keeper
 	KMS                    bool   // with keys of its key service
 	KMSKey                 string
@@ -89,8 +90,11 @@ func OpenBucket(c BucketConfig) (*Bucket, error) {
 	lookup := minio.BucketLookupAuto
 	if c.PathStyle {
 		lookup = minio.BucketLookupPath
+	} else if c.HostStyle {
+		lookup = minio.BucketLookupDNS
 	}
-	client, err := minio.New(host, &minio.Options{Creds: keys, Secure: secure, Region: c.Region, Transport: transport, BucketLookup: lookup, MaxRetries: 3})
+	corrected := &correctingTransport{next: transport, keys: keys, bucket: c.Bucket, endpoint: host}
+	client, err := minio.New(host, &minio.Options{Creds: keys, Secure: secure, Region: c.Region, Transport: corrected, BucketLookup: lookup, MaxRetries: 3})
 	if err != nil {
 		return nil, err
 	}

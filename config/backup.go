@@ -63,6 +63,7 @@ type BackupS3 struct {
 	KMS       bool   `config:"s3_enable_kms"`             // let it encrypt them with a key of its key service
 	KMSKey    string `config:"s3_kms_key"`                // id of that key
 	PathStyle bool   `config:"s3_force_path_style"`       // name the bucket in the path of requests (Lictor's own)
+	HostStyle bool   `config:"s3_force_host_style"`       // put the bucket in the host name for any s3_endpoint, unless s3_force_path_style is set (Lictor's own)
 }
 
 func defaultBackup() Backup {
