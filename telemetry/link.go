@@ -21,6 +21,8 @@ const (
 	dialTimeout  = 2 * time.Second
 	writeTimeout = time.Second
 	redialAfter  = 10 * time.Second
+	// resolveAfter is how often the name of a UDP collector is resolved again. A host that is gone causes no error.
+	resolveAfter = 30 * time.Second
 )
 
 // dialect is how a collector wants its lines, all of the form name:value|kind.
@@ -53,19 +55,22 @@ type link struct {
 	tags    string
 	log     *slog.Logger
 
-	conn    net.Conn
-	retry   time.Time
-	ended   []int // ends of the lines in pending
-	pending []byte
-	dropped int
+	conn     net.Conn
+	retry    time.Time
+	resolved time.Time
+	ended    []int // ends of the lines in pending
+	pending  []byte
+	dropped  int
 }
 
 func (l *link) connect(ctx context.Context) error {
+	l.resolved = time.Now()
 	d := net.Dialer{Timeout: dialTimeout}
 	conn, err := d.DialContext(ctx, l.dialect.network, l.address)
 	if err != nil {
 		return err
 	}
+	l.close()
 	l.conn = conn
 	return nil
 }
@@ -149,8 +154,12 @@ func (l *link) flush(ctx context.Context) {
 	if l.conn == nil && !l.reconnect(ctx) {
 		return
 	}
-	// A refused datagram says that one before it found nobody: the next may.
-	if err := l.send(); err != nil && !errors.Is(err, syscall.ECONNREFUSED) {
+	if l.dialect.network == "udp" && time.Since(l.resolved) >= resolveAfter {
+		_ = l.connect(ctx) // If the lookup fails, the last address stays in use.
+	}
+	if err := l.send(); errors.Is(err, syscall.ECONNREFUSED) {
+		l.close() // The collector may have moved, so the next flush dials again.
+	} else if err != nil {
 		l.fail("metrics not sent", err)
 	}
 	if l.dropped > 0 {
