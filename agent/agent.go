@@ -220,7 +220,7 @@ func (a *Agent) startTelemetry() error {
 	}
 	a.cleanups.add(func() error { a.metrics.Stop(); return nil })
 	a.declareMetrics()
-	a.metrics.GaugeFunc("version", func() float64 { return 1 }, telemetry.Label{Name: "version", Value: a.Build.Version})
+	a.metrics.GaugeFunc("version", func() float64 { return 1 }, telemetry.Label{Name: "version", Value: a.Build.Version}, telemetry.Label{Name: "pre_release"})
 	return nil
 }
 
@@ -259,7 +259,7 @@ func (a *Agent) startDNS() error {
 	a.dns = dnsserver.New(dnsserver.Config{
 		Lookup: dnsserver.FromViews(a.views, a.cfg.Node.Name, a.caller), Datacenter: a.cfg.Node.Datacenter,
 		Domain: a.cfg.DNS.Domain, AltDomain: a.cfg.DNS.AltDomain, Settings: a.dnsSettings(a.cfg),
-		Token: a.secrets.dns, Resolve: a.dnsRights(), Log: a.log.With("module", "agent.dns"), Metrics: dnsserver.NewMetrics(a.metrics),
+		Token: a.secrets.dns, Resolve: a.dnsRights(), Log: a.log.With("module", "agent.dns"), Metrics: dnsserver.NewMetrics(a.metrics, a.cfg.Node.Name),
 	})
 	var addresses []string
 	for _, l := range a.cfg.Network.Endpoints.DNS {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"strconv"
+	"time"
 
 	"lictor/catalog"
 	"lictor/gossip"
@@ -23,11 +24,32 @@ func (a *Agent) autopilot() raftstore.AutopilotConfig {
 
 // oversee keeps watch over the servers: a duty of the leader.
 func (s *server) oversee(ctx context.Context) {
-	healthy, tolerance := s.agent.metrics.Gauge("autopilot.healthy"), s.agent.metrics.Gauge("autopilot.failure_tolerance")
-	s.services.raft.Oversee(ctx, s.agent.cfg.Internal.Consul.HealthInterval, func(f raftstore.Fitness) {
-		healthy.Set(map[bool]float64{true: 1}[f.Healthy])
-		tolerance.Set(float64(f.FailureTolerance))
-	})
+	s.services.raft.Oversee(ctx, s.agent.cfg.Internal.Consul.HealthInterval, s.reportHealth)
+}
+
+func (s *server) reportHealth(f raftstore.Fitness) {
+	s.agent.metrics.Gauge("autopilot.healthy").Set(map[bool]float64{true: 1}[f.Healthy])
+	s.agent.metrics.Gauge("autopilot.failure_tolerance").Set(float64(f.FailureTolerance))
+}
+
+// followerHealthInterval is how often a follower refreshes the autopilot gauges, at the cost of one RPC to each server.
+const followerHealthInterval = 5 * time.Second
+
+// reportHealthAsFollower keeps the autopilot gauges current while this server is not the leader, until ctx ends.
+func (s *server) reportHealthAsFollower(ctx context.Context) {
+	for {
+		select {
+		case <-time.After(followerHealthInterval):
+		case <-ctx.Done():
+			return
+		}
+		if s.node.Leads() {
+			continue
+		}
+		if health := s.services.raft.ObservedHealth(ctx); ctx.Err() == nil && !s.node.Leads() {
+			s.reportHealth(health)
+		}
+	}
 }
 
 // forgetServer lets both pools know that a server which has failed counts as left. It does not wait.

@@ -5,16 +5,19 @@ import (
 	"io"
 	"net"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
 	"lictor/acl"
+	"lictor/ca"
 	"lictor/catalog"
 	"lictor/configentry"
 	"lictor/kv"
 	"lictor/rpc"
 	"lictor/state"
 	"lictor/telemetry"
+	"lictor/view"
 )
 
 // declareMetrics makes what the libraries count appear from the start, as 0, rather than with the first event: an alarm
@@ -39,13 +42,43 @@ func (a *Agent) declareMetrics() {
 		}
 	}
 	for _, name := range names {
-		a.metrics.Counter(name)
+		a.metrics.Counter(name, declaredLabels(name)...)
 	}
 	for _, name := range []string{"memberlist.health.score", "memberlist.size.local", "memberlist.size.remote"} {
-		a.metrics.Gauge(name)
+		a.metrics.Gauge(name, declaredLabels(name)...)
 	}
-	for _, name := range []string{"memberlist.queue.broadcasts", "serf.snapshot.appendLine", "serf.snapshot.compact"} {
-		a.metrics.Sample(name)
+	for _, name := range []string{"memberlist.queue.broadcasts", "serf.snapshot.appendLine", "serf.snapshot.compact", "serf.queue.Event", "serf.queue.Intent", "serf.queue.Query"} {
+		a.metrics.Sample(name, declaredLabels(name)...)
+	}
+}
+
+// declaredLabels returns the labels with which a library reports a metric: gossip metrics are declared for the LAN pool.
+func declaredLabels(name string) []telemetry.Label {
+	if strings.HasPrefix(name, "raft.") {
+		return nil
+	}
+	return []telemetry.Label{{Name: "network", Value: "lan"}}
+}
+
+// startMetrics reports the metrics that every server derives from the replicated state and from its peers.
+func (s *server) startMetrics() {
+	a := s.agent
+	lookups := catalog.NewLookups(a.metrics)
+	view.Observe(a.views, catalog.ServiceNodesQuery, lookups.Count)
+	view.Observe(a.views, catalog.ServiceHealthQuery, lookups.CountHealth)
+	a.metrics.Collect((&stateGauges{db: s.node.DB(), datacenter: a.cfg.Node.Datacenter}).collect)
+	a.metrics.Collect(s.caExpiry)
+	a.running.Go(func() { s.reportHealthAsFollower(a.ctx) })
+}
+
+// caExpiry emits the seconds until the active CA root expires. The root signs leaf certificates itself.
+func (s *server) caExpiry(emit telemetry.Emit) {
+	for root := range ca.RootTable.All(s.node.DB().Read().Unwatched()) {
+		if root.Active {
+			left := time.Until(root.NotAfter).Seconds()
+			emit("mesh.active-root-ca.expiry", left)
+			emit("mesh.active-signing-ca.expiry", left)
+		}
 	}
 }
 
@@ -166,6 +199,7 @@ func (g *stateGauges) collect(emit telemetry.Emit) {
 	emit("state.nodes", float64(g.usage.Nodes), dc)
 	emit("state.services", float64(g.usage.Services), dc)
 	emit("state.service_instances", float64(g.usage.ServiceInstances), dc)
+	emit("state.billable_service_instances", float64(g.usage.BillableServiceInstances), dc)
 	emit("state.kv_entries", float64(g.keys), dc)
 	for kind, n := range g.usage.ConnectServiceInstances {
 		emit("state.connect_instances", float64(n), dc, telemetry.Label{Name: "kind", Value: kind})

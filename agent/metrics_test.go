@@ -2,6 +2,7 @@ package agent
 
 import (
 	"fmt"
+	"net"
 	"net/http"
 	"regexp"
 	"strconv"
@@ -155,4 +156,33 @@ func (s *subject) metric(name string) float64 {
 	}
 	s.t.Fatalf("there is no %s", name)
 	return 0
+}
+
+func TestMetricsHaveConsulLabels(t *testing.T) {
+	s := start(t, t.TempDir(), `telemetry { prometheus_retention_time = "1m" disable_hostname = true }`)
+	before := s.metric("consul_client_rpc")
+	for range 10 {
+		s.put("/v1/kv/b", "x")
+		s.get("/v1/kv/b")
+	}
+	if n := s.metric("consul_client_rpc") - before; n < 20 {
+		t.Errorf("the leader counts %v of 20 RPCs", n)
+	}
+	load(s)
+	s.get("/v1/health/service/web")
+	conn, err := net.Dial("udp", fmt.Sprint("127.0.0.1:", s.cfg.Network.Ports.SerfLAN))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	fmt.Fprint(conn, "packet")
+	node := fmt.Sprintf("{node=%q}", s.cfg.Node.Name)
+	for _, name := range []string{
+		`api_http_count{method="PUT",path="v1_kv_"}`, `fsm_kvs_count{op="set"}`, `fsm_kvs_count{op="delete"}`, `fsm_session_count{op="destroy"}`,
+		`serf_member_join{network="lan"}`, `memberlist_udp_received{network="lan"}`, "dns_domain_query_count" + node, "dns_query_count" + node,
+		`health_service_query{service="web"}`, "raft_verify_leader", `state_billable_service_instances{datacenter="dc1"}`,
+		"mesh_active_root_ca_expiry", "mesh_active_signing_ca_expiry", fmt.Sprintf(`version{pre_release="",version=%q}`, s.Build.Version),
+	} {
+		s.eventually(name+" has a value", func() bool { return s.metric("consul_"+name) > 0 })
+	}
 }

@@ -111,8 +111,7 @@ func (a *Agent) openServer() error {
 	a.views = view.New(view.Config{Log: &held{s.node, s}, Source: s.federation, Counts: view.NewCounts(a.metrics, true), Resolve: a.resolve, Datacenter: a.cfg.Node.Datacenter,
 		DefaultWait: a.cfg.Queries.DefaultTime, MaxWait: a.cfg.Queries.MaxTime})
 	s.services.queries(a.views)
-	view.Observe(a.views, catalog.ServiceNodesQuery, catalog.NewLookups(a.metrics).Count)
-	a.metrics.Collect((&stateGauges{db: s.node.DB(), datacenter: a.cfg.Node.Datacenter}).collect)
+	s.startMetrics()
 	s.startBackupMetrics(a.metrics)
 	a.metrics.Collect(s.services.replicaGauges)
 	a.running.Go(func() { s.node.WatchLeader(a.ctx, a.route.roster.stir) })
@@ -281,6 +280,7 @@ func (s *server) Call(ctx context.Context, h rpc.Header, method string, args, re
 	}
 	if here := kind.Anywhere || h.Direct; here || s.node.Leads() {
 		if err := s.dispatch(ctx, h, method, args, reply); here || !noLeader(err) {
+			s.agent.route.count.made.Inc()
 			return err
 		}
 	}

@@ -9,13 +9,14 @@ import (
 
 // Lookups count who asks for the instances of services, by the service's name. Names that are asked for are anybody's
 // choice: the registry bounds how many there are.
-type Lookups struct{ service, connect lookups }
+type Lookups struct{ service, connect, health, healthConnect, healthIngress lookups }
 
 type lookups struct{ all, tag, tags, missing *telemetry.Counters }
 
 // NewLookups names what is counted.
 func NewLookups(r *telemetry.Registry) *Lookups {
-	return &Lookups{newLookups(r, "catalog.service"), newLookups(r, "catalog.connect")}
+	return &Lookups{newLookups(r, "catalog.service"), newLookups(r, "catalog.connect"),
+		newLookups(r, "health.service"), newLookups(r, "health.connect"), newLookups(r, "health.ingress")}
 }
 
 func newLookups(r *telemetry.Registry, of string) lookups {
@@ -29,16 +30,31 @@ func (c *Lookups) Count(q ServiceNodes, answer Listing[*ServiceNode]) {
 	if q.Connect {
 		l = &c.connect
 	}
-	name := strings.ToValidUTF8(q.Service, "\ufffd") // as labels must be
+	l.count(q.Service, q.Tags, len(answer.Rows))
+}
+
+// CountHealth counts one response to ServiceHealthQuery.
+func (c *Lookups) CountHealth(q ServiceHealth, response Listing[*Entry]) {
+	l := &c.health
+	if q.Connect {
+		l = &c.healthConnect
+	} else if q.Ingress {
+		l = &c.healthIngress
+	}
+	l.count(q.Service, q.Tags, len(response.Rows))
+}
+
+func (l *lookups) count(service string, tagList List, rows int) {
+	name := strings.ToValidUTF8(service, "\ufffd") // as labels must be
 	l.all.With(name).Inc()
-	if q.Tags != "" {
-		tags := List(strings.ToValidUTF8(string(q.Tags), "\ufffd")).Items()
+	if tagList != "" {
+		tags := List(strings.ToValidUTF8(string(tagList), "\ufffd")).Items()
 		l.tags.With(name, strings.Join(tags, ",")).Inc()
 		if len(tags) == 1 {
 			l.tag.With(name, tags[0]).Inc()
 		}
 	}
-	if len(answer.Rows) == 0 {
+	if rows == 0 {
 		l.missing.With(name).Inc()
 	}
 }

@@ -40,11 +40,13 @@ type Metrics struct {
 	DomainQuery *telemetry.Sample  // dns.domain_query: how long an answer took
 	PTRQuery    *telemetry.Sample  // dns.ptr_query: how long the answer to a reverse lookup took
 	StaleQuery  *telemetry.Counter // dns.stale_queries: answers by a server that had not heard of the leader for a while
+	Query       *telemetry.Sample  // dns.query: response time of any query
 }
 
 // NewMetrics takes the handles from a registry, which may be nil.
-func NewMetrics(r *telemetry.Registry) Metrics {
-	return Metrics{r.Sample("dns.domain_query"), r.Sample("dns.ptr_query"), r.Counter("dns.stale_queries")}
+func NewMetrics(r *telemetry.Registry, nodeName string) Metrics {
+	node := telemetry.Label{Name: "node", Value: nodeName}
+	return Metrics{r.Sample("dns.domain_query", node), r.Sample("dns.ptr_query", node), r.Counter("dns.stale_queries"), r.Sample("dns.query", node)}
 }
 
 // A Server answers over UDP and TCP between Start and Stop.
@@ -268,6 +270,7 @@ func readQuery(m *dns.Msg, tcp bool, settings *Settings) *query {
 }
 
 func (s *Server) count(qtype uint16, begin time.Time) {
+	s.Metrics.Query.Since(begin)
 	if qtype == dns.TypePTR {
 		s.Metrics.PTRQuery.Since(begin)
 	} else {

@@ -16,7 +16,7 @@ const (
 	// Queues of more than minQueue messages are cut down to twice the number of members.
 	minQueue      = 4096
 	queueWarning  = 100_000
-	queueInterval = 5 * time.Minute
+	queueInterval = 30 * time.Second
 
 	// reclaimAfter is how long a dead member's name keeps its address.
 	reclaimAfter = time.Second
@@ -48,6 +48,7 @@ func (p *Pool) serfConfig(transport *netTransport, events chan<- serf.Event) *se
 	c.TombstoneTimeout = max(p.cfg.ReconnectTimeout, p.cfg.ReconnectTimeoutServers, tombstoneMin)
 	c.ReapInterval = min(max(p.cfg.shortestReconnect()/4, reapIntervalMin), reapIntervalMax)
 	c.QueueCheckInterval = queueInterval
+	c.MetricLabels = p.metricLabels()
 	c.MinQueueDepth = minQueue
 	c.QueueDepthWarning = queueWarning
 	c.LeavePropagateDelay = lanLeaveDelay
@@ -73,6 +74,7 @@ func (p *Pool) memberlistConfig(transport *netTransport) *memberlist.Config {
 	m.SuspicionMult, m.RetransmitMult = t.SuspicionMult, t.RetransmitMult
 	m.Merge, m.Alive = p.guard, p.guard
 	m.QueueCheckInterval = queueInterval
+	m.MetricLabels = p.metricLabels()
 	m.DeadNodeReclaimTime = reclaimAfter
 	m.LogOutput = nil
 	// Compression makes most of an idle agent's garbage, and saves what a local network does not lack.

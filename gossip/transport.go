@@ -47,6 +47,7 @@ type netTransport struct {
 	carriers  *carriers
 	carried   *arrivals // nil in a LAN, where packets come over UDP alone
 	log       *slog.Logger
+	countUDP  func(bytes int)
 
 	packets chan *memberlist.Packet
 	streams chan net.Conn
@@ -76,7 +77,7 @@ func (p *Pool) openTransport() (*netTransport, error) {
 		addr = a
 	}
 	t := &netTransport{
-		net: p.cfg.Network, secure: p.cfg.Secure, guard: p.guard, log: p.log,
+		net: p.cfg.Network, secure: p.cfg.Secure, guard: p.guard, log: p.log, countUDP: p.udpCounter(),
 		screen:  newScreen(p.keys.ring, p.cfg.Encryption.AcceptPlaintext),
 		packets: make(chan *memberlist.Packet, packetBacklog),
 		streams: make(chan net.Conn),
@@ -274,6 +275,7 @@ func (t *netTransport) receive() {
 			t.pause()
 			continue
 		}
+		t.countUDP(n)
 		t.echo.Load().receive(buf[:n])
 		if !t.screen.packet(buf[:n]) {
 			continue

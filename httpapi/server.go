@@ -258,7 +258,7 @@ func (s *Server) common() func(http.Header) {
 
 // timers are the handles of consul.api.http for each method of a route.
 func (s *Server) timers(rt *route) map[string]*telemetry.Sample {
-	path := strings.ReplaceAll(strings.Trim(rt.path, "/"), "/", "_")
+	path := strings.ReplaceAll(strings.TrimPrefix(rt.path, "/"), "/", "_")
 	timers := map[string]*telemetry.Sample{}
 	for _, m := range rt.methods {
 		timers[m] = s.Metrics.Sample("api.http", telemetry.Label{Name: "method", Value: m}, telemetry.Label{Name: "path", Value: path})

@@ -73,6 +73,9 @@ func (n *Node) readIndex(ctx context.Context, r ReadIndex) (ReadPoint, error) {
 			return ReadPoint{}, state.ErrNoLeader
 		}
 	}
+	if r.Consistent {
+		n.times.verified.Inc()
+	}
 	term := n.lead.caughtUp.Load()
 	index := n.store.witness.seen(n.raft.CommitIndex())
 	switch {

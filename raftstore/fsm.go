@@ -100,7 +100,7 @@ func (f *fsm) together(entries []*raft.Log, answers []any) (n int, ok bool) {
 		tx.Advance(entry.Index)
 		answers[i] = f.run(tx, cmd)
 		f.delays.Note(tx)
-		f.times.applied(kind.id, clock.end())
+		f.times.applied(kind.id, cmd, clock.end())
 	}
 	if tx != nil {
 		tx.Commit()
@@ -141,7 +141,7 @@ func (f *fsm) alone(entry *raft.Log) (answer applied) {
 		return applied{err: state.ErrUncertain} // It is committed, and other servers may apply it.
 	}
 	begun := time.Now()
-	defer func() { f.times.applied(kind.id, time.Since(begun)) }()
+	defer func() { f.times.applied(kind.id, cmd, time.Since(begun)) }()
 	tx := f.db.Write(entry.Index)
 	defer func() {
 		if p := recover(); p != nil {

@@ -3,13 +3,15 @@ package telemetry
 import (
 	"math"
 	"sync/atomic"
+	"time"
 )
 
 // Gauge is a value that goes up and down. Its methods may be called by many goroutines at once, and on nil, which does
 // nothing.
 type Gauge struct {
 	identity
-	bits atomic.Uint64
+	bits    atomic.Uint64
+	expires atomic.Int64 // nanoseconds after the start of the Registry; 0 is never
 }
 
 // Gauge returns the gauge of a name (dotted, without prefix) and labels, always the same one.
@@ -73,7 +75,8 @@ func (r *Registry) eachGauge(visit func(id identity, value float64)) {
 
 func (r *Registry) eachHeldGauge(visit func(id identity, value float64)) {
 	for _, g := range r.gauges.list() {
-		if r.shows(g.identity, true) {
+		expires := time.Duration(g.expires.Load())
+		if r.shows(g.identity, true) && (expires == 0 || time.Since(r.started) < expires) {
 			visit(g.identity, g.value())
 		}
 	}

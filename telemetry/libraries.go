@@ -2,6 +2,7 @@ package telemetry
 
 import (
 	"strings"
+	"time"
 
 	hashicorp "github.com/hashicorp/go-metrics"
 	compat "github.com/hashicorp/go-metrics/compat"
@@ -60,7 +61,7 @@ func (b bridge[L]) SetGauge(key []string, val float32) { b.SetGaugeWithLabels(ke
 
 // SetGaugeWithLabels sets a gauge.
 func (b bridge[L]) SetGaugeWithLabels(key []string, val float32, labels []L) {
-	lookup(&b.r.gauges, key, labels).Set(float64(val))
+	b.SetPrecisionGaugeWithLabels(key, float64(val), labels)
 }
 
 // SetPrecisionGauge sets a gauge.
@@ -70,7 +71,11 @@ func (b bridge[L]) SetPrecisionGauge(key []string, val float64) {
 
 // SetPrecisionGaugeWithLabels sets a gauge.
 func (b bridge[L]) SetPrecisionGaugeWithLabels(key []string, val float64, labels []L) {
-	lookup(&b.r.gauges, key, labels).Set(val)
+	g := lookup(&b.r.gauges, key, labels)
+	g.Set(val)
+	if retention := b.r.cfg.PrometheusRetention; retention > 0 && strings.HasPrefix(g.name, "raft.leader.") {
+		g.expires.Store(int64(time.Since(b.r.started) + retention)) // A former leader stops updating these.
+	}
 }
 
 // EmitKey sets a gauge: a point is a value at a moment.

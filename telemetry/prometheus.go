@@ -65,25 +65,53 @@ func (e *exposition) Collect(to chan<- prometheus.Metric) {
 			send(to, desc)(prometheus.NewConstMetric(desc, prometheus.CounterValue, c.read(false).sum, values...))
 		}
 	}
-	r.intervalMu.Lock()
-	defer r.intervalMu.Unlock()
-	for _, s := range r.samples.list() {
-		if r.shows(s.identity, false) {
-			e.summary(to, s)
-		}
+	for _, s := range e.summaries() {
+		e.summary(to, s)
 	}
 }
 
-// summary sends a sample; its quantiles are those of the running interval and the one before.
-func (e *exposition) summary(to chan<- prometheus.Metric, s *Sample) {
-	now := s.read()
-	recent := s.last.spread.with(now.since(s.at))
+// A summarySeries is a sample as it is scraped. Its quantiles cover the running interval and the one before.
+type summarySeries struct {
+	identity
+	total, recent reading
+}
+
+// summaries reads the samples that the filter shows.
+//
+// With prometheus_retention_time, which Consul requires for this format, HTTP timers have Consul's path labels and appear once
+// they are used. Without it they have the short path labels. Showing both would count each request twice in a sum.
+func (e *exposition) summaries() map[string]summarySeries {
+	e.r.intervalMu.Lock()
+	defer e.r.intervalMu.Unlock()
+	all := map[string]summarySeries{}
+	for _, s := range e.r.samples.list() {
+		if !e.r.shows(s.identity, false) {
+			continue
+		}
+		id, now := s.identity, s.read()
+		if id.name == httpTimer {
+			if e.r.cfg.PrometheusRetention == 0 {
+				id.labels = shortPath(id.labels)
+			} else if now.count == 0 {
+				continue
+			}
+		}
+		key, recent := id.key(), s.last.spread.with(now.since(s.at))
+		if same, ok := all[key]; ok {
+			now, recent = now.with(same.total), recent.with(same.recent)
+		}
+		all[key] = summarySeries{id, now, recent}
+	}
+	return all
+}
+
+func (e *exposition) summary(to chan<- prometheus.Metric, s summarySeries) {
 	quantiles := map[float64]float64{}
 	for _, q := range []float64{0.5, 0.9, 0.99} {
-		quantiles[q] = recent.quantile(q)
+		quantiles[q] = s.recent.quantile(q)
 	}
 	desc, values := e.describe(s.identity, e.r.fullName(s.name))
-	send(to, desc)(prometheus.NewConstSummary(desc, now.count, now.sum, quantiles, values...))
+	send(to, desc)(prometheus.NewConstSummary(desc, s.total.count, s.total.sum, quantiles, values...))
 }
 
 // gaugeName leaves the host's name out unless the configuration was made for Consul's Prometheus form: a scraper knows

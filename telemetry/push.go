@@ -164,5 +164,8 @@ func (p *pusher) line(id identity, name string, pt point) {
 			shown = p.r.fullName(id.name) // the receiver knows the host
 		}
 		l.write(shown, id.labels, pt)
+		if alias, ok := aliasLabels(id); ok && !l.dialect.tags {
+			l.write(shown, alias, pt)
+		}
 	}
 }

@@ -55,8 +55,8 @@ type Config struct {
 	// RetryFailedConnection (retry_failed_connection) lets Start succeed while a collector cannot be reached.
 	RetryFailedConnection bool
 
-	// PrometheusRetention (prometheus_retention_time) changes nothing in what is kept: the Prometheus form is always
-	// on. When it is set, the form carries the host's name in gauges as Consul's does.
+	// PrometheusRetention (prometheus_retention_time) is how long a gauge of the Raft leader is shown after its last update; 0 is
+	// forever. The Prometheus format is always on. When this is set, it has Consul's gauge names and HTTP path labels.
 	PrometheusRetention time.Duration
 	// EnableHostMetrics (enable_host_metrics) adds gauges of the host's memory, CPU, disk and uptime.
 	EnableHostMetrics bool

@@ -78,7 +78,7 @@ func TestPrometheusText(t *testing.T) {
 	r.Counter("raft.apply").Add(4)
 	r.Gauge("leader.replication.acl-policies.index", telemetry.Label{Name: "data-center", Value: `a"b`}).Set(2.5)
 	r.GaugeFunc("state.nodes", func() float64 { return 3 })
-	timer := r.Sample("api.http", telemetry.Label{Name: "method", Value: "GET"}, telemetry.Label{Name: "path", Value: "v1_kv__"})
+	timer := r.Sample("api.http", telemetry.Label{Name: "method", Value: "GET"}, telemetry.Label{Name: "path", Value: "v1_txn"})
 	for range 100 {
 		timer.Duration(2 * time.Millisecond)
 	}
@@ -90,11 +90,11 @@ func TestPrometheusText(t *testing.T) {
 		`consul_leader_replication_acl_policies_index{data_center="a\"b"} 2.5`,
 		"consul_state_nodes 3",
 		"# TYPE consul_api_http summary",
-		`consul_api_http{method="GET",path="v1_kv__",quantile="0.5"} 2`,
-		`consul_api_http{method="GET",path="v1_kv__",quantile="0.9"} 2`,
-		`consul_api_http{method="GET",path="v1_kv__",quantile="0.99"} 2`,
-		`consul_api_http_sum{method="GET",path="v1_kv__"} 200`,
-		`consul_api_http_count{method="GET",path="v1_kv__"} 100`,
+		`consul_api_http{method="GET",path="v1_txn",quantile="0.5"} 2`,
+		`consul_api_http{method="GET",path="v1_txn",quantile="0.9"} 2`,
+		`consul_api_http{method="GET",path="v1_txn",quantile="0.99"} 2`,
+		`consul_api_http_sum{method="GET",path="v1_txn"} 200`,
+		`consul_api_http_count{method="GET",path="v1_txn"} 100`,
 		"# TYPE consul_runtime_alloc_bytes gauge",
 		"# TYPE go_goroutines gauge",
 		"# TYPE process_resident_memory_bytes gauge",
@@ -384,7 +384,7 @@ func TestHandlesAllocateNothing(t *testing.T) {
 	r := newRegistry(t, nil)
 	c, g, s := r.Counter("rpc.query"), r.Gauge("rpc.queries_blocking"), r.Sample("fsm.kvs")
 	paths := r.Samples("api.http", "method", "path")
-	method, path := "GET", "v1_kv__"
+	method, path := "GET", "v1_txn"
 	got := testing.AllocsPerRun(100, func() {
 		c.Inc()
 		c.Add(7)

@@ -47,6 +47,7 @@ type Config struct {
 // Counts are what is counted of reads. What is nil is not counted.
 type Counts struct {
 	Query    *telemetry.Counter // rpc.query: reads that were answered from the state
+	Local    *telemetry.Counter // client.rpc: reads by this server's own agent
 	Blocking *telemetry.Gauge   // rpc.queries_blocking: those that wait for a change of the state
 	Fetched  *telemetry.Counter // cache.fetch_success: answers of servers
 	Failed   *telemetry.Counter // cache.fetch_error: questions to servers that got none
@@ -56,7 +57,7 @@ type Counts struct {
 // NewCounts names what is counted, on an agent that holds the state or on one that asks the servers.
 func NewCounts(r *telemetry.Registry, holds bool) Counts {
 	if holds {
-		return Counts{Query: r.Counter("rpc.query"), Blocking: r.Gauge("rpc.queries_blocking")}
+		return Counts{Query: r.Counter("rpc.query"), Local: r.Counter("client.rpc"), Blocking: r.Gauge("rpc.queries_blocking")}
 	}
 	return Counts{Fetched: r.Counter("cache.fetch_success"), Failed: r.Counter("cache.fetch_error"), Dropped: r.Counter("cache.evict_expired")}
 }
@@ -180,6 +181,7 @@ func Read[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R],
 			err = acl.Reworded(err, az)
 		}
 		e.observe(r)
+		v.Counts.Local.Inc()
 		return Answer[R]{r, meta}, err
 	}
 }

@@ -1,0 +1,17 @@
+package gossip
+
+import metrics "github.com/hashicorp/go-metrics/compat"
+
+// metricLabels tell the metrics of the LAN pool from those of the WAN pool.
+func (p *Pool) metricLabels() []metrics.Label {
+	if p.cfg.Kind == WAN {
+		return []metrics.Label{{Name: "network", Value: "wan"}}
+	}
+	return []metrics.Label{{Name: "network", Value: "lan"}}
+}
+
+// udpCounter returns a function that counts received bytes. memberlist counts them only in its own transport.
+func (p *Pool) udpCounter() func(bytes int) {
+	name, labels := []string{"memberlist", "udp", "received"}, p.metricLabels()
+	return func(bytes int) { metrics.IncrCounterWithLabels(name, float32(bytes), labels) }
+}
