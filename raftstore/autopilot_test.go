@@ -77,12 +77,12 @@ func TestKeepsUp(t *testing.T) {
 		want  bool
 	}{
 		"the leader":     {leader, true},
-		"close":          {LogStats{200 * time.Millisecond, 5, 750, ""}, true},
-		"out of contact": {LogStats{201 * time.Millisecond, 5, 1000, ""}, false},
-		"never heard":    {LogStats{-1, 5, 1000, ""}, false},
-		"far behind":     {LogStats{0, 5, 749, ""}, false},
-		"an old term":    {LogStats{0, 4, 1000, ""}, false},
-		"ahead":          {LogStats{0, 5, 1001, ""}, true},
+		"close":          {LogStats{200 * time.Millisecond, 5, 750, "", ""}, true},
+		"out of contact": {LogStats{201 * time.Millisecond, 5, 1000, "", ""}, false},
+		"never heard":    {LogStats{-1, 5, 1000, "", ""}, false},
+		"far behind":     {LogStats{0, 5, 749, "", ""}, false},
+		"an old term":    {LogStats{0, 4, 1000, "", ""}, false},
+		"ahead":          {LogStats{0, 5, 1001, "", ""}, true},
 	} {
 		if got := c.keepsUp(x.stats, leader); got != x.want {
 			t.Errorf("%s: %v", name, got)

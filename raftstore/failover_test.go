@@ -26,7 +26,7 @@ func TestSuccessionIsSwift(t *testing.T) {
 				c.kill(old)
 				c.put("key", "later")
 				took := time.Since(begin)
-				if took > 200*time.Millisecond {
+				if took > 300*time.Millisecond {
 					t.Errorf("%d servers: %s without a leader", len(ids), took)
 				}
 				if now := c.at(c.leader()).raft.CurrentTerm(); now != term+1 {

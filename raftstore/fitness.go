@@ -26,6 +26,7 @@ type LogStats struct {
 	LastTerm    uint64
 	LastIndex   uint64
 	Cluster     string // of which the log is; "" while that is not known
+	LastDigest  string // of the entry at LastIndex, set only while Cluster is ""
 }
 
 // A Member is what gossip knows of a server.
@@ -152,6 +153,8 @@ func (n *Node) logStats() LogStats {
 	stats := LogStats{LastTerm: term, LastIndex: index}
 	if id := n.cluster.Load(); id != nil {
 		stats.Cluster = *id
+	} else {
+		stats.LastDigest = n.entryDigest(index)
 	}
 	if _, id := n.raft.LeaderWithID(); string(id) != n.ID {
 		stats.LastContact = -1
@@ -186,7 +189,7 @@ func (s *Service) look(ctx context.Context) (Fitness, AutopilotConfig, error) {
 		if heard[i] != nil {
 			server.LogStats = *heard[i]
 		}
-		if server.Role == RoleNone {
+		if server.Role == RoleNone && !s.Node.sharesLog(heard[i]) {
 			server.strange = strangeness(heard[i], ClusterID(tx))
 		}
 		s.stable.trail(server.ID, server.LastIndex)

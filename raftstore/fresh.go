@@ -24,6 +24,7 @@ type ReadIndex struct {
 	Consistent bool   // after the leader has made sure that it still leads; else under its lease
 	Asker      string // the id of the server that asks; "" if it is nobody's word
 	Term       uint64 // the newest one that Asker knew after those had come for whom it asks
+	Address    string // that Asker advertises, which tells it from a clone; "" from a legacy server
 }
 
 // A ReadPoint is the answer: who has applied the log up to Index sees every write that was acknowledged before the question,
@@ -96,6 +97,7 @@ func (n *Node) readIndex(ctx context.Context, r ReadIndex) (ReadPoint, error) {
 func (n *Node) vouched(r ReadIndex, term uint64) bool {
 	members := n.store.witness.newest.Load()
 	return r.Term == term && members.quorum() == 2 && r.Asker != n.ID &&
+		(r.Address == "" || n.trans.clones.confirmed(raft.ServerID(r.Asker), r.Address, term)) &&
 		members.votes(raft.ServerID(r.Asker)) && members.votes(raft.ServerID(n.ID)) && n.leadsIn(term)
 }
 
@@ -173,7 +175,7 @@ func (n *Node) askLeader(ctx context.Context, r ReadIndex) (ReadPoint, error) {
 	from, err := questions.join(ctx, func() (ReadPoint, error) {
 		ctx, cancel := context.WithTimeout(n.ctx, n.HeartbeatTimeout)
 		defer cancel()
-		from, err := n.AskLeader(ctx, ReadIndex{Consistent: r.Consistent, Asker: n.ID, Term: n.raft.CurrentTerm()})
+		from, err := n.AskLeader(ctx, ReadIndex{Consistent: r.Consistent, Asker: n.ID, Term: n.raft.CurrentTerm(), Address: n.Advertise.String()})
 		if err == nil {
 			n.hasten(ctx, from)
 		}

@@ -7,11 +7,11 @@ import (
 )
 
 // MarshalMsg implements msgp.Marshaler
-func (z ReadIndex) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *ReadIndex) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 3
+	// map header, size 4
 	// string "Consistent"
-	o = append(o, 0x83, 0xaa, 0x43, 0x6f, 0x6e, 0x73, 0x69, 0x73, 0x74, 0x65, 0x6e, 0x74)
+	o = append(o, 0x84, 0xaa, 0x43, 0x6f, 0x6e, 0x73, 0x69, 0x73, 0x74, 0x65, 0x6e, 0x74)
 	o = msgp.AppendBool(o, z.Consistent)
 	// string "Asker"
 	o = append(o, 0xa5, 0x41, 0x73, 0x6b, 0x65, 0x72)
@@ -19,6 +19,9 @@ func (z ReadIndex) MarshalMsg(b []byte) (o []byte, err error) {
 	// string "Term"
 	o = append(o, 0xa4, 0x54, 0x65, 0x72, 0x6d)
 	o = msgp.AppendUint64(o, z.Term)
+	// string "Address"
+	o = append(o, 0xa7, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73)
+	o = msgp.AppendString(o, z.Address)
 	return
 }
 
@@ -58,6 +61,12 @@ func (z *ReadIndex) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Term")
 				return
 			}
+		case "Address":
+			z.Address, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Address")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -71,8 +80,8 @@ func (z *ReadIndex) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z ReadIndex) Msgsize() (s int) {
-	s = 1 + 11 + msgp.BoolSize + 6 + msgp.StringPrefixSize + len(z.Asker) + 5 + msgp.Uint64Size
+func (z *ReadIndex) Msgsize() (s int) {
+	s = 1 + 11 + msgp.BoolSize + 6 + msgp.StringPrefixSize + len(z.Asker) + 5 + msgp.Uint64Size + 8 + msgp.StringPrefixSize + len(z.Address)
 	return
 }
 

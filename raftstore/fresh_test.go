@@ -158,12 +158,12 @@ func TestLateAnswersProveNothing(t *testing.T) {
 		members := newMembership(1, configurationOf("a", "b", "c"))
 		sent := time.Now()
 		time.Sleep(time.Second)
-		l.note(exchange{id: "b", term: 3, sent: sent, agrees: true}, members)
+		l.note(exchange{id: "b", term: 3, sent: sent, agrees: true, heartbeat: true, extended: true}, members)
 		if l.holds(3) {
 			t.Error("the lease holds by an old message")
 		}
 		now := time.Now()
-		l.note(exchange{id: "b", term: 3, sent: now, agrees: true}, members)
+		l.note(exchange{id: "b", term: 3, sent: now, agrees: true, heartbeat: true, extended: true}, members)
 		if !l.holds(3) || l.holds(4) {
 			t.Error("the lease does not hold")
 		}
@@ -173,12 +173,12 @@ func TestLateAnswersProveNothing(t *testing.T) {
 		if !l.await(ctx, 3, now, leads) || l.await(ctx, 3, now.Add(1), leads) {
 			t.Error("proof is not what was sent from then on")
 		}
-		l.note(exchange{id: "c", term: 3, sent: time.Now(), agrees: true}, members)
+		l.note(exchange{id: "c", term: 3, sent: time.Now(), agrees: true, heartbeat: true, extended: true}, members)
 		l.void(3)
 		if l.holds(3) {
 			t.Error("the lease holds although another server was asked to stand")
 		}
-		l.note(exchange{id: "c", term: 4, sent: time.Now(), agrees: true}, members)
+		l.note(exchange{id: "c", term: 4, sent: time.Now(), agrees: true, heartbeat: true, extended: true}, members)
 		if !l.holds(4) {
 			t.Error("the lease of the next term does not hold")
 		}

@@ -2,9 +2,11 @@ package raftstore
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 
+	"github.com/hashicorp/raft"
 	boltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"lictor/state"
@@ -104,6 +106,25 @@ func strangeness(heard *LogStats, cluster string) string {
 		return "it has a log, and does not know of which cluster"
 	}
 	return fmt.Sprintf("its log is of cluster %s, not of this one, %s", heard.Cluster, cluster)
+}
+
+// sharesLog reports whether a server that stopped before it learned its cluster ID has a prefix of this server's log.
+func (n *Node) sharesLog(heard *LogStats) bool {
+	return heard != nil && heard.LastDigest != "" && heard.LastDigest == n.entryDigest(heard.LastIndex)
+}
+
+// entryDigest identifies a log entry across clusters by the time at which its leader appended it, or for a
+// configuration also by its servers. Commands may hold secrets and are not hashed. It is "" if the entry is unavailable.
+func (n *Node) entryDigest(index uint64) string {
+	var entry raft.Log
+	if index == 0 || n.store.logs.GetLog(index, &entry) != nil {
+		return ""
+	}
+	identity := fmt.Appendf(nil, "%d %d %d.%d ", entry.Index, entry.Term, entry.AppendedAt.Unix(), entry.AppendedAt.Nanosecond())
+	if entry.Type == raft.LogConfiguration {
+		identity = append(identity, entry.Data...)
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(identity))
 }
 
 // A Begin is the first entry that each leader writes, and changes nothing: once it is applied, so is all that was

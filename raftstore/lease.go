@@ -10,14 +10,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A lease says for how long nobody else can lead. A voter that agrees to a message of its leader helps no other
-// candidate for a heartbeat time-out, which is longer than a lease; so no other leader can be elected before a lease
-// has passed since a quorum was sent messages that it has agreed to. What counts is when a message was sent: an answer
-// that has waited, with a process that was stopped or on a line that was down, proves nothing about now. Raft's own
-// check goes by when answers come in, which is good enough to step down by but not to read by.
-//
-// Two things would break the promise, and are looked after elsewhere: a voter that starts again has forgotten it (see
-// Node.abstains), and a voter helps a candidate at once whom the leader itself has asked to stand (see void).
+// A lease lets the leader serve default reads without a round trip: while it holds, no other leader has committed
+// anything (see fence for the argument). It runs from when the requests that a quorum accepted were sent. A response
+// that was delayed by a paused process or a partition says nothing about the present, so Raft's own leader lease, which
+// runs from when responses arrive, is not safe for reads.
 type lease struct {
 	self   raft.ServerID
 	length time.Duration
@@ -28,6 +24,7 @@ type lease struct {
 	mu      sync.Mutex // guards what follows
 	term    uint64
 	agreed  map[raft.ServerID]time.Time // when the newest message was sent that a voter has agreed to, in this term
+	fenced  map[raft.ServerID]bool      // voters whose last heartbeat response had the extension
 	proof   time.Time                   // a quorum has agreed to messages that were sent then or later
 	over    uint64                      // a term in which another server has told of a later one
 	changed chan struct{}               // closed at the next change; nil if nobody waits
@@ -45,6 +42,9 @@ type exchange struct {
 	failed bool
 	agrees bool
 	later  bool // the other server knows a later term
+
+	heartbeat bool
+	extended  bool // the response has the extension, which only heartbeat responses carry
 }
 
 // note takes an exchange into account.
@@ -53,6 +53,7 @@ func (l *lease) note(e exchange, m *membership) {
 	defer l.mu.Unlock()
 	if e.term > l.term {
 		l.term, l.agreed, l.proof = e.term, map[raft.ServerID]time.Time{}, time.Time{}
+		l.fenced = map[raft.ServerID]bool{}
 	}
 	switch {
 	case e.term < l.term:
@@ -61,26 +62,30 @@ func (l *lease) note(e exchange, m *membership) {
 		l.over = e.term
 	case e.failed:
 		delete(l.agreed, e.id) // it may have ended and forgotten
+		delete(l.fenced, e.id)
 	case e.agrees && e.sent.After(l.agreed[e.id]):
 		l.agreed[e.id] = e.sent
 	}
-	l.proof = l.proven(m)
+	if e.agrees && e.heartbeat {
+		l.fenced[e.id] = e.extended
+	}
+	l.proof = l.proven(m, false)
 	end := int64(0)
-	if !l.proof.IsZero() {
-		end = int64(l.proof.Add(l.length).Sub(l.zero))
+	if start := l.proven(m, true); !start.IsZero() {
+		end = int64(start.Add(l.length).Sub(l.zero))
 	}
 	l.until.Store(end)
 	l.wake()
 }
 
 // proven finds the newest moment after which a quorum was sent what it agreed to. It needs mu.
-func (l *lease) proven(m *membership) time.Time {
+func (l *lease) proven(m *membership, fencedOnly bool) time.Time {
 	need := m.quorum()
-	var times []time.Time
+	times := make([]time.Time, 0, 8)
 	for _, id := range m.voters {
 		if id == l.self {
 			need--
-		} else if t, ok := l.agreed[id]; ok {
+		} else if t, ok := l.agreed[id]; ok && (!fencedOnly || l.fenced[id]) {
 			times = append(times, t)
 		}
 	}

@@ -61,6 +61,29 @@ func (n *Node) AddVoter(ctx context.Context, id, address string) error {
 	})
 }
 
+// moveVoter changes a voter's address. A voter that may be a clone is demoted first (see cloneGuard), and autopilot
+// promotes it again once it has caught up.
+func (n *Node) moveVoter(ctx context.Context, id, address string) error {
+	term := n.raft.CurrentTerm()
+	if !n.leadsIn(term) {
+		return state.ErrNoLeader
+	}
+	switch err := n.trans.clones.verify(raft.ServerID(id), address, term); {
+	case err == nil:
+		return n.AddVoter(ctx, id, address)
+	case !errors.Is(err, errUnconfirmed):
+		return err
+	}
+	if err := n.prove(term); err != nil { // do not start a change that cannot be committed
+		return err
+	}
+	n.Log.Warn("demoting a server until it has caught up: it has a new address and a different data directory", "server", id, "address", address)
+	if err := n.Demote(ctx, id); err != nil {
+		return err
+	}
+	return n.AddNonVoter(ctx, id, address)
+}
+
 // AddNonVoter makes a server a member without a vote. A member that has a vote keeps it, at this address.
 func (n *Node) AddNonVoter(ctx context.Context, id, address string) error {
 	return n.change(ctx, id, func(have raft.Server, member bool, index uint64, wait time.Duration) raft.Future {

@@ -31,7 +31,7 @@ type Config struct {
 	Listener  net.Listener // of Raft connections; the Node does not close it
 	Advertise net.Addr     // where the other servers reach Listener
 	// Dial opens a connection that speaks Raft to the server with this id. Its error is syscall.ECONNREFUSED, or wraps
-	// it, if and only if no process listens at the address: it is believed to have ended then.
+	// it, if the connection was refused. A refusal by the leader starts a fast failover.
 	Dial func(ctx context.Context, id, address string) (net.Conn, error)
 	// AddressOf tells where the server with this id is to be reached now. It is asked before each message and must not
 	// block. Servers that it does not know, or all if it is nil, are at the address that the configuration has.
@@ -150,7 +150,7 @@ func (n *Node) start() error {
 		n.abstain = time.Now().Add(n.LeaseTimeout)
 	}
 	n.patience = cmp.Or(n.patience, diskPatience)
-	n.lease = newLease(n.ID, n.LeaseTimeout)
+	n.lease = newLease(n.ID, readLease)
 	n.succession = newSuccession(n)
 	n.canvass.group = &n.done
 	n.trans = newTransport(n)
@@ -178,6 +178,9 @@ func (n *Node) start() error {
 	}
 	n.store.witness.started.Store(true)
 	n.raft = r
+	if err := n.trans.clones.recordAddress(); err != nil {
+		n.Log.Error("failed to update the address history", "error", err)
+	}
 	n.Metrics.Collect(n.gauges)
 	n.gathering = newGathering(r.Apply, func() bool { return n.writing.Load() >= queued })
 	n.done.Add(4)

@@ -107,7 +107,7 @@ func (s *Service) make(ctx context.Context, c change) error {
 	case moveServer:
 		x.configured = x.Address
 		if x.Votes() {
-			return s.Node.AddVoter(ctx, x.ID, x.Address)
+			return s.Node.moveVoter(ctx, x.ID, x.Address)
 		}
 		return s.Node.AddNonVoter(ctx, x.ID, x.Address)
 	case demoteServer:

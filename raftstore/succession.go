@@ -17,13 +17,12 @@ import (
 // although its operating system says so at once: it closes the leader's connections, and refuses new ones. A succession
 // makes use of that without ever deposing a leader that is merely slow:
 //
-//   - A connection that ends is a hint, no more. The server that sees it dials the leader. A refusal is the word of the
-//     leader's operating system that no process listens there. A process that is stopped, starved or out of reach does
-//     not cause one: the connection is accepted on its behalf, or nobody answers, and the time-out decides, as ever.
+//   - A connection that ends is a hint, no more. The server that sees it dials the leader. A refusal usually means that
+//     the process has exited, but a firewall or a restarting proxy in front of a live leader causes one too. A process
+//     that is paused, starved or unreachable causes none, and is left to the heartbeat timeout.
 //   - One server's word is not enough. It asks the voters whether they would vote for it: Raft's own pre-vote. A voter
 //     that still has a leader refuses, except that it dials the leader then and there, and does as if it had none if
-//     it is refused, too. So a quorum has to be told by the leader's operating system, and a leader that reaches a
-//     quorum stays.
+//     it is refused, too. So a quorum has to be refused, and a leader that a quorum can dial stays.
 //   - Then, and only then, does the server stand, by Raft's own message for a transfer of leadership, which the voters
 //     accept whatever they believe of the old leader. That it skips the pre-vote does no harm: there has just been one.
 //   - So that they do not split the vote, servers ask one after the other, in the order of their ids; who asks promises
@@ -32,7 +31,7 @@ import (
 //     whom it has promised its vote comes to nothing.
 //
 // Nothing here can do harm to what is committed: who leads is decided by votes alone, as ever. What a mistake could cost
-// is a change of leader.
+// is a change of leader. Reads are safe too: the winner waits for the old leader's read lease to expire (see fence).
 type succession struct {
 	node  *Node
 	hints chan struct{} // of capacity 1
@@ -114,7 +113,7 @@ func (s *succession) ended(r reign) bool {
 	return false
 }
 
-// gone tells whether no process listens where the leader should be.
+// gone reports whether the leader's address refuses connections.
 func (s *succession) gone(leader raft.ServerID) bool {
 	return errors.Is(s.reach(leader), syscall.ECONNREFUSED)
 }
@@ -165,7 +164,7 @@ func (s *succession) stand(r reign) bool {
 	if !s.elected(r) {
 		return false
 	}
-	s.node.Log.Info("the leader's process has ended: this server stands for election", "leader", r.leader, "term", r.term)
+	s.node.Log.Info("leader refuses connections: starting an election", "leader", r.leader, "term", r.term)
 	s.node.trans.standNow(r.term)
 	return true
 }
@@ -268,6 +267,9 @@ func (n *Node) lastEntry() (index, term uint64) {
 
 // sleep waits, and returns false if Stop has ended it.
 func (n *Node) sleep(d time.Duration) bool {
+	if d <= 0 {
+		return true
+	}
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {

@@ -15,12 +15,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A transport is Raft's own over TCP, with ten things added:
+// A transport is Raft's own over TCP, with these additions:
 //
 //   - Addresses are looked up by the server's id when a message is sent (see provider).
 //   - It notes when the leader's messages were sent that a voter has agreed to, for the lease (see lease).
 //   - A server that has just started answers no candidate before a lease has passed that it may have been part of.
-//   - A voter that can prove that its leader's process is gone says so to candidates (see succession).
+//   - A new leader replicates only after earlier read leases have expired (see fence).
+//   - A voter that may be a clone does not count towards a quorum (see cloneGuard).
+//   - A voter whose leader refuses connections grants pre-votes (see succession).
 //   - That a leader has asked a server to stand, so that voters need not be loyal to it, is only good for the term of
 //     that leader. Raft's message does not say which it was, and may be on its way until another one leads.
 //   - A follower commits no more than the leader has vouched for, and tells it when the disk fails (see entries).
@@ -30,10 +32,12 @@ import (
 //   - What an election needs is sent again if a connection was kept from before the other server was started anew.
 type transport struct {
 	*raft.NetworkTransport
-	node  *Node
-	wire  *stream
-	calls chan raft.RPC // what Raft gets to see
-	asked atomic.Uint64 // the last term whose leader has asked this server to stand for election, or has ended
+	node   *Node
+	wire   *stream
+	fence  fence
+	clones *cloneGuard
+	calls  chan raft.RPC // what Raft gets to see
+	asked  atomic.Uint64 // the last term whose leader has asked this server to stand for election, or has ended
 }
 
 // keptConns is how many connections to each server are kept for later messages.
@@ -49,6 +53,7 @@ func newTransport(n *Node) *transport {
 			MaxRPCsInFlight: 1,
 		}),
 		node: n, wire: wire, calls: make(chan raft.RPC),
+		fence: fence{legacyLease: n.LeaseTimeout}, clones: &cloneGuard{node: n},
 	}
 }
 
@@ -66,7 +71,40 @@ func (t *transport) EncodePeer(id raft.ServerID, address raft.ServerAddress) []b
 // SetHeartbeatHandler takes what answers heartbeats: on the goroutines of connections, for which Raft does not wait when it ends. Stop does, before it
 // closes what they write to.
 func (t *transport) SetHeartbeatHandler(answer func(raft.RPC)) {
-	t.NetworkTransport.SetHeartbeatHandler(t.untilStop(answer))
+	t.NetworkTransport.SetHeartbeatHandler(t.untilStop(func(call raft.RPC) {
+		t.heartbeat(call, func(call raft.RPC) raft.RPCResponse {
+			result := make(chan raft.RPCResponse, 1)
+			answer(raft.RPC{Command: call.Command, RespChan: result})
+			select {
+			case r := <-result:
+				return r
+			default: // Raft does not respond once it has shut down
+				return raft.RPCResponse{Error: raft.ErrRaftShutdown}
+			}
+		})
+	}))
+}
+
+// heartbeat has Raft handle a heartbeat, and adds the extension to the response.
+func (t *transport) heartbeat(call raft.RPC, handle func(raft.RPC) raft.RPCResponse) {
+	t.fence.observe(call.Command.(*raft.AppendEntriesRequest))
+	result := handle(call)
+	if response, ok := result.Response.(*raft.AppendEntriesResponse); ok {
+		response.Addr = extension(t.clones.addresses()...)
+	}
+	call.Respond(result.Response, result.Error)
+}
+
+func isHeartbeat(args *raft.AppendEntriesRequest) bool {
+	return args.PrevLogEntry == 0 && len(args.Entries) == 0
+}
+
+// InstallSnapshot sends a snapshot to a follower. Raft counts that towards the commit index, like entries.
+func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, answer *raft.InstallSnapshotResponse, data io.Reader) error {
+	if !t.node.sleep(t.fence.replicationDelay(args.Term)) {
+		return raft.ErrRaftShutdown
+	}
+	return t.clones.replicate(id, args.Term, func() error { return t.NetworkTransport.InstallSnapshot(id, target, args, answer, data) })
 }
 
 func (t *transport) untilStop(answer func(raft.RPC)) func(raft.RPC) {
@@ -82,11 +120,17 @@ func (t *transport) untilStop(answer func(raft.RPC)) func(raft.RPC) {
 
 // AppendEntries sends entries, or none, to a follower.
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, answer *raft.AppendEntriesResponse) error {
+	if !isHeartbeat(args) && !t.node.sleep(t.fence.replicationDelay(args.Term)) {
+		return raft.ErrRaftShutdown
+	}
+	*leaderField(args) = extension()
 	sent := time.Now()
-	err := t.appendInChunks(id, target, args, answer)
+	err := t.clones.replicate(id, args.Term, func() error { return t.appendInChunks(id, target, args, answer) })
+	_, extended := parseExtension(answer.Addr)
 	t.node.lease.note(exchange{
 		id: id, term: args.Term, sent: sent, failed: err != nil && !strings.HasPrefix(err.Error(), diskFails),
 		agrees: err == nil && answer.Success && answer.Term == args.Term, later: err == nil && answer.Term > args.Term,
+		heartbeat: isHeartbeat(args), extended: extended,
 	}, t.node.store.witness.newest.Load())
 	return err
 }
@@ -140,10 +184,8 @@ func (t *transport) receive(call raft.RPC) {
 			call.Respond(nil, errBehind)
 			return
 		}
-		if wait := t.node.abstains(); wait > 0 && !args.LeadershipTransfer {
-			t.node.done.Go(func() { t.pass(call, wait) })
-			return
-		}
+		t.node.done.Go(func() { t.vote(call, args) })
+		return
 	case *raft.TimeoutNowRequest:
 		t.toStand(call, args)
 		return
@@ -167,10 +209,11 @@ func (t *transport) receive(call raft.RPC) {
 // An entry is committed only if the leader has sent it, or named it as the one before. Raft would commit what it has behind that, too, if the leader
 // has committed as much, while it may be something else that the leader has there (Ongaro and Ousterhout, 2014, figure 2: "index of last new entry").
 func (t *transport) entries(call raft.RPC, args *raft.AppendEntriesRequest) {
-	if args.PrevLogEntry == 0 && len(args.Entries) == 0 { // a heartbeat
-		t.pass(call, 0)
+	if isHeartbeat(args) {
+		t.node.done.Go(func() { t.heartbeat(call, t.ask) })
 		return
 	}
+	t.fence.observe(args)
 	args.LeaderCommitIndex = min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries)))
 	if t.node.store.sound() {
 		if err := t.compare(args); err != nil {
@@ -248,28 +291,15 @@ func (t *transport) toStand(call raft.RPC, args *raft.TimeoutNowRequest) {
 		call.Respond(nil, errPastTerm)
 		return
 	}
+	t.fence.release(term)
 	t.asked.Store(term)
 	t.pass(call, 0)
 }
 
-// standNow makes this server stand for election now, as nobody leads any more in this term.
+// standNow makes this server stand for election now. The leader of this term may still be running.
 func (t *transport) standNow(term uint64) {
 	t.asked.Store(term)
 	t.pass(raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: t.header()}, RespChan: make(chan raft.RPCResponse, 1)}, 0)
-}
-
-// RequestVote asks for a vote: from voters that are loyal to a leader only if the leader of the term before has asked
-// this server to stand.
-func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, answer *raft.RequestVoteResponse) error {
-	if t.node.store.behind(end{args.LastLogTerm, args.LastLogIndex}) {
-		return errBehind
-	}
-	if args.LeadershipTransfer && t.asked.Load() != args.Term-1 {
-		plain := *args
-		plain.LeadershipTransfer = false
-		args = &plain
-	}
-	return insist(func() error { return t.NetworkTransport.RequestVote(id, target, args, answer) })
 }
 
 // commit tells Raft that the log is committed up to an index, as if the leader had sent it: it has, as the answer to a

@@ -1,0 +1,51 @@
+package raftstore
+
+import (
+	"bytes"
+	"strings"
+
+	"github.com/hashicorp/raft"
+)
+
+// An extension is a list of words in a field of a Raft message that Raft ignores. Its presence says that the sender has
+// a fence. A legacy server puts its address in these fields and never reads them.
+//
+//	"lictor1" [" " word]...
+//
+//	AppendEntriesRequest.Leader             no words
+//	RequestVoteRequest.Candidate            flags
+//	Addr of a heartbeat or vote response    the sender's address history
+const extensionPrefix = "lictor1"
+
+// Flags of a vote request.
+const (
+	flagNoLease     = "no-lease"    // no earlier leader holds a lease
+	flagUnconfirmed = "unconfirmed" // the candidate may be a clone
+)
+
+func extension(words ...string) []byte {
+	field := []byte(extensionPrefix)
+	for _, word := range words {
+		field = append(append(field, ' '), word...)
+	}
+	return field
+}
+
+// parseExtension returns false for a field written by a legacy server.
+func parseExtension(field []byte) (words []string, ok bool) {
+	rest, ok := bytes.CutPrefix(field, []byte(extensionPrefix))
+	if !ok || len(rest) > 0 && rest[0] != ' ' {
+		return nil, false
+	}
+	return strings.Fields(string(rest)), true
+}
+
+func leaderField(args *raft.AppendEntriesRequest) *[]byte {
+	//lint:ignore SA1019 Raft no longer reads the field, so it can carry the extension.
+	return &args.Leader
+}
+
+func candidateField(args *raft.RequestVoteRequest) *[]byte {
+	//lint:ignore SA1019 Raft no longer reads the field, so it can carry the extension.
+	return &args.Candidate
+}

@@ -1,0 +1,54 @@
+package raftstore
+
+import (
+	"slices"
+
+	"github.com/hashicorp/raft"
+)
+
+// RequestVote requests a vote. It asks voters to disregard their leader only after a leadership transfer or a fast
+// failover in the previous term.
+func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, answer *raft.RequestVoteResponse) error {
+	if t.node.store.behind(end{args.LastLogTerm, args.LastLogIndex}) {
+		return errBehind
+	}
+	var flags []string
+	if t.fence.waived(args.Term) {
+		flags = append(flags, flagNoLease)
+	}
+	if !t.clones.selfConfirmed() {
+		flags = append(flags, flagUnconfirmed)
+	}
+	request := *args // Raft shares args between voters
+	request.LeadershipTransfer = args.LeadershipTransfer && t.asked.Load() == args.Term-1
+	*candidateField(&request) = extension(flags...)
+	address := t.node.address(id, string(target))
+	err := t.clones.sendTo(id, address, func() error {
+		return insist(func() error { return t.NetworkTransport.RequestVote(id, target, &request, answer) })
+	})
+	if err != nil || !answer.Granted {
+		return err
+	}
+	return t.clones.countVote(id, address, args.Term, answer.RPCHeader)
+}
+
+// vote responds to a vote request, and blocks for as long as the fence requires.
+func (t *transport) vote(call raft.RPC, args *raft.RequestVoteRequest) {
+	flags, extended := parseExtension(*candidateField(args))
+	if slices.Contains(flags, flagUnconfirmed) && t.node.address(raft.ServerID(args.ID), "") != string(args.Addr) {
+		call.Respond(nil, errUnconfirmed) // gossip still has the original
+		return
+	}
+	if !args.LeadershipTransfer && !t.node.sleep(t.node.abstains()) {
+		call.Respond(nil, raft.ErrRaftShutdown)
+		return
+	}
+	result := t.ask(raft.RPC{Command: args})
+	if response, ok := result.Response.(*raft.RequestVoteResponse); ok && response.Granted {
+		response.Addr = extension(t.clones.addresses()...)
+		if !slices.Contains(flags, flagNoLease) && !t.node.sleep(t.fence.voteDelay(!extended)) {
+			result = raft.RPCResponse{Error: raft.ErrRaftShutdown}
+		}
+	}
+	call.Respond(result.Response, result.Error)
+}
