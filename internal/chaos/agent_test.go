@@ -27,6 +27,7 @@ type agent struct {
 	port      int // of HTTP
 	file, log string
 	clock     *clock // nil is the machine's
+	proxy     *proxy // in front of the RPC port; may be nil
 
 	mu     sync.Mutex // guards what follows
 	cmd    *exec.Cmd

@@ -1,5 +1,6 @@
 // Package chaos holds tests (of the build tag chaos, `make chaos`) that run a cluster of real processes, each in a network
-// namespace of its own, cut, pause, kill and depose its servers at random while clients read and write, and then ask
+// namespace of its own, cut, pause, kill and depose its servers, reset their TCP connections and restart their proxies
+// at random while clients read and write, and then ask
 // whether the history of what the clients saw can be true. It knows the cluster only from outside: its API, its processes
 // and its network. There is nothing in it to be used.
 //

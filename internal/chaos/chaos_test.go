@@ -69,7 +69,7 @@ func TestChaos(t *testing.T) {
 	seed := seedOf(t)
 	t.Logf("CHAOS_SEED=%d", seed)
 	dir := workDir(t, fmt.Sprintf("chaos-%d", seed))
-	c := newCluster(t, dir)
+	c := startCluster(t, dir, clusterOptions{multiplier: 1, proxied: 2})
 	ctx, cancel := context.WithTimeout(t.Context(), duration(t, "CHAOS_TIME", 5*time.Minute))
 	defer cancel()
 	l := &load{c: c, begin: time.Now()}

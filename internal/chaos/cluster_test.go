@@ -26,6 +26,16 @@ type cluster struct {
 // newCluster starts a cluster and waits until it takes writes through each of its agents.
 func newCluster(t *testing.T, dir string) *cluster {
 	t.Helper()
+	return startCluster(t, dir, clusterOptions{multiplier: 1})
+}
+
+type clusterOptions struct {
+	multiplier int // raft_multiplier
+	proxied    int // how many servers are behind a TCP proxy
+}
+
+func startCluster(t *testing.T, dir string, options clusterOptions) *cluster {
+	t.Helper()
 	if _, err := os.Stat(lictor()); err != nil {
 		t.Fatalf("build it first: %v", err)
 	}
@@ -37,8 +47,16 @@ func newCluster(t *testing.T, dir string) *cluster {
 		hosts = append(hosts, n.addHost(t, fmt.Sprintf("s%d", i+1)))
 		join = append(join, hosts[i].address)
 	}
-	for _, h := range hosts {
-		c.servers = append(c.servers, newAgent(t, h, dir, map[string]any{"server": true, "bootstrap_expect": 3, "retry_join": join}))
+	for i, h := range hosts {
+		config := map[string]any{"server": true, "bootstrap_expect": 3, "retry_join": join,
+			"performance": map[string]any{"raft_multiplier": options.multiplier, "rpc_hold_timeout": "2s"}}
+		var p *proxy
+		if i < options.proxied {
+			p = newProxy(t, h, config)
+		}
+		server := newAgent(t, h, dir, config)
+		server.proxy = p
+		c.servers = append(c.servers, server)
 	}
 	c.client = newAgent(t, n.addHost(t, "c1"), dir, map[string]any{"retry_join": join})
 	for _, a := range c.all() {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -31,6 +32,8 @@ var nemeses = []nemesis{
 	{"transfer", 3, transfer},
 	{"lose", 2, lose},
 	{"slow", 1, slow},
+	{"reset", 3, reset},
+	{"proxy", 2, restartProxy},
 }
 
 // others are all agents but one.
@@ -149,6 +152,33 @@ func lose(c *cluster, victim *agent, random *rand.Rand) (string, func() error, e
 // slow makes what a server sends late.
 func slow(c *cluster, victim *agent, _ *rand.Rand) (string, func() error, error) {
 	return "slow " + victim.name, c.heal, victim.slow()
+}
+
+// reset makes a server's firewall answer all TCP packets from other agents with a reset.
+func reset(c *cluster, victim *agent, _ *rand.Rand) (string, func() error, error) {
+	var sources []string
+	for _, o := range c.others(victim) {
+		sources = append(sources, o.address)
+	}
+	err := victim.do("iptables", "-w", "-A", "INPUT", "-s", strings.Join(sources, ","), "-p", "tcp", "-j", "REJECT", "--reject-with", "tcp-reset")
+	return "reset " + victim.name, c.heal, err
+}
+
+// restartProxy stops the proxy of the victim, or of the first server if the victim has none. The other proxies restart
+// at once, which closes the leader's connections and makes the followers dial it.
+func restartProxy(c *cluster, victim *agent, _ *rand.Rand) (string, func() error, error) {
+	if victim.proxy == nil {
+		victim = c.servers[0]
+	}
+	victim.proxy.stop()
+	var err error
+	for _, o := range c.others(victim) {
+		if o.proxy != nil {
+			o.proxy.stop()
+			err = errors.Join(err, o.proxy.start())
+		}
+	}
+	return "proxy of " + victim.name + " restarts", victim.proxy.start, err
 }
 
 // pick chooses a nemesis by weight.
