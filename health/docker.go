@@ -24,6 +24,7 @@ const (
 )
 
 // A dockerProber runs a command in a container by the HTTP API of the Docker daemon. The exit code counts as a script's.
+// Args are sent unchanged, even if the definition sets Shell, as in Consul.
 type dockerProber struct {
 	client    http.Client
 	base      string // URL of the daemon
@@ -35,9 +36,6 @@ type dockerProber struct {
 
 func newDocker(env environment, d *catalog.CheckDefinition) (prober, error) {
 	p := &dockerProber{container: d.DockerContainerID, args: d.ScriptArgs, timeout: timeout(d, DefaultScriptTimeout), limit: env.limit(d)}
-	if d.Shell != "" {
-		p.args = []string{d.Shell, "-c", strings.Join(d.ScriptArgs, " ")}
-	}
 	t := newTransport(tlsDialer{})
 	var err error
 	p.base, err = dockerEndpoint(env.conf.DockerHost, t)
@@ -130,7 +128,7 @@ func (p *dockerProber) call(ctx context.Context, path string, body any, read fun
 
 // refusal is the daemon's reason for an error.
 func refusal(body io.Reader) string {
-	text := head(body, DefaultOutputMaxSize)
+	text := tail(body, DefaultOutputMaxSize)
 	var reason struct{ Message string }
 	if json.Unmarshal([]byte(text), &reason) == nil && reason.Message != "" {
 		return reason.Message

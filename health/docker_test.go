@@ -57,11 +57,7 @@ func daemon() http.Handler {
 		}
 	})
 	mux.HandleFunc("GET /exec/{id}/json", func(w http.ResponseWriter, q *http.Request) {
-		code := command(q)[0]
-		if code == "/bin/sh" {
-			code = "0"
-		}
-		fmt.Fprintf(w, `{"Running":false,"ExitCode":%s}`, code)
+		fmt.Fprintf(w, `{"Running":false,"ExitCode":%s}`, command(q)[0])
 	})
 	return mux
 }
@@ -88,9 +84,9 @@ func TestDocker(t *testing.T) {
 	expect(t, check(t, conf, in("1", "careful")), "warning", "careful\n")
 	expect(t, check(t, conf, in("2", "broken")), "critical", "broken\n")
 	expect(t, check(t, conf, in("0")), "passing", "")
-	withShell := in("check", "this")
+	withShell := in("2", "a b", "$c") // Shell does not change Args
 	withShell.Shell = "/bin/sh"
-	expect(t, check(t, conf, withShell), "passing", "-c\ncheck this\n")
+	expect(t, check(t, conf, withShell), "critical", "a b\n$c\n")
 	hang := in("hang")
 	hang.Timeout = catalog.Duration(30 * time.Millisecond)
 	expect(t, check(t, conf, hang), "critical", "Timed out (30ms) running check")

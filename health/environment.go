@@ -26,8 +26,10 @@ func newEnvironment(conf Config) environment {
 // httpTransport is that of HTTP checks, which go through the proxy that the environment of the agent names, as Consul's do. Through a proxy
 // they trust the authorities that the agent knows now, and otherwise those of the moment.
 func (e environment) httpTransport(d *catalog.CheckDefinition) *http.Transport {
-	t := newTransport(e.dialer(d))
-	t.Proxy, t.TLSClientConfig = http.ProxyFromEnvironment, e.tls(d)
+	dialer := e.dialer(d, "h2", "http/1.1")
+	t := newTransport(dialer)
+	t.ForceAttemptHTTP2 = true
+	t.Proxy, t.TLSClientConfig = http.ProxyFromEnvironment, dialer.config()
 	return t
 }
 
@@ -36,7 +38,6 @@ func (e environment) httpTransport(d *catalog.CheckDefinition) *http.Transport {
 func newTransport(d tlsDialer) *http.Transport {
 	t := &http.Transport{
 		DisableKeepAlives:      true,
-		DisableCompression:     true,
 		MaxResponseHeaderBytes: 64 << 10,
 	}
 	if d.config != nil {

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
+	expcredentials "google.golang.org/grpc/experimental/credentials"
 	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"lictor/catalog"
@@ -28,7 +29,8 @@ func newGRPC(env environment, d *catalog.CheckDefinition) (prober, error) {
 	p := &grpcProber{target: d.GRPC, timeout: timeout(d, DefaultTimeout), secure: insecure.NewCredentials}
 	p.address, p.service, _ = strings.Cut(d.GRPC, "/")
 	if d.GRPCUseTLS {
-		p.secure = func() credentials.TransportCredentials { return credentials.NewTLS(env.tls(d)) }
+		// These credentials offer h2 but do not require ALPN, which TLS terminators may lack.
+		p.secure = func() credentials.TransportCredentials { return expcredentials.NewTLSWithALPNDisabled(env.tls(d)) }
 	}
 	return p, nil
 }

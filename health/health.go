@@ -50,6 +50,8 @@ type Config struct {
 	// DockerHost is where the Docker daemon listens, as in the environment variable DOCKER_HOST:
 	// unix:///path or tcp://host:port. "" means unix:///var/run/docker.sock.
 	DockerHost string
+	// DeregisterMin is the shortest deregister_critical_service_after; values below MinReap mean MinReap.
+	DeregisterMin time.Duration
 	// Reap is called, from a goroutine of its own, when a check of a service has been critical for the time that its
 	// definition sets for deregistration, see CriticalSince, and again each time that has passed while the check stays. It may call any
 	// method of the Scheduler but Stop. Nil leaves services alone.

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"compress/gzip"
 	"context"
 	"fmt"
 	"net/http"
@@ -52,7 +53,7 @@ func (p *httpProber) probe(ctx context.Context) result {
 		return failed(err)
 	}
 	defer a.Body.Close()
-	text := fmt.Sprintf("HTTP %s %s: %s Output: %s", q.Method, p.def.HTTP, a.Status, head(a.Body, p.limit))
+	text := fmt.Sprintf("HTTP %s %s: %s Output: %s", q.Method, p.def.HTTP, a.Status, p.output(a))
 	switch {
 	case a.StatusCode >= 200 && a.StatusCode < 300:
 		return passing(text)
@@ -60,6 +61,19 @@ func (p *httpProber) probe(ctx context.Context) result {
 		return warning(text)
 	}
 	return critical(text)
+}
+
+// output returns the end of the decompressed response body.
+func (p *httpProber) output(a *http.Response) string {
+	// The transport has already decompressed the body, unless the check sets Accept-Encoding or Range.
+	if !strings.EqualFold(a.Header.Get("Content-Encoding"), "gzip") {
+		return tail(a.Body, p.limit)
+	}
+	body, err := gzip.NewReader(a.Body)
+	if err != nil {
+		return ""
+	}
+	return tail(body, p.limit)
 }
 
 func (p *httpProber) request(ctx context.Context) (*http.Request, error) {

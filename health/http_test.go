@@ -1,6 +1,7 @@
 package health
 
 import (
+	"compress/gzip"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -78,7 +79,7 @@ func website(t *testing.T) *httptest.Server {
 	})
 	mux.HandleFunc("/endless", func(w http.ResponseWriter, q *http.Request) {
 		for {
-			if _, err := io.WriteString(w, "endless"); err != nil {
+			if _, err := io.WriteString(w, strings.Repeat("endless", 1000)); err != nil {
 				return
 			}
 		}
@@ -110,7 +111,7 @@ func TestHTTP(t *testing.T) {
 		{"IPv4 address in brackets", catalog.CheckDefinition{HTTP: bracketed}, "passing", "HTTP GET " + bracketed + ": 200 OK Output: status 200"},
 		{"no redirect", catalog.CheckDefinition{HTTP: base + "/redirect", DisableRedirects: true}, "critical",
 			"HTTP GET " + base + "/redirect: 302 Found Output: <a href=\"/status/200\">Found</a>.\n\n"},
-		{"output size", catalog.CheckDefinition{HTTP: base + "/endless", OutputMaxSize: 10}, "passing", "HTTP GET " + base + "/endless: 200 OK Output: endlessend"},
+		{"output size", catalog.CheckDefinition{HTTP: base + "/status/200", OutputMaxSize: 6}, "passing", "HTTP GET " + base + "/status/200: 200 OK Output: us 200"},
 		{"loop", catalog.CheckDefinition{HTTP: base + "/loop"}, "critical", `Get "/loop": stopped after 10 redirects`},
 		{"bad method", catalog.CheckDefinition{HTTP: base, Method: "BAD METHOD"}, "critical", `net/http: invalid method "BAD METHOD"`},
 		{"bad URL", catalog.CheckDefinition{HTTP: "no-url"}, "critical", `Get "no-url": unsupported protocol scheme ""`},
@@ -256,4 +257,45 @@ func TestThroughAProxy(t *testing.T) {
 	if out, err := again.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
+}
+
+func TestHTTPNegotiatesProtocol(t *testing.T) {
+	for _, tt := range []struct {
+		alpn []string
+		want string
+	}{{[]string{"h2"}, "HTTP/2.0"}, {[]string{"http/1.1"}, "HTTP/1.1"}, {[]string{}, "HTTP/1.1"}} {
+		s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+			fmt.Fprint(w, q.Proto, " from ", q.RemoteAddr)
+		}))
+		s.TLS = &tls.Config{NextProtos: tt.alpn}
+		s.StartTLS()
+		t.Cleanup(s.Close)
+		p, _ := newHTTP(newEnvironment(Config{OutputMaxSize: 100}), &catalog.CheckDefinition{HTTP: s.URL, TLSSkipVerify: true})
+		first, second := p.probe(t.Context()), p.probe(t.Context())
+		contains(t, first, "passing", tt.want)
+		contains(t, second, "passing", tt.want)
+		if first == second {
+			t.Errorf("two runs shared a connection: %s", first.output)
+		}
+	}
+}
+
+func TestHTTPGzipBody(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+		w.Header().Set("Content-Encoding", "gzip")
+		if q.URL.Path == "/corrupt" {
+			io.WriteString(w, "this is not gzip")
+			return
+		}
+		z := gzip.NewWriter(w)
+		defer z.Close()
+		io.WriteString(z, "accepts "+q.Header.Get("Accept-Encoding"))
+	}))
+	defer s.Close()
+	d := catalog.CheckDefinition{HTTP: s.URL}
+	expect(t, check(t, Config{}, d), "passing", "HTTP GET "+d.HTTP+": 200 OK Output: accepts gzip")
+	d.Header = map[string][]string{"Accept-Encoding": {"br, gzip"}}
+	expect(t, check(t, Config{}, d), "passing", "HTTP GET "+d.HTTP+": 200 OK Output: accepts br, gzip")
+	d.HTTP += "/corrupt"
+	expect(t, check(t, Config{}, d), "passing", "HTTP GET "+d.HTTP+": 200 OK Output: ")
 }

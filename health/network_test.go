@@ -81,6 +81,10 @@ func grpcServer(t *testing.T, opts ...grpc.ServerOption) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return serveGRPC(t, l, opts...)
+}
+
+func serveGRPC(t *testing.T, l net.Listener, opts ...grpc.ServerOption) string {
 	h := grpchealth.NewServer()
 	h.SetServingStatus("down", grpc_health_v1.HealthCheckResponse_NOT_SERVING)
 	h.SetServingStatus("a/b", grpc_health_v1.HealthCheckResponse_SERVING)
@@ -110,6 +114,19 @@ func TestGRPCOverTLS(t *testing.T) {
 	expect(t, check(t, Config{AgentTLS: func() *tls.Config { return agent }}, catalog.CheckDefinition{GRPC: addr, GRPCUseTLS: true, TLSServerName: "example.com"}), "passing", ok)
 	expect(t, check(t, Config{}, catalog.CheckDefinition{GRPC: addr, GRPCUseTLS: true, TLSSkipVerify: true}), "passing", ok)
 	contains(t, check(t, Config{}, catalog.CheckDefinition{GRPC: addr, GRPCUseTLS: true}), "critical", "certificate")
+}
+
+// A TLS terminator in front of a gRPC server may not support ALPN.
+func TestGRPCWithoutALPN(t *testing.T) {
+	cert, _ := secure(t, http.NotFoundHandler())
+	l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: cert.TLS.Certificates})
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := catalog.CheckDefinition{GRPC: serveGRPC(t, l), GRPCUseTLS: true}
+	contains(t, check(t, Config{}, d), "critical", "certificate")
+	d.TLSSkipVerify = true
+	expect(t, check(t, Config{}, d), "passing", "gRPC check "+d.GRPC+": success")
 }
 
 // mute accepts connections and says nothing.

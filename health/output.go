@@ -2,31 +2,16 @@ package health
 
 import (
 	"io"
-	"strings"
-	"unicode/utf8"
+
+	"lictor/process"
 )
 
-// head reads at most limit bytes and makes text of them. What cannot be read any more is left out.
-func head(r io.Reader, limit int) string {
-	b, _ := io.ReadAll(io.LimitReader(r, int64(limit)))
-	if len(b) == limit {
-		b = whole(b)
-	}
-	return printable(b)
-}
+// maxBodySize limits how much of a response is read, so that an endless body does not use a core until the timeout.
+const maxBodySize = 8 << 20
 
-// whole drops a character at the end that has been cut in two.
-func whole(b []byte) []byte {
-	for i := len(b) - 1; i >= max(0, len(b)-utf8.UTFMax); i-- {
-		if utf8.RuneStart(b[i]) {
-			if !utf8.FullRune(b[i:]) {
-				return b[:i]
-			}
-			break
-		}
-	}
-	return b
+// tail returns the last limit bytes of a response body as valid UTF-8.
+func tail(r io.Reader, limit int) string {
+	out := process.NewTail(limit)
+	_, _ = io.Copy(out, io.LimitReader(r, int64(max(limit, maxBodySize)))) // a partial body is still useful output
+	return out.Retained()
 }
-
-// printable is b with what is not UTF-8 replaced.
-func printable(b []byte) string { return strings.ToValidUTF8(string(b), "\uFFFD") }

@@ -45,7 +45,7 @@ func (s *Scheduler) watch(e *entry, status string) {
 	}
 	r.since = time.Now()
 	if e.Definition.DeregisterCriticalServiceAfter > 0 && e.ServiceID != "" && s.conf.Reap != nil {
-		after := max(time.Duration(e.Definition.DeregisterCriticalServiceAfter), MinReap)
+		after := max(time.Duration(e.Definition.DeregisterCriticalServiceAfter), s.conf.DeregisterMin, MinReap)
 		r.timer = time.AfterFunc(after, func() { s.reap(e, after) })
 	}
 }

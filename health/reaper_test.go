@@ -39,6 +39,21 @@ func TestReap(t *testing.T) {
 	})
 }
 
+func TestDeregisterMin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var reports, reaps journal
+		conf := reaped(&reaps)
+		conf.DeregisterMin = 5 * time.Minute
+		s := New(conf)
+		defer s.Stop()
+		add(t, s, dying(&reports))
+		time.Sleep(time.Hour + 4*time.Minute)
+		reaps.expect(t)
+		time.Sleep(time.Minute)
+		reaps.expect(t, "web: c")
+	})
+}
+
 func TestReapStartsAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var reports, reaps journal

@@ -20,6 +20,7 @@ type Command struct {
 	Env    []string  // besides our own environment
 	Stdin  io.Reader // nothing if nil
 	Output io.Writer // gets both outputs, from one goroutine at a time
+	Stderr io.Writer // if set, gets standard error instead of Output
 }
 
 // Run runs a command and tells its exit code, -1 if a signal ended it. When ctx is done it kills the command with all
@@ -27,6 +28,9 @@ type Command struct {
 func Run(ctx context.Context, c Command) (code int, err error) {
 	cmd := exec.CommandContext(ctx, c.Args[0], c.Args[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, c.Output, c.Output
+	if c.Stderr != nil {
+		cmd.Stderr = c.Stderr
+	}
 	if len(c.Env) > 0 {
 		cmd.Env = append(os.Environ(), c.Env...)
 	}

@@ -33,13 +33,21 @@ func (t *Tail) Write(p []byte) (int, error) {
 // Text is the output for users, with a first line that says so if something was dropped.
 func (t *Tail) Text() string {
 	if t.total <= int64(t.limit) {
+		return t.Retained()
+	}
+	return fmt.Sprintf("Captured %d of %d bytes\n...\n%s", t.limit, t.total, t.Retained())
+}
+
+// Retained returns the retained bytes as valid UTF-8, without a truncation notice.
+func (t *Tail) Retained() string {
+	if t.total <= int64(t.limit) {
 		return printable(t.kept)
 	}
 	b := last(t.kept, t.limit)
 	for len(b) > 0 && !utf8.RuneStart(b[0]) {
 		b = b[1:]
 	}
-	return fmt.Sprintf("Captured %d of %d bytes\n...\n%s", t.limit, t.total, printable(b))
+	return printable(b)
 }
 
 func last(b []byte, n int) []byte { return b[max(0, len(b)-n):] }
