@@ -34,6 +34,7 @@ func (a *Agent) Leave(ctx context.Context) error {
 		defer cancel()
 		a.log.Info("leaving the cluster")
 		others := a.handOver(ctx)
+		a.local.StopSync()
 		a.leaveErr = a.leavePools(ctx)
 		if others {
 			a.awaitRemoval(ctx)

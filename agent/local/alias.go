@@ -2,6 +2,7 @@ package local
 
 import (
 	"context"
+	"strings"
 
 	"lictor/catalog"
 	"lictor/health"
@@ -10,7 +11,7 @@ import (
 
 // Aliased implements health.AliasSource: checks of this agent come from the State, those of other nodes from Health.Alias.
 func (s *State) Aliased(ctx context.Context, q health.AliasQuery) (health.AliasState, error) {
-	if q.Node != "" && q.Node != s.Node.Node && q.Node != s.Node.ID {
+	if !s.isLocalNode(q.Node) {
 		if s.Health.Alias == nil {
 			return health.AliasState{}, rpc.Errorf(rpc.Invalid, "the checks of other nodes are out of reach")
 		}
@@ -19,7 +20,7 @@ func (s *State) Aliased(ctx context.Context, q health.AliasQuery) (health.AliasS
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if q.Service == "" {
-		return s.nodeHealth(q), nil
+		return s.nodeHealth(), nil
 	}
 	state := health.AliasState{Node: s.Node.Node, Changed: s.table.watchChecks(q.Service)}
 	e := s.table.service(q.Service)
@@ -32,17 +33,29 @@ func (s *State) Aliased(ctx context.Context, q health.AliasQuery) (health.AliasS
 			state.Checks = append(state.Checks, e.checks[id].row)
 		}
 	}
+	state.Checks = append(state.Checks, s.aliasedNodeChecks()...)
 	return state, nil
 }
 
-// nodeHealth is the health of this node, which is alive. Aliases do not count: two of them would hold each other up.
-func (s *State) nodeHealth(q health.AliasQuery) health.AliasState {
-	state := health.AliasState{Node: s.Node.Node, Found: true, Changed: s.table.watchChecks("")}
-	state.Checks = append(state.Checks, &catalog.Check{CheckID: serfHealth, Status: catalog.Passing})
+// isLocalNode reports whether an AliasNode refers to this agent's node.
+func (s *State) isLocalNode(node string) bool {
+	return node == "" || strings.EqualFold(node, s.Node.Node) || node == s.Node.ID
+}
+
+// nodeHealth returns the health of this node, whose serfHealth always passes. The caller holds mu.
+func (s *State) nodeHealth() health.AliasState {
+	checks := append(s.aliasedNodeChecks(), &catalog.Check{CheckID: serfHealth, Status: catalog.Passing})
+	return health.AliasState{Node: s.Node.Node, Found: true, Checks: checks, Changed: s.table.watchChecks("")}
+}
+
+// aliasedNodeChecks returns the node checks that count for a local alias. Local aliases are skipped, because two of them
+// would keep each other critical. The caller holds mu.
+func (s *State) aliasedNodeChecks() []*catalog.Check {
+	var rows []*catalog.Check
 	for _, id := range sortedKeys(s.table.nodeChecks) {
-		if c := s.table.nodeChecks[id]; id != q.Check && c.row.Type != catalog.TypeAlias {
-			state.Checks = append(state.Checks, c.row)
+		if c := s.table.nodeChecks[id]; c.row.Type != catalog.TypeAlias || !s.isLocalNode(c.def.AliasNode) {
+			rows = append(rows, c.row)
 		}
 	}
-	return state
+	return rows
 }

@@ -16,7 +16,7 @@ func (s *State) settle(ctx context.Context) {
 	s.mu.Lock()
 	mine := slices.Collect(maps.Keys(s.table.dirty))
 	s.mu.Unlock()
-	if len(mine) == 0 || s.stop == nil {
+	if len(mine) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
@@ -25,7 +25,7 @@ func (s *State) settle(ctx context.Context) {
 		s.mu.Lock()
 		round := s.syncer.round
 		waits := slices.ContainsFunc(mine, func(k key) bool { _, dirty := s.table.dirty[k]; return dirty })
-		waits = waits && !s.stopped && !round.stuck
+		waits = waits && s.stop != nil && !round.stuck
 		s.mu.Unlock()
 		if !waits {
 			return

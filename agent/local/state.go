@@ -87,9 +87,9 @@ type State struct {
 	table    *table
 	settings Settings
 	stopped  bool
+	stop     context.CancelFunc // ends anti-entropy; nil unless it runs
 
 	syncer  *syncer
-	stop    context.CancelFunc // nil before Start
 	running sync.WaitGroup
 }
 

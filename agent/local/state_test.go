@@ -621,3 +621,19 @@ func TestScale(t *testing.T) {
 		}
 	}
 }
+
+func TestStopSync(t *testing.T) {
+	running(t, nil, func(b *bench) {
+		b.StopSync()
+		writes, start := b.mem.count(), time.Now()
+		b.register(&catalog.ServiceDefinition{Name: "web"})
+		if waited := time.Since(start); waited > 0 {
+			t.Errorf("the registration waited %s for a sync", waited)
+		}
+		b.ServersChanged()
+		time.Sleep(time.Hour)
+		if n := b.mem.count() - writes; n != 0 || b.Services()["web"] == nil {
+			t.Errorf("%d catalog writes, local services %v", n, b.Services())
+		}
+	})
+}

@@ -50,7 +50,9 @@ func newSyncer(s *State) *syncer {
 // ServersChanged is called, and on a schedule.
 func (s *State) Start() {
 	ctx, stop := context.WithCancel(context.Background())
+	s.mu.Lock()
 	s.stop = stop
+	s.mu.Unlock()
 	s.running.Add(1)
 	go func() {
 		defer s.running.Done()
@@ -70,10 +72,19 @@ func (s *State) Stop() {
 	if s.scheduler != nil {
 		s.scheduler.Stop()
 	}
+	s.StopSync()
+	s.running.Wait()
+}
+
+// StopSync ends anti-entropy, so that an agent that leaves does not register its node again. Checks keep running, and
+// registrations are still accepted and persisted for the next start.
+func (s *State) StopSync() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.stop != nil {
 		s.stop()
+		s.stop = nil
 	}
-	s.running.Wait()
 }
 
 // ServersChanged says that there is a new leader, or a first one: the catalog is compared soon.
@@ -258,6 +269,9 @@ func (s *syncer) make(ctx context.Context, w *write) error {
 }
 
 func (s *syncer) send(ctx context.Context, w *write) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	token := firstOf(w.token, s.Tokens().Default)

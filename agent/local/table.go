@@ -75,6 +75,7 @@ func (t *table) putService(s *service) {
 func (t *table) putCheck(c *check, written bool) {
 	if old := t.checks[c.row.CheckID]; old != nil {
 		t.unlink(old)
+		t.checksChanged(old.row.ServiceID) // the check may move to another service
 	}
 	t.checks[c.row.CheckID] = c
 	if s := t.service(c.row.ServiceID); s != nil {
@@ -163,7 +164,7 @@ func (t *table) settle(k key, revision uint64) {
 	}
 }
 
-// watchChecks gives a channel that is closed when checks of a service change, or the service comes or goes.
+// watchChecks gives a channel that is closed when checks of a service or the node change, or the service comes or goes.
 func (t *table) watchChecks(service string) <-chan struct{} {
 	w := t.watches[service]
 	if w == nil {
@@ -173,8 +174,15 @@ func (t *table) watchChecks(service string) <-chan struct{} {
 	return w
 }
 
-// checksChanged wakes who watches the checks of a service.
+// checksChanged notifies the watchers of a service's checks. Node checks (service "") affect every service.
 func (t *table) checksChanged(service string) {
+	if service == "" {
+		for _, w := range t.watches {
+			close(w)
+		}
+		clear(t.watches)
+		return
+	}
 	if w := t.watches[service]; w != nil {
 		close(w)
 		delete(t.watches, service)

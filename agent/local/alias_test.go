@@ -1,0 +1,57 @@
+package local
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"lictor/catalog"
+)
+
+func (b *bench) expectStatus(want string, ids ...string) {
+	b.t.Helper()
+	synctest.Wait()
+	for _, id := range ids {
+		if got := b.CheckRow(id); got.Status != want {
+			b.t.Errorf("check %s is %s (%s), want %s", id, got.Status, got.Output, want)
+		}
+	}
+}
+
+func TestServiceAliasIncludesNodeChecks(t *testing.T) {
+	running(t, scheduled, func(b *bench) {
+		ctx := b.t.Context()
+		b.register(&catalog.ServiceDefinition{Name: "web"})
+		b.register(&catalog.ServiceDefinition{Name: "proxy", Check: &catalog.CheckDefinition{AliasService: "web"}})
+		// These two are node checks themselves, and must not keep each other critical.
+		b.must(b.RegisterCheck(ctx, &catalog.CheckDefinition{Name: "a", AliasService: "web"}, ""))
+		b.must(b.RegisterCheck(ctx, &catalog.CheckDefinition{Name: "b", AliasService: "web", AliasNode: "node1"}, ""))
+		aliases := []string{"service:proxy", "a", "b"}
+		b.expectStatus(catalog.Passing, aliases...)
+
+		b.must(b.RegisterCheck(ctx, &catalog.CheckDefinition{Name: "disk", TTL: catalog.Duration(time.Hour)}, ""))
+		for _, status := range []string{catalog.Critical, catalog.Warning, catalog.Passing} {
+			b.must(b.UpdateCheck(ctx, "disk", status, ""))
+			b.expectStatus(status, aliases...)
+		}
+		b.must(b.SetNodeMaintenance(ctx, true, "", ""))
+		b.expectStatus(catalog.Critical, aliases...)
+		b.must(b.SetNodeMaintenance(ctx, false, "", ""))
+		b.expectStatus(catalog.Passing, aliases...)
+		b.must(b.RegisterCheck(ctx, &catalog.CheckDefinition{Name: "remote", AliasNode: "unreachable"}, ""))
+		b.expectStatus(catalog.Critical, aliases...)
+	})
+}
+
+func TestAliasRecoversWhenCheckMovesAway(t *testing.T) {
+	running(t, scheduled, func(b *bench) {
+		b.register(&catalog.ServiceDefinition{Name: "web"})
+		b.register(&catalog.ServiceDefinition{Name: "db"})
+		b.register(&catalog.ServiceDefinition{Name: "proxy", Check: &catalog.CheckDefinition{AliasService: "web"}})
+		for _, step := range []struct{ service, want string }{{"web", catalog.Critical}, {"db", catalog.Passing}} {
+			d := &catalog.CheckDefinition{Name: "c", ServiceID: step.service, TTL: catalog.Duration(time.Hour)}
+			b.must(b.RegisterCheck(b.t.Context(), d, ""))
+			b.expectStatus(step.want, "service:proxy")
+		}
+	})
+}
