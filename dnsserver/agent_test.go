@@ -64,6 +64,7 @@ func TestAgentWithoutState(t *testing.T) {
 		settings.AllowStale, settings.MaxStale = true, time.Hour
 		s := New(Config{Lookup: FromViews(agent, "n1", nil), Datacenter: "dc1", Settings: settings})
 		defer s.Stop()
+		s.HasServers = func() bool { return source.away.Load() != nil }
 		register := func(node, address string) {
 			t.Helper()
 			r := &catalog.Register{Node: node, Address: address, Service: &catalog.Instance{ID: "web", Service: "web", Port: 80}}

@@ -154,7 +154,7 @@ func address(label string) name {
 }
 
 // place adds where to look: a lone datacenter (or peer, of virtual addresses), or pairs of a name and what it is.
-// Namespaces and partitions other than the default ones, and sameness groups, do not exist in this edition.
+// As in Consul CE, a name with a namespace, partition or sameness group does not exist, even if that is "default".
 func place(n name, labels []string) name {
 	if n.form == unknown {
 		return n
@@ -176,10 +176,6 @@ func place(n name, labels []string) name {
 			n.datacenter = value
 		case "peer":
 			n.peer = value
-		case "ns", "ap":
-			if value != "default" {
-				return name{form: unknown}
-			}
 		default:
 			return name{form: unknown}
 		}

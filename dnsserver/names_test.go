@@ -38,8 +38,6 @@ func TestParse(t *testing.T) {
 		"_web._TCP.consul.":                             service("web", "", ""),
 		"_web._v1.dc1.consul.":                          service("web", "v1", "dc1"),
 		"_web.service.consul.":                          service("_web", "", ""),
-		"web.service.default.ns.dc1.dc.consul.":         service("web", "", "dc1"),
-		"web.service.default.ap.consul.":                service("web", "", ""),
 		"web.service.other.ns.consul.":                  none("consul."),
 		"web.service.x.sg.consul.":                      none("consul."),
 		"web.service.x.y.consul.":                       none("consul."),

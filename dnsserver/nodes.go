@@ -25,7 +25,8 @@ func (t *task) node() {
 	t.reply.ordered = true
 	switch addr, host := t.nodeAddress(n); {
 	case host != "" && t.qtype != dns.TypeTXT:
-		t.reply.units = []unit{t.host(host, ttl)}
+		t.alias(host, ttl)
+		t.reply.ordered = t.qtype == dns.TypeANY // TXT records follow
 	case addr.IsValid() && fits(t.qtype, addr) && t.qtype != dns.TypeTXT:
 		t.reply.units = []unit{{answer: []dns.RR{addressRecord(t.owner, addr, ttl)}}}
 	}

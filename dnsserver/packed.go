@@ -26,7 +26,6 @@ type packed struct {
 	query    query
 	settings *Settings
 	token    string
-	rights   acl.Authorizer // those of the token; nil if it has none
 	until    time.Time
 	cost     int
 	negative bool
@@ -37,7 +36,7 @@ type packed struct {
 
 // holds tells whether the answer may still be given.
 func (p *packed) holds(settings *Settings, token string, now time.Time) bool {
-	return p.settings == settings && now.Before(p.until) && p.token == token && acl.Fresh(p.rights) && p.reply.fresh()
+	return p.settings == settings && now.Before(p.until) && p.token == token && acl.Fresh(p.reply.rights) && p.reply.fresh()
 }
 
 // take chooses one of the orders, and makes a new one now and then.

@@ -45,9 +45,8 @@ func (s *Server) recurse(ctx context.Context, settings *Settings, m *dns.Msg, tc
 	}
 	m = m.Copy()
 	m.Id = dns.Id() // not the asker's choice
-	var last *dns.Msg
 	for _, server := range order(settings) {
-		if s.own(server) {
+		if s.own(server) || ctx.Err() != nil {
 			continue
 		}
 		r, err := exchange(ctx, &client, m, server)
@@ -58,9 +57,9 @@ func (s *Server) recurse(ctx context.Context, settings *Settings, m *dns.Msg, tc
 		if r.Rcode == dns.RcodeSuccess || r.Rcode == dns.RcodeNameError {
 			return r
 		}
-		last = r
+		s.Log.Debug("recursor returned an error", "recursor", server, "rcode", dns.RcodeToString[r.Rcode])
 	}
-	return last
+	return nil
 }
 
 // exchange asks one recursor. It blocks until that answers, the client's timeout is over or ctx is done.

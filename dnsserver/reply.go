@@ -7,6 +7,8 @@ import (
 	"sort"
 
 	"github.com/miekg/dns"
+
+	"lictor/acl"
 )
 
 // A unit is what is left out together when an answer is too long: an instance's records and what explains them.
@@ -21,13 +23,15 @@ type reply struct {
 	rcode    int
 	foreign  bool // about a name that is not ours
 	units    []unit
+	cnames   int  // number of leading units that form a CNAME chain; they are never shuffled
 	sorted   bool // the units keep their order
 	ordered  bool // the units keep their order and are not counted
 	ns       []dns.RR
 	extra    []dns.RR // said if there is room
 	live     []Freshness
-	volatile bool // not to be kept
-	scoped   bool // depends on the client subnet of the question
+	rights   acl.Authorizer // permissions of the token; nil if unknown
+	volatile bool           // not to be kept
+	scoped   bool           // depends on the client subnet of the question
 }
 
 // fresh tells whether all that the reply was made of is as it was.
@@ -90,7 +94,7 @@ func (r *reply) message(q *query, s *Settings) *dns.Msg {
 	}
 	c.size = uncompressed(m)
 	left := c.add(m, units)
-	if left && m.Compress && !short {
+	if left && m.Compress && (!short || r.cnames > 0) {
 		left = c.shorten(m, units)
 	}
 	short = short || left
@@ -101,7 +105,8 @@ func (r *reply) message(q *query, s *Settings) *dns.Msg {
 	if opt != nil {
 		m.Extra = append(m.Extra, opt)
 	}
-	m.Truncated = short && s.EnableTruncate
+	// Stub resolvers do not follow a bare CNAME, so they must retry over TCP if no address fits (RFC 2181, section 9).
+	m.Truncated = short && (s.EnableTruncate || r.cnames > 0 && len(m.Answer) <= r.cnames)
 	return m
 }
 
@@ -135,13 +140,15 @@ func (r *reply) choose(q *query, s *Settings) ([]unit, bool) {
 	}
 	units := slices.Clone(r.units)
 	if !r.sorted {
-		rand.Shuffle(len(units), func(i, j int) { units[i], units[j] = units[j], units[i] })
+		rest := units[r.cnames:]
+		rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
 	}
-	if n := s.ARecordLimit; n > 0 && len(units) > n && counted(q.qtype) {
-		units = units[:n]
+	if n := s.ARecordLimit; n > 0 && len(units)-r.cnames > n && counted(q.qtype) {
+		units = units[:r.cnames+n]
 	}
-	if n := min(s.UDPAnswerLimit, mostIn512); n > 0 && len(units) > n && !q.tcp && q.limit() <= minSize {
-		return units[:n], true
+	if n := min(s.UDPAnswerLimit, mostIn512); n > 0 && !q.tcp && q.limit() <= minSize {
+		n = max(n, r.cnames+1) // CNAME records count, but never displace the last address
+		return units[:min(n, len(units))], len(units) > n
 	}
 	return units, false
 }

@@ -1,6 +1,7 @@
 package dnsserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/netip"
@@ -12,8 +13,10 @@ import (
 	"lictor/rpc"
 )
 
-// maxChase bounds how many names an answer may follow, in case they lead round in a circle.
-const maxChase = 4
+// reverseTimeout limits the catalog lookup of a reverse query that recursors could answer. Resolvers give up after 5 s.
+const reverseTimeout = 2 * time.Second
+
+var errNoServers = errors.New("no known servers")
 
 // staleAfter is how old an answer has to be to count as stale.
 const staleAfter = 5 * time.Second
@@ -21,24 +24,43 @@ const staleAfter = 5 * time.Second
 // A task is the finding of a reply to one question.
 type task struct {
 	*Server
-	ctx      context.Context
-	settings *Settings
-	owner    string // the question's name, as records are to bear it
-	qtype    uint16
-	name     name
-	subnet   *dns.EDNS0_SUBNET // of the question; nil if it has none
-	place    Place
-	chased   int
-	reply    *reply
+	ctx         context.Context // for catalog lookups
+	recursorCtx context.Context
+	settings    *Settings
+	owner       string // the question's name, as records are to bear it
+	qtype       uint16
+	name        name
+	subnet      *dns.EDNS0_SUBNET // of the question; nil if it has none
+	maxSize     int               // of the response, in bytes
+	place       Place
+	chain       []string // names whose aliases led to owner, in lower case
+	reply       *reply
 }
 
 // resolve finds everything that could be said to the question.
 func (s *Server) resolve(ctx context.Context, settings *Settings, q *query, token string) *reply {
-	t := &task{Server: s, ctx: ctx, settings: settings, owner: q.name, qtype: q.qtype, reply: &reply{}, subnet: q.subnet}
+	t := &task{Server: s, ctx: ctx, recursorCtx: ctx, settings: settings, owner: q.name, qtype: q.qtype, reply: &reply{}, subnet: q.subnet, maxSize: q.limit()}
 	t.name = parse(q.name, s.domains)
 	t.place = Place{Token: token, AllowStale: settings.AllowStale, MaxStale: settings.MaxStale}
+	if t.name.form != outside {
+		var cancel context.CancelFunc
+		t.ctx, cancel = t.lookupContext(ctx)
+		defer cancel()
+		t.reply.rights = s.rights(t.ctx, token) // resolved first, so that the permissions are never newer than the records
+	}
 	t.run()
 	return t.reply
+}
+
+// lookupContext limits how long the query waits for the servers. Cached results are returned even after it has expired.
+func (t *task) lookupContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	switch {
+	case t.HasServers != nil && !t.HasServers():
+		return context.WithTimeoutCause(ctx, 0, errNoServers)
+	case t.name.form == reverseForm && len(t.settings.Recursors) > 0:
+		return context.WithTimeout(ctx, reverseTimeout)
+	}
+	return ctx, func() {}
 }
 
 // run fills the reply.
@@ -103,7 +125,7 @@ func (t *task) failed(err error) {
 	case code == rpc.PermissionDenied, code == rpc.NotFound, errors.Is(err, rpc.ErrNoDatacenter):
 		t.missing()
 	default:
-		t.Log.Warn("failed to answer a DNS question", "name", t.owner, "error", err)
+		t.Log.Warn("failed to answer a DNS question", "name", t.owner, "error", cmp.Or(context.Cause(t.ctx), err))
 		t.reply.rcode = dns.RcodeServerFailure
 	}
 	t.reply.volatile = true
@@ -144,50 +166,12 @@ func (t *task) address(addr netip.Addr) {
 	}
 }
 
-// host answers with a name in place of an address, and with what that name leads to.
-func (t *task) host(target string, ttl uint32) unit {
-	return unit{answer: append([]dns.RR{cname(t.owner, target, ttl)}, t.chase(target)...)}
-}
-
-// chase finds the records of a name that an address is given by: in our domains, or with the recursors' help.
-func (t *task) chase(target string) []dns.RR {
-	if t.qtype != dns.TypeA && t.qtype != dns.TypeAAAA && t.qtype != dns.TypeANY || t.chased >= maxChase {
-		return nil
-	}
-	next := *t
-	next.owner, next.chased, next.reply = target, t.chased+1, &reply{}
-	next.name = parse(target, t.domains)
-	next.place.Datacenter = ""
-	if next.name.form != outside {
-		next.run()
-		t.reply.live = append(t.reply.live, next.reply.live...)
-		t.reply.volatile = t.reply.volatile || next.reply.volatile
-		return records(next.reply.units)
-	}
-	if len(t.settings.Recursors) == 0 {
-		return nil
-	}
-	t.reply.volatile = true
-	m := new(dns.Msg).SetQuestion(target, t.qtype)
-	if r := t.recurse(t.ctx, t.settings, m, false); r != nil {
-		return r.Answer
-	}
-	return nil
-}
-
-func records(units []unit) []dns.RR {
-	var out []dns.RR
-	for _, u := range units {
-		out = append(out, u.answer...)
-	}
-	return out
-}
-
 // reverse answers with the name of who has an address: the node, or else the first service, as programs look for one name.
 func (t *task) reverse() {
 	found, err := t.Lookup.Address(t.ctx, &t.place, t.name.addr)
 	owner, ok := look(t, found, err)
 	if !ok {
+		t.reply.foreign = len(t.settings.Recursors) > 0
 		return
 	}
 	dc := escape(t.Datacenter) + "." + t.name.domain

@@ -29,8 +29,11 @@ type Config struct {
 	Token      func() string // on whose behalf to look; nil is the anonymous token. Asked for each question.
 	// Resolve finds what a token may do, so that no answer outlives its rights; nil is a house without ACLs.
 	Resolve func(ctx context.Context, token string) (acl.Authorizer, error)
-	Log     *slog.Logger
-	Metrics Metrics
+	// HasServers reports whether the agent knows a server. Without one, lookups that are not cached fail immediately.
+	// Nil means that it always does.
+	HasServers func() bool
+	Log        *slog.Logger
+	Metrics    Metrics
 	// MaxAnswers and MaxBytes bound the packed answers that are kept; 0 means 16,384 and 32 MiB.
 	MaxAnswers, MaxBytes int
 }
@@ -203,14 +206,13 @@ func (s *Server) answer(ctx context.Context, packet []byte, tcp bool) []byte {
 		return s.finish(&w, q, settings, &reply{rcode: dns.RcodeBadVers})
 	}
 	token := s.Token()
-	rights := s.rights(ctx, token) // before the answer, so that it is never newer than that
 	r := s.resolve(ctx, settings, q, token)
-	if r.foreign && m.RecursionDesired && len(settings.Recursors) > 0 {
+	if r.foreign && len(settings.Recursors) > 0 {
 		return s.forward(ctx, settings, &m, q)
 	}
 	out := s.finish(&w, q, settings, r)
 	if w.plain && out != nil && r.kept() && settings.packable() {
-		s.keep(&w, tcp, &packed{reply: r, query: *q, settings: settings, token: token, rights: rights}, out)
+		s.keep(&w, tcp, &packed{reply: r, query: *q, settings: settings, token: token}, out)
 	}
 	s.count(q.qtype, begin)
 	return out

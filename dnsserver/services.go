@@ -51,12 +51,14 @@ type instances struct {
 func (l *instances) answer() {
 	switch hosts := l.hosts; {
 	case len(l.units) > 0:
+		l.addTargetAddresses()
 		l.reply.units = l.units
 	case len(hosts) > 0:
 		if !l.reply.sorted {
 			hosts = hosts[rand.IntN(len(hosts)):]
 		}
-		l.reply.units = []unit{l.task.host(hosts[0], l.ttl)}
+		l.alias(hosts[0], l.ttl)
+		setTTL(records(l.reply.units), l.ttl)
 	default:
 		l.reply.ns = []dns.RR{l.soa()}
 	}
@@ -89,7 +91,7 @@ func (l *instances) addTarget(i *Instance) {
 	case host != "":
 	case !addr.IsValid():
 		return
-	case l.own(i.Service) != "":
+	case l.own(i.Service) != "", addr != l.primaryAddress(i.Node):
 		target = hexName(addr, dc, l.name.domain)
 	default:
 		target = node
@@ -102,6 +104,8 @@ func (l *instances) addTarget(i *Instance) {
 	u := unit{answer: []dns.RR{srv}}
 	if host == "" {
 		u.extra = append(u.extra, addressRecord(target, addr, l.ttl))
+	} else {
+		l.hosts = append(l.hosts, host)
 	}
 	if _, ok := dns.IsDomainName(node); ok && l.settings.NodeMetaTXT {
 		u.extra = append(u.extra, notes(node, i.Node.Meta, l.ttl)...)
@@ -116,10 +120,7 @@ func (t *task) remote() bool { return t.settings.TranslateWANAddrs && t.place.Da
 // address is the name that is asked for has none, either.
 func (t *task) own(s *catalog.Instance) string {
 	tagged := func(tag string) string { return s.TaggedAddresses[tag].Address }
-	address := choose(s.Address, tagged, t.remote(), t.qtype == dns.TypeAAAA)
-	if address == "" && t.qtype == dns.TypeSRV { // whose targets may be of either family
-		address = choose("", tagged, t.remote(), true)
-	}
+	address := t.selectAddress(s.Address, tagged)
 	if strings.EqualFold(strings.TrimSuffix(address, "."), strings.TrimSuffix(t.owner, ".")) {
 		return ""
 	}
@@ -137,7 +138,27 @@ func (t *task) endpoint(i *Instance) (netip.Addr, string) {
 // nodeAddress is where a node is reached: an address, or the name of a host.
 func (t *task) nodeAddress(n *catalog.Node) (netip.Addr, string) {
 	tagged := func(tag string) string { return n.TaggedAddresses[tag] }
-	return dial(choose(n.Address, tagged, t.remote(), t.qtype == dns.TypeAAAA))
+	return dial(t.selectAddress(n.Address, tagged))
+}
+
+// primaryAddress returns the node's address without regard to the tagged addresses of either family.
+func (t *task) primaryAddress(n *catalog.Node) netip.Addr {
+	address := n.Address
+	if t.remote() {
+		address = cmp.Or(n.TaggedAddresses["wan"], address)
+	}
+	addr, _ := dial(address)
+	return addr
+}
+
+// selectAddress picks the address for the query type. Types that accept both families prefer IPv6, as in Consul.
+func (t *task) selectAddress(address string, tagged func(string) string) string {
+	if t.qtype == dns.TypeSRV || t.qtype == dns.TypeANY || t.qtype == dns.TypeTXT {
+		if v6 := choose(address, tagged, t.remote(), true); strings.Contains(v6, ":") {
+			return v6
+		}
+	}
+	return choose(address, tagged, t.remote(), t.qtype == dns.TypeAAAA)
 }
 
 // choose picks from the addresses of a node or service the one for the asker: on the WAN if wan, and if there is one

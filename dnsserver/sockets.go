@@ -20,7 +20,7 @@ const (
 	maxPacket = 4096
 	// maxConns bounds the TCP connections.
 	maxConns = 4096
-	// idle is how long a TCP connection may wait for its next question.
+	// idle is how long a TCP connection may wait for its next query, and how long writing a response may take.
 	idle = 8 * time.Second
 	// socketBuffer is how much the system may hold for a slow reader or receiver.
 	socketBuffer = 1 << 20
@@ -206,7 +206,7 @@ func (s *Server) serveTCP(ctx context.Context, c net.Conn) {
 	var size [2]byte
 	packet := make([]byte, maxPacket)
 	for {
-		c.SetDeadline(time.Now().Add(idle))
+		c.SetReadDeadline(time.Now().Add(idle))
 		if _, err := io.ReadFull(c, size[:]); err != nil {
 			return
 		}
@@ -222,6 +222,7 @@ func (s *Server) serveTCP(ctx context.Context, c net.Conn) {
 			return
 		}
 		s.note(packet[:n], out[2:], c.RemoteAddr())
+		c.SetWriteDeadline(time.Now().Add(idle))
 		if _, err := c.Write(out); err != nil {
 			return
 		}

@@ -210,9 +210,15 @@ func TestRecursors(t *testing.T) {
 	if r := get(question("example.com", "A")); r.Rcode != dns.RcodeServerFailure {
 		t.Errorf("no recursor answers: %v", r)
 	}
+	refusing, _ := upstream(t, dns.RcodeRefused)
+	s.Reload(settings(refusing))
+	if r := get(question("example.com", "A")); r.Rcode != dns.RcodeServerFailure {
+		t.Errorf("the recursor refuses: %v", r)
+	}
+	s.Reload(settings(good))
 	norec := question("example.com", "A")
 	norec.RecursionDesired = false
-	if r := get(norec); r.Rcode != dns.RcodeRefused {
+	if r := get(norec); len(r.Answer) != 1 || r.RecursionDesired {
 		t.Errorf("recursion not desired: %v", r)
 	}
 }

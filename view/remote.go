@@ -81,7 +81,7 @@ func (m *mirror) last(ctx context.Context, opts state.ReadOptions) outcome {
 		case phase == live:
 			continue
 		case phase == broken:
-			if r, age := m.held(); r != nil && (opts.MaxStale <= 0 || age <= opts.MaxStale) {
+			if r, age := m.held(); r != nil && (opts.MaxStale <= 0 || age <= opts.MaxStale) && !m.datacenterLeft(failed, age) {
 				return outcome{result: r, meta: state.ReadMeta{LastContact: age}}
 			}
 			return m.fetch(ctx, opts)
@@ -105,6 +105,12 @@ func (m *mirror) last(ctx context.Context, opts state.ReadOptions) outcome {
 			return outcome{err: state.ErrStopped}
 		}
 	}
+}
+
+// datacenterLeft reports whether a cached result is from a datacenter that the servers no longer know, as opposed to an
+// unreachable one. HoldTimeout gives a restarted server time to rejoin the WAN pool.
+func (m *mirror) datacenterLeft(err error, age time.Duration) bool {
+	return errors.Is(err, rpc.ErrNoDatacenter) && age > m.views.HoldTimeout
 }
 
 // held is what was last heard, and how long ago that was known to be right. It is nil once the reader's token has ended.

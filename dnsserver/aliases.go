@@ -1,0 +1,145 @@
+package dnsserver
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/miekg/dns"
+)
+
+const (
+	// maxChase limits how many aliases one response follows.
+	maxChase = 4
+
+	// The addresses of SRV targets are optional, so they get limited time and space.
+	targetTimeout      = time.Second // for resolving all targets of one response
+	targetLookups      = 8           // concurrent lookups per response
+	maxTargetAddresses = 5           // per target
+)
+
+// alias responds with a CNAME record for an address that is a host name, followed by the records of that name.
+func (t *task) alias(target string, ttl uint32) {
+	t.reply.units, t.reply.cnames = []unit{{answer: []dns.RR{cname(t.owner, target, ttl)}}}, 1
+	if t.qtype != dns.TypeA && t.qtype != dns.TypeAAAA && t.qtype != dns.TypeANY {
+		return
+	}
+	r := t.chase(target, t.qtype)
+	t.reply.dependOn(r)
+	t.reply.units = append(t.reply.units, r.units...)
+	t.reply.cnames += r.cnames
+	t.reply.sorted = r.sorted || r.ordered
+}
+
+// chase resolves a host name in the catalog or through the recursors. It does not modify t.
+func (t *task) chase(target string, qtype uint16) *reply {
+	next := *t
+	next.owner, next.qtype, next.reply = target, qtype, &reply{}
+	next.chain = append(slices.Clip(t.chain), strings.ToLower(t.owner))
+	next.name = parse(target, t.domains)
+	next.place.Datacenter = ""
+	switch {
+	case len(next.chain) > maxChase, slices.Contains(next.chain, strings.ToLower(target)):
+	case next.name.form != outside:
+		next.run()
+	case len(t.settings.Recursors) > 0:
+		next.external()
+	}
+	return next.reply
+}
+
+// external fills the reply from the recursors.
+func (t *task) external() {
+	t.reply.volatile = true
+	m := t.recurse(t.recursorCtx, t.settings, new(dns.Msg).SetQuestion(t.owner, t.qtype), false)
+	if m == nil {
+		return
+	}
+	for _, rr := range m.Answer {
+		at := len(t.reply.units)
+		if rrtype := rr.Header().Rrtype; rrtype == dns.TypeCNAME || rrtype == dns.TypeDNAME {
+			at = t.reply.cnames
+			t.reply.cnames++
+		}
+		t.reply.units = slices.Insert(t.reply.units, at, unit{answer: []dns.RR{rr}})
+	}
+}
+
+// addTargetAddresses adds the addresses of SRV targets that are host names to the additional section.
+func (l *instances) addTargetAddresses() {
+	if l.qtype != dns.TypeSRV || len(l.hosts) == 0 {
+		return
+	}
+	perTarget := maxTargetAddresses
+	if l.maxSize <= minSize {
+		perTarget = 1 // leave room for the other instances
+	}
+	hosts := slices.Compact(slices.Sorted(slices.Values(l.hosts)))
+	extra := make(map[string][]dns.RR, len(hosts))
+	for i, r := range l.resolveTargets(hosts) {
+		l.reply.dependOn(r)
+		units, _ := r.choose(&query{qtype: dns.TypeA, tcp: true}, l.settings)
+		extra[hosts[i]] = records(units[:min(len(units), r.cnames+perTarget)])
+		setTTL(extra[hosts[i]], l.ttl)
+	}
+	for i, u := range l.units {
+		l.units[i].extra = slices.Concat(extra[u.answer[0].(*dns.SRV).Target], u.extra)
+	}
+}
+
+// resolveTargets returns one reply per host. Those not resolved within targetTimeout are empty.
+func (t *task) resolveTargets(hosts []string) []*reply {
+	limited := *t
+	var cancelLookups, cancelRecursors context.CancelFunc
+	limited.ctx, cancelLookups = context.WithTimeout(t.ctx, targetTimeout)
+	defer cancelLookups()
+	limited.recursorCtx, cancelRecursors = context.WithTimeout(t.recursorCtx, targetTimeout)
+	defer cancelRecursors()
+
+	replies := make([]*reply, len(hosts))
+	slots := make(chan struct{}, targetLookups)
+	var lookups sync.WaitGroup
+	for i, host := range hosts {
+		slots <- struct{}{}
+		lookups.Go(func() {
+			defer func() { <-slots }()
+			replies[i] = limited.resolveTarget(host)
+		})
+	}
+	lookups.Wait()
+	return replies
+}
+
+// resolveTarget returns the A records of a host, or the AAAA records of a catalog name that has no A record.
+func (t *task) resolveTarget(host string) *reply {
+	v4 := t.chase(host, dns.TypeA)
+	if len(v4.units) > v4.cnames || v4.rcode != dns.RcodeSuccess || parse(host, t.domains).form == outside {
+		return v4
+	}
+	v6 := t.chase(host, dns.TypeAAAA)
+	v6.dependOn(v4)
+	return v6
+}
+
+// dependOn makes r cacheable only as long as other is.
+func (r *reply) dependOn(other *reply) {
+	r.live = append(r.live, other.live...)
+	r.volatile = r.volatile || other.volatile
+	r.scoped = r.scoped || other.scoped
+}
+
+func records(units []unit) []dns.RR {
+	var out []dns.RR
+	for _, u := range units {
+		out = append(out, u.answer...)
+	}
+	return out
+}
+
+func setTTL(rrs []dns.RR, ttl uint32) {
+	for _, rr := range rrs {
+		rr.Header().Ttl = ttl
+	}
+}
