@@ -69,6 +69,7 @@ type Agent struct {
 	cluster   atomic.Pointer[string] // id of the cluster that this agent is part of; nil while that is not known
 	named     chan struct{}          // closed when a server has told the others its cluster
 	started   time.Time
+	readiness readiness
 
 	network   gossip.Network
 	mux       *rpc.Mux // of servers
@@ -166,7 +167,7 @@ func (a *Agent) Start() error {
 	a.startBootstrap()
 	a.startPlacing()
 	a.startWatching()
-	notify("READY=1")
+	a.notifyReady()
 	return nil
 }
 
@@ -230,7 +231,7 @@ func (a *Agent) openLocal() error {
 	a.local, err = local.New(local.Config{
 		Node: a.node(), Server: a.cfg.Server.Server, DataDir: a.dataDir(), AtRest: &a.atRest,
 		Catalog: &local.Servers{Caller: a.caller, Views: a.views, Node: a.cfg.Node.Name},
-		Health: health.Config{Log: a.log.With("module", "agent.checks"), OutputMaxSize: a.cfg.Checks.OutputMaxSize,
+		Health: health.Config{Log: a.log.With("module", "agent.checks"), OutputMaxSize: a.cfg.Checks.OutputMaxSize, DeregisterMin: a.cfg.Internal.DeregisterMin,
 			EnableScriptChecks: a.cfg.Checks.Scripts, EnableLocalScriptChecks: a.cfg.Checks.LocalScripts, Alias: &aliases{a}, AgentTLS: a.checkTLS(), DockerHost: os.Getenv("DOCKER_HOST")},
 		Settings:     a.localSettings(a.cfg),
 		Tokens:       a.secrets.local,
@@ -257,6 +258,8 @@ func (a *Agent) startLocal() error {
 // startDNS listens for DNS.
 func (a *Agent) startDNS() error {
 	a.dns = dnsserver.New(dnsserver.Config{
+		HasServers: func() bool { return a.server != nil || len(a.route.roster.all()) > 0 },
+
 		Lookup: dnsserver.FromViews(a.views, a.cfg.Node.Name, a.caller), Datacenter: a.cfg.Node.Datacenter,
 		Domain: a.cfg.DNS.Domain, AltDomain: a.cfg.DNS.AltDomain, Settings: a.dnsSettings(a.cfg),
 		Token: a.secrets.dns, Resolve: a.dnsRights(), Log: a.log.With("module", "agent.dns"), Metrics: dnsserver.NewMetrics(a.metrics, a.cfg.Node.Name),

@@ -1,11 +1,10 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"slices"
 	"strings"
 	"time"
 
@@ -41,16 +40,19 @@ func discover(ctx context.Context, addresses []string) ([]string, error) {
 func askCloud(ctx context.Context, question string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, discoverTime)
 	defer cancel()
-	out := command.NewTail(discoverMost)
-	code, err := command.Run(ctx, command.Command{Args: []string{config.Discoverer, "addrs", question}, Output: out})
+	stdout, stderr := command.NewTail(discoverMost), command.NewTail(discoverMost)
+	code, err := command.Run(ctx, command.Command{Args: []string{config.Discoverer, "addrs", question}, Output: stdout, Stderr: stderr})
 	if err != nil {
-		return nil, fmt.Errorf("ask a cloud for addresses: %w", err)
+		return nil, fmt.Errorf("cloud auto-join: %w", err)
 	}
-	text := strings.TrimSpace(out.Text())
-	last := text[strings.LastIndexByte(text, '\n')+1:] // behind what it tells on the way
-	found := strings.Fields(last)
-	if code != 0 || slices.ContainsFunc(found, func(s string) bool { return net.ParseIP(s) == nil }) { // it is silent where there are none
-		return nil, fmt.Errorf("%s has found no addresses (exit code %d): %s", config.Discoverer, code, last)
+	if stdout.Total() > discoverMost {
+		return nil, fmt.Errorf("%s printed more than %d bytes of addresses", config.Discoverer, discoverMost)
+	}
+	found := strings.Fields(stdout.Text()) // IP addresses or host names, with or without a port
+	if code != 0 || len(found) == 0 {
+		text := strings.TrimSpace(cmp.Or(stderr.Text(), stdout.Text()))
+		lastLine := text[strings.LastIndexByte(text, '\n')+1:]
+		return nil, fmt.Errorf("%s found no addresses (exit code %d): %s", config.Discoverer, code, lastLine)
 	}
 	return found, nil
 }

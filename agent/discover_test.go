@@ -23,6 +23,7 @@ func TestDiscover(t *testing.T) {
 		{"", "10.0.0.9", "executable file not found"},
 		{`[ "$*" = "addrs ` + question + `" ] || exit 2; echo "Registered providers: [aws]" >&2; echo 10.0.0.1 10.0.0.2`, "10.0.0.1 10.0.0.2 10.0.0.9", ""},
 		{`echo "Registered providers: [aws]" >&2; echo`, "10.0.0.9", "no addresses"},
+		{`echo 127.0.0.2:8301 "[::1]:8301"; echo server.test; echo done >&2`, "127.0.0.2:8301 [::1]:8301 server.test 10.0.0.9", ""},
 		{`echo "discover-aws: no credentials" >&2; exit 1`, "10.0.0.9", "exit code 1): discover-aws: no credentials"},
 	} {
 		if c.script != "" {

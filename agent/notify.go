@@ -1,9 +1,59 @@
 package agent
 
 import (
+	"context"
 	"net"
 	"os"
+	"sync/atomic"
+	"time"
 )
+
+const (
+	// joinWait limits how long after the start READY=1 waits for a join. It is below TimeoutStartSec of dist/lictor.service,
+	// so that systemd does not kill the first agent of a cluster while the others are still being set up.
+	joinWait = 50 * time.Second
+	joinPoll = 50 * time.Millisecond
+)
+
+// readiness tracks the startup state reported to systemd.
+type readiness struct {
+	joined   atomic.Bool // retry_join has succeeded, possibly with this agent as the only member
+	notified atomic.Bool // READY=1 has been sent
+}
+
+// notifyReady sends READY=1. With retry_join it first waits in the background for a LAN join, so that units ordered after
+// the agent find a cluster.
+func (a *Agent) notifyReady() {
+	send := func() {
+		notify("READY=1")
+		a.readiness.notified.Store(true)
+	}
+	if len(a.cfg.Join.RetryJoin) == 0 || os.Getenv("NOTIFY_SOCKET") == "" {
+		send()
+		return
+	}
+	a.running.Go(func() {
+		ctx, cancel := context.WithDeadline(a.ctx, a.started.Add(joinWait))
+		defer cancel()
+		for !a.readiness.joined.Load() && a.lan.NumMembers() < 2 && ctx.Err() == nil {
+			sleep(ctx, nil, joinPoll)
+		}
+		if a.ctx.Err() != nil {
+			return
+		}
+		if ctx.Err() != nil {
+			a.log.Warn("reporting readiness to systemd although retry_join has not succeeded yet", "waited", joinWait)
+		}
+		send()
+	})
+}
+
+// notifyReload reports a reload state to systemd, unless that would end the wait of notifyReady.
+func (a *Agent) notifyReload(state string) {
+	if a.readiness.notified.Load() {
+		notify(state)
+	}
+}
 
 // notify tells systemd of a change of state, if systemd has started this process and asks for it (sd_notify(3)).
 func notify(state string) {

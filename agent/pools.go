@@ -239,6 +239,9 @@ func (a *Agent) join(j joining) {
 			err = errors.Join(unknown, err)
 			if n > 0 {
 				a.log.Info("joined the cluster", "by", j.key, "members", n)
+				if j.pool == a.lan {
+					a.readiness.joined.Store(true)
+				}
 				return
 			}
 			if a.ctx.Err() != nil {

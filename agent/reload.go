@@ -23,8 +23,8 @@ func (a *Agent) Reload() error {
 
 // renew is Reload without its guards.
 func (a *Agent) renew() error {
-	notify("RELOADING=1")
-	defer notify("READY=1")
+	a.notifyReload("RELOADING=1")
+	defer a.notifyReload("READY=1")
 	loaded, err := a.load()
 	if err != nil {
 		var problems config.Problems
