@@ -132,7 +132,7 @@ func (s *Server) refused(w http.ResponseWriter, r *http.Request) bool {
 		w.WriteHeader(http.StatusBadRequest)
 		return true
 	}
-	err := s.admit(r)
+	err := s.admit(w, r)
 	if err != nil {
 		s.offerHeaders(w.Header())
 		s.fail(w, r, err)
@@ -173,12 +173,13 @@ func (s *Server) moved(from string) string {
 }
 
 // admit refuses what the rules in force do not let pass.
-func (s *Server) admit(r *http.Request) error {
+func (s *Server) admit(w http.ResponseWriter, r *http.Request) error {
 	if err := s.checkBrowser(r); err != nil {
 		return err
 	}
 	g := s.guard.Load()
 	if err := g.check(r); err != nil {
+		s.common()(w.Header())
 		return err
 	}
 	err := g.pace(r)
