@@ -41,6 +41,21 @@ func newJWT(text Document, keys claims.Keys) (verifier, error) {
 	return &jwtVerifier{checker, c.ClaimMappings}, nil
 }
 
+// checkDiscovery contacts the issuer of an auth method that is being written, so a mistyped URL fails before the first login.
+func checkDiscovery(ctx context.Context, m *AuthMethod) error {
+	if m.Type != "jwt" && m.Type != "oidc" {
+		return nil
+	}
+	var c jwtConfig
+	if err := readConfig(m.Config, &c); err != nil {
+		return err
+	}
+	if err := c.CheckDiscovery(ctx); err != nil {
+		return refuse("Invalid Auth Method: error checking OIDCDiscoveryURL: %s", err)
+	}
+	return nil
+}
+
 // names lists what binding rules may name.
 func (v *jwtVerifier) names() []string { return valueNames(v.mapped) }
 
@@ -54,6 +69,9 @@ func valueNames(mapped map[string]string) []string {
 
 func (v *jwtVerifier) verify(ctx context.Context, bearer string) (*proof, error) {
 	proven, err := v.checker.Check(ctx, bearer, nil)
+	if errors.Is(err, claims.ErrUnboundAudience) {
+		return nil, fmt.Errorf("error validating claims: %w", err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("error validating token: %w", err)
 	}

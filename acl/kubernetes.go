@@ -44,6 +44,7 @@ func newKubernetes(text Document) (verifier, error) {
 	if err := readConfig(text, c); err != nil {
 		return nil, err
 	}
+	c.ServiceAccountJWT = strings.TrimSpace(c.ServiceAccountJWT)
 	switch {
 	case c.Host == "":
 		return nil, refuse("Invalid Auth Method: Config.Host is required")
@@ -99,7 +100,7 @@ func (v *kubernetesVerifier) verify(ctx context.Context, bearer string) (*proof,
 		return nil, fmt.Errorf("the token is longer than %d bytes", claims.MaxToken)
 	}
 	review := tokenReview{APIVersion: "authentication.k8s.io/v1", Kind: "TokenReview"}
-	review.Spec.Token = bearer
+	review.Spec.Token = strings.TrimSpace(bearer)
 	if err := v.ask(ctx, http.MethodPost, "/apis/authentication.k8s.io/v1/tokenreviews", &review, &review); err != nil {
 		return nil, err
 	}

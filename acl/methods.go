@@ -48,19 +48,6 @@ func (s *Authority) verifier(m *AuthMethod) (verifier, error) {
 	return nil, refuse("Invalid Auth Method: Type should be one of: %s", methodTypes)
 }
 
-// readConfig reads the configuration of a method, whose fields must be known.
-func readConfig(text Document, into any) error {
-	if len(text) == 0 {
-		return nil
-	}
-	d := json.NewDecoder(strings.NewReader(string(text)))
-	d.DisallowUnknownFields()
-	if err := d.Decode(into); err != nil {
-		return refuse("Invalid Auth Method: error decoding config: %s", err)
-	}
-	return nil
-}
-
 // SetAuthMethod makes or changes an auth method.
 func (s *Authority) SetAuthMethod(ctx context.Context, az Authorizer, c *AuthMethodChange) (*AuthMethod, error) {
 	if err := s.require(az, Write); err != nil {
@@ -75,6 +62,9 @@ func (s *Authority) SetAuthMethod(ctx context.Context, az Authorizer, c *AuthMet
 		return nil, err
 	}
 	if err := s.checkMethod(tx, &m); err != nil {
+		return nil, err
+	}
+	if err := checkDiscovery(ctx, &m); err != nil {
 		return nil, err
 	}
 	made, err := apply[*AuthMethod](ctx, s, &SetAuthMethod{m})

@@ -42,14 +42,15 @@ func TestGarbageFromProviders(t *testing.T) {
 		says string
 	}{
 		{discovery, page("text/html", html), "not the JSON that is expected"},
-		{discovery, page("application/json", "[]"), "not the JSON that is expected"},
-		{discovery, page("application/json", "null"), `the issuer calls itself ""`},
+		{discovery, page("application/json", "[]"), "failed to decode provider discovery"},
+		{discovery, page("application/json", "null"), "did not match"},
 		{discovery, page("application/json", giant+"{}"), "answers more than 1048576 bytes"},
 		{discovery, broken, "502 Bad Gateway"},
 		{discovery, circle, "sends on more than 5 times"},
 		{discovery, hang, "deadline exceeded"},
 		{"/keys", page("text/html", html), "not the JSON that is expected"},
-		{"/keys", page("application/json", `{"keys": [{"kty": "EC"}, {"kty": 7}]}`), "not the JSON that is expected"},
+		{"/keys", page("application/json", `{"keys": [{"kty": "EC"}, {"kty": 7}]}`), "no known key"},
+		{"/keys", page("application/json", `{"error": "busy"}`), `no "keys" member`},
 		{"/keys", page("application/json", `{"keys": []}`), "no known key"},
 		{"/keys", circle, "sends on more than 5 times"},
 		{"/keys", hang, "deadline exceeded"},
@@ -64,8 +65,8 @@ func TestGarbageFromProviders(t *testing.T) {
 		{"/token", hang, "deadline exceeded"},
 	} {
 		h, p := newHouse(t), openid.New(t)
-		p.Instead = map[string]http.HandlerFunc{c.path: c.as}
 		h.method("sso", "oidc", oidc(p))
+		p.Instead = map[string]http.HandlerFunc{c.path: c.as}
 		h.rule("sso", "", "service", "web")
 		within := func() context.Context {
 			ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
@@ -88,7 +89,9 @@ func TestProviderOverTLS(t *testing.T) {
 	h, p := newHouse(t), openid.NewTLS(t)
 	c := oidc(p)
 	start := func() error {
-		h.method("sso", "oidc", c)
+		if _, err := h.SetAuthMethod(t.Context(), h.root, methodChange("sso", "oidc", c)); err != nil {
+			return err
+		}
 		_, err := h.StartOIDC(t.Context(), nil, &OIDCStart{"sso", backTo, "mine", nil})
 		return err
 	}

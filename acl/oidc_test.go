@@ -253,8 +253,7 @@ func TestProviderWithoutLogin(t *testing.T) {
 	if at, err := h.StartOIDC(t.Context(), nil, &OIDCStart{"sso", backTo, "n", nil}); err == nil || !strings.Contains(err.Error(), "authorization_endpoint") {
 		t.Errorf("%v, %v", at, err)
 	}
-	c["OIDCDiscoveryURL"] = "http://127.0.0.1:1"
-	h.method("sso", "oidc", c)
+	i.server.Close()
 	if at, err := h.StartOIDC(t.Context(), nil, &OIDCStart{"sso", backTo, "n", nil}); err == nil || !strings.Contains(err.Error(), "connection refused") {
 		t.Errorf("%v, %v", at, err)
 	}

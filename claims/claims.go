@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -24,7 +25,7 @@ type Config struct {
 	OIDCDiscoveryURL     string // the issuer, who tells where its keys are, and the authority of that place
 	OIDCDiscoveryCACert  string
 	BoundIssuer          string            // "" is the issuer at OIDCDiscoveryURL, or else any
-	BoundAudiences       []string          // one of which the token must be for; none is any
+	BoundAudiences       []string          // one of which the token must be for; see ErrUnboundAudience
 	JWTSupportedAlgs     []string          // of signatures; none means all that need a public key
 	ExpirationLeeway     Duration          // how long a token is good that does not say until when; 0 is 150 s
 	NotBeforeLeeway      Duration          // how long before its end a token is good that does not say from when; 0 is 150 s
@@ -73,6 +74,10 @@ func wrong(field, format string, args ...any) error {
 // ErrSources refuses a Config that names no place of keys, or several.
 var ErrSources error = &ConfigError{"JWTValidationPubKeys", "exactly one of 'JWTValidationPubKeys', 'JWKSURL', or 'OIDCDiscoveryURL' must be set"}
 
+// ErrUnboundAudience rejects a token that names an audience when BoundAudiences is empty (RFC 7519, section 4.1.3). As in
+// Consul, the check does not apply with OIDCDiscoveryURL.
+var ErrUnboundAudience = errors.New("audience claim found in JWT but no audiences are bound")
+
 // Claims are what a token says, under the names that the mappings give: what has one value, and what has several.
 type Claims struct {
 	Value map[string]string   `bexpr:"value"`
@@ -86,6 +91,7 @@ type Checker struct {
 	remote     *remote            // of all others
 	assertions []*assertion
 	parser     *jwt.Parser
+	log        *slog.Logger
 }
 
 // MaxToken bounds a token, in bytes.
@@ -97,7 +103,7 @@ var algorithms = []string{"RS256", "RS384", "RS512", "ES256", "ES384", "ES512", 
 // New makes a Checker. It connects to nothing; the keys at addresses are fetched through keys when a token needs them. Its
 // errors are ConfigErrors.
 func New(c Config, keys Keys) (*Checker, error) {
-	k := &Checker{config: c}
+	k := &Checker{config: c, log: keys.logger()}
 	allowed := c.JWTSupportedAlgs
 	if len(allowed) == 0 {
 		allowed = algorithms
@@ -161,8 +167,15 @@ func (k *Checker) verify(ctx context.Context, token string) (map[string]any, err
 	if len(token) > MaxToken {
 		return nil, fmt.Errorf("the token is longer than %d bytes", MaxToken)
 	}
-	all := jwt.MapClaims{}
-	if _, err := k.parser.ParseWithClaims(token, all, func(t *jwt.Token) (any, error) { return k.keysFor(ctx, t) }); err != nil {
+	token = strings.TrimSpace(token)
+	all, unknownKey, err := k.checkSignature(token)
+	if unknownKey && k.remote != nil { // the issuer may have rotated its keys, even under the same key ID
+		if err := k.remote.refresh(ctx); err != nil {
+			return nil, err
+		}
+		all, _, err = k.checkSignature(token)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if err := k.checkTimes(all, time.Now()); err != nil {
@@ -185,29 +198,40 @@ func (k *Checker) conclude(all map[string]any, parameters map[string]string) (*C
 	return chosen, nil
 }
 
-// keysFor are the keys that may have signed a token.
-func (k *Checker) keysFor(ctx context.Context, t *jwt.Token) (any, error) {
-	if _, critical := t.Header["crit"]; critical { // what it names has to be understood: RFC 7515, section 4.1.11
-		return nil, errors.New("the token has extensions that are not known here (crit)")
-	}
-	known := k.fixed
-	if k.remote != nil {
-		id, _ := t.Header["kid"].(string)
-		var err error
-		if known, err = k.remote.find(ctx, id); err != nil {
-			return nil, err
+// checkSignature verifies a token with the configured or cached keys. If it is well-formed and none of them signed it,
+// unknownKey is true.
+func (k *Checker) checkSignature(token string) (all jwt.MapClaims, unknownKey bool, err error) {
+	all = jwt.MapClaims{}
+	var wellFormed, weakKey bool
+	_, err = k.parser.ParseWithClaims(token, all, func(t *jwt.Token) (any, error) {
+		if _, critical := t.Header["crit"]; critical { // what it names has to be understood: RFC 7515, section 4.1.11
+			return nil, errors.New("the token has extensions that are not known here (crit)")
 		}
-	}
-	set := jwt.VerificationKeySet{}
-	for _, key := range known {
-		if fits(t.Method.Alg(), key) {
-			set.Keys = append(set.Keys, key)
+		wellFormed = true
+		var set jwt.VerificationKeySet
+		for _, key := range k.keysFor(t) {
+			if fits(t.Method.Alg(), key) {
+				set.Keys, weakKey = append(set.Keys, key), weakKey || weak(key)
+			}
 		}
+		if len(set.Keys) == 0 {
+			return nil, fmt.Errorf("no known key for the algorithm %s", t.Method.Alg())
+		}
+		return set, nil
+	})
+	if err == nil && weakKey {
+		k.log.Warn("JWT validation key has fewer than 2048 bits: rotate it", "issuer", all["iss"])
 	}
-	if len(set.Keys) == 0 {
-		return nil, fmt.Errorf("no known key for the algorithm %s", t.Method.Alg())
+	return all, wellFormed && err != nil, err
+}
+
+// keysFor returns the keys that may have signed a token.
+func (k *Checker) keysFor(t *jwt.Token) []crypto.PublicKey {
+	if k.remote == nil {
+		return k.fixed
 	}
-	return set, nil
+	id, _ := t.Header["kid"].(string)
+	return k.remote.cached().matching(id)
 }
 
 // The defaults of leeways.
@@ -264,6 +288,10 @@ func (k *Checker) checkParties(all map[string]any) error {
 		return errors.New("invalid issuer (iss) claim")
 	}
 	if len(c.BoundAudiences) == 0 {
+		list, isList := all["aud"].([]any)
+		if c.OIDCDiscoveryURL == "" && all["aud"] != nil && (!isList || len(list) > 0) {
+			return ErrUnboundAudience
+		}
 		return nil
 	}
 	for _, audience := range texts(all["aud"]) {

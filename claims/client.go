@@ -53,9 +53,9 @@ func (c *Client) Get(ctx context.Context, address string, into any) error {
 	return c.Do(r, into)
 }
 
-// Do sends a request and reads the JSON that it is answered with.
+// Do sends a request and reads the JSON that it is answered with. It honors Retry-After, so the request must be idempotent.
 func (c *Client) Do(r *http.Request, into any) error {
-	answer, err := c.http.Do(r)
+	answer, err := c.send(r)
 	if err != nil {
 		return err
 	}
