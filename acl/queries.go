@@ -130,7 +130,7 @@ func (s *Authority) Tokens(tx *state.Tx, az Authorizer, q *ListTokens) ([]*Token
 		}
 	}
 	if q.several() {
-		return nil, 0, refuse("can only filter by one of: policy, role, servicename, authmethod")
+		return nil, 0, refuse("can only filter by one of policy, role, serviceName, or methodName at a time")
 	}
 	index := tx.Changed(Tokens.Name(), rulesIndex)
 	tx = tx.Unwatched()

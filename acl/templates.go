@@ -139,9 +139,7 @@ func (t *Template) Preview(v *TemplateVariables, datacenters []string) (*Policy,
 	if err := t.check(v); err != nil {
 		return nil, rpc.Errorf(rpc.Invalid, "validation error for templated policy: %q: %s", t.TemplateName, err)
 	}
-	p := t.policy(v, datacenters)
-	p.Hash = hashOf(p)
-	return p, nil
+	return t.policy(v, datacenters), nil
 }
 
 // check tells what is wrong with the variables.
@@ -168,20 +166,18 @@ func (t *Template) policy(v *TemplateVariables, datacenters []string) *Policy {
 	}
 	text := strings.ReplaceAll(t.Template, "{{.Name}}", name)
 	id := fmt.Sprintf("%x", hashOf(text)[:8])
-	return &Policy{ID: id, Name: "synthetic-policy-" + id, Rules: text, Datacenters: datacenters,
+	p := &Policy{ID: id, Name: "synthetic-policy-" + id, Rules: text, Datacenters: datacenters,
 		Description: fmt.Sprintf("synthetic policy generated from templated policy: %s", t.TemplateName)}
+	p.Hash = hashOf(p)
+	return p
 }
 
 // servicePolicy is what an identity of a service gives.
 func servicePolicy(s ServiceIdentity) *Policy {
-	p := FindTemplate("builtin/service", "").policy(&TemplateVariables{s.ServiceName}, s.Datacenters)
-	p.Description = fmt.Sprintf("synthetic policy for service identity %q", s.ServiceName)
-	return p
+	return FindTemplate("builtin/service", "").policy(&TemplateVariables{s.ServiceName}, s.Datacenters)
 }
 
 // nodePolicy is what an identity of a node gives.
 func nodePolicy(n NodeIdentity) *Policy {
-	p := FindTemplate("builtin/node", "").policy(&TemplateVariables{n.NodeName}, []string{n.Datacenter})
-	p.Description = fmt.Sprintf("synthetic policy for node identity %q", n.NodeName)
-	return p
+	return FindTemplate("builtin/node", "").policy(&TemplateVariables{n.NodeName}, []string{n.Datacenter})
 }
