@@ -4,14 +4,16 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
+	"strings"
 	"time"
 )
 
 // A Ruling is the policies of a token, compiled. Tokens with the same policies share it.
 type Ruling struct {
 	Defaults
-	rules *compiled
-	id    string
+	rules  *compiled
+	folded *compiled // the rules after Rule.fold; the same pointer if that changes none
+	id     string
 }
 
 // Defaults are what the configuration says of accesses that rules say nothing of.
@@ -20,17 +22,38 @@ type Defaults struct {
 	KeyList  bool // acl.enable_key_list_policy
 }
 
-// NewRuling compiles policies, whose order does not matter.
-func NewRuling(policies []*Policy, d Defaults) (*Ruling, error) {
+// NewRuling compiles stored policies, whose order does not matter. Invalid policies fail closed: see parsedPolicy.
+func NewRuling(policies []*Policy, d Defaults) *Ruling {
 	var all []Rule
 	for _, p := range policies {
-		rules, err := ParseRules(p.Rules)
-		if err != nil {
-			return nil, err
+		parsed := parsePolicy(p.Rules)
+		if parsed.denyAll {
+			return newRuling(nil, Defaults{KeyList: d.KeyList}, rulingID(policies, d))
 		}
-		all = append(all, rules...)
+		all = append(all, parsed.rules...)
 	}
-	return &Ruling{d, compile(all), rulingID(policies, d)}, nil
+	return newRuling(all, d, rulingID(policies, d))
+}
+
+func newRuling(rules []Rule, d Defaults, id string) *Ruling {
+	r := &Ruling{Defaults: d, rules: compile(rules), id: id}
+	r.folded = r.rules
+	folded := make([]Rule, len(rules))
+	for i, rule := range rules {
+		folded[i] = rule.fold()
+	}
+	if !slices.Equal(folded, rules) {
+		r.folded = compile(folded)
+	}
+	return r
+}
+
+// fold returns the rule with its name in lower case, if names of its resource are case-insensitive.
+func (r Rule) fold() Rule {
+	if caseInsensitive[r.Resource] {
+		r.Name = strings.ToLower(r.Name)
+	}
+	return r
 }
 
 // rulingID tells what is allowed by these rules from what is allowed by others.
@@ -55,12 +78,18 @@ func rulingID(policies []*Policy, d Defaults) string {
 	return id + hex.EncodeToString(h.Sum(nil)[:16])
 }
 
-// Allow tells whether the rules give an access.
+// Allow reports whether the rules give an access. A rule that matches a case-insensitive name only in another letter case
+// can restrict access but never grants it.
 func (r *Ruling) Allow(resource Resource, name string, access Access) bool {
 	if access == List && !r.KeyList {
 		return true // whoever lists keys sees those that may be read
 	}
-	return r.rules.allow(resource, name, access, r.AllowAll)
+	allowed := r.rules.allow(resource, name, access, r.AllowAll)
+	if !allowed || !caseInsensitive[resource] {
+		return allowed
+	}
+	lower := strings.ToLower(name)
+	return lower == name && r.folded == r.rules || r.folded.allow(resource, lower, access, r.AllowAll)
 }
 
 // An identity is a token at work: an Authorizer.
@@ -127,5 +156,14 @@ func Left(az Authorizer) time.Duration {
 // Recovery is what an agent's recovery token may do: look after this agent, and see the nodes.
 func Recovery(node string) Authorizer {
 	rules := []Rule{{Resource: Agent, Name: node, Level: LevelWrite}, {Resource: Node, Prefix: true, Level: LevelRead}}
-	return &identity{&Ruling{Defaults{}, compile(rules), "recovery-" + node}, "agent-recovery", Bearer{Description: "Recovery token of " + node}}
+	token := identity{newRuling(rules, Defaults{}, "recovery-"+node), "agent-recovery:" + node, Bearer{Description: "Recovery token of " + node}}
+	return &recovery{token, newSpell(recoveryTTL)}
 }
+
+// recovery is the Authorizer of a recovery token. It expires so that blocking queries and streams notice a replaced token.
+type recovery struct {
+	identity
+	*spell
+}
+
+const recoveryTTL = 10 * time.Second

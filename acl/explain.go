@@ -74,10 +74,7 @@ func (s *Authority) Explain(_ context.Context, az Authorizer, question *Question
 		return nil, errNoToken
 	}
 	policies := policiesOf(tx, &t.Grants, s.Datacenter)
-	ruling, err := NewRuling(policies, s.Defaults)
-	if err != nil {
-		return nil, err
-	}
+	ruling := NewRuling(policies, s.Defaults)
 	e := &Explanation{AccessorID: t.AccessorID, Allowed: ruling.Allow(q.Resource, q.Name, q.Access), Default: "deny"}
 	if s.Defaults.AllowAll && q.Resource != ACL { // see compiled.allow
 		e.Default = "allow"
@@ -86,35 +83,39 @@ func (s *Authority) Explain(_ context.Context, az Authorizer, question *Question
 		e.Deciding = "acl.enable_key_list_policy = false"
 		return e, nil
 	}
-	if err := e.search(policies, q); err != nil {
-		return nil, err
-	}
+	deniedInOtherCase := !e.Allowed && ruling.rules.allow(q.Resource, q.Name, q.Access, ruling.AllowAll)
+	e.search(policies, q, deniedInOtherCase)
 	if e.Allowed {
 		return e, nil
 	}
 	more := needed(q)
-	if ruling, err = NewRuling(append(policies, &Policy{Rules: more}), s.Defaults); err != nil {
-		return nil, err
-	}
-	if ruling.Allow(q.Resource, q.Name, q.Access) {
+	if NewRuling(append(policies, &Policy{Rules: more}), s.Defaults).Allow(q.Resource, q.Name, q.Access) {
 		e.Needed = more
 	}
 	return e, nil
 }
 
-// search finds the rules about a name, and the one among them that decides.
-func (e *Explanation) search(policies []*Policy, q *asked) error {
+// search finds the rules about a name, and the one among them that decides. With fold it ignores letter case.
+func (e *Explanation) search(policies []*Policy, q *asked, fold bool) {
+	if fold {
+		q = &asked{q.Resource, strings.ToLower(q.Name), q.Access}
+	}
 	var best *Rule
 	for _, p := range policies {
-		rules, err := ParseRules(p.Rules)
-		if err != nil {
-			return err
+		parsed := parsePolicy(p.Rules)
+		if parsed.denyAll {
+			e.Policy, e.Deciding = p.Name, parsed.err.Error()
+			return
 		}
-		for _, r := range rules {
+		for _, written := range parsed.rules {
+			r := written
+			if fold {
+				r = r.fold()
+			}
 			if !r.about(q) {
 				continue
 			}
-			o := Opinion{p.Name, r.String()}
+			o := Opinion{p.Name, written.String()}
 			if best == nil || r.beats(best, q) {
 				if best != nil {
 					e.Others = append(e.Others, Opinion{e.Policy, e.Deciding})
@@ -126,7 +127,6 @@ func (e *Explanation) search(policies []*Policy, q *asked) error {
 			}
 		}
 	}
-	return nil
 }
 
 // about tells whether a rule speaks of what is asked about.

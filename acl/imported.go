@@ -9,8 +9,7 @@ import (
 	"lictor/state"
 )
 
-// ImportPolicy takes over a policy as Consul has saved it, rules that cannot be read here included: who has one of them is
-// refused everything, rather than given what it would have denied.
+// ImportPolicy imports a policy from a Consul snapshot. Invalid rules are kept: they fail closed, and LintPolicies logs them.
 func ImportPolicy(tx *state.Tx, f consulsnap.Fields) error {
 	p := &Policy{}
 	f.Bytes("Hash")
@@ -80,7 +79,7 @@ func ImportAuthMethod(tx *state.Tx, f consulsnap.Fields) error {
 	if m.Name == "" || AuthMethods.Get(tx, strings.ToLower(m.Name)) != nil {
 		return fmt.Errorf("%w: an auth method without a name of its own: %q", consulsnap.ErrDamaged, m.Name)
 	}
-	if !slices.Contains([]string{"jwt", "kubernetes", "oidc"}, m.Type) {
+	if !slices.Contains([]string{"aws-iam", "jwt", "kubernetes", "oidc"}, m.Type) {
 		return consulsnap.ErrNotSupported
 	}
 	AuthMethods.Insert(tx, m)

@@ -154,7 +154,7 @@ func (r *Remote) ask(secret string, old *heard, q *question) {
 	said, err := r.Ask(ctx, secret)
 	var fresh *heard
 	if err == nil {
-		fresh, err = r.take(said)
+		fresh = r.take(said)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -191,17 +191,14 @@ func (r *Remote) fail(secret string, reply Authorizer) Authorizer {
 	return reply
 }
 
-func (r *Remote) take(said *Resolution) (*heard, error) {
-	ruling, err := NewRuling(said.Policies, r.Defaults)
-	if err != nil {
-		return nil, err
-	}
+func (r *Remote) take(said *Resolution) *heard {
+	ruling := NewRuling(said.Policies, r.Defaults)
 	at := time.Now().Add(-said.Age)
 	ttl := r.TTL - said.Age
 	if said.Left != 0 {
 		ttl = min(ttl, said.Left-said.Age)
 	}
-	return &heard{identity{ruling, said.AccessorID, Bearer{said.Description, said.CreateTime}}, newSpell(ttl), said, at}, nil
+	return &heard{identity{ruling, said.AccessorID, Bearer{said.Description, said.CreateTime}}, newSpell(ttl), said, at}
 }
 
 // Heard is what was last heard of a token, if that still holds: nobody has to be asked.

@@ -109,9 +109,7 @@ func (r *Resolver) find(secret string) (Authorizer, error) {
 			fresh.accessor = t.AccessorID
 		}
 	}
-	if fresh.Ruling, err = r.ruling(policies); err != nil {
-		return nil, err
-	}
+	fresh.Ruling = r.ruling(policies)
 	r.keep(secret, fresh)
 	return fresh, nil
 }
@@ -133,8 +131,8 @@ func (r *Resolver) Within(tx *state.Tx, secret string) (Authorizer, error) {
 			a.accessor = t.AccessorID
 		}
 	}
-	a.Ruling, err = r.ruling(policies)
-	return &a, err
+	a.Ruling = r.ruling(policies)
+	return &a, nil
 }
 
 // token finds a token that is good. Where there is no anonymous token yet, it is nil.
@@ -158,21 +156,18 @@ func (r *Resolver) token(tx *state.Tx, secret string) (*Token, error) {
 }
 
 // ruling compiles policies, unless that has been done before.
-func (r *Resolver) ruling(policies []*Policy) (*Ruling, error) {
+func (r *Resolver) ruling(policies []*Policy) *Ruling {
 	id := rulingID(policies, r.Defaults)
 	if known, ok := r.rulings.Load(id); ok {
-		return known.(*Ruling), nil
+		return known.(*Ruling)
 	}
-	fresh, err := NewRuling(policies, r.Defaults)
-	if err != nil {
-		return nil, err
-	}
+	fresh := NewRuling(policies, r.Defaults)
 	if r.compile.Add(1) > maxResolved {
 		r.rulings.Clear()
 		r.compile.Store(1)
 	}
 	r.rulings.Store(id, fresh)
-	return fresh, nil
+	return fresh
 }
 
 // keep remembers what a token may do. Where that is too much all is forgotten, which the next requests make good.

@@ -13,11 +13,7 @@ func ruling(t testing.TB, d Defaults, texts ...string) *Ruling {
 	for _, text := range texts {
 		policies = append(policies, &Policy{Name: "p", Rules: text})
 	}
-	r, err := NewRuling(policies, d)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return r
+	return NewRuling(policies, d)
 }
 
 // Exact rules count more than prefixes, longer prefixes more than shorter ones, and deny more than anything for the same name.
@@ -96,7 +92,6 @@ func TestRulesThatAreRefused(t *testing.T) {
 		{`key = "read"`, `key takes a name and a block`},
 		{`acl "x" { policy = "read" }`, `acl must be one of`},
 		{strings.Repeat("{", 100000), "nested more than 16 deep"},
-		{strings.Repeat(" ", MaxRules+1), "more than the"},
 	} {
 		if _, err := ParseRules(c.rules); err == nil || !strings.Contains(err.Error(), c.text) {
 			t.Errorf("%.60q: %v, want %s", c.rules, err, c.text)

@@ -27,6 +27,7 @@ func (s *server) duties() []duty {
 		{"write the places of nodes", s.services.coordinate.Batcher.Run},
 		{"end sessions", s.services.session.Expiry.Run},
 		{"remove expired tokens", s.services.acl.Reap},
+		{"lint ACL policies", func(ctx context.Context) { s.services.acl.LintPolicies(ctx, s.agent.log) }},
 		{"end keys", s.services.kv.Expiry.Run},
 		{"make backups", s.backUp},
 		{"copy ACLs", s.acls.Run},
