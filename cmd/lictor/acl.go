@@ -14,6 +14,7 @@ import (
 
 	"lictor/acl"
 	"lictor/cmd/lictor/client"
+	"lictor/textfile"
 )
 
 // An aclCommand is what the commands below acl share: how their answer is printed.
@@ -47,6 +48,16 @@ func send(ctx context.Context, cl *client.Client, method, path string, in, out a
 		return err
 	}
 	return cl.Call(ctx, client.Request{Method: method, Path: path, Body: bytes.NewReader(body)}, out)
+}
+
+// aclText is data for policies, auth method configurations and certificates: files and standard input are decoded as text.
+func (c *console) aclText(arg string) (string, error) {
+	raw, err := c.data(arg)
+	if err != nil || raw == arg {
+		return raw, err
+	}
+	decoded, err := textfile.Decode([]byte(raw))
+	return string(decoded), err
 }
 
 // A sheet is what a command prints of rows.
@@ -150,7 +161,7 @@ func (s *sheet) tokenBody(t *acl.Token) {
 	s.field("Description", t.Description)
 	s.field("Local", t.Local)
 	if t.AuthMethod != "" {
-		s.field("Auth Method", t.AuthMethod)
+		s.field("Auth Method", t.AuthMethod+" (Namespace: )")
 	}
 	s.field("Create Time", t.CreateTime.Time())
 	if t.ExpirationTime != 0 {
@@ -232,7 +243,7 @@ func (n *namedRow) check() error {
 	return nil
 }
 
-// find gives the whole ID of a row. The kind is policy or role; plural is the list of them. The policy of all rights may be
+// find gives the whole ID of a row. The kind is policy or role; plural is the list of them. A built-in policy may be
 // named where an ID is expected.
 func (n *namedRow) find(ctx context.Context, cl *client.Client, kind, plural string) (string, error) {
 	switch {
@@ -240,6 +251,8 @@ func (n *namedRow) find(ctx context.Context, cl *client.Client, kind, plural str
 		return n.id, nil
 	case kind == "policy" && n.id == "global-management":
 		return "00000000-0000-0000-0000-000000000001", nil
+	case kind == "policy" && n.id == "builtin/global-read-only":
+		return "00000000-0000-0000-0000-000000000002", nil
 	}
 	var all []struct{ ID, Name string }
 	if err := cl.Get(ctx, "/v1/acl/"+plural, nil, &all); err != nil {
@@ -281,7 +294,7 @@ func newACLPolicyCreate(fs *flag.FlagSet, c *console) runFunc {
 		if err != nil {
 			return err
 		}
-		if p.Rules, err = c.data(*rules); err != nil {
+		if p.Rules, err = c.aclText(*rules); err != nil {
 			return failf("Error loading rules: %w", err)
 		}
 		var made acl.Policy
@@ -294,6 +307,13 @@ func newACLPolicyCreate(fs *flag.FlagSet, c *console) runFunc {
 
 // printPolicy prints a policy; its JSON tells in each case where it holds.
 func (a *aclCommand) printPolicy(p *acl.Policy) error {
+	warnings := acl.RuleWarnings(p.Rules)
+	if _, err := acl.ParseRules(p.Rules); err != nil {
+		warnings = append(warnings, err.Error())
+	}
+	for _, warning := range warnings {
+		a.console.warnf("Warning: policy %q: %s\n", p.Name, warning)
+	}
 	shown := struct {
 		ID, Name, Description, Rules string
 		Datacenters                  []string
@@ -402,7 +422,7 @@ func newACLPolicyUpdate(fs *flag.FlagSet, c *console) runFunc {
 		}
 		p.Description = description.or(p.Description)
 		if rules.set {
-			if p.Rules, err = c.data(rules.value); err != nil {
+			if p.Rules, err = c.aclText(rules.value); err != nil {
 				return failf("Error loading data source: %w", err)
 			}
 		}

@@ -98,3 +98,14 @@ func (e *expansion) policy(id string, named bool) {
 		e.line("")
 	})
 }
+
+// agentDefaults prints the settings of the agent that resolved the token, in Consul's output format.
+func (e *expansion) agentDefaults(agent, defaultPolicy, downPolicy string) {
+	e.line("=== Start of Authorizer Layer 2: Agent Configuration Defaults (Inherited) ===")
+	e.line("Description: Defined at request-time by the agent that resolves the ACL token; other agents may have different configuration defaults")
+	e.line("Resolved By Agent: %q\n", agent)
+	e.line("Default Policy: %s", defaultPolicy)
+	e.line("\tDescription: Backstop rule used if no preceding layer has a matching rule (refer to default_policy option in agent configuration)\n")
+	e.line("Down Policy: %s", downPolicy)
+	e.line("\tDescription: Defines what to do if this Token's information cannot be read from the primary_datacenter (refer to down_policy option in agent configuration)")
+}

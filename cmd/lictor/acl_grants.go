@@ -6,13 +6,13 @@ import (
 	"flag"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
 	"lictor/acl"
 	"lictor/cmd/lictor/client"
 	"lictor/hcltext"
+	"lictor/textfile"
 )
 
 // grantFlags collect what a token or a role is to hold.
@@ -163,7 +163,7 @@ func templateVariables(all list) (*acl.TemplateVariables, error) {
 // readTemplates reads a file of templated policies, in HCL or JSON: the name of a template with a list of its variables, under
 // TemplatedPolicies or, as Consul's documentation has it, TemplatedPolicy.
 func readTemplates(file string) ([]acl.TemplatedPolicy, error) {
-	text, err := os.ReadFile(file)
+	text, err := textfile.Read(file)
 	if err != nil {
 		return nil, fmt.Errorf("read templated policies: %w", err)
 	}

@@ -16,6 +16,13 @@ func (s *sheet) method(m *acl.AuthMethod) {
 	s.field("Name", m.Name)
 	s.field("Type", m.Type)
 	s.methodBody(m)
+	if m.MaxTokenTTL > 0 {
+		s.field("MaxTokenTTL", m.MaxTokenTTL)
+	}
+	if m.TokenLocality != "" {
+		s.field("TokenLocality", m.TokenLocality)
+	}
+	s.figures(nil, m.CreateIndex, m.ModifyIndex)
 	if len(m.Config) > 0 {
 		var config any
 		if json.Unmarshal(m.Config, &config) == nil {
@@ -32,13 +39,6 @@ func (s *sheet) methodBody(m *acl.AuthMethod) {
 		s.field("DisplayName", m.DisplayName)
 	}
 	s.field("Description", m.Description)
-	if m.MaxTokenTTL > 0 {
-		s.field("MaxTokenTTL", m.MaxTokenTTL)
-	}
-	if m.TokenLocality != "" {
-		s.field("TokenLocality", m.TokenLocality)
-	}
-	s.figures(nil, m.CreateIndex, m.ModifyIndex)
 }
 
 func (s *sheet) rule(r *acl.BindingRule) {
@@ -85,7 +85,7 @@ func (f *methodFlags) apply(c *console, m *acl.AuthMethod) error {
 		if f.host != "" || f.cert != "" || f.jwt != "" {
 			return failf("Cannot use command line arguments with '-config' flags")
 		}
-		text, err := c.data(f.config.value)
+		text, err := c.aclText(f.config.value)
 		if err != nil {
 			return failf("Error loading configuration file: %w", err)
 		}
@@ -105,7 +105,7 @@ func (f *methodFlags) apply(c *console, m *acl.AuthMethod) error {
 			return failf("Error reading the present configuration: %w", err)
 		}
 	}
-	cert, err := c.data(f.cert)
+	cert, err := c.aclText(f.cert)
 	if err != nil {
 		return failf("Invalid '-kubernetes-ca-cert' value: %w", err)
 	}
@@ -195,6 +195,7 @@ func newACLMethodList(fs *flag.FlagSet, c *console) runFunc {
 				s.pad = "   "
 				s.field("Type", m.Type)
 				s.methodBody(m)
+				s.figures(nil, m.CreateIndex, m.ModifyIndex)
 				s.pad = ""
 			}
 		})
@@ -246,7 +247,7 @@ func newACLMethodDelete(fs *flag.FlagSet, c *console) runFunc {
 		if err := cl.Call(ctx, client.Request{Method: http.MethodDelete, Path: "/v1/acl/auth-method/" + *name}, nil); err != nil {
 			return failf("Error deleting auth method %q: %w", *name, err)
 		}
-		c.printf("Auth-method %q deleted successfully\n", *name)
+		c.printf("Auth method %q deleted successfully\n", *name)
 		return nil
 	}
 }

@@ -172,9 +172,7 @@ func (a *aclCommand) printToken(raw json.RawMessage) error {
 		e := &expansion{sheet: s, policies: more.ExpandedPolicies, roles: more.ExpandedRoles}
 		e.grants(&t.Grants)
 		s.line("=== End of Authorizer Layer 0: Token ===")
-		s.line("Default Policy: %s", more.AgentACLDefaultPolicy)
-		s.line("Down Policy:    %s", more.AgentACLDownPolicy)
-		s.line("Resolved By:    %s", more.ResolvedByAgent)
+		e.agentDefaults(more.ResolvedByAgent, more.AgentACLDefaultPolicy, more.AgentACLDownPolicy)
 	})
 }
 

@@ -11,13 +11,13 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
 	"lictor/acl"
 	"lictor/cmd/lictor/client"
 	"lictor/durable"
+	"lictor/textfile"
 )
 
 // loginFlags are the flags of login.
@@ -62,7 +62,7 @@ func newLogin(fs *flag.FlagSet, c *console) runFunc {
 }
 
 func (f *loginFlags) login(ctx context.Context, cn *connection) error {
-	proof, err := os.ReadFile(f.bearerFile)
+	proof, err := textfile.Read(f.bearerFile)
 	if err != nil {
 		return failf("Error reading bearer token: %w", err)
 	}
