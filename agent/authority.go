@@ -51,6 +51,9 @@ func (a *Agent) resolver(node *raftstore.Node) func(ctx context.Context, token s
 			if there != nil && unknownToken(err) && (!a.copiesTokens() || current && begins()) {
 				az, err = there.Resolve(ctx, token)
 			}
+			if err != nil && a.isRecoveryToken(token) { // last, as a stored token may have the same secret
+				return acl.Recovery(a.cfg.Node.Name), nil
+			}
 			if !current && rpc.CodeOf(err) == rpc.PermissionDenied { // who knows but an old state can deny nothing
 				return nil, state.ErrNoLeader
 			}
@@ -100,10 +103,15 @@ func (a *Agent) dnsRights() func(context.Context, string) (acl.Authorizer, error
 
 // resolveHere finds what a token may do that has come to this very agent: its recovery token is good here alone.
 func (a *Agent) resolveHere(ctx context.Context, token string) (acl.Authorizer, error) {
-	if recovery := a.secrets.get(tokenRecovery); recovery != "" && a.cfg.ACL.Enabled && subtle.ConstantTimeCompare([]byte(recovery), []byte(token)) == 1 {
+	if a.isRecoveryToken(token) {
 		return acl.Recovery(a.cfg.Node.Name), nil
 	}
 	return a.resolve(ctx, token)
+}
+
+func (a *Agent) isRecoveryToken(token string) bool {
+	recovery := a.secrets.get(tokenRecovery)
+	return recovery != "" && a.cfg.ACL.Enabled && subtle.ConstantTimeCompare([]byte(recovery), []byte(token)) == 1
 }
 
 // allowAll finds what a token may do where there are no ACLs: everybody may do everything.
@@ -111,7 +119,7 @@ func allowAll(context.Context, string) (acl.Authorizer, error) { return acl.Allo
 
 // newAuthority makes what answers for ACLs on a server.
 func (a *Agent) newAuthority(log state.Log) *acl.Authority {
-	s := &acl.Authority{Log: log, Datacenter: a.cfg.Node.Datacenter, Enabled: a.cfg.ACL.Enabled, Defaults: a.aclDefaults(), NoBootstrap: a.cfg.ACL.MSPDisableBootstrap, Keys: claims.Remembering(),
+	s := &acl.Authority{Log: log, Datacenter: a.cfg.Node.Datacenter, Enabled: a.cfg.ACL.Enabled, Defaults: a.aclDefaults(), NoBootstrap: a.cfg.ACL.MSPDisableBootstrap, Keys: claims.Remembering().WithLog(a.log),
 		Primary: a.primary(), TokensCopied: a.copiesTokens()}
 	if dir := a.dataDir(); dir != "" {
 		path := filepath.Join(dir, "acl-bootstrap-reset")

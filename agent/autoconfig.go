@@ -267,7 +267,7 @@ func (a *Agent) newIntroducer() (*introducer, error) {
 	if len(s.Algorithms) == 0 {
 		accepted.JWTSupportedAlgs = []string{"RS256"}
 	}
-	checker, err := claims.New(accepted, claims.Keys{})
+	checker, err := claims.New(accepted, claims.Keys{}.WithLog(a.log))
 	var wrong *claims.ConfigError
 	if errors.As(err, &wrong) {
 		return nil, fmt.Errorf("auto_config.authorization.static.%s: %w", staticKeys[wrong.Field], err)

@@ -272,7 +272,7 @@ func hostName() string {
 // httpConfig is what the HTTP API is made of.
 func (a *Agent) httpConfig() httpapi.Config {
 	c := httpapi.Config{
-		Caller: a.caller, Views: a.views, Resolve: a.resolveHere, DefaultToken: func() string { return a.secrets.get(tokenDefault) }, SetToken: a.setToken,
+		Caller: a.caller, Views: a.views, Resolve: a.resolveHere, ACLBarrier: a.agentACLBarrier, DefaultToken: func() string { return a.secrets.get(tokenDefault) }, SetToken: a.setToken,
 		ACLs: a.cfg.ACL.Enabled, DefaultPolicy: a.defaultPolicy(), DownPolicy: a.cfg.ACL.DownPolicy, Datacenter: a.cfg.Node.Datacenter, Primary: a.primary(), Node: a.cfg.Node.Name, TranslateWAN: a.cfg.Network.TranslateWAN,
 		Log: a.log.With("module", "agent.http"), Process: process{a}, Security: func() any { return a.openings() }, Pools: pools{a}, Metrics: a.metrics, Snapshots: a.snapshots, Monitor: a.monitor, Ends: a.ctx.Done(),
 		MaxValueSize: int64(a.cfg.Limits.KVMaxValueSize), MaxTxnSize: int64(a.cfg.Limits.TxnMaxReqLen), DiscoveryMaxStale: a.cfg.Queries.DiscoveryMaxStale,

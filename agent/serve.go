@@ -97,6 +97,9 @@ var (
 
 // answer carries out an encoded call on this server.
 func (s *server) answer(ctx context.Context, h rpc.Header, method string, args []byte) (reply []byte, err error) {
+	if err := s.aclBarrier(ctx, method, h.Token); err != nil {
+		return nil, err
+	}
 	err = s.as(ctx, h.Token, func(az acl.Authorizer) (err error) {
 		reply, err = s.registry.Answer(ctx, az, method, args)
 		return err

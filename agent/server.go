@@ -308,6 +308,9 @@ func (s *server) Call(ctx context.Context, h rpc.Header, method string, args, re
 // dispatch carries out a call on this server.
 func (s *server) dispatch(ctx context.Context, h rpc.Header, method string, args, reply any) (err error) {
 	defer s.called(method, "internal", time.Now(), &err)
+	if err := s.aclBarrier(ctx, method, h.Token); err != nil {
+		return err
+	}
 	return s.as(ctx, h.Token, func(az acl.Authorizer) error { return s.registry.Dispatch(ctx, az, method, args, reply) })
 }
 

@@ -23,6 +23,8 @@ import (
 type Config struct {
 	Caller rpc.Caller  // delivers methods to a server
 	Views  *view.Views // answers queries
+	// ACLBarrier, if set, waits for committed ACL changes before this agent authorizes a request itself.
+	ACLBarrier func(ctx context.Context, token string, write bool) error
 	// Resolve finds what a token may do on this agent.
 	Resolve func(ctx context.Context, token string) (acl.Authorizer, error)
 	// DefaultToken is the secret of requests that bring none; nil is none. SetToken changes one of the agent's own.
@@ -354,6 +356,12 @@ func (s *Server) lendToken(r *http.Request) {
 
 // authorizer is what a request may do on this agent.
 func (s *Server) authorizer(r *http.Request) (acl.Authorizer, error) {
+	if s.ACLBarrier != nil {
+		// The POST endpoints that an agent authorizes itself change nothing.
+		if err := s.ACLBarrier(r.Context(), token(r), r.Method == http.MethodPut || r.Method == http.MethodDelete); err != nil {
+			return nil, err
+		}
+	}
 	return s.Resolve(r.Context(), token(r))
 }
 
