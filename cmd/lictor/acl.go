@@ -14,7 +14,6 @@ import (
 
 	"lictor/acl"
 	"lictor/cmd/lictor/client"
-	"lictor/textfile"
 )
 
 // An aclCommand is what the commands below acl share: how their answer is printed.
@@ -48,16 +47,6 @@ func send(ctx context.Context, cl *client.Client, method, path string, in, out a
 		return err
 	}
 	return cl.Call(ctx, client.Request{Method: method, Path: path, Body: bytes.NewReader(body)}, out)
-}
-
-// aclText is data for policies, auth method configurations and certificates: files and standard input are decoded as text.
-func (c *console) aclText(arg string) (string, error) {
-	raw, err := c.data(arg)
-	if err != nil || raw == arg {
-		return raw, err
-	}
-	decoded, err := textfile.Decode([]byte(raw))
-	return string(decoded), err
 }
 
 // A sheet is what a command prints of rows.
@@ -294,7 +283,7 @@ func newACLPolicyCreate(fs *flag.FlagSet, c *console) runFunc {
 		if err != nil {
 			return err
 		}
-		if p.Rules, err = c.aclText(*rules); err != nil {
+		if p.Rules, err = c.data(*rules); err != nil {
 			return failf("Error loading rules: %w", err)
 		}
 		var made acl.Policy
@@ -422,7 +411,7 @@ func newACLPolicyUpdate(fs *flag.FlagSet, c *console) runFunc {
 		}
 		p.Description = description.or(p.Description)
 		if rules.set {
-			if p.Rules, err = c.aclText(rules.value); err != nil {
+			if p.Rules, err = c.data(rules.value); err != nil {
 				return failf("Error loading data source: %w", err)
 			}
 		}

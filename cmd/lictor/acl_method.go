@@ -85,7 +85,7 @@ func (f *methodFlags) apply(c *console, m *acl.AuthMethod) error {
 		if f.host != "" || f.cert != "" || f.jwt != "" {
 			return failf("Cannot use command line arguments with '-config' flags")
 		}
-		text, err := c.aclText(f.config.value)
+		text, err := c.data(f.config.value)
 		if err != nil {
 			return failf("Error loading configuration file: %w", err)
 		}
@@ -105,7 +105,7 @@ func (f *methodFlags) apply(c *console, m *acl.AuthMethod) error {
 			return failf("Error reading the present configuration: %w", err)
 		}
 	}
-	cert, err := c.aclText(f.cert)
+	cert, err := c.data(f.cert)
 	if err != nil {
 		return failf("Invalid '-kubernetes-ca-cert' value: %w", err)
 	}
