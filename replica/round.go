@@ -122,8 +122,10 @@ func (c *Copier[Z]) write(ctx context.Context, all []*difference[Z], complete bo
 		if err := c.put(ctx, d); err != nil {
 			return err
 		}
-		if d.held {
+		if d.known != nil || d.held { // record the writes now: a later kind may end the round early
 			d.known = d.next
+		}
+		if d.held {
 			return nil
 		}
 	}
@@ -162,6 +164,7 @@ func (c *Copier[Z]) remove(ctx context.Context, d *difference[Z]) error {
 		}
 		for _, key := range d.gone[:n] {
 			delete(d.next, key)
+			delete(d.known, key) // the round may end before next replaces known
 		}
 		d.gone = d.gone[n:]
 	}
