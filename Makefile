@@ -1,7 +1,11 @@
 GO ?= go
 BIN := bin/lictor
+# The release that upgrades are tested from. Set LICTOR_RELEASED to its binary in a checkout without git history.
+RELEASE := ef655cd
+LICTOR_RELEASED ?= bin/lictor-$(RELEASE)
+UPGRADE_TEST = LICTOR_RELEASED='$(abspath $(LICTOR_RELEASED))' $(GO) test -v -count=1 -tags upgrade -timeout 20m ./internal/upgrade
 
-.PHONY: build run cluster federation test check bench fuzz crash chaos federation-test soak siege sim clean
+.PHONY: build run cluster federation test race check check-generated cross upgrade-test upgrade-fixtures bench fuzz crash chaos federation-test soak siege sim clean
 
 build: ## a static, stripped binary in bin/
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o $(BIN) ./cmd/lictor
@@ -13,8 +17,20 @@ federation: build ## two datacenters of a server and a client each on loopback
 	dist/federation $(BIN)
 test: ## the quick tests
 	$(GO) test ./...
+race: ## the quick tests under the race detector; needs a C compiler
+	CGO_ENABLED=1 $(GO) test -race -timeout 30m ./...
 check: ## gofmt, vet, staticcheck, errorlint
 	.ci/lint
+check-generated: ## fail if go generate would change a file
+	.ci/generated
+cross: ## compile for the other supported platforms
+	.ci/cross
+upgrade-test: build $(LICTOR_RELEASED) ## open data written by the release, and roll a cluster from the release to this tree
+	$(UPGRADE_TEST)
+upgrade-fixtures: $(LICTOR_RELEASED) ## regenerate the upgrade test's fixtures with the release; Linux only
+	$(UPGRADE_TEST) -run TestGenerateFixtures -generate
+bin/lictor-$(RELEASE):
+	GO='$(GO)' .ci/build-release $(RELEASE) $@
 bench: ## benchmarks of the paths that matter
 	$(GO) test -run '^$$' -bench . -benchmem ./...
 fuzz: ## ten seconds for each fuzz test

@@ -1,0 +1,120 @@
+//go:build upgrade
+
+package upgrade
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const (
+	inSnapshot dataset = "compacted"
+	inLog      dataset = "tail"
+
+	installedGossipKey = "dXBncmFkZS10ZXN0LWdvc3NpcC1rZXktMDAwMDAwMDI="
+	atRestKey          = "dXBncmFkZS10ZXN0LWF0LXJlc3Qta2V5LTAwMDAwMDE="
+	century            = "876000h"
+)
+
+type fixture struct {
+	name, backend string
+	encrypted     bool
+}
+
+var fixtures = []fixture{{"wal", "wal", false}, {"boltdb", "boltdb", false}, {"encrypted", "wal", true}}
+
+func (f fixture) path() string { return filepath.Join("testdata", release, f.name+".tar.gz") }
+
+// load returns the fixture's files and the state that they hold.
+func (f fixture) load(t *testing.T) (archive, tables) {
+	t.Helper()
+	data, err := os.ReadFile(f.path())
+	check(t, err)
+	files := unpack(t, data)
+	state := decodeSnapshot(t, files["state.snap"])
+	check(t, state.complete())
+	return files, state.stable("server", "client")
+}
+
+// agents configures the fixture's agents. The client has no tokens except those persisted in its data directory.
+func (f fixture) agents(t *testing.T, dir, bindAddr string) (server, client *agent) {
+	common := object{"bind_addr": bindAddr}
+	if f.encrypted {
+		common["encryption_at_rest"] = object{"key_file": filepath.Join(archive{"key": []byte(atRestKey + "\n")}.extract(t), "key")}
+	}
+	server = newAgent(t, dir, "server", common, object{
+		"server": true, "bootstrap": true,
+		"raft_logstore":  object{"backend": f.backend, "wal": object{"segment_size_mb": 1}},
+		"kv_replication": []object{{"datacenter": "dc2", "write_token": rootToken, "prefix": []object{{"source": "remote/"}}}},
+	})
+	client = newAgent(t, dir, "client", common, object{
+		"retry_join": []string{server.serfAddr()},
+		"acl":        object{"enabled": true, "default_policy": "deny", "enable_token_persistence": true},
+	})
+	return server, client
+}
+
+func TestReleasedDataDirectoriesOpen(t *testing.T) {
+	for _, f := range fixtures {
+		t.Run(f.name, func(t *testing.T) {
+			files, want := f.load(t)
+			server, client := f.agents(t, files.extract(t), "127.0.0.1")
+			server.start(headBinary())
+			verifyServer(server, want)
+
+			// The client has to sync its service again, with the token that it persisted.
+			server.must("PUT /v1/catalog/deregister", `{"Node": "client"}`)
+			client.start(headBinary())
+			verifyClient(client, strings.TrimSpace(string(files["client/node-id"])))
+
+			const added dataset = "added"
+			added.write(client)
+			server.kill()
+			server.start(headBinary())
+			for _, d := range []dataset{inSnapshot, inLog, added} {
+				d.verify(server)
+			}
+		})
+	}
+}
+
+func TestReleasedSnapshotRestores(t *testing.T) {
+	files, want := fixtures[0].load(t)
+	server, _ := fixtures[0].agents(t, t.TempDir(), "127.0.0.1")
+	server.start(headBinary())
+	server.waitReady()
+	server.must("PUT /v1/snapshot", string(files["state.snap"]))
+	// A restore keeps the target cluster's ID and backup status.
+	delete(want, "cluster")
+	delete(want, "backup")
+	verifyServer(server, want)
+}
+
+func verifyServer(server *agent, want tables) {
+	t := server.t
+	t.Helper()
+	server.waitReady()
+	check(t, compare(server.tables().stable("server", "client"), want))
+	for _, d := range []dataset{inSnapshot, inLog} {
+		d.verify(server)
+		server.waitFor(d.expand("/v1/kv/@/?keys"), d.expand("@/a//b"))
+	}
+	server.waitFor("/v1/agent/connect/ca/leaf/app", "BEGIN CERTIFICATE")
+}
+
+func verifyClient(client *agent, nodeID string) {
+	client.t.Helper()
+	for _, r := range [][2]string{
+		{"/v1/catalog/node/client", `"ID":"` + nodeID + `"`},
+		{"/v1/agent/service/tail-local", `"owner":"upgrade"`},
+		{"/v1/health/service/tail-local", "persisted output"},
+		{"/v1/health/node/client", "persisted maintenance"},
+		{"/v1/operator/keyring?local-only=true", `"` + installedGossipKey + `":2`},
+	} {
+		client.waitFor(r[0], r[1])
+	}
+	_, err := client.try("", inSnapshot.expand("GET /v1/kv/@/text"), "") // needs the persisted default token
+	check(client.t, err)
+}

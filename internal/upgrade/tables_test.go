@@ -1,0 +1,119 @@
+//go:build upgrade
+
+package upgrade
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tinylib/msgp/msgp"
+)
+
+// releasedTables lists every table of the release.
+var releasedTables = []string{
+	"acl-auth-methods", "acl-begun", "acl-binding-rules", "acl-policies", "acl-roles", "acl-tokens", "autopilot-config", "backup",
+	"checks", "cluster", "config-entries", "connect-ca-authority", "connect-ca-roots", "connect-ca-settings", "coordinates",
+	"forgotten-tombstones", "free-virtual-ips", "index", "kv-replication", "kvs", "nodes", "prepared-queries", "services",
+	"sessions", "tombstones", "virtual-ips",
+}
+
+// tables holds rows by table name. They are decoded without the product's types, so a renamed field shows as a difference.
+type tables map[string][]object
+
+func decodeSnapshot(t *testing.T, snapshot []byte) tables {
+	t.Helper()
+	r := msgp.NewReader(bytes.NewReader(unpack(t, snapshot)["state.bin"]))
+	check(t, errors.Join(r.Skip(), r.Skip())) // magic and version
+	all := tables{}
+	for {
+		name, err := r.ReadString()
+		check(t, err)
+		if name == "" {
+			return all
+		}
+		row := object{}
+		check(t, r.ReadMapStrIntf(row))
+		all[name] = append(all[name], row)
+	}
+}
+
+// tables returns this server's own replica of the state.
+func (a *agent) tables() tables {
+	a.t.Helper()
+	return decodeSnapshot(a.t, a.snapshot())
+}
+
+// snapshot saves a snapshot. Raft refuses one while a configuration change, such as a new server address, is being applied.
+func (a *agent) snapshot() []byte {
+	a.t.Helper()
+	var r response
+	eventually(a.t, func() (err error) {
+		r, err = a.try(rootToken, "GET /v1/snapshot?stale", "")
+		if !strings.Contains(r.body, "wait until the configuration entry") {
+			check(a.t, err)
+		}
+		return err
+	})
+	return []byte(r.body)
+}
+
+// complete checks that every table of the release has a row.
+func (all tables) complete() error {
+	for _, name := range releasedTables {
+		if len(all[name]) == 0 {
+			return fmt.Errorf("table %s is empty", name)
+		}
+	}
+	return nil
+}
+
+// stable drops the rows that a running cluster changes by itself: the table indexes, and the catalog entries of the agents.
+func (all tables) stable(agents ...string) tables {
+	delete(all, "index")
+	for name, rows := range all {
+		all[name] = slices.DeleteFunc(rows, func(row object) bool {
+			node, _ := row["Node"].(string)
+			return slices.Contains(agents, node)
+		})
+	}
+	return all
+}
+
+// compare checks that the tables in want have the same rows in got. New tables and new fields are allowed.
+func compare(got, want tables) error {
+	var errs []error
+	for name, rows := range want {
+		if len(got[name]) != len(rows) {
+			errs = append(errs, fmt.Errorf("table %s has %d rows, want %d", name, len(got[name]), len(rows)))
+			continue
+		}
+		for i, row := range rows {
+			if !includes(got[name][i], row) {
+				errs = append(errs, fmt.Errorf("table %s, row %d:\n got %v\nwant %v", name, i, got[name][i], row))
+				break
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// includes reports whether got equals want, apart from additional fields.
+func includes(got, want any) bool {
+	switch want := want.(type) {
+	case object:
+		got, ok := got.(object)
+		for field, value := range want {
+			ok = ok && includes(got[field], value)
+		}
+		return ok
+	case []any:
+		got, ok := got.([]any)
+		return ok && slices.EqualFunc(got, want, includes)
+	}
+	return reflect.DeepEqual(got, want)
+}
