@@ -190,7 +190,7 @@ func TestWarnings(t *testing.T) {
 		{`watches { type = "nodes" http_handler_config { path = "http://x" header { a = ["b"] } timeout = "0s" } }`, "timeout is 0s: using 10s"},
 		{`watches { type = "nodes" http_handler_config { Path = "http://x" odd = 1 } }`, "ignoring unknown key odd"},
 		{`watches { type = "checks" state = "odd" args = ["x"] }`, "matches no check"},
-		{`watches { type = "key" key = "a//b" args = ["x"] }`, "watching \"a/b\""},
+		{`watches { type = "key" key = "a//b" args = ["x"] }`, "usually store \"a/b\""},
 		{`check { name = "a" http = "http://x" tcp = "x:1" interval = "1s" }`, "only the http check runs"},
 		{`node_name = "a.b"`, "cannot be found by DNS"},
 		{`service { name = "a_b" }`, "cannot be looked up by DNS"},

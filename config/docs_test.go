@@ -33,6 +33,10 @@ An agent reads its configuration from these sources; what comes later wins:
 3. flags;
 4. texts of the flag ` + "`-hcl`" + `.
 
+Files may be UTF-8 or UTF-16, with a byte order mark or CRLF. Without -config-format, a named file with another extension is
+skipped with a warning. If two services or checks have the same ID, the last one wins, with a warning. Most empty, zero or
+negative values that cannot be used are replaced, and a warning names the value in effect.
+
 Scalars override, lists append (what flags add comes first), maps and objects merge. A key whose value is null in JSON is not set. A file of 0 bytes
 is good. An object may be given where a list of objects is wanted, and the other way round. Durations are strings such
 as "10s" or "5m"; an empty one is not set. Unknown keys, wrong types and values that cannot work stop the start, and

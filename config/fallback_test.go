@@ -99,3 +99,9 @@ func TestLastDefinitionWins(t *testing.T) {
 		[]any{1, 2, "", 1, "2s"})
 	checkEqual(t, "warnings", strings.Count(strings.Join(l.Warnings, "\n"), "duplicate ID"), 4)
 }
+
+func TestNamedFileWithOtherExtensionIsSkipped(t *testing.T) {
+	dir := write(t, map[string]string{"consul.env": "A=b"})
+	l := mustLoad(t, Options{Dev: true, Paths: []string{filepath.Join(dir, "consul.env")}})
+	checkEqual(t, "warnings", strings.Count(strings.Join(l.Warnings, "\n"), "skipping file"), 1)
+}

@@ -56,10 +56,9 @@ func Parse(parameters map[string]any) (Definition, error) {
 	if !slices.Contains([]string{"", "any", "passing", "warning", "critical"}, d.State) {
 		p.warn("state %q matches no check: use any, passing, warning or critical", d.State)
 	}
-	for _, key := range []*string{&d.Key, &d.Prefix} {
-		if clean := keypath.Clean(*key); clean != "" && clean != strings.TrimPrefix(*key, "/") {
-			p.warn("watching %q instead of %q", clean, *key)
-			*key = clean
+	for _, key := range []string{d.Key, d.Prefix} {
+		if clean := keypath.Clean(key); clean != "" && clean != strings.TrimPrefix(key, "/") {
+			p.warn("%q is watched literally, but writes to that path usually store %q", key, clean)
 		}
 	}
 	d.Warnings = p.warnings
