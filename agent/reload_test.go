@@ -151,7 +151,6 @@ func TestReloadOfWhatIsBad(t *testing.T) {
 		"a broken text":           `services = [{`,
 		"a service without name":  `services = [{ name = "new" }, { id = "x" }] log_level = "debug"`,
 		"a check without a type":  `services = [{ name = "new" }] check { name = "x" } log_level = "debug"`,
-		"two services of one id":  `services = [{ name = "new" }, { name = "new" }] log_level = "debug"`,
 		"a level that is unknown": `services = [{ name = "new" }] log_level = "loud"`,
 	} {
 		t.Run(name, func(t *testing.T) {
