@@ -55,6 +55,11 @@ func (s *server) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
 	if err != nil || away {
 		return reply, err
 	}
+	if r.Direct && !kind.Anywhere { // followers forward to a new leader before its state is current
+		if err := s.node.AwaitCatchUp(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if here := kind.Anywhere || r.Direct; here || s.node.Leads() {
 		if reply, err = s.answer(ctx, r.Header, r.Method, r.Args); here || !noLeader(err) { // it may just have ceased to lead
 			return reply, err

@@ -104,6 +104,26 @@ func TestLeadershipTransferSkipsFence(t *testing.T) {
 	})
 }
 
+func TestAwaitCatchUpOutlastsFence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, nil, "a", "b", "c")
+		c.put("key", "value")
+		c.kill("a")
+		var next *testServer
+		c.await("an election", func() bool {
+			_, id := c.at("b").raft.LeaderWithID()
+			next = c.at(string(id))
+			return id != "" && id != "a"
+		})
+		if next.Leads() {
+			t.Fatal("new leader did not wait for its fence")
+		}
+		if err := next.AwaitCatchUp(t.Context()); err != nil || value(next.Node, "key") != "value" {
+			t.Errorf("key is %q: %v", value(next.Node, "key"), err)
+		}
+	})
+}
+
 func TestLegacyVoterGrantsNoLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		members := newMembership(1, configurationOf("a", "b", "c"))

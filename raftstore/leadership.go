@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"lictor/state"
 )
 
 // leadership is what is known of this server's own.
@@ -32,7 +34,7 @@ func (l *leadership) set(term uint64) {
 // catchUpTimeout bounds how long a read waits for a new leader to catch up.
 const catchUpTimeout = 2 * time.Second
 
-// await blocks while a new leader catches up, which takes it milliseconds as a rule: somebody who has just been told
+// await blocks while a new leader catches up, which takes it about fenceTime: somebody who has just been told
 // that his write was accepted is not told then that there is no leader. It returns at the next change.
 func (l *leadership) await(ctx context.Context, term uint64) {
 	l.mu.Lock()
@@ -52,6 +54,19 @@ func (l *leadership) await(ctx context.Context, term uint64) {
 	case <-limit.C:
 	case <-ctx.Done():
 	}
+}
+
+// AwaitCatchUp blocks while this server is elected but has not applied the previous leader's writes, which takes at least
+// as long as its fence. It returns state.ErrNoLeader if the wait fails, and nil at once on a follower.
+func (n *Node) AwaitCatchUp(ctx context.Context) error {
+	term := n.raft.CurrentTerm()
+	if n.raft.State() != raft.Leader || n.lead.caughtUp.Load() == term {
+		return nil
+	}
+	if n.lead.await(ctx, term); !n.Leads() {
+		return state.ErrNoLeader
+	}
+	return nil
 }
 
 // beginPause is how long a new leader waits before it tries again to write its first entry.
