@@ -45,7 +45,7 @@ func newDurations(r *telemetry.Registry) *durations {
 		for _, op := range operations[c.name] {
 			d.byOp[op] = r.Sample("fsm."+c.name, telemetry.Label{Name: "op", Value: op})
 		}
-		if operation(c.new()) == "" {
+		if operationLabel(c.new()) == "" {
 			d.apply[c.id] = r.Sample("fsm." + c.name)
 		}
 		if name := written[c.name]; name != "" {
@@ -59,14 +59,14 @@ func newDurations(r *telemetry.Registry) *durations {
 func (d *durations) applied(id byte, cmd state.Command, took time.Duration) {
 	timer := d.apply[id]
 	if timer == nil {
-		timer = d.byOp[operation(cmd)]
+		timer = d.byOp[operationLabel(cmd)]
 	}
 	timer.Duration(took)
 	d.entry.Duration(took)
 }
 
-// operation returns the op label of a KV or session command, and "" for other commands.
-func operation(cmd state.Command) string {
+// operationLabel returns the op label of a KV or session command, and "" for other commands.
+func operationLabel(cmd state.Command) string {
 	switch c := cmd.(type) {
 	case *kv.Put:
 		if c.CAS {
