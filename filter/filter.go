@@ -27,27 +27,30 @@ type predicate[T any] func(row T) (bool, error)
 const maxFilter = 16 << 10
 
 // New parses what a client asks with; the empty expression gives nil. The texts of its errors are those of Consul.
-func New[T any](expression string) (*Filter[T], error) {
+func New[T any](expression string) (*Filter[T], error) { return NewFor(expression, *new(T)) }
+
+// NewFor is New for rows that have the dynamic type of sample.
+func NewFor[T any](expression string, sample T) (*Filter[T], error) {
 	if expression == "" {
 		return nil, nil
 	}
-	f, err := Parse[T](expression)
+	holds, err := parse(expression, sample)
 	if err != nil {
 		return nil, rpc.Errorf(rpc.Internal, "Failed to create boolean expression evaluator: %v", err)
 	}
-	return f, nil
+	return &Filter[T]{holds}, nil
 }
 
 // Parse parses an expression.
 func Parse[T any](expression string) (*Filter[T], error) {
-	holds, err := parse[T](expression)
+	holds, err := parse(expression, *new(T))
 	if err != nil {
 		return nil, err
 	}
 	return &Filter[T]{holds}, nil
 }
 
-func parse[T any](expression string) (predicate[T], error) {
+func parse[T any](expression string, sample T) (predicate[T], error) {
 	if len(expression) > maxFilter {
 		return nil, fmt.Errorf("the expression is longer than %d bytes", maxFilter)
 	}
@@ -59,7 +62,7 @@ func parse[T any](expression string) (predicate[T], error) {
 		}
 		i += size
 	}
-	p := &filterParser[T]{text: expression, words: split(expression)}
+	p := &filterParser[T]{text: expression, words: split(expression), sample: sample}
 	holds, err := p.or()
 	if err == nil && p.at < len(p.words) {
 		err = p.unexpected()
@@ -94,9 +97,8 @@ func (f *Filter[T]) Rows(rows []T) ([]T, error) {
 }
 
 // match makes a predicate of one match, such as "Node == n1".
-func match[T any](text string) (predicate[T], error) {
-	var row T
-	eval, err := bexpr.CreateEvaluatorForType(text, nil, row)
+func match[T any](text string, sample T) (predicate[T], error) {
+	eval, err := bexpr.CreateEvaluatorForType(text, nil, sample)
 	if err != nil {
 		return nil, err
 	}

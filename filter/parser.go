@@ -15,6 +15,8 @@ type filterParser[T any] struct {
 	words []filterWord
 	at    int // the next word
 	depth int
+
+	sample T // gives go-bexpr the type of the rows
 }
 
 // A filterWord is a parenthesis, or what stands between blanks and parentheses, with quoted strings in one piece.
@@ -154,7 +156,7 @@ func (p *filterParser[T]) match() (predicate[T], error) {
 	if begin == 0 && p.at == len(p.words) {
 		from, to = 0, len(p.text)
 	}
-	holds, err := match[T](p.text[from:to])
+	holds, err := match(p.text[from:to], p.sample)
 	return holds, shift(err, from)
 }
 
