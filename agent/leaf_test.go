@@ -92,8 +92,8 @@ func TestAuthorize(t *testing.T) {
 	_, reader := s.token(`service "db" { policy = "read" }`)
 	for _, c := range []struct{ token, target, source, want string }{
 		{owner, "db", "web", `{"Authorized":true,"Reason":"Default behavior configured by ACLs"}`},
-		{owner, "db", "bad", `{"Authorized":false,"Reason":"Matched L4 intention: DENY`},
-		{management, "http", "web", `{"Authorized":false,"Reason":"Matched L7 intention: 1 PERMISSIONS`},
+		{owner, "db", "bad", `{"Authorized":false,"Reason":"Matched L4 intention: default/bad =\u003e default/db (Precedence: 9, Action: DENY)`},
+		{management, "http", "web", `{"Authorized":false,"Reason":"Matched L7 intention: default/web =\u003e default/http (Precedence: 9, Permissions: 1)`},
 		{management, "http", "other", `{"Authorized":true,`},
 		{reader, "db", "web", "Permission denied"},
 		{owner, "http", "web", "Permission denied"},

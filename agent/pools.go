@@ -9,6 +9,7 @@ import (
 
 	"lictor/certs"
 	"lictor/config"
+	"lictor/configentry"
 	"lictor/gossip"
 	"lictor/rpc"
 	"lictor/telemetry"
@@ -98,6 +99,7 @@ func (a *Agent) tags() gossip.Tags {
 		t.Bootstrap = a.cfg.Server.Bootstrap || a.cfg.Server.BootstrapExpect == 1
 		t.ReadReplica = a.cfg.Server.ReadReplica
 		t.Features = []string{"fs", "si"}
+		t.ConfigEntryVersion = configentry.CommandVersion
 		t.TLS = a.certs.Serves(certs.RPC)
 		if a.cfg.Server.BootstrapExpect > 1 {
 			t.Expect = a.cfg.Server.BootstrapExpect

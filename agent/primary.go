@@ -153,7 +153,7 @@ const copyWait = 30 * time.Second
 // openCopies makes what copies from the primary datacenter, and what others copy from here.
 func (s *server) openCopies() {
 	a, authority := s.agent, s.services.acl
-	owner := &replica.Owner[acl.Authorizer]{Log: s.node, Kinds: append(authority.Copied(true), configentry.Copied()...), Current: acl.Current}
+	owner := &replica.Owner[acl.Authorizer]{Log: s.node, Kinds: append(authority.Copied(true), s.services.entry.Copied()...), Current: acl.Current}
 	rpc.Handle(&s.registry, replica.ListMethod, owner.List)
 	rpc.Handle(&s.registry, replica.FetchMethod, owner.Fetch)
 	if a.primary() == "" {
@@ -161,7 +161,7 @@ func (s *server) openCopies() {
 	}
 	authority.Own(&s.registry)
 	configentry.Own(&s.registry)
-	s.entries = a.newCopier(configentry.Copied())
+	s.entries = a.newCopier(s.services.entry.Copied())
 	if a.cfg.ACL.Enabled {
 		s.acls = a.newCopier(authority.Copied(a.copiesTokens()))
 		authority.Copying = s.acls.Status

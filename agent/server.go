@@ -239,7 +239,8 @@ func (a *Agent) newServices(node *raftstore.Node) *services {
 			}
 			return ""
 		}},
-		entry: &configentry.Service{Log: node, Datacenter: a.cfg.Node.Datacenter, DenyCalls: a.deniesCalls()},
+		entry: &configentry.Service{Log: node, Datacenter: a.cfg.Node.Datacenter, DenyCalls: a.deniesCalls(),
+			ClusterVersion: func() int { return a.configEntryVersion(node) }, Logger: a.log.With("module", "agent.server")},
 		session: &session.Service{Log: node, Delays: node.Delays, Expiry: session.NewExpiry(node, a.log.With("module", "agent.server"), a.metrics),
 			Keys: keys, MinTTL: a.cfg.Queries.SessionTTLMin, Renewed: a.metrics.Sample("session.renew")},
 		txn: &txn.Service{Log: log, Catalog: entries, Delays: node.Delays, Keys: keys, Reads: a.metrics.Sample("txn.read")},

@@ -22,35 +22,19 @@ func (s *Service) Instances(tx *state.Tx, az acl.Authorizer, q *ServiceHealth) (
 	if err != nil {
 		return l, 0, err
 	}
-	found := selection{service: q.Service, imported: q.Imported, tags: q.Tags.Items(), meta: q.NodeMeta, connect: q.Connect}
-	index := found.index(tx)
-	services := []string{q.Service}
-	if q.Ingress {
-		services, index = s.before(tx, q.Service, index)
-	}
+	found := selection{service: q.Service, imported: q.Imported, tags: q.Tags.Items(), meta: q.NodeMeta, connect: q.Connect, ingress: q.Ingress}
 	quiet := tx.Unwatched()
-	for _, found.service = range services {
-		index = max(index, found.index(tx))
-		l.Filtered = found.each(quiet, az, func(n *Node, i *Instance) {
-			if e := entry(quiet, n, i); (!q.Ingress || i.Kind == IngressGateway) && (!q.Passing || e.passing()) {
-				l.Rows = append(l.Rows, e)
-			}
-		}) || l.Filtered
-	}
+	var index uint64
+	index, l.Filtered = s.eachSelected(tx, az, &found, func(n *Node, i *Instance) {
+		if e := entry(quiet, n, i); !q.Passing || e.passing() {
+			l.Rows = append(l.Rows, e)
+		}
+	})
 	if l.Rows, err = filter.Rows(l.Rows); err != nil {
 		return l, 0, err
 	}
 	s.sort(quiet, q.Near, len(l.Rows), func(i int) string { return l.Rows[i].Node.Node }, func(order []int) { permute(l.Rows, order) })
 	return l, index, nil
-}
-
-// before lists the gateways that let a service be reached from outside.
-func (s *Service) before(tx *state.Tx, service string, index uint64) ([]string, uint64) {
-	if s.Gateways == nil {
-		return nil, index
-	}
-	gateways, at := s.Gateways.Before(tx, service)
-	return gateways, max(index, at)
 }
 
 // entry collects what tells an instance's health.

@@ -163,9 +163,9 @@ func (s *Service) ServiceNodes(tx *state.Tx, az acl.Authorizer, q *ServiceNodes)
 		return l, 0, err
 	}
 	found := selection{service: q.Service, imported: q.Imported, tags: q.Tags.Items(), meta: q.NodeMeta, connect: q.Connect}
-	index := found.index(tx)
 	quiet := tx.Unwatched()
-	l.Filtered = found.each(quiet, az, func(n *Node, i *Instance) { l.Rows = append(l.Rows, serviceNode(n, i)) })
+	var index uint64
+	index, l.Filtered = s.eachSelected(tx, az, &found, func(n *Node, i *Instance) { l.Rows = append(l.Rows, serviceNode(n, i)) })
 	if l.Rows, err = filter.Rows(l.Rows); err != nil {
 		return l, 0, err
 	}
@@ -194,14 +194,6 @@ func (s *Service) GatewayServices(tx *state.Tx, az acl.Authorizer, q *GatewaySer
 	return l, max(index, at), nil
 }
 
-// Gateways tells which services gateways stand before, from what catalog knows nothing of. It watches what it reads.
-type Gateways interface {
-	// Behind lists the services that a gateway stands before.
-	Behind(tx *state.Tx, gateway string) (services []*GatewayService, index uint64)
-	// Before lists the gateways through which a service is reached from outside of the mesh.
-	Before(tx *state.Tx, service string) (gateways []string, index uint64)
-}
-
 // A selection is the instances that a query asks for.
 type selection struct {
 	service  string
@@ -209,6 +201,8 @@ type selection struct {
 	meta     Pairs
 	connect  bool
 	imported bool
+	ingress  bool
+	kind     string // if set, only instances of this kind
 }
 
 // index watches the instances and gives the index at which they last changed.
@@ -227,7 +221,7 @@ func (q *selection) each(tx *state.Tx, az acl.Authorizer, visit func(*Node, *Ins
 	}
 	for i := range instances.Each(tx, by, fold(q.service)) {
 		n := FindNode(tx, i.Node)
-		if n == nil || (i.PeerName != "") != q.imported || !q.meta.in(n.Meta) || !i.tagged(q.tags) {
+		if n == nil || q.kind != "" && i.Kind != q.kind || (i.PeerName != "") != q.imported || !q.meta.in(n.Meta) || !i.tagged(q.tags) {
 			continue
 		}
 		hidden := q.connect && !az.Allow(acl.Service, i.Destination(), acl.Read) // proxies tell of the service that they stand before

@@ -106,6 +106,7 @@ type GatewayService struct {
 	Hosts                          []string `json:",omitempty" msg:"Hosts,allownil"`
 	CAFile, CertFile, KeyFile, SNI string   `json:",omitempty"`
 	AutoHostRewrite                bool     `json:",omitempty"`
+	ServiceKind                    string   `json:",omitempty"` // terminating gateways: "service", "destination" or ""
 	FromWildcard                   bool     `json:",omitempty"`
 	CreateIndex, ModifyIndex       uint64
 }

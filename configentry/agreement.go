@@ -1,6 +1,7 @@
 package configentry
 
 import (
+	"cmp"
 	"strings"
 
 	"lictor/state"
@@ -11,6 +12,10 @@ type sight struct {
 	tx   *state.Tx
 	put  *Entry // written over what is there; nil if nothing is
 	gone *Entry // nil if nothing is
+
+	exactProtocolKey bool   // set while applying a version 0 command: see CommandVersion
+	strict           bool   // also enforce the rules for new requests; never set in Apply
+	defaultProtocol  string // cached from proxy-defaults
 
 	contents map[string]Content // that are looked at often, by the entries' keys; nobody changes them
 	text     int                // bytes of entries that were read
@@ -62,14 +67,14 @@ func (s *sight) protocol(service string) string {
 	if d := content[ServiceSettings](s, ServiceDefaults, service); d != nil && d.Protocol != "" {
 		return d.Protocol
 	}
-	if d := content[ProxySettings](s, ProxyDefaults, globalName); d != nil && d.protocol() != "" {
-		return d.protocol()
+	if s.defaultProtocol == "" {
+		s.defaultProtocol = "tcp"
+		if d := content[ProxySettings](s, ProxyDefaults, globalName); d != nil {
+			s.defaultProtocol = cmp.Or(d.protocol(s.exactProtocolKey), "tcp")
+		}
 	}
-	return "tcp"
+	return s.defaultProtocol
 }
-
-// Protocol is what a service speaks in the mesh.
-func Protocol(tx *state.Tx, service string) string { return (&sight{tx: tx}).protocol(service) }
 
 // layered tells whether requests of a protocol can be told apart.
 func layered(protocol string) bool { return protocol != "tcp" }
@@ -162,7 +167,7 @@ func (s *sight) ingress(e *Entry) error {
 				continue
 			}
 			if p := s.protocol(service.Name); l.Protocol != "tcp" && p != l.Protocol {
-				return refuse("service %q has protocol %q, which is incompatible with defined listener protocol %q", service.Name, p, l.Protocol)
+				return refuse("service %q has protocol %q, which does not match defined listener protocol %q", service.Name, p, l.Protocol)
 			}
 		}
 	}

@@ -70,9 +70,9 @@ type (
 	// APITLS says how a listener speaks TLS.
 	APITLS struct {
 		Certificates []Reference
-		MaxVersion   string `alias:"tls_max_version"`
-		MinVersion   string `alias:"tls_min_version"`
-		CipherSuites []string
+		MaxVersion   string   `alias:"tls_max_version" cli:"omitempty"`
+		MinVersion   string   `alias:"tls_min_version" cli:"omitempty"`
+		CipherSuites []string `cli:"omitempty"`
 	}
 	// APIPolicy says which tokens requests must have.
 	APIPolicy struct {
@@ -113,10 +113,10 @@ type (
 	// HTTPFilters change requests.
 	HTTPFilters struct {
 		Headers       []HeaderFilter
-		URLRewrite    *URLRewrite    `json:",omitempty"`
-		RetryFilter   *RetryFilter   `json:",omitempty"`
-		TimeoutFilter *TimeoutFilter `json:",omitempty"`
-		JWT           *APIPolicyJWT  `json:",omitempty"`
+		URLRewrite    *URLRewrite    `json:",omitempty" cli:"always"`
+		RetryFilter   *RetryFilter   `json:",omitempty" cli:"always"`
+		TimeoutFilter *TimeoutFilter `json:",omitempty" cli:"always"`
+		JWT           *APIPolicyJWT  `json:",omitempty" cli:"always"`
 	}
 	// APIPolicyJWT says which tokens requests must have.
 	APIPolicyJWT = JWTRequirement

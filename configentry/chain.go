@@ -213,15 +213,21 @@ func (r *Router) settle(name string) error {
 			if d.PrefixRewrite != "" && !path {
 				return refuse("Route[%d] cannot make use of PrefixRewrite without configuring either PathExact or PathPrefix", i)
 			}
-			for _, header := range []*HeaderChanges{d.RequestHeaders, d.ResponseHeaders} {
-				if err := header.validate(); err != nil {
-					return refuse("Route[%d] %v", i, err)
+			for _, condition := range d.RetryOn {
+				if !slices.Contains(retryConditions, condition) {
+					return refuse("Route[%d] contains an invalid retry condition: %q", i, condition)
 				}
 			}
 		}
 	}
 	return nil
 }
+
+// retryConditions are the documented values of RetryOn.
+var retryConditions = []string{"5xx", "cancelled", "connect-failure", "deadline-exceeded", "envoy-ratelimited", "gateway-error",
+	"internal", "refused-stream", "reset", "resource-exhausted", "retriable-4xx", "unavailable"}
+
+func isHTTPMethod(method string) bool { return method != "" && slices.Contains(httpMethods, method) }
 
 // then makes both changes, first h and then the later ones.
 func (h *HeaderChanges) then(later *HeaderChanges) *HeaderChanges {
@@ -241,21 +247,6 @@ func merged(headers, later map[string]string) map[string]string {
 }
 
 func (h *HeaderChanges) any() bool { return h != nil && len(h.Add)+len(h.Set)+len(h.Remove) > 0 }
-
-func (h *HeaderChanges) validate() error {
-	if h == nil {
-		return nil
-	}
-	for _, names := range []map[string]string{h.Add, h.Set} {
-		if _, empty := names[""]; empty {
-			return refuse("has a header without a name")
-		}
-	}
-	if slices.Contains(h.Remove, "") {
-		return refuse("has a header without a name")
-	}
-	return nil
-}
 
 // count is how many of the texts are set.
 func count(texts ...string) int {
@@ -289,10 +280,7 @@ func (m *HTTPMatch) validate(i int) error {
 		if h.Name == "" {
 			return refuse("Route[%d] Header[%d] missing required Name field", i, j)
 		}
-		switch n := count(word(h.Present), h.Exact, h.Prefix, h.Suffix, h.Regex); {
-		case n == 0:
-			return refuse("Route[%d] Header[%d] should contain one of Present, Exact, Prefix, Suffix, or Regex", i, j)
-		case n > 1:
+		if count(word(h.Present), h.Exact, h.Prefix, h.Suffix, h.Regex) != 1 {
 			return refuse("Route[%d] Header[%d] should only contain one of Present, Exact, Prefix, Suffix, or Regex", i, j)
 		}
 	}
@@ -306,7 +294,10 @@ func (m *HTTPMatch) validate(i int) error {
 	}
 	seen := map[string]bool{}
 	for _, method := range m.Methods {
-		if method == "" || seen[method] {
+		if !isHTTPMethod(method) {
+			return refuse("Route[%d] Methods contains an invalid method %q", i, method)
+		}
+		if seen[method] {
 			return refuse("Route[%d] Methods contains %q more than once", i, method)
 		}
 		seen[method] = true
@@ -373,15 +364,13 @@ func (r *Resolver) settle(name string) error {
 	if name == "" {
 		return errNoName
 	}
-	if name == wildcard && (r.DefaultSubset != "" || len(r.Subsets) > 0 || r.Redirect != nil || len(r.Failover) > 0) {
-		return refuse("a resolver for all services can only set PrioritizeByLocality and timeouts")
-	}
 	for _, subset := range sortedKeys(r.Subsets) {
 		if subset == "" {
 			return refuse("Subset defined with empty name")
 		}
 		if !label.MatchString(subset) {
-			return refuse("Subset %q is invalid: its name must be a label of DNS, up to 63 lower-case letters, digits and -, which is not at the ends", subset)
+			return refuse("Subset %q is invalid: must be 63 characters or fewer, begin or end with lower case alphanumeric characters, "+
+				"and contain lower case alphanumeric characters or '-' in between", subset)
 		}
 		if err := catalog.CheckEntryFilter(r.Subsets[subset].Filter); err != nil {
 			return refuse("Filter for subset %q is not a valid expression: %v", subset, err)
@@ -510,8 +499,8 @@ func (l *LoadBalancer) validate() error {
 			return refuse("Bad LoadBalancer HashPolicy[%d]: %q is not a supported field", i, h.Field)
 		case h.SourceIP && h.Field != "":
 			return refuse("Bad LoadBalancer HashPolicy[%d]: A single hash policy cannot hash both a source address and a %q", i, h.Field)
-		case !h.SourceIP && h.Field == "":
-			return refuse("Bad LoadBalancer HashPolicy[%d]: Field or SourceIP is required", i)
+		case h.Field == "" && h.FieldValue != "":
+			return refuse("Bad LoadBalancer HashPolicy[%d]: Field is required with FieldValue", i)
 		case h.Field != "" && h.FieldValue == "":
 			return refuse("Bad LoadBalancer HashPolicy[%d]: FieldValue is required with Field %q", i, h.Field)
 		case h.CookieConfig != nil && h.Field != "cookie":

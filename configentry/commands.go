@@ -1,13 +1,15 @@
 package configentry
 
-import (
-	"slices"
-
-	"lictor/catalog"
-	"lictor/state"
-)
+import "lictor/state"
 
 //go:generate go tool msgp -o commands_gen.go -tests=false -io=false
+
+// CommandVersion is the highest version of this package's commands that this release can apply. The leader writes into
+// each command the highest version that all servers support, and Apply follows the rules of that version.
+//
+// Version 1 differs from version 0 in two ways: the protocol key of proxy-defaults is case-insensitive, and the services
+// of a terminating gateway get virtual IPs.
+const CommandVersion = 1
 
 // A Put writes an entry. It answers whether it did: with CAS, only if the entry's ModifyIndex is Index, where 0 means
 // that there is none. With Missing it writes only what does not exist.
@@ -16,62 +18,63 @@ type Put struct {
 	CAS     bool
 	Index   uint64
 	Missing bool
+	Version int `msg:"Version,omitempty"` // see CommandVersion
 }
 
 // Apply answers a bool. It fails, and has changed nothing, if the entry does not agree with others.
 func (p *Put) Apply(tx *state.Tx) (any, error) {
 	e := p.Entry
 	old := Find(tx, e.Kind, e.Name)
-	var at uint64
-	if old != nil {
-		at = old.ModifyIndex
-	}
 	switch {
 	case old != nil && old.Name == e.Name && old.Text == e.Text: // whatever the index, as Consul does
+		if e.Kind == TerminatingGateway { // a version 0 command may have stored it without virtual IPs
+			reserveVirtualIPs(tx, old, p.Version)
+		}
 		return !p.Missing, nil
-	case p.CAS && at != p.Index, p.Missing && old != nil:
+	case p.conflicts(old), p.Missing && old != nil:
 		return false, nil
 	}
-	if err := (&sight{tx: tx, put: &e}).agree(&e); err != nil {
+	if err := (&sight{tx: tx, put: &e, exactProtocolKey: p.Version == 0}).agree(&e); err != nil {
 		return nil, err
 	}
-	insert(tx, e)
+	insert(tx, e, p.Version)
 	return true, nil
 }
 
+// conflicts reports whether a check-and-set fails against the stored entry, which may be nil.
+func (p *Put) conflicts(old *Entry) bool {
+	if old == nil {
+		return p.CAS && p.Index != 0
+	}
+	return p.CAS && p.Index != old.ModifyIndex
+}
+
 // insert writes an entry, whatever was there.
-func insert(tx *state.Tx, e Entry) {
+func insert(tx *state.Tx, e Entry, version int) {
 	e.CreateIndex, e.ModifyIndex = tx.Index(), tx.Index()
-	if old := Find(tx, e.Kind, e.Name); old != nil {
+	old := Find(tx, e.Kind, e.Name)
+	if old != nil {
 		e.CreateIndex = old.CreateIndex
 	}
-	store(tx, &e)
+	store(tx, &e, version)
+	if old != nil {
+		releaseVirtualIPs(tx, old, version)
+	}
 }
 
 // store writes an entry with the indexes that it has.
-func store(tx *state.Tx, e *Entry) {
+func store(tx *state.Tx, e *Entry, version int) {
 	Entries.Insert(tx, e)
 	touch(tx, e.Kind)
-	if e.reserves() {
-		catalog.Reserve(tx, e.Name)
-	}
+	reserveVirtualIPs(tx, e, version)
 }
 
 // remove removes an entry that is there.
-func remove(tx *state.Tx, e *Entry) {
+func remove(tx *state.Tx, e *Entry, version int) {
 	Entries.Delete(tx, e)
 	touch(tx, e.Kind)
-	another := func(kind string) bool { return Find(tx, kind, e.Name) != nil }
-	if e.reserves() && !slices.ContainsFunc(reserving, another) {
-		catalog.Release(tx, e.Name)
-	}
+	releaseVirtualIPs(tx, e, version)
 }
-
-// reserving are the kinds of entries that give the service of their name an address in the mesh, whether or not it has
-// instances: clients reach it by the chain that is made of them.
-var reserving = []string{ServiceDefaults, ServiceRouter, ServiceSplitter, ServiceResolver, ServiceIntentions}
-
-func (e *Entry) reserves() bool { return slices.Contains(reserving, e.Kind) && e.Name != wildcard }
 
 // A Delete removes an entry. It answers whether it did: with CAS, only if the entry's ModifyIndex is Index. An entry that
 // is not there is gone already.
@@ -79,6 +82,7 @@ type Delete struct {
 	Kind, Name string
 	CAS        bool
 	Index      uint64
+	Version    int `msg:"Version,omitempty"` // see CommandVersion
 }
 
 // Apply answers a bool. It fails, and has changed nothing, if other entries need this one.
@@ -90,10 +94,10 @@ func (d *Delete) Apply(tx *state.Tx) (any, error) {
 	if old == nil {
 		return true, nil
 	}
-	if err := (&sight{tx: tx, gone: old}).agree(old); err != nil {
+	if err := (&sight{tx: tx, gone: old, exactProtocolKey: d.Version == 0}).agree(old); err != nil {
 		return nil, err
 	}
-	remove(tx, old)
+	remove(tx, old, d.Version)
 	return true, nil
 }
 

@@ -9,19 +9,37 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *Delete) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 4
-	// string "Kind"
-	o = append(o, 0x84, 0xa4, 0x4b, 0x69, 0x6e, 0x64)
-	o = msgp.AppendString(o, z.Kind)
-	// string "Name"
-	o = append(o, 0xa4, 0x4e, 0x61, 0x6d, 0x65)
-	o = msgp.AppendString(o, z.Name)
-	// string "CAS"
-	o = append(o, 0xa3, 0x43, 0x41, 0x53)
-	o = msgp.AppendBool(o, z.CAS)
-	// string "Index"
-	o = append(o, 0xa5, 0x49, 0x6e, 0x64, 0x65, 0x78)
-	o = msgp.AppendUint64(o, z.Index)
+	// check for omitted fields
+	zb0001Len := uint32(5)
+	var zb0001Mask uint8 /* 5 bits */
+	_ = zb0001Mask
+	if z.Version == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x10
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Kind"
+		o = append(o, 0xa4, 0x4b, 0x69, 0x6e, 0x64)
+		o = msgp.AppendString(o, z.Kind)
+		// string "Name"
+		o = append(o, 0xa4, 0x4e, 0x61, 0x6d, 0x65)
+		o = msgp.AppendString(o, z.Name)
+		// string "CAS"
+		o = append(o, 0xa3, 0x43, 0x41, 0x53)
+		o = msgp.AppendBool(o, z.CAS)
+		// string "Index"
+		o = append(o, 0xa5, 0x49, 0x6e, 0x64, 0x65, 0x78)
+		o = msgp.AppendUint64(o, z.Index)
+		if (zb0001Mask & 0x10) == 0 { // if not omitted
+			// string "Version"
+			o = append(o, 0xa7, 0x56, 0x65, 0x72, 0x73, 0x69, 0x6f, 0x6e)
+			o = msgp.AppendInt(o, z.Version)
+		}
+	}
 	return
 }
 
@@ -67,6 +85,12 @@ func (z *Delete) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Index")
 				return
 			}
+		case "Version":
+			z.Version, bts, err = msgp.ReadIntBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Version")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -81,30 +105,48 @@ func (z *Delete) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Delete) Msgsize() (s int) {
-	s = 1 + 5 + msgp.StringPrefixSize + len(z.Kind) + 5 + msgp.StringPrefixSize + len(z.Name) + 4 + msgp.BoolSize + 6 + msgp.Uint64Size
+	s = 1 + 5 + msgp.StringPrefixSize + len(z.Kind) + 5 + msgp.StringPrefixSize + len(z.Name) + 4 + msgp.BoolSize + 6 + msgp.Uint64Size + 8 + msgp.IntSize
 	return
 }
 
 // MarshalMsg implements msgp.Marshaler
 func (z *Put) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 4
-	// string "Entry"
-	o = append(o, 0x84, 0xa5, 0x45, 0x6e, 0x74, 0x72, 0x79)
-	o, err = z.Entry.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "Entry")
-		return
+	// check for omitted fields
+	zb0001Len := uint32(5)
+	var zb0001Mask uint8 /* 5 bits */
+	_ = zb0001Mask
+	if z.Version == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x10
 	}
-	// string "CAS"
-	o = append(o, 0xa3, 0x43, 0x41, 0x53)
-	o = msgp.AppendBool(o, z.CAS)
-	// string "Index"
-	o = append(o, 0xa5, 0x49, 0x6e, 0x64, 0x65, 0x78)
-	o = msgp.AppendUint64(o, z.Index)
-	// string "Missing"
-	o = append(o, 0xa7, 0x4d, 0x69, 0x73, 0x73, 0x69, 0x6e, 0x67)
-	o = msgp.AppendBool(o, z.Missing)
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Entry"
+		o = append(o, 0xa5, 0x45, 0x6e, 0x74, 0x72, 0x79)
+		o, err = z.Entry.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "Entry")
+			return
+		}
+		// string "CAS"
+		o = append(o, 0xa3, 0x43, 0x41, 0x53)
+		o = msgp.AppendBool(o, z.CAS)
+		// string "Index"
+		o = append(o, 0xa5, 0x49, 0x6e, 0x64, 0x65, 0x78)
+		o = msgp.AppendUint64(o, z.Index)
+		// string "Missing"
+		o = append(o, 0xa7, 0x4d, 0x69, 0x73, 0x73, 0x69, 0x6e, 0x67)
+		o = msgp.AppendBool(o, z.Missing)
+		if (zb0001Mask & 0x10) == 0 { // if not omitted
+			// string "Version"
+			o = append(o, 0xa7, 0x56, 0x65, 0x72, 0x73, 0x69, 0x6f, 0x6e)
+			o = msgp.AppendInt(o, z.Version)
+		}
+	}
 	return
 }
 
@@ -150,6 +192,12 @@ func (z *Put) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Missing")
 				return
 			}
+		case "Version":
+			z.Version, bts, err = msgp.ReadIntBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Version")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -164,6 +212,6 @@ func (z *Put) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Put) Msgsize() (s int) {
-	s = 1 + 6 + z.Entry.Msgsize() + 4 + msgp.BoolSize + 6 + msgp.Uint64Size + 8 + msgp.BoolSize
+	s = 1 + 6 + z.Entry.Msgsize() + 4 + msgp.BoolSize + 6 + msgp.Uint64Size + 8 + msgp.BoolSize + 8 + msgp.IntSize
 	return
 }

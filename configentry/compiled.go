@@ -53,7 +53,7 @@ type (
 	ChainResolver struct {
 		Default        bool             `json:",omitempty"` // no entry says so
 		ConnectTimeout catalog.Duration `json:",omitzero"`
-		RequestTimeout catalog.Duration `json:",omitzero"`
+		RequestTimeout Nanoseconds      `json:",omitzero"`
 		Target         string
 		Failover       *ChainFailover `json:",omitempty"`
 	}

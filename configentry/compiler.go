@@ -229,7 +229,8 @@ func (c *compiler) resolve(at place) (string, error) {
 		return "", err
 	}
 	n := &ChainNode{Type: resolverNode, Name: at.id(), Resolver: &ChainResolver{Default: r == nil, Target: target}}
-	n.Resolver.ConnectTimeout, n.Resolver.RequestTimeout = c.timeouts(r)
+	connect, request := c.timeouts(r)
+	n.Resolver.ConnectTimeout, n.Resolver.RequestTimeout = connect, Nanoseconds(request)
 	if r != nil {
 		n.LoadBalancer = r.LoadBalancer
 		if n.Resolver.Failover, err = c.failover(at, r); err != nil {

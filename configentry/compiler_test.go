@@ -36,7 +36,7 @@ func sketch(c *Chain) string {
 				line += " default"
 			}
 			if r.ConnectTimeout != defaultConnectTimeout || r.RequestTimeout != 0 {
-				line += fmt.Sprint(" ", r.ConnectTimeout, "/", r.RequestTimeout)
+				line += fmt.Sprint(" ", r.ConnectTimeout, "/", catalog.Duration(r.RequestTimeout))
 			}
 			if r.Failover != nil {
 				line += fmt.Sprint(" or ", r.Failover.Targets)
@@ -171,7 +171,7 @@ tcp resolver:web.dc1
 			CompileChain{Service: "web"}, `
 tcp resolver:web.dc1 default
   resolver:web.dc1 default 1s/0s
-  > web.dc1 by remote as web.example`},
+  > web.dc1 as web.example`},
 	} {
 		s := newService(t)
 		for _, e := range c.entries {
@@ -227,10 +227,11 @@ func TestNoChain(t *testing.T) {
 		`{"Kind":"service-resolver","Name":"x","Redirect":{"Service":"tcp","Datacenter":"dc2"}}`,
 		`{"Kind":"service-resolver","Name":"y","Failover":{"*":{"Targets":[{"Service":"b","ServiceSubset":"v1"}]}}}`,
 	} {
-		if err := s.write(t, fine); err != "" {
+		if err := s.replay(t, fine); err != nil {
 			t.Fatal(fine, err)
 		}
 	}
+	s.mustWrite(t, `{"Kind":"proxy-defaults","Name":"global","Config":{"protocol":"http2"}}`, allHTTP) // broken chains block no other change
 	for service, want := range map[string]string{
 		"d":  "detected circular splits: [d -> b -> c -> d]",
 		"r3": "detected circular resolver redirect: [r3 -> r1 -> r2 -> r3 -> r1 -> r2]",

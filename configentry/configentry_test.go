@@ -148,7 +148,7 @@ func TestRefused(t *testing.T) {
 		`{"Kind":"service-defaults","Name":"x","Expose":7}`:                                                            "'Expose' expected a map",
 		`{"Kind":"service-defaults","Name":"x","MaxInboundConnections":"many"}`:                                        "cannot parse 'MaxInboundConnections'",
 		`{"Kind":"service-defaults","Name":"x","UpstreamConfig":{"Overrides":[null]}}`:                                 "Name is required",
-		`{"Kind":"service-router","Name":"web","Routes":[{"Match":{"HTTP":{"Header":[{"Name":"x"}]}}}]}`:               "should contain one of",
+		`{"Kind":"service-router","Name":"web","Routes":[{"Match":{"HTTP":{"Header":[{"Name":"x"}]}}}]}`:               "should only contain one of",
 		`{"Kind":"service-splitter","Name":"web","Splits":[]}`:                                                         "no splits configured",
 		`{"Kind":"service-splitter","Name":"web","Splits":[{"Weight":100,"ServiceSubset":"v9"}]}`:                      `does not have a subset named "v9"`,
 		`{"Kind":"service-splitter","Name":"web","Splits":[{"Weight":50},{"Weight":50,"Service":"api"}]}`:              `service "api" has "grpc" which is not "http"`,
@@ -165,7 +165,7 @@ func TestRefused(t *testing.T) {
 		`{"Kind":"jwt-provider","Name":"p","JSONWebKeySet":{}}`:                                                        "exactly one of Local or Remote",
 		`{"Kind":"jwt-provider","Name":"p","JSONWebKeySet":{"Local":{"Filename":"f"}},"Locations":[null]}`:             "exactly one of",
 		`{"Kind":"exported-services","Name":"default","Services":[{"Name":"web","Consumers":[{"Peer":"p"}]}]}`:         "cross-datacenter failover",
-		`{"Kind":"ingress-gateway","Name":"g","Listeners":[{"Port":1,"Protocol":"http","Services":[{"Name":"api"}]}]}`: "incompatible with defined listener protocol",
+		`{"Kind":"ingress-gateway","Name":"g","Listeners":[{"Port":1,"Protocol":"http","Services":[{"Name":"api"}]}]}`: "does not match defined listener protocol",
 		`{"Kind":"sameness-group","Name":"g"}`:                                                                         "enterprise-only",
 		`{"Kind":"bound-api-gateway","Name":"g"}`:                                                                      "made by the servers",
 		`{"Kind":"api-gateway","Name":"g"}`:                                                                            "Listeners must not be empty",
@@ -241,7 +241,7 @@ func TestAgreement(t *testing.T) {
 	}
 	for in, want := range map[string]string{
 		`{"Kind":"service-defaults","Name":"admin","Protocol":"grpc"}`: "inconsistent protocols",
-		`{"Kind":"service-defaults","Name":"web"}`:                     "does not permit advanced routing",
+		`{"Kind":"service-defaults","Name":"web"}`:                     `service "admin" has "http" which is not "tcp"`,
 		`{"Kind":"service-resolver","Name":"admin"}`:                   `does not have a subset named "v1"`,
 	} {
 		if got := s.write(t, in); !strings.Contains(got, want) {
@@ -268,7 +268,7 @@ func TestRules(t *testing.T) {
 		{`{"Kind":"service-resolver","Name":"a","Subsets":{"v1-":{}}}`, `Subset "v1-" is invalid`},
 		{`{"Kind":"service-resolver","Name":"a","LoadBalancer":{"Policy":"maglev","HashPolicies":[{"Field":"cookie","FieldValue":"c","CookieConfig":{"Session":true,"TTL":"5s"}}]}}`, "a session cookie has no TTL"},
 		{`{"Kind":"service-splitter","Name":"web","Splits":[{"Weight":50},{"Weight":50,"Service":"web"}]}`, "more than once"},
-		{`{"Kind":"service-defaults","Name":"x","Destination":{"Addresses":["*.example.com"],"Port":1}}`, "wildcard"},
+		{`{"Kind":"service-defaults","Name":"x","Destination":{"Addresses":["*.example.com"],"Port":1}}`, "as an IP or Hostname"},
 		{`{"Kind":"service-defaults","Name":"x","UpstreamConfig":{"Overrides":[{"Name":"a","Peer":"*"}]}}`, "Wildcard peer"},
 		{`{"Kind":"ingress-gateway","Name":"g","TLS":{"Enabled":true},"Listeners":[{"Port":1,"Protocol":"http","Services":[{"Name":"web","Hosts":["*"]}]}]}`, "not allowed with TLS"},
 		{`{"Kind":"ingress-gateway","Name":"g","Listeners":[{"Port":1,"Services":[{"Name":"web","ResponseHeaders":{"Remove":["a"]}}]}]}`, "Changing headers"},
@@ -288,7 +288,7 @@ func TestWhatEntriesNeed(t *testing.T) {
 	const (
 		provider   = `{"Kind":"jwt-provider","Name":"okta","JSONWebKeySet":{"Local":{"Filename":"f"}}}`
 		whole      = `{"Kind":"service-intentions","Name":"web","JWT":{"Providers":[{"Name":"okta"}]},"Sources":[{"Name":"*","Action":"allow"}]}`
-		part       = `{"Kind":"service-intentions","Name":"api","Sources":[{"Name":"a","Permissions":[{"Action":"allow","JWT":{"Providers":[{"Name":"okta"}]}}]}]}`
+		part       = `{"Kind":"service-intentions","Name":"api","Sources":[{"Name":"a","Permissions":[{"Action":"allow","HTTP":{"PathPrefix":"/"},"JWT":{"Providers":[{"Name":"okta"}]}}]}]}`
 		permissive = `{"Kind":"service-defaults","Name":"old","MutualTLSMode":"permissive"%s}`
 		everywhere = `{"Kind":"proxy-defaults","Name":"global","MutualTLSMode":"permissive"}`
 	)
@@ -318,9 +318,9 @@ func TestWhatEntriesNeed(t *testing.T) {
 		t.Error(err)
 	}
 	write(provider, "")
-	for name, text := range map[string]string{"web": whole, "api": part, "bare": `{"Kind":"service-intentions","Name":"bare","JWT":{"Providers":[{"Name":"okta"}]}}`} {
+	for name, text := range map[string]string{"web": whole, "api": part} {
 		write(text, "")
-		remove(JWTProvider, "OKTA", fmt.Sprintf(`jwt-provider "okta" cannot be deleted: the intentions of service %q need it`, name))
+		remove(JWTProvider, "OKTA", "cannot delete jwt provider config entry referenced by an intention. Provider name: okta, intention name: "+name)
 		remove(ServiceIntentions, name, "<nil>")
 	}
 	remove(JWTProvider, "okta", "<nil>")
@@ -379,7 +379,7 @@ func TestCheckAndSet(t *testing.T) {
 func TestGateways(t *testing.T) {
 	s := newService(t)
 	tx := s.Log.DB().Read()
-	if names, _ := (Gateways{}).Before(tx, "web"); len(names) != 0 {
+	if names, _ := (Gateways{}).Before(tx, IngressGateway, "web"); len(names) != 0 {
 		t.Error(names)
 	}
 	if err := s.write(t, `{"Kind":"ingress-gateway","Name":"g","Listeners":[{"Port":1,"Protocol":"tcp","Services":[{"Name":"Web","RequestHeaders":{}}]}]}`); err != "" {
@@ -389,7 +389,7 @@ func TestGateways(t *testing.T) {
 		t.Error("who waits sleeps on")
 	}
 	tx = s.Log.DB().Read()
-	if names, at := (Gateways{}).Before(tx, "web"); len(names) != 1 || names[0] != "g" || at == 0 {
+	if names, at := (Gateways{}).Before(tx, IngressGateway, "web"); len(names) != 1 || names[0] != "g" || at == 0 {
 		t.Error(names, at)
 	}
 	if rows, _ := (Gateways{}).Behind(tx, "g"); len(rows) != 1 || rows[0].Service.Name != "Web" || rows[0].Port != 1 {
@@ -401,7 +401,7 @@ func TestGateways(t *testing.T) {
 func TestWildcardsOfGateways(t *testing.T) {
 	s := newService(t)
 	for _, i := range []*catalog.Instance{{ID: "a", Service: "a"}, {ID: "B", Service: "B"}, {ID: "c", Service: "c"}, {ID: "g", Service: "g", Kind: "mesh-gateway"},
-		{ID: "consul", Service: "consul"}} {
+		{ID: "consul", Service: "consul"}, sidecar("a"), sidecar("c")} {
 		if _, err := s.Log.Apply(t.Context(), &catalog.Register{Node: "n", Address: "10.0.0.1", Service: i}); err != nil {
 			t.Fatal(err)
 		}
@@ -423,7 +423,7 @@ func TestWildcardsOfGateways(t *testing.T) {
 		}
 		return names
 	}
-	if got, want := list("out"), []string{"bfalsex", "atrue", "ctrue"}; !slices.Equal(got, want) {
+	if got, want := list("out"), []string{"atrue", "bfalsex", "ctrue"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	if got, want := list("in"), []string{"ctrue"}; !slices.Equal(got, want) {

@@ -12,7 +12,7 @@ import (
 //go:generate go tool msgp -o copies_gen.go -tests=false -io=false
 
 // Copied are the rows of the primary datacenter that others copy: all entries.
-func Copied() []replica.Kind[acl.Authorizer] {
+func (s *Service) Copied() []replica.Kind[acl.Authorizer] {
 	return []replica.Kind[acl.Authorizer]{&replica.Table[acl.Authorizer, Entry]{Name: "config-entries", Rows: Entries,
 		Key:  func(e *Entry) string { return key(e.Kind, e.Name) },
 		Bare: func(e Entry) Entry { e.CreateIndex, e.ModifyIndex = 0, 0; return e },
@@ -22,26 +22,29 @@ func Copied() []replica.Kind[acl.Authorizer] {
 			}
 			return may(az, e.Kind, e.Name, acl.Read)
 		},
-		Command: func(rows []*Entry, gone []string) (state.Command, error) { return &Copy{rows, gone}, nil }}}
+		Command: func(rows []*Entry, gone []string) (state.Command, error) {
+			return &Copy{rows, gone, s.commandVersion()}, nil
+		}}}
 }
 
 // A Copy makes entries what they are in the primary datacenter, and removes those that are gone there, named by their keys in
 // the table. They are not asked whether they agree: in the primary datacenter they do, and which of them come together in a
 // Copy is chance.
 type Copy struct {
-	Set  []*Entry `msg:"Set,allownil"`
-	Gone []string `msg:"Gone,allownil"`
+	Set     []*Entry `msg:"Set,allownil"`
+	Gone    []string `msg:"Gone,allownil"`
+	Version int      `msg:"Version,omitempty"` // see CommandVersion
 }
 
 // Apply answers nothing.
 func (c *Copy) Apply(tx *state.Tx) (any, error) {
 	for _, k := range c.Gone {
 		if old := Entries.Get(tx, k); old != nil {
-			remove(tx, old)
+			remove(tx, old, c.Version)
 		}
 	}
 	for _, e := range c.Set {
-		insert(tx, *e)
+		insert(tx, *e, c.Version)
 	}
 	return nil, nil
 }

@@ -9,33 +9,51 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *Copy) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 2
-	// string "Set"
-	o = append(o, 0x82, 0xa3, 0x53, 0x65, 0x74)
-	if z.Set == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Set)))
-		for za0001 := range z.Set {
-			if z.Set[za0001] == nil {
-				o = msgp.AppendNil(o)
-			} else {
-				o, err = z.Set[za0001].MarshalMsg(o)
-				if err != nil {
-					err = msgp.WrapError(err, "Set", za0001)
-					return
+	// check for omitted fields
+	zb0001Len := uint32(3)
+	var zb0001Mask uint8 /* 3 bits */
+	_ = zb0001Mask
+	if z.Version == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x4
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Set"
+		o = append(o, 0xa3, 0x53, 0x65, 0x74)
+		if z.Set == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Set)))
+			for za0001 := range z.Set {
+				if z.Set[za0001] == nil {
+					o = msgp.AppendNil(o)
+				} else {
+					o, err = z.Set[za0001].MarshalMsg(o)
+					if err != nil {
+						err = msgp.WrapError(err, "Set", za0001)
+						return
+					}
 				}
 			}
 		}
-	}
-	// string "Gone"
-	o = append(o, 0xa4, 0x47, 0x6f, 0x6e, 0x65)
-	if z.Gone == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Gone)))
-		for za0002 := range z.Gone {
-			o = msgp.AppendString(o, z.Gone[za0002])
+		// string "Gone"
+		o = append(o, 0xa4, 0x47, 0x6f, 0x6e, 0x65)
+		if z.Gone == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Gone)))
+			for za0002 := range z.Gone {
+				o = msgp.AppendString(o, z.Gone[za0002])
+			}
+		}
+		if (zb0001Mask & 0x4) == 0 { // if not omitted
+			// string "Version"
+			o = append(o, 0xa7, 0x56, 0x65, 0x72, 0x73, 0x69, 0x6f, 0x6e)
+			o = msgp.AppendInt(o, z.Version)
 		}
 	}
 	return
@@ -118,6 +136,12 @@ func (z *Copy) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					}
 				}
 			}
+		case "Version":
+			z.Version, bts, err = msgp.ReadIntBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Version")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -144,5 +168,6 @@ func (z *Copy) Msgsize() (s int) {
 	for za0002 := range z.Gone {
 		s += msgp.StringPrefixSize + len(z.Gone[za0002])
 	}
+	s += 8 + msgp.IntSize
 	return
 }

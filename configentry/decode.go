@@ -3,6 +3,7 @@ package configentry
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strconv"
@@ -144,6 +145,23 @@ func asMap(v any) (map[string]any, bool) {
 	return nil, false
 }
 
+// mergeBlocks reads a map. HCL yields a list of maps for repeated blocks, such as Subsets "v1" {} Subsets "v2" {}.
+func mergeBlocks(v any) (map[string]any, bool) {
+	blocks := reflect.ValueOf(v)
+	if blocks.Kind() != reflect.Slice {
+		return asMap(v)
+	}
+	all := map[string]any{}
+	for i := range blocks.Len() {
+		block, ok := blocks.Index(i).Interface().(map[string]any)
+		if !ok {
+			return nil, false
+		}
+		maps.Copy(all, block)
+	}
+	return all, true
+}
+
 // plain is what a client wrote, without the lists that HCL makes of blocks.
 func plain(v any) any {
 	switch v := v.(type) {
@@ -189,7 +207,7 @@ func (d *decoder) list(v any, into reflect.Value, at string) {
 }
 
 func (d *decoder) entries(v any, into reflect.Value, at string) {
-	from, ok := asMap(v)
+	from, ok := mergeBlocks(v)
 	if !ok {
 		d.mismatch(at, "a map", v)
 		return

@@ -34,14 +34,11 @@ func (c *CompileChain) Override(f Form) error {
 		OverrideProtocol       string
 		OverrideConnectTimeout catalog.Duration
 	}
-	if err := decode(f, &o, true); err != nil {
+	if err := decode(f, &o, false); err != nil {
 		return err
 	}
 	if modes := []string{"", "none", "local", "remote"}; !slices.Contains(modes, o.OverrideMeshGateway.Mode) {
 		return fmt.Errorf("OverrideMeshGateway.Mode %q: allowed are %s", o.OverrideMeshGateway.Mode, strings.Join(modes[1:], ", "))
-	}
-	if o.OverrideConnectTimeout < 0 {
-		return fmt.Errorf("OverrideConnectTimeout %s: it cannot be negative", o.OverrideConnectTimeout)
 	}
 	c.MeshGateway, c.Protocol, c.ConnectTimeout = o.OverrideMeshGateway.Mode, strings.ToLower(o.OverrideProtocol), o.OverrideConnectTimeout
 	return nil

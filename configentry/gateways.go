@@ -92,7 +92,7 @@ func (g *Ingress) settle(name string) error {
 	if err := validateTLS(g.TLS.TLSMinVersion, g.TLS.TLSMaxVersion); err != nil {
 		return err
 	}
-	if err := g.TLS.SDS.validate(); err != nil {
+	if err := g.TLS.SDS.validate(nil); err != nil {
 		return err
 	}
 	ports := map[int]bool{}
@@ -102,7 +102,7 @@ func (g *Ingress) settle(name string) error {
 			return refuse("port %d declared on two listeners", l.Port)
 		}
 		ports[l.Port] = true
-		if err := l.settle(); err != nil {
+		if err := l.settle(g.TLS.SDS); err != nil {
 			return err
 		}
 		for _, s := range l.Services {
@@ -114,14 +114,18 @@ func (g *Ingress) settle(name string) error {
 	return nil
 }
 
-func (s *SDS) validate() error {
+// validate requires a cluster name for a certificate. A listener may inherit the name from its gateway.
+func (s *SDS) validate(inherited *SDS) error {
+	if inherited != nil && inherited.ClusterName != "" {
+		return nil
+	}
 	if s != nil && s.ClusterName == "" && s.CertResource != "" {
 		return refuse("TLS.SDS.ClusterName is required if CertResource is set")
 	}
 	return nil
 }
 
-func (l *Listener) settle() error {
+func (l *Listener) settle(gateway *SDS) error {
 	if l.Protocol = strings.ToLower(l.Protocol); l.Protocol == "" {
 		l.Protocol = "tcp"
 	}
@@ -137,7 +141,7 @@ func (l *Listener) settle() error {
 		if err := validateTLS(l.TLS.TLSMinVersion, l.TLS.TLSMaxVersion); err != nil {
 			return err
 		}
-		if err := l.TLS.SDS.validate(); err != nil {
+		if err := l.TLS.SDS.validate(gateway); err != nil {
 			return err
 		}
 	}
@@ -158,7 +162,7 @@ func (l *Listener) validateService(s IngressService, hosts map[string]bool) erro
 	switch {
 	case s.Name == "":
 		return refuse("Service name cannot be blank (listener on port %d)", l.Port)
-	case s.Name == wildcard && l.Protocol != "http":
+	case s.Name == wildcard && !layered(l.Protocol):
 		return refuse("Wildcard service name is only valid for protocol = 'http' (listener on port %d)", l.Port)
 	case s.Name == wildcard && len(s.Hosts) > 0:
 		return refuse("Associating hosts to a wildcard service is not supported (listener on port %d)", l.Port)
@@ -175,11 +179,6 @@ func (l *Listener) validateService(s IngressService, hosts map[string]bool) erro
 			return refuse("Host %q is not valid, a wildcard specifier is only allowed as the leftmost label", h)
 		}
 		hosts[h] = true
-	}
-	for _, header := range []*HeaderChanges{s.RequestHeaders, s.ResponseHeaders} {
-		if err := header.validate(); err != nil {
-			return refuse("service %q %v (listener on port %d)", s.Name, err, l.Port)
-		}
 	}
 	return s.PassiveHealthCheck.validate()
 }

@@ -30,7 +30,7 @@ func Import(tx *state.Tx, f consulsnap.Fields) error {
 		return fmt.Errorf("%w: an entry of kind %s without a name", consulsnap.ErrDamaged, e.Kind)
 	}
 	e.CreateIndex, e.ModifyIndex = f.Uint("CreateIndex"), f.Uint("ModifyIndex")
-	store(tx, e)
+	store(tx, e, CommandVersion)
 	return nil
 }
 

@@ -52,20 +52,21 @@ func (e *Entry) intention(s *Source) *Intention {
 
 // source is an intention as a source.
 func (i *Intention) source() *Source {
-	return &Source{Name: i.SourceName, Peer: i.SourcePeer, Action: i.Action, Permissions: i.Permissions, Type: i.SourceType, Description: i.Description}
+	return &Source{Name: i.SourceName, Peer: i.SourcePeer, Action: i.Action, Permissions: i.Permissions, Type: i.SourceType, Description: i.Description,
+		LegacyMeta: i.Meta}
 }
 
 // String tells what an intention does, in Consul's words.
 func (i *Intention) String() string {
-	what := strings.ToUpper(i.Action)
+	what := "Action: " + strings.ToUpper(i.Action)
 	if len(i.Permissions) > 0 {
-		what = fmt.Sprintf("%d PERMISSIONS", len(i.Permissions))
+		what = fmt.Sprintf("Permissions: %d", len(i.Permissions))
 	}
 	id := ""
 	if i.ID != "" {
 		id = "ID: " + i.ID + ", "
 	}
-	return fmt.Sprintf("%s default/%s => default/%s (%sPrecedence: %d)", what, i.SourceName, i.DestinationName, id, i.Precedence)
+	return fmt.Sprintf("default/%s => default/%s (%sPrecedence: %d, %s)", i.SourceName, i.DestinationName, id, i.Precedence, what)
 }
 
 // earlier orders intentions as they are looked at.

@@ -26,6 +26,7 @@ type ChangeIntention struct {
 	Destination string
 	Source      string // JSON of a Source; to delete, only its Name and Peer matter
 	Now         time.Time
+	Version     int `msg:"Version,omitempty"` // see CommandVersion
 }
 
 // Apply changes the entry. It fails, and has changed nothing, if the entry would not be fit to be stored.
@@ -53,7 +54,7 @@ func (c *ChangeIntention) Apply(tx *state.Tx) (any, error) {
 	case c.Verb == DeleteIntention && at < 0:
 		return true, nil
 	case c.Verb == DeleteIntention && len(in.Sources) == 1:
-		return (&Delete{Kind: e.Kind, Name: e.Name}).Apply(tx)
+		return (&Delete{Kind: e.Kind, Name: e.Name, Version: c.Version}).Apply(tx)
 	case c.Verb == DeleteIntention:
 		in.Sources = slices.Delete(in.Sources, at, at+1)
 	case c.Verb == UpsertIntention:
@@ -76,7 +77,7 @@ func (c *ChangeIntention) Apply(tx *state.Tx) (any, error) {
 	if err := changed.seal(in); err != nil {
 		return nil, err
 	}
-	return (&Put{Entry: changed}).Apply(tx)
+	return (&Put{Entry: changed, Version: c.Version}).Apply(tx)
 }
 
 // What is said where no intention has the ID.

@@ -9,22 +9,40 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *ChangeIntention) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 5
-	// string "Verb"
-	o = append(o, 0x85, 0xa4, 0x56, 0x65, 0x72, 0x62)
-	o = msgp.AppendString(o, z.Verb)
-	// string "ID"
-	o = append(o, 0xa2, 0x49, 0x44)
-	o = msgp.AppendString(o, z.ID)
-	// string "Destination"
-	o = append(o, 0xab, 0x44, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f, 0x6e)
-	o = msgp.AppendString(o, z.Destination)
-	// string "Source"
-	o = append(o, 0xa6, 0x53, 0x6f, 0x75, 0x72, 0x63, 0x65)
-	o = msgp.AppendString(o, z.Source)
-	// string "Now"
-	o = append(o, 0xa3, 0x4e, 0x6f, 0x77)
-	o = msgp.AppendTime(o, z.Now)
+	// check for omitted fields
+	zb0001Len := uint32(6)
+	var zb0001Mask uint8 /* 6 bits */
+	_ = zb0001Mask
+	if z.Version == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x20
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Verb"
+		o = append(o, 0xa4, 0x56, 0x65, 0x72, 0x62)
+		o = msgp.AppendString(o, z.Verb)
+		// string "ID"
+		o = append(o, 0xa2, 0x49, 0x44)
+		o = msgp.AppendString(o, z.ID)
+		// string "Destination"
+		o = append(o, 0xab, 0x44, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f, 0x6e)
+		o = msgp.AppendString(o, z.Destination)
+		// string "Source"
+		o = append(o, 0xa6, 0x53, 0x6f, 0x75, 0x72, 0x63, 0x65)
+		o = msgp.AppendString(o, z.Source)
+		// string "Now"
+		o = append(o, 0xa3, 0x4e, 0x6f, 0x77)
+		o = msgp.AppendTime(o, z.Now)
+		if (zb0001Mask & 0x20) == 0 { // if not omitted
+			// string "Version"
+			o = append(o, 0xa7, 0x56, 0x65, 0x72, 0x73, 0x69, 0x6f, 0x6e)
+			o = msgp.AppendInt(o, z.Version)
+		}
+	}
 	return
 }
 
@@ -76,6 +94,12 @@ func (z *ChangeIntention) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Now")
 				return
 			}
+		case "Version":
+			z.Version, bts, err = msgp.ReadIntBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Version")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -90,6 +114,6 @@ func (z *ChangeIntention) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *ChangeIntention) Msgsize() (s int) {
-	s = 1 + 5 + msgp.StringPrefixSize + len(z.Verb) + 3 + msgp.StringPrefixSize + len(z.ID) + 12 + msgp.StringPrefixSize + len(z.Destination) + 7 + msgp.StringPrefixSize + len(z.Source) + 4 + msgp.TimeSize
+	s = 1 + 5 + msgp.StringPrefixSize + len(z.Verb) + 3 + msgp.StringPrefixSize + len(z.ID) + 12 + msgp.StringPrefixSize + len(z.Destination) + 7 + msgp.StringPrefixSize + len(z.Source) + 4 + msgp.TimeSize + 8 + msgp.IntSize
 	return
 }

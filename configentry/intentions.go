@@ -94,6 +94,9 @@ func Precedence(source, destination string) int {
 
 func partialWildcard(name string) bool { return name != wildcard && strings.Contains(name, wildcard) }
 
+var errNoSources = refuse("At least one source is required")
+
+// settle also runs in ChangeIntention.Apply, so its rules are frozen. New rules belong in admit.
 func (t *Intentions) settle(name string) error {
 	switch {
 	case name == "":
@@ -101,7 +104,7 @@ func (t *Intentions) settle(name string) error {
 	case partialWildcard(name):
 		return refuse("Name: wildcard character '*' cannot be used with partial values")
 	case len(t.Sources) == 0 && t.JWT == nil:
-		return refuse("At least one source is required")
+		return errNoSources
 	}
 	if err := t.JWT.validate(); err != nil {
 		return err

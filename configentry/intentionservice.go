@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"lictor/acl"
@@ -132,19 +130,19 @@ func (s *Service) ChangeIntention(ctx context.Context, az acl.Authorizer, c *Cha
 		return false, err
 	}
 	if c.Verb != DeleteIntention {
-		if err := (&sight{tx: s.Log.DB().Read().Unwatched()}).issuers(&Intentions{Sources: []*Source{&source}}); err != nil {
+		if err := c.admit(s.Log.DB().Read().Unwatched(), &source); err != nil {
 			return false, err
 		}
 	}
-	c.Now = time.Now().UTC()
+	c.Now, c.Version = time.Now().UTC(), s.commandVersion()
 	_, err := s.Log.Apply(ctx, c)
 	return err == nil, err
 }
 
 // Legacy makes the change that writes an intention of a client that knows no entries, and tells what is wrong with it.
 func Legacy(i *Intention, verb string) (*ChangeIntention, error) {
-	var wrong []string
-	say := func(format string, args ...any) { wrong = append(wrong, fmt.Sprintf(format, args...)) }
+	var wrong errorList
+	say := wrong.addf
 	for _, end := range []struct{ field, name, space string }{{"Source", i.SourceName, i.SourceNS}, {"Destination", i.DestinationName, i.DestinationNS}} {
 		switch {
 		case end.name == "":
@@ -174,16 +172,10 @@ func Legacy(i *Intention, verb string) (*ChangeIntention, error) {
 	if len(i.Meta) > 64 {
 		say("Meta exceeds maximum element count 64")
 	}
-	if len(wrong) > 0 {
-		text := "1 error occurred:"
-		if len(wrong) > 1 {
-			text = fmt.Sprintf("%d errors occurred:", len(wrong))
-		}
-		return nil, refuse("%s\n\t* %s\n\n", text, strings.Join(wrong, "\n\t* "))
+	if err := wrong.err(); err != nil {
+		return nil, err
 	}
-	source := i.source()
-	source.LegacyMeta = i.Meta
-	return change(verb, i, source)
+	return change(verb, i, i.source())
 }
 
 // Exact makes the change that writes or deletes the intention between two services.

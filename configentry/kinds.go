@@ -121,6 +121,9 @@ func parse(f Form, strict bool) (*Entry, error) {
 			rest[k] = v
 		}
 	}
+	if e.Kind == ProxyDefaults && e.Name == "" {
+		e.Name = globalName
+	}
 	if err := decode(rest, c, strict); err != nil {
 		return nil, err
 	}

@@ -21,6 +21,8 @@ func (s *sight) needs(e *Entry, c Content) error {
 	case *ServiceSettings:
 		old := read[ServiceSettings](s, e.Kind, e.Name)
 		return s.mayLoosen(c.MutualTLSMode, old != nil && old.MutualTLSMode == permissive)
+	case *Splitter:
+		return s.splitCycle(e.Name, c)
 	case *Intentions:
 		return s.issuers(c)
 	}
@@ -29,12 +31,13 @@ func (s *sight) needs(e *Entry, c Content) error {
 
 // issuers tells whether those are there whose tokens requests need.
 func (s *sight) issuers(t *Intentions) error {
-	for _, name := range t.providers() {
+	var errs errorList
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(t.providers()))) {
 		if s.find(JWTProvider, name) == nil {
-			return refuse("there is no jwt-provider %q, which an intention needs", name)
+			errs.addf("Referenced JWT Provider does not exist. Provider Name: %s", name)
 		}
 	}
-	return nil
+	return errs.err()
 }
 
 // mayLoosen tells whether the mesh allows a mode of TLS that was not there before.
@@ -43,7 +46,7 @@ func (s *sight) mayLoosen(mode string, before bool) error {
 		return nil
 	}
 	if m := read[MeshSettings](s, Mesh, meshName); m == nil || !m.AllowEnablingPermissiveMutualTLS {
-		return refuse("MutualTLSMode %q needs AllowEnablingPermissiveMutualTLS in the mesh configuration entry", mode)
+		return refuse("cannot set MutualTLSMode=%s because AllowEnablingPermissiveMutualTLS=false in the mesh config entry", mode)
 	}
 	return nil
 }
@@ -60,7 +63,7 @@ func (s *sight) needed(kind, name string) error {
 	for other := range Entries.Prefix(s.tx, "id", state.Key(ServiceIntentions)) {
 		t, _ := s.read(other).(*Intentions)
 		if t != nil && slices.ContainsFunc(t.providers(), func(p string) bool { return key(kind, p) == key(kind, name) }) {
-			return refuse("jwt-provider %q cannot be deleted: the intentions of service %q need it", e.Name, other.Name)
+			return refuse("cannot delete jwt provider config entry referenced by an intention. Provider name: %s, intention name: %s", e.Name, other.Name)
 		}
 	}
 	return nil

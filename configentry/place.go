@@ -126,6 +126,9 @@ func (c *compiler) target(at place, r *Resolver) (string, error) {
 		t.TransparentProxy = cmp.Or(d.TransparentProxy, t.TransparentProxy)
 		t.SNI, t.External = cmp.Or(d.ExternalSNI, name), d.ExternalSNI != ""
 	}
+	if t.External { // dialed outside the mesh
+		t.MeshGateway, t.TransparentProxy = MeshMode{}, TransparentProxy{}
+	}
 	c.chain.Targets[id] = t
 	return id, c.count(sizeOf(t))
 }
@@ -143,7 +146,7 @@ func (c *compiler) customize() error {
 		made.OverrideProtocol = c.ask.Protocol
 	}
 	for _, t := range c.chain.Targets {
-		if mode := c.ask.MeshGateway; mode != "" && mode != t.MeshGateway.Mode {
+		if mode := c.ask.MeshGateway; mode != "" && !t.External && mode != t.MeshGateway.Mode {
 			t.MeshGateway.Mode, made.OverrideMeshGateway.Mode = mode, mode
 		}
 		if timeout := c.ask.ConnectTimeout; timeout > 0 && timeout != t.ConnectTimeout {

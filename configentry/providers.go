@@ -2,7 +2,6 @@ package configentry
 
 import (
 	"encoding/base64"
-	"encoding/json"
 	"net/url"
 	"slices"
 )
@@ -172,7 +171,7 @@ func (k *KeySet) validate() error {
 			return refuse("Must specify exactly one of String or filename for local keyset")
 		}
 		if l.JWKS != "" {
-			if plain, err := base64.StdEncoding.DecodeString(l.JWKS); err != nil || !json.Valid(plain) {
+			if _, err := base64.StdEncoding.DecodeString(l.JWKS); err != nil {
 				return refuse("JWKS must be valid base64 encoded JSON")
 			}
 		}

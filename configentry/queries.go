@@ -2,8 +2,6 @@ package configentry
 
 import (
 	"iter"
-	"slices"
-	"strings"
 
 	"lictor/acl"
 	"lictor/catalog"
@@ -25,7 +23,7 @@ type Listing = catalog.Listing[*Entry]
 // Get asks for one entry; the answer has it or none.
 type Get struct{ Kind, Name string }
 
-// List asks for the entries of one kind, or with "" of all. Filter may speak of Kind, Name and Meta.
+// List asks for the entries of one kind, or with "" of all. Filter may select the fields of the kind.
 type List struct {
 	Kind   string
 	Filter string
@@ -49,7 +47,7 @@ func (s *Service) Get(tx *state.Tx, az acl.Authorizer, q *Get) (Listing, uint64,
 // List answers ListQuery.
 func (s *Service) List(tx *state.Tx, az acl.Authorizer, q *List) (Listing, uint64, error) {
 	var l Listing
-	filter, err := catalog.NewFilter[*filtered](q.Filter)
+	keep, err := newFilter(q.Kind, q.Filter)
 	if err != nil {
 		return l, 0, err
 	}
@@ -69,97 +67,13 @@ func (s *Service) List(tx *state.Tx, az acl.Authorizer, q *List) (Listing, uint6
 			l.Filtered = true
 			continue
 		}
-		if filter != nil {
-			row, err := e.filtered()
-			if err != nil {
-				return l, 0, err
-			}
-			if keep, err := filter.Keep(row); err != nil || !keep {
-				if err != nil {
-					return l, 0, err
-				}
-				continue
-			}
+		ok, err := keep(e)
+		if err != nil {
+			return l, 0, err
 		}
-		l.Rows = append(l.Rows, e)
+		if ok {
+			l.Rows = append(l.Rows, e)
+		}
 	}
 	return l, index, nil
-}
-
-// Gateways are catalog.Gateways by the entries of ingress-gateway and terminating-gateway.
-type Gateways struct{}
-
-// Behind implements catalog.Gateways.
-func (Gateways) Behind(tx *state.Tx, gateway string) ([]*catalog.GatewayService, uint64) {
-	index := tx.Changed(kindIndex+IngressGateway, kindIndex+TerminatingGateway)
-	watched := tx
-	see := &sight{tx: tx.Unwatched()}
-	b := &behind{sight: see, names: func() []string {
-		names, at := catalog.ServiceNames(watched)
-		index = max(index, at, watched.Changed(kindIndex+ServiceDefaults, kindIndex+ProxyDefaults)) // which say what they speak
-		return names
-	}}
-	if g := content[Ingress](see, IngressGateway, gateway); g != nil {
-		e := see.find(IngressGateway, gateway)
-		for _, l := range g.Listeners {
-			for _, s := range l.Services {
-				b.add(e, s.Name, l.Protocol, catalog.GatewayService{Port: l.Port, Protocol: l.Protocol, Hosts: s.Hosts})
-			}
-		}
-	}
-	if g := content[Terminating](see, TerminatingGateway, gateway); g != nil {
-		e := see.find(TerminatingGateway, gateway)
-		for _, s := range g.Services {
-			b.add(e, s.Name, "", catalog.GatewayService{CAFile: s.CAFile, CertFile: s.CertFile, KeyFile: s.KeyFile, SNI: s.SNI,
-				AutoHostRewrite: !s.DisableAutoHostRewrite})
-		}
-	}
-	return append(b.named, b.wild...), index
-}
-
-// behind collects what is behind a gateway: services that are named, and those that a wildcard stands for.
-type behind struct {
-	*sight
-	names       func() []string // all services there are
-	named, wild []*catalog.GatewayService
-}
-
-// add adds a service, or with the wildcard each service that speaks the protocol, or any if that is "".
-func (b *behind) add(e *Entry, service, protocol string, row catalog.GatewayService) {
-	row.GatewayKind, row.CreateIndex, row.ModifyIndex = e.Kind, e.CreateIndex, e.ModifyIndex
-	row.Gateway.Name, row.Service.Name = e.Name, service
-	if service != wildcard {
-		b.named = append(b.named, &row)
-		return
-	}
-	row.FromWildcard = true
-	explicit := e.Mentions
-	for _, name := range b.names() {
-		if slices.Contains(explicit, strings.ToLower(name)) || protocol != "" && b.protocol(name) != protocol {
-			continue
-		}
-		one := row
-		one.Service.Name = name
-		b.wild = append(b.wild, &one)
-	}
-}
-
-// Before implements catalog.Gateways.
-func (Gateways) Before(tx *state.Tx, service string) ([]string, uint64) {
-	index := tx.Changed(kindIndex+IngressGateway, kindIndex+ServiceDefaults, kindIndex+ProxyDefaults)
-	tx = tx.Unwatched()
-	var names []string
-	for e := range Entries.Each(tx, "mentions", state.Key(strings.ToLower(service))) {
-		if e.Kind == IngressGateway {
-			names = append(names, e.Name)
-		}
-	}
-	if layered(Protocol(tx, service)) {
-		for e := range Entries.Each(tx, "mentions", state.Key(wildcard)) {
-			if e.Kind == IngressGateway {
-				names = append(names, e.Name)
-			}
-		}
-	}
-	return lowered(names), index
 }

@@ -2,6 +2,7 @@ package configentry
 
 import (
 	"context"
+	"log/slog"
 
 	"lictor/acl"
 	"lictor/rpc"
@@ -22,6 +23,17 @@ type Service struct {
 	Datacenter string
 	// DenyCalls says what holds for calls of which no intention speaks.
 	DenyCalls bool
+	// ClusterVersion returns the highest command version that all servers can apply. Nil means CommandVersion.
+	ClusterVersion func() int
+	// Logger receives warnings about accepted entries. Nil discards them.
+	Logger *slog.Logger
+}
+
+func (s *Service) commandVersion() int {
+	if s.ClusterVersion == nil {
+		return CommandVersion
+	}
+	return min(s.ClusterVersion(), CommandVersion)
 }
 
 // Put writes an entry, which Parse has made.
@@ -33,7 +45,7 @@ func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, err
 	if err != nil {
 		return false, refuse("%v", err)
 	}
-	if err := c.settle(p.Entry.Name); err != nil {
+	if err := admit(p.Entry.Name, c); err != nil {
 		return false, err
 	}
 	if !p.Missing { // what the configuration has comes in any order
@@ -44,9 +56,18 @@ func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, err
 	if err := p.Entry.seal(c); err != nil {
 		return false, err
 	}
+	if tx := s.Log.DB().Read().Unwatched(); !p.Missing && !p.conflicts(Find(tx, p.Entry.Kind, p.Entry.Name)) {
+		if err := (&sight{tx: tx, put: &p.Entry}).admitChange(&p.Entry); err != nil {
+			return false, err
+		}
+	}
+	p.Version = s.commandVersion()
 	answer, err := s.Log.Apply(ctx, p)
 	if err != nil {
 		return false, err
+	}
+	if w := warnings(p.Entry.Name, c); len(w) > 0 && s.Logger != nil {
+		s.Logger.Warn("config entry has suspicious settings", "kind", p.Entry.Kind, "name", p.Entry.Name, "count", len(w), "first", w[0])
 	}
 	return answer.(bool), nil
 }
@@ -63,6 +84,12 @@ func (s *Service) Delete(ctx context.Context, az acl.Authorizer, d *Delete) (boo
 	if err := (&sight{tx: tx.Unwatched()}).needed(d.Kind, d.Name); err != nil {
 		return false, err
 	}
+	if old := Find(tx, d.Kind, d.Name); old != nil && (!d.CAS || d.Index == old.ModifyIndex) {
+		if err := (&sight{tx: tx.Unwatched(), gone: old}).admitChange(old); err != nil {
+			return false, err
+		}
+	}
+	d.Version = s.commandVersion()
 	answer, err := s.Log.Apply(ctx, d)
 	if err != nil {
 		return false, err
@@ -129,5 +156,5 @@ func Check(e *Entry) error {
 	if err != nil {
 		return err
 	}
-	return c.settle(e.Name)
+	return admit(e.Name, c)
 }

@@ -1,9 +1,12 @@
 package configentry
 
 import (
-	"fmt"
+	"encoding/json"
+	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/miekg/dns"
 
 	"lictor/rpc"
 )
@@ -30,7 +33,7 @@ type ProxySettings struct {
 
 // ServiceSettings are the content of service-defaults: what holds for all instances of a service.
 type ServiceSettings struct {
-	Protocol                  string
+	Protocol                  string `cli:"omitempty"`
 	Mode                      string `json:",omitempty"`
 	TransparentProxy          TransparentProxy
 	MutualTLSMode             string `json:",omitempty"`
@@ -82,7 +85,7 @@ type (
 		Path            string `json:",omitempty"`
 		LocalPathPort   int    `json:",omitempty"`
 		Protocol        string `json:",omitempty"`
-		ParsedFromCheck bool   `json:",omitempty"`
+		ParsedFromCheck bool   `json:",omitempty" cli:"always"`
 	}
 	// AccessLogs say how proxies log requests.
 	AccessLogs struct {
@@ -108,8 +111,8 @@ type (
 	}
 	// Upstream is what it says of one of them, or of all.
 	Upstream struct {
-		Name                       string `json:",omitempty"`
-		Peer                       string
+		Name                       string         `json:",omitempty"`
+		Peer                       string         `cli:"omitempty"`
 		EnvoyListenerJSON          string         `json:",omitempty"`
 		EnvoyClusterJSON           string         `json:",omitempty"`
 		Protocol                   string         `json:",omitempty"`
@@ -121,14 +124,14 @@ type (
 	}
 	// Limits bound what goes to an upstream at once.
 	Limits struct {
-		MaxConnections        *int `json:",omitempty"`
-		MaxPendingRequests    *int `json:",omitempty"`
-		MaxConcurrentRequests *int `json:",omitempty"`
+		MaxConnections        *int `json:",omitempty" cli:"always"`
+		MaxPendingRequests    *int `json:",omitempty" cli:"always"`
+		MaxConcurrentRequests *int `json:",omitempty" cli:"always"`
 	}
 	// PassiveHealth says when an instance is left out for its failures.
 	PassiveHealth struct {
 		Interval                Nanoseconds  `json:",omitempty"`
-		MaxFailures             uint32       `json:",omitempty"`
+		MaxFailures             uint32       `json:",omitempty" cli:"always"`
 		EnforcingConsecutive5xx *uint32      `json:",omitempty"`
 		MaxEjectionPercent      *uint32      `json:",omitempty"`
 		BaseEjectionTime        *Nanoseconds `json:",omitempty"`
@@ -155,7 +158,7 @@ type (
 	}
 	// MeshTransparentProxy says where redirected traffic may go.
 	MeshTransparentProxy struct {
-		MeshDestinationsOnly bool `json:",omitempty"`
+		MeshDestinationsOnly bool `json:",omitempty" cli:"always"`
 	}
 	// MeshTLS says which TLS proxies speak.
 	MeshTLS struct {
@@ -170,7 +173,7 @@ type (
 	}
 	// MeshHTTP says how proxies read HTTP.
 	MeshHTTP struct {
-		SanitizeXForwardedClientCert bool          `json:",omitempty"`
+		SanitizeXForwardedClientCert bool          `json:",omitempty" cli:"always"`
 		Incoming                     *HTTPIncoming `json:",omitempty"`
 	}
 	// HTTPIncoming is how they read requests that come in.
@@ -201,46 +204,48 @@ func (p *ProxySettings) settle(name string) error {
 	if err := mutualTLSMode(p.MutualTLSMode); err != nil {
 		return err
 	}
-	if t := p.AccessLogs.Type; t != "" && !slices.Contains([]string{"stdout", "stderr", "file"}, t) {
-		return refuse("invalid access log type: %s", t)
+	if err := p.AccessLogs.validate(); err != nil {
+		return err
 	}
-	if (p.AccessLogs.Type == "file") != (p.AccessLogs.Path != "") {
-		return refuse("path is required for file-based access logs, and allowed for no others")
-	}
-	if p.AccessLogs.JSONFormat != "" && p.AccessLogs.TextFormat != "" {
-		return refuse("cannot specify both access log JSONFormat and TextFormat")
-	}
-	if err := extensions(p.EnvoyExtensions); err != nil {
+	if err := validateExtensions(p.EnvoyExtensions).err(); err != nil {
 		return err
 	}
 	return p.FailoverPolicy.validate()
 }
 
-// protocol is what all services speak that say nothing of it.
-func (p *ProxySettings) protocol() string {
-	s, _ := p.Config["protocol"].(string)
-	return strings.ToLower(s)
-}
-
-func mutualTLSMode(mode string) error {
-	if !slices.Contains([]string{"", "strict", permissive}, mode) {
-		return refuse("invalid mutual TLS mode %q: allowed are strict and permissive", mode)
-	}
-	return nil
-}
-
-func extensions(all []Extension) error {
-	for i, x := range all {
-		if x.Name == "" {
-			return refuse("invalid EnvoyExtensions[%d]: Name is required", i)
+func (l *AccessLogs) validate() error {
+	switch {
+	case !slices.Contains([]string{"", "stdout", "stderr", "file"}, l.Type):
+		return refuse("invalid access log type: %s", l.Type)
+	case l.Type == "file" && l.Path == "":
+		return refuse("path must be specified when using file type access logs")
+	case l.Type != "file" && l.Path != "":
+		return refuse("path is only valid for file type access logs")
+	case l.JSONFormat != "" && l.TextFormat != "":
+		return refuse("cannot specify both access log JSONFormat and TextFormat")
+	case l.JSONFormat != "":
+		if err := json.Unmarshal([]byte(l.JSONFormat), new(json.RawMessage)); err != nil {
+			return refuse("invalid access log json for JSON format: %v", err)
 		}
 	}
 	return nil
 }
 
-// oneError is how Consul writes a list of errors that has one.
-func oneError(format string, args ...any) error {
-	return refuse("1 error occurred:\n\t* %s\n\n", fmt.Sprintf(format, args...))
+// protocol returns the default protocol of all services, or "". With exactKey, only the lower-case key counts.
+func (p *ProxySettings) protocol(exactKey bool) string {
+	v := p.Config["protocol"]
+	if !exactKey {
+		v = lookupFold(p.Config, "protocol")
+	}
+	s, _ := v.(string)
+	return strings.ToLower(s)
+}
+
+func mutualTLSMode(mode string) error {
+	if !slices.Contains([]string{"", "strict", permissive}, mode) {
+		return refuse(`Invalid MutualTLSMode %q. Must be one of "", "strict", or "permissive".`, mode)
+	}
+	return nil
 }
 
 // protocols are those that services may speak.
@@ -251,86 +256,123 @@ func (s *ServiceSettings) settle(name string) error {
 		return errNoName
 	}
 	if name == wildcard {
-		return refuse("service-defaults: a wildcard is no name of a service")
-	}
-	s.Protocol = strings.ToLower(s.Protocol)
-	if !slices.Contains(protocols, s.Protocol) {
-		return oneError("invalid value for protocol: %s", s.Protocol)
+		return refuse("service-defaults name must be the name of a service, and not a wildcard")
 	}
 	if err := mutualTLSMode(s.MutualTLSMode); err != nil {
 		return err
 	}
+	var errs errorList
+	if s.Protocol = strings.ToLower(s.Protocol); !slices.Contains(protocols, s.Protocol) {
+		errs.addf("invalid value for protocol: %s", s.Protocol)
+	}
 	if !slices.Contains([]string{"", "exact_balance"}, s.BalanceInboundConnections) {
-		return oneError("invalid value for balance_inbound_connections: %v", s.BalanceInboundConnections)
+		errs.addf("invalid value for balance_inbound_connections: %v", s.BalanceInboundConnections)
 	}
-	if s.UpstreamConfig != nil {
-		if err := s.UpstreamConfig.settle(); err != nil {
-			return err
-		}
-	}
-	if d := s.Destination; d != nil {
-		switch {
-		case len(d.Addresses) == 0:
-			return oneError("Destination must contain at least one valid address")
-		case d.Port < 1 || d.Port > 65535:
-			return oneError("Invalid Port number: %d", d.Port)
-		case slices.ContainsFunc(d.Addresses, func(a string) bool { return strings.Contains(a, wildcard) }):
-			return oneError("Destination addresses must not have a wildcard")
-		}
-	}
-	return extensions(s.EnvoyExtensions)
+	return slices.Concat(errs, s.UpstreamConfig.settle(), s.Destination.validate(), validateExtensions(s.EnvoyExtensions)).err()
 }
 
-func (u *Upstreams) settle() error {
+func (d *Destination) validate() (errs errorList) {
+	if d == nil {
+		return nil
+	}
+	if len(d.Addresses) == 0 {
+		errs.addf("Destination must contain at least one valid address")
+	}
 	seen := map[string]bool{}
-	for i, o := range u.Overrides {
+	for _, a := range d.Addresses {
 		switch {
-		case o == nil || o.Name == "":
-			return oneError("error in upstream override for : Name is required")
-		case o.Name == wildcard:
-			return oneError("error in upstream override for %s: Wildcard name is not supported", o.Name)
-		case o.Peer == wildcard:
-			return oneError("error in upstream override for %s: Wildcard peer is not supported", o.Name)
-		case seen[o.Name+"\x00"+o.Peer]:
-			return oneError("UpstreamConfig.Overrides[%d] defines %q more than once", i, o.Name)
+		case seen[a]:
+			errs.addf("Duplicate address '%s' is not allowed", a)
+		case !isIPOrHostname(a):
+			errs.addf("Destination address '%s' is invalid Could not validate address %s as an IP or Hostname", a, a)
 		}
-		seen[o.Name+"\x00"+o.Peer] = true
-		if err := o.settle(); err != nil {
-			return oneError("error in upstream override for %s: %v", o.Name, err)
+		seen[a] = true
+	}
+	if d.Port < 1 || d.Port > 65535 {
+		errs.addf("Invalid Port number %d", d.Port)
+	}
+	return errs
+}
+
+func isIPOrHostname(address string) bool {
+	_, err := netip.ParseAddr(address)
+	_, isName := dns.IsDomainName(address)
+	return err == nil || isName && !strings.Contains(address, wildcard)
+}
+
+func (u *Upstreams) settle() (errs errorList) {
+	if u == nil {
+		return nil
+	}
+	for _, o := range u.Overrides {
+		if o == nil {
+			o = &Upstream{}
+		}
+		if err := o.settleOverride(); err != nil {
+			errs.addf("error in upstream override for %s:%s: %v", o.Name, o.Peer, err)
 		}
 	}
 	if u.Defaults == nil {
-		return nil
+		return errs
 	}
 	if u.Defaults.Name != "" {
-		return oneError("error in upstream defaults: Name must be empty")
+		errs.addf("error in upstream defaults: Name must be empty")
+	} else if err := u.Defaults.settle(); err != nil {
+		errs.addf("error in upstream defaults: %v", err)
 	}
-	if err := u.Defaults.settle(); err != nil {
-		return oneError("error in upstream defaults: %v", err)
+	return errs
+}
+
+func (u *Upstream) settleOverride() error {
+	switch {
+	case u.Name == "":
+		return errNoName
+	case u.Name == wildcard:
+		return refuse("Wildcard name is not supported")
+	case u.Peer == wildcard:
+		return refuse("Wildcard peer is not supported")
 	}
-	return nil
+	return u.settle()
 }
 
 func (u *Upstream) settle() error {
 	u.Protocol = strings.ToLower(u.Protocol)
-	switch {
-	case !slices.Contains(protocols, u.Protocol):
-		return refuse("invalid value for protocol: %s", u.Protocol)
-	case u.ConnectTimeoutMs < 0:
-		return refuse("connect timeout must not be negative")
-	case !slices.Contains([]string{"", "exact_balance"}, u.BalanceOutboundConnections):
-		return refuse("invalid value for balance_outbound_connections: %v", u.BalanceOutboundConnections)
+	var errs errorList
+	for _, err := range []error{u.PassiveHealthCheck.validate(), u.Limits.validate()} {
+		if err != nil {
+			errs.addf("%v", err)
+		}
 	}
-	return u.PassiveHealthCheck.validate()
+	if !slices.Contains([]string{"", "exact_balance"}, u.BalanceOutboundConnections) {
+		errs.addf("invalid value for balance_outbound_connections: %v", u.BalanceOutboundConnections)
+	}
+	return errs.err()
+}
+
+func (l *Limits) validate() error {
+	negative := func(n *int) bool { return n != nil && *n < 0 }
+	switch {
+	case l == nil:
+	case negative(l.MaxConnections):
+		return refuse("max connections cannot be negative")
+	case negative(l.MaxPendingRequests):
+		return refuse("max pending requests cannot be negative")
+	case negative(l.MaxConcurrentRequests):
+		return refuse("max concurrent requests cannot be negative")
+	}
+	return nil
 }
 
 func (p *PassiveHealth) validate() error {
+	const notPercentage = "passive health check %s must be a percentage between 0 and 100"
 	switch {
 	case p == nil:
 	case p.Interval < 0:
 		return refuse("passive health check interval cannot be negative")
-	case p.MaxEjectionPercent != nil && *p.MaxEjectionPercent > 100, p.EnforcingConsecutive5xx != nil && *p.EnforcingConsecutive5xx > 100:
-		return refuse("passive health check: a percentage is between 0 and 100")
+	case p.EnforcingConsecutive5xx != nil && *p.EnforcingConsecutive5xx > 100:
+		return refuse(notPercentage, "enforcing_consecutive_5xx")
+	case p.MaxEjectionPercent != nil && *p.MaxEjectionPercent > 100:
+		return refuse(notPercentage, "max_ejection_percent")
 	case p.BaseEjectionTime != nil && *p.BaseEjectionTime < 0:
 		return refuse("passive health check base_ejection_time cannot be negative")
 	}
@@ -355,7 +397,7 @@ func validateTLS(lowest, highest string) error {
 	}
 	from, to := slices.Index(tlsVersions, lowest), slices.Index(tlsVersions, highest)
 	if from > 0 && to > 0 && from > to {
-		return refuse("configuring a maximum version of TLS (%s) below the minimum (%s) is not possible", highest, lowest)
+		return refuse("configuring max version %s less than the configured min version %s is invalid", highest, lowest)
 	}
 	return nil
 }

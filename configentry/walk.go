@@ -34,10 +34,6 @@ func (w *walk) chain(service string) error {
 	if e := w.named(service); e != nil {
 		w.service = e.Name
 	}
-	routed := w.find(ServiceRouter, service) != nil || w.find(ServiceSplitter, service) != nil
-	if routed && !layered(w.protocol) {
-		return refuse("discovery chain %q uses a protocol %q that does not permit advanced routing or splitting behavior", w.service, w.protocol)
-	}
 	if r := read[Router](w.sight, ServiceRouter, service); r != nil {
 		for _, route := range r.Routes {
 			to, subset := service, ""
@@ -49,7 +45,14 @@ func (w *walk) chain(service string) error {
 			}
 		}
 	}
-	return w.split(service, "")
+	if err := w.split(service, ""); err != nil {
+		return err
+	}
+	routed := w.find(ServiceRouter, service) != nil || w.find(ServiceSplitter, service) != nil
+	if routed && !layered(w.protocol) {
+		return refuse("discovery chain %q uses a protocol %q that does not permit advanced routing or splitting behavior", w.service, w.protocol)
+	}
+	return nil
 }
 
 // named finds an entry that tells how a service's name is written.
@@ -63,7 +66,7 @@ func (s *sight) named(service string) *Entry {
 }
 
 // split goes on at a service's splitter, unless a subset is asked for, and at all to which its splits lead. Splits that lead
-// back are let pass: who asks for the chain is told of them.
+// back are accepted here: splitCycle rejects them in new requests.
 func (w *walk) split(service, subset string) error {
 	ahead := []Split{{Service: service, ServiceSubset: subset}}
 	for len(ahead) > 0 {
@@ -116,8 +119,8 @@ func (w *walk) resolve(service, subset string) error {
 		d := r.Redirect
 		switch {
 		case d == nil:
-			return w.failover(r)
-		case d.Datacenter != "" || d.Peer != "":
+			return w.failover(service, r)
+		case d.Peer != "", d.Datacenter != "" && (!w.strict || d.Service == "" || strings.EqualFold(d.Service, service)):
 			return nil
 		}
 		service, subset = cmp.Or(d.Service, service), d.ServiceSubset
@@ -125,19 +128,32 @@ func (w *walk) resolve(service, subset string) error {
 }
 
 // failover looks at the services to which a resolver fails over.
-func (w *walk) failover(r *Resolver) error {
+func (w *walk) failover(service string, r *Resolver) error {
 	for _, name := range sortedKeys(r.Failover) {
 		f := r.Failover[name]
-		if f.Service == "" || len(f.Datacenters) > 0 {
-			continue
+		if f.Service != "" && (w.strict || len(f.Datacenters) == 0) {
+			if err := w.failoverTarget(f.Service, f.ServiceSubset); err != nil {
+				return err
+			}
 		}
-		if err := w.speaks(f.Service); err != nil {
-			return err
+		for _, t := range f.Targets {
+			if !w.strict || t == nil || t.Peer != "" {
+				continue
+			}
+			if err := w.failoverTarget(cmp.Or(t.Service, service), t.ServiceSubset); err != nil {
+				return err
+			}
 		}
-		to := content[Resolver](w.sight, ServiceResolver, f.Service)
-		if f.ServiceSubset != "" && (to == nil || to.lacks(f.ServiceSubset)) {
-			return refuse("service %q does not have a subset named %q", f.Service, f.ServiceSubset)
-		}
+	}
+	return nil
+}
+
+func (w *walk) failoverTarget(service, subset string) error {
+	if err := w.speaks(service); err != nil {
+		return err
+	}
+	if to := content[Resolver](w.sight, ServiceResolver, service); subset != "" && (to == nil || to.lacks(subset)) {
+		return refuse("service %q does not have a subset named %q", service, subset)
 	}
 	return nil
 }

@@ -34,9 +34,10 @@ const (
 
 // Tags of this software's own, which travel in gossip but are kept out of Member.Tags.
 const (
-	tagClusterID        = "cid"
-	tagReconnectTimeout = "rto"
-	tagTransport        = "wt"
+	tagClusterID          = "cid"
+	tagReconnectTimeout   = "rto"
+	tagTransport          = "wt"
+	tagConfigEntryVersion = "cev"
 )
 
 // Protocol versions that every agent of this release speaks.
@@ -76,6 +77,8 @@ type Tags struct {
 	// ReadReplica marks a server that never votes.
 	ReadReplica bool
 	TLS         bool
+	// ConfigEntryVersion is the highest version of config entry commands that the server can apply.
+	ConfigEntryVersion int
 	// Features are the names of server features, sent as ft_NAME=1.
 	Features []string
 }
@@ -118,6 +121,7 @@ func (t Tags) encodeServer(m map[string]string) {
 	putInt(m, tagGRPCPort, t.Ports.GRPC)
 	putInt(m, tagGRPCTLSPort, t.Ports.GRPCTLS)
 	putInt(m, tagExpect, t.Expect)
+	putInt(m, tagConfigEntryVersion, t.ConfigEntryVersion)
 	if t.Transport != OverUDP {
 		m[tagTransport] = t.Transport.String()
 	}
@@ -158,6 +162,7 @@ func ParseTags(m map[string]string) (Tags, bool) {
 		TLS:         m[tagTLS] == tagYes,
 		Features:    features(m),
 	}
+	t.ConfigEntryVersion = getInt(m, tagConfigEntryVersion)
 	if d, err := time.ParseDuration(m[tagReconnectTimeout]); err == nil && d > 0 {
 		t.ReconnectTimeout = d
 	}
@@ -169,7 +174,7 @@ func ParseTags(m map[string]string) (Tags, bool) {
 func publicTags(m map[string]string) map[string]string {
 	out := make(map[string]string, len(m))
 	for k, v := range m {
-		if k != tagClusterID && k != tagReconnectTimeout && k != tagTransport {
+		if k != tagClusterID && k != tagReconnectTimeout && k != tagTransport && k != tagConfigEntryVersion {
 			out[k] = v
 		}
 	}

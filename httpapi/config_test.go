@@ -55,7 +55,9 @@ func TestConfigEntries(t *testing.T) {
 			`{"Chain":{"ServiceName":"web","Namespace":"default","Partition":"default","Datacenter":"dc1","CustomizationHash":`},
 		{"POST", "/v1/discovery-chain/web", ``, 400, "Request decoding failed: EOF"},
 		{"POST", "/v1/discovery-chain/web", `{"OverrideMeshGateway":{"Mode":"odd"}}`, 400, `Request decoding failed: OverrideMeshGateway.Mode "odd": allowed are none, local, remote`},
-		{"POST", "/v1/discovery-chain/web", `{"OverrideConnectTimeout":"-1s"}`, 400, "Request decoding failed: OverrideConnectTimeout -1s: it cannot be negative"},
+		{"POST", "/v1/discovery-chain/web", `{"OverrideConnectTimeout":"-1s"}`, 200, `{"Chain":{"ServiceName":"web"`},
+		{"POST", "/v1/agent/connect/authorize", `{"Target":"web","ClientCertURI":"spiffe://x.consul/agent/client/dc/dc1/id/n"}`, 400, "ClientCertURI not a valid Service identifier"},
+		{"POST", "/v1/agent/connect/authorize", `{"Target":"web","ClientCertURI":"spiffe://x.consul/other"}`, 400, "ClientCertURI not a valid Connect identifier"},
 		{"GET", "/v1/discovery-chain/", ``, 400, "Missing chain name"},
 	} {
 		w := httptest.NewRecorder()

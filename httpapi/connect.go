@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -88,6 +89,9 @@ func (s *Server) caLeaf(w http.ResponseWriter, r *http.Request) (any, error) {
 	return leaf, nil
 }
 
+// nonServiceID matches the SPIFFE IDs of a CA, a server, a client agent and a mesh gateway.
+var nonServiceID = regexp.MustCompile(`^spiffe://[^/.]+\.[^/]+(/agent/server/dc/[^/]+|(/ap/[^/]+)?/(agent/client/dc/[^/]+/id|gateway/mesh/dc)/[^/]+)?$`)
+
 // connectAuthorize answers POST /v1/agent/connect/authorize: whether a service may take a call. It is asked for each connection, so
 // that the answer is what this agent has last heard of the intentions.
 func (s *Server) connectAuthorize(w http.ResponseWriter, r *http.Request) (any, error) {
@@ -99,6 +103,9 @@ func (s *Server) connectAuthorize(w http.ResponseWriter, r *http.Request) (any, 
 		return nil, badRequest("Target service must be specified")
 	}
 	source := ca.ServiceOf(form.ClientCertURI)
+	if source == "" && nonServiceID.MatchString(form.ClientCertURI) {
+		return nil, badRequest("ClientCertURI not a valid Service identifier")
+	}
 	if source == "" {
 		return nil, badRequest("ClientCertURI not a valid Connect identifier")
 	}

@@ -72,12 +72,9 @@ func newConfigRead(fs *flag.FlagSet, c *console) runFunc {
 		if err := cl.Get(ctx, e.path(), nil, &raw); err != nil {
 			return failf("Error reading config entry %s/%s: %w", e.kind, e.name, err)
 		}
-		var entry struct{ Hash json.RawMessage }
-		if err := json.Unmarshal(raw, &entry); err != nil {
+		if raw, err = configentry.CLIJSON(e.kind, raw); err != nil {
 			return failf("Error reading config entry %s/%s: %w", e.kind, e.name, err)
 		}
-		// The other fields stay in their order.
-		raw = bytes.Replace(raw, fmt.Appendf(nil, `"Hash":%s,`, entry.Hash), nil, 1)
 		return c.json(raw)
 	}
 }
@@ -85,7 +82,7 @@ func newConfigRead(fs *flag.FlagSet, c *console) runFunc {
 func newConfigList(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
 	kind := fs.String("kind", "", "The `kind` of the entries.")
-	filter := fs.String("filter", "", "An `expression`, over Kind, Name and Meta, that the entries must fulfil.")
+	filter := fs.String("filter", "", "Filter the entries by an `expression` over their fields.")
 	return func(ctx context.Context, _ []string) error {
 		if *kind == "" {
 			return failf("Must specify the -kind parameter")

@@ -1,0 +1,110 @@
+package catalog
+
+import (
+	"maps"
+	"strings"
+
+	"lictor/acl"
+	"lictor/state"
+)
+
+// Gateways maps gateways to services. Each method watches what it reads and returns the index for blocking queries.
+type Gateways interface {
+	// Behind lists the services of a gateway, sorted by name and port.
+	Behind(tx *state.Tx, gateway string) (services []*GatewayService, index uint64)
+	// Before lists the gateways of a kind, IngressGateway or TerminatingGateway, that route to a service.
+	Before(tx *state.Tx, kind, service string) (gateways []string, index uint64)
+	// Linked lists the services that a terminating gateway names explicitly.
+	Linked(tx *state.Tx, gateway string) (services []string, index uint64)
+}
+
+// eachSelected visits the instances of a selection. A connect query includes the terminating gateways of the service,
+// and an ingress query returns only its ingress gateways. filtered reports whether ACLs hid an instance.
+func (s *Service) eachSelected(tx *state.Tx, az acl.Authorizer, q *selection, visit func(*Node, *Instance)) (index uint64, filtered bool) {
+	index = q.index(tx)
+	quiet := tx.Unwatched()
+	show := func(n *Node, i *Instance) {
+		if i.Kind == TerminatingGateway && s.Gateways != nil {
+			var at uint64
+			i, at = s.withLinkedVirtualIPs(tx, i)
+			index = max(index, at)
+		}
+		visit(n, i)
+	}
+	kind := IngressGateway
+	if !q.ingress {
+		kind, filtered = TerminatingGateway, q.each(quiet, az, show)
+	}
+	if s.Gateways == nil || !q.connect && !q.ingress {
+		return index, filtered
+	}
+	gateways, at := s.Gateways.Before(tx, kind, q.service)
+	index = max(index, at)
+	if len(gateways) > 0 && !az.Allow(acl.Service, q.service, acl.Read) {
+		return index, true
+	}
+	for _, name := range gateways {
+		g := selection{service: name, kind: kind, tags: q.tags, meta: q.meta, imported: q.imported}
+		index = max(index, g.index(tx))
+		filtered = g.each(quiet, az, show) || filtered
+	}
+	return index, filtered
+}
+
+// withLinkedVirtualIPs returns a copy of a terminating gateway with the tagged address "consul-virtual:SERVICE" for
+// each of its services. The addresses are not stored, so anti-entropy sync never sees them.
+func (s *Service) withLinkedVirtualIPs(tx *state.Tx, gateway *Instance) (*Instance, uint64) {
+	const prefix = virtualTag + ":"
+	shown := *gateway
+	shown.TaggedAddresses = maps.Clone(gateway.TaggedAddresses)
+	// An instance restored from a Consul snapshot has stored addresses, which may be outdated.
+	maps.DeleteFunc(shown.TaggedAddresses, func(tag string, _ ServiceAddress) bool { return strings.HasPrefix(tag, prefix) })
+	services, index := s.Gateways.Linked(tx, gateway.Service)
+	for _, service := range services {
+		v, at := InMesh(tx, service)
+		index = max(index, at)
+		if v == nil {
+			continue
+		}
+		if shown.TaggedAddresses == nil {
+			shown.TaggedAddresses = map[string]ServiceAddress{}
+		}
+		shown.TaggedAddresses[prefix+service] = ServiceAddress{Address: v.Address()}
+	}
+	if len(services) > 0 && shown.Meta == nil { // Consul returns {} for a gateway with linked services
+		shown.Meta = map[string]string{}
+	}
+	return &shown, index
+}
+
+// Presence describes which instances a service has.
+type Presence struct {
+	Registered bool // any instance
+	Plain      bool // an instance that is not a proxy, a gateway, mesh-native or a server
+	Mesh       bool // a sidecar proxy or a mesh-native instance
+}
+
+// PresenceOf returns the Presence of a service and the index of its instances and proxies, which it watches.
+func PresenceOf(tx *state.Tx, service string) (Presence, uint64) {
+	quiet := tx.Unwatched()
+	p := Presence{Mesh: instances.First(quiet, "connect", fold(service)) != nil}
+	for i := range instances.Each(quiet, "service", fold(service)) {
+		p.Registered = true
+		if p.Plain = i.Kind == "" && !i.Connect.Native && !strings.EqualFold(service, "consul"); p.Plain {
+			break
+		}
+	}
+	return p, max(changed(tx, serviceIndex, service, instances.Name()), changed(tx, connectIndex, service, instances.Name()))
+}
+
+// MeshServiceNames lists the services that have a sidecar proxy or a mesh-native instance, in order, and returns the
+// index at which any instance last changed.
+func MeshServiceNames(tx *state.Tx) ([]string, uint64) {
+	var names []string
+	for i := range instances.Prefix(tx.Unwatched(), "connect", "") {
+		if name := i.Destination(); len(names) == 0 || !strings.EqualFold(name, names[len(names)-1]) {
+			names = append(names, name)
+		}
+	}
+	return names, tx.Changed(instances.Name())
+}

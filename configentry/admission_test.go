@@ -1,0 +1,153 @@
+package configentry
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+)
+
+func (s *Service) mustWrite(t testing.TB, entries ...string) {
+	t.Helper()
+	for _, e := range entries {
+		if err := s.write(t, e); err != "" {
+			t.Fatalf("%s: %s", e, err)
+		}
+	}
+}
+
+// replay applies an entry as a version 0 log entry, without the validation of new requests.
+func (s *Service) replay(t testing.TB, text string) error {
+	t.Helper()
+	var f Form
+	if err := json.Unmarshal([]byte(text), &f); err != nil {
+		t.Fatal(err)
+	}
+	e, err := Parse(f)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = s.Log.Apply(t.Context(), &Put{Entry: *e})
+	return err
+}
+
+func entryJSON(kind, fields string) string {
+	if kind == ProxyDefaults {
+		return fmt.Sprintf(`{"Kind":%q,%s}`, kind, fields)
+	}
+	return fmt.Sprintf(`{"Kind":%q,"Name":"web",%s}`, kind, fields)
+}
+
+func TestInvalidRequestsStillApplyFromTheLog(t *testing.T) {
+	const mismatch = `service "db" has "tcp" which is not "http"`
+	for _, c := range []struct{ kind, fields, want string }{
+		{ServiceRouter, `"Routes":[{"Destination":{"RetryOn":["5xx","often"]}}]`, `invalid retry condition: "often"`},
+		{ServiceRouter, `"Routes":[{"Match":{"HTTP":{"Methods":["get","take"]}}}]`, `invalid method "TAKE"`},
+		{ServiceDefaults, `"UpstreamConfig":{"Overrides":[{"Name":"x","Limits":{"MaxConnections":-1}}]}`,
+			"1 error occurred:\n\t* error in upstream override for x:: 1 error occurred:\n\t* max connections cannot be negative\n\n\n\n"},
+		{ServiceDefaults, `"Destination":{"Addresses":["::1","::1"]}`, "2 errors occurred:\n\t* Duplicate address '::1' is not allowed\n\t* Invalid Port number 0\n\n"},
+		{ServiceDefaults, `"Destination":{"Addresses":["a..b"],"Port":1}`, "as an IP or Hostname"},
+		{ServiceDefaults, `"EnvoyExtensions":[{"Name":"builtin/lua"}]`, "missing Script value\n\t* unexpected Listener \"\""},
+		{ServiceDefaults, `"EnvoyExtensions":[{"Name":"builtin/aws/lambda"}]`, "ARN is required"},
+		{ProxyDefaults, `"EnvoyExtensions":[{"Name":"mine"}]`, "not a built-in extension"},
+		{ProxyDefaults, `"AccessLogs":{"JSONFormat":"{"}`, "invalid access log json"},
+		{ServiceResolver, `"Failover":{"*":{"Service":"db","Datacenters":["dc2"]}}`, mismatch},
+		{ServiceResolver, `"Failover":{"*":{"Targets":[{"Service":"db"}]}}`, mismatch},
+		{ServiceResolver, `"Failover":{"*":{"Targets":[{"ServiceSubset":"v1"}]}}`, `does not have a subset named "v1"`},
+		{ServiceResolver, `"Redirect":{"Service":"db","Datacenter":"dc2"}`, mismatch},
+		{ServiceSplitter, `"Splits":[{"Weight":100,"Service":"API"}]`, "circular splits"},
+		{ServiceIntentions, `"JWT":{}`, "At least one source is required"},
+		{ServiceIntentions, `"Sources":[{"Name":"a","Permissions":[{"Action":"allow","JWT":{}}]}]`, "HTTP is required"},
+	} {
+		s := newService(t)
+		s.mustWrite(t, webHTTP)
+		if c.kind == ServiceSplitter {
+			s.mustWrite(t, allHTTP, `{"Kind":"service-splitter","Name":"api","Splits":[{"Weight":100,"Service":"web"}]}`)
+		}
+		text := entryJSON(c.kind, c.fields)
+		if got := s.write(t, text); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", text, got, c.want)
+		}
+		if err := s.replay(t, text); err != nil {
+			t.Errorf("%s from the log: %v", text, err)
+		}
+	}
+}
+
+func TestAcceptedEntries(t *testing.T) {
+	for _, c := range []struct{ kind, fields, warning string }{
+		{IngressGateway, `"Listeners":[{"Port":1,"Protocol":"grpc","Services":[{"Name":"*"}]}]`, ""},
+		{IngressGateway, `"TLS":{"SDS":{"ClusterName":"c"}},"Listeners":[{"Port":1,"TLS":{"SDS":{"CertResource":"r"}},"Services":[{"Name":"a"}]}]`, ""},
+		{ServiceResolver, `"DefaultSubset":"v2","Subsets":[{"v1":{}},{"v2":{}}]`, ""},
+		{ProxyDefaults, `"EnvoyExtensions":[{"Name":"builtin/lua","Arguments":{"script":"x","listener":"inbound"}}]`, ""},
+		{ProxyDefaults, `"Mode":"odd"`, "unknown Mode"},
+		{ServiceDefaults, `"UpstreamConfig":{"Overrides":[{"Name":"a"},{"Name":"a"}]}`, "duplicate upstream"},
+		{ServiceDefaults, `"UpstreamConfig":{"Defaults":{"ConnectTimeoutMs":-1}}`, "negative"},
+		{ServiceRouter, `"Routes":[{"Destination":{"RequestHeaders":{"Remove":[""]}}}]`, "empty header name"},
+		{ServiceResolver, `"LoadBalancer":{"Policy":"maglev","HashPolicies":[{"Terminal":true}]}`, "hash policy"},
+		{JWTProvider, `"JSONWebKeySet":{"Local":{"JWKS":"eHh4"}}`, "JWKS"},
+	} {
+		var log bytes.Buffer
+		s := newService(t)
+		s.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		s.mustWrite(t, webHTTP, entryJSON(c.kind, c.fields))
+		if got := log.String(); !strings.Contains(got, c.warning) || c.warning == "" && got != "" {
+			t.Errorf("%s: logged %q, want %q", c.fields, got, c.warning)
+		}
+	}
+}
+
+func TestProtocolKeyIgnoresCase(t *testing.T) {
+	s := newService(t)
+	router := entryJSON(ServiceRouter, `"Routes":[]`)
+	s.mustWrite(t, entryJSON(ProxyDefaults, `"Config":{"Protocol":"HTTP"}`))
+	if s.replay(t, router) == nil {
+		t.Error("a version 0 log entry that failed before now succeeds")
+	}
+	s.mustWrite(t, router)
+	l7 := Intention{SourceName: "a", DestinationName: "web", Permissions: []*PermissionToCall{{Action: Allow, HTTP: &HTTPPermission{PathPrefix: "/"}}}}
+	if err := s.intend(t, UpsertIntention, l7); err != "" {
+		t.Error(err)
+	}
+}
+
+func TestUpsertIntentionValidation(t *testing.T) {
+	s := newService(t)
+	s.mustWrite(t, webHTTP)
+	i := Intention{SourceName: "a", DestinationName: "web", Action: Deny, Meta: map[string]string{"k": "v"}}
+	legacy, changed := i, i
+	legacy.ID, changed.Meta = idA, map[string]string{"k": "w"}
+	l7 := Intention{SourceName: "b", DestinationName: "web", Permissions: []*PermissionToCall{{Action: Allow, HTTP: &HTTPPermission{Methods: []string{"TAKE"}}}}}
+	for _, c := range []struct {
+		verb string
+		i    Intention
+		want string
+	}{
+		{UpsertIntention, i, "Meta must not be specified"},
+		{CreateIntention, legacy, ""},
+		{UpsertIntention, changed, "Meta must not be specified, or should be unchanged during an update."},
+		{UpsertIntention, i, ""},
+		{UpsertIntention, l7, `Sources[1].Permissions[0].HTTP.Methods contains an invalid method "TAKE"`},
+	} {
+		if got := s.intend(t, c.verb, c.i); got != c.want {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
+	logged, err := Exact(&l7, UpsertIntention)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Log.Apply(t.Context(), logged); err != nil {
+		t.Errorf("existing log entry: %v", err)
+	}
+	for source, want := range map[string]string{
+		"a": "Matched L4 intention: default/a => default/web (Precedence: 9, Action: DENY)",
+		"b": "Matched L7 intention: default/b => default/web (Precedence: 9, Permissions: 1)",
+	} {
+		if got := s.verdict(t, source, "web").Reason; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
