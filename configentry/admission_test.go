@@ -151,3 +151,19 @@ func TestUpsertIntentionValidation(t *testing.T) {
 		}
 	}
 }
+
+func TestFailoverIsCheckedOnceReachable(t *testing.T) {
+	s := newService(t)
+	s.mustWrite(t, webHTTP)
+	resolver := entryJSON(ServiceResolver, `"Subsets":{"a":{},"b":{}},"Failover":{"a":{"Service":"db"},"b":{"Targets":[{"Service":"db"}]}}`)
+	if s.replay(t, resolver) == nil {
+		t.Error("a version 0 log entry that failed before now succeeds")
+	}
+	s.mustWrite(t, resolver)
+	for _, subset := range []string{"a", "b"} {
+		router := entryJSON(ServiceRouter, `"Routes":[{},{"Destination":{"ServiceSubset":"`+subset+`"}}]`)
+		if got := s.write(t, router); !strings.Contains(got, "inconsistent protocols") {
+			t.Errorf("route to subset %s: %q", subset, got)
+		}
+	}
+}

@@ -13,9 +13,9 @@ type sight struct {
 	put  *Entry // written over what is there; nil if nothing is
 	gone *Entry // nil if nothing is
 
-	exactProtocolKey bool   // set while applying a version 0 command: see CommandVersion
-	strict           bool   // also enforce the rules for new requests; never set in Apply
-	defaultProtocol  string // cached from proxy-defaults
+	version0        bool   // set while applying a version 0 command: see CommandVersion
+	strict          bool   // also enforce the rules for new requests; never set in Apply
+	defaultProtocol string // cached from proxy-defaults
 
 	contents map[string]Content // that are looked at often, by the entries' keys; nobody changes them
 	text     int                // bytes of entries that were read
@@ -70,7 +70,7 @@ func (s *sight) protocol(service string) string {
 	if s.defaultProtocol == "" {
 		s.defaultProtocol = "tcp"
 		if d := content[ProxySettings](s, ProxyDefaults, globalName); d != nil {
-			s.defaultProtocol = cmp.Or(d.protocol(s.exactProtocolKey), "tcp")
+			s.defaultProtocol = cmp.Or(d.protocol(s.version0), "tcp")
 		}
 	}
 	return s.defaultProtocol

@@ -7,8 +7,8 @@ import "lictor/state"
 // CommandVersion is the highest version of this package's commands that this release can apply. The leader writes into
 // each command the highest version that all servers support, and Apply follows the rules of that version.
 //
-// Version 1 differs from version 0 in two ways: the protocol key of proxy-defaults is case-insensitive, and the services
-// of a terminating gateway get virtual IPs.
+// Version 1 differs from version 0 in three ways: the protocol key of proxy-defaults is case-insensitive, the services
+// of a terminating gateway get virtual IPs, and a subset's failover policy is checked only if a chain reaches the subset.
 const CommandVersion = 1
 
 // A Put writes an entry. It answers whether it did: with CAS, only if the entry's ModifyIndex is Index, where 0 means
@@ -34,7 +34,7 @@ func (p *Put) Apply(tx *state.Tx) (any, error) {
 	case p.conflicts(old), p.Missing && old != nil:
 		return false, nil
 	}
-	if err := (&sight{tx: tx, put: &e, exactProtocolKey: p.Version == 0}).agree(&e); err != nil {
+	if err := (&sight{tx: tx, put: &e, version0: p.Version == 0}).agree(&e); err != nil {
 		return nil, err
 	}
 	insert(tx, e, p.Version)
@@ -94,7 +94,7 @@ func (d *Delete) Apply(tx *state.Tx) (any, error) {
 	if old == nil {
 		return true, nil
 	}
-	if err := (&sight{tx: tx, gone: old, exactProtocolKey: d.Version == 0}).agree(old); err != nil {
+	if err := (&sight{tx: tx, gone: old, version0: d.Version == 0}).agree(old); err != nil {
 		return nil, err
 	}
 	remove(tx, old, d.Version)

@@ -108,6 +108,9 @@ func (w *walk) resolve(service, subset string) error {
 		if r.lacks(subset) {
 			return refuse("service %q does not have a subset named %q", service, subset)
 		}
+		if err := w.failover(service, subset, r); err != nil {
+			return err
+		}
 		path = append(path, strings.ToLower(service))
 		switch w.pass(ServiceResolver, service, w.paths) {
 		case 0:
@@ -118,18 +121,27 @@ func (w *walk) resolve(service, subset string) error {
 		}
 		d := r.Redirect
 		switch {
-		case d == nil:
-			return w.failover(service, r)
-		case d.Peer != "", d.Datacenter != "" && (!w.strict || d.Service == "" || strings.EqualFold(d.Service, service)):
+		case d == nil, d.Peer != "", d.Datacenter != "" && (!w.strict || d.Service == "" || strings.EqualFold(d.Service, service)):
 			return nil
 		}
 		service, subset = cmp.Or(d.Service, service), d.ServiceSubset
 	}
 }
 
-// failover looks at the services to which a resolver fails over.
-func (w *walk) failover(service string, r *Resolver) error {
-	for _, name := range sortedKeys(r.Failover) {
+// failover checks the failover policy of the subset that the chain reaches. Version 0 checks the policies of all subsets.
+func (w *walk) failover(service, subset string, r *Resolver) error {
+	reached := cmp.Or(subset, r.DefaultSubset)
+	if _, ok := r.Failover[reached]; !ok || w.version0 {
+		reached = wildcard
+	}
+	if r.Redirect != nil || len(r.Failover) == 0 || w.pass("failover/"+reached, service, 1) != 0 {
+		return nil
+	}
+	names := []string{reached}
+	if w.version0 {
+		names = sortedKeys(r.Failover)
+	}
+	for _, name := range names {
 		f := r.Failover[name]
 		if f.Service != "" && (w.strict || len(f.Datacenters) == 0) {
 			if err := w.failoverTarget(f.Service, f.ServiceSubset); err != nil {
