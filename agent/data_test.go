@@ -11,12 +11,12 @@ import (
 func TestLockOfOneJustKilled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		unlock, err := LockDir(dir)
+		unlockFirst, err := LockDir(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
-		time.AfterFunc(lockPatience/2, func() { unlock() })
-		unlock, err = LockDir(dir)
+		time.AfterFunc(lockPatience/2, func() { unlockFirst() })
+		unlock, err := LockDir(dir)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -117,10 +117,10 @@ func TestDeadServersAreNotWaitedForAgainAndAgain(t *testing.T) {
 
 func TestChangesWakeWaitingCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, known := newTestRouter(t), false
-		time.AfterFunc(3*time.Second, func() { known = true; r.roster.stir() })
+		r, known := newTestRouter(t), new(atomic.Bool)
+		time.AfterFunc(3*time.Second, func() { known.Store(true); r.roster.stir() })
 		begun := time.Now()
-		err := r.deliver(t.Context(), func() (rpc.Target, bool) { return rpc.Target{ID: "x"}, known }, false,
+		err := r.deliver(t.Context(), func() (rpc.Target, bool) { return rpc.Target{ID: "x"}, known.Load() }, false,
 			func(context.Context, rpc.Target) error { return nil })
 		if err != nil || time.Since(begun) != 3*time.Second {
 			t.Errorf("%v after %s", err, time.Since(begun))

@@ -13,6 +13,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
@@ -247,16 +248,18 @@ func allocated() uint64 {
 }
 
 func TestScreenBoundsIndirectPings(t *testing.T) {
-	s := newScreen(nil, true)
-	passed := 0
-	for range 100_000 {
-		if s.packet(message(msgIndirectPing, map[string]any{"SeqNo": 1, "Node": "n"})) {
-			passed++
+	synctest.Test(t, func(t *testing.T) {
+		s := newScreen(nil, true)
+		passed := 0
+		for range 10 * relayBurst {
+			if s.packet(message(msgIndirectPing, map[string]any{"SeqNo": 1, "Node": "n"})) {
+				passed++
+			}
 		}
-	}
-	if passed < relayBurst || passed > 5*relayBurst {
-		t.Errorf("%d indirect pings passed", passed)
-	}
+		if passed != relayBurst {
+			t.Errorf("%d indirect pings passed", passed)
+		}
+	})
 }
 
 // bytesConn is a connection from which bytes come and that takes all.

@@ -183,8 +183,9 @@ func (c *Copier[Z]) round(ctx context.Context) error {
 	}
 	asking, end := context.WithCancel(ctx)
 	defer end()
-	go func() { // ends with the call
-		if c.base.Wait(asking) == nil {
+	base := c.base // the next round may replace the field before this goroutine starts
+	go func() {    // ends with the call
+		if base.Wait(asking) == nil {
 			end()
 		}
 	}()
