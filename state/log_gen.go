@@ -37,13 +37,16 @@ func (z Consistency) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z ReadMeta) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 2
+	// map header, size 3
 	// string "LastContact"
-	o = append(o, 0x82, 0xab, 0x4c, 0x61, 0x73, 0x74, 0x43, 0x6f, 0x6e, 0x74, 0x61, 0x63, 0x74)
+	o = append(o, 0x83, 0xab, 0x4c, 0x61, 0x73, 0x74, 0x43, 0x6f, 0x6e, 0x74, 0x61, 0x63, 0x74)
 	o = msgp.AppendDuration(o, z.LastContact)
 	// string "KnownLeader"
 	o = append(o, 0xab, 0x4b, 0x6e, 0x6f, 0x77, 0x6e, 0x4c, 0x65, 0x61, 0x64, 0x65, 0x72)
 	o = msgp.AppendBool(o, z.KnownLeader)
+	// string "Refreshed"
+	o = append(o, 0xa9, 0x52, 0x65, 0x66, 0x72, 0x65, 0x73, 0x68, 0x65, 0x64)
+	o = msgp.AppendBool(o, z.Refreshed)
 	return
 }
 
@@ -77,6 +80,12 @@ func (z *ReadMeta) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "KnownLeader")
 				return
 			}
+		case "Refreshed":
+			z.Refreshed, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Refreshed")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -91,7 +100,7 @@ func (z *ReadMeta) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z ReadMeta) Msgsize() (s int) {
-	s = 1 + 12 + msgp.DurationSize + 12 + msgp.BoolSize
+	s = 1 + 12 + msgp.DurationSize + 12 + msgp.BoolSize + 10 + msgp.BoolSize
 	return
 }
 
