@@ -3,6 +3,7 @@ package raftstore
 import (
 	"errors"
 	"path/filepath"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -11,10 +12,11 @@ import (
 
 // A log that cannot begin its next file takes entries again as soon as it can.
 func TestNoRoomForTheNextFile(t *testing.T) {
-	full, room := errors.New("no space left on device"), true
+	full, room := errors.New("no space left on device"), new(atomic.Bool) // raft-wal rotates segments in the background
+	room.Store(true)
 	c := quiet(t.TempDir())
 	c.reached = func(step string) error {
-		if step == "create" && !room {
+		if step == "create" && !room.Load() {
 			return full
 		}
 		return nil
@@ -25,10 +27,10 @@ func TestNoRoomForTheNextFile(t *testing.T) {
 	}
 	last, failed := 0, 0
 	for round := range 60 {
-		room = round%20 < 10
+		room.Store(round%20 < 10)
 		if err := log.StoreLogs(entries(last+1, 3, 3000)); err == nil {
 			last += 3
-		} else if failed++; room || !errors.Is(err, full) {
+		} else if failed++; room.Load() || !errors.Is(err, full) {
 			t.Fatalf("round %d: %v", round, err)
 		}
 	}
@@ -36,7 +38,7 @@ func TestNoRoomForTheNextFile(t *testing.T) {
 		t.Errorf("%d writes failed", failed)
 	}
 	var e raft.Log
-	if err := log.GetLog(uint64(last), &e); !room && err == nil {
+	if err := log.GetLog(uint64(last), &e); !room.Load() && err == nil {
 		t.Errorf("entry %d is read from a log that is not open", last)
 	}
 	if err := closer(); err != nil {
