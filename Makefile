@@ -3,7 +3,7 @@ BIN := bin/lictor
 # The release that upgrades are tested from. Set LICTOR_RELEASED to its binary in a checkout without git history.
 RELEASE := ef655cd
 LICTOR_RELEASED ?= bin/lictor-$(RELEASE)
-UPGRADE_TEST = LICTOR_RELEASED='$(abspath $(LICTOR_RELEASED))' $(GO) test -v -count=1 -tags upgrade -timeout 20m ./internal/upgrade
+UPGRADE_TEST = LICTOR_RELEASED='$(abspath $(LICTOR_RELEASED))' $(GO) test -v -count=1 -tags upgrade -timeout 20m ./internal/test/upgrade
 
 .PHONY: build run cluster federation test race check check-generated cross upgrade-test upgrade-fixtures bench fuzz crash chaos federation-test soak siege sim clean
 
@@ -36,15 +36,15 @@ bench: ## benchmarks of the paths that matter
 fuzz: ## ten seconds for each fuzz test
 	.ci/fuzz 10s
 crash: build ## kill -9 under load: fifty times a server, two hundred times a leader, thirty times one of an encrypted cluster; full disks
-	$(GO) test -count=1 -tags crash -timeout 30m ./internal/crash
+	$(GO) test -count=1 -tags crash -timeout 30m ./internal/test/crash
 chaos: build ## five minutes of cuts, pauses, kills and transfers under watch; needs root, iproute2 and iptables
-	$(GO) test -v -count=1 -tags chaos -timeout 60m -run 'Chaos|Network|Sweep' ./internal/chaos
+	$(GO) test -v -count=1 -tags chaos -timeout 60m -run 'Chaos|Network|Sweep' ./internal/test/chaos
 federation-test: build ## datacenters over links that are slow, lose packets and are cut, and whose clocks differ: six minutes; needs root, iproute2 and TUN devices
-	$(GO) test -v -count=1 -tags chaos -timeout 15m -run Federation ./internal/chaos
+	$(GO) test -v -count=1 -tags chaos -timeout 15m -run Federation ./internal/test/chaos
 soak: build ## an hour of locks and sessions, a leader killed every minute; SOAK_TIME=10m for less
-	$(GO) test -v -count=1 -tags soak -timeout 25h -run TestSoak ./internal/soak
+	$(GO) test -v -count=1 -tags soak -timeout 25h -run TestSoak ./internal/test/soak
 siege: build ## what users of each port notice of attacks on it; SIEGE_RUN, SIEGE_ROUNDS and SIEGE_TIME for less or more
-	$(GO) test -v -count=1 -tags siege -timeout 2h ./internal/siege
+	$(GO) test -v -count=1 -tags siege -timeout 2h ./internal/test/overload
 sim: ## a thousand members of a gossip pool, and a WAN of 20 datacenters, in one process: about ten minutes
 	$(GO) test -count=1 -tags sim -timeout 60m -run TestScale -v ./gossip
 clean:

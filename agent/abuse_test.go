@@ -18,9 +18,9 @@ import (
 	"github.com/tinylib/msgp/msgp"
 
 	"lictor/httpapi"
-	"lictor/kvreplication"
-	"lictor/replica"
-	"lictor/rpc"
+	"lictor/internal/replicator"
+	"lictor/internal/rpc"
+	"lictor/kv/replication"
 )
 
 // serves fails the test unless the agent still does its work: this is asked after each abuse.
@@ -200,7 +200,7 @@ func TestLyingLengths(t *testing.T) {
 // Nor do lengths that are claimed on the port of servers, by whoever speaks there: nothing is made room for that is not sent.
 func TestLyingMessages(t *testing.T) {
 	s := start(t, t.TempDir())
-	lists := map[string][]string{fetchMethod: {"q"}, followMethod: {"q", "o"}, kvreplication.FollowMethod: {"Exclude"}, replica.ListMethod.Name: {"Kinds"}, replica.FetchMethod.Name: {"Keys"}}
+	lists := map[string][]string{fetchMethod: {"q"}, followMethod: {"q", "o"}, replication.FollowMethod: {"Exclude"}, replicator.ListMethod.Name: {"Kinds"}, replicator.FetchMethod.Name: {"Keys"}}
 	const claimed = 1 << 24
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

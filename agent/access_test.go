@@ -12,24 +12,24 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"lictor/acl"
-	"lictor/ca"
 	"lictor/catalog"
-	"lictor/configentry"
-	"lictor/coordinate"
-	"lictor/event"
+	"lictor/catalog/coordinate"
+	"lictor/catalog/preparedquery"
 	"lictor/gossip"
+	"lictor/gossip/userevent"
 	"lictor/httpapi"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/replicator"
+	"lictor/internal/rpc"
+	"lictor/internal/session"
+	"lictor/internal/state"
+	"lictor/internal/txn"
+	"lictor/internal/view"
 	"lictor/kv"
-	"lictor/kvreplication"
-	prepared "lictor/query"
+	"lictor/kv/replication"
 	"lictor/raftstore"
-	"lictor/replica"
-	"lictor/rpc"
-	"lictor/session"
-	"lictor/state"
-	"lictor/txn"
-	"lictor/view"
 )
 
 // A stranger may do nothing. It counts what it was asked for.
@@ -362,8 +362,8 @@ func TestEveryMethodAsks(t *testing.T) {
 	add(method(acl.ResolveMethod, struct{}{}))
 	add(method(acl.ResolveGlobalMethod, acl.Abroad{Datacenter: "dc2"}))
 	add(method(acl.ReplicationMethod, struct{}{}))
-	add(method(replica.ListMethod, replica.Question{Kinds: []replica.Seen{{Kind: "acl-tokens"}, {Kind: "config-entries"}}}))
-	add(method(replica.FetchMethod, replica.Selection{Kind: "acl-tokens", Keys: []string{acl.AnonymousID}}))
+	add(method(replicator.ListMethod, replicator.Question{Kinds: []replicator.Seen{{Kind: "acl-tokens"}, {Kind: "config-entries"}}}))
+	add(method(replicator.FetchMethod, replicator.Selection{Kind: "acl-tokens", Keys: []string{acl.AnonymousID}}))
 	add(query(acl.TokenQuery, acl.OneToken{AccessorID: acl.AnonymousID}))
 	add(query(acl.TokensQuery, acl.ListTokens{}))
 	add(query(acl.PolicyQuery, acl.Named{ID: someID}))
@@ -397,8 +397,8 @@ func TestEveryMethodAsks(t *testing.T) {
 	add(method(coordinate.UpdateMethod, coordinate.Update{Node: "secret-node"}))
 	add(method(coordinate.NamesMethod, struct{}{}))
 	add(method(coordinate.DatacentersMethod, struct{}{}))
-	add(method(event.FireMethod, event.Event{Name: "secret-event"}))
-	add(method(kvreplication.StatusMethod, struct{}{}))
+	add(method(userevent.FireMethod, userevent.Event{Name: "secret-event"}))
+	add(method(replication.StatusMethod, struct{}{}))
 	add(method(kv.PutMethod, kv.Put{Key: "secret/key"}))
 	add(method(kv.DeleteMethod, kv.Delete{Key: "secret/key"}))
 	add(method(raftstore.LeaderMethod, struct{}{}))
@@ -420,21 +420,21 @@ func TestEveryMethodAsks(t *testing.T) {
 	add(method(session.LockMethod, session.Lock{Key: "secret/key", Session: id}))
 	add(method(txn.WriteMethod, txn.Ops{{KV: &txn.KVOp{Verb: "set", Key: "secret/key"}}}))
 	add(method(txn.ReadMethod, txn.Read{Ops: txn.Ops{{KV: &txn.KVOp{Verb: "get", Key: "secret/key"}}}}))
-	add(method(prepared.CreateMethod, prepared.Set{Query: prepared.Query{Name: "secret-query", Service: prepared.Service{Service: "x"}}}))
-	add(method(prepared.UpdateMethod, prepared.Set{Query: prepared.Query{ID: s.secretQuery(), Name: "mine", Service: prepared.Service{Service: "x"}}}))
-	add(method(prepared.DeleteMethod, prepared.Delete{ID: s.secretQuery()}))
-	add(query(prepared.ListQuery, prepared.List{}))
-	add(query(prepared.GetQuery, prepared.Get{ID: s.secretQuery()}))
-	add(query(prepared.ExplainQuery, prepared.Explain{Name: "secret-query"}))
+	add(method(preparedquery.CreateMethod, preparedquery.Set{Query: preparedquery.Query{Name: "secret-query", Service: preparedquery.Service{Service: "x"}}}))
+	add(method(preparedquery.UpdateMethod, preparedquery.Set{Query: preparedquery.Query{ID: s.secretQuery(), Name: "mine", Service: preparedquery.Service{Service: "x"}}}))
+	add(method(preparedquery.DeleteMethod, preparedquery.Delete{ID: s.secretQuery()}))
+	add(query(preparedquery.ListQuery, preparedquery.List{}))
+	add(query(preparedquery.GetQuery, preparedquery.Get{ID: s.secretQuery()}))
+	add(query(preparedquery.ExplainQuery, preparedquery.Explain{Name: "secret-query"}))
 	found := func(name string, run trial) { // the name of its service is told, as by Consul
 		add(name, func(t *testing.T, s *subject, az *stranger) (any, error) {
 			r, err := run(t, s, az)
-			return r.(*prepared.Response).Nodes, err
+			return r.(*preparedquery.Response).Nodes, err
 		})
 	}
-	found(query(prepared.ExecuteQuery, prepared.Execute{Name: "secret-query"}))
-	found(method(prepared.ElsewhereMethod, prepared.Elsewhere{Execute: prepared.Execute{Name: "secret-query"}}))
-	found(method(prepared.SearchMethod, prepared.Search{Service: prepared.Service{Service: "secret-service"}}))
+	found(query(preparedquery.ExecuteQuery, preparedquery.Execute{Name: "secret-query"}))
+	found(method(preparedquery.ElsewhereMethod, preparedquery.Elsewhere{Execute: preparedquery.Execute{Name: "secret-query"}}))
+	found(method(preparedquery.SearchMethod, preparedquery.Search{Service: preparedquery.Service{Service: "secret-service"}}))
 	add(query(ca.RootsQuery, struct{}{}))
 	add(query(catalog.NodesQuery, catalog.Nodes{}))
 	add(query(catalog.NodeQuery, catalog.OnNode{Node: "secret-node"}))

@@ -16,22 +16,22 @@ import (
 	"sync/atomic"
 	"time"
 
-	"lictor/acl"
 	"lictor/agent/audit"
+	"lictor/agent/config"
 	"lictor/agent/local"
-	"lictor/agent/logging"
-	"lictor/agent/remote"
-	"lictor/atrest"
-	"lictor/certs"
-	"lictor/config"
+	"lictor/agent/remoteexec"
 	"lictor/dnsserver"
-	"lictor/event"
 	"lictor/gossip"
+	"lictor/gossip/userevent"
 	"lictor/health"
 	"lictor/httpapi"
-	"lictor/rpc"
-	"lictor/telemetry"
-	"lictor/view"
+	"lictor/internal/acl"
+	"lictor/internal/atrest"
+	"lictor/internal/logging"
+	"lictor/internal/rpc"
+	"lictor/internal/telemetry"
+	"lictor/internal/tlsconfig"
+	"lictor/internal/view"
 )
 
 // Config is what an agent is made of.
@@ -73,7 +73,7 @@ type Agent struct {
 
 	network   gossip.Network
 	mux       *rpc.Mux // of servers
-	certs     *certs.Store
+	certs     *tlsconfig.Store
 	given     string // settings from the servers, JSON; guarded by reload once the agent runs
 	route     *router
 	snapshots httpapi.Snapshots
@@ -85,9 +85,9 @@ type Agent struct {
 	caller    rpc.Caller
 	views     *view.Views
 	local     *local.State
-	events    *event.Inbox
+	events    *userevent.Inbox
 	audit     *audit.Log
-	remote    *remote.Runner // nil unless jobs of lictor exec are allowed
+	remote    *remoteexec.Runner // nil unless jobs of lictor exec are allowed
 	dns       *dnsserver.Server
 	http      *httpapi.Server
 	listeners []net.Listener // of HTTP and HTTPS

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"lictor/catalog"
+	"lictor/internal/rpc"
+	"lictor/internal/session"
 	"lictor/kv"
-	"lictor/rpc"
-	"lictor/session"
 )
 
 // A sight is one kind of thing that tokens may see or do: as the request for a single one of them tells, and on each other

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
+	"lictor/internal/rpc"
+	"lictor/internal/state"
 	"lictor/raftstore"
-	"lictor/rpc"
-	"lictor/state"
 )
 
 // readIndex asks the leader up to where a follower must have come for a read.

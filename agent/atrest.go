@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"lictor/atrest"
-	"lictor/config"
-	"lictor/durable"
-	"lictor/rpc"
+	"lictor/agent/config"
+	"lictor/internal/atrest"
+	"lictor/internal/rpc"
+	"lictor/internal/sys/atomicfile"
 )
 
 // An atRestReport tells how much of what an agent keeps is under which key.
@@ -89,7 +89,7 @@ func (a *Agent) keptFiles() ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	files = slices.DeleteFunc(files, func(path string) bool { return strings.HasSuffix(path, durable.Temporary) })
+	files = slices.DeleteFunc(files, func(path string) bool { return strings.HasSuffix(path, atomicfile.Temporary) })
 	return append(files, filepath.Join(a.dataDir(), "acl-tokens.json"), filepath.Join(a.dataDir(), introducedFile)), nil
 }
 

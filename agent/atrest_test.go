@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/atrest"
+	"lictor/internal/atrest"
 )
 
 // keysFile writes a file of keys of these lines.

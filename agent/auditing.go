@@ -7,12 +7,12 @@ import (
 	"strconv"
 	"time"
 
-	"lictor/acl"
 	"lictor/agent/audit"
-	"lictor/agent/logging"
-	"lictor/config"
+	"lictor/agent/config"
 	"lictor/dnsserver"
 	"lictor/httpapi"
+	"lictor/internal/acl"
+	"lictor/internal/logging"
 )
 
 // openAudit begins the record of who does what.

@@ -9,12 +9,12 @@ import (
 	"strings"
 	"time"
 
-	"lictor/acl"
-	"lictor/claims"
+	"lictor/internal/acl"
+	"lictor/internal/auth/jwt"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/textfile"
 	"lictor/raftstore"
-	"lictor/rpc"
-	"lictor/state"
-	"lictor/textfile"
 )
 
 // aclDefaults are what holds where no rule speaks.
@@ -119,7 +119,7 @@ func allowAll(context.Context, string) (acl.Authorizer, error) { return acl.Allo
 
 // newAuthority makes what answers for ACLs on a server.
 func (a *Agent) newAuthority(log state.Log) *acl.Authority {
-	s := &acl.Authority{Log: log, Datacenter: a.cfg.Node.Datacenter, Enabled: a.cfg.ACL.Enabled, Defaults: a.aclDefaults(), NoBootstrap: a.cfg.ACL.MSPDisableBootstrap, Keys: claims.Remembering().WithLog(a.log),
+	s := &acl.Authority{Log: log, Datacenter: a.cfg.Node.Datacenter, Enabled: a.cfg.ACL.Enabled, Defaults: a.aclDefaults(), NoBootstrap: a.cfg.ACL.MSPDisableBootstrap, Keys: jwt.Remembering().WithLog(a.log),
 		Primary: a.primary(), TokensCopied: a.copiesTokens()}
 	if dir := a.dataDir(); dir != "" {
 		path := filepath.Join(dir, "acl-bootstrap-reset")

@@ -14,16 +14,16 @@ import (
 	"strings"
 	"time"
 
-	"lictor/acl"
-	"lictor/atrest"
-	"lictor/ca"
-	"lictor/certs"
-	"lictor/claims"
-	"lictor/config"
-	"lictor/durable"
+	"lictor/agent/config"
 	"lictor/gossip"
-	"lictor/rpc"
-	"lictor/textfile"
+	"lictor/internal/acl"
+	"lictor/internal/atrest"
+	"lictor/internal/auth/jwt"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/rpc"
+	"lictor/internal/sys/atomicfile"
+	"lictor/internal/textfile"
+	"lictor/internal/tlsconfig"
 )
 
 // With auto_config a client agent needs a token that introduces it and the address of a server, and gets from that its
@@ -50,7 +50,7 @@ func (a *Agent) introduce() error {
 		return nil
 	}
 	var err error
-	if a.certs, err = certs.Open(certsConfig(a.cfg)); err != nil {
+	if a.certs, err = tlsconfig.Open(certsConfig(a.cfg)); err != nil {
 		return err
 	}
 	kept, err := a.keptIntroduction()
@@ -96,7 +96,7 @@ func (a *Agent) load() (*config.Loaded, error) {
 	return loaded.Under(a.given)
 }
 
-func (in *introduced) granted() (*certs.Granted, error) {
+func (in *introduced) granted() (*tlsconfig.Granted, error) {
 	return granted(&ca.Signed{Cert: in.Cert, Roots: in.Roots}, []byte(in.Key))
 }
 
@@ -215,7 +215,7 @@ func (a *Agent) keep(in *introduced) error {
 	path := filepath.Join(a.dataDir(), introducedFile)
 	a.introduction.Lock()
 	defer a.introduction.Unlock()
-	return durable.Replace(path, a.atRest.Seal(path, text), 0o600)
+	return atomicfile.Replace(path, a.atRest.Seal(path, text), 0o600)
 }
 
 // renewIntroduction introduces this agent again in time, for its next certificate, until it stops. New settings are in force
@@ -223,7 +223,7 @@ func (a *Agent) keep(in *introduced) error {
 func (a *Agent) renewIntroduction(pool *rpc.Pool) {
 	for wait := renewal(a.certs.Granted().Pair.Leaf, time.Now()); pause(a.ctx, wait); {
 		in, err := a.introduceOnce(a.ctx, pool)
-		var next *certs.Granted
+		var next *tlsconfig.Granted
 		if err == nil {
 			next, err = in.granted()
 		}
@@ -244,7 +244,7 @@ func (a *Agent) renewIntroduction(pool *rpc.Pool) {
 // An introducer introduces client agents, on a server.
 type introducer struct {
 	agent   *Agent
-	checker *claims.Checker // nil: the server introduces nobody
+	checker *jwt.Checker // nil: the server introduces nobody
 }
 
 // staticKeys are the keys below auto_config.authorization.static that say what the fields of a claims.Config do.
@@ -261,14 +261,14 @@ func (a *Agent) newIntroducer() (*introducer, error) {
 		return &introducer{agent: a}, nil
 	}
 	s := &c.Static
-	accepted := claims.Config{JWTValidationPubKeys: s.Keys, JWKSURL: s.JWKSURL, JWKSCACert: s.JWKSCA, OIDCDiscoveryURL: s.DiscoveryURL, OIDCDiscoveryCACert: s.DiscoveryCA,
+	accepted := jwt.Config{JWTValidationPubKeys: s.Keys, JWKSURL: s.JWKSURL, JWKSCACert: s.JWKSCA, OIDCDiscoveryURL: s.DiscoveryURL, OIDCDiscoveryCACert: s.DiscoveryCA,
 		BoundIssuer: s.Issuer, BoundAudiences: s.Audiences, JWTSupportedAlgs: s.Algorithms, ClaimMappings: s.Mappings, ListClaimMappings: s.ListMappings, Assertions: s.Assertions,
-		ExpirationLeeway: claims.Duration(s.Leeways.Expiration), NotBeforeLeeway: claims.Duration(s.Leeways.NotBefore), ClockSkewLeeway: claims.Duration(s.Leeways.ClockSkew)}
+		ExpirationLeeway: jwt.Duration(s.Leeways.Expiration), NotBeforeLeeway: jwt.Duration(s.Leeways.NotBefore), ClockSkewLeeway: jwt.Duration(s.Leeways.ClockSkew)}
 	if len(s.Algorithms) == 0 {
 		accepted.JWTSupportedAlgs = []string{"RS256"}
 	}
-	checker, err := claims.New(accepted, claims.Keys{}.WithLog(a.log))
-	var wrong *claims.ConfigError
+	checker, err := jwt.New(accepted, jwt.Keys{}.WithLog(a.log))
+	var wrong *jwt.ConfigError
 	if errors.As(err, &wrong) {
 		return nil, fmt.Errorf("auto_config.authorization.static.%s: %w", staticKeys[wrong.Field], err)
 	}

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"lictor/config"
+	"lictor/agent/config"
 )
 
 // The environment wins over the configuration, and a token in that over a file.

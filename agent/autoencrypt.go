@@ -10,10 +10,10 @@ import (
 	"net"
 	"time"
 
-	"lictor/ca"
-	"lictor/certs"
-	"lictor/rpc"
-	"lictor/view"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/rpc"
+	"lictor/internal/tlsconfig"
+	"lictor/internal/view"
 )
 
 // With auto_encrypt.tls a client agent has no certificate of its own at first. It asks the servers for one over TLS in
@@ -74,14 +74,14 @@ func (a *Agent) followRoots() {
 }
 
 // authorityOf is the authority in the replicated state, as it is to be trusted: it signs for services too.
-func authorityOf(domain string, roots []*x509.Certificate) certs.Authority {
-	return certs.Authority{Roots: roots, IsAgent: func(c *x509.Certificate) bool { return ca.IsAgent(c, domain) }}
+func authorityOf(domain string, roots []*x509.Certificate) tlsconfig.Authority {
+	return tlsconfig.Authority{Roots: roots, IsAgent: func(c *x509.Certificate) bool { return ca.IsAgent(c, domain) }}
 }
 
 func parseAll(texts []string) ([]*x509.Certificate, error) {
 	var all []*x509.Certificate
 	for _, text := range texts {
-		some, err := certs.Parse([]byte(text))
+		some, err := tlsconfig.Parse([]byte(text))
 		if err != nil {
 			return nil, err
 		}
@@ -129,7 +129,7 @@ func renewal(leaf *x509.Certificate, now time.Time) time.Duration {
 func pause(ctx context.Context, d time.Duration) bool { return sleep(ctx, nil, d) }
 
 // askForCert asks the best server for a certificate.
-func (a *Agent) askForCert(pool *rpc.Pool) (*certs.Granted, error) {
+func (a *Agent) askForCert(pool *rpc.Pool) (*tlsconfig.Granted, error) {
 	t, ok := a.route.roster.best()
 	if !ok {
 		return nil, errNoServers
@@ -163,10 +163,10 @@ func (a *Agent) certRequest(names, addresses []string) (csr, key []byte, err err
 		ips = append(ips, net.ParseIP(text))
 	}
 	dc := a.cfg.Node.Datacenter
-	return ca.NewRequest(dc, a.cfg.Node.Name, append([]string{"localhost", "client." + dc + "." + certs.Domain(a.cfg.DNS.Domain)}, names...), ips)
+	return ca.NewRequest(dc, a.cfg.Node.Name, append([]string{"localhost", "client." + dc + "." + tlsconfig.Domain(a.cfg.DNS.Domain)}, names...), ips)
 }
 
-func granted(signed *ca.Signed, key []byte) (*certs.Granted, error) {
+func granted(signed *ca.Signed, key []byte) (*tlsconfig.Granted, error) {
 	pair, err := tls.X509KeyPair([]byte(signed.Cert), key)
 	if err != nil {
 		return nil, fmt.Errorf("the certificate: %w", err)
@@ -183,7 +183,7 @@ func granted(signed *ca.Signed, key []byte) (*certs.Granted, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the authorities: %w", err)
 	}
-	return &certs.Granted{Pair: &pair, Authority: authorityOf(pair.Leaf.URIs[0].Host, roots)}, nil
+	return &tlsconfig.Granted{Pair: &pair, Authority: authorityOf(pair.Leaf.URIs[0].Host, roots)}, nil
 }
 
 // agentToken is the token of this agent's own requests.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"lictor/ca"
-	"lictor/rpc"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/rpc"
 )
 
 // The next certificate is asked for long before this one expires, and at once if it has.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"lictor/durable"
+	"lictor/internal/sys/atomicfile"
 )
 
 const (
@@ -46,7 +46,7 @@ func (a *Agent) noteRunning() error {
 	note := func() {
 		writing.Lock()
 		defer writing.Unlock()
-		if err := durable.Replace(path, []byte("{}\n"), 0o600); err != nil {
+		if err := atomicfile.Replace(path, []byte("{}\n"), 0o600); err != nil {
 			a.log.Warn("failed to note that this server runs", "error", err)
 		}
 	}

@@ -8,13 +8,13 @@ import (
 	"reflect"
 	"time"
 
-	"lictor/acl"
-	"lictor/backup"
+	"lictor/agent/config"
 	"lictor/catalog"
-	"lictor/config"
+	"lictor/internal/acl"
+	"lictor/internal/snapshot/backup"
+	"lictor/internal/state"
+	"lictor/internal/telemetry"
 	"lictor/raftstore"
-	"lictor/state"
-	"lictor/telemetry"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"lictor/acl"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
 	"lictor/raftstore"
-	"lictor/rpc"
 )
 
 // With bootstrap_expect = n, the first n servers that find one another make a cluster. Exactly one of them must begin it,

@@ -7,10 +7,10 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 
-	"lictor/acl"
-	"lictor/rpc"
-	"lictor/state"
-	"lictor/view"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
 )
 
 // errNoServers is what a client agent answers while it knows no server. The text is Consul's.

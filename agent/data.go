@@ -14,8 +14,8 @@ import (
 	"github.com/shirou/gopsutil/v4/host"
 	"golang.org/x/sys/unix"
 
-	"lictor/durable"
-	"lictor/textfile"
+	"lictor/internal/sys/atomicfile"
+	"lictor/internal/textfile"
 )
 
 // dataDir is where what outlives the process is kept; "" keeps nothing.
@@ -92,7 +92,7 @@ func (a *Agent) nodeID() (string, error) {
 		}
 		id = a.firstID()
 	}
-	return id, durable.Replace(path, []byte(id), 0o600)
+	return id, atomicfile.Replace(path, []byte(id), 0o600)
 }
 
 // firstID is random, or that of the host if disable_host_node_id is false and the host has one.
@@ -145,7 +145,7 @@ func (a *Agent) writePID() error {
 	if path == "" {
 		return nil
 	}
-	if err := durable.Replace(path, []byte(strconv.Itoa(os.Getpid())), 0o644); err != nil {
+	if err := atomicfile.Replace(path, []byte(strconv.Itoa(os.Getpid())), 0o644); err != nil {
 		return fmt.Errorf("pid_file: %w", err)
 	}
 	a.cleanups.add(func() error {

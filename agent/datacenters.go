@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"lictor/coordinate"
+	"lictor/catalog/coordinate"
 	"lictor/gossip"
 )
 

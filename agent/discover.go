@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"lictor/config"
-	command "lictor/process"
+	"lictor/agent/config"
+	"lictor/internal/sys/subprocess"
 )
 
 // What is to be joined may be a question to a cloud, as in "provider=aws tag_key=role tag_value=consul". Clients of all clouds are as large as all the
@@ -40,8 +40,8 @@ func discover(ctx context.Context, addresses []string) ([]string, error) {
 func askCloud(ctx context.Context, question string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, discoverTime)
 	defer cancel()
-	stdout, stderr := command.NewTail(discoverMost), command.NewTail(discoverMost)
-	code, err := command.Run(ctx, command.Command{Args: []string{config.Discoverer, "addrs", question}, Output: stdout, Stderr: stderr})
+	stdout, stderr := subprocess.NewTail(discoverMost), subprocess.NewTail(discoverMost)
+	code, err := subprocess.Run(ctx, subprocess.Command{Args: []string{config.Discoverer, "addrs", question}, Output: stdout, Stderr: stderr})
 	if err != nil {
 		return nil, fmt.Errorf("cloud auto-join: %w", err)
 	}

@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"lictor/coordinate"
-	"lictor/rpc"
-	"lictor/telemetry"
+	"lictor/catalog/coordinate"
+	"lictor/internal/rpc"
+	"lictor/internal/telemetry"
 )
 
 // A distant is another datacenter as a server sees it. What is under way to it is bounded, so that one that is slow costs

@@ -7,7 +7,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"lictor/acl"
+	"lictor/internal/acl"
 )
 
 // Under a default of deny, each form of a name is answered to a dns token with exactly its rights, and to none that is

@@ -1,8 +1,8 @@
 package agent
 
 import (
-	"lictor/configentry"
 	"lictor/gossip"
+	"lictor/internal/mesh/configentry"
 	"lictor/raftstore"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"lictor/event"
 	"lictor/gossip"
+	"lictor/gossip/userevent"
 )
 
 // leaderEvent tells all agents who leads from now on; its payload is the name of the node.
@@ -13,7 +13,7 @@ const leaderEvent = "leader"
 
 // startEvents begins to receive the events that users fire.
 func (a *Agent) startEvents() error {
-	a.events = event.NewInbox(event.Target{Node: a.cfg.Node.Name, Services: func(yield func(string, []string) bool) {
+	a.events = userevent.NewInbox(userevent.Target{Node: a.cfg.Node.Name, Services: func(yield func(string, []string) bool) {
 		for _, row := range a.local.Services() {
 			if !yield(row.Service, row.Tags) {
 				return
@@ -35,7 +35,7 @@ func (a *Agent) followUserEvents(events <-chan gossip.UserEvent) {
 		switch {
 		case err != nil:
 			a.log.Warn("an event cannot be read", "error", err)
-		case got != nil && got.Name == event.Exec:
+		case got != nil && got.Name == userevent.Exec:
 			a.takeJob(got)
 		case got != nil:
 			a.log.Debug("an event has come", "event", got.Name, "id", got.ID)

@@ -3,12 +3,12 @@ package agent
 import (
 	"context"
 
-	"lictor/agent/remote"
-	"lictor/event"
+	"lictor/agent/remoteexec"
+	"lictor/gossip/userevent"
+	"lictor/internal/rpc"
+	"lictor/internal/session"
+	"lictor/internal/view"
 	"lictor/kv"
-	"lictor/rpc"
-	"lictor/session"
-	"lictor/view"
 )
 
 // startRemote makes ready to run the jobs of lictor exec, if disable_remote_exec does not forbid it.
@@ -16,18 +16,18 @@ func (a *Agent) startRemote() error {
 	if a.cfg.Node.DisableRemoteExec {
 		return nil
 	}
-	a.remote = remote.New(&jobs{a}, a.cfg.Node.Name, a.log.With("module", "agent.exec"))
+	a.remote = remoteexec.New(&jobs{a}, a.cfg.Node.Name, a.log.With("module", "agent.exec"))
 	a.cleanups.add(func() error { a.remote.Wait(); return nil }) // the agent's context has ended by then
 	return nil
 }
 
 // takeJob runs what an event of lictor exec tells of.
-func (a *Agent) takeJob(e *event.Event) {
+func (a *Agent) takeJob(e *userevent.Event) {
 	if a.remote == nil {
 		a.log.Warn("a job of lictor exec is refused: disable_remote_exec is set", "id", e.ID)
 		return
 	}
-	call, err := remote.ReadCall(e.Payload)
+	call, err := remoteexec.ReadCall(e.Payload)
 	if err != nil {
 		a.log.Warn("an event of lictor exec cannot be read", "id", e.ID, "error", err)
 		return

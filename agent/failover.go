@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	prepared "lictor/query"
-	"lictor/rpc"
+	"lictor/catalog/preparedquery"
+	"lictor/internal/rpc"
 )
 
 // otherDatacenters are where a server looks for what prepared queries do not find in its own.
@@ -18,6 +18,6 @@ func (o otherDatacenters) Nearest() []string {
 }
 
 // Search implements prepared.Remotes.
-func (o otherDatacenters) Search(ctx context.Context, datacenter, token string, s *prepared.Search) (*prepared.Response, error) {
-	return prepared.SearchMethod.Call(ctx, o.agent.caller, rpc.Header{Token: token, Datacenter: datacenter}, s)
+func (o otherDatacenters) Search(ctx context.Context, datacenter, token string, s *preparedquery.Search) (*preparedquery.Response, error) {
+	return preparedquery.SearchMethod.Call(ctx, o.agent.caller, rpc.Header{Token: token, Datacenter: datacenter}, s)
 }

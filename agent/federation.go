@@ -8,11 +8,11 @@ import (
 	"sync"
 	"time"
 
-	"lictor/coordinate"
+	"lictor/catalog/coordinate"
 	"lictor/gossip"
-	"lictor/rpc"
-	"lictor/state"
-	"lictor/view"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
 )
 
 // A federation is a server's way to the servers of other datacenters, which it knows from the WAN pool, and to its neighbours, through

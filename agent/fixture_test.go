@@ -17,8 +17,8 @@ import (
 	"github.com/miekg/dns"
 	"go.uber.org/goleak"
 
-	"lictor/config"
-	"lictor/internal/testport"
+	"lictor/agent/config"
+	"lictor/internal/test/testport"
 )
 
 // patience bounds all waits of the tests: it is reached only by what never comes.

@@ -16,10 +16,10 @@ import (
 	"github.com/shirou/gopsutil/v4/host"
 	"github.com/shirou/gopsutil/v4/mem"
 
-	"lictor/agent/leaf"
-	"lictor/agent/logging"
+	"lictor/agent/leafcert"
 	"lictor/gossip"
 	"lictor/httpapi"
+	"lictor/internal/logging"
 )
 
 // process is the agent as the HTTP API sees it.
@@ -280,7 +280,7 @@ func (a *Agent) httpConfig() httpapi.Config {
 		Services: a.local, Checks: a.local, Maintain: a.local.SetNodeMaintenance, Events: a.events, Rules: a.httpRules(a.cfg),
 		Hosts: httpapi.Hosts{Own: []string{a.cfg.Node.Name, hostName()}, Domains: []string{a.cfg.DNS.Domain, a.cfg.DNS.AltDomain}, Allowed: a.cfg.HTTP.Config.AllowedHosts},
 	}
-	c.Leaves = leaf.New(leaf.Config{Caller: a.caller, Views: a.views, Log: a.log.With("module", "agent.leaf-certs"), Spread: a.cfg.Mesh.Connect.TestSpread})
+	c.Leaves = leafcert.New(leafcert.Config{Caller: a.caller, Views: a.views, Log: a.log.With("module", "agent.leaf-certs"), Spread: a.cfg.Mesh.Connect.TestSpread})
 	c.UI, c.UIPath = a.page()
 	return c
 }

@@ -5,21 +5,21 @@ import (
 	"fmt"
 	"time"
 
-	"lictor/acl"
-	"lictor/kvreplication"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/telemetry"
+	"lictor/kv/replication"
 	"lictor/raftstore"
-	"lictor/rpc"
-	"lictor/telemetry"
 )
 
 // newReplicas makes what copies keys from other datacenters: a duty of the leader.
-func (a *Agent) newReplicas(node *raftstore.Node) *kvreplication.Manager {
-	m := kvreplication.NewManager(kvreplication.Config{
+func (a *Agent) newReplicas(node *raftstore.Node) *replication.Manager {
+	m := replication.NewManager(replication.Config{
 		Log: node, Datacenter: a.cfg.Node.Datacenter, Resolve: a.resolve, Logger: a.log.With("module", "agent.server.kv-replication"),
 		Stream: func(ctx context.Context, h rpc.Header, args []byte, deliver func([]byte) error) error {
-			return a.server.federation.stream(ctx, h, kvreplication.FollowMethod, args, deliver)
+			return a.server.federation.stream(ctx, h, replication.FollowMethod, args, deliver)
 		},
-		Counts: kvreplication.Counts{Written: a.metrics.Counter("kv_replication.written"), Deleted: a.metrics.Counter("kv_replication.deleted"),
+		Counts: replication.Counts{Written: a.metrics.Counter("kv_replication.written"), Deleted: a.metrics.Counter("kv_replication.deleted"),
 			Failures: a.metrics.Counter("kv_replication.failures")},
 	})
 	m.Configure(a.cfg.Replicate.Feeds())
@@ -31,13 +31,13 @@ func (s *server) feed(ctx context.Context, r *rpc.Request, send func([]byte) err
 	if err := s.pace(r, true); err != nil {
 		return err
 	}
-	q := new(kvreplication.Follow)
+	q := new(replication.Follow)
 	if err := rpc.Decode(r.Args, q); err != nil {
 		return fmt.Errorf("a question that cannot be read: %w", err)
 	}
-	source := &kvreplication.Source{Log: &held{s.node, s}, Cluster: raftstore.ClusterID}
+	source := &replication.Source{Log: &held{s.node, s}, Cluster: raftstore.ClusterID}
 	rights := func(ctx context.Context) (acl.Authorizer, error) { return s.agent.resolve(ctx, r.Token) }
-	return source.Follow(ctx, rights, q, func(p *kvreplication.Page) error {
+	return source.Follow(ctx, rights, q, func(p *replication.Page) error {
 		body, err := p.MarshalMsg(nil)
 		if err != nil {
 			return err

@@ -5,10 +5,10 @@ import (
 	"sync"
 	"time"
 
-	"lictor/ca"
 	"lictor/gossip"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/ratelimit"
 	"lictor/kv"
-	"lictor/pace"
 )
 
 // A duty is what only the leader does, from the moment it leads until its context ends.
@@ -40,7 +40,7 @@ func (s *server) duties() []duty {
 // ends.
 func (s *server) lead(ctx context.Context, ready func()) {
 	for s.establish(ctx) != nil {
-		if pace.Rest(ctx, retryDuty) != nil {
+		if ratelimit.Rest(ctx, retryDuty) != nil {
 			return
 		}
 	}

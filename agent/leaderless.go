@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"lictor/gossip"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
 	"lictor/raftstore"
-	"lictor/rpc"
-	"lictor/state"
 )
 
 // leaderlessMemory is how long it is remembered which voters answer.

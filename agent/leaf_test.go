@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"lictor/ca"
+	"lictor/internal/mesh/ca"
 )
 
 // leafOf asks for the certificate of a service and checks that it fits its key and the roots.

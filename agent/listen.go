@@ -18,10 +18,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"lictor/agent/logging"
-	"lictor/certs"
-	"lictor/config"
+	"lictor/agent/config"
 	"lictor/httpapi"
+	"lictor/internal/logging"
+	"lictor/internal/tlsconfig"
 )
 
 // headerTimeout bounds how long a client may take for the header of a request.
@@ -38,8 +38,8 @@ func (a *Agent) startHTTP() error {
 	a.conns = &clients{count: map[string]int{}}
 	a.conns.limit(a.cfg.Limits.HTTPMaxConns)
 	server.ConnState = a.conns.changed
-	server.TLSConfig = a.certs.Incoming(certs.HTTPS) // tells the server that HTTP/2 may come
-	if len(a.cfg.Network.Endpoints.HTTPS) > 0 && !a.certs.Serves(certs.HTTPS) && !a.autoCert() {
+	server.TLSConfig = a.certs.Incoming(tlsconfig.HTTPS) // tells the server that HTTP/2 may come
+	if len(a.cfg.Network.Endpoints.HTTPS) > 0 && !a.certs.Serves(tlsconfig.HTTPS) && !a.autoCert() {
 		a.log.Warn("ports.https is open, but there is no certificate to present: set tls.https.cert_file and tls.https.key_file, or those of tls.defaults")
 	}
 	served, err := a.listenHTTP(server.TLSConfig)

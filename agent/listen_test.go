@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"lictor/config"
+	"lictor/agent/config"
 )
 
 // TestUnixSocketOfAnother leaves a socket alone on which somebody listens.

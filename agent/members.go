@@ -8,8 +8,8 @@ import (
 
 	"lictor/catalog"
 	"lictor/gossip"
-	"lictor/pace"
-	"lictor/state"
+	"lictor/internal/ratelimit"
+	"lictor/internal/state"
 )
 
 // What the catalog says of members: the texts are Consul's.
@@ -38,7 +38,7 @@ func (s *server) reconcileMembers(ctx context.Context) {
 			} else {
 				s.reconcile(ctx, func(name string) bool { return names[name] })
 			}
-			_ = pace.Rest(ctx, time.Since(begun)) // more changes come together meanwhile: to look at thousands of members takes a while
+			_ = ratelimit.Rest(ctx, time.Since(begun)) // more changes come together meanwhile: to look at thousands of members takes a while
 		case <-tick.C:
 			s.reconcile(ctx, all)
 		case <-ctx.Done():

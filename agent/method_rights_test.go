@@ -10,23 +10,23 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/acl"
-	"lictor/ca"
 	"lictor/catalog"
-	"lictor/configentry"
-	"lictor/coordinate"
-	"lictor/event"
+	"lictor/catalog/coordinate"
+	"lictor/catalog/preparedquery"
 	"lictor/gossip"
+	"lictor/gossip/userevent"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/replicator"
+	"lictor/internal/rpc"
+	"lictor/internal/session"
+	"lictor/internal/state"
+	"lictor/internal/txn"
+	"lictor/internal/view"
 	"lictor/kv"
-	"lictor/kvreplication"
-	prepared "lictor/query"
+	"lictor/kv/replication"
 	"lictor/raftstore"
-	"lictor/replica"
-	"lictor/rpc"
-	"lictor/session"
-	"lictor/state"
-	"lictor/txn"
-	"lictor/view"
 )
 
 // A demand is what a method or query needs: it is carried out for who has exactly that, and for nobody else.
@@ -168,8 +168,8 @@ func (r *realm) demands(t *testing.T) map[string]wired {
 	called(d, acl.ResolveMethod, struct{}{}, demand{open: "to each its own"})
 	called(d, acl.ResolveGlobalMethod, acl.Abroad{Datacenter: "dc2"}, demand{open: "to each its own"})
 	called(d, acl.ReplicationMethod, struct{}{}, demand{open: "as by Consul"})
-	called(d, replica.ListMethod, replica.Question{Kinds: []replica.Seen{{Kind: "acl-tokens"}}}, aclRead)
-	called(d, replica.FetchMethod, replica.Selection{Kind: "acl-tokens", Keys: []string{acl.AnonymousID}}, aclWrite(""))
+	called(d, replicator.ListMethod, replicator.Question{Kinds: []replicator.Seen{{Kind: "acl-tokens"}}}, aclRead)
+	called(d, replicator.FetchMethod, replicator.Selection{Kind: "acl-tokens", Keys: []string{acl.AnonymousID}}, aclWrite(""))
 	called(d, acl.SetPolicyMethod, acl.PolicyChange{Policy: acl.Policy{Name: "mine"}}, aclWrite(""))
 	called(d, acl.DeletePolicyMethod, acl.ByID{ID: someID}, aclWrite(""))
 	called(d, acl.SetRoleMethod, acl.RoleChange{Role: acl.Role{Name: "mine"}}, aclWrite(""))
@@ -218,9 +218,9 @@ func (r *realm) demands(t *testing.T) map[string]wired {
 	called(d, raftstore.FitnessMethod, struct{}{}, operator("read", ""))
 	called(d, raftstore.AutopilotMethod, state.ReadOptions{}, operator("read", ""))
 	called(d, raftstore.SetAutopilotMethod, raftstore.SetAutopilot{Config: raftstore.DefaultAutopilot()}, operator("write", ""))
-	called(d, kvreplication.StatusMethod, struct{}{}, operator("read", ""))
-	called(d, replica.ListMethod, replica.Question{Kinds: []replica.Seen{{Kind: "acl-tokens"}}}, aclRead)
-	called(d, replica.FetchMethod, replica.Selection{Kind: "acl-tokens", Keys: []string{acl.AnonymousID}}, aclWrite(""))
+	called(d, replication.StatusMethod, struct{}{}, operator("read", ""))
+	called(d, replicator.ListMethod, replicator.Question{Kinds: []replicator.Seen{{Kind: "acl-tokens"}}}, aclRead)
+	called(d, replicator.FetchMethod, replicator.Selection{Kind: "acl-tokens", Keys: []string{acl.AnonymousID}}, aclWrite(""))
 	called(d, raftstore.RemovePeerMethod, raftstore.Peer{ID: "x"}, operator("write", "x"))
 	called(d, raftstore.TransferLeaderMethod, raftstore.Peer{}, operator("write", "peer"))
 	called(d, gossip.KeyringMethod, gossip.KeyringRequest{Operation: gossip.ListKeys}, demand{rules: `keyring = "read"`, narrow: `operator = "write"`, fails: "encrypt"})
@@ -271,7 +271,7 @@ func (r *realm) demands(t *testing.T) map[string]wired {
 	called(d, coordinate.DatacentersMethod, struct{}{}, demand{open: "which datacenters there are is no secret"})
 	asked(d, coordinate.NodesQuery, coordinate.Nodes{}, shown(onNode("read"), onService("write"), "secret-node"))
 	asked(d, coordinate.NodeQuery, coordinate.OneNode{Node: "secret-node"}, demand{rules: onNode("read"), narrow: onService("write")})
-	called(d, event.FireMethod, event.Event{Name: "secret-event"}, demand{rules: `event "secret-event" { policy = "write" }`, narrow: `event "secret-event" { policy = "read" }`})
+	called(d, userevent.FireMethod, userevent.Event{Name: "secret-event"}, demand{rules: `event "secret-event" { policy = "write" }`, narrow: `event "secret-event" { policy = "read" }`})
 
 	called(d, kv.PutMethod, kv.Put{Key: "secret/key"}, demand{rules: onKey("write"), narrow: onKey("read")})
 	called(d, kv.DeleteMethod, kv.Delete{Key: "secret/gone"}, demand{rules: `key "secret/gone" { policy = "write" }`, narrow: onKey("write")})
@@ -290,16 +290,16 @@ func (r *realm) demands(t *testing.T) map[string]wired {
 
 	ofQuery := demand{rules: onQuery("write"), narrow: onQuery("read")}
 	found := shown(onNode("read")+onService("read"), onService("write")+onQuery("write"), "10.6.6.6")
-	target := prepared.Service{Service: "secret-service"}
-	called(d, prepared.CreateMethod, prepared.Set{Query: prepared.Query{Name: "secret-new", Service: target}}, demand{rules: `query "secret-new" { policy = "write" }`, narrow: onQuery("write")})
-	called(d, prepared.UpdateMethod, prepared.Set{Query: prepared.Query{ID: query, Name: "secret-query", Service: target}}, ofQuery)
-	called(d, prepared.DeleteMethod, prepared.Delete{ID: doomed}, demand{rules: `query "secret-gone" { policy = "write" }`, narrow: onQuery("write")})
-	called(d, prepared.ElsewhereMethod, prepared.Elsewhere{Execute: prepared.Execute{Name: "secret-query"}}, demand{open: "it has no failover, and finds nothing elsewhere"})
-	called(d, prepared.SearchMethod, prepared.Search{Service: target}, found)
-	asked(d, prepared.ListQuery, prepared.List{}, shown(onQuery("read"), onService("write"), "secret-query"))
-	asked(d, prepared.GetQuery, prepared.Get{ID: query}, demand{rules: onQuery("read"), narrow: onService("write")})
-	asked(d, prepared.ExplainQuery, prepared.Explain{Name: "secret-query"}, demand{rules: onQuery("read"), narrow: onService("write")})
-	asked(d, prepared.ExecuteQuery, prepared.Execute{Name: "secret-query"}, found)
+	target := preparedquery.Service{Service: "secret-service"}
+	called(d, preparedquery.CreateMethod, preparedquery.Set{Query: preparedquery.Query{Name: "secret-new", Service: target}}, demand{rules: `query "secret-new" { policy = "write" }`, narrow: onQuery("write")})
+	called(d, preparedquery.UpdateMethod, preparedquery.Set{Query: preparedquery.Query{ID: query, Name: "secret-query", Service: target}}, ofQuery)
+	called(d, preparedquery.DeleteMethod, preparedquery.Delete{ID: doomed}, demand{rules: `query "secret-gone" { policy = "write" }`, narrow: onQuery("write")})
+	called(d, preparedquery.ElsewhereMethod, preparedquery.Elsewhere{Execute: preparedquery.Execute{Name: "secret-query"}}, demand{open: "it has no failover, and finds nothing elsewhere"})
+	called(d, preparedquery.SearchMethod, preparedquery.Search{Service: target}, found)
+	asked(d, preparedquery.ListQuery, preparedquery.List{}, shown(onQuery("read"), onService("write"), "secret-query"))
+	asked(d, preparedquery.GetQuery, preparedquery.Get{ID: query}, demand{rules: onQuery("read"), narrow: onService("write")})
+	asked(d, preparedquery.ExplainQuery, preparedquery.Explain{Name: "secret-query"}, demand{rules: onQuery("read"), narrow: onService("write")})
+	asked(d, preparedquery.ExecuteQuery, preparedquery.Execute{Name: "secret-query"}, found)
 	return d.all
 }
 

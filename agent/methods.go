@@ -1,21 +1,21 @@
 package agent
 
 import (
-	"lictor/acl"
-	"lictor/ca"
 	"lictor/catalog"
-	"lictor/configentry"
-	"lictor/coordinate"
-	"lictor/event"
+	"lictor/catalog/coordinate"
+	"lictor/catalog/preparedquery"
 	"lictor/gossip"
+	"lictor/gossip/userevent"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/rpc"
+	"lictor/internal/session"
+	"lictor/internal/txn"
+	"lictor/internal/view"
 	"lictor/kv"
-	"lictor/kvreplication"
-	prepared "lictor/query"
+	"lictor/kv/replication"
 	"lictor/raftstore"
-	"lictor/rpc"
-	"lictor/session"
-	"lictor/txn"
-	"lictor/view"
 )
 
 // services are what answers on a server, one for each domain.
@@ -26,11 +26,11 @@ type services struct {
 	catalog    *catalog.Service
 	coordinate *coordinate.Service
 	entry      *configentry.Service
-	event      *event.Service
+	event      *userevent.Service
 	gossip     *gossip.Service
 	kv         *kv.Service
-	replicas   *kvreplication.Manager
-	query      *prepared.Keeper
+	replicas   *replication.Manager
+	query      *preparedquery.Keeper
 	raft       *raftstore.Service
 	session    *session.Service
 	txn        *txn.Service
@@ -73,16 +73,16 @@ func (s *services) methods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, coordinate.UpdateMethod, s.coordinate.Update)
 	rpc.Handle(r, coordinate.NamesMethod, s.coordinate.ListNames)
 	rpc.Handle(r, coordinate.DatacentersMethod, s.coordinate.ListDatacenters)
-	rpc.Handle(r, event.FireMethod, s.event.Fire)
+	rpc.Handle(r, userevent.FireMethod, s.event.Fire)
 	rpc.Handle(r, gossip.KeyringMethod, s.gossip.Keyring)
 	rpc.Handle(r, kv.PutMethod, s.kv.Put)
 	rpc.Handle(r, kv.DeleteMethod, s.kv.Delete)
-	rpc.Handle(r, kvreplication.StatusMethod, s.replicas.Status)
-	rpc.Handle(r, prepared.CreateMethod, s.query.Create)
-	rpc.Handle(r, prepared.UpdateMethod, s.query.Update)
-	rpc.Handle(r, prepared.DeleteMethod, s.query.Delete)
-	rpc.Handle(r, prepared.ElsewhereMethod, s.query.Elsewhere)
-	rpc.Handle(r, prepared.SearchMethod, s.query.Search)
+	rpc.Handle(r, replication.StatusMethod, s.replicas.Status)
+	rpc.Handle(r, preparedquery.CreateMethod, s.query.Create)
+	rpc.Handle(r, preparedquery.UpdateMethod, s.query.Update)
+	rpc.Handle(r, preparedquery.DeleteMethod, s.query.Delete)
+	rpc.Handle(r, preparedquery.ElsewhereMethod, s.query.Elsewhere)
+	rpc.Handle(r, preparedquery.SearchMethod, s.query.Search)
 	rpc.Handle(r, raftstore.LeaderMethod, s.raft.Leader)
 	rpc.Handle(r, raftstore.PeersMethod, s.raft.Peers)
 	rpc.Handle(r, raftstore.ConfigurationMethod, s.raft.Configuration)
@@ -144,10 +144,10 @@ func (s *services) queries(v *view.Views) {
 	view.Handle(v, kv.GetQuery, s.kv.Get)
 	view.Handle(v, kv.ListQuery, s.kv.List)
 	view.Handle(v, kv.KeysQuery, s.kv.Keys)
-	view.Handle(v, prepared.ListQuery, s.query.List)
-	view.Handle(v, prepared.GetQuery, s.query.Get)
-	view.Handle(v, prepared.ExplainQuery, s.query.Explain)
-	view.Handle(v, prepared.ExecuteQuery, s.query.Execute)
+	view.Handle(v, preparedquery.ListQuery, s.query.List)
+	view.Handle(v, preparedquery.GetQuery, s.query.Get)
+	view.Handle(v, preparedquery.ExplainQuery, s.query.Explain)
+	view.Handle(v, preparedquery.ExecuteQuery, s.query.Execute)
 	view.Handle(v, session.InfoQuery, s.session.Info)
 	view.Handle(v, session.ListQuery, s.session.List)
 	view.Handle(v, session.NodeQuery, s.session.OnNode)

@@ -9,15 +9,15 @@ import (
 	"sync"
 	"time"
 
-	"lictor/acl"
-	"lictor/ca"
 	"lictor/catalog"
-	"lictor/configentry"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/telemetry"
+	"lictor/internal/view"
 	"lictor/kv"
-	"lictor/rpc"
-	"lictor/state"
-	"lictor/telemetry"
-	"lictor/view"
 )
 
 // declareMetrics makes what the libraries count appear from the start, as 0, rather than with the first event: an alarm

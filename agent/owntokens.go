@@ -11,11 +11,11 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"lictor/agent/config"
 	"lictor/agent/local"
-	"lictor/atrest"
-	"lictor/config"
-	"lictor/durable"
-	"lictor/rpc"
+	"lictor/internal/atrest"
+	"lictor/internal/rpc"
+	"lictor/internal/sys/atomicfile"
 )
 
 // ownTokens are the tokens that the agent itself acts with: those of the configuration, and over them what has been set
@@ -123,7 +123,7 @@ func (s *ownTokens) set(name, value string) error {
 	if s.keep != "" {
 		text, err := json.Marshal(posted)
 		if err == nil {
-			err = durable.Replace(s.keep, s.atRest.Seal(s.keep, text), 0o600)
+			err = atomicfile.Replace(s.keep, s.atRest.Seal(s.keep, text), 0o600)
 		}
 		if err != nil {
 			return fmt.Errorf("keep the token: %w", err)

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/atrest"
-	"lictor/config"
+	"lictor/agent/config"
+	"lictor/internal/atrest"
 )
 
 // A token that was set over the API wins over the configured one until it is taken back, and that is said.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/rpc"
+	"lictor/internal/rpc"
 )
 
 // A watch asks with its own token, or else with the agent's default one; jobs of lictor exec are done with the agent's own.

@@ -3,10 +3,10 @@ package agent
 import (
 	"sync/atomic"
 
-	"lictor/config"
-	"lictor/pace"
-	"lictor/rpc"
-	"lictor/telemetry"
+	"lictor/agent/config"
+	"lictor/internal/ratelimit"
+	"lictor/internal/rpc"
+	"lictor/internal/telemetry"
 )
 
 // A pacer bounds the calls of other agents that a server answers, as limits.request_limits says.
@@ -14,16 +14,16 @@ type pacer struct{ rules atomic.Pointer[paces] }
 
 type paces struct {
 	enforce bool
-	pace    *pace.Pace
+	pace    *ratelimit.Pace
 }
 
 // errPace is what a call gets beyond the bounds.
 var errPace = rpc.Errorf(rpc.Limited, "rate limit exceeded, try again later or against a different server")
 
 // rates are the bounds of the configuration.
-func rates(l *config.RequestLimits) (r pace.Rates, enforce bool) {
+func rates(l *config.RequestLimits) (r ratelimit.Rates, enforce bool) {
 	if l.Mode == "permissive" || l.Mode == "enforcing" {
-		r = pace.Rates{Read: l.ReadRate, Write: l.WriteRate, SourceRead: l.SourceReadRate, SourceWrite: l.SourceWriteRate}
+		r = ratelimit.Rates{Read: l.ReadRate, Write: l.WriteRate, SourceRead: l.SourceReadRate, SourceWrite: l.SourceWriteRate}
 	}
 	return r, l.Mode == "enforcing"
 }
@@ -31,7 +31,7 @@ func rates(l *config.RequestLimits) (r pace.Rates, enforce bool) {
 // set puts bounds in force.
 func (p *pacer) set(l *config.RequestLimits) {
 	r, enforce := rates(l)
-	p.rules.Store(&paces{enforce, pace.New(r)})
+	p.rules.Store(&paces{enforce, ratelimit.New(r)})
 }
 
 // allows tells whether a call is within the bounds.

@@ -4,7 +4,7 @@ import (
 	"net"
 	"net/http"
 
-	"lictor/ui"
+	"lictor/httpapi/ui"
 )
 
 // page is the web page and the path below which it is served, or nil and "" if it is off.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"lictor/rpc"
+	"lictor/internal/rpc"
 )
 
 // pass is an rpc.Passer for reads in other datacenters that come one by one: those that come together may share an answer (see view.Views).

@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"lictor/coordinate"
-	"lictor/rpc"
+	"lictor/catalog/coordinate"
+	"lictor/internal/rpc"
 )
 
 // startPlacing tells the servers again and again where this agent is in the space of round-trip times. All agents together

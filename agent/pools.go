@@ -7,12 +7,12 @@ import (
 	"net/netip"
 	"time"
 
-	"lictor/certs"
-	"lictor/config"
-	"lictor/configentry"
+	"lictor/agent/config"
 	"lictor/gossip"
-	"lictor/rpc"
-	"lictor/telemetry"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/rpc"
+	"lictor/internal/telemetry"
+	"lictor/internal/tlsconfig"
 )
 
 // openPools makes the LAN pool, and on servers the WAN pool, without starting them.
@@ -100,7 +100,7 @@ func (a *Agent) tags() gossip.Tags {
 		t.ReadReplica = a.cfg.Server.ReadReplica
 		t.Features = []string{"fs", "si"}
 		t.ConfigEntryVersion = configentry.CommandVersion
-		t.TLS = a.certs.Serves(certs.RPC)
+		t.TLS = a.certs.Serves(tlsconfig.RPC)
 		if a.cfg.Server.BootstrapExpect > 1 {
 			t.Expect = a.cfg.Server.BootstrapExpect
 		}

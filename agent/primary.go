@@ -7,11 +7,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"lictor/acl"
-	"lictor/configentry"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/replicator"
+	"lictor/internal/rpc"
 	"lictor/raftstore"
-	"lictor/replica"
-	"lictor/rpc"
 )
 
 // The primary datacenter owns policies, roles, tokens that are not local, configuration entries and intentions. Servers of all
@@ -136,11 +136,11 @@ func unknownToken(err error) bool {
 }
 
 // A copying is what this server copies from the primary datacenter while it leads; nil is nothing.
-type copying = *replica.Copier[acl.Authorizer]
+type copying = *replicator.Copier[acl.Authorizer]
 
 // newCopier makes what copies some kinds of rows.
-func (a *Agent) newCopier(kinds []replica.Kind[acl.Authorizer]) copying {
-	return &replica.Copier[acl.Authorizer]{Log: a.server.node, Kinds: kinds, Caller: a.caller, Journal: a.log.With("module", "agent.server.replication"), Metrics: a.metrics,
+func (a *Agent) newCopier(kinds []replicator.Kind[acl.Authorizer]) copying {
+	return &replicator.Copier[acl.Authorizer]{Log: a.server.node, Kinds: kinds, Caller: a.caller, Journal: a.log.With("module", "agent.server.replication"), Metrics: a.metrics,
 		Wait: min(copyWait, a.cfg.Limits.RPCClientTimeout/2),
 		Header: func() rpc.Header {
 			return rpc.Header{Datacenter: a.primary(), Token: a.secrets.get(tokenReplication)}
@@ -153,9 +153,9 @@ const copyWait = 30 * time.Second
 // openCopies makes what copies from the primary datacenter, and what others copy from here.
 func (s *server) openCopies() {
 	a, authority := s.agent, s.services.acl
-	owner := &replica.Owner[acl.Authorizer]{Log: s.node, Kinds: append(authority.Copied(true), s.services.entry.Copied()...), Current: acl.Current}
-	rpc.Handle(&s.registry, replica.ListMethod, owner.List)
-	rpc.Handle(&s.registry, replica.FetchMethod, owner.Fetch)
+	owner := &replicator.Owner[acl.Authorizer]{Log: s.node, Kinds: append(authority.Copied(true), s.services.entry.Copied()...), Current: acl.Current}
+	rpc.Handle(&s.registry, replicator.ListMethod, owner.List)
+	rpc.Handle(&s.registry, replicator.FetchMethod, owner.Fetch)
 	if a.primary() == "" {
 		return
 	}

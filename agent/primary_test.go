@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/acl"
-	"lictor/configentry"
-	"lictor/rpc"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/rpc"
 )
 
 // Who asks a secondary datacenter for something names no other one. An error for want of the primary one says whose it is.

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"lictor/coordinate"
-	"lictor/pace"
-	"lictor/rpc"
+	"lictor/catalog/coordinate"
+	"lictor/internal/ratelimit"
+	"lictor/internal/rpc"
 )
 
 // When machines lose power their connections say nothing, and to wait for the end of each, of one server after the other and
@@ -85,7 +85,7 @@ type vigilance struct {
 
 // vigil doubts a server for as long as it owes an answer, which ends ctx.
 func (r *distant) vigil(ctx context.Context, t rpc.Target) {
-	for r.there(t) && pace.Rest(ctx, askEvery) == nil {
+	for r.there(t) && ratelimit.Rest(ctx, askEvery) == nil {
 	}
 }
 
@@ -99,7 +99,7 @@ func (r *distant) attend(t rpc.Target) (leave func()) {
 		v = &vigilance{end: end}
 		r.proving.vigils[t] = v
 		r.agent.running.Go(func() { // ends with the last stream, which are all lost once the server is given up
-			if pace.Rest(ctx, doubtAfter) == nil {
+			if ratelimit.Rest(ctx, doubtAfter) == nil {
 				r.vigil(ctx, t)
 			}
 			r.proving.mu.Lock()

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"lictor/agent/logging"
-	"lictor/config"
+	"lictor/agent/config"
+	"lictor/internal/logging"
 	"lictor/raftstore"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"lictor/rpc"
+	"lictor/internal/rpc"
 )
 
 func (s *subject) reloads(hcl ...string) {

@@ -4,12 +4,12 @@ import (
 	"context"
 	"time"
 
-	"lictor/acl"
-	"lictor/ca"
-	"lictor/event"
 	"lictor/gossip"
+	"lictor/gossip/userevent"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/state"
 	"lictor/raftstore"
-	"lictor/state"
 )
 
 // aclBarrier applies the committed log before a server authorizes an RPC that it answers itself and that has no read barrier
@@ -19,7 +19,7 @@ func (s *server) aclBarrier(ctx context.Context, method, token string) error {
 		return nil
 	}
 	switch method {
-	case event.FireMethod.Name:
+	case userevent.FireMethod.Name:
 		if token == "" { // the anonymous token cannot be revoked
 			return s.syncACLs(ctx, true)
 		}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"lictor/acl"
+	"lictor/internal/acl"
 )
 
 const management = "00000000-aaaa-4aaa-8aaa-000000000001"

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"lictor/gossip"
-	"lictor/rpc"
+	"lictor/internal/rpc"
 )
 
 // A roster is the servers of a datacenter that gossip takes for alive, in the order in which this agent prefers them:

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"lictor/gossip"
-	"lictor/rpc"
+	"lictor/internal/rpc"
 )
 
 // serverMember is a server as gossip tells of it.

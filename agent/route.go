@@ -11,9 +11,9 @@ import (
 	"golang.org/x/time/rate"
 
 	"lictor/gossip"
-	"lictor/rpc"
-	"lictor/state"
-	"lictor/telemetry"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/telemetry"
 )
 
 // A router delivers calls to the servers of this datacenter: to the leader, or to whichever is best. While none can

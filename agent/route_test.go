@@ -12,9 +12,9 @@ import (
 	"golang.org/x/time/rate"
 
 	"lictor/gossip"
-	"lictor/rpc"
-	"lictor/state"
-	"lictor/telemetry"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/telemetry"
 )
 
 const holdTime = 7 * time.Second

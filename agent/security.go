@@ -9,10 +9,10 @@ import (
 	"path/filepath"
 	"slices"
 
-	"lictor/acl"
+	"lictor/agent/config"
 	"lictor/catalog"
-	"lictor/certs"
-	"lictor/config"
+	"lictor/internal/acl"
+	"lictor/internal/tlsconfig"
 )
 
 // An opening is something that lets in more people than it has to, and what closes it.
@@ -118,7 +118,7 @@ func openGossip(a *Agent, c *config.Config) string {
 func oldTLS(a *Agent, c *config.Config) string {
 	for p, t := range []*config.TLSProtocol{&c.TLS.InternalRPC, &c.TLS.HTTPS} {
 		if t.MinVersion == "TLSv1_0" || t.MinVersion == "TLSv1_1" {
-			return fmt.Sprintf("%s is taken on %s, and is broken", t.MinVersion, []certs.Protocol{certs.RPC, certs.HTTPS}[p])
+			return fmt.Sprintf("%s is taken on %s, and is broken", t.MinVersion, []tlsconfig.Protocol{tlsconfig.RPC, tlsconfig.HTTPS}[p])
 		}
 	}
 	return ""

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
+	"lictor/agent/config"
 	"lictor/catalog"
-	"lictor/config"
 )
 
 func (s *subject) opened() []string {

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"time"
 
-	"lictor/acl"
-	"lictor/ca"
-	"lictor/kvreplication"
-	"lictor/rpc"
-	"lictor/state"
-	"lictor/view"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
+	"lictor/kv/replication"
 )
 
 // Methods that are not calls on a domain: names are part of the protocol.
@@ -138,7 +138,7 @@ func (s *server) Stream(ctx context.Context, r *rpc.Request, send func([]byte) e
 		})
 	case leaderMethod:
 		return s.tellLeader(ctx, send)
-	case kvreplication.FollowMethod:
+	case replication.FollowMethod:
 		return s.feed(ctx, r, send)
 	}
 	return rpc.Errorf(rpc.NotImplemented, "unknown stream %q", r.Method)

@@ -13,23 +13,23 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"lictor/acl"
-	"lictor/agent/logging"
-	"lictor/ca"
+	"lictor/agent/config"
 	"lictor/catalog"
-	"lictor/config"
-	"lictor/configentry"
-	"lictor/coordinate"
-	"lictor/event"
+	"lictor/catalog/coordinate"
+	"lictor/catalog/preparedquery"
 	"lictor/gossip"
+	"lictor/gossip/userevent"
+	"lictor/internal/acl"
+	"lictor/internal/logging"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/rpc"
+	"lictor/internal/session"
+	"lictor/internal/state"
+	"lictor/internal/txn"
+	"lictor/internal/view"
 	"lictor/kv"
-	prepared "lictor/query"
 	"lictor/raftstore"
-	"lictor/rpc"
-	"lictor/session"
-	"lictor/state"
-	"lictor/txn"
-	"lictor/view"
 )
 
 // A server is what an agent in server mode adds: its part of the replicated state and what answers from it.
@@ -223,12 +223,12 @@ func (a *Agent) newServices(node *raftstore.Node) *services {
 		signer:     ca.NewSigner(authority, a.cfg.Auto.Encrypt.AllowTLS, a.cfg.Node.Datacenter, a.cfg.DNS.Domain, a.cfg.DNS.AltDomain),
 		catalog:    entries,
 		coordinate: a.newCoordinates(node),
-		event:      &event.Service{Broadcast: a.lan.UserEvent},
+		event:      &userevent.Service{Broadcast: a.lan.UserEvent},
 		gossip:     &gossip.Service{LAN: a.lan, WAN: a.wan, Datacenter: a.cfg.Node.Datacenter},
 		kv:         &kv.Service{Log: node, Expiry: keys},
 		replicas:   a.newReplicas(node),
-		query: &prepared.Keeper{Log: node, Catalog: entries, Datacenter: a.cfg.Node.Datacenter, Remotes: otherDatacenters{a}, Resolve: a.captured(),
-			Times: prepared.NewTimes(a.metrics)},
+		query: &preparedquery.Keeper{Log: node, Catalog: entries, Datacenter: a.cfg.Node.Datacenter, Remotes: otherDatacenters{a}, Resolve: a.captured(),
+			Times: preparedquery.NewTimes(a.metrics)},
 		raft: &raftstore.Service{Node: node, Members: a.servers, Ask: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {
 			return a.server.logStats(ctx, rpc.Target{ID: m.ID, Address: m.Address})
 		}, Forget: a.forgetServer, NameOf: func(id string) string {

@@ -4,14 +4,14 @@ import (
 	"context"
 	"strings"
 
+	"lictor/agent/config"
 	"lictor/agent/local"
 	"lictor/catalog"
-	"lictor/config"
 	"lictor/dnsserver"
 	"lictor/health"
 	"lictor/httpapi"
-	"lictor/rpc"
-	"lictor/view"
+	"lictor/internal/rpc"
+	"lictor/internal/view"
 )
 
 // dnsSettings are what the configuration says of DNS.

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"lictor/catalog"
-	"lictor/rpc"
-	"lictor/view"
+	"lictor/internal/rpc"
+	"lictor/internal/view"
 )
 
 // heap is what is in use after a collection, in bytes.

@@ -8,8 +8,8 @@ import (
 	"io"
 	"time"
 
-	"lictor/rpc"
-	"lictor/state"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
 )
 
 // What goes ahead of an archive that one agent sends to another:

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"lictor/config"
-	"lictor/internal/testport"
+	"lictor/agent/config"
+	"lictor/internal/test/testport"
 )
 
 func startConfig(t *testing.T, more string) (Config, []int) {

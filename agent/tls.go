@@ -8,17 +8,17 @@ import (
 	"net"
 	"time"
 
-	"lictor/certs"
-	"lictor/config"
-	"lictor/rpc"
-	"lictor/telemetry"
+	"lictor/agent/config"
+	"lictor/internal/rpc"
+	"lictor/internal/telemetry"
+	"lictor/internal/tlsconfig"
 )
 
 // certsConfig is what the configuration says of certificates.
-func certsConfig(c *config.Config) certs.Config {
-	out := certs.Config{Datacenter: c.Node.Datacenter, Domain: c.DNS.Domain, Auto: c.Auto.Encrypt.TLS || c.Auto.Config.Enabled}
-	for p, t := range map[certs.Protocol]*config.TLSProtocol{certs.RPC: &c.TLS.InternalRPC, certs.HTTPS: &c.TLS.HTTPS, certs.GRPC: &c.TLS.GRPC} {
-		out.Protocols[p] = certs.Settings{CAFile: t.CAFile, CAPath: t.CAPath, CertFile: t.CertFile, KeyFile: t.KeyFile, MinVersion: t.MinVersion,
+func certsConfig(c *config.Config) tlsconfig.Config {
+	out := tlsconfig.Config{Datacenter: c.Node.Datacenter, Domain: c.DNS.Domain, Auto: c.Auto.Encrypt.TLS || c.Auto.Config.Enabled}
+	for p, t := range map[tlsconfig.Protocol]*config.TLSProtocol{tlsconfig.RPC: &c.TLS.InternalRPC, tlsconfig.HTTPS: &c.TLS.HTTPS, tlsconfig.GRPC: &c.TLS.GRPC} {
+		out.Protocols[p] = tlsconfig.Settings{CAFile: t.CAFile, CAPath: t.CAPath, CertFile: t.CertFile, KeyFile: t.KeyFile, MinVersion: t.MinVersion,
 			CipherSuites: t.CipherSuites, VerifyIncoming: t.VerifyIncoming, VerifyOutgoing: t.VerifyOutgoing, VerifyName: t.VerifyName, UseAutoCert: t.UseAutoCert}
 	}
 	return out
@@ -26,14 +26,14 @@ func certsConfig(c *config.Config) certs.Config {
 
 // CheckCertificates reads the certificates and keys that c names, and returns the error that an agent would fail to start with.
 func CheckCertificates(c *config.Config) error {
-	_, err := certs.Open(certsConfig(c))
+	_, err := tlsconfig.Open(certsConfig(c))
 	return err
 }
 
 // openTLS reads the certificates.
 func (a *Agent) openTLS() error {
 	if a.certs == nil {
-		a.certs = new(certs.Store)
+		a.certs = new(tlsconfig.Store)
 	}
 	if err := a.certs.Load(certsConfig(a.cfg)); err != nil {
 		return err
@@ -107,8 +107,8 @@ func (a *Agent) reviewCerts() {
 // rpcSecurity is how connections of other agents are accepted.
 func (a *Agent) rpcSecurity() rpc.Security {
 	s := rpc.Security{
-		Incoming: a.certs.Incoming(certs.RPC),
-		Required: func() bool { return a.certs.Requires(certs.RPC) },
+		Incoming: a.certs.Incoming(tlsconfig.RPC),
+		Required: func() bool { return a.certs.Requires(tlsconfig.RPC) },
 		Server:   a.certs.VerifyServer,
 		Gossip:   a.certs.VerifyGossip,
 	}
@@ -125,7 +125,7 @@ type protection struct {
 }
 
 func (a *Agent) protection() protection {
-	return protection{a.certs.Outgoing("") != nil, a.certs.Requires(certs.RPC)}
+	return protection{a.certs.Outgoing("") != nil, a.certs.Requires(tlsconfig.RPC)}
 }
 
 // expelTime is how long calls may take that come over connections which are not accepted any more.

@@ -17,9 +17,9 @@ import (
 	"testing"
 	"time"
 
-	"lictor/certs"
 	"lictor/gossip"
-	"lictor/rpc"
+	"lictor/internal/rpc"
+	"lictor/internal/tlsconfig"
 )
 
 // A vault has the certificates of an agent under test.
@@ -27,11 +27,11 @@ type vault struct {
 	testing.TB
 	dir string
 	dc  string // of the agents
-	ca  certs.Pair
+	ca  tlsconfig.Pair
 }
 
 func newVault(t testing.TB) *vault {
-	ca, err := certs.NewAuthority(certs.AuthorityOptions{Valid: time.Hour})
+	ca, err := tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{Valid: time.Hour})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func newVault(t testing.TB) *vault {
 }
 
 // newBranch makes the vault of a datacenter, with the authority of all.
-func newBranch(t testing.TB, dc string, ca certs.Pair) *vault {
+func newBranch(t testing.TB, dc string, ca tlsconfig.Pair) *vault {
 	v := &vault{t, t.TempDir(), dc, ca}
 	v.write("ca.pem", ca.Cert)
 	v.place("server")
@@ -53,11 +53,11 @@ func (v *vault) write(name string, text []byte) {
 	}
 }
 
-func (v *vault) issue(kind string) certs.Pair {
+func (v *vault) issue(kind string) tlsconfig.Pair {
 	v.Helper()
-	l := certs.AgentLeaf(kind, v.dc, "consul")
+	l := tlsconfig.AgentLeaf(kind, v.dc, "consul")
 	l.Valid = time.Hour
-	pair, err := certs.Issue(v.ca, l)
+	pair, err := tlsconfig.Issue(v.ca, l)
 	if err != nil {
 		v.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func (v *vault) place(kind string) string {
 	pair := v.issue(kind)
 	v.write("cert.pem", pair.Cert)
 	v.write("key.pem", pair.Key)
-	leaf, err := certs.Parse(pair.Cert)
+	leaf, err := tlsconfig.Parse(pair.Cert)
 	if err != nil {
 		v.Fatal(err)
 	}
@@ -349,9 +349,9 @@ func TestServerWithTheCertificateOfAClient(t *testing.T) {
 
 func TestExpiryIsTold(t *testing.T) {
 	v := newVault(t)
-	l := certs.AgentLeaf("server", "dc1", "consul")
+	l := tlsconfig.AgentLeaf("server", "dc1", "consul")
 	l.Valid = 10 * time.Second // of one minute and ten seconds
-	pair := must(certs.Issue(v.ca, l))
+	pair := must(tlsconfig.Issue(v.ca, l))
 	v.write("cert.pem", pair.Cert)
 	v.write("key.pem", pair.Key)
 	s, _ := startSecure(t, v)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 
-	"lictor/config"
+	"lictor/agent/config"
 )
 
 // settle is how long the configuration files must be quiet before they are read again: who writes several of them, or

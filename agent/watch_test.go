@@ -10,7 +10,7 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 
-	"lictor/config"
+	"lictor/agent/config"
 )
 
 func TestReloadByItself(t *testing.T) {

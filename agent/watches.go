@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"lictor/watch"
+	"lictor/agent/watch"
 )
 
 // watches are those of the configuration that run now. A reload leaves alone what has not changed, so that nothing is

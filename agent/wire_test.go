@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"lictor/acl"
 	"lictor/catalog"
-	"lictor/rpc"
-	"lictor/view"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/view"
 )
 
 // protocol is what servers are asked for: the types of all methods and queries, by name.

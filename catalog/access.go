@@ -1,6 +1,6 @@
 package catalog
 
-import "lictor/acl"
+import "lictor/internal/acl"
 
 // MayRegister asks for the access that Register asks for, of registrations that come another way. It changes r only by
 // what its node leaves out.

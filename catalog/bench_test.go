@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"lictor/acl"
+	"lictor/internal/acl"
 )
 
 func hundred(b *testing.B) *store {

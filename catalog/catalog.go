@@ -5,7 +5,7 @@ package catalog
 import (
 	"encoding/json"
 
-	"lictor/state"
+	"lictor/internal/state"
 )
 
 //msgp:shim Duration as:int64 using:int64/Duration

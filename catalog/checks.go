@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"lictor/state"
+	"lictor/internal/state"
 )
 
 // FindCheck finds a check by its node and identifier, or nil.

@@ -3,7 +3,7 @@ package catalog
 import (
 	"fmt"
 
-	"lictor/state"
+	"lictor/internal/state"
 )
 
 //go:generate go tool msgp -o commands_gen.go -tests=false -io=false

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/consulsnap"
-	"lictor/rpc"
-	"lictor/state"
+	"lictor/internal/rpc"
+	"lictor/internal/snapshot/consulsnap"
+	"lictor/internal/state"
 )
 
 const (

@@ -3,8 +3,8 @@ package catalog
 import (
 	"strings"
 
-	"lictor/state"
-	"lictor/telemetry"
+	"lictor/internal/state"
+	"lictor/internal/telemetry"
 )
 
 // Lookups count who asks for the instances of services, by the service's name. Names that are asked for are anybody's

@@ -1,6 +1,6 @@
 package catalog
 
-import "lictor/filter"
+import "lictor/internal/filter"
 
 // A Filter decides by an expression that a client wrote which rows it gets.
 type Filter[T any] = filter.Filter[T]

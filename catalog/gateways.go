@@ -4,8 +4,8 @@ import (
 	"maps"
 	"strings"
 
-	"lictor/acl"
-	"lictor/state"
+	"lictor/internal/acl"
+	"lictor/internal/state"
 )
 
 // Gateways maps gateways to services. Each method watches what it reads and returns the index for blocking queries.

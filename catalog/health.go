@@ -1,8 +1,8 @@
 package catalog
 
 import (
-	"lictor/acl"
-	"lictor/state"
+	"lictor/internal/acl"
+	"lictor/internal/state"
 )
 
 // ServiceHealth answers ServiceHealthQuery. The ways into a service are denied to who may not read it, and not left out.

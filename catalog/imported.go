@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"lictor/consulsnap"
-	"lictor/state"
+	"lictor/internal/snapshot/consulsnap"
+	"lictor/internal/state"
 )
 
 // Import takes over a node, an instance or a check as Consul has saved it: the request that would register it. Services

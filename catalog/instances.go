@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"strings"
 
-	"lictor/state"
+	"lictor/internal/state"
 )
 
 // FindInstance finds an instance by its node and identifier, or nil.

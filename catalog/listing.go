@@ -7,8 +7,8 @@ import (
 
 	"github.com/tinylib/msgp/msgp"
 
-	"lictor/acl"
-	"lictor/rpc"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
 )
 
 // A Listing is the answer to a query that gives rows. The rows are shared and must not be changed.

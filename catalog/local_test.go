@@ -6,8 +6,8 @@ import (
 	"encoding/json"
 	"testing"
 
-	"lictor/acl"
-	"lictor/state"
+	"lictor/internal/acl"
+	"lictor/internal/state"
 )
 
 // A store is a Service over a log without Raft, with the words of the tests.

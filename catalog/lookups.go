@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/acl"
-	"lictor/state"
+	"lictor/internal/acl"
+	"lictor/internal/state"
 )
 
 // Nodes answers NodesQuery.

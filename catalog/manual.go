@@ -5,9 +5,9 @@ import (
 	"net/netip"
 	"slices"
 
-	"lictor/acl"
-	"lictor/rpc"
-	"lictor/state"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
 )
 
 //go:generate go tool msgp -o manual_gen.go -tests=false -io=false

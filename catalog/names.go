@@ -3,7 +3,7 @@ package catalog
 import (
 	"strings"
 
-	"lictor/state"
+	"lictor/internal/state"
 )
 
 // fold makes a key of names whose case does not matter.

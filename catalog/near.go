@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"lictor/state"
+	"lictor/internal/state"
 )
 
 // sort puts n rows in the order of their nodes' distance from near, as far as it is known; those of which it is not

@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"strings"
 
-	"lictor/state"
+	"lictor/internal/state"
 )
 
 // SerfHealth is the identifier of the check by which the leader tells whether a node's agent is alive.

@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"lictor/state"
+	"lictor/internal/state"
 )
 
 // A dice makes commands about few names, so that they meet often.

@@ -3,7 +3,7 @@ package catalog
 import (
 	"encoding/json"
 
-	"lictor/rpc"
+	"lictor/internal/rpc"
 )
 
 //msgp:ignore Listing

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"lictor/acl"
-	"lictor/rpc"
-	"lictor/state"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
 )
 
 // The methods. Both answer true.

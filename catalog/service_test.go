@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"lictor/acl"
-	"lictor/state"
+	"lictor/internal/acl"
+	"lictor/internal/state"
 )
 
 var allow = acl.AllowAll()

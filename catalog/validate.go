@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/rpc"
+	"lictor/internal/rpc"
 )
 
 // Limits of metadata, as Consul documents them.

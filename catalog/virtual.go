@@ -5,7 +5,7 @@ import (
 	"maps"
 	"net/netip"
 
-	"lictor/state"
+	"lictor/internal/state"
 )
 
 //go:generate go tool msgp -o virtual_gen.go -tests=false -io=false

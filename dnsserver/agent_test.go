@@ -8,10 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"lictor/acl"
 	"lictor/catalog"
-	"lictor/state"
-	"lictor/view"
+	"lictor/internal/acl"
+	"lictor/internal/state"
+	"lictor/internal/view"
 )
 
 // servers are the Source of an agent without the state, which may be out of reach.

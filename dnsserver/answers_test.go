@@ -14,7 +14,7 @@ import (
 	"github.com/miekg/dns"
 
 	"lictor/catalog"
-	"lictor/rpc"
+	"lictor/internal/rpc"
 )
 
 // town is a small catalog with something of everything.

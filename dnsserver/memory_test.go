@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"lictor/catalog"
-	"lictor/rpc"
+	"lictor/internal/rpc"
 )
 
 // memory is a Lookup in plain maps, in datacenter dc1. A change makes all earlier answers stale.

@@ -9,11 +9,11 @@ import (
 
 	"github.com/miekg/dns"
 
-	"lictor/acl"
 	"lictor/catalog"
-	"lictor/rpc"
-	"lictor/state"
-	"lictor/view"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
 )
 
 // slowLookup delays service lookups, as rpc_hold_timeout does.

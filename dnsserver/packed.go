@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"lictor/acl"
+	"lictor/internal/acl"
 )
 
 const (

@@ -13,21 +13,21 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/miekg/dns"
 
-	"lictor/acl"
 	"lictor/catalog"
-	"lictor/coordinate"
+	"lictor/catalog/coordinate"
+	"lictor/catalog/preparedquery"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/session"
+	"lictor/internal/state"
+	"lictor/internal/view"
 	"lictor/kv"
-	prepared "lictor/query"
-	"lictor/rpc"
-	"lictor/session"
-	"lictor/state"
-	"lictor/view"
 )
 
 // A bureau answers prepared queries from a catalog of its own. Its other datacenter, dc2, has the service abroad.
 type bureau struct {
 	*testing.T
-	*prepared.Keeper
+	*preparedquery.Keeper
 	views *view.Views
 	dns   *Server
 	calls int // to other datacenters
@@ -39,21 +39,21 @@ func open(t *testing.T, settings Settings, story func(b *bureau)) {
 		t.Run(map[bool]string{true: "server", false: "client"}[holds], func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := &bureau{T: t}
-				log, err := state.NewLocal(10, slices.Concat(kv.Tables(), coordinate.Tables(), catalog.Tables(), session.Tables(), prepared.Tables())...)
+				log, err := state.NewLocal(10, slices.Concat(kv.Tables(), coordinate.Tables(), catalog.Tables(), session.Tables(), preparedquery.Tables())...)
 				if err != nil {
 					t.Fatal(err)
 				}
 				entries := &catalog.Service{Log: log, Datacenter: "dc1", Distance: coordinate.Distance}
-				b.Keeper = &prepared.Keeper{Log: log, Catalog: entries, Datacenter: "dc1", Remotes: b}
+				b.Keeper = &preparedquery.Keeper{Log: log, Catalog: entries, Datacenter: "dc1", Remotes: b}
 				b.views = view.New(view.Config{Log: log, Datacenter: "dc1"})
 				defer b.views.Stop()
-				view.Handle(b.views, prepared.ExecuteQuery, b.Execute)
+				view.Handle(b.views, preparedquery.ExecuteQuery, b.Execute)
 				if !holds {
 					source := &servers{Views: b.views}
 					source.come()
 					b.views = view.New(view.Config{Source: source, Datacenter: "dc1"})
 					defer b.views.Stop()
-					view.Handle(b.views, prepared.ExecuteQuery, b.Execute)
+					view.Handle(b.views, preparedquery.ExecuteQuery, b.Execute)
 				}
 				b.dns = New(Config{Lookup: FromViews(b.views, "n2", b), Datacenter: "dc1", Settings: settings})
 				defer b.dns.Stop()
@@ -65,9 +65,9 @@ func open(t *testing.T, settings Settings, story func(b *bureau)) {
 
 func (*bureau) Nearest() []string { return []string{"dc2"} }
 
-func (b *bureau) Search(_ context.Context, dc, _ string, s *prepared.Search) (*prepared.Response, error) {
+func (b *bureau) Search(_ context.Context, dc, _ string, s *preparedquery.Search) (*preparedquery.Response, error) {
 	b.calls++
-	r := &prepared.Response{Service: s.Service.Service, Datacenter: dc, DNS: s.DNS}
+	r := &preparedquery.Response{Service: s.Service.Service, Datacenter: dc, DNS: s.DNS}
 	if s.Service.Service == "abroad" {
 		r.Nodes = []*catalog.Entry{{Node: &catalog.Node{Node: "far", Address: "10.8.8.8", Datacenter: dc}, Service: &catalog.Instance{Service: "abroad", Port: 88}}}
 	}
@@ -76,8 +76,8 @@ func (b *bureau) Search(_ context.Context, dc, _ string, s *prepared.Search) (*p
 
 // Call implements rpc.Caller for the one method that is asked for.
 func (b *bureau) Call(ctx context.Context, _ rpc.Header, _ string, args, reply any) error {
-	found, err := b.Elsewhere(ctx, acl.AllowAll(), args.(*prepared.Elsewhere))
-	*reply.(**prepared.Response) = found
+	found, err := b.Elsewhere(ctx, acl.AllowAll(), args.(*preparedquery.Elsewhere))
+	*reply.(**preparedquery.Response) = found
 	return err
 }
 
@@ -96,9 +96,9 @@ func (b *bureau) register(service, node, address, status string) {
 	synctest.Wait()
 }
 
-func (b *bureau) define(q prepared.Query) {
+func (b *bureau) define(q preparedquery.Query) {
 	b.Helper()
-	if _, err := b.Create(b.Context(), acl.AllowAll(), &prepared.Set{Query: q}); err != nil {
+	if _, err := b.Create(b.Context(), acl.AllowAll(), &preparedquery.Set{Query: q}); err != nil {
 		b.Fatal(err)
 	}
 	synctest.Wait()
@@ -122,12 +122,12 @@ func TestPreparedQueries(t *testing.T) {
 		b.register("web", "n1", "10.0.0.1", catalog.Passing)
 		b.register("web", "n2", "10.0.0.2", catalog.Warning)
 		b.register("db", "n3", "10.0.0.3", catalog.Critical)
-		b.define(prepared.Query{Name: "q", Service: prepared.Service{Service: "web"}, DNS: prepared.DNS{TTL: "17s"}})
-		b.define(prepared.Query{Name: "healthy", Service: prepared.Service{Service: "web", OnlyPassing: true}})
-		b.define(prepared.Query{Name: "db", Service: prepared.Service{Service: "db"}})
-		b.define(prepared.Query{Name: "sick", Service: prepared.Service{Service: "db", IgnoreCheckIDs: []string{"c"}}})
-		b.define(prepared.Query{Name: "at.", Template: prepared.Template{Type: prepared.PrefixMatch, Regexp: `^at\.(\w+)\.(\w+)$`},
-			Service: prepared.Service{Service: "${match(1)}", Tags: []string{"${match(2)}"}}})
+		b.define(preparedquery.Query{Name: "q", Service: preparedquery.Service{Service: "web"}, DNS: preparedquery.DNS{TTL: "17s"}})
+		b.define(preparedquery.Query{Name: "healthy", Service: preparedquery.Service{Service: "web", OnlyPassing: true}})
+		b.define(preparedquery.Query{Name: "db", Service: preparedquery.Service{Service: "db"}})
+		b.define(preparedquery.Query{Name: "sick", Service: preparedquery.Service{Service: "db", IgnoreCheckIDs: []string{"c"}}})
+		b.define(preparedquery.Query{Name: "at.", Template: preparedquery.Template{Type: preparedquery.PrefixMatch, Regexp: `^at\.(\w+)\.(\w+)$`},
+			Service: preparedquery.Service{Service: "${match(1)}", Tags: []string{"${match(2)}"}}})
 
 		both := []string{"NOERROR aa", "A q.query.consul. 17 IN A 10.0.0.1", "A q.query.consul. 17 IN A 10.0.0.2"}
 		b.expect("q.query.consul", "A", both...)
@@ -169,8 +169,8 @@ func TestNearTheAsker(t *testing.T) {
 		if _, err := b.Log.Apply(b.Context(), &coordinate.BatchUpdate{Entries: places}); err != nil {
 			b.Fatal(err)
 		}
-		for name, near := range map[string]string{"named": "n9", "agent": prepared.NearAgent, "ip": prepared.NearIP} {
-			b.define(prepared.Query{Name: name, Service: prepared.Service{Service: "web", Near: near}})
+		for name, near := range map[string]string{"named": "n9", "agent": preparedquery.NearAgent, "ip": preparedquery.NearIP} {
+			b.define(preparedquery.Query{Name: name, Service: preparedquery.Service{Service: "web", Near: near}})
 		}
 		order := func(name, subnet string, from net.Addr) string {
 			b.Helper()
@@ -225,7 +225,7 @@ func TestLongAnswersToPreparedQueries(t *testing.T) {
 		for i := range 100 {
 			b.register("many", fmt.Sprintf("n%03d", i), fmt.Sprintf("10.1.0.%d", i), catalog.Passing)
 		}
-		b.define(prepared.Query{Name: "many", Service: prepared.Service{Service: "many"}})
+		b.define(preparedquery.Query{Name: "many", Service: preparedquery.Service{Service: "many"}})
 		for _, qtype := range []string{"A", "SRV"} {
 			m := question("many.query.consul", qtype)
 			got := ask(b.T, b.dns, m, false)
@@ -242,9 +242,9 @@ func TestLongAnswersToPreparedQueries(t *testing.T) {
 // What another datacenter has answered is not kept: nobody tells when it changes there.
 func TestFailoverOverDNS(t *testing.T) {
 	open(t, Defaults(), func(b *bureau) {
-		over := prepared.Failover{Datacenters: []string{"dc2"}}
-		b.define(prepared.Query{Name: "abroad", Service: prepared.Service{Service: "abroad", Failover: over}, DNS: prepared.DNS{TTL: "5s"}})
-		b.define(prepared.Query{Name: "nowhere", Service: prepared.Service{Service: "nowhere", Failover: over}})
+		over := preparedquery.Failover{Datacenters: []string{"dc2"}}
+		b.define(preparedquery.Query{Name: "abroad", Service: preparedquery.Service{Service: "abroad", Failover: over}, DNS: preparedquery.DNS{TTL: "5s"}})
+		b.define(preparedquery.Query{Name: "nowhere", Service: preparedquery.Service{Service: "nowhere", Failover: over}})
 		b.expect("abroad.query.consul", "A", "NOERROR aa", "A abroad.query.consul. 5 IN A 10.8.8.8")
 		b.expect("abroad.query.consul", "SRV", "NOERROR aa", "A abroad.query.consul. 5 IN SRV 1 1 88 far.node.dc2.consul.", "X far.node.dc2.consul. 5 IN A 10.8.8.8")
 		b.expect("nowhere.query.consul", "A", missing...)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"lictor/acl"
+	"lictor/internal/acl"
 )
 
 // A unit is what is left out together when an answer is too long: an instance's records and what explains them.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"lictor/rpc"
+	"lictor/internal/rpc"
 )
 
 // reverseTimeout limits the catalog lookup of a reverse query that recursors could answer. Resolvers give up after 5 s.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/miekg/dns"
 
-	"lictor/acl"
-	"lictor/telemetry"
+	"lictor/internal/acl"
+	"lictor/internal/telemetry"
 )
 
 // Config configures a Server. Lookup is required.

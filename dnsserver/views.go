@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"lictor/catalog"
-	prepared "lictor/query"
-	"lictor/rpc"
-	"lictor/state"
-	"lictor/view"
+	"lictor/catalog/preparedquery"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
 )
 
 // FromViews is a Lookup in the catalog for the agent on a node. The servers are called only for prepared queries that find
@@ -106,22 +106,22 @@ func ownersOf(h *catalog.Holders) Owner {
 }
 
 func (v *views) Query(ctx context.Context, from *Place, q QueryQuestion) (Found[*QueryAnswer], error) {
-	opts, args := from.options(), prepared.Execute{Name: q.Name, Agent: v.node, IP: q.IP}
-	a, err := view.Read(ctx, v.all, prepared.ExecuteQuery, opts, args)
+	opts, args := from.options(), preparedquery.Execute{Name: q.Name, Agent: v.node, IP: q.IP}
+	a, err := view.Read(ctx, v.all, preparedquery.ExecuteQuery, opts, args)
 	if err != nil {
 		return Found[*QueryAnswer]{}, err
 	}
 	if r := a.Value(); r == nil || len(r.Nodes) > 0 || !r.FailsOver {
 		return found(a, nil, queryAnswerOf)
 	}
-	r, err := prepared.ElsewhereMethod.Call(ctx, v.servers, opts.Header, &prepared.Elsewhere{Execute: args, Token: from.Token})
+	r, err := preparedquery.ElsewhereMethod.Call(ctx, v.servers, opts.Header, &preparedquery.Elsewhere{Execute: args, Token: from.Token})
 	if err != nil {
 		return Found[*QueryAnswer]{}, err
 	}
 	return Found[*QueryAnswer]{Value: queryAnswerOf(r)}, nil // nobody tells how long that holds
 }
 
-func queryAnswerOf(r *prepared.Response) *QueryAnswer {
+func queryAnswerOf(r *preparedquery.Response) *QueryAnswer {
 	if r == nil {
 		return nil
 	}

@@ -6,10 +6,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"lictor/acl"
 	"lictor/catalog"
-	"lictor/state"
-	"lictor/view"
+	"lictor/internal/acl"
+	"lictor/internal/state"
+	"lictor/internal/view"
 )
 
 // TestCatalog asks a real catalog through its views.

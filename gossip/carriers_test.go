@@ -16,7 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"lictor/internal/fakenet"
+	"lictor/internal/test/fakenet"
 )
 
 // porters are carriers between hosts of a fake network. Those who accept note what comes.

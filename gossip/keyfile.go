@@ -16,8 +16,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"lictor/durable"
-	"lictor/textfile"
+	"lictor/internal/sys/atomicfile"
+	"lictor/internal/textfile"
 )
 
 // ParseKey decodes the base64 form of a gossip key and checks that it has 16, 24 or 32 bytes.
@@ -188,7 +188,7 @@ func writeKeyring(path string, ring [][]byte) error {
 	if err != nil {
 		return fmt.Errorf("encode gossip keyring: %w", err)
 	}
-	if err := durable.Replace(path, data, 0o600); err != nil {
+	if err := atomicfile.Replace(path, data, 0o600); err != nil {
 		return fmt.Errorf("write gossip keyring: %w", err)
 	}
 	return nil

@@ -16,7 +16,7 @@ import (
 
 	"github.com/hashicorp/serf/serf"
 
-	"lictor/durable"
+	"lictor/internal/sys/atomicfile"
 )
 
 // A roster keeps on the disk whom the next start is to seek: the members that have not left, and those of before that this agent
@@ -120,7 +120,7 @@ func (r *roster) write(members []serf.Member) error {
 	if r.left || text == r.text {
 		return nil
 	}
-	if err := durable.Replace(r.path, []byte(text), 0o600); err != nil {
+	if err := atomicfile.Replace(r.path, []byte(text), 0o600); err != nil {
 		return err
 	}
 	r.text = text

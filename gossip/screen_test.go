@@ -19,7 +19,7 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/memberlist"
 
-	"lictor/internal/fakenet"
+	"lictor/internal/test/fakenet"
 )
 
 // message encodes a message as memberlist and serf do.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/acl"
-	"lictor/rpc"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
 )
 
 //msgp:ignore Service

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"lictor/acl"
+	"lictor/internal/acl"
 )
 
 // pair starts the LAN pool and the WAN pool of one server.

@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"lictor/internal/fakenet"
+	"lictor/internal/test/fakenet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -5,13 +5,13 @@ import (
 	"testing"
 	"time"
 
-	"lictor/acl"
-	"lictor/event"
+	"lictor/gossip/userevent"
+	"lictor/internal/acl"
 )
 
 // inbox is the events that have come to a pool for a target that has the service web.
-func inbox(t *testing.T, p *Pool) *event.Inbox {
-	b := event.NewInbox(event.Target{Node: p.cfg.NodeName, Services: func(yield func(string, []string) bool) {
+func inbox(t *testing.T, p *Pool) *userevent.Inbox {
+	b := userevent.NewInbox(userevent.Target{Node: p.cfg.NodeName, Services: func(yield func(string, []string) bool) {
 		yield("web", []string{p.cfg.NodeName + "-tag"})
 	}})
 	go func() {
@@ -33,21 +33,21 @@ func TestUserEventsFindTheirTargetsOnce(t *testing.T) {
 				c.DataDir = dir
 			}
 		})
-		var boxes []*event.Inbox
+		var boxes []*userevent.Inbox
 		for _, p := range s.pools {
 			boxes = append(boxes, inbox(t, p))
 		}
-		fire := func(e event.Event) {
+		fire := func(e userevent.Event) {
 			t.Helper()
-			service := &event.Service{Broadcast: s.pools[1].UserEvent}
+			service := &userevent.Service{Broadcast: s.pools[1].UserEvent}
 			if _, err := service.Fire(context.Background(), acl.AllowAll(), &e); err != nil {
 				t.Fatal(err)
 			}
 		}
-		fire(event.Event{Name: "all"})
-		fire(event.Event{Name: "some", NodeFilter: "node[03]"})
-		fire(event.Event{Name: "tagged", ServiceFilter: "^web$", TagFilter: "node2-"})
-		fire(event.Event{Name: "none", ServiceFilter: "db"})
+		fire(userevent.Event{Name: "all"})
+		fire(userevent.Event{Name: "some", NodeFilter: "node[03]"})
+		fire(userevent.Event{Name: "tagged", ServiceFilter: "^web$", TagFilter: "node2-"})
+		fire(userevent.Event{Name: "none", ServiceFilter: "db"})
 		time.Sleep(10 * time.Second)
 		for i, want := range []string{"all some", "all", "all tagged", "all some"} {
 			if got := received(boxes[i]); got != want {
@@ -57,7 +57,7 @@ func TestUserEventsFindTheirTargetsOnce(t *testing.T) {
 		// What it has received before it ended it does not receive again; what was fired meanwhile it does.
 		s.net.Kill(simHost(3))
 		s.pools[3].Stop()
-		fire(event.Event{Name: "meanwhile"})
+		fire(userevent.Event{Name: "meanwhile"})
 		again := inbox(t, s.start(3, func(c *Config) { c.DataDir = dir }))
 		time.Sleep(2 * time.Minute)
 		if got := received(again); got != "meanwhile" {
@@ -66,7 +66,7 @@ func TestUserEventsFindTheirTargetsOnce(t *testing.T) {
 	})
 }
 
-func received(b *event.Inbox) string {
+func received(b *userevent.Inbox) string {
 	text := ""
 	events, _ := b.Events()
 	for _, name := range []string{"all", "some", "tagged", "none", "meanwhile"} {

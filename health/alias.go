@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"lictor/catalog"
-	"lictor/pace"
+	"lictor/internal/ratelimit"
 )
 
 // What alias checks say, and how long they wait before they ask again after an error.
@@ -60,7 +60,7 @@ func (s *Scheduler) follow(e *entry) {
 		state, err := s.conf.Alias.Aliased(e.ctx, q)
 		if err != nil {
 			s.reportAlias(e, failed(err))
-			_ = pace.Rest(e.ctx, retry) // its end is seen above
+			_ = ratelimit.Rest(e.ctx, retry) // its end is seen above
 			retry = min(2*retry, aliasRetryMax)
 			continue
 		}

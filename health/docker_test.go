@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"lictor/catalog"
-	"lictor/process"
+	"lictor/internal/sys/subprocess"
 )
 
 func frame(stream byte, payload string) []byte {
@@ -117,7 +117,7 @@ func FuzzDemultiplex(f *testing.F) {
 	f.Add(append(frame(1, "out"), frame(2, "err")...))
 	f.Add([]byte{1, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 'x'})
 	f.Fuzz(func(t *testing.T, in []byte) {
-		out := process.NewTail(100)
+		out := subprocess.NewTail(100)
 		err := demultiplex(out, bytes.NewReader(in))
 		if out.Total() > int64(len(in)) {
 			t.Errorf("%d bytes came out of %d", out.Total(), len(in))

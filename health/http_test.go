@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"lictor/catalog"
-	"lictor/internal/testport"
+	"lictor/internal/test/testport"
 )
 
 // check makes a prober of a definition and probes once.

@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"lictor/catalog"
-	"lictor/internal/testport"
+	"lictor/internal/test/testport"
 )
 
 func off() *bool { return new(bool) }

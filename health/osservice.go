@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"lictor/catalog"
-	"lictor/process"
+	"lictor/internal/sys/subprocess"
 )
 
 // An osServiceProber asks systemd about a unit: active is passing, all else is critical.
@@ -29,8 +29,8 @@ func (p *osServiceProber) probe(ctx context.Context) result {
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
-	out := process.NewTail(DefaultOutputMaxSize)
-	code, err := process.Run(ctx, process.Command{Args: []string{p.systemctl, "is-active", "--", p.service}, Output: out})
+	out := subprocess.NewTail(DefaultOutputMaxSize)
+	code, err := subprocess.Run(ctx, subprocess.Command{Args: []string{p.systemctl, "is-active", "--", p.service}, Output: out})
 	switch {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return timedOut(p.timeout, out)
@@ -45,7 +45,7 @@ func (p *osServiceProber) probe(ctx context.Context) result {
 }
 
 // state is what systemctl printed.
-func state(out *process.Tail, otherwise string) string {
+func state(out *subprocess.Tail, otherwise string) string {
 	if text := strings.TrimSpace(out.Text()); text != "" {
 		return text
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"lictor/catalog"
-	"lictor/process"
+	"lictor/internal/sys/subprocess"
 )
 
 // A scriptProber runs a command: exit code 0 is passing, 1 is a warning, all else is critical.
@@ -24,8 +24,8 @@ func newScript(env environment, d *catalog.CheckDefinition) (prober, error) {
 func (p *scriptProber) probe(ctx context.Context) result {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
-	out := process.NewTail(p.limit)
-	code, err := process.Run(ctx, process.Command{Args: p.args, Output: out})
+	out := subprocess.NewTail(p.limit)
+	code, err := subprocess.Run(ctx, subprocess.Command{Args: p.args, Output: out})
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return timedOut(p.timeout, out)
 	}
@@ -36,7 +36,7 @@ func (p *scriptProber) probe(ctx context.Context) result {
 }
 
 // timedOut is the result of a command that took too long.
-func timedOut(after time.Duration, out *process.Tail) result {
+func timedOut(after time.Duration, out *subprocess.Tail) result {
 	text := fmt.Sprintf("Timed out (%s) running check", after)
 	if out.Total() > 0 {
 		text += "\n\n" + out.Text()
@@ -45,7 +45,7 @@ func timedOut(after time.Duration, out *process.Tail) result {
 }
 
 // exited is the result of a command that ended by itself.
-func exited(code int, out *process.Tail) result {
+func exited(code int, out *subprocess.Tail) result {
 	switch code {
 	case 0:
 		return passing(out.Text())

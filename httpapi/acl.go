@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"strings"
 
-	"lictor/acl"
-	"lictor/rpc"
-	"lictor/state"
-	"lictor/view"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
 )
 
 // guarded is a handler that is there where there are ACLs.

@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"time"
 
-	"lictor/acl"
-	"lictor/rpc"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
 )
 
 // decodeMethod reads an auth method as clients send it.

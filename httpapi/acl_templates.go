@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"lictor/acl"
-	"lictor/rpc"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
 )
 
 // mayReadACLs refuses who may not read ACLs, on this agent.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"lictor/acl"
-	"lictor/rpc"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
 )
 
 // A span is a duration that is read from a text or from a number of nanoseconds.

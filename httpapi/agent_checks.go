@@ -5,9 +5,9 @@ import (
 	"net/http"
 	"strings"
 
-	"lictor/acl"
 	"lictor/catalog"
-	"lictor/rpc"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
 )
 
 // Checks are the checks that are registered on this agent. Rows are shared and are not changed.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/acl"
 	"lictor/catalog"
+	"lictor/internal/acl"
 )
 
 // A serviceHealth is what /v1/agent/health/service shows of one service.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"lictor/acl"
+	"lictor/internal/acl"
 )
 
 // Maintenance takes this node out of service or back; the reason "" stands for a default text.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/acl"
 	"lictor/catalog"
+	"lictor/internal/acl"
 )
 
 // A Member is an agent in a gossip pool, as clients see it.

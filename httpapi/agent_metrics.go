@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"strings"
 
-	"lictor/acl"
-	"lictor/telemetry"
+	"lictor/internal/acl"
+	"lictor/internal/telemetry"
 )
 
 // agentMetrics answers GET /v1/agent/metrics, in Consul's JSON form or, with ?format=prometheus or to Prometheus, in that one's.

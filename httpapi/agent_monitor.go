@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/acl"
+	"lictor/internal/acl"
 )
 
 // Monitor delivers log messages as they are written, one a line, until cancel is called.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"lictor/acl"
+	"lictor/internal/acl"
 )
 
 // Process is the running agent as a whole.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"lictor/acl"
 	"lictor/catalog"
-	"lictor/rpc"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
 )
 
 // Services are the services that are registered on this agent. Rows are shared and are not changed.

@@ -17,9 +17,9 @@ import (
 	"github.com/hashicorp/consul/api"
 	"github.com/mitchellh/hashstructure"
 
-	"lictor/acl"
 	"lictor/catalog"
-	"lictor/telemetry"
+	"lictor/internal/acl"
+	"lictor/internal/telemetry"
 )
 
 // A register is Services and Checks in memory. It notes what it is told.

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"sync"
 
-	"lictor/rpc"
-	"lictor/state"
-	"lictor/view"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
 )
 
 type query[A comparable, R any] = rpc.Query[A, R]

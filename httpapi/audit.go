@@ -12,8 +12,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"lictor/acl"
-	"lictor/rpc"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
 )
 
 // An Operation is a request as an audit log tells it: nothing of it is secret.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/state"
 	"lictor/raftstore"
-	"lictor/state"
 )
 
 // autopilotConfiguration answers GET /v1/operator/autopilot/configuration.

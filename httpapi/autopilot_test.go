@@ -11,13 +11,13 @@ import (
 
 	"github.com/hashicorp/consul/api"
 
-	"lictor/acl"
 	"lictor/catalog"
-	"lictor/coordinate"
+	"lictor/catalog/coordinate"
 	"lictor/gossip"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
 	"lictor/raftstore"
-	"lictor/rpc"
-	"lictor/state"
 )
 
 // An operator answers the methods of operators from what it holds, and remembers what it was asked.

@@ -12,12 +12,12 @@ import (
 
 	"github.com/hashicorp/consul/api"
 
-	"lictor/acl"
 	"lictor/catalog"
+	"lictor/catalog/preparedquery"
+	"lictor/internal/acl"
+	"lictor/internal/txn"
 	"lictor/kv"
-	prepared "lictor/query"
 	"lictor/raftstore"
-	"lictor/txn"
 )
 
 func TestMalformedGuardAbortsTransaction(t *testing.T) {
@@ -108,7 +108,7 @@ func TestEveryClientFieldIsAccepted(t *testing.T) {
 	for name, err := range map[string]error{
 		"register":   s.decodeRequest(request(new(api.CatalogRegistration)), new(catalog.Register), nil),
 		"deregister": s.decodeRequest(request(new(api.CatalogDeregistration)), new(catalog.Deregister), nil),
-		"query":      decode(request(new(api.PreparedQueryDefinition)), new(prepared.Query), nil),
+		"query":      decode(request(new(api.PreparedQueryDefinition)), new(preparedquery.Query), nil),
 		"autopilot":  readAutopilot(request(new(api.AutopilotConfiguration)), new(raftstore.AutopilotConfig)),
 		"txn":        s.unmarshalIgnoring([]byte(full(new(api.TxnOps))), new(txn.Ops), ignoredInTxn),
 		"service":    serviceErr,

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"lictor/catalog"
-	"lictor/coordinate"
-	"lictor/rpc"
-	"lictor/state"
-	"lictor/view"
+	"lictor/catalog/coordinate"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
 )
 
 // catalogNames are Consul's names for the types of package catalog, for messages.

@@ -15,12 +15,12 @@ import (
 
 	"github.com/hashicorp/consul/api"
 
-	"lictor/acl"
 	"lictor/catalog"
-	"lictor/coordinate"
-	"lictor/rpc"
-	"lictor/state"
-	"lictor/view"
+	"lictor/catalog/coordinate"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
 )
 
 // A catalogServer answers from a log without Raft. Its methods go to the services in this process.

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"lictor/configentry"
-	"lictor/view"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/view"
 )
 
 // configPut answers PUT /v1/config, with ?cas.

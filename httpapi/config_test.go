@@ -8,13 +8,13 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/acl"
-	"lictor/ca"
 	"lictor/catalog"
-	"lictor/configentry"
-	"lictor/rpc"
-	"lictor/state"
-	"lictor/view"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
 )
 
 // A path with a slash at its end asks for the entry without a name, of which there is none; bodies that are no objects

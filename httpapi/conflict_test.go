@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/txn"
+	"lictor/internal/txn"
 )
 
 // A refusal of a transaction that is large enough to be compressed says so in its headers.

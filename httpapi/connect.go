@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"strings"
 
-	"lictor/ca"
-	"lictor/configentry"
-	"lictor/rpc"
-	"lictor/view"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/rpc"
+	"lictor/internal/view"
 )
 
 // Leaves are the certificates of services whose keys this agent has made.

@@ -5,10 +5,10 @@ import (
 	"net/http"
 	"strings"
 
-	"lictor/coordinate"
-	"lictor/rpc"
-	"lictor/state"
-	"lictor/view"
+	"lictor/catalog/coordinate"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
 )
 
 // coordinateUpdate answers PUT /v1/coordinate/update.

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"lictor/catalog"
-	"lictor/telemetry"
+	"lictor/internal/telemetry"
 )
 
 // apiCounts count the requests to one family of routes of the catalog, on the agent that is asked. Nil counts nothing.

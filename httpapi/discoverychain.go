@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	"lictor/configentry"
+	"lictor/internal/mesh/configentry"
 )
 
 // discoveryChain answers GET and POST /v1/discovery-chain/SERVICE, with ?compile-dc. What is to be different from the

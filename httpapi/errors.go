@@ -4,7 +4,7 @@ import (
 	"errors"
 	"net/http"
 
-	"lictor/rpc"
+	"lictor/internal/rpc"
 )
 
 // A statusError is an error that belongs to HTTP alone.

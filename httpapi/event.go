@@ -8,14 +8,14 @@ import (
 	"strings"
 	"time"
 
-	"lictor/acl"
-	"lictor/event"
+	"lictor/gossip/userevent"
+	"lictor/internal/acl"
 )
 
 // Events are the users' events that this agent has received.
 type Events interface {
 	// Events lists the newest, oldest first, and gives a channel that is closed when another one comes.
-	Events() ([]*event.Event, <-chan struct{})
+	Events() ([]*userevent.Event, <-chan struct{})
 }
 
 // payloadKept is more than the payload of an event may have, which gossip refuses then. What follows is counted and not kept.
@@ -23,7 +23,7 @@ const payloadKept = 4 << 10
 
 // eventFire answers PUT /v1/event/fire/NAME, with ?node, ?service and ?tag.
 func (s *Server) eventFire(_ http.ResponseWriter, r *http.Request) (any, error) {
-	e := event.Event{Name: strings.TrimPrefix(r.URL.Path, "/v1/event/fire/")}
+	e := userevent.Event{Name: strings.TrimPrefix(r.URL.Path, "/v1/event/fire/")}
 	if e.Name == "" {
 		return nil, badRequest("Missing name")
 	}
@@ -43,7 +43,7 @@ func (s *Server) eventFire(_ http.ResponseWriter, r *http.Request) (any, error) 
 	if len(body) > 0 {
 		e.Payload = body
 	}
-	return call(s, r, event.FireMethod, &e)
+	return call(s, r, userevent.FireMethod, &e)
 }
 
 // eventList answers GET /v1/event/list, with ?name. It blocks until the newest event is another than that of ?index.
@@ -61,10 +61,10 @@ func (s *Server) eventList(w http.ResponseWriter, r *http.Request) (any, error) 
 		}
 		all, changed := s.Events.Events()
 		filtered := false
-		found := slices.DeleteFunc(slices.Clone(all), func(e *event.Event) bool {
-			hidden := (name == "" || e.Name == name) && e.Name != event.Exec && !az.Allow(acl.Event, e.Name, acl.Read)
+		found := slices.DeleteFunc(slices.Clone(all), func(e *userevent.Event) bool {
+			hidden := (name == "" || e.Name == name) && e.Name != userevent.Exec && !az.Allow(acl.Event, e.Name, acl.Read)
 			filtered = filtered || hidden
-			return e.Name == event.Exec || name != "" && e.Name != name || hidden
+			return e.Name == userevent.Exec || name != "" && e.Name != name || hidden
 		})
 		index := uint64(1)
 		if n := len(found); n > 0 {
@@ -80,7 +80,7 @@ func (s *Server) eventList(w http.ResponseWriter, r *http.Request) (any, error) 
 			if filtered {
 				markFiltered(w, r)
 			}
-			return append([]*event.Event{}, found...), nil
+			return append([]*userevent.Event{}, found...), nil
 		}
 	}
 }

@@ -11,15 +11,15 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/acl"
-	"lictor/event"
-	"lictor/rpc"
+	"lictor/gossip/userevent"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
 )
 
 // An eventServer delivers what is fired to its own inbox.
 type eventServer struct {
 	registry rpc.Registry[acl.Authorizer]
-	inbox    *event.Inbox
+	inbox    *userevent.Inbox
 	fired    uint64
 }
 
@@ -36,8 +36,8 @@ func (onlyDeploy) Allow(r acl.Resource, name string, access acl.Access) bool {
 }
 
 func serveEvents() *Server {
-	s := &eventServer{inbox: event.NewInbox(event.Target{Node: "node1", Services: func(func(string, []string) bool) {}})}
-	rpc.Handle(&s.registry, event.FireMethod, (&event.Service{Broadcast: func(name string, payload []byte) error {
+	s := &eventServer{inbox: userevent.NewInbox(userevent.Target{Node: "node1", Services: func(func(string, []string) bool) {}})}
+	rpc.Handle(&s.registry, userevent.FireMethod, (&userevent.Service{Broadcast: func(name string, payload []byte) error {
 		s.fired++
 		_, err := s.inbox.Receive(name, payload, s.fired)
 		return err
@@ -53,7 +53,7 @@ func serveEvents() *Server {
 
 func listed(t *testing.T, w *httptest.ResponseRecorder) (names []string, index string) {
 	t.Helper()
-	var events []event.Event
+	var events []userevent.Event
 	if err := json.Unmarshal(w.Body.Bytes(), &events); err != nil || w.Code != http.StatusOK {
 		t.Fatal(w.Code, w.Body, err)
 	}
@@ -75,7 +75,7 @@ func TestGiantEvents(t *testing.T) {
 			t.Errorf("%d bytes: %d, and %d bytes of memory", length, w.Code, took)
 		}
 	}
-	var events []event.Event
+	var events []userevent.Event
 	if err := json.Unmarshal(ask(s, "GET", "/v1/event/list", "").Body.Bytes(), &events); err != nil || len(events) != 1 || len(events[0].Payload) <= 512 {
 		t.Errorf("what was cut would pass for a short one: %v", err)
 	}
@@ -87,7 +87,7 @@ func TestEventsAreFiredAndListed(t *testing.T) {
 		t.Error(w.Body, w.Header())
 	}
 	w := ask(s, "PUT", "/v1/event/fire/deploy", "payload")
-	var fired event.Event
+	var fired userevent.Event
 	if err := json.Unmarshal(w.Body.Bytes(), &fired); err != nil || string(fired.Payload) != "payload" || fired.Version != 1 || fired.LTime != 0 {
 		t.Fatal(w.Body, err)
 	}

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/acl"
 	"lictor/catalog"
-	"lictor/session"
+	"lictor/internal/acl"
+	"lictor/internal/session"
 )
 
 func fuzzRequest(method, target, body string) *http.Request {

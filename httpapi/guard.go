@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/pace"
-	"lictor/rpc"
-	"lictor/telemetry"
+	"lictor/internal/ratelimit"
+	"lictor/internal/rpc"
+	"lictor/internal/telemetry"
 )
 
 // What a request is told that the configuration does not let in: Consul's texts.
@@ -20,12 +20,12 @@ const (
 
 // Rules are what the configuration says of who may ask for what. Reload changes them.
 type Rules struct {
-	BlockEndpoints []string   // prefixes of paths that are refused
-	AllowWriteFrom []string   // networks, as CIDRs, that may change something; none means all
-	Rates          pace.Rates // of the requests that need the servers
-	Enforce        bool       // refuse what is beyond the rates; otherwise it is logged alone
-	Audit          Auditor    // notes each request; nil notes none
-	Profiles       bool       // serve /debug/pprof also where no ACLs guard it
+	BlockEndpoints []string        // prefixes of paths that are refused
+	AllowWriteFrom []string        // networks, as CIDRs, that may change something; none means all
+	Rates          ratelimit.Rates // of the requests that need the servers
+	Enforce        bool            // refuse what is beyond the rates; otherwise it is logged alone
+	Audit          Auditor         // notes each request; nil notes none
+	Profiles       bool            // serve /debug/pprof also where no ACLs guard it
 }
 
 // A guard refuses requests for what the rules say.
@@ -33,7 +33,7 @@ type guard struct {
 	blocked []string       // prefixes of paths
 	writers []netip.Prefix // that may change something; none means all
 	enforce bool
-	pacing  *pace.Pace
+	pacing  *ratelimit.Pace
 	audit   Auditor
 
 	profiles bool
@@ -41,7 +41,7 @@ type guard struct {
 
 // newGuard takes networks that have been checked by who read the configuration; others let nobody in.
 func newGuard(rules Rules) *guard {
-	g := &guard{blocked: rules.BlockEndpoints, enforce: rules.Enforce, pacing: pace.New(rules.Rates), audit: rules.Audit, profiles: rules.Profiles}
+	g := &guard{blocked: rules.BlockEndpoints, enforce: rules.Enforce, pacing: ratelimit.New(rules.Rates), audit: rules.Audit, profiles: rules.Profiles}
 	for _, w := range rules.AllowWriteFrom {
 		p, err := netip.ParsePrefix(w)
 		if err != nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"lictor/catalog"
-	"lictor/view"
+	"lictor/internal/view"
 )
 
 // healthNode answers GET /v1/health/node/NAME.

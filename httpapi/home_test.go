@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/telemetry"
+	"lictor/internal/telemetry"
 )
 
 func TestHome(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"lictor/catalog"
-	"lictor/coordinate"
-	"lictor/session"
-	"lictor/txn"
+	"lictor/catalog/coordinate"
+	"lictor/internal/session"
+	"lictor/internal/txn"
 )
 
 // ignoredFields lists, by type, the JSON fields that Consul clients send and Lictor does not use.

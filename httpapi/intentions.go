@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"lictor/catalog"
-	"lictor/configentry"
-	"lictor/rpc"
-	"lictor/state"
-	"lictor/view"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
 )
 
 // maxMatches bounds for how many services at once intentions are looked up.

@@ -8,9 +8,9 @@ import (
 	"net/url"
 	"strconv"
 
-	"lictor/coordinate"
+	"lictor/catalog/coordinate"
 	"lictor/gossip"
-	"lictor/rpc"
+	"lictor/internal/rpc"
 )
 
 // keyringList answers GET /v1/operator/keyring, with ?relay-factor and ?local-only.

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"lictor/internal/session"
 	"lictor/kv"
-	"lictor/session"
 )
 
 // kvGet answers GET /v1/kv/KEY, with ?recurse, ?keys and ?raw.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/rpc"
+	"lictor/internal/rpc"
 )
 
 // yes answers every call with true.

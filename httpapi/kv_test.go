@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"lictor/internal/rpc"
+	"lictor/internal/view"
 	"lictor/kv"
-	"lictor/rpc"
-	"lictor/view"
 )
 
 func TestKeyPaths(t *testing.T) {

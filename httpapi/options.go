@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"lictor/state"
-	"lictor/view"
+	"lictor/internal/state"
+	"lictor/internal/view"
 )
 
 // parameters are those of a request's query string, read once and kept with the request; nil if it has none. They must

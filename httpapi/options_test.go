@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/acl"
-	"lictor/coordinate"
-	"lictor/rpc"
+	"lictor/catalog/coordinate"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
 )
 
 func TestAcceptEncoding(t *testing.T) {

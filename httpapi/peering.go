@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"lictor/acl"
-	"lictor/configentry"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/configentry"
 )
 
 // peerings answers GET /v1/peerings.

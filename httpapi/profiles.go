@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"net/http/pprof"
 
-	"lictor/acl"
+	"lictor/internal/acl"
 )
 
 // profiles serves /debug/pprof/ to those who may read what operators may, and without ACLs only if the rules in force say so.

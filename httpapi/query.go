@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"lictor/catalog"
-	prepared "lictor/query"
-	"lictor/rpc"
-	"lictor/state"
-	"lictor/view"
+	"lictor/catalog/preparedquery"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
 )
 
 // queryNames are Consul's names for the types of package query, for messages.
@@ -27,11 +27,11 @@ var queryNames = map[string]string{
 
 // queryCreate answers POST /v1/query.
 func (s *Server) queryCreate(_ http.ResponseWriter, r *http.Request) (any, error) {
-	var set prepared.Set
+	var set preparedquery.Set
 	if err := decode(r, &set.Query, queryNames); err != nil {
 		return nil, err
 	}
-	id, err := call(s, r, prepared.CreateMethod, &set)
+	id, err := call(s, r, preparedquery.CreateMethod, &set)
 	if err != nil {
 		return nil, err
 	}
@@ -41,12 +41,12 @@ func (s *Server) queryCreate(_ http.ResponseWriter, r *http.Request) (any, error
 
 // queryUpdate answers PUT /v1/query/ID.
 func (s *Server) queryUpdate(w http.ResponseWriter, r *http.Request) (any, error) {
-	var set prepared.Set
+	var set preparedquery.Set
 	if err := decode(r, &set.Query, queryNames); err != nil {
 		return nil, err
 	}
 	set.Query.ID = strings.TrimPrefix(r.URL.Path, "/v1/query/")
-	_, err := call(s, r, prepared.UpdateMethod, &set)
+	_, err := call(s, r, preparedquery.UpdateMethod, &set)
 	if err == nil {
 		s.warnQuery(&set.Query)
 	}
@@ -54,18 +54,18 @@ func (s *Server) queryUpdate(w http.ResponseWriter, r *http.Request) (any, error
 }
 
 // warnQuery logs the parts of a stored prepared query that cannot return instances.
-func (s *Server) warnQuery(q *prepared.Query) {
+func (s *Server) warnQuery(q *preparedquery.Query) {
 	if q.Service.Peer != "" {
 		s.Log.Warn("prepared query finds no instances in its peer: cluster peering is not supported", "query", q.Name, "peer", q.Service.Peer)
 	}
-	if slices.ContainsFunc(q.Service.Failover.Targets, func(t prepared.Target) bool { return t.Peer != "" || t.Datacenter == "" }) {
+	if slices.ContainsFunc(q.Service.Failover.Targets, func(t preparedquery.Target) bool { return t.Peer != "" || t.Datacenter == "" }) {
 		s.Log.Warn("prepared query has an empty or peer failover target: only datacenters are tried", "query", q.Name)
 	}
 }
 
 // queryDelete answers DELETE /v1/query/ID.
 func (s *Server) queryDelete(w http.ResponseWriter, r *http.Request) (any, error) {
-	_, err := call(s, r, prepared.DeleteMethod, &prepared.Delete{ID: strings.TrimPrefix(r.URL.Path, "/v1/query/")})
+	_, err := call(s, r, preparedquery.DeleteMethod, &preparedquery.Delete{ID: strings.TrimPrefix(r.URL.Path, "/v1/query/")})
 	return nothing(w, err)
 }
 
@@ -79,7 +79,7 @@ func nothing(w http.ResponseWriter, err error) (any, error) {
 
 // queryList answers GET /v1/query.
 func (s *Server) queryList(w http.ResponseWriter, r *http.Request) (any, error) {
-	return answerCatalog(s, w, r, prepared.ListQuery, prepared.List{})
+	return answerCatalog(s, w, r, preparedquery.ListQuery, preparedquery.List{})
 }
 
 // queryRead answers GET /v1/query/ID, and what is below it.
@@ -91,7 +91,7 @@ func (s *Server) queryRead(w http.ResponseWriter, r *http.Request) (any, error) 
 	if name, ok := strings.CutSuffix(id, "/explain"); ok {
 		return s.queryExplain(w, r, name)
 	}
-	return answerCatalog(s, w, r, prepared.GetQuery, prepared.Get{ID: id})
+	return answerCatalog(s, w, r, preparedquery.GetQuery, preparedquery.Get{ID: id})
 }
 
 // A readMeta is how fresh an answer is, for those that say so in their body.
@@ -107,7 +107,7 @@ type readMeta struct {
 
 // A queryExplanation is what explain shows.
 type queryExplanation struct {
-	Query *prepared.Query
+	Query *preparedquery.Query
 	readMeta
 }
 
@@ -115,7 +115,7 @@ type queryExplanation struct {
 type queryResult struct {
 	Service    string
 	Nodes      []*catalog.Entry
-	DNS        prepared.DNS
+	DNS        preparedquery.DNS
 	Datacenter string
 	PeerName   string
 	Failovers  int
@@ -127,7 +127,7 @@ func (s *Server) queryExplain(w http.ResponseWriter, r *http.Request, name strin
 	if err != nil {
 		return nil, err
 	}
-	answer, err := readOnce(s, w, r, opts, prepared.ExplainQuery, prepared.Explain{Name: name})
+	answer, err := readOnce(s, w, r, opts, preparedquery.ExplainQuery, preparedquery.Explain{Name: name})
 	if err != nil {
 		return nil, err
 	}
@@ -146,26 +146,26 @@ func (s *Server) queryExecute(w http.ResponseWriter, r *http.Request, name strin
 			return nil, &statusError{http.StatusInternalServerError, "Bad limit: " + err.Error()}
 		}
 	}
-	args := prepared.Execute{Name: name, Near: params.Get("near"), Agent: s.Node}
+	args := preparedquery.Execute{Name: name, Near: params.Get("near"), Agent: s.Node}
 	if c := params.Get("connect"); c != "" {
 		if args.Connect, err = strconv.ParseBool(c); err != nil {
 			return nil, &statusError{http.StatusInternalServerError, "Bad connect: " + err.Error()}
 		}
 	}
 	s.cached.note(w, r, args)
-	answer, err := readOnce(s, w, r, opts, prepared.ExecuteQuery, args)
+	answer, err := readOnce(s, w, r, opts, preparedquery.ExecuteQuery, args)
 	if err == nil && answer.Value().ByIP {
 		args.IP = askerIP(r)
-		answer, err = readOnce(s, w, r, opts, prepared.ExecuteQuery, args)
+		answer, err = readOnce(s, w, r, opts, preparedquery.ExecuteQuery, args)
 	}
 	if err != nil {
 		return nil, err
 	}
 	found := answer.Value()
 	if found.FailsOver && len(found.Nodes) == 0 {
-		found, err = call(s, r, prepared.ElsewhereMethod, &prepared.Elsewhere{Execute: args, Token: token(r), Limit: limit})
+		found, err = call(s, r, preparedquery.ElsewhereMethod, &preparedquery.Elsewhere{Execute: args, Token: token(r), Limit: limit})
 		if err == nil && found == nil {
-			err = prepared.ErrNotFound
+			err = preparedquery.ErrNotFound
 		}
 		if err != nil {
 			return nil, err
@@ -190,7 +190,7 @@ func readOnce[A comparable, R any](s *Server, w http.ResponseWriter, r *http.Req
 	opts.MinIndex = 0
 	answer, err := view.Read(r.Context(), s.Views, q, opts, args)
 	if err == nil && answer.Value() == nil {
-		err = prepared.ErrNotFound
+		err = preparedquery.ErrNotFound
 	}
 	if err != nil {
 		writeMeta(w.Header(), 0, state.ReadMeta{})

@@ -10,13 +10,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"lictor/acl"
 	"lictor/catalog"
-	"lictor/configentry"
-	"lictor/coordinate"
-	"lictor/rpc"
-	"lictor/state"
-	"lictor/view"
+	"lictor/catalog/coordinate"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
 )
 
 // distant is the Source of an agent without the state. What it delivers has travelled.

@@ -3,7 +3,7 @@ package httpapi
 import (
 	"net/http"
 
-	"lictor/rpc"
+	"lictor/internal/rpc"
 )
 
 // A route is a path with what answers each method there. A path that ends in a slash takes all that is below it.

@@ -13,10 +13,10 @@ import (
 	"time"
 	"unicode"
 
-	"lictor/acl"
-	"lictor/rpc"
-	"lictor/telemetry"
-	"lictor/view"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/telemetry"
+	"lictor/internal/view"
 )
 
 // Config configures a Server. Caller, Views and Log are required.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"lictor/catalog"
-	"lictor/session"
-	"lictor/view"
+	"lictor/internal/session"
+	"lictor/internal/view"
 )
 
 // What a session is made with if the request does not say.

@@ -11,14 +11,14 @@ import (
 	"testing"
 	"time"
 
-	"lictor/acl"
 	"lictor/catalog"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/session"
+	"lictor/internal/state"
+	"lictor/internal/txn"
+	"lictor/internal/view"
 	"lictor/kv"
-	"lictor/rpc"
-	"lictor/session"
-	"lictor/state"
-	"lictor/txn"
-	"lictor/view"
 )
 
 // A lockServer answers what locks are made of from a log without Raft.

@@ -7,8 +7,8 @@ import (
 	"io"
 	"net/http"
 
-	"lictor/rpc"
-	"lictor/state"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
 )
 
 // Snapshots saves and restores the whole state.

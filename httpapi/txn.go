@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"strings"
 
-	"lictor/state"
-	"lictor/txn"
+	"lictor/internal/state"
+	"lictor/internal/txn"
 )
 
 // txnNames are Consul's names for the types of package txn, for messages.

@@ -1,6 +1,6 @@
 package kv
 
-import "lictor/state"
+import "lictor/internal/state"
 
 //go:generate go tool msgp -o commands_gen.go -tests=false -io=false
 

@@ -5,9 +5,9 @@ import (
 	"log/slog"
 	"time"
 
-	"lictor/expiry"
-	"lictor/rpc"
-	"lictor/state"
+	"lictor/internal/expiry"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
 )
 
 //msgp:ignore Expiry

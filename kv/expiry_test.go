@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"lictor/acl"
+	"lictor/internal/acl"
+	"lictor/internal/state"
 	"lictor/kv"
-	"lictor/state"
 )
 
 // A keeper is a service on a log, on the server that leads.

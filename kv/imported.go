@@ -3,8 +3,8 @@ package kv
 import (
 	"fmt"
 
-	"lictor/consulsnap"
-	"lictor/state"
+	"lictor/internal/snapshot/consulsnap"
+	"lictor/internal/state"
 )
 
 // Import takes over a key with its value as Consul has saved it.

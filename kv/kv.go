@@ -5,7 +5,7 @@ package kv
 import (
 	"bytes"
 
-	"lictor/state"
+	"lictor/internal/state"
 )
 
 //go:generate go tool msgp -o kv_gen.go -tests=false -io=false

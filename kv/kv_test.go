@@ -11,9 +11,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"lictor/acl"
+	"lictor/internal/acl"
+	"lictor/internal/state"
 	"lictor/kv"
-	"lictor/state"
 )
 
 func newLog(t testing.TB) *state.Local {

@@ -1,6 +1,6 @@
 package kv
 
-import "lictor/state"
+import "lictor/internal/state"
 
 // Acquire writes e, whose Session is the one that wants the lock on its key. It tells whether that session holds the
 // lock now; if another one does, nothing has changed. LockIndex counts how often the lock changed hands: the holder may

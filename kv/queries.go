@@ -4,9 +4,9 @@ import (
 	"encoding/json"
 	"strings"
 
-	"lictor/acl"
-	"lictor/rpc"
-	"lictor/state"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
 )
 
 //go:generate go tool msgp -o queries_gen.go -tests=false -io=false

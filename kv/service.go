@@ -3,9 +3,9 @@ package kv
 import (
 	"context"
 
-	"lictor/acl"
-	"lictor/rpc"
-	"lictor/state"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
 )
 
 // The methods. Both answer whether they changed what they were asked to.

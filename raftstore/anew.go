@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 	boltdb "github.com/hashicorp/raft-boltdb/v2"
 
-	"lictor/durable"
+	"lictor/internal/sys/atomicfile"
 )
 
 // A server that has something else than what the others have, and cannot give up a part of it (see compare and strays), begins anew: it ends, and drops its
@@ -127,7 +127,7 @@ func removeSnapshots(dir string, which func(name string) bool) error {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, s.Name())))
 		}
 	}
-	return errors.Join(err, durable.SyncDir(dir))
+	return errors.Join(err, atomicfile.SyncDir(dir))
 }
 
 // unfinished tells whether the directory of a snapshot is of one that was not written to its end.

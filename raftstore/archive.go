@@ -16,7 +16,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"lictor/state"
+	"lictor/internal/state"
 )
 
 // An archive is what operators save and restore, laid out as Consul's: a gzip'd tar of

@@ -14,8 +14,8 @@ import (
 	boltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
-	"lictor/atrest"
-	"lictor/durable"
+	"lictor/internal/atrest"
+	"lictor/internal/sys/atomicfile"
 )
 
 // Encryption at rest lies right above the backends: what they store is sealed, and all above sees plaintext. So a conversion
@@ -405,5 +405,5 @@ func compact(path string) error {
 	if err := os.Rename(next, path); err != nil {
 		return err
 	}
-	return durable.SyncDir(filepath.Dir(path))
+	return atomicfile.SyncDir(filepath.Dir(path))
 }

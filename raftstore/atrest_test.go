@@ -17,9 +17,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"lictor/acl"
-	"lictor/atrest"
-	"lictor/state"
+	"lictor/internal/acl"
+	"lictor/internal/atrest"
+	"lictor/internal/state"
 )
 
 // secret makes a line of a file of keys.

@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"lictor/acl"
 	"lictor/catalog"
-	"lictor/rpc"
-	"lictor/state"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
 )
 
 //go:generate go tool msgp -o autopilot_gen.go -tests=false -io=false

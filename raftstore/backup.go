@@ -8,11 +8,11 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"lictor/acl"
-	"lictor/backup"
-	"lictor/consulsnap"
-	"lictor/heap"
-	"lictor/state"
+	"lictor/internal/acl"
+	"lictor/internal/snapshot/backup"
+	"lictor/internal/snapshot/consulsnap"
+	"lictor/internal/state"
+	"lictor/internal/sys/gctune"
 )
 
 // Save streams an archive of the whole state and returns the index it is of. Unless stale is allowed only the leader
@@ -106,7 +106,7 @@ func (s *Service) prepare(a *archived) (*Imported, error) {
 	var imported *Imported
 	now := s.Node.DB().Read().Unwatched()
 	if consulsnap.Begins(head[:n]) {
-		done := heap.Spare()
+		done := gctune.Spare()
 		imported, err = a.translate(s.Node.Dir, now)
 		done()
 	} else {

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/acl"
+	"lictor/internal/acl"
+	"lictor/internal/state"
 	"lictor/kv"
-	"lictor/state"
 )
 
 // counter counts what is written to it.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"lictor/state"
+	"lictor/internal/state"
 )
 
 // BenchmarkClusterApply writes to three servers on one machine.

@@ -16,9 +16,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"lictor/acl"
+	"lictor/internal/acl"
+	"lictor/internal/state"
 	"lictor/kv"
-	"lictor/state"
 )
 
 // A cluster is several servers on a network, in fake time.

@@ -4,18 +4,18 @@ import (
 	"fmt"
 	"reflect"
 
-	"lictor/acl"
-	"lictor/backup"
-	"lictor/ca"
 	"lictor/catalog"
-	"lictor/configentry"
-	"lictor/coordinate"
+	"lictor/catalog/coordinate"
+	"lictor/catalog/preparedquery"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/session"
+	"lictor/internal/snapshot/backup"
+	"lictor/internal/state"
+	"lictor/internal/txn"
 	"lictor/kv"
-	"lictor/kvreplication"
-	"lictor/query"
-	"lictor/session"
-	"lictor/state"
-	"lictor/txn"
+	"lictor/kv/replication"
 )
 
 // A command is one kind of entry in the replicated log.
@@ -41,8 +41,8 @@ var commands = []command{
 	{12, "autopilot", func() state.Command { return new(SetAutopilot) }},
 	{13, "cluster", func() state.Command { return new(NameCluster) }},
 	{14, "begin", func() state.Command { return new(Begin) }},
-	{15, "prepared-query", func() state.Command { return new(query.Set) }},
-	{16, "prepared-query", func() state.Command { return new(query.Delete) }},
+	{15, "prepared-query", func() state.Command { return new(preparedquery.Set) }},
+	{16, "prepared-query", func() state.Command { return new(preparedquery.Delete) }},
 	{18, "config_entry.apply", func() state.Command { return new(configentry.Put) }},
 	{19, "config_entry.delete", func() state.Command { return new(configentry.Delete) }},
 	{60, "intention", func() state.Command { return new(configentry.ChangeIntention) }},
@@ -67,8 +67,8 @@ var commands = []command{
 	{45, "config_entry.copy", func() state.Command { return new(configentry.Copy) }},
 	{21, "kvs", func() state.Command { return new(kv.Expire) }},
 	{22, "backup", func() state.Command { return new(backup.Note) }},
-	{26, "kv-replication", func() state.Command { return new(kvreplication.Configure) }},
-	{27, "kvs", func() state.Command { return new(kvreplication.Batch) }},
+	{26, "kv-replication", func() state.Command { return new(replication.Configure) }},
+	{27, "kvs", func() state.Command { return new(replication.Batch) }},
 }
 
 // A codec turns commands into log entries and back: one byte of id, then the command in MessagePack.

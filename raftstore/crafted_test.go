@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/tinylib/msgp/msgp"
 
-	"lictor/acl"
+	"lictor/internal/acl"
 	"lictor/kv"
 )
 

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/session"
+	"lictor/internal/state"
+	"lictor/internal/txn"
 	"lictor/kv"
-	"lictor/session"
-	"lictor/state"
-	"lictor/txn"
 )
 
 // A transaction that is undone begins no lock delay.

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"lictor/internal/state"
 	"lictor/kv"
-	"lictor/state"
 )
 
 // A server whose disk hangs says so to whoever writes, answers readers, and goes on when the disk does.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"lictor/state"
+	"lictor/internal/state"
 )
 
 func setMultiplier(conf *Config, multiplier time.Duration) {

@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"lictor/acl"
 	"lictor/catalog"
-	"lictor/rpc"
-	"lictor/state"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
 )
 
 //msgp:ignore stability condition

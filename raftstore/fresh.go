@@ -10,9 +10,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"lictor/acl"
-	"lictor/rpc"
-	"lictor/state"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
 )
 
 // ReadIndexMethod asks the leader from where on a read is fresh. A follower answers reads itself once it has applied

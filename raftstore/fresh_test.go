@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"lictor/acl"
+	"lictor/internal/acl"
+	"lictor/internal/state"
 	"lictor/kv"
-	"lictor/state"
 )
 
 func TestFollowersAnswerFreshReads(t *testing.T) {

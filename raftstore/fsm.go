@@ -10,10 +10,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"lictor/heap"
-	"lictor/query"
-	"lictor/session"
-	"lictor/state"
+	"lictor/catalog/preparedquery"
+	"lictor/internal/session"
+	"lictor/internal/state"
+	"lictor/internal/sys/gctune"
 )
 
 // fsm applies the log to the state. Raft calls it from one goroutine, except for the Persist of a snapshot.
@@ -124,7 +124,7 @@ func (f *fsm) decode(entry *raft.Log) (kind *command, cmd state.Command, err err
 func (f *fsm) run(tx *state.Tx, cmd state.Command) applied {
 	value, err := cmd.Apply(tx)
 	session.Cascade(tx)
-	query.Cascade(tx)
+	preparedquery.Cascade(tx)
 	return applied{value, err}
 }
 
@@ -174,7 +174,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	f.restores.Add(1)
 	if !f.db.Untouched() {
-		defer heap.Spare()()
+		defer gctune.Spare()()
 	}
 	if err := f.db.Restore(r); err != nil {
 		return err

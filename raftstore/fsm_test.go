@@ -6,8 +6,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"lictor/internal/state"
 	"lictor/kv"
-	"lictor/state"
 )
 
 type panickingPut struct{ kv.Put }

@@ -7,8 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"lictor/rpc"
-	"lictor/state"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
 )
 
 // Texts that API clients see.

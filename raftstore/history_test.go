@@ -15,7 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"lictor/acl"
+	"lictor/internal/acl"
 	"lictor/kv"
 )
 

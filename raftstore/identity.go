@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 	boltdb "github.com/hashicorp/raft-boltdb/v2"
 
-	"lictor/state"
+	"lictor/internal/state"
 )
 
 //go:generate go tool msgp -o identity_gen.go -tests=false -io=false

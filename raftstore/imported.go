@@ -5,16 +5,16 @@ import (
 	"fmt"
 	"io"
 
-	"lictor/acl"
-	"lictor/ca"
 	"lictor/catalog"
-	"lictor/configentry"
-	"lictor/consulsnap"
-	"lictor/coordinate"
+	"lictor/catalog/coordinate"
+	"lictor/catalog/preparedquery"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/session"
+	"lictor/internal/snapshot/consulsnap"
+	"lictor/internal/state"
 	"lictor/kv"
-	"lictor/query"
-	"lictor/session"
-	"lictor/state"
 )
 
 // importers is THE list of what is taken over from archives that Consul has saved. What has no importer is counted and
@@ -27,7 +27,7 @@ var importers = map[consulsnap.Kind]func(*state.Tx, consulsnap.Fields) error{
 	consulsnap.Tombstone:     kv.ImportTombstone,
 	consulsnap.Coordinates:   coordinate.Import,
 	consulsnap.Autopilot:     importAutopilot,
-	consulsnap.PreparedQuery: query.Import,
+	consulsnap.PreparedQuery: preparedquery.Import,
 	consulsnap.Policy:        acl.ImportPolicy,
 	consulsnap.Role:          acl.ImportRole,
 	consulsnap.Token:         acl.ImportToken,

@@ -9,15 +9,15 @@ import (
 	"testing"
 	"time"
 
-	"lictor/acl"
-	"lictor/ca"
 	"lictor/catalog"
-	"lictor/configentry"
-	"lictor/consulsnap"
+	"lictor/catalog/preparedquery"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/session"
+	"lictor/internal/snapshot/consulsnap"
+	"lictor/internal/state"
 	"lictor/kv"
-	"lictor/query"
-	"lictor/session"
-	"lictor/state"
 )
 
 const sample = "testdata/consul-1.21.snap"
@@ -114,7 +114,7 @@ func TestImport(t *testing.T) {
 	if e := configentry.Find(tx, configentry.ServiceIntentions, "db"); e == nil || e.ModifyIndex != 161 || !strings.Contains(e.Text, `"Action":"allow"`) {
 		t.Errorf("intentions: %+v", e)
 	}
-	if q := query.Queries.Get(tx, "0bd7e252-5dd3-3d4b-ff8d-88d1937a2671"); q == nil || q.Name != "web-any" || q.DNS.TTL != "10s" || q.ModifyIndex != 155 ||
+	if q := preparedquery.Queries.Get(tx, "0bd7e252-5dd3-3d4b-ff8d-88d1937a2671"); q == nil || q.Name != "web-any" || q.DNS.TTL != "10s" || q.ModifyIndex != 155 ||
 		q.Service.Failover.NearestN != 2 || !slices.Equal(q.Service.Failover.Datacenters, []string{"dc2"}) || !slices.Equal(q.Service.Tags, []string{"prod"}) {
 		t.Errorf("prepared query: %+v", q)
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"lictor/state"
+	"lictor/internal/state"
 )
 
 // leadership is what is known of this server's own.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"lictor/internal/state"
 	"lictor/kv"
-	"lictor/state"
 )
 
 var seed = flag.Uint64("seed", 0, "of the histories and stories; 0 draws some")

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"lictor/state"
+	"lictor/internal/state"
 )
 
 // A membership is one configuration of the servers, as it stands in the log.

@@ -3,11 +3,11 @@ package raftstore
 import (
 	"time"
 
+	"lictor/internal/session"
+	"lictor/internal/state"
+	"lictor/internal/telemetry"
 	"lictor/kv"
-	"lictor/kvreplication"
-	"lictor/session"
-	"lictor/state"
-	"lictor/telemetry"
+	"lictor/kv/replication"
 )
 
 // durations are the timers of the package. Those of the state machine are on the path of every write, which costs tens
@@ -88,7 +88,7 @@ func operationLabel(cmd state.Command) string {
 		return "lock"
 	case *kv.Expire:
 		return "expire"
-	case *kvreplication.Batch:
+	case *replication.Batch:
 		return "replicate"
 	case *session.Create:
 		return "create"

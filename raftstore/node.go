@@ -17,10 +17,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"lictor/atrest"
-	"lictor/session"
-	"lictor/state"
-	"lictor/telemetry"
+	"lictor/internal/atrest"
+	"lictor/internal/session"
+	"lictor/internal/state"
+	"lictor/internal/telemetry"
 )
 
 // Config configures a Node. ID, Listener and Advertise are required; without Dir nothing is durable.

@@ -17,10 +17,10 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"lictor/acl"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
 	"lictor/kv"
-	"lictor/rpc"
-	"lictor/state"
 )
 
 // open starts a node of one server on a port of its own and waits until it leads.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"lictor/rpc"
+	"lictor/internal/rpc"
 )
 
 const (

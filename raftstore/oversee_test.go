@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"lictor/acl"
+	"lictor/internal/acl"
 )
 
 // A pool is what gossip knows, in tests: who of a cluster's servers is there, and how.

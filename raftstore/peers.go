@@ -3,9 +3,9 @@ package raftstore
 import (
 	"context"
 
-	"lictor/acl"
-	"lictor/rpc"
-	"lictor/state"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
 )
 
 //go:generate go tool msgp -o peers_gen.go -tests=false -io=false

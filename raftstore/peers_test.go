@@ -11,9 +11,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"lictor/acl"
+	"lictor/internal/acl"
+	"lictor/internal/state"
 	"lictor/kv"
-	"lictor/state"
 )
 
 // two opens a cluster of two servers, of which the first leads.

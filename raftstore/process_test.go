@@ -18,9 +18,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"lictor/internal/testport"
+	"lictor/internal/rpc"
+	"lictor/internal/test/testport"
 	"lictor/kv"
-	"lictor/rpc"
 )
 
 // A process is a server in a process of its own, which is told what to do in lines and answers each with one.

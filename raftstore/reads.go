@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
-	"lictor/durable"
+	"lictor/internal/sys/atomicfile"
 )
 
 // raft-wal reads 64 KiB from a file for each entry, of which most are a few hundred bytes, and a start reads all
@@ -56,7 +56,7 @@ func (f *frugal) OpenWriter(dir, name string) (types.WritableFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := durable.SyncDir(dir); err != nil {
+	if err := atomicfile.SyncDir(dir); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
 	return &frugalFile{WritableFile: file, fs: f}, nil

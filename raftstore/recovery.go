@@ -14,9 +14,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"lictor/durable"
-	"lictor/state"
-	"lictor/textfile"
+	"lictor/internal/state"
+	"lictor/internal/sys/atomicfile"
+	"lictor/internal/textfile"
 )
 
 // A cluster that has lost its quorum for good is recovered by hand: all servers that are left are stopped, a file that
@@ -244,5 +244,5 @@ func recoverFrom(store *storage, c *Config, servers []Server) error {
 	if err != nil {
 		return fmt.Errorf("the cluster was recovered, but will be once more at the next start: %w", err)
 	}
-	return durable.SyncDir(c.Dir)
+	return atomicfile.SyncDir(c.Dir)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 	boltdb "github.com/hashicorp/raft-boltdb/v2"
 
-	"lictor/atrest"
+	"lictor/internal/atrest"
 )
 
 // Sealed tells how much is under which key. The keys of the maps are ids of keys, "" for plaintext.

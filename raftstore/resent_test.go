@@ -12,9 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"lictor/acl"
+	"lictor/internal/acl"
+	"lictor/internal/state"
 	"lictor/kv"
-	"lictor/state"
 )
 
 // onDisk makes servers keep a log on disk, in small files of which few stay behind a snapshot.

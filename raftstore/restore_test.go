@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"lictor/acl"
+	"lictor/internal/acl"
+	"lictor/internal/state"
 	"lictor/kv"
-	"lictor/state"
 )
 
 // What is restored on the leader is restored on all, wakes who watches there, and is what fresh reads see.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"sync"
 
-	"lictor/acl"
-	"lictor/rpc"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
 )
 
 //msgp:ignore Service

@@ -19,7 +19,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"go.etcd.io/bbolt"
 
-	"lictor/durable"
+	"lictor/internal/sys/atomicfile"
 )
 
 // storage is where Raft keeps what must survive.
@@ -223,7 +223,7 @@ func (s *storage) openBolt(c *Config) (*boltdb.BoltStore, error) {
 	}
 	s.closers = append(s.closers, bolt.Close)
 	if missing != nil {
-		if err := durable.SyncDir(c.Dir); err != nil {
+		if err := atomicfile.SyncDir(c.Dir); err != nil {
 			return nil, err
 		}
 	}
@@ -285,5 +285,5 @@ func makeDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	return durable.SyncDir(filepath.Dir(dir))
+	return atomicfile.SyncDir(filepath.Dir(dir))
 }

@@ -14,9 +14,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"lictor/acl"
+	"lictor/internal/acl"
+	"lictor/internal/state"
 	"lictor/kv"
-	"lictor/state"
 )
 
 // A story is what happens to a cluster by chance, and what its only client knows.

@@ -3,17 +3,17 @@ package raftstore
 import (
 	"slices"
 
-	"lictor/acl"
-	"lictor/backup"
-	"lictor/ca"
 	"lictor/catalog"
-	"lictor/configentry"
-	"lictor/coordinate"
+	"lictor/catalog/coordinate"
+	"lictor/catalog/preparedquery"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/session"
+	"lictor/internal/snapshot/backup"
+	"lictor/internal/state"
 	"lictor/kv"
-	"lictor/kvreplication"
-	"lictor/query"
-	"lictor/session"
-	"lictor/state"
+	"lictor/kv/replication"
 )
 
 // Tables is THE list of tables of the replicated state. Their names and order are part of the snapshot's format.
@@ -27,8 +27,8 @@ func Tables() []state.AnyTable {
 		acl.Tables(),
 		configentry.Tables(),
 		backup.Tables(),
-		query.Tables(),
-		kvreplication.Tables(),
+		preparedquery.Tables(),
+		replication.Tables(),
 		[]state.AnyTable{autopilotTable, clusterTable},
 	)
 }

@@ -2,7 +2,7 @@ package raftstore
 
 import (
 	"context"
-	"lictor/rpc"
+	"lictor/internal/rpc"
 	"log/slog"
 	"net"
 	"testing"
@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"lictor/state"
+	"lictor/internal/state"
 )
 
 // A server that leads again answers only once it has applied what others committed meanwhile, however slowly the duties

@@ -16,7 +16,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"lictor/agent/logging"
+	"lictor/internal/logging"
 )
 
 func file(path string) Sink {

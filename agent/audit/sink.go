@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"lictor/agent/logging"
+	"lictor/internal/logging"
 )
 
 // The types of sinks.

@@ -6,7 +6,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/health"
-	"lictor/rpc"
+	"lictor/internal/rpc"
 )
 
 // Aliased implements health.AliasSource: checks of this agent come from the State, those of other nodes from Health.Alias.

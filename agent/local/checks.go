@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"lictor/catalog"
-	"lictor/rpc"
+	"lictor/internal/rpc"
 )
 
 // RegisterCheck adds a check that came over HTTP, of a service or of the node, or replaces the one with its id. Token is

@@ -10,7 +10,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/health"
-	"lictor/rpc"
+	"lictor/internal/rpc"
 )
 
 // A registration is a completed service definition on its way in.

@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"lictor/catalog"
-	"lictor/rpc"
+	"lictor/internal/rpc"
 )
 
 func TestCheckNames(t *testing.T) {

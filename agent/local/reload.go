@@ -5,7 +5,7 @@ import (
 	"reflect"
 
 	"lictor/catalog"
-	"lictor/rpc"
+	"lictor/internal/rpc"
 )
 
 // A loader enters what stands in files: the definitions of the configuration, and what the data directory holds. Who

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"lictor/catalog"
-	"lictor/rpc"
-	"lictor/view"
+	"lictor/internal/rpc"
+	"lictor/internal/view"
 )
 
 // Servers is the Catalog of an agent that reaches the servers through Caller and reads through Views.

@@ -7,11 +7,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"lictor/acl"
 	"lictor/catalog"
-	"lictor/rpc"
-	"lictor/state"
-	"lictor/view"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
 )
 
 // A desk is a rpc.Caller of the catalog's methods in this process, that counts the calls.

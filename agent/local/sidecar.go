@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"lictor/catalog"
-	"lictor/rpc"
+	"lictor/internal/rpc"
 )
 
 // sidecar is the registration of the proxy that is defined together with a service; nil if there is none.

@@ -12,10 +12,10 @@ import (
 	"sync"
 	"time"
 
-	"lictor/atrest"
 	"lictor/catalog"
 	"lictor/health"
-	"lictor/rpc"
+	"lictor/internal/atrest"
+	"lictor/internal/rpc"
 )
 
 // Tokens are the agent's own secrets.

@@ -14,10 +14,10 @@ import (
 
 	"go.uber.org/goleak"
 
-	"lictor/acl"
 	"lictor/catalog"
 	"lictor/health"
-	"lictor/state"
+	"lictor/internal/acl"
+	"lictor/internal/state"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

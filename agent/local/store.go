@@ -12,9 +12,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"lictor/atrest"
 	"lictor/catalog"
-	"lictor/durable"
+	"lictor/internal/atrest"
+	"lictor/internal/sys/atomicfile"
 )
 
 // A store keeps registrations in the data directory, one JSON file each, named by the hash of the id:
@@ -91,9 +91,9 @@ func (s *store) write(path string, value any, durably bool) error {
 	}
 	content = s.atRest.Seal(path, content)
 	if durably {
-		return durable.Replace(path, content, 0o600)
+		return atomicfile.Replace(path, content, 0o600)
 	}
-	next := path + durable.Temporary
+	next := path + atomicfile.Temporary
 	if err := os.WriteFile(next, content, 0o600); err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func loadAll[T any](s *store, dir string, valid func(*T) bool) ([]*T, error) {
 		if f.IsDir() || strings.HasSuffix(path, damaged) {
 			continue
 		}
-		if strings.HasSuffix(path, durable.Temporary) { // the process died while it wrote this
+		if strings.HasSuffix(path, atomicfile.Temporary) { // the process died while it wrote this
 			os.Remove(path)
 			continue
 		}

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"lictor/catalog"
-	"lictor/rpc"
-	"lictor/state"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
 )
 
 // Catalog is what a State needs of the servers.

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"lictor/acl"
 	"lictor/cmd/lictor/client"
+	"lictor/internal/acl"
 )
 
 // An aclCommand is what the commands below acl share: how their answer is printed.

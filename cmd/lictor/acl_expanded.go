@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/acl"
+	"lictor/internal/acl"
 )
 
 // An expansion prints what a token amounts to: all that it holds, with its rules.

@@ -1,6 +1,6 @@
 package main
 
-import "lictor/acl"
+import "lictor/internal/acl"
 
 // What -format=json prints has the fields of Consul's API client. They differ from those of the API in the templates' variables.
 

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/acl"
 	"lictor/cmd/lictor/client"
-	"lictor/hcltext"
-	"lictor/textfile"
+	"lictor/internal/acl"
+	"lictor/internal/hclparse"
+	"lictor/internal/textfile"
 )
 
 // grantFlags collect what a token or a role is to hold.
@@ -170,7 +170,7 @@ func readTemplates(file string) ([]acl.TemplatedPolicy, error) {
 	type uses map[string][]map[string]any
 	var raw struct{ TemplatedPolicies, TemplatedPolicy uses }
 	if json.Unmarshal(text, &raw) != nil {
-		if err := hcltext.Decode(&raw, string(text)); err != nil {
+		if err := hclparse.Decode(&raw, string(text)); err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
 		}
 	}

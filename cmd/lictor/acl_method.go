@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"time"
 
-	"lictor/acl"
 	"lictor/cmd/lictor/client"
+	"lictor/internal/acl"
 )
 
 func (s *sheet) method(m *acl.AuthMethod) {

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/acl"
 	"lictor/cmd/lictor/client"
+	"lictor/internal/acl"
 )
 
 func newACLTemplateList(fs *flag.FlagSet, c *console) runFunc {

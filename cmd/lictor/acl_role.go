@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"net/http"
 
-	"lictor/acl"
 	"lictor/cmd/lictor/client"
+	"lictor/internal/acl"
 )
 
 func newACLRoleCreate(fs *flag.FlagSet, c *console) runFunc {

@@ -7,8 +7,8 @@ import (
 	"flag"
 	"net/http"
 
-	"lictor/acl"
 	"lictor/cmd/lictor/client"
+	"lictor/internal/acl"
 )
 
 // newToken is what the API takes of a new token.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"lictor/agent"
-	"lictor/config"
-	"lictor/heap"
+	"lictor/agent/config"
+	"lictor/internal/sys/gctune"
 )
 
 // newAgentCommand declares the flags of the agent and returns what runs it.
@@ -53,11 +53,11 @@ func runAgent(c *console, load func() (*config.Loaded, error)) error {
 	if err != nil {
 		return explainConfig(err)
 	}
-	room := uint64(heap.ServerRoom)
+	room := uint64(gctune.ServerRoom)
 	if !a.Serves() {
-		room = heap.ClientRoom
+		room = gctune.ClientRoom
 	}
-	heap.Pace(room)
+	gctune.Pace(room)
 	if err := a.Start(); err != nil {
 		return fmt.Errorf("the agent could not start: %w", err)
 	}

@@ -17,8 +17,8 @@ import (
 
 	"github.com/tinylib/msgp/msgp"
 
-	"lictor/atrest"
-	"lictor/consulsnap"
+	"lictor/internal/atrest"
+	"lictor/internal/snapshot/consulsnap"
 )
 
 // An archiveMeta is meta.json of a snapshot's archive.

@@ -35,7 +35,7 @@ func commands() []command {
 			example: "lictor rtt node1 node2", new: newRTT},
 
 		{name: "lock", args: "[flags] PREFIX COMMAND...", about: "Run a command while holding a lock, so that of all who name the same prefix one at a time runs. " +
-			"The command is ended if the lock is lost.", example: "lictor lock service/backup ./backup.sh\nlictor lock -n=3 -try=10s service/work ./work.sh", new: newLock, daemon: true},
+			"The command is ended if the lock is lost.", example: "lictor lock service/backup ./internal/snapshot/backup.sh\nlictor lock -n=3 -try=10s service/work ./work.sh", new: newLock, daemon: true},
 		{name: "watch", args: "[flags] -type=TYPE [COMMAND...]", about: "Follow something in the agent's state and run a command for each change, with the state as JSON on its standard input. " +
 			"Without a command the state is printed once.", example: "lictor watch -type=key -key=app/color cat\nlictor watch -type=service -service=web -passingonly", new: newWatch},
 

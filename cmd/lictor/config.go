@@ -10,9 +10,9 @@ import (
 	"net/url"
 
 	"lictor/cmd/lictor/client"
-	"lictor/configentry"
-	"lictor/hcltext"
-	"lictor/textfile"
+	"lictor/internal/hclparse"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/textfile"
 )
 
 // entryName are the flags that name a configuration entry.
@@ -119,7 +119,7 @@ func (c *console) readEntry(file string) (*configentry.Entry, error) {
 	if json.Valid([]byte(text)) {
 		err = json.Unmarshal([]byte(text), &form)
 	} else {
-		err = hcltext.Decode((*map[string]any)(&form), text)
+		err = hclparse.Decode((*map[string]any)(&form), text)
 	}
 	if err != nil {
 		return nil, failf("Failed to decode config entry input: %w", err)

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"flag"
 
-	"lictor/hcltext"
+	"lictor/internal/hclparse"
 )
 
 func newConnectCAGetConfig(fs *flag.FlagSet, c *console) runFunc {
@@ -46,7 +46,7 @@ func newConnectCASetConfig(fs *flag.FlagSet, c *console) runFunc {
 		if json.Valid([]byte(text)) {
 			err = json.Unmarshal([]byte(text), &form)
 		} else {
-			err = hcltext.Decode(&form, text)
+			err = hclparse.Decode(&form, text)
 		}
 		if err != nil {
 			return failf("Error parsing config file: %w", err)

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/client"
-	"lictor/textfile"
+	"lictor/internal/textfile"
 )
 
 // A connection holds the client flags of one command line. What a flag leaves open, or sets to "", comes from the environment.

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/client"
-	"lictor/configentry"
+	"lictor/internal/mesh/configentry"
 )
 
 // exportsPath is where the one entry is that says which services other clusters may call.

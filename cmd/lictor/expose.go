@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"lictor/cmd/lictor/client"
-	"lictor/configentry"
+	"lictor/internal/mesh/configentry"
 )
 
 // An exposure is a service that others than those in the mesh are to reach, through a port of an ingress gateway.

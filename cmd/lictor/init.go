@@ -17,8 +17,8 @@ import (
 	"text/template"
 	"time"
 
-	"lictor/certs"
-	"lictor/config"
+	"lictor/agent/config"
+	"lictor/internal/tlsconfig"
 )
 
 // initOptions are the flags of init.
@@ -38,7 +38,7 @@ type first struct {
 	name      string
 	servers   []string // as retry_join has them
 	gossipKey string
-	authority certs.Pair
+	authority tlsconfig.Pair
 }
 
 func newInit(fs *flag.FlagSet, c *console) runFunc {
@@ -339,7 +339,7 @@ func (o *initOptions) write(c *console) error {
 // clusterFiles writes files until one cannot be written.
 type clusterFiles struct {
 	*initOptions
-	authority certs.Pair
+	authority tlsconfig.Pair
 	valid     time.Duration // of certificates
 	gossipKey string
 	err       error
@@ -347,7 +347,7 @@ type clusterFiles struct {
 
 // begin makes the authority and the key of gossip, which further datacenters will have, too.
 func (w *clusterFiles) begin() error {
-	authority, err := certs.NewAuthority(certs.AuthorityOptions{Valid: 3650 * day})
+	authority, err := tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{Valid: 3650 * day})
 	if err != nil {
 		return failf("%w", err)
 	}
@@ -384,7 +384,7 @@ func (w *clusterFiles) template(name string, t *template.Template, m *planned, m
 
 // pair writes a certificate of one kind and its key.
 func (w *clusterFiles) pair(cert, key, kind string, m *planned) {
-	l := certs.AgentLeaf(kind, w.datacenter, w.domain)
+	l := tlsconfig.AgentLeaf(kind, w.datacenter, w.domain)
 	l.Valid = w.valid
 	if kind == "server" {
 		l.Names = append(l.Names, m.Name+"."+l.CommonName)
@@ -392,7 +392,7 @@ func (w *clusterFiles) pair(cert, key, kind string, m *planned) {
 	if ip := net.ParseIP(m.Address); ip != nil {
 		l.Addresses = append(l.Addresses, ip)
 	}
-	pair, err := certs.Issue(w.authority, l)
+	pair, err := tlsconfig.Issue(w.authority, l)
 	if err != nil && w.err == nil {
 		w.err = failf("%w", err)
 	}

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/certs"
-	"lictor/config"
+	"lictor/agent/config"
+	"lictor/internal/tlsconfig"
 )
 
 // What init writes is a configuration that can be loaded, with certificates that fit, and secrets for their owner alone.
@@ -54,8 +54,8 @@ func TestInit(t *testing.T) {
 			t.Errorf("%s is not closed", name)
 		}
 		if name == "server-2" {
-			s := certs.Settings{CAFile: c.TLS.HTTPS.CAFile, CertFile: c.TLS.HTTPS.CertFile, KeyFile: c.TLS.HTTPS.KeyFile}
-			if _, err := certs.Open(certs.Config{Protocols: [3]certs.Settings{s, s, s}, Datacenter: "dc1", Domain: "consul"}); err != nil {
+			s := tlsconfig.Settings{CAFile: c.TLS.HTTPS.CAFile, CertFile: c.TLS.HTTPS.CertFile, KeyFile: c.TLS.HTTPS.KeyFile}
+			if _, err := tlsconfig.Open(tlsconfig.Config{Protocols: [3]tlsconfig.Settings{s, s, s}, Datacenter: "dc1", Domain: "consul"}); err != nil {
 				t.Error(err)
 			}
 		}

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/client"
-	"lictor/configentry"
+	"lictor/internal/mesh/configentry"
 )
 
 // between are the parameters that name an intention by its two services.

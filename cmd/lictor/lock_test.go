@@ -21,8 +21,8 @@ import (
 	"github.com/hashicorp/consul/api"
 
 	"lictor/agent"
-	"lictor/config"
-	"lictor/internal/testport"
+	"lictor/agent/config"
+	"lictor/internal/test/testport"
 )
 
 // freePorts reserves n ports, as arguments for fmt.Sprintf.

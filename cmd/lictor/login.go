@@ -14,10 +14,10 @@ import (
 	"strings"
 	"time"
 
-	"lictor/acl"
 	"lictor/cmd/lictor/client"
-	"lictor/durable"
-	"lictor/textfile"
+	"lictor/internal/acl"
+	"lictor/internal/sys/atomicfile"
+	"lictor/internal/textfile"
 )
 
 // loginFlags are the flags of login.
@@ -88,7 +88,7 @@ func (f *loginFlags) obtain(ctx context.Context, cn *connection, cl *client.Clie
 	if err := send(ctx, cl, http.MethodPost, path, proof, &made); err != nil {
 		return failf("Error logging in: %w", err)
 	}
-	if err := durable.Replace(f.sink, []byte(made.SecretID), 0o600); err != nil {
+	if err := atomicfile.Replace(f.sink, []byte(made.SecretID), 0o600); err != nil {
 		return errors.Join(failf("Error writing token to file sink: %w", err), cn.logout(ctx, made.SecretID))
 	}
 	return nil

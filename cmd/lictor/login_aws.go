@@ -6,7 +6,7 @@ import (
 	"flag"
 	"os"
 
-	"lictor/awsiam"
+	"lictor/internal/auth/awsiam"
 )
 
 // awsLogin are the flags of login for auth methods of type aws-iam.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/internal/fakeaws"
+	"lictor/internal/test/fakeaws"
 )
 
 func TestLoginWithAWS(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/acl"
-	"lictor/internal/openid"
+	"lictor/internal/acl"
+	"lictor/internal/test/fakeoidc"
 )
 
 const managementToken = "11111111-1111-4111-8111-111111111111"
@@ -51,7 +51,7 @@ func page(t *testing.T, address string) (int, string) {
 
 func TestLoginWithABrowser(t *testing.T) {
 	a := newRealAgent(t, `server = true bootstrap = true node_name = "n1" acl { enabled = true default_policy = "deny" tokens { initial_management = "`+managementToken+`" agent = "`+managementToken+`" } }`)
-	p := openid.New(t)
+	p := fakeoidc.New(t)
 	p.NamesItself = true
 	eventually(t, "the agent leads", func() bool {
 		code, _, _ := a.lictor("acl", "policy", "list", "-token="+managementToken)
@@ -61,7 +61,7 @@ func TestLoginWithABrowser(t *testing.T) {
 	listen := fmt.Sprintf("localhost:%d", freePorts(t, 1)...)
 	home := "http://" + listen + "/oidc/callback"
 	config := filepath.Join(t.TempDir(), "config.json")
-	if err := os.WriteFile(config, mustJSON(t, map[string]any{"OIDCDiscoveryURL": p.URL, "OIDCClientID": openid.ClientID, "OIDCClientSecret": openid.ClientSecret,
+	if err := os.WriteFile(config, mustJSON(t, map[string]any{"OIDCDiscoveryURL": p.URL, "OIDCClientID": fakeoidc.ClientID, "OIDCClientSecret": fakeoidc.ClientSecret,
 		"AllowedRedirectURIs": []string{home}, "ClaimMappings": map[string]string{"sub": "user"}}), 0o600); err != nil {
 		t.Fatal(err)
 	}

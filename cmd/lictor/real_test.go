@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"lictor/agent"
-	"lictor/config"
+	"lictor/agent/config"
 )
 
 // A realAgent is an agent of this process, on loopback.

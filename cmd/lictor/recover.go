@@ -14,10 +14,10 @@ import (
 
 	"lictor/agent"
 	"lictor/agent/audit"
-	"lictor/agent/logging"
-	"lictor/atrest"
+	"lictor/internal/atrest"
+	"lictor/internal/logging"
+	"lictor/internal/textfile"
 	"lictor/raftstore"
-	"lictor/textfile"
 )
 
 // confirmation is what has to be typed before a cluster is recovered.

@@ -12,10 +12,10 @@ import (
 	"testing"
 
 	"lictor/agent"
-	"lictor/agent/logging"
+	"lictor/internal/logging"
+	"lictor/internal/rpc"
 	"lictor/kv"
 	"lictor/raftstore"
-	"lictor/rpc"
 )
 
 const recoveredID = "adf4238a-882b-9ddc-4a9d-5b6758e4159e"

@@ -7,9 +7,9 @@ import (
 	"net"
 	"strconv"
 
+	"lictor/agent/config"
 	"lictor/catalog"
 	"lictor/cmd/lictor/client"
-	"lictor/config"
 )
 
 func newServicesRegister(fs *flag.FlagSet, c *console) runFunc {

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"lictor/certs"
-	"lictor/textfile"
+	"lictor/internal/textfile"
+	"lictor/internal/tlsconfig"
 )
 
 // The modes of what is written: certificates may be read by all, keys by their owner only.
@@ -49,7 +49,7 @@ func missing(names ...string) error {
 }
 
 // writePair writes a certificate and its key, and says so.
-func writePair(c *console, cert, key string, pair certs.Pair) error {
+func writePair(c *console, cert, key string, pair tlsconfig.Pair) error {
 	if err := missing(cert, key); err != nil {
 		return err
 	}
@@ -103,14 +103,14 @@ func newTLSCACreate(fs *flag.FlagSet, c *console) runFunc {
 		if err := fileDomain("-domain", o.domain); err != nil {
 			return err
 		}
-		options := certs.AuthorityOptions{CommonName: o.name, Valid: valid}
+		options := tlsconfig.AuthorityOptions{CommonName: o.name, Valid: valid}
 		if o.constrain {
 			options.Names = append(o.names, o.domain, "localhost")
 		}
 		if o.cluster != "" {
 			options.URI = &url.URL{Scheme: "spiffe", Host: strings.ToLower(o.cluster) + "." + o.domain}
 		}
-		authority, err := certs.NewAuthority(options)
+		authority, err := tlsconfig.NewAuthority(options)
 		if err != nil {
 			return failf("%w", err)
 		}
@@ -203,7 +203,7 @@ func (o *certOptions) create(c *console) error {
 			"    and all ACL tokens. Do not distribute them to production hosts\n    that are not server nodes. Store them as securely as CA keys.\n")
 	}
 	c.printf("==> Using %s and %s\n", o.authorityFile, o.keyFile)
-	pair, err := certs.Issue(authority, leaf)
+	pair, err := tlsconfig.Issue(authority, leaf)
 	if err != nil {
 		return failf("%w", err)
 	}
@@ -211,12 +211,12 @@ func (o *certOptions) create(c *console) error {
 }
 
 // leaf is the certificate to make.
-func (o *certOptions) leaf() (certs.LeafOptions, error) {
+func (o *certOptions) leaf() (tlsconfig.LeafOptions, error) {
 	valid, err := validDays(o.days)
 	if err != nil {
-		return certs.LeafOptions{}, err
+		return tlsconfig.LeafOptions{}, err
 	}
-	l := certs.AgentLeaf(o.kind, o.datacenter, o.domain)
+	l := tlsconfig.AgentLeaf(o.kind, o.datacenter, o.domain)
 	l.Valid = valid
 	if o.node != "" {
 		l.Names = append(l.Names, o.node+"."+l.CommonName)
@@ -247,8 +247,8 @@ func (o *certOptions) freeName() (cert, key string) {
 	}
 }
 
-func readPair(cert, key string) (certs.Pair, error) {
-	var p certs.Pair
+func readPair(cert, key string) (tlsconfig.Pair, error) {
+	var p tlsconfig.Pair
 	var err error
 	if p.Cert, err = textfile.Read(cert); err != nil {
 		return p, failf("Error reading CA: %w", err)

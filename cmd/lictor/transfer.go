@@ -16,7 +16,7 @@ import (
 
 	"lictor/cmd/lictor/client"
 	"lictor/internal/keypath"
-	"lictor/textfile"
+	"lictor/internal/textfile"
 )
 
 // An exportedEntry is how kv export writes a key and kv import reads it.

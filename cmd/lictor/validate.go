@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"lictor/agent"
-	"lictor/atrest"
-	"lictor/config"
+	"lictor/agent/config"
+	"lictor/internal/atrest"
 )
 
 func newValidate(fs *flag.FlagSet, c *console) runFunc {

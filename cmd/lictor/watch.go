@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"lictor/agent/watch"
 	"lictor/cmd/lictor/client"
-	"lictor/watch"
 )
 
 func newWatch(fs *flag.FlagSet, c *console) runFunc {

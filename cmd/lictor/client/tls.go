@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"net"
 
-	"lictor/certs"
-	"lictor/textfile"
+	"lictor/internal/textfile"
+	"lictor/internal/tlsconfig"
 )
 
 // TLS says whom to trust and who to be. Names are of PEM files, CAPath of a directory with such files, or with directories of them.
@@ -32,7 +32,7 @@ func (t TLS) settings() (*tls.Config, error) {
 		return nil, fmt.Errorf("both client cert and client key must be provided")
 	}
 	if t.CertFile != "" {
-		pair, err := certs.LoadKeyPair(t.CertFile, t.KeyFile)
+		pair, err := tlsconfig.LoadKeyPair(t.CertFile, t.KeyFile)
 		if err != nil {
 			return nil, fmt.Errorf("load client certificate: %w", err)
 		}
@@ -49,7 +49,7 @@ func (t TLS) roots() (*x509.CertPool, error) {
 			return nil, nil
 		}
 		var err error
-		if files, err = certs.FilesBelow(t.CAPath); err != nil {
+		if files, err = tlsconfig.FilesBelow(t.CAPath); err != nil {
 			return nil, fmt.Errorf("read authorities in %s: %w", t.CAPath, err)
 		}
 	}

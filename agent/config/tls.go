@@ -1,0 +1,126 @@
+package config
+
+import (
+	"cmp"
+	"crypto/tls"
+	"reflect"
+	"slices"
+	"strings"
+
+	"lictor/internal/tlsconfig"
+)
+
+// TLS is encryption by certificates, for each protocol.
+type TLS struct {
+	Defaults    TLSProtocol `config:"defaults" debug:"Defaults"`
+	InternalRPC TLSProtocol `config:"internal_rpc" debug:"InternalRPC"`
+	HTTPS       TLSProtocol `config:"https" debug:"HTTPS"`
+	GRPC        TLSProtocol `config:"grpc" debug:"GRPC"`
+}
+
+// TLSProtocol is encryption of one protocol. After Load the three protocols hold what they take from the defaults.
+type TLSProtocol struct {
+	CAFile         string `config:"ca_file" debug:"CAFile"`                              // file of the authorities that peers' certificates must be from
+	CAPath         string `config:"ca_path" debug:"CAPath"`                              // directory of the same
+	CertFile       string `config:"cert_file" debug:"CertFile"`                          // file of this agent's certificate
+	KeyFile        string `config:"key_file" debug:"KeyFile,secret"`                     // file of the certificate's key
+	MinVersion     string `config:"tls_min_version" debug:"TLSMinVersion"`               // TLSv1_0, TLSv1_1, TLSv1_2 or TLSv1_3
+	CipherSuites   string `config:"tls_cipher_suites" debug:"CipherSuites"`              // names of cipher suites, separated by commas
+	VerifyIncoming bool   `config:"verify_incoming" debug:"VerifyIncoming"`              // refuse clients without a certificate
+	VerifyOutgoing bool   `config:"verify_outgoing" debug:"VerifyOutgoing"`              // refuse servers without a certificate
+	VerifyName     bool   `config:"verify_server_hostname" debug:"VerifyServerHostname"` // refuse servers whose certificate does not say that they are one
+	UseAutoCert    bool   `config:"use_auto_cert" debug:"UseAutoCert"`                   // present the certificate of auto_encrypt or auto_config
+}
+
+func defaultTLS() TLS { return TLS{Defaults: TLSProtocol{MinVersion: "TLSv1_2"}} }
+
+// check completes the protocols from the defaults. auto says whether the agent gets its certificate from the servers.
+func (t *TLS) check(r *report, auto bool) {
+	protocols := []struct {
+		key string
+		to  *TLSProtocol
+	}{
+		{"tls.defaults", &t.Defaults}, {"tls.internal_rpc", &t.InternalRPC}, {"tls.https", &t.HTTPS}, {"tls.grpc", &t.GRPC},
+	}
+	for i, p := range protocols {
+		if i > 0 {
+			inherit(r, p.key, p.to, &t.Defaults)
+		}
+		if p.to.MinVersion == "" {
+			p.to.MinVersion = cmp.Or(t.Defaults.MinVersion, defaultTLS().Defaults.MinVersion)
+			r.warnKey(p.key+".tls_min_version", "is empty: using %s", p.to.MinVersion)
+		}
+		p.to.check(r, p.key)
+		if i == 0 {
+			continue // a protocol may supply the files that the defaults lack
+		}
+		if (p.to.CertFile == "") != (p.to.KeyFile == "") {
+			r.warnKey(p.key, "no certificate is loaded: cert_file and key_file must be set together")
+			p.to.CertFile, p.to.KeyFile = "", ""
+		}
+		if !auto {
+			r.ifUsed(p.to != &t.GRPC, "there is no gRPC listener", func(r *report) { p.to.needs(r, p.key) })
+		}
+	}
+	if rpc := &t.InternalRPC; rpc.VerifyName {
+		if !auto && !rpc.VerifyOutgoing && !rpc.authority() {
+			r.refuse("tls.internal_rpc.verify_server_hostname", "needs ca_file or ca_path")
+		}
+		rpc.VerifyOutgoing = true // a name can only be verified with the certificate
+	}
+}
+
+// inherit takes over from the defaults what a protocol does not set itself.
+func inherit(r *report, key string, to, from *TLSProtocol) {
+	t, f := reflect.ValueOf(to).Elem(), reflect.ValueOf(from).Elem()
+	for i := range t.NumField() {
+		if !r.isSet(key + "." + t.Type().Field(i).Tag.Get("config")) {
+			t.Field(i).Set(f.Field(i))
+		}
+	}
+}
+
+// authority tells whether there is what to verify with.
+func (p *TLSProtocol) authority() bool { return p.CAFile != "" || p.CAPath != "" }
+
+// needs refuses to verify without what to verify with.
+func (p *TLSProtocol) needs(r *report, key string) {
+	if p.VerifyIncoming && (!p.authority() || p.CertFile == "") {
+		r.refuse(key+".verify_incoming", "needs ca_file or ca_path, cert_file and key_file")
+	}
+	if p.VerifyOutgoing && !p.authority() {
+		r.refuse(key+".verify_outgoing", "needs ca_file or ca_path")
+	}
+}
+
+func (p *TLSProtocol) check(r *report, key string) {
+	versions := []string{"TLSv1_0", "TLSv1_1", "TLSv1_2", "TLSv1_3"}
+	older := []string{"tls10", "tls11", "tls12", "tls13"}
+	if i := slices.Index(older, strings.ToLower(p.MinVersion)); i >= 0 {
+		p.MinVersion = versions[i]
+	}
+	if p.MinVersion != "TLS_AUTO" && r.isSet(key+".tls_min_version") {
+		r.oneOf(key+".tls_min_version", p.MinVersion, versions...)
+	}
+	p.dropInsecureSuites(r, key+".tls_cipher_suites")
+	set := r.isSet(key + ".tls_cipher_suites")
+	if _, err := tlsconfig.Suites(p.CipherSuites); set && err != nil {
+		r.refuse(key+".tls_cipher_suites", "%s", err)
+	}
+	if p.MinVersion == "TLSv1_3" && p.CipherSuites != "" && (set || r.isSet(key+".tls_min_version")) {
+		r.warnKey(key+".tls_cipher_suites", "is ignored with tls_min_version TLSv1_3, whose cipher suites are fixed")
+	}
+}
+
+// dropInsecureSuites removes cipher suites with known weaknesses, with a warning. If none remains, the defaults apply.
+func (p *TLSProtocol) dropInsecureSuites(r *report, key string) {
+	names := slices.DeleteFunc(strings.Split(p.CipherSuites, ","), func(name string) bool {
+		name = strings.TrimSpace(name)
+		insecure := slices.ContainsFunc(tls.InsecureCipherSuites(), func(s *tls.CipherSuite) bool { return s.Name == name })
+		if insecure {
+			r.warnKey(key, "ignoring insecure cipher suite %s", name)
+		}
+		return insecure
+	})
+	p.CipherSuites = strings.Join(names, ",")
+}

@@ -1,0 +1,36 @@
+package config
+
+import (
+	"fmt"
+
+	"lictor/agent/watch"
+)
+
+// Watches are handlers that run when something changes.
+type Watches struct {
+	List []map[string]any `config:"watches" debug:"Watches,secret"` // handlers: each has a type, what that type needs, and args or an http_handler_config
+}
+
+func (w *Watches) check(r *report) {
+	for i, parameters := range w.List {
+		key := fmt.Sprintf("watches[%d]", i)
+		d, err := watch.Parse(parameters)
+		if err != nil {
+			r.refuse(key, "%s", err)
+		}
+		for _, warning := range d.Warnings {
+			r.warnKey(key, "%s", warning)
+		}
+	}
+}
+
+// Definitions are the watches, ready for use, in their order. The configuration has been checked.
+func (w *Watches) Definitions() []watch.Definition {
+	var out []watch.Definition
+	for _, parameters := range w.List {
+		if d, err := watch.Parse(parameters); err == nil {
+			out = append(out, d)
+		}
+	}
+	return out
+}

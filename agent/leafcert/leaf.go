@@ -1,0 +1,221 @@
+// Package leafcert keeps the certificates of services on the agent that makes their keys. It knows when one is to be replaced and
+// how all who ask for it share it; it knows nothing of how one is signed, which is the servers' business, nor of HTTP.
+//
+// Nothing happens by itself here: who asks for a certificate renews it if it is due, and who waits for the next one does so when
+// that time has come. So a certificate is renewed with the rights of somebody who has them then, and not if nobody wants it.
+package leafcert
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"lictor/internal/mesh/ca"
+	"lictor/internal/rpc"
+	"lictor/internal/view"
+)
+
+const (
+	maxKept     = 4096             // how many certificates are kept; those that were asked for last
+	usualSpread = 30 * time.Second // over what time certificates are renewed after a change of the root
+	shortWait   = time.Second      // between looks at a certificate that could not be renewed
+	renewWithin = 5 * time.Second  // how long the renewal of one that is still good may hold up who asks
+	againMin    = 10 * time.Second // until a renewal that has failed is tried again; up to twice as long
+	signWithin  = 30 * time.Second // how long who asks may wait for the first one
+	limitedFor  = 10 * time.Second // how long servers are asked again that sign too much
+)
+
+// Config configures a Keeper. All is required but Spread.
+type Config struct {
+	Caller rpc.Caller
+	Views  *view.Views
+	Log    *slog.Logger
+	Spread time.Duration // over what time certificates are renewed after a change of the root; 0 means 30 seconds
+}
+
+// A Keeper keeps certificates, with their keys, in memory alone. It may be used from any goroutine.
+type Keeper struct {
+	Config
+	mu   sync.Mutex // guards what follows
+	kept map[name]*kept
+}
+
+type name struct{ datacenter, service string }
+
+// New makes a Keeper that has none yet.
+func New(c Config) *Keeper {
+	c.Spread = cmp.Or(c.Spread, usualSpread)
+	return &Keeper{Config: c, kept: map[name]*kept{}}
+}
+
+// Leaf gives the certificate of a service to who may register the service. It is shared and must not be changed. Where opts
+// have an index, that of the certificate which the caller has, it blocks until there is another one, for as long as opts say.
+func (k *Keeper) Leaf(ctx context.Context, opts *view.Options, service string) (*ca.Leaf, error) {
+	ask := &view.Options{Header: opts.Header, Cached: true}
+	end := time.Now().Add(min(cmp.Or(max(opts.Wait, 0), k.Views.DefaultWait), k.Views.MaxWait))
+	for {
+		terms, err := view.Read(ctx, k.Views, ca.TermsQuery, ask, ca.ForService{Service: service})
+		if err != nil {
+			return nil, err
+		}
+		l, left, err := k.find(opts.Header, service).current(ctx, k, opts.Header, service, terms.Value())
+		if err != nil {
+			return nil, err
+		}
+		rest := time.Until(end)
+		if opts.MinIndex == 0 || l.ModifyIndex != opts.MinIndex || rest <= 0 {
+			return l, nil
+		}
+		ask = &view.Options{Header: opts.Header, MinIndex: terms.Index(), Wait: min(rest, max(left, shortWait))}
+	}
+}
+
+// find finds what is kept of a service, and makes room for it if it is new.
+func (k *Keeper) find(h rpc.Header, service string) *kept {
+	key := name{h.Datacenter, service}
+	if key.datacenter == k.Views.Datacenter {
+		key.datacenter = ""
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	one := k.kept[key]
+	if one == nil {
+		if len(k.kept) >= maxKept {
+			k.forget()
+		}
+		one = &kept{turn: make(chan struct{}, 1)}
+		k.kept[key] = one
+	}
+	one.asked = time.Now()
+	return one
+}
+
+// forget drops the one that was not asked for the longest. Who waits for it gets a new one then. The caller holds k.mu.
+func (k *Keeper) forget() {
+	var oldest name
+	var since time.Time
+	for key, one := range k.kept {
+		if since.IsZero() || one.asked.Before(since) {
+			oldest, since = key, one.asked
+		}
+	}
+	delete(k.kept, oldest)
+}
+
+// kept is one certificate with what is to become of it.
+type kept struct {
+	asked time.Time     // guarded by Keeper.mu
+	turn  chan struct{} // holds one element while somebody looks at what follows, or renews it
+	leaf  *ca.Leaf      // nil if there is none yet
+	made  time.Time
+	life  time.Duration // from then on
+	renew time.Duration // after made
+	root  string        // the newest root that is known
+	again time.Time     // not to be renewed before; the zero time is no bound
+
+	failed error     // of the last attempt to get the first one, for all who waited for that
+	at     time.Time // when that was
+}
+
+// current gives the certificate and how long it is not due. If it is, it is renewed first; if that fails, one that is still good
+// is given all the same.
+func (e *kept) current(ctx context.Context, k *Keeper, h rpc.Header, service string, terms *ca.Terms) (*ca.Leaf, time.Duration, error) {
+	came := time.Now()
+	select {
+	case e.turn <- struct{}{}:
+		defer func() { <-e.turn }()
+	case <-ctx.Done():
+		return nil, 0, ctx.Err()
+	}
+	good := e.leaf != nil && e.leaf.ServiceURI == terms.URI && age(e.made) < e.life
+	if good {
+		e.notice(terms.Root, k.Spread)
+		if left := e.left(); left > 0 {
+			return e.leaf, left, nil
+		}
+	} else if e.failed != nil && e.at.After(came) {
+		return nil, 0, e.failed
+	}
+	patience := signWithin
+	if good {
+		patience = renewWithin
+	}
+	bounded, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	next, err := k.sign(bounded, h, service, terms)
+	switch {
+	case err == nil:
+		e.take(next)
+	case ctx.Err() != nil: // nobody wants it any more
+		return nil, 0, err
+	case good:
+		k.Log.Warn("the certificate of a service was not renewed, and is still good", "service", service, "until", e.leaf.ValidBefore, "error", err)
+		e.again = time.Now().Add(againMin + rand.N(againMin))
+	default:
+		e.failed, e.at = nil, time.Now()
+		if rpc.CodeOf(err) != rpc.PermissionDenied {
+			e.failed = err
+		}
+		return nil, 0, err
+	}
+	return e.leaf, e.left(), nil
+}
+
+// notice lets a certificate be renewed soon that was not signed under the newest root, though not all at once.
+func (e *kept) notice(root string, spread time.Duration) {
+	if e.root == root {
+		return
+	}
+	e.root = root
+	if e.leaf.Root != root {
+		e.renew = min(e.renew, age(e.made)+rand.N(spread))
+	}
+}
+
+// left is how long the certificate is not to be renewed.
+func (e *kept) left() time.Duration { return max(e.renew-age(e.made), time.Until(e.again)) }
+
+func (e *kept) take(l *ca.Leaf) {
+	e.leaf, e.root, e.made, e.again, e.failed = l, l.Root, time.Now(), time.Time{}, nil
+	e.life = l.ValidBefore.Sub(l.ValidAfter)
+	e.renew = ca.RenewAfter(e.life)
+}
+
+// age is how long ago something was. Of the two clocks that tell, one stands still while the machine sleeps, and the other
+// may be set: the longer time counts.
+func age(since time.Time) time.Duration {
+	now := time.Now()
+	return max(now.Sub(since), now.Round(0).Sub(since.Round(0)))
+}
+
+// sign makes a key, and has the servers sign its certificate. It asks again for a while if they sign too much.
+func (k *Keeper) sign(ctx context.Context, h rpc.Header, service string, terms *ca.Terms) (*ca.Leaf, error) {
+	csr, key, err := ca.NewLeafRequest(terms.URI)
+	if err != nil {
+		return nil, err
+	}
+	begun := time.Now()
+	for pause := shortWait / 10; ; pause = min(2*pause, shortWait) {
+		l, err := ca.SignLeafMethod.Call(ctx, k.Caller, h, &ca.LeafRequest{Service: service, CSR: csr})
+		if rpc.CodeOf(err) == rpc.Limited && time.Since(begun) < limitedFor {
+			select {
+			case <-time.After(pause/2 + rand.N(pause)):
+				continue
+			case <-ctx.Done():
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+		if _, err := tls.X509KeyPair([]byte(l.CertPEM), []byte(key)); err != nil {
+			return nil, fmt.Errorf("the certificate that a server has signed: %w", err)
+		}
+		l.PrivateKeyPEM = key
+		return l, nil
+	}
+}

@@ -1,0 +1,137 @@
+package ca
+
+import (
+	"context"
+	"crypto/x509"
+	"fmt"
+	"math/rand/v2"
+	"net/url"
+	"time"
+
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+)
+
+//msgp:timezone utc
+//go:generate go tool msgp -o leaf_gen.go -tests=false -io=false
+
+// What agents ask about the certificates of services, for who may register the service.
+var (
+	// TermsQuery asks what a certificate must be like, and when the answer changes a new one is due.
+	TermsQuery = rpc.Query[ForService, *Terms]{Name: "ConnectCA.Terms"}
+	// SignLeafMethod asks for a certificate.
+	SignLeafMethod = rpc.Method[LeafRequest, *Leaf]{Name: "ConnectCA.Sign", Repeatable: true}
+)
+
+// ForService names a service.
+type ForService struct{ Service string }
+
+// Terms are what the certificate of a service must be like.
+type Terms struct {
+	URI  string // the service's SPIFFE id
+	Root string // the id of the root under which it is signed
+}
+
+// A LeafRequest is for the certificate of a service.
+type LeafRequest struct {
+	Service string
+	CSR     string // PEM. It has the URI that Terms tell, and no other name.
+}
+
+// A Leaf is the certificate of a service, as clients see it. Its key is known to the agent that has made it and to the
+// service, and never travels between agents.
+type Leaf struct {
+	SerialNumber  string // in hex with colons
+	CertPEM       string // with the certificates by which who trusts only an older root trusts it
+	PrivateKeyPEM string `msg:"-"`
+	Service       string
+	ServiceURI    string
+	ValidAfter    time.Time
+	ValidBefore   time.Time
+	CreateIndex   uint64
+	ModifyIndex   uint64 // higher than that of every certificate that was signed before
+	Root          string `json:"-"` // the id of the root under which it is signed
+}
+
+// A NumberLeaf gives a certificate its index, which is that of the entry in the log.
+type NumberLeaf struct{}
+
+// Apply answers the index.
+func (*NumberLeaf) Apply(tx *state.Tx) (any, error) { return tx.Index(), nil }
+
+// RenewAfter is how long after its beginning a certificate with this life is to be replaced: when between half and two thirds
+// of it have passed, so that those which were made together are not replaced together.
+func RenewAfter(life time.Duration) time.Duration {
+	return life/2 + rand.N(life/6+1)
+}
+
+// NewLeafRequest makes a key and the request for a certificate with one URI, both PEM.
+func NewLeafRequest(uri string) (csr, key string, err error) {
+	id, err := url.Parse(uri)
+	if err != nil {
+		return "", "", fmt.Errorf("the URI of a service: %w", err)
+	}
+	request, secret, err := newRequest(&x509.CertificateRequest{URIs: []*url.URL{id}})
+	return string(request), string(secret), err
+}
+
+// Terms answers TermsQuery.
+func (s *Signer) Terms(tx *state.Tx, az acl.Authorizer, q *ForService) (*Terms, uint64, error) {
+	if err := acl.Require(az, acl.Service, q.Service, acl.Write); err != nil {
+		return nil, 0, err
+	}
+	if !s.Enabled {
+		return nil, 0, ErrDisabled
+	}
+	index := tx.Changed(RootTable.Name())
+	root := activeRoot(tx.Unwatched())
+	if root == nil {
+		return nil, 0, errNoAuthority
+	}
+	return &Terms{ServiceID(TrustDomain(root.ExternalTrustDomain), s.Datacenter, q.Service).String(), root.ID}, index, nil
+}
+
+// SignLeaf answers SignLeafMethod. What it writes to the log first proves that this server leads, and so knows the newest root.
+func (s *Signer) SignLeaf(ctx context.Context, az acl.Authorizer, r *LeafRequest) (*Leaf, error) {
+	if err := acl.Require(az, acl.Service, r.Service, acl.Write); err != nil {
+		return nil, err
+	}
+	if !s.Enabled {
+		return nil, ErrDisabled
+	}
+	csr, err := readCSR(r.CSR)
+	if err != nil {
+		return nil, err
+	}
+	root := activeRoot(s.Log.DB().Read().Unwatched())
+	if root == nil {
+		return nil, errNoAuthority
+	}
+	id := func(domain string) *url.URL { return ServiceID(domain, s.Datacenter, r.Service) }
+	switch want := id(TrustDomain(root.ExternalTrustDomain)).String(); {
+	case r.Service == "":
+		return nil, rpc.Errorf(rpc.Invalid, "Service must be given")
+	case csr.URIs[0].String() != want:
+		return nil, rpc.Errorf(rpc.Invalid, "CSR must be for the URI %q, and is for %q", want, csr.URIs[0])
+	case len(csr.DNSNames)+len(csr.IPAddresses)+len(csr.EmailAddresses) > 0:
+		return nil, rpc.Errorf(rpc.Invalid, "CSR: the certificate of a service has no names but its URI")
+	}
+	leave, err := s.admit(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	index, err := s.Log.Apply(ctx, &NumberLeaf{})
+	if err != nil {
+		return nil, err
+	}
+	signed, err := s.issue(csr, id)
+	if err != nil {
+		return nil, err
+	}
+	return &Leaf{
+		SerialNumber: colons(signed.SerialNumber.Bytes()), CertPEM: signed.chain, Service: r.Service, ServiceURI: signed.URIs[0].String(),
+		ValidAfter: signed.NotBefore, ValidBefore: signed.NotAfter, CreateIndex: index.(uint64), ModifyIndex: index.(uint64), Root: signed.root,
+	}, nil
+}

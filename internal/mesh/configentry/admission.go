@@ -1,0 +1,105 @@
+package configentry
+
+import (
+	"maps"
+	"strings"
+
+	"lictor/internal/state"
+)
+
+// The rules in this file apply to new requests only. Apply must not use them: an existing log entry has to give the
+// same result on every release.
+
+// admit normalizes and validates the content of a new entry.
+func admit(name string, c Content) error {
+	if t, ok := c.(*Intentions); ok && name != "" {
+		if len(t.Sources) == 0 {
+			return errNoSources
+		}
+		for i, s := range t.Sources {
+			if err := s.admit(i); err != nil {
+				return err
+			}
+		}
+	}
+	return c.settle(name)
+}
+
+// admit validates the L7 permissions of the source at index i. Source.settle reports null values.
+func (s *Source) admit(i int) error {
+	if s == nil {
+		return nil
+	}
+	for j, p := range s.Permissions {
+		if p == nil || p.Action != Allow && p.Action != Deny {
+			return nil
+		}
+		if p.HTTP == nil {
+			return refuse("Sources[%d].Permissions[%d].HTTP is required", i, j)
+		}
+		for _, m := range p.HTTP.Methods {
+			if m = strings.ToUpper(m); !isHTTPMethod(m) {
+				return refuse("Sources[%d].Permissions[%d].HTTP.Methods contains an invalid method %q", i, j, m)
+			}
+		}
+	}
+	return nil
+}
+
+// admit validates the source that the command writes. An upsert cannot store Meta, so it may only repeat the stored Meta.
+func (c *ChangeIntention) admit(tx *state.Tx, source *Source) error {
+	if err := (&sight{tx: tx}).issuers(&Intentions{Sources: []*Source{source}}); err != nil {
+		return err
+	}
+	e, at, err := c.find(tx, source)
+	if err != nil {
+		return err
+	}
+	stored, err := intentionsOf(e)
+	if err != nil {
+		return err
+	}
+	if c.Verb == UpsertIntention && len(source.LegacyMeta) > 0 {
+		if at < 0 {
+			return refuse("Meta must not be specified")
+		}
+		if !maps.Equal(source.LegacyMeta, stored[at].Meta) {
+			return refuse("Meta must not be specified, or should be unchanged during an update.")
+		}
+	}
+	if at < 0 {
+		at = len(stored)
+	}
+	return source.admit(at)
+}
+
+// admitChange rejects a write or deletion that breaks a discovery chain. If an affected chain is already broken, only the
+// rules of Apply count, so that stored entries never block their own repair.
+func (s *sight) admitChange(changed *Entry) error {
+	s.strict = true
+	err := s.agree(changed)
+	if err != nil && (&sight{tx: s.tx, strict: true}).agree(changed) != nil {
+		return nil
+	}
+	return err
+}
+
+// splitCycle rejects a splitter whose splits lead back to it through other splitters.
+func (s *sight) splitCycle(name string, splitter *Splitter) error {
+	seen := map[string]bool{}
+	for queue := []*Splitter{splitter}; len(queue) > 0; queue = queue[1:] {
+		for _, split := range queue[0].Splits {
+			switch to := strings.ToLower(split.Service); {
+			case to == "" || split.ServiceSubset != "" || seen[to]:
+			case to != strings.ToLower(name):
+				seen[to] = true
+				if next := read[Splitter](s, ServiceSplitter, to); next != nil {
+					queue = append(queue, next)
+				}
+			case queue[0] != splitter:
+				return refuse("detected circular splits: the splits of %q lead back to it", name)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,402 @@
+package configentry
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"lictor/catalog"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/state"
+)
+
+// sketch draws a chain: its start, then each node and each target, with what differs from the defaults. The partition and
+// namespace that all names have are left out.
+func sketch(c *Chain) string {
+	lines := []string{strings.TrimSpace(fmt.Sprint(c.Protocol, " ", c.StartNode, map[bool]string{true: " default"}[c.Default], " ", c.CustomizationHash))}
+	for _, key := range slices.Sorted(maps.Keys(c.Nodes)) {
+		n := c.Nodes[key]
+		line := "  " + key
+		for _, r := range n.Routes {
+			line += " [" + r.NextNode + "]"
+		}
+		for _, s := range n.Splits {
+			line += fmt.Sprintf(" %v%%[%s]", s.Weight, s.NextNode)
+		}
+		if r := n.Resolver; r != nil {
+			if r.Default {
+				line += " default"
+			}
+			if r.ConnectTimeout != defaultConnectTimeout || r.RequestTimeout != 0 {
+				line += fmt.Sprint(" ", r.ConnectTimeout, "/", catalog.Duration(r.RequestTimeout))
+			}
+			if r.Failover != nil {
+				line += fmt.Sprint(" or ", r.Failover.Targets)
+			}
+		}
+		if n.LoadBalancer != nil {
+			line += " " + n.LoadBalancer.Policy
+		}
+		lines = append(lines, line)
+	}
+	for _, id := range slices.Sorted(maps.Keys(c.Targets)) {
+		t := c.Targets[id]
+		line := "  > " + id
+		if t.Subset.Filter != "" {
+			line += " " + t.Subset.Filter
+		}
+		if t.MeshGateway.Mode != "" {
+			line += " by " + t.MeshGateway.Mode
+		}
+		if t.SNI != t.Name {
+			line += " as " + t.SNI
+		}
+		lines = append(lines, line)
+	}
+	return strings.ReplaceAll(strings.Join(lines, "\n"), ".default.default", "")
+}
+
+const (
+	allHTTP = `{"Kind":"proxy-defaults","Name":"global","Config":{"protocol":"http"}}`
+	webHTTP = `{"Kind":"service-defaults","Name":"web","Protocol":"http"}`
+)
+
+func TestCompile(t *testing.T) {
+	for _, c := range []struct {
+		about   string
+		entries []string
+		ask     CompileChain
+		want    string
+	}{
+		{"no entries", nil, CompileChain{Service: "web"}, `
+tcp resolver:web.dc1 default
+  resolver:web.dc1 default
+  > web.dc1`},
+		{"failover to other datacenters", []string{`{"Kind":"service-resolver","Name":"web","ConnectTimeout":"15s","RequestTimeout":"3s","Failover":{"*":{"Datacenters":["dc1","dc3","dc4","dc3"]}}}`},
+			CompileChain{Service: "web"}, `
+tcp resolver:web.dc1
+  resolver:web.dc1 15s/3s or [web.dc3 web.dc4]
+  > web.dc1
+  > web.dc3
+  > web.dc4`},
+		{"a redirect to another datacenter, with overrides", []string{`{"Kind":"service-resolver","Name":"web","Redirect":{"Datacenter":"dc2"}}`},
+			CompileChain{Service: "web", Protocol: "grpc", MeshGateway: "remote", ConnectTimeout: 7e9}, `
+grpc resolver:web.dc2 b94f529a
+  resolver:web.dc2 7s/0s
+  > web.dc2 by remote`},
+		{"overrides that change nothing", []string{`{"Kind":"service-resolver","Name":"web","ConnectTimeout":"7s"}`, `{"Kind":"service-defaults","Name":"web","MeshGateway":{"Mode":"local"}}`},
+			CompileChain{Service: "web", Protocol: "tcp", MeshGateway: "local", ConnectTimeout: 7e9}, `
+tcp resolver:web.dc1
+  resolver:web.dc1 7s/0s
+  > web.dc1 by local`},
+		{"a split by version in another datacenter", []string{webHTTP,
+			`{"Kind":"service-resolver","Name":"web","DefaultSubset":"v1","Subsets":{"v1":{"Filter":"Service.Meta.v == 1"},"v2":{"Filter":"Service.Meta.v == 2"}}}`,
+			`{"Kind":"service-splitter","Name":"web","Splits":[{"Weight":90},{"Weight":10,"ServiceSubset":"v2"}]}`},
+			CompileChain{Service: "web", Datacenter: "dc2"}, `
+http splitter:web
+  resolver:v1.web.dc2
+  resolver:v2.web.dc2
+  splitter:web 90%[resolver:v1.web.dc2] 10%[resolver:v2.web.dc2]
+  > v1.web.dc2 Service.Meta.v == 1
+  > v2.web.dc2 Service.Meta.v == 2`},
+		{"routes by path and header", []string{allHTTP, `{"Kind":"service-resolver","Name":"web","Subsets":{"canary":{}}}`,
+			`{"Kind":"service-router","Name":"web","Routes":[{"Match":{"HTTP":{"PathPrefix":"/admin"}},"Destination":{"Service":"admin"}},{"Destination":{"ServiceSubset":"canary"}},{}]}`},
+			CompileChain{Service: "web"}, `
+http router:web
+  resolver:admin.dc1 default
+  resolver:canary.web.dc1
+  resolver:web.dc1
+  router:web [resolver:admin.dc1] [resolver:canary.web.dc1] [resolver:web.dc1] [resolver:web.dc1]
+  > admin.dc1
+  > canary.web.dc1
+  > web.dc1`},
+		{"a subset of a service that another one stands for", []string{allHTTP, `{"Kind":"service-resolver","Name":"old","Redirect":{"Service":"new"}}`,
+			`{"Kind":"service-router","Name":"web","Routes":[{"Destination":{"Service":"old","ServiceSubset":"v1"}}]}`},
+			CompileChain{Service: "web"}, `
+http router:web
+  resolver:new.dc1 default
+  resolver:web.dc1 default
+  router:web [resolver:new.dc1] [resolver:web.dc1]
+  > new.dc1
+  > web.dc1`},
+		{"routers and splitters do not count for another protocol", []string{webHTTP, `{"Kind":"service-router","Name":"web"}`, `{"Kind":"service-splitter","Name":"web","Splits":[{"Weight":100}]}`},
+			CompileChain{Service: "web", Protocol: "tcp"}, `
+tcp resolver:web.dc1 default 96f2c150
+  resolver:web.dc1 default
+  > web.dc1`},
+		{"splits of splits are shared out at once, by the first load balancer that hashes", []string{allHTTP,
+			`{"Kind":"service-resolver","Name":"c","LoadBalancer":{"Policy":"least_request"}}`,
+			`{"Kind":"service-resolver","Name":"d","LoadBalancer":{"Policy":"maglev"}}`,
+			`{"Kind":"service-splitter","Name":"b","Splits":[{"Weight":33.33,"Service":"c"},{"Weight":66.67,"Service":"d"}]}`,
+			`{"Kind":"service-splitter","Name":"a","Splits":[{"Weight":50},{"Weight":50,"Service":"B"}]}`},
+			CompileChain{Service: "a"}, `
+http splitter:a
+  resolver:a.dc1 default
+  resolver:c.dc1 least_request
+  resolver:d.dc1 maglev
+  splitter:a 50%[resolver:a.dc1] 16.67%[resolver:c.dc1] 33.33%[resolver:d.dc1] maglev
+  > a.dc1
+  > c.dc1
+  > d.dc1`},
+		{"a redirect to a subset, and its failover", []string{
+			`{"Kind":"service-resolver","Name":"web","DefaultSubset":"v1","Subsets":{"v1":{},"v2":{}},"Failover":{"v2":{"Datacenters":["dc2"]},"*":{"ServiceSubset":"v2"}}}`,
+			`{"Kind":"service-resolver","Name":"old","Redirect":{"Service":"web","ServiceSubset":"v2"}}`},
+			CompileChain{Service: "old"}, `
+tcp resolver:v2.web.dc1
+  resolver:v2.web.dc1 or [v2.web.dc2]
+  > v2.web.dc1
+  > v2.web.dc2`},
+		{"failover to services that are redirected themselves", []string{
+			`{"Kind":"service-resolver","Name":"spare","Redirect":{"Service":"last","Datacenter":"dc3"}}`,
+			`{"Kind":"service-resolver","Name":"web","Failover":{"*":{"Targets":[{"Service":"spare"},{"Datacenter":"dc2"},{"Service":"web"},{"Peer":"east"}]}}}`},
+			CompileChain{Service: "web"}, `
+tcp resolver:web.dc1
+  resolver:web.dc1 or [last.dc3 web.dc2 web.external.east]
+  > last.dc3
+  > web.dc1
+  > web.dc2
+  > web.external.east`},
+		{"a service outside of the mesh, timeouts for all", []string{
+			`{"Kind":"service-defaults","Name":"web","ExternalSNI":"web.example","Protocol":"tcp"}`,
+			`{"Kind":"proxy-defaults","Name":"global","MeshGateway":{"Mode":"remote"}}`,
+			`{"Kind":"service-resolver","Name":"*","ConnectTimeout":"1s"}`},
+			CompileChain{Service: "web"}, `
+tcp resolver:web.dc1 default
+  resolver:web.dc1 default 1s/0s
+  > web.dc1 as web.example`},
+	} {
+		s := newService(t)
+		for _, e := range c.entries {
+			if err := s.write(t, e); err != "" {
+				t.Fatalf("%s: %s: %s", c.about, e, err)
+			}
+		}
+		if c.ask.Datacenter == "" {
+			c.ask.Datacenter = "dc1"
+		}
+		chain, err := (&sight{tx: s.Log.DB().Read()}).compile(c.ask, "x.consul")
+		if err != nil {
+			t.Errorf("%s: %v", c.about, err)
+			continue
+		}
+		if d := cmp.Diff(strings.TrimSpace(c.want), sketch(chain)); d != "" {
+			t.Errorf("%s: -want +got\n%s", c.about, d)
+		}
+	}
+}
+
+// Changes of headers on the way through several splitters are all made, in the order in which a request or an answer passes them.
+func TestHeadersOfSplits(t *testing.T) {
+	s := newService(t)
+	for _, e := range []string{allHTTP,
+		`{"Kind":"service-splitter","Name":"b","Splits":[{"Weight":100,"RequestHeaders":{"Set":{"x":"b"},"Remove":["r"]},"ResponseHeaders":{"Set":{"x":"b"}}}]}`,
+		`{"Kind":"service-splitter","Name":"a","Splits":[{"Weight":100,"Service":"b","RequestHeaders":{"Set":{"x":"a","y":"a"}},"ResponseHeaders":{"Set":{"x":"a"}}}]}`} {
+		if err := s.write(t, e); err != "" {
+			t.Fatal(err)
+		}
+	}
+	chain, err := (&sight{tx: s.Log.DB().Read()}).compile(CompileChain{Service: "a", Datacenter: "dc1"}, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := json.Marshal(chain.Nodes[chain.StartNode].Splits[0].Definition)
+	if want := `{"Weight":100,"RequestHeaders":{"Set":{"x":"b","y":"a"},"Remove":["r"]},"ResponseHeaders":{"Set":{"x":"a"}}}`; err != nil || string(got) != want {
+		t.Errorf("%s, not %s, %v", got, want, err)
+	}
+}
+
+// What entries say together may be no chain. Who asks for it is told.
+func TestNoChain(t *testing.T) {
+	s := newService(t)
+	for _, fine := range []string{allHTTP,
+		`{"Kind":"service-defaults","Name":"tcp","Protocol":"tcp"}`,
+		`{"Kind":"service-splitter","Name":"b","Splits":[{"Weight":100,"Service":"c"}]}`,
+		`{"Kind":"service-splitter","Name":"c","Splits":[{"Weight":100,"Service":"d"}]}`,
+		`{"Kind":"service-splitter","Name":"d","Splits":[{"Weight":100,"Service":"B"}]}`,
+		`{"Kind":"service-resolver","Name":"r1","Redirect":{"Service":"r2","Datacenter":"dc2"}}`,
+		`{"Kind":"service-resolver","Name":"r2","Redirect":{"Service":"r3"}}`,
+		`{"Kind":"service-resolver","Name":"r3","Redirect":{"Service":"r1"}}`,
+		`{"Kind":"service-resolver","Name":"x","Redirect":{"Service":"tcp","Datacenter":"dc2"}}`,
+		`{"Kind":"service-resolver","Name":"y","Failover":{"*":{"Targets":[{"Service":"b","ServiceSubset":"v1"}]}}}`,
+	} {
+		if err := s.replay(t, fine); err != nil {
+			t.Fatal(fine, err)
+		}
+	}
+	s.mustWrite(t, `{"Kind":"proxy-defaults","Name":"global","Config":{"protocol":"http2"}}`, allHTTP) // broken chains block no other change
+	for service, want := range map[string]string{
+		"d":  "detected circular splits: [d -> b -> c -> d]",
+		"r3": "detected circular resolver redirect: [r3 -> r1 -> r2 -> r3 -> r1 -> r2]",
+		"x":  `service "tcp" has "tcp" which is not "http"`,
+		"y":  `service "b" does not have a subset named "v1"`,
+	} {
+		_, err := (&sight{tx: s.Log.DB().Read()}).compile(CompileChain{Service: service, Datacenter: "dc1"}, "")
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, not %q", service, err, want)
+		}
+	}
+}
+
+// list is n things in JSON, made with their numbers.
+func list(n int, format string) string {
+	all := make([]string, n)
+	for i := range all {
+		all[i] = strings.ReplaceAll(format, "#", fmt.Sprint(i))
+	}
+	return strings.Join(all, ",")
+}
+
+// allocated is how many bytes something allocates, whether it keeps them or not.
+func allocated(do func()) uint64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	do()
+	runtime.ReadMemStats(&after)
+	return after.TotalAlloc - before.TotalAlloc
+}
+
+// Entries that describe far more than they say cost no server much: neither those that carry out the change, nor the one that
+// is asked for the chain. They keep nobody from changing others.
+func TestEntriesThatWouldMakeLargeChains(t *testing.T) {
+	long := strings.Repeat("x", 200_000)
+	line := func(n int, format string) (all []string) { // of entries, each before the next
+		for i := range n {
+			all = append(all, strings.NewReplacer("#", fmt.Sprint(i), "+", fmt.Sprint(i+1)).Replace(format))
+		}
+		return all
+	}
+	for about, entries := range map[string][]string{
+		"headers for each of many splits": {
+			`{"Kind":"service-splitter","Name":"b","Splits":[{"Weight":100},` + list(1600, `{"Weight":0,"Service":"t#"}`) + `]}`,
+			`{"Kind":"service-splitter","Name":"s0","Splits":[{"Weight":100,"Service":"b","RequestHeaders":{"Set":{` + list(5000, `"h#":""`) + `}}}]}`},
+		"headers at each of many splitters": line(100, `{"Kind":"service-splitter","Name":"s#","Splits":[{"Weight":50,"Service":"s+","RequestHeaders":{"Add":{`+
+			list(300, `"h#":""`)+`}}},{"Weight":50}]}`),
+		"splitters that double": append(line(40, `{"Kind":"service-splitter","Name":"s#","Splits":[{"Weight":50,"Service":"s+"},{"Weight":50,"Service":"t+"}]}`),
+			line(40, `{"Kind":"service-splitter","Name":"t#","Splits":[{"Weight":50,"Service":"s+"},{"Weight":50,"Service":"t+"}]}`)...),
+		"failover to many peers": {`{"Kind":"service-resolver","Name":"s0","Failover":{"*":{"Targets":[` + list(50_000, `{"Peer":"p#"}`) + `]}}}`},
+		"a filter in many datacenters": {`{"Kind":"service-resolver","Name":"s0","DefaultSubset":"v","Subsets":{"v":{"Filter":"Service.Meta.v == \"` + long[:16_000] +
+			`\""}},"Failover":{"*":{"Datacenters":[` + list(3000, `"dc#"`) + `]}}}`},
+		"a long policy for many subsets": {
+			`{"Kind":"service-resolver","Name":"a","Subsets":{` + list(2000, `"v#":{}`) + `},"LoadBalancer":{"Policy":"maglev","HashPolicies":[{"Field":"header","FieldValue":"` + long + `"}]}}`,
+			`{"Kind":"service-router","Name":"s0","Routes":[` + list(2000, `{"Destination":{"Service":"a","ServiceSubset":"v#"}}`) + `]}`},
+		"a long way of redirects for many routes": append(line(300, `{"Kind":"service-resolver","Name":"r#","Redirect":{"Service":"r+"}}`),
+			`{"Kind":"service-router","Name":"s0","Routes":[`+list(2000, `{"Destination":{"Service":"r0"}}`)+`]}`),
+	} {
+		s := newService(t)
+		total := 0
+		for _, e := range slices.Concat([]string{allHTTP}, entries) {
+			total += len(e)
+			if err := s.write(t, e); err != "" {
+				t.Fatalf("%s: %.200s: %s", about, e, err)
+			}
+		}
+		others, err := Parse(Form{"Kind": ProxyDefaults, "Name": globalName, "Config": map[string]any{"protocol": "grpc"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		see := &sight{tx: s.Log.DB().Read(), put: others}
+		if took := allocated(func() { err = see.agree(others) }); err != nil || see.text > 2*total || took > uint64(20*total+1<<20) {
+			t.Errorf("%s: a change of all that is said in %d bytes reads %d and allocates %d: %v", about, total, see.text, took, err)
+		}
+		see = &sight{tx: s.Log.DB().Read()}
+		took := allocated(func() { _, err = see.compile(CompileChain{Service: "s0", Datacenter: "dc1"}, "") })
+		if err == nil || !strings.Contains(err.Error(), "is too large") || took > 20*maxChain {
+			t.Errorf("%s: the chain allocates %d: %v", about, took, err)
+		}
+	}
+}
+
+// Who waits for a chain is woken by what it is made of, and not by intentions.
+func TestChainIsWatched(t *testing.T) {
+	log, err := state.NewLocal(1, slices.Concat(Tables(), catalog.Tables(), ca.Tables())...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &Service{Log: log, Datacenter: "dc1"}
+	if _, _, err := s.Chain(log.DB().Read(), acl.AllowAll(), &CompileChain{Service: "web"}); !errors.Is(err, ca.ErrDisabled) {
+		t.Errorf("without an authority: %v", err)
+	}
+	if _, err := log.Apply(t.Context(), &ca.Initialize{Authority: ca.Authority{ClusterID: "id"}}); err != nil {
+		t.Fatal(err)
+	}
+	var last uint64
+	read := func() (string, *state.Tx) {
+		tx := log.DB().Read()
+		d, index, err := s.Chain(tx, acl.AllowAll(), &CompileChain{Service: "web"})
+		if err != nil || index < last {
+			t.Fatal(index, err)
+		}
+		last = index
+		return d.Text, tx
+	}
+	if got, _ := read(); !strings.Contains(got, `"AutoVirtualIPs":null,"ManualVirtualIPs":null`) || !strings.Contains(got, `"SNI":"web.default.dc1.internal.id.consul"`) {
+		t.Error(got)
+	}
+	for _, other := range []string{`{"Kind":"service-defaults","Name":"other","Protocol":"http"}`, `{"Kind":"service-router","Name":"other"}`,
+		`{"Kind":"service-splitter","Name":"other","Splits":[{"Weight":100}]}`} { // so that there are entries of each kind
+		if err := s.write(t, other); err != "" {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range []struct {
+		entry string
+		wakes bool
+	}{
+		{`{"Kind":"service-resolver","Name":"web","Failover":{"*":{"Service":"spare"}}}`, true},
+		{`{"Kind":"service-resolver","Name":"spare","ConnectTimeout":"1s"}`, true},
+		{`{"Kind":"service-defaults","Name":"web","Meta":{"a":"b"}}`, true},
+		{`{"Kind":"proxy-defaults","Name":"global","MeshGateway":{"Mode":"local"}}`, true},
+		{`{"Kind":"service-intentions","Name":"web","Sources":[{"Name":"a","Action":"deny"}]}`, false},
+	} {
+		before, tx := read()
+		if err := s.write(t, c.entry); err != "" {
+			t.Fatal(err)
+		}
+		at := last
+		after, _ := read()
+		if (before != after) != c.wakes || tx.Watch().Fired() != c.wakes || c.wakes && last == at {
+			t.Errorf("%s: changed %v, woken %v, index %d after %d", c.entry, before != after, tx.Watch().Fired(), last, at)
+		}
+	}
+	if got, _ := read(); !strings.Contains(got, `"AutoVirtualIPs":["240.0.0.2"],"ManualVirtualIPs":[]`) {
+		t.Error(got)
+	}
+}
+
+// Services of which entries speak have an address in the mesh for as long as one does.
+func TestEntriesReserveAddresses(t *testing.T) {
+	s := newService(t)
+	address := func(service string) string {
+		if v, _ := catalog.InMesh(s.Log.DB().Read(), service); v != nil {
+			return v.Address()
+		}
+		return ""
+	}
+	for _, e := range []string{webHTTP, `{"Kind":"service-resolver","Name":"Web"}`, `{"Kind":"service-resolver","Name":"*","ConnectTimeout":"1s"}`,
+		`{"Kind":"ingress-gateway","Name":"g"}`, `{"Kind":"service-intentions","Name":"db","Sources":[{"Name":"web","Action":"allow"}]}`} {
+		if err := s.write(t, e); err != "" {
+			t.Fatal(e, err)
+		}
+	}
+	for service, want := range map[string]string{"web": "240.0.0.1", "db": "240.0.0.2", "*": "", "g": ""} {
+		if got := address(service); got != want {
+			t.Errorf("%s has %q, not %q", service, got, want)
+		}
+	}
+	for _, step := range []struct{ kind, want string }{{ServiceDefaults, "240.0.0.1"}, {ServiceResolver, ""}} {
+		if _, err := s.Delete(t.Context(), acl.AllowAll(), &Delete{Kind: step.kind, Name: "web"}); err != nil {
+			t.Fatal(err)
+		}
+		if got := address("web"); got != step.want {
+			t.Errorf("without %s: %q, not %q", step.kind, got, step.want)
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package configentry
+
+import (
+	"iter"
+
+	"lictor/catalog"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+)
+
+//go:generate go tool msgp -o queries_gen.go -tests=false -io=false
+
+// The queries. Their answers hold what the token may read.
+var (
+	GetQuery  = rpc.Query[Get, Listing]{Name: "ConfigEntry.Get"}
+	ListQuery = rpc.Query[List, Listing]{Name: "ConfigEntry.List"}
+)
+
+// A Listing is an answer with any number of entries.
+type Listing = catalog.Listing[*Entry]
+
+// Get asks for one entry; the answer has it or none.
+type Get struct{ Kind, Name string }
+
+// List asks for the entries of one kind, or with "" of all. Filter may select the fields of the kind.
+type List struct {
+	Kind   string
+	Filter string
+}
+
+// Get answers GetQuery.
+func (s *Service) Get(tx *state.Tx, az acl.Authorizer, q *Get) (Listing, uint64, error) {
+	if !KnownKind(q.Kind) {
+		return Listing{}, 0, unknownKind(q.Kind)
+	}
+	if err := mayReach(tx, az, q.Kind, q.Name, acl.Read); err != nil {
+		return Listing{}, 0, err
+	}
+	e := Find(tx, q.Kind, q.Name)
+	if e == nil {
+		return Listing{}, tx.Unwatched().Changed(kindIndex + q.Kind), nil
+	}
+	return Listing{Rows: []*Entry{e}}, e.ModifyIndex, nil
+}
+
+// List answers ListQuery.
+func (s *Service) List(tx *state.Tx, az acl.Authorizer, q *List) (Listing, uint64, error) {
+	var l Listing
+	keep, err := newFilter(q.Kind, q.Filter)
+	if err != nil {
+		return l, 0, err
+	}
+	quiet := tx.Unwatched()
+	var index uint64
+	var all iter.Seq[*Entry]
+	switch {
+	case q.Kind == "":
+		index, all = tx.Changed(Entries.Name()), Entries.All(quiet)
+	case KnownKind(q.Kind):
+		index, all = tx.Changed(kindIndex+q.Kind), Entries.Prefix(quiet, "id", state.Key(q.Kind))
+	default:
+		return l, 0, unknownKind(q.Kind)
+	}
+	for e := range all {
+		if may(az, e.Kind, e.Name, acl.Read) != nil {
+			l.Filtered = true
+			continue
+		}
+		ok, err := keep(e)
+		if err != nil {
+			return l, 0, err
+		}
+		if ok {
+			l.Rows = append(l.Rows, e)
+		}
+	}
+	return l, index, nil
+}

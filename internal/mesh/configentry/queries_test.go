@@ -1,0 +1,85 @@
+package configentry
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/hashicorp/consul/api"
+
+	"lictor/internal/acl"
+)
+
+func TestListFilters(t *testing.T) {
+	s := newService(t)
+	s.mustWrite(t, webHTTP, `{"Kind":"mesh"}`, entryJSON(ServiceIntentions, `"Sources":[{"Name":"a","Action":"deny"}]`),
+		`{"Kind":"service-defaults","Name":"db","Meta":{"a":"b"},"Destination":{"Addresses":["db.test"],"Port":1}}`)
+	cases := map[List]string{
+		{ServiceDefaults, "Protocol == http and Name == web"}: "web",
+		{ServiceDefaults, "Destination.Port == 1"}:            "db",
+		{ServiceIntentions, "Sources.Action == deny"}:         "web",
+		{"", "Meta.a == b or Name == mesh"}:                   "mesh db",
+	}
+	for kind := range kinds {
+		cases[List{kind, "Name == none and Meta.a == b"}] = ""
+	}
+	for q, want := range cases {
+		l, _, err := s.List(s.Log.DB().Read(), acl.AllowAll(), &q)
+		var names []string
+		for _, e := range l.Rows {
+			names = append(names, e.Name)
+		}
+		if got := strings.Join(names, " "); err != nil || got != want {
+			t.Errorf("%v: got %q, %v, want %q", q, got, err, want)
+		}
+	}
+	if _, _, err := s.List(s.Log.DB().Read(), acl.AllowAll(), &List{ServiceRouter, "Protocol == http"}); err == nil {
+		t.Error("a selector of another kind was accepted")
+	}
+}
+
+func TestChainRequestTimeoutIsANumber(t *testing.T) {
+	s := newService(t)
+	s.mustWrite(t, entryJSON(ServiceResolver, `"RequestTimeout":"2s"`))
+	chain, err := (&sight{tx: s.Log.DB().Read()}).compile(CompileChain{Service: "web"}, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if text, err := json.Marshal(chain); err != nil || !strings.Contains(string(text), `"ConnectTimeout":"5s","RequestTimeout":2000000000`) {
+		t.Errorf("%s, %v", text, err)
+	}
+}
+
+// Consul's CLI prints what its API client decodes.
+func TestCLIJSONMatchesAPIClient(t *testing.T) {
+	s := newService(t)
+	s.mustWrite(t, allHTTP, `{"Kind":"mesh","HTTP":{}}`,
+		entryJSON(ServiceDefaults, `"Expose":{"Paths":[{}]},"UpstreamConfig":{"Defaults":{"Limits":{},"PassiveHealthCheck":{"Interval":"1s"}}}`),
+		entryJSON(ServiceResolver, `"ConnectTimeout":"1s","Subsets":{"a":{}}`),
+		entryJSON(ServiceRouter, `"Routes":[{"Destination":{"IdleTimeout":"1m"}}]`),
+		entryJSON(ServiceIntentions, `"Sources":[{"Name":"a","Action":"deny"}]`),
+		entryJSON(IngressGateway, `"Defaults":{},"Listeners":[{"Port":1,"Services":[{"Name":"a"}]}]`),
+		entryJSON(TerminatingGateway, `"Services":[{"Name":"a"}]`),
+		entryJSON(APIGateway, `"Listeners":[{"Port":1,"Protocol":"http"}]`),
+		entryJSON(HTTPRoute, `"Rules":[{"Services":[{"Name":"a"}]}]`))
+	decoded := func(text []byte, err error) (v any) {
+		if err != nil || json.Unmarshal(text, &v) != nil {
+			t.Fatalf("%s, %v", text, err)
+		}
+		return v
+	}
+	for e := range Entries.All(s.Log.DB().Read()) {
+		response, err := json.Marshal(e)
+		if err != nil {
+			t.Fatal(err)
+		}
+		client, err := api.MakeConfigEntry(e.Kind, e.Name)
+		if err != nil || json.Unmarshal(response, client) != nil {
+			t.Fatalf("%s, %v", response, err)
+		}
+		if d := cmp.Diff(decoded(json.Marshal(client)), decoded(CLIJSON(e.Kind, response))); d != "" {
+			t.Errorf("%s: -want +got\n%s", e.Kind, d)
+		}
+	}
+}

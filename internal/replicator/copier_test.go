@@ -1,0 +1,139 @@
+package replicator
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"lictor/internal/state"
+)
+
+func TestWritesOnlyDifferencesInDependencyOrder(t *testing.T) {
+	withPair(t, func(p *pair) {
+		for _, table := range []*state.Table[record]{policies, tokens} {
+			p.set(p.primary, table, "same", "1")
+			p.set(p.secondary, table, "same", "1")
+			p.set(p.primary, table, "new", "1")
+			p.set(p.secondary, table, "deleted", "1")
+		}
+		p.start()
+		advance(2 * compareEvery)
+		p.wantConverged()
+		p.wantCommands("tokens+0-1 policies+1-0 tokens+1-0 policies+0-1")
+		if s := p.copier.Status(); !s.Running || !slices.Equal(s.Indexes, []uint64{11, 13}) || s.LastErrorMessage != "" {
+			p.Errorf("status: %+v", s)
+		}
+	})
+}
+
+func TestLocalAndExpiredRowsAreNotReplicated(t *testing.T) {
+	withPair(t, func(p *pair) {
+		for _, key := range []string{"global", "local-primary", "expired"} {
+			p.set(p.primary, tokens, key, "1")
+		}
+		p.set(p.secondary, tokens, "local-secondary", "2")
+		p.start()
+		if got := contents(p.secondary, tokens); !maps.Equal(got, map[string]string{"global": "1", "local-secondary": "2"}) {
+			p.Errorf("secondary has %v", got)
+		}
+		rows, err := p.owner.Fetch(p.Context(), "root", &Selection{"tokens", []string{"local-primary", "expired", "missing"}})
+		if err != nil || len(rows.Rows) != 0 {
+			p.Errorf("fetch by key: got %v, %v, want no rows", rows, err)
+		}
+	})
+}
+
+func TestBatchLimits(t *testing.T) {
+	withPair(t, func(p *pair) {
+		p.set(p.primary, policies, "a", strings.Repeat("x", 2*batchBytes))
+		p.set(p.primary, policies, "b", "small")
+		for i := range batchRows + 1 {
+			p.set(p.primary, tokens, fmt.Sprint("new", i), "1")
+			p.set(p.secondary, tokens, fmt.Sprint("old", i), "1")
+		}
+		p.start()
+		p.wantConverged()
+		p.wantCommands(fmt.Sprintf("tokens+0-%d tokens+0-1 policies+1-0 policies+1-0 tokens+%[1]d-0 tokens+1-0", batchRows))
+	})
+}
+
+func TestTokenWaitsForPolicyThatChangedAfterListing(t *testing.T) {
+	withPair(t, func(p *pair) {
+		p.set(p.primary, policies, "p", "1")
+		p.set(p.primary, tokens, "t", "1")
+		p.beforeCall = func(method string) error {
+			if method == FetchMethod.Name {
+				p.set(p.primary, policies, "p", "2")
+			}
+			return nil
+		}
+		p.start()
+		p.wantConverged()
+		p.wantCommands("policies+1-0 tokens+1-0")
+	})
+}
+
+func TestInsufficientTokenDeletesNothing(t *testing.T) {
+	for _, token := range []string{"unknown", "list", "partial"} {
+		withPair(t, func(p *pair) {
+			p.token = token
+			p.set(p.primary, tokens, "secret", "2")
+			p.set(p.secondary, tokens, "secret", "1")
+			p.start()
+			advance(5 * time.Minute)
+			p.wantCommands("")
+			if s := p.copier.Status(); !strings.Contains(s.LastErrorMessage, "Permission denied") || !s.LastSuccess.IsZero() {
+				p.Errorf("%s: status: %+v", token, s)
+			}
+			p.locked(func() { p.token = "root" })
+			advance(roundPause) // a new token ends the backoff
+			p.wantConverged()
+		})
+	}
+}
+
+func TestRestoreInSecondaryReplicatesAgainImmediately(t *testing.T) {
+	withPair(t, func(p *pair) {
+		var empty bytes.Buffer
+		_, err := p.secondary.DB().Snapshot().WriteTo(&empty)
+		p.check(err)
+		p.set(p.primary, tokens, "t", "1")
+		p.start()
+		p.check(p.secondary.DB().Restore(&empty))
+		advance(0)
+		p.wantConverged()
+		p.wantCommands("tokens+1-0 tokens+1-0")
+	})
+}
+
+func TestConvergesAfterConcurrentWritesAndRPCFailures(t *testing.T) {
+	for seed := range uint64(300) {
+		withPair(t, func(p *pair) {
+			p.Log("seed", seed)
+			random := rand.New(rand.NewPCG(seed, 0))
+			calls := 0
+			p.beforeCall = func(string) error {
+				if calls++; calls > 30 {
+					return nil
+				}
+				for range random.IntN(4) {
+					table := []*state.Table[record]{policies, tokens}[random.IntN(2)]
+					p.set(p.primary, table, fmt.Sprint(random.IntN(3)), []string{"", "a", "b"}[random.IntN(3)])
+				}
+				if random.IntN(8) == 0 {
+					return errors.New("connection reset")
+				}
+				return nil
+			}
+			p.start()
+			advance(compareEvery / 2) // before the full comparison could repair a difference
+			p.wantConverged()
+		})
+	}
+}
