@@ -20,6 +20,7 @@ import (
 	"lictor/internal/atrest"
 	"lictor/internal/auth/jwt"
 	"lictor/internal/mesh/ca"
+	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/sys/atomicfile"
 	"lictor/internal/textfile"
@@ -133,7 +134,7 @@ func (a *Agent) introduceUntil(ctx context.Context) (*introduced, error) {
 			return in, nil
 		}
 		a.log.Warn("auto_config: no server has introduced this agent", "error", err)
-		if !pause(ctx, again) {
+		if !retry.Wait(ctx, nil, again) {
 			return nil, fmt.Errorf("no server has introduced this agent within %s: %w", introductionTime, err)
 		}
 	}
@@ -221,7 +222,7 @@ func (a *Agent) keep(in *introduced) error {
 // renewIntroduction introduces this agent again in time, for its next certificate, until it stops. New settings are in force
 // where a reload can put them in force.
 func (a *Agent) renewIntroduction(pool *rpc.Pool) {
-	for wait := renewal(a.certs.Granted().Pair.Leaf, time.Now()); pause(a.ctx, wait); {
+	for wait := renewal(a.certs.Granted().Pair.Leaf, time.Now()); retry.Wait(a.ctx, nil, wait); {
 		in, err := a.introduceOnce(a.ctx, pool)
 		var next *tlsconfig.Granted
 		if err == nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"lictor/internal/mesh/ca"
+	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/tlsconfig"
 	"lictor/internal/view"
@@ -56,7 +57,7 @@ func (a *Agent) followRoots() {
 	for a.ctx.Err() == nil {
 		answer, err := view.Read(a.ctx, a.views, ca.RootsQuery, &view.Options{MinIndex: index}, struct{}{})
 		if err != nil || len(answer.Value().Roots) == 0 {
-			pause(a.ctx, askAgainMin)
+			retry.Wait(a.ctx, nil, askAgainMin)
 			continue
 		}
 		index = answer.Index()
@@ -100,7 +101,7 @@ func (a *Agent) keepCert(pool *rpc.Pool) {
 			if !errors.Is(err, errNoServers) && a.ctx.Err() == nil {
 				a.log.Warn("auto_encrypt: no certificate was given", "error", err)
 			}
-			sleep(a.ctx, changed, again/2+rand.N(again/2))
+			retry.Wait(a.ctx, changed, again/2+rand.N(again/2))
 			again = min(2*again, askAgainMax)
 			continue
 		}
@@ -108,7 +109,7 @@ func (a *Agent) keepCert(pool *rpc.Pool) {
 		a.certs.Grant(granted)
 		leaf := granted.Pair.Leaf
 		a.log.Info("auto_encrypt: this agent has a certificate", "id", leaf.URIs[0].String(), "not_after", leaf.NotAfter.Format(time.RFC3339))
-		pause(a.ctx, renewal(leaf, leaf.NotBefore))
+		retry.Wait(a.ctx, nil, renewal(leaf, leaf.NotBefore))
 	}
 }
 
@@ -124,9 +125,6 @@ func renewal(leaf *x509.Certificate, now time.Time) time.Duration {
 	at := leaf.NotBefore.Add(ca.RenewAfter(life))
 	return max(at.Sub(now), askAgainMin)
 }
-
-// pause waits; false is the end of ctx.
-func pause(ctx context.Context, d time.Duration) bool { return sleep(ctx, nil, d) }
 
 // askForCert asks the best server for a certificate.
 func (a *Agent) askForCert(pool *rpc.Pool) (*tlsconfig.Granted, error) {

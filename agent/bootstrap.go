@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/raftstore"
 )
@@ -92,7 +93,7 @@ func (a *Agent) startBootstrap() {
 				a.log.Warn("no cluster is made of the expected servers yet", "reason", why)
 				said = why
 			}
-			if !sleep(a.ctx, changed, lookEvery/2+rand.N(lookEvery)) {
+			if !retry.Wait(a.ctx, changed, lookEvery/2+rand.N(lookEvery)) {
 				return
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"lictor/internal/acl"
+	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"
@@ -143,7 +144,7 @@ func (c *client) followLeader() {
 				c.agent.log.Debug("a server no longer tells who leads", "server", t.Address, "error", err)
 			}
 		}
-		sleep(c.agent.ctx, changed, pause/2+rand.N(pause/2))
+		retry.Wait(c.agent.ctx, changed, pause/2+rand.N(pause/2))
 	}
 }
 

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"crypto/rand"
 	"crypto/sha512"
 	"errors"
 	"fmt"
@@ -11,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/shirou/gopsutil/v4/host"
 	"golang.org/x/sys/unix"
 
@@ -98,12 +98,12 @@ func (a *Agent) nodeID() (string, error) {
 // firstID is random, or that of the host if disable_host_node_id is false and the host has one.
 func (a *Agent) firstID() string {
 	if a.cfg.Node.DisableHostID {
-		return newID()
+		return uuid.NewString()
 	}
 	id, err := host.HostID()
 	if err != nil || id == "" {
 		a.log.Warn("this host has no id, so that the node's is random", "error", err)
-		return newID()
+		return uuid.NewString()
 	}
 	return idOfHost(id)
 }
@@ -111,7 +111,7 @@ func (a *Agent) firstID() string {
 // idOfHost is the id that Consul and Nomad give to the node of a host.
 func idOfHost(host string) string {
 	sum := sha512.Sum512([]byte(host))
-	return formatID(sum[:16])
+	return uuid.UUID(sum[:16]).String()
 }
 
 func validID(path, id string) (string, error) {
@@ -125,18 +125,6 @@ func validID(path, id string) (string, error) {
 		return id, nil
 	}
 	return "", fmt.Errorf("%s holds %q, which is not a UUID; remove the file to get a new id", path, id)
-}
-
-// newID makes a random UUID (RFC 9562, version 4).
-func newID() string {
-	var b [16]byte
-	rand.Read(b[:])
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
-	return formatID(b[:])
-}
-
-func formatID(b []byte) string {
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
 // writePID writes the process's id where the configuration asks for it.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"lictor/catalog/coordinate"
+	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/telemetry"
 )
@@ -245,7 +246,7 @@ func (r *distant) look() {
 	for pause := lookMin; r.agent.ctx.Err() == nil; pause = min(2*pause, lookMax) {
 		changed := r.roster.next()
 		list := r.roster.all()
-		if len(list) == 0 || r.anyAnswers(list, changed) || !sleep(r.agent.ctx, changed, pause) {
+		if len(list) == 0 || r.anyAnswers(list, changed) || !retry.Wait(r.agent.ctx, changed, pause) {
 			return
 		}
 	}

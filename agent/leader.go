@@ -5,9 +5,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/google/uuid"
+
 	"lictor/gossip"
 	"lictor/internal/mesh/ca"
-	"lictor/internal/ratelimit"
+	"lictor/internal/retry"
 	"lictor/kv"
 )
 
@@ -40,7 +42,7 @@ func (s *server) duties() []duty {
 // ends.
 func (s *server) lead(ctx context.Context, ready func()) {
 	for s.establish(ctx) != nil {
-		if ratelimit.Rest(ctx, retryDuty) != nil {
+		if retry.Sleep(ctx, retryDuty) != nil {
 			return
 		}
 	}
@@ -68,7 +70,7 @@ func (s *server) establish(ctx context.Context) error {
 			return err
 		}
 	}
-	if _, err := s.services.raft.EnsureCluster(ctx, newID); err != nil {
+	if _, err := s.services.raft.EnsureCluster(ctx, uuid.NewString); err != nil {
 		a.log.Error("failed to give the cluster an id", "error", err)
 		return err
 	}
@@ -107,7 +109,7 @@ func (a *Agent) clusterID() string {
 	if id, ok := a.cfg.Mesh.Connect.CAConfig["cluster_id"].(string); ok && len(id) == 36 {
 		return id
 	}
-	return newID()
+	return uuid.NewString()
 }
 
 // tombstoneAge is how long a deletion is remembered, Consul's default. Tombstones are looked at twice in that time.

@@ -8,7 +8,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/gossip"
-	"lictor/internal/ratelimit"
+	"lictor/internal/retry"
 	"lictor/internal/state"
 )
 
@@ -38,7 +38,7 @@ func (s *server) reconcileMembers(ctx context.Context) {
 			} else {
 				s.reconcile(ctx, func(name string) bool { return names[name] })
 			}
-			_ = ratelimit.Rest(ctx, time.Since(begun)) // more changes come together meanwhile: to look at thousands of members takes a while
+			_ = retry.Sleep(ctx, time.Since(begun)) // more changes come together meanwhile: to look at thousands of members takes a while
 		case <-tick.C:
 			s.reconcile(ctx, all)
 		case <-ctx.Done():

@@ -6,6 +6,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"lictor/internal/retry"
 )
 
 const (
@@ -36,7 +38,7 @@ func (a *Agent) notifyReady() {
 		ctx, cancel := context.WithDeadline(a.ctx, a.started.Add(joinWait))
 		defer cancel()
 		for !a.readiness.joined.Load() && a.lan.NumMembers() < 2 && ctx.Err() == nil {
-			sleep(ctx, nil, joinPoll)
+			retry.Wait(ctx, nil, joinPoll)
 		}
 		if a.ctx.Err() != nil {
 			return

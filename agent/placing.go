@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"lictor/catalog/coordinate"
+	"lictor/internal/retry"
 	"lictor/internal/rpc"
 )
 
@@ -18,7 +19,7 @@ func (a *Agent) startPlacing() {
 	a.running.Go(func() {
 		for {
 			every := a.placingInterval()
-			if !sleep(a.ctx, nil, every+rand.N(every)) {
+			if !retry.Wait(a.ctx, nil, every+rand.N(every)) {
 				return
 			}
 			a.place()

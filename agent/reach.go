@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"lictor/catalog/coordinate"
-	"lictor/internal/ratelimit"
+	"lictor/internal/retry"
 	"lictor/internal/rpc"
 )
 
@@ -85,7 +85,7 @@ type vigilance struct {
 
 // vigil doubts a server for as long as it owes an answer, which ends ctx.
 func (r *distant) vigil(ctx context.Context, t rpc.Target) {
-	for r.there(t) && ratelimit.Rest(ctx, askEvery) == nil {
+	for r.there(t) && retry.Sleep(ctx, askEvery) == nil {
 	}
 }
 
@@ -99,7 +99,7 @@ func (r *distant) attend(t rpc.Target) (leave func()) {
 		v = &vigilance{end: end}
 		r.proving.vigils[t] = v
 		r.agent.running.Go(func() { // ends with the last stream, which are all lost once the server is given up
-			if ratelimit.Rest(ctx, doubtAfter) == nil {
+			if retry.Sleep(ctx, doubtAfter) == nil {
 				r.vigil(ctx, t)
 			}
 			r.proving.mu.Lock()

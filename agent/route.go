@@ -11,6 +11,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"lictor/gossip"
+	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/telemetry"
@@ -76,7 +77,7 @@ func (r *router) deliver(ctx context.Context, choose func() (rpc.Target, bool), 
 		}
 		if left := end.Sub(now); left <= 0 {
 			return r.failed(err)
-		} else if !sleep(ctx, changed, min(left, pause/2+rand.N(pause/2))) {
+		} else if !retry.Wait(ctx, changed, min(left, pause/2+rand.N(pause/2))) {
 			return unbegun(ctx)
 		}
 	}
@@ -179,19 +180,6 @@ func uncertain(err error, repeatable bool) error {
 		return err
 	}
 	return rpc.Errorf(rpc.CodeOf(state.ErrUncertain), "the server at %s went away before it answered, and may have carried out the call or not: %s", broken.Target.Address, broken.Err)
-}
-
-// sleep waits for a pause or a change; false is the end of ctx.
-func sleep(ctx context.Context, changed <-chan struct{}, pause time.Duration) bool {
-	timer := time.NewTimer(pause)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-changed:
-	case <-ctx.Done():
-		return false
-	}
-	return true
 }
 
 // leave ends the connections to servers that are gone from a roster. Who has left still answers what it was asked.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"lictor/catalog"
-	"lictor/internal/ratelimit"
+	"lictor/internal/retry"
 )
 
 // What alias checks say, and how long they wait before they ask again after an error.
@@ -55,16 +55,16 @@ func startAlias(s *Scheduler, e *entry) error {
 
 func (s *Scheduler) follow(e *entry) {
 	q := AliasQuery{Node: e.Definition.AliasNode, Service: e.Definition.AliasService, Token: e.Definition.Token, Check: e.ID}
-	retry := aliasRetryMin
+	delay := aliasRetryMin
 	for e.ctx.Err() == nil {
 		state, err := s.conf.Alias.Aliased(e.ctx, q)
 		if err != nil {
 			s.reportAlias(e, failed(err))
-			_ = ratelimit.Rest(e.ctx, retry) // its end is seen above
-			retry = min(2*retry, aliasRetryMax)
+			_ = retry.Sleep(e.ctx, delay) // its end is seen above
+			delay = min(2*delay, aliasRetryMax)
 			continue
 		}
-		retry = aliasRetryMin
+		delay = aliasRetryMin
 		s.reportAlias(e, q.judge(state))
 		select {
 		case <-state.Changed:

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"lictor/catalog"
-	"lictor/internal/ratelimit"
+	"lictor/internal/retry"
 )
 
 // A probe is a prober of a test.
@@ -127,7 +127,7 @@ func TestNeverOverlapsItself(t *testing.T) {
 			if running > 1 {
 				t.Error("the check overlaps itself")
 			}
-			_ = ratelimit.Rest(ctx, 5*time.Second)
+			_ = retry.Sleep(ctx, 5*time.Second)
 			running--
 			return passing("")
 		})
@@ -152,7 +152,7 @@ func TestConcurrentRunsAreBounded(t *testing.T) {
 				runs[i]++
 				most = max(most, running)
 				mu.Unlock()
-				_ = ratelimit.Rest(ctx, time.Second)
+				_ = retry.Sleep(ctx, time.Second)
 				mu.Lock()
 				running--
 				mu.Unlock()

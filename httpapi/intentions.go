@@ -1,12 +1,13 @@
 package httpapi
 
 import (
-	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
+
+	"github.com/google/uuid"
 
 	"lictor/catalog"
 	"lictor/internal/mesh/configentry"
@@ -52,15 +53,8 @@ func (s *Server) intentionCreate(_ http.ResponseWriter, r *http.Request) (any, e
 	if i.ID != "" {
 		return nil, rpc.Errorf(rpc.Internal, "ID must be empty when creating a new intention")
 	}
-	i.ID = newIntentionID()
+	i.ID = uuid.NewString()
 	return s.writeLegacy(r, i, configentry.CreateIntention)
-}
-
-// newIntentionID makes a random identifier in the form of a UUID.
-func newIntentionID() string {
-	var b [16]byte
-	rand.Read(b[:])
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
 func (s *Server) writeLegacy(r *http.Request, i *configentry.Intention, verb string) (any, error) {

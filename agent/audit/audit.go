@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/google/uuid"
 )
 
 // Config says what all records have in common. Log is required.
@@ -159,7 +161,7 @@ func (l *Log) On() bool {
 }
 
 func (l *Log) event(kind string, who *Auth, what Request) Event {
-	return Event{ID: newID(), Version: "1", Type: kind, Timestamp: time.Now(), Datacenter: l.Datacenter, Node: l.Node, Auth: who, Request: what}
+	return Event{ID: uuid.NewString(), Version: "1", Type: kind, Timestamp: time.Now(), Datacenter: l.Datacenter, Node: l.Node, Auth: who, Request: what}
 }
 
 // put hands a line to all sinks that are in force.

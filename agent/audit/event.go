@@ -2,7 +2,6 @@ package audit
 
 import (
 	"bytes"
-	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"time"
@@ -75,12 +74,4 @@ func (e *Event) line() []byte {
 		return fmt.Appendf(nil, "{\"event_type\":\"audit\",\"payload\":{\"id\":%q,\"stage\":%q}}\n", e.ID, e.Stage)
 	}
 	return b.Bytes()
-}
-
-// newID is a random UUID.
-func newID() string {
-	var b [16]byte
-	rand.Read(b[:])
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }

@@ -9,6 +9,8 @@ import (
 	"os/user"
 	"path/filepath"
 	"time"
+
+	"github.com/google/uuid"
 )
 
 // pendingName is the file, in the data directory, of what was done there while no agent ran. The next agent with an audit
@@ -24,7 +26,7 @@ func Leave(dataDir, node string, what Request, r Response) error {
 	if u, err := user.Current(); err == nil {
 		who.Description += " " + u.Username
 	}
-	e := Event{ID: newID(), Version: "1", Type: Local, Timestamp: time.Now(), Node: node, Auth: who, Request: what, Response: &r, Stage: Complete}
+	e := Event{ID: uuid.NewString(), Version: "1", Type: Local, Timestamp: time.Now(), Node: node, Auth: who, Request: what, Response: &r, Stage: Complete}
 	f, err := os.OpenFile(filepath.Join(dataDir, pendingName), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err

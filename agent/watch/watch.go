@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"lictor/internal/ratelimit"
+	"lictor/internal/retry"
 )
 
 // A Source answers questions about an agent's state, in the terms of the HTTP API.
@@ -74,7 +74,7 @@ func (w *Watch) Next(ctx context.Context) (Change, error) {
 	for {
 		known := q.Index > 0 || q.Hash != ""
 		if w.delivered && !known {
-			if err := ratelimit.Rest(ctx, unindexedPause); err != nil {
+			if err := retry.Sleep(ctx, unindexedPause); err != nil {
 				return Change{}, err
 			}
 		}
@@ -128,7 +128,7 @@ func (w *Watch) Run(ctx context.Context, handle func(Change) error, failed func(
 		}
 		if err != nil {
 			failed(err, wait)
-			if err := ratelimit.Rest(ctx, wait); err != nil {
+			if err := retry.Sleep(ctx, wait); err != nil {
 				return err
 			}
 			wait = min(2*wait, lastRetry)

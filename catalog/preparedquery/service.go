@@ -2,9 +2,10 @@ package preparedquery
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"time"
+
+	"github.com/google/uuid"
 
 	"lictor/catalog"
 	"lictor/internal/acl"
@@ -48,7 +49,7 @@ func (k *Keeper) Create(ctx context.Context, az acl.Authorizer, s *Set) (string,
 	if s.Query.ID != "" {
 		return "", errHasID
 	}
-	s.Query.ID = newID()
+	s.Query.ID = uuid.NewString()
 	if err := mayWrite(az, &s.Query); err != nil {
 		return "", err
 	}
@@ -151,11 +152,4 @@ func (d *DNS) validate() error {
 		return errTTL(d.TTL)
 	}
 	return nil
-}
-
-// newID makes a random identifier in the form of a UUID.
-func newID() string {
-	var b [16]byte
-	rand.Read(b[:])
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/client"
-	"lictor/internal/ratelimit"
+	"lictor/internal/retry"
 )
 
 // execOptions are the flags of exec.
@@ -207,7 +207,7 @@ func (x *execution) publish(ctx context.Context) error {
 		return x.ended(ctx, "Failed to create job file", err)
 	}
 	x.say("Uploaded remote execution spec")
-	if err := ratelimit.Rest(ctx, x.options.waitCopied); err != nil {
+	if err := retry.Sleep(ctx, x.options.waitCopied); err != nil {
 		return x.ended(ctx, "Interrupted", err)
 	}
 	call, err := json.Marshal(map[string]string{"Prefix": x.options.prefix, "Session": x.session})

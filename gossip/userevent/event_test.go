@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/google/uuid"
+
 	"lictor/internal/acl"
 )
 
@@ -120,7 +122,7 @@ func TestForeignEventsAreTolerated(t *testing.T) {
 	if e, err := b.Receive("consul:event:deploy", []byte("not ours"), 1); e != nil || err != nil {
 		t.Errorf("%v, %v", e, err)
 	}
-	for name, e := range map[string]Event{"no id": {Name: "x"}, "bad filter": {ID: newID(), NodeFilter: "["}} {
+	for name, e := range map[string]Event{"no id": {Name: "x"}, "bad filter": {ID: uuid.NewString(), NodeFilter: "["}} {
 		payload, err := e.MarshalMsg(nil)
 		if err != nil {
 			t.Fatal(err)

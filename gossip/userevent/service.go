@@ -2,8 +2,9 @@ package userevent
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
+
+	"github.com/google/uuid"
 
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
@@ -31,7 +32,7 @@ func (s *Service) Fire(_ context.Context, az acl.Authorizer, e *Event) (Event, e
 		return Event{}, err
 	}
 	fired := *e
-	fired.ID, fired.Version, fired.LTime = newID(), version, 0
+	fired.ID, fired.Version, fired.LTime = uuid.NewString(), version, 0
 	payload, err := fired.MarshalMsg(nil)
 	if err != nil {
 		return Event{}, fmt.Errorf(textBroadcast, err)
@@ -44,11 +45,3 @@ func (s *Service) Fire(_ context.Context, az acl.Authorizer, e *Event) (Event, e
 
 // errDenied is what Consul answers: it does not say which permission is lacking.
 var errDenied = rpc.Errorf(rpc.PermissionDenied, "Permission denied")
-
-// newID makes a random UUID (RFC 9562, version 4).
-func newID() string {
-	var b [16]byte
-	rand.Read(b[:])
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
-}

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/tinylib/msgp/msgp"
 
 	"lictor/internal/auth/jwt"
@@ -368,11 +369,11 @@ func TestLocalTokensStay(t *testing.T) {
 func TestWithheldSecrets(t *testing.T) {
 	w := newTwin(t)
 	for _, secret := range []string{"", hidden} {
-		if _, err := copyTokens([]*Token{{AccessorID: newID(), SecretID: secret}}, nil); err == nil || !strings.Contains(err.Error(), "acl:write") {
+		if _, err := copyTokens([]*Token{{AccessorID: uuid.NewString(), SecretID: secret}}, nil); err == nil || !strings.Contains(err.Error(), "acl:write") {
 			t.Errorf("a token with the secret %q: %v", secret, err)
 		}
 	}
-	if _, err := w.Log.Apply(t.Context(), &CopyTokens{Set: []*Token{{AccessorID: newID(), SecretID: hidden, Grants: Grants{Policies: []Link{{ID: globalManagementID}}}}}}); err != nil {
+	if _, err := w.Log.Apply(t.Context(), &CopyTokens{Set: []*Token{{AccessorID: uuid.NewString(), SecretID: hidden, Grants: Grants{Policies: []Link{{ID: globalManagementID}}}}}}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := w.resolver.Resolve(hidden); err == nil {
@@ -430,7 +431,7 @@ func TestTokensOfASecondary(t *testing.T) {
 		t.Errorf("a login: %v", err)
 	}
 	h.TokensCopied = true
-	mine, theirs := Token{AccessorID: newID(), SecretID: newID(), AuthMethod: "m", Local: true}, &Token{AccessorID: newID(), SecretID: newID(), AuthMethod: "m"}
+	mine, theirs := Token{AccessorID: uuid.NewString(), SecretID: uuid.NewString(), AuthMethod: "m", Local: true}, &Token{AccessorID: uuid.NewString(), SecretID: uuid.NewString(), AuthMethod: "m"}
 	for _, cmd := range []state.Command{&SetAuthMethod{AuthMethod{Name: "m", Type: "jwt"}}, &SetToken{Token: mine, Create: true}, &CopyTokens{Set: []*Token{theirs}}} {
 		if _, err := h.Log.Apply(t.Context(), cmd); err != nil {
 			t.Fatal(err)
@@ -506,11 +507,11 @@ func TestLocalTokensOfThisMoment(t *testing.T) {
 		}
 		log, s, _ := follower()
 		log.failing = true
-		if begin := time.Now(); s.LocalSecret(t.Context(), newID()) || time.Since(begin) > doubt {
+		if begin := time.Now(); s.LocalSecret(t.Context(), uuid.NewString()) || time.Since(begin) > doubt {
 			t.Errorf("without a leader it took %v to find out", time.Since(begin))
 		}
 		s.TokensCopied = false
-		if begin := time.Now(); s.LocalSecret(t.Context(), newID()) || time.Since(begin) > 0 {
+		if begin := time.Now(); s.LocalSecret(t.Context(), uuid.NewString()) || time.Since(begin) > 0 {
 			t.Error("a leader is asked where there are no local tokens")
 		}
 	})

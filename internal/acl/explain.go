@@ -65,7 +65,7 @@ func (s *Authority) Explain(_ context.Context, az Authorizer, question *Question
 	if id == "" {
 		id = AnonymousID
 	}
-	if !uuid.MatchString(id) {
+	if !uuidPattern.MatchString(id) {
 		return nil, errLookup("token")
 	}
 	tx := s.Log.DB().Read().Unwatched()

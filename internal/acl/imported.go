@@ -103,7 +103,7 @@ func ImportBindingRule(tx *state.Tx, f consulsnap.Fields) error {
 // checkImport refuses rows that no server can have saved: two with one name, or without one. It does not tell names, as
 // those of tokens are secrets.
 func checkImport(kind, id, name string, taken bool) error {
-	if !uuid.MatchString(id) || name == "" || taken {
+	if !uuidPattern.MatchString(id) || name == "" || taken {
 		return fmt.Errorf("%w: %s %q, without a name of its own", consulsnap.ErrDamaged, kind, id)
 	}
 	return nil

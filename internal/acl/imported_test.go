@@ -3,6 +3,8 @@ package acl
 import (
 	"testing"
 
+	"github.com/google/uuid"
+
 	"lictor/internal/snapshot/consulsnap"
 	"lictor/internal/state"
 )
@@ -19,7 +21,7 @@ func (c importCommand) Apply(tx *state.Tx) (any, error) { return nil, c.load(tx,
 func TestImportKeepsInvalidPoliciesAndAWSMethods(t *testing.T) {
 	h := newHouse(t)
 	for _, c := range []importCommand{
-		{&SetPolicy{}, ImportPolicy, consulsnap.Fields{"ID": newID(), "Name": "p", "Rules": `operator = "read" operator = "write"`}},
+		{&SetPolicy{}, ImportPolicy, consulsnap.Fields{"ID": uuid.NewString(), "Name": "p", "Rules": `operator = "read" operator = "write"`}},
 		{&SetPolicy{}, ImportAuthMethod, consulsnap.Fields{"Name": "aws", "Type": "aws-iam",
 			"Config": map[string]any{"BoundIAMPrincipalARNs": []any{"arn:aws:iam::123456789012:role/web"}}}},
 	} {

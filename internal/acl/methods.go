@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
+
 	"lictor/internal/auth/jwt"
 	"lictor/internal/filter"
 	"lictor/internal/rpc"
@@ -131,9 +133,9 @@ func (s *Authority) SetBindingRule(ctx context.Context, az Authorizer, c *Bindin
 		return nil, err
 	}
 	if r.ID == "" {
-		r.ID = newID()
+		r.ID = uuid.NewString()
 	} else {
-		if !uuid.MatchString(r.ID) {
+		if !uuidPattern.MatchString(r.ID) {
 			return nil, errLookup("binding rule")
 		}
 		old := BindingRules.Get(tx, strings.ToLower(r.ID))
@@ -286,7 +288,7 @@ func (s *Authority) DeleteBindingRule(ctx context.Context, az Authorizer, q *ByI
 	if err := s.require(az, Write); err != nil {
 		return false, err
 	}
-	if !uuid.MatchString(q.ID) {
+	if !uuidPattern.MatchString(q.ID) {
 		return false, errLookup("binding rule")
 	}
 	return apply[bool](ctx, s, &DeleteBindingRule{strings.ToLower(q.ID)})
@@ -336,7 +338,7 @@ func (s *Authority) welcome(ctx context.Context, m *AuthMethod, p *proof, meta m
 	if err != nil {
 		return nil, err
 	}
-	t := Token{AccessorID: newID(), SecretID: newID(), Description: "token created via login", Local: m.TokenLocality != "global",
+	t := Token{AccessorID: uuid.NewString(), SecretID: uuid.NewString(), Description: "token created via login", Local: m.TokenLocality != "global",
 		AuthMethod: m.Name, CreateTime: MomentOf(time.Now()), ExpirationTTL: m.MaxTokenTTL}
 	if len(meta) > 0 {
 		text, err := json.Marshal(meta)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"github.com/google/uuid"
 )
 
 func TestEquivalentPolicySpellings(t *testing.T) {
@@ -79,7 +81,7 @@ func TestInvalidPoliciesAreRejectedOrFailClosed(t *testing.T) {
 // storePolicy bypasses validation, as an old log entry does.
 func (h *house) storePolicy(name, rules string) {
 	h.Helper()
-	if _, err := h.Log.Apply(h.Context(), &SetPolicy{Policy{ID: newID(), Name: name, Rules: rules}}); err != nil {
+	if _, err := h.Log.Apply(h.Context(), &SetPolicy{Policy{ID: uuid.NewString(), Name: name, Rules: rules}}); err != nil {
 		h.Fatal(err)
 	}
 }

@@ -83,7 +83,7 @@ func (s *Authority) Token(tx *state.Tx, az Authorizer, q *OneToken) (*ExpandedTo
 	if err := s.require(az, Read); err != nil {
 		return nil, 0, err
 	}
-	if !uuid.MatchString(q.AccessorID) {
+	if !uuidPattern.MatchString(q.AccessorID) {
 		return nil, 0, errLookup("token")
 	}
 	tx.Changed(Tokens.Name(), rulesIndex)
@@ -125,7 +125,7 @@ func (s *Authority) Tokens(tx *state.Tx, az Authorizer, q *ListTokens) ([]*Token
 		return nil, 0, err
 	}
 	for _, id := range []string{q.Policy, q.Role} {
-		if id != "" && !uuid.MatchString(id) {
+		if id != "" && !uuidPattern.MatchString(id) {
 			return nil, 0, errLookup("token")
 		}
 	}
@@ -181,7 +181,7 @@ func (s *Authority) Policy(tx *state.Tx, az Authorizer, q *Named) (*Policy, uint
 	if err := s.require(az, Read); err != nil {
 		return nil, 0, err
 	}
-	if q.Name == "" && !uuid.MatchString(q.ID) {
+	if q.Name == "" && !uuidPattern.MatchString(q.ID) {
 		return nil, 0, errLookup("policy")
 	}
 	index := tx.Changed(Policies.Name())
@@ -214,7 +214,7 @@ func (s *Authority) Role(tx *state.Tx, az Authorizer, q *Named) (*Role, uint64, 
 	if err := s.require(az, Read); err != nil {
 		return nil, 0, err
 	}
-	if q.Name == "" && !uuid.MatchString(q.ID) {
+	if q.Name == "" && !uuidPattern.MatchString(q.ID) {
 		return nil, 0, errLookup("role")
 	}
 	index := tx.Changed(rulesIndex)
@@ -234,7 +234,7 @@ func (s *Authority) Roles(tx *state.Tx, az Authorizer, q *ListRoles) ([]*Role, u
 	if err := s.require(az, Read); err != nil {
 		return nil, 0, err
 	}
-	if q.Policy != "" && !uuid.MatchString(q.Policy) {
+	if q.Policy != "" && !uuidPattern.MatchString(q.Policy) {
 		return nil, 0, errLookup("role")
 	}
 	index := tx.Changed(rulesIndex)
@@ -298,7 +298,7 @@ func (s *Authority) BindingRule(tx *state.Tx, az Authorizer, q *Named) (*Binding
 	if err := s.require(az, Read); err != nil {
 		return nil, 0, err
 	}
-	if !uuid.MatchString(q.ID) {
+	if !uuidPattern.MatchString(q.ID) {
 		return nil, 0, errLookup("binding rule")
 	}
 	index := tx.Changed(BindingRules.Name())

@@ -2,10 +2,10 @@ package acl
 
 import (
 	"context"
-	"crypto/rand"
-	"fmt"
 	"strings"
 	"time"
+
+	"github.com/google/uuid"
 
 	"lictor/internal/auth/jwt"
 	"lictor/internal/replicator"
@@ -185,17 +185,10 @@ func (r *Role) seal() {
 
 // managementToken makes a token of all rights.
 func managementToken(secret, description string) *Token {
-	t := &Token{AccessorID: newID(), SecretID: secret, Description: description, CreateTime: MomentOf(time.Now()),
+	t := &Token{AccessorID: uuid.NewString(), SecretID: secret, Description: description, CreateTime: MomentOf(time.Now()),
 		Grants: Grants{Policies: []Link{{ID: globalManagementID, Name: globalManagement}}}}
 	t.seal()
 	return t
-}
-
-// newID makes a random identifier in the form of a UUID.
-func newID() string {
-	var b [16]byte
-	rand.Read(b[:])
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
 // Bootstrap makes the first token of all rights: once, or once more after an operator has allowed that.
@@ -221,9 +214,9 @@ func (s *Authority) Bootstrap(ctx context.Context, _ Authorizer, b *Bootstrap) (
 	if at := BegunAt(tx); at > 0 && cmd.Reset != at { // nothing is written for it
 		return nil, errBegun(at)
 	}
-	secret := newID()
+	secret := uuid.NewString()
 	if b.Secret != "" {
-		if !uuid.MatchString(b.Secret) {
+		if !uuidPattern.MatchString(b.Secret) {
 			return nil, rpc.Errorf(rpc.Invalid, "invalid BootstrapSecret: it must be a UUID")
 		}
 		secret = b.Secret
@@ -279,7 +272,7 @@ func (s *Authority) SetPolicy(ctx context.Context, az Authorizer, c *PolicyChang
 		return nil, err
 	}
 	if p.ID == "" {
-		p.ID = newID()
+		p.ID = uuid.NewString()
 	} else if p.ID, err = s.changedPolicy(tx, &p); err != nil {
 		return nil, err
 	}
@@ -295,7 +288,7 @@ func (s *Authority) SetPolicy(ctx context.Context, az Authorizer, c *PolicyChang
 
 // changedPolicy looks at a change of a policy, and gives its ID as it is stored.
 func (s *Authority) changedPolicy(tx *state.Tx, p *Policy) (string, error) {
-	if !uuid.MatchString(p.ID) {
+	if !uuidPattern.MatchString(p.ID) {
 		return "", refuse("Invalid Policy: invalid UUID %q for ID", p.ID)
 	}
 	old := Policies.Get(tx, strings.ToLower(p.ID))
@@ -330,7 +323,7 @@ func (s *Authority) DeletePolicy(ctx context.Context, az Authorizer, q *ByID) (b
 	if err := s.require(az, Write); err != nil {
 		return false, err
 	}
-	if !uuid.MatchString(q.ID) {
+	if !uuidPattern.MatchString(q.ID) {
 		return false, errLookup("policy")
 	}
 	for _, b := range builtin() {
@@ -360,9 +353,9 @@ func (s *Authority) SetRole(ctx context.Context, az Authorizer, c *RoleChange) (
 		return nil, err
 	}
 	if r.ID == "" {
-		r.ID = newID()
+		r.ID = uuid.NewString()
 	} else {
-		if !uuid.MatchString(r.ID) {
+		if !uuidPattern.MatchString(r.ID) {
 			return nil, errLookup("role")
 		}
 		old := Roles.Get(tx, strings.ToLower(r.ID))
@@ -393,7 +386,7 @@ func (s *Authority) DeleteRole(ctx context.Context, az Authorizer, q *ByID) (boo
 	if err := s.require(az, Write); err != nil {
 		return false, err
 	}
-	if !uuid.MatchString(q.ID) {
+	if !uuidPattern.MatchString(q.ID) {
 		return false, errLookup("role")
 	}
 	return apply[bool](ctx, s, &DeleteRole{strings.ToLower(q.ID)})

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
+
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -65,8 +67,8 @@ func (s *Authority) newToken(t *Token) error {
 		value *string
 	}{{"AccessorID", &t.AccessorID}, {"SecretID", &t.SecretID}} {
 		if *id.value == "" {
-			*id.value = newID()
-		} else if !uuid.MatchString(*id.value) {
+			*id.value = uuid.NewString()
+		} else if !uuidPattern.MatchString(*id.value) {
 			return refuse("Invalid Token: %s - not a valid UUID", id.name)
 		}
 	}
@@ -107,7 +109,7 @@ func (t *Token) settleExpiry() error {
 
 // changedToken fills a change in with what cannot change.
 func (s *Authority) changedToken(tx *state.Tx, t *Token) error {
-	if !uuid.MatchString(t.AccessorID) {
+	if !uuidPattern.MatchString(t.AccessorID) {
 		return errLookup("token")
 	}
 	old := tokenOf(tx, t.AccessorID)
@@ -139,7 +141,7 @@ func (s *Authority) CloneToken(ctx context.Context, az Authorizer, c *Clone) (*T
 	if err != nil {
 		return nil, err
 	}
-	if !uuid.MatchString(c.AccessorID) {
+	if !uuidPattern.MatchString(c.AccessorID) {
 		return nil, errLookup("token")
 	}
 	old := tokenOf(tx, c.AccessorID)
@@ -149,7 +151,7 @@ func (s *Authority) CloneToken(ctx context.Context, az Authorizer, c *Clone) (*T
 	case old.AuthMethod != "":
 		return nil, rpc.Errorf(rpc.PermissionDenied, "Permission denied: cannot clone a token created from an auth method")
 	}
-	t := Token{AccessorID: newID(), SecretID: newID(), Description: old.Description, Grants: shownGrants(tx, &old.Grants), Local: old.Local,
+	t := Token{AccessorID: uuid.NewString(), SecretID: uuid.NewString(), Description: old.Description, Grants: shownGrants(tx, &old.Grants), Local: old.Local,
 		ExpirationTime: old.ExpirationTime, CreateTime: MomentOf(time.Now())}
 	if c.Description != "" {
 		t.Description = c.Description
@@ -163,7 +165,7 @@ func (s *Authority) DeleteToken(ctx context.Context, az Authorizer, q *ByID) (bo
 		return false, err
 	}
 	switch {
-	case !uuid.MatchString(q.ID):
+	case !uuidPattern.MatchString(q.ID):
 		return false, errLookup("token")
 	case strings.ToLower(q.ID) == AnonymousID:
 		return false, refuse("Delete operation not permitted on the anonymous token")

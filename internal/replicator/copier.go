@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"lictor/internal/ratelimit"
+	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/telemetry"
@@ -117,7 +117,7 @@ func (c *Copier[Z]) Run(ctx context.Context) {
 func (c *Copier[Z]) rest(ctx context.Context, token string, pause time.Duration) {
 	end := time.Now().Add(pause)
 	for left := pause; left > 0 && c.Header().Token == token && ctx.Err() == nil; left = time.Until(end) {
-		_ = ratelimit.Rest(ctx, min(left, roundPause)) // its end is seen above
+		_ = retry.Sleep(ctx, min(left, roundPause)) // its end is seen above
 	}
 }
 

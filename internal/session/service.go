@@ -2,9 +2,9 @@ package session
 
 import (
 	"context"
-	"crypto/rand"
-	"fmt"
 	"time"
+
+	"github.com/google/uuid"
 
 	"lictor/catalog"
 	"lictor/internal/acl"
@@ -60,7 +60,7 @@ func (s *Service) Create(ctx context.Context, az acl.Authorizer, c *Create) (str
 	if err := s.prepare(&c.Session); err != nil {
 		return "", err
 	}
-	c.Session.ID = newID()
+	c.Session.ID = uuid.NewString()
 	if _, err := s.Log.Apply(ctx, c); err != nil {
 		return "", said("apply failed", err)
 	}
@@ -95,13 +95,6 @@ func (s *Service) prepare(n *Session) error {
 		return errTTL(ttl, shortest)
 	}
 	return nil
-}
-
-// newID makes a random identifier in the form of a UUID.
-func newID() string {
-	var b [16]byte
-	rand.Read(b[:])
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
 // Destroy ends sessions.

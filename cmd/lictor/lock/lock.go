@@ -134,14 +134,3 @@ func (h *Held) close(ctx context.Context) error {
 	defer cancel()
 	return destroy(ctx, h.config.Agent, h.session)
 }
-
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"lictor/internal/retry"
 )
 
 // A mutex is a key that one session at a time holds.
@@ -64,7 +66,7 @@ func (m mutex) missed(ctx context.Context) (uint64, error) {
 	if p.Session != "" {
 		return next, nil
 	}
-	return 0, pause(ctx, delayRetry)
+	return 0, retry.Sleep(ctx, delayRetry)
 }
 
 func (m mutex) guard(ctx context.Context, session string) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/client"
+	"lictor/internal/retry"
 )
 
 const (
@@ -58,7 +59,7 @@ func destroy(ctx context.Context, agent client.Doer, id string) error {
 func keep(ctx context.Context, agent client.Doer, id string, alive time.Time) {
 	wait := renewInterval
 	for {
-		if pause(ctx, min(wait, time.Until(alive.Add(sessionTTL)))) != nil {
+		if retry.Sleep(ctx, min(wait, time.Until(alive.Add(sessionTTL)))) != nil {
 			return
 		}
 		begun := time.Now()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/client"
+	"lictor/internal/retry"
 )
 
 // lockName is the key of a lock within its folder.
@@ -73,7 +74,7 @@ func (s store) read(ctx context.Context, q question) ([]pair, uint64, error) {
 		if left <= 0 || !passing(err) {
 			return nil, 0, fmt.Errorf("failed to read lock: %w", err)
 		}
-		if err := pause(ctx, readRetry); err != nil {
+		if err := retry.Sleep(ctx, readRetry); err != nil {
 			return nil, 0, err
 		}
 		q.index = 0
@@ -131,5 +132,5 @@ func block(ctx context.Context, index uint64) (uint64, error) {
 	if index > 0 {
 		return index, nil
 	}
-	return 0, pause(ctx, readRetry)
+	return 0, retry.Sleep(ctx, readRetry)
 }

@@ -1,0 +1,28 @@
+// Package retry provides the cancellable waits of retry loops.
+package retry
+
+import (
+	"context"
+	"time"
+)
+
+// Sleep waits for d. It returns ctx.Err() if ctx ends first.
+func Sleep(ctx context.Context, d time.Duration) error {
+	if !Wait(ctx, nil, d) {
+		return ctx.Err()
+	}
+	return nil
+}
+
+// Wait waits for d or a signal on wake, whichever comes first. It returns false if ctx ends before both.
+func Wait(ctx context.Context, wake <-chan struct{}, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-wake:
+	case <-ctx.Done():
+		return false
+	}
+	return true
+}
