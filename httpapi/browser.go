@@ -51,11 +51,11 @@ func (s *Server) fromBrowser(r *http.Request) bool {
 	return len(h["Sec-Fetch-Site"]) > 0 || len(h["Origin"]) > 0 || len(h["Referer"]) > 0 && !s.followsRedirect(r) || browserUserAgent(r.UserAgent())
 }
 
-// browserUserAgent reports whether a User-Agent names a browser engine. The Mozilla prefix alone is not enough:
+// browserUserAgent reports whether a User-Agent names a browser or its engine. The Mozilla prefix alone is not enough:
 // PowerShell, WinHTTP and uptime monitors send it too.
 func browserUserAgent(agent string) bool {
 	return strings.HasPrefix(agent, "Mozilla/") &&
-		slices.ContainsFunc([]string{"Gecko", "WebKit", "Trident", "MSIE"}, func(engine string) bool { return strings.Contains(agent, engine) })
+		slices.ContainsFunc([]string{"Gecko", "Firefox", "Chrome", "Safari", "WebKit", "Trident", "MSIE"}, func(engine string) bool { return strings.Contains(agent, engine) })
 }
 
 // followsRedirect reports whether the Referer is an API path that redirects to the requested one. Go's HTTP client
