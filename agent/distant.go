@@ -44,9 +44,8 @@ const (
 
 // A room counts what is under way.
 type room struct {
-	n     atomic.Int64
-	most  int64
-	crowd atomic.Int32 // see quiet
+	n    atomic.Int64
+	most int64
 }
 
 // take makes place for one more, if there is any. Who has taken a place leaves it.
@@ -59,22 +58,6 @@ func (r *room) take() bool {
 }
 
 func (r *room) leave() { r.n.Add(-1) }
-
-// quietAfter is how often in a row the room has to be found empty until it is quiet.
-const quietAfter = 8
-
-// quiet tells whether the room is empty, and was each time that somebody asked lately.
-func (r *room) quiet() bool {
-	if r.n.Load() > 0 {
-		r.crowd.Store(quietAfter)
-		return false
-	}
-	left := r.crowd.Load()
-	if left > 0 {
-		r.crowd.Store(left - 1)
-	}
-	return left == 0
-}
 
 // enter takes a place in one of the rooms for a request that is about to be sent.
 func (r *distant) enter(in *room) bool {

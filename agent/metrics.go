@@ -135,22 +135,9 @@ func (s *server) requestType(method string) string {
 type answering struct{ *server }
 
 // Answer implements rpc.Handler.
-func (s *answering) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
-	return s.noted(ctx, r, time.Now(), func() ([]byte, error) { return s.server.Answer(ctx, r) })
-}
-
-// pass is an rpc.Passer.
-func (s *answering) pass(ctx context.Context, r *rpc.Request, answer func(find func() ([]byte, error))) (recall func()) {
-	begun := time.Now()
-	return s.server.pass(ctx, r, func(find func() ([]byte, error)) {
-		answer(func() ([]byte, error) { return s.noted(ctx, r, begun, find) })
-	})
-}
-
-// noted finds the answer to a call and counts it.
-func (s *answering) noted(ctx context.Context, r *rpc.Request, begun time.Time, find func() ([]byte, error)) (reply []byte, err error) {
-	defer s.called(r.Method, "net/rpc", begun, &err)
-	reply, err = find()
+func (s *answering) Answer(ctx context.Context, r *rpc.Request) (reply []byte, err error) {
+	defer s.called(r.Method, "net/rpc", time.Now(), &err)
+	reply, err = s.server.Answer(ctx, r)
 	s.counted(ctx, err)
 	return reply, err
 }

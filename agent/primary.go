@@ -89,11 +89,6 @@ func (a *Agent) carried(ctx context.Context, token string) string {
 	return token
 }
 
-// knows tells whether carried knows its answer without waiting for the leader.
-func (a *Agent) knows(token string) bool {
-	return token == "" || !a.cfg.ACL.Enabled || a.server.services.acl.KnowsSecret(token)
-}
-
 // elsewhere makes what finds the rights of tokens that only the primary datacenter knows; nil where this is that.
 func (a *Agent) elsewhere(count func()) *acl.Remote {
 	primary := a.primary()

@@ -84,8 +84,7 @@ func (a *Agent) openServer() error {
 	conf := a.raftConfig()
 	conf.Listener = counted(mux.Protocol(rpc.ProtocolRaft), a.metrics.Counter("rpc.raft_handoff"))
 	conf.AskLeader = s.readIndex
-	answers := &answering{s}
-	calls := rpc.NewServer(rpc.ServerConfig{Calls: mux.Protocol(rpc.ProtocolCalls), Bulk: mux.Protocol(rpc.ProtocolBulk), Handler: answers, Pass: answers.pass,
+	calls := rpc.NewServer(rpc.ServerConfig{Calls: mux.Protocol(rpc.ProtocolCalls), Bulk: mux.Protocol(rpc.ProtocolBulk), Handler: &answering{s},
 		Log: a.log.With("module", "agent.rpc"), Handshake: l.RPCHandshake, MaxArgs: maxArgs(l)})
 	conf.Lead = func(ctx context.Context, ready func()) {
 		select {
