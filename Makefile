@@ -7,17 +7,17 @@ UPGRADE_TEST = LICTOR_RELEASED='$(abspath $(LICTOR_RELEASED))' $(GO) test -v -co
 
 .PHONY: build run cluster federation test race check check-generated cross upgrade-test upgrade-fixtures bench fuzz crash chaos federation-test soak siege sim clean
 
-build: ## a static, stripped binary in bin/
+build: ## build a static, stripped binary in bin/
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o $(BIN) ./cmd/lictor
-run: build ## a server for development, in memory, on Consul's ports
+run: build ## run an in-memory development server on Consul's ports
 	$(BIN) agent -dev -log-level=info
-cluster: build ## three servers and a client on loopback
+cluster: build ## run three servers and a client on loopback
 	dist/cluster $(BIN)
-federation: build ## two datacenters of a server and a client each on loopback
+federation: build ## run two datacenters with a server and a client each on loopback
 	dist/federation $(BIN)
-test: ## the quick tests
+test: ## run the quick tests
 	$(GO) test ./...
-race: ## the quick tests under the race detector; needs a C compiler
+race: ## run the quick tests under the race detector; needs a C compiler
 	CGO_ENABLED=1 $(GO) test -race -timeout 30m ./...
 check: ## gofmt, vet, staticcheck, errorlint
 	.ci/lint
@@ -31,21 +31,21 @@ upgrade-fixtures: $(LICTOR_RELEASED) ## regenerate the upgrade test's fixtures w
 	$(UPGRADE_TEST) -run TestGenerateFixtures -generate
 bin/lictor-$(RELEASE):
 	GO='$(GO)' .ci/build-release $(RELEASE) $@
-bench: ## benchmarks of the paths that matter
+bench: ## run the benchmarks
 	$(GO) test -run '^$$' -bench . -benchmem ./...
 fuzz: ## ten seconds for each fuzz test
 	.ci/fuzz 10s
-crash: build ## kill -9 under load: fifty times a server, two hundred times a leader, thirty times one of an encrypted cluster; full disks
+crash: build ## kill -9 under load: 50 server kills, 200 leader kills, 30 kills in an encrypted cluster; full-disk tests
 	$(GO) test -count=1 -tags crash -timeout 30m ./internal/test/crash
-chaos: build ## five minutes of cuts, pauses, kills and transfers under watch; needs root, iproute2 and iptables
+chaos: build ## five minutes of partitions, pauses, kills and leadership transfers; needs root, iproute2 and iptables
 	$(GO) test -v -count=1 -tags chaos -timeout 60m -run 'Chaos|Network|Sweep' ./internal/test/chaos
-federation-test: build ## datacenters over links that are slow, lose packets and are cut, and whose clocks differ: six minutes; needs root, iproute2 and TUN devices
+federation-test: build ## test WAN federation with latency, packet loss, partitions and clock skew: six minutes; needs root, iproute2 and TUN devices
 	$(GO) test -v -count=1 -tags chaos -timeout 15m -run Federation ./internal/test/chaos
 soak: build ## an hour of locks and sessions, a leader killed every minute; SOAK_TIME=10m for less
 	$(GO) test -v -count=1 -tags soak -timeout 25h -run TestSoak ./internal/test/soak
-siege: build ## what users of each port notice of attacks on it; SIEGE_RUN, SIEGE_ROUNDS and SIEGE_TIME for less or more
+siege: build ## measure client impact while each port is overloaded; tune with SIEGE_RUN, SIEGE_ROUNDS and SIEGE_TIME
 	$(GO) test -v -count=1 -tags siege -timeout 2h ./internal/test/overload
-sim: ## a thousand members of a gossip pool, and a WAN of 20 datacenters, in one process: about ten minutes
+sim: ## simulate a 1,000-member gossip pool and a WAN of 20 datacenters, in one process: about ten minutes
 	$(GO) test -count=1 -tags sim -timeout 60m -run TestScale -v ./gossip
 clean:
 	rm -rf bin

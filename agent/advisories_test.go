@@ -25,7 +25,7 @@ var advisories = []struct {
 	tests []string // file and name
 }{
 	{1, "TLS that is asked for is used", []string{"tls_test.go TestNothingLeavesInPlaintext"}},
-	{2, "a client's certificate is not a server's", []string{"tls_test.go TestWhoMaySpeak", "../internal/tlsconfig/certs_test.go TestSignedForClientsIsNoServer"}},
+	{2, "a client's certificate is not a server's", []string{"tls_test.go TestWhoMaySpeak", "../internal/tlsconfig/tlsconfig_test.go TestSignedForClientsIsNoServer"}},
 	{3, "what stands for a hidden secret is no secret", []string{"advisories_test.go TestAdvisories", "../internal/acl/copies_test.go TestWithheldSecrets", "../internal/test/testcluster/replication_test.go TestReplicationTokenWithoutWrite"}},
 	{4, "a recursive deletion asks for every key", []string{"advisories_test.go TestAdvisories"}},
 	{5, "connections are bounded", []string{"siege_test.go TestSilence", "siege_test.go TestFlood", "abuse_test.go TestSlowHeaders", "abuse_test.go TestTooManyConnections"}},
@@ -39,7 +39,7 @@ var advisories = []struct {
 	{13, "no key and no token in what is shown", []string{"advisories_test.go TestAdvisories"}},
 	{14, "every request has a record", []string{"auditing_test.go TestAdvisory14EveryPathHasARecord"}},
 	{15, "a denial more allows nothing", []string{"../internal/mesh/configentry/intention_test.go TestADenialMoreNeverWidens"}},
-	{16, "Raft and calls among servers need a server's certificate", []string{"tls_test.go TestCallsOfServers", "../internal/tlsconfig/certs_test.go TestIntermediates"}},
+	{16, "Raft and calls among servers need a server's certificate", []string{"tls_test.go TestCallsOfServers", "../internal/tlsconfig/tlsconfig_test.go TestIntermediates"}},
 	{17, "a transaction may do what its operations may", []string{"advisories_test.go TestAdvisory17TransactionsAreNoWayAround"}},
 	{18, "nobody gives more than they have", []string{"advisories_test.go TestAdvisory18NobodyGivesThemselvesMore"}},
 	{19, "no gateway stops a server", []string{"advisories_test.go TestAdvisory19Gateways", "../internal/mesh/configentry/configentry_test.go FuzzParse"}},

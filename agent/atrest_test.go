@@ -123,7 +123,7 @@ func TestEncryptionAtRest(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := wrong.Start(); err == nil || !strings.Contains(err.Error(), "it is encrypted with the key") {
+		if err := wrong.Start(); err == nil || !strings.Contains(err.Error(), "data is encrypted with the key") {
 			t.Errorf("it starts without the key: %v", err)
 		}
 	}

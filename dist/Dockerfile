@@ -20,5 +20,5 @@ EXPOSE 8300 8301/tcp 8301/udp 8302/tcp 8302/udp 8500 8600/tcp 8600/udp
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=3s CMD ["/lictor", "info"]
 ENTRYPOINT ["/lictor"]
-# One server of its own, reachable from outside of the container.
+# A single server, reachable from outside the container.
 CMD ["agent", "-server", "-bootstrap-expect=1", "-data-dir=/data", "-client=0.0.0.0", "-config-dir=/etc/lictor.d"]

@@ -95,7 +95,7 @@ func (p *dockerProber) exec(ctx context.Context, out io.Writer) (code int, err e
 		return -1, err
 	}
 	if end.Running || end.ExitCode == nil {
-		return -1, errors.New("docker: the command has left no exit code")
+		return -1, errors.New("docker: command returned no exit code")
 	}
 	return *end.ExitCode, nil
 }
@@ -139,7 +139,7 @@ func refusal(body io.Reader) string {
 func decode(v any) func(io.Reader) error {
 	return func(r io.Reader) error {
 		if err := json.NewDecoder(io.LimitReader(r, maxDockerAnswer)).Decode(v); err != nil {
-			return fmt.Errorf("docker: read answer: %w", err)
+			return fmt.Errorf("docker: read response: %w", err)
 		}
 		return nil
 	}

@@ -78,7 +78,7 @@ func ping(conn io.ReadWriter) error {
 				return nil
 			}
 		case *http2.GoAwayFrame:
-			return fmt.Errorf("the server went away: %s", frame.ErrCode)
+			return fmt.Errorf("server sent GOAWAY: %s", frame.ErrCode)
 		}
 	}
 }

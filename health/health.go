@@ -1,6 +1,5 @@
-// Package health runs the checks of one agent: it knows every type of check, when each is to run, how its results turn
-// into a status, and for how long a check has been critical. It does not know what is registered, where statuses are
-// kept, how they reach the catalog, nor who asks for them: it is given checks and reports what becomes of them.
+// Package health schedules and runs an agent's health checks, applies status thresholds and tracks how long each check
+// has been critical. It reports through callbacks; the caller stores the results and syncs them to the catalog.
 package health
 
 import (

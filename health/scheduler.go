@@ -76,7 +76,7 @@ func (s *Scheduler) Allowed(d *catalog.CheckDefinition, remote bool) error {
 func (s *Scheduler) Add(c Check) error {
 	k, ok := kindOf(c.Definition)
 	if !ok {
-		return fmt.Errorf("check %q: no type of check", c.ID)
+		return fmt.Errorf("check %q: missing check type", c.ID)
 	}
 	return s.add(c, k.start)
 }
@@ -208,7 +208,7 @@ func (s *Scheduler) report(e *entry, status, output string) {
 		return
 	}
 	if status != e.status {
-		s.conf.Log.Info("the status of a check changed", "check", e.ID, "service", e.ServiceID, "from", e.status, "to", status)
+		s.conf.Log.Info("check status changed", "check", e.ID, "service", e.ServiceID, "from", e.status, "to", status)
 	}
 	e.status, e.output = status, output
 	s.watch(e, status)

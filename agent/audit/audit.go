@@ -1,6 +1,5 @@
-// Package audit keeps the record of who did what: JSON lines in files that rotate and in syslog. It knows the form of
-// records, where they go and how none is lost while that changes; it knows nothing of requests, tokens or configuration
-// files.
+// Package audit writes audit records as JSON lines to rotating files and syslog. Sinks can be reconfigured without
+// losing records.
 package audit
 
 import (

@@ -106,7 +106,7 @@ func TestSinkThatFails(t *testing.T) {
 		l.Note(DNS, nil, Request{}, Response{})
 	}
 	l.Stop()
-	if lost.Load() != 10 || written.Load() != 0 || strings.Count(text.String(), "cannot be written") != 1 {
+	if lost.Load() != 10 || written.Load() != 0 || strings.Count(text.String(), "failed to write audit log") != 1 {
 		t.Errorf("%d lost, %d written\n%s", lost.Load(), written.Load(), &text)
 	}
 }

@@ -33,7 +33,7 @@ func Leave(dataDir, node string, what Request, r Response) error {
 	}
 	info, err := f.Stat()
 	if err == nil && info.Size() > maxPending {
-		err = fmt.Errorf("%s is full: start an agent with an audit log, which takes it over, or remove it", f.Name())
+		err = fmt.Errorf("%s is full: start an agent with audit logging enabled to import it, or remove it", f.Name())
 	}
 	if err == nil {
 		_, err = f.Write(e.line())

@@ -124,13 +124,13 @@ func (s *sink) run(to taker) {
 		if err != nil {
 			s.log.Lost()
 			if failed++; failed == 1 {
-				s.log.Log.Error("the audit log cannot be written; requests go on without a record", "sink", s.name, "error", err)
+				s.log.Log.Error("failed to write audit log; requests continue unaudited", "sink", s.name, "error", err)
 			}
 			continue
 		}
 		s.log.Written()
 		if lost := s.dropped.Swap(0) + failed; lost > 0 {
-			s.log.Log.Warn("the audit log is written again", "sink", s.name, "lost", lost)
+			s.log.Log.Warn("audit log writes recovered", "sink", s.name, "lost", lost)
 			failed = 0
 		}
 	}
@@ -170,7 +170,7 @@ func (s *sink) await(line []byte, h *hold) bool {
 	}
 	h.left -= time.Since(begin)
 	if since := s.stuck.Load(); since != nil && time.Since(*since) >= patience && !s.told.Swap(true) {
-		s.log.Log.Error("the audit log hangs; requests go on without a record", "sink", s.name)
+		s.log.Log.Error("audit log write is blocked; requests continue unaudited", "sink", s.name)
 	}
 	return false
 }
@@ -183,13 +183,13 @@ func (s *sink) change(c Sink) error {
 	select {
 	case s.waiting <- e:
 	case <-timer.C:
-		return fmt.Errorf("audit.sink %q: it hangs", c.Name)
+		return fmt.Errorf("audit.sink %q: write is blocked", c.Name)
 	}
 	select {
 	case err := <-e.done:
 		return err
 	case <-timer.C:
-		return fmt.Errorf("audit.sink %q: it hangs", c.Name)
+		return fmt.Errorf("audit.sink %q: write is blocked", c.Name)
 	}
 }
 
@@ -204,6 +204,6 @@ func (s *sink) close() error {
 	case <-s.ended:
 		return s.err
 	case <-timer.C:
-		return fmt.Errorf("audit.sink %q: it has not taken %d records", s.name, len(s.waiting))
+		return fmt.Errorf("audit.sink %q: failed to write %d records", s.name, len(s.waiting))
 	}
 }

@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// AtRest is encryption of what is kept in data_dir: the log and the snapshots of servers, and of all agents what is registered
-// and the tokens that were set over the API (Lictor's own).
+// AtRest configures encryption at rest in data_dir: the Raft log and snapshots on servers, and persisted registrations
+// and agent tokens on all agents (Lictor only).
 type AtRest struct {
-	KeyFile string `config:"key_file"` // file of keys, one a line, as lictor keygen prints them; the first writes, all read
-	Enabled bool   `config:"enabled"`  // false writes plaintext, and still reads with the keys
+	KeyFile string `config:"key_file"` // file with one key per line, from lictor keygen; the first key encrypts and all keys decrypt
+	Enabled bool   `config:"enabled"`  // if false, write plaintext but still decrypt existing data
 }
 
 func (c *AtRest) check(r *report, dataDir string) {
@@ -25,6 +25,6 @@ func (c *AtRest) check(r *report, dataDir string) {
 	}
 	dir, err := filepath.Abs(dataDir)
 	if err == nil && strings.HasPrefix(file, strings.TrimSuffix(dir, "/")+"/") {
-		r.refuse("encryption_at_rest.key_file", "is %q, which is in data_dir: keys must not lie beside what they protect", c.KeyFile)
+		r.refuse("encryption_at_rest.key_file", "is %q, which is in data_dir: store the key file outside the data directory", c.KeyFile)
 	}
 }

@@ -25,7 +25,7 @@ func TestAudit(t *testing.T) {
 		`enabled = true sink "a" { type = "file" path = "x" delivery_guarantee = "enforced" }`:         "must be best-effort",
 		`enabled = true sink "a" { type = "file" path = "x" rotate_bytes = -1 }`:                       "audit.sink.a.rotate_bytes",
 		`enabled = true sink "a" { type = "file" path = "x" size = 1 }`:                                "audit.sink.a.size",
-		`enabled = true sink "a" { type = "file" path = "x" } sink "b" { type = "file" path = "./x" }`: "the same place",
+		`enabled = true sink "a" { type = "file" path = "x" } sink "b" { type = "file" path = "./x" }`: "the same destination",
 	} {
 		_, err := Load(Options{Fragments: []string{`data_dir = "/tmp/none" bind_addr = "127.0.0.1" audit { ` + hcl + ` }`}})
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Auto is how a client agent gets certificates, and with auto_config also its settings, from the servers.
+// Auto configures auto-encrypt and auto-config, with which clients obtain certificates and configuration from the
+// servers.
 type Auto struct {
 	Encrypt AutoEncrypt `config:"auto_encrypt"`
 	Config  AutoConfig  `config:"auto_config"`
@@ -15,46 +16,46 @@ type Auto struct {
 
 // AutoEncrypt gets a client agent its certificate.
 type AutoEncrypt struct {
-	TLS      bool     `config:"tls" debug:"AutoEncryptTLS"`            // on a client: ask the servers for a certificate
-	DNSSAN   []string `config:"dns_san" debug:"AutoEncryptDNSSAN"`     // further names in the certificate
-	IPSAN    []string `config:"ip_san" debug:"AutoEncryptIPSAN"`       // further addresses in the certificate
-	AllowTLS bool     `config:"allow_tls" debug:"AutoEncryptAllowTLS"` // on a server: answer such requests
+	TLS      bool     `config:"tls" debug:"AutoEncryptTLS"`            // on clients: request a certificate from the servers
+	DNSSAN   []string `config:"dns_san" debug:"AutoEncryptDNSSAN"`     // additional DNS SANs for the certificate
+	IPSAN    []string `config:"ip_san" debug:"AutoEncryptIPSAN"`       // additional IP SANs for the certificate
+	AllowTLS bool     `config:"allow_tls" debug:"AutoEncryptAllowTLS"` // on servers: accept auto-encrypt requests
 }
 
 // AutoConfig gets a client agent its settings.
 type AutoConfig struct {
-	Enabled       bool              `config:"enabled"`          // ask the servers for settings
-	IntroToken    string            `config:"intro_token"`      // JWT that introduces the agent, unless the environment variable CONSUL_INTRO_TOKEN has one
-	IntroFile     string            `config:"intro_token_file"` // file with that JWT, which is read if it is nowhere else
-	Servers       []string          `config:"server_addresses"` // servers to ask
-	DNSSANs       []string          `config:"dns_sans"`         // further names in the certificate
-	IPSANs        []string          `config:"ip_sans"`          // further addresses in the certificate
+	Enabled       bool              `config:"enabled"`          // request configuration from the servers
+	IntroToken    string            `config:"intro_token"`      // JWT that authorizes the request; the CONSUL_INTRO_TOKEN environment variable takes precedence
+	IntroFile     string            `config:"intro_token_file"` // file containing the JWT, read if no other source sets it
+	Servers       []string          `config:"server_addresses"` // servers to request configuration from
+	DNSSANs       []string          `config:"dns_sans"`         // additional DNS SANs for the certificate
+	IPSANs        []string          `config:"ip_sans"`          // additional IP SANs for the certificate
 	Authorization AutoAuthorization `config:"authorization"`
 }
 
 // AutoAuthorization is whom servers answer.
 type AutoAuthorization struct {
-	Enabled bool       `config:"enabled"` // answer requests for settings
+	Enabled bool       `config:"enabled"` // accept auto-config requests
 	Static  AutoStatic `config:"static"`
 }
 
 // AutoStatic is how introducing JWTs are checked.
 type AutoStatic struct {
-	Assertions   []string          `config:"claim_assertions"`        // expressions that must hold of the claims
+	Assertions   []string          `config:"claim_assertions"`        // expressions that the JWT claims must satisfy
 	AllowReuse   bool              `config:"allow_reuse"`             // let a JWT be used more than once
 	Algorithms   []string          `config:"jwt_supported_algs"`      // signature algorithms that are accepted
 	Audiences    []string          `config:"bound_audiences"`         // audiences that are accepted
-	Mappings     map[string]string `config:"claim_mappings"`          // names of claims for expressions
-	ListMappings map[string]string `config:"list_claim_mappings"`     // names of list claims for expressions
-	DiscoveryURL string            `config:"oidc_discovery_url"`      // where the keys are found by OIDC discovery
-	DiscoveryCA  string            `config:"oidc_discovery_ca_cert"`  // certificate authority of that place
-	JWKSURL      string            `config:"jwks_url"`                // where the keys are
-	JWKSCA       string            `config:"jwks_ca_cert"`            // certificate authority of that place
-	Keys         []string          `config:"jwt_validation_pub_keys"` // the keys themselves
+	Mappings     map[string]string `config:"claim_mappings"`          // maps claims to names used in assertions
+	ListMappings map[string]string `config:"list_claim_mappings"`     // maps list claims to names used in assertions
+	DiscoveryURL string            `config:"oidc_discovery_url"`      // OIDC discovery URL
+	DiscoveryCA  string            `config:"oidc_discovery_ca_cert"`  // CA certificate for verifying the URL
+	JWKSURL      string            `config:"jwks_url"`                // JWKS URL
+	JWKSCA       string            `config:"jwks_ca_cert"`            // CA certificate for verifying the URL
+	Keys         []string          `config:"jwt_validation_pub_keys"` // public keys for verifying JWT signatures
 	Issuer       string            `config:"bound_issuer"`            // issuer that is accepted
-	ExpirySlack  string            `config:"expiration_leeway"`       // how long a JWT is good that does not say until when; less than 0 is not at all (default 150s)
-	NotBefore    string            `config:"not_before_leeway"`       // how long before its end a JWT is good that does not say from when; less than 0 is not at all (default 150s)
-	ClockSkew    string            `config:"clock_skew_leeway"`       // how far clocks may differ; less than 0 is not at all (default 60s)
+	ExpirySlack  string            `config:"expiration_leeway"`       // validity of a JWT with no exp claim; negative means none (default 150s)
+	NotBefore    string            `config:"not_before_leeway"`       // validity before expiry of a JWT with no start time; negative means none (default 150s)
+	ClockSkew    string            `config:"clock_skew_leeway"`       // allowed clock skew; negative means none (default 60s)
 
 	Leeways struct{ Expiration, NotBefore, ClockSkew time.Duration } `config:"-"` // those above, parsed; 0 is the default
 }
@@ -103,7 +104,7 @@ func (c *AutoConfig) check(r *report) {
 		r.refuse("auto_config.enabled", "needs intro_token, intro_token_file or the environment variable %s", IntroVariable)
 	}
 	if len(c.Servers) == 0 {
-		r.refuse("auto_config.server_addresses", "must name a server at least")
+		r.refuse("auto_config.server_addresses", "must list at least one server")
 	}
 }
 
@@ -117,7 +118,7 @@ func (s *AutoStatic) check(r *report) {
 		}
 		var err error
 		if *one.into, err = time.ParseDuration(one.text); err != nil {
-			r.refuse("auto_config.authorization.static."+one.key, "is %q, which is not a time such as \"60s\"", one.text)
+			r.refuse("auto_config.authorization.static."+one.key, "is %q, which is not a duration such as \"60s\"", one.text)
 		}
 	}
 }

@@ -9,61 +9,60 @@ import (
 	"lictor/internal/snapshot/backup"
 )
 
-// Backup is automatic backups: the server that leads makes archives of the whole state on a schedule, once
-// local_storage.path or aws_storage.s3_bucket is set. All servers should have the same section. The keys are those of
-// Consul's snapshot agent.
+// Backup configures scheduled snapshots, which the leader takes when local_storage.path or aws_storage.s3_bucket is
+// set. Use the same settings on all servers. The keys match those of Consul's snapshot agent.
 type Backup struct {
 	Snapshot   BackupSchedule `config:"snapshot"`
 	Local      BackupLocal    `config:"local_storage"`
 	S3         BackupS3       `config:"aws_storage"`
-	Azure      map[string]any `config:"azure_blob_storage"` // other storage than S3's
-	Google     map[string]any `config:"google_storage"`     // other storage than S3's
-	HTTPAddr   string         `config:"http_addr"`          // accepted; the leader needs no address
-	Token      string         `config:"token"`              // accepted; the leader needs no token
-	Datacenter string         `config:"datacenter"`         // accepted; it is the leader's
-	CAFile     string         `config:"ca_file"`            // accepted; the leader needs no address
-	CAPath     string         `config:"ca_path"`            // accepted; the leader needs no address
-	CertFile   string         `config:"cert_file"`          // accepted; the leader needs no address
-	KeyFile    string         `config:"key_file"`           // accepted; the leader needs no address
-	ServerName string         `config:"tls_server_name"`    // accepted; the leader needs no address
-	License    string         `config:"license_path"`       // accepted; no licence is needed
-	Login      map[string]any `config:"login"`              // accepted; the leader needs no token
-	Log        map[string]any `config:"log"`                // accepted; it is the agent's log
+	Azure      map[string]any `config:"azure_blob_storage"` // unsupported storage backend
+	Google     map[string]any `config:"google_storage"`     // unsupported storage backend
+	HTTPAddr   string         `config:"http_addr"`          // ignored; the leader needs no address
+	Token      string         `config:"token"`              // ignored; the leader needs no token
+	Datacenter string         `config:"datacenter"`         // ignored; the leader's datacenter is used
+	CAFile     string         `config:"ca_file"`            // ignored; the leader needs no address
+	CAPath     string         `config:"ca_path"`            // ignored; the leader needs no address
+	CertFile   string         `config:"cert_file"`          // ignored; the leader needs no address
+	KeyFile    string         `config:"key_file"`           // ignored; the leader needs no address
+	ServerName string         `config:"tls_server_name"`    // ignored; the leader needs no address
+	License    string         `config:"license_path"`       // ignored; no licence is needed
+	Login      map[string]any `config:"login"`              // ignored; the leader needs no token
+	Log        map[string]any `config:"log"`                // ignored; the agent's log is used
 }
 
 // BackupSchedule is when archives are made and how many are kept.
 type BackupSchedule struct {
-	Interval    time.Duration `config:"interval"`           // time from one archive to the next, whoever leads
-	Retain      int           `config:"retain"`             // archives of this cluster to keep
-	MaxAge      time.Duration `config:"max_age"`            // age of the last good archive at which the check turns critical; 0s is three intervals (Lictor's own)
-	MaxFailures int           `config:"max_failures"`       // failures in a row after which the check turns critical; one makes it a warning
-	Service     string        `config:"service"`            // name of the service that carries the check; "" for none
-	Stale       bool          `config:"stale"`              // accepted; archives are of the newest state
-	Deregister  string        `config:"deregister_after"`   // accepted; the service moves with the leader
-	LockKey     string        `config:"lock_key"`           // accepted; the leader needs no lock
-	Scratch     string        `config:"local_scratch_path"` // accepted; nothing is written beside
+	Interval    time.Duration `config:"interval"`           // interval between snapshots, preserved across leader changes
+	Retain      int           `config:"retain"`             // number of this cluster's snapshots to retain
+	MaxAge      time.Duration `config:"max_age"`            // age of the last successful snapshot at which the check turns critical; 0s means three intervals (Lictor only)
+	MaxFailures int           `config:"max_failures"`       // consecutive failures before the check turns critical; the first causes a warning
+	Service     string        `config:"service"`            // service that the backup check is registered under; "" for none
+	Stale       bool          `config:"stale"`              // ignored; snapshots always contain the latest state
+	Deregister  string        `config:"deregister_after"`   // ignored; the service moves with the leader
+	LockKey     string        `config:"lock_key"`           // ignored; the leader needs no lock
+	Scratch     string        `config:"local_scratch_path"` // ignored; no scratch files are written
 }
 
 // BackupLocal is a directory for archives.
 type BackupLocal struct {
-	Path string `config:"path"` // directory, which must exist; one that all servers share is best
+	Path string `config:"path"` // existing directory for snapshots, preferably shared by all servers
 }
 
 // BackupS3 is a bucket of S3, or of what speaks its API.
 type BackupS3 struct {
-	AccessKey string `config:"access_key_id"`             // id of the key; without one, that of the environment or of the machine is used
-	SecretKey string `config:"secret_access_key"`         // the key, which is never shown
+	AccessKey string `config:"access_key_id"`             // access key ID; if empty, environment or instance credentials are used
+	SecretKey string `config:"secret_access_key"`         // secret access key; redacted in output
 	Region    string `config:"s3_region"`                 // region of the bucket
 	Bucket    string `config:"s3_bucket"`                 // name of the bucket
-	Prefix    string `config:"s3_key_prefix"`             // what stands, with a slash, before the names of archives
-	Static    string `config:"s3_static_snapshot_name"`   // name that every archive takes from the one before once it was read back; none is counted then
-	Endpoint  string `config:"s3_endpoint"`               // host or URL of another service than Amazon's
-	CAFile    string `config:"s3_ca_file"`                // authorities of the endpoint's certificate, in PEM; "" is those of the system (Lictor's own)
-	Encrypt   bool   `config:"s3_server_side_encryption"` // let the service encrypt archives
-	KMS       bool   `config:"s3_enable_kms"`             // let it encrypt them with a key of its key service
-	KMSKey    string `config:"s3_kms_key"`                // id of that key
-	PathStyle bool   `config:"s3_force_path_style"`       // name the bucket in the path of requests (Lictor's own)
-	HostStyle bool   `config:"s3_force_host_style"`       // put the bucket in the host name for any s3_endpoint, unless s3_force_path_style is set (Lictor's own)
+	Prefix    string `config:"s3_key_prefix"`             // object key prefix, joined to the snapshot name with a slash
+	Static    string `config:"s3_static_snapshot_name"`   // fixed object name, overwritten once each new snapshot is verified; retain does not apply
+	Endpoint  string `config:"s3_endpoint"`               // host or URL of an S3-compatible service
+	CAFile    string `config:"s3_ca_file"`                // PEM CA bundle for the endpoint; "" uses the system roots (Lictor only)
+	Encrypt   bool   `config:"s3_server_side_encryption"` // enable server-side encryption
+	KMS       bool   `config:"s3_enable_kms"`             // use KMS for server-side encryption
+	KMSKey    string `config:"s3_kms_key"`                // KMS key ID
+	PathStyle bool   `config:"s3_force_path_style"`       // use path-style bucket addressing (Lictor only)
+	HostStyle bool   `config:"s3_force_host_style"`       // put the bucket in the host name for any s3_endpoint, unless s3_force_path_style is set (Lictor only)
 }
 
 func defaultBackup() Backup {
@@ -114,13 +113,13 @@ func (s *BackupS3) check(r *report) {
 	case err != nil:
 		r.refuse("snapshot_agent.aws_storage.s3_endpoint", "%s", err)
 	case s.CAFile != "" && !secure:
-		r.refuse("snapshot_agent.aws_storage.s3_ca_file", "needs an s3_endpoint that is reached with TLS")
+		r.refuse("snapshot_agent.aws_storage.s3_ca_file", "requires an HTTPS s3_endpoint")
 	}
 	if (s.AccessKey == "") != (s.SecretKey == "") {
-		r.refuse("snapshot_agent.aws_storage.access_key_id", "and secret_access_key need each other")
+		r.refuse("snapshot_agent.aws_storage.access_key_id", "and secret_access_key must be set together")
 	}
 	if strings.Contains(s.Static, "/") {
-		r.refuse("snapshot_agent.aws_storage.s3_static_snapshot_name", "is %q, but must not have a slash: s3_key_prefix is what stands before it", s.Static)
+		r.refuse("snapshot_agent.aws_storage.s3_static_snapshot_name", "is %q, but must not contain a slash: use s3_key_prefix for the path", s.Static)
 	}
 	if s.KMS && s.KMSKey == "" {
 		r.refuse("snapshot_agent.aws_storage.s3_enable_kms", "needs s3_kms_key")

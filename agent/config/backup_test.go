@@ -14,9 +14,9 @@ func TestBackupsThatCannotWork(t *testing.T) {
 		{`local_storage { path = "/b" } aws_storage { s3_bucket = "b" }`, `cannot be used together with snapshot_agent.local_storage.path`},
 		{`local_storage { path = "b" }`, `must begin with a slash`},
 		{`aws_storage { s3_bucket = "b" s3_endpoint = "ftp://a" }`, `snapshot_agent.aws_storage.s3_endpoint: must begin with http:// or https://`},
-		{`aws_storage { s3_bucket = "b" s3_endpoint = "http://a" s3_ca_file = "/ca.pem" }`, `snapshot_agent.aws_storage.s3_ca_file: needs an s3_endpoint that is reached with TLS`},
-		{`aws_storage { s3_bucket = "b" access_key_id = "a" }`, `access_key_id: and secret_access_key need each other`},
-		{`aws_storage { s3_bucket = "b" s3_static_snapshot_name = "a/b" }`, `must not have a slash`},
+		{`aws_storage { s3_bucket = "b" s3_endpoint = "http://a" s3_ca_file = "/ca.pem" }`, `snapshot_agent.aws_storage.s3_ca_file: requires an HTTPS s3_endpoint`},
+		{`aws_storage { s3_bucket = "b" access_key_id = "a" }`, `access_key_id: and secret_access_key must be set together`},
+		{`aws_storage { s3_bucket = "b" s3_static_snapshot_name = "a/b" }`, `must not contain a slash`},
 		{`aws_storage { s3_bucket = "b" s3_enable_kms = true }`, `needs s3_kms_key`},
 		{`aws_storage { s3_ca_file = "/ca.pem" }`, `snapshot_agent.aws_storage: needs s3_bucket`},
 	} {

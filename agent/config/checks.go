@@ -7,15 +7,15 @@ import (
 	"lictor/catalog"
 )
 
-// Checks are the services and checks of files, and how the agent runs checks.
+// Checks holds service and check definitions and the settings for running checks.
 type Checks struct {
-	Services       []*catalog.ServiceDefinition `config:"services"`                                                    // services of this agent; a single one may be called service
-	Checks         []*catalog.CheckDefinition   `config:"checks"`                                                      // checks of this node or of services; a single one may be called check
-	Scripts        bool                         `config:"enable_script_checks" debug:"EnableRemoteScriptChecks"`       // run script checks, those registered over HTTP, too
-	LocalScripts   bool                         `config:"enable_local_script_checks" debug:"EnableLocalScriptChecks"`  // run script checks of files
-	OutputMaxSize  int                          `config:"check_output_max_size" debug:"CheckOutputMaxSize"`            // bytes of a check's output that are kept
-	UpdateInterval time.Duration                `config:"check_update_interval" debug:"CheckUpdateInterval"`           // how long a change of output alone may wait until it is in the catalog
-	DiscardOutput  bool                         `config:"discard_check_output" debug:"DiscardCheckOutput"`             // keep no output of checks
+	Services       []*catalog.ServiceDefinition `config:"services"`                                                    // service definitions; use service for a single one
+	Checks         []*catalog.CheckDefinition   `config:"checks"`                                                      // check definitions; use check for a single one
+	Scripts        bool                         `config:"enable_script_checks" debug:"EnableRemoteScriptChecks"`       // allow script checks, including those registered over HTTP
+	LocalScripts   bool                         `config:"enable_local_script_checks" debug:"EnableLocalScriptChecks"`  // allow script checks defined in configuration files
+	OutputMaxSize  int                          `config:"check_output_max_size" debug:"CheckOutputMaxSize"`            // maximum size of check output, in bytes
+	UpdateInterval time.Duration                `config:"check_update_interval" debug:"CheckUpdateInterval"`           // maximum delay before an output-only change is synced to the catalog
+	DiscardOutput  bool                         `config:"discard_check_output" debug:"DiscardCheckOutput"`             // discard check output
 	AgentTLS       bool                         `config:"enable_agent_tls_for_checks" debug:"EnableAgentTLSForChecks"` // use the agent's certificate in checks over TLS
 }
 
@@ -71,7 +71,7 @@ func (c *Checks) check(r *report) {
 	}
 	c.Services, c.Checks = lastByID(r, "services", c.Services), lastByID(r, "checks", c.Checks)
 	if scripts && !c.Scripts && !c.LocalScripts {
-		r.warn("there are script checks, but neither enable_local_script_checks nor enable_script_checks is true: an agent with them does not start")
+		r.warn("script checks are defined but disabled, so the agent will not start: set enable_local_script_checks or enable_script_checks")
 	}
 }
 

@@ -1,6 +1,5 @@
-// Package config knows every key of an agent's configuration: its name, type, default, meaning and limits. It reads
-// keys from HCL and JSON files, directories, fragments and flags, merges them in Consul's order, resolves addresses
-// and refuses what cannot work. It does not know what the parts of an agent do with their settings.
+// Package config defines the agent's configuration keys and defaults. It loads HCL and JSON files, fragments and flags,
+// merges them in Consul's order, resolves addresses and validates the result.
 package config
 
 // A Config is a whole configuration, grouped by feature. A tag `config:"key"` makes a field a key; the groups marked

@@ -116,7 +116,7 @@ func (d *decoder) wrongType(key string, v *value, wanted string) {
 	case boolKind:
 		got = strconv.FormatBool(v.flag)
 	}
-	d.problem(Problem{Line: v.line, Key: key, Text: fmt.Sprintf("wants %s, not %s", wanted, got)})
+	d.problem(Problem{Line: v.line, Key: key, Text: fmt.Sprintf("expected %s, not %s", wanted, got)})
 }
 
 func (d *decoder) problem(p Problem) {
@@ -145,7 +145,7 @@ func (d *decoder) integer(to reflect.Value, key string, v *value) {
 	}
 	if to.CanUint() {
 		if n < 0 || to.OverflowUint(uint64(n)) {
-			d.wrongType(key, v, "a whole number from 0 on")
+			d.wrongType(key, v, "a non-negative whole number")
 			return
 		}
 		to.SetUint(uint64(n))

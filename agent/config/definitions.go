@@ -17,7 +17,7 @@ func checkDefinitions(r *report, services []*catalog.ServiceDefinition, checks [
 		normalizeService(r, key, s)
 		checkService(s, below(r, key))
 		if s.Name != "" && (len(s.Name) > 63 || !onlyOf(s.Name, "-")) {
-			r.warn("the service name %q cannot be looked up by DNS: only letters, digits and dashes can, 63 at most", s.Name)
+			r.warn("the service name %q cannot be looked up by DNS: use at most 63 letters, digits and dashes", s.Name)
 		}
 		for _, c := range s.Checks {
 			scripts = scripts || isScript(c)
@@ -64,7 +64,7 @@ func checkServiceBody(s *catalog.ServiceDefinition, refuse refusal) {
 		refuse("socket_path", "cannot be used together with address or port")
 	}
 	if w := s.Weights; w != nil && (w.Passing < 1 || w.Warning < 0 || w.Passing > 65535 || w.Warning > 65535) {
-		refuse("weights", "must be from 0 to 65535, and passing from 1")
+		refuse("weights", "must be from 0 to 65535, and passing must be at least 1")
 	}
 	if s.Kind == "connect-proxy" && (s.Proxy == nil || s.Proxy.DestinationServiceName == "") {
 		refuse("proxy.destination_service_name", "must be set for a service of kind connect-proxy")
@@ -91,11 +91,11 @@ func inside(refuse refusal, at string) refusal {
 
 func checkServiceMeta(meta map[string]string, refuse refusal) {
 	if len(meta) > maxMetaPairs {
-		refuse("meta", "holds %d pairs, but at most %d are allowed", len(meta), maxMetaPairs)
+		refuse("meta", "contains %d pairs, but at most %d are allowed", len(meta), maxMetaPairs)
 	}
 	for key, content := range meta {
 		if !onlyOf(key, "_-") || len(key) > maxMetaKey {
-			refuse("meta."+key, "the key must be of letters, digits, dashes and underscores, %d at most", maxMetaKey)
+			refuse("meta."+key, "the key must consist of at most %d letters, digits, dashes and underscores", maxMetaKey)
 		}
 		if len(content) > maxMetaValue {
 			refuse("meta."+key, "the value is longer than %d characters", maxMetaValue)
@@ -188,7 +188,7 @@ func checkTimes(c *catalog.CheckDefinition, kind string, refuse refusal) {
 	case "alias":
 	default:
 		if c.Interval <= 0 {
-			refuse("interval", "must be set, to more than 0s, in a check by %s", kind)
+			refuse("interval", "must be set to more than 0s for %s checks", kind)
 		}
 	}
 }

@@ -8,40 +8,40 @@ import (
 	"time"
 )
 
-// DNS is how names are answered.
+// DNS configures the DNS server.
 type DNS struct {
-	Domain    string    `config:"domain" debug:"DNSDomain"`        // domain of all names; with a dot at its end after Load
-	AltDomain string    `config:"alt_domain" debug:"DNSAltDomain"` // second domain of all names; with a dot at its end after Load
-	Recursors []string  `config:"recursors" debug:"DNSRecursors"`  // servers that are asked for names outside the domain; with their ports after Load
+	Domain    string    `config:"domain" debug:"DNSDomain"`        // DNS domain; a trailing dot is added if missing
+	AltDomain string    `config:"alt_domain" debug:"DNSAltDomain"` // alternate DNS domain; a trailing dot is added if missing
+	Recursors []string  `config:"recursors" debug:"DNSRecursors"`  // upstream DNS servers for names outside the domain; the default port is added if missing
 	Config    DNSConfig `config:"dns_config"`
 }
 
 // DNSConfig tunes the answers.
 type DNSConfig struct {
-	AllowStale         bool                     `config:"allow_stale" debug:"DNSAllowStale"`                      // let any server answer
-	ARecordLimit       int                      `config:"a_record_limit" debug:"DNSARecordLimit"`                 // address records in an answer at most; 0 means all
-	DisableCompression bool                     `config:"disable_compression" debug:"DNSDisableCompression"`      // do not shorten names in answers
-	EnableTruncate     bool                     `config:"enable_truncate" debug:"DNSEnableTruncate"`              // mark answers that leave something out as truncated
-	MaxStale           time.Duration            `config:"max_stale" debug:"DNSMaxStale"`                          // how stale an answer may be before the leader is asked
-	NodeTTL            time.Duration            `config:"node_ttl" debug:"DNSNodeTTL"`                            // TTL of answers about nodes
-	OnlyPassing        bool                     `config:"only_passing" debug:"DNSOnlyPassing"`                    // leave out instances with a warning, too
-	RecursorStrategy   string                   `config:"recursor_strategy" debug:"DNSRecursorStrategy"`          // order in which recursors are asked: sequential or random
-	RecursorTimeout    time.Duration            `config:"recursor_timeout" debug:"DNSRecursorTimeout"`            // how long a recursor may take
-	ServiceTTL         map[string]time.Duration `config:"service_ttl" debug:"DNSServiceTTL"`                      // TTL of answers by service; a name may end in *
-	UDPAnswerLimit     int                      `config:"udp_answer_limit" debug:"DNSUDPAnswerLimit"`             // instances in an answer of 512 bytes at most, up to 8
+	AllowStale         bool                     `config:"allow_stale" debug:"DNSAllowStale"`                      // allow stale reads from any server
+	ARecordLimit       int                      `config:"a_record_limit" debug:"DNSARecordLimit"`                 // maximum A or AAAA records per response; 0 means unlimited
+	DisableCompression bool                     `config:"disable_compression" debug:"DNSDisableCompression"`      // disable DNS name compression
+	EnableTruncate     bool                     `config:"enable_truncate" debug:"DNSEnableTruncate"`              // set the TC flag on truncated responses
+	MaxStale           time.Duration            `config:"max_stale" debug:"DNSMaxStale"`                          // maximum staleness before a query goes to the leader
+	NodeTTL            time.Duration            `config:"node_ttl" debug:"DNSNodeTTL"`                            // TTL for node lookups
+	OnlyPassing        bool                     `config:"only_passing" debug:"DNSOnlyPassing"`                    // also exclude instances in the warning state
+	RecursorStrategy   string                   `config:"recursor_strategy" debug:"DNSRecursorStrategy"`          // order in which recursors are queried: sequential or random
+	RecursorTimeout    time.Duration            `config:"recursor_timeout" debug:"DNSRecursorTimeout"`            // timeout for a recursor query
+	ServiceTTL         map[string]time.Duration `config:"service_ttl" debug:"DNSServiceTTL"`                      // TTL for service lookups, by service name; a name may end in *
+	UDPAnswerLimit     int                      `config:"udp_answer_limit" debug:"DNSUDPAnswerLimit"`             // maximum instances in a 512-byte response, up to 8
 	NodeMetaTXT        bool                     `config:"enable_additional_node_meta_txt" debug:"DNSNodeMetaTXT"` // add node_meta as TXT records
 	SOA                SOA                      `config:"soa" debug:"DNSSOA"`
 	UseCache           bool                     `config:"use_cache" debug:"DNSUseCache"`        // answer from the agent's cache
-	CacheMaxAge        time.Duration            `config:"cache_max_age" debug:"DNSCacheMaxAge"` // how old a cached answer may be
-	PreferNamespace    bool                     `config:"prefer_namespace"`                     // accepted; there are no namespaces
+	CacheMaxAge        time.Duration            `config:"cache_max_age" debug:"DNSCacheMaxAge"` // maximum age of a cached result
+	PreferNamespace    bool                     `config:"prefer_namespace"`                     // ignored; there are no namespaces
 }
 
 // SOA is the start-of-authority record, in seconds.
 type SOA struct {
-	Refresh uint32 `config:"refresh" debug:"Refresh"` // seconds until a secondary asks again
-	Retry   uint32 `config:"retry" debug:"Retry"`     // seconds until a secondary asks again after a failure
-	Expire  uint32 `config:"expire" debug:"Expire"`   // seconds until a secondary gives up
-	MinTTL  uint32 `config:"min_ttl" debug:"Minttl"`  // seconds that a missing name may be cached
+	Refresh uint32 `config:"refresh" debug:"Refresh"` // SOA refresh interval, in seconds
+	Retry   uint32 `config:"retry" debug:"Retry"`     // SOA retry interval, in seconds
+	Expire  uint32 `config:"expire" debug:"Expire"`   // SOA expiry, in seconds
+	MinTTL  uint32 `config:"min_ttl" debug:"Minttl"`  // negative caching TTL, in seconds
 }
 
 func defaultDNS() DNS {
@@ -119,7 +119,7 @@ func recursor(r *report, text string) (string, bool) {
 	portOK, _ := regexp.MatchString(`^[1-9][0-9]{0,4}$`, port)
 	digits, _ := regexp.MatchString(`^[0-9.]+$`, host)
 	if !hostOK || !portOK || digits {
-		r.refuse("recursors", "holds %q, which is not an address such as \"10.0.0.2\" or \"10.0.0.2:53\"", text)
+		r.refuse("recursors", "contains %q, which is not an address such as \"10.0.0.2\" or \"10.0.0.2:53\"", text)
 		return "", false
 	}
 	return host + ":" + port, true

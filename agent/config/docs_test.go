@@ -17,7 +17,7 @@ import (
 	"lictor/catalog"
 )
 
-var update = flag.Bool("update", false, "write docs/config.md anew")
+var update = flag.Bool("update", false, "regenerate docs/config.md")
 
 const docsFile = "../../docs/config.md"
 
@@ -25,25 +25,25 @@ const docsIntro = `# Configuration
 
 <!-- Written by "go test ./agent/config -run TestDocs -update" from the schema. Do not edit. -->
 
-An agent reads its configuration from these sources; what comes later wins:
+An agent reads its configuration from these sources; later sources take precedence:
 
 1. the defaults below, or those of ` + "`-dev`" + `;
-2. files and directories in the order of ` + "`-config-file` and `-config-dir`" + ` (of a directory, files that end in
-   .hcl or .json in the order of their names);
+2. files and directories in the order of ` + "`-config-file` and `-config-dir`" + ` (within a directory, files ending in
+   .hcl or .json in name order);
 3. flags;
-4. texts of the flag ` + "`-hcl`" + `.
+4. fragments passed with ` + "`-hcl`" + `.
 
 Files may be UTF-8 or UTF-16, with a byte order mark or CRLF. Without -config-format, a named file with another extension is
 skipped with a warning. If two services or checks have the same ID, the last one wins, with a warning. Most empty, zero or
 negative values that cannot be used are replaced, and a warning names the value in effect.
 
-Scalars override, lists append (what flags add comes first), maps and objects merge. A key whose value is null in JSON is not set. A file of 0 bytes
-is good. An object may be given where a list of objects is wanted, and the other way round. Durations are strings such
-as "10s" or "5m"; an empty one is not set. Unknown keys, wrong types and values that cannot work stop the start, and
-each is named with its file and line. ` + "`lictor validate`" + ` says the same without a start.
+Scalars override, lists append (flag values come first), maps and objects merge. A key whose value is null in JSON is not set. An empty file
+is valid. An object may be given where a list of objects is expected, and vice versa. Durations are strings such
+as "10s" or "5m"; an empty one is not set. Unknown keys, wrong types and invalid values prevent startup, and
+each is reported with its file and line. ` + "`lictor validate`" + ` runs the same checks without starting an agent.
 
-Addresses may be go-sockaddr templates such as ` + "`{{ GetPrivateIP }}`" + `. If bind_addr is 0.0.0.0, the agent tells
-others its private IPv4 address. If there are several, advertise_addr or bind_addr must be set.
+Addresses may be go-sockaddr templates such as ` + "`{{ GetPrivateIP }}`" + `. If bind_addr is 0.0.0.0, the agent advertises
+its private IPv4 address. If there are several, advertise_addr or bind_addr must be set.
 
 In the last column, **R** marks keys that may change on reload, and **-** those that have no effect yet.
 `
@@ -128,14 +128,14 @@ func (b *docsBuilder) page() string {
 		b.rows(root.Field(i), prefix)
 	}
 	b.definition("Services", "services", "service", reflect.ValueOf(catalog.ServiceDefinition{}))
-	b.definition("Checks of services and nodes", "checks", "check", reflect.ValueOf(catalog.CheckDefinition{}))
+	b.definition("Check definitions", "checks", "check", reflect.ValueOf(catalog.CheckDefinition{}))
 	b.older()
 	b.flags()
 	return b.out.String()
 }
 
 func (b *docsBuilder) definition(title, key, single string, v reflect.Value) {
-	fmt.Fprintf(&b.out, "\n## %s\n\nThe keys of an element of %s, or of %s.\n\n", title, key, single)
+	fmt.Fprintf(&b.out, "\n## %s\n\nKeys of each %s entry or %s block.\n\n", title, key, single)
 	b.out.WriteString("| key | type | default | meaning | |\n|---|---|---|---|---|\n")
 	b.rows(v, "")
 }
@@ -243,7 +243,7 @@ func shownDefault(v reflect.Value) string {
 }
 
 func (b *docsBuilder) older() {
-	b.out.WriteString("\n## Older spellings\n\nThey are accepted, most with a warning. Where both spellings are set, the newer one counts.\n\n| older | key |\n|---|---|\n")
+	b.out.WriteString("\n## Deprecated keys\n\nThese keys are accepted, most with a warning. If both keys are set, the replacement takes precedence.\n\n| deprecated | replacement |\n|---|---|\n")
 	for _, row := range renames() {
 		also := ""
 		if key, ok := turnsOn()[row.from]; ok {
@@ -257,7 +257,7 @@ func (b *docsBuilder) older() {
 }
 
 func (b *docsBuilder) flags() {
-	b.out.WriteString("\n## Flags of the agent\n\n| flag | type | key | meaning |\n|---|---|---|---|\n")
+	b.out.WriteString("\n## Agent flags\n\n| flag | type | key | meaning |\n|---|---|---|---|\n")
 	for _, f := range AgentFlags() {
 		fmt.Fprintf(&b.out, "| -%s | %s | %s | %s |\n", f.Name, f.Kind, f.Key, f.Help)
 	}
@@ -266,15 +266,15 @@ func (b *docsBuilder) flags() {
 // definitionMeanings explain keys of definitions of the catalog's types, whose comments are not read here.
 func definitionMeanings() map[string]string {
 	return map[string]string{
-		"CheckDefinition.ID":                             "id of the check on its agent; by default its name",
+		"CheckDefinition.ID":                             "ID of the check on its agent; defaults to its name",
 		"CheckDefinition.Name":                           "name of the check",
-		"CheckDefinition.Notes":                          "a remark for people",
-		"CheckDefinition.ServiceID":                      "service that the check is of; empty means the node",
+		"CheckDefinition.Notes":                          "free-form notes",
+		"CheckDefinition.ServiceID":                      "ID of the associated service; empty for a node check",
 		"CheckDefinition.Token":                          "token to register the check with",
 		"CheckDefinition.ScriptArgs":                     "command and its arguments",
-		"CheckDefinition.HTTP":                           "URL to ask; 2xx passes, 429 warns",
+		"CheckDefinition.HTTP":                           "URL to request; 2xx is passing, 429 is warning",
 		"CheckDefinition.Header":                         "headers of the request",
-		"CheckDefinition.Method":                         "method of the request; by default GET",
+		"CheckDefinition.Method":                         "method of the request; defaults to GET",
 		"CheckDefinition.Body":                           "body of the request",
 		"CheckDefinition.DisableRedirects":               "do not follow redirects",
 		"CheckDefinition.TCP":                            "host:port to connect to",
@@ -286,46 +286,46 @@ func definitionMeanings() map[string]string {
 		"CheckDefinition.GRPCUseTLS":                     "connect with TLS",
 		"CheckDefinition.H2PING":                         "host:port to send an HTTP/2 ping to",
 		"CheckDefinition.OSService":                      "service of the operating system",
-		"CheckDefinition.AliasNode":                      "node to take the health of",
-		"CheckDefinition.AliasService":                   "service to take the health of",
-		"CheckDefinition.Status":                         "state until the first run: passing, warning or critical; by default critical",
-		"CheckDefinition.H2PingUseTLS":                   "connect with TLS; by default true",
+		"CheckDefinition.AliasNode":                      "node whose health is aliased",
+		"CheckDefinition.AliasService":                   "service whose health is aliased",
+		"CheckDefinition.Status":                         "initial status: passing, warning or critical; defaults to critical",
+		"CheckDefinition.H2PingUseTLS":                   "connect with TLS; defaults to true",
 		"CheckDefinition.TTL":                            "time within which the service must report",
 		"CheckDefinition.TLSServerName":                  "name that the certificate must have",
 		"CheckDefinition.TLSSkipVerify":                  "accept any certificate",
-		"CheckDefinition.Interval":                       "pause between runs",
-		"CheckDefinition.Timeout":                        "how long a run may take",
-		"CheckDefinition.OutputMaxSize":                  "bytes of output that are kept",
-		"CheckDefinition.SuccessBeforePassing":           "good runs in a row until the check passes",
-		"CheckDefinition.FailuresBeforeWarning":          "bad runs in a row until the check warns",
-		"CheckDefinition.FailuresBeforeCritical":         "bad runs in a row until the check is critical",
+		"CheckDefinition.Interval":                       "interval between runs",
+		"CheckDefinition.Timeout":                        "timeout for each run",
+		"CheckDefinition.OutputMaxSize":                  "maximum output size, in bytes",
+		"CheckDefinition.SuccessBeforePassing":           "consecutive successes before the status becomes passing",
+		"CheckDefinition.FailuresBeforeWarning":          "consecutive failures before the status becomes warning",
+		"CheckDefinition.FailuresBeforeCritical":         "consecutive failures before the status becomes critical",
 		"CheckDefinition.DeregisterCriticalServiceAfter": "how long the check may be critical until its service is deregistered",
 		"ServiceDefinition.Kind":                         "empty for an ordinary service, or the kind of proxy or gateway",
-		"ServiceDefinition.ID":                           "id of this instance on its agent; by default the name",
+		"ServiceDefinition.ID":                           "ID of this instance on its agent; defaults to the name",
 		"ServiceDefinition.Name":                         "name of the service",
 		"ServiceDefinition.Tags":                         "tags of this instance",
-		"ServiceDefinition.Address":                      "address of this instance; by default the node's",
-		"ServiceDefinition.TaggedAddresses":              "further addresses of this instance, each with address and port",
-		"ServiceDefinition.Meta":                         "labels of this instance",
+		"ServiceDefinition.Address":                      "address of this instance; defaults to the node's",
+		"ServiceDefinition.TaggedAddresses":              "additional addresses of this instance, each with address and port",
+		"ServiceDefinition.Meta":                         "service metadata",
 		"ServiceDefinition.Port":                         "port of this instance",
 		"ServiceDefinition.SocketPath":                   "Unix socket of this instance, in place of address and port",
 		"ServiceDefinition.Check":                        "a check of this instance",
 		"ServiceDefinition.Checks":                       "checks of this instance",
 		"ServiceDefinition.Token":                        "token to register the service with",
-		"ServiceDefinition.EnableTagOverride":            "let others change the tags in the catalog",
-		"ConnectDefinition.Native":                       "the service takes part in the mesh by itself",
+		"ServiceDefinition.EnableTagOverride":            "allow tags to be changed through the catalog API",
+		"ConnectDefinition.Native":                       "the service integrates with the mesh natively, without a proxy",
 		"ConnectDefinition.SidecarService":               "proxy that is registered with the service",
-		"Weights.Passing":                                "weight in DNS SRV answers while passing; by default 1",
-		"Weights.Warning":                                "weight in DNS SRV answers while warning; by default 1",
+		"Weights.Passing":                                "weight in DNS SRV answers while passing; defaults to 1",
+		"Weights.Warning":                                "weight in DNS SRV answers while warning; defaults to 1",
 		"Locality.Region":                                "region, such as us-east-1",
 		"Locality.Zone":                                  "zone within the region",
-		"Proxy.DestinationServiceName":                   "service that the proxy stands before",
-		"Proxy.DestinationServiceID":                     "instance that the proxy stands before",
-		"Proxy.LocalServiceAddress":                      "address of that instance; by default 127.0.0.1",
+		"Proxy.DestinationServiceName":                   "service that the proxy represents",
+		"Proxy.DestinationServiceID":                     "service instance that the proxy represents",
+		"Proxy.LocalServiceAddress":                      "address of that instance; defaults to 127.0.0.1",
 		"Proxy.LocalServicePort":                         "port of that instance",
 		"Proxy.LocalServiceSocketPath":                   "Unix socket of that instance",
 		"Proxy.Mode":                                     "empty, direct or transparent",
-		"Proxy.Config":                                   "settings of the proxy, passed on as they are",
+		"Proxy.Config":                                   "opaque proxy configuration",
 		"Upstream.DestinationType":                       "service or prepared_query",
 		"Upstream.DestinationNamespace":                  "namespace of the destination",
 		"Upstream.DestinationPartition":                  "partition of the destination",
@@ -336,12 +336,12 @@ func definitionMeanings() map[string]string {
 		"Upstream.LocalBindPort":                         "port where the proxy listens for the destination",
 		"Upstream.LocalBindSocketPath":                   "Unix socket where the proxy listens for the destination",
 		"Upstream.LocalBindSocketMode":                   "mode of that socket",
-		"Upstream.Config":                                "settings of the upstream, passed on as they are",
+		"Upstream.Config":                                "opaque upstream configuration",
 		"MeshGateway.Mode":                               "none, local or remote",
-		"Expose.Checks":                                  "let checks through without the mesh",
-		"Expose.Port":                                    "accepted; ports of exposed paths are set one by one",
-		"ExposePath.ListenerPort":                        "port where the proxy lets the path through",
-		"ExposePath.Path":                                "path that is let through",
+		"Expose.Checks":                                  "expose check endpoints outside the mesh",
+		"Expose.Port":                                    "ignored; ports of exposed paths are set one by one",
+		"ExposePath.ListenerPort":                        "proxy listener port for the exposed path",
+		"ExposePath.Path":                                "HTTP path to expose",
 		"ExposePath.LocalPathPort":                       "port of the instance that serves the path",
 		"ExposePath.Protocol":                            "http or http2",
 		"TransparentProxy.OutboundListenerPort":          "port that outgoing traffic is redirected to",

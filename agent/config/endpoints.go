@@ -64,7 +64,7 @@ func (e *Endpoints) collide(r *report, server bool) {
 	add := func(key string, addr netip.AddrPort) {
 		for _, c := range claims {
 			if c.key != key && addr.Port() == c.addr.Port() && overlap(addr.Addr(), c.addr.Addr()) {
-				r.refuse(key, "port %d is taken by %s already", addr.Port(), c.key)
+				r.refuse(key, "port %d is already used by %s", addr.Port(), c.key)
 				return
 			}
 		}

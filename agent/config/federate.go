@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// Federate is how this datacenter works with others.
+// Federate configures WAN federation.
 type Federate struct {
-	Primary          string        `config:"primary_datacenter" debug:"PrimaryDatacenter"`              // datacenter that owns ACLs and configuration entries; by default this one
+	Primary          string        `config:"primary_datacenter" debug:"PrimaryDatacenter"`              // authoritative datacenter for ACLs and config entries; defaults to this one
 	Gateways         []string      `config:"primary_gateways" debug:"PrimaryGateways"`                  // mesh gateways of the primary datacenter
-	GatewaysInterval time.Duration `config:"primary_gateways_interval" debug:"PrimaryGatewaysInterval"` // pause between attempts to reach them
-	RetryJoin        []string      `config:"retry_join_wan" debug:"RetryJoinWAN"`                       // servers of other datacenters to join, again and again until one answers
-	RetryInterval    time.Duration `config:"retry_interval_wan" debug:"RetryJoinIntervalWAN"`           // pause between attempts to join; the first ones come sooner
-	RetryMax         int           `config:"retry_max_wan" debug:"RetryJoinMaxAttemptsWAN"`             // attempts before the agent gives up and ends; 0 means no end
-	ReconnectTimeout time.Duration `config:"reconnect_timeout_wan" debug:"ReconnectTimeoutWAN"`         // when a failed server of another datacenter is forgotten
+	GatewaysInterval time.Duration `config:"primary_gateways_interval" debug:"PrimaryGatewaysInterval"` // interval between attempts to reach the primary gateways
+	RetryJoin        []string      `config:"retry_join_wan" debug:"RetryJoinWAN"`                       // servers to join over the WAN, retried until one succeeds
+	RetryInterval    time.Duration `config:"retry_interval_wan" debug:"RetryJoinIntervalWAN"`           // interval between join attempts; the first retries are faster
+	RetryMax         int           `config:"retry_max_wan" debug:"RetryJoinMaxAttemptsWAN"`             // maximum join attempts before the agent exits; 0 means unlimited
+	ReconnectTimeout time.Duration `config:"reconnect_timeout_wan" debug:"ReconnectTimeoutWAN"`         // time before a failed WAN member is reaped
 }
 
 func defaultFederate() Federate {
@@ -31,11 +31,11 @@ func (f *Federate) check(r *report, c *Config) {
 		f.RetryJoin = nil
 	}
 	if len(f.RetryJoin) > 0 && c.Server.Server && c.Network.Ports.SerfWAN < 0 {
-		r.refuse("retry_join_wan", "needs ports.serf_wan, which is switched off")
+		r.refuse("retry_join_wan", "needs ports.serf_wan, which is disabled")
 	}
 	checkReconnect(r, "reconnect_timeout_wan", f.ReconnectTimeout)
 	f.RetryJoin = targets(r, "retry_join_wan", f.RetryJoin)
 	if f.Primary != c.Node.Datacenter && c.ACL.Enabled && !c.ACL.TokenReplication && c.Auto.Config.Authorization.Enabled {
-		r.refuse("auto_config.authorization.enabled", "needs acl.enable_token_replication where primary_datacenter is another one")
+		r.refuse("auto_config.authorization.enabled", "needs acl.enable_token_replication in a secondary datacenter")
 	}
 }

@@ -8,15 +8,15 @@ import (
 	"lictor/gossip"
 )
 
-// Gossip is how members of a pool talk to each other.
+// Gossip configures the LAN and WAN gossip pools.
 type Gossip struct {
 	LAN            Tuning    `config:"gossip_lan"`
 	WAN            WANGossip `config:"gossip_wan"`
-	EncryptKey     string    `config:"encrypt" debug:"EncryptKey,secret"`                     // key of gossip: base64 of 16, 24 or 32 bytes
+	EncryptKey     string    `config:"encrypt" debug:"EncryptKey,secret"`                     // gossip encryption key: 16, 24 or 32 bytes in base64
 	VerifyIncoming bool      `config:"encrypt_verify_incoming" debug:"EncryptVerifyIncoming"` // refuse gossip that is not encrypted
-	VerifyOutgoing bool      `config:"encrypt_verify_outgoing" debug:"EncryptVerifyOutgoing"` // send gossip encrypted only
-	AllowedLAN     []string  `config:"serf_lan_allowed_cidrs" debug:"SerfAllowedCIDRsLAN"`    // networks that members of the LAN pool may have addresses in
-	AllowedWAN     []string  `config:"serf_wan_allowed_cidrs" debug:"SerfAllowedCIDRsWAN"`    // networks that members of the WAN pool may have addresses in
+	VerifyOutgoing bool      `config:"encrypt_verify_outgoing" debug:"EncryptVerifyOutgoing"` // encrypt all outgoing gossip
+	AllowedLAN     []string  `config:"serf_lan_allowed_cidrs" debug:"SerfAllowedCIDRsLAN"`    // CIDR blocks allowed in the LAN gossip pool
+	AllowedWAN     []string  `config:"serf_wan_allowed_cidrs" debug:"SerfAllowedCIDRsWAN"`    // CIDR blocks allowed in the WAN gossip pool
 	NoCoordinates  bool      `config:"disable_coordinates" debug:"DisableCoordinates"`        // do not measure network coordinates
 
 	NetworksLAN []netip.Prefix `config:"-"` // AllowedLAN, parsed
@@ -25,12 +25,12 @@ type Gossip struct {
 
 // Tuning is the pace of one pool.
 type Tuning struct {
-	GossipNodes    int           `config:"gossip_nodes" debug:"GossipNodes"`       // members that news are sent to at a time
-	GossipInterval time.Duration `config:"gossip_interval" debug:"GossipInterval"` // pause between sendings of news
-	ProbeInterval  time.Duration `config:"probe_interval" debug:"ProbeInterval"`   // pause between probes of a random member
-	ProbeTimeout   time.Duration `config:"probe_timeout" debug:"ProbeTimeout"`     // how long a probe waits for its answer
-	SuspicionMult  int           `config:"suspicion_mult" debug:"SuspicionMult"`   // factor of the time until a suspect counts as failed
-	RetransmitMult int           `config:"retransmit_mult" debug:"RetransmitMult"` // factor of the number of times that news are sent
+	GossipNodes    int           `config:"gossip_nodes" debug:"GossipNodes"`       // number of members to gossip to per interval
+	GossipInterval time.Duration `config:"gossip_interval" debug:"GossipInterval"` // interval between gossip rounds
+	ProbeInterval  time.Duration `config:"probe_interval" debug:"ProbeInterval"`   // interval between probes of a random member
+	ProbeTimeout   time.Duration `config:"probe_timeout" debug:"ProbeTimeout"`     // timeout for a probe acknowledgement
+	SuspicionMult  int           `config:"suspicion_mult" debug:"SuspicionMult"`   // multiplier for the time before a suspect member is declared failed
+	RetransmitMult int           `config:"retransmit_mult" debug:"RetransmitMult"` // multiplier for the number of gossip retransmissions
 }
 
 // WANGossip is how servers of several datacenters talk to each other.

@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// Join is how this agent finds the others, and how it goes.
+// Join configures how the agent joins and leaves the cluster.
 type Join struct {
-	RetryJoin        []string      `config:"retry_join" debug:"RetryJoinLAN"`                               // addresses to join, again and again until one answers
-	RetryInterval    time.Duration `config:"retry_interval" debug:"RetryJoinIntervalLAN"`                   // pause between attempts to join; the first ones come sooner
-	RetryMax         int           `config:"retry_max" debug:"RetryJoinMaxAttemptsLAN"`                     // attempts before the agent gives up and ends; 0 means no end
-	RejoinAfterLeave bool          `config:"rejoin_after_leave" debug:"RejoinAfterLeave"`                   // join again at the next start although the agent has left
-	LeaveOnTerminate bool          `config:"leave_on_terminate" debug:"LeaveOnTerm"`                        // leave the cluster on SIGTERM; by default true on clients, false on servers
-	SkipLeaveOnInt   bool          `config:"skip_leave_on_interrupt" debug:"SkipLeaveOnInt"`                // do not leave on SIGINT; by default false on clients, true on servers
-	ReconnectTimeout time.Duration `config:"reconnect_timeout" debug:"ReconnectTimeoutLAN"`                 // when a failed member is forgotten
-	AdvertiseTimeout time.Duration `config:"advertise_reconnect_timeout" debug:"AdvertiseReconnectTimeout"` // when the others shall forget this agent after it failed
+	RetryJoin        []string      `config:"retry_join" debug:"RetryJoinLAN"`                               // addresses to join, retried until one succeeds
+	RetryInterval    time.Duration `config:"retry_interval" debug:"RetryJoinIntervalLAN"`                   // interval between join attempts; the first retries are faster
+	RetryMax         int           `config:"retry_max" debug:"RetryJoinMaxAttemptsLAN"`                     // maximum join attempts before the agent exits; 0 means unlimited
+	RejoinAfterLeave bool          `config:"rejoin_after_leave" debug:"RejoinAfterLeave"`                   // rejoin at startup even after a graceful leave
+	LeaveOnTerminate bool          `config:"leave_on_terminate" debug:"LeaveOnTerm"`                        // leave the cluster on SIGTERM; defaults to true on clients, false on servers
+	SkipLeaveOnInt   bool          `config:"skip_leave_on_interrupt" debug:"SkipLeaveOnInt"`                // do not leave on SIGINT; defaults to false on clients, true on servers
+	ReconnectTimeout time.Duration `config:"reconnect_timeout" debug:"ReconnectTimeoutLAN"`                 // time before a failed member is reaped
+	AdvertiseTimeout time.Duration `config:"advertise_reconnect_timeout" debug:"AdvertiseReconnectTimeout"` // time before other members reap this agent after it fails
 }
 
 func defaultJoin() Join {
@@ -51,14 +51,14 @@ func targets(r *report, key string, texts []string) []string {
 		switch {
 		case AsksCloud(text):
 			if _, err := exec.LookPath(Discoverer); err != nil {
-				r.warn("%s asks a cloud for addresses, for which the program %q has to be in the PATH (github.com/hashicorp/go-discover/cmd/discover): %s", key, Discoverer, err) // without the question, which may have secrets
+				r.warn("%s uses cloud auto-join, which requires the program %q in PATH (github.com/hashicorp/go-discover/cmd/discover): %s", key, Discoverer, err) // without the question, which may have secrets
 			}
 		case strings.Contains(text, "{{"):
 			if found, err = evaluate(text); err != nil {
 				r.warn("%s: %v", key, err)
 			}
 		case strings.TrimSpace(text) == "":
-			r.warn("%s has an empty address, which nobody can join", key)
+			r.warn("%s has an empty address, which cannot be joined", key)
 			found = nil
 		}
 		all = append(all, found...)
@@ -78,6 +78,6 @@ const shortReconnect = 8 * time.Hour
 // checkReconnect takes any time, and warns of one so short that failed members are gone before somebody has looked.
 func checkReconnect(r *report, key string, d time.Duration) {
 	if d < shortReconnect && r.isSet(key) {
-		r.warn("%s is %s: members that failed are forgotten so soon, with their services", key, d)
+		r.warn("%s is %s: failed members and their services are reaped after this short timeout", key, d)
 	}
 }

@@ -9,28 +9,29 @@ import (
 	"lictor/kv/replication"
 )
 
-// Replicate is keys of other datacenters that are copied into this one, one way, by the server that leads (Lictor's own). A section
-// kv_replication is one datacenter; all servers should have the same sections. On reload what has changed begins anew, and what has not goes on.
+// Replicate configures one-way KV replication into this datacenter, run by the leader (Lictor only). Each
+// kv_replication block names one source datacenter. Use the same blocks on all servers. A reload restarts only the
+// replication whose settings changed.
 type Replicate struct {
 	KV []KVReplication `config:"kv_replication" debug:"KVReplication"` // datacenters to copy from
 }
 
 // KVReplication is a datacenter from which keys are copied.
 type KVReplication struct {
-	Datacenter string             `config:"datacenter" debug:"Datacenter"`                    // datacenter to copy from
-	Token      string             `config:"token" debug:"Token,secret"`                       // token for reading there, with key_prefix:read on each source, or list where acl.enable_key_list_policy asks for that; "" is the anonymous one
-	WriteToken string             `config:"write_token" debug:"WriteToken,secret"`            // token for writing here, with key_prefix:write on each destination; "" is the anonymous one
+	Datacenter string             `config:"datacenter" debug:"Datacenter"`                    // source datacenter
+	Token      string             `config:"token" debug:"Token,secret"`                       // token for the source datacenter, with key_prefix:read on each source (list with acl.enable_key_list_policy); "" means anonymous
+	WriteToken string             `config:"write_token" debug:"WriteToken,secret"`            // token for this datacenter, with key_prefix:write on each destination; "" means anonymous
 	Prefixes   []ReplicatedPrefix `config:"prefix" debug:"Prefixes"`                          // what is copied
-	MaxKeys    *int               `config:"max_keys_per_second" debug:"MaxKeysPerSecond"`     // keys written in a second, of all prefixes together; by default 10000, 0 is no limit
-	MaxBytes   *int               `config:"max_bytes_per_second" debug:"MaxBytesPerSecond"`   // bytes written in a second, of all prefixes together; by default 16777216, 0 is no limit
-	Compare    *time.Duration     `config:"full_comparison_interval" debug:"CompareInterval"` // from one comparison of all keys with the source to the next, which undoes what others wrote; by default 24h, 0s compares only when it must
+	MaxKeys    *int               `config:"max_keys_per_second" debug:"MaxKeysPerSecond"`     // rate limit in keys per second across all prefixes; defaults to 10000, 0 means no limit
+	MaxBytes   *int               `config:"max_bytes_per_second" debug:"MaxBytesPerSecond"`   // rate limit in bytes per second across all prefixes; defaults to 16777216, 0 means no limit
+	Compare    *time.Duration     `config:"full_comparison_interval" debug:"CompareInterval"` // interval between full comparisons with the source, which revert local writes; defaults to 24h, 0s compares only when required
 }
 
 // ReplicatedPrefix is keys that are copied.
 type ReplicatedPrefix struct {
-	Source      *string  `config:"source" debug:"Source"`           // what the keys begin with there; "" is all keys, which has to be said
-	Destination *string  `config:"destination" debug:"Destination"` // what they begin with here, in its place; by default the same. Keys below it that the source does not have are deleted at once
-	Exclude     []string `config:"exclude" debug:"Exclude"`         // what keys there begin with that are not copied, and whose counterparts are left alone
+	Source      *string  `config:"source" debug:"Source"`           // source key prefix; set it explicitly to "" for all keys
+	Destination *string  `config:"destination" debug:"Destination"` // local prefix that replaces source; defaults to source. Keys under it that are absent from the source are deleted immediately
+	Exclude     []string `config:"exclude" debug:"Exclude"`         // source prefixes to skip; the corresponding local keys are left unchanged
 }
 
 // The defaults of the elements of kv_replication.
@@ -65,7 +66,7 @@ func (k *KVReplication) feed() replication.Feed {
 // check refuses what cannot be copied, and fills in defaults.
 func (p *Replicate) check(r *report, c *Config) {
 	if len(p.KV) > 0 && !c.Server.Server {
-		r.refuse("kv_replication", "is for servers only: it is the one that leads that copies keys")
+		r.refuse("kv_replication", "is for servers only: the leader runs KV replication")
 	}
 	type placed struct {
 		replication.Rule
@@ -91,10 +92,10 @@ func (k *KVReplication) check(r *report, key, home string) {
 	k.Datacenter = strings.ToLower(k.Datacenter)
 	r.matches(key+".datacenter", k.Datacenter, `^[a-z0-9_-]{1,64}$`, "1 to 64 letters, digits, dashes and underscores")
 	if k.Datacenter == home {
-		r.refuse(key+".datacenter", "is %q, but must be another datacenter than this agent's own", home)
+		r.refuse(key+".datacenter", "is %q, but must be a remote datacenter", home)
 	}
 	if len(k.Prefixes) == 0 {
-		r.refuse(key+".prefix", "is missing: it says what is copied, such as prefix { source = \"global/\" }")
+		r.refuse(key+".prefix", "is missing: specify the keys to replicate, such as prefix { source = \"global/\" }")
 	}
 	complete(&k.MaxKeys, replicatedKeys)
 	complete(&k.MaxBytes, replicatedBytes)
@@ -118,13 +119,13 @@ func complete[T any](to **T, value T) {
 
 func (p *ReplicatedPrefix) check(r *report, key string) {
 	if p.Source == nil {
-		r.refuse(key+".source", "is missing: it says what the keys begin with that are copied; \"\" is all keys")
+		r.refuse(key+".source", "is missing: specify the key prefix to replicate, or \"\" for all keys")
 	}
 	complete(&p.Source, "")
 	complete(&p.Destination, *p.Source)
 	whole := func(name, prefix string) {
 		if strings.HasPrefix(prefix, "/") || strings.Contains(prefix, "\x00") {
-			r.refuse(key+"."+name, "is %q, but must not begin with a slash, as no key does, nor hold a zero byte", prefix)
+			r.refuse(key+"."+name, "is %q, but must not begin with a slash or contain a NUL byte", prefix)
 		}
 	}
 	whole("source", *p.Source)
@@ -135,7 +136,7 @@ func (p *ReplicatedPrefix) check(r *report, key string) {
 		case !strings.HasPrefix(e, *p.Source):
 			r.refuse(fmt.Sprintf("%s.exclude[%d]", key, i), "is %q, but must begin with source, %q", e, *p.Source)
 		case e == *p.Source:
-			r.refuse(fmt.Sprintf("%s.exclude[%d]", key, i), "is %q, which is source itself: nothing would be copied", e)
+			r.refuse(fmt.Sprintf("%s.exclude[%d]", key, i), "is %q, which equals source: no keys would be replicated", e)
 		default:
 			below = append(below, e)
 		}

@@ -52,10 +52,10 @@ func TestReplicationOfKeys(t *testing.T) {
 func TestReplicationThatCannotWork(t *testing.T) {
 	for _, c := range []struct{ hcl, want string }{
 		{`kv_replication { prefix { source = "a/" } }`, "kv_replication[0].datacenter: is \"\", but must be 1 to 64 letters"},
-		{`kv_replication { datacenter = "dc2" prefix { source = "a/" } }`, "but must be another datacenter than this agent's own"},
+		{`kv_replication { datacenter = "dc2" prefix { source = "a/" } }`, "but must be a remote datacenter"},
 		{`kv_replication { datacenter = "dc1" }`, "kv_replication[0].prefix: is missing"},
 		{`kv_replication { datacenter = "dc1" prefix { source = "a/" exclude = ["b/"] } }`, `kv_replication[0].prefix[0].exclude[0]: is "b/", but must begin with source, "a/"`},
-		{`kv_replication { datacenter = "dc1" prefix { source = "a/" exclude = ["a/"] } }`, "nothing would be copied"},
+		{`kv_replication { datacenter = "dc1" prefix { source = "a/" exclude = ["a/"] } }`, "no keys would be replicated"},
 		{`kv_replication { datacenter = "dc1" prefix { source = "/a" } }`, "must not begin with a slash"},
 		{`kv_replication { datacenter = "dc1" prefix { source = "a/" } max_keys_per_second = -1 }`, "max_keys_per_second: is -1, but must be 0 or more"},
 		{`kv_replication { datacenter = "dc1" prefix { source = "a/" } full_comparison_interval = "1s" }`, "must be 0s, or 1m or more"},

@@ -225,12 +225,12 @@ func TestProblemsSayWhere(t *testing.T) {
 	for _, want := range []string{
 		"a.json:2: nonsense: unknown key; see docs/config.md for all keys",
 		"a.json:4: ports.htp: unknown key; did you mean http?",
-		"a.json:4: ports.dns: wants a number, not the string \"x\"",
-		"b.hcl:1: datacenter: wants a string, not the number 5",
+		"a.json:4: ports.dns: expected a number, not the string \"x\"",
+		"b.hcl:1: datacenter: expected a string, not the number 5",
 		"b.hcl:2: syslog: unknown key; did you mean enable_syslog, or syslog_facility?",
-		"b.hcl:4: services[0].port: wants a whole number, not the number 1.5",
+		"b.hcl:4: services[0].port: expected a whole number, not the number 1.5",
 		"b.hcl:5: services[0].zzz: unknown key; allowed here: kind, id, name",
-		"b.hcl:7: retry_interval: wants a duration such as \"10s\" or \"5m\", not the string \"abc\"",
+		"b.hcl:7: retry_interval: expected a duration such as \"10s\" or \"5m\", not the string \"abc\"",
 		"c.json:1: the JSON text ends too early",
 		"d.hcl:3: ", "missing.hcl: ",
 	} {

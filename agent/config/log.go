@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// Log is what is logged, and where to.
+// Log configures the log level, format and destinations.
 type Log struct {
 	Level          string        `config:"log_level" debug:"LogLevel"`                     // trace, debug, info, warn or error
 	JSON           bool          `config:"log_json" debug:"LogJSON"`                       // write each message as a JSON object
 	File           string        `config:"log_file" debug:"LogFilePath"`                   // file to log to; a path that ends with a slash is a directory
 	RotateDuration time.Duration `config:"log_rotate_duration" debug:"LogRotateDuration"`  // age at which the file is rotated
 	RotateBytes    int           `config:"log_rotate_bytes" debug:"LogRotateBytes"`        // size at which the file is rotated; 0 means never
-	RotateMaxFiles int           `config:"log_rotate_max_files" debug:"LogRotateMaxFiles"` // rotated files that are kept; 0 means all, -1 none
-	Syslog         bool          `config:"enable_syslog" debug:"EnableSyslog"`             // log to syslog, too
+	RotateMaxFiles int           `config:"log_rotate_max_files" debug:"LogRotateMaxFiles"` // rotated files to retain; 0 means all, -1 none
+	Syslog         bool          `config:"enable_syslog" debug:"EnableSyslog"`             // also log to syslog
 	Facility       string        `config:"syslog_facility" debug:"SyslogFacility"`         // facility of messages in syslog
 }
 

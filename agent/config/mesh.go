@@ -9,12 +9,12 @@ import (
 	"lictor/internal/mesh/configentry"
 )
 
-// Mesh is the service mesh.
+// Mesh configures the service mesh.
 type Mesh struct {
 	Connect       Connect       `config:"connect"`
 	XDS           XDS           `config:"xds"`
 	ConfigEntries ConfigEntries `config:"config_entries"`
-	Intentions    string        `config:"default_intention_policy" debug:"DefaultIntentionPolicy"`          // allow or deny what no intention speaks of; by default as acl.default_policy
+	Intentions    string        `config:"default_intention_policy" debug:"DefaultIntentionPolicy"`          // allow or deny connections that match no intention; defaults to acl.default_policy
 	Central       bool          `config:"enable_central_service_config" debug:"EnableCentralServiceConfig"` // apply central defaults to services
 }
 
@@ -24,24 +24,24 @@ type Connect struct {
 	CAProvider   string         `config:"ca_provider" debug:"ConnectCAProvider"`                                             // consul, vault or aws-pca
 	CAConfig     map[string]any `config:"ca_config" debug:"ConnectCAConfig,secret"`                                          // settings of the provider
 	WANGateways  bool           `config:"enable_mesh_gateway_wan_federation" debug:"ConnectMeshGatewayWANFederationEnabled"` // reach other datacenters through gateways only
-	DeregisterIn time.Duration  `config:"default_deregister_critical_service_after"`                                         // when gateways and proxies in bad health are deregistered
-	TestSpread   time.Duration  `config:"test_ca_leaf_root_change_spread"`                                                   // for tests: over what time leaves are renewed after a new root
+	DeregisterIn time.Duration  `config:"default_deregister_critical_service_after"`                                         // time before critical gateways and proxies are deregistered
+	TestSpread   time.Duration  `config:"test_ca_leaf_root_change_spread"`                                                   // for tests: period over which leaf certificates are renewed after root rotation
 }
 
 // XDS is how proxies are told their settings.
 type XDS struct {
-	UpdateRate float64 `config:"update_max_per_second" debug:"XDSUpdateRateLimit"` // updates of proxies a second
+	UpdateRate float64 `config:"update_max_per_second" debug:"XDSUpdateRateLimit"` // maximum proxy updates per second
 }
 
 // ConfigEntries are entries that the first leader writes.
 type ConfigEntries struct {
-	Bootstrap []map[string]any `config:"bootstrap" debug:"ConfigEntryBootstrap"` // configuration entries that are written where they do not exist
+	Bootstrap []map[string]any `config:"bootstrap" debug:"ConfigEntryBootstrap"` // config entries to create if they do not exist
 }
 
-// Peering joins clusters that stay apart.
+// Peering configures cluster peering.
 type Peering struct {
 	Enabled   bool `config:"enabled" debug:"PeeringEnabled"`                                          // allow peering with other clusters
-	TestAllow bool `config:"test_allow_peer_registrations" debug:"PeeringTestAllowPeerRegistrations"` // for tests: register in the name of a peer
+	TestAllow bool `config:"test_allow_peer_registrations" debug:"PeeringTestAllowPeerRegistrations"` // for tests: allow registrations on behalf of a peer
 }
 
 func defaultMesh() Mesh {

@@ -7,48 +7,48 @@ import (
 	"strings"
 )
 
-// Network is where this agent listens and what it tells others of its addresses. Addresses may be go-sockaddr
-// templates such as {{ GetPrivateIP }}; after Load they are resolved.
+// Network configures bind addresses, advertise addresses and ports. Addresses may be go-sockaddr templates such as {{
+// GetPrivateIP }}, which are resolved when the configuration is loaded.
 type Network struct {
-	Bind           string            `config:"bind_addr"`               // address of gossip and of servers' RPC
-	Advertise      string            `config:"advertise_addr"`          // address that others of this datacenter are told; by default bind_addr or the host's private address
-	AdvertiseV4    string            `config:"advertise_addr_ipv4"`     // IPv4 address that others of this datacenter are told
-	AdvertiseV6    string            `config:"advertise_addr_ipv6"`     // IPv6 address that others of this datacenter are told
-	AdvertiseWAN   string            `config:"advertise_addr_wan"`      // address that other datacenters are told; by default advertise_addr
-	AdvertiseWANV4 string            `config:"advertise_addr_wan_ipv4"` // IPv4 address that other datacenters are told
-	AdvertiseWANV6 string            `config:"advertise_addr_wan_ipv6"` // IPv6 address that other datacenters are told
-	Client         string            `config:"client_addr"`             // addresses of HTTP, DNS and gRPC, separated by spaces
-	SerfLAN        string            `config:"serf_lan"`                // address of LAN gossip; by default bind_addr
-	SerfWAN        string            `config:"serf_wan"`                // address of WAN gossip; by default bind_addr
+	Bind           string            `config:"bind_addr"`               // bind address for gossip and server RPC
+	Advertise      string            `config:"advertise_addr"`          // address advertised in this datacenter; defaults to bind_addr or the host's private address
+	AdvertiseV4    string            `config:"advertise_addr_ipv4"`     // IPv4 address advertised in this datacenter
+	AdvertiseV6    string            `config:"advertise_addr_ipv6"`     // IPv6 address advertised in this datacenter
+	AdvertiseWAN   string            `config:"advertise_addr_wan"`      // address advertised to other datacenters; defaults to advertise_addr
+	AdvertiseWANV4 string            `config:"advertise_addr_wan_ipv4"` // IPv4 address advertised to other datacenters
+	AdvertiseWANV6 string            `config:"advertise_addr_wan_ipv6"` // IPv6 address advertised to other datacenters
+	Client         string            `config:"client_addr"`             // bind addresses for HTTP, DNS and gRPC, separated by spaces
+	SerfLAN        string            `config:"serf_lan"`                // bind address for LAN gossip; defaults to bind_addr
+	SerfWAN        string            `config:"serf_wan"`                // bind address for WAN gossip; defaults to bind_addr
 	Addresses      Addresses         `config:"addresses"`
 	Ports          Ports             `config:"ports"`
-	Tagged         map[string]string `config:"tagged_addresses"`                              // further addresses of this node in the catalog
-	TranslateWAN   bool              `config:"translate_wan_addrs" debug:"TranslateWANAddrs"` // answer with WAN addresses where a node is of another datacenter
+	Tagged         map[string]string `config:"tagged_addresses"`                              // additional addresses of this node in the catalog
+	TranslateWAN   bool              `config:"translate_wan_addrs" debug:"TranslateWANAddrs"` // return WAN addresses for nodes in remote datacenters
 	Sockets        Sockets           `config:"unix_sockets"`
 	Endpoints      Endpoints         `config:"-"` // what follows from the keys above
 }
 
 // Addresses override client_addr for one service of the agent each. Several are separated by spaces.
 type Addresses struct {
-	DNS     string `config:"dns"`      // addresses of DNS
-	HTTP    string `config:"http"`     // addresses of HTTP, or unix:// and a path
-	HTTPS   string `config:"https"`    // addresses of HTTPS, or unix:// and a path
-	GRPC    string `config:"grpc"`     // addresses of gRPC, or unix:// and a path
-	GRPCTLS string `config:"grpc_tls"` // addresses of gRPC over TLS, or unix:// and a path
+	DNS     string `config:"dns"`      // bind addresses for DNS
+	HTTP    string `config:"http"`     // bind addresses for HTTP, or unix://PATH
+	HTTPS   string `config:"https"`    // bind addresses for HTTPS, or unix://PATH
+	GRPC    string `config:"grpc"`     // bind addresses for gRPC, or unix://PATH
+	GRPCTLS string `config:"grpc_tls"` // bind addresses for gRPC over TLS, or unix://PATH
 }
 
 // Ports are the agent's ports; -1 turns a listener off.
 type Ports struct {
-	DNS        int `config:"dns" debug:"DNSPort"`                            // port of DNS, TCP and UDP
-	HTTP       int `config:"http" debug:"HTTPPort"`                          // port of HTTP
-	HTTPS      int `config:"https" debug:"HTTPSPort"`                        // port of HTTPS
-	SerfLAN    int `config:"serf_lan" debug:"SerfPortLAN"`                   // port of LAN gossip, TCP and UDP
-	SerfWAN    int `config:"serf_wan" debug:"SerfPortWAN"`                   // port of WAN gossip, TCP and UDP
-	Server     int `config:"server" debug:"ServerPort"`                      // port of RPC and Raft on servers
-	GRPC       int `config:"grpc" debug:"GRPCPort"`                          // port of gRPC
-	GRPCTLS    int `config:"grpc_tls" debug:"GRPCTLSPort"`                   // port of gRPC over TLS; by default 8503 on servers, off on clients
-	ProxyMin   int `config:"proxy_min_port"`                                 // older name of a range that is not used any more
-	ProxyMax   int `config:"proxy_max_port"`                                 // older name of a range that is not used any more
+	DNS        int `config:"dns" debug:"DNSPort"`                            // port for DNS, TCP and UDP
+	HTTP       int `config:"http" debug:"HTTPPort"`                          // port for HTTP
+	HTTPS      int `config:"https" debug:"HTTPSPort"`                        // port for HTTPS
+	SerfLAN    int `config:"serf_lan" debug:"SerfPortLAN"`                   // port for LAN gossip, TCP and UDP
+	SerfWAN    int `config:"serf_wan" debug:"SerfPortWAN"`                   // port for WAN gossip, TCP and UDP
+	Server     int `config:"server" debug:"ServerPort"`                      // port for RPC and Raft on servers
+	GRPC       int `config:"grpc" debug:"GRPCPort"`                          // port for gRPC
+	GRPCTLS    int `config:"grpc_tls" debug:"GRPCTLSPort"`                   // port for gRPC over TLS; defaults to 8503 on servers, off on clients
+	ProxyMin   int `config:"proxy_min_port"`                                 // deprecated and unused
+	ProxyMax   int `config:"proxy_max_port"`                                 // deprecated and unused
 	SidecarMin int `config:"sidecar_min_port" debug:"ConnectSidecarMinPort"` // first port given to a sidecar proxy
 	SidecarMax int `config:"sidecar_max_port" debug:"ConnectSidecarMaxPort"` // last port given to a sidecar proxy
 	ExposeMin  int `config:"expose_min_port" debug:"ExposeMinPort"`          // first port given to an exposed check
@@ -112,7 +112,7 @@ func (p *Ports) check(r *report) {
 	}
 	for _, port := range p.listeners() {
 		if *port.number == -1 && port.needed {
-			r.refuse("ports."+port.name, "must be a port: an agent cannot work without it")
+			r.refuse("ports."+port.name, "must be a port: this listener cannot be disabled")
 		}
 	}
 }

@@ -7,20 +7,20 @@ import (
 	"lictor/catalog"
 )
 
-// Node is who this agent is and what it keeps.
+// Node configures the agent's identity and data directory.
 type Node struct {
-	Name              string            `config:"node_name" debug:"NodeName"`                                    // name of this node; by default the host's name
-	ID                string            `config:"node_id" debug:"NodeID"`                                        // UUID of this node; by default made once and kept in data_dir
-	Meta              map[string]string `config:"node_meta" debug:"NodeMeta"`                                    // labels of this node in the catalog
+	Name              string            `config:"node_name" debug:"NodeName"`                                    // node name; defaults to the hostname
+	ID                string            `config:"node_id" debug:"NodeID"`                                        // node UUID; by default generated once and persisted in data_dir
+	Meta              map[string]string `config:"node_meta" debug:"NodeMeta"`                                    // node metadata in the catalog
 	Datacenter        string            `config:"datacenter" debug:"Datacenter"`                                 // datacenter that this agent belongs to
-	DataDir           string            `config:"data_dir" debug:"DataDir"`                                      // directory of all that outlives the process; needed except with -dev
-	PIDFile           string            `config:"pid_file" debug:"PidFile"`                                      // file to write the process id to
+	DataDir           string            `config:"data_dir" debug:"DataDir"`                                      // directory for persistent agent state; required except with -dev
+	PIDFile           string            `config:"pid_file" debug:"PidFile"`                                      // PID file path
 	Locality          *catalog.Locality `config:"locality" debug:"Locality"`                                     // region and zone that this node runs in
 	AutoReload        bool              `config:"auto_reload_config" debug:"AutoReloadConfig"`                   // reload when a configuration file changes
-	DisableHostID     bool              `config:"disable_host_node_id" debug:"DisableHostNodeID"`                // do not derive the node id from the host
-	DisableKeyring    bool              `config:"disable_keyring_file" debug:"DisableKeyringFile"`               // keep gossip keys in memory only
-	DisableUpdates    bool              `config:"disable_update_check" debug:"DisableUpdateCheck"`               // accepted; there is no update check
-	DisableSignature  bool              `config:"disable_anonymous_signature" debug:"DisableAnonymousSignature"` // accepted; there is no update check
+	DisableHostID     bool              `config:"disable_host_node_id" debug:"DisableHostNodeID"`                // do not derive the node ID from the host
+	DisableKeyring    bool              `config:"disable_keyring_file" debug:"DisableKeyringFile"`               // do not persist the gossip keyring
+	DisableUpdates    bool              `config:"disable_update_check" debug:"DisableUpdateCheck"`               // ignored; there is no update check
+	DisableSignature  bool              `config:"disable_anonymous_signature" debug:"DisableAnonymousSignature"` // ignored; there is no update check
 	DisableRemoteExec bool              `config:"disable_remote_exec" debug:"DisableRemoteExec"`                 // refuse remote execution
 	Experiments       []string          `config:"experiments" debug:"Experiments"`                               // experimental features to turn on
 	DevMode           bool              `config:"-" debug:"DevMode"`                                             // whether this is -dev: nothing is kept on disk
@@ -62,19 +62,19 @@ func (n *Node) checkName(r *report) {
 	case len(n.Name) > 63:
 		r.warn("node_name %q is longer than 63 characters: the node cannot be found by DNS", n.Name)
 	case !onlyOf(n.Name, "-"):
-		r.warn("node_name %q holds other characters than letters, digits and dashes: the node cannot be found by DNS", n.Name)
+		r.warn("node_name %q contains characters other than letters, digits and dashes: the node cannot be found by DNS", n.Name)
 	}
 }
 
 func (n *Node) checkMeta(r *report) {
 	if len(n.Meta) > maxMetaPairs {
-		r.refuse("node_meta", "holds %d pairs, but at most %d are allowed", len(n.Meta), maxMetaPairs)
+		r.refuse("node_meta", "contains %d pairs, but at most %d are allowed", len(n.Meta), maxMetaPairs)
 	}
 	for key, content := range n.Meta {
 		at := "node_meta." + key
 		switch {
 		case !onlyOf(key, "_-"):
-			r.refuse(at, "the key %q must be of letters, digits, dashes and underscores", key)
+			r.refuse(at, "the key %q must contain only letters, digits, dashes and underscores", key)
 		case len(key) > maxMetaKey:
 			r.refuse(at, "the key is longer than %d characters", maxMetaKey)
 		case strings.HasPrefix(key, "consul-"):

@@ -9,26 +9,26 @@ import (
 	"time"
 )
 
-// Paid is what Consul keeps for its paid edition. Files may hold it.
+// Paid holds the Consul Enterprise keys that Lictor accepts.
 type Paid struct {
 	Audit             Audit         `config:"audit"`
 	Partition         string        `config:"partition"`                   // admin partition of this agent; only "" and "default"
 	Segment           string        `config:"segment" debug:"SegmentName"` // network segment of this agent
 	Segments          []Segment     `config:"segments" debug:"Segments"`   // network segments of this server
-	LicensePath       string        `config:"license_path"`                // accepted; no licence is needed
-	LicensePollBase   time.Duration `config:"license_poll_base_time"`      // accepted; no licence is needed
-	LicensePollMax    time.Duration `config:"license_poll_max_time"`       // accepted; no licence is needed
-	LicenseUpdateBase time.Duration `config:"license_update_base_time"`    // accepted; no licence is needed
-	LicenseUpdateMax  time.Duration `config:"license_update_max_time"`     // accepted; no licence is needed
+	LicensePath       string        `config:"license_path"`                // ignored; no licence is needed
+	LicensePollBase   time.Duration `config:"license_poll_base_time"`      // ignored; no licence is needed
+	LicensePollMax    time.Duration `config:"license_poll_max_time"`       // ignored; no licence is needed
+	LicenseUpdateBase time.Duration `config:"license_update_base_time"`    // ignored; no licence is needed
+	LicenseUpdateMax  time.Duration `config:"license_update_max_time"`     // ignored; no licence is needed
 	Reporting         Reporting     `config:"reporting"`
 }
 
 // Audit is the log of who did what: a record in JSON at the start and at the end of each request. A reload turns it on or off
 // without a lost record.
 type Audit struct {
-	Enabled bool                 `config:"enabled"`     // write the log
-	Sink    map[string]AuditSink `config:"sink"`        // where it is written to, by name: type, format, path, delivery_guarantee, mode, rotate_bytes, rotate_duration, rotate_max_files, facility
-	RPC     bool                 `config:"rpc_enabled"` // accepted; calls between agents are not recorded
+	Enabled bool                 `config:"enabled"`     // enable audit logging
+	Sink    map[string]AuditSink `config:"sink"`        // audit sinks by name, each with: type, format, path, delivery_guarantee, mode, rotate_bytes, rotate_duration, rotate_max_files, facility
+	RPC     bool                 `config:"rpc_enabled"` // ignored; RPCs between agents are not audited
 }
 
 // An AuditSink is a place that the audit log is written to.
@@ -67,7 +67,7 @@ func (a *Audit) check(r *report) {
 		s.check(r, key)
 		place := s.Type + " " + filepath.Clean(s.Path)
 		if other, ok := taken[place]; ok && s.Type != "" {
-			r.refuse(key, "writes to the same place as audit.sink.%s", other)
+			r.refuse(key, "has the same destination as audit.sink.%s", other)
 		}
 		taken[place] = name
 	}
@@ -102,10 +102,10 @@ func (s *AuditSink) check(r *report, key string) {
 
 // A Segment is a part of the LAN pool whose members do not reach those of others.
 type Segment struct {
-	Advertise string `config:"advertise" debug:"Advertise"`      // address that members are told
+	Advertise string `config:"advertise" debug:"Advertise"`      // advertise address of the segment
 	Bind      string `config:"bind" debug:"Bind"`                // address to listen on
 	Name      string `config:"name" debug:"Name"`                // name of the segment
-	Port      int    `config:"port" debug:"Port"`                // port of its gossip
+	Port      int    `config:"port" debug:"Port"`                // gossip port of the segment
 	RPC       bool   `config:"rpc_listener" debug:"RPCListener"` // listen for RPC on the segment's address, too
 }
 
@@ -118,5 +118,5 @@ type Reporting struct {
 
 // ReportingLicense is accepted, and nothing is told.
 type ReportingLicense struct {
-	Enabled bool `config:"enabled"` // accepted; nothing is reported
+	Enabled bool `config:"enabled"` // ignored; nothing is reported
 }

@@ -2,26 +2,26 @@ package config
 
 import "time"
 
-// Queries is how long queries and sessions may last, and what the agent caches.
+// Queries configures blocking queries, session TTLs and the agent cache.
 type Queries struct {
-	DefaultTime       time.Duration `config:"default_query_time" debug:"DefaultQueryTime"`       // how long a blocking query waits that does not say
-	MaxTime           time.Duration `config:"max_query_time" debug:"MaxQueryTime"`               // how long a blocking query may wait at most
-	DiscoveryMaxStale time.Duration `config:"discovery_max_stale" debug:"DiscoveryMaxStale"`     // how stale an answer of service discovery may be; 0 asks the leader
-	SessionTTLMin     time.Duration `config:"session_ttl_min" debug:"SessionTTLMin"`             // shortest TTL of a session
-	Streaming         bool          `config:"use_streaming_backend" debug:"UseStreamingBackend"` // accepted; live results are always shared
+	DefaultTime       time.Duration `config:"default_query_time" debug:"DefaultQueryTime"`       // default wait time of a blocking query
+	MaxTime           time.Duration `config:"max_query_time" debug:"MaxQueryTime"`               // maximum wait time of a blocking query
+	DiscoveryMaxStale time.Duration `config:"discovery_max_stale" debug:"DiscoveryMaxStale"`     // maximum staleness of service discovery results; 0 reads from the leader
+	SessionTTLMin     time.Duration `config:"session_ttl_min" debug:"SessionTTLMin"`             // minimum session TTL
+	Streaming         bool          `config:"use_streaming_backend" debug:"UseStreamingBackend"` // ignored; identical blocking queries always share results
 	RPC               RPC           `config:"rpc"`
 	Cache             Cache         `config:"cache"`
 }
 
 // RPC is what servers offer to clients.
 type RPC struct {
-	EnableStreaming bool `config:"enable_streaming" debug:"RPCConfigEnableStreaming"` // accepted; live results are always shared
+	EnableStreaming bool `config:"enable_streaming" debug:"RPCConfigEnableStreaming"` // ignored; identical blocking queries always share results
 }
 
 // Cache bounds the agent's cache.
 type Cache struct {
-	MaxBurst int     `config:"entry_fetch_max_burst" debug:"CacheEntryFetchMaxBurst"` // fetches of one entry at once
-	Rate     float64 `config:"entry_fetch_rate" debug:"CacheEntryFetchRate"`          // fetches of one entry a second; -1 means no limit
+	MaxBurst int     `config:"entry_fetch_max_burst" debug:"CacheEntryFetchMaxBurst"` // burst size for refreshing a cache entry
+	Rate     float64 `config:"entry_fetch_rate" debug:"CacheEntryFetchRate"`          // refreshes per second for each cache entry; -1 means no limit
 }
 
 func defaultQueries() Queries {

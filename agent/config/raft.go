@@ -2,31 +2,31 @@ package config
 
 import "time"
 
-// Raft is how servers keep their log, and how patient they are.
+// Raft configures log storage, snapshots and timeouts.
 type Raft struct {
 	Performance       Performance   `config:"performance"`
 	LogStore          LogStore      `config:"raft_logstore"`
 	Protocol          int           `config:"raft_protocol" debug:"RaftProtocol"`                    // version of the Raft protocol; only 3
 	SnapshotThreshold int           `config:"raft_snapshot_threshold" debug:"RaftSnapshotThreshold"` // log entries after which a snapshot is taken
-	SnapshotInterval  time.Duration `config:"raft_snapshot_interval" debug:"RaftSnapshotInterval"`   // how often to look whether a snapshot is due
-	TrailingLogs      int           `config:"raft_trailing_logs" debug:"RaftTrailingLogs"`           // log entries that are kept after a snapshot
-	PreVoteDisabled   bool          `config:"raft_prevote_disabled" debug:"RaftPreVoteDisabled"`     // stand for election without asking first
+	SnapshotInterval  time.Duration `config:"raft_snapshot_interval" debug:"RaftSnapshotInterval"`   // how often to check whether a snapshot is due
+	TrailingLogs      int           `config:"raft_trailing_logs" debug:"RaftTrailingLogs"`           // log entries to retain after a snapshot
+	PreVoteDisabled   bool          `config:"raft_prevote_disabled" debug:"RaftPreVoteDisabled"`     // disable the Raft pre-vote phase
 }
 
 // Performance is how patient servers are with each other.
 type Performance struct {
-	Multiplier        int           `config:"raft_multiplier" debug:"PerformanceRaftMultiplier"`        // factor of Raft's time-outs, 1 to 10
-	LeaveDrainTime    time.Duration `config:"leave_drain_time" debug:"LeaveDrainTime"`                  // how long a leaving agent still answers
-	RPCHoldTimeout    time.Duration `config:"rpc_hold_timeout" debug:"RPCHoldTimeout"`                  // how long a call is tried again while there is no leader
-	KeepaliveInterval time.Duration `config:"grpc_keepalive_interval" debug:"GRPCKeepaliveInterval"`    // pause between keepalives of gRPC connections
-	KeepaliveTimeout  time.Duration `config:"grpc_keepalive_timeout" debug:"GRPCKeepaliveTimeout"`      // how long a gRPC keepalive waits for its answer
+	Multiplier        int           `config:"raft_multiplier" debug:"PerformanceRaftMultiplier"`        // multiplier for Raft timeouts, 1 to 10
+	LeaveDrainTime    time.Duration `config:"leave_drain_time" debug:"LeaveDrainTime"`                  // how long a leaving agent continues to serve requests
+	RPCHoldTimeout    time.Duration `config:"rpc_hold_timeout" debug:"RPCHoldTimeout"`                  // how long an RPC is retried while there is no leader
+	KeepaliveInterval time.Duration `config:"grpc_keepalive_interval" debug:"GRPCKeepaliveInterval"`    // interval between keepalives of gRPC connections
+	KeepaliveTimeout  time.Duration `config:"grpc_keepalive_timeout" debug:"GRPCKeepaliveTimeout"`      // gRPC keepalive timeout
 	BalanceXDS        bool          `config:"enable_xds_load_balancing" debug:"EnableXDSLoadBalancing"` // spread proxies evenly over servers
 }
 
 // LogStore is where Raft's log is kept.
 type LogStore struct {
 	Backend         string       `config:"backend" debug:"Backend"`                   // "wal" or "boltdb"
-	DisableLogCache bool         `config:"disable_log_cache" debug:"DisableLogCache"` // read log entries from disk always
+	DisableLogCache bool         `config:"disable_log_cache" debug:"DisableLogCache"` // always read Raft log entries from disk
 	Verification    Verification `config:"verification" debug:"Verification"`
 	BoltDB          BoltDB       `config:"boltdb" debug:"BoltDB"`
 	WAL             WAL          `config:"wal" debug:"WAL"`
@@ -35,7 +35,7 @@ type LogStore struct {
 // Verification checks the log of followers against the leader's.
 type Verification struct {
 	Enabled  bool          `config:"enabled" debug:"Enabled"`   // compare checksums of the log between servers
-	Interval time.Duration `config:"interval" debug:"Interval"` // how often to compare
+	Interval time.Duration `config:"interval" debug:"Interval"` // interval between log verifications
 }
 
 // BoltDB tunes the log in BoltDB.
@@ -45,7 +45,7 @@ type BoltDB struct {
 
 // WAL tunes the write-ahead log.
 type WAL struct {
-	SegmentSizeMB int `config:"segment_size_mb" debug:"SegmentSizeMB"` // size of one file of the log, in MiB
+	SegmentSizeMB int `config:"segment_size_mb" debug:"SegmentSizeMB"` // WAL segment size, in MiB
 }
 
 func defaultRaft() Raft {

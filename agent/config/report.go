@@ -105,7 +105,7 @@ func (r *report) networks(key string, texts []string) []netip.Prefix {
 	for _, text := range texts {
 		network, err := netip.ParsePrefix(text)
 		if err != nil {
-			r.refuse(key, "holds %q, which is not a network such as \"10.0.0.0/8\"", text)
+			r.refuse(key, "contains %q, which is not a network such as \"10.0.0.0/8\"", text)
 			continue
 		}
 		all = append(all, network.Masked())

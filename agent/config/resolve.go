@@ -57,7 +57,7 @@ func (s *resolver) clientAddrs(text *string) []netip.Addr {
 		out, err = template.Parse(out)
 	}
 	if err == nil && strings.TrimSpace(out) == "" {
-		s.report.warnKey("client_addr", "yields no address: HTTP and DNS listen only where the addresses block says")
+		s.report.warnKey("client_addr", "yields no address: HTTP and DNS listen only on addresses set in the addresses block")
 		return nil
 	}
 	return s.several("client_addr", text)
@@ -78,7 +78,7 @@ func (s *resolver) advertise(n *Network) {
 		}
 		addr := s.told(key.name, key.text)
 		if addr.IsValid() && addr.Is4() != strings.HasSuffix(key.name, "4") {
-			s.report.refuse(key.name, "is %s, which is of the other IP version", addr)
+			s.report.refuse(key.name, "is %s, which is in the wrong address family", addr)
 		}
 	}
 	family := []string{n.AdvertiseV4, n.AdvertiseV6}
@@ -129,7 +129,7 @@ func (s *resolver) pools(n *Network) {
 		}
 		*pool.to = netip.AddrPortFrom(addr, 0)
 		if told := n.Endpoints.Bind; addr != told && told == pool.told && specific(addr) && specific(told) {
-			s.report.warn("%s is %s, and other agents are told %s, where nobody listens for gossip: set advertise_addr or advertise_addr_wan", pool.key, addr, told)
+			s.report.warn("%s is %s, but gossip does not listen on the advertised address %s: set advertise_addr or advertise_addr_wan", pool.key, addr, told)
 		}
 	}
 }
@@ -166,7 +166,7 @@ func (s *resolver) several(key string, text *string) []netip.Addr {
 	for _, word := range words {
 		addr, err := netip.ParseAddr(strings.Trim(word, "[]"))
 		if err != nil {
-			s.report.refuse(key, "holds %q, which is not an IP address", word)
+			s.report.refuse(key, "contains %q, which is not an IP address", word)
 			return nil
 		}
 		all = append(all, addr.Unmap())
@@ -178,7 +178,7 @@ func (s *resolver) several(key string, text *string) []netip.Addr {
 func evaluate(text string) ([]string, error) {
 	out, err := template.Parse(text)
 	if err != nil {
-		return nil, fmt.Errorf("the template %q does not work: %w", text, err)
+		return nil, fmt.Errorf("failed to evaluate template %q: %w", text, err)
 	}
 	found := strings.Fields(out)
 	if len(found) == 0 {
@@ -214,7 +214,7 @@ func (s *resolver) listens(key string, text *string, port int, client []netip.Ad
 		for _, word := range s.expand(key, text) {
 			if path, ok := strings.CutPrefix(word, "unix://"); ok {
 				if key == "addresses.dns" || path == "" {
-					s.report.refuse(key, "%q cannot be used: an IP address is wanted", word)
+					s.report.refuse(key, "%q cannot be used: expected an IP address", word)
 				}
 				all = append(all, Listen{Network: "unix", Address: path})
 				continue
@@ -251,7 +251,7 @@ func (s *resolver) detect(v4 bool) netip.Addr {
 	case len(candidates) == 1:
 		return candidates[0]
 	case len(candidates) == 0:
-		s.report.warn("this host has no address that others could reach: advertise_addr is %s", loopback)
+		s.report.warn("this host has no routable address: advertise_addr is %s", loopback)
 		return loopback
 	}
 	names := make([]string, len(candidates))

@@ -181,9 +181,9 @@ func TestLimitOfTransactions(t *testing.T) {
 func TestFlagsOfCommandLine(t *testing.T) {
 	for _, row := range []struct{ name, text, want string }{
 		{"nonsense", "", "-nonsense: unknown flag"},
-		{"server", "maybe", "-server: wants true or false"},
-		{"http-port", "x", "-http-port: wants a whole number"},
-		{"retry-interval", "x", "-retry-interval: wants a duration"},
+		{"server", "maybe", "-server: expected true or false"},
+		{"http-port", "x", "-http-port: expected a whole number"},
+		{"retry-interval", "x", "-retry-interval: expected a duration"},
 	} {
 		_, err := FromFlags([]FlagValue{{row.name, row.text}})
 		checkError(t, row.name, err, row.want)

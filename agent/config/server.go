@@ -2,15 +2,15 @@ package config
 
 import "time"
 
-// Server is whether this agent is a server, and how servers first find together.
+// Server configures server mode and cluster bootstrapping.
 type Server struct {
 	Server          bool          `config:"server" debug:"ServerMode"`                        // run as a server
-	Bootstrap       bool          `config:"bootstrap" debug:"Bootstrap"`                      // start a cluster alone; bootstrap_expect 1 means the same
+	Bootstrap       bool          `config:"bootstrap" debug:"Bootstrap"`                      // bootstrap a cluster with this server alone; equivalent to bootstrap_expect = 1
 	BootstrapExpect int           `config:"bootstrap_expect" debug:"BootstrapExpect"`         // number of servers to wait for before the cluster starts
-	ReadReplica     bool          `config:"read_replica" debug:"ReadReplica"`                 // a server that has no vote
+	ReadReplica     bool          `config:"read_replica" debug:"ReadReplica"`                 // run as a non-voting server
 	Name            string        `config:"server_name" debug:"ServerName"`                   // name in this server's certificate
 	Protocol        int           `config:"protocol" debug:"RPCProtocol"`                     // version of the protocol between agents
-	RejoinAgeMax    time.Duration `config:"server_rejoin_age_max" debug:"ServerRejoinAgeMax"` // how long a server may be away and still start; longer ones take the removal of server_metadata.json from data_dir
+	RejoinAgeMax    time.Duration `config:"server_rejoin_age_max" debug:"ServerRejoinAgeMax"` // maximum downtime after which a server refuses to start; to override, delete server_metadata.json from data_dir
 }
 
 func (s *Server) check(r *report, n *Node) {
@@ -37,7 +37,7 @@ func (s *Server) check(r *report, n *Node) {
 		r.refuse("server_rejoin_age_max", "is %s, but must be 6h or more", s.RejoinAgeMax)
 	}
 	if s.Bootstrap && !n.DevMode && r.isSet("bootstrap") {
-		r.warn("bootstrap = true: set it on no second server of this datacenter, or there will be two clusters")
+		r.warn("bootstrap = true: set it on only one server per datacenter to avoid a split brain")
 	}
 }
 
@@ -53,8 +53,8 @@ func (s *Server) checkExpect(r *report, n *Node) {
 	case s.Bootstrap:
 		r.refuse("bootstrap_expect", "cannot be used together with bootstrap = true")
 	case s.BootstrapExpect == 2:
-		r.warn("bootstrap_expect = 2: a cluster of two servers survives the loss of neither; three are better")
+		r.warn("bootstrap_expect = 2: a cluster of two servers cannot tolerate a failure; use three")
 	case s.BootstrapExpect%2 == 0:
-		r.warn("bootstrap_expect = %d: an even number of servers survives no more losses than one server less", s.BootstrapExpect)
+		r.warn("bootstrap_expect = %d: an even number of servers adds no failure tolerance; use an odd number", s.BootstrapExpect)
 	}
 }

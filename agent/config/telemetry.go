@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// Telemetry is where metrics go, and which of them.
+// Telemetry configures metric sinks and filters.
 type Telemetry struct {
-	DisableHostname  bool          `config:"disable_hostname" debug:"DisableHostname"`                                // leave the host's name out of names of gauges
-	NoTenancyUsage   bool          `config:"disable_per_tenancy_usage_metrics" debug:"DisablePerTenancyUsageMetrics"` // leave out usage by tenancy
-	HostMetrics      bool          `config:"enable_host_metrics" debug:"EnableHostMetrics"`                           // measure the host's CPU, memory and disk, too
+	DisableHostname  bool          `config:"disable_hostname" debug:"DisableHostname"`                                // omit the hostname from gauge names
+	NoTenancyUsage   bool          `config:"disable_per_tenancy_usage_metrics" debug:"DisablePerTenancyUsageMetrics"` // omit per-tenancy usage metrics
+	HostMetrics      bool          `config:"enable_host_metrics" debug:"EnableHostMetrics"`                           // report host CPU, memory and disk metrics
 	DogstatsdAddr    string        `config:"dogstatsd_addr" debug:"DogstatsdAddr"`                                    // host:port or unix:// path of a DogStatsD agent
-	DogstatsdTags    []string      `config:"dogstatsd_tags" debug:"DogstatsdTags"`                                    // tags of all that goes to DogStatsD
-	RetryConnection  bool          `config:"retry_failed_connection" debug:"RetryFailedConfiguration"`                // try again where a sink cannot be reached at start
-	FilterDefault    bool          `config:"filter_default" debug:"FilterDefault"`                                    // whether metrics pass that no prefix_filter names
-	PrefixFilter     []string      `config:"prefix_filter" debug:"PrefixFilter"`                                      // "+prefix" lets metrics pass, "-prefix" blocks them
-	Prefix           string        `config:"metrics_prefix" debug:"MetricsPrefix"`                                    // first part of every metric's name
-	PrometheusRetain time.Duration `config:"prometheus_retention_time" debug:"PrometheusRetentionTime"`               // how long a metric without news is still shown; 0s keeps it
+	DogstatsdTags    []string      `config:"dogstatsd_tags" debug:"DogstatsdTags"`                                    // tags added to all DogStatsD metrics
+	RetryConnection  bool          `config:"retry_failed_connection" debug:"RetryFailedConfiguration"`                // retry if a sink is unreachable at startup
+	FilterDefault    bool          `config:"filter_default" debug:"FilterDefault"`                                    // allow metrics that match no prefix_filter rule
+	PrefixFilter     []string      `config:"prefix_filter" debug:"PrefixFilter"`                                      // "+prefix" allows metrics, "-prefix" blocks them
+	Prefix           string        `config:"metrics_prefix" debug:"MetricsPrefix"`                                    // prefix for all metric names
+	PrometheusRetain time.Duration `config:"prometheus_retention_time" debug:"PrometheusRetentionTime"`               // how long a metric is retained after its last update; 0s means forever
 	StatsdAddr       string        `config:"statsd_address" debug:"StatsdAddr"`                                       // host:port of a statsd agent
 	StatsiteAddr     string        `config:"statsite_address" debug:"StatsiteAddr"`                                   // host:port of a statsite agent
 	Allowed          []string      `config:"-" debug:"AllowedPrefixes"`                                               // prefixes of prefix_filter that pass

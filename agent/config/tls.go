@@ -10,7 +10,7 @@ import (
 	"lictor/internal/tlsconfig"
 )
 
-// TLS is encryption by certificates, for each protocol.
+// TLS configures certificates and verification for each protocol.
 type TLS struct {
 	Defaults    TLSProtocol `config:"defaults" debug:"Defaults"`
 	InternalRPC TLSProtocol `config:"internal_rpc" debug:"InternalRPC"`
@@ -20,15 +20,15 @@ type TLS struct {
 
 // TLSProtocol is encryption of one protocol. After Load the three protocols hold what they take from the defaults.
 type TLSProtocol struct {
-	CAFile         string `config:"ca_file" debug:"CAFile"`                              // file of the authorities that peers' certificates must be from
-	CAPath         string `config:"ca_path" debug:"CAPath"`                              // directory of the same
-	CertFile       string `config:"cert_file" debug:"CertFile"`                          // file of this agent's certificate
-	KeyFile        string `config:"key_file" debug:"KeyFile,secret"`                     // file of the certificate's key
+	CAFile         string `config:"ca_file" debug:"CAFile"`                              // CA bundle for verifying peer certificates
+	CAPath         string `config:"ca_path" debug:"CAPath"`                              // directory of CA certificates
+	CertFile       string `config:"cert_file" debug:"CertFile"`                          // certificate file of this agent
+	KeyFile        string `config:"key_file" debug:"KeyFile,secret"`                     // private key file for cert_file
 	MinVersion     string `config:"tls_min_version" debug:"TLSMinVersion"`               // TLSv1_0, TLSv1_1, TLSv1_2 or TLSv1_3
 	CipherSuites   string `config:"tls_cipher_suites" debug:"CipherSuites"`              // names of cipher suites, separated by commas
-	VerifyIncoming bool   `config:"verify_incoming" debug:"VerifyIncoming"`              // refuse clients without a certificate
-	VerifyOutgoing bool   `config:"verify_outgoing" debug:"VerifyOutgoing"`              // refuse servers without a certificate
-	VerifyName     bool   `config:"verify_server_hostname" debug:"VerifyServerHostname"` // refuse servers whose certificate does not say that they are one
+	VerifyIncoming bool   `config:"verify_incoming" debug:"VerifyIncoming"`              // require a client certificate signed by the CA
+	VerifyOutgoing bool   `config:"verify_outgoing" debug:"VerifyOutgoing"`              // require a server certificate signed by the CA
+	VerifyName     bool   `config:"verify_server_hostname" debug:"VerifyServerHostname"` // require server certificates to be valid for server.DATACENTER.DOMAIN
 	UseAutoCert    bool   `config:"use_auto_cert" debug:"UseAutoCert"`                   // present the certificate of auto_encrypt or auto_config
 }
 

@@ -8,29 +8,29 @@ import (
 	"strings"
 )
 
-// UI is the web interface.
+// UI configures the web UI.
 type UI struct {
-	Enabled       bool              `config:"enabled" debug:"Enabled"`                                          // serve the web interface
-	Dir           string            `config:"dir" debug:"Dir"`                                                  // directory of an interface of one's own
-	ContentPath   string            `config:"content_path" debug:"ContentPath"`                                 // path below which it is served
-	Provider      string            `config:"metrics_provider" debug:"MetricsProvider"`                         // what metrics are drawn from, such as prometheus
-	ProviderFiles []string          `config:"metrics_provider_files" debug:"MetricsProviderFiles"`              // scripts of a provider of one's own
+	Enabled       bool              `config:"enabled" debug:"Enabled"`                                          // serve the web UI
+	Dir           string            `config:"dir" debug:"Dir"`                                                  // directory containing a custom web UI
+	ContentPath   string            `config:"content_path" debug:"ContentPath"`                                 // URL path of the web UI
+	Provider      string            `config:"metrics_provider" debug:"MetricsProvider"`                         // metrics provider, such as prometheus
+	ProviderFiles []string          `config:"metrics_provider_files" debug:"MetricsProviderFiles"`              // scripts that implement a custom metrics provider
 	ProviderJSON  string            `config:"metrics_provider_options_json" debug:"MetricsProviderOptionsJSON"` // options of the provider, a JSON object
 	Proxy         MetricsProxy      `config:"metrics_proxy" debug:"MetricsProxy"`
-	DashboardURLs map[string]string `config:"dashboard_url_templates" debug:"DashboardURLTemplates"` // links to dashboards, by what they are of
+	DashboardURLs map[string]string `config:"dashboard_url_templates" debug:"DashboardURLTemplates"` // dashboard URL templates, by dashboard type
 }
 
 // A MetricsProxy lets the web interface reach metrics through the agent.
 type MetricsProxy struct {
-	BaseURL   string        `config:"base_url" debug:"BaseURL"`             // where metrics are
+	BaseURL   string        `config:"base_url" debug:"BaseURL"`             // base URL of the metrics backend
 	Headers   []ProxyHeader `config:"add_headers" debug:"AddHeaders"`       // headers that are added to requests
-	Allowlist []string      `config:"path_allowlist" debug:"PathAllowlist"` // paths below base_url that may be reached
+	Allowlist []string      `config:"path_allowlist" debug:"PathAllowlist"` // allowed paths under base_url
 }
 
 // A ProxyHeader is a header that is added to requests.
 type ProxyHeader struct {
 	Name  string `config:"name" debug:"Name"`          // name of the header
-	Value string `config:"value" debug:"Value,secret"` // content of the header
+	Value string `config:"value" debug:"Value,secret"` // header value
 }
 
 func (u *UI) check(r *report) {
@@ -59,7 +59,7 @@ func (u *UI) check(r *report) {
 	}
 	for _, p := range u.Proxy.Allowlist {
 		if !path.IsAbs(p) {
-			r.refuse("ui_config.metrics_proxy.path_allowlist", "holds %q, which is not an absolute path", p)
+			r.refuse("ui_config.metrics_proxy.path_allowlist", "contains %q, which is not an absolute path", p)
 		}
 	}
 	for name, link := range u.DashboardURLs {

@@ -8,7 +8,7 @@ import (
 
 // Watches are handlers that run when something changes.
 type Watches struct {
-	List []map[string]any `config:"watches" debug:"Watches,secret"` // handlers: each has a type, what that type needs, and args or an http_handler_config
+	List []map[string]any `config:"watches" debug:"Watches,secret"` // watch definitions: each has a type, its parameters, and args or http_handler_config
 }
 
 func (w *Watches) check(r *report) {

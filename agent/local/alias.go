@@ -13,7 +13,7 @@ import (
 func (s *State) Aliased(ctx context.Context, q health.AliasQuery) (health.AliasState, error) {
 	if !s.isLocalNode(q.Node) {
 		if s.Health.Alias == nil {
-			return health.AliasState{}, rpc.Errorf(rpc.Invalid, "the checks of other nodes are out of reach")
+			return health.AliasState{}, rpc.Errorf(rpc.Invalid, "checks on other nodes are unavailable")
 		}
 		return s.Health.Alias.Aliased(ctx, q)
 	}

@@ -152,7 +152,7 @@ func (s *State) Reap(serviceID, checkID string) {
 	if !due {
 		return
 	}
-	s.Log.Info("deregister a service whose check has been critical for too long",
+	s.Log.Info("deregistering service: check exceeded deregister_critical_service_after",
 		"service", serviceID, "check", checkID, "after", c.def.DeregisterCriticalServiceAfter.String())
 	if err := s.remove(serviceID); err != nil {
 		s.Log.Error("failed to deregister a critical service", "service", serviceID, "error", err)

@@ -156,7 +156,7 @@ func (s *State) keepService(r registration) error {
 	bare.Checks = nil
 	file := serviceFile{Token: firstOf(r.def.Token, r.token), Service: &bare, Source: r.source, Sidecar: r.parent}
 	if err := s.disk.write(s.disk.servicePath(r.def.ID), &file, true); err != nil {
-		return fmt.Errorf("keep service %q: %w", r.def.ID, err)
+		return fmt.Errorf("persist service %q: %w", r.def.ID, err)
 	}
 	for _, d := range r.def.Checks {
 		row := checkOf(d, s.Node.Node, instanceOf(r.def, s.Node.Node), false)
@@ -170,7 +170,7 @@ func (s *State) keepService(r registration) error {
 func (s *State) keepCheck(d *catalog.CheckDefinition, row *catalog.Check, token string) error {
 	file := checkFile{Token: token, Check: row, ChkType: d, Source: API}
 	if err := s.disk.write(s.disk.checkPath(row.CheckID), &file, true); err != nil {
-		return fmt.Errorf("keep check %q: %w", row.CheckID, err)
+		return fmt.Errorf("persist check %q: %w", row.CheckID, err)
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func (l loader) restoreService(f *serviceFile) error {
 		return l.disk.remove(l.disk.servicePath(d.ID))
 	}
 	if err := d.Validate(); err != nil {
-		l.Log.Warn("a service that was kept is not valid and stays away", "service", d.ID, "error", err)
+		l.Log.Warn("skipping invalid persisted service; register it again", "service", d.ID, "error", err)
 		return nil
 	}
 	return l.enter(registration{def: d, token: f.Token, source: API, parent: f.Sidecar, kept: true})
@@ -69,7 +69,7 @@ func (l loader) restoreCheck(f *checkFile) error {
 		err = l.install(c)
 	}
 	if err != nil {
-		l.Log.Warn("a check that was kept cannot be run any more and stays away", "check", id, "error", err)
+		l.Log.Warn("skipping persisted check that can no longer run", "check", id, "error", err)
 	}
 	return nil
 }

@@ -1,6 +1,5 @@
-// Package local knows what is registered on this agent: services, checks and maintenance, where each came from, and what
-// of it the catalog has. It keeps registrations in the data directory and brings the catalog of this node in line with
-// them (anti-entropy). It does not know how checks are run, nor how the servers are reached.
+// Package local holds the services, checks and maintenance state registered on this agent. It persists them in the data
+// directory and syncs them to the catalog (anti-entropy). Package health runs the checks.
 package local
 
 import (

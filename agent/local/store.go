@@ -162,7 +162,7 @@ func (s *store) files() ([]string, error) {
 	return all, nil
 }
 
-var errIncomplete = errors.New("the file lacks what a registration needs")
+var errIncomplete = errors.New("registration file is missing required fields")
 
 func load[T any](ring *atrest.Ring, path string, valid func(*T) bool) (*T, error) {
 	content, err := ring.ReadFile(path)
@@ -183,9 +183,9 @@ func load[T any](ring *atrest.Ring, path string, valid func(*T) bool) (*T, error
 const damaged = ".damaged"
 
 func (s *store) setAside(path string, reason error) {
-	s.log.Warn("set a damaged file aside; what it held is not registered", "file", path, "kept_as", path+damaged, "error", reason)
+	s.log.Warn("quarantined corrupt registration file; register its service or check again", "file", path, "kept_as", path+damaged, "error", reason)
 	if err := os.Rename(path, path+damaged); err != nil {
-		s.log.Warn("failed to set a damaged file aside", "file", path, "error", err)
+		s.log.Warn("failed to quarantine corrupt registration file", "file", path, "error", err)
 	}
 }
 

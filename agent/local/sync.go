@@ -202,7 +202,7 @@ func scale(members int) int {
 // takes the place of another one in the catalog.
 func (s *syncer) retry(err error, long bool) time.Duration {
 	if unanswered(err) {
-		s.Log.Debug("anti-entropy waits for the servers", "error", err)
+		s.Log.Debug("anti-entropy sync is waiting for a server", "error", err)
 		d := time.Duration(scale(s.ClusterSize())) * seekLeader
 		return d + rand.N(d)
 	}
@@ -210,7 +210,7 @@ func (s *syncer) retry(err error, long bool) time.Duration {
 	if long {
 		d = retryAfter + rand.N(retryAfter)
 	}
-	s.Log.Error("failed to bring the catalog in line; trying again", "after", d, "error", err)
+	s.Log.Error("anti-entropy sync failed; retrying", "after", d, "error", err)
 	return d
 }
 
@@ -261,7 +261,7 @@ func (s *syncer) make(ctx context.Context, w *write) error {
 		return nil
 	}
 	s.table.shelve(w)
-	s.Log.Warn("the catalog does not take a registration of this agent", "what", w.names(), "error", err)
+	s.Log.Warn("catalog rejected a local registration", "what", w.names(), "error", err)
 	if refused(err) {
 		return nil
 	}

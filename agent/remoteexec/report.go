@@ -26,7 +26,7 @@ type report struct {
 }
 
 // errGone tells that the job's session has ended: nobody wants the report.
-var errGone = errors.New("the session of the job has ended")
+var errGone = errors.New("job session was invalidated")
 
 func (r *report) put(ctx context.Context, name string, value []byte) error {
 	done, err := r.store.Put(ctx, r.base+name, value, r.session)
@@ -100,7 +100,7 @@ func (c *chunks) Write(p []byte) (int, error) {
 		p = p[len(part):]
 		c.unsent = append(c.unsent, part...)
 		if c.total += len(part); c.total == maxOutput {
-			c.unsent = append(c.unsent, fmt.Sprintf("\n[what follows beyond %d bytes is left out]\n", maxOutput)...)
+			c.unsent = append(c.unsent, fmt.Sprintf("\n[output truncated after %d bytes]\n", maxOutput)...)
 		}
 		if len(c.unsent) >= chunkSize {
 			c.wake()

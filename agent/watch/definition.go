@@ -256,5 +256,5 @@ func oneTable(value any) (map[string]any, error) {
 			return v[0], nil
 		}
 	}
-	return nil, errors.New("it must be one object")
+	return nil, errors.New("expected a single object")
 }

@@ -45,7 +45,7 @@ func (s *Script) Handle(ctx context.Context, c Change) (string, error) {
 	case err != nil:
 		return "", err
 	case code == -1:
-		return out.Text(), fmt.Errorf("a signal has ended it")
+		return out.Text(), fmt.Errorf("terminated by a signal")
 	case code != 0:
 		return out.Text(), fmt.Errorf("exit status %d", code)
 	}
@@ -88,7 +88,7 @@ func (h *HTTP) Handle(ctx context.Context, c Change) (string, error) {
 		return out.Text(), err
 	}
 	if answer.StatusCode/100 != 2 {
-		return out.Text(), fmt.Errorf("the answer was %s", answer.Status)
+		return out.Text(), fmt.Errorf("unexpected HTTP status %s", answer.Status)
 	}
 	return out.Text(), nil
 }

@@ -1,6 +1,5 @@
-// Package watch follows things in an agent's state and reports each change. It knows the types of things that can be
-// watched, the shape that each is reported in, how blocking queries are repeated, and the handlers that a configuration may
-// name for changes. It knows nothing of how an agent is reached, and nothing of flags.
+// Package watch parses watch definitions, runs their blocking queries and invokes a script or HTTP handler on each
+// change. The caller supplies the connection to the agent.
 package watch
 
 import (
@@ -83,14 +82,14 @@ func (w *Watch) Next(ctx context.Context) (Change, error) {
 			return Change{}, err
 		}
 		if answer.Missing && !w.kind.absent {
-			return Change{}, fmt.Errorf("the agent has no %s%s", q.Path, q.Name)
+			return Change{}, fmt.Errorf("agent endpoint not found: %s%s", q.Path, q.Name)
 		}
 		if w.delivered && known && answer.Index == q.Index && answer.Hash == q.Hash {
 			continue // the agent grew tired of waiting
 		}
 		text, err := w.shape(answer)
 		if err != nil {
-			return Change{}, fmt.Errorf("the answer to %s%s is not what was expected: %w", q.Path, q.Name, err)
+			return Change{}, fmt.Errorf("unexpected response from %s%s: %w", q.Path, q.Name, err)
 		}
 		w.advance(answer)
 		if w.delivered && (bytes.Equal(text, w.last) || w.kind.unordered && string(text) == noEvents) {

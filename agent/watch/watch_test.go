@@ -167,7 +167,7 @@ func TestBadAnswers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := w.Next(t.Context()); err == nil || !strings.Contains(err.Error(), "is not what was expected") {
+		if _, err := w.Next(t.Context()); err == nil || !strings.Contains(err.Error(), "unexpected response from") {
 			t.Errorf("%s: %v", q.Type, err)
 		}
 	}

@@ -80,7 +80,7 @@ func TestValidateReadsKeyFiles(t *testing.T) {
 	for text, want := range map[string]string{
 		`tls { defaults { ca_file = "ca" cert_file = "cert" key_file = "key" } }`: "is valid",
 		`tls { https { cert_file = "ca" key_file = "key" } }`:                     "private key does not match",
-		`tls { https { ca_file = "key" } }`:                                       "failed: tls.https.ca_file: key: holds no certificate",
+		`tls { https { ca_file = "key" } }`:                                       "failed: tls.https.ca_file: key: contains no certificate",
 		`tls { https { ca_file = "none" } }`:                                      "failed: tls.https.ca_file: open none",
 		`encryption_at_rest { key_file = "ring" }`:                                "is valid",
 		`encryption_at_rest { key_file = "cert" }`:                                "failed: encryption_at_rest.key_file",

@@ -1,4 +1,4 @@
-# A service with a check over HTTP. `lictor reload` takes changes of this file in.
+# A service with an HTTP check. Run `lictor reload` to apply changes to this file.
 service {
   name = "web"
   id   = "web1"

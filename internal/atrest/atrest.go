@@ -1,5 +1,4 @@
-// Package atrest encrypts what an agent keeps on disk. It knows keys, the file that they come from, and two forms of
-// encrypted bytes: records and streams. It does not know what is in them, nor where they are kept.
+// Package atrest implements encryption at rest: the keyring, its key file, and the encrypted record and stream formats.
 package atrest
 
 import (
@@ -111,14 +110,14 @@ func parse(text []byte) ([]*key, error) {
 		}
 		secret, err := base64.StdEncoding.Strict().DecodeString(line)
 		if err != nil || len(secret) != KeySize {
-			return nil, fmt.Errorf("line %d is not a key of %d bytes in base64, as lictor keygen prints them", n, KeySize)
+			return nil, fmt.Errorf("line %d is not a key of %d bytes in base64; generate one with lictor keygen", n, KeySize)
 		}
 		k, err := newKey(secret)
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", n, err)
 		}
 		if slices.ContainsFunc(list, func(other *key) bool { return other.id == k.id }) {
-			return nil, fmt.Errorf("line %d is a key that is there twice, %s", n, k.id)
+			return nil, fmt.Errorf("line %d duplicates key %s", n, k.id)
 		}
 		list = append(list, k)
 	}
@@ -126,7 +125,7 @@ func parse(text []byte) ([]*key, error) {
 	case len(list) == 0:
 		return nil, errors.New("has no key")
 	case len(list) > maxKeys:
-		return nil, fmt.Errorf("has %d keys, and %d are allowed", len(list), maxKeys)
+		return nil, fmt.Errorf("has %d keys, but at most %d are allowed", len(list), maxKeys)
 	}
 	return list, nil
 }
@@ -192,13 +191,13 @@ type MissingKey struct {
 // Error names the key and the file.
 func (e *MissingKey) Error() string {
 	if e.File == "" {
-		return fmt.Sprintf("it is encrypted with the key %s, and encryption_at_rest.key_file is not set: name the file that has this key", e.ID)
+		return fmt.Sprintf("data is encrypted with the key %s, and encryption_at_rest.key_file is not set: set it to the file containing this key", e.ID)
 	}
-	return fmt.Sprintf("it is encrypted with the key %s, which %s (encryption_at_rest.key_file) does not have: put the key back into it", e.ID, e.File)
+	return fmt.Sprintf("data is encrypted with the key %s, which is missing from %s (encryption_at_rest.key_file): restore the key to that file", e.ID, e.File)
 }
 
 // ErrDamaged is the error of what a key is there for, and what is not as it was written, or not where it was written.
-var ErrDamaged = errors.New("it is damaged: it is not what was encrypted, or was moved here from elsewhere")
+var ErrDamaged = errors.New("decryption failed: data is damaged or was moved from another location")
 
 // A Ring is the keys that are in force. Its zero value has none. All its methods may be called at any time; nil is a Ring
 // that never has keys.

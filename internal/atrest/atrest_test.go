@@ -40,7 +40,7 @@ func TestFileOfKeys(t *testing.T) {
 		{"# made today\n\n  " + good + " \r\n" + other + "\n", ""},
 		{"", "has no key"},
 		{"# none\n", "has no key"},
-		{good + "\n" + good, "line 2 is a key that is there twice"},
+		{good + "\n" + good, "line 2 duplicates key"},
 		{"\nsecret", "line 2 is not a key of 32 bytes in base64"},
 		{base64.StdEncoding.EncodeToString(make([]byte, 16)), "line 1 is not a key of 32 bytes in base64"},
 		{strings.Repeat("#", maxFile+1), "has more than"},

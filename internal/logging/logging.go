@@ -1,7 +1,5 @@
-// Package logging writes what the agent logs through log/slog: as lines of text or JSON that look like Consul's, to the
-// standard output, a file that rotates and syslog, and live to whoever subscribes, each subscriber with its own level.
-//
-// It knows lines, levels and where they go. It knows nothing of what is logged or of configuration files.
+// Package logging provides log/slog handlers for Consul's text and JSON formats. It writes to standard output, a
+// rotating file, syslog and live subscribers, each subscriber with its own level.
 package logging
 
 import (

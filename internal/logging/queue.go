@@ -47,7 +47,7 @@ func (q *queue) run() {
 
 func (q *queue) write(level slog.Level, line []byte) error {
 	if q.lost > 0 {
-		notice := fmt.Sprintf("[WARN]  agent: lines of log were lost, as syslog did not take them: lines=%d\n", q.lost)
+		notice := fmt.Sprintf("[WARN]  agent: dropped log lines because syslog is not accepting writes: lines=%d\n", q.lost)
 		if !q.offer(waitingLine{slog.LevelWarn, []byte(notice)}) {
 			q.lost++
 			return nil
@@ -76,6 +76,6 @@ func (q *queue) Close() error {
 	case <-q.ended:
 		return q.err
 	case <-time.After(farewell):
-		return fmt.Errorf("syslog: it has not taken %d lines of log", len(q.waiting)+1)
+		return fmt.Errorf("syslog: failed to write %d log lines", len(q.waiting)+1)
 	}
 }

@@ -53,7 +53,7 @@ func TestHungReceiverHoldsUpNobody(t *testing.T) {
 			t.Error(err)
 		}
 		kept := len(r.lines) - 3 // the notice, "after" and "closed"
-		want := fmt.Sprintf("[WARN]  agent: lines of log were lost, as syslog did not take them: lines=%d\n", sent-kept)
+		want := fmt.Sprintf("[WARN]  agent: dropped log lines because syslog is not accepting writes: lines=%d\n", sent-kept)
 		if end := r.lines[kept:]; end[0] != want || !strings.Contains(end[1], "after") || end[2] != "closed" {
 			t.Errorf("got %q after %d lines, want %q", end, kept, want)
 		}

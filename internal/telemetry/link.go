@@ -160,10 +160,10 @@ func (l *link) flush(ctx context.Context) {
 	if err := l.send(); errors.Is(err, syscall.ECONNREFUSED) {
 		l.close() // The collector may have moved, so the next flush dials again.
 	} else if err != nil {
-		l.fail("metrics not sent", err)
+		l.fail("failed to send metrics", err)
 	}
 	if l.dropped > 0 {
-		l.log.Warn("metrics dropped, too many at once", "to", l.dialect.name, "lines", l.dropped)
+		l.log.Warn("dropped metrics: send queue is full", "to", l.dialect.name, "lines", l.dropped)
 		l.dropped = 0
 	}
 }
@@ -173,7 +173,7 @@ func (l *link) reconnect(ctx context.Context) bool {
 		return false
 	}
 	if err := l.connect(ctx); err != nil {
-		l.fail("metrics collector not reached", err)
+		l.fail("failed to connect to metrics collector", err)
 		return false
 	}
 	return true

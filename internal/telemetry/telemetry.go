@@ -1,10 +1,8 @@
-// Package telemetry counts and times what the agent does and hands it out: as Prometheus text, as Consul's JSON of ten
-// second intervals, once or as a stream, and to statsd, statsite and dogstatsd.
+// Package telemetry collects metrics and exports them as Prometheus text, as Consul's JSON in ten-second intervals, and
+// to statsd, statsite and DogStatsD.
 //
-// It knows names, labels and numbers. It knows nothing of HTTP routes, configuration files or of what is measured:
-// other packages ask a Registry for handles once and use them on their hot paths. All numbers are cumulative and
-// atomic; whoever reads them keeps what it saw before and works with the difference, so that readers never disturb
-// writers or one another.
+// Callers obtain handles from a Registry once and reuse them on hot paths. Values are cumulative and atomic. Each
+// reader computes its own deltas, so readers do not interfere with writers or each other.
 package telemetry
 
 import (

@@ -36,7 +36,7 @@ func offers(p Protocol) []string {
 	return nil
 }
 
-var errNoCertificate = errors.New("there is no certificate to present")
+var errNoCertificate = errors.New("no TLS certificate is configured")
 
 func (st *state) incoming(p Protocol) (*tls.Config, error) {
 	m, pair := &st.of[p], st.pair(p)
@@ -58,7 +58,7 @@ func (st *state) incoming(p Protocol) (*tls.Config, error) {
 }
 
 // ErrNotAgent tells that who connects has a certificate of the authority in the replicated state which is not an agent's.
-var ErrNotAgent = errors.New("the certificate is not that of an agent")
+var ErrNotAgent = errors.New("not an agent certificate")
 
 // admits judges who has shown a certificate, by the chains that lead from it to authorities: who has one of an authority of
 // the files passes, and of those for whom servers have signed only agents do. No chains are no certificate.
@@ -75,7 +75,7 @@ func (st *state) admits(m *material, chains [][]*x509.Certificate) error {
 	if st.trusted.admits(leaf) || st.granted != nil && st.granted.admits(leaf) {
 		return nil
 	}
-	return fmt.Errorf("%w: it is for %q", ErrNotAgent, leaf.URIs)
+	return fmt.Errorf("%w: issued for %q", ErrNotAgent, leaf.URIs)
 }
 
 func (a *Authority) admits(leaf *x509.Certificate) bool { return a.IsAgent != nil && a.IsAgent(leaf) }
@@ -88,7 +88,7 @@ func (g *Granted) roots() []*x509.Certificate {
 }
 
 // ErrNotServer tells that the other side of a connection has not proven to be a server of this datacenter.
-var ErrNotServer = errors.New("the certificate is not that of a server of this datacenter")
+var ErrNotServer = errors.New("certificate does not identify a server in this datacenter")
 
 // VerifyServer tells why who has connected is not to be taken for a server. Only where both verify_incoming and
 // verify_server_hostname are set do certificates tell that; otherwise everybody passes. A nil state is a plaintext
@@ -149,7 +149,7 @@ func (s *Store) Outgoing(datacenter string) *tls.Config {
 	return st.dial(m, name)
 }
 
-var errNoAuthority = errors.New("there is no authority to verify certificates with")
+var errNoAuthority = errors.New("no CA is configured to verify certificates")
 
 // OutgoingGossip is how this server connects to gossip with a server of a datacenter, "" being any. Both sides prove to be
 // servers, whatever verify_incoming, verify_outgoing and verify_server_hostname say: there is no gossip over TLS with others.
@@ -176,7 +176,7 @@ func (s *Store) VerifyGossip(state *tls.ConnectionState) error {
 
 // ErrNotAnyServer tells that the other side of a connection has not proven to be a server of the datacenter that is meant,
 // or of any.
-var ErrNotAnyServer = errors.New("the certificate is not that of a server")
+var ErrNotAnyServer = errors.New("certificate does not identify a server")
 
 func (st *state) verifyGossip(chain []*x509.Certificate, datacenter string, usage x509.ExtKeyUsage) error {
 	if err := verify(chain, pool(st.of[RPC].roots), usage); err != nil {
@@ -193,7 +193,7 @@ func (st *state) verifyGossip(chain []*x509.Certificate, datacenter string, usag
 			return nil
 		}
 	}
-	return fmt.Errorf("%w: it has the names %q, and none is %s", ErrNotAnyServer, chain[0].DNSNames, ServerName("<datacenter>", st.Domain))
+	return fmt.Errorf("%w: its names %q do not include %s", ErrNotAnyServer, chain[0].DNSNames, ServerName("<datacenter>", st.Domain))
 }
 
 // servesSomewhere tells whether a name is that of the servers of some datacenter.

@@ -83,7 +83,7 @@ func readRoots(s *Settings) ([]*x509.Certificate, error) {
 			all = append(all, roots...)
 		}
 		if err == nil && len(all) == 0 {
-			err = fmt.Errorf("%s holds no certificate", s.CAPath)
+			err = fmt.Errorf("%s contains no certificate", s.CAPath)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("ca_path: %w", err)
@@ -153,7 +153,7 @@ func Parse(text []byte) ([]*x509.Certificate, error) {
 		all = append(all, c)
 	}
 	if len(all) == 0 {
-		return nil, errors.New("holds no certificate in PEM")
+		return nil, errors.New("contains no certificate in PEM format")
 	}
 	return all, nil
 }
@@ -200,7 +200,7 @@ func Suites(names string) ([]uint16, error) {
 	for _, name := range strings.Split(names, ",") {
 		id, ok := byName[strings.TrimSpace(name)]
 		if !ok {
-			return nil, fmt.Errorf("holds %q, but allowed are: %s", strings.TrimSpace(name), strings.Join(known, ", "))
+			return nil, fmt.Errorf("contains %q, but must be one of: %s", strings.TrimSpace(name), strings.Join(known, ", "))
 		}
 		ids = append(ids, id)
 	}

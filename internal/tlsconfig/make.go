@@ -73,19 +73,19 @@ type LeafOptions struct {
 func Issue(authority Pair, o LeafOptions) (Pair, error) {
 	parents, err := Parse(authority.Cert)
 	if err != nil {
-		return Pair{}, fmt.Errorf("the authority's certificate: %w", err)
+		return Pair{}, fmt.Errorf("CA certificate: %w", err)
 	}
 	signer, err := tls.X509KeyPair(authority.Cert, authority.Key)
 	if err != nil {
-		return Pair{}, fmt.Errorf("the authority's key: %w", err)
+		return Pair{}, fmt.Errorf("CA private key: %w", err)
 	}
 	parent := parents[0]
 	if !parent.IsCA {
-		return Pair{}, errors.New("the certificate that is to sign is not that of an authority")
+		return Pair{}, errors.New("signing certificate is not a CA certificate")
 	}
 	with, ok := signer.PrivateKey.(crypto.Signer)
 	if !ok {
-		return Pair{}, errors.New("the authority's key cannot sign")
+		return Pair{}, errors.New("CA private key does not support signing")
 	}
 	key, serial, err := fresh()
 	if err != nil {
@@ -110,7 +110,7 @@ func Issue(authority Pair, o LeafOptions) (Pair, error) {
 		return Pair{}, err
 	}
 	if _, err := leaf[0].Verify(x509.VerifyOptions{Roots: pool(parents[:1]), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}); err != nil {
-		return Pair{}, fmt.Errorf("the authority may not sign this certificate: %w", err)
+		return Pair{}, fmt.Errorf("CA may not sign this certificate: %w", err)
 	}
 	return pair, nil
 }

@@ -1,6 +1,5 @@
-// Package backup makes archives of the state on a schedule, puts them where they are to be kept, reads each back and
-// forgets old ones. It knows names, destinations and when the next one is due; it does not know what is in an archive,
-// who leads, or how anybody is told.
+// Package backup saves scheduled snapshots to a directory or S3 bucket, verifies each by reading it back and deletes
+// old ones. The caller handles leadership and status reporting.
 package backup
 
 import (
@@ -166,7 +165,7 @@ func (j *Job) Run(ctx context.Context) (*Last, error) {
 		return nil, fmt.Errorf("write %s: %w", last.Name, err)
 	}
 	if last.Size, err = j.check(ctx, last); err == nil && last.Size != size {
-		err = fmt.Errorf("%d bytes were written and %d came back", size, last.Size)
+		err = fmt.Errorf("size mismatch: wrote %d bytes, read back %d", size, last.Size)
 	}
 	if err != nil {
 		j.discard(ctx, last.Name)
@@ -189,7 +188,7 @@ func (j *Job) Run(ctx context.Context) (*Last, error) {
 func (j *Job) Has(ctx context.Context, l *Last) error {
 	names, err := j.Store.List(ctx, l.Name)
 	if err == nil && !slices.Contains(names, l.Name) {
-		err = fmt.Errorf("%s is not there", l.Name)
+		err = fmt.Errorf("%s not found", l.Name)
 	}
 	return err
 }
@@ -214,7 +213,7 @@ func (j *Job) check(ctx context.Context, l *Last) (int64, error) {
 		return 0, err
 	}
 	if index != l.Index {
-		return 0, fmt.Errorf("it is of index %s, not %s", strconv.FormatUint(index, 10), strconv.FormatUint(l.Index, 10))
+		return 0, fmt.Errorf("snapshot has index %s, expected %s", strconv.FormatUint(index, 10), strconv.FormatUint(l.Index, 10))
 	}
 	_, err = io.Copy(io.Discard, counted)
 	return counted.n, err
@@ -238,13 +237,13 @@ func (c *counter) Read(p []byte) (int, error) {
 func (j *Job) forget(ctx context.Context, before, good string, retain int) error {
 	all, err := j.Store.List(ctx, before)
 	if err != nil {
-		return fmt.Errorf("list old archives: %w", err)
+		return fmt.Errorf("list old snapshots: %w", err)
 	}
 	names := slices.DeleteFunc(all, func(name string) bool { return name == good || !isNameOf(before, name) })
 	slices.Sort(names)
 	for len(names) > retain-1 {
 		if err := j.Store.Remove(ctx, names[0]); err != nil {
-			return fmt.Errorf("remove old archives: %w", err)
+			return fmt.Errorf("remove old snapshots: %w", err)
 		}
 		names = names[1:]
 	}

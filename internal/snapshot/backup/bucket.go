@@ -58,11 +58,11 @@ func SplitEndpoint(text string) (host string, secure bool, err error) {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil:
-		return "", false, errors.New("is no address of a host")
+		return "", false, errors.New("is not a valid host address")
 	case u.Scheme != "http" && u.Scheme != "https":
 		return "", false, errors.New("must begin with http:// or https://, or be a host")
 	case u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "":
-		return "", false, errors.New("must name a host, and nothing but it")
+		return "", false, errors.New("must contain only a host and optional port")
 	}
 	return u.Host, u.Scheme == "https", nil
 }
@@ -122,9 +122,9 @@ func trusting(file string) (*tls.Config, error) {
 var blamed = map[string]string{
 	"NoSuchBucket": "s3_bucket", "InvalidBucketName": "s3_bucket",
 	"InvalidAccessKeyId": "access_key_id", "XAdminUserNotFound": "access_key_id", "SignatureDoesNotMatch": "secret_access_key",
-	"AccessDenied":                 "access_key_id, which needs the rights to put, get, list and delete",
+	"AccessDenied":                 "access_key_id, which needs put, get, list and delete permissions",
 	"AuthorizationHeaderMalformed": "s3_region", "InvalidRegion": "s3_region", "PermanentRedirect": "s3_region and s3_endpoint",
-	"NoSuchKey": "what else removes objects there", "RequestTimeTooSkewed": "the clock of this machine",
+	"NoSuchKey": "whether another process deletes objects in the bucket", "RequestTimeTooSkewed": "the system clock",
 }
 
 // blame names the keys to look at for any refusal.
@@ -136,7 +136,7 @@ func blame(refused minio.ErrorResponse) string {
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		return "access_key_id and secret_access_key"
 	case status >= http.StatusInternalServerError:
-		return "the log of the service"
+		return "the storage service's logs"
 	}
 	return "s3_endpoint and s3_bucket"
 }
@@ -150,11 +150,11 @@ func (b *Bucket) explained(err error) error {
 	case err == nil || errors.Is(err, context.Canceled):
 		return err
 	case errors.As(err, &refused):
-		return fmt.Errorf("bucket %q: %w (%s: look at %s)", b.conf.Bucket, err, refused.Code, blame(refused))
+		return fmt.Errorf("bucket %q: %w (%s: check %s)", b.conf.Bucket, err, refused.Code, blame(refused))
 	case errors.As(err, &stranger):
-		return fmt.Errorf("%w (look at s3_ca_file)", err)
+		return fmt.Errorf("%w (check s3_ca_file)", err)
 	case errors.As(err, &failed):
-		return fmt.Errorf("%w (look at s3_endpoint)", err)
+		return fmt.Errorf("%w (check s3_endpoint)", err)
 	}
 	return err
 }
@@ -192,7 +192,7 @@ func (b *Bucket) Put(ctx context.Context, name string, write func(io.Writer) err
 		defer close(done)
 		err := write(w)
 		if err != nil {
-			err = fmt.Errorf("make the archive: %w", err) // a bare end of file would be the end of the archive
+			err = fmt.Errorf("create snapshot: %w", err) // a bare end of file would be the end of the archive
 		}
 		w.CloseWithError(err)
 	}()
@@ -268,7 +268,7 @@ func (b *Bucket) Rename(ctx context.Context, from, to string) error {
 		return b.explained(err)
 	}
 	if second.Size != first.Size || second.ETag != copied.ETag {
-		return fmt.Errorf("the copy has %d bytes and tag %q, not %d and %q", second.Size, second.ETag, first.Size, copied.ETag)
+		return fmt.Errorf("copied object has %d bytes and ETag %q, expected %d and %q", second.Size, second.ETag, first.Size, copied.ETag)
 	}
 	return b.Remove(ctx, from)
 }

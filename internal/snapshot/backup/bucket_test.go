@@ -278,7 +278,7 @@ func TestBucketErrorsNameTheKeyToLookAt(t *testing.T) {
 	for code, key := range map[string]string{"NoSuchBucket": "s3_bucket", "InvalidAccessKeyId": "access_key_id", "AccessDenied": "access_key_id",
 		"AuthorizationHeaderMalformed": "s3_region", "XAdminUserNotFound": "access_key_id", "NeverHeardOf": "access_key_id and secret_access_key"} {
 		f.refused = code
-		if got := said(openBucket(t, s.URL, secretKey)); !strings.Contains(got, `bucket "vault": `) || !strings.Contains(got, code+": look at "+key) {
+		if got := said(openBucket(t, s.URL, secretKey)); !strings.Contains(got, `bucket "vault": `) || !strings.Contains(got, code+": check "+key) {
 			t.Errorf("%s: %s", code, got)
 		}
 		if _, err := openBucket(t, s.URL, secretKey).List(t.Context(), "a"); err == nil || !strings.Contains(err.Error(), key) {
@@ -288,16 +288,16 @@ func TestBucketErrorsNameTheKeyToLookAt(t *testing.T) {
 		if err == nil {
 			_, err = io.ReadAll(r)
 		}
-		if err == nil || !strings.Contains(err.Error(), code+": look at "+key) {
+		if err == nil || !strings.Contains(err.Error(), code+": check "+key) {
 			t.Errorf("%s: a reader says %v", code, err)
 		}
 	}
 	f.refused = ""
-	if got := said(openBucket(t, s.URL, "wrong")); !strings.Contains(got, "SignatureDoesNotMatch: look at secret_access_key") {
+	if got := said(openBucket(t, s.URL, "wrong")); !strings.Contains(got, "SignatureDoesNotMatch: check secret_access_key") {
 		t.Errorf("wrong key: %s", got)
 	}
 	s.Close()
-	if got := said(openBucket(t, s.URL, secretKey)); !strings.Contains(got, "look at s3_endpoint") {
+	if got := said(openBucket(t, s.URL, secretKey)); !strings.Contains(got, "check s3_endpoint") {
 		t.Errorf("nobody there: %s", got)
 	}
 }
@@ -351,7 +351,7 @@ func TestBucketTrustsAnAuthorityOfItsOwn(t *testing.T) {
 		t.Fatal(err)
 	}
 	conf := backup.BucketConfig{Bucket: "vault", Region: region, Endpoint: s.URL, AccessKey: accessKey, SecretKey: secretKey, PathStyle: true}
-	for path, want := range map[string]string{"": "look at s3_ca_file", file: ""} {
+	for path, want := range map[string]string{"": "check s3_ca_file", file: ""} {
 		conf.CAFile = path
 		b, err := backup.OpenBucket(conf)
 		if err != nil {
@@ -363,7 +363,7 @@ func TestBucketTrustsAnAuthorityOfItsOwn(t *testing.T) {
 			t.Errorf("with %q: %v", path, err)
 		}
 	}
-	for path, text := range map[string]string{file + ".no": "no such file", "bucket_test.go": "holds no certificate"} {
+	for path, text := range map[string]string{file + ".no": "no such file", "bucket_test.go": "contains no certificate"} {
 		conf.CAFile = path
 		if _, err := backup.OpenBucket(conf); err == nil || !strings.HasPrefix(err.Error(), "s3_ca_file: ") || !strings.Contains(err.Error(), text) {
 			t.Errorf("%s: %v", path, err)

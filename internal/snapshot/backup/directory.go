@@ -64,7 +64,7 @@ func (d Directory) Open(_ context.Context, name string) (io.ReadCloser, error) {
 func (d Directory) List(_ context.Context, prefix string) ([]string, error) {
 	entries, err := os.ReadDir(string(d))
 	if err != nil {
-		return nil, fmt.Errorf("list the archives: %w", err)
+		return nil, fmt.Errorf("list snapshots: %w", err)
 	}
 	var names []string
 	for _, e := range entries {

@@ -66,7 +66,7 @@ func (u upload) sendParts(ctx context.Context, id string, buf []byte, r io.Reade
 	n, last := len(buf), false
 	for {
 		if len(parts) == maxParts {
-			return 0, fmt.Errorf("the archive is larger than %d parts of %d MiB", maxParts, partSize>>20)
+			return 0, fmt.Errorf("snapshot is larger than %d parts of %d MiB", maxParts, partSize>>20)
 		}
 		part, err := u.core.PutObjectPart(ctx, u.bucket, u.key, id, len(parts)+1, bytes.NewReader(buf[:n]), int64(n), sumsOf(buf[:n]))
 		if err != nil {

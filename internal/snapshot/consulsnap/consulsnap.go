@@ -1,5 +1,4 @@
-// Package consulsnap reads the state in a snapshot's archive that a Consul 1.21 server has saved. It knows how rows are
-// laid out and which kinds of rows there are; it knows nothing of what is in them, which is for the domains to say.
+// Package consulsnap decodes the rows of a snapshot saved by Consul 1.21. Each data domain interprets its own rows.
 package consulsnap
 
 import (

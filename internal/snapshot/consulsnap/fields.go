@@ -21,7 +21,7 @@ type Fields map[string]any
 func (r *Row) Fields() (Fields, error) {
 	all, err := r.Structs()
 	if err == nil && len(all) != 1 {
-		err = fmt.Errorf("%w: a row of kind %s is no struct", ErrDamaged, r.Kind)
+		err = fmt.Errorf("%w: a row of kind %s is not a struct", ErrDamaged, r.Kind)
 	}
 	if err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func (r *Row) Structs() ([]Fields, error) {
 	for i := range list {
 		m, ok := list[i].(map[string]any)
 		if !ok {
-			return nil, fmt.Errorf("%w: a row of kind %s is no struct", ErrDamaged, r.Kind)
+			return nil, fmt.Errorf("%w: a row of kind %s is not a struct", ErrDamaged, r.Kind)
 		}
 		all[i] = m
 	}
@@ -79,7 +79,7 @@ func (d *decoder) entry(b []byte) (any, []byte, error) {
 	v, b, err := d.value(b, maxDepth)
 	request, _ := v.(map[string]any)
 	if err == nil && request["Entry"] == nil {
-		err = errors.New("no entry in it")
+		err = errors.New("missing entry")
 	}
 	return request["Entry"], b, err
 }
@@ -110,7 +110,7 @@ func (d *decoder) value(b []byte, depth int) (v any, rest []byte, err error) {
 	case msgp.MapType:
 		return d.fields(b, depth)
 	default:
-		return nil, b, fmt.Errorf("a value of type %s", msgp.NextType(b))
+		return nil, b, fmt.Errorf("unsupported value type %s", msgp.NextType(b))
 	}
 	return v, rest, err
 }
@@ -150,7 +150,7 @@ func (d *decoder) fields(b []byte, depth int) (any, []byte, error) {
 		}
 		name, ok := key.(string)
 		if !ok {
-			return nil, b, errors.New("a key that is no text")
+			return nil, b, errors.New("map key is not a string")
 		}
 		if v, b, err = d.value(b, depth-1); err != nil {
 			return nil, b, err
@@ -200,7 +200,7 @@ func (f Fields) Time(name string) (time.Time, error) {
 	}
 	var t time.Time
 	if len(s) < packedTime || t.UnmarshalBinary([]byte(s)) != nil {
-		return t, fmt.Errorf("%w: %s is no time", ErrDamaged, name)
+		return t, fmt.Errorf("%w: %s is not a timestamp", ErrDamaged, name)
 	}
 	return t.UTC(), nil
 }

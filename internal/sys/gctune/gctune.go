@@ -1,5 +1,4 @@
-// Package gctune sets the pace of the garbage collector: what memory a process takes for what it has in use. It knows
-// nothing of what is kept.
+// Package gctune tunes the garbage collector according to the size of the live heap.
 package gctune
 
 import (

@@ -1,11 +1,10 @@
-// Package remoteexec runs the jobs of lictor exec on this node. A job is told of by an event, described by a key, and lives as
-// long as a session; what it prints, and how it ends, is written to keys beside it. The package knows how a job is
-// described and reported, and nothing of how keys and sessions are kept.
+// Package remoteexec runs lictor exec jobs on this node. A user event announces a job, and a session limits its
+// lifetime. The job and its results are stored in KV:
 //
 //	PREFIX/SESSION/job              the Job, as JSON
-//	PREFIX/SESSION/NODE/ack         empty: the node has taken the job
-//	PREFIX/SESSION/NODE/out/00000   what it printed, piece by piece
-//	PREFIX/SESSION/NODE/exit        its exit code, in digits
+//	PREFIX/SESSION/NODE/ack         empty: the node acknowledged the job
+//	PREFIX/SESSION/NODE/out/00000   output chunks
+//	PREFIX/SESSION/NODE/exit        decimal exit code
 package remoteexec
 
 import (
@@ -53,14 +52,14 @@ var sessionID = regexp.MustCompile(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA
 func ReadCall(payload []byte) (Call, error) {
 	var c Call
 	if err := json.Unmarshal(payload, &c); err != nil {
-		return c, fmt.Errorf("read the call: %w", err)
+		return c, fmt.Errorf("decode remote exec event: %w", err)
 	}
 	c.Prefix = strings.TrimSuffix(c.Prefix, "/")
 	switch {
 	case c.Prefix == "" || len(c.Prefix) > maxPrefix:
-		return c, fmt.Errorf("the prefix of the call has %d bytes, but must have 1 to %d", len(c.Prefix), maxPrefix)
+		return c, fmt.Errorf("remote exec prefix has %d bytes, but must have 1 to %d", len(c.Prefix), maxPrefix)
 	case !sessionID.MatchString(c.Session):
-		return c, errors.New("the session of the call is not a UUID")
+		return c, errors.New("remote exec session ID is not a UUID")
 	}
 	return c, nil
 }
@@ -96,7 +95,7 @@ func (r *Runner) Start(ctx context.Context, c Call) {
 	select {
 	case r.queue <- struct{}{}:
 	default:
-		r.log.Warn("a job is dropped: too many wait already", "session", c.Session)
+		r.log.Warn("dropped remote exec job: queue is full", "session", c.Session)
 		return
 	}
 	r.running.Go(func() {
@@ -108,7 +107,7 @@ func (r *Runner) Start(ctx context.Context, c Call) {
 		}
 		defer func() { <-r.slots }()
 		if err := r.run(ctx, c); err != nil && ctx.Err() == nil {
-			r.log.Warn("a job has failed", "session", c.Session, "error", err)
+			r.log.Warn("remote exec job failed", "session", c.Session, "error", err)
 		}
 	})
 }
@@ -123,7 +122,7 @@ func (r *Runner) run(ctx context.Context, c Call) error {
 		return fmt.Errorf("read the job: %w", err)
 	}
 	if text == nil {
-		return errors.New("there is no such job: its session has ended")
+		return errors.New("no such job: its session was invalidated")
 	}
 	var job Job
 	if err := json.Unmarshal(text, &job); err != nil {
@@ -134,7 +133,7 @@ func (r *Runner) run(ctx context.Context, c Call) error {
 		report.silence = max(job.Wait/2, minSilence)
 	}
 	if err := report.put(ctx, "ack", nil); err != nil {
-		return fmt.Errorf("take the job: %w", err)
+		return fmt.Errorf("acknowledge job: %w", err)
 	}
 	r.log.Info("a job begins", "session", c.Session, "command", job.Command)
 	timed, cancel := context.WithTimeout(ctx, maxTime)
@@ -149,7 +148,7 @@ func (r *Runner) run(ctx context.Context, c Call) error {
 	if err != nil {
 		return err
 	}
-	r.log.Info("a job has ended", "session", c.Session, "exit", code)
+	r.log.Info("remote exec job finished", "session", c.Session, "exit", code)
 	return report.put(ctx, "exit", []byte(strconv.Itoa(code)))
 }
 
@@ -227,5 +226,5 @@ func (j Job) arguments() (args []string, cleanup func(), err error) {
 	case j.Command != "":
 		return subprocess.Shell(j.Command), cleanup, nil
 	}
-	return nil, cleanup, errors.New("the job names nothing to run")
+	return nil, cleanup, errors.New("job has no command or script")
 }

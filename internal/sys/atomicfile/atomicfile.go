@@ -1,5 +1,5 @@
-// Package atomicfile changes files such that a loss of power leaves the old content or the new one, and the new one once the
-// change has been reported as done.
+// Package atomicfile updates files atomically and durably. A power loss leaves either the old or the new content, and
+// always the new content once the call has returned successfully.
 //
 // Always sync through os.File.Sync, as raft-wal and bbolt do on macOS and FreeBSD. On macOS it issues F_FULLFSYNC, whereas
 // fsync(2) leaves the data in the drive's cache.

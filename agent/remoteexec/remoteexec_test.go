@@ -88,7 +88,7 @@ func TestJobs(t *testing.T) {
 		{"command", `{"Command":"echo a; echo b >&2; exit 3"}`, "a\nb\n", "3"},
 		{"args", `{"Args":["echo","a  b"]}`, "a  b\n", "0"},
 		{"script", `{"Script":"ZWNobyBoaTsgZXhpdCAx"}`, "hi\n", "1"},
-		{"nothing", `{}`, "the job names nothing to run\n", "255"},
+		{"nothing", `{}`, "job has no command or script\n", "255"},
 		{"no program", `{"Args":["/no/such/program"]}`, "fork/exec /no/such/program: no such file or directory\n", "255"},
 		{"killed", `{"Command":"kill -9 $$"}`, "", "255"},
 	} {
@@ -123,7 +123,7 @@ func TestLongOutputIsCut(t *testing.T) {
 	r, s := start(t, `{"Command":"head -c 3000000 /dev/zero | tr '\\0' x"}`)
 	r.Wait()
 	_, output, exit := s.told()
-	if exit != "0" || strings.Count(output, "x") < maxOutput || len(output) > maxOutput+100 || !strings.Contains(output, "is left out") {
+	if exit != "0" || strings.Count(output, "x") < maxOutput || len(output) > maxOutput+100 || !strings.Contains(output, "output truncated after") {
 		t.Errorf("%d bytes, exit %q", len(output), exit)
 	}
 }

@@ -1,8 +1,7 @@
-// Package leafcert keeps the certificates of services on the agent that makes their keys. It knows when one is to be replaced and
-// how all who ask for it share it; it knows nothing of how one is signed, which is the servers' business, nor of HTTP.
+// Package leafcert caches service leaf certificates on the agent that generates their private keys. Servers sign them.
 //
-// Nothing happens by itself here: who asks for a certificate renews it if it is due, and who waits for the next one does so when
-// that time has come. So a certificate is renewed with the rights of somebody who has them then, and not if nobody wants it.
+// There is no background renewal: a request or blocking query renews a certificate when it is due. Renewal therefore
+// uses a current caller's permissions, and unused certificates are not renewed.
 package leafcert
 
 import (
@@ -154,7 +153,7 @@ func (e *kept) current(ctx context.Context, k *Keeper, h rpc.Header, service str
 	case ctx.Err() != nil: // nobody wants it any more
 		return nil, 0, err
 	case good:
-		k.Log.Warn("the certificate of a service was not renewed, and is still good", "service", service, "until", e.leaf.ValidBefore, "error", err)
+		k.Log.Warn("failed to renew leaf certificate; the cached certificate is still valid", "service", service, "until", e.leaf.ValidBefore, "error", err)
 		e.again = time.Now().Add(againMin + rand.N(againMin))
 	default:
 		e.failed, e.at = nil, time.Now()
@@ -213,7 +212,7 @@ func (k *Keeper) sign(ctx context.Context, h rpc.Header, service string, terms *
 			return nil, err
 		}
 		if _, err := tls.X509KeyPair([]byte(l.CertPEM), []byte(key)); err != nil {
-			return nil, fmt.Errorf("the certificate that a server has signed: %w", err)
+			return nil, fmt.Errorf("parse signed leaf certificate: %w", err)
 		}
 		l.PrivateKeyPEM = key
 		return l, nil

@@ -1,5 +1,4 @@
-// Package subprocess runs a command to its end, with all that it starts, and keeps a bounded part of its output. It knows
-// nothing of why the command runs.
+// Package subprocess runs a command, manages its process group and captures its output up to a size limit.
 package subprocess
 
 import (

@@ -1,7 +1,5 @@
-// Package tlsconfig keeps an agent's certificates: it reads the files that the configuration names, makes of them how
-// connections of each protocol are encrypted and verified, and replaces all of that while the agent runs. It also makes
-// authorities and certificates, for the command line. It knows X.509 and crypto/tls; it knows nothing of listeners,
-// of the configuration's files, or of the authority in the replicated state.
+// Package tlsconfig loads an agent's certificates, builds the TLS configuration for each protocol and reloads both at
+// runtime. It also generates CAs and certificates for the CLI. The service mesh CA is separate.
 package tlsconfig
 
 import (
