@@ -12,13 +12,16 @@ import (
 	"lictor/internal/view"
 )
 
-// guarded is a handler that is there where there are ACLs.
-func guarded(h handler) func(*Server, http.ResponseWriter, *http.Request) (any, error) {
-	return func(s *Server, w http.ResponseWriter, r *http.Request) (any, error) {
-		if !s.ACLs {
+// aclHandler serves ACL bootstrap, replication status, policies, templated policies and roles.
+type aclHandler struct{ *Server }
+
+// ifEnabled wraps next so that it returns acl.ErrDisabled when ACLs are disabled.
+func (h aclHandler) ifEnabled(next handler) handler {
+	return func(w http.ResponseWriter, r *http.Request) (any, error) {
+		if !h.ACLs {
 			return nil, acl.ErrDisabled
 		}
-		return h(s, w, r)
+		return next(w, r)
 	}
 }
 
@@ -91,8 +94,8 @@ func removed(was bool, err error, what string) (any, error) {
 	return true, err
 }
 
-// aclBootstrap answers PUT /v1/acl/bootstrap. The body may be empty.
-func (s *Server) aclBootstrap(_ http.ResponseWriter, r *http.Request) (any, error) {
+// bootstrap handles PUT /v1/acl/bootstrap. The body may be empty.
+func (h aclHandler) bootstrap(_ http.ResponseWriter, r *http.Request) (any, error) {
 	var body struct{ BootstrapSecret string }
 	if r.ContentLength != 0 {
 		if err := decodeACL(r, "Request decode failed", &body); err != nil && err.Error() != "Request decode failed: EOF" {
@@ -100,7 +103,7 @@ func (s *Server) aclBootstrap(_ http.ResponseWriter, r *http.Request) (any, erro
 		}
 	}
 	// The token of the request, if there is one, plays no part: there is none that could be good yet.
-	t, err := acl.BootstrapMethod.Call(r.Context(), s.Caller, rpc.Header{Datacenter: header(r).Datacenter}, &acl.Bootstrap{Secret: body.BootstrapSecret})
+	t, err := acl.BootstrapMethod.Call(r.Context(), h.Caller, rpc.Header{Datacenter: header(r).Datacenter}, &acl.Bootstrap{Secret: body.BootstrapSecret})
 	if err != nil {
 		return nil, err
 	}
@@ -110,13 +113,13 @@ func (s *Server) aclBootstrap(_ http.ResponseWriter, r *http.Request) (any, erro
 	}{t.SecretID, t}, nil
 }
 
-// aclReplication answers GET /v1/acl/replication.
-func (s *Server) aclReplication(_ http.ResponseWriter, r *http.Request) (any, error) {
-	return call(s, r, acl.ReplicationMethod, &struct{}{})
+// replication handles GET /v1/acl/replication.
+func (h aclHandler) replication(_ http.ResponseWriter, r *http.Request) (any, error) {
+	return call(h.Server, r, acl.ReplicationMethod, &struct{}{})
 }
 
-// aclPolicyCreate answers PUT /v1/acl/policy.
-func (s *Server) aclPolicyCreate(_ http.ResponseWriter, r *http.Request) (any, error) {
+// policyCreate handles PUT /v1/acl/policy.
+func (h aclHandler) policyCreate(_ http.ResponseWriter, r *http.Request) (any, error) {
 	var c acl.PolicyChange
 	if err := decodeACL(r, "Policy decoding failed", &c.Policy); err != nil {
 		return nil, err
@@ -124,29 +127,29 @@ func (s *Server) aclPolicyCreate(_ http.ResponseWriter, r *http.Request) (any, e
 	if c.Policy.ID != "" {
 		return nil, badRequest("Cannot specify the ID when creating a new policy")
 	}
-	return call(s, r, acl.SetPolicyMethod, &c)
+	return call(h.Server, r, acl.SetPolicyMethod, &c)
 }
 
-// aclPolicyRead answers GET /v1/acl/policy/ID.
-func (s *Server) aclPolicyRead(w http.ResponseWriter, r *http.Request) (any, error) {
+// policyRead handles GET /v1/acl/policy/ID.
+func (h aclHandler) policyRead(w http.ResponseWriter, r *http.Request) (any, error) {
 	id, err := rest(r, "/v1/acl/policy/", "Missing policy ID")
 	if err != nil {
 		return nil, err
 	}
-	return readRow(s, w, r, acl.PolicyQuery, acl.Named{ID: id}, "Requested policy does not exist: ACL not found")
+	return readRow(h.Server, w, r, acl.PolicyQuery, acl.Named{ID: id}, "Requested policy does not exist: ACL not found")
 }
 
-// aclPolicyReadByName answers GET /v1/acl/policy/name/NAME.
-func (s *Server) aclPolicyReadByName(w http.ResponseWriter, r *http.Request) (any, error) {
+// policyReadByName handles GET /v1/acl/policy/name/NAME.
+func (h aclHandler) policyReadByName(w http.ResponseWriter, r *http.Request) (any, error) {
 	name, err := rest(r, "/v1/acl/policy/name/", "Missing policy Name")
 	if err != nil {
 		return nil, err
 	}
-	return readRow(s, w, r, acl.PolicyQuery, acl.Named{Name: name}, "Requested policy does not exist: ACL not found")
+	return readRow(h.Server, w, r, acl.PolicyQuery, acl.Named{Name: name}, "Requested policy does not exist: ACL not found")
 }
 
-// aclPolicyUpdate answers PUT /v1/acl/policy/ID.
-func (s *Server) aclPolicyUpdate(_ http.ResponseWriter, r *http.Request) (any, error) {
+// policyUpdate handles PUT /v1/acl/policy/ID.
+func (h aclHandler) policyUpdate(_ http.ResponseWriter, r *http.Request) (any, error) {
 	id, err := rest(r, "/v1/acl/policy/", "Missing policy ID")
 	if err != nil {
 		return nil, err
@@ -159,26 +162,26 @@ func (s *Server) aclPolicyUpdate(_ http.ResponseWriter, r *http.Request) (any, e
 		return nil, badRequest("Policy ID in URL and payload do not match")
 	}
 	c.Policy.ID = id
-	return call(s, r, acl.SetPolicyMethod, &c)
+	return call(h.Server, r, acl.SetPolicyMethod, &c)
 }
 
-// aclPolicyDelete answers DELETE /v1/acl/policy/ID.
-func (s *Server) aclPolicyDelete(_ http.ResponseWriter, r *http.Request) (any, error) {
+// policyDelete handles DELETE /v1/acl/policy/ID.
+func (h aclHandler) policyDelete(_ http.ResponseWriter, r *http.Request) (any, error) {
 	id, err := rest(r, "/v1/acl/policy/", "Missing policy ID")
 	if err != nil {
 		return nil, err
 	}
-	was, err := call(s, r, acl.DeletePolicyMethod, &acl.ByID{ID: id})
+	was, err := call(h.Server, r, acl.DeletePolicyMethod, &acl.ByID{ID: id})
 	return removed(was, err, "policy")
 }
 
-// aclPolicies answers GET /v1/acl/policies.
-func (s *Server) aclPolicies(w http.ResponseWriter, r *http.Request) (any, error) {
-	return readList(s, w, r, acl.PoliciesQuery, acl.ListPolicies{})
+// policyList handles GET /v1/acl/policies.
+func (h aclHandler) policyList(w http.ResponseWriter, r *http.Request) (any, error) {
+	return readList(h.Server, w, r, acl.PoliciesQuery, acl.ListPolicies{})
 }
 
-// aclRoleCreate answers PUT /v1/acl/role.
-func (s *Server) aclRoleCreate(_ http.ResponseWriter, r *http.Request) (any, error) {
+// roleCreate handles PUT /v1/acl/role.
+func (h aclHandler) roleCreate(_ http.ResponseWriter, r *http.Request) (any, error) {
 	var c acl.RoleChange
 	if err := decodeACL(r, "Role decoding failed", &c.Role); err != nil {
 		return nil, err
@@ -186,29 +189,29 @@ func (s *Server) aclRoleCreate(_ http.ResponseWriter, r *http.Request) (any, err
 	if c.Role.ID != "" {
 		return nil, badRequest("Cannot specify the ID when creating a new role")
 	}
-	return call(s, r, acl.SetRoleMethod, &c)
+	return call(h.Server, r, acl.SetRoleMethod, &c)
 }
 
-// aclRoleRead answers GET /v1/acl/role/ID.
-func (s *Server) aclRoleRead(w http.ResponseWriter, r *http.Request) (any, error) {
+// roleRead handles GET /v1/acl/role/ID.
+func (h aclHandler) roleRead(w http.ResponseWriter, r *http.Request) (any, error) {
 	id, err := rest(r, "/v1/acl/role/", "Missing role ID")
 	if err != nil {
 		return nil, err
 	}
-	return readRow(s, w, r, acl.RoleQuery, acl.Named{ID: id}, "Requested role does not exist: ACL not found")
+	return readRow(h.Server, w, r, acl.RoleQuery, acl.Named{ID: id}, "Requested role does not exist: ACL not found")
 }
 
-// aclRoleReadByName answers GET /v1/acl/role/name/NAME.
-func (s *Server) aclRoleReadByName(w http.ResponseWriter, r *http.Request) (any, error) {
+// roleReadByName handles GET /v1/acl/role/name/NAME.
+func (h aclHandler) roleReadByName(w http.ResponseWriter, r *http.Request) (any, error) {
 	name, err := rest(r, "/v1/acl/role/name/", "Missing role Name")
 	if err != nil {
 		return nil, err
 	}
-	return readRow(s, w, r, acl.RoleQuery, acl.Named{Name: name}, "Requested role does not exist: ACL not found")
+	return readRow(h.Server, w, r, acl.RoleQuery, acl.Named{Name: name}, "Requested role does not exist: ACL not found")
 }
 
-// aclRoleUpdate answers PUT /v1/acl/role/ID.
-func (s *Server) aclRoleUpdate(_ http.ResponseWriter, r *http.Request) (any, error) {
+// roleUpdate handles PUT /v1/acl/role/ID.
+func (h aclHandler) roleUpdate(_ http.ResponseWriter, r *http.Request) (any, error) {
 	id, err := rest(r, "/v1/acl/role/", "Missing role ID")
 	if err != nil {
 		return nil, err
@@ -221,20 +224,20 @@ func (s *Server) aclRoleUpdate(_ http.ResponseWriter, r *http.Request) (any, err
 		return nil, badRequest("Role ID in URL and payload do not match")
 	}
 	c.Role.ID = id
-	return call(s, r, acl.SetRoleMethod, &c)
+	return call(h.Server, r, acl.SetRoleMethod, &c)
 }
 
-// aclRoleDelete answers DELETE /v1/acl/role/ID.
-func (s *Server) aclRoleDelete(_ http.ResponseWriter, r *http.Request) (any, error) {
+// roleDelete handles DELETE /v1/acl/role/ID.
+func (h aclHandler) roleDelete(_ http.ResponseWriter, r *http.Request) (any, error) {
 	id, err := rest(r, "/v1/acl/role/", "Missing role ID")
 	if err != nil {
 		return nil, err
 	}
-	was, err := call(s, r, acl.DeleteRoleMethod, &acl.ByID{ID: id})
+	was, err := call(h.Server, r, acl.DeleteRoleMethod, &acl.ByID{ID: id})
 	return removed(was, err, "role")
 }
 
-// aclRoles answers GET /v1/acl/roles.
-func (s *Server) aclRoles(w http.ResponseWriter, r *http.Request) (any, error) {
-	return readList(s, w, r, acl.RolesQuery, acl.ListRoles{Policy: parameters(r).Get("policy")})
+// roleList handles GET /v1/acl/roles.
+func (h aclHandler) roleList(w http.ResponseWriter, r *http.Request) (any, error) {
+	return readList(h.Server, w, r, acl.RolesQuery, acl.ListRoles{Policy: parameters(r).Get("policy")})
 }

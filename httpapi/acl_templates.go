@@ -8,12 +8,12 @@ import (
 	"lictor/internal/rpc"
 )
 
-// mayReadACLs refuses who may not read ACLs, on this agent.
-func (s *Server) mayReadACLs(r *http.Request) error { return s.require(r, acl.ACL, "", acl.Read) }
+// requireACLRead checks on this agent that the request's token has acl:read.
+func (h aclHandler) requireACLRead(r *http.Request) error { return h.require(r, acl.ACL, "", acl.Read) }
 
-// aclTemplates answers GET /v1/acl/templated-policies.
-func (s *Server) aclTemplates(_ http.ResponseWriter, r *http.Request) (any, error) {
-	if err := s.mayReadACLs(r); err != nil {
+// templateList handles GET /v1/acl/templated-policies.
+func (h aclHandler) templateList(_ http.ResponseWriter, r *http.Request) (any, error) {
+	if err := h.requireACLRead(r); err != nil {
 		return nil, err
 	}
 	all := map[string]*acl.Template{}
@@ -23,9 +23,9 @@ func (s *Server) aclTemplates(_ http.ResponseWriter, r *http.Request) (any, erro
 	return all, nil
 }
 
-// aclTemplate answers GET /v1/acl/templated-policy/name/NAME.
-func (s *Server) aclTemplate(_ http.ResponseWriter, r *http.Request) (any, error) {
-	if err := s.mayReadACLs(r); err != nil {
+// templateRead handles GET /v1/acl/templated-policy/name/NAME.
+func (h aclHandler) templateRead(_ http.ResponseWriter, r *http.Request) (any, error) {
+	if err := h.requireACLRead(r); err != nil {
 		return nil, err
 	}
 	return findTemplate(r, "/v1/acl/templated-policy/name/")
@@ -42,9 +42,9 @@ func findTemplate(r *http.Request, path string) (*acl.Template, error) {
 	return nil, badRequest("Invalid templated policy Name: " + name)
 }
 
-// aclTemplatePreview answers POST /v1/acl/templated-policy/preview/NAME.
-func (s *Server) aclTemplatePreview(_ http.ResponseWriter, r *http.Request) (any, error) {
-	if err := s.mayReadACLs(r); err != nil {
+// templatePreview handles POST /v1/acl/templated-policy/preview/NAME.
+func (h aclHandler) templatePreview(_ http.ResponseWriter, r *http.Request) (any, error) {
+	if err := h.requireACLRead(r); err != nil {
 		return nil, err
 	}
 	t, err := findTemplate(r, "/v1/acl/templated-policy/preview/")
@@ -63,9 +63,9 @@ func (s *Server) aclTemplatePreview(_ http.ResponseWriter, r *http.Request) (any
 // maxAsked bounds the accesses that one request may ask about.
 const maxAsked = 64
 
-// aclAuthorize answers POST /v1/internal/acl/authorize: which of some accesses the token has.
-func (s *Server) aclAuthorize(_ http.ResponseWriter, r *http.Request) (any, error) {
-	az, err := s.authorizer(r)
+// authorize handles POST /v1/internal/acl/authorize, which checks a batch of permissions.
+func (h aclHandler) authorize(_ http.ResponseWriter, r *http.Request) (any, error) {
+	az, err := h.authorizer(r)
 	if err != nil {
 		return nil, err
 	}

@@ -41,22 +41,25 @@ func decodeToken(r *http.Request) (acl.Token, error) {
 	return form.Token, err
 }
 
-// aclTokenCreate answers PUT /v1/acl/token.
-func (s *Server) aclTokenCreate(_ http.ResponseWriter, r *http.Request) (any, error) {
+// tokenHandler serves ACL tokens and agent tokens.
+type tokenHandler struct{ *Server }
+
+// create handles PUT /v1/acl/token.
+func (h tokenHandler) create(_ http.ResponseWriter, r *http.Request) (any, error) {
 	t, err := decodeToken(r)
 	if err != nil {
 		return nil, err
 	}
-	return call(s, r, acl.SetTokenMethod, &acl.TokenChange{Token: t, Create: true})
+	return call(h.Server, r, acl.SetTokenMethod, &acl.TokenChange{Token: t, Create: true})
 }
 
-// aclTokenRead answers GET /v1/acl/token/ACCESSOR.
-func (s *Server) aclTokenRead(w http.ResponseWriter, r *http.Request) (any, error) {
+// read handles GET /v1/acl/token/ACCESSOR.
+func (h tokenHandler) read(w http.ResponseWriter, r *http.Request) (any, error) {
 	id, err := rest(r, "/v1/acl/token/", "Missing token AccessorID")
 	if err != nil {
 		return nil, err
 	}
-	found, err := readRow(s, w, r, acl.TokenQuery, acl.OneToken{AccessorID: id, Expanded: parameters(r).Has("expanded")}, "token does not exist: ACL not found")
+	found, err := readRow(h.Server, w, r, acl.TokenQuery, acl.OneToken{AccessorID: id, Expanded: parameters(r).Has("expanded")}, "token does not exist: ACL not found")
 	if err != nil {
 		return nil, err
 	}
@@ -76,21 +79,21 @@ func (s *Server) aclTokenRead(w http.ResponseWriter, r *http.Request) (any, erro
 		ExpandedRoles                                              []*acl.Role
 		NamespaceDefaultPolicyIDs, NamespaceDefaultRoleIDs         []string
 		AgentACLDefaultPolicy, AgentACLDownPolicy, ResolvedByAgent string
-	}{&found.Token, policies, roles, nil, nil, s.DefaultPolicy, s.DownPolicy, s.Node}, nil
+	}{&found.Token, policies, roles, nil, nil, h.DefaultPolicy, h.DownPolicy, h.Node}, nil
 }
 
-// aclTokenSelf answers GET /v1/acl/token/self. A token that is good here, and not in the state of this datacenter, is asked for in the
-// primary one: tokens may not be copied, or not yet.
-func (s *Server) aclTokenSelf(w http.ResponseWriter, r *http.Request) (any, error) {
+// self handles GET /v1/acl/token/self. A valid token that is missing from this datacenter is read from the primary datacenter,
+// because token replication may be disabled or lagging.
+func (h tokenHandler) self(w http.ResponseWriter, r *http.Request) (any, error) {
 	const missing = "token does not exist: ACL not found"
 	opts, err := readOptions(r)
 	if err != nil {
 		return nil, err
 	}
-	t, err := readRowWith(s, w, r, acl.SelfQuery, opts, acl.Self{}, missing)
-	if s.Primary != "" && opts.Datacenter == "" && err != nil && err.Error() == missing && !s.denies(r) {
-		opts.Datacenter = s.Primary
-		t, err = readRowWith(s, w, r, acl.SelfQuery, opts, acl.Self{}, missing)
+	t, err := readRowWith(h.Server, w, r, acl.SelfQuery, opts, acl.Self{}, missing)
+	if h.Primary != "" && opts.Datacenter == "" && err != nil && err.Error() == missing && !h.tokenRejected(r) {
+		opts.Datacenter = h.Primary
+		t, err = readRowWith(h.Server, w, r, acl.SelfQuery, opts, acl.Self{}, missing)
 	}
 	if err != nil && err.Error() == acl.ErrNotFound.Error() {
 		err = &statusError{http.StatusForbidden, missing}
@@ -98,14 +101,14 @@ func (s *Server) aclTokenSelf(w http.ResponseWriter, r *http.Request) (any, erro
 	return t, err
 }
 
-// denies tells whether the token of a request is known to be none.
-func (s *Server) denies(r *http.Request) bool {
-	_, err := s.authorizer(r)
+// tokenRejected reports whether the request's token is known to be invalid.
+func (h tokenHandler) tokenRejected(r *http.Request) bool {
+	_, err := h.authorizer(r)
 	return rpc.CodeOf(err) == rpc.PermissionDenied
 }
 
-// aclTokenUpdate answers PUT /v1/acl/token/ACCESSOR and PUT /v1/acl/token/ACCESSOR/clone.
-func (s *Server) aclTokenUpdate(_ http.ResponseWriter, r *http.Request) (any, error) {
+// update handles PUT /v1/acl/token/ACCESSOR and PUT /v1/acl/token/ACCESSOR/clone.
+func (h tokenHandler) update(_ http.ResponseWriter, r *http.Request) (any, error) {
 	id, err := rest(r, "/v1/acl/token/", "Missing token AccessorID")
 	if err != nil {
 		return nil, err
@@ -115,40 +118,40 @@ func (s *Server) aclTokenUpdate(_ http.ResponseWriter, r *http.Request) (any, er
 		return nil, err
 	}
 	if of, clone := strings.CutSuffix(id, "/clone"); clone {
-		return call(s, r, acl.CloneTokenMethod, &acl.Clone{AccessorID: of, Description: t.Description})
+		return call(h.Server, r, acl.CloneTokenMethod, &acl.Clone{AccessorID: of, Description: t.Description})
 	}
 	if t.AccessorID != "" && t.AccessorID != id {
 		return nil, badRequest("Token Accessor ID in URL and payload do not match")
 	}
 	t.AccessorID = id
-	return call(s, r, acl.SetTokenMethod, &acl.TokenChange{Token: t})
+	return call(h.Server, r, acl.SetTokenMethod, &acl.TokenChange{Token: t})
 }
 
-// aclTokenDelete answers DELETE /v1/acl/token/ACCESSOR.
-func (s *Server) aclTokenDelete(_ http.ResponseWriter, r *http.Request) (any, error) {
+// delete handles DELETE /v1/acl/token/ACCESSOR.
+func (h tokenHandler) delete(_ http.ResponseWriter, r *http.Request) (any, error) {
 	id, err := rest(r, "/v1/acl/token/", "Missing token AccessorID")
 	if err != nil {
 		return nil, err
 	}
-	was, err := call(s, r, acl.DeleteTokenMethod, &acl.ByID{ID: id})
+	was, err := call(h.Server, r, acl.DeleteTokenMethod, &acl.ByID{ID: id})
 	return removed(was, err, "token")
 }
 
-// aclTokens answers GET /v1/acl/tokens.
-func (s *Server) aclTokens(w http.ResponseWriter, r *http.Request) (any, error) {
+// list handles GET /v1/acl/tokens.
+func (h tokenHandler) list(w http.ResponseWriter, r *http.Request) (any, error) {
 	q := parameters(r)
-	return readList(s, w, r, acl.TokensQuery, acl.ListTokens{Policy: q.Get("policy"), Role: q.Get("role"),
+	return readList(h.Server, w, r, acl.TokensQuery, acl.ListTokens{Policy: q.Get("policy"), Role: q.Get("role"),
 		AuthMethod: q.Get("authmethod"), ServiceName: q.Get("servicename")})
 }
 
-// agentToken answers PUT /v1/agent/token/NAME.
-func (s *Server) agentToken(w http.ResponseWriter, r *http.Request) (any, error) {
-	if err := s.require(r, acl.Agent, s.Node, acl.Write); err != nil {
+// setAgentToken handles PUT /v1/agent/token/NAME.
+func (h tokenHandler) setAgentToken(w http.ResponseWriter, r *http.Request) (any, error) {
+	if err := h.require(r, acl.Agent, h.Node, acl.Write); err != nil {
 		return nil, err
 	}
 	var body struct{ Token string }
 	if err := decode(r, &body, nil); err != nil {
 		return nil, err
 	}
-	return done(w, s.SetToken(strings.TrimPrefix(r.URL.Path, "/v1/agent/token/"), body.Token))
+	return done(w, h.SetToken(strings.TrimPrefix(r.URL.Path, "/v1/agent/token/"), body.Token))
 }

@@ -25,9 +25,12 @@ type Checks interface {
 	UpdateCheck(ctx context.Context, id, status, output string) error
 }
 
-// agentChecks answers GET /v1/agent/checks, with ?filter.
-func (s *Server) agentChecks(w http.ResponseWriter, r *http.Request) (any, error) {
-	az, err := s.authorizer(r)
+// agentCheckHandler serves the checks registered with this agent.
+type agentCheckHandler struct{ *Server }
+
+// list handles GET /v1/agent/checks, with ?filter.
+func (h agentCheckHandler) list(w http.ResponseWriter, r *http.Request) (any, error) {
+	az, err := h.authorizer(r)
 	if err != nil {
 		return nil, err
 	}
@@ -36,8 +39,8 @@ func (s *Server) agentChecks(w http.ResponseWriter, r *http.Request) (any, error
 		return nil, err
 	}
 	all := map[string]*catalog.Check{}
-	for id, row := range s.Checks.Checks() {
-		if onCheck(az, s.Node, row.ServiceName, acl.Read) != nil {
+	for id, row := range h.Checks.Checks() {
+		if onCheck(az, h.Node, row.ServiceName, acl.Read) != nil {
 			markFiltered(w, r)
 			continue
 		}
@@ -60,9 +63,9 @@ func onCheck(az acl.Authorizer, node, service string, access acl.Access) error {
 	return acl.Require(az, acl.Node, node, access)
 }
 
-// agentCheckRegister answers PUT /v1/agent/check/register.
-func (s *Server) agentCheckRegister(w http.ResponseWriter, r *http.Request) (any, error) {
-	az, err := s.authorizer(r)
+// register handles PUT /v1/agent/check/register.
+func (h agentCheckHandler) register(w http.ResponseWriter, r *http.Request) (any, error) {
+	az, err := h.authorizer(r)
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +73,7 @@ func (s *Server) agentCheckRegister(w http.ResponseWriter, r *http.Request) (any
 	if err != nil {
 		return nil, err
 	}
-	if err := s.mayRegisterCheck(az, d); err != nil {
+	if err := h.authorizeRegister(az, d); err != nil {
 		return nil, err
 	}
 	switch {
@@ -82,75 +85,75 @@ func (s *Server) agentCheckRegister(w http.ResponseWriter, r *http.Request) (any
 	if err := d.Validate(); err != nil {
 		return nil, badRequest("Invalid check: " + err.Error())
 	}
-	return done(w, s.Checks.RegisterCheck(r.Context(), d, token(r)))
+	return done(w, h.Checks.RegisterCheck(r.Context(), d, token(r)))
 }
 
-// mayRegisterCheck asks for write access to what the check is of, and to what the one is of that has its id until now.
-func (s *Server) mayRegisterCheck(az acl.Authorizer, d *catalog.CheckDefinition) error {
+// authorizeRegister requires write access to the check's service or node, and to that of any check it replaces.
+func (h agentCheckHandler) authorizeRegister(az acl.Authorizer, d *catalog.CheckDefinition) error {
 	service := ""
 	if d.ServiceID != "" {
-		row, _ := s.Services.Service(d.ServiceID)
+		row, _ := h.Services.Service(d.ServiceID)
 		if row == nil {
 			return rpc.Errorf(rpc.NotFound, "ServiceID %q does not exist", d.ServiceID)
 		}
 		service = row.Service
 	}
-	if err := onCheck(az, s.Node, service, acl.Write); err != nil {
+	if err := onCheck(az, h.Node, service, acl.Write); err != nil {
 		return err
 	}
-	if old := s.Checks.CheckRow(d.Identity()); old != nil {
-		return onCheck(az, s.Node, old.ServiceName, acl.Write)
+	if old := h.Checks.CheckRow(d.Identity()); old != nil {
+		return onCheck(az, h.Node, old.ServiceName, acl.Write)
 	}
 	return nil
 }
 
-// mayChangeCheck asks for write access to a check that is there.
-func (s *Server) mayChangeCheck(r *http.Request, id string) error {
-	az, err := s.authorizer(r)
+// authorizeWrite requires write access to an existing check.
+func (h agentCheckHandler) authorizeWrite(r *http.Request, id string) error {
+	az, err := h.authorizer(r)
 	if err != nil {
 		return err
 	}
-	row := s.Checks.CheckRow(id)
+	row := h.Checks.CheckRow(id)
 	if row == nil {
 		return rpc.Errorf(rpc.NotFound, "Unknown check ID %q. Ensure that the check ID is passed, not the check name.", id)
 	}
-	return onCheck(az, s.Node, row.ServiceName, acl.Write)
+	return onCheck(az, h.Node, row.ServiceName, acl.Write)
 }
 
-// agentCheckDeregister answers PUT /v1/agent/check/deregister/ID.
-func (s *Server) agentCheckDeregister(w http.ResponseWriter, r *http.Request) (any, error) {
+// deregister handles PUT /v1/agent/check/deregister/ID.
+func (h agentCheckHandler) deregister(w http.ResponseWriter, r *http.Request) (any, error) {
 	id := strings.TrimPrefix(r.URL.Path, "/v1/agent/check/deregister/")
-	if err := s.mayChangeCheck(r, id); err != nil {
+	if err := h.authorizeWrite(r, id); err != nil {
 		return nil, err
 	}
-	return done(w, s.Checks.DeregisterCheck(r.Context(), id))
+	return done(w, h.Checks.DeregisterCheck(r.Context(), id))
 }
 
-// agentCheckPass answers PUT /v1/agent/check/pass/ID, with ?note.
-func (s *Server) agentCheckPass(w http.ResponseWriter, r *http.Request) (any, error) {
-	return s.setCheck(w, r, "/v1/agent/check/pass/", catalog.Passing)
+// markPassing handles PUT /v1/agent/check/pass/ID, with ?note.
+func (h agentCheckHandler) markPassing(w http.ResponseWriter, r *http.Request) (any, error) {
+	return h.setStatus(w, r, "/v1/agent/check/pass/", catalog.Passing)
 }
 
-// agentCheckWarn answers PUT /v1/agent/check/warn/ID, with ?note.
-func (s *Server) agentCheckWarn(w http.ResponseWriter, r *http.Request) (any, error) {
-	return s.setCheck(w, r, "/v1/agent/check/warn/", catalog.Warning)
+// markWarning handles PUT /v1/agent/check/warn/ID, with ?note.
+func (h agentCheckHandler) markWarning(w http.ResponseWriter, r *http.Request) (any, error) {
+	return h.setStatus(w, r, "/v1/agent/check/warn/", catalog.Warning)
 }
 
-// agentCheckFail answers PUT /v1/agent/check/fail/ID, with ?note.
-func (s *Server) agentCheckFail(w http.ResponseWriter, r *http.Request) (any, error) {
-	return s.setCheck(w, r, "/v1/agent/check/fail/", catalog.Critical)
+// markCritical handles PUT /v1/agent/check/fail/ID, with ?note.
+func (h agentCheckHandler) markCritical(w http.ResponseWriter, r *http.Request) (any, error) {
+	return h.setStatus(w, r, "/v1/agent/check/fail/", catalog.Critical)
 }
 
-func (s *Server) setCheck(w http.ResponseWriter, r *http.Request, path, status string) (any, error) {
+func (h agentCheckHandler) setStatus(w http.ResponseWriter, r *http.Request, path, status string) (any, error) {
 	id := strings.TrimPrefix(r.URL.Path, path)
-	if err := s.mayChangeCheck(r, id); err != nil {
+	if err := h.authorizeWrite(r, id); err != nil {
 		return nil, err
 	}
-	return done(w, s.Checks.UpdateCheck(r.Context(), id, status, parameters(r).Get("note")))
+	return done(w, h.Checks.UpdateCheck(r.Context(), id, status, parameters(r).Get("note")))
 }
 
-// agentCheckUpdate answers PUT /v1/agent/check/update/ID.
-func (s *Server) agentCheckUpdate(w http.ResponseWriter, r *http.Request) (any, error) {
+// update handles PUT /v1/agent/check/update/ID.
+func (h agentCheckHandler) update(w http.ResponseWriter, r *http.Request) (any, error) {
 	id := strings.TrimPrefix(r.URL.Path, "/v1/agent/check/update/")
 	var update struct{ Status, Output string }
 	if err := decode(r, &update, nil); err != nil {
@@ -159,8 +162,8 @@ func (s *Server) agentCheckUpdate(w http.ResponseWriter, r *http.Request) (any, 
 	if update.Status == "" || !catalog.ValidStatus(update.Status) {
 		return nil, badRequest("Invalid check status: '" + update.Status + "'")
 	}
-	if err := s.mayChangeCheck(r, id); err != nil {
+	if err := h.authorizeWrite(r, id); err != nil {
 		return nil, err
 	}
-	return done(w, s.Checks.UpdateCheck(r.Context(), id, update.Status, update.Output))
+	return done(w, h.Checks.UpdateCheck(r.Context(), id, update.Status, update.Output))
 }

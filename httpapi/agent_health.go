@@ -51,52 +51,52 @@ var statusOfHealth = map[string]int{
 	catalog.Maintenance: http.StatusServiceUnavailable,
 }
 
-// agentHealthByID answers GET /v1/agent/health/service/id/ID, with ?format=text.
-func (s *Server) agentHealthByID(w http.ResponseWriter, r *http.Request) (any, error) {
+// healthByID handles GET /v1/agent/health/service/id/ID, with ?format=text.
+func (h agentServiceHandler) healthByID(w http.ResponseWriter, r *http.Request) (any, error) {
 	id := strings.TrimPrefix(r.URL.Path, "/v1/agent/health/service/id/")
-	az, err := s.authorizer(r)
+	az, err := h.authorizer(r)
 	if err != nil {
 		return nil, err
 	}
 	if id == "" {
 		return nil, &statusError{http.StatusInternalServerError, "Missing serviceID"}
 	}
-	row, _ := s.Services.Service(id)
+	row, _ := h.Services.Service(id)
 	if row == nil {
 		nothing := &serviceHealth{AggregatedStatus: catalog.Critical}
-		return s.writeHealth(w, r, healthAnswer{http.StatusNotFound, "ServiceId " + id + " not found", nothing})
+		return h.writeHealth(w, r, healthAnswer{http.StatusNotFound, "ServiceId " + id + " not found", nothing})
 	}
 	if err := acl.Require(az, acl.Service, row.Service, acl.Read); err != nil {
 		return nil, err
 	}
-	shown := s.healthOf(row, s.Checks.Checks())
-	return s.writeHealth(w, r, healthAnswer{statusOfHealth[shown.AggregatedStatus], shown.AggregatedStatus, shown})
+	shown := h.healthOf(row, h.Checks.Checks())
+	return h.writeHealth(w, r, healthAnswer{statusOfHealth[shown.AggregatedStatus], shown.AggregatedStatus, shown})
 }
 
-// agentHealthByName answers GET /v1/agent/health/service/name/NAME, with ?format=text.
-func (s *Server) agentHealthByName(w http.ResponseWriter, r *http.Request) (any, error) {
+// healthByName handles GET /v1/agent/health/service/name/NAME, with ?format=text.
+func (h agentServiceHandler) healthByName(w http.ResponseWriter, r *http.Request) (any, error) {
 	name := strings.TrimPrefix(r.URL.Path, "/v1/agent/health/service/name/")
 	if name == "" {
 		return nil, &statusError{http.StatusInternalServerError, "Missing service Name"}
 	}
-	if err := s.require(r, acl.Service, name, acl.Read); err != nil {
+	if err := h.require(r, acl.Service, name, acl.Read); err != nil {
 		return nil, err
 	}
 	all := []*serviceHealth{}
 	status := catalog.Passing
-	checks := s.Checks.Checks()
-	for _, row := range s.Services.Services() {
+	checks := h.Checks.Checks()
+	for _, row := range h.Services.Services() {
 		if row.Service == name {
-			shown := s.healthOf(row, checks)
+			shown := h.healthOf(row, checks)
 			status = worse(status, shown.AggregatedStatus)
 			all = append(all, shown)
 		}
 	}
 	if len(all) == 0 {
-		return s.writeHealth(w, r, healthAnswer{http.StatusNotFound, "ServiceName " + name + " Not Found", all})
+		return h.writeHealth(w, r, healthAnswer{http.StatusNotFound, "ServiceName " + name + " Not Found", all})
 	}
 	slices.SortFunc(all, func(a, b *serviceHealth) int { return cmp.Compare(a.Service.ID, b.Service.ID) })
-	return s.writeHealth(w, r, healthAnswer{statusOfHealth[status], status, all})
+	return h.writeHealth(w, r, healthAnswer{statusOfHealth[status], status, all})
 }
 
 // A healthAnswer is the health of something, for people and for programs.
@@ -106,19 +106,19 @@ type healthAnswer struct {
 	body   any
 }
 
-// writeHealth writes the answer as JSON, or its reason alone to who asks for text.
-func (s *Server) writeHealth(w http.ResponseWriter, r *http.Request, a healthAnswer) (any, error) {
-	h := w.Header()
-	h["X-Consul-Reason"] = []string{a.reason}
+// writeHealth writes the response as JSON, or only the reason if the client requested text.
+func (h agentServiceHandler) writeHealth(w http.ResponseWriter, r *http.Request, a healthAnswer) (any, error) {
+	hdr := w.Header()
+	hdr["X-Consul-Reason"] = []string{a.reason}
 	if parameters(r).Get("format") == "text" || strings.HasPrefix(r.Header.Get("Accept"), "text/plain") {
-		h["Content-Type"] = []string{"text/plain"}
-		h["X-Content-Type-Options"] = []string{"nosniff"}
+		hdr["Content-Type"] = []string{"text/plain"}
+		hdr["X-Content-Type-Options"] = []string{"nosniff"}
 		w.WriteHeader(a.status)
 		w.Write([]byte(a.reason))
 		return written, nil
 	}
-	h["Content-Type"] = jsonType
-	s.writeJSON(&statusWriter{ResponseWriter: w, status: a.status}, r, a.body)
+	hdr["Content-Type"] = jsonType
+	h.writeJSON(&statusWriter{ResponseWriter: w, status: a.status}, r, a.body)
 	return written, nil
 }
 
@@ -138,9 +138,9 @@ func (w *statusWriter) Write(b []byte) (int, error) {
 	return w.ResponseWriter.Write(b)
 }
 
-// healthOf is the health of a service: its own checks and those of the node.
-func (s *Server) healthOf(row *catalog.Instance, checks map[string]*catalog.Check) *serviceHealth {
-	shown := &serviceHealth{AggregatedStatus: catalog.Passing, Service: showService(row, s.Datacenter), Checks: []agentCheck{}}
+// healthOf aggregates the checks of a service and its node.
+func (h agentServiceHandler) healthOf(row *catalog.Instance, checks map[string]*catalog.Check) *serviceHealth {
+	shown := &serviceHealth{AggregatedStatus: catalog.Passing, Service: showService(row, h.Datacenter), Checks: []agentCheck{}}
 	for _, c := range checks {
 		if c.ServiceID != "" && c.ServiceID != row.ID {
 			continue

@@ -35,18 +35,18 @@ type Pools interface {
 	ForceLeave(ctx context.Context, node string, wan, prune bool) error
 }
 
-// agentMembers answers GET /v1/agent/members, with ?wan, ?segment and ?filter.
-func (s *Server) agentMembers(w http.ResponseWriter, r *http.Request) (any, error) {
+// members handles GET /v1/agent/members, with ?wan, ?segment and ?filter.
+func (h agentHandler) members(w http.ResponseWriter, r *http.Request) (any, error) {
 	q := parameters(r)
 	if segment := q.Get("segment"); segment != "" && segment != "_all" {
 		return nil, &statusError{http.StatusInternalServerError, "Network segments are not supported in this version of Consul"}
 	}
-	az, err := s.authorizer(r)
+	az, err := h.authorizer(r)
 	if err != nil {
 		return nil, err
 	}
 	filtered := false
-	all := slices.DeleteFunc(s.Pools.Members(q.Get("wan") != ""), func(m Member) bool {
+	all := slices.DeleteFunc(h.Pools.Members(q.Get("wan") != ""), func(m Member) bool {
 		hidden := !az.Allow(acl.Node, m.Name, acl.Read)
 		filtered = filtered || hidden
 		return hidden
@@ -71,24 +71,24 @@ func (s *Server) agentMembers(w http.ResponseWriter, r *http.Request) (any, erro
 	return kept, nil
 }
 
-// agentJoin answers PUT /v1/agent/join/ADDRESS, with ?wan.
-func (s *Server) agentJoin(w http.ResponseWriter, r *http.Request) (any, error) {
+// join handles PUT /v1/agent/join/ADDRESS, with ?wan.
+func (h agentHandler) join(w http.ResponseWriter, r *http.Request) (any, error) {
 	address := strings.TrimPrefix(r.URL.Path, "/v1/agent/join/")
-	if err := s.require(r, acl.Agent, s.Node, acl.Write); err != nil {
+	if err := h.require(r, acl.Agent, h.Node, acl.Write); err != nil {
 		return nil, err
 	}
 	if address == "" {
 		return nil, badRequest("Missing address to join")
 	}
-	return done(w, s.Pools.Join(r.Context(), address, parameters(r).Get("wan") != ""))
+	return done(w, h.Pools.Join(r.Context(), address, parameters(r).Get("wan") != ""))
 }
 
-// agentForceLeave answers PUT /v1/agent/force-leave/NODE, with ?prune and ?wan.
-func (s *Server) agentForceLeave(w http.ResponseWriter, r *http.Request) (any, error) {
+// forceLeave handles PUT /v1/agent/force-leave/NODE, with ?prune and ?wan.
+func (h agentHandler) forceLeave(w http.ResponseWriter, r *http.Request) (any, error) {
 	node := strings.TrimPrefix(r.URL.Path, "/v1/agent/force-leave/")
-	if err := s.require(r, acl.Operator, "", acl.Write); err != nil {
+	if err := h.require(r, acl.Operator, "", acl.Write); err != nil {
 		return nil, err
 	}
 	q := parameters(r)
-	return done(w, s.Pools.ForceLeave(r.Context(), node, q.Has("wan"), q.Has("prune")))
+	return done(w, h.Pools.ForceLeave(r.Context(), node, q.Has("wan"), q.Has("prune")))
 }

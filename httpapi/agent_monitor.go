@@ -13,9 +13,9 @@ type Monitor func(level string, json bool) (lines <-chan []byte, cancel func(), 
 
 var logLevels = []string{"trace", "debug", "info", "warn", "err", "error"}
 
-// agentMonitor answers GET /v1/agent/monitor, with ?loglevel and ?logjson.
-func (s *Server) agentMonitor(w http.ResponseWriter, r *http.Request) (any, error) {
-	ctx, end, err := s.entitled(r, acl.Agent, s.Node, acl.Read)
+// monitor handles GET /v1/agent/monitor, with ?loglevel and ?logjson.
+func (h agentHandler) monitor(w http.ResponseWriter, r *http.Request) (any, error) {
+	ctx, end, err := h.entitled(r, acl.Agent, h.Node, acl.Read)
 	if err != nil {
 		return nil, err
 	}
@@ -28,7 +28,7 @@ func (s *Server) agentMonitor(w http.ResponseWriter, r *http.Request) (any, erro
 	if !slices.Contains(logLevels, level) {
 		return nil, badRequest("Unknown log level: " + q.Get("loglevel"))
 	}
-	lines, cancel, err := s.Monitor(level, q.Has("logjson"))
+	lines, cancel, err := h.Monitor(level, q.Has("logjson"))
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func (s *Server) agentMonitor(w http.ResponseWriter, r *http.Request) (any, erro
 			}
 		case <-ctx.Done():
 			return written, nil
-		case <-s.Ends:
+		case <-h.Ends:
 			return written, nil
 		}
 	}

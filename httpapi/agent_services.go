@@ -31,9 +31,12 @@ type Services interface {
 	SetServiceMaintenance(ctx context.Context, id string, on bool, reason, token string) error
 }
 
-// agentServices answers GET /v1/agent/services, with ?filter.
-func (s *Server) agentServices(w http.ResponseWriter, r *http.Request) (any, error) {
-	az, err := s.authorizer(r)
+// agentServiceHandler serves the services registered with this agent, their health and maintenance mode.
+type agentServiceHandler struct{ *Server }
+
+// list handles GET /v1/agent/services, with ?filter.
+func (h agentServiceHandler) list(w http.ResponseWriter, r *http.Request) (any, error) {
+	az, err := h.authorizer(r)
 	if err != nil {
 		return nil, err
 	}
@@ -42,12 +45,12 @@ func (s *Server) agentServices(w http.ResponseWriter, r *http.Request) (any, err
 		return nil, err
 	}
 	all := map[string]*AgentService{}
-	for id, row := range s.Services.Services() {
+	for id, row := range h.Services.Services() {
 		if !az.Allow(acl.Service, row.Service, acl.Read) {
 			markFiltered(w, r)
 			continue
 		}
-		shown := showService(row, s.Datacenter)
+		shown := showService(row, h.Datacenter)
 		keep, err := filter.Keep(shown)
 		if err != nil {
 			return nil, err
@@ -59,8 +62,8 @@ func (s *Server) agentServices(w http.ResponseWriter, r *http.Request) (any, err
 	return all, nil
 }
 
-// agentService answers GET /v1/agent/service/ID, with ?hash and ?wait to wait for a change.
-func (s *Server) agentService(w http.ResponseWriter, r *http.Request) (any, error) {
+// read handles GET /v1/agent/service/ID. With ?hash and ?wait it is a blocking query.
+func (h agentServiceHandler) read(w http.ResponseWriter, r *http.Request) (any, error) {
 	id := strings.TrimPrefix(r.URL.Path, "/v1/agent/service/")
 	opts, err := readOptions(r)
 	if err != nil {
@@ -72,23 +75,23 @@ func (s *Server) agentService(w http.ResponseWriter, r *http.Request) (any, erro
 	}
 	var deadline <-chan time.Time
 	for {
-		az, err := s.authorizer(r) // again after each wait
+		az, err := h.authorizer(r) // again after each wait
 		if err != nil {
 			return nil, err
 		}
-		row, changed := s.Services.Service(id)
+		row, changed := h.Services.Service(id)
 		if row == nil {
 			return nil, rpc.Errorf(rpc.NotFound, "unknown service ID: %s", id)
 		}
 		if err := acl.Require(az, acl.Service, row.Service, acl.Read); err != nil {
 			return nil, err
 		}
-		shown, err := hashService(row, s.Datacenter)
+		shown, err := hashService(row, h.Datacenter)
 		if err != nil {
 			return nil, err
 		}
 		if deadline == nil && known != "" {
-			timer := time.NewTimer(s.waitLimit(opts.Wait))
+			timer := time.NewTimer(h.waitLimit(opts.Wait))
 			defer timer.Stop()
 			deadline = timer.C
 		}
@@ -122,9 +125,9 @@ func waitFor(ctx context.Context, az acl.Authorizer, changed <-chan struct{}, de
 	return false
 }
 
-// agentServiceRegister answers PUT /v1/agent/service/register, with ?replace-existing-checks.
-func (s *Server) agentServiceRegister(w http.ResponseWriter, r *http.Request) (any, error) {
-	az, err := s.authorizer(r)
+// register handles PUT /v1/agent/service/register, with ?replace-existing-checks.
+func (h agentServiceHandler) register(w http.ResponseWriter, r *http.Request) (any, error) {
+	az, err := h.authorizer(r)
 	if err != nil {
 		return nil, err
 	}
@@ -140,16 +143,16 @@ func (s *Server) agentServiceRegister(w http.ResponseWriter, r *http.Request) (a
 	if err := d.Validate(); err != nil {
 		return nil, err
 	}
-	concerned, err := s.Services.Concerned(d)
+	concerned, err := h.Services.Concerned(d)
 	if err != nil {
 		return nil, err
 	}
 	for _, name := range concerned {
-		if err := onCheck(az, s.Node, name, acl.Write); err != nil {
+		if err := onCheck(az, h.Node, name, acl.Write); err != nil {
 			return nil, err
 		}
 	}
-	return done(w, s.Services.RegisterService(r.Context(), d, token(r), replaces(parameters(r))))
+	return done(w, h.Services.RegisterService(r.Context(), d, token(r), replaces(parameters(r))))
 }
 
 // replaces reads ?replace-existing-checks, which may stand alone or have a value.
@@ -162,20 +165,20 @@ func replaces(q url.Values) bool {
 	return value == "" || err == nil && yes
 }
 
-// agentServiceDeregister answers PUT /v1/agent/service/deregister/ID.
-func (s *Server) agentServiceDeregister(w http.ResponseWriter, r *http.Request) (any, error) {
+// deregister handles PUT /v1/agent/service/deregister/ID.
+func (h agentServiceHandler) deregister(w http.ResponseWriter, r *http.Request) (any, error) {
 	id := strings.TrimPrefix(r.URL.Path, "/v1/agent/service/deregister/")
-	if err := s.mayChangeService(r, id); err != nil {
+	if err := h.authorizeWrite(r, id); err != nil {
 		return nil, err
 	}
-	return done(w, s.Services.DeregisterService(r.Context(), id))
+	return done(w, h.Services.DeregisterService(r.Context(), id))
 }
 
-// mayChangeService asks for write access to the service that has an id.
-func (s *Server) mayChangeService(r *http.Request, id string) error {
-	row, _ := s.Services.Service(id)
+// authorizeWrite requires write access to the service with the given ID.
+func (h agentServiceHandler) authorizeWrite(r *http.Request, id string) error {
+	row, _ := h.Services.Service(id)
 	if row == nil {
 		return rpc.Errorf(rpc.NotFound, "Unknown service ID %q. Ensure that the service ID is passed, not the service name.", id)
 	}
-	return s.require(r, acl.Service, row.Service, acl.Write)
+	return h.require(r, acl.Service, row.Service, acl.Write)
 }

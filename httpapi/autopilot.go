@@ -12,17 +12,17 @@ import (
 	"lictor/raftstore"
 )
 
-// autopilotConfiguration answers GET /v1/operator/autopilot/configuration.
-func (s *Server) autopilotConfiguration(_ http.ResponseWriter, r *http.Request) (any, error) {
+// autopilotConfiguration handles GET /v1/operator/autopilot/configuration.
+func (h operatorHandler) autopilotConfiguration(_ http.ResponseWriter, r *http.Request) (any, error) {
 	opts, err := readOptions(r)
 	if err != nil {
 		return nil, err
 	}
-	return call(s, r, raftstore.AutopilotMethod, &opts.ReadOptions)
+	return call(h.Server, r, raftstore.AutopilotMethod, &opts.ReadOptions)
 }
 
-// autopilotConfigure answers PUT /v1/operator/autopilot/configuration, with ?cas.
-func (s *Server) autopilotConfigure(_ http.ResponseWriter, r *http.Request) (any, error) {
+// autopilotConfigure handles PUT /v1/operator/autopilot/configuration, with ?cas.
+func (h operatorHandler) autopilotConfigure(_ http.ResponseWriter, r *http.Request) (any, error) {
 	set := raftstore.SetAutopilot{Config: raftstore.DefaultAutopilot()}
 	if err := readAutopilot(r, &set.Config); err != nil {
 		return nil, err
@@ -34,7 +34,7 @@ func (s *Server) autopilotConfigure(_ http.ResponseWriter, r *http.Request) (any
 		}
 		set.CAS = true
 	}
-	return call(s, r, raftstore.SetAutopilotMethod, &set)
+	return call(h.Server, r, raftstore.SetAutopilotMethod, &set)
 }
 
 func readAutopilot(r *http.Request, into *raftstore.AutopilotConfig) error {
@@ -67,9 +67,9 @@ type serverHealth struct {
 	StableSince time.Time
 }
 
-// autopilotHealth answers GET /v1/operator/autopilot/health, with a status of its own if a server is not healthy.
-func (s *Server) autopilotHealth(w http.ResponseWriter, r *http.Request) (any, error) {
-	f, err := call(s, r, raftstore.FitnessMethod, &struct{}{})
+// autopilotHealth handles GET /v1/operator/autopilot/health. The status code shows whether all servers are healthy.
+func (h operatorHandler) autopilotHealth(w http.ResponseWriter, r *http.Request) (any, error) {
+	f, err := call(h.Server, r, raftstore.FitnessMethod, &struct{}{})
 	if err != nil {
 		return nil, err
 	}
@@ -127,13 +127,13 @@ type AutopilotState struct {
 	Upgrade                    *raftstore.Upgrade         `json:",omitempty"`
 }
 
-// autopilotState answers GET /v1/operator/autopilot/state.
-func (s *Server) autopilotState(_ http.ResponseWriter, r *http.Request) (any, error) {
-	f, err := call(s, r, raftstore.FitnessMethod, &struct{}{})
+// autopilotState handles GET /v1/operator/autopilot/state.
+func (h operatorHandler) autopilotState(_ http.ResponseWriter, r *http.Request) (any, error) {
+	f, err := call(h.Server, r, raftstore.FitnessMethod, &struct{}{})
 	if err != nil {
 		return nil, err
 	}
-	config, err := call(s, r, raftstore.AutopilotMethod, &state.ReadOptions{})
+	config, err := call(h.Server, r, raftstore.AutopilotMethod, &state.ReadOptions{})
 	if err != nil {
 		return nil, err
 	}

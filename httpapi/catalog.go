@@ -25,22 +25,25 @@ var catalogNames = map[string]string{
 	"Connect":     "ServiceConnect",
 }
 
-// catalogRegister answers PUT /v1/catalog/register. Only the body says which datacenter is meant.
-func (s *Server) catalogRegister(_ http.ResponseWriter, r *http.Request) (any, error) {
+// catalogHandler serves /v1/catalog, catalog usage and service virtual IPs.
+type catalogHandler struct{ *Server }
+
+// register handles PUT /v1/catalog/register. The datacenter is taken from the body only.
+func (h catalogHandler) register(_ http.ResponseWriter, r *http.Request) (any, error) {
 	var reg catalog.Register
-	if err := s.decodeRequest(r, &reg, catalogNames); err != nil {
+	if err := h.decodeRequest(r, &reg, catalogNames); err != nil {
 		return nil, err
 	}
-	return countedCall(s, r, catalog.RegisterMethod, reg.Datacenter, &reg)
+	return countedCall(h.Server, r, catalog.RegisterMethod, reg.Datacenter, &reg)
 }
 
-// catalogDeregister answers PUT /v1/catalog/deregister.
-func (s *Server) catalogDeregister(_ http.ResponseWriter, r *http.Request) (any, error) {
+// deregister handles PUT /v1/catalog/deregister.
+func (h catalogHandler) deregister(_ http.ResponseWriter, r *http.Request) (any, error) {
 	var d catalog.Deregister
-	if err := s.decodeRequest(r, &d, catalogNames); err != nil {
+	if err := h.decodeRequest(r, &d, catalogNames); err != nil {
 		return nil, err
 	}
-	return countedCall(s, r, catalog.DeregisterMethod, d.Datacenter, &d)
+	return countedCall(h.Server, r, catalog.DeregisterMethod, d.Datacenter, &d)
 }
 
 // countedCall makes a method call of the catalog, for which the body has said which datacenter is meant.
@@ -52,81 +55,81 @@ func countedCall[A, R any](s *Server, r *http.Request, m rpc.Method[A, R], datac
 	return answer, err
 }
 
-// catalogDatacenters answers GET /v1/catalog/datacenters: the nearest first.
-func (s *Server) catalogDatacenters(w http.ResponseWriter, r *http.Request) (any, error) {
-	names, err := coordinate.NamesMethod.Call(r.Context(), s.Caller, rpc.Header{Token: token(r)}, &struct{}{})
+// datacenters handles GET /v1/catalog/datacenters, sorted by round-trip time.
+func (h catalogHandler) datacenters(w http.ResponseWriter, r *http.Request) (any, error) {
+	names, err := coordinate.NamesMethod.Call(r.Context(), h.Caller, rpc.Header{Token: token(r)}, &struct{}{})
 	if err != nil {
 		return nil, err
 	}
-	s.cached.note(w, r, "datacenters")
-	s.counts[datacentersRead].ask()
-	s.counts[datacentersRead].done(r, nil)
+	h.cached.note(w, r, "datacenters")
+	h.counts[datacentersRead].ask()
+	h.counts[datacentersRead].done(r, nil)
 	return names, nil
 }
 
-// catalogNodes answers GET /v1/catalog/nodes.
-func (s *Server) catalogNodes(w http.ResponseWriter, r *http.Request) (any, error) {
-	p := s.rowParameters(r)
-	return answerCatalog(s, w, r, catalog.NodesQuery, catalog.Nodes{NodeMeta: p.meta, Filter: p.filter, Near: p.near})
+// nodes handles GET /v1/catalog/nodes.
+func (h catalogHandler) nodes(w http.ResponseWriter, r *http.Request) (any, error) {
+	p := h.rowParameters(r)
+	return answerCatalog(h.Server, w, r, catalog.NodesQuery, catalog.Nodes{NodeMeta: p.meta, Filter: p.filter, Near: p.near})
 }
 
-// catalogServices answers GET /v1/catalog/services.
-func (s *Server) catalogServices(w http.ResponseWriter, r *http.Request) (any, error) {
-	p := s.rowParameters(r)
+// services handles GET /v1/catalog/services.
+func (h catalogHandler) services(w http.ResponseWriter, r *http.Request) (any, error) {
+	p := h.rowParameters(r)
 	args := catalog.Services{NodeMeta: p.meta, Filter: p.filter}
-	s.cached.note(w, r, args)
-	return answerCatalog(s, w, r, catalog.ServicesQuery, args)
+	h.cached.note(w, r, args)
+	return answerCatalog(h.Server, w, r, catalog.ServicesQuery, args)
 }
 
-// catalogService answers GET /v1/catalog/service/NAME.
-func (s *Server) catalogService(w http.ResponseWriter, r *http.Request) (any, error) {
-	return s.serviceNodes(w, r, "/v1/catalog/service/", false)
+// service handles GET /v1/catalog/service/NAME.
+func (h catalogHandler) service(w http.ResponseWriter, r *http.Request) (any, error) {
+	return h.serviceNodes(w, r, "/v1/catalog/service/", false)
 }
 
-// catalogConnect answers GET /v1/catalog/connect/NAME.
-func (s *Server) catalogConnect(w http.ResponseWriter, r *http.Request) (any, error) {
-	return s.serviceNodes(w, r, "/v1/catalog/connect/", true)
+// connect handles GET /v1/catalog/connect/NAME.
+func (h catalogHandler) connect(w http.ResponseWriter, r *http.Request) (any, error) {
+	return h.serviceNodes(w, r, "/v1/catalog/connect/", true)
 }
 
-func (s *Server) serviceNodes(w http.ResponseWriter, r *http.Request, path string, connect bool) (any, error) {
+func (h catalogHandler) serviceNodes(w http.ResponseWriter, r *http.Request, path string, connect bool) (any, error) {
 	name := strings.TrimPrefix(r.URL.Path, path)
 	if name == "" {
 		return nil, errMissingServiceName
 	}
-	p := s.rowParameters(r)
+	p := h.rowParameters(r)
 	args := catalog.ServiceNodes{Service: name, Tags: p.tags, NodeMeta: p.meta, Filter: p.filter, Near: p.near,
 		Connect: connect, Imported: parameters(r).Get("peer") != ""}
-	s.cached.note(w, r, args)
-	return answerCatalog(s, w, r, catalog.ServiceNodesQuery, args)
+	h.cached.note(w, r, args)
+	return answerCatalog(h.Server, w, r, catalog.ServiceNodesQuery, args)
 }
 
-// catalogNode answers GET /v1/catalog/node/NAME.
-func (s *Server) catalogNode(w http.ResponseWriter, r *http.Request) (any, error) {
+// node handles GET /v1/catalog/node/NAME.
+func (h catalogHandler) node(w http.ResponseWriter, r *http.Request) (any, error) {
 	name := strings.TrimPrefix(r.URL.Path, "/v1/catalog/node/")
 	if name == "" {
 		return nil, errMissingNodeName
 	}
-	return answerCatalog(s, w, r, catalog.NodeQuery, catalog.OnNode{Node: name, Filter: s.rowParameters(r).filter})
+	return answerCatalog(h.Server, w, r, catalog.NodeQuery, catalog.OnNode{Node: name, Filter: h.rowParameters(r).filter})
 }
 
-// catalogNodeServices answers GET /v1/catalog/node-services/NAME.
-func (s *Server) catalogNodeServices(w http.ResponseWriter, r *http.Request) (any, error) {
+// nodeServices handles GET /v1/catalog/node-services/NAME.
+func (h catalogHandler) nodeServices(w http.ResponseWriter, r *http.Request) (any, error) {
 	name := strings.TrimPrefix(r.URL.Path, "/v1/catalog/node-services/")
 	if name == "" {
 		return nil, errMissingNodeName
 	}
-	args := catalog.OnNode{Node: name, Filter: s.rowParameters(r).filter}
-	s.cached.note(w, r, args)
-	return answerCatalog(s, w, r, catalog.NodeServicesQuery, args)
+	args := catalog.OnNode{Node: name, Filter: h.rowParameters(r).filter}
+	h.cached.note(w, r, args)
+	return answerCatalog(h.Server, w, r, catalog.NodeServicesQuery, args)
 }
 
-// catalogGatewayServices answers GET /v1/catalog/gateway-services/NAME.
-func (s *Server) catalogGatewayServices(w http.ResponseWriter, r *http.Request) (any, error) {
+// gatewayServices handles GET /v1/catalog/gateway-services/NAME.
+func (h catalogHandler) gatewayServices(w http.ResponseWriter, r *http.Request) (any, error) {
 	name := strings.TrimPrefix(r.URL.Path, "/v1/catalog/gateway-services/")
 	if name == "" {
 		return nil, badRequest("Missing gateway name")
 	}
-	return answerCatalog(s, w, r, catalog.GatewayQuery, catalog.GatewayServices{Gateway: name})
+	return answerCatalog(h.Server, w, r, catalog.GatewayQuery, catalog.GatewayServices{Gateway: name})
 }
 
 var (
@@ -209,20 +212,20 @@ func writeCatalogMeta[R any](h http.Header, answer view.Answer[R], opts *view.Op
 	}
 }
 
-// operatorUsage answers GET /v1/operator/usage, with ?global for all datacenters.
-func (s *Server) operatorUsage(w http.ResponseWriter, r *http.Request) (any, error) {
+// usage handles GET /v1/operator/usage, with ?global for all datacenters.
+func (h catalogHandler) usage(w http.ResponseWriter, r *http.Request) (any, error) {
 	opts, err := readOptions(r)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := view.Read(r.Context(), s.Views, catalog.UsageQuery, opts, catalog.Count{})
+	answer, err := view.Read(r.Context(), h.Views, catalog.UsageQuery, opts, catalog.Count{})
 	if err != nil {
 		return nil, err
 	}
-	usage := map[string]catalog.Usage{cmp.Or(opts.Datacenter, s.Datacenter): answer.Value()}
+	usage := map[string]catalog.Usage{cmp.Or(opts.Datacenter, h.Datacenter): answer.Value()}
 	var failures map[string]string
 	if parameters(r).Has("global") {
-		if failures, err = s.addUsage(r.Context(), usage, *opts); err != nil {
+		if failures, err = h.addUsage(r.Context(), usage, *opts); err != nil {
 			return nil, err
 		}
 	}
@@ -238,8 +241,8 @@ func (s *Server) operatorUsage(w http.ResponseWriter, r *http.Request) (any, err
 }
 
 // addUsage adds the usage of the remaining datacenters, and returns the error of each one that could not be read.
-func (s *Server) addUsage(ctx context.Context, usage map[string]catalog.Usage, opts view.Options) (map[string]string, error) {
-	names, err := coordinate.NamesMethod.Call(ctx, s.Caller, rpc.Header{Token: opts.Token}, &struct{}{})
+func (h catalogHandler) addUsage(ctx context.Context, usage map[string]catalog.Usage, opts view.Options) (map[string]string, error) {
+	names, err := coordinate.NamesMethod.Call(ctx, h.Caller, rpc.Header{Token: opts.Token}, &struct{}{})
 	if err != nil {
 		return nil, err
 	}
@@ -250,12 +253,12 @@ func (s *Server) addUsage(ctx context.Context, usage map[string]catalog.Usage, o
 			continue
 		}
 		opts.Datacenter = name
-		answer, err := view.Read(ctx, s.Views, catalog.UsageQuery, &opts, catalog.Count{})
+		answer, err := view.Read(ctx, h.Views, catalog.UsageQuery, &opts, catalog.Count{})
 		switch {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
 		case err != nil:
-			s.Log.Warn("omitting datacenter from usage report", "datacenter", name, "error", err)
+			h.Log.Warn("omitting datacenter from usage report", "datacenter", name, "error", err)
 			failures[name] = err.Error()
 		default:
 			usage[name] = answer.Value()

@@ -18,7 +18,7 @@ func TestLargeConflictIsReadable(t *testing.T) {
 	r := httptest.NewRequest("PUT", "/v1/txn", nil)
 	r.Header.Set("Accept-Encoding", "gzip")
 	failed := []txn.OpError{{OpIndex: 0, What: strings.Repeat("x", 2000)}}
-	if _, err := s.txnAnswer(rec, r, txn.Response{Errors: failed}, failed); err != nil {
+	if _, err := (txnHandler{s}).respond(rec, r, txn.Response{Errors: failed}, failed); err != nil {
 		t.Fatal(err)
 	}
 	res := rec.Result()

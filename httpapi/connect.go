@@ -21,21 +21,24 @@ type Leaves interface {
 	Leaf(ctx context.Context, opts *view.Options, service string) (*ca.Leaf, error)
 }
 
-// caRoots answers GET /v1/connect/ca/roots and /v1/agent/connect/ca/roots, with ?pem. The latter is what this agent has last heard.
-func (s *Server) caRoots(w http.ResponseWriter, r *http.Request) (any, error) {
+// connectHandler serves the service mesh CA and connection authorization.
+type connectHandler struct{ *Server }
+
+// caRoots handles GET /v1/connect/ca/roots and /v1/agent/connect/ca/roots, with ?pem. The agent endpoint uses the cache.
+func (h connectHandler) caRoots(w http.ResponseWriter, r *http.Request) (any, error) {
 	opts, err := readOptions(r)
 	if err != nil {
 		return nil, err
 	}
 	opts.Cached = strings.HasPrefix(r.URL.Path, "/v1/agent/")
-	answer, err := view.Read(r.Context(), s.Views, ca.RootsQuery, opts, struct{}{})
+	answer, err := view.Read(r.Context(), h.Views, ca.RootsQuery, opts, struct{}{})
 	if err != nil {
 		writeMeta(w.Header(), 1, answer.ReadMeta)
 		return nil, err
 	}
 	if parameters(r).Get("pem") != "true" {
 		writeMeta(w.Header(), answer.Index(), answer.ReadMeta)
-		return writeAnswer(s, w, r, answer)
+		return writeAnswer(h.Server, w, r, answer)
 	}
 	var chain strings.Builder
 	for _, root := range answer.Value().Roots {
@@ -49,13 +52,13 @@ func (s *Server) caRoots(w http.ResponseWriter, r *http.Request) (any, error) {
 	return written, nil
 }
 
-// caSettings answers GET /v1/connect/ca/configuration.
-func (s *Server) caSettings(_ http.ResponseWriter, r *http.Request) (any, error) {
-	return call(s, r, ca.SettingsMethod, &struct{}{})
+// caConfiguration handles GET /v1/connect/ca/configuration.
+func (h connectHandler) caConfiguration(_ http.ResponseWriter, r *http.Request) (any, error) {
+	return call(h.Server, r, ca.SettingsMethod, &struct{}{})
 }
 
-// caSetSettings answers PUT /v1/connect/ca/configuration.
-func (s *Server) caSetSettings(w http.ResponseWriter, r *http.Request) (any, error) {
+// caConfigure handles PUT /v1/connect/ca/configuration.
+func (h connectHandler) caConfigure(w http.ResponseWriter, r *http.Request) (any, error) {
 	var form struct {
 		Provider                 string
 		Config                   json.RawMessage
@@ -66,12 +69,12 @@ func (s *Server) caSetSettings(w http.ResponseWriter, r *http.Request) (any, err
 	if err := decode(r, &form, nil); err != nil {
 		return nil, err
 	}
-	_, err := call(s, r, ca.SetSettingsMethod, &ca.Change{Provider: form.Provider, Config: string(form.Config)})
+	_, err := call(h.Server, r, ca.SetSettingsMethod, &ca.Change{Provider: form.Provider, Config: string(form.Config)})
 	return nothing(w, err)
 }
 
-// caLeaf answers GET /v1/agent/connect/ca/leaf/SERVICE.
-func (s *Server) caLeaf(w http.ResponseWriter, r *http.Request) (any, error) {
+// caLeaf handles GET /v1/agent/connect/ca/leaf/SERVICE.
+func (h connectHandler) caLeaf(w http.ResponseWriter, r *http.Request) (any, error) {
 	service := strings.TrimPrefix(r.URL.Path, "/v1/agent/connect/ca/leaf/")
 	if service == "" {
 		return nil, rpc.Errorf(rpc.Internal, "URI must be either service, agent, server, or kind")
@@ -80,11 +83,11 @@ func (s *Server) caLeaf(w http.ResponseWriter, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	leaf, err := s.Leaves.Leaf(r.Context(), opts, service)
+	leaf, err := h.Leaves.Leaf(r.Context(), opts, service)
 	if err != nil {
 		return nil, err
 	}
-	s.cached.tell(w, r, leaf.SerialNumber)
+	h.cached.tell(w, r, leaf.SerialNumber)
 	w.Header()["X-Consul-Index"] = []string{strconv.FormatUint(leaf.ModifyIndex, 10)}
 	return leaf, nil
 }
@@ -92,9 +95,8 @@ func (s *Server) caLeaf(w http.ResponseWriter, r *http.Request) (any, error) {
 // nonServiceID matches the SPIFFE IDs of a CA, a server, a client agent and a mesh gateway.
 var nonServiceID = regexp.MustCompile(`^spiffe://[^/.]+\.[^/]+(/agent/server/dc/[^/]+|(/ap/[^/]+)?/(agent/client/dc/[^/]+/id|gateway/mesh/dc)/[^/]+)?$`)
 
-// connectAuthorize answers POST /v1/agent/connect/authorize: whether a service may take a call. It is asked for each connection, so
-// that the answer is what this agent has last heard of the intentions.
-func (s *Server) connectAuthorize(w http.ResponseWriter, r *http.Request) (any, error) {
+// authorize handles POST /v1/agent/connect/authorize. It is called for every connection, so it uses cached intentions.
+func (h connectHandler) authorize(w http.ResponseWriter, r *http.Request) (any, error) {
 	var form struct{ Target, ClientCertURI, ClientCertSerial string }
 	if err := decode(r, &form, nil); err != nil {
 		return nil, err
@@ -114,27 +116,27 @@ func (s *Server) connectAuthorize(w http.ResponseWriter, r *http.Request) (any, 
 		return nil, err
 	}
 	opts.MinIndex, opts.Cached = 0, true
-	verdict, err := s.verdict(r.Context(), opts, source, form.Target)
+	verdict, err := h.evaluateIntentions(r.Context(), opts, source, form.Target)
 	if err != nil {
 		return nil, err
 	}
-	s.cached.tell(w, r, configentry.RulesFor{Destination: form.Target})
+	h.cached.tell(w, r, configentry.RulesFor{Destination: form.Target})
 	return struct {
 		Authorized bool
 		Reason     string
 	}{verdict.Allowed, verdict.Reason}, nil
 }
 
-// verdict decides by the rules of the target, which this agent keeps for all callers.
-func (s *Server) verdict(ctx context.Context, opts *view.Options, source, target string) (configentry.Verdict, error) {
-	rules, err := view.Read(ctx, s.Views, configentry.RulesQuery, opts, configentry.RulesFor{Destination: target})
+// evaluateIntentions applies the target's intentions, which the agent caches once for all sources.
+func (h connectHandler) evaluateIntentions(ctx context.Context, opts *view.Options, source, target string) (configentry.Verdict, error) {
+	rules, err := view.Read(ctx, h.Views, configentry.RulesQuery, opts, configentry.RulesFor{Destination: target})
 	if err != nil {
 		return configentry.Verdict{}, err
 	}
 	if len(rules.Value()) > 0 {
 		return rules.Value().Decide(source), nil
 	}
-	answer, err := view.Read(ctx, s.Views, configentry.CheckQuery, opts, configentry.CheckCall{Source: source, Destination: target, Own: true})
+	answer, err := view.Read(ctx, h.Views, configentry.CheckQuery, opts, configentry.CheckCall{Source: source, Destination: target, Own: true})
 	if err != nil {
 		return configentry.Verdict{}, err
 	}

@@ -11,33 +11,36 @@ import (
 	"lictor/internal/view"
 )
 
-// coordinateUpdate answers PUT /v1/coordinate/update.
-func (s *Server) coordinateUpdate(w http.ResponseWriter, r *http.Request) (any, error) {
+// coordinateHandler serves /v1/coordinate.
+type coordinateHandler struct{ *Server }
+
+// update handles PUT /v1/coordinate/update.
+func (h coordinateHandler) update(w http.ResponseWriter, r *http.Request) (any, error) {
 	var u coordinate.Update
-	if err := s.decodeRequest(r, &u, map[string]string{"Update": "CoordinateUpdateRequest"}); err != nil {
+	if err := h.decodeRequest(r, &u, map[string]string{"Update": "CoordinateUpdateRequest"}); err != nil {
 		return nil, err
 	}
-	h := header(r)
-	h.Datacenter = cmp.Or(h.Datacenter, u.Datacenter)
-	if _, err := coordinate.UpdateMethod.Call(r.Context(), s.Caller, h, &u); err != nil {
+	hdr := header(r)
+	hdr.Datacenter = cmp.Or(hdr.Datacenter, u.Datacenter)
+	if _, err := coordinate.UpdateMethod.Call(r.Context(), h.Caller, hdr, &u); err != nil {
 		return nil, err
 	}
 	w.Header()["Content-Type"] = jsonType
 	return written, nil
 }
 
-// coordinateDatacenters answers GET /v1/coordinate/datacenters: by what the servers of this datacenter know, whichever is named.
-func (s *Server) coordinateDatacenters(_ http.ResponseWriter, r *http.Request) (any, error) {
-	return coordinate.DatacentersMethod.Call(r.Context(), s.Caller, rpc.Header{Token: token(r)}, &struct{}{})
+// datacenters handles GET /v1/coordinate/datacenters. It always queries the local datacenter's servers.
+func (h coordinateHandler) datacenters(_ http.ResponseWriter, r *http.Request) (any, error) {
+	return coordinate.DatacentersMethod.Call(r.Context(), h.Caller, rpc.Header{Token: token(r)}, &struct{}{})
 }
 
-// coordinateNodes answers GET /v1/coordinate/nodes.
-func (s *Server) coordinateNodes(w http.ResponseWriter, r *http.Request) (any, error) {
+// nodes handles GET /v1/coordinate/nodes.
+func (h coordinateHandler) nodes(w http.ResponseWriter, r *http.Request) (any, error) {
 	opts, err := readOptions(r)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := view.Read(r.Context(), s.Views, coordinate.NodesQuery, opts, coordinate.Nodes{Segment: parameters(r).Get("segment")})
+	answer, err := view.Read(r.Context(), h.Views, coordinate.NodesQuery, opts, coordinate.Nodes{Segment: parameters(r).Get("segment")})
 	if err != nil {
 		writeMeta(w.Header(), 0, state.ReadMeta{})
 		return nil, err
@@ -46,11 +49,11 @@ func (s *Server) coordinateNodes(w http.ResponseWriter, r *http.Request) (any, e
 	if answer.Value().Filtered {
 		markFiltered(w, r)
 	}
-	return writeAnswer(s, w, r, answer)
+	return writeAnswer(h.Server, w, r, answer)
 }
 
-// coordinateNode answers GET /v1/coordinate/node/NAME.
-func (s *Server) coordinateNode(w http.ResponseWriter, r *http.Request) (any, error) {
+// node handles GET /v1/coordinate/node/NAME.
+func (h coordinateHandler) node(w http.ResponseWriter, r *http.Request) (any, error) {
 	name := strings.TrimPrefix(r.URL.Path, "/v1/coordinate/node/")
 	if name == "" {
 		return notFound(w)
@@ -59,7 +62,7 @@ func (s *Server) coordinateNode(w http.ResponseWriter, r *http.Request) (any, er
 	if err != nil {
 		return nil, err
 	}
-	answer, err := view.Read(r.Context(), s.Views, coordinate.NodeQuery, opts, coordinate.OneNode{Node: name, Segment: parameters(r).Get("segment")})
+	answer, err := view.Read(r.Context(), h.Views, coordinate.NodeQuery, opts, coordinate.OneNode{Node: name, Segment: parameters(r).Get("segment")})
 	if err != nil {
 		return nil, err
 	}
@@ -67,5 +70,5 @@ func (s *Server) coordinateNode(w http.ResponseWriter, r *http.Request) (any, er
 		return notFound(w)
 	}
 	writeMeta(w.Header(), answer.Index(), answer.ReadMeta)
-	return writeAnswer(s, w, r, answer)
+	return writeAnswer(h.Server, w, r, answer)
 }

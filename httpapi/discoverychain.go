@@ -7,9 +7,8 @@ import (
 	"lictor/internal/mesh/configentry"
 )
 
-// discoveryChain answers GET and POST /v1/discovery-chain/SERVICE, with ?compile-dc. What is to be different from the
-// entries is in the body of a POST.
-func (s *Server) discoveryChain(w http.ResponseWriter, r *http.Request) (any, error) {
+// discoveryChain handles GET and POST /v1/discovery-chain/SERVICE, with ?compile-dc. A POST body holds overrides.
+func (h configEntryHandler) discoveryChain(w http.ResponseWriter, r *http.Request) (any, error) {
 	ask := configentry.CompileChain{Service: strings.TrimPrefix(r.URL.Path, "/v1/discovery-chain/")}
 	if ask.Service == "" {
 		return nil, badRequest("Missing chain name")
@@ -24,6 +23,6 @@ func (s *Server) discoveryChain(w http.ResponseWriter, r *http.Request) (any, er
 			return nil, badRequest("Request decoding failed: " + err.Error())
 		}
 	}
-	s.cached.note(w, r, ask)
-	return answerCatalog(s, w, r, configentry.ChainQuery, ask)
+	h.cached.note(w, r, ask)
+	return answerCatalog(h.Server, w, r, configentry.ChainQuery, ask)
 }

@@ -11,6 +11,7 @@ type Endpoint struct {
 
 // Endpoints lists all paths of the API.
 func Endpoints() []Endpoint {
+	routes := routeTable(nil)
 	all := make([]Endpoint, len(routes))
 	for i, rt := range routes {
 		all[i] = Endpoint{Path: rt.path, Methods: slices.Clone(rt.methods)}

@@ -21,8 +21,11 @@ type Events interface {
 // payloadKept is more than the payload of an event may have, which gossip refuses then. What follows is counted and not kept.
 const payloadKept = 4 << 10
 
-// eventFire answers PUT /v1/event/fire/NAME, with ?node, ?service and ?tag.
-func (s *Server) eventFire(_ http.ResponseWriter, r *http.Request) (any, error) {
+// eventHandler serves /v1/event.
+type eventHandler struct{ *Server }
+
+// fire handles PUT /v1/event/fire/NAME, with ?node, ?service and ?tag.
+func (h eventHandler) fire(_ http.ResponseWriter, r *http.Request) (any, error) {
 	e := userevent.Event{Name: strings.TrimPrefix(r.URL.Path, "/v1/event/fire/")}
 	if e.Name == "" {
 		return nil, badRequest("Missing name")
@@ -43,11 +46,11 @@ func (s *Server) eventFire(_ http.ResponseWriter, r *http.Request) (any, error) 
 	if len(body) > 0 {
 		e.Payload = body
 	}
-	return call(s, r, userevent.FireMethod, &e)
+	return call(h.Server, r, userevent.FireMethod, &e)
 }
 
-// eventList answers GET /v1/event/list, with ?name. It blocks until the newest event is another than that of ?index.
-func (s *Server) eventList(w http.ResponseWriter, r *http.Request) (any, error) {
+// list handles GET /v1/event/list, with ?name. It blocks until the latest event's index differs from ?index.
+func (h eventHandler) list(w http.ResponseWriter, r *http.Request) (any, error) {
 	opts, err := readOptions(r)
 	if err != nil {
 		return nil, err
@@ -55,11 +58,11 @@ func (s *Server) eventList(w http.ResponseWriter, r *http.Request) (any, error) 
 	name := parameters(r).Get("name")
 	var deadline <-chan time.Time
 	for {
-		az, err := s.authorizer(r) // again after each wait
+		az, err := h.authorizer(r) // again after each wait
 		if err != nil {
 			return nil, err
 		}
-		all, changed := s.Events.Events()
+		all, changed := h.Events.Events()
 		filtered := false
 		found := slices.DeleteFunc(slices.Clone(all), func(e *userevent.Event) bool {
 			hidden := (name == "" || e.Name == name) && e.Name != userevent.Exec && !az.Allow(acl.Event, e.Name, acl.Read)
@@ -71,7 +74,7 @@ func (s *Server) eventList(w http.ResponseWriter, r *http.Request) (any, error) 
 			index = found[n-1].Index()
 		}
 		if deadline == nil && opts.MinIndex > 0 {
-			timer := time.NewTimer(s.waitLimit(opts.Wait))
+			timer := time.NewTimer(h.waitLimit(opts.Wait))
 			defer timer.Stop()
 			deadline = timer.C
 		}

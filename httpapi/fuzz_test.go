@@ -40,7 +40,7 @@ func FuzzBodies(f *testing.F) {
 		var register catalog.Register
 		decode(fuzzRequest("PUT", "/", body), &register, nil)
 		decodeSession(fuzzRequest("PUT", "/", body), &session.Session{})
-		if ops, err := s.txnOps(fuzzRequest("PUT", "/", body)); err == nil {
+		if ops, err := (txnHandler{s}).decodeOps(fuzzRequest("PUT", "/", body)); err == nil {
 			ops.ReadOnly()
 		}
 	})
@@ -57,7 +57,7 @@ func FuzzQueries(f *testing.F) {
 	}
 	s := newCatalogServer(f, acl.AllowAll())
 	var paths []string
-	for _, rt := range routes {
+	for _, rt := range routeTable(nil) {
 		if strings.HasPrefix(rt.path, "/v1/catalog/") || strings.HasPrefix(rt.path, "/v1/health/") || strings.HasPrefix(rt.path, "/v1/coordinate/") {
 			paths = append(paths, rt.path)
 		}

@@ -10,34 +10,37 @@ import (
 	"lictor/internal/view"
 )
 
-// healthNode answers GET /v1/health/node/NAME.
-func (s *Server) healthNode(w http.ResponseWriter, r *http.Request) (any, error) {
+// healthHandler serves /v1/health.
+type healthHandler struct{ *Server }
+
+// node handles GET /v1/health/node/NAME.
+func (h healthHandler) node(w http.ResponseWriter, r *http.Request) (any, error) {
 	name := strings.TrimPrefix(r.URL.Path, "/v1/health/node/")
 	if name == "" {
 		return nil, errMissingNodeName
 	}
-	return answerCatalog(s, w, r, catalog.NodeChecksQuery, catalog.NodeChecks{Node: name, Filter: s.rowParameters(r).filter})
+	return answerCatalog(h.Server, w, r, catalog.NodeChecksQuery, catalog.NodeChecks{Node: name, Filter: h.rowParameters(r).filter})
 }
 
-// healthChecks answers GET /v1/health/checks/NAME.
-func (s *Server) healthChecks(w http.ResponseWriter, r *http.Request) (any, error) {
+// checks handles GET /v1/health/checks/NAME.
+func (h healthHandler) checks(w http.ResponseWriter, r *http.Request) (any, error) {
 	name := strings.TrimPrefix(r.URL.Path, "/v1/health/checks/")
 	if name == "" {
 		return nil, errMissingServiceName
 	}
-	p := s.rowParameters(r)
-	return answerCatalog(s, w, r, catalog.ServiceChecksQuery,
+	p := h.rowParameters(r)
+	return answerCatalog(h.Server, w, r, catalog.ServiceChecksQuery,
 		catalog.ServiceChecks{Service: name, NodeMeta: p.meta, Filter: p.filter, Near: p.near})
 }
 
-// healthState answers GET /v1/health/state/STATE.
-func (s *Server) healthState(w http.ResponseWriter, r *http.Request) (any, error) {
+// state handles GET /v1/health/state/STATE.
+func (h healthHandler) state(w http.ResponseWriter, r *http.Request) (any, error) {
 	status := strings.TrimPrefix(r.URL.Path, "/v1/health/state/")
 	if status == "" {
 		return nil, badRequest("Missing check state")
 	}
-	p := s.rowParameters(r)
-	return answerCatalog(s, w, r, catalog.ChecksInStateQuery,
+	p := h.rowParameters(r)
+	return answerCatalog(h.Server, w, r, catalog.ChecksInStateQuery,
 		catalog.ChecksInState{State: status, NodeMeta: p.meta, Filter: p.filter, Near: p.near})
 }
 
@@ -53,32 +56,32 @@ var (
 	throughIngress = &way{path: "/v1/health/ingress/", ingress: true}
 )
 
-// healthService answers GET /v1/health/service/NAME.
-func (s *Server) healthService(w http.ResponseWriter, r *http.Request) (any, error) {
-	return s.serviceHealth(w, r, plainly)
+// service handles GET /v1/health/service/NAME.
+func (h healthHandler) service(w http.ResponseWriter, r *http.Request) (any, error) {
+	return h.serviceHealth(w, r, plainly)
 }
 
-// healthConnect answers GET /v1/health/connect/NAME.
-func (s *Server) healthConnect(w http.ResponseWriter, r *http.Request) (any, error) {
-	return s.serviceHealth(w, r, throughProxies)
+// connect handles GET /v1/health/connect/NAME.
+func (h healthHandler) connect(w http.ResponseWriter, r *http.Request) (any, error) {
+	return h.serviceHealth(w, r, throughProxies)
 }
 
-// healthIngress answers GET /v1/health/ingress/NAME.
-func (s *Server) healthIngress(w http.ResponseWriter, r *http.Request) (any, error) {
-	return s.serviceHealth(w, r, throughIngress)
+// ingress handles GET /v1/health/ingress/NAME.
+func (h healthHandler) ingress(w http.ResponseWriter, r *http.Request) (any, error) {
+	return h.serviceHealth(w, r, throughIngress)
 }
 
-// serviceHealth keeps its frame small: thousands of requests may wait in it.
-func (s *Server) serviceHealth(w http.ResponseWriter, r *http.Request, by *way) (any, error) {
-	q, err := s.healthQuestion(r, by)
+// serviceHealth keeps its stack frame small, because thousands of blocking queries may wait in it.
+func (h healthHandler) serviceHealth(w http.ResponseWriter, r *http.Request, by *way) (any, error) {
+	q, err := h.parseServiceQuery(r, by)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := view.Read(r.Context(), s.Views, catalog.ServiceHealthQuery, q.opts, q.args)
+	answer, err := view.Read(r.Context(), h.Views, catalog.ServiceHealthQuery, q.opts, q.args)
 	if err != nil {
 		return nil, err
 	}
-	return s.answerHealth(w, r, q, answer)
+	return h.writeServiceHealth(w, r, q, answer)
 }
 
 // A healthQuestion is what a request asks of a service's health.
@@ -88,16 +91,16 @@ type healthQuestion struct {
 	stream bool // whether Consul would answer from a stream
 }
 
-func (s *Server) healthQuestion(r *http.Request, by *way) (*healthQuestion, error) {
+func (h healthHandler) parseServiceQuery(r *http.Request, by *way) (*healthQuestion, error) {
 	q := &healthQuestion{args: catalog.ServiceHealth{Connect: by.connect, Ingress: by.ingress}}
 	if q.args.Service = strings.TrimPrefix(r.URL.Path, by.path); q.args.Service == "" {
 		return nil, errMissingServiceName
 	}
 	var err error
-	if q.opts, err = s.discoveryOptions(r); err != nil || r.URL.RawQuery == "" {
+	if q.opts, err = h.discoveryOptions(r); err != nil || r.URL.RawQuery == "" {
 		return q, err
 	}
-	p, query := s.rowParameters(r), parameters(r)
+	p, query := h.rowParameters(r), parameters(r)
 	if query.Get("sg") != "" || query.Get("sameness-group") != "" {
 		return nil, &statusError{http.StatusInternalServerError, "sameness groups are not supported in consul CE"}
 	}
@@ -108,13 +111,13 @@ func (s *Server) healthQuestion(r *http.Request, by *way) (*healthQuestion, erro
 	return q, err
 }
 
-func (s *Server) answerHealth(w http.ResponseWriter, r *http.Request, q *healthQuestion, answer view.Answer[catalog.Listing[*catalog.Entry]]) (any, error) {
-	s.cached.note(w, r, q.args)
+func (h healthHandler) writeServiceHealth(w http.ResponseWriter, r *http.Request, q *healthQuestion, answer view.Answer[catalog.Listing[*catalog.Entry]]) (any, error) {
+	h.cached.note(w, r, q.args)
 	writeCatalogMeta(w.Header(), answer, q.opts)
 	if q.stream {
 		w.Header()["X-Consul-Query-Backend"] = streaming
 	}
-	return writeAnswer(s, w, r, answer)
+	return writeAnswer(h.Server, w, r, answer)
 }
 
 // streaming is the header of answers that Consul keeps up to date by streams.

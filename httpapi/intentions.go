@@ -36,16 +36,19 @@ func readIntention(r *http.Request) (*configentry.Intention, error) {
 	return i, nil
 }
 
-// changeIntention makes a change where entries belong: to all datacenters.
-func (s *Server) changeIntention(r *http.Request, c *configentry.ChangeIntention) error {
-	h := header(r)
-	h.Datacenter = ""
-	_, err := configentry.ChangeIntentionMethod.Call(r.Context(), s.Caller, h, c)
+// intentionHandler serves /v1/connect/intentions.
+type intentionHandler struct{ *Server }
+
+// apply writes an intention change. Like all config entries, it applies to every datacenter.
+func (h intentionHandler) apply(r *http.Request, c *configentry.ChangeIntention) error {
+	hdr := header(r)
+	hdr.Datacenter = ""
+	_, err := configentry.ChangeIntentionMethod.Call(r.Context(), h.Caller, hdr, c)
 	return err
 }
 
-// intentionCreate answers POST /v1/connect/intentions.
-func (s *Server) intentionCreate(_ http.ResponseWriter, r *http.Request) (any, error) {
+// create handles POST /v1/connect/intentions.
+func (h intentionHandler) create(_ http.ResponseWriter, r *http.Request) (any, error) {
 	i, err := readIntention(r)
 	if err != nil {
 		return nil, err
@@ -54,15 +57,15 @@ func (s *Server) intentionCreate(_ http.ResponseWriter, r *http.Request) (any, e
 		return nil, rpc.Errorf(rpc.Internal, "ID must be empty when creating a new intention")
 	}
 	i.ID = uuid.NewString()
-	return s.writeLegacy(r, i, configentry.CreateIntention)
+	return h.writeLegacy(r, i, configentry.CreateIntention)
 }
 
-func (s *Server) writeLegacy(r *http.Request, i *configentry.Intention, verb string) (any, error) {
+func (h intentionHandler) writeLegacy(r *http.Request, i *configentry.Intention, verb string) (any, error) {
 	c, err := configentry.Legacy(i, verb)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.changeIntention(r, c); err != nil {
+	if err := h.apply(r, c); err != nil {
 		return nil, err
 	}
 	return struct{ ID string }{i.ID}, nil
@@ -72,25 +75,25 @@ func intentionID(r *http.Request) string {
 	return strings.TrimPrefix(r.URL.Path, "/v1/connect/intentions/")
 }
 
-// intentionUpdate answers PUT /v1/connect/intentions/ID.
-func (s *Server) intentionUpdate(_ http.ResponseWriter, r *http.Request) (any, error) {
+// update handles PUT /v1/connect/intentions/ID.
+func (h intentionHandler) update(_ http.ResponseWriter, r *http.Request) (any, error) {
 	i, err := readIntention(r)
 	if err != nil {
 		return nil, err
 	}
 	i.ID = intentionID(r)
-	return s.writeLegacy(r, i, configentry.UpdateIntention)
+	return h.writeLegacy(r, i, configentry.UpdateIntention)
 }
 
-// intentionDelete answers DELETE /v1/connect/intentions/ID.
-func (s *Server) intentionDelete(_ http.ResponseWriter, r *http.Request) (any, error) {
-	err := s.changeIntention(r, &configentry.ChangeIntention{Verb: configentry.DeleteIntention, ID: intentionID(r)})
+// delete handles DELETE /v1/connect/intentions/ID.
+func (h intentionHandler) delete(_ http.ResponseWriter, r *http.Request) (any, error) {
+	err := h.apply(r, &configentry.ChangeIntention{Verb: configentry.DeleteIntention, ID: intentionID(r)})
 	return err == nil, err
 }
 
-// intentionList answers GET /v1/connect/intentions.
-func (s *Server) intentionList(w http.ResponseWriter, r *http.Request) (any, error) {
-	answer, err := read(s, w, r, configentry.ListIntentionsQuery, configentry.ListIntentions{Filter: parameters(r).Get("filter")})
+// list handles GET /v1/connect/intentions.
+func (h intentionHandler) list(w http.ResponseWriter, r *http.Request) (any, error) {
+	answer, err := read(h.Server, w, r, configentry.ListIntentionsQuery, configentry.ListIntentions{Filter: parameters(r).Get("filter")})
 	if err != nil {
 		writeMeta(w.Header(), 0, state.ReadMeta{})
 		return nil, err
@@ -98,24 +101,24 @@ func (s *Server) intentionList(w http.ResponseWriter, r *http.Request) (any, err
 	if answer.Value().Filtered {
 		markFiltered(w, r)
 	}
-	return writeAnswer(s, w, r, answer)
+	return writeAnswer(h.Server, w, r, answer)
 }
 
-// intentionRead answers GET /v1/connect/intentions/ID.
-func (s *Server) intentionRead(w http.ResponseWriter, r *http.Request) (any, error) {
-	return s.oneIntention(w, r, configentry.OneIntention{ID: intentionID(r)})
+// read handles GET /v1/connect/intentions/ID.
+func (h intentionHandler) read(w http.ResponseWriter, r *http.Request) (any, error) {
+	return h.readOne(w, r, configentry.OneIntention{ID: intentionID(r)})
 }
 
-// oneIntention answers without telling how fresh it is, as Consul does.
-func (s *Server) oneIntention(w http.ResponseWriter, r *http.Request, q configentry.OneIntention) (any, error) {
-	answer, err := readPlainly(s, r, configentry.OneIntentionQuery, q)
+// readOne returns one intention without query metadata headers, as Consul does.
+func (h intentionHandler) readOne(w http.ResponseWriter, r *http.Request, q configentry.OneIntention) (any, error) {
+	answer, err := readPlainly(h.Server, r, configentry.OneIntentionQuery, q)
 	if err != nil {
 		return nil, err
 	}
 	if answer.Value().Text == "" {
 		return nil, &statusError{http.StatusNotFound, "Intention not found"}
 	}
-	return writeAnswer(s, w, r, answer)
+	return writeAnswer(h.Server, w, r, answer)
 }
 
 // readPlainly answers a query without headers that tell how fresh the answer is.
@@ -164,17 +167,17 @@ func inDefault(text string) (string, error) {
 	return "", fmt.Errorf("%q is no name of a service", text)
 }
 
-// intentionExact answers GET /v1/connect/intentions/exact.
-func (s *Server) intentionExact(w http.ResponseWriter, r *http.Request) (any, error) {
+// readExact handles GET /v1/connect/intentions/exact.
+func (h intentionHandler) readExact(w http.ResponseWriter, r *http.Request) (any, error) {
 	source, peer, destination, err := ends(r)
 	if err != nil {
 		return nil, err
 	}
-	return s.oneIntention(w, r, configentry.OneIntention{Source: source, Peer: peer, Destination: destination})
+	return h.readOne(w, r, configentry.OneIntention{Source: source, Peer: peer, Destination: destination})
 }
 
-// intentionUpsert answers PUT /v1/connect/intentions/exact.
-func (s *Server) intentionUpsert(_ http.ResponseWriter, r *http.Request) (any, error) {
+// upsert handles PUT /v1/connect/intentions/exact.
+func (h intentionHandler) upsert(_ http.ResponseWriter, r *http.Request) (any, error) {
 	source, peer, destination, err := ends(r)
 	if err != nil {
 		return nil, err
@@ -184,29 +187,29 @@ func (s *Server) intentionUpsert(_ http.ResponseWriter, r *http.Request) (any, e
 		return nil, err
 	}
 	i.SourceName, i.SourcePeer, i.DestinationName = source, peer, destination
-	return s.writeExact(r, i, configentry.UpsertIntention)
+	return h.writeExact(r, i, configentry.UpsertIntention)
 }
 
-// intentionDeleteExact answers DELETE /v1/connect/intentions/exact.
-func (s *Server) intentionDeleteExact(_ http.ResponseWriter, r *http.Request) (any, error) {
+// deleteExact handles DELETE /v1/connect/intentions/exact.
+func (h intentionHandler) deleteExact(_ http.ResponseWriter, r *http.Request) (any, error) {
 	source, peer, destination, err := ends(r)
 	if err != nil {
 		return nil, err
 	}
-	return s.writeExact(r, &configentry.Intention{SourceName: source, SourcePeer: peer, DestinationName: destination}, configentry.DeleteIntention)
+	return h.writeExact(r, &configentry.Intention{SourceName: source, SourcePeer: peer, DestinationName: destination}, configentry.DeleteIntention)
 }
 
-func (s *Server) writeExact(r *http.Request, i *configentry.Intention, verb string) (any, error) {
+func (h intentionHandler) writeExact(r *http.Request, i *configentry.Intention, verb string) (any, error) {
 	c, err := configentry.Exact(i, verb)
 	if err != nil {
 		return nil, err
 	}
-	err = s.changeIntention(r, c)
+	err = h.apply(r, c)
 	return err == nil, err
 }
 
-// intentionMatch answers GET /v1/connect/intentions/match.
-func (s *Server) intentionMatch(w http.ResponseWriter, r *http.Request) (any, error) {
+// match handles GET /v1/connect/intentions/match.
+func (h intentionHandler) match(w http.ResponseWriter, r *http.Request) (any, error) {
 	q := parameters(r)
 	by, names := q.Get("by"), q["name"]
 	switch {
@@ -228,11 +231,11 @@ func (s *Server) intentionMatch(w http.ResponseWriter, r *http.Request) (any, er
 		}
 	}
 	match.Names = catalog.ListOf(plain...)
-	return answerCatalog(s, w, r, configentry.MatchQuery, match)
+	return answerCatalog(h.Server, w, r, configentry.MatchQuery, match)
 }
 
-// intentionCheck answers GET /v1/connect/intentions/check.
-func (s *Server) intentionCheck(_ http.ResponseWriter, r *http.Request) (any, error) {
+// check handles GET /v1/connect/intentions/check.
+func (h intentionHandler) check(_ http.ResponseWriter, r *http.Request) (any, error) {
 	source, _, destination, err := ends(r)
 	if err != nil {
 		return nil, err
@@ -240,7 +243,7 @@ func (s *Server) intentionCheck(_ http.ResponseWriter, r *http.Request) (any, er
 	if kind := parameters(r).Get("source-type"); kind != "" && kind != "consul" {
 		return nil, rpc.Errorf(rpc.Internal, "unsupported SourceType: %q", kind)
 	}
-	answer, err := readPlainly(s, r, configentry.CheckQuery, configentry.CheckCall{Source: source, Destination: destination})
+	answer, err := readPlainly(h.Server, r, configentry.CheckQuery, configentry.CheckCall{Source: source, Destination: destination})
 	if err != nil {
 		return nil, err
 	}

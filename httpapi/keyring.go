@@ -13,64 +13,67 @@ import (
 	"lictor/internal/rpc"
 )
 
-// keyringList answers GET /v1/operator/keyring, with ?relay-factor and ?local-only.
-func (s *Server) keyringList(w http.ResponseWriter, r *http.Request) (any, error) {
+// keyringHandler serves the gossip keyring at /v1/operator/keyring.
+type keyringHandler struct{ *Server }
+
+// list handles GET /v1/operator/keyring, with ?relay-factor and ?local-only.
+func (h keyringHandler) list(w http.ResponseWriter, r *http.Request) (any, error) {
 	args := gossip.KeyringRequest{Operation: gossip.ListKeys}
 	if err := readKeyringOptions(&args, parameters(r)); err != nil {
 		return nil, err
 	}
-	return s.keyrings(r, &args)
+	return h.broadcast(r, &args)
 }
 
-// keyrings carries an operation out in this datacenter and then, unless it is for this one alone, in the LAN pools of all
-// others. The error is of all others that fail.
-func (s *Server) keyrings(r *http.Request, args *gossip.KeyringRequest) ([]gossip.KeyringAnswer, error) {
-	h := header(r)
-	all, err := gossip.KeyringMethod.Call(r.Context(), s.Caller, h, args)
+// broadcast runs an operation in this datacenter and, unless it is local-only, in the LAN pools of all others. The error covers
+// every remote datacenter that failed.
+func (h keyringHandler) broadcast(r *http.Request, args *gossip.KeyringRequest) ([]gossip.KeyringAnswer, error) {
+	hdr := header(r)
+	all, err := gossip.KeyringMethod.Call(r.Context(), h.Caller, hdr, args)
 	if err != nil || args.LocalOnly {
 		return all, err
 	}
-	names, err := coordinate.NamesMethod.Call(r.Context(), s.Caller, h, &struct{}{})
+	names, err := coordinate.NamesMethod.Call(r.Context(), h.Caller, hdr, &struct{}{})
 	if err != nil {
 		return nil, err
 	}
-	own, failed := cmp.Or(h.Datacenter, s.Datacenter), []error(nil)
-	for _, h.Datacenter = range names {
-		if h.Datacenter == own {
+	own, failed := cmp.Or(hdr.Datacenter, h.Datacenter), []error(nil)
+	for _, hdr.Datacenter = range names {
+		if hdr.Datacenter == own {
 			continue
 		}
 		other := *args
 		other.LocalOnly = true
-		more, err := gossip.KeyringMethod.Call(r.Context(), s.Caller, h, &other)
+		more, err := gossip.KeyringMethod.Call(r.Context(), h.Caller, hdr, &other)
 		if err != nil {
-			failed = append(failed, fmt.Errorf("datacenter %q: %w", h.Datacenter, err))
+			failed = append(failed, fmt.Errorf("datacenter %q: %w", hdr.Datacenter, err))
 		}
 		all = append(all, more...)
 	}
 	return all, errors.Join(failed...)
 }
 
-// keyringInstall answers POST /v1/operator/keyring.
-func (s *Server) keyringInstall(w http.ResponseWriter, r *http.Request) (any, error) {
-	return s.changeKeyring(w, r, gossip.InstallKey)
+// install handles POST /v1/operator/keyring.
+func (h keyringHandler) install(w http.ResponseWriter, r *http.Request) (any, error) {
+	return h.modify(w, r, gossip.InstallKey)
 }
 
-// keyringUse answers PUT /v1/operator/keyring.
-func (s *Server) keyringUse(w http.ResponseWriter, r *http.Request) (any, error) {
-	return s.changeKeyring(w, r, gossip.UseKey)
+// use handles PUT /v1/operator/keyring.
+func (h keyringHandler) use(w http.ResponseWriter, r *http.Request) (any, error) {
+	return h.modify(w, r, gossip.UseKey)
 }
 
-// keyringRemove answers DELETE /v1/operator/keyring.
-func (s *Server) keyringRemove(w http.ResponseWriter, r *http.Request) (any, error) {
-	return s.changeKeyring(w, r, gossip.RemoveKey)
+// remove handles DELETE /v1/operator/keyring.
+func (h keyringHandler) remove(w http.ResponseWriter, r *http.Request) (any, error) {
+	return h.modify(w, r, gossip.RemoveKey)
 }
 
 // A keyringBody is the body of a request that changes the keyring.
 type keyringBody struct{ Key string }
 
-func (s *Server) changeKeyring(w http.ResponseWriter, r *http.Request, op gossip.KeyringOperation) (any, error) {
+func (h keyringHandler) modify(w http.ResponseWriter, r *http.Request, op gossip.KeyringOperation) (any, error) {
 	var body keyringBody
-	if err := s.decodeRequest(r, &body, nil); err != nil {
+	if err := h.decodeRequest(r, &body, nil); err != nil {
 		return nil, err
 	}
 	args := gossip.KeyringRequest{Operation: op, Key: body.Key}
@@ -78,11 +81,11 @@ func (s *Server) changeKeyring(w http.ResponseWriter, r *http.Request, op gossip
 		return nil, err
 	}
 	if op != gossip.InstallKey { // a datacenter that is away may lack the key, or use it
-		if _, err := s.keyrings(r, &gossip.KeyringRequest{Operation: gossip.ListKeys}); rpc.CodeOf(err) == rpc.NoDatacenter {
+		if _, err := h.broadcast(r, &gossip.KeyringRequest{Operation: gossip.ListKeys}); rpc.CodeOf(err) == rpc.NoDatacenter {
 			return nil, fmt.Errorf("nothing was changed: %w", err)
 		}
 	}
-	if _, err := s.keyrings(r, &args); err != nil {
+	if _, err := h.broadcast(r, &args); err != nil {
 		return nil, err
 	}
 	w.Header()["Content-Type"] = jsonType

@@ -13,8 +13,11 @@ import (
 	"lictor/kv"
 )
 
-// kvGet answers GET /v1/kv/KEY, with ?recurse, ?keys and ?raw.
-func (s *Server) kvGet(w http.ResponseWriter, r *http.Request) (any, error) {
+// kvHandler serves /v1/kv.
+type kvHandler struct{ *Server }
+
+// get handles GET /v1/kv/KEY, with ?recurse, ?keys and ?raw.
+func (h kvHandler) get(w http.ResponseWriter, r *http.Request) (any, error) {
 	key := strings.TrimPrefix(r.URL.Path, "/v1/kv/")
 	var q url.Values
 	if r.URL.RawQuery != "" {
@@ -23,7 +26,7 @@ func (s *Server) kvGet(w http.ResponseWriter, r *http.Request) (any, error) {
 	switch {
 	case q.Has("keys"):
 		separator := cmp.Or(q.Get("separator"), q.Get("seperator")) // Consul accepts the misspelling
-		answer, err := read(s, w, r, kv.KeysQuery, kv.Keys{Prefix: key, Separator: separator})
+		answer, err := read(h.Server, w, r, kv.KeysQuery, kv.Keys{Prefix: key, Separator: separator})
 		if err != nil {
 			return nil, err
 		}
@@ -36,9 +39,9 @@ func (s *Server) kvGet(w http.ResponseWriter, r *http.Request) (any, error) {
 		if answer.Value().Keys == nil {
 			return []string{}, nil
 		}
-		return writeAnswer(s, w, r, answer)
+		return writeAnswer(h.Server, w, r, answer)
 	case q.Has("recurse"):
-		answer, err := read(s, w, r, kv.ListQuery, kv.List{Prefix: key})
+		answer, err := read(h.Server, w, r, kv.ListQuery, kv.List{Prefix: key})
 		if err != nil {
 			return nil, err
 		}
@@ -48,11 +51,11 @@ func (s *Server) kvGet(w http.ResponseWriter, r *http.Request) (any, error) {
 		if len(answer.Value().Entries) == 0 {
 			return notFound(w)
 		}
-		return writeAnswer(s, w, r, answer)
+		return writeAnswer(h.Server, w, r, answer)
 	case key == "":
 		return nil, kv.ErrMissingKey
 	}
-	answer, err := read(s, w, r, kv.GetQuery, kv.Get{Key: key})
+	answer, err := read(h.Server, w, r, kv.GetQuery, kv.Get{Key: key})
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +65,7 @@ func (s *Server) kvGet(w http.ResponseWriter, r *http.Request) (any, error) {
 	if q.Has("raw") {
 		return writeRaw(w, r, answer.Value()[0].Value)
 	}
-	return writeAnswer(s, w, r, answer)
+	return writeAnswer(h.Server, w, r, answer)
 }
 
 // writeRaw writes a value as it is. It is anybody's bytes, so no browser may take it for a page of this server.
@@ -80,8 +83,8 @@ func notFound(w http.ResponseWriter) (any, error) {
 	return written, nil
 }
 
-// kvPut answers PUT /v1/kv/KEY, with ?flags, ?ttl and one of ?cas, ?acquire and ?release.
-func (s *Server) kvPut(w http.ResponseWriter, r *http.Request) (any, error) {
+// put handles PUT /v1/kv/KEY, with ?flags, ?ttl and one of ?cas, ?acquire and ?release.
+func (h kvHandler) put(w http.ResponseWriter, r *http.Request) (any, error) {
 	p := &kv.Put{Key: strings.TrimPrefix(r.URL.Path, "/v1/kv/")}
 	if p.Key == "" {
 		return nil, kv.ErrMissingKey
@@ -104,16 +107,16 @@ func (s *Server) kvPut(w http.ResponseWriter, r *http.Request) (any, error) {
 		}
 	}
 	var err error
-	if p.Value, err = body(r, s.MaxValueSize, kvTooLarge); err != nil {
+	if p.Value, err = body(r, h.MaxValueSize, kvTooLarge); err != nil {
 		return nil, err
 	}
 	switch {
 	case q.Has("acquire"):
-		return call(s, r, session.LockMethod, &session.Lock{Key: p.Key, Flags: p.Flags, Value: p.Value, Session: q.Get("acquire"), TTL: p.TTL})
+		return call(h.Server, r, session.LockMethod, &session.Lock{Key: p.Key, Flags: p.Flags, Value: p.Value, Session: q.Get("acquire"), TTL: p.TTL})
 	case q.Has("release"):
-		return call(s, r, session.LockMethod, &session.Lock{Key: p.Key, Flags: p.Flags, Value: p.Value, Session: q.Get("release"), Release: true, TTL: p.TTL})
+		return call(h.Server, r, session.LockMethod, &session.Lock{Key: p.Key, Flags: p.Flags, Value: p.Value, Session: q.Get("release"), Release: true, TTL: p.TTL})
 	}
-	return call(s, r, kv.PutMethod, p)
+	return call(h.Server, r, kv.PutMethod, p)
 }
 
 // conflicting refuses more than one of these parameters.
@@ -180,8 +183,8 @@ func number(q url.Values, name string, into *uint64) error {
 	return nil
 }
 
-// kvDelete answers DELETE /v1/kv/KEY, with ?recurse and ?cas.
-func (s *Server) kvDelete(w http.ResponseWriter, r *http.Request) (any, error) {
+// delete handles DELETE /v1/kv/KEY, with ?recurse and ?cas.
+func (h kvHandler) delete(w http.ResponseWriter, r *http.Request) (any, error) {
 	q := parameters(r)
 	d := &kv.Delete{Key: strings.TrimPrefix(r.URL.Path, "/v1/kv/"), Recurse: q.Has("recurse"), CAS: q.Has("cas")}
 	if err := conflicting(q, "recurse", "cas"); err != nil {
@@ -193,5 +196,5 @@ func (s *Server) kvDelete(w http.ResponseWriter, r *http.Request) (any, error) {
 	if err := number(q, "cas", &d.Index); err != nil {
 		return nil, err
 	}
-	return call(s, r, kv.DeleteMethod, d)
+	return call(h.Server, r, kv.DeleteMethod, d)
 }

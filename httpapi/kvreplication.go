@@ -6,7 +6,7 @@ import (
 	"lictor/kv/replication"
 )
 
-// kvReplication answers GET /v1/operator/kv-replication.
-func (s *Server) kvReplication(_ http.ResponseWriter, r *http.Request) (any, error) {
-	return call(s, r, replication.StatusMethod, &struct{}{})
+// kvReplication handles GET /v1/operator/kv-replication.
+func (h operatorHandler) kvReplication(_ http.ResponseWriter, r *http.Request) (any, error) {
+	return call(h.Server, r, replication.StatusMethod, &struct{}{})
 }

@@ -19,12 +19,14 @@ type raftServer struct {
 	LastIndex       uint64
 }
 
-// raftConfiguration answers GET /v1/operator/raft/configuration, with ?stale from whichever server is asked: where there is
-// no leader that is all there is.
-func (s *Server) raftConfiguration(w http.ResponseWriter, r *http.Request) (any, error) {
-	h := header(r)
-	h.Direct = parameters(r).Has("stale")
-	c, err := raftstore.ConfigurationMethod.Call(r.Context(), s.Caller, h, &struct{}{})
+// operatorHandler serves Raft, autopilot and KV replication under /v1/operator.
+type operatorHandler struct{ *Server }
+
+// raftConfiguration handles GET /v1/operator/raft/configuration. With ?stale any server responds, even without a leader.
+func (h operatorHandler) raftConfiguration(w http.ResponseWriter, r *http.Request) (any, error) {
+	hdr := header(r)
+	hdr.Direct = parameters(r).Has("stale")
+	c, err := raftstore.ConfigurationMethod.Call(r.Context(), h.Caller, hdr, &struct{}{})
 	if err != nil {
 		return nil, err
 	}
@@ -39,8 +41,8 @@ func (s *Server) raftConfiguration(w http.ResponseWriter, r *http.Request) (any,
 	}{servers, c.Index}, nil
 }
 
-// raftRemovePeer answers DELETE /v1/operator/raft/peer, with ?id or ?address.
-func (s *Server) raftRemovePeer(w http.ResponseWriter, r *http.Request) (any, error) {
+// raftRemovePeer handles DELETE /v1/operator/raft/peer, with ?id or ?address.
+func (h operatorHandler) raftRemovePeer(w http.ResponseWriter, r *http.Request) (any, error) {
 	q := parameters(r)
 	peer := raftstore.Peer{ID: q.Get("id"), Address: q.Get("address")}
 	switch {
@@ -49,16 +51,16 @@ func (s *Server) raftRemovePeer(w http.ResponseWriter, r *http.Request) (any, er
 	case peer.ID != "" && peer.Address != "":
 		return nil, badRequest("Must specify only one of ?id or ?address")
 	}
-	if _, err := call(s, r, raftstore.RemovePeerMethod, &peer); err != nil {
+	if _, err := call(h.Server, r, raftstore.RemovePeerMethod, &peer); err != nil {
 		return nil, err
 	}
 	w.Header()["Content-Type"] = jsonType
 	return written, nil
 }
 
-// raftTransferLeader answers POST /v1/operator/raft/transfer-leader, with ?id.
-func (s *Server) raftTransferLeader(_ http.ResponseWriter, r *http.Request) (any, error) {
-	if _, err := call(s, r, raftstore.TransferLeaderMethod, &raftstore.Peer{ID: parameters(r).Get("id")}); err != nil {
+// raftTransferLeader handles POST /v1/operator/raft/transfer-leader, with ?id.
+func (h operatorHandler) raftTransferLeader(_ http.ResponseWriter, r *http.Request) (any, error) {
+	if _, err := call(h.Server, r, raftstore.TransferLeaderMethod, &raftstore.Peer{ID: parameters(r).Get("id")}); err != nil {
 		return nil, err
 	}
 	return struct{ Success bool }{true}, nil

@@ -9,33 +9,36 @@ import (
 	"lictor/internal/mesh/configentry"
 )
 
-// peerings answers GET /v1/peerings.
-func (s *Server) peerings(w http.ResponseWriter, r *http.Request) (any, error) {
-	answer, err := read(s, w, r, configentry.PeeringsQuery, struct{}{})
+// peeringHandler serves /v1/peering.
+type peeringHandler struct{ *Server }
+
+// list handles GET /v1/peerings.
+func (h peeringHandler) list(w http.ResponseWriter, r *http.Request) (any, error) {
+	answer, err := read(h.Server, w, r, configentry.PeeringsQuery, struct{}{})
 	if err != nil {
 		return nil, err
 	}
-	return writeAnswer(s, w, r, answer)
+	return writeAnswer(h.Server, w, r, answer)
 }
 
-// peering answers GET /v1/peering/NAME: there are none, see configentry.PeeringsQuery.
-func (s *Server) peering(w http.ResponseWriter, r *http.Request) (any, error) {
+// read handles GET /v1/peering/NAME. No peering can exist; see configentry.PeeringsQuery.
+func (h peeringHandler) read(w http.ResponseWriter, r *http.Request) (any, error) {
 	name, err := peerName(r)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := read(s, w, r, configentry.PeeringsQuery, struct{}{}); err != nil {
+	if _, err := read(h.Server, w, r, configentry.PeeringsQuery, struct{}{}); err != nil {
 		return nil, err
 	}
 	return nil, &statusError{http.StatusNotFound, "there is no peering with the name " + strconv.Quote(name)}
 }
 
-// peeringDelete answers DELETE /v1/peering/NAME, which like other deletions does not mind that there is nothing to delete.
-func (s *Server) peeringDelete(w http.ResponseWriter, r *http.Request) (any, error) {
+// delete handles DELETE /v1/peering/NAME. Deleting a missing peering succeeds.
+func (h peeringHandler) delete(w http.ResponseWriter, r *http.Request) (any, error) {
 	if _, err := peerName(r); err != nil {
 		return nil, err
 	}
-	return nothing(w, s.require(r, acl.Peering, "", acl.Write))
+	return nothing(w, h.require(r, acl.Peering, "", acl.Write))
 }
 
 func peerName(r *http.Request) (string, error) {

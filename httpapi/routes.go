@@ -6,19 +6,19 @@ import (
 	"lictor/internal/rpc"
 )
 
-// A route is a path with what answers each method there. A path that ends in a slash takes all that is below it.
+// A route maps the HTTP methods of a path to handlers. A path that ends in a slash matches as a prefix.
 type route struct {
 	path     string
 	methods  []string // in the order of the Allow header
 	handlers []handler
 }
 
-// on makes a route of methods and handlers in turn.
+// on builds a route from alternating methods and handlers.
 func on(path string, pairs ...any) route {
 	rt := route{path: path}
 	for i := 0; i < len(pairs); i += 2 {
 		rt.methods = append(rt.methods, pairs[i].(string))
-		rt.handlers = append(rt.handlers, pairs[i+1].(func(*Server, http.ResponseWriter, *http.Request) (any, error)))
+		rt.handlers = append(rt.handlers, pairs[i+1].(handler))
 	}
 	return rt
 }
@@ -39,149 +39,175 @@ const (
 	del  = http.MethodDelete
 )
 
-// routes is THE list of routes.
-var routes = []route{
-	on("/v1/catalog/connect/", get, (*Server).catalogConnect),
-	on("/v1/catalog/datacenters", get, (*Server).catalogDatacenters),
-	on("/v1/catalog/deregister", put, (*Server).catalogDeregister),
-	on("/v1/catalog/gateway-services/", get, (*Server).catalogGatewayServices),
-	on("/v1/catalog/node-services/", get, (*Server).catalogNodeServices),
-	on("/v1/catalog/node/", get, (*Server).catalogNode),
-	on("/v1/catalog/nodes", get, (*Server).catalogNodes),
-	on("/v1/catalog/register", put, (*Server).catalogRegister),
-	on("/v1/catalog/service/", get, (*Server).catalogService),
-	on("/v1/catalog/services", get, (*Server).catalogServices),
-	on("/v1/coordinate/datacenters", get, (*Server).coordinateDatacenters),
-	on("/v1/coordinate/node/", get, (*Server).coordinateNode),
-	on("/v1/coordinate/nodes", get, (*Server).coordinateNodes),
-	on("/v1/coordinate/update", put, (*Server).coordinateUpdate),
-	on("/v1/health/checks/", get, (*Server).healthChecks),
-	on("/v1/health/connect/", get, (*Server).healthConnect),
-	on("/v1/health/ingress/", get, (*Server).healthIngress),
-	on("/v1/health/node/", get, (*Server).healthNode),
-	on("/v1/health/service/", get, (*Server).healthService),
-	on("/v1/health/state/", get, (*Server).healthState),
-	on("/v1/kv/", get, (*Server).kvGet, put, (*Server).kvPut, del, (*Server).kvDelete),
-	on("/v1/query", get, (*Server).queryList, post, (*Server).queryCreate),
-	on("/v1/query/", get, (*Server).queryRead, put, (*Server).queryUpdate, del, (*Server).queryDelete),
-	on("/v1/session/create", put, (*Server).sessionCreate),
-	on("/v1/session/destroy/", put, (*Server).sessionDestroy),
-	on("/v1/session/info/", get, (*Server).sessionInfo),
-	on("/v1/session/list", get, (*Server).sessionList),
-	on("/v1/session/node/", get, (*Server).sessionNode),
-	on("/v1/session/renew/", put, (*Server).sessionRenew),
-	on("/v1/snapshot", get, (*Server).snapshotSave, put, (*Server).snapshotRestore),
-	on("/v1/status/leader", get, (*Server).statusLeader),
-	on("/v1/status/peers", get, (*Server).statusPeers),
-	on("/v1/txn", put, (*Server).transaction),
-	on("/v1/agent/self", get, (*Server).agentSelf),
-	on("/v1/agent/host", get, (*Server).agentHost),
-	on("/v1/agent/security", get, (*Server).agentSecurity),
-	on("/v1/agent/version", get, (*Server).agentVersion),
-	on("/v1/agent/at-rest", get, (*Server).agentAtRest),
-	on("/v1/agent/at-rest/rotate", put, (*Server).agentRotateAtRest),
-	on("/v1/agent/reload", put, (*Server).agentReload),
-	on("/v1/agent/leave", put, (*Server).agentLeave),
-	on("/v1/agent/members", get, (*Server).agentMembers),
-	on("/v1/agent/join/", put, (*Server).agentJoin),
-	on("/v1/agent/force-leave/", put, (*Server).agentForceLeave),
-	on("/v1/agent/metrics", get, (*Server).agentMetrics),
-	on("/v1/agent/metrics/stream", get, (*Server).agentMetricsStream),
-	on("/v1/agent/monitor", get, (*Server).agentMonitor),
-	on("/v1/agent/services", get, (*Server).agentServices),
-	on("/v1/agent/service/", get, (*Server).agentService),
-	on("/v1/agent/service/register", put, (*Server).agentServiceRegister),
-	on("/v1/agent/service/deregister/", put, (*Server).agentServiceDeregister),
-	on("/v1/agent/service/maintenance/", put, (*Server).agentServiceMaintenance),
-	on("/v1/agent/checks", get, (*Server).agentChecks),
-	on("/v1/agent/check/register", put, (*Server).agentCheckRegister),
-	on("/v1/agent/check/deregister/", put, (*Server).agentCheckDeregister),
-	on("/v1/agent/check/pass/", put, (*Server).agentCheckPass),
-	on("/v1/agent/check/warn/", put, (*Server).agentCheckWarn),
-	on("/v1/agent/check/fail/", put, (*Server).agentCheckFail),
-	on("/v1/agent/check/update/", put, (*Server).agentCheckUpdate),
-	on("/v1/agent/health/service/id/", get, (*Server).agentHealthByID),
-	on("/v1/agent/health/service/name/", get, (*Server).agentHealthByName),
-	on("/v1/agent/maintenance", put, (*Server).agentMaintenance),
-	on("/v1/connect/ca/configuration", get, (*Server).caSettings, put, (*Server).caSetSettings),
-	on("/v1/connect/ca/roots", get, (*Server).caRoots),
-	on("/v1/agent/connect/authorize", post, (*Server).connectAuthorize),
-	on("/v1/agent/connect/ca/leaf/", get, (*Server).caLeaf),
-	on("/v1/agent/connect/ca/roots", get, (*Server).caRoots),
-	on("/v1/connect/intentions", get, (*Server).intentionList, post, (*Server).intentionCreate),
-	on("/v1/connect/intentions/", get, (*Server).intentionRead, put, (*Server).intentionUpdate, del, (*Server).intentionDelete),
-	on("/v1/connect/intentions/check", get, (*Server).intentionCheck),
-	on("/v1/connect/intentions/exact", get, (*Server).intentionExact, put, (*Server).intentionUpsert, del, (*Server).intentionDeleteExact),
-	on("/v1/connect/intentions/match", get, (*Server).intentionMatch),
-	on("/v1/discovery-chain/", get, (*Server).discoveryChain, post, (*Server).discoveryChain),
-	on("/v1/event/fire/", put, (*Server).eventFire),
-	on("/v1/event/list", get, (*Server).eventList),
-	on("/v1/internal/service-virtual-ip", put, (*Server).setManualAddresses),
-	on("/v1/operator/usage", get, (*Server).operatorUsage),
-	on("/v1/operator/raft/configuration", get, (*Server).raftConfiguration),
-	on("/v1/operator/raft/peer", del, (*Server).raftRemovePeer),
-	on("/v1/operator/raft/transfer-leader", post, (*Server).raftTransferLeader),
-	on("/v1/operator/autopilot/configuration", get, (*Server).autopilotConfiguration, put, (*Server).autopilotConfigure),
-	on("/v1/operator/autopilot/health", get, (*Server).autopilotHealth),
-	on("/v1/operator/autopilot/state", get, (*Server).autopilotState),
-	on("/v1/operator/kv-replication", get, (*Server).kvReplication),
-	on("/v1/operator/keyring", get, (*Server).keyringList, post, (*Server).keyringInstall, put, (*Server).keyringUse, del, (*Server).keyringRemove),
-	on("/v1/acl/auth-method", put, guarded((*Server).aclMethodCreate)),
-	on("/v1/acl/auth-method/", get, guarded((*Server).aclMethodRead), put, guarded((*Server).aclMethodUpdate), del, guarded((*Server).aclMethodDelete)),
-	on("/v1/acl/auth-methods", get, guarded((*Server).aclMethods)),
-	on("/v1/acl/binding-rule", put, guarded((*Server).aclRuleCreate)),
-	on("/v1/acl/binding-rule/", get, guarded((*Server).aclRuleRead), put, guarded((*Server).aclRuleUpdate), del, guarded((*Server).aclRuleDelete)),
-	on("/v1/acl/binding-rules", get, guarded((*Server).aclRules)),
-	on("/v1/acl/bootstrap", put, guarded((*Server).aclBootstrap)),
-	on("/v1/acl/explain", post, guarded((*Server).aclExplain)),
-	on("/v1/acl/login", post, guarded((*Server).aclLogin)),
-	on("/v1/acl/logout", post, guarded((*Server).aclLogout)),
-	on("/v1/acl/oidc/auth-url", post, guarded((*Server).aclOIDCStart)),
-	on("/v1/acl/oidc/callback", post, guarded((*Server).aclOIDCCallback)),
-	on("/v1/acl/policies", get, guarded((*Server).aclPolicies)),
-	on("/v1/acl/policy", put, guarded((*Server).aclPolicyCreate)),
-	on("/v1/acl/policy/", get, guarded((*Server).aclPolicyRead), put, guarded((*Server).aclPolicyUpdate), del, guarded((*Server).aclPolicyDelete)),
-	on("/v1/acl/policy/name/", get, guarded((*Server).aclPolicyReadByName)),
-	on("/v1/acl/replication", get, guarded((*Server).aclReplication)),
-	on("/v1/acl/role", put, guarded((*Server).aclRoleCreate)),
-	on("/v1/acl/role/", get, guarded((*Server).aclRoleRead), put, guarded((*Server).aclRoleUpdate), del, guarded((*Server).aclRoleDelete)),
-	on("/v1/acl/role/name/", get, guarded((*Server).aclRoleReadByName)),
-	on("/v1/acl/roles", get, guarded((*Server).aclRoles)),
-	on("/v1/acl/templated-policies", get, guarded((*Server).aclTemplates)),
-	on("/v1/acl/templated-policy/name/", get, guarded((*Server).aclTemplate)),
-	on("/v1/acl/templated-policy/preview/", post, guarded((*Server).aclTemplatePreview)),
-	on("/v1/acl/token", put, guarded((*Server).aclTokenCreate)),
-	on("/v1/acl/token/", get, guarded((*Server).aclTokenRead), put, guarded((*Server).aclTokenUpdate), del, guarded((*Server).aclTokenDelete)),
-	on("/v1/acl/token/self", get, guarded((*Server).aclTokenSelf)),
-	on("/v1/acl/tokens", get, guarded((*Server).aclTokens)),
-	on("/v1/agent/token/", put, guarded((*Server).agentToken)),
-	on("/v1/internal/acl/authorize", post, guarded((*Server).aclAuthorize)),
-	on("/v1/config", put, (*Server).configPut),
-	on("/v1/config/", get, (*Server).configGet, del, (*Server).configDelete),
-	on("/v1/exported-services", get, (*Server).exportedServices),
-	on("/v1/peering/", get, (*Server).peering, del, (*Server).peeringDelete),
-	on("/v1/peerings", get, (*Server).peerings),
+// routeTable returns every API route, bound to s. Callers that only need paths and methods may pass nil.
+func routeTable(s *Server) []route {
+	var (
+		acls       = aclHandler{s}
+		agent      = agentHandler{s}
+		checks     = agentCheckHandler{s}
+		services   = agentServiceHandler{s}
+		auth       = authHandler{s}
+		catalog    = catalogHandler{s}
+		config     = configEntryHandler{s}
+		connect    = connectHandler{s}
+		coordinate = coordinateHandler{s}
+		event      = eventHandler{s}
+		health     = healthHandler{s}
+		intentions = intentionHandler{s}
+		keyring    = keyringHandler{s}
+		kv         = kvHandler{s}
+		operator   = operatorHandler{s}
+		peering    = peeringHandler{s}
+		queries    = preparedQueryHandler{s}
+		session    = sessionHandler{s}
+		snapshot   = snapshotHandler{s}
+		status     = statusHandler{s}
+		tokens     = tokenHandler{s}
+		txn        = txnHandler{s}
+	)
+	return []route{
+		on("/v1/catalog/connect/", get, catalog.connect),
+		on("/v1/catalog/datacenters", get, catalog.datacenters),
+		on("/v1/catalog/deregister", put, catalog.deregister),
+		on("/v1/catalog/gateway-services/", get, catalog.gatewayServices),
+		on("/v1/catalog/node-services/", get, catalog.nodeServices),
+		on("/v1/catalog/node/", get, catalog.node),
+		on("/v1/catalog/nodes", get, catalog.nodes),
+		on("/v1/catalog/register", put, catalog.register),
+		on("/v1/catalog/service/", get, catalog.service),
+		on("/v1/catalog/services", get, catalog.services),
+		on("/v1/coordinate/datacenters", get, coordinate.datacenters),
+		on("/v1/coordinate/node/", get, coordinate.node),
+		on("/v1/coordinate/nodes", get, coordinate.nodes),
+		on("/v1/coordinate/update", put, coordinate.update),
+		on("/v1/health/checks/", get, health.checks),
+		on("/v1/health/connect/", get, health.connect),
+		on("/v1/health/ingress/", get, health.ingress),
+		on("/v1/health/node/", get, health.node),
+		on("/v1/health/service/", get, health.service),
+		on("/v1/health/state/", get, health.state),
+		on("/v1/kv/", get, kv.get, put, kv.put, del, kv.delete),
+		on("/v1/query", get, queries.list, post, queries.create),
+		on("/v1/query/", get, queries.read, put, queries.update, del, queries.delete),
+		on("/v1/session/create", put, session.create),
+		on("/v1/session/destroy/", put, session.destroy),
+		on("/v1/session/info/", get, session.info),
+		on("/v1/session/list", get, session.list),
+		on("/v1/session/node/", get, session.node),
+		on("/v1/session/renew/", put, session.renew),
+		on("/v1/snapshot", get, snapshot.save, put, snapshot.restore),
+		on("/v1/status/leader", get, status.leader),
+		on("/v1/status/peers", get, status.peers),
+		on("/v1/txn", put, txn.apply),
+		on("/v1/agent/self", get, agent.self),
+		on("/v1/agent/host", get, agent.host),
+		on("/v1/agent/security", get, agent.security),
+		on("/v1/agent/version", get, agent.version),
+		on("/v1/agent/at-rest", get, agent.atRest),
+		on("/v1/agent/at-rest/rotate", put, agent.rotateAtRest),
+		on("/v1/agent/reload", put, agent.reload),
+		on("/v1/agent/leave", put, agent.leave),
+		on("/v1/agent/members", get, agent.members),
+		on("/v1/agent/join/", put, agent.join),
+		on("/v1/agent/force-leave/", put, agent.forceLeave),
+		on("/v1/agent/metrics", get, agent.metrics),
+		on("/v1/agent/metrics/stream", get, agent.metricsStream),
+		on("/v1/agent/monitor", get, agent.monitor),
+		on("/v1/agent/services", get, services.list),
+		on("/v1/agent/service/", get, services.read),
+		on("/v1/agent/service/register", put, services.register),
+		on("/v1/agent/service/deregister/", put, services.deregister),
+		on("/v1/agent/service/maintenance/", put, services.serviceMaintenance),
+		on("/v1/agent/checks", get, checks.list),
+		on("/v1/agent/check/register", put, checks.register),
+		on("/v1/agent/check/deregister/", put, checks.deregister),
+		on("/v1/agent/check/pass/", put, checks.markPassing),
+		on("/v1/agent/check/warn/", put, checks.markWarning),
+		on("/v1/agent/check/fail/", put, checks.markCritical),
+		on("/v1/agent/check/update/", put, checks.update),
+		on("/v1/agent/health/service/id/", get, services.healthByID),
+		on("/v1/agent/health/service/name/", get, services.healthByName),
+		on("/v1/agent/maintenance", put, services.nodeMaintenance),
+		on("/v1/connect/ca/configuration", get, connect.caConfiguration, put, connect.caConfigure),
+		on("/v1/connect/ca/roots", get, connect.caRoots),
+		on("/v1/agent/connect/authorize", post, connect.authorize),
+		on("/v1/agent/connect/ca/leaf/", get, connect.caLeaf),
+		on("/v1/agent/connect/ca/roots", get, connect.caRoots),
+		on("/v1/connect/intentions", get, intentions.list, post, intentions.create),
+		on("/v1/connect/intentions/", get, intentions.read, put, intentions.update, del, intentions.delete),
+		on("/v1/connect/intentions/check", get, intentions.check),
+		on("/v1/connect/intentions/exact", get, intentions.readExact, put, intentions.upsert, del, intentions.deleteExact),
+		on("/v1/connect/intentions/match", get, intentions.match),
+		on("/v1/discovery-chain/", get, config.discoveryChain, post, config.discoveryChain),
+		on("/v1/event/fire/", put, event.fire),
+		on("/v1/event/list", get, event.list),
+		on("/v1/internal/service-virtual-ip", put, catalog.setVirtualIPs),
+		on("/v1/operator/usage", get, catalog.usage),
+		on("/v1/operator/raft/configuration", get, operator.raftConfiguration),
+		on("/v1/operator/raft/peer", del, operator.raftRemovePeer),
+		on("/v1/operator/raft/transfer-leader", post, operator.raftTransferLeader),
+		on("/v1/operator/autopilot/configuration", get, operator.autopilotConfiguration, put, operator.autopilotConfigure),
+		on("/v1/operator/autopilot/health", get, operator.autopilotHealth),
+		on("/v1/operator/autopilot/state", get, operator.autopilotState),
+		on("/v1/operator/kv-replication", get, operator.kvReplication),
+		on("/v1/operator/keyring", get, keyring.list, post, keyring.install, put, keyring.use, del, keyring.remove),
+		on("/v1/acl/auth-method", put, acls.ifEnabled(auth.methodCreate)),
+		on("/v1/acl/auth-method/", get, acls.ifEnabled(auth.methodRead), put, acls.ifEnabled(auth.methodUpdate), del, acls.ifEnabled(auth.methodDelete)),
+		on("/v1/acl/auth-methods", get, acls.ifEnabled(auth.methodList)),
+		on("/v1/acl/binding-rule", put, acls.ifEnabled(auth.ruleCreate)),
+		on("/v1/acl/binding-rule/", get, acls.ifEnabled(auth.ruleRead), put, acls.ifEnabled(auth.ruleUpdate), del, acls.ifEnabled(auth.ruleDelete)),
+		on("/v1/acl/binding-rules", get, acls.ifEnabled(auth.ruleList)),
+		on("/v1/acl/bootstrap", put, acls.ifEnabled(acls.bootstrap)),
+		on("/v1/acl/explain", post, acls.ifEnabled(auth.explain)),
+		on("/v1/acl/login", post, acls.ifEnabled(auth.login)),
+		on("/v1/acl/logout", post, acls.ifEnabled(auth.logout)),
+		on("/v1/acl/oidc/auth-url", post, acls.ifEnabled(auth.oidcAuthURL)),
+		on("/v1/acl/oidc/callback", post, acls.ifEnabled(auth.oidcCallback)),
+		on("/v1/acl/policies", get, acls.ifEnabled(acls.policyList)),
+		on("/v1/acl/policy", put, acls.ifEnabled(acls.policyCreate)),
+		on("/v1/acl/policy/", get, acls.ifEnabled(acls.policyRead), put, acls.ifEnabled(acls.policyUpdate), del, acls.ifEnabled(acls.policyDelete)),
+		on("/v1/acl/policy/name/", get, acls.ifEnabled(acls.policyReadByName)),
+		on("/v1/acl/replication", get, acls.ifEnabled(acls.replication)),
+		on("/v1/acl/role", put, acls.ifEnabled(acls.roleCreate)),
+		on("/v1/acl/role/", get, acls.ifEnabled(acls.roleRead), put, acls.ifEnabled(acls.roleUpdate), del, acls.ifEnabled(acls.roleDelete)),
+		on("/v1/acl/role/name/", get, acls.ifEnabled(acls.roleReadByName)),
+		on("/v1/acl/roles", get, acls.ifEnabled(acls.roleList)),
+		on("/v1/acl/templated-policies", get, acls.ifEnabled(acls.templateList)),
+		on("/v1/acl/templated-policy/name/", get, acls.ifEnabled(acls.templateRead)),
+		on("/v1/acl/templated-policy/preview/", post, acls.ifEnabled(acls.templatePreview)),
+		on("/v1/acl/token", put, acls.ifEnabled(tokens.create)),
+		on("/v1/acl/token/", get, acls.ifEnabled(tokens.read), put, acls.ifEnabled(tokens.update), del, acls.ifEnabled(tokens.delete)),
+		on("/v1/acl/token/self", get, acls.ifEnabled(tokens.self)),
+		on("/v1/acl/tokens", get, acls.ifEnabled(tokens.list)),
+		on("/v1/agent/token/", put, acls.ifEnabled(tokens.setAgentToken)),
+		on("/v1/internal/acl/authorize", post, acls.ifEnabled(acls.authorize)),
+		on("/v1/config", put, config.put),
+		on("/v1/config/", get, config.get, del, config.delete),
+		on("/v1/exported-services", get, config.exportedServices),
+		on("/v1/peering/", get, peering.read, del, peering.delete),
+		on("/v1/peerings", get, peering.list),
 
-	// What later versions will have.
-	on("/v1/internal/federation-state/", get, notYet("the service mesh")),
-	on("/v1/internal/federation-states", get, notYet("the service mesh")),
-	on("/v1/internal/federation-states/mesh-gateways", get, notYet("the service mesh")),
-	on("/v1/internal/ui/catalog-overview", get, notYet("the web interface")),
-	on("/v1/internal/ui/exported-services", get, notYet("cluster peering")),
-	on("/v1/internal/ui/gateway-intentions/", get, notYet("the service mesh")),
-	on("/v1/internal/ui/gateway-services-nodes/", get, notYet("the service mesh")),
-	on("/v1/internal/ui/metrics-proxy/", get, notYet("the web interface")),
-	on("/v1/internal/ui/node/", get, notYet("the web interface")),
-	on("/v1/internal/ui/nodes", get, notYet("the web interface")),
-	on("/v1/internal/ui/service-topology/", get, notYet("the service mesh")),
-	on("/v1/internal/ui/services", get, notYet("the web interface")),
-	on("/v1/peering/establish", post, notYet("cluster peering")),
-	on("/v1/peering/token", post, notYet("cluster peering")),
+		// Consul endpoints that are not implemented.
+		on("/v1/internal/federation-state/", get, notImplemented("the service mesh")),
+		on("/v1/internal/federation-states", get, notImplemented("the service mesh")),
+		on("/v1/internal/federation-states/mesh-gateways", get, notImplemented("the service mesh")),
+		on("/v1/internal/ui/catalog-overview", get, notImplemented("the web interface")),
+		on("/v1/internal/ui/exported-services", get, notImplemented("cluster peering")),
+		on("/v1/internal/ui/gateway-intentions/", get, notImplemented("the service mesh")),
+		on("/v1/internal/ui/gateway-services-nodes/", get, notImplemented("the service mesh")),
+		on("/v1/internal/ui/metrics-proxy/", get, notImplemented("the web interface")),
+		on("/v1/internal/ui/node/", get, notImplemented("the web interface")),
+		on("/v1/internal/ui/nodes", get, notImplemented("the web interface")),
+		on("/v1/internal/ui/service-topology/", get, notImplemented("the service mesh")),
+		on("/v1/internal/ui/services", get, notImplemented("the web interface")),
+		on("/v1/peering/establish", post, notImplemented("cluster peering")),
+		on("/v1/peering/token", post, notImplemented("cluster peering")),
+	}
 }
 
-// notYet answers for what a later version will have.
-func notYet(feature string) func(*Server, http.ResponseWriter, *http.Request) (any, error) {
-	return func(*Server, http.ResponseWriter, *http.Request) (any, error) {
+// notImplemented returns a handler that responds with 501 and names the missing feature.
+func notImplemented(feature string) handler {
+	return func(http.ResponseWriter, *http.Request) (any, error) {
 		return nil, rpc.Errorf(rpc.NotImplemented, "%s: not in this version of Lictor yet", feature)
 	}
 }

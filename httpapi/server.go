@@ -66,7 +66,8 @@ type Config struct {
 	UIPath string       // below which it is, clean and with a slash at both ends
 }
 
-// A Server answers the HTTP API. It is an http.Handler; listening is its owner's business.
+// A Server is the http.Handler for the HTTP API. It holds the middleware and helpers that all endpoints share.
+// Each API family has a handler type that embeds it; see routeTable. The caller owns the listeners.
 type Server struct {
 	Config
 	mux      *http.ServeMux
@@ -94,6 +95,7 @@ func New(c Config) *Server {
 	s.counts = s.catalogCounts()
 	s.exceeded = s.exceededCounts()
 	s.Reload(c.Rules)
+	routes := routeTable(s)
 	for _, rt := range routes {
 		s.mux.HandleFunc(rt.path, s.wrap(&rt))
 		s.folders[strings.TrimSuffix(rt.path, "/")] = true
@@ -204,9 +206,9 @@ func unprintable(path string) bool {
 	return false
 }
 
-// A handler answers one request of a route: a value to be written as JSON, or an error, or written if it has written
-// the answer itself.
-type handler func(s *Server, w http.ResponseWriter, r *http.Request) (any, error)
+// A handler serves one request. It returns a value to encode as JSON, an error, or written if it wrote
+// the response itself.
+type handler = func(w http.ResponseWriter, r *http.Request) (any, error)
 
 // written is what a handler returns that has written its answer.
 var written any = &struct{}{}
@@ -235,7 +237,7 @@ func (s *Server) wrap(rt *route) http.HandlerFunc {
 		err := rt.check(r)
 		if err == nil {
 			var value any
-			if value, err = handle(s, w, r); err == nil && value != written {
+			if value, err = handle(w, r); err == nil && value != written {
 				s.writeJSON(w, r, value)
 			}
 		}

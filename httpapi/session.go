@@ -24,13 +24,16 @@ const shortestLockDelay = time.Microsecond
 
 var errMissingSession = badRequest("Missing session")
 
-// sessionCreate answers PUT /v1/session/create. The body may be empty.
-func (s *Server) sessionCreate(_ http.ResponseWriter, r *http.Request) (any, error) {
-	c := session.Create{Session: session.Session{Node: s.Node, NodeChecks: session.CheckIDs{catalog.SerfHealth}, LockDelay: defaultLockDelay}}
+// sessionHandler serves /v1/session.
+type sessionHandler struct{ *Server }
+
+// create handles PUT /v1/session/create. The body may be empty.
+func (h sessionHandler) create(_ http.ResponseWriter, r *http.Request) (any, error) {
+	c := session.Create{Session: session.Session{Node: h.Node, NodeChecks: session.CheckIDs{catalog.SerfHealth}, LockDelay: defaultLockDelay}}
 	if err := decodeSession(r, &c.Session); err != nil {
 		return nil, err
 	}
-	id, err := call(s, r, session.CreateMethod, &c)
+	id, err := call(h.Server, r, session.CreateMethod, &c)
 	if err != nil {
 		return nil, err
 	}
@@ -94,22 +97,22 @@ func (d *lockDelay) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// sessionDestroy answers PUT /v1/session/destroy/ID.
-func (s *Server) sessionDestroy(_ http.ResponseWriter, r *http.Request) (any, error) {
+// destroy handles PUT /v1/session/destroy/ID.
+func (h sessionHandler) destroy(_ http.ResponseWriter, r *http.Request) (any, error) {
 	id, err := sessionID(r, "/v1/session/destroy/")
 	if err != nil {
 		return nil, err
 	}
-	return call(s, r, session.DestroyMethod, &session.Destroy{IDs: []string{id}})
+	return call(h.Server, r, session.DestroyMethod, &session.Destroy{IDs: []string{id}})
 }
 
-// sessionRenew answers PUT /v1/session/renew/ID.
-func (s *Server) sessionRenew(_ http.ResponseWriter, r *http.Request) (any, error) {
+// renew handles PUT /v1/session/renew/ID.
+func (h sessionHandler) renew(_ http.ResponseWriter, r *http.Request) (any, error) {
 	id, err := sessionID(r, "/v1/session/renew/")
 	if err != nil {
 		return nil, err
 	}
-	renewed, err := call(s, r, session.RenewMethod, &session.Renew{ID: id})
+	renewed, err := call(h.Server, r, session.RenewMethod, &session.Renew{ID: id})
 	if err != nil {
 		return nil, err
 	}
@@ -124,38 +127,38 @@ func sessionID(r *http.Request, path string) (string, error) {
 	return id, nil
 }
 
-// sessionInfo answers GET /v1/session/info/ID.
-func (s *Server) sessionInfo(w http.ResponseWriter, r *http.Request) (any, error) {
+// info handles GET /v1/session/info/ID.
+func (h sessionHandler) info(w http.ResponseWriter, r *http.Request) (any, error) {
 	id, err := sessionID(r, "/v1/session/info/")
 	if err != nil {
 		return nil, err
 	}
-	answer, err := readAlways(s, w, r, session.InfoQuery, session.Info{ID: id})
-	return s.sessions(w, r, answer, err)
+	answer, err := readAlways(h.Server, w, r, session.InfoQuery, session.Info{ID: id})
+	return h.sessions(w, r, answer, err)
 }
 
-// sessionList answers GET /v1/session/list.
-func (s *Server) sessionList(w http.ResponseWriter, r *http.Request) (any, error) {
-	answer, err := readAlways(s, w, r, session.ListQuery, session.List{})
-	return s.sessions(w, r, answer, err)
+// list handles GET /v1/session/list.
+func (h sessionHandler) list(w http.ResponseWriter, r *http.Request) (any, error) {
+	answer, err := readAlways(h.Server, w, r, session.ListQuery, session.List{})
+	return h.sessions(w, r, answer, err)
 }
 
-// sessionNode answers GET /v1/session/node/NAME.
-func (s *Server) sessionNode(w http.ResponseWriter, r *http.Request) (any, error) {
+// node handles GET /v1/session/node/NAME.
+func (h sessionHandler) node(w http.ResponseWriter, r *http.Request) (any, error) {
 	name := strings.TrimPrefix(r.URL.Path, "/v1/session/node/")
 	if name == "" {
 		return nil, errMissingNodeName
 	}
-	answer, err := readAlways(s, w, r, session.NodeQuery, session.OnNode{Node: name})
-	return s.sessions(w, r, answer, err)
+	answer, err := readAlways(h.Server, w, r, session.NodeQuery, session.OnNode{Node: name})
+	return h.sessions(w, r, answer, err)
 }
 
-func (s *Server) sessions(w http.ResponseWriter, r *http.Request, answer view.Answer[session.Listing], err error) (any, error) {
+func (h sessionHandler) sessions(w http.ResponseWriter, r *http.Request, answer view.Answer[session.Listing], err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}
 	if answer.Value().Filtered {
 		markFiltered(w, r)
 	}
-	return writeAnswer(s, w, r, answer)
+	return writeAnswer(h.Server, w, r, answer)
 }

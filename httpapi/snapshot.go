@@ -21,29 +21,32 @@ type Snapshots interface {
 	Restore(ctx context.Context, h rpc.Header, r io.Reader, report io.Writer) error
 }
 
-// snapshotSave answers GET /v1/snapshot.
-func (s *Server) snapshotSave(w http.ResponseWriter, r *http.Request) (any, error) {
+// snapshotHandler serves /v1/snapshot.
+type snapshotHandler struct{ *Server }
+
+// save handles GET /v1/snapshot.
+func (h snapshotHandler) save(w http.ResponseWriter, r *http.Request) (any, error) {
 	opts, err := readOptions(r)
 	if err != nil {
 		return nil, err
 	}
 	begun := false
-	err = s.Snapshots.Save(r.Context(), opts.Header, opts.ReadOptions, w, func(index uint64, meta state.ReadMeta) {
+	err = h.Snapshots.Save(r.Context(), opts.Header, opts.ReadOptions, w, func(index uint64, meta state.ReadMeta) {
 		begun = true
 		writeMeta(w.Header(), index, meta)
 		w.Header().Set("Content-Type", "application/x-gzip")
 	})
 	if err != nil && begun {
-		s.Log.Error("failed to send a snapshot", "error", err)
+		h.Log.Error("failed to send a snapshot", "error", err)
 		panic(http.ErrAbortHandler) // the client must not take what it has for the whole
 	}
 	return written, err
 }
 
-// snapshotRestore answers PUT /v1/snapshot.
-func (s *Server) snapshotRestore(w http.ResponseWriter, r *http.Request) (any, error) {
+// restore handles PUT /v1/snapshot.
+func (h snapshotHandler) restore(w http.ResponseWriter, r *http.Request) (any, error) {
 	var report bytes.Buffer
-	if err := s.Snapshots.Restore(r.Context(), header(r), r.Body, &report); err != nil {
+	if err := h.Snapshots.Restore(r.Context(), header(r), r.Body, &report); err != nil {
 		return nil, err
 	}
 	if report.Len() > 0 {

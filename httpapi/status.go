@@ -6,12 +6,15 @@ import (
 	"lictor/raftstore"
 )
 
-// statusLeader answers GET /v1/status/leader: the address of the leader, or "" if none is known.
-func (s *Server) statusLeader(w http.ResponseWriter, r *http.Request) (any, error) {
-	return call(s, r, raftstore.LeaderMethod, &struct{}{})
+// statusHandler serves /v1/status.
+type statusHandler struct{ *Server }
+
+// leader handles GET /v1/status/leader: the address of the leader, or "" if none is known.
+func (h statusHandler) leader(w http.ResponseWriter, r *http.Request) (any, error) {
+	return call(h.Server, r, raftstore.LeaderMethod, &struct{}{})
 }
 
-// statusPeers answers GET /v1/status/peers: the addresses of the servers.
-func (s *Server) statusPeers(w http.ResponseWriter, r *http.Request) (any, error) {
-	return call(s, r, raftstore.PeersMethod, &struct{}{})
+// peers handles GET /v1/status/peers: the addresses of the servers.
+func (h statusHandler) peers(w http.ResponseWriter, r *http.Request) (any, error) {
+	return call(h.Server, r, raftstore.PeersMethod, &struct{}{})
 }

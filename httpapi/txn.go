@@ -26,41 +26,44 @@ var txnNames = map[string]string{
 	"checkTarget": "HealthCheckDefinition",
 }
 
-// transaction answers PUT /v1/txn: 409 if an operation cannot be carried out.
-func (s *Server) transaction(w http.ResponseWriter, r *http.Request) (any, error) {
-	ops, err := s.txnOps(r)
+// txnHandler serves /v1/txn.
+type txnHandler struct{ *Server }
+
+// apply handles PUT /v1/txn. It responds with 409 if an operation fails.
+func (h txnHandler) apply(w http.ResponseWriter, r *http.Request) (any, error) {
+	ops, err := h.decodeOps(r)
 	if err != nil {
 		return nil, err
 	}
 	if ops.ReadOnly() {
-		return s.txnRead(w, r, ops)
+		return h.read(w, r, ops)
 	}
-	answer, err := call(s, r, txn.WriteMethod, &ops)
+	answer, err := call(h.Server, r, txn.WriteMethod, &ops)
 	if err != nil {
 		return nil, err
 	}
-	return s.txnAnswer(w, r, answer, answer.Errors)
+	return h.respond(w, r, answer, answer.Errors)
 }
 
-// txnRead answers a transaction that only reads: how fresh it is depends on ?stale and ?consistent.
-func (s *Server) txnRead(w http.ResponseWriter, r *http.Request, ops txn.Ops) (any, error) {
+// read runs a read-only transaction in the consistency mode set by ?stale or ?consistent.
+func (h txnHandler) read(w http.ResponseWriter, r *http.Request, ops txn.Ops) (any, error) {
 	opts, err := readOptions(r)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := call(s, r, txn.ReadMethod, &txn.Read{Ops: ops, ReadOptions: opts.ReadOptions})
+	answer, err := call(h.Server, r, txn.ReadMethod, &txn.Read{Ops: ops, ReadOptions: opts.ReadOptions})
 	if err != nil {
 		return nil, err
 	}
-	h := w.Header()
-	writeMeta(h, answer.Index, state.ReadMeta{KnownLeader: answer.KnownLeader, LastContact: answer.LastContact})
-	delete(h, "X-Consul-Index")
-	delete(h, "X-Consul-Query-Backend")
+	hdr := w.Header()
+	writeMeta(hdr, answer.Index, state.ReadMeta{KnownLeader: answer.KnownLeader, LastContact: answer.LastContact})
+	delete(hdr, "X-Consul-Index")
+	delete(hdr, "X-Consul-Query-Backend")
 	answer.ResultsFilteredByACLs = answer.ResultsFilteredByACLs && token(r) != ""
-	return s.txnAnswer(w, r, answer, answer.Errors)
+	return h.respond(w, r, answer, answer.Errors)
 }
 
-func (s *Server) txnAnswer(w http.ResponseWriter, r *http.Request, answer any, failed []txn.OpError) (any, error) {
+func (h txnHandler) respond(w http.ResponseWriter, r *http.Request, answer any, failed []txn.OpError) (any, error) {
 	if len(failed) == 0 {
 		return answer, nil
 	}
@@ -68,18 +71,18 @@ func (s *Server) txnAnswer(w http.ResponseWriter, r *http.Request, answer any, f
 	if err != nil {
 		return nil, err
 	}
-	s.writeBody(&statusWriter{ResponseWriter: w, status: http.StatusConflict}, r, body)
+	h.writeBody(&statusWriter{ResponseWriter: w, status: http.StatusConflict}, r, body)
 	return written, nil
 }
 
-// txnOps reads the operations of a transaction within its limits.
-func (s *Server) txnOps(r *http.Request) (txn.Ops, error) {
-	b, err := body(r, s.MaxTxnSize, "txn_max_req_len")
+// decodeOps decodes a transaction's operations and enforces the size limits.
+func (h txnHandler) decodeOps(r *http.Request) (txn.Ops, error) {
+	b, err := body(r, h.MaxTxnSize, "txn_max_req_len")
 	if err != nil {
 		return nil, err
 	}
 	var ops txn.Ops
-	if err := s.unmarshalIgnoring(b, &ops, ignoredInTxn); err != nil {
+	if err := h.unmarshalIgnoring(b, &ops, ignoredInTxn); err != nil {
 		text := strings.Replace(wordDecodeError(err, txnNames), "of type structs.", "of type api.", 1)
 		return nil, badRequest("Failed to parse body: " + text)
 	}
@@ -91,9 +94,9 @@ func (s *Server) txnOps(r *http.Request) (txn.Ops, error) {
 		return nil, badRequest("Failed to parse body: " + err.Error())
 	}
 	for i := range ops {
-		if op := ops[i].KV; op != nil && int64(len(op.Value)) > s.MaxValueSize {
+		if op := ops[i].KV; op != nil && int64(len(op.Value)) > h.MaxValueSize {
 			return nil, &statusError{http.StatusRequestEntityTooLarge,
-				fmt.Sprintf("Value for key %q is too large (%d > %d bytes)", op.Key, len(op.Value), s.MaxValueSize)}
+				fmt.Sprintf("Value for key %q is too large (%d > %d bytes)", op.Key, len(op.Value), h.MaxValueSize)}
 		}
 	}
 	return ops, nil

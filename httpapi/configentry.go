@@ -12,8 +12,11 @@ import (
 	"lictor/internal/view"
 )
 
-// configPut answers PUT /v1/config, with ?cas.
-func (s *Server) configPut(_ http.ResponseWriter, r *http.Request) (any, error) {
+// configEntryHandler serves config entries and the discovery chains and exports derived from them.
+type configEntryHandler struct{ *Server }
+
+// put handles PUT /v1/config, with ?cas.
+func (h configEntryHandler) put(_ http.ResponseWriter, r *http.Request) (any, error) {
 	form, err := readForm(r)
 	if err != nil {
 		return nil, err
@@ -26,9 +29,9 @@ func (s *Server) configPut(_ http.ResponseWriter, r *http.Request) (any, error) 
 	if p.CAS, p.Index, err = readCAS(r); err != nil {
 		return nil, err
 	}
-	h := header(r)
-	h.Datacenter = "" // entries belong to all datacenters
-	return configentry.PutMethod.Call(r.Context(), s.Caller, h, &p)
+	hdr := header(r)
+	hdr.Datacenter = "" // entries belong to all datacenters
+	return configentry.PutMethod.Call(r.Context(), h.Caller, hdr, &p)
 }
 
 func readForm(r *http.Request) (configentry.Form, error) {
@@ -62,14 +65,14 @@ func configPath(r *http.Request) (kind, name string, named bool) {
 	return strings.Cut(strings.TrimPrefix(r.URL.Path, "/v1/config/"), "/")
 }
 
-// configGet answers GET /v1/config/KIND and GET /v1/config/KIND/NAME.
-func (s *Server) configGet(w http.ResponseWriter, r *http.Request) (any, error) {
+// get handles GET /v1/config/KIND and GET /v1/config/KIND/NAME.
+func (h configEntryHandler) get(w http.ResponseWriter, r *http.Request) (any, error) {
 	kind, name, named := configPath(r)
 	if !named {
-		answer, err := read(s, w, r, configentry.ListQuery, configentry.List{Kind: kind, Filter: parameters(r).Get("filter")})
-		return s.entries(w, r, answer, err)
+		answer, err := read(h.Server, w, r, configentry.ListQuery, configentry.List{Kind: kind, Filter: parameters(r).Get("filter")})
+		return h.entries(w, r, answer, err)
 	}
-	answer, err := read(s, w, r, configentry.GetQuery, configentry.Get{Kind: kind, Name: name})
+	answer, err := read(h.Server, w, r, configentry.GetQuery, configentry.Get{Kind: kind, Name: name})
 	if err != nil {
 		return nil, err
 	}
@@ -79,27 +82,27 @@ func (s *Server) configGet(w http.ResponseWriter, r *http.Request) (any, error) 
 	return answer.Value().Rows[0], nil
 }
 
-func (s *Server) entries(w http.ResponseWriter, r *http.Request, answer view.Answer[configentry.Listing], err error) (any, error) {
+func (h configEntryHandler) entries(w http.ResponseWriter, r *http.Request, answer view.Answer[configentry.Listing], err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}
 	if answer.Value().Filtered {
 		markFiltered(w, r)
 	}
-	return writeAnswer(s, w, r, answer)
+	return writeAnswer(h.Server, w, r, answer)
 }
 
-// exportedServices answers GET /v1/exported-services.
-func (s *Server) exportedServices(w http.ResponseWriter, r *http.Request) (any, error) {
-	answer, err := read(s, w, r, configentry.ExportedQuery, configentry.Exported{Filter: parameters(r).Get("filter")})
+// exportedServices handles GET /v1/exported-services.
+func (h configEntryHandler) exportedServices(w http.ResponseWriter, r *http.Request) (any, error) {
+	answer, err := read(h.Server, w, r, configentry.ExportedQuery, configentry.Exported{Filter: parameters(r).Get("filter")})
 	if err != nil {
 		return nil, err
 	}
-	return writeAnswer(s, w, r, answer)
+	return writeAnswer(h.Server, w, r, answer)
 }
 
-// configDelete answers DELETE /v1/config/KIND/NAME, with ?cas.
-func (s *Server) configDelete(_ http.ResponseWriter, r *http.Request) (any, error) {
+// delete handles DELETE /v1/config/KIND/NAME, with ?cas.
+func (h configEntryHandler) delete(_ http.ResponseWriter, r *http.Request) (any, error) {
 	var d configentry.Delete
 	if d.Kind, d.Name, _ = configPath(r); d.Kind == "" || d.Name == "" {
 		return nil, &statusError{http.StatusNotFound, "Must provide both a kind and name to delete"}
@@ -111,9 +114,9 @@ func (s *Server) configDelete(_ http.ResponseWriter, r *http.Request) (any, erro
 	if d.CAS, d.Index, err = readCAS(r); err != nil {
 		return nil, err
 	}
-	h := header(r)
-	h.Datacenter = ""
-	done, err := configentry.DeleteMethod.Call(r.Context(), s.Caller, h, &d)
+	hdr := header(r)
+	hdr.Datacenter = ""
+	done, err := configentry.DeleteMethod.Call(r.Context(), h.Caller, hdr, &d)
 	if err != nil || d.CAS {
 		return done, err
 	}

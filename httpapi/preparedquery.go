@@ -25,47 +25,50 @@ var queryNames = map[string]string{
 	"DNS":      "QueryDNSOptions",
 }
 
-// queryCreate answers POST /v1/query.
-func (s *Server) queryCreate(_ http.ResponseWriter, r *http.Request) (any, error) {
+// preparedQueryHandler serves /v1/query.
+type preparedQueryHandler struct{ *Server }
+
+// create handles POST /v1/query.
+func (h preparedQueryHandler) create(_ http.ResponseWriter, r *http.Request) (any, error) {
 	var set preparedquery.Set
 	if err := decode(r, &set.Query, queryNames); err != nil {
 		return nil, err
 	}
-	id, err := call(s, r, preparedquery.CreateMethod, &set)
+	id, err := call(h.Server, r, preparedquery.CreateMethod, &set)
 	if err != nil {
 		return nil, err
 	}
-	s.warnQuery(&set.Query)
+	h.warnUnsupported(&set.Query)
 	return struct{ ID string }{id}, nil
 }
 
-// queryUpdate answers PUT /v1/query/ID.
-func (s *Server) queryUpdate(w http.ResponseWriter, r *http.Request) (any, error) {
+// update handles PUT /v1/query/ID.
+func (h preparedQueryHandler) update(w http.ResponseWriter, r *http.Request) (any, error) {
 	var set preparedquery.Set
 	if err := decode(r, &set.Query, queryNames); err != nil {
 		return nil, err
 	}
 	set.Query.ID = strings.TrimPrefix(r.URL.Path, "/v1/query/")
-	_, err := call(s, r, preparedquery.UpdateMethod, &set)
+	_, err := call(h.Server, r, preparedquery.UpdateMethod, &set)
 	if err == nil {
-		s.warnQuery(&set.Query)
+		h.warnUnsupported(&set.Query)
 	}
 	return nothing(w, err)
 }
 
-// warnQuery logs the parts of a stored prepared query that cannot return instances.
-func (s *Server) warnQuery(q *preparedquery.Query) {
+// warnUnsupported logs the parts of a stored prepared query that cannot return instances.
+func (h preparedQueryHandler) warnUnsupported(q *preparedquery.Query) {
 	if q.Service.Peer != "" {
-		s.Log.Warn("prepared query finds no instances in its peer: cluster peering is not supported", "query", q.Name, "peer", q.Service.Peer)
+		h.Log.Warn("prepared query finds no instances in its peer: cluster peering is not supported", "query", q.Name, "peer", q.Service.Peer)
 	}
 	if slices.ContainsFunc(q.Service.Failover.Targets, func(t preparedquery.Target) bool { return t.Peer != "" || t.Datacenter == "" }) {
-		s.Log.Warn("prepared query has an empty or peer failover target: only datacenters are tried", "query", q.Name)
+		h.Log.Warn("prepared query has an empty or peer failover target: only datacenters are tried", "query", q.Name)
 	}
 }
 
-// queryDelete answers DELETE /v1/query/ID.
-func (s *Server) queryDelete(w http.ResponseWriter, r *http.Request) (any, error) {
-	_, err := call(s, r, preparedquery.DeleteMethod, &preparedquery.Delete{ID: strings.TrimPrefix(r.URL.Path, "/v1/query/")})
+// delete handles DELETE /v1/query/ID.
+func (h preparedQueryHandler) delete(w http.ResponseWriter, r *http.Request) (any, error) {
+	_, err := call(h.Server, r, preparedquery.DeleteMethod, &preparedquery.Delete{ID: strings.TrimPrefix(r.URL.Path, "/v1/query/")})
 	return nothing(w, err)
 }
 
@@ -77,21 +80,21 @@ func nothing(w http.ResponseWriter, err error) (any, error) {
 	return written, err
 }
 
-// queryList answers GET /v1/query.
-func (s *Server) queryList(w http.ResponseWriter, r *http.Request) (any, error) {
-	return answerCatalog(s, w, r, preparedquery.ListQuery, preparedquery.List{})
+// list handles GET /v1/query.
+func (h preparedQueryHandler) list(w http.ResponseWriter, r *http.Request) (any, error) {
+	return answerCatalog(h.Server, w, r, preparedquery.ListQuery, preparedquery.List{})
 }
 
-// queryRead answers GET /v1/query/ID, and what is below it.
-func (s *Server) queryRead(w http.ResponseWriter, r *http.Request) (any, error) {
+// read handles GET /v1/query/ID and dispatches /execute and /explain.
+func (h preparedQueryHandler) read(w http.ResponseWriter, r *http.Request) (any, error) {
 	id := strings.TrimPrefix(r.URL.Path, "/v1/query/")
 	if name, ok := strings.CutSuffix(id, "/execute"); ok {
-		return s.queryExecute(w, r, name)
+		return h.execute(w, r, name)
 	}
 	if name, ok := strings.CutSuffix(id, "/explain"); ok {
-		return s.queryExplain(w, r, name)
+		return h.explain(w, r, name)
 	}
-	return answerCatalog(s, w, r, preparedquery.GetQuery, preparedquery.Get{ID: id})
+	return answerCatalog(h.Server, w, r, preparedquery.GetQuery, preparedquery.Get{ID: id})
 }
 
 // A readMeta is how fresh an answer is, for those that say so in their body.
@@ -122,21 +125,21 @@ type queryResult struct {
 	readMeta
 }
 
-func (s *Server) queryExplain(w http.ResponseWriter, r *http.Request, name string) (any, error) {
-	opts, err := s.discoveryOptions(r)
+func (h preparedQueryHandler) explain(w http.ResponseWriter, r *http.Request, name string) (any, error) {
+	opts, err := h.discoveryOptions(r)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := readOnce(s, w, r, opts, preparedquery.ExplainQuery, preparedquery.Explain{Name: name})
+	answer, err := readOnce(h.Server, w, r, opts, preparedquery.ExplainQuery, preparedquery.Explain{Name: name})
 	if err != nil {
 		return nil, err
 	}
 	return queryExplanation{answer.Value(), metaOf(w, answer, false)}, nil
 }
 
-// queryExecute answers GET /v1/query/NAME/execute.
-func (s *Server) queryExecute(w http.ResponseWriter, r *http.Request, name string) (any, error) {
-	opts, err := s.discoveryOptions(r)
+// execute handles GET /v1/query/NAME/execute.
+func (h preparedQueryHandler) execute(w http.ResponseWriter, r *http.Request, name string) (any, error) {
+	opts, err := h.discoveryOptions(r)
 	if err != nil {
 		return nil, err
 	}
@@ -146,24 +149,24 @@ func (s *Server) queryExecute(w http.ResponseWriter, r *http.Request, name strin
 			return nil, &statusError{http.StatusInternalServerError, "Bad limit: " + err.Error()}
 		}
 	}
-	args := preparedquery.Execute{Name: name, Near: params.Get("near"), Agent: s.Node}
+	args := preparedquery.Execute{Name: name, Near: params.Get("near"), Agent: h.Node}
 	if c := params.Get("connect"); c != "" {
 		if args.Connect, err = strconv.ParseBool(c); err != nil {
 			return nil, &statusError{http.StatusInternalServerError, "Bad connect: " + err.Error()}
 		}
 	}
-	s.cached.note(w, r, args)
-	answer, err := readOnce(s, w, r, opts, preparedquery.ExecuteQuery, args)
+	h.cached.note(w, r, args)
+	answer, err := readOnce(h.Server, w, r, opts, preparedquery.ExecuteQuery, args)
 	if err == nil && answer.Value().ByIP {
 		args.IP = askerIP(r)
-		answer, err = readOnce(s, w, r, opts, preparedquery.ExecuteQuery, args)
+		answer, err = readOnce(h.Server, w, r, opts, preparedquery.ExecuteQuery, args)
 	}
 	if err != nil {
 		return nil, err
 	}
 	found := answer.Value()
 	if found.FailsOver && len(found.Nodes) == 0 {
-		found, err = call(s, r, preparedquery.ElsewhereMethod, &preparedquery.Elsewhere{Execute: args, Token: token(r), Limit: limit})
+		found, err = call(h.Server, r, preparedquery.ElsewhereMethod, &preparedquery.Elsewhere{Execute: args, Token: token(r), Limit: limit})
 		if err == nil && found == nil {
 			err = preparedquery.ErrNotFound
 		}
@@ -178,7 +181,7 @@ func (s *Server) queryExecute(w http.ResponseWriter, r *http.Request, name strin
 	if nodes == nil {
 		nodes = []*catalog.Entry{}
 	}
-	if s.TranslateWAN && found.Datacenter != s.Datacenter { // which may not be the one that was asked
+	if h.TranslateWAN && found.Datacenter != h.Datacenter { // which may not be the one that was asked
 		nodes = each(nodes, wanEntry)
 	}
 	return queryResult{Service: found.Service, Nodes: nodes, DNS: found.DNS, Datacenter: found.Datacenter,

@@ -12,8 +12,8 @@ type namedService struct {
 	Peer        string `json:",omitempty"`
 }
 
-// setManualAddresses answers PUT /v1/internal/service-virtual-ip.
-func (s *Server) setManualAddresses(_ http.ResponseWriter, r *http.Request) (any, error) {
+// setVirtualIPs handles PUT /v1/internal/service-virtual-ip.
+func (h catalogHandler) setVirtualIPs(_ http.ResponseWriter, r *http.Request) (any, error) {
 	var body struct {
 		Service    string
 		ManualVIPs []string
@@ -24,7 +24,7 @@ func (s *Server) setManualAddresses(_ http.ResponseWriter, r *http.Request) (any
 	if body.Service == "" {
 		return nil, badRequest("Missing service name")
 	}
-	moved, err := catalog.SetManualMethod.Call(r.Context(), s.Caller, header(r), &catalog.SetManual{Service: body.Service, Addresses: body.ManualVIPs})
+	moved, err := catalog.SetManualMethod.Call(r.Context(), h.Caller, header(r), &catalog.SetManual{Service: body.Service, Addresses: body.ManualVIPs})
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,170 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"net/http"
+	"time"
+
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+)
+
+// decodeMethod reads an auth method as clients send it.
+func decodeMethod(r *http.Request) (acl.AuthMethod, error) {
+	type plain acl.AuthMethod
+	var form struct {
+		MaxTokenTTL span
+		plain
+	}
+	err := decodeACL(r, "Auth Method decoding failed", &form)
+	m := acl.AuthMethod(form.plain)
+	m.MaxTokenTTL = time.Duration(form.MaxTokenTTL)
+	return m, err
+}
+
+// authHandler serves ACL auth methods, binding rules, login, logout and explain.
+type authHandler struct{ *Server }
+
+// methodCreate handles PUT /v1/acl/auth-method.
+func (h authHandler) methodCreate(_ http.ResponseWriter, r *http.Request) (any, error) {
+	m, err := decodeMethod(r)
+	if err != nil {
+		return nil, err
+	}
+	return call(h.Server, r, acl.SetAuthMethodMethod, &acl.AuthMethodChange{Method: m})
+}
+
+// methodRead handles GET /v1/acl/auth-method/NAME.
+func (h authHandler) methodRead(w http.ResponseWriter, r *http.Request) (any, error) {
+	name, err := rest(r, "/v1/acl/auth-method/", "Missing auth method name")
+	if err != nil {
+		return nil, err
+	}
+	return readRow(h.Server, w, r, acl.AuthMethodQuery, acl.Named{Name: name}, "Requested auth method does not exist: ACL not found")
+}
+
+// methodUpdate handles PUT /v1/acl/auth-method/NAME.
+func (h authHandler) methodUpdate(_ http.ResponseWriter, r *http.Request) (any, error) {
+	name, err := rest(r, "/v1/acl/auth-method/", "Missing auth method name")
+	if err != nil {
+		return nil, err
+	}
+	m, err := decodeMethod(r)
+	if err != nil {
+		return nil, err
+	}
+	if m.Name != "" && m.Name != name {
+		return nil, badRequest("Auth method name in URL and payload do not match")
+	}
+	m.Name = name
+	return call(h.Server, r, acl.SetAuthMethodMethod, &acl.AuthMethodChange{Method: m})
+}
+
+// methodDelete handles DELETE /v1/acl/auth-method/NAME.
+func (h authHandler) methodDelete(_ http.ResponseWriter, r *http.Request) (any, error) {
+	name, err := rest(r, "/v1/acl/auth-method/", "Missing auth method name")
+	if err != nil {
+		return nil, err
+	}
+	was, err := call(h.Server, r, acl.DeleteAuthMethodMethod, &acl.ByName{Name: name})
+	return removed(was, err, "auth method")
+}
+
+// methodList handles GET /v1/acl/auth-methods.
+func (h authHandler) methodList(w http.ResponseWriter, r *http.Request) (any, error) {
+	return readList(h.Server, w, r, acl.AuthMethodsQuery, acl.ListAuthMethods{})
+}
+
+// ruleCreate handles PUT /v1/acl/binding-rule.
+func (h authHandler) ruleCreate(_ http.ResponseWriter, r *http.Request) (any, error) {
+	var c acl.BindingRuleChange
+	if err := decodeACL(r, "BindingRule decoding failed", &c.Rule); err != nil {
+		return nil, err
+	}
+	if c.Rule.ID != "" {
+		return nil, badRequest("Cannot specify the ID when creating a new binding rule")
+	}
+	return call(h.Server, r, acl.SetBindingRuleMethod, &c)
+}
+
+// ruleRead handles GET /v1/acl/binding-rule/ID.
+func (h authHandler) ruleRead(w http.ResponseWriter, r *http.Request) (any, error) {
+	id, err := rest(r, "/v1/acl/binding-rule/", "Missing binding rule ID")
+	if err != nil {
+		return nil, err
+	}
+	return readRow(h.Server, w, r, acl.BindingRuleQuery, acl.Named{ID: id}, "Requested binding rule does not exist: ACL not found")
+}
+
+// ruleUpdate handles PUT /v1/acl/binding-rule/ID.
+func (h authHandler) ruleUpdate(_ http.ResponseWriter, r *http.Request) (any, error) {
+	id, err := rest(r, "/v1/acl/binding-rule/", "Missing binding rule ID")
+	if err != nil {
+		return nil, err
+	}
+	var c acl.BindingRuleChange
+	if err := decodeACL(r, "BindingRule decoding failed", &c.Rule); err != nil {
+		return nil, err
+	}
+	if c.Rule.ID != "" && c.Rule.ID != id {
+		return nil, badRequest("BindingRule ID in URL and payload do not match")
+	}
+	c.Rule.ID = id
+	return call(h.Server, r, acl.SetBindingRuleMethod, &c)
+}
+
+// ruleDelete handles DELETE /v1/acl/binding-rule/ID.
+func (h authHandler) ruleDelete(_ http.ResponseWriter, r *http.Request) (any, error) {
+	id, err := rest(r, "/v1/acl/binding-rule/", "Missing binding rule ID")
+	if err != nil {
+		return nil, err
+	}
+	was, err := call(h.Server, r, acl.DeleteBindingRuleMethod, &acl.ByID{ID: id})
+	return removed(was, err, "binding rule")
+}
+
+// ruleList handles GET /v1/acl/binding-rules.
+func (h authHandler) ruleList(w http.ResponseWriter, r *http.Request) (any, error) {
+	return readList(h.Server, w, r, acl.BindingRulesQuery, acl.ListBindingRules{AuthMethod: parameters(r).Get("authmethod")})
+}
+
+// login handles POST /v1/acl/login.
+func (h authHandler) login(_ http.ResponseWriter, r *http.Request) (any, error) {
+	return byStranger(h.Server, r, acl.LoginMethod)
+}
+
+// oidcAuthURL handles POST /v1/acl/oidc/auth-url.
+func (h authHandler) oidcAuthURL(_ http.ResponseWriter, r *http.Request) (any, error) {
+	return byStranger(h.Server, r, acl.StartOIDCMethod)
+}
+
+// oidcCallback handles POST /v1/acl/oidc/callback.
+func (h authHandler) oidcCallback(_ http.ResponseWriter, r *http.Request) (any, error) {
+	return byStranger(h.Server, r, acl.FinishOIDCMethod)
+}
+
+// byStranger calls a method of a login with the body. The token of the request, if there is one, plays no part.
+func byStranger[In, Out any](s *Server, r *http.Request, method rpc.Method[In, Out]) (any, error) {
+	var in In
+	if err := json.NewDecoder(http.MaxBytesReader(nil, r.Body, maxBody)).Decode(&in); err != nil {
+		return nil, badRequest("Failed to decode request body: " + wordDecodeError(err, nil))
+	}
+	return method.Call(r.Context(), s.Caller, rpc.Header{Datacenter: header(r).Datacenter}, &in)
+}
+
+// logout handles POST /v1/acl/logout.
+func (h authHandler) logout(_ http.ResponseWriter, r *http.Request) (any, error) {
+	if token(r) == "" {
+		return nil, &statusError{http.StatusUnauthorized, "Supplied token does not exist"}
+	}
+	return call(h.Server, r, acl.LogoutMethod, &struct{}{})
+}
+
+// explain handles POST /v1/acl/explain, which reports the policy rule behind an authorization decision.
+func (h authHandler) explain(_ http.ResponseWriter, r *http.Request) (any, error) {
+	var q acl.Question
+	if err := decodeACL(r, "Request decode failed", &q); err != nil {
+		return nil, err
+	}
+	return call(h.Server, r, acl.ExplainMethod, &q)
+}
