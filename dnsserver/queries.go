@@ -28,7 +28,7 @@ func (t *task) query() {
 }
 
 func (t *task) list(answer *QueryAnswer) {
-	t.name.datacenter, t.place.Datacenter = answer.Datacenter, "" // which may not be the one that was asked
+	t.name.datacenter, t.place.Datacenter = answer.Datacenter, "" // may differ from the one queried
 	if answer.Datacenter != t.Datacenter {
 		t.place.Datacenter = answer.Datacenter
 	}

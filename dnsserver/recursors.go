@@ -24,7 +24,7 @@ func (s *Server) forward(ctx context.Context, settings *Settings, m *dns.Msg, q 
 	r.Truncate(q.limit())
 	out, err := r.Pack()
 	if err != nil {
-		s.Log.Warn("failed to pack a recursor's answer", "name", q.name, "error", err)
+		s.Log.Warn("failed to encode DNS recursor response", "name", q.name, "error", err)
 		return nil
 	}
 	return out
@@ -77,7 +77,7 @@ func exchange(ctx context.Context, client *dns.Client, m *dns.Msg, server string
 	return r, err
 }
 
-var errOtherQuestion = errors.New("the answer is to another question")
+var errOtherQuestion = errors.New("recursor response does not match the query")
 
 // answers tells whether r is an answer to m.
 func answers(r, m *dns.Msg) bool {

@@ -125,7 +125,7 @@ func (t *task) failed(err error) {
 	case code == rpc.PermissionDenied, code == rpc.NotFound, errors.Is(err, rpc.ErrNoDatacenter):
 		t.missing()
 	default:
-		t.Log.Warn("failed to answer a DNS question", "name", t.owner, "error", cmp.Or(context.Cause(t.ctx), err))
+		t.Log.Warn("failed to resolve DNS query", "name", t.owner, "error", cmp.Or(context.Cause(t.ctx), err))
 		t.reply.rcode = dns.RcodeServerFailure
 	}
 	t.reply.volatile = true

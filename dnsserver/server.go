@@ -234,7 +234,7 @@ func (s *Server) rights(ctx context.Context, token string) acl.Authorizer {
 func (s *Server) finish(w *wire, q *query, settings *Settings, r *reply) []byte {
 	out, err := r.pack(q, settings)
 	if err != nil {
-		s.Log.Warn("failed to pack a DNS answer", "name", q.name, "error", err)
+		s.Log.Warn("failed to encode DNS response", "name", q.name, "error", err)
 		return refusal(w.packet, dns.RcodeServerFailure)
 	}
 	w.address(out)

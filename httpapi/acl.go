@@ -102,7 +102,7 @@ func (h aclHandler) bootstrap(_ http.ResponseWriter, r *http.Request) (any, erro
 			return nil, err
 		}
 	}
-	// The token of the request, if there is one, plays no part: there is none that could be good yet.
+	// Ignore any request token: the caller is not logged in yet.
 	t, err := acl.BootstrapMethod.Call(r.Context(), h.Caller, rpc.Header{Datacenter: header(r).Datacenter}, &acl.Bootstrap{Secret: body.BootstrapSecret})
 	if err != nil {
 		return nil, err

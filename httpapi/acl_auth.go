@@ -130,21 +130,21 @@ func (h authHandler) ruleList(w http.ResponseWriter, r *http.Request) (any, erro
 
 // login handles POST /v1/acl/login.
 func (h authHandler) login(_ http.ResponseWriter, r *http.Request) (any, error) {
-	return byStranger(h.Server, r, acl.LoginMethod)
+	return callUnauthenticated(h.Server, r, acl.LoginMethod)
 }
 
 // oidcAuthURL handles POST /v1/acl/oidc/auth-url.
 func (h authHandler) oidcAuthURL(_ http.ResponseWriter, r *http.Request) (any, error) {
-	return byStranger(h.Server, r, acl.StartOIDCMethod)
+	return callUnauthenticated(h.Server, r, acl.StartOIDCMethod)
 }
 
 // oidcCallback handles POST /v1/acl/oidc/callback.
 func (h authHandler) oidcCallback(_ http.ResponseWriter, r *http.Request) (any, error) {
-	return byStranger(h.Server, r, acl.FinishOIDCMethod)
+	return callUnauthenticated(h.Server, r, acl.FinishOIDCMethod)
 }
 
-// byStranger calls a method of a login with the body. The token of the request, if there is one, plays no part.
-func byStranger[In, Out any](s *Server, r *http.Request, method rpc.Method[In, Out]) (any, error) {
+// callUnauthenticated calls a method of a login with the body. The token of the request, if there is one, plays no part.
+func callUnauthenticated[In, Out any](s *Server, r *http.Request, method rpc.Method[In, Out]) (any, error) {
 	var in In
 	if err := json.NewDecoder(http.MaxBytesReader(nil, r.Body, maxBody)).Decode(&in); err != nil {
 		return nil, badRequest("Failed to decode request body: " + wordDecodeError(err, nil))

@@ -48,7 +48,7 @@ func (h agentHandler) metricsStream(w http.ResponseWriter, r *http.Request) (any
 		return out.Flush()
 	})
 	if err != nil {
-		h.Log.Debug("a stream of metrics has ended", "error", err)
+		h.Log.Debug("metrics stream closed", "error", err)
 	}
 	return written, nil
 }

@@ -26,8 +26,8 @@ type Hosts struct {
 
 // What browsers are told.
 const (
-	crossSiteText = "Requests of other web sites are not allowed to change anything"
-	hostText      = "This agent does not answer browsers at the host name of this request; if it is one of its names, add it to http_config.allowed_hosts"
+	crossSiteText = "Cross-origin write requests are not allowed; to allow an origin, set Access-Control-Allow-Origin in http_config.response_headers"
+	hostText      = "Host header is not allowed for browser requests; if the host name belongs to this agent, add it to http_config.allowed_hosts"
 )
 
 // checkBrowser tells why a request of a web page is not let in.

@@ -70,7 +70,7 @@ func (h catalogHandler) datacenters(w http.ResponseWriter, r *http.Request) (any
 // nodes handles GET /v1/catalog/nodes.
 func (h catalogHandler) nodes(w http.ResponseWriter, r *http.Request) (any, error) {
 	p := h.rowParameters(r)
-	return answerCatalog(h.Server, w, r, catalog.NodesQuery, catalog.Nodes{NodeMeta: p.meta, Filter: p.filter, Near: p.near})
+	return serveCatalogQuery(h.Server, w, r, catalog.NodesQuery, catalog.Nodes{NodeMeta: p.meta, Filter: p.filter, Near: p.near})
 }
 
 // services handles GET /v1/catalog/services.
@@ -78,7 +78,7 @@ func (h catalogHandler) services(w http.ResponseWriter, r *http.Request) (any, e
 	p := h.rowParameters(r)
 	args := catalog.Services{NodeMeta: p.meta, Filter: p.filter}
 	h.cached.note(w, r, args)
-	return answerCatalog(h.Server, w, r, catalog.ServicesQuery, args)
+	return serveCatalogQuery(h.Server, w, r, catalog.ServicesQuery, args)
 }
 
 // service handles GET /v1/catalog/service/NAME.
@@ -100,7 +100,7 @@ func (h catalogHandler) serviceNodes(w http.ResponseWriter, r *http.Request, pat
 	args := catalog.ServiceNodes{Service: name, Tags: p.tags, NodeMeta: p.meta, Filter: p.filter, Near: p.near,
 		Connect: connect, Imported: parameters(r).Get("peer") != ""}
 	h.cached.note(w, r, args)
-	return answerCatalog(h.Server, w, r, catalog.ServiceNodesQuery, args)
+	return serveCatalogQuery(h.Server, w, r, catalog.ServiceNodesQuery, args)
 }
 
 // node handles GET /v1/catalog/node/NAME.
@@ -109,7 +109,7 @@ func (h catalogHandler) node(w http.ResponseWriter, r *http.Request) (any, error
 	if name == "" {
 		return nil, errMissingNodeName
 	}
-	return answerCatalog(h.Server, w, r, catalog.NodeQuery, catalog.OnNode{Node: name, Filter: h.rowParameters(r).filter})
+	return serveCatalogQuery(h.Server, w, r, catalog.NodeQuery, catalog.OnNode{Node: name, Filter: h.rowParameters(r).filter})
 }
 
 // nodeServices handles GET /v1/catalog/node-services/NAME.
@@ -120,7 +120,7 @@ func (h catalogHandler) nodeServices(w http.ResponseWriter, r *http.Request) (an
 	}
 	args := catalog.OnNode{Node: name, Filter: h.rowParameters(r).filter}
 	h.cached.note(w, r, args)
-	return answerCatalog(h.Server, w, r, catalog.NodeServicesQuery, args)
+	return serveCatalogQuery(h.Server, w, r, catalog.NodeServicesQuery, args)
 }
 
 // gatewayServices handles GET /v1/catalog/gateway-services/NAME.
@@ -129,7 +129,7 @@ func (h catalogHandler) gatewayServices(w http.ResponseWriter, r *http.Request) 
 	if name == "" {
 		return nil, badRequest("Missing gateway name")
 	}
-	return answerCatalog(h.Server, w, r, catalog.GatewayQuery, catalog.GatewayServices{Gateway: name})
+	return serveCatalogQuery(h.Server, w, r, catalog.GatewayQuery, catalog.GatewayServices{Gateway: name})
 }
 
 var (
@@ -172,8 +172,8 @@ func nodeMeta(q url.Values) catalog.Pairs {
 	return catalog.PairsOf(m)
 }
 
-// answerCatalog answers a query of the catalog, whose headers come with errors, too.
-func answerCatalog[A comparable, R any](s *Server, w http.ResponseWriter, r *http.Request, q rpc.Query[A, R], args A) (any, error) {
+// serveCatalogQuery answers a query of the catalog, whose headers come with errors, too.
+func serveCatalogQuery[A comparable, R any](s *Server, w http.ResponseWriter, r *http.Request, q rpc.Query[A, R], args A) (any, error) {
 	opts, err := s.discoveryOptions(r)
 	if err != nil {
 		return nil, err
@@ -207,7 +207,7 @@ func writeCatalogMeta[R any](h http.Header, answer view.Answer[R], opts *view.Op
 	default:
 		h["X-Consul-Effective-Consistency"] = fromLeader
 	}
-	if f, ok := any(answer.Value()).(interface{ FilteredByACLs() bool }); ok && f.FilteredByACLs() && opts.Token != "" { // who brings no token is not told
+	if f, ok := any(answer.Value()).(interface{ FilteredByACLs() bool }); ok && f.FilteredByACLs() && opts.Token != "" { // not disclosed to anonymous requests
 		h["X-Consul-Results-Filtered-By-Acls"] = isTrue
 	}
 }

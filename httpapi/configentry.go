@@ -39,7 +39,7 @@ func readForm(r *http.Request) (configentry.Form, error) {
 		return nil, bodyTooLarge()
 	}
 	limited := &io.LimitedReader{R: r.Body, N: maxBody + 1}
-	var form map[string]any // by which clients know the type in errors
+	var form map[string]any // clients see this type name in errors
 	err := json.NewDecoder(limited).Decode(&form)
 	switch {
 	case err != nil && limited.N <= 0:

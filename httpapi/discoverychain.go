@@ -24,5 +24,5 @@ func (h configEntryHandler) discoveryChain(w http.ResponseWriter, r *http.Reques
 		}
 	}
 	h.cached.note(w, r, ask)
-	return answerCatalog(h.Server, w, r, configentry.ChainQuery, ask)
+	return serveCatalogQuery(h.Server, w, r, configentry.ChainQuery, ask)
 }

@@ -19,7 +19,7 @@ func (h healthHandler) node(w http.ResponseWriter, r *http.Request) (any, error)
 	if name == "" {
 		return nil, errMissingNodeName
 	}
-	return answerCatalog(h.Server, w, r, catalog.NodeChecksQuery, catalog.NodeChecks{Node: name, Filter: h.rowParameters(r).filter})
+	return serveCatalogQuery(h.Server, w, r, catalog.NodeChecksQuery, catalog.NodeChecks{Node: name, Filter: h.rowParameters(r).filter})
 }
 
 // checks handles GET /v1/health/checks/NAME.
@@ -29,7 +29,7 @@ func (h healthHandler) checks(w http.ResponseWriter, r *http.Request) (any, erro
 		return nil, errMissingServiceName
 	}
 	p := h.rowParameters(r)
-	return answerCatalog(h.Server, w, r, catalog.ServiceChecksQuery,
+	return serveCatalogQuery(h.Server, w, r, catalog.ServiceChecksQuery,
 		catalog.ServiceChecks{Service: name, NodeMeta: p.meta, Filter: p.filter, Near: p.near})
 }
 
@@ -40,7 +40,7 @@ func (h healthHandler) state(w http.ResponseWriter, r *http.Request) (any, error
 		return nil, badRequest("Missing check state")
 	}
 	p := h.rowParameters(r)
-	return answerCatalog(h.Server, w, r, catalog.ChecksInStateQuery,
+	return serveCatalogQuery(h.Server, w, r, catalog.ChecksInStateQuery,
 		catalog.ChecksInState{State: status, NodeMeta: p.meta, Filter: p.filter, Near: p.near})
 }
 

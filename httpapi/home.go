@@ -7,7 +7,7 @@ import (
 
 // home answers what is not below /v1/: the web page where there is one, and GET / with where to go from here.
 func (s *Server) home(w http.ResponseWriter, r *http.Request) {
-	const off = "The web page is off: ui_config.enabled = true in the agent's configuration switches it on.\n"
+	const off = "The web UI is disabled. To enable it, set ui_config.enabled = true in the agent configuration.\n"
 	s.offerHeaders(w.Header())
 	switch {
 	case s.UI != nil && strings.HasPrefix(r.URL.Path, s.UIPath):
@@ -16,7 +16,7 @@ func (s *Server) home(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cache-Control", "no-store") // the page may be switched off again
 		http.Redirect(w, r, s.UIPath, http.StatusMovedPermanently)
 	case r.URL.Path == "/":
-		plain(w, http.StatusOK, "Lictor agent: the HTTP API is below /v1/, metrics for Prometheus at /v1/agent/metrics?format=prometheus.\n"+off)
+		plain(w, http.StatusOK, "Lictor agent: the HTTP API is at /v1/ and Prometheus metrics are at /v1/agent/metrics?format=prometheus.\n"+off)
 	case s.UI == nil && strings.HasPrefix(r.URL.Path+"/", "/ui/"):
 		plain(w, http.StatusNotFound, off)
 	default:

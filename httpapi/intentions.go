@@ -164,7 +164,7 @@ func inDefault(text string) (string, error) {
 	if name := parts[len(parts)-1]; name != "" && len(parts) <= 3 {
 		return name, nil
 	}
-	return "", fmt.Errorf("%q is no name of a service", text)
+	return "", fmt.Errorf("%q is not a valid service name", text)
 }
 
 // readExact handles GET /v1/connect/intentions/exact.
@@ -231,7 +231,7 @@ func (h intentionHandler) match(w http.ResponseWriter, r *http.Request) (any, er
 		}
 	}
 	match.Names = catalog.ListOf(plain...)
-	return answerCatalog(h.Server, w, r, configentry.MatchQuery, match)
+	return serveCatalogQuery(h.Server, w, r, configentry.MatchQuery, match)
 }
 
 // check handles GET /v1/connect/intentions/check.

@@ -80,7 +80,7 @@ func (h keyringHandler) modify(w http.ResponseWriter, r *http.Request, op gossip
 	if err := readKeyringOptions(&args, parameters(r)); err != nil {
 		return nil, err
 	}
-	if op != gossip.InstallKey { // a datacenter that is away may lack the key, or use it
+	if op != gossip.InstallKey { // an unreachable datacenter may lack the key, or use it
 		if _, err := h.broadcast(r, &gossip.KeyringRequest{Operation: gossip.ListKeys}); rpc.CodeOf(err) == rpc.NoDatacenter {
 			return nil, fmt.Errorf("nothing was changed: %w", err)
 		}

@@ -165,9 +165,9 @@ func shortBody(err error) error {
 		return nil
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
-		return badRequest("The request's body is shorter than its Content-Length")
+		return badRequest("Request body is shorter than its Content-Length")
 	}
-	return badRequest("Failed to read the request's body: " + err.Error())
+	return badRequest("Failed to read request body: " + err.Error())
 }
 
 // number reads a parameter, if it is there, whose refusal Consul words as its library does.

@@ -44,7 +44,7 @@ func (h peeringHandler) delete(w http.ResponseWriter, r *http.Request) (any, err
 func peerName(r *http.Request) (string, error) {
 	name := strings.TrimPrefix(r.URL.Path, "/v1/peering/")
 	if name == "" {
-		return "", badRequest("the name of a peering must be given: /v1/peering/NAME")
+		return "", badRequest("missing peering name: use /v1/peering/NAME")
 	}
 	return name, nil
 }

@@ -59,7 +59,7 @@ func (h preparedQueryHandler) update(w http.ResponseWriter, r *http.Request) (an
 // warnUnsupported logs the parts of a stored prepared query that cannot return instances.
 func (h preparedQueryHandler) warnUnsupported(q *preparedquery.Query) {
 	if q.Service.Peer != "" {
-		h.Log.Warn("prepared query finds no instances in its peer: cluster peering is not supported", "query", q.Name, "peer", q.Service.Peer)
+		h.Log.Warn("prepared query targets a peer and will return no instances from it: cluster peering is not supported", "query", q.Name, "peer", q.Service.Peer)
 	}
 	if slices.ContainsFunc(q.Service.Failover.Targets, func(t preparedquery.Target) bool { return t.Peer != "" || t.Datacenter == "" }) {
 		h.Log.Warn("prepared query has an empty or peer failover target: only datacenters are tried", "query", q.Name)
@@ -82,7 +82,7 @@ func nothing(w http.ResponseWriter, err error) (any, error) {
 
 // list handles GET /v1/query.
 func (h preparedQueryHandler) list(w http.ResponseWriter, r *http.Request) (any, error) {
-	return answerCatalog(h.Server, w, r, preparedquery.ListQuery, preparedquery.List{})
+	return serveCatalogQuery(h.Server, w, r, preparedquery.ListQuery, preparedquery.List{})
 }
 
 // read handles GET /v1/query/ID and dispatches /execute and /explain.
@@ -94,7 +94,7 @@ func (h preparedQueryHandler) read(w http.ResponseWriter, r *http.Request) (any,
 	if name, ok := strings.CutSuffix(id, "/explain"); ok {
 		return h.explain(w, r, name)
 	}
-	return answerCatalog(h.Server, w, r, preparedquery.GetQuery, preparedquery.Get{ID: id})
+	return serveCatalogQuery(h.Server, w, r, preparedquery.GetQuery, preparedquery.Get{ID: id})
 }
 
 // A readMeta is how fresh an answer is, for those that say so in their body.
@@ -181,7 +181,7 @@ func (h preparedQueryHandler) execute(w http.ResponseWriter, r *http.Request, na
 	if nodes == nil {
 		nodes = []*catalog.Entry{}
 	}
-	if h.TranslateWAN && found.Datacenter != h.Datacenter { // which may not be the one that was asked
+	if h.TranslateWAN && found.Datacenter != h.Datacenter { // may differ from the one queried
 		nodes = each(nodes, wanEntry)
 	}
 	return queryResult{Service: found.Service, Nodes: nodes, DNS: found.DNS, Datacenter: found.Datacenter,

@@ -191,7 +191,7 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request) error {
 		s.beyond(g, r)
 	}
 	if err != nil && !g.enforce {
-		s.Log.Warn("a request is beyond limits.request_limits, and would be refused if that were enforcing", "path", r.URL.Path)
+		s.Log.Warn("HTTP request exceeded the rate limit in limits.request_limits; allowed in permissive mode", "path", r.URL.Path)
 		return nil
 	}
 	return err

@@ -38,7 +38,7 @@ func (h snapshotHandler) save(w http.ResponseWriter, r *http.Request) (any, erro
 	})
 	if err != nil && begun {
 		h.Log.Error("failed to send a snapshot", "error", err)
-		panic(http.ErrAbortHandler) // the client must not take what it has for the whole
+		panic(http.ErrAbortHandler) // the client must not mistake a partial snapshot for a complete one
 	}
 	return written, err
 }

@@ -32,7 +32,7 @@ const dirPolicy = "frame-ancestors 'none'"
 // Texts that clients see.
 const (
 	errMethod  = "method %s not allowed\n"
-	errMissing = "no such page\n"
+	errMissing = "page not found\n"
 )
 
 // Handler answers GET and HEAD requests for the page. It expects the whole path of a request, and answers all paths

@@ -17,8 +17,8 @@ export class Failure extends Error {
 
 function explain(status, text) {
   text = text.trim();
-  if (status === 403) return `Not permitted. ${text}`;
-  return text || `The agent answered with status ${status}.`;
+  if (status === 403) return `Access denied. ${text}`;
+  return text || `The agent returned HTTP status ${status}.`;
 }
 
 // ask makes one request. options: method, params, body, signal, and missing, the value that stands for "not found".
@@ -37,7 +37,7 @@ export async function ask(path, options = {}) {
     text = await response.text();
   } catch (error) {
     if (options.signal && options.signal.aborted) throw error;
-    throw new Failure(0, 'The agent does not answer.');
+    throw new Failure(0, 'Cannot reach the agent. Check that it is running.');
   }
   const index = Number(response.headers.get('X-Consul-Index')) || 0;
   if (response.status === 404 && 'missing' in options) return { value: options.missing, text, index };
@@ -45,7 +45,7 @@ export async function ask(path, options = {}) {
   try {
     return { value: JSON.parse(text), text, index };
   } catch {
-    throw new Failure(response.status, 'The agent answered with something other than JSON.');
+    throw new Failure(response.status, 'The agent returned invalid JSON.');
   }
 }
 

@@ -48,7 +48,7 @@ async function remove(view, key, deep) {
   if (!confirm(deep ? `Delete ${key} and all keys below it?` : `Delete ${key}?`)) return;
   await view.act(async () => {
     await view.ask(path(key), { method: 'DELETE', params: deep ? { recurse: 'true' } : {} });
-    view.say(`${key} is deleted.`);
+    view.say(`${key} was deleted.`);
   });
 }
 
@@ -79,7 +79,7 @@ export function editor(view, key, fresh) {
   const name = el('input.mono', { value: key, 'aria-label': 'Key', spellcheck: false, autocomplete: 'off' });
   const value = el('textarea.mono', { rows: 16, spellcheck: false, 'aria-label': 'Value' });
   const binary = el('input', { type: 'checkbox', onchange: convert });
-  const note = el('div.row.note', { hidden: true }, 'The value was changed elsewhere.', el('button', { onclick: () => take(newer) }, 'Load it'));
+  const note = el('div.row.note', { hidden: true }, 'Another client modified this value.', el('button', { onclick: () => take(newer) }, 'Load latest value'));
   const info = el('div');
   const save = el('button.primary', { onclick: store }, fresh ? 'Create' : 'Save');
   const drop = el('button', { hidden: true, onclick: erase }, 'Delete');
@@ -107,7 +107,7 @@ export function editor(view, key, fresh) {
     view.act(async () => {
       const changed = value.value !== loaded;
       let raw;
-      try { raw = bytes(); } catch { binary.checked = base64; throw new Error('This is not base64.'); }
+      try { raw = bytes(); } catch { binary.checked = base64; throw new Error('The value is not valid base64.'); }
       if (!binary.checked && asText(raw) === null) { binary.checked = true; throw new Error('The value is binary: it cannot be shown as text.'); }
       value.value = show(raw);
       if (!changed) loaded = value.value;
@@ -121,7 +121,7 @@ export function editor(view, key, fresh) {
     drop.hidden = !entry;
     save.textContent = entry ? 'Save' : 'Create';
     if (!entry) {
-      fill(info, el('p.empty', {}, 'There is no such key.'));
+      fill(info, el('p.empty', {}, 'Key not found.'));
       return;
     }
     flags = (text.match(/"Flags":\s*(\d+)/) || ['', '0'])[1];
@@ -129,20 +129,20 @@ export function editor(view, key, fresh) {
       binary.checked = false;
       loaded = value.value = show(decode(entry.Value || ''));
     }
-    fill(info, facts([['Flags', flags], ['Created at index', entry.CreateIndex], ['Changed at index', entry.ModifyIndex],
-      ['Locked by session', entry.Session], ['Times locked', entry.LockIndex || '']]));
+    fill(info, facts([['Flags', flags], ['Create index', entry.CreateIndex], ['Modify index', entry.ModifyIndex],
+      ['Locked by session', entry.Session], ['Lock index', entry.LockIndex || '']]));
   }
   function store() {
     view.act(async () => {
       const target = fresh ? name.value.replace(/^\/+/, '') : key;
-      if (!target) throw new Error('The key needs a name.');
+      if (!target) throw new Error('Enter a key name.');
       let body;
-      try { body = bytes(); } catch { throw new Error('This is not base64.'); }
+      try { body = bytes(); } catch { throw new Error('The value is not valid base64.'); }
       const params = { cas: entry ? entry.ModifyIndex : '0', flags: flags === '0' ? '' : flags };
       const answer = await view.ask(path(target), { method: 'PUT', params, body });
-      if (answer.value !== true) throw new Error(entry ? 'Not saved: the key was changed or deleted meanwhile.' : 'Not created: there is such a key already.');
+      if (answer.value !== true) throw new Error(entry ? 'Save failed: the key was modified or deleted after it was loaded.' : 'Create failed: the key already exists.');
       loaded = value.value;
-      view.say(`${target} is ${entry ? 'saved' : 'created'}.`);
+      view.say(`${target} was ${entry ? 'saved' : 'created'}.`);
       if (fresh) view.go(view.key(target, true));
     });
   }
@@ -150,9 +150,9 @@ export function editor(view, key, fresh) {
     if (!confirm(`Delete ${key}?`)) return;
     view.act(async () => {
       const answer = await view.ask(path(key), { method: 'DELETE', params: { cas: entry.ModifyIndex } });
-      if (answer.value !== true) throw new Error('Not deleted: the key was changed meanwhile.');
+      if (answer.value !== true) throw new Error('Delete failed: the key was modified after it was loaded.');
       loaded = value.value;
-      view.say(`${key} is deleted.`);
+      view.say(`${key} was deleted.`);
       view.go(view.key(parent(key)));
     });
   }

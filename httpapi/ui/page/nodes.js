@@ -5,7 +5,7 @@ import { badge, browser, checkTable, count, el, facts, fill, plural, tags, tally
 export function nodes(view) {
   let known = null, checks = null;
   const list = browser({
-    what: 'nodes', empty: 'No nodes are registered.', head: ['Node', 'Health', 'Address', 'Checks of services'],
+    what: 'nodes', empty: 'No nodes are registered.', head: ['Node', 'Health', 'Address', 'Service checks'],
     key: (n) => n.Node,
     matches: (n, word) => n.Node.toLowerCase().includes(word) || n.Address.includes(word),
     row: (n) => {
@@ -51,7 +51,7 @@ export function node(view, name) {
     if (!offered) return;
     parts.hidden = !offered.Node;
     if (!offered.Node) {
-      fill(about, el('p.empty', {}, 'No node of this name is registered.'));
+      fill(about, el('p.empty', {}, 'Node not found.'));
       return;
     }
     const { ID, Address, Datacenter, Meta } = offered.Node;

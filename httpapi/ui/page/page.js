@@ -66,7 +66,7 @@ function makeView(where, signal) {
   return {
     place, signal, say, go, key: keyLink,
     link: (section, name) => link(section, name && encodeURIComponent(name)),
-    trail: (...steps) => el('nav.trail', { 'aria-label': 'Above' }, steps.map(([text, href], n) => [n ? ' / ' : '', el('a', { href }, text)])),
+    trail: (...steps) => el('nav.trail', { 'aria-label': 'Breadcrumb' }, steps.map(([text, href], n) => [n ? ' / ' : '', el('a', { href }, text)])),
     ask: (path, options = {}) => ask(path, { signal, ...options, params: { ...params, ...options.params } }),
     watch: (path, options, show) => watch(path, { signal, trouble: (error) => !signal.aborted && tell(path, error), ...options, params: { ...params, ...options.params } }, show),
     async every(ms, action) {
@@ -111,7 +111,7 @@ function navigation() {
 }
 
 function leave() {
-  return !unsaved() || confirm('Leave without saving what you changed?');
+  return !unsaved() || confirm('Discard unsaved changes?');
 }
 
 function go(href) {
