@@ -30,6 +30,7 @@ import (
 	"lictor/kv"
 	"lictor/kv/replication"
 	"lictor/raftstore"
+	"lictor/raftstore/autopilot"
 )
 
 // A stranger may do nothing. It counts what it was asked for.
@@ -410,9 +411,9 @@ func TestEveryMethodAsks(t *testing.T) {
 	add(method(raftstore.ConfigurationMethod, struct{}{}))
 	add(method(raftstore.RemovePeerMethod, raftstore.Peer{ID: "x"}))
 	add(method(raftstore.TransferLeaderMethod, raftstore.Peer{}))
-	add(method(raftstore.AutopilotMethod, state.ReadOptions{}))
-	add(method(raftstore.SetAutopilotMethod, raftstore.SetAutopilot{Config: raftstore.DefaultAutopilot()}))
-	add(method(raftstore.FitnessMethod, struct{}{}))
+	add(method(autopilot.GetConfigMethod, state.ReadOptions{}))
+	add(method(autopilot.SetConfigMethod, autopilot.SetConfig{Config: autopilot.DefaultConfig()}))
+	add(method(autopilot.StateMethod, struct{}{}))
 	add(method(gossip.KeyringMethod, gossip.KeyringRequest{Operation: gossip.ListKeys}))
 	add(method(session.CreateMethod, session.Create{Session: session.Session{Node: "secret-node"}}))
 	add(method(session.DestroyMethod, session.Destroy{IDs: []string{id}}))

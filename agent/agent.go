@@ -29,6 +29,7 @@ import (
 	"lictor/internal/atrest"
 	"lictor/internal/logging"
 	"lictor/internal/rpc"
+	"lictor/internal/session"
 	"lictor/internal/telemetry"
 	"lictor/internal/tlsconfig"
 	"lictor/internal/view"
@@ -108,6 +109,8 @@ type Agent struct {
 	departing    atomic.Bool   // leaves, or has left
 	left         chan struct{} // closed when the agent has left the cluster
 	failed       chan error    // gets what ends the agent from inside
+
+	lockDelays session.Delays // of a server
 }
 
 // New makes an agent of the configuration. Start runs it.

@@ -10,12 +10,13 @@ import (
 	"lictor/catalog"
 	"lictor/gossip"
 	"lictor/raftstore"
+	"lictor/raftstore/autopilot"
 )
 
 // autopilot is how the first leader of a cluster is told to look after the other servers.
-func (a *Agent) autopilot() raftstore.AutopilotConfig {
+func (a *Agent) autopilot() autopilot.Config {
 	c := &a.cfg.Autopilot
-	return raftstore.AutopilotConfig{
+	return autopilot.Config{
 		CleanupDeadServers: c.CleanupDeadServers, LastContactThreshold: catalog.Duration(c.LastContact), MaxTrailingLogs: uint64(c.MaxTrailingLogs),
 		MinQuorum: c.MinQuorum, ServerStabilizationTime: catalog.Duration(c.Stabilization), RedundancyZoneTag: c.ZoneTag,
 		DisableUpgradeMigration: c.NoMigration, UpgradeVersionTag: c.VersionTag,
@@ -24,10 +25,10 @@ func (a *Agent) autopilot() raftstore.AutopilotConfig {
 
 // oversee keeps watch over the servers: a duty of the leader.
 func (s *server) oversee(ctx context.Context) {
-	s.services.raft.Oversee(ctx, s.agent.cfg.Internal.Consul.HealthInterval, s.reportHealth)
+	s.services.autopilot.Run(ctx, s.agent.cfg.Internal.Consul.HealthInterval, s.reportHealth)
 }
 
-func (s *server) reportHealth(f raftstore.Fitness) {
+func (s *server) reportHealth(f autopilot.State) {
 	s.agent.metrics.Gauge("autopilot.healthy").Set(map[bool]float64{true: 1}[f.Healthy])
 	s.agent.metrics.Gauge("autopilot.failure_tolerance").Set(float64(f.FailureTolerance))
 }
@@ -46,7 +47,7 @@ func (s *server) reportHealthAsFollower(ctx context.Context) {
 		if s.node.Leads() {
 			continue
 		}
-		if health := s.services.raft.ObservedHealth(ctx); ctx.Err() == nil && !s.node.Leads() {
+		if health := s.services.autopilot.ObservedHealth(ctx); ctx.Err() == nil && !s.node.Leads() {
 			s.reportHealth(health)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"lictor/agent/config"
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/schema"
 	"lictor/internal/snapshot/backup"
 	"lictor/internal/state"
 	"lictor/internal/telemetry"
@@ -163,7 +164,7 @@ func (k *keeper) open() (*backup.Job, error) {
 		return k.job, nil
 	}
 	raft := k.server.services.raft
-	job := &backup.Job{Retain: k.conf.Snapshot.Retain, Store: backup.Directory(k.conf.Local.Path), Place: k.conf.Place(), Verify: raftstore.VerifyArchive,
+	job := &backup.Job{Retain: k.conf.Snapshot.Retain, Store: backup.Directory(k.conf.Local.Path), Place: k.conf.Place(), Verify: schema.VerifySnapshot,
 		Cluster: raftstore.ClusterID(k.server.node.DB().Read().Unwatched()),
 		Save: func(ctx context.Context, w io.Writer) (index uint64, err error) {
 			err = raft.Save(ctx, acl.AllowAll(), state.ReadOptions{}, w, func(at uint64, _ state.ReadMeta) { index = at })

@@ -84,7 +84,7 @@ func (s *server) establish(ctx context.Context) error {
 		a.log.Error("failed to register this server in the catalog", "error", err)
 		return err
 	}
-	if err := s.services.raft.EnsureAutopilot(ctx, a.autopilot()); err != nil {
+	if err := s.services.autopilot.EnsureConfig(ctx, a.autopilot()); err != nil {
 		a.log.Error("failed to store the configuration of autopilot", "error", err)
 		return err
 	}
@@ -152,7 +152,7 @@ func (s *server) newestTombstone() uint64 {
 // changed tells the duties of a change in the LAN pool. It does not block: what is dropped here is found by the next
 // look at all members.
 func (s *server) changed(e gossip.Event) {
-	s.services.raft.MembersChanged()
+	s.services.autopilot.MembersChanged()
 	select {
 	case s.members <- e:
 	default:

@@ -27,6 +27,7 @@ import (
 	"lictor/kv"
 	"lictor/kv/replication"
 	"lictor/raftstore"
+	"lictor/raftstore/autopilot"
 )
 
 // A demand is what a method or query needs: it is carried out for who has exactly that, and for nobody else.
@@ -215,9 +216,9 @@ func (r *realm) demands(t *testing.T) map[string]wired {
 	called(d, raftstore.LeaderMethod, struct{}{}, demand{open: "as by Consul"})
 	called(d, raftstore.PeersMethod, struct{}{}, demand{open: "as by Consul"})
 	called(d, raftstore.ConfigurationMethod, struct{}{}, operator("read", ""))
-	called(d, raftstore.FitnessMethod, struct{}{}, operator("read", ""))
-	called(d, raftstore.AutopilotMethod, state.ReadOptions{}, operator("read", ""))
-	called(d, raftstore.SetAutopilotMethod, raftstore.SetAutopilot{Config: raftstore.DefaultAutopilot()}, operator("write", ""))
+	called(d, autopilot.StateMethod, struct{}{}, operator("read", ""))
+	called(d, autopilot.GetConfigMethod, state.ReadOptions{}, operator("read", ""))
+	called(d, autopilot.SetConfigMethod, autopilot.SetConfig{Config: autopilot.DefaultConfig()}, operator("write", ""))
 	called(d, replication.StatusMethod, struct{}{}, operator("read", ""))
 	called(d, replicator.ListMethod, replicator.Question{Kinds: []replicator.Seen{{Kind: "acl-tokens"}}}, aclRead)
 	called(d, replicator.FetchMethod, replicator.Selection{Kind: "acl-tokens", Keys: []string{acl.AnonymousID}}, aclWrite(""))

@@ -16,6 +16,7 @@ import (
 	"lictor/kv"
 	"lictor/kv/replication"
 	"lictor/raftstore"
+	"lictor/raftstore/autopilot"
 )
 
 // services are what answers on a server, one for each domain.
@@ -32,6 +33,7 @@ type services struct {
 	replicas   *replication.Manager
 	query      *preparedquery.Keeper
 	raft       *raftstore.Service
+	autopilot  *autopilot.Service
 	session    *session.Service
 	txn        *txn.Service
 }
@@ -88,9 +90,9 @@ func (s *services) methods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, raftstore.ConfigurationMethod, s.raft.Configuration)
 	rpc.Handle(r, raftstore.RemovePeerMethod, s.raft.RemovePeer)
 	rpc.Handle(r, raftstore.TransferLeaderMethod, s.raft.TransferLeader)
-	rpc.Handle(r, raftstore.AutopilotMethod, s.raft.Autopilot)
-	rpc.Handle(r, raftstore.SetAutopilotMethod, s.raft.SetAutopilot)
-	rpc.Handle(r, raftstore.FitnessMethod, s.raft.Fitness)
+	rpc.Handle(r, autopilot.GetConfigMethod, s.autopilot.GetConfig)
+	rpc.Handle(r, autopilot.SetConfigMethod, s.autopilot.SetConfig)
+	rpc.Handle(r, autopilot.StateMethod, s.autopilot.State)
 	rpc.Handle(r, raftstore.LogStatsMethod, s.raft.LogStats)
 	rpc.Handle(r, raftstore.ReadIndexMethod, s.raft.ReadIndex)
 	rpc.Handle(r, session.CreateMethod, s.session.Create)

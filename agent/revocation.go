@@ -9,7 +9,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/state"
-	"lictor/raftstore"
+	"lictor/raftstore/autopilot"
 )
 
 // aclBarrier applies the committed log before a server authorizes an RPC that it answers itself and that has no read barrier
@@ -28,7 +28,7 @@ func (s *server) aclBarrier(ctx context.Context, method, token string) error {
 		return err
 	case gossip.KeyringMethod.Name, ca.SignMethod.Name:
 		return s.syncACLs(ctx, true)
-	case acl.ResolveMethod.Name, acl.ResolveGlobalMethod.Name, acl.ExplainMethod.Name, raftstore.AutopilotMethod.Name:
+	case acl.ResolveMethod.Name, acl.ResolveGlobalMethod.Name, acl.ExplainMethod.Name, autopilot.GetConfigMethod.Name:
 		return s.syncACLs(ctx, false)
 	}
 	return nil

@@ -24,12 +24,14 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/rpc"
+	"lictor/internal/schema"
 	"lictor/internal/session"
 	"lictor/internal/state"
 	"lictor/internal/txn"
 	"lictor/internal/view"
 	"lictor/kv"
 	"lictor/raftstore"
+	"lictor/raftstore/autopilot"
 )
 
 // A server is what an agent in server mode adds: its part of the replicated state and what answers from it.
@@ -202,7 +204,7 @@ func (a *Agent) raftConfig() raftstore.Config {
 		SegmentSize: r.LogStore.WAL.SegmentSizeMB << 20, NoFreelistSync: r.LogStore.BoltDB.NoFreelistSync,
 		DisableLogCache: r.LogStore.DisableLogCache, PreVoteDisabled: r.PreVoteDisabled,
 		Log: a.log.With("module", "agent.server"), RaftLog: logging.Hclog(a.log, "agent.server.raft"), Metrics: a.metrics,
-		Delays: new(session.Delays), AtRest: &a.atRest, Fail: a.fail,
+		Schema: schema.New(&a.lockDelays), AtRest: &a.atRest, Fail: a.fail,
 	}
 	if dir := a.dataDir(); dir != "" {
 		c.Dir = filepath.Join(dir, "raft")
@@ -216,7 +218,11 @@ func (a *Agent) newServices(node *raftstore.Node) *services {
 	keys := kv.NewExpiry(node, a.log.With("module", "agent.server"))
 	entries := &catalog.Service{Log: node, Datacenter: a.cfg.Node.Datacenter, Distance: coordinate.Distance, Gateways: configentry.Gateways{}}
 	authority := &ca.Service{Log: node, Enabled: a.hasAuthority()}
+	pilot := &autopilot.Service{Node: node, Members: a.servers, FetchStats: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {
+		return a.server.logStats(ctx, rpc.Target{ID: m.ID, Address: m.Address})
+	}, ForceLeave: a.forgetServer}
 	return &services{
+		autopilot:  pilot,
 		acl:        a.newAuthority(node),
 		ca:         authority,
 		signer:     ca.NewSigner(authority, a.cfg.Auto.Encrypt.AllowTLS, a.cfg.Node.Datacenter, a.cfg.DNS.Domain, a.cfg.DNS.AltDomain),
@@ -228,9 +234,7 @@ func (a *Agent) newServices(node *raftstore.Node) *services {
 		replicas:   a.newReplicas(node),
 		query: &preparedquery.Keeper{Log: node, Catalog: entries, Datacenter: a.cfg.Node.Datacenter, Remotes: otherDatacenters{a}, Resolve: a.captured(),
 			Times: preparedquery.NewTimes(a.metrics)},
-		raft: &raftstore.Service{Node: node, Members: a.servers, Ask: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {
-			return a.server.logStats(ctx, rpc.Target{ID: m.ID, Address: m.Address})
-		}, Forget: a.forgetServer, NameOf: func(id string) string {
+		raft: &raftstore.Service{Node: node, LastIndexOf: pilot.LastIndex, NameOf: func(id string) string {
 			for _, m := range a.lan.Members() {
 				if m.Meta.ID == id {
 					return m.Name
@@ -240,9 +244,9 @@ func (a *Agent) newServices(node *raftstore.Node) *services {
 		}},
 		entry: &configentry.Service{Log: node, Datacenter: a.cfg.Node.Datacenter, DenyCalls: a.deniesCalls(),
 			ClusterVersion: func() int { return a.configEntryVersion(node) }, Logger: a.log.With("module", "agent.server")},
-		session: &session.Service{Log: node, Delays: node.Delays, Expiry: session.NewExpiry(node, a.log.With("module", "agent.server"), a.metrics),
+		session: &session.Service{Log: node, Delays: &a.lockDelays, Expiry: session.NewExpiry(node, a.log.With("module", "agent.server"), a.metrics),
 			Keys: keys, MinTTL: a.cfg.Queries.SessionTTLMin, Renewed: a.metrics.Sample("session.renew")},
-		txn: &txn.Service{Log: log, Catalog: entries, Delays: node.Delays, Keys: keys, Reads: a.metrics.Sample("txn.read")},
+		txn: &txn.Service{Log: log, Catalog: entries, Delays: &a.lockDelays, Keys: keys, Reads: a.metrics.Sample("txn.read")},
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/state"
-	"lictor/raftstore"
+	"lictor/raftstore/autopilot"
 )
 
 // autopilotConfiguration handles GET /v1/operator/autopilot/configuration.
@@ -18,12 +18,12 @@ func (h operatorHandler) autopilotConfiguration(_ http.ResponseWriter, r *http.R
 	if err != nil {
 		return nil, err
 	}
-	return call(h.Server, r, raftstore.AutopilotMethod, &opts.ReadOptions)
+	return call(h.Server, r, autopilot.GetConfigMethod, &opts.ReadOptions)
 }
 
 // autopilotConfigure handles PUT /v1/operator/autopilot/configuration, with ?cas.
 func (h operatorHandler) autopilotConfigure(_ http.ResponseWriter, r *http.Request) (any, error) {
-	set := raftstore.SetAutopilot{Config: raftstore.DefaultAutopilot()}
+	set := autopilot.SetConfig{Config: autopilot.DefaultConfig()}
 	if err := readAutopilot(r, &set.Config); err != nil {
 		return nil, err
 	}
@@ -34,10 +34,10 @@ func (h operatorHandler) autopilotConfigure(_ http.ResponseWriter, r *http.Reque
 		}
 		set.CAS = true
 	}
-	return call(h.Server, r, raftstore.SetAutopilotMethod, &set)
+	return call(h.Server, r, autopilot.SetConfigMethod, &set)
 }
 
-func readAutopilot(r *http.Request, into *raftstore.AutopilotConfig) error {
+func readAutopilot(r *http.Request, into *autopilot.Config) error {
 	limited := &io.LimitedReader{R: r.Body, N: maxBody + 1}
 	d := json.NewDecoder(limited)
 	d.DisallowUnknownFields()
@@ -69,14 +69,14 @@ type serverHealth struct {
 
 // autopilotHealth handles GET /v1/operator/autopilot/health. The status code shows whether all servers are healthy.
 func (h operatorHandler) autopilotHealth(w http.ResponseWriter, r *http.Request) (any, error) {
-	f, err := call(h.Server, r, raftstore.FitnessMethod, &struct{}{})
+	f, err := call(h.Server, r, autopilot.StateMethod, &struct{}{})
 	if err != nil {
 		return nil, err
 	}
 	servers := []serverHealth{}
 	for _, x := range f.Servers {
 		servers = append(servers, serverHealth{ID: x.ID, Name: x.Name, Address: x.Address, SerfStatus: x.Status, Version: x.Version,
-			Leader: x.Role == raftstore.RoleLeader, LastContact: contact(x.LastContact), LastTerm: x.LastTerm, LastIndex: x.LastIndex,
+			Leader: x.Role == autopilot.RoleLeader, LastContact: contact(x.LastContact), LastTerm: x.LastTerm, LastIndex: x.LastIndex,
 			Healthy: x.Healthy, Voter: x.Votes(), StableSince: x.StableSince.UTC()})
 	}
 	if !f.Healthy {
@@ -123,17 +123,17 @@ type AutopilotState struct {
 	Leader                     string
 	Voters                     []string
 	ReadReplicas               []string                   `json:",omitempty"`
-	RedundancyZones            map[string]*raftstore.Zone `json:",omitempty"`
-	Upgrade                    *raftstore.Upgrade         `json:",omitempty"`
+	RedundancyZones            map[string]*autopilot.Zone `json:",omitempty"`
+	Upgrade                    *autopilot.Upgrade         `json:",omitempty"`
 }
 
 // autopilotState handles GET /v1/operator/autopilot/state.
 func (h operatorHandler) autopilotState(_ http.ResponseWriter, r *http.Request) (any, error) {
-	f, err := call(h.Server, r, raftstore.FitnessMethod, &struct{}{})
+	f, err := call(h.Server, r, autopilot.StateMethod, &struct{}{})
 	if err != nil {
 		return nil, err
 	}
-	config, err := call(h.Server, r, raftstore.AutopilotMethod, &state.ReadOptions{})
+	config, err := call(h.Server, r, autopilot.GetConfigMethod, &state.ReadOptions{})
 	if err != nil {
 		return nil, err
 	}

@@ -18,14 +18,15 @@ import (
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/raftstore"
+	"lictor/raftstore/autopilot"
 )
 
 // An operator answers the methods of operators from what it holds, and remembers what it was asked.
 type operator struct {
 	registry rpc.Registry[acl.Authorizer]
-	fitness  raftstore.Fitness
-	config   raftstore.AutopilotConfig
-	set      raftstore.SetAutopilot
+	fitness  autopilot.State
+	config   autopilot.Config
+	set      autopilot.SetConfig
 	keyring  gossip.KeyringRequest
 	peer     raftstore.Peer
 }
@@ -37,13 +38,13 @@ func (o *operator) Call(ctx context.Context, _ rpc.Header, method string, args, 
 
 func serveOperator() (*Server, *operator) {
 	o := &operator{}
-	rpc.Handle(&o.registry, raftstore.FitnessMethod, func(context.Context, acl.Authorizer, *struct{}) (raftstore.Fitness, error) {
+	rpc.Handle(&o.registry, autopilot.StateMethod, func(context.Context, acl.Authorizer, *struct{}) (autopilot.State, error) {
 		return o.fitness, nil
 	})
-	rpc.Handle(&o.registry, raftstore.AutopilotMethod, func(context.Context, acl.Authorizer, *state.ReadOptions) (raftstore.AutopilotConfig, error) {
+	rpc.Handle(&o.registry, autopilot.GetConfigMethod, func(context.Context, acl.Authorizer, *state.ReadOptions) (autopilot.Config, error) {
 		return o.config, nil
 	})
-	rpc.Handle(&o.registry, raftstore.SetAutopilotMethod, func(_ context.Context, _ acl.Authorizer, s *raftstore.SetAutopilot) (bool, error) {
+	rpc.Handle(&o.registry, autopilot.SetConfigMethod, func(_ context.Context, _ acl.Authorizer, s *autopilot.SetConfig) (bool, error) {
 		o.set = *s
 		return !s.CAS, nil
 	})
@@ -62,17 +63,17 @@ func serveOperator() (*Server, *operator) {
 }
 
 func TestAutopilotBodies(t *testing.T) {
-	for body, want := range map[string]func(*raftstore.AutopilotConfig){
-		`{}`: func(*raftstore.AutopilotConfig) {},
-		`{"cleanupdeadservers": false, "LASTCONTACTTHRESHOLD": "300ms"}`: func(c *raftstore.AutopilotConfig) {
+	for body, want := range map[string]func(*autopilot.Config){
+		`{}`: func(*autopilot.Config) {},
+		`{"cleanupdeadservers": false, "LASTCONTACTTHRESHOLD": "300ms"}`: func(c *autopilot.Config) {
 			c.CleanupDeadServers, c.LastContactThreshold = false, catalog.Duration(300*time.Millisecond)
 		},
-		`{"ServerStabilizationTime": 5e9, "LastContactThreshold": null, "MinQuorum": 3, "ModifyIndex": 7}`: func(c *raftstore.AutopilotConfig) {
+		`{"ServerStabilizationTime": 5e9, "LastContactThreshold": null, "MinQuorum": 3, "ModifyIndex": 7}`: func(c *autopilot.Config) {
 			c.ServerStabilizationTime, c.MinQuorum, c.ModifyIndex = catalog.Duration(5*time.Second), 3, 7
 		},
 	} {
 		s, o := serveOperator()
-		expected := raftstore.DefaultAutopilot()
+		expected := autopilot.DefaultConfig()
 		want(&expected)
 		if w := ask(s, "PUT", "/v1/operator/autopilot/configuration", body); w.Body.String() != "true" || o.set.Config != expected || o.set.CAS {
 			t.Errorf("%s: %s, %+v", body, w.Body, o.set)
@@ -86,12 +87,12 @@ func TestAutopilotBodies(t *testing.T) {
 
 func TestOperatorRefusals(t *testing.T) {
 	s, o := serveOperator()
-	const autopilot, keyring = "/v1/operator/autopilot/configuration", "/v1/operator/keyring"
+	const configPath, keyring = "/v1/operator/autopilot/configuration", "/v1/operator/keyring"
 	for _, x := range []struct{ method, path, body, text string }{
-		{"PUT", autopilot, "{bad", "Error parsing autopilot config: invalid character 'b' looking for beginning of object key string"},
-		{"PUT", autopilot, `{"LastContactThreshold": "abc"}`, `Error parsing autopilot config: time: invalid duration "abc"`},
-		{"PUT", autopilot, `{"Foo": 1}`, `Error parsing autopilot config: json: unknown field "Foo"`},
-		{"PUT", autopilot + "?cas=x", "{}", `Error parsing cas value: strconv.ParseUint: parsing "x": invalid syntax`},
+		{"PUT", configPath, "{bad", "Error parsing configPath config: invalid character 'b' looking for beginning of object key string"},
+		{"PUT", configPath, `{"LastContactThreshold": "abc"}`, `Error parsing configPath config: time: invalid duration "abc"`},
+		{"PUT", configPath, `{"Foo": 1}`, `Error parsing configPath config: json: unknown field "Foo"`},
+		{"PUT", configPath + "?cas=x", "{}", `Error parsing cas value: strconv.ParseUint: parsing "x": invalid syntax`},
 		{"GET", keyring + "?relay-factor=6", "", "Invalid relay-factor: Relay factor must be in range: [0, 5]"},
 		{"GET", keyring + "?relay-factor=-1", "", "Invalid relay-factor: Relay factor must be in range: [0, 5]"},
 		{"GET", keyring + "?local-only=x", "", `Error parsing local-only: strconv.ParseBool: parsing "x": invalid syntax`},
@@ -104,7 +105,7 @@ func TestOperatorRefusals(t *testing.T) {
 			t.Errorf("%s %s %s: %d %s", x.method, x.path, x.body, w.Code, w.Body)
 		}
 	}
-	if o.keyring != (gossip.KeyringRequest{}) || o.peer != (raftstore.Peer{}) || o.set != (raftstore.SetAutopilot{}) {
+	if o.keyring != (gossip.KeyringRequest{}) || o.peer != (raftstore.Peer{}) || o.set != (autopilot.SetConfig{}) {
 		t.Error("a refused request was carried out")
 	}
 }
@@ -147,11 +148,11 @@ func TestHealthOfServers(t *testing.T) {
 		}
 		return w
 	}
-	one := raftstore.ServerFitness{Member: raftstore.Member{ID: "1", Name: "one", Status: "alive"}, Role: raftstore.RoleLeader, Healthy: true}
-	two := raftstore.ServerFitness{Member: raftstore.Member{ID: "2", Status: "failed"}, Role: raftstore.RoleVoter, LogStats: raftstore.LogStats{LastContact: -1}}
-	three := raftstore.ServerFitness{Member: raftstore.Member{ID: "3", ReadReplica: true}, Role: raftstore.RoleNonVoter, Healthy: true}
+	one := autopilot.ServerState{Member: raftstore.Member{ID: "1", Name: "one", Status: "alive"}, Role: autopilot.RoleLeader, Healthy: true}
+	two := autopilot.ServerState{Member: raftstore.Member{ID: "2", Status: "failed"}, Role: autopilot.RoleVoter, LogStats: raftstore.LogStats{LastContact: -1}}
+	three := autopilot.ServerState{Member: raftstore.Member{ID: "3", ReadReplica: true}, Role: autopilot.RoleNonVoter, Healthy: true}
 	for _, healthy := range []bool{true, false} {
-		o.fitness = raftstore.Fitness{Healthy: healthy, Leader: "1", Servers: []raftstore.ServerFitness{one, two, three}}
+		o.fitness = autopilot.State{Healthy: healthy, Leader: "1", Servers: []autopilot.ServerState{one, two, three}}
 		var health struct{ Servers []serverHealth }
 		if w := get("/v1/operator/autopilot/health", &health); (w.Code == 200) != healthy || !healthy && w.Code != 429 {
 			t.Errorf("healthy %v: status %d", healthy, w.Code)
@@ -172,10 +173,10 @@ func TestHealthOfServers(t *testing.T) {
 // The official client reads what is told of zones and versions.
 func TestStateOfZones(t *testing.T) {
 	s, o := serveOperator()
-	server := func(id, role, zone string) raftstore.ServerFitness {
-		return raftstore.ServerFitness{Member: raftstore.Member{ID: id, Status: "alive"}, Role: role, Healthy: true, Meta: map[string]string{"zone": zone, "v": "2"}}
+	server := func(id, role, zone string) autopilot.ServerState {
+		return autopilot.ServerState{Member: raftstore.Member{ID: id, Status: "alive"}, Role: role, Healthy: true, Meta: map[string]string{"zone": zone, "v": "2"}}
 	}
-	o.fitness = raftstore.Fitness{Servers: []raftstore.ServerFitness{server("1", raftstore.RoleLeader, "a"), server("2", raftstore.RoleNonVoter, "a")}}
+	o.fitness = autopilot.State{Servers: []autopilot.ServerState{server("1", autopilot.RoleLeader, "a"), server("2", autopilot.RoleNonVoter, "a")}}
 	o.config.RedundancyZoneTag, o.config.UpgradeVersionTag = "zone", "v"
 	var got api.AutopilotState
 	if err := json.Unmarshal(ask(s, "GET", "/v1/operator/autopilot/state", "").Body.Bytes(), &got); err != nil {

@@ -17,7 +17,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/txn"
 	"lictor/kv"
-	"lictor/raftstore"
+	"lictor/raftstore/autopilot"
 )
 
 func TestMalformedGuardAbortsTransaction(t *testing.T) {
@@ -109,7 +109,7 @@ func TestEveryClientFieldIsAccepted(t *testing.T) {
 		"register":   s.decodeRequest(request(new(api.CatalogRegistration)), new(catalog.Register), nil),
 		"deregister": s.decodeRequest(request(new(api.CatalogDeregistration)), new(catalog.Deregister), nil),
 		"query":      decode(request(new(api.PreparedQueryDefinition)), new(preparedquery.Query), nil),
-		"autopilot":  readAutopilot(request(new(api.AutopilotConfiguration)), new(raftstore.AutopilotConfig)),
+		"autopilot":  readAutopilot(request(new(api.AutopilotConfiguration)), new(autopilot.Config)),
 		"txn":        s.unmarshalIgnoring([]byte(full(new(api.TxnOps))), new(txn.Ops), ignoredInTxn),
 		"service":    serviceErr,
 		"check":      checkErr,

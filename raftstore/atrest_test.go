@@ -19,6 +19,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/atrest"
+	"lictor/internal/snapshot"
 	"lictor/internal/state"
 )
 
@@ -96,7 +97,7 @@ func TestNothingIsPlaintextOnDisk(t *testing.T) {
 				}
 			}
 			save()
-			if index, err := VerifyArchive(bytes.NewReader(archive.Bytes())); err != nil || index == 0 {
+			if index, err := snapshot.Verify(bytes.NewReader(archive.Bytes()), n.Schema.Tables...); err != nil || index == 0 {
 				t.Fatalf("the archive is of %d, %v", index, err)
 			}
 			if _, err := s.Restore(context.Background(), acl.AllowAll(), bytes.NewReader(archive.Bytes())); err != nil {
@@ -377,15 +378,6 @@ func TestCrashWhileCutting(t *testing.T) {
 	}
 	if err := same(s.logs, 1, 24); err != nil {
 		t.Fatal(err)
-	}
-}
-
-// No command can be taken for something that is sealed.
-func TestCommandsAreNotTakenForSealed(t *testing.T) {
-	for _, c := range commands {
-		if c.id == 0xc1 {
-			t.Errorf("%s has an id that begins what is sealed", c.name)
-		}
 	}
 }
 

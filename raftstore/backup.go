@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"lictor/internal/acl"
-	"lictor/internal/snapshot/backup"
+	"lictor/internal/snapshot"
 	"lictor/internal/snapshot/consulsnap"
 	"lictor/internal/state"
 	"lictor/internal/sys/gctune"
@@ -28,13 +28,13 @@ func (s *Service) Save(ctx context.Context, az acl.Authorizer, opts state.ReadOp
 	if err := acl.Current(az); err != nil {
 		return err
 	}
-	meta, snapshot, err := s.Node.newest()
+	meta, content, err := s.Node.newest()
 	if err != nil {
 		return err
 	}
-	defer snapshot.Close()
+	defer content.Close()
 	before(meta.Index, fresh)
-	return writeArchive(w, meta, snapshot)
+	return snapshot.Write(w, meta, meta.Size, content)
 }
 
 // newest takes a snapshot now, or the last one if nothing has been written since.
@@ -60,20 +60,20 @@ func (n *Node) newest() (*raft.SnapshotMeta, io.ReadCloser, error) {
 // maxIndex bounds the index of an archive: the log goes on behind it.
 const maxIndex = 1 << 62
 
-// Restore replaces the whole state of the cluster, but for what own lists, by that of an archive, one of ours or one that Consul has saved. The
+// Restore replaces the whole state of the cluster, but for Schema.Preserved, by that of an archive, one of ours or one that Consul has saved. The
 // archive is read and checked to its end before anything changes. Only the leader can do it. For an archive of Consul's
 // it returns what was taken over, else nil.
 func (s *Service) Restore(ctx context.Context, az acl.Authorizer, r io.Reader) (*Imported, error) {
 	if err := acl.Require(az, acl.ACL, "", acl.Write); err != nil {
 		return nil, err
 	}
-	a, err := readArchive(r, s.Node.Dir)
+	a, err := snapshot.Stage(r, s.Node.Dir)
 	if err != nil {
 		return nil, err
 	}
-	defer a.close()
-	if a.meta.Index > maxIndex {
-		return nil, fmt.Errorf("failed to restore snapshot: its index %d is out of range", a.meta.Index)
+	defer a.Close()
+	if a.Meta.Index > maxIndex {
+		return nil, fmt.Errorf("failed to restore snapshot: its index %d is out of range", a.Meta.Index)
 	}
 	imported, err := s.prepare(a)
 	if err != nil {
@@ -82,42 +82,75 @@ func (s *Service) Restore(ctx context.Context, az acl.Authorizer, r io.Reader) (
 	if !s.Node.Leads() {
 		return nil, state.ErrNoLeader
 	}
-	if err := s.Node.raft.Restore(&a.meta, a.state, 0); err != nil {
+	if err := s.Node.raft.Restore(raftMeta(a.Meta), a.State, 0); err != nil {
 		return nil, s.Node.explain(err)
 	}
 	return imported, nil
 }
 
-// own lists what a cluster keeps of itself when an archive is restored, which may be that of another one: two clusters of one
-// id would take each other's agents for their own, and remove each other's backups.
-func own() []state.AnyTable { return append(backup.Tables(), clusterTable) }
-
 // prepare makes sure that the state of an archive can be restored, makes it one of ours if it is of Consul's, and writes into
 // it that it is restored now, and what is this cluster's own.
-func (s *Service) prepare(a *archived) (*Imported, error) {
+func (s *Service) prepare(a *snapshot.Staged) (*Imported, error) {
 	head := make([]byte, 16)
-	n, err := io.ReadFull(a.state, head)
+	n, err := io.ReadFull(a.State, head)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil, err
 	}
-	if _, err := a.state.Seek(0, io.SeekStart); err != nil {
+	if _, err := a.State.Seek(0, io.SeekStart); err != nil {
 		return nil, err
 	}
 	var imported *Imported
 	now := s.Node.DB().Read().Unwatched()
 	if consulsnap.Begins(head[:n]) {
 		done := gctune.Spare()
-		imported, err = a.translate(s.Node.Dir, now)
+		imported, err = s.convert(a, now)
 		done()
 	} else {
-		err = state.Verify(a.state, Tables()...)
+		err = state.Verify(a.State, s.Node.Schema.Tables...)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if a.meta.Size, err = state.Stamp(a.state, max(s.Node.raft.LastIndex(), a.meta.Index)+1, now, own()...); err != nil {
+	if a.Meta.Size, err = state.Stamp(a.State, max(s.Node.raft.LastIndex(), a.Meta.Index)+1, now, s.Node.Schema.Preserved...); err != nil {
 		return nil, err
 	}
-	_, err = a.state.Seek(0, io.SeekStart)
+	_, err = a.State.Seek(0, io.SeekStart)
 	return imported, err
+}
+
+// convert replaces the staged state of a Consul snapshot with its equivalent in Lictor's format.
+func (s *Service) convert(a *snapshot.Staged, now *state.Tx) (*Imported, error) {
+	db, err := state.Open(s.Node.Schema.Tables...)
+	if err != nil {
+		return nil, err
+	}
+	in, err := consulsnap.NewReader(a.State)
+	if err != nil {
+		return nil, err
+	}
+	if in.LastIndex > maxIndex {
+		return nil, fmt.Errorf("its index %d is out of range", in.LastIndex)
+	}
+	tx := db.Write(max(in.LastIndex, a.Meta.Index, 1))
+	imported, err := s.Node.Schema.Import(tx, now, in)
+	if err != nil {
+		tx.Abort()
+		return nil, err
+	}
+	tx.Commit()
+	file, err := snapshot.NewScratchFile(s.Node.Dir)
+	if err != nil {
+		return nil, err
+	}
+	size, err := db.Snapshot().WriteTo(file)
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	a.State.Close()
+	a.State, a.Meta.Size = file, size
+	return imported, nil
+}
+
+func raftMeta(m snapshot.Meta) *raft.SnapshotMeta {
+	return &raft.SnapshotMeta{Version: raft.SnapshotVersion(m.Version), ID: m.ID, Index: m.Index, Term: m.Term, Size: m.Size}
 }

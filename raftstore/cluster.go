@@ -129,3 +129,6 @@ func (n *Node) Stats() map[string]string { return n.raft.Stats() }
 
 // Snapshot writes a snapshot to disk now.
 func (n *Node) Snapshot() error { return n.raft.Snapshot().Error() }
+
+// ConfiguredAddress returns the server's address in the Raft configuration, which may be outdated.
+func (s *Server) ConfiguredAddress() string { return s.configured }

@@ -23,14 +23,14 @@ import (
 
 // A cluster is several servers on a network, in fake time.
 type cluster struct {
-	t       *testing.T
-	net     *network
-	mu      sync.Mutex // guards servers
-	servers map[string]*testServer
-	change  func(*Config)
-	serve   func(*Service)
-	revives bool      // servers that end themselves are started again, as by a service manager
-	lives   chan bool // is full while a server is started or killed; fake time would stand still for who waits for a mutex
+	t          *testing.T
+	net        *network
+	mu         sync.Mutex // guards servers
+	servers    map[string]*testServer
+	change     func(*Config)
+	forceLeave func(Member)
+	revives    bool      // servers that end themselves are started again, as by a service manager
+	lives      chan bool // is full while a server is started or killed; fake time would stand still for who waits for a mutex
 }
 
 // A testServer is one of them, in one of its lives, or between them.
@@ -103,7 +103,7 @@ func (c *cluster) start(id string) {
 		return
 	}
 	conf := Config{
-		ID: id, Listener: c.net.listen(id, s.address), Advertise: address(s.address), memory: s.memory,
+		Schema: NewSchema(nil), ID: id, Listener: c.net.listen(id, s.address), Advertise: address(s.address), memory: s.memory,
 		Dial: func(ctx context.Context, _, address string) (net.Conn, error) { return c.net.dial(ctx, id, address) },
 		AskLeader: func(ctx context.Context, r ReadIndex) (from ReadPoint, err error) {
 			s := c.at(id).Node
@@ -140,9 +140,6 @@ func (c *cluster) start(id string) {
 		c.t.Fatal(err)
 	}
 	service := &Service{Node: n}
-	if c.serve != nil {
-		c.serve(service)
-	}
 	c.set(id, &testServer{Node: n, service: service, memory: s.memory, address: s.address})
 }
 

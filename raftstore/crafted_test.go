@@ -10,6 +10,7 @@ import (
 	"github.com/tinylib/msgp/msgp"
 
 	"lictor/internal/acl"
+	"lictor/internal/snapshot"
 	"lictor/kv"
 )
 
@@ -17,7 +18,7 @@ func crafted(t *testing.T, meta raft.SnapshotMeta, body []byte) *bytes.Buffer {
 	t.Helper()
 	var b bytes.Buffer
 	meta.Version, meta.Size = 1, int64(len(body))
-	if err := writeArchive(&b, &meta, bytes.NewReader(body)); err != nil {
+	if err := snapshot.Write(&b, meta, meta.Size, bytes.NewReader(body)); err != nil {
 		t.Fatal(err)
 	}
 	return &b

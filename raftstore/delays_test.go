@@ -14,7 +14,7 @@ import (
 // A transaction that is undone begins no lock delay.
 func TestNoDelayOfWhatWasUndone(t *testing.T) {
 	delays := new(session.Delays)
-	n := open(t, func(c *Config) { c.Delays = delays })
+	n := open(t, func(c *Config) { c.Schema = NewSchema(delays) })
 	defer n.Stop()
 	apply := func(cmd state.Command) error { _, err := n.Apply(t.Context(), cmd); return err }
 	s := session.Session{ID: "0f5c8b3c-0000-4000-8000-000000000001", Node: "n", LockDelay: 15 * time.Second, Behavior: "release"}

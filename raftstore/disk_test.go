@@ -201,7 +201,7 @@ func TestMembersThatCouldNotBeStored(t *testing.T) {
 		fails.Store("")
 		time.Sleep(20 * time.Second)
 		if now := c.elected(); now.ID != leader {
-			if err := now.transfer(t.Context(), Peer{ID: leader}); err != nil {
+			if err := now.Transfer(t.Context(), Peer{ID: leader}); err != nil {
 				t.Fatal(err)
 			}
 		}

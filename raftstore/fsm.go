@@ -10,19 +10,16 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"lictor/catalog/preparedquery"
-	"lictor/internal/session"
 	"lictor/internal/state"
 	"lictor/internal/sys/gctune"
 )
 
 // fsm applies the log to the state. Raft calls it from one goroutine, except for the Persist of a snapshot.
 type fsm struct {
-	db    *state.DB
-	codec *codec
-	log   *slog.Logger
-	// delays learns which locks were lost with their sessions; nil if nobody asks.
-	delays *session.Delays
+	db     *state.DB
+	codec  *Codec
+	log    *slog.Logger
+	schema *Schema
 	times  *durations
 	// reached and members are nil where nobody takes part yet.
 	reached  *progress
@@ -99,8 +96,8 @@ func (f *fsm) together(entries []*raft.Log, answers []any) (n int, ok bool) {
 		}
 		tx.Advance(entry.Index)
 		answers[i] = f.run(tx, cmd)
-		f.delays.Note(tx)
-		f.times.applied(kind.id, cmd, clock.end())
+		f.schema.Applied(tx)
+		f.times.applied(kind.ID, cmd, clock.end())
 	}
 	if tx != nil {
 		tx.Commit()
@@ -109,7 +106,7 @@ func (f *fsm) together(entries []*raft.Log, answers []any) (n int, ok bool) {
 }
 
 // decode returns the command of an entry. It never panics, and fails for every entry once f.failed is set.
-func (f *fsm) decode(entry *raft.Log) (kind *command, cmd state.Command, err error) {
+func (f *fsm) decode(entry *raft.Log) (kind *Command, cmd state.Command, err error) {
 	if f.failed != nil {
 		return nil, nil, f.failed
 	}
@@ -118,13 +115,12 @@ func (f *fsm) decode(entry *raft.Log) (kind *command, cmd state.Command, err err
 			err = fmt.Errorf("decode command: %v", p)
 		}
 	}()
-	return f.codec.decode(entry.Data)
+	return f.codec.Decode(entry.Data)
 }
 
 func (f *fsm) run(tx *state.Tx, cmd state.Command) applied {
 	value, err := cmd.Apply(tx)
-	session.Cascade(tx)
-	preparedquery.Cascade(tx)
+	f.schema.Cascade(tx)
 	return applied{value, err}
 }
 
@@ -141,7 +137,7 @@ func (f *fsm) alone(entry *raft.Log) (answer applied) {
 		return applied{err: state.ErrUncertain} // It is committed, and other servers may apply it.
 	}
 	begun := time.Now()
-	defer func() { f.times.applied(kind.id, cmd, time.Since(begun)) }()
+	defer func() { f.times.applied(kind.ID, cmd, time.Since(begun)) }()
 	tx := f.db.Write(entry.Index)
 	defer func() {
 		if p := recover(); p != nil {
@@ -155,7 +151,7 @@ func (f *fsm) alone(entry *raft.Log) (answer applied) {
 		tx.Abort()
 		return answer
 	}
-	f.delays.Note(tx)
+	f.schema.Applied(tx)
 	tx.Commit()
 	return answer
 }
@@ -166,7 +162,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, f.failed
 	}
 	restores := f.restores.Load()
-	return snapshot{f.db.Snapshot(), f.times, func() bool { return f.restores.Load() != restores }}, nil
+	return fsmSnapshot{f.db.Snapshot(), f.times, func() bool { return f.restores.Load() != restores }}, nil
 }
 
 // Restore replaces the state by that of a snapshot from a described store.
@@ -214,7 +210,7 @@ func (d described) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return meta, description{r, meta}, nil
 }
 
-type snapshot struct {
+type fsmSnapshot struct {
 	*state.Snapshot
 	times     *durations
 	overtaken func() bool
@@ -225,7 +221,7 @@ type snapshot struct {
 var errOvertaken = errors.New("another snapshot was restored meanwhile")
 
 // Persist streams the snapshot to the sink.
-func (s snapshot) Persist(sink raft.SnapshotSink) error {
+func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	if s.overtaken() {
 		return errors.Join(errOvertaken, sink.Cancel())
 	}
@@ -241,4 +237,4 @@ func (s snapshot) Persist(sink raft.SnapshotSink) error {
 }
 
 // Release does nothing: what is no longer referred to is collected.
-func (snapshot) Release() {}
+func (fsmSnapshot) Release() {}

@@ -21,14 +21,14 @@ func (p *panickingPut) Apply(tx *state.Tx) (any, error) {
 }
 
 func TestPanicInBatchWithConfigurationEntry(t *testing.T) {
-	db, err := state.Open(Tables()...)
+	db, err := state.Open(NewSchema(nil).Tables...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fsm{db: db, codec: newCodec(), log: slog.New(slog.DiscardHandler), times: newDurations(nil)}
-	f.codec.byID[1] = &command{id: 1, name: "kvs", new: func() state.Command { return new(panickingPut) }}
+	f := &fsm{db: db, schema: NewSchema(nil), codec: NewCodec(NewSchema(nil).Commands), log: slog.New(slog.DiscardHandler), times: newDurations(NewSchema(nil), nil)}
+	f.codec.byID[1] = &Command{ID: 1, Name: "kvs", New: func() state.Command { return new(panickingPut) }}
 	entry := func(index uint64, key string) *raft.Log {
-		data, err := f.codec.encode(&kv.Put{Key: key, Value: []byte("v")})
+		data, err := f.codec.Encode(&kv.Put{Key: key, Value: []byte("v")})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -45,8 +45,8 @@ func (n *Node) Handover(ctx context.Context) error {
 	}
 }
 
-// transfer hands the leadership to a server, or to whichever is ready if p names none.
-func (n *Node) transfer(ctx context.Context, p Peer) error {
+// Transfer hands the leadership to a server, or to whichever is ready if p names none.
+func (n *Node) Transfer(ctx context.Context, p Peer) error {
 	if !n.Leads() {
 		return state.ErrNoLeader
 	}

@@ -257,7 +257,7 @@ func TestStaleEntriesBelowASnapshot(t *testing.T) {
 			time.Sleep(90 * time.Second)
 			all.put("key", "after it is back")
 			time.Sleep(5 * time.Second)
-			if err := leader.transfer(t.Context(), Peer{ID: cut.ID}); err != nil {
+			if err := leader.Transfer(t.Context(), Peer{ID: cut.ID}); err != nil {
 				t.Fatal(err)
 			}
 			all.start(down)

@@ -19,7 +19,7 @@ type Cluster struct {
 	ID string // which keeps the agents of two clusters from taking each other for their own
 }
 
-// clusterTable has one row, once the first leader has named the cluster. Restored archives leave it as it is: see own.
+// clusterTable has one row, once the first leader has named the cluster. Restored archives leave it as it is: see Schema.Preserved.
 var clusterTable = state.NewTable("cluster", func(*Cluster) string { return state.Key("cluster") })
 
 // ClusterID is the cluster's id, or "" before it has one.
@@ -94,22 +94,8 @@ func (n *Node) FollowCluster(ctx context.Context, tell func(id string)) {
 	}
 }
 
-// strangeness tells why a server that is no member may not become one, "" if it may: Raft takes entries with the same index and
-// term for the same, so that a log of another cluster would be mixed with this one's for good.
-func strangeness(heard *LogStats, cluster string) string {
-	switch {
-	case heard == nil:
-		return "it does not say what log it has"
-	case heard.LastIndex == 0 || heard.Cluster == cluster:
-		return ""
-	case heard.Cluster == "":
-		return "it has a log, and does not know of which cluster"
-	}
-	return fmt.Sprintf("its log is of cluster %s, not of this one, %s", heard.Cluster, cluster)
-}
-
-// sharesLog reports whether a server that stopped before it learned its cluster ID has a prefix of this server's log.
-func (n *Node) sharesLog(heard *LogStats) bool {
+// SharesLog reports whether a server that stopped before it learned its cluster ID has a prefix of this server's log.
+func (n *Node) SharesLog(heard *LogStats) bool {
 	return heard != nil && heard.LastDigest != "" && heard.LastDigest == n.entryDigest(heard.LastIndex)
 }
 
@@ -136,3 +122,6 @@ type Begin struct {
 
 // Apply changes nothing.
 func (*Begin) Apply(*state.Tx) (any, error) { return nil, nil }
+
+// Tables lists the tables of this package, which every Schema must include.
+func Tables() []state.AnyTable { return []state.AnyTable{clusterTable} }

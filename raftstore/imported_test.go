@@ -15,6 +15,7 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/session"
+	"lictor/internal/snapshot"
 	"lictor/internal/snapshot/consulsnap"
 	"lictor/internal/state"
 	"lictor/kv"
@@ -148,12 +149,12 @@ func sampleState(t testing.TB) []byte {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	a, err := readArchive(file, t.TempDir())
+	a, err := snapshot.Stage(file, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer a.close()
-	b, err := io.ReadAll(a.state)
+	defer a.Close()
+	b, err := io.ReadAll(a.State)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -179,12 +180,13 @@ func FuzzImport(f *testing.F) {
 		if err != nil {
 			return
 		}
-		db, err := state.Open(Tables()...)
+		db, err := state.Open(NewSchema(nil).Tables...)
 		if err != nil {
 			t.Fatal(err)
 		}
+		current := db.Read().Unwatched()
 		tx := db.Write(1)
-		if _, err := importRows(tx, in); err != nil {
+		if _, err := NewSchema(nil).Import(tx, current, in); err != nil {
 			tx.Abort()
 			return
 		}
@@ -193,7 +195,7 @@ func FuzzImport(f *testing.F) {
 		if _, err := db.Snapshot().WriteTo(&out); err != nil {
 			t.Fatal(err)
 		}
-		if err := state.Verify(&out, Tables()...); err != nil {
+		if err := state.Verify(&out, NewSchema(nil).Tables...); err != nil {
 			t.Fatal(err)
 		}
 	})

@@ -74,7 +74,7 @@ const beginPause = 10 * time.Millisecond
 
 // begin writes the first entry of this server's leadership, and blocks until it is applied.
 func (n *Node) begin() error {
-	entry, err := n.codec.encode(&Begin{Leader: n.ID})
+	entry, err := n.codec.Encode(&Begin{Leader: n.ID})
 	if err != nil {
 		return err
 	}

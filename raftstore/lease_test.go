@@ -101,7 +101,7 @@ func TestOldRequestToStand(t *testing.T) {
 		first := c.elected()
 		c.put("key", "value")
 		old := first.raft.CurrentTerm()
-		if err := first.transfer(t.Context(), Peer{ID: c.other(first.ID).ID}); err != nil {
+		if err := first.Transfer(t.Context(), Peer{ID: c.other(first.ID).ID}); err != nil {
 			t.Fatal(err)
 		}
 		c.await("another leader", func() bool { l := c.leader(); return l != "" && l != first.ID })

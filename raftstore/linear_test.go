@@ -226,7 +226,7 @@ func (c *cluster) trouble(ctx context.Context, random *rand.Rand) {
 		case 6:
 			if s := c.at(c.leader()); s != nil {
 				to := some()
-				go s.transfer(ctx, Peer{ID: to})
+				go s.Transfer(ctx, Peer{ID: to})
 			}
 		}
 	}

@@ -61,9 +61,9 @@ func (n *Node) AddVoter(ctx context.Context, id, address string) error {
 	})
 }
 
-// moveVoter changes a voter's address. A voter that may be a clone is demoted first (see cloneGuard), and autopilot
+// MoveVoter changes a voter's address. A voter that may be a clone is demoted first (see cloneGuard), and autopilot
 // promotes it again once it has caught up.
-func (n *Node) moveVoter(ctx context.Context, id, address string) error {
+func (n *Node) MoveVoter(ctx context.Context, id, address string) error {
 	term := n.raft.CurrentTerm()
 	if !n.leadsIn(term) {
 		return state.ErrNoLeader

@@ -3,17 +3,16 @@ package raftstore
 import (
 	"time"
 
-	"lictor/internal/session"
 	"lictor/internal/state"
 	"lictor/internal/telemetry"
-	"lictor/kv"
-	"lictor/kv/replication"
 )
 
 // durations are the timers of the package. Those of the state machine are on the path of every write, which costs tens
 // of microseconds in all: a command costs one reading of the clock, as the end of one is the begin of the next, and one
 // observation, together about 60 ns.
 type durations struct {
+	operation func(state.Command) string
+
 	apply    [256]*telemetry.Sample       // in the state machine, by the command's id
 	written  [256]*telemetry.Sample       // from the call to the answer, on the server that leads
 	byOp     map[string]*telemetry.Sample // replaces apply for commands with an operation
@@ -25,31 +24,18 @@ type durations struct {
 	verified *telemetry.Counter // leadership checks for consistent reads
 }
 
-// written are the timers from the call to the answer, by the command's name. Other commands have none.
-func writtenNames() map[string]string {
-	return map[string]string{
-		"kvs": "kvs.apply", "register": "catalog.register", "deregister": "catalog.deregister", "session": "session.apply",
-		"txn": "txn.apply", "prepared-query": "prepared-query.apply",
-	}
-}
-
-func newDurations(r *telemetry.Registry) *durations {
-	d := &durations{persist: r.Sample("fsm.persist"), entry: r.Sample("raft.fsm.apply"), fresh: r.Sample("rpc.consistentRead"),
+func newDurations(schema *Schema, r *telemetry.Registry) *durations {
+	d := &durations{operation: schema.Operation, persist: r.Sample("fsm.persist"), entry: r.Sample("raft.fsm.apply"), fresh: r.Sample("rpc.consistentRead"),
 		barrier: r.Sample("leader.barrier"), begun: r.Counter("raft.barrier"), verified: r.Counter("raft.verify_leader"), byOp: map[string]*telemetry.Sample{}}
-	operations := map[string][]string{
-		"kvs":     {"set", "cas", "delete", "delete-cas", "delete-tree", "lock", "unlock", "expire", "replicate"},
-		"session": {"create", "destroy"},
-	}
-	written := writtenNames()
-	for _, c := range commands {
-		for _, op := range operations[c.name] {
-			d.byOp[op] = r.Sample("fsm."+c.name, telemetry.Label{Name: "op", Value: op})
+	for _, c := range schema.Commands {
+		for _, op := range c.Operations {
+			d.byOp[op] = r.Sample("fsm."+c.Name, telemetry.Label{Name: "op", Value: op})
 		}
-		if operationLabel(c.new()) == "" {
-			d.apply[c.id] = r.Sample("fsm." + c.name)
+		if d.operation(c.New()) == "" {
+			d.apply[c.ID] = r.Sample("fsm." + c.Name)
 		}
-		if name := written[c.name]; name != "" {
-			d.written[c.id] = r.Sample(name)
+		if name := c.WriteMetric; name != "" {
+			d.written[c.ID] = r.Sample(name)
 		}
 	}
 	return d
@@ -59,43 +45,10 @@ func newDurations(r *telemetry.Registry) *durations {
 func (d *durations) applied(id byte, cmd state.Command, took time.Duration) {
 	timer := d.apply[id]
 	if timer == nil {
-		timer = d.byOp[operationLabel(cmd)]
+		timer = d.byOp[d.operation(cmd)]
 	}
 	timer.Duration(took)
 	d.entry.Duration(took)
-}
-
-// operationLabel returns the op label of a KV or session command, and "" for other commands.
-func operationLabel(cmd state.Command) string {
-	switch c := cmd.(type) {
-	case *kv.Put:
-		if c.CAS {
-			return "cas"
-		}
-		return "set"
-	case *kv.Delete:
-		switch {
-		case c.Recurse:
-			return "delete-tree"
-		case c.CAS:
-			return "delete-cas"
-		}
-		return "delete"
-	case *session.Lock:
-		if c.Release {
-			return "unlock"
-		}
-		return "lock"
-	case *kv.Expire:
-		return "expire"
-	case *replication.Batch:
-		return "replicate"
-	case *session.Create:
-		return "create"
-	case *session.Destroy:
-		return "destroy"
-	}
-	return ""
 }
 
 // gauges tells where this server is.

@@ -1,6 +1,5 @@
 // Package raftstore replicates the state over a quorum of servers: the log, its storage, snapshots, peers and
-// leadership. It is the only importer of hashicorp/raft. It holds THE list of replicated commands and THE list of
-// tables, and knows nothing of what they mean.
+// leadership. A Schema supplies the commands and tables. docs/raft.md lists how it changes the behaviour of hashicorp/raft.
 package raftstore
 
 import (
@@ -18,12 +17,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"lictor/internal/atrest"
-	"lictor/internal/session"
 	"lictor/internal/state"
 	"lictor/internal/telemetry"
 )
 
-// Config configures a Node. ID, Listener and Advertise are required; without Dir nothing is durable.
+// Config configures a Node. ID, Schema, Listener and Advertise are required; without Dir nothing is durable.
 type Config struct {
 	ID        string
 	Dir       string       // of the log and the snapshots; created if it is missing
@@ -58,7 +56,7 @@ type Config struct {
 	RaftLog hclog.Logger
 	Metrics *telemetry.Registry // may be nil
 
-	Delays *session.Delays // learns which locks were lost with their sessions; may be nil
+	Schema *Schema
 
 	// Fail is called once if the server cannot continue without a restart. The Node has stopped taking part by then; the owner
 	// calls Stop and exits. Fail must not block, and may be nil.
@@ -79,7 +77,7 @@ type Config struct {
 type Node struct {
 	Config
 	db         *state.DB
-	codec      *codec
+	codec      *Codec
 	times      *durations
 	raft       *raft.Raft
 	store      *storage
@@ -111,11 +109,11 @@ type Node struct {
 
 // Open opens the log, restores the newest snapshot and starts to take part. The caller stops it with Stop.
 func Open(c Config) (*Node, error) {
-	db, err := state.Open(Tables()...)
+	db, err := state.Open(c.Schema.Tables...)
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{Config: c, db: db, codec: newCodec(), times: newDurations(c.Metrics)}
+	n := &Node{Config: c, db: db, codec: NewCodec(c.Schema.Commands), times: newDurations(c.Schema, c.Metrics)}
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	if n.store, err = openStorage(&n.Config); err != nil {
 		return nil, err
@@ -166,7 +164,7 @@ func (n *Node) start() error {
 	n.store.witness.stored.set(last)
 	led := make(chan bool, 8)
 	conf.NotifyCh = led
-	machine := &fsm{db: n.db, codec: n.codec, log: n.Log, delays: n.Delays, times: n.times, reached: &n.applied, members: n.store.witness, halt: n.halt}
+	machine := &fsm{db: n.db, codec: n.codec, log: n.Log, schema: n.Schema, times: n.times, reached: &n.applied, members: n.store.witness, halt: n.halt}
 	n.store.logs.halt = n.halt
 	stable := ballot{n.store.stable, n.store, n.trans.EncodePeer(conf.LocalID, n.trans.LocalAddr())}
 	r, err := raft.NewRaft(conf, machine, n.store.logs, haltingStore{stable, n}, n.store.snapshots, n.trans)
@@ -272,7 +270,7 @@ func (n *Node) Stop() error {
 // Apply implements state.Log. A ctx that is canceled does not stop a write: a client that has sent its request and closed
 // its half of the connection waits for the answer all the same.
 func (n *Node) Apply(ctx context.Context, cmd state.Command) (any, error) {
-	entry, err := n.codec.encode(cmd)
+	entry, err := n.codec.Encode(cmd)
 	if err != nil {
 		return nil, err
 	}

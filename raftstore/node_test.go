@@ -33,7 +33,7 @@ func open(t testing.TB, change func(*Config)) *Node {
 	ready := make(chan struct{})
 	led := sync.OnceFunc(func() { close(ready) })
 	c := Config{
-		ID: "one", Dir: t.TempDir(), Advertise: l.Addr(), Bootstrap: true,
+		Schema: NewSchema(nil), ID: "one", Dir: t.TempDir(), Advertise: l.Addr(), Bootstrap: true,
 		Dial:        dialTCP,
 		SegmentSize: 1 << 20,
 		Log:         slog.New(slog.DiscardHandler), RaftLog: hclog.NewNullLogger(),

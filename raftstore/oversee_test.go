@@ -48,23 +48,20 @@ func overseen(t *testing.T) (*cluster, *pool) {
 	p.say("a", "a:8300", "alive")
 	c := newCluster(t, nil)
 	c.change = func(conf *Config) {
-		id := conf.ID
+		id, forceLeave := conf.ID, c.forceLeave
 		conf.Bootstrap = id == "a"
 		conf.AddressOf = p.address
 		conf.Lead = func(ctx context.Context, ready func()) {
 			s := c.service(id)
 			ready()
-			s.Oversee(ctx, 2*time.Second, func(Fitness) {})
-		}
-	}
-	c.serve = func(s *Service) {
-		s.Members = p.list
-		s.Ask = func(ctx context.Context, m Member) (stats LogStats, err error) {
-			err = c.call(ctx, s.Node.ID, m.ID, func(to *testServer) error {
-				stats, err = to.service.LogStats(ctx, acl.AllowAll(), &struct{}{})
-				return err
-			})
-			return stats, err
+			fetch := func(ctx context.Context, m Member) (stats LogStats, err error) {
+				err = c.call(ctx, s.Node.ID, m.ID, func(to *testServer) error {
+					stats, err = to.service.LogStats(ctx, acl.AllowAll(), &struct{}{})
+					return err
+				})
+				return stats, err
+			}
+			RunAutopilot(ctx, s.Node, AutopilotHooks{Members: p.list, FetchStats: fetch, ForceLeave: forceLeave})
 		}
 	}
 	c.add("a")
@@ -154,11 +151,7 @@ func TestDeadServerIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, p := overseen(t)
 		forgotten := make(chan string, 10)
-		serve := c.serve
-		c.serve = func(s *Service) {
-			serve(s)
-			s.Forget = func(m Member) { forgotten <- m.ID }
-		}
+		c.forceLeave = func(m Member) { forgotten <- m.ID }
 		for _, id := range []string{"b", "c"} {
 			c.add(id)
 			p.say(id, c.at(id).address, "alive")

@@ -42,7 +42,7 @@ func (s *Service) TransferLeader(ctx context.Context, az acl.Authorizer, p *Peer
 	if err := acl.Require(az, acl.Operator, "", acl.Write); err != nil {
 		return struct{}{}, err
 	}
-	return struct{}{}, s.Node.transfer(ctx, *p)
+	return struct{}{}, s.Node.Transfer(ctx, *p)
 }
 
 func (n *Node) remove(ctx context.Context, p Peer) error {

@@ -85,7 +85,7 @@ func TestLeaderIsRemoved(t *testing.T) {
 
 func TestLeadershipIsTransferred(t *testing.T) {
 	a, b := two(t)
-	if err := a.transfer(t.Context(), Peer{ID: "two"}); err != nil {
+	if err := a.Transfer(t.Context(), Peer{ID: "two"}); err != nil {
 		t.Fatal(err)
 	}
 	waitUntil(t, "the second server leads", b.Leads)
@@ -123,7 +123,7 @@ func TestLeadershipIsTransferredUnderWrites(t *testing.T) {
 	for i := 0; i < 20 && !late.Load(); i++ {
 		waitUntil(t, "the leader can hand over", from.Leads)
 		term := from.raft.CurrentTerm()
-		if err := from.transfer(t.Context(), Peer{ID: to.ID}); err != nil {
+		if err := from.Transfer(t.Context(), Peer{ID: to.ID}); err != nil {
 			late.Store(true)
 			t.Logf("transfer %d: %v", i, err)
 			break

@@ -42,7 +42,7 @@ func TestServerProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	mux := rpc.NewMux(l, id, slog.New(slog.DiscardHandler), rpc.Limits{})
-	n, err := Open(Config{ID: id, Dir: dir, Listener: mux.Protocol(rpc.ProtocolRaft), Advertise: l.Addr(), Dial: dialTCP, SegmentSize: 1 << 20,
+	n, err := Open(Config{Schema: NewSchema(nil), ID: id, Dir: dir, Listener: mux.Protocol(rpc.ProtocolRaft), Advertise: l.Addr(), Dial: dialTCP, SegmentSize: 1 << 20,
 		Log: slog.New(slog.DiscardHandler), RaftLog: hclog.NewNullLogger()})
 	if err != nil {
 		t.Fatal(err)

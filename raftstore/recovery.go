@@ -120,7 +120,7 @@ type Recovery struct {
 }
 
 // PlanRecovery looks at the log of a stopped server, which has to have one, and at what peers.json, or if there is none
-// the caller, makes of the configuration. Of the Config it takes ID, Dir, Log and RaftLog. It changes nothing but what
+// the caller, makes of the configuration. Of the Config it takes ID, Dir, Schema, Log and RaftLog. It changes nothing but what
 // a crash has left half-done.
 func PlanRecovery(c Config, otherwise []Server) (*Recovery, error) {
 	if _, err := os.Stat(filepath.Join(c.Dir, "raft.db")); err != nil {
@@ -219,14 +219,14 @@ func recoverFrom(store *storage, c *Config, servers []Server) error {
 	if !has(servers, c.ID) {
 		c.Log.Warn("this server is not among those that the cluster is recovered with, and will not take part", "id", c.ID)
 	}
-	db, err := state.Open(Tables()...)
+	db, err := state.Open(c.Schema.Tables...)
 	if err != nil {
 		return err
 	}
 	if err := setEnd(store.stable, anewKey, end{}); err != nil {
 		return err
 	}
-	machine := &fsm{db: db, codec: newCodec(), log: c.Log, times: newDurations(nil)}
+	machine := &fsm{db: db, schema: c.Schema, codec: NewCodec(c.Schema.Commands), log: c.Log, times: newDurations(c.Schema, nil)}
 	_, nowhere := raft.NewInmemTransport("nowhere")
 	defer nowhere.Close()
 	if err := raft.RecoverCluster(conf, machine, store.logs, store.stable, store.snapshots, nowhere, next); err != nil {

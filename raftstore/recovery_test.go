@@ -113,7 +113,7 @@ func TestBadPeersStopTheStart(t *testing.T) {
 	dir := lostQuorum(t, "wal")
 	bad := `[{"id": "one", "address": "127.0.0.1:1", "non_voter": true}]`
 	path := writePeers(t, dir, bad)
-	conf := Config{ID: "one", Dir: dir, SegmentSize: 1 << 20, Log: slog.New(slog.DiscardHandler), RaftLog: hclog.NewNullLogger()}
+	conf := Config{Schema: NewSchema(nil), ID: "one", Dir: dir, SegmentSize: 1 << 20, Log: slog.New(slog.DiscardHandler), RaftLog: hclog.NewNullLogger()}
 	if _, err := Open(conf); err == nil || !strings.Contains(err.Error(), "peers.json: no server in it has a vote") {
 		t.Errorf("got %v", err)
 	}
@@ -133,7 +133,7 @@ func TestBadPeersStopTheStart(t *testing.T) {
 func TestPlanRecovery(t *testing.T) {
 	for _, backend := range []string{"wal", "boltdb"} {
 		dir := lostQuorum(t, backend)
-		conf := Config{ID: "one", Dir: dir, Log: slog.New(slog.DiscardHandler), RaftLog: hclog.NewNullLogger()}
+		conf := Config{Schema: NewSchema(nil), ID: "one", Dir: dir, Log: slog.New(slog.DiscardHandler), RaftLog: hclog.NewNullLogger()}
 		if _, err := PlanRecovery(conf, nil); err == nil || !strings.Contains(err.Error(), "there is no peers.json") {
 			t.Errorf("without a list: %v", err)
 		}

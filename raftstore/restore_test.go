@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/snapshot"
 	"lictor/internal/state"
 	"lictor/kv"
 )
@@ -152,20 +153,20 @@ func overtake(t *testing.T, change func(*Config), kept int) {
 			t.Fatal(err)
 		}
 		c.put("key", "later")
-		a, err := readArchive(&archive, l.Dir)
+		a, err := snapshot.Stage(&archive, l.Dir)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer a.close()
+		defer a.Close()
 		if _, err := l.service.prepare(a); err != nil {
 			t.Fatal(err)
 		}
 		overtaken := make(chan error, 1)
-		slowly := &pausing{Reader: a.state, pause: func() {
+		slowly := &pausing{Reader: a.State, pause: func() {
 			go func() { overtaken <- l.Snapshot() }()
 			time.Sleep(time.Second) // Raft has taken the state, and waits for its main loop
 		}}
-		if err := l.raft.Restore(&a.meta, slowly, 0); err != nil {
+		if err := l.raft.Restore(raftMeta(a.Meta), slowly, 0); err != nil {
 			t.Fatal(err)
 		}
 		if err := <-overtaken; err == nil {

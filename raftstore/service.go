@@ -2,7 +2,6 @@ package raftstore
 
 import (
 	"context"
-	"sync"
 
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
@@ -29,16 +28,8 @@ type Service struct {
 	Node *Node
 	// NameOf finds the name of the node with this id, or "".
 	NameOf func(id string) string
-	// Members lists the servers that gossip knows.
-	Members func() []Member
-	// Ask asks another server where it is in the log; nil if none can be asked.
-	Ask func(ctx context.Context, server Member) (LogStats, error)
-	// Forget makes gossip forget a server that the leader has removed although it has not said that it leaves; may be nil.
-	Forget func(server Member)
-
-	stable stability
-	once   sync.Once
-	nudge  chan struct{} // made by once
+	// LastIndexOf returns the last known log index of a server, or 0.
+	LastIndexOf func(id string) uint64
 }
 
 // Leader tells the address of the leader, to anybody: it is how clients find out whether a cluster works.
@@ -65,7 +56,7 @@ func (s *Service) Configuration(_ context.Context, az acl.Authorizer, _ *struct{
 	servers, _, err := s.Node.Servers()
 	for i := range servers {
 		servers[i].Name = s.NameOf(servers[i].ID)
-		servers[i].LastIndex = max(servers[i].LastIndex, s.stable.lastIndex(servers[i].ID))
+		servers[i].LastIndex = max(servers[i].LastIndex, s.LastIndexOf(servers[i].ID))
 	}
 	return Configuration{Servers: servers}, err
 }

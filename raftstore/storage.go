@@ -287,3 +287,6 @@ func makeDir(dir string) error {
 	}
 	return atomicfile.SyncDir(filepath.Dir(dir))
 }
+
+// stateFile holds the data in a snapshot's directory.
+const stateFile = "state.bin"

@@ -18,7 +18,7 @@ import (
 )
 
 func quiet(dir string) *Config {
-	return &Config{Dir: dir, SegmentSize: 64 << 10, Log: slog.New(slog.DiscardHandler), RaftLog: hclog.NewNullLogger()}
+	return &Config{Schema: NewSchema(nil), Dir: dir, SegmentSize: 64 << 10, Log: slog.New(slog.DiscardHandler), RaftLog: hclog.NewNullLogger()}
 }
 
 func entries(from, n, size int) []*raft.Log {

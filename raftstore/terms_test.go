@@ -2,11 +2,12 @@ package raftstore
 
 import (
 	"context"
-	"lictor/internal/rpc"
 	"log/slog"
 	"net"
 	"testing"
 	"time"
+
+	"lictor/internal/rpc"
 
 	"github.com/hashicorp/raft"
 
@@ -38,7 +39,7 @@ func TestLeadsAgain(t *testing.T) {
 	defer b.Stop()
 	put(t, a, "k", "1")
 	move := func(from, to *Node) {
-		if err := from.transfer(t.Context(), Peer{ID: to.ID}); err != nil {
+		if err := from.Transfer(t.Context(), Peer{ID: to.ID}); err != nil {
 			t.Fatal(err)
 		}
 		for to.raft.State() != raft.Leader {
@@ -69,7 +70,7 @@ func follower(t testing.TB, a *Node, id string, change ...func(*Config)) *Node {
 	}
 	mux := rpc.NewMux(l, id, slog.New(slog.DiscardHandler), rpc.Limits{})
 	t.Cleanup(func() { mux.Close() })
-	c := Config{ID: id, Dir: t.TempDir(), Listener: mux.Protocol(rpc.ProtocolRaft), Advertise: l.Addr(), Dial: a.Dial,
+	c := Config{Schema: NewSchema(nil), ID: id, Dir: t.TempDir(), Listener: mux.Protocol(rpc.ProtocolRaft), Advertise: l.Addr(), Dial: a.Dial,
 		SegmentSize: 1 << 20, Log: a.Log, RaftLog: a.RaftLog}
 	for _, f := range change {
 		f(&c)

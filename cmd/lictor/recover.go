@@ -16,6 +16,7 @@ import (
 	"lictor/agent/audit"
 	"lictor/internal/atrest"
 	"lictor/internal/logging"
+	"lictor/internal/schema"
 	"lictor/internal/textfile"
 	"lictor/raftstore"
 )
@@ -62,7 +63,7 @@ func newRaftRecover(fs *flag.FlagSet, c *console) runFunc {
 			ring.Use(keys)
 		}
 		log := slog.New(slog.DiscardHandler)
-		plan, err := raftstore.PlanRecovery(raftstore.Config{ID: id, Dir: filepath.Join(*dir, "raft"),
+		plan, err := raftstore.PlanRecovery(raftstore.Config{Schema: schema.New(nil), ID: id, Dir: filepath.Join(*dir, "raft"),
 			Log: log, RaftLog: logging.Hclog(log, "raft"), AtRest: ring}, servers)
 		if err != nil {
 			return failf("Error recovering: %w", err)

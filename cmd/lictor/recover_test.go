@@ -14,6 +14,7 @@ import (
 	"lictor/agent"
 	"lictor/internal/logging"
 	"lictor/internal/rpc"
+	"lictor/internal/schema"
 	"lictor/kv"
 	"lictor/raftstore"
 )
@@ -30,7 +31,7 @@ func openRecovered(t *testing.T, dir string) *raftstore.Node {
 	log := slog.New(slog.DiscardHandler)
 	mux := rpc.NewMux(l, recoveredID, log, rpc.Limits{})
 	ready := make(chan struct{})
-	n, err := raftstore.Open(raftstore.Config{ID: recoveredID, Dir: filepath.Join(dir, "raft"), Bootstrap: true, SegmentSize: 1 << 20,
+	n, err := raftstore.Open(raftstore.Config{Schema: schema.New(nil), ID: recoveredID, Dir: filepath.Join(dir, "raft"), Bootstrap: true, SegmentSize: 1 << 20,
 		Listener: mux.Protocol(rpc.ProtocolRaft), Advertise: l.Addr(), Log: log, RaftLog: logging.Hclog(log, "raft"),
 		Dial: func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed },
 		Lead: func(_ context.Context, lead func()) { lead(); close(ready) }})

@@ -1,4 +1,4 @@
-package raftstore
+package autopilot
 
 import (
 	"strings"
@@ -9,7 +9,7 @@ import (
 )
 
 func TestZones(t *testing.T) {
-	now, config := time.Now(), DefaultAutopilot()
+	now, config := time.Now(), DefaultConfig()
 	all := servers(now, "a leader alive healthy zone=1", "b voter alive healthy zone=1 since=2h", "c non-voter alive healthy zone=2", "d voter failed zone=2",
 		"e voter alive healthy zone=3", "f non-voter alive zone=3", "g voter alive healthy", "h non-voter alive healthy replica zone=3")
 	f := summary(all, "a")
@@ -29,7 +29,7 @@ func TestZones(t *testing.T) {
 }
 
 func TestOptimisticFailureTolerance(t *testing.T) {
-	config := DefaultAutopilot()
+	config := DefaultConfig()
 	config.RedundancyZoneTag = "zone"
 	for name, x := range map[string]struct {
 		servers []string
@@ -58,8 +58,8 @@ func TestUpgrade(t *testing.T) {
 		"await-new-servers":    "a voter alive healthy v=1.9, d leader alive healthy v=1.10, e voter alive healthy v=1.10",
 		"await-server-removal": "a non-voter alive healthy v=1.9, d leader alive healthy v=1.10, e voter alive healthy v=1.10",
 	} {
-		now, config := time.Now(), DefaultAutopilot()
-		f := Fitness{Servers: servers(now, strings.Split(all, ", ")...)}
+		now, config := time.Now(), DefaultConfig()
+		f := State{Servers: servers(now, strings.Split(all, ", ")...)}
 		if u := f.Upgrade(&config, now); u != nil {
 			t.Errorf("without a tag: %+v", u)
 		}
@@ -75,9 +75,9 @@ func TestUpgrade(t *testing.T) {
 }
 
 func TestServersByVersion(t *testing.T) {
-	now, config := time.Now(), DefaultAutopilot()
+	now, config := time.Now(), DefaultConfig()
 	config.UpgradeVersionTag, config.RedundancyZoneTag = "v", "zone"
-	f := Fitness{Servers: servers(now, "a leader alive healthy v=1.9 zone=1", "b non-voter alive healthy v=1.9", "c voter alive healthy v=1.10", "d non-voter alive healthy v=1.10 zone=1",
+	f := State{Servers: servers(now, "a leader alive healthy v=1.9 zone=1", "b non-voter alive healthy v=1.9", "c voter alive healthy v=1.10", "d non-voter alive healthy v=1.10 zone=1",
 		"e non-voter alive healthy replica v=1.9", "f non-voter alive healthy replica v=1.10")}
 	want := &Upgrade{TargetVersion: "1.10", UpgradeVersions: UpgradeVersions{[]string{"c"}, []string{"d"}, []string{"a"}, []string{"b"}},
 		TargetVersionReadReplicas: []string{"f"}, OtherVersionReadReplicas: []string{"e"},

@@ -1,12 +1,13 @@
-package raftstore
+// Package autopilot monitors server health and manages the Raft configuration: it adds, promotes, demotes and removes servers.
+package autopilot
 
 import (
 	"context"
+	"sync"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"lictor/internal/rpc"
+	"lictor/raftstore"
 )
 
 const (
@@ -14,6 +15,24 @@ const (
 	overseeSoon    = 250 * time.Millisecond // and while some of them are on their way to a vote
 	changeTime     = 10 * time.Second       // how long one change may wait for others
 )
+
+// A Service runs autopilot and serves its RPC methods.
+type Service struct {
+	Node *raftstore.Node
+	// Members lists the servers in the gossip pool.
+	Members func() []raftstore.Member
+	// FetchStats queries another server's log position. It may be nil.
+	FetchStats func(ctx context.Context, server raftstore.Member) (raftstore.LogStats, error)
+	// ForceLeave removes a dead server from the gossip pool after its removal from Raft. It may be nil.
+	ForceLeave func(server raftstore.Member)
+
+	stable stability
+	once   sync.Once
+	nudge  chan struct{} // created by once
+}
+
+// LastIndex returns the log index that a server last reported, or 0.
+func (s *Service) LastIndex(id string) uint64 { return s.stable.lastIndex(id) }
 
 // MembersChanged makes the leader look at the servers now. It does not block.
 func (s *Service) MembersChanged() {
@@ -29,10 +48,10 @@ func (s *Service) nudges() chan struct{} {
 	return s.nudge
 }
 
-// Oversee looks after the servers until ctx ends: it takes in those that join, gives them a vote when they are stable,
+// Run looks after the servers until ctx ends: it takes in those that join, gives them a vote when they are stable,
 // and removes those that have left or are dead (see plan). It is a duty of the leader. It looks at least so often, and
 // tells what it has seen.
-func (s *Service) Oversee(ctx context.Context, every time.Duration, tell func(Fitness)) {
+func (s *Service) Run(ctx context.Context, every time.Duration, tell func(State)) {
 	s.stable.forget()
 	since := time.Now()
 	refused := map[string]string{} // why, by ID
@@ -64,7 +83,7 @@ func (s *Service) Oversee(ctx context.Context, every time.Duration, tell func(Fi
 }
 
 // explain says once why servers that have joined are not taken in. One that has just begun may not answer yet.
-func (s *Service) explain(f Fitness, refused map[string]string) {
+func (s *Service) explain(f State, refused map[string]string) {
 	for _, x := range f.Servers {
 		if x.strange != refused[x.ID] && x.LastIndex > 0 {
 			refused[x.ID] = x.strange
@@ -107,19 +126,19 @@ func (s *Service) make(ctx context.Context, c change) error {
 	case moveServer:
 		x.configured = x.Address
 		if x.Votes() {
-			return s.Node.moveVoter(ctx, x.ID, x.Address)
+			return s.Node.MoveVoter(ctx, x.ID, x.Address)
 		}
 		return s.Node.AddNonVoter(ctx, x.ID, x.Address)
 	case demoteServer:
 		return s.Node.Demote(ctx, x.ID)
 	case handOver:
-		return s.Node.hand(ctx, []raft.ServerID{raft.ServerID(x.ID)})
+		return s.Node.Transfer(ctx, raftstore.Peer{ID: x.ID})
 	}
 	if err := s.Node.Remove(ctx, x.ID); err != nil {
 		return err
 	}
-	if s.Forget != nil && x.Status != leftStatus {
-		s.Forget(x.Member)
+	if s.ForceLeave != nil && x.Status != leftStatus {
+		s.ForceLeave(x.Member)
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package raftstore
+package snapshot
 
 import (
 	"bytes"
@@ -8,7 +8,8 @@ import (
 )
 
 func TestScratchFile(t *testing.T) {
-	f, err := newScratchFile(t.TempDir())
+	const plaintext = "a secret value in a snapshot."
+	f, err := NewScratchFile(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}

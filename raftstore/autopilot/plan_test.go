@@ -1,4 +1,4 @@
-package raftstore
+package autopilot
 
 import (
 	"cmp"
@@ -7,16 +7,18 @@ import (
 	"testing"
 	"time"
 
+	"lictor/raftstore"
+
 	gocmp "github.com/google/go-cmp/cmp"
 )
 
 // servers reads a situation's servers from lines of "id role status words", where words are healthy, replica, since=D
 // (how long it has been as it is; an hour if left out), at=ADDRESS (in the configuration), and KEY=VALUE of its metadata.
-func servers(now time.Time, lines ...string) []ServerFitness {
-	var all []ServerFitness
+func servers(now time.Time, lines ...string) []ServerState {
+	var all []ServerState
 	for _, line := range lines {
 		words := strings.Fields(line)
-		x := ServerFitness{Member: Member{ID: words[0], Address: words[0] + ":8300", Status: words[2]}, Role: words[1], Meta: map[string]string{}}
+		x := ServerState{Member: raftstore.Member{ID: words[0], Address: words[0] + ":8300", Status: words[2]}, Role: words[1], Meta: map[string]string{}}
 		x.configured, x.StableSince = x.Address, now.Add(-time.Hour)
 		for _, w := range words[3:] {
 			switch key, v, _ := strings.Cut(w, "="); key {
@@ -38,16 +40,16 @@ func servers(now time.Time, lines ...string) []ServerFitness {
 		}
 		all = append(all, x)
 	}
-	slices.SortFunc(all, func(a, b ServerFitness) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(all, func(a, b ServerState) int { return cmp.Compare(a.ID, b.ID) })
 	return all
 }
 
 func TestPlan(t *testing.T) {
-	zones := func(c *AutopilotConfig) { c.RedundancyZoneTag = "zone" }
-	versions := func(c *AutopilotConfig) { c.UpgradeVersionTag = "v" }
+	zones := func(c *Config) { c.RedundancyZoneTag = "zone" }
+	versions := func(c *Config) { c.UpgradeVersionTag = "v" }
 	for name, x := range map[string]struct {
 		servers []string
-		config  func(*AutopilotConfig)
+		config  func(*Config)
 		leads   time.Duration // for how long the leader has looked; an hour if 0
 		want    string
 	}{
@@ -66,7 +68,7 @@ func TestPlan(t *testing.T) {
 		"not stable yet":   {servers: []string{"a leader alive healthy", "b non-voter alive healthy since=9s"}},
 		"stable":           {servers: []string{"a leader alive healthy", "b non-voter alive healthy since=10s"}, want: "promote b"},
 		"stable for long":  {servers: []string{"a leader alive healthy", "b non-voter alive since=1m"}},
-		"stable, but left": {servers: []string{"a leader alive healthy", "b non-voter failed healthy"}, config: func(c *AutopilotConfig) { c.CleanupDeadServers = false }},
+		"stable, but left": {servers: []string{"a leader alive healthy", "b non-voter failed healthy"}, config: func(c *Config) { c.CleanupDeadServers = false }},
 		"new leader": {servers: []string{"a leader alive healthy since=1s", "b non-voter alive healthy since=1s", "c non-voter alive"}, leads: 10 * time.Second,
 			want: "promote b"},
 		"replica":     {servers: []string{"a leader alive healthy", "b non-voter alive healthy replica"}},
@@ -76,11 +78,11 @@ func TestPlan(t *testing.T) {
 		"replacement":       {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter failed", "d voter alive healthy"}, want: "remove c"},
 		"not healthy alone": {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter alive", "d voter alive healthy"}},
 		"no clean-up": {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter failed", "d voter alive healthy", "e non-voter failed"},
-			config: func(c *AutopilotConfig) { c.CleanupDeadServers = false }},
+			config: func(c *Config) { c.CleanupDeadServers = false }},
 		"min quorum": {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter failed", "d voter alive healthy"},
-			config: func(c *AutopilotConfig) { c.MinQuorum = 4 }},
+			config: func(c *Config) { c.MinQuorum = 4 }},
 		"min quorum kept": {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter failed", "d voter alive healthy"},
-			config: func(c *AutopilotConfig) { c.MinQuorum = 3 }, want: "remove c"},
+			config: func(c *Config) { c.MinQuorum = 3 }, want: "remove c"},
 		"two of five": {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter failed", "d voter alive healthy", "e voter failed"},
 			want: "remove c, remove e"},
 		"one of five":   {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter failed", "d voter alive healthy", "e voter alive healthy"}},
@@ -119,11 +121,11 @@ func TestPlan(t *testing.T) {
 		"retired": {config: versions, servers: []string{"a non-voter alive healthy v=1.9.0", "b non-voter alive healthy v=1.9.0", "d leader alive healthy v=1.10.0",
 			"e voter alive healthy v=1.10.0", "f voter alive healthy v=1.10.0"}, want: ""},
 		"one after the other": {config: versions, servers: []string{"a leader alive healthy v=1.10.0", "b voter alive healthy v=1.10.0", "c voter alive healthy v=1.9.0"}},
-		"no migration": {config: func(c *AutopilotConfig) { versions(c); c.DisableUpgradeMigration = true },
+		"no migration": {config: func(c *Config) { versions(c); c.DisableUpgradeMigration = true },
 			servers: []string{"a leader alive healthy v=1.9.0", "d non-voter alive healthy v=1.10.0"}, want: "promote d"},
 	} {
 		now := time.Now()
-		config := DefaultAutopilot()
+		config := DefaultConfig()
 		if x.config != nil {
 			x.config(&config)
 		}
@@ -152,14 +154,14 @@ func TestCompareVersions(t *testing.T) {
 // Only a server without a log, or with one of this cluster, may become a member.
 func TestStrangeness(t *testing.T) {
 	for name, x := range map[string]struct {
-		heard *LogStats
+		heard *raftstore.LogStats
 		ok    bool
 	}{
 		"silent":             {nil, false},
-		"new":                {&LogStats{}, true},
-		"of this cluster":    {&LogStats{LastIndex: 5, Cluster: "ours"}, true},
-		"of another cluster": {&LogStats{LastIndex: 5, Cluster: "theirs"}, false},
-		"founder":            {&LogStats{LastIndex: 1}, false},
+		"new":                {&raftstore.LogStats{}, true},
+		"of this cluster":    {&raftstore.LogStats{LastIndex: 5, Cluster: "ours"}, true},
+		"of another cluster": {&raftstore.LogStats{LastIndex: 5, Cluster: "theirs"}, false},
+		"founder":            {&raftstore.LogStats{LastIndex: 1}, false},
 	} {
 		if why := strangeness(x.heard, "ours"); (why == "") != x.ok {
 			t.Errorf("%s: %q", name, why)

@@ -1,48 +1,51 @@
-package raftstore
+package autopilot
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"net"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/hashicorp/raft"
+	"github.com/hashicorp/go-hclog"
 
 	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/state"
+	"lictor/raftstore"
 )
 
 func TestAutopilotConfiguration(t *testing.T) {
-	n := open(t, nil)
+	n := open(t)
 	defer n.Stop()
 	s := &Service{Node: n}
 	ctx, all := context.Background(), acl.AllowAll()
-	get := func() AutopilotConfig {
+	get := func() Config {
 		t.Helper()
-		c, err := s.Autopilot(ctx, all, &state.ReadOptions{})
+		c, err := s.GetConfig(ctx, all, &state.ReadOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return c
 	}
-	set := func(cmd SetAutopilot) bool {
+	set := func(cmd SetConfig) bool {
 		t.Helper()
-		done, err := s.SetAutopilot(ctx, all, &cmd)
+		done, err := s.SetConfig(ctx, all, &cmd)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return done
 	}
-	if diff := cmp.Diff(DefaultAutopilot(), get()); diff != "" {
+	if diff := cmp.Diff(DefaultConfig(), get()); diff != "" {
 		t.Error(diff)
 	}
-	first := DefaultAutopilot()
+	first := DefaultConfig()
 	first.MaxTrailingLogs = 9
 	for range 2 { // the second one changes nothing
-		if err := s.EnsureAutopilot(ctx, first); err != nil {
+		if err := s.EnsureConfig(ctx, first); err != nil {
 			t.Fatal(err)
 		}
 		first.MaxTrailingLogs = 10
@@ -51,38 +54,38 @@ func TestAutopilotConfiguration(t *testing.T) {
 	if was.MaxTrailingLogs != 9 || was.CreateIndex == 0 || was.CreateIndex != was.ModifyIndex {
 		t.Errorf("%+v", was)
 	}
-	if set(SetAutopilot{Config: first, CAS: true, Index: was.ModifyIndex - 1}) || set(SetAutopilot{Config: first, CAS: true}) {
+	if set(SetConfig{Config: first, CAS: true, Index: was.ModifyIndex - 1}) || set(SetConfig{Config: first, CAS: true}) {
 		t.Error("written in spite of another index")
 	}
-	if !set(SetAutopilot{Config: first, CAS: true, Index: was.ModifyIndex}) {
+	if !set(SetConfig{Config: first, CAS: true, Index: was.ModifyIndex}) {
 		t.Error("not written")
 	}
 	if now := get(); now.MaxTrailingLogs != 10 || now.CreateIndex != was.CreateIndex || now.ModifyIndex <= was.ModifyIndex {
 		t.Errorf("%+v", now)
 	}
 	first.LastContactThreshold = -1
-	if _, err := s.SetAutopilot(ctx, all, &SetAutopilot{Config: first}); err == nil {
+	if _, err := s.SetConfig(ctx, all, &SetConfig{Config: first}); err == nil {
 		t.Error("a negative duration is accepted")
 	}
-	if _, err := s.SetAutopilot(ctx, acl.DenyAll(), &SetAutopilot{}); err == nil {
+	if _, err := s.SetConfig(ctx, acl.DenyAll(), &SetConfig{}); err == nil {
 		t.Error("a stranger may write")
 	}
 }
 
 func TestKeepsUp(t *testing.T) {
-	c := DefaultAutopilot()
-	leader := LogStats{LastTerm: 5, LastIndex: 1000}
+	c := DefaultConfig()
+	leader := raftstore.LogStats{LastTerm: 5, LastIndex: 1000}
 	for name, x := range map[string]struct {
-		stats LogStats
+		stats raftstore.LogStats
 		want  bool
 	}{
 		"the leader":     {leader, true},
-		"close":          {LogStats{200 * time.Millisecond, 5, 750, "", ""}, true},
-		"out of contact": {LogStats{201 * time.Millisecond, 5, 1000, "", ""}, false},
-		"never heard":    {LogStats{-1, 5, 1000, "", ""}, false},
-		"far behind":     {LogStats{0, 5, 749, "", ""}, false},
-		"an old term":    {LogStats{0, 4, 1000, "", ""}, false},
-		"ahead":          {LogStats{0, 5, 1001, "", ""}, true},
+		"close":          {raftstore.LogStats{LastContact: 200 * time.Millisecond, LastTerm: 5, LastIndex: 750}, true},
+		"out of contact": {raftstore.LogStats{LastContact: 201 * time.Millisecond, LastTerm: 5, LastIndex: 1000}, false},
+		"never heard":    {raftstore.LogStats{LastContact: -1, LastTerm: 5, LastIndex: 1000}, false},
+		"far behind":     {raftstore.LogStats{LastContact: 0, LastTerm: 5, LastIndex: 749}, false},
+		"an old term":    {raftstore.LogStats{LastContact: 0, LastTerm: 4, LastIndex: 1000}, false},
+		"ahead":          {raftstore.LogStats{LastContact: 0, LastTerm: 5, LastIndex: 1001}, true},
 	} {
 		if got := c.keepsUp(x.stats, leader); got != x.want {
 			t.Errorf("%s: %v", name, got)
@@ -92,9 +95,9 @@ func TestKeepsUp(t *testing.T) {
 
 func TestFailureTolerance(t *testing.T) {
 	for _, x := range []struct{ voters, healthy, want int }{{1, 1, 0}, {2, 2, 0}, {3, 3, 1}, {3, 2, 0}, {3, 1, 0}, {5, 5, 2}, {5, 4, 1}, {4, 4, 1}} {
-		servers := []ServerFitness{{Role: RoleNonVoter, Healthy: true}}
+		servers := []ServerState{{Role: RoleNonVoter, Healthy: true}}
 		for i := range x.voters {
-			servers = append(servers, ServerFitness{Role: RoleVoter, Healthy: i < x.healthy})
+			servers = append(servers, ServerState{Role: RoleVoter, Healthy: i < x.healthy})
 		}
 		if f := summary(servers, "one"); f.FailureTolerance != x.want || f.Healthy != (x.voters == x.healthy) {
 			t.Errorf("%+v: %+v", x, f)
@@ -103,10 +106,10 @@ func TestFailureTolerance(t *testing.T) {
 }
 
 func TestFitness(t *testing.T) {
-	n := open(t, nil)
+	n := open(t)
 	defer n.Stop()
 	for _, id := range []string{"gone", "slow", "well"} {
-		if err := n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress("127.0.0.1:"+id), 0, 0).Error(); err != nil {
+		if err := n.AddNonVoter(t.Context(), id, "127.0.0.1:"+id); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -114,21 +117,21 @@ func TestFitness(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := &Service{Node: n}
-	s.Members = func() []Member {
-		return []Member{{ID: "well", Name: "n-well", Status: "alive"}, {ID: "slow", Name: "n-slow", Status: "alive"},
+	s.Members = func() []raftstore.Member {
+		return []raftstore.Member{{ID: "well", Name: "n-well", Status: "alive"}, {ID: "slow", Name: "n-slow", Status: "alive"},
 			{ID: "one", Name: "n-one", Status: "alive", Version: "1.21.4"}, {ID: "new", Name: "n-new", Status: "alive"}, {ID: "old", Status: "left"}}
 	}
-	s.Ask = func(_ context.Context, m Member) (LogStats, error) {
+	s.FetchStats = func(_ context.Context, m raftstore.Member) (raftstore.LogStats, error) {
 		if m.ID == "well" {
-			own := n.logStats()
+			own := n.LogStats()
 			own.LastContact = time.Millisecond
 			return own, nil
 		}
-		return LogStats{}, errors.New("no answer")
+		return raftstore.LogStats{}, errors.New("no answer")
 	}
-	look := func() Fitness {
+	look := func() State {
 		t.Helper()
-		f, err := s.Fitness(context.Background(), acl.AllowAll(), &struct{}{})
+		f, err := s.State(context.Background(), acl.AllowAll(), &struct{}{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -151,22 +154,22 @@ func TestFitness(t *testing.T) {
 	if again := look(); again.Servers[2].StableSince != one.StableSince {
 		t.Error("what has not changed is not stable")
 	}
-	s.Ask = nil
+	s.FetchStats = nil
 	if later := look(); !later.Servers[4].StableSince.After(f.Servers[4].StableSince) {
 		t.Error("what has changed is stable")
 	}
-	if _, err := s.Fitness(context.Background(), acl.DenyAll(), &struct{}{}); err == nil {
+	if _, err := s.State(context.Background(), acl.DenyAll(), &struct{}{}); err == nil {
 		t.Error("a stranger is told")
 	}
 }
 
 func TestOverseeTellsUntilItsEnd(t *testing.T) {
-	n := open(t, nil)
+	n := open(t)
 	defer n.Stop()
-	s := &Service{Node: n, Members: func() []Member { return []Member{{ID: "one", Name: "n-one", Status: "alive"}} }}
+	s := &Service{Node: n, Members: func() []raftstore.Member { return []raftstore.Member{{ID: "one", Name: "n-one", Status: "alive"}} }}
 	ctx, cancel := context.WithCancel(context.Background())
 	seen := 0
-	s.Oversee(ctx, time.Millisecond, func(f Fitness) {
+	s.Run(ctx, time.Millisecond, func(f State) {
 		if !f.Healthy || len(f.Servers) != 1 {
 			t.Errorf("%+v", f)
 		}
@@ -177,4 +180,33 @@ func TestOverseeTellsUntilItsEnd(t *testing.T) {
 	if seen < 3 {
 		t.Errorf("told %d times", seen)
 	}
+}
+
+// NewSchema is set by the external test package, because package schema imports this one.
+var NewSchema func() *raftstore.Schema
+
+// open starts a single in-memory server and waits until it is the leader.
+func open(t *testing.T) *raftstore.Node {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	elected := make(chan bool, 1)
+	n, err := raftstore.Open(raftstore.Config{
+		ID: "one", Schema: NewSchema(), Listener: l, Advertise: l.Addr(), Bootstrap: true,
+		Log: slog.New(slog.DiscardHandler), RaftLog: hclog.NewNullLogger(),
+		Dial: func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed },
+		Lead: func(_ context.Context, ready func()) { ready(); elected <- true },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case <-elected:
+	case <-time.After(10 * time.Second):
+		t.Fatal("no leader")
+	}
+	return n
 }

@@ -1,4 +1,4 @@
-package raftstore
+package autopilot
 
 import (
 	"cmp"
@@ -9,8 +9,8 @@ import (
 
 // A situation is what a leader goes by when it decides about the members of its cluster.
 type situation struct {
-	servers []ServerFitness // by ID
-	config  AutopilotConfig
+	servers []ServerState // by ID
+	config  Config
 	since   time.Time // when the leader began to look
 	now     time.Time
 }
@@ -31,7 +31,7 @@ const (
 // A change is one step.
 type change struct {
 	action action
-	server *ServerFitness
+	server *ServerState
 	why    string
 }
 
@@ -64,7 +64,7 @@ func plan(s situation) []change {
 // follow brings the members in line with what gossip says of a server. Raft takes no address twice. Who comes as new to the
 // address of a member that is not alive has its place, such as a server that has lost its disk. A member that has moved to the
 // address of another one waits until that has moved as well: its messages find it by its ID meanwhile.
-func (s situation) follow(x *ServerFitness) (change, bool) {
+func (s situation) follow(x *ServerState) (change, bool) {
 	other := s.configuredAt(x.Address)
 	switch member := x.Role != RoleNone; {
 	case member && (x.Status == leftStatus || x.Status == leavingStatus) && x.Role != RoleLeader:
@@ -80,12 +80,12 @@ func (s situation) follow(x *ServerFitness) (change, bool) {
 }
 
 // absent tells whether a member is not alive, as far as can be known.
-func (s situation) absent(x *ServerFitness) bool {
+func (s situation) absent(x *ServerState) bool {
 	return x.Status != aliveStatus && (x.Status != noStatus || s.now.Sub(s.since) >= hearingTime)
 }
 
 // configuredAt finds the member that has an address in the configuration, nil if none has.
-func (s situation) configuredAt(address string) *ServerFitness {
+func (s situation) configuredAt(address string) *ServerState {
 	for i := range s.servers {
 		if x := &s.servers[i]; x.Role != RoleNone && x.configured == address {
 			return x
@@ -96,7 +96,7 @@ func (s situation) configuredAt(address string) *ServerFitness {
 
 // ready tells whether a member may be given a vote: it has been healthy for long enough. A leader that has not looked for
 // that long itself takes a healthy server for a stable one, so that a new cluster need not wait.
-func (s situation) ready(x *ServerFitness) bool {
+func (s situation) ready(x *ServerState) bool {
 	stable := time.Duration(s.config.ServerStabilizationTime)
 	if s.now.Sub(s.since) < stable+stable/10 {
 		stable = 0
@@ -107,11 +107,11 @@ func (s situation) ready(x *ServerFitness) bool {
 // A zone is the servers of which one has a vote: those with the same value of RedundancyZoneTag; a server that has none
 // is a zone by itself.
 type zone struct {
-	voters  []*ServerFitness // healthy ones, the leader first, then the longest healthy
-	ailing  []*ServerFitness // voters that are alive, but not healthy
-	standby []*ServerFitness // ready for a vote, the longest healthy first
-	healthy bool             // some server is
-	votes   bool             // some server has one
+	voters  []*ServerState // healthy ones, the leader first, then the longest healthy
+	ailing  []*ServerState // voters that are alive, but not healthy
+	standby []*ServerState // ready for a vote, the longest healthy first
+	healthy bool           // some server is
+	votes   bool           // some server has one
 }
 
 // zones sorts the servers that may vote. During a migration the servers of the new version are zones of their own.
@@ -151,7 +151,7 @@ func (s situation) zones(m migration) map[string]*zone {
 	return all
 }
 
-func longest(a, b *ServerFitness) int {
+func longest(a, b *ServerState) int {
 	if (a.Role == RoleLeader) != (b.Role == RoleLeader) {
 		return map[bool]int{true: -1, false: 1}[a.Role == RoleLeader]
 	}
@@ -223,7 +223,7 @@ func (s situation) replicas() []change {
 // MinQuorum are left.
 func (s situation) cleanUp() []change {
 	var all []change
-	var dead []*ServerFitness
+	var dead []*ServerState
 	voters, healthy := electorate(s.servers)
 	for i := range s.servers {
 		x := &s.servers[i]

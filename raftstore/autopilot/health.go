@@ -1,8 +1,9 @@
-package raftstore
+package autopilot
 
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -11,33 +12,15 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/raftstore"
 )
 
 //msgp:ignore stability condition
 //msgp:timezone utc
-//go:generate go tool msgp -o fitness_gen.go -tests=false -io=false
+//go:generate go tool msgp -o health_gen.go -tests=false -io=false
 
-// FitnessMethod asks the leader how the servers are.
-var FitnessMethod = rpc.Method[struct{}, Fitness]{Name: "Operator.AutopilotState", Repeatable: true}
-
-// LogStats are where a server is in the log.
-type LogStats struct {
-	LastContact time.Duration // with the leader; 0 on the leader itself, negative if there was none
-	LastTerm    uint64
-	LastIndex   uint64
-	Cluster     string // of which the log is; "" while that is not known
-	LastDigest  string // of the entry at LastIndex, set only while Cluster is ""
-}
-
-// A Member is what gossip knows of a server.
-type Member struct {
-	ID          string
-	Name        string
-	Address     string // of Raft, IP:port
-	Status      string // such as "alive"
-	Version     string
-	ReadReplica bool
-}
+// StateMethod asks the leader how the servers are.
+var StateMethod = rpc.Method[struct{}, State]{Name: "Operator.AutopilotState", Repeatable: true}
 
 // The states of a server among the others, as clients know them.
 const (
@@ -56,10 +39,10 @@ const (
 	noStatus      = "none" // of a server that gossip does not know
 )
 
-// A ServerFitness is how one server is, as the leader sees it.
-type ServerFitness struct {
-	Member
-	LogStats
+// A ServerState is how one server is, as the leader sees it.
+type ServerState struct {
+	raftstore.Member
+	raftstore.LogStats
 	Role        string
 	Healthy     bool
 	StableSince time.Time         // since when it is as healthy, or not, as now
@@ -70,14 +53,14 @@ type ServerFitness struct {
 }
 
 // Votes tells whether the server has a vote.
-func (s *ServerFitness) Votes() bool { return s.Role == RoleLeader || s.Role == RoleVoter }
+func (s *ServerState) Votes() bool { return s.Role == RoleLeader || s.Role == RoleVoter }
 
 // A Fitness is how the servers are, as the leader sees it.
-type Fitness struct {
+type State struct {
 	Healthy          bool // all of them
 	FailureTolerance int  // servers that may fail before there is no quorum
 	Leader           string
-	Servers          []ServerFitness `msg:"Servers,allownil"` // by ID
+	Servers          []ServerState `msg:"Servers,allownil"` // by ID
 }
 
 // stability remembers since when servers are as they are.
@@ -130,67 +113,41 @@ func (s *stability) forget() {
 	s.known, s.last = nil, nil
 }
 
-// Fitness tells how the servers are.
-func (s *Service) Fitness(ctx context.Context, az acl.Authorizer, _ *struct{}) (Fitness, error) {
+// State tells how the servers are.
+func (s *Service) State(ctx context.Context, az acl.Authorizer, _ *struct{}) (State, error) {
 	if err := acl.Require(az, acl.Operator, "", acl.Read); err != nil {
-		return Fitness{}, err
+		return State{}, err
 	}
 	f, _, err := s.look(ctx)
 	return f, err
 }
 
-// LogStatsMethod asks a server where it is in the log.
-var LogStatsMethod = rpc.Method[struct{}, LogStats]{Name: "Operator.LogStats", Anywhere: true, Repeatable: true, Servers: true}
-
-// LogStats tells where this server is in the log, to anybody: the leader asks all servers.
-func (s *Service) LogStats(context.Context, acl.Authorizer, *struct{}) (LogStats, error) {
-	return s.Node.logStats(), nil
-}
-
-// logStats tells where this server is in the log.
-func (n *Node) logStats() LogStats {
-	index, term := n.lastEntry()
-	stats := LogStats{LastTerm: term, LastIndex: index}
-	if id := n.cluster.Load(); id != nil {
-		stats.Cluster = *id
-	} else {
-		stats.LastDigest = n.entryDigest(index)
-	}
-	if _, id := n.raft.LeaderWithID(); string(id) != n.ID {
-		stats.LastContact = -1
-		if last := n.raft.LastContact(); !last.IsZero() {
-			stats.LastContact = time.Since(last)
-		}
-	}
-	return stats
-}
-
 // look asks all servers how they are.
-func (s *Service) look(ctx context.Context) (Fitness, AutopilotConfig, error) {
+func (s *Service) look(ctx context.Context) (State, Config, error) {
 	if !s.Node.Leads() {
-		return Fitness{}, AutopilotConfig{}, state.ErrNoLeader
+		return State{}, Config{}, state.ErrNoLeader
 	}
 	servers, err := s.roster()
 	if err != nil {
-		return Fitness{}, AutopilotConfig{}, err
+		return State{}, Config{}, err
 	}
 	tx := s.Node.DB().Read().Unwatched()
 	config := autopilotOf(tx)
 	if config == nil {
-		first := DefaultAutopilot()
+		first := DefaultConfig()
 		config = &first
 	}
-	own := s.Node.logStats()
+	own := s.Node.LogStats()
 	heard := s.askAll(ctx, servers, own, time.Duration(config.LastContactThreshold))
 	now := time.Now()
 	for i := range servers {
 		server := &servers[i]
-		server.LogStats = LogStats{LastContact: -1}
+		server.LogStats = raftstore.LogStats{LastContact: -1}
 		if heard[i] != nil {
 			server.LogStats = *heard[i]
 		}
-		if server.Role == RoleNone && !s.Node.sharesLog(heard[i]) {
-			server.strange = strangeness(heard[i], ClusterID(tx))
+		if server.Role == RoleNone && !s.Node.SharesLog(heard[i]) {
+			server.strange = strangeness(heard[i], raftstore.ClusterID(tx))
 		}
 		s.stable.trail(server.ID, server.LastIndex)
 		server.Healthy = heard[i] != nil && server.Status == aliveStatus && config.keepsUp(*heard[i], own)
@@ -203,43 +160,43 @@ func (s *Service) look(ctx context.Context) (Fitness, AutopilotConfig, error) {
 }
 
 // keepsUp tells whether a server is close enough to the leader.
-func (c *AutopilotConfig) keepsUp(server, leader LogStats) bool {
+func (c *Config) keepsUp(server, leader raftstore.LogStats) bool {
 	return server.LastContact >= 0 && server.LastContact <= time.Duration(c.LastContactThreshold) &&
 		server.LastTerm == leader.LastTerm && server.LastIndex+c.MaxTrailingLogs >= leader.LastIndex
 }
 
 // roster lists the servers that Raft or gossip knows, by ID.
-func (s *Service) roster() ([]ServerFitness, error) {
+func (s *Service) roster() ([]ServerState, error) {
 	peers, _, err := s.Node.Servers()
 	if err != nil {
 		return nil, err
 	}
-	known := map[string]Member{}
+	known := map[string]raftstore.Member{}
 	for _, m := range s.Members() {
 		known[m.ID] = m
 	}
-	var all []ServerFitness
+	var all []ServerState
 	for _, p := range peers {
 		m, ok := known[p.ID]
 		if !ok {
-			m = Member{ID: p.ID, Status: noStatus, Address: p.Address}
+			m = raftstore.Member{ID: p.ID, Status: noStatus, Address: p.Address}
 		}
 		delete(known, p.ID)
 		if m.Address == "" {
 			m.Address = p.Address
 		}
-		all = append(all, ServerFitness{Member: m, Role: roleOf(p), configured: p.configured})
+		all = append(all, ServerState{Member: m, Role: roleOf(p), configured: p.ConfiguredAddress()})
 	}
 	for _, m := range known {
 		if m.Status == aliveStatus {
-			all = append(all, ServerFitness{Member: m, Role: RoleNone})
+			all = append(all, ServerState{Member: m, Role: RoleNone})
 		}
 	}
-	slices.SortFunc(all, func(a, b ServerFitness) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(all, func(a, b ServerState) int { return cmp.Compare(a.ID, b.ID) })
 	return all, nil
 }
 
-func roleOf(s Server) string {
+func roleOf(s raftstore.Server) string {
 	switch {
 	case s.Leader:
 		return RoleLeader
@@ -254,17 +211,17 @@ func roleOf(s Server) string {
 const askTime = time.Second
 
 // askAll asks all servers at once where they are in the log. Those who do not answer in time have nil.
-func (s *Service) askAll(ctx context.Context, servers []ServerFitness, own LogStats, threshold time.Duration) []*LogStats {
+func (s *Service) askAll(ctx context.Context, servers []ServerState, own raftstore.LogStats, threshold time.Duration) []*raftstore.LogStats {
 	ctx, cancel := context.WithTimeout(ctx, max(threshold, askTime))
 	defer cancel()
-	heard := make([]*LogStats, len(servers))
+	heard := make([]*raftstore.LogStats, len(servers))
 	var asked sync.WaitGroup
 	for i := range servers {
 		if servers[i].ID == s.Node.ID {
 			heard[i] = &own
-		} else if s.Ask != nil && servers[i].Status == aliveStatus {
+		} else if s.FetchStats != nil && servers[i].Status == aliveStatus {
 			asked.Go(func() {
-				if stats, err := s.Ask(ctx, servers[i].Member); err == nil {
+				if stats, err := s.FetchStats(ctx, servers[i].Member); err == nil {
 					heard[i] = &stats
 				}
 			})
@@ -275,8 +232,8 @@ func (s *Service) askAll(ctx context.Context, servers []ServerFitness, own LogSt
 }
 
 // summary counts what the servers can bear.
-func summary(servers []ServerFitness, leader string) Fitness {
-	f := Fitness{Healthy: true, Leader: leader, Servers: servers}
+func summary(servers []ServerState, leader string) State {
+	f := State{Healthy: true, Leader: leader, Servers: servers}
 	for i := range servers {
 		f.Healthy = f.Healthy && servers[i].Healthy
 	}
@@ -285,7 +242,7 @@ func summary(servers []ServerFitness, leader string) Fitness {
 }
 
 // electorate counts the voters, and those of them that are healthy.
-func electorate(servers []ServerFitness) (voters, healthy int) {
+func electorate(servers []ServerState) (voters, healthy int) {
 	for i := range servers {
 		if x := &servers[i]; x.Votes() {
 			voters++
@@ -295,4 +252,40 @@ func electorate(servers []ServerFitness) (voters, healthy int) {
 		}
 	}
 	return voters, healthy
+}
+
+// ObservedHealth returns the autopilot health of the cluster as this server sees it, and works on a follower. It queries every
+// server. A cluster without a reachable leader is unhealthy and tolerates no failure.
+func (s *Service) ObservedHealth(ctx context.Context) State {
+	servers, err := s.roster()
+	leader := slices.IndexFunc(servers, func(x ServerState) bool { return x.Role == RoleLeader })
+	if err != nil || leader < 0 {
+		return State{}
+	}
+	config := autopilotOf(s.Node.DB().Read().Unwatched())
+	if config == nil {
+		config = new(DefaultConfig())
+	}
+	stats := s.askAll(ctx, servers, s.Node.LogStats(), time.Duration(config.LastContactThreshold))
+	if stats[leader] == nil {
+		return State{}
+	}
+	for i := range servers {
+		servers[i].Healthy = stats[i] != nil && servers[i].Status == aliveStatus && config.keepsUp(*stats[i], *stats[leader])
+	}
+	return summary(servers, servers[leader].ID)
+}
+
+// strangeness tells why a server that is no member may not become one, "" if it may: Raft takes entries with the same index and
+// term for the same, so that a log of another cluster would be mixed with this one's for good.
+func strangeness(heard *raftstore.LogStats, cluster string) string {
+	switch {
+	case heard == nil:
+		return "it does not say what log it has"
+	case heard.LastIndex == 0 || heard.Cluster == cluster:
+		return ""
+	case heard.Cluster == "":
+		return "it has a log, and does not know of which cluster"
+	}
+	return fmt.Sprintf("its log is of cluster %s, not of this one, %s", heard.Cluster, cluster)
 }

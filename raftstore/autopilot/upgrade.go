@@ -1,4 +1,4 @@
-package raftstore
+package autopilot
 
 import (
 	"cmp"
@@ -15,9 +15,9 @@ type migration struct {
 	tag    string // "" if there is none under way
 	newest string
 	wait   bool // there are too few new servers yet
-	old    []*ServerFitness
-	fresh  []*ServerFitness // healthy voters of the newest version
-	leader *ServerFitness
+	old    []*ServerState
+	fresh  []*ServerState // healthy voters of the newest version
+	leader *ServerState
 }
 
 // migration looks whether there are old and new servers.
@@ -64,12 +64,12 @@ func (s situation) newest() string {
 }
 
 // isNew tells whether a server has the newest version.
-func (m migration) isNew(x *ServerFitness) bool {
+func (m migration) isNew(x *ServerState) bool {
 	return m.tag != "" && compareVersions(x.Meta[m.tag], m.newest) == 0
 }
 
 // waits tells whether a server is given no vote for now.
-func (m migration) waits(x *ServerFitness) bool { return m.tag != "" && m.isNew(x) == m.wait }
+func (m migration) waits(x *ServerState) bool { return m.tag != "" && m.isNew(x) == m.wait }
 
 // retire takes the votes of old servers once the new ones have theirs. So many healthy servers vote now.
 func (m migration) retire(healthy int) []change {

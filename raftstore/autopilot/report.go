@@ -1,4 +1,4 @@
-package raftstore
+package autopilot
 
 import (
 	"slices"
@@ -25,7 +25,7 @@ const (
 )
 
 // ZoneOf returns the redundancy zone of a server; "" if it is in none, as read replicas are.
-func (c *AutopilotConfig) ZoneOf(x *ServerFitness) string {
+func (c *Config) ZoneOf(x *ServerState) string {
 	if c.RedundancyZoneTag == "" || x.ReadReplica {
 		return ""
 	}
@@ -33,7 +33,7 @@ func (c *AutopilotConfig) ZoneOf(x *ServerFitness) string {
 }
 
 // Zones returns the redundancy zones by name.
-func (f *Fitness) Zones(c *AutopilotConfig) map[string]*Zone {
+func (f *State) Zones(c *Config) map[string]*Zone {
 	zones, healthy := map[string]*Zone{}, map[string]int{}
 	for i := range f.Servers {
 		x := &f.Servers[i]
@@ -59,8 +59,8 @@ func (f *Fitness) Zones(c *AutopilotConfig) map[string]*Zone {
 }
 
 // Types returns the type of each server by ID.
-func (f *Fitness) Types(c *AutopilotConfig) map[string]string {
-	types, voters := map[string]string{}, map[string][]*ServerFitness{}
+func (f *State) Types(c *Config) map[string]string {
+	types, voters := map[string]string{}, map[string][]*ServerState{}
 	for i := range f.Servers {
 		x := &f.Servers[i]
 		switch zone := c.ZoneOf(x); {
@@ -76,7 +76,7 @@ func (f *Fitness) Types(c *AutopilotConfig) map[string]string {
 		}
 	}
 	for _, all := range voters {
-		first := slices.MinFunc(all, func(a, b *ServerFitness) int {
+		first := slices.MinFunc(all, func(a, b *ServerState) int {
 			if a.Healthy != b.Healthy {
 				return map[bool]int{true: -1, false: 1}[a.Healthy]
 			}
@@ -89,7 +89,7 @@ func (f *Fitness) Types(c *AutopilotConfig) map[string]string {
 
 // OptimisticFailureTolerance is how many servers may fail one after the other, if autopilot has the time to give the vote of
 // each to a standby of the zones, before there is no quorum.
-func (f *Fitness) OptimisticFailureTolerance(c *AutopilotConfig) int {
+func (f *State) OptimisticFailureTolerance(c *Config) int {
 	voters, healthy := electorate(f.Servers)
 	standby := 0
 	for i := range f.Servers {
@@ -121,7 +121,7 @@ type UpgradeVersions struct {
 	OtherVersionNonVoters  []string `json:",omitempty"`
 }
 
-func (v *UpgradeVersions) add(x *ServerFitness, target bool) {
+func (v *UpgradeVersions) add(x *ServerState, target bool) {
 	into := &v.OtherVersionNonVoters
 	switch {
 	case target && x.Votes():
@@ -135,7 +135,7 @@ func (v *UpgradeVersions) add(x *ServerFitness, target bool) {
 }
 
 // Upgrade returns how far the migration is; nil if UpgradeVersionTag does not say which version a server has.
-func (f *Fitness) Upgrade(c *AutopilotConfig, now time.Time) *Upgrade {
+func (f *State) Upgrade(c *Config, now time.Time) *Upgrade {
 	if c.UpgradeVersionTag == "" {
 		return nil
 	}

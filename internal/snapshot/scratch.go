@@ -1,4 +1,4 @@
-package raftstore
+package snapshot
 
 import (
 	"crypto/aes"
@@ -9,16 +9,16 @@ import (
 	"os"
 )
 
-// A scratchFile holds a snapshot while it is verified and restored. The file is unlinked, and encrypted with AES-CTR under a key
+// A ScratchFile holds a snapshot while it is verified and restored. The file is unlinked, and encrypted with AES-CTR under a key
 // that exists in memory only, so a restore leaves no plaintext on disk. Overwriting reuses the key stream: do not overwrite secrets.
-type scratchFile struct {
+type ScratchFile struct {
 	file   *os.File
 	block  cipher.Block
 	stream cipher.Stream // at the file's offset
 }
 
-// newScratchFile creates a file in dir, or in the system's temporary directory if dir is empty. Close frees its space.
-func newScratchFile(dir string) (*scratchFile, error) {
+// NewScratchFile creates a file in dir, or in the system's temporary directory if dir is empty. Close frees its space.
+func NewScratchFile(dir string) (*ScratchFile, error) {
 	key := make([]byte, 32)
 	rand.Read(key)
 	block, err := aes.NewCipher(key)
@@ -32,12 +32,12 @@ func newScratchFile(dir string) (*scratchFile, error) {
 	if err := os.Remove(file.Name()); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
-	f := &scratchFile{file: file, block: block}
+	f := &ScratchFile{file: file, block: block}
 	f.seekStream(0)
 	return f, nil
 }
 
-func (f *scratchFile) seekStream(offset int64) {
+func (f *ScratchFile) seekStream(offset int64) {
 	counter := binary.BigEndian.AppendUint64(make([]byte, 8), uint64(offset/aes.BlockSize))
 	f.stream = cipher.NewCTR(f.block, counter)
 	skip := make([]byte, offset%aes.BlockSize)
@@ -45,17 +45,17 @@ func (f *scratchFile) seekStream(offset int64) {
 }
 
 // Read implements io.Reader.
-func (f *scratchFile) Read(p []byte) (int, error) {
+func (f *ScratchFile) Read(p []byte) (int, error) {
 	return cipher.StreamReader{S: f.stream, R: f.file}.Read(p)
 }
 
 // Write implements io.Writer. After an error the file must be discarded.
-func (f *scratchFile) Write(p []byte) (int, error) {
+func (f *ScratchFile) Write(p []byte) (int, error) {
 	return cipher.StreamWriter{S: f.stream, W: f.file}.Write(p)
 }
 
 // Seek implements io.Seeker.
-func (f *scratchFile) Seek(offset int64, whence int) (int64, error) {
+func (f *ScratchFile) Seek(offset int64, whence int) (int64, error) {
 	at, err := f.file.Seek(offset, whence)
 	if err == nil {
 		f.seekStream(at)
@@ -64,4 +64,4 @@ func (f *scratchFile) Seek(offset int64, whence int) (int64, error) {
 }
 
 // Close implements io.Closer.
-func (f *scratchFile) Close() error { return f.file.Close() }
+func (f *ScratchFile) Close() error { return f.file.Close() }

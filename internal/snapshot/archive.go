@@ -1,4 +1,5 @@
-package raftstore
+// Package snapshot reads and writes snapshot archives, the files that operators save and restore.
+package snapshot
 
 import (
 	"archive/tar"
@@ -14,12 +15,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"lictor/internal/state"
 )
 
-// An archive is what operators save and restore, laid out as Consul's: a gzip'd tar of
+// An archive has Consul's layout, a gzipped tar file of:
 //
 //	meta.json   raft.SnapshotMeta
 //	state.bin   the state, as package state streams it
@@ -31,8 +30,17 @@ const (
 	maxMeta   = 1 << 20 // bytes of meta.json and of SHA256SUMS
 )
 
-// writeArchive streams a snapshot into an archive.
-func writeArchive(w io.Writer, meta *raft.SnapshotMeta, content io.Reader) error {
+// Meta holds the fields of meta.json that readers need.
+type Meta struct {
+	ID      string
+	Size    int64 // of state.bin, in bytes
+	Index   uint64
+	Term    uint64
+	Version int
+}
+
+// Write streams an archive with meta as meta.json and size bytes of content as state.bin.
+func Write(w io.Writer, meta any, size int64, content io.Reader) error {
 	z := gzip.NewWriter(w)
 	t := tar.NewWriter(z)
 	description, err := json.Marshal(meta)
@@ -54,7 +62,7 @@ func writeArchive(w io.Writer, meta *raft.SnapshotMeta, content io.Reader) error
 	if err := add(metaFile, int64(len(description)), bytes.NewReader(description)); err != nil {
 		return err
 	}
-	if err := add(stateFile, meta.Size, content); err != nil {
+	if err := add(stateFile, size, content); err != nil {
 		return err
 	}
 	if err := add(sumsFile, int64(sums.Len()), strings.NewReader(sums.String())); err != nil {
@@ -63,43 +71,59 @@ func writeArchive(w io.Writer, meta *raft.SnapshotMeta, content io.Reader) error
 	return errors.Join(t.Close(), z.Close())
 }
 
-// An archived snapshot that has been read whole and found undamaged. The caller closes it.
-type archived struct {
-	meta  raft.SnapshotMeta
-	state *scratchFile // at its beginning
-}
-
-func (a *archived) close() error { return a.state.Close() }
-
-// readArchive reads an archive to its end into a temporary file in dir, and checks it.
-func readArchive(r io.Reader, dir string) (*archived, error) {
+// Read reads a whole archive and verifies its checksums. It passes state.bin to consume, which may stop reading early.
+// The data is verified only once Read has returned without an error.
+func Read(r io.Reader, consume func(io.Reader) error) (meta Meta, err error) {
 	z, err := gzip.NewReader(r)
 	if err != nil {
-		return nil, fmt.Errorf("failed to decompress snapshot: %w", err)
+		return meta, fmt.Errorf("failed to decompress snapshot: %w", err)
 	}
 	defer z.Close()
-	file, err := newScratchFile(dir)
-	if err != nil {
-		return nil, err
-	}
-	a := &archived{state: file}
-	err = a.read(tar.NewReader(z), func(r io.Reader) error { _, err := io.Copy(file, r); return err })
-	if err == nil {
-		_, err = io.Copy(io.Discard, z) // what follows the tar carries the checksum of the whole
+	if err = readFiles(tar.NewReader(z), &meta, consume); err == nil {
+		_, err = io.Copy(io.Discard, z) // The gzip checksum follows the tar file.
 	}
 	if err != nil {
-		a.close()
-		return nil, fmt.Errorf("failed to read snapshot file: %w", err)
+		return meta, fmt.Errorf("failed to read snapshot file: %w", err)
 	}
-	if _, err := file.Seek(0, io.SeekStart); err != nil {
-		a.close()
-		return nil, err
-	}
-	return a, nil
+	return meta, nil
 }
 
-// read reads the files of an archive and checks their sums. keep is given the state, and reads it to its end.
-func (a *archived) read(t *tar.Reader, keep func(io.Reader) error) error {
+// Verify checks that an archive is intact and holds valid rows of the given tables. It returns the snapshot's index.
+func Verify(r io.Reader, tables ...state.AnyTable) (uint64, error) {
+	meta, err := Read(r, func(r io.Reader) error { return state.Verify(r, tables...) })
+	if err != nil {
+		return 0, err
+	}
+	return meta.Index, nil
+}
+
+// Staged is a verified archive whose state is in a temporary file.
+type Staged struct {
+	Meta  Meta
+	State *ScratchFile
+}
+
+// Close frees the temporary file.
+func (s *Staged) Close() error { return s.State.Close() }
+
+// Stage unpacks an archive into a temporary file in dir and rewinds the file. The caller closes the result.
+func Stage(r io.Reader, dir string) (*Staged, error) {
+	file, err := NewScratchFile(dir)
+	if err != nil {
+		return nil, err
+	}
+	meta, err := Read(r, func(r io.Reader) error { _, err := io.Copy(file, r); return err })
+	if err == nil {
+		_, err = file.Seek(0, io.SeekStart)
+	}
+	if err != nil {
+		file.Close()
+		return nil, err
+	}
+	return &Staged{meta, file}, nil
+}
+
+func readFiles(t *tar.Reader, meta *Meta, consume func(io.Reader) error) error {
 	found := map[string]hash.Hash{}
 	var sums []byte
 	for {
@@ -113,14 +137,18 @@ func (a *archived) read(t *tar.Reader, keep func(io.Reader) error) error {
 		sum := sha256.New()
 		switch h.Name {
 		case metaFile:
-			if err := readMeta(t, sum, &a.meta); err != nil {
+			if err := readMeta(t, sum, meta); err != nil {
 				return err
 			}
 		case stateFile:
-			if found[metaFile] == nil || h.Size != a.meta.Size {
-				return fmt.Errorf("%s has %d bytes, where %s must come first and tell how many", stateFile, h.Size, metaFile)
+			if found[metaFile] == nil || h.Size != meta.Size {
+				return fmt.Errorf("%s has %d bytes, but no preceding %s declares that size", stateFile, h.Size, metaFile)
 			}
-			if err := keep(io.TeeReader(t, sum)); err != nil {
+			err := consume(io.TeeReader(t, sum))
+			if err == nil {
+				_, err = io.Copy(sum, t)
+			}
+			if err != nil {
 				return fmt.Errorf("failed to read or write snapshot data: %w", err)
 			}
 		case sumsFile:
@@ -133,37 +161,13 @@ func (a *archived) read(t *tar.Reader, keep func(io.Reader) error) error {
 		}
 		found[h.Name] = sum
 	}
-	if err := verify(found, sums); err != nil {
+	if err := verifySums(found, sums); err != nil {
 		return fmt.Errorf("failed checking integrity of snapshot: %w", err)
 	}
 	return nil
 }
 
-// VerifyArchive reads an archive to its end, writes nothing, and tells of which index it is if a server would take it.
-func VerifyArchive(r io.Reader) (uint64, error) {
-	z, err := gzip.NewReader(r)
-	if err != nil {
-		return 0, fmt.Errorf("failed to decompress snapshot: %w", err)
-	}
-	defer z.Close()
-	a := &archived{}
-	err = a.read(tar.NewReader(z), func(r io.Reader) error {
-		if err := state.Verify(r, Tables()...); err != nil {
-			return err
-		}
-		_, err := io.Copy(io.Discard, r)
-		return err
-	})
-	if err == nil {
-		_, err = io.Copy(io.Discard, z)
-	}
-	if err != nil {
-		return 0, fmt.Errorf("failed to read snapshot file: %w", err)
-	}
-	return a.meta.Index, nil
-}
-
-func readMeta(r io.Reader, sum hash.Hash, into *raft.SnapshotMeta) error {
+func readMeta(r io.Reader, sum hash.Hash, into *Meta) error {
 	b, err := io.ReadAll(io.LimitReader(r, maxMeta))
 	if err != nil {
 		return fmt.Errorf("failed to read snapshot metadata: %w", err)
@@ -175,8 +179,8 @@ func readMeta(r io.Reader, sum hash.Hash, into *raft.SnapshotMeta) error {
 	return nil
 }
 
-// verify checks that the archive has its two files, each with the sum that is written down, and no others.
-func verify(found map[string]hash.Hash, sums []byte) error {
+// verifySums checks that both files are present and match SHA256SUMS, and that it lists no others.
+func verifySums(found map[string]hash.Hash, sums []byte) error {
 	for _, name := range []string{metaFile, stateFile} {
 		if found[name] == nil {
 			return fmt.Errorf("file missing for %q", name)
@@ -186,7 +190,7 @@ func verify(found map[string]hash.Hash, sums []byte) error {
 	for line := range strings.Lines(string(sums)) {
 		sum, name, ok := strings.Cut(strings.TrimSpace(line), "  ")
 		if !ok || found[name] == nil {
-			return fmt.Errorf("list of hashes has %q", strings.TrimSpace(line))
+			return fmt.Errorf("SHA256SUMS has an invalid line %q", strings.TrimSpace(line))
 		}
 		if hex.EncodeToString(found[name].Sum(nil)) != sum {
 			return fmt.Errorf("hash check failed for %q", name)
@@ -195,7 +199,7 @@ func verify(found map[string]hash.Hash, sums []byte) error {
 	}
 	for name := range found {
 		if !listed[name] {
-			return fmt.Errorf("list of hashes lacks %q", name)
+			return fmt.Errorf("SHA256SUMS has no entry for %q", name)
 		}
 	}
 	return nil

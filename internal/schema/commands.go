@@ -1,0 +1,71 @@
+package schema
+
+import (
+	"lictor/catalog"
+	"lictor/catalog/coordinate"
+	"lictor/catalog/preparedquery"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/session"
+	"lictor/internal/snapshot/backup"
+	"lictor/internal/state"
+	"lictor/internal/txn"
+	"lictor/kv"
+	"lictor/kv/replication"
+	"lictor/raftstore"
+	"lictor/raftstore/autopilot"
+)
+
+// commands lists every replicated command. IDs are part of the log format: never change or reuse one.
+var commands = []raftstore.Command{
+	command[kv.Put](1, "kvs"),
+	command[kv.Delete](2, "kvs"),
+	command[kv.ReapTombstones](3, "tombstone"),
+	command[catalog.Register](4, "register"),
+	command[catalog.Deregister](5, "deregister"),
+	command[catalog.SetManual](64, "virtual_ips"),
+	command[coordinate.BatchUpdate](6, "coordinate.batch-update"),
+	command[session.Create](7, "session"),
+	command[session.Destroy](8, "session"),
+	command[session.Lock](9, "kvs"),
+	command[txn.Apply](10, "txn"),
+	command[autopilot.SetConfig](12, "autopilot"),
+	command[raftstore.NameCluster](13, "cluster"),
+	command[raftstore.Begin](14, "begin"),
+	command[preparedquery.Set](15, "prepared-query"),
+	command[preparedquery.Delete](16, "prepared-query"),
+	command[configentry.Put](18, "config_entry.apply"),
+	command[configentry.Delete](19, "config_entry.delete"),
+	command[configentry.ChangeIntention](60, "intention"),
+	command[ca.Initialize](20, "ca"),
+	command[ca.Reconfigure](61, "ca"),
+	command[ca.NumberLeaf](62, "ca.leaf"),
+	command[acl.Begin](30, "acl.bootstrap"),
+	command[acl.SetPolicy](31, "acl.policy"),
+	command[acl.DeletePolicy](32, "acl.policy"),
+	command[acl.SetRole](33, "acl.role"),
+	command[acl.DeleteRole](34, "acl.role"),
+	command[acl.SetToken](35, "acl.token"),
+	command[acl.DeleteTokens](36, "acl.token"),
+	command[acl.SetAuthMethod](37, "acl.authmethod"),
+	command[acl.DeleteAuthMethod](38, "acl.authmethod"),
+	command[acl.SetBindingRule](39, "acl.bindingrule"),
+	command[acl.DeleteBindingRule](40, "acl.bindingrule"),
+	command[acl.CopyPolicies](41, "acl.policy"),
+	command[acl.CopyRoles](42, "acl.role"),
+	command[acl.CopyTokens](43, "acl.token"),
+	command[acl.DeleteLocalMethod](44, "acl.authmethod"),
+	command[configentry.Copy](45, "config_entry.copy"),
+	command[kv.Expire](21, "kvs"),
+	command[backup.Note](22, "backup"),
+	command[replication.Configure](26, "kv-replication"),
+	command[replication.Batch](27, "kvs"),
+}
+
+func command[T any, P interface {
+	*T
+	state.Command
+}](id byte, name string) raftstore.Command {
+	return raftstore.Command{ID: id, Name: name, New: func() state.Command { return P(new(T)) }, Operations: operations[name], WriteMetric: writeMetrics[name]}
+}

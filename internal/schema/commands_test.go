@@ -1,0 +1,148 @@
+package schema
+
+import (
+	"bytes"
+	"encoding/hex"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"testing"
+	"time"
+
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/session"
+	"lictor/internal/state"
+	"lictor/internal/txn"
+	"lictor/raftstore"
+)
+
+var update = flag.Bool("update", false, "write missing golden files")
+
+// clearAddedFields zeroes the omitempty fields that a command gained after its first golden file was released.
+// It reports whether there are any.
+func clearAddedFields(cmd state.Command) bool {
+	switch c := cmd.(type) {
+	case *session.Create:
+		c.Session.NullNodeChecks = false
+	case *txn.Apply:
+		c.Ops[0].Session.Session.NullNodeChecks = false
+	case *configentry.Put:
+		c.Version = 0
+	case *configentry.Delete:
+		c.Version = 0
+	case *configentry.Copy:
+		c.Version = 0
+	case *configentry.ChangeIntention:
+		c.Version = 0
+	default:
+		return false
+	}
+	return true
+}
+
+// Servers of different versions share a log, so every command has a golden file with all its fields set.
+func TestEncodingOfCommands(t *testing.T) {
+	ids := map[byte]bool{}
+	for _, kind := range commands {
+		if ids[kind.ID] {
+			t.Errorf("two commands have the ID %d", kind.ID)
+		}
+		ids[kind.ID] = true
+		original, extended := kind.New(), kind.New()
+		fill(reflect.ValueOf(original).Elem())
+		fill(reflect.ValueOf(extended).Elem())
+		if clearAddedFields(original) {
+			checkGolden(t, fmt.Sprintf("testdata/extended-%03d-", kind.ID), extended)
+		}
+		checkGolden(t, fmt.Sprintf("testdata/%03d-", kind.ID), original)
+	}
+}
+
+// checkGolden compares a command with the one golden file that has a prefix. It never overwrites a file.
+func checkGolden(t *testing.T, prefix string, cmd state.Command) {
+	t.Helper()
+	c := raftstore.NewCodec(commands)
+	entry, err := c.Encode(cmd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	names, err := filepath.Glob(prefix + "*.hex")
+	if len(names) == 0 && *update {
+		names = []string{prefix + reflect.TypeOf(cmd).Elem().String() + ".hex"}
+		err = os.WriteFile(names[0], []byte(hex.EncodeToString(entry)+"\n"), 0o600)
+	}
+	if err != nil || len(names) != 1 {
+		t.Fatalf("%T needs one golden file (-update creates it): found %v, %v", cmd, names, err)
+	}
+	if golden, err := os.ReadFile(names[0]); err != nil || string(bytes.TrimSpace(golden)) != hex.EncodeToString(entry) {
+		t.Errorf("%T is encoded differently than in %s: %v", cmd, names[0], err)
+	}
+	if _, decoded, err := c.Decode(entry); err != nil || !reflect.DeepEqual(decoded, cmd) {
+		t.Errorf("%T does not round-trip: %+v, %v", cmd, decoded, err)
+	}
+}
+
+// fill sets every field to something, maps and slices to one element.
+func fill(v reflect.Value) {
+	switch v.Kind() {
+	case reflect.String:
+		v.SetString("text")
+	case reflect.Bool:
+		v.SetBool(true)
+	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
+		v.SetInt(7)
+	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
+		v.SetUint(7)
+	case reflect.Float32, reflect.Float64:
+		v.SetFloat(1.5)
+	case reflect.Interface:
+		v.Set(reflect.ValueOf("any"))
+	case reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		fill(v.Elem())
+	case reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		fill(v.Index(0))
+	case reflect.Map:
+		key, element := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+		fill(key)
+		fill(element)
+		v.Set(reflect.MakeMap(v.Type()))
+		v.SetMapIndex(key, element)
+	case reflect.Struct:
+		if v.Type() == reflect.TypeFor[time.Time]() {
+			v.Set(reflect.ValueOf(time.Unix(1700000000, 0).UTC()))
+			return
+		}
+		for i := range v.NumField() {
+			if v.Field(i).CanSet() {
+				fill(v.Field(i))
+			}
+		}
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	c := raftstore.NewCodec(commands)
+	for _, kind := range commands {
+		cmd := kind.New()
+		fill(reflect.ValueOf(cmd).Elem())
+		entry, err := c.Encode(cmd)
+		if err != nil {
+			f.Fatal(err)
+		}
+		f.Add(entry)
+	}
+	f.Fuzz(func(t *testing.T, entry []byte) { c.Decode(entry) })
+}
+
+// No command can be taken for something that is sealed.
+func TestCommandsAreNotTakenForSealed(t *testing.T) {
+	for _, c := range commands {
+		if c.ID == 0xc1 {
+			t.Errorf("%s has an id that begins what is sealed", c.Name)
+		}
+	}
+}

@@ -1,0 +1,36 @@
+package raftstore
+
+import (
+	"lictor/internal/snapshot/consulsnap"
+	"lictor/internal/state"
+)
+
+// A Schema defines the state machine that a Node replicates. All fields are required.
+type Schema struct {
+	Commands  []Command // must include Begin and NameCluster
+	Tables    []state.AnyTable
+	Preserved []state.AnyTable // keep their rows when an operator restores a snapshot
+
+	Cascade   func(*state.Tx)            // runs after each command, in its transaction
+	Applied   func(*state.Tx)            // runs after Cascade, unless the command is rolled back
+	Operation func(state.Command) string // returns the op label of a command's metric, or ""
+
+	// Import writes the rows of a Consul snapshot to tx. current is the state that the snapshot will replace.
+	Import func(tx, current *state.Tx, rows *consulsnap.Reader) (*Imported, error)
+}
+
+// A Command describes one type of log entry.
+type Command struct {
+	ID          byte
+	Name        string // of its metric, consul.fsm.NAME
+	New         func() state.Command
+	Operations  []string // values of that metric's op label
+	WriteMetric string   // times the whole write on the leader; may be empty
+}
+
+// Imported counts the imported and the unsupported rows of a Consul snapshot, by Consul's type names.
+type Imported struct {
+	Index        uint64
+	TakenOver    map[string]int
+	NotSupported map[string]int
+}
