@@ -89,9 +89,9 @@ func TestOperatorRefusals(t *testing.T) {
 	s, o := serveOperator()
 	const configPath, keyring = "/v1/operator/autopilot/configuration", "/v1/operator/keyring"
 	for _, x := range []struct{ method, path, body, text string }{
-		{"PUT", configPath, "{bad", "Error parsing configPath config: invalid character 'b' looking for beginning of object key string"},
-		{"PUT", configPath, `{"LastContactThreshold": "abc"}`, `Error parsing configPath config: time: invalid duration "abc"`},
-		{"PUT", configPath, `{"Foo": 1}`, `Error parsing configPath config: json: unknown field "Foo"`},
+		{"PUT", configPath, "{bad", "Error parsing autopilot config: invalid character 'b' looking for beginning of object key string"},
+		{"PUT", configPath, `{"LastContactThreshold": "abc"}`, `Error parsing autopilot config: time: invalid duration "abc"`},
+		{"PUT", configPath, `{"Foo": 1}`, `Error parsing autopilot config: json: unknown field "Foo"`},
 		{"PUT", configPath + "?cas=x", "{}", `Error parsing cas value: strconv.ParseUint: parsing "x": invalid syntax`},
 		{"GET", keyring + "?relay-factor=6", "", "Invalid relay-factor: Relay factor must be in range: [0, 5]"},
 		{"GET", keyring + "?relay-factor=-1", "", "Invalid relay-factor: Relay factor must be in range: [0, 5]"},
