@@ -12,6 +12,7 @@ import (
 	"lictor/dnsserver"
 	"lictor/httpapi"
 	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/logging"
 )
 
@@ -87,10 +88,10 @@ func (a *Agent) auditAuth(who acl.Authorizer, err error) *audit.Auth {
 	case err != nil:
 		return &audit.Auth{Error: err.Error()}
 	}
-	about := acl.About(who)
+	about := acl.Describe(who)
 	w := &audit.Auth{Accessor: who.Accessor(), Description: about.Description, CreateTime: about.CreateTime.Time()}
 	if w.Accessor == "" {
-		w.Accessor = acl.AnonymousID
+		w.Accessor = aclstore.AnonymousID
 	}
 	return w
 }

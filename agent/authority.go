@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/auth/jwt"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -40,7 +41,7 @@ func (a *Agent) resolver(node *raftstore.Node) func(ctx context.Context, token s
 				return az, err
 			}
 			if there != nil && !a.copiesTokens() {
-				if known, ok := there.Heard(token); ok {
+				if known, ok := there.Cached(token); ok {
 					return known, nil
 				}
 			}
@@ -60,9 +61,9 @@ func (a *Agent) resolver(node *raftstore.Node) func(ctx context.Context, token s
 			return az, err
 		}
 	}
-	r := a.newRemote(func(ctx context.Context, token string) (*acl.Resolution, error) {
+	r := a.newRemote(func(ctx context.Context, token string) (*aclstore.Resolution, error) {
 		miss.Add(1)
-		return acl.ResolveMethod.Call(ctx, a.caller, rpc.Header{Token: token}, &struct{}{})
+		return aclstore.ResolveMethod.Call(ctx, a.caller, rpc.Header{Token: token}, &struct{}{})
 	})
 	return func(ctx context.Context, token string) (acl.Authorizer, error) {
 		defer took.Since(time.Now())
@@ -88,9 +89,9 @@ func (a *Agent) captured() func(*state.Tx, string) (acl.Authorizer, error) {
 }
 
 // newResolver makes what finds what tokens may do by the state of a server.
-func (a *Agent) newResolver() *acl.Resolver {
+func (a *Agent) newResolver() *aclstore.Resolver {
 	secondary := a.primary() != ""
-	return &acl.Resolver{Datacenter: a.cfg.Node.Datacenter, Defaults: a.aclDefaults(), Secondary: secondary, LocalOnly: secondary && !a.copiesTokens()}
+	return &aclstore.Resolver{Datacenter: a.cfg.Node.Datacenter, Defaults: a.aclDefaults(), Secondary: secondary, LocalOnly: secondary && !a.copiesTokens()}
 }
 
 // dnsRights makes what finds the rights of DNS questions; nil where there are no ACLs.
@@ -118,9 +119,9 @@ func (a *Agent) isRecoveryToken(token string) bool {
 func allowAll(context.Context, string) (acl.Authorizer, error) { return acl.AllowAll(), nil }
 
 // newAuthority makes what answers for ACLs on a server.
-func (a *Agent) newAuthority(log state.Log) *acl.Authority {
-	s := &acl.Authority{Log: log, Datacenter: a.cfg.Node.Datacenter, Enabled: a.cfg.ACL.Enabled, Defaults: a.aclDefaults(), NoBootstrap: a.cfg.ACL.MSPDisableBootstrap, Keys: jwt.Remembering().WithLog(a.log),
-		Primary: a.primary(), TokensCopied: a.copiesTokens()}
+func (a *Agent) newAuthority(log state.Log) *aclstore.Service {
+	s := &aclstore.Service{Log: log, Datacenter: a.cfg.Node.Datacenter, Enabled: a.cfg.ACL.Enabled, Defaults: a.aclDefaults(), NoBootstrap: a.cfg.ACL.MSPDisableBootstrap, Keys: jwt.Remembering().WithLog(a.log),
+		Primary: a.primary(), TokenReplication: a.copiesTokens()}
 	if dir := a.dataDir(); dir != "" {
 		path := filepath.Join(dir, "acl-bootstrap-reset")
 		s.ResetIndex = func() uint64 {

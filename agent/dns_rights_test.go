@@ -8,6 +8,7 @@ import (
 	"github.com/miekg/dns"
 
 	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 )
 
 // Under a default of deny, each form of a name is answered to a dns token with exactly its rights, and to none that is
@@ -59,9 +60,9 @@ func TestRightsOfNames(t *testing.T) {
 				t.Errorf("%s: %s gets %d records", what, who, n)
 			}
 		}
-		row := *acl.Tokens.Get(s.server.node.DB().Read(), accessor)
-		row.ExpirationTime = acl.MomentOf(time.Now().Add(-time.Second)) // the API makes none that are over so soon
-		if _, err := s.server.node.Apply(within(t), &acl.SetToken{Token: row}); err != nil {
+		row := *aclstore.Tokens.Get(s.server.node.DB().Read(), accessor)
+		row.ExpirationTime = acl.TimestampOf(time.Now().Add(-time.Second)) // the API makes none that are over so soon
+		if _, err := s.server.node.Apply(within(t), &aclstore.SetToken{Token: row}); err != nil {
 			t.Fatal(err)
 		}
 		if n := answers(exact); n != 0 {

@@ -7,6 +7,7 @@ import (
 	"lictor/gossip"
 	"lictor/gossip/userevent"
 	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/rpc"
@@ -21,7 +22,7 @@ import (
 
 // services are what answers on a server, one for each domain.
 type services struct {
-	acl        *acl.Authority
+	acl        *aclstore.Service
 	ca         *ca.Service
 	signer     *ca.Signer
 	catalog    *catalog.Service
@@ -42,26 +43,26 @@ type services struct {
 // have no state yet, ca.IntroduceMethod, which is about an agent's own settings, and those of replica, which are about rows of
 // several domains.
 func (s *services) methods(r *rpc.Registry[acl.Authorizer]) {
-	rpc.Handle(r, acl.BootstrapMethod, s.acl.Bootstrap)
-	rpc.Handle(r, acl.SetPolicyMethod, s.acl.SetPolicy)
-	rpc.Handle(r, acl.DeletePolicyMethod, s.acl.DeletePolicy)
-	rpc.Handle(r, acl.SetRoleMethod, s.acl.SetRole)
-	rpc.Handle(r, acl.DeleteRoleMethod, s.acl.DeleteRole)
-	rpc.Handle(r, acl.SetTokenMethod, s.acl.SetToken)
-	rpc.Handle(r, acl.CloneTokenMethod, s.acl.CloneToken)
-	rpc.Handle(r, acl.DeleteTokenMethod, s.acl.DeleteToken)
-	rpc.Handle(r, acl.SetAuthMethodMethod, s.acl.SetAuthMethod)
-	rpc.Handle(r, acl.DeleteAuthMethodMethod, s.acl.DeleteAuthMethod)
-	rpc.Handle(r, acl.SetBindingRuleMethod, s.acl.SetBindingRule)
-	rpc.Handle(r, acl.DeleteBindingRuleMethod, s.acl.DeleteBindingRule)
-	rpc.Handle(r, acl.LoginMethod, s.acl.Login)
-	rpc.Handle(r, acl.StartOIDCMethod, s.acl.StartOIDC)
-	rpc.Handle(r, acl.FinishOIDCMethod, s.acl.FinishOIDC)
-	rpc.Handle(r, acl.LogoutMethod, s.acl.Logout)
-	rpc.Handle(r, acl.ExplainMethod, s.acl.Explain)
-	rpc.Handle(r, acl.ResolveMethod, s.acl.Resolve)
-	rpc.Handle(r, acl.ResolveGlobalMethod, s.acl.ResolveGlobal)
-	rpc.Handle(r, acl.ReplicationMethod, s.acl.Replication)
+	rpc.Handle(r, aclstore.BootstrapMethod, s.acl.Bootstrap)
+	rpc.Handle(r, aclstore.SetPolicyMethod, s.acl.SetPolicy)
+	rpc.Handle(r, aclstore.DeletePolicyMethod, s.acl.DeletePolicy)
+	rpc.Handle(r, aclstore.SetRoleMethod, s.acl.SetRole)
+	rpc.Handle(r, aclstore.DeleteRoleMethod, s.acl.DeleteRole)
+	rpc.Handle(r, aclstore.SetTokenMethod, s.acl.SetToken)
+	rpc.Handle(r, aclstore.CloneTokenMethod, s.acl.CloneToken)
+	rpc.Handle(r, aclstore.DeleteTokenMethod, s.acl.DeleteToken)
+	rpc.Handle(r, aclstore.SetAuthMethodMethod, s.acl.SetAuthMethod)
+	rpc.Handle(r, aclstore.DeleteAuthMethodMethod, s.acl.DeleteAuthMethod)
+	rpc.Handle(r, aclstore.SetBindingRuleMethod, s.acl.SetBindingRule)
+	rpc.Handle(r, aclstore.DeleteBindingRuleMethod, s.acl.DeleteBindingRule)
+	rpc.Handle(r, aclstore.LoginMethod, s.acl.Login)
+	rpc.Handle(r, aclstore.StartOIDCMethod, s.acl.StartOIDC)
+	rpc.Handle(r, aclstore.FinishOIDCMethod, s.acl.FinishOIDC)
+	rpc.Handle(r, aclstore.LogoutMethod, s.acl.Logout)
+	rpc.Handle(r, aclstore.ExplainMethod, s.acl.Explain)
+	rpc.Handle(r, aclstore.ResolveMethod, s.acl.Resolve)
+	rpc.Handle(r, aclstore.ResolveGlobalMethod, s.acl.ResolveGlobal)
+	rpc.Handle(r, aclstore.ReplicationMethod, s.acl.Replication)
 	rpc.Handle(r, ca.SettingsMethod, s.ca.Settings)
 	rpc.Handle(r, ca.SetSettingsMethod, s.ca.SetSettings)
 	rpc.Handle(r, ca.SignMethod, s.signer.Sign)
@@ -105,17 +106,17 @@ func (s *services) methods(r *rpc.Registry[acl.Authorizer]) {
 
 // queries is THE list of queries that servers answer.
 func (s *services) queries(v *view.Views) {
-	view.Handle(v, acl.TokenQuery, s.acl.Token)
-	view.Handle(v, acl.SelfQuery, s.acl.Self)
-	view.Handle(v, acl.TokensQuery, s.acl.Tokens)
-	view.Handle(v, acl.PolicyQuery, s.acl.Policy)
-	view.Handle(v, acl.PoliciesQuery, s.acl.Policies)
-	view.Handle(v, acl.RoleQuery, s.acl.Role)
-	view.Handle(v, acl.RolesQuery, s.acl.Roles)
-	view.Handle(v, acl.AuthMethodQuery, s.acl.AuthMethod)
-	view.Handle(v, acl.AuthMethodsQuery, s.acl.AuthMethods)
-	view.Handle(v, acl.BindingRuleQuery, s.acl.BindingRule)
-	view.Handle(v, acl.BindingRulesQuery, s.acl.BindingRules)
+	view.Handle(v, aclstore.TokenQuery, s.acl.Queries().Token)
+	view.Handle(v, aclstore.SelfQuery, s.acl.Queries().Self)
+	view.Handle(v, aclstore.TokensQuery, s.acl.Queries().Tokens)
+	view.Handle(v, aclstore.PolicyQuery, s.acl.Queries().Policy)
+	view.Handle(v, aclstore.PoliciesQuery, s.acl.Queries().Policies)
+	view.Handle(v, aclstore.RoleQuery, s.acl.Queries().Role)
+	view.Handle(v, aclstore.RolesQuery, s.acl.Queries().Roles)
+	view.Handle(v, aclstore.AuthMethodQuery, s.acl.Queries().AuthMethod)
+	view.Handle(v, aclstore.AuthMethodsQuery, s.acl.Queries().AuthMethods)
+	view.Handle(v, aclstore.BindingRuleQuery, s.acl.Queries().BindingRule)
+	view.Handle(v, aclstore.BindingRulesQuery, s.acl.Queries().BindingRules)
 	view.Handle(v, ca.RootsQuery, s.ca.Roots)
 	view.Handle(v, ca.TermsQuery, s.signer.Terms)
 	view.Handle(v, catalog.NodesQuery, s.catalog.Nodes)

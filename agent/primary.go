@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
@@ -90,14 +91,14 @@ func (a *Agent) carried(ctx context.Context, token string) string {
 }
 
 // elsewhere makes what finds the rights of tokens that only the primary datacenter knows; nil where this is that.
-func (a *Agent) elsewhere(count func()) *acl.Remote {
+func (a *Agent) elsewhere(count func()) *aclstore.RemoteResolver {
 	primary := a.primary()
 	if primary == "" {
 		return nil
 	}
-	return a.newRemote(func(ctx context.Context, token string) (*acl.Resolution, error) {
+	return a.newRemote(func(ctx context.Context, token string) (*aclstore.Resolution, error) {
 		count()
-		said, err := acl.ResolveGlobalMethod.Call(ctx, a.caller, rpc.Header{Token: token, Datacenter: primary}, &acl.Abroad{Datacenter: a.cfg.Node.Datacenter})
+		said, err := aclstore.ResolveGlobalMethod.Call(ctx, a.caller, rpc.Header{Token: token, Datacenter: primary}, &aclstore.ResolveGlobalRequest{Datacenter: a.cfg.Node.Datacenter})
 		return said, a.ofPrimary(err)
 	})
 }
@@ -107,7 +108,7 @@ func (a *Agent) elsewhere(count func()) *acl.Remote {
 func (a *Agent) awaitsCopies(node *raftstore.Node) func() bool {
 	var copied atomic.Bool
 	return func() bool {
-		if a.copiesTokens() && !copied.Load() && acl.HasCopies(node.DB().Read().Unwatched()) {
+		if a.copiesTokens() && !copied.Load() && aclstore.HasReplicatedTokens(node.DB().Read().Unwatched()) {
 			copied.Store(true)
 		}
 		return a.copiesTokens() && !copied.Load()
@@ -115,8 +116,8 @@ func (a *Agent) awaitsCopies(node *raftstore.Node) func() bool {
 }
 
 // newRemote makes what asks for the rights of tokens, and keeps the answers as the configuration says.
-func (a *Agent) newRemote(ask func(ctx context.Context, token string) (*acl.Resolution, error)) *acl.Remote {
-	r := &acl.Remote{Defaults: a.aclDefaults(), TTL: a.cfg.ACL.TokenTTL, Down: a.cfg.ACL.DownPolicy, Context: a.ctx, Ask: ask}
+func (a *Agent) newRemote(ask func(ctx context.Context, token string) (*aclstore.Resolution, error)) *aclstore.RemoteResolver {
+	r := &aclstore.RemoteResolver{Defaults: a.aclDefaults(), TTL: a.cfg.ACL.TokenTTL, Down: a.cfg.ACL.DownPolicy, Context: a.ctx, Fetch: ask}
 	for _, ttl := range []time.Duration{a.cfg.ACL.PolicyTTL, a.cfg.ACL.RoleTTL} { // all that a token may do is one answer
 		if ttl > 0 {
 			r.TTL = min(r.TTL, ttl)
@@ -127,7 +128,7 @@ func (a *Agent) newRemote(ask func(ctx context.Context, token string) (*acl.Reso
 
 // unknownToken tells whether there is no such token in the state that was looked at.
 func unknownToken(err error) bool {
-	return errors.Is(err, acl.ErrNotFound) || errors.Is(err, acl.ErrNotBegun)
+	return errors.Is(err, acl.ErrNotFound) || errors.Is(err, acl.ErrNotBootstrapped)
 }
 
 // A copying is what this server copies from the primary datacenter while it leads; nil is nothing.
@@ -148,7 +149,7 @@ const copyWait = 30 * time.Second
 // openCopies makes what copies from the primary datacenter, and what others copy from here.
 func (s *server) openCopies() {
 	a, authority := s.agent, s.services.acl
-	owner := &replicator.Owner[acl.Authorizer]{Log: s.node, Kinds: append(authority.Copied(true), s.services.entry.Copied()...), Current: acl.Current}
+	owner := &replicator.Owner[acl.Authorizer]{Log: s.node, Kinds: append(authority.Replicated(true), s.services.entry.Copied()...), Current: acl.Current}
 	rpc.Handle(&s.registry, replicator.ListMethod, owner.List)
 	rpc.Handle(&s.registry, replicator.FetchMethod, owner.Fetch)
 	if a.primary() == "" {
@@ -158,7 +159,7 @@ func (s *server) openCopies() {
 	configentry.Own(&s.registry)
 	s.entries = a.newCopier(s.services.entry.Copied())
 	if a.cfg.ACL.Enabled {
-		s.acls = a.newCopier(authority.Copied(a.copiesTokens()))
-		authority.Copying = s.acls.Status
+		s.acls = a.newCopier(authority.Replicated(a.copiesTokens()))
+		authority.ReplicationStatus = s.acls.Status
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/rpc"
 )
@@ -34,13 +34,13 @@ func TestASecondaryCarriesOutNothingThatIsOwned(t *testing.T) {
 	s := start(t, t.TempDir(), `primary_datacenter = "dc9" acl { enabled = true default_policy = "allow" enable_token_replication = true }`)
 	const id = "11111111-1111-4111-8111-111111111111"
 	for method, args := range map[string]any{
-		acl.SetPolicyMethod.Name:               &acl.PolicyChange{Policy: acl.Policy{Name: "mine"}},
-		acl.DeletePolicyMethod.Name:            &acl.ByID{ID: id},
-		acl.SetRoleMethod.Name:                 &acl.RoleChange{Role: acl.Role{Name: "mine"}},
-		acl.DeleteRoleMethod.Name:              &acl.ByID{ID: id},
-		acl.SetTokenMethod.Name:                &acl.TokenChange{Create: true},
-		acl.CloneTokenMethod.Name:              &acl.Clone{AccessorID: acl.AnonymousID},
-		acl.DeleteTokenMethod.Name:             &acl.ByID{ID: acl.AnonymousID},
+		aclstore.SetPolicyMethod.Name:          &aclstore.PolicyChange{Policy: aclstore.Policy{Name: "mine"}},
+		aclstore.DeletePolicyMethod.Name:       &aclstore.ByID{ID: id},
+		aclstore.SetRoleMethod.Name:            &aclstore.RoleChange{Role: aclstore.Role{Name: "mine"}},
+		aclstore.DeleteRoleMethod.Name:         &aclstore.ByID{ID: id},
+		aclstore.SetTokenMethod.Name:           &aclstore.TokenChange{Create: true},
+		aclstore.CloneTokenMethod.Name:         &aclstore.Clone{AccessorID: aclstore.AnonymousID},
+		aclstore.DeleteTokenMethod.Name:        &aclstore.ByID{ID: aclstore.AnonymousID},
 		configentry.PutMethod.Name:             &configentry.Put{},
 		configentry.DeleteMethod.Name:          &configentry.Delete{Kind: "proxy-defaults", Name: "global"},
 		configentry.ChangeIntentionMethod.Name: &configentry.ChangeIntention{},
@@ -56,7 +56,7 @@ func TestASecondaryCarriesOutNothingThatIsOwned(t *testing.T) {
 			}
 		}
 	}
-	for method, args := range map[string]any{acl.SetTokenMethod.Name: &acl.TokenChange{Create: true, Token: acl.Token{Local: true}}, acl.DeleteTokenMethod.Name: &acl.ByID{ID: id}} {
+	for method, args := range map[string]any{aclstore.SetTokenMethod.Name: &aclstore.TokenChange{Create: true, Token: aclstore.Token{Local: true}}, aclstore.DeleteTokenMethod.Name: &aclstore.ByID{ID: id}} {
 		body, err := rpc.Append(nil, args)
 		if err != nil {
 			t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"lictor/gossip"
 	"lictor/gossip/userevent"
 	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/state"
 	"lictor/raftstore/autopilot"
@@ -28,7 +29,7 @@ func (s *server) aclBarrier(ctx context.Context, method, token string) error {
 		return err
 	case gossip.KeyringMethod.Name, ca.SignMethod.Name:
 		return s.syncACLs(ctx, true)
-	case acl.ResolveMethod.Name, acl.ResolveGlobalMethod.Name, acl.ExplainMethod.Name, autopilot.GetConfigMethod.Name:
+	case aclstore.ResolveMethod.Name, aclstore.ResolveGlobalMethod.Name, aclstore.ExplainMethod.Name, autopilot.GetConfigMethod.Name:
 		return s.syncACLs(ctx, false)
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 )
 
 const management = "00000000-aaaa-4aaa-8aaa-000000000001"
@@ -123,9 +124,9 @@ func (r *realm) token(rules string, left time.Duration) (secret, accessor string
 	f := r.fields(r.must("PUT", "/v1/acl/token", fmt.Sprintf(`{"Policies": [{"Name": "p%d"}]}`, r.made)))
 	secret, accessor = f["SecretID"].(string), f["AccessorID"].(string)
 	if left != 0 { // the API makes none that are over so soon
-		row := *acl.Tokens.Get(r.server.node.DB().Read(), accessor)
-		row.ExpirationTime = acl.MomentOf(time.Now().Add(left))
-		if _, err := r.server.node.Apply(context.Background(), &acl.SetToken{Token: row}); err != nil {
+		row := *aclstore.Tokens.Get(r.server.node.DB().Read(), accessor)
+		row.ExpirationTime = acl.TimestampOf(time.Now().Add(left))
+		if _, err := r.server.node.Apply(context.Background(), &aclstore.SetToken{Token: row}); err != nil {
 			r.t.Fatal(err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"
@@ -103,31 +104,31 @@ func (h aclHandler) bootstrap(_ http.ResponseWriter, r *http.Request) (any, erro
 		}
 	}
 	// Ignore any request token: the caller is not logged in yet.
-	t, err := acl.BootstrapMethod.Call(r.Context(), h.Caller, rpc.Header{Datacenter: header(r).Datacenter}, &acl.Bootstrap{Secret: body.BootstrapSecret})
+	t, err := aclstore.BootstrapMethod.Call(r.Context(), h.Caller, rpc.Header{Datacenter: header(r).Datacenter}, &aclstore.Bootstrap{Secret: body.BootstrapSecret})
 	if err != nil {
 		return nil, err
 	}
 	return struct {
 		ID string
-		*acl.Token
+		*aclstore.Token
 	}{t.SecretID, t}, nil
 }
 
 // replication handles GET /v1/acl/replication.
 func (h aclHandler) replication(_ http.ResponseWriter, r *http.Request) (any, error) {
-	return call(h.Server, r, acl.ReplicationMethod, &struct{}{})
+	return call(h.Server, r, aclstore.ReplicationMethod, &struct{}{})
 }
 
 // policyCreate handles PUT /v1/acl/policy.
 func (h aclHandler) policyCreate(_ http.ResponseWriter, r *http.Request) (any, error) {
-	var c acl.PolicyChange
+	var c aclstore.PolicyChange
 	if err := decodeACL(r, "Policy decoding failed", &c.Policy); err != nil {
 		return nil, err
 	}
 	if c.Policy.ID != "" {
 		return nil, badRequest("Cannot specify the ID when creating a new policy")
 	}
-	return call(h.Server, r, acl.SetPolicyMethod, &c)
+	return call(h.Server, r, aclstore.SetPolicyMethod, &c)
 }
 
 // policyRead handles GET /v1/acl/policy/ID.
@@ -136,7 +137,7 @@ func (h aclHandler) policyRead(w http.ResponseWriter, r *http.Request) (any, err
 	if err != nil {
 		return nil, err
 	}
-	return readRow(h.Server, w, r, acl.PolicyQuery, acl.Named{ID: id}, "Requested policy does not exist: ACL not found")
+	return readRow(h.Server, w, r, aclstore.PolicyQuery, aclstore.Named{ID: id}, "Requested policy does not exist: ACL not found")
 }
 
 // policyReadByName handles GET /v1/acl/policy/name/NAME.
@@ -145,7 +146,7 @@ func (h aclHandler) policyReadByName(w http.ResponseWriter, r *http.Request) (an
 	if err != nil {
 		return nil, err
 	}
-	return readRow(h.Server, w, r, acl.PolicyQuery, acl.Named{Name: name}, "Requested policy does not exist: ACL not found")
+	return readRow(h.Server, w, r, aclstore.PolicyQuery, aclstore.Named{Name: name}, "Requested policy does not exist: ACL not found")
 }
 
 // policyUpdate handles PUT /v1/acl/policy/ID.
@@ -154,7 +155,7 @@ func (h aclHandler) policyUpdate(_ http.ResponseWriter, r *http.Request) (any, e
 	if err != nil {
 		return nil, err
 	}
-	var c acl.PolicyChange
+	var c aclstore.PolicyChange
 	if err := decodeACL(r, "Policy decoding failed", &c.Policy); err != nil {
 		return nil, err
 	}
@@ -162,7 +163,7 @@ func (h aclHandler) policyUpdate(_ http.ResponseWriter, r *http.Request) (any, e
 		return nil, badRequest("Policy ID in URL and payload do not match")
 	}
 	c.Policy.ID = id
-	return call(h.Server, r, acl.SetPolicyMethod, &c)
+	return call(h.Server, r, aclstore.SetPolicyMethod, &c)
 }
 
 // policyDelete handles DELETE /v1/acl/policy/ID.
@@ -171,25 +172,25 @@ func (h aclHandler) policyDelete(_ http.ResponseWriter, r *http.Request) (any, e
 	if err != nil {
 		return nil, err
 	}
-	was, err := call(h.Server, r, acl.DeletePolicyMethod, &acl.ByID{ID: id})
+	was, err := call(h.Server, r, aclstore.DeletePolicyMethod, &aclstore.ByID{ID: id})
 	return removed(was, err, "policy")
 }
 
 // policyList handles GET /v1/acl/policies.
 func (h aclHandler) policyList(w http.ResponseWriter, r *http.Request) (any, error) {
-	return readList(h.Server, w, r, acl.PoliciesQuery, acl.ListPolicies{})
+	return readList(h.Server, w, r, aclstore.PoliciesQuery, aclstore.ListPolicies{})
 }
 
 // roleCreate handles PUT /v1/acl/role.
 func (h aclHandler) roleCreate(_ http.ResponseWriter, r *http.Request) (any, error) {
-	var c acl.RoleChange
+	var c aclstore.RoleChange
 	if err := decodeACL(r, "Role decoding failed", &c.Role); err != nil {
 		return nil, err
 	}
 	if c.Role.ID != "" {
 		return nil, badRequest("Cannot specify the ID when creating a new role")
 	}
-	return call(h.Server, r, acl.SetRoleMethod, &c)
+	return call(h.Server, r, aclstore.SetRoleMethod, &c)
 }
 
 // roleRead handles GET /v1/acl/role/ID.
@@ -198,7 +199,7 @@ func (h aclHandler) roleRead(w http.ResponseWriter, r *http.Request) (any, error
 	if err != nil {
 		return nil, err
 	}
-	return readRow(h.Server, w, r, acl.RoleQuery, acl.Named{ID: id}, "Requested role does not exist: ACL not found")
+	return readRow(h.Server, w, r, aclstore.RoleQuery, aclstore.Named{ID: id}, "Requested role does not exist: ACL not found")
 }
 
 // roleReadByName handles GET /v1/acl/role/name/NAME.
@@ -207,7 +208,7 @@ func (h aclHandler) roleReadByName(w http.ResponseWriter, r *http.Request) (any,
 	if err != nil {
 		return nil, err
 	}
-	return readRow(h.Server, w, r, acl.RoleQuery, acl.Named{Name: name}, "Requested role does not exist: ACL not found")
+	return readRow(h.Server, w, r, aclstore.RoleQuery, aclstore.Named{Name: name}, "Requested role does not exist: ACL not found")
 }
 
 // roleUpdate handles PUT /v1/acl/role/ID.
@@ -216,7 +217,7 @@ func (h aclHandler) roleUpdate(_ http.ResponseWriter, r *http.Request) (any, err
 	if err != nil {
 		return nil, err
 	}
-	var c acl.RoleChange
+	var c aclstore.RoleChange
 	if err := decodeACL(r, "Role decoding failed", &c.Role); err != nil {
 		return nil, err
 	}
@@ -224,7 +225,7 @@ func (h aclHandler) roleUpdate(_ http.ResponseWriter, r *http.Request) (any, err
 		return nil, badRequest("Role ID in URL and payload do not match")
 	}
 	c.Role.ID = id
-	return call(h.Server, r, acl.SetRoleMethod, &c)
+	return call(h.Server, r, aclstore.SetRoleMethod, &c)
 }
 
 // roleDelete handles DELETE /v1/acl/role/ID.
@@ -233,11 +234,11 @@ func (h aclHandler) roleDelete(_ http.ResponseWriter, r *http.Request) (any, err
 	if err != nil {
 		return nil, err
 	}
-	was, err := call(h.Server, r, acl.DeleteRoleMethod, &acl.ByID{ID: id})
+	was, err := call(h.Server, r, aclstore.DeleteRoleMethod, &aclstore.ByID{ID: id})
 	return removed(was, err, "role")
 }
 
 // roleList handles GET /v1/acl/roles.
 func (h aclHandler) roleList(w http.ResponseWriter, r *http.Request) (any, error) {
-	return readList(h.Server, w, r, acl.RolesQuery, acl.ListRoles{Policy: parameters(r).Get("policy")})
+	return readList(h.Server, w, r, aclstore.RolesQuery, aclstore.ListRoles{Policy: parameters(r).Get("policy")})
 }

@@ -5,19 +5,19 @@ import (
 	"net/http"
 	"time"
 
-	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/rpc"
 )
 
 // decodeMethod reads an auth method as clients send it.
-func decodeMethod(r *http.Request) (acl.AuthMethod, error) {
-	type plain acl.AuthMethod
+func decodeMethod(r *http.Request) (aclstore.AuthMethod, error) {
+	type plain aclstore.AuthMethod
 	var form struct {
 		MaxTokenTTL span
 		plain
 	}
 	err := decodeACL(r, "Auth Method decoding failed", &form)
-	m := acl.AuthMethod(form.plain)
+	m := aclstore.AuthMethod(form.plain)
 	m.MaxTokenTTL = time.Duration(form.MaxTokenTTL)
 	return m, err
 }
@@ -31,7 +31,7 @@ func (h authHandler) methodCreate(_ http.ResponseWriter, r *http.Request) (any, 
 	if err != nil {
 		return nil, err
 	}
-	return call(h.Server, r, acl.SetAuthMethodMethod, &acl.AuthMethodChange{Method: m})
+	return call(h.Server, r, aclstore.SetAuthMethodMethod, &aclstore.AuthMethodChange{Method: m})
 }
 
 // methodRead handles GET /v1/acl/auth-method/NAME.
@@ -40,7 +40,7 @@ func (h authHandler) methodRead(w http.ResponseWriter, r *http.Request) (any, er
 	if err != nil {
 		return nil, err
 	}
-	return readRow(h.Server, w, r, acl.AuthMethodQuery, acl.Named{Name: name}, "Requested auth method does not exist: ACL not found")
+	return readRow(h.Server, w, r, aclstore.AuthMethodQuery, aclstore.Named{Name: name}, "Requested auth method does not exist: ACL not found")
 }
 
 // methodUpdate handles PUT /v1/acl/auth-method/NAME.
@@ -57,7 +57,7 @@ func (h authHandler) methodUpdate(_ http.ResponseWriter, r *http.Request) (any, 
 		return nil, badRequest("Auth method name in URL and payload do not match")
 	}
 	m.Name = name
-	return call(h.Server, r, acl.SetAuthMethodMethod, &acl.AuthMethodChange{Method: m})
+	return call(h.Server, r, aclstore.SetAuthMethodMethod, &aclstore.AuthMethodChange{Method: m})
 }
 
 // methodDelete handles DELETE /v1/acl/auth-method/NAME.
@@ -66,25 +66,25 @@ func (h authHandler) methodDelete(_ http.ResponseWriter, r *http.Request) (any, 
 	if err != nil {
 		return nil, err
 	}
-	was, err := call(h.Server, r, acl.DeleteAuthMethodMethod, &acl.ByName{Name: name})
+	was, err := call(h.Server, r, aclstore.DeleteAuthMethodMethod, &aclstore.ByName{Name: name})
 	return removed(was, err, "auth method")
 }
 
 // methodList handles GET /v1/acl/auth-methods.
 func (h authHandler) methodList(w http.ResponseWriter, r *http.Request) (any, error) {
-	return readList(h.Server, w, r, acl.AuthMethodsQuery, acl.ListAuthMethods{})
+	return readList(h.Server, w, r, aclstore.AuthMethodsQuery, aclstore.ListAuthMethods{})
 }
 
 // ruleCreate handles PUT /v1/acl/binding-rule.
 func (h authHandler) ruleCreate(_ http.ResponseWriter, r *http.Request) (any, error) {
-	var c acl.BindingRuleChange
+	var c aclstore.BindingRuleChange
 	if err := decodeACL(r, "BindingRule decoding failed", &c.Rule); err != nil {
 		return nil, err
 	}
 	if c.Rule.ID != "" {
 		return nil, badRequest("Cannot specify the ID when creating a new binding rule")
 	}
-	return call(h.Server, r, acl.SetBindingRuleMethod, &c)
+	return call(h.Server, r, aclstore.SetBindingRuleMethod, &c)
 }
 
 // ruleRead handles GET /v1/acl/binding-rule/ID.
@@ -93,7 +93,7 @@ func (h authHandler) ruleRead(w http.ResponseWriter, r *http.Request) (any, erro
 	if err != nil {
 		return nil, err
 	}
-	return readRow(h.Server, w, r, acl.BindingRuleQuery, acl.Named{ID: id}, "Requested binding rule does not exist: ACL not found")
+	return readRow(h.Server, w, r, aclstore.BindingRuleQuery, aclstore.Named{ID: id}, "Requested binding rule does not exist: ACL not found")
 }
 
 // ruleUpdate handles PUT /v1/acl/binding-rule/ID.
@@ -102,7 +102,7 @@ func (h authHandler) ruleUpdate(_ http.ResponseWriter, r *http.Request) (any, er
 	if err != nil {
 		return nil, err
 	}
-	var c acl.BindingRuleChange
+	var c aclstore.BindingRuleChange
 	if err := decodeACL(r, "BindingRule decoding failed", &c.Rule); err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func (h authHandler) ruleUpdate(_ http.ResponseWriter, r *http.Request) (any, er
 		return nil, badRequest("BindingRule ID in URL and payload do not match")
 	}
 	c.Rule.ID = id
-	return call(h.Server, r, acl.SetBindingRuleMethod, &c)
+	return call(h.Server, r, aclstore.SetBindingRuleMethod, &c)
 }
 
 // ruleDelete handles DELETE /v1/acl/binding-rule/ID.
@@ -119,28 +119,28 @@ func (h authHandler) ruleDelete(_ http.ResponseWriter, r *http.Request) (any, er
 	if err != nil {
 		return nil, err
 	}
-	was, err := call(h.Server, r, acl.DeleteBindingRuleMethod, &acl.ByID{ID: id})
+	was, err := call(h.Server, r, aclstore.DeleteBindingRuleMethod, &aclstore.ByID{ID: id})
 	return removed(was, err, "binding rule")
 }
 
 // ruleList handles GET /v1/acl/binding-rules.
 func (h authHandler) ruleList(w http.ResponseWriter, r *http.Request) (any, error) {
-	return readList(h.Server, w, r, acl.BindingRulesQuery, acl.ListBindingRules{AuthMethod: parameters(r).Get("authmethod")})
+	return readList(h.Server, w, r, aclstore.BindingRulesQuery, aclstore.ListBindingRules{AuthMethod: parameters(r).Get("authmethod")})
 }
 
 // login handles POST /v1/acl/login.
 func (h authHandler) login(_ http.ResponseWriter, r *http.Request) (any, error) {
-	return callUnauthenticated(h.Server, r, acl.LoginMethod)
+	return callUnauthenticated(h.Server, r, aclstore.LoginMethod)
 }
 
 // oidcAuthURL handles POST /v1/acl/oidc/auth-url.
 func (h authHandler) oidcAuthURL(_ http.ResponseWriter, r *http.Request) (any, error) {
-	return callUnauthenticated(h.Server, r, acl.StartOIDCMethod)
+	return callUnauthenticated(h.Server, r, aclstore.StartOIDCMethod)
 }
 
 // oidcCallback handles POST /v1/acl/oidc/callback.
 func (h authHandler) oidcCallback(_ http.ResponseWriter, r *http.Request) (any, error) {
-	return callUnauthenticated(h.Server, r, acl.FinishOIDCMethod)
+	return callUnauthenticated(h.Server, r, aclstore.FinishOIDCMethod)
 }
 
 // callUnauthenticated calls a method of a login with the body. The token of the request, if there is one, plays no part.
@@ -157,14 +157,14 @@ func (h authHandler) logout(_ http.ResponseWriter, r *http.Request) (any, error)
 	if token(r) == "" {
 		return nil, &statusError{http.StatusUnauthorized, "Supplied token does not exist"}
 	}
-	return call(h.Server, r, acl.LogoutMethod, &struct{}{})
+	return call(h.Server, r, aclstore.LogoutMethod, &struct{}{})
 }
 
 // explain handles POST /v1/acl/explain, which reports the policy rule behind an authorization decision.
 func (h authHandler) explain(_ http.ResponseWriter, r *http.Request) (any, error) {
-	var q acl.Question
+	var q aclstore.ExplainRequest
 	if err := decodeACL(r, "Request decode failed", &q); err != nil {
 		return nil, err
 	}
-	return call(h.Server, r, acl.ExplainMethod, &q)
+	return call(h.Server, r, aclstore.ExplainMethod, &q)
 }

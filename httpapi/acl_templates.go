@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/rpc"
 )
 
@@ -16,8 +17,8 @@ func (h aclHandler) templateList(_ http.ResponseWriter, r *http.Request) (any, e
 	if err := h.requireACLRead(r); err != nil {
 		return nil, err
 	}
-	all := map[string]*acl.Template{}
-	for _, t := range acl.Templates() {
+	all := map[string]*aclstore.Template{}
+	for _, t := range aclstore.Templates() {
 		all[t.TemplateName] = t
 	}
 	return all, nil
@@ -31,12 +32,12 @@ func (h aclHandler) templateRead(_ http.ResponseWriter, r *http.Request) (any, e
 	return findTemplate(r, "/v1/acl/templated-policy/name/")
 }
 
-func findTemplate(r *http.Request, path string) (*acl.Template, error) {
+func findTemplate(r *http.Request, path string) (*aclstore.Template, error) {
 	name, err := rest(r, path, "Missing templated policy Name")
 	if err != nil {
 		return nil, err
 	}
-	if t := acl.FindTemplate(name, ""); t != nil {
+	if t := aclstore.FindTemplate(name, ""); t != nil {
 		return t, nil
 	}
 	return nil, badRequest("Invalid templated policy Name: " + name)
@@ -51,7 +52,7 @@ func (h aclHandler) templatePreview(_ http.ResponseWriter, r *http.Request) (any
 	if err != nil {
 		return nil, err
 	}
-	var v acl.TemplateVariables
+	var v aclstore.TemplateVariables
 	if r.ContentLength != 0 {
 		if err := decodeLoose(r, &v); err != nil {
 			return nil, err

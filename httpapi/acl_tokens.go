@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/rpc"
 )
 
@@ -31,10 +32,10 @@ func (d *span) UnmarshalJSON(b []byte) error {
 }
 
 // decodeToken reads a token as clients send it.
-func decodeToken(r *http.Request) (acl.Token, error) {
+func decodeToken(r *http.Request) (aclstore.Token, error) {
 	var form struct {
 		ExpirationTTL span
-		acl.Token
+		aclstore.Token
 	}
 	err := decodeACL(r, "Token decoding failed", &form)
 	form.Token.ExpirationTTL = time.Duration(form.ExpirationTTL)
@@ -50,7 +51,7 @@ func (h tokenHandler) create(_ http.ResponseWriter, r *http.Request) (any, error
 	if err != nil {
 		return nil, err
 	}
-	return call(h.Server, r, acl.SetTokenMethod, &acl.TokenChange{Token: t, Create: true})
+	return call(h.Server, r, aclstore.SetTokenMethod, &aclstore.TokenChange{Token: t, Create: true})
 }
 
 // read handles GET /v1/acl/token/ACCESSOR.
@@ -59,7 +60,7 @@ func (h tokenHandler) read(w http.ResponseWriter, r *http.Request) (any, error) 
 	if err != nil {
 		return nil, err
 	}
-	found, err := readRow(h.Server, w, r, acl.TokenQuery, acl.OneToken{AccessorID: id, Expanded: parameters(r).Has("expanded")}, "token does not exist: ACL not found")
+	found, err := readRow(h.Server, w, r, aclstore.TokenQuery, aclstore.OneToken{AccessorID: id, Expanded: parameters(r).Has("expanded")}, "token does not exist: ACL not found")
 	if err != nil {
 		return nil, err
 	}
@@ -68,15 +69,15 @@ func (h tokenHandler) read(w http.ResponseWriter, r *http.Request) (any, error) 
 	}
 	policies, roles := found.ExpandedPolicies, found.ExpandedRoles
 	if policies == nil {
-		policies = []*acl.Policy{}
+		policies = []*aclstore.Policy{}
 	}
 	if roles == nil {
-		roles = []*acl.Role{}
+		roles = []*aclstore.Role{}
 	}
 	return struct {
-		*acl.Token
-		ExpandedPolicies                                           []*acl.Policy
-		ExpandedRoles                                              []*acl.Role
+		*aclstore.Token
+		ExpandedPolicies                                           []*aclstore.Policy
+		ExpandedRoles                                              []*aclstore.Role
 		NamespaceDefaultPolicyIDs, NamespaceDefaultRoleIDs         []string
 		AgentACLDefaultPolicy, AgentACLDownPolicy, ResolvedByAgent string
 	}{&found.Token, policies, roles, nil, nil, h.DefaultPolicy, h.DownPolicy, h.Node}, nil
@@ -90,10 +91,10 @@ func (h tokenHandler) self(w http.ResponseWriter, r *http.Request) (any, error) 
 	if err != nil {
 		return nil, err
 	}
-	t, err := readRowWith(h.Server, w, r, acl.SelfQuery, opts, acl.Self{}, missing)
+	t, err := readRowWith(h.Server, w, r, aclstore.SelfQuery, opts, aclstore.Self{}, missing)
 	if h.Primary != "" && opts.Datacenter == "" && err != nil && err.Error() == missing && !h.tokenRejected(r) {
 		opts.Datacenter = h.Primary
-		t, err = readRowWith(h.Server, w, r, acl.SelfQuery, opts, acl.Self{}, missing)
+		t, err = readRowWith(h.Server, w, r, aclstore.SelfQuery, opts, aclstore.Self{}, missing)
 	}
 	if err != nil && err.Error() == acl.ErrNotFound.Error() {
 		err = &statusError{http.StatusForbidden, missing}
@@ -118,13 +119,13 @@ func (h tokenHandler) update(_ http.ResponseWriter, r *http.Request) (any, error
 		return nil, err
 	}
 	if of, clone := strings.CutSuffix(id, "/clone"); clone {
-		return call(h.Server, r, acl.CloneTokenMethod, &acl.Clone{AccessorID: of, Description: t.Description})
+		return call(h.Server, r, aclstore.CloneTokenMethod, &aclstore.Clone{AccessorID: of, Description: t.Description})
 	}
 	if t.AccessorID != "" && t.AccessorID != id {
 		return nil, badRequest("Token Accessor ID in URL and payload do not match")
 	}
 	t.AccessorID = id
-	return call(h.Server, r, acl.SetTokenMethod, &acl.TokenChange{Token: t})
+	return call(h.Server, r, aclstore.SetTokenMethod, &aclstore.TokenChange{Token: t})
 }
 
 // delete handles DELETE /v1/acl/token/ACCESSOR.
@@ -133,14 +134,14 @@ func (h tokenHandler) delete(_ http.ResponseWriter, r *http.Request) (any, error
 	if err != nil {
 		return nil, err
 	}
-	was, err := call(h.Server, r, acl.DeleteTokenMethod, &acl.ByID{ID: id})
+	was, err := call(h.Server, r, aclstore.DeleteTokenMethod, &aclstore.ByID{ID: id})
 	return removed(was, err, "token")
 }
 
 // list handles GET /v1/acl/tokens.
 func (h tokenHandler) list(w http.ResponseWriter, r *http.Request) (any, error) {
 	q := parameters(r)
-	return readList(h.Server, w, r, acl.TokensQuery, acl.ListTokens{Policy: q.Get("policy"), Role: q.Get("role"),
+	return readList(h.Server, w, r, aclstore.TokensQuery, aclstore.ListTokens{Policy: q.Get("policy"), Role: q.Get("role"),
 		AuthMethod: q.Get("authmethod"), ServiceName: q.Get("servicename")})
 }
 

@@ -83,7 +83,7 @@ func (s *Server) hideMistaken(ctx context.Context, path string) string {
 	if !ok || !s.ACLs || id == "" || id == "self" {
 		return path
 	}
-	if _, err := s.Resolve(ctx, id); errors.Is(err, acl.ErrNotFound) || errors.Is(err, acl.ErrNotBegun) {
+	if _, err := s.Resolve(ctx, id); errors.Is(err, acl.ErrNotFound) || errors.Is(err, acl.ErrNotBootstrapped) {
 		return path
 	}
 	path = tokens + "<hidden>"

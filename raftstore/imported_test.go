@@ -12,6 +12,7 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/preparedquery"
 	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/session"
@@ -63,7 +64,7 @@ func TestImport(t *testing.T) {
 	}
 
 	tx := n.DB().Read()
-	rights := &acl.Resolver{Datacenter: "dc1"}
+	rights := &aclstore.Resolver{Datacenter: "dc1"}
 	for _, c := range []struct {
 		secret, key string
 		access      acl.Access
@@ -83,7 +84,7 @@ func TestImport(t *testing.T) {
 			t.Errorf("%s may %s %s: %t", c.secret, c.access, c.key, got)
 		}
 	}
-	if acl.BegunAt(tx) == 0 {
+	if aclstore.BootstrapIndex(tx) == 0 {
 		t.Error("who comes first may have a token of all rights, though there is one")
 	}
 	if kv.Entries.Get(tx, "before") != nil {

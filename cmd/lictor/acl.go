@@ -14,6 +14,7 @@ import (
 
 	"lictor/cmd/lictor/client"
 	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 )
 
 // An aclCommand is what the commands below acl share: how their answer is printed.
@@ -82,8 +83,8 @@ func everywhere(datacenters []string) string {
 }
 
 // grants prints what a token or a role holds.
-func (s *sheet) grants(g *acl.Grants) {
-	links := func(title string, all []acl.Link) {
+func (s *sheet) grants(g *aclstore.Grants) {
+	links := func(title string, all []aclstore.Link) {
 		if len(all) > 0 {
 			s.line("%s:", title)
 		}
@@ -117,7 +118,7 @@ func (s *sheet) grants(g *acl.Grants) {
 	}
 }
 
-func (s *sheet) policy(p *acl.Policy) {
+func (s *sheet) policy(p *aclstore.Policy) {
 	s.field("ID", p.ID)
 	s.field("Name", p.Name)
 	s.field("Description", p.Description)
@@ -127,24 +128,24 @@ func (s *sheet) policy(p *acl.Policy) {
 	s.line("%s", p.Rules)
 }
 
-func (s *sheet) role(r *acl.Role) {
+func (s *sheet) role(r *aclstore.Role) {
 	s.field("ID", r.ID)
 	s.field("Name", r.Name)
 	s.roleBody(r)
 }
 
-func (s *sheet) roleBody(r *acl.Role) {
+func (s *sheet) roleBody(r *aclstore.Role) {
 	s.field("Description", r.Description)
 	s.figures(r.Hash, r.CreateIndex, r.ModifyIndex)
 	s.grants(&r.Grants)
 }
 
-func (s *sheet) token(t *acl.Token) {
+func (s *sheet) token(t *aclstore.Token) {
 	s.tokenBody(t)
 	s.grants(&t.Grants)
 }
 
-func (s *sheet) tokenBody(t *acl.Token) {
+func (s *sheet) tokenBody(t *aclstore.Token) {
 	s.field("AccessorID", t.AccessorID)
 	s.field("SecretID", t.SecretID)
 	s.field("Description", t.Description)
@@ -177,7 +178,7 @@ func newACLBootstrap(fs *flag.FlagSet, c *console) runFunc {
 		if err != nil {
 			return err
 		}
-		var t acl.Token
+		var t aclstore.Token
 		if err := send(ctx, cl, http.MethodPut, "/v1/acl/bootstrap", secret, &t); err != nil {
 			return failf("Failed ACL bootstrapping: %w", err)
 		}
@@ -270,7 +271,7 @@ func (n *namedRow) find(ctx context.Context, cl *client.Client, kind, plural str
 func newACLPolicyCreate(fs *flag.FlagSet, c *console) runFunc {
 	a := c.aclFlags(fs)
 	a.metaFlag(fs)
-	var p acl.Policy
+	var p aclstore.Policy
 	fs.StringVar(&p.Name, "name", "", "The `name` of the new policy.")
 	fs.StringVar(&p.Description, "description", "", "A `text` that says what it is for.")
 	rules := fs.String("rules", "", "The `rules`, in HCL or JSON; or @ and the name of a file, or - for standard input.")
@@ -286,7 +287,7 @@ func newACLPolicyCreate(fs *flag.FlagSet, c *console) runFunc {
 		if p.Rules, err = c.data(*rules); err != nil {
 			return failf("Error loading rules: %w", err)
 		}
-		var made acl.Policy
+		var made aclstore.Policy
 		if err := send(ctx, cl, http.MethodPut, "/v1/acl/policy", policyForm(&p), &made); err != nil {
 			return failf("Failed to create new policy: %w", err)
 		}
@@ -295,7 +296,7 @@ func newACLPolicyCreate(fs *flag.FlagSet, c *console) runFunc {
 }
 
 // printPolicy prints a policy; its JSON tells in each case where it holds.
-func (a *aclCommand) printPolicy(p *acl.Policy) error {
+func (a *aclCommand) printPolicy(p *aclstore.Policy) error {
 	warnings := acl.RuleWarnings(p.Rules)
 	if _, err := acl.ParseRules(p.Rules); err != nil {
 		warnings = append(warnings, err.Error())
@@ -313,7 +314,7 @@ func (a *aclCommand) printPolicy(p *acl.Policy) error {
 }
 
 // policyForm is what the API takes of a policy.
-func policyForm(p *acl.Policy) any {
+func policyForm(p *aclstore.Policy) any {
 	return struct {
 		ID, Name, Description, Rules string
 		Datacenters                  []string `json:",omitempty"`
@@ -340,7 +341,7 @@ func newACLPolicyRead(fs *flag.FlagSet, c *console) runFunc {
 			}
 			path = "/v1/acl/policy/" + what
 		}
-		var p acl.Policy
+		var p aclstore.Policy
 		if err := cl.Get(ctx, path, nil, &p); n.id == "" && client.NotFound(err) {
 			return failf("Error policy not found: %s", what)
 		} else if err != nil {
@@ -358,7 +359,7 @@ func newACLPolicyList(fs *flag.FlagSet, c *console) runFunc {
 		if err != nil {
 			return err
 		}
-		var all []*acl.PolicyStub
+		var all []*aclstore.PolicyStub
 		if err := cl.Get(ctx, "/v1/acl/policies", nil, &all); err != nil {
 			return failf("Failed to retrieve the policy list: %w", err)
 		}
@@ -399,12 +400,12 @@ func newACLPolicyUpdate(fs *flag.FlagSet, c *console) runFunc {
 		if err != nil {
 			return failf("Error determining policy ID: %w", err)
 		}
-		var p acl.Policy
+		var p aclstore.Policy
 		if err := cl.Get(ctx, "/v1/acl/policy/"+id, nil, &p); err != nil {
 			return failf("Error reading policy %q: %w", id, err)
 		}
 		if *alone {
-			p = acl.Policy{ID: id, Name: p.Name}
+			p = aclstore.Policy{ID: id, Name: p.Name}
 		}
 		if n.id != "" && n.name != "" {
 			p.Name = n.name
@@ -418,7 +419,7 @@ func newACLPolicyUpdate(fs *flag.FlagSet, c *console) runFunc {
 		if len(datacenters) > 0 {
 			p.Datacenters = datacenters
 		}
-		var made acl.Policy
+		var made aclstore.Policy
 		if err := send(ctx, cl, http.MethodPut, "/v1/acl/policy/"+id, policyForm(&p), &made); err != nil {
 			return failf("Error updating policy %q: %w", id, err)
 		}

@@ -4,14 +4,14 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 )
 
 // An expansion prints what a token amounts to: all that it holds, with its rules.
 type expansion struct {
 	*sheet
-	policies []*acl.Policy
-	roles    []*acl.Role
+	policies []*aclstore.Policy
+	roles    []*aclstore.Role
 }
 
 // below indents what print prints.
@@ -35,7 +35,7 @@ func (e *expansion) section(title string, n int, part func(i int)) {
 	})
 }
 
-func (e *expansion) grants(g *acl.Grants) {
+func (e *expansion) grants(g *aclstore.Grants) {
 	e.section("Policies", len(g.Policies), func(i int) {
 		e.line("Policy Name: %s", g.Policies[i].Name)
 		e.policy(g.Policies[i].ID, true)
@@ -43,12 +43,12 @@ func (e *expansion) grants(g *acl.Grants) {
 	e.section("Service Identities", len(g.ServiceIdentities), func(i int) {
 		s := g.ServiceIdentities[i]
 		e.line("Name: %s (Datacenters: %s)", s.ServiceName, everywhere(s.Datacenters))
-		e.template("builtin/service", &acl.TemplateVariables{Name: s.ServiceName})
+		e.template("builtin/service", &aclstore.TemplateVariables{Name: s.ServiceName})
 	})
 	e.section("Node Identities", len(g.NodeIdentities), func(i int) {
 		n := g.NodeIdentities[i]
 		e.line("Name: %s (Datacenter: %s)", n.NodeName, n.Datacenter)
-		e.template("builtin/node", &acl.TemplateVariables{Name: n.NodeName})
+		e.template("builtin/node", &aclstore.TemplateVariables{Name: n.NodeName})
 	})
 	e.section("Templated Policies", len(g.TemplatedPolicies), func(i int) {
 		t := g.TemplatedPolicies[i]
@@ -57,7 +57,7 @@ func (e *expansion) grants(g *acl.Grants) {
 	})
 	e.section("Roles", len(g.Roles), func(i int) {
 		e.line("Role Name: %s", g.Roles[i].Name)
-		at := slices.IndexFunc(e.roles, func(r *acl.Role) bool { return r.ID == g.Roles[i].ID })
+		at := slices.IndexFunc(e.roles, func(r *aclstore.Role) bool { return r.ID == g.Roles[i].ID })
 		if at < 0 {
 			return
 		}
@@ -70,8 +70,8 @@ func (e *expansion) grants(g *acl.Grants) {
 }
 
 // template prints the policy that a template makes.
-func (e *expansion) template(name string, v *acl.TemplateVariables) {
-	if t := acl.FindTemplate(name, ""); t != nil {
+func (e *expansion) template(name string, v *aclstore.TemplateVariables) {
+	if t := aclstore.FindTemplate(name, ""); t != nil {
 		if made, err := t.Preview(v, nil); err == nil {
 			e.policy(made.ID, false)
 		}
@@ -80,7 +80,7 @@ func (e *expansion) template(name string, v *acl.TemplateVariables) {
 
 // policy prints a policy, if it holds for the agent's datacenter.
 func (e *expansion) policy(id string, named bool) {
-	at := slices.IndexFunc(e.policies, func(p *acl.Policy) bool { return p.ID == id })
+	at := slices.IndexFunc(e.policies, func(p *aclstore.Policy) bool { return p.ID == id })
 	if at < 0 {
 		return
 	}

@@ -1,6 +1,8 @@
 package main
 
-import "lictor/internal/acl"
+import (
+	aclstore "lictor/internal/acl/store"
+)
 
 // What -format=json prints has the fields of Consul's API client. They differ from those of the API in the templates' variables.
 
@@ -14,7 +16,7 @@ type templatedPolicy struct {
 	Datacenters       []string   `json:",omitempty"`
 }
 
-func templatedPolicies(all []acl.TemplatedPolicy) []templatedPolicy {
+func templatedPolicies(all []aclstore.TemplatedPolicy) []templatedPolicy {
 	var out []templatedPolicy
 	for _, p := range all {
 		out = append(out, templatedPolicy{p.TemplateName, (*variables)(p.TemplateVariables), p.Datacenters})
@@ -25,26 +27,28 @@ func templatedPolicies(all []acl.TemplatedPolicy) []templatedPolicy {
 // The fields that are named here are written in the place of those of the row.
 type (
 	tokenForm struct {
-		*acl.Token
+		*aclstore.Token
 		TemplatedPolicies []templatedPolicy `json:",omitempty"`
 	}
 	roleForm struct {
-		*acl.Role
+		*aclstore.Role
 		TemplatedPolicies []templatedPolicy `json:",omitempty"`
 	}
 	ruleForm struct {
-		*acl.BindingRule
+		*aclstore.BindingRule
 		BindVars *variables `json:",omitempty"`
 	}
 )
 
-func formToken(t *acl.Token) tokenForm     { return tokenForm{t, templatedPolicies(t.TemplatedPolicies)} }
-func formRole(r *acl.Role) roleForm        { return roleForm{r, templatedPolicies(r.TemplatedPolicies)} }
-func formRule(r *acl.BindingRule) ruleForm { return ruleForm{r, (*variables)(r.BindVars)} }
+func formToken(t *aclstore.Token) tokenForm {
+	return tokenForm{t, templatedPolicies(t.TemplatedPolicies)}
+}
+func formRole(r *aclstore.Role) roleForm        { return roleForm{r, templatedPolicies(r.TemplatedPolicies)} }
+func formRule(r *aclstore.BindingRule) ruleForm { return ruleForm{r, (*variables)(r.BindVars)} }
 
 // formMethod is an auth method of a list, which has no configuration.
-func formMethod(m *acl.AuthMethod) *acl.AuthMethodStub {
-	return &acl.AuthMethodStub{Name: m.Name, Type: m.Type, DisplayName: m.DisplayName, Description: m.Description,
+func formMethod(m *aclstore.AuthMethod) *aclstore.AuthMethodStub {
+	return &aclstore.AuthMethodStub{Name: m.Name, Type: m.Type, DisplayName: m.DisplayName, Description: m.Description,
 		MaxTokenTTL: timeText(m.MaxTokenTTL), TokenLocality: m.TokenLocality, CreateIndex: m.CreateIndex, ModifyIndex: m.ModifyIndex}
 }
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/client"
-	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/hclparse"
 	"lictor/internal/textfile"
 )
@@ -91,26 +91,26 @@ func (g *grantFlags) find(ctx context.Context, cl *client.Client) error {
 }
 
 // grants reads the flags.
-func (g *grantFlags) grants() (acl.Grants, error) {
-	var out acl.Grants
+func (g *grantFlags) grants() (aclstore.Grants, error) {
+	var out aclstore.Grants
 	for _, id := range g.policyIDs {
-		out.Policies = append(out.Policies, acl.Link{ID: id})
+		out.Policies = append(out.Policies, aclstore.Link{ID: id})
 	}
 	for _, name := range g.policyNames {
-		out.Policies = append(out.Policies, acl.Link{Name: name})
+		out.Policies = append(out.Policies, aclstore.Link{Name: name})
 	}
 	for _, id := range g.roleIDs {
-		out.Roles = append(out.Roles, acl.Link{ID: id})
+		out.Roles = append(out.Roles, aclstore.Link{ID: id})
 	}
 	for _, name := range g.roleNames {
-		out.Roles = append(out.Roles, acl.Link{Name: name})
+		out.Roles = append(out.Roles, aclstore.Link{Name: name})
 	}
 	for _, s := range g.services {
 		name, dcs, has := strings.Cut(s, ":")
 		if strings.Contains(dcs, ":") {
 			return out, fmt.Errorf("Malformed -service-identity argument: %q", s)
 		}
-		i := acl.ServiceIdentity{ServiceName: name}
+		i := aclstore.ServiceIdentity{ServiceName: name}
 		if has {
 			i.Datacenters = strings.Split(dcs, ",")
 		}
@@ -121,12 +121,12 @@ func (g *grantFlags) grants() (acl.Grants, error) {
 		if !ok || strings.Contains(dc, ":") {
 			return out, fmt.Errorf("Malformed -node-identity argument: %q: it is of the form NAME:DATACENTER", n)
 		}
-		out.NodeIdentities = append(out.NodeIdentities, acl.NodeIdentity{NodeName: name, Datacenter: dc})
+		out.NodeIdentities = append(out.NodeIdentities, aclstore.NodeIdentity{NodeName: name, Datacenter: dc})
 	}
 	return out, g.templates(&out)
 }
 
-func (g *grantFlags) templates(out *acl.Grants) error {
+func (g *grantFlags) templates(out *aclstore.Grants) error {
 	switch {
 	case g.template != "" && g.templateFile != "":
 		return fmt.Errorf("Cannot combine the use of -templated-policy flag with -templated-policy-file.")
@@ -136,7 +136,7 @@ func (g *grantFlags) templates(out *acl.Grants) error {
 		return err
 	case g.template != "":
 		v, err := templateVariables(g.variables)
-		out.TemplatedPolicies = []acl.TemplatedPolicy{{TemplateName: g.template, TemplateVariables: v}}
+		out.TemplatedPolicies = []aclstore.TemplatedPolicy{{TemplateName: g.template, TemplateVariables: v}}
 		return err
 	case len(g.variables) > 0:
 		return fmt.Errorf("-var goes with a template only")
@@ -145,11 +145,11 @@ func (g *grantFlags) templates(out *acl.Grants) error {
 }
 
 // templateVariables reads name:value.
-func templateVariables(all list) (*acl.TemplateVariables, error) {
+func templateVariables(all list) (*aclstore.TemplateVariables, error) {
 	if len(all) == 0 {
 		return nil, nil
 	}
-	var v acl.TemplateVariables
+	var v aclstore.TemplateVariables
 	for _, one := range all {
 		name, value, ok := strings.Cut(one, ":")
 		if !ok || !strings.EqualFold(name, "name") {
@@ -162,7 +162,7 @@ func templateVariables(all list) (*acl.TemplateVariables, error) {
 
 // readTemplates reads a file of templated policies, in HCL or JSON: the name of a template with a list of its variables, under
 // TemplatedPolicies or, as Consul's documentation has it, TemplatedPolicy.
-func readTemplates(file string) ([]acl.TemplatedPolicy, error) {
+func readTemplates(file string) ([]aclstore.TemplatedPolicy, error) {
 	text, err := textfile.Read(file)
 	if err != nil {
 		return nil, fmt.Errorf("read templated policies: %w", err)
@@ -180,16 +180,16 @@ func readTemplates(file string) ([]acl.TemplatedPolicy, error) {
 			all[name] = append(all[name], of...)
 		}
 	}
-	var out []acl.TemplatedPolicy
+	var out []aclstore.TemplatedPolicy
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		for _, use := range all[name] {
-			p := acl.TemplatedPolicy{TemplateName: name}
+			p := aclstore.TemplatedPolicy{TemplateName: name}
 			for key, value := range use {
 				text, ok := value.(string)
 				if !ok || !strings.EqualFold(key, "name") {
 					return nil, fmt.Errorf("%s: %q of %s is no variable of a templated policy; there is Name, a text", file, key, name)
 				}
-				p.TemplateVariables = &acl.TemplateVariables{Name: text}
+				p.TemplateVariables = &aclstore.TemplateVariables{Name: text}
 			}
 			out = append(out, p)
 		}
@@ -201,7 +201,7 @@ func readTemplates(file string) ([]acl.TemplatedPolicy, error) {
 }
 
 // mergeGrants adds grants to others. Links are added once.
-func mergeGrants(to *acl.Grants, more acl.Grants) {
+func mergeGrants(to *aclstore.Grants, more aclstore.Grants) {
 	to.Policies = mergeLinks(to.Policies, more.Policies)
 	to.Roles = mergeLinks(to.Roles, more.Roles)
 	to.ServiceIdentities = append(to.ServiceIdentities, more.ServiceIdentities...)
@@ -209,7 +209,7 @@ func mergeGrants(to *acl.Grants, more acl.Grants) {
 	to.TemplatedPolicies = append(to.TemplatedPolicies, more.TemplatedPolicies...)
 }
 
-func mergeLinks(to, more []acl.Link) []acl.Link {
+func mergeLinks(to, more []aclstore.Link) []aclstore.Link {
 	for _, l := range more {
 		known := false
 		for _, o := range to {
@@ -223,7 +223,7 @@ func mergeLinks(to, more []acl.Link) []acl.Link {
 }
 
 // replaceGrants puts grants in the place of those of the same kind.
-func replaceGrants(to *acl.Grants, more acl.Grants) {
+func replaceGrants(to *aclstore.Grants, more aclstore.Grants) {
 	if len(more.Policies) > 0 {
 		to.Policies = more.Policies
 	}

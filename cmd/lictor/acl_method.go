@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/client"
-	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 )
 
-func (s *sheet) method(m *acl.AuthMethod) {
+func (s *sheet) method(m *aclstore.AuthMethod) {
 	s.field("Name", m.Name)
 	s.field("Type", m.Type)
 	s.methodBody(m)
@@ -34,19 +34,19 @@ func (s *sheet) method(m *acl.AuthMethod) {
 	}
 }
 
-func (s *sheet) methodBody(m *acl.AuthMethod) {
+func (s *sheet) methodBody(m *aclstore.AuthMethod) {
 	if m.DisplayName != "" {
 		s.field("DisplayName", m.DisplayName)
 	}
 	s.field("Description", m.Description)
 }
 
-func (s *sheet) rule(r *acl.BindingRule) {
+func (s *sheet) rule(r *aclstore.BindingRule) {
 	s.field("ID", r.ID)
 	s.ruleBody(r)
 }
 
-func (s *sheet) ruleBody(r *acl.BindingRule) {
+func (s *sheet) ruleBody(r *aclstore.BindingRule) {
 	s.field("AuthMethod", r.AuthMethod)
 	s.field("Description", r.Description)
 	s.field("BindType", r.BindType)
@@ -78,7 +78,7 @@ func (f *methodFlags) add(fs *flag.FlagSet) {
 }
 
 // apply changes a method by what the flags say.
-func (f *methodFlags) apply(c *console, m *acl.AuthMethod) error {
+func (f *methodFlags) apply(c *console, m *aclstore.AuthMethod) error {
 	m.DisplayName, m.Description = f.display.or(m.DisplayName), f.description.or(m.Description)
 	m.TokenLocality, m.MaxTokenTTL = f.locality.or(m.TokenLocality), f.ttl.or(m.MaxTokenTTL)
 	if f.config.set {
@@ -93,7 +93,7 @@ func (f *methodFlags) apply(c *console, m *acl.AuthMethod) error {
 		if err := json.Unmarshal([]byte(text), &config); err != nil {
 			return failf("Error parsing JSON for auth method config: %w", err)
 		}
-		m.Config = acl.Document(text)
+		m.Config = aclstore.Document(text)
 		return nil
 	}
 	if m.Type != "kubernetes" || f.host == "" && f.cert == "" && f.jwt == "" {
@@ -125,7 +125,7 @@ func newACLMethodCreate(fs *flag.FlagSet, c *console) runFunc {
 	a := c.aclFlags(fs)
 	a.metaFlag(fs)
 	var f methodFlags
-	var m acl.AuthMethod
+	var m aclstore.AuthMethod
 	fs.StringVar(&m.Name, "name", "", "The `name` of the new auth method.")
 	fs.StringVar(&m.Type, "type", "", "Its `type`: jwt, oidc or kubernetes.")
 	f.add(fs)
@@ -147,8 +147,8 @@ func newACLMethodCreate(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-func (a *aclCommand) putMethod(ctx context.Context, cl *client.Client, path string, m *acl.AuthMethod, failed string) error {
-	var made acl.AuthMethod
+func (a *aclCommand) putMethod(ctx context.Context, cl *client.Client, path string, m *aclstore.AuthMethod, failed string) error {
+	var made aclstore.AuthMethod
 	if err := send(ctx, cl, http.MethodPut, path, m, &made); err != nil {
 		return failf("%s: %w", failed, err)
 	}
@@ -167,7 +167,7 @@ func newACLMethodRead(fs *flag.FlagSet, c *console) runFunc {
 		if err != nil {
 			return err
 		}
-		var m acl.AuthMethod
+		var m aclstore.AuthMethod
 		if err := cl.Get(ctx, "/v1/acl/auth-method/"+*name, nil, &m); client.NotFound(err) {
 			return failf("Auth method not found with name %q", *name)
 		} else if err != nil {
@@ -185,7 +185,7 @@ func newACLMethodList(fs *flag.FlagSet, c *console) runFunc {
 		if err != nil {
 			return err
 		}
-		var all []*acl.AuthMethod
+		var all []*aclstore.AuthMethod
 		if err := cl.Get(ctx, "/v1/acl/auth-methods", nil, &all); err != nil {
 			return failf("Failed to retrieve the auth method list: %w", err)
 		}
@@ -217,14 +217,14 @@ func newACLMethodUpdate(fs *flag.FlagSet, c *console) runFunc {
 		if err != nil {
 			return err
 		}
-		var m acl.AuthMethod
+		var m aclstore.AuthMethod
 		if err := cl.Get(ctx, "/v1/acl/auth-method/"+*name, nil, &m); client.NotFound(err) {
 			return failf("Auth method not found with name %q", *name)
 		} else if err != nil {
 			return failf("Error when retrieving current auth method: %w", err)
 		}
 		if *alone {
-			m = acl.AuthMethod{Name: m.Name, Type: m.Type}
+			m = aclstore.AuthMethod{Name: m.Name, Type: m.Type}
 		}
 		if err := f.apply(c, &m); err != nil {
 			return err
@@ -267,20 +267,20 @@ func (f *ruleFlags) add(fs *flag.FlagSet) {
 	fs.Var(f.variables, "bind-vars", "A variable of a templated policy, `name=VALUE`.")
 }
 
-func (f *ruleFlags) apply(r *acl.BindingRule) error {
+func (f *ruleFlags) apply(r *aclstore.BindingRule) error {
 	r.Description, r.Selector = f.description.or(r.Description), f.selector.or(r.Selector)
 	r.BindType, r.BindName = f.kind.or(r.BindType), f.name.or(r.BindName)
 	for key, value := range f.variables {
 		if key != "name" && key != "Name" {
 			return failf("-bind-vars: there is no variable %q: name is the one that templates take", key)
 		}
-		r.BindVars = &acl.TemplateVariables{Name: value}
+		r.BindVars = &aclstore.TemplateVariables{Name: value}
 	}
 	return nil
 }
 
-func (a *aclCommand) putRule(ctx context.Context, cl *client.Client, path string, r *acl.BindingRule, failed string) error {
-	var made acl.BindingRule
+func (a *aclCommand) putRule(ctx context.Context, cl *client.Client, path string, r *aclstore.BindingRule, failed string) error {
+	var made aclstore.BindingRule
 	if err := send(ctx, cl, http.MethodPut, path, r, &made); err != nil {
 		return failf("%s: %w", failed, err)
 	}
@@ -291,7 +291,7 @@ func newACLRuleCreate(fs *flag.FlagSet, c *console) runFunc {
 	a := c.aclFlags(fs)
 	a.metaFlag(fs)
 	var f ruleFlags
-	var r acl.BindingRule
+	var r aclstore.BindingRule
 	fs.StringVar(&r.AuthMethod, "method", "", "The `name` of the auth method that it is for.")
 	f.add(fs)
 	return func(ctx context.Context, args []string) error {
@@ -340,7 +340,7 @@ func newACLRuleRead(fs *flag.FlagSet, c *console) runFunc {
 		if err != nil {
 			return err
 		}
-		var r acl.BindingRule
+		var r aclstore.BindingRule
 		if err := cl.Get(ctx, "/v1/acl/binding-rule/"+whole, nil, &r); client.NotFound(err) {
 			return failf("Binding rule not found with ID %q", whole)
 		} else if err != nil {
@@ -359,7 +359,7 @@ func newACLRuleList(fs *flag.FlagSet, c *console) runFunc {
 		if err != nil {
 			return err
 		}
-		var all []*acl.BindingRule
+		var all []*aclstore.BindingRule
 		if err := cl.Get(ctx, "/v1/acl/binding-rules", only("authmethod", *method), &all); err != nil {
 			return failf("Failed to retrieve the binding rule list: %w", err)
 		}
@@ -393,14 +393,14 @@ func newACLRuleUpdate(fs *flag.FlagSet, c *console) runFunc {
 		if err != nil {
 			return err
 		}
-		var r acl.BindingRule
+		var r aclstore.BindingRule
 		if err := cl.Get(ctx, "/v1/acl/binding-rule/"+whole, nil, &r); client.NotFound(err) {
 			return failf("Binding rule not found with ID %q", whole)
 		} else if err != nil {
 			return failf("Error when retrieving current binding rule: %w", err)
 		}
 		if *alone {
-			r = acl.BindingRule{ID: r.ID, AuthMethod: r.AuthMethod}
+			r = aclstore.BindingRule{ID: r.ID, AuthMethod: r.AuthMethod}
 		}
 		if err := f.apply(&r); err != nil {
 			return err

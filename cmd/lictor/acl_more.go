@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/client"
-	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 )
 
 func newACLTemplateList(fs *flag.FlagSet, c *console) runFunc {
@@ -19,7 +19,7 @@ func newACLTemplateList(fs *flag.FlagSet, c *console) runFunc {
 		if err != nil {
 			return err
 		}
-		all := map[string]*acl.Template{}
+		all := map[string]*aclstore.Template{}
 		if err := cl.Get(ctx, "/v1/acl/templated-policies", nil, &all); err != nil {
 			return failf("Failed to retrieve the templated policies list: %w", err)
 		}
@@ -43,7 +43,7 @@ func newACLTemplateRead(fs *flag.FlagSet, c *console) runFunc {
 		if err != nil {
 			return err
 		}
-		var t acl.Template
+		var t aclstore.Template
 		if err := cl.Get(ctx, "/v1/acl/templated-policy/name/"+*name, nil, &t); err != nil {
 			return failf("Error reading templated policy %q: %w", *name, err)
 		}
@@ -79,7 +79,7 @@ func newACLTemplatePreview(fs *flag.FlagSet, c *console) runFunc {
 		if g.template == "" && g.templateFile == "" {
 			return failf("Cannot preview a templated policy without specifying -name or -file")
 		}
-		var grants acl.Grants
+		var grants aclstore.Grants
 		if err := g.templates(&grants); err != nil {
 			return failf("%w", err)
 		}
@@ -88,7 +88,7 @@ func newACLTemplatePreview(fs *flag.FlagSet, c *console) runFunc {
 			return err
 		}
 		of := grants.TemplatedPolicies[0]
-		var p acl.Policy
+		var p aclstore.Policy
 		if err := send(ctx, cl, http.MethodPost, "/v1/acl/templated-policy/preview/"+of.TemplateName, of.TemplateVariables, &p); err != nil {
 			return failf("Failed to generate the templated policy preview: %w", err)
 		}
@@ -98,7 +98,7 @@ func newACLTemplatePreview(fs *flag.FlagSet, c *console) runFunc {
 
 func newACLExplain(fs *flag.FlagSet, c *console) runFunc {
 	a := c.aclFlags(fs)
-	var q acl.Question
+	var q aclstore.ExplainRequest
 	fs.StringVar(&q.AccessorID, "accessor-id", "", "The `accessor` of the token to look at, or the beginning of it, if no other begins so. Default: that of the request.")
 	return func(ctx context.Context, args []string) error {
 		if len(args) != 2 && len(args) != 3 {
@@ -114,7 +114,7 @@ func newACLExplain(fs *flag.FlagSet, c *console) runFunc {
 				return err
 			}
 		}
-		var e acl.Explanation
+		var e aclstore.Explanation
 		if err := send(ctx, cl, http.MethodPost, "/v1/acl/explain", &q, &e); err != nil {
 			return failf("Error explaining the access: %w", err)
 		}
@@ -122,7 +122,7 @@ func newACLExplain(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-func (s *sheet) explanation(q *acl.Question, e *acl.Explanation) {
+func (s *sheet) explanation(q *aclstore.ExplainRequest, e *aclstore.Explanation) {
 	verdict := "denied"
 	if e.Allowed {
 		verdict = "allowed"

@@ -7,13 +7,13 @@ import (
 	"net/http"
 
 	"lictor/cmd/lictor/client"
-	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 )
 
 func newACLRoleCreate(fs *flag.FlagSet, c *console) runFunc {
 	a := c.aclFlags(fs)
 	a.metaFlag(fs)
-	var r acl.Role
+	var r aclstore.Role
 	var g grantFlags
 	fs.StringVar(&r.Name, "name", "", "The `name` of the new role.")
 	fs.StringVar(&r.Description, "description", "", "A `text` that says what it is for.")
@@ -42,8 +42,8 @@ func newACLRoleCreate(fs *flag.FlagSet, c *console) runFunc {
 }
 
 // putRole writes a role and prints it as it is then.
-func (a *aclCommand) putRole(ctx context.Context, cl *client.Client, path string, r *acl.Role, failed string) error {
-	var made acl.Role
+func (a *aclCommand) putRole(ctx context.Context, cl *client.Client, path string, r *aclstore.Role, failed string) error {
+	var made aclstore.Role
 	if err := send(ctx, cl, http.MethodPut, path, r, &made); err != nil {
 		return failf("%s: %w", failed, err)
 	}
@@ -71,7 +71,7 @@ func newACLRoleRead(fs *flag.FlagSet, c *console) runFunc {
 			}
 			path, what, missing = "/v1/acl/role/"+id, id, failf("Role not found with ID %q", id)
 		}
-		var r acl.Role
+		var r aclstore.Role
 		if err := cl.Get(ctx, path, nil, &r); client.NotFound(err) {
 			return missing
 		} else if err != nil {
@@ -89,7 +89,7 @@ func newACLRoleList(fs *flag.FlagSet, c *console) runFunc {
 		if err != nil {
 			return err
 		}
-		var all []*acl.Role
+		var all []*aclstore.Role
 		if err := cl.Get(ctx, "/v1/acl/roles", nil, &all); err != nil {
 			return failf("Failed to retrieve the role list: %w", err)
 		}
@@ -131,14 +131,14 @@ func newACLRoleUpdate(fs *flag.FlagSet, c *console) runFunc {
 		if err != nil {
 			return failf("Error determining role ID: %w", err)
 		}
-		var r acl.Role
+		var r aclstore.Role
 		if err := cl.Get(ctx, "/v1/acl/role/"+id, nil, &r); client.NotFound(err) {
 			return failf("Role not found with ID %q", id)
 		} else if err != nil {
 			return failf("Error when retrieving current role: %w", err)
 		}
 		if *alone {
-			r = acl.Role{ID: id, Name: r.Name}
+			r = aclstore.Role{ID: id, Name: r.Name}
 		}
 		if n.id != "" && n.name != "" {
 			r.Name = n.name
@@ -155,7 +155,7 @@ func newACLRoleUpdate(fs *flag.FlagSet, c *console) runFunc {
 }
 
 // changeGrants applies the flags that add and those that replace.
-func changeGrants(to *acl.Grants, more, instead *grantFlags, variables list) error {
+func changeGrants(to *aclstore.Grants, more, instead *grantFlags, variables list) error {
 	if more.template != "" {
 		more.variables = variables
 	} else {

@@ -8,7 +8,7 @@ import (
 	"net/http"
 
 	"lictor/cmd/lictor/client"
-	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 )
 
 // newToken is what the API takes of a new token.
@@ -17,7 +17,7 @@ type newToken struct {
 	AccessorID    string `json:",omitempty"`
 	SecretID      string `json:",omitempty"`
 	Description   string
-	acl.Grants
+	aclstore.Grants
 	Local bool
 }
 
@@ -55,7 +55,7 @@ func newACLTokenCreate(fs *flag.FlagSet, c *console) runFunc {
 
 // putToken writes a token and prints it as it is then.
 func (a *aclCommand) putToken(ctx context.Context, cl *client.Client, path string, in any, failed string) error {
-	var made acl.Token
+	var made aclstore.Token
 	if err := send(ctx, cl, http.MethodPut, path, in, &made); err != nil {
 		return failf("%s: %w", failed, err)
 	}
@@ -82,9 +82,9 @@ func findToken(ctx context.Context, cl *client.Client, id string) (string, error
 	case len(id) == 36:
 		return id, nil
 	case id == "anonymous":
-		return acl.AnonymousID, nil
+		return aclstore.AnonymousID, nil
 	}
-	var all []*acl.Token
+	var all []*aclstore.Token
 	if err := cl.Get(ctx, "/v1/acl/tokens", nil, &all); err != nil {
 		return "", failf("Error determining token ID: %w", err)
 	}
@@ -145,10 +145,10 @@ func newACLTokenRead(fs *flag.FlagSet, c *console) runFunc {
 
 // printToken prints a token as the API has it, with what it amounts to.
 func (a *aclCommand) printToken(raw json.RawMessage) error {
-	var t acl.Token
+	var t aclstore.Token
 	var more struct {
-		ExpandedPolicies                                           []*acl.Policy
-		ExpandedRoles                                              []*acl.Role
+		ExpandedPolicies                                           []*aclstore.Policy
+		ExpandedRoles                                              []*aclstore.Role
 		AgentACLDefaultPolicy, AgentACLDownPolicy, ResolvedByAgent string
 	}
 	var shown map[string]any
@@ -184,7 +184,7 @@ func newACLTokenList(fs *flag.FlagSet, c *console) runFunc {
 		if err != nil {
 			return err
 		}
-		var all []*acl.Token
+		var all []*aclstore.Token
 		if err := cl.Get(ctx, "/v1/acl/tokens", nil, &all); err != nil {
 			return failf("Failed to retrieve the token list: %w", err)
 		}
@@ -245,7 +245,7 @@ func newACLTokenUpdate(fs *flag.FlagSet, c *console) runFunc {
 		if err != nil {
 			return err
 		}
-		var t acl.Token
+		var t aclstore.Token
 		if err := cl.Get(ctx, "/v1/acl/token/"+whole, nil, &t); err != nil {
 			return failf("Error when retrieving current token: %w", err)
 		}

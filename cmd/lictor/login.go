@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/client"
-	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/sys/atomicfile"
 	"lictor/internal/textfile"
 )
@@ -79,12 +79,12 @@ func (f *loginFlags) exchange(ctx context.Context, cn *connection, bearer string
 	if err != nil {
 		return err
 	}
-	return f.obtain(ctx, cn, cl, "/v1/acl/login", acl.Login{AuthMethod: f.method, BearerToken: bearer, Meta: f.meta})
+	return f.obtain(ctx, cn, cl, "/v1/acl/login", aclstore.Login{AuthMethod: f.method, BearerToken: bearer, Meta: f.meta})
 }
 
 // obtain asks for a token, and writes it to the file.
 func (f *loginFlags) obtain(ctx context.Context, cn *connection, cl *client.Client, path string, proof any) error {
-	var made acl.Token
+	var made aclstore.Token
 	if err := send(ctx, cl, http.MethodPost, path, proof, &made); err != nil {
 		return failf("Error logging in: %w", err)
 	}
@@ -139,8 +139,8 @@ func (f *loginFlags) browse(ctx context.Context, c *console, cn *connection) err
 		return failf("-oidc-callback-listen-addr: %w", err)
 	}
 	nonce := rand.Text()
-	start := acl.OIDCStart{AuthMethod: f.method, RedirectURI: "http://" + net.JoinHostPort(host, port) + "/oidc/callback", ClientNonce: nonce, Meta: f.meta}
-	var there acl.OIDCAddress
+	start := aclstore.OIDCStart{AuthMethod: f.method, RedirectURI: "http://" + net.JoinHostPort(host, port) + "/oidc/callback", ClientNonce: nonce, Meta: f.meta}
+	var there aclstore.OIDCAddress
 	if err := send(ctx, cl, http.MethodPost, "/v1/acl/oidc/auth-url", start, &there); err != nil {
 		return errors.Join(failf("Error logging in: %w", err), listener.Close())
 	}
@@ -174,7 +174,7 @@ func (f *loginFlags) browse(ctx context.Context, c *console, cn *connection) err
 	if v.err != nil {
 		return failf("Error logging in: %w", v.err)
 	}
-	back := acl.OIDCCallback{AuthMethod: f.method, State: home.state, Code: v.code, ClientNonce: nonce, Iss: &v.iss}
+	back := aclstore.OIDCCallback{AuthMethod: f.method, State: home.state, Code: v.code, ClientNonce: nonce, Iss: &v.iss}
 	return f.obtain(ctx, cn, cl, "/v1/acl/oidc/callback", back)
 }
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/test/fakeoidc"
 )
 
@@ -152,7 +152,7 @@ func TestLoginWithABrowser(t *testing.T) {
 
 // A token that cannot be kept is not left behind.
 func TestLoginThatCannotBeKept(t *testing.T) {
-	made, asked := acl.Token{SecretID: "made"}, make(chan string, 3)
+	made, asked := aclstore.Token{SecretID: "made"}, make(chan string, 3)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked <- r.URL.Path + " " + r.Header.Get("X-Consul-Token")
 		_ = json.NewEncoder(w).Encode(&made)
@@ -178,7 +178,7 @@ func TestLoginThatCannotBeKept(t *testing.T) {
 func TestLoginAtNoAddress(t *testing.T) {
 	for _, odd := range []string{"file:///etc/passwd?state=x", "-option", "javascript:x?state=x", "https://login.example.com/?client_id=x", ""} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			_ = json.NewEncoder(w).Encode(acl.OIDCAddress{AuthURL: odd})
+			_ = json.NewEncoder(w).Encode(aclstore.OIDCAddress{AuthURL: odd})
 		}))
 		j := begin(server.URL, "login", "-type=oidc", "-method=m", "-token-sink-file=x", "-oidc-callback-listen-addr=127.0.0.1:0")
 		select {

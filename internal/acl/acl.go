@@ -55,13 +55,13 @@ type Denial struct {
 	Resource Resource
 	Name     string
 	Access   Access
-	Unheard  error // why it cannot be found out what the token may do, where acl.down_policy is to deny then; nil: it is known
+	Cause    error // why it cannot be found out what the token may do, where acl.down_policy is to deny then; nil: it is known
 }
 
 // Error words the denial as Consul does.
 func (d *Denial) Error() string {
-	if d.Unheard != nil {
-		return fmt.Sprintf("Permission denied: what this token may do cannot be found out, and acl.down_policy is %q: %s", DownDeny, d.Unheard)
+	if d.Cause != nil {
+		return fmt.Sprintf("Permission denied: what this token may do cannot be found out, and acl.down_policy is %q: %s", DownDeny, d.Cause)
 	}
 	text := fmt.Sprintf("Permission denied: token with AccessorID '%s' lacks permission '%s:%s'", d.Accessor, d.Resource, d.level())
 	if d.Accessor == "" {
@@ -97,8 +97,8 @@ func Require(az Authorizer, resource Resource, name string, access Access) error
 // Deny makes the error of an access that az has not given.
 func Deny(az Authorizer, resource Resource, name string, access Access) *Denial {
 	d := &Denial{Accessor: az.Accessor(), Resource: resource, Name: name, Access: access}
-	if b, ok := az.(*blanket); ok {
-		d.Unheard = b.cause
+	if b, ok := az.(*DownAuthorizer); ok {
+		d.Cause = b.Cause
 	}
 	return d
 }

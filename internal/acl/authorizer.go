@@ -8,13 +8,16 @@ import (
 	"time"
 )
 
-// A Ruling is the policies of a token, compiled. Tokens with the same policies share it.
-type Ruling struct {
+// A PolicySet is the policies of a token, compiled. Tokens with the same policies share it.
+type PolicySet struct {
 	Defaults
 	rules  *compiled
 	folded *compiled // the rules after Rule.fold; the same pointer if that changes none
 	id     string
 }
+
+// A PolicySource is the name and rule text of a policy.
+type PolicySource struct{ Name, Rules string }
 
 // Defaults are what the configuration says of accesses that rules say nothing of.
 type Defaults struct {
@@ -22,21 +25,21 @@ type Defaults struct {
 	KeyList  bool // acl.enable_key_list_policy
 }
 
-// NewRuling compiles stored policies, whose order does not matter. Invalid policies fail closed: see parsedPolicy.
-func NewRuling(policies []*Policy, d Defaults) *Ruling {
+// NewPolicySet compiles stored policies, whose order does not matter. Invalid policies fail closed: see parsedPolicy.
+func NewPolicySet(policies []PolicySource, d Defaults) *PolicySet {
 	var all []Rule
 	for _, p := range policies {
 		parsed := parsePolicy(p.Rules)
 		if parsed.denyAll {
-			return newRuling(nil, Defaults{KeyList: d.KeyList}, rulingID(policies, d))
+			return newPolicySet(nil, Defaults{KeyList: d.KeyList}, PolicySetID(policies, d))
 		}
 		all = append(all, parsed.rules...)
 	}
-	return newRuling(all, d, rulingID(policies, d))
+	return newPolicySet(all, d, PolicySetID(policies, d))
 }
 
-func newRuling(rules []Rule, d Defaults, id string) *Ruling {
-	r := &Ruling{Defaults: d, rules: compile(rules), id: id}
+func newPolicySet(rules []Rule, d Defaults, id string) *PolicySet {
+	r := &PolicySet{Defaults: d, rules: compile(rules), id: id}
 	r.folded = r.rules
 	folded := make([]Rule, len(rules))
 	for i, rule := range rules {
@@ -56,8 +59,8 @@ func (r Rule) fold() Rule {
 	return r
 }
 
-// rulingID tells what is allowed by these rules from what is allowed by others.
-func rulingID(policies []*Policy, d Defaults) string {
+// PolicySetID tells what is allowed by these rules from what is allowed by others.
+func PolicySetID(policies []PolicySource, d Defaults) string {
 	texts := make([]string, len(policies))
 	for i, p := range policies {
 		texts[i] = p.Rules
@@ -80,7 +83,7 @@ func rulingID(policies []*Policy, d Defaults) string {
 
 // Allow reports whether the rules give an access. A rule that matches a case-insensitive name only in another letter case
 // can restrict access but never grants it.
-func (r *Ruling) Allow(resource Resource, name string, access Access) bool {
+func (r *PolicySet) Allow(resource Resource, name string, access Access) bool {
 	if access == List && !r.KeyList {
 		return true // whoever lists keys sees those that may be read
 	}
@@ -92,78 +95,52 @@ func (r *Ruling) Allow(resource Resource, name string, access Access) bool {
 	return lower == name && r.folded == r.rules || r.folded.allow(resource, lower, access, r.AllowAll)
 }
 
-// An identity is a token at work: an Authorizer.
-type identity struct {
-	*Ruling
-	accessor string
-	about    Bearer
+// An TokenAuthorizer is a token at work: an Authorizer.
+type TokenAuthorizer struct {
+	*PolicySet
+	AccessorID string
+	Info       TokenInfo
 }
 
-// A Bearer is what is said of a token beside what it may do.
-type Bearer struct {
+// A TokenInfo is what is said of a token beside what it may do.
+type TokenInfo struct {
 	Description string
-	CreateTime  Moment
+	CreateTime  Timestamp
 }
 
-// About tells what is said of the token of an Authorizer; nothing, if it has none.
-func About(az Authorizer) Bearer {
-	if b, ok := az.(interface{ bearer() Bearer }); ok {
-		return b.bearer()
+// Described is an Authorizer that carries the metadata of its token.
+type Described interface {
+	Authorizer
+	Describe() TokenInfo
+}
+
+// Describe tells what is said of the token of an Authorizer; nothing, if it has none.
+func Describe(az Authorizer) TokenInfo {
+	if b, ok := az.(Described); ok {
+		return b.Describe()
 	}
-	return Bearer{}
+	return TokenInfo{}
 }
 
-func (i *identity) bearer() Bearer { return i.about }
+func (i *TokenAuthorizer) Describe() TokenInfo { return i.Info }
 
 // ID is the same for tokens whose policies are the same.
-func (i *identity) ID() string { return i.id }
+func (i *TokenAuthorizer) ID() string { return i.id }
 
 // Accessor is the token's public name; "" is the anonymous token.
-func (i *identity) Accessor() string { return i.accessor }
-
-// Ended is closed when the answers of an Authorizer are out of date, so that the token has to be resolved again; nil
-// never is.
-func Ended(az Authorizer) <-chan struct{} {
-	if w, ok := az.(interface{ ended() <-chan struct{} }); ok {
-		return w.ended()
-	}
-	return nil
-}
-
-// Fresh tells whether the answers of an Authorizer are still those that its token gives. It is true of one that cannot tell,
-// and of nil.
-func Fresh(az Authorizer) bool {
-	w, ok := az.(interface{ fresh() bool })
-	return !ok || w.fresh()
-}
-
-// Current returns ErrOutdated if an Authorizer is not Fresh. It is for calls that have waited for a newer state before they read it.
-func Current(az Authorizer) error {
-	if !Fresh(az) {
-		return ErrOutdated
-	}
-	return nil
-}
-
-// Left is how long the token of an Authorizer still has; 0 if it has no end.
-func Left(az Authorizer) time.Duration {
-	if l, ok := az.(interface{ left() time.Duration }); ok {
-		return l.left()
-	}
-	return 0
-}
+func (i *TokenAuthorizer) Accessor() string { return i.AccessorID }
 
 // Recovery is what an agent's recovery token may do: look after this agent, and see the nodes.
 func Recovery(node string) Authorizer {
 	rules := []Rule{{Resource: Agent, Name: node, Level: LevelWrite}, {Resource: Node, Prefix: true, Level: LevelRead}}
-	token := identity{newRuling(rules, Defaults{}, "recovery-"+node), "agent-recovery:" + node, Bearer{Description: "Recovery token of " + node}}
-	return &recovery{token, newSpell(recoveryTTL)}
+	token := TokenAuthorizer{newPolicySet(rules, Defaults{}, "recovery-"+node), "agent-recovery:" + node, TokenInfo{Description: "Recovery token of " + node}}
+	return &recovery{token, NewLease(recoveryTTL)}
 }
 
 // recovery is the Authorizer of a recovery token. It expires so that blocking queries and streams notice a replaced token.
 type recovery struct {
-	identity
-	*spell
+	TokenAuthorizer
+	*Lease
 }
 
 const recoveryTTL = 10 * time.Second

@@ -1,15 +1,10 @@
 package acl
 
 import (
-	"context"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
-
-	"github.com/google/uuid"
 )
 
 func TestEquivalentPolicySpellings(t *testing.T) {
@@ -47,70 +42,6 @@ func TestIgnoredPolicyPartsWarn(t *testing.T) {
 	}
 }
 
-func TestInvalidPoliciesAreRejectedOrFailClosed(t *testing.T) {
-	for text, keepsOtherKeys := range map[string]bool{
-		`key_prefx "private/" { policy = "deny" }`:                                 true,
-		`{"keys": {"private/pin": {"policy": "Deny"}}}`:                            true,
-		`namespace "default" { key_prefix "private/" { policy = "deny" } }`:        true,
-		`key_prefix "" { policy = "write" key "private/pin" { policy = "deny" } }`: true,
-		`key_prefix "private/" { policy = "write" polcy = "deny" }`:                true,
-		`key_prefix "private/" { policy = "write" Policy = "deny" }`:               true,
-		`key_prefix "private/" { policy = "read" policy = "write" }`:               true,
-		`key_prefix "private/" { policy = "write" policy = ["deny"] }`:             true,
-		`Key_Prefix "private/" { policy = "none" }`:                                true,
-		`Key_Prefix "private/" { policy = "" }`:                                    true,
-		`Key_Prefix = "deny"`:                                                      false,
-		`{"acl": "read" "key_prefix": {"private/": {"policy": "deny"}}}`:           false,
-		`{"acl": "read"} {"key_prefix": {"private/": {"policy": "deny"}}}`:         false,
-		`key_prefix "private/" {`:                                                  false,
-	} {
-		h := newHouse(t)
-		h.resolver.Defaults.AllowAll = true
-		if _, err := h.SetPolicy(t.Context(), h.root, &PolicyChange{Policy{Name: "new", Rules: text}}); err == nil {
-			t.Errorf("%s: accepted in a new request", text)
-		}
-		h.storePolicy("stored", text)
-		h.policy("all", `key_prefix "" { policy = "write" }`)
-		az := h.resolve(h.token(Token{Grants: Grants{Policies: []Link{{Name: "stored"}, {Name: "all"}}}}).SecretID)
-		if private, other := az.Allow(Key, "private/pin", Write), az.Allow(Key, "public", Write); private || other != keepsOtherKeys {
-			t.Errorf("%s: private key allowed: %v, other key allowed: %v", text, private, other)
-		}
-	}
-}
-
-// storePolicy bypasses validation, as an old log entry does.
-func (h *house) storePolicy(name, rules string) {
-	h.Helper()
-	if _, err := h.Log.Apply(h.Context(), &SetPolicy{Policy{ID: uuid.NewString(), Name: name, Rules: rules}}); err != nil {
-		h.Fatal(err)
-	}
-}
-
-func TestInvalidPolicyDoesNotTriggerDownPolicy(t *testing.T) {
-	r := &Remote{Down: DownAllow, Context: t.Context(), Ask: func(context.Context, string) (*Resolution, error) {
-		return &Resolution{Policies: []*Policy{{Rules: "key {"}}}, nil
-	}}
-	if az, err := r.Resolve(t.Context(), "secret"); err != nil || az.Allow(Key, "k", Read) {
-		t.Errorf("got %v, %v; want a token without access", az, err)
-	}
-}
-
-func TestLintPoliciesLogsEachPolicyOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h := newHouse(t)
-		h.storePolicy("old", `keys "a" { policy = "deny" }`)
-		var log strings.Builder
-		go h.LintPolicies(t.Context(), slog.New(slog.NewTextHandler(&log, nil)))
-		synctest.Wait()
-		h.policy("new", `keys "a" { policy = "read" }`)
-		synctest.Wait()
-		lines := strings.Split(strings.TrimSpace(log.String()), "\n")
-		if len(lines) != 2 || !strings.Contains(lines[0], "policy=old") || !strings.Contains(lines[1], "policy=new") {
-			t.Errorf("log:\n%s", &log)
-		}
-	})
-}
-
 func TestRulesRestrictNamesInAnyCase(t *testing.T) {
 	for resource, folds := range map[Resource]bool{Agent: true, Node: true, Query: true, Service: true, Session: true, Key: false, Event: false} {
 		for _, c := range []struct{ rule, name string }{
@@ -121,7 +52,7 @@ func TestRulesRestrictNamesInAnyCase(t *testing.T) {
 		} {
 			rule := string(resource) + c.rule
 			all := fmt.Sprintf(`%s_prefix "" { policy = "write" }`, resource)
-			for _, r := range []*Ruling{ruling(t, Defaults{}, all, rule), ruling(t, Defaults{AllowAll: true}, rule)} {
+			for _, r := range []*PolicySet{ruling(t, Defaults{}, all, rule), ruling(t, Defaults{AllowAll: true}, rule)} {
 				if r.Allow(resource, c.name, Write) == folds || !r.Allow(resource, "Web", Write) {
 					t.Errorf("%s: wrong access to %s or Web", rule, c.name)
 				}
@@ -130,18 +61,6 @@ func TestRulesRestrictNamesInAnyCase(t *testing.T) {
 		r := ruling(t, Defaults{}, fmt.Sprintf(`%s_prefix "" { policy = "deny" } %[1]s "Web" { policy = "write" }`, resource))
 		if !r.Allow(resource, "Web", Write) || r.Allow(resource, "web", Read) {
 			t.Errorf("%s: a grant must apply to its own spelling only", resource)
-		}
-	}
-}
-
-func TestExplainNamesDenyInOtherCase(t *testing.T) {
-	h := newHouse(t)
-	h.policy("p", `service_prefix "" { policy = "write" } service "Db" { policy = "deny" }`)
-	token := h.token(Token{Grants: Grants{Policies: []Link{{Name: "p"}}}})
-	for _, resource := range []string{"service", "intention"} {
-		e, err := h.Explain(t.Context(), h.root, &Question{token.AccessorID, resource, "DB", "read"})
-		if err != nil || e.Allowed || !strings.HasPrefix(e.Deciding, `service "Db"`) {
-			t.Errorf("%s: %+v, %v", resource, e, err)
 		}
 	}
 }

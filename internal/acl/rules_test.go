@@ -7,13 +7,13 @@ import (
 	"testing"
 )
 
-func ruling(t testing.TB, d Defaults, texts ...string) *Ruling {
+func ruling(t testing.TB, d Defaults, texts ...string) *PolicySet {
 	t.Helper()
-	var policies []*Policy
+	var policies []PolicySource
 	for _, text := range texts {
-		policies = append(policies, &Policy{Name: "p", Rules: text})
+		policies = append(policies, PolicySource{Name: "p", Rules: text})
 	}
-	return NewRuling(policies, d)
+	return NewPolicySet(policies, d)
 }
 
 // Exact rules count more than prefixes, longer prefixes more than shorter ones, and deny more than anything for the same name.
@@ -104,34 +104,6 @@ func TestRulesThatAreRefused(t *testing.T) {
 	}
 }
 
-// The built-in policies give what their names say.
-func TestBuiltInPolicies(t *testing.T) {
-	all, read := ruling(t, Defaults{}, builtin()[0].Rules), ruling(t, Defaults{}, builtin()[1].Rules)
-	for _, resource := range []Resource{ACL, Agent, Event, Intention, Key, Keyring, Mesh, Node, Operator, Peering, Query, Service, Session} {
-		if !all.Allow(resource, "x", Write) || !read.Allow(resource, "x", Read) || read.Allow(resource, "x", Write) {
-			t.Errorf("%s", resource)
-		}
-	}
-	for _, tmpl := range Templates() {
-		if p, err := tmpl.Preview(&TemplateVariables{"web"}, nil); err != nil || len(p.Rules) == 0 {
-			t.Errorf("%s: %v", tmpl.TemplateName, err)
-		} else if _, err := ParseRules(p.Rules); err != nil {
-			t.Errorf("%s: %v", tmpl.TemplateName, err)
-		}
-	}
-}
-
-// Templates are laid out as the sample of Consul's documentation is.
-func TestLayoutOfTemplates(t *testing.T) {
-	const schema = "{\n\t\"type\": \"object\",\n\t\"properties\": {\n\t\t\"name\": { \"type\": \"string\", \"$ref\": \"#/definitions/min-length-one\" }\n\t},\n" +
-		"\t\"required\": [\"name\"],\n\t\"definitions\": {\n\t\t\"min-length-one\": {\n\t\t\t\t\"type\": \"string\",\n\t\t\t\t\"minLength\": 1\n\t\t}\n\t}\n}"
-	const text = "\nservice \"{{.Name}}\" {\n\tpolicy = \"write\"\n}\nservice \"{{.Name}}-sidecar-proxy\" {\n\tpolicy = \"write\"\n}\n" +
-		"service_prefix \"\" {\n\tpolicy = \"read\"\n}\nnode_prefix \"\" {\n\tpolicy = \"read\"\n}"
-	if got := FindTemplate("builtin/service", ""); got.Schema != schema || got.Template != text {
-		t.Errorf("got %q, %q", got.Schema, got.Template)
-	}
-}
-
 // Compiled rules answer as a search through all of them does.
 func TestCompiledAnswersAsASearchDoes(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
@@ -173,6 +145,7 @@ func TestCompiledAnswersAsASearchDoes(t *testing.T) {
 }
 
 func FuzzRules(f *testing.F) {
+	const managementRules = "acl = \"write\"\nagent_prefix \"\" {\n\tpolicy = \"write\"\n}\nevent_prefix \"\" {\n\tpolicy = \"write\"\n}\nkey_prefix \"\" {\n\tpolicy = \"write\"\n}\nkeyring = \"write\"\nnode_prefix \"\" {\n\tpolicy = \"write\"\n}\noperator = \"write\"\nmesh = \"write\"\npeering = \"write\"\nquery_prefix \"\" {\n\tpolicy = \"write\"\n}\nservice_prefix \"\" {\n\tpolicy = \"write\"\n\tintentions = \"write\"\n}\nsession_prefix \"\" {\n\tpolicy = \"write\"\n}\n"
 	for _, text := range []string{managementRules, `{"key": {"x": {"policy": "read"}}}`, `key = [{ "a" { policy = "read" } }]`, "acl = <<X\nread\nX\n", `key "a" "b" { }`, `= `, "key \"\x00\" {}",
 		`service_prefix "" { policy = "read" intentions = "write" } service "web" { policy = "deny" intentions = "list" }`, `service "web" { policy = "write" intentions = "deny" }`,
 		`key_prefix "a/" { policy = "list" } key "a/b" { policy = "deny" } node "n" { policy = "list" }`, `operator = "read" operator = "write"`, `mesh = "list"`, `acl "x" { policy = "read" }`,

@@ -4,7 +4,7 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
-	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/session"
@@ -41,21 +41,21 @@ var commands = []raftstore.Command{
 	command[ca.Initialize](20, "ca"),
 	command[ca.Reconfigure](61, "ca"),
 	command[ca.NumberLeaf](62, "ca.leaf"),
-	command[acl.Begin](30, "acl.bootstrap"),
-	command[acl.SetPolicy](31, "acl.policy"),
-	command[acl.DeletePolicy](32, "acl.policy"),
-	command[acl.SetRole](33, "acl.role"),
-	command[acl.DeleteRole](34, "acl.role"),
-	command[acl.SetToken](35, "acl.token"),
-	command[acl.DeleteTokens](36, "acl.token"),
-	command[acl.SetAuthMethod](37, "acl.authmethod"),
-	command[acl.DeleteAuthMethod](38, "acl.authmethod"),
-	command[acl.SetBindingRule](39, "acl.bindingrule"),
-	command[acl.DeleteBindingRule](40, "acl.bindingrule"),
-	command[acl.CopyPolicies](41, "acl.policy"),
-	command[acl.CopyRoles](42, "acl.role"),
-	command[acl.CopyTokens](43, "acl.token"),
-	command[acl.DeleteLocalMethod](44, "acl.authmethod"),
+	command[aclstore.Begin](30, "acl.bootstrap"),
+	command[aclstore.SetPolicy](31, "acl.policy"),
+	command[aclstore.DeletePolicy](32, "acl.policy"),
+	command[aclstore.SetRole](33, "acl.role"),
+	command[aclstore.DeleteRole](34, "acl.role"),
+	command[aclstore.SetToken](35, "acl.token"),
+	command[aclstore.DeleteTokens](36, "acl.token"),
+	command[aclstore.SetAuthMethod](37, "acl.authmethod"),
+	command[aclstore.DeleteAuthMethod](38, "acl.authmethod"),
+	command[aclstore.SetBindingRule](39, "acl.bindingrule"),
+	command[aclstore.DeleteBindingRule](40, "acl.bindingrule"),
+	command[aclstore.CopyPolicies](41, "acl.policy"),
+	command[aclstore.CopyRoles](42, "acl.role"),
+	command[aclstore.CopyTokens](43, "acl.token"),
+	command[aclstore.DeleteLocalMethod](44, "acl.authmethod"),
 	command[configentry.Copy](45, "config_entry.copy"),
 	command[kv.Expire](21, "kvs"),
 	command[backup.Note](22, "backup"),

@@ -8,7 +8,7 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
-	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/session"
@@ -29,11 +29,11 @@ var importers = map[consulsnap.Kind]func(*state.Tx, consulsnap.Fields) error{
 	consulsnap.Coordinates:   coordinate.Import,
 	consulsnap.Autopilot:     autopilot.Import,
 	consulsnap.PreparedQuery: preparedquery.Import,
-	consulsnap.Policy:        acl.ImportPolicy,
-	consulsnap.Role:          acl.ImportRole,
-	consulsnap.Token:         acl.ImportToken,
-	consulsnap.AuthMethod:    acl.ImportAuthMethod,
-	consulsnap.BindingRule:   acl.ImportBindingRule,
+	consulsnap.Policy:        aclstore.ImportPolicy,
+	consulsnap.Role:          aclstore.ImportRole,
+	consulsnap.Token:         aclstore.ImportToken,
+	consulsnap.AuthMethod:    aclstore.ImportAuthMethod,
+	consulsnap.BindingRule:   aclstore.ImportBindingRule,
 	consulsnap.ConfigEntry:   configentry.Import,
 	consulsnap.VirtualIP:     catalog.ImportVirtual,
 	consulsnap.FreeVirtualIP: catalog.ImportSpare,

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"
@@ -325,8 +326,8 @@ func TestCachedAfterARefusal(t *testing.T) {
 // What is held is shown no longer than the token that it was got with is good, also while nobody can tell its end.
 func TestCachedBeyondTheEndOfAToken(t *testing.T) {
 	inBubble(t, view.Config{}, func(t *testing.T, s *site) {
-		tokens := &acl.Remote{TTL: time.Minute, Context: t.Context(), Ask: func(context.Context, string) (*acl.Resolution, error) {
-			return &acl.Resolution{Policies: []*acl.Policy{{Rules: `key "a" { policy = "read" }`}}, Left: time.Hour}, nil
+		tokens := &aclstore.RemoteResolver{TTL: time.Minute, Context: t.Context(), Fetch: func(context.Context, string) (*aclstore.Resolution, error) {
+			return &aclstore.Resolution{Policies: []*aclstore.Policy{{Rules: `key "a" { policy = "read" }`}}, Left: time.Hour}, nil
 		}}
 		s.views.Resolve = tokens.Resolve
 		s.ask(t.Context(), "a", cached)

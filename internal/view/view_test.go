@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"
@@ -128,8 +129,8 @@ func TestWaitEndsWithWhatThereIs(t *testing.T) {
 // Whose token has to be looked at now and then, as where other servers know it, waits no longer than others.
 func TestWaitEndsAlthoughTheTokenIsLookedAtAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tokens := &acl.Remote{TTL: 5 * time.Second, Context: t.Context(), Ask: func(context.Context, string) (*acl.Resolution, error) {
-			return &acl.Resolution{Policies: []*acl.Policy{{Rules: `key "a" { policy = "read" }`}}}, nil
+		tokens := &aclstore.RemoteResolver{TTL: 5 * time.Second, Context: t.Context(), Fetch: func(context.Context, string) (*aclstore.Resolution, error) {
+			return &aclstore.Resolution{Policies: []*aclstore.Policy{{Rules: `key "a" { policy = "read" }`}}}, nil
 		}}
 		b := start(t, view.Config{Resolve: tokens.Resolve})
 		defer b.views.Stop()

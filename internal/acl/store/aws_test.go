@@ -1,0 +1,56 @@
+package store
+
+import (
+	"strings"
+	"testing"
+
+	"lictor/internal/acl"
+	"lictor/internal/auth/awsiam"
+	"lictor/internal/test/fakeaws"
+)
+
+func TestLoginByAWS(t *testing.T) {
+	a, h := fakeaws.Start(t), newHouse(t)
+	a.Principals["AKIAWEB"] = &fakeaws.Principal{Secret: "s", ARN: "arn:aws:iam::123456789012:user/teams/web", UserID: "AIDAWEB", Path: "/teams/", Tags: map[string]string{"service-name": "shop"}}
+	config := map[string]any{"BoundIAMPrincipalARNs": []string{"arn:aws:iam::123456789012:user/web"}, "STSEndpoint": a.URL, "IAMEndpoint": a.URL, "ServerIDHeaderValue": "here"}
+	h.method("plain", "aws-iam", config)
+	h.rule("plain", `entity_id == "AIDAWEB" and account_id == "123456789012"`, "service", "${entity_name}")
+	config["BoundIAMPrincipalARNs"], config["EnableIAMEntityDetails"], config["IAMEntityTags"] = []string{"arn:aws:iam::123456789012:user/teams/*"}, true, []string{"service-name", "none"}
+	h.method("detailed", "aws-iam", config)
+	h.rule("detailed", `entity_path == "/teams/" and entity_tags["service-name"] == "shop" and entity_tags.none == ""`, "service", "${entity_tags.service-name}${entity_tags.none}")
+	h.rule("detailed", `entity_tags["service-name"] != "shop"`, "service", "other")
+
+	s := awsiam.Signer{Keys: awsiam.Keys{ID: "AKIAWEB", Secret: "s"}, STSEndpoint: a.URL, ServerID: "here", Details: true}
+	bearer, err := s.Proof(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for method, service := range map[string]string{"plain": "web", "detailed": "shop"} {
+		made, err := h.Login(t.Context(), acl.DenyAll(), &Login{AuthMethod: method, BearerToken: bearer})
+		if err != nil {
+			t.Errorf("%s: %v", method, err)
+		} else if len(made.ServiceIdentities) != 1 || made.ServiceIdentities[0].ServiceName != service {
+			t.Errorf("%s: %+v", method, made)
+		}
+	}
+	if _, err := h.Login(t.Context(), acl.DenyAll(), &Login{AuthMethod: "plain", BearerToken: "{}"}); err == nil {
+		t.Error("an empty token is good")
+	}
+	for says, rule := range map[string]BindingRule{
+		"entity_path":  {AuthMethod: "plain", BindType: "service", BindName: "${entity_path}"},
+		"entity_tags":  {AuthMethod: "detailed", BindType: "service", BindName: "${entity_tags.unlisted}"},
+		"Selector is ": {AuthMethod: "plain", Selector: "value.name == x", BindType: "service", BindName: "x"},
+	} {
+		if _, err := h.SetBindingRule(t.Context(), h.root, &BindingRuleChange{rule}); err == nil || !strings.Contains(err.Error(), says) {
+			t.Errorf("%s: %v", says, err)
+		}
+	}
+	for says, wrong := range map[string]map[string]any{
+		"Invalid Auth Method: BoundIAMPrincipalARNs must": {},
+		"unknown field": {"Nonsense": 1},
+	} {
+		if _, err := h.SetAuthMethod(t.Context(), h.root, methodChange("wrong", "aws-iam", wrong)); err == nil || !strings.Contains(err.Error(), says) {
+			t.Errorf("%s: %v", says, err)
+		}
+	}
+}

@@ -1,0 +1,21 @@
+package store
+
+import (
+	"reflect"
+	"testing"
+)
+
+func TestServicesOfOneNameAreJoined(t *testing.T) {
+	for _, c := range []struct{ given, want []ServiceIdentity }{
+		{nil, nil},
+		{[]ServiceIdentity{}, nil},
+		{[]ServiceIdentity{{"b", []string{"y", "x"}}, {"a", nil}}, []ServiceIdentity{{"a", nil}, {"b", []string{"y", "x"}}}},
+		{[]ServiceIdentity{{"b", []string{"y", "x"}}, {"a", nil}, {"b", []string{"z", "x"}}}, []ServiceIdentity{{"a", nil}, {"b", []string{"x", "y", "z"}}}},
+		{[]ServiceIdentity{{"a", []string{"x"}}, {"a", nil}, {"a", []string{"y"}}}, []ServiceIdentity{{"a", nil}}},
+	} {
+		g := Grants{ServiceIdentities: c.given}
+		if err := settleServices(&g, "token"); err != nil || !reflect.DeepEqual(g.ServiceIdentities, c.want) {
+			t.Errorf("%v: got %v, %v, want %v", c.given, g.ServiceIdentities, err, c.want)
+		}
+	}
+}

@@ -1,0 +1,228 @@
+package store
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
+	"io"
+	"math/big"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"lictor/internal/auth/jwt"
+	"lictor/internal/test/fakeoidc"
+)
+
+// page answers with something of a type.
+func page(kind, body string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", kind)
+		_, _ = io.WriteString(w, body)
+	}
+}
+
+// Whatever a provider answers, the login fails with what is wrong, and that is short.
+func TestGarbageFromProviders(t *testing.T) {
+	const discovery, html = "/.well-known/openid-configuration", "<!DOCTYPE html><title>Maintenance</title>"
+	giant := strings.Repeat(" ", 2<<20)
+	broken := func(w http.ResponseWriter, _ *http.Request) { http.Error(w, html, http.StatusBadGateway) }
+	circle := func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, r.URL.Path, http.StatusFound) }
+	hang := func(_ http.ResponseWriter, r *http.Request) { // until whoever asks has given up
+		_, _ = io.Copy(io.Discard, r.Body)
+		<-r.Context().Done()
+	}
+	for _, c := range []struct {
+		path string
+		as   http.HandlerFunc
+		says string
+	}{
+		{discovery, page("text/html", html), "not the JSON that is expected"},
+		{discovery, page("application/json", "[]"), "failed to decode provider discovery"},
+		{discovery, page("application/json", "null"), "did not match"},
+		{discovery, page("application/json", giant+"{}"), "answers more than 1048576 bytes"},
+		{discovery, broken, "502 Bad Gateway"},
+		{discovery, circle, "sends on more than 5 times"},
+		{discovery, hang, "deadline exceeded"},
+		{"/keys", page("text/html", html), "not the JSON that is expected"},
+		{"/keys", page("application/json", `{"keys": [{"kty": "EC"}, {"kty": 7}]}`), "no known key"},
+		{"/keys", page("application/json", `{"error": "busy"}`), `no "keys" member`},
+		{"/keys", page("application/json", `{"keys": []}`), "no known key"},
+		{"/keys", circle, "sends on more than 5 times"},
+		{"/keys", hang, "deadline exceeded"},
+		{"/token", page("text/html", html), "cannot parse json"},
+		{"/token", page("text/plain", "access_token=x"), "no ID token"},
+		{"/token", page("application/json", `{"access_token": "x", "id_token": 7}`), "no ID token"},
+		{"/token", page("application/json", `{"access_token": "x", "id_token": "x.y.z"}`), "token is malformed"},
+		{"/token", page("application/json", giant+`{"access_token": "x"}`), "cannot parse json"},
+		{"/token", page("application/json", `{"error": "x", "error_description": "`+strings.Repeat(`\u001b`, 1000)+`"}`), `does not redeem the code: "\x1b`},
+		{"/token", broken, "502 Bad Gateway"},
+		{"/token", circle, "302 Found"},
+		{"/token", hang, "deadline exceeded"},
+	} {
+		h, p := newHouse(t), fakeoidc.New(t)
+		h.method("sso", "oidc", oidc(p))
+		p.Instead = map[string]http.HandlerFunc{c.path: c.as}
+		h.rule("sso", "", "service", "web")
+		within := func() context.Context {
+			ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+			t.Cleanup(cancel)
+			return ctx
+		}
+		at, err := h.StartOIDC(within(), nil, &OIDCStart{"sso", backTo, "mine", nil})
+		if err == nil {
+			back := fakeoidc.Browse(t, at.AuthURL).Query()
+			_, err = h.FinishOIDC(within(), nil, &OIDCCallback{"sso", back.Get("state"), back.Get("code"), "mine", nil})
+		}
+		if err == nil || !strings.Contains(err.Error(), c.says) || len(err.Error()) > 1200 || strings.Contains(err.Error(), "<title>") {
+			t.Errorf("%s, %s: %.2000v", c.path, c.says, err)
+		}
+	}
+}
+
+// A provider is trusted by the authority that the method names, and by no other.
+func TestProviderOverTLS(t *testing.T) {
+	h, p := newHouse(t), fakeoidc.NewTLS(t)
+	c := oidc(p)
+	start := func() error {
+		if _, err := h.SetAuthMethod(t.Context(), h.root, methodChange("sso", "oidc", c)); err != nil {
+			return err
+		}
+		_, err := h.StartOIDC(t.Context(), nil, &OIDCStart{"sso", backTo, "mine", nil})
+		return err
+	}
+	if err := start(); err == nil || !strings.Contains(err.Error(), "certificate signed by unknown authority") {
+		t.Errorf("with the system's authorities: %v", err)
+	}
+	c["OIDCDiscoveryCACert"] = otherCA(t)
+	if err := start(); err == nil || !strings.Contains(err.Error(), "x509:") {
+		t.Errorf("with another authority: %v", err)
+	}
+	c["OIDCDiscoveryCACert"] = p.CA
+	p.UserInfo = map[string]any{"sub": "alice", "groups": "ops"}
+	h.method("sso", "oidc", c)
+	h.rule("sso", `"ops" in list.groups`, "service", "web")
+	if _, err := h.browse(t); err != nil {
+		t.Errorf("with its own: %v", err)
+	}
+	// What is asked for over TLS is not answered without.
+	bare := fakeoidc.New(t)
+	h.Keys = jwt.Remembering()
+	p.Instead = map[string]http.HandlerFunc{"/keys": http.RedirectHandler(bare.URL+"/keys", http.StatusFound).ServeHTTP}
+	if err := start(); err == nil || !strings.Contains(err.Error(), "sends on from https:// to http://") {
+		t.Errorf("keys in the clear: %v", err)
+	}
+	h.Keys = jwt.Remembering()
+	p.Instead = map[string]http.HandlerFunc{"/.well-known/openid-configuration": page("application/json", `{"issuer": "`+p.URL+`", "jwks_uri": "`+p.URL+
+		`/keys", "authorization_endpoint": "`+p.URL+`/authorize", "token_endpoint": "`+bare.URL+`/token"}`)}
+	p.Instead["/keys"] = page("application/json", `{"keys": []}`)
+	if err := start(); err == nil || !strings.Contains(err.Error(), `sends people and codes to "`+bare.URL) {
+		t.Errorf("codes in the clear: %v", err)
+	}
+}
+
+// otherCA is a certificate of somebody else.
+func otherCA(t *testing.T) string {
+	t.Helper()
+	_, key, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	about := &x509.Certificate{SerialNumber: big.NewInt(1), IsCA: true, BasicConstraintsValid: true, NotAfter: time.Now().Add(time.Hour)}
+	cert, err := x509.CreateCertificate(rand.Reader, about, about, key.Public(), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}))
+}
+
+// A browser that comes back says who has sent it. Codes are told to nobody else.
+func TestProvidersThatNameThemselves(t *testing.T) {
+	h, honest, other := newHouse(t), fakeoidc.New(t), fakeoidc.New(t)
+	honest.NamesItself = true
+	told := make(chan string, 9)
+	other.Instead = map[string]http.HandlerFunc{"/token": func(_ http.ResponseWriter, r *http.Request) { told <- r.FormValue("code") }}
+	h.method("honest", "oidc", oidc(honest))
+	h.method("other", "oidc", oidc(other))
+	h.rule("honest", "", "service", "web")
+	h.rule("other", "", "service", "web")
+	text := func(s string) *string { return &s }
+	for _, c := range []struct {
+		method string
+		iss    *string
+		says   string // "" is success
+	}{
+		{"honest", text(honest.URL), ""},
+		{"honest", nil, ""}, // from a program that does not pass it on
+		{"honest", text(""), "without the name of the provider (iss)"},
+		{"honest", text(other.URL), "from another provider (iss)"},
+		{"other", text(honest.URL), "from another provider (iss)"},
+	} {
+		state, code := visit(t, h, OIDCStart{c.method, backTo, "mine", nil})
+		_, err := h.FinishOIDC(t.Context(), nil, &OIDCCallback{c.method, state, code, "mine", c.iss})
+		if (err == nil) != (c.says == "") || err != nil && !strings.Contains(err.Error(), c.says) {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+	if len(told) > 0 {
+		t.Errorf("another provider was told the code %q", <-told)
+	}
+}
+
+// People have to authenticate in one of the ways that the method names.
+func TestACRValuesAreRequired(t *testing.T) {
+	h, p := newHouse(t), fakeoidc.New(t)
+	c := oidc(p)
+	h.method("sso", "oidc", c)
+	h.rule("sso", "", "service", "web")
+	for _, way := range []any{"bronze", nil, "", []string{"gold"}, "Gold"} {
+		p.Claims = map[string]any{"acr": way}
+		if made, err := h.browse(t); err == nil || !strings.Contains(err.Error(), "of the OIDCACRValues") {
+			t.Errorf("%v: %v, %v", way, made, err)
+		}
+	}
+	p.Claims["acr"] = "silver"
+	if _, err := h.browse(t); err != nil {
+		t.Error(err)
+	}
+	p.Claims["acr"] = "bronze"
+	delete(c, "OIDCACRValues")
+	h.method("sso", "oidc", c)
+	if _, err := h.browse(t); err != nil {
+		t.Errorf("without the setting: %v", err)
+	}
+}
+
+// A failing user info endpoint harms nobody of whom the ID token tells all that the mappings name. Of others it is not known
+// what they are not, and a rule may be for who is not something.
+func TestUserInfoThatFails(t *testing.T) {
+	h, p := newHouse(t), fakeoidc.New(t)
+	p.UserInfo = map[string]any{"sub": "alice", "groups": []string{"guests"}}
+	h.method("sso", "oidc", oidc(p))
+	h.rule("sso", `"guests" not in list.groups`, "service", "web")
+	elsewhere := httptest.NewServer(page("application/json", `{"sub": "alice", "groups": []}`))
+	defer elsewhere.Close()
+	for says, as := range map[string]http.HandlerFunc{
+		"500 Internal Server Error":     func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) },
+		"not the JSON that is expected": page("application/jwt", "x.y.z"),
+		"another subject":               page("application/json", `{"groups": []}`),
+		"another subject ":              page("application/json", `{"sub": {}, "groups": []}`),
+		"another subject  ":             page("application/json", `null`),
+		"307 Temporary Redirect":        http.RedirectHandler(elsewhere.URL, http.StatusTemporaryRedirect).ServeHTTP,
+	} {
+		p.Instead = map[string]http.HandlerFunc{"/userinfo": as}
+		p.Claims = nil
+		made, err := h.browse(t)
+		if err == nil || !strings.Contains(err.Error(), strings.TrimSpace(says)) || !strings.Contains(err.Error(), "lacks claims that the mappings name (groups)") {
+			t.Errorf("%s: %v, %v", says, made, err)
+		}
+		p.Claims = map[string]any{"groups": []string{"ops"}}
+		if _, err := h.browse(t); err != nil {
+			t.Errorf("%s, where nothing is missing: %v", says, err)
+		}
+	}
+}

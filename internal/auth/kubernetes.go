@@ -1,0 +1,154 @@
+package auth
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"lictor/internal/auth/jwt"
+)
+
+// kubernetesConfig is the configuration of an auth method of type kubernetes.
+type kubernetesConfig struct {
+	Host              string // address of its API: a URL, or a host with or without a port, which speaks TLS
+	CACert            string // certificates to trust, in PEM
+	ServiceAccountJWT string // token that may review others and read service accounts
+}
+
+// kubernetesFields are what selectors may name.
+type kubernetesFields struct {
+	ServiceAccount ServiceAccount `bexpr:"serviceaccount"`
+}
+
+type ServiceAccount struct {
+	Namespace string `bexpr:"namespace"`
+	Name      string `bexpr:"name"`
+	UID       string `bexpr:"uid"`
+}
+
+// A kubernetesVerifier lets Kubernetes check the tokens of service accounts.
+type kubernetesVerifier struct {
+	config kubernetesConfig
+	api    string // where paths are appended
+	client *jwt.Client
+}
+
+func NewKubernetes(text []byte) (Verifier, error) {
+	v := &kubernetesVerifier{}
+	c := &v.config
+	if err := DecodeConfig(text, c); err != nil {
+		return nil, err
+	}
+	c.ServiceAccountJWT = strings.TrimSpace(c.ServiceAccountJWT)
+	switch {
+	case c.Host == "":
+		return nil, errors.New("Config.Host is required")
+	case c.CACert == "":
+		return nil, errors.New("Config.CACert is required")
+	case c.ServiceAccountJWT == "":
+		return nil, errors.New("Config.ServiceAccountJWT is required")
+	case strings.ContainsAny(c.ServiceAccountJWT, "\r\n"):
+		return nil, errors.New("Config.ServiceAccountJWT is not a valid JWT: it has more than one line")
+	case strings.Count(c.ServiceAccountJWT, ".") != 2:
+		return nil, errors.New("Config.ServiceAccountJWT is not a valid JWT: it must have three parts")
+	}
+	v.api = strings.TrimSuffix(c.Host, "/")
+	if !strings.Contains(c.Host, "/") {
+		v.api = "https://" + c.Host
+	}
+	if !jwt.IsAddress(v.api) {
+		return nil, fmt.Errorf("host must be a URL or a host:port pair: %q", c.Host)
+	}
+	var err error
+	if v.client, err = jwt.NewClient(c.CACert); err != nil {
+		return nil, fmt.Errorf("error parsing kubernetes ca cert: %w", err)
+	}
+	return v, nil
+}
+
+func (v *kubernetesVerifier) Variables() []string {
+	return []string{"serviceaccount.namespace", "serviceaccount.name", "serviceaccount.uid"}
+}
+
+// serviceNameAnnotation names an account's service where that is not the account's own name.
+const serviceNameAnnotation = "consul.hashicorp.com/service-name"
+
+// A tokenReview is a question to Kubernetes and its answer.
+type tokenReview struct {
+	APIVersion string `json:"apiVersion"`
+	Kind       string `json:"kind"`
+	Spec       struct {
+		Token string `json:"token"`
+	} `json:"spec"`
+	Status struct {
+		Authenticated bool   `json:"authenticated"`
+		Error         string `json:"error"`
+		User          struct {
+			Username string `json:"username"`
+			UID      string `json:"uid"`
+		} `json:"user"`
+	} `json:"status"`
+}
+
+func (v *kubernetesVerifier) Verify(ctx context.Context, bearer string) (*Identity, error) {
+	if len(bearer) > jwt.MaxToken {
+		return nil, fmt.Errorf("the token is longer than %d bytes", jwt.MaxToken)
+	}
+	review := tokenReview{APIVersion: "authentication.k8s.io/v1", Kind: "TokenReview"}
+	review.Spec.Token = strings.TrimSpace(bearer)
+	if err := v.ask(ctx, http.MethodPost, "/apis/authentication.k8s.io/v1/tokenreviews", &review, &review); err != nil {
+		return nil, err
+	}
+	switch {
+	case review.Status.Error != "":
+		return nil, fmt.Errorf("lookup failed: %s", review.Status.Error)
+	case !review.Status.Authenticated:
+		return nil, errors.New("lookup failed: service account jwt not valid")
+	}
+	parts := strings.Split(review.Status.User.Username, ":")
+	if len(parts) != 4 || parts[0] != "system" || parts[1] != "serviceaccount" {
+		return nil, errors.New("lookup failed: unexpected username format")
+	}
+	account := ServiceAccount{Namespace: parts[2], Name: parts[3], UID: review.Status.User.UID}
+	var stored struct {
+		Metadata struct {
+			Annotations map[string]string `json:"annotations"`
+		} `json:"metadata"`
+	}
+	path := "/api/v1/namespaces/" + url.PathEscape(account.Namespace) + "/serviceaccounts/" + url.PathEscape(account.Name)
+	if err := v.ask(ctx, http.MethodGet, path, nil, &stored); err != nil {
+		return nil, fmt.Errorf("annotation lookup failed: %w", err)
+	}
+	if name := stored.Metadata.Annotations[serviceNameAnnotation]; name != "" {
+		account.Name = name
+	}
+	return account.Identity(), nil
+}
+
+// Identity returns the identity of a verified service account.
+func (account ServiceAccount) Identity() *Identity {
+	return &Identity{Matches: matcher(kubernetesFields{account}), Values: map[string]string{
+		"serviceaccount.namespace": account.Namespace, "serviceaccount.name": account.Name, "serviceaccount.uid": account.UID}}
+}
+
+// ask makes a request of the API of Kubernetes.
+func (v *kubernetesVerifier) ask(ctx context.Context, method, path string, in, out any) error {
+	var body bytes.Buffer
+	if in != nil {
+		if err := json.NewEncoder(&body).Encode(in); err != nil {
+			return err
+		}
+	}
+	r, err := http.NewRequestWithContext(ctx, method, v.api+path, &body)
+	if err != nil {
+		return err
+	}
+	r.Header.Set("Authorization", "Bearer "+v.config.ServiceAccountJWT)
+	r.Header.Set("Content-Type", "application/json")
+	return v.client.Do(r, out)
+}
