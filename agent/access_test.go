@@ -22,6 +22,7 @@ import (
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/discoverychain"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
@@ -393,7 +394,7 @@ func TestEveryMethodAsks(t *testing.T) {
 	add(query(configentry.ListIntentionsQuery, configentry.ListIntentions{}))
 	add(query(configentry.OneIntentionQuery, configentry.OneIntention{Source: "secret-caller", Destination: "secret-service"}))
 	add(query(configentry.MatchQuery, configentry.Match{Names: catalog.ListOf("secret-service")}))
-	add(query(configentry.ChainQuery, configentry.CompileChain{Service: "secret-service"}))
+	add(query(discoverychain.Query, discoverychain.Request{Service: "secret-service"}))
 	add(query(configentry.CheckQuery, configentry.CheckCall{Source: "x", Destination: "secret-service"}))
 	add(query(configentry.RulesQuery, configentry.RulesFor{Destination: "secret-service"}))
 	add(method(coordinate.UpdateMethod, coordinate.Update{Node: "secret-node"}))

@@ -10,6 +10,7 @@ import (
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/discoverychain"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
 	"lictor/internal/txn"
@@ -136,7 +137,7 @@ func (s *services) queries(v *view.Views) {
 	view.Handle(v, configentry.ListQuery, s.entry.List)
 	view.Handle(v, configentry.ExportedQuery, s.entry.Exported)
 	view.Handle(v, configentry.PeeringsQuery, s.entry.Peerings)
-	view.Handle(v, configentry.ChainQuery, s.entry.Chain)
+	view.Handle(v, discoverychain.Query, discoverychain.Service{Datacenter: s.entry.Datacenter}.Get)
 	view.Handle(v, configentry.ListIntentionsQuery, s.entry.ListIntentions)
 	view.Handle(v, configentry.OneIntentionQuery, s.entry.OneIntention)
 	view.Handle(v, configentry.MatchQuery, s.entry.Match)

@@ -12,6 +12,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/discoverychain"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"
@@ -35,7 +36,7 @@ func TestConfigEntries(t *testing.T) {
 	t.Cleanup(views.Stop)
 	view.Handle(views, configentry.GetQuery, entries.Get)
 	view.Handle(views, configentry.ListQuery, entries.List)
-	view.Handle(views, configentry.ChainQuery, entries.Chain)
+	view.Handle(views, discoverychain.Query, discoverychain.Service{Datacenter: entries.Datacenter}.Get)
 	s := New(Config{Caller: caller, Views: views, Datacenter: "dc1", Node: "n1", Log: slog.New(slog.DiscardHandler)})
 	for _, c := range []struct {
 		method, path, body string

@@ -4,12 +4,12 @@ import (
 	"net/http"
 	"strings"
 
-	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/discoverychain"
 )
 
 // discoveryChain handles GET and POST /v1/discovery-chain/SERVICE, with ?compile-dc. A POST body holds overrides.
 func (h configEntryHandler) discoveryChain(w http.ResponseWriter, r *http.Request) (any, error) {
-	ask := configentry.CompileChain{Service: strings.TrimPrefix(r.URL.Path, "/v1/discovery-chain/")}
+	ask := discoverychain.Request{Service: strings.TrimPrefix(r.URL.Path, "/v1/discovery-chain/")}
 	if ask.Service == "" {
 		return nil, badRequest("Missing chain name")
 	}
@@ -24,5 +24,5 @@ func (h configEntryHandler) discoveryChain(w http.ResponseWriter, r *http.Reques
 		}
 	}
 	h.cached.note(w, r, ask)
-	return serveCatalogQuery(h.Server, w, r, configentry.ChainQuery, ask)
+	return serveCatalogQuery(h.Server, w, r, discoverychain.Query, ask)
 }

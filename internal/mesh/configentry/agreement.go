@@ -76,8 +76,8 @@ func (s *sight) protocol(service string) string {
 	return s.defaultProtocol
 }
 
-// layered tells whether requests of a protocol can be told apart.
-func layered(protocol string) bool { return protocol != "tcp" }
+// IsL7 reports whether a protocol supports per-request routing.
+func IsL7(protocol string) bool { return protocol != "tcp" }
 
 // agree tells whether the entries that have to do with a changed one still fit together. Servers ask it whenever they carry
 // out a command, also one that was written long ago: what it once let pass it must always let pass, and what it does must
@@ -182,7 +182,7 @@ func (s *sight) intentions(service string) error {
 	}
 	p := s.protocol(service)
 	for _, source := range t.Sources {
-		if len(source.Permissions) > 0 && !layered(p) {
+		if len(source.Permissions) > 0 && !IsL7(p) {
 			return refuse("service %q has protocol %q, which is incompatible with L7 intentions permissions", service, p)
 		}
 	}

@@ -2,7 +2,6 @@ package configentry
 
 import (
 	"cmp"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -229,23 +228,6 @@ var retryConditions = []string{"5xx", "cancelled", "connect-failure", "deadline-
 
 func isHTTPMethod(method string) bool { return method != "" && slices.Contains(httpMethods, method) }
 
-// then makes both changes, first h and then the later ones.
-func (h *HeaderChanges) then(later *HeaderChanges) *HeaderChanges {
-	if h == nil || later == nil {
-		return cmp.Or(h, later)
-	}
-	return &HeaderChanges{Add: merged(h.Add, later.Add), Set: merged(h.Set, later.Set), Remove: slices.Concat(h.Remove, later.Remove)}
-}
-
-func merged(headers, later map[string]string) map[string]string {
-	all := maps.Clone(headers)
-	if all == nil {
-		return later
-	}
-	maps.Copy(all, later)
-	return all
-}
-
 func (h *HeaderChanges) any() bool { return h != nil && len(h.Add)+len(h.Set)+len(h.Remove) > 0 }
 
 // count is how many of the texts are set.
@@ -376,7 +358,7 @@ func (r *Resolver) settle(name string) error {
 			return refuse("Filter for subset %q is not a valid expression: %v", subset, err)
 		}
 	}
-	if !r.isSubset(r.DefaultSubset) {
+	if !r.HasSubset(r.DefaultSubset) {
 		return refuse("DefaultSubset %q is not a valid subset", r.DefaultSubset)
 	}
 	if err := r.validateRedirect(); err != nil {
@@ -396,7 +378,8 @@ func (r *Resolver) settle(name string) error {
 	return r.LoadBalancer.validate()
 }
 
-func (r *Resolver) isSubset(name string) bool {
+// HasSubset reports whether name is a defined subset or empty.
+func (r *Resolver) HasSubset(name string) bool {
 	_, ok := r.Subsets[name]
 	return name == "" || ok
 }
@@ -438,7 +421,7 @@ func (r *Resolver) validateFailover(name, subset string) error {
 	}
 	f := r.Failover[subset]
 	switch {
-	case subset != wildcard && (subset == "" || !r.isSubset(subset)):
+	case subset != wildcard && (subset == "" || !r.HasSubset(subset)):
 		return bad("not a valid subset")
 	case f.SamenessGroup != "":
 		return bad("sameness-groups are an enterprise-only feature")
@@ -448,7 +431,7 @@ func (r *Resolver) validateFailover(name, subset string) error {
 		return bad("one of Service, ServiceSubset, Namespace, Targets, SamenessGroup, or Datacenters is required")
 	case len(f.Targets) > 0 && (f.Service != "" || f.ServiceSubset != "" || len(f.Datacenters) > 0):
 		return bad("Targets cannot be set with Service, ServiceSubset or Datacenters")
-	case (f.Service == "" || strings.EqualFold(f.Service, name)) && !r.isSubset(f.ServiceSubset):
+	case (f.Service == "" || strings.EqualFold(f.Service, name)) && !r.HasSubset(f.ServiceSubset):
 		return bad("ServiceSubset %q is not a valid subset of %q", f.ServiceSubset, name)
 	case slices.Contains(f.Datacenters, ""):
 		return bad("found empty datacenter")

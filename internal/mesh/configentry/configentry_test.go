@@ -537,3 +537,8 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+const (
+	allHTTP = `{"Kind":"proxy-defaults","Name":"global","Config":{"protocol":"http"}}`
+	webHTTP = `{"Kind":"service-defaults","Name":"web","Protocol":"http"}`
+)

@@ -305,3 +305,6 @@ func whole(text string) string {
 	}
 	return text
 }
+
+// DecodeForm decodes f into a struct with the lenient key and type matching of config entries. It ignores unknown keys.
+func DecodeForm(f Form, into any) error { return decode(f, into, false) }

@@ -162,7 +162,7 @@ func (l *Listener) validateService(s IngressService, hosts map[string]bool) erro
 	switch {
 	case s.Name == "":
 		return refuse("Service name cannot be blank (listener on port %d)", l.Port)
-	case s.Name == wildcard && !layered(l.Protocol):
+	case s.Name == wildcard && !IsL7(l.Protocol):
 		return refuse("Wildcard service name is only valid for protocol = 'http' (listener on port %d)", l.Port)
 	case s.Name == wildcard && len(s.Hosts) > 0:
 		return refuse("Associating hosts to a wildcard service is not supported (listener on port %d)", l.Port)

@@ -39,18 +39,6 @@ func TestListFilters(t *testing.T) {
 	}
 }
 
-func TestChainRequestTimeoutIsANumber(t *testing.T) {
-	s := newService(t)
-	s.mustWrite(t, entryJSON(ServiceResolver, `"RequestTimeout":"2s"`))
-	chain, err := (&sight{tx: s.Log.DB().Read()}).compile(CompileChain{Service: "web"}, "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if text, err := json.Marshal(chain); err != nil || !strings.Contains(string(text), `"ConnectTimeout":"5s","RequestTimeout":2000000000`) {
-		t.Errorf("%s, %v", text, err)
-	}
-}
-
 // Consul's CLI prints what its API client decodes.
 func TestCLIJSONMatchesAPIClient(t *testing.T) {
 	s := newService(t)

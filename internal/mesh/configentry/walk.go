@@ -49,7 +49,7 @@ func (w *walk) chain(service string) error {
 		return err
 	}
 	routed := w.find(ServiceRouter, service) != nil || w.find(ServiceSplitter, service) != nil
-	if routed && !layered(w.protocol) {
+	if routed && !IsL7(w.protocol) {
 		return refuse("discovery chain %q uses a protocol %q that does not permit advanced routing or splitting behavior", w.service, w.protocol)
 	}
 	return nil
@@ -171,7 +171,7 @@ func (w *walk) failoverTarget(service, subset string) error {
 }
 
 // lacks tells whether nobody is found who asks for a subset. Of a service that stands for another one it does not matter.
-func (r *Resolver) lacks(subset string) bool { return r.Redirect == nil && !r.isSubset(subset) }
+func (r *Resolver) lacks(subset string) bool { return r.Redirect == nil && !r.HasSubset(subset) }
 
 func (w *walk) speaks(service string) error {
 	if p := w.sight.protocol(service); p != w.protocol {

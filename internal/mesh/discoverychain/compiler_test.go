@@ -1,11 +1,10 @@
-package configentry
+package discoverychain
 
 import (
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +14,7 @@ import (
 	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/state"
 )
 
@@ -73,34 +73,34 @@ func TestCompile(t *testing.T) {
 	for _, c := range []struct {
 		about   string
 		entries []string
-		ask     CompileChain
+		ask     Request
 		want    string
 	}{
-		{"no entries", nil, CompileChain{Service: "web"}, `
+		{"no entries", nil, Request{Service: "web"}, `
 tcp resolver:web.dc1 default
   resolver:web.dc1 default
   > web.dc1`},
 		{"failover to other datacenters", []string{`{"Kind":"service-resolver","Name":"web","ConnectTimeout":"15s","RequestTimeout":"3s","Failover":{"*":{"Datacenters":["dc1","dc3","dc4","dc3"]}}}`},
-			CompileChain{Service: "web"}, `
+			Request{Service: "web"}, `
 tcp resolver:web.dc1
   resolver:web.dc1 15s/3s or [web.dc3 web.dc4]
   > web.dc1
   > web.dc3
   > web.dc4`},
 		{"a redirect to another datacenter, with overrides", []string{`{"Kind":"service-resolver","Name":"web","Redirect":{"Datacenter":"dc2"}}`},
-			CompileChain{Service: "web", Protocol: "grpc", MeshGateway: "remote", ConnectTimeout: 7e9}, `
+			Request{Service: "web", Protocol: "grpc", MeshGateway: "remote", ConnectTimeout: 7e9}, `
 grpc resolver:web.dc2 b94f529a
   resolver:web.dc2 7s/0s
   > web.dc2 by remote`},
 		{"overrides that change nothing", []string{`{"Kind":"service-resolver","Name":"web","ConnectTimeout":"7s"}`, `{"Kind":"service-defaults","Name":"web","MeshGateway":{"Mode":"local"}}`},
-			CompileChain{Service: "web", Protocol: "tcp", MeshGateway: "local", ConnectTimeout: 7e9}, `
+			Request{Service: "web", Protocol: "tcp", MeshGateway: "local", ConnectTimeout: 7e9}, `
 tcp resolver:web.dc1
   resolver:web.dc1 7s/0s
   > web.dc1 by local`},
 		{"a split by version in another datacenter", []string{webHTTP,
 			`{"Kind":"service-resolver","Name":"web","DefaultSubset":"v1","Subsets":{"v1":{"Filter":"Service.Meta.v == 1"},"v2":{"Filter":"Service.Meta.v == 2"}}}`,
 			`{"Kind":"service-splitter","Name":"web","Splits":[{"Weight":90},{"Weight":10,"ServiceSubset":"v2"}]}`},
-			CompileChain{Service: "web", Datacenter: "dc2"}, `
+			Request{Service: "web", Datacenter: "dc2"}, `
 http splitter:web
   resolver:v1.web.dc2
   resolver:v2.web.dc2
@@ -109,7 +109,7 @@ http splitter:web
   > v2.web.dc2 Service.Meta.v == 2`},
 		{"routes by path and header", []string{allHTTP, `{"Kind":"service-resolver","Name":"web","Subsets":{"canary":{}}}`,
 			`{"Kind":"service-router","Name":"web","Routes":[{"Match":{"HTTP":{"PathPrefix":"/admin"}},"Destination":{"Service":"admin"}},{"Destination":{"ServiceSubset":"canary"}},{}]}`},
-			CompileChain{Service: "web"}, `
+			Request{Service: "web"}, `
 http router:web
   resolver:admin.dc1 default
   resolver:canary.web.dc1
@@ -120,7 +120,7 @@ http router:web
   > web.dc1`},
 		{"a subset of a service that another one stands for", []string{allHTTP, `{"Kind":"service-resolver","Name":"old","Redirect":{"Service":"new"}}`,
 			`{"Kind":"service-router","Name":"web","Routes":[{"Destination":{"Service":"old","ServiceSubset":"v1"}}]}`},
-			CompileChain{Service: "web"}, `
+			Request{Service: "web"}, `
 http router:web
   resolver:new.dc1 default
   resolver:web.dc1 default
@@ -128,7 +128,7 @@ http router:web
   > new.dc1
   > web.dc1`},
 		{"routers and splitters do not count for another protocol", []string{webHTTP, `{"Kind":"service-router","Name":"web"}`, `{"Kind":"service-splitter","Name":"web","Splits":[{"Weight":100}]}`},
-			CompileChain{Service: "web", Protocol: "tcp"}, `
+			Request{Service: "web", Protocol: "tcp"}, `
 tcp resolver:web.dc1 default 96f2c150
   resolver:web.dc1 default
   > web.dc1`},
@@ -137,7 +137,7 @@ tcp resolver:web.dc1 default 96f2c150
 			`{"Kind":"service-resolver","Name":"d","LoadBalancer":{"Policy":"maglev"}}`,
 			`{"Kind":"service-splitter","Name":"b","Splits":[{"Weight":33.33,"Service":"c"},{"Weight":66.67,"Service":"d"}]}`,
 			`{"Kind":"service-splitter","Name":"a","Splits":[{"Weight":50},{"Weight":50,"Service":"B"}]}`},
-			CompileChain{Service: "a"}, `
+			Request{Service: "a"}, `
 http splitter:a
   resolver:a.dc1 default
   resolver:c.dc1 least_request
@@ -149,7 +149,7 @@ http splitter:a
 		{"a redirect to a subset, and its failover", []string{
 			`{"Kind":"service-resolver","Name":"web","DefaultSubset":"v1","Subsets":{"v1":{},"v2":{}},"Failover":{"v2":{"Datacenters":["dc2"]},"*":{"ServiceSubset":"v2"}}}`,
 			`{"Kind":"service-resolver","Name":"old","Redirect":{"Service":"web","ServiceSubset":"v2"}}`},
-			CompileChain{Service: "old"}, `
+			Request{Service: "old"}, `
 tcp resolver:v2.web.dc1
   resolver:v2.web.dc1 or [v2.web.dc2]
   > v2.web.dc1
@@ -157,7 +157,7 @@ tcp resolver:v2.web.dc1
 		{"failover to services that are redirected themselves", []string{
 			`{"Kind":"service-resolver","Name":"spare","Redirect":{"Service":"last","Datacenter":"dc3"}}`,
 			`{"Kind":"service-resolver","Name":"web","Failover":{"*":{"Targets":[{"Service":"spare"},{"Datacenter":"dc2"},{"Service":"web"},{"Peer":"east"}]}}}`},
-			CompileChain{Service: "web"}, `
+			Request{Service: "web"}, `
 tcp resolver:web.dc1
   resolver:web.dc1 or [last.dc3 web.dc2 web.external.east]
   > last.dc3
@@ -168,12 +168,12 @@ tcp resolver:web.dc1
 			`{"Kind":"service-defaults","Name":"web","ExternalSNI":"web.example","Protocol":"tcp"}`,
 			`{"Kind":"proxy-defaults","Name":"global","MeshGateway":{"Mode":"remote"}}`,
 			`{"Kind":"service-resolver","Name":"*","ConnectTimeout":"1s"}`},
-			CompileChain{Service: "web"}, `
+			Request{Service: "web"}, `
 tcp resolver:web.dc1 default
   resolver:web.dc1 default 1s/0s
   > web.dc1 as web.example`},
 	} {
-		s := newService(t)
+		s := newFixture(t)
 		for _, e := range c.entries {
 			if err := s.write(t, e); err != "" {
 				t.Fatalf("%s: %s: %s", c.about, e, err)
@@ -182,7 +182,7 @@ tcp resolver:web.dc1 default
 		if c.ask.Datacenter == "" {
 			c.ask.Datacenter = "dc1"
 		}
-		chain, err := (&sight{tx: s.Log.DB().Read()}).compile(c.ask, "x.consul")
+		chain, err := Compile(configentry.NewLookup(s.Log.DB().Read()), c.ask, "x.consul")
 		if err != nil {
 			t.Errorf("%s: %v", c.about, err)
 			continue
@@ -195,7 +195,7 @@ tcp resolver:web.dc1 default
 
 // Changes of headers on the way through several splitters are all made, in the order in which a request or an answer passes them.
 func TestHeadersOfSplits(t *testing.T) {
-	s := newService(t)
+	s := newFixture(t)
 	for _, e := range []string{allHTTP,
 		`{"Kind":"service-splitter","Name":"b","Splits":[{"Weight":100,"RequestHeaders":{"Set":{"x":"b"},"Remove":["r"]},"ResponseHeaders":{"Set":{"x":"b"}}}]}`,
 		`{"Kind":"service-splitter","Name":"a","Splits":[{"Weight":100,"Service":"b","RequestHeaders":{"Set":{"x":"a","y":"a"}},"ResponseHeaders":{"Set":{"x":"a"}}}]}`} {
@@ -203,7 +203,7 @@ func TestHeadersOfSplits(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	chain, err := (&sight{tx: s.Log.DB().Read()}).compile(CompileChain{Service: "a", Datacenter: "dc1"}, "")
+	chain, err := Compile(configentry.NewLookup(s.Log.DB().Read()), Request{Service: "a", Datacenter: "dc1"}, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -215,7 +215,7 @@ func TestHeadersOfSplits(t *testing.T) {
 
 // What entries say together may be no chain. Who asks for it is told.
 func TestNoChain(t *testing.T) {
-	s := newService(t)
+	s := newFixture(t)
 	for _, fine := range []string{allHTTP,
 		`{"Kind":"service-defaults","Name":"tcp","Protocol":"tcp"}`,
 		`{"Kind":"service-splitter","Name":"b","Splits":[{"Weight":100,"Service":"c"}]}`,
@@ -238,90 +238,21 @@ func TestNoChain(t *testing.T) {
 		"x":  `service "tcp" has "tcp" which is not "http"`,
 		"y":  `service "b" does not have a subset named "v1"`,
 	} {
-		_, err := (&sight{tx: s.Log.DB().Read()}).compile(CompileChain{Service: service, Datacenter: "dc1"}, "")
+		_, err := Compile(configentry.NewLookup(s.Log.DB().Read()), Request{Service: service, Datacenter: "dc1"}, "")
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, not %q", service, err, want)
 		}
 	}
 }
 
-// list is n things in JSON, made with their numbers.
-func list(n int, format string) string {
-	all := make([]string, n)
-	for i := range all {
-		all[i] = strings.ReplaceAll(format, "#", fmt.Sprint(i))
-	}
-	return strings.Join(all, ",")
-}
-
-// allocated is how many bytes something allocates, whether it keeps them or not.
-func allocated(do func()) uint64 {
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	do()
-	runtime.ReadMemStats(&after)
-	return after.TotalAlloc - before.TotalAlloc
-}
-
-// Entries that describe far more than they say cost no server much: neither those that carry out the change, nor the one that
-// is asked for the chain. They keep nobody from changing others.
-func TestEntriesThatWouldMakeLargeChains(t *testing.T) {
-	long := strings.Repeat("x", 200_000)
-	line := func(n int, format string) (all []string) { // of entries, each before the next
-		for i := range n {
-			all = append(all, strings.NewReplacer("#", fmt.Sprint(i), "+", fmt.Sprint(i+1)).Replace(format))
-		}
-		return all
-	}
-	for about, entries := range map[string][]string{
-		"headers for each of many splits": {
-			`{"Kind":"service-splitter","Name":"b","Splits":[{"Weight":100},` + list(1600, `{"Weight":0,"Service":"t#"}`) + `]}`,
-			`{"Kind":"service-splitter","Name":"s0","Splits":[{"Weight":100,"Service":"b","RequestHeaders":{"Set":{` + list(5000, `"h#":""`) + `}}}]}`},
-		"headers at each of many splitters": line(100, `{"Kind":"service-splitter","Name":"s#","Splits":[{"Weight":50,"Service":"s+","RequestHeaders":{"Add":{`+
-			list(300, `"h#":""`)+`}}},{"Weight":50}]}`),
-		"splitters that double": append(line(40, `{"Kind":"service-splitter","Name":"s#","Splits":[{"Weight":50,"Service":"s+"},{"Weight":50,"Service":"t+"}]}`),
-			line(40, `{"Kind":"service-splitter","Name":"t#","Splits":[{"Weight":50,"Service":"s+"},{"Weight":50,"Service":"t+"}]}`)...),
-		"failover to many peers": {`{"Kind":"service-resolver","Name":"s0","Failover":{"*":{"Targets":[` + list(50_000, `{"Peer":"p#"}`) + `]}}}`},
-		"a filter in many datacenters": {`{"Kind":"service-resolver","Name":"s0","DefaultSubset":"v","Subsets":{"v":{"Filter":"Service.Meta.v == \"` + long[:16_000] +
-			`\""}},"Failover":{"*":{"Datacenters":[` + list(3000, `"dc#"`) + `]}}}`},
-		"a long policy for many subsets": {
-			`{"Kind":"service-resolver","Name":"a","Subsets":{` + list(2000, `"v#":{}`) + `},"LoadBalancer":{"Policy":"maglev","HashPolicies":[{"Field":"header","FieldValue":"` + long + `"}]}}`,
-			`{"Kind":"service-router","Name":"s0","Routes":[` + list(2000, `{"Destination":{"Service":"a","ServiceSubset":"v#"}}`) + `]}`},
-		"a long way of redirects for many routes": append(line(300, `{"Kind":"service-resolver","Name":"r#","Redirect":{"Service":"r+"}}`),
-			`{"Kind":"service-router","Name":"s0","Routes":[`+list(2000, `{"Destination":{"Service":"r0"}}`)+`]}`),
-	} {
-		s := newService(t)
-		total := 0
-		for _, e := range slices.Concat([]string{allHTTP}, entries) {
-			total += len(e)
-			if err := s.write(t, e); err != "" {
-				t.Fatalf("%s: %.200s: %s", about, e, err)
-			}
-		}
-		others, err := Parse(Form{"Kind": ProxyDefaults, "Name": globalName, "Config": map[string]any{"protocol": "grpc"}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		see := &sight{tx: s.Log.DB().Read(), put: others}
-		if took := allocated(func() { err = see.agree(others) }); err != nil || see.text > 2*total || took > uint64(20*total+1<<20) {
-			t.Errorf("%s: a change of all that is said in %d bytes reads %d and allocates %d: %v", about, total, see.text, took, err)
-		}
-		see = &sight{tx: s.Log.DB().Read()}
-		took := allocated(func() { _, err = see.compile(CompileChain{Service: "s0", Datacenter: "dc1"}, "") })
-		if err == nil || !strings.Contains(err.Error(), "is too large") || took > 20*maxChain {
-			t.Errorf("%s: the chain allocates %d: %v", about, took, err)
-		}
-	}
-}
-
 // Who waits for a chain is woken by what it is made of, and not by intentions.
 func TestChainIsWatched(t *testing.T) {
-	log, err := state.NewLocal(1, slices.Concat(Tables(), catalog.Tables(), ca.Tables())...)
+	log, err := state.NewLocal(1, slices.Concat(configentry.Tables(), catalog.Tables(), ca.Tables())...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &Service{Log: log, Datacenter: "dc1"}
-	if _, _, err := s.Chain(log.DB().Read(), acl.AllowAll(), &CompileChain{Service: "web"}); !errors.Is(err, ca.ErrDisabled) {
+	s, chains := &fixture{configentry.Service{Log: log}}, Service{Datacenter: "dc1"}
+	if _, _, err := chains.Get(log.DB().Read(), acl.AllowAll(), &Request{Service: "web"}); !errors.Is(err, ca.ErrDisabled) {
 		t.Errorf("without an authority: %v", err)
 	}
 	if _, err := log.Apply(t.Context(), &ca.Initialize{Authority: ca.Authority{ClusterID: "id"}}); err != nil {
@@ -330,7 +261,7 @@ func TestChainIsWatched(t *testing.T) {
 	var last uint64
 	read := func() (string, *state.Tx) {
 		tx := log.DB().Read()
-		d, index, err := s.Chain(tx, acl.AllowAll(), &CompileChain{Service: "web"})
+		d, index, err := chains.Get(tx, acl.AllowAll(), &Request{Service: "web"})
 		if err != nil || index < last {
 			t.Fatal(index, err)
 		}
@@ -371,32 +302,14 @@ func TestChainIsWatched(t *testing.T) {
 	}
 }
 
-// Services of which entries speak have an address in the mesh for as long as one does.
-func TestEntriesReserveAddresses(t *testing.T) {
-	s := newService(t)
-	address := func(service string) string {
-		if v, _ := catalog.InMesh(s.Log.DB().Read(), service); v != nil {
-			return v.Address()
-		}
-		return ""
+func TestChainRequestTimeoutIsANumber(t *testing.T) {
+	s := newFixture(t)
+	s.mustWrite(t, entryJSON(configentry.ServiceResolver, `"RequestTimeout":"2s"`))
+	chain, err := Compile(configentry.NewLookup(s.Log.DB().Read()), Request{Service: "web"}, "")
+	if err != nil {
+		t.Fatal(err)
 	}
-	for _, e := range []string{webHTTP, `{"Kind":"service-resolver","Name":"Web"}`, `{"Kind":"service-resolver","Name":"*","ConnectTimeout":"1s"}`,
-		`{"Kind":"ingress-gateway","Name":"g"}`, `{"Kind":"service-intentions","Name":"db","Sources":[{"Name":"web","Action":"allow"}]}`} {
-		if err := s.write(t, e); err != "" {
-			t.Fatal(e, err)
-		}
-	}
-	for service, want := range map[string]string{"web": "240.0.0.1", "db": "240.0.0.2", "*": "", "g": ""} {
-		if got := address(service); got != want {
-			t.Errorf("%s has %q, not %q", service, got, want)
-		}
-	}
-	for _, step := range []struct{ kind, want string }{{ServiceDefaults, "240.0.0.1"}, {ServiceResolver, ""}} {
-		if _, err := s.Delete(t.Context(), acl.AllowAll(), &Delete{Kind: step.kind, Name: "web"}); err != nil {
-			t.Fatal(err)
-		}
-		if got := address("web"); got != step.want {
-			t.Errorf("without %s: %q, not %q", step.kind, got, step.want)
-		}
+	if text, err := json.Marshal(chain); err != nil || !strings.Contains(string(text), `"ConnectTimeout":"5s","RequestTimeout":2000000000`) {
+		t.Errorf("%s, %v", text, err)
 	}
 }

@@ -1,6 +1,9 @@
-package configentry
+package discoverychain
 
-import "lictor/catalog"
+import (
+	"lictor/catalog"
+	"lictor/internal/mesh/configentry"
+)
 
 // The types of nodes in a chain.
 const (
@@ -21,49 +24,49 @@ type Chain struct {
 	Protocol          string            // which all in it speak
 	ServiceMeta       map[string]string `json:",omitempty"`
 	StartNode         string
-	Nodes             map[string]*ChainNode
-	Targets           map[string]*ChainTarget
+	Nodes             map[string]*Node
+	Targets           map[string]*Target
 	AutoVirtualIPs    []string // nil if the service has no address in the mesh
 	ManualVirtualIPs  []string // likewise
 }
 
 // The parts of a chain, by the names that clients know.
 type (
-	// ChainNode is a station on the way. Its type says which of the other fields it has.
-	ChainNode struct {
+	// Node is a station on the way. Its type says which of the other fields it has.
+	Node struct {
 		Type         string
 		Name         string
-		Routes       []*ChainRoute  `json:",omitempty"`
-		Splits       []*ChainSplit  `json:",omitempty"`
-		Resolver     *ChainResolver `json:",omitempty"`
-		LoadBalancer *LoadBalancer  `json:",omitempty"`
+		Routes       []*Route                  `json:",omitempty"`
+		Splits       []*Split                  `json:",omitempty"`
+		Resolver     *Resolver                 `json:",omitempty"`
+		LoadBalancer *configentry.LoadBalancer `json:",omitempty"`
 	}
-	// ChainRoute is where requests go that match its definition. The first one that matches counts.
-	ChainRoute struct {
-		Definition *Route
+	// Route is where requests go that match its definition. The first one that matches counts.
+	Route struct {
+		Definition *configentry.Route
 		NextNode   string
 	}
-	// ChainSplit is where a share of requests goes, in percent.
-	ChainSplit struct {
-		Definition *Split
+	// Split is where a share of requests goes, in percent.
+	Split struct {
+		Definition *configentry.Split
 		Weight     float32
 		NextNode   string
 	}
-	// ChainResolver is which instances answer.
-	ChainResolver struct {
-		Default        bool             `json:",omitempty"` // no entry says so
-		ConnectTimeout catalog.Duration `json:",omitzero"`
-		RequestTimeout Nanoseconds      `json:",omitzero"`
+	// Resolver is which instances answer.
+	Resolver struct {
+		Default        bool                    `json:",omitempty"` // no entry says so
+		ConnectTimeout catalog.Duration        `json:",omitzero"`
+		RequestTimeout configentry.Nanoseconds `json:",omitzero"`
 		Target         string
-		Failover       *ChainFailover `json:",omitempty"`
+		Failover       *Failover `json:",omitempty"`
 	}
-	// ChainFailover is which others do while those are not healthy, the first choice first.
-	ChainFailover struct {
+	// Failover is which others do while those are not healthy, the first choice first.
+	Failover struct {
 		Targets []string
-		Policy  *FailoverPolicy `json:",omitempty"`
+		Policy  *configentry.FailoverPolicy `json:",omitempty"`
 	}
-	// ChainTarget is how instances are found, and how they are reached.
-	ChainTarget struct {
+	// Target is how instances are found, and how they are reached.
+	Target struct {
 		ID               string
 		Service          string
 		ServiceSubset    string `json:",omitempty"`
@@ -71,9 +74,9 @@ type (
 		Partition        string
 		Datacenter       string `json:",omitempty"`
 		Peer             string `json:",omitempty"`
-		MeshGateway      MeshMode
-		Subset           Subset
-		TransparentProxy TransparentProxy
+		MeshGateway      configentry.MeshMode
+		Subset           configentry.Subset
+		TransparentProxy configentry.TransparentProxy
 		ConnectTimeout   catalog.Duration `json:",omitzero"`
 		External         bool             `json:",omitempty"`
 		SNI              string

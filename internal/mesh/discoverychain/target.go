@@ -1,4 +1,4 @@
-package configentry
+package discoverychain
 
 import (
 	"cmp"
@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/mitchellh/hashstructure"
-)
 
-//msgp:ignore place
+	"lictor/internal/mesh/configentry"
+)
 
 // A place is where requests may end: instances of a service, in a datacenter or at a peer.
 type place struct{ service, subset, datacenter, peer string }
@@ -62,14 +62,14 @@ func (p place) sni(trustDomain string) string {
 }
 
 // follow goes where redirects lead, and gives the resolver there, nil if it has none.
-func (c *compiler) follow(at place) (place, *Resolver, error) {
+func (c *compiler) follow(at place) (place, *configentry.Resolver, error) {
 	var path []string
 	passed := map[place]bool{}
 	for {
 		if err := c.step(at.service, at.subset, at.datacenter, at.peer); err != nil || at.peer != "" {
 			return at, nil, err
 		}
-		r := content[Resolver](c.sight, ServiceResolver, at.service)
+		r := c.entries.ServiceResolver(at.service)
 		if r == nil {
 			return c.arrive(at, nil)
 		}
@@ -85,49 +85,49 @@ func (c *compiler) follow(at place) (place, *Resolver, error) {
 		path = append(path, here.service)
 		passed[here] = true
 		if there := next.lowered(); passed[there] {
-			return at, nil, refuse("detected circular resolver redirect: [%s]", strings.Join(append(path, there.service), " -> "))
+			return at, nil, errorf("detected circular resolver redirect: [%s]", strings.Join(append(path, there.service), " -> "))
 		}
 		at = next
 	}
 }
 
 // arrive settles which subset is meant, and refuses what cannot be a part of the chain.
-func (c *compiler) arrive(at place, r *Resolver) (place, *Resolver, error) {
-	if p := c.sight.protocol(at.service); p != c.protocol {
-		return at, r, refuse("discovery chain %q uses inconsistent protocols; service %q has %q which is not %q", c.ask.Service, at.service, p, c.protocol)
+func (c *compiler) arrive(at place, r *configentry.Resolver) (place, *configentry.Resolver, error) {
+	if p := c.entries.Protocol(at.service); p != c.protocol {
+		return at, r, errorf("discovery chain %q uses inconsistent protocols; service %q has %q which is not %q", c.ask.Service, at.service, p, c.protocol)
 	}
 	if r != nil {
 		at.subset = cmp.Or(at.subset, r.DefaultSubset)
 	}
-	if at.subset != "" && (r == nil || !r.isSubset(at.subset)) {
-		return at, r, refuse("service %q does not have a subset named %q", at.service, at.subset)
+	if at.subset != "" && (r == nil || !r.HasSubset(at.subset)) {
+		return at, r, errorf("service %q does not have a subset named %q", at.service, at.subset)
 	}
 	return at, r, nil
 }
 
 // target adds the target for a place unless it is there, and gives its id.
-func (c *compiler) target(at place, r *Resolver) (string, error) {
+func (c *compiler) target(at place, r *configentry.Resolver) (string, error) {
 	id := at.id()
 	if c.chain.Targets[id] != nil {
 		return id, nil
 	}
 	name := at.sni(c.trustDomain)
-	t := &ChainTarget{ID: id, Service: at.service, ServiceSubset: at.subset, Namespace: defaultName, Partition: defaultName,
+	t := &Target{ID: id, Service: at.service, ServiceSubset: at.subset, Namespace: defaultName, Partition: defaultName,
 		Datacenter: at.datacenter, Peer: at.peer, SNI: name, Name: name}
 	t.ConnectTimeout, _ = c.timeouts(r)
 	if r != nil {
 		t.Subset = r.Subsets[at.subset]
 	}
-	if all := content[ProxySettings](c.sight, ProxyDefaults, globalName); all != nil {
+	if all := c.entries.ProxyDefaults(); all != nil {
 		t.MeshGateway, t.TransparentProxy = all.MeshGateway, all.TransparentProxy
 	}
-	if d := content[ServiceSettings](c.sight, ServiceDefaults, at.service); d != nil && at.peer == "" {
+	if d := c.entries.ServiceDefaults(at.service); d != nil && at.peer == "" {
 		t.MeshGateway = cmp.Or(d.MeshGateway, t.MeshGateway)
 		t.TransparentProxy = cmp.Or(d.TransparentProxy, t.TransparentProxy)
 		t.SNI, t.External = cmp.Or(d.ExternalSNI, name), d.ExternalSNI != ""
 	}
 	if t.External { // dialed outside the mesh
-		t.MeshGateway, t.TransparentProxy = MeshMode{}, TransparentProxy{}
+		t.MeshGateway, t.TransparentProxy = configentry.MeshMode{}, configentry.TransparentProxy{}
 	}
 	c.chain.Targets[id] = t
 	return id, c.count(sizeOf(t))

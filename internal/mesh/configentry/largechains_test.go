@@ -1,0 +1,83 @@
+package configentry_test
+
+import (
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/discoverychain"
+)
+
+// list is n things in JSON, made with their numbers.
+func list(n int, format string) string {
+	all := make([]string, n)
+	for i := range all {
+		all[i] = strings.ReplaceAll(format, "#", fmt.Sprint(i))
+	}
+	return strings.Join(all, ",")
+}
+
+// allocated is how many bytes something allocates, whether it keeps them or not.
+func allocated(do func()) uint64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	do()
+	runtime.ReadMemStats(&after)
+	return after.TotalAlloc - before.TotalAlloc
+}
+
+// Entries that describe far more than they say cost no server much: neither those that carry out the change, nor the one that
+// is asked for the chain. They keep nobody from changing others.
+func TestEntriesThatWouldMakeLargeChains(t *testing.T) {
+	long := strings.Repeat("x", 200_000)
+	line := func(n int, format string) (all []string) { // of entries, each before the next
+		for i := range n {
+			all = append(all, strings.NewReplacer("#", fmt.Sprint(i), "+", fmt.Sprint(i+1)).Replace(format))
+		}
+		return all
+	}
+	for about, entries := range map[string][]string{
+		"headers for each of many splits": {
+			`{"Kind":"service-splitter","Name":"b","Splits":[{"Weight":100},` + list(1600, `{"Weight":0,"Service":"t#"}`) + `]}`,
+			`{"Kind":"service-splitter","Name":"s0","Splits":[{"Weight":100,"Service":"b","RequestHeaders":{"Set":{` + list(5000, `"h#":""`) + `}}}]}`},
+		"headers at each of many splitters": line(100, `{"Kind":"service-splitter","Name":"s#","Splits":[{"Weight":50,"Service":"s+","RequestHeaders":{"Add":{`+
+			list(300, `"h#":""`)+`}}},{"Weight":50}]}`),
+		"splitters that double": append(line(40, `{"Kind":"service-splitter","Name":"s#","Splits":[{"Weight":50,"Service":"s+"},{"Weight":50,"Service":"t+"}]}`),
+			line(40, `{"Kind":"service-splitter","Name":"t#","Splits":[{"Weight":50,"Service":"s+"},{"Weight":50,"Service":"t+"}]}`)...),
+		"failover to many peers": {`{"Kind":"service-resolver","Name":"s0","Failover":{"*":{"Targets":[` + list(50_000, `{"Peer":"p#"}`) + `]}}}`},
+		"a filter in many datacenters": {`{"Kind":"service-resolver","Name":"s0","DefaultSubset":"v","Subsets":{"v":{"Filter":"Service.Meta.v == \"` + long[:16_000] +
+			`\""}},"Failover":{"*":{"Datacenters":[` + list(3000, `"dc#"`) + `]}}}`},
+		"a long policy for many subsets": {
+			`{"Kind":"service-resolver","Name":"a","Subsets":{` + list(2000, `"v#":{}`) + `},"LoadBalancer":{"Policy":"maglev","HashPolicies":[{"Field":"header","FieldValue":"` + long + `"}]}}`,
+			`{"Kind":"service-router","Name":"s0","Routes":[` + list(2000, `{"Destination":{"Service":"a","ServiceSubset":"v#"}}`) + `]}`},
+		"a long way of redirects for many routes": append(line(300, `{"Kind":"service-resolver","Name":"r#","Redirect":{"Service":"r+"}}`),
+			`{"Kind":"service-router","Name":"s0","Routes":[`+list(2000, `{"Destination":{"Service":"r0"}}`)+`]}`),
+	} {
+		s := configentry.NewTestService(t)
+		total := 0
+		for _, e := range slices.Concat([]string{configentry.AllHTTP}, entries) {
+			total += len(e)
+			if err := s.WriteJSON(t, e); err != "" {
+				t.Fatalf("%s: %.200s: %s", about, e, err)
+			}
+		}
+		others, err := configentry.Parse(configentry.Form{"Kind": configentry.ProxyDefaults, "Name": "global", "Config": map[string]any{"protocol": "grpc"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var read int
+		if took := allocated(func() { read, err = s.ValidateChange(others) }); err != nil || read > 2*total || took > uint64(20*total+1<<20) {
+			t.Errorf("%s: a change of all that is said in %d bytes reads %d and allocates %d: %v", about, total, read, took, err)
+		}
+		lookup := configentry.NewLookup(s.Log.DB().Read())
+		took := allocated(func() {
+			_, err = discoverychain.Compile(lookup, discoverychain.Request{Service: "s0", Datacenter: "dc1"}, "")
+		})
+		if err == nil || !strings.Contains(err.Error(), "is too large") || took > 20*discoverychain.MaxSize {
+			t.Errorf("%s: the chain allocates %d: %v", about, took, err)
+		}
+	}
+}

@@ -1,0 +1,53 @@
+package configentry
+
+import "lictor/internal/state"
+
+// A Lookup gives read-only access to decoded entries and decodes each one once. Callers must not modify the results, which
+// are nil for missing entries. It is not safe for concurrent use.
+type Lookup struct{ entries sight }
+
+// NewLookup returns a Lookup that reads from tx.
+func NewLookup(tx *state.Tx) *Lookup { return &Lookup{sight{tx: tx}} }
+
+// Has reports whether an entry exists, without decoding it.
+func (l *Lookup) Has(kind, name string) bool { return l.entries.find(kind, name) != nil }
+
+// Protocol returns the protocol of a service from service-defaults, then proxy-defaults, and otherwise "tcp".
+func (l *Lookup) Protocol(service string) string { return l.entries.protocol(service) }
+
+// BytesRead returns the total size of the entries decoded so far.
+func (l *Lookup) BytesRead() int { return l.entries.text }
+
+// ProxyDefaults returns the global proxy-defaults entry.
+func (l *Lookup) ProxyDefaults() *ProxySettings {
+	return content[ProxySettings](&l.entries, ProxyDefaults, globalName)
+}
+
+// ServiceDefaults returns the service-defaults entry of a service.
+func (l *Lookup) ServiceDefaults(name string) *ServiceSettings {
+	return content[ServiceSettings](&l.entries, ServiceDefaults, name)
+}
+
+// ServiceRouter returns the service-router entry of a service.
+func (l *Lookup) ServiceRouter(name string) *Router {
+	return content[Router](&l.entries, ServiceRouter, name)
+}
+
+// ServiceSplitter returns the service-splitter entry of a service.
+func (l *Lookup) ServiceSplitter(name string) *Splitter {
+	return content[Splitter](&l.entries, ServiceSplitter, name)
+}
+
+// ServiceResolver returns the service-resolver entry of a service.
+func (l *Lookup) ServiceResolver(name string) *Resolver {
+	return content[Resolver](&l.entries, ServiceResolver, name)
+}
+
+// WatchKinds makes tx watch all entries of the given kinds and returns the index of their last change.
+func WatchKinds(tx *state.Tx, kinds ...string) uint64 {
+	names := make([]string, len(kinds))
+	for i, kind := range kinds {
+		names[i] = kindIndex + kind
+	}
+	return tx.Changed(names...)
+}

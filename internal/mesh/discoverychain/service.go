@@ -1,0 +1,80 @@
+// Package discoverychain compiles the router, splitter and resolver config entries of a service into a discovery chain.
+package discoverychain
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"lictor/catalog"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+)
+
+//msgp:ignore Service
+//go:generate go tool msgp -o service_gen.go -tests=false -io=false
+
+// Query asks for the discovery chain of a service, as JSON: a Chain. Who asks must be allowed to read the service.
+var Query = rpc.Query[Request, configentry.Document]{Name: "DiscoveryChain.Get"}
+
+// Request is a service with the place for which its chain is compiled, and what is to be different from what the
+// entries say. All but the service may be left out.
+type Request struct {
+	Service        string
+	Datacenter     string // that of the server that answers if ""
+	Protocol       string // routers and splitters count only if both it and the service's own tell requests apart
+	MeshGateway    string // a mode
+	ConnectTimeout catalog.Duration
+}
+
+// Override reads what is to be different from a client's form.
+func (c *Request) Override(f configentry.Form) error {
+	var o struct {
+		OverrideMeshGateway    configentry.MeshMode
+		OverrideProtocol       string
+		OverrideConnectTimeout catalog.Duration
+	}
+	if err := configentry.DecodeForm(f, &o); err != nil {
+		return err
+	}
+	if modes := []string{"", "none", "local", "remote"}; !slices.Contains(modes, o.OverrideMeshGateway.Mode) {
+		return fmt.Errorf("OverrideMeshGateway.Mode %q: allowed are %s", o.OverrideMeshGateway.Mode, strings.Join(modes[1:], ", "))
+	}
+	c.MeshGateway, c.Protocol, c.ConnectTimeout = o.OverrideMeshGateway.Mode, strings.ToLower(o.OverrideProtocol), o.OverrideConnectTimeout
+	return nil
+}
+
+// Service serves Query on a server.
+type Service struct {
+	Datacenter string // default for Request.Datacenter
+}
+
+// Get answers Query.
+func (s Service) Get(tx *state.Tx, az acl.Authorizer, q *Request) (configentry.Document, uint64, error) {
+	if err := acl.Require(az, acl.Service, q.Service, acl.Read); err != nil {
+		return configentry.Document{}, 0, err
+	}
+	ask := *q
+	if ask.Datacenter == "" {
+		ask.Datacenter = s.Datacenter
+	}
+	trustDomain := ca.TrustDomainOf(tx)
+	if trustDomain == "" {
+		return configentry.Document{}, 0, ca.ErrDisabled
+	}
+	index := configentry.WatchKinds(tx, configentry.ProxyDefaults, configentry.ServiceDefaults, configentry.ServiceRouter, configentry.ServiceSplitter, configentry.ServiceResolver)
+	chain, err := Compile(configentry.NewLookup(tx.Unwatched()), ask, trustDomain)
+	if err != nil {
+		return configentry.Document{}, 0, err
+	}
+	v, at := catalog.InMesh(tx, ask.Service)
+	if v != nil {
+		chain.AutoVirtualIPs, chain.ManualVirtualIPs = []string{v.Address()}, append([]string{}, v.Manual...)
+	}
+	text, err := json.Marshal(struct{ Chain *Chain }{chain})
+	return configentry.Document{Text: string(text)}, max(index, at), err
+}
