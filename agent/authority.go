@@ -135,7 +135,7 @@ func (a *Agent) newAuthority(log state.Log) *aclstore.Service {
 			}
 			return index
 		}
-		s.Forget = func() {
+		s.ClearResetIndex = func() {
 			a.noteReset(path)
 			if err := os.Remove(path); err != nil {
 				a.log.Warn("the file that allows one more bootstrap could not be removed", "file", path, "error", err)

@@ -75,7 +75,7 @@ func (s *server) establish(ctx context.Context) error {
 		return err
 	}
 	if a.cfg.ACL.Enabled {
-		if err := s.services.acl.Begin(ctx, a.cfg.ACL.Tokens.InitialManagement); err != nil {
+		if err := s.services.acl.Initialize(ctx, a.cfg.ACL.Tokens.InitialManagement); err != nil {
 			a.log.Error("failed to make the first policies and tokens", "error", err)
 			return err
 		}

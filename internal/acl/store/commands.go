@@ -11,9 +11,9 @@ import (
 // rulesIndex moves when policies, roles or what they hold change: what tokens may do has to be looked up again.
 const rulesIndex = "acl-rules"
 
-// A Begin makes what is there from the beginning: the built-in policies and the anonymous token. With Token it also
+// A Initialize makes what is there from the beginning: the built-in policies and the anonymous token. With Token it also
 // gives the cluster its first token of all rights.
-type Begin struct {
+type Initialize struct {
 	Policies  []*Policy
 	Anonymous *Token
 	Token     *Token `msg:"Token,allownil"`
@@ -23,7 +23,7 @@ type Begin struct {
 }
 
 // Apply answers the first token, if there was one to make.
-func (b *Begin) Apply(tx *state.Tx) (any, error) {
+func (b *Initialize) Apply(tx *state.Tx) (any, error) {
 	if at := BootstrapIndex(tx); b.Once && at > 0 && (b.Reset == 0 || b.Reset != at) {
 		return nil, errBegun(at)
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // MarshalMsg implements msgp.Marshaler
-func (z *Begin) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *Initialize) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// map header, size 5
 	// string "Policies"
@@ -56,7 +56,7 @@ func (z *Begin) MarshalMsg(b []byte) (o []byte, err error) {
 }
 
 // UnmarshalMsg implements msgp.Unmarshaler
-func (z *Begin) UnmarshalMsg(bts []byte) (o []byte, err error) {
+func (z *Initialize) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var field []byte
 	_ = field
 	var zb0001 uint32
@@ -162,7 +162,7 @@ func (z *Begin) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z *Begin) Msgsize() (s int) {
+func (z *Initialize) Msgsize() (s int) {
 	s = 1 + 9 + msgp.ArrayHeaderSize
 	for za0001 := range z.Policies {
 		if z.Policies[za0001] == nil {

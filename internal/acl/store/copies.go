@@ -20,11 +20,11 @@ func (s *Service) Replicated(tokens bool) []replicator.Kind[acl.Authorizer] {
 		&replicator.Table[acl.Authorizer, Policy]{Name: "acl-policies", Rows: Policies, Key: func(p *Policy) string { return p.ID },
 			Bare:    func(p Policy) Policy { p.CreateIndex, p.ModifyIndex = 0, 0; return p },
 			May:     func(az acl.Authorizer, _ *Policy, _ bool) error { return readers(az) },
-			Command: func(rows []*Policy, gone []string) (state.Command, error) { return &CopyPolicies{rows, gone}, nil }},
+			Command: func(rows []*Policy, gone []string) (state.Command, error) { return &ReplicatePolicies{rows, gone}, nil }},
 		&replicator.Table[acl.Authorizer, Role]{Name: "acl-roles", Rows: Roles, Key: func(r *Role) string { return r.ID },
 			Bare:    func(r Role) Role { r.CreateIndex, r.ModifyIndex = 0, 0; return r },
 			May:     func(az acl.Authorizer, _ *Role, _ bool) error { return readers(az) },
-			Command: func(rows []*Role, gone []string) (state.Command, error) { return &CopyRoles{rows, gone}, nil }},
+			Command: func(rows []*Role, gone []string) (state.Command, error) { return &ReplicateRoles{rows, gone}, nil }},
 	}
 	if !tokens {
 		return kinds
@@ -64,17 +64,17 @@ func copyTokens(rows []*Token, gone []string) (state.Command, error) {
 			return nil, refuse("the primary datacenter withholds the secret of token %q: acl.tokens.replication needs acl:write", t.AccessorID)
 		}
 	}
-	return &CopyTokens{rows, gone}, nil
+	return &ReplicateTokens{rows, gone}, nil
 }
 
-// A CopyPolicies makes policies what they are in the primary datacenter, and removes those that are gone there.
-type CopyPolicies struct {
+// A ReplicatePolicies makes policies what they are in the primary datacenter, and removes those that are gone there.
+type ReplicatePolicies struct {
 	Set  []*Policy `msg:"Set,allownil"`
 	Gone []string  `msg:"Gone,allownil"`
 }
 
 // Apply answers nothing. A policy that has a name which another one had before takes its place.
-func (c *CopyPolicies) Apply(tx *state.Tx) (any, error) {
+func (c *ReplicatePolicies) Apply(tx *state.Tx) (any, error) {
 	for _, id := range c.Gone {
 		if old := Policies.Get(tx, id); old != nil && !isBuiltin(id) {
 			Policies.Delete(tx, old)
@@ -90,14 +90,14 @@ func (c *CopyPolicies) Apply(tx *state.Tx) (any, error) {
 	return nil, nil
 }
 
-// A CopyRoles makes roles what they are in the primary datacenter, and removes those that are gone there.
-type CopyRoles struct {
+// A ReplicateRoles makes roles what they are in the primary datacenter, and removes those that are gone there.
+type ReplicateRoles struct {
 	Set  []*Role  `msg:"Set,allownil"`
 	Gone []string `msg:"Gone,allownil"`
 }
 
 // Apply answers nothing. A role that has a name which another one had before takes its place.
-func (c *CopyRoles) Apply(tx *state.Tx) (any, error) {
+func (c *ReplicateRoles) Apply(tx *state.Tx) (any, error) {
 	for _, id := range c.Gone {
 		if old := Roles.Get(tx, id); old != nil {
 			Roles.Delete(tx, old)
@@ -113,15 +113,15 @@ func (c *CopyRoles) Apply(tx *state.Tx) (any, error) {
 	return nil, nil
 }
 
-// A CopyTokens makes tokens what they are in the primary datacenter, and removes those that are gone there. Local tokens stay
+// A ReplicateTokens makes tokens what they are in the primary datacenter, and removes those that are gone there. Local tokens stay
 // what they are.
-type CopyTokens struct {
+type ReplicateTokens struct {
 	Set  []*Token `msg:"Set,allownil"`
 	Gone []string `msg:"Gone,allownil"`
 }
 
 // Apply answers the accessors of tokens that it has not written, because a local one has the accessor or the secret.
-func (c *CopyTokens) Apply(tx *state.Tx) (any, error) {
+func (c *ReplicateTokens) Apply(tx *state.Tx) (any, error) {
 	for _, id := range c.Gone {
 		if old := tokenOf(tx, id); old != nil && !old.Local {
 			Tokens.Delete(tx, old)

@@ -7,7 +7,7 @@ import (
 )
 
 // MarshalMsg implements msgp.Marshaler
-func (z *CopyPolicies) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *ReplicatePolicies) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// map header, size 2
 	// string "Set"
@@ -42,7 +42,7 @@ func (z *CopyPolicies) MarshalMsg(b []byte) (o []byte, err error) {
 }
 
 // UnmarshalMsg implements msgp.Unmarshaler
-func (z *CopyPolicies) UnmarshalMsg(bts []byte) (o []byte, err error) {
+func (z *ReplicatePolicies) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var field []byte
 	_ = field
 	var zb0001 uint32
@@ -131,7 +131,7 @@ func (z *CopyPolicies) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z *CopyPolicies) Msgsize() (s int) {
+func (z *ReplicatePolicies) Msgsize() (s int) {
 	s = 1 + 4 + msgp.ArrayHeaderSize
 	for za0001 := range z.Set {
 		if z.Set[za0001] == nil {
@@ -148,7 +148,7 @@ func (z *CopyPolicies) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z *CopyRoles) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *ReplicateRoles) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// map header, size 2
 	// string "Set"
@@ -183,7 +183,7 @@ func (z *CopyRoles) MarshalMsg(b []byte) (o []byte, err error) {
 }
 
 // UnmarshalMsg implements msgp.Unmarshaler
-func (z *CopyRoles) UnmarshalMsg(bts []byte) (o []byte, err error) {
+func (z *ReplicateRoles) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var field []byte
 	_ = field
 	var zb0001 uint32
@@ -272,7 +272,7 @@ func (z *CopyRoles) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z *CopyRoles) Msgsize() (s int) {
+func (z *ReplicateRoles) Msgsize() (s int) {
 	s = 1 + 4 + msgp.ArrayHeaderSize
 	for za0001 := range z.Set {
 		if z.Set[za0001] == nil {
@@ -289,7 +289,7 @@ func (z *CopyRoles) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z *CopyTokens) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *ReplicateTokens) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// map header, size 2
 	// string "Set"
@@ -324,7 +324,7 @@ func (z *CopyTokens) MarshalMsg(b []byte) (o []byte, err error) {
 }
 
 // UnmarshalMsg implements msgp.Unmarshaler
-func (z *CopyTokens) UnmarshalMsg(bts []byte) (o []byte, err error) {
+func (z *ReplicateTokens) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var field []byte
 	_ = field
 	var zb0001 uint32
@@ -413,7 +413,7 @@ func (z *CopyTokens) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z *CopyTokens) Msgsize() (s int) {
+func (z *ReplicateTokens) Msgsize() (s int) {
 	s = 1 + 4 + msgp.ArrayHeaderSize
 	for za0001 := range z.Set {
 		if z.Set[za0001] == nil {

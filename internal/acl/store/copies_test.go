@@ -114,7 +114,7 @@ func newSecondary(t *testing.T) *house {
 	}
 	h := &house{T: t, Service: &Service{Log: log, Datacenter: "dc2", Primary: "dc1", TokenReplication: true, Enabled: true, Keys: jwt.Remembering()}}
 	h.resolver = &Resolver{DB: log.DB, Datacenter: "dc2", Secondary: true, Context: t.Context()}
-	if err := h.Begin(t.Context(), rootSecret); err != nil {
+	if err := h.Initialize(t.Context(), rootSecret); err != nil {
 		t.Fatal(err)
 	}
 	return h
@@ -227,7 +227,7 @@ func TestBuiltinPoliciesAreRenamed(t *testing.T) {
 			}
 			p.policy(globalManagement, `acl = "read"`) // somebody else has the name now
 			for _, h := range []*house{p, w.house} {
-				if err := h.Begin(t.Context(), rootSecret); err != nil { // as the next leader does
+				if err := h.Initialize(t.Context(), rootSecret); err != nil { // as the next leader does
 					t.Fatal(err)
 				}
 			}
@@ -374,7 +374,7 @@ func TestWithheldSecrets(t *testing.T) {
 			t.Errorf("a token with the secret %q: %v", secret, err)
 		}
 	}
-	if _, err := w.Log.Apply(t.Context(), &CopyTokens{Set: []*Token{{AccessorID: uuid.NewString(), SecretID: hidden, Grants: Grants{Policies: []Link{{ID: globalManagementID}}}}}}); err != nil {
+	if _, err := w.Log.Apply(t.Context(), &ReplicateTokens{Set: []*Token{{AccessorID: uuid.NewString(), SecretID: hidden, Grants: Grants{Policies: []Link{{ID: globalManagementID}}}}}}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := w.resolver.Resolve(hidden); err == nil {
@@ -433,7 +433,7 @@ func TestTokensOfASecondary(t *testing.T) {
 	}
 	h.TokenReplication = true
 	mine, theirs := Token{AccessorID: uuid.NewString(), SecretID: uuid.NewString(), AuthMethod: "m", Local: true}, &Token{AccessorID: uuid.NewString(), SecretID: uuid.NewString(), AuthMethod: "m"}
-	for _, cmd := range []state.Command{&SetAuthMethod{AuthMethod{Name: "m", Type: "jwt"}}, &SetToken{Token: mine, Create: true}, &CopyTokens{Set: []*Token{theirs}}} {
+	for _, cmd := range []state.Command{&SetAuthMethod{AuthMethod{Name: "m", Type: "jwt"}}, &SetToken{Token: mine, Create: true}, &ReplicateTokens{Set: []*Token{theirs}}} {
 		if _, err := h.Log.Apply(t.Context(), cmd); err != nil {
 			t.Fatal(err)
 		}

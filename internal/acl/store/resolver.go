@@ -1,11 +1,12 @@
 package store
 
 import (
-	"lictor/internal/acl"
 	"context"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"lictor/internal/acl"
 	"lictor/internal/state"
 )
 
@@ -45,9 +46,9 @@ type resolved struct {
 }
 
 var (
-_ acl.Revocable = (*resolved)(nil)
-_ acl.Expiring = (*resolved)(nil)
-_ acl.Described = (*resolved)(nil)
+	_ acl.Revocable = (*resolved)(nil)
+	_ acl.Expiring  = (*resolved)(nil)
+	_ acl.Described = (*resolved)(nil)
 )
 
 // fresh tells whether the answers are still those that the state gives.
@@ -57,7 +58,7 @@ func (r *resolved) Fresh() bool {
 
 // ended is closed once the answers are out of date. A goroutine sees to that from the first call on; it ends with the
 // answers, or when the resolver forgets them.
-func (r *resolved) acl.Ended() <-chan struct{} {
+func (r *resolved) Ended() <-chan struct{} {
 	r.once.Do(func() {
 		go func() {
 			defer close(r.over)
@@ -237,9 +238,9 @@ func holdsIn(datacenters []string, here string) bool {
 }
 
 func sources(policies []*Policy) []acl.PolicySource {
-all := make([]acl.PolicySource, len(policies))
-for i, p := range policies {
-all[i] = acl.PolicySource{Name: p.Name, Rules: p.Rules}
-}
-return all
+	all := make([]acl.PolicySource, len(policies))
+	for i, p := range policies {
+		all[i] = acl.PolicySource{Name: p.Name, Rules: p.Rules}
+	}
+	return all
 }

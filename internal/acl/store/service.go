@@ -128,11 +128,11 @@ func apply[R any](ctx context.Context, s *Service, cmd state.Command) (R, error)
 	return answer.(R), nil
 }
 
-// Begin makes what is there from the beginning. Secret is the token of all rights that the configuration asks for; "" is
+// Initialize makes what is there from the beginning. Secret is the token of all rights that the configuration asks for; "" is
 // none, as it is in other datacenters than the primary one. The leader calls it.
-func (s *Service) Begin(ctx context.Context, secret string) error {
+func (s *Service) Initialize(ctx context.Context, secret string) error {
 	tx := s.Log.DB().Read().Unwatched()
-	cmd := newBegin(tx)
+	cmd := newInitialize(tx)
 	if s.Primary != "" {
 		secret = ""
 	}
@@ -150,9 +150,9 @@ func (s *Service) Begin(ctx context.Context, secret string) error {
 	return err
 }
 
-// newBegin makes what is missing of what is there from the beginning. Built-in policies keep the names that they were given.
-func newBegin(tx *state.Tx) *Begin {
-	b := &Begin{Anonymous: &Token{AccessorID: AnonymousID, SecretID: anonymousSecret, Description: "Anonymous Token", CreateTime: acl.TimestampOf(time.Now())}}
+// newInitialize makes what is missing of what is there from the beginning. Built-in policies keep the names that they were given.
+func newInitialize(tx *state.Tx) *Initialize {
+	b := &Initialize{Anonymous: &Token{AccessorID: AnonymousID, SecretID: anonymousSecret, Description: "Anonymous Token", CreateTime: acl.TimestampOf(time.Now())}}
 	for _, p := range builtin() {
 		old := Policies.Get(tx, p.ID)
 		if old != nil && old.Rules == p.Rules {
@@ -207,7 +207,7 @@ func (s *Service) Bootstrap(ctx context.Context, _ acl.Authorizer, b *Bootstrap)
 	if err != nil {
 		return nil, err
 	}
-	cmd := newBegin(tx)
+	cmd := newInitialize(tx)
 	cmd.Once = true
 	if s.ResetIndex != nil {
 		cmd.Reset = s.ResetIndex()

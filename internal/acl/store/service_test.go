@@ -46,7 +46,7 @@ func newHouse(t *testing.T) *house {
 	}
 	h := &house{T: t, Service: &Service{Log: log, Datacenter: "dc1", Enabled: true, Keys: jwt.Remembering()}}
 	h.resolver = &Resolver{DB: log.DB, Datacenter: "dc1", Context: t.Context()}
-	if err := h.Begin(t.Context(), rootSecret); err != nil {
+	if err := h.Initialize(t.Context(), rootSecret); err != nil {
 		t.Fatal(err)
 	}
 	h.root = h.resolve(rootSecret)
@@ -535,7 +535,7 @@ func BenchmarkResolve(b *testing.B) {
 		b.Fatal(err)
 	}
 	a := &Service{Log: log, Datacenter: "dc1", Enabled: true}
-	if err := a.Begin(b.Context(), rootSecret); err != nil {
+	if err := a.Initialize(b.Context(), rootSecret); err != nil {
 		b.Fatal(err)
 	}
 	r := &Resolver{DB: log.DB, Datacenter: "dc1", Context: b.Context()}
