@@ -388,11 +388,11 @@ func TestWithheldSecrets(t *testing.T) {
 		t.Errorf("whole tokens for who may read: %v", err)
 	}
 	owner := &replicator.Owner[acl.Authorizer]{Log: w.primary.Log, Kinds: w.primary.Replicated(true), Current: acl.Current}
-	list, err := owner.List(t.Context(), acl.AllowAll(), &replicator.ExplainRequest{Kinds: []replicator.Seen{{Kind: "acl-policies"}}})
+	list, err := owner.List(t.Context(), acl.AllowAll(), &replicator.Question{Kinds: []replicator.Seen{{Kind: "acl-policies"}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := owner.List(t.Context(), acl.DenyAll(), &replicator.ExplainRequest{Kinds: []replicator.Seen{{Kind: "acl-policies", Index: list.Kinds[0].Index}}}); rpc.CodeOf(err) != rpc.PermissionDenied {
+	if _, err := owner.List(t.Context(), acl.DenyAll(), &replicator.Question{Kinds: []replicator.Seen{{Kind: "acl-policies", Index: list.Kinds[0].Index}}}); rpc.CodeOf(err) != rpc.PermissionDenied {
 		t.Errorf("who has guessed an index: %v", err)
 	}
 	gone, err := w.primary.resolver.Resolve(w.token)
@@ -402,7 +402,7 @@ func TestWithheldSecrets(t *testing.T) {
 	if _, err := w.primary.DeleteToken(t.Context(), acl.AllowAll(), &ByID{whose.AccessorID}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := owner.List(t.Context(), gone, &replicator.ExplainRequest{Kinds: []replicator.Seen{{Kind: "acl-policies"}}}); !errors.Is(err, acl.ErrOutdated) {
+	if _, err := owner.List(t.Context(), gone, &replicator.Question{Kinds: []replicator.Seen{{Kind: "acl-policies"}}}); !errors.Is(err, acl.ErrOutdated) {
 		t.Errorf("whose token ended meanwhile lists policies: %v", err)
 	}
 	if _, err := owner.Fetch(t.Context(), gone, &replicator.Selection{Kind: "acl-policies", Keys: []string{reader.ID}}); !errors.Is(err, acl.ErrOutdated) {

@@ -19,7 +19,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/golang-jwt/jwt/v5"
+	gojwt "github.com/golang-jwt/jwt/v5"
 
 	"lictor/internal/acl"
 	"lictor/internal/auth"
@@ -279,8 +279,8 @@ func (i *issuer) pem() string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: b}))
 }
 
-func (i *issuer) sign(c jwt.MapClaims) string {
-	t := jwt.NewWithClaims(jwt.SigningMethodES256, c)
+func (i *issuer) sign(c gojwt.MapClaims) string {
+	t := gojwt.NewWithClaims(gojwt.SigningMethodES256, c)
 	t.Header["kid"] = i.id
 	s, _ := t.SignedString(i.key)
 	return s
@@ -321,8 +321,8 @@ func TestLoginByJWT(t *testing.T) {
 		h.rule(m, `value.team == ops and dev in list.groups`, "service", "svc-${value.sub}")
 	}
 	now := time.Now().Unix()
-	good := func() jwt.MapClaims {
-		return jwt.MapClaims{"iss": "i", "aud": "lic", "sub": "alice", "exp": now + 60, "org": map[string]any{"team": "ops"}, "groups": []string{"dev"}}
+	good := func() gojwt.MapClaims {
+		return gojwt.MapClaims{"iss": "i", "aud": "lic", "sub": "alice", "exp": now + 60, "org": map[string]any{"team": "ops"}, "groups": []string{"dev"}}
 	}
 	login := func(method, bearer string) (*Token, error) {
 		return h.Login(t.Context(), acl.DenyAll(), &Login{AuthMethod: method, BearerToken: bearer})
@@ -340,9 +340,9 @@ func TestLoginByJWT(t *testing.T) {
 	if i.asked > 2 {
 		t.Errorf("the keys were fetched %d times", i.asked)
 	}
-	none := jwt.NewWithClaims(jwt.SigningMethodNone, good())
-	unsigned, _ := none.SignedString(jwt.UnsafeAllowNoneSignatureType)
-	shared, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, good()).SignedString([]byte(i.pem()))
+	none := gojwt.NewWithClaims(gojwt.SigningMethodNone, good())
+	unsigned, _ := none.SignedString(gojwt.UnsafeAllowNoneSignatureType)
+	shared, _ := gojwt.NewWithClaims(gojwt.SigningMethodHS256, good()).SignedString([]byte(i.pem()))
 	changed := func(name string, value any) string {
 		c := good()
 		c[name] = value
@@ -372,7 +372,7 @@ func TestLogoutAndTheEndOfAMethod(t *testing.T) {
 	h, i := newHouse(t), newIssuer(t)
 	h.method("m", "jwt", map[string]any{"JWTValidationPubKeys": []string{i.pem()}})
 	h.rule("m", "", "node", "n1")
-	bearer := i.sign(jwt.MapClaims{"exp": time.Now().Unix() + 60})
+	bearer := i.sign(gojwt.MapClaims{"exp": time.Now().Unix() + 60})
 	var made []*Token
 	for range 2 {
 		tok, err := h.Login(t.Context(), acl.DenyAll(), &Login{AuthMethod: "m", BearerToken: bearer, Meta: map[string]string{"a": "b"}})
