@@ -80,7 +80,7 @@ func TestKnowledgeFlowsDown(t *testing.T) {
 		}
 		level, ok := levels[name]
 		if !ok {
-			t.Errorf("%s has no level: give it one in this test and in docs/design.md", name)
+			t.Errorf("%s has no level: give it one in this test and in docs/architecture.md", name)
 		}
 		for _, imported := range p.Imports {
 			below, ours := strings.CutPrefix(imported, module)
