@@ -17,7 +17,9 @@ import (
 
 	"github.com/tinylib/msgp/msgp"
 
+	"lictor/agent/router"
 	"lictor/httpapi"
+	"lictor/httpapi/listener"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/kv/replication"
@@ -200,7 +202,7 @@ func TestLyingLengths(t *testing.T) {
 // Nor do lengths that are claimed on the port of servers, by whoever speaks there: nothing is made room for that is not sent.
 func TestLyingMessages(t *testing.T) {
 	s := start(t, t.TempDir())
-	lists := map[string][]string{fetchMethod: {"q"}, followMethod: {"q", "o"}, replication.FollowMethod: {"Exclude"}, replicator.ListMethod.Name: {"Kinds"}, replicator.FetchMethod.Name: {"Keys"}}
+	lists := map[string][]string{router.FetchMethod: {"q"}, router.FollowMethod: {"q", "o"}, replication.FollowMethod: {"Exclude"}, replicator.ListMethod.Name: {"Kinds"}, replicator.FetchMethod.Name: {"Keys"}}
 	const claimed = 1 << 24
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -208,10 +210,10 @@ func TestLyingMessages(t *testing.T) {
 		for _, field := range fields {
 			for _, claim := range [][]byte{msgp.AppendArrayHeader(nil, claimed), msgp.AppendMapHeader(nil, claimed), {0xdb, 1, 0, 0, 0}, {0xc6, 1, 0, 0, 0}} {
 				r := &rpc.Request{Method: method, Args: append(msgp.AppendString([]byte{0x81}, field), claim...), Peer: rpc.Peer{Server: true}}
-				if _, err := s.server.Answer(within(t), r); err == nil {
+				if _, err := s.server.Handler.Answer(within(t), r); err == nil {
 					t.Errorf("%s, %s: %x is answered", method, field, claim)
 				}
-				if err := s.server.Stream(within(t), r, func([]byte) error { return nil }); err == nil {
+				if err := s.server.Handler.Stream(within(t), r, func([]byte) error { return nil }); err == nil {
 					t.Errorf("%s, %s: %x is followed", method, field, claim)
 				}
 			}
@@ -301,7 +303,7 @@ func TestSlowHeaders(t *testing.T) {
 	}
 	s.serves()
 	for _, conn := range conns {
-		conn.SetDeadline(time.Now().Add(headerTimeout + patience))
+		conn.SetDeadline(time.Now().Add(listener.HeaderTimeout + patience))
 		if answer, err := io.ReadAll(conn); err != nil && !errors.Is(err, io.EOF) && !isReset(err) {
 			t.Fatalf("the connection is still open: %q %v", answer, err)
 		}
@@ -332,7 +334,7 @@ func TestHugeHeaders(t *testing.T) {
 func TestTooManyConnections(t *testing.T) {
 	noLeaks(t)
 	s := start(t, t.TempDir(), "limits { http_max_conns_per_client = 10 }")
-	s.eventually("no connection is left", func() bool { s.conns.mu.Lock(); defer s.conns.mu.Unlock(); return len(s.conns.count) == 0 })
+	s.eventually("no connection is left", func() bool { return len(s.conns.Counts()) == 0 })
 	held := s.dial()
 	defer held.Close()
 	for range 9 {
@@ -357,7 +359,7 @@ func TestTooManyConnections(t *testing.T) {
 func TestRandomBytes(t *testing.T) {
 	noLeaks(t)
 	s := start(t, t.TempDir())
-	ends := &s.cfg.Network.Endpoints
+	ends := &s.Cfg.Network.Endpoints
 	streams := []string{s.HTTPAddrs()[0].String(), s.DNSAddrs()[0].String(), ends.SerfBindLAN.String(), ends.SerfBindWAN.String(), ends.RPCBind.String()}
 	packets := []string{s.DNSAddrs()[0].String(), ends.SerfBindLAN.String(), ends.SerfBindWAN.String()}
 	before := runtime.NumGoroutine()

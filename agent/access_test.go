@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"lictor/agent/server"
 	"lictor/catalog"
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
@@ -71,7 +72,7 @@ func guarded(t *testing.T) (*subject, *porter, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.resolve = p.resolve
+	s.acls.resolve = p.resolve
 	if err := s.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -231,7 +232,7 @@ var secrets = regexp.MustCompile(`secret|10\.6\.6\.6`)
 func TestEveryPathAsks(t *testing.T) {
 	s, p, session := guarded(t)
 	good := visits(session, s.secretQuery())
-	before := s.server.node.Stats()["last_log_index"]
+	before := s.server.Raft.Stats()["last_log_index"]
 	for _, e := range httpapi.Endpoints() {
 		for _, method := range e.Methods {
 			name := method + " " + e.Path
@@ -261,7 +262,7 @@ func TestEveryPathAsks(t *testing.T) {
 			t.Errorf("GET %s answers a stranger %d %s", path, status, text)
 		}
 	}
-	if after := s.server.node.Stats()["last_log_index"]; before != after {
+	if after := s.server.Raft.Stats()["last_log_index"]; before != after {
 		t.Errorf("a stranger has caused writes: the log was at %s and is at %s", before, after)
 	}
 }
@@ -318,7 +319,7 @@ type trial func(t *testing.T, s *subject, az *stranger) (reply any, err error)
 func method[A, R any](m rpc.Method[A, R], args A) (string, trial) {
 	return m.Name, func(t *testing.T, s *subject, az *stranger) (any, error) {
 		var reply R
-		err := s.server.registry.Dispatch(within(t), az, m.Name, &args, &reply)
+		err := s.server.Registry.Dispatch(within(t), az, m.Name, &args, &reply)
 		return reply, err
 	}
 }
@@ -407,7 +408,7 @@ func TestEveryMethodAsks(t *testing.T) {
 	add(method(raftstore.LeaderMethod, struct{}{}))
 	add(method(raftstore.LogStatsMethod, struct{}{}))
 	add(method(raftstore.ReadIndexMethod, raftstore.ReadIndex{}))
-	add(method(inviteMethod, nil))
+	add(method(server.InviteMethod, nil))
 	add(method(ca.IntroduceMethod, ca.Introduce{}))
 	add(method(raftstore.PeersMethod, struct{}{}))
 	add(method(raftstore.ConfigurationMethod, struct{}{}))
@@ -462,11 +463,11 @@ func TestEveryMethodAsks(t *testing.T) {
 	add(query(session.ListQuery, session.List{}))
 	add(query(session.NodeQuery, session.OnNode{Node: "secret-node"}))
 
-	names := s.server.registry.Names()
+	names := s.server.Registry.Names()
 	for _, q := range reflect.ValueOf(s.views).Elem().FieldByName("queries").MapKeys() {
 		names = append(names, q.String())
 	}
-	before := s.server.node.Stats()["last_log_index"]
+	before := s.server.Raft.Stats()["last_log_index"]
 	for _, name := range names {
 		do := trials[name]
 		if do == nil {
@@ -488,7 +489,7 @@ func TestEveryMethodAsks(t *testing.T) {
 			t.Errorf("%s shows a stranger %s", name, text)
 		}
 	}
-	if after := s.server.node.Stats()["last_log_index"]; before != after {
+	if after := s.server.Raft.Stats()["last_log_index"]; before != after {
 		t.Errorf("a stranger has caused writes: the log was at %s and is at %s", before, after)
 	}
 }

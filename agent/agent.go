@@ -1,6 +1,5 @@
-// Package agent is one running agent: it wires all parts together, in one straight line, and owns their life cycle.
-// What a server adds is in server.go, what only the leader does in leader.go, and which methods servers answer in
-// methods.go.
+// Package agent wires the components of an agent together and starts, reloads and stops them.
+// Packages server and client implement the two modes.
 package agent
 
 import (
@@ -8,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -16,20 +14,23 @@ import (
 	"sync/atomic"
 	"time"
 
-	"lictor/agent/audit"
+	"lictor/agent/autoconfig"
+	"lictor/agent/base"
 	"lictor/agent/config"
 	"lictor/agent/local"
 	"lictor/agent/remoteexec"
+	"lictor/agent/router"
+	"lictor/agent/server"
+	"lictor/agent/token"
+	"lictor/catalog"
 	"lictor/dnsserver"
 	"lictor/gossip"
 	"lictor/gossip/userevent"
 	"lictor/health"
 	"lictor/httpapi"
-	"lictor/internal/acl"
-	"lictor/internal/atrest"
+	"lictor/httpapi/listener"
 	"lictor/internal/logging"
 	"lictor/internal/rpc"
-	"lictor/internal/session"
 	"lictor/internal/telemetry"
 	"lictor/internal/tlsconfig"
 	"lictor/internal/view"
@@ -58,59 +59,43 @@ type Build struct {
 // An Agent is one agent. New makes it, Start runs it, and Stop ends it, once and for all.
 type Agent struct {
 	Config
-	cfg     *config.Config
-	sources config.Sources // what the configuration is read from
-	logs    *logging.Logger
-	log     *slog.Logger
-	id      string // of the node
-	// current is cfg with what reloads have changed since.
-	current atomic.Pointer[config.Config]
-	// described is what the configuration says of the node; Reload replaces it.
-	described atomic.Pointer[config.Node]
-	cluster   atomic.Pointer[string] // id of the cluster that this agent is part of; nil while that is not known
-	named     chan struct{}          // closed when a server has told the others its cluster
-	started   time.Time
-	readiness readiness
+	*base.Env
+	sources   config.Sources
+	logs      *logging.Logger
+	described atomic.Pointer[config.Node] // replaced by Reload
 
-	network   gossip.Network
-	mux       *rpc.Mux // of servers
-	certs     *tlsconfig.Store
-	given     string // settings from the servers, JSON; guarded by reload once the agent runs
-	route     *router
-	snapshots httpapi.Snapshots
-	resolve   func(ctx context.Context, token string) (acl.Authorizer, error) // set before Start by tests alone
-	secrets   ownTokens
-	metrics   *telemetry.Registry
-	lan, wan  *gossip.Pool // wan is nil on client agents
-	server    *server      // nil on client agents
+	transport *transport
+	pools     *gossipPools
+	acls      *aclResolver
+	auto      *autoconfig.Client
+	audit     *auditTrail
+	readiness *readiness
+	watches   *watches
+
+	server    *server.Server // nil on client agents
+	route     *router.Router
 	caller    rpc.Caller
+	snapshots httpapi.Snapshots
 	views     *view.Views
 	local     *local.State
 	events    *userevent.Inbox
-	audit     *audit.Log
-	remote    *remoteexec.Runner // nil unless jobs of lictor exec are allowed
+	remote    *remoteexec.Runner // nil if remote exec is disabled
+
 	dns       *dnsserver.Server
 	http      *httpapi.Server
-	listeners []net.Listener // of HTTP and HTTPS
-	secure    []net.Listener // those of HTTPS
-	conns     *clients       // of HTTP
-	watches   watches        // of the configuration
+	listeners []net.Listener // HTTP and HTTPS
+	secure    []net.Listener // HTTPS only
+	conns     *listener.ConnLimiter
 
-	ctx          context.Context
-	cancel       context.CancelFunc
-	cleanups     cleanups
-	running      sync.WaitGroup
-	reload       sync.Mutex      // one at a time
-	atRest       atrest.Ring     // keys of what is kept
-	introduction sync.Mutex      // held to write what the servers gave
-	announced    map[string]bool // what has been said of the configuration, guarded by reload once the agent runs
-	leaving      sync.Once
-	leaveErr     error         // what leaving came to; set by leaving
-	departing    atomic.Bool   // leaves, or has left
-	left         chan struct{} // closed when the agent has left the cluster
-	failed       chan error    // gets what ends the agent from inside
+	reload    sync.Mutex      // serializes reloads and guards the next two fields
+	given     string          // settings from auto_config, as JSON
+	announced map[string]bool // configuration warnings already logged
 
-	lockDelays session.Delays // of a server
+	cancel   context.CancelFunc
+	leaving  sync.Once
+	leaveErr error
+	left     chan struct{} // closed when the agent has left the cluster
+	failed   chan error    // receives the first fatal error
 }
 
 // New makes an agent of the configuration. Start runs it.
@@ -125,14 +110,23 @@ func New(c Config) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &Agent{Config: c, cfg: loaded.Config, logs: logs, log: logs.Slog(), network: c.Network, announced: map[string]bool{}, named: make(chan struct{}), left: make(chan struct{}), failed: make(chan error, 1)}
-	if a.network == nil {
-		a.network = gossip.Sockets()
+	env := &base.Env{Cfg: loaded.Config, Log: logs.Slog()}
+	a := &Agent{Config: c, Env: env, logs: logs, announced: map[string]bool{}, left: make(chan struct{}), failed: make(chan error, 1)}
+	env.Fail = a.reportFatal
+	a.transport = &transport{Env: env, network: c.Network, certs: new(tlsconfig.Store)}
+	a.pools = &gossipPools{Env: env, transport: a.transport, build: c.Build, named: make(chan struct{})}
+	a.acls = &aclResolver{Env: env}
+	a.auto = autoconfig.NewClient(env, a.transport.certs, a.transport.dialUnauthenticated)
+	a.audit = &auditTrail{Env: env, acls: a.acls}
+	a.readiness = &readiness{Env: env, pools: a.pools}
+	a.watches = &watches{Env: env}
+	if a.transport.network == nil {
+		a.transport.network = gossip.Sockets()
 	}
-	a.cleanups.add(logs.Close)
-	a.ctx, a.cancel = context.WithCancel(context.Background())
+	a.Cleanups.Add(logs.Close)
+	a.Ctx, a.cancel = context.WithCancel(context.Background())
 	a.sources = loaded.Sources
-	a.current.Store(loaded.Config)
+	a.Current.Store(loaded.Config)
 	a.described.Store(&loaded.Config.Node)
 	a.announce(loaded)
 	return a, nil
@@ -142,13 +136,13 @@ func New(c Config) (*Agent, error) {
 func (a *Agent) announce(loaded *config.Loaded) {
 	for _, w := range loaded.Warnings {
 		if !a.announced[w] {
-			a.log.Warn(w)
+			a.Log.Warn(w)
 		}
 		a.announced[w] = true
 	}
 	for _, n := range loaded.NoEffect {
 		if !a.announced[n.Key] {
-			a.log.Warn("configured, but without effect in this version", "key", n.Key, "capability", n.Feature)
+			a.Log.Warn("configured, but without effect in this version", "key", n.Key, "capability", n.Feature)
 		}
 		a.announced[n.Key] = true
 	}
@@ -156,36 +150,44 @@ func (a *Agent) announce(loaded *config.Loaded) {
 
 // Start runs the agent and returns when it answers. If it fails, nothing is left running.
 func (a *Agent) Start() error {
-	a.started = time.Now()
+	a.Started = time.Now()
+	dir := &dataDirectory{a.Env}
 	for _, step := range []func() error{
-		a.openData, a.checkAway, a.introduce, a.openSecrets, a.startTelemetry, a.openAudit, a.openTLS, a.openMux, a.openPools, a.openServer, a.openLocal, a.startPools, a.startRemote, a.startEvents, a.startDNS, a.startHTTP, a.startLocal, a.startWatches, a.noteRunning,
+		dir.openData, dir.checkAway, a.autoConfigure, a.openTokens, a.startTelemetry, a.audit.openAudit,
+		a.transport.openTLS, a.transport.openMux, a.pools.openPools, a.openMode,
+		a.openLocal, a.startPools, a.startRemote, a.startEvents, a.startDNS, a.startHTTP, a.startLocal,
+		func() error { return a.watches.startWatches(a.http) }, dir.noteRunning,
 	} {
 		if err := step(); err != nil {
 			return errors.Join(err, a.Stop())
 		}
 	}
-	a.startNaming()
-	a.startJoining()
+	a.advertiseClusterID()
+	a.pools.startJoining()
 	a.startCerts()
-	a.startBootstrap()
-	a.startPlacing()
-	a.startWatching()
-	a.notifyReady()
+	if a.server != nil {
+		a.server.StartBootstrap()
+	}
+	(&coordinateUpdater{Env: a.Env, pools: a.pools, caller: a.caller}).start()
+	startWatching(a.Env, a.sources, a.ReloadNow)
+	a.readiness.notifyReady()
 	return nil
 }
 
 // Stop ends the agent without leaving the cluster. It may be called twice.
 func (a *Agent) Stop() error {
-	if len(a.cleanups) == 0 {
+	if len(a.Cleanups) == 0 {
 		return nil
 	}
 	notify("STOPPING=1")
-	a.log.Info("the agent stops")
-	a.handOver(context.Background())
-	a.finishCalls()
+	a.Log.Info("the agent stops")
+	if a.server != nil {
+		a.server.TransferLeadership(context.Background())
+		a.server.Drain()
+	}
 	a.cancel()
-	err := a.cleanups.run()
-	a.running.Wait()
+	err := a.Cleanups.Run()
+	a.Tasks.Wait()
 	return err
 }
 
@@ -195,8 +197,8 @@ func (a *Agent) Left() <-chan struct{} { return a.left }
 // Failed delivers the error that ends the agent, if one comes from inside.
 func (a *Agent) Failed() <-chan error { return a.failed }
 
-// fail ends the agent for a reason that arises while it runs.
-func (a *Agent) fail(err error) {
+// reportFatal ends the agent for a reason that arises while it runs.
+func (a *Agent) reportFatal(err error) {
 	select {
 	case a.failed <- err:
 	default:
@@ -205,26 +207,26 @@ func (a *Agent) fail(err error) {
 
 // startTelemetry opens the metrics.
 func (a *Agent) startTelemetry() error {
-	t := a.cfg.Telemetry
+	t := a.Cfg.Telemetry
 	var err error
-	a.metrics, err = telemetry.New(telemetry.Config{
+	a.Metrics, err = telemetry.New(telemetry.Config{
 		Prefix: t.Prefix, DisableHostname: t.DisableHostname, FilterDefault: t.FilterDefault, PrefixFilter: t.PrefixFilter,
 		StatsdAddress: t.StatsdAddr, StatsiteAddress: t.StatsiteAddr, DogstatsdAddr: t.DogstatsdAddr, DogstatsdTags: t.DogstatsdTags,
 		RetryFailedConnection: t.RetryConnection, PrometheusRetention: t.PrometheusRetain, EnableHostMetrics: t.HostMetrics,
-		HostDisk: a.cfg.Node.DataDir, Log: a.log.With("module", "agent.telemetry"),
+		HostDisk: a.Cfg.Node.DataDir, Log: a.Log.With("module", "agent.telemetry"),
 	})
 	if err != nil {
 		return fmt.Errorf("telemetry: %w", err)
 	}
-	if err := a.metrics.Install(); err != nil {
+	if err := a.Metrics.Install(); err != nil {
 		return fmt.Errorf("telemetry: %w", err)
 	}
-	if err := a.metrics.Start(); err != nil {
+	if err := a.Metrics.Start(); err != nil {
 		return fmt.Errorf("telemetry: %w", err)
 	}
-	a.cleanups.add(func() error { a.metrics.Stop(); return nil })
-	a.declareMetrics()
-	a.metrics.GaugeFunc("version", func() float64 { return 1 }, telemetry.Label{Name: "version", Value: a.Build.Version}, telemetry.Label{Name: "pre_release"})
+	a.Cleanups.Add(func() error { a.Metrics.Stop(); return nil })
+	declareMetrics(a.Cfg, a.Metrics)
+	a.Metrics.GaugeFunc("version", func() float64 { return 1 }, telemetry.Label{Name: "version", Value: a.Build.Version}, telemetry.Label{Name: "pre_release"})
 	return nil
 }
 
@@ -232,21 +234,21 @@ func (a *Agent) startTelemetry() error {
 func (a *Agent) openLocal() error {
 	var err error
 	a.local, err = local.New(local.Config{
-		Node: a.node(), Server: a.cfg.Server.Server, DataDir: a.dataDir(), AtRest: &a.atRest,
-		Catalog: &local.Servers{Caller: a.caller, Views: a.views, Node: a.cfg.Node.Name},
-		Health: health.Config{Log: a.log.With("module", "agent.checks"), OutputMaxSize: a.cfg.Checks.OutputMaxSize, DeregisterMin: a.cfg.Internal.DeregisterMin,
-			EnableScriptChecks: a.cfg.Checks.Scripts, EnableLocalScriptChecks: a.cfg.Checks.LocalScripts, Alias: &aliases{a}, AgentTLS: a.checkTLS(), DockerHost: os.Getenv("DOCKER_HOST")},
-		Settings:     a.localSettings(a.cfg),
-		Tokens:       a.secrets.local,
-		ClusterSize:  a.lan.NumMembers,
-		SyncInterval: a.cfg.Internal.SyncInterval,
-		SidecarPorts: local.PortRange{Min: a.cfg.Network.Ports.SidecarMin, Max: a.cfg.Network.Ports.SidecarMax},
-		MaxOutput:    a.cfg.Checks.OutputMaxSize,
-		Definitions:  definitionsOf(a.cfg),
-		Log:          a.log.With("module", "agent"),
+		Node: a.node(), Server: a.Cfg.Server.Server, DataDir: a.DataDir(), AtRest: &a.Keyring,
+		Catalog: &local.Servers{Caller: a.caller, Views: a.views, Node: a.Cfg.Node.Name},
+		Health: health.Config{Log: a.Log.With("module", "agent.checks"), OutputMaxSize: a.Cfg.Checks.OutputMaxSize, DeregisterMin: a.Cfg.Internal.DeregisterMin,
+			EnableScriptChecks: a.Cfg.Checks.Scripts, EnableLocalScriptChecks: a.Cfg.Checks.LocalScripts, Alias: &aliases{a}, AgentTLS: a.transport.checkTLS(), DockerHost: os.Getenv("DOCKER_HOST")},
+		Settings:     localSettings(a.Cfg),
+		Tokens:       a.Tokens.Local,
+		ClusterSize:  a.pools.lan.NumMembers,
+		SyncInterval: a.Cfg.Internal.SyncInterval,
+		SidecarPorts: local.PortRange{Min: a.Cfg.Network.Ports.SidecarMin, Max: a.Cfg.Network.Ports.SidecarMax},
+		MaxOutput:    a.Cfg.Checks.OutputMaxSize,
+		Definitions:  definitionsOf(a.Cfg),
+		Log:          a.Log.With("module", "agent"),
 	})
 	if a.server != nil && err == nil {
-		close(a.server.opened)
+		a.server.EnableLeaderLoop()
 	}
 	return err
 }
@@ -254,27 +256,27 @@ func (a *Agent) openLocal() error {
 // startLocal begins to bring the catalog in line with what is registered.
 func (a *Agent) startLocal() error {
 	a.local.Start()
-	a.cleanups.add(func() error { a.local.Stop(); return nil })
+	a.Cleanups.Add(func() error { a.local.Stop(); return nil })
 	return nil
 }
 
 // startDNS listens for DNS.
 func (a *Agent) startDNS() error {
 	a.dns = dnsserver.New(dnsserver.Config{
-		HasServers: func() bool { return a.server != nil || len(a.route.roster.all()) > 0 },
+		HasServers: func() bool { return a.server != nil || len(a.route.Servers.All()) > 0 },
 
-		Lookup: dnsserver.FromViews(a.views, a.cfg.Node.Name, a.caller), Datacenter: a.cfg.Node.Datacenter,
-		Domain: a.cfg.DNS.Domain, AltDomain: a.cfg.DNS.AltDomain, Settings: a.dnsSettings(a.cfg),
-		Token: a.secrets.dns, Resolve: a.dnsRights(), Log: a.log.With("module", "agent.dns"), Metrics: dnsserver.NewMetrics(a.metrics, a.cfg.Node.Name),
+		Lookup: dnsserver.FromViews(a.views, a.Cfg.Node.Name, a.caller), Datacenter: a.Cfg.Node.Datacenter,
+		Domain: a.Cfg.DNS.Domain, AltDomain: a.Cfg.DNS.AltDomain, Settings: dnsSettings(a.audit, a.Cfg),
+		Token: a.Tokens.DNS, Resolve: a.acls.forDNS(), Log: a.Log.With("module", "agent.dns"), Metrics: dnsserver.NewMetrics(a.Metrics, a.Cfg.Node.Name),
 	})
 	var addresses []string
-	for _, l := range a.cfg.Network.Endpoints.DNS {
+	for _, l := range a.Cfg.Network.Endpoints.DNS {
 		addresses = append(addresses, l.Address)
 	}
 	if err := a.dns.Start(addresses...); err != nil {
 		return portError("ports.dns", err)
 	}
-	a.cleanups.add(func() error { a.dns.Stop(); return nil })
+	a.Cleanups.Add(func() error { a.dns.Stop(); return nil })
 	return nil
 }
 
@@ -282,10 +284,10 @@ func (a *Agent) startDNS() error {
 func (a *Agent) Handler() http.Handler { return a.http }
 
 // Serves tells whether this agent is to be a server.
-func (a *Agent) Serves() bool { return a.cfg.Server.Server }
+func (a *Agent) Serves() bool { return a.Cfg.Server.Server }
 
 // Leads tells whether this agent is the server that leads.
-func (a *Agent) Leads() bool { return a.server != nil && a.server.node.Leads() }
+func (a *Agent) Leads() bool { return a.server != nil && a.server.Raft.Leads() }
 
 // HTTPAddrs are where the HTTP API listens.
 func (a *Agent) HTTPAddrs() []net.Addr {
@@ -298,3 +300,29 @@ func (a *Agent) HTTPAddrs() []net.Addr {
 
 // DNSAddrs are where DNS listens.
 func (a *Agent) DNSAddrs() []net.Addr { return a.dns.Addrs() }
+
+// setToken takes a token over the API, and tries again what may have failed for want of it.
+func (p process) setToken(name, value string) error {
+	if err := p.Tokens.Set(name, value); err != nil {
+		return err
+	}
+	p.local.ServersChanged()
+	return nil
+}
+
+func (a *Agent) openTokens() (err error) {
+	a.Tokens, err = token.Open(a.Cfg, a.DataDir(), &a.Keyring, a.Log)
+	return err
+}
+
+// node is this agent's node as the catalog should have it.
+func (a *Agent) node() *catalog.Node {
+	meta := map[string]string{"consul-network-segment": a.Cfg.Paid.Segment, "consul-version": a.Build.Version}
+	said := a.described.Load()
+	for k, v := range said.Meta {
+		meta[k] = v
+	}
+	ends := &a.Cfg.Network.Endpoints
+	return &catalog.Node{ID: a.NodeID, Node: a.Cfg.Node.Name, Address: ends.Advertise.String(), Datacenter: a.Cfg.Node.Datacenter,
+		TaggedAddresses: ends.Tagged, Meta: meta, Locality: said.Locality}
+}

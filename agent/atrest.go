@@ -10,11 +10,23 @@ import (
 	"strings"
 	"time"
 
+	"lictor/agent/autoconfig"
+	"lictor/agent/base"
 	"lictor/agent/config"
+	"lictor/agent/local"
+	"lictor/agent/server"
 	"lictor/internal/atrest"
 	"lictor/internal/rpc"
 	"lictor/internal/sys/atomicfile"
 )
+
+// keyRotator reports and rotates the keys that encrypt the data directory.
+type keyRotator struct {
+	*base.Env
+	local  *local.State
+	auto   *autoconfig.Client
+	server *server.Server // nil on client agents
+}
 
 // An atRestReport tells how much of what an agent keeps is under which key.
 type atRestReport struct {
@@ -35,12 +47,12 @@ type atRestUse struct {
 }
 
 // openKeys reads the file of keys at the start.
-func (a *Agent) openKeys() error {
-	keys, err := loadKeys(a.cfg)
+func (d *dataDirectory) openKeys() error {
+	keys, err := loadKeys(d.Cfg)
 	if err != nil {
 		return err
 	}
-	a.atRest.Use(keys)
+	d.Keyring.Use(keys)
 	return nil
 }
 
@@ -56,19 +68,19 @@ func loadKeys(c *config.Config) (*atrest.Keys, error) {
 }
 
 // newKeys reads the file of keys while the agent runs. Keys that are in use must stay.
-func (a *Agent) newKeys(c *config.Config) (*atrest.Keys, error) {
-	if a.dataDir() == "" {
+func (k *keyRotator) newKeys(c *config.Config) (*atrest.Keys, error) {
+	if k.DataDir() == "" {
 		return nil, nil
 	}
 	keys, err := loadKeys(c)
 	if err != nil {
 		return nil, err
 	}
-	lost := slices.DeleteFunc(a.atRest.Keys().IDs(), func(id atrest.ID) bool { return keys.Has(id) == nil })
+	lost := slices.DeleteFunc(k.Keyring.Keys().IDs(), func(id atrest.ID) bool { return keys.Has(id) == nil })
 	if len(lost) == 0 {
 		return keys, nil
 	}
-	now, err := a.atRestNow()
+	now, err := k.atRestNow()
 	if err != nil {
 		return nil, err
 	}
@@ -84,18 +96,18 @@ func (a *Agent) newKeys(c *config.Config) (*atrest.Keys, error) {
 }
 
 // keptFiles lists the files that are encrypted as a whole.
-func (a *Agent) keptFiles() ([]string, error) {
-	files, err := a.local.Files()
+func (k *keyRotator) keptFiles() ([]string, error) {
+	files, err := k.local.Files()
 	if err != nil {
 		return nil, err
 	}
 	files = slices.DeleteFunc(files, func(path string) bool { return strings.HasSuffix(path, atomicfile.Temporary) })
-	return append(files, filepath.Join(a.dataDir(), "acl-tokens.json"), filepath.Join(a.dataDir(), introducedFile)), nil
+	return append(files, filepath.Join(k.DataDir(), "acl-tokens.json"), filepath.Join(k.DataDir(), autoconfig.FileName)), nil
 }
 
 // atRestNow looks at all that is kept.
-func (a *Agent) atRestNow() (*atRestReport, error) {
-	keys := a.atRest.Keys()
+func (k *keyRotator) atRestNow() (*atRestReport, error) {
+	keys := k.Keyring.Keys()
 	r := &atRestReport{File: keys.Path(), Done: true, Unused: []string{}, Under: []atRestUse{}}
 	if id, ok := keys.Writes(); ok {
 		r.Writes = id.String()
@@ -107,11 +119,11 @@ func (a *Agent) atRestNow() (*atRestReport, error) {
 		}
 		return use[key]
 	}
-	if err := a.countFiles(func(key string) { of(key).Files++ }); err != nil {
+	if err := k.countFiles(func(key string) { of(key).Files++ }); err != nil {
 		return nil, err
 	}
-	if a.server != nil {
-		sealed, err := a.server.node.Sealed()
+	if k.server != nil {
+		sealed, err := k.server.Raft.Sealed()
 		if err != nil {
 			return nil, err
 		}
@@ -137,8 +149,8 @@ func (a *Agent) atRestNow() (*atRestReport, error) {
 }
 
 // countFiles tells the key of each file, "" for plaintext.
-func (a *Agent) countFiles(tell func(key string)) error {
-	files, err := a.keptFiles()
+func (k *keyRotator) countFiles(tell func(key string)) error {
+	files, err := k.keptFiles()
 	if err != nil {
 		return err
 	}
@@ -164,10 +176,10 @@ func errNothingKept() error {
 
 // AtRest tells what is kept under which key.
 func (p process) AtRest() (any, error) {
-	if p.dataDir() == "" {
+	if p.DataDir() == "" {
 		return nil, errNothingKept()
 	}
-	return p.atRestNow()
+	return p.keyRotator().atRestNow()
 }
 
 // rotation bounds how long it may take until a snapshot can be taken of all that was written before.
@@ -175,54 +187,48 @@ const rotation = 2 * time.Minute
 
 // RotateAtRest reads the file of keys again and brings all that is kept under the key that writes then.
 func (p process) RotateAtRest(ctx context.Context) (any, error) {
-	if p.dataDir() == "" {
+	if p.DataDir() == "" {
 		return nil, errNothingKept()
 	}
 	p.reload.Lock()
 	defer p.reload.Unlock()
-	keys, err := p.newKeys(p.current.Load())
+	keys, err := p.keyRotator().newKeys(p.Current.Load())
 	if err != nil {
 		return nil, err
 	}
-	p.atRest.Use(keys)
+	p.Keyring.Use(keys)
 	ctx, cancel := context.WithTimeout(ctx, rotation)
 	defer cancel()
-	if err := p.reseal(ctx); err != nil {
+	if err := p.keyRotator().reseal(ctx); err != nil {
 		return nil, err
 	}
-	now, err := p.atRestNow()
+	now, err := p.keyRotator().atRestNow()
 	if err == nil {
-		p.log.Info("what is kept was brought under one key", "key", now.Writes, "done", now.Done, "restart", now.Restart)
+		p.Log.Info("what is kept was brought under one key", "key", now.Writes, "done", now.Done, "restart", now.Restart)
 	}
 	return now, err
 }
 
 // reseal brings all under the key that writes.
-func (a *Agent) reseal(ctx context.Context) error {
-	if err := a.local.Reseal(); err != nil {
+func (k *keyRotator) reseal(ctx context.Context) error {
+	if err := k.local.Reseal(); err != nil {
 		return err
 	}
-	if err := a.secrets.reseal(); err != nil {
+	if err := k.Tokens.Reencrypt(); err != nil {
 		return err
 	}
-	if err := a.resealIntroduction(); err != nil {
+	if err := k.auto.Reencrypt(); err != nil {
 		return err
 	}
-	if a.server == nil {
+	if k.server == nil {
 		return nil
 	}
-	if err := a.server.node.Reseal(ctx); err != nil {
+	if err := k.server.Raft.Reseal(ctx); err != nil {
 		return fmt.Errorf("raft: %w", err)
 	}
 	return nil
 }
 
-func (a *Agent) resealIntroduction() error {
-	a.introduction.Lock()
-	defer a.introduction.Unlock()
-	err := a.atRest.Reseal(filepath.Join(a.dataDir(), introducedFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
+func (a *Agent) keyRotator() *keyRotator {
+	return &keyRotator{Env: a.Env, local: a.local, auto: a.auto, server: a.server}
 }

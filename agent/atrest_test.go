@@ -80,7 +80,7 @@ func TestEncryptionAtRest(t *testing.T) {
 		}
 	}
 	write()
-	if lying(t, s.cfg.Node.DataDir, "nobody is to see") == nil {
+	if lying(t, s.Cfg.Node.DataDir, "nobody is to see") == nil {
 		t.Fatal("the test finds nothing")
 	}
 
@@ -94,7 +94,7 @@ func TestEncryptionAtRest(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	write()
-	if found := lying(t, s.cfg.Node.DataDir, "nobody is to see"); found != nil {
+	if found := lying(t, s.Cfg.Node.DataDir, "nobody is to see"); found != nil {
 		t.Errorf("it is in %v", found)
 	}
 

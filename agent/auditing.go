@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"lictor/agent/audit"
+	"lictor/agent/base"
 	"lictor/agent/config"
 	"lictor/dnsserver"
 	"lictor/httpapi"
@@ -16,16 +17,23 @@ import (
 	"lictor/internal/logging"
 )
 
+// auditTrail writes HTTP requests, DNS queries and local operations to the audit log.
+type auditTrail struct {
+	*base.Env
+	acls  *aclResolver
+	sinks *audit.Log
+}
+
 // openAudit begins the record of who does what.
-func (a *Agent) openAudit() error {
-	l := audit.New(audit.Config{Datacenter: a.cfg.Node.Datacenter, Node: a.cfg.Node.Name, Log: a.log.With("module", "agent.audit"),
-		Written: a.countAudit("audit.written"), Lost: a.countAudit("audit.lost")})
-	if err := l.Reload(auditSinks(a.cfg)); err != nil {
+func (t *auditTrail) openAudit() error {
+	l := audit.New(audit.Config{Datacenter: t.Cfg.Node.Datacenter, Node: t.Cfg.Node.Name, Log: t.Log.With("module", "agent.audit"),
+		Written: t.countAudit("audit.written"), Lost: t.countAudit("audit.lost")})
+	if err := l.Reload(auditSinks(t.Cfg)); err != nil {
 		return err
 	}
-	a.audit = l
-	a.cleanups.add(l.Stop)
-	if dir := a.dataDir(); dir != "" {
+	t.sinks = l
+	t.Cleanups.Add(l.Stop)
+	if dir := t.DataDir(); dir != "" {
 		if err := l.TakeOver(dir); err != nil {
 			return fmt.Errorf("what was done while no agent ran: %w", err)
 		}
@@ -34,8 +42,8 @@ func (a *Agent) openAudit() error {
 }
 
 // countAudit makes what counts records; the counter appears with the first.
-func (a *Agent) countAudit(name string) func() {
-	return func() { a.metrics.Counter(name).Inc() }
+func (t *auditTrail) countAudit(name string) func() {
+	return func() { t.Metrics.Counter(name).Inc() }
 }
 
 // auditSinks are where the configuration wants the record; none is nowhere.
@@ -52,13 +60,13 @@ func auditSinks(c *config.Config) []audit.Sink {
 	return all
 }
 
-// auditor notes requests; it is nil where there is no audit log.
-func (a *Agent) auditor(c *config.Config) httpapi.Auditor {
+// httpAuditor notes requests; it is nil where there is no audit log.
+func (t *auditTrail) httpAuditor(c *config.Config) httpapi.Auditor {
 	if !c.Paid.Audit.Enabled {
 		return nil
 	}
 	return func(o *httpapi.Operation) func(httpapi.Outcome) {
-		op := a.audit.Begin(audit.HTTP, a.auditAuth(o.Who, o.WhoErr), audit.Request{Operation: o.Method, Endpoint: o.Path, Query: o.Query, Datacenter: o.Datacenter,
+		op := t.sinks.Begin(audit.HTTP, t.auditAuth(o.Who, o.WhoErr), audit.Request{Operation: o.Method, Endpoint: o.Path, Query: o.Query, Datacenter: o.Datacenter,
 			RemoteAddr: o.RemoteAddr, UserAgent: o.UserAgent, Host: o.Host})
 		if op == nil {
 			return nil
@@ -67,23 +75,23 @@ func (a *Agent) auditor(c *config.Config) httpapi.Auditor {
 	}
 }
 
-// questionAuditor notes questions of DNS; it is nil where there is no audit log.
-func (a *Agent) questionAuditor(c *config.Config) func(*dnsserver.Asked) {
-	if !c.Paid.Audit.Enabled || !a.cfg.ACL.Enabled {
+// dnsAuditor notes questions of DNS; it is nil where there is no audit log.
+func (t *auditTrail) dnsAuditor(c *config.Config) func(*dnsserver.Asked) {
+	if !c.Paid.Audit.Enabled || !t.Cfg.ACL.Enabled {
 		return nil
 	}
 	return func(q *dnsserver.Asked) {
-		ctx, cancel := context.WithTimeout(a.ctx, time.Second)
+		ctx, cancel := context.WithTimeout(t.Ctx, time.Second)
 		defer cancel()
-		who, err := a.resolve(ctx, q.Token)
-		a.audit.Note(audit.DNS, a.auditAuth(who, err), audit.Request{Operation: q.Type, Endpoint: q.Name, RemoteAddr: q.From}, audit.Response{Status: q.Rcode})
+		who, err := t.acls.resolve(ctx, q.Token)
+		t.sinks.Note(audit.DNS, t.auditAuth(who, err), audit.Request{Operation: q.Type, Endpoint: q.Name, RemoteAddr: q.From}, audit.Response{Status: q.Rcode})
 	}
 }
 
 // auditAuth tells who has a token.
-func (a *Agent) auditAuth(who acl.Authorizer, err error) *audit.Auth {
+func (t *auditTrail) auditAuth(who acl.Authorizer, err error) *audit.Auth {
 	switch {
-	case !a.cfg.ACL.Enabled:
+	case !t.Cfg.ACL.Enabled:
 		return nil
 	case err != nil:
 		return &audit.Auth{Error: err.Error()}
@@ -97,8 +105,8 @@ func (a *Agent) auditAuth(who acl.Authorizer, err error) *audit.Auth {
 }
 
 // noteReset records that somebody with access to the host has allowed one more bootstrap of ACLs, and that it was used.
-func (a *Agent) noteReset(path string) {
-	if a.audit != nil {
-		a.audit.Note(audit.Local, &audit.Auth{Description: "user of the host"}, audit.Request{Operation: "acl bootstrap reset", Endpoint: path}, audit.Response{Status: "used"})
+func (t *auditTrail) noteReset(path string) {
+	if t.sinks != nil {
+		t.sinks.Note(audit.Local, &audit.Auth{Description: "user of the host"}, audit.Request{Operation: "acl bootstrap reset", Endpoint: path}, audit.Response{Status: "used"})
 	}
 }

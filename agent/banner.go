@@ -8,9 +8,9 @@ import (
 // printBanner writes the startup summary to Output at any log level. With log_json it logs each line instead, so that
 // the output stays valid JSON.
 func (a *Agent) printBanner() {
-	if a.cfg.Log.JSON || a.Output == nil {
+	if a.Cfg.Log.JSON || a.Output == nil {
 		for line := range strings.Lines(a.banner()) {
-			a.log.Info(strings.TrimSpace(line))
+			a.Log.Info(strings.TrimSpace(line))
 		}
 		return
 	}
@@ -19,7 +19,7 @@ func (a *Agent) printBanner() {
 
 // banner uses Consul's labels and quoting, because scripts parse them.
 func (a *Agent) banner() string {
-	c := a.cfg
+	c := a.Cfg
 	ports, segment := &c.Network.Ports, ""
 	if c.Server.Server {
 		segment = "<all>"
@@ -32,13 +32,13 @@ func (a *Agent) banner() string {
 	row("Version", "'%s'", a.Build.Version)
 	row("Build Date", "'%s'", a.Build.Date)
 	row("Lictor", "'%s'", a.Build.Own)
-	row("Node ID", "'%s'", a.id)
+	row("Node ID", "'%s'", a.NodeID)
 	row("Node name", "'%s'", c.Node.Name)
 	row("Datacenter", "'%s' (Segment: '%s')", c.Node.Datacenter, segment)
 	row("Server", "%t (Bootstrap: %t)", c.Server.Server, c.Server.Bootstrap)
 	row("Client Addr", "%v (HTTP: %d, HTTPS: %d, gRPC: -1, gRPC-TLS: -1, DNS: %d)", c.Network.Endpoints.Client, ports.HTTP, ports.HTTPS, ports.DNS)
 	row("Cluster Addr", "%s (LAN: %d, WAN: %d)", c.Network.Endpoints.Advertise, ports.SerfLAN, ports.SerfWAN)
-	row("Gossip Encryption", "%t", a.lan.Encrypted())
+	row("Gossip Encryption", "%t", a.pools.lan.Encrypted())
 	row("Auto-Encrypt-TLS", "%t", c.Auto.Encrypt.TLS || c.Auto.Encrypt.AllowTLS)
 	row("ACL Enabled", "%t", c.ACL.Enabled)
 	row("ACL Default Policy", "%s", c.ACL.DefaultPolicy)

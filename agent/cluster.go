@@ -9,43 +9,43 @@ import (
 // pass for one datacenter in the WAN pool. Servers have it from the replicated state; client agents go by the servers that
 // they have joined, which package gossip sees to.
 
-// startNaming lets a server tell its cluster's id to the others as soon as it knows it.
-func (a *Agent) startNaming() {
+// advertiseClusterID lets a server tell its cluster's id to the others as soon as it knows it.
+func (a *Agent) advertiseClusterID() {
 	if a.server != nil {
-		a.running.Go(func() { a.server.node.FollowCluster(a.ctx, a.joinCluster) })
+		a.Tasks.Go(func() { a.server.Raft.FollowCluster(a.Ctx, a.pools.setClusterID) })
 	}
 }
 
 // foundingTime is how long a server that makes a cluster of its own may take, before it joins others all the same.
 const foundingTime = 10 * time.Second
 
-// found blocks while this server makes a cluster of its own, which must have its id before it meets others: they would take the
+// awaitClusterID blocks while this server makes a cluster of its own, which must have its id before it meets others: they would take the
 // server for one that is new.
-func (a *Agent) found() {
-	if !a.tags().Bootstrap {
+func (gp *gossipPools) awaitClusterID() {
+	if !gp.tags().Bootstrap {
 		return
 	}
 	select {
-	case <-a.named:
+	case <-gp.named:
 	case <-time.After(foundingTime):
-	case <-a.ctx.Done():
+	case <-gp.Ctx.Done():
 	}
 }
 
-// joinCluster notes of which cluster this agent is part, and tells the others.
-func (a *Agent) joinCluster(id string) {
-	first := a.cluster.Swap(&id) == nil
+// setClusterID notes of which cluster this agent is part, and tells the others.
+func (gp *gossipPools) setClusterID(id string) {
+	first := gp.cluster.Swap(&id) == nil
 	var told sync.WaitGroup
-	for _, p := range a.poolsByPort() {
+	for _, p := range gp.poolsByPort() {
 		told.Go(func() { // it waits for the news to spread
-			if err := p.SetTags(a.ctx, a.tags()); err != nil && a.ctx.Err() == nil {
-				a.log.Warn("the other agents were not told of which cluster this one is part", "error", err)
+			if err := p.SetTags(gp.Ctx, gp.tags()); err != nil && gp.Ctx.Err() == nil {
+				gp.Log.Warn("the other agents were not told of which cluster this one is part", "error", err)
 			}
 		})
 	}
-	a.running.Go(func() {
+	gp.Tasks.Go(func() {
 		if told.Wait(); first {
-			close(a.named)
+			close(gp.named)
 		}
 	})
 }

@@ -14,21 +14,19 @@ import (
 	"github.com/shirou/gopsutil/v4/host"
 	"golang.org/x/sys/unix"
 
+	"lictor/agent/base"
 	"lictor/internal/sys/atomicfile"
 	"lictor/internal/textfile"
 )
 
-// dataDir is where what outlives the process is kept; "" keeps nothing.
-func (a *Agent) dataDir() string {
-	if a.cfg.Node.DevMode {
-		return ""
-	}
-	return a.cfg.Node.DataDir
+// dataDirectory manages the lock, node ID and server metadata in data_dir.
+type dataDirectory struct {
+	*base.Env
 }
 
 // openData makes the data directory this process's own, finds the node's id and writes the pid file.
-func (a *Agent) openData() error {
-	if dir := a.dataDir(); dir != "" {
+func (d *dataDirectory) openData() error {
+	if dir := d.DataDir(); dir != "" {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return fmt.Errorf("data_dir: %w", err)
 		}
@@ -36,16 +34,16 @@ func (a *Agent) openData() error {
 		if err != nil {
 			return err
 		}
-		a.cleanups.add(unlock)
-		if err := a.openKeys(); err != nil {
+		d.Cleanups.Add(unlock)
+		if err := d.openKeys(); err != nil {
 			return err
 		}
 	}
 	var err error
-	if a.id, err = a.nodeID(); err != nil {
+	if d.NodeID, err = d.nodeID(); err != nil {
 		return err
 	}
-	return a.writePID()
+	return d.writePID()
 }
 
 // lockPatience is how long a start waits for the lock of the data directory: an agent that was killed a moment ago may
@@ -73,15 +71,15 @@ func LockDir(dir string) (unlock func() error, err error) {
 }
 
 // nodeID is the configured id, or the one in the data directory, or a new one that is kept there.
-func (a *Agent) nodeID() (string, error) {
-	if a.dataDir() == "" {
-		if a.cfg.Node.ID != "" {
-			return a.cfg.Node.ID, nil
+func (d *dataDirectory) nodeID() (string, error) {
+	if d.DataDir() == "" {
+		if d.Cfg.Node.ID != "" {
+			return d.Cfg.Node.ID, nil
 		}
-		return a.firstID(), nil
+		return d.firstID(), nil
 	}
-	path := filepath.Join(a.dataDir(), "node-id")
-	id := a.cfg.Node.ID
+	path := filepath.Join(d.DataDir(), "node-id")
+	id := d.Cfg.Node.ID
 	if id == "" {
 		text, err := textfile.Read(path)
 		if err == nil {
@@ -90,19 +88,19 @@ func (a *Agent) nodeID() (string, error) {
 		if !errors.Is(err, os.ErrNotExist) {
 			return "", fmt.Errorf("read the node id: %w", err)
 		}
-		id = a.firstID()
+		id = d.firstID()
 	}
 	return id, atomicfile.Replace(path, []byte(id), 0o600)
 }
 
 // firstID is random, or that of the host if disable_host_node_id is false and the host has one.
-func (a *Agent) firstID() string {
-	if a.cfg.Node.DisableHostID {
+func (d *dataDirectory) firstID() string {
+	if d.Cfg.Node.DisableHostID {
 		return uuid.NewString()
 	}
 	id, err := host.HostID()
 	if err != nil || id == "" {
-		a.log.Warn("this host has no id, so that the node's is random", "error", err)
+		d.Log.Warn("this host has no id, so that the node's is random", "error", err)
 		return uuid.NewString()
 	}
 	return idOfHost(id)
@@ -128,15 +126,15 @@ func validID(path, id string) (string, error) {
 }
 
 // writePID writes the process's id where the configuration asks for it.
-func (a *Agent) writePID() error {
-	path := a.cfg.Node.PIDFile
+func (d *dataDirectory) writePID() error {
+	path := d.Cfg.Node.PIDFile
 	if path == "" {
 		return nil
 	}
 	if err := atomicfile.Replace(path, []byte(strconv.Itoa(os.Getpid())), 0o644); err != nil {
 		return fmt.Errorf("pid_file: %w", err)
 	}
-	a.cleanups.add(func() error {
+	d.Cleanups.Add(func() error {
 		if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return fmt.Errorf("pid_file: %w", err)
 		}

@@ -60,9 +60,9 @@ func TestRightsOfNames(t *testing.T) {
 				t.Errorf("%s: %s gets %d records", what, who, n)
 			}
 		}
-		row := *aclstore.Tokens.Get(s.server.node.DB().Read(), accessor)
+		row := *aclstore.Tokens.Get(s.server.Raft.DB().Read(), accessor)
 		row.ExpirationTime = acl.TimestampOf(time.Now().Add(-time.Second)) // the API makes none that are over so soon
-		if _, err := s.server.node.Apply(within(t), &aclstore.SetToken{Token: row}); err != nil {
+		if _, err := s.server.Raft.Apply(within(t), &aclstore.SetToken{Token: row}); err != nil {
 			t.Fatal(err)
 		}
 		if n := answers(exact); n != 0 {

@@ -11,7 +11,7 @@ import (
 func TestEventsReachTheirAgents(t *testing.T) {
 	noLeaks(t)
 	s := start(t, t.TempDir())
-	lan := s.lan.Addr()
+	lan := s.pools.lan.Addr()
 	c, err := newSubject(t, ports(t)+fmt.Sprintf(`node_name = "c1" bind_addr = "127.0.0.1" data_dir = %q retry_join = [%q]`, t.TempDir(), lan))
 	if err != nil {
 		t.Fatal(err)
@@ -21,7 +21,7 @@ func TestEventsReachTheirAgents(t *testing.T) {
 	}
 	t.Cleanup(func() { c.Stop() })
 	c.put("/v1/agent/service/register", `{"Name": "web", "Tags": ["blue"]}`)
-	s.eventually("both are members", func() bool { return len(s.lan.Members()) == 2 && len(c.lan.Members()) == 2 })
+	s.eventually("both are members", func() bool { return len(s.pools.lan.Members()) == 2 && len(c.pools.lan.Members()) == 2 })
 	for _, path := range []string{"one?node=^n1$", "two?service=^web$&tag=blue", "none?service=web&tag=red", "consul?service=consul", "all"} {
 		s.put("/v1/event/fire/"+path, "x")
 	}

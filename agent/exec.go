@@ -13,33 +13,33 @@ import (
 
 // startRemote makes ready to run the jobs of lictor exec, if disable_remote_exec does not forbid it.
 func (a *Agent) startRemote() error {
-	if a.cfg.Node.DisableRemoteExec {
+	if a.Cfg.Node.DisableRemoteExec {
 		return nil
 	}
-	a.remote = remoteexec.New(&jobs{a}, a.cfg.Node.Name, a.log.With("module", "agent.exec"))
-	a.cleanups.add(func() error { a.remote.Wait(); return nil }) // the agent's context has ended by then
+	a.remote = remoteexec.New(&jobs{a}, a.Cfg.Node.Name, a.Log.With("module", "agent.exec"))
+	a.Cleanups.Add(func() error { a.remote.Wait(); return nil }) // the agent's context has ended by then
 	return nil
 }
 
 // takeJob runs what an event of lictor exec tells of.
-func (a *Agent) takeJob(e *userevent.Event) {
-	if a.remote == nil {
-		a.log.Warn("a job of lictor exec is refused: disable_remote_exec is set", "id", e.ID)
+func (d *eventDispatcher) takeJob(e *userevent.Event) {
+	if d.remote == nil {
+		d.Log.Warn("a job of lictor exec is refused: disable_remote_exec is set", "id", e.ID)
 		return
 	}
 	call, err := remoteexec.ReadCall(e.Payload)
 	if err != nil {
-		a.log.Warn("an event of lictor exec cannot be read", "id", e.ID, "error", err)
+		d.Log.Warn("an event of lictor exec cannot be read", "id", e.ID, "error", err)
 		return
 	}
-	a.remote.Start(a.ctx, call)
+	d.remote.Start(d.Ctx, call)
 }
 
 // jobs keeps the jobs of lictor exec in the cluster's keys. It acts as the agent.
 type jobs struct{ agent *Agent }
 
 func (j *jobs) header() rpc.Header {
-	return rpc.Header{Token: j.agent.agentToken()}
+	return rpc.Header{Token: j.agent.Tokens.Agent()}
 }
 
 // Get implements remote.Store.

@@ -2,13 +2,10 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"runtime"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/shirou/gopsutil/v4/cpu"
@@ -16,7 +13,9 @@ import (
 	"github.com/shirou/gopsutil/v4/host"
 	"github.com/shirou/gopsutil/v4/mem"
 
+	"lictor/agent/config"
 	"lictor/agent/leafcert"
+	"lictor/agent/token"
 	"lictor/gossip"
 	"lictor/httpapi"
 	"lictor/internal/logging"
@@ -49,25 +48,25 @@ type selfConfig struct {
 
 // Self implements httpapi.Process.
 func (p process) Self(context.Context) (any, error) {
-	c := p.cfg
+	c := p.Cfg
 	out := self{
 		Config: selfConfig{Datacenter: c.Node.Datacenter, PrimaryDatacenter: c.Federate.Primary, NodeName: c.Node.Name,
-			NodeID: p.id, Revision: p.Build.Revision, Server: c.Server.Server, Version: p.Build.Version, BuildDate: p.Build.Date},
-		DebugConfig: p.current.Load().Sanitized(),
+			NodeID: p.NodeID, Revision: p.Build.Revision, Server: c.Server.Server, Version: p.Build.Version, BuildDate: p.Build.Date},
+		DebugConfig: p.Current.Load().Sanitized(),
 		Stats:       p.stats(),
 		Meta:        p.node().Meta,
 		XDS:         map[string]any{"SupportedProxies": map[string]any{}, "Port": -1}, // there is no gRPC listener
 	}
-	out.Coord, _ = p.lan.Coordinate()
-	if m, ok := p.lan.Local(); ok {
+	out.Coord, _ = p.pools.lan.Coordinate()
+	if m, ok := p.pools.lan.Local(); ok {
 		out.Member = member(m)
 	}
 	return out, nil
 }
 
 // stats are the figures of `lictor info`.
-func (a *Agent) stats() map[string]map[string]string {
-	services, checks := a.local.Services(), a.local.Checks()
+func (p process) stats() map[string]map[string]string {
+	services, checks := p.local.Services(), p.local.Checks()
 	ttls := 0
 	for _, c := range checks {
 		if c.Type == "ttl" {
@@ -77,30 +76,30 @@ func (a *Agent) stats() map[string]map[string]string {
 	count := func(n int) string { return strconv.Itoa(n) }
 	out := map[string]map[string]string{
 		"agent": {"check_monitors": "0", "check_ttls": count(ttls), "checks": count(len(checks)), "services": count(len(services))},
-		"build": {"revision": a.Build.Revision, "version": a.Build.Version, "version_metadata": "", "prerelease": "", "lictor": a.Build.Own},
+		"build": {"revision": p.Build.Revision, "version": p.Build.Version, "version_metadata": "", "prerelease": "", "lictor": p.Build.Own},
 		"runtime": {"arch": runtime.GOARCH, "os": runtime.GOOS, "version": runtime.Version(), "cpu_count": count(runtime.NumCPU()),
 			"goroutines": count(runtime.NumGoroutine()), "max_procs": count(runtime.GOMAXPROCS(0))},
-		"serf_lan": a.lan.Stats(),
-		"consul":   {"acl": "disabled", "server": strconv.FormatBool(a.server != nil)},
+		"serf_lan": p.pools.lan.Stats(),
+		"consul":   {"acl": "disabled", "server": strconv.FormatBool(p.server != nil)},
 	}
-	if a.cfg.ACL.Enabled {
+	if p.Cfg.ACL.Enabled {
 		out["consul"]["acl"] = "enabled"
 	}
-	if a.wan != nil {
-		out["serf_wan"] = a.wan.Stats()
+	if p.pools.wan != nil {
+		out["serf_wan"] = p.pools.wan.Stats()
 	}
-	if a.server != nil {
-		address, _ := a.server.node.Leader()
-		out["raft"] = a.server.node.Stats()
-		out["consul"]["leader"] = strconv.FormatBool(a.server.node.Leads())
+	if p.server != nil {
+		address, _ := p.server.Raft.Leader()
+		out["raft"] = p.server.Raft.Stats()
+		out["consul"]["leader"] = strconv.FormatBool(p.server.Raft.Leads())
 		out["consul"]["leader_addr"] = address
-		out["consul"]["bootstrap"] = strconv.FormatBool(a.tags().Bootstrap)
-		out["consul"]["known_datacenters"] = count(len(a.datacenterNames()))
+		out["consul"]["bootstrap"] = strconv.FormatBool(p.pools.tags().Bootstrap)
+		out["consul"]["known_datacenters"] = count(len(p.server.Federation.DatacenterNames()))
 		if address == "" {
-			out["consul"]["no_leader"] = a.server.quorum()
+			out["consul"]["no_leader"] = p.server.Quorum.Describe()
 		}
 	} else {
-		out["consul"]["known_servers"] = count(len(a.route.roster.all()))
+		out["consul"]["known_servers"] = count(len(p.route.Servers.All()))
 	}
 	return out
 }
@@ -119,7 +118,7 @@ func (p process) Host() (any, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read what the host is: %w", err)
 	}
-	path := p.dataDir()
+	path := p.DataDir()
 	if path == "" {
 		path = "/"
 	}
@@ -142,25 +141,6 @@ func (p process) Reload() error { return p.Agent.Reload() }
 // Leave implements httpapi.Process.
 func (p process) Leave(ctx context.Context) error { return p.Agent.Leave(ctx) }
 
-// pools are the gossip pools as the HTTP API sees them.
-type pools struct{ *Agent }
-
-// Members implements httpapi.Pools.
-func (p pools) Members(wan bool) []httpapi.Member {
-	pool := p.lan
-	if wan {
-		pool = p.wan
-	}
-	out := []httpapi.Member{}
-	if pool == nil {
-		return out
-	}
-	for _, m := range pool.Members() {
-		out = append(out, member(m))
-	}
-	return out
-}
-
 func member(m gossip.Member) httpapi.Member {
 	v := m.Versions
 	return httpapi.Member{Name: m.Name, Addr: m.Addr.String(), Port: m.Port, Tags: m.Tags, Status: int(m.Status),
@@ -168,99 +148,22 @@ func member(m gossip.Member) httpapi.Member {
 		DelegateMin: v.DelegateMin, DelegateMax: v.DelegateMax, DelegateCur: v.DelegateCur}
 }
 
-// Join implements httpapi.Pools.
-func (p pools) Join(ctx context.Context, address string, wan bool) error {
-	pool := p.lan
-	if wan {
-		pool = p.wan
-	}
-	if pool == nil {
-		return fmt.Errorf("this agent is not in the WAN pool: only servers are")
-	}
-	_, err := pool.Join(ctx, []string{address})
-	return err
-}
-
-// ForceLeave implements httpapi.Pools. A server leaves both pools, unless only the WAN pool is meant, where names end in the
-// datacenter. A name that the LAN pool does not know is looked for there as well, so that servers of other datacenters leave by it.
-func (p pools) ForceLeave(ctx context.Context, node string, wan, prune bool) error {
-	if wan && p.wan == nil {
-		return fmt.Errorf("this agent is not in the WAN pool: only servers are")
-	}
-	err := gossip.ErrNoMember
-	if !wan {
-		if err = forceLeave(ctx, p.lan, node, prune); err == nil {
-			return p.forceLeaveWAN(ctx, node, prune)
-		}
-	}
-	if errors.Is(err, gossip.ErrNoMember) && p.wan != nil {
-		err = forceLeave(ctx, p.wan, node, prune)
-	}
-	if errors.Is(err, gossip.ErrNoMember) {
-		return fmt.Errorf("agent: No node found with name '%s'", node)
-	}
-	return err
-}
-
-// forceLeaveWAN declares a server of this datacenter to have left the WAN pool. Whoever is not there need not leave it.
-func (a *Agent) forceLeaveWAN(ctx context.Context, server string, prune bool) error {
-	if a.wan == nil {
-		return nil
-	}
-	err := forceLeave(ctx, a.wan, server+"."+a.cfg.Node.Datacenter, prune)
-	if errors.Is(err, gossip.ErrNoMember) {
-		return nil
-	}
-	return err
-}
-
-// forgetAfar declares a server that has left this datacenter to have left the WAN pool, too, where it has failed: a client agent
-// that was told to declare it is in one pool alone. It does not wait.
-func (a *Agent) forgetAfar(m gossip.Member) {
-	if a.wan == nil || !m.Meta.Server {
-		return
-	}
-	failed := func(far gossip.Member) bool {
-		return far.Status == gossip.StatusFailed && strings.EqualFold(far.Name, m.Name+"."+a.cfg.Node.Datacenter)
-	}
-	if !slices.ContainsFunc(a.wan.Members(), failed) {
-		return
-	}
-	a.running.Go(func() {
-		ctx, cancel := context.WithTimeout(a.ctx, leaveTimeout)
-		defer cancel()
-		if err := a.forceLeaveWAN(ctx, m.Name, false); err != nil && a.ctx.Err() == nil {
-			a.log.Warn("the WAN pool does not forget a server that has left", "server", m.Name, "error", err)
-		}
-	})
-}
-
-// forceLeave finds a member by its name in whatever case.
-func forceLeave(ctx context.Context, pool *gossip.Pool, name string, prune bool) error {
-	for _, m := range pool.Members() {
-		if strings.EqualFold(m.Name, name) {
-			name = m.Name
-		}
-	}
-	return pool.ForceLeave(ctx, name, prune)
-}
-
 // monitor implements httpapi.Monitor.
-func (a *Agent) monitor(level string, json bool) (<-chan []byte, func(), error) {
+func (p process) monitor(level string, json bool) (<-chan []byte, func(), error) {
 	l, err := logging.ParseLevel(level)
 	if err != nil {
 		return nil, nil, err
 	}
-	s := a.logs.Subscribe(l, json)
+	s := p.logs.Subscribe(l, json)
 	return s.Lines(), s.Close, nil
 }
 
 // defaultPolicy is what holds where no rule speaks, as each answer tells.
-func (a *Agent) defaultPolicy() string {
-	if !a.cfg.ACL.Enabled {
+func defaultPolicy(cfg *config.Config) string {
+	if !cfg.ACL.Enabled {
 		return "allow"
 	}
-	return a.cfg.ACL.DefaultPolicy
+	return cfg.ACL.DefaultPolicy
 }
 
 // hostName is what the operating system calls this host; "" if it does not say.
@@ -272,15 +175,15 @@ func hostName() string {
 // httpConfig is what the HTTP API is made of.
 func (a *Agent) httpConfig() httpapi.Config {
 	c := httpapi.Config{
-		Caller: a.caller, Views: a.views, Resolve: a.resolveHere, ACLBarrier: a.agentACLBarrier, DefaultToken: func() string { return a.secrets.get(tokenDefault) }, SetToken: a.setToken,
-		ACLs: a.cfg.ACL.Enabled, DefaultPolicy: a.defaultPolicy(), DownPolicy: a.cfg.ACL.DownPolicy, Datacenter: a.cfg.Node.Datacenter, Primary: a.primary(), Node: a.cfg.Node.Name, TranslateWAN: a.cfg.Network.TranslateWAN,
-		Log: a.log.With("module", "agent.http"), Process: process{a}, Security: func() any { return a.openings() }, Pools: pools{a}, Metrics: a.metrics, Snapshots: a.snapshots, Monitor: a.monitor, Ends: a.ctx.Done(),
-		MaxValueSize: int64(a.cfg.Limits.KVMaxValueSize), MaxTxnSize: int64(a.cfg.Limits.TxnMaxReqLen), DiscoveryMaxStale: a.cfg.Queries.DiscoveryMaxStale,
-		ResponseHeaders: a.cfg.HTTP.Config.ResponseHeaders, AllowUnprintable: a.cfg.HTTP.NoFilter,
-		Services: a.local, Checks: a.local, Maintain: a.local.SetNodeMaintenance, Events: a.events, Rules: a.httpRules(a.cfg),
-		Hosts: httpapi.Hosts{Own: []string{a.cfg.Node.Name, hostName()}, Domains: []string{a.cfg.DNS.Domain, a.cfg.DNS.AltDomain}, Allowed: a.cfg.HTTP.Config.AllowedHosts},
+		Caller: a.caller, Views: a.views, Resolve: a.acls.resolveLocal, ACLBarrier: process{a}.agentACLBarrier, DefaultToken: func() string { return a.Tokens.Get(token.Default) }, SetToken: process{a}.setToken,
+		ACLs: a.Cfg.ACL.Enabled, DefaultPolicy: defaultPolicy(a.Cfg), DownPolicy: a.Cfg.ACL.DownPolicy, Datacenter: a.Cfg.Node.Datacenter, Primary: a.Primary(), Node: a.Cfg.Node.Name, TranslateWAN: a.Cfg.Network.TranslateWAN,
+		Log: a.Log.With("module", "agent.http"), Process: process{a}, Security: func() any { return process{a}.securityFindings() }, Pools: a.pools, Metrics: a.Metrics, Snapshots: a.snapshots, Monitor: process{a}.monitor, Ends: a.Ctx.Done(),
+		MaxValueSize: int64(a.Cfg.Limits.KVMaxValueSize), MaxTxnSize: int64(a.Cfg.Limits.TxnMaxReqLen), DiscoveryMaxStale: a.Cfg.Queries.DiscoveryMaxStale,
+		ResponseHeaders: a.Cfg.HTTP.Config.ResponseHeaders, AllowUnprintable: a.Cfg.HTTP.NoFilter,
+		Services: a.local, Checks: a.local, Maintain: a.local.SetNodeMaintenance, Events: a.events, Rules: httpRules(a.audit, a.Cfg),
+		Hosts: httpapi.Hosts{Own: []string{a.Cfg.Node.Name, hostName()}, Domains: []string{a.Cfg.DNS.Domain, a.Cfg.DNS.AltDomain}, Allowed: a.Cfg.HTTP.Config.AllowedHosts},
 	}
-	c.Leaves = leafcert.New(leafcert.Config{Caller: a.caller, Views: a.views, Log: a.log.With("module", "agent.leaf-certs"), Spread: a.cfg.Mesh.Connect.TestSpread})
-	c.UI, c.UIPath = a.page()
+	c.Leaves = leafcert.New(leafcert.Config{Caller: a.caller, Views: a.views, Log: a.Log.With("module", "agent.leaf-certs"), Spread: a.Cfg.Mesh.Connect.TestSpread})
+	c.UI, c.UIPath = page(a.Cfg)
 	return c
 }

@@ -11,16 +11,16 @@ import (
 // skip_leave_on_interrupt, on SIGTERM if leave_on_terminate.
 func (a *Agent) LeavesOn(s os.Signal) bool {
 	if s == syscall.SIGTERM {
-		return a.cfg.Join.LeaveOnTerminate
+		return a.Cfg.Join.LeaveOnTerminate
 	}
-	return !a.cfg.Join.SkipLeaveOnInt
+	return !a.Cfg.Join.SkipLeaveOnInt
 }
 
 // ReloadNow is Reload for who has nobody to report to but the log, which has the error already.
 func (a *Agent) ReloadNow() { _ = a.Reload() }
 
 // DumpMetrics writes the metrics of the last interval as lines for people.
-func (a *Agent) DumpMetrics(w io.Writer) error { return a.metrics.Summary().Dump(w) }
+func (a *Agent) DumpMetrics(w io.Writer) error { return a.Metrics.Summary().Dump(w) }
 
 // Welcome prints the startup banner and logs the agent's listeners.
 func (a *Agent) Welcome() {
@@ -33,22 +33,22 @@ func (a *Agent) Welcome() {
 		case scheme == "tcp":
 			scheme = "http"
 		}
-		a.log.Info("HTTP API", "address", scheme+"://"+l.Addr().String())
+		a.Log.Info("HTTP API", "address", scheme+"://"+l.Addr().String())
 	}
-	if path := a.pagePath(); path != "" {
+	if path := pagePath(a.Cfg); path != "" {
 		for _, l := range a.listeners {
 			if l.Addr().Network() != "unix" {
 				scheme := "http://"
 				if slices.Contains(a.secure, l) {
 					scheme = "https://"
 				}
-				a.log.Info("web page", "address", scheme+reachable(l.Addr().String())+path)
+				a.Log.Info("web page", "address", scheme+reachable(l.Addr().String())+path)
 			}
 		}
 	}
 	for _, l := range a.dns.Addrs() {
-		a.log.Info("DNS", "address", l.String())
+		a.Log.Info("DNS", "address", l.String())
 	}
 	// What starts agents in containers waits for this line.
-	a.log.Info("Consul agent running!", "node", a.cfg.Node.Name, "id", a.id, "datacenter", a.cfg.Node.Datacenter, "server", a.server != nil)
+	a.Log.Info("Consul agent running!", "node", a.Cfg.Node.Name, "id", a.NodeID, "datacenter", a.Cfg.Node.Datacenter, "server", a.server != nil)
 }

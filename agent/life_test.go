@@ -76,9 +76,7 @@ func TestStopEndsWhatIsOpen(t *testing.T) {
 	}
 	defer idle.Close()
 	s.eventually("all are connected", func() bool {
-		s.conns.mu.Lock()
-		defer s.conns.mu.Unlock()
-		return s.conns.count["127.0.0.1"] >= 4
+		return s.conns.Counts()["127.0.0.1"] >= 4
 	})
 	if err := s.Stop(); err != nil {
 		t.Fatal(err)
@@ -100,12 +98,12 @@ func TestRestart(t *testing.T) {
 	if err := first.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	if id != first.id || index == "" {
-		t.Errorf("the file holds the id %q, the agent has %q", id, first.id)
+	if id != first.NodeID || index == "" {
+		t.Errorf("the file holds the id %q, the agent has %q", id, first.NodeID)
 	}
 	second := start(t, dir)
-	if second.id != id {
-		t.Errorf("the id was %s and is %s", id, second.id)
+	if second.NodeID != id {
+		t.Errorf("the id was %s and is %s", id, second.NodeID)
 	}
 	if got := second.get("/v1/kv/a?raw"); got != "1" {
 		t.Errorf("the key holds %q", got)
@@ -210,8 +208,8 @@ func TestNodeID(t *testing.T) {
 				}
 				return
 			}
-			if err != nil || s.id != c.want || strings.ToLower(strings.TrimSpace(read(t, dir, "node-id"))) != c.want {
-				t.Errorf("the id is %q in memory, %q in the file, error %v", s.id, read(t, dir, "node-id"), err)
+			if err != nil || s.NodeID != c.want || strings.ToLower(strings.TrimSpace(read(t, dir, "node-id"))) != c.want {
+				t.Errorf("the id is %q in memory, %q in the file, error %v", s.NodeID, read(t, dir, "node-id"), err)
 			}
 		})
 	}
@@ -231,7 +229,7 @@ func TestNodeIDOfHost(t *testing.T) {
 		if err := s.Start(); err != nil {
 			t.Fatal(err)
 		}
-		ids = append(ids, s.id)
+		ids = append(ids, s.NodeID)
 		s.Stop()
 	}
 	if id, err := host.HostID(); err == nil && id != "" && (ids[0] != ids[1] || ids[0] != idOfHost(id)) {

@@ -19,8 +19,7 @@ func TestUnixSocketOfAnother(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer other.Close()
-	a := &Agent{cfg: config.Default()}
-	if l, err := a.listen(config.Listen{Network: "unix", Address: path}); !errors.Is(err, unix.EADDRINUSE) {
+	if l, err := listen(config.Listen{Network: "unix", Address: path}, &config.Default().Network.Sockets); !errors.Is(err, unix.EADDRINUSE) {
 		l.Close()
 		t.Fatalf("got %v, want that the address is in use", err)
 	}

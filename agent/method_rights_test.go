@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"lictor/agent/router"
+	"lictor/agent/server"
 	"lictor/catalog"
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
@@ -88,7 +90,7 @@ func (s *subject) incoming(token, name string, w *wired, peer rpc.Peer) (string,
 	s.t.Helper()
 	r := &rpc.Request{Header: rpc.Header{Token: token}, Method: name, Args: w.args, Peer: peer}
 	if !w.query {
-		reply, err := s.server.Answer(within(s.t), r)
+		reply, err := s.server.Handler.Answer(within(s.t), r)
 		if err != nil {
 			return "", err
 		}
@@ -99,12 +101,12 @@ func (s *subject) incoming(token, name string, w *wired, peer rpc.Peer) (string,
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	r.Method, r.Args = fetchMethod, body
-	fetched, failed := s.server.Answer(within(s.t), r)
-	r.Method = followMethod
+	r.Method, r.Args = router.FetchMethod, body
+	fetched, failed := s.server.Handler.Answer(within(s.t), r)
+	r.Method = router.FollowMethod
 	enough := errors.New("the first answer is enough")
 	var followed []byte
-	err = s.server.Stream(within(s.t), r, func(message []byte) error {
+	err = s.server.Handler.Stream(within(s.t), r, func(message []byte) error {
 		followed = bytes.Clone(message)
 		return enough
 	})
@@ -211,7 +213,7 @@ func (r *realm) demands(t *testing.T) map[string]wired {
 	asked(d, ca.TermsQuery, ca.ForService{Service: "secret-service"}, demand{rules: onService("write"), narrow: onService("read")})
 	called(d, ca.IntroduceMethod, ca.Introduce{}, demand{open: "the token that introduces says who may"})
 	asked(d, ca.RootsQuery, struct{}{}, demand{open: "root certificates are public"})
-	called(d, inviteMethod, nil, amongServers)
+	called(d, server.InviteMethod, nil, amongServers)
 	called(d, raftstore.LogStatsMethod, struct{}{}, amongServers)
 	called(d, raftstore.ReadIndexMethod, raftstore.ReadIndex{}, amongServers)
 	called(d, raftstore.LeaderMethod, struct{}{}, demand{open: "as by Consul"})
@@ -311,20 +313,20 @@ func TestRightsOfMethods(t *testing.T) {
 	r := newRealm(t)
 	all := r.demands(t)
 	_, queries := protocol()
-	for _, name := range slices.Sorted(slices.Values(slices.Concat(r.server.registry.Names(), slices.Collect(maps.Keys(queries))))) {
+	for _, name := range slices.Sorted(slices.Values(slices.Concat(r.server.Registry.Names(), slices.Collect(maps.Keys(queries))))) {
 		w, ok := all[name]
 		if !ok {
 			t.Errorf("%s has no row in this test", name)
 			continue
 		}
-		kind, _ := r.server.registry.Traits(name)
+		kind, _ := r.server.Registry.Traits(name)
 		peer := rpc.Peer{Server: kind.Servers}
 		if kind.Servers {
 			if _, err := r.incoming(management, name, &w, rpc.Peer{}); rpc.CodeOf(err) != rpc.PermissionDenied {
 				t.Errorf("%s: who is no server gets %v", name, err)
 			}
 		}
-		if _, err := r.incoming(management, name, &w, rpc.Peer{Stranger: true}); !slices.Contains(introducing, name) && rpc.CodeOf(err) != rpc.PermissionDenied {
+		if _, err := r.incoming(management, name, &w, rpc.Peer{Stranger: true}); !slices.Contains(server.UnauthenticatedMethods, name) && rpc.CodeOf(err) != rpc.PermissionDenied {
 			t.Errorf("%s: who has no certificate gets %v", name, err)
 		}
 		for who, secret := range r.spent(w.rules) {
@@ -371,29 +373,29 @@ func TestRightsOfTransfers(t *testing.T) {
 	const rules = `acl = "write"`
 	var archive bytes.Buffer
 	attempt := func(token, method string, body io.Reader, reply io.Writer) error {
-		return r.server.Transfer(within(t), &rpc.Request{Header: rpc.Header{Token: token}, Method: method, Args: opts}, body, reply)
+		return r.server.Handler.Transfer(within(t), &rpc.Request{Header: rpc.Header{Token: token}, Method: method, Args: opts}, body, reply)
 	}
 	exact, _ := r.token(rules, 0)
-	if err := attempt(exact, saveMethod, nil, &archive); err != nil || archive.Len() < 1000 {
+	if err := attempt(exact, router.SaveMethod, nil, &archive); err != nil || archive.Len() < 1000 {
 		t.Fatalf("%d bytes, %v", archive.Len(), err)
 	}
 	narrow, _ := r.token(`acl = "read" operator = "write" keyring = "write"`, 0)
 	others := r.spent(rules)
 	others["no token"], others["a narrow token"] = "", narrow
-	before := r.server.node.Stats()["last_log_index"]
+	before := r.server.Raft.Stats()["last_log_index"]
 	for who, secret := range others {
 		var reply bytes.Buffer
-		if err := attempt(secret, saveMethod, nil, &reply); rpc.CodeOf(err) != rpc.PermissionDenied || reply.Len() > 0 {
+		if err := attempt(secret, router.SaveMethod, nil, &reply); rpc.CodeOf(err) != rpc.PermissionDenied || reply.Len() > 0 {
 			t.Errorf("save: %s gets %d bytes, %v", who, reply.Len(), err)
 		}
-		if err := attempt(secret, restoreMethod, bytes.NewReader(archive.Bytes()[saveHeader:]), io.Discard); rpc.CodeOf(err) != rpc.PermissionDenied {
+		if err := attempt(secret, router.RestoreMethod, bytes.NewReader(archive.Bytes()[router.SnapshotHeaderSize:]), io.Discard); rpc.CodeOf(err) != rpc.PermissionDenied {
 			t.Errorf("restore: %s gets %v", who, err)
 		}
 	}
-	if after := r.server.node.Stats()["last_log_index"]; before != after {
+	if after := r.server.Raft.Stats()["last_log_index"]; before != after {
 		t.Errorf("who may not restore has caused writes: the log was at %s and is at %s", before, after)
 	}
-	if err := attempt(exact, restoreMethod, bytes.NewReader(archive.Bytes()[saveHeader:]), io.Discard); err != nil {
+	if err := attempt(exact, router.RestoreMethod, bytes.NewReader(archive.Bytes()[router.SnapshotHeaderSize:]), io.Discard); err != nil {
 		t.Errorf("restore: who has exactly the rights gets %v", err)
 	}
 }

@@ -34,7 +34,7 @@ func TestMetricNames(t *testing.T) {
 func startClient(t *testing.T, of *subject) *subject {
 	t.Helper()
 	c, err := newSubject(t, ports(t)+fmt.Sprintf(`node_name = "c1" server = false bind_addr = "127.0.0.1" data_dir = %q
-		retry_join = ["127.0.0.1:%d"]`, t.TempDir(), of.cfg.Network.Ports.SerfLAN))
+		retry_join = ["127.0.0.1:%d"]`, t.TempDir(), of.Cfg.Network.Ports.SerfLAN))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -170,13 +170,13 @@ func TestMetricsHaveConsulLabels(t *testing.T) {
 	}
 	load(s)
 	s.get("/v1/health/service/web")
-	conn, err := net.Dial("udp", fmt.Sprint("127.0.0.1:", s.cfg.Network.Ports.SerfLAN))
+	conn, err := net.Dial("udp", fmt.Sprint("127.0.0.1:", s.Cfg.Network.Ports.SerfLAN))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
 	fmt.Fprint(conn, "packet")
-	node := fmt.Sprintf("{node=%q}", s.cfg.Node.Name)
+	node := fmt.Sprintf("{node=%q}", s.Cfg.Node.Name)
 	for _, name := range []string{
 		`api_http_count{method="PUT",path="v1_kv_"}`, `fsm_kvs_count{op="set"}`, `fsm_kvs_count{op="delete"}`, `fsm_session_count{op="destroy"}`,
 		`serf_member_join{network="lan"}`, `memberlist_udp_received{network="lan"}`, "dns_domain_query_count" + node, "dns_query_count" + node,

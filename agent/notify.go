@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"lictor/agent/base"
 	"lictor/internal/retry"
 )
 
@@ -19,40 +20,41 @@ const (
 
 // readiness tracks the startup state reported to systemd.
 type readiness struct {
-	joined   atomic.Bool // retry_join has succeeded, possibly with this agent as the only member
+	*base.Env
+	pools    *gossipPools
 	notified atomic.Bool // READY=1 has been sent
 }
 
 // notifyReady sends READY=1. With retry_join it first waits in the background for a LAN join, so that units ordered after
 // the agent find a cluster.
-func (a *Agent) notifyReady() {
+func (r *readiness) notifyReady() {
 	send := func() {
 		notify("READY=1")
-		a.readiness.notified.Store(true)
+		r.notified.Store(true)
 	}
-	if len(a.cfg.Join.RetryJoin) == 0 || os.Getenv("NOTIFY_SOCKET") == "" {
+	if len(r.Cfg.Join.RetryJoin) == 0 || os.Getenv("NOTIFY_SOCKET") == "" {
 		send()
 		return
 	}
-	a.running.Go(func() {
-		ctx, cancel := context.WithDeadline(a.ctx, a.started.Add(joinWait))
+	r.Tasks.Go(func() {
+		ctx, cancel := context.WithDeadline(r.Ctx, r.Started.Add(joinWait))
 		defer cancel()
-		for !a.readiness.joined.Load() && a.lan.NumMembers() < 2 && ctx.Err() == nil {
+		for !r.pools.joined.Load() && r.pools.lan.NumMembers() < 2 && ctx.Err() == nil {
 			retry.Wait(ctx, nil, joinPoll)
 		}
-		if a.ctx.Err() != nil {
+		if r.Ctx.Err() != nil {
 			return
 		}
 		if ctx.Err() != nil {
-			a.log.Warn("reporting readiness to systemd although retry_join has not succeeded yet", "waited", joinWait)
+			r.Log.Warn("reporting readiness to systemd although retry_join has not succeeded yet", "waited", joinWait)
 		}
 		send()
 	})
 }
 
 // notifyReload reports a reload state to systemd, unless that would end the wait of notifyReady.
-func (a *Agent) notifyReload(state string) {
-	if a.readiness.notified.Load() {
+func (r *readiness) notifyReload(state string) {
+	if r.notified.Load() {
 		notify(state)
 	}
 }

@@ -40,6 +40,6 @@ func TestReadyWaitsForJoin(t *testing.T) {
 	}
 	notify("STATUS=marker") // arrives first only if the agent has sent nothing
 	expect("STATUS=marker")
-	client.put(fmt.Sprintf("/v1/agent/join/127.0.0.1:%d", server.cfg.Network.Ports.SerfLAN), "")
+	client.put(fmt.Sprintf("/v1/agent/join/127.0.0.1:%d", server.Cfg.Network.Ports.SerfLAN), "")
 	expect("READY=1")
 }

@@ -1,64 +1,76 @@
 package agent
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"iter"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
+	"lictor/agent/base"
 	"lictor/agent/config"
+	"lictor/agent/federation"
 	"lictor/gossip"
+	"lictor/httpapi"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/rpc"
 	"lictor/internal/telemetry"
 	"lictor/internal/tlsconfig"
 )
 
+// gossipPools manages the agent's membership in the LAN and WAN pools.
+type gossipPools struct {
+	*base.Env
+	transport *transport
+	build     Build
+	lan, wan  *gossip.Pool           // wan is nil on client agents
+	cluster   atomic.Pointer[string] // cluster ID, nil until known
+	named     chan struct{}          // closed once the cluster ID has been advertised
+	joined    atomic.Bool            // retry_join has succeeded, possibly with this agent as the only member
+	departing atomic.Bool            // a graceful leave has started
+}
+
 // openPools makes the LAN pool, and on servers the WAN pool, without starting them.
-func (a *Agent) openPools() error {
-	ends := &a.cfg.Network.Endpoints
+func (gp *gossipPools) openPools() error {
+	ends := &gp.Cfg.Network.Endpoints
 	var err error
-	if a.lan, err = gossip.New(a.poolConfig(gossip.LAN, ends.SerfBindLAN, ends.SerfAdvertiseLAN)); err != nil {
+	if gp.lan, err = gossip.New(gp.poolConfig(gossip.LAN, ends.SerfBindLAN, ends.SerfAdvertiseLAN)); err != nil {
 		return fmt.Errorf("LAN gossip: %w", err)
 	}
-	if !a.cfg.Server.Server || !ends.SerfBindWAN.IsValid() {
+	if !gp.Cfg.Server.Server || !ends.SerfBindWAN.IsValid() {
 		return nil
 	}
 	bind, advertise := ends.SerfBindWAN, ends.SerfAdvertiseWAN
-	if a.wanTransport() == gossip.OverTLS {
+	if gp.WANTransport() == gossip.OverTLS {
 		bind, advertise = ends.RPCBind, netip.AddrPortFrom(advertise.Addr(), ends.RPCAdvertise.Port())
 	}
-	if a.wan, err = gossip.New(a.poolConfig(gossip.WAN, bind, advertise)); err != nil {
+	if gp.wan, err = gossip.New(gp.poolConfig(gossip.WAN, bind, advertise)); err != nil {
 		return fmt.Errorf("WAN gossip: %w", err)
 	}
 	return nil
 }
 
-func (a *Agent) poolConfig(kind gossip.Kind, bind, advertise netip.AddrPort) gossip.Config {
-	g := &a.cfg.Gossip
+func (gp *gossipPools) poolConfig(kind gossip.Kind, bind, advertise netip.AddrPort) gossip.Config {
+	g := &gp.Cfg.Gossip
 	c := gossip.Config{
-		Kind: kind, NodeName: a.cfg.Node.Name, Tags: a.tags(), Network: a.network,
+		Kind: kind, NodeName: gp.Cfg.Node.Name, Tags: gp.tags(), Network: gp.transport.network,
 		BindAddr: bind.Addr().String(), BindPort: int(bind.Port()),
 		AdvertiseAddr: advertise.Addr().String(), AdvertisePort: int(advertise.Port()),
-		AllowedCIDRs: prefixes(g.AllowedLAN), DataDir: a.dataDir(),
-		RejoinAfterLeave: a.cfg.Join.RejoinAfterLeave, ReconnectTimeout: a.cfg.Join.ReconnectTimeout,
-		Encryption: gossip.Encryption{Key: g.EncryptKey, DisableFile: a.cfg.Node.DisableKeyring,
+		AllowedCIDRs: prefixes(g.AllowedLAN), DataDir: gp.DataDir(),
+		RejoinAfterLeave: gp.Cfg.Join.RejoinAfterLeave, ReconnectTimeout: gp.Cfg.Join.ReconnectTimeout,
+		Encryption: gossip.Encryption{Key: g.EncryptKey, DisableFile: gp.Cfg.Node.DisableKeyring,
 			AcceptPlaintext: !g.VerifyIncoming, SendPlaintext: !g.VerifyOutgoing},
 		Tuning: tuning(g.LAN), DisableCoordinates: g.NoCoordinates,
-		Logger: a.log.With("module", "agent.gossip.lan"),
+		Logger: gp.Log.With("module", "agent.gossip.lan"),
 	}
 	if kind == gossip.WAN {
-		c.AllowedCIDRs, c.Tuning, c.ReconnectTimeout = prefixes(g.AllowedWAN), tuning(g.WAN.Tuning), a.cfg.Federate.ReconnectTimeout
-		c.Transport, c.Secure = a.wanTransport(), &gossip.Secure{Listener: a.mux.Protocol(rpc.ProtocolGossip), Dial: a.dialGossip}
-		c.Logger = a.log.With("module", "agent.gossip.wan")
+		c.AllowedCIDRs, c.Tuning, c.ReconnectTimeout = prefixes(g.AllowedWAN), tuning(g.WAN.Tuning), gp.Cfg.Federate.ReconnectTimeout
+		c.Transport, c.Secure = gp.WANTransport(), &gossip.Secure{Listener: gp.transport.mux.Protocol(rpc.ProtocolGossip), Dial: gp.transport.dialGossip}
+		c.Logger = gp.Log.With("module", "agent.gossip.wan")
 	}
 	return c
-}
-
-// wanTransport is how this agent wants WAN gossip to travel.
-func (a *Agent) wanTransport() gossip.Transport {
-	return gossip.ParseTransport(a.cfg.Gossip.WAN.Transport)
 }
 
 func tuning(t config.Tuning) gossip.Tuning {
@@ -78,31 +90,31 @@ func prefixes(texts []string) []netip.Prefix {
 }
 
 // tags are what the other members learn of this agent.
-func (a *Agent) tags() gossip.Tags {
-	n := &a.cfg.Network
+func (gp *gossipPools) tags() gossip.Tags {
+	n := &gp.Cfg.Network
 	t := gossip.Tags{
-		Server: a.cfg.Server.Server, Datacenter: a.cfg.Node.Datacenter, ID: a.id,
-		Build: a.Build.Version + ":" + a.Build.Revision, ACLs: "0", ReconnectTimeout: a.cfg.Join.AdvertiseTimeout,
+		Server: gp.Cfg.Server.Server, Datacenter: gp.Cfg.Node.Datacenter, ID: gp.NodeID,
+		Build: gp.build.Version + ":" + gp.build.Revision, ACLs: "0", ReconnectTimeout: gp.Cfg.Join.AdvertiseTimeout,
 	}
-	if a.cfg.ACL.Enabled {
+	if gp.Cfg.ACL.Enabled {
 		t.ACLs = "1"
 	}
-	if id := a.cluster.Load(); id != nil {
+	if id := gp.cluster.Load(); id != nil {
 		t.ClusterID = *id
 	}
 	if t.Server {
-		t.Transport = a.wanTransport()
+		t.Transport = gp.WANTransport()
 		t.Ports = gossip.Ports{Server: n.Ports.Server, WAN: n.Ports.SerfWAN, GRPC: max(n.Ports.GRPC, 0), GRPCTLS: max(n.Ports.GRPCTLS, 0)}
 		if t.Transport == gossip.OverTLS && n.Ports.SerfWAN > 0 {
 			t.Ports.WAN = n.Ports.Server
 		}
-		t.Bootstrap = a.cfg.Server.Bootstrap || a.cfg.Server.BootstrapExpect == 1
-		t.ReadReplica = a.cfg.Server.ReadReplica
+		t.Bootstrap = gp.Cfg.Server.Bootstrap || gp.Cfg.Server.BootstrapExpect == 1
+		t.ReadReplica = gp.Cfg.Server.ReadReplica
 		t.Features = []string{"fs", "si"}
 		t.ConfigEntryVersion = configentry.CommandVersion
-		t.TLS = a.certs.Serves(tlsconfig.RPC)
-		if a.cfg.Server.BootstrapExpect > 1 {
-			t.Expect = a.cfg.Server.BootstrapExpect
+		t.TLS = gp.transport.certs.Serves(tlsconfig.RPC)
+		if gp.Cfg.Server.BootstrapExpect > 1 {
+			t.Expect = gp.Cfg.Server.BootstrapExpect
 		}
 	}
 	return t
@@ -110,70 +122,56 @@ func (a *Agent) tags() gossip.Tags {
 
 // startPools begins to gossip.
 func (a *Agent) startPools() error {
-	for key, p := range a.poolsByPort() {
+	for key, p := range a.pools.poolsByPort() {
 		if err := p.Start(); err != nil {
 			return portError(key, err)
 		}
-		a.cleanups.add(p.Stop)
-		a.running.Go(func() { a.mourn(p) })
+		a.Cleanups.Add(p.Stop)
+		a.Tasks.Go(func() { a.pools.failOnExit(p) })
 	}
-	a.running.Go(func() { a.followMembers(a.lan.Events()) })
+	a.Tasks.Go(func() { a.followMembers(a.pools.lan.Events()) })
 	if a.server != nil {
-		a.metrics.Collect(a.countMembers)
+		a.Metrics.Collect(a.pools.countMembers)
 	}
-	if a.wan != nil {
-		a.running.Go(func() { a.server.federation.follow(a.wan.Events()) })
-		a.running.Go(func() { drain(a.wan.UserEvents()) })
+	if a.pools.wan != nil {
+		a.Tasks.Go(func() { a.server.Federation.WatchWAN(a.pools.wan.Events()) })
+		a.Tasks.Go(func() { drain(a.pools.wan.UserEvents()) })
 	}
 	return nil
 }
 
 // countMembers tells how many agents of each kind are alive.
-func (a *Agent) countMembers(emit telemetry.Emit) {
+func (gp *gossipPools) countMembers(emit telemetry.Emit) {
 	count := map[bool]int{}
-	for _, m := range a.lan.Members() {
+	for _, m := range gp.lan.Members() {
 		if m.Ours && m.Status == gossip.StatusAlive {
 			count[m.Meta.Server]++
 		}
 	}
-	dc := telemetry.Label{Name: "datacenter", Value: a.cfg.Node.Datacenter}
+	dc := telemetry.Label{Name: "datacenter", Value: gp.Cfg.Node.Datacenter}
 	emit("members.servers", float64(count[true]), dc)
 	emit("members.clients", float64(count[false]), dc)
 }
 
 // poolsByPort yields the pools by the keys of their ports.
-func (a *Agent) poolsByPort() iter.Seq2[string, *gossip.Pool] {
+func (gp *gossipPools) poolsByPort() iter.Seq2[string, *gossip.Pool] {
 	return func(yield func(string, *gossip.Pool) bool) {
-		if yield("ports.serf_lan", a.lan) && a.wan != nil {
-			yield("ports.serf_wan", a.wan)
+		if yield("ports.serf_lan", gp.lan) && gp.wan != nil {
+			yield("ports.serf_wan", gp.wan)
 		}
 	}
 }
 
-// mourn ends the agent when a pool ends by itself, which only a fault in it can bring about.
-func (a *Agent) mourn(p *gossip.Pool) {
+// failOnExit ends the agent when a pool ends by itself, which only a fault in it can bring about.
+func (gp *gossipPools) failOnExit(p *gossip.Pool) {
 	select {
 	case <-p.Done():
-	case <-a.ctx.Done():
+	case <-gp.Ctx.Done():
 		return
 	}
-	if !a.departing.Load() && a.ctx.Err() == nil {
-		a.fail(errors.New("gossip has ended by itself"))
+	if !gp.departing.Load() && gp.Ctx.Err() == nil {
+		gp.Fail(errors.New("gossip has ended by itself"))
 	}
-}
-
-// saveKeyrings keeps the gossip keys on disk: who leads a cluster knows that they are the right ones.
-func (a *Agent) saveKeyrings() error {
-	for _, p := range []*gossip.Pool{a.lan, a.wan} {
-		if p == nil || !p.Encrypted() {
-			continue
-		}
-		if err := p.SaveKeyring(); err != nil {
-			a.log.Error("failed to keep the gossip keys on disk", "error", err)
-			return err
-		}
-	}
-	return nil
 }
 
 // drain reads what nobody is interested in, until the channel is closed.
@@ -188,29 +186,23 @@ func (a *Agent) followMembers(events <-chan gossip.Event) {
 	for e := range events {
 		var gone []rpc.Target
 		if e.Type == gossip.EventsLost {
-			gone = a.route.roster.set(a.lan.Members())
+			gone = a.route.Servers.Set(a.pools.lan.Members())
 		} else {
-			gone = a.route.roster.note(e)
+			gone = a.route.Servers.Update(e)
 		}
-		a.route.leave(gone, e.Type)
+		a.route.Disconnect(gone, e.Type)
 		if a.server != nil {
-			a.server.changed(e)
-		}
-		if a.wan != nil {
-			a.server.federation.neighbour(e)
-		}
-		if e.Type == gossip.MemberJoin {
-			a.flood(e.Member)
+			a.server.HandleLANEvent(e)
 		}
 	}
 }
 
 // startJoining joins the members that the configuration names.
-func (a *Agent) startJoining() {
-	j, f := &a.cfg.Join, &a.cfg.Federate
-	a.join(joining{"retry_join", a.lan, j.RetryJoin, j.RetryInterval, j.RetryMax})
-	if a.wan != nil {
-		a.join(joining{"retry_join_wan", a.wan, f.RetryJoin, f.RetryInterval, f.RetryMax})
+func (gp *gossipPools) startJoining() {
+	j, f := &gp.Cfg.Join, &gp.Cfg.Federate
+	gp.join(joining{"retry_join", gp.lan, j.RetryJoin, j.RetryInterval, j.RetryMax})
+	if gp.wan != nil {
+		gp.join(joining{"retry_join_wan", gp.wan, f.RetryJoin, f.RetryInterval, f.RetryMax})
 	}
 }
 
@@ -228,38 +220,88 @@ type joining struct {
 const joinAgain = time.Second
 
 // join joins members of a pool, again and again until one answers, in the background.
-func (a *Agent) join(j joining) {
+func (gp *gossipPools) join(j joining) {
 	if len(j.addresses) == 0 {
 		return
 	}
-	a.running.Go(func() {
-		a.found()
+	gp.Tasks.Go(func() {
+		gp.awaitClusterID()
 		begun, pause := time.Now(), min(joinAgain, j.interval)
 		for try := 1; ; try++ {
-			addresses, unknown := discover(a.ctx, j.addresses)
-			n, err := j.pool.Join(a.ctx, addresses)
+			addresses, unknown := discover(gp.Ctx, j.addresses)
+			n, err := j.pool.Join(gp.Ctx, addresses)
 			err = errors.Join(unknown, err)
 			if n > 0 {
-				a.log.Info("joined the cluster", "by", j.key, "members", n)
-				if j.pool == a.lan {
-					a.readiness.joined.Store(true)
+				gp.Log.Info("joined the cluster", "by", j.key, "members", n)
+				if j.pool == gp.lan {
+					gp.joined.Store(true)
 				}
 				return
 			}
-			if a.ctx.Err() != nil {
+			if gp.Ctx.Err() != nil {
 				return
 			}
 			if j.most > 0 && try >= j.most && time.Since(begun) >= time.Duration(j.most-1)*j.interval {
-				a.fail(fmt.Errorf("%s: none of %v answered in %d attempts: %w", j.key, addresses, try, err))
+				gp.Fail(fmt.Errorf("%s: none of %v answered in %d attempts: %w", j.key, addresses, try, err))
 				return
 			}
-			a.log.Warn("failed to join the cluster, trying again", "by", j.key, "addresses", addresses, "retry_in", pause, "error", err)
+			gp.Log.Warn("failed to join the cluster, trying again", "by", j.key, "addresses", addresses, "retry_in", pause, "error", err)
 			select {
 			case <-time.After(pause):
-			case <-a.ctx.Done():
+			case <-gp.Ctx.Done():
 				return
 			}
 			pause = min(2*pause, j.interval)
 		}
 	})
+}
+
+// Members implements httpapi.Pools.
+func (gp *gossipPools) Members(wan bool) []httpapi.Member {
+	pool := gp.lan
+	if wan {
+		pool = gp.wan
+	}
+	out := []httpapi.Member{}
+	if pool == nil {
+		return out
+	}
+	for _, m := range pool.Members() {
+		out = append(out, member(m))
+	}
+	return out
+}
+
+// Join implements httpapi.Pools.
+func (gp *gossipPools) Join(ctx context.Context, address string, wan bool) error {
+	pool := gp.lan
+	if wan {
+		pool = gp.wan
+	}
+	if pool == nil {
+		return fmt.Errorf("this agent is not in the WAN pool: only servers are")
+	}
+	_, err := pool.Join(ctx, []string{address})
+	return err
+}
+
+// ForceLeave implements httpapi.Pools. A server leaves both pools, unless only the WAN pool is meant, where names end in the
+// datacenter. A name that the LAN pool does not know is looked for there as well, so that servers of other datacenters leave by it.
+func (gp *gossipPools) ForceLeave(ctx context.Context, node string, wan, prune bool) error {
+	if wan && gp.wan == nil {
+		return fmt.Errorf("this agent is not in the WAN pool: only servers are")
+	}
+	err := gossip.ErrNoMember
+	if !wan {
+		if err = federation.ForceLeave(ctx, gp.lan, node, prune); err == nil {
+			return federation.ForceLeaveWAN(ctx, gp.wan, gp.Cfg.Node.Datacenter, node, prune)
+		}
+	}
+	if errors.Is(err, gossip.ErrNoMember) && gp.wan != nil {
+		err = federation.ForceLeave(ctx, gp.wan, node, prune)
+	}
+	if errors.Is(err, gossip.ErrNoMember) {
+		return fmt.Errorf("agent: No node found with name '%s'", node)
+	}
+	return err
 }

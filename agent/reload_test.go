@@ -79,9 +79,7 @@ func TestReloadSettings(t *testing.T) {
 	s.eventually("debug is logged", func() bool { s.get("/v1/kv/x"); return strings.Contains(s.log.String(), "[DEBUG]") })
 	address := s.HTTPAddrs()[0].String()
 	s.eventually("all connections of before are closed", func() bool {
-		s.conns.mu.Lock()
-		defer s.conns.mu.Unlock()
-		return len(s.conns.count) == 0
+		return len(s.conns.Counts()) == 0
 	})
 	for i := range 4 {
 		conn, err := net.Dial("tcp", address)
@@ -112,7 +110,7 @@ func TestReloadWritesConfigurationEntries(t *testing.T) {
 func TestReloadOfTheRateOfCalls(t *testing.T) {
 	noLeaks(t)
 	server := start(t, t.TempDir())
-	join := fmt.Sprintf("server = false bootstrap = false retry_join = [%q]", server.cfg.Network.Endpoints.SerfBindLAN.String())
+	join := fmt.Sprintf("server = false bootstrap = false retry_join = [%q]", server.Cfg.Network.Endpoints.SerfBindLAN.String())
 	s := start(t, t.TempDir(), `node_name = "c1"`, join)
 	s.eventually("the client agent has a server", func() bool { status, _ := s.ask("GET", "/v1/kv/a?keys", ""); return status == http.StatusNotFound })
 	s.reloads(`node_name = "c1"`, join, "limits { rpc_rate = 0 rpc_max_burst = 0 }")
@@ -130,7 +128,7 @@ func TestReloadOfTheConnectionsToServers(t *testing.T) {
 			return new(net.Dialer).DialContext(ctx, "tcp", t.Address)
 		}})
 		t.Cleanup(p.Stop)
-		return p.Reach(t.Context(), rpc.Target{Address: fmt.Sprint("127.0.0.1:", s.cfg.Network.Ports.Server)}) == nil
+		return p.Reach(t.Context(), rpc.Target{Address: fmt.Sprint("127.0.0.1:", s.Cfg.Network.Ports.Server)}) == nil
 	}
 	if !admitted() {
 		t.Fatal("the first connection is refused")

@@ -124,9 +124,9 @@ func (r *realm) token(rules string, left time.Duration) (secret, accessor string
 	f := r.fields(r.must("PUT", "/v1/acl/token", fmt.Sprintf(`{"Policies": [{"Name": "p%d"}]}`, r.made)))
 	secret, accessor = f["SecretID"].(string), f["AccessorID"].(string)
 	if left != 0 { // the API makes none that are over so soon
-		row := *aclstore.Tokens.Get(r.server.node.DB().Read(), accessor)
+		row := *aclstore.Tokens.Get(r.server.Raft.DB().Read(), accessor)
 		row.ExpirationTime = acl.TimestampOf(time.Now().Add(left))
-		if _, err := r.server.node.Apply(context.Background(), &aclstore.SetToken{Token: row}); err != nil {
+		if _, err := r.server.Raft.Apply(context.Background(), &aclstore.SetToken{Token: row}); err != nil {
 			r.t.Fatal(err)
 		}
 	}

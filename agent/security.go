@@ -15,23 +15,23 @@ import (
 	"lictor/internal/tlsconfig"
 )
 
-// An opening is something that lets in more people than it has to, and what closes it.
-type opening struct {
+// securityFinding is something that lets in more people than it has to, and what closes it.
+type securityFinding struct {
 	Key   string // of the configuration that is about it
 	Text  string // what is open, and to whom
 	Close string // line of the configuration, or command, that closes it
 }
 
-// An inspection looks for one kind of opening. It returns nothing where all is well.
-type inspection struct {
+// securityCheck looks for one kind of opening. It returns nothing where all is well.
+type securityCheck struct {
 	key   string
 	look  func(a *Agent, c *config.Config) (text string)
 	close string
 }
 
-// inspections is THE list of what Security looks at.
-func inspections() []inspection {
-	return []inspection{
+// securityChecks is THE list of what Security looks at.
+func securityChecks() []securityCheck {
+	return []securityCheck{
 		{"addresses.http", openHTTP, "ports { http = -1 https = 8501 }, or client_addr = \"127.0.0.1\""},
 		{"acl.enabled", func(_ *Agent, c *config.Config) string {
 			return when(!c.ACL.Enabled, "there is no access control: whoever reaches the API may do everything")
@@ -44,10 +44,10 @@ func inspections() []inspection {
 		}, "acl { down_policy = \"extend-cache\" }"},
 		{"encrypt", openGossip, "encrypt = \"...\", as lictor keygen prints it"},
 		{"encrypt_verify_incoming", func(a *Agent, c *config.Config) string {
-			return when(a.lan.Encrypted() && !c.Gossip.VerifyIncoming, "gossip is taken from who does not have the key")
+			return when(a.pools.lan.Encrypted() && !c.Gossip.VerifyIncoming, "gossip is taken from who does not have the key")
 		}, "encrypt_verify_incoming = true"},
 		{"encrypt_verify_outgoing", func(a *Agent, c *config.Config) string {
-			return when(a.lan.Encrypted() && !c.Gossip.VerifyOutgoing, "gossip is sent in plaintext")
+			return when(a.pools.lan.Encrypted() && !c.Gossip.VerifyOutgoing, "gossip is sent in plaintext")
 		}, "encrypt_verify_outgoing = true"},
 		{"tls.internal_rpc.verify_incoming", func(_ *Agent, c *config.Config) string {
 			return when(c.Server.Server && !c.TLS.InternalRPC.VerifyIncoming,
@@ -74,7 +74,7 @@ func inspections() []inspection {
 		}, "limits { rpc_max_conns_per_client = 100 }"},
 		{"tls.internal_rpc.key_file", readableKeys, "chmod 600, on these files"},
 		{"data_dir", readableData, "chmod 700, on this directory"},
-		{"config-dir", (*Agent).readableSources, "chmod 640, on these files"},
+		{"config-dir", readableSources, "chmod 640, on these files"},
 	}
 }
 
@@ -85,13 +85,13 @@ func when(open bool, text string) string {
 	return ""
 }
 
-// openings are what of this agent is open.
-func (a *Agent) openings() []opening {
-	c := a.current.Load()
-	all := []opening{}
-	for _, i := range inspections() {
-		if text := i.look(a, c); text != "" {
-			all = append(all, opening{i.key, text, i.close})
+// securityFindings are what of this agent is open.
+func (p process) securityFindings() []securityFinding {
+	c := p.Current.Load()
+	all := []securityFinding{}
+	for _, i := range securityChecks() {
+		if text := i.look(p.Agent, c); text != "" {
+			all = append(all, securityFinding{i.key, text, i.close})
 		}
 	}
 	return all
@@ -112,7 +112,7 @@ func openHTTP(_ *Agent, c *config.Config) string {
 }
 
 func openGossip(a *Agent, c *config.Config) string {
-	return when(!a.lan.Encrypted(), fmt.Sprintf("gossip is not encrypted: whoever reaches port %d reads it, joins, and sends events", c.Network.Ports.SerfLAN))
+	return when(!a.pools.lan.Encrypted(), fmt.Sprintf("gossip is not encrypted: whoever reaches port %d reads it, joins, and sends events", c.Network.Ports.SerfLAN))
 }
 
 func oldTLS(a *Agent, c *config.Config) string {
@@ -149,7 +149,7 @@ func readableData(_ *Agent, c *config.Config) string {
 }
 
 // readableSources finds files of the configuration that hold secrets and can be read by everybody on the host.
-func (a *Agent) readableSources(c *config.Config) string {
+func readableSources(a *Agent, c *config.Config) string {
 	if !holdsSecrets(c) {
 		return ""
 	}

@@ -13,7 +13,7 @@ import (
 
 func (s *subject) opened() []string {
 	s.t.Helper()
-	var all []opening
+	var all []securityFinding
 	if err := json.Unmarshal([]byte(s.get("/v1/agent/security")), &all); err != nil {
 		s.t.Fatal(err)
 	}
@@ -44,7 +44,7 @@ func TestSecurityOfAClosedAgent(t *testing.T) {
 	if open := s.opened(); len(open) != 0 {
 		t.Errorf("open are %q", open)
 	}
-	if m := s.lan.Members(); len(m) != 1 || m[0].Tags["acls"] != "1" {
+	if m := s.pools.lan.Members(); len(m) != 1 || m[0].Tags["acls"] != "1" {
 		t.Errorf("others see %v", m)
 	}
 	if err := os.Chmod(filepath.Join(v.dir, "key.pem"), 0o644); err != nil {

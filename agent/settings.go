@@ -2,10 +2,11 @@ package agent
 
 import (
 	"context"
-	"strings"
 
 	"lictor/agent/config"
 	"lictor/agent/local"
+	"lictor/agent/server"
+	"lictor/agent/token"
 	"lictor/catalog"
 	"lictor/dnsserver"
 	"lictor/health"
@@ -15,27 +16,27 @@ import (
 )
 
 // dnsSettings are what the configuration says of DNS.
-func (a *Agent) dnsSettings(c *config.Config) dnsserver.Settings {
+func dnsSettings(trail *auditTrail, c *config.Config) dnsserver.Settings {
 	d := &c.DNS.Config
 	return dnsserver.Settings{
 		AllowStale: d.AllowStale, MaxStale: d.MaxStale, NodeTTL: d.NodeTTL, ServiceTTL: d.ServiceTTL, OnlyPassing: d.OnlyPassing,
 		ARecordLimit: d.ARecordLimit, UDPAnswerLimit: d.UDPAnswerLimit, EnableTruncate: d.EnableTruncate,
 		DisableCompression: d.DisableCompression, NodeMetaTXT: d.NodeMetaTXT, TranslateWANAddrs: c.Network.TranslateWAN,
 		SOA:       dnsserver.SOA{Refresh: d.SOA.Refresh, Retry: d.SOA.Retry, Expire: d.SOA.Expire, MinTTL: d.SOA.MinTTL},
-		Recursors: c.DNS.Recursors, RandomRecursor: d.RecursorStrategy == "random", RecursorTimeout: d.RecursorTimeout, Audit: a.questionAuditor(c),
+		Recursors: c.DNS.Recursors, RandomRecursor: d.RecursorStrategy == "random", RecursorTimeout: d.RecursorTimeout, Audit: trail.dnsAuditor(c),
 	}
 }
 
 // httpRules are what the configuration says of who may ask for what.
-func (a *Agent) httpRules(c *config.Config) httpapi.Rules {
+func httpRules(trail *auditTrail, c *config.Config) httpapi.Rules {
 	h := &c.HTTP.Config
-	rules := httpapi.Rules{BlockEndpoints: h.Block, AllowWriteFrom: h.AllowWriteFrom, Audit: a.auditor(c), Profiles: c.HTTP.Debug}
-	rules.Rates, rules.Enforce = rates(&c.Limits.Requests)
+	rules := httpapi.Rules{BlockEndpoints: h.Block, AllowWriteFrom: h.AllowWriteFrom, Audit: trail.httpAuditor(c), Profiles: c.HTTP.Debug}
+	rules.Rates, rules.Enforce = server.Rates(&c.Limits.Requests)
 	return rules
 }
 
 // localSettings are what the configuration says of registrations.
-func (a *Agent) localSettings(c *config.Config) local.Settings {
+func localSettings(c *config.Config) local.Settings {
 	return local.Settings{CheckUpdateInterval: c.Checks.UpdateInterval, DiscardCheckOutput: c.Checks.DiscardOutput}
 }
 
@@ -50,13 +51,13 @@ type aliases struct{ agent *Agent }
 func (s *aliases) Aliased(ctx context.Context, q health.AliasQuery) (health.AliasState, error) {
 	node := q.Node
 	if node == "" {
-		node = s.agent.cfg.Node.Name
+		node = s.agent.Cfg.Node.Name
 	}
-	token := q.Token
-	if token == "" {
-		token = s.agent.secrets.get(tokenDefault)
+	secret := q.Token
+	if secret == "" {
+		secret = s.agent.Tokens.Get(token.Default)
 	}
-	opts := &view.Options{Header: rpc.Header{Token: token}}
+	opts := &view.Options{Header: rpc.Header{Token: secret}}
 	checks, err := view.Read(ctx, s.agent.views, catalog.NodeChecksQuery, opts, catalog.NodeChecks{Node: node})
 	if err != nil {
 		return health.AliasState{}, err
@@ -72,7 +73,7 @@ func (s *aliases) Aliased(ctx context.Context, q health.AliasQuery) (health.Alia
 	// Whichever changes first ends the wait for both.
 	ctx, cancel := context.WithCancel(ctx)
 	follow := func(index uint64, read func(*view.Options)) {
-		s.agent.running.Go(func() {
+		s.agent.Tasks.Go(func() {
 			defer cancel()
 			read(&view.Options{Header: opts.Header, MinIndex: index})
 		})
@@ -85,6 +86,3 @@ func (s *aliases) Aliased(ctx context.Context, q health.AliasQuery) (health.Alia
 	})
 	return health.AliasState{Checks: checks.Value().Rows, Found: found, Changed: ctx.Done()}, nil
 }
-
-// cutBuild takes a member's build apart, "version:revision".
-func cutBuild(build string) (version, revision string, ok bool) { return strings.Cut(build, ":") }

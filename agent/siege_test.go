@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"lictor/agent/router"
+	"lictor/agent/server"
 	"lictor/catalog"
 	"lictor/internal/rpc"
 	"lictor/internal/view"
@@ -162,7 +164,7 @@ func TestGiantBodies(t *testing.T) {
 	s, https := startSecure(t, v)
 	s.asks(v, https)
 	flat := s.flat()
-	ends := &s.cfg.Network.Endpoints
+	ends := &s.Cfg.Network.Endpoints
 	part := make([]byte, 64<<10)
 	rand.Read(part)
 	user := append([]byte{8, 0x81, 0xaa}, "UserMsgLen\xd3\x3f\xff\xff\xff\xff\xff\xff\xff"...) // a message of gossip of 2^62 bytes
@@ -213,7 +215,7 @@ func TestFlood(t *testing.T) {
 	s, https := startSecure(t, v, `limits { https_handshake_timeout = "1s" rpc_handshake_timeout = "1s" }`)
 	s.asks(v, https)
 	flat := s.flat()
-	ends := &s.cfg.Network.Endpoints
+	ends := &s.Cfg.Network.Endpoints
 	for _, address := range []string{https, s.rpcAddr(), s.HTTPAddrs()[0].String(), s.DNSAddrs()[0].String(), ends.SerfBindLAN.String(), ends.SerfBindWAN.String()} {
 		for range 10 {
 			var conns []net.Conn
@@ -237,9 +239,7 @@ func TestTooManyConnectionsOfHTTPS(t *testing.T) {
 	s, https := startSecure(t, v, `limits { http_max_conns_per_client = 5 }`)
 	c := v.client("cli")
 	s.eventually("the connections from the start are closed", func() bool {
-		s.conns.mu.Lock()
-		defer s.conns.mu.Unlock()
-		return len(s.conns.count) == 0
+		return len(s.conns.Counts()) == 0
 	})
 	for i := range 8 {
 		conn, err := tls.Dial("tcp", https, c)
@@ -266,10 +266,10 @@ func TestRequestLimits(t *testing.T) {
 		var reads, writes int
 		for range 10 {
 			q := must((&view.Ask{Query: catalog.NodesQuery.Name}).MarshalMsg(nil))
-			if _, err := s.server.Answer(within(t), &rpc.Request{Method: fetchMethod, Args: q}); errors.Is(err, errPace) {
+			if _, err := s.server.Handler.Answer(within(t), &rpc.Request{Method: router.FetchMethod, Args: q}); errors.Is(err, server.ErrRateLimited) {
 				reads++
 			}
-			if _, err := s.server.Answer(within(t), &rpc.Request{Method: "Catalog.Deregister", Args: []byte{0x80}}); errors.Is(err, errPace) {
+			if _, err := s.server.Handler.Answer(within(t), &rpc.Request{Method: "Catalog.Deregister", Args: []byte{0x80}}); errors.Is(err, server.ErrRateLimited) {
 				writes++
 			}
 		}

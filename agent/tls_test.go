@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"lictor/agent/server"
 	"lictor/gossip"
 	"lictor/internal/rpc"
 	"lictor/internal/tlsconfig"
@@ -107,7 +108,7 @@ func startSecure(t *testing.T, v *vault, hcl ...string) (*subject, string) {
 	return s, s.secure[0].Addr().String()
 }
 
-func (s *subject) rpcAddr() string { return s.cfg.Network.Endpoints.RPCBind.String() }
+func (s *subject) rpcAddr() string { return s.Cfg.Network.Endpoints.RPCBind.String() }
 
 // speak opens a connection to port 8300 in a protocol, over TLS unless c is nil, and tells whether the other side keeps it.
 func speak(t *testing.T, address string, c *tls.Config, protocol byte) bool {
@@ -214,10 +215,10 @@ func TestCallsOfServers(t *testing.T) {
 			}
 			return rpc.Encrypt(ctx, conn, c, false)
 		}})
-		for method := range s.server.registry.Types() {
-			traits, _ := s.server.registry.Traits(method)
+		for method := range s.server.Registry.Types() {
+			traits, _ := s.server.Registry.Traits(method)
 			_, err := pool.Call(within(t), rpc.Target{Address: s.rpcAddr()}, rpc.Header{Direct: true}, method, nil)
-			refused := errors.Is(err, errNotServer) || err != nil && err.Error() == errNotServer.Error()
+			refused := errors.Is(err, server.ErrNotServer) || err != nil && err.Error() == server.ErrNotServer.Error()
 			if want := traits.Servers && !allowed; refused != want {
 				t.Errorf("a %s calls %s: %v", kind, method, err)
 			}
@@ -244,7 +245,7 @@ func TestNothingLeavesInPlaintext(t *testing.T) {
 		io.ReadFull(conn, first)
 		got <- first
 	}()
-	if _, err := s.dialRaft(within(t), "some-id", l.Addr().String()); err == nil {
+	if _, err := s.transport.dialRaft(within(t), "some-id", l.Addr().String()); err == nil {
 		t.Error("who does not speak TLS was taken for a server")
 	}
 	if first := <-got; first[0] != 4 || first[1] != 22 { // a TLS handshake
@@ -322,7 +323,7 @@ func (v *vault) presented(s *subject) string {
 		}
 		close(serial)
 	}()
-	conn, err := s.dialServer(within(v), "", l.Addr().String())
+	conn, err := s.transport.dialServer(within(v), "", l.Addr().String())
 	if err != nil {
 		v.Fatal(err)
 	}
@@ -442,10 +443,10 @@ func TestTLSIsSwitchedOn(t *testing.T) {
 	files := fmt.Sprintf(`ca_file = "%[1]s/ca.pem" cert_file = "%[1]s/cert.pem" key_file = "%[1]s/key.pem"`, v.dir)
 	s := start(t, t.TempDir(), "tls { internal_rpc { "+files+" } }")
 	own := ports(t) + fmt.Sprintf(`node_name = "n2" server = true bind_addr = "127.0.0.1" data_dir = %q performance { raft_multiplier = 1 }
-		retry_join = ["127.0.0.1:%d"]`, t.TempDir(), s.cfg.Network.Ports.SerfLAN)
+		retry_join = ["127.0.0.1:%d"]`, t.TempDir(), s.Cfg.Network.Ports.SerfLAN)
 	other := must(newSubject(t, own, "tls { internal_rpc { "+files+" } }"))
 	wire := &tap{Network: gossip.Sockets()}
-	other.network = wire
+	other.transport.network = wire
 	if err := other.Start(); err != nil {
 		t.Fatal(err)
 	}

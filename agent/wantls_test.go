@@ -27,7 +27,7 @@ func TestWANOverTLS(t *testing.T) {
 	b := start(t, t.TempDir(), other.overTLS(join)...)
 	for _, s := range []*subject{a, b} {
 		s.eventually("both see both", func() bool { return s.seen() == 2 })
-		closed := fmt.Sprintf("127.0.0.1:%d", s.cfg.Network.Ports.SerfWAN)
+		closed := fmt.Sprintf("127.0.0.1:%d", s.Cfg.Network.Ports.SerfWAN)
 		if conn, err := net.Dial("tcp", closed); err == nil {
 			conn.Close()
 			t.Errorf("%s is open", closed)
@@ -38,7 +38,7 @@ func TestWANOverTLS(t *testing.T) {
 			l.Close()
 		}
 	}
-	if port := fmt.Sprintf(`"Port":%d`, b.cfg.Network.Ports.Server); !strings.Contains(a.get("/v1/agent/members?wan=1"), port) {
+	if port := fmt.Sprintf(`"Port":%d`, b.Cfg.Network.Ports.Server); !strings.Contains(a.get("/v1/agent/members?wan=1"), port) {
 		t.Errorf("members are not shown with the port at which they are reached: %s", a.get("/v1/agent/members?wan=1"))
 	}
 	b.put("/v1/kv/k", "v")
@@ -72,7 +72,7 @@ func TestWANTransportsMix(t *testing.T) {
 		site := newBranch(t, fmt.Sprintf("dc%d", i+1), v.ca)
 		hcl := []string{site.hcl(), fmt.Sprintf(`datacenter = %q gossip_wan { transport = %q probe_interval = "500ms" } retry_interval_wan = "200ms"`, site.dc, transport)}
 		if i == 1 {
-			hcl = append(hcl, fmt.Sprintf("retry_join_wan = [%q]", all[0].cfg.Network.Endpoints.SerfBindWAN.String()))
+			hcl = append(hcl, fmt.Sprintf("retry_join_wan = [%q]", all[0].Cfg.Network.Endpoints.SerfBindWAN.String()))
 		}
 		if i == 2 {
 			hcl = append(hcl, fmt.Sprintf("retry_join_wan = [%q]", all[0].rpcAddr()))

@@ -13,15 +13,19 @@ import (
 	"sync"
 	"time"
 
+	"lictor/agent/base"
 	"lictor/agent/watch"
 )
 
 // watches are those of the configuration that run now. A reload leaves alone what has not changed, so that nothing is
 // delivered twice.
 type watches struct {
+	*base.Env
+	api http.Handler
+
 	mu      sync.Mutex // guards what follows
 	stopped bool
-	running map[string]*handled // by definition
+	active  map[string]*handled // by definition
 }
 
 // A handled watch runs until stop is called, and has ended when done is closed.
@@ -31,25 +35,25 @@ type handled struct {
 }
 
 // startWatches runs the handlers of the configuration.
-func (a *Agent) startWatches() error {
-	a.watches.running = map[string]*handled{}
-	a.cleanups.add(func() error {
-		a.replaceWatches(nil)
-		a.watches.mu.Lock()
-		defer a.watches.mu.Unlock()
-		a.watches.stopped = true
+func (w *watches) startWatches(api http.Handler) error {
+	w.api = api
+	w.active = map[string]*handled{}
+	w.Cleanups.Add(func() error {
+		w.replaceWatches(nil)
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.stopped = true
 		return nil
 	})
-	a.replaceWatches(a.cfg.Watches.Definitions())
+	w.replaceWatches(w.Cfg.Watches.Definitions())
 	return nil
 }
 
 // replaceWatches ends the watches that are no longer wanted, waits until their handlers are gone, and starts new ones.
-func (a *Agent) replaceWatches(definitions []watch.Definition) {
-	w := &a.watches
+func (w *watches) replaceWatches(definitions []watch.Definition) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.stopped || w.running == nil {
+	if w.stopped || w.active == nil {
 		return
 	}
 	wanted := map[string]watch.Definition{}
@@ -57,19 +61,19 @@ func (a *Agent) replaceWatches(definitions []watch.Definition) {
 		wanted[identity(d, wanted)] = d
 	}
 	var ending []*handled
-	for id, h := range w.running {
+	for id, h := range w.active {
 		if _, ok := wanted[id]; !ok {
 			h.stop()
 			ending = append(ending, h)
-			delete(w.running, id)
+			delete(w.active, id)
 		}
 	}
 	for _, h := range ending {
 		<-h.done
 	}
 	for id, d := range wanted {
-		if w.running[id] == nil {
-			w.running[id] = a.handle(d)
+		if w.active[id] == nil {
+			w.active[id] = w.handle(d)
 		}
 	}
 }
@@ -89,20 +93,20 @@ func identity(d watch.Definition, taken map[string]watch.Definition) string {
 }
 
 // handle follows one watch in a goroutine of its own, until the watch is stopped.
-func (a *Agent) handle(d watch.Definition) *handled {
-	ctx, cancel := context.WithCancel(a.ctx)
+func (w *watches) handle(d watch.Definition) *handled {
+	ctx, cancel := context.WithCancel(w.Ctx)
 	h := &handled{stop: cancel, done: make(chan struct{})}
-	log := a.log.With("module", "agent.watch", "type", d.Type)
-	source := &ownAPI{handler: a.http, token: d.Token, datacenter: d.Datacenter, stale: d.Stale}
-	a.running.Go(func() {
+	log := w.Log.With("module", "agent.watch", "type", d.Type)
+	source := &ownAPI{handler: w.api, token: d.Token, datacenter: d.Datacenter, stale: d.Stale}
+	w.Tasks.Go(func() {
 		defer close(h.done)
 		defer cancel()
-		w, err := watch.New(source, d.Query)
+		plan, err := watch.New(source, d.Query)
 		if err != nil {
 			log.Error("a watch cannot run", "error", err)
 			return
 		}
-		_ = w.Run(ctx, func(c watch.Change) error {
+		_ = plan.Run(ctx, func(c watch.Change) error {
 			output, err := d.Handler.Handle(ctx, c)
 			switch {
 			case ctx.Err() != nil:

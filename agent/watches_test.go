@@ -53,7 +53,7 @@ func TestWatches(t *testing.T) {
 		t.Errorf("a watch that is gone has run %d times", n)
 	}
 	s.reloads()
-	if n := len(s.watches.running); n != 0 {
+	if n := len(s.watches.active); n != 0 {
 		t.Errorf("%d watches run", n)
 	}
 }

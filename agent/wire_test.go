@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"lictor/agent/server"
 	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
@@ -21,9 +22,8 @@ import (
 func protocol() (methods, queries map[string]rpc.Types) {
 	var registry rpc.Registry[acl.Authorizer]
 	views := view.New(view.Config{})
-	s := &services{}
-	s.methods(&registry)
-	s.queries(views)
+	server.DeclareMethods(&registry)
+	server.DeclareQueries(views)
 	return registry.Types(), views.Types()
 }
 

@@ -1,0 +1,253 @@
+// Package autoconfig implements both sides of auto_config and the client side of auto_encrypt.
+package autoconfig
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"lictor/agent/base"
+	"lictor/agent/config"
+	"lictor/agent/router"
+	"lictor/internal/atrest"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/retry"
+	"lictor/internal/rpc"
+	"lictor/internal/sys/atomicfile"
+	"lictor/internal/textfile"
+	"lictor/internal/tlsconfig"
+)
+
+// Client requests and renews a client agent's settings and certificate.
+type Client struct {
+	*base.Env
+	certs  *tlsconfig.Store
+	dial   func(context.Context, rpc.Target) (net.Conn, error)
+	route  *router.Router // set by Start
+	fileMu sync.Mutex     // serializes writes to FileName
+}
+
+// NewClient returns a client that installs its certificates in certs. dial must connect without a client certificate.
+func NewClient(env *base.Env, certs *tlsconfig.Store, dial func(context.Context, rpc.Target) (net.Conn, error)) *Client {
+	return &Client{Env: env, certs: certs, dial: dial}
+}
+
+// Load reads the persisted auto_config response or requests a new one. It installs the certificate and returns the settings as JSON.
+func (ac *Client) Load() (string, error) {
+	resp, err := ac.readPersisted()
+	var missing *atrest.MissingKey
+	if errors.As(err, &missing) {
+		return "", err
+	}
+	if err != nil {
+		ac.Log.Info("auto_config: this agent introduces itself to the servers", "reason", err)
+		ctx, cancel := context.WithTimeout(ac.Ctx, startupTimeout)
+		defer cancel()
+		if resp, err = ac.requestWithRetry(ctx); err != nil {
+			return "", fmt.Errorf("auto_config: %w", err)
+		}
+	}
+	grant, err := resp.granted()
+	if err != nil {
+		return "", fmt.Errorf("auto_config: %w", err)
+	}
+	ac.certs.Grant(grant)
+	return string(resp.Settings), nil
+}
+
+// Start keeps the certificate current in the background. With auto_config, each renewal passes the new settings to apply.
+func (ac *Client) Start(route *router.Router, apply func(settings string)) {
+	ac.route = route
+	pool := ac.unauthenticatedPool()
+	ac.Cleanups.Add(func() error { pool.Stop(); return nil })
+	if ac.Cfg.Auto.Config.Enabled {
+		ac.Tasks.Go(func() { ac.renewConfig(pool, apply) })
+	} else {
+		ac.Tasks.Go(func() { ac.renewCert(pool) })
+	}
+}
+
+// With auto_config a client agent needs a token that introduces it and the address of a server, and gets from that its
+// settings, the key of gossip among them, and a certificate. It keeps them, so that it can start again while no server
+// is there.
+
+// response agent's keeping, as it is on its disk.
+type response struct {
+	Settings json.RawMessage // configuration
+	Cert     string          // PEM, as all below
+	Key      string
+	Roots    []string
+}
+
+const (
+	FileName = "auto-config.json"
+	// startupTimeout bounds the wait for an introduction at the start.
+	startupTimeout = time.Minute
+)
+
+func (in *response) granted() (*tlsconfig.Granted, error) {
+	return parseGrant(&ca.Signed{Cert: in.Cert, Roots: in.Roots}, []byte(in.Key))
+}
+
+// readPersisted reads what was given before, if that is still of use.
+func (ac *Client) readPersisted() (*response, error) {
+	if ac.DataDir() == "" {
+		return nil, errors.New("nothing is kept")
+	}
+	text, err := ac.Keyring.ReadFile(filepath.Join(ac.DataDir(), FileName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, errors.New("it has not done so before")
+	}
+	if err != nil {
+		return nil, err
+	}
+	in := new(response)
+	if err := json.Unmarshal(text, in); err != nil {
+		return nil, fmt.Errorf("%s cannot be read: %w", FileName, err)
+	}
+	g, err := in.granted()
+	if err == nil && time.Now().After(g.Pair.Leaf.NotAfter) {
+		err = errors.New("its certificate has expired")
+	}
+	return in, err
+}
+
+// requestWithRetry asks the servers in turn until one answers or ctx ends.
+func (ac *Client) requestWithRetry(ctx context.Context) (*response, error) {
+	pool := ac.unauthenticatedPool()
+	defer pool.Stop()
+	for again := minBackoff; ; again = min(2*again, maxBackoff) {
+		in, err := ac.request(ctx, pool)
+		if err == nil {
+			return in, nil
+		}
+		ac.Log.Warn("auto_config: no server has introduced this agent", "error", err)
+		if !retry.Wait(ctx, nil, again) {
+			return nil, fmt.Errorf("no server has introduced this agent within %s: %w", startupTimeout, err)
+		}
+	}
+}
+
+// request asks each server once.
+func (ac *Client) request(ctx context.Context, pool *rpc.Pool) (*response, error) {
+	token, err := ac.introToken()
+	if err != nil {
+		return nil, err
+	}
+	c := &ac.Cfg.Auto.Config
+	csr, key, err := ac.certRequest(c.DNSSANs, c.IPSANs)
+	if err != nil {
+		return nil, err
+	}
+	ask := &ca.Introduce{Node: ac.Cfg.Node.Name, Datacenter: ac.Cfg.Node.Datacenter, JWT: token, CSR: string(csr)}
+	args, err := rpc.Append(nil, ask)
+	if err != nil {
+		return nil, err
+	}
+	var errs []error
+	for _, server := range c.Servers {
+		in, err := ac.requestFrom(ctx, pool, serverAddress(server, ac.Cfg.Network.Ports.Server), args)
+		if err == nil {
+			in.Key = string(key)
+			return in, ac.persist(in)
+		}
+		errs = append(errs, fmt.Errorf("%s: %w", server, err))
+	}
+	return nil, errors.Join(errs...)
+}
+
+// serverAddress adds the usual port to an address that has none.
+func serverAddress(text string, port int) string {
+	if _, _, err := net.SplitHostPort(text); err == nil {
+		return text
+	}
+	return net.JoinHostPort(strings.Trim(text, "[]"), strconv.Itoa(port))
+}
+
+func (ac *Client) requestFrom(ctx context.Context, pool *rpc.Pool, address string, args []byte) (*response, error) {
+	reply, err := pool.Call(ctx, rpc.Target{Address: address}, rpc.Header{}, ca.IntroduceMethod.Name, args)
+	if err != nil {
+		return nil, err
+	}
+	var answer *ca.Introduction
+	if err := rpc.Decode(reply, &answer); err != nil {
+		return nil, err
+	}
+	if answer == nil || answer.Signed == nil {
+		return nil, errors.New("the answer holds no certificate")
+	}
+	return &response{Settings: json.RawMessage(answer.Settings), Cert: answer.Signed.Cert, Roots: answer.Signed.Roots}, nil
+}
+
+// introToken is the token that introduces this agent.
+func (ac *Client) introToken() (string, error) {
+	c := &ac.Cfg.Auto.Config
+	if token := cmp.Or(os.Getenv(config.IntroVariable), c.IntroToken); token != "" {
+		return token, nil
+	}
+	text, err := textfile.Read(c.IntroFile)
+	if err != nil {
+		return "", fmt.Errorf("intro_token_file: %w", err)
+	}
+	return strings.TrimSpace(string(text)), nil
+}
+
+// persist writes what was given to the disk.
+func (ac *Client) persist(in *response) error {
+	if ac.DataDir() == "" {
+		return nil
+	}
+	text, err := json.Marshal(in)
+	if err != nil {
+		return fmt.Errorf("encode what was given: %w", err)
+	}
+	path := filepath.Join(ac.DataDir(), FileName)
+	ac.fileMu.Lock()
+	defer ac.fileMu.Unlock()
+	return atomicfile.Replace(path, ac.Keyring.Seal(path, text), 0o600)
+}
+
+// renewConfig introduces this agent again in time, for its next certificate, until it stops. New settings are in force
+// where a reload can put them in force.
+func (ac *Client) renewConfig(pool *rpc.Pool, apply func(settings string)) {
+	for wait := renewalDelay(ac.certs.Granted().Pair.Leaf, time.Now()); retry.Wait(ac.Ctx, nil, wait); {
+		in, err := ac.request(ac.Ctx, pool)
+		var next *tlsconfig.Granted
+		if err == nil {
+			next, err = in.granted()
+		}
+		if err != nil {
+			ac.Log.Warn("auto_config: no server has introduced this agent again", "error", err)
+			wait = maxBackoff
+			continue
+		}
+		wait = renewalDelay(next.Pair.Leaf, next.Pair.Leaf.NotBefore)
+		ac.certs.Grant(next)
+		apply(string(in.Settings))
+	}
+}
+
+// unauthenticatedPool calls servers as who has no certificate yet.
+func (ac *Client) unauthenticatedPool() *rpc.Pool {
+	return rpc.NewPool(rpc.PoolConfig{Log: ac.Log.With("module", "agent.rpc"), Sentinels: router.Sentinels, Dial: ac.dial})
+}
+
+func (ac *Client) Reencrypt() error {
+	ac.fileMu.Lock()
+	defer ac.fileMu.Unlock()
+	err := ac.Keyring.Reseal(filepath.Join(ac.DataDir(), FileName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,54 @@
+package autoconfig
+
+import (
+	"crypto/x509"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"lictor/agent/base"
+	"lictor/agent/config"
+)
+
+// The environment wins over the configuration, and a token in that over a file.
+func TestIntroToken(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(file, []byte("of-file\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, row := range []struct{ variable, set, file, want string }{
+		{"", "", file, "of-file"}, {"", "of-key", file, "of-key"}, {"of-variable", "of-key", file, "of-variable"}, {"of-variable", "", "", "of-variable"},
+	} {
+		t.Setenv("CONSUL_INTRO_TOKEN", row.variable)
+		text := `data_dir = "/x" bind_addr = "127.0.0.1" auto_config { enabled = true server_addresses = ["a"] intro_token = "` + row.set + `" intro_token_file = "` + row.file + `" }`
+		l, err := config.Load(config.Options{Fragments: []string{text}})
+		if err != nil {
+			t.Errorf("%v: %v", row, err)
+			continue
+		}
+		if got, err := (&Client{Env: &base.Env{Cfg: l.Config}}).introToken(); err != nil || got != row.want {
+			t.Errorf("%v: got %q, %v", row, got, err)
+		}
+	}
+}
+
+// The next certificate is asked for long before this one expires, and at once if it has.
+func TestRenewal(t *testing.T) {
+	begin := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	leaf := &x509.Certificate{NotBefore: begin, NotAfter: begin.Add(72 * time.Hour)}
+	for range 100 {
+		if d := renewalDelay(leaf, begin); d < 36*time.Hour || d > 48*time.Hour {
+			t.Fatalf("after %s", d)
+		}
+	}
+	if d := renewalDelay(leaf, begin.Add(71*time.Hour)); d != minBackoff {
+		t.Errorf("an hour before the end: %s", d)
+	}
+	if d := renewalDelay(leaf, begin.Add(-time.Hour)); d != minBackoff {
+		t.Errorf("of a certificate that begins in the future: %s", d)
+	}
+	if d := renewalDelay(&x509.Certificate{NotBefore: begin, NotAfter: begin}, begin); d != minBackoff {
+		t.Errorf("of a certificate without any time: %s", d)
+	}
+}

@@ -1,0 +1,151 @@
+package autoconfig
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"lictor/agent/base"
+	"lictor/agent/config"
+	"lictor/gossip"
+	"lictor/internal/acl"
+	"lictor/internal/auth/jwt"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/retry"
+	"lictor/internal/rpc"
+	"lictor/internal/tlsconfig"
+	"lictor/internal/view"
+)
+
+// Server introduces client agents, on a server.
+type Server struct {
+	*base.Env
+	lan     *gossip.Pool
+	Signer  *ca.Signer   // must be set before the first request
+	checker *jwt.Checker // nil: the server introduces nobody
+}
+
+// staticKeys are the keys below auto_config.authorization.static that say what the fields of a claims.Config do.
+var staticKeys = map[string]string{
+	"JWTValidationPubKeys": "jwt_validation_pub_keys", "JWTSupportedAlgs": "jwt_supported_algs", "JWKSURL": "jwks_url", "JWKSCACert": "jwks_ca_cert",
+	"OIDCDiscoveryURL": "oidc_discovery_url", "OIDCDiscoveryCACert": "oidc_discovery_ca_cert",
+	"ClaimMappings": "claim_mappings", "ListClaimMappings": "list_claim_mappings", "Assertions": "claim_assertions",
+}
+
+// NewServer reads how those who introduce themselves are checked.
+func NewServer(env *base.Env, lan *gossip.Pool) (*Server, error) {
+	c := &env.Cfg.Auto.Config.Authorization
+	if !c.Enabled {
+		return &Server{Env: env, lan: lan}, nil
+	}
+	s := &c.Static
+	accepted := jwt.Config{JWTValidationPubKeys: s.Keys, JWKSURL: s.JWKSURL, JWKSCACert: s.JWKSCA, OIDCDiscoveryURL: s.DiscoveryURL, OIDCDiscoveryCACert: s.DiscoveryCA,
+		BoundIssuer: s.Issuer, BoundAudiences: s.Audiences, JWTSupportedAlgs: s.Algorithms, ClaimMappings: s.Mappings, ListClaimMappings: s.ListMappings, Assertions: s.Assertions,
+		ExpirationLeeway: jwt.Duration(s.Leeways.Expiration), NotBeforeLeeway: jwt.Duration(s.Leeways.NotBefore), ClockSkewLeeway: jwt.Duration(s.Leeways.ClockSkew)}
+	if len(s.Algorithms) == 0 {
+		accepted.JWTSupportedAlgs = []string{"RS256"}
+	}
+	checker, err := jwt.New(accepted, jwt.Keys{}.WithLog(env.Log))
+	var wrong *jwt.ConfigError
+	if errors.As(err, &wrong) {
+		return nil, fmt.Errorf("auto_config.authorization.static.%s: %w", staticKeys[wrong.Field], err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &Server{Env: env, lan: lan, checker: checker}, nil
+}
+
+// What those are told who are not introduced. Why is for the log alone: they may be anybody.
+var (
+	errDisabled     = rpc.Errorf(rpc.NotImplemented, "this server introduces nobody: auto_config.authorization.enabled is not set")
+	errInvalidToken = rpc.Errorf(rpc.PermissionDenied, "Permission denied: the token does not introduce this agent")
+)
+
+// Handle answers IntroduceMethod. The token in the request says who may ask, whatever ACLs say.
+func (h *Server) Handle(ctx context.Context, _ acl.Authorizer, q *ca.Introduce) (*ca.Introduction, error) {
+	if h.checker == nil {
+		return nil, errDisabled
+	}
+	if q.Datacenter != h.Cfg.Node.Datacenter {
+		return nil, rpc.Errorf(rpc.Invalid, "this server is of datacenter %q, not of %q", h.Cfg.Node.Datacenter, q.Datacenter)
+	}
+	if !config.ValidNode(q.Node) || q.Segment != "" || q.Partition != "" && q.Partition != "default" {
+		return nil, rpc.Errorf(rpc.Invalid, "the name of the node may have letters, digits, dots, dashes and underscores, and there are no segments and partitions")
+	}
+	if _, err := h.checker.Check(ctx, q.JWT, map[string]string{"node": q.Node, "segment": q.Segment, "partition": q.Partition}); err != nil {
+		h.Log.Warn("auto_config: an agent was not introduced", "node", q.Node, "error", err)
+		return nil, errInvalidToken
+	}
+	signed, err := h.Signer.SignFor(&ca.SignRequest{Node: q.Node, CSR: q.CSR})
+	if err != nil {
+		return nil, err
+	}
+	settings, err := h.settingsFor(q.Node)
+	if err != nil {
+		return nil, err
+	}
+	h.Log.Info("auto_config: an agent was introduced", "node", q.Node)
+	return &ca.Introduction{Settings: settings, Signed: signed}, nil
+}
+
+// settingsFor is the configuration that a client agent gets.
+func (h *Server) settingsFor(node string) (string, error) {
+	c := h.Current.Load()
+	rpcTLS := &c.TLS.InternalRPC
+	var join []string
+	for _, m := range h.lan.Members() {
+		if m.Ours && m.Meta.Server && m.Status == gossip.StatusAlive {
+			join = append(join, m.AddrPort().String())
+		}
+	}
+	secure := map[string]any{"verify_outgoing": rpcTLS.VerifyOutgoing, "verify_server_hostname": rpcTLS.VerifyName}
+	if rpcTLS.MinVersion != "" {
+		secure["tls_min_version"] = rpcTLS.MinVersion
+	}
+	if rpcTLS.CipherSuites != "" {
+		secure["tls_cipher_suites"] = rpcTLS.CipherSuites
+	}
+	settings := map[string]any{
+		"datacenter": c.Node.Datacenter, "node_name": node, "retry_join": join,
+		"encrypt_verify_incoming": c.Gossip.VerifyIncoming, "encrypt_verify_outgoing": c.Gossip.VerifyOutgoing,
+		"tls": map[string]any{"internal_rpc": secure},
+		"acl": map[string]any{"enabled": c.ACL.Enabled, "default_policy": c.ACL.DefaultPolicy, "down_policy": c.ACL.DownPolicy,
+			"policy_ttl": c.ACL.PolicyTTL.String(), "role_ttl": c.ACL.RoleTTL.String(), "token_ttl": c.ACL.TokenTTL.String()},
+	}
+	if key := h.lan.PrimaryKey(); key != "" {
+		settings["encrypt"] = key
+	}
+	if c.Federate.Primary != "" {
+		settings["primary_datacenter"] = c.Federate.Primary
+	}
+	text, err := json.Marshal(settings)
+	if err != nil {
+		return "", fmt.Errorf("encode the settings of a client agent: %w", err)
+	}
+	return string(text), nil
+}
+
+// WatchRoots accepts the certificates of the authority in the replicated state, until the agent stops.
+func WatchRoots(env *base.Env, views *view.Views, certs *tlsconfig.Store) {
+	var index uint64
+	for env.Ctx.Err() == nil {
+		answer, err := view.Read(env.Ctx, views, ca.RootsQuery, &view.Options{MinIndex: index}, struct{}{})
+		if err != nil || len(answer.Value().Roots) == 0 {
+			retry.Wait(env.Ctx, nil, minBackoff)
+			continue
+		}
+		index = answer.Index()
+		var texts []string
+		for _, r := range answer.Value().Roots {
+			texts = append(texts, r.RootCert)
+		}
+		roots, err := parseAll(texts)
+		if err != nil {
+			env.Log.Error("the authority's certificates cannot be read", "error", err)
+			continue
+		}
+		certs.Trust(authorityOf(answer.Value().TrustDomain, roots))
+	}
+}

@@ -1,0 +1,150 @@
+// Package client implements client mode, which forwards RPCs and queries to the servers.
+package client
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"sync/atomic"
+
+	"lictor/agent/base"
+	"lictor/agent/router"
+	"lictor/gossip"
+	"lictor/internal/acl"
+	"lictor/internal/retry"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
+)
+
+// Client is an agent's way to the servers, where it is none itself: calls go to them, and answers to queries come from
+// views that they keep up to date.
+type Client struct {
+	*base.Env
+	Router   *router.Router
+	Views    *view.Views
+	onLeader func()
+	registry *rpc.Registry[acl.Authorizer] // which methods there are; answers none
+	leader   atomic.Pointer[rpc.Target]    // as a server has told; nil if none has
+}
+
+// New starts a client. registry lists the servers' RPC methods. onLeader is called after each leader change.
+func New(env *base.Env, lan *gossip.Pool, dial router.DialFunc, registry *rpc.Registry[acl.Authorizer], onLeader func()) *Client {
+	c := &Client{Env: env, registry: registry, onLeader: onLeader}
+	c.Router = router.New(env, lan, dial, func() (rpc.Target, bool) {
+		if t := c.leader.Load(); t != nil {
+			return *t, true
+		}
+		return rpc.Target{}, false
+	})
+	c.Views = view.New(view.Config{Source: c, Counts: view.NewCounts(c.Metrics, false), Datacenter: c.Cfg.Node.Datacenter, HoldTimeout: c.Cfg.Raft.Performance.RPCHoldTimeout,
+		DefaultWait: c.Cfg.Queries.DefaultTime, MaxWait: c.Cfg.Queries.MaxTime})
+	c.Cleanups.Add(func() error { c.Views.Stop(); return nil })
+	c.Tasks.Go(c.watchLeader)
+	return c
+}
+
+// Call implements rpc.Caller.
+func (c *Client) Call(ctx context.Context, h rpc.Header, method string, args, reply any) error {
+	kind, ok := c.registry.Traits(method)
+	if !ok {
+		return rpc.Errorf(rpc.NotImplemented, "unknown method %q", method)
+	}
+	body, err := rpc.Append(nil, args)
+	if err != nil {
+		return err
+	}
+	answer, err := c.Router.Call(ctx, h, method, body, kind)
+	if err != nil {
+		return err
+	}
+	return rpc.Decode(answer, reply)
+}
+
+// choose says which servers may answer a read: any if it may be stale or another datacenter's, else preferably the leader,
+// which need not ask anybody.
+func (c *Client) choose(h rpc.Header, opts state.ReadOptions) func() (rpc.Target, bool) {
+	if opts.Consistency == state.Stale || c.Router.IsRemote(h) {
+		return c.Router.Servers.Best
+	}
+	return c.Router.LeaderOrBest
+}
+
+// Fetch implements view.Source.
+func (c *Client) Fetch(ctx context.Context, q *view.Ask) (*view.Packed, error) {
+	args, err := q.MarshalMsg(nil)
+	if err != nil {
+		return nil, err
+	}
+	route := c.Router
+	p := new(view.Packed)
+	err = route.Do(ctx, c.choose(q.Header, q.ReadOptions), true, func(ctx context.Context, t rpc.Target) error {
+		reply, err := route.Pool.Call(ctx, t, q.Header, router.FetchMethod, args)
+		if err != nil {
+			return err
+		}
+		return rpc.Decode(reply, p)
+	})
+	return p, err
+}
+
+// Follow implements view.Source.
+func (c *Client) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Packed) error) error {
+	t, ok := c.choose(q.Header, q.ReadOptions)()
+	if !ok {
+		return router.ErrNoServers
+	}
+	args, err := q.MarshalMsg(nil)
+	if err != nil {
+		return err
+	}
+	return c.Router.Stream(ctx, t, q.Header, router.FollowMethod, args, func(body []byte) error {
+		p := new(view.Packed)
+		if err := rpc.Decode(body, p); err != nil {
+			return err
+		}
+		return deliver(p)
+	})
+}
+
+// watchLeader lets a server tell who leads, and another one when that goes, until the agent stops.
+func (c *Client) watchLeader() {
+	route := c.Router
+	for c.Ctx.Err() == nil {
+		changed := route.Servers.Changed()
+		t, ok := route.Servers.Best()
+		pause := router.MaxBackoff
+		if ok {
+			err := route.Stream(c.Ctx, t, rpc.Header{}, router.LeaderMethod, nil, c.setLeader)
+			c.leader.Store(nil)
+			if err != nil && !errors.Is(err, io.EOF) && c.Ctx.Err() == nil {
+				c.Log.Debug("a server no longer tells who leads", "server", t.Address, "error", err)
+			}
+		}
+		retry.Wait(c.Ctx, changed, pause/2+rand.N(pause/2))
+	}
+}
+
+// setLeader takes the id of a new leader, or "" while there is none.
+func (c *Client) setLeader(id []byte) error {
+	t, ok := c.Router.Servers.Find(string(id))
+	if !ok {
+		c.leader.Store(nil)
+		return nil
+	}
+	c.leader.Store(&t)
+	c.Router.Servers.LeaderChanged()
+	c.onLeader()
+	return nil
+}
+
+// Save implements httpapi.Snapshots.
+func (c *Client) Save(ctx context.Context, h rpc.Header, opts state.ReadOptions, w io.Writer, before func(uint64, state.ReadMeta)) error {
+	return c.Router.SaveSnapshot(ctx, c.choose(h, opts), h, opts, w, before)
+}
+
+// Restore implements httpapi.Snapshots.
+func (c *Client) Restore(ctx context.Context, h rpc.Header, r io.Reader, report io.Writer) error {
+	return c.Router.RestoreSnapshot(ctx, c.Router.LeaderOrBest, h, r, report)
+}

@@ -1,0 +1,57 @@
+package agent
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"lictor/agent/base"
+	"lictor/catalog/coordinate"
+	"lictor/internal/retry"
+	"lictor/internal/rpc"
+)
+
+// coordinateUpdater sends the agent's network coordinate to the servers.
+type coordinateUpdater struct {
+	*base.Env
+	pools  *gossipPools
+	caller rpc.Caller
+}
+
+// start tells the servers again and again where this agent is in the space of round-trip times. All agents together
+// do so at the rate of sync_coordinate_rate_target, so that in a large cluster each speaks rarely.
+func (u *coordinateUpdater) start() {
+	if u.Cfg.Gossip.NoCoordinates {
+		return
+	}
+	u.Tasks.Go(func() {
+		for {
+			every := u.interval()
+			if !retry.Wait(u.Ctx, nil, every+rand.N(every)) {
+				return
+			}
+			u.update()
+		}
+	})
+}
+
+// interval is the shortest pause between two updates of this agent.
+func (u *coordinateUpdater) interval() time.Duration {
+	i := &u.Cfg.Internal
+	return max(coordinate.Pacing{Rate: i.CoordinateRate, Min: i.CoordinateMin}.Interval(u.pools.lan.NumMembers()), time.Millisecond)
+}
+
+// update tells the servers once.
+func (u *coordinateUpdater) update() {
+	at, err := u.pools.lan.Coordinate()
+	if err != nil {
+		return
+	}
+	c := coordinate.Coordinate(at)
+	ctx, cancel := context.WithTimeout(u.Ctx, u.interval())
+	defer cancel()
+	update := &coordinate.Update{Datacenter: u.Cfg.Node.Datacenter, Node: u.Cfg.Node.Name, Segment: u.Cfg.Paid.Segment, Coord: &c}
+	if _, err := coordinate.UpdateMethod.Call(ctx, u.caller, rpc.Header{Token: u.Tokens.Agent()}, update); err != nil && u.Ctx.Err() == nil {
+		u.Log.Debug("the servers were not told where this agent is", "error", err)
+	}
+}

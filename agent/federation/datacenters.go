@@ -1,0 +1,80 @@
+package federation
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"lictor/agent/router"
+	"lictor/catalog/coordinate"
+	"lictor/gossip"
+)
+
+// Datacenters tells where the servers of each datacenter are in the space of the WAN.
+func (f *Federation) Datacenters() []coordinate.Datacenter {
+	byName := map[string]*coordinate.Datacenter{}
+	var names []string
+	if f.wan == nil {
+		return nil
+	}
+	for _, m := range f.wan.Members() {
+		if !m.Ours || m.Status == gossip.StatusLeft {
+			continue
+		}
+		dc := byName[m.Meta.Datacenter]
+		if dc == nil {
+			dc = &coordinate.Datacenter{Datacenter: m.Meta.Datacenter, AreaID: "wan"}
+			byName[m.Meta.Datacenter], names = dc, append(names, m.Meta.Datacenter)
+		}
+		if place, ok := f.wan.CachedCoordinate(m.Name); ok {
+			name := strings.TrimSuffix(m.Name, "."+m.Meta.Datacenter)
+			c := coordinate.Coordinate(place)
+			dc.Coordinates = append(dc.Coordinates, coordinate.Entry{Node: name, Coord: &c})
+		}
+	}
+	slices.Sort(names)
+	var all []coordinate.Datacenter
+	for _, name := range names {
+		all = append(all, *byName[name])
+	}
+	return all
+}
+
+// DatacenterNames lists the datacenters by the median of the round-trip times to their servers, as far as they are known, and
+// then by name. That of this agent is the nearest.
+func (f *Federation) DatacenterNames() []string {
+	type known struct {
+		name     string
+		far      bool // it is not known how far
+		distance time.Duration
+	}
+	own := f.Cfg.Node.Datacenter
+	all := []known{{name: own}}
+	for _, dc := range f.Datacenters() {
+		if dc.Datacenter == own {
+			continue
+		}
+		var times []time.Duration
+		for i := range dc.Coordinates {
+			times = append(times, router.Distance(f.wan)(dc.Coordinates[i].Node+"."+dc.Datacenter))
+		}
+		slices.Sort(times)
+		k := known{name: dc.Datacenter, far: len(times) == 0}
+		if !k.far {
+			k.distance = max(times[len(times)/2], 1)
+		}
+		all = append(all, k)
+	}
+	slices.SortFunc(all, func(x, y known) int {
+		if x.far != y.far {
+			return map[bool]int{true: 1, false: -1}[x.far]
+		}
+		return cmp.Or(cmp.Compare(x.distance, y.distance), strings.Compare(x.name, y.name))
+	})
+	names := make([]string, len(all))
+	for i := range all {
+		names[i] = all[i].name
+	}
+	return names
+}

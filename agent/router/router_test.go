@@ -1,0 +1,208 @@
+package router
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"lictor/gossip"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/telemetry"
+)
+
+const holdTime = 7 * time.Second
+
+// newTestRouter is a router with two servers of which the first leads.
+func newTestRouter(t *testing.T) *Router {
+	t.Helper()
+	metrics, err := telemetry.New(telemetry.Config{Prefix: "consul"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &Router{ctx: t.Context(), Servers: newServerList("me", nowhere), Removed: new(atomic.Bool), hold: holdTime, timeout: time.Minute,
+		count: routeCounts{metrics.Counter("a"), metrics.Counter("b"), metrics.Counter("c")}}
+	r.Servers.probeAlive = func(rpc.Target) bool { return true }
+	r.Servers.probeLeader = func(rpc.Target) bool { return true }
+	r.Servers.Set([]gossip.Member{serverMember(1), serverMember(2)})
+	r.leader = func() (rpc.Target, bool) { return r.Servers.Find("id-1") }
+	return r
+}
+
+func TestCallsWaitForALeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, begun, tries := newTestRouter(t), time.Now(), 0
+		err := r.Do(t.Context(), r.LeaderOrBest, false, func(context.Context, rpc.Target) error {
+			if tries++; time.Since(begun) < time.Second {
+				return state.ErrNoLeader
+			}
+			return nil
+		})
+		if err != nil || time.Since(begun) > time.Second+MaxBackoff {
+			t.Errorf("%v after %s", err, time.Since(begun))
+		}
+		begun = time.Now()
+		err = r.Do(t.Context(), r.LeaderOrBest, false, func(context.Context, rpc.Target) error { return state.ErrNoLeader })
+		if took := time.Since(begun); !errors.Is(err, state.ErrNoLeader) || took < holdTime || took > holdTime+MaxBackoff {
+			t.Errorf("%v after %s", err, took)
+		}
+		begun = time.Now()
+		want := rpc.Errorf(rpc.Invalid, "no")
+		if err := r.Do(t.Context(), r.LeaderOrBest, true, func(context.Context, rpc.Target) error { return want }); !errors.Is(err, want) || time.Since(begun) > 0 {
+			t.Errorf("an error of the call itself: %v after %s", err, time.Since(begun))
+		}
+	})
+}
+
+// Other servers may still take one for the leader that says itself that it is not. It is not asked again.
+func TestADeposedLeaderIsLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, begun := newTestRouter(t), time.Now()
+		err := r.Do(t.Context(), r.LeaderOrBest, false, func(_ context.Context, s rpc.Target) error {
+			if s.ID == "id-1" {
+				time.Sleep(holdTime)
+				return state.ErrNoLeader
+			}
+			return nil
+		})
+		if took := time.Since(begun); err != nil || took > holdTime+MaxBackoff {
+			t.Errorf("%v after %s", err, took)
+		}
+	})
+}
+
+// In an election no server knows a leader. Once there is one it is asked again, and not another server that would send calls on to it.
+func TestANewLeaderIsAsked(t *testing.T) {
+	r := newTestRouter(t)
+	r.Servers.MarkLeaderless("id-2")
+	r.Servers.MarkLeaderless("id-1")
+	if got, _ := r.LeaderOrBest(); got.ID != "id-2" {
+		t.Errorf("%s is asked, which had no leader a moment ago", got.ID)
+	}
+	r.Servers.LeaderChanged()
+	if got, _ := r.LeaderOrBest(); got.ID != "id-1" {
+		t.Errorf("%s is asked, and not the new leader", got.ID)
+	}
+}
+
+// Once all servers have been dead for the hold time nothing is gained by waiting, and who asks for a name would wait for each.
+func TestDeadServersAreNotWaitedForAgainAndAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestRouter(t)
+		call := func() (time.Duration, error) {
+			begun := time.Now()
+			err := r.Do(t.Context(), r.LeaderOrBest, true, func(context.Context, rpc.Target) error { return nil })
+			return time.Since(begun), err
+		}
+		r.Servers.Set(nil)
+		time.Sleep(holdTime / 2)
+		if took, err := call(); !errors.Is(err, ErrNoServers) || took < holdTime/2 || took > holdTime/2+MaxBackoff {
+			t.Errorf("soon after they died: %v after %s", err, took)
+		}
+		if took, err := call(); !errors.Is(err, ErrNoServers) || took != 0 {
+			t.Errorf("long after they died: %v after %s", err, took)
+		}
+		r.Servers.Set([]gossip.Member{serverMember(1)})
+		if _, err := call(); err != nil {
+			t.Errorf("when one is back: %v", err)
+		}
+	})
+}
+
+func TestChangesWakeWaitingCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, known := newTestRouter(t), new(atomic.Bool)
+		time.AfterFunc(3*time.Second, func() { known.Store(true); r.Servers.LeaderChanged() })
+		begun := time.Now()
+		err := r.Do(t.Context(), func() (rpc.Target, bool) { return rpc.Target{ID: "x"}, known.Load() }, false,
+			func(context.Context, rpc.Target) error { return nil })
+		if err != nil || time.Since(begun) != 3*time.Second {
+			t.Errorf("%v after %s", err, time.Since(begun))
+		}
+	})
+}
+
+// A connection that breaks under way leaves it open whether the call was carried out: only what may be repeated is.
+func TestBrokenConnections(t *testing.T) {
+	for name, c := range map[string]struct{ sent, repeatable, again bool }{
+		"not sent":             {false, false, true},
+		"sent":                 {true, false, false},
+		"sent, but repeatable": {true, true, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newTestRouter(t)
+				var asked []string
+				err := r.Do(t.Context(), r.LeaderOrBest, c.repeatable, func(_ context.Context, to rpc.Target) error {
+					if asked = append(asked, to.ID); len(asked) == 1 {
+						return &rpc.ConnError{Target: to, Sent: c.sent, Err: io.EOF}
+					}
+					return nil
+				})
+				if !c.again {
+					if len(asked) != 1 || rpc.CodeOf(err) != rpc.CodeOf(state.ErrUncertain) {
+						t.Errorf("asked %v, then %v", asked, err)
+					}
+				} else if err != nil || len(asked) != 2 || asked[0] != "id-1" || asked[1] != "id-2" {
+					t.Errorf("asked %v, then %v", asked, err)
+				}
+			})
+		})
+	}
+}
+
+func TestCallsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestRouter(t)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := r.Do(ctx, r.LeaderOrBest, true, func(context.Context, rpc.Target) error { return state.ErrNoLeader }); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("%v", err)
+		}
+		begun := time.Now()
+		err := r.Do(t.Context(), r.LeaderOrBest, true, func(ctx context.Context, _ rpc.Target) error { <-ctx.Done(); return ctx.Err() })
+		if rpc.CodeOf(err) != rpc.Internal || time.Since(begun) != r.timeout {
+			t.Errorf("a server that does not answer: %v after %s", err, time.Since(begun))
+		}
+		r.limit = rate.NewLimiter(1, 1)
+		do := func() error {
+			return r.Do(t.Context(), r.LeaderOrBest, true, func(context.Context, rpc.Target) error { return nil })
+		}
+		if err := do(); err != nil {
+			t.Error(err)
+		}
+		if err := do(); rpc.CodeOf(err) != rpc.Limited {
+			t.Errorf("beyond the rate: %v", err)
+		}
+	})
+}
+
+// A caller who has waited as long as it wanted to is not told of the longer time that an attempt may take.
+func TestCallersDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTestRouter(t)
+		ctx := late{t.Context(), time.Now().Add(time.Second)}
+		err := r.Try(ctx, rpc.Target{}, func(ctx context.Context, _ rpc.Target) error {
+			end, _ := ctx.Deadline()
+			time.Sleep(time.Until(end))
+			return context.DeadlineExceeded // as a connection says that watches over the deadlines of all calls
+		})
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Error(err)
+		}
+	})
+}
+
+// A late context notices its end after others do.
+type late struct {
+	context.Context
+	end time.Time
+}
+
+func (c late) Deadline() (time.Time, bool) { return c.end, true }

@@ -1,0 +1,322 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"reflect"
+	"time"
+
+	"lictor/agent/config"
+	"lictor/catalog"
+	"lictor/internal/acl"
+	"lictor/internal/schema"
+	"lictor/internal/snapshot/backup"
+	"lictor/internal/state"
+	"lictor/internal/telemetry"
+	"lictor/raftstore"
+)
+
+const (
+	backupPoll     = time.Second // between looks at what is due
+	backupRetry    = 10 * time.Second
+	backupRetryMax = 10 * time.Minute
+	backupDuty     = "backup" // in catalog.DutyMeta
+)
+
+// backupScheduler makes automatic backups on the leader, and tells in the catalog how that goes. It belongs to one goroutine.
+type backupScheduler struct {
+	*Deps
+	node       *raftstore.Node
+	services   *services
+	members    *reconciler
+	conf       config.Backup
+	since      time.Time // when this server took over, or when the section last changed
+	job        *backup.Job
+	close      func() // of the job's store
+	forced     bool   // one is due whatever the last one says
+	unverified bool   // whether the last one is where archives are kept now
+	tidied     bool   // no other node has the service any more
+	running    chan backupResult
+	retry      time.Time // no attempt before
+	failed     int       // in a row
+}
+
+// backupResult is what an attempt came to. It is empty where none was due.
+type backupResult struct {
+	last *backup.Last
+	err  error
+}
+
+// runBackups makes automatic backups: a duty of the leader.
+func (l *leaderLoop) runBackups(ctx context.Context) {
+	k := &backupScheduler{Deps: l.Deps, node: l.node, services: l.services, members: l.members, since: time.Now(), close: func() {}}
+	defer func() {
+		if k.running != nil {
+			<-k.running // ctx ends it
+		}
+		k.close()
+	}()
+	tick := time.NewTicker(backupPoll)
+	defer tick.Stop()
+	for {
+		k.poll(ctx)
+		select {
+		case r := <-k.running:
+			k.finish(ctx, r)
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// poll does what is due now.
+func (k *backupScheduler) poll(ctx context.Context) {
+	now := time.Now()
+	if conf := k.Current.Load().Backup; k.running == nil && !reflect.DeepEqual(conf, k.conf) {
+		k.configure(conf, now)
+	}
+	if k.conf.On() && k.running == nil && !now.Before(k.due(now)) {
+		k.begin(ctx, now)
+	}
+	k.updateCatalog(ctx, now)
+}
+
+// configure takes over a section. Another destination gets an archive at once, and so does one that does not show the last one.
+func (k *backupScheduler) configure(conf config.Backup, now time.Time) {
+	k.close()
+	k.forced = k.conf.On() && (k.conf.Local != conf.Local || k.conf.S3 != conf.S3)
+	old := k.conf.Snapshot.Service
+	k.conf, k.since, k.retry, k.failed, k.tidied, k.unverified = conf, now, time.Time{}, 0, false, true
+	k.job, k.close = nil, func() {}
+	if old != "" && old != conf.Snapshot.Service {
+		k.deregister(k.Ctx, old)
+	}
+}
+
+func (k *backupScheduler) due(now time.Time) time.Time {
+	due := now
+	if !k.forced && !k.unverified {
+		due = k.next(now)
+	}
+	if due.Before(k.retry) {
+		return k.retry
+	}
+	return due
+}
+
+// next is when the next archive is due after the last one.
+func (k *backupScheduler) next(now time.Time) time.Time {
+	return backup.Due(backup.Newest(k.node.DB().Read().Unwatched()), k.conf.Snapshot.Interval, now)
+}
+
+func (k *backupScheduler) known() backup.Last { return backup.Known(k.node.DB().Read().Unwatched()) }
+
+// upToDate tells whether there is nothing to do but to look whether the last archive is still there.
+func (k *backupScheduler) upToDate(last *backup.Last, now time.Time) bool {
+	return !k.forced && last.Failures == 0 && k.next(now).After(now) && k.atDestination(last)
+}
+
+// atDestination tells whether an archive is where the section wants it.
+func (k *backupScheduler) atDestination(last *backup.Last) bool {
+	static := k.conf.S3.Static
+	return last.Name != "" && last.Place == k.conf.Place() && (static == "" || last.Name == static)
+}
+
+// backupLookupTimeout bounds how long the storage is asked for the last archive before another one is made.
+const backupLookupTimeout = 15 * time.Second
+
+// backupExists tells whether the storage shows an archive.
+func backupExists(ctx context.Context, job *backup.Job, last *backup.Last) bool {
+	ctx, cancel := context.WithTimeout(ctx, backupLookupTimeout)
+	defer cancel()
+	return job.Has(ctx, last) == nil
+}
+
+// begin starts an attempt, which ends with ctx or when it takes far longer than it may. The first one with a section, if nothing
+// else calls for an archive, makes none where the storage still shows the last one.
+func (k *backupScheduler) begin(ctx context.Context, now time.Time) {
+	k.running = make(chan backupResult, 1)
+	job, err := k.open()
+	if err != nil {
+		k.running <- backupResult{err: err}
+		return
+	}
+	limit := max(k.conf.Snapshot.Interval, time.Hour)
+	ended := k.running
+	last := k.known()
+	settled := k.upToDate(&last, now)
+	k.Tasks.Go(func() {
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		if settled && backupExists(ctx, job, &last) {
+			ended <- backupResult{}
+			return
+		}
+		last, err := job.Run(ctx)
+		k.Metrics.Sample("snapshot_agent.save").Since(now)
+		ended <- backupResult{last, err}
+	})
+}
+
+// open makes the job that the section asks for.
+func (k *backupScheduler) open() (*backup.Job, error) {
+	if k.job != nil {
+		return k.job, nil
+	}
+	raft := k.services.raft
+	job := &backup.Job{Retain: k.conf.Snapshot.Retain, Store: backup.Directory(k.conf.Local.Path), Place: k.conf.Place(), Verify: schema.VerifySnapshot,
+		Cluster: raftstore.ClusterID(k.node.DB().Read().Unwatched()),
+		Save: func(ctx context.Context, w io.Writer) (index uint64, err error) {
+			err = raft.Save(ctx, acl.AllowAll(), state.ReadOptions{}, w, func(at uint64, _ state.ReadMeta) { index = at })
+			return index, err
+		}}
+	if c := &k.conf.S3; c.Bucket != "" {
+		bucket, err := backup.OpenBucket(backup.BucketConfig{Bucket: c.Bucket, Prefix: c.Prefix, Region: c.Region, Endpoint: c.Endpoint, CAFile: c.CAFile,
+			AccessKey: c.AccessKey, SecretKey: c.SecretKey, PathStyle: c.PathStyle, HostStyle: c.HostStyle, Encrypt: c.Encrypt, KMS: c.KMS, KMSKey: c.KMSKey})
+		if err != nil {
+			return nil, err
+		}
+		job.Store, job.Static, k.close = bucket, c.Static, bucket.Close
+	}
+	k.job = job
+	return job, nil
+}
+
+// finish takes in what an attempt came to.
+func (k *backupScheduler) finish(ctx context.Context, r backupResult) {
+	k.running = nil
+	if ctx.Err() != nil {
+		return
+	}
+	k.unverified = false
+	k.forced = r.last == nil && r.err != nil
+	if err := k.record(ctx, r); err != nil {
+		k.forced = true
+		r.err = errors.Join(r.err, fmt.Errorf("remember what the backup came to: %w", err))
+	} else if r.last != nil {
+		k.Log.Info("a backup was made and read back", "name", r.last.Name, "place", r.last.Place, "index", r.last.Index, "bytes", r.last.Size)
+	}
+	if r.err == nil {
+		k.failed = 0
+		return
+	}
+	k.close() // keys and authorities of files may have changed when the next attempt begins
+	k.job, k.close = nil, func() {}
+	k.failed++
+	k.Metrics.Counter("snapshot_agent.failures").Inc()
+	wait := min(backupRetry<<min(k.failed-1, 10), backupRetryMax, max(k.conf.Snapshot.Interval, backupPoll))
+	k.retry = time.Now().Add(wait)
+	k.Log.Error("a backup failed", "failures", k.failed, "again_in", wait, "error", r.err)
+}
+
+// record tells the next leader what an attempt came to.
+func (k *backupScheduler) record(ctx context.Context, r backupResult) error {
+	n := &backup.Note{}
+	if r.last != nil {
+		n.Last = *r.last
+	}
+	if r.err != nil {
+		n.Error = r.err.Error()
+	}
+	if r.last == nil && r.err == nil {
+		return nil
+	}
+	_, err := k.node.Apply(ctx, n)
+	return err
+}
+
+// checkStatus is what the check says. It changes only when something has happened.
+func (k *backupScheduler) checkStatus(now time.Time) (status, output string) {
+	last := k.known()
+	since, limit := k.since, k.conf.Snapshot.MaxAge
+	if limit == 0 {
+		limit = 3 * k.conf.Snapshot.Interval
+	}
+	output = fmt.Sprintf("There is no archive yet; this server has been at it since %s.", since.UTC().Format(time.RFC3339))
+	if last.Name != "" {
+		since = last.When()
+		output = fmt.Sprintf("The last good archive is %s of %s: index %d, %d bytes, in %s.", last.Name, since.UTC().Format(time.RFC3339), last.Index, last.Size, last.Place)
+	}
+	late := now.Sub(since) > limit
+	if late {
+		output += fmt.Sprintf(" That is more than %s ago.", limit)
+	}
+	kept := k.atDestination(&last)
+	if last.Name != "" && !kept {
+		output += fmt.Sprintf(" There is none yet in %s, where they are kept now.", k.conf.Place())
+	}
+	if last.Failures > 0 {
+		output += fmt.Sprintf(" Attempts that failed since: %d, the last one with: %s", last.Failures, last.Error)
+	}
+	switch {
+	case late || last.Failures >= k.conf.Snapshot.MaxFailures:
+		return catalog.Critical, output
+	case last.Failures > 0 || !kept:
+		return catalog.Warning, output
+	}
+	return catalog.Passing, output
+}
+
+// updateCatalog brings the catalog in line with how backups go.
+func (k *backupScheduler) updateCatalog(ctx context.Context, now time.Time) {
+	name := k.conf.Snapshot.Service
+	if !k.tidied && name != "" {
+		k.tidied = k.deregister(ctx, name)
+	}
+	if !k.conf.On() || name == "" {
+		return
+	}
+	node, tx := k.Cfg.Node.Name, k.node.DB().Read().Unwatched()
+	have := catalog.FindInstance(tx, node, name)
+	if have != nil && have.Meta[catalog.DutyMeta] != backupDuty {
+		return // somebody else's
+	}
+	id := "service:" + name
+	status, output := k.checkStatus(now)
+	if c := catalog.FindCheck(tx, node, id); have != nil && c != nil && c.Status == status && c.Output == output {
+		return
+	}
+	r := k.selfRegistration()
+	r.SkipNodeUpdate = true
+	r.Service = &catalog.Instance{ID: name, Service: name, Tags: []string{}, Weights: &catalog.Weights{Passing: 1, Warning: 1},
+		Meta: map[string]string{catalog.DutyMeta: backupDuty}}
+	r.Checks = []*catalog.Check{{Node: node, CheckID: id, Name: "Automatic backups", Status: status, Output: output, ServiceID: name, ServiceName: name}}
+	if err := k.members.write(ctx, r); err != nil && ctx.Err() == nil {
+		k.Log.Warn("failed to tell in the catalog how backups go", "error", err)
+	}
+}
+
+// deregister takes the service from all nodes but, while there are backups, this one. It tells whether it could.
+func (k *backupScheduler) deregister(ctx context.Context, service string) bool {
+	done := true
+	tx := k.node.DB().Read().Unwatched()
+	for n := range catalog.AllNodes(tx) {
+		i := catalog.FindInstance(tx, n.Node, service)
+		stays := n.Node == k.Cfg.Node.Name && k.conf.On() && k.conf.Snapshot.Service == service
+		if i == nil || stays || i.Meta[catalog.DutyMeta] != backupDuty {
+			continue
+		}
+		_, err := k.node.Apply(ctx, &catalog.Deregister{Node: n.Node, ServiceID: i.ID})
+		done = done && err == nil
+	}
+	return done
+}
+
+// startBackupMetrics tells of backups on all servers, from what they all know.
+func (s *Server) startBackupMetrics(r *telemetry.Registry) {
+	r.Collect(func(emit telemetry.Emit) {
+		if !s.Current.Load().Backup.On() {
+			return
+		}
+		last := backup.Newest(s.Raft.DB().Read().Unwatched())
+		if last == nil {
+			return
+		}
+		emit("snapshot_agent.age", max(0, time.Since(last.When()).Seconds()))
+		emit("snapshot_agent.index", float64(last.Index))
+		emit("snapshot_agent.size", float64(last.Size))
+	})
+}

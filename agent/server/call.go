@@ -1,0 +1,123 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"time"
+
+	"lictor/agent/router"
+	"lictor/gossip"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+)
+
+// Call implements rpc.Caller: in this process where this server can answer, else at the leader.
+func (s *Server) Call(ctx context.Context, h rpc.Header, method string, args, reply any) error {
+	kind, _ := s.Registry.Traits(method)
+	if answer, away, err := s.forwardRemote(ctx, h, method, args, kind); err != nil {
+		return err
+	} else if away {
+		return rpc.Decode(answer, reply)
+	}
+	if here := kind.Anywhere || h.Direct; here || s.Raft.Leads() {
+		if err := s.dispatch(ctx, h, method, args, reply); here || !router.IsNoLeader(err) {
+			s.Router.CountLocalCall()
+			return err
+		}
+	}
+	var body []byte
+	return s.toLeader(ctx, kind, func(ctx context.Context, t rpc.Target) error {
+		if t.ID == s.NodeID {
+			return s.dispatch(ctx, h, method, args, reply)
+		}
+		if body == nil {
+			var err error
+			if body, err = rpc.Append(nil, args); err != nil {
+				return err
+			}
+		}
+		forward := h
+		forward.Direct = true
+		answer, err := s.Router.Pool.Call(ctx, t, forward, method, body)
+		if err != nil {
+			return err
+		}
+		return rpc.Decode(answer, reply)
+	})
+}
+
+// dispatch carries out a call on this server.
+func (s *Server) dispatch(ctx context.Context, h rpc.Header, method string, args, reply any) (err error) {
+	defer s.observeCall(method, "internal", time.Now(), &err)
+	if err := s.aclBarrier(ctx, method, h.Token); err != nil {
+		return err
+	}
+	return s.withAuthorizer(ctx, h.Token, func(az acl.Authorizer) error { return s.Registry.Dispatch(ctx, az, method, args, reply) })
+}
+
+// withAuthorizer carries out a call with the rights of a token: with those of now, where the call has waited for a newer state.
+func (s *Server) withAuthorizer(ctx context.Context, token string, do func(az acl.Authorizer) error) error {
+	for {
+		az, err := s.resolve(ctx, token)
+		if err != nil {
+			return err
+		}
+		if err = do(az); !errors.Is(err, acl.ErrOutdated) {
+			return err
+		}
+	}
+}
+
+// toLeader makes attempts at the leader, which may be this server.
+func (s *Server) toLeader(ctx context.Context, kind rpc.Traits, try router.Attempt) error {
+	return s.explainNoLeader(ctx, s.Router.Do(ctx, s.leader, kind.Repeatable, try))
+}
+
+// leader is the server that leads, at the address at which gossip knows it.
+func (s *Server) leader() (rpc.Target, bool) {
+	address, id := s.Raft.Leader()
+	if id == "" {
+		return rpc.Target{}, false
+	}
+	if t, ok := s.Router.Servers.Find(id); ok {
+		return t, true
+	}
+	return rpc.Target{ID: id, Address: address}, true
+}
+
+// Save implements httpapi.Snapshots.
+func (s *Server) Save(ctx context.Context, h rpc.Header, opts state.ReadOptions, w io.Writer, before func(uint64, state.ReadMeta)) error {
+	if s.Router.IsRemote(h) {
+		return s.Federation.SaveSnapshot(ctx, h, opts, w, before)
+	}
+	return s.withAuthorizer(ctx, h.Token, func(az acl.Authorizer) error { return s.services.raft.Save(ctx, az, opts, w, before) })
+}
+
+// Restore implements httpapi.Snapshots.
+func (s *Server) Restore(ctx context.Context, h rpc.Header, r io.Reader, report io.Writer) error {
+	if s.Router.IsRemote(h) {
+		return s.Federation.RestoreSnapshot(ctx, h, r, report)
+	}
+	if t, ok := s.leader(); !s.Raft.Leads() && !h.Direct && ok && t.ID != s.NodeID {
+		h.Direct = true
+		return s.Router.RestoreSnapshot(ctx, s.leader, h, r, report)
+	}
+	az, err := s.resolve(ctx, h.Token)
+	if err != nil {
+		return err
+	}
+	imported, err := s.services.raft.Restore(ctx, az, r)
+	if err != nil {
+		return err
+	}
+	s.HandleLANEvent(gossip.Event{Type: gossip.EventsLost})
+	s.TriggerSync()
+	if imported == nil {
+		return nil
+	}
+	s.Log.Warn("restored an archive that Consul has saved", "index", imported.Index, "taken_over", imported.TakenOver, "not_supported", imported.NotSupported)
+	return json.NewEncoder(report).Encode(imported)
+}

@@ -1,0 +1,207 @@
+package server
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"lictor/agent/router"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
+	"lictor/kv/replication"
+)
+
+// handler serves RPCs from other agents.
+type handler struct {
+	server  *Server
+	limiter rateLimiter
+}
+
+// Answer implements rpc.Handler: calls of other agents.
+func (rh *handler) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
+	abroad := rh.server.Router.IsRemote(r.Header)
+	if r.Peer.Stranger && !slices.Contains(UnauthenticatedMethods, r.Method) {
+		return nil, errNoCertificate
+	}
+	if r.Method == router.FetchMethod && abroad && r.Hops > 0 {
+		return rh.server.Federation.Call(ctx, r.Header, r.Method, r.Args, rpc.Traits{Repeatable: true})
+	}
+	if r.Method == router.FetchMethod {
+		if err := rh.rateLimit(r, true); err != nil {
+			return nil, err
+		}
+		return rh.fetch(ctx, r)
+	}
+	kind, ok := rh.server.Registry.Traits(r.Method)
+	if !ok {
+		return nil, rpc.Errorf(rpc.NotImplemented, "unknown method %q", r.Method)
+	}
+	if kind.Servers && !r.Peer.Server {
+		return nil, ErrNotServer
+	}
+	if !r.Peer.Server || !kind.Servers && !r.Direct { // servers among themselves are not held up
+		if err := rh.rateLimit(r, kind.Repeatable); err != nil {
+			return nil, err
+		}
+	}
+	reply, away, err := rh.server.forwardRemote(ctx, r.Header, r.Method, r.Args, kind)
+	if err != nil || away {
+		return reply, err
+	}
+	if r.Direct && !kind.Anywhere { // followers forward to a new leader before its state is current
+		if err := rh.server.Raft.AwaitCatchUp(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if here := kind.Anywhere || r.Direct; here || rh.server.Raft.Leads() {
+		if reply, err = rh.execute(ctx, r.Header, r.Method, r.Args); here || !router.IsNoLeader(err) { // it may just have ceased to lead
+			return reply, err
+		}
+	}
+	err = rh.server.toLeader(ctx, kind, func(ctx context.Context, t rpc.Target) (err error) {
+		if t.ID == rh.server.NodeID {
+			reply, err = rh.execute(ctx, r.Header, r.Method, r.Args)
+			return err
+		}
+		h := r.Header
+		h.Direct = true
+		reply, err = rh.server.Router.Pool.Call(ctx, t, h, r.Method, r.Args)
+		return err
+	})
+	return reply, err
+}
+
+// fetch answers a query once.
+func (rh *handler) fetch(ctx context.Context, r *rpc.Request) ([]byte, error) {
+	q := new(view.Ask)
+	if err := rpc.Decode(r.Args, q); err != nil {
+		return nil, fmt.Errorf("a query that cannot be read: %w", err)
+	}
+	p, err := rh.server.Views.Answer(ctx, r.Header, q)
+	if err != nil {
+		return nil, err
+	}
+	return p.MarshalMsg(nil)
+}
+
+// UnauthenticatedMethods are the methods that who has no certificate yet may call.
+var UnauthenticatedMethods = []string{ca.SignMethod.Name, ca.IntroduceMethod.Name}
+
+// What callers are told whose certificate does not allow a call.
+var (
+	errNoCertificate = rpc.Errorf(rpc.PermissionDenied, "Permission denied: a certificate is needed for all but the calls that ask for one")
+	ErrNotServer     = rpc.Errorf(rpc.PermissionDenied, "Permission denied: the call is for servers, and the certificate is not that of one")
+)
+
+// execute carries out an encoded call on this server.
+func (rh *handler) execute(ctx context.Context, h rpc.Header, method string, args []byte) (reply []byte, err error) {
+	if err := rh.server.aclBarrier(ctx, method, h.Token); err != nil {
+		return nil, err
+	}
+	err = rh.server.withAuthorizer(ctx, h.Token, func(az acl.Authorizer) (err error) {
+		reply, err = rh.server.Registry.Answer(ctx, az, method, args)
+		return err
+	})
+	return reply, err
+}
+
+// Stream implements rpc.Handler.
+func (rh *handler) Stream(ctx context.Context, r *rpc.Request, send func([]byte) error) error {
+	if r.Peer.Stranger {
+		return errNoCertificate
+	}
+	if rh.server.Router.IsRemote(r.Header) && (r.Hops > 0 || r.Method != router.FollowMethod) {
+		return rh.server.Federation.Stream(ctx, r.Header, r.Method, r.Args, send)
+	}
+	switch r.Method {
+	case router.FollowMethod:
+		if err := rh.rateLimit(r, true); err != nil {
+			return err
+		}
+		q := new(view.Ask)
+		if err := rpc.Decode(r.Args, q); err != nil {
+			return fmt.Errorf("a query that cannot be read: %w", err)
+		}
+		return rh.server.Views.Stream(ctx, r.Header, q, func(p *view.Packed) error {
+			body, err := p.MarshalMsg(nil)
+			if err != nil {
+				return err
+			}
+			return send(body)
+		})
+	case router.LeaderMethod:
+		return rh.streamLeader(ctx, send)
+	case replication.FollowMethod:
+		return rh.streamKV(ctx, r, send)
+	}
+	return rpc.Errorf(rpc.NotImplemented, "unknown stream %q", r.Method)
+}
+
+// leaderlessTimeout is how long a server may know no leader before it sends away who asks it for one: others may know better.
+const leaderlessTimeout = 5 * time.Second
+
+// streamLeader sends who leads, now and after each change, until this server has known none for a while.
+func (rh *handler) streamLeader(ctx context.Context, send func([]byte) error) error {
+	var over <-chan time.Time
+	for told, first := "", true; ; first = false {
+		changed := rh.server.Router.Servers.Changed()
+		_, id := rh.server.Raft.Leader()
+		if first || id != told {
+			if err := send([]byte(id)); err != nil {
+				return err
+			}
+			told = id
+		}
+		if id != "" {
+			over = nil
+		} else if over == nil {
+			over = time.After(leaderlessTimeout)
+		}
+		select {
+		case <-changed:
+		case <-over:
+			return state.ErrNoLeader
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// Transfer implements rpc.Handler.
+func (rh *handler) Transfer(ctx context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error {
+	switch r.Method {
+	case router.SaveMethod:
+		return rh.serveSave(ctx, r, reply)
+	case router.RestoreMethod:
+		return rh.server.Restore(ctx, r.Header, body, reply)
+	}
+	return rpc.Errorf(rpc.NotImplemented, "unknown transfer %q", r.Method)
+}
+
+// serveSave answers saveMethod.
+func (rh *handler) serveSave(ctx context.Context, r *rpc.Request, reply io.Writer) error {
+	var opts state.ReadOptions
+	if err := rpc.Decode(r.Args, &opts); err != nil {
+		return err
+	}
+	var failed error
+	err := rh.server.Save(ctx, r.Header, opts, reply, func(index uint64, meta state.ReadMeta) {
+		var b [router.SnapshotHeaderSize]byte
+		binary.BigEndian.PutUint64(b[:], index)
+		binary.BigEndian.PutUint64(b[8:], uint64(meta.LastContact))
+		if meta.KnownLeader {
+			b[16] = 1
+		}
+		_, failed = reply.Write(b[:])
+	})
+	if err == nil {
+		err = failed
+	}
+	return err
+}

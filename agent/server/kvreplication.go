@@ -1,0 +1,59 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/telemetry"
+	"lictor/kv/replication"
+	"lictor/raftstore"
+)
+
+// newKVReplication makes what copies keys from other datacenters: a duty of the leader.
+func (s *Server) newKVReplication(node *raftstore.Node) *replication.Manager {
+	m := replication.NewManager(replication.Config{
+		Log: node, Datacenter: s.Cfg.Node.Datacenter, Resolve: s.resolve, Logger: s.Log.With("module", "agent.server.kv-replication"),
+		Stream: func(ctx context.Context, h rpc.Header, args []byte, deliver func([]byte) error) error {
+			return s.Federation.Stream(ctx, h, replication.FollowMethod, args, deliver)
+		},
+		Counts: replication.Counts{Written: s.Metrics.Counter("kv_replication.written"), Deleted: s.Metrics.Counter("kv_replication.deleted"),
+			Failures: s.Metrics.Counter("kv_replication.failures")},
+	})
+	m.Configure(s.Cfg.Replicate.Feeds())
+	return m
+}
+
+// streamKV sends another datacenter the keys below a prefix and their changes.
+func (rh *handler) streamKV(ctx context.Context, r *rpc.Request, send func([]byte) error) error {
+	if err := rh.rateLimit(r, true); err != nil {
+		return err
+	}
+	q := new(replication.Follow)
+	if err := rpc.Decode(r.Args, q); err != nil {
+		return fmt.Errorf("a question that cannot be read: %w", err)
+	}
+	source := &replication.Source{Log: &holdingLog{rh.server.Raft, rh.server}, Cluster: raftstore.ClusterID}
+	rights := func(ctx context.Context) (acl.Authorizer, error) { return rh.server.resolve(ctx, r.Token) }
+	return source.Follow(ctx, rights, q, func(p *replication.Page) error {
+		body, err := p.MarshalMsg(nil)
+		if err != nil {
+			return err
+		}
+		return send(body)
+	})
+}
+
+// kvReplicationGauges tell on the leader how far copies of keys are behind their sources.
+func (s *services) kvReplicationGauges(emit telemetry.Emit) {
+	for _, r := range s.kvReplication.Statuses() {
+		labels := []telemetry.Label{{Name: "datacenter", Value: r.Datacenter}, {Name: "source", Value: r.Source}, {Name: "destination", Value: r.Destination}}
+		emit("kv_replication.source_index", float64(r.SourceIndex), labels...)
+		emit("kv_replication.index", float64(r.Index), labels...)
+		if r.Synced != nil {
+			emit("kv_replication.behind_seconds", time.Since(*r.Synced).Seconds(), labels...)
+		}
+	}
+}

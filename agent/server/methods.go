@@ -1,0 +1,164 @@
+package server
+
+import (
+	"lictor/catalog"
+	"lictor/catalog/coordinate"
+	"lictor/catalog/preparedquery"
+	"lictor/gossip"
+	"lictor/gossip/userevent"
+	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/discoverychain"
+	"lictor/internal/rpc"
+	"lictor/internal/session"
+	"lictor/internal/txn"
+	"lictor/internal/view"
+	"lictor/kv"
+	"lictor/kv/replication"
+	"lictor/raftstore"
+	"lictor/raftstore/autopilot"
+)
+
+// services are what answers on a server, one for each domain.
+type services struct {
+	acl           *aclstore.Service
+	ca            *ca.Service
+	signer        *ca.Signer
+	catalog       *catalog.Service
+	coordinate    *coordinate.Service
+	entry         *configentry.Service
+	event         *userevent.Service
+	gossip        *gossip.Service
+	kv            *kv.Service
+	kvReplication *replication.Manager
+	query         *preparedquery.Keeper
+	raft          *raftstore.Service
+	autopilot     *autopilot.Service
+	session       *session.Service
+	txn           *txn.Service
+}
+
+// registerMethods is THE list of methods that servers answer. Four more are not of a domain: inviteMethod, which is about servers that
+// have no state yet, ca.IntroduceMethod, which is about an agent's own settings, and those of replica, which are about rows of
+// several domains.
+func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
+	rpc.Handle(r, aclstore.BootstrapMethod, s.acl.Bootstrap)
+	rpc.Handle(r, aclstore.SetPolicyMethod, s.acl.SetPolicy)
+	rpc.Handle(r, aclstore.DeletePolicyMethod, s.acl.DeletePolicy)
+	rpc.Handle(r, aclstore.SetRoleMethod, s.acl.SetRole)
+	rpc.Handle(r, aclstore.DeleteRoleMethod, s.acl.DeleteRole)
+	rpc.Handle(r, aclstore.SetTokenMethod, s.acl.SetToken)
+	rpc.Handle(r, aclstore.CloneTokenMethod, s.acl.CloneToken)
+	rpc.Handle(r, aclstore.DeleteTokenMethod, s.acl.DeleteToken)
+	rpc.Handle(r, aclstore.SetAuthMethodMethod, s.acl.SetAuthMethod)
+	rpc.Handle(r, aclstore.DeleteAuthMethodMethod, s.acl.DeleteAuthMethod)
+	rpc.Handle(r, aclstore.SetBindingRuleMethod, s.acl.SetBindingRule)
+	rpc.Handle(r, aclstore.DeleteBindingRuleMethod, s.acl.DeleteBindingRule)
+	rpc.Handle(r, aclstore.LoginMethod, s.acl.Login)
+	rpc.Handle(r, aclstore.StartOIDCMethod, s.acl.StartOIDC)
+	rpc.Handle(r, aclstore.FinishOIDCMethod, s.acl.FinishOIDC)
+	rpc.Handle(r, aclstore.LogoutMethod, s.acl.Logout)
+	rpc.Handle(r, aclstore.ExplainMethod, s.acl.Explain)
+	rpc.Handle(r, aclstore.ResolveMethod, s.acl.Resolve)
+	rpc.Handle(r, aclstore.ResolveGlobalMethod, s.acl.ResolveGlobal)
+	rpc.Handle(r, aclstore.ReplicationMethod, s.acl.Replication)
+	rpc.Handle(r, ca.SettingsMethod, s.ca.Settings)
+	rpc.Handle(r, ca.SetSettingsMethod, s.ca.SetSettings)
+	rpc.Handle(r, ca.SignMethod, s.signer.Sign)
+	rpc.Handle(r, ca.SignLeafMethod, s.signer.SignLeaf)
+	rpc.Handle(r, catalog.RegisterMethod, s.catalog.Register)
+	rpc.Handle(r, catalog.DeregisterMethod, s.catalog.Deregister)
+	rpc.Handle(r, catalog.SetManualMethod, s.catalog.SetManual)
+	rpc.Handle(r, configentry.PutMethod, s.entry.Put)
+	rpc.Handle(r, configentry.DeleteMethod, s.entry.Delete)
+	rpc.Handle(r, configentry.ChangeIntentionMethod, s.entry.ChangeIntention)
+	rpc.Handle(r, coordinate.UpdateMethod, s.coordinate.Update)
+	rpc.Handle(r, coordinate.NamesMethod, s.coordinate.ListNames)
+	rpc.Handle(r, coordinate.DatacentersMethod, s.coordinate.ListDatacenters)
+	rpc.Handle(r, userevent.FireMethod, s.event.Fire)
+	rpc.Handle(r, gossip.KeyringMethod, s.gossip.Keyring)
+	rpc.Handle(r, kv.PutMethod, s.kv.Put)
+	rpc.Handle(r, kv.DeleteMethod, s.kv.Delete)
+	rpc.Handle(r, replication.StatusMethod, s.kvReplication.Status)
+	rpc.Handle(r, preparedquery.CreateMethod, s.query.Create)
+	rpc.Handle(r, preparedquery.UpdateMethod, s.query.Update)
+	rpc.Handle(r, preparedquery.DeleteMethod, s.query.Delete)
+	rpc.Handle(r, preparedquery.ElsewhereMethod, s.query.Elsewhere)
+	rpc.Handle(r, preparedquery.SearchMethod, s.query.Search)
+	rpc.Handle(r, raftstore.LeaderMethod, s.raft.Leader)
+	rpc.Handle(r, raftstore.PeersMethod, s.raft.Peers)
+	rpc.Handle(r, raftstore.ConfigurationMethod, s.raft.Configuration)
+	rpc.Handle(r, raftstore.RemovePeerMethod, s.raft.RemovePeer)
+	rpc.Handle(r, raftstore.TransferLeaderMethod, s.raft.TransferLeader)
+	rpc.Handle(r, autopilot.GetConfigMethod, s.autopilot.GetConfig)
+	rpc.Handle(r, autopilot.SetConfigMethod, s.autopilot.SetConfig)
+	rpc.Handle(r, autopilot.StateMethod, s.autopilot.State)
+	rpc.Handle(r, raftstore.LogStatsMethod, s.raft.LogStats)
+	rpc.Handle(r, raftstore.ReadIndexMethod, s.raft.ReadIndex)
+	rpc.Handle(r, session.CreateMethod, s.session.Create)
+	rpc.Handle(r, session.DestroyMethod, s.session.Destroy)
+	rpc.Handle(r, session.RenewMethod, s.session.Renew)
+	rpc.Handle(r, session.LockMethod, s.session.Lock)
+	rpc.Handle(r, txn.WriteMethod, s.txn.Write)
+	rpc.Handle(r, txn.ReadMethod, s.txn.Read)
+}
+
+// registerQueries is THE list of queries that servers answer.
+func (s *services) registerQueries(v *view.Views) {
+	view.Handle(v, aclstore.TokenQuery, s.acl.Queries().Token)
+	view.Handle(v, aclstore.SelfQuery, s.acl.Queries().Self)
+	view.Handle(v, aclstore.TokensQuery, s.acl.Queries().Tokens)
+	view.Handle(v, aclstore.PolicyQuery, s.acl.Queries().Policy)
+	view.Handle(v, aclstore.PoliciesQuery, s.acl.Queries().Policies)
+	view.Handle(v, aclstore.RoleQuery, s.acl.Queries().Role)
+	view.Handle(v, aclstore.RolesQuery, s.acl.Queries().Roles)
+	view.Handle(v, aclstore.AuthMethodQuery, s.acl.Queries().AuthMethod)
+	view.Handle(v, aclstore.AuthMethodsQuery, s.acl.Queries().AuthMethods)
+	view.Handle(v, aclstore.BindingRuleQuery, s.acl.Queries().BindingRule)
+	view.Handle(v, aclstore.BindingRulesQuery, s.acl.Queries().BindingRules)
+	view.Handle(v, ca.RootsQuery, s.ca.Roots)
+	view.Handle(v, ca.TermsQuery, s.signer.Terms)
+	view.Handle(v, catalog.NodesQuery, s.catalog.Nodes)
+	view.Handle(v, catalog.NodeQuery, s.catalog.Node)
+	view.Handle(v, catalog.NodeServicesQuery, s.catalog.NodeServices)
+	view.Handle(v, catalog.ServicesQuery, s.catalog.Services)
+	view.Handle(v, catalog.ServiceNodesQuery, s.catalog.ServiceNodes)
+	view.Handle(v, catalog.GatewayQuery, s.catalog.GatewayServices)
+	view.Handle(v, catalog.ServiceHealthQuery, s.catalog.ServiceHealth)
+	view.Handle(v, catalog.NodeChecksQuery, s.catalog.NodeChecks)
+	view.Handle(v, catalog.ServiceChecksQuery, s.catalog.ServiceChecks)
+	view.Handle(v, catalog.ChecksInStateQuery, s.catalog.ChecksInState)
+	view.Handle(v, catalog.AddressQuery, s.catalog.AtAddress)
+	view.Handle(v, catalog.VirtualAddressQuery, s.catalog.VirtualAddress)
+	view.Handle(v, catalog.UsageQuery, s.catalog.Usage)
+	view.Handle(v, configentry.GetQuery, s.entry.Get)
+	view.Handle(v, configentry.ListQuery, s.entry.List)
+	view.Handle(v, configentry.ExportedQuery, s.entry.Exported)
+	view.Handle(v, configentry.PeeringsQuery, s.entry.Peerings)
+	view.Handle(v, discoverychain.Query, discoverychain.Service{Datacenter: s.entry.Datacenter}.Get)
+	view.Handle(v, configentry.ListIntentionsQuery, s.entry.ListIntentions)
+	view.Handle(v, configentry.OneIntentionQuery, s.entry.OneIntention)
+	view.Handle(v, configentry.MatchQuery, s.entry.Match)
+	view.Handle(v, configentry.CheckQuery, s.entry.Check)
+	view.Handle(v, configentry.RulesQuery, s.entry.Rules)
+	view.Handle(v, coordinate.NodesQuery, s.coordinate.Nodes)
+	view.Handle(v, coordinate.NodeQuery, s.coordinate.Node)
+	view.Handle(v, kv.GetQuery, s.kv.Get)
+	view.Handle(v, kv.ListQuery, s.kv.List)
+	view.Handle(v, kv.KeysQuery, s.kv.Keys)
+	view.Handle(v, preparedquery.ListQuery, s.query.List)
+	view.Handle(v, preparedquery.GetQuery, s.query.Get)
+	view.Handle(v, preparedquery.ExplainQuery, s.query.Explain)
+	view.Handle(v, preparedquery.ExecuteQuery, s.query.Execute)
+	view.Handle(v, session.InfoQuery, s.session.Info)
+	view.Handle(v, session.ListQuery, s.session.List)
+	view.Handle(v, session.NodeQuery, s.session.OnNode)
+}
+
+// DeclareMethods registers the types and traits of the domain RPC methods, for a client agent. The handlers must not be called.
+func DeclareMethods(r *rpc.Registry[acl.Authorizer]) { new(services).registerMethods(r) }
+
+// DeclareQueries is DeclareMethods for queries.
+func DeclareQueries(v *view.Views) { new(services).registerQueries(v) }

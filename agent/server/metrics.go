@@ -1,0 +1,180 @@
+package server
+
+import (
+	"context"
+	"io"
+	"net"
+	"strconv"
+	"sync"
+	"time"
+
+	"lictor/agent/router"
+	"lictor/catalog"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/telemetry"
+	"lictor/internal/view"
+	"lictor/kv"
+)
+
+// startMetrics reports the metrics that every server derives from the replicated state and from its peers.
+func (s *Server) startMetrics() {
+	lookups := catalog.NewLookups(s.Metrics)
+	view.Observe(s.Views, catalog.ServiceNodesQuery, lookups.Count)
+	view.Observe(s.Views, catalog.ServiceHealthQuery, lookups.CountHealth)
+	s.Metrics.Collect((&stateGauges{db: s.Raft.DB(), datacenter: s.Cfg.Node.Datacenter}).collect)
+	s.Metrics.Collect(s.caExpiry)
+	s.Tasks.Go(func() { s.leaderLoop.reportHealthAsFollower(s.Ctx) })
+}
+
+// caExpiry emits the seconds until the active CA root expires. The root signs leaf certificates itself.
+func (s *Server) caExpiry(emit telemetry.Emit) {
+	for root := range ca.RootTable.All(s.Raft.DB().Read().Unwatched()) {
+		if root.Active {
+			left := time.Until(root.NotAfter).Seconds()
+			emit("mesh.active-root-ca.expiry", left)
+			emit("mesh.active-signing-ca.expiry", left)
+		}
+	}
+}
+
+// A countedListener counts what it accepts.
+type countedListener struct {
+	net.Listener
+	count *telemetry.Counter
+}
+
+func CountAccepts(l net.Listener, count *telemetry.Counter) net.Listener {
+	return countedListener{l, count}
+}
+
+// Accept implements net.Listener.
+func (l countedListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err == nil {
+		l.count.Inc()
+	}
+	return conn, err
+}
+
+// callCounts count the calls that a server answers.
+type callCounts struct {
+	requests, failed *telemetry.Counter
+	took             *telemetry.Samples // hidden unless prefix_filter asks for it
+}
+
+func newCallCounts(r *telemetry.Registry) *callCounts {
+	return &callCounts{r.Counter("rpc.request"), r.Counter("rpc.request_error"),
+		r.Samples("rpc.server.call", "method", "errored", "request_type", "rpc_type", "leader")}
+}
+
+// observeCall notes how long a call took on this server. Kind is how it came.
+func (s *Server) observeCall(method, kind string, begun time.Time, err *error) {
+	what := s.requestType(method)
+	if what == "unreported" {
+		method = what // whatever a stranger made up
+	}
+	s.count.took.With(method, strconv.FormatBool(*err != nil), what, kind, strconv.FormatBool(s.Raft.Leads())).Since(begun)
+}
+
+// requestType tells whether a method reads or writes.
+func (s *Server) requestType(method string) string {
+	kind, ok := s.Registry.Traits(method)
+	switch {
+	case method == router.FetchMethod || ok && (kind.Anywhere || kind.Repeatable):
+		return "read"
+	case ok:
+		return "write"
+	}
+	return "unreported"
+}
+
+// meteredHandler is a server that counts the calls of other agents.
+type meteredHandler struct{ next *handler }
+
+// Answer implements rpc.Handler.
+func (s *meteredHandler) Answer(ctx context.Context, r *rpc.Request) (reply []byte, err error) {
+	defer s.next.server.observeCall(r.Method, "net/rpc", time.Now(), &err)
+	reply, err = s.next.Answer(ctx, r)
+	s.counted(ctx, err)
+	return reply, err
+}
+
+// Stream implements rpc.Handler.
+func (s *meteredHandler) Stream(ctx context.Context, r *rpc.Request, send func([]byte) error) error {
+	err := s.next.Stream(ctx, r, send)
+	s.counted(ctx, err)
+	return err
+}
+
+// Transfer implements rpc.Handler.
+func (s *meteredHandler) Transfer(ctx context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error {
+	err := s.next.Transfer(ctx, r, body, reply)
+	s.counted(ctx, err)
+	return err
+}
+
+// counted counts a call that has ended. That its caller has gone is no error.
+func (s *meteredHandler) counted(ctx context.Context, err error) {
+	s.next.server.count.requests.Inc()
+	if err != nil && ctx.Err() == nil {
+		s.next.server.count.failed.Inc()
+	}
+}
+
+// stateGauges tell how much is in the replicated state. To count it takes a while where there is much of it, so that it is
+// counted again only when it has changed, and for a hundredth of the time at most.
+type stateGauges struct {
+	db         *state.DB
+	datacenter string
+
+	mu      sync.Mutex // guards what follows
+	usage   catalog.Usage
+	keys    int
+	entries map[string]int // by kind
+	index   uint64         // of what was counted; 0 if nothing was
+	again   time.Time      // when it may be counted again
+}
+
+func (g *stateGauges) collect(emit telemetry.Emit) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.count(time.Now())
+	dc := telemetry.Label{Name: "datacenter", Value: g.datacenter}
+	emit("state.nodes", float64(g.usage.Nodes), dc)
+	emit("state.services", float64(g.usage.Services), dc)
+	emit("state.service_instances", float64(g.usage.ServiceInstances), dc)
+	emit("state.billable_service_instances", float64(g.usage.BillableServiceInstances), dc)
+	emit("state.kv_entries", float64(g.keys), dc)
+	for kind, n := range g.usage.ConnectServiceInstances {
+		emit("state.connect_instances", float64(n), dc, telemetry.Label{Name: "kind", Value: kind})
+	}
+	for _, kind := range configentry.Kinds() {
+		emit("state.config_entries", float64(g.entries[kind]), dc, telemetry.Label{Name: "kind", Value: kind})
+	}
+}
+
+// count counts anew where that is due. The caller holds mu.
+func (g *stateGauges) count(now time.Time) {
+	tx := g.db.Read().Unwatched()
+	index := max(tx.Changed(kv.Entries.Name(), configentry.Entries.Name()), catalog.Changed(tx), 1)
+	if index == g.index || now.Before(g.again) {
+		return
+	}
+	usage, _, err := new(catalog.Service).Usage(tx, acl.AllowAll(), new(catalog.Count))
+	if err != nil {
+		return
+	}
+	g.usage, g.index, g.keys, g.entries = usage, index, 0, map[string]int{}
+	for range kv.Entries.All(tx) {
+		g.keys++
+	}
+	for e := range configentry.Entries.All(tx) {
+		g.entries[e.Kind]++
+	}
+	end := time.Now()
+	g.again = end.Add(100 * end.Sub(now))
+}

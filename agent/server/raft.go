@@ -1,0 +1,84 @@
+package server
+
+import (
+	"context"
+	"net"
+	"path/filepath"
+	"time"
+
+	"lictor/agent/router"
+	"lictor/internal/logging"
+	"lictor/internal/rpc"
+	"lictor/internal/schema"
+	"lictor/internal/state"
+	"lictor/raftstore"
+)
+
+// readIndex asks the leader up to where a follower must have come for a read.
+func (s *Server) readIndex(ctx context.Context, q raftstore.ReadIndex) (raftstore.ReadPoint, error) {
+	t, ok := s.leader()
+	if !ok || t.ID == s.NodeID {
+		return raftstore.ReadPoint{}, state.ErrNoLeader
+	}
+	ctx, cancel := context.WithTimeout(ctx, readIndexTimeout)
+	defer cancel()
+	var from raftstore.ReadPoint
+	err := s.Router.CallServer(ctx, t, raftstore.ReadIndexMethod.Name, &q, &from)
+	return from, err
+}
+
+// readIndexTimeout bounds the wait for a leader that may be gone.
+const readIndexTimeout = 2 * time.Second
+
+// logStats asks a server where it is in the log.
+func logStats(ctx context.Context, route *router.Router, t rpc.Target) (raftstore.LogStats, error) {
+	var stats raftstore.LogStats
+	err := route.CallServer(ctx, t, raftstore.LogStatsMethod.Name, new(struct{}), &stats)
+	return stats, err
+}
+
+// holdingLog log is what those see who read on this server: while there is no leader, they wait for one as long as
+// rpc_hold_timeout says.
+type holdingLog struct {
+	*raftstore.Node
+	server *Server
+}
+
+// Fresh implements state.Log.
+func (h *holdingLog) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
+	meta, err := h.Node.Fresh(ctx, opts)
+	if err == nil || opts.Consistency == state.Stale && opts.MaxStale == 0 || !router.IsNoLeader(err) {
+		return meta, err
+	}
+	here := func() (rpc.Target, bool) { return rpc.Target{ID: h.server.NodeID}, true }
+	err = h.server.Router.Do(ctx, here, true, func(ctx context.Context, _ rpc.Target) (err error) {
+		meta, err = h.Node.Fresh(ctx, opts)
+		return err
+	})
+	return meta, h.server.explainNoLeader(ctx, err)
+}
+
+func (s *Server) raftConfig() raftstore.Config {
+	r, pace := &s.Cfg.Raft, &s.Cfg.Internal.Consul
+	scale := time.Duration(r.Performance.Multiplier)
+	c := raftstore.Config{
+		ID: s.NodeID, Backend: r.LogStore.Backend, Advertise: net.TCPAddrFromAddrPort(s.Cfg.Network.Endpoints.RPCAdvertise), Dial: s.DialRaft, AddressOf: s.serverAddress,
+		Bootstrap:        s.Cfg.Server.Bootstrap || s.Cfg.Server.BootstrapExpect == 1,
+		HeartbeatTimeout: scale * pace.HeartbeatTimeout, ElectionTimeout: scale * pace.ElectionTimeout, LeaseTimeout: scale * pace.LeaseTimeout,
+		SnapshotThreshold: uint64(r.SnapshotThreshold), SnapshotInterval: r.SnapshotInterval, TrailingLogs: uint64(r.TrailingLogs),
+		SegmentSize: r.LogStore.WAL.SegmentSizeMB << 20, NoFreelistSync: r.LogStore.BoltDB.NoFreelistSync,
+		DisableLogCache: r.LogStore.DisableLogCache, PreVoteDisabled: r.PreVoteDisabled,
+		Log: s.Log.With("module", "agent.server"), RaftLog: logging.Hclog(s.Log, "agent.server.raft"), Metrics: s.Metrics,
+		Schema: schema.New(&s.lockDelays), AtRest: &s.Keyring, Fail: s.Fail,
+	}
+	if dir := s.DataDir(); dir != "" {
+		c.Dir = filepath.Join(dir, "raft")
+	}
+	return c
+}
+
+// serverAddress is where gossip has last seen the server with this id.
+func (s *Server) serverAddress(id string) (string, bool) {
+	t, ok := s.Router.Servers.Find(id)
+	return t.Address, ok
+}

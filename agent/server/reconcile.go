@@ -1,0 +1,254 @@
+package server
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"lictor/agent/federation"
+	"lictor/catalog"
+	"lictor/gossip"
+	"lictor/internal/retry"
+	"lictor/internal/state"
+	"lictor/raftstore"
+)
+
+// reconciler keeps the catalog consistent with LAN gossip membership.
+type reconciler struct {
+	*Deps
+	node       *raftstore.Node
+	federation *federation.Federation
+	events     chan gossip.Event
+}
+
+// What the catalog says of members: the texts are Consul's.
+const (
+	serfCheckID    = "serfHealth"
+	serfCheckName  = "Serf Health Status"
+	serfAlive      = "Agent alive and reachable"
+	serfFailed     = "Agent not live or unreachable"
+	consulService  = "consul"
+	reconcileEvery = time.Minute
+)
+
+// run keeps the catalog in line with the LAN pool: at once on a change, and as a whole every minute. Changes tell
+// whom to look at and no more: they may have waited since long before this server led.
+func (rc *reconciler) run(ctx context.Context) {
+	tick := time.NewTicker(reconcileEvery)
+	defer tick.Stop()
+	all := func(string) bool { return true }
+	rc.reconcile(ctx, all)
+	for {
+		select {
+		case e := <-rc.events:
+			begun := time.Now()
+			if names, lost := rc.drainEvents(e); lost {
+				rc.reconcile(ctx, all)
+			} else {
+				rc.reconcile(ctx, func(name string) bool { return names[name] })
+			}
+			_ = retry.Sleep(ctx, time.Since(begun)) // more changes come together meanwhile: to look at thousands of members takes a while
+		case <-tick.C:
+			rc.reconcile(ctx, all)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// drainEvents is whom this change and those that wait behind it are about, unless some were lost.
+func (rc *reconciler) drainEvents(e gossip.Event) (names map[string]bool, lost bool) {
+	names = map[string]bool{}
+	for {
+		lost = lost || e.Type == gossip.EventsLost
+		names[e.Member.Name] = true
+		select {
+		case e = <-rc.events:
+		default:
+			return names, lost
+		}
+	}
+}
+
+// reconcile brings the catalog in line with the members that are looked at, and removes those that gossip has forgotten.
+func (rc *reconciler) reconcile(ctx context.Context, looked func(name string) bool) {
+	defer rc.Metrics.Sample("leader.reconcile").Since(time.Now())
+	members := rc.LAN.Members()
+	if len(members) == 0 { // the pool does not run yet
+		return
+	}
+	known := map[string]bool{}
+	holders := map[string]string{} // of node ids: the name that each has among the living
+	ids := map[string]bool{}       // of those that are looked at
+	for _, m := range members {
+		known[m.Name] = true
+		if m.Meta.ID != "" && (m.Status == gossip.StatusAlive || m.Status == gossip.StatusLeaving) {
+			holders[m.Meta.ID] = m.Name
+		}
+		if m.Meta.ID != "" && looked(m.Name) {
+			ids[m.Meta.ID] = true
+		}
+	}
+	for _, m := range members {
+		name, held := holders[m.Meta.ID]
+		if renamed := held && name != m.Name; !renamed && (looked(m.Name) || ids[m.Meta.ID]) {
+			rc.reconcileMember(ctx, m)
+		}
+	}
+	missing := rc.LAN.Missing()
+	tx := rc.node.DB().Read().Unwatched()
+	for n := range catalog.AllNodes(tx) {
+		switch check := catalog.FindCheck(tx, n.Node, serfCheckID); {
+		case known[n.Node] || check == nil || !looked(n.Node):
+		case !missing[n.Node]:
+			rc.deregister(ctx, n.Node)
+		case check.Status != catalog.Critical && time.Since(rc.Started) >= reconcileEvery:
+			if err := rc.markFailed(ctx, n); err != nil && ctx.Err() == nil {
+				rc.Log.Warn("failed to tell that a node is not found", "node", n.Node, "error", err)
+			}
+		}
+	}
+}
+
+// reconcileMember brings the catalog in line with one member. Members that are not of this software are none of ours.
+func (rc *reconciler) reconcileMember(ctx context.Context, m gossip.Member) {
+	if !m.Ours {
+		return
+	}
+	defer rc.Metrics.Sample("leader.reconcileMember").Since(time.Now())
+	var err error
+	switch m.Status {
+	case gossip.StatusLeft:
+		if m.Name != rc.Cfg.Node.Name {
+			rc.deregister(ctx, m.Name)
+			rc.federation.RemoveLeftServer(m)
+		}
+	case gossip.StatusAlive, gossip.StatusLeaving: // one that has come back counts as leaving while word of how it left is still about
+		err = rc.register(ctx, m, catalog.Passing, serfAlive)
+	case gossip.StatusFailed:
+		err = rc.register(ctx, m, catalog.Critical, serfFailed)
+	}
+	if err != nil && ctx.Err() == nil {
+		rc.Log.Warn("failed to bring a member into the catalog", "node", m.Name, "error", err)
+	}
+}
+
+func (rc *reconciler) deregister(ctx context.Context, node string) {
+	if catalog.FindNode(rc.node.DB().Read().Unwatched(), node) == nil {
+		return
+	}
+	rc.Log.Info("a member has left and goes from the catalog", "node", node)
+	if _, err := rc.node.Apply(ctx, &catalog.Deregister{Node: node}); err != nil && ctx.Err() == nil {
+		rc.Log.Warn("failed to remove a member from the catalog", "node", node, "error", err)
+	}
+}
+
+// registerSelf writes this server's own node, so that it is there before anybody learns who leads.
+func (rc *reconciler) registerSelf(ctx context.Context) error {
+	r := rc.selfRegistration()
+	m := gossip.Member{Name: rc.Cfg.Node.Name, Addr: rc.Cfg.Network.Endpoints.Advertise, Meta: rc.Tags(), Ours: true,
+		Versions: gossip.MemberVersions{ProtocolMin: 1, ProtocolMax: 5, ProtocolCur: 2}}
+	r.Checks = []*catalog.Check{serfCheck(m.Name, catalog.Passing, serfAlive)}
+	r.Service = serverInstance(m)
+	return rc.writeMember(ctx, r)
+}
+
+// register writes a member's node, its serfHealth and, for servers, the service consul, unless that is there already.
+func (rc *reconciler) register(ctx context.Context, m gossip.Member, status, output string) error {
+	tx := rc.node.DB().Read().Unwatched()
+	node := catalog.FindNode(tx, m.Name)
+	r := &catalog.Register{Node: m.Name, ID: m.Meta.ID, Address: m.Addr.String(), Datacenter: m.Meta.Datacenter,
+		Checks: []*catalog.Check{serfCheck(m.Name, status, output)}}
+	if status == catalog.Passing && m.Meta.Server {
+		r.Service = serverInstance(m)
+	}
+	if node != nil { // what the agent itself has said of its node stays
+		r.TaggedAddresses, r.NodeMeta, r.Locality = node.TaggedAddresses, node.Meta, node.Locality
+		have := catalog.FindCheck(tx, m.Name, serfCheckID)
+		same := node.Address == r.Address && node.ID == r.ID && have != nil && have.Status == status
+		if same && (r.Service == nil || sameServer(tx, m, r.Service)) {
+			return nil
+		}
+	}
+	if m.Name == rc.Cfg.Node.Name {
+		return rc.registerSelf(ctx)
+	}
+	if status == catalog.Passing {
+		return rc.writeMember(ctx, r)
+	}
+	return rc.write(ctx, r)
+}
+
+// writeMember writes the node of a living member. Gossip has settled whose the name is, so a node of another id that has it in
+// the catalog is dead, whatever is said of it there: an archive of a cluster whose servers had the same names tells that they
+// are alive.
+func (rc *reconciler) writeMember(ctx context.Context, r *catalog.Register) error {
+	tx := rc.node.DB().Read().Unwatched()
+	n := catalog.FindNode(tx, r.Node)
+	if n != nil && n.ID != "" && !strings.EqualFold(n.ID, r.ID) && catalog.FindCheck(tx, n.Node, serfCheckID) != nil {
+		rc.Log.Warn("a living member takes the name of a node that is none", "node", n.Node, "id", r.ID, "old_id", n.ID)
+		if err := rc.markFailed(ctx, n); err != nil {
+			return err
+		}
+	}
+	return rc.write(ctx, r)
+}
+
+// markFailed says of a node in the catalog that it is dead.
+func (rc *reconciler) markFailed(ctx context.Context, n *catalog.Node) error {
+	return rc.write(ctx, &catalog.Register{Node: n.Node, ID: n.ID, Address: n.Address, Datacenter: n.Datacenter, SkipNodeUpdate: true,
+		Checks: []*catalog.Check{serfCheck(n.Node, catalog.Critical, serfFailed)}})
+}
+
+func sameServer(tx *state.Tx, m gossip.Member, want *catalog.Instance) bool {
+	have := catalog.FindInstance(tx, m.Name, consulService)
+	if have == nil || have.Port != want.Port || len(have.Meta) != len(want.Meta) {
+		return false
+	}
+	for k, v := range want.Meta {
+		if have.Meta[k] != v {
+			return false
+		}
+	}
+	return true
+}
+
+// write applies a registration of the leader's own.
+func (rc *reconciler) write(ctx context.Context, r *catalog.Register) error {
+	if r.Datacenter == "" {
+		r.Datacenter = rc.Cfg.Node.Datacenter
+	}
+	_, err := rc.node.Apply(ctx, r)
+	return err
+}
+
+func serfCheck(node, status, output string) *catalog.Check {
+	return &catalog.Check{Node: node, CheckID: serfCheckID, Name: serfCheckName, Status: status, Output: output}
+}
+
+// serverInstance is the service consul of a server.
+func serverInstance(m gossip.Member) *catalog.Instance {
+	replica := strconv.FormatBool(m.Meta.ReadReplica)
+	version, _, _ := cutBuild(m.Meta.Build)
+	return &catalog.Instance{
+		ID: consulService, Service: consulService, Port: m.Meta.Ports.Server, Tags: []string{}, Weights: &catalog.Weights{Passing: 1, Warning: 1},
+		Meta: map[string]string{
+			"grpc_port": strconv.Itoa(m.Meta.Ports.GRPC), "grpc_tls_port": strconv.Itoa(m.Meta.Ports.GRPCTLS),
+			"non_voter": replica, "read_replica": replica, "raft_version": "3", "version": version,
+			"serf_protocol_current": strconv.Itoa(int(m.Versions.ProtocolCur)),
+			"serf_protocol_min":     strconv.Itoa(int(m.Versions.ProtocolMin)),
+			"serf_protocol_max":     strconv.Itoa(int(m.Versions.ProtocolMax)),
+		},
+	}
+}
+
+// selfRegistration is this agent's node as the catalog should have it.
+func (d *Deps) selfRegistration() *catalog.Register {
+	n := d.CatalogNode()
+	return &catalog.Register{Datacenter: n.Datacenter, ID: n.ID, Node: n.Node, Address: n.Address,
+		TaggedAddresses: n.TaggedAddresses, NodeMeta: n.Meta, Locality: n.Locality}
+}
+
+// cutBuild takes a member's build apart, "version:revision".
+func cutBuild(build string) (version, revision string, ok bool) { return strings.Cut(build, ":") }

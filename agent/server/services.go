@@ -1,0 +1,110 @@
+package server
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"lictor/catalog"
+	"lictor/catalog/coordinate"
+	"lictor/catalog/preparedquery"
+	"lictor/gossip"
+	"lictor/gossip/userevent"
+	aclstore "lictor/internal/acl/store"
+	"lictor/internal/auth/jwt"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/rpc"
+	"lictor/internal/session"
+	"lictor/internal/state"
+	"lictor/internal/textfile"
+	"lictor/internal/txn"
+	"lictor/kv"
+	"lictor/raftstore"
+	"lictor/raftstore/autopilot"
+)
+
+// newServices makes what answers from the replicated state.
+func (s *Server) newServices(node *raftstore.Node) *services {
+	log := &holdingLog{node, s}
+	keys := kv.NewExpiry(node, s.Log.With("module", "agent.server"))
+	entries := &catalog.Service{Log: node, Datacenter: s.Cfg.Node.Datacenter, Distance: coordinate.Distance, Gateways: configentry.Gateways{}}
+	authority := &ca.Service{Log: node, Enabled: s.HasCA()}
+	pilot := &autopilot.Service{Node: node, Members: s.servers, FetchStats: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {
+		return logStats(ctx, s.Router, rpc.Target{ID: m.ID, Address: m.Address})
+	}, ForceLeave: s.forceLeaveServer}
+	return &services{
+		autopilot:     pilot,
+		acl:           s.newACLService(node),
+		ca:            authority,
+		signer:        ca.NewSigner(authority, s.Cfg.Auto.Encrypt.AllowTLS, s.Cfg.Node.Datacenter, s.Cfg.DNS.Domain, s.Cfg.DNS.AltDomain),
+		catalog:       entries,
+		coordinate:    s.newCoordinates(node),
+		event:         &userevent.Service{Broadcast: s.LAN.UserEvent},
+		gossip:        &gossip.Service{LAN: s.LAN, WAN: s.WAN, Datacenter: s.Cfg.Node.Datacenter},
+		kv:            &kv.Service{Log: node, Expiry: keys},
+		kvReplication: s.newKVReplication(node),
+		query: &preparedquery.Keeper{Log: node, Catalog: entries, Datacenter: s.Cfg.Node.Datacenter, Remotes: queryFailover{s}, Resolve: s.ResolveInTx,
+			Times: preparedquery.NewTimes(s.Metrics)},
+		raft: &raftstore.Service{Node: node, LastIndexOf: pilot.LastIndex, NameOf: func(id string) string {
+			for _, m := range s.LAN.Members() {
+				if m.Meta.ID == id {
+					return m.Name
+				}
+			}
+			return ""
+		}},
+		entry: &configentry.Service{Log: node, Datacenter: s.Cfg.Node.Datacenter, DenyCalls: s.deniesCalls(),
+			ClusterVersion: func() int { return s.configEntryVersion(node) }, Logger: s.Log.With("module", "agent.server")},
+		session: &session.Service{Log: node, Delays: &s.lockDelays, Expiry: session.NewExpiry(node, s.Log.With("module", "agent.server"), s.Metrics),
+			Keys: keys, MinTTL: s.Cfg.Queries.SessionTTLMin, Renewed: s.Metrics.Sample("session.renew")},
+		txn: &txn.Service{Log: log, Catalog: entries, Delays: &s.lockDelays, Keys: keys, Reads: s.Metrics.Sample("txn.read")},
+	}
+}
+
+// deniesCalls tells what holds for calls in the mesh of which no intention speaks: what is configured, or else what holds
+// for accesses of which no rule speaks.
+func (d *Deps) deniesCalls() bool {
+	if policy := d.Cfg.Mesh.Intentions; policy != "" {
+		return policy == "deny"
+	}
+	return d.Cfg.ACL.Enabled && d.Cfg.ACL.DefaultPolicy == "deny"
+}
+
+// newCoordinates makes what answers for the places of nodes, which are written in batches.
+func (s *Server) newCoordinates(node *raftstore.Node) *coordinate.Service {
+	known := func(tx *state.Tx, name string) bool { return catalog.FindNode(tx, name) != nil }
+	pace := &s.Cfg.Internal.Consul
+	batching := coordinate.Batching{Period: pace.UpdatePeriod, Size: pace.BatchSize, MaxBatches: pace.MaxBatches}
+	report := func(err error) { s.Log.Warn("places of nodes were not written", "error", err) }
+	return &coordinate.Service{Log: node, Known: known, Datacenters: s.Federation.Datacenters, Names: s.Federation.DatacenterNames, Batcher: coordinate.NewBatcher(node, batching, known, report)}
+}
+
+// newACLService makes what answers for ACLs on a server.
+func (d *Deps) newACLService(log state.Log) *aclstore.Service {
+	s := &aclstore.Service{Log: log, Datacenter: d.Cfg.Node.Datacenter, Enabled: d.Cfg.ACL.Enabled, Defaults: d.ACLDefaults(), NoBootstrap: d.Cfg.ACL.MSPDisableBootstrap, Keys: jwt.Remembering().WithLog(d.Log),
+		Primary: d.Primary(), TokenReplication: d.ReplicatesTokens()}
+	if dir := d.DataDir(); dir != "" {
+		path := filepath.Join(dir, "acl-bootstrap-reset")
+		s.ResetIndex = func() uint64 {
+			text, err := textfile.Read(path)
+			if err != nil {
+				return 0
+			}
+			index, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
+			if err != nil {
+				d.Log.Warn("the file does not hold the reset index that a refused bootstrap tells", "file", path)
+			}
+			return index
+		}
+		s.ClearResetIndex = func() {
+			d.OnBootstrapReset(path)
+			if err := os.Remove(path); err != nil {
+				d.Log.Warn("the file that allows one more bootstrap could not be removed", "file", path, "error", err)
+			}
+		}
+	}
+	return s
+}

@@ -1,0 +1,242 @@
+package agent
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"lictor/agent/base"
+	"lictor/agent/config"
+	"lictor/agent/server"
+	"lictor/gossip"
+	"lictor/internal/rpc"
+	"lictor/internal/telemetry"
+	"lictor/internal/tlsconfig"
+)
+
+// transport opens and accepts connections between agents and manages their certificates.
+type transport struct {
+	*base.Env
+	network gossip.Network
+	certs   *tlsconfig.Store
+	mux     *rpc.Mux // nil on client agents
+}
+
+// certsConfig is what the configuration says of certificates.
+func certsConfig(c *config.Config) tlsconfig.Config {
+	out := tlsconfig.Config{Datacenter: c.Node.Datacenter, Domain: c.DNS.Domain, Auto: c.Auto.Encrypt.TLS || c.Auto.Config.Enabled}
+	for p, t := range map[tlsconfig.Protocol]*config.TLSProtocol{tlsconfig.RPC: &c.TLS.InternalRPC, tlsconfig.HTTPS: &c.TLS.HTTPS, tlsconfig.GRPC: &c.TLS.GRPC} {
+		out.Protocols[p] = tlsconfig.Settings{CAFile: t.CAFile, CAPath: t.CAPath, CertFile: t.CertFile, KeyFile: t.KeyFile, MinVersion: t.MinVersion,
+			CipherSuites: t.CipherSuites, VerifyIncoming: t.VerifyIncoming, VerifyOutgoing: t.VerifyOutgoing, VerifyName: t.VerifyName, UseAutoCert: t.UseAutoCert}
+	}
+	return out
+}
+
+// CheckCertificates reads the certificates and keys that c names, and returns the error that an agent would fail to start with.
+func CheckCertificates(c *config.Config) error {
+	_, err := tlsconfig.Open(certsConfig(c))
+	return err
+}
+
+// openTLS reads the certificates.
+func (tr *transport) openTLS() error {
+	if err := tr.certs.Load(certsConfig(tr.Cfg)); err != nil {
+		return err
+	}
+	tr.reviewCerts()
+	tr.Metrics.Collect(func(emit telemetry.Emit) {
+		if at, ok := tr.certs.Expires(); ok {
+			emit("agent.tls.cert.expiry", time.Until(at).Seconds())
+		}
+	})
+	tr.Tasks.Go(tr.followCerts)
+	return nil
+}
+
+const (
+	lookAtCerts   = 5 * time.Second // how often to look whether files of certificates have changed
+	reviewOfCerts = 12 * time.Hour  // how often to look whether one expires
+)
+
+// followCerts puts new files of certificates in use, and warns of those that expire, until the agent stops. It looks at
+// the files rather than being told, because they may come by links that are swapped, and over networks.
+func (tr *transport) followCerts() {
+	look, review := time.NewTicker(lookAtCerts), time.NewTicker(reviewOfCerts)
+	defer look.Stop()
+	defer review.Stop()
+	for {
+		select {
+		case <-look.C:
+			changed, err := tr.certs.Refresh()
+			switch {
+			case err != nil:
+				tr.Log.Error("new certificates cannot be used; those from before stay in use", "error", err)
+			case changed:
+				tr.Log.Info("certificates have changed, and are in use")
+				tr.reviewCerts()
+			}
+		case <-review.C:
+			tr.reviewCerts()
+		case <-tr.Ctx.Done():
+			return
+		}
+	}
+}
+
+// reviewCerts warns of certificates that have expired or will soon, when a fifth of their time is left, and of a server's that is none.
+func (tr *transport) reviewCerts() {
+	if tr.Cfg.Server.Server {
+		if err := tr.certs.Unfit(); err != nil {
+			tr.Log.Error("other servers will refuse this one", "key", "tls.internal_rpc.cert_file", "error", err)
+		}
+	}
+	now := time.Now()
+	for _, l := range tr.certs.Leaves() {
+		c := l.Certificate
+		left := c.NotAfter.Sub(now)
+		log := tr.Log.With("key", l.Key, "subject", c.Subject.String(), "serial", fmt.Sprintf("%x", c.SerialNumber), "not_after", c.NotAfter.Format(time.RFC3339))
+		switch {
+		case left <= 0:
+			log.Error("a certificate has expired: others will refuse this agent")
+		case now.Before(c.NotBefore):
+			log.Error("a certificate is not valid yet: is the clock right?")
+		case left < c.NotAfter.Sub(c.NotBefore)/5:
+			log.Warn("a certificate expires soon", "left", left.Round(time.Minute))
+		}
+	}
+}
+
+// rpcSecurity is how connections of other agents are accepted.
+func (tr *transport) rpcSecurity() rpc.Security {
+	s := rpc.Security{
+		Incoming: tr.certs.Incoming(tlsconfig.RPC),
+		Required: func() bool { return tr.certs.Requires(tlsconfig.RPC) },
+		Server:   tr.certs.VerifyServer,
+		Gossip:   tr.certs.VerifyGossip,
+	}
+	if tr.SignsAgentCerts() {
+		s.Stranger = tr.certs.IncomingStranger()
+	}
+	return s
+}
+
+// A protection tells which connections between agents are never in plaintext.
+type protection struct {
+	opened   bool // those that this agent opens
+	accepted bool // those that it accepts
+}
+
+func (tr *transport) protection() protection {
+	return protection{tr.certs.Outgoing("") != nil, tr.certs.Requires(tlsconfig.RPC)}
+}
+
+// protect replaces connections that are open in plaintext, and would not be opened or accepted so any more.
+func (a *Agent) protect(before protection) {
+	now := a.transport.protection()
+	opened, accepted := now.opened && !before.opened, now.accepted && !before.accepted
+	if opened {
+		a.route.Pool.Renew()
+	}
+	if a.server != nil && (opened || accepted) {
+		a.server.RequireTLS(accepted)
+	}
+}
+
+var errWaits = errors.New("this agent has no certificate yet: servers give it one")
+
+// dialServer connects to a server of a datacenter, "" being this one, over TLS if that is configured.
+func (tr *transport) dialServer(ctx context.Context, datacenter, address string) (net.Conn, error) {
+	if tr.certs.Waits() {
+		return nil, errWaits
+	}
+	return tr.dialSecure(ctx, address, tr.certs.Outgoing(datacenter), false)
+}
+
+// dialGossip connects to a server of a datacenter, "" being any, to gossip over TLS.
+func (tr *transport) dialGossip(ctx context.Context, datacenter, address string) (net.Conn, error) {
+	c, err := tr.certs.OutgoingGossip(datacenter)
+	if err != nil {
+		return nil, fmt.Errorf("gossip over TLS: %w: see tls.internal_rpc", err)
+	}
+	conn, err := tr.dialSecure(ctx, address, c, false)
+	if err != nil {
+		return nil, err
+	}
+	return sendPreamble(ctx, conn, address, rpc.ProtocolGossip, "")
+}
+
+// dialSecure connects over TLS; c is nil for plaintext.
+func (tr *transport) dialSecure(ctx context.Context, address string, c *tls.Config, stranger bool) (net.Conn, error) {
+	conn, err := tr.network.Dial(ctx, address)
+	if err != nil || c == nil {
+		return conn, err
+	}
+	secure, err := rpc.Encrypt(ctx, conn, c, stranger)
+	if err != nil {
+		conn.Close()
+		var broken *net.OpError
+		if errors.As(err, &broken) && broken.Op != "remote error" || ctx.Err() != nil { // an alert is what the server says of it
+			return nil, err
+		}
+		return nil, fmt.Errorf("%w (if the server has no certificate, or verifies this agent's: see tls.internal_rpc)", err)
+	}
+	return secure, nil
+}
+
+// checkTLS is how health checks connect with the agent's own certificate; nil is without.
+func (tr *transport) checkTLS() func() *tls.Config {
+	if !tr.Cfg.Checks.AgentTLS {
+		return nil
+	}
+	return tr.certs.Checks
+}
+
+// openMux listens on the port that servers share between calls, Raft and, where it is asked for, gossip.
+func (tr *transport) openMux() error {
+	if !tr.Cfg.Server.Server {
+		return nil
+	}
+	listener, err := tr.network.Listen(tr.Cfg.Network.Endpoints.RPCBind)
+	if err != nil {
+		return portError("ports.server", err)
+	}
+	l := &tr.Cfg.Limits
+	listener = server.CountAccepts(listener, tr.Metrics.Counter("rpc.accept_conn"))
+	tr.mux = rpc.NewMux(listener, tr.NodeID, tr.Log.With("module", "agent.rpc"), rpc.Limits{Handshake: l.RPCHandshake, MaxConnsPerClient: l.RPCMaxConns, Security: tr.rpcSecurity()})
+	tr.Cleanups.Add(tr.mux.Close)
+	return nil
+}
+
+// dialRaft opens a connection to another server that speaks Raft, and to no other server that may have its address by now.
+func (tr *transport) dialRaft(ctx context.Context, id, address string) (net.Conn, error) {
+	conn, err := tr.dialServer(ctx, "", address)
+	if err != nil {
+		return nil, err
+	}
+	return sendPreamble(ctx, conn, address, rpc.ProtocolRaft, id)
+}
+
+// sendPreamble says what a connection is for, in the time that ctx leaves, or closes it.
+func sendPreamble(ctx context.Context, conn net.Conn, address string, protocol byte, id string) (net.Conn, error) {
+	end, _ := ctx.Deadline()
+	err := conn.SetDeadline(end)
+	if err == nil {
+		err = rpc.Greet(conn, protocol, id)
+	}
+	if err == nil {
+		err = conn.SetDeadline(time.Time{})
+	}
+	if err != nil {
+		conn.Close()
+		return nil, fmt.Errorf("greet %s: %w", address, err)
+	}
+	return conn, nil
+}
+
+// dialUnauthenticated connects over TLS without a client certificate, to request one.
+func (tr *transport) dialUnauthenticated(ctx context.Context, t rpc.Target) (net.Conn, error) {
+	return tr.dialSecure(ctx, t.Address, tr.certs.OutgoingStranger(), true)
+}

@@ -1,0 +1,95 @@
+// Package listener provides per-client connection limits and TLS handshakes for the HTTP API.
+package listener
+
+import (
+	"maps"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// ConnLimiter bounds the connections of each client address.
+type ConnLimiter struct {
+	max   atomic.Int64 // 0 is no bound
+	mu    sync.Mutex
+	count map[string]int // guarded by mu
+}
+
+// limited is a listener that answers connections beyond the bound with 429 and closes them.
+type limited struct {
+	net.Listener
+	limiter *ConnLimiter
+}
+
+// tooManyResponse is what a client with too many connections is told.
+const tooManyResponse = "HTTP/1.1 429 Too Many Requests\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: 0\r\nRetry-After: 1\r\nConnection: close\r\n\r\n"
+
+// Accept waits for a connection within the bound.
+func (l *limited) Accept() (net.Conn, error) {
+	for {
+		conn, err := l.Listener.Accept()
+		if err != nil || l.limiter.acquire(conn) {
+			return conn, err
+		}
+		conn.SetWriteDeadline(time.Now().Add(time.Second))
+		conn.Write([]byte(tooManyResponse))
+		conn.Close()
+	}
+}
+
+// SetLimit sets the bound, for connections from now on.
+func (c *ConnLimiter) SetLimit(n int) { c.max.Store(int64(max(n, 0))) }
+
+func (c *ConnLimiter) acquire(conn net.Conn) bool {
+	host := hostOf(conn)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if most := c.max.Load(); most > 0 && int64(c.count[host]) >= most {
+		return false
+	}
+	c.count[host]++
+	return true
+}
+
+// ConnState notes the end of a connection.
+func (c *ConnLimiter) ConnState(conn net.Conn, state http.ConnState) {
+	if state == http.StateClosed || state == http.StateHijacked {
+		c.release(conn)
+	}
+}
+
+func (c *ConnLimiter) release(conn net.Conn) {
+	host := hostOf(conn)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.count[host]--; c.count[host] <= 0 {
+		delete(c.count, host)
+	}
+}
+
+func hostOf(conn net.Conn) string {
+	host, _, err := net.SplitHostPort(conn.RemoteAddr().String())
+	if err != nil {
+		return conn.RemoteAddr().String() // a unix socket: all its clients count together
+	}
+	return host
+}
+
+// NewConnLimiter allows n connections per client address. Zero means no limit.
+func NewConnLimiter(n int) *ConnLimiter {
+	c := &ConnLimiter{count: map[string]int{}}
+	c.SetLimit(n)
+	return c
+}
+
+// Wrap applies the limit to a plaintext listener.
+func (c *ConnLimiter) Wrap(l net.Listener) net.Listener { return &limited{l, c} }
+
+// Counts returns the number of open connections by client address.
+func (c *ConnLimiter) Counts() map[string]int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.count)
+}
