@@ -142,7 +142,7 @@ func (a *Agent) announce(loaded *config.Loaded) {
 	}
 	for _, n := range loaded.NoEffect {
 		if !a.announced[n.Key] {
-			a.Log.Warn("configured, but without effect in this version", "key", n.Key, "capability", n.Feature)
+			a.Log.Warn("configuration key has no effect in this version", "key", n.Key, "capability", n.Feature)
 		}
 		a.announced[n.Key] = true
 	}
@@ -180,7 +180,7 @@ func (a *Agent) Stop() error {
 		return nil
 	}
 	notify("STOPPING=1")
-	a.Log.Info("the agent stops")
+	a.Log.Info("stopping agent")
 	if a.server != nil {
 		a.server.TransferLeadership(context.Background())
 		a.server.Drain()

@@ -87,8 +87,8 @@ func (k *keyRotator) newKeys(c *config.Config) (*atrest.Keys, error) {
 	for _, id := range lost {
 		for _, u := range now.Under {
 			if u.Key == id.String() {
-				return nil, fmt.Errorf("encryption_at_rest.key_file: the key %s is still in use, and %q does not have it any more: put it back, "+
-					"behind the first one, and run lictor operator at-rest rotate", id, c.AtRest.KeyFile)
+				return nil, fmt.Errorf("encryption_at_rest.key_file: key %s is still in use but missing from %q: add it back "+
+					"after the first key and run lictor operator at-rest rotate", id, c.AtRest.KeyFile)
 			}
 		}
 	}
@@ -171,7 +171,7 @@ func (k *keyRotator) countFiles(tell func(key string)) error {
 
 // errNothingKept is the answer of an agent that keeps nothing.
 func errNothingKept() error {
-	return rpc.Errorf(rpc.Invalid, "this agent runs with -dev and keeps nothing on disk")
+	return rpc.Errorf(rpc.Invalid, "this agent runs with -dev and stores no data on disk")
 }
 
 // AtRest tells what is kept under which key.
@@ -204,7 +204,7 @@ func (p process) RotateAtRest(ctx context.Context) (any, error) {
 	}
 	now, err := p.keyRotator().atRestNow()
 	if err == nil {
-		p.Log.Info("what is kept was brought under one key", "key", now.Writes, "done", now.Done, "restart", now.Restart)
+		p.Log.Info("re-encrypted stored data with the active key", "key", now.Writes, "done", now.Done, "restart", now.Restart)
 	}
 	return now, err
 }

@@ -35,7 +35,7 @@ func (t *auditTrail) openAudit() error {
 	t.Cleanups.Add(l.Stop)
 	if dir := t.DataDir(); dir != "" {
 		if err := l.TakeOver(dir); err != nil {
-			return fmt.Errorf("what was done while no agent ran: %w", err)
+			return fmt.Errorf("import audit events of offline commands: %w", err)
 		}
 	}
 	return nil

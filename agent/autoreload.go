@@ -22,12 +22,12 @@ func startWatching(env *base.Env, sources config.Sources, reload func()) {
 	}
 	events, err := fsnotify.NewWatcher()
 	if err != nil {
-		env.Log.Error("auto_reload_config: the files of the configuration cannot be watched", "error", err)
+		env.Log.Error("auto_reload_config: failed to watch configuration files", "error", err)
 		return
 	}
 	w := &sourceWatch{events: events, sources: sources}
 	if err := w.follow(); err != nil {
-		env.Log.Error("auto_reload_config: a directory of the configuration cannot be watched", "error", err)
+		env.Log.Error("auto_reload_config: failed to watch a configuration directory", "error", err)
 	}
 	w.changed()
 	env.Tasks.Go(func() {
@@ -50,7 +50,7 @@ func (w *sourceWatch) run(env *base.Env, reload func()) {
 				env.Log.Warn("auto_reload_config", "error", err)
 			}
 			if w.changed() {
-				env.Log.Info("a file of the configuration has changed")
+				env.Log.Info("configuration file changed, reloading")
 				reload()
 			}
 		case <-env.Ctx.Done():

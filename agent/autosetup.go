@@ -21,7 +21,7 @@ func (a *Agent) autoConfigure() error {
 	}
 	loaded, err := a.load()
 	if err != nil {
-		return fmt.Errorf("auto_config: the settings that were given: %w", err)
+		return fmt.Errorf("auto_config: apply settings from the servers: %w", err)
 	}
 	a.Cfg = loaded.Config
 	a.Current.Store(loaded.Config)

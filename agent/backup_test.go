@@ -22,7 +22,7 @@ func TestAutomaticBackups(t *testing.T) {
 	s := start(t, t.TempDir(), backups(dir, `aws_storage { }`))
 	s.eventually("a backup is told of", func() bool {
 		got := s.get("/v1/health/service/consul-snapshot?passing")
-		return strings.Contains(got, "The last good archive is consul-")
+		return strings.Contains(got, "The last good snapshot is consul-")
 	})
 	s.eventually("metrics tell of it", func() bool {
 		return strings.Contains(s.get("/v1/agent/metrics"), "consul.n1.snapshot_agent.age") || strings.Contains(s.get("/v1/agent/metrics"), "snapshot_agent.age")
@@ -34,7 +34,7 @@ func TestAutomaticBackups(t *testing.T) {
 		return strings.Contains(s.get("/v1/health/state/critical"), "service:consul-snapshot")
 	})
 	s.eventually("it tells first how old the last one is", func() bool {
-		return strings.Contains(s.get("/v1/health/state/critical"), "That is more than 3s ago. Attempts that failed since: ")
+		return strings.Contains(s.get("/v1/health/state/critical"), "It is older than 3s. Consecutive failures: ")
 	})
 	s.configure()
 	if err := s.Reload(); err != nil {
@@ -52,12 +52,12 @@ func TestBackupsKeepTheirTimeAndSecrets(t *testing.T) {
 		return len(found)
 	}
 	s := start(t, data, hcl)
-	s.eventually("a backup is noted", func() bool { return strings.Contains(s.get("/v1/health/state/passing"), "The last good archive") })
+	s.eventually("a backup is noted", func() bool { return strings.Contains(s.get("/v1/health/state/passing"), "The last good snapshot") })
 	if err := s.Stop(); err != nil {
 		t.Fatal(err)
 	}
 	s = start(t, data, hcl)
-	s.eventually("the service is there", func() bool { return strings.Contains(s.get("/v1/health/state/passing"), "The last good archive") })
+	s.eventually("the service is there", func() bool { return strings.Contains(s.get("/v1/health/state/passing"), "The last good snapshot") })
 	if n := count(); n != 1 {
 		t.Errorf("there are %d archives", n)
 	}
@@ -66,7 +66,7 @@ func TestBackupsKeepTheirTimeAndSecrets(t *testing.T) {
 	if err := s.Reload(); err != nil {
 		t.Fatal(err)
 	}
-	s.eventually("the bucket is out of reach", func() bool { return strings.Contains(s.get("/v1/health/state/warning"), "Attempts that failed") })
+	s.eventually("the bucket is out of reach", func() bool { return strings.Contains(s.get("/v1/health/state/warning"), "Consecutive failures") })
 	for _, where := range []string{s.log.String(), s.get("/v1/agent/self"), s.get("/v1/health/state/any")} {
 		if strings.Contains(where, secret) {
 			t.Errorf("the secret is told: %s", where)
@@ -97,9 +97,9 @@ func TestTheCheckTellsOfTheStorageOfNow(t *testing.T) {
 		s = start(t, data, hcl)
 	}
 	restart(hourly(gone))
-	says("warning", "bytes, in directory "+first+". There is none yet in directory "+gone+", where they are kept now. Attempts that failed since: 1, ")
+	says("warning", "bytes, in directory "+first+". No snapshot exists yet in directory "+gone+", the current destination. Consecutive failures: 1, ")
 	restart(hourly(gone))
-	says("warning", "Attempts that failed since: 2, ")
+	says("warning", "Consecutive failures: 2, ")
 	reload := func(hcl ...string) {
 		t.Helper()
 		s.configure(hcl...)

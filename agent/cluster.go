@@ -39,7 +39,7 @@ func (gp *gossipPools) setClusterID(id string) {
 	for _, p := range gp.poolsByPort() {
 		told.Go(func() { // it waits for the news to spread
 			if err := p.SetTags(gp.Ctx, gp.tags()); err != nil && gp.Ctx.Err() == nil {
-				gp.Log.Warn("the other agents were not told of which cluster this one is part", "error", err)
+				gp.Log.Warn("failed to advertise the cluster ID", "error", err)
 			}
 		})
 	}

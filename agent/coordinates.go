@@ -52,6 +52,6 @@ func (u *coordinateUpdater) update() {
 	defer cancel()
 	update := &coordinate.Update{Datacenter: u.Cfg.Node.Datacenter, Node: u.Cfg.Node.Name, Segment: u.Cfg.Paid.Segment, Coord: &c}
 	if _, err := coordinate.UpdateMethod.Call(ctx, u.caller, rpc.Header{Token: u.Tokens.Agent()}, update); err != nil && u.Ctx.Err() == nil {
-		u.Log.Debug("the servers were not told where this agent is", "error", err)
+		u.Log.Debug("failed to update network coordinate", "error", err)
 	}
 }

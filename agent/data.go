@@ -65,7 +65,7 @@ func LockDir(dir string) (unlock func() error, err error) {
 			continue
 		}
 		f.Close()
-		return nil, fmt.Errorf("data_dir: %s is %w (%s is locked); stop it, or give this one a directory of its own", dir, ErrInUse, path)
+		return nil, fmt.Errorf("data_dir: %s is %w (%s is locked); stop that agent or use another directory", dir, ErrInUse, path)
 	}
 	return f.Close, nil
 }
@@ -86,7 +86,7 @@ func (d *dataDirectory) nodeID() (string, error) {
 			return validID(path, strings.ToLower(strings.TrimSpace(string(text))))
 		}
 		if !errors.Is(err, os.ErrNotExist) {
-			return "", fmt.Errorf("read the node id: %w", err)
+			return "", fmt.Errorf("read node ID: %w", err)
 		}
 		id = d.firstID()
 	}
@@ -100,7 +100,7 @@ func (d *dataDirectory) firstID() string {
 	}
 	id, err := host.HostID()
 	if err != nil || id == "" {
-		d.Log.Warn("this host has no id, so that the node's is random", "error", err)
+		d.Log.Warn("host ID is unavailable, using a random node ID", "error", err)
 		return uuid.NewString()
 	}
 	return idOfHost(id)
@@ -122,7 +122,7 @@ func validID(path, id string) (string, error) {
 	if shape == "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" {
 		return id, nil
 	}
-	return "", fmt.Errorf("%s holds %q, which is not a UUID; remove the file to get a new id", path, id)
+	return "", fmt.Errorf("%s contains %q, which is not a UUID; remove the file to generate a new node ID", path, id)
 }
 
 // writePID writes the process's id where the configuration asks for it.

@@ -39,11 +39,11 @@ func (d *eventDispatcher) followUserEvents(events <-chan gossip.UserEvent) {
 		got, err := d.events.Receive(e.Name, e.Payload, e.LTime)
 		switch {
 		case err != nil:
-			d.Log.Warn("an event cannot be read", "error", err)
+			d.Log.Warn("failed to decode user event", "error", err)
 		case got != nil && got.Name == userevent.Exec:
 			d.takeJob(got)
 		case got != nil:
-			d.Log.Debug("an event has come", "event", got.Name, "id", got.ID)
+			d.Log.Debug("received user event", "event", got.Name, "id", got.ID)
 		}
 	}
 }

@@ -24,12 +24,12 @@ func (a *Agent) startRemote() error {
 // takeJob runs what an event of lictor exec tells of.
 func (d *eventDispatcher) takeJob(e *userevent.Event) {
 	if d.remote == nil {
-		d.Log.Warn("a job of lictor exec is refused: disable_remote_exec is set", "id", e.ID)
+		d.Log.Warn("ignoring remote exec request: disable_remote_exec is set", "id", e.ID)
 		return
 	}
 	call, err := remoteexec.ReadCall(e.Payload)
 	if err != nil {
-		d.Log.Warn("an event of lictor exec cannot be read", "id", e.ID, "error", err)
+		d.Log.Warn("failed to decode remote exec event", "id", e.ID, "error", err)
 		return
 	}
 	d.remote.Start(d.Ctx, call)

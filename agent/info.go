@@ -108,15 +108,15 @@ func (p process) stats() map[string]map[string]string {
 func (p process) Host() (any, error) {
 	memory, err := mem.VirtualMemory()
 	if err != nil {
-		return nil, fmt.Errorf("read the memory of the host: %w", err)
+		return nil, fmt.Errorf("read host memory statistics: %w", err)
 	}
 	cpus, err := cpu.Info()
 	if err != nil {
-		return nil, fmt.Errorf("read the processors of the host: %w", err)
+		return nil, fmt.Errorf("read host CPU information: %w", err)
 	}
 	info, err := host.Info()
 	if err != nil {
-		return nil, fmt.Errorf("read what the host is: %w", err)
+		return nil, fmt.Errorf("read host information: %w", err)
 	}
 	path := p.DataDir()
 	if path == "" {
@@ -124,7 +124,7 @@ func (p process) Host() (any, error) {
 	}
 	usage, err := disk.Usage(path)
 	if err != nil {
-		return nil, fmt.Errorf("read the disk of %s: %w", path, err)
+		return nil, fmt.Errorf("read disk usage of %s: %w", path, err)
 	}
 	return map[string]any{"Memory": memory, "CPU": cpus, "Host": info, "Disk": usage,
 		"CollectionTime": time.Now().UnixNano(), "Errors": nil}, nil

@@ -42,7 +42,7 @@ func (a *Agent) Welcome() {
 				if slices.Contains(a.secure, l) {
 					scheme = "https://"
 				}
-				a.Log.Info("web page", "address", scheme+reachable(l.Addr().String())+path)
+				a.Log.Info("web UI", "address", scheme+reachable(l.Addr().String())+path)
 			}
 		}
 	}

@@ -35,7 +35,7 @@ func (a *Agent) startHTTP() error {
 	server.ConnState = a.conns.ConnState
 	server.TLSConfig = a.transport.certs.Incoming(tlsconfig.HTTPS) // tells the server that HTTP/2 may come
 	if len(a.Cfg.Network.Endpoints.HTTPS) > 0 && !a.transport.certs.Serves(tlsconfig.HTTPS) && !a.AutoCert() {
-		a.Log.Warn("ports.https is open, but there is no certificate to present: set tls.https.cert_file and tls.https.key_file, or those of tls.defaults")
+		a.Log.Warn("ports.https is enabled without a certificate: set cert_file and key_file in tls.https or tls.defaults")
 	}
 	served, err := a.listenHTTP(server.TLSConfig)
 	if err != nil {
@@ -87,9 +87,9 @@ func (a *Agent) listenHTTP(secure *tls.Config) ([]net.Listener, error) {
 func portError(key string, err error) error {
 	switch {
 	case errors.Is(err, unix.EADDRINUSE):
-		return fmt.Errorf("%s: %w: another process listens there; stop it, or choose another port", key, err)
+		return fmt.Errorf("%s: %w: another process is using the port; stop it or choose another port", key, err)
 	case errors.Is(err, unix.EADDRNOTAVAIL):
-		return fmt.Errorf("%s: %w: this host does not have the address", key, err)
+		return fmt.Errorf("%s: %w: the address is not assigned to this host", key, err)
 	}
 	return fmt.Errorf("%s: %w", key, err)
 }

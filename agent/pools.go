@@ -170,7 +170,7 @@ func (gp *gossipPools) failOnExit(p *gossip.Pool) {
 		return
 	}
 	if !gp.departing.Load() && gp.Ctx.Err() == nil {
-		gp.Fail(errors.New("gossip has ended by itself"))
+		gp.Fail(errors.New("gossip stopped unexpectedly"))
 	}
 }
 
@@ -242,7 +242,7 @@ func (gp *gossipPools) join(j joining) {
 				return
 			}
 			if j.most > 0 && try >= j.most && time.Since(begun) >= time.Duration(j.most-1)*j.interval {
-				gp.Fail(fmt.Errorf("%s: none of %v answered in %d attempts: %w", j.key, addresses, try, err))
+				gp.Fail(fmt.Errorf("%s: failed to join any of %v after %d attempts: %w", j.key, addresses, try, err))
 				return
 			}
 			gp.Log.Warn("failed to join the cluster, trying again", "by", j.key, "addresses", addresses, "retry_in", pause, "error", err)

@@ -28,9 +28,9 @@ func (d *dataDirectory) checkAway() error {
 	path, most := filepath.Join(d.DataDir(), ranFile), d.Cfg.Server.RejoinAgeMax
 	switch info, err := os.Stat(path); {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("when did this server run last? %w", err)
+		return fmt.Errorf("check server_rejoin_age_max: %w", err)
 	case err == nil && !d.Cfg.Server.Bootstrap && time.Since(info.ModTime()) > most:
-		return fmt.Errorf("this server ran last at %s, and may come back within %s only (server_rejoin_age_max): remove %s if it still belongs to its cluster, or else all of data_dir",
+		return fmt.Errorf("this server last ran at %s, more than %s ago (server_rejoin_age_max): remove %s if it still belongs to the cluster, otherwise clear data_dir",
 			info.ModTime().Format(time.RFC3339), most, path)
 	}
 	return nil
@@ -47,7 +47,7 @@ func (d *dataDirectory) noteRunning() error {
 		writing.Lock()
 		defer writing.Unlock()
 		if err := atomicfile.Replace(path, []byte("{}\n"), 0o600); err != nil {
-			d.Log.Warn("failed to note that this server runs", "error", err)
+			d.Log.Warn("failed to update server_metadata.json", "error", err)
 		}
 	}
 	note()

@@ -15,7 +15,7 @@ func (a *Agent) Reload() error {
 	defer a.reload.Unlock()
 	err := a.renew()
 	if err != nil {
-		a.Log.Error("the configuration was not reloaded", "error", err)
+		a.Log.Error("failed to reload configuration", "error", err)
 	}
 	return err
 }
@@ -35,7 +35,7 @@ func (a *Agent) renew() error {
 	a.announce(loaded)
 	fresh := loaded.Config
 	for _, key := range config.Diff(a.Cfg, fresh) {
-		a.Log.Warn("changed in the configuration, but takes effect at the next start only", "key", key)
+		a.Log.Warn("configuration change requires a restart", "key", key)
 	}
 	keys, err := a.keyRotator().newKeys(fresh)
 	if err != nil {
@@ -53,7 +53,7 @@ func (a *Agent) renew() error {
 	a.transport.reviewCerts()
 	if err := a.local.Reload(definitionsOf(fresh), localSettings(fresh)); err != nil {
 		if undone := a.audit.sinks.Reload(auditSinks(a.Current.Load())); undone != nil {
-			a.Log.Error("the audit log is not what it was before", "error", undone)
+			a.Log.Error("failed to restore the previous audit sinks", "error", undone)
 		}
 		return fmt.Errorf("reload services and checks: %w", err)
 	}

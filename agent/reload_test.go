@@ -158,7 +158,7 @@ func TestReloadOfWhatIsBad(t *testing.T) {
 			if status, text := s.ask("PUT", "/v1/agent/reload", ""); status != http.StatusInternalServerError || text == "" {
 				t.Errorf("reload answers %d %q", status, text)
 			}
-			if !strings.Contains(s.log.String(), "the configuration was not reloaded") {
+			if !strings.Contains(s.log.String(), "failed to reload configuration") {
 				t.Error("the log does not tell")
 			}
 			if got := s.fields(s.get("/v1/agent/services")); len(got) != 1 || got["web"] == nil {
@@ -215,7 +215,7 @@ func TestReloadWhoMayWrite(t *testing.T) {
 	if status, text := s.ask("PUT", "/v1/kv/a", "1"); status != http.StatusForbidden {
 		t.Errorf("a write from elsewhere: %d %s", status, text)
 	}
-	if strings.Contains(s.log.String(), "next start only") {
+	if strings.Contains(s.log.String(), "requires a restart") {
 		t.Error("the log says that nothing has changed")
 	}
 	s.reloads()

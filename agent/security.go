@@ -34,47 +34,47 @@ func securityChecks() []securityCheck {
 	return []securityCheck{
 		{"addresses.http", openHTTP, "ports { http = -1 https = 8501 }, or client_addr = \"127.0.0.1\""},
 		{"acl.enabled", func(_ *Agent, c *config.Config) string {
-			return when(!c.ACL.Enabled, "there is no access control: whoever reaches the API may do everything")
+			return when(!c.ACL.Enabled, "ACLs are disabled: anyone who can reach the API has full access")
 		}, "acl { enabled = true default_policy = \"deny\" }"},
 		{"acl.default_policy", func(_ *Agent, c *config.Config) string {
-			return when(c.ACL.Enabled && c.ACL.DefaultPolicy != "deny", "what no rule speaks of is allowed to everybody")
+			return when(c.ACL.Enabled && c.ACL.DefaultPolicy != "deny", "requests that match no ACL rule are allowed")
 		}, "acl { default_policy = \"deny\" }"},
 		{"acl.down_policy", func(_ *Agent, c *config.Config) string {
-			return when(c.ACL.Enabled && c.ACL.DownPolicy == acl.DownAllow, "everything is allowed to everybody while the servers cannot be asked: who cuts this agent off gets in")
+			return when(c.ACL.Enabled && c.ACL.DownPolicy == acl.DownAllow, "all requests are allowed while the servers are unreachable, so isolating this agent bypasses ACLs")
 		}, "acl { down_policy = \"extend-cache\" }"},
-		{"encrypt", openGossip, "encrypt = \"...\", as lictor keygen prints it"},
+		{"encrypt", openGossip, "encrypt = \"...\", with a key from lictor keygen"},
 		{"encrypt_verify_incoming", func(a *Agent, c *config.Config) string {
-			return when(a.pools.lan.Encrypted() && !c.Gossip.VerifyIncoming, "gossip is taken from who does not have the key")
+			return when(a.pools.lan.Encrypted() && !c.Gossip.VerifyIncoming, "unencrypted gossip is accepted")
 		}, "encrypt_verify_incoming = true"},
 		{"encrypt_verify_outgoing", func(a *Agent, c *config.Config) string {
 			return when(a.pools.lan.Encrypted() && !c.Gossip.VerifyOutgoing, "gossip is sent in plaintext")
 		}, "encrypt_verify_outgoing = true"},
 		{"tls.internal_rpc.verify_incoming", func(_ *Agent, c *config.Config) string {
 			return when(c.Server.Server && !c.TLS.InternalRPC.VerifyIncoming,
-				fmt.Sprintf("port %d takes calls and Raft in plaintext, from whoever reaches it", c.Network.Ports.Server))
+				fmt.Sprintf("port %d accepts unauthenticated plaintext RPC and Raft connections", c.Network.Ports.Server))
 		}, "tls { internal_rpc { verify_incoming = true } }"},
 		{"tls.internal_rpc.verify_outgoing", func(_ *Agent, c *config.Config) string {
-			return when(!c.TLS.InternalRPC.VerifyOutgoing, "this agent sends calls to servers in plaintext, tokens among them")
+			return when(!c.TLS.InternalRPC.VerifyOutgoing, "RPCs to servers, including their tokens, are sent in plaintext")
 		}, "tls { internal_rpc { verify_outgoing = true } }"},
 		{"tls.internal_rpc.verify_server_hostname", func(_ *Agent, c *config.Config) string {
-			return when(!c.TLS.InternalRPC.VerifyName, "whoever has a certificate of the authority, as all clients have, can pass for a server")
+			return when(!c.TLS.InternalRPC.VerifyName, "any certificate signed by the CA, including a client agent's, can impersonate a server")
 		}, "tls { internal_rpc { verify_server_hostname = true } }"},
 		{"tls.https.tls_min_version", oldTLS, "tls { defaults { tls_min_version = \"TLSv1_2\" } }"},
 		{"enable_script_checks", func(_ *Agent, c *config.Config) string {
-			return when(c.Checks.Scripts, "whoever may register a check has this agent run programs")
+			return when(c.Checks.Scripts, "anyone who can register a check can run commands on this agent")
 		}, "enable_local_script_checks = true, instead of enable_script_checks"},
 		{"enable_debug", func(_ *Agent, c *config.Config) string {
-			return when(c.HTTP.Debug && !c.ACL.Enabled, "profiles, which show what is in memory, are for everybody who reaches the API")
+			return when(c.HTTP.Debug && !c.ACL.Enabled, "anyone who can reach the API can read pprof profiles, which expose process memory")
 		}, "enable_debug = false"},
 		{"limits.http_max_conns_per_client", func(_ *Agent, c *config.Config) string {
-			return when(c.Limits.HTTPMaxConns == 0, "one client can take all connections of the API")
+			return when(c.Limits.HTTPMaxConns == 0, "one client can exhaust the HTTP connections")
 		}, "limits { http_max_conns_per_client = 200 }"},
 		{"limits.rpc_max_conns_per_client", func(_ *Agent, c *config.Config) string {
-			return when(c.Server.Server && c.Limits.RPCMaxConns == 0, "one client can take all connections of the servers")
+			return when(c.Server.Server && c.Limits.RPCMaxConns == 0, "one client can exhaust the RPC connections")
 		}, "limits { rpc_max_conns_per_client = 100 }"},
-		{"tls.internal_rpc.key_file", readableKeys, "chmod 600, on these files"},
-		{"data_dir", readableData, "chmod 700, on this directory"},
-		{"config-dir", readableSources, "chmod 640, on these files"},
+		{"tls.internal_rpc.key_file", readableKeys, "chmod 600 these files"},
+		{"data_dir", readableData, "chmod 700 this directory"},
+		{"config-dir", readableSources, "chmod 640 these files"},
 	}
 }
 
@@ -112,13 +112,13 @@ func openHTTP(_ *Agent, c *config.Config) string {
 }
 
 func openGossip(a *Agent, c *config.Config) string {
-	return when(!a.pools.lan.Encrypted(), fmt.Sprintf("gossip is not encrypted: whoever reaches port %d reads it, joins, and sends events", c.Network.Ports.SerfLAN))
+	return when(!a.pools.lan.Encrypted(), fmt.Sprintf("gossip is not encrypted: anyone who can reach port %d can read it, join and send events", c.Network.Ports.SerfLAN))
 }
 
 func oldTLS(a *Agent, c *config.Config) string {
 	for p, t := range []*config.TLSProtocol{&c.TLS.InternalRPC, &c.TLS.HTTPS} {
 		if t.MinVersion == "TLSv1_0" || t.MinVersion == "TLSv1_1" {
-			return fmt.Sprintf("%s is taken on %s, and is broken", t.MinVersion, []tlsconfig.Protocol{tlsconfig.RPC, tlsconfig.HTTPS}[p])
+			return fmt.Sprintf("insecure version %s is accepted on %s", t.MinVersion, []tlsconfig.Protocol{tlsconfig.RPC, tlsconfig.HTTPS}[p])
 		}
 	}
 	return ""
@@ -135,14 +135,14 @@ func readableKeys(_ *Agent, c *config.Config) string {
 	if len(open) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("keys of certificates, or of encryption at rest, are not for their owner alone: %v", open)
+	return fmt.Sprintf("TLS or at-rest key files are accessible to other users: %v", open)
 }
 
 // readableData finds that others can list the data directory; what is in it is protected on its own.
 func readableData(_ *Agent, c *config.Config) string {
 	for _, name := range []string{"serf/local.keyring", "serf/remote.keyring", "raft/raft.db"} {
 		if f := filepath.Join(c.Node.DataDir, name); c.Node.DataDir != "" && readable(f, 0o007) && readable(filepath.Dir(f), 0o007) && readable(c.Node.DataDir, 0o007) {
-			return "everybody on this host can read " + f
+			return "all users on this host can read " + f
 		}
 	}
 	return ""
@@ -155,7 +155,7 @@ func readableSources(a *Agent, c *config.Config) string {
 	}
 	for _, f := range a.sources.Files() {
 		if readable(f, 0o004) {
-			return "the configuration holds secrets, and everybody on this host can read " + f
+			return "the configuration contains secrets, and all users on this host can read " + f
 		}
 	}
 	return ""

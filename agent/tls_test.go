@@ -335,7 +335,7 @@ func (v *vault) presented(s *subject) string {
 func TestServerWithTheCertificateOfAClient(t *testing.T) {
 	v := newVault(t)
 	s, _ := startSecure(t, v)
-	const told = "other servers will refuse this one"
+	const told = "certificate is not valid for a server; other servers will reject it"
 	if strings.Contains(s.log.String(), told) {
 		t.Error("a good certificate is refused")
 	}
@@ -356,7 +356,7 @@ func TestExpiryIsTold(t *testing.T) {
 	v.write("cert.pem", pair.Cert)
 	v.write("key.pem", pair.Key)
 	s, _ := startSecure(t, v)
-	if !strings.Contains(s.log.String(), "a certificate expires soon") {
+	if !strings.Contains(s.log.String(), "certificate expires soon") {
 		t.Error("nobody warns")
 	}
 	if got := s.get("/v1/agent/metrics"); !strings.Contains(got, "agent.tls.cert.expiry") {
@@ -368,7 +368,7 @@ func TestExpiryIsTold(t *testing.T) {
 func TestHTTPSWithoutACertificate(t *testing.T) {
 	v := newVault(t)
 	s := start(t, t.TempDir(), fmt.Sprintf("ports { https = %d }", freePort(t)))
-	if !strings.Contains(s.log.String(), "ports.https is open, but there is no certificate") {
+	if !strings.Contains(s.log.String(), "ports.https is enabled without a certificate") {
 		t.Error("nobody is told")
 	}
 	address, c := s.secure[0].Addr().String(), v.client("cli")

@@ -73,9 +73,9 @@ func (tr *transport) followCerts() {
 			changed, err := tr.certs.Refresh()
 			switch {
 			case err != nil:
-				tr.Log.Error("new certificates cannot be used; those from before stay in use", "error", err)
+				tr.Log.Error("failed to reload TLS certificates; keeping the previous ones", "error", err)
 			case changed:
-				tr.Log.Info("certificates have changed, and are in use")
+				tr.Log.Info("reloaded TLS certificates")
 				tr.reviewCerts()
 			}
 		case <-review.C:
@@ -90,7 +90,7 @@ func (tr *transport) followCerts() {
 func (tr *transport) reviewCerts() {
 	if tr.Cfg.Server.Server {
 		if err := tr.certs.Unfit(); err != nil {
-			tr.Log.Error("other servers will refuse this one", "key", "tls.internal_rpc.cert_file", "error", err)
+			tr.Log.Error("certificate is not valid for a server; other servers will reject it", "key", "tls.internal_rpc.cert_file", "error", err)
 		}
 	}
 	now := time.Now()
@@ -100,11 +100,11 @@ func (tr *transport) reviewCerts() {
 		log := tr.Log.With("key", l.Key, "subject", c.Subject.String(), "serial", fmt.Sprintf("%x", c.SerialNumber), "not_after", c.NotAfter.Format(time.RFC3339))
 		switch {
 		case left <= 0:
-			log.Error("a certificate has expired: others will refuse this agent")
+			log.Error("certificate has expired; peers will reject this agent until it is replaced")
 		case now.Before(c.NotBefore):
-			log.Error("a certificate is not valid yet: is the clock right?")
+			log.Error("certificate is not valid yet; check the system clock")
 		case left < c.NotAfter.Sub(c.NotBefore)/5:
-			log.Warn("a certificate expires soon", "left", left.Round(time.Minute))
+			log.Warn("certificate expires soon", "left", left.Round(time.Minute))
 		}
 	}
 }
@@ -145,7 +145,7 @@ func (a *Agent) protect(before protection) {
 	}
 }
 
-var errWaits = errors.New("this agent has no certificate yet: servers give it one")
+var errWaits = errors.New("this agent has no certificate yet: waiting for the servers to issue one")
 
 // dialServer connects to a server of a datacenter, "" being this one, over TLS if that is configured.
 func (tr *transport) dialServer(ctx context.Context, datacenter, address string) (net.Conn, error) {
@@ -181,7 +181,7 @@ func (tr *transport) dialSecure(ctx context.Context, address string, c *tls.Conf
 		if errors.As(err, &broken) && broken.Op != "remote error" || ctx.Err() != nil { // an alert is what the server says of it
 			return nil, err
 		}
-		return nil, fmt.Errorf("%w (if the server has no certificate, or verifies this agent's: see tls.internal_rpc)", err)
+		return nil, fmt.Errorf("%w (check tls.internal_rpc: the server may have no certificate or may have rejected this agent's)", err)
 	}
 	return secure, nil
 }
@@ -231,7 +231,7 @@ func sendPreamble(ctx context.Context, conn net.Conn, address string, protocol b
 	}
 	if err != nil {
 		conn.Close()
-		return nil, fmt.Errorf("greet %s: %w", address, err)
+		return nil, fmt.Errorf("send connection preamble to %s: %w", address, err)
 	}
 	return conn, nil
 }

@@ -103,7 +103,7 @@ func (w *watches) handle(d watch.Definition) *handled {
 		defer cancel()
 		plan, err := watch.New(source, d.Query)
 		if err != nil {
-			log.Error("a watch cannot run", "error", err)
+			log.Error("failed to start watch", "error", err)
 			return
 		}
 		_ = plan.Run(ctx, func(c watch.Change) error {
@@ -111,13 +111,13 @@ func (w *watches) handle(d watch.Definition) *handled {
 			switch {
 			case ctx.Err() != nil:
 			case err != nil:
-				log.Error("the handler of a watch has failed", "error", err, "index", c.Index, "output", output)
+				log.Error("watch handler failed", "error", err, "index", c.Index, "output", output)
 			default:
-				log.Debug("the handler of a watch has run", "index", c.Index, "output", output)
+				log.Debug("watch handler finished", "index", c.Index, "output", output)
 			}
 			return nil
 		}, func(err error, next time.Duration) {
-			log.Error("a watch gets no answer", "error", err, "again_in", next)
+			log.Error("watch query failed", "error", err, "again_in", next)
 		})
 	})
 	return h
@@ -150,7 +150,7 @@ func (o *ownAPI) Ask(ctx context.Context, q watch.Question) (watch.Answer, error
 	case ctx.Err() != nil:
 		return watch.Answer{}, ctx.Err()
 	case got.full:
-		return watch.Answer{}, errors.New("the answer is larger than a watch can take")
+		return watch.Answer{}, errors.New("watch response exceeds the size limit")
 	}
 	answer := watch.Answer{Hash: got.header.Get("X-Consul-ContentHash")}
 	answer.Index, _ = strconv.ParseUint(got.header.Get("X-Consul-Index"), 10, 64)

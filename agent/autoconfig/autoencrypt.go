@@ -17,16 +17,16 @@ import (
 	"lictor/internal/tlsconfig"
 )
 
-// With auto_encrypt.tls a client agent has no certificate of its own at first. It asks the servers for one over TLS in
-// which it is a stranger, so that they answer nothing but such requests, and asks again long before it expires.
+// With auto_encrypt.tls, a client agent requests its certificate over TLS without a client certificate, and renews it well
+// before expiry. Servers accept only certificate requests on such connections.
 
-// The pauses between requests that fail.
+// Backoff between failed requests.
 const (
 	minBackoff = time.Second
 	maxBackoff = time.Minute
 )
 
-// authorityOf is the authority in the replicated state, as it is to be trusted: it signs for services too.
+// authorityOf trusts the built-in CA for agent certificates only, because it also signs service certificates.
 func authorityOf(domain string, roots []*x509.Certificate) tlsconfig.Authority {
 	return tlsconfig.Authority{Roots: roots, IsAgent: func(c *x509.Certificate) bool { return ca.IsAgent(c, domain) }}
 }
@@ -43,7 +43,7 @@ func parseAll(texts []string) ([]*x509.Certificate, error) {
 	return all, nil
 }
 
-// renewCert asks for a certificate and for the next one in time, until the agent stops.
+// renewCert obtains and renews the certificate until the agent stops.
 func (ac *Client) renewCert(pool *rpc.Pool) {
 	again := minBackoff
 	for ac.Ctx.Err() == nil {
@@ -51,7 +51,7 @@ func (ac *Client) renewCert(pool *rpc.Pool) {
 		granted, err := ac.requestCert(pool)
 		if err != nil {
 			if !errors.Is(err, router.ErrNoServers) && ac.Ctx.Err() == nil {
-				ac.Log.Warn("auto_encrypt: no certificate was given", "error", err)
+				ac.Log.Warn("auto_encrypt: certificate request failed", "error", err)
 			}
 			retry.Wait(ac.Ctx, changed, again/2+rand.N(again/2))
 			again = min(2*again, maxBackoff)
@@ -60,15 +60,14 @@ func (ac *Client) renewCert(pool *rpc.Pool) {
 		again = minBackoff
 		ac.certs.Grant(granted)
 		leaf := granted.Pair.Leaf
-		ac.Log.Info("auto_encrypt: this agent has a certificate", "id", leaf.URIs[0].String(), "not_after", leaf.NotAfter.Format(time.RFC3339))
+		ac.Log.Info("auto_encrypt: received certificate", "id", leaf.URIs[0].String(), "not_after", leaf.NotAfter.Format(time.RFC3339))
 		retry.Wait(ac.Ctx, nil, renewalDelay(leaf, leaf.NotBefore))
 	}
 }
 
-// renewalDelay is how long to wait with asking for the next certificate: until between half and two thirds of this one's time
-// have passed, so that agents that have started together do not ask together. One that begins in the future is older than this
-// agent's clock can tell. One that was given just now is as old as at its beginning, whatever the clock says, which may be wrong by
-// more than its time.
+// renewalDelay returns the time until a random point between half and two thirds of the certificate's lifetime, which spreads
+// out renewals. A certificate that is not yet valid has an unknown age and is renewed promptly. For a new certificate, pass
+// NotBefore as now to be independent of clock skew.
 func renewalDelay(leaf *x509.Certificate, now time.Time) time.Duration {
 	if now.Before(leaf.NotBefore) {
 		return minBackoff
@@ -78,7 +77,7 @@ func renewalDelay(leaf *x509.Certificate, now time.Time) time.Duration {
 	return max(at.Sub(now), minBackoff)
 }
 
-// requestCert asks the best server for a certificate.
+// requestCert requests a certificate from the preferred server.
 func (ac *Client) requestCert(pool *rpc.Pool) (*tlsconfig.Granted, error) {
 	t, ok := ac.route.Servers.Best()
 	if !ok {
@@ -101,12 +100,12 @@ func (ac *Client) requestCert(pool *rpc.Pool) (*tlsconfig.Granted, error) {
 	}
 	var signed *ca.Signed
 	if err := rpc.Decode(reply, &signed); err != nil || signed == nil {
-		return nil, fmt.Errorf("an answer that cannot be read: %w", err)
+		return nil, fmt.Errorf("decode certificate response: %w", err)
 	}
 	return parseGrant(signed, key)
 }
 
-// certRequest makes a key and a request for a certificate of this agent, with further names and addresses.
+// certRequest generates a private key and a CSR with additional SANs.
 func (ac *Client) certRequest(names, addresses []string) (csr, key []byte, err error) {
 	ips := []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}
 	for _, text := range addresses {
@@ -119,19 +118,19 @@ func (ac *Client) certRequest(names, addresses []string) (csr, key []byte, err e
 func parseGrant(signed *ca.Signed, key []byte) (*tlsconfig.Granted, error) {
 	pair, err := tls.X509KeyPair([]byte(signed.Cert), key)
 	if err != nil {
-		return nil, fmt.Errorf("the certificate: %w", err)
+		return nil, fmt.Errorf("parse certificate: %w", err)
 	}
 	if pair.Leaf == nil {
 		if pair.Leaf, err = x509.ParseCertificate(pair.Certificate[0]); err != nil {
-			return nil, fmt.Errorf("the certificate: %w", err)
+			return nil, fmt.Errorf("parse certificate: %w", err)
 		}
 	}
 	if len(pair.Leaf.URIs) != 1 {
-		return nil, errors.New("the certificate has not exactly one URI")
+		return nil, errors.New("certificate must have exactly one URI SAN")
 	}
 	roots, err := parseAll(signed.Roots)
 	if err != nil {
-		return nil, fmt.Errorf("the authorities: %w", err)
+		return nil, fmt.Errorf("parse CA roots: %w", err)
 	}
 	return &tlsconfig.Granted{Pair: &pair, Authority: authorityOf(pair.Leaf.URIs[0].Host, roots)}, nil
 }

@@ -50,7 +50,7 @@ func (ac *Client) Load() (string, error) {
 		return "", err
 	}
 	if err != nil {
-		ac.Log.Info("auto_config: this agent introduces itself to the servers", "reason", err)
+		ac.Log.Info("auto_config: requesting configuration from the servers", "reason", err)
 		ctx, cancel := context.WithTimeout(ac.Ctx, startupTimeout)
 		defer cancel()
 		if resp, err = ac.requestWithRetry(ctx); err != nil {
@@ -77,21 +77,20 @@ func (ac *Client) Start(route *router.Router, apply func(settings string)) {
 	}
 }
 
-// With auto_config a client agent needs a token that introduces it and the address of a server, and gets from that its
-// settings, the key of gossip among them, and a certificate. It keeps them, so that it can start again while no server
-// is there.
+// With auto_config, a client agent exchanges an intro token for a certificate and its settings, including the gossip key. It
+// persists them so that it can restart while the servers are down.
 
-// response agent's keeping, as it is on its disk.
+// response is the persisted result of an auto_config request.
 type response struct {
-	Settings json.RawMessage // configuration
-	Cert     string          // PEM, as all below
+	Settings json.RawMessage // agent configuration
+	Cert     string          // PEM, like Key and Roots
 	Key      string
 	Roots    []string
 }
 
 const (
 	FileName = "auto-config.json"
-	// startupTimeout bounds the wait for an introduction at the start.
+	// startupTimeout limits the wait for auto_config at startup.
 	startupTimeout = time.Minute
 )
 
@@ -99,30 +98,30 @@ func (in *response) granted() (*tlsconfig.Granted, error) {
 	return parseGrant(&ca.Signed{Cert: in.Cert, Roots: in.Roots}, []byte(in.Key))
 }
 
-// readPersisted reads what was given before, if that is still of use.
+// readPersisted reads the stored response. It fails if the certificate has expired.
 func (ac *Client) readPersisted() (*response, error) {
 	if ac.DataDir() == "" {
-		return nil, errors.New("nothing is kept")
+		return nil, errors.New("no data directory")
 	}
 	text, err := ac.Keyring.ReadFile(filepath.Join(ac.DataDir(), FileName))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, errors.New("it has not done so before")
+		return nil, errors.New("no persisted configuration")
 	}
 	if err != nil {
 		return nil, err
 	}
 	in := new(response)
 	if err := json.Unmarshal(text, in); err != nil {
-		return nil, fmt.Errorf("%s cannot be read: %w", FileName, err)
+		return nil, fmt.Errorf("parse %s: %w", FileName, err)
 	}
 	g, err := in.granted()
 	if err == nil && time.Now().After(g.Pair.Leaf.NotAfter) {
-		err = errors.New("its certificate has expired")
+		err = errors.New("persisted certificate has expired")
 	}
 	return in, err
 }
 
-// requestWithRetry asks the servers in turn until one answers or ctx ends.
+// requestWithRetry repeats request until it succeeds or ctx is done.
 func (ac *Client) requestWithRetry(ctx context.Context) (*response, error) {
 	pool := ac.unauthenticatedPool()
 	defer pool.Stop()
@@ -131,14 +130,14 @@ func (ac *Client) requestWithRetry(ctx context.Context) (*response, error) {
 		if err == nil {
 			return in, nil
 		}
-		ac.Log.Warn("auto_config: no server has introduced this agent", "error", err)
+		ac.Log.Warn("auto_config: request failed, retrying", "error", err)
 		if !retry.Wait(ctx, nil, again) {
-			return nil, fmt.Errorf("no server has introduced this agent within %s: %w", startupTimeout, err)
+			return nil, fmt.Errorf("no server provided a configuration within %s: %w", startupTimeout, err)
 		}
 	}
 }
 
-// request asks each server once.
+// request tries each configured server once.
 func (ac *Client) request(ctx context.Context, pool *rpc.Pool) (*response, error) {
 	token, err := ac.introToken()
 	if err != nil {
@@ -166,7 +165,7 @@ func (ac *Client) request(ctx context.Context, pool *rpc.Pool) (*response, error
 	return nil, errors.Join(errs...)
 }
 
-// serverAddress adds the usual port to an address that has none.
+// serverAddress adds the default port to an address that has none.
 func serverAddress(text string, port int) string {
 	if _, _, err := net.SplitHostPort(text); err == nil {
 		return text
@@ -184,12 +183,12 @@ func (ac *Client) requestFrom(ctx context.Context, pool *rpc.Pool, address strin
 		return nil, err
 	}
 	if answer == nil || answer.Signed == nil {
-		return nil, errors.New("the answer holds no certificate")
+		return nil, errors.New("response contains no certificate")
 	}
 	return &response{Settings: json.RawMessage(answer.Settings), Cert: answer.Signed.Cert, Roots: answer.Signed.Roots}, nil
 }
 
-// introToken is the token that introduces this agent.
+// introToken returns the intro token from the environment, the configuration or the token file.
 func (ac *Client) introToken() (string, error) {
 	c := &ac.Cfg.Auto.Config
 	if token := cmp.Or(os.Getenv(config.IntroVariable), c.IntroToken); token != "" {
@@ -202,14 +201,14 @@ func (ac *Client) introToken() (string, error) {
 	return strings.TrimSpace(string(text)), nil
 }
 
-// persist writes what was given to the disk.
+// persist writes the response to the data directory.
 func (ac *Client) persist(in *response) error {
 	if ac.DataDir() == "" {
 		return nil
 	}
 	text, err := json.Marshal(in)
 	if err != nil {
-		return fmt.Errorf("encode what was given: %w", err)
+		return fmt.Errorf("encode auto_config response: %w", err)
 	}
 	path := filepath.Join(ac.DataDir(), FileName)
 	ac.fileMu.Lock()
@@ -217,8 +216,7 @@ func (ac *Client) persist(in *response) error {
 	return atomicfile.Replace(path, ac.Keyring.Seal(path, text), 0o600)
 }
 
-// renewConfig introduces this agent again in time, for its next certificate, until it stops. New settings are in force
-// where a reload can put them in force.
+// renewConfig repeats the request before each certificate expires, until the agent stops. Only reloadable settings take effect.
 func (ac *Client) renewConfig(pool *rpc.Pool, apply func(settings string)) {
 	for wait := renewalDelay(ac.certs.Granted().Pair.Leaf, time.Now()); retry.Wait(ac.Ctx, nil, wait); {
 		in, err := ac.request(ac.Ctx, pool)
@@ -227,7 +225,7 @@ func (ac *Client) renewConfig(pool *rpc.Pool, apply func(settings string)) {
 			next, err = in.granted()
 		}
 		if err != nil {
-			ac.Log.Warn("auto_config: no server has introduced this agent again", "error", err)
+			ac.Log.Warn("auto_config: renewal failed, retrying", "error", err)
 			wait = maxBackoff
 			continue
 		}
@@ -237,11 +235,12 @@ func (ac *Client) renewConfig(pool *rpc.Pool, apply func(settings string)) {
 	}
 }
 
-// unauthenticatedPool calls servers as who has no certificate yet.
+// unauthenticatedPool returns a connection pool that presents no client certificate.
 func (ac *Client) unauthenticatedPool() *rpc.Pool {
 	return rpc.NewPool(rpc.PoolConfig{Log: ac.Log.With("module", "agent.rpc"), Sentinels: router.Sentinels, Dial: ac.dial})
 }
 
+// Reencrypt rewrites the persisted response with the active encryption key.
 func (ac *Client) Reencrypt() error {
 	ac.fileMu.Lock()
 	defer ac.fileMu.Unlock()

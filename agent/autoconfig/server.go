@@ -18,22 +18,22 @@ import (
 	"lictor/internal/view"
 )
 
-// Server introduces client agents, on a server.
+// Server handles auto_config requests.
 type Server struct {
 	*base.Env
 	lan     *gossip.Pool
 	Signer  *ca.Signer   // must be set before the first request
-	checker *jwt.Checker // nil: the server introduces nobody
+	checker *jwt.Checker // nil if authorization is disabled
 }
 
-// staticKeys are the keys below auto_config.authorization.static that say what the fields of a claims.Config do.
+// staticKeys maps jwt.Config fields to keys under auto_config.authorization.static.
 var staticKeys = map[string]string{
 	"JWTValidationPubKeys": "jwt_validation_pub_keys", "JWTSupportedAlgs": "jwt_supported_algs", "JWKSURL": "jwks_url", "JWKSCACert": "jwks_ca_cert",
 	"OIDCDiscoveryURL": "oidc_discovery_url", "OIDCDiscoveryCACert": "oidc_discovery_ca_cert",
 	"ClaimMappings": "claim_mappings", "ListClaimMappings": "list_claim_mappings", "Assertions": "claim_assertions",
 }
 
-// NewServer reads how those who introduce themselves are checked.
+// NewServer builds the intro token validator from the configuration.
 func NewServer(env *base.Env, lan *gossip.Pool) (*Server, error) {
 	c := &env.Cfg.Auto.Config.Authorization
 	if !c.Enabled {
@@ -57,25 +57,25 @@ func NewServer(env *base.Env, lan *gossip.Pool) (*Server, error) {
 	return &Server{Env: env, lan: lan, checker: checker}, nil
 }
 
-// What those are told who are not introduced. Why is for the log alone: they may be anybody.
+// Callers are unauthenticated, so the reason for rejecting a token is only logged.
 var (
-	errDisabled     = rpc.Errorf(rpc.NotImplemented, "this server introduces nobody: auto_config.authorization.enabled is not set")
-	errInvalidToken = rpc.Errorf(rpc.PermissionDenied, "Permission denied: the token does not introduce this agent")
+	errDisabled     = rpc.Errorf(rpc.NotImplemented, "auto_config is disabled on this server: auto_config.authorization.enabled is not set")
+	errInvalidToken = rpc.Errorf(rpc.PermissionDenied, "Permission denied: the intro token is not valid for this agent")
 )
 
-// Handle answers IntroduceMethod. The token in the request says who may ask, whatever ACLs say.
+// Handle serves ca.IntroduceMethod. The intro token authorizes the request; ACLs do not apply.
 func (h *Server) Handle(ctx context.Context, _ acl.Authorizer, q *ca.Introduce) (*ca.Introduction, error) {
 	if h.checker == nil {
 		return nil, errDisabled
 	}
 	if q.Datacenter != h.Cfg.Node.Datacenter {
-		return nil, rpc.Errorf(rpc.Invalid, "this server is of datacenter %q, not of %q", h.Cfg.Node.Datacenter, q.Datacenter)
+		return nil, rpc.Errorf(rpc.Invalid, "this server is in datacenter %q, not %q", h.Cfg.Node.Datacenter, q.Datacenter)
 	}
 	if !config.ValidNode(q.Node) || q.Segment != "" || q.Partition != "" && q.Partition != "default" {
-		return nil, rpc.Errorf(rpc.Invalid, "the name of the node may have letters, digits, dots, dashes and underscores, and there are no segments and partitions")
+		return nil, rpc.Errorf(rpc.Invalid, "node name may contain only letters, digits, dots, dashes and underscores; segments and partitions are not supported")
 	}
 	if _, err := h.checker.Check(ctx, q.JWT, map[string]string{"node": q.Node, "segment": q.Segment, "partition": q.Partition}); err != nil {
-		h.Log.Warn("auto_config: an agent was not introduced", "node", q.Node, "error", err)
+		h.Log.Warn("auto_config: rejected intro token", "node", q.Node, "error", err)
 		return nil, errInvalidToken
 	}
 	signed, err := h.Signer.SignFor(&ca.SignRequest{Node: q.Node, CSR: q.CSR})
@@ -86,11 +86,11 @@ func (h *Server) Handle(ctx context.Context, _ acl.Authorizer, q *ca.Introduce) 
 	if err != nil {
 		return nil, err
 	}
-	h.Log.Info("auto_config: an agent was introduced", "node", q.Node)
+	h.Log.Info("auto_config: issued configuration to agent", "node", q.Node)
 	return &ca.Introduction{Settings: settings, Signed: signed}, nil
 }
 
-// settingsFor is the configuration that a client agent gets.
+// settingsFor returns a client agent's configuration as JSON.
 func (h *Server) settingsFor(node string) (string, error) {
 	c := h.Current.Load()
 	rpcTLS := &c.TLS.InternalRPC
@@ -122,12 +122,12 @@ func (h *Server) settingsFor(node string) (string, error) {
 	}
 	text, err := json.Marshal(settings)
 	if err != nil {
-		return "", fmt.Errorf("encode the settings of a client agent: %w", err)
+		return "", fmt.Errorf("encode client agent settings: %w", err)
 	}
 	return string(text), nil
 }
 
-// WatchRoots accepts the certificates of the authority in the replicated state, until the agent stops.
+// WatchRoots keeps certs trusting the built-in CA's roots until the agent stops.
 func WatchRoots(env *base.Env, views *view.Views, certs *tlsconfig.Store) {
 	var index uint64
 	for env.Ctx.Err() == nil {
@@ -143,7 +143,7 @@ func WatchRoots(env *base.Env, views *view.Views, certs *tlsconfig.Store) {
 		}
 		roots, err := parseAll(texts)
 		if err != nil {
-			env.Log.Error("the authority's certificates cannot be read", "error", err)
+			env.Log.Error("failed to parse CA roots", "error", err)
 			continue
 		}
 		certs.Trust(authorityOf(answer.Value().TrustDomain, roots))

@@ -4,12 +4,13 @@ import (
 	"errors"
 )
 
-// cleanups undo what has been started, last to first.
+// cleanups is a stack of shutdown functions.
 type cleanups []func() error
 
+// Add registers a function to run at shutdown.
 func (c *cleanups) Add(undo func() error) { *c = append(*c, undo) }
 
-// Run undoes all, once.
+// Run calls each function once, in reverse order.
 func (c *cleanups) Run() error {
 	var errs []error
 	for len(*c) > 0 {

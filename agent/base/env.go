@@ -34,7 +34,7 @@ type Env struct {
 	Fail     func(error) // reports a fatal error, which stops the agent
 }
 
-// DataDir is where what outlives the process is kept; "" keeps nothing.
+// DataDir returns the data directory, or "" in dev mode, where nothing is persisted.
 func (e *Env) DataDir() string {
 	if e.Cfg.Node.DevMode {
 		return ""
@@ -42,7 +42,7 @@ func (e *Env) DataDir() string {
 	return e.Cfg.Node.DataDir
 }
 
-// Primary is the datacenter that owns ACLs and configuration entries; "" if it is this one.
+// Primary returns the primary datacenter, or "" if this datacenter is the primary.
 func (e *Env) Primary() string {
 	if p := e.Cfg.Federate.Primary; p != e.Cfg.Node.Datacenter {
 		return p
@@ -50,26 +50,26 @@ func (e *Env) Primary() string {
 	return ""
 }
 
-// ReplicatesTokens tells whether the tokens of the primary datacenter are copied.
+// ReplicatesTokens reports whether ACL token replication is enabled.
 func (e *Env) ReplicatesTokens() bool { return e.Cfg.ACL.TokenReplication }
 
-// SignsAgentCerts tells whether this server gives certificates to clients.
+// SignsAgentCerts reports whether this server issues certificates to client agents.
 func (e *Env) SignsAgentCerts() bool {
 	return e.Cfg.Auto.Encrypt.AllowTLS || e.Cfg.Auto.Config.Authorization.Enabled
 }
 
-// HasCA tells whether the servers have a certificate authority in the replicated state.
+// HasCA reports whether the built-in CA is in use.
 func (e *Env) HasCA() bool { return e.Cfg.Mesh.Connect.Enabled || e.SignsAgentCerts() }
 
-// AutoCert tells whether the servers give this agent its certificate.
+// AutoCert reports whether this agent gets its certificate from the servers.
 func (e *Env) AutoCert() bool { return e.Cfg.Auto.Encrypt.TLS || e.Cfg.Auto.Config.Enabled }
 
-// ACLDefaults are what holds where no rule speaks.
+// ACLDefaults returns the policy that applies when no rule matches.
 func (e *Env) ACLDefaults() acl.Defaults {
 	return acl.Defaults{AllowAll: e.Cfg.ACL.DefaultPolicy == "allow", KeyList: e.Cfg.ACL.KeyListPolicy}
 }
 
-// WANTransport is how this agent wants WAN gossip to travel.
+// WANTransport returns the configured WAN gossip transport.
 func (e *Env) WANTransport() gossip.Transport {
 	return gossip.ParseTransport(e.Cfg.Gossip.WAN.Transport)
 }

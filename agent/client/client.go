@@ -25,8 +25,8 @@ type Client struct {
 	Router   *router.Router
 	Views    *view.Views
 	onLeader func()
-	registry *rpc.Registry[acl.Authorizer] // which methods there are; answers none
-	leader   atomic.Pointer[rpc.Target]    // as a server has told; nil if none has
+	registry *rpc.Registry[acl.Authorizer] // used only for method traits
+	leader   atomic.Pointer[rpc.Target]    // nil if unknown
 }
 
 // New starts a client. registry lists the servers' RPC methods. onLeader is called after each leader change.
@@ -62,8 +62,8 @@ func (c *Client) Call(ctx context.Context, h rpc.Header, method string, args, re
 	return rpc.Decode(answer, reply)
 }
 
-// choose says which servers may answer a read: any if it may be stale or another datacenter's, else preferably the leader,
-// which need not ask anybody.
+// choose selects the server for a read. Stale and cross-datacenter reads go to any server. Others prefer the leader, which
+// saves a hop.
 func (c *Client) choose(h rpc.Header, opts state.ReadOptions) func() (rpc.Target, bool) {
 	if opts.Consistency == state.Stale || c.Router.IsRemote(h) {
 		return c.Router.Servers.Best
@@ -108,7 +108,7 @@ func (c *Client) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Pac
 	})
 }
 
-// watchLeader lets a server tell who leads, and another one when that goes, until the agent stops.
+// watchLeader subscribes to leader changes until the agent stops, switching servers on failure.
 func (c *Client) watchLeader() {
 	route := c.Router
 	for c.Ctx.Err() == nil {
@@ -119,14 +119,14 @@ func (c *Client) watchLeader() {
 			err := route.Stream(c.Ctx, t, rpc.Header{}, router.LeaderMethod, nil, c.setLeader)
 			c.leader.Store(nil)
 			if err != nil && !errors.Is(err, io.EOF) && c.Ctx.Err() == nil {
-				c.Log.Debug("a server no longer tells who leads", "server", t.Address, "error", err)
+				c.Log.Debug("leader subscription failed", "server", t.Address, "error", err)
 			}
 		}
 		retry.Wait(c.Ctx, changed, pause/2+rand.N(pause/2))
 	}
 }
 
-// setLeader takes the id of a new leader, or "" while there is none.
+// setLeader records the leader's ID. An empty ID means no leader.
 func (c *Client) setLeader(id []byte) error {
 	t, ok := c.Router.Servers.Find(string(id))
 	if !ok {

@@ -11,7 +11,7 @@ import (
 	"lictor/gossip"
 )
 
-// Datacenters tells where the servers of each datacenter are in the space of the WAN.
+// Datacenters returns the WAN coordinates of each datacenter's servers.
 func (f *Federation) Datacenters() []coordinate.Datacenter {
 	byName := map[string]*coordinate.Datacenter{}
 	var names []string
@@ -41,12 +41,11 @@ func (f *Federation) Datacenters() []coordinate.Datacenter {
 	return all
 }
 
-// DatacenterNames lists the datacenters by the median of the round-trip times to their servers, as far as they are known, and
-// then by name. That of this agent is the nearest.
+// DatacenterNames lists the local datacenter, then the others by median round-trip time and name.
 func (f *Federation) DatacenterNames() []string {
 	type known struct {
 		name     string
-		far      bool // it is not known how far
+		far      bool // distance unknown
 		distance time.Duration
 	}
 	own := f.Cfg.Node.Datacenter

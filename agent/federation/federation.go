@@ -17,15 +17,15 @@ import (
 	"lictor/internal/view"
 )
 
-// Federation is a server's way to the servers of other datacenters, which it knows from the WAN pool, and to its neighbours, through
-// which others can be reached.
+// Federation routes a server's cross-datacenter RPCs. It tracks remote servers through WAN gossip, and local servers as
+// possible relays.
 type Federation struct {
 	*base.Env
 	route         *router.Router
 	lan, wan      *gossip.Pool // wan is nil if WAN gossip is disabled
 	outboundToken func(context.Context, string) string
 
-	mu      sync.Mutex // guards others
+	mu      sync.Mutex // guards remotes
 	remotes map[string]*remoteDC
 }
 
@@ -34,10 +34,10 @@ func New(env *base.Env, route *router.Router, lan, wan *gossip.Pool, outboundTok
 	return &Federation{Env: env, route: route, lan: lan, wan: wan, outboundToken: outboundToken, remotes: map[string]*remoteDC{}}
 }
 
-// rankInterval is how often servers are put in order anew: how near they are is only learned with time.
+// rankInterval is how often servers are sorted again, because coordinates converge slowly.
 const rankInterval = time.Minute
 
-// WatchWAN keeps what is known of the servers of other datacenters, until the events end.
+// WatchWAN updates the remote server lists until events is closed.
 func (f *Federation) WatchWAN(events <-chan gossip.Event) {
 	tick := time.NewTicker(rankInterval)
 	defer tick.Stop()
@@ -58,7 +58,7 @@ func (f *Federation) WatchWAN(events <-chan gossip.Event) {
 	}
 }
 
-// set learns of all members of the WAN pool at once.
+// set rebuilds the remote server lists from the WAN members.
 func (f *Federation) set(members []gossip.Member) {
 	byDatacenter := map[string][]gossip.Member{}
 	for _, m := range members {
@@ -78,28 +78,28 @@ func (f *Federation) set(members []gossip.Member) {
 		}
 	}
 	f.mu.Unlock()
-	f.route.Disconnect(gone, gossip.EventsLost) // which may take seconds, as connections are closed
+	f.route.Disconnect(gone, gossip.EventsLost) // outside the lock: closing connections can take seconds
 }
 
-// update learns of a change of one member.
+// update applies one WAN event.
 func (f *Federation) update(e gossip.Event) {
 	if f.isRemoteServer(e.Member) {
 		f.updateServers(e.Member.Meta.Datacenter, e.Type, func(r *router.ServerList) []rpc.Target { return r.Update(e) })
 	}
 }
 
-// HandleLANEvent learns of a change in the LAN pool: the other servers of this datacenter may reach one that this server does not.
+// HandleLANEvent tracks the other local servers, which may reach a datacenter that this server cannot.
 func (f *Federation) HandleLANEvent(e gossip.Event) {
 	self := func(m gossip.Member) bool { return m.Meta.ID == f.NodeID }
 	switch own := f.Cfg.Node.Datacenter; {
 	case e.Type == gossip.EventsLost:
 		f.updateServers(own, e.Type, func(r *router.ServerList) []rpc.Target { return r.Set(slices.DeleteFunc(f.lan.Members(), self)) })
-	case !self(e.Member): // note knows who counts
+	case !self(e.Member): // Update ignores client agents
 		f.updateServers(own, e.Type, func(r *router.ServerList) []rpc.Target { return r.Update(e) })
 	}
 }
 
-// updateServers changes the roster of a datacenter, and meets one that had no servers before.
+// updateServers changes a datacenter's server list and probes the datacenter if the list was empty.
 func (f *Federation) updateServers(name string, how gossip.EventType, change func(*router.ServerList) (gone []rpc.Target)) {
 	r := f.remote(name)
 	appears := len(r.servers.All()) == 0
@@ -109,12 +109,12 @@ func (f *Federation) updateServers(name string, how gossip.EventType, change fun
 	}
 }
 
-// isRemoteServer tells whether a member is a server of another datacenter.
+// isRemoteServer reports whether m is a server in another datacenter.
 func (f *Federation) isRemoteServer(m gossip.Member) bool {
 	return m.Ours && m.Meta.Server && m.Meta.Datacenter != f.Cfg.Node.Datacenter
 }
 
-// remote finds a datacenter, or makes what there is to know of it.
+// remote returns the state of a datacenter, creating it if needed.
 func (f *Federation) remote(name string) *remoteDC {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -126,8 +126,8 @@ func (f *Federation) remote(name string) *remoteDC {
 	return r
 }
 
-// find finds the datacenter that a call is for. A call that another datacenter has sent here is sent on only if it is to go
-// through here, or is owned elsewhere, and that once. It is left as it is to be sent.
+// find returns the target datacenter and prepares h for forwarding. A request from another datacenter is forwarded at most
+// once, as a relay or to the primary.
 func (f *Federation) find(ctx context.Context, h *rpc.Header) (*remoteDC, error) {
 	f.mu.Lock()
 	r := f.remotes[h.Datacenter]
@@ -142,82 +142,80 @@ func (f *Federation) find(ctx context.Context, h *rpc.Header) (*remoteDC, error)
 	return r, nil
 }
 
-// left tells whether all servers of a datacenter have left: others may be out of reach, and come back.
+// left reports whether all servers of a datacenter have left. Failed servers may still return.
 func (f *Federation) left(name string) bool {
 	return !slices.ContainsFunc(f.wan.Members(), func(m gossip.Member) bool {
 		return m.Ours && m.Meta.Datacenter == name && m.Status != gossip.StatusLeft
 	})
 }
 
-// What Header.Hops says of a call: that it is to be sent on once more, or not at all; or that a datacenter which does not own
-// what it is about has sent it on to the one that does.
+// Values of Header.Hops: relay once more, do not forward, or forwarded by a secondary datacenter to the primary.
 const (
 	hopRelay   = 1
 	hopFinal   = 2
 	HopPrimary = 3
 )
 
-// Call brings an encoded call to another datacenter, through a third one if there is no other way.
+// Call forwards an encoded RPC to another datacenter, through a relay if there is no direct route.
 func (f *Federation) Call(ctx context.Context, h rpc.Header, method string, args []byte, kind rpc.Traits) ([]byte, error) {
 	from, token := h.Hops, h.Token
 	r, err := f.find(ctx, &h)
 	if err != nil {
 		return nil, err
 	}
-	if from == hopRelay { // the other datacenter has found no way
+	if from == hopRelay { // the sender has no direct route
 		r.probeAll()
 	}
 	reply, err := r.call(ctx, h, method, args, kind)
 	var lost *unreachableError
 	if from == 0 && errors.As(err, &lost) {
-		err = f.viaRelay(ctx, r, err, func(hub *remoteDC) error {
-			round := h
-			round.Hops = hopRelay
+		err = f.viaRelay(ctx, r, err, func(relay *remoteDC) error {
+			relayed := h
+			relayed.Hops = hopRelay
 			var err error
-			reply, err = hub.call(ctx, round, method, args, kind)
+			reply, err = relay.call(ctx, relayed, method, args, kind)
 			return err
 		})
 	}
 	return reply, f.explainDenial(err, token, h)
 }
 
-// explainDenial adds to a denial that the token which was given is not that with which the call was sent: find has kept it here.
+// explainDenial annotates a permission error if the request's local token was not forwarded.
 func (f *Federation) explainDenial(err error, given string, sent rpc.Header) error {
 	if sent.Token == given || rpc.CodeOf(err) != rpc.PermissionDenied {
 		return err
 	}
-	return rpc.Errorf(rpc.PermissionDenied, "%s (the token that was given is local to datacenter %q and stays there)", err, f.Cfg.Node.Datacenter)
+	return rpc.Errorf(rpc.PermissionDenied, "%s (the token is local to datacenter %q and was not forwarded)", err, f.Cfg.Node.Datacenter)
 }
 
-// viaRelay tries a way through another datacenter, and once more if that is none any more. If there is none, the error stays what
-// it was.
-func (f *Federation) viaRelay(ctx context.Context, to *remoteDC, direct error, try func(hub *remoteDC) error) error {
+// viaRelay tries up to two relays. If neither has a route, it returns the direct error.
+func (f *Federation) viaRelay(ctx context.Context, to *remoteDC, direct error, try func(relay *remoteDC) error) error {
 	for range 2 {
-		hub := to.findRelay().wait(ctx)
-		if hub == nil {
+		relay := to.findRelay().wait(ctx)
+		if relay == nil {
 			break
 		}
-		err := try(hub)
+		err := try(relay)
 		if !isNoRoute(err) {
 			return err
 		}
-		to.dropRelay(hub)
+		to.dropRelay(relay)
 	}
 	return direct
 }
 
-// relayCandidates are those that may know a way to a datacenter: this one, for its other servers, and the nearest others.
+// relayCandidates returns the local datacenter, for its other servers, and the nearest remote ones.
 func (f *Federation) relayCandidates(to *remoteDC) []*remoteDC {
-	var hubs []*remoteDC
+	var relays []*remoteDC
 	for _, name := range f.DatacenterNames() {
 		f.mu.Lock()
-		hub := f.remotes[name]
+		relay := f.remotes[name]
 		f.mu.Unlock()
-		if hub != nil && hub != to && !hub.circuitOpen.Load() && len(hubs) < maxRelays {
-			hubs = append(hubs, hub)
+		if relay != nil && relay != to && !relay.circuitOpen.Load() && len(relays) < maxRelays {
+			relays = append(relays, relay)
 		}
 	}
-	return hubs
+	return relays
 }
 
 // Fetch implements view.Source.
@@ -249,11 +247,10 @@ func (f *Federation) Follow(ctx context.Context, q *view.Ask, deliver func(*view
 	})
 }
 
-// errDirectRestored ends a stream that goes round.
-var errDirectRestored = rpc.Errorf(rpc.Unreachable, "the datacenter can be asked without a way round again")
+// errDirectRestored ends a relayed stream so that the subscriber reconnects directly.
+var errDirectRestored = rpc.Errorf(rpc.Unreachable, "relayed stream closed: the datacenter is directly reachable again")
 
-// Stream delivers what a server of another datacenter sends, until that ends. It goes through a third one if, and for as long as,
-// there is no other way.
+// Stream delivers a stream from another datacenter. It uses a relay only while there is no direct route.
 func (f *Federation) Stream(ctx context.Context, h rpc.Header, method string, args []byte, deliver func([]byte) error) error {
 	from, token := h.Hops, h.Token
 	r, err := f.find(ctx, &h)
@@ -266,20 +263,20 @@ func (f *Federation) Stream(ctx context.Context, h rpc.Header, method string, ar
 	err = r.stream(ctx, h, method, args, deliver)
 	var lost *unreachableError
 	if from == 0 && errors.As(err, &lost) {
-		lit := r.recovered()
-		err = f.viaRelay(ctx, r, err, func(hub *remoteDC) error {
+		recovered := r.recovered()
+		err = f.viaRelay(ctx, r, err, func(relay *remoteDC) error {
 			ctx, end := context.WithCancelCause(ctx)
 			defer end(nil)
 			go func() {
 				select {
-				case <-lit:
+				case <-recovered:
 					end(errDirectRestored)
 				case <-ctx.Done():
 				}
 			}()
-			round := h
-			round.Hops = hopRelay
-			err := hub.stream(ctx, round, method, args, deliver)
+			relayed := h
+			relayed.Hops = hopRelay
+			err := relay.stream(ctx, relayed, method, args, deliver)
 			if errors.Is(context.Cause(ctx), errDirectRestored) {
 				return errDirectRestored
 			}
@@ -289,43 +286,43 @@ func (f *Federation) Stream(ctx context.Context, h rpc.Header, method string, ar
 	return f.explainDenial(err, token, h)
 }
 
-// SaveSnapshot lets a server of another datacenter make an archive.
+// SaveSnapshot requests a snapshot from another datacenter.
 func (f *Federation) SaveSnapshot(ctx context.Context, h rpc.Header, opts state.ReadOptions, w io.Writer, before func(uint64, state.ReadMeta)) error {
 	return f.transfer(ctx, h, func(r *router.Router, choose func() (rpc.Target, bool), h rpc.Header) error {
 		return r.SaveSnapshot(ctx, choose, h, opts, w, before)
 	})
 }
 
-// RestoreSnapshot sends an archive to another datacenter.
+// RestoreSnapshot restores a snapshot in another datacenter.
 func (f *Federation) RestoreSnapshot(ctx context.Context, h rpc.Header, archive io.Reader, report io.Writer) error {
 	return f.transfer(ctx, h, func(r *router.Router, choose func() (rpc.Target, bool), h rpc.Header) error {
 		return r.RestoreSnapshot(ctx, choose, h, archive, report)
 	})
 }
 
-// transfer lets a server of another datacenter have or give an archive. It goes through a third one if there is no other way.
+// transfer runs a snapshot transfer, through a relay if there is no direct route.
 func (f *Federation) transfer(ctx context.Context, h rpc.Header, do func(r *router.Router, choose func() (rpc.Target, bool), h rpc.Header) error) error {
 	from, token := h.Hops, h.Token
 	r, err := f.find(ctx, &h)
 	if err != nil {
 		return err
 	}
-	by := func(hub *remoteDC, h rpc.Header) error {
-		return hub.transfer(func(choose func() (rpc.Target, bool)) error { return do(hub.route, choose, h) })
+	by := func(relay *remoteDC, h rpc.Header) error {
+		return relay.transfer(func(choose func() (rpc.Target, bool)) error { return do(relay.route, choose, h) })
 	}
 	err = by(r, h)
 	var lost *unreachableError
 	if from != 0 || !errors.As(err, &lost) {
 		return f.explainDenial(err, token, h)
 	}
-	hub := r.findRelay().wait(ctx)
-	if hub == nil {
+	relay := r.findRelay().wait(ctx)
+	if relay == nil {
 		return err
 	}
 	h.Hops = hopRelay
-	err = by(hub, h)
+	err = by(relay, h)
 	if isNoRoute(err) {
-		r.dropRelay(hub) // what has been streamed cannot be had again, so no other way is tried
+		r.dropRelay(relay) // the stream cannot be replayed, so do not try another relay
 	}
 	return f.explainDenial(err, token, h)
 }

@@ -13,18 +13,17 @@ import (
 	"lictor/gossip"
 )
 
-// floodTimeout bounds an attempt to bring a server into the WAN pool.
+// floodTimeout limits one flood join.
 const floodTimeout = 10 * time.Second
 
-// FloodJoin brings a server of this datacenter into the WAN pool, as all of them belong there: who joins one of them has joined
-// all.
+// FloodJoin joins a local server to the WAN pool, so that joining one server of a datacenter joins all of them.
 func (f *Federation) FloodJoin(m gossip.Member) {
 	if f.wan == nil || !router.IsLiveServer(m) || m.Name == f.Cfg.Node.Name || m.Meta.Ports.WAN <= 0 {
 		return
 	}
 	own := f.WANTransport()
 	if own < m.Meta.Transport && m.Meta.Transport == gossip.OverTLS {
-		return // it comes by itself, the way that it wants
+		return // that server will join this one over TLS
 	}
 	port := m.Meta.Ports.WAN
 	if own == gossip.OverTLS {
@@ -35,13 +34,13 @@ func (f *Federation) FloodJoin(m gossip.Member) {
 		ctx, cancel := context.WithTimeout(f.Ctx, floodTimeout)
 		defer cancel()
 		if _, err := f.wan.Join(ctx, []string{address}); err != nil && f.Ctx.Err() == nil {
-			f.Log.Debug("a server of this datacenter is not in the WAN pool yet", "server", m.Name, "error", err)
+			f.Log.Debug("failed to join local server to the WAN pool", "server", m.Name, "error", err)
 		}
 	})
 }
 
-// RemoveLeftServer declares a server that has left this datacenter to have left the WAN pool, too, where it has failed: a client agent
-// that was told to declare it is in one pool alone. It does not wait.
+// RemoveLeftServer force-leaves a server that has left the LAN pool but is failed in the WAN pool, in the background. A
+// force-leave on a client agent reaches only the LAN pool.
 func (f *Federation) RemoveLeftServer(m gossip.Member) {
 	if f.wan == nil || !m.Meta.Server {
 		return
@@ -56,12 +55,12 @@ func (f *Federation) RemoveLeftServer(m gossip.Member) {
 		ctx, cancel := context.WithTimeout(f.Ctx, ForceLeaveTimeout)
 		defer cancel()
 		if err := ForceLeaveWAN(ctx, f.wan, f.Cfg.Node.Datacenter, m.Name, false); err != nil && f.Ctx.Err() == nil {
-			f.Log.Warn("the WAN pool does not forget a server that has left", "server", m.Name, "error", err)
+			f.Log.Warn("failed to force-leave server from the WAN pool", "server", m.Name, "error", err)
 		}
 	})
 }
 
-// ForceLeaveWAN declares a server of this datacenter to have left the WAN pool. Whoever is not there need not leave it.
+// ForceLeaveWAN force-leaves a server from the WAN pool. A nil pool or an unknown server is not an error.
 func ForceLeaveWAN(ctx context.Context, wan *gossip.Pool, datacenter, server string, prune bool) error {
 	if wan == nil {
 		return nil
@@ -73,7 +72,7 @@ func ForceLeaveWAN(ctx context.Context, wan *gossip.Pool, datacenter, server str
 	return err
 }
 
-// ForceLeave finds a member by its name in whatever case.
+// ForceLeave force-leaves a member, matching its name case-insensitively.
 func ForceLeave(ctx context.Context, pool *gossip.Pool, name string, prune bool) error {
 	for _, m := range pool.Members() {
 		if strings.EqualFold(m.Name, name) {

@@ -10,34 +10,34 @@ import (
 	"lictor/internal/rpc"
 )
 
-// When machines lose power their connections say nothing, and to wait for the end of each, of one server after the other and
-// then of the ways round, takes half a minute. So a server that owes an answer is doubted soon, and asked to show that it is there;
-// one that stays silent is followed by all others of its datacenter at once, and by a search for a way round, all of which end together.
+// Connections to a host that lost power stay silent, and timing out each server and relay in turn takes half a minute. So a
+// server with a pending request is probed early. If it stays silent, the other servers are probed and a relay is sought in
+// parallel.
 const (
-	probeInterval = 2 * time.Second         // how often it is asked again, while the answer does not come
-	headStart     = 1500 * time.Millisecond // how long a datacenter that appears may take to answer before a way round is looked for
+	probeInterval = 2 * time.Second         // between probes while a request is pending
+	headStart     = 1500 * time.Millisecond // wait for a new datacenter before searching for a relay
 )
 
-// monitors is how the servers of a datacenter are watched.
+// monitors tracks the background probing of a datacenter's servers.
 type monitors struct {
-	mu           sync.Mutex // guards what follows
-	lastProbeAll time.Time  // when all were last asked
+	mu           sync.Mutex // guards the fields below
+	lastProbeAll time.Time  // rate limits probeAll
 	streams      map[rpc.Target]*streamMonitor
 }
 
-// streamMonitor is a vigil at a server for all streams from there, which may rightly be silent for long.
+// streamMonitor probes one server on behalf of all its streams, which may be idle for long.
 type streamMonitor struct {
 	streams int
 	end     context.CancelFunc
 }
 
-// probeWhilePending doubts a server for as long as it owes an answer, which ends ctx.
+// probeWhilePending probes a server until a probe fails or the request completes and cancels ctx.
 func (r *remoteDC) probeWhilePending(ctx context.Context, t rpc.Target) {
 	for r.alive(t) && retry.Sleep(ctx, probeInterval) == nil {
 	}
 }
 
-// monitorStream doubts a server for as long as there are streams from it. Who has begun one calls leave when it has ended.
+// monitorStream probes a server while it has open streams. Call leave when the stream ends.
 func (r *remoteDC) monitorStream(t rpc.Target) (leave func()) {
 	r.monitors.mu.Lock()
 	defer r.monitors.mu.Unlock()
@@ -46,7 +46,7 @@ func (r *remoteDC) monitorStream(t rpc.Target) (leave func()) {
 		ctx, end := context.WithCancel(r.fed.Ctx)
 		v = &streamMonitor{end: end}
 		r.monitors.streams[t] = v
-		r.fed.Tasks.Go(func() { // ends with the last stream, which are all lost once the server is given up
+		r.fed.Tasks.Go(func() { // ends with the last stream, or when a failed probe closes all streams
 			if retry.Sleep(ctx, router.ProbeAfter) == nil {
 				r.probeWhilePending(ctx, t)
 			}
@@ -65,7 +65,7 @@ func (r *remoteDC) monitorStream(t rpc.Target) (leave func()) {
 	}
 }
 
-// stop ends a vigil: streams that begin from now on need another one. The caller has locked mu.
+// stop ends a monitor; later streams start a new one. The caller holds mu.
 func (p *monitors) stop(t rpc.Target, v *streamMonitor) {
 	v.end()
 	if p.streams[t] == v {
@@ -73,23 +73,23 @@ func (p *monitors) stop(t rpc.Target, v *streamMonitor) {
 	}
 }
 
-// alive tells whether a server shows that it is there. One that does not is given up: the calls and streams at it fail.
+// alive probes a server. On failure, its pending RPCs and streams are aborted.
 func (r *remoteDC) alive(t rpc.Target) bool { return r.aliveWithin(t, router.ProbeAfter) }
 
-// aliveWithin is there, which goes by what was found out less than age ago.
+// aliveWithin is like alive but accepts a cached result newer than age.
 func (r *remoteDC) aliveWithin(t rpc.Target, age time.Duration) bool {
-	there, found := r.servers.Probe(t, age, r.probe)
+	alive, found := r.servers.Probe(t, age, r.probe)
 	switch {
-	case found && !there:
+	case found && !alive:
 		r.disconnect(t)
 	case found && !r.route.KnowsLeader(t):
-		r.servers.MarkLeaderless(t.ID) // who asks it would wait for one
+		r.servers.MarkLeaderless(t.ID) // requests to it would block
 	}
-	return there
+	return alive
 }
 
-// disconnect ends the connection to a server that is not there. If it may be that none is, that is found out first: so calls that fail
-// with this connection are not tried at one silent server after the other.
+// disconnect closes the connection to a dead server. It first opens the circuit if all servers are dead, so that aborted RPCs
+// do not try each in turn.
 func (r *remoteDC) disconnect(t rpc.Target) {
 	if !r.servers.AnyAlive() {
 		r.openCircuit()
@@ -97,7 +97,7 @@ func (r *remoteDC) disconnect(t rpc.Target) {
 	r.route.Pool.GiveUp(t)
 }
 
-// probe is there, for one who asks.
+// probe pings a server. If that is slow, it also probes the others and searches for a relay.
 func (r *remoteDC) probe(t rpc.Target) bool {
 	suspicion := time.AfterFunc(router.SuspectAfter, func() {
 		r.probeAll()
@@ -107,8 +107,8 @@ func (r *remoteDC) probe(t rpc.Target) bool {
 	return r.route.Ping(t)
 }
 
-// initialProbe finds out whether a datacenter whose servers have just appeared is in reach, before anybody has to wait for that: it takes
-// seconds until a connection to servers behind a firewall fails. A way round that is found first is taken until one of them answers.
+// initialProbe checks a new datacenter before requests depend on it, because connecting through a firewall takes seconds to
+// fail. If a relay is found first, it is used until a server responds.
 func (r *remoteDC) initialProbe() {
 	list := r.servers.All()
 	if len(list) == 0 || r.circuitOpen.Load() {
@@ -116,10 +116,10 @@ func (r *remoteDC) initialProbe() {
 	}
 	answer := make(chan bool, 1)
 	go func() { answer <- r.pingAny(list, nil) }()
-	for round := false; !round; round = r.findRelay().wait(r.fed.Ctx) != nil {
+	for relayed := false; !relayed; relayed = r.findRelay().wait(r.fed.Ctx) != nil {
 		select {
-		case there := <-answer:
-			if !there {
+		case alive := <-answer:
+			if !alive {
 				r.openCircuit()
 			}
 			return
@@ -127,19 +127,19 @@ func (r *remoteDC) initialProbe() {
 		}
 	}
 	select {
-	case there := <-answer:
-		if there {
+	case alive := <-answer:
+		if alive {
 			return
 		}
 	default:
 	}
 	r.openCircuit()
 	for _, t := range list {
-		r.route.Pool.Retire(t) // nobody goes on waiting for a connection
+		r.route.Pool.Retire(t) // release requests that are waiting to connect
 	}
 }
 
-// probeAll finds out of all servers whether they are there, and does not wait for that.
+// probeAll probes every server in the background.
 func (r *remoteDC) probeAll() {
 	r.monitors.mu.Lock()
 	recent := time.Since(r.monitors.lastProbeAll) < router.ProbeAfter
@@ -151,6 +151,6 @@ func (r *remoteDC) probeAll() {
 		return
 	}
 	for _, t := range r.servers.All() {
-		go r.aliveWithin(t, 0) // what they said a moment ago may have been their last word, too
+		go r.aliveWithin(t, 0) // skip the cache: they may have failed together
 	}
 }

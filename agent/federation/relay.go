@@ -9,30 +9,30 @@ import (
 	"lictor/internal/rpc"
 )
 
-// relaySearch is one for a way to a datacenter through another one, shared by all who want to know.
+// relaySearch is one search for a relay, shared by concurrent callers.
 type relaySearch struct {
-	done chan struct{} // closed when what follows is set
-	hub  *remoteDC     // nil: there is none
-	at   time.Time
+	done  chan struct{} // closed when the fields below are set
+	relay *remoteDC     // nil if none was found
+	at    time.Time
 }
 
-// How long a way round is gone before it is looked for anew, and how long it is known that there is none.
+// How long the result of a relay search is cached.
 const (
 	relayTTL   = 10 * time.Second
 	noRelayTTL = time.Second
 )
 
-// maxRelays bounds how many datacenters are asked for a way: the own one and three others.
+// maxRelays limits a search to the local datacenter and three others.
 const maxRelays = 4
 
-// findRelay looks for a way round, unless that is known. It does not wait.
+// findRelay returns the cached or running search, or starts one. It does not block.
 func (r *remoteDC) findRelay() *relaySearch {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s := r.relay; s != nil {
 		select {
 		case <-s.done:
-			if s.hub != nil && time.Since(s.at) < relayTTL && !s.hub.circuitOpen.Load() || s.hub == nil && time.Since(s.at) < noRelayTTL {
+			if s.relay != nil && time.Since(s.at) < relayTTL && !s.relay.circuitOpen.Load() || s.relay == nil && time.Since(s.at) < noRelayTTL {
 				return s
 			}
 		default:
@@ -42,31 +42,31 @@ func (r *remoteDC) findRelay() *relaySearch {
 	s := &relaySearch{done: make(chan struct{})}
 	r.relay = s
 	go func() {
-		s.hub = r.searchRelay()
+		s.relay = r.searchRelay()
 		s.at = time.Now()
 		close(s.done)
 	}()
 	return s
 }
 
-// wait blocks for the outcome of a search; nil is that there is no way, or the end of ctx.
+// wait returns the relay, or nil if there is none or ctx is done.
 func (s *relaySearch) wait(ctx context.Context) *remoteDC {
 	select {
 	case <-s.done:
-		return s.hub
+		return s.relay
 	case <-ctx.Done():
 		return nil
 	}
 }
 
-// dropRelay forgets a way that is none any more.
-func (r *remoteDC) dropRelay(hub *remoteDC) {
+// dropRelay evicts a relay that has lost its route.
+func (r *remoteDC) dropRelay(relay *remoteDC) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s := r.relay; s != nil {
 		select {
 		case <-s.done:
-			if s.hub == hub {
+			if s.relay == relay {
 				r.relay = nil
 			}
 		default:
@@ -74,24 +74,24 @@ func (r *remoteDC) dropRelay(hub *remoteDC) {
 	}
 }
 
-// searchRelay asks the neighbours and the nearest other datacenters whether they reach this one, and returns the first that does.
+// searchRelay returns the first candidate that can reach this datacenter.
 func (r *remoteDC) searchRelay() *remoteDC {
 	ctx, cancel := context.WithTimeout(r.fed.Ctx, router.ProbeTimeout+router.SuspectAfter)
 	defer cancel()
-	hubs := r.fed.relayCandidates(r)
-	found := make(chan *remoteDC, len(hubs))
-	for _, hub := range hubs {
+	relays := r.fed.relayCandidates(r)
+	found := make(chan *remoteDC, len(relays))
+	for _, relay := range relays {
 		go func() {
-			_, err := hub.call(ctx, rpc.Header{Datacenter: r.name, Hops: hopRelay}, coordinate.NamesMethod.Name, nil, rpc.Traits{Repeatable: true})
+			_, err := relay.call(ctx, rpc.Header{Datacenter: r.name, Hops: hopRelay}, coordinate.NamesMethod.Name, nil, rpc.Traits{Repeatable: true})
 			if rpc.CodeOf(err) == rpc.NoDatacenter || ctx.Err() != nil {
-				hub = nil
+				relay = nil
 			}
-			found <- hub
+			found <- relay
 		}()
 	}
-	for range hubs {
-		if hub := <-found; hub != nil {
-			return hub
+	for range relays {
+		if relay := <-found; relay != nil {
+			return relay
 		}
 	}
 	return nil

@@ -16,40 +16,39 @@ import (
 	"lictor/internal/telemetry"
 )
 
-// remoteDC is another datacenter as a server sees it. What is under way to it is bounded, so that one that is slow costs
-// this server little and others nothing.
+// remoteDC holds the routing state for one datacenter. Concurrency limits keep a slow datacenter from affecting others.
 type remoteDC struct {
 	fed         *Federation
 	name        string
 	servers     *router.ServerList
-	route       *router.Router // over roster; without a leader
+	route       *router.Router // has no leader function
 	calls       limiter
 	streams     limiter
 	transfers   limiter
-	circuitOpen atomic.Bool // all servers are out of reach; look is under way
+	circuitOpen atomic.Bool // all servers are unreachable and awaitRecovery is running
 	monitors    monitors
 	requests    *telemetry.Counter
 	shedCount   *telemetry.Counter
 
-	mu            sync.Mutex    // guards what follows
-	relay         *relaySearch  // nil: none has been looked for
-	circuitClosed chan struct{} // closed when dark ends
+	mu            sync.Mutex    // guards the fields below
+	relay         *relaySearch  // nil before the first search
+	circuitClosed chan struct{} // closed on recovery
 }
 
-// How much may be under way from one server to one datacenter. What is more is turned away at once.
+// Limits on in-flight requests per datacenter. Excess requests are rejected immediately.
 const (
 	maxCalls     = 1024
 	maxStreams   = 4096
 	maxTransfers = 8
 )
 
-// limiter counts what is under way.
+// limiter is a non-blocking concurrency limiter.
 type limiter struct {
 	n   atomic.Int64
 	max int64
 }
 
-// acquire makes place for one more, if there is any. Who has taken a place leaves it.
+// acquire takes a slot if one is free. The caller must release it.
 func (r *limiter) acquire() bool {
 	if r.n.Add(1) > r.max {
 		r.n.Add(-1)
@@ -60,7 +59,7 @@ func (r *limiter) acquire() bool {
 
 func (r *limiter) release() { r.n.Add(-1) }
 
-// acquire takes a place in one of the rooms for a request that is about to be sent.
+// acquire takes a limiter slot and counts the request.
 func (r *remoteDC) acquire(in *limiter) bool {
 	entered := in.acquire()
 	if entered {
@@ -80,24 +79,23 @@ func newRemoteDC(f *Federation, name string) *remoteDC {
 	return r
 }
 
-// do makes attempts at one server after the other until one answers. Which of them is asked does not matter: each sends
-// on to its leader what is for that. Unless the call may be repeated, an attempt whose connection breaks under way is the
-// last. While all servers are out of reach it fails at once with a lostError.
-func (r *remoteDC) do(ctx context.Context, repeatable bool, try router.Attempt) error {
+// do tries servers in turn until one responds; any of them forwards to its leader. A non-idempotent RPC is not retried after
+// its connection breaks. While the circuit is open, do fails immediately with an unreachableError.
+func (r *remoteDC) do(ctx context.Context, idempotent bool, try router.Attempt) error {
 	if !r.acquire(&r.calls) {
 		return r.shed(&r.calls)
 	}
 	defer r.calls.release()
-	return r.tryServers(repeatable, func(t rpc.Target) error {
+	return r.tryServers(idempotent, func(t rpc.Target) error {
 		return r.route.Try(ctx, t, func(ctx context.Context, t rpc.Target) error {
-			doubt := time.AfterFunc(router.ProbeAfter, func() { r.probeWhilePending(ctx, t) })
-			defer doubt.Stop()
+			probeTimer := time.AfterFunc(router.ProbeAfter, func() { r.probeWhilePending(ctx, t) })
+			defer probeTimer.Stop()
 			return try(ctx, t)
 		})
 	})
 }
 
-// transfer lets do stream from or to one server after the other until it gets a connection.
+// transfer tries a bulk transfer on each server until one accepts the connection.
 func (r *remoteDC) transfer(do func(choose func() (rpc.Target, bool)) error) error {
 	if !r.acquire(&r.transfers) {
 		return r.shed(&r.transfers)
@@ -106,8 +104,8 @@ func (r *remoteDC) transfer(do func(choose func() (rpc.Target, bool)) error) err
 	return r.tryServers(false, func(t rpc.Target) error { return do(func() (rpc.Target, bool) { return t, true }) })
 }
 
-// tryServers is what deliver says, of attempts that somebody has made room for.
-func (r *remoteDC) tryServers(repeatable bool, try func(t rpc.Target) error) error {
+// tryServers is the retry loop of do and transfer. The caller holds a limiter slot.
+func (r *remoteDC) tryServers(idempotent bool, try func(t rpc.Target) error) error {
 	lost := &unreachableError{r.name, nil}
 	for left := len(r.servers.All()); left > 0; left-- {
 		t, ok := r.servers.Best()
@@ -117,13 +115,13 @@ func (r *remoteDC) tryServers(repeatable bool, try func(t rpc.Target) error) err
 		err := try(t)
 		var broken *rpc.ConnError
 		if !errors.As(err, &broken) {
-			if r.recordResult(t, err) && left > 1 && repeatable {
+			if r.recordResult(t, err) && left > 1 && idempotent {
 				continue
 			}
 			return r.finalError(err)
 		}
-		if !r.route.ShouldRetry(err, t, repeatable) {
-			return router.OutcomeUnknown(err, repeatable)
+		if !r.route.ShouldRetry(err, t, idempotent) {
+			return router.OutcomeUnknown(err, idempotent)
 		}
 		lost.cause = err
 	}
@@ -131,7 +129,7 @@ func (r *remoteDC) tryServers(repeatable bool, try func(t rpc.Target) error) err
 	return lost
 }
 
-// recordResult notes what its answer tells of a server, and tells whether another one may have a leader where this one has none.
+// recordResult updates a server's health. It reports whether the server has no leader and another is worth trying.
 func (r *remoteDC) recordResult(t rpc.Target, err error) (another bool) {
 	if router.IsCanceled(err) {
 		go r.alive(t)
@@ -146,13 +144,13 @@ func (r *remoteDC) recordResult(t rpc.Target, err error) (another bool) {
 	return ok && router.IsNoLeader(err) && r.servers.IsHealthy(next.ID)
 }
 
-// unreachableError tells that no server of a datacenter is in reach.
+// unreachableError means that no server of a datacenter is reachable.
 type unreachableError struct {
 	datacenter string
-	cause      error // nil if that was found out before
+	cause      error // nil if no attempt was made
 }
 
-// unreachableText is how the error begins: by these words clients tell it from a datacenter that is not known, and try again.
+// unreachableText must not change: clients and other servers match it to tell an unreachable datacenter from an unknown one.
 const unreachableText = "Remote DC has no server currently reachable"
 
 // Error implements error.
@@ -164,16 +162,17 @@ func (e *unreachableError) Error() string {
 	return text
 }
 
-// ErrorCode is the error's code.
+// ErrorCode returns the RPC error code.
 func (*unreachableError) ErrorCode() string { return string(rpc.NoDatacenter) }
 
-// isNoRoute tells an error of who does not reach a datacenter from that of one which was reached and has no leader: see plain.
+// isNoRoute reports whether a datacenter was not reached at all. On the wire this shares the NoDatacenter code with a
+// datacenter that has no leader or cannot reach its primary, so the prefix is part of the protocol.
 func isNoRoute(err error) bool {
 	return rpc.CodeOf(err) == rpc.NoDatacenter &&
 		(strings.HasPrefix(err.Error(), rpc.ErrNoDatacenter.Error()) || strings.HasPrefix(err.Error(), unreachableText))
 }
 
-// finalError words an error so that its reader need not try again: that has been done there.
+// finalError converts a retryable error into a final one, because the remote datacenter has already retried.
 func (r *remoteDC) finalError(err error) error {
 	var broken *rpc.ConnError
 	switch {
@@ -185,15 +184,14 @@ func (r *remoteDC) finalError(err error) error {
 	return err
 }
 
-// The pauses between looks at a datacenter that is dark.
+// Probe timing while the circuit is open.
 const (
 	minRecoveryBackoff = 250 * time.Millisecond
 	maxRecoveryBackoff = 4 * time.Second
 	pingTimeout        = 5 * time.Second
 )
 
-// openCircuit notes that all servers are out of reach. From then on nobody waits for them, and one goroutine looks whether one has
-// come back; it ends then, or with the agent.
+// openCircuit makes requests fail fast, and probes in the background until a server responds or the agent stops.
 func (r *remoteDC) openCircuit() {
 	if len(r.servers.All()) == 0 {
 		return
@@ -206,7 +204,7 @@ func (r *remoteDC) openCircuit() {
 	}
 }
 
-// recovered is closed when servers that are all out of reach can be asked again; nil if they are not known to be.
+// recovered returns a channel that is closed when the circuit closes, or nil if the circuit is not open.
 func (r *remoteDC) recovered() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -232,7 +230,7 @@ func (r *remoteDC) awaitRecovery() {
 	}
 }
 
-// pingAny tells whether a server answers. It asks all at once and returns with the first answer, or when changed is closed.
+// pingAny pings all servers in parallel. It returns at the first response or when changed is closed.
 func (r *remoteDC) pingAny(list []rpc.Target, changed <-chan struct{}) bool {
 	ctx, cancel := context.WithTimeout(r.fed.Ctx, pingTimeout)
 	defer cancel()
@@ -242,8 +240,8 @@ func (r *remoteDC) pingAny(list []rpc.Target, changed <-chan struct{}) bool {
 	}
 	for range list {
 		select {
-		case there := <-answers:
-			if there {
+		case alive := <-answers:
+			if alive {
 				return true
 			}
 		case <-changed:
@@ -253,7 +251,7 @@ func (r *remoteDC) pingAny(list []rpc.Target, changed <-chan struct{}) bool {
 	return false
 }
 
-// ping tells whether a server answers before ctx ends.
+// ping reports whether a server responds before ctx is done.
 func (r *remoteDC) ping(ctx context.Context, t rpc.Target) bool {
 	_, err := r.route.Pool.Call(ctx, t, rpc.Header{Datacenter: r.name, Hops: hopFinal}, coordinate.NamesMethod.Name, nil)
 	var broken *rpc.ConnError
@@ -264,7 +262,7 @@ func (r *remoteDC) ping(ctx context.Context, t rpc.Target) bool {
 	return true
 }
 
-// call brings an encoded call to a server.
+// call sends an encoded RPC to the datacenter.
 func (r *remoteDC) call(ctx context.Context, h rpc.Header, method string, args []byte, kind rpc.Traits) ([]byte, error) {
 	var reply []byte
 	err := r.do(ctx, kind.Repeatable, func(ctx context.Context, t rpc.Target) error {
@@ -275,7 +273,7 @@ func (r *remoteDC) call(ctx context.Context, h rpc.Header, method string, args [
 	return reply, err
 }
 
-// stream delivers what a server sends, until that ends.
+// stream delivers a stream from the preferred server.
 func (r *remoteDC) stream(ctx context.Context, h rpc.Header, method string, args []byte, deliver func([]byte) error) error {
 	if !r.acquire(&r.streams) {
 		return r.shed(&r.streams)
@@ -289,8 +287,8 @@ func (r *remoteDC) stream(ctx context.Context, h rpc.Header, method string, args
 	return r.finalError(r.route.Stream(ctx, t, h, method, args, deliver))
 }
 
-// shed turns away what is too much.
+// shed counts a rejected request and returns its error.
 func (r *remoteDC) shed(full *limiter) error {
 	r.shedCount.Add(1)
-	return rpc.Errorf(rpc.Limited, "datacenter %q is slow: this server already waits for %d answers from there, and asks no more", r.name, full.max)
+	return rpc.Errorf(rpc.Limited, "datacenter %q is slow: limit of %d in-flight requests reached; try again later", r.name, full.max)
 }

@@ -8,16 +8,16 @@ import (
 	"lictor/internal/state"
 )
 
-// ErrNoServers is what a client agent answers while it knows no server. The text is Consul's.
+// ErrNoServers means that the agent knows no server. The text matches Consul.
 var ErrNoServers = rpc.Errorf(rpc.NoLeader, "No known Consul servers")
 
-// errRateLimited is what a call gets that exceeds limits.rpc_rate. The text is Consul's.
+// errRateLimited means that limits.rpc_rate was exceeded. The text matches Consul.
 var errRateLimited = rpc.Errorf(rpc.Limited, "RPC rate limit exceeded")
 
-// Sentinels are the errors that are told from others by what they are.
+// Sentinels are the errors that errors.Is still recognizes after an RPC.
 var Sentinels = []error{state.ErrNoLeader, state.ErrUncertain, state.ErrStopped, rpc.ErrNoDatacenter, ErrNoServers, errRateLimited}
 
-// notExecuted is the error of a call that ctx has ended while nobody carried it out.
+// notExecuted returns the error for an RPC whose context ended before any server executed it.
 func notExecuted(ctx context.Context) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return rpc.Unbegun(state.ErrNoLeader)
@@ -25,21 +25,21 @@ func notExecuted(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// IsCanceled tells whether a call ended because its caller has not waited for the answer, which tells nothing of the server.
+// IsCanceled reports whether the caller stopped waiting, which says nothing about the server's health.
 func IsCanceled(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// OutcomeUnknown says what the loss of a connection means for a call that changes something.
-func OutcomeUnknown(err error, repeatable bool) error {
+// OutcomeUnknown converts a connection failure during a non-idempotent RPC into an "outcome unknown" error.
+func OutcomeUnknown(err error, idempotent bool) error {
 	var broken *rpc.ConnError
-	if repeatable || !errors.As(err, &broken) || !broken.Sent {
+	if idempotent || !errors.As(err, &broken) || !broken.Sent {
 		return err
 	}
-	return rpc.Errorf(rpc.CodeOf(state.ErrUncertain), "the server at %s went away before it answered, and may have carried out the call or not: %s", broken.Target.Address, broken.Err)
+	return rpc.Errorf(rpc.CodeOf(state.ErrUncertain), "lost connection to server %s before it responded; the request may or may not have been applied: %s", broken.Target.Address, broken.Err)
 }
 
-// IsNoLeader is the error of a call that found nobody to answer it.
+// IsNoLeader reports whether err means that no leader was available.
 func IsNoLeader(err error) bool {
 	return errors.Is(err, state.ErrNoLeader) || rpc.CodeOf(err) == rpc.NoLeader
 }

@@ -1,10 +1,10 @@
 package router
 
-// Methods that are not calls on a domain: names are part of the protocol.
+// RPC methods that belong to no data domain. The names are part of the wire protocol.
 const (
-	FetchMethod   = "View.Fetch"       // the answer to a query, once
-	FollowMethod  = "View.Follow"      // the answer to a query, again and again
-	LeaderMethod  = "Servers.Leader"   // a stream of the ids of who leads, "" while nobody does
-	SaveMethod    = "Snapshot.Save"    // a transfer
-	RestoreMethod = "Snapshot.Restore" // a transfer
+	FetchMethod   = "View.Fetch"       // runs a query once
+	FollowMethod  = "View.Follow"      // subscribes to a query
+	LeaderMethod  = "Servers.Leader"   // streams the leader ID, "" if there is none
+	SaveMethod    = "Snapshot.Save"    // bulk transfer
+	RestoreMethod = "Snapshot.Restore" // bulk transfer
 )

@@ -12,19 +12,19 @@ import (
 
 // Timing of liveness probes.
 const (
-	ProbeAfter   = time.Second     // how long an answer may take before its server is asked whether it is there, and how long that is known
-	SuspectAfter = time.Second     // how long that may take before the others are asked, too
-	ProbeTimeout = 3 * time.Second // how long it may take at most: as long as it may take to connect
+	ProbeAfter   = time.Second     // response delay that triggers a probe; also the lifetime of a probe result
+	SuspectAfter = time.Second     // probe delay after which the other servers are probed too
+	ProbeTimeout = 3 * time.Second // equal to the connect timeout
 )
 
-// probe is one attempt to find out whether a server is there, shared by all who want to know.
+// probe is one liveness check, shared by concurrent callers.
 type probe struct {
-	done  chan struct{} // closed when what follows is set
+	done  chan struct{} // closed when the fields below are set
 	alive bool
 	at    time.Time
 }
 
-// ended tells whether it has been found out.
+// ended reports whether the probe has finished.
 func (p *probe) ended() bool {
 	select {
 	case <-p.done:
@@ -34,17 +34,17 @@ func (p *probe) ended() bool {
 	}
 }
 
-// maxProbes bounds how many servers something is remembered of, as they come and go with new ids.
+// maxProbes limits the cache size, because replacement servers have new IDs.
 const maxProbes = 64
 
-// Proofs are what is known of which servers are there.
+// probeCache holds the latest probe of each server.
 type probeCache struct {
 	mu      sync.Mutex
-	servers map[string]*probe // by id
+	servers map[string]*probe // by node ID
 }
 
-// find tells whether a server is there: by what was found out less than age ago, or by prove. Found tells that it was this call that found out.
-func (p *probeCache) find(t rpc.Target, age time.Duration, prove func(rpc.Target) bool) (there, found bool) {
+// find implements ServerList.Probe.
+func (p *probeCache) find(t rpc.Target, age time.Duration, check func(rpc.Target) bool) (alive, found bool) {
 	p.mu.Lock()
 	last := p.servers[t.ID]
 	known := last != nil && (!last.ended() || time.Since(last.at) < age)
@@ -60,12 +60,12 @@ func (p *probeCache) find(t rpc.Target, age time.Duration, prove func(rpc.Target
 		<-last.done
 		return last.alive, false
 	}
-	last.alive, last.at = prove(t), time.Now()
+	last.alive, last.at = check(t), time.Now()
 	close(last.done)
 	return last.alive, true
 }
 
-// AnyAlive tells whether a server is there, or may be. It waits for what is being found out, unless one is known to be there.
+// AnyAlive reports whether any server may be alive. Unless one is known to be, it waits for pending probes.
 func (r *ServerList) AnyAlive() bool {
 	var known, open []*probe
 	r.probes.mu.Lock()
@@ -80,7 +80,7 @@ func (r *ServerList) AnyAlive() bool {
 	}
 	r.probes.mu.Unlock()
 	for _, p := range known {
-		if p.alive && time.Since(p.at) < ProbeTimeout { // later than the last word of who has just been found silent
+		if p.alive && time.Since(p.at) < ProbeTimeout { // newer than the last response of the server that just timed out
 			return true
 		}
 	}
@@ -92,7 +92,7 @@ func (r *ServerList) AnyAlive() bool {
 	return !r.allUnreachable()
 }
 
-// allUnreachable tells whether all servers were out of reach, and none has shown since that it is there.
+// allUnreachable reports whether every server is marked unreachable.
 func (r *ServerList) allUnreachable() bool {
 	for _, t := range r.All() {
 		if !r.isUnreachable(t.ID) {
@@ -107,13 +107,13 @@ func (r *ServerList) Probe(t rpc.Target, age time.Duration, check func(rpc.Targe
 	return r.probes.find(t, age, check)
 }
 
-// alive tells whether a server shows that it is there, by what was found out less than age ago or by asking it.
+// alive pings a server, unless a result newer than age exists.
 func (r *Router) alive(t rpc.Target, age time.Duration) bool {
-	there, _ := r.Servers.probes.find(t, age, r.Ping)
-	return there
+	alive, _ := r.Servers.probes.find(t, age, r.Ping)
+	return alive
 }
 
-// Ping asks a server whether it is there. One that takes long is shunned meanwhile, for those who do not wait that long.
+// Ping reports whether a server responds. A slow server is marked unreachable meanwhile, so that other RPCs avoid it.
 func (r *Router) Ping(t rpc.Target) bool {
 	ctx, cancel := context.WithTimeout(r.ctx, ProbeTimeout)
 	defer cancel()
@@ -122,19 +122,19 @@ func (r *Router) Ping(t rpc.Target) bool {
 	switch {
 	case r.Pool.Reach(ctx, t) == nil:
 		r.Servers.MarkHealthy(t.ID)
-	case r.ctx.Err() == nil: // else nobody wants to know
+	case r.ctx.Err() == nil: // ignore failures during shutdown
 		r.Servers.markUnreachable(t.ID)
 		return false
 	}
 	return true
 }
 
-// KnowsLeader asks a server who leads its datacenter. One that does not say within proofTime may know.
+// KnowsLeader reports whether a server knows a leader. It assumes so if there is no response within ProbeTimeout.
 func (r *Router) KnowsLeader(t rpc.Target) bool {
 	ctx, cancel := context.WithTimeout(r.ctx, ProbeTimeout)
 	defer cancel()
 	knows := true
-	_ = r.Stream(ctx, t, rpc.Header{}, LeaderMethod, nil, func(id []byte) error { // knows is what there is to find out
+	_ = r.Stream(ctx, t, rpc.Header{}, LeaderMethod, nil, func(id []byte) error { // only the first message matters
 		knows = len(id) > 0
 		return io.EOF
 	})

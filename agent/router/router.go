@@ -19,37 +19,36 @@ import (
 	"lictor/internal/telemetry"
 )
 
-// Router delivers calls to the servers of this datacenter: to the leader, or to whichever is best. While none can
-// answer it tries again, for as long as rpc_hold_timeout says, so that an election passes unnoticed.
+// Router sends RPCs to the servers of one datacenter. It retries for up to rpc_hold_timeout, which hides leader elections from
+// callers.
 type Router struct {
-	ctx        context.Context // ends with the agent
+	ctx        context.Context // canceled when the agent stops
 	Servers    *ServerList
 	Pool       *rpc.Pool
-	leader     func() (rpc.Target, bool) // whom this agent takes for the leader
-	hold       time.Duration             // how long to try again while there is no leader
-	timeout    time.Duration             // of one attempt
-	limit      *rate.Limiter             // of calls; nil is none
+	leader     func() (rpc.Target, bool) // last known leader
+	hold       time.Duration             // rpc_hold_timeout
+	timeout    time.Duration             // per attempt
+	limit      *rate.Limiter             // nil on servers
 	datacenter string                    // this agent's datacenter
-	Removed    *atomic.Bool              // this server has left, and hears of no leader any more
+	Removed    *atomic.Bool              // set once this server has left Raft and gets no more leader updates
 	count      routeCounts
 }
 
-// routeCounts count the calls of a client agent.
+// routeCounts holds the client.rpc metrics.
 type routeCounts struct{ made, exceeded, failed *telemetry.Counter }
 
-// Attempt makes one call at one server.
+// Attempt sends one RPC to one server.
 type Attempt func(ctx context.Context, t rpc.Target) error
 
-// The pauses between attempts: a change of the roster or of the leader ends them.
+// Backoff between attempts. A server list or leader change ends the wait early.
 const (
 	minBackoff = 5 * time.Millisecond
 	MaxBackoff = 200 * time.Millisecond
 )
 
-// Do makes attempts at the servers that choose yields, until one succeeds, fails for a reason of the call's own, or
-// the hold time is over. Unless the call may be repeated, an attempt whose connection breaks under way is the last: it may
-// have been carried out.
-func (r *Router) Do(ctx context.Context, choose func() (rpc.Target, bool), repeatable bool, try Attempt) error {
+// Do tries the servers returned by choose until an attempt succeeds, fails permanently or the hold timeout expires. A
+// non-idempotent RPC is not retried after its connection breaks, because it may have been executed.
+func (r *Router) Do(ctx context.Context, choose func() (rpc.Target, bool), idempotent bool, try Attempt) error {
 	r.count.made.Add(1)
 	if r.limit != nil && !r.limit.Allow() {
 		r.count.exceeded.Add(1)
@@ -60,11 +59,11 @@ func (r *Router) Do(ctx context.Context, choose func() (rpc.Target, bool), repea
 		changed := r.Servers.Changed()
 		err := ErrNoServers
 		if t, ok := choose(); ok {
-			if err = r.Try(ctx, t, try); !r.ShouldRetry(err, t, repeatable) {
+			if err = r.Try(ctx, t, try); !r.ShouldRetry(err, t, idempotent) {
 				if IsCanceled(err) {
 					go r.alive(t, ProbeAfter)
 				}
-				return OutcomeUnknown(r.countFailure(err), repeatable)
+				return OutcomeUnknown(r.countFailure(err), idempotent)
 			}
 		}
 		if r.Removed.Load() && IsNoLeader(err) {
@@ -72,7 +71,7 @@ func (r *Router) Do(ctx context.Context, choose func() (rpc.Target, bool), repea
 		}
 		now := time.Now()
 		if end.IsZero() {
-			end = now.Add(r.hold - r.Servers.emptyFor()) // who comes late does not wait for the dead as long as the first
+			end = now.Add(r.hold - r.Servers.emptyFor()) // time already spent without servers counts toward the timeout
 		}
 		if left := end.Sub(now); left <= 0 {
 			return r.countFailure(err)
@@ -82,33 +81,33 @@ func (r *Router) Do(ctx context.Context, choose func() (rpc.Target, bool), repea
 	}
 }
 
-// Try makes one attempt, bounded in time.
+// Try makes one attempt with the per-attempt timeout.
 func (r *Router) Try(ctx context.Context, t rpc.Target, try Attempt) error {
 	bounded, free := rpc.Within(ctx, r.timeout)
 	defer free()
 	err := try(bounded, t)
-	var broken *rpc.ConnError // a dial has a shorter time of its own
+	var broken *rpc.ConnError // dialing has its own, shorter timeout
 	if errors.Is(err, context.DeadlineExceeded) && !expired(ctx) && !errors.As(err, &broken) {
-		return rpc.Errorf(rpc.Internal, "no answer of the server at %s within %s", t.Address, r.timeout)
+		return rpc.Errorf(rpc.Internal, "RPC to server %s timed out after %s", t.Address, r.timeout)
 	}
 	return err
 }
 
-// expired tells whether ctx has ended, or is just about to: its deadline can be seen by others first.
+// expired reports whether ctx is done or past its deadline, which a connection can notice first.
 func expired(ctx context.Context) bool {
 	end, ok := ctx.Deadline()
 	return ctx.Err() != nil || ok && !time.Now().Before(end)
 }
 
-// ShouldRetry tells whether another attempt may succeed where one failed with err.
-func (r *Router) ShouldRetry(err error, t rpc.Target, repeatable bool) bool {
+// ShouldRetry records a failure of server t and reports whether a retry is safe and may succeed.
+func (r *Router) ShouldRetry(err error, t rpc.Target, idempotent bool) bool {
 	var broken *rpc.ConnError
 	switch {
 	case err == nil:
 		return false
 	case errors.As(err, &broken):
 		r.Servers.markUnreachable(t.ID)
-		return !broken.Sent || repeatable
+		return !broken.Sent || idempotent
 	case rpc.CodeOf(err) == rpc.NoLeader:
 		r.Servers.MarkLeaderless(t.ID)
 		return true
@@ -116,7 +115,7 @@ func (r *Router) ShouldRetry(err error, t rpc.Target, repeatable bool) bool {
 	return false
 }
 
-// countFailure counts a call that no server has answered, and returns its error.
+// countFailure counts connection and no-leader errors, and returns err.
 func (r *Router) countFailure(err error) error {
 	var broken *rpc.ConnError
 	if errors.As(err, &broken) || rpc.CodeOf(err) == rpc.NoLeader {
@@ -125,7 +124,7 @@ func (r *Router) countFailure(err error) error {
 	return err
 }
 
-// Disconnect ends the connections to servers that are gone from a roster. Who has left still answers what it was asked.
+// Disconnect closes connections to removed servers. After a graceful leave, in-flight RPCs may finish.
 func (r *Router) Disconnect(gone []rpc.Target, how gossip.EventType) {
 	end := r.Pool.Forget
 	if how == gossip.MemberLeave {
@@ -136,7 +135,7 @@ func (r *Router) Disconnect(gone []rpc.Target, how gossip.EventType) {
 	}
 }
 
-// Call brings an encoded call to the leader, or to the best server where any will do.
+// Call sends an encoded RPC to the leader, or to the preferred server if any server can handle it.
 func (r *Router) Call(ctx context.Context, h rpc.Header, method string, args []byte, kind rpc.Traits) ([]byte, error) {
 	var reply []byte
 	choose := r.LeaderOrBest
@@ -151,13 +150,13 @@ func (r *Router) Call(ctx context.Context, h rpc.Header, method string, args []b
 	return reply, err
 }
 
-// IsRemote tells whether a call is for another datacenter.
+// IsRemote reports whether a request targets another datacenter.
 func (r *Router) IsRemote(h rpc.Header) bool {
 	return h.Datacenter != "" && h.Datacenter != r.datacenter
 }
 
-// LeaderOrBest is the leader, if it is known and of use, or else a server that will send the call on. Servers may take one for the
-// leader for a while that no longer takes itself for it.
+// LeaderOrBest returns the leader if it is known and healthy, or else a server that will forward. Servers may briefly report a
+// leader that has stepped down.
 func (r *Router) LeaderOrBest() (rpc.Target, bool) {
 	if t, ok := r.leader(); ok && r.Servers.IsHealthy(t.ID) {
 		return t, true
@@ -168,7 +167,7 @@ func (r *Router) LeaderOrBest() (rpc.Target, bool) {
 // DialFunc connects to a server. An empty datacenter means the local one.
 type DialFunc func(ctx context.Context, datacenter, address string) (net.Conn, error)
 
-// New makes the way to the servers.
+// New returns a router for the local datacenter. Its connections close when the agent stops.
 func New(env *base.Env, lan *gossip.Pool, dial DialFunc, leader func() (rpc.Target, bool)) *Router {
 	l := &env.Cfg.Limits
 	r := &Router{ctx: env.Ctx, Servers: newServerList(env.NodeID, Distance(lan)), leader: leader, hold: env.Cfg.Raft.Performance.RPCHoldTimeout, timeout: l.RPCClientTimeout, datacenter: env.Cfg.Node.Datacenter, Removed: new(atomic.Bool)}
@@ -186,7 +185,7 @@ func New(env *base.Env, lan *gossip.Pool, dial DialFunc, leader func() (rpc.Targ
 	return r
 }
 
-// callRate is how many calls a second a client agent may make to servers.
+// callRate converts limits.rpc_rate. A negative rate means no limit.
 func callRate(l *config.Limits) rate.Limit {
 	if l.RPCRate < 0 {
 		return rate.Inf
@@ -194,7 +193,7 @@ func callRate(l *config.Limits) rate.Limit {
 	return rate.Limit(l.RPCRate)
 }
 
-// Stream opens a stream at a server and delivers what comes until that fails, the server ends it or ctx is done.
+// Stream passes each message from t to deliver until either side fails, the stream ends or ctx is done.
 func (r *Router) Stream(ctx context.Context, t rpc.Target, h rpc.Header, method string, args []byte, deliver func([]byte) error) error {
 	s, err := r.Pool.Stream(ctx, t, h, method, args)
 	if err != nil {
@@ -214,7 +213,7 @@ func (r *Router) Stream(ctx context.Context, t rpc.Target, h rpc.Header, method 
 	}
 }
 
-// CallServer makes a call that is for one server alone.
+// CallServer sends an RPC to one server, without forwarding or retries.
 func (r *Router) CallServer(ctx context.Context, t rpc.Target, method string, args, reply any) error {
 	body, err := rpc.Append(nil, args)
 	if err != nil {

@@ -37,25 +37,25 @@ func newTestRouter(t *testing.T) *Router {
 
 func TestCallsWaitForALeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, begun, tries := newTestRouter(t), time.Now(), 0
+		r, start, tries := newTestRouter(t), time.Now(), 0
 		err := r.Do(t.Context(), r.LeaderOrBest, false, func(context.Context, rpc.Target) error {
-			if tries++; time.Since(begun) < time.Second {
+			if tries++; time.Since(start) < time.Second {
 				return state.ErrNoLeader
 			}
 			return nil
 		})
-		if err != nil || time.Since(begun) > time.Second+MaxBackoff {
-			t.Errorf("%v after %s", err, time.Since(begun))
+		if err != nil || time.Since(start) > time.Second+MaxBackoff {
+			t.Errorf("%v after %s", err, time.Since(start))
 		}
-		begun = time.Now()
+		start = time.Now()
 		err = r.Do(t.Context(), r.LeaderOrBest, false, func(context.Context, rpc.Target) error { return state.ErrNoLeader })
-		if took := time.Since(begun); !errors.Is(err, state.ErrNoLeader) || took < holdTime || took > holdTime+MaxBackoff {
+		if took := time.Since(start); !errors.Is(err, state.ErrNoLeader) || took < holdTime || took > holdTime+MaxBackoff {
 			t.Errorf("%v after %s", err, took)
 		}
-		begun = time.Now()
+		start = time.Now()
 		want := rpc.Errorf(rpc.Invalid, "no")
-		if err := r.Do(t.Context(), r.LeaderOrBest, true, func(context.Context, rpc.Target) error { return want }); !errors.Is(err, want) || time.Since(begun) > 0 {
-			t.Errorf("an error of the call itself: %v after %s", err, time.Since(begun))
+		if err := r.Do(t.Context(), r.LeaderOrBest, true, func(context.Context, rpc.Target) error { return want }); !errors.Is(err, want) || time.Since(start) > 0 {
+			t.Errorf("an error of the call itself: %v after %s", err, time.Since(start))
 		}
 	})
 }
@@ -63,7 +63,7 @@ func TestCallsWaitForALeader(t *testing.T) {
 // Other servers may still take one for the leader that says itself that it is not. It is not asked again.
 func TestADeposedLeaderIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, begun := newTestRouter(t), time.Now()
+		r, start := newTestRouter(t), time.Now()
 		err := r.Do(t.Context(), r.LeaderOrBest, false, func(_ context.Context, s rpc.Target) error {
 			if s.ID == "id-1" {
 				time.Sleep(holdTime)
@@ -71,7 +71,7 @@ func TestADeposedLeaderIsLeft(t *testing.T) {
 			}
 			return nil
 		})
-		if took := time.Since(begun); err != nil || took > holdTime+MaxBackoff {
+		if took := time.Since(start); err != nil || took > holdTime+MaxBackoff {
 			t.Errorf("%v after %s", err, took)
 		}
 	})
@@ -96,9 +96,9 @@ func TestDeadServersAreNotWaitedForAgainAndAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestRouter(t)
 		call := func() (time.Duration, error) {
-			begun := time.Now()
+			start := time.Now()
 			err := r.Do(t.Context(), r.LeaderOrBest, true, func(context.Context, rpc.Target) error { return nil })
-			return time.Since(begun), err
+			return time.Since(start), err
 		}
 		r.Servers.Set(nil)
 		time.Sleep(holdTime / 2)
@@ -119,18 +119,18 @@ func TestChangesWakeWaitingCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, known := newTestRouter(t), new(atomic.Bool)
 		time.AfterFunc(3*time.Second, func() { known.Store(true); r.Servers.LeaderChanged() })
-		begun := time.Now()
+		start := time.Now()
 		err := r.Do(t.Context(), func() (rpc.Target, bool) { return rpc.Target{ID: "x"}, known.Load() }, false,
 			func(context.Context, rpc.Target) error { return nil })
-		if err != nil || time.Since(begun) != 3*time.Second {
-			t.Errorf("%v after %s", err, time.Since(begun))
+		if err != nil || time.Since(start) != 3*time.Second {
+			t.Errorf("%v after %s", err, time.Since(start))
 		}
 	})
 }
 
 // A connection that breaks under way leaves it open whether the call was carried out: only what may be repeated is.
 func TestBrokenConnections(t *testing.T) {
-	for name, c := range map[string]struct{ sent, repeatable, again bool }{
+	for name, c := range map[string]struct{ sent, idempotent, again bool }{
 		"not sent":             {false, false, true},
 		"sent":                 {true, false, false},
 		"sent, but repeatable": {true, true, true},
@@ -139,7 +139,7 @@ func TestBrokenConnections(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newTestRouter(t)
 				var asked []string
-				err := r.Do(t.Context(), r.LeaderOrBest, c.repeatable, func(_ context.Context, to rpc.Target) error {
+				err := r.Do(t.Context(), r.LeaderOrBest, c.idempotent, func(_ context.Context, to rpc.Target) error {
 					if asked = append(asked, to.ID); len(asked) == 1 {
 						return &rpc.ConnError{Target: to, Sent: c.sent, Err: io.EOF}
 					}
@@ -165,10 +165,10 @@ func TestCallsEnd(t *testing.T) {
 		if err := r.Do(ctx, r.LeaderOrBest, true, func(context.Context, rpc.Target) error { return state.ErrNoLeader }); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("%v", err)
 		}
-		begun := time.Now()
+		start := time.Now()
 		err := r.Do(t.Context(), r.LeaderOrBest, true, func(ctx context.Context, _ rpc.Target) error { <-ctx.Done(); return ctx.Err() })
-		if rpc.CodeOf(err) != rpc.Internal || time.Since(begun) != r.timeout {
-			t.Errorf("a server that does not answer: %v after %s", err, time.Since(begun))
+		if rpc.CodeOf(err) != rpc.Internal || time.Since(start) != r.timeout {
+			t.Errorf("a server that does not answer: %v after %s", err, time.Since(start))
 		}
 		r.limit = rate.NewLimiter(1, 1)
 		do := func() error {

@@ -17,38 +17,36 @@ import (
 	"lictor/internal/rpc"
 )
 
-// ServerList is the servers of a datacenter that gossip takes for alive, in the order in which this agent prefers them:
-// near ones first, and among those of one distance each agent in an order of its own, so that many agents spread evenly
-// over the servers and only few of them move when a server comes or goes.
+// ServerList holds a datacenter's live servers, nearest first. Rendezvous hashing breaks ties, so agents spread evenly and few
+// of them move when a server joins or leaves.
 type ServerList struct {
-	self        string // id of this agent
+	self        string // this agent's node ID
 	distance    func(name string) time.Duration
-	datacenter  string                // of the servers; "" is this agent's own
-	probeAlive  func(rpc.Target) bool // finds out whether a server that was out of reach is there
-	probeLeader func(rpc.Target) bool // finds out whether a server that knew no leader knows one
+	datacenter  string                // "" for the local datacenter
+	probeAlive  func(rpc.Target) bool // rechecks an unreachable server
+	probeLeader func(rpc.Target) bool // rechecks a leaderless server
 	probes      probeCache
 
-	mu          sync.Mutex               // guards what follows, and replacing list
-	alive       map[string]gossip.Member // by name: the servers
-	unreachable map[string]*failure      // by id: who was out of reach, and has not shown since that it is there
-	leaderless  map[string]*failure      // by id: who knew no leader, or as a neighbour no way to a datacenter
-	emptied     time.Time                // when the last server went, if there was one and is none
+	mu          sync.Mutex               // guards the fields below and writes to list
+	alive       map[string]gossip.Member // by node name
+	unreachable map[string]*failure      // by node ID
+	leaderless  map[string]*failure      // by node ID; includes relays with no route to a datacenter
+	emptied     time.Time                // when the list became empty; zero otherwise
 	changed     chan struct{}            // closed at the next change
 	list        atomic.Pointer[[]rpc.Target]
 }
 
-// How long a server that was out of reach comes last before it is asked whether it is there again. Each time it is twice as long, as
-// there are servers that gossip reaches and calls do not.
+// Delay before an unreachable server is probed again. It doubles each time, because gossip may reach a server that RPC cannot.
 const (
 	minReprobeDelay = 5 * time.Second
 	maxReprobeDelay = 2 * time.Minute
 )
 
-// leaderlessDelay is how long a server comes after others because it knew no leader, or no way, before it is asked whether it knows a leader: it
-// alone may be cut off.
+// leaderlessDelay is how long a server with no leader or route is deprioritized before a recheck. It may be the only one
+// partitioned.
 const leaderlessDelay = 2 * time.Minute
 
-// A failure is when a server was last of no use, and how long it is left alone for that.
+// failure records a server's latest failure and its probe backoff.
 type failure struct {
 	at    time.Time
 	delay time.Duration
@@ -62,21 +60,21 @@ func newServerList(self string, distance func(name string) time.Duration) *Serve
 	return r
 }
 
-// Set learns of all members of the LAN pool at once, and returns the servers that are gone from the roster.
+// Set replaces the list from a pool's members and returns the removed servers.
 func (r *ServerList) Set(members []gossip.Member) (gone []rpc.Target) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	before := maps.Clone(r.alive)
 	clear(r.alive)
 	for _, m := range members {
-		if _, was := before[m.Name]; IsLiveServer(m) || was && m.Status == gossip.StatusLeaving { // note will be told
+		if _, was := before[m.Name]; IsLiveServer(m) || was && m.Status == gossip.StatusLeaving { // Update will get the leave event
 			r.alive[m.Name] = m
 		}
 	}
 	return r.rank()
 }
 
-// Update learns of a change of one member, and returns the servers that are gone from the roster.
+// Update applies a gossip event and returns the removed servers.
 func (r *ServerList) Update(e gossip.Event) (gone []rpc.Target) {
 	m, here := e.Member, e.Type == gossip.MemberJoin || e.Type == gossip.MemberUpdate
 	r.mu.Lock()
@@ -91,7 +89,7 @@ func (r *ServerList) Update(e gossip.Event) (gone []rpc.Target) {
 	return r.rank()
 }
 
-// IsLiveServer tells whether a member is a server that can be asked.
+// IsLiveServer reports whether m is a live Lictor server.
 func IsLiveServer(m gossip.Member) bool {
 	return m.Ours && m.Meta.Server && m.Status == gossip.StatusAlive
 }
@@ -134,33 +132,32 @@ func (r *ServerList) rank() (gone []rpc.Target) {
 	return gone
 }
 
-// target is where a server of this roster answers calls.
+// target returns the RPC target of m in this list's datacenter.
 func (r *ServerList) target(m gossip.Member) rpc.Target {
 	t := TargetOf(m)
 	t.Datacenter = r.datacenter
 	return t
 }
 
-// TargetOf is where a server answers calls.
+// TargetOf returns the RPC target of a server.
 func TargetOf(m gossip.Member) rpc.Target {
 	return rpc.Target{ID: m.Meta.ID, Address: net.JoinHostPort(m.Addr.String(), strconv.Itoa(m.Meta.Ports.Server))}
 }
 
-// wake tells who waits for a change. The caller holds mu.
+// wake notifies waiters. The caller holds mu.
 func (r *ServerList) wake() {
 	close(r.changed)
 	r.changed = make(chan struct{})
 }
 
-// Changed is closed when the servers, or what is known of them, change.
+// Changed returns a channel that is closed at the next server list or leader change.
 func (r *ServerList) Changed() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.changed
 }
 
-// LeaderChanged wakes all who wait for a change, because one is known that the roster does not hold: who leads. That others had no leader is
-// over with it, as in every election.
+// LeaderChanged notifies waiters and clears the leaderless marks, which every election causes.
 func (r *ServerList) LeaderChanged() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -170,33 +167,33 @@ func (r *ServerList) LeaderChanged() {
 	r.wake()
 }
 
-// markUnreachable puts a server last until it has shown that it is there: it was out of reach. So nobody who wants something else has to find out.
+// markUnreachable deprioritizes a server until a background probe succeeds.
 func (r *ServerList) markUnreachable(id string) {
 	r.markFailed(r.unreachable, id, minReprobeDelay, r.probeAlive)
 }
 
-// MarkLeaderless puts a server behind others for a while: it knew no leader, or no way to a datacenter. So nobody has to wait until it knows one.
+// MarkLeaderless deprioritizes a server that has no leader or no route to a datacenter.
 func (r *ServerList) MarkLeaderless(id string) {
 	r.markFailed(r.leaderless, id, leaderlessDelay, r.probeLeader)
 }
 
-// markFailed notes that a server was of no use. After some rest, and again after longer ones, prove finds out whether it still is.
-func (r *ServerList) markFailed(all map[string]*failure, id string, rest time.Duration, prove func(rpc.Target) bool) {
+// markFailed records a failure and schedules a probe.
+func (r *ServerList) markFailed(all map[string]*failure, id string, delay time.Duration, check func(rpc.Target) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	f := all[id]
 	if f == nil {
-		f = &failure{delay: rest}
-		f.retry = time.AfterFunc(f.delay, func() { r.reprobe(all, id, f, prove) })
+		f = &failure{delay: delay}
+		f.retry = time.AfterFunc(f.delay, func() { r.reprobe(all, id, f, check) })
 		all[id] = f
 	}
 	f.at = time.Now()
 }
 
-// reprobe forgives a server that is of use again, and comes back later if it is not.
-func (r *ServerList) reprobe(all map[string]*failure, id string, f *failure, prove func(rpc.Target) bool) {
+// reprobe clears the failure if the server has recovered, and otherwise backs off.
+func (r *ServerList) reprobe(all map[string]*failure, id string, f *failure, check func(rpc.Target) bool) {
 	t, ok := r.Find(id)
-	useful := !ok || prove(t)
+	useful := !ok || check(t)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
@@ -209,14 +206,14 @@ func (r *ServerList) reprobe(all map[string]*failure, id string, f *failure, pro
 	}
 }
 
-// MarkHealthy takes back that a server was out of reach.
+// MarkHealthy clears a server's unreachable mark.
 func (r *ServerList) MarkHealthy(id string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	clearFailure(r.unreachable, id)
 }
 
-// clearFailure forgets that a server was of no use. The caller holds mu.
+// clearFailure removes a failure and cancels its probe. The caller holds mu.
 func clearFailure(all map[string]*failure, id string) {
 	if f := all[id]; f != nil {
 		f.retry.Stop()
@@ -224,21 +221,21 @@ func clearFailure(all map[string]*failure, id string) {
 	}
 }
 
-// isUnreachable tells whether a server was out of reach, and has not shown since that it is there.
+// isUnreachable reports whether a server is marked unreachable.
 func (r *ServerList) isUnreachable(id string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.unreachable[id] != nil
 }
 
-// IsHealthy tells whether a server is neither out of reach nor has lately known no leader.
+// IsHealthy reports whether a server is marked neither unreachable nor leaderless.
 func (r *ServerList) IsHealthy(id string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.lastFailure(id).IsZero()
 }
 
-// emptyFor tells for how long there has been no server where there was one.
+// emptyFor returns the time since the last server was removed, or 0.
 func (r *ServerList) emptyFor() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -248,10 +245,10 @@ func (r *ServerList) emptyFor() time.Duration {
 	return time.Since(r.emptied)
 }
 
-// All are the servers in the order of preference.
+// All returns the servers in order of preference.
 func (r *ServerList) All() []rpc.Target { return *r.list.Load() }
 
-// Find finds a server by its id.
+// Find looks up a server by node ID.
 func (r *ServerList) Find(id string) (rpc.Target, bool) {
 	for _, t := range r.All() {
 		if t.ID == id {
@@ -261,7 +258,7 @@ func (r *ServerList) Find(id string) (rpc.Target, bool) {
 	return rpc.Target{}, false
 }
 
-// Best is the server to ask if any will do: the first that has not been of no use lately, or else the one of which that is longest ago.
+// Best returns the first healthy server, or else the one whose failure is oldest.
 func (r *ServerList) Best() (rpc.Target, bool) {
 	list := r.All()
 	if len(list) == 0 {
@@ -275,7 +272,7 @@ func (r *ServerList) Best() (rpc.Target, bool) {
 	return slices.MinFunc(list, func(a, b rpc.Target) int { return r.lastFailure(a.ID).Compare(r.lastFailure(b.ID)) }), true
 }
 
-// lastFailure is when a server was last out of reach or without a leader; zero if it is of use. The caller holds mu.
+// lastFailure returns the zero time for a healthy server. The caller holds mu.
 func (r *ServerList) lastFailure(id string) time.Time {
 	for _, all := range []map[string]*failure{r.unreachable, r.leaderless} {
 		if f := all[id]; f != nil {
@@ -285,7 +282,7 @@ func (r *ServerList) lastFailure(id string) time.Time {
 	return time.Time{}
 }
 
-// Distance is how far a member is from this agent, as far as that is known.
+// Distance returns a function that estimates the round-trip time to a member of pool, or 0 if unknown.
 func Distance(pool *gossip.Pool) func(name string) time.Duration {
 	return func(name string) time.Duration {
 		own, err := pool.Coordinate()

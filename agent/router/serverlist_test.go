@@ -20,7 +20,7 @@ func serverMember(i int) gossip.Member {
 
 func nowhere(string) time.Duration { return 0 }
 
-func TestRosterFollowsServers(t *testing.T) {
+func TestServerListFollowsServers(t *testing.T) {
 	r := newServerList("me", nowhere)
 	client := serverMember(9)
 	client.Meta.Server = false
@@ -54,7 +54,7 @@ func TestRosterFollowsServers(t *testing.T) {
 }
 
 // Many agents spread over the servers, and few move when a server comes.
-func TestRosterSpreads(t *testing.T) {
+func TestServerListSpreads(t *testing.T) {
 	const agents = 3000
 	count, moved := map[string]int{}, 0
 	for i := range agents {
@@ -77,7 +77,7 @@ func TestRosterSpreads(t *testing.T) {
 	}
 }
 
-func TestRosterPrefersTheNear(t *testing.T) {
+func TestServerListPrefersTheNear(t *testing.T) {
 	r := newServerList("me", func(name string) time.Duration {
 		if name == "s2" {
 			return time.Millisecond
@@ -91,12 +91,12 @@ func TestRosterPrefersTheNear(t *testing.T) {
 }
 
 // Who was out of reach comes last until it has shown that it is there, for which it is asked after a while that grows.
-func TestRosterShuns(t *testing.T) {
+func TestServerListReprobes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newServerList("me", nowhere)
 		var asked atomic.Int64
-		var there atomic.Bool
-		r.probeAlive = func(rpc.Target) bool { asked.Add(1); return there.Load() }
+		var alive atomic.Bool
+		r.probeAlive = func(rpc.Target) bool { asked.Add(1); return alive.Load() }
 		r.Set([]gossip.Member{serverMember(1), serverMember(2)})
 		first, _ := r.Best()
 		r.markUnreachable(first.ID)
@@ -104,15 +104,15 @@ func TestRosterShuns(t *testing.T) {
 		if second == first || !r.isUnreachable(first.ID) {
 			t.Errorf("%v is asked again at once", first)
 		}
-		for i, rest := range []time.Duration{minReprobeDelay, 2 * minReprobeDelay, 4 * minReprobeDelay} {
-			time.Sleep(rest - time.Millisecond)
+		for i, delay := range []time.Duration{minReprobeDelay, 2 * minReprobeDelay, 4 * minReprobeDelay} {
+			time.Sleep(delay - time.Millisecond)
 			r.markUnreachable(first.ID) // by a call that began before
 			if synctest.Wait(); asked.Load() != int64(i) {
-				t.Errorf("asked %d times, the last time after less than %s", asked.Load(), rest)
+				t.Errorf("asked %d times, the last time after less than %s", asked.Load(), delay)
 			}
 			time.Sleep(time.Millisecond)
 			if synctest.Wait(); asked.Load() != int64(i+1) {
-				t.Errorf("not asked after %s", rest)
+				t.Errorf("not asked after %s", delay)
 			}
 			if best, _ := r.Best(); best != second {
 				t.Errorf("%v is preferred, which is not there", best)
@@ -123,13 +123,13 @@ func TestRosterShuns(t *testing.T) {
 		if best, ok := r.Best(); !ok || best != first {
 			t.Errorf("of two that failed, %v is asked, and not the one that failed first", best)
 		}
-		there.Store(true)
+		alive.Store(true)
 		time.Sleep(8 * minReprobeDelay)
 		synctest.Wait()
 		if best, _ := r.Best(); best != first || r.isUnreachable(first.ID) || r.isUnreachable(second.ID) {
 			t.Errorf("%v is preferred after both have come back", best)
 		}
-		there.Store(false)
+		alive.Store(false)
 		asked.Store(0)
 		r.markUnreachable(first.ID)
 		r.Set([]gossip.Member{serverMember(2)})

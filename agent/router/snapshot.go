@@ -12,7 +12,7 @@ import (
 	"lictor/internal/state"
 )
 
-// What goes ahead of an archive that one agent sends to another:
+// SnapshotHeaderSize is the size of the header that precedes a snapshot sent between agents:
 //
 //	+----------------+------------------------+---------------------+
 //	| index (8)      | last contact, ns (8)   | leader is known (1) |
@@ -21,7 +21,7 @@ import (
 // Numbers are big-endian.
 const SnapshotHeaderSize = 8 + 8 + 1
 
-// SaveSnapshot lets a server make an archive, and writes it to w.
+// SaveSnapshot requests a snapshot from a server and writes it to w.
 func (r *Router) SaveSnapshot(ctx context.Context, choose func() (rpc.Target, bool), h rpc.Header, opts state.ReadOptions, w io.Writer, before func(uint64, state.ReadMeta)) error {
 	args, err := rpc.Append(nil, &opts)
 	if err != nil {
@@ -35,26 +35,26 @@ func (r *Router) SaveSnapshot(ctx context.Context, choose func() (rpc.Target, bo
 	err = r.Pool.Transfer(ctx, t, h, SaveMethod, args, nil, out)
 	var broken *rpc.ConnError
 	if errors.As(err, &broken) && broken.Sent {
-		return rpc.Errorf(rpc.Internal, "the server at %s went away before the archive was complete: %s", t.Address, broken.Err)
+		return rpc.Errorf(rpc.Internal, "lost connection to server %s before the snapshot was complete: %s", t.Address, broken.Err)
 	}
 	if err != nil {
 		return err
 	}
 	if out.have < SnapshotHeaderSize {
-		return fmt.Errorf("the server at %s sent no archive", t.Address)
+		return fmt.Errorf("server %s sent no snapshot", t.Address)
 	}
 	return nil
 }
 
-// snapshotWriter takes apart what serveSave sends.
+// snapshotWriter splits a SaveMethod response into header and snapshot.
 type snapshotWriter struct {
 	to     io.Writer
 	before func(uint64, state.ReadMeta)
 	header [SnapshotHeaderSize]byte
-	have   int // bytes of header
+	have   int // header bytes received
 }
 
-// Write passes on what is behind the header.
+// Write forwards the bytes after the header.
 func (a *snapshotWriter) Write(p []byte) (int, error) {
 	n := 0
 	if a.have < SnapshotHeaderSize {
@@ -69,8 +69,8 @@ func (a *snapshotWriter) Write(p []byte) (int, error) {
 	return n + m, err
 }
 
-// RestoreSnapshot sends an archive to the leader, and writes what it tells of it to report. Where the connection breaks under way the
-// error says that the outcome is not known.
+// RestoreSnapshot sends a snapshot to the leader and writes the response to report. If the connection breaks, the outcome is
+// unknown.
 func (r *Router) RestoreSnapshot(ctx context.Context, choose func() (rpc.Target, bool), h rpc.Header, archive io.Reader, report io.Writer) error {
 	t, ok := choose()
 	if !ok {

@@ -55,7 +55,7 @@ func (s *Server) SyncACLs(ctx context.Context, write bool) error {
 	return err
 }
 
-// CaughtUp waits until this server has applied what is committed by now, and tells whether it has.
+// CaughtUp waits until the committed log is applied locally and reports whether that succeeded.
 func CaughtUp(ctx context.Context, node *raftstore.Node) bool {
 	ctx, cancel := context.WithTimeout(ctx, readIndexTimeout)
 	defer cancel()

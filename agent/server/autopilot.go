@@ -14,7 +14,7 @@ import (
 	"lictor/raftstore/autopilot"
 )
 
-// autopilot is how the first leader of a cluster is told to look after the other servers.
+// autopilot returns the initial autopilot configuration of a new cluster.
 func (l *leaderLoop) autopilot() autopilot.Config {
 	c := &l.Cfg.Autopilot
 	return autopilot.Config{
@@ -24,7 +24,7 @@ func (l *leaderLoop) autopilot() autopilot.Config {
 	}
 }
 
-// runAutopilot keeps watch over the servers: a duty of the leader.
+// runAutopilot runs the autopilot reconcile loop.
 func (l *leaderLoop) runAutopilot(ctx context.Context) {
 	l.services.autopilot.Run(ctx, l.Cfg.Internal.Consul.HealthInterval, l.reportHealth)
 }
@@ -54,13 +54,13 @@ func (l *leaderLoop) reportHealthAsFollower(ctx context.Context) {
 	}
 }
 
-// forceLeaveServer lets both pools know that a server which has failed counts as left. It does not wait.
+// forceLeaveServer force-leaves a failed server from both pools in the background.
 func (d *Deps) forceLeaveServer(m raftstore.Member) {
 	d.Tasks.Go(func() {
 		ctx, cancel := context.WithTimeout(d.Ctx, federation.ForceLeaveTimeout)
 		defer cancel()
 		if err := errors.Join(d.LAN.ForceLeave(ctx, m.Name, false), federation.ForceLeaveWAN(ctx, d.WAN, d.Cfg.Node.Datacenter, m.Name, false)); err != nil && d.Ctx.Err() == nil {
-			d.Log.Warn("gossip does not forget a server that has failed", "server", m.Name, "error", err)
+			d.Log.Warn("failed to force-leave dead server", "server", m.Name, "error", err)
 		}
 	})
 }

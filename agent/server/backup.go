@@ -19,42 +19,43 @@ import (
 )
 
 const (
-	backupPoll     = time.Second // between looks at what is due
+	backupPoll     = time.Second // how often the schedule is checked
 	backupRetry    = 10 * time.Second
 	backupRetryMax = 10 * time.Minute
 	backupDuty     = "backup" // in catalog.DutyMeta
 )
 
-// backupScheduler makes automatic backups on the leader, and tells in the catalog how that goes. It belongs to one goroutine.
+// backupScheduler takes scheduled snapshots on the leader and reports their status as a health check. It is not safe for
+// concurrent use.
 type backupScheduler struct {
 	*Deps
 	node       *raftstore.Node
 	services   *services
 	members    *reconciler
 	conf       config.Backup
-	since      time.Time // when this server took over, or when the section last changed
+	since      time.Time // start of leadership or last configuration change
 	job        *backup.Job
-	close      func() // of the job's store
-	forced     bool   // one is due whatever the last one says
-	unverified bool   // whether the last one is where archives are kept now
-	tidied     bool   // no other node has the service any more
+	close      func() // closes the job's store
+	forced     bool   // back up now, regardless of the schedule
+	unverified bool   // the last snapshot has not been looked up at the destination
+	tidied     bool   // the service has been removed from other nodes
 	running    chan backupResult
-	retry      time.Time // no attempt before
-	failed     int       // in a row
+	retry      time.Time // earliest next attempt
+	failed     int       // consecutive failures
 }
 
-// backupResult is what an attempt came to. It is empty where none was due.
+// backupResult is the outcome of an attempt. It is empty if no backup was due.
 type backupResult struct {
 	last *backup.Last
 	err  error
 }
 
-// runBackups makes automatic backups: a duty of the leader.
+// runBackups is the leader task for scheduled snapshots.
 func (l *leaderLoop) runBackups(ctx context.Context) {
 	k := &backupScheduler{Deps: l.Deps, node: l.node, services: l.services, members: l.members, since: time.Now(), close: func() {}}
 	defer func() {
 		if k.running != nil {
-			<-k.running // ctx ends it
+			<-k.running // canceled by ctx
 		}
 		k.close()
 	}()
@@ -72,7 +73,7 @@ func (l *leaderLoop) runBackups(ctx context.Context) {
 	}
 }
 
-// poll does what is due now.
+// poll applies configuration changes, starts a due backup and updates the health check.
 func (k *backupScheduler) poll(ctx context.Context) {
 	now := time.Now()
 	if conf := k.Current.Load().Backup; k.running == nil && !reflect.DeepEqual(conf, k.conf) {
@@ -84,7 +85,7 @@ func (k *backupScheduler) poll(ctx context.Context) {
 	k.updateCatalog(ctx, now)
 }
 
-// configure takes over a section. Another destination gets an archive at once, and so does one that does not show the last one.
+// configure applies new settings. A backup is due immediately if the destination changed or lacks the last snapshot.
 func (k *backupScheduler) configure(conf config.Backup, now time.Time) {
 	k.close()
 	k.forced = k.conf.On() && (k.conf.Local != conf.Local || k.conf.S3 != conf.S3)
@@ -107,36 +108,35 @@ func (k *backupScheduler) due(now time.Time) time.Time {
 	return due
 }
 
-// next is when the next archive is due after the last one.
+// next returns the time of the next scheduled snapshot.
 func (k *backupScheduler) next(now time.Time) time.Time {
 	return backup.Due(backup.Newest(k.node.DB().Read().Unwatched()), k.conf.Snapshot.Interval, now)
 }
 
 func (k *backupScheduler) known() backup.Last { return backup.Known(k.node.DB().Read().Unwatched()) }
 
-// upToDate tells whether there is nothing to do but to look whether the last archive is still there.
+// upToDate reports whether no backup is needed, provided that the last snapshot still exists.
 func (k *backupScheduler) upToDate(last *backup.Last, now time.Time) bool {
 	return !k.forced && last.Failures == 0 && k.next(now).After(now) && k.atDestination(last)
 }
 
-// atDestination tells whether an archive is where the section wants it.
+// atDestination reports whether last was written to the configured destination.
 func (k *backupScheduler) atDestination(last *backup.Last) bool {
 	static := k.conf.S3.Static
 	return last.Name != "" && last.Place == k.conf.Place() && (static == "" || last.Name == static)
 }
 
-// backupLookupTimeout bounds how long the storage is asked for the last archive before another one is made.
+// backupLookupTimeout limits the lookup of the last snapshot. On timeout a new one is taken.
 const backupLookupTimeout = 15 * time.Second
 
-// backupExists tells whether the storage shows an archive.
+// backupExists reports whether the destination has the snapshot.
 func backupExists(ctx context.Context, job *backup.Job, last *backup.Last) bool {
 	ctx, cancel := context.WithTimeout(ctx, backupLookupTimeout)
 	defer cancel()
 	return job.Has(ctx, last) == nil
 }
 
-// begin starts an attempt, which ends with ctx or when it takes far longer than it may. The first one with a section, if nothing
-// else calls for an archive, makes none where the storage still shows the last one.
+// begin starts an attempt in the background. It skips the snapshot if the last one is up to date and still exists.
 func (k *backupScheduler) begin(ctx context.Context, now time.Time) {
 	k.running = make(chan backupResult, 1)
 	job, err := k.open()
@@ -161,7 +161,7 @@ func (k *backupScheduler) begin(ctx context.Context, now time.Time) {
 	})
 }
 
-// open makes the job that the section asks for.
+// open returns the job for the current configuration.
 func (k *backupScheduler) open() (*backup.Job, error) {
 	if k.job != nil {
 		return k.job, nil
@@ -185,7 +185,7 @@ func (k *backupScheduler) open() (*backup.Job, error) {
 	return job, nil
 }
 
-// finish takes in what an attempt came to.
+// finish records an attempt's result and schedules a retry on failure.
 func (k *backupScheduler) finish(ctx context.Context, r backupResult) {
 	k.running = nil
 	if ctx.Err() != nil {
@@ -195,24 +195,24 @@ func (k *backupScheduler) finish(ctx context.Context, r backupResult) {
 	k.forced = r.last == nil && r.err != nil
 	if err := k.record(ctx, r); err != nil {
 		k.forced = true
-		r.err = errors.Join(r.err, fmt.Errorf("remember what the backup came to: %w", err))
+		r.err = errors.Join(r.err, fmt.Errorf("record backup result: %w", err))
 	} else if r.last != nil {
-		k.Log.Info("a backup was made and read back", "name", r.last.Name, "place", r.last.Place, "index", r.last.Index, "bytes", r.last.Size)
+		k.Log.Info("backup saved and verified", "name", r.last.Name, "place", r.last.Place, "index", r.last.Index, "bytes", r.last.Size)
 	}
 	if r.err == nil {
 		k.failed = 0
 		return
 	}
-	k.close() // keys and authorities of files may have changed when the next attempt begins
+	k.close() // reread credentials and CA files on the next attempt
 	k.job, k.close = nil, func() {}
 	k.failed++
 	k.Metrics.Counter("snapshot_agent.failures").Inc()
 	wait := min(backupRetry<<min(k.failed-1, 10), backupRetryMax, max(k.conf.Snapshot.Interval, backupPoll))
 	k.retry = time.Now().Add(wait)
-	k.Log.Error("a backup failed", "failures", k.failed, "again_in", wait, "error", r.err)
+	k.Log.Error("backup failed", "failures", k.failed, "again_in", wait, "error", r.err)
 }
 
-// record tells the next leader what an attempt came to.
+// record stores the result in Raft for later leaders.
 func (k *backupScheduler) record(ctx context.Context, r backupResult) error {
 	n := &backup.Note{}
 	if r.last != nil {
@@ -228,28 +228,28 @@ func (k *backupScheduler) record(ctx context.Context, r backupResult) error {
 	return err
 }
 
-// checkStatus is what the check says. It changes only when something has happened.
+// checkStatus returns the health check's status and output, which stay stable between events.
 func (k *backupScheduler) checkStatus(now time.Time) (status, output string) {
 	last := k.known()
 	since, limit := k.since, k.conf.Snapshot.MaxAge
 	if limit == 0 {
 		limit = 3 * k.conf.Snapshot.Interval
 	}
-	output = fmt.Sprintf("There is no archive yet; this server has been at it since %s.", since.UTC().Format(time.RFC3339))
+	output = fmt.Sprintf("No snapshot has been saved yet; this server has run backups since %s.", since.UTC().Format(time.RFC3339))
 	if last.Name != "" {
 		since = last.When()
-		output = fmt.Sprintf("The last good archive is %s of %s: index %d, %d bytes, in %s.", last.Name, since.UTC().Format(time.RFC3339), last.Index, last.Size, last.Place)
+		output = fmt.Sprintf("The last good snapshot is %s from %s: index %d, %d bytes, in %s.", last.Name, since.UTC().Format(time.RFC3339), last.Index, last.Size, last.Place)
 	}
 	late := now.Sub(since) > limit
 	if late {
-		output += fmt.Sprintf(" That is more than %s ago.", limit)
+		output += fmt.Sprintf(" It is older than %s.", limit)
 	}
 	kept := k.atDestination(&last)
 	if last.Name != "" && !kept {
-		output += fmt.Sprintf(" There is none yet in %s, where they are kept now.", k.conf.Place())
+		output += fmt.Sprintf(" No snapshot exists yet in %s, the current destination.", k.conf.Place())
 	}
 	if last.Failures > 0 {
-		output += fmt.Sprintf(" Attempts that failed since: %d, the last one with: %s", last.Failures, last.Error)
+		output += fmt.Sprintf(" Consecutive failures: %d, last error: %s", last.Failures, last.Error)
 	}
 	switch {
 	case late || last.Failures >= k.conf.Snapshot.MaxFailures:
@@ -260,7 +260,7 @@ func (k *backupScheduler) checkStatus(now time.Time) (status, output string) {
 	return catalog.Passing, output
 }
 
-// updateCatalog brings the catalog in line with how backups go.
+// updateCatalog registers the backup service and updates its health check.
 func (k *backupScheduler) updateCatalog(ctx context.Context, now time.Time) {
 	name := k.conf.Snapshot.Service
 	if !k.tidied && name != "" {
@@ -272,7 +272,7 @@ func (k *backupScheduler) updateCatalog(ctx context.Context, now time.Time) {
 	node, tx := k.Cfg.Node.Name, k.node.DB().Read().Unwatched()
 	have := catalog.FindInstance(tx, node, name)
 	if have != nil && have.Meta[catalog.DutyMeta] != backupDuty {
-		return // somebody else's
+		return // a user's service has this name
 	}
 	id := "service:" + name
 	status, output := k.checkStatus(now)
@@ -285,11 +285,11 @@ func (k *backupScheduler) updateCatalog(ctx context.Context, now time.Time) {
 		Meta: map[string]string{catalog.DutyMeta: backupDuty}}
 	r.Checks = []*catalog.Check{{Node: node, CheckID: id, Name: "Automatic backups", Status: status, Output: output, ServiceID: name, ServiceName: name}}
 	if err := k.members.write(ctx, r); err != nil && ctx.Err() == nil {
-		k.Log.Warn("failed to tell in the catalog how backups go", "error", err)
+		k.Log.Warn("failed to update the backup health check", "error", err)
 	}
 }
 
-// deregister takes the service from all nodes but, while there are backups, this one. It tells whether it could.
+// deregister removes the service from every node that does not run backups, and reports whether it succeeded.
 func (k *backupScheduler) deregister(ctx context.Context, service string) bool {
 	done := true
 	tx := k.node.DB().Read().Unwatched()
@@ -305,7 +305,7 @@ func (k *backupScheduler) deregister(ctx context.Context, service string) bool {
 	return done
 }
 
-// startBackupMetrics tells of backups on all servers, from what they all know.
+// startBackupMetrics reports backup metrics on every server, from replicated state.
 func (s *Server) startBackupMetrics(r *telemetry.Registry) {
 	r.Collect(func(emit telemetry.Emit) {
 		if !s.Current.Load().Backup.On() {

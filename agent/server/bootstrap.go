@@ -24,25 +24,23 @@ type bootstrapper struct {
 	gathered time.Time // when all expected servers were first known
 }
 
-// With bootstrap_expect = n, the first n servers that find one another make a cluster. Exactly one of them must begin it,
-// or there would be two logs: the server that wants to asks each of the others for a promise to follow it, and begins only
-// if all give it. A server that has promised does not begin itself and promises nobody else until the promise has expired,
-// so that of two sets of servers that overlap at most one begins. The others learn of the cluster from its log.
+// With bootstrap_expect = n, exactly one of the first n servers must bootstrap Raft, or the logs would diverge. The initiator
+// proceeds only if every other server promises to follow it. Until its promise expires, a server neither bootstraps nor
+// promises to another, so at most one of two overlapping sets succeeds. The others join through log replication.
 
-// InviteMethod asks a server for its promise to follow a new cluster that the first of these ids begins. It answers "" or
-// the reason not to.
+// InviteMethod requests a promise to follow the first of the given node IDs. The response is "" or the reason for refusal.
 var InviteMethod = rpc.Method[[]string, string]{Name: "Servers.Invite", Anywhere: true, Repeatable: true, Servers: true}
 
 const (
-	promiseTime   = 10 * time.Second // how long a promise holds
+	promiseTime   = 10 * time.Second // lifetime of a promise
 	inviteTimeout = 2 * time.Second
 	bootstrapPoll = 500 * time.Millisecond
 )
 
-// A promise is to follow another server's cluster.
+// promise is a time-limited commitment to one bootstrap initiator.
 type promise struct {
-	mu    sync.Mutex // guards what follows
-	to    string     // id of a server; "" if none was given
+	mu    sync.Mutex // guards the fields below
+	to    string     // node ID, or ""
 	until time.Time
 }
 
@@ -66,7 +64,7 @@ func (p *promise) withdraw(to string) {
 	}
 }
 
-// handleInvite answers inviteMethod. Anybody may ask: it gives nothing away and holds for seconds.
+// handleInvite serves InviteMethod. It needs no ACL: it reveals nothing, and a promise expires within seconds.
 func (b *bootstrapper) handleInvite(_ context.Context, _ acl.Authorizer, ids *[]string) (string, error) {
 	has, err := b.node.HasState()
 	if err != nil {
@@ -74,17 +72,16 @@ func (b *bootstrapper) handleInvite(_ context.Context, _ acl.Authorizer, ids *[]
 	}
 	switch {
 	case has:
-		return "is part of a cluster already", nil
+		return "already belongs to a cluster", nil
 	case len(*ids) < b.Cfg.Server.BootstrapExpect || !slices.Contains(*ids, b.NodeID):
 		return fmt.Sprintf("expects %d servers", b.Cfg.Server.BootstrapExpect), nil
 	case !b.promise.give((*ids)[0]):
-		return "follows another server", nil
+		return "is bootstrapping with another server", nil
 	}
 	return "", nil
 }
 
-// start makes a cluster of the servers that bootstrap_expect asks for, as soon as they are there, unless there is
-// one already.
+// start retries bootstrap in the background until this server has Raft state.
 func (b *bootstrapper) start() {
 	if b.Cfg.Server.BootstrapExpect < 2 || b.Cfg.Server.ReadReplica {
 		return
@@ -94,13 +91,13 @@ func (b *bootstrapper) start() {
 		for {
 			if has, err := b.node.HasState(); err != nil || has {
 				if err != nil {
-					b.Log.Error("no cluster is made", "error", err)
+					b.Log.Error("cannot bootstrap: failed to read Raft state", "error", err)
 				}
 				return
 			}
 			changed := b.route.Servers.Changed()
 			if why := b.bootstrap(b.Ctx); why != "" && why != said {
-				b.Log.Warn("no cluster is made of the expected servers yet", "reason", why)
+				b.Log.Warn("cannot bootstrap the cluster yet", "reason", why)
 				said = why
 			}
 			if !retry.Wait(b.Ctx, changed, bootstrapPoll/2+rand.N(bootstrapPoll)) {
@@ -110,7 +107,7 @@ func (b *bootstrapper) start() {
 	})
 }
 
-// bootstrap begins a cluster if all servers are there and agree. It returns what is in the way, if that is worth telling.
+// bootstrap bootstraps Raft if all expected servers are known and agree. It returns a failure reason to log, or "".
 func (b *bootstrapper) bootstrap(ctx context.Context) string {
 	expect := b.Cfg.Server.BootstrapExpect
 	var ids []string
@@ -118,9 +115,9 @@ func (b *bootstrapper) bootstrap(ctx context.Context) string {
 	for _, m := range b.founders() {
 		switch {
 		case m.Meta.Bootstrap:
-			return fmt.Sprintf("server %s has bootstrap set: it makes a cluster of its own, which this server joins", m.Name)
+			return fmt.Sprintf("server %s is in bootstrap mode; waiting to join its cluster", m.Name)
 		case m.Meta.Expect != 0 && m.Meta.Expect != expect:
-			return fmt.Sprintf("server %s has bootstrap_expect = %d, and this one %d: all must have the same", m.Name, m.Meta.Expect, expect)
+			return fmt.Sprintf("server %s has bootstrap_expect = %d, but this server has %d; set the same value on all servers", m.Name, m.Meta.Expect, expect)
 		}
 		ids = append(ids, m.Meta.ID)
 		first = append(first, raftstore.Server{ID: m.Meta.ID, Name: m.Name, Address: router.TargetOf(m).Address, Voter: true})
@@ -130,7 +127,7 @@ func (b *bootstrapper) bootstrap(ctx context.Context) string {
 	}
 	own := slices.Index(ids, b.NodeID)
 	ids[0], ids[own] = ids[own], ids[0]
-	begun := time.Now()
+	start := time.Now()
 	if !b.promise.give(b.NodeID) {
 		return ""
 	}
@@ -138,18 +135,17 @@ func (b *bootstrapper) bootstrap(ctx context.Context) string {
 		b.promise.withdraw(b.NodeID)
 		return why
 	}
-	if time.Since(begun) > promiseTime/2 {
-		return "" // this process was stopped meanwhile: the promises may not hold any more
+	if time.Since(start) > promiseTime/2 {
+		return "" // the process was paused, so the promises may have expired
 	}
-	b.Log.Info("the expected servers are there and make a cluster", "servers", len(ids))
+	b.Log.Info("found the expected servers, bootstrapping the cluster", "servers", len(ids))
 	if err := b.node.Bootstrap(first); err != nil {
 		return err.Error()
 	}
 	return ""
 }
 
-// isOwnTurn tells whether it is for this server to begin: at once for the one with the lowest id, and for each next one only
-// when the one before it has had its time.
+// isOwnTurn staggers initiators by node ID, one promiseTime apart.
 func (b *bootstrapper) isOwnTurn(ids []string) bool {
 	if b.gathered.IsZero() {
 		b.gathered = time.Now()
@@ -184,7 +180,7 @@ func (b *bootstrapper) invite(ctx context.Context, ids []string) string {
 func (b *bootstrapper) inviteOne(ctx context.Context, id string, ids []string) string {
 	t, ok := b.route.Servers.Find(id)
 	if !ok {
-		return fmt.Sprintf("server %s has gone", id)
+		return fmt.Sprintf("server %s is no longer alive", id)
 	}
 	var why string
 	if err := b.route.CallServer(ctx, t, InviteMethod.Name, &ids, &why); err != nil {

@@ -17,9 +17,9 @@ import (
 // Call implements rpc.Caller: in this process where this server can answer, else at the leader.
 func (s *Server) Call(ctx context.Context, h rpc.Header, method string, args, reply any) error {
 	kind, _ := s.Registry.Traits(method)
-	if answer, away, err := s.forwardRemote(ctx, h, method, args, kind); err != nil {
+	if answer, forwarded, err := s.forwardRemote(ctx, h, method, args, kind); err != nil {
 		return err
-	} else if away {
+	} else if forwarded {
 		return rpc.Decode(answer, reply)
 	}
 	if here := kind.Anywhere || h.Direct; here || s.Raft.Leads() {
@@ -49,7 +49,7 @@ func (s *Server) Call(ctx context.Context, h rpc.Header, method string, args, re
 	})
 }
 
-// dispatch carries out a call on this server.
+// dispatch executes an in-process RPC on this server.
 func (s *Server) dispatch(ctx context.Context, h rpc.Header, method string, args, reply any) (err error) {
 	defer s.observeCall(method, "internal", time.Now(), &err)
 	if err := s.aclBarrier(ctx, method, h.Token); err != nil {
@@ -58,7 +58,8 @@ func (s *Server) dispatch(ctx context.Context, h rpc.Header, method string, args
 	return s.withAuthorizer(ctx, h.Token, func(az acl.Authorizer) error { return s.Registry.Dispatch(ctx, az, method, args, reply) })
 }
 
-// withAuthorizer carries out a call with the rights of a token: with those of now, where the call has waited for a newer state.
+// withAuthorizer runs do with the token's authorizer. It resolves the token again if the authorizer became outdated while do
+// waited.
 func (s *Server) withAuthorizer(ctx context.Context, token string, do func(az acl.Authorizer) error) error {
 	for {
 		az, err := s.resolve(ctx, token)
@@ -71,12 +72,12 @@ func (s *Server) withAuthorizer(ctx context.Context, token string, do func(az ac
 	}
 }
 
-// toLeader makes attempts at the leader, which may be this server.
+// toLeader runs try against the leader, which may be this server, with retries.
 func (s *Server) toLeader(ctx context.Context, kind rpc.Traits, try router.Attempt) error {
 	return s.explainNoLeader(ctx, s.Router.Do(ctx, s.leader, kind.Repeatable, try))
 }
 
-// leader is the server that leads, at the address at which gossip knows it.
+// leader returns the Raft leader, preferring its gossip address.
 func (s *Server) leader() (rpc.Target, bool) {
 	address, id := s.Raft.Leader()
 	if id == "" {
@@ -118,6 +119,6 @@ func (s *Server) Restore(ctx context.Context, h rpc.Header, r io.Reader, report 
 	if imported == nil {
 		return nil
 	}
-	s.Log.Warn("restored an archive that Consul has saved", "index", imported.Index, "taken_over", imported.TakenOver, "not_supported", imported.NotSupported)
+	s.Log.Warn("restored a Consul snapshot", "index", imported.Index, "taken_over", imported.TakenOver, "not_supported", imported.NotSupported)
 	return json.NewEncoder(report).Encode(imported)
 }

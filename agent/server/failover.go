@@ -8,16 +8,16 @@ import (
 	"lictor/internal/rpc"
 )
 
-// queryFailover are where a server looks for what prepared queries do not find in its own.
+// queryFailover runs prepared queries in other datacenters.
 type queryFailover struct{ server *Server }
 
-// Nearest implements prepared.Remotes.
+// Nearest implements preparedquery.Remotes.
 func (o queryFailover) Nearest() []string {
 	own := o.server.Cfg.Node.Datacenter
 	return slices.DeleteFunc(o.server.Federation.DatacenterNames(), func(dc string) bool { return dc == own })
 }
 
-// Search implements prepared.Remotes.
+// Search implements preparedquery.Remotes.
 func (o queryFailover) Search(ctx context.Context, datacenter, token string, s *preparedquery.Search) (*preparedquery.Response, error) {
 	return preparedquery.SearchMethod.Call(ctx, o.server, rpc.Header{Token: token, Datacenter: datacenter}, s)
 }

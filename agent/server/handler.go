@@ -25,11 +25,11 @@ type handler struct {
 
 // Answer implements rpc.Handler: calls of other agents.
 func (rh *handler) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
-	abroad := rh.server.Router.IsRemote(r.Header)
+	remote := rh.server.Router.IsRemote(r.Header)
 	if r.Peer.Stranger && !slices.Contains(UnauthenticatedMethods, r.Method) {
 		return nil, errNoCertificate
 	}
-	if r.Method == router.FetchMethod && abroad && r.Hops > 0 {
+	if r.Method == router.FetchMethod && remote && r.Hops > 0 {
 		return rh.server.Federation.Call(ctx, r.Header, r.Method, r.Args, rpc.Traits{Repeatable: true})
 	}
 	if r.Method == router.FetchMethod {
@@ -45,13 +45,13 @@ func (rh *handler) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
 	if kind.Servers && !r.Peer.Server {
 		return nil, ErrNotServer
 	}
-	if !r.Peer.Server || !kind.Servers && !r.Direct { // servers among themselves are not held up
+	if !r.Peer.Server || !kind.Servers && !r.Direct { // internal server traffic is not rate limited
 		if err := rh.rateLimit(r, kind.Repeatable); err != nil {
 			return nil, err
 		}
 	}
-	reply, away, err := rh.server.forwardRemote(ctx, r.Header, r.Method, r.Args, kind)
-	if err != nil || away {
+	reply, forwarded, err := rh.server.forwardRemote(ctx, r.Header, r.Method, r.Args, kind)
+	if err != nil || forwarded {
 		return reply, err
 	}
 	if r.Direct && !kind.Anywhere { // followers forward to a new leader before its state is current
@@ -60,7 +60,7 @@ func (rh *handler) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
 		}
 	}
 	if here := kind.Anywhere || r.Direct; here || rh.server.Raft.Leads() {
-		if reply, err = rh.execute(ctx, r.Header, r.Method, r.Args); here || !router.IsNoLeader(err) { // it may just have ceased to lead
+		if reply, err = rh.execute(ctx, r.Header, r.Method, r.Args); here || !router.IsNoLeader(err) { // leadership may just have been lost
 			return reply, err
 		}
 	}
@@ -77,11 +77,11 @@ func (rh *handler) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
 	return reply, err
 }
 
-// fetch answers a query once.
+// fetch runs a query once.
 func (rh *handler) fetch(ctx context.Context, r *rpc.Request) ([]byte, error) {
 	q := new(view.Ask)
 	if err := rpc.Decode(r.Args, q); err != nil {
-		return nil, fmt.Errorf("a query that cannot be read: %w", err)
+		return nil, fmt.Errorf("decode query: %w", err)
 	}
 	p, err := rh.server.Views.Answer(ctx, r.Header, q)
 	if err != nil {
@@ -90,16 +90,16 @@ func (rh *handler) fetch(ctx context.Context, r *rpc.Request) ([]byte, error) {
 	return p.MarshalMsg(nil)
 }
 
-// UnauthenticatedMethods are the methods that who has no certificate yet may call.
+// UnauthenticatedMethods may be called without a client certificate.
 var UnauthenticatedMethods = []string{ca.SignMethod.Name, ca.IntroduceMethod.Name}
 
-// What callers are told whose certificate does not allow a call.
+// Errors for callers without the required certificate.
 var (
-	errNoCertificate = rpc.Errorf(rpc.PermissionDenied, "Permission denied: a certificate is needed for all but the calls that ask for one")
-	ErrNotServer     = rpc.Errorf(rpc.PermissionDenied, "Permission denied: the call is for servers, and the certificate is not that of one")
+	errNoCertificate = rpc.Errorf(rpc.PermissionDenied, "Permission denied: this RPC requires a client certificate")
+	ErrNotServer     = rpc.Errorf(rpc.PermissionDenied, "Permission denied: this RPC requires a server certificate")
 )
 
-// execute carries out an encoded call on this server.
+// execute runs an encoded RPC on this server.
 func (rh *handler) execute(ctx context.Context, h rpc.Header, method string, args []byte) (reply []byte, err error) {
 	if err := rh.server.aclBarrier(ctx, method, h.Token); err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func (rh *handler) Stream(ctx context.Context, r *rpc.Request, send func([]byte)
 		}
 		q := new(view.Ask)
 		if err := rpc.Decode(r.Args, q); err != nil {
-			return fmt.Errorf("a query that cannot be read: %w", err)
+			return fmt.Errorf("decode query: %w", err)
 		}
 		return rh.server.Views.Stream(ctx, r.Header, q, func(p *view.Packed) error {
 			body, err := p.MarshalMsg(nil)
@@ -143,10 +143,10 @@ func (rh *handler) Stream(ctx context.Context, r *rpc.Request, send func([]byte)
 	return rpc.Errorf(rpc.NotImplemented, "unknown stream %q", r.Method)
 }
 
-// leaderlessTimeout is how long a server may know no leader before it sends away who asks it for one: others may know better.
+// leaderlessTimeout is how long a server without a leader keeps its subscribers before they must try another server.
 const leaderlessTimeout = 5 * time.Second
 
-// streamLeader sends who leads, now and after each change, until this server has known none for a while.
+// streamLeader sends the leader ID now and on each change, until leaderlessTimeout passes without a leader.
 func (rh *handler) streamLeader(ctx context.Context, send func([]byte) error) error {
 	var over <-chan time.Time
 	for told, first := "", true; ; first = false {
@@ -184,7 +184,7 @@ func (rh *handler) Transfer(ctx context.Context, r *rpc.Request, body io.Reader,
 	return rpc.Errorf(rpc.NotImplemented, "unknown transfer %q", r.Method)
 }
 
-// serveSave answers saveMethod.
+// serveSave serves router.SaveMethod.
 func (rh *handler) serveSave(ctx context.Context, r *rpc.Request, reply io.Writer) error {
 	var opts state.ReadOptions
 	if err := rpc.Decode(r.Args, &opts); err != nil {

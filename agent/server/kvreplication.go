@@ -12,7 +12,7 @@ import (
 	"lictor/raftstore"
 )
 
-// newKVReplication makes what copies keys from other datacenters: a duty of the leader.
+// newKVReplication builds the manager that replicates keys from other datacenters.
 func (s *Server) newKVReplication(node *raftstore.Node) *replication.Manager {
 	m := replication.NewManager(replication.Config{
 		Log: node, Datacenter: s.Cfg.Node.Datacenter, Resolve: s.resolve, Logger: s.Log.With("module", "agent.server.kv-replication"),
@@ -26,18 +26,18 @@ func (s *Server) newKVReplication(node *raftstore.Node) *replication.Manager {
 	return m
 }
 
-// streamKV sends another datacenter the keys below a prefix and their changes.
+// streamKV streams the keys under a prefix, and their changes, to another datacenter.
 func (rh *handler) streamKV(ctx context.Context, r *rpc.Request, send func([]byte) error) error {
 	if err := rh.rateLimit(r, true); err != nil {
 		return err
 	}
 	q := new(replication.Follow)
 	if err := rpc.Decode(r.Args, q); err != nil {
-		return fmt.Errorf("a question that cannot be read: %w", err)
+		return fmt.Errorf("decode KV replication request: %w", err)
 	}
 	source := &replication.Source{Log: &holdingLog{rh.server.Raft, rh.server}, Cluster: raftstore.ClusterID}
-	rights := func(ctx context.Context) (acl.Authorizer, error) { return rh.server.resolve(ctx, r.Token) }
-	return source.Follow(ctx, rights, q, func(p *replication.Page) error {
+	authorize := func(ctx context.Context) (acl.Authorizer, error) { return rh.server.resolve(ctx, r.Token) }
+	return source.Follow(ctx, authorize, q, func(p *replication.Page) error {
 		body, err := p.MarshalMsg(nil)
 		if err != nil {
 			return err
@@ -46,7 +46,7 @@ func (rh *handler) streamKV(ctx context.Context, r *rpc.Request, send func([]byt
 	})
 }
 
-// kvReplicationGauges tell on the leader how far copies of keys are behind their sources.
+// kvReplicationGauges reports KV replication lag on the leader.
 func (s *services) kvReplicationGauges(emit telemetry.Emit) {
 	for _, r := range s.kvReplication.Statuses() {
 		labels := []telemetry.Label{{Name: "datacenter", Value: r.Datacenter}, {Name: "source", Value: r.Source}, {Name: "destination", Value: r.Destination}}

@@ -25,33 +25,32 @@ type leaderLoop struct {
 	acls, entries primaryReplicator
 }
 
-// leaderTask is what only the leader does, from the moment it leads until its context ends.
+// leaderTask runs for as long as this server is the leader.
 type leaderTask struct {
 	name string
 	run  func(ctx context.Context)
 }
 
-// tasks is THE list of what only the leader does.
+// tasks lists all leader tasks.
 func (l *leaderLoop) tasks() []leaderTask {
 	return []leaderTask{
 		{"reconcile members", l.members.run},
 		{"announce the leader", l.announce},
-		{"oversee the servers", l.runAutopilot},
+		{"run autopilot", l.runAutopilot},
 		{"reap tombstones", l.reapTombstones},
-		{"write the places of nodes", l.services.coordinate.Batcher.Run},
-		{"end sessions", l.services.session.Expiry.Run},
+		{"write network coordinates", l.services.coordinate.Batcher.Run},
+		{"expire sessions", l.services.session.Expiry.Run},
 		{"remove expired tokens", l.services.acl.Reap},
 		{"lint ACL policies", func(ctx context.Context) { l.services.acl.LintPolicies(ctx, l.Log) }},
-		{"end keys", l.services.kv.Expiry.Run},
+		{"expire keys", l.services.kv.Expiry.Run},
 		{"make backups", l.runBackups},
-		{"copy ACLs", l.acls.Run},
-		{"copy configuration entries", l.entries.Run},
-		{"copy keys of other datacenters", l.services.kvReplication.Run},
+		{"replicate ACLs", l.acls.Run},
+		{"replicate config entries", l.entries.Run},
+		{"replicate keys", l.services.kvReplication.Run},
 	}
 }
 
-// run prepares the state for its first clients, tells that this server leads, and runs the duties until the leadership
-// ends.
+// run initializes the state, calls ready and runs the leader tasks until leadership is lost.
 func (l *leaderLoop) run(ctx context.Context, ready func()) {
 	for l.establish(ctx) != nil {
 		if retry.Sleep(ctx, establishRetry) != nil {
@@ -60,7 +59,7 @@ func (l *leaderLoop) run(ctx context.Context, ready func()) {
 	}
 	ready()
 	l.route.Servers.LeaderChanged()
-	l.Log.Info("this server leads the cluster")
+	l.Log.Info("cluster leadership acquired")
 	l.TriggerSync()
 	var all sync.WaitGroup
 	for _, d := range l.tasks() {
@@ -69,25 +68,24 @@ func (l *leaderLoop) run(ctx context.Context, ready func()) {
 	all.Wait()
 }
 
-// establishRetry is the pause before something that failed is tried again.
+// establishRetry is the delay between attempts to establish leadership.
 const establishRetry = time.Second
 
-// establish makes sure of what clients rely on as soon as there is a leader: the root certificate and the servers' own
-// nodes in the catalog.
+// establish creates the state that clients expect once there is a leader, such as the CA root and the leader's catalog node.
 func (l *leaderLoop) establish(ctx context.Context) error {
 	if l.HasCA() {
 		if err := ca.Ensure(ctx, l.node, l.clusterID(), time.Now()); err != nil {
-			l.Log.Error("failed to make the first root certificate", "error", err)
+			l.Log.Error("failed to initialize the CA root", "error", err)
 			return err
 		}
 	}
 	if _, err := l.services.raft.EnsureCluster(ctx, uuid.NewString); err != nil {
-		l.Log.Error("failed to give the cluster an id", "error", err)
+		l.Log.Error("failed to initialize the cluster ID", "error", err)
 		return err
 	}
 	if l.Cfg.ACL.Enabled {
 		if err := l.services.acl.Initialize(ctx, l.Cfg.ACL.Tokens.InitialManagement); err != nil {
-			l.Log.Error("failed to make the first policies and tokens", "error", err)
+			l.Log.Error("failed to initialize ACLs", "error", err)
 			return err
 		}
 	}
@@ -96,25 +94,25 @@ func (l *leaderLoop) establish(ctx context.Context) error {
 		return err
 	}
 	if err := l.services.autopilot.EnsureConfig(ctx, l.autopilot()); err != nil {
-		l.Log.Error("failed to store the configuration of autopilot", "error", err)
+		l.Log.Error("failed to store the autopilot configuration", "error", err)
 		return err
 	}
 	l.ensureEntries(ctx)
 	return l.saveKeyrings()
 }
 
-// ensureEntries writes the configuration entries that the configuration has and the cluster lacks. One that does not agree with
-// what is there is not worth a cluster without a leader.
+// ensureEntries writes missing config_entries.bootstrap entries. Failures are only logged, so that a conflict cannot leave the
+// cluster without a leader.
 func (l *leaderLoop) ensureEntries(ctx context.Context) {
 	if l.Primary() != "" {
 		return
 	}
 	if err := l.services.entry.Ensure(ctx, l.Current.Load().Mesh.ConfigEntries.Bootstrap); err != nil {
-		l.Log.Error("failed to write a configuration entry of config_entries.bootstrap", "error", err)
+		l.Log.Error("failed to apply config_entries.bootstrap", "error", err)
 	}
 }
 
-// clusterID is what the trust domain of a new cluster is made of.
+// clusterID returns the ID for a new cluster's trust domain.
 func (l *leaderLoop) clusterID() string {
 	if id, ok := l.Cfg.Mesh.Connect.CAConfig["cluster_id"].(string); ok && len(id) == 36 {
 		return id
@@ -122,15 +120,15 @@ func (l *leaderLoop) clusterID() string {
 	return uuid.NewString()
 }
 
-// tombstoneAge is how long a deletion is remembered, Consul's default. Tombstones are looked at twice in that time.
+// tombstoneAge is how long KV tombstones are retained, as in Consul. The reaper runs twice per period.
 const tombstoneAge = 15 * time.Minute
 
-// reapTombstones forgets deletions that are older than tombstoneAge.
+// reapTombstones removes tombstones older than tombstoneAge.
 func (l *leaderLoop) reapTombstones(ctx context.Context) {
 	tick := time.NewTicker(tombstoneAge / 2)
 	defer tick.Stop()
 	took := l.Metrics.Sample("leader.reapTombstones")
-	var old uint64 // the newest deletion at the tick before the last one
+	var old uint64 // newest tombstone index two ticks ago
 	last := l.newestTombstone()
 	for {
 		select {
@@ -139,18 +137,18 @@ func (l *leaderLoop) reapTombstones(ctx context.Context) {
 			return
 		}
 		if old > 0 {
-			begun := time.Now()
+			start := time.Now()
 			if _, err := l.node.Apply(ctx, &kv.ReapTombstones{UpTo: old}); err != nil {
 				l.Log.Warn("failed to reap tombstones", "error", err)
 				continue
 			}
-			took.Since(begun)
+			took.Since(start)
 		}
 		old, last = last, l.newestTombstone()
 	}
 }
 
-// newestTombstone is the log index of the last deletion; 0 if none is remembered.
+// newestTombstone returns the highest tombstone index, or 0.
 func (l *leaderLoop) newestTombstone() uint64 {
 	var newest uint64
 	for t := range kv.Tombstones.All(l.node.DB().Read().Unwatched()) {
@@ -159,10 +157,10 @@ func (l *leaderLoop) newestTombstone() uint64 {
 	return newest
 }
 
-// announcePause is how often a new leader tries to tell the others of itself.
+// announcePause is the retry interval of announce.
 const announcePause = 10 * time.Millisecond
 
-// announce tells all agents that this server leads: a duty of the leader. The first leader may come before its pool.
+// announce broadcasts LeaderEvent. It retries because the first election can finish before gossip starts.
 func (l *leaderLoop) announce(ctx context.Context) {
 	for l.LAN.UserEvent(LeaderEvent, []byte(l.Cfg.Node.Name)) != nil {
 		select {
@@ -173,17 +171,17 @@ func (l *leaderLoop) announce(ctx context.Context) {
 	}
 }
 
-// LeaderEvent tells all agents who leads from now on; its payload is the name of the node.
+// LeaderEvent is the gossip event that announces a new leader. Its payload is the node name.
 const LeaderEvent = "leader"
 
-// saveKeyrings keeps the gossip keys on disk: who leads a cluster knows that they are the right ones.
+// saveKeyrings persists the gossip keys, which winning an election has shown to be correct.
 func (l *leaderLoop) saveKeyrings() error {
 	for _, p := range []*gossip.Pool{l.LAN, l.WAN} {
 		if p == nil || !p.Encrypted() {
 			continue
 		}
 		if err := p.SaveKeyring(); err != nil {
-			l.Log.Error("failed to keep the gossip keys on disk", "error", err)
+			l.Log.Error("failed to persist the gossip keyring", "error", err)
 			return err
 		}
 	}

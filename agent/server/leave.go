@@ -9,15 +9,15 @@ import (
 )
 
 const (
-	// handoverTimeout bounds the search for a new leader before this one stops.
+	// handoverTimeout limits the leadership transfer before shutdown.
 	handoverTimeout = 2 * time.Second
-	// finishTimeout bounds the wait for calls of other agents that are under way when a server stops.
+	// finishTimeout limits the wait for in-flight RPCs at shutdown.
 	finishTimeout = 500 * time.Millisecond
-	// removalTimeout bounds the wait of a leaving server for the others to take its vote.
+	// removalTimeout limits a leaving server's wait for its removal from Raft.
 	removalTimeout = 5 * time.Second
 )
 
-// TransferLeadership makes another server the leader, if this one is, and tells whether there are other voters.
+// TransferLeadership transfers leadership if this server has it, and reports whether other voters exist.
 func (s *Server) TransferLeadership(ctx context.Context) (others bool) {
 	if s.Raft == nil {
 		return false
@@ -32,12 +32,12 @@ func (s *Server) TransferLeadership(ctx context.Context) (others bool) {
 	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
 	defer cancel()
 	if err := s.Raft.Handover(ctx); err != nil {
-		s.Log.Warn("failed to hand the leadership over", "error", err)
+		s.Log.Warn("failed to transfer leadership", "error", err)
 	}
 	return true
 }
 
-// Drain answers the calls of other agents that this server has taken, and takes no more. Whoever is refused asks another server.
+// Drain finishes in-flight RPCs and rejects new ones, which callers retry on another server.
 func (s *Server) Drain() {
 	if s.calls == nil {
 		return
@@ -56,8 +56,7 @@ func hasOtherVoter(servers []raftstore.Server, id string) bool {
 	return false
 }
 
-// AwaitRemoval waits until the leader has taken this server out of the cluster, so that the cluster does not count on it any
-// more, and for leave_drain_time at least.
+// AwaitRemoval waits until the leader has removed this server from Raft, and for at least leave_drain_time.
 func (s *Server) AwaitRemoval(ctx context.Context) {
 	drained := time.NewTimer(s.Cfg.Raft.Performance.LeaveDrainTime)
 	defer drained.Stop()
@@ -66,7 +65,7 @@ func (s *Server) AwaitRemoval(ctx context.Context) {
 	err := s.Raft.Removed(waiting, s.isPeer)
 	s.Router.Removed.Store(true)
 	if err != nil {
-		s.Log.Warn("the other servers have not yet removed this one from the cluster", "error", err)
+		s.Log.Warn("this server has not been removed from the Raft configuration; check lictor operator raft list-peers", "error", err)
 	}
 	select {
 	case <-drained.C:
@@ -74,11 +73,10 @@ func (s *Server) AwaitRemoval(ctx context.Context) {
 	}
 }
 
-// peerQueryTimeout bounds a question to one server.
+// peerQueryTimeout limits each RPC made by isPeer.
 const peerQueryTimeout = time.Second
 
-// isPeer tells whether this server is a member of the cluster, as the first other member that answers knows it: who is taken
-// out does not hear of it.
+// isPeer queries other servers for whether this one is still a Raft peer, because a removed server is not notified.
 func (s *Server) isPeer(ctx context.Context) (member bool, err error) {
 	for _, t := range s.Router.Servers.All() {
 		if t.ID == s.NodeID {
@@ -88,7 +86,7 @@ func (s *Server) isPeer(ctx context.Context) (member bool, err error) {
 		bounded, cancel := context.WithTimeout(ctx, peerQueryTimeout)
 		err = s.Router.CallServer(bounded, t, raftstore.PeersMethod.Name, new(struct{}), &peers)
 		cancel()
-		if err == nil && slices.Contains(peers, t.Address) { // one that is not a member yet knows nothing
+		if err == nil && slices.Contains(peers, t.Address) { // ignore servers that are not peers yet
 			return slices.Contains(peers, s.Cfg.Network.Endpoints.RPCAdvertise.String()), nil
 		}
 	}

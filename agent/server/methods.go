@@ -21,7 +21,7 @@ import (
 	"lictor/raftstore/autopilot"
 )
 
-// services are what answers on a server, one for each domain.
+// services holds the RPC service of each data domain.
 type services struct {
 	acl           *aclstore.Service
 	ca            *ca.Service
@@ -40,9 +40,7 @@ type services struct {
 	txn           *txn.Service
 }
 
-// registerMethods is THE list of methods that servers answer. Four more are not of a domain: inviteMethod, which is about servers that
-// have no state yet, ca.IntroduceMethod, which is about an agent's own settings, and those of replica, which are about rows of
-// several domains.
+// registerMethods registers all domain RPC methods. Open registers the bootstrap, auto_config and replication methods.
 func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, aclstore.BootstrapMethod, s.acl.Bootstrap)
 	rpc.Handle(r, aclstore.SetPolicyMethod, s.acl.SetPolicy)
@@ -105,7 +103,7 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, txn.ReadMethod, s.txn.Read)
 }
 
-// registerQueries is THE list of queries that servers answer.
+// registerQueries registers all queries.
 func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, aclstore.TokenQuery, s.acl.Queries().Token)
 	view.Handle(v, aclstore.SelfQuery, s.acl.Queries().Self)

@@ -41,12 +41,13 @@ func (s *Server) caExpiry(emit telemetry.Emit) {
 	}
 }
 
-// A countedListener counts what it accepts.
+// countedListener counts accepted connections.
 type countedListener struct {
 	net.Listener
 	count *telemetry.Counter
 }
 
+// CountAccepts wraps l to count accepted connections.
 func CountAccepts(l net.Listener, count *telemetry.Counter) net.Listener {
 	return countedListener{l, count}
 }
@@ -60,10 +61,10 @@ func (l countedListener) Accept() (net.Conn, error) {
 	return conn, err
 }
 
-// callCounts count the calls that a server answers.
+// callCounts holds the server's RPC metrics.
 type callCounts struct {
 	requests, failed *telemetry.Counter
-	took             *telemetry.Samples // hidden unless prefix_filter asks for it
+	took             *telemetry.Samples // hidden unless enabled by prefix_filter
 }
 
 func newCallCounts(r *telemetry.Registry) *callCounts {
@@ -71,16 +72,16 @@ func newCallCounts(r *telemetry.Registry) *callCounts {
 		r.Samples("rpc.server.call", "method", "errored", "request_type", "rpc_type", "leader")}
 }
 
-// observeCall notes how long a call took on this server. Kind is how it came.
-func (s *Server) observeCall(method, kind string, begun time.Time, err *error) {
+// observeCall records an RPC's duration. kind is the rpc_type label.
+func (s *Server) observeCall(method, kind string, start time.Time, err *error) {
 	what := s.requestType(method)
 	if what == "unreported" {
-		method = what // whatever a stranger made up
+		method = what // unknown methods must not create label values
 	}
-	s.count.took.With(method, strconv.FormatBool(*err != nil), what, kind, strconv.FormatBool(s.Raft.Leads())).Since(begun)
+	s.count.took.With(method, strconv.FormatBool(*err != nil), what, kind, strconv.FormatBool(s.Raft.Leads())).Since(start)
 }
 
-// requestType tells whether a method reads or writes.
+// requestType returns the request_type label of a method.
 func (s *Server) requestType(method string) string {
 	kind, ok := s.Registry.Traits(method)
 	switch {
@@ -92,7 +93,7 @@ func (s *Server) requestType(method string) string {
 	return "unreported"
 }
 
-// meteredHandler is a server that counts the calls of other agents.
+// meteredHandler adds metrics to the RPC handler.
 type meteredHandler struct{ next *handler }
 
 // Answer implements rpc.Handler.
@@ -117,7 +118,7 @@ func (s *meteredHandler) Transfer(ctx context.Context, r *rpc.Request, body io.R
 	return err
 }
 
-// counted counts a call that has ended. That its caller has gone is no error.
+// counted counts a finished RPC. Cancellation by the caller is not an error.
 func (s *meteredHandler) counted(ctx context.Context, err error) {
 	s.next.server.count.requests.Inc()
 	if err != nil && ctx.Err() == nil {
@@ -125,18 +126,18 @@ func (s *meteredHandler) counted(ctx context.Context, err error) {
 	}
 }
 
-// stateGauges tell how much is in the replicated state. To count it takes a while where there is much of it, so that it is
-// counted again only when it has changed, and for a hundredth of the time at most.
+// stateGauges reports the size of the replicated state. Counting is expensive, so it runs only after a change and at most 1% of
+// the time.
 type stateGauges struct {
 	db         *state.DB
 	datacenter string
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	usage   catalog.Usage
 	keys    int
 	entries map[string]int // by kind
-	index   uint64         // of what was counted; 0 if nothing was
-	again   time.Time      // when it may be counted again
+	index   uint64         // state index of the counts, or 0
+	again   time.Time      // earliest next count
 }
 
 func (g *stateGauges) collect(emit telemetry.Emit) {
@@ -157,7 +158,7 @@ func (g *stateGauges) collect(emit telemetry.Emit) {
 	}
 }
 
-// count counts anew where that is due. The caller holds mu.
+// count refreshes the counts if due. The caller holds mu.
 func (g *stateGauges) count(now time.Time) {
 	tx := g.db.Read().Unwatched()
 	index := max(tx.Changed(kv.Entries.Name(), configentry.Entries.Name()), catalog.Changed(tx), 1)

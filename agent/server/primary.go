@@ -13,12 +13,12 @@ import (
 	"lictor/internal/rpc"
 )
 
-// The primary datacenter owns policies, roles, tokens that are not local, configuration entries and intentions. Servers of all
-// others send it what changes these, copy them, and ask it about the tokens that they do not copy.
+// The primary datacenter owns policies, roles, global tokens, config entries and intentions. Secondary datacenters forward
+// writes to it, replicate from it, and query it for tokens that they do not replicate.
 
-// forwardRemote makes a call in another datacenter if it is for one, or if the primary one owns it, and tells whether it did. Args is a pointer,
-// or what that is encoded to.
-func (s *Server) forwardRemote(ctx context.Context, h rpc.Header, method string, args any, kind rpc.Traits) (reply []byte, away bool, err error) {
+// forwardRemote forwards an RPC that targets another datacenter or belongs to the primary, and reports whether it did. args is
+// a pointer or its encoding.
+func (s *Server) forwardRemote(ctx context.Context, h rpc.Header, method string, args any, kind rpc.Traits) (reply []byte, forwarded bool, err error) {
 	moved, err := s.toPrimary(ctx, &h, method, args)
 	if err != nil || !s.Router.IsRemote(h) {
 		return nil, false, err
@@ -36,8 +36,8 @@ func (s *Server) forwardRemote(ctx context.Context, h rpc.Header, method string,
 	return reply, true, err
 }
 
-// toPrimary makes a call that the primary datacenter owns one for there. One that is not to be sent on is refused: no server of this
-// datacenter asks for that, and carried out here it would make the copies differ. It tells whether the call is now for there.
+// toPrimary retargets h if the primary datacenter owns the RPC, and reports whether it did. It rejects such an RPC if marked
+// Direct: no server sends that, and executing it here would make the replicas diverge.
 func (s *Server) toPrimary(ctx context.Context, h *rpc.Header, method string, args any) (bool, error) {
 	primary := s.Primary()
 	if primary == "" || s.Router.IsRemote(*h) {
@@ -48,10 +48,10 @@ func (s *Server) toPrimary(ctx context.Context, h *rpc.Header, method string, ar
 		return false, err
 	}
 	if h.Direct {
-		return false, rpc.Errorf(rpc.NoDatacenter, "%s is for the primary datacenter %q, and %q is not that", method, primary, s.Cfg.Node.Datacenter)
+		return false, rpc.Errorf(rpc.NoDatacenter, "%s must run in the primary datacenter %q, not in %q", method, primary, s.Cfg.Node.Datacenter)
 	}
 	if h.Hops == federation.HopPrimary {
-		return false, rpc.Errorf(rpc.NoDatacenter, "datacenters take each other for the primary one: primary_datacenter of %q is %q", s.Cfg.Node.Datacenter, primary)
+		return false, rpc.Errorf(rpc.NoDatacenter, "datacenters disagree on the primary: primary_datacenter of %q is %q; set the same value everywhere", s.Cfg.Node.Datacenter, primary)
 	}
 	h.Datacenter = primary
 	if h.Hops > 0 {
@@ -60,8 +60,8 @@ func (s *Server) toPrimary(ctx context.Context, h *rpc.Header, method string, ar
 	return true, nil
 }
 
-// WrapPrimaryError names the primary datacenter in the error of a call for there, if it is about a datacenter or about ACLs that are off:
-// who has made the call has named none, and would take it for an error of this one.
+// WrapPrimaryError names the primary datacenter in routing and "ACLs disabled" errors, which the caller would otherwise
+// attribute to the local one.
 func WrapPrimaryError(primary string, err error) error {
 	if code := rpc.CodeOf(err); code != rpc.NoDatacenter && code != rpc.CodeOf(acl.ErrDisabled) {
 		return err
@@ -69,7 +69,7 @@ func WrapPrimaryError(primary string, err error) error {
 	return fmt.Errorf("primary datacenter %q: %w", primary, err)
 }
 
-// outboundToken is a token as it leaves for another datacenter: one that is good here alone stays here.
+// outboundToken returns the token to send to another datacenter. Local tokens are never sent.
 func (s *Server) outboundToken(ctx context.Context, token string) string {
 	if token != "" && s.Cfg.ACL.Enabled && s.services.acl.LocalSecret(ctx, token) {
 		return ""
@@ -77,10 +77,10 @@ func (s *Server) outboundToken(ctx context.Context, token string) string {
 	return token
 }
 
-// primaryReplicator is what this server copies from the primary datacenter while it leads; nil is nothing.
+// primaryReplicator replicates from the primary datacenter on the leader. A nil value does nothing.
 type primaryReplicator = *replicator.Copier[acl.Authorizer]
 
-// newReplicator makes what copies some kinds of rows.
+// newReplicator returns a replicator for the given kinds of rows.
 func (s *Server) newReplicator(kinds []replicator.Kind[acl.Authorizer]) primaryReplicator {
 	return &replicator.Copier[acl.Authorizer]{Log: s.Raft, Kinds: kinds, Caller: s, Journal: s.Log.With("module", "agent.server.replication"), Metrics: s.Metrics,
 		Wait: min(replicationWait, s.Cfg.Limits.RPCClientTimeout/2),
@@ -89,10 +89,10 @@ func (s *Server) newReplicator(kinds []replicator.Kind[acl.Authorizer]) primaryR
 		}}
 }
 
-// replicationWait bounds how long the primary datacenter may hold back an answer.
+// replicationWait limits a blocking query to the primary datacenter.
 const replicationWait = 30 * time.Second
 
-// openReplication makes what copies from the primary datacenter, and what others copy from here.
+// openReplication registers the replication RPCs and, in a secondary datacenter, creates the replicators.
 func (s *Server) openReplication() {
 	authority := s.services.acl
 	owner := &replicator.Owner[acl.Authorizer]{Log: s.Raft, Kinds: append(authority.Replicated(true), s.services.entry.Copied()...), Current: acl.Current}

@@ -15,7 +15,7 @@ import (
 	"lictor/raftstore"
 )
 
-// quorumStatusTTL is how long it is remembered which voters answer.
+// quorumStatusTTL is how long voter reachability is cached.
 const quorumStatusTTL = time.Second
 
 // quorumStatus caches which voters are reachable, to explain why there is no leader.
@@ -25,12 +25,12 @@ type quorumStatus struct {
 	route    *router.Router
 	services *services
 
-	turn chan struct{} // of capacity one: full while somebody reads what follows or asks the voters (a mutex is not held over calls)
+	turn chan struct{} // semaphore for the fields below; not a mutex, because it is held across RPCs
 	at   time.Time
 	text string
 }
 
-// explainNoLeader tells who waits for an answer, if there was none for want of a leader, what stands in the way.
+// explainNoLeader adds the quorum status to a no-leader error.
 func (s *Server) explainNoLeader(ctx context.Context, err error) error {
 	if !router.IsNoLeader(err) || ctx.Err() != nil || s.Router.Removed.Load() {
 		return err
@@ -38,7 +38,7 @@ func (s *Server) explainNoLeader(ctx context.Context, err error) error {
 	return s.Quorum.noLeaderError()
 }
 
-// noLeaderError is the error of a call for which there is no leader: Consul's text, and then what stands in the way.
+// noLeaderError returns Consul's no-leader text followed by the quorum status.
 func (q *quorumStatus) noLeaderError() error {
 	text := q.Describe()
 	if text == "" {
@@ -47,7 +47,7 @@ func (q *quorumStatus) noLeaderError() error {
 	return rpc.Errorf(rpc.NoLeader, "%s (%s)", state.ErrNoLeader, text)
 }
 
-// Describe tells which voters are known, where, and which of them answer; "" where this server is alone.
+// Describe lists the voters with address and reachability. It returns "" if this server is the only voter.
 func (q *quorumStatus) Describe() string {
 	q.turn <- struct{}{}
 	defer func() { <-q.turn }()
@@ -57,7 +57,7 @@ func (q *quorumStatus) Describe() string {
 	return q.text
 }
 
-// pollVoters asks all voters at once.
+// pollVoters queries all voters in parallel.
 func (q *quorumStatus) pollVoters() string {
 	servers, _, err := q.node.Servers()
 	if err != nil {
@@ -84,7 +84,7 @@ func (q *quorumStatus) pollVoters() string {
 	return "voters: " + strings.Join(said, ", ")
 }
 
-// founders are the living servers that may found a cluster: read replicas never vote.
+// founders returns the live servers that count toward bootstrap_expect. Read replicas do not.
 func (d *Deps) founders() []gossip.Member {
 	return slices.DeleteFunc(d.LAN.Members(), func(m gossip.Member) bool { return !router.IsLiveServer(m) || m.Meta.ReadReplica })
 }

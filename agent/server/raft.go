@@ -14,7 +14,7 @@ import (
 	"lictor/raftstore"
 )
 
-// readIndex asks the leader up to where a follower must have come for a read.
+// readIndex gets from the leader the index that a follower must apply before a read.
 func (s *Server) readIndex(ctx context.Context, q raftstore.ReadIndex) (raftstore.ReadPoint, error) {
 	t, ok := s.leader()
 	if !ok || t.ID == s.NodeID {
@@ -27,18 +27,17 @@ func (s *Server) readIndex(ctx context.Context, q raftstore.ReadIndex) (raftstor
 	return from, err
 }
 
-// readIndexTimeout bounds the wait for a leader that may be gone.
+// readIndexTimeout limits the wait for a leader that may have failed.
 const readIndexTimeout = 2 * time.Second
 
-// logStats asks a server where it is in the log.
+// logStats returns a server's Raft log position.
 func logStats(ctx context.Context, route *router.Router, t rpc.Target) (raftstore.LogStats, error) {
 	var stats raftstore.LogStats
 	err := route.CallServer(ctx, t, raftstore.LogStatsMethod.Name, new(struct{}), &stats)
 	return stats, err
 }
 
-// holdingLog log is what those see who read on this server: while there is no leader, they wait for one as long as
-// rpc_hold_timeout says.
+// holdingLog makes reads wait up to rpc_hold_timeout for a leader.
 type holdingLog struct {
 	*raftstore.Node
 	server *Server
@@ -77,7 +76,7 @@ func (s *Server) raftConfig() raftstore.Config {
 	return c
 }
 
-// serverAddress is where gossip has last seen the server with this id.
+// serverAddress returns a server's RPC address according to gossip.
 func (s *Server) serverAddress(id string) (string, bool) {
 	t, ok := s.Router.Servers.Find(id)
 	return t.Address, ok

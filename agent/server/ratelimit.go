@@ -9,7 +9,7 @@ import (
 	"lictor/internal/telemetry"
 )
 
-// rateLimiter bounds the calls of other agents that a server answers, as limits.request_limits says.
+// rateLimiter applies limits.request_limits to RPCs from other agents.
 type rateLimiter struct{ rules atomic.Pointer[rateLimits] }
 
 type rateLimits struct {
@@ -17,10 +17,10 @@ type rateLimits struct {
 	limiter *ratelimit.Pace
 }
 
-// ErrRateLimited is what a call gets beyond the bounds.
+// ErrRateLimited means that limits.request_limits was exceeded.
 var ErrRateLimited = rpc.Errorf(rpc.Limited, "rate limit exceeded, try again later or against a different server")
 
-// Rates are the bounds of the configuration.
+// Rates returns the configured rate limits and whether they are enforced.
 func Rates(l *config.RequestLimits) (r ratelimit.Rates, enforce bool) {
 	if l.Mode == "permissive" || l.Mode == "enforcing" {
 		r = ratelimit.Rates{Read: l.ReadRate, Write: l.WriteRate, SourceRead: l.SourceReadRate, SourceWrite: l.SourceWriteRate}
@@ -28,18 +28,18 @@ func Rates(l *config.RequestLimits) (r ratelimit.Rates, enforce bool) {
 	return r, l.Mode == "enforcing"
 }
 
-// set puts bounds in force.
+// set replaces the limits.
 func (p *rateLimiter) set(l *config.RequestLimits) {
 	r, enforce := Rates(l)
 	p.rules.Store(&rateLimits{enforce, ratelimit.New(r)})
 }
 
-// allows tells whether a call is within the bounds.
+// allows reports whether an RPC is within the limits.
 func (p *rateLimiter) allows(r *rpc.Request, reads bool) bool {
 	return p.rules.Load().limiter.Allow(reads, r.Peer.Address)
 }
 
-// rateLimit tells whether a call is beyond the bounds. Beyond those that are not enforced it is counted and logged only.
+// rateLimit rejects an RPC that exceeds the limits. In permissive mode it only counts and logs it.
 func (rh *handler) rateLimit(r *rpc.Request, reads bool) error {
 	if rh.limiter.allows(r, reads) {
 		return nil
@@ -54,7 +54,7 @@ func (rh *handler) rateLimit(r *rpc.Request, reads bool) error {
 	}
 	rh.server.Metrics.Counter("rpc.rate_limit.exceeded", telemetry.Label{Name: "limit_type", Value: kind}, telemetry.Label{Name: "op", Value: r.Method}, telemetry.Label{Name: "mode", Value: mode}).Add(1)
 	if !rules.enforce {
-		rh.server.Log.Debug("a call is beyond limits.request_limits, and would be refused if that were enforcing", "method", r.Method, "from", r.Peer.Address)
+		rh.server.Log.Debug("RPC exceeds limits.request_limits; allowed in permissive mode", "method", r.Method, "from", r.Peer.Address)
 		return nil
 	}
 	return ErrRateLimited

@@ -22,7 +22,7 @@ type reconciler struct {
 	events     chan gossip.Event
 }
 
-// What the catalog says of members: the texts are Consul's.
+// The check and service texts match Consul.
 const (
 	serfCheckID    = "serfHealth"
 	serfCheckName  = "Serf Health Status"
@@ -32,8 +32,8 @@ const (
 	reconcileEvery = time.Minute
 )
 
-// run keeps the catalog in line with the LAN pool: at once on a change, and as a whole every minute. Changes tell
-// whom to look at and no more: they may have waited since long before this server led.
+// run reconciles changed members immediately and all members every minute. Events only identify members, because they may
+// predate this server's leadership.
 func (rc *reconciler) run(ctx context.Context) {
 	tick := time.NewTicker(reconcileEvery)
 	defer tick.Stop()
@@ -42,13 +42,13 @@ func (rc *reconciler) run(ctx context.Context) {
 	for {
 		select {
 		case e := <-rc.events:
-			begun := time.Now()
+			start := time.Now()
 			if names, lost := rc.drainEvents(e); lost {
 				rc.reconcile(ctx, all)
 			} else {
 				rc.reconcile(ctx, func(name string) bool { return names[name] })
 			}
-			_ = retry.Sleep(ctx, time.Since(begun)) // more changes come together meanwhile: to look at thousands of members takes a while
+			_ = retry.Sleep(ctx, time.Since(start)) // batch events: a pass over thousands of members is slow
 		case <-tick.C:
 			rc.reconcile(ctx, all)
 		case <-ctx.Done():
@@ -57,7 +57,7 @@ func (rc *reconciler) run(ctx context.Context) {
 	}
 }
 
-// drainEvents is whom this change and those that wait behind it are about, unless some were lost.
+// drainEvents returns the members named by e and all queued events, and whether events were lost.
 func (rc *reconciler) drainEvents(e gossip.Event) (names map[string]bool, lost bool) {
 	names = map[string]bool{}
 	for {
@@ -71,28 +71,28 @@ func (rc *reconciler) drainEvents(e gossip.Event) (names map[string]bool, lost b
 	}
 }
 
-// reconcile brings the catalog in line with the members that are looked at, and removes those that gossip has forgotten.
-func (rc *reconciler) reconcile(ctx context.Context, looked func(name string) bool) {
+// reconcile updates the catalog for the selected members and removes those that gossip has reaped.
+func (rc *reconciler) reconcile(ctx context.Context, selected func(name string) bool) {
 	defer rc.Metrics.Sample("leader.reconcile").Since(time.Now())
 	members := rc.LAN.Members()
-	if len(members) == 0 { // the pool does not run yet
+	if len(members) == 0 { // gossip has not started
 		return
 	}
 	known := map[string]bool{}
-	holders := map[string]string{} // of node ids: the name that each has among the living
-	ids := map[string]bool{}       // of those that are looked at
+	holders := map[string]string{} // live member names by node ID
+	ids := map[string]bool{}       // node IDs of the selected members
 	for _, m := range members {
 		known[m.Name] = true
 		if m.Meta.ID != "" && (m.Status == gossip.StatusAlive || m.Status == gossip.StatusLeaving) {
 			holders[m.Meta.ID] = m.Name
 		}
-		if m.Meta.ID != "" && looked(m.Name) {
+		if m.Meta.ID != "" && selected(m.Name) {
 			ids[m.Meta.ID] = true
 		}
 	}
 	for _, m := range members {
 		name, held := holders[m.Meta.ID]
-		if renamed := held && name != m.Name; !renamed && (looked(m.Name) || ids[m.Meta.ID]) {
+		if renamed := held && name != m.Name; !renamed && (selected(m.Name) || ids[m.Meta.ID]) {
 			rc.reconcileMember(ctx, m)
 		}
 	}
@@ -100,18 +100,18 @@ func (rc *reconciler) reconcile(ctx context.Context, looked func(name string) bo
 	tx := rc.node.DB().Read().Unwatched()
 	for n := range catalog.AllNodes(tx) {
 		switch check := catalog.FindCheck(tx, n.Node, serfCheckID); {
-		case known[n.Node] || check == nil || !looked(n.Node):
+		case known[n.Node] || check == nil || !selected(n.Node):
 		case !missing[n.Node]:
 			rc.deregister(ctx, n.Node)
 		case check.Status != catalog.Critical && time.Since(rc.Started) >= reconcileEvery:
 			if err := rc.markFailed(ctx, n); err != nil && ctx.Err() == nil {
-				rc.Log.Warn("failed to tell that a node is not found", "node", n.Node, "error", err)
+				rc.Log.Warn("failed to mark missing node as failed", "node", n.Node, "error", err)
 			}
 		}
 	}
 }
 
-// reconcileMember brings the catalog in line with one member. Members that are not of this software are none of ours.
+// reconcileMember updates the catalog for one member. It ignores members that are not Lictor agents.
 func (rc *reconciler) reconcileMember(ctx context.Context, m gossip.Member) {
 	if !m.Ours {
 		return
@@ -124,13 +124,13 @@ func (rc *reconciler) reconcileMember(ctx context.Context, m gossip.Member) {
 			rc.deregister(ctx, m.Name)
 			rc.federation.RemoveLeftServer(m)
 		}
-	case gossip.StatusAlive, gossip.StatusLeaving: // one that has come back counts as leaving while word of how it left is still about
+	case gossip.StatusAlive, gossip.StatusLeaving: // a rejoined member shows as leaving while its old leave message circulates
 		err = rc.register(ctx, m, catalog.Passing, serfAlive)
 	case gossip.StatusFailed:
 		err = rc.register(ctx, m, catalog.Critical, serfFailed)
 	}
 	if err != nil && ctx.Err() == nil {
-		rc.Log.Warn("failed to bring a member into the catalog", "node", m.Name, "error", err)
+		rc.Log.Warn("failed to register member in the catalog", "node", m.Name, "error", err)
 	}
 }
 
@@ -138,13 +138,13 @@ func (rc *reconciler) deregister(ctx context.Context, node string) {
 	if catalog.FindNode(rc.node.DB().Read().Unwatched(), node) == nil {
 		return
 	}
-	rc.Log.Info("a member has left and goes from the catalog", "node", node)
+	rc.Log.Info("member left, deregistering it from the catalog", "node", node)
 	if _, err := rc.node.Apply(ctx, &catalog.Deregister{Node: node}); err != nil && ctx.Err() == nil {
 		rc.Log.Warn("failed to remove a member from the catalog", "node", node, "error", err)
 	}
 }
 
-// registerSelf writes this server's own node, so that it is there before anybody learns who leads.
+// registerSelf registers this server's node before its leadership is announced.
 func (rc *reconciler) registerSelf(ctx context.Context) error {
 	r := rc.selfRegistration()
 	m := gossip.Member{Name: rc.Cfg.Node.Name, Addr: rc.Cfg.Network.Endpoints.Advertise, Meta: rc.Tags(), Ours: true,
@@ -154,7 +154,7 @@ func (rc *reconciler) registerSelf(ctx context.Context) error {
 	return rc.writeMember(ctx, r)
 }
 
-// register writes a member's node, its serfHealth and, for servers, the service consul, unless that is there already.
+// register writes a member's node, serfHealth check and, for a server, consul service, if they changed.
 func (rc *reconciler) register(ctx context.Context, m gossip.Member, status, output string) error {
 	tx := rc.node.DB().Read().Unwatched()
 	node := catalog.FindNode(tx, m.Name)
@@ -163,7 +163,7 @@ func (rc *reconciler) register(ctx context.Context, m gossip.Member, status, out
 	if status == catalog.Passing && m.Meta.Server {
 		r.Service = serverInstance(m)
 	}
-	if node != nil { // what the agent itself has said of its node stays
+	if node != nil { // preserve the fields set by the agent
 		r.TaggedAddresses, r.NodeMeta, r.Locality = node.TaggedAddresses, node.Meta, node.Locality
 		have := catalog.FindCheck(tx, m.Name, serfCheckID)
 		same := node.Address == r.Address && node.ID == r.ID && have != nil && have.Status == status
@@ -180,14 +180,13 @@ func (rc *reconciler) register(ctx context.Context, m gossip.Member, status, out
 	return rc.write(ctx, r)
 }
 
-// writeMember writes the node of a living member. Gossip has settled whose the name is, so a node of another id that has it in
-// the catalog is dead, whatever is said of it there: an archive of a cluster whose servers had the same names tells that they
-// are alive.
+// writeMember registers a live member. Gossip decides who owns a name, so a catalog node with that name and another ID is stale
+// even if it is passing, as after restoring another cluster's snapshot.
 func (rc *reconciler) writeMember(ctx context.Context, r *catalog.Register) error {
 	tx := rc.node.DB().Read().Unwatched()
 	n := catalog.FindNode(tx, r.Node)
 	if n != nil && n.ID != "" && !strings.EqualFold(n.ID, r.ID) && catalog.FindCheck(tx, n.Node, serfCheckID) != nil {
-		rc.Log.Warn("a living member takes the name of a node that is none", "node", n.Node, "id", r.ID, "old_id", n.ID)
+		rc.Log.Warn("replacing stale catalog node: a live member has the same name and a different ID", "node", n.Node, "id", r.ID, "old_id", n.ID)
 		if err := rc.markFailed(ctx, n); err != nil {
 			return err
 		}
@@ -195,7 +194,7 @@ func (rc *reconciler) writeMember(ctx context.Context, r *catalog.Register) erro
 	return rc.write(ctx, r)
 }
 
-// markFailed says of a node in the catalog that it is dead.
+// markFailed sets a node's serfHealth check to critical.
 func (rc *reconciler) markFailed(ctx context.Context, n *catalog.Node) error {
 	return rc.write(ctx, &catalog.Register{Node: n.Node, ID: n.ID, Address: n.Address, Datacenter: n.Datacenter, SkipNodeUpdate: true,
 		Checks: []*catalog.Check{serfCheck(n.Node, catalog.Critical, serfFailed)}})
@@ -214,7 +213,7 @@ func sameServer(tx *state.Tx, m gossip.Member, want *catalog.Instance) bool {
 	return true
 }
 
-// write applies a registration of the leader's own.
+// write applies a registration directly to Raft.
 func (rc *reconciler) write(ctx context.Context, r *catalog.Register) error {
 	if r.Datacenter == "" {
 		r.Datacenter = rc.Cfg.Node.Datacenter
@@ -227,7 +226,7 @@ func serfCheck(node, status, output string) *catalog.Check {
 	return &catalog.Check{Node: node, CheckID: serfCheckID, Name: serfCheckName, Status: status, Output: output}
 }
 
-// serverInstance is the service consul of a server.
+// serverInstance returns a server's instance of the consul service.
 func serverInstance(m gossip.Member) *catalog.Instance {
 	replica := strconv.FormatBool(m.Meta.ReadReplica)
 	version, _, _ := cutBuild(m.Meta.Build)
@@ -243,12 +242,12 @@ func serverInstance(m gossip.Member) *catalog.Instance {
 	}
 }
 
-// selfRegistration is this agent's node as the catalog should have it.
+// selfRegistration returns the catalog registration of this agent's node.
 func (d *Deps) selfRegistration() *catalog.Register {
 	n := d.CatalogNode()
 	return &catalog.Register{Datacenter: n.Datacenter, ID: n.ID, Node: n.Node, Address: n.Address,
 		TaggedAddresses: n.TaggedAddresses, NodeMeta: n.Meta, Locality: n.Locality}
 }
 
-// cutBuild takes a member's build apart, "version:revision".
+// cutBuild splits a "version:revision" build tag.
 func cutBuild(build string) (version, revision string, ok bool) { return strings.Cut(build, ":") }

@@ -24,7 +24,7 @@ import (
 	"lictor/raftstore"
 )
 
-// Server is what an agent in server mode adds: its part of the replicated state and what answers from it.
+// Server runs an agent's Raft node and the RPC services on top of it.
 type Server struct {
 	*Deps
 	Router       *router.Router
@@ -34,8 +34,8 @@ type Server struct {
 	Raft         *raftstore.Node
 	services     *services
 	Registry     rpc.Registry[acl.Authorizer]
-	calls        *rpc.Server   // answers other agents; nil until it does
-	opened       chan struct{} // closed once all that the leader's duties use is there
+	calls        *rpc.Server   // nil until Open succeeds
+	opened       chan struct{} // closed by EnableLeaderLoop
 	count        *callCounts
 	Quorum       *quorumStatus
 	Federation   *federation.Federation
@@ -123,12 +123,12 @@ func (s *Server) Open() error {
 	return nil
 }
 
-// maxArgs bounds the arguments of a call so that what the configuration allows over HTTP can be sent on.
+// maxArgs returns an RPC size limit large enough to forward any request that the HTTP API accepts.
 func maxArgs(l *config.Limits) int {
 	return int(min(max(16<<20, 2*max(l.KVMaxValueSize, l.TxnMaxReqLen)), 1<<30))
 }
 
-// expelTime is how long calls may take that come over connections which are not accepted any more.
+// expelTime is the grace period for RPCs on plaintext connections once TLS is required.
 const expelTime = 5 * time.Second
 
 // RequireTLS reconnects Raft after a reload has enabled TLS. If incoming is set, it also closes inbound plaintext RPC connections.
@@ -165,8 +165,8 @@ func (s *Server) EnableLeaderLoop() { close(s.opened) }
 // StartBootstrap forms a cluster in the background once bootstrap_expect servers are known.
 func (s *Server) StartBootstrap() { s.bootstrapper.start() }
 
-// HandleLANEvent tells the duties of a change in the LAN pool. It does not block: what is dropped here is found by the next
-// look at all members.
+// HandleLANEvent notifies autopilot, the reconciler and the federation. If the reconciler's queue is full, its next full pass
+// picks up the change.
 func (s *Server) HandleLANEvent(e gossip.Event) {
 	s.services.autopilot.MembersChanged()
 	select {

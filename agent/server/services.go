@@ -26,7 +26,7 @@ import (
 	"lictor/raftstore/autopilot"
 )
 
-// newServices makes what answers from the replicated state.
+// newServices builds the RPC services.
 func (s *Server) newServices(node *raftstore.Node) *services {
 	log := &holdingLog{node, s}
 	keys := kv.NewExpiry(node, s.Log.With("module", "agent.server"))
@@ -64,8 +64,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 	}
 }
 
-// deniesCalls tells what holds for calls in the mesh of which no intention speaks: what is configured, or else what holds
-// for accesses of which no rule speaks.
+// deniesCalls reports whether mesh traffic that matches no intention is denied. It falls back to the ACL default policy.
 func (d *Deps) deniesCalls() bool {
 	if policy := d.Cfg.Mesh.Intentions; policy != "" {
 		return policy == "deny"
@@ -73,16 +72,16 @@ func (d *Deps) deniesCalls() bool {
 	return d.Cfg.ACL.Enabled && d.Cfg.ACL.DefaultPolicy == "deny"
 }
 
-// newCoordinates makes what answers for the places of nodes, which are written in batches.
+// newCoordinates builds the network coordinate service, which batches writes.
 func (s *Server) newCoordinates(node *raftstore.Node) *coordinate.Service {
 	known := func(tx *state.Tx, name string) bool { return catalog.FindNode(tx, name) != nil }
 	pace := &s.Cfg.Internal.Consul
 	batching := coordinate.Batching{Period: pace.UpdatePeriod, Size: pace.BatchSize, MaxBatches: pace.MaxBatches}
-	report := func(err error) { s.Log.Warn("places of nodes were not written", "error", err) }
+	report := func(err error) { s.Log.Warn("failed to write network coordinates", "error", err) }
 	return &coordinate.Service{Log: node, Known: known, Datacenters: s.Federation.Datacenters, Names: s.Federation.DatacenterNames, Batcher: coordinate.NewBatcher(node, batching, known, report)}
 }
 
-// newACLService makes what answers for ACLs on a server.
+// newACLService builds the ACL service.
 func (d *Deps) newACLService(log state.Log) *aclstore.Service {
 	s := &aclstore.Service{Log: log, Datacenter: d.Cfg.Node.Datacenter, Enabled: d.Cfg.ACL.Enabled, Defaults: d.ACLDefaults(), NoBootstrap: d.Cfg.ACL.MSPDisableBootstrap, Keys: jwt.Remembering().WithLog(d.Log),
 		Primary: d.Primary(), TokenReplication: d.ReplicatesTokens()}
@@ -95,14 +94,14 @@ func (d *Deps) newACLService(log state.Log) *aclstore.Service {
 			}
 			index, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
 			if err != nil {
-				d.Log.Warn("the file does not hold the reset index that a refused bootstrap tells", "file", path)
+				d.Log.Warn("invalid ACL bootstrap reset file; it must contain the reset index from the bootstrap error", "file", path)
 			}
 			return index
 		}
 		s.ClearResetIndex = func() {
 			d.OnBootstrapReset(path)
 			if err := os.Remove(path); err != nil {
-				d.Log.Warn("the file that allows one more bootstrap could not be removed", "file", path, "error", err)
+				d.Log.Warn("failed to remove the ACL bootstrap reset file", "file", path, "error", err)
 			}
 		}
 	}

@@ -19,20 +19,19 @@ import (
 	"lictor/internal/sys/atomicfile"
 )
 
-// Store are the tokens that the agent itself acts with: those of the configuration, and over them what has been set
-// over the API.
+// Store holds the agent tokens. A token set through the API overrides the configured one.
 type Store struct {
 	current atomic.Pointer[map[string]string]
-	path    string // file in which those that are set over the API are kept; "" keeps none
+	path    string // file for tokens set through the API; "" disables persistence
 	atRest  *atrest.Ring
 	log     *slog.Logger
 
-	mu         sync.Mutex        // guards what follows, and replacing current
-	fromConfig map[string]string // of the configuration
-	fromAPI    map[string]string // set over the API
+	mu         sync.Mutex        // guards the fields below and writes to current
+	fromConfig map[string]string // by token name
+	fromAPI    map[string]string // by token name
 }
 
-// The tokens, by the names that the API has for them.
+// Token names in the HTTP API.
 const (
 	Default     = "default"
 	Agent       = "agent"
@@ -42,7 +41,7 @@ const (
 	DNS         = "dns"
 )
 
-// aliases are the names by which the API takes tokens, with older ones.
+// aliases maps current and legacy API names to token names.
 var aliases = map[string]string{
 	Default: Default, "acl_token": Default,
 	Agent: Agent, "acl_agent_token": Agent,
@@ -58,11 +57,11 @@ func Open(c *config.Config, dir string, keyring *atrest.Ring, log *slog.Logger) 
 		s.path = filepath.Join(dir, "acl-tokens.json")
 		text, err := s.atRest.ReadFile(s.path)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			return nil, fmt.Errorf("read the tokens that were set over the API: %w", err)
+			return nil, fmt.Errorf("read persisted agent tokens: %w", err)
 		}
 		if len(text) > 0 {
 			if err := json.Unmarshal(text, &s.fromAPI); err != nil {
-				return nil, fmt.Errorf("%s does not hold tokens: %w; remove it, and set them again", s.path, err)
+				return nil, fmt.Errorf("invalid token file %s: %w; remove it and set the tokens again", s.path, err)
 			}
 		}
 	}
@@ -70,8 +69,7 @@ func Open(c *config.Config, dir string, keyring *atrest.Ring, log *slog.Logger) 
 	return s, nil
 }
 
-// Configure takes what the configuration says, at the start and at each reload. It holds for tokens that were not set over the
-// API, or were taken back there by an empty one.
+// Configure sets the configured tokens at startup and on reload. They apply where the API has set no token or an empty one.
 func (s *Store) Configure(t *config.Tokens) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -80,13 +78,13 @@ func (s *Store) Configure(t *config.Tokens) {
 	maps.DeleteFunc(s.fromAPI, func(_, value string) bool { return value == "" })
 	for name, value := range s.fromAPI {
 		if configured := s.fromConfig[name]; configured != "" && configured != value {
-			s.log.Warn("a token of the configuration is not used, as another one was set over the API: lictor acl set-agent-token replaces that", "token", name)
+			s.log.Warn("configured token is overridden by one set through the API; change it with lictor acl set-agent-token", "token", name)
 		}
 	}
 	s.publish()
 }
 
-// publish makes what is to be used of both. The caller holds s.mu.
+// publish merges both sources into current. The caller holds s.mu.
 func (s *Store) publish() {
 	all := map[string]string{}
 	for name, value := range s.fromConfig {
@@ -98,7 +96,7 @@ func (s *Store) publish() {
 	s.current.Store(&all)
 }
 
-// Get is one of the tokens; "" if there is none.
+// Get returns a token, or "" if it is unset.
 func (s *Store) Get(name string) string {
 	if all := s.current.Load(); all != nil {
 		return (*all)[name]
@@ -106,7 +104,7 @@ func (s *Store) Get(name string) string {
 	return ""
 }
 
-// Set takes a token that comes over the API, and keeps it if the configuration says so.
+// Set stores a token from the API and persists it if persistence is enabled.
 func (s *Store) Set(name, value string) error {
 	known, ok := aliases[name]
 	if !ok {
@@ -114,27 +112,27 @@ func (s *Store) Set(name, value string) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	posted := map[string]string{known: value}
+	fromAPI := map[string]string{known: value}
 	for other, v := range s.fromAPI {
 		if other != known {
-			posted[other] = v
+			fromAPI[other] = v
 		}
 	}
 	if s.path != "" {
-		text, err := json.Marshal(posted)
+		text, err := json.Marshal(fromAPI)
 		if err == nil {
 			err = atomicfile.Replace(s.path, s.atRest.Seal(s.path, text), 0o600)
 		}
 		if err != nil {
-			return fmt.Errorf("keep the token: %w", err)
+			return fmt.Errorf("persist agent token: %w", err)
 		}
 	}
-	s.fromAPI = posted
+	s.fromAPI = fromAPI
 	s.publish()
 	return nil
 }
 
-// Reencrypt brings the file under the key that writes now.
+// Reencrypt rewrites the token file with the active encryption key.
 func (s *Store) Reencrypt() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -147,7 +145,7 @@ func (s *Store) Reencrypt() error {
 	return nil
 }
 
-// DNS is the token of DNS questions.
+// DNS returns the token for DNS queries.
 func (s *Store) DNS() string {
 	if t := s.Get(DNS); t != "" {
 		return t
@@ -155,12 +153,12 @@ func (s *Store) DNS() string {
 	return s.Get(Default)
 }
 
-// Local are the tokens that registrations are written with.
+// Local returns the tokens for anti-entropy sync.
 func (s *Store) Local() local.Tokens {
 	return local.Tokens{Agent: s.Get(Agent), Default: s.Get(Default), ConfigFile: s.Get(ConfigFile)}
 }
 
-// Agent is the token of this agent's own requests.
+// Agent returns the token for the agent's own requests.
 func (s *Store) Agent() string {
 	if t := s.Get(Agent); t != "" {
 		return t

@@ -10,23 +10,23 @@ import (
 	"time"
 )
 
-// ConnLimiter bounds the connections of each client address.
+// ConnLimiter limits connections per client address.
 type ConnLimiter struct {
-	max   atomic.Int64 // 0 is no bound
+	max   atomic.Int64 // 0 means no limit
 	mu    sync.Mutex
 	count map[string]int // guarded by mu
 }
 
-// limited is a listener that answers connections beyond the bound with 429 and closes them.
+// limited is a listener that rejects excess connections with status 429.
 type limited struct {
 	net.Listener
 	limiter *ConnLimiter
 }
 
-// tooManyResponse is what a client with too many connections is told.
+// tooManyResponse is sent to a client that exceeds the limit.
 const tooManyResponse = "HTTP/1.1 429 Too Many Requests\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: 0\r\nRetry-After: 1\r\nConnection: close\r\n\r\n"
 
-// Accept waits for a connection within the bound.
+// Accept returns the next connection within the limit.
 func (l *limited) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.Listener.Accept()
@@ -39,7 +39,7 @@ func (l *limited) Accept() (net.Conn, error) {
 	}
 }
 
-// SetLimit sets the bound, for connections from now on.
+// SetLimit changes the limit for new connections.
 func (c *ConnLimiter) SetLimit(n int) { c.max.Store(int64(max(n, 0))) }
 
 func (c *ConnLimiter) acquire(conn net.Conn) bool {
@@ -53,7 +53,7 @@ func (c *ConnLimiter) acquire(conn net.Conn) bool {
 	return true
 }
 
-// ConnState notes the end of a connection.
+// ConnState releases finished connections. It must be set as http.Server.ConnState.
 func (c *ConnLimiter) ConnState(conn net.Conn, state http.ConnState) {
 	if state == http.StateClosed || state == http.StateHijacked {
 		c.release(conn)

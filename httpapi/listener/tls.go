@@ -11,15 +11,14 @@ import (
 	"time"
 )
 
-// tlsListener is a listener whose connections have their TLS handshake behind them, each in its own time: one that is slow
-// holds up nobody, and has only so long.
+// tlsListener runs handshakes concurrently and with a timeout, so that a slow client cannot block Accept.
 type tlsListener struct {
 	net.Listener
 	limiter   *ConnLimiter
 	config    *tls.Config
 	timeout   time.Duration
 	log       *slog.Logger
-	rejecting chan struct{} // holds who is told that there are too many of them
+	rejecting chan struct{} // semaphore of size maxRejecting
 	ready     chan net.Conn
 	failed    chan error
 	closed    chan struct{}
@@ -27,20 +26,21 @@ type tlsListener struct {
 	running   sync.WaitGroup
 }
 
-// maxRejecting bounds the handshakes that are made only to say that there are too many connections.
+// maxRejecting limits concurrent handshakes that only deliver a 429 response.
 const maxRejecting = 16
 
-func TLS(l net.Listener, c *ConnLimiter, config *tls.Config, patience time.Duration, log *slog.Logger) net.Listener {
-	if patience <= 0 {
-		patience = HeaderTimeout
+// TLS wraps l in a listener that applies the connection limit and returns connections after their handshake.
+func TLS(l net.Listener, c *ConnLimiter, config *tls.Config, timeout time.Duration, log *slog.Logger) net.Listener {
+	if timeout <= 0 {
+		timeout = HeaderTimeout
 	}
-	s := &tlsListener{Listener: l, limiter: c, config: config, timeout: patience, log: log, rejecting: make(chan struct{}, maxRejecting),
+	s := &tlsListener{Listener: l, limiter: c, config: config, timeout: timeout, log: log, rejecting: make(chan struct{}, maxRejecting),
 		ready: make(chan net.Conn), failed: make(chan error), closed: make(chan struct{})}
 	s.running.Go(s.acceptLoop)
 	return s
 }
 
-// acceptLoop takes connections until the listener fails or is closed.
+// acceptLoop accepts connections until the listener fails or is closed.
 func (s *tlsListener) acceptLoop() {
 	for {
 		conn, err := s.Listener.Accept()
@@ -59,7 +59,7 @@ func (s *tlsListener) acceptLoop() {
 	}
 }
 
-// handshake makes the handshake and hands the connection over, or ends it.
+// handshake passes the connection to Accept after a successful handshake, or closes it.
 func (s *tlsListener) handshake(conn net.Conn) {
 	admitted := s.limiter.acquire(conn)
 	if !admitted {
@@ -87,7 +87,7 @@ func (s *tlsListener) handshake(conn net.Conn) {
 	err := secure.HandshakeContext(ctx)
 	switch {
 	case err != nil:
-		s.log.Debug("no TLS handshake, so the connection is closed", "from", conn.RemoteAddr(), "error", err)
+		s.log.Debug("TLS handshake failed, closing connection", "from", conn.RemoteAddr(), "error", err)
 		rejectPlaintext(err)
 	case !admitted:
 		secure.SetWriteDeadline(time.Now().Add(time.Second))
@@ -106,7 +106,7 @@ func (s *tlsListener) handshake(conn net.Conn) {
 	conn.Close()
 }
 
-// rejectPlaintext answers those who speak HTTP where TLS is wanted.
+// rejectPlaintext responds to a plain HTTP request on the HTTPS port.
 func rejectPlaintext(err error) {
 	var record tls.RecordHeaderError
 	if !errors.As(err, &record) || record.Conn == nil {
@@ -131,7 +131,7 @@ func (s *tlsListener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close ends the listener and the handshakes under way.
+// Close closes the listener and aborts pending handshakes.
 func (s *tlsListener) Close() error {
 	var err error
 	s.once.Do(func() {
@@ -142,5 +142,5 @@ func (s *tlsListener) Close() error {
 	return err
 }
 
-// HeaderTimeout bounds how long a client may take for the header of a request.
+// HeaderTimeout limits reading a request header. It is also the default handshake timeout.
 const HeaderTimeout = 10 * time.Second

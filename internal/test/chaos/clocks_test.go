@@ -400,7 +400,7 @@ func (w *watchmaker) times(t *testing.T, meanwhile func(i int)) {
 // foreign starts a client agent anew whose clock lies before the time of all certificates, which it has to say.
 func (w *watchmaker) foreign(t *testing.T) {
 	for _, a := range []*agent{w.behind, w.ahead} {
-		if n := w.logged(t, a, "this agent has a certificate"); n < 1 || n > 2 {
+		if n := w.logged(t, a, "auto_encrypt: received certificate"); n < 1 || n > 2 {
 			t.Errorf("%s was given %d certificates", a.name, n)
 		}
 	}

@@ -68,21 +68,21 @@ func TestFailingBackupsAreToldOfByTheNextLeader(t *testing.T) {
 				return strings.Contains(got, "consul-snapshot") && strings.Contains(got, text) && strings.Contains(got, fmt.Sprintf(`"Node":%q`, n.Name))
 			}
 		}
-		c.Eventually("there is a backup", says("passing", "The last good archive"))
+		c.Eventually("there is a backup", says("passing", "The last good snapshot"))
 		if err := os.RemoveAll(dir); err != nil {
 			t.Fatal(err)
 		}
 		first := c.Leader()
 		first.Kill()
-		c.Eventually("the next leader misses it", says("critical", "Attempts that failed since: 2, "))
+		c.Eventually("the next leader misses it", says("critical", "Consecutive failures: 2, "))
 		first.Start()
 		c.Settled()
 		c.Leader().Kill()
-		c.Eventually("the one after it knows", says("critical", "Attempts that failed since: "))
+		c.Eventually("the one after it knows", says("critical", "Consecutive failures: "))
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		c.Eventually("all is well again", says("passing", "The last good archive"))
+		c.Eventually("all is well again", says("passing", "The last good snapshot"))
 	})
 }
 
@@ -91,7 +91,7 @@ func saved(t *testing.T, hcl string) (archive string) {
 	Run(t, 1, 0, hcl, func(c *Cluster) {
 		n := c.Leader()
 		n.Put("k", "saved")
-		c.Eventually("it has a backup", func() bool { return strings.Contains(n.Get("/v1/health/state/passing"), "The last good archive") })
+		c.Eventually("it has a backup", func() bool { return strings.Contains(n.Get("/v1/health/state/passing"), "The last good snapshot") })
 		a := n.Ask("GET", "/v1/snapshot", "")
 		if !a.OK() {
 			t.Fatal(a.Body)
@@ -117,7 +117,7 @@ func TestARestoredClusterKeepsItsIdentity(t *testing.T) {
 	others := archives()
 	Run(t, 3, 1, hcl, func(c *Cluster) {
 		c.Eventually("both have a backup", func() bool {
-			return len(archives()) == 2 && strings.Contains(c.Leader().Get("/v1/health/state/passing"), "The last good archive")
+			return len(archives()) == 2 && strings.Contains(c.Leader().Get("/v1/health/state/passing"), "The last good snapshot")
 		})
 		before := archives()
 		if a := c.Node("c1").Ask("PUT", "/v1/snapshot", archive); !a.OK() {

@@ -193,7 +193,7 @@ func TestWritesOfASecondary(t *testing.T) {
 			"for an archive":       there.Ask("GET", "/v1/snapshot?dc=dc1&token="+local, ""),
 			"to write a policy":    there.Ask("PUT", "/v1/acl/policy?token="+local, `{"Name": "x"}`),
 		} {
-			explained := strings.Contains(a.Body, `the token that was given is local to datacenter "dc2"`)
+			explained := strings.Contains(a.Body, `the token is local to datacenter "dc2"`)
 			if a.Status != http.StatusForbidden || strings.Contains(a.Body, accessor) || explained != (name != "in the primary") {
 				t.Errorf("a local token of another datacenter, %s: %d %s", name, a.Status, a.Body)
 			}

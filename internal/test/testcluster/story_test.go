@@ -271,7 +271,7 @@ func TestMoreServersThanExpected(t *testing.T) {
 		c.Eventually("all have a vote", func() bool { return len(c.Voters()) == 5 })
 		begun := 0
 		for _, n := range c.all {
-			begun += strings.Count(n.log.String(), "the expected servers are there and make a cluster")
+			begun += strings.Count(n.log.String(), "found the expected servers, bootstrapping the cluster")
 		}
 		if begun != 1 {
 			t.Errorf("%d servers have begun a cluster", begun)

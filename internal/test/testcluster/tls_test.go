@@ -208,7 +208,7 @@ func TestServersIntroduceAgents(t *testing.T) {
 		client.Quit()
 
 		err = c.plan("c2", false, hcl(token("c1"))).try()
-		if err == nil || !strings.Contains(err.Error(), "the token does not introduce this agent") {
+		if err == nil || !strings.Contains(err.Error(), "the intro token is not valid for this agent") {
 			t.Errorf("with a token for another: %v", err)
 		}
 	})
