@@ -6,10 +6,10 @@ import (
 
 // What -format=json prints has the fields of Consul's API client. They differ from those of the API in the templates' variables.
 
-// variables are acl.TemplateVariables.
+// variables are aclstore.TemplateVariables.
 type variables struct{ Name string }
 
-// A templatedPolicy is an acl.TemplatedPolicy.
+// A templatedPolicy is an aclstore.TemplatedPolicy.
 type templatedPolicy struct {
 	TemplateName      string
 	TemplateVariables *variables `json:",omitempty"`

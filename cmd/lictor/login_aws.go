@@ -3,8 +3,8 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
-	"os"
 
 	"lictor/internal/auth/awsiam"
 )
@@ -33,30 +33,45 @@ func newAWSLogin(fs *flag.FlagSet) *awsLogin {
 // given tells whether there is a flag that has a meaning only with -aws-auto-bearer-token.
 func (a *awsLogin) given() bool { return a.signer != awsiam.Signer{} }
 
-func (a *awsLogin) login(ctx context.Context, f *loginFlags, cn *connection) error {
-	s := a.signer
-	switch {
-	case !a.auto:
-		return failf("The '-aws-...' flags need '-aws-auto-bearer-token'")
-	case f.bearerFile != "":
-		return failf("'-aws-auto-bearer-token' makes the bearer token: leave '-bearer-token-file' out")
-	case f.kind == byBrowser:
-		return failf("'-aws-auto-bearer-token' is for auth methods of type aws-iam, not of type oidc")
-	case (s.ID == "") != (s.Secret == ""):
-		return failf("'-aws-access-key-id' and '-aws-secret-access-key' need each other")
-	case s.ID == "" && s.Session != "":
-		return failf("'-aws-session-token' needs '-aws-access-key-id' and '-aws-secret-access-key'")
+// validate reports every conflict among the flags of an AWS login. A login has exactly one source for its bearer token,
+// and AWS credentials are an access key pair with an optional session token.
+func (a *awsLogin) validate(f *loginFlags) error {
+	if !a.auto {
+		return failf("The -aws-* flags apply only to AWS IAM login: add -aws-auto-bearer-token or remove them")
 	}
-	if s.ID == "" {
-		var err error
-		if s.Keys, err = awsiam.FindKeys("-aws-access-key-id"); err != nil {
-			return failf("Error logging in with AWS: %w", err)
+	var problems []error
+	if f.bearerFile != "" {
+		problems = append(problems, failf("-aws-auto-bearer-token generates the bearer token: remove -bearer-token-file"))
+	}
+	if f.kind == byBrowser {
+		problems = append(problems, failf("-aws-auto-bearer-token needs an aws-iam auth method: remove -type=oidc"))
+	}
+	if keys := a.signer.Keys; keys != (awsiam.Keys{}) {
+		for _, part := range []struct{ flag, value string }{{"-aws-access-key-id", keys.ID}, {"-aws-secret-access-key", keys.Secret}} {
+			if part.value == "" {
+				problems = append(problems, failf("Incomplete AWS credentials: add %s", part.flag))
+			}
 		}
 	}
-	s.Region = cmp.Or(s.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
-	bearer, err := s.Proof(ctx)
+	return errors.Join(problems...)
+}
+
+// login signs an STS request and exchanges it for an ACL token.
+func (a *awsLogin) login(ctx context.Context, f *loginFlags, cn *connection) error {
+	err := a.validate(f)
 	if err != nil {
-		return failf("Error logging in with AWS: %w", err)
+		return err
+	}
+	signer := a.signer
+	signer.Region = cmp.Or(signer.Region, cn.console.getenv("AWS_REGION"), cn.console.getenv("AWS_DEFAULT_REGION"))
+	if signer.ID == "" {
+		if signer.Keys, err = awsiam.FindKeys("-aws-access-key-id"); err != nil {
+			return failf("Error finding AWS credentials: %w", err)
+		}
+	}
+	bearer, err := signer.Proof(ctx)
+	if err != nil {
+		return failf("Error signing the AWS login request: %w", err)
 	}
 	return f.exchange(ctx, cn, bearer)
 }

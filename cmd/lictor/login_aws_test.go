@@ -46,14 +46,15 @@ func TestLoginWithAWS(t *testing.T) {
 		t.Errorf("%s%s", out, stderr)
 	}
 	for says, more := range map[string][]string{
-		"not signed for this server":                  {"-aws-server-id-header-value=there"},
-		"-aws-include-entity":                         {"-aws-include-entity=false"},
-		"need '-aws-auto-bearer-token'":               {"-aws-auto-bearer-token=false"},
-		"leave '-bearer-token-file' out":              {"-bearer-token-file=" + sink},
-		"need each other":                             {"-aws-access-key-id=x"},
-		"security token included":                     {"-aws-access-key-id=x", "-aws-secret-access-key=y"},
-		"'-aws-session-token' needs":                  {"-aws-session-token=x"},
-		"not of type oidc":                            {"-type=oidc"},
+		"not signed for this server": {"-aws-server-id-header-value=there"},
+		"-aws-include-entity":        {"-aws-include-entity=false"},
+		"add -aws-auto-bearer-token": {"-aws-auto-bearer-token=false"},
+		"remove -bearer-token-file":  {"-bearer-token-file=" + sink},
+		"add -aws-secret-access-key": {"-aws-access-key-id=x"},
+		"security token included":    {"-aws-access-key-id=x", "-aws-secret-access-key=y"},
+		"add -aws-access-key-id\nIncomplete AWS credentials: add -aws-secret-access-key": {"-aws-session-token=x"},
+		"remove -type=oidc":                           {"-type=oidc"},
+		"add -aws-access-key-id":                      {"-aws-secret-access-key=y"},
 		"the endpoint of STS must be an address that": {"-aws-sts-endpoint=localhost"},
 	} {
 		if code, _, stderr := a.lictor(append(login, more...)...); code != 1 || !strings.Contains(stderr, says) {
