@@ -29,7 +29,7 @@ func (c *console) aclFlags(fs *flag.FlagSet) *aclCommand {
 
 // metaFlag adds -meta, of commands that print rows.
 func (a *aclCommand) metaFlag(fs *flag.FlagSet) {
-	fs.BoolVar(&a.meta, "meta", false, "Print the hash and the indexes, too.")
+	fs.BoolVar(&a.meta, "meta", false, "Include the hash and Raft indexes in the output.")
 }
 
 // print prints a value, as JSON or as pretty writes it.
@@ -222,7 +222,7 @@ func newACLSetAgentToken(fs *flag.FlagSet, c *console) runFunc {
 type namedRow struct{ id, name string }
 
 func (n *namedRow) flags(fs *flag.FlagSet, what string) {
-	fs.StringVar(&n.id, "id", "", "The `ID` of the "+what+", or the beginning of it, if no other begins so.")
+	fs.StringVar(&n.id, "id", "", "The `ID` of the "+what+", or a unique prefix of it.")
 	fs.StringVar(&n.name, "name", "", "The `name` of the "+what+".")
 }
 
@@ -273,9 +273,9 @@ func newACLPolicyCreate(fs *flag.FlagSet, c *console) runFunc {
 	a.metaFlag(fs)
 	var p aclstore.Policy
 	fs.StringVar(&p.Name, "name", "", "The `name` of the new policy.")
-	fs.StringVar(&p.Description, "description", "", "A `text` that says what it is for.")
-	rules := fs.String("rules", "", "The `rules`, in HCL or JSON; or @ and the name of a file, or - for standard input.")
-	fs.Var((*list)(&p.Datacenters), "valid-datacenter", "A `datacenter` in which it holds. May be repeated. Default: all.")
+	fs.StringVar(&p.Description, "description", "", "Description `text`.")
+	rules := fs.String("rules", "", "Policy `rules` in HCL or JSON. Use @FILE to read a file, or - for standard input.")
+	fs.Var((*list)(&p.Datacenters), "valid-datacenter", "Restrict the policy to this `datacenter`. May be repeated. Default: all datacenters.")
 	return func(ctx context.Context, args []string) error {
 		if p.Name == "" {
 			return usagef("Missing required '-name' flag")
@@ -381,13 +381,13 @@ func newACLPolicyUpdate(fs *flag.FlagSet, c *console) runFunc {
 	a := c.aclFlags(fs)
 	a.metaFlag(fs)
 	var n namedRow
-	n.flags(fs, "policy; with -id it is the new name")
+	n.flags(fs, "policy")
 	var description, rules optional[string]
 	var datacenters list
-	fs.Var(text(&description), "description", "A `text` that says what it is for.")
-	fs.Var(text(&rules), "rules", "The `rules`, in HCL or JSON; or @ and the name of a file, or - for standard input.")
-	fs.Var(&datacenters, "valid-datacenter", "A `datacenter` in which it holds. May be repeated.")
-	alone := fs.Bool("no-merge", false, "Take what the flags do not say as empty, in place of leaving it as it is.")
+	fs.Var(text(&description), "description", "Description `text`.")
+	fs.Var(text(&rules), "rules", "Policy `rules` in HCL or JSON. Use @FILE to read a file, or - for standard input.")
+	fs.Var(&datacenters, "valid-datacenter", "Restrict the policy to this `datacenter`. May be repeated.")
+	alone := fs.Bool("no-merge", false, "Clear the fields that no flag sets, instead of keeping their current values.")
 	return func(ctx context.Context, args []string) error {
 		if err := n.check(); err != nil {
 			return err

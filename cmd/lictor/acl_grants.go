@@ -25,14 +25,14 @@ type grantFlags struct {
 
 // add declares the flags; prefix is "append-" for those that add to what is there.
 func (g *grantFlags) add(fs *flag.FlagSet, prefix string, roles bool) {
-	fs.Var(&g.policyIDs, prefix+"policy-id", "The `ID` of a policy, or the beginning of it. May be repeated.")
-	fs.Var(&g.policyNames, prefix+"policy-name", "The `name` of a policy. May be repeated.")
+	fs.Var(&g.policyIDs, prefix+"policy-id", "Policy `ID` or unique ID prefix. May be repeated.")
+	fs.Var(&g.policyNames, prefix+"policy-name", "Policy `name`. May be repeated.")
 	if roles {
-		fs.Var(&g.roleIDs, prefix+"role-id", "The `ID` of a role, or the beginning of it. May be repeated.")
-		fs.Var(&g.roleNames, prefix+"role-name", "The `name` of a role. May be repeated.")
+		fs.Var(&g.roleIDs, prefix+"role-id", "Role `ID` or unique ID prefix. May be repeated.")
+		fs.Var(&g.roleNames, prefix+"role-name", "Role `name`. May be repeated.")
 	}
-	fs.Var(&g.services, prefix+"service-identity", "The name of a service, or `NAME:DC1,DC2`, that the holder may act as. May be repeated.")
-	fs.Var(&g.nodes, prefix+"node-identity", "A node, `NAME:DC`, that the holder may act as. May be repeated.")
+	fs.Var(&g.services, prefix+"service-identity", "Service identity, as NAME or `NAME:DC1,DC2`. May be repeated.")
+	fs.Var(&g.nodes, prefix+"node-identity", "Node identity, as `NAME:DC`. May be repeated.")
 }
 
 // mergeFlags declares the flags by which scripts for older versions say that what the flags of others name is to be added. What
@@ -49,7 +49,7 @@ func mergeFlags(fs *flag.FlagSet, instead, more *grantFlags) func() {
 	}
 	merge := make([]bool, len(kinds))
 	for i, k := range kinds {
-		fs.BoolVar(&merge[i], k.name, false, "Add the "+k.what+" to those that are there. The flags that begin with -append do so by themselves.")
+		fs.BoolVar(&merge[i], k.name, false, "Add the "+k.what+" to the existing ones instead of replacing them. Prefer the -append-* flags.")
 	}
 	return func() {
 		for i, k := range kinds {
@@ -64,8 +64,8 @@ func mergeFlags(fs *flag.FlagSet, instead, more *grantFlags) func() {
 
 // templateFlags declares those of templated policies: one for the name of a template, and one for a file of them.
 func (g *grantFlags) templateFlags(fs *flag.FlagSet, name, file string) {
-	fs.StringVar(&g.template, name, "", "The `name` of a template. Needs -var where the template takes variables.")
-	fs.StringVar(&g.templateFile, file, "", "A `file` of templated policies.")
+	fs.StringVar(&g.template, name, "", "Templated policy `name`. Set its variables with -var.")
+	fs.StringVar(&g.templateFile, file, "", "HCL or JSON `file` of templated policies.")
 }
 
 func (g *grantFlags) none() bool {
@@ -119,7 +119,7 @@ func (g *grantFlags) grants() (aclstore.Grants, error) {
 	for _, n := range g.nodes {
 		name, dc, ok := strings.Cut(n, ":")
 		if !ok || strings.Contains(dc, ":") {
-			return out, fmt.Errorf("Malformed -node-identity argument: %q: it is of the form NAME:DATACENTER", n)
+			return out, fmt.Errorf("Malformed -node-identity argument: %q: expected NAME:DATACENTER", n)
 		}
 		out.NodeIdentities = append(out.NodeIdentities, aclstore.NodeIdentity{NodeName: name, Datacenter: dc})
 	}
@@ -139,7 +139,7 @@ func (g *grantFlags) templates(out *aclstore.Grants) error {
 		out.TemplatedPolicies = []aclstore.TemplatedPolicy{{TemplateName: g.template, TemplateVariables: v}}
 		return err
 	case len(g.variables) > 0:
-		return fmt.Errorf("-var goes with a template only")
+		return fmt.Errorf("-var requires a templated policy name")
 	}
 	return nil
 }
@@ -187,7 +187,7 @@ func readTemplates(file string) ([]aclstore.TemplatedPolicy, error) {
 			for key, value := range use {
 				text, ok := value.(string)
 				if !ok || !strings.EqualFold(key, "name") {
-					return nil, fmt.Errorf("%s: %q of %s is no variable of a templated policy; there is Name, a text", file, key, name)
+					return nil, fmt.Errorf("%s: invalid variable %q for templated policy %s: only Name, a string, is supported", file, key, name)
 				}
 				p.TemplateVariables = &aclstore.TemplateVariables{Name: text}
 			}
@@ -195,7 +195,7 @@ func readTemplates(file string) ([]aclstore.TemplatedPolicy, error) {
 		}
 	}
 	if len(out) == 0 {
-		return nil, fmt.Errorf("%s names no templated policy; it has the form TemplatedPolicies \"builtin/service\" { Name = \"web\" }", file)
+		return nil, fmt.Errorf("%s contains no templated policy; expected a block such as TemplatedPolicies \"builtin/service\" { Name = \"web\" }", file)
 	}
 	return out, nil
 }

@@ -67,14 +67,14 @@ type methodFlags struct {
 }
 
 func (f *methodFlags) add(fs *flag.FlagSet) {
-	fs.Var(text(&f.display), "display-name", "A `name` for people.")
-	fs.Var(text(&f.description), "description", "A `text` that says what it is for.")
-	fs.Var(text(&f.locality), "token-locality", "What kind of tokens it makes: `local` or global.")
-	fs.Var(text(&f.config), "config", "Its `configuration`, in JSON; or @ and the name of a file, or - for standard input.")
-	fs.Var(span(&f.ttl), "max-token-ttl", "For how long its tokens are good, a `duration`.")
-	fs.StringVar(&f.host, "kubernetes-host", "", "The `address` of Kubernetes' API.")
-	fs.StringVar(&f.cert, "kubernetes-ca-cert", "", "The `certificates` to trust, in PEM; or @ and the name of a file, or - for standard input.")
-	fs.StringVar(&f.jwt, "kubernetes-service-account-jwt", "", "The `token` of a service account that may review tokens.")
+	fs.Var(text(&f.display), "display-name", "Display `name` of the auth method.")
+	fs.Var(text(&f.description), "description", "Description `text`.")
+	fs.Var(text(&f.locality), "token-locality", "The `scope` of the tokens it creates: local or global.")
+	fs.Var(text(&f.config), "config", "Auth method `configuration` in JSON. Use @FILE to read a file, or - for standard input.")
+	fs.Var(span(&f.ttl), "max-token-ttl", "Lifetime of the tokens it creates, as a `duration`.")
+	fs.StringVar(&f.host, "kubernetes-host", "", "Kubernetes API server `address`.")
+	fs.StringVar(&f.cert, "kubernetes-ca-cert", "", "PEM CA `certificates` of the Kubernetes API server. Use @FILE to read a file, or - for standard input.")
+	fs.StringVar(&f.jwt, "kubernetes-service-account-jwt", "", "Service account `token` with access to the TokenReview API.")
 }
 
 // apply changes a method by what the flags say.
@@ -102,7 +102,7 @@ func (f *methodFlags) apply(c *console, m *aclstore.AuthMethod) error {
 	config := struct{ Host, CACert, ServiceAccountJWT string }{}
 	if len(m.Config) > 0 {
 		if err := json.Unmarshal(m.Config, &config); err != nil {
-			return failf("Error reading the present configuration: %w", err)
+			return failf("Error reading the current auth method configuration: %w", err)
 		}
 	}
 	cert, err := c.data(f.cert)
@@ -127,7 +127,7 @@ func newACLMethodCreate(fs *flag.FlagSet, c *console) runFunc {
 	var f methodFlags
 	var m aclstore.AuthMethod
 	fs.StringVar(&m.Name, "name", "", "The `name` of the new auth method.")
-	fs.StringVar(&m.Type, "type", "", "Its `type`: jwt, oidc or kubernetes.")
+	fs.StringVar(&m.Type, "type", "", "Auth method `type`: jwt, oidc, kubernetes or aws-iam.")
 	f.add(fs)
 	return func(ctx context.Context, args []string) error {
 		if m.Type == "" {
@@ -208,7 +208,7 @@ func newACLMethodUpdate(fs *flag.FlagSet, c *console) runFunc {
 	var f methodFlags
 	name := fs.String("name", "", "The `name` of the auth method.")
 	f.add(fs)
-	alone := fs.Bool("no-merge", false, "Take what the flags do not say as empty, in place of leaving it as it is.")
+	alone := fs.Bool("no-merge", false, "Clear the fields that no flag sets, instead of keeping their current values.")
 	return func(ctx context.Context, args []string) error {
 		if *name == "" {
 			return failf("Cannot update an auth method without specifying the -name parameter")
@@ -260,11 +260,11 @@ type ruleFlags struct {
 
 func (f *ruleFlags) add(fs *flag.FlagSet) {
 	f.variables = pairs{}
-	fs.Var(text(&f.description), "description", "A `text` that says what it is for.")
-	fs.Var(text(&f.selector), "selector", "An `expression` over what was proven: for whom the rule holds. Default: for all.")
-	fs.Var(text(&f.kind), "bind-type", "What it gives: `service`, node, role, policy or templated-policy.")
-	fs.Var(text(&f.name), "bind-name", "The `name` of that. ${...} stands for what was proven.")
-	fs.Var(f.variables, "bind-vars", "A variable of a templated policy, `name=VALUE`.")
+	fs.Var(text(&f.description), "description", "Description `text`.")
+	fs.Var(text(&f.selector), "selector", "Apply the rule only to identities that match this `expression`. Default: all identities.")
+	fs.Var(text(&f.kind), "bind-type", "Binding `type`: service, node, role, policy or templated-policy.")
+	fs.Var(text(&f.name), "bind-name", "The `name` to bind. Use ${...} to insert identity attributes.")
+	fs.Var(f.variables, "bind-vars", "Templated policy variable, as `name=VALUE`.")
 }
 
 func (f *ruleFlags) apply(r *aclstore.BindingRule) error {
@@ -272,7 +272,7 @@ func (f *ruleFlags) apply(r *aclstore.BindingRule) error {
 	r.BindType, r.BindName = f.kind.or(r.BindType), f.name.or(r.BindName)
 	for key, value := range f.variables {
 		if key != "name" && key != "Name" {
-			return failf("-bind-vars: there is no variable %q: name is the one that templates take", key)
+			return failf("-bind-vars: unknown variable %q: only name is supported", key)
 		}
 		r.BindVars = &aclstore.TemplateVariables{Name: value}
 	}
@@ -292,7 +292,7 @@ func newACLRuleCreate(fs *flag.FlagSet, c *console) runFunc {
 	a.metaFlag(fs)
 	var f ruleFlags
 	var r aclstore.BindingRule
-	fs.StringVar(&r.AuthMethod, "method", "", "The `name` of the auth method that it is for.")
+	fs.StringVar(&r.AuthMethod, "method", "", "The `name` of the auth method that the rule applies to.")
 	f.add(fs)
 	return func(ctx context.Context, args []string) error {
 		switch {
@@ -327,7 +327,7 @@ func findRule(ctx context.Context, cl *client.Client, id string) (string, error)
 func newACLRuleRead(fs *flag.FlagSet, c *console) runFunc {
 	a := c.aclFlags(fs)
 	a.metaFlag(fs)
-	id := fs.String("id", "", "The `ID` of the binding rule, or the beginning of it.")
+	id := fs.String("id", "", "Binding rule `ID` or unique ID prefix.")
 	return func(ctx context.Context, _ []string) error {
 		if *id == "" {
 			return failf("Must specify the -id parameter.")
@@ -353,7 +353,7 @@ func newACLRuleRead(fs *flag.FlagSet, c *console) runFunc {
 func newACLRuleList(fs *flag.FlagSet, c *console) runFunc {
 	a := c.aclFlags(fs)
 	a.metaFlag(fs)
-	method := fs.String("method", "", "Only those for the auth method with this `name`.")
+	method := fs.String("method", "", "List only the rules of the auth method with this `name`.")
 	return func(ctx context.Context, _ []string) error {
 		cl, err := a.open(nil)
 		if err != nil {
@@ -378,9 +378,9 @@ func newACLRuleUpdate(fs *flag.FlagSet, c *console) runFunc {
 	a := c.aclFlags(fs)
 	a.metaFlag(fs)
 	var f ruleFlags
-	id := fs.String("id", "", "The `ID` of the binding rule, or the beginning of it.")
+	id := fs.String("id", "", "Binding rule `ID` or unique ID prefix.")
 	f.add(fs)
-	alone := fs.Bool("no-merge", false, "Take what the flags do not say as empty, in place of leaving it as it is.")
+	alone := fs.Bool("no-merge", false, "Clear the fields that no flag sets, instead of keeping their current values.")
 	return func(ctx context.Context, args []string) error {
 		if *id == "" {
 			return failf("Cannot update a binding rule without specifying the -id parameter")
@@ -411,7 +411,7 @@ func newACLRuleUpdate(fs *flag.FlagSet, c *console) runFunc {
 
 func newACLRuleDelete(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
-	id := fs.String("id", "", "The `ID` of the binding rule, or the beginning of it.")
+	id := fs.String("id", "", "Binding rule `ID` or unique ID prefix.")
 	return func(ctx context.Context, args []string) error {
 		if *id == "" {
 			return failf("Must specify the -id parameter")

@@ -34,7 +34,7 @@ func newACLTemplateList(fs *flag.FlagSet, c *console) runFunc {
 func newACLTemplateRead(fs *flag.FlagSet, c *console) runFunc {
 	a := c.aclFlags(fs)
 	a.metaFlag(fs)
-	name := fs.String("name", "", "The `name` of the template.")
+	name := fs.String("name", "", "Templated policy `name`.")
 	return func(ctx context.Context, _ []string) error {
 		if *name == "" {
 			return failf("Must specify the -name parameter")
@@ -74,7 +74,7 @@ func newACLTemplatePreview(fs *flag.FlagSet, c *console) runFunc {
 	a := c.aclFlags(fs)
 	var g grantFlags
 	g.templateFlags(fs, "name", "file")
-	fs.Var(&g.variables, "var", "A variable of the template, `name:VALUE`.")
+	fs.Var(&g.variables, "var", "Templated policy variable, as `name:VALUE`.")
 	return func(ctx context.Context, _ []string) error {
 		if g.template == "" && g.templateFile == "" {
 			return failf("Cannot preview a templated policy without specifying -name or -file")
@@ -99,10 +99,10 @@ func newACLTemplatePreview(fs *flag.FlagSet, c *console) runFunc {
 func newACLExplain(fs *flag.FlagSet, c *console) runFunc {
 	a := c.aclFlags(fs)
 	var q aclstore.ExplainRequest
-	fs.StringVar(&q.AccessorID, "accessor-id", "", "The `accessor` of the token to look at, or the beginning of it, if no other begins so. Default: that of the request.")
+	fs.StringVar(&q.AccessorID, "accessor-id", "", "Accessor `ID` or unique ID prefix of the token to check. Default: the request token.")
 	return func(ctx context.Context, args []string) error {
 		if len(args) != 2 && len(args) != 3 {
-			return failf("A resource, an access and, for most resources, a name are needed")
+			return failf("Expected RESOURCE and ACCESS arguments, followed by NAME for most resources")
 		}
 		q.Resource, q.Access, q.Name = args[0], args[1], strings.Join(args[2:], "")
 		cl, err := a.open(nil)
@@ -116,7 +116,7 @@ func newACLExplain(fs *flag.FlagSet, c *console) runFunc {
 		}
 		var e aclstore.Explanation
 		if err := send(ctx, cl, http.MethodPost, "/v1/acl/explain", &q, &e); err != nil {
-			return failf("Error explaining the access: %w", err)
+			return failf("Error explaining the ACL decision: %w", err)
 		}
 		return a.print(&e, func(s *sheet) { s.explanation(&q, &e) })
 	}
@@ -127,24 +127,24 @@ func (s *sheet) explanation(q *aclstore.ExplainRequest, e *aclstore.Explanation)
 	if e.Allowed {
 		verdict = "allowed"
 	}
-	s.line("%s:%s %q is %s to the token with accessor %s.", q.Resource, q.Access, q.Name, verdict, e.AccessorID)
+	s.line("%s:%s %q is %s for the token with accessor %s.", q.Resource, q.Access, q.Name, verdict, e.AccessorID)
 	switch {
 	case e.Policy != "":
-		s.line("Rule %s of policy %q decides.", e.Deciding, e.Policy)
+		s.line("Decided by rule %s of policy %q.", e.Deciding, e.Policy)
 	case e.Deciding != "":
-		s.line("The setting %s decides: who lists keys sees those that may be read.", e.Deciding)
+		s.line("Decided by the setting %s: key listings include only readable keys.", e.Deciding)
 	default:
-		s.line("No rule speaks of it, so the default policy holds, which is %s.", e.Default)
+		s.line("No rule matches, so the default policy applies: %s.", e.Default)
 	}
 	for _, o := range e.Others {
-		s.line("  put aside: %s of policy %q", o.Rule, o.Policy)
+		s.line("  overridden: %s of policy %q", o.Rule, o.Policy)
 	}
 	switch {
 	case e.Needed != "":
 		s.line("A policy that would allow it:")
 		s.line("%s", e.Needed)
 	case !e.Allowed:
-		s.line("No further policy would allow it, as deny wins: change that rule, or take the policy from the token.")
+		s.line("Adding a policy cannot allow it, because deny takes precedence. Change that rule or remove the policy from the token.")
 	}
 }
 

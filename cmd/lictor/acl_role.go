@@ -16,10 +16,10 @@ func newACLRoleCreate(fs *flag.FlagSet, c *console) runFunc {
 	var r aclstore.Role
 	var g grantFlags
 	fs.StringVar(&r.Name, "name", "", "The `name` of the new role.")
-	fs.StringVar(&r.Description, "description", "", "A `text` that says what it is for.")
+	fs.StringVar(&r.Description, "description", "", "Description `text`.")
 	g.add(fs, "", false)
 	g.templateFlags(fs, "templated-policy", "templated-policy-file")
-	fs.Var(&g.variables, "var", "A variable of the template, `name:VALUE`.")
+	fs.Var(&g.variables, "var", "Templated policy variable, as `name:VALUE`.")
 	return func(ctx context.Context, args []string) error {
 		if r.Name == "" {
 			return usagef("Missing required '-name' flag")
@@ -111,14 +111,14 @@ func newACLRoleUpdate(fs *flag.FlagSet, c *console) runFunc {
 	var n namedRow
 	var more, instead grantFlags
 	var description optional[string]
-	n.flags(fs, "role; with -id it is the new name")
-	fs.Var(text(&description), "description", "A `text` that says what it is for.")
+	n.flags(fs, "role")
+	fs.Var(text(&description), "description", "Description `text`.")
 	more.add(fs, "", false)
 	more.templateFlags(fs, "append-templated-policy", "append-templated-policy-file")
 	instead.templateFlags(fs, "replace-templated-policy", "replace-templated-policy-file")
 	var variables list
-	fs.Var(&variables, "var", "A variable of the template, `name:VALUE`.")
-	alone := fs.Bool("no-merge", false, "Take what the flags do not say as empty, in place of leaving it as it is.")
+	fs.Var(&variables, "var", "Templated policy variable, as `name:VALUE`.")
+	alone := fs.Bool("no-merge", false, "Clear the fields that no flag sets, instead of keeping their current values.")
 	return func(ctx context.Context, args []string) error {
 		if n == (namedRow{}) {
 			return failf("Cannot update a role without specifying the -id parameter")

@@ -26,14 +26,14 @@ func newACLTokenCreate(fs *flag.FlagSet, c *console) runFunc {
 	a.metaFlag(fs)
 	var t newToken
 	var g grantFlags
-	fs.StringVar(&t.AccessorID, "accessor", "", "The accessor, a `UUID`. Default: a new one.")
-	fs.StringVar(&t.SecretID, "secret", "", "The secret, a `UUID`. Default: a new one.")
-	fs.StringVar(&t.Description, "description", "", "A `text` that says what it is for.")
-	fs.BoolVar(&t.Local, "local", false, "Make a token that is good in this datacenter only.")
-	ttl := fs.Duration("expires-ttl", 0, "For how long it is good, a `duration`. Default: for ever.")
+	fs.StringVar(&t.AccessorID, "accessor", "", "Accessor ID, as a `UUID`. Default: generated.")
+	fs.StringVar(&t.SecretID, "secret", "", "Secret ID, as a `UUID`. Default: generated.")
+	fs.StringVar(&t.Description, "description", "", "Description `text`.")
+	fs.BoolVar(&t.Local, "local", false, "Create a token that is valid only in this datacenter.")
+	ttl := fs.Duration("expires-ttl", 0, "Expire the token after this `duration`. Default: no expiry.")
 	g.add(fs, "", true)
 	g.templateFlags(fs, "templated-policy", "templated-policy-file")
-	fs.Var(&g.variables, "var", "A variable of the template, `name:VALUE`.")
+	fs.Var(&g.variables, "var", "Templated policy variable, as `name:VALUE`.")
 	return func(ctx context.Context, args []string) error {
 		if g.none() {
 			return failf("Cannot create a token without specifying -policy-name, -policy-id, -role-name, -role-id, -service-identity, -node-identity, -templated-policy, or -templated-policy-file at least once")
@@ -64,8 +64,8 @@ func (a *aclCommand) putToken(ctx context.Context, cl *client.Client, path strin
 
 // accessorFlag names a token. -id is what older versions called it.
 func accessorFlag(fs *flag.FlagSet) *string {
-	id := fs.String("accessor-id", "", "The `accessor` of the token, or the beginning of it, if no other begins so.")
-	fs.StringVar(id, "id", "", "The same as -accessor-id.")
+	id := fs.String("accessor-id", "", "Token accessor `ID` or unique ID prefix.")
+	fs.StringVar(id, "id", "", "Alias for -accessor-id.")
 	return id
 }
 
@@ -107,8 +107,8 @@ func newACLTokenRead(fs *flag.FlagSet, c *console) runFunc {
 	a := c.aclFlags(fs)
 	a.metaFlag(fs)
 	id := accessorFlag(fs)
-	self := fs.Bool("self", false, "Read the token that the request is made with.")
-	expanded := fs.Bool("expanded", false, "Print the policies and roles that the token amounts to, too.")
+	self := fs.Bool("self", false, "Read the token used for this request.")
+	expanded := fs.Bool("expanded", false, "Include the token's effective policies and roles, with their rules.")
 	return func(ctx context.Context, _ []string) error {
 		if *self && *expanded {
 			return failf("Cannot use both -expanded and -self. Instead, use -expanded and -accessor-id=<accessor id>.")
@@ -202,7 +202,7 @@ func newACLTokenList(fs *flag.FlagSet, c *console) runFunc {
 func newACLTokenClone(fs *flag.FlagSet, c *console) runFunc {
 	a := c.aclFlags(fs)
 	id := accessorFlag(fs)
-	description := fs.String("description", "", "A `text` that says what the new one is for.")
+	description := fs.String("description", "", "Description `text` for the new token.")
 	return func(ctx context.Context, args []string) error {
 		if *id == "" {
 			return failf("Cannot update a token without specifying the -accessor-id parameter")
@@ -225,14 +225,14 @@ func newACLTokenUpdate(fs *flag.FlagSet, c *console) runFunc {
 	id := accessorFlag(fs)
 	var more, instead grantFlags
 	var description optional[string]
-	fs.Var(text(&description), "description", "A `text` that says what it is for.")
+	fs.Var(text(&description), "description", "Description `text`.")
 	instead.add(fs, "", true)
 	more.add(fs, "append-", true)
 	more.templateFlags(fs, "append-templated-policy", "append-templated-policy-file")
 	instead.templateFlags(fs, "replace-templated-policy", "replace-templated-policy-file")
 	merge := mergeFlags(fs, &instead, &more)
 	var variables list
-	fs.Var(&variables, "var", "A variable of the template, `name:VALUE`.")
+	fs.Var(&variables, "var", "Templated policy variable, as `name:VALUE`.")
 	return func(ctx context.Context, args []string) error {
 		if *id == "" {
 			return failf("Cannot update a token without specifying the -accessor-id parameter")

@@ -59,7 +59,7 @@ func runAgent(c *console, load func() (*config.Loaded, error)) error {
 	}
 	gctune.Pace(room)
 	if err := a.Start(); err != nil {
-		return fmt.Errorf("the agent could not start: %w", err)
+		return fmt.Errorf("failed to start the agent: %w", err)
 	}
 	a.Welcome()
 	return serve(c, a)

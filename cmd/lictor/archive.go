@@ -131,14 +131,14 @@ func readRows(from io.Reader, visit func(row) error) error {
 	buffered := bufio.NewReader(from)
 	head, _ := buffered.Peek(32)
 	if _, sealed := atrest.StreamKey(head); sealed {
-		return errors.New("it is encrypted at rest: lictor snapshot save makes an archive that can be read")
+		return errors.New("the snapshot is encrypted at rest: use lictor snapshot save to get a readable copy")
 	}
 	if consulsnap.Begins(head) {
 		return readConsulRows(buffered, visit)
 	}
 	in := msgp.NewReader(buffered)
 	if magic, err := in.ReadString(); err != nil || magic != "lictor-state" {
-		return errors.New("neither Lictor nor Consul has saved this state")
+		return errors.New("not a Lictor or Consul snapshot")
 	}
 	if err := in.Skip(); err != nil { // the version
 		return err

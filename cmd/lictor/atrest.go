@@ -42,11 +42,11 @@ func atRestCommand(fs *flag.FlagSet, c *console, r client.Request) runFunc {
 		}
 		var now atRest
 		if err := cl.Call(ctx, r, &now); err != nil {
-			return failf("Error asking the agent: %w", err)
+			return failf("Error querying agent: %w", err)
 		}
 		c.tellAtRest(&now)
 		if r.Method == http.MethodPut && !now.Done {
-			return failf("Something was left. Run the command again.")
+			return failf("Key rotation is incomplete. Run the command again.")
 		}
 		return nil
 	}
@@ -73,15 +73,15 @@ func (c *console) tellAtRest(now *atRest) {
 	c.columns(table)
 	switch {
 	case !now.Done:
-		c.printf("\nNot all is under %s: lictor operator at-rest rotate brings it there.\n", nameOf(now.Writes))
+		c.printf("\nSome data does not use %s yet. Run lictor operator at-rest rotate to convert it.\n", nameOf(now.Writes))
 	case now.Restart:
-		c.printf("\nAll is under %s, but raft/raft.db may have remains of what was deleted. Restart this agent once, which writes it anew.\n", nameOf(now.Writes))
+		c.printf("\nAll data uses %s, but raft/raft.db may still contain deleted data. Restart this agent to rewrite that file.\n", nameOf(now.Writes))
 	case now.Writes == "":
 		c.printf("\nNothing is encrypted.\n")
 	default:
-		c.printf("\nAll is under %s, and nothing else is left.\n", now.Writes)
+		c.printf("\nAll data is encrypted with %s.\n", now.Writes)
 	}
 	if len(now.Unused) > 0 && !now.Restart {
-		c.printf("May go from %s: %s\n", now.File, strings.Join(now.Unused, ", "))
+		c.printf("Unused keys that can be removed from %s: %s\n", now.File, strings.Join(now.Unused, ", "))
 	}
 }

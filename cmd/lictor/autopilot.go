@@ -68,13 +68,13 @@ type autopilotChange struct {
 func newAutopilotSetConfig(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
 	var change autopilotChange
-	fs.Var(choice(&change.cleanup), "cleanup-dead-servers", "Whether to remove servers that have failed once another has joined.")
-	fs.Var(choice(&change.noMigration), "disable-upgrade-migration", "Whether to keep newer servers from replacing older ones.")
-	fs.Var(span(&change.contact), "last-contact-threshold", "How long a healthy server may have heard nothing from the leader, a `duration`.")
-	fs.Var(count(&change.trailing), "max-trailing-logs", "By how many log entries a healthy server may trail the leader, a `number`.")
-	fs.Var(count(&change.quorum), "min-quorum", "Below which `number` of servers none is removed.")
+	fs.Var(choice(&change.cleanup), "cleanup-dead-servers", "Remove failed servers automatically after a replacement joins.")
+	fs.Var(choice(&change.noMigration), "disable-upgrade-migration", "Disable the automatic replacement of older servers by servers of a newer version.")
+	fs.Var(span(&change.contact), "last-contact-threshold", "Maximum `duration` without leader contact before a server is unhealthy.")
+	fs.Var(count(&change.trailing), "max-trailing-logs", "Maximum `number` of log entries by which a healthy server may trail the leader.")
+	fs.Var(count(&change.quorum), "min-quorum", "Minimum `number` of servers to keep when removing failed servers.")
 	fs.Var(text(&change.zone), "redundancy-zone-tag", "The node metadata `key` that names a server's redundancy zone.")
-	fs.Var(span(&change.stabilization), "server-stabilization-time", "How long a server must be healthy before it may vote, a `duration`.")
+	fs.Var(span(&change.stabilization), "server-stabilization-time", "Minimum `duration` a server must be healthy before it becomes a voter.")
 	fs.Var(text(&change.version), "upgrade-version-tag", "The node metadata `key` that holds a server's version for upgrades.")
 	return func(ctx context.Context, args []string) error {
 		c.ignoreArguments(args)

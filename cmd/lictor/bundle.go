@@ -49,7 +49,7 @@ func (b *bundle) record(ctx context.Context) error {
 		if err := b.mayProfile(ctx); err != nil {
 			profiles = false
 			b.failed("pprof", err)
-			b.console.warnf("For profiles set enable_debug on the agent or, where there are ACLs, use a token with operator:read.\n")
+			b.console.warnf("To capture profiles, set enable_debug on the agent or, with ACLs enabled, use a token with operator:read.\n")
 		}
 	}
 	dir, err := os.MkdirTemp(filepath.Dir(b.options.output), ".debug-")

@@ -49,9 +49,9 @@ type nodeQuery struct {
 func newCatalogNodes(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
 	q := nodeQuery{meta: pairs{}}
-	detailed := fs.Bool("detailed", false, "Print tagged addresses and metadata, too, and identifiers in full.")
-	fs.StringVar(&q.filter, "filter", "", "List only what this `expression` is true of, such as 'Meta.rack == a'.")
-	fs.StringVar(&q.near, "near", "", "Sort by the round-trip time from this `node`; _agent is the agent's own.")
+	detailed := fs.Bool("detailed", false, "Include full IDs, tagged addresses and metadata.")
+	fs.StringVar(&q.filter, "filter", "", "Filter `expression`, such as 'Meta.rack == a'.")
+	fs.StringVar(&q.near, "near", "", "Sort by round-trip time from this `node`. Use _agent for the local agent.")
 	fs.Var(q.meta, "node-meta", "List only nodes with this metadata, `key=value`. May be repeated.")
 	fs.StringVar(&q.service, "service", "", "List only nodes that have this `service`.")
 	return func(ctx context.Context, args []string) error {
@@ -144,9 +144,9 @@ func joinPairs(m map[string]string) string {
 func newCatalogServices(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
 	meta := pairs{}
-	node := fs.String("node", "", "List only services on the node with this `name` or id.")
+	node := fs.String("node", "", "List only services on the node with this `name` or ID.")
 	fs.Var(meta, "node-meta", "List only services on nodes with this metadata, `key=value`. May be repeated.")
-	tags := fs.Bool("tags", false, "Print the tags of each service, too.")
+	tags := fs.Bool("tags", false, "Include each service's tags.")
 	return func(ctx context.Context, args []string) error {
 		if err := noArguments(args); err != nil {
 			return err

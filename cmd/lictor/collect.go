@@ -53,7 +53,7 @@ func (x *execution) collect(ctx context.Context) error {
 	}
 	x.console.printf("%d / %d node(s) completed / acknowledged\n", len(job.done), len(job.taken))
 	if len(job.taken) == 0 {
-		x.console.printf("No agent has taken the job: agents do so only with disable_remote_exec = false in their configuration.\n")
+		x.console.printf("No agent acknowledged the job. Remote execution requires disable_remote_exec = false in the agent configuration.\n")
 	}
 	x.say("Completed in %0.2f seconds", time.Since(begun).Seconds())
 	if job.failed || len(job.done) < len(job.taken) {
@@ -130,7 +130,7 @@ func (x *execution) exit(job *reportedJob, node, text string) {
 	delete(job.partly, node)
 	code, err := strconv.Atoi(text)
 	if err != nil {
-		x.console.warnf("The exit code of node %s is %q: it must be a number\n", node, text)
+		x.console.warnf("Node %s reported a non-numeric exit code: %q\n", node, text)
 	}
 	job.failed = job.failed || err != nil || code != 0
 	job.done[node] = true
@@ -146,7 +146,7 @@ func (x *execution) finished(ctx context.Context, job *reportedJob) bool {
 	}
 	for _, node := range job.taken {
 		if !job.done[node] && ctx.Err() == nil {
-			x.console.warnf("node %s has taken the job, and is not alive any more\n", node)
+			x.console.warnf("Node %s acknowledged the job but is no longer alive\n", node)
 		}
 	}
 	return ctx.Err() == nil

@@ -19,8 +19,8 @@ import (
 type entryName struct{ kind, name string }
 
 func (e *entryName) flags(fs *flag.FlagSet) {
-	fs.StringVar(&e.kind, "kind", "", "The `kind` of the entry.")
-	fs.StringVar(&e.name, "name", "", "The `name` of the entry.")
+	fs.StringVar(&e.kind, "kind", "", "Config entry `kind`.")
+	fs.StringVar(&e.name, "name", "", "Config entry `name`.")
 }
 
 func (e *entryName) check() error {
@@ -42,7 +42,7 @@ type casFlags struct {
 }
 
 func (f *casFlags) flags(fs *flag.FlagSet) {
-	fs.BoolVar(&f.cas, "cas", false, "Do it only if the entry's ModifyIndex is still -modify-index.")
+	fs.BoolVar(&f.cas, "cas", false, "Check-and-set: proceed only if the entry's ModifyIndex equals -modify-index.")
 	fs.Uint64Var(&f.index, "modify-index", 0, "The `index` for -cas; 0 means that the entry must not exist.")
 }
 
@@ -81,7 +81,7 @@ func newConfigRead(fs *flag.FlagSet, c *console) runFunc {
 
 func newConfigList(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
-	kind := fs.String("kind", "", "The `kind` of the entries.")
+	kind := fs.String("kind", "", "Config entry `kind`.")
 	filter := fs.String("filter", "", "Filter the entries by an `expression` over their fields.")
 	return func(ctx context.Context, _ []string) error {
 		if *kind == "" {

@@ -25,8 +25,8 @@ func newConnectCAGetConfig(fs *flag.FlagSet, c *console) runFunc {
 
 func newConnectCASetConfig(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
-	file := fs.String("config-file", "", "The `file` with the settings, in JSON or HCL: Provider and Config.")
-	force := fs.Bool("force-without-cross-signing", false, "Accepted for Consul's sake: the built-in authority can always sign across.")
+	file := fs.String("config-file", "", "JSON or HCL `file` with the CA's Provider and Config.")
+	force := fs.Bool("force-without-cross-signing", false, "Accepted for Consul compatibility. The built-in CA can always cross-sign.")
 	return func(ctx context.Context, args []string) error {
 		if err := c.ignoreNonFlags(args); err != nil {
 			return err

@@ -31,19 +31,18 @@ type connection struct {
 // clientFlags adds the flags that every command has which talks to an agent.
 func (c *console) clientFlags(fs *flag.FlagSet) *connection {
 	cn := &connection{console: c}
-	fs.StringVar(&cn.addr, "http-addr", "", "The agent's `address`: host:port, also with http:// or https:// before it, or unix:// and a path. "+
-		"Environment: CONSUL_HTTP_ADDR. Default: "+client.DefaultAddress+".")
-	fs.StringVar(&cn.token, "token", "", "The `token` to act as. Environment: CONSUL_HTTP_TOKEN.")
-	fs.StringVar(&cn.tokenFile, "token-file", "", "A `file` that holds the token. Environment: CONSUL_HTTP_TOKEN_FILE.")
-	fs.StringVar(&cn.caFile, "ca-file", "", "The certificate `file` of the authority to trust. Environment: CONSUL_CACERT.")
-	fs.StringVar(&cn.caPath, "ca-path", "", "A `directory` of certificates of authorities to trust. Environment: CONSUL_CAPATH.")
-	fs.StringVar(&cn.clientCert, "client-cert", "", "A `file` with the certificate to show to the agent. Environment: CONSUL_CLIENT_CERT.")
-	fs.StringVar(&cn.clientKey, "client-key", "", "The `file` with the key of -client-cert. Environment: CONSUL_CLIENT_KEY.")
+	fs.StringVar(&cn.addr, "http-addr", "", "Agent HTTP `address`: host:port, http://host:port, https://host:port or unix://PATH. Environment: CONSUL_HTTP_ADDR. Default: "+client.DefaultAddress+".")
+	fs.StringVar(&cn.token, "token", "", "ACL `token` for the request. Environment: CONSUL_HTTP_TOKEN.")
+	fs.StringVar(&cn.tokenFile, "token-file", "", "Read the ACL token from this `file`. Environment: CONSUL_HTTP_TOKEN_FILE.")
+	fs.StringVar(&cn.caFile, "ca-file", "", "CA certificate `file` for verifying the agent. Environment: CONSUL_CACERT.")
+	fs.StringVar(&cn.caPath, "ca-path", "", "CA certificate `directory` for verifying the agent. Environment: CONSUL_CAPATH.")
+	fs.StringVar(&cn.clientCert, "client-cert", "", "Client certificate `file` for mutual TLS. Environment: CONSUL_CLIENT_CERT.")
+	fs.StringVar(&cn.clientKey, "client-key", "", "Private key `file` for -client-cert. Environment: CONSUL_CLIENT_KEY.")
 	fs.StringVar(&cn.serverName, "tls-server-name", "", "The `name` to expect in the agent's certificate. Environment: CONSUL_TLS_SERVER_NAME.")
-	fs.StringVar(&cn.datacenter, "datacenter", "", "The `datacenter` to ask. Default: the agent's own.")
-	fs.StringVar(&cn.namespace, "namespace", "", "Sent on as it is, for compatibility; there are no namespaces. Environment: CONSUL_NAMESPACE.")
+	fs.StringVar(&cn.datacenter, "datacenter", "", "The `datacenter` to query. Default: the agent's datacenter.")
+	fs.StringVar(&cn.namespace, "namespace", "", "Passed to the agent for compatibility; namespaces are not supported. Environment: CONSUL_NAMESPACE.")
 	fs.StringVar(&cn.partition, "partition", "", "The admin `partition`, for compatibility. Only the default partition exists.")
-	fs.BoolVar(&cn.stale, "stale", false, "Let any server answer, not only the leader: quicker, and possibly a little out of date.")
+	fs.BoolVar(&cn.stale, "stale", false, "Allow any server to respond, not only the leader. The result may be stale.")
 	return cn
 }
 
@@ -103,9 +102,9 @@ func (cn *connection) hint() string {
 	case cn.addr != "":
 		return ""
 	case addr != "":
-		return fmt.Sprintf("The address %s is from CONSUL_HTTP_ADDR. Is an agent running there? -http-addr names another one.", addr)
+		return fmt.Sprintf("The address %s is from CONSUL_HTTP_ADDR. Check that an agent is running there, or override it with -http-addr.", addr)
 	default:
-		return "Is an agent running at " + client.DefaultAddress + "? Start one with 'lictor agent', or name another address with -http-addr or CONSUL_HTTP_ADDR."
+		return "Is an agent running at " + client.DefaultAddress + "? Start one with 'lictor agent', or set another address with -http-addr or CONSUL_HTTP_ADDR."
 	}
 }
 

@@ -32,12 +32,12 @@ type debugOptions struct {
 func newDebug(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
 	var o debugOptions
-	fs.BoolVar(&o.archive, "archive", true, "Pack what was captured as .tar.gz. Otherwise it stays a directory.")
-	fs.Var(&o.capture, "capture", "What to capture, a `target`: "+strings.Join(strings.Fields(debugTargets), ", ")+". May be repeated. Default: all.")
-	fs.DurationVar(&o.duration, "duration", 2*time.Minute, "How long to capture, a `duration` of at least 10s.")
-	fs.DurationVar(&o.interval, "interval", 30*time.Second, "How often to look at what changes, a `duration` of at least 5s.")
-	fs.StringVar(&o.output, "output", "", "The `path` to write to, without .tar.gz. Default: consul-debug- and the time.")
-	fs.StringVar(&o.since, "since", "", "Copy the agent's log files that were written during this `duration` up to now, 72h or 3d say, if they are on this host.")
+	fs.BoolVar(&o.archive, "archive", true, "Write a .tar.gz archive instead of a directory.")
+	fs.Var(&o.capture, "capture", "Capture `target`: "+strings.Join(strings.Fields(debugTargets), ", ")+". May be repeated. Default: all.")
+	fs.DurationVar(&o.duration, "duration", 2*time.Minute, "Total capture `duration`, at least 10s.")
+	fs.DurationVar(&o.interval, "interval", 30*time.Second, "The `duration` between metric and profile samples, at least 5s.")
+	fs.StringVar(&o.output, "output", "", "Output `path`, without .tar.gz. Default: consul-debug-TIMESTAMP.")
+	fs.StringVar(&o.since, "since", "", "Include the agent's log files from this past `duration`, such as 72h or 3d. The files must be on this host.")
 	return func(ctx context.Context, args []string) error {
 		if err := noArguments(args); err != nil {
 			return err
@@ -66,7 +66,7 @@ func (o *debugOptions) complete() error {
 			continue
 		}
 		if !slices.Contains(known, target) {
-			return failf("Unknown capture target %q: allowed are %s", target, strings.Join(known, ", "))
+			return failf("Unknown capture target %q: valid targets are %s", target, strings.Join(known, ", "))
 		}
 	}
 	switch {
@@ -84,7 +84,7 @@ func (o *debugOptions) complete() error {
 		o.output = "consul-debug-" + time.Now().UTC().Format("2006-01-02T15-04-05Z")
 	}
 	if _, err := os.Stat(o.target()); err == nil {
-		return failf("%s exists already: name another path with -output", o.target())
+		return failf("%s already exists: choose another path with -output", o.target())
 	}
 	return nil
 }

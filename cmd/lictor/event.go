@@ -18,9 +18,9 @@ func newEvent(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
 	var f eventFilter
 	name := fs.String("name", "", "The event's `name`.")
-	fs.StringVar(&f.node, "node", "", "For nodes only whose name matches this regular `expression`.")
-	fs.StringVar(&f.service, "service", "", "For nodes only with a service whose name matches this regular `expression`.")
-	fs.StringVar(&f.tag, "tag", "", "For services only with a tag that matches this regular `expression`. Needs -service.")
+	fs.StringVar(&f.node, "node", "", "Target only nodes whose name matches this regular `expression`.")
+	fs.StringVar(&f.service, "service", "", "Target only nodes with a service that matches this regular `expression`.")
+	fs.StringVar(&f.tag, "tag", "", "Target only services with a tag that matches this regular `expression`. Requires -service.")
 	return func(ctx context.Context, args []string) error {
 		if *name == "" {
 			return usagef("Event name must be specified")

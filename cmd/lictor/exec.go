@@ -31,14 +31,14 @@ const maxScript = 256 << 10
 func newExec(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
 	var o execOptions
-	fs.StringVar(&o.node, "node", "", "On nodes only whose name matches this regular `expression`.")
-	fs.StringVar(&o.service, "service", "", "On nodes only with a service whose name matches this regular `expression`.")
-	fs.StringVar(&o.tag, "tag", "", "For services only with a tag that matches this regular `expression`. Needs -service.")
-	fs.StringVar(&o.prefix, "prefix", "_rexec", "The `prefix` of the keys that the job is kept in while it runs.")
-	fs.BoolVar(&o.shell, "shell", true, "Let a shell run the command on each node.")
-	fs.BoolVar(&o.verbose, "verbose", false, "Say what happens to the job.")
-	fs.DurationVar(&o.wait, "wait", time.Second, "End when all nodes that have taken the job are done with it, and nothing has come for this `duration`.")
-	fs.DurationVar(&o.waitCopied, "wait-repl", 200*time.Millisecond, "Give the servers this `duration` to copy the job before nodes are told of it.")
+	fs.StringVar(&o.node, "node", "", "Target only nodes whose name matches this regular `expression`.")
+	fs.StringVar(&o.service, "service", "", "Target only nodes with a service that matches this regular `expression`.")
+	fs.StringVar(&o.tag, "tag", "", "Target only services with a tag that matches this regular `expression`. Requires -service.")
+	fs.StringVar(&o.prefix, "prefix", "_rexec", "KV `prefix` for the job and its results.")
+	fs.BoolVar(&o.shell, "shell", true, "Run the command in a shell on each node.")
+	fs.BoolVar(&o.verbose, "verbose", false, "Print progress messages.")
+	fs.DurationVar(&o.wait, "wait", time.Second, "Exit when all nodes that acknowledged the job have finished and no result has arrived for this `duration`.")
+	fs.DurationVar(&o.waitCopied, "wait-repl", 200*time.Millisecond, "Wait this `duration` for the job to replicate before notifying nodes.")
 	return func(ctx context.Context, args []string) error {
 		if err := o.check(); err != nil {
 			return err
@@ -62,7 +62,7 @@ func (o *execOptions) check() error {
 	case o.prefix == "":
 		return failf("-prefix must not be empty")
 	case o.wait <= 0:
-		return failf("-wait is %s: it must be more than nothing", o.wait)
+		return failf("-wait is %s: it must be positive", o.wait)
 	case o.waitCopied < 0:
 		return failf("-wait-repl is %s: it must not be negative", o.waitCopied)
 	}
@@ -170,7 +170,7 @@ func serverOf(ctx context.Context, cl *client.Client, datacenter string) (string
 		return "", failf("Failed to find a server of datacenter %s: %w", datacenter, err)
 	}
 	if len(servers) == 0 {
-		return "", failf("Datacenter %s has no server whose checks pass", datacenter)
+		return "", failf("Datacenter %s has no healthy server", datacenter)
 	}
 	return servers[0].Node.Node, nil
 }
@@ -183,7 +183,7 @@ func (x *execution) keep(ctx context.Context, lost func(error)) {
 		select {
 		case <-tick.C:
 			if err := x.client.Put(ctx, "/v1/session/renew/"+x.session, nil, nil); client.NotFound(err) {
-				lost(failf("The session of the job has ended, and the job with it"))
+				lost(failf("The job was canceled because its session was invalidated"))
 				return
 			}
 		case <-ctx.Done():
@@ -229,10 +229,10 @@ func (x *execution) ended(ctx context.Context, what string, err error) error {
 		return cause
 	}
 	if ctx.Err() != nil {
-		return failf("Interrupted: the job is ended on all nodes")
+		return failf("Interrupted: canceling the job on all nodes")
 	}
 	if err == nil {
-		return failf("%s: the session has ended", what)
+		return failf("%s: the session was invalidated", what)
 	}
 	return failf("%s: %w", what, err)
 }

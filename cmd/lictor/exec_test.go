@@ -30,7 +30,7 @@ func TestExec(t *testing.T) {
 		{[]string{"-service=web", "-tag=blue", "-shell=false", "echo", "a  b"}, 0, []string{"    s1: a  b", "1 / 1 node(s) completed / acknowledged", "==> s1: finished with exit code 0"}},
 		{[]string{"-node=c1", "-wait=500ms", "sleep 1.2; echo late"}, 0, []string{"    c1: late", "1 / 1 node(s) completed / acknowledged", "==> c1: finished with exit code 0"}},
 		{[]string{"-node=unwilling", "true"}, 0, []string{"0 / 0 node(s) completed / acknowledged",
-			"No agent has taken the job: agents do so only with disable_remote_exec = false in their configuration."}},
+			"No agent acknowledged the job. Remote execution requires disable_remote_exec = false in the agent configuration."}},
 	} {
 		code, out, stderr := c.lictor(append([]string{"exec"}, x.args...)...)
 		got := strings.Split(strings.TrimSuffix(out, "\n"), "\n")

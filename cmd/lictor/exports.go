@@ -21,8 +21,8 @@ const exportsPath = "/v1/config/" + configentry.ExportedServices + "/default"
 func newServicesExport(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
 	name := fs.String("name", "", "The `name` of the service.")
-	peers := fs.String("consumer-peers", "", "The `peers` that may call it, with commas between them.")
-	partitions := fs.String("consumer-partitions", "", "Refused: there are no `partitions`.")
+	peers := fs.String("consumer-peers", "", "Comma-separated `peers` to export the service to.")
+	partitions := fs.String("consumer-partitions", "", "Not supported: admin `partitions` are a Consul Enterprise feature.")
 	return func(ctx context.Context, args []string) error {
 		if err := c.ignoreNonFlags(args); err != nil {
 			return err
@@ -30,7 +30,7 @@ func newServicesExport(fs *flag.FlagSet, c *console) runFunc {
 		consumers := strings.FieldsFunc(*peers, func(r rune) bool { return r == ',' || r == ' ' })
 		switch {
 		case *partitions != "":
-			return failf("Partitions are a Consul Enterprise feature: there are none to export to")
+			return failf("Partitions are a Consul Enterprise feature: use -consumer-peers")
 		case *name == "":
 			return failf("Missing the required -name flag")
 		case len(consumers) == 0:
@@ -75,7 +75,7 @@ func replaceEntry(ctx context.Context, cl *client.Client, kind, name string, ind
 	err = cl.Call(ctx, client.Request{Method: http.MethodPut, Path: "/v1/config", Query: url.Values{"cas": {fmt.Sprint(index)}},
 		Body: bytes.NewReader(body)}, &done)
 	if err == nil && !done {
-		err = fmt.Errorf("the configuration entry %s/%s has changed in between: try again", kind, name)
+		err = fmt.Errorf("config entry %s/%s was modified concurrently: try again", kind, name)
 	}
 	return err
 }
@@ -98,7 +98,7 @@ func addConsumers(x *configentry.Exports, service string, peers []string) (chang
 
 func newServicesExported(fs *flag.FlagSet, c *console) runFunc {
 	r := c.reportFlags(fs)
-	filter := fs.String("filter", "", "An `expression`, over Service and Consumers.Peers, that the services must fulfil.")
+	filter := fs.String("filter", "", "Filter `expression` over Service and Consumers.Peers.")
 	return func(ctx context.Context, args []string) error {
 		cl, err := r.open(args)
 		if err != nil {

@@ -21,10 +21,10 @@ func newConnectExpose(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
 	var x exposure
 	fs.StringVar(&x.service, "service", "", "The `name` of the service.")
-	fs.StringVar(&x.gateway, "ingress-gateway", "", "The `name` of the gateway's service.")
-	fs.IntVar(&x.port, "port", 0, "The `port` on which the gateway listens for calls of the service.")
-	fs.StringVar(&x.protocol, "protocol", "tcp", "What is spoken there: tcp, http, http2 or grpc.")
-	fs.Var(&x.hosts, "host", "A further `name` by which clients call the service. May be given several times.")
+	fs.StringVar(&x.gateway, "ingress-gateway", "", "Service `name` of the ingress gateway.")
+	fs.IntVar(&x.port, "port", 0, "Gateway listener `port`.")
+	fs.StringVar(&x.protocol, "protocol", "tcp", "Listener `protocol`: tcp, http, http2 or grpc.")
+	fs.Var(&x.hosts, "host", "Additional host `name` that routes to the service. May be repeated.")
 	return func(ctx context.Context, args []string) error {
 		if err := c.ignoreNonFlags(args); err != nil {
 			return err
@@ -47,7 +47,7 @@ func newConnectExpose(fs *flag.FlagSet, c *console) runFunc {
 		}
 		c.printf("Successfully updated config entry for ingress service %q\n", x.gateway)
 		if err := x.allow(ctx, cl); err != nil {
-			return failf("Error allowing the calls of gateway %q to service %q: %w", x.gateway, x.service, err)
+			return failf("Error writing the intention from gateway %q to service %q: %w", x.gateway, x.service, err)
 		}
 		c.printf("Successfully set up intention for %q -> %q\n", x.gateway, x.service)
 		return nil
@@ -82,7 +82,7 @@ func (x *exposure) addTo(in *configentry.Ingress) (changed bool, err error) {
 	}
 	l := &in.Listeners[at]
 	if l.Protocol != x.protocol {
-		return false, failf("port %d speaks %s there, not %s", x.port, l.Protocol, x.protocol)
+		return false, failf("the listener on port %d uses protocol %s, not %s", x.port, l.Protocol, x.protocol)
 	}
 	at = slices.IndexFunc(l.Services, func(s configentry.IngressService) bool { return s.Name == x.service })
 	if at < 0 {

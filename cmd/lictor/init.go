@@ -43,16 +43,17 @@ type first struct {
 
 func newInit(fs *flag.FlagSet, c *console) runFunc {
 	var o initOptions
-	fs.StringVar(&o.dir, "dir", "lictor-cluster", "The `directory` to write, which must not exist yet.")
+	fs.StringVar(&o.dir, "dir", "lictor-cluster", "Output `directory`. It must not exist.")
 	fs.IntVar(&o.servers, "servers", 3, "The `number` of servers: 1, 3, 5 or 7.")
-	fs.IntVar(&o.clients, "clients", 0, "The `number` of client agents to make certificates for.")
+	fs.IntVar(&o.clients, "clients", 0, "The `number` of client agents to generate files for.")
 	fs.StringVar(&o.datacenter, "dc", "dc1", "The `name` of the datacenter.")
 	fs.StringVar(&o.domain, "domain", "consul", "The cluster's `domain`.")
-	fs.Var(&o.addresses, "address", "The `address` of a server, as the others reach it. Give it once for each server.")
-	fs.IntVar(&o.days, "days", 365, "For how many `days` the agents' certificates are valid. The authority is valid for ten years.")
-	fs.StringVar(&o.configDir, "config-dir", "/etc/lictor.d", "The `directory` on each host that the files will be in.")
+	fs.Var(&o.addresses, "address", "Server IP `address`, reachable by the other agents. Repeat once per server.")
+	fs.IntVar(&o.days, "days", 365, "Validity of the agent certificates in `days`. The CA is valid for ten years.")
+	fs.StringVar(&o.configDir, "config-dir", "/etc/lictor.d", "Configuration `directory` on each host.")
 	fs.StringVar(&o.dataDir, "data-dir", "/var/lib/lictor", "The data `directory` on each host.")
-	fs.StringVar(&o.beside, "beside", "", "The `directory` that init has written for a first datacenter, with the authority's key in ca/. This one joins it, and has its domain, authority, key of gossip and tokens.")
+	fs.StringVar(&o.beside, "beside", "", "Generate a secondary datacenter from the primary's init `directory`, which must have the CA key in ca/. "+
+		"Both share the domain, CA, gossip key and ACL tokens.")
 	return func(_ context.Context, args []string) error {
 		if err := noArguments(args); err != nil {
 			return err
@@ -84,13 +85,13 @@ func (o *initOptions) learn() error {
 	c := loaded.Config
 	switch {
 	case c.Federate.Primary != c.Node.Datacenter:
-		return failf("-beside: %s is of a further datacenter itself: give the directory of the first, %s", file, c.Federate.Primary)
+		return failf("-beside: %s belongs to a secondary datacenter: use the directory of the primary, %s", file, c.Federate.Primary)
 	case c.Gossip.EncryptKey == "":
-		return failf("-beside: %s has no key of gossip: put it into encrypt", file)
+		return failf("-beside: %s has no gossip key: set encrypt", file)
 	case len(c.Join.RetryJoin) == 0 || slices.Contains(c.Join.RetryJoin, guess(0)):
-		return failf("-beside: %s does not have the addresses of the servers yet: put them into retry_join", file)
+		return failf("-beside: %s has no server addresses: set retry_join", file)
 	case o.datacenter == c.Node.Datacenter:
-		return failf("-dc is %q, which is the name of the datacenter beside: each needs one of its own", o.datacenter)
+		return failf("-dc is %q, the name of the primary datacenter: choose a different name", o.datacenter)
 	}
 	o.first = first{name: c.Node.Datacenter, gossipKey: c.Gossip.EncryptKey}
 	for _, address := range c.Join.RetryJoin {
@@ -104,7 +105,7 @@ func (o *initOptions) learn() error {
 	}
 	o.domain = strings.TrimSuffix(c.DNS.Domain, ".")
 	if o.first.authority, err = readPair(filepath.Join(dir, "ca", "ca.pem"), filepath.Join(dir, "ca", "ca-key.pem")); err != nil {
-		return failf("-beside: the authority is needed for certificates: %w", err)
+		return failf("-beside: cannot load the CA to sign certificates: %w", err)
 	}
 	return nil
 }
@@ -114,7 +115,7 @@ const mostClients = 1000
 func (o *initOptions) check() error {
 	switch {
 	case o.servers < 1 || o.servers > 7 || o.servers%2 == 0:
-		return failf("-servers is %d: it must be 1, 3, 5 or 7, so that a majority is always clear", o.servers)
+		return failf("-servers is %d: it must be 1, 3, 5 or 7", o.servers)
 	case o.clients < 0 || o.clients > mostClients:
 		return failf("-clients is %d: it must be from 0 to %d", o.clients, mostClients)
 	case len(o.addresses) > 0 && len(o.addresses) != o.servers:
@@ -134,7 +135,7 @@ func (o *initOptions) check() error {
 	}
 	for _, r := range o.datacenter {
 		if (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-' && r != '_' {
-			return failf("-dc is %q: it may have lower-case letters, digits, - and _", o.datacenter)
+			return failf("-dc is %q: use only lower-case letters, digits, - and _", o.datacenter)
 		}
 	}
 	return cmp.Or(fileDomain("-dc", o.datacenter), fileDomain("-domain", o.domain))
@@ -182,7 +183,7 @@ func quoted(all []string) string {
 	return strings.Join(quoted, ", ")
 }
 
-var configuration = template.Must(template.New("lictor.hcl").Parse(`# Written by lictor init. Everything is encrypted and verified, and nothing is allowed without a token.
+var configuration = template.Must(template.New("lictor.hcl").Parse(`# Written by lictor init. Traffic is encrypted and verified, and ACLs deny by default.
 node_name  = "{{.Name}}"
 datacenter = "{{.Datacenter}}"
 domain     = "{{.Domain}}"
@@ -190,10 +191,10 @@ data_dir   = "{{.DataDir}}"
 server     = {{.Server}}
 {{if .Server}}bootstrap_expect = {{.Servers}}
 {{end}}{{if .Address}}bind_addr = "{{.Address}}"
-{{end}}{{if .Guessed}}# Names or addresses of all servers: put the real ones here.
+{{end}}{{if .Guessed}}# Replace these placeholders with the names or addresses of all servers.
 {{end}}retry_join = [{{.Join}}]
 {{if .Primary}}
-# Tokens, policies and configuration entries are those of {{.Primary}}, whose servers are joined over the WAN.
+# Tokens, policies and config entries are replicated from {{.Primary}} over the WAN.
 primary_datacenter = "{{.Primary}}"{{if .Server}}
 retry_join_wan     = [{{.JoinWAN}}]{{end}}
 {{end}}
@@ -201,7 +202,7 @@ encrypt                 = "{{.Key}}"
 encrypt_verify_incoming = true
 encrypt_verify_outgoing = true
 
-# The API is on HTTPS only, for programs of this host. client_addr opens it to others.
+# The API listens only on loopback, with HTTPS. Change client_addr to allow remote clients.
 client_addr = "127.0.0.1"
 ports {
   http     = -1
@@ -232,7 +233,7 @@ acl {
 {{end}}}
 `))
 
-var environment = template.Must(template.New("cli.env").Parse(`# Settings of the command line on a host of the cluster: . {{.Dir}}/cli.env
+var environment = template.Must(template.New("cli.env").Parse(`# CLI settings for a cluster host. Load them with: . {{.Dir}}/cli.env
 export CONSUL_HTTP_ADDR=https://127.0.0.1:8501
 export CONSUL_CACERT={{.Dir}}/ca.pem
 export CONSUL_CLIENT_CERT={{.Dir}}/cli.pem
@@ -241,59 +242,60 @@ export CONSUL_CLIENT_KEY={{.Dir}}/cli-key.pem
 
 var nextSteps = template.Must(template.New("NEXT-STEPS.txt").Parse(`How to start this cluster
 
-1. Put {{.CA}}/ca-key.pem away, where no agent runs. Who has it can make servers. It is needed for further certificates only.
+1. Move {{.CA}}/ca-key.pem to secure storage, off the agent hosts. Anyone with this key can impersonate a server.
+   You need it only to issue more certificates.
 {{if .Guessed}}
-2. Put the real addresses of the servers into retry_join in each lictor.hcl.
+2. Set retry_join in each lictor.hcl to the real server addresses.
 {{else}}
-2. Nothing: the addresses of the servers are in place.
+2. The server addresses are already set in retry_join.
 {{end}}
-3. Copy each directory (server-1 and so on) to its host, as {{.Dir}}, owned by the user that runs the agent. Modes must
-   stay: keys and lictor.hcl are for their owner alone. Each directory is for one host: never use it for two.
-   Copy cli/ to {{.Dir}} of the hosts from which the cluster is administered.
+3. Copy each directory (server-1 and so on) to its host, as {{.Dir}}, owned by the user that runs the agent. Preserve the file
+   modes: only the owner may read the keys and lictor.hcl. Never use one directory for two hosts.
+   Copy cli/ to {{.Dir}} on the hosts you administer the cluster from.
 
 4. Start the agents, servers first, in any order:
 
      lictor agent -config-dir {{.Dir}}/lictor.hcl
 
-   The servers wait until all {{.Servers}} are there, then one of them leads.
+   The servers elect a leader when all {{.Servers}} have joined.
 
-{{if .Primary}}5. Servers of both datacenters must reach each other at port 8300 (TCP) and 8302 (TCP and UDP). Where only 8300 is open, put
-   gossip_wan { transport = "tls" } into lictor.hcl of all of them, and start them again.
-   Tokens are made in {{.Primary}} and copied. Make one that may read them, there, once for all other datacenters:
+{{if .Primary}}5. The servers of both datacenters must reach each other on ports 8300 (TCP) and 8302 (TCP and UDP). If only 8300 is open, add
+   gossip_wan { transport = "tls" } to lictor.hcl on every server and restart them.
+   ACLs are replicated from {{.Primary}}. Create one replication token there for all secondary datacenters:
 
      lictor acl policy create -name=replication \
        -rules='acl = "write" operator = "write" service_prefix "" { policy = "read" intentions = "read" }'
      lictor acl token create -description=replication -policy-name=replication
 
-   and give it to each server here. Until then these ask {{.Primary}} about tokens, so one of there that may do everything is good here:
+   Set it on each server here. Until then they resolve tokens in {{.Primary}}, so use a management token from there:
 
      . {{.Dir}}/cli.env
      export CONSUL_HTTP_TOKEN=...
      lictor acl set-agent-token replication ...the SecretID that was printed
-{{else}}5. Make the first token, once, on any server. It may do everything: keep it as safely as the key of the authority.
+{{else}}5. Bootstrap ACLs once, on any server. This creates a management token: protect it like the CA key.
 
      . {{.Dir}}/cli.env
      lictor acl bootstrap
      export CONSUL_HTTP_TOKEN=...the SecretID that was printed
 {{end}}
-6. Give each agent a token of its own, with which it registers its node. For the node server-1:
+6. Give each agent its own token for registering its node. For server-1:
 
      lictor acl token create -description server-1 -node-identity server-1:{{.Datacenter}}
      lictor acl set-agent-token agent ...its SecretID
 
-   The second command is for the host of that agent. It is kept in the data directory.
+   Run the second command on that agent's host. The token is persisted in the data directory.
 
-7. Look whether anything is open:
+7. Check for insecure settings:
 
      lictor check-security
 
 Later:
-- A further agent: lictor tls cert create -client -dc={{.Datacenter}} -domain={{.Domain}} -ca={{.CA}}/ca.pem -key={{.CA}}/ca-key.pem
-- Certificates expire: replace cert.pem and key.pem before that. Agents take new files by themselves within seconds.
-- A new key of gossip: lictor keygen, lictor keyring -install, -use and -remove. Agents keep it in their data directories;
-  put it into lictor.hcl, too, for further agents.
-- Browsers have no certificate of the authority. For the web page set tls { https { verify_incoming = false } } and
-  ui_config { enabled = true } on one agent; tokens are asked for all the same.
+- Add an agent: lictor tls cert create -client -dc={{.Datacenter}} -domain={{.Domain}} -ca={{.CA}}/ca.pem -key={{.CA}}/ca-key.pem
+- Replace cert.pem and key.pem before the certificate expires. Agents reload them automatically within seconds.
+- Rotate the gossip key: lictor keygen, then lictor keyring -install, -use and -remove. Agents persist the keyring;
+  also update encrypt in lictor.hcl for new agents.
+- Browsers have no client certificate. To use the web UI, set tls { https { verify_incoming = false } } and
+  ui_config { enabled = true } on one agent; ACL tokens are still required.
 `))
 
 // write writes all files into a directory that does not exist yet.
@@ -327,12 +329,12 @@ func (o *initOptions) write(c *console) error {
 	if w.err != nil {
 		return w.err
 	}
-	made := "an authority, a gossip key, and "
+	made := "a CA, a gossip key, and "
 	if o.beside != "" {
 		made = ""
 	}
-	c.printf("==> Wrote %sthe files of %d servers and %d clients to %s\n", made, o.servers, o.clients, o.dir)
-	c.printf("==> %s says what to do next\n", filepath.Join(o.dir, "NEXT-STEPS.txt"))
+	c.printf("==> Wrote %sfiles for %d servers and %d clients to %s\n", made, o.servers, o.clients, o.dir)
+	c.printf("==> See %s for the next steps\n", filepath.Join(o.dir, "NEXT-STEPS.txt"))
 	return nil
 }
 

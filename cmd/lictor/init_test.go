@@ -80,12 +80,12 @@ func TestInitBeside(t *testing.T) {
 		text string
 	}{
 		{[]string{"-dir=" + two, "-beside=" + one, "-dc=dc2"}, 1, "one"},
-		{[]string{"-dir=" + guessed}, 0, "an authority"},
-		{[]string{"-dir=" + two, "-beside=" + guessed, "-dc=dc2"}, 1, "put them into retry_join"},
-		{[]string{"-dir=" + one, "-address=10.0.0.1", "-servers=1", "-domain=example.org"}, 0, "an authority"},
-		{[]string{"-dir=" + two, "-beside=" + one}, 1, "each needs one of its own"},
-		{[]string{"-dir=" + two, "-beside=" + one, "-dc=dc2", "-clients=1"}, 0, "the files of 3 servers and 1 clients"},
-		{[]string{"-dir=" + guessed + "3", "-beside=" + two, "-dc=dc3"}, 1, "give the directory of the first, dc1"},
+		{[]string{"-dir=" + guessed}, 0, "a CA"},
+		{[]string{"-dir=" + two, "-beside=" + guessed, "-dc=dc2"}, 1, "set retry_join"},
+		{[]string{"-dir=" + one, "-address=10.0.0.1", "-servers=1", "-domain=example.org"}, 0, "a CA"},
+		{[]string{"-dir=" + two, "-beside=" + one}, 1, "choose a different name"},
+		{[]string{"-dir=" + two, "-beside=" + one, "-dc=dc2", "-clients=1"}, 0, "files for 3 servers and 1 clients"},
+		{[]string{"-dir=" + guessed + "3", "-beside=" + two, "-dc=dc3"}, 1, "use the directory of the primary, dc1"},
 	} {
 		if code, text := runInit(c.args...); code != c.code || !strings.Contains(text, c.text) {
 			t.Fatalf("%q: %d %s", c.args, code, text)

@@ -22,9 +22,9 @@ type inspectOptions struct {
 
 func newSnapshotInspect(fs *flag.FlagSet, c *console) runFunc {
 	var o inspectOptions
-	fs.StringVar(&o.format, "format", "pretty", "The `format` to print in, pretty or json.")
-	fs.BoolVar(&o.keys, "kvdetails", false, "Count keys by the beginnings of their names, too.")
-	fs.IntVar(&o.depth, "kvdepth", 2, "With -kvdetails: take this `number` of parts of the names, 0 for all.")
+	fs.StringVar(&o.format, "format", "pretty", "Output `format`: pretty or json.")
+	fs.BoolVar(&o.keys, "kvdetails", false, "Include KV usage by key prefix.")
+	fs.IntVar(&o.depth, "kvdepth", 2, "With -kvdetails: group keys by this `number` of path segments, or 0 for whole keys.")
 	fs.StringVar(&o.filter, "kvfilter", "", "With -kvdetails: count only keys with this `prefix`.")
 	return func(_ context.Context, args []string) error {
 		name, err := oneFile(args)

@@ -54,12 +54,12 @@ func exactIntention(ctx context.Context, cl *client.Client, source, destination 
 
 func newIntentionCreate(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
-	allow := fs.Bool("allow", false, "Allow the calls, which is the default.")
-	deny := fs.Bool("deny", false, "Deny the calls.")
-	replace := fs.Bool("replace", false, "Replace the intention if there is one.")
-	file := fs.Bool("file", false, "Read intentions from JSON files, which the arguments name.")
+	allow := fs.Bool("allow", false, "Allow connections. This is the default.")
+	deny := fs.Bool("deny", false, "Deny connections.")
+	replace := fs.Bool("replace", false, "Replace an existing intention.")
+	file := fs.Bool("file", false, "Treat the arguments as JSON files of intentions.")
 	meta := pairs{}
-	fs.Var(meta, "meta", "A `key=value` to keep with the intention. May be given several times.")
+	fs.Var(meta, "meta", "Intention metadata, as `key=value`. May be repeated.")
 	return func(ctx context.Context, args []string) error {
 		if *allow && *deny {
 			return failf("Only one of -allow or -deny may be specified.")

@@ -36,13 +36,13 @@ type keyringOptions struct {
 func newKeyring(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
 	var o keyringOptions
-	fs.StringVar(&o.install, "install", "", "Hand a new `key` to all members. It is not used for sending yet.")
-	fs.StringVar(&o.use, "use", "", "Make all members send with this `key`, which must be installed.")
-	fs.StringVar(&o.remove, "remove", "", "Take a `key` from all members, which must not be in use.")
-	fs.BoolVar(&o.list, "list", false, "List the keys that are installed, and on how many members.")
-	fs.BoolVar(&o.listPrimary, "list-primary", false, "List the keys that are in use.")
-	fs.BoolVar(&o.localOnly, "local-only", false, "With -list: ask this datacenter only, and not the pool of all servers.")
-	fs.IntVar(&o.relayFactor, "relay-factor", 0, "Ask this `number` of other members, 0 to 5, to pass answers on.")
+	fs.StringVar(&o.install, "install", "", "Install a gossip `key` on all members without making it the primary key.")
+	fs.StringVar(&o.use, "use", "", "Make this installed `key` the primary key on all members.")
+	fs.StringVar(&o.remove, "remove", "", "Remove a `key` from all members. The primary key cannot be removed.")
+	fs.BoolVar(&o.list, "list", false, "List the installed keys and how many members have each.")
+	fs.BoolVar(&o.listPrimary, "list-primary", false, "List the primary keys.")
+	fs.BoolVar(&o.localOnly, "local-only", false, "With -list or -list-primary: query only the local datacenter, without the WAN pool.")
+	fs.IntVar(&o.relayFactor, "relay-factor", 0, "Relay each response through this `number` of other members, 0 to 5.")
 	return func(ctx context.Context, args []string) error {
 		if err := cmp.Or(c.ignoreNonFlags(args), o.check()); err != nil {
 			return err
@@ -67,7 +67,7 @@ func (o keyringOptions) check() error {
 	}
 	switch {
 	case actions == 0:
-		return usagef("One of -list, -list-primary, -install, -use and -remove is needed")
+		return usagef("Specify one of -list, -list-primary, -install, -use or -remove")
 	case actions > 1:
 		return failf("Only a single action is allowed")
 	case o.relayFactor < 0 || o.relayFactor > 5:

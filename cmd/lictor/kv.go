@@ -19,10 +19,10 @@ func newKVGet(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
 	v := &entryView{console: c}
 	fs.BoolVar(&v.base64, "base64", false, "Print values in base64.")
-	fs.BoolVar(&v.detailed, "detailed", false, "Print flags, indexes and session, too.")
-	fs.BoolVar(&v.keys, "keys", false, "Print the names of keys only. With -recurse: of all keys below the prefix.")
-	recurse := fs.Bool("recurse", false, "Print all keys below the prefix.")
-	separator := fs.String("separator", "/", "With -keys: list names up to this `text` only.")
+	fs.BoolVar(&v.detailed, "detailed", false, "Include flags, indexes and the session.")
+	fs.BoolVar(&v.keys, "keys", false, "List key names without values. With -recurse, list all keys under the prefix.")
+	recurse := fs.Bool("recurse", false, "Print all keys under the prefix.")
+	separator := fs.String("separator", "/", "With -keys: truncate key names after this separator `text`.")
 	return func(ctx context.Context, args []string) error {
 		if len(args) > 1 {
 			return failf("Too many arguments (expected 1, got %d)", len(args))
@@ -151,14 +151,14 @@ type putOptions struct {
 func newKVPut(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
 	var o putOptions
-	fs.BoolVar(&o.acquire, "acquire", false, "Lock the key for -session as well.")
-	fs.BoolVar(&o.release, "release", false, "Release the lock that -session holds on the key as well.")
-	fs.BoolVar(&o.cas, "cas", false, "Write only if the key's ModifyIndex is still -modify-index.")
-	fs.BoolVar(&o.base64, "base64", false, "VALUE is base64.")
-	fs.Uint64Var(&o.flags, "flags", 0, "A `number` of your own to keep beside the value.")
+	fs.BoolVar(&o.acquire, "acquire", false, "Acquire a lock on the key. Requires -session.")
+	fs.BoolVar(&o.release, "release", false, "Release the lock on the key. Requires -session.")
+	fs.BoolVar(&o.cas, "cas", false, "Check-and-set: write only if the key's ModifyIndex equals -modify-index.")
+	fs.BoolVar(&o.base64, "base64", false, "Decode VALUE from base64.")
+	fs.Uint64Var(&o.flags, "flags", 0, "Application-defined `number` to store with the value.")
 	fs.Uint64Var(&o.modifyIndex, "modify-index", 0, "The `index` for -cas; 0 means that the key must not exist.")
-	fs.StringVar(&o.session, "session", "", "The `id` of a session, for -acquire and -release.")
-	fs.StringVar(&o.ttl, "ttl", "", "Delete the key after this `time`, from 1s to 24h, unless it is written again.")
+	fs.StringVar(&o.session, "session", "", "Session `ID` for -acquire and -release.")
+	fs.StringVar(&o.ttl, "ttl", "", "Delete the key after this `duration`, from 1s to 24h, unless it is written again.")
 	return func(ctx context.Context, args []string) error {
 		if len(args) == 0 {
 			return failf(missingKey)
@@ -256,9 +256,9 @@ func (o putOptions) put(ctx context.Context, cl *client.Client, key, value strin
 
 func newKVDelete(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
-	cas := fs.Bool("cas", false, "Delete only if the key's ModifyIndex is still -modify-index.")
+	cas := fs.Bool("cas", false, "Check-and-set: delete only if the key's ModifyIndex equals -modify-index.")
 	modifyIndex := fs.Uint64("modify-index", 0, "The `index` for -cas.")
-	recurse := fs.Bool("recurse", false, "Delete all keys below the prefix.")
+	recurse := fs.Bool("recurse", false, "Delete all keys under the prefix.")
 	return func(ctx context.Context, args []string) error {
 		if len(args) > 1 {
 			return failf("Too many arguments (expected 1, got %d)", len(args))

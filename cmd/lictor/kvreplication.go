@@ -34,12 +34,12 @@ func newKVReplication(fs *flag.FlagSet, c *console) runFunc {
 		}
 		var status struct{ Rules []replicatedPrefix }
 		if err := cl.Get(ctx, "/v1/operator/kv-replication", nil, &status); err != nil {
-			return failf("Error asking for the replication of keys: %w", err)
+			return failf("Error querying KV replication status: %w", err)
 		}
 		err = r.print(status.Rules, func() { c.tellReplication(status.Rules) })
 		for _, rule := range status.Rules {
 			if rule.State == failingCopy && err == nil {
-				err = failf("Not all prefixes are copied.")
+				err = failf("Replication is failing for at least one prefix.")
 			}
 		}
 		return err
@@ -48,7 +48,7 @@ func newKVReplication(fs *flag.FlagSet, c *console) runFunc {
 
 func (c *console) tellReplication(prefixes []replicatedPrefix) {
 	if len(prefixes) == 0 {
-		c.printf("No keys are copied from other datacenters.\n")
+		c.printf("No KV replication is configured.\n")
 		return
 	}
 	table := [][]string{{"Datacenter", "Source", "Destination", "State", "Last In Sync", "Index", "Source Index", "Written", "Deleted"}}

@@ -34,15 +34,15 @@ const exitChild = 2
 func newLock(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
 	var o lockOptions
-	fs.IntVar(&o.limit, "n", 1, "How many may hold the lock at once, a `number` that all must agree on. More than one make it a semaphore.")
-	fs.StringVar(&o.name, "name", "", "The `name` of the session. Default: one made from the command.")
-	fs.DurationVar(&o.try, "try", 0, "Give up if the lock was not got within this `duration`; 0 waits for ever.")
-	fs.DurationVar(&o.timeout, "timeout", 0, "The same as -try, a `duration`, in older scripts.")
-	fs.IntVar(&o.retries, "monitor-retry", 3, "After this `number` of failures of the agent in a row, a second apart, the lock counts as lost.")
-	fs.BoolVar(&o.childCode, "child-exit-code", false, "Exit with 2 if the command fails. Otherwise its failure is only reported.")
-	fs.BoolVar(&o.passStdin, "pass-stdin", false, "Let the command read standard input.")
-	fs.BoolVar(&o.shell, "shell", true, "Let a shell run the command: that of the environment variable SHELL, or /bin/sh.")
-	fs.BoolVar(&o.verbose, "verbose", false, "Say what happens to the lock.")
+	fs.IntVar(&o.limit, "n", 1, "Maximum `number` of holders. Above 1 the lock is a semaphore. All contenders must use the same value.")
+	fs.StringVar(&o.name, "name", "", "Session `name`. Default: derived from the command.")
+	fs.DurationVar(&o.try, "try", 0, "Give up if the lock is not acquired within this `duration`. 0 waits indefinitely.")
+	fs.DurationVar(&o.timeout, "timeout", 0, "Alias for -try.")
+	fs.IntVar(&o.retries, "monitor-retry", 3, "Treat the lock as lost after this `number` of consecutive agent errors, retried once a second.")
+	fs.BoolVar(&o.childCode, "child-exit-code", false, "Exit with code 2 if the child command fails.")
+	fs.BoolVar(&o.passStdin, "pass-stdin", false, "Pass standard input to the child command.")
+	fs.BoolVar(&o.shell, "shell", true, "Run the command with $SHELL, or /bin/sh if that is unset.")
+	fs.BoolVar(&o.verbose, "verbose", false, "Print progress messages.")
 	return func(ctx context.Context, args []string) error {
 		if err := o.check(args); err != nil {
 			return err
@@ -170,7 +170,7 @@ func (l *locked) acquire(ctx context.Context) (*lock.Held, error) {
 	case errors.Is(attempt.Err(), context.DeadlineExceeded):
 		return nil, failf(notInTime+"\n%s", l.hindrance(ctx, err))
 	case errors.Is(err, lock.ErrConflict):
-		return nil, failf("Lock acquisition failed: %w\nAnother program uses it, or others take the lock with another -n", err)
+		return nil, failf("Lock acquisition failed: %w\nAnother program uses this key, or other contenders use a different -n", err)
 	default:
 		return nil, failf("Lock acquisition failed: %w", err)
 	}
@@ -182,7 +182,7 @@ const askTime = 2 * time.Second
 // hindrance tells why the lock was not got in time, where err is what Acquire says.
 func (l *locked) hindrance(ctx context.Context, err error) string {
 	if !errors.Is(err, lock.ErrNoSession) {
-		return fmt.Sprintf("It was not free within %s: others hold it, or one who lost it did so less than a lock delay ago", l.options.try)
+		return fmt.Sprintf("The lock was not available within %s: it is held by another session, or a lock delay is in effect", l.options.try)
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
@@ -190,11 +190,11 @@ func (l *locked) hindrance(ctx context.Context, err error) string {
 	asked := l.client.Get(ctx, "/v1/status/leader", url.Values{"stale": {""}}, &leader)
 	switch {
 	case asked != nil:
-		return fmt.Sprintf("The agent, or the servers that it asks, did not answer within %s: %v", l.options.try, asked)
+		return fmt.Sprintf("The agent or the servers did not respond within %s: %v", l.options.try, asked)
 	case leader == "":
-		return fmt.Sprintf("The cluster has no leader, so nobody can take a lock; %s were not enough to wait for one", l.options.try)
+		return fmt.Sprintf("The cluster has no leader, and none was elected within %s", l.options.try)
 	}
-	return fmt.Sprintf("No session was made within %s, so nobody has looked whether it is free", l.options.try)
+	return fmt.Sprintf("Could not create a session within %s, so the lock was not attempted", l.options.try)
 }
 
 // runChild runs the command. That it could not start or has failed is an error only where the flags say so; that it has lost the
@@ -211,7 +211,7 @@ func (l *locked) runChild(held *lock.Held) error {
 		l.console.warnf("Error running handler: %s\n", failed)
 	}
 	if held.IsLost() {
-		return failf("The lock was lost, so the command was ended")
+		return failf("The lock was lost, so the command was terminated")
 	}
 	if failed != nil && l.options.childCode {
 		return &failure{code: exitChild}

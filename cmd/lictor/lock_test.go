@@ -137,7 +137,7 @@ func TestLockBesideTheGoClient(t *testing.T) {
 	if got, err := l.Lock(nil); got == nil || err != nil {
 		t.Fatalf("they did not get the lock: %v", err)
 	}
-	if got := quick(addr, "-try=300ms"); !strings.HasPrefix(got, "1 Shutdown triggered or timeout during lock acquisition\nIt was not free within 300ms: ") {
+	if got := quick(addr, "-try=300ms"); !strings.HasPrefix(got, "1 Shutdown triggered or timeout during lock acquisition\nThe lock was not available within 300ms: ") {
 		t.Errorf("we got their lock: %s", got)
 	}
 	waiting := begin(addr, "lock", "lk", "echo waited")
@@ -158,8 +158,8 @@ func TestLockBesideTheGoClient(t *testing.T) {
 func TestLockTellsWhatWasInTheWay(t *testing.T) {
 	for leader, want := range map[string]string{
 		`""`:               "The cluster has no leader",
-		`"10.0.0.1:8300"`:  "No session was made within 50ms",
-		`no servers known`: "The agent, or the servers that it asks, did not answer within 50ms: ",
+		`"10.0.0.1:8300"`:  "Could not create a session within 50ms",
+		`no servers known`: "The agent or the servers did not respond within 50ms: ",
 	} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != "/v1/status/leader" {
@@ -311,7 +311,7 @@ func TestCommandEndsWithItsLock(t *testing.T) {
 	if _, err := cl.Session().Destroy(all[0].ID, nil); err != nil {
 		t.Fatal(err)
 	}
-	if got := j.ended(); got != "1 held\ntold\nThe lock was lost, so the command was ended\n" {
+	if got := j.ended(); got != "1 held\ntold\nThe lock was lost, so the command was terminated\n" {
 		t.Error(got)
 	}
 }

@@ -33,12 +33,11 @@ func newLogin(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
 	f := loginFlags{meta: pairs{}}
 	fs.StringVar(&f.method, "method", "", "The `name` of the auth method to log in with.")
-	fs.StringVar(&f.bearerFile, "bearer-token-file", "", "A `file` that holds the proof.")
+	fs.StringVar(&f.bearerFile, "bearer-token-file", "", "Read the bearer token from this `file`.")
 	fs.StringVar(&f.sink, "token-sink-file", "", "The `file` to write the new token to.")
-	fs.StringVar(&f.kind, "type", "", "The `type` of the auth method. It need be given only if it is oidc, by which one logs in with a browser.")
-	fs.StringVar(&f.listen, "oidc-callback-listen-addr", "localhost:8550", "With -type=oidc: the `address` on this host that the browser comes back to. "+
-		"The auth method must allow http://, this address and /oidc/callback as a redirect URI.")
-	fs.Var(f.meta, "meta", "What to note of the token, `key=value`. May be repeated.")
+	fs.StringVar(&f.kind, "type", "", "Auth method `type`. Required only for oidc, which logs in through a browser.")
+	fs.StringVar(&f.listen, "oidc-callback-listen-addr", "localhost:8550", "With -type=oidc: local `address` for the browser callback. The auth method must allow http://ADDRESS/oidc/callback as a redirect URI.")
+	fs.Var(f.meta, "meta", "Token metadata, as `key=value`. May be repeated.")
 	aws := newAWSLogin(fs)
 	return func(ctx context.Context, args []string) error {
 		switch {
@@ -103,7 +102,7 @@ func (cn *connection) logout(ctx context.Context, token string) error {
 		err = cl.Call(ctx, client.Request{Method: http.MethodPost, Path: "/v1/acl/logout"}, nil)
 	}
 	if err != nil {
-		return failf("Error destroying the token that was made: %w", err)
+		return failf("Error destroying the unsaved token: %w", err)
 	}
 	return nil
 }
@@ -146,7 +145,7 @@ func (f *loginFlags) browse(ctx context.Context, c *console, cn *connection) err
 	}
 	u, err := url.Parse(there.AuthURL)
 	if err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" || u.Query().Get("state") == "" {
-		return errors.Join(failf("Error logging in: %q is no address to log in at", there.AuthURL), listener.Close())
+		return errors.Join(failf("Error logging in: invalid authorization URL %q", there.AuthURL), listener.Close())
 	}
 	home := &homecoming{state: u.Query().Get("state"), came: make(chan visitor, 1)}
 	server := &http.Server{Handler: home, ReadHeaderTimeout: 10 * time.Second}
@@ -155,7 +154,7 @@ func (f *loginFlags) browse(ctx context.Context, c *console, cn *connection) err
 		defer close(served)
 		_ = server.Serve(listener)
 	}()
-	c.printf("Log in with a browser at\n\n    %s\n\nWaiting for it to come back to %s\n", there.AuthURL, start.RedirectURI)
+	c.printf("Log in with a browser at\n\n    %s\n\nWaiting for the callback on %s\n", there.AuthURL, start.RedirectURI)
 	c.openBrowser(there.AuthURL)
 	var v visitor
 	select {
@@ -186,17 +185,17 @@ func (h *homecoming) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 		return
 	case r.Method != http.MethodGet || subtle.ConstantTimeCompare([]byte(q.Get("state")), []byte(h.state)) != 1:
-		http.Error(w, "This is not the login that is waited for.", http.StatusBadRequest)
+		http.Error(w, "This callback does not match the pending login.", http.StatusBadRequest)
 		return
 	}
-	v, says := visitor{code: q.Get("code"), iss: q.Get("iss")}, "You may close this window, and go on in the terminal."
+	v, says := visitor{code: q.Get("code"), iss: q.Get("iss")}, "You may close this window and return to the terminal."
 	if v.code == "" {
 		why := q.Get("error_description")
 		if why == "" {
 			why = q.Get("error")
 		}
-		v.err = fmt.Errorf("the provider has refused: %q", why)
-		says = "You are not logged in: the provider has refused."
+		v.err = fmt.Errorf("the OIDC provider rejected the login: %q", why)
+		says = "You are not logged in: the OIDC provider rejected the login."
 	}
 	select {
 	case h.came <- v:

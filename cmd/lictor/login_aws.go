@@ -18,15 +18,14 @@ type awsLogin struct {
 func newAWSLogin(fs *flag.FlagSet) *awsLogin {
 	a := &awsLogin{}
 	s := &a.signer
-	fs.BoolVar(&a.auto, "aws-auto-bearer-token", false, "Log in by an auth method of type aws-iam, as whom the AWS keys are of: those of the flags, "+
-		"of the environment, of ~/.aws/credentials or of the machine.")
-	fs.BoolVar(&s.Details, "aws-include-entity", false, "Let the servers ask AWS for path and tags of the role or user, which auth methods with EnableIAMEntityDetails need.")
-	fs.StringVar(&s.ServerID, "aws-server-id-header-value", "", "The `name` of the servers to log in to, where the auth method has one as ServerIDHeaderValue.")
-	fs.StringVar(&s.Region, "aws-region", "", "The `region` whose STS is asked. Without it AWS_REGION and AWS_DEFAULT_REGION count.")
-	fs.StringVar(&s.STSEndpoint, "aws-sts-endpoint", "", "The `URL` of STS, if it is not AWS's own.")
-	fs.StringVar(&s.ID, "aws-access-key-id", "", "The `id` of the AWS key.")
-	fs.StringVar(&s.Secret, "aws-secret-access-key", "", "The secret `key` itself. Others on this host can see it: AWS_SECRET_ACCESS_KEY is safer.")
-	fs.StringVar(&s.Session, "aws-session-token", "", "The `token` that belongs to a key with an end.")
+	fs.BoolVar(&a.auto, "aws-auto-bearer-token", false, "Log in to an aws-iam auth method. AWS credentials come from the flags, the environment, ~/.aws/credentials or instance metadata.")
+	fs.BoolVar(&s.Details, "aws-include-entity", false, "Let the servers look up the path and tags of the IAM role or user. Required if the auth method sets EnableIAMEntityDetails.")
+	fs.StringVar(&s.ServerID, "aws-server-id-header-value", "", "Server ID header `value`. Must match the auth method's ServerIDHeaderValue.")
+	fs.StringVar(&s.Region, "aws-region", "", "AWS `region` for STS. Default: AWS_REGION, then AWS_DEFAULT_REGION.")
+	fs.StringVar(&s.STSEndpoint, "aws-sts-endpoint", "", "Custom STS endpoint `URL`.")
+	fs.StringVar(&s.ID, "aws-access-key-id", "", "AWS access key `ID`. Requires -aws-secret-access-key.")
+	fs.StringVar(&s.Secret, "aws-secret-access-key", "", "AWS secret access `key`. Visible in the process list: prefer AWS_SECRET_ACCESS_KEY.")
+	fs.StringVar(&s.Session, "aws-session-token", "", "AWS session `token` for temporary credentials. Requires both access key flags.")
 	return a
 }
 

@@ -116,7 +116,7 @@ func TestLoginWithABrowser(t *testing.T) {
 	if status != http.StatusOK || strings.Contains(body, "<b>") || !strings.Contains(body, "not logged in") {
 		t.Errorf("%d %s", status, body)
 	}
-	if got := j.ended(); !strings.HasPrefix(got, "1 ") || !strings.Contains(got, `Error logging in: the provider has refused: "<b>not you"`) {
+	if got := j.ended(); !strings.HasPrefix(got, "1 ") || !strings.Contains(got, `Error logging in: the OIDC provider rejected the login: "<b>not you"`) {
 		t.Error(got)
 	}
 
@@ -183,7 +183,7 @@ func TestLoginAtNoAddress(t *testing.T) {
 		j := begin(server.URL, "login", "-type=oidc", "-method=m", "-token-sink-file=x", "-oidc-callback-listen-addr=127.0.0.1:0")
 		select {
 		case code := <-j.code:
-			if says := j.stderr.String(); code != 1 || !strings.Contains(says, "no address to log in at") {
+			if says := j.stderr.String(); code != 1 || !strings.Contains(says, "invalid authorization URL") {
 				t.Errorf("%s: %d %s", odd, code, says)
 			}
 		case <-j.stdout.seen:

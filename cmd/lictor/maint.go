@@ -22,10 +22,10 @@ const (
 
 func newMaint(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
-	enable := fs.Bool("enable", false, "Enter maintenance.")
-	disable := fs.Bool("disable", false, "End maintenance.")
-	reason := fs.String("reason", "", "`Text` for those who wonder why, with -enable.")
-	service := fs.String("service", "", "The `id` of a service on this agent. Default: the node as a whole.")
+	enable := fs.Bool("enable", false, "Enable maintenance mode.")
+	disable := fs.Bool("disable", false, "Disable maintenance mode.")
+	reason := fs.String("reason", "", "With -enable: `text` that explains the maintenance.")
+	service := fs.String("service", "", "The `ID` of a service on this agent. Default: the whole node.")
 	return func(ctx context.Context, args []string) error {
 		if *enable || *disable {
 			c.ignoreArguments(args)

@@ -55,10 +55,10 @@ func (m member) segment() string {
 func newMembers(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
 	detailed := fs.Bool("detailed", false, "Print all tags.")
-	filter := fs.String("filter", "", "List only what this `expression` is true of, such as 'Tags.role == consul'.")
+	filter := fs.String("filter", "", "Filter `expression`, such as 'Tags.role == consul'.")
 	segment := fs.String("segment", "_all", "List only members of this network `segment`.")
 	status := fs.String("status", ".*", "List only members whose state matches this regular `expression`: alive, leaving, left or failed.")
-	wan := fs.Bool("wan", false, "List the servers of all datacenters.")
+	wan := fs.Bool("wan", false, "List the WAN pool: the servers of all datacenters.")
 	return func(ctx context.Context, _ []string) error {
 		state, err := regexp.Compile(*status)
 		if err != nil {
@@ -151,7 +151,7 @@ func detailedMembers(members []member) [][]string {
 
 func newJoin(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
-	wan := fs.Bool("wan", false, "Join servers of another datacenter.")
+	wan := fs.Bool("wan", false, "Join the WAN pool, to federate with another datacenter.")
 	return func(ctx context.Context, args []string) error {
 		if len(args) == 0 {
 			return usagef("At least one address to join must be specified.")
@@ -182,8 +182,8 @@ func newJoin(fs *flag.FlagSet, c *console) runFunc {
 
 func newForceLeave(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
-	prune := fs.Bool("prune", false, "Forget the member at once, not after a while.")
-	wan := fs.Bool("wan", false, "Declare it in the pool of the servers of all datacenters only.")
+	prune := fs.Bool("prune", false, "Remove the member from the member list immediately.")
+	wan := fs.Bool("wan", false, "Apply only to the WAN pool.")
 	return func(ctx context.Context, args []string) error {
 		if len(args) != 1 {
 			return usagef("A single node name must be specified to force leave.")

@@ -26,7 +26,7 @@ func newMonitor(fs *flag.FlagSet, c *console) runFunc {
 		case err != nil:
 			return failf("Error starting monitor: %w", err)
 		}
-		c.warnf("The agent has ended the log: it may have stopped.\n")
+		c.warnf("The agent closed the log stream. It may have stopped.\n")
 		return nil
 	}
 }

@@ -61,8 +61,8 @@ func peerTable(servers []raftServer) [][]string {
 
 func newRaftRemovePeer(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
-	address := fs.String("address", "", "The server's `address`, with its port.")
-	id := fs.String("id", "", "The server's `id`.")
+	address := fs.String("address", "", "Raft `address` of the server, as IP:PORT.")
+	id := fs.String("id", "", "Raft `ID` of the server.")
 	return func(ctx context.Context, args []string) error {
 		if err := c.ignoreNonFlags(args); err != nil {
 			return err
@@ -92,7 +92,7 @@ func newRaftRemovePeer(fs *flag.FlagSet, c *console) runFunc {
 
 func newRaftTransferLeader(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
-	id := fs.String("id", "", "The `id` of the server to lead. Default: whichever is ready.")
+	id := fs.String("id", "", "Raft `ID` of the new leader. Default: any eligible voter.")
 	return func(ctx context.Context, args []string) error {
 		if err := c.ignoreNonFlags(args); err != nil {
 			return err
@@ -111,7 +111,7 @@ func newRaftTransferLeader(fs *flag.FlagSet, c *console) runFunc {
 			return failf("Error transfering leadership: Failed to transfer leadership: %w", err)
 		}
 		if !done.Success {
-			return failf("Error transfering leadership: the agent did not do it")
+			return failf("Error transfering leadership: the agent reported that the transfer failed")
 		}
 		c.printf("Success\n")
 		return nil

@@ -26,33 +26,33 @@ const confirmation = "recover"
 
 func newRaftRecover(fs *flag.FlagSet, c *console) runFunc {
 	dir := fs.String("data-dir", "", "The data `directory` of the stopped server.")
-	keyFile := fs.String("key-file", "", "The `file` of keys, if the server has encryption_at_rest.key_file set.")
-	yes := fs.Bool("yes", false, "Do not ask before changing anything.")
+	keyFile := fs.String("key-file", "", "Encryption key `file`. Required if the server sets encryption_at_rest.key_file.")
+	yes := fs.Bool("yes", false, "Skip the confirmation prompt.")
 	var servers serverList
-	fs.Var(&servers, "server", "A `server` of the recovered cluster, as its id, an equals sign and its address with the port; with ,non-voter behind it "+
-		"it has no vote. May be repeated. Default: raft/peers.json in the data directory.")
+	fs.Var(&servers, "server", "A `server` of the recovered cluster, as ID=ADDRESS:PORT or ID=ADDRESS:PORT,non-voter. "+
+		"May be repeated. Default: the list in raft/peers.json in the data directory.")
 	return func(_ context.Context, args []string) error {
 		if err := noArguments(args); err != nil {
 			return err
 		}
 		if *dir == "" {
-			return failf("Error recovering: -data-dir must be given")
+			return failf("Error recovering: -data-dir is required")
 		}
 		nodeID, err := textfile.Read(filepath.Join(*dir, "node-id"))
 		if err != nil {
-			return failf("Error recovering: no server has run with this data directory: %w", err)
+			return failf("Error recovering: not a server data directory: %w", err)
 		}
 		id := strings.TrimSpace(string(nodeID))
 		unlock, err := agent.LockDir(*dir)
 		if errors.Is(err, agent.ErrInUse) {
-			return failf("Error recovering: an agent runs with the data directory %s: stop it first", *dir)
+			return failf("Error recovering: an agent is using the data directory %s: stop it first", *dir)
 		}
 		if err != nil {
 			return failf("Error recovering: %w", err)
 		}
 		defer unlock()
 		if _, err := os.Stat(filepath.Join(*dir, "raft", "peers.json")); err != nil && len(servers) == 0 {
-			return failf("Error recovering: name the servers of the recovered cluster with -server, or in raft/peers.json below the data directory")
+			return failf("Error recovering: list the servers of the recovered cluster with -server, or in raft/peers.json in the data directory")
 		}
 		ring := new(atrest.Ring)
 		if *keyFile != "" {
@@ -79,9 +79,9 @@ func newRaftRecover(fs *flag.FlagSet, c *console) runFunc {
 			return failf("Error recovering: %w", err)
 		}
 		if noted != nil {
-			c.printf("The audit log will not tell of this: %s\n", noted)
+			c.printf("Warning: failed to record the recovery for the audit log: %s\n", noted)
 		}
-		c.printf("Recovered. Do the same with the same list on each of the other servers, then start them.\n")
+		c.printf("Recovered. Repeat this with the same server list on every other surviving server, then start them all.\n")
 		return nil
 	}
 }
@@ -101,19 +101,19 @@ func noteRecovery(dir string, plan *raftstore.Recovery, err error) error {
 
 // describeRecovery prints what there is and what it would become.
 func (c *console) describeRecovery(id string, r *raftstore.Recovery) {
-	c.printf("The log ends at index %d, term %d. Compare this with the other servers: the one with the highest term, and of those the highest\n"+
-		"index, has the most.\n\nThe servers now:\n", r.LastIndex, r.LastTerm)
+	c.printf("The log ends at index %d, term %d. Compare this with the other servers: the most recent log has the highest term, then the\n"+
+		"highest index.\n\nCurrent Raft configuration:\n", r.LastIndex, r.LastTerm)
 	c.columns(recoveryTable(r.Now))
-	from := "as given on the command line"
+	from := "from the command line"
 	if r.Given {
-		from = "as peers.json has it"
+		from = "from peers.json"
 	}
-	c.printf("\nThe servers after it, %s:\n", from)
+	c.printf("\nNew Raft configuration, %s:\n", from)
 	c.columns(recoveryTable(r.Next))
 	if !r.TakesPart() {
-		c.printf("\nThis server, %s, is not among them and will not take part.\n", id)
+		c.printf("\nThis server, %s, is not in the new configuration and will not be a Raft peer.\n", id)
 	}
-	c.printf("\nAll that is in this log counts as committed then. Writes that only servers have which do not come back are lost.\n")
+	c.printf("\nRecovery commits every entry in this log. Writes stored only on the lost servers cannot be recovered.\n")
 }
 
 func recoveryTable(servers []raftstore.Server) [][]string {
@@ -126,7 +126,7 @@ func recoveryTable(servers []raftstore.Server) [][]string {
 
 // confirm asks on the terminal.
 func (c *console) confirm() bool {
-	c.printf("\nType %q to go on: ", confirmation)
+	c.printf("\nType %q to continue: ", confirmation)
 	line, _ := bufio.NewReader(c.in).ReadString('\n')
 	return strings.TrimSpace(line) == confirmation
 }

@@ -75,21 +75,21 @@ func TestRecoverAsksFirst(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "Nothing was changed") || !strings.Contains(text, "10.0.0.9:8300") {
 		t.Errorf("%v\n%s", err, text)
 	}
-	if text, _ = run("no\n", "-server=other=10.0.0.9:8300"); !strings.Contains(text, recoveredID+", is not among them") {
+	if text, _ = run("no\n", "-server=other=10.0.0.9:8300"); !strings.Contains(text, recoveredID+", is not in the new configuration") {
 		t.Errorf("nothing is said of a list without this server:\n%s", text)
 	}
 	unlock, err := agent.LockDir(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := run("recover\n", server); err == nil || !strings.Contains(err.Error(), "an agent runs with the data directory "+dir) {
+	if _, err := run("recover\n", server); err == nil || !strings.Contains(err.Error(), "an agent is using the data directory "+dir) {
 		t.Errorf("while an agent runs: %v", err)
 	}
 	unlock()
 	if text, err = run("recover\n", server); err != nil || !strings.Contains(text, "Recovered.") {
 		t.Errorf("%v\n%s", err, text)
 	}
-	if text, err = run("no\n", server); !strings.Contains(text[:strings.Index(text, "after it")], "10.0.0.9:8300") {
+	if text, err = run("no\n", server); !strings.Contains(text[:strings.Index(text, "New Raft configuration")], "10.0.0.9:8300") {
 		t.Errorf("the servers are not those that were asked for: %v\n%s", err, text)
 	}
 	n = openRecovered(t, dir)

@@ -16,7 +16,7 @@ type report struct {
 
 func (c *console) reportFlags(fs *flag.FlagSet) *report {
 	r := &report{console: c, cn: c.clientFlags(fs)}
-	fs.StringVar(&r.format, "format", "pretty", "The `format` to print in, pretty or json.")
+	fs.StringVar(&r.format, "format", "pretty", "Output `format`: pretty or json.")
 	return r
 }
 

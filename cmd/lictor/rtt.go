@@ -37,7 +37,7 @@ func (a *coordinate) distance(b *coordinate) float64 {
 
 func newRTT(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
-	wan := fs.Bool("wan", false, "The nodes are servers, named node.datacenter, of whatever datacenter.")
+	wan := fs.Bool("wan", false, "Use WAN coordinates. Specify servers as NODE.DATACENTER.")
 	return func(ctx context.Context, args []string) error {
 		if len(args) < 1 || len(args) > 2 {
 			return usagef("One or two node names must be specified")

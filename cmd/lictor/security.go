@@ -17,7 +17,7 @@ func newCheckSecurity(fs *flag.FlagSet, c *console) runFunc {
 		}
 		var all []opening
 		if err := cl.Get(ctx, "/v1/agent/security", nil, &all); err != nil {
-			return failf("Error asking the agent: %w", err)
+			return failf("Error querying agent: %w", err)
 		}
 		if err := r.print(all, func() { c.tellOpenings(all) }); err != nil {
 			return err
@@ -32,9 +32,9 @@ func newCheckSecurity(fs *flag.FlagSet, c *console) runFunc {
 // tellOpenings prints what is open, and what closes it.
 func (c *console) tellOpenings(all []opening) {
 	for _, o := range all {
-		c.printf("%s: %s\n    to close it: %s\n", o.Key, o.Text, o.Close)
+		c.printf("%s: %s\n    fix: %s\n", o.Key, o.Text, o.Close)
 	}
 	if len(all) == 0 {
-		c.printf("Nothing is open that could be closed.\n")
+		c.printf("No insecure settings found.\n")
 	}
 }

@@ -17,14 +17,14 @@ func newServicesRegister(fs *flag.FlagSet, c *console) runFunc {
 	var s catalog.ServiceDefinition
 	s.Meta = map[string]string{}
 	addresses := pairs{}
-	fs.StringVar(&s.ID, "id", "", "The service's `id`. Default: its name.")
+	fs.StringVar(&s.ID, "id", "", "Service `ID`. Default: the service name.")
 	fs.StringVar(&s.Name, "name", "", "The service's `name`.")
 	fs.StringVar(&s.Kind, "kind", "", "The service's `kind`, if it is a proxy or a gateway.")
-	fs.StringVar(&s.Address, "address", "", "The service's `address`. Default: the node's.")
+	fs.StringVar(&s.Address, "address", "", "Service `address`. Default: the node address.")
 	fs.IntVar(&s.Port, "port", 0, "The service's `port`.")
 	fs.StringVar(&s.SocketPath, "socket", "", "The `path` of the unix socket that the service listens on, instead of a port.")
 	fs.Var(pairs(s.Meta), "meta", "Metadata, `key=value`. May be repeated.")
-	fs.Var((*list)(&s.Tags), "tag", "A `tag`. May be repeated.")
+	fs.Var((*list)(&s.Tags), "tag", "Service `tag`. May be repeated.")
 	fs.Var(addresses, "tagged-address", "A tagged address, `tag=address:port`. May be repeated.")
 	return func(ctx context.Context, args []string) error {
 		flags := s.ID != "" || s.Name != "" || s.Kind != "" || s.Address != "" || s.Port != 0 || s.SocketPath != "" ||
@@ -86,7 +86,7 @@ func registerServices(ctx context.Context, c *console, cn *connection, services 
 
 func newServicesDeregister(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
-	id := fs.String("id", "", "The `id` of the service to remove.")
+	id := fs.String("id", "", "The `ID` of the service to deregister.")
 	return func(ctx context.Context, args []string) error {
 		switch {
 		case *id == "" && len(args) == 0:

@@ -33,18 +33,18 @@ func oneFile(args []string) (string, error) {
 // newSnapshotAgent refuses to run what the servers do themselves.
 func newSnapshotAgent(fs *flag.FlagSet, _ *console) runFunc {
 	var files list
-	fs.Var(&files, "config-file", "Not read: put the section snapshot_agent of this `file` into the configuration of all servers.")
-	fs.Var(&files, "config-dir", "Not read, like -config-file.")
+	fs.Var(&files, "config-file", "Ignored. Move the snapshot_agent block from this `file` to the configuration of every server.")
+	fs.Var(&files, "config-dir", "Ignored, like -config-file.")
 	return func(context.Context, []string) error {
-		return failf("Error! Backups need no process of their own: put the section snapshot_agent into the configuration of all servers and reload them. " +
-			"The server that leads makes the archives, and the check of the service consul-snapshot tells how that goes.")
+		return failf("Error! Lictor has no separate snapshot agent: add the snapshot_agent block to the configuration of every server and reload them. " +
+			"The leader takes the snapshots and reports their status in the health check of the consul-snapshot service.")
 	}
 }
 
 func newSnapshotSave(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
 	var parts list
-	fs.Var(&parts, "append-filename", "Add these `parts` to the name of the file: version, dc, node or status, separated by commas.")
+	fs.Var(&parts, "append-filename", "Comma-separated `parts` to append to the file name: version, dc, node or status.")
 	return func(ctx context.Context, args []string) error {
 		name, err := oneFile(args)
 		if err != nil {
@@ -93,7 +93,7 @@ func extendName(ctx context.Context, cl *client.Client, name string, parts []str
 	for _, part := range parts {
 		fact, ok := facts[part]
 		if !ok {
-			return "", failf("-append-filename has %q: allowed are version, dc, node and status", part)
+			return "", failf("Invalid -append-filename value %q: use version, dc, node or status", part)
 		}
 		stem += "-" + fact
 	}
@@ -160,14 +160,14 @@ func (c *console) printImport(answer io.Reader) error {
 		return nil
 	}
 	if err != nil {
-		return failf("Error reading what was restored: %w", err)
+		return failf("Error reading the restore summary: %w", err)
 	}
-	c.printf("The archive is one that Consul has saved. Rows taken over:\n")
+	c.printf("Records imported from the Consul snapshot:\n")
 	for _, kind := range slices.Sorted(maps.Keys(done.TakenOver)) {
 		c.printf("  %s: %d\n", kind, done.TakenOver[kind])
 	}
 	if len(done.NotSupported) > 0 {
-		c.printf("Not taken over, as this version has no place for them:\n")
+		c.printf("Records skipped because this version does not support them:\n")
 	}
 	for _, kind := range slices.Sorted(maps.Keys(done.NotSupported)) {
 		c.printf("  %s: %d\n", kind, done.NotSupported[kind])

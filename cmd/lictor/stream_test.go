@@ -144,7 +144,7 @@ func TestDebugWithoutProfiles(t *testing.T) {
 	defer server.Close()
 	at := filepath.Join(t.TempDir(), "bundle")
 	_, warnings := recordFrom(t.Context(), t, server.URL, debugOptions{capture: strings.Fields(debugTargets), duration: 100 * time.Millisecond, interval: 10 * time.Millisecond, output: at, archive: true})
-	if asked != 1 || strings.Count(warnings, "Could not capture") != 1 || !strings.Contains(warnings, "Could not capture pprof: Unexpected response code: 403 (Permission denied)\nFor profiles set enable_debug") {
+	if asked != 1 || strings.Count(warnings, "Could not capture") != 1 || !strings.Contains(warnings, "Could not capture pprof: Unexpected response code: 403 (Permission denied)\nTo capture profiles, set enable_debug") {
 		t.Errorf("asked %d times:\n%s", asked, warnings)
 	}
 	if files := unpack(t, at+".tar.gz"); files["bundle/metrics.json"] == "" || !strings.Contains(files["bundle/index.json"], "pprof: Unexpected response code: 403") {

@@ -83,12 +83,12 @@ func newTLSCACreate(fs *flag.FlagSet, c *console) runFunc {
 		constrain             bool
 		names                 list
 	}
-	fs.StringVar(&o.domain, "domain", "consul", "The cluster's `domain`. It begins the names of the files.")
-	fs.StringVar(&o.name, "common-name", "", "The authority's `name`. It is made up unless it is given.")
-	fs.StringVar(&o.cluster, "cluster-id", "", "The cluster's `id`, for a SPIFFE id in the certificate.")
-	fs.IntVar(&o.days, "days", 1825, "For how many `days` the authority is valid.")
-	fs.BoolVar(&o.constrain, "name-constraint", false, "Let the authority sign for names of the domain and localhost only.")
-	fs.Var(&o.names, "additional-name-constraint", "A further `domain` that the authority may sign for. It may be repeated.")
+	fs.StringVar(&o.domain, "domain", "consul", "Cluster `domain`. Also the prefix of the file names.")
+	fs.StringVar(&o.name, "common-name", "", "Common `name` of the CA. Default: generated.")
+	fs.StringVar(&o.cluster, "cluster-id", "", "Cluster `ID` for the SPIFFE URI in the certificate.")
+	fs.IntVar(&o.days, "days", 1825, "Validity of the CA in `days`.")
+	fs.BoolVar(&o.constrain, "name-constraint", false, "Restrict the CA to names in the domain and localhost.")
+	fs.Var(&o.names, "additional-name-constraint", "Additional `domain` that the CA may sign for. Requires -name-constraint. May be repeated.")
 	return func(_ context.Context, args []string) error {
 		if err := c.ignoreNonFlags(args); err != nil {
 			return err
@@ -98,7 +98,7 @@ func newTLSCACreate(fs *flag.FlagSet, c *console) runFunc {
 			return err
 		}
 		if len(o.names) > 0 && !o.constrain {
-			return failf("-additional-name-constraint needs -name-constraint")
+			return failf("-additional-name-constraint requires -name-constraint")
 		}
 		if err := fileDomain("-domain", o.domain); err != nil {
 			return err
@@ -121,7 +121,7 @@ func newTLSCACreate(fs *flag.FlagSet, c *console) runFunc {
 // fileDomain refuses what could not be part of the name of a file.
 func fileDomain(flag, name string) error {
 	if name == "" || strings.ContainsAny(name, "/\\ \t\n") || strings.HasPrefix(name, ".") {
-		return failf("%s is %q: it must be a name without blanks and slashes", flag, name)
+		return failf("%s is %q: it must be a name without spaces, slashes or a leading dot", flag, name)
 	}
 	return nil
 }
@@ -140,17 +140,17 @@ type certOptions struct {
 
 func newTLSCertCreate(fs *flag.FlagSet, c *console) runFunc {
 	var o certOptions
-	fs.BoolVar(&o.server, "server", false, "Make a certificate for a server. Whoever has it may act as one.")
-	fs.BoolVar(&o.client, "client", false, "Make a certificate for a client agent.")
-	fs.BoolVar(&o.cli, "cli", false, "Make a certificate for the command line.")
-	fs.StringVar(&o.authority, "ca", "#DOMAIN#-agent-ca.pem", "The `file` of the authority that signs.")
-	fs.StringVar(&o.key, "key", "#DOMAIN#-agent-ca-key.pem", "The `file` of the authority's key.")
+	fs.BoolVar(&o.server, "server", false, "Create a server certificate. Anyone with its key can act as a server.")
+	fs.BoolVar(&o.client, "client", false, "Create a client agent certificate.")
+	fs.BoolVar(&o.cli, "cli", false, "Create a CLI certificate.")
+	fs.StringVar(&o.authority, "ca", "#DOMAIN#-agent-ca.pem", "CA certificate `file`.")
+	fs.StringVar(&o.key, "key", "#DOMAIN#-agent-ca-key.pem", "CA private key `file`.")
 	fs.StringVar(&o.datacenter, "dc", "dc1", "The `datacenter` of the agent.")
 	fs.StringVar(&o.domain, "domain", "consul", "The cluster's `domain`.")
-	fs.StringVar(&o.node, "node", "", "With -server: the `name` of the server's node, for connections to it alone.")
-	fs.Var(&o.names, "additional-dnsname", "A further DNS `name` in the certificate. It may be repeated. localhost is always there.")
-	fs.Var(&o.addresses, "additional-ipaddress", "A further IP `address` in the certificate. It may be repeated. 127.0.0.1 is always there.")
-	fs.IntVar(&o.days, "days", 365, "For how many `days` the certificate is valid.")
+	fs.StringVar(&o.node, "node", "", "With -server: add a DNS name for the server with this node `name`.")
+	fs.Var(&o.names, "additional-dnsname", "Additional DNS `name`. May be repeated. localhost is always included.")
+	fs.Var(&o.addresses, "additional-ipaddress", "Additional IP `address`. May be repeated. 127.0.0.1 is always included.")
+	fs.IntVar(&o.days, "days", 365, "Validity of the certificate in `days`.")
 	return func(_ context.Context, args []string) error {
 		if err := c.ignoreNonFlags(args); err != nil {
 			return err

@@ -60,7 +60,7 @@ func newKVExport(fs *flag.FlagSet, c *console) runFunc {
 
 func newKVImport(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
-	prefix := fs.String("prefix", "", "Write the keys below this `key`.")
+	prefix := fs.String("prefix", "", "Import the keys under this `prefix`.")
 	return func(ctx context.Context, args []string) error {
 		if len(args) == 0 {
 			return failf("Error! Missing DATA argument")

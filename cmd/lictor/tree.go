@@ -166,7 +166,7 @@ func (c *console) group(node *cobra.Command, row command, args []string) error {
 	if near := node.SuggestionsFor(args[0]); len(near) > 0 {
 		message += fmt.Sprintf(" Did you mean %q?", strings.TrimSpace(row.name+" "+near[0]))
 	}
-	return &failure{code: code, err: fmt.Errorf("%s '%s -help' lists what there is", message, node.CommandPath())}
+	return &failure{code: code, err: fmt.Errorf("%s Run '%s -help' to list the commands", message, node.CommandPath())}
 }
 
 // untilSignal is a context that ends with the first signal. stop ends it, too, and waits for the goroutine behind it.

@@ -73,8 +73,8 @@ func (d *diagnosis) self(ctx context.Context) (described, error) {
 	var status *client.Status
 	switch {
 	case errors.As(err, &status) && status.Code == http.StatusInternalServerError:
-		return self, failf("Error querying agent: %w\nThe agent answers, but cannot find out what the token may do. Its recovery token (acl.tokens.agent_recovery) "+
-			"is good without any server: give that one with -token.", err)
+		return self, failf("Error querying agent: %w\nThe agent is running but cannot resolve the ACL token. "+
+			"Pass its recovery token (acl.tokens.agent_recovery) with -token: that token works without servers.", err)
 	case err != nil:
 		return self, failf("Error querying agent: %w", err)
 	}
@@ -102,7 +102,7 @@ func (d *diagnosis) silent(err error) {
 	if d.datacenter != "" {
 		look += " -datacenter=" + d.datacenter
 	}
-	d.find(finding{fmt.Sprintf("the catalog does not answer: %s", err), "Look for the leader: " + look})
+	d.find(finding{fmt.Sprintf("the catalog query failed: %s", err), "Check for a leader: " + look})
 }
 
 // diagnose makes a command of a diagnosis that is about one named thing, or about none if name is empty.
@@ -115,7 +115,7 @@ func diagnose(name string, look func(d *diagnosis, ctx context.Context, subject 
 			case name == "" && len(args) > 0:
 				return noArguments(args)
 			case name != "" && (len(args) != 1 || args[0] == ""):
-				return failf("Exactly one argument is needed: the %s", name)
+				return failf("Expected exactly one argument: the %s", name)
 			case name != "":
 				subject = args[0]
 			}
@@ -139,15 +139,15 @@ const standardPorts = "8600,8500,8501,8502,8503,8300,8301,8302"
 const knockTime = 5 * time.Second
 
 func newTroubleshootPorts(fs *flag.FlagSet, c *console) runFunc {
-	host := fs.String("host", "", "The `host` whose ports to try. Default: that of CONSUL_HTTP_ADDR, or localhost.")
-	ports := fs.String("ports", standardPorts, "The `ports` to try, with commas between them.")
+	host := fs.String("host", "", "The `host` to probe. Default: the host in CONSUL_HTTP_ADDR, or localhost.")
+	ports := fs.String("ports", standardPorts, "Comma-separated TCP `ports` to probe.")
 	return func(ctx context.Context, args []string) error {
 		c.ignoreArguments(args)
 		var wanted []string
 		for port := range strings.SplitSeq(*ports, ",") {
 			port = strings.TrimSpace(port)
 			if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-				return failf("-ports has %q: a port is a number from 1 to 65535", port)
+				return failf("Invalid -ports value %q: expected a number from 1 to 65535", port)
 			}
 			wanted = append(wanted, port)
 		}
@@ -194,7 +194,7 @@ func (c *console) knock(ctx context.Context, host string, ports []string) error 
 		}
 	}
 	if !slices.Contains(open, true) {
-		return failf("No port of %s is open: is an agent running there, and does it listen on that address (client_addr, bind_addr)?", host)
+		return failf("No probed port on %s is open: check that an agent is running and listening on that address (client_addr, bind_addr)", host)
 	}
 	return nil
 }

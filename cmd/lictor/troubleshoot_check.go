@@ -50,15 +50,15 @@ func (d *diagnosis) check(ctx context.Context, id string) error {
 			matching = append(matching, c)
 		}
 		if o, ok := own[id]; ok && c.CheckID == id && c.Node == self.Config.NodeName && o.Status != c.Status {
-			d.find(finding{fmt.Sprintf("the agent says %s of %s, and the catalog %s", o.Status, o.title(), c.Status), "If that lasts, look at the agent's log for errors of anti-entropy: lictor monitor"})
+			d.find(finding{fmt.Sprintf("the agent reports %s for %s, but the catalog reports %s", o.Status, o.title(), c.Status), "If this persists, check the agent log for anti-entropy errors: lictor monitor"})
 		}
 	}
 	if len(matching) == 0 {
 		do := "lictor troubleshoot service NAME shows the checks of a service."
 		if near := similar(id, known); near != "" {
-			do = "Was this meant: " + near + "?\n" + do
+			do = "Did you mean: " + near + "?\n" + do
 		}
-		d.find(finding{fmt.Sprintf("there is no check with the id %q", id), do})
+		d.find(finding{fmt.Sprintf("no check has the ID %q", id), do})
 	}
 	for _, c := range matching {
 		d.judge(c)
@@ -78,18 +78,18 @@ func (d *diagnosis) judge(c seenCheck) {
 // cures are what to do for words in the output of checks that do not pass; the first that fits counts.
 func cures() [][2]string {
 	return [][2]string{
-		{"connection refused", "Nothing listens at that address and port. Is the service running, and does it listen on that address?"},
+		{"connection refused", "Nothing is listening on that address and port. Check that the service is running and bound to that address."},
 		{"no such host", "The host name in the check cannot be resolved on that node."},
-		{"no route to host", "The network has no way from that node to the address of the check."},
-		{"TTL expired", "A TTL check passes only while the service says so in time: PUT /v1/agent/check/pass/%ID%\nThe service may hang or be gone, or tells a wrong id."},
-		{"Timed out", "What is checked does not answer in time. Raise the check's timeout if that is how slow it may be."},
-		{"deadline exceeded", "What is checked does not answer in time. Raise the check's timeout if that is how slow it may be."},
-		{"Client.Timeout", "What is checked does not answer in time. Raise the check's timeout if that is how slow it may be."},
-		{"executable file not found", "The program of the check is not in the PATH of the agent. Name it with its whole path."},
-		{"no such file", "The program of the check is not there, or not on that node."},
-		{"permission denied", "The agent's user may not run the program of the check."},
-		{"certificate", "The check does not trust the certificate that it is shown. Set tls_server_name or tls_skip_verify in the check, or enable_agent_tls_for_checks."},
-		{"HTTP GET", "The service answers, and says that it is not well: a status of 2xx passes, 429 is a warning, all else is critical."},
+		{"no route to host", "That node has no network route to the check's address."},
+		{"TTL expired", "The service must update a TTL check before it expires: PUT /v1/agent/check/pass/%ID%\nThe service may be hung, stopped or using the wrong check ID."},
+		{"Timed out", "The check timed out. If the service is expected to be this slow, raise the check's timeout."},
+		{"deadline exceeded", "The check timed out. If the service is expected to be this slow, raise the check's timeout."},
+		{"Client.Timeout", "The check timed out. If the service is expected to be this slow, raise the check's timeout."},
+		{"executable file not found", "The check's executable is not in the agent's PATH. Use an absolute path."},
+		{"no such file", "The check's executable does not exist on that node."},
+		{"permission denied", "The agent's user has no permission to run the check's executable."},
+		{"certificate", "TLS certificate verification failed. Set tls_server_name or tls_skip_verify in the check, or enable_agent_tls_for_checks."},
+		{"HTTP GET", "The service returned an unhealthy HTTP status: 2xx is passing, 429 is warning, anything else is critical."},
 	}
 }
 
@@ -97,22 +97,23 @@ func cures() [][2]string {
 func cure(c seenCheck) string {
 	switch {
 	case c.CheckID == "serfHealth":
-		return "The other agents do not hear of that node. Is its agent running, and is the port of gossip (8301 unless set otherwise) open to it for TCP and UDP?"
+		return "Other agents cannot reach that node. Check that its agent is running and its gossip port (default 8301) is open for TCP and UDP."
 	case c.CheckID == "_node_maintenance":
 		return "The node is in maintenance. On that node: lictor maint -disable"
 	case strings.HasPrefix(c.CheckID, "_service_maintenance:"):
 		return "The service is in maintenance. On its node: lictor maint -disable -service=" + c.ServiceID
 	case c.Output == "" && c.Type == "ttl":
-		return "Nobody has said yet that it passes: PUT /v1/agent/check/pass/" + c.CheckID
+		return "The TTL check has not been updated yet: PUT /v1/agent/check/pass/" + c.CheckID
 	case c.Output == "":
-		return "It has not run yet, says nothing, or the catalog has not got its output yet (check_update_interval).\nAsk the agent of its node: lictor troubleshoot check -http-addr=ADDRESS " + c.CheckID
+		return "The check has not run yet, has no output, or its output is not yet synced to the catalog (check_update_interval).\n" +
+			"Query the agent on its node: lictor troubleshoot check -http-addr=ADDRESS " + c.CheckID
 	}
 	for _, known := range cures() {
 		if strings.Contains(c.Output, known[0]) {
 			return strings.ReplaceAll(known[1], "%ID%", url.PathEscape(c.CheckID))
 		}
 	}
-	return "Run what it checks by hand on that node; the whole output: lictor watch -type=checks '-filter=CheckID == \"" + c.CheckID + "\"'"
+	return "Run the check manually on that node. For its full output: lictor watch -type=checks '-filter=CheckID == \"" + c.CheckID + "\"'"
 }
 
 // similar names what is spelled almost like a name, "" if nothing is.

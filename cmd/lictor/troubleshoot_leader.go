@@ -19,7 +19,7 @@ func (d *diagnosis) leader(ctx context.Context, _ string) error {
 	if err != nil {
 		return err
 	}
-	d.fine("the agent of node %s answers", self.Config.NodeName)
+	d.fine("the agent on node %s is reachable", self.Config.NodeName)
 	if d.datacenter != "" {
 		return d.leaderAbroad(ctx)
 	}
@@ -32,7 +32,7 @@ func (d *diagnosis) leader(ctx context.Context, _ string) error {
 	// Without a leader, and without a server to ask, this is an error.
 	_ = d.client.Get(ctx, "/v1/status/leader", url.Values{"stale": {""}}, &leader)
 	if leader != "" {
-		d.fine("the server at %s leads", leader)
+		d.fine("the server at %s is the leader", leader)
 		return d.autopilot(ctx)
 	}
 	if !d.noServers(self, servers) {
@@ -47,12 +47,12 @@ func (d *diagnosis) leaderAbroad(ctx context.Context) error {
 	err := d.client.Get(ctx, "/v1/status/leader", nil, &leader)
 	switch {
 	case err != nil:
-		d.find(finding{fmt.Sprintf("datacenter %s does not answer: %s", d.datacenter, err),
-			"Which of its servers are known, and alive, is told by a server of this datacenter: lictor members -wan -http-addr=ADDRESS"})
+		d.find(finding{fmt.Sprintf("datacenter %s is unreachable: %s", d.datacenter, err),
+			"Check the status of its servers from a server in this datacenter: lictor members -wan -http-addr=ADDRESS"})
 	case leader == "":
-		d.find(finding{fmt.Sprintf("datacenter %s has no leader", d.datacenter), "Ask one of its servers: lictor troubleshoot leader -http-addr=ADDRESS"})
+		d.find(finding{fmt.Sprintf("datacenter %s has no leader", d.datacenter), "Query one of its servers: lictor troubleshoot leader -http-addr=ADDRESS"})
 	default:
-		d.fine("the server at %s leads", leader)
+		d.fine("the server at %s is the leader", leader)
 		return d.autopilot(ctx)
 	}
 	return nil
@@ -82,19 +82,19 @@ func (d *diagnosis) noServers(self described, servers []member) bool {
 	}
 	switch {
 	case len(servers) == 0:
-		d.find(finding{"no leader: this agent knows no server",
-			"It has joined no cluster. Set retry_join to the addresses of the servers, or join now: lictor join ADDRESS\n" +
-				"The port of gossip, 8301 unless set otherwise, must be open between all agents for TCP and UDP."})
+		d.find(finding{"no leader: this agent has no known servers",
+			"The agent has not joined a cluster. Set retry_join to the server addresses, or join now: lictor join ADDRESS\n" +
+				"The gossip port (default 8301) must be open between all agents for TCP and UDP."})
 	case alive == 0:
-		d.find(finding{fmt.Sprintf("no leader: none of the %d servers that this agent knows is alive", len(servers)),
-			"Start them, or look for what cuts this node off from them: " + named(servers)})
+		d.find(finding{fmt.Sprintf("no leader: none of the %d known servers is alive", len(servers)),
+			"Start the servers, or check this node's network connection to them: " + named(servers)})
 	case !begun && expect > 1 && alive < expect:
-		d.find(finding{fmt.Sprintf("no leader: bootstrap_expect is %d, and of the servers %d are known: %s", expect, alive, named(servers)),
-			fmt.Sprintf("The cluster begins once %d servers know each other. Start the others with retry_join = [\"%s\"], or join them: lictor join %s",
+		d.find(finding{fmt.Sprintf("no leader: bootstrap_expect is %d, but only %d joined: %s", expect, alive, named(servers)),
+			fmt.Sprintf("The cluster bootstraps when %d servers have joined. Start the others with retry_join = [\"%s\"], or join them: lictor join %s",
 				expect, servers[0].address(), servers[0].address())})
 	case !begun && expect == 0 && self.DebugConfig.ServerMode && alive == 1:
-		d.find(finding{"no leader: this server waits to join a cluster, and is not told to begin one",
-			"Set bootstrap_expect to the number of servers that are to be, 1 for a single one, or retry_join to the address of a server of the cluster."})
+		d.find(finding{"no leader: this server has not joined a cluster and is not configured to bootstrap one",
+			"For a new cluster, set bootstrap_expect to the number of servers. For an existing cluster, set retry_join to a server address."})
 	default:
 		return false
 	}
@@ -105,8 +105,8 @@ func (d *diagnosis) noServers(self described, servers []member) bool {
 func (d *diagnosis) noQuorum(self described, servers []member) {
 	if text := self.Stats.Consul.NoLeader; text != "" {
 		d.find(finding{"no leader: " + text,
-			"More than half of the voters must answer. Start those that do not, or mend the way to their port (8300 unless set otherwise).\n" +
-				"If they are gone for good: stop the servers that are left, and see lictor operator raft recover -help"})
+			"A quorum needs more than half of the voters. Start the unreachable servers, or restore access to their RPC port (default 8300).\n" +
+				"If they are permanently lost, stop the remaining servers and see lictor operator raft recover -help"})
 		return
 	}
 	var down []member
@@ -116,11 +116,12 @@ func (d *diagnosis) noQuorum(self described, servers []member) {
 		}
 	}
 	if len(down) == 0 {
-		d.find(finding{"no leader: the servers are alive, and have elected none", "If that lasts more than a few seconds, ask one of them: lictor troubleshoot leader -http-addr=ADDRESS\nTheir clocks need not agree, but each must reach the others' port 8300: " + named(servers)})
+		d.find(finding{"no leader: the servers are alive but have not elected a leader", "If this lasts more than a few seconds, query a server: lictor troubleshoot leader -http-addr=ADDRESS\n" +
+			"Elections do not depend on clock sync, but the servers must reach each other's RPC port (default 8300): " + named(servers)})
 		return
 	}
 	d.find(finding{fmt.Sprintf("no leader: %d of %d servers are not alive: %s", len(down), len(servers), named(down)),
-		"More than half of the servers are needed. Start them; if they are gone for good, see lictor operator raft recover -help"})
+		"A quorum needs more than half of the servers. Start them or, if they are permanently lost, see lictor operator raft recover -help"})
 }
 
 func named(members []member) string {
@@ -160,20 +161,20 @@ func (d *diagnosis) autopilot(ctx context.Context) error {
 			voters++
 		}
 		if !s.Healthy {
-			d.find(finding{fmt.Sprintf("server %s at %s is not well: %s in gossip, last heard of by the leader %s ago, log at %d", s.Name, s.Address, s.SerfStatus, s.LastContact, s.LastIndex),
-				"Is its process running, and its disk quick enough? If it is gone for good: lictor operator raft remove-peer -id=ID"})
+			d.find(finding{fmt.Sprintf("server %s at %s is unhealthy: gossip status %s, last leader contact %s ago, last log index %d", s.Name, s.Address, s.SerfStatus, s.LastContact, s.LastIndex),
+				"Check its process and disk latency. If it is permanently lost: lictor operator raft remove-peer -id=ID"})
 		}
 	}
 	if health.Healthy {
-		d.fine("%d servers are well, %d of them with a vote", len(health.Servers), voters)
+		d.fine("healthy servers: %d, voters: %d", len(health.Servers), voters)
 	}
 	switch {
 	case voters == 1:
-		d.fine("the only voter: the cluster does not outlive the loss of this server")
+		d.fine("single voter: the cluster cannot survive the loss of this server")
 	case health.FailureTolerance == 0 && voters > 1:
-		d.find(finding{fmt.Sprintf("of %d voters none may fail any more", voters), "Bring back those that are not well, or add servers: three voters outlive the loss of one, five of two."})
+		d.find(finding{fmt.Sprintf("failure tolerance is 0 with %d voters", voters), "Restore the unhealthy servers or add servers: three voters tolerate one failure, five tolerate two."})
 	default:
-		d.fine("%d more servers may fail", health.FailureTolerance)
+		d.fine("failure tolerance is %d", health.FailureTolerance)
 	}
 	return nil
 }

@@ -55,9 +55,9 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 		}
 	}
 	if served > 0 {
-		d.fine("%d of %d instances of %s can be given out", served, len(instances), name)
+		d.fine("%d of %d instances of %s are healthy", served, len(instances), name)
 	} else {
-		d.find(finding{fmt.Sprintf("none of the %d instances of %s can be given out", len(instances), name), "What is said above of each must be mended first."})
+		d.find(finding{fmt.Sprintf("none of the %d instances of %s is healthy", len(instances), name), "Fix the failing checks listed above."})
 	}
 	d.dns(ctx, self, name, served)
 	return nil
@@ -74,8 +74,8 @@ func (d *diagnosis) unregistered(ctx context.Context, name string) error {
 	}
 	for id, s := range own {
 		if s.Service == name {
-			d.find(finding{fmt.Sprintf("service %s (%s) is registered on this agent, and is not in the catalog", name, id),
-				"The agent writes it there as soon as a leader takes it. If that lasts, look at the agent's log for errors of anti-entropy: lictor monitor"})
+			d.find(finding{fmt.Sprintf("service %s (%s) is registered on this agent but missing from the catalog", name, id),
+				"The agent syncs it when a leader is available. If this persists, check the agent log for anti-entropy errors: lictor monitor"})
 			return nil
 		}
 	}
@@ -87,9 +87,9 @@ func (d *diagnosis) unregistered(ctx context.Context, name string) error {
 	for k := range services {
 		known[k] = true
 	}
-	do := "Register it with the agent of the node that it runs on: lictor services register -name=" + name
+	do := "Register it with the agent on its node: lictor services register -name=" + name
 	if near := similar(name, known); near != "" {
-		do = "Was this meant: " + near + "?\n" + do
+		do = "Did you mean: " + near + "?\n" + do
 	}
 	d.find(finding{fmt.Sprintf("no service %q is registered in %s", name, where), do})
 	return nil
@@ -106,12 +106,12 @@ func (d *diagnosis) instance(i seenInstance, onlyPassing bool) bool {
 			able = false
 			d.judge(c)
 		case c.Status == "warning":
-			d.fine("%s is a warning, which does not hide the instance: %s", c.title(), firstLine(c.Output))
+			d.fine("%s has status warning, which does not exclude the instance from DNS: %s", c.title(), firstLine(c.Output))
 		}
 	}
 	if ip := net.ParseIP(i.address()); ip != nil && ip.IsUnspecified() {
-		d.find(finding{fmt.Sprintf("instance %s of node %s has the address %s, which leads nowhere", i.Service.ID, i.Node.Node, i.address()),
-			"Register it without an address, which means that of its node, or with one that others can reach."})
+		d.find(finding{fmt.Sprintf("instance %s on node %s has the unroutable address %s", i.Service.ID, i.Node.Node, i.address()),
+			"Register it with a reachable address, or omit the address to use the node's."})
 	}
 	return able
 }
@@ -124,7 +124,7 @@ var dnsName = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`
 // dns asks the agent's own DNS for a service of which some instances can be given out.
 func (d *diagnosis) dns(ctx context.Context, self described, name string, served int) {
 	if !dnsName.MatchString(name) {
-		d.find(finding{fmt.Sprintf("%q is no host name", name), "Names of letters, digits and hyphens are found by all resolvers, with at most 63 characters; others may be found by some, or by none."})
+		d.find(finding{fmt.Sprintf("%q is not a valid DNS label", name), "Use at most 63 letters, digits and hyphens. Some resolvers reject other names."})
 	}
 	at := ""
 	for _, address := range self.DebugConfig.DNSAddrs {
@@ -133,7 +133,7 @@ func (d *diagnosis) dns(ctx context.Context, self described, name string, served
 		}
 	}
 	if at == "" {
-		d.find(finding{"the agent does not answer DNS", "Set ports.dns, 8600 say, on this agent."})
+		d.find(finding{"DNS is disabled on this agent", "Set ports.dns on this agent, for example to 8600."})
 		return
 	}
 	host, port, err := net.SplitHostPort(at)
@@ -155,12 +155,12 @@ func (d *diagnosis) dns(ctx context.Context, self described, name string, served
 	switch {
 	case err == nil:
 		slices.Sort(addresses)
-		d.fine("DNS at %s answers %s with %s", at, question, strings.Join(addresses, ", "))
+		d.fine("DNS at %s resolves %s to %s", at, question, strings.Join(addresses, ", "))
 	case served == 0: // as is to be expected
 	case errors.As(err, &failed) && failed.IsNotFound:
 		d.find(finding{fmt.Sprintf("DNS at %s has no address for %s", at, question),
-			"Its instances may have names in place of addresses, which only a recursor can look up: set recursors. SRV records are there: dig @" + host + " -p " + port + " " + question + " SRV"})
+			"If the instances are registered with host names instead of IP addresses, set recursors. To see the SRV records: dig @" + host + " -p " + port + " " + question + " SRV"})
 	default:
-		d.find(finding{fmt.Sprintf("DNS at %s does not answer: %s", at, err), "Is it reachable from here? This command asks from the host that it runs on."})
+		d.find(finding{fmt.Sprintf("DNS query to %s failed: %s", at, err), "Check that this address is reachable from the host where you ran this command."})
 	}
 }

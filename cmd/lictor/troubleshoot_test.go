@@ -29,21 +29,21 @@ func (a *realAgent) finds(code int, line string, texts ...string) {
 }
 
 func TestTroubleshootLeader(t *testing.T) {
-	newRealAgent(t, `node_name = "lost"`).finds(1, "troubleshoot leader", "ok     the agent of node lost answers", "FOUND  no leader: this agent knows no server", "lictor join ADDRESS")
-	newRealAgent(t, `node_name = "n" server = true`).finds(1, "troubleshoot leader", "waits to join a cluster", "bootstrap_expect")
+	newRealAgent(t, `node_name = "lost"`).finds(1, "troubleshoot leader", "ok     the agent on node lost is reachable", "FOUND  no leader: this agent has no known servers", "lictor join ADDRESS")
+	newRealAgent(t, `node_name = "n" server = true`).finds(1, "troubleshoot leader", "has not joined a cluster", "bootstrap_expect")
 
 	one := newRealAgent(t, `node_name = "a" server = true bootstrap_expect = 2`)
-	one.finds(1, "troubleshoot leader", "no leader: bootstrap_expect is 2, and of the servers 1 are known: a at ", "lictor join ")
+	one.finds(1, "troubleshoot leader", "no leader: bootstrap_expect is 2, but only 1 joined: a at ", "lictor join ")
 	two := newRealAgent(t, fmt.Sprintf(`node_name = "b" server = true bootstrap_expect = 2 retry_join = [%q]`, one.gate))
 	client := newRealAgent(t, fmt.Sprintf(`node_name = "c" retry_join = [%q]`, one.gate))
-	client.finds(1, "troubleshoot leader", "leads", "of 2 voters none may fail any more")
+	client.finds(1, "troubleshoot leader", "is the leader", "failure tolerance is 0 with 2 voters")
 	if err := two.Stop(); err != nil {
 		t.Fatal(err)
 	}
 	one.finds(1, "troubleshoot leader", "no leader: voters: ", "b at ", "does not answer", "operator raft recover")
 	client.finds(1, "troubleshoot leader", "no leader: ")
 
-	newRealAgent(t, oneServer).finds(0, "troubleshoot leader", "leads", "ok     1 servers are well, 1 of them with a vote", "does not outlive")
+	newRealAgent(t, oneServer).finds(0, "troubleshoot leader", "is the leader", "ok     healthy servers: 1, voters: 1", "cannot survive")
 }
 
 // Without a server nobody tells what a token may do, which is when the command is needed.
@@ -51,7 +51,7 @@ func TestTroubleshootLeaderWithACLs(t *testing.T) {
 	const recovery = "5c1e2a3b-1111-4222-8333-444455556666"
 	a := newRealAgent(t, `node_name = "lost" acl { enabled = true default_policy = "deny" tokens { agent_recovery = "`+recovery+`" } } performance { rpc_hold_timeout = "100ms" }`)
 	a.finds(1, "troubleshoot leader", "No known Consul servers", "acl.tokens.agent_recovery")
-	a.finds(1, "troubleshoot leader -token="+recovery, "FOUND  no leader: this agent knows no server")
+	a.finds(1, "troubleshoot leader -token="+recovery, "FOUND  no leader: this agent has no known servers")
 }
 
 func TestTroubleshootServicesAndChecks(t *testing.T) {
@@ -62,9 +62,9 @@ func TestTroubleshootServicesAndChecks(t *testing.T) {
 		{ name = "fresh", check = { id = "fresh-ttl", ttl = "1h" } },
 		{ name = "under_score" }]`, freePorts(t, 1)...)).leads()
 
-	s.finds(0, "troubleshoot service web", "ok     1 of 1 instances of web can be given out", "answers web.service.consul with 127.0.0.1")
-	s.finds(1, "troubleshoot service wep", `no service "wep" is registered`, "Was this meant: web?")
-	s.finds(1, "troubleshoot service shut", "check shut-tcp of node s1 for service shut is critical", "connection refused", "Nothing listens at that address", "none of the 1 instances")
+	s.finds(0, "troubleshoot service web", "ok     1 of 1 instances of web are healthy", "resolves web.service.consul to 127.0.0.1")
+	s.finds(1, "troubleshoot service wep", `no service "wep" is registered`, "Did you mean: web?")
+	s.finds(1, "troubleshoot service shut", "check shut-tcp of node s1 for service shut is critical", "connection refused", "Nothing is listening on that address", "none of the 1 instances")
 	r, err := http.NewRequest("PUT", "http://"+s.HTTPAddrs()[0].String()+"/v1/catalog/register", strings.NewReader(`{"Node":"odd","Address":"0.0.0.0","Service":{"Service":"nowhere"}}`))
 	if err != nil {
 		t.Fatal(err)
@@ -75,13 +75,13 @@ func TestTroubleshootServicesAndChecks(t *testing.T) {
 		t.Fatal(answer, err)
 	}
 	answer.Body.Close()
-	s.finds(1, "troubleshoot service nowhere", "has the address 0.0.0.0, which leads nowhere")
-	s.finds(1, "troubleshoot service under_score", `"under_score" is no host name`)
+	s.finds(1, "troubleshoot service nowhere", "has the unroutable address 0.0.0.0")
+	s.finds(1, "troubleshoot service under_score", `"under_score" is not a valid DNS label`)
 
 	s.finds(1, "troubleshoot check shut-tcp", "connection refused")
 	s.finds(1, "troubleshoot check silent-ttl", "TTL expired", "PUT /v1/agent/check/pass/silent-ttl")
-	s.finds(1, "troubleshoot check fresh-ttl", "Nobody has said yet that it passes: PUT /v1/agent/check/pass/fresh-ttl")
-	s.finds(1, "troubleshoot check fresh-tt", `there is no check with the id "fresh-tt"`, "Was this meant: fresh-ttl?")
+	s.finds(1, "troubleshoot check fresh-ttl", "The TTL check has not been updated yet: PUT /v1/agent/check/pass/fresh-ttl")
+	s.finds(1, "troubleshoot check fresh-tt", `no check has the ID "fresh-tt"`, "Did you mean: fresh-ttl?")
 	s.finds(0, "troubleshoot check serfHealth", "is passing")
 
 	s.finds(0, "maint -enable -service=web -reason=why")
@@ -95,20 +95,20 @@ func TestTroubleshootAnotherDatacenter(t *testing.T) {
 	far := newRealAgent(t, strings.Replace(oneServer, "s1", "far", 1)+` datacenter = "dc2" services = [{ name = "web" }, { name = "same", check = { id = "same", ttl = "1h", status = "passing" } }]`).leads()
 	near.finds(0, "join -wan "+far.wan)
 
-	near.finds(0, "troubleshoot service -datacenter=dc2 web", "ok     1 of 1 instances of web can be given out", "answers web.service.dc2.consul with 127.0.0.1")
+	near.finds(0, "troubleshoot service -datacenter=dc2 web", "ok     1 of 1 instances of web are healthy", "resolves web.service.dc2.consul to 127.0.0.1")
 	near.finds(1, "troubleshoot service -datacenter=dc2 near", `no service "near" is registered in datacenter dc2`)
 	near.finds(1, "troubleshoot service -datacenter=dc1 near", "check same of node s1 for service near is critical")
 	near.finds(0, "troubleshoot check -datacenter=dc2 same", "check same of node far for service same is passing")
-	near.finds(0, "troubleshoot leader -datacenter=dc2", "leads", "ok     1 servers are well")
-	near.finds(1, "troubleshoot leader -datacenter=dc9", "datacenter dc9 does not answer", "No path to datacenter", "lictor members -wan")
-	near.finds(1, "troubleshoot service -datacenter=dc9 web", "the catalog does not answer", "lictor troubleshoot leader -datacenter=dc9")
+	near.finds(0, "troubleshoot leader -datacenter=dc2", "is the leader", "ok     healthy servers: 1,")
+	near.finds(1, "troubleshoot leader -datacenter=dc9", "datacenter dc9 is unreachable", "No path to datacenter", "lictor members -wan")
+	near.finds(1, "troubleshoot service -datacenter=dc9 web", "the catalog query failed", "lictor troubleshoot leader -datacenter=dc9")
 }
 
 // Whom nobody leads has a service that is not in the catalog; a lone client agent cannot even ask for it.
 func TestTroubleshootWithoutLeader(t *testing.T) {
 	s := newRealAgent(t, `node_name = "n" server = true service { name = "web" }`)
-	s.finds(1, "troubleshoot service web", "the catalog does not answer", "lictor troubleshoot leader")
-	s.finds(1, "troubleshoot check none", "the catalog does not answer")
+	s.finds(1, "troubleshoot service web", "the catalog query failed", "lictor troubleshoot leader")
+	s.finds(1, "troubleshoot check none", "the catalog query failed")
 }
 
 func TestTroubleshootPorts(t *testing.T) {
@@ -117,8 +117,8 @@ func TestTroubleshootPorts(t *testing.T) {
 	shut := freePorts(t, 1)[0]
 	s.finds(0, fmt.Sprintf("troubleshoot ports -ports=%s,%d", port, shut), "TCP: Port "+port+" on 127.0.0.1 is open\n",
 		fmt.Sprintf("TCP: Port %d on 127.0.0.1 is closed, unreachable, or the connection timed out.\n", shut))
-	s.finds(1, fmt.Sprintf("troubleshoot ports -ports=%d -host=localhost", shut), "No port of localhost is open")
-	s.finds(1, "troubleshoot ports -ports=http", `-ports has "http"`)
+	s.finds(1, fmt.Sprintf("troubleshoot ports -ports=%d -host=localhost", shut), "No probed port on localhost is open")
+	s.finds(1, "troubleshoot ports -ports=http", `Invalid -ports value "http"`)
 }
 
 func TestDistance(t *testing.T) {

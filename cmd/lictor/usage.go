@@ -25,8 +25,8 @@ func newUsageInstances(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
 	var o usageOptions
 	fs.BoolVar(&o.billable, "billable", false, "Print only billable service and node counts.")
-	fs.BoolVar(&o.connect, "connect", false, "Print the count of instances that take part in the mesh only.")
-	fs.BoolVar(&o.all, "all-datacenters", false, "Count all datacenters.")
+	fs.BoolVar(&o.connect, "connect", false, "Print only service mesh instance counts.")
+	fs.BoolVar(&o.all, "all-datacenters", false, "Include all datacenters.")
 	return func(ctx context.Context, args []string) error {
 		if err := noArguments(args); err != nil {
 			return err

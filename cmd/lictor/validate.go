@@ -11,7 +11,7 @@ import (
 )
 
 func newValidate(fs *flag.FlagSet, c *console) runFunc {
-	format := fs.String("config-format", "", "The `format` of all files, hcl or json. Default: by the ends of their names.")
+	format := fs.String("config-format", "", "The `format` of all files: hcl or json. Default: detected from the file extension.")
 	quiet := fs.Bool("quiet", false, "Print errors only.")
 	return func(_ context.Context, args []string) error {
 		if len(args) == 0 {

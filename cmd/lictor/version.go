@@ -25,7 +25,7 @@ type versionReport struct {
 }
 
 func newVersion(fs *flag.FlagSet, c *console) runFunc {
-	format := fs.String("format", "pretty", "The `format` to print in, pretty or json.")
+	format := fs.String("format", "pretty", "Output `format`: pretty or json.")
 	return func(context.Context, []string) error { return writeVersion(c, *format) }
 }
 

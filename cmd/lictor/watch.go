@@ -20,17 +20,17 @@ func newWatch(fs *flag.FlagSet, c *console) runFunc {
 	cn := c.clientFlags(fs)
 	var q watch.Query
 	var tags list
-	fs.StringVar(&q.Type, "type", "", "The `type` of what to watch: "+strings.Join(watch.Types(), ", ")+".")
+	fs.StringVar(&q.Type, "type", "", "Watch `type`: "+strings.Join(watch.Types(), ", ")+".")
 	fs.StringVar(&q.Key, "key", "", "The `key` to watch, for type key.")
 	fs.StringVar(&q.Prefix, "prefix", "", "The `prefix` of the keys to watch, for type keyprefix.")
 	fs.StringVar(&q.Name, "name", "", "The `name` of the events to watch, for type event. Default: all.")
 	fs.StringVar(&q.Service, "service", "", "The `service` to watch, for types service, checks and connect_leaf.")
-	fs.StringVar(&q.ServiceID, "service-id", "", "The `id` of a service that is registered on the agent, for type agent_service.")
+	fs.StringVar(&q.ServiceID, "service-id", "", "The `ID` of a service registered on the agent, for type agent_service.")
 	fs.Var(&tags, "tag", "Only instances with this `tag`, for type service. May be repeated.")
 	fs.Var((*boolWord)(&q.PassingOnly), "passingonly", "Only instances whose checks pass, for type service.")
 	fs.StringVar(&q.State, "state", "", "Only checks in this `state`, for type checks: any, passing, warning or critical.")
-	fs.StringVar(&q.Filter, "filter", "", "Only what this `expression` is true of, for types services, nodes, service and checks.")
-	shell := fs.Bool("shell", true, "Let a shell run the command: that of the environment variable SHELL, or /bin/sh.")
+	fs.StringVar(&q.Filter, "filter", "", "Filter `expression`, for types services, nodes, service and checks.")
+	shell := fs.Bool("shell", true, "Run the command with $SHELL, or /bin/sh if that is unset.")
 	return func(ctx context.Context, args []string) error {
 		if q.Type == "" {
 			return usagef("Watch type must be specified")

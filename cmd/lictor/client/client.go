@@ -69,7 +69,7 @@ func New(config Config) (*Client, error) {
 		}
 		scheme, rest = "http", "unix-socket"
 	case scheme != "http" && scheme != "https":
-		return nil, fmt.Errorf("unknown scheme %q in the agent's address %q: allowed are http, https and unix", scheme, config.Address)
+		return nil, fmt.Errorf("unknown scheme %q in agent address %q: use http, https or unix", scheme, config.Address)
 	}
 	if rest == "" {
 		rest = DefaultAddress
@@ -123,7 +123,7 @@ func (c *Client) explain(err error) error {
 		return &Unreachable{Err: err, Hint: c.config.Hint}
 	}
 	if c.base.Scheme == "http" && strings.Contains(err.Error(), "malformed HTTP response") {
-		return &Unreachable{Err: err, Hint: "This may be a TLS port: write https:// before the address, or set CONSUL_HTTP_SSL=true."}
+		return &Unreachable{Err: err, Hint: "This may be a TLS port: use an https:// address, or set CONSUL_HTTP_SSL=true."}
 	}
 	return err
 }
@@ -196,7 +196,7 @@ func (c *Client) Call(ctx context.Context, r Request, out any) error {
 		return err
 	}
 	if err := json.NewDecoder(res.Body).Decode(out); err != nil {
-		return fmt.Errorf("the answer to %s is not what was expected: %w", r.Path, err)
+		return fmt.Errorf("invalid response from %s: %w", r.Path, err)
 	}
 	return nil
 }

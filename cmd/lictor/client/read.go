@@ -46,7 +46,7 @@ func Read(ctx context.Context, d Doer, r Request, index uint64) (Answer, error) 
 	defer res.Body.Close()
 	body, err := io.ReadAll(res.Body)
 	if err != nil {
-		return Answer{}, fmt.Errorf("read the answer to %s: %w", r.Path, err)
+		return Answer{}, fmt.Errorf("read response from %s: %w", r.Path, err)
 	}
 	return Answer{Body: body, Index: indexOf(res.Header), Hash: res.Header.Get("X-Consul-ContentHash")}, nil
 }

@@ -50,7 +50,7 @@ func (t TLS) roots() (*x509.CertPool, error) {
 		}
 		var err error
 		if files, err = tlsconfig.FilesBelow(t.CAPath); err != nil {
-			return nil, fmt.Errorf("read authorities in %s: %w", t.CAPath, err)
+			return nil, fmt.Errorf("read CA certificates in %s: %w", t.CAPath, err)
 		}
 	}
 	pool, found := x509.NewCertPool(), false
@@ -62,7 +62,7 @@ func (t TLS) roots() (*x509.CertPool, error) {
 		found = pool.AppendCertsFromPEM(pem) || found
 	}
 	if !found {
-		return nil, fmt.Errorf("no certificate of an authority in %s%s", t.CAFile, t.CAPath)
+		return nil, fmt.Errorf("no CA certificate found in %s%s", t.CAFile, t.CAPath)
 	}
 	return pool, nil
 }

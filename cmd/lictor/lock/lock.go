@@ -23,7 +23,7 @@ var (
 	// ErrNoSession means that the agent has made no session, so that nobody knows whether the lock was free.
 	ErrNoSession = errors.New("failed to create session")
 	// ErrSession means that the session has ended while the lock was waited for.
-	ErrSession = errors.New("the session has ended")
+	ErrSession = errors.New("the session was invalidated")
 )
 
 // Config says which lock to take.

@@ -42,7 +42,7 @@ func create(ctx context.Context, agent client.Doer, s newSession) (id string, er
 	}
 	var made struct{ ID string }
 	if err := json.Unmarshal(answer, &made); err != nil || made.ID == "" {
-		return "", fmt.Errorf("the agent has named no session: %q", answer)
+		return "", fmt.Errorf("the agent returned no session ID: %q", answer)
 	}
 	return made.ID, nil
 }

@@ -49,7 +49,7 @@ func TestNetworkCapture(t *testing.T) {
 		if got := c.lictor(t, i, "kv", "get", "colour"); got != "vermilion\n" {
 			t.Errorf("%s reads %q", name, got)
 		}
-		if got := c.lictor(t, i, "check-security"); !strings.Contains(got, "Nothing is open") {
+		if got := c.lictor(t, i, "check-security"); !strings.Contains(got, "No insecure settings") {
 			t.Errorf("%s: %s", name, got)
 		}
 	}
