@@ -17,7 +17,7 @@ import (
 	aclstore "lictor/internal/acl/store"
 )
 
-// An aclCommand is what the commands below acl share: how their answer is printed.
+// aclCommand holds the connection and output flags that the ACL commands share.
 type aclCommand struct {
 	*report
 	meta bool
@@ -27,12 +27,11 @@ func (c *console) aclFlags(fs *flag.FlagSet) *aclCommand {
 	return &aclCommand{report: c.reportFlags(fs)}
 }
 
-// metaFlag adds -meta, of commands that print rows.
 func (a *aclCommand) metaFlag(fs *flag.FlagSet) {
 	fs.BoolVar(&a.meta, "meta", false, "Include the hash and Raft indexes in the output.")
 }
 
-// print prints a value, as JSON or as pretty writes it.
+// print writes v as JSON, or calls pretty for text output.
 func (a *aclCommand) print(v any, pretty func(*sheet)) error {
 	return a.report.print(v, func() {
 		s := &sheet{meta: a.meta}
@@ -41,7 +40,7 @@ func (a *aclCommand) print(v any, pretty func(*sheet)) error {
 	})
 }
 
-// send sends a value and reads the answer.
+// send sends in as a JSON request body and decodes the response into out.
 func send(ctx context.Context, cl *client.Client, method, path string, in, out any) error {
 	body, err := json.Marshal(in)
 	if err != nil {
@@ -50,7 +49,7 @@ func send(ctx context.Context, cl *client.Client, method, path string, in, out a
 	return cl.Call(ctx, client.Request{Method: method, Path: path, Body: bytes.NewReader(body)}, out)
 }
 
-// A sheet is what a command prints of rows.
+// sheet builds the text output for ACL objects.
 type sheet struct {
 	text strings.Builder
 	meta bool
@@ -63,7 +62,6 @@ func (s *sheet) line(format string, args ...any) {
 
 func (s *sheet) field(name string, value any) { s.line("%-18s%v", name+":", value) }
 
-// figures are what -meta adds.
 func (s *sheet) figures(hash []byte, created, modified uint64) {
 	if !s.meta {
 		return
@@ -82,7 +80,7 @@ func everywhere(datacenters []string) string {
 	return strings.Join(datacenters, ", ")
 }
 
-// grants prints what a token or a role holds.
+// grants prints the policies, roles and identities of a token or role.
 func (s *sheet) grants(g *aclstore.Grants) {
 	links := func(title string, all []aclstore.Link) {
 		if len(all) > 0 {
@@ -186,7 +184,7 @@ func newACLBootstrap(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// agentTokens are the kinds of tokens that an agent acts with, with the names that the API has for them.
+// agentTokens maps the TYPE argument of set-agent-token to its API name.
 var agentTokens = map[string]string{"default": "default", "agent": "agent", "recovery": "agent_recovery", "agent_recovery": "agent_recovery",
 	"master": "agent_recovery", "replication": "replication", "config_file_service_registration": "config_file_service_registration", "dns": "dns"}
 
@@ -218,7 +216,7 @@ func newACLSetAgentToken(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// A named row is one that flags name by its ID or by its name.
+// named identifies an ACL object by ID, ID prefix or name.
 type namedRow struct{ id, name string }
 
 func (n *namedRow) flags(fs *flag.FlagSet, what string) {
@@ -295,7 +293,7 @@ func newACLPolicyCreate(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// printPolicy prints a policy; its JSON tells in each case where it holds.
+// printPolicy prints a policy and warns about its rules. The JSON output always includes Datacenters.
 func (a *aclCommand) printPolicy(p *aclstore.Policy) error {
 	warnings := acl.RuleWarnings(p.Rules)
 	if _, err := acl.ParseRules(p.Rules); err != nil {
@@ -313,7 +311,7 @@ func (a *aclCommand) printPolicy(p *aclstore.Policy) error {
 	return a.print(shown, func(s *sheet) { s.policy(p) })
 }
 
-// policyForm is what the API takes of a policy.
+// policyForm returns the request body for a policy write.
 func policyForm(p *aclstore.Policy) any {
 	return struct {
 		ID, Name, Description, Rules string
@@ -460,7 +458,7 @@ func newACLDelete(fs *flag.FlagSet, c *console, kind, plural string) runFunc {
 	}
 }
 
-// timeText is a duration as the API takes it; "" if it is 0.
+// timeText formats a duration for the API. Zero becomes "".
 func timeText(d time.Duration) string {
 	if d == 0 {
 		return ""
@@ -468,7 +466,7 @@ func timeText(d time.Duration) string {
 	return d.String()
 }
 
-// only makes a query of one parameter; none if it is empty.
+// only returns a query with one parameter, or nil if the value is empty.
 func only(name, value string) url.Values {
 	if value == "" {
 		return nil

@@ -7,14 +7,14 @@ import (
 	aclstore "lictor/internal/acl/store"
 )
 
-// An expansion prints what a token amounts to: all that it holds, with its rules.
+// expansion prints a token's effective policies and roles with their rules.
 type expansion struct {
 	*sheet
 	policies []*aclstore.Policy
 	roles    []*aclstore.Role
 }
 
-// below indents what print prints.
+// below runs print with one more level of indentation.
 func (e *expansion) below(print func()) {
 	pad := e.pad
 	e.pad += "\t"
@@ -22,7 +22,7 @@ func (e *expansion) below(print func()) {
 	e.pad = pad
 }
 
-// section prints a heading and a part for each of n things, if there are any.
+// section prints a heading and n items, or nothing if n is zero.
 func (e *expansion) section(title string, n int, part func(i int)) {
 	if n == 0 {
 		return
@@ -69,7 +69,7 @@ func (e *expansion) grants(g *aclstore.Grants) {
 	})
 }
 
-// template prints the policy that a template makes.
+// template prints the policy rendered from a template.
 func (e *expansion) template(name string, v *aclstore.TemplateVariables) {
 	if t := aclstore.FindTemplate(name, ""); t != nil {
 		if made, err := t.Preview(v, nil); err == nil {
@@ -78,7 +78,7 @@ func (e *expansion) template(name string, v *aclstore.TemplateVariables) {
 	}
 }
 
-// policy prints a policy, if it holds for the agent's datacenter.
+// policy prints a policy if it applies in the agent's datacenter.
 func (e *expansion) policy(id string, named bool) {
 	at := slices.IndexFunc(e.policies, func(p *aclstore.Policy) bool { return p.ID == id })
 	if at < 0 {

@@ -1,15 +1,11 @@
 package main
 
-import (
-	aclstore "lictor/internal/acl/store"
-)
+import aclstore "lictor/internal/acl/store"
 
-// What -format=json prints has the fields of Consul's API client. They differ from those of the API in the templates' variables.
+// -format=json uses the field names of Consul's API client, which differ from the HTTP API's for template variables.
 
-// variables are aclstore.TemplateVariables.
 type variables struct{ Name string }
 
-// A templatedPolicy is an aclstore.TemplatedPolicy.
 type templatedPolicy struct {
 	TemplateName      string
 	TemplateVariables *variables `json:",omitempty"`
@@ -24,7 +20,7 @@ func templatedPolicies(all []aclstore.TemplatedPolicy) []templatedPolicy {
 	return out
 }
 
-// The fields that are named here are written in the place of those of the row.
+// The explicit fields of these types shadow those of the embedded object.
 type (
 	tokenForm struct {
 		*aclstore.Token
@@ -46,13 +42,12 @@ func formToken(t *aclstore.Token) tokenForm {
 func formRole(r *aclstore.Role) roleForm        { return roleForm{r, templatedPolicies(r.TemplatedPolicies)} }
 func formRule(r *aclstore.BindingRule) ruleForm { return ruleForm{r, (*variables)(r.BindVars)} }
 
-// formMethod is an auth method of a list, which has no configuration.
+// formMethod returns the list entry for an auth method, which omits its configuration.
 func formMethod(m *aclstore.AuthMethod) *aclstore.AuthMethodStub {
 	return &aclstore.AuthMethodStub{Name: m.Name, Type: m.Type, DisplayName: m.DisplayName, Description: m.Description,
 		MaxTokenTTL: timeText(m.MaxTokenTTL), TokenLocality: m.TokenLocality, CreateIndex: m.CreateIndex, ModifyIndex: m.ModifyIndex}
 }
 
-// forms makes a list of rows ready to be printed.
 func forms[R, F any](rows []R, form func(R) F) []F {
 	out := make([]F, len(rows))
 	for i, r := range rows {

@@ -15,7 +15,7 @@ import (
 	"lictor/internal/textfile"
 )
 
-// grantFlags collect what a token or a role is to hold.
+// grantFlags collects the policies, roles and identities to link to a token or role.
 type grantFlags struct {
 	policyIDs, policyNames, roleIDs, roleNames list
 	services, nodes                            list
@@ -23,7 +23,7 @@ type grantFlags struct {
 	variables                                  list
 }
 
-// add declares the flags; prefix is "append-" for those that add to what is there.
+// add declares the flags. The prefix is "append-" for flags that add to the existing links.
 func (g *grantFlags) add(fs *flag.FlagSet, prefix string, roles bool) {
 	fs.Var(&g.policyIDs, prefix+"policy-id", "Policy `ID` or unique ID prefix. May be repeated.")
 	fs.Var(&g.policyNames, prefix+"policy-name", "Policy `name`. May be repeated.")
@@ -35,8 +35,8 @@ func (g *grantFlags) add(fs *flag.FlagSet, prefix string, roles bool) {
 	fs.Var(&g.nodes, prefix+"node-identity", "Node identity, as `NAME:DC`. May be repeated.")
 }
 
-// mergeFlags declares the flags by which scripts for older versions say that what the flags of others name is to be added. What
-// they return moves it from those that replace to those that add.
+// mergeFlags declares the legacy -merge-* flags. The returned function moves the affected values from the replacing flags
+// to the appending flags.
 func mergeFlags(fs *flag.FlagSet, instead, more *grantFlags) func() {
 	kinds := []struct {
 		name, what string
@@ -62,7 +62,7 @@ func mergeFlags(fs *flag.FlagSet, instead, more *grantFlags) func() {
 	}
 }
 
-// templateFlags declares those of templated policies: one for the name of a template, and one for a file of them.
+// templateFlags declares one flag for a templated policy name and one for a file of templated policies.
 func (g *grantFlags) templateFlags(fs *flag.FlagSet, name, file string) {
 	fs.StringVar(&g.template, name, "", "Templated policy `name`. Set its variables with -var.")
 	fs.StringVar(&g.templateFile, file, "", "HCL or JSON `file` of templated policies.")
@@ -72,7 +72,7 @@ func (g *grantFlags) none() bool {
 	return len(g.policyIDs)+len(g.policyNames)+len(g.roleIDs)+len(g.roleNames)+len(g.services)+len(g.nodes) == 0 && g.template == "" && g.templateFile == ""
 }
 
-// find puts the whole IDs of policies and roles in the place of their beginnings.
+// find expands policy and role ID prefixes to full IDs.
 func (g *grantFlags) find(ctx context.Context, cl *client.Client) error {
 	for _, of := range []struct {
 		ids          list
@@ -90,7 +90,6 @@ func (g *grantFlags) find(ctx context.Context, cl *client.Client) error {
 	return nil
 }
 
-// grants reads the flags.
 func (g *grantFlags) grants() (aclstore.Grants, error) {
 	var out aclstore.Grants
 	for _, id := range g.policyIDs {
@@ -144,7 +143,7 @@ func (g *grantFlags) templates(out *aclstore.Grants) error {
 	return nil
 }
 
-// templateVariables reads name:value.
+// templateVariables parses name:value pairs.
 func templateVariables(all list) (*aclstore.TemplateVariables, error) {
 	if len(all) == 0 {
 		return nil, nil
@@ -160,8 +159,8 @@ func templateVariables(all list) (*aclstore.TemplateVariables, error) {
 	return &v, nil
 }
 
-// readTemplates reads a file of templated policies, in HCL or JSON: the name of a template with a list of its variables, under
-// TemplatedPolicies or, as Consul's documentation has it, TemplatedPolicy.
+// readTemplates reads an HCL or JSON file that maps template names to lists of variables. The top-level key is
+// TemplatedPolicies or, as in Consul's documentation, TemplatedPolicy.
 func readTemplates(file string) ([]aclstore.TemplatedPolicy, error) {
 	text, err := textfile.Read(file)
 	if err != nil {
@@ -200,7 +199,7 @@ func readTemplates(file string) ([]aclstore.TemplatedPolicy, error) {
 	return out, nil
 }
 
-// mergeGrants adds grants to others. Links are added once.
+// mergeGrants appends more to to, skipping duplicate links.
 func mergeGrants(to *aclstore.Grants, more aclstore.Grants) {
 	to.Policies = mergeLinks(to.Policies, more.Policies)
 	to.Roles = mergeLinks(to.Roles, more.Roles)
@@ -222,7 +221,7 @@ func mergeLinks(to, more []aclstore.Link) []aclstore.Link {
 	return to
 }
 
-// replaceGrants puts grants in the place of those of the same kind.
+// replaceGrants replaces each kind of grant that is present in more.
 func replaceGrants(to *aclstore.Grants, more aclstore.Grants) {
 	if len(more.Policies) > 0 {
 		to.Policies = more.Policies

@@ -59,7 +59,6 @@ func (s *sheet) ruleBody(r *aclstore.BindingRule) {
 	s.figures(nil, r.CreateIndex, r.ModifyIndex)
 }
 
-// methodFlags are what an auth method is made of.
 type methodFlags struct {
 	display, description, locality, config optional[string]
 	ttl                                    optional[time.Duration]
@@ -77,7 +76,7 @@ func (f *methodFlags) add(fs *flag.FlagSet) {
 	fs.StringVar(&f.jwt, "kubernetes-service-account-jwt", "", "Service account `token` with access to the TokenReview API.")
 }
 
-// apply changes a method by what the flags say.
+// apply updates m from the flags.
 func (f *methodFlags) apply(c *console, m *aclstore.AuthMethod) error {
 	m.DisplayName, m.Description = f.display.or(m.DisplayName), f.description.or(m.Description)
 	m.TokenLocality, m.MaxTokenTTL = f.locality.or(m.TokenLocality), f.ttl.or(m.MaxTokenTTL)
@@ -252,7 +251,6 @@ func newACLMethodDelete(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// ruleFlags are what a binding rule is made of.
 type ruleFlags struct {
 	description, selector, kind, name optional[string]
 	variables                         pairs

@@ -41,7 +41,6 @@ func newACLRoleCreate(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// putRole writes a role and prints it as it is then.
 func (a *aclCommand) putRole(ctx context.Context, cl *client.Client, path string, r *aclstore.Role, failed string) error {
 	var made aclstore.Role
 	if err := send(ctx, cl, http.MethodPut, path, r, &made); err != nil {
@@ -154,7 +153,7 @@ func newACLRoleUpdate(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// changeGrants applies the flags that add and those that replace.
+// changeGrants applies the replacing flags, then the appending flags.
 func changeGrants(to *aclstore.Grants, more, instead *grantFlags, variables list) error {
 	if more.template != "" {
 		more.variables = variables

@@ -11,7 +11,7 @@ import (
 	aclstore "lictor/internal/acl/store"
 )
 
-// newToken is what the API takes of a new token.
+// newToken is the request body for creating a token.
 type newToken struct {
 	ExpirationTTL string `json:",omitempty"`
 	AccessorID    string `json:",omitempty"`
@@ -53,7 +53,6 @@ func newACLTokenCreate(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// putToken writes a token and prints it as it is then.
 func (a *aclCommand) putToken(ctx context.Context, cl *client.Client, path string, in any, failed string) error {
 	var made aclstore.Token
 	if err := send(ctx, cl, http.MethodPut, path, in, &made); err != nil {
@@ -62,7 +61,7 @@ func (a *aclCommand) putToken(ctx context.Context, cl *client.Client, path strin
 	return a.print(formToken(&made), func(s *sheet) { s.token(&made) })
 }
 
-// accessorFlag names a token. -id is what older versions called it.
+// accessorFlag declares -accessor-id and its legacy alias -id.
 func accessorFlag(fs *flag.FlagSet) *string {
 	id := fs.String("accessor-id", "", "Token accessor `ID` or unique ID prefix.")
 	fs.StringVar(id, "id", "", "Alias for -accessor-id.")
@@ -143,7 +142,7 @@ func newACLTokenRead(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// printToken prints a token as the API has it, with what it amounts to.
+// printToken prints a token response, including any expanded policies and roles.
 func (a *aclCommand) printToken(raw json.RawMessage) error {
 	var t aclstore.Token
 	var more struct {

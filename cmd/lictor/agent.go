@@ -16,7 +16,7 @@ import (
 	"lictor/internal/sys/gctune"
 )
 
-// newAgentCommand declares the flags of the agent and returns what runs it.
+// newAgentCommand implements "lictor agent".
 func newAgentCommand(fs *flag.FlagSet, c *console) runFunc {
 	var given []config.FlagValue
 	for _, f := range config.AgentFlags() {
@@ -45,7 +45,7 @@ func newAgentCommand(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// runAgent runs an agent until a signal, its API or a failure ends it.
+// runAgent runs an agent until it is signaled, leaves or fails.
 func runAgent(c *console, load func() (*config.Loaded, error)) error {
 	revision, date := revision()
 	a, err := agent.New(agent.Config{Load: load, Output: c.out,
@@ -65,7 +65,7 @@ func runAgent(c *console, load func() (*config.Loaded, error)) error {
 	return serve(c, a)
 }
 
-// explainConfig adds to the error of a configuration what it knows of positions.
+// explainConfig adds source positions to a configuration error.
 func explainConfig(err error) error {
 	var problems config.Problems
 	if errors.As(err, &problems) {
@@ -74,7 +74,7 @@ func explainConfig(err error) error {
 	return err
 }
 
-// serve waits for what ends the agent, and ends it.
+// serve handles signals until the agent has to stop, then stops it.
 func serve(c *console, a *agent.Agent) error {
 	dumps := make(chan os.Signal, 1)
 	notifyOfDumps(dumps)
@@ -82,7 +82,7 @@ func serve(c *console, a *agent.Agent) error {
 	for {
 		select {
 		case <-dumps:
-			_ = a.DumpMetrics(c.err) // who closed standard error does not want them
+			_ = a.DumpMetrics(c.err) // Standard error may be closed.
 		case s := <-c.signals:
 			if s == syscall.SIGHUP {
 				a.ReloadNow()
@@ -97,11 +97,11 @@ func serve(c *console, a *agent.Agent) error {
 	}
 }
 
-// gracePeriod bounds how long a graceful end may take.
+// gracePeriod is the timeout for a graceful leave.
 const gracePeriod = 15 * time.Second
 
-// end stops the agent after a signal, gracefully if it is to leave. Another signal meanwhile ends it at once. An agent
-// that has not left exits with code 1, as Consul's does.
+// end stops the agent after a signal, leaving the cluster first if leave is set. A second signal exits immediately. As in
+// Consul, the exit code is 1 if the agent did not leave.
 func end(c *console, a *agent.Agent, leave bool) error {
 	stopped := make(chan error, 1)
 	go func() {

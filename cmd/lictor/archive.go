@@ -33,7 +33,7 @@ type archiveMeta struct {
 // archiveLimit bounds the small files of an archive.
 const archiveLimit = 1 << 20
 
-// readSnapshot reads an archive, or a snapshot as a server keeps it in its data directory: a file state.bin with meta.json beside it.
+// readSnapshot reads a snapshot archive, or a state.bin and the adjacent meta.json from a server's data directory.
 func readSnapshot(from io.Reader, read func(state io.Reader) error) (meta archiveMeta, err error) {
 	file, ok := from.(*os.File)
 	if !ok || filepath.Base(file.Name()) != "state.bin" {
@@ -111,22 +111,22 @@ func checkSums(sums map[string]string, listed string) error {
 	return nil
 }
 
-// A row is one of the state, with its key if it is a key and value.
+// row is one record of a snapshot. Only KV entries have a key.
 type row struct {
-	kind string // as Consul calls such rows, where it has them
+	kind string // Consul's name for the record type, if it has one
 	key  string
 	size int // bytes
 	// value gives what the row holds, as JSON has it.
 	value func() (any, error)
 }
 
-// kinds are what Consul calls the rows of tables.
+// kinds maps table names to Consul's record type names.
 var kinds = map[string]string{"kvs": "KVS", "index": "Index", "nodes": "Register", "services": "Register", "checks": "Register",
 	"tombstones": "Tombstone", "sessions": "Session", "coordinates": "CoordinateBatchUpdate", "config-entries": "ConfigEntry",
 	"autopilot-config": "Autopilot", "connect-ca-roots": "ConnectCA", "connect-ca-authority": "ConnectCAProviderState",
 	"virtual-ips": "ServiceVirtualIP", "free-virtual-ips": "FreeVirtualIP"}
 
-// readRows reads a state, one of ours or one that Consul has saved.
+// readRows visits each record of a Lictor or Consul state file.
 func readRows(from io.Reader, visit func(row) error) error {
 	buffered := bufio.NewReader(from)
 	head, _ := buffered.Peek(32)
@@ -140,7 +140,7 @@ func readRows(from io.Reader, visit func(row) error) error {
 	if magic, err := in.ReadString(); err != nil || magic != "lictor-state" {
 		return errors.New("not a Lictor or Consul snapshot")
 	}
-	if err := in.Skip(); err != nil { // the version
+	if err := in.Skip(); err != nil { // format version
 		return err
 	}
 	for {

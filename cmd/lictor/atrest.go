@@ -10,7 +10,7 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// An atRest is what /v1/agent/at-rest tells.
+// atRest is the response of /v1/agent/at-rest.
 type atRest struct {
 	File, Writes string
 	Under        []struct {
@@ -29,7 +29,7 @@ func newAtRestRotate(fs *flag.FlagSet, c *console) runFunc {
 	return atRestCommand(fs, c, client.Request{Method: http.MethodPut, Path: "/v1/agent/at-rest/rotate"})
 }
 
-// atRestCommand asks the agent and prints what it says. A rotation that is not complete fails.
+// atRestCommand sends r and prints the encryption status. An incomplete rotation is an error.
 func atRestCommand(fs *flag.FlagSet, c *console, r client.Request) runFunc {
 	cn := c.clientFlags(fs)
 	return func(ctx context.Context, args []string) error {
@@ -52,7 +52,6 @@ func atRestCommand(fs *flag.FlagSet, c *console, r client.Request) runFunc {
 	}
 }
 
-// nameOf is a key as it is printed.
 func nameOf(key string) string {
 	if key == "" {
 		return "plaintext"

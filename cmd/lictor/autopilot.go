@@ -57,7 +57,7 @@ func newAutopilotGetConfig(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// An autopilotChange holds what is to be changed; what was not given stays.
+// autopilotChange holds the settings given on the command line.
 type autopilotChange struct {
 	cleanup, noMigration   optional[bool]
 	contact, stabilization optional[time.Duration]
@@ -110,7 +110,7 @@ func (ch *autopilotChange) apply(a *autopilotConfig) {
 	a.UpgradeVersionTag = ch.version.or(a.UpgradeVersionTag)
 }
 
-// swapAutopilot writes the configuration if it has not changed since it was read, and tells whether it did.
+// swapAutopilot writes the configuration with check-and-set and reports whether it succeeded.
 func swapAutopilot(ctx context.Context, cl *client.Client, a autopilotConfig) (done bool, err error) {
 	body, err := json.Marshal(a)
 	if err != nil {
@@ -122,7 +122,7 @@ func swapAutopilot(ctx context.Context, cl *client.Client, a autopilotConfig) (d
 	return done, err
 }
 
-// What /v1/operator/autopilot/state answers, to be printed.
+// These types add text output to the response of /v1/operator/autopilot/state.
 type (
 	autopilotState  httpapi.AutopilotState
 	autopilotServer httpapi.AutopilotServer

@@ -5,8 +5,7 @@ import (
 	"runtime"
 )
 
-// openBrowser shows a page in the user's browser where that is possible: by the program that the environment variable
-// BROWSER names, or by that of the system. Whoever sees no browser has been told the address.
+// openBrowser opens a URL with $BROWSER or the system default. It ignores failures, because the caller prints the URL.
 func (c *console) openBrowser(address string) {
 	program, args := c.getenv("BROWSER"), []string{address}
 	switch {

@@ -19,7 +19,7 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// A bundle is one run of debug: a directory that fills with files and is packed at the end.
+// bundle is one debug capture. It writes to a temporary directory and archives that at the end.
 type bundle struct {
 	options debugOptions
 	client  *client.Client
@@ -34,18 +34,18 @@ type bundle struct {
 		}
 	}
 
-	mu     sync.Mutex // guards the errors and the console
+	mu     sync.Mutex // guards errors and console
 	errors []string
 }
 
-// record captures until the time is over or the context ends, and writes what there is by then.
+// record captures until the duration elapses or ctx is canceled, then saves the results.
 func (b *bundle) record(ctx context.Context) error {
 	if err := b.client.Get(ctx, "/v1/agent/self", nil, &b.self); err != nil {
 		return failf("Error querying target agent: %w", err)
 	}
 	profiles := b.options.wants("pprof")
 	if profiles && !b.self.DebugConfig.EnableDebug {
-		// Without enable_debug a token decides.
+		// Without enable_debug, access depends on the ACL token.
 		if err := b.mayProfile(ctx); err != nil {
 			profiles = false
 			b.failed("pprof", err)
@@ -77,7 +77,7 @@ func (b *bundle) record(ctx context.Context) error {
 	return nil
 }
 
-// captureOnce takes what does not change while the bundle is recorded.
+// captureOnce captures the static targets.
 func (b *bundle) captureOnce(ctx context.Context) {
 	for _, once := range []struct {
 		target, path string
@@ -95,7 +95,7 @@ func (b *bundle) captureOnce(ctx context.Context) {
 	}
 }
 
-// members writes one list of the members of both pools. Those of the WAN pool have the datacenter in their names.
+// members writes the LAN and WAN members as one list. WAN member names include the datacenter.
 func (b *bundle) members(ctx context.Context) error {
 	var lan, wan []json.RawMessage
 	err := errors.Join(b.client.Get(ctx, "/v1/agent/members", nil, &lan),
@@ -107,8 +107,8 @@ func (b *bundle) members(ctx context.Context) error {
 	return errors.Join(err, b.write("members.json", text))
 }
 
-// captureChanges takes what changes, each kind by a goroutine of its own, and waits for all of them. The end of the time
-// ends what goes on for ever; the end of the context ends everything.
+// captureChanges captures logs, profiles and metrics concurrently and waits for them. Streams stop when the duration
+// elapses; canceling ctx stops everything.
 func (b *bundle) captureChanges(ctx context.Context, profiles bool) {
 	until, cancel := context.WithTimeout(ctx, b.options.duration)
 	defer cancel()
@@ -124,7 +124,7 @@ func (b *bundle) captureChanges(ctx context.Context, profiles bool) {
 	b.captureIntervals(ctx, until.Done(), profiles)
 }
 
-// captureIntervals looks at metrics and at the heap now and at each interval, until the time is over.
+// captureIntervals samples metrics and profiles immediately and at each interval, until over is closed.
 func (b *bundle) captureIntervals(ctx context.Context, over <-chan struct{}, profiles bool) {
 	tick := time.NewTicker(b.options.interval)
 	defer tick.Stop()
@@ -146,7 +146,7 @@ func (b *bundle) captureIntervals(ctx context.Context, over <-chan struct{}, pro
 	}
 }
 
-// mayProfile asks the agent for the least of its profiles, and returns why it does not give it.
+// mayProfile checks access to pprof with its cheapest endpoint.
 func (b *bundle) mayProfile(ctx context.Context) error {
 	res, err := b.client.Do(ctx, client.Request{Method: http.MethodGet, Path: "/debug/pprof/cmdline"})
 	if err != nil {
@@ -155,7 +155,7 @@ func (b *bundle) mayProfile(ctx context.Context) error {
 	return res.Body.Close()
 }
 
-// profile takes one profile of the whole time.
+// profile captures one profile that spans the whole duration.
 func (b *bundle) profile(ctx context.Context, kind, name string) error {
 	seconds := strconv.Itoa(int(b.options.duration.Seconds()))
 	return b.fetch(ctx, name, client.Request{Method: http.MethodGet, Path: "/debug/pprof/" + kind, Query: url.Values{"seconds": {seconds}}})
@@ -169,18 +169,16 @@ func (b *bundle) logs(ctx context.Context) error {
 	return errors.Join(copyLog(ctx, b.client, logRequest{to: file, level: "TRACE"}), file.Close())
 }
 
-// fetch writes the answer to a request to a file.
 func (b *bundle) fetch(ctx context.Context, name string, r client.Request) error {
 	return b.save(ctx, name, r, os.O_TRUNC)
 }
 
-// append adds the answer to a request to a file.
 func (b *bundle) append(ctx context.Context, name string, r client.Request) error {
 	return b.save(ctx, name, r, os.O_APPEND)
 }
 
 func (b *bundle) save(ctx context.Context, name string, r client.Request, mode int) error {
-	// A profile that runs to the end of the time is answered a moment later.
+	// A full-length profile arrives shortly after the duration has elapsed.
 	ctx, cancel := context.WithTimeout(ctx, b.options.duration+minDebugInterval)
 	defer cancel()
 	res, err := b.client.Do(ctx, r)
@@ -208,8 +206,7 @@ func (b *bundle) write(name string, content []byte) error {
 	return os.WriteFile(path, content, 0o600)
 }
 
-// failed notes that a part of the bundle could not be had; the others go on. What the end of the time cut short has
-// not failed.
+// failed records a failed target without stopping the others. It ignores timeouts and cancellation.
 func (b *bundle) failed(what string, err error) {
 	if err == nil || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		return
@@ -220,7 +217,7 @@ func (b *bundle) failed(what string, err error) {
 	b.console.warnf("Could not capture %s: %s\n", what, err)
 }
 
-// index writes what the bundle is of.
+// index writes the capture's metadata.
 func (b *bundle) index(start time.Time) error {
 	text, err := json.MarshalIndent(map[string]any{
 		"Node": b.self.Config.NodeName, "Datacenter": b.self.Config.Datacenter, "AgentVersion": b.self.Config.Version,
@@ -233,7 +230,7 @@ func (b *bundle) index(start time.Time) error {
 	return b.write("index.json", text)
 }
 
-// finish packs the directory, or gives it its name.
+// finish archives the directory, or renames it to the output path.
 func (b *bundle) finish() error {
 	if !b.options.archive {
 		return os.Rename(b.dir, b.options.output)
@@ -245,7 +242,7 @@ func (b *bundle) finish() error {
 	return errors.Join(pack(file, b.dir, filepath.Base(b.options.output)), file.Close())
 }
 
-// pack writes a directory as .tar.gz in which all files are below a directory called root.
+// pack writes dir as a .tar.gz whose top-level directory is root.
 func pack(w io.Writer, dir, root string) error {
 	z := gzip.NewWriter(w)
 	t := tar.NewWriter(z)

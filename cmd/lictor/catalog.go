@@ -12,8 +12,7 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// noArguments refuses what follows the flags of a command that takes nothing else. Where Consul tolerates
-// such arguments, use ignoreArguments or ignoreNonFlags.
+// noArguments rejects positional arguments. Where Consul tolerates them, use IgnoreArguments or IgnoreNonFlags.
 func noArguments(args []string) error {
 	if len(args) > 0 {
 		return failf("Too many arguments (expected 0, got %d)", len(args))
@@ -40,7 +39,6 @@ func newCatalogDatacenters(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// A nodeQuery says which nodes catalog nodes lists.
 type nodeQuery struct {
 	near, service, filter string
 	meta                  pairs
@@ -94,7 +92,7 @@ func (q nodeQuery) read(ctx context.Context, cl *client.Client) ([]catalog.Node,
 	return nodesOf(ctx, cl, q.service, params)
 }
 
-// nodesOf are the nodes that a service runs on, each once.
+// nodesOf returns the distinct nodes that run a service.
 func nodesOf(ctx context.Context, cl *client.Client, service string, params url.Values) ([]catalog.Node, error) {
 	var instances []struct {
 		ID, Node, Address, Datacenter string

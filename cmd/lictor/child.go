@@ -11,26 +11,26 @@ import (
 	"time"
 )
 
-// A childCommand is a program that a command of ours runs.
+// childCommand describes a child process.
 type childCommand struct {
 	args  []string
-	shell bool      // whether a shell reads args, joined by blanks
-	stdin io.Reader // what it reads, nothing if nil
-	env   []string  // besides our own environment
-	// foreground leaves it in our process group, so that it may read a terminal. Signals reach it alone, then, and
-	// not what it has started.
+	shell bool      // join Args with spaces and run them in a shell
+	stdin io.Reader // nil for no input
+	env   []string  // added to the parent's environment
+	// Foreground keeps the child in the parent's process group, so that it can read the terminal. Signals then do not reach
+	// its descendants.
 	foreground bool
 }
 
-// A child runs until wait returns.
+// child is a running child process. The caller must call Wait.
 type child struct {
 	cmd        *exec.Cmd
 	foreground bool
-	done       chan error     // gets the result of the one goroutine that waits for it
-	others     chan os.Signal // signals to us that are for the child alone
+	done       chan error     // receives the result of cmd.Wait
+	others     chan os.Signal // signals to forward unchanged
 }
 
-// childGrace is what a child has between SIGTERM and SIGKILL.
+// childGrace is the delay between SIGTERM and SIGKILL.
 const childGrace = 5 * time.Second
 
 func (c *console) start(what childCommand) (*child, error) {
@@ -58,8 +58,8 @@ func (c *console) start(what childCommand) (*child, error) {
 	return ch, nil
 }
 
-// wait returns how the child has ended. Once stop is closed, or a signal to end has come, it is told to end, and killed
-// if it does not. Hang-ups, and signals that mean what the child makes of them, are passed on to it as they are.
+// wait blocks until the child exits. When stop is closed or a termination signal arrives, it sends SIGTERM and later
+// SIGKILL. It forwards SIGHUP, SIGUSR1 and SIGUSR2 unchanged.
 func (ch *child) wait(stop <-chan struct{}, signals <-chan os.Signal) error {
 	defer signal.Stop(ch.others)
 	var late <-chan time.Time
@@ -73,7 +73,7 @@ func (ch *child) wait(stop <-chan struct{}, signals <-chan os.Signal) error {
 		select {
 		case err := <-ch.done:
 			if errors.Is(err, exec.ErrWaitDelay) {
-				return nil // it has ended well, and left something behind that holds its output open
+				return nil // The child succeeded, but a descendant holds its output open.
 			}
 			return err
 		case <-stop:

@@ -13,19 +13,19 @@ import (
 	"lictor/kv"
 )
 
-// exitJob is the code of exec if the command has failed on a node.
+// exitJob is the exit code if the command failed on any node.
 const exitJob = 2
 
-// A reportedJob is what the nodes have told of a job so far.
+// reportedJob tracks the results that nodes have reported.
 type reportedJob struct {
 	seen   map[string]bool // keys
-	taken  []string        // nodes, in the order of their answers
+	taken  []string        // nodes, in order of acknowledgment
 	done   map[string]bool // nodes
-	failed bool            // on a node
+	failed bool
 	partly map[string]string
 }
 
-// collect prints what nodes report, until all that have taken the job are done with it and nothing has come for a while.
+// collect prints results until every acknowledging node has finished and none has arrived for the -wait duration.
 func (x *execution) collect(ctx context.Context) error {
 	job := &reportedJob{seen: map[string]bool{}, done: map[string]bool{}, partly: map[string]string{}}
 	var index uint64
@@ -62,7 +62,7 @@ func (x *execution) collect(ctx context.Context) error {
 	return nil
 }
 
-// reports reads the keys of the job once they have changed since index, or after a while.
+// reports reads the job's keys with a blocking query.
 func (x *execution) reports(ctx context.Context, index uint64, wait time.Duration) ([]kv.Entry, uint64, error) {
 	q := url.Values{"recurse": {""}, "wait": {max(wait, 10*time.Millisecond).String()}}
 	a, err := client.Read(ctx, x.client, client.Request{Path: "/v1/kv/" + x.base(), Query: q}, index)
@@ -78,7 +78,7 @@ func (x *execution) reports(ctx context.Context, index uint64, wait time.Duratio
 	return entries, a.Newer(index), nil
 }
 
-// read prints what is new, and tells whether anything was. What a node has printed comes before its exit code.
+// read prints new results and reports whether there were any. A node's output precedes its exit code.
 func (x *execution) read(job *reportedJob, entries []kv.Entry) (news bool) {
 	slices.SortStableFunc(entries, func(a, b kv.Entry) int { return strings.Compare(order(a.Key), order(b.Key)) })
 	for _, e := range entries {
@@ -109,7 +109,7 @@ func order(key string) string {
 	return "0" + key
 }
 
-// output prints whole lines, each behind the name of its node. The rest of a line waits for what follows.
+// output prints complete lines, prefixed with the node name, and buffers a partial line.
 func (x *execution) output(job *reportedJob, node, text string) {
 	text = job.partly[node] + text
 	for {
@@ -137,7 +137,7 @@ func (x *execution) exit(job *reportedJob, node, text string) {
 	x.console.printf("==> %s: finished with exit code %s\n", node, text)
 }
 
-// finished tells whether no node is still at work. One that is no longer alive is waited for no longer.
+// finished reports whether every acknowledging node has finished or failed.
 func (x *execution) finished(ctx context.Context, job *reportedJob) bool {
 	for _, node := range job.taken {
 		if !job.done[node] && x.alive(ctx, node) {
@@ -152,7 +152,7 @@ func (x *execution) finished(ctx context.Context, job *reportedJob) bool {
 	return ctx.Err() == nil
 }
 
-// alive tells whether the cluster takes a node for alive. A doubt is in the node's favour.
+// alive reports whether gossip considers a node alive. It returns true if the query fails.
 func (x *execution) alive(ctx context.Context, node string) bool {
 	var checks []struct{ CheckID, Status string }
 	if err := x.client.Get(ctx, "/v1/health/node/"+node, nil, &checks); err != nil {

@@ -15,7 +15,6 @@ import (
 	"lictor/internal/textfile"
 )
 
-// entryName are the flags that name a configuration entry.
 type entryName struct{ kind, name string }
 
 func (e *entryName) flags(fs *flag.FlagSet) {
@@ -35,7 +34,6 @@ func (e *entryName) check() error {
 
 func (e *entryName) path() string { return "/v1/config/" + e.kind + "/" + e.name }
 
-// casFlags are the flags of a check-and-set.
 type casFlags struct {
 	cas   bool
 	index uint64
@@ -131,7 +129,7 @@ func (c *console) readEntry(file string) (*configentry.Entry, error) {
 	return e, nil
 }
 
-// content is what a file holds, or standard input if its name is -.
+// content reads a text file, or standard input if the name is "-".
 func (c *console) content(file string) (string, error) {
 	if file == "-" {
 		text, err := textfile.ReadAll(c.in)

@@ -11,7 +11,7 @@ import (
 	"lictor/internal/textfile"
 )
 
-// A connection holds the client flags of one command line. What a flag leaves open, or sets to "", comes from the environment.
+// connection holds a command's HTTP client flags. Empty values fall back to the environment.
 type connection struct {
 	console    *console
 	addr       string
@@ -28,7 +28,7 @@ type connection struct {
 	stale      bool
 }
 
-// clientFlags adds the flags that every command has which talks to an agent.
+// clientFlags declares the flags shared by all commands that call the HTTP API.
 func (c *console) clientFlags(fs *flag.FlagSet) *connection {
 	cn := &connection{console: c}
 	fs.StringVar(&cn.addr, "http-addr", "", "Agent HTTP `address`: host:port, http://host:port, https://host:port or unix://PATH. Environment: CONSUL_HTTP_ADDR. Default: "+client.DefaultAddress+".")
@@ -46,7 +46,7 @@ func (c *console) clientFlags(fs *flag.FlagSet) *connection {
 	return cn
 }
 
-// client makes a client of the flags and the environment.
+// client builds an API client from the flags and the environment.
 func (cn *connection) client() (*client.Client, error) {
 	env := cn.console.getenv
 	token, err := cn.secret()
@@ -79,7 +79,8 @@ func (cn *connection) client() (*client.Client, error) {
 	return cl, nil
 }
 
-// secret is the token. The flags come before the environment, and in both a file before a token, unless it is empty.
+// secret returns the ACL token. Flags override the environment; within each, a non-empty token file overrides a literal
+// token.
 func (cn *connection) secret() (string, error) {
 	env := cn.console.getenv
 	file, token := cn.tokenFile, cmp.Or(cn.token, env("CONSUL_HTTP_TOKEN"))
@@ -96,7 +97,7 @@ func (cn *connection) secret() (string, error) {
 	return cmp.Or(strings.TrimSpace(string(content)), token), nil
 }
 
-// hint says what to do if no agent answers. Whoever has just typed the address needs none.
+// hint returns advice for an unreachable agent, or "" if -http-addr was given.
 func (cn *connection) hint() string {
 	switch addr := cn.console.getenv("CONSUL_HTTP_ADDR"); {
 	case cn.addr != "":

@@ -11,15 +11,15 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// A console is all that a command sees of the process it runs in.
+// console is a command's interface to its process: standard streams, environment and signals.
 type console struct {
-	name   string // by which the program was called
+	name   string // base name of the executable
 	in     io.Reader
 	out    io.Writer
 	err    io.Writer
 	getenv func(string) string
-	// signals delivers interrupts, terminations and hang-ups. For all commands but daemons the first one ends the
-	// command's context; a daemon reads the channel itself.
+	// Signals delivers SIGINT, SIGTERM and SIGHUP. The first one cancels the command's context, unless the command is a
+	// daemon, which reads the channel itself.
 	signals <-chan os.Signal
 }
 
@@ -55,7 +55,7 @@ func writeColumns(to io.Writer, rows [][]string, indent string) {
 	}
 }
 
-// The exit codes.
+// Exit codes.
 const (
 	exitOK      = 0
 	exitError   = 1
@@ -63,7 +63,7 @@ const (
 	exitUnknown = 127 // no such command
 )
 
-// A failure ends a command with an exit code of its own. Without an error it prints nothing.
+// failure is an error with an exit code. Nothing is printed if Err is nil.
 type failure struct {
 	code  int
 	err   error
@@ -79,12 +79,12 @@ func (f *failure) Error() string {
 
 func (f *failure) Unwrap() error { return f.err }
 
-// failf is what a command returns if it failed, in the words that the user is to see.
+// failf returns an error with exit code 1. Its text is printed as is.
 func failf(format string, args ...any) error {
 	return &failure{code: exitError, err: fmt.Errorf(format, args...)}
 }
 
-// usagef is what a command returns if its help is to follow the error, as it does where Consul prints that.
+// usagef is like Failf, but also prints the command's help. Use it where Consul does so.
 func usagef(format string, args ...any) error {
 	return &failure{code: exitError, err: fmt.Errorf(format, args...), usage: true}
 }

@@ -11,16 +11,15 @@ import (
 	"time"
 )
 
-// debugTargets are what debug can capture.
+// debugTargets lists the values of -capture.
 const debugTargets = "agent host members metrics logs pprof"
 
-// The least that makes sense: a slower agent would not answer in time.
+// Shorter periods leave a slow agent no time to respond.
 const (
 	minDebugDuration = 10 * time.Second
 	minDebugInterval = 5 * time.Second
 )
 
-// debugOptions are the flags of debug.
 type debugOptions struct {
 	capture            list
 	duration, interval time.Duration
@@ -54,14 +53,14 @@ func newDebug(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// complete fills in what follows from other flags, and refuses what cannot work.
+// complete applies defaults and validates the options.
 func (o *debugOptions) complete() error {
 	known := strings.Fields(debugTargets)
 	if len(o.capture) == 0 {
 		o.capture = known
 	}
 	for i, target := range o.capture {
-		if target == "cluster" { // as members was called before
+		if target == "cluster" { // legacy name
 			o.capture[i] = "members"
 			continue
 		}
@@ -89,7 +88,6 @@ func (o *debugOptions) complete() error {
 	return nil
 }
 
-// target is the name of what is written.
 func (o *debugOptions) target() string {
 	if o.archive {
 		return o.output + ".tar.gz"
@@ -111,10 +109,9 @@ func (o *debugOptions) age() (time.Duration, error) {
 	}
 }
 
-// wants tells whether a target was chosen.
 func (o *debugOptions) wants(target string) bool { return slices.Contains(o.capture, target) }
 
-// oldLogs copies the agent's log files that were written to in the time that -since names.
+// oldLogs copies the agent's log files that were modified within the -since duration.
 func (b *bundle) oldLogs() {
 	age, _ := b.options.age()
 	if age == 0 {

@@ -11,7 +11,7 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// An eventFilter says who is to see an event.
+// eventFilter selects the nodes that receive an event.
 type eventFilter struct{ node, service, tag string }
 
 func newEvent(fs *flag.FlagSet, c *console) runFunc {

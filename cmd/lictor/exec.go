@@ -15,7 +15,6 @@ import (
 	"lictor/internal/retry"
 )
 
-// execOptions are the flags of exec.
 type execOptions struct {
 	eventFilter
 	prefix     string
@@ -25,7 +24,7 @@ type execOptions struct {
 	waitCopied time.Duration
 }
 
-// maxScript is how large a script may be, in bytes: a job is one value of a key, in base64.
+// maxScript is the script size limit in bytes. The base64-encoded job must fit in one KV value.
 const maxScript = 256 << 10
 
 func newExec(fs *flag.FlagSet, c *console) runFunc {
@@ -43,7 +42,7 @@ func newExec(fs *flag.FlagSet, c *console) runFunc {
 		if err := o.check(); err != nil {
 			return err
 		}
-		cn.stale = false // what a node reports is wanted as it is now
+		cn.stale = false // Results must be current.
 		cl, err := cn.client()
 		if err != nil {
 			return err
@@ -69,12 +68,12 @@ func (o *execOptions) check() error {
 	return o.eventFilter.check()
 }
 
-// An execution is one job, from its session to the end of that.
+// execution is one remote execution job. It lasts as long as its session.
 type execution struct {
 	console    *console
 	client     *client.Client
 	options    execOptions
-	datacenter string // "" is the agent's own
+	datacenter string // "" for the local datacenter
 
 	job struct {
 		Command string   `json:",omitempty"`
@@ -85,7 +84,7 @@ type execution struct {
 	session string
 }
 
-// describe makes the job of the command line; a dash means a script on standard input.
+// describe builds the job from the arguments. A dash reads a script from standard input.
 func (x *execution) describe(args []string) error {
 	x.job.Wait = x.options.wait
 	switch {
@@ -108,7 +107,7 @@ func (x *execution) describe(args []string) error {
 	return nil
 }
 
-// cleanTime bounds what is done after the job.
+// cleanTime is the timeout for cleaning up a job.
 const cleanTime = 15 * time.Second
 
 func (x *execution) run(ctx context.Context) (err error) {
@@ -116,7 +115,7 @@ func (x *execution) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() {
-		// The job ends on all nodes with its session, and its keys go.
+		// Destroying the session cancels the job on all nodes.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanTime)
 		defer cancel()
 		if failed := x.clean(ctx); failed != nil && err == nil {
@@ -137,10 +136,11 @@ func (x *execution) run(ctx context.Context) (err error) {
 	return x.collect(ctx)
 }
 
-// execTTL is how long a job outlives a command line that has vanished, at least.
+// execTTL is the session TTL, which ends the job if the CLI dies.
 const execTTL = 15 * time.Second
 
-// begin makes the session. Of another datacenter it is bound to a server there, as the agent's own node is not known there.
+// begin creates the session. In a remote datacenter it uses a server's node, because the local node is not in that
+// catalog.
 func (x *execution) begin(ctx context.Context) error {
 	request := map[string]any{"Name": "Remote Exec", "Behavior": "delete", "TTL": execTTL.String()}
 	if x.datacenter != "" {
@@ -163,7 +163,7 @@ func (x *execution) begin(ctx context.Context) error {
 	return nil
 }
 
-// serverOf names a server of the datacenter that the client asks, for sessions to be bound to.
+// serverOf returns the node name of a healthy server in the client's datacenter, for creating sessions.
 func serverOf(ctx context.Context, cl *client.Client, datacenter string) (string, error) {
 	var servers []struct{ Node struct{ Node string } }
 	if err := cl.Get(ctx, "/v1/health/service/consul", url.Values{"passing": {"1"}}, &servers); err != nil {
@@ -175,7 +175,7 @@ func serverOf(ctx context.Context, cl *client.Client, datacenter string) (string
 	return servers[0].Node.Node, nil
 }
 
-// keep renews the session until ctx ends. It calls lost if the session has ended.
+// keep renews the session until ctx is canceled. It calls lost if the session is invalidated.
 func (x *execution) keep(ctx context.Context, lost func(error)) {
 	tick := time.NewTicker(execTTL / 3)
 	defer tick.Stop()
@@ -192,10 +192,10 @@ func (x *execution) keep(ctx context.Context, lost func(error)) {
 	}
 }
 
-// base is what all keys of the job begin with.
+// base returns the job's KV prefix.
 func (x *execution) base() string { return x.options.prefix + "/" + x.session + "/" }
 
-// publish writes the job and tells the nodes of it.
+// publish writes the job and fires the event that notifies the nodes.
 func (x *execution) publish(ctx context.Context) error {
 	text, err := json.Marshal(x.job)
 	if err != nil {
@@ -223,7 +223,7 @@ func (x *execution) publish(ctx context.Context) error {
 	return nil
 }
 
-// ended is the error of a step: what has ended the job, if something has.
+// ended returns the error for a failed step, preferring the cause of the job's cancellation.
 func (x *execution) ended(ctx context.Context, what string, err error) error {
 	if cause := context.Cause(ctx); ctx.Err() != nil && !errors.Is(cause, context.Canceled) {
 		return cause
@@ -237,7 +237,7 @@ func (x *execution) ended(ctx context.Context, what string, err error) error {
 	return failf("%s: %w", what, err)
 }
 
-// clean ends the session, and with it the job, and removes what was reported.
+// clean destroys the session and deletes the job's keys.
 func (x *execution) clean(ctx context.Context) error {
 	err := x.client.Put(ctx, "/v1/session/destroy/"+x.session, nil, nil)
 	r := client.Request{Method: http.MethodDelete, Path: "/v1/kv/" + x.base(), Query: url.Values{"recurse": {""}}}

@@ -15,7 +15,7 @@ import (
 	"lictor/internal/mesh/configentry"
 )
 
-// exportsPath is where the one entry is that says which services other clusters may call.
+// exportsPath is the API path of the exported-services config entry.
 const exportsPath = "/v1/config/" + configentry.ExportedServices + "/default"
 
 func newServicesExport(fs *flag.FlagSet, c *console) runFunc {
@@ -48,7 +48,7 @@ func newServicesExport(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// exportService adds consumers of a service to the entry, unless it has them all.
+// exportService adds any missing peers to the consumers of a service.
 func exportService(ctx context.Context, cl *client.Client, service string, peers []string) error {
 	var entry struct {
 		Kind, Name string
@@ -65,7 +65,7 @@ func exportService(ctx context.Context, cl *client.Client, service string, peers
 	return replaceEntry(ctx, cl, entry.Kind, entry.Name, entry.ModifyIndex, entry)
 }
 
-// replaceEntry writes a configuration entry if it is still what it was at the index, which is 0 for one that is not there.
+// replaceEntry writes a config entry with check-and-set. Index 0 requires that the entry does not exist.
 func replaceEntry(ctx context.Context, cl *client.Client, kind, name string, index uint64, entry any) error {
 	body, err := json.Marshal(entry)
 	if err != nil {
@@ -80,7 +80,7 @@ func replaceEntry(ctx context.Context, cl *client.Client, kind, name string, ind
 	return err
 }
 
-// addConsumers tells whether it had to change anything.
+// addConsumers reports whether it changed x.
 func addConsumers(x *configentry.Exports, service string, peers []string) (changed bool) {
 	at := slices.IndexFunc(x.Services, func(s configentry.ExportedService) bool { return s.Name == service })
 	if at < 0 {

@@ -10,7 +10,7 @@ import (
 	"lictor/internal/mesh/configentry"
 )
 
-// An exposure is a service that others than those in the mesh are to reach, through a port of an ingress gateway.
+// exposure describes a service to expose on an ingress gateway listener.
 type exposure struct {
 	service, gateway, protocol string
 	port                       int
@@ -54,7 +54,7 @@ func newConnectExpose(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// open adds the service to a listener of the gateway, unless it is there.
+// open adds the service to the gateway's listener if it is missing.
 func (x *exposure) open(ctx context.Context, cl *client.Client) error {
 	var entry struct {
 		Kind, Name string
@@ -73,7 +73,7 @@ func (x *exposure) open(ctx context.Context, cl *client.Client) error {
 	return replaceEntry(ctx, cl, entry.Kind, entry.Name, entry.ModifyIndex, entry)
 }
 
-// addTo tells whether it had to change anything.
+// addTo reports whether it changed in.
 func (x *exposure) addTo(in *configentry.Ingress) (changed bool, err error) {
 	at := slices.IndexFunc(in.Listeners, func(l configentry.Listener) bool { return l.Port == x.port })
 	if at < 0 {
@@ -98,7 +98,7 @@ func (x *exposure) addTo(in *configentry.Ingress) (changed bool, err error) {
 	return changed, nil
 }
 
-// allow lets the gateway call the service. An intention that decides by request stays as it is, and others keep their IDs.
+// allow ensures that an intention allows the gateway to reach the service. It preserves L7 intentions and intention IDs.
 func (x *exposure) allow(ctx context.Context, cl *client.Client) error {
 	i, err := exactIntention(ctx, cl, x.gateway, x.service)
 	if err != nil || i != nil && i.Action != configentry.Deny {

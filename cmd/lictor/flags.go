@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// Flags are read by the standard flag package below cobra, which leaves each command's arguments alone: so one dash or
-// two, -name=value or -name value, and all flags before the first argument, as users of Consul write them.
+// The standard flag package parses flags instead of cobra, to match Consul's syntax: one or two dashes, -name=value or
+// -name value, and all flags before the first argument.
 
-// parse reads a command's flags and returns its arguments. It returns flag.ErrHelp if help was asked for.
+// parse parses flags and returns the positional arguments. It returns flag.ErrHelp if help was requested.
 func parse(fs *flag.FlagSet, args []string) ([]string, error) {
 	fs.SetOutput(io.Discard)
 	fs.Usage = func() {}
@@ -65,8 +65,8 @@ func (c *console) ignoreArguments(args []string) {
 	}
 }
 
-// ignoreNonFlags is ignoreArguments for commands that delete data or grant access. It refuses to skip a flag, such as
-// -cas or -datacenter, that follows a stray argument.
+// ignoreNonFlags is IgnoreArguments for commands that delete data or grant access. It refuses to skip a flag, such as -cas
+// or -datacenter, that follows a stray argument.
 func (c *console) ignoreNonFlags(args []string) error {
 	for _, arg := range args {
 		if name, _, _ := strings.Cut(arg, "="); strings.HasPrefix(name, "-") {
@@ -77,13 +77,13 @@ func (c *console) ignoreNonFlags(args []string) error {
 	return nil
 }
 
-// An optional value knows whether it was given.
+// optional is a flag value that records whether it was set.
 type optional[T any] struct {
 	value T
 	set   bool
 }
 
-// or is the value, or another one if none was given.
+// or returns the value if it was set, and other otherwise.
 func (o optional[T]) or(other T) T {
 	if o.set {
 		return o.value
@@ -91,7 +91,7 @@ func (o optional[T]) or(other T) T {
 	return other
 }
 
-// A variable is a flag.Value for an optional value; read turns what was typed into the value.
+// variable adapts an Optional to flag.Value, using read as the parser.
 type variable[T any] struct {
 	to   *optional[T]
 	read func(string) (T, error)
@@ -124,7 +124,7 @@ func count(to *optional[uint64]) flag.Value {
 	return variable[uint64]{to, func(s string) (uint64, error) { return strconv.ParseUint(s, 0, 64) }}
 }
 
-// toggle is a flag that needs its value, as in -name=false, though a bare -name means true.
+// toggle is an optional boolean flag. A bare -name means true.
 type toggle struct{ variable[bool] }
 
 func choice(to *optional[bool]) flag.Value {

@@ -11,7 +11,7 @@ import (
 
 const helpWidth = 100
 
-// program is the name of the program in its help: scripts that start Consul look there for "consul members".
+// program returns the program name for help output. Consul's container entrypoint searches the help for "consul COMMAND".
 func (c *console) program() string {
 	if c.name == "consul" {
 		return c.name
@@ -19,7 +19,7 @@ func (c *console) program() string {
 	return "lictor"
 }
 
-// writeHelp prints what a command of a program is for, how it is called and which flags it takes.
+// writeHelp prints a command's usage, description, examples, and flags or subcommands.
 func writeHelp(w io.Writer, program string, row command, children []*cobra.Command) {
 	usage := strings.TrimSpace(program + " " + row.name)
 	if row.new == nil {
@@ -47,7 +47,7 @@ func writeHelp(w io.Writer, program string, row command, children []*cobra.Comma
 	writeColumns(w, rows, "  ")
 }
 
-// writeFlags prints a command's own flags, then those that all commands share which talk to an agent.
+// writeFlags prints a command's own flags, then the shared client flags.
 func writeFlags(w io.Writer, row command) {
 	shared := flag.NewFlagSet("", flag.ContinueOnError)
 	new(console).clientFlags(shared)

@@ -21,7 +21,6 @@ import (
 	"lictor/internal/tlsconfig"
 )
 
-// initOptions are the flags of init.
 type initOptions struct {
 	dir                string
 	servers, clients   int
@@ -29,14 +28,14 @@ type initOptions struct {
 	addresses          list // of the servers
 	days               int
 	configDir, dataDir string // on the hosts
-	beside             string // what init has written for another datacenter
+	beside             string // init directory of the primary datacenter
 	first              first
 }
 
-// A first is the datacenter that another one is made beside: it has the authority, the key of gossip and the tokens.
+// first holds the settings that a secondary datacenter takes from the primary.
 type first struct {
 	name      string
-	servers   []string // as retry_join has them
+	servers   []string // addresses for retry_join_wan
 	gossipKey string
 	authority tlsconfig.Pair
 }
@@ -70,7 +69,7 @@ func newInit(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// learn reads what there is to know of the first datacenter.
+// learn loads the primary datacenter's settings and CA.
 func (o *initOptions) learn() error {
 	dir, err := filepath.Abs(o.beside)
 	if err != nil {
@@ -95,7 +94,7 @@ func (o *initOptions) learn() error {
 	}
 	o.first = first{name: c.Node.Datacenter, gossipKey: c.Gossip.EncryptKey}
 	for _, address := range c.Join.RetryJoin {
-		if host, _, err := net.SplitHostPort(address); err == nil { // with the port of the LAN
+		if host, _, err := net.SplitHostPort(address); err == nil { // Strip the LAN port.
 			address = host
 		}
 		if port := c.Network.Ports.SerfWAN; port != config.Default().Network.Ports.SerfWAN {
@@ -141,16 +140,16 @@ func (o *initOptions) check() error {
 	return cmp.Or(fileDomain("-dc", o.datacenter), fileDomain("-domain", o.domain))
 }
 
-// A planned agent is one agent that files are written for.
+// planned is the template data for one agent.
 type planned struct {
 	*initOptions
 	Name    string
 	Server  bool
-	Address string // "" is not known
-	Key     string // of gossip
+	Address string // "" if unknown
+	Key     string // gossip key
 }
 
-// What templates ask for.
+// The templates call these methods.
 
 func (m *planned) Dir() string        { return m.configDir }
 func (m *planned) DataDir() string    { return m.dataDir }
@@ -171,10 +170,10 @@ func (m *planned) Join() string {
 	return quoted(addresses)
 }
 
-// guess stands for the address of a server that is not known.
+// guess returns a placeholder for an unknown server address.
 func guess(i int) string { return fmt.Sprintf("server-%d.example.com", i+1) }
 
-// quoted is the elements of a list in HCL.
+// quoted formats the elements of an HCL list.
 func quoted(all []string) string {
 	var quoted []string
 	for _, s := range all {
@@ -338,16 +337,16 @@ func (o *initOptions) write(c *console) error {
 	return nil
 }
 
-// clusterFiles writes files until one cannot be written.
+// clusterFiles writes the generated files and stops at the first error.
 type clusterFiles struct {
 	*initOptions
 	authority tlsconfig.Pair
-	valid     time.Duration // of certificates
+	valid     time.Duration // certificate lifetime
 	gossipKey string
 	err       error
 }
 
-// begin makes the authority and the key of gossip, which further datacenters will have, too.
+// begin generates the CA and gossip key, which secondary datacenters share.
 func (w *clusterFiles) begin() error {
 	authority, err := tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{Valid: 3650 * day})
 	if err != nil {
@@ -402,7 +401,6 @@ func (w *clusterFiles) pair(cert, key, kind string, m *planned) {
 	w.file(key, pair.Key, secretMode)
 }
 
-// agent writes the directory of one agent.
 func (w *clusterFiles) agent(m *planned) {
 	kind := "client"
 	if m.Server {
@@ -415,7 +413,6 @@ func (w *clusterFiles) agent(m *planned) {
 	w.template(m.Name+"/lictor.hcl", configuration, m, secretMode)
 }
 
-// commandLine writes what the command line needs.
 func (w *clusterFiles) commandLine() {
 	w.directory("cli")
 	w.file("cli/ca.pem", w.authority.Cert, openMode)

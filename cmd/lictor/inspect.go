@@ -12,7 +12,6 @@ import (
 	"strings"
 )
 
-// inspectOptions are the flags of snapshot inspect.
 type inspectOptions struct {
 	format string
 	keys   bool
@@ -48,14 +47,14 @@ func newSnapshotInspect(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// A tally counts what snapshots hold of one kind.
+// tally holds the count and size of one group of records.
 type tally struct {
 	Name  string
 	Count int
 	Sum   int // bytes
 }
 
-// A contents is what snapshot inspect prints.
+// contents is the output of snapshot inspect.
 type contents struct {
 	Meta        archiveMeta
 	Stats       []tally

@@ -17,17 +17,17 @@ import (
 	"lictor/internal/mesh/configentry"
 )
 
-// between are the parameters that name an intention by its two services.
+// between returns the query that identifies an intention by source and destination.
 func between(source, destination string) url.Values {
 	return url.Values{"source": {source}, "destination": {destination}}
 }
 
-// inDefault is a service's name without the partition and namespace before it, of which there is one each.
+// inDefault strips the default partition and namespace from a service name.
 func inDefault(name string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(name, "default/"), "default/")
 }
 
-// shortly tells of an intention in a line.
+// shortly formats an intention on one line.
 func shortly(i *configentry.Intention) string {
 	what := i.Action
 	if n := len(i.Permissions); n == 1 {
@@ -121,8 +121,8 @@ func (c *console) createIntention(ctx context.Context, cl *client.Client, i *con
 	return nil
 }
 
-// replaceIntention writes an intention where there is one already, by its ID if it has one: written by its services, all intentions
-// to the same service would lose theirs.
+// replaceIntention updates an intention by ID if it has one. A write by name would clear the IDs of all intentions with
+// the same destination.
 func replaceIntention(ctx context.Context, cl *client.Client, id string, i *configentry.Intention) error {
 	if id != "" {
 		return cl.Put(ctx, "/v1/connect/intentions/"+id, nil, i)
@@ -272,7 +272,7 @@ func newIntentionMatch(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// matchIntentions reads the intentions that speak of a service as their source or destination.
+// matchIntentions returns the intentions that match a service as source or destination.
 func matchIntentions(ctx context.Context, cl *client.Client, by, service string) ([]*configentry.Intention, error) {
 	answer := map[string][]*configentry.Intention{}
 	err := cl.Get(ctx, "/v1/connect/intentions/match", url.Values{"by": {by}, "name": {service}}, &answer)

@@ -25,7 +25,6 @@ func newKeygen(_ *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// keyringOptions are the flags of keyring.
 type keyringOptions struct {
 	install, use, remove string
 	list, listPrimary    bool
@@ -78,7 +77,7 @@ func (o keyringOptions) check() error {
 	return nil
 }
 
-// do says what it is about to do, as changes of a large cluster take their time, and does it.
+// do announces the operation, which can be slow in a large cluster, and runs it.
 func (o keyringOptions) do(ctx context.Context, c *console, cl *client.Client) error {
 	switch {
 	case o.install != "":
@@ -114,7 +113,7 @@ func (o keyringOptions) change(ctx context.Context, cl *client.Client, method, k
 	return cl.Call(ctx, client.Request{Method: method, Path: "/v1/operator/keyring", Query: o.query(), Body: strings.NewReader(body)}, nil)
 }
 
-// A poolKeys is what the members of one pool know, from /v1/operator/keyring.
+// poolKeys is the keyring of one gossip pool, from /v1/operator/keyring.
 type poolKeys struct {
 	WAN               bool
 	Datacenter        string

@@ -141,7 +141,6 @@ func (v *entryView) detail(e kv.Entry) {
 	}
 }
 
-// putOptions are the flags of kv put.
 type putOptions struct {
 	acquire, release, cas, base64 bool
 	flags, modifyIndex            uint64

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A replicatedPrefix is what /v1/operator/kv-replication tells of one.
+// replicatedPrefix is the status of one rule, from /v1/operator/kv-replication.
 type replicatedPrefix struct {
 	Datacenter, Source, Destination string
 	Exclude                         []string
@@ -22,7 +22,7 @@ type replicatedPrefix struct {
 	Upstream                        []struct{ Datacenter, Prefix string }
 }
 
-// failingCopy is the state of what is not copied.
+// failingCopy is the state of a rule that cannot replicate.
 const failingCopy = "failing"
 
 func newKVReplication(fs *flag.FlagSet, c *console) runFunc {

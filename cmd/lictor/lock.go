@@ -15,7 +15,6 @@ import (
 	"lictor/internal/keypath"
 )
 
-// lockOptions are the flags of lock.
 type lockOptions struct {
 	limit     int
 	name      string
@@ -28,7 +27,7 @@ type lockOptions struct {
 	verbose   bool
 }
 
-// exitChild is the code for a child that has failed, where that was asked for.
+// exitChild is the exit code for a failed child with -child-exit-code.
 const exitChild = 2
 
 func newLock(fs *flag.FlagSet, c *console) runFunc {
@@ -47,7 +46,7 @@ func newLock(fs *flag.FlagSet, c *console) runFunc {
 		if err := o.check(args); err != nil {
 			return err
 		}
-		cn.stale = false // who holds a lock is the leader's to say
+		cn.stale = false // Lock state must come from the leader.
 		cl, err := cn.client()
 		if err != nil {
 			return err
@@ -61,12 +60,12 @@ func newLock(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// sessionNode is what the session is bound to: "" is the agent's own node, which another datacenter does not know.
+// sessionNode returns the node for the session: "" for the local node, or a server's node in a remote datacenter.
 func sessionNode(ctx context.Context, cl *client.Client, datacenter string) (string, error) {
 	if datacenter == "" {
 		return "", nil
 	}
-	var known []string // the agent's own comes first
+	var known []string // The local datacenter comes first.
 	if err := cl.Get(ctx, "/v1/catalog/datacenters", nil, &known); err != nil {
 		return "", err
 	}
@@ -115,14 +114,14 @@ type locked struct {
 	config  lock.Config
 }
 
-// say tells what happens in Consul's words, in which others may look for it.
+// say prints progress with -verbose. The texts match Consul's, because scripts may search for them.
 func (l *locked) say(text string) {
 	if l.options.verbose {
 		l.console.printf("%s\n", text)
 	}
 }
 
-// releaseTime bounds what is done after the command has ended.
+// releaseTime is the timeout for releasing the lock.
 const releaseTime = 15 * time.Second
 
 func (l *locked) run(ctx context.Context) error {
@@ -143,10 +142,10 @@ func (l *locked) run(ctx context.Context) error {
 	return result
 }
 
-// notInTime is what Consul says of a wait that was ended.
+// notInTime is Consul's message for an interrupted or timed-out acquisition.
 const notInTime = "Shutdown triggered or timeout during lock acquisition"
 
-// acquire waits for the lock until a signal or the time that was set ends the wait.
+// acquire waits for the lock until a signal arrives or -try elapses.
 func (l *locked) acquire(ctx context.Context) (*lock.Held, error) {
 	ctx, stop := untilSignal(ctx, l.console.signals)
 	defer stop()
@@ -176,10 +175,10 @@ func (l *locked) acquire(ctx context.Context) (*lock.Held, error) {
 	}
 }
 
-// askTime bounds how long the agent is asked what was in the way.
+// askTime is the timeout for diagnosing a failed acquisition.
 const askTime = 2 * time.Second
 
-// hindrance tells why the lock was not got in time, where err is what Acquire says.
+// hindrance explains why lock.Acquire timed out with err.
 func (l *locked) hindrance(ctx context.Context, err error) string {
 	if !errors.Is(err, lock.ErrNoSession) {
 		return fmt.Sprintf("The lock was not available within %s: it is held by another session, or a lock delay is in effect", l.options.try)
@@ -197,8 +196,7 @@ func (l *locked) hindrance(ctx context.Context, err error) string {
 	return fmt.Sprintf("Could not create a session within %s, so the lock was not attempted", l.options.try)
 }
 
-// runChild runs the command. That it could not start or has failed is an error only where the flags say so; that it has lost the
-// lock always is.
+// runChild runs the command. Losing the lock is always an error; a failed command is one only with -child-exit-code.
 func (l *locked) runChild(held *lock.Held) error {
 	what := childCommand{args: l.child, shell: l.options.shell, env: []string{"CONSUL_LOCK_HELD=true"}}
 	if l.options.passStdin {

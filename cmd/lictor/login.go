@@ -20,13 +20,12 @@ import (
 	"lictor/internal/textfile"
 )
 
-// loginFlags are the flags of login.
 type loginFlags struct {
 	method, bearerFile, sink, kind, listen string
 	meta                                   pairs
 }
 
-// byBrowser is the type of auth methods by which people log in with a browser.
+// byBrowser is the auth method type that logs in through a browser.
 const byBrowser = "oidc"
 
 func newLogin(fs *flag.FlagSet, c *console) runFunc {
@@ -81,7 +80,7 @@ func (f *loginFlags) exchange(ctx context.Context, cn *connection, bearer string
 	return f.obtain(ctx, cn, cl, "/v1/acl/login", aclstore.Login{AuthMethod: f.method, BearerToken: bearer, Meta: f.meta})
 }
 
-// obtain asks for a token, and writes it to the file.
+// obtain requests an ACL token and writes it to the sink file.
 func (f *loginFlags) obtain(ctx context.Context, cn *connection, cl *client.Client, path string, proof any) error {
 	var made aclstore.Token
 	if err := send(ctx, cl, http.MethodPost, path, proof, &made); err != nil {
@@ -93,7 +92,7 @@ func (f *loginFlags) obtain(ctx context.Context, cn *connection, cl *client.Clie
 	return nil
 }
 
-// logout removes a token that nobody has got.
+// logout destroys a token that could not be saved.
 func (cn *connection) logout(ctx context.Context, token string) error {
 	as := *cn
 	as.token, as.tokenFile = token, ""
@@ -107,19 +106,19 @@ func (cn *connection) logout(ctx context.Context, token string) error {
 	return nil
 }
 
-// A homecoming is where the browser comes back to.
+// homecoming handles the OIDC redirect.
 type homecoming struct {
-	state string // that it must bring
+	state string // expected state parameter
 	came  chan visitor
 }
 
-// A visitor is what the browser has brought: a code and who has sent it, or why there is none.
+// visitor holds the authorization code and issuer, or the provider's error.
 type visitor struct {
 	code, iss string
 	err       error
 }
 
-// browse logs in with a browser: it sends that to the provider, and waits until it comes back.
+// browse runs the OIDC authorization code flow: it opens the browser and waits for the redirect.
 func (f *loginFlags) browse(ctx context.Context, c *console, cn *connection) error {
 	cl, err := cn.client()
 	if err != nil {
@@ -150,7 +149,7 @@ func (f *loginFlags) browse(ctx context.Context, c *console, cn *connection) err
 	home := &homecoming{state: u.Query().Get("state"), came: make(chan visitor, 1)}
 	server := &http.Server{Handler: home, ReadHeaderTimeout: 10 * time.Second}
 	served := make(chan struct{})
-	go func() { // ends when server is closed, and closes listener
+	go func() { // Exits and closes the listener when the server is closed.
 		defer close(served)
 		_ = server.Serve(listener)
 	}()
@@ -164,7 +163,7 @@ func (f *loginFlags) browse(ctx context.Context, c *console, cn *connection) err
 		<-served
 		return errors.Join(failf("Error logging in: interrupted"), err)
 	}
-	// The browser is to get its page.
+	// Let the response reach the browser.
 	closing, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	if err := server.Shutdown(closing); err != nil {
@@ -177,7 +176,7 @@ func (f *loginFlags) browse(ctx context.Context, c *console, cn *connection) err
 	return f.obtain(ctx, cn, cl, "/v1/acl/oidc/callback", back)
 }
 
-// ServeHTTP takes in the browser. Whoever else finds the port, or the page of another site, does not know the state.
+// ServeHTTP handles the callback. The state check rejects requests from other processes and other sites.
 func (h *homecoming) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	switch {
@@ -199,7 +198,7 @@ func (h *homecoming) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	select {
 	case h.came <- v:
-	default: // once is enough
+	default: // Ignore repeated callbacks.
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.Header().Set("Content-Security-Policy", "default-src 'none'")

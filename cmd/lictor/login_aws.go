@@ -9,7 +9,7 @@ import (
 	"lictor/internal/auth/awsiam"
 )
 
-// awsLogin are the flags of login for auth methods of type aws-iam.
+// awsLogin holds the login flags for aws-iam auth methods.
 type awsLogin struct {
 	auto   bool
 	signer awsiam.Signer
@@ -29,7 +29,7 @@ func newAWSLogin(fs *flag.FlagSet) *awsLogin {
 	return a
 }
 
-// given tells whether there is a flag that has a meaning only with -aws-auto-bearer-token.
+// given reports whether a flag that requires -aws-auto-bearer-token is set.
 func (a *awsLogin) given() bool { return a.signer != awsiam.Signer{} }
 
 // validate reports every conflict among the flags of an AWS login. A login has exactly one source for its bearer token,

@@ -1,5 +1,5 @@
-// Lictor's command line: the agent and all commands that talk to one. commands.go lists the commands; each group of
-// them has a file with its flags and its code. Nothing here knows how an agent works inside.
+// Lictor runs the agent and its CLI. The command table is in commands.go, the framework in package cli, and the commands
+// in one package per group under command/.
 package main
 
 import (

@@ -14,7 +14,7 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// The ids of the checks by which maintenance shows.
+// IDs of the checks that represent maintenance mode.
 const (
 	nodeMaintenance    = "_node_maintenance"
 	serviceMaintenance = "_service_maintenance:"
@@ -50,7 +50,7 @@ func newMaint(fs *flag.FlagSet, c *console) runFunc {
 }
 
 func showMaintenance(ctx context.Context, c *console, cl *client.Client) error {
-	// Who may not read the agent would see no checks.
+	// Without this permission check, ACL filtering would silently hide the checks.
 	if err := cl.Get(ctx, "/v1/agent/self", nil, nil); err != nil {
 		return failf("Error querying Consul agent: %w", err)
 	}
@@ -70,7 +70,6 @@ func showMaintenance(ctx context.Context, c *console, cl *client.Client) error {
 	return nil
 }
 
-// maintenance is a change of a node, or of a service if it has a name.
 type maintenance struct {
 	console *console
 	service string

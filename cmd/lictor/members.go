@@ -16,7 +16,7 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// A member is one of /v1/agent/members.
+// member is a gossip pool member, from /v1/agent/members.
 type member struct {
 	Name   string
 	Addr   string
@@ -25,7 +25,7 @@ type member struct {
 	Status int
 }
 
-// The names of the states of members, by number.
+// The lists the status names in numeric order.
 const memberStates = "none alive leaving left failed"
 
 func (m member) state() string {
@@ -40,7 +40,7 @@ func (m member) address() string { return net.JoinHostPort(m.Addr, strconv.Itoa(
 
 func (m member) server() bool { return m.Tags["role"] == "consul" }
 
-// segment is the network segment as it is shown: servers are in all of them.
+// segment returns the network segment for display. Servers belong to all segments.
 func (m member) segment() string {
 	switch s := m.Tags["segment"]; {
 	case s != "":
@@ -96,8 +96,8 @@ func newMembers(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// warnLeaderless tells what the agent says of the voters, if there is no leader: on the standard error, because scripts
-// read the table. Who may not ask learns nothing.
+// warnLeaderless prints the voters' status if there is no leader. It uses standard error, because scripts parse the table,
+// and prints nothing if the query fails.
 func (c *console) warnLeaderless(ctx context.Context, cl *client.Client) {
 	var self struct{ Stats map[string]map[string]string }
 	if cl.Get(ctx, "/v1/agent/self", nil, &self) != nil {

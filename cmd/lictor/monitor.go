@@ -31,14 +31,13 @@ func newMonitor(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// A logRequest says which messages go where.
 type logRequest struct {
 	to    io.Writer
 	level string
 	json  bool
 }
 
-// copyLog copies an agent's log as it is written, until the context or the agent ends it.
+// copyLog streams the agent's log until ctx is canceled or the agent closes the stream.
 func copyLog(ctx context.Context, cl *client.Client, l logRequest) error {
 	q := url.Values{"loglevel": {l.level}}
 	if l.json {

@@ -12,7 +12,7 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// A peering is another cluster that services here may call, or that may call them, as far as these commands print it.
+// peering holds the fields of a cluster peering that the commands print.
 type peering struct {
 	ID, Name, State     string
 	Meta                map[string]string
@@ -21,7 +21,7 @@ type peering struct {
 	StreamStatus        struct{ ImportedServices, ExportedServices []string }
 }
 
-// peerFlag adds the flag that names a peering, and gives what complains if it is missing.
+// peerFlag declares -name and returns a function that checks it is set.
 func peerFlag(fs *flag.FlagSet) (name *string, check func() error) {
 	name = fs.String("name", "", "The `name` of the peer.")
 	return name, func() error {
@@ -57,7 +57,7 @@ func newPeeringList(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// readPeerings reads what is printed, and all that the agent tells.
+// readPeerings returns both the decoded and the raw response.
 func readPeerings[T any](ctx context.Context, cl *client.Client, path string) (value T, raw json.RawMessage, err error) {
 	if err = cl.Get(ctx, path, nil, &raw); err == nil {
 		err = json.Unmarshal(raw, &value)
@@ -65,7 +65,7 @@ func readPeerings[T any](ctx context.Context, cl *client.Client, path string) (v
 	return value, raw, err
 }
 
-// onePeering is a command that prints something of one peering.
+// onePeering builds a command that reads one peering and prints it.
 func (c *console) onePeering(fs *flag.FlagSet, print func(r *report, p *peering, raw json.RawMessage) error) runFunc {
 	r := c.reportFlags(fs)
 	name, named := peerFlag(fs)

@@ -9,16 +9,16 @@ import (
 	"syscall"
 )
 
-// notifyOfDumps delivers the signal that asks an agent for its metrics.
+// notifyOfDumps subscribes to the signal that triggers a metrics dump.
 func notifyOfDumps(to chan<- os.Signal) { signal.Notify(to, syscall.SIGUSR1) }
 
-// notifyOfOthers delivers the signals that every program gives a meaning of its own.
+// notifyOfOthers subscribes to the user-defined signals.
 func notifyOfOthers(to chan<- os.Signal) { signal.Notify(to, syscall.SIGUSR1, syscall.SIGUSR2) }
 
-// lead puts a command into a process group of its own, all of which gets its signals.
+// lead gives the command its own process group, so that signals reach its descendants.
 func lead(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }
 
-// signal sends a signal to the child. One that has ended already needs none, so failures say nothing.
+// signal signals the child. It ignores errors, because the child may have exited.
 func (ch *child) signal(s os.Signal) {
 	n, ok := s.(syscall.Signal)
 	if ch.foreground || !ok {

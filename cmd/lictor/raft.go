@@ -11,7 +11,7 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// A raftServer is one of /v1/operator/raft/configuration.
+// raftServer is a peer in /v1/operator/raft/configuration.
 type raftServer struct {
 	ID, Node, Address string
 	Leader, Voter     bool

@@ -21,7 +21,7 @@ import (
 	"lictor/raftstore"
 )
 
-// confirmation is what has to be typed before a cluster is recovered.
+// confirmation is the word that the operator must type to confirm a recovery.
 const confirmation = "recover"
 
 func newRaftRecover(fs *flag.FlagSet, c *console) runFunc {
@@ -86,7 +86,7 @@ func newRaftRecover(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// noteRecovery leaves a record for the audit log of the agent that starts next.
+// noteRecovery saves a record that the agent adds to its audit log on the next start.
 func noteRecovery(dir string, plan *raftstore.Recovery, err error) error {
 	var servers []string
 	for _, s := range plan.Next {
@@ -99,7 +99,7 @@ func noteRecovery(dir string, plan *raftstore.Recovery, err error) error {
 	return audit.Leave(dir, "", audit.Request{Operation: "operator raft recover", Endpoint: dir, Query: map[string][]string{"server": servers}}, r)
 }
 
-// describeRecovery prints what there is and what it would become.
+// describeRecovery prints the current and the planned Raft configuration.
 func (c *console) describeRecovery(id string, r *raftstore.Recovery) {
 	c.printf("The log ends at index %d, term %d. Compare this with the other servers: the most recent log has the highest term, then the\n"+
 		"highest index.\n\nCurrent Raft configuration:\n", r.LastIndex, r.LastTerm)
@@ -124,7 +124,6 @@ func recoveryTable(servers []raftstore.Server) [][]string {
 	return table
 }
 
-// confirm asks on the terminal.
 func (c *console) confirm() bool {
 	c.printf("\nType %q to continue: ", confirmation)
 	line, _ := bufio.NewReader(c.in).ReadString('\n')

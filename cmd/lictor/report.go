@@ -7,7 +7,7 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// A report is what commands share that take no arguments and print what the agent answers, for people or as JSON.
+// report holds the client flags and -format for commands that print a response as text or JSON.
 type report struct {
 	console *console
 	cn      *connection
@@ -20,7 +20,7 @@ func (c *console) reportFlags(fs *flag.FlagSet) *report {
 	return r
 }
 
-// open makes the client, once the flags have been found good.
+// open rejects positional arguments, validates -format and returns an API client.
 func (r *report) open(args []string) (*client.Client, error) {
 	if err := noArguments(args); err != nil {
 		return nil, err
@@ -31,7 +31,7 @@ func (r *report) open(args []string) (*client.Client, error) {
 	return r.cn.client()
 }
 
-// print prints a value as JSON, or leaves it to pretty.
+// print writes v as JSON, or calls pretty for text output.
 func (r *report) print(v any, pretty func()) error {
 	if r.format == "json" {
 		return r.console.json(v)

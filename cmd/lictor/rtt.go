@@ -10,13 +10,13 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// A place is a node's network coordinate, as the API gives it.
+// place is a node's entry in the coordinate API.
 type place struct {
 	Node  string
 	Coord *coordinate
 }
 
-// A coordinate is a point of the space in which distances are round-trip times in seconds.
+// coordinate is a network coordinate. Distances are round-trip times in seconds.
 type coordinate struct {
 	Vec                []float64
 	Adjustment, Height float64
@@ -65,7 +65,7 @@ func newRTT(fs *flag.FlagSet, c *console) runFunc {
 			return failf("Error getting coordinates: %w", err)
 		}
 		a, b := places[args[0]], places[args[1]]
-		if a == nil || b == nil && *wan { // between datacenters Consul names the first of a pair, whichever is missing
+		if a == nil || b == nil && *wan { // With -wan, Consul names the first node whichever is missing.
 			return failf("Could not find a coordinate for node %q", args[0])
 		}
 		if b == nil {
@@ -92,7 +92,7 @@ func ownName(ctx context.Context, cl *client.Client, wan bool) (string, error) {
 	return self.Config.NodeName, nil
 }
 
-// lanPlaces are the nodes of the datacenter by name.
+// lanPlaces returns the LAN coordinates by node name.
 func lanPlaces(ctx context.Context, cl *client.Client) (map[string]*coordinate, error) {
 	var nodes []place
 	err := cl.Get(ctx, "/v1/coordinate/nodes", nil, &nodes)
@@ -103,7 +103,7 @@ func lanPlaces(ctx context.Context, cl *client.Client) (map[string]*coordinate, 
 	return places, err
 }
 
-// wanPlaces are the servers of all datacenters by node.datacenter.
+// wanPlaces returns the WAN coordinates by node.datacenter.
 func wanPlaces(ctx context.Context, cl *client.Client) (map[string]*coordinate, error) {
 	var datacenters []struct {
 		Datacenter  string

@@ -5,7 +5,7 @@ import (
 	"flag"
 )
 
-// An opening is something of an agent that is open to more people than it has to, from /v1/agent/security.
+// opening is an insecure setting, from /v1/agent/security.
 type opening struct{ Key, Text, Close string }
 
 func newCheckSecurity(fs *flag.FlagSet, c *console) runFunc {
@@ -22,14 +22,13 @@ func newCheckSecurity(fs *flag.FlagSet, c *console) runFunc {
 		if err := r.print(all, func() { c.tellOpenings(all) }); err != nil {
 			return err
 		}
-		if len(all) > 0 { // the exit code tells, too
+		if len(all) > 0 {
 			return &failure{code: exitError}
 		}
 		return nil
 	}
 }
 
-// tellOpenings prints what is open, and what closes it.
 func (c *console) tellOpenings(all []opening) {
 	for _, o := range all {
 		c.printf("%s: %s\n    fix: %s\n", o.Key, o.Text, o.Close)

@@ -19,7 +19,7 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// oneFile is the only argument of the commands of this group.
+// oneFile returns the single FILE argument.
 func oneFile(args []string) (string, error) {
 	switch len(args) {
 	case 0:
@@ -30,7 +30,7 @@ func oneFile(args []string) (string, error) {
 	return "", failf("Too many arguments (expected 1, got %d)", len(args))
 }
 
-// newSnapshotAgent refuses to run what the servers do themselves.
+// newSnapshotAgent implements "lictor snapshot agent", which only explains that the servers take scheduled snapshots.
 func newSnapshotAgent(fs *flag.FlagSet, _ *console) runFunc {
 	var files list
 	fs.Var(&files, "config-file", "Ignored. Move the snapshot_agent block from this `file` to the configuration of every server.")
@@ -73,7 +73,7 @@ func newSnapshotSave(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// extendName puts facts about the agent before the end of a file's name.
+// extendName inserts agent attributes before the file extension.
 func extendName(ctx context.Context, cl *client.Client, name string, parts []string) (string, error) {
 	var self struct {
 		Config struct{ NodeName, Datacenter, Version string }
@@ -100,8 +100,7 @@ func extendName(ctx context.Context, cl *client.Client, name string, parts []str
 	return stem + end, nil
 }
 
-// saveVerified writes a snapshot under another name, checks it, and only then gives it its own. It returns the index
-// that the snapshot is of.
+// saveVerified writes a snapshot to a temporary file, verifies it and renames it. It returns the snapshot's Raft index.
 func saveVerified(name string, from io.Reader) (index uint64, err error) {
 	temporary := fmt.Sprintf("%s.unverified.tmp%d", name, time.Now().UnixNano())
 	file, err := os.OpenFile(temporary, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
@@ -152,7 +151,7 @@ func newSnapshotRestore(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// printImport tells what was taken over from an archive that Consul has saved. For one of ours there is nothing to tell.
+// printImport prints the import summary of a Consul snapshot. Restoring a Lictor snapshot returns no summary.
 func (c *console) printImport(answer io.Reader) error {
 	var done struct{ TakenOver, NotSupported map[string]int }
 	err := json.NewDecoder(io.LimitReader(answer, archiveLimit)).Decode(&done)

@@ -16,7 +16,7 @@ import (
 	"lictor/internal/tlsconfig"
 )
 
-// The modes of what is written: certificates may be read by all, keys by their owner only.
+// File modes for certificates and for secrets.
 const (
 	openMode   fs.FileMode = 0o644
 	secretMode fs.FileMode = 0o600
@@ -38,7 +38,7 @@ func writeNew(name string, content []byte, mode fs.FileMode) error {
 	return nil
 }
 
-// missing refuses to go on if one of some files exists.
+// missing returns an error if any of the files exists.
 func missing(names ...string) error {
 	for _, name := range names {
 		if _, err := os.Lstat(name); err == nil {
@@ -48,7 +48,7 @@ func missing(names ...string) error {
 	return nil
 }
 
-// writePair writes a certificate and its key, and says so.
+// writePair writes a certificate and its key, and prints their names.
 func writePair(c *console, cert, key string, pair tlsconfig.Pair) error {
 	if err := missing(cert, key); err != nil {
 		return err
@@ -66,7 +66,7 @@ func writePair(c *console, cert, key string, pair tlsconfig.Pair) error {
 
 const day = 24 * time.Hour
 
-// mostDays bounds the validity of what is made, so that its end is a date that X.509 can name.
+// mostDays limits validity so that X.509 can represent the expiry date.
 const mostDays = 36500
 
 func validDays(days int) (time.Duration, error) {
@@ -118,7 +118,7 @@ func newTLSCACreate(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// fileDomain refuses what could not be part of the name of a file.
+// fileDomain rejects values that are unsafe in a file name.
 func fileDomain(flag, name string) error {
 	if name == "" || strings.ContainsAny(name, "/\\ \t\n") || strings.HasPrefix(name, ".") {
 		return failf("%s is %q: it must be a name without spaces, slashes or a leading dot", flag, name)
@@ -126,7 +126,6 @@ func fileDomain(flag, name string) error {
 	return nil
 }
 
-// certOptions are the flags of tls cert create.
 type certOptions struct {
 	server, client, cli    bool
 	authority, key         string
@@ -135,7 +134,7 @@ type certOptions struct {
 	names, addresses       list
 	days                   int
 	kind                   string // server, client or cli
-	authorityFile, keyFile string // with the domain in their names
+	authorityFile, keyFile string // with #DOMAIN# expanded
 }
 
 func newTLSCertCreate(fs *flag.FlagSet, c *console) runFunc {
@@ -210,7 +209,6 @@ func (o *certOptions) create(c *console) error {
 	return writePair(c, cert, key, pair)
 }
 
-// leaf is the certificate to make.
 func (o *certOptions) leaf() (tlsconfig.LeafOptions, error) {
 	valid, err := validDays(o.days)
 	if err != nil {
@@ -236,7 +234,7 @@ func (o *certOptions) leaf() (tlsconfig.LeafOptions, error) {
 	return l, nil
 }
 
-// freeName is the first pair of names whose files do not exist.
+// freeName returns the first unused pair of file names.
 func (o *certOptions) freeName() (cert, key string) {
 	for n := 0; ; n++ {
 		prefix := fmt.Sprintf("%s-%s-%s-%d", o.datacenter, o.kind, o.domain, n)

@@ -19,7 +19,7 @@ import (
 	"lictor/internal/textfile"
 )
 
-// An exportedEntry is how kv export writes a key and kv import reads it.
+// exportedEntry is an entry in the format of kv export and kv import.
 type exportedEntry struct {
 	Key   string `json:"key"`
 	Flags uint64 `json:"flags"`
@@ -135,7 +135,6 @@ func (c *console) resolveImport(ctx context.Context, cl *client.Client, prefix s
 	return nil
 }
 
-// importEntry writes one entry.
 func importEntry(ctx context.Context, cl *client.Client, e *exportedEntry, value []byte) error {
 	q := url.Values{}
 	if e.Flags != 0 {
@@ -151,7 +150,7 @@ func importEntry(ctx context.Context, cl *client.Client, e *exportedEntry, value
 	return nil
 }
 
-// data is rawData for text: it converts a file or standard input with package textfile.
+// data is RawData for text: it decodes a file or standard input with package textfile.
 func (c *console) data(arg string) (string, error) {
 	raw, err := c.rawData(arg)
 	if err != nil || arg != "-" && !strings.HasPrefix(arg, "@") {

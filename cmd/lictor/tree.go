@@ -13,19 +13,19 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// A runFunc does what a command is for, with the arguments that follow its flags.
+// runFunc runs a command with its positional arguments.
 type runFunc func(ctx context.Context, args []string) error
 
-// A command is one row of the list of commands.
+// command is an entry in the command table.
 type command struct {
-	name    string // as it is typed after lictor, "kv get"
-	args    string // what follows the name
-	about   string // its first sentence stands in the lists of commands
-	example string // command lines that can be typed as they are
-	// new declares the command's flags and returns what to do once they are parsed. A group of commands has none.
+	name    string // full name, such as "kv get"; "" for the root
+	args    string // argument synopsis
+	about   string // description; command lists show its first sentence
+	example string // valid command lines, one per line
+	// New declares the command's flags and returns the function to run after parsing. It is nil for a group.
 	new    func(*flag.FlagSet, *console) runFunc
-	files  bool // whether arguments are names of files, for completion
-	daemon bool // whether it reads the console's signals itself
+	files  bool // complete arguments as file names
+	daemon bool // the command reads Console.Signals itself
 }
 
 func (row command) flags() *flag.FlagSet {
@@ -41,7 +41,7 @@ func run(ctx context.Context, c *console, args []string) int {
 	code := exitOK
 	root := tree(c, commands(), &code)
 	if len(args) > 1 && slices.Contains(helpFlags, args[0]) {
-		args = append([]string{"help"}, args[1:]...) // --help members, as the images of Consul ask
+		args = append([]string{"help"}, args[1:]...) // Consul's container entrypoint runs "--help members".
 	}
 	root.SetArgs(args)
 	if err := root.ExecuteContext(ctx); err != nil {
@@ -50,7 +50,7 @@ func run(ctx context.Context, c *console, args []string) int {
 	return code
 }
 
-// tree builds cobra's commands from the list. The command that runs leaves its exit code in code.
+// tree builds the cobra command tree. The command that runs stores its exit code in code.
 func tree(c *console, rows []command, code *int) *cobra.Command {
 	nodes := map[string]*cobra.Command{}
 	for _, row := range rows {
@@ -69,7 +69,7 @@ func tree(c *console, rows []command, code *int) *cobra.Command {
 	return root
 }
 
-// addCompletion adds cobra's own command that completes command lines, which by itself takes any shell's name for good.
+// addCompletion adds cobra's completion command and makes it reject unknown shells.
 func addCompletion(c *console, root *cobra.Command, code *int) {
 	root.InitDefaultCompletionCmd()
 	node, _, err := root.Find([]string{"completion"})
@@ -84,7 +84,7 @@ func addCompletion(c *console, root *cobra.Command, code *int) {
 	}
 }
 
-// cutLast splits the name of a command into that of its group and the last word.
+// cutLast splits a command name into its group and last word.
 func cutLast(name string) (group, word string, found bool) {
 	if at := strings.LastIndexByte(name, ' '); at >= 0 {
 		return name[:at], name[at+1:], true
@@ -105,7 +105,7 @@ func build(c *console, row command, code *int) *cobra.Command {
 	}
 	help := func(w io.Writer) { writeHelp(w, c.program(), row, node.Commands()) }
 	node.SetHelpFunc(func(target *cobra.Command, _ []string) {
-		if target != node { // one of cobra's own
+		if target != node { // a cobra built-in
 			fmt.Fprintf(c.out, "%s\n\n%s", target.Long, target.UsageString())
 			return
 		}
@@ -123,7 +123,7 @@ func build(c *console, row command, code *int) *cobra.Command {
 	return node
 }
 
-// dispatch runs the command of a row, or says what is wrong with the arguments of a group.
+// dispatch parses flags and runs a command. For a group it reports the missing or unknown subcommand.
 func (c *console) dispatch(node *cobra.Command, row command, args []string) error {
 	if row.new == nil {
 		return c.group(node, row, args)
@@ -169,7 +169,7 @@ func (c *console) group(node *cobra.Command, row command, args []string) error {
 	return &failure{code: code, err: fmt.Errorf("%s Run '%s -help' to list the commands", message, node.CommandPath())}
 }
 
-// untilSignal is a context that ends with the first signal. stop ends it, too, and waits for the goroutine behind it.
+// untilSignal returns a context that the first signal cancels. Calling stop cancels it and waits for its goroutine.
 func untilSignal(ctx context.Context, signals <-chan os.Signal) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
@@ -187,7 +187,7 @@ func untilSignal(ctx context.Context, signals <-chan os.Signal) (_ context.Conte
 	}
 }
 
-// complete offers a command's flags to the shell, and leaves names of files to it where they are wanted.
+// complete provides shell completion for flags and file arguments.
 func (row command) complete(node *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
 	if strings.HasPrefix(typed, "-") && row.new != nil {
 		var names []string

@@ -17,20 +17,20 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// A diagnosis looks for what is wrong, asks the agent's API alone, and prints what it finds as it goes.
+// diagnosis is one troubleshooting run. It queries the agent and prints findings as it goes.
 type diagnosis struct {
 	console    *console
 	client     *client.Client
-	datacenter string // what is looked at, "" if it is the agent's own
+	datacenter string // "" for the local datacenter
 	found      int
 }
 
-// fine tells of something that is as it should be.
+// fine prints a successful step.
 func (d *diagnosis) fine(format string, args ...any) {
 	d.console.printf("ok     "+format+"\n", args...)
 }
 
-// A finding is something that is wrong, and what to do about it.
+// finding is a problem and its suggested fix.
 type finding struct{ what, do string }
 
 func (d *diagnosis) find(f finding) {
@@ -41,7 +41,7 @@ func (d *diagnosis) find(f finding) {
 	}
 }
 
-// result is an error, without a text, if something was found.
+// result returns a silent error if there were findings.
 func (d *diagnosis) result() error {
 	if d.found > 0 {
 		return &failure{code: exitError}
@@ -49,7 +49,7 @@ func (d *diagnosis) result() error {
 	return nil
 }
 
-// described is what a diagnosis needs to know of the agent.
+// described holds the fields of /v1/agent/self that a diagnosis uses.
 type described struct {
 	Config      struct{ NodeName, Datacenter string }
 	DebugConfig struct {
@@ -84,7 +84,7 @@ func (d *diagnosis) self(ctx context.Context) (described, error) {
 	return self, nil
 }
 
-// checks are those of the agent by id, which are newer than the catalog's. Another datacenter has none of them.
+// checks returns the agent's checks by ID, which are more current than the catalog's. It is empty for a remote datacenter.
 func (d *diagnosis) checks(ctx context.Context) (map[string]seenCheck, error) {
 	own := map[string]seenCheck{}
 	if d.datacenter != "" {
@@ -96,7 +96,7 @@ func (d *diagnosis) checks(ctx context.Context) (map[string]seenCheck, error) {
 	return own, nil
 }
 
-// silent tells of a catalog that does not answer.
+// silent reports a failed catalog query.
 func (d *diagnosis) silent(err error) {
 	look := "lictor troubleshoot leader"
 	if d.datacenter != "" {
@@ -105,7 +105,7 @@ func (d *diagnosis) silent(err error) {
 	d.find(finding{fmt.Sprintf("the catalog query failed: %s", err), "Check for a leader: " + look})
 }
 
-// diagnose makes a command of a diagnosis that is about one named thing, or about none if name is empty.
+// diagnose builds a troubleshoot command. The name describes its single argument, or is empty if it takes none.
 func diagnose(name string, look func(d *diagnosis, ctx context.Context, subject string) error) func(*flag.FlagSet, *console) runFunc {
 	return func(fs *flag.FlagSet, c *console) runFunc {
 		cn := c.clientFlags(fs)
@@ -132,10 +132,10 @@ func diagnose(name string, look func(d *diagnosis, ctx context.Context, subject 
 	}
 }
 
-// standardPorts are those that an agent listens at, unless it is told otherwise.
+// standardPorts lists the agent's default ports.
 const standardPorts = "8600,8500,8501,8502,8503,8300,8301,8302"
 
-// knockTime bounds an attempt to connect.
+// knockTime is the connect timeout of a port probe.
 const knockTime = 5 * time.Second
 
 func newTroubleshootPorts(fs *flag.FlagSet, c *console) runFunc {
@@ -155,7 +155,7 @@ func newTroubleshootPorts(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// hostOf is the host of an address of the API, "" if it has none.
+// hostOf returns the host of an API address, or "" if it has none.
 func hostOf(address string) string {
 	if _, rest, ok := strings.Cut(address, "://"); ok {
 		address = rest
@@ -167,10 +167,10 @@ func hostOf(address string) string {
 	return address
 }
 
-// maxKnocks is how many ports are tried at once.
+// maxKnocks limits concurrent port probes.
 const maxKnocks = 16
 
-// knock tries TCP ports and prints, in their order, which are open. It fails if none is.
+// knock probes TCP ports and prints the results in order. It fails if none is open.
 func (c *console) knock(ctx context.Context, host string, ports []string) error {
 	open := make([]bool, len(ports))
 	slots := make(chan struct{}, maxKnocks)
@@ -199,7 +199,7 @@ func (c *console) knock(ctx context.Context, host string, ports []string) error 
 	return nil
 }
 
-// firstLine is the first line of a check's output that says something, in bounded length.
+// firstLine returns the first non-blank line of a check's output, truncated and quoted.
 func firstLine(output string) string {
 	for line := range strings.SplitSeq(output, "\n") {
 		if line = strings.TrimSpace(line); line != "" {

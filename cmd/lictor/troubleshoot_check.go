@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// A seenCheck is a check as the catalog and the agent show it.
+// seenCheck is a health check from the catalog or the agent.
 type seenCheck struct {
 	Node, CheckID, Name, Status, Output, Notes, ServiceID, ServiceName, Type string
 }
@@ -22,7 +22,7 @@ func (s seenCheck) title() string {
 	return text
 }
 
-// check finds out why checks of an id are not passing, on all nodes.
+// check diagnoses the checks with the given ID on all nodes.
 func (d *diagnosis) check(ctx context.Context, id string) error {
 	self, err := d.self(ctx)
 	if err != nil {
@@ -66,7 +66,6 @@ func (d *diagnosis) check(ctx context.Context, id string) error {
 	return nil
 }
 
-// judge tells of one check.
 func (d *diagnosis) judge(c seenCheck) {
 	if c.Status == "passing" {
 		d.fine("%s is passing", c.title())
@@ -75,7 +74,7 @@ func (d *diagnosis) judge(c seenCheck) {
 	d.find(finding{fmt.Sprintf("%s is %s: %s", c.title(), c.Status, firstLine(cmp.Or(c.Output, c.Notes))), cure(c)})
 }
 
-// cures are what to do for words in the output of checks that do not pass; the first that fits counts.
+// cures pairs fragments of check output with advice. The first match wins.
 func cures() [][2]string {
 	return [][2]string{
 		{"connection refused", "Nothing is listening on that address and port. Check that the service is running and bound to that address."},
@@ -93,7 +92,7 @@ func cures() [][2]string {
 	}
 }
 
-// cure is what to do about a check that does not pass.
+// cure returns advice for a failing check.
 func cure(c seenCheck) string {
 	switch {
 	case c.CheckID == "serfHealth":
@@ -116,7 +115,7 @@ func cure(c seenCheck) string {
 	return "Run the check manually on that node. For its full output: lictor watch -type=checks '-filter=CheckID == \"" + c.CheckID + "\"'"
 }
 
-// similar names what is spelled almost like a name, "" if nothing is.
+// similar returns up to five known names that are spelled like name.
 func similar(name string, known map[string]bool) string {
 	var near []string
 	for k := range known {
@@ -128,7 +127,7 @@ func similar(name string, known map[string]bool) string {
 	return strings.Join(near[:min(len(near), 5)], ", ")
 }
 
-// distance is how many characters must be put in, left out or replaced to make one text of the other.
+// distance returns the Levenshtein distance between a and b.
 func distance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {

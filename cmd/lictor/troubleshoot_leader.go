@@ -13,7 +13,7 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// leader finds out whether there is a leader, why there is none, and whether the servers are well.
+// leader diagnoses a missing leader or unhealthy servers.
 func (d *diagnosis) leader(ctx context.Context, _ string) error {
 	self, err := d.self(ctx)
 	if err != nil {
@@ -29,7 +29,7 @@ func (d *diagnosis) leader(ctx context.Context, _ string) error {
 	}
 	servers := serversOf(members)
 	var leader string
-	// Without a leader, and without a server to ask, this is an error.
+	// An error means that no leader is known.
 	_ = d.client.Get(ctx, "/v1/status/leader", url.Values{"stale": {""}}, &leader)
 	if leader != "" {
 		d.fine("the server at %s is the leader", leader)
@@ -41,7 +41,7 @@ func (d *diagnosis) leader(ctx context.Context, _ string) error {
 	return nil
 }
 
-// leaderAbroad is leader for another datacenter, of which this agent knows nothing but what its servers answer.
+// leaderAbroad diagnoses a remote datacenter, using only its servers' responses.
 func (d *diagnosis) leaderAbroad(ctx context.Context) error {
 	var leader string
 	err := d.client.Get(ctx, "/v1/status/leader", nil, &leader)
@@ -68,7 +68,7 @@ func serversOf(members []member) []member {
 	return out
 }
 
-// noServers tells of servers that this agent does not know, or that have never begun a cluster.
+// noServers reports unknown, failed or unbootstrapped servers, and returns whether it found a problem.
 func (d *diagnosis) noServers(self described, servers []member) bool {
 	alive, expect := 0, self.DebugConfig.BootstrapExpect
 	begun := strings.HasPrefix(self.Stats.Consul.NoLeader, "voters:")
@@ -101,7 +101,7 @@ func (d *diagnosis) noServers(self described, servers []member) bool {
 	return true
 }
 
-// noQuorum tells of servers that have a vote and cannot be reached.
+// noQuorum reports unreachable voters.
 func (d *diagnosis) noQuorum(self described, servers []member) {
 	if text := self.Stats.Consul.NoLeader; text != "" {
 		d.find(finding{"no leader: " + text,
@@ -132,7 +132,7 @@ func named(members []member) string {
 	return strings.Join(texts, ", ")
 }
 
-// autopilot tells of servers that are not well though there is a leader.
+// autopilot reports unhealthy servers in a cluster that has a leader.
 func (d *diagnosis) autopilot(ctx context.Context) error {
 	var health struct {
 		Healthy          bool
@@ -149,7 +149,7 @@ func (d *diagnosis) autopilot(ctx context.Context) error {
 	case err == nil:
 		defer res.Body.Close()
 		err = json.NewDecoder(res.Body).Decode(&health)
-	case errors.As(err, &status) && status.Code == http.StatusTooManyRequests: // not healthy; the answer is the same
+	case errors.As(err, &status) && status.Code == http.StatusTooManyRequests: // unhealthy, with the same body
 		err = json.Unmarshal([]byte(status.Text), &health)
 	}
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// A seenInstance is one of /v1/health/service.
+// seenInstance is an entry of /v1/health/service.
 type seenInstance struct {
 	Node    struct{ Node, Address string }
 	Service struct{ ID, Address string }
@@ -25,7 +25,7 @@ func (i seenInstance) address() string {
 	return i.Node.Address
 }
 
-// service finds out why a service is not found by DNS, or not all of its instances are.
+// service diagnoses why a service or some of its instances are missing from DNS.
 func (d *diagnosis) service(ctx context.Context, name string) error {
 	self, err := d.self(ctx)
 	if err != nil {
@@ -47,7 +47,7 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 	for _, i := range instances {
 		for n, c := range i.Checks {
 			if o, ok := own[c.CheckID]; ok && i.Node.Node == self.Config.NodeName {
-				i.Checks[n].Output = o.Output // the catalog's may be old
+				i.Checks[n].Output = o.Output // The catalog's output may be stale.
 			}
 		}
 		if d.instance(i, self.DebugConfig.DNSOnlyPassing) {
@@ -63,7 +63,7 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 	return nil
 }
 
-// unregistered tells why the catalog does not have a service.
+// unregistered explains why a service is not in the catalog.
 func (d *diagnosis) unregistered(ctx context.Context, name string) error {
 	var own map[string]struct{ Service string }
 	where := "this datacenter"
@@ -95,7 +95,7 @@ func (d *diagnosis) unregistered(ctx context.Context, name string) error {
 	return nil
 }
 
-// instance tells of one instance, and whether it can be given out.
+// instance diagnoses one instance and reports whether DNS includes it.
 func (d *diagnosis) instance(i seenInstance, onlyPassing bool) bool {
 	able := true
 	for _, c := range i.Checks {
@@ -116,12 +116,12 @@ func (d *diagnosis) instance(i seenInstance, onlyPassing bool) bool {
 	return able
 }
 
-// dnsTime bounds a question to the agent's DNS.
+// dnsTime is the timeout for a DNS query.
 const dnsTime = 5 * time.Second
 
 var dnsName = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`)
 
-// dns asks the agent's own DNS for a service of which some instances can be given out.
+// dns resolves the service through the agent's DNS server. served is the number of healthy instances.
 func (d *diagnosis) dns(ctx context.Context, self described, name string, served int) {
 	if !dnsName.MatchString(name) {
 		d.find(finding{fmt.Sprintf("%q is not a valid DNS label", name), "Use at most 63 letters, digits and hyphens. Some resolvers reject other names."})
@@ -156,7 +156,7 @@ func (d *diagnosis) dns(ctx context.Context, self described, name string, served
 	case err == nil:
 		slices.Sort(addresses)
 		d.fine("DNS at %s resolves %s to %s", at, question, strings.Join(addresses, ", "))
-	case served == 0: // as is to be expected
+	case served == 0: // No records are expected.
 	case errors.As(err, &failed) && failed.IsNotFound:
 		d.find(finding{fmt.Sprintf("DNS at %s has no address for %s", at, question),
 			"If the instances are registered with host names instead of IP addresses, set recursors. To see the SRV records: dig @" + host + " -p " + port + " " + question + " SRV"})

@@ -9,7 +9,7 @@ import (
 	"strconv"
 )
 
-// A usage counts what a datacenter holds, from /v1/operator/usage.
+// usage holds a datacenter's counts, from /v1/operator/usage.
 type usage struct {
 	Nodes                    int
 	Services                 int
@@ -18,7 +18,6 @@ type usage struct {
 	BillableServiceInstances int
 }
 
-// usageOptions are the flags of operator usage instances.
 type usageOptions struct{ billable, connect, all bool }
 
 func newUsageInstances(fs *flag.FlagSet, c *console) runFunc {
@@ -115,7 +114,7 @@ func (o usageOptions) printConnect(c *console, names []string, by map[string]usa
 	c.columns(table)
 }
 
-// head and row are a line of a table; the datacenter stands before it if there may be several.
+// head and row build table rows, with a leading datacenter column for -all-datacenters.
 func (o usageOptions) head(cells ...string) [][]string {
 	return [][]string{o.row("Datacenter", cells...)}
 }

@@ -7,13 +7,13 @@ import (
 	"runtime/debug"
 )
 
-// The versions that are reported: that of Consul whose behaviour this is, and our own.
+// The Consul version that Lictor is compatible with, and Lictor's own version.
 const (
 	consulVersion = "1.21.4"
 	lictorVersion = "0.1.0"
 )
 
-// protocols are the versions of the gossip protocol that agents speak, as Consul counts them.
+// protocols holds the supported protocol versions, in Consul's numbering.
 type protocols struct{ Default, Min, Max int }
 
 type versionReport struct {

@@ -74,7 +74,7 @@ func newWatch(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
-// An apiSource asks an agent over its API.
+// apiSource runs watch queries over the HTTP API.
 type apiSource struct{ client *client.Client }
 
 // Ask implements watch.Source.
@@ -91,7 +91,7 @@ func (s apiSource) Ask(ctx context.Context, q watch.Question) (watch.Answer, err
 // errShown ends a watch without a handler.
 var errShown = errors.New("the state was printed")
 
-// show prints a change for reading, after which there is no more to do.
+// show prints a result and ends the watch.
 func (c *console) show(change watch.Change) error {
 	var out bytes.Buffer
 	if err := json.Indent(&out, change.JSON, "", "    "); err != nil {
@@ -101,14 +101,14 @@ func (c *console) show(change watch.Change) error {
 	return errShown
 }
 
-// A watched thing has a handler that is called for each change of it. The first change is known already, unless it is empty.
+// watched pairs a watch with its handler and its initial result, if any.
 type watched struct {
 	watch  *watch.Watch
 	first  watch.Change
 	handle func(watch.Change) error
 }
 
-// handle runs a command with a change on its input.
+// handle runs the handler with the result on standard input.
 func (c *console) handle(ctx context.Context, what childCommand, change watch.Change) error {
 	what.stdin = bytes.NewReader(append(change.JSON[:len(change.JSON):len(change.JSON)], '\n'))
 	what.env = []string{"CONSUL_INDEX=" + strconv.FormatUint(change.Index, 10)}
@@ -122,7 +122,7 @@ func (c *console) handle(ctx context.Context, what childCommand, change watch.Ch
 	return nil
 }
 
-// follow calls the handler for each change, one after the other, until the context ends or the handler fails.
+// follow calls the handler for each change in order, until ctx is canceled or the handler fails.
 func (c *console) follow(ctx context.Context, w watched) error {
 	if w.first.JSON != nil {
 		if err := w.handle(w.first); err != nil {
