@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
 	"net/http"
@@ -20,15 +19,35 @@ import (
 // aclCommand holds the connection and output flags that the ACL commands share.
 type aclCommand struct {
 	*report
-	meta bool
+	client *client.Client
+	meta   bool
 }
 
 func (c *console) aclFlags(fs *flag.FlagSet) *aclCommand {
 	return &aclCommand{report: c.reportFlags(fs)}
 }
 
-func (a *aclCommand) metaFlag(fs *flag.FlagSet) {
+// objectFlags declares the flags of commands that print ACL objects, including -meta.
+func objectFlags(c *console, fs *flag.FlagSet) *aclCommand {
+	a := c.aclFlags(fs)
 	fs.BoolVar(&a.meta, "meta", false, "Include the hash and Raft indexes in the output.")
+	return a
+}
+
+// connect validates the arguments and flags, and sets a.client.
+func (a *aclCommand) connect(args []string) (err error) {
+	a.client, err = a.open(args)
+	return err
+}
+
+func noMergeFlag(fs *flag.FlagSet) *bool {
+	return fs.Bool("no-merge", false, "Clear the fields that no flag sets, instead of keeping their current values.")
+}
+
+// heading starts a list entry and indents its fields.
+func (s *sheet) heading(name string) {
+	s.line("%s:", name)
+	s.pad = "   "
 }
 
 // print writes v as JSON, or calls pretty for text output.
@@ -172,12 +191,11 @@ func newACLBootstrap(fs *flag.FlagSet, c *console) runFunc {
 			secret.BootstrapSecret = strings.TrimSpace(text)
 			args = nil
 		}
-		cl, err := a.open(args)
-		if err != nil {
+		if err := a.connect(args); err != nil {
 			return err
 		}
 		var t aclstore.Token
-		if err := send(ctx, cl, http.MethodPut, "/v1/acl/bootstrap", secret, &t); err != nil {
+		if err := send(ctx, a.client, http.MethodPut, "/v1/acl/bootstrap", secret, &t); err != nil {
 			return failf("Failed ACL bootstrapping: %w", err)
 		}
 		return a.print(&t, func(s *sheet) { s.token(&t) })
@@ -231,44 +249,8 @@ func (n *namedRow) check() error {
 	return nil
 }
 
-// find gives the whole ID of a row. The kind is policy or role; plural is the list of them. A built-in policy may be
-// named where an ID is expected.
-func (n *namedRow) find(ctx context.Context, cl *client.Client, kind, plural string) (string, error) {
-	switch {
-	case len(n.id) == 36:
-		return n.id, nil
-	case kind == "policy" && n.id == "global-management":
-		return "00000000-0000-0000-0000-000000000001", nil
-	case kind == "policy" && n.id == "builtin/global-read-only":
-		return "00000000-0000-0000-0000-000000000002", nil
-	}
-	var all []struct{ ID, Name string }
-	if err := cl.Get(ctx, "/v1/acl/"+plural, nil, &all); err != nil {
-		return "", err
-	}
-	found := ""
-	for _, row := range all {
-		switch {
-		case n.id == "" && row.Name == n.name:
-			return row.ID, nil
-		case n.id != "" && strings.HasPrefix(row.ID, n.id) && found != "":
-			return "", fmt.Errorf("%s ID is not unique", strings.ToUpper(kind[:1])+kind[1:])
-		case n.id != "" && strings.HasPrefix(row.ID, n.id):
-			found = row.ID
-		}
-	}
-	switch {
-	case found != "":
-		return found, nil
-	case n.id != "":
-		return "", fmt.Errorf("No such %s ID with prefix: %s", kind, n.id)
-	}
-	return "", fmt.Errorf("No such %s with name: %s", kind, n.name)
-}
-
 func newACLPolicyCreate(fs *flag.FlagSet, c *console) runFunc {
-	a := c.aclFlags(fs)
-	a.metaFlag(fs)
+	a := objectFlags(c, fs)
 	var p aclstore.Policy
 	fs.StringVar(&p.Name, "name", "", "The `name` of the new policy.")
 	fs.StringVar(&p.Description, "description", "", "Description `text`.")
@@ -278,18 +260,14 @@ func newACLPolicyCreate(fs *flag.FlagSet, c *console) runFunc {
 		if p.Name == "" {
 			return usagef("Missing required '-name' flag")
 		}
-		cl, err := a.open(args)
+		err := a.connect(args)
 		if err != nil {
 			return err
 		}
 		if p.Rules, err = c.data(*rules); err != nil {
 			return failf("Error loading rules: %w", err)
 		}
-		var made aclstore.Policy
-		if err := send(ctx, cl, http.MethodPut, "/v1/acl/policy", policyForm(&p), &made); err != nil {
-			return failf("Failed to create new policy: %w", err)
-		}
-		return a.printPolicy(&made)
+		return policyResource.create(ctx, a, policyForm(&p))
 	}
 }
 
@@ -320,27 +298,26 @@ func policyForm(p *aclstore.Policy) any {
 }
 
 func newACLPolicyRead(fs *flag.FlagSet, c *console) runFunc {
-	a := c.aclFlags(fs)
-	a.metaFlag(fs)
+	a := objectFlags(c, fs)
 	var n namedRow
 	n.flags(fs, "policy")
 	return func(ctx context.Context, _ []string) error {
 		if err := n.check(); err != nil {
 			return err
 		}
-		cl, err := a.open(nil)
+		err := a.connect(nil)
 		if err != nil {
 			return err
 		}
 		path, what := "/v1/acl/policy/name/"+n.name, n.name
 		if n.id != "" {
-			if what, err = n.find(ctx, cl, "policy", "policies"); err != nil {
-				return failf("Error determining policy ID: %w", err)
+			if what, err = policyResource.resolve(ctx, a.client, n); err != nil {
+				return err
 			}
 			path = "/v1/acl/policy/" + what
 		}
 		var p aclstore.Policy
-		if err := cl.Get(ctx, path, nil, &p); n.id == "" && client.NotFound(err) {
+		if err := a.client.Get(ctx, path, nil, &p); n.id == "" && client.NotFound(err) {
 			return failf("Error policy not found: %s", what)
 		} else if err != nil {
 			return failf("Error reading policy %q: %w", what, err)
@@ -350,34 +327,18 @@ func newACLPolicyRead(fs *flag.FlagSet, c *console) runFunc {
 }
 
 func newACLPolicyList(fs *flag.FlagSet, c *console) runFunc {
-	a := c.aclFlags(fs)
-	a.metaFlag(fs)
-	return func(ctx context.Context, _ []string) error {
-		cl, err := a.open(nil)
-		if err != nil {
-			return err
-		}
-		var all []*aclstore.PolicyStub
-		if err := cl.Get(ctx, "/v1/acl/policies", nil, &all); err != nil {
-			return failf("Failed to retrieve the policy list: %w", err)
-		}
-		return a.print(all, func(s *sheet) {
-			for _, p := range all {
-				s.line("%s:", p.Name)
-				s.pad = "   "
-				s.field("ID", p.ID)
-				s.field("Description", p.Description)
-				s.field("Datacenters", strings.Join(p.Datacenters, ", "))
-				s.figures(p.Hash, p.CreateIndex, p.ModifyIndex)
-				s.pad = ""
-			}
-		})
-	}
+	a := objectFlags(c, fs)
+	return listCommand(a, policyResource, nil, identity[*aclstore.PolicyStub], func(s *sheet, p *aclstore.PolicyStub) {
+		s.heading(p.Name)
+		s.field("ID", p.ID)
+		s.field("Description", p.Description)
+		s.field("Datacenters", strings.Join(p.Datacenters, ", "))
+		s.figures(p.Hash, p.CreateIndex, p.ModifyIndex)
+	})
 }
 
 func newACLPolicyUpdate(fs *flag.FlagSet, c *console) runFunc {
-	a := c.aclFlags(fs)
-	a.metaFlag(fs)
+	a := objectFlags(c, fs)
 	var n namedRow
 	n.flags(fs, "policy")
 	var description, rules optional[string]
@@ -385,24 +346,23 @@ func newACLPolicyUpdate(fs *flag.FlagSet, c *console) runFunc {
 	fs.Var(text(&description), "description", "Description `text`.")
 	fs.Var(text(&rules), "rules", "Policy `rules` in HCL or JSON. Use @FILE to read a file, or - for standard input.")
 	fs.Var(&datacenters, "valid-datacenter", "Restrict the policy to this `datacenter`. May be repeated.")
-	alone := fs.Bool("no-merge", false, "Clear the fields that no flag sets, instead of keeping their current values.")
+	noMerge := noMergeFlag(fs)
 	return func(ctx context.Context, args []string) error {
 		if err := n.check(); err != nil {
 			return err
 		}
-		cl, err := a.open(args)
+		if err := a.connect(args); err != nil {
+			return err
+		}
+		id, err := policyResource.resolve(ctx, a.client, n)
 		if err != nil {
 			return err
 		}
-		id, err := n.find(ctx, cl, "policy", "policies")
-		if err != nil {
-			return failf("Error determining policy ID: %w", err)
-		}
 		var p aclstore.Policy
-		if err := cl.Get(ctx, "/v1/acl/policy/"+id, nil, &p); err != nil {
+		if err := a.client.Get(ctx, "/v1/acl/policy/"+id, nil, &p); err != nil {
 			return failf("Error reading policy %q: %w", id, err)
 		}
-		if *alone {
+		if *noMerge {
 			p = aclstore.Policy{ID: id, Name: p.Name}
 		}
 		if n.id != "" && n.name != "" {
@@ -417,45 +377,16 @@ func newACLPolicyUpdate(fs *flag.FlagSet, c *console) runFunc {
 		if len(datacenters) > 0 {
 			p.Datacenters = datacenters
 		}
-		var made aclstore.Policy
-		if err := send(ctx, cl, http.MethodPut, "/v1/acl/policy/"+id, policyForm(&p), &made); err != nil {
-			return failf("Error updating policy %q: %w", id, err)
-		}
-		return a.printPolicy(&made)
+		return policyResource.update(ctx, a, id, policyForm(&p))
 	}
 }
 
 func newACLPolicyDelete(fs *flag.FlagSet, c *console) runFunc {
-	return newACLDelete(fs, c, "policy", "policies")
+	return policyResource.deleteCommand(fs, c)
 }
 
 func newACLRoleDelete(fs *flag.FlagSet, c *console) runFunc {
-	return newACLDelete(fs, c, "role", "roles")
-}
-
-// newACLDelete is the command that deletes policies, and that which deletes roles.
-func newACLDelete(fs *flag.FlagSet, c *console, kind, plural string) runFunc {
-	cn := c.clientFlags(fs)
-	var n namedRow
-	n.flags(fs, kind)
-	return func(ctx context.Context, args []string) error {
-		if err := errors.Join(noArguments(args), n.check()); err != nil {
-			return err
-		}
-		cl, err := cn.client()
-		if err != nil {
-			return err
-		}
-		id, err := n.find(ctx, cl, kind, plural)
-		if err != nil {
-			return failf("Error determining %s ID: %w", kind, err)
-		}
-		if err := cl.Call(ctx, client.Request{Method: http.MethodDelete, Path: "/v1/acl/" + kind + "/" + id}, nil); err != nil {
-			return failf("Error deleting %s %q: %w", kind, id, err)
-		}
-		c.printf("%s %q deleted successfully\n", strings.ToUpper(kind[:1])+kind[1:], id)
-		return nil
-	}
+	return roleResource.deleteCommand(fs, c)
 }
 
 // timeText formats a duration for the API. Zero becomes "".

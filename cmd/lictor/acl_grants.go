@@ -72,22 +72,12 @@ func (g *grantFlags) none() bool {
 	return len(g.policyIDs)+len(g.policyNames)+len(g.roleIDs)+len(g.roleNames)+len(g.services)+len(g.nodes) == 0 && g.template == "" && g.templateFile == ""
 }
 
-// find expands policy and role ID prefixes to full IDs.
-func (g *grantFlags) find(ctx context.Context, cl *client.Client) error {
-	for _, of := range []struct {
-		ids          list
-		kind, plural string
-	}{{g.policyIDs, "policy", "policies"}, {g.roleIDs, "role", "roles"}} {
-		for i, id := range of.ids {
-			n := namedRow{id: id}
-			whole, err := n.find(ctx, cl, of.kind, of.plural)
-			if err != nil {
-				return failf("Error determining %s ID: %w", of.kind, err)
-			}
-			of.ids[i] = whole
-		}
+// resolve expands policy and role ID prefixes to full IDs.
+func (g *grantFlags) resolve(ctx context.Context, cl *client.Client) error {
+	if err := policyResource.resolveAll(ctx, cl, g.policyIDs); err != nil {
+		return err
 	}
-	return nil
+	return roleResource.resolveAll(ctx, cl, g.roleIDs)
 }
 
 func (g *grantFlags) grants() (aclstore.Grants, error) {

@@ -4,8 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"flag"
-	"fmt"
-	"net/http"
+	"net/url"
 	"time"
 
 	"lictor/cmd/lictor/client"
@@ -121,8 +120,7 @@ func (f *methodFlags) apply(c *console, m *aclstore.AuthMethod) error {
 }
 
 func newACLMethodCreate(fs *flag.FlagSet, c *console) runFunc {
-	a := c.aclFlags(fs)
-	a.metaFlag(fs)
+	a := objectFlags(c, fs)
 	var f methodFlags
 	var m aclstore.AuthMethod
 	fs.StringVar(&m.Name, "name", "", "The `name` of the new auth method.")
@@ -135,100 +133,72 @@ func newACLMethodCreate(fs *flag.FlagSet, c *console) runFunc {
 		if m.Name == "" {
 			return usagef("Missing required '-name' flag")
 		}
-		cl, err := a.open(args)
-		if err != nil {
+		if err := a.connect(args); err != nil {
 			return err
 		}
 		if err := f.apply(c, &m); err != nil {
 			return err
 		}
-		return a.putMethod(ctx, cl, "/v1/acl/auth-method", &m, "Failed to create new auth method")
+		return methodResource.create(ctx, a, &m)
 	}
-}
-
-func (a *aclCommand) putMethod(ctx context.Context, cl *client.Client, path string, m *aclstore.AuthMethod, failed string) error {
-	var made aclstore.AuthMethod
-	if err := send(ctx, cl, http.MethodPut, path, m, &made); err != nil {
-		return failf("%s: %w", failed, err)
-	}
-	return a.print(&made, func(s *sheet) { s.method(&made) })
 }
 
 func newACLMethodRead(fs *flag.FlagSet, c *console) runFunc {
-	a := c.aclFlags(fs)
-	a.metaFlag(fs)
+	a := objectFlags(c, fs)
 	name := fs.String("name", "", "The `name` of the auth method.")
 	return func(ctx context.Context, _ []string) error {
 		if *name == "" {
 			return failf("Must specify the -name parameter")
 		}
-		cl, err := a.open(nil)
-		if err != nil {
+		if err := a.connect(nil); err != nil {
 			return err
 		}
 		var m aclstore.AuthMethod
-		if err := cl.Get(ctx, "/v1/acl/auth-method/"+*name, nil, &m); client.NotFound(err) {
+		if err := a.client.Get(ctx, "/v1/acl/auth-method/"+*name, nil, &m); client.NotFound(err) {
 			return failf("Auth method not found with name %q", *name)
 		} else if err != nil {
 			return failf("Error reading auth method %q: %w", *name, err)
 		}
-		return a.print(&m, func(s *sheet) { s.method(&m) })
+		return methodResource.print(a, &m)
 	}
 }
 
 func newACLMethodList(fs *flag.FlagSet, c *console) runFunc {
-	a := c.aclFlags(fs)
-	a.metaFlag(fs)
-	return func(ctx context.Context, _ []string) error {
-		cl, err := a.open(nil)
-		if err != nil {
-			return err
-		}
-		var all []*aclstore.AuthMethod
-		if err := cl.Get(ctx, "/v1/acl/auth-methods", nil, &all); err != nil {
-			return failf("Failed to retrieve the auth method list: %w", err)
-		}
-		return a.print(forms(all, formMethod), func(s *sheet) {
-			for _, m := range all {
-				s.line("%s:", m.Name)
-				s.pad = "   "
-				s.field("Type", m.Type)
-				s.methodBody(m)
-				s.figures(nil, m.CreateIndex, m.ModifyIndex)
-				s.pad = ""
-			}
-		})
-	}
+	a := objectFlags(c, fs)
+	return listCommand(a, methodResource, nil, formMethod, func(s *sheet, m *aclstore.AuthMethod) {
+		s.heading(m.Name)
+		s.field("Type", m.Type)
+		s.methodBody(m)
+		s.figures(nil, m.CreateIndex, m.ModifyIndex)
+	})
 }
 
 func newACLMethodUpdate(fs *flag.FlagSet, c *console) runFunc {
-	a := c.aclFlags(fs)
-	a.metaFlag(fs)
+	a := objectFlags(c, fs)
 	var f methodFlags
 	name := fs.String("name", "", "The `name` of the auth method.")
 	f.add(fs)
-	alone := fs.Bool("no-merge", false, "Clear the fields that no flag sets, instead of keeping their current values.")
+	noMerge := noMergeFlag(fs)
 	return func(ctx context.Context, args []string) error {
 		if *name == "" {
 			return failf("Cannot update an auth method without specifying the -name parameter")
 		}
-		cl, err := a.open(args)
-		if err != nil {
+		if err := a.connect(args); err != nil {
 			return err
 		}
 		var m aclstore.AuthMethod
-		if err := cl.Get(ctx, "/v1/acl/auth-method/"+*name, nil, &m); client.NotFound(err) {
+		if err := a.client.Get(ctx, "/v1/acl/auth-method/"+*name, nil, &m); client.NotFound(err) {
 			return failf("Auth method not found with name %q", *name)
 		} else if err != nil {
 			return failf("Error when retrieving current auth method: %w", err)
 		}
-		if *alone {
+		if *noMerge {
 			m = aclstore.AuthMethod{Name: m.Name, Type: m.Type}
 		}
 		if err := f.apply(c, &m); err != nil {
 			return err
 		}
-		return a.putMethod(ctx, cl, "/v1/acl/auth-method/"+m.Name, &m, fmt.Sprintf("Error updating auth method %q", m.Name))
+		return methodResource.update(ctx, a, m.Name, &m)
 	}
 }
 
@@ -239,15 +209,7 @@ func newACLMethodDelete(fs *flag.FlagSet, c *console) runFunc {
 		if *name == "" {
 			return failf("Must specify the -name parameter")
 		}
-		cl, err := cn.client()
-		if err != nil {
-			return err
-		}
-		if err := cl.Call(ctx, client.Request{Method: http.MethodDelete, Path: "/v1/acl/auth-method/" + *name}, nil); err != nil {
-			return failf("Error deleting auth method %q: %w", *name, err)
-		}
-		c.printf("Auth method %q deleted successfully\n", *name)
-		return nil
+		return methodResource.delete(ctx, cn, namedRow{name: *name})
 	}
 }
 
@@ -277,17 +239,8 @@ func (f *ruleFlags) apply(r *aclstore.BindingRule) error {
 	return nil
 }
 
-func (a *aclCommand) putRule(ctx context.Context, cl *client.Client, path string, r *aclstore.BindingRule, failed string) error {
-	var made aclstore.BindingRule
-	if err := send(ctx, cl, http.MethodPut, path, r, &made); err != nil {
-		return failf("%s: %w", failed, err)
-	}
-	return a.print(formRule(&made), func(s *sheet) { s.rule(&made) })
-}
-
 func newACLRuleCreate(fs *flag.FlagSet, c *console) runFunc {
-	a := c.aclFlags(fs)
-	a.metaFlag(fs)
+	a := objectFlags(c, fs)
 	var f ruleFlags
 	var r aclstore.BindingRule
 	fs.StringVar(&r.AuthMethod, "method", "", "The `name` of the auth method that the rule applies to.")
@@ -304,106 +257,77 @@ func newACLRuleCreate(fs *flag.FlagSet, c *console) runFunc {
 		if err := f.apply(&r); err != nil {
 			return err
 		}
-		cl, err := a.open(args)
-		if err != nil {
+		if err := a.connect(args); err != nil {
 			return err
 		}
-		return a.putRule(ctx, cl, "/v1/acl/binding-rule", &r, "Failed to create new binding rule")
+		return ruleResource.create(ctx, a, &r)
 	}
-}
-
-// findRule gives the whole ID of a binding rule.
-func findRule(ctx context.Context, cl *client.Client, id string) (string, error) {
-	n := namedRow{id: id}
-	whole, err := n.find(ctx, cl, "rule", "binding-rules")
-	if err != nil {
-		return "", failf("Error determining binding rule ID: %w", err)
-	}
-	return whole, nil
 }
 
 func newACLRuleRead(fs *flag.FlagSet, c *console) runFunc {
-	a := c.aclFlags(fs)
-	a.metaFlag(fs)
+	a := objectFlags(c, fs)
 	id := fs.String("id", "", "Binding rule `ID` or unique ID prefix.")
 	return func(ctx context.Context, _ []string) error {
 		if *id == "" {
 			return failf("Must specify the -id parameter.")
 		}
-		cl, err := a.open(nil)
-		if err != nil {
+		if err := a.connect(nil); err != nil {
 			return err
 		}
-		whole, err := findRule(ctx, cl, *id)
+		whole, err := ruleResource.resolve(ctx, a.client, namedRow{id: *id})
 		if err != nil {
 			return err
 		}
 		var r aclstore.BindingRule
-		if err := cl.Get(ctx, "/v1/acl/binding-rule/"+whole, nil, &r); client.NotFound(err) {
+		if err := a.client.Get(ctx, "/v1/acl/binding-rule/"+whole, nil, &r); client.NotFound(err) {
 			return failf("Binding rule not found with ID %q", whole)
 		} else if err != nil {
 			return failf("Error reading binding rule %q: %w", whole, err)
 		}
-		return a.print(formRule(&r), func(s *sheet) { s.rule(&r) })
+		return ruleResource.print(a, &r)
 	}
 }
 
 func newACLRuleList(fs *flag.FlagSet, c *console) runFunc {
-	a := c.aclFlags(fs)
-	a.metaFlag(fs)
+	a := objectFlags(c, fs)
 	method := fs.String("method", "", "List only the rules of the auth method with this `name`.")
-	return func(ctx context.Context, _ []string) error {
-		cl, err := a.open(nil)
-		if err != nil {
-			return err
-		}
-		var all []*aclstore.BindingRule
-		if err := cl.Get(ctx, "/v1/acl/binding-rules", only("authmethod", *method), &all); err != nil {
-			return failf("Failed to retrieve the binding rule list: %w", err)
-		}
-		return a.print(forms(all, formRule), func(s *sheet) {
-			for _, r := range all {
-				s.line("%s:", r.ID)
-				s.pad = "   "
-				s.ruleBody(r)
-				s.pad = ""
-			}
-		})
-	}
+	query := func() url.Values { return only("authmethod", *method) }
+	return listCommand(a, ruleResource, query, formRule, func(s *sheet, r *aclstore.BindingRule) {
+		s.heading(r.ID)
+		s.ruleBody(r)
+	})
 }
 
 func newACLRuleUpdate(fs *flag.FlagSet, c *console) runFunc {
-	a := c.aclFlags(fs)
-	a.metaFlag(fs)
+	a := objectFlags(c, fs)
 	var f ruleFlags
 	id := fs.String("id", "", "Binding rule `ID` or unique ID prefix.")
 	f.add(fs)
-	alone := fs.Bool("no-merge", false, "Clear the fields that no flag sets, instead of keeping their current values.")
+	noMerge := noMergeFlag(fs)
 	return func(ctx context.Context, args []string) error {
 		if *id == "" {
 			return failf("Cannot update a binding rule without specifying the -id parameter")
 		}
-		cl, err := a.open(args)
-		if err != nil {
+		if err := a.connect(args); err != nil {
 			return err
 		}
-		whole, err := findRule(ctx, cl, *id)
+		whole, err := ruleResource.resolve(ctx, a.client, namedRow{id: *id})
 		if err != nil {
 			return err
 		}
 		var r aclstore.BindingRule
-		if err := cl.Get(ctx, "/v1/acl/binding-rule/"+whole, nil, &r); client.NotFound(err) {
+		if err := a.client.Get(ctx, "/v1/acl/binding-rule/"+whole, nil, &r); client.NotFound(err) {
 			return failf("Binding rule not found with ID %q", whole)
 		} else if err != nil {
 			return failf("Error when retrieving current binding rule: %w", err)
 		}
-		if *alone {
+		if *noMerge {
 			r = aclstore.BindingRule{ID: r.ID, AuthMethod: r.AuthMethod}
 		}
 		if err := f.apply(&r); err != nil {
 			return err
 		}
-		return a.putRule(ctx, cl, "/v1/acl/binding-rule/"+whole, &r, fmt.Sprintf("Error updating binding rule %q", whole))
+		return ruleResource.update(ctx, a, whole, &r)
 	}
 }
 
@@ -414,18 +338,6 @@ func newACLRuleDelete(fs *flag.FlagSet, c *console) runFunc {
 		if *id == "" {
 			return failf("Must specify the -id parameter")
 		}
-		cl, err := cn.client()
-		if err != nil {
-			return err
-		}
-		whole, err := findRule(ctx, cl, *id)
-		if err != nil {
-			return err
-		}
-		if err := cl.Call(ctx, client.Request{Method: http.MethodDelete, Path: "/v1/acl/binding-rule/" + whole}, nil); err != nil {
-			return failf("Error deleting binding rule %q: %w", whole, err)
-		}
-		c.printf("Binding rule %q deleted successfully\n", whole)
-		return nil
+		return ruleResource.delete(ctx, cn, namedRow{id: *id})
 	}
 }

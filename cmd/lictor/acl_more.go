@@ -15,12 +15,11 @@ import (
 func newACLTemplateList(fs *flag.FlagSet, c *console) runFunc {
 	a := c.aclFlags(fs)
 	return func(ctx context.Context, _ []string) error {
-		cl, err := a.open(nil)
-		if err != nil {
+		if err := a.connect(nil); err != nil {
 			return err
 		}
 		all := map[string]*aclstore.Template{}
-		if err := cl.Get(ctx, "/v1/acl/templated-policies", nil, &all); err != nil {
+		if err := a.client.Get(ctx, "/v1/acl/templated-policies", nil, &all); err != nil {
 			return failf("Failed to retrieve the templated policies list: %w", err)
 		}
 		return a.print(all, func(s *sheet) {
@@ -32,19 +31,17 @@ func newACLTemplateList(fs *flag.FlagSet, c *console) runFunc {
 }
 
 func newACLTemplateRead(fs *flag.FlagSet, c *console) runFunc {
-	a := c.aclFlags(fs)
-	a.metaFlag(fs)
+	a := objectFlags(c, fs)
 	name := fs.String("name", "", "Templated policy `name`.")
 	return func(ctx context.Context, _ []string) error {
 		if *name == "" {
 			return failf("Must specify the -name parameter")
 		}
-		cl, err := a.open(nil)
-		if err != nil {
+		if err := a.connect(nil); err != nil {
 			return err
 		}
 		var t aclstore.Template
-		if err := cl.Get(ctx, "/v1/acl/templated-policy/name/"+*name, nil, &t); err != nil {
+		if err := a.client.Get(ctx, "/v1/acl/templated-policy/name/"+*name, nil, &t); err != nil {
 			return failf("Error reading templated policy %q: %w", *name, err)
 		}
 		return a.print(&t, func(s *sheet) {
@@ -83,13 +80,12 @@ func newACLTemplatePreview(fs *flag.FlagSet, c *console) runFunc {
 		if err := g.templates(&grants); err != nil {
 			return failf("%w", err)
 		}
-		cl, err := a.open(nil)
-		if err != nil {
+		if err := a.connect(nil); err != nil {
 			return err
 		}
 		of := grants.TemplatedPolicies[0]
 		var p aclstore.Policy
-		if err := send(ctx, cl, http.MethodPost, "/v1/acl/templated-policy/preview/"+of.TemplateName, of.TemplateVariables, &p); err != nil {
+		if err := send(ctx, a.client, http.MethodPost, "/v1/acl/templated-policy/preview/"+of.TemplateName, of.TemplateVariables, &p); err != nil {
 			return failf("Failed to generate the templated policy preview: %w", err)
 		}
 		return a.printPolicy(&p)
@@ -105,17 +101,17 @@ func newACLExplain(fs *flag.FlagSet, c *console) runFunc {
 			return failf("Expected RESOURCE and ACCESS arguments, followed by NAME for most resources")
 		}
 		q.Resource, q.Access, q.Name = args[0], args[1], strings.Join(args[2:], "")
-		cl, err := a.open(nil)
+		err := a.connect(nil)
 		if err != nil {
 			return err
 		}
 		if q.AccessorID != "" {
-			if q.AccessorID, err = findToken(ctx, cl, q.AccessorID); err != nil {
+			if q.AccessorID, err = tokenResource.resolve(ctx, a.client, namedRow{id: q.AccessorID}); err != nil {
 				return err
 			}
 		}
 		var e aclstore.Explanation
-		if err := send(ctx, cl, http.MethodPost, "/v1/acl/explain", &q, &e); err != nil {
+		if err := send(ctx, a.client, http.MethodPost, "/v1/acl/explain", &q, &e); err != nil {
 			return failf("Error explaining the ACL decision: %w", err)
 		}
 		return a.print(&e, func(s *sheet) { s.explanation(&q, &e) })

@@ -3,16 +3,13 @@ package main
 import (
 	"context"
 	"flag"
-	"fmt"
-	"net/http"
 
 	"lictor/cmd/lictor/client"
 	aclstore "lictor/internal/acl/store"
 )
 
 func newACLRoleCreate(fs *flag.FlagSet, c *console) runFunc {
-	a := c.aclFlags(fs)
-	a.metaFlag(fs)
+	a := objectFlags(c, fs)
 	var r aclstore.Role
 	var g grantFlags
 	fs.StringVar(&r.Name, "name", "", "The `name` of the new role.")
@@ -27,86 +24,60 @@ func newACLRoleCreate(fs *flag.FlagSet, c *console) runFunc {
 		if g.none() {
 			return failf("Cannot create a role without specifying -policy-name, -policy-id, -service-identity, -node-identity, -templated-policy, or -templated-policy-file at least once")
 		}
-		cl, err := a.open(args)
+		err := a.connect(args)
 		if err != nil {
 			return err
 		}
-		if err := g.find(ctx, cl); err != nil {
+		if err := g.resolve(ctx, a.client); err != nil {
 			return err
 		}
 		if r.Grants, err = g.grants(); err != nil {
 			return failf("%w", err)
 		}
-		return a.putRole(ctx, cl, "/v1/acl/role", &r, "Failed to create new role")
+		return roleResource.create(ctx, a, &r)
 	}
-}
-
-func (a *aclCommand) putRole(ctx context.Context, cl *client.Client, path string, r *aclstore.Role, failed string) error {
-	var made aclstore.Role
-	if err := send(ctx, cl, http.MethodPut, path, r, &made); err != nil {
-		return failf("%s: %w", failed, err)
-	}
-	return a.print(formRole(&made), func(s *sheet) { s.role(&made) })
 }
 
 func newACLRoleRead(fs *flag.FlagSet, c *console) runFunc {
-	a := c.aclFlags(fs)
-	a.metaFlag(fs)
+	a := objectFlags(c, fs)
 	var n namedRow
 	n.flags(fs, "role")
 	return func(ctx context.Context, _ []string) error {
 		if err := n.check(); err != nil {
 			return err
 		}
-		cl, err := a.open(nil)
-		if err != nil {
+		if err := a.connect(nil); err != nil {
 			return err
 		}
 		path, what, missing := "/v1/acl/role/name/"+n.name, n.name, failf("Role not found with name %q", n.name)
 		if n.id != "" {
-			id, err := n.find(ctx, cl, "role", "roles")
+			id, err := roleResource.resolve(ctx, a.client, n)
 			if err != nil {
-				return failf("Error determining role ID: %w", err)
+				return err
 			}
 			path, what, missing = "/v1/acl/role/"+id, id, failf("Role not found with ID %q", id)
 		}
 		var r aclstore.Role
-		if err := cl.Get(ctx, path, nil, &r); client.NotFound(err) {
+		if err := a.client.Get(ctx, path, nil, &r); client.NotFound(err) {
 			return missing
 		} else if err != nil {
 			return failf("Error reading role %q: %w", what, err)
 		}
-		return a.print(formRole(&r), func(s *sheet) { s.role(&r) })
+		return roleResource.print(a, &r)
 	}
 }
 
 func newACLRoleList(fs *flag.FlagSet, c *console) runFunc {
-	a := c.aclFlags(fs)
-	a.metaFlag(fs)
-	return func(ctx context.Context, _ []string) error {
-		cl, err := a.open(nil)
-		if err != nil {
-			return err
-		}
-		var all []*aclstore.Role
-		if err := cl.Get(ctx, "/v1/acl/roles", nil, &all); err != nil {
-			return failf("Failed to retrieve the role list: %w", err)
-		}
-		return a.print(forms(all, formRole), func(s *sheet) {
-			for _, r := range all {
-				s.line("%s:", r.Name)
-				s.pad = "   "
-				s.field("ID", r.ID)
-				s.roleBody(r)
-				s.pad = ""
-			}
-		})
-	}
+	a := objectFlags(c, fs)
+	return listCommand(a, roleResource, nil, formRole, func(s *sheet, r *aclstore.Role) {
+		s.heading(r.Name)
+		s.field("ID", r.ID)
+		s.roleBody(r)
+	})
 }
 
 func newACLRoleUpdate(fs *flag.FlagSet, c *console) runFunc {
-	a := c.aclFlags(fs)
-	a.metaFlag(fs)
+	a := objectFlags(c, fs)
 	var n namedRow
 	var more, instead grantFlags
 	var description optional[string]
@@ -117,39 +88,38 @@ func newACLRoleUpdate(fs *flag.FlagSet, c *console) runFunc {
 	instead.templateFlags(fs, "replace-templated-policy", "replace-templated-policy-file")
 	var variables list
 	fs.Var(&variables, "var", "Templated policy variable, as `name:VALUE`.")
-	alone := fs.Bool("no-merge", false, "Clear the fields that no flag sets, instead of keeping their current values.")
+	noMerge := noMergeFlag(fs)
 	return func(ctx context.Context, args []string) error {
 		if n == (namedRow{}) {
 			return failf("Cannot update a role without specifying the -id parameter")
 		}
-		cl, err := a.open(args)
+		if err := a.connect(args); err != nil {
+			return err
+		}
+		id, err := roleResource.resolve(ctx, a.client, n)
 		if err != nil {
 			return err
 		}
-		id, err := n.find(ctx, cl, "role", "roles")
-		if err != nil {
-			return failf("Error determining role ID: %w", err)
-		}
 		var r aclstore.Role
-		if err := cl.Get(ctx, "/v1/acl/role/"+id, nil, &r); client.NotFound(err) {
+		if err := a.client.Get(ctx, "/v1/acl/role/"+id, nil, &r); client.NotFound(err) {
 			return failf("Role not found with ID %q", id)
 		} else if err != nil {
 			return failf("Error when retrieving current role: %w", err)
 		}
-		if *alone {
+		if *noMerge {
 			r = aclstore.Role{ID: id, Name: r.Name}
 		}
 		if n.id != "" && n.name != "" {
 			r.Name = n.name
 		}
 		r.Description = description.or(r.Description)
-		if err := more.find(ctx, cl); err != nil {
+		if err := more.resolve(ctx, a.client); err != nil {
 			return err
 		}
 		if err := changeGrants(&r.Grants, &more, &instead, variables); err != nil {
 			return err
 		}
-		return a.putRole(ctx, cl, "/v1/acl/role/"+id, &r, fmt.Sprintf("Error updating role %q", id))
+		return roleResource.update(ctx, a, id, &r)
 	}
 }
 

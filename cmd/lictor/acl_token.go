@@ -5,9 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"flag"
-	"net/http"
 
-	"lictor/cmd/lictor/client"
 	aclstore "lictor/internal/acl/store"
 )
 
@@ -22,8 +20,7 @@ type newToken struct {
 }
 
 func newACLTokenCreate(fs *flag.FlagSet, c *console) runFunc {
-	a := c.aclFlags(fs)
-	a.metaFlag(fs)
+	a := objectFlags(c, fs)
 	var t newToken
 	var g grantFlags
 	fs.StringVar(&t.AccessorID, "accessor", "", "Accessor ID, as a `UUID`. Default: generated.")
@@ -38,27 +35,19 @@ func newACLTokenCreate(fs *flag.FlagSet, c *console) runFunc {
 		if g.none() {
 			return failf("Cannot create a token without specifying -policy-name, -policy-id, -role-name, -role-id, -service-identity, -node-identity, -templated-policy, or -templated-policy-file at least once")
 		}
-		cl, err := a.open(args)
+		err := a.connect(args)
 		if err != nil {
 			return err
 		}
-		if err := g.find(ctx, cl); err != nil {
+		if err := g.resolve(ctx, a.client); err != nil {
 			return err
 		}
 		if t.Grants, err = g.grants(); err != nil {
 			return failf("%w", err)
 		}
 		t.ExpirationTTL = timeText(*ttl)
-		return a.putToken(ctx, cl, "/v1/acl/token", &t, "Failed to create new token")
+		return tokenResource.create(ctx, a, &t)
 	}
-}
-
-func (a *aclCommand) putToken(ctx context.Context, cl *client.Client, path string, in any, failed string) error {
-	var made aclstore.Token
-	if err := send(ctx, cl, http.MethodPut, path, in, &made); err != nil {
-		return failf("%s: %w", failed, err)
-	}
-	return a.print(formToken(&made), func(s *sheet) { s.token(&made) })
 }
 
 // accessorFlag declares -accessor-id and its legacy alias -id.
@@ -75,36 +64,8 @@ func needAccessor(id string) error {
 	return nil
 }
 
-// findToken gives the whole accessor. The anonymous token goes by its name, too.
-func findToken(ctx context.Context, cl *client.Client, id string) (string, error) {
-	switch {
-	case len(id) == 36:
-		return id, nil
-	case id == "anonymous":
-		return aclstore.AnonymousID, nil
-	}
-	var all []*aclstore.Token
-	if err := cl.Get(ctx, "/v1/acl/tokens", nil, &all); err != nil {
-		return "", failf("Error determining token ID: %w", err)
-	}
-	found := ""
-	for _, t := range all {
-		if len(t.AccessorID) >= len(id) && t.AccessorID[:len(id)] == id {
-			if found != "" {
-				return "", failf("Error determining token ID: Partial token ID is not unique")
-			}
-			found = t.AccessorID
-		}
-	}
-	if found == "" {
-		return "", failf("Error determining token ID: No such token ID with prefix: %s", id)
-	}
-	return found, nil
-}
-
 func newACLTokenRead(fs *flag.FlagSet, c *console) runFunc {
-	a := c.aclFlags(fs)
-	a.metaFlag(fs)
+	a := objectFlags(c, fs)
 	id := accessorFlag(fs)
 	self := fs.Bool("self", false, "Read the token used for this request.")
 	expanded := fs.Bool("expanded", false, "Include the token's effective policies and roles, with their rules.")
@@ -117,13 +78,12 @@ func newACLTokenRead(fs *flag.FlagSet, c *console) runFunc {
 				return err
 			}
 		}
-		cl, err := a.open(nil)
-		if err != nil {
+		if err := a.connect(nil); err != nil {
 			return err
 		}
 		path, query := "/v1/acl/token/self", only("expanded", "")
 		if !*self {
-			whole, err := findToken(ctx, cl, *id)
+			whole, err := tokenResource.resolve(ctx, a.client, namedRow{id: *id})
 			if err != nil {
 				return err
 			}
@@ -133,7 +93,7 @@ func newACLTokenRead(fs *flag.FlagSet, c *console) runFunc {
 			query = only("expanded", "true")
 		}
 		var raw json.RawMessage
-		if err := cl.Get(ctx, path, query, &raw); err != nil && *self {
+		if err := a.client.Get(ctx, path, query, &raw); err != nil && *self {
 			return failf("Error reading token: %w", err)
 		} else if err != nil {
 			return failf("Error reading token %q: %w", *id, err)
@@ -176,26 +136,13 @@ func (a *aclCommand) printToken(raw json.RawMessage) error {
 }
 
 func newACLTokenList(fs *flag.FlagSet, c *console) runFunc {
-	a := c.aclFlags(fs)
-	a.metaFlag(fs)
-	return func(ctx context.Context, _ []string) error {
-		cl, err := a.open(nil)
-		if err != nil {
-			return err
+	a := objectFlags(c, fs)
+	return listCommand(a, tokenResource, nil, formToken, func(s *sheet, t *aclstore.Token) {
+		if s.text.Len() > 0 {
+			s.line("")
 		}
-		var all []*aclstore.Token
-		if err := cl.Get(ctx, "/v1/acl/tokens", nil, &all); err != nil {
-			return failf("Failed to retrieve the token list: %w", err)
-		}
-		return a.print(forms(all, formToken), func(s *sheet) {
-			for i, t := range all {
-				if i > 0 {
-					s.line("")
-				}
-				s.token(t)
-			}
-		})
-	}
+		s.token(t)
+	})
 }
 
 func newACLTokenClone(fs *flag.FlagSet, c *console) runFunc {
@@ -206,21 +153,19 @@ func newACLTokenClone(fs *flag.FlagSet, c *console) runFunc {
 		if *id == "" {
 			return failf("Cannot update a token without specifying the -accessor-id parameter")
 		}
-		cl, err := a.open(args)
+		if err := a.connect(args); err != nil {
+			return err
+		}
+		of, err := tokenResource.resolve(ctx, a.client, namedRow{id: *id})
 		if err != nil {
 			return err
 		}
-		of, err := findToken(ctx, cl, *id)
-		if err != nil {
-			return err
-		}
-		return a.putToken(ctx, cl, "/v1/acl/token/"+of+"/clone", struct{ Description string }{*description}, "Error cloning token")
+		return tokenResource.put(ctx, a, "/"+of+"/clone", struct{ Description string }{*description}, "Error cloning token")
 	}
 }
 
 func newACLTokenUpdate(fs *flag.FlagSet, c *console) runFunc {
-	a := c.aclFlags(fs)
-	a.metaFlag(fs)
+	a := objectFlags(c, fs)
 	id := accessorFlag(fs)
 	var more, instead grantFlags
 	var description optional[string]
@@ -236,27 +181,26 @@ func newACLTokenUpdate(fs *flag.FlagSet, c *console) runFunc {
 		if *id == "" {
 			return failf("Cannot update a token without specifying the -accessor-id parameter")
 		}
-		cl, err := a.open(args)
-		if err != nil {
+		if err := a.connect(args); err != nil {
 			return err
 		}
-		whole, err := findToken(ctx, cl, *id)
+		whole, err := tokenResource.resolve(ctx, a.client, namedRow{id: *id})
 		if err != nil {
 			return err
 		}
 		var t aclstore.Token
-		if err := cl.Get(ctx, "/v1/acl/token/"+whole, nil, &t); err != nil {
+		if err := a.client.Get(ctx, "/v1/acl/token/"+whole, nil, &t); err != nil {
 			return failf("Error when retrieving current token: %w", err)
 		}
 		t.Description = description.or(t.Description)
 		merge()
-		if err := errors.Join(more.find(ctx, cl), instead.find(ctx, cl)); err != nil {
+		if err := errors.Join(more.resolve(ctx, a.client), instead.resolve(ctx, a.client)); err != nil {
 			return err
 		}
 		if err := changeGrants(&t.Grants, &more, &instead, variables); err != nil {
 			return err
 		}
-		return a.putToken(ctx, cl, "/v1/acl/token/"+whole, &t, "Failed to update token "+whole)
+		return tokenResource.put(ctx, a, "/"+whole, &t, "Failed to update token "+whole)
 	}
 }
 
@@ -267,18 +211,6 @@ func newACLTokenDelete(fs *flag.FlagSet, c *console) runFunc {
 		if err := needAccessor(*id); err != nil {
 			return err
 		}
-		cl, err := cn.client()
-		if err != nil {
-			return err
-		}
-		whole, err := findToken(ctx, cl, *id)
-		if err != nil {
-			return err
-		}
-		if err := cl.Call(ctx, client.Request{Method: http.MethodDelete, Path: "/v1/acl/token/" + whole}, nil); err != nil {
-			return failf("Error deleting token %q: %w", whole, err)
-		}
-		c.printf("Token %q deleted successfully\n", whole)
-		return nil
+		return tokenResource.delete(ctx, cn, namedRow{id: *id})
 	}
 }
