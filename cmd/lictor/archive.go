@@ -1,43 +1,26 @@
 package main
 
 import (
-	"archive/tar"
 	"bufio"
 	"cmp"
-	"compress/gzip"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/tinylib/msgp/msgp"
 
 	"lictor/internal/atrest"
+	"lictor/internal/snapshot"
 	"lictor/internal/snapshot/consulsnap"
 )
 
-// An archiveMeta is meta.json of a snapshot's archive.
-type archiveMeta struct {
-	ID      string
-	Size    int64
-	Index   uint64
-	Term    uint64
-	Version int
-}
-
-// archiveLimit bounds the small files of an archive.
-const archiveLimit = 1 << 20
-
 // readSnapshot reads a snapshot archive, or a state.bin and the adjacent meta.json from a server's data directory.
-func readSnapshot(from io.Reader, read func(state io.Reader) error) (meta archiveMeta, err error) {
+func readSnapshot(from io.Reader, read func(state io.Reader) error) (meta snapshot.Meta, err error) {
 	file, ok := from.(*os.File)
 	if !ok || filepath.Base(file.Name()) != "state.bin" {
-		return readArchive(from, read)
+		return snapshot.Read(from, read)
 	}
 	text, err := os.ReadFile(filepath.Join(filepath.Dir(file.Name()), "meta.json"))
 	if err == nil {
@@ -47,68 +30,6 @@ func readSnapshot(from io.Reader, read func(state io.Reader) error) (meta archiv
 		return meta, err
 	}
 	return meta, read(file)
-}
-
-// readArchive reads a snapshot's archive to its end and checks that it is whole: a gzip'd tar of meta.json, state.bin
-// and SHA256SUMS. read is given the state; what it leaves unread is read after it.
-func readArchive(from io.Reader, read func(state io.Reader) error) (meta archiveMeta, err error) {
-	z, err := gzip.NewReader(from)
-	if err != nil {
-		return meta, fmt.Errorf("failed to decompress snapshot: %w", err)
-	}
-	defer z.Close()
-	sums := map[string]string{}
-	listed := ""
-	for t := tar.NewReader(z); ; {
-		h, err := t.Next()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return meta, fmt.Errorf("failed to read snapshot file: %w", err)
-		}
-		sum := sha256.New()
-		content := io.TeeReader(t, sum)
-		switch h.Name {
-		case "meta.json":
-			err = json.NewDecoder(io.LimitReader(content, archiveLimit)).Decode(&meta)
-		case "state.bin":
-			err = read(content)
-		case "SHA256SUMS":
-			var text []byte
-			text, err = io.ReadAll(io.LimitReader(t, archiveLimit))
-			listed = string(text)
-			if err == nil {
-				continue
-			}
-		default:
-			err = errors.New("it does not belong there")
-		}
-		if err == nil {
-			_, err = io.Copy(io.Discard, content)
-		}
-		if err != nil {
-			return meta, fmt.Errorf("failed to read snapshot file: %s: %w", h.Name, err)
-		}
-		sums[h.Name] = hex.EncodeToString(sum.Sum(nil))
-	}
-	return meta, checkSums(sums, listed)
-}
-
-// checkSums compares the sums of files with those that SHA256SUMS lists.
-func checkSums(sums map[string]string, listed string) error {
-	want := map[string]string{}
-	for line := range strings.Lines(listed) {
-		if sum, name, ok := strings.Cut(strings.TrimSpace(line), "  "); ok {
-			want[name] = sum
-		}
-	}
-	for _, name := range []string{"meta.json", "state.bin"} {
-		if sums[name] == "" || sums[name] != want[name] {
-			return fmt.Errorf("failed checking integrity of snapshot: hash check failed for %q", name)
-		}
-	}
-	return nil
 }
 
 // row is one record of a snapshot. Only KV entries have a key.

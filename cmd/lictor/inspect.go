@@ -10,6 +10,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"lictor/internal/snapshot"
 )
 
 type inspectOptions struct {
@@ -56,7 +58,7 @@ type tally struct {
 
 // contents is the output of snapshot inspect.
 type contents struct {
-	Meta        archiveMeta
+	Meta        snapshot.Meta
 	Stats       []tally
 	TotalSize   int
 	StatsKV     []tally `json:",omitempty"`

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/client"
+	"lictor/internal/snapshot"
 )
 
 // oneFile returns the single FILE argument.
@@ -115,7 +116,7 @@ func saveVerified(name string, from io.Reader) (index uint64, err error) {
 	if err != nil {
 		return 0, failf("Error writing unverified snapshot file: %w", errors.Join(err, file.Close()))
 	}
-	meta, err := readArchive(file, func(io.Reader) error { return nil })
+	meta, err := snapshot.Read(file, func(io.Reader) error { return nil })
 	if err = errors.Join(err, file.Close()); err != nil {
 		return 0, failf("Error verifying snapshot file: %w", err)
 	}
@@ -151,10 +152,13 @@ func newSnapshotRestore(fs *flag.FlagSet, c *console) runFunc {
 	}
 }
 
+// maxSummaryBytes limits the response to a restore.
+const maxSummaryBytes = 1 << 20
+
 // printImport prints the import summary of a Consul snapshot. Restoring a Lictor snapshot returns no summary.
 func (c *console) printImport(answer io.Reader) error {
 	var done struct{ TakenOver, NotSupported map[string]int }
-	err := json.NewDecoder(io.LimitReader(answer, archiveLimit)).Decode(&done)
+	err := json.NewDecoder(io.LimitReader(answer, maxSummaryBytes)).Decode(&done)
 	if errors.Is(err, io.EOF) {
 		return nil
 	}
