@@ -13,11 +13,12 @@ import (
 
 	"lictor/agent"
 	"lictor/agent/config"
+	"lictor/cmd/lictor/cli"
 	"lictor/internal/sys/gctune"
 )
 
 // newAgentCommand implements "lictor agent".
-func newAgentCommand(fs *flag.FlagSet, c *console) runFunc {
+func newAgentCommand(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	var given []config.FlagValue
 	for _, f := range config.AgentFlags() {
 		note := func(value string) error {
@@ -32,7 +33,7 @@ func newAgentCommand(fs *flag.FlagSet, c *console) runFunc {
 	}
 	return func(_ context.Context, args []string) error {
 		if len(args) > 0 {
-			return failf("Unexpected extra arguments: %v", args)
+			return cli.Failf("Unexpected extra arguments: %v", args)
 		}
 		load := func() (*config.Loaded, error) {
 			options, err := config.FromFlags(given)
@@ -46,9 +47,9 @@ func newAgentCommand(fs *flag.FlagSet, c *console) runFunc {
 }
 
 // runAgent runs an agent until it is signaled, leaves or fails.
-func runAgent(c *console, load func() (*config.Loaded, error)) error {
+func runAgent(c *cli.Console, load func() (*config.Loaded, error)) error {
 	revision, date := revision()
-	a, err := agent.New(agent.Config{Load: load, Output: c.out,
+	a, err := agent.New(agent.Config{Load: load, Output: c.Out,
 		Build: agent.Build{Version: consulVersion, Revision: revision, Date: date, Own: lictorVersion}})
 	if err != nil {
 		return explainConfig(err)
@@ -75,15 +76,15 @@ func explainConfig(err error) error {
 }
 
 // serve handles signals until the agent has to stop, then stops it.
-func serve(c *console, a *agent.Agent) error {
+func serve(c *cli.Console, a *agent.Agent) error {
 	dumps := make(chan os.Signal, 1)
-	notifyOfDumps(dumps)
+	cli.NotifyMetricsDump(dumps)
 	defer signal.Stop(dumps)
 	for {
 		select {
 		case <-dumps:
-			_ = a.DumpMetrics(c.err) // Standard error may be closed.
-		case s := <-c.signals:
+			_ = a.DumpMetrics(c.Err) // Standard error may be closed.
+		case s := <-c.Signals:
 			if s == syscall.SIGHUP {
 				a.ReloadNow()
 				continue
@@ -102,7 +103,7 @@ const gracePeriod = 15 * time.Second
 
 // end stops the agent after a signal, leaving the cluster first if leave is set. A second signal exits immediately. As in
 // Consul, the exit code is 1 if the agent did not leave.
-func end(c *console, a *agent.Agent, leave bool) error {
+func end(c *cli.Console, a *agent.Agent, leave bool) error {
 	stopped := make(chan error, 1)
 	go func() {
 		var err error
@@ -118,7 +119,7 @@ func end(c *console, a *agent.Agent, leave bool) error {
 		if err != nil || leave {
 			return err
 		}
-	case <-c.signals:
+	case <-c.Signals:
 	}
-	return &failure{code: exitError}
+	return &cli.ExitError{Code: cli.ExitFailure}
 }

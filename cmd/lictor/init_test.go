@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"lictor/agent/config"
+	"lictor/cmd/lictor/cli"
 	"lictor/internal/tlsconfig"
 )
 
@@ -65,7 +66,7 @@ func TestInit(t *testing.T) {
 // runInit runs init, and returns its exit code and what it prints.
 func runInit(args ...string) (int, string) {
 	var out bytes.Buffer
-	c := &console{in: strings.NewReader(""), out: &out, err: &out, getenv: func(string) string { return "" }}
+	c := &cli.Console{In: strings.NewReader(""), Out: &out, Err: &out, Getenv: func(string) string { return "" }}
 	code := run(context.Background(), c, append([]string{"init"}, args...))
 	return code, out.String()
 }

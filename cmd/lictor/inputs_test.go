@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"lictor/cmd/lictor/cli"
 )
 
 func TestDoubledSlashes(t *testing.T) {
@@ -97,11 +99,11 @@ func TestBoolWord(t *testing.T) {
 		"-b": "true", "-b true": "true", "--b false -s x cat": "false cat", "-b cat": "true cat",
 		"-b=": "false", "-b ''": "false", "-b=true false": "true false", "-b -- false": "true false",
 	} {
-		var b boolWord
+		var b cli.BoolWord
 		fs := flag.NewFlagSet("", flag.ContinueOnError)
 		fs.Var(&b, "b", "")
 		fs.String("s", "", "")
-		rest, err := parse(fs, splitLine(line))
+		rest, err := cli.Parse(fs, splitLine(line))
 		if got := strings.Join(append([]string{b.String()}, rest...), " "); err != nil || got != want {
 			t.Errorf("%s: got %q, %v, want %q", line, got, err, want)
 		}

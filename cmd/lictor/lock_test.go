@@ -22,6 +22,7 @@ import (
 
 	"lictor/agent"
 	"lictor/agent/config"
+	"lictor/cmd/lictor/cli"
 	"lictor/internal/test/testport"
 )
 
@@ -77,7 +78,7 @@ func eventually(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-// A job is a command line that runs beside the test.
+// job is a command line that runs beside the test.
 type job struct {
 	stdin   *io.PipeWriter
 	stdout  *cue
@@ -90,7 +91,7 @@ func begin(addr string, args ...string) *job {
 	in, w := io.Pipe()
 	j := &job{stdin: w, stdout: &cue{seen: make(chan struct{})}, signals: make(chan os.Signal, 4), code: make(chan int, 1)}
 	env := map[string]string{"CONSUL_HTTP_ADDR": addr}
-	c := &console{in: in, out: j.stdout, err: &j.stderr, getenv: func(name string) string { return env[name] }, signals: j.signals}
+	c := &cli.Console{In: in, Out: j.stdout, Err: &j.stderr, Getenv: func(name string) string { return env[name] }, Signals: j.signals}
 	go func() {
 		code := run(context.Background(), c, args)
 		in.Close()
@@ -418,4 +419,19 @@ func TestWatchEndsItsHandler(t *testing.T) {
 	if got := j.ended(); !strings.HasPrefix(got, "1 Error starting handler: fork/exec ./nothing") {
 		t.Error(got)
 	}
+}
+
+// cue is a writer that tells when it has been written to for the first time.
+type cue struct {
+	text bytes.Buffer
+	seen chan struct{}
+}
+
+func (c *cue) Write(p []byte) (int, error) {
+	first := c.text.Len() == 0
+	n, err := c.text.Write(p)
+	if first { // and it is there for who has waited
+		close(c.seen)
+	}
+	return n, err
 }

@@ -8,11 +8,18 @@ import (
 	"os/signal"
 	"path/filepath"
 	"syscall"
+
+	"lictor/cmd/lictor/cli"
 )
 
 func main() {
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
-	c := &console{name: filepath.Base(os.Args[0]), in: os.Stdin, out: os.Stdout, err: os.Stderr, getenv: os.Getenv, signals: signals}
+	c := &cli.Console{Name: filepath.Base(os.Args[0]), In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Getenv: os.Getenv, Signals: signals}
 	os.Exit(run(context.Background(), c, os.Args[1:]))
+}
+
+// run executes one command line and returns the exit code.
+func run(ctx context.Context, c *cli.Console, args []string) int {
+	return cli.Run(ctx, c, commands(), func() error { return writeVersion(c, "pretty") }, args)
 }

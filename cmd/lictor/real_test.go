@@ -9,9 +9,10 @@ import (
 
 	"lictor/agent"
 	"lictor/agent/config"
+	"lictor/cmd/lictor/cli"
 )
 
-// A realAgent is an agent of this process, on loopback.
+// realAgent is an agent of this process, on loopback.
 type realAgent struct {
 	*agent.Agent
 	t    *testing.T
@@ -44,7 +45,7 @@ func newRealAgent(t *testing.T, hcl string) *realAgent {
 // lictor runs a command line against the agent.
 func (a *realAgent) lictor(args ...string) (code int, out, errors string) {
 	var stdout, stderr bytes.Buffer
-	c := &console{in: strings.NewReader(""), out: &stdout, err: &stderr, getenv: func(name string) string {
+	c := &cli.Console{In: strings.NewReader(""), Out: &stdout, Err: &stderr, Getenv: func(name string) string {
 		if name == "CONSUL_HTTP_ADDR" {
 			return a.HTTPAddrs()[0].String()
 		}

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"lictor/agent"
+	"lictor/cmd/lictor/cli"
+	"lictor/cmd/lictor/command/operator"
 	"lictor/internal/logging"
 	"lictor/internal/rpc"
 	"lictor/internal/schema"
@@ -58,9 +60,9 @@ func TestRecoverAsksFirst(t *testing.T) {
 	}
 	run := func(input string, args ...string) (string, error) {
 		var out bytes.Buffer
-		c := &console{in: strings.NewReader(input), out: &out, err: &out, getenv: func(string) string { return "" }}
+		c := &cli.Console{In: strings.NewReader(input), Out: &out, Err: &out, Getenv: func(string) string { return "" }}
 		fs := flag.NewFlagSet("recover", flag.ContinueOnError)
-		do := newRaftRecover(fs, c)
+		do := operator.NewRaftRecover(fs, c)
 		if err := fs.Parse(append([]string{"-data-dir", dir}, args...)); err != nil {
 			t.Fatal(err)
 		}
@@ -96,17 +98,5 @@ func TestRecoverAsksFirst(t *testing.T) {
 	defer n.Stop()
 	if entry := kv.Entries.Get(n.DB().Read(), "keep"); entry == nil || string(entry.Value) != "me" {
 		t.Errorf("the recovered log holds %v", entry)
-	}
-}
-
-func TestServerList(t *testing.T) {
-	var l serverList
-	for text, good := range map[string]bool{"a=10.0.0.1:8300": true, "b=10.0.0.2:8300,non-voter": true, "a": false, "=x:1": false, "a=": false, "a=x:1,voter": false} {
-		if err := l.Set(text); (err == nil) != good {
-			t.Errorf("%q: %v", text, err)
-		}
-	}
-	if len(l) != 2 {
-		t.Errorf("%v", l)
 	}
 }

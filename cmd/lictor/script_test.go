@@ -16,6 +16,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"go.uber.org/goleak"
+
+	"lictor/cmd/lictor/cli"
 )
 
 var update = flag.Bool("update", false, "write what the commands print into testdata")
@@ -118,7 +120,7 @@ func (s *script) play(text string) string {
 func (s *script) run(line string) string {
 	args := splitLine(strings.ReplaceAll(line, "ADDR", s.agent.addr))
 	var stdout, stderr bytes.Buffer
-	c := &console{in: strings.NewReader(s.stdin), out: &stdout, err: &stderr, getenv: func(name string) string { return s.env[name] }}
+	c := &cli.Console{In: strings.NewReader(s.stdin), Out: &stdout, Err: &stderr, Getenv: func(name string) string { return s.env[name] }}
 	s.stdin = ""
 	code := run(context.Background(), c, args[1:])
 	var out strings.Builder
@@ -172,7 +174,7 @@ func splitLine(line string) []string {
 	return words
 }
 
-// A fakeAgent answers what it was told to, and remembers what was asked of it.
+// fakeAgent answers what it was told to, and remembers what was asked of it.
 type fakeAgent struct {
 	addr string
 

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -184,8 +185,15 @@ func FuzzArchive(f *testing.F) {
 		if err := os.WriteFile(name, content, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		report, err := inspectOptions{keys: true}.inspect(name)
-		if err == nil && report.TotalSize < report.TotalSizeKV {
+		code, out, _ := invoke("snapshot", "inspect", "-kvdetails", "-kvdepth=0", "-format=json", name)
+		if code != 0 {
+			return
+		}
+		var report struct{ TotalSize, TotalSizeKV int }
+		if err := json.Unmarshal([]byte(out), &report); err != nil {
+			t.Fatal(err)
+		}
+		if report.TotalSize < report.TotalSizeKV {
 			t.Errorf("%+v", report)
 		}
 	})

@@ -3,42 +3,42 @@ package main
 import (
 	"bytes"
 	"context"
-	"errors"
 	"flag"
 	"slices"
 	"strings"
 	"testing"
-	"time"
+
+	"lictor/cmd/lictor/cli"
 )
 
 // Each row of the list says what it is for and how it is called, and its example can be typed.
 func TestCommandsAreDescribed(t *testing.T) {
 	seen := map[string]bool{"": true}
 	for _, row := range commands() {
-		group, _, _ := cutLast(row.name)
+		group, _, _ := cli.CutLast(row.Name)
 		if !seen[group] {
-			t.Errorf("%q comes before its group", row.name)
+			t.Errorf("%q comes before its group", row.Name)
 		}
-		if seen[row.name] = true; row.about == "" || !strings.HasSuffix(row.about, ".") {
-			t.Errorf("%q: about is %q: it must be of whole sentences", row.name, row.about)
+		if seen[row.Name] = true; row.About == "" || !strings.HasSuffix(row.About, ".") {
+			t.Errorf("%q: about is %q: it must be of whole sentences", row.Name, row.About)
 		}
-		if row.new == nil {
+		if row.New == nil {
 			continue
 		}
-		for line := range strings.SplitSeq(row.example, "\n") {
+		for line := range strings.SplitSeq(row.Example, "\n") {
 			words := splitLine(line)
-			prefix := append([]string{"lictor"}, strings.Fields(row.name)...)
+			prefix := append([]string{"lictor"}, strings.Fields(row.Name)...)
 			if len(words) < len(prefix) || !slices.Equal(words[:len(prefix)], prefix) {
-				t.Errorf("%q: the example %q is of another command", row.name, line)
+				t.Errorf("%q: the example %q is of another command", row.Name, line)
 				continue
 			}
-			if _, err := parse(row.flags(), words[len(prefix):]); err != nil {
-				t.Errorf("%q: the example %q cannot be typed: %s", row.name, line, err)
+			if _, err := cli.Parse(row.Flags(), words[len(prefix):]); err != nil {
+				t.Errorf("%q: the example %q cannot be typed: %s", row.Name, line, err)
 			}
 		}
-		row.flags().VisitAll(func(f *flag.Flag) {
+		row.Flags().VisitAll(func(f *flag.Flag) {
 			if f.Usage == "" {
-				t.Errorf("%s -%s has no help", row.name, f.Name)
+				t.Errorf("%s -%s has no help", row.Name, f.Name)
 			}
 		})
 	}
@@ -46,7 +46,7 @@ func TestCommandsAreDescribed(t *testing.T) {
 
 func invoke(args ...string) (code int, stdout, stderr string) {
 	var out, err bytes.Buffer
-	c := &console{in: strings.NewReader(""), out: &out, err: &err, getenv: func(string) string { return "" }}
+	c := &cli.Console{In: strings.NewReader(""), Out: &out, Err: &err, Getenv: func(string) string { return "" }}
 	code = run(context.Background(), c, args)
 	return code, out.String(), err.String()
 }
@@ -77,7 +77,7 @@ func TestHelpUnderConsulsName(t *testing.T) {
 		is   bool
 	}{{"members", true}, {"kv", true}, {"keygen", true}, {"sh", false}, {"bash", false}, {"ls", false}} {
 		var out bytes.Buffer
-		console := &console{name: "consul", in: strings.NewReader(""), out: &out, err: &out, getenv: func(string) string { return "" }}
+		console := &cli.Console{Name: "consul", In: strings.NewReader(""), Out: &out, Err: &out, Getenv: func(string) string { return "" }}
 		run(context.Background(), console, []string{"--help", c.word})
 		if strings.Contains(out.String(), "consul "+c.word) != c.is || strings.Contains(out.String(), "$ lictor") {
 			t.Errorf("%s: %s", c.word, out.String())
@@ -121,69 +121,6 @@ func TestCompletion(t *testing.T) {
 	for _, shell := range []string{"bash", "zsh", "fish"} {
 		if code, out, _ := invoke("completion", shell); code != 0 || !strings.Contains(out, "__complete") {
 			t.Errorf("%s: exit %d", shell, code)
-		}
-	}
-}
-
-func TestFlagForms(t *testing.T) {
-	type flags struct {
-		text optional[string]
-		yes  optional[bool]
-		span optional[time.Duration]
-		n    optional[uint64]
-		tags list
-		meta pairs
-	}
-	for _, c := range []struct {
-		line string
-		want flags
-		rest string
-	}{
-		{"-text=a b", flags{text: optional[string]{"a", true}}, "b"},
-		{"--text a b", flags{text: optional[string]{"a", true}}, "b"},
-		{"-text= b", flags{text: optional[string]{"", true}}, "b"},
-		{"b -text=a", flags{}, "b -text=a"},
-		{"-yes b", flags{yes: optional[bool]{true, true}}, "b"},
-		{"-yes=false b", flags{yes: optional[bool]{false, true}}, "b"},
-		{"-span=10s -n=3", flags{span: optional[time.Duration]{10 * time.Second, true}, n: optional[uint64]{3, true}}, ""},
-		{"-tag=a -tag b -meta=k=v=w", flags{tags: list{"a", "b"}, meta: pairs{"k": "v=w"}}, ""},
-		{"-- -text=a", flags{}, "-text=a"},
-	} {
-		var got flags
-		got.meta = pairs{}
-		fs := flag.NewFlagSet("", flag.ContinueOnError)
-		fs.Var(text(&got.text), "text", "")
-		fs.Var(choice(&got.yes), "yes", "")
-		fs.Var(span(&got.span), "span", "")
-		fs.Var(count(&got.n), "n", "")
-		fs.Var(&got.tags, "tag", "")
-		fs.Var(got.meta, "meta", "")
-		rest, err := parse(fs, strings.Fields(c.line))
-		same := got.text == c.want.text && got.yes == c.want.yes && got.span == c.want.span && got.n == c.want.n &&
-			slices.Equal(got.tags, c.want.tags) && len(got.meta) == len(c.want.meta) && got.meta["k"] == c.want.meta["k"]
-		if err != nil || !same || strings.Join(rest, " ") != c.rest {
-			t.Errorf("%s: %+v, %q, %v", c.line, got, rest, err)
-		}
-	}
-}
-
-func TestFlagErrors(t *testing.T) {
-	for _, c := range []struct{ line, want string }{
-		{"-span=abc", `invalid value "abc" for flag -span: time: invalid duration "abc"`},
-		{"-meta==v", `invalid value "=v" for flag -meta: "=v" is not of the form key=value`},
-		{"-nonsense", "flag provided but not defined: -nonsense"},
-		{"-text", "flag needs an argument: -text"},
-	} {
-		var d optional[time.Duration]
-		var s optional[string]
-		fs := flag.NewFlagSet("", flag.ContinueOnError)
-		fs.Var(span(&d), "span", "")
-		fs.Var(text(&s), "text", "")
-		fs.Var(pairs{}, "meta", "")
-		_, err := parse(fs, strings.Fields(c.line))
-		var f *failure
-		if !errors.As(err, &f) || !f.usage || err.Error() != c.want {
-			t.Errorf("%s: %v", c.line, err)
 		}
 	}
 }

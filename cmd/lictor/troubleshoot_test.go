@@ -120,14 +120,3 @@ func TestTroubleshootPorts(t *testing.T) {
 	s.finds(1, fmt.Sprintf("troubleshoot ports -ports=%d -host=localhost", shut), "No probed port on localhost is open")
 	s.finds(1, "troubleshoot ports -ports=http", `Invalid -ports value "http"`)
 }
-
-func TestDistance(t *testing.T) {
-	for _, x := range []struct {
-		a, b string
-		want int
-	}{{"", "", 0}, {"", "abc", 3}, {"web", "wep", 1}, {"kitten", "sitting", 3}, {"ab", "ba", 2}, {"same", "same", 0}} {
-		if got := distance(x.a, x.b); got != x.want {
-			t.Errorf("%q, %q: %d, want %d", x.a, x.b, got, x.want)
-		}
-	}
-}

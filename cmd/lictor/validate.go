@@ -7,15 +7,17 @@ import (
 
 	"lictor/agent"
 	"lictor/agent/config"
+	"lictor/cmd/lictor/cli"
 	"lictor/internal/atrest"
 )
 
-func newValidate(fs *flag.FlagSet, c *console) runFunc {
+// newValidate implements "lictor validate".
+func newValidate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	format := fs.String("config-format", "", "The `format` of all files: hcl or json. Default: detected from the file extension.")
 	quiet := fs.Bool("quiet", false, "Print errors only.")
 	return func(_ context.Context, args []string) error {
 		if len(args) == 0 {
-			return failf("Must specify at least one config file or directory")
+			return cli.Failf("Must specify at least one config file or directory")
 		}
 		loaded, err := config.Load(config.Options{Paths: args, Format: *format})
 		if err == nil {
@@ -23,18 +25,18 @@ func newValidate(fs *flag.FlagSet, c *console) runFunc {
 		}
 		if err != nil {
 			if explained := explainConfig(err).Error(); explained != err.Error() {
-				c.printf("%s\n\n", explained)
+				c.Printf("%s\n\n", explained)
 			}
-			return failf("Config validation failed: %w", err)
+			return cli.Failf("Config validation failed: %w", err)
 		}
 		if *quiet {
 			return nil
 		}
-		c.warnAll(loaded.Warnings)
+		c.WarnAll(loaded.Warnings)
 		for _, n := range loaded.NoEffect {
-			c.warnf("%s has no effect in this version: it belongs to %s\n", n.Key, n.Feature)
+			c.Warnf("%s has no effect in this version: it belongs to %s\n", n.Key, n.Feature)
 		}
-		c.printf("Configuration is valid!\n")
+		c.Printf("Configuration is valid!\n")
 		return nil
 	}
 }

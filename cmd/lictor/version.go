@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"flag"
 	"runtime/debug"
+
+	"lictor/cmd/lictor/cli"
 )
 
 // The Consul version that Lictor is compatible with, and Lictor's own version.
@@ -24,27 +26,28 @@ type versionReport struct {
 	RPC        protocols
 }
 
-func newVersion(fs *flag.FlagSet, c *console) runFunc {
+// newVersion implements "lictor version".
+func newVersion(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	format := fs.String("format", "pretty", "Output `format`: pretty or json.")
 	return func(context.Context, []string) error { return writeVersion(c, *format) }
 }
 
-func writeVersion(c *console, format string) error {
+func writeVersion(c *cli.Console, format string) error {
 	v := versionReport{Version: consulVersion, RPC: protocols{Default: 2, Min: 2, Max: 3}}
 	v.Revision, v.BuildDate = revision()
 	switch format {
 	case "json":
-		return json.NewEncoder(c.out).Encode(v)
+		return json.NewEncoder(c.Out).Encode(v)
 	case "pretty":
 	default:
-		return failf("Unknown format: %s", format)
+		return cli.Failf("Unknown format: %s", format)
 	}
-	c.printf("Consul v%s (compatible; this is Lictor v%s)\n", v.Version, lictorVersion)
+	c.Printf("Consul v%s (compatible; this is Lictor v%s)\n", v.Version, lictorVersion)
 	if v.Revision != "" {
-		c.printf("Revision %s\n", v.Revision)
+		c.Printf("Revision %s\n", v.Revision)
 	}
-	c.printf("Build Date %s\n", v.BuildDate)
-	c.printf("Protocol %d spoken by default, understands %d to %d (agent will automatically use protocol >%d when speaking to compatible agents)\n",
+	c.Printf("Build Date %s\n", v.BuildDate)
+	c.Printf("Protocol %d spoken by default, understands %d to %d (agent will automatically use protocol >%d when speaking to compatible agents)\n",
 		v.RPC.Default, v.RPC.Min, v.RPC.Max, v.RPC.Default)
 	return nil
 }

@@ -1,0 +1,95 @@
+package cli
+
+import (
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// ChildCommand describes a child process.
+type ChildCommand struct {
+	Args  []string
+	Shell bool      // join Args with spaces and run them in a shell
+	Stdin io.Reader // nil for no input
+	Env   []string  // added to the parent's environment
+	// Foreground keeps the child in the parent's process group, so that it can read the terminal. Signals then do not reach
+	// its descendants.
+	Foreground bool
+}
+
+// Child is a running child process. The caller must call Wait.
+type Child struct {
+	cmd        *exec.Cmd
+	foreground bool
+	done       chan error     // receives the result of cmd.Wait
+	forwarded  chan os.Signal // signals to forward unchanged
+}
+
+// childGrace is the delay between SIGTERM and SIGKILL.
+const childGrace = 5 * time.Second
+
+// Start starts a child process that writes to the console.
+func (c *Console) Start(what ChildCommand) (*Child, error) {
+	name, args := what.Args[0], what.Args[1:]
+	if what.Shell {
+		if name = c.Getenv("SHELL"); name == "" {
+			name = "/bin/sh"
+		}
+		args = []string{"-c", strings.Join(what.Args, " ")}
+	}
+	cmd := exec.Command(name, args...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = what.Stdin, c.Out, c.Err
+	cmd.Env = append(os.Environ(), what.Env...)
+	cmd.WaitDelay = childGrace
+	if !what.Foreground {
+		setProcessGroup(cmd)
+	}
+	ch := &Child{cmd: cmd, foreground: what.Foreground, done: make(chan error, 1), forwarded: make(chan os.Signal, 8)}
+	notifyUserSignals(ch.forwarded)
+	if err := cmd.Start(); err != nil {
+		signal.Stop(ch.forwarded)
+		return nil, err
+	}
+	go func() { ch.done <- cmd.Wait() }()
+	return ch, nil
+}
+
+// Wait blocks until the child exits. When stop is closed or a termination signal arrives, it sends SIGTERM and later
+// SIGKILL. It forwards SIGHUP, SIGUSR1 and SIGUSR2 unchanged.
+func (ch *Child) Wait(stop <-chan struct{}, signals <-chan os.Signal) error {
+	defer signal.Stop(ch.forwarded)
+	var late <-chan time.Time
+	end := func() {
+		ch.signal(syscall.SIGTERM)
+		if late == nil {
+			late = time.After(childGrace)
+		}
+	}
+	for {
+		select {
+		case err := <-ch.done:
+			if errors.Is(err, exec.ErrWaitDelay) {
+				return nil // The child succeeded, but a descendant holds its output open.
+			}
+			return err
+		case <-stop:
+			stop = nil
+			end()
+		case s := <-signals:
+			if s == syscall.SIGHUP {
+				ch.signal(s)
+				continue
+			}
+			end()
+		case s := <-ch.forwarded:
+			ch.signal(s)
+		case <-late:
+			ch.signal(os.Kill)
+		}
+	}
+}

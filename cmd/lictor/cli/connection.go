@@ -1,0 +1,132 @@
+package cli
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"lictor/cmd/lictor/client"
+	"lictor/internal/textfile"
+)
+
+// Connection holds a command's HTTP client flags. Empty values fall back to the environment.
+type Connection struct {
+	Console    *Console
+	addr       string
+	token      string
+	tokenFile  string
+	caFile     string
+	caPath     string
+	clientCert string
+	clientKey  string
+	serverName string
+	Datacenter string
+	namespace  string
+	partition  string
+	Stale      bool
+}
+
+// ClientFlags declares the flags shared by all commands that call the HTTP API.
+func (c *Console) ClientFlags(fs *flag.FlagSet) *Connection {
+	cn := &Connection{Console: c}
+	fs.StringVar(&cn.addr, "http-addr", "", "Agent HTTP `address`: host:port, http://host:port, https://host:port or unix://PATH. Environment: CONSUL_HTTP_ADDR. Default: "+client.DefaultAddress+".")
+	fs.StringVar(&cn.token, "token", "", "ACL `token` for the request. Environment: CONSUL_HTTP_TOKEN.")
+	fs.StringVar(&cn.tokenFile, "token-file", "", "Read the ACL token from this `file`. Environment: CONSUL_HTTP_TOKEN_FILE.")
+	fs.StringVar(&cn.caFile, "ca-file", "", "CA certificate `file` for verifying the agent. Environment: CONSUL_CACERT.")
+	fs.StringVar(&cn.caPath, "ca-path", "", "CA certificate `directory` for verifying the agent. Environment: CONSUL_CAPATH.")
+	fs.StringVar(&cn.clientCert, "client-cert", "", "Client certificate `file` for mutual TLS. Environment: CONSUL_CLIENT_CERT.")
+	fs.StringVar(&cn.clientKey, "client-key", "", "Private key `file` for -client-cert. Environment: CONSUL_CLIENT_KEY.")
+	fs.StringVar(&cn.serverName, "tls-server-name", "", "The `name` to expect in the agent's certificate. Environment: CONSUL_TLS_SERVER_NAME.")
+	fs.StringVar(&cn.Datacenter, "datacenter", "", "The `datacenter` to query. Default: the agent's datacenter.")
+	fs.StringVar(&cn.namespace, "namespace", "", "Passed to the agent for compatibility; namespaces are not supported. Environment: CONSUL_NAMESPACE.")
+	fs.StringVar(&cn.partition, "partition", "", "The admin `partition`, for compatibility. Only the default partition exists.")
+	fs.BoolVar(&cn.Stale, "stale", false, "Allow any server to respond, not only the leader. The result may be stale.")
+	return cn
+}
+
+// Client builds an API client from the flags and the environment.
+func (cn *Connection) Client() (*client.Client, error) {
+	env := cn.Console.Getenv
+	token, err := cn.resolveToken()
+	if err != nil {
+		return nil, err
+	}
+	config := client.Config{
+		Address:    cmp.Or(cn.addr, env("CONSUL_HTTP_ADDR")),
+		Token:      token,
+		Namespace:  cmp.Or(cn.namespace, env("CONSUL_NAMESPACE")),
+		Partition:  cn.partition,
+		Datacenter: cn.Datacenter,
+		Stale:      cn.Stale,
+		TLS: client.TLS{
+			CAFile:     cmp.Or(cn.caFile, env("CONSUL_CACERT")),
+			CAPath:     cmp.Or(cn.caPath, env("CONSUL_CAPATH")),
+			CertFile:   cmp.Or(cn.clientCert, env("CONSUL_CLIENT_CERT")),
+			KeyFile:    cmp.Or(cn.clientKey, env("CONSUL_CLIENT_KEY")),
+			ServerName: cmp.Or(cn.serverName, env("CONSUL_TLS_SERVER_NAME")),
+		},
+		Hint: cn.hint(),
+	}
+	config.User, config.Password, _ = strings.Cut(env("CONSUL_HTTP_AUTH"), ":")
+	config.Secure = cn.Console.boolEnv("CONSUL_HTTP_SSL", false)
+	config.TLS.SkipVerify = !cn.Console.boolEnv("CONSUL_HTTP_SSL_VERIFY", true)
+	cl, err := client.New(config)
+	if err != nil {
+		return nil, Failf("Error connecting to Consul agent: %w", err)
+	}
+	return cl, nil
+}
+
+// resolveToken returns the ACL token. Flags override the environment; within each, a non-empty token file overrides a literal
+// token.
+func (cn *Connection) resolveToken() (string, error) {
+	env := cn.Console.Getenv
+	file, token := cn.tokenFile, cmp.Or(cn.token, env("CONSUL_HTTP_TOKEN"))
+	if file == "" && cn.token == "" {
+		file = env("CONSUL_HTTP_TOKEN_FILE")
+	}
+	if file == "" {
+		return token, nil
+	}
+	content, err := textfile.Read(file)
+	if err != nil {
+		return "", Failf("Error connecting to Consul agent: Error loading token file %s : %w", file, err)
+	}
+	return cmp.Or(strings.TrimSpace(string(content)), token), nil
+}
+
+// hint returns advice for an unreachable agent, or "" if -http-addr was given.
+func (cn *Connection) hint() string {
+	switch addr := cn.Console.Getenv("CONSUL_HTTP_ADDR"); {
+	case cn.addr != "":
+		return ""
+	case addr != "":
+		return fmt.Sprintf("The address %s is from CONSUL_HTTP_ADDR. Check that an agent is running there, or override it with -http-addr.", addr)
+	default:
+		return "Is an agent running at " + client.DefaultAddress + "? Start one with 'lictor agent', or set another address with -http-addr or CONSUL_HTTP_ADDR."
+	}
+}
+
+// boolEnv reads a boolean environment variable. An invalid value counts as unset, with a warning, so that a typo never
+// disables certificate verification.
+func (c *Console) boolEnv(name string, fallback bool) bool {
+	text := c.Getenv(name)
+	if text == "" {
+		return fallback
+	}
+	v, err := strconv.ParseBool(text)
+	if err != nil {
+		c.Warnf("Warning: %s is %q, not true or false: using %t\n", name, text, fallback)
+		return fallback
+	}
+	return v
+}
+
+// WithToken returns a copy of the connection that uses the given ACL token.
+func (cn *Connection) WithToken(token string) *Connection {
+	other := *cn
+	other.token, other.tokenFile = token, ""
+	return &other
+}

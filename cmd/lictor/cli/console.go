@@ -1,0 +1,122 @@
+// Package cli is the command-line framework: dispatch, flags, help, output, API connections and child processes.
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"unicode/utf8"
+
+	"lictor/cmd/lictor/client"
+)
+
+// Console is a command's interface to its process: standard streams, environment and signals.
+type Console struct {
+	Name   string // base name of the executable
+	In     io.Reader
+	Out    io.Writer
+	Err    io.Writer
+	Getenv func(string) string
+	// Signals delivers SIGINT, SIGTERM and SIGHUP. The first one cancels the command's context, unless the command is a
+	// daemon, which reads the channel itself.
+	Signals <-chan os.Signal
+}
+
+// Printf writes to standard output.
+func (c *Console) Printf(format string, args ...any) { fmt.Fprintf(c.Out, format, args...) }
+
+// Warnf writes to standard error.
+func (c *Console) Warnf(format string, args ...any) { fmt.Fprintf(c.Err, format, args...) }
+
+// WarnAll writes each warning to standard error on its own line.
+func (c *Console) WarnAll(warnings []string) {
+	for _, warning := range warnings {
+		c.Warnf("%s\n", warning)
+	}
+}
+
+// Columns prints rows with their cells aligned.
+func (c *Console) Columns(rows [][]string) { WriteColumns(c.Out, rows, "") }
+
+// WriteColumns writes rows with aligned cells, starting each line with indent.
+func WriteColumns(to io.Writer, rows [][]string, indent string) {
+	var widths []int
+	for _, row := range rows {
+		for i, cell := range row {
+			if i == len(widths) {
+				widths = append(widths, 0)
+			}
+			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
+		}
+	}
+	for _, row := range rows {
+		line := indent
+		for i, cell := range row {
+			line += cell + strings.Repeat(" ", widths[i]-utf8.RuneCountInString(cell)+2)
+		}
+		fmt.Fprintln(to, strings.TrimRight(line, " "))
+	}
+}
+
+// Exit codes.
+const (
+	exitOK      = 0
+	ExitFailure = 1
+	ExitNoMatch = 2   // a query without a match
+	exitUnknown = 127 // no such command
+)
+
+// ExitError is an error with an exit code. Nothing is printed if Err is nil.
+type ExitError struct {
+	Code  int
+	Err   error
+	usage bool // whether the command's help follows the error
+}
+
+func (f *ExitError) Error() string {
+	if f.Err == nil {
+		return ""
+	}
+	return f.Err.Error()
+}
+
+// Unwrap returns the underlying error.
+func (f *ExitError) Unwrap() error { return f.Err }
+
+// Failf returns an error with exit code 1. Its text is printed as is.
+func Failf(format string, args ...any) error {
+	return &ExitError{Code: ExitFailure, Err: fmt.Errorf(format, args...)}
+}
+
+// Usagef is like Failf, but also prints the command's help. Use it where Consul does so.
+func Usagef(format string, args ...any) error {
+	return &ExitError{Code: ExitFailure, Err: fmt.Errorf(format, args...), usage: true}
+}
+
+// reportError prints an error and returns the exit code; help prints the help of the command that failed.
+func (c *Console) reportError(err error, help func(io.Writer)) int {
+	if err == nil {
+		return exitOK
+	}
+	code := ExitFailure
+	var f *ExitError
+	if errors.As(err, &f) {
+		code = f.Code
+	}
+	if text := err.Error(); text != "" {
+		c.Warnf("%s\n", text)
+	}
+	var away *client.Unreachable
+	if errors.As(err, &away) && away.Hint != "" {
+		c.Warnf("%s\n", away.Hint)
+	}
+	if f != nil && f.usage {
+		if f.Err != nil {
+			c.Warnf("\n")
+		}
+		help(c.Err)
+	}
+	return code
+}

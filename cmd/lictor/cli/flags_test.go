@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"errors"
+	"flag"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestFlagForms(t *testing.T) {
+	type flags struct {
+		text Optional[string]
+		yes  Optional[bool]
+		span Optional[time.Duration]
+		n    Optional[uint64]
+		tags List
+		meta Pairs
+	}
+	for _, c := range []struct {
+		line string
+		want flags
+		rest string
+	}{
+		{"-text=a b", flags{text: Optional[string]{"a", true}}, "b"},
+		{"--text a b", flags{text: Optional[string]{"a", true}}, "b"},
+		{"-text= b", flags{text: Optional[string]{"", true}}, "b"},
+		{"b -text=a", flags{}, "b -text=a"},
+		{"-yes b", flags{yes: Optional[bool]{true, true}}, "b"},
+		{"-yes=false b", flags{yes: Optional[bool]{false, true}}, "b"},
+		{"-span=10s -n=3", flags{span: Optional[time.Duration]{10 * time.Second, true}, n: Optional[uint64]{3, true}}, ""},
+		{"-tag=a -tag b -meta=k=v=w", flags{tags: List{"a", "b"}, meta: Pairs{"k": "v=w"}}, ""},
+		{"-- -text=a", flags{}, "-text=a"},
+	} {
+		var got flags
+		got.meta = Pairs{}
+		fs := flag.NewFlagSet("", flag.ContinueOnError)
+		fs.Var(StringValue(&got.text), "text", "")
+		fs.Var(BoolValue(&got.yes), "yes", "")
+		fs.Var(DurationValue(&got.span), "span", "")
+		fs.Var(Uint64Value(&got.n), "n", "")
+		fs.Var(&got.tags, "tag", "")
+		fs.Var(got.meta, "meta", "")
+		rest, err := Parse(fs, strings.Fields(c.line))
+		same := got.text == c.want.text && got.yes == c.want.yes && got.span == c.want.span && got.n == c.want.n &&
+			slices.Equal(got.tags, c.want.tags) && len(got.meta) == len(c.want.meta) && got.meta["k"] == c.want.meta["k"]
+		if err != nil || !same || strings.Join(rest, " ") != c.rest {
+			t.Errorf("%s: %+v, %q, %v", c.line, got, rest, err)
+		}
+	}
+}
+
+func TestFlagErrors(t *testing.T) {
+	for _, c := range []struct{ line, want string }{
+		{"-span=abc", `invalid value "abc" for flag -span: time: invalid duration "abc"`},
+		{"-meta==v", `invalid value "=v" for flag -meta: "=v" is not of the form key=value`},
+		{"-nonsense", "flag provided but not defined: -nonsense"},
+		{"-text", "flag needs an argument: -text"},
+	} {
+		var d Optional[time.Duration]
+		var s Optional[string]
+		fs := flag.NewFlagSet("", flag.ContinueOnError)
+		fs.Var(DurationValue(&d), "span", "")
+		fs.Var(StringValue(&s), "text", "")
+		fs.Var(Pairs{}, "meta", "")
+		_, err := Parse(fs, strings.Fields(c.line))
+		var f *ExitError
+		if !errors.As(err, &f) || !f.usage || err.Error() != c.want {
+			t.Errorf("%s: %v", c.line, err)
+		}
+	}
+}

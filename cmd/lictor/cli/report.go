@@ -1,0 +1,64 @@
+package cli
+
+import (
+	"encoding/json"
+	"flag"
+	"maps"
+	"slices"
+	"strings"
+
+	"lictor/cmd/lictor/client"
+)
+
+// Report holds the client flags and -format for commands that print a response as text or JSON.
+type Report struct {
+	Console *Console
+	cn      *Connection
+	format  string
+}
+
+// ReportFlags declares the client flags and -format.
+func (c *Console) ReportFlags(fs *flag.FlagSet) *Report {
+	r := &Report{Console: c, cn: c.ClientFlags(fs)}
+	fs.StringVar(&r.format, "format", "pretty", "Output `format`: pretty or json.")
+	return r
+}
+
+// Open rejects positional arguments, validates -format and returns an API client.
+func (r *Report) Open(args []string) (*client.Client, error) {
+	if err := NoArguments(args); err != nil {
+		return nil, err
+	}
+	if r.format != "pretty" && r.format != "json" {
+		return nil, Failf("Unknown format: %s", r.format)
+	}
+	return r.cn.Client()
+}
+
+// Print writes v as JSON, or calls pretty for text output.
+func (r *Report) Print(v any, pretty func()) error {
+	if r.format == "json" {
+		return r.Console.JSON(v)
+	}
+	pretty()
+	return nil
+}
+
+// JSON prints a value, indented.
+func (c *Console) JSON(v any) error {
+	out, err := json.MarshalIndent(v, "", "    ")
+	if err != nil {
+		return err
+	}
+	c.Printf("%s\n", out)
+	return nil
+}
+
+// JoinPairs formats a map as sorted, comma-separated key=value pairs.
+func JoinPairs(m map[string]string) string {
+	var all []string
+	for _, k := range slices.Sorted(maps.Keys(m)) {
+		all = append(all, k+"="+m[k])
+	}
+	return strings.Join(all, ", ")
+}

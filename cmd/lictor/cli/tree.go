@@ -1,0 +1,212 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// RunFunc runs a command with its positional arguments.
+type RunFunc func(ctx context.Context, args []string) error
+
+// Command is an entry in the command table.
+type Command struct {
+	Name    string // full name, such as "kv get"; "" for the root
+	Args    string // argument synopsis
+	About   string // description; command lists show its first sentence
+	Example string // valid command lines, one per line
+	// New declares the command's flags and returns the function to run after parsing. It is nil for a group.
+	New    func(*flag.FlagSet, *Console) RunFunc
+	Files  bool // complete arguments as file names
+	Daemon bool // the command reads Console.Signals itself
+}
+
+// Flags returns the command's flags. It must not be called on a group.
+func (row Command) Flags() *flag.FlagSet {
+	fs := flag.NewFlagSet(row.Name, flag.ContinueOnError)
+	row.New(fs, new(Console))
+	return fs
+}
+
+var helpFlags = []string{"-h", "-help", "--help"}
+
+// Run executes one command line and returns the exit code. In the table, each group must precede its subcommands.
+// The version function implements the top-level -version flag.
+func Run(ctx context.Context, c *Console, table []Command, version func() error, args []string) int {
+	if len(args) > 0 && slices.Contains([]string{"-v", "-version", "--version"}, args[0]) {
+		return c.reportError(version(), func(io.Writer) {})
+	}
+	code := exitOK
+	root := tree(c, table, &code)
+	if len(args) > 1 && slices.Contains(helpFlags, args[0]) {
+		args = append([]string{"help"}, args[1:]...) // Consul's container entrypoint runs "--help members".
+	}
+	root.SetArgs(args)
+	if err := root.ExecuteContext(ctx); err != nil {
+		return c.reportError(err, func(io.Writer) {})
+	}
+	return code
+}
+
+// tree builds the cobra command tree. The command that runs stores its exit code in code.
+func tree(c *Console, rows []Command, code *int) *cobra.Command {
+	nodes := map[string]*cobra.Command{}
+	for _, row := range rows {
+		node := build(c, row, code)
+		nodes[row.Name] = node
+		if row.Name != "" {
+			parent, _, _ := CutLast(row.Name)
+			nodes[parent].AddCommand(node)
+		}
+	}
+	root := nodes[""]
+	root.SetIn(c.In)
+	root.SetOut(c.Out)
+	root.SetErr(c.Err)
+	addCompletion(c, root, code)
+	return root
+}
+
+// addCompletion adds cobra's completion command and makes it reject unknown shells.
+func addCompletion(c *Console, root *cobra.Command, code *int) {
+	root.InitDefaultCompletionCmd()
+	node, _, err := root.Find([]string{"completion"})
+	if err != nil || node == root {
+		return
+	}
+	node.DisableSuggestions = true
+	node.Args = cobra.ArbitraryArgs
+	node.RunE = func(_ *cobra.Command, args []string) error {
+		*code = c.reportError(c.group(node, Command{Name: "completion"}, args), func(io.Writer) { fmt.Fprint(c.Err, node.UsageString()) })
+		return nil
+	}
+}
+
+// CutLast splits a command name into its group and last word.
+func CutLast(name string) (group, word string, found bool) {
+	if at := strings.LastIndexByte(name, ' '); at >= 0 {
+		return name[:at], name[at+1:], true
+	}
+	return "", name, false
+}
+
+func build(c *Console, row Command, code *int) *cobra.Command {
+	_, word, _ := CutLast(row.Name)
+	if word == "" {
+		word = "lictor"
+	}
+	short, _, _ := strings.Cut(row.About, ". ")
+	node := &cobra.Command{
+		Use: word, Short: strings.TrimSuffix(short, "."),
+		DisableFlagParsing: true, SilenceErrors: true, SilenceUsage: true, DisableSuggestions: true,
+		Args: cobra.ArbitraryArgs, ValidArgsFunction: row.complete,
+	}
+	help := func(w io.Writer) { writeHelp(w, c.program(), row, node.Commands()) }
+	node.SetHelpFunc(func(target *cobra.Command, _ []string) {
+		if target != node { // a cobra built-in
+			fmt.Fprintf(c.Out, "%s\n\n%s", target.Long, target.UsageString())
+			return
+		}
+		help(c.Out)
+	})
+	node.RunE = func(_ *cobra.Command, args []string) error {
+		err := c.dispatch(node, row, args)
+		if errors.Is(err, flag.ErrHelp) {
+			help(c.Out)
+			return nil
+		}
+		*code = c.reportError(err, help)
+		return nil
+	}
+	return node
+}
+
+// dispatch parses flags and runs a command. For a group it reports the missing or unknown subcommand.
+func (c *Console) dispatch(node *cobra.Command, row Command, args []string) error {
+	if row.New == nil {
+		return c.group(node, row, args)
+	}
+	fs := flag.NewFlagSet(row.Name, flag.ContinueOnError)
+	do := row.New(fs, c)
+	args, err := Parse(fs, args)
+	if err != nil {
+		return err
+	}
+	ctx := node.Context()
+	if !row.Daemon {
+		var stop func()
+		ctx, stop = UntilSignal(ctx, c.Signals)
+		defer stop()
+	}
+	return do(ctx, args)
+}
+
+func (c *Console) group(node *cobra.Command, row Command, args []string) error {
+	code := ExitFailure
+	if row.Name == "" {
+		code = exitUnknown
+	}
+	if len(args) == 0 {
+		return &ExitError{Code: code, usage: true}
+	}
+	if slices.Contains(helpFlags, args[0]) {
+		return flag.ErrHelp
+	}
+	if name := strings.TrimLeft(args[0], "-"); row.Name == "" && (name == "autocomplete-install" || name == "autocomplete-uninstall") {
+		c.Warnf("Warning: %s has no effect; see 'lictor completion -help' to set up shell completion\n", args[0])
+		return nil
+	}
+	message := fmt.Sprintf("lictor has no command %q.", strings.TrimSpace(row.Name+" "+args[0]))
+	node.SuggestionsMinimumDistance = 2
+	if near := node.SuggestionsFor(args[0]); len(near) > 0 {
+		message += fmt.Sprintf(" Did you mean %q?", strings.TrimSpace(row.Name+" "+near[0]))
+	}
+	return &ExitError{Code: code, Err: fmt.Errorf("%s Run '%s -help' to list the commands", message, node.CommandPath())}
+}
+
+// UntilSignal returns a context that the first signal cancels. Calling stop cancels it and waits for its goroutine.
+func UntilSignal(ctx context.Context, signals <-chan os.Signal) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		select {
+		case <-signals:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, func() {
+		cancel()
+		<-done
+	}
+}
+
+// complete provides shell completion for flags and file arguments.
+func (row Command) complete(node *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+	if strings.HasPrefix(typed, "-") && row.New != nil {
+		var names []string
+		row.Flags().VisitAll(func(f *flag.Flag) {
+			name := "-" + f.Name
+			if strings.HasPrefix(typed, "--") {
+				name = "-" + name
+			}
+			if strings.HasPrefix(name, typed) {
+				_, usage := flag.UnquoteUsage(f)
+				names = append(names, name+"\t"+usage)
+			}
+		})
+		return names, cobra.ShellCompDirectiveNoFileComp
+	}
+	if row.Files {
+		return nil, cobra.ShellCompDirectiveDefault
+	}
+	return nil, cobra.ShellCompDirectiveNoFileComp
+}

@@ -1,0 +1,252 @@
+package acl
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/cmd/lictor/client"
+	aclstore "lictor/internal/acl/store"
+	"lictor/internal/hclparse"
+	"lictor/internal/textfile"
+)
+
+// grantFlags collects the policies, roles and identities to link to a token or role.
+type grantFlags struct {
+	policyIDs, policyNames, roleIDs, roleNames cli.List
+	services, nodes                            cli.List
+	template, templateFile                     string
+	variables                                  cli.List
+}
+
+// add declares the flags. The prefix is "append-" for flags that add to the existing links.
+func (g *grantFlags) add(fs *flag.FlagSet, prefix string, roles bool) {
+	fs.Var(&g.policyIDs, prefix+"policy-id", "Policy `ID` or unique ID prefix. May be repeated.")
+	fs.Var(&g.policyNames, prefix+"policy-name", "Policy `name`. May be repeated.")
+	if roles {
+		fs.Var(&g.roleIDs, prefix+"role-id", "Role `ID` or unique ID prefix. May be repeated.")
+		fs.Var(&g.roleNames, prefix+"role-name", "Role `name`. May be repeated.")
+	}
+	fs.Var(&g.services, prefix+"service-identity", "Service identity, as NAME or `NAME:DC1,DC2`. May be repeated.")
+	fs.Var(&g.nodes, prefix+"node-identity", "Node identity, as `NAME:DC`. May be repeated.")
+}
+
+// mergeFlags declares the legacy -merge-* flags. The returned function moves the affected values from the replacing flags
+// to the appending flags.
+func mergeFlags(fs *flag.FlagSet, instead, more *grantFlags) func() {
+	kinds := []struct {
+		name, what string
+		from, to   []*cli.List
+	}{
+		{"merge-policies", "policies", []*cli.List{&instead.policyIDs, &instead.policyNames}, []*cli.List{&more.policyIDs, &more.policyNames}},
+		{"merge-roles", "roles", []*cli.List{&instead.roleIDs, &instead.roleNames}, []*cli.List{&more.roleIDs, &more.roleNames}},
+		{"merge-service-identities", "service identities", []*cli.List{&instead.services}, []*cli.List{&more.services}},
+		{"merge-node-identities", "node identities", []*cli.List{&instead.nodes}, []*cli.List{&more.nodes}},
+	}
+	merge := make([]bool, len(kinds))
+	for i, k := range kinds {
+		fs.BoolVar(&merge[i], k.name, false, "Add the "+k.what+" to the existing ones instead of replacing them. Prefer the -append-* flags.")
+	}
+	return func() {
+		for i, k := range kinds {
+			for j := range k.from {
+				if merge[i] {
+					*k.to[j], *k.from[j] = append(*k.to[j], *k.from[j]...), nil
+				}
+			}
+		}
+	}
+}
+
+// templateFlags declares one flag for a templated policy name and one for a file of templated policies.
+func (g *grantFlags) templateFlags(fs *flag.FlagSet, name, file string) {
+	fs.StringVar(&g.template, name, "", "Templated policy `name`. Set its variables with -var.")
+	fs.StringVar(&g.templateFile, file, "", "HCL or JSON `file` of templated policies.")
+}
+
+func (g *grantFlags) none() bool {
+	return len(g.policyIDs)+len(g.policyNames)+len(g.roleIDs)+len(g.roleNames)+len(g.services)+len(g.nodes) == 0 && g.template == "" && g.templateFile == ""
+}
+
+// resolve expands policy and role ID prefixes to full IDs.
+func (g *grantFlags) resolve(ctx context.Context, cl *client.Client) error {
+	if err := policyResource.resolveAll(ctx, cl, g.policyIDs); err != nil {
+		return err
+	}
+	return roleResource.resolveAll(ctx, cl, g.roleIDs)
+}
+
+func (g *grantFlags) grants() (aclstore.Grants, error) {
+	var out aclstore.Grants
+	for _, id := range g.policyIDs {
+		out.Policies = append(out.Policies, aclstore.Link{ID: id})
+	}
+	for _, name := range g.policyNames {
+		out.Policies = append(out.Policies, aclstore.Link{Name: name})
+	}
+	for _, id := range g.roleIDs {
+		out.Roles = append(out.Roles, aclstore.Link{ID: id})
+	}
+	for _, name := range g.roleNames {
+		out.Roles = append(out.Roles, aclstore.Link{Name: name})
+	}
+	for _, s := range g.services {
+		name, dcs, has := strings.Cut(s, ":")
+		if strings.Contains(dcs, ":") {
+			return out, fmt.Errorf("Malformed -service-identity argument: %q", s)
+		}
+		i := aclstore.ServiceIdentity{ServiceName: name}
+		if has {
+			i.Datacenters = strings.Split(dcs, ",")
+		}
+		out.ServiceIdentities = append(out.ServiceIdentities, i)
+	}
+	for _, n := range g.nodes {
+		name, dc, ok := strings.Cut(n, ":")
+		if !ok || strings.Contains(dc, ":") {
+			return out, fmt.Errorf("Malformed -node-identity argument: %q: expected NAME:DATACENTER", n)
+		}
+		out.NodeIdentities = append(out.NodeIdentities, aclstore.NodeIdentity{NodeName: name, Datacenter: dc})
+	}
+	return out, g.templates(&out)
+}
+
+func (g *grantFlags) templates(out *aclstore.Grants) error {
+	switch {
+	case g.template != "" && g.templateFile != "":
+		return fmt.Errorf("Cannot combine the use of -templated-policy flag with -templated-policy-file.")
+	case g.templateFile != "":
+		more, err := readTemplates(g.templateFile)
+		out.TemplatedPolicies = more
+		return err
+	case g.template != "":
+		v, err := templateVariables(g.variables)
+		out.TemplatedPolicies = []aclstore.TemplatedPolicy{{TemplateName: g.template, TemplateVariables: v}}
+		return err
+	case len(g.variables) > 0:
+		return fmt.Errorf("-var requires a templated policy name")
+	}
+	return nil
+}
+
+// templateVariables parses name:value pairs.
+func templateVariables(all cli.List) (*aclstore.TemplateVariables, error) {
+	if len(all) == 0 {
+		return nil, nil
+	}
+	var v aclstore.TemplateVariables
+	for _, one := range all {
+		name, value, ok := strings.Cut(one, ":")
+		if !ok || !strings.EqualFold(name, "name") {
+			return nil, fmt.Errorf("-var %q is not of the form name:VALUE", one)
+		}
+		v.Name = value
+	}
+	return &v, nil
+}
+
+// readTemplates reads an HCL or JSON file that maps template names to lists of variables. The top-level key is
+// TemplatedPolicies or, as in Consul's documentation, TemplatedPolicy.
+func readTemplates(file string) ([]aclstore.TemplatedPolicy, error) {
+	text, err := textfile.Read(file)
+	if err != nil {
+		return nil, fmt.Errorf("read templated policies: %w", err)
+	}
+	type uses map[string][]map[string]any
+	var raw struct{ TemplatedPolicies, TemplatedPolicy uses }
+	if json.Unmarshal(text, &raw) != nil {
+		if err := hclparse.Decode(&raw, string(text)); err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
+		}
+	}
+	all := uses{}
+	for _, part := range []uses{raw.TemplatedPolicies, raw.TemplatedPolicy} {
+		for name, of := range part {
+			all[name] = append(all[name], of...)
+		}
+	}
+	var out []aclstore.TemplatedPolicy
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		for _, use := range all[name] {
+			p := aclstore.TemplatedPolicy{TemplateName: name}
+			for key, value := range use {
+				text, ok := value.(string)
+				if !ok || !strings.EqualFold(key, "name") {
+					return nil, fmt.Errorf("%s: invalid variable %q for templated policy %s: only Name, a string, is supported", file, key, name)
+				}
+				p.TemplateVariables = &aclstore.TemplateVariables{Name: text}
+			}
+			out = append(out, p)
+		}
+	}
+	if len(out) == 0 {
+		return nil, fmt.Errorf("%s contains no templated policy; expected a block such as TemplatedPolicies \"builtin/service\" { Name = \"web\" }", file)
+	}
+	return out, nil
+}
+
+// mergeGrants appends more to to, skipping duplicate links.
+func mergeGrants(to *aclstore.Grants, more aclstore.Grants) {
+	to.Policies = mergeLinks(to.Policies, more.Policies)
+	to.Roles = mergeLinks(to.Roles, more.Roles)
+	to.ServiceIdentities = append(to.ServiceIdentities, more.ServiceIdentities...)
+	to.NodeIdentities = append(to.NodeIdentities, more.NodeIdentities...)
+	to.TemplatedPolicies = append(to.TemplatedPolicies, more.TemplatedPolicies...)
+}
+
+func mergeLinks(to, more []aclstore.Link) []aclstore.Link {
+	for _, l := range more {
+		known := false
+		for _, o := range to {
+			known = known || l.ID != "" && o.ID == l.ID || l.ID == "" && o.Name == l.Name
+		}
+		if !known {
+			to = append(to, l)
+		}
+	}
+	return to
+}
+
+// replaceGrants replaces each kind of grant that is present in more.
+func replaceGrants(to *aclstore.Grants, more aclstore.Grants) {
+	if len(more.Policies) > 0 {
+		to.Policies = more.Policies
+	}
+	if len(more.Roles) > 0 {
+		to.Roles = more.Roles
+	}
+	if len(more.ServiceIdentities) > 0 {
+		to.ServiceIdentities = more.ServiceIdentities
+	}
+	if len(more.NodeIdentities) > 0 {
+		to.NodeIdentities = more.NodeIdentities
+	}
+	if len(more.TemplatedPolicies) > 0 {
+		to.TemplatedPolicies = more.TemplatedPolicies
+	}
+}
+
+// changeGrants applies the replacing flags, then the appending flags.
+func changeGrants(to *aclstore.Grants, more, instead *grantFlags, variables cli.List) error {
+	if more.template != "" {
+		more.variables = variables
+	} else {
+		instead.variables = variables
+	}
+	added, err := more.grants()
+	if err != nil {
+		return cli.Failf("%w", err)
+	}
+	replaced, err := instead.grants()
+	if err != nil {
+		return cli.Failf("%w", err)
+	}
+	replaceGrants(to, replaced)
+	mergeGrants(to, added)
+	return nil
+}

@@ -1,0 +1,129 @@
+package catalog
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"net"
+	"strconv"
+
+	"lictor/agent/config"
+	"lictor/catalog"
+	"lictor/cmd/lictor/cli"
+	"lictor/cmd/lictor/client"
+)
+
+// NewServicesRegister implements "lictor services register".
+func NewServicesRegister(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	cn := c.ClientFlags(fs)
+	var s catalog.ServiceDefinition
+	s.Meta = map[string]string{}
+	addresses := cli.Pairs{}
+	fs.StringVar(&s.ID, "id", "", "Service `ID`. Default: the service name.")
+	fs.StringVar(&s.Name, "name", "", "The service's `name`.")
+	fs.StringVar(&s.Kind, "kind", "", "The service's `kind`, if it is a proxy or a gateway.")
+	fs.StringVar(&s.Address, "address", "", "Service `address`. Default: the node address.")
+	fs.IntVar(&s.Port, "port", 0, "The service's `port`.")
+	fs.StringVar(&s.SocketPath, "socket", "", "The `path` of the unix socket that the service listens on, instead of a port.")
+	fs.Var(cli.Pairs(s.Meta), "meta", "Metadata, `key=value`. May be repeated.")
+	fs.Var((*cli.List)(&s.Tags), "tag", "Service `tag`. May be repeated.")
+	fs.Var(addresses, "tagged-address", "A tagged address, `tag=address:port`. May be repeated.")
+	return func(ctx context.Context, args []string) error {
+		flags := s.ID != "" || s.Name != "" || s.Kind != "" || s.Address != "" || s.Port != 0 || s.SocketPath != "" ||
+			len(s.Meta)+len(s.Tags)+len(addresses) > 0
+		switch {
+		case s.Name == "" && len(args) == 0:
+			return cli.Failf("Service registration requires at least one argument or flags.")
+		case s.Name != "" && len(args) > 0:
+			return cli.Failf("Service registration requires arguments or -id, not both.")
+		case flags && len(args) > 0:
+			c.Warnf("Warning: service flags are ignored when files are given\n")
+		}
+		services := []*catalog.ServiceDefinition{&s}
+		var warnings []string
+		var err error
+		if len(args) == 0 {
+			s.TaggedAddresses, err = taggedAddresses(addresses)
+		} else {
+			services, warnings, err = config.ReadServices(args)
+		}
+		c.WarnAll(warnings)
+		if err != nil {
+			return cli.Failf("Error: %w", err)
+		}
+		return registerServices(ctx, c, cn, services)
+	}
+}
+
+func taggedAddresses(given cli.Pairs) (map[string]catalog.ServiceAddress, error) {
+	addresses := map[string]catalog.ServiceAddress{}
+	for tag, text := range given {
+		host, port, err := net.SplitHostPort(text)
+		if err != nil {
+			addresses[tag] = catalog.ServiceAddress{Address: text}
+			continue
+		}
+		number, err := strconv.ParseUint(port, 10, 16)
+		if err != nil {
+			return nil, fmt.Errorf("tagged address %s=%s: the port must be a number up to 65535", tag, text)
+		}
+		addresses[tag] = catalog.ServiceAddress{Address: host, Port: int(number)}
+	}
+	return addresses, nil
+}
+
+func registerServices(ctx context.Context, c *cli.Console, cn *cli.Connection, services []*catalog.ServiceDefinition) error {
+	cl, err := cn.Client()
+	if err != nil {
+		return err
+	}
+	for _, s := range services {
+		if err := cl.Put(ctx, "/v1/agent/service/register", nil, s); err != nil {
+			return cli.Failf("Error registering service %q: %w", s.Name, err)
+		}
+		c.Printf("Registered service: %s\n", s.Name)
+	}
+	return nil
+}
+
+// NewServicesDeregister implements "lictor services deregister".
+func NewServicesDeregister(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	cn := c.ClientFlags(fs)
+	id := fs.String("id", "", "The `ID` of the service to deregister.")
+	return func(ctx context.Context, args []string) error {
+		switch {
+		case *id == "" && len(args) == 0:
+			return cli.Failf("Service deregistration requires at least one argument or -id.")
+		case *id != "" && len(args) > 0:
+			return cli.Failf("Service deregistration requires arguments or -id, not both.")
+		}
+		services := []*catalog.ServiceDefinition{{ID: *id}}
+		if *id == "" {
+			found, warnings, err := config.ReadServiceIDs(args)
+			if err != nil {
+				return cli.Failf("Error: %w", err)
+			}
+			c.WarnAll(warnings)
+			services = found
+		}
+		cl, err := cn.Client()
+		if err != nil {
+			return err
+		}
+		for _, s := range services {
+			if err := deregister(ctx, cl, s); err != nil {
+				return err
+			}
+			c.Printf("Deregistered service: %s\n", s.ID)
+		}
+		return nil
+	}
+}
+
+// deregister removes a service by its id.
+func deregister(ctx context.Context, cl *client.Client, s *catalog.ServiceDefinition) error {
+	if err := cl.Put(ctx, "/v1/agent/service/deregister/"+s.ID, nil, nil); err != nil {
+		return cli.Failf("Error deregistering service %q: %w", s.Name, err)
+	}
+	return nil
+}

@@ -1,0 +1,122 @@
+package cluster
+
+import (
+	"context"
+	"flag"
+	"math"
+	"slices"
+	"strings"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/cmd/lictor/client"
+)
+
+// nodeCoordinate is a node's entry in the coordinate API.
+type nodeCoordinate struct {
+	Node  string
+	Coord *coordinate
+}
+
+// coordinate is a network coordinate. Distances are round-trip times in seconds.
+type coordinate struct {
+	Vec                []float64
+	Adjustment, Height float64
+}
+
+// distance estimates the round-trip time between two nodes, in seconds.
+func (a *coordinate) distance(b *coordinate) float64 {
+	sum := 0.0
+	for i := range a.Vec {
+		sum += (a.Vec[i] - b.Vec[i]) * (a.Vec[i] - b.Vec[i])
+	}
+	raw := math.Sqrt(sum) + a.Height + b.Height
+	if adjusted := raw + a.Adjustment + b.Adjustment; adjusted > 0 {
+		return adjusted
+	}
+	return raw
+}
+
+// NewRTT implements "lictor rtt".
+func NewRTT(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	cn := c.ClientFlags(fs)
+	wan := fs.Bool("wan", false, "Use WAN coordinates. Specify servers as NODE.DATACENTER.")
+	return func(ctx context.Context, args []string) error {
+		if len(args) < 1 || len(args) > 2 {
+			return cli.Usagef("One or two node names must be specified")
+		}
+		cl, err := cn.Client()
+		if err != nil {
+			return err
+		}
+		known, kind := lanCoordinates, "LAN"
+		if *wan {
+			known, kind = wanCoordinates, "WAN"
+			if slices.ContainsFunc(args, func(name string) bool { return !strings.Contains(name, ".") }) {
+				return cli.Failf("Node names must be specified as <node name>.<datacenter> with -wan")
+			}
+		}
+		if len(args) == 1 {
+			own, err := localName(ctx, cl, *wan)
+			if err != nil {
+				return err
+			}
+			args = append(args, own)
+		}
+		places, err := known(ctx, cl)
+		if err != nil {
+			return cli.Failf("Error getting coordinates: %w", err)
+		}
+		a, b := places[args[0]], places[args[1]]
+		if a == nil || b == nil && *wan { // With -wan, Consul names the first node whichever is missing.
+			return cli.Failf("Could not find a coordinate for node %q", args[0])
+		}
+		if b == nil {
+			return cli.Failf("Could not find a coordinate for node %q", args[1])
+		}
+		if len(a.Vec) != len(b.Vec) {
+			return cli.Failf("The coordinates of %q and %q cannot be compared", args[0], args[1])
+		}
+		c.Printf("Estimated %s <-> %s rtt: %.3f ms (using %s coordinates)\n", args[0], args[1], 1000*a.distance(b), kind)
+		return nil
+	}
+}
+
+func localName(ctx context.Context, cl *client.Client, wan bool) (string, error) {
+	var self struct {
+		Config struct{ NodeName, Datacenter string }
+	}
+	if err := cl.Get(ctx, "/v1/agent/self", nil, &self); err != nil {
+		return "", cli.Failf("Unable to look up agent info: %w", err)
+	}
+	if wan {
+		return self.Config.NodeName + "." + self.Config.Datacenter, nil
+	}
+	return self.Config.NodeName, nil
+}
+
+// lanCoordinates returns the LAN coordinates by node name.
+func lanCoordinates(ctx context.Context, cl *client.Client) (map[string]*coordinate, error) {
+	var nodes []nodeCoordinate
+	err := cl.Get(ctx, "/v1/coordinate/nodes", nil, &nodes)
+	places := map[string]*coordinate{}
+	for _, p := range nodes {
+		places[p.Node] = p.Coord
+	}
+	return places, err
+}
+
+// wanCoordinates returns the WAN coordinates by node.datacenter.
+func wanCoordinates(ctx context.Context, cl *client.Client) (map[string]*coordinate, error) {
+	var datacenters []struct {
+		Datacenter  string
+		Coordinates []nodeCoordinate
+	}
+	err := cl.Get(ctx, "/v1/coordinate/datacenters", nil, &datacenters)
+	places := map[string]*coordinate{}
+	for _, dc := range datacenters {
+		for _, p := range dc.Coordinates {
+			places[p.Node+"."+dc.Datacenter] = p.Coord
+		}
+	}
+	return places, err
+}

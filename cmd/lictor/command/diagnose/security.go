@@ -1,0 +1,42 @@
+package diagnose
+
+import (
+	"context"
+	"flag"
+
+	"lictor/cmd/lictor/cli"
+)
+
+// securityFinding is an insecure setting, from /v1/agent/security.
+type securityFinding struct{ Key, Text, Close string }
+
+// NewCheckSecurity implements "lictor check-security".
+func NewCheckSecurity(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	r := c.ReportFlags(fs)
+	return func(ctx context.Context, args []string) error {
+		cl, err := r.Open(args)
+		if err != nil {
+			return err
+		}
+		var all []securityFinding
+		if err := cl.Get(ctx, "/v1/agent/security", nil, &all); err != nil {
+			return cli.Failf("Error querying agent: %w", err)
+		}
+		if err := r.Print(all, func() { printFindings(c, all) }); err != nil {
+			return err
+		}
+		if len(all) > 0 {
+			return &cli.ExitError{Code: cli.ExitFailure}
+		}
+		return nil
+	}
+}
+
+func printFindings(c *cli.Console, all []securityFinding) {
+	for _, o := range all {
+		c.Printf("%s: %s\n    fix: %s\n", o.Key, o.Text, o.Close)
+	}
+	if len(all) == 0 {
+		c.Printf("No insecure settings found.\n")
+	}
+}

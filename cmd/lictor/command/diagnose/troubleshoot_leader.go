@@ -1,0 +1,187 @@
+package diagnose
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/cmd/lictor/client"
+)
+
+// leader diagnoses a missing leader or unhealthy servers.
+func (d *diagnosis) leader(ctx context.Context, _ string) error {
+	self, err := d.self(ctx)
+	if err != nil {
+		return err
+	}
+	d.ok("the agent on node %s is reachable", self.Config.NodeName)
+	if d.datacenter != "" {
+		return d.remoteLeader(ctx)
+	}
+	var members []client.Member
+	if err := d.client.Get(ctx, "/v1/agent/members", nil, &members); err != nil {
+		return cli.Failf("Error retrieving members: %w", err)
+	}
+	servers := serversOf(members)
+	var leader string
+	// An error means that no leader is known.
+	_ = d.client.Get(ctx, "/v1/status/leader", url.Values{"stale": {""}}, &leader)
+	if leader != "" {
+		d.ok("the server at %s is the leader", leader)
+		return d.autopilot(ctx)
+	}
+	if !d.noServers(self, servers) {
+		d.noQuorum(self, servers)
+	}
+	return nil
+}
+
+// remoteLeader diagnoses a remote datacenter, using only its servers' responses.
+func (d *diagnosis) remoteLeader(ctx context.Context) error {
+	var leader string
+	err := d.client.Get(ctx, "/v1/status/leader", nil, &leader)
+	switch {
+	case err != nil:
+		d.report(finding{fmt.Sprintf("datacenter %s is unreachable: %s", d.datacenter, err),
+			"Check the status of its servers from a server in this datacenter: lictor members -wan -http-addr=ADDRESS"})
+	case leader == "":
+		d.report(finding{fmt.Sprintf("datacenter %s has no leader", d.datacenter), "Query one of its servers: lictor troubleshoot leader -http-addr=ADDRESS"})
+	default:
+		d.ok("the server at %s is the leader", leader)
+		return d.autopilot(ctx)
+	}
+	return nil
+}
+
+func serversOf(members []client.Member) []client.Member {
+	var out []client.Member
+	for _, m := range members {
+		if m.Tags["role"] == "consul" {
+			out = append(out, m)
+		}
+	}
+	return out
+}
+
+// noServers reports unknown, failed or unbootstrapped servers, and returns whether it found a problem.
+func (d *diagnosis) noServers(self agentSelf, servers []client.Member) bool {
+	alive, expect := 0, self.DebugConfig.BootstrapExpect
+	begun := strings.HasPrefix(self.Stats.Consul.NoLeader, "voters:")
+	for _, m := range servers {
+		if m.State() == "alive" {
+			alive++
+		}
+		if n, err := strconv.Atoi(m.Tags["expect"]); err == nil && expect == 0 {
+			expect = n
+		}
+	}
+	switch {
+	case len(servers) == 0:
+		d.report(finding{"no leader: this agent has no known servers",
+			"The agent has not joined a cluster. Set retry_join to the server addresses, or join now: lictor join ADDRESS\n" +
+				"The gossip port (default 8301) must be open between all agents for TCP and UDP."})
+	case alive == 0:
+		d.report(finding{fmt.Sprintf("no leader: none of the %d known servers is alive", len(servers)),
+			"Start the servers, or check this node's network connection to them: " + formatMembers(servers)})
+	case !begun && expect > 1 && alive < expect:
+		d.report(finding{fmt.Sprintf("no leader: bootstrap_expect is %d, but only %d joined: %s", expect, alive, formatMembers(servers)),
+			fmt.Sprintf("The cluster bootstraps when %d servers have joined. Start the others with retry_join = [\"%s\"], or join them: lictor join %s",
+				expect, servers[0].Address(), servers[0].Address())})
+	case !begun && expect == 0 && self.DebugConfig.ServerMode && alive == 1:
+		d.report(finding{"no leader: this server has not joined a cluster and is not configured to bootstrap one",
+			"For a new cluster, set bootstrap_expect to the number of servers. For an existing cluster, set retry_join to a server address."})
+	default:
+		return false
+	}
+	return true
+}
+
+// noQuorum reports unreachable voters.
+func (d *diagnosis) noQuorum(self agentSelf, servers []client.Member) {
+	if text := self.Stats.Consul.NoLeader; text != "" {
+		d.report(finding{"no leader: " + text,
+			"A quorum needs more than half of the voters. Start the unreachable servers, or restore access to their RPC port (default 8300).\n" +
+				"If they are permanently lost, stop the remaining servers and see lictor operator raft recover -help"})
+		return
+	}
+	var down []client.Member
+	for _, m := range servers {
+		if m.State() != "alive" {
+			down = append(down, m)
+		}
+	}
+	if len(down) == 0 {
+		d.report(finding{"no leader: the servers are alive but have not elected a leader", "If this lasts more than a few seconds, query a server: lictor troubleshoot leader -http-addr=ADDRESS\n" +
+			"Elections do not depend on clock sync, but the servers must reach each other's RPC port (default 8300): " + formatMembers(servers)})
+		return
+	}
+	d.report(finding{fmt.Sprintf("no leader: %d of %d servers are not alive: %s", len(down), len(servers), formatMembers(down)),
+		"A quorum needs more than half of the servers. Start them or, if they are permanently lost, see lictor operator raft recover -help"})
+}
+
+func formatMembers(members []client.Member) string {
+	var texts []string
+	for _, m := range members {
+		texts = append(texts, fmt.Sprintf("%s at %s (%s)", m.Name, m.Address(), m.State()))
+	}
+	return strings.Join(texts, ", ")
+}
+
+// autopilot reports unhealthy servers in a cluster that has a leader.
+func (d *diagnosis) autopilot(ctx context.Context) error {
+	var health struct {
+		Healthy          bool
+		FailureTolerance int
+		Servers          []struct {
+			Name, Address, SerfStatus, LastContact string
+			LastIndex                              uint64
+			Healthy, Voter                         bool
+		}
+	}
+	res, err := d.client.Do(ctx, client.Request{Method: http.MethodGet, Path: "/v1/operator/autopilot/health"})
+	var status *client.Status
+	switch {
+	case err == nil:
+		defer res.Body.Close()
+		err = json.NewDecoder(res.Body).Decode(&health)
+	case errors.As(err, &status) && status.Code == http.StatusTooManyRequests: // unhealthy, with the same body
+		err = json.Unmarshal([]byte(status.Text), &health)
+	}
+	if err != nil {
+		return cli.Failf("Error querying autopilot: %w", err)
+	}
+	voters := 0
+	for _, s := range health.Servers {
+		if s.Voter {
+			voters++
+		}
+		if !s.Healthy {
+			d.report(finding{fmt.Sprintf("server %s at %s is unhealthy: gossip status %s, last leader contact %s ago, last log index %d", s.Name, s.Address, s.SerfStatus, s.LastContact, s.LastIndex),
+				"Check its process and disk latency. If it is permanently lost: lictor operator raft remove-peer -id=ID"})
+		}
+	}
+	if health.Healthy {
+		d.ok("healthy servers: %d, voters: %d", len(health.Servers), voters)
+	}
+	switch {
+	case voters == 1:
+		d.ok("single voter: the cluster cannot survive the loss of this server")
+	case health.FailureTolerance == 0 && voters > 1:
+		d.report(finding{fmt.Sprintf("failure tolerance is 0 with %d voters", voters), "Restore the unhealthy servers or add servers: three voters tolerate one failure, five tolerate two."})
+	default:
+		d.ok("failure tolerance is %d", health.FailureTolerance)
+	}
+	return nil
+}
+
+// NewTroubleshootLeader implements "lictor troubleshoot leader".
+func NewTroubleshootLeader(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	return diagnose("", (*diagnosis).leader)(fs, c)
+}

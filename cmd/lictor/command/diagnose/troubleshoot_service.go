@@ -1,0 +1,174 @@
+package diagnose
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"net"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"lictor/cmd/lictor/cli"
+)
+
+// serviceInstance is an entry of /v1/health/service.
+type serviceInstance struct {
+	Node    struct{ Node, Address string }
+	Service struct{ ID, Address string }
+	Checks  []healthCheck
+}
+
+func (i serviceInstance) address() string {
+	if i.Service.Address != "" {
+		return i.Service.Address
+	}
+	return i.Node.Address
+}
+
+// service diagnoses why a service or some of its instances are missing from DNS.
+func (d *diagnosis) service(ctx context.Context, name string) error {
+	self, err := d.self(ctx)
+	if err != nil {
+		return err
+	}
+	var instances []serviceInstance
+	if err := d.client.Get(ctx, "/v1/health/service/"+name, nil, &instances); err != nil {
+		d.catalogFailed(err)
+		return nil
+	}
+	if len(instances) == 0 {
+		return d.unregistered(ctx, name)
+	}
+	own, err := d.checks(ctx)
+	if err != nil {
+		return err
+	}
+	served := 0
+	for _, i := range instances {
+		for n, c := range i.Checks {
+			if o, ok := own[c.CheckID]; ok && i.Node.Node == self.Config.NodeName {
+				i.Checks[n].Output = o.Output // The catalog's output may be stale.
+			}
+		}
+		if d.instance(i, self.DebugConfig.DNSOnlyPassing) {
+			served++
+		}
+	}
+	if served > 0 {
+		d.ok("%d of %d instances of %s are healthy", served, len(instances), name)
+	} else {
+		d.report(finding{fmt.Sprintf("none of the %d instances of %s is healthy", len(instances), name), "Fix the failing checks listed above."})
+	}
+	d.dns(ctx, self, name, served)
+	return nil
+}
+
+// unregistered explains why a service is not in the catalog.
+func (d *diagnosis) unregistered(ctx context.Context, name string) error {
+	var own map[string]struct{ Service string }
+	where := "this datacenter"
+	if d.datacenter != "" {
+		where = "datacenter " + d.datacenter
+	} else if err := d.client.Get(ctx, "/v1/agent/services", nil, &own); err != nil {
+		return cli.Failf("Error querying the agent's services: %w", err)
+	}
+	for id, s := range own {
+		if s.Service == name {
+			d.report(finding{fmt.Sprintf("service %s (%s) is registered on this agent but missing from the catalog", name, id),
+				"The agent syncs it when a leader is available. If this persists, check the agent log for anti-entropy errors: lictor monitor"})
+			return nil
+		}
+	}
+	var services map[string][]string
+	if err := d.client.Get(ctx, "/v1/catalog/services", nil, &services); err != nil {
+		return cli.Failf("Error listing services: %w", err)
+	}
+	known := map[string]bool{}
+	for k := range services {
+		known[k] = true
+	}
+	do := "Register it with the agent on its node: lictor services register -name=" + name
+	if near := similar(name, known); near != "" {
+		do = "Did you mean: " + near + "?\n" + do
+	}
+	d.report(finding{fmt.Sprintf("no service %q is registered in %s", name, where), do})
+	return nil
+}
+
+// instance diagnoses one instance and reports whether DNS includes it.
+func (d *diagnosis) instance(i serviceInstance, onlyPassing bool) bool {
+	able := true
+	for _, c := range i.Checks {
+		c.Node = i.Node.Node
+		hides := c.Status == "critical" || onlyPassing && c.Status == "warning"
+		switch {
+		case hides:
+			able = false
+			d.reportCheck(c)
+		case c.Status == "warning":
+			d.ok("%s has status warning, which does not exclude the instance from DNS: %s", c.title(), firstLine(c.Output))
+		}
+	}
+	if ip := net.ParseIP(i.address()); ip != nil && ip.IsUnspecified() {
+		d.report(finding{fmt.Sprintf("instance %s on node %s has the unroutable address %s", i.Service.ID, i.Node.Node, i.address()),
+			"Register it with a reachable address, or omit the address to use the node's."})
+	}
+	return able
+}
+
+// dnsTimeout is the timeout for a DNS query.
+const dnsTimeout = 5 * time.Second
+
+var dnsName = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`)
+
+// dns resolves the service through the agent's DNS server. served is the number of healthy instances.
+func (d *diagnosis) dns(ctx context.Context, self agentSelf, name string, served int) {
+	if !dnsName.MatchString(name) {
+		d.report(finding{fmt.Sprintf("%q is not a valid DNS label", name), "Use at most 63 letters, digits and hyphens. Some resolvers reject other names."})
+	}
+	at := ""
+	for _, address := range self.DebugConfig.DNSAddrs {
+		if udp, ok := strings.CutPrefix(address, "udp://"); ok && at == "" {
+			at = udp
+		}
+	}
+	if at == "" {
+		d.report(finding{"DNS is disabled on this agent", "Set ports.dns on this agent, for example to 8600."})
+		return
+	}
+	host, port, err := net.SplitHostPort(at)
+	if ip := net.ParseIP(host); err == nil && ip != nil && ip.IsUnspecified() {
+		at = net.JoinHostPort("127.0.0.1", port)
+	}
+	resolver := &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return (&net.Dialer{}).DialContext(ctx, network, at)
+	}}
+	ctx, cancel := context.WithTimeout(ctx, dnsTimeout)
+	defer cancel()
+	question := name + ".service."
+	if d.datacenter != "" {
+		question += d.datacenter + "."
+	}
+	question += strings.TrimSuffix(self.DebugConfig.DNSDomain, ".")
+	addresses, err := resolver.LookupHost(ctx, question+".")
+	var failed *net.DNSError
+	switch {
+	case err == nil:
+		slices.Sort(addresses)
+		d.ok("DNS at %s resolves %s to %s", at, question, strings.Join(addresses, ", "))
+	case served == 0: // No records are expected.
+	case errors.As(err, &failed) && failed.IsNotFound:
+		d.report(finding{fmt.Sprintf("DNS at %s has no address for %s", at, question),
+			"If the instances are registered with host names instead of IP addresses, set recursors. To see the SRV records: dig @" + host + " -p " + port + " " + question + " SRV"})
+	default:
+		d.report(finding{fmt.Sprintf("DNS query to %s failed: %s", at, err), "Check that this address is reachable from the host where you ran this command."})
+	}
+}
+
+// NewTroubleshootService implements "lictor troubleshoot service".
+func NewTroubleshootService(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	return diagnose("service name", (*diagnosis).service)(fs, c)
+}

@@ -1,0 +1,150 @@
+package kv
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"flag"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/cmd/lictor/client"
+	"lictor/internal/keypath"
+)
+
+// exportedEntry is an entry in the format of kv export and kv import.
+type exportedEntry struct {
+	Key   string `json:"key"`
+	Flags uint64 `json:"flags"`
+	Value string `json:"value"` // in base64
+	TTL   string `json:"ttl,omitempty"`
+}
+
+// NewExport implements "lictor kv export".
+func NewExport(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	cn := c.ClientFlags(fs)
+	return func(ctx context.Context, args []string) error {
+		if len(args) > 1 {
+			return cli.Failf("Too many arguments (expected 1, got %d)", len(args))
+		}
+		cl, err := cn.Client()
+		if err != nil {
+			return err
+		}
+		prefix, err := cli.ResolveKey(ctx, cl, strings.TrimPrefix(strings.Join(args, ""), "/"), true)
+		if err != nil {
+			return err
+		}
+		entries, err := readTree(ctx, cl, prefix)
+		if err != nil {
+			return err
+		}
+		exported := make([]exportedEntry, len(entries))
+		for i, e := range entries {
+			exported[i] = exportedEntry{Key: e.Key, Flags: e.Flags, Value: base64.StdEncoding.EncodeToString(e.Value), TTL: e.TTL}
+		}
+		text, err := json.MarshalIndent(exported, "", "\t")
+		if err != nil {
+			return err
+		}
+		c.Printf("%s\n", text)
+		return nil
+	}
+}
+
+// NewImport implements "lictor kv import".
+func NewImport(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	cn := c.ClientFlags(fs)
+	prefix := fs.String("prefix", "", "Import the keys under this `prefix`.")
+	return func(ctx context.Context, args []string) error {
+		if len(args) == 0 {
+			return cli.Failf("Error! Missing DATA argument")
+		}
+		if len(args) > 1 {
+			return cli.Failf("Error! Too many arguments (expected 1, got %d)", len(args))
+		}
+		if args[0] == "" {
+			return cli.Failf("Error! Empty DATA argument")
+		}
+		data, err := c.Data(args[0])
+		if err != nil {
+			return cli.Failf("Error! %w", err)
+		}
+		var entries []exportedEntry
+		if err := json.Unmarshal([]byte(data), &entries); err != nil {
+			return cli.Failf("Cannot unmarshal data: %w", err)
+		}
+		values := make([][]byte, len(entries))
+		for i, e := range entries {
+			if e.Key == "" {
+				return cli.Failf("Error! Entry %d of the data has no key: nothing was written", i+1)
+			}
+			if values[i], err = base64.StdEncoding.DecodeString(e.Value); err != nil {
+				return cli.Failf("Error base 64 decoding value for key %s: %w", e.Key, err)
+			}
+		}
+		cl, err := cn.Client()
+		if err != nil {
+			return err
+		}
+		if err := resolveImport(ctx, c, cl, *prefix, entries); err != nil {
+			return err
+		}
+		for i, e := range entries {
+			if err := importEntry(ctx, cl, &e, values[i]); err != nil {
+				return err
+			}
+			c.Printf("Imported: %s\n", e.Key)
+		}
+		return nil
+	}
+}
+
+// resolveImport replaces the key of each entry with the name to write, below prefix. A key is resolved as for kv put,
+// unless it would then overwrite another entry or leave the prefix.
+func resolveImport(ctx context.Context, c *cli.Console, cl *client.Client, prefix string, entries []exportedEntry) error {
+	if strings.HasPrefix(prefix, "/") {
+		return cli.Failf("Error! Invalid prefix: it must not begin with a '/': %s", prefix)
+	}
+	if prefix != "" {
+		prefix = strings.TrimSuffix(prefix, "/") + "/"
+	}
+	uses := map[string]int{}
+	for _, e := range entries {
+		uses[keypath.Clean(prefix+e.Key)]++
+	}
+	for i := range entries {
+		key := prefix + entries[i].Key
+		switch clean := keypath.Clean(key); {
+		case clean == key, strings.HasPrefix(key, "/"): // Consul cannot import a leading slash, so there is nothing to match
+		case uses[clean] > 1, !strings.HasPrefix(clean, keypath.Clean(prefix)):
+			c.Warnf("Warning: importing %q literally: as %q it could overwrite another key\n", key, clean)
+		default:
+			var err error
+			if key, err = cli.ResolveKey(ctx, cl, key, false); err != nil {
+				return err
+			}
+		}
+		entries[i].Key = key
+	}
+	return nil
+}
+
+func importEntry(ctx context.Context, cl *client.Client, e *exportedEntry, value []byte) error {
+	q := url.Values{}
+	if e.Flags != 0 {
+		q.Set("flags", strconv.FormatUint(e.Flags, 10))
+	}
+	if e.TTL != "" {
+		q.Set("ttl", e.TTL)
+	}
+	r := client.Request{Method: http.MethodPut, Path: "/v1/kv/" + e.Key, Query: q, Body: bytes.NewReader(value)}
+	if err := cl.Call(ctx, r, nil); err != nil {
+		return cli.Failf("Error! Failed writing data for key %s: %w", e.Key, err)
+	}
+	return nil
+}

@@ -1,0 +1,68 @@
+package mesh
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/internal/hclparse"
+)
+
+// NewConnectCAGetConfig implements "lictor connect ca get-config".
+func NewConnectCAGetConfig(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	cn := c.ClientFlags(fs)
+	return func(ctx context.Context, _ []string) error {
+		cl, err := cn.Client()
+		if err != nil {
+			return err
+		}
+		var settings json.RawMessage
+		if err := cl.Get(ctx, "/v1/connect/ca/configuration", nil, &settings); err != nil {
+			return cli.Failf("Error querying CA configuration: %w", err)
+		}
+		return c.JSON(settings)
+	}
+}
+
+// NewConnectCASetConfig implements "lictor connect ca set-config".
+func NewConnectCASetConfig(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	cn := c.ClientFlags(fs)
+	file := fs.String("config-file", "", "JSON or HCL `file` with the CA's Provider and Config.")
+	force := fs.Bool("force-without-cross-signing", false, "Accepted for Consul compatibility. The built-in CA can always cross-sign.")
+	return func(ctx context.Context, args []string) error {
+		if err := c.IgnoreNonFlags(args); err != nil {
+			return err
+		}
+		if *file == "" {
+			return cli.Failf("The -config-file flag is required")
+		}
+		text, err := c.ReadText(*file)
+		if err != nil {
+			return cli.Failf("Error reading config file: %w", err)
+		}
+		var form struct {
+			Provider                 string
+			Config                   map[string]any
+			ForceWithoutCrossSigning bool
+		}
+		if json.Valid([]byte(text)) {
+			err = json.Unmarshal([]byte(text), &form)
+		} else {
+			err = hclparse.Decode(&form, text)
+		}
+		if err != nil {
+			return cli.Failf("Error parsing config file: %w", err)
+		}
+		form.ForceWithoutCrossSigning = form.ForceWithoutCrossSigning || *force
+		cl, err := cn.Client()
+		if err != nil {
+			return err
+		}
+		if err := cl.Put(ctx, "/v1/connect/ca/configuration", nil, &form); err != nil {
+			return cli.Failf("Error setting CA configuration: %w", err)
+		}
+		c.Printf("Configuration updated!\n")
+		return nil
+	}
+}

@@ -1,0 +1,186 @@
+package mesh
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/cmd/lictor/client"
+)
+
+// peering holds the fields of a cluster peering that the commands print.
+type peering struct {
+	ID, Name, State     string
+	Meta                map[string]string
+	PeerID              string
+	PeerServerAddresses []string
+	StreamStatus        struct{ ImportedServices, ExportedServices []string }
+}
+
+// peerFlag declares -name and returns a function that checks it is set.
+func peerFlag(fs *flag.FlagSet) (name *string, check func() error) {
+	name = fs.String("name", "", "The `name` of the peer.")
+	return name, func() error {
+		if *name == "" {
+			return cli.Failf("Missing the required -name flag")
+		}
+		return nil
+	}
+}
+
+// NewPeeringList implements "lictor peering list".
+func NewPeeringList(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	r := c.ReportFlags(fs)
+	return func(ctx context.Context, args []string) error {
+		cl, err := r.Open(args)
+		if err != nil {
+			return err
+		}
+		all, raw, err := readPeerings[[]peering](ctx, cl, "/v1/peerings")
+		if err != nil {
+			return cli.Failf("Error listing peerings: %w", err)
+		}
+		return r.Print(raw, func() {
+			if len(all) == 0 {
+				c.Printf("There are no peering connections.\n")
+				return
+			}
+			table := [][]string{{"Name", "State", "Imported Svcs", "Exported Svcs", "Meta"}}
+			for _, p := range all {
+				table = append(table, []string{p.Name, p.State, fmt.Sprint(len(p.StreamStatus.ImportedServices)), fmt.Sprint(len(p.StreamStatus.ExportedServices)), cli.JoinPairs(p.Meta)})
+			}
+			c.Columns(table)
+		})
+	}
+}
+
+// readPeerings returns both the decoded and the raw response.
+func readPeerings[T any](ctx context.Context, cl *client.Client, path string) (value T, raw json.RawMessage, err error) {
+	if err = cl.Get(ctx, path, nil, &raw); err == nil {
+		err = json.Unmarshal(raw, &value)
+	}
+	return value, raw, err
+}
+
+// onePeering builds a command that reads one peering and prints it.
+func onePeering(c *cli.Console, fs *flag.FlagSet, print func(r *cli.Report, p *peering, raw json.RawMessage) error) cli.RunFunc {
+	r := c.ReportFlags(fs)
+	name, named := peerFlag(fs)
+	return func(ctx context.Context, args []string) error {
+		if err := named(); err != nil {
+			return err
+		}
+		cl, err := r.Open(args)
+		if err != nil {
+			return err
+		}
+		p, raw, err := readPeerings[peering](ctx, cl, "/v1/peering/"+*name)
+		switch {
+		case client.NotFound(err):
+			return cli.Failf("No peering with name %s found.", *name)
+		case err != nil:
+			return cli.Failf("Error reading peering: %w", err)
+		}
+		return print(r, &p, raw)
+	}
+}
+
+// NewPeeringRead implements "lictor peering read".
+func NewPeeringRead(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	return onePeering(c, fs, func(r *cli.Report, p *peering, raw json.RawMessage) error {
+		return r.Print(raw, func() {
+			c.Columns([][]string{{"Name:", p.Name}, {"ID:", p.ID}, {"State:", p.State}, {"Meta:", cli.JoinPairs(p.Meta)}, {"Peer ID:", p.PeerID},
+				{"Peer Server Addresses:", strings.Join(p.PeerServerAddresses, ", ")},
+				{"Imported Services:", fmt.Sprint(len(p.StreamStatus.ImportedServices))}, {"Exported Services:", fmt.Sprint(len(p.StreamStatus.ExportedServices))}})
+		})
+	})
+}
+
+// NewPeeringExported implements "lictor peering exported-services".
+func NewPeeringExported(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	return onePeering(c, fs, func(r *cli.Report, p *peering, _ json.RawMessage) error {
+		return r.Print(p.StreamStatus.ExportedServices, func() {
+			for _, service := range p.StreamStatus.ExportedServices {
+				c.Printf("%s\n", service)
+			}
+		})
+	})
+}
+
+// NewPeeringDelete implements "lictor peering delete".
+func NewPeeringDelete(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	cn := c.ClientFlags(fs)
+	name, named := peerFlag(fs)
+	return func(ctx context.Context, args []string) error {
+		if err := cmp.Or(c.IgnoreNonFlags(args), named()); err != nil {
+			return err
+		}
+		cl, err := cn.Client()
+		if err != nil {
+			return err
+		}
+		if err := cl.Call(ctx, client.Request{Method: http.MethodDelete, Path: "/v1/peering/" + *name}, nil); err != nil {
+			return cli.Failf("Error deleting peering for %s: %w", *name, err)
+		}
+		c.Printf("Successfully submitted peering connection, %s, for deletion\n", *name)
+		return nil
+	}
+}
+
+// NewPeeringToken implements "lictor peering generate-token".
+func NewPeeringToken(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	r := c.ReportFlags(fs)
+	name, named := peerFlag(fs)
+	meta := cli.Pairs{}
+	fs.Var(meta, "meta", "Peering metadata, as `key=value`. May be repeated.")
+	addresses := fs.String("server-external-addresses", "", "Comma-separated server `addresses` for the peer to connect to.")
+	return func(ctx context.Context, args []string) error {
+		if err := named(); err != nil {
+			return err
+		}
+		cl, err := r.Open(args)
+		if err != nil {
+			return err
+		}
+		form := map[string]any{"PeerName": *name, "Meta": meta}
+		if *addresses != "" {
+			form["ServerExternalAddresses"] = strings.Split(*addresses, ",")
+		}
+		var answer struct{ PeeringToken string }
+		if err := cli.Send(ctx, cl, http.MethodPost, "/v1/peering/token", form, &answer); err != nil {
+			return cli.Failf("Error generating peering token for %s: %w", *name, err)
+		}
+		return r.Print(answer, func() { c.Printf("%s\n", answer.PeeringToken) })
+	}
+}
+
+// NewPeeringEstablish implements "lictor peering establish".
+func NewPeeringEstablish(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	cn := c.ClientFlags(fs)
+	name, named := peerFlag(fs)
+	meta := cli.Pairs{}
+	fs.Var(meta, "meta", "Peering metadata, as `key=value`. May be repeated.")
+	token := fs.String("peering-token", "", "Peering `token` generated by the peer.")
+	return func(ctx context.Context, args []string) error {
+		if err := cmp.Or(c.IgnoreNonFlags(args), named()); err != nil {
+			return err
+		}
+		if *token == "" {
+			return cli.Failf("Missing the required -peering-token flag")
+		}
+		cl, err := cn.Client()
+		if err != nil {
+			return err
+		}
+		if err := cli.Send(ctx, cl, http.MethodPost, "/v1/peering/establish", map[string]any{"PeerName": *name, "PeeringToken": *token, "Meta": meta}, nil); err != nil {
+			return cli.Failf("Error establishing peering for %s: %w", *name, err)
+		}
+		c.Printf("Successfully established peering connection with %s\n", *name)
+		return nil
+	}
+}

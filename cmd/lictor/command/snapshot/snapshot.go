@@ -1,0 +1,218 @@
+// Package snapshot implements the commands that save, restore and inspect snapshots.
+package snapshot
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/cmd/lictor/client"
+	"lictor/internal/snapshot"
+)
+
+// oneFile returns the single FILE argument.
+func oneFile(args []string) (string, error) {
+	switch len(args) {
+	case 0:
+		return "", cli.Failf("Missing FILE argument")
+	case 1:
+		return args[0], nil
+	}
+	return "", cli.Failf("Too many arguments (expected 1, got %d)", len(args))
+}
+
+// NewAgent implements "lictor snapshot agent", which only explains that the servers take scheduled snapshots.
+func NewAgent(fs *flag.FlagSet, _ *cli.Console) cli.RunFunc {
+	var files cli.List
+	fs.Var(&files, "config-file", "Ignored. Move the snapshot_agent block from this `file` to the configuration of every server.")
+	fs.Var(&files, "config-dir", "Ignored, like -config-file.")
+	return func(context.Context, []string) error {
+		return cli.Failf("Error! Lictor has no separate snapshot agent: add the snapshot_agent block to the configuration of every server and reload them. " +
+			"The leader takes the snapshots and reports their status in the health check of the consul-snapshot service.")
+	}
+}
+
+// NewSave implements "lictor snapshot save".
+func NewSave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	cn := c.ClientFlags(fs)
+	var parts cli.List
+	fs.Var(&parts, "append-filename", "Comma-separated `parts` to append to the file name: version, dc, node or status.")
+	return func(ctx context.Context, args []string) error {
+		name, err := oneFile(args)
+		if err != nil {
+			return err
+		}
+		cl, err := cn.Client()
+		if err != nil {
+			return err
+		}
+		if len(parts) > 0 {
+			if name, err = extendName(ctx, cl, name, strings.Split(parts.String(), ",")); err != nil {
+				return err
+			}
+		}
+		res, err := cl.Do(ctx, client.Request{Method: http.MethodGet, Path: "/v1/snapshot"})
+		if err != nil {
+			return cli.Failf("Error saving snapshot: %w", err)
+		}
+		defer res.Body.Close()
+		index, err := saveVerified(name, res.Body)
+		if err != nil {
+			return err
+		}
+		c.Printf("Saved and verified snapshot to index %d\n", index)
+		return nil
+	}
+}
+
+// extendName inserts agent attributes before the file extension.
+func extendName(ctx context.Context, cl *client.Client, name string, parts []string) (string, error) {
+	var self struct {
+		Config struct{ NodeName, Datacenter, Version string }
+		Stats  map[string]map[string]string
+	}
+	if err := cl.Get(ctx, "/v1/agent/self", nil, &self); err != nil {
+		return "", cli.Failf("Error querying agent: %w", err)
+	}
+	role := "follower"
+	if self.Stats["consul"]["leader"] == "true" {
+		role = "leader"
+	}
+	facts := map[string]string{"version": self.Config.Version, "dc": self.Config.Datacenter, "status": role,
+		"node": self.Config.NodeName, "node_name": self.Config.NodeName}
+	end := filepath.Ext(name)
+	stem := strings.TrimSuffix(name, end)
+	for _, part := range parts {
+		fact, ok := facts[part]
+		if !ok {
+			return "", cli.Failf("Invalid -append-filename value %q: use version, dc, node or status", part)
+		}
+		stem += "-" + fact
+	}
+	return stem + end, nil
+}
+
+// saveVerified writes a snapshot to a temporary file, verifies it and renames it. It returns the snapshot's Raft index.
+func saveVerified(name string, from io.Reader) (index uint64, err error) {
+	temporary := fmt.Sprintf("%s.unverified.tmp%d", name, time.Now().UnixNano())
+	file, err := os.OpenFile(temporary, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
+	if err != nil {
+		return 0, cli.Failf("Error writing unverified snapshot file: %w", err)
+	}
+	defer os.Remove(temporary)
+	_, err = io.Copy(file, from)
+	if err = errors.Join(err, file.Sync()); err == nil {
+		_, err = file.Seek(0, io.SeekStart)
+	}
+	if err != nil {
+		return 0, cli.Failf("Error writing unverified snapshot file: %w", errors.Join(err, file.Close()))
+	}
+	meta, err := snapshot.Read(file, func(io.Reader) error { return nil })
+	if err = errors.Join(err, file.Close()); err != nil {
+		return 0, cli.Failf("Error verifying snapshot file: %w", err)
+	}
+	if err := os.Rename(temporary, name); err != nil {
+		return 0, cli.Failf("Error renaming snapshot file: %w", err)
+	}
+	return meta.Index, nil
+}
+
+// NewRestore implements "lictor snapshot restore".
+func NewRestore(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	cn := c.ClientFlags(fs)
+	return func(ctx context.Context, args []string) error {
+		name, err := oneFile(args)
+		if err != nil {
+			return err
+		}
+		file, err := os.Open(name)
+		if err != nil {
+			return cli.Failf("Error opening snapshot file: %w", err)
+		}
+		defer file.Close()
+		cl, err := cn.Client()
+		if err != nil {
+			return err
+		}
+		res, err := cl.Do(ctx, client.Request{Method: http.MethodPut, Path: "/v1/snapshot", Body: file})
+		if err != nil {
+			return cli.Failf("Error restoring snapshot: %w", err)
+		}
+		defer res.Body.Close()
+		c.Printf("Restored snapshot\n")
+		return printImport(c, res.Body)
+	}
+}
+
+// maxSummaryBytes limits the response to a restore.
+const maxSummaryBytes = 1 << 20
+
+// printImport prints the import summary of a Consul snapshot. Restoring a Lictor snapshot returns no summary.
+func printImport(c *cli.Console, answer io.Reader) error {
+	var done struct{ TakenOver, NotSupported map[string]int }
+	err := json.NewDecoder(io.LimitReader(answer, maxSummaryBytes)).Decode(&done)
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	if err != nil {
+		return cli.Failf("Error reading the restore summary: %w", err)
+	}
+	c.Printf("Records imported from the Consul snapshot:\n")
+	for _, kind := range slices.Sorted(maps.Keys(done.TakenOver)) {
+		c.Printf("  %s: %d\n", kind, done.TakenOver[kind])
+	}
+	if len(done.NotSupported) > 0 {
+		c.Printf("Records skipped because this version does not support them:\n")
+	}
+	for _, kind := range slices.Sorted(maps.Keys(done.NotSupported)) {
+		c.Printf("  %s: %d\n", kind, done.NotSupported[kind])
+	}
+	return nil
+}
+
+// NewDecode implements "lictor snapshot decode".
+func NewDecode(_ *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	return func(_ context.Context, args []string) error {
+		name, err := oneFile(args)
+		if err != nil {
+			return err
+		}
+		from := c.In
+		if name != "-" {
+			file, err := os.Open(name)
+			if err != nil {
+				return cli.Failf("Error opening snapshot file: %w", err)
+			}
+			defer file.Close()
+			from = file
+		}
+		out := bufio.NewWriter(c.Out)
+		lines := json.NewEncoder(out)
+		lines.SetEscapeHTML(false)
+		_, err = readSnapshot(from, func(state io.Reader) error {
+			return readRecords(state, func(r record) error {
+				value, err := r.value()
+				if err != nil {
+					return err
+				}
+				return lines.Encode(struct{ Type, Data any }{r.kind, value})
+			})
+		})
+		if err = errors.Join(err, out.Flush()); err != nil {
+			return cli.Failf("Error reading snapshot: %w", err)
+		}
+		return nil
+	}
+}
