@@ -20,21 +20,21 @@ func (c *Console) program() string {
 }
 
 // writeHelp prints a command's usage, description, examples, and flags or subcommands.
-func writeHelp(w io.Writer, program string, row Command, children []*cobra.Command) {
-	usage := strings.TrimSpace(program + " " + row.Name)
-	if row.New == nil {
+func writeHelp(w io.Writer, program string, cmd Command, children []*cobra.Command) {
+	usage := strings.TrimSpace(program + " " + cmd.Name)
+	if cmd.New == nil {
 		usage += " <subcommand>"
 	}
-	fmt.Fprintf(w, "Usage: %s\n\n", strings.TrimSpace(usage+" "+row.Args))
-	fmt.Fprintln(w, wrap(row.About, "  ", helpWidth))
-	if row.Example != "" {
+	fmt.Fprintf(w, "Usage: %s\n\n", strings.TrimSpace(usage+" "+cmd.Args))
+	fmt.Fprintln(w, wrap(cmd.About, "  ", helpWidth))
+	if cmd.Example != "" {
 		fmt.Fprintf(w, "\nExample:\n\n")
-		for line := range strings.SplitSeq(row.Example, "\n") {
+		for line := range strings.SplitSeq(cmd.Example, "\n") {
 			fmt.Fprintf(w, "  $ %s\n", program+strings.TrimPrefix(line, "lictor"))
 		}
 	}
-	if row.New != nil {
-		writeFlags(w, row)
+	if cmd.New != nil {
+		writeFlags(w, cmd)
 		return
 	}
 	fmt.Fprintf(w, "\nSubcommands:\n\n")
@@ -48,11 +48,21 @@ func writeHelp(w io.Writer, program string, row Command, children []*cobra.Comma
 }
 
 // writeFlags prints a command's own flags, then the shared client flags.
-func writeFlags(w io.Writer, row Command) {
-	shared := flag.NewFlagSet("", flag.ContinueOnError)
-	new(Console).ClientFlags(shared)
-	fs := row.Flags()
-	var own, client []*flag.Flag
+func writeFlags(w io.Writer, cmd Command) {
+	own, client := splitFlags(cmd.Flags())
+	writeSection(w, "Flags", own)
+	writeSection(w, "Client flags", client)
+}
+
+func clientFlagSet() *flag.FlagSet {
+	fs := flag.NewFlagSet("", flag.ContinueOnError)
+	new(Console).ClientFlags(fs)
+	return fs
+}
+
+// splitFlags separates a command's own flags from the shared client flags.
+func splitFlags(fs *flag.FlagSet) (own, client []*flag.Flag) {
+	shared := clientFlagSet()
 	fs.VisitAll(func(f *flag.Flag) {
 		if g := shared.Lookup(f.Name); g != nil && g.Usage == f.Usage {
 			client = append(client, f)
@@ -60,8 +70,7 @@ func writeFlags(w io.Writer, row Command) {
 			own = append(own, f)
 		}
 	})
-	writeSection(w, "Flags", own)
-	writeSection(w, "Client flags", client)
+	return own, client
 }
 
 func writeSection(w io.Writer, title string, flags []*flag.Flag) {
@@ -70,16 +79,22 @@ func writeSection(w io.Writer, title string, flags []*flag.Flag) {
 	}
 	fmt.Fprintf(w, "\n%s:\n", title)
 	for _, f := range flags {
-		name, usage := flag.UnquoteUsage(f)
-		form := "-" + f.Name
-		if name != "" {
-			form += "=<" + name + ">"
-		}
-		if f.DefValue != "" && f.DefValue != "false" && f.DefValue != "0" {
-			usage += " Default: " + f.DefValue + "."
-		}
-		fmt.Fprintf(w, "\n  %s\n%s\n", form, wrap(usage, "      ", helpWidth))
+		syntax, usage := describeFlag(f)
+		fmt.Fprintf(w, "\n  %s\n%s\n", syntax, wrap(usage, "      ", helpWidth))
 	}
+}
+
+// describeFlag returns a flag's syntax and its description, including any default.
+func describeFlag(f *flag.Flag) (syntax, usage string) {
+	name, usage := flag.UnquoteUsage(f)
+	syntax = "-" + f.Name
+	if name != "" {
+		syntax += "=<" + name + ">"
+	}
+	if f.DefValue != "" && f.DefValue != "false" && f.DefValue != "0" {
+		usage += " Default: " + f.DefValue + "."
+	}
+	return syntax, usage
 }
 
 // wrap breaks text into lines of at most width characters, each of which begins with indent.

@@ -29,10 +29,16 @@ type Command struct {
 }
 
 // Flags returns the command's flags. It must not be called on a group.
-func (row Command) Flags() *flag.FlagSet {
-	fs := flag.NewFlagSet(row.Name, flag.ContinueOnError)
-	row.New(fs, new(Console))
+func (cmd Command) Flags() *flag.FlagSet {
+	fs := flag.NewFlagSet(cmd.Name, flag.ContinueOnError)
+	cmd.New(fs, new(Console))
 	return fs
+}
+
+// summary returns the first sentence of the description, without its period.
+func (cmd Command) summary() string {
+	first, _, _ := strings.Cut(cmd.About, ". ")
+	return strings.TrimSuffix(first, ".")
 }
 
 var helpFlags = []string{"-h", "-help", "--help"}
@@ -56,13 +62,13 @@ func Run(ctx context.Context, c *Console, table []Command, version func() error,
 }
 
 // tree builds the cobra command tree. The command that runs stores its exit code in code.
-func tree(c *Console, rows []Command, code *int) *cobra.Command {
+func tree(c *Console, table []Command, code *int) *cobra.Command {
 	nodes := map[string]*cobra.Command{}
-	for _, row := range rows {
-		node := build(c, row, code)
-		nodes[row.Name] = node
-		if row.Name != "" {
-			parent, _, _ := CutLast(row.Name)
+	for _, cmd := range table {
+		node := build(c, cmd, code)
+		nodes[cmd.Name] = node
+		if cmd.Name != "" {
+			parent, _, _ := CutLast(cmd.Name)
 			nodes[parent].AddCommand(node)
 		}
 	}
@@ -97,18 +103,17 @@ func CutLast(name string) (group, word string, found bool) {
 	return "", name, false
 }
 
-func build(c *Console, row Command, code *int) *cobra.Command {
-	_, word, _ := CutLast(row.Name)
+func build(c *Console, cmd Command, code *int) *cobra.Command {
+	_, word, _ := CutLast(cmd.Name)
 	if word == "" {
 		word = "lictor"
 	}
-	short, _, _ := strings.Cut(row.About, ". ")
 	node := &cobra.Command{
-		Use: word, Short: strings.TrimSuffix(short, "."),
+		Use: word, Short: cmd.summary(),
 		DisableFlagParsing: true, SilenceErrors: true, SilenceUsage: true, DisableSuggestions: true,
-		Args: cobra.ArbitraryArgs, ValidArgsFunction: row.complete,
+		Args: cobra.ArbitraryArgs, ValidArgsFunction: cmd.complete,
 	}
-	help := func(w io.Writer) { writeHelp(w, c.program(), row, node.Commands()) }
+	help := func(w io.Writer) { writeHelp(w, c.program(), cmd, node.Commands()) }
 	node.SetHelpFunc(func(target *cobra.Command, _ []string) {
 		if target != node { // a cobra built-in
 			fmt.Fprintf(c.Out, "%s\n\n%s", target.Long, target.UsageString())
@@ -117,7 +122,7 @@ func build(c *Console, row Command, code *int) *cobra.Command {
 		help(c.Out)
 	})
 	node.RunE = func(_ *cobra.Command, args []string) error {
-		err := c.dispatch(node, row, args)
+		err := c.dispatch(node, cmd, args)
 		if errors.Is(err, flag.ErrHelp) {
 			help(c.Out)
 			return nil
@@ -129,18 +134,18 @@ func build(c *Console, row Command, code *int) *cobra.Command {
 }
 
 // dispatch parses flags and runs a command. For a group it reports the missing or unknown subcommand.
-func (c *Console) dispatch(node *cobra.Command, row Command, args []string) error {
-	if row.New == nil {
-		return c.group(node, row, args)
+func (c *Console) dispatch(node *cobra.Command, cmd Command, args []string) error {
+	if cmd.New == nil {
+		return c.group(node, cmd, args)
 	}
-	fs := flag.NewFlagSet(row.Name, flag.ContinueOnError)
-	do := row.New(fs, c)
+	fs := flag.NewFlagSet(cmd.Name, flag.ContinueOnError)
+	do := cmd.New(fs, c)
 	args, err := Parse(fs, args)
 	if err != nil {
 		return err
 	}
 	ctx := node.Context()
-	if !row.Daemon {
+	if !cmd.Daemon {
 		var stop func()
 		ctx, stop = UntilSignal(ctx, c.Signals)
 		defer stop()
@@ -148,9 +153,9 @@ func (c *Console) dispatch(node *cobra.Command, row Command, args []string) erro
 	return do(ctx, args)
 }
 
-func (c *Console) group(node *cobra.Command, row Command, args []string) error {
+func (c *Console) group(node *cobra.Command, cmd Command, args []string) error {
 	code := ExitFailure
-	if row.Name == "" {
+	if cmd.Name == "" {
 		code = exitUnknown
 	}
 	if len(args) == 0 {
@@ -159,14 +164,14 @@ func (c *Console) group(node *cobra.Command, row Command, args []string) error {
 	if slices.Contains(helpFlags, args[0]) {
 		return flag.ErrHelp
 	}
-	if name := strings.TrimLeft(args[0], "-"); row.Name == "" && (name == "autocomplete-install" || name == "autocomplete-uninstall") {
+	if name := strings.TrimLeft(args[0], "-"); cmd.Name == "" && (name == "autocomplete-install" || name == "autocomplete-uninstall") {
 		c.Warnf("Warning: %s has no effect; see 'lictor completion -help' to set up shell completion\n", args[0])
 		return nil
 	}
-	message := fmt.Sprintf("lictor has no command %q.", strings.TrimSpace(row.Name+" "+args[0]))
+	message := fmt.Sprintf("lictor has no command %q.", strings.TrimSpace(cmd.Name+" "+args[0]))
 	node.SuggestionsMinimumDistance = 2
 	if near := node.SuggestionsFor(args[0]); len(near) > 0 {
-		message += fmt.Sprintf(" Did you mean %q?", strings.TrimSpace(row.Name+" "+near[0]))
+		message += fmt.Sprintf(" Did you mean %q?", strings.TrimSpace(cmd.Name+" "+near[0]))
 	}
 	return &ExitError{Code: code, Err: fmt.Errorf("%s Run '%s -help' to list the commands", message, node.CommandPath())}
 }
@@ -190,10 +195,10 @@ func UntilSignal(ctx context.Context, signals <-chan os.Signal) (_ context.Conte
 }
 
 // complete provides shell completion for flags and file arguments.
-func (row Command) complete(node *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
-	if strings.HasPrefix(typed, "-") && row.New != nil {
+func (cmd Command) complete(node *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+	if strings.HasPrefix(typed, "-") && cmd.New != nil {
 		var names []string
-		row.Flags().VisitAll(func(f *flag.Flag) {
+		cmd.Flags().VisitAll(func(f *flag.Flag) {
 			name := "-" + f.Name
 			if strings.HasPrefix(typed, "--") {
 				name = "-" + name
@@ -205,7 +210,7 @@ func (row Command) complete(node *cobra.Command, _ []string, typed string) ([]st
 		})
 		return names, cobra.ShellCompDirectiveNoFileComp
 	}
-	if row.Files {
+	if cmd.Files {
 		return nil, cobra.ShellCompDirectiveDefault
 	}
 	return nil, cobra.ShellCompDirectiveNoFileComp

@@ -1,0 +1,56 @@
+package cli
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"strings"
+)
+
+// escapeMarkdown keeps help text literal in paragraphs and table cells.
+var escapeMarkdown = strings.NewReplacer(`\`, `\\`, "|", `\|`, "*", `\*`, "<", `\<`, "~", `\~`, "$", `\$`, " _", ` \_`, "\n", " ").Replace
+
+// WriteMarkdown writes a reference for the command table: an index, the shared client flags and a section per command.
+func WriteMarkdown(w io.Writer, table []Command) {
+	fmt.Fprint(w, "\n| Command | Description |\n|---|---|\n")
+	for _, cmd := range table {
+		if cmd.Name != "" && !strings.Contains(cmd.Name, " ") {
+			fmt.Fprintf(w, "| [%s](#lictor-%[1]s) | %s |\n", cmd.Name, escapeMarkdown(cmd.summary()))
+		}
+	}
+	fmt.Fprint(w, "\n## Client flags\n\nCommands that call the HTTP API accept these flags. A flag overrides its environment variable.\n")
+	_, shared := splitFlags(clientFlagSet())
+	writeFlagTable(w, shared)
+	fmt.Fprint(w, "\nThree settings have no flag: `CONSUL_HTTP_SSL=true` selects HTTPS, `CONSUL_HTTP_SSL_VERIFY=false` disables certificate\n"+
+		"verification, and `CONSUL_HTTP_AUTH=user:password` sets basic authentication.\n")
+	for _, cmd := range table {
+		if cmd.Name != "" {
+			writeCommandSection(w, cmd)
+		}
+	}
+}
+
+func writeCommandSection(w io.Writer, cmd Command) {
+	heading := strings.Repeat("#", 2+strings.Count(cmd.Name, " "))
+	fmt.Fprintf(w, "\n%s lictor %s\n\n%s\n", heading, cmd.Name, escapeMarkdown(cmd.About))
+	if cmd.New == nil {
+		return
+	}
+	own, shared := splitFlags(cmd.Flags())
+	fmt.Fprintf(w, "\nUsage: `lictor %s`", strings.TrimSpace(cmd.Name+" "+cmd.Args))
+	if len(shared) > 0 {
+		fmt.Fprint(w, " (accepts the [client flags](#client-flags))")
+	}
+	fmt.Fprintf(w, "\n\n```sh\n%s\n```\n", cmd.Example)
+	writeFlagTable(w, own)
+}
+
+func writeFlagTable(w io.Writer, flags []*flag.Flag) {
+	if len(flags) > 0 {
+		fmt.Fprint(w, "\n| Flag | Description |\n|---|---|\n")
+	}
+	for _, f := range flags {
+		syntax, usage := describeFlag(f)
+		fmt.Fprintf(w, "| `%s` | %s |\n", syntax, escapeMarkdown(usage))
+	}
+}
