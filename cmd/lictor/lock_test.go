@@ -421,7 +421,7 @@ func TestWatchEndsItsHandler(t *testing.T) {
 	}
 }
 
-// cue is a writer that tells when it has been written to for the first time.
+// cue is a writer that closes seen on the first write.
 type cue struct {
 	text bytes.Buffer
 	seen chan struct{}
@@ -430,7 +430,7 @@ type cue struct {
 func (c *cue) Write(p []byte) (int, error) {
 	first := c.text.Len() == 0
 	n, err := c.text.Write(p)
-	if first { // and it is there for who has waited
+	if first { // Signal after writing, so that the waiter sees the text.
 		close(c.seen)
 	}
 	return n, err

@@ -22,7 +22,7 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// cue is a writer that tells when it has been written to for the first time.
+// cue is a writer that closes seen on the first write.
 type cue struct {
 	text bytes.Buffer
 	seen chan struct{}
@@ -31,13 +31,13 @@ type cue struct {
 func (c *cue) Write(p []byte) (int, error) {
 	first := c.text.Len() == 0
 	n, err := c.text.Write(p)
-	if first { // and it is there for who has waited
+	if first { // Signal after writing, so that the waiter sees the text.
 		close(c.seen)
 	}
 	return n, err
 }
 
-// streamingAgent serves a log that goes on until the client has gone, and all else with a short answer.
+// streamingAgent streams a log until the client disconnects, and stubs the other endpoints.
 func streamingAgent(t *testing.T) *httptest.Server {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
@@ -128,7 +128,7 @@ func recordFrom(ctx context.Context, t *testing.T, agent string, o debugOptions)
 	return out.String(), warnings.String()
 }
 
-// An agent that gives no profiles is asked for them once.
+// A denied pprof request is not repeated.
 func TestDebugWithoutProfiles(t *testing.T) {
 	asked := 0
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -182,7 +182,7 @@ func TestDebugArchive(t *testing.T) {
 	}
 }
 
-// An interrupt ends the recording at once, profiles too, and keeps what there is.
+// An interrupt stops the capture, including profiles, and saves the partial results.
 func TestDebugInterrupted(t *testing.T) {
 	at := filepath.Join(t.TempDir(), "bundle")
 	cl, err := client.New(client.Config{Address: streamingAgent(t).URL})

@@ -37,7 +37,7 @@ type record struct {
 	kind string // Consul's name for the record type, if it has one
 	key  string
 	size int // bytes
-	// value gives what the row holds, as JSON has it.
+	// value decodes the record for JSON output.
 	value func() (any, error)
 }
 
