@@ -310,7 +310,11 @@ func TestChoose(t *testing.T) {
 		{"2001:db8::1", none, false, false, "2001:db8::1"},
 		{"host.example.com", none, false, true, "host.example.com"},
 	} {
-		if got := choose(c.address, c.tagged, c.wan, c.v6); got != c.want {
+		qtype := dns.TypeA
+		if c.v6 {
+			qtype = dns.TypeAAAA
+		}
+		if got := newAddressSet(c.address, c.tagged, c.wan).forType(qtype); got != c.want {
 			t.Errorf("%s wan %v v6 %v: got %s, want %s", c.address, c.wan, c.v6, got, c.want)
 		}
 	}

@@ -23,12 +23,12 @@ func (t *task) node() {
 	}
 	ttl := t.settings.nodeTTL()
 	t.reply.ordered = true
-	switch addr, host := t.nodeAddress(n); {
-	case host != "" && t.qtype != dns.TypeTXT:
-		t.alias(host, ttl)
+	switch e := t.nodeEndpoint(n); {
+	case e.host != "" && t.qtype != dns.TypeTXT:
+		t.alias(e.host, ttl)
 		t.reply.ordered = t.qtype == dns.TypeANY // TXT records follow
-	case addr.IsValid() && fits(t.qtype, addr) && t.qtype != dns.TypeTXT:
-		t.reply.units = []unit{{answer: []dns.RR{addressRecord(t.owner, addr, ttl)}}}
+	case e.ip.IsValid() && fits(t.qtype, e.ip) && t.qtype != dns.TypeTXT:
+		t.reply.units = []unit{{answer: []dns.RR{addressRecord(t.owner, e.ip, ttl)}}}
 	}
 	switch texts := notes(t.owner, n.Meta, ttl); {
 	case t.qtype == dns.TypeTXT || t.qtype == dns.TypeANY:
@@ -72,7 +72,7 @@ func (t *task) servers() {
 		}
 		ns := &dns.NS{Hdr: header(t.name.domain, dns.TypeNS, ttl), Ns: owner}
 		u := unit{answer: []dns.RR{ns}}
-		if addr, _ := t.endpoint(&all[i]); addr.IsValid() {
+		if addr := t.instanceEndpoint(&all[i]).ip; addr.IsValid() {
 			u.extra = []dns.RR{addressRecord(owner, addr, ttl)}
 		}
 		t.reply.units = append(t.reply.units, u)

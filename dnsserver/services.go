@@ -3,8 +3,6 @@ package dnsserver
 import (
 	"cmp"
 	"math/rand/v2"
-	"net/netip"
-	"strings"
 
 	"github.com/miekg/dns"
 
@@ -69,131 +67,48 @@ func (l *instances) add(i *Instance) {
 		l.addTarget(i)
 		return
 	}
-	addr, host := l.endpoint(i)
-	if host != "" {
-		l.hosts = append(l.hosts, host)
+	e := l.instanceEndpoint(i)
+	if e.host != "" {
+		l.hosts = append(l.hosts, e.host)
 		return
 	}
-	if !addr.IsValid() || !fits(l.qtype, addr) || l.seen[addr.String()] {
+	if !e.ip.IsValid() || !fits(l.qtype, e.ip) || l.seen[e.ip.String()] {
 		return
 	}
-	l.seen[addr.String()] = true
-	l.units = append(l.units, unit{answer: []dns.RR{addressRecord(l.owner, addr, l.ttl)}})
+	l.seen[e.ip.String()] = true
+	l.units = append(l.units, unit{answer: []dns.RR{addressRecord(l.owner, e.ip, l.ttl)}})
 }
 
 // addTarget adds an SRV record and what its target stands for.
 func (l *instances) addTarget(i *Instance) {
-	addr, host := l.endpoint(i)
+	e := l.instanceEndpoint(i)
 	dc := cmp.Or(i.Node.Datacenter, l.datacenter())
 	node := nodeName(i.Node.Node, dc, l.name.domain)
-	target := host
+	target := e.host
 	switch {
-	case host != "":
-	case !addr.IsValid():
+	case e.host != "":
+	case !e.ip.IsValid():
 		return
-	case l.own(i.Service) != "", addr != l.primaryAddress(i.Node):
-		target = hexName(addr, dc, l.name.domain)
+	case !e.nodePrimary:
+		target = hexName(e.ip, dc, l.name.domain)
 	default:
 		target = node
 	}
-	srv := &dns.SRV{Hdr: header(l.owner, dns.TypeSRV, l.ttl), Priority: 1, Weight: weight(i), Port: uint16(i.port(l.remote())), Target: target}
+	srv := &dns.SRV{Hdr: header(l.owner, dns.TypeSRV, l.ttl), Priority: 1, Weight: weight(i), Port: uint16(e.port), Target: target}
 	if _, ok := dns.IsDomainName(target); !ok || l.seen[srv.String()] {
 		return
 	}
 	l.seen[srv.String()] = true
 	u := unit{answer: []dns.RR{srv}}
-	if host == "" {
-		u.extra = append(u.extra, addressRecord(target, addr, l.ttl))
+	if e.host == "" {
+		u.extra = append(u.extra, addressRecord(target, e.ip, l.ttl))
 	} else {
-		l.hosts = append(l.hosts, host)
+		l.hosts = append(l.hosts, e.host)
 	}
 	if _, ok := dns.IsDomainName(node); ok && l.settings.NodeMetaTXT {
 		u.extra = append(u.extra, notes(node, i.Node.Meta, l.ttl)...)
 	}
 	l.units = append(l.units, u)
-}
-
-// remote tells whether the answer is about another datacenter and its WAN addresses are wanted.
-func (t *task) remote() bool { return t.settings.TranslateWANAddrs && t.place.Datacenter != "" }
-
-// own is the address that an instance has for who asks, apart from that of its node; "" if it has none. A service whose
-// address is the name that is asked for has none, either.
-func (t *task) own(s *catalog.Instance) string {
-	tagged := func(tag string) string { return s.TaggedAddresses[tag].Address }
-	address := t.selectAddress(s.Address, tagged)
-	if strings.EqualFold(strings.TrimSuffix(address, "."), strings.TrimSuffix(t.owner, ".")) {
-		return ""
-	}
-	return address
-}
-
-// endpoint is where an instance is reached: an address, or the name of a host.
-func (t *task) endpoint(i *Instance) (netip.Addr, string) {
-	if address := t.own(i.Service); address != "" {
-		return dial(address)
-	}
-	return t.nodeAddress(i.Node)
-}
-
-// nodeAddress is where a node is reached: an address, or the name of a host.
-func (t *task) nodeAddress(n *catalog.Node) (netip.Addr, string) {
-	tagged := func(tag string) string { return n.TaggedAddresses[tag] }
-	return dial(t.selectAddress(n.Address, tagged))
-}
-
-// primaryAddress returns the node's address without regard to the tagged addresses of either family.
-func (t *task) primaryAddress(n *catalog.Node) netip.Addr {
-	address := n.Address
-	if t.remote() {
-		address = cmp.Or(n.TaggedAddresses["wan"], address)
-	}
-	addr, _ := dial(address)
-	return addr
-}
-
-// selectAddress picks the address for the query type. Types that accept both families prefer IPv6, as in Consul.
-func (t *task) selectAddress(address string, tagged func(string) string) string {
-	if t.qtype == dns.TypeSRV || t.qtype == dns.TypeANY || t.qtype == dns.TypeTXT {
-		if v6 := choose(address, tagged, t.remote(), true); strings.Contains(v6, ":") {
-			return v6
-		}
-	}
-	return choose(address, tagged, t.remote(), t.qtype == dns.TypeAAAA)
-}
-
-// choose picks from the addresses of a node or service the one for the asker: on the WAN if wan, and if there is one
-// of the wanted family, of that.
-func choose(address string, tagged func(string) string, wan, v6 bool) string {
-	family, scope := "ipv4", "lan"
-	if v6 {
-		family = "ipv6"
-	}
-	if wan {
-		scope = "wan"
-		address = cmp.Or(tagged("wan"), address)
-	}
-	addr, err := netip.ParseAddr(address)
-	if err == nil && addr.Unmap().Is4() != v6 {
-		return address
-	}
-	return cmp.Or(tagged(scope+"_"+family), address)
-}
-
-// dial reads an address.
-func dial(address string) (netip.Addr, string) {
-	addr, err := netip.ParseAddr(address)
-	if err == nil {
-		return addr.WithZone(""), ""
-	}
-	return netip.Addr{}, hostName(address)
-}
-
-// port is the port of an instance, as seen over the WAN if wan.
-func (i *Instance) port(wan bool) int {
-	if a := i.Service.TaggedAddresses["wan"]; wan && a.Port != 0 {
-		return a.Port
-	}
-	return i.Service.Port
 }
 
 // weight is an instance's share in SRV records, by its health.

@@ -44,8 +44,8 @@ func writeMeta(h http.Header, index uint64, meta state.ReadMeta) {
 
 // writeAnswer writes the encoding that all who ask the same share.
 func writeAnswer[R any](s *Server, w http.ResponseWriter, r *http.Request, answer view.Answer[R]) (any, error) {
-	if s.elsewhere(r) {
-		if value, ok := translated(answer.Value()); ok {
+	if s.TranslateWAN && s.useWAN(parameters(r).Get("dc")) { // parse the query string only if needed
+		if value := withWANAddresses(answer.Value()); value != nil {
 			s.writeJSON(w, r, value)
 			return written, nil
 		}

@@ -181,8 +181,8 @@ func (h preparedQueryHandler) execute(w http.ResponseWriter, r *http.Request, na
 	if nodes == nil {
 		nodes = []*catalog.Entry{}
 	}
-	if h.TranslateWAN && found.Datacenter != h.Datacenter { // may differ from the one queried
-		nodes = each(nodes, wanEntry)
+	if h.useWAN(found.Datacenter) { // after a failover, this is not the datacenter in the request
+		nodes = editCopies(nodes, setEntryWAN)
 	}
 	return queryResult{Service: found.Service, Nodes: nodes, DNS: found.DNS, Datacenter: found.Datacenter,
 		Failovers: found.Failovers, readMeta: metaOf(w, answer, found.Filtered && token(r) != "")}, nil
