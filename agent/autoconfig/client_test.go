@@ -33,7 +33,7 @@ func TestIntroToken(t *testing.T) {
 	}
 }
 
-// The next certificate is asked for long before this one expires, and at once if it has.
+// A certificate is renewed well before it expires, and promptly once overdue.
 func TestRenewal(t *testing.T) {
 	begin := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	leaf := &x509.Certificate{NotBefore: begin, NotAfter: begin.Add(72 * time.Hour)}

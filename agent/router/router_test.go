@@ -60,7 +60,7 @@ func TestCallsWaitForALeader(t *testing.T) {
 	})
 }
 
-// Other servers may still take one for the leader that says itself that it is not. It is not asked again.
+// A leader that has stepped down is skipped even if other servers still report it.
 func TestADeposedLeaderIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, start := newTestRouter(t), time.Now()
@@ -77,7 +77,7 @@ func TestADeposedLeaderIsLeft(t *testing.T) {
 	})
 }
 
-// In an election no server knows a leader. Once there is one it is asked again, and not another server that would send calls on to it.
+// After an election, RPCs go directly to the new leader.
 func TestANewLeaderIsAsked(t *testing.T) {
 	r := newTestRouter(t)
 	r.Servers.MarkLeaderless("id-2")
@@ -91,7 +91,7 @@ func TestANewLeaderIsAsked(t *testing.T) {
 	}
 }
 
-// Once all servers have been dead for the hold time nothing is gained by waiting, and who asks for a name would wait for each.
+// After a hold timeout without servers, RPCs fail immediately.
 func TestDeadServersAreNotWaitedForAgainAndAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestRouter(t)
@@ -128,7 +128,7 @@ func TestChangesWakeWaitingCalls(t *testing.T) {
 	})
 }
 
-// A connection that breaks under way leaves it open whether the call was carried out: only what may be repeated is.
+// After a connection breaks mid-request, only idempotent RPCs are retried.
 func TestBrokenConnections(t *testing.T) {
 	for name, c := range map[string]struct{ sent, idempotent, again bool }{
 		"not sent":             {false, false, true},
@@ -183,7 +183,7 @@ func TestCallsEnd(t *testing.T) {
 	})
 }
 
-// A caller who has waited as long as it wanted to is not told of the longer time that an attempt may take.
+// An expired caller deadline is not reported as the per-attempt timeout.
 func TestCallersDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestRouter(t)

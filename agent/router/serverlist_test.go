@@ -12,7 +12,7 @@ import (
 	"lictor/internal/rpc"
 )
 
-// serverMember is a server as gossip tells of it.
+// serverMember returns the gossip member of a live server.
 func serverMember(i int) gossip.Member {
 	return gossip.Member{Name: fmt.Sprintf("s%d", i), Addr: netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), Status: gossip.StatusAlive, Ours: true,
 		Meta: gossip.Tags{Server: true, ID: fmt.Sprintf("id-%d", i), Ports: gossip.Ports{Server: 8300}}}
@@ -90,7 +90,7 @@ func TestServerListPrefersTheNear(t *testing.T) {
 	}
 }
 
-// Who was out of reach comes last until it has shown that it is there, for which it is asked after a while that grows.
+// An unreachable server is deprioritized and probed with backoff until it recovers.
 func TestServerListReprobes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newServerList("me", nowhere)

@@ -11,7 +11,7 @@ import (
 	"lictor/internal/atrest"
 )
 
-// A token that was set over the API wins over the configured one until it is taken back, and that is said.
+// A token set through the API overrides the configured one, with a warning, until it is cleared.
 func TestConfiguredTokenBehindOneOfTheAPI(t *testing.T) {
 	var text bytes.Buffer
 	s := Store{atRest: &atrest.Ring{}, path: filepath.Join(t.TempDir(), "acl-tokens.json"), log: slog.New(slog.NewTextHandler(&text, nil))}
