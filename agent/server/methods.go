@@ -29,6 +29,7 @@ type services struct {
 	catalog       *catalog.Service
 	coordinate    *coordinate.Service
 	entry         *configentry.Service
+	chain         discoverychain.Service
 	event         *userevent.Service
 	gossip        *gossip.Service
 	kv            *kv.Service
@@ -135,7 +136,7 @@ func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, configentry.ListQuery, s.entry.List)
 	view.Handle(v, configentry.ExportedQuery, s.entry.Exported)
 	view.Handle(v, configentry.PeeringsQuery, s.entry.Peerings)
-	view.Handle(v, discoverychain.Query, discoverychain.Service{Datacenter: s.entry.Datacenter}.Get)
+	view.Handle(v, discoverychain.Query, s.chain.Get)
 	view.Handle(v, configentry.ListIntentionsQuery, s.entry.ListIntentions)
 	view.Handle(v, configentry.OneIntentionQuery, s.entry.OneIntention)
 	view.Handle(v, configentry.MatchQuery, s.entry.Match)

@@ -16,6 +16,7 @@ import (
 	"lictor/internal/auth/jwt"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/discoverychain"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
 	"lictor/internal/state"
@@ -56,6 +57,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 			}
 			return ""
 		}},
+		chain: discoverychain.Service{Datacenter: s.Cfg.Node.Datacenter},
 		entry: &configentry.Service{Log: node, Datacenter: s.Cfg.Node.Datacenter, DenyCalls: s.deniesCalls(),
 			ClusterVersion: func() int { return s.configEntryVersion(node) }, Logger: s.Log.With("module", "agent.server")},
 		session: &session.Service{Log: node, Delays: &s.lockDelays, Expiry: session.NewExpiry(node, s.Log.With("module", "agent.server"), s.Metrics),
