@@ -45,7 +45,7 @@ func (h addressHistory) advance(directory, configured, current string) addressHi
 func (g *cloneGuard) recordAddress() error {
 	n := g.node
 	directory := fmt.Sprintf("%p", n.memory)
-	stored, err := n.store.stable.Get(addressHistoryKey)
+	stored, err := n.store.Stable.Get(addressHistoryKey)
 	if n.Dir != "" {
 		if err != nil && !errors.Is(err, boltdb.ErrKeyNotFound) {
 			return err
@@ -60,7 +60,7 @@ func (g *cloneGuard) recordAddress() error {
 			return err
 		}
 	}
-	self, _ := n.store.witness.newest.Load().find(raft.ServerID(n.ID))
+	self, _ := n.store.Membership().Find(raft.ServerID(n.ID))
 	history = history.advance(directory, string(self.Address), n.Advertise.String())
 	g.history.Store(&history.Addresses)
 	if !g.selfConfirmed() && !n.alone() {
@@ -72,7 +72,7 @@ func (g *cloneGuard) recordAddress() error {
 	if err != nil || slices.Equal(updated, stored) {
 		return err
 	}
-	return n.store.stable.Set(addressHistoryKey, updated)
+	return n.store.Stable.Set(addressHistoryKey, updated)
 }
 
 // addresses returns this server's address history.

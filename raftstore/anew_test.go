@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"lictor/raftstore/storage"
 
 	"github.com/hashicorp/raft"
 )
@@ -39,7 +42,7 @@ func TestBeginAnew(t *testing.T) {
 				l.restart(backend)
 				l.must(3, 0, 0, append(of(1, 1, 6), of(3, 7, 1)...))
 				l.has(1, 1, 1, 1, 1, 3)
-				if have, err := l.store.snapshots.List(); err != nil || len(have) > 0 {
+				if have, err := l.store.Snapshots.List(); err != nil || len(have) > 0 {
 					t.Errorf("snapshots are left: %v %v", have, err)
 				}
 				l.restart(backend)
@@ -71,7 +74,7 @@ func TestLogThatStraysFromASnapshot(t *testing.T) {
 
 // A snapshot with a later end, whose term is older than that of the follower's, is of another history, too.
 func TestOlderTermBehindASnapshot(t *testing.T) {
-	l := lead(t, walBackend, nil)
+	l := lead(t, storage.BackendWAL, nil)
 	l.must(5, 1, 1, of(4, 2, 8))
 	l.mustInstall(5, 10)
 	if ok, _ := l.install(6, 20, 4); ok || !l.ended.Load() {
@@ -82,7 +85,7 @@ func TestOlderTermBehindASnapshot(t *testing.T) {
 // A log that a snapshot has replaced, and that could not be deleted, does not stand for what comes before entries of another history.
 func TestStaleLogBelowASnapshot(t *testing.T) {
 	fails := ""
-	l := lead(t, walBackend, func(step string) error {
+	l := lead(t, storage.BackendWAL, func(step string) error {
 		if step == fails {
 			return syscall.ENOSPC
 		}
@@ -99,18 +102,18 @@ func TestStaleLogBelowASnapshot(t *testing.T) {
 
 // A server that has begun anew votes as if it still had the log that it has dropped, and stands for election only when it has as much.
 func TestVoteAfterABeginAnew(t *testing.T) {
-	l := lead(t, walBackend, nil)
+	l := lead(t, storage.BackendWAL, nil)
 	l.mustInstall(2, 10)
 	l.must(2, 10, 2, of(2, 11, 2))
 	l.refused(3, 8, 3, of(3, 9, 2))
-	l.restart(walBackend)
-	l.restart(walBackend)
+	l.restart(storage.BackendWAL)
+	l.restart(storage.BackendWAL)
 	l.must(4, 0, 0, of(1, 1, 5))
 	for i, c := range []struct {
-		last end
+		last storage.Position
 		vote bool
-	}{{end{1, 20}, false}, {end{2, 6}, false}, {end{2, 7}, true}, {end{3, 9}, true}} {
-		ask := raft.RequestVoteRequest{RPCHeader: head, Term: uint64(5 + i), LastLogIndex: c.last.index, LastLogTerm: c.last.term, LeadershipTransfer: true}
+	}{{storage.Position{Term: 1, Index: 20}, false}, {storage.Position{Term: 2, Index: 6}, false}, {storage.Position{Term: 2, Index: 7}, true}, {storage.Position{Term: 3, Index: 9}, true}} {
+		ask := raft.RequestVoteRequest{RPCHeader: head, Term: uint64(5 + i), LastLogIndex: c.last.Index, LastLogTerm: c.last.Term, LeadershipTransfer: true}
 		var answer raft.RequestVoteResponse
 		if err := l.wire.RequestVote("follower", "follower", &ask, &answer); answer.Granted != c.vote || (err == nil) != c.vote {
 			t.Errorf("a log that ends with %+v gets a vote: %v %v", c.last, answer.Granted, err)
@@ -128,10 +131,14 @@ func TestVoteAfterABeginAnew(t *testing.T) {
 // Whatever a crash has left of the log and the snapshots, nothing of it stays when a server begins anew, and the next start keeps what comes.
 func TestBeginAnewIsInterrupted(t *testing.T) {
 	each(t, func(t *testing.T, backend string) {
-		for _, drop := range []func(s *storage, dir string) error{
-			func(*storage, string) error { return nil },
-			func(_ *storage, dir string) error { return removeSnapshots(dir, func(string) bool { return true }) },
-			func(s *storage, _ string) error { return dropFrom(s.logs.LogStore, 0) },
+		for _, drop := range []func(s *storage.Store, dir string) error{
+			func(*storage.Store, string) error { return nil },
+			func(_ *storage.Store, dir string) error { return os.RemoveAll(filepath.Join(dir, "snapshots")) },
+			func(s *storage.Store, _ string) error {
+				first, err := s.Logs.FirstIndex()
+				last, lastErr := s.Logs.LastIndex()
+				return errors.Join(err, lastErr, s.Logs.LogStore.DeleteRange(first, last))
+			},
 		} {
 			l := lead(t, backend, nil)
 			l.mustInstall(1, 10)
@@ -161,7 +168,7 @@ func TestBehindAndAlone(t *testing.T) {
 		var first []*raft.Log
 		for i := range 10 { // what a leader's first message may have
 			e := new(raft.Log)
-			if err := l.store.logs.GetLog(uint64(i+1), e); err != nil {
+			if err := l.store.Logs.GetLog(uint64(i+1), e); err != nil {
 				t.Fatal(err)
 			}
 			first = append(first, e)
@@ -175,18 +182,18 @@ func TestBehindAndAlone(t *testing.T) {
 		c.isolate("a", true)
 		c.kill("a")
 		conf := quiet(filepath.Join(dir, "a"))
-		s, err := openStorage(conf)
+		s, err := storage.Open(conf.storageConfig())
 		if err != nil {
 			t.Fatal(err)
 		}
-		had, err := endOf(s.logs, s.snapshots)
-		if err := errors.Join(err, setEnd(s.stable, anewKey, had), s.close()); err != nil {
+		had, err := storage.LastPosition(s.Logs, s.Snapshots)
+		if err := errors.Join(err, s.ScheduleResync(had), s.Close()); err != nil {
 			t.Fatal(err)
 		}
-		if s, err = openStorage(conf); err != nil {
+		if s, err = storage.Open(conf.storageConfig()); err != nil {
 			t.Fatal(err)
 		}
-		if err := errors.Join(s.logs.StoreLogs(first), s.close()); err != nil {
+		if err := errors.Join(s.Logs.StoreLogs(first), s.Close()); err != nil {
 			t.Fatal(err)
 		}
 		c.start("a")
@@ -201,11 +208,11 @@ func TestBehindAndAlone(t *testing.T) {
 
 // A cluster is recovered from what a server has that was to begin anew, as it may be all that is left. To look at what that would do changes nothing.
 func TestRecoverInsteadOfABeginAnew(t *testing.T) {
-	dir := lostQuorum(t, walBackend)
+	dir := lostQuorum(t, storage.BackendWAL)
 	conf := quiet(dir)
 	conf.ID, conf.SegmentSize = "one", 1<<20
-	s, err := openStorage(conf)
-	if err := errors.Join(err, setEnd(s.stable, anewKey, end{9, 1000}), setEnd(s.stable, droppedKey, end{9, 2000}), s.close()); err != nil {
+	s, err := storage.Open(conf.storageConfig())
+	if err := errors.Join(err, s.ScheduleResync(storage.Position{Term: 9, Index: 1000}), s.SetDiscarded(storage.Position{Term: 9, Index: 2000}), s.Close()); err != nil {
 		t.Fatal(err)
 	}
 	r, err := PlanRecovery(*conf, []Server{{ID: "one", Address: "127.0.0.1:1", Voter: true}})
@@ -228,7 +235,7 @@ func TestRecoverInsteadOfABeginAnew(t *testing.T) {
 
 // A snapshot of a leader of the past whose end never comes, as it was cut off, holds up nobody.
 func TestLateSnapshotWithoutEnd(t *testing.T) {
-	l := lead(t, walBackend, nil)
+	l := lead(t, storage.BackendWAL, nil)
 	l.must(5, 1, 1, of(5, 2, 3))
 	hangs, cut := io.Pipe()
 	ended := make(chan error, 1)
@@ -252,11 +259,11 @@ func TestCaughtUpWithTheFirstEntries(t *testing.T) {
 	defer n.Stop()
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	next := n.applied.at.Load() + 10
+	next := n.applied.Index() + 10
 	if err := n.caughtUp(ended, next); err != nil {
 		t.Errorf("the only member waits for itself: %v", err)
 	}
-	n.store.witness.replace(1, configurationOf("other"))
+	n.store.Observer.Replace(1, configurationOf("other"))
 	if n.caughtUp(ended, next) == nil {
 		t.Error("it answers from what it has")
 	}

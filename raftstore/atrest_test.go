@@ -7,7 +7,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -15,12 +14,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"lictor/internal/acl"
 	"lictor/internal/atrest"
 	"lictor/internal/snapshot"
 	"lictor/internal/state"
+	"lictor/raftstore/storage"
 )
 
 // secret makes a line of a file of keys.
@@ -80,7 +78,7 @@ func filesWith(t testing.TB, dir, text string) (files []string) {
 const plaintext = "a value that nobody is to see"
 
 func TestNothingIsPlaintextOnDisk(t *testing.T) {
-	for _, backend := range []string{walBackend, boltBackend} {
+	for _, backend := range []string{storage.BackendWAL, storage.BackendBolt} {
 		t.Run(backend, func(t *testing.T) {
 			dir, ring := t.TempDir(), ringOf(t, false, secret())
 			change := func(c *Config) { c.Dir, c.Backend, c.AtRest = dir, backend, ring }
@@ -158,7 +156,7 @@ func whole(t *testing.T, n *Node, change func(*Config)) *Node {
 
 // It is turned on over plaintext, the key is replaced, and it is turned off again. Nothing of before is left each time.
 func TestOnRotatedAndOff(t *testing.T) {
-	for _, backend := range []string{walBackend, boltBackend} {
+	for _, backend := range []string{storage.BackendWAL, storage.BackendBolt} {
 		t.Run(backend, func(t *testing.T) {
 			dir, ring := t.TempDir(), new(atrest.Ring)
 			change := func(c *Config) { c.Dir, c.Backend, c.AtRest = dir, backend, ring }
@@ -199,7 +197,7 @@ func TestOnRotatedAndOff(t *testing.T) {
 }
 
 func TestStartWithoutTheKey(t *testing.T) {
-	for _, backend := range []string{walBackend, boltBackend} {
+	for _, backend := range []string{storage.BackendWAL, storage.BackendBolt} {
 		t.Run(backend, func(t *testing.T) {
 			dir, good := t.TempDir(), ringOf(t, false, secret())
 			n := open(t, func(c *Config) { c.Dir, c.Backend, c.AtRest = dir, backend, good })
@@ -213,12 +211,12 @@ func TestStartWithoutTheKey(t *testing.T) {
 			}
 			id := good.Keys().IDs()[0].String()
 			for _, ring := range []*atrest.Ring{nil, new(atrest.Ring), ringOf(t, false, secret()), ringOf(t, true, secret())} {
-				for _, b := range []string{walBackend, boltBackend} {
+				for _, b := range []string{storage.BackendWAL, storage.BackendBolt} {
 					c := quiet(dir)
 					c.Backend, c.AtRest = b, ring
-					s, err := openStorage(c)
+					s, err := storage.Open(c.storageConfig())
 					if err == nil {
-						s.close()
+						s.Close()
 						t.Fatal("it starts without the key")
 					}
 					if !strings.Contains(err.Error(), id) || !strings.Contains(err.Error(), "encryption_at_rest.key_file") || ring.Keys() != nil && !strings.Contains(err.Error(), ring.Keys().Path()) {
@@ -230,174 +228,6 @@ func TestStartWithoutTheKey(t *testing.T) {
 			defer n.Stop()
 			if value(n, "key") != plaintext {
 				t.Error("what was written is lost")
-			}
-		})
-	}
-}
-
-// An entry opens at its own place alone.
-func TestEntriesStayInPlace(t *testing.T) {
-	c := quiet(t.TempDir())
-	c.AtRest, c.DisableLogCache = ringOf(t, false, secret()), true
-	s, err := openStorage(c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.close()
-	all := entries(1, 3, 100)
-	all[1].Extensions = []byte("extension")
-	all[2].Type, all[2].Data = raft.LogNoop, nil
-	if err := s.logs.StoreLogs(all); err != nil {
-		t.Fatal(err)
-	}
-	for i, want := range entries(1, 2, 100) {
-		var got raft.Log
-		if err := s.logs.GetLog(want.Index, &got); err != nil || !bytes.Equal(got.Data, want.Data) || string(got.Extensions) != strings.Repeat("extension", i) {
-			t.Errorf("entry %d: %q, %v", want.Index, got.Data, err)
-		}
-	}
-	var noop, first raft.Log
-	if err := s.logs.GetLog(3, &noop); err != nil || noop.Data != nil || noop.Type != raft.LogNoop {
-		t.Errorf("%+v, %v", noop, err)
-	}
-	if err := s.sealed.LogStore.GetLog(1, &first); err != nil {
-		t.Fatal(err)
-	}
-	for i, moved := range []raft.Log{
-		{Index: 4, Term: 1, Type: raft.LogCommand, Data: first.Data},
-		{Index: 5, Term: 2, Type: raft.LogCommand, Data: first.Data},
-		{Index: 6, Term: 1, Type: raft.LogConfiguration, Data: first.Data},
-		{Index: 7, Term: 1, Type: raft.LogCommand, Data: first.Data[:60]},
-	} {
-		if err := s.sealed.LogStore.StoreLogs([]*raft.Log{&moved}); err != nil {
-			t.Fatal(err)
-		}
-		if err := s.logs.GetLog(moved.Index, new(raft.Log)); !errors.Is(err, atrest.ErrDamaged) {
-			t.Errorf("case %d: %v", i, err)
-		}
-	}
-}
-
-// A snapshot that was cut, or is in the place of another one, does not open, even if its checksum fits.
-func TestSnapshotsStayWhole(t *testing.T) {
-	dir := t.TempDir()
-	c := quiet(dir)
-	c.AtRest = ringOf(t, false, secret())
-	s, err := openStorage(c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.close()
-	_, trans := raft.NewInmemTransport("here")
-	text := bytes.Repeat([]byte("state "), 50000)
-	sink, err := s.snapshots.Create(1, 7, 2, raft.Configuration{}, 1, trans)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := sink.Write(text); err != nil {
-		t.Fatal(err)
-	}
-	for range 2 {
-		if err := sink.Close(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	meta, r, err := s.snapshots.Open(sink.ID())
-	if err != nil || meta.Size != int64(len(text)) {
-		t.Fatalf("%+v, %v", meta, err)
-	}
-	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, text) {
-		t.Errorf("%d bytes, %v", len(got), err)
-	}
-	r.Close()
-	sealed, err := os.ReadFile(filepath.Join(dir, "snapshots", sink.ID(), stateFile))
-	if err != nil {
-		t.Fatal(err)
-	}
-	files, err := raft.NewFileSnapshotStoreWithLogger(dir, 9, c.RaftLog)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i, forged := range []struct {
-		index   uint64
-		content []byte
-	}{{7, sealed[:len(sealed)/2]}, {7, sealed[:32+65536+16]}, {8, sealed}, {7, sealed[:20]}} {
-		sink, err := files.Create(1, forged.index, 2, raft.Configuration{}, 1, trans)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := sink.Write(forged.content); err != nil {
-			t.Fatal(err)
-		}
-		if err := sink.Close(); err != nil {
-			t.Fatal(err)
-		}
-		_, r, err := s.snapshots.Open(sink.ID())
-		if err == nil {
-			_, err = io.ReadAll(r)
-			r.Close()
-		}
-		if !errors.Is(err, atrest.ErrDamaged) {
-			t.Errorf("case %d: %v", i, err)
-		}
-	}
-}
-
-// Whatever a crash leaves of a cut, the log is the same.
-func TestCrashWhileCutting(t *testing.T) {
-	c := quiet(t.TempDir())
-	c.DisableLogCache = true
-	s, err := openStorage(c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := s.logs.StoreLogs(entries(1, 20, 100)); err != nil {
-		t.Fatal(err)
-	}
-	if upTo, err := s.sealed.cut(); err != nil || upTo != 20 {
-		t.Fatal(upTo, err)
-	}
-	if err := s.logs.StoreLogs(entries(21, 1, 100)); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.sealed.LogStore.StoreLogs([]*raft.Log{{Index: 22, Type: separator}}); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.close(); err != nil {
-		t.Fatal(err)
-	}
-	if s, err = openStorage(c); err != nil {
-		t.Fatal(err)
-	}
-	defer s.close()
-	if err := same(s.logs, 1, 21); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.logs.StoreLogs(entries(22, 3, 100)); err != nil {
-		t.Fatal(err)
-	}
-	if err := same(s.logs, 1, 24); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func BenchmarkStoreLogs(b *testing.B) {
-	for _, keyed := range []bool{false, true} {
-		b.Run(fmt.Sprint("encrypted=", keyed), func(b *testing.B) {
-			c := quiet(b.TempDir())
-			c.SegmentSize = 64 << 20
-			if keyed {
-				c.AtRest = ringOf(b, false, secret())
-			}
-			s, err := openStorage(c)
-			if err != nil {
-				b.Fatal(err)
-			}
-			defer s.close()
-			for i := 0; b.Loop(); i++ {
-				if err := s.logs.StoreLogs(entries(1+64*i, 64, 256)); err != nil {
-					b.Fatal(err)
-				}
 			}
 		})
 	}
@@ -418,7 +248,7 @@ func TestServersWithOtherKeys(t *testing.T) {
 	b := follower(t, a, "two", func(c *Config) { c.AtRest = ringOf(t, false, secret()) })
 	defer b.Stop()
 	put(t, a, "last", plaintext)
-	if err := b.caughtUp(t.Context(), a.applied.at.Load()); err != nil {
+	if err := b.caughtUp(t.Context(), a.applied.Index()); err != nil {
 		t.Fatal(err)
 	}
 	if value(b, "last") != plaintext || !strings.HasPrefix(value(b, "key/99"), plaintext) {
@@ -428,7 +258,7 @@ func TestServersWithOtherKeys(t *testing.T) {
 		t.Error(err)
 	}
 	put(t, a, "last", plaintext+"!")
-	if err := b.caughtUp(t.Context(), a.applied.at.Load()); err != nil || value(b, "last") != plaintext+"!" {
+	if err := b.caughtUp(t.Context(), a.applied.Index()); err != nil || value(b, "last") != plaintext+"!" {
 		t.Error("the other server does not go on", err)
 	}
 	for _, n := range []*Node{a, b} {

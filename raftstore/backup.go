@@ -47,14 +47,14 @@ func (n *Node) newest() (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return nil, nil, fmt.Errorf("take a snapshot: %w", err)
 	}
-	have, err := n.store.snapshots.List()
+	have, err := n.store.Snapshots.List()
 	if err != nil {
 		return nil, nil, fmt.Errorf("list the snapshots: %w", err)
 	}
 	if len(have) == 0 {
 		return nil, nil, errors.New("there is nothing to save yet")
 	}
-	return n.store.snapshots.Open(have[0].ID)
+	return n.store.Snapshots.Open(have[0].ID)
 }
 
 // maxIndex bounds the index of an archive: the log goes on behind it.

@@ -48,7 +48,7 @@ type move struct {
 }
 
 func (g *cloneGuard) moveOf(id raft.ServerID, address string) move {
-	s, _ := g.node.store.witness.newest.Load().find(id)
+	s, _ := g.node.store.Membership().Find(id)
 	return move{id, string(s.Address), address}
 }
 
@@ -66,7 +66,7 @@ func (g *cloneGuard) electionOf(term uint64) *election {
 
 // matches reports whether a server is no voter, or its configured address is one of these.
 func (g *cloneGuard) matches(id raft.ServerID, addresses ...string) bool {
-	s, ok := g.node.store.witness.newest.Load().find(id)
+	s, ok := g.node.store.Membership().Find(id)
 	return !ok || s.Suffrage != raft.Voter || slices.Contains(addresses, string(s.Address))
 }
 

@@ -13,17 +13,18 @@ import (
 	"github.com/hashicorp/raft"
 
 	"lictor/kv"
+	"lictor/raftstore/storage"
 )
 
 // copyOf copies the storage of a server that has no snapshot.
-func copyOf(t *testing.T, from *memory) *memory {
+func copyOf(t *testing.T, from *storage.Memory) *storage.Memory {
 	t.Helper()
 	check := func(err error) {
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	to := newMemory()
+	to := storage.NewMemory()
 	last, err := from.LastIndex()
 	check(err)
 	for index := uint64(1); index <= last; index++ {
@@ -91,9 +92,9 @@ func threeOverseen(t *testing.T) (*cluster, *pool) {
 }
 
 // restartAt restarts a server at an address with the given storage.
-func (c *cluster) restartAt(p *pool, id, address string, storage *memory) {
+func (c *cluster) restartAt(p *pool, id, address string, disk *storage.Memory) {
 	c.kill(id)
-	c.set(id, &testServer{memory: storage, address: address})
+	c.set(id, &testServer{memory: disk, address: address})
 	p.say(id, address, "alive")
 	c.start(id)
 }
@@ -101,7 +102,7 @@ func (c *cluster) restartAt(p *pool, id, address string, storage *memory) {
 func (c *cluster) awaitVoterAt(id, address string) {
 	c.t.Helper()
 	c.await(id+" is a voter at "+address, func() bool {
-		s, _ := c.elected().store.witness.newest.Load().find(raft.ServerID(id))
+		s, _ := c.elected().store.Membership().Find(raft.ServerID(id))
 		return s.Suffrage == raft.Voter && string(s.Address) == address
 	})
 }

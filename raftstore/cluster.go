@@ -39,7 +39,7 @@ func set[T comparable](field *T, value T) {
 
 // HasState tells whether this server has ever been part of a cluster: only one that has not can begin one.
 func (n *Node) HasState() (bool, error) {
-	return raft.HasExistingState(n.store.logs, n.store.stable, n.store.snapshots)
+	return raft.HasExistingState(n.store.Logs, n.store.Stable, n.store.Snapshots)
 }
 
 // bootstrap makes a cluster of this server alone, unless there is one.
@@ -49,7 +49,7 @@ func (n *Node) bootstrap(conf *raft.Config) error {
 		return err
 	}
 	first := raft.Configuration{Servers: []raft.Server{{ID: conf.LocalID, Address: n.trans.LocalAddr()}}}
-	if err := raft.BootstrapCluster(conf, n.store.logs, n.store.stable, n.store.snapshots, n.trans, first); err != nil {
+	if err := raft.BootstrapCluster(conf, n.store.Logs, n.store.Stable, n.store.Snapshots, n.trans, first); err != nil {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
 	return nil
@@ -71,7 +71,7 @@ func (n *Node) Bootstrap(servers []Server) error {
 }
 
 // alone tells whether this server is the only voter of its cluster, so that nobody else can lead.
-func (n *Node) alone() bool { return n.store.witness.newest.Load().decides(raft.ServerID(n.ID)) }
+func (n *Node) alone() bool { return n.store.Membership().IsOnlyVoter(raft.ServerID(n.ID)) }
 
 // A Server is one member of the replicated log.
 type Server struct {
@@ -91,17 +91,17 @@ const ProtocolVersion = int(raft.ProtocolVersionMax)
 // Servers lists the members as of the newest configuration in the log, which has the index that is returned. Addresses
 // are the current ones.
 func (n *Node) Servers() ([]Server, uint64, error) {
-	members := n.store.witness.newest.Load()
+	members := n.store.Membership()
 	_, leader := n.raft.LeaderWithID()
 	var out []Server
-	for _, s := range members.servers {
+	for _, s := range members.Servers {
 		server := Server{ID: string(s.ID), Address: n.address(s.ID, ""), Voter: s.Suffrage == raft.Voter, Leader: s.ID == leader, configured: string(s.Address)}
 		if server.ID == n.ID {
 			server.LastIndex = n.raft.LastIndex()
 		}
 		out = append(out, server)
 	}
-	return out, members.index, nil
+	return out, members.Index, nil
 }
 
 // Leader is the current address and the id of the server that leads, or "" while none is known. This server names itself
@@ -116,7 +116,7 @@ func (n *Node) Leader() (address, id string) {
 
 // Leads tells whether this server leads and has applied all that was committed before.
 func (n *Node) Leads() bool {
-	return n.raft.State() == raft.Leader && n.lead.caughtUp.Load() == n.raft.CurrentTerm() && (!n.store.disk.stalled.Load() || n.alone())
+	return n.raft.State() == raft.Leader && n.lead.caughtUp.Load() == n.raft.CurrentTerm() && (!n.store.Disk.Stalled.Load() || n.alone())
 }
 
 // leadsIn tells whether Raft has this server lead in a term.

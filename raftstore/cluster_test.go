@@ -19,6 +19,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/state"
 	"lictor/kv"
+	"lictor/raftstore/storage"
 )
 
 // A cluster is several servers on a network, in fake time.
@@ -37,7 +38,7 @@ type cluster struct {
 type testServer struct {
 	*Node   // nil between its lives
 	service *Service
-	memory  *memory
+	memory  *storage.Memory
 	address string
 }
 
@@ -63,7 +64,7 @@ func newCluster(t *testing.T, change func(*Config), ids ...string) *cluster {
 
 // add starts a server that is not part of the cluster yet.
 func (c *cluster) add(id string) *testServer {
-	c.set(id, &testServer{memory: newMemory(), address: id + ":8300"})
+	c.set(id, &testServer{memory: storage.NewMemory(), address: id + ":8300"})
 	c.start(id)
 	return c.at(id)
 }

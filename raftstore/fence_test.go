@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"lictor/internal/state"
+	"lictor/raftstore/storage"
 )
 
 func setMultiplier(conf *Config, multiplier time.Duration) {
@@ -126,7 +127,7 @@ func TestAwaitCatchUpOutlastsFence(t *testing.T) {
 
 func TestLegacyVoterGrantsNoLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		members := newMembership(1, configurationOf("a", "b", "c"))
+		members := storage.NewMembership(1, configurationOf("a", "b", "c"))
 		for _, extended := range []bool{false, true} {
 			l := newLease("a", readLease)
 			l.note(exchange{id: "b", term: 3, sent: time.Now(), agrees: true, heartbeat: true, extended: extended}, members)

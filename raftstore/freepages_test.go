@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"lictor/raftstore/storage"
 )
 
 func TestRotatedKeyLeavesFreePages(t *testing.T) {
@@ -13,7 +15,7 @@ func TestRotatedKeyLeavesFreePages(t *testing.T) {
 			first := secret()
 			dir, ring := t.TempDir(), ringOf(t, false, first)
 			old := ring.Keys().IDs()[0]
-			change := func(c *Config) { c.Dir, c.Backend, c.AtRest = dir, boltBackend, ring }
+			change := func(c *Config) { c.Dir, c.Backend, c.AtRest = dir, storage.BackendBolt, ring }
 			n := open(t, change)
 			defer func() { n.Stop() }()
 			must := func(err error) {
@@ -37,7 +39,7 @@ func TestRotatedKeyLeavesFreePages(t *testing.T) {
 					must(n.Reseal(t.Context()))
 				case "truncate":
 					must(n.Snapshot())
-					must(n.store.logs.DeleteRange(1, n.raft.LastIndex()))
+					must(n.store.Logs.DeleteRange(1, n.raft.LastIndex()))
 				}
 			}
 			if u, err := n.Sealed(); err != nil || !u.Remains {

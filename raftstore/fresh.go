@@ -78,9 +78,9 @@ func (n *Node) readIndex(ctx context.Context, r ReadIndex) (ReadPoint, error) {
 		n.times.verified.Inc()
 	}
 	term := n.lead.caughtUp.Load()
-	index := n.store.witness.seen(n.raft.CommitIndex())
+	index := n.store.Observer.LastFSMIndex(n.raft.CommitIndex())
 	switch {
-	case n.store.witness.newest.Load().decides(raft.ServerID(n.ID)): // nobody else can lead
+	case n.store.Membership().IsOnlyVoter(raft.ServerID(n.ID)): // nobody else can lead
 	case !r.Consistent && n.lease.holds(term):
 	case n.vouched(r, term):
 	default:
@@ -95,10 +95,10 @@ func (n *Node) readIndex(ctx context.Context, r ReadIndex) (ReadPoint, error) {
 // voter knows of a later term before it helps to elect a leader of it. So if neither of the two knew one when the reads had come for
 // which it is asked, no later leader can have acknowledged anything before them.
 func (n *Node) vouched(r ReadIndex, term uint64) bool {
-	members := n.store.witness.newest.Load()
-	return r.Term == term && members.quorum() == 2 && r.Asker != n.ID &&
+	members := n.store.Membership()
+	return r.Term == term && members.Quorum() == 2 && r.Asker != n.ID &&
 		(r.Address == "" || n.trans.clones.confirmed(raft.ServerID(r.Asker), r.Address, term)) &&
-		members.votes(raft.ServerID(r.Asker)) && members.votes(raft.ServerID(n.ID)) && n.leadsIn(term)
+		members.IsVoter(raft.ServerID(r.Asker)) && members.IsVoter(raft.ServerID(n.ID)) && n.leadsIn(term)
 }
 
 // prove blocks until a quorum has agreed, from now on, that this server leads in this term.
@@ -110,7 +110,7 @@ func (n *Node) prove(term uint64) error {
 	ctx, cancel := context.WithTimeout(n.ctx, n.HeartbeatTimeout)
 	defer cancel()
 	now := time.Now()
-	for _, voter := range n.store.witness.newest.Load().voters {
+	for _, voter := range n.store.Membership().Voters {
 		if voter != raft.ServerID(n.ID) {
 			n.canvass.ask(voter, func() { n.beat(voter, term) })
 		}
@@ -191,8 +191,8 @@ func (n *Node) askLeader(ctx context.Context, r ReadIndex) (ReadPoint, error) {
 // hasten makes Raft apply the log up to there as soon as it has the entry.
 func (n *Node) hasten(ctx context.Context, upTo ReadPoint) {
 	for {
-		applied, progress := n.applied.look(upTo.Index)
-		stored, arrival := n.store.witness.stored.look(upTo.Index)
+		applied, progress := n.applied.Poll(upTo.Index)
+		stored, arrival := n.store.Observer.Stored.Poll(upTo.Index)
 		if applied || stored {
 			break
 		}
@@ -203,21 +203,21 @@ func (n *Node) hasten(ctx context.Context, upTo ReadPoint) {
 			return
 		}
 	}
-	if n.applied.at.Load() < upTo.Index {
+	if n.applied.Index() < upTo.Index {
 		n.trans.commit(upTo)
 	}
 }
 
 // caughtUp blocks until this server has applied the log up to an index.
 func (n *Node) caughtUp(ctx context.Context, index uint64) error {
-	applied, members := n.applied.at.Load(), n.store.witness.newest.Load()
-	_, member := members.find(raft.ServerID(n.ID))
-	if applied >= index || member && len(members.servers) == 1 && applied >= members.index {
+	applied, members := n.applied.Index(), n.store.Membership()
+	_, member := members.Find(raft.ServerID(n.ID))
+	if applied >= index || member && len(members.Servers) == 1 && applied >= members.Index {
 		return nil // a server that has been alone since then has acknowledged and shown nothing but what it has applied
 	}
 	limit, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	if err := n.applied.await(limit, index); err != nil {
+	if err := n.applied.Await(limit, index); err != nil {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}

@@ -11,6 +11,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/state"
 	"lictor/kv"
+	"lictor/raftstore/storage"
 )
 
 func TestFollowersAnswerFreshReads(t *testing.T) {
@@ -155,7 +156,7 @@ func TestWriteUnderWay(t *testing.T) {
 func TestLateAnswersProveNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLease("a", 500*time.Millisecond)
-		members := newMembership(1, configurationOf("a", "b", "c"))
+		members := storage.NewMembership(1, configurationOf("a", "b", "c"))
 		sent := time.Now()
 		time.Sleep(time.Second)
 		l.note(exchange{id: "b", term: 3, sent: sent, agrees: true, heartbeat: true, extended: true}, members)

@@ -12,6 +12,7 @@ import (
 
 	"lictor/internal/state"
 	"lictor/internal/sys/gctune"
+	"lictor/raftstore/storage"
 )
 
 // fsm applies the log to the state. Raft calls it from one goroutine, except for the Persist of a snapshot.
@@ -22,8 +23,8 @@ type fsm struct {
 	schema *Schema
 	times  *durations
 	// reached and members are nil where nobody takes part yet.
-	reached  *progress
-	members  *witness
+	reached  *storage.Progress
+	members  *storage.LogObserver
 	restores atomic.Int64 // how often the state was replaced
 
 	// failed is set at the first entry that cannot be decoded. Skipping it would make this server diverge, so nothing is applied
@@ -57,7 +58,7 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 		at += n
 	}
 	if f.reached != nil && f.failed == nil {
-		f.reached.set(entries[len(entries)-1].Index)
+		f.reached.Set(entries[len(entries)-1].Index)
 	}
 	return answers
 }
@@ -179,9 +180,9 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		return nil
 	}
 	for {
-		if d, ok := r.(description); ok {
-			f.members.replace(d.meta.ConfigurationIndex, d.meta.Configuration)
-			f.reached.set(d.meta.Index)
+		if d, ok := r.(storage.SnapshotReader); ok {
+			f.members.Replace(d.Meta.ConfigurationIndex, d.Meta.Configuration)
+			f.reached.Set(d.Meta.Index)
 			return nil
 		}
 		wrapped, ok := r.(raft.ReadCloserWrapper)
@@ -190,24 +191,6 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		}
 		r = wrapped.WrappedReadCloser()
 	}
-}
-
-// described is a raft.SnapshotStore whose snapshots carry what they are of with them: Raft hands the state machine
-// nothing but the bytes.
-type described struct{ raft.SnapshotStore }
-
-type description struct {
-	io.ReadCloser
-	meta *raft.SnapshotMeta
-}
-
-// Open opens a snapshot.
-func (d described) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	meta, r, err := d.SnapshotStore.Open(id)
-	if err != nil {
-		return nil, nil, err
-	}
-	return meta, description{r, meta}, nil
 }
 
 type fsmSnapshot struct {

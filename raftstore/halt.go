@@ -10,7 +10,7 @@ import (
 // owner to shut down (see Config.Fail). Raft runs until Stop, so it is fenced first: once halt returns, the server sends no Raft
 // message, accepts no write, and changes neither its log nor its term or vote. Raft's own goroutines may call it.
 func (n *Node) halt(cause error) {
-	first := n.store.logs.fence(cause)
+	first := n.store.Logs.Fence(cause)
 	n.mu.Lock()
 	n.stopped = true
 	n.mu.Unlock()
@@ -33,7 +33,7 @@ type haltingStore struct {
 
 // Set implements raft.StableStore.
 func (s haltingStore) Set(key, value []byte) error {
-	if err := s.node.store.logs.fenced(); err != nil {
+	if err := s.node.store.Logs.Fenced(); err != nil {
 		return err
 	}
 	return s.StableStore.Set(key, value)
@@ -41,7 +41,7 @@ func (s haltingStore) Set(key, value []byte) error {
 
 // SetUint64 implements raft.StableStore.
 func (s haltingStore) SetUint64(key []byte, value uint64) error {
-	err := s.node.store.logs.fenced()
+	err := s.node.store.Logs.Fenced()
 	if err == nil {
 		err = s.StableStore.SetUint64(key, value)
 	}

@@ -24,7 +24,7 @@ func TestUnknownCommandHalts(t *testing.T) {
 	if err := <-failed; !strings.Contains(err.Error(), "unknown command") {
 		t.Errorf("the cause is missing: %v", err)
 	}
-	if n.applied.at.Load() >= future.Index() {
+	if n.applied.Index() >= future.Index() {
 		t.Error("the entry counts as applied")
 	}
 	if _, err := n.Apply(t.Context(), &kv.Put{Key: "after"}); err == nil {

@@ -71,7 +71,7 @@ func (n *Node) Transfer(ctx context.Context, p Peer) error {
 
 func (n *Node) otherVoters() []raft.ServerID {
 	var others []raft.ServerID
-	for _, id := range n.store.witness.newest.Load().voters {
+	for _, id := range n.store.Membership().Voters {
 		if string(id) != n.ID {
 			others = append(others, id)
 		}

@@ -6,6 +6,8 @@ import (
 	"io"
 	"slices"
 
+	"lictor/raftstore/storage"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -13,11 +15,11 @@ import (
 // snapshot, and is sent the snapshot again, for which it deletes the log. So what a snapshot has is compared here.
 //
 // A snapshot may also be foreign: a leader has restored it from outside, and was cut off before enough others had it. Those who elected another
-// leader meanwhile have another history, which the server has to take over (see beginAnew).
+// leader meanwhile have another history, which the server has to take over (see requestResync).
 
 // compare takes entries out of what a leader sends that the newest snapshot has, with the one before them, unless the log goes on from that.
 func (t *transport) compare(args *raft.AppendEntriesRequest) error {
-	if there, err := t.node.store.continues(args.PrevLogEntry, args.PrevLogTerm); err != nil || there {
+	if there, err := t.node.store.InLog(args.PrevLogEntry, args.PrevLogTerm); err != nil || there {
 		return nil // Raft says so itself
 	}
 	s := t.newest()
@@ -25,10 +27,10 @@ func (t *transport) compare(args *raft.AppendEntriesRequest) error {
 		return nil
 	}
 	if contradicts(s, args.PrevLogEntry, args.PrevLogTerm) {
-		return t.node.beginAnew(s.Term, min(s.Index, args.PrevLogEntry))
+		return t.requestResync(s.Term, min(s.Index, args.PrevLogEntry))
 	}
 	if i := slices.IndexFunc(args.Entries, func(e *raft.Log) bool { return contradicts(s, e.Index, e.Term) }); i >= 0 {
-		return t.node.beginAnew(s.Term, min(s.Index, args.Entries[i].Index))
+		return t.requestResync(s.Term, min(s.Index, args.Entries[i].Index))
 	}
 	if s.Index < args.PrevLogEntry || s.Index > t.node.raft.AppliedIndex() {
 		return nil
@@ -45,7 +47,7 @@ func contradicts(s *raft.SnapshotMeta, index, term uint64) bool {
 
 // newest is the newest snapshot; nil if there is none.
 func (t *transport) newest() *raft.SnapshotMeta {
-	have, err := t.node.store.snapshots.List()
+	have, err := t.node.store.Snapshots.List()
 	if err != nil || len(have) == 0 {
 		return nil
 	}
@@ -63,9 +65,9 @@ func (t *transport) snapshot(call raft.RPC, args *raft.InstallSnapshotRequest) {
 	case args.Term < term: // Raft would refuse it as well, but only once all of it has come, for which its main loop waits
 		answer.Term = term
 	case s != nil && contradicts(s, args.LastLogIndex, args.LastLogTerm):
-		err = t.node.beginAnew(s.Term, min(s.Index, args.LastLogIndex)) // before the rest comes, as all may be different by then
+		err = t.requestResync(s.Term, min(s.Index, args.LastLogIndex)) // before the rest comes, as all may be different by then
 	case strays:
-		err = t.node.beginAnew(args.LastLogTerm, args.LastLogIndex)
+		err = t.requestResync(args.LastLogTerm, args.LastLogIndex)
 	case t.node.raft.AppliedIndex() < args.LastLogIndex && !t.reaches(args):
 		t.pass(call, 0)
 		return
@@ -81,12 +83,12 @@ func (t *transport) snapshot(call raft.RPC, args *raft.InstallSnapshotRequest) {
 // strays tells whether the log has something else where a snapshot ends, and goes on from there. Raft would take what is behind the snapshot for what follows
 // it, and so would a leader who has that: it would go on upon another state.
 func (t *transport) strays(args *raft.InstallSnapshotRequest) (bool, error) {
-	last, err := t.node.store.logs.LastIndex()
+	last, err := t.node.store.Logs.LastIndex()
 	if err != nil || last <= args.LastLogIndex {
 		return false, err
 	}
 	var e raft.Log
-	err = t.node.store.logs.GetLog(args.LastLogIndex, &e)
+	err = t.node.store.Logs.GetLog(args.LastLogIndex, &e)
 	if errors.Is(err, raft.ErrLogNotFound) {
 		return false, nil
 	}
@@ -95,7 +97,7 @@ func (t *transport) strays(args *raft.InstallSnapshotRequest) (bool, error) {
 
 // reaches tells whether the log has the last entry of a snapshot, and so all of them. Raft would forget changes of the members behind it.
 func (t *transport) reaches(args *raft.InstallSnapshotRequest) bool {
-	there, err := t.node.store.continues(args.LastLogIndex, args.LastLogTerm)
+	there, err := t.node.store.InLog(args.LastLogIndex, args.LastLogTerm)
 	return err == nil && there
 }
 
@@ -110,4 +112,19 @@ func (t *transport) ask(call raft.RPC) raft.RPCResponse {
 	case <-t.node.ctx.Done():
 		return raft.RPCResponse{Error: raft.ErrRaftShutdown}
 	}
+}
+
+var errDiverged = errors.New("the Raft log has diverged from the leader's: the server resyncs after a restart")
+
+// requestResync makes this server drop what it has, for which it has to be started again. Of entries up to a term, only those before an index can be committed:
+// the leader has something else there.
+func (t *transport) requestResync(term, index uint64) error {
+	n := t.node
+	if err := n.store.ScheduleResync(storage.Position{Term: term, Index: index - 1}); err != nil {
+		return fmt.Errorf("%s%w", diskFails, err)
+	}
+	n.Log.Warn("the leader has another history than this server, as after a snapshot that was restored while servers were cut off: "+
+		"this server drops all that it has when it is started again, and takes over what the leader has", "from", index)
+	n.halt(errors.New("its Raft log has diverged from the leader's; the next start discards it and resyncs from the leader"))
+	return errDiverged
 }

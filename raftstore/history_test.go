@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -17,6 +16,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/kv"
+	"lictor/raftstore/storage"
 )
 
 // A leader restores a snapshot and is cut off before anybody else has it. When it comes back it takes over what the others have written meanwhile, and
@@ -28,14 +28,14 @@ func TestRestoreThatNobodyFollowed(t *testing.T) {
 		restart bool
 		writes  int
 	}{
-		"shorter":               {walBackend, 0, false, 10},
-		"longer":                {walBackend, 0, false, 300},
-		"shorter, restarted":    {walBackend, 0, true, 10},
-		"longer, restarted":     {walBackend, 0, true, 300},
-		"of the far future":     {walBackend, 100_000, true, 10},
-		"of the future, longer": {walBackend, 250, true, 300},
-		"shorter, in BoltDB":    {boltBackend, 0, false, 10},
-		"longer, in BoltDB":     {boltBackend, 0, true, 300},
+		"shorter":               {storage.BackendWAL, 0, false, 10},
+		"longer":                {storage.BackendWAL, 0, false, 300},
+		"shorter, restarted":    {storage.BackendWAL, 0, true, 10},
+		"longer, restarted":     {storage.BackendWAL, 0, true, 300},
+		"of the far future":     {storage.BackendWAL, 100_000, true, 10},
+		"of the future, longer": {storage.BackendWAL, 250, true, 300},
+		"shorter, in BoltDB":    {storage.BackendBolt, 0, false, 10},
+		"longer, in BoltDB":     {storage.BackendBolt, 0, true, 300},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -172,9 +172,8 @@ func (s shut) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 
 // A snapshot that was received and could not be restored, or was not received whole, is not taken for one that this server has.
 func TestSnapshotThatWasNotRestored(t *testing.T) {
-	follower := func(t *testing.T, s *storage, fails *atomic.Bool) *leading {
-		s.snapshots = shut{s.snapshots, fails}
-		s.logs.snapshots = s.snapshots
+	follower := func(t *testing.T, s *storage.Store, fails *atomic.Bool) *leading {
+		s.Snapshots = shut{s.Snapshots, fails}
 		l := &leading{t: t, store: s}
 		stop := l.run(true, nil)
 		t.Cleanup(func() {
@@ -195,7 +194,7 @@ func TestSnapshotThatWasNotRestored(t *testing.T) {
 		}
 	}
 	t.Run("not opened", func(t *testing.T) {
-		s, err := start(t.TempDir(), walBackend, nil)
+		s, err := start(t.TempDir(), storage.BackendWAL, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -209,7 +208,7 @@ func TestSnapshotThatWasNotRestored(t *testing.T) {
 		again(l)
 	})
 	t.Run("cut off", func(t *testing.T) {
-		s, err := openStorage(&Config{memory: newMemory()})
+		s, err := storage.Open(&storage.Config{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -271,14 +270,15 @@ func TestCrashBeforeTheOldLogIsDeleted(t *testing.T) {
 	each(t, func(t *testing.T, backend string) {
 		l := lead(t, backend, nil)
 		l.must(1, 1, 1, of(1, 2, 11))
-		sink, err := l.store.snapshots.Create(1, 8, 2, both, 1, l.wire)
+		sink, err := l.store.Snapshots.Create(1, 8, 2, both, 1, l.wire)
 		if err != nil {
 			t.Fatal(err)
 		}
 		_, err = sink.Write([]byte{0x90})
-		if err := errors.Join(err, sink.Close(), l.store.align(&Config{Log: slog.New(slog.DiscardHandler)}, l.store.disk)); err != nil {
+		if err := errors.Join(err, sink.Close()); err != nil {
 			t.Fatal(err)
 		}
+		l.restart(backend)
 		if missing := l.without(1, 12); len(missing) != 12 {
 			t.Errorf("of 12 entries of another history %v are gone", missing)
 		}

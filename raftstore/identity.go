@@ -2,11 +2,9 @@ package raftstore
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 
-	"github.com/hashicorp/raft"
 	boltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"lictor/internal/state"
@@ -63,7 +61,7 @@ var clusterKey = []byte("Cluster")
 
 // recallCluster reads of which cluster the log is.
 func (n *Node) recallCluster() error {
-	id, err := n.store.stable.Get(clusterKey)
+	id, err := n.store.Stable.Get(clusterKey)
 	if err != nil && !errors.Is(err, boltdb.ErrKeyNotFound) && n.Dir != "" {
 		return fmt.Errorf("read of which cluster the log is: %w", err)
 	}
@@ -82,7 +80,7 @@ func (n *Node) FollowCluster(ctx context.Context, tell func(id string)) {
 	for {
 		tx := n.db.Read()
 		if id, known := ClusterID(tx), n.cluster.Load(); id != "" && (known == nil || *known != id) {
-			if err := n.store.stable.Set(clusterKey, []byte(id)); err != nil {
+			if err := n.store.Stable.Set(clusterKey, []byte(id)); err != nil {
 				n.Log.Error("not kept of which cluster the log is", "error", err)
 			}
 			n.cluster.Store(&id)
@@ -96,21 +94,7 @@ func (n *Node) FollowCluster(ctx context.Context, tell func(id string)) {
 
 // SharesLog reports whether a server that stopped before it learned its cluster ID has a prefix of this server's log.
 func (n *Node) SharesLog(heard *LogStats) bool {
-	return heard != nil && heard.LastDigest != "" && heard.LastDigest == n.entryDigest(heard.LastIndex)
-}
-
-// entryDigest identifies a log entry across clusters by the time at which its leader appended it, or for a
-// configuration also by its servers. Commands may hold secrets and are not hashed. It is "" if the entry is unavailable.
-func (n *Node) entryDigest(index uint64) string {
-	var entry raft.Log
-	if index == 0 || n.store.logs.GetLog(index, &entry) != nil {
-		return ""
-	}
-	identity := fmt.Appendf(nil, "%d %d %d.%d ", entry.Index, entry.Term, entry.AppendedAt.Unix(), entry.AppendedAt.Nanosecond())
-	if entry.Type == raft.LogConfiguration {
-		identity = append(identity, entry.Data...)
-	}
-	return fmt.Sprintf("%x", sha256.Sum256(identity))
+	return heard != nil && heard.LastDigest != "" && heard.LastDigest == n.store.EntryDigest(heard.LastIndex)
 }
 
 // A Begin is the first entry that each leader writes, and changes nothing: once it is applied, so is all that was

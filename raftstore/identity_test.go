@@ -33,7 +33,7 @@ func TestServerKilledBeforeClusterIDRejoins(t *testing.T) {
 		c.stands(foreign)
 		p.say("d", foreign.address, "alive")
 		time.Sleep(10 * time.Second)
-		if _, added := c.at("a").store.witness.newest.Load().find("d"); added {
+		if _, added := c.at("a").store.Membership().Find("d"); added {
 			t.Error("added a server with another cluster's log")
 		}
 	})

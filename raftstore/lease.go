@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"lictor/raftstore/storage"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -48,7 +50,7 @@ type exchange struct {
 }
 
 // note takes an exchange into account.
-func (l *lease) note(e exchange, m *membership) {
+func (l *lease) note(e exchange, m *storage.Membership) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if e.term > l.term {
@@ -79,10 +81,10 @@ func (l *lease) note(e exchange, m *membership) {
 }
 
 // proven finds the newest moment after which a quorum was sent what it agreed to. It needs mu.
-func (l *lease) proven(m *membership, fencedOnly bool) time.Time {
-	need := m.quorum()
+func (l *lease) proven(m *storage.Membership, fencedOnly bool) time.Time {
+	need := m.Quorum()
 	times := make([]time.Time, 0, 8)
-	for _, id := range m.voters {
+	for _, id := range m.Voters {
 		if id == l.self {
 			need--
 		} else if t, ok := l.agreed[id]; ok && (!fencedOnly || l.fenced[id]) {

@@ -81,12 +81,12 @@ func TestFreshIsWhatIsCommitted(t *testing.T) {
 		c := newCluster(t, nil, "a", "b", "c")
 		l := c.elected()
 		c.put("key", "value")
-		committed := l.applied.at.Load()
-		l.applied.set(committed - 1)
+		committed := l.applied.Index()
+		l.applied.Set(committed - 1)
 		if from, err := l.readIndex(t.Context(), ReadIndex{}); err != nil || from.Index != committed {
 			t.Errorf("%+v, %v: %d is committed", from, err, committed)
 		}
-		time.AfterFunc(time.Second, func() { l.applied.set(committed) })
+		time.AfterFunc(time.Second, func() { l.applied.Set(committed) })
 		begin := time.Now()
 		if _, err := l.fresh(state.Default, "key"); err != nil || time.Since(begin) < time.Second {
 			t.Errorf("the leader answers what is older than others may have: %v", err)

@@ -58,15 +58,6 @@ func (l *lives) begin(first bool) {
 	if l.store, err = start(l.dir, l.backend, l.step); err != nil {
 		l.fatal("start: %v", err)
 	}
-	if wal := l.store.wal; wal != nil {
-		open := wal.open
-		wal.open = func() (raft.LogStore, func() error, error) {
-			if err := l.step("open"); err != nil {
-				return nil, nil, err
-			}
-			return open()
-		}
-	}
 	l.stop = l.run(first, func(c *raft.Config) { c.TrailingLogs = 2 })
 }
 
@@ -83,13 +74,13 @@ func (l *lives) restart() {
 // check looks for all that was acknowledged, on disk.
 func (l *lives) check(when string) {
 	l.t.Helper()
-	covered, err := l.store.logs.snapshotted()
+	covered, err := l.store.Logs.SnapshotIndex()
 	if err != nil {
 		l.fatal("%s: %v", when, err)
 	}
 	for i := covered + 1; i <= l.acked; i++ {
 		var e raft.Log
-		if err := l.store.disk.GetLog(i, &e); err != nil || e.Term != l.log[i] {
+		if err := l.store.Disk.GetLog(i, &e); err != nil || e.Term != l.log[i] {
 			l.fatal("%s: entry %d of term %d was acknowledged, and is of term %d: %v", when, i, l.log[i], e.Term, err)
 		}
 	}

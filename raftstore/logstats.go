@@ -44,7 +44,7 @@ func (n *Node) LogStats() LogStats {
 	if id := n.cluster.Load(); id != nil {
 		stats.Cluster = *id
 	} else {
-		stats.LastDigest = n.entryDigest(index)
+		stats.LastDigest = n.store.EntryDigest(index)
 	}
 	if _, id := n.raft.LeaderWithID(); string(id) != n.ID {
 		stats.LastContact = -1

@@ -5,49 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"lictor/internal/state"
+	"lictor/raftstore/storage"
 )
-
-// A membership is one configuration of the servers, as it stands in the log.
-type membership struct {
-	index   uint64 // in the log
-	servers []raft.Server
-	voters  []raft.ServerID
-}
-
-func newMembership(index uint64, c raft.Configuration) *membership {
-	m := &membership{index: index, servers: c.Servers}
-	for _, s := range c.Servers {
-		if s.Suffrage == raft.Voter {
-			m.voters = append(m.voters, s.ID)
-		}
-	}
-	return m
-}
-
-// find finds a server by its id.
-func (m *membership) find(id raft.ServerID) (raft.Server, bool) {
-	for _, s := range m.servers {
-		if s.ID == id {
-			return s, true
-		}
-	}
-	return raft.Server{}, false
-}
-
-// votes tells whether a server has a vote.
-func (m *membership) votes(id raft.ServerID) bool { return slices.Contains(m.voters, id) }
-
-// decides tells whether a server is the only one with a vote, so that it is a quorum by itself.
-func (m *membership) decides(id raft.ServerID) bool { return len(m.voters) == 1 && m.voters[0] == id }
-
-// quorum is how many voters it takes to decide.
-func (m *membership) quorum() int { return len(m.voters)/2 + 1 }
 
 // AddVoter gives a server a vote, and makes it a member at this address if it is none. Like all changes of the members it
 // is for the leader, blocks until the change is committed, and fails if the members have changed meanwhile. A deadline of
@@ -144,15 +108,15 @@ func (n *Node) change(ctx context.Context, id string, how func(have raft.Server,
 	if err := n.ailing(); err != nil {
 		return err
 	}
-	members := n.store.witness.newest.Load()
-	have, member := members.find(raft.ServerID(id))
+	members := n.store.Membership()
+	have, member := members.Find(raft.ServerID(id))
 	err := n.ask(func() raft.Future {
-		if future := how(have, member, members.index, wait); future != nil {
+		if future := how(have, member, members.Index, wait); future != nil {
 			return future
 		}
 		return done{}
 	})
-	if errors.Is(err, errMembers) {
+	if errors.Is(err, storage.ErrConfigurationNotStored) {
 		n.halt(fmt.Errorf("failed to persist a Raft configuration change; check the disk: %w", err))
 	}
 	return n.explainPeers(err)
@@ -172,8 +136,8 @@ const askMembersEvery = 200 * time.Millisecond
 // is nobody to leave to.
 func (n *Node) Removed(ctx context.Context, ask func(context.Context) (member bool, err error)) error {
 	for asked := time.Now(); ; {
-		members := n.store.witness.newest.Load()
-		if _, member := members.find(raft.ServerID(n.ID)); !member || n.alone() {
+		members := n.store.Membership()
+		if _, member := members.Find(raft.ServerID(n.ID)); !member || n.alone() {
 			return nil
 		}
 		if ask != nil && time.Since(asked) >= askMembersEvery {

@@ -19,6 +19,7 @@ import (
 	"lictor/internal/atrest"
 	"lictor/internal/state"
 	"lictor/internal/telemetry"
+	"lictor/raftstore/storage"
 )
 
 // Config configures a Node. ID, Schema, Listener and Advertise are required; without Dir nothing is durable.
@@ -64,7 +65,7 @@ type Config struct {
 
 	reached  func(step string) error // of tests: where crashes and hanging disks are played
 	patience time.Duration           // of tests; 0 means diskPatience
-	memory   *memory                 // of tests: outlives a Node without Dir; may be nil
+	memory   *storage.Memory         // of tests: outlives a Node without Dir; may be nil
 	asFound  bool                    // the backend is the one that has the log
 
 	// Lead is called on a goroutine of its own when this server has become the leader and has applied all that was
@@ -80,9 +81,9 @@ type Node struct {
 	codec      *Codec
 	times      *durations
 	raft       *raft.Raft
-	store      *storage
+	store      *storage.Store
 	trans      *transport
-	applied    progress
+	applied    storage.Progress
 	lead       leadership
 	lease      *lease
 	succession *succession
@@ -115,24 +116,24 @@ func Open(c Config) (*Node, error) {
 	}
 	n := &Node{Config: c, db: db, codec: NewCodec(c.Schema.Commands), times: newDurations(c.Schema, c.Metrics)}
 	n.ctx, n.stop = context.WithCancel(context.Background())
-	if n.store, err = openStorage(&n.Config); err != nil {
+	if n.store, err = storage.Open(n.Config.storageConfig()); err != nil {
 		return nil, err
 	}
-	if err := n.store.checkTogether(&n.Config); err != nil {
+	if err := n.store.CheckComplete(n.Config.storageConfig()); err != nil {
 		n.stop()
-		return nil, errors.Join(err, n.store.close())
+		return nil, errors.Join(err, n.store.Close())
 	}
 	if err := n.recallCluster(); err != nil {
 		n.stop()
-		return nil, errors.Join(err, n.store.close())
+		return nil, errors.Join(err, n.store.Close())
 	}
 	if err := recoverByPeers(n.store, &n.Config); err != nil {
 		n.stop()
-		return nil, errors.Join(err, n.store.close())
+		return nil, errors.Join(err, n.store.Close())
 	}
 	if err := n.start(); err != nil {
 		n.stop()
-		return nil, errors.Join(err, n.store.close())
+		return nil, errors.Join(err, n.store.Close())
 	}
 	return n, nil
 }
@@ -157,24 +158,24 @@ func (n *Node) start() error {
 			return errors.Join(err, n.trans.Close())
 		}
 	}
-	last, err := n.store.logs.LastIndex()
+	last, err := n.store.Logs.LastIndex()
 	if err != nil {
 		return errors.Join(fmt.Errorf("look at the log: %w", err), n.trans.Close())
 	}
-	n.store.witness.stored.set(last)
+	n.store.Observer.Stored.Set(last)
 	led := make(chan bool, 8)
 	conf.NotifyCh = led
-	machine := &fsm{db: n.db, codec: n.codec, log: n.Log, schema: n.Schema, times: n.times, reached: &n.applied, members: n.store.witness, halt: n.halt}
-	n.store.logs.halt = n.halt
-	stable := ballot{n.store.stable, n.store, n.trans.EncodePeer(conf.LocalID, n.trans.LocalAddr())}
-	r, err := raft.NewRaft(conf, machine, n.store.logs, haltingStore{stable, n}, n.store.snapshots, n.trans)
+	machine := &fsm{db: n.db, codec: n.codec, log: n.Log, schema: n.Schema, times: n.times, reached: &n.applied, members: n.store.Observer, halt: n.halt}
+	n.store.Logs.Halt = n.halt
+	stable := selfVoteGuard{n.store.Stable, n.store, n.trans.EncodePeer(conf.LocalID, n.trans.LocalAddr())}
+	r, err := raft.NewRaft(conf, machine, n.store.Logs, haltingStore{stable, n}, n.store.Snapshots, n.trans)
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), n.trans.Close())
 	}
-	if err := n.store.logs.fenced(); err != nil {
+	if err := n.store.Logs.Fenced(); err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), r.Shutdown().Error(), n.trans.Close())
 	}
-	n.store.witness.started.Store(true)
+	n.store.Observer.Started.Store(true)
 	n.raft = r
 	if err := n.trans.clones.recordAddress(); err != nil {
 		n.Log.Error("failed to update the address history", "error", err)
@@ -187,7 +188,7 @@ func (n *Node) start() error {
 	go n.watchDisk()
 	go n.trans.serve()
 	go n.succession.run()
-	if n.alone() && n.store.dropped == (end{}) {
+	if n.alone() && n.store.Discarded == (storage.Position{}) {
 		n.trans.standNow(n.raft.CurrentTerm()) // rather than after a heartbeat time-out, in which no leader could make itself heard anyway
 	}
 	return nil
@@ -264,7 +265,7 @@ func (n *Node) Stop() error {
 	err := errors.Join(n.trans.wire.Close(), n.raft.Shutdown().Error())
 	n.done.Wait()
 	n.trans.CloseStreams()
-	return errors.Join(err, n.trans.Close(), n.store.close())
+	return errors.Join(err, n.trans.Close(), n.store.Close())
 }
 
 // Apply implements state.Log. A ctx that is canceled does not stop a write: a client that has sent its request and closed
@@ -344,3 +345,10 @@ func (n *Node) explain(err error) error {
 
 // DB implements state.Log.
 func (n *Node) DB() *state.DB { return n.db }
+
+func (c *Config) storageConfig() *storage.Config {
+	return &storage.Config{
+		Dir: c.Dir, Backend: c.Backend, SegmentSize: c.SegmentSize, NoFreelistSync: c.NoFreelistSync, DisableLogCache: c.DisableLogCache,
+		AtRest: c.AtRest, AsFound: c.asFound, Memory: c.memory, Log: c.Log, RaftLog: c.RaftLog, Fault: c.reached,
+	}
+}

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -306,17 +304,6 @@ func TestPanicStaysInItsCommand(t *testing.T) {
 	}
 	if got := value(n, "a"); got != "1" {
 		t.Errorf("a is %s", got)
-	}
-}
-
-func TestStorageErrorsNameThePath(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	_, err := openStorage(&Config{Dir: file, RaftLog: hclog.NewNullLogger()})
-	if err == nil || !strings.Contains(err.Error(), file) {
-		t.Errorf("got %v", err)
 	}
 }
 

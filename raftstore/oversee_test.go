@@ -208,7 +208,7 @@ func TestAllAddressesChange(t *testing.T) {
 			if l == nil {
 				return false
 			}
-			for _, s := range l.store.witness.newest.Load().servers {
+			for _, s := range l.store.Membership().Servers {
 				if string(s.Address) != string(s.ID)+"-new:8300" {
 					return false
 				}

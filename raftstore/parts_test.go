@@ -5,18 +5,20 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"lictor/raftstore/storage"
 )
 
 // A server from which a part of its storage was taken does not start, says which part and what to do, and leaves what there
 // is as it is: with the part back in its place it goes on.
 func TestMissingParts(t *testing.T) {
 	for _, c := range []struct{ name, backend, part, says string }{
-		{"the log", walBackend, "wal", "the log in "},
-		{"what is known of the log", walBackend, "wal/wal-meta.db", "the log in "},
-		{"raft.db", walBackend, "raft.db", "raft.db is missing, but there is a log"},
-		{"raft.db with the log", boltBackend, "raft.db", "raft.db is missing, but there are snapshots"},
-		{"the snapshots", walBackend, "snapshots", "snapshots had is missing, but the log begins at"},
-		{"the snapshots of BoltDB", boltBackend, "snapshots", "snapshots had is missing, but the log begins at"},
+		{"the log", storage.BackendWAL, "wal", "the log in "},
+		{"what is known of the log", storage.BackendWAL, "wal/wal-meta.db", "the log in "},
+		{"raft.db", storage.BackendWAL, "raft.db", "raft.db is missing, but there is a log"},
+		{"raft.db with the log", storage.BackendBolt, "raft.db", "raft.db is missing, but there are snapshots"},
+		{"the snapshots", storage.BackendWAL, "snapshots", "snapshots had is missing, but the log begins at"},
+		{"the snapshots of BoltDB", storage.BackendBolt, "snapshots", "snapshots had is missing, but the log begins at"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()

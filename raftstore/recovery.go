@@ -17,13 +17,14 @@ import (
 	"lictor/internal/state"
 	"lictor/internal/sys/atomicfile"
 	"lictor/internal/textfile"
+	"lictor/raftstore/storage"
 )
 
 // A cluster that has lost its quorum for good is recovered by hand: all servers that are left are stopped, a file that
 // lists them is put into each one's Raft directory, and they are started again. Each makes a snapshot of all that it has,
 // committed or not, with that list as its configuration, and moves the file out of the way.
 const (
-	peersFile = "peers.json"
+	peersFile = storage.PeersFile
 	usedPeers = "peers.json.used" // what it is called afterwards
 	maxPeers  = 1 << 20           // bytes of the file
 )
@@ -116,7 +117,7 @@ type Recovery struct {
 	Given         bool     // Next is from peers.json, rather than from the caller
 
 	config Config
-	store  *storage
+	store  *storage.Store
 }
 
 // PlanRecovery looks at the log of a stopped server, which has to have one, and at what peers.json, or if there is none
@@ -138,7 +139,7 @@ func PlanRecovery(c Config, otherwise []Server) (*Recovery, error) {
 	}
 	c.asFound = true
 	r := &Recovery{Next: next, Given: given, config: c}
-	if r.store, err = openStorage(&r.config); err != nil {
+	if r.store, err = storage.Open(r.config.storageConfig()); err != nil {
 		return nil, err
 	}
 	if err := r.look(); err != nil {
@@ -149,30 +150,30 @@ func PlanRecovery(c Config, otherwise []Server) (*Recovery, error) {
 
 // look finds out what there is.
 func (r *Recovery) look() error {
-	have, err := r.store.snapshots.List()
+	have, err := r.store.Snapshots.List()
 	if err != nil {
 		return fmt.Errorf("list the snapshots: %w", err)
 	}
 	var first uint64 = 1
 	if len(have) > 0 {
 		r.SnapshotIndex, r.LastIndex, r.LastTerm = have[0].Index, have[0].Index, have[0].Term
-		r.store.witness.replace(have[0].ConfigurationIndex, have[0].Configuration)
+		r.store.Observer.Replace(have[0].ConfigurationIndex, have[0].Configuration)
 		first = have[0].Index + 1
 	}
-	last, err := r.store.logs.LastIndex()
+	last, err := r.store.Logs.LastIndex()
 	if err != nil {
 		return fmt.Errorf("look at the log: %w", err)
 	}
 	for i := first; i <= last; i++ {
 		var entry raft.Log
-		if err := r.store.logs.GetLog(i, &entry); err != nil {
+		if err := r.store.Logs.GetLog(i, &entry); err != nil {
 			return fmt.Errorf("read entry %d of the log: %w", i, err)
 		}
 		r.LastIndex, r.LastTerm = entry.Index, entry.Term
 	}
-	members := r.store.witness.newest.Load()
-	r.Index = members.index
-	for _, s := range members.servers {
+	members := r.store.Membership()
+	r.Index = members.Index
+	for _, s := range members.Servers {
 		r.Now = append(r.Now, Server{ID: string(s.ID), Address: string(s.Address), Voter: s.Suffrage == raft.Voter})
 	}
 	return nil
@@ -190,10 +191,10 @@ func has(servers []Server, id string) bool {
 func (r *Recovery) Carry() error { return recoverFrom(r.store, &r.config, r.Next) }
 
 // Close ends the use of the server's files.
-func (r *Recovery) Close() error { return r.store.close() }
+func (r *Recovery) Close() error { return r.store.Close() }
 
 // recoverByPeers carries out what peers.json asks for, when a server starts.
-func recoverByPeers(store *storage, c *Config) error {
+func recoverByPeers(store *storage.Store, c *Config) error {
 	if c.Dir == "" {
 		return nil
 	}
@@ -205,7 +206,7 @@ func recoverByPeers(store *storage, c *Config) error {
 }
 
 // recoverFrom makes these servers the configuration of what a stopped server has.
-func recoverFrom(store *storage, c *Config, servers []Server) error {
+func recoverFrom(store *storage.Store, c *Config, servers []Server) error {
 	conf := raft.DefaultConfig()
 	conf.LocalID, conf.Logger = raft.ServerID(c.ID), c.RaftLog
 	var next raft.Configuration
@@ -223,16 +224,16 @@ func recoverFrom(store *storage, c *Config, servers []Server) error {
 	if err != nil {
 		return err
 	}
-	if err := setEnd(store.stable, anewKey, end{}); err != nil {
+	if err := store.ScheduleResync(storage.Position{}); err != nil {
 		return err
 	}
 	machine := &fsm{db: db, schema: c.Schema, codec: NewCodec(c.Schema.Commands), log: c.Log, times: newDurations(c.Schema, nil)}
 	_, nowhere := raft.NewInmemTransport("nowhere")
 	defer nowhere.Close()
-	if err := raft.RecoverCluster(conf, machine, store.logs, store.stable, store.snapshots, nowhere, next); err != nil {
+	if err := raft.RecoverCluster(conf, machine, store.Logs, store.Stable, store.Snapshots, nowhere, next); err != nil {
 		return fmt.Errorf("recover the cluster in %s: %w", c.Dir, err)
 	}
-	if err := store.forgetDropped(); err != nil {
+	if err := store.SetDiscarded(storage.Position{}); err != nil {
 		return err
 	}
 	c.Log.Warn("the cluster was recovered: all that was in this server's log counts as committed now", "servers", next.Servers)

@@ -10,8 +10,9 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"lictor/raftstore/storage"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -21,7 +22,7 @@ import (
 type leading struct {
 	t         *testing.T
 	dir       string
-	store     *storage
+	store     *storage.Store
 	wire      *raft.InmemTransport
 	raft      *raft.Raft
 	follower  *raft.MockFSM
@@ -31,10 +32,10 @@ type leading struct {
 }
 
 // lead makes a follower with a storage whose disk fails at some steps.
-func lead(t *testing.T, backend string, reached func(step string) error) *leading {
+func lead(t *testing.T, backend string, reached func(step string) error, options ...func(*storage.Config)) *leading {
 	t.Helper()
 	dir := t.TempDir()
-	s, err := start(dir, backend, reached)
+	s, err := start(dir, backend, reached, options...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,13 +80,13 @@ func (l *leading) run(first bool, change func(*raft.Config)) (stop func() error)
 		change(conf)
 	}
 	if first {
-		if err := raft.BootstrapCluster(conf, l.store.logs, l.store.stable, l.store.snapshots, mine, both); err != nil {
+		if err := raft.BootstrapCluster(conf, l.store.Logs, l.store.Stable, l.store.Snapshots, mine, both); err != nil {
 			l.t.Fatal(err)
 		}
 	}
 	l.follower = &raft.MockFSM{}
 	var err error
-	if n.raft, err = raft.NewRaft(conf, l.follower, l.store.logs, l.store.stable, l.store.snapshots, received{mine, n.trans}); err != nil {
+	if n.raft, err = raft.NewRaft(conf, l.follower, l.store.Logs, l.store.Stable, l.store.Snapshots, received{mine, n.trans}); err != nil {
 		l.t.Fatal(err)
 	}
 	l.raft = n.raft
@@ -102,7 +103,7 @@ func (l *leading) run(first bool, change func(*raft.Config)) (stop func() error)
 	return func() error {
 		cancel()
 		n.done.Wait()
-		return errors.Join(n.raft.Shutdown().Error(), l.store.close())
+		return errors.Join(n.raft.Shutdown().Error(), l.store.Close())
 	}
 }
 
@@ -166,7 +167,7 @@ func (l *leading) mustInstall(term, end uint64) {
 // without tells which entries are not on disk.
 func (l *leading) without(from, to uint64) (missing []uint64) {
 	for i := from; i <= to; i++ {
-		if err := l.store.disk.GetLog(i, new(raft.Log)); err != nil {
+		if err := l.store.Disk.GetLog(i, new(raft.Log)); err != nil {
 			missing = append(missing, i)
 		}
 	}
@@ -178,11 +179,11 @@ func (l *leading) has(terms ...uint64) {
 	l.t.Helper()
 	for i, term := range terms {
 		var e raft.Log
-		if err := l.store.disk.GetLog(uint64(i+2), &e); err != nil || e.Term != term {
+		if err := l.store.Disk.GetLog(uint64(i+2), &e); err != nil || e.Term != term {
 			l.t.Errorf("entry %d is of term %d: %v", i+2, e.Term, err)
 		}
 	}
-	if last, err := l.store.disk.LastIndex(); err != nil || last != uint64(len(terms)+1) {
+	if last, err := l.store.Disk.LastIndex(); err != nil || last != uint64(len(terms)+1) {
 		l.t.Errorf("the log ends with %d: %v", last, err)
 	}
 }
@@ -206,7 +207,7 @@ func (f *full) reached(step string) error {
 	return nil
 }
 
-var backends = []string{walBackend, boltBackend}
+var backends = []string{storage.BackendWAL, storage.BackendBolt}
 
 // each runs a test with each backend.
 func each(t *testing.T, run func(t *testing.T, backend string)) {
@@ -305,48 +306,14 @@ func TestLeaderLearnsOfAFullDisk(t *testing.T) {
 func TestUnreadableLog(t *testing.T) {
 	n := open(t, nil)
 	defer n.Stop()
-	n.store.wal = &renewed{log: n.Log, closed: true}
-	n.store.logs = &replacing{LogStore: n.store.wal, snapshots: n.store.snapshots}
+	if err := n.store.Close(); err != nil {
+		t.Fatal(err)
+	}
 	answer := make(chan raft.RPCResponse, 1)
 	n.trans.receive(raft.RPC{RespChan: answer, Command: &raft.AppendEntriesRequest{Term: 9, PrevLogEntry: 2, PrevLogTerm: 1}})
-	if a := <-answer; !errors.Is(a.Error, errNotOpen) || !strings.HasPrefix(a.Error.Error(), diskFails) {
+	if a := <-answer; !errors.Is(a.Error, storage.ErrNotOpen) || !strings.HasPrefix(a.Error.Error(), diskFails) {
 		t.Errorf("answers %v %v", a.Response, a.Error)
 	}
-}
-
-// A log that could not be opened, as its disk failed, is opened by who reads it.
-func TestLogIsOpenedAgainByReaders(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		fails := false
-		r, err := openRenewed(slog.New(slog.DiscardHandler), func() (raft.LogStore, func() error, error) {
-			if fails {
-				return nil, nil, syscall.ENOSPC
-			}
-			return raft.NewInmemStore(), func() error { return nil }, nil
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		fails = true
-		if err := r.renew(); err == nil || r.ready() {
-			t.Fatal("opened on a disk that fails")
-		}
-		if _, err := r.LastIndex(); err == nil {
-			t.Error("read while it is not open")
-		}
-		fails = false
-		time.Sleep(reopenPause)
-		if _, err := r.LastIndex(); err != nil || !r.ready() {
-			t.Errorf("read when the disk works again: %v", err)
-		}
-		if err := r.Close(); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(reopenPause)
-		if _, err := r.LastIndex(); err == nil {
-			t.Error("opened after its end")
-		}
-	})
 }
 
 // What comes behind a snapshot is taken again if its answer was lost, and nothing of it is lost by another snapshot.
@@ -381,26 +348,19 @@ func TestFullDiskBehindASnapshot(t *testing.T) {
 // What a write has left whose sync failed is not in the way of the next one, whoever opens the log anew.
 func TestSyncFailsForAWhile(t *testing.T) {
 	fails := false
-	l := lead(t, walBackend, func(step string) error {
-		if fails && step == "sync" {
+	l := lead(t, storage.BackendWAL, func(step string) error {
+		if fails && (step == "sync" || step == "reopen") {
 			return syscall.EIO
 		}
 		return nil
 	})
-	open := l.store.wal.open
-	l.store.wal.open = func() (raft.LogStore, func() error, error) {
-		if fails {
-			return nil, nil, syscall.EIO
-		}
-		return open()
-	}
 	l.must(1, 1, 1, of(1, 2, 3))
 	fails = true
 	for range 3 {
 		l.refused(1, 4, 1, of(1, 5, 2))
 	}
 	fails = false
-	for l.store.wal.reopen() != nil {
+	for _, err := l.store.Logs.LastIndex(); err != nil; _, err = l.store.Logs.LastIndex() {
 		time.Sleep(time.Millisecond)
 	}
 	l.must(1, 4, 1, of(1, 5, 2))
@@ -411,6 +371,10 @@ func TestSyncFailsForAWhile(t *testing.T) {
 type moody struct {
 	raft.LogStore
 	stores, keeps bool // it stores; it deletes nothing
+}
+
+func (m *moody) install(c *storage.Config) {
+	c.WrapBackend = func(backend raft.LogStore) raft.LogStore { m.LogStore = backend; return m }
 }
 
 func (m *moody) StoreLogs(entries []*raft.Log) error {
@@ -430,10 +394,10 @@ func (m *moody) DeleteRange(from, to uint64) error {
 // A log that could not be deleted when a snapshot replaced it is not in the way of what comes behind that.
 func TestOldLogStaysBeforeASnapshot(t *testing.T) {
 	for _, end := range []uint64{4, 100} {
-		l := lead(t, walBackend, nil)
+		m := new(moody)
+		l := lead(t, storage.BackendWAL, nil, m.install)
 		l.must(1, 1, 1, of(1, 2, 3))
-		m := &moody{LogStore: l.store.wal.store, keeps: true}
-		l.store.wal.store = m
+		m.keeps = true
 		l.mustInstall(2, end)
 		m.keeps = false
 		l.must(2, end, 2, of(2, int(end)+1, 1))
@@ -443,9 +407,8 @@ func TestOldLogStaysBeforeASnapshot(t *testing.T) {
 
 // What was stored although that seemed to fail does not stay behind what the next leader stores in its place.
 func TestEntriesOfTwoLeaders(t *testing.T) {
-	l := lead(t, boltBackend, nil)
-	m := &moody{LogStore: l.store.sealed.LogStore}
-	l.store.sealed.LogStore = m
+	m := new(moody)
+	l := lead(t, storage.BackendBolt, nil, m.install)
 	l.must(1, 1, 1, of(1, 2, 3))
 	m.stores = true
 	l.refused(1, 4, 1, of(1, 5, 3))
@@ -457,9 +420,8 @@ func TestEntriesOfTwoLeaders(t *testing.T) {
 // What a write has left that failed counts for nothing: Raft has not seen the members in it, and the log may lose it when it is opened anew.
 func TestEntriesBehindAWriteThatFailed(t *testing.T) {
 	t.Run("members", func(t *testing.T) {
-		l := lead(t, boltBackend, nil)
-		m := &moody{LogStore: l.store.sealed.LogStore}
-		l.store.sealed.LogStore = m
+		m := new(moody)
+		l := lead(t, storage.BackendBolt, nil, m.install)
 		more := both.Clone()
 		more.Servers = append(more.Servers, raft.Server{ID: "third", Address: "third"})
 		sent := of(1, 2, 2)
@@ -475,7 +437,7 @@ func TestEntriesBehindAWriteThatFailed(t *testing.T) {
 	})
 	t.Run("lost", func(t *testing.T) {
 		fails := ""
-		l := lead(t, walBackend, func(step string) error {
+		l := lead(t, storage.BackendWAL, func(step string) error {
 			if step == fails {
 				return syscall.ENOSPC
 			}
@@ -503,11 +465,11 @@ func TestCompactedBeforeADeletionIsUndone(t *testing.T) {
 		l.must(1, 1, 1, of(1, 2, 6))
 		disk.now = true
 		l.refused(2, 4, 1, of(2, 5, 1))
-		sink, err := l.store.snapshots.Create(1, 4, 1, both, 1, l.wire)
+		sink, err := l.store.Snapshots.Create(1, 4, 1, both, 1, l.wire)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := errors.Join(sink.Close(), l.store.logs.DeleteRange(1, 4)); err != nil {
+		if err := errors.Join(sink.Close(), l.store.Logs.DeleteRange(1, 4)); err != nil {
 			t.Fatal(err)
 		}
 		disk.now = false
@@ -518,33 +480,6 @@ func TestCompactedBeforeADeletionIsUndone(t *testing.T) {
 	})
 }
 
-// The separator that a change of keys writes does not stay if it could not be deleted at once.
-func TestSeparatorIsDeletedLater(t *testing.T) {
-	syncs, fail := 0, 0
-	s, err := start(t.TempDir(), walBackend, func(step string) error {
-		if step == "sync" {
-			if syncs++; syncs == fail {
-				return syscall.EIO
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.close()
-	if err := s.logs.StoreLogs(entries(1, 7, 10)); err != nil {
-		t.Fatal(err)
-	}
-	fail = syncs + 2 // that of the deletion
-	if _, err := s.sealed.cut(); err == nil {
-		t.Fatal("nothing failed")
-	}
-	if err := s.logs.StoreLogs(entries(8, 1, 10)); err != nil {
-		t.Error(err)
-	}
-}
-
 // Where a deletion cannot be undone, as Raft has taken back a change of members with it, a server does not go on without what it has deleted.
 func TestMembersThatWereNotReplaced(t *testing.T) {
 	each(t, func(t *testing.T, backend string) {
@@ -553,41 +488,24 @@ func TestMembersThatWereNotReplaced(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer s.close()
+		defer s.Close()
 		old := of(1, 1, 6)
 		old[4].Type, old[4].Data = raft.LogConfiguration, raft.EncodeConfiguration(both)
-		if err := s.logs.StoreLogs(old); err != nil {
+		if err := s.Logs.StoreLogs(old); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.logs.DeleteRange(4, 6); err != nil {
+		if err := s.Logs.DeleteRange(4, 6); err != nil {
 			t.Fatal(err)
 		}
 		disk.now = true
 		var cause error
-		s.logs.halt = func(err error) { cause = err }
-		if err := s.logs.StoreLogs(of(2, 4, 1)); err == nil || !errors.Is(cause, err) {
+		s.Logs.Halt = func(err error) { cause = err }
+		if err := s.Logs.StoreLogs(of(2, 4, 1)); err == nil || !errors.Is(cause, err) {
 			t.Errorf("the write failed with %v, and the server halted with %v", err, cause)
 		}
 		disk.now = false
-		if s.logs.StoreLogs(of(2, 4, 1)) == nil || s.logs.DeleteRange(3, 3) == nil {
+		if s.Logs.StoreLogs(of(2, 4, 1)) == nil || s.Logs.DeleteRange(3, 3) == nil {
 			t.Error("the log is still writable")
 		}
 	})
-}
-
-// To delete from an empty log changes nothing, also in memory.
-func TestDeletionFromAnEmptyLog(t *testing.T) {
-	s, err := openStorage(&Config{memory: newMemory()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := s.logs.DeleteRange(0, 5); err != nil {
-		t.Fatal(err)
-	}
-	if last, err := s.logs.LastIndex(); err != nil || last != 0 {
-		t.Fatalf("the log ends with %d: %v", last, err)
-	}
-	if err := s.logs.StoreLogs(entries(6, 1, 10)); err != nil {
-		t.Error(err)
-	}
 }

@@ -172,7 +172,7 @@ func overtake(t *testing.T, change func(*Config), kept int) {
 		if err := <-overtaken; err == nil {
 			t.Error("the overtaken snapshot counts")
 		}
-		if have, err := l.store.snapshots.List(); err != nil || len(have) != kept {
+		if have, err := l.store.Snapshots.List(); err != nil || len(have) != kept {
 			t.Errorf("the overtaken snapshot is kept: %d, %v", len(have), err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)

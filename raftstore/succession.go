@@ -86,7 +86,7 @@ func (s *succession) reign() (reign, bool) {
 	n := s.node
 	term := n.raft.CurrentTerm()
 	_, leader := n.raft.LeaderWithID()
-	return reign{leader, term}, leader != "" && string(leader) != n.ID && n.store.witness.newest.Load().votes(raft.ServerID(n.ID))
+	return reign{leader, term}, leader != "" && string(leader) != n.ID && n.store.Membership().IsVoter(raft.ServerID(n.ID))
 }
 
 // lasts tells whether this server still lives under the reign.
@@ -172,7 +172,7 @@ func (s *succession) stand(r reign) bool {
 // rank is this server's place among those that may succeed.
 func (s *succession) rank(r reign) int {
 	rank := 0
-	for _, id := range s.node.store.witness.newest.Load().voters {
+	for _, id := range s.node.store.Membership().Voters {
 		if id != r.leader && id < raft.ServerID(s.node.ID) {
 			rank++
 		}
@@ -189,12 +189,12 @@ func (s *succession) sincePromise() time.Duration {
 // elected asks for pre-votes and tells whether a quorum has given theirs, while the reign lasts.
 func (s *succession) elected(r reign) bool {
 	n := s.node
-	members := n.store.witness.newest.Load()
+	members := n.store.Membership()
 	index, term := n.lastEntry()
 	ask := &raft.RequestPreVoteRequest{RPCHeader: n.trans.header(), Term: r.term + 1, LastLogIndex: index, LastLogTerm: term}
-	answers := make(chan bool, len(members.voters))
+	answers := make(chan bool, len(members.Voters))
 	asked := 0
-	for _, voter := range members.voters {
+	for _, voter := range members.Voters {
 		if voter == r.leader || voter == raft.ServerID(n.ID) {
 			continue
 		}
@@ -218,11 +218,11 @@ func (s *succession) elected(r reign) bool {
 		case <-n.ctx.Done():
 			return false
 		}
-		if granted >= members.quorum() {
+		if granted >= members.Quorum() {
 			break
 		}
 	}
-	return granted >= members.quorum() && s.lasts(r)
+	return granted >= members.Quorum() && s.lasts(r)
 }
 
 // answer answers a candidate whom Raft would refuse because there is a leader, if that leader's process has ended. It
@@ -230,7 +230,7 @@ func (s *succession) elected(r reign) bool {
 func (s *succession) answer(call raft.RPC, ask *raft.RequestPreVoteRequest) bool {
 	r, ok := s.reign()
 	candidate := raft.ServerID(ask.ID)
-	if !ok || candidate == r.leader || ask.Term <= r.term || s.node.abstains() > 0 || !s.node.store.witness.newest.Load().votes(candidate) || !s.gone(r.leader) || !s.lasts(r) {
+	if !ok || candidate == r.leader || ask.Term <= r.term || s.node.abstains() > 0 || !s.node.store.Membership().IsVoter(candidate) || !s.gone(r.leader) || !s.lasts(r) {
 		return false
 	}
 	index, term := s.node.lastEntry()

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"lictor/raftstore/storage"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -131,13 +133,13 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 		id: id, term: args.Term, sent: sent, failed: err != nil && !strings.HasPrefix(err.Error(), diskFails),
 		agrees: err == nil && answer.Success && answer.Term == args.Term, later: err == nil && answer.Term > args.Term,
 		heartbeat: isHeartbeat(args), extended: extended,
-	}, t.node.store.witness.newest.Load())
+	}, t.node.store.Membership())
 	return err
 }
 
 // RequestPreVote asks whether a server would vote for this one.
 func (t *transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, answer *raft.RequestPreVoteResponse) error {
-	if t.node.store.behind(end{args.LastLogTerm, args.LastLogIndex}) {
+	if t.node.store.Behind(storage.Position{Term: args.LastLogTerm, Index: args.LastLogIndex}) {
 		return errBehind
 	}
 	return insist(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, answer) })
@@ -180,7 +182,7 @@ func (t *transport) receive(call raft.RPC) {
 		t.node.done.Go(func() { t.snapshot(call, args) })
 		return
 	case *raft.RequestVoteRequest:
-		if t.node.store.behind(end{args.LastLogTerm, args.LastLogIndex}) {
+		if t.node.store.Behind(storage.Position{Term: args.LastLogTerm, Index: args.LastLogIndex}) {
 			call.Respond(nil, errBehind)
 			return
 		}
@@ -190,7 +192,7 @@ func (t *transport) receive(call raft.RPC) {
 		t.toStand(call, args)
 		return
 	case *raft.RequestPreVoteRequest:
-		if t.node.store.behind(end{args.LastLogTerm, args.LastLogIndex}) {
+		if t.node.store.Behind(storage.Position{Term: args.LastLogTerm, Index: args.LastLogIndex}) {
 			call.Respond(nil, errBehind)
 			return
 		}
@@ -215,7 +217,7 @@ func (t *transport) entries(call raft.RPC, args *raft.AppendEntriesRequest) {
 	}
 	t.fence.observe(args)
 	args.LeaderCommitIndex = min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries)))
-	if t.node.store.sound() {
+	if t.node.store.Healthy() {
 		if err := t.compare(args); err != nil {
 			call.Respond(nil, err)
 			return
@@ -233,7 +235,7 @@ const diskFails = "the disk fails: "
 // it lacked the ones before, and the leader would look for some that this server has, back to the first, and then send a snapshot in the
 // place of what may have been acknowledged.
 func (t *transport) unsound(call raft.RPC, args *raft.AppendEntriesRequest) {
-	has, err := t.node.store.has(args.PrevLogEntry, args.PrevLogTerm)
+	has, err := t.node.store.Has(args.PrevLogEntry, args.PrevLogTerm)
 	if err != nil {
 		err = fmt.Errorf("%s%w", diskFails, err)
 	} else {
@@ -306,7 +308,7 @@ func (t *transport) standNow(term uint64) {
 // ReadIndex, where Raft itself would wait for more entries to send it along with, or for a tenth of a second. Only who
 // has the very entry believes it, and the entry is of the leader's own term (see Begin).
 func (t *transport) commit(upTo ReadPoint) {
-	if t.node.raft.CurrentTerm() != upTo.Term || t.node.raft.CommitIndex() >= upTo.Index || !t.node.store.sound() {
+	if t.node.raft.CurrentTerm() != upTo.Term || t.node.raft.CommitIndex() >= upTo.Index || !t.node.store.Healthy() {
 		return
 	}
 	address, leader := t.node.raft.LeaderWithID() // of that term, or of a later one, in which the message means nothing
@@ -349,7 +351,7 @@ func (n *Node) address(id raft.ServerID, otherwise string) string {
 			return address
 		}
 	}
-	if s, ok := n.store.witness.newest.Load().find(id); ok {
+	if s, ok := n.store.Membership().Find(id); ok {
 		return string(s.Address)
 	}
 	return otherwise

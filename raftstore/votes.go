@@ -1,7 +1,11 @@
 package raftstore
 
 import (
+	"bytes"
+	"errors"
 	"slices"
+
+	"lictor/raftstore/storage"
 
 	"github.com/hashicorp/raft"
 )
@@ -9,7 +13,7 @@ import (
 // RequestVote requests a vote. It asks voters to disregard their leader only after a leadership transfer or a fast
 // failover in the previous term.
 func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, answer *raft.RequestVoteResponse) error {
-	if t.node.store.behind(end{args.LastLogTerm, args.LastLogIndex}) {
+	if t.node.store.Behind(storage.Position{Term: args.LastLogTerm, Index: args.LastLogIndex}) {
 		return errBehind
 	}
 	var flags []string
@@ -51,4 +55,23 @@ func (t *transport) vote(call raft.RPC, args *raft.RequestVoteRequest) {
 		}
 	}
 	call.Respond(result.Response, result.Error)
+}
+
+var errBehind = errors.New("vote refused during resync: candidate's log is behind the log this server discarded")
+
+// A ballot keeps a server from voting for itself while its log is behind what it has dropped. Raft asks nobody else where that is the only one with a vote, as it
+// may be by the first entries of the log.
+type selfVoteGuard struct {
+	raft.StableStore
+	store *storage.Store
+	own   []byte // its address, as Raft notes whom it has voted for
+}
+
+func (b selfVoteGuard) Set(key, value []byte) error {
+	if string(key) == "LastVoteCand" && bytes.Equal(value, b.own) && b.store.Discarded != (storage.Position{}) {
+		if last, err := storage.LastPosition(b.store.Logs, b.store.Snapshots); err != nil || b.store.Behind(last) {
+			return errBehind
+		}
+	}
+	return b.StableStore.Set(key, value)
 }

@@ -1,4 +1,4 @@
-package raftstore
+package storage
 
 import (
 	"bytes"
@@ -50,7 +50,7 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // mend puts the newest file in order. It leaves the metadata open.
-func (t *tail) mend() error {
+func (t *tail) repair() error {
 	state, err := t.meta.Load(t.dir)
 	if err != nil || len(state.Segments) == 0 {
 		return err
@@ -83,7 +83,7 @@ func (t *tail) mend() error {
 		return fmt.Errorf("%s is damaged: it ends with entry %d, but entry %d was in it once: restore this server's raft directory "+
 			"from a copy, or remove it and restore a snapshot", file.Name(), last, newest.MinIndex)
 	}
-	if err := again(file, batch, found.last); err != nil {
+	if err := rewriteBatch(file, batch, found.last); err != nil {
 		return err
 	}
 	if dirty {
@@ -138,7 +138,7 @@ func dataEnd(file *os.File) (int, error) {
 
 // again writes the last batch once more. A process that has ended with a sync that failed may have left it in the memory
 // of the kernel alone, which would never write it.
-func again(file *os.File, batch []byte, at int) error {
+func rewriteBatch(file *os.File, batch []byte, at int) error {
 	if len(batch) == 0 {
 		return nil
 	}

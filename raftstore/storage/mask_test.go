@@ -1,4 +1,4 @@
-package raftstore
+package storage
 
 import (
 	"bytes"
@@ -27,22 +27,22 @@ func lookalike() []byte {
 // A write that a loss of power has torn is not taken for damage, whatever was written.
 func TestTornLookalike(t *testing.T) {
 	dir := t.TempDir()
-	s, err := start(dir, walBackend, nil)
+	s, err := start(dir, BackendWAL, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	first, torn := entries(1, 3, 100), &raft.Log{Index: 4, Term: 1, Type: raft.LogCommand, Data: append(lookalike(), make([]byte, 4096)...)}
-	if err := s.logs.StoreLogs(first); err != nil {
+	if err := s.Logs.StoreLogs(first); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.logs.StoreLog(torn); err != nil {
+	if err := s.Logs.StoreLog(torn); err != nil {
 		t.Fatal(err)
 	}
 	var got raft.Log
-	if err := s.logs.GetLog(4, &got); err != nil || !bytes.Equal(got.Data, torn.Data) {
+	if err := s.Logs.GetLog(4, &got); err != nil || !bytes.Equal(got.Data, torn.Data) {
 		t.Errorf("read as something else: %v", err)
 	}
-	if err := s.close(); err != nil {
+	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
 	name := newest(t, filepath.Join(dir, "wal"))
@@ -55,25 +55,25 @@ func TestTornLookalike(t *testing.T) {
 	if err := os.WriteFile(name, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if s, err = start(dir, walBackend, nil); err != nil {
+	if s, err = start(dir, BackendWAL, nil); err != nil {
 		t.Fatal(err)
 	}
-	defer s.close()
-	if last, err := s.logs.LastIndex(); last != 3 || err != nil {
+	defer s.Close()
+	if last, err := s.Logs.LastIndex(); last != 3 || err != nil {
 		t.Errorf("the log ends with %d: %v", last, err)
 	}
 }
 
 // What was stored is read, whatever it looks like, and what the caller has stays as it was.
-func TestVeil(t *testing.T) {
+func TestMask(t *testing.T) {
 	for _, data := range [][]byte{nil, {}, []byte("plain"), batchEnd, batchEnd[:3], lookalike(), bytes.Repeat(batchEnd, 1000)} {
 		e := &raft.Log{Index: 1, Data: bytes.Clone(data)}
-		stored := veiled([]*raft.Log{e})
+		stored := mask([]*raft.Log{e})
 		if plain := len(data) < len(batchEnd[:3]) || string(data) == "plain"; bytes.Contains(stored[0].Data, data) != plain {
 			t.Errorf("%.20q is stored as %.20q", data, stored[0].Data)
 		}
 		read := *stored[0]
-		if unveil(&read); !bytes.Equal(read.Data, data) || !bytes.Equal(e.Data, data) {
+		if unmask(&read); !bytes.Equal(read.Data, data) || !bytes.Equal(e.Data, data) {
 			t.Errorf("%.20q is read as %.20q, and is now %.20q", data, read.Data, e.Data)
 		}
 	}

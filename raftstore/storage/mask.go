@@ -1,4 +1,4 @@
-package raftstore
+package storage
 
 import (
 	"bytes"
@@ -14,14 +14,14 @@ import (
 // the exclusive or of itself and of random bytes, which are stored before it.
 
 const (
-	veilMark  = "\xc1V" // begins no command, nor a record that is sealed
-	veilWidth = 32      // of the random bytes
+	maskPrefix = "\xc1V" // begins no command, nor a record that is sealed
+	padSize    = 32      // of the random bytes
 )
 
 var batchEnd = []byte{segment.FrameCommit, 0, 0, 0}
 
 // veiled veils the entries that need it, and returns all. It does not change what it is given.
-func veiled(entries []*raft.Log) []*raft.Log {
+func mask(entries []*raft.Log) []*raft.Log {
 	var out []*raft.Log
 	for i, e := range entries {
 		if !bytes.Contains(e.Data, batchEnd) && !bytes.HasSuffix(e.Data, batchEnd[:3]) { // the log writes a zero behind it
@@ -30,12 +30,12 @@ func veiled(entries []*raft.Log) []*raft.Log {
 		if out == nil {
 			out = append(out, entries...)
 		}
-		veil := make([]byte, veilWidth)
-		_, _ = rand.Read(veil) // never fails
+		pad := make([]byte, padSize)
+		_, _ = rand.Read(pad) // never fails
 		hidden := *e
-		hidden.Data = append(append(make([]byte, 0, len(veilMark)+veilWidth+len(e.Data)), veilMark...), veil...)
+		hidden.Data = append(append(make([]byte, 0, len(maskPrefix)+padSize+len(e.Data)), maskPrefix...), pad...)
 		hidden.Data = append(hidden.Data, e.Data...)
-		lift(hidden.Data[len(veilMark)+veilWidth:], veil)
+		xorPad(hidden.Data[len(maskPrefix)+padSize:], pad)
 		out[i] = &hidden
 	}
 	if out == nil {
@@ -45,19 +45,19 @@ func veiled(entries []*raft.Log) []*raft.Log {
 }
 
 // unveil makes an entry what it was.
-func unveil(e *raft.Log) {
-	if len(e.Data) < len(veilMark)+veilWidth || string(e.Data[:len(veilMark)]) != veilMark {
+func unmask(e *raft.Log) {
+	if len(e.Data) < len(maskPrefix)+padSize || string(e.Data[:len(maskPrefix)]) != maskPrefix {
 		return
 	}
-	veil := e.Data[len(veilMark) : len(veilMark)+veilWidth]
-	e.Data = bytes.Clone(e.Data[len(veilMark)+veilWidth:])
-	lift(e.Data, veil)
+	pad := e.Data[len(maskPrefix) : len(maskPrefix)+padSize]
+	e.Data = bytes.Clone(e.Data[len(maskPrefix)+padSize:])
+	xorPad(e.Data, pad)
 }
 
 // lift puts a veil on a text, or takes it off.
-func lift(text, veil []byte) {
+func xorPad(text, pad []byte) {
 	for len(text) > 0 {
-		n := subtle.XORBytes(text, text, veil)
+		n := subtle.XORBytes(text, text, pad)
 		text = text[n:]
 	}
 }

@@ -1,4 +1,4 @@
-package raftstore
+package storage
 
 import (
 	"errors"
@@ -12,8 +12,8 @@ import (
 
 // The backends of the log, as the configuration names them.
 const (
-	walBackend  = "wal"
-	boltBackend = "boltdb"
+	BackendWAL  = "wal"
+	BackendBolt = "boltdb"
 )
 
 // stores are the two places where the log may be. Which of them has it is written down in raft.db under ownerKey: the
@@ -28,19 +28,19 @@ const (
 // A crash before 4 leaves the old owner untouched, and the next start begins again at 1, or, if the backend is the old
 // one again, goes on with the old owner. A crash after 4 leaves the new owner complete, and the next start, which finds
 // a place that is not the owner and not empty, finishes 5. No start ever reads a log that is not the owner's.
-type stores struct {
+type backends struct {
 	bolt      *boltdb.BoltStore
 	snapshots raft.SnapshotStore
 	walDir    string
 	openWAL   func() (raft.LogStore, func() error, error)
 	log       *slog.Logger
-	reached   func(step string) error // of tests: fails where a crash is to be played; may be nil
+	fault     func(step string) error // of tests: fails where a crash is to be played; may be nil
 }
 
 var ownerKey = []byte("LogStoreOwner")
 
 // openAs opens the log with this backend and converts it first, if the other one has it.
-func (s *stores) openAs(backend string) (raft.LogStore, func() error, error) {
+func (s *backends) openAs(backend string) (raft.LogStore, func() error, error) {
 	owner, err := s.owner()
 	if err != nil {
 		return nil, nil, err
@@ -51,7 +51,7 @@ func (s *stores) openAs(backend string) (raft.LogStore, func() error, error) {
 		if err := s.bolt.Set(ownerKey, []byte(backend)); err != nil {
 			return nil, nil, fmt.Errorf("write down where the log is: %w", err)
 		}
-	case walBackend, boltBackend:
+	case BackendWAL, BackendBolt:
 		s.log.Info("converting the log", "from", owner, "to", backend)
 		if err := s.convert(owner, backend); err != nil {
 			return nil, nil, fmt.Errorf("convert the log from raft_logstore.backend %q to %q (set it back to %q to start without): %w",
@@ -63,21 +63,21 @@ func (s *stores) openAs(backend string) (raft.LogStore, func() error, error) {
 	if err := s.empty(other(backend)); err != nil {
 		return nil, nil, err
 	}
-	if err := s.at("emptied"); err != nil {
+	if err := s.inject("emptied"); err != nil {
 		return nil, nil, err
 	}
-	return s.place(backend)
+	return s.openBackend(backend)
 }
 
 func other(backend string) string {
-	if backend == walBackend {
-		return boltBackend
+	if backend == BackendWAL {
+		return BackendBolt
 	}
-	return walBackend
+	return BackendWAL
 }
 
 // owner is the backend that has the log; "" if there is no log yet. A directory without the mark has at most one log.
-func (s *stores) owner() (string, error) {
+func (s *backends) owner() (string, error) {
 	mark, err := s.bolt.Get(ownerKey)
 	if len(mark) > 0 {
 		return string(mark), nil
@@ -95,24 +95,24 @@ func (s *stores) owner() (string, error) {
 	case inBolt > 0 && inWAL:
 		return "", fmt.Errorf("both raft.db and %s hold a log, and nothing tells which one counts: move one of them away", s.walDir)
 	case inBolt > 0:
-		return boltBackend, nil
+		return BackendBolt, nil
 	case inWAL:
-		return walBackend, nil
+		return BackendWAL, nil
 	}
 	return "", nil
 }
 
 // place opens one of the two places.
-func (s *stores) place(backend string) (raft.LogStore, func() error, error) {
-	if backend == walBackend {
+func (s *backends) openBackend(backend string) (raft.LogStore, func() error, error) {
+	if backend == BackendWAL {
 		return s.openWAL()
 	}
 	return s.bolt, func() error { return nil }, nil
 }
 
 // empty removes the log from one of the two places, which is closed.
-func (s *stores) empty(backend string) error {
-	if backend == walBackend {
+func (s *backends) empty(backend string) error {
+	if backend == BackendWAL {
 		if err := os.RemoveAll(s.walDir); err != nil {
 			return fmt.Errorf("remove what is left of a log: %w", err)
 		}
@@ -130,16 +130,16 @@ func (s *stores) empty(backend string) error {
 }
 
 // convert is the steps 1 to 4.
-func (s *stores) convert(from, to string) (err error) {
+func (s *backends) convert(from, to string) (err error) {
 	if err := s.empty(to); err != nil {
 		return err
 	}
-	source, closeSource, err := s.place(from)
+	source, closeSource, err := s.openBackend(from)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, closeSource()) }()
-	target, closeTarget, err := s.place(to)
+	target, closeTarget, err := s.openBackend(to)
 	if err != nil {
 		return err
 	}
@@ -147,26 +147,26 @@ func (s *stores) convert(from, to string) (err error) {
 	if err := s.copyLog(source, target); err != nil {
 		return err
 	}
-	if err := s.at("copied"); err != nil {
+	if err := s.inject("copied"); err != nil {
 		return err
 	}
 	if err := s.bolt.Set(ownerKey, []byte(to)); err != nil {
 		return err
 	}
-	return s.at("owned")
+	return s.inject("owned")
 }
 
-func (s *stores) at(step string) error {
-	if s.reached == nil {
+func (s *backends) inject(step string) error {
+	if s.fault == nil {
 		return nil
 	}
-	return s.reached(step)
+	return s.fault(step)
 }
 
 // copyBatch is how many bytes of entries are copied in one write.
 const copyBatch = 4 << 20
 
-func (s *stores) copyLog(source, target raft.LogStore) error {
+func (s *backends) copyLog(source, target raft.LogStore) error {
 	first, last, err := s.extent(source)
 	if err != nil || last == 0 {
 		return err
@@ -185,16 +185,16 @@ func (s *stores) copyLog(source, target raft.LogStore) error {
 		if err := target.StoreLogs(batch); err != nil {
 			return fmt.Errorf("write the entries up to %d: %w", i, err)
 		}
-		if err := s.at("batch"); err != nil {
+		if err := s.inject("batch"); err != nil {
 			return err
 		}
 		batch, size = nil, 0
 	}
-	return same(target, first, last)
+	return checkRange(target, first, last)
 }
 
 // same checks that a copy has arrived.
-func same(target raft.LogStore, first, last uint64) error {
+func checkRange(target raft.LogStore, first, last uint64) error {
 	f, err := target.FirstIndex()
 	if err != nil {
 		return err
@@ -211,7 +211,7 @@ func same(target raft.LogStore, first, last uint64) error {
 
 // extent is what has to be copied: all entries, or, where a restored snapshot has left a gap, those behind the last gap,
 // provided that a snapshot has what was before them.
-func (s *stores) extent(source raft.LogStore) (first, last uint64, err error) {
+func (s *backends) extent(source raft.LogStore) (first, last uint64, err error) {
 	if first, err = source.FirstIndex(); err != nil {
 		return 0, 0, err
 	}
@@ -229,7 +229,7 @@ func (s *stores) extent(source raft.LogStore) (first, last uint64, err error) {
 }
 
 // covered checks that a snapshot holds the state up to an entry.
-func (s *stores) covered(index uint64) error {
+func (s *backends) covered(index uint64) error {
 	have, err := s.snapshots.List()
 	if err != nil {
 		return err

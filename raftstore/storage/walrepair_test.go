@@ -1,4 +1,4 @@
-package raftstore
+package storage
 
 import (
 	"bytes"
@@ -18,7 +18,7 @@ import (
 )
 
 func quiet(dir string) *Config {
-	return &Config{Schema: NewSchema(nil), Dir: dir, SegmentSize: 64 << 10, Log: slog.New(slog.DiscardHandler), RaftLog: hclog.NewNullLogger()}
+	return &Config{Dir: dir, SegmentSize: 64 << 10, Log: slog.New(slog.DiscardHandler), RaftLog: hclog.NewNullLogger()}
 }
 
 func entries(from, n, size int) []*raft.Log {
@@ -242,7 +242,7 @@ func TestReadsOfAllSizes(t *testing.T) {
 		t.Fatal(err)
 	}
 	var sizes []int
-	for _, around := range []int{0, frugalRead, walRead, 2 * walRead} {
+	for _, around := range []int{0, shortRead, walRead, 2 * walRead} {
 		for size := max(0, around-60); size < around+10; size++ {
 			sizes = append(sizes, size)
 		}

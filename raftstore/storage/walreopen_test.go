@@ -1,4 +1,4 @@
-package raftstore
+package storage
 
 import (
 	"errors"
@@ -15,7 +15,7 @@ func TestNoRoomForTheNextFile(t *testing.T) {
 	full, room := errors.New("no space left on device"), new(atomic.Bool) // raft-wal rotates segments in the background
 	room.Store(true)
 	c := quiet(t.TempDir())
-	c.reached = func(step string) error {
+	c.Fault = func(step string) error {
 		if step == "create" && !room.Load() {
 			return full
 		}
@@ -80,7 +80,7 @@ func TestDroppedEntries(t *testing.T) {
 func TestNoSyncIsBelievedAfterOneThatFailed(t *testing.T) {
 	dir := t.TempDir()
 	fails := false
-	s, err := start(dir, walBackend, func(step string) error {
+	s, err := start(dir, BackendWAL, func(step string) error {
 		if step == "sync" && fails {
 			fails = false
 			return syscall.EIO
@@ -90,41 +90,41 @@ func TestNoSyncIsBelievedAfterOneThatFailed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.logs.StoreLogs(entries(1, 3, 100)); err != nil {
+	if err := s.Logs.StoreLogs(entries(1, 3, 100)); err != nil {
 		t.Fatal(err)
 	}
 	before := newest(t, filepath.Join(dir, "wal"))
 	fails = true
-	if err := s.logs.StoreLogs(entries(4, 5, 100)); !errors.Is(err, syscall.EIO) {
+	if err := s.Logs.StoreLogs(entries(4, 5, 100)); !errors.Is(err, syscall.EIO) {
 		t.Fatalf("a sync that fails: %v", err)
 	}
-	if last, err := s.logs.LastIndex(); err != nil || last != 3 {
+	if last, err := s.Logs.LastIndex(); err != nil || last != 3 {
 		t.Fatalf("the log ends with %d: %v", last, err)
 	}
-	if err := s.logs.StoreLogs(entries(4, 2, 50)); err != nil {
+	if err := s.Logs.StoreLogs(entries(4, 2, 50)); err != nil {
 		t.Fatal(err)
 	}
 	if after := newest(t, filepath.Join(dir, "wal")); after == before {
 		t.Error("the file whose sync failed is written to")
 	}
 	for range 2 {
-		if err := same(s.logs, 1, 5); err != nil {
+		if err := checkRange(s.Logs, 1, 5); err != nil {
 			t.Fatal(err)
 		}
 		for i, size := range []int{100, 100, 100, 50, 50} {
 			var e raft.Log
-			if err := s.logs.GetLog(uint64(i+1), &e); err != nil || len(e.Data) != size {
+			if err := s.Logs.GetLog(uint64(i+1), &e); err != nil || len(e.Data) != size {
 				t.Fatalf("entry %d has %d bytes: %v", i+1, len(e.Data), err)
 			}
 		}
-		if err := s.close(); err != nil {
+		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if s, err = start(dir, walBackend, nil); err != nil {
+		if s, err = start(dir, BackendWAL, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := s.close(); err != nil {
+	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -1,4 +1,4 @@
-package raftstore
+package storage
 
 import (
 	"cmp"
@@ -22,11 +22,11 @@ import (
 //
 // And so it is before the next write when a deletion has failed: raft-wal may have noted it on disk and not in memory, or have
 // taken the file for sealed, and would write to one that the next start does not know.
-type renewed struct {
+type reopeningWAL struct {
 	open func() (raft.LogStore, func() error, error)
 	log  *slog.Logger
 
-	doubtful atomic.Bool // a deletion has failed since the log was opened
+	needsReopen atomic.Bool // a deletion has failed since the log was opened
 
 	mu     sync.RWMutex  // guards what follows; is held for writing while the log is opened
 	store  raft.LogStore // nil if the last attempt to open it failed
@@ -35,27 +35,27 @@ type renewed struct {
 	closed bool
 }
 
-func openRenewed(log *slog.Logger, open func() (raft.LogStore, func() error, error)) (*renewed, error) {
-	r := &renewed{open: open, log: log}
+func newReopeningWAL(log *slog.Logger, open func() (raft.LogStore, func() error, error)) (*reopeningWAL, error) {
+	r := &reopeningWAL{open: open, log: log}
 	var err error
 	r.store, r.close, err = open()
 	return r, err
 }
 
-var errNotOpen = errors.New("the log is not open: its disk failed")
+var ErrNotOpen = errors.New("the log is not open: its disk failed")
 
 // use calls do with the log.
-func (r *renewed) use(do func(raft.LogStore) error) error {
+func (r *reopeningWAL) use(do func(raft.LogStore) error) error {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	if r.store == nil {
-		return errNotOpen
+		return ErrNotOpen
 	}
 	return do(r.store)
 }
 
 // ready tells whether the log is open, without waiting.
-func (r *renewed) ready() bool {
+func (r *reopeningWAL) ready() bool {
 	if !r.mu.TryRLock() {
 		return false
 	}
@@ -64,9 +64,9 @@ func (r *renewed) ready() bool {
 }
 
 // read calls do with the log, which it opens if that failed before: a follower reads before it writes.
-func (r *renewed) read(do func(raft.LogStore) error) error {
+func (r *reopeningWAL) read(do func(raft.LogStore) error) error {
 	err := r.use(do)
-	if !errors.Is(err, errNotOpen) {
+	if !errors.Is(err, ErrNotOpen) {
 		return err
 	}
 	if err := r.reopen(); err != nil {
@@ -76,30 +76,30 @@ func (r *renewed) read(do func(raft.LogStore) error) error {
 }
 
 // write calls do with the log, unless that has to be opened anew first.
-func (r *renewed) write(do func(raft.LogStore) error) error {
-	if r.doubtful.Load() {
-		return errNotOpen
+func (r *reopeningWAL) write(do func(raft.LogStore) error) error {
+	if r.needsReopen.Load() {
+		return ErrNotOpen
 	}
 	return r.use(do)
 }
 
 // IsMonotonic tells Raft that there are no gaps.
-func (r *renewed) IsMonotonic() bool { return true }
+func (r *reopeningWAL) IsMonotonic() bool { return true }
 
 // FirstIndex is the index of the first entry, or 0.
-func (r *renewed) FirstIndex() (index uint64, err error) {
+func (r *reopeningWAL) FirstIndex() (index uint64, err error) {
 	err = r.read(func(s raft.LogStore) error { index, err = s.FirstIndex(); return err })
 	return index, err
 }
 
 // LastIndex is the index of the last entry, or 0.
-func (r *renewed) LastIndex() (index uint64, err error) {
+func (r *reopeningWAL) LastIndex() (index uint64, err error) {
 	err = r.read(func(s raft.LogStore) error { index, err = s.LastIndex(); return err })
 	return index, err
 }
 
 // GetLog reads an entry. It does not find those that were deleted from the beginning, some of which raft-wal would still read.
-func (r *renewed) GetLog(index uint64, into *raft.Log) error {
+func (r *reopeningWAL) GetLog(index uint64, into *raft.Log) error {
 	return r.read(func(s raft.LogStore) error {
 		if first, err := s.FirstIndex(); err != nil || index < first {
 			return cmp.Or(err, raft.ErrLogNotFound)
@@ -109,32 +109,32 @@ func (r *renewed) GetLog(index uint64, into *raft.Log) error {
 }
 
 // DeleteRange deletes entries. They may be gone though it fails.
-func (r *renewed) DeleteRange(from, to uint64) error {
+func (r *reopeningWAL) DeleteRange(from, to uint64) error {
 	remove := func(s raft.LogStore) error { return s.DeleteRange(from, to) }
 	err := r.write(remove)
-	if errors.Is(err, errNotOpen) {
-		if err := r.renew(); err != nil {
+	if errors.Is(err, ErrNotOpen) {
+		if err := r.forceReopen(); err != nil {
 			return fmt.Errorf("open the log anew: %w", err)
 		}
 		err = r.write(remove)
 	}
 	if err != nil {
-		r.doubtful.Store(true)
+		r.needsReopen.Store(true)
 	}
 	return err
 }
 
 // StoreLog stores an entry.
-func (r *renewed) StoreLog(entry *raft.Log) error { return r.StoreLogs([]*raft.Log{entry}) }
+func (r *reopeningWAL) StoreLog(entry *raft.Log) error { return r.StoreLogs([]*raft.Log{entry}) }
 
 // StoreLogs stores entries.
-func (r *renewed) StoreLogs(entries []*raft.Log) error {
+func (r *reopeningWAL) StoreLogs(entries []*raft.Log) error {
 	store := func(s raft.LogStore) error { return s.StoreLogs(entries) }
 	err := r.write(store)
-	if !errors.Is(err, types.ErrSealed) && !errors.Is(err, errNotOpen) && !errors.Is(err, errUnsynced) {
+	if !errors.Is(err, types.ErrSealed) && !errors.Is(err, ErrNotOpen) && !errors.Is(err, errUnsynced) {
 		return err
 	}
-	if err := r.renew(); err != nil {
+	if err := r.forceReopen(); err != nil {
 		return fmt.Errorf("begin a new file of the log: %w", err)
 	}
 	if err := dropFrom(r, entries[0].Index); err != nil {
@@ -160,20 +160,20 @@ func dropFrom(s raft.LogStore, index uint64) error {
 const reopenPause = 250 * time.Millisecond
 
 // reopen opens the log if it is not open, now and then.
-func (r *renewed) reopen() error {
+func (r *reopeningWAL) reopen() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
 	case r.store != nil:
 		return nil
 	case time.Since(r.tried) < reopenPause:
-		return errNotOpen
+		return ErrNotOpen
 	}
 	return r.openLocked()
 }
 
 // renew closes the log, if it is open, and opens it.
-func (r *renewed) renew() error {
+func (r *reopeningWAL) forceReopen() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.store != nil {
@@ -186,9 +186,9 @@ func (r *renewed) renew() error {
 }
 
 // openLocked opens the log. It needs mu.
-func (r *renewed) openLocked() error {
+func (r *reopeningWAL) openLocked() error {
 	if r.closed {
-		return errNotOpen
+		return ErrNotOpen
 	}
 	r.tried = time.Now()
 	store, closer, err := r.open()
@@ -196,12 +196,12 @@ func (r *renewed) openLocked() error {
 		return err
 	}
 	r.store, r.close = store, closer
-	r.doubtful.Store(false)
+	r.needsReopen.Store(false)
 	r.log.Info("the log is open again after its disk failed")
 	return nil
 }
 
-func (r *renewed) Close() error {
+func (r *reopeningWAL) Close() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.closed = true

@@ -1,4 +1,4 @@
-package raftstore
+package storage
 
 import (
 	"context"
@@ -7,7 +7,7 @@ import (
 )
 
 // progress is how far something has come in the log.
-type progress struct {
+type Progress struct {
 	at atomic.Uint64
 
 	mu      sync.Mutex    // guards changed
@@ -15,7 +15,7 @@ type progress struct {
 }
 
 // set moves to an index and wakes who waits for one.
-func (p *progress) set(index uint64) {
+func (p *Progress) Set(index uint64) {
 	p.at.Store(index)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -26,9 +26,9 @@ func (p *progress) set(index uint64) {
 }
 
 // await blocks until an index is reached.
-func (p *progress) await(ctx context.Context, index uint64) error {
+func (p *Progress) Await(ctx context.Context, index uint64) error {
 	for {
-		reached, changed := p.look(index)
+		reached, changed := p.Poll(index)
 		if reached {
 			return nil
 		}
@@ -41,7 +41,7 @@ func (p *progress) await(ctx context.Context, index uint64) error {
 }
 
 // look tells whether an index is reached, else what is closed when it may be.
-func (p *progress) look(index uint64) (reached bool, changed <-chan struct{}) {
+func (p *Progress) Poll(index uint64) (reached bool, changed <-chan struct{}) {
 	if p.at.Load() >= index {
 		return true, nil
 	}
@@ -52,3 +52,6 @@ func (p *progress) look(index uint64) (reached bool, changed <-chan struct{}) {
 	}
 	return p.at.Load() >= index, p.changed // it may have come between the two looks
 }
+
+// Index returns the current index.
+func (p *Progress) Index() uint64 { return p.at.Load() }

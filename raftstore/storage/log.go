@@ -1,4 +1,4 @@
-package raftstore
+package storage
 
 import (
 	"errors"
@@ -18,10 +18,10 @@ import (
 // Raft goes on as well when it could not delete a log that a snapshot replaces, and when a write failed that is there in part or whole. Both would
 // be in the way of what comes next, and are deleted before that is stored. What such a write has left cannot be read: Raft would take entries behind it
 // without having seen the members in it, and the other log may lose it when it is opened anew.
-type replacing struct {
+type Log struct {
 	raft.LogStore
 	snapshots raft.SnapshotStore
-	halt      func(error)           // nil unless Raft runs on this log
+	Halt      func(error)           // nil unless Raft runs on this log
 	fatal     atomic.Pointer[error] // why writes are refused; see fence
 
 	writes sync.Mutex // held to write to the other log, and guards what comes next
@@ -35,10 +35,10 @@ type replacing struct {
 }
 
 // IsMonotonic makes Raft delete the log that a snapshot replaces. Else it would keep some of it for slow followers, which may be of another history.
-func (r *replacing) IsMonotonic() bool { return true }
+func (r *Log) IsMonotonic() bool { return true }
 
 // GetLog reads an entry.
-func (r *replacing) GetLog(index uint64, into *raft.Log) error {
+func (r *Log) GetLog(index uint64, into *raft.Log) error {
 	r.mu.RLock()
 	undone := r.torn && index >= r.tail[0].Index && index <= r.tail[len(r.tail)-1].Index
 	if undone {
@@ -56,24 +56,24 @@ func (r *replacing) GetLog(index uint64, into *raft.Log) error {
 }
 
 // set notes what was deleted, and whether that is to be undone.
-func (r *replacing) set(tail []raft.Log, torn bool) {
+func (r *Log) set(tail []raft.Log, torn bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.tail, r.torn = tail, torn && len(tail) > 0
 }
 
 // hide hides what a write that failed may have left, from an index on; 0 hides nothing.
-func (r *replacing) hide(from uint64) {
+func (r *Log) hide(from uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.hidden = from
 }
 
 // DeleteRange deletes entries.
-func (r *replacing) DeleteRange(from, to uint64) error {
+func (r *Log) DeleteRange(from, to uint64) error {
 	r.writes.Lock()
 	defer r.writes.Unlock()
-	if err := r.fenced(); err != nil {
+	if err := r.Fenced(); err != nil {
 		return err
 	}
 	first, err := r.FirstIndex()
@@ -81,7 +81,7 @@ func (r *replacing) DeleteRange(from, to uint64) error {
 		return err
 	}
 	if from <= first {
-		end, err := r.snapshotted()
+		end, err := r.SnapshotIndex()
 		if err != nil {
 			return err
 		}
@@ -102,7 +102,7 @@ func (r *replacing) DeleteRange(from, to uint64) error {
 }
 
 // snapshotted is the last entry that the newest snapshot has; 0 if there is none.
-func (r *replacing) snapshotted() (uint64, error) {
+func (r *Log) SnapshotIndex() (uint64, error) {
 	have, err := r.snapshots.List()
 	if err != nil || len(have) == 0 {
 		return 0, err
@@ -112,7 +112,7 @@ func (r *replacing) snapshotted() (uint64, error) {
 
 // compact deletes what a snapshot has up to its end, and nothing behind that, which Raft takes to be there even if it has asked to delete all. It needs
 // writes.
-func (r *replacing) compact(from, to, end uint64) error {
+func (r *Log) compact(from, to, end uint64) error {
 	last, err := r.LastIndex()
 	if err != nil {
 		return err
@@ -130,7 +130,7 @@ func (r *replacing) compact(from, to, end uint64) error {
 
 // read reads entries that are about to be deleted, and tells whether changes of the cluster's members are among them. It returns none if one cannot
 // be read.
-func (r *replacing) read(from, to uint64) (entries []raft.Log, members bool) {
+func (r *Log) read(from, to uint64) (entries []raft.Log, members bool) {
 	for i := from; i <= to; i++ {
 		var e raft.Log
 		if err := r.LogStore.GetLog(i, &e); err != nil {
@@ -143,22 +143,22 @@ func (r *replacing) read(from, to uint64) (entries []raft.Log, members bool) {
 
 // check halts the server if a write failed after a deletion that cannot be undone. Raft would otherwise acknowledge entries behind
 // a gap, or use a configuration that its log does not have.
-func (r *replacing) check(err error) {
+func (r *Log) check(err error) {
 	if err == nil || !r.final {
 		return
 	}
 	err = fmt.Errorf("failed to replace Raft log entries; check the disk: %w", err)
-	if r.halt != nil {
-		r.halt(err)
+	if r.Halt != nil {
+		r.Halt(err)
 	}
-	r.fence(err)
+	r.Fence(err)
 }
 
 // fence makes all later writes fail, and reports whether this is the first cause.
-func (r *replacing) fence(cause error) bool { return r.fatal.CompareAndSwap(nil, &cause) }
+func (r *Log) Fence(cause error) bool { return r.fatal.CompareAndSwap(nil, &cause) }
 
 // fenced returns the first cause given to fence, or nil.
-func (r *replacing) fenced() error {
+func (r *Log) Fenced() error {
 	if cause := r.fatal.Load(); cause != nil {
 		return *cause
 	}
@@ -166,13 +166,13 @@ func (r *replacing) fenced() error {
 }
 
 // StoreLog stores one entry.
-func (r *replacing) StoreLog(entry *raft.Log) error { return r.StoreLogs([]*raft.Log{entry}) }
+func (r *Log) StoreLog(entry *raft.Log) error { return r.StoreLogs([]*raft.Log{entry}) }
 
 // StoreLogs stores entries.
-func (r *replacing) StoreLogs(entries []*raft.Log) error {
+func (r *Log) StoreLogs(entries []*raft.Log) error {
 	r.writes.Lock()
 	defer r.writes.Unlock()
-	if err := r.fenced(); err != nil {
+	if err := r.Fenced(); err != nil {
 		return err
 	}
 	err := r.undo()
@@ -195,16 +195,16 @@ func (r *replacing) StoreLogs(entries []*raft.Log) error {
 		r.hide(0)
 	}
 	if err != nil && entries[0].Type == raft.LogConfiguration {
-		return fmt.Errorf("%w: %w", errMembers, err)
+		return fmt.Errorf("%w: %w", ErrConfigurationNotStored, err)
 	}
 	return err
 }
 
-// errMembers tells that a change of the members could not be stored. The Raft of a leader goes by it all the same.
-var errMembers = errors.New("the change of the members is not in the log")
+// ErrConfigurationNotStored tells that a change of the members could not be stored. The Raft of a leader goes by it all the same.
+var ErrConfigurationNotStored = errors.New("the change of the members is not in the log")
 
 // clear deletes what is in the way of entries from an index on. It needs writes.
-func (r *replacing) clear(from uint64) error {
+func (r *Log) clear(from uint64) error {
 	last, err := r.LastIndex()
 	if err != nil || last == 0 || last+1 == from && !r.stale {
 		return err
@@ -212,7 +212,7 @@ func (r *replacing) clear(from uint64) error {
 	if last >= from { // a write has left it that failed
 		return dropFrom(r.LogStore, from)
 	}
-	end, err := r.snapshotted()
+	end, err := r.SnapshotIndex()
 	if err != nil || end+1 < from {
 		return err
 	}
@@ -224,7 +224,7 @@ func (r *replacing) clear(from uint64) error {
 }
 
 // undo writes entries again whose deletion is to be undone. It needs writes.
-func (r *replacing) undo() error {
+func (r *Log) undo() error {
 	if !r.torn {
 		return nil
 	}
@@ -244,7 +244,7 @@ func (r *replacing) undo() error {
 }
 
 // undoing tells whether entries are there in memory alone.
-func (r *replacing) undoing() bool {
+func (r *Log) undoing() bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.torn

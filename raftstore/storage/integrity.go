@@ -1,4 +1,4 @@
-package raftstore
+package storage
 
 import (
 	"errors"
@@ -18,7 +18,7 @@ import (
 // takes a part away, so one that is missing has been removed by somebody, and the server does not start.
 
 // missing is the error of a server that lacks a part which it has had.
-func missing(c *Config, part, because string) error {
+func missingError(c *Config, part, because string) error {
 	return fmt.Errorf("%s is missing, but %s: the parts of %s only make sense together. Put it back as it was, if it was moved. "+
 		"If not, and other servers of the cluster are well, remove all of %s: this server then joins anew and gets everything from them. "+
 		"If there are no others, remove all of %s, too, start, and restore a snapshot that was saved",
@@ -35,7 +35,7 @@ func checkStable(c *Config) error {
 	if there, err := exists(filepath.Join(c.Dir, "wal", metadb.FileName)); err != nil {
 		return err
 	} else if there {
-		return missing(c, path, "there is a log in "+filepath.Join(c.Dir, "wal"))
+		return missingError(c, path, "there is a log in "+filepath.Join(c.Dir, "wal"))
 	}
 	snapshots := filepath.Join(c.Dir, "snapshots")
 	entries, err := os.ReadDir(snapshots)
@@ -44,7 +44,7 @@ func checkStable(c *Config) error {
 	}
 	for _, e := range entries {
 		if e.IsDir() && !strings.HasSuffix(e.Name(), ".tmp") { // which is not complete
-			return missing(c, path, "there are snapshots in "+snapshots)
+			return missingError(c, path, "there are snapshots in "+snapshots)
 		}
 	}
 	return nil
@@ -52,7 +52,7 @@ func checkStable(c *Config) error {
 
 // checkLog refuses to make a new write-ahead log beside a raft.db that belongs to an old one.
 func checkLog(c *Config, owner string, stable raft.StableStore, dir string) error {
-	if owner != walBackend {
+	if owner != BackendWAL {
 		return nil
 	}
 	if there, err := exists(filepath.Join(dir, metadb.FileName)); there || err != nil {
@@ -62,31 +62,31 @@ func checkLog(c *Config, owner string, stable raft.StableStore, dir string) erro
 	if err != nil || term == 0 { // nothing has happened yet
 		return err
 	}
-	return missing(c, "the log in "+dir, fmt.Sprintf("%s tells that this server has taken part up to term %d", filepath.Join(c.Dir, "raft.db"), term))
+	return missingError(c, "the log in "+dir, fmt.Sprintf("%s tells that this server has taken part up to term %d", filepath.Join(c.Dir, "raft.db"), term))
 }
 
 // checkTogether refuses a log that goes on from snapshots which are not there, or which raft.db knows nothing of.
-func (s *storage) checkTogether(c *Config) error {
+func (s *Store) CheckComplete(c *Config) error {
 	if c.Dir == "" {
 		return nil
 	}
-	first, err := s.logs.FirstIndex()
+	first, err := s.Logs.FirstIndex()
 	if err != nil {
 		return err
 	}
-	term, err := currentTerm(s.stable)
+	term, err := currentTerm(s.Stable)
 	if err != nil {
 		return err
 	}
 	if first > 0 && term == 0 {
-		return missing(c, "the content of "+filepath.Join(c.Dir, "raft.db"), "there is a log")
+		return missingError(c, "the content of "+filepath.Join(c.Dir, "raft.db"), "there is a log")
 	}
-	have, err := s.snapshots.List()
+	have, err := s.Snapshots.List()
 	if err != nil {
 		return err
 	}
 	if first > 1 && (len(have) == 0 || have[0].Index < first-1) {
-		return missing(c, "what "+filepath.Join(c.Dir, "snapshots")+" had", fmt.Sprintf("the log begins at entry %d and goes on from there", first))
+		return missingError(c, "what "+filepath.Join(c.Dir, "snapshots")+" had", fmt.Sprintf("the log begins at entry %d and goes on from there", first))
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package raftstore
+package storage
 
 import (
 	"encoding/binary"
@@ -23,7 +23,7 @@ import (
 // is how it is turned on and off over a directory that is there.
 
 // sealing is what the log and the snapshots of one directory share.
-type sealing struct {
+type encryption struct {
 	ring   *atrest.Ring
 	dir    string
 	stable *boltdb.BoltStore
@@ -36,16 +36,16 @@ type sealing struct {
 }
 
 var (
-	// sealedKey is set in raft.db before anything is sealed: starts look closely from then on, and only then.
-	sealedKey = []byte("EncryptedAtRest")
+	// encryptedKey is set in raft.db before anything is sealed: starts look closely from then on, and only then.
+	encryptedKey = []byte("EncryptedAtRest")
 	// compactKey is set in raft.db if it may have, in pages that are free, what is not to be there any more.
 	compactKey = []byte("CompactAtStart")
 	markSet    = []byte("yes")
 )
 
-func openSealing(c *Config, stable *boltdb.BoltStore) (*sealing, error) {
-	s := &sealing{ring: c.AtRest, dir: c.Dir, stable: stable}
-	set, err := isSet(stable, sealedKey)
+func openEncryption(c *Config, stable *boltdb.BoltStore) (*encryption, error) {
+	s := &encryption{ring: c.AtRest, dir: c.Dir, stable: stable}
+	set, err := isSet(stable, encryptedKey)
 	s.marked.Store(set)
 	return s, errors.Join(err, s.loadKeyID())
 }
@@ -59,7 +59,7 @@ func isSet(stable *boltdb.BoltStore, key []byte) (bool, error) {
 }
 
 // mark makes sure that starts know of what is to be sealed.
-func (s *sealing) mark() error {
+func (s *encryption) mark() error {
 	if s.marked.Load() {
 		return nil
 	}
@@ -68,7 +68,7 @@ func (s *sealing) mark() error {
 	if s.marked.Load() {
 		return nil
 	}
-	for _, key := range [][]byte{compactKey, sealedKey} { // an earlier log may have been in raft.db
+	for _, key := range [][]byte{compactKey, encryptedKey} { // an earlier log may have been in raft.db
 		if err := s.stable.Set(key, markSet); err != nil {
 			return fmt.Errorf("write down that there is encryption: %w", err)
 		}
@@ -79,16 +79,16 @@ func (s *sealing) mark() error {
 
 // check refuses what cannot be read, before Raft looks for something that can. It schedules a compaction if the log has entries
 // under an older key, which end up in free pages.
-func (s *sealing) check(log raft.LogStore, snapshots raft.SnapshotStore) error {
+func (s *encryption) check(log raft.LogStore, snapshots raft.SnapshotStore) error {
 	if !s.marked.Load() {
 		return nil
 	}
 	keys := s.ring.Keys()
 	current, encrypts := keys.Writes()
 	stale := false
-	err := s.look(log, snapshots, func(entry uint64, what string, id atrest.ID, sealed bool) error {
-		stale = stale || entry != 0 && (sealed != encrypts || sealed && id != current)
-		if !sealed {
+	err := s.scanKeys(log, snapshots, func(entry uint64, what string, id atrest.ID, encrypted bool) error {
+		stale = stale || entry != 0 && (encrypted != encrypts || encrypted && id != current)
+		if !encrypted {
 			return nil
 		}
 		if err := keys.Has(id); err != nil && entry == 0 {
@@ -105,21 +105,21 @@ func (s *sealing) check(log raft.LogStore, snapshots raft.SnapshotStore) error {
 }
 
 // look tells with which key each snapshot, as entry 0, and each entry is sealed.
-func (s *sealing) look(log raft.LogStore, snapshots raft.SnapshotStore, tell func(entry uint64, what string, id atrest.ID, sealed bool) error) error {
+func (s *encryption) scanKeys(log raft.LogStore, snapshots raft.SnapshotStore, visit func(entry uint64, what string, id atrest.ID, encrypted bool) error) error {
 	have, err := snapshots.List()
 	if err != nil {
 		return fmt.Errorf("list the snapshots: %w", err)
 	}
 	for _, meta := range have {
-		head, err := headOf(filepath.Join(s.dir, "snapshots", meta.ID, stateFile))
+		head, err := readHeader(filepath.Join(s.dir, "snapshots", meta.ID, stateFile))
 		if errors.Is(err, os.ErrNotExist) {
 			continue // removed by now
 		}
 		if err != nil {
 			return err
 		}
-		id, sealed := atrest.StreamKey(head)
-		if err := tell(0, "snapshot "+meta.ID, id, sealed); err != nil {
+		id, encrypted := atrest.StreamKey(head)
+		if err := visit(0, "snapshot "+meta.ID, id, encrypted); err != nil {
 			return err
 		}
 	}
@@ -138,15 +138,15 @@ func (s *sealing) look(log raft.LogStore, snapshots raft.SnapshotStore, tell fun
 		} else if err != nil {
 			return fmt.Errorf("read entry %d: %w", i, err)
 		}
-		id, sealed := atrest.KeyOf(e.Data)
-		if err := tell(i, "the log", id, sealed); err != nil {
+		id, encrypted := atrest.KeyOf(e.Data)
+		if err := visit(i, "the log", id, encrypted); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func headOf(path string) ([]byte, error) {
+func readHeader(path string) ([]byte, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -160,13 +160,13 @@ func headOf(path string) ([]byte, error) {
 	return head[:n], err
 }
 
-// sealedBatch is how many bytes of memory are kept from one batch to the next.
-const sealedBatch = 1 << 20
+// maxRetainedBuffer is how many bytes of memory are kept from one batch to the next.
+const maxRetainedBuffer = 1 << 20
 
-// A sealedLog is a raft.LogStore that seals what another one stores.
-type sealedLog struct {
+// A encryptedLog is a raft.LogStore that seals what another one stores.
+type encryptedLog struct {
 	raft.LogStore
-	*sealing
+	*encryption
 
 	writes sync.RWMutex // held to write; guards what follows
 	text   []byte       // memory for one entry
@@ -178,29 +178,29 @@ type sealedLog struct {
 const separator raft.LogType = 0xfe
 
 // IsMonotonic tells whether the log has no gaps, as a write-ahead log.
-func (l *sealedLog) IsMonotonic() bool {
+func (l *encryptedLog) IsMonotonic() bool {
 	m, ok := l.LogStore.(raft.MonotonicLogStore)
 	return ok && m.IsMonotonic()
 }
 
-// placeOf is where an entry belongs.
-func placeOf(e *raft.Log) []byte {
-	place := append(make([]byte, 0, 24), "entry"...)
-	place = binary.BigEndian.AppendUint64(place, e.Index)
-	place = binary.BigEndian.AppendUint64(place, e.Term)
-	return append(place, byte(e.Type))
+// entryAAD is where an entry belongs.
+func entryAAD(e *raft.Log) []byte {
+	aad := append(make([]byte, 0, 24), "entry"...)
+	aad = binary.BigEndian.AppendUint64(aad, e.Index)
+	aad = binary.BigEndian.AppendUint64(aad, e.Term)
+	return append(aad, byte(e.Type))
 }
 
 // GetLog reads an entry.
-func (l *sealedLog) GetLog(index uint64, into *raft.Log) error {
+func (l *encryptedLog) GetLog(index uint64, into *raft.Log) error {
 	if err := l.LogStore.GetLog(index, into); err != nil {
 		return err
 	}
 	if !atrest.Sealed(into.Data) {
-		unveil(into)
+		unmask(into)
 		return nil
 	}
-	text, err := l.ring.Keys().Open(into.Data, placeOf(into))
+	text, err := l.ring.Keys().Open(into.Data, entryAAD(into))
 	if err != nil {
 		return fmt.Errorf("entry %d of the log in %s cannot be read: %w", index, l.dir, err)
 	}
@@ -219,17 +219,17 @@ func (l *sealedLog) GetLog(index uint64, into *raft.Log) error {
 }
 
 // LastIndex is the index of the last entry, or 0.
-func (l *sealedLog) LastIndex() (uint64, error) {
+func (l *encryptedLog) LastIndex() (uint64, error) {
 	l.writes.RLock()
 	defer l.writes.RUnlock()
 	return l.LogStore.LastIndex()
 }
 
 // StoreLog stores one entry.
-func (l *sealedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
+func (l *encryptedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
 
 // StoreLogs seals and stores entries, which it does not change.
-func (l *sealedLog) StoreLogs(entries []*raft.Log) error {
+func (l *encryptedLog) StoreLogs(entries []*raft.Log) error {
 	l.writes.Lock()
 	defer l.writes.Unlock()
 	keys := l.ring.Keys()
@@ -237,34 +237,34 @@ func (l *sealedLog) StoreLogs(entries []*raft.Log) error {
 		return err
 	}
 	if _, ok := keys.Writes(); !ok {
-		return l.LogStore.StoreLogs(veiled(entries))
+		return l.LogStore.StoreLogs(mask(entries))
 	}
 	if err := l.mark(); err != nil {
 		return err
 	}
 	copies := make([]raft.Log, len(entries))
-	sealed := make([]*raft.Log, len(entries))
+	encrypted := make([]*raft.Log, len(entries))
 	l.buffer = l.buffer[:0]
 	for i, e := range entries {
 		l.text = binary.AppendUvarint(l.text[:0], uint64(len(e.Data)))
 		l.text = append(append(l.text, e.Data...), e.Extensions...)
 		from := len(l.buffer)
-		l.buffer = keys.Seal(l.buffer, l.text, placeOf(e))
+		l.buffer = keys.Seal(l.buffer, l.text, entryAAD(e))
 		copies[i] = *e
 		copies[i].Data, copies[i].Extensions = l.buffer[from:len(l.buffer):len(l.buffer)], nil
-		sealed[i] = &copies[i]
+		encrypted[i] = &copies[i]
 	}
-	if cap(l.buffer) > sealedBatch {
+	if cap(l.buffer) > maxRetainedBuffer {
 		l.buffer = nil
 	}
-	if cap(l.text) > sealedBatch {
+	if cap(l.text) > maxRetainedBuffer {
 		l.text = nil
 	}
-	return l.LogStore.StoreLogs(sealed)
+	return l.LogStore.StoreLogs(encrypted)
 }
 
 // DeleteRange deletes entries.
-func (l *sealedLog) DeleteRange(from, to uint64) error {
+func (l *encryptedLog) DeleteRange(from, to uint64) error {
 	l.writes.Lock()
 	defer l.writes.Unlock()
 	return l.LogStore.DeleteRange(from, to)
@@ -272,7 +272,7 @@ func (l *sealedLog) DeleteRange(from, to uint64) error {
 
 // cut makes the log begin a new file, and tells the index of the last entry before it. Once all up to there is deleted, no
 // file has any of it.
-func (l *sealedLog) cut() (uint64, error) {
+func (l *encryptedLog) rotate() (uint64, error) {
 	l.writes.Lock()
 	defer l.writes.Unlock()
 	last, err := l.LogStore.LastIndex()
@@ -286,7 +286,7 @@ func (l *sealedLog) cut() (uint64, error) {
 }
 
 // mend deletes a separator that a crash has left.
-func (l *sealedLog) mend() error {
+func (l *encryptedLog) repair() error {
 	last, err := l.LastIndex()
 	if err != nil || last == 0 {
 		return err
@@ -298,20 +298,20 @@ func (l *sealedLog) mend() error {
 	return l.DeleteRange(last, last)
 }
 
-// sealedSnapshots is a raft.SnapshotStore that seals what another one keeps in files. What it tells of a snapshot is the size
+// encryptedSnapshots is a raft.SnapshotStore that seals what another one keeps in files. What it tells of a snapshot is the size
 // of what is in it. The description of a snapshot (which index, which servers) stays plaintext.
-type sealedSnapshots struct {
+type encryptedSnapshots struct {
 	raft.SnapshotStore
-	*sealing
+	*encryption
 }
 
-func placeOfSnapshot(index, term uint64) []byte {
-	place := binary.BigEndian.AppendUint64([]byte("snapshot"), index)
-	return binary.BigEndian.AppendUint64(place, term)
+func snapshotAAD(index, term uint64) []byte {
+	aad := binary.BigEndian.AppendUint64([]byte("snapshot"), index)
+	return binary.BigEndian.AppendUint64(aad, term)
 }
 
 // Create begins a snapshot.
-func (s sealedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+func (s encryptedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	keys := s.ring.Keys()
 	if _, ok := keys.Writes(); ok {
 		if err := s.mark(); err != nil {
@@ -322,31 +322,31 @@ func (s sealedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, conf
 	if err != nil {
 		return nil, err
 	}
-	w, err := keys.NewWriter(sink, placeOfSnapshot(index, term))
+	w, err := keys.NewWriter(sink, snapshotAAD(index, term))
 	if err != nil {
 		return nil, errors.Join(err, sink.Cancel())
 	}
 	if w == nil {
 		return sink, nil
 	}
-	return &sealedSink{sink, w}, nil
+	return &encryptedSink{sink, w}, nil
 }
 
 // Open opens a snapshot.
-func (s sealedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+func (s encryptedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, file, err := s.SnapshotStore.Open(id)
 	if err != nil {
 		return nil, nil, err
 	}
-	head, err := headOf(filepath.Join(s.dir, "snapshots", id, stateFile))
+	head, err := readHeader(filepath.Join(s.dir, "snapshots", id, stateFile))
 	if err != nil {
 		return nil, nil, errors.Join(err, file.Close())
 	}
-	text, err := s.ring.Keys().NewReader(file, placeOfSnapshot(meta.Index, meta.Term))
+	text, err := s.ring.Keys().NewReader(file, snapshotAAD(meta.Index, meta.Term))
 	if err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("snapshot %s in %s cannot be read: %w", id, s.dir, err), file.Close())
 	}
-	if _, sealed := atrest.StreamKey(head); sealed {
+	if _, encrypted := atrest.StreamKey(head); encrypted {
 		plain := *meta
 		plain.Size = atrest.PlainSize(meta.Size)
 		meta = &plain
@@ -359,17 +359,17 @@ type opened struct {
 	io.Closer
 }
 
-// A sealedSink seals a snapshot as it is written.
-type sealedSink struct {
+// A encryptedSink seals a snapshot as it is written.
+type encryptedSink struct {
 	raft.SnapshotSink
 	w *atrest.Writer
 }
 
 // Write implements io.Writer.
-func (s *sealedSink) Write(p []byte) (int, error) { return s.w.Write(p) }
+func (s *encryptedSink) Write(p []byte) (int, error) { return s.w.Write(p) }
 
 // Close ends the snapshot. It may be called twice, and after Cancel.
-func (s *sealedSink) Close() error {
+func (s *encryptedSink) Close() error {
 	if err := s.w.Close(); err != nil {
 		return errors.Join(err, s.Cancel())
 	}

@@ -1,7 +1,6 @@
-package raftstore
+package storage
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -15,25 +14,25 @@ import (
 var errKilled = errors.New("killed")
 
 // start opens a log with a backend, as the start of a server does.
-func start(dir, backend string, reached func(string) error) (*storage, error) {
+func start(dir, backend string, fault func(string) error) (*Store, error) {
 	c := quiet(dir)
-	c.Backend, c.DisableLogCache, c.reached = backend, true, reached
-	return openStorage(c)
+	c.Backend, c.DisableLogCache, c.Fault = backend, true, fault
+	return Open(c)
 }
 
 // filled makes a log that has the entries 8 to 200.
-func filled(t *testing.T, dir, backend string) *storage {
+func filled(t *testing.T, dir, backend string) *Store {
 	t.Helper()
 	s, err := start(dir, backend, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i := range 4 {
-		if err := s.logs.StoreLogs(entries(1+i*50, 50, 1000)); err != nil {
+		if err := s.Logs.StoreLogs(entries(1+i*50, 50, 1000)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := s.logs.DeleteRange(1, 7); err != nil {
+	if err := s.Logs.DeleteRange(1, 7); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -42,7 +41,7 @@ func filled(t *testing.T, dir, backend string) *storage {
 // check compares a log with what filled has stored.
 func check(t *testing.T, log raft.LogStore) {
 	t.Helper()
-	if err := same(log, 8, 200); err != nil {
+	if err := checkRange(log, 8, 200); err != nil {
 		t.Fatal(err)
 	}
 	for i := uint64(8); i <= 200; i++ {
@@ -55,12 +54,12 @@ func check(t *testing.T, log raft.LogStore) {
 
 // Whenever a conversion is cut short, the next start has the whole log, with the new backend and with the old one.
 func TestConversion(t *testing.T) {
-	for _, from := range []string{walBackend, boltBackend} {
-		for _, next := range []string{walBackend, boltBackend} {
+	for _, from := range []string{BackendWAL, BackendBolt} {
+		for _, next := range []string{BackendWAL, BackendBolt} {
 			for _, kill := range []string{"batch", "copied", "owned", "emptied", "never"} {
 				t.Run(fmt.Sprint(from, " killed at ", kill, " then ", next), func(t *testing.T) {
 					dir := t.TempDir()
-					if err := filled(t, dir, from).close(); err != nil {
+					if err := filled(t, dir, from).Close(); err != nil {
 						t.Fatal(err)
 					}
 					s, err := start(dir, other(from), func(step string) error {
@@ -73,8 +72,8 @@ func TestConversion(t *testing.T) {
 						t.Fatal(err)
 					}
 					if s != nil {
-						check(t, s.logs)
-						if err := s.close(); err != nil {
+						check(t, s.Logs)
+						if err := s.Close(); err != nil {
 							t.Fatal(err)
 						}
 					}
@@ -83,12 +82,12 @@ func TestConversion(t *testing.T) {
 						if err != nil {
 							t.Fatal(err)
 						}
-						check(t, s.logs)
-						if err := s.close(); err != nil {
+						check(t, s.Logs)
+						if err := s.Close(); err != nil {
 							t.Fatal(err)
 						}
 					}
-					if _, err := os.Stat(filepath.Join(dir, "wal")); (err == nil) != (next == walBackend) {
+					if _, err := os.Stat(filepath.Join(dir, "wal")); (err == nil) != (next == BackendWAL) {
 						t.Error("the old place is not empty")
 					}
 				})
@@ -99,21 +98,21 @@ func TestConversion(t *testing.T) {
 
 // A log of which nobody wrote down where it is, such as one from before there was a choice, is found.
 func TestOwnerIsFound(t *testing.T) {
-	for _, backend := range []string{walBackend, boltBackend} {
+	for _, backend := range []string{BackendWAL, BackendBolt} {
 		dir := t.TempDir()
 		s := filled(t, dir, backend)
-		if err := s.stable.Set(ownerKey, nil); err != nil {
+		if err := s.Stable.Set(ownerKey, nil); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.close(); err != nil {
+		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
 		s, err := start(dir, other(backend), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		check(t, s.logs)
-		if err := s.close(); err != nil {
+		check(t, s.Logs)
+		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -121,46 +120,27 @@ func TestOwnerIsFound(t *testing.T) {
 
 func TestConversionRefuses(t *testing.T) {
 	dir := t.TempDir()
-	s := filled(t, dir, boltBackend)
-	if err := s.logs.DeleteRange(100, 110); err != nil {
+	s := filled(t, dir, BackendBolt)
+	if err := s.Logs.DeleteRange(100, 110); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.close(); err != nil {
+	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	_, err := start(dir, walBackend, nil)
+	_, err := start(dir, BackendWAL, nil)
 	if err == nil || !strings.Contains(err.Error(), "the log lacks entry 110") || !strings.Contains(err.Error(), "raft_logstore.backend") {
 		t.Errorf("a gap: %v", err)
 	}
 	dir = t.TempDir()
-	s = filled(t, dir, boltBackend)
-	if err := s.stable.Set(ownerKey, nil); err != nil {
+	s = filled(t, dir, BackendBolt)
+	if err := s.Stable.Set(ownerKey, nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(s.close(), os.Mkdir(filepath.Join(dir, "wal"), 0o700)); err != nil {
+	if err := errors.Join(s.Close(), os.Mkdir(filepath.Join(dir, "wal"), 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err = start(dir, walBackend, nil); err == nil || !strings.Contains(err.Error(), "both raft.db and") {
+	if _, err = start(dir, BackendWAL, nil); err == nil || !strings.Contains(err.Error(), "both raft.db and") {
 		t.Errorf("two logs: %v", err)
-	}
-}
-
-// A whole server keeps its state when the backend changes, and back again.
-func TestServerChangesBackend(t *testing.T) {
-	dir := t.TempDir()
-	var want []byte
-	for i, backend := range []string{"wal", "boltdb", "wal"} {
-		n := open(t, func(c *Config) { c.Dir, c.Backend = dir, backend })
-		if i > 0 && !bytes.Equal(want, content(t, n)) {
-			t.Errorf("%s: the state differs", backend)
-		}
-		for k := range 100 {
-			put(t, n, fmt.Sprint(i, "/", k), "value")
-		}
-		want = content(t, n)
-		if err := n.Stop(); err != nil {
-			t.Fatal(err)
-		}
 	}
 }
 

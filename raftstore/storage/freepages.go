@@ -1,4 +1,4 @@
-package raftstore
+package storage
 
 import (
 	"bytes"
@@ -17,7 +17,7 @@ import (
 var writeKeyID = []byte("WriteKeyID")
 
 // trackKey schedules a compaction if the write key differs from the recorded one.
-func (s *sealing) trackKey(keys *atrest.Keys) error {
+func (s *encryption) trackKey(keys *atrest.Keys) error {
 	var current []byte
 	if id, ok := keys.Writes(); ok {
 		current = id[:]
@@ -38,14 +38,14 @@ func (s *sealing) trackKey(keys *atrest.Keys) error {
 	return nil
 }
 
-func (s *sealing) loadKeyID() (err error) {
+func (s *encryption) loadKeyID() (err error) {
 	if s.keyID, err = s.stable.Get(writeKeyID); errors.Is(err, boltdb.ErrKeyNotFound) {
 		return nil
 	}
 	return err
 }
 
-func (s *sealing) scheduleCompaction() error {
+func (s *encryption) scheduleCompaction() error {
 	if err := s.stable.Set(compactKey, markSet); err != nil {
 		return fmt.Errorf("schedule the compaction of raft.db: %w", err)
 	}

@@ -1,15 +1,20 @@
-package raftstore
+// Package storage persists a server's Raft log, term, vote and snapshots. It adds crash repair, recovery from disk errors
+// and encryption at rest to raft-wal and BoltDB. See docs/raft.md.
+package storage
 
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	boltdb "github.com/hashicorp/raft-boltdb/v2"
 	wal "github.com/hashicorp/raft-wal"
@@ -19,25 +24,54 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"go.etcd.io/bbolt"
 
+	"lictor/internal/atrest"
 	"lictor/internal/sys/atomicfile"
 )
+
+// PeersFile requests an outage recovery. While it exists in Dir, a scheduled resync discards nothing.
+const PeersFile = "peers.json"
+
+// Config configures a Store.
+type Config struct {
+	Dir             string // empty for a store in memory
+	Backend         string // BackendWAL (the default) or BackendBolt
+	SegmentSize     int    // of the WAL, in bytes; 0 means 64 MiB
+	NoFreelistSync  bool
+	DisableLogCache bool
+	AtRest          *atrest.Ring // may be nil
+	AsFound         bool         // skips backend conversion and a scheduled resync
+	Memory          *Memory      // used without Dir; nil creates an empty one
+	Log             *slog.Logger
+	RaftLog         hclog.Logger
+
+	// Fault and WrapBackend let tests inject disk errors. Both may be nil.
+	Fault       func(step string) error
+	WrapBackend func(raft.LogStore) raft.LogStore
+}
+
+func (c *Config) wrap(backend raft.LogStore) raft.LogStore {
+	if c.WrapBackend == nil {
+		return backend
+	}
+	return c.WrapBackend(backend)
+}
 
 // storage is where Raft keeps what must survive.
 //
 //	<Dir>/raft.db     BoltDB: term, vote, the owner of the log, and the log itself if the backend is "boltdb"
 //	<Dir>/wal/        the log if the backend is "wal"
 //	<Dir>/snapshots/  the newest snapshots
-type storage struct {
-	logs      *replacing
-	stable    raft.StableStore
-	snapshots raft.SnapshotStore
-	disk      *disk          // the logs, watched
-	witness   *witness       // the logs, too
-	sealed    *sealedLog     // the log as it is on disk; nil without Dir
-	wal       *renewed       // what keeps it; nil without Dir and with BoltDB
+type Store struct {
+	Logs      *Log
+	Stable    raft.StableStore
+	Snapshots raft.SnapshotStore
+	Disk      *DiskMonitor   // the logs, watched
+	Observer  *LogObserver   // the logs, too
+	encrypted *encryptedLog  // the log as it is on disk; nil without Dir
+	wal       *reopeningWAL  // what keeps it; nil without Dir and with BoltDB
 	closers   []func() error // called last to first
 
-	dropped end // how far the log went that this server has dropped; zero if it has not
+	Discarded Position // how far the log went that this server has dropped; zero if it has not
 }
 
 // lockTimeout bounds the wait for another process that has the files open.
@@ -46,24 +80,24 @@ const lockTimeout = 3 * time.Second
 // retainedSnapshots is how many snapshots stay on disk.
 const retainedSnapshots = 2
 
-func openStorage(c *Config) (*storage, error) {
+func Open(c *Config) (*Store, error) {
 	if c.Dir == "" {
-		m := c.memory
+		m := c.Memory
 		if m == nil {
-			m = newMemory()
+			m = NewMemory()
 		}
-		s := &storage{stable: m.InmemStore, snapshots: described{m.snapshots}}
+		s := &Store{Stable: m.InmemStore, Snapshots: metaSnapshots{m.snapshots}}
 		s.watch(m.InmemStore, c)
 		return s, nil
 	}
-	s := &storage{}
+	s := &Store{}
 	if err := s.open(c); err != nil {
-		return nil, errors.Join(err, s.close())
+		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
 }
 
-func (s *storage) open(c *Config) error {
+func (s *Store) open(c *Config) error {
 	if err := makeDir(c.Dir); err != nil {
 		return err
 	}
@@ -74,7 +108,7 @@ func (s *storage) open(c *Config) error {
 	if err != nil {
 		return err
 	}
-	s.stable = bolt
+	s.Stable = bolt
 	if err := removeSnapshots(c.Dir, unfinished); err != nil {
 		return fmt.Errorf("remove what is left of unfinished snapshots: %w", err)
 	}
@@ -82,44 +116,46 @@ func (s *storage) open(c *Config) error {
 	if err != nil {
 		return fmt.Errorf("open the snapshots in %s: %w", c.Dir, err)
 	}
-	sealing, err := openSealing(c, bolt)
+	encryption, err := openEncryption(c, bolt)
 	if err != nil {
 		return fmt.Errorf("read whether there is encryption: %w", err)
 	}
-	s.snapshots = described{sealedSnapshots{snapshots, sealing}}
-	stores := &stores{bolt: bolt, snapshots: s.snapshots, walDir: filepath.Join(c.Dir, "wal"), log: c.Log, reached: c.reached}
-	stores.openWAL = func() (raft.LogStore, func() error, error) { return openWAL(c, stores.walDir) }
-	backend := cmp.Or(c.Backend, walBackend)
-	owner, err := stores.owner()
+	s.Snapshots = metaSnapshots{encryptedSnapshots{snapshots, encryption}}
+	backends := &backends{bolt: bolt, snapshots: s.Snapshots, walDir: filepath.Join(c.Dir, "wal"), log: c.Log, fault: c.Fault}
+	backends.openWAL = func() (raft.LogStore, func() error, error) { return openWAL(c, backends.walDir) }
+	backend := cmp.Or(c.Backend, BackendWAL)
+	owner, err := backends.owner()
 	if err != nil {
 		return err
 	}
-	if err := checkLog(c, owner, bolt, stores.walDir); err != nil {
+	if err := checkLog(c, owner, bolt, backends.walDir); err != nil {
 		return err
 	}
-	if c.asFound {
+	if c.AsFound {
 		backend = cmp.Or(owner, backend)
 	}
-	logs, closer, err := stores.openAs(backend)
+	logs, closer, err := backends.openAs(backend)
 	if err != nil {
 		return err
 	}
 	s.closers = append(s.closers, closer)
-	s.wal, _ = logs.(*renewed)
-	if s.dropped, err = getEnd(bolt, droppedKey); err != nil {
+	if s.wal, _ = logs.(*reopeningWAL); s.wal == nil {
+		logs = c.wrap(logs)
+	}
+	if s.Discarded, err = getPosition(bolt, discardedKey); err != nil {
 		return err
 	}
-	if err := s.dropAll(c, logs); err != nil {
+	if err := s.discardIfScheduled(c, logs); err != nil {
 		return fmt.Errorf("drop what this server has, to begin anew: %w", err)
 	}
-	s.sealed = &sealedLog{LogStore: logs, sealing: sealing}
-	if err := s.sealed.mend(); err != nil {
+	s.encrypted = &encryptedLog{LogStore: logs, encryption: encryption}
+	if err := s.encrypted.repair(); err != nil {
 		return fmt.Errorf("look at the end of the log: %w", err)
 	}
-	if err := sealing.check(logs, s.snapshots); err != nil {
+	if err := encryption.check(logs, s.Snapshots); err != nil {
 		return err
 	}
-	logs = s.sealed
+	logs = s.encrypted
 	if err := s.align(c, logs); err != nil {
 		return err
 	}
@@ -131,38 +167,38 @@ func (s *storage) open(c *Config) error {
 }
 
 // watch makes a log the one that Raft uses.
-func (s *storage) watch(logs raft.LogStore, c *Config) {
-	s.disk = &disk{LogStore: logs, reached: c.reached, made: time.Now()}
-	s.witness = newWitness(s.disk)
-	s.logs = &replacing{LogStore: s.witness, snapshots: s.snapshots}
+func (s *Store) watch(logs raft.LogStore, c *Config) {
+	s.Disk = &DiskMonitor{LogStore: logs, fault: c.Fault, made: time.Now()}
+	s.Observer = newLogObserver(s.Disk)
+	s.Logs = &Log{LogStore: s.Observer, snapshots: s.Snapshots}
 }
 
 // sound tells, without waiting, whether the log can be read, and no write to it has failed since one succeeded.
-func (s *storage) sound() bool {
-	return s.disk.failed.Load() == nil && !s.logs.undoing() && (s.wal == nil || s.wal.ready())
+func (s *Store) Healthy() bool {
+	return s.Disk.failed.Load() == nil && !s.Logs.undoing() && (s.wal == nil || s.wal.ready())
 }
 
 // has tells whether an entry is in the log, or the last one in the newest snapshot. Every log has entry 0.
-func (s *storage) has(index, term uint64) (bool, error) {
-	if _, err := s.logs.FirstIndex(); err != nil || index == 0 {
+func (s *Store) Has(index, term uint64) (bool, error) {
+	if _, err := s.Logs.FirstIndex(); err != nil || index == 0 {
 		return err == nil, err
 	}
 	var e raft.Log
-	if err := s.logs.GetLog(index, &e); err == nil {
+	if err := s.Logs.GetLog(index, &e); err == nil {
 		return e.Term == term, nil
 	}
-	have, err := s.snapshots.List()
+	have, err := s.Snapshots.List()
 	return err == nil && len(have) > 0 && have[0].Index == index && have[0].Term == term, err
 }
 
 // continues tells whether an entry is in the log. Entry 0 is in those that begin with the first.
-func (s *storage) continues(index, term uint64) (bool, error) {
+func (s *Store) InLog(index, term uint64) (bool, error) {
 	if index == 0 {
-		first, err := s.logs.FirstIndex()
+		first, err := s.Logs.FirstIndex()
 		return first == 1, err
 	}
 	var e raft.Log
-	if err := s.logs.GetLog(index, &e); err != nil && !errors.Is(err, raft.ErrLogNotFound) {
+	if err := s.Logs.GetLog(index, &e); err != nil && !errors.Is(err, raft.ErrLogNotFound) {
 		return false, err
 	}
 	return e.Index == index && e.Term == term, nil
@@ -170,8 +206,8 @@ func (s *storage) continues(index, term uint64) (bool, error) {
 
 // align drops a log that ends before the newest snapshot, or is of another history than that. A crash while a snapshot is installed or restored
 // leaves such a log. Raft goes on behind the snapshot, and a write-ahead log takes no entries with a gap.
-func (s *storage) align(c *Config, logs raft.LogStore) error {
-	have, err := s.snapshots.List()
+func (s *Store) align(c *Config, logs raft.LogStore) error {
+	have, err := s.Snapshots.List()
 	if err != nil || len(have) == 0 {
 		return err
 	}
@@ -194,7 +230,7 @@ func (s *storage) align(c *Config, logs raft.LogStore) error {
 }
 
 // openBolt opens raft.db and reports its figures until it is closed.
-func (s *storage) openBolt(c *Config) (*boltdb.BoltStore, error) {
+func (s *Store) openBolt(c *Config) (*boltdb.BoltStore, error) {
 	path := filepath.Join(c.Dir, "raft.db")
 	_, missing := os.Stat(path)
 	open := func() (*boltdb.BoltStore, error) {
@@ -227,7 +263,7 @@ func (s *storage) openBolt(c *Config) (*boltdb.BoltStore, error) {
 			return nil, err
 		}
 	}
-	if c.Backend == boltBackend {
+	if c.Backend == BackendBolt {
 		ctx, cancel := context.WithCancel(context.Background())
 		var running sync.WaitGroup
 		running.Go(func() { bolt.RunMetrics(ctx, 0) })
@@ -238,9 +274,17 @@ func (s *storage) openBolt(c *Config) (*boltdb.BoltStore, error) {
 
 // openWAL opens the write-ahead log in dir.
 func openWAL(c *Config, dir string) (raft.LogStore, func() error, error) {
-	log, err := openRenewed(c.Log, func() (raft.LogStore, func() error, error) { return openFiles(c, dir) })
+	log, err := newReopeningWAL(c.Log, func() (raft.LogStore, func() error, error) { return openFiles(c, dir) })
 	if err != nil {
 		return nil, nil, err
+	}
+	if c.Fault != nil {
+		log.open = func() (raft.LogStore, func() error, error) {
+			if err := c.Fault("reopen"); err != nil {
+				return nil, nil, err
+			}
+			return openFiles(c, dir)
+		}
 	}
 	return log, log.Close, nil
 }
@@ -256,20 +300,20 @@ func openFiles(c *Config, dir string) (raft.LogStore, func() error, error) {
 	}
 	meta := &metadb.BoltMetaDB{} // the log leaves it open
 	tail := &tail{dir: dir, meta: meta, size: size, log: c.Log}
-	if err := tail.mend(); err != nil {
+	if err := tail.repair(); err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("open the log in %s: %w", dir, err), meta.Close())
 	}
-	files := &frugal{FS: walfs.New(), reached: c.reached}
+	files := &walFS{FS: walfs.New(), fault: c.Fault}
 	log, err := wal.Open(dir, wal.WithSegmentSize(size), wal.WithSegmentFiler(segment.NewFiler(dir, files)), wal.WithMetaStore(meta), wal.WithLogger(c.RaftLog.Named("wal")),
 		wal.WithMetricsCollector(walmetrics.NewGoMetricsCollector([]string{"raft", "wal"}, nil, nil)))
 	if err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("open the log in %s: %w", dir, err), meta.Close())
 	}
 	files.open.Store(true)
-	return log, func() error { return errors.Join(log.Close(), meta.Close()) }, nil
+	return c.wrap(log), func() error { return errors.Join(log.Close(), meta.Close()) }, nil
 }
 
-func (s *storage) close() error {
+func (s *Store) Close() error {
 	var errs []error
 	for i := len(s.closers) - 1; i >= 0; i-- {
 		errs = append(errs, s.closers[i]())
@@ -288,5 +332,16 @@ func makeDir(dir string) error {
 	return atomicfile.SyncDir(filepath.Dir(dir))
 }
 
-// stateFile holds the data in a snapshot's directory.
-const stateFile = "state.bin"
+// entryDigest identifies a log entry across clusters by the time at which its leader appended it, or for a
+// configuration also by its servers. Commands may hold secrets and are not hashed. It is "" if the entry is unavailable.
+func (s *Store) EntryDigest(index uint64) string {
+	var entry raft.Log
+	if index == 0 || s.Logs.GetLog(index, &entry) != nil {
+		return ""
+	}
+	identity := fmt.Appendf(nil, "%d %d %d.%d ", entry.Index, entry.Term, entry.AppendedAt.Unix(), entry.AppendedAt.Nanosecond())
+	if entry.Type == raft.LogConfiguration {
+		identity = append(identity, entry.Data...)
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(identity))
+}

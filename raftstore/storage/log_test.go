@@ -1,0 +1,105 @@
+package storage
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+// A log that could not be opened, as its disk failed, is opened by who reads it.
+func TestLogIsOpenedAgainByReaders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fails := false
+		r, err := newReopeningWAL(slog.New(slog.DiscardHandler), func() (raft.LogStore, func() error, error) {
+			if fails {
+				return nil, nil, syscall.ENOSPC
+			}
+			return raft.NewInmemStore(), func() error { return nil }, nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		fails = true
+		if err := r.forceReopen(); err == nil || r.ready() {
+			t.Fatal("opened on a disk that fails")
+		}
+		if _, err := r.LastIndex(); err == nil {
+			t.Error("read while it is not open")
+		}
+		fails = false
+		time.Sleep(reopenPause)
+		if _, err := r.LastIndex(); err != nil || !r.ready() {
+			t.Errorf("read when the disk works again: %v", err)
+		}
+		if err := r.Close(); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(reopenPause)
+		if _, err := r.LastIndex(); err == nil {
+			t.Error("opened after its end")
+		}
+	})
+}
+
+// The separator that a change of keys writes does not stay if it could not be deleted at once.
+func TestSeparatorIsDeletedLater(t *testing.T) {
+	syncs, fail := 0, 0
+	s, err := start(t.TempDir(), BackendWAL, func(step string) error {
+		if step == "sync" {
+			if syncs++; syncs == fail {
+				return syscall.EIO
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if err := s.Logs.StoreLogs(entries(1, 7, 10)); err != nil {
+		t.Fatal(err)
+	}
+	fail = syncs + 2 // that of the deletion
+	if _, err := s.encrypted.rotate(); err == nil {
+		t.Fatal("nothing failed")
+	}
+	if err := s.Logs.StoreLogs(entries(8, 1, 10)); err != nil {
+		t.Error(err)
+	}
+}
+
+// To delete from an empty log changes nothing, also in memory.
+func TestDeletionFromAnEmptyLog(t *testing.T) {
+	s, err := Open(&Config{Memory: NewMemory()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Logs.DeleteRange(0, 5); err != nil {
+		t.Fatal(err)
+	}
+	if last, err := s.Logs.LastIndex(); err != nil || last != 0 {
+		t.Fatalf("the log ends with %d: %v", last, err)
+	}
+	if err := s.Logs.StoreLogs(entries(6, 1, 10)); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestStorageErrorsNameThePath(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(file, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, err := Open(&Config{Dir: file, RaftLog: hclog.NewNullLogger()})
+	if err == nil || !strings.Contains(err.Error(), file) {
+		t.Errorf("got %v", err)
+	}
+}

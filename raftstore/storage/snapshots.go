@@ -1,0 +1,52 @@
+package storage
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/hashicorp/raft"
+
+	"lictor/internal/sys/atomicfile"
+)
+
+// described is a raft.SnapshotStore whose snapshots carry what they are of with them: Raft hands the state machine
+// nothing but the bytes.
+type metaSnapshots struct{ raft.SnapshotStore }
+
+type SnapshotReader struct {
+	io.ReadCloser
+	Meta *raft.SnapshotMeta
+}
+
+// Open opens a snapshot.
+func (d metaSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	meta, r, err := d.SnapshotStore.Open(id)
+	if err != nil {
+		return nil, nil, err
+	}
+	return meta, SnapshotReader{r, meta}, nil
+}
+
+// removeSnapshots removes snapshots from the disk, by the names of their directories.
+func removeSnapshots(dir string, which func(name string) bool) error {
+	dir = filepath.Join(dir, "snapshots")
+	have, err := os.ReadDir(dir)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	for _, s := range have {
+		if which(s.Name()) {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, s.Name())))
+		}
+	}
+	return errors.Join(err, atomicfile.SyncDir(dir))
+}
+
+// unfinished tells whether the directory of a snapshot is of one that was not written to its end.
+func unfinished(name string) bool { return strings.HasSuffix(name, ".tmp") }
+
+// stateFile holds the data in a snapshot's directory.
+const stateFile = "state.bin"

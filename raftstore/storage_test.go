@@ -1,0 +1,62 @@
+package raftstore
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"testing"
+
+	"lictor/raftstore/storage"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+func quiet(dir string) *Config {
+	return &Config{Schema: NewSchema(nil), Dir: dir, SegmentSize: 64 << 10, Log: slog.New(slog.DiscardHandler), RaftLog: hclog.NewNullLogger()}
+}
+
+func entries(from, n, size int) []*raft.Log {
+	var out []*raft.Log
+	for i := range n {
+		data := bytes.Repeat([]byte{byte(from + i)}, size)
+		out = append(out, &raft.Log{Index: uint64(from + i), Term: 1, Type: raft.LogCommand, Data: data})
+	}
+	return out
+}
+
+func other(backend string) string {
+	if backend == storage.BackendWAL {
+		return storage.BackendBolt
+	}
+	return storage.BackendWAL
+}
+
+// start opens a store as a starting server does.
+func start(dir, backend string, fault func(string) error, options ...func(*storage.Config)) (*storage.Store, error) {
+	c := quiet(dir).storageConfig()
+	c.Backend, c.DisableLogCache, c.Fault = backend, true, fault
+	for _, option := range options {
+		option(c)
+	}
+	return storage.Open(c)
+}
+
+// A whole server keeps its state when the backend changes, and back again.
+func TestServerChangesBackend(t *testing.T) {
+	dir := t.TempDir()
+	var want []byte
+	for i, backend := range []string{"wal", "boltdb", "wal"} {
+		n := open(t, func(c *Config) { c.Dir, c.Backend = dir, backend })
+		if i > 0 && !bytes.Equal(want, content(t, n)) {
+			t.Errorf("%s: the state differs", backend)
+		}
+		for k := range 100 {
+			put(t, n, fmt.Sprint(i, "/", k), "value")
+		}
+		want = content(t, n)
+		if err := n.Stop(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
