@@ -52,7 +52,7 @@ func (n *Node) newest() (*raft.SnapshotMeta, io.ReadCloser, error) {
 		return nil, nil, fmt.Errorf("list the snapshots: %w", err)
 	}
 	if len(have) == 0 {
-		return nil, nil, errors.New("there is nothing to save yet")
+		return nil, nil, errors.New("no snapshot is available: no Raft entry has been applied yet")
 	}
 	return n.store.Snapshots.Open(have[0].ID)
 }

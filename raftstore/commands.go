@@ -27,7 +27,7 @@ func NewCodec(commands []Command) *Codec {
 func (c *Codec) Encode(cmd state.Command) ([]byte, error) {
 	id, ok := c.byType[reflect.TypeOf(cmd)]
 	if !ok {
-		return nil, fmt.Errorf("%T is not in the list of commands", cmd)
+		return nil, fmt.Errorf("command %T is not registered in the schema", cmd)
 	}
 	size := 256
 	if s, ok := cmd.(interface{ Msgsize() int }); ok {

@@ -36,20 +36,20 @@ func (n *Node) watchDisk() {
 		d := n.store.Disk
 		switch stalled := d.Pending() > n.patience; {
 		case stalled && !d.Stalled.Swap(true):
-			n.Log.Error("the disk makes no progress: this server takes no writes, and does not lead others", "path", n.Dir, "since", n.patience)
+			n.Log.Error("Raft log write stalled: rejecting writes and giving up leadership; check the disk", "path", n.Dir, "since", n.patience)
 			if n.raft.State() == raft.Leader {
 				n.resign(n.raft.CurrentTerm())
 			}
 			n.trans.wire.sever() // dialer opens no others
 		case !stalled && d.Stalled.Swap(false):
-			n.Log.Info("the disk makes progress again", "path", n.Dir)
+			n.Log.Info("Raft log writes resumed", "path", n.Dir)
 		}
 		switch f := d.LastFailure(); {
 		case f != nil && told == nil:
-			n.Log.Error("writes to the disk fail: this server acknowledges none, and does not lead others", "path", n.Dir, "error", f.Err)
+			n.Log.Error("Raft log writes are failing: this server cannot acknowledge writes or lead; check the disk and its free space", "path", n.Dir, "error", f.Err)
 			told = f
 		case f == nil && told != nil:
-			n.Log.Info("writes to the disk succeed again", "path", n.Dir)
+			n.Log.Info("Raft log writes recovered", "path", n.Dir)
 			told = nil
 		}
 	}
@@ -58,7 +58,7 @@ func (n *Node) watchDisk() {
 // writable is an error while the disk hangs.
 func (n *Node) writable() error {
 	if n.store.Disk.Stalled.Load() {
-		return fmt.Errorf("write to the log: the disk of %s makes no progress", n.Dir)
+		return fmt.Errorf("write to the log: disk write stalled in %s", n.Dir)
 	}
 	return nil
 }
@@ -83,7 +83,7 @@ func (n *Node) dialer(ctx context.Context, id, address string) (net.Conn, error)
 // ailing is an error for a while after a write has failed.
 func (n *Node) ailing() error {
 	if f := n.store.Disk.LastFailure(); f != nil && time.Since(f.At) < n.patience {
-		return fmt.Errorf("the disk of %s fails: %w", n.Dir, f.Err)
+		return fmt.Errorf("recent disk write failure in %s: %w", n.Dir, f.Err)
 	}
 	return nil
 }

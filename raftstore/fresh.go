@@ -125,7 +125,7 @@ func (n *Node) prove(term uint64) error {
 func (n *Node) beat(to raft.ServerID, term uint64) {
 	args := &raft.AppendEntriesRequest{RPCHeader: n.trans.header(), Term: term}
 	if err := n.trans.AppendEntries(to, "", args, &raft.AppendEntriesResponse{}); err != nil {
-		n.Log.Debug("a voter does not answer", "id", to, "error", err)
+		n.Log.Debug("heartbeat to voter failed", "id", to, "error", err)
 	}
 }
 
@@ -182,7 +182,7 @@ func (n *Node) askLeader(ctx context.Context, r ReadIndex) (ReadPoint, error) {
 		return from, err
 	})
 	if err != nil && ctx.Err() == nil {
-		n.Log.Debug("the leader does not say from where on a read is fresh", "error", err)
+		n.Log.Debug("failed to get the read index from the leader", "error", err)
 		return ReadPoint{}, state.ErrNoLeader
 	}
 	return from, err

@@ -70,7 +70,7 @@ func (f *fsm) together(entries []*raft.Log, answers []any) (n int, ok bool) {
 	var clock lap
 	defer func() {
 		if p := recover(); p != nil {
-			f.log.Error("a command failed in a batch, which is applied one by one", "panic", p)
+			f.log.Error("command panicked; applying its batch one entry at a time", "panic", p)
 			if tx != nil {
 				tx.Abort()
 			}
@@ -143,7 +143,7 @@ func (f *fsm) alone(entry *raft.Log) (answer applied) {
 	defer func() {
 		if p := recover(); p != nil {
 			tx.Abort()
-			f.log.Error("a command failed", "index", entry.Index, "command", fmt.Sprintf("%T", cmd), "panic", p)
+			f.log.Error("command panicked and was rolled back", "index", entry.Index, "command", fmt.Sprintf("%T", cmd), "panic", p)
 			answer = applied{err: fmt.Errorf("internal error in %T", cmd)}
 		}
 	}()
@@ -187,7 +187,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		}
 		wrapped, ok := r.(raft.ReadCloserWrapper)
 		if !ok {
-			return errors.New("restore a snapshot: nobody knows which index it is of")
+			return errors.New("restore snapshot: metadata is missing")
 		}
 		r = wrapped.WrappedReadCloser()
 	}
@@ -201,7 +201,7 @@ type fsmSnapshot struct {
 
 // errOvertaken is why a snapshot does not count that was written while a newer one was restored. Raft would go by the older one, find nothing in the log
 // behind it, and send the restored one to followers that have it, again and again.
-var errOvertaken = errors.New("another snapshot was restored meanwhile")
+var errOvertaken = errors.New("snapshot superseded by a concurrent restore")
 
 // Persist streams the snapshot to the sink.
 func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {

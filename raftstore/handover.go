@@ -15,9 +15,9 @@ import (
 const (
 	textToItself   = "cannot transfer leadership to itself"
 	textNobody     = "cannot find peer"
-	textNoVote     = "%s has no vote"
+	textNoVote     = "%s is not a voter"
 	textUnderWay   = "leadership transfer in progress"
-	textNotReady   = "no server has the whole log in time to take over"
+	textNotReady   = "leadership transfer failed: no voter caught up in time"
 	textNotElected = "leadership transfer timeout"
 )
 
@@ -99,10 +99,10 @@ func (n *Node) hand(ctx context.Context, to []raft.ServerID) error {
 	if err != nil {
 		return err
 	}
-	n.Log.Info("the leadership is handed over", "to", heir, "term", term)
+	n.Log.Info("transferring leadership", "to", heir, "term", term)
 	n.lease.void(term)
 	if err := n.trans.askToStand(heir, term); err != nil {
-		return rpc.Errorf(rpc.Internal, "hand the leadership to %s: %s", heir, err)
+		return rpc.Errorf(rpc.Internal, "transfer leadership to %s: %s", heir, err)
 	}
 	for n.leadsIn(term) {
 		if err := n.pause(ctx); err != nil {
@@ -123,7 +123,7 @@ func (n *Node) resign(term uint64) {
 		err = n.trans.askToStand(heir, term)
 	}
 	if err != nil {
-		n.Log.Debug("nobody was asked to stand for election", "error", err)
+		n.Log.Debug("failed to transfer leadership after a disk failure", "error", err)
 	}
 }
 

@@ -123,8 +123,8 @@ func (t *transport) requestResync(term, index uint64) error {
 	if err := n.store.ScheduleResync(storage.Position{Term: term, Index: index - 1}); err != nil {
 		return fmt.Errorf("%s%w", diskFails, err)
 	}
-	n.Log.Warn("the leader has another history than this server, as after a snapshot that was restored while servers were cut off: "+
-		"this server drops all that it has when it is started again, and takes over what the leader has", "from", index)
+	n.Log.Warn("Raft log has diverged from the leader's, possibly after a snapshot restore during a partition: "+
+		"restart this server to discard its Raft state and resync", "from", index)
 	n.halt(errors.New("its Raft log has diverged from the leader's; the next start discards it and resyncs from the leader"))
 	return errDiverged
 }

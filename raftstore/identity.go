@@ -63,7 +63,7 @@ var clusterKey = []byte("Cluster")
 func (n *Node) recallCluster() error {
 	id, err := n.store.Stable.Get(clusterKey)
 	if err != nil && !errors.Is(err, boltdb.ErrKeyNotFound) && n.Dir != "" {
-		return fmt.Errorf("read of which cluster the log is: %w", err)
+		return fmt.Errorf("read the cluster ID from raft.db: %w", err)
 	}
 	if len(id) > 0 {
 		n.cluster.Store(new(string(id)))
@@ -81,7 +81,7 @@ func (n *Node) FollowCluster(ctx context.Context, tell func(id string)) {
 		tx := n.db.Read()
 		if id, known := ClusterID(tx), n.cluster.Load(); id != "" && (known == nil || *known != id) {
 			if err := n.store.Stable.Set(clusterKey, []byte(id)); err != nil {
-				n.Log.Error("not kept of which cluster the log is", "error", err)
+				n.Log.Error("failed to persist cluster ID", "error", err)
 			}
 			n.cluster.Store(&id)
 			tell(id)

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"lictor/raftstore/storage"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -183,7 +185,7 @@ func (l *lives) catchUp() {
 		switch took := time.Since(begun); {
 		case took > 10*time.Second:
 			l.fatal("the follower stays behind")
-		case took > reopenPause/2:
+		case took > storage.ReopenPause/2:
 			time.Sleep(time.Millisecond)
 		}
 	}

@@ -143,7 +143,7 @@ func (n *Node) start() error {
 	n.HeartbeatTimeout, n.ElectionTimeout, n.LeaseTimeout = conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout
 	has, err := n.HasState()
 	if err != nil {
-		return fmt.Errorf("look at the log: %w", err)
+		return fmt.Errorf("read the Raft log: %w", err)
 	}
 	if has {
 		n.abstain = time.Now().Add(n.LeaseTimeout)
@@ -160,7 +160,7 @@ func (n *Node) start() error {
 	}
 	last, err := n.store.Logs.LastIndex()
 	if err != nil {
-		return errors.Join(fmt.Errorf("look at the log: %w", err), n.trans.Close())
+		return errors.Join(fmt.Errorf("read the Raft log: %w", err), n.trans.Close())
 	}
 	n.store.Observer.Stored.Set(last)
 	led := make(chan bool, 8)

@@ -17,8 +17,8 @@ func TestMissingParts(t *testing.T) {
 		{"what is known of the log", storage.BackendWAL, "wal/wal-meta.db", "the log in "},
 		{"raft.db", storage.BackendWAL, "raft.db", "raft.db is missing, but there is a log"},
 		{"raft.db with the log", storage.BackendBolt, "raft.db", "raft.db is missing, but there are snapshots"},
-		{"the snapshots", storage.BackendWAL, "snapshots", "snapshots had is missing, but the log begins at"},
-		{"the snapshots of BoltDB", storage.BackendBolt, "snapshots", "snapshots had is missing, but the log begins at"},
+		{"the snapshots", storage.BackendWAL, "snapshots", "snapshots is missing, but the log begins at"},
+		{"the snapshots of BoltDB", storage.BackendBolt, "snapshots", "snapshots is missing, but the log begins at"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -72,7 +72,7 @@ func parsePeers(content []byte) ([]Server, error) {
 		return nil, fmt.Errorf(`is not a list such as [{"id": "<node id>", "address": "10.0.0.1:8300", "non_voter": false}]: %w`, err)
 	}
 	if _, err := in.Token(); !errors.Is(err, io.EOF) {
-		return nil, errors.New("has something behind the list")
+		return nil, errors.New("unexpected data after the list")
 	}
 	var servers []Server
 	for _, e := range entries {
@@ -89,9 +89,9 @@ func checkServers(servers []Server) error {
 		case strings.TrimSpace(s.ID) == "":
 			return fmt.Errorf("server %d has no id", i+1)
 		case err != nil:
-			return fmt.Errorf("server %s: %q is no address such as 10.0.0.1:8300", s.ID, s.Address)
+			return fmt.Errorf("server %s: invalid address %q, expected IP:port such as 10.0.0.1:8300", s.ID, s.Address)
 		case ids[s.ID]:
-			return fmt.Errorf("server %s is there twice", s.ID)
+			return fmt.Errorf("server %s is listed twice", s.ID)
 		case addresses[s.Address]:
 			return fmt.Errorf("two servers have the address %s", s.Address)
 		}
@@ -101,7 +101,7 @@ func checkServers(servers []Server) error {
 		}
 	}
 	if voters == 0 {
-		return errors.New("no server in it has a vote")
+		return errors.New("at least one server must be a voter")
 	}
 	return nil
 }
@@ -125,7 +125,7 @@ type Recovery struct {
 // a crash has left half-done.
 func PlanRecovery(c Config, otherwise []Server) (*Recovery, error) {
 	if _, err := os.Stat(filepath.Join(c.Dir, "raft.db")); err != nil {
-		return nil, fmt.Errorf("no server has had its log in %s: %w", c.Dir, err)
+		return nil, fmt.Errorf("no Raft data found in %s: %w", c.Dir, err)
 	}
 	next, given, err := readPeers(filepath.Join(c.Dir, peersFile))
 	if err != nil {
@@ -134,7 +134,7 @@ func PlanRecovery(c Config, otherwise []Server) (*Recovery, error) {
 	if !given {
 		next = otherwise
 		if err := checkServers(next); err != nil {
-			return nil, fmt.Errorf("there is no %s in %s, and the list of servers in its place will not do: %w", peersFile, c.Dir, err)
+			return nil, fmt.Errorf("there is no %s in %s, and the given server list is invalid: %w", peersFile, c.Dir, err)
 		}
 	}
 	c.asFound = true
@@ -162,7 +162,7 @@ func (r *Recovery) look() error {
 	}
 	last, err := r.store.Logs.LastIndex()
 	if err != nil {
-		return fmt.Errorf("look at the log: %w", err)
+		return fmt.Errorf("read the Raft log: %w", err)
 	}
 	for i := first; i <= last; i++ {
 		var entry raft.Log
@@ -218,7 +218,7 @@ func recoverFrom(store *storage.Store, c *Config, servers []Server) error {
 		next.Servers = append(next.Servers, raft.Server{Suffrage: suffrage, ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.Address)})
 	}
 	if !has(servers, c.ID) {
-		c.Log.Warn("this server is not among those that the cluster is recovered with, and will not take part", "id", c.ID)
+		c.Log.Warn("this server is not in the recovered Raft configuration and will not participate", "id", c.ID)
 	}
 	db, err := state.Open(c.Schema.Tables...)
 	if err != nil {
@@ -236,14 +236,14 @@ func recoverFrom(store *storage.Store, c *Config, servers []Server) error {
 	if err := store.SetDiscarded(storage.Position{}); err != nil {
 		return err
 	}
-	c.Log.Warn("the cluster was recovered: all that was in this server's log counts as committed now", "servers", next.Servers)
+	c.Log.Warn("recovered the Raft configuration; all local log entries are now committed", "servers", next.Servers)
 	path := filepath.Join(c.Dir, peersFile)
 	err = os.Rename(path, filepath.Join(c.Dir, usedPeers))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("the cluster was recovered, but will be once more at the next start: %w", err)
+		return fmt.Errorf("recovery succeeded, but renaming peers.json failed; delete it before the next start: %w", err)
 	}
 	return atomicfile.SyncDir(c.Dir)
 }

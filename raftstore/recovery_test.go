@@ -18,16 +18,16 @@ func TestParsePeers(t *testing.T) {
 		``:                                     "is not a list",
 		`["10.0.0.1:8300"]`:                    "is not a list",
 		`{}`:                                   "is not a list",
-		`[]`:                                   "no server in it has a vote",
-		`null`:                                 "no server in it has a vote",
+		`[]`:                                   "at least one server must be a voter",
+		`null`:                                 "at least one server must be a voter",
 		`[{"address": "10.0.0.1:1"}]`:          "server 1 has no id",
-		`[{"id": "a"}]`:                        "is no address",
-		`[{"id": "a", "address": "10.0.0.1"}]`: "is no address",
+		`[{"id": "a"}]`:                        "invalid address",
+		`[{"id": "a", "address": "10.0.0.1"}]`: "invalid address",
 		`[{"id": "a", "address": "10.0.0.1:1", "voter": true}]`:                        "unknown field",
-		`[{"id": "a", "address": "10.0.0.1:1", "non_voter": true}]`:                    "no server in it has a vote",
-		`[{"id": "a", "address": "10.0.0.1:1"}, {"id": "a", "address": "10.0.0.2:1"}]`: "server a is there twice",
+		`[{"id": "a", "address": "10.0.0.1:1", "non_voter": true}]`:                    "at least one server must be a voter",
+		`[{"id": "a", "address": "10.0.0.1:1"}, {"id": "a", "address": "10.0.0.2:1"}]`: "server a is listed twice",
 		`[{"id": "a", "address": "10.0.0.1:1"}, {"id": "b", "address": "10.0.0.1:1"}]`: "two servers have the address",
-		`[{"id": "a", "address": "10.0.0.1:1"}] []`:                                    "behind the list",
+		`[{"id": "a", "address": "10.0.0.1:1"}] []`:                                    "after the list",
 		`[{"id": "a", "address": "10.0.0.1:1"}` + strings.Repeat(" ", maxPeers):        "has more than",
 	} {
 		servers, err := parsePeers([]byte(content))
@@ -114,13 +114,13 @@ func TestBadPeersStopTheStart(t *testing.T) {
 	bad := `[{"id": "one", "address": "127.0.0.1:1", "non_voter": true}]`
 	path := writePeers(t, dir, bad)
 	conf := Config{Schema: NewSchema(nil), ID: "one", Dir: dir, SegmentSize: 1 << 20, Log: slog.New(slog.DiscardHandler), RaftLog: hclog.NewNullLogger()}
-	if _, err := Open(conf); err == nil || !strings.Contains(err.Error(), "peers.json: no server in it has a vote") {
+	if _, err := Open(conf); err == nil || !strings.Contains(err.Error(), "peers.json: at least one server must be a voter") {
 		t.Errorf("got %v", err)
 	}
 	if content, err := os.ReadFile(path); err != nil || string(content) != bad {
 		t.Errorf("the file is %s, %v", content, err)
 	}
-	if _, err := PlanRecovery(conf, nil); err == nil || !strings.Contains(err.Error(), "has a vote") {
+	if _, err := PlanRecovery(conf, nil); err == nil || !strings.Contains(err.Error(), "must be a voter") {
 		t.Errorf("planned: %v", err)
 	}
 	conf.Dir = t.TempDir()
@@ -167,7 +167,7 @@ func TestPlanRecovery(t *testing.T) {
 		}
 		n.Stop()
 	}
-	if _, err := PlanRecovery(Config{Dir: t.TempDir()}, nil); err == nil || !strings.Contains(err.Error(), "no server has had its log") {
+	if _, err := PlanRecovery(Config{Dir: t.TempDir()}, nil); err == nil || !strings.Contains(err.Error(), "no Raft data found") {
 		t.Errorf("nothing to recover: %v", err)
 	}
 }

@@ -278,8 +278,8 @@ func (t *transport) askToStand(id raft.ServerID, term uint64) error {
 }
 
 var (
-	errNoTerm   = errors.New("asked to stand for election, but not in which term")
-	errPastTerm = errors.New("asked to stand for election by a leader of a past term")
+	errNoTerm   = errors.New("leadership transfer request has no term")
+	errPastTerm = errors.New("leadership transfer request is from an earlier term")
 )
 
 // toStand passes on that a leader asks this server to stand for election.
@@ -330,7 +330,7 @@ func (t *transport) header() raft.RPCHeader {
 // A provider tells Raft's transport where to dial a server.
 type provider struct{ node *Node }
 
-var errNoAddress = errors.New("the address is not known by the id")
+var errNoAddress = errors.New("no address is known for the server ID")
 
 // ServerAddr is the server's current address, in the form of a stream.
 func (p provider) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {

@@ -14,12 +14,12 @@ import (
 
 //go:generate go tool msgp -o config_gen.go -tests=false -io=false
 
-// An Config says how the leader looks after the other servers, as clients see it and as it is stored.
+// Config is the autopilot configuration, as stored and as returned by the API.
 type Config struct {
-	CleanupDeadServers      bool             // remove failed servers once a new one has come
-	LastContactThreshold    catalog.Duration // how long a healthy server may be out of contact with the leader
+	CleanupDeadServers      bool             // remove failed servers once they have been replaced
+	LastContactThreshold    catalog.Duration // maximum time without leader contact for a healthy server
 	MaxTrailingLogs         uint64           // log entries that a healthy server may be behind the leader
-	MinQuorum               uint             // servers below which none is removed
+	MinQuorum               uint             // minimum number of voters after dead server cleanup
 	ServerStabilizationTime catalog.Duration // how long a server must be healthy before it may vote
 	RedundancyZoneTag       string           // key of node metadata
 	DisableUpgradeMigration bool
@@ -28,8 +28,7 @@ type Config struct {
 	ModifyIndex             uint64
 }
 
-// DefaultConfig is the configuration of a cluster that was not told anything else, and what is left out of a new
-// one means.
+// DefaultConfig returns the initial configuration, which also supplies the fields that an update omits.
 func DefaultConfig() Config {
 	return Config{CleanupDeadServers: true, LastContactThreshold: catalog.Duration(200 * time.Millisecond),
 		MaxTrailingLogs: 250, ServerStabilizationTime: catalog.Duration(10 * time.Second)}
@@ -38,21 +37,20 @@ func DefaultConfig() Config {
 // autopilotTable has one row.
 var autopilotTable = state.NewTable("autopilot-config", func(*Config) string { return state.Key("config") })
 
-func autopilotOf(tx *state.Tx) *Config {
+func storedConfig(tx *state.Tx) *Config {
 	return autopilotTable.Get(tx, state.Key("config"))
 }
 
-// A SetConfig replaces the configuration. It answers whether it did: with CAS, only if its ModifyIndex is Index,
-// where 0 means that there is none yet.
+// SetConfig replaces the configuration. With CAS, Index must equal its ModifyIndex, or be 0 if none is stored.
 type SetConfig struct {
 	Config Config
 	CAS    bool
 	Index  uint64
 }
 
-// Apply answers a bool.
+// Apply returns a bool that reports whether the configuration was replaced.
 func (s *SetConfig) Apply(tx *state.Tx) (any, error) {
-	old := autopilotOf(tx)
+	old := storedConfig(tx)
 	var at uint64
 	config := s.Config
 	config.CreateIndex, config.ModifyIndex = tx.Index(), tx.Index()
@@ -66,20 +64,20 @@ func (s *SetConfig) Apply(tx *state.Tx) (any, error) {
 	return true, nil
 }
 
-// The methods about autopilot's configuration.
+// RPC methods for the configuration.
 var (
 	GetConfigMethod = rpc.Method[state.ReadOptions, Config]{Name: "Operator.AutopilotGetConfiguration", Anywhere: true, Repeatable: true}
 	SetConfigMethod = rpc.Method[SetConfig, bool]{Name: "Operator.AutopilotSetConfiguration"}
 )
 
-// GetConfig answers the configuration.
+// GetConfig returns the configuration.
 func (s *Service) GetConfig(ctx context.Context, az acl.Authorizer, opts *state.ReadOptions) (Config, error) {
 	if err := acl.Require(az, acl.Operator, "", acl.Read); err != nil {
 		return Config{}, err
 	}
 	config := DefaultConfig()
 	_, err := state.Read(ctx, s.Node, *opts, func(tx *state.Tx) error {
-		if have := autopilotOf(tx); have != nil {
+		if have := storedConfig(tx); have != nil {
 			config = *have
 		}
 		return nil
@@ -87,7 +85,7 @@ func (s *Service) GetConfig(ctx context.Context, az acl.Authorizer, opts *state.
 	return config, err
 }
 
-// SetConfig replaces the configuration, and answers whether it did.
+// SetConfig replaces the configuration and reports whether it did.
 func (s *Service) SetConfig(ctx context.Context, az acl.Authorizer, set *SetConfig) (bool, error) {
 	if err := acl.Require(az, acl.Operator, "", acl.Write); err != nil {
 		return false, err
@@ -102,9 +100,9 @@ func (s *Service) SetConfig(ctx context.Context, az acl.Authorizer, set *SetConf
 	return answer.(bool), nil
 }
 
-// EnsureConfig stores the first configuration of a cluster, unless there is one: a duty of the leader.
+// EnsureConfig stores the initial configuration unless one exists. Only the leader calls it.
 func (s *Service) EnsureConfig(ctx context.Context, first Config) error {
-	if autopilotOf(s.Node.DB().Read()) != nil {
+	if storedConfig(s.Node.DB().Read()) != nil {
 		return nil
 	}
 	_, err := s.Node.Apply(ctx, &SetConfig{Config: first, CAS: true})

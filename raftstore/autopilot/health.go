@@ -19,51 +19,51 @@ import (
 //msgp:timezone utc
 //go:generate go tool msgp -o health_gen.go -tests=false -io=false
 
-// StateMethod asks the leader how the servers are.
+// StateMethod queries the leader for the health of all servers.
 var StateMethod = rpc.Method[struct{}, State]{Name: "Operator.AutopilotState", Repeatable: true}
 
-// The states of a server among the others, as clients know them.
+// Raft roles, as the API names them.
 const (
 	RoleLeader   = "leader"
 	RoleVoter    = "voter"
 	RoleNonVoter = "non-voter"
-	RoleNone     = "none" // known to gossip alone
+	RoleNone     = "none" // not in the Raft configuration
 )
 
-// The states of a server in gossip.
+// Gossip statuses.
 const (
 	aliveStatus   = "alive"
 	leavingStatus = "leaving"
 	leftStatus    = "left"
 	failedStatus  = "failed"
-	noStatus      = "none" // of a server that gossip does not know
+	noStatus      = "none" // not in the gossip pool
 )
 
-// A ServerState is how one server is, as the leader sees it.
+// ServerState is the leader's view of one server.
 type ServerState struct {
 	raftstore.Member
 	raftstore.LogStats
 	Role        string
 	Healthy     bool
-	StableSince time.Time         // since when it is as healthy, or not, as now
+	StableSince time.Time         // when Healthy last changed
 	Meta        map[string]string `msg:"Meta,allownil"`
 
-	configured string // its address as a member
-	strange    string // why it may not become a member; "" if it may, or is one
+	configured string // address in the Raft configuration
+	rejection  string // why the server cannot be added, or ""
 }
 
-// Votes tells whether the server has a vote.
+// Votes reports whether the server is a voter.
 func (s *ServerState) Votes() bool { return s.Role == RoleLeader || s.Role == RoleVoter }
 
-// A Fitness is how the servers are, as the leader sees it.
+// State is the leader's view of all servers.
 type State struct {
-	Healthy          bool // all of them
+	Healthy          bool // true if every server is healthy
 	FailureTolerance int  // servers that may fail before there is no quorum
 	Leader           string
 	Servers          []ServerState `msg:"Servers,allownil"` // by ID
 }
 
-// stability remembers since when servers are as they are.
+// stability tracks when each server's health last changed.
 type stability struct {
 	mu    sync.Mutex
 	known map[string]condition // by ID; guarded by mu
@@ -75,8 +75,8 @@ type condition struct {
 	since   time.Time
 }
 
-// note tells since when a server is like this.
-func (s *stability) note(id string, healthy bool, now time.Time) time.Time {
+// record stores a server's health and returns when it last changed.
+func (s *stability) record(id string, healthy bool, now time.Time) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c, ok := s.known[id]
@@ -90,8 +90,8 @@ func (s *stability) note(id string, healthy bool, now time.Time) time.Time {
 	return c.since
 }
 
-// trail notes where a server is in the log; 0 if it did not answer.
-func (s *stability) trail(id string, index uint64) {
+// recordIndex stores a server's last log index, which is 0 if it did not respond.
+func (s *stability) recordIndex(id string, index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.last == nil {
@@ -100,58 +100,58 @@ func (s *stability) trail(id string, index uint64) {
 	s.last[id] = max(s.last[id], index)
 }
 
-// lastIndex is where a server was in the log when it last answered; 0 if that is not known.
+// lastIndex returns the highest index that a server has reported, or 0.
 func (s *stability) lastIndex(id string) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.last[id]
 }
 
-func (s *stability) forget() {
+func (s *stability) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.known, s.last = nil, nil
 }
 
-// State tells how the servers are.
+// State returns the health of all servers.
 func (s *Service) State(ctx context.Context, az acl.Authorizer, _ *struct{}) (State, error) {
 	if err := acl.Require(az, acl.Operator, "", acl.Read); err != nil {
 		return State{}, err
 	}
-	f, _, err := s.look(ctx)
+	f, _, err := s.poll(ctx)
 	return f, err
 }
 
-// look asks all servers how they are.
-func (s *Service) look(ctx context.Context) (State, Config, error) {
+// poll queries all servers and evaluates their health. It fails on a follower.
+func (s *Service) poll(ctx context.Context) (State, Config, error) {
 	if !s.Node.Leads() {
 		return State{}, Config{}, state.ErrNoLeader
 	}
-	servers, err := s.roster()
+	servers, err := s.listServers()
 	if err != nil {
 		return State{}, Config{}, err
 	}
 	tx := s.Node.DB().Read().Unwatched()
-	config := autopilotOf(tx)
+	config := storedConfig(tx)
 	if config == nil {
 		first := DefaultConfig()
 		config = &first
 	}
 	own := s.Node.LogStats()
-	heard := s.askAll(ctx, servers, own, time.Duration(config.LastContactThreshold))
+	reported := s.fetchAll(ctx, servers, own, time.Duration(config.LastContactThreshold))
 	now := time.Now()
 	for i := range servers {
 		server := &servers[i]
 		server.LogStats = raftstore.LogStats{LastContact: -1}
-		if heard[i] != nil {
-			server.LogStats = *heard[i]
+		if reported[i] != nil {
+			server.LogStats = *reported[i]
 		}
-		if server.Role == RoleNone && !s.Node.SharesLog(heard[i]) {
-			server.strange = strangeness(heard[i], raftstore.ClusterID(tx))
+		if server.Role == RoleNone && !s.Node.SharesLog(reported[i]) {
+			server.rejection = rejectionReason(reported[i], raftstore.ClusterID(tx))
 		}
-		s.stable.trail(server.ID, server.LastIndex)
-		server.Healthy = heard[i] != nil && server.Status == aliveStatus && config.keepsUp(*heard[i], own)
-		server.StableSince = s.stable.note(server.ID, server.Healthy, now)
+		s.stable.recordIndex(server.ID, server.LastIndex)
+		server.Healthy = reported[i] != nil && server.Status == aliveStatus && config.keepsUp(*reported[i], own)
+		server.StableSince = s.stable.record(server.ID, server.Healthy, now)
 		if node := catalog.FindNode(tx, server.Name); node != nil {
 			server.Meta = node.Meta
 		}
@@ -159,14 +159,14 @@ func (s *Service) look(ctx context.Context) (State, Config, error) {
 	return summary(servers, s.Node.ID), *config, nil
 }
 
-// keepsUp tells whether a server is close enough to the leader.
+// keepsUp reports whether a server is within the contact and log lag thresholds.
 func (c *Config) keepsUp(server, leader raftstore.LogStats) bool {
 	return server.LastContact >= 0 && server.LastContact <= time.Duration(c.LastContactThreshold) &&
 		server.LastTerm == leader.LastTerm && server.LastIndex+c.MaxTrailingLogs >= leader.LastIndex
 }
 
-// roster lists the servers that Raft or gossip knows, by ID.
-func (s *Service) roster() ([]ServerState, error) {
+// listServers merges the Raft configuration with the gossip pool, sorted by ID.
+func (s *Service) listServers() ([]ServerState, error) {
 	peers, _, err := s.Node.Servers()
 	if err != nil {
 		return nil, err
@@ -207,42 +207,42 @@ func roleOf(s raftstore.Server) string {
 	}
 }
 
-// askTime bounds the wait for a server to say how it is, however small the threshold.
-const askTime = time.Second
+// minFetchTimeout applies if LastContactThreshold is shorter.
+const minFetchTimeout = time.Second
 
-// askAll asks all servers at once where they are in the log. Those who do not answer in time have nil.
-func (s *Service) askAll(ctx context.Context, servers []ServerState, own raftstore.LogStats, threshold time.Duration) []*raftstore.LogStats {
-	ctx, cancel := context.WithTimeout(ctx, max(threshold, askTime))
+// fetchAll queries all log positions concurrently. The result is nil for a server that does not respond in time.
+func (s *Service) fetchAll(ctx context.Context, servers []ServerState, own raftstore.LogStats, threshold time.Duration) []*raftstore.LogStats {
+	ctx, cancel := context.WithTimeout(ctx, max(threshold, minFetchTimeout))
 	defer cancel()
-	heard := make([]*raftstore.LogStats, len(servers))
+	reported := make([]*raftstore.LogStats, len(servers))
 	var asked sync.WaitGroup
 	for i := range servers {
 		if servers[i].ID == s.Node.ID {
-			heard[i] = &own
+			reported[i] = &own
 		} else if s.FetchStats != nil && servers[i].Status == aliveStatus {
 			asked.Go(func() {
 				if stats, err := s.FetchStats(ctx, servers[i].Member); err == nil {
-					heard[i] = &stats
+					reported[i] = &stats
 				}
 			})
 		}
 	}
 	asked.Wait()
-	return heard
+	return reported
 }
 
-// summary counts what the servers can bear.
+// summary computes cluster health and failure tolerance.
 func summary(servers []ServerState, leader string) State {
 	f := State{Healthy: true, Leader: leader, Servers: servers}
 	for i := range servers {
 		f.Healthy = f.Healthy && servers[i].Healthy
 	}
-	f.FailureTolerance = max(0, tolerance(electorate(servers)))
+	f.FailureTolerance = max(0, tolerance(countVoters(servers)))
 	return f
 }
 
-// electorate counts the voters, and those of them that are healthy.
-func electorate(servers []ServerState) (voters, healthy int) {
+// countVoters counts all voters and the healthy ones.
+func countVoters(servers []ServerState) (voters, healthy int) {
 	for i := range servers {
 		if x := &servers[i]; x.Votes() {
 			voters++
@@ -257,16 +257,16 @@ func electorate(servers []ServerState) (voters, healthy int) {
 // ObservedHealth returns the autopilot health of the cluster as this server sees it, and works on a follower. It queries every
 // server. A cluster without a reachable leader is unhealthy and tolerates no failure.
 func (s *Service) ObservedHealth(ctx context.Context) State {
-	servers, err := s.roster()
+	servers, err := s.listServers()
 	leader := slices.IndexFunc(servers, func(x ServerState) bool { return x.Role == RoleLeader })
 	if err != nil || leader < 0 {
 		return State{}
 	}
-	config := autopilotOf(s.Node.DB().Read().Unwatched())
+	config := storedConfig(s.Node.DB().Read().Unwatched())
 	if config == nil {
 		config = new(DefaultConfig())
 	}
-	stats := s.askAll(ctx, servers, s.Node.LogStats(), time.Duration(config.LastContactThreshold))
+	stats := s.fetchAll(ctx, servers, s.Node.LogStats(), time.Duration(config.LastContactThreshold))
 	if stats[leader] == nil {
 		return State{}
 	}
@@ -276,16 +276,16 @@ func (s *Service) ObservedHealth(ctx context.Context) State {
 	return summary(servers, servers[leader].ID)
 }
 
-// strangeness tells why a server that is no member may not become one, "" if it may: Raft takes entries with the same index and
-// term for the same, so that a log of another cluster would be mixed with this one's for good.
-func strangeness(heard *raftstore.LogStats, cluster string) string {
+// rejectionReason returns why a server cannot be added, or "". Raft treats entries with the same index and term as equal, so
+// it would merge another cluster's log with this one.
+func rejectionReason(reported *raftstore.LogStats, cluster string) string {
 	switch {
-	case heard == nil:
-		return "it does not say what log it has"
-	case heard.LastIndex == 0 || heard.Cluster == cluster:
+	case reported == nil:
+		return "server did not report its Raft log position"
+	case reported.LastIndex == 0 || reported.Cluster == cluster:
 		return ""
-	case heard.Cluster == "":
-		return "it has a log, and does not know of which cluster"
+	case reported.Cluster == "":
+		return "server has a Raft log but no cluster ID"
 	}
-	return fmt.Sprintf("its log is of cluster %s, not of this one, %s", heard.Cluster, cluster)
+	return fmt.Sprintf("server's Raft log belongs to cluster %s, not to this cluster (%s)", reported.Cluster, cluster)
 }

@@ -7,50 +7,49 @@ import (
 	"time"
 )
 
-// A situation is what a leader goes by when it decides about the members of its cluster.
-type situation struct {
+// A planner holds the inputs of one reconciliation.
+type planner struct {
 	servers []ServerState // by ID
 	config  Config
-	since   time.Time // when the leader began to look
+	since   time.Time // when autopilot started on this leader
 	now     time.Time
 }
 
-// An action is what a leader does about a server.
+// An action is a type of membership change.
 type action string
 
 // The actions.
 const (
-	addServer     action = "add"     // as a member without a vote
-	moveServer    action = "move"    // to another address
-	promoteServer action = "promote" // give it a vote
-	demoteServer  action = "demote"  // take its vote
-	removeServer  action = "remove"
-	handOver      action = "hand the leadership to"
+	addServer      action = "add"     // as a non-voter
+	moveServer     action = "move"    // to another address
+	promoteServer  action = "promote" // to voter
+	demoteServer   action = "demote"  // to non-voter
+	removeServer   action = "remove"
+	transferLeader action = "transfer leadership to"
 )
 
-// A change is one step.
+// A change is one action on one server.
 type change struct {
 	action action
 	server *ServerState
-	why    string
+	reason string
 }
 
-// fewVoters is how many healthy voters are kept, where a vote is taken for the sake of order only.
-const fewVoters = 3
+// minVoters is the number of healthy voters below which no healthy server is demoted for a zone or an upgrade.
+const minVoters = 3
 
-// forgottenTime is how long a member has to be unknown to gossip before it counts as dead: a leader that has just
-// started may not have heard of all.
-const forgottenTime = time.Minute
+// unknownTimeout is how long a peer must be missing from gossip to count as dead. A new leader may not know all members yet.
+const unknownTimeout = time.Minute
 
-// hearingTime is how long a leader looks before it takes a member that it has not heard of for one that is not there: another server
-// at its address may be there because both have moved.
-const hearingTime = 10 * time.Second
+// discoveryGrace is how long a new leader waits before it gives an unknown peer's address to another server. Both may have
+// moved.
+const discoveryGrace = 10 * time.Second
 
-// plan decides what to do now, in this order. It looks at nothing but the situation.
-func plan(s situation) []change {
+// plan returns the changes to apply, in order. It has no side effects.
+func plan(s planner) []change {
 	var all []change
 	for i := range s.servers {
-		if c, ok := s.follow(&s.servers[i]); ok {
+		if c, ok := s.reconcile(&s.servers[i]); ok {
 			all = append(all, c)
 		}
 	}
@@ -61,31 +60,31 @@ func plan(s situation) []change {
 	return all
 }
 
-// follow brings the members in line with what gossip says of a server. Raft takes no address twice. Who comes as new to the
-// address of a member that is not alive has its place, such as a server that has lost its disk. A member that has moved to the
-// address of another one waits until that has moved as well: its messages find it by its ID meanwhile.
-func (s situation) follow(x *ServerState) (change, bool) {
+// reconcile matches a server's Raft membership to its gossip status. Raft requires unique addresses: a new server replaces a
+// dead peer at its address, and a peer that took another peer's address waits until that one has moved. RPCs reach it by ID
+// meanwhile.
+func (s planner) reconcile(x *ServerState) (change, bool) {
 	other := s.configuredAt(x.Address)
 	switch member := x.Role != RoleNone; {
 	case member && (x.Status == leftStatus || x.Status == leavingStatus) && x.Role != RoleLeader:
-		return change{removeServer, x, "it has left"}, true
-	case !member && x.Status == aliveStatus && x.strange == "" && other == nil:
-		return change{addServer, x, "it has joined"}, true
-	case !member && x.Status == aliveStatus && x.strange == "" && s.absent(other):
-		return change{removeServer, other, "server " + x.ID + " has its address now"}, true
+		return change{removeServer, x, "left the cluster"}, true
+	case !member && x.Status == aliveStatus && x.rejection == "" && other == nil:
+		return change{addServer, x, "joined the cluster"}, true
+	case !member && x.Status == aliveStatus && x.rejection == "" && s.absent(other):
+		return change{removeServer, other, "server " + x.ID + " took over its address"}, true
 	case member && x.Status == aliveStatus && x.configured != x.Address && other == nil:
-		return change{moveServer, x, "it was at " + x.configured}, true
+		return change{moveServer, x, "address changed from " + x.configured}, true
 	}
 	return change{}, false
 }
 
-// absent tells whether a member is not alive, as far as can be known.
-func (s situation) absent(x *ServerState) bool {
-	return x.Status != aliveStatus && (x.Status != noStatus || s.now.Sub(s.since) >= hearingTime)
+// absent reports whether a peer is known not to be alive.
+func (s planner) absent(x *ServerState) bool {
+	return x.Status != aliveStatus && (x.Status != noStatus || s.now.Sub(s.since) >= discoveryGrace)
 }
 
-// configuredAt finds the member that has an address in the configuration, nil if none has.
-func (s situation) configuredAt(address string) *ServerState {
+// configuredAt returns the peer with an address in the Raft configuration, or nil.
+func (s planner) configuredAt(address string) *ServerState {
 	for i := range s.servers {
 		if x := &s.servers[i]; x.Role != RoleNone && x.configured == address {
 			return x
@@ -94,9 +93,9 @@ func (s situation) configuredAt(address string) *ServerState {
 	return nil
 }
 
-// ready tells whether a member may be given a vote: it has been healthy for long enough. A leader that has not looked for
-// that long itself takes a healthy server for a stable one, so that a new cluster need not wait.
-func (s situation) ready(x *ServerState) bool {
+// ready reports whether a non-voter has been healthy long enough for promotion. A new leader skips the stabilization time,
+// so that a new cluster need not wait.
+func (s planner) ready(x *ServerState) bool {
 	stable := time.Duration(s.config.ServerStabilizationTime)
 	if s.now.Sub(s.since) < stable+stable/10 {
 		stable = 0
@@ -104,18 +103,17 @@ func (s situation) ready(x *ServerState) bool {
 	return x.Role == RoleNonVoter && x.Status == aliveStatus && x.Healthy && !x.ReadReplica && s.now.Sub(x.StableSince) >= stable
 }
 
-// A zone is the servers of which one has a vote: those with the same value of RedundancyZoneTag; a server that has none
-// is a zone by itself.
+// A zone groups the servers with one value of RedundancyZoneTag, of which one votes. An untagged server is its own zone.
 type zone struct {
-	voters  []*ServerState // healthy ones, the leader first, then the longest healthy
-	ailing  []*ServerState // voters that are alive, but not healthy
-	standby []*ServerState // ready for a vote, the longest healthy first
-	healthy bool           // some server is
-	votes   bool           // some server has one
+	voters    []*ServerState // healthy ones, the leader first, then the longest healthy
+	unhealthy []*ServerState // voters that are alive, but not healthy
+	standby   []*ServerState // promotable, longest healthy first
+	healthy   bool           // has a healthy server
+	votes     bool           // has a voter
 }
 
-// zones sorts the servers that may vote. During a migration the servers of the new version are zones of their own.
-func (s situation) zones(m migration) map[string]*zone {
+// zones groups the potential voters. During an upgrade migration, servers of the new version form separate zones.
+func (s planner) zones(m migration) map[string]*zone {
 	all := map[string]*zone{}
 	for i := range s.servers {
 		x := &s.servers[i]
@@ -139,7 +137,7 @@ func (s situation) zones(m migration) map[string]*zone {
 		case x.Votes() && x.Healthy:
 			z.voters = append(z.voters, x)
 		case x.Votes() && x.Status == aliveStatus:
-			z.ailing = append(z.ailing, x)
+			z.unhealthy = append(z.unhealthy, x)
 		case s.ready(x) && !m.waits(x):
 			z.standby = append(z.standby, x)
 		}
@@ -158,9 +156,8 @@ func longest(a, b *ServerState) int {
 	return cmp.Or(a.StableSince.Compare(b.StableSince), cmp.Compare(a.ID, b.ID))
 }
 
-// vote decides who has a vote: one healthy server of each zone, and one more for each zone in which none is healthy. A
-// vote is given before another one is taken, so that there are never fewer than before.
-func (s situation) vote() []change {
+// vote selects one healthy voter per zone, plus one for each zone without a healthy server. Promotions precede demotions.
+func (s planner) vote() []change {
 	m := s.migration()
 	zones := s.zones(m)
 	var given, taken []change
@@ -171,7 +168,7 @@ func (s situation) vote() []change {
 		healthy += len(z.voters)
 		switch {
 		case len(z.voters) == 0 && len(z.standby) > 0:
-			given = append(given, change{promoteServer, z.standby[0], "it is healthy and stable"})
+			given = append(given, change{promoteServer, z.standby[0], "healthy and stable"})
 		case z.votes && !z.healthy && s.config.RedundancyZoneTag != "":
 			lost++
 		}
@@ -182,13 +179,13 @@ func (s situation) vote() []change {
 			continue
 		}
 		for _, x := range z.voters[1:] {
-			if lost--; lost < 0 && healthy > fewVoters {
-				taken = append(taken, change{demoteServer, x, "another server of its zone votes"})
+			if lost--; lost < 0 && healthy > minVoters {
+				taken = append(taken, change{demoteServer, x, "redundancy zone has another voter"})
 				healthy--
 			}
 		}
-		for _, x := range z.ailing {
-			taken = append(taken, change{demoteServer, x, "a healthy server of its zone votes"})
+		for _, x := range z.unhealthy {
+			taken = append(taken, change{demoteServer, x, "unhealthy, and its redundancy zone has a healthy voter"})
 		}
 	}
 	for _, key := range keys {
@@ -206,32 +203,30 @@ func (s situation) vote() []change {
 	return append(given, taken...)
 }
 
-// replicas takes the vote of those that are to have none.
-func (s situation) replicas() []change {
+// replicas demotes read replicas.
+func (s planner) replicas() []change {
 	var all []change
 	for i := range s.servers {
 		if x := &s.servers[i]; x.ReadReplica && x.Role == RoleVoter && x.Status == aliveStatus {
-			all = append(all, change{demoteServer, x, "it is a read replica"})
+			all = append(all, change{demoteServer, x, "read replica"})
 		}
 	}
 	return all
 }
 
-// cleanUp removes members that are dead. One without a vote is in nobody's way. One with a vote makes the quorum larger
-// than it need be: it goes once the others can bear the failure of more servers without it than with it, as when a
-// healthy server has come in its place. Never more go at once than a quorum can lose, and so many that fewer than
-// MinQuorum are left.
-func (s situation) cleanUp() []change {
+// cleanUp removes dead non-voters, and dead voters whose removal raises the failure tolerance. It removes at most a minority
+// of the voters and keeps at least MinQuorum.
+func (s planner) cleanUp() []change {
 	var all []change
 	var dead []*ServerState
-	voters, healthy := electorate(s.servers)
+	voters, healthy := countVoters(s.servers)
 	for i := range s.servers {
 		x := &s.servers[i]
-		switch gone := x.Status == failedStatus || x.Status == noStatus && !x.Healthy && s.now.Sub(x.StableSince) >= forgottenTime; {
+		switch gone := x.Status == failedStatus || x.Status == noStatus && !x.Healthy && s.now.Sub(x.StableSince) >= unknownTimeout; {
 		case gone && x.Votes() && x.Role != RoleLeader:
 			dead = append(dead, x)
 		case gone && x.Role == RoleNonVoter:
-			all = append(all, change{removeServer, x, "it has failed"})
+			all = append(all, change{removeServer, x, "server failed"})
 		}
 	}
 	slices.SortStableFunc(dead, longest)
@@ -243,7 +238,7 @@ func (s situation) cleanUp() []change {
 		}
 	}
 	for _, x := range dead[:best] {
-		all = append(all, change{removeServer, x, "it has failed, and others have its place"})
+		all = append(all, change{removeServer, x, "server failed and has been replaced"})
 	}
 	return all
 }

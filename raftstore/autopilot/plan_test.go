@@ -50,7 +50,7 @@ func TestPlan(t *testing.T) {
 	for name, x := range map[string]struct {
 		servers []string
 		config  func(*Config)
-		leads   time.Duration // for how long the leader has looked; an hour if 0
+		leads   time.Duration // how long autopilot has run; an hour if 0
 		want    string
 	}{
 		"all is well":   {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter alive healthy"}},
@@ -115,7 +115,7 @@ func TestPlan(t *testing.T) {
 		"as many": {config: versions, servers: []string{"a leader alive healthy v=1.9.0", "b voter alive healthy v=1.9.0", "c voter alive healthy v=1.9.0",
 			"d non-voter alive healthy v=1.10.0", "e non-voter alive healthy v=1.10.0", "f non-voter alive healthy v=1.10.0"}, want: "promote d, promote e, promote f"},
 		"all vote": {config: versions, servers: []string{"a leader alive healthy v=1.9.0", "b voter alive healthy v=1.9.0", "c voter alive healthy v=1.9.0",
-			"d voter alive healthy v=1.10.0", "e voter alive healthy v=1.10.0", "f voter alive healthy v=1.10.0"}, want: "hand the leadership to d"},
+			"d voter alive healthy v=1.10.0", "e voter alive healthy v=1.10.0", "f voter alive healthy v=1.10.0"}, want: "transfer leadership to d"},
 		"a new one leads": {config: versions, servers: []string{"a voter alive healthy v=1.9.0", "b voter alive healthy v=1.9.0", "c voter alive healthy v=1.9.0",
 			"d leader alive healthy v=1.10.0", "e voter alive healthy v=1.10.0", "f voter alive healthy v=1.10.0"}, want: "demote a, demote b, demote c"},
 		"retired": {config: versions, servers: []string{"a non-voter alive healthy v=1.9.0", "b non-voter alive healthy v=1.9.0", "d leader alive healthy v=1.10.0",
@@ -131,7 +131,7 @@ func TestPlan(t *testing.T) {
 		}
 		since := now.Add(-cmp.Or(x.leads, time.Hour))
 		var got []string
-		for _, c := range plan(situation{servers(now, x.servers...), config, since, now}) {
+		for _, c := range plan(planner{servers(now, x.servers...), config, since, now}) {
 			got = append(got, string(c.action)+" "+c.server.ID)
 		}
 		if diff := gocmp.Diff(x.want, strings.Join(got, ", ")); diff != "" {
@@ -152,10 +152,10 @@ func TestCompareVersions(t *testing.T) {
 }
 
 // Only a server without a log, or with one of this cluster, may become a member.
-func TestStrangeness(t *testing.T) {
+func TestRejectionReason(t *testing.T) {
 	for name, x := range map[string]struct {
-		heard *raftstore.LogStats
-		ok    bool
+		reported *raftstore.LogStats
+		ok       bool
 	}{
 		"silent":             {nil, false},
 		"new":                {&raftstore.LogStats{}, true},
@@ -163,8 +163,8 @@ func TestStrangeness(t *testing.T) {
 		"of another cluster": {&raftstore.LogStats{LastIndex: 5, Cluster: "theirs"}, false},
 		"founder":            {&raftstore.LogStats{LastIndex: 1}, false},
 	} {
-		if why := strangeness(x.heard, "ours"); (why == "") != x.ok {
-			t.Errorf("%s: %q", name, why)
+		if reason := rejectionReason(x.reported, "ours"); (reason == "") != x.ok {
+			t.Errorf("%s: %q", name, reason)
 		}
 	}
 }

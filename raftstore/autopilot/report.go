@@ -5,22 +5,21 @@ import (
 	"time"
 )
 
-// What operators are told of redundancy zones and of migrations, beside how each server is. It follows from a Fitness and
-// the configuration of autopilot; nothing is decided here.
+// This file derives the API's reports on redundancy zones and upgrade migrations from a State.
 
-// A Zone is a redundancy zone as clients see it.
+// A Zone is a redundancy zone in the API.
 type Zone struct {
 	Servers          []string // IDs, in order
 	Voters           []string
-	FailureTolerance int // servers of it that may fail before none is healthy
+	FailureTolerance int // healthy servers minus one
 }
 
-// The types of a server: what autopilot wants of it, whether it has a vote by now or not.
+// Server types: the role that autopilot intends, which may differ from the current one.
 const (
 	TypeVoter       = "voter"
 	TypeReadReplica = "read-replica"
-	TypeZoneVoter   = "zone-voter"       // the one of its zone that votes
-	TypeZoneExtra   = "zone-extra-voter" // votes in place of a server of another zone
+	TypeZoneVoter   = "zone-voter"       // the zone's voter
+	TypeZoneExtra   = "zone-extra-voter" // votes for a failed zone
 	TypeZoneStandby = "zone-standby"
 )
 
@@ -87,10 +86,9 @@ func (f *State) Types(c *Config) map[string]string {
 	return types
 }
 
-// OptimisticFailureTolerance is how many servers may fail one after the other, if autopilot has the time to give the vote of
-// each to a standby of the zones, before there is no quorum.
+// OptimisticFailureTolerance returns how many servers can fail in sequence if standbys are promoted in between.
 func (f *State) OptimisticFailureTolerance(c *Config) int {
-	voters, healthy := electorate(f.Servers)
+	voters, healthy := countVoters(f.Servers)
 	standby := 0
 	for i := range f.Servers {
 		if x := &f.Servers[i]; x.Healthy && x.Role == RoleNonVoter && c.ZoneOf(x) != "" {
@@ -98,12 +96,12 @@ func (f *State) OptimisticFailureTolerance(c *Config) int {
 		}
 	}
 	if tolerance(voters, healthy) < 0 {
-		return 0 // nobody can be given a vote
+		return 0 // promotion needs a quorum
 	}
 	return tolerance(voters, healthy+standby)
 }
 
-// An Upgrade tells how far a migration to servers of a newer version is, as clients see it.
+// Upgrade is the progress of an upgrade migration in the API.
 type Upgrade struct {
 	Status        string
 	TargetVersion string `json:",omitempty"`
@@ -134,12 +132,12 @@ func (v *UpgradeVersions) add(x *ServerState, target bool) {
 	*into = append(*into, x.ID)
 }
 
-// Upgrade returns how far the migration is; nil if UpgradeVersionTag does not say which version a server has.
+// Upgrade returns the migration's progress, or nil without UpgradeVersionTag.
 func (f *State) Upgrade(c *Config, now time.Time) *Upgrade {
 	if c.UpgradeVersionTag == "" {
 		return nil
 	}
-	s := situation{servers: f.Servers, config: *c, now: now}
+	s := planner{servers: f.Servers, config: *c, now: now}
 	u := &Upgrade{Status: s.upgradeStatus(), TargetVersion: s.newest()}
 	for i := range f.Servers {
 		x := &f.Servers[i]
@@ -165,8 +163,8 @@ func (f *State) Upgrade(c *Config, now time.Time) *Upgrade {
 	return u
 }
 
-// upgradeStatus names what the leader does next for a migration, or waits for.
-func (s situation) upgradeStatus() string {
+// upgradeStatus names the migration's current step.
+func (s planner) upgradeStatus() string {
 	m := s.migration()
 	switch {
 	case s.config.DisableUpgradeMigration:
@@ -180,7 +178,7 @@ func (s situation) upgradeStatus() string {
 		switch c.action {
 		case promoteServer:
 			return "promoting"
-		case handOver:
+		case transferLeader:
 			return "leader-transfer"
 		case demoteServer:
 			return "demoting"

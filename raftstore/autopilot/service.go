@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	overseeAtLeast = time.Second            // how often the leader looks at the servers
-	overseeSoon    = 250 * time.Millisecond // and while some of them are on their way to a vote
-	changeTime     = 10 * time.Second       // how long one change may wait for others
+	maxInterval   = time.Second            // between reconciliations
+	busyInterval  = 250 * time.Millisecond // while changes or promotions are pending
+	changeTimeout = 10 * time.Second       // for one membership change
 )
 
 // A Service runs autopilot and serves its RPC methods.
@@ -34,7 +34,7 @@ type Service struct {
 // LastIndex returns the log index that a server last reported, or 0.
 func (s *Service) LastIndex(id string) uint64 { return s.stable.lastIndex(id) }
 
-// MembersChanged makes the leader look at the servers now. It does not block.
+// MembersChanged triggers a reconciliation. It does not block.
 func (s *Service) MembersChanged() {
 	select {
 	case s.nudges() <- struct{}{}:
@@ -42,32 +42,31 @@ func (s *Service) MembersChanged() {
 	}
 }
 
-// nudges is how Oversee is woken.
+// nudges returns the channel that wakes Run.
 func (s *Service) nudges() chan struct{} {
 	s.once.Do(func() { s.nudge = make(chan struct{}, 1) })
 	return s.nudge
 }
 
-// Run looks after the servers until ctx ends: it takes in those that join, gives them a vote when they are stable,
-// and removes those that have left or are dead (see plan). It is a duty of the leader. It looks at least so often, and
-// tells what it has seen.
-func (s *Service) Run(ctx context.Context, every time.Duration, tell func(State)) {
-	s.stable.forget()
+// Run reconciles the Raft configuration at least once per interval until ctx is done, and reports each State. Only the
+// leader runs it.
+func (s *Service) Run(ctx context.Context, interval time.Duration, report func(State)) {
+	s.stable.reset()
 	since := time.Now()
-	refused := map[string]string{} // why, by ID
+	refused := map[string]string{} // logged rejections, by server ID
 	for {
 		soon := false
-		if f, config, err := s.look(ctx); err == nil {
-			tell(f)
-			s.explain(f, refused)
-			soon = s.carryOut(ctx, plan(situation{f.Servers, config, since, time.Now()}))
+		if f, config, err := s.poll(ctx); err == nil {
+			report(f)
+			s.logRejections(f, refused)
+			soon = s.applyAll(ctx, plan(planner{f.Servers, config, since, time.Now()}))
 			for i := range f.Servers {
 				soon = soon || f.Servers[i].Role == RoleNonVoter && !f.Servers[i].ReadReplica
 			}
 		}
-		pause := min(every, overseeAtLeast)
+		pause := min(interval, maxInterval)
 		if soon {
-			pause = min(every, overseeSoon)
+			pause = min(interval, busyInterval)
 		}
 		timer := time.NewTimer(pause)
 		select {
@@ -82,40 +81,39 @@ func (s *Service) Run(ctx context.Context, every time.Duration, tell func(State)
 	}
 }
 
-// explain says once why servers that have joined are not taken in. One that has just begun may not answer yet.
-func (s *Service) explain(f State, refused map[string]string) {
+// logRejections logs each rejection once. It skips servers that have not responded, which may still be starting.
+func (s *Service) logRejections(f State, refused map[string]string) {
 	for _, x := range f.Servers {
-		if x.strange != refused[x.ID] && x.LastIndex > 0 {
-			refused[x.ID] = x.strange
-			if x.strange != "" {
-				s.Node.Log.Error("a server is not taken into the cluster. If it is to be, remove its data directory first",
-					"server", x.ID, "name", x.Name, "address", x.Address, "why", x.strange)
+		if x.rejection != refused[x.ID] && x.LastIndex > 0 {
+			refused[x.ID] = x.rejection
+			if x.rejection != "" {
+				s.Node.Log.Error("refusing to add server to the Raft configuration; to add it, stop it and delete its data directory",
+					"server", x.ID, "name", x.Name, "address", x.Address, "reason", x.rejection)
 			}
 		}
 	}
 }
 
-// carryOut makes changes one after the other, and tells whether it has made any. After one that fails it is time to look
-// again.
-func (s *Service) carryOut(ctx context.Context, changes []change) (some bool) {
+// applyAll applies changes until one fails, and reports whether any succeeded.
+func (s *Service) applyAll(ctx context.Context, changes []change) (some bool) {
 	log := s.Node.Log
 	for _, c := range changes {
-		attrs := []any{"server", c.server.ID, "name", c.server.Name, "address", c.server.Address, "why", c.why}
-		if err := s.make(ctx, c); err != nil {
+		attrs := []any{"server", c.server.ID, "name", c.server.Name, "address", c.server.Address, "reason", c.reason}
+		if err := s.apply(ctx, c); err != nil {
 			if ctx.Err() == nil && rpc.CodeOf(err) != rpc.NoLeader {
 				log.Warn("failed to "+string(c.action)+" a server", append(attrs, "error", err)...)
 			}
 			return some
 		}
-		log.Info(string(c.action)+" a server", attrs...)
+		log.Info("autopilot changed the Raft cluster", append(attrs, "action", string(c.action))...)
 		some = true
 	}
 	return some
 }
 
-// make makes one change.
-func (s *Service) make(ctx context.Context, c change) error {
-	ctx, cancel := context.WithTimeout(ctx, changeTime)
+// apply executes one change.
+func (s *Service) apply(ctx context.Context, c change) error {
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	x := c.server
 	switch c.action {
@@ -131,7 +129,7 @@ func (s *Service) make(ctx context.Context, c change) error {
 		return s.Node.AddNonVoter(ctx, x.ID, x.Address)
 	case demoteServer:
 		return s.Node.Demote(ctx, x.ID)
-	case handOver:
+	case transferLeader:
 		return s.Node.Transfer(ctx, raftstore.Peer{ID: x.ID})
 	}
 	if err := s.Node.Remove(ctx, x.ID); err != nil {

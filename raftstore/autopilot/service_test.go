@@ -105,7 +105,7 @@ func TestFailureTolerance(t *testing.T) {
 	}
 }
 
-func TestFitness(t *testing.T) {
+func TestState(t *testing.T) {
 	n := open(t)
 	defer n.Stop()
 	for _, id := range []string{"gone", "slow", "well"} {
@@ -129,7 +129,7 @@ func TestFitness(t *testing.T) {
 		}
 		return raftstore.LogStats{}, errors.New("no answer")
 	}
-	look := func() State {
+	poll := func() State {
 		t.Helper()
 		f, err := s.State(context.Background(), acl.AllowAll(), &struct{}{})
 		if err != nil {
@@ -137,7 +137,7 @@ func TestFitness(t *testing.T) {
 		}
 		return f
 	}
-	f := look()
+	f := poll()
 	var got []string
 	for _, x := range f.Servers {
 		got = append(got, fmt.Sprintf("%s %q %s %s %v", x.ID, x.Name, x.Status, x.Role, x.Healthy))
@@ -151,11 +151,11 @@ func TestFitness(t *testing.T) {
 	if f.Healthy || f.Leader != "one" || f.FailureTolerance != 0 || one.Meta["zone"] != "a" || one.LastTerm == 0 || one.LastIndex == 0 || one.Version != "1.21.4" {
 		t.Errorf("%+v", f)
 	}
-	if again := look(); again.Servers[2].StableSince != one.StableSince {
+	if again := poll(); again.Servers[2].StableSince != one.StableSince {
 		t.Error("what has not changed is not stable")
 	}
 	s.FetchStats = nil
-	if later := look(); !later.Servers[4].StableSince.After(f.Servers[4].StableSince) {
+	if later := poll(); !later.Servers[4].StableSince.After(f.Servers[4].StableSince) {
 		t.Error("what has changed is stable")
 	}
 	if _, err := s.State(context.Background(), acl.DenyAll(), &struct{}{}); err == nil {
@@ -163,7 +163,7 @@ func TestFitness(t *testing.T) {
 	}
 }
 
-func TestOverseeTellsUntilItsEnd(t *testing.T) {
+func TestRunReportsUntilCanceled(t *testing.T) {
 	n := open(t)
 	defer n.Stop()
 	s := &Service{Node: n, Members: func() []raftstore.Member { return []raftstore.Member{{ID: "one", Name: "n-one", Status: "alive"}} }}

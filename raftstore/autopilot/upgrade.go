@@ -7,12 +7,11 @@ import (
 	"strings"
 )
 
-// A migration replaces the servers of one version by as many of a newer one: the new ones wait without a vote until
-// they are as many as the old ones that have one; then they are given theirs, the leadership goes to one of them, and
-// the old ones lose theirs. The operator stops them then. It takes place only where UpgradeVersionTag says which version
-// a server has: who starts the same servers with another program, one after the other, wants all of them to vote.
+// A migration replaces the voters with servers of a newer version. New servers stay non-voters until they match the old
+// voters in number. They are then promoted, one becomes the leader, and the old ones are demoted. It requires
+// UpgradeVersionTag, because all servers must keep voting during an in-place rolling upgrade.
 type migration struct {
-	tag    string // "" if there is none under way
+	tag    string // "" if no migration is in progress
 	newest string
 	wait   bool // there are too few new servers yet
 	old    []*ServerState
@@ -20,8 +19,8 @@ type migration struct {
 	leader *ServerState
 }
 
-// migration looks whether there are old and new servers.
-func (s situation) migration() migration {
+// migration returns the migration in progress, or the zero value.
+func (s planner) migration() migration {
 	m := migration{tag: s.config.UpgradeVersionTag}
 	if m.tag == "" || s.config.DisableUpgradeMigration {
 		return migration{}
@@ -51,8 +50,8 @@ func (s situation) migration() migration {
 	return m
 }
 
-// newest is the newest version that a living server has.
-func (s situation) newest() string {
+// newest returns the highest version among live servers.
+func (s planner) newest() string {
 	newest := ""
 	for i := range s.servers {
 		x := &s.servers[i]
@@ -63,35 +62,35 @@ func (s situation) newest() string {
 	return newest
 }
 
-// isNew tells whether a server has the newest version.
+// isNew reports whether a server has the newest version.
 func (m migration) isNew(x *ServerState) bool {
 	return m.tag != "" && compareVersions(x.Meta[m.tag], m.newest) == 0
 }
 
-// waits tells whether a server is given no vote for now.
+// waits reports whether the migration blocks a server's promotion.
 func (m migration) waits(x *ServerState) bool { return m.tag != "" && m.isNew(x) == m.wait }
 
-// retire takes the votes of old servers once the new ones have theirs. So many healthy servers vote now.
+// retire demotes old servers once the new ones vote. healthy is the number of healthy voters.
 func (m migration) retire(healthy int) []change {
 	if m.tag == "" || m.wait || len(m.fresh) == 0 {
 		return nil
 	}
 	if m.leader != nil && !m.isNew(m.leader) {
-		return []change{{handOver, slices.MinFunc(m.fresh, longest), "it is of the newest version"}}
+		return []change{{transferLeader, slices.MinFunc(m.fresh, longest), "upgrade migration: server has the target version"}}
 	}
 	var all []change
 	for _, x := range m.old {
 		if x.Healthy {
 			healthy--
 		}
-		if healthy >= fewVoters {
-			all = append(all, change{demoteServer, x, "servers of a newer version vote"})
+		if healthy >= minVoters {
+			all = append(all, change{demoteServer, x, "upgrade migration: replaced by newer voters"})
 		}
 	}
 	return all
 }
 
-// compareVersions compares versions such as 1.21.4: number by number, and what are no numbers as text.
+// compareVersions compares dot-separated parts numerically, or as text if they are not numbers.
 func compareVersions(a, b string) int {
 	as, bs := strings.Split(a, "."), strings.Split(b, ".")
 	for i := range max(len(as), len(bs)) {

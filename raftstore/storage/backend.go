@@ -10,36 +10,33 @@ import (
 	boltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// The backends of the log, as the configuration names them.
+// Values of raft_logstore.backend.
 const (
 	BackendWAL  = "wal"
 	BackendBolt = "boltdb"
 )
 
-// stores are the two places where the log may be. Which of them has it is written down in raft.db under ownerKey: the
-// owner. To switch the backend is to convert the log, from the owner to the other place:
+// backends converts the log between the WAL and BoltDB. ownerKey in raft.db names the backend that holds it.
 //
-//  1. Empty the other place: it is not the owner, so what is there is the rest of a conversion that was cut short.
-//  2. Copy all entries there; each batch is durable when its write returns.
-//  3. Compare the two.
-//  4. Write down the other place as the owner, in one transaction of BoltDB. This is the moment of the conversion.
-//  5. Empty the old place.
+//  1. Empty the target, which may hold an interrupted conversion.
+//  2. Copy all entries, syncing each batch.
+//  3. Check the range of the copy.
+//  4. Record the target as the owner. This is the commit point.
+//  5. Empty the source.
 //
-// A crash before 4 leaves the old owner untouched, and the next start begins again at 1, or, if the backend is the old
-// one again, goes on with the old owner. A crash after 4 leaves the new owner complete, and the next start, which finds
-// a place that is not the owner and not empty, finishes 5. No start ever reads a log that is not the owner's.
+// A crash before step 4 leaves the source intact. After step 4, the next start completes step 5.
 type backends struct {
 	bolt      *boltdb.BoltStore
 	snapshots raft.SnapshotStore
 	walDir    string
 	openWAL   func() (raft.LogStore, func() error, error)
 	log       *slog.Logger
-	fault     func(step string) error // of tests: fails where a crash is to be played; may be nil
+	fault     func(step string) error // see Config.Fault
 }
 
 var ownerKey = []byte("LogStoreOwner")
 
-// openAs opens the log with this backend and converts it first, if the other one has it.
+// openAs opens the log with a backend, converting it if necessary.
 func (s *backends) openAs(backend string) (raft.LogStore, func() error, error) {
 	owner, err := s.owner()
 	if err != nil {
@@ -49,16 +46,16 @@ func (s *backends) openAs(backend string) (raft.LogStore, func() error, error) {
 	case backend:
 	case "":
 		if err := s.bolt.Set(ownerKey, []byte(backend)); err != nil {
-			return nil, nil, fmt.Errorf("write down where the log is: %w", err)
+			return nil, nil, fmt.Errorf("persist the log store backend in raft.db: %w", err)
 		}
 	case BackendWAL, BackendBolt:
-		s.log.Info("converting the log", "from", owner, "to", backend)
+		s.log.Info("converting the Raft log store", "from", owner, "to", backend)
 		if err := s.convert(owner, backend); err != nil {
-			return nil, nil, fmt.Errorf("convert the log from raft_logstore.backend %q to %q (set it back to %q to start without): %w",
+			return nil, nil, fmt.Errorf("convert the Raft log from raft_logstore.backend %q to %q (set it back to %q to skip the conversion): %w",
 				owner, backend, owner, err)
 		}
 	default:
-		return nil, nil, fmt.Errorf("the log is kept by %q, which this version does not know", owner)
+		return nil, nil, fmt.Errorf("unknown Raft log store backend %q: run the version that wrote this data directory", owner)
 	}
 	if err := s.empty(other(backend)); err != nil {
 		return nil, nil, err
@@ -76,14 +73,14 @@ func other(backend string) string {
 	return BackendWAL
 }
 
-// owner is the backend that has the log; "" if there is no log yet. A directory without the mark has at most one log.
+// owner returns the backend that holds the log, or "" if there is no log.
 func (s *backends) owner() (string, error) {
 	mark, err := s.bolt.Get(ownerKey)
 	if len(mark) > 0 {
 		return string(mark), nil
 	}
 	if err != nil && !errors.Is(err, boltdb.ErrKeyNotFound) {
-		return "", fmt.Errorf("read where the log is: %w", err)
+		return "", fmt.Errorf("read the log store backend from raft.db: %w", err)
 	}
 	inBolt, err := s.bolt.LastIndex()
 	if err != nil {
@@ -93,7 +90,7 @@ func (s *backends) owner() (string, error) {
 	inWAL := err == nil
 	switch {
 	case inBolt > 0 && inWAL:
-		return "", fmt.Errorf("both raft.db and %s hold a log, and nothing tells which one counts: move one of them away", s.walDir)
+		return "", fmt.Errorf("both raft.db and %s hold a Raft log and neither is marked active: move the outdated one away", s.walDir)
 	case inBolt > 0:
 		return BackendBolt, nil
 	case inWAL:
@@ -102,7 +99,7 @@ func (s *backends) owner() (string, error) {
 	return "", nil
 }
 
-// place opens one of the two places.
+// openBackend returns a backend and its close function.
 func (s *backends) openBackend(backend string) (raft.LogStore, func() error, error) {
 	if backend == BackendWAL {
 		return s.openWAL()
@@ -110,11 +107,11 @@ func (s *backends) openBackend(backend string) (raft.LogStore, func() error, err
 	return s.bolt, func() error { return nil }, nil
 }
 
-// empty removes the log from one of the two places, which is closed.
+// empty removes the log from a backend that is not in use.
 func (s *backends) empty(backend string) error {
 	if backend == BackendWAL {
 		if err := os.RemoveAll(s.walDir); err != nil {
-			return fmt.Errorf("remove what is left of a log: %w", err)
+			return fmt.Errorf("remove the unused WAL: %w", err)
 		}
 		return nil
 	}
@@ -129,7 +126,7 @@ func (s *backends) empty(backend string) error {
 	return s.bolt.DeleteRange(first, last)
 }
 
-// convert is the steps 1 to 4.
+// convert performs steps 1 to 4.
 func (s *backends) convert(from, to string) (err error) {
 	if err := s.empty(to); err != nil {
 		return err
@@ -193,7 +190,7 @@ func (s *backends) copyLog(source, target raft.LogStore) error {
 	return checkRange(target, first, last)
 }
 
-// same checks that a copy has arrived.
+// checkRange verifies a log's first and last index.
 func checkRange(target raft.LogStore, first, last uint64) error {
 	f, err := target.FirstIndex()
 	if err != nil {
@@ -209,8 +206,7 @@ func checkRange(target raft.LogStore, first, last uint64) error {
 	return nil
 }
 
-// extent is what has to be copied: all entries, or, where a restored snapshot has left a gap, those behind the last gap,
-// provided that a snapshot has what was before them.
+// extent returns the range to copy: all entries after the last gap, which a snapshot must cover.
 func (s *backends) extent(source raft.LogStore) (first, last uint64, err error) {
 	if first, err = source.FirstIndex(); err != nil {
 		return 0, 0, err

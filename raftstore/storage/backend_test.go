@@ -52,7 +52,7 @@ func check(t *testing.T, log raft.LogStore) {
 	}
 }
 
-// Whenever a conversion is cut short, the next start has the whole log, with the new backend and with the old one.
+// After an interrupted conversion, either backend opens the whole log.
 func TestConversion(t *testing.T) {
 	for _, from := range []string{BackendWAL, BackendBolt} {
 		for _, next := range []string{BackendWAL, BackendBolt} {
@@ -96,7 +96,7 @@ func TestConversion(t *testing.T) {
 	}
 }
 
-// A log of which nobody wrote down where it is, such as one from before there was a choice, is found.
+// The log is found without a recorded owner.
 func TestOwnerIsFound(t *testing.T) {
 	for _, backend := range []string{BackendWAL, BackendBolt} {
 		dir := t.TempDir()

@@ -6,8 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The newest entries stay in memory, for followers that are close behind. They are bounded by their number and by their
-// bytes: one command may be half a megabyte, a typical one a few hundred bytes.
+// The cache is also limited by size, because one entry can be half a megabyte.
 const (
 	cachedEntries = 512
 	cachedBytes   = 1 << 20
@@ -16,7 +15,7 @@ const (
 // A cache is a raft.LogStore that keeps the newest entries of another one in memory.
 type cache struct {
 	raft.LogStore
-	mu    sync.RWMutex // guards what follows
+	mu    sync.RWMutex // guards the fields below
 	ring  [cachedEntries]raft.Log
 	first uint64 // of the entries in the ring; it is empty if first == next
 	next  uint64
@@ -25,7 +24,7 @@ type cache struct {
 
 func newCache(store raft.LogStore) *cache { return &cache{LogStore: store} }
 
-// GetLog finds an entry here, else in the store.
+// GetLog reads from the cache, then from the store.
 func (c *cache) GetLog(index uint64, into *raft.Log) error {
 	c.mu.RLock()
 	hit := index >= c.first && index < c.next
@@ -42,8 +41,7 @@ func (c *cache) GetLog(index uint64, into *raft.Log) error {
 // StoreLog stores one entry.
 func (c *cache) StoreLog(entry *raft.Log) error { return c.StoreLogs([]*raft.Log{entry}) }
 
-// StoreLogs stores entries and remembers them once they are stored. It keeps copies: the entries themselves are parts
-// of what waits for them, which would stay in memory too.
+// StoreLogs stores entries and caches copies. The originals would keep their Raft futures in memory.
 func (c *cache) StoreLogs(entries []*raft.Log) error {
 	if err := c.LogStore.StoreLogs(entries); err != nil {
 		return err
@@ -68,7 +66,7 @@ func (c *cache) StoreLogs(entries []*raft.Log) error {
 	return nil
 }
 
-// DeleteRange deletes entries and forgets all.
+// DeleteRange deletes entries and clears the cache.
 func (c *cache) DeleteRange(from, to uint64) error {
 	c.mu.Lock()
 	c.clear()

@@ -7,18 +7,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A failure is a write that has failed.
+// A WriteFailure records a failed log write.
 type WriteFailure struct {
 	At  time.Time
 	Err error
 }
 
-// A disk is a raft.LogStore that knows whether writes to another one make progress.
+// A DiskMonitor is a raft.LogStore that tracks slow and failed writes. Its owner sets Stalled.
 type DiskMonitor struct {
 	raft.LogStore
-	fault   func(step string) error // of tests; may be nil
+	fault   func(step string) error // see Config.Fault
 	made    time.Time
-	begun   atomic.Int64 // when the write that is under way began, in nanoseconds since made; 0 if there is none
+	begun   atomic.Int64 // start of the write in flight, in nanoseconds since made, or 0
 	Stalled atomic.Bool
 	failed  atomic.Pointer[WriteFailure] // of the last write; nil if it succeeded
 }
@@ -48,7 +48,7 @@ func (d *DiskMonitor) store(entries []*raft.Log) error {
 	return d.LogStore.StoreLogs(entries)
 }
 
-// waiting is how long the write that is under way has lasted.
+// Pending returns the age of the write in flight, or 0.
 func (d *DiskMonitor) Pending() time.Duration {
 	begun := d.begun.Load()
 	if begun == 0 {

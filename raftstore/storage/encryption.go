@@ -18,11 +18,10 @@ import (
 	"lictor/internal/sys/atomicfile"
 )
 
-// Encryption at rest lies right above the backends: what they store is sealed, and all above sees plaintext. So a conversion
-// moves entries as they are, and the checksums of files are over what is in the files. What is plaintext is read, too, which
-// is how it is turned on and off over a directory that is there.
+// Encryption at rest sits directly above the backends, so conversions copy ciphertext and file checksums cover it. Plaintext
+// stays readable, which allows turning encryption on and off in an existing directory.
 
-// sealing is what the log and the snapshots of one directory share.
+// encryption is the state shared by the log and the snapshots.
 type encryption struct {
 	ring   *atrest.Ring
 	dir    string
@@ -36,9 +35,9 @@ type encryption struct {
 }
 
 var (
-	// encryptedKey is set in raft.db before anything is sealed: starts look closely from then on, and only then.
+	// encryptedKey is set in raft.db before the first encrypted write. It enables the key check at startup.
 	encryptedKey = []byte("EncryptedAtRest")
-	// compactKey is set in raft.db if it may have, in pages that are free, what is not to be there any more.
+	// compactKey is set in raft.db if its free pages may hold plaintext or data under an old key.
 	compactKey = []byte("CompactAtStart")
 	markSet    = []byte("yes")
 )
@@ -58,7 +57,7 @@ func isSet(stable *boltdb.BoltStore, key []byte) (bool, error) {
 	return len(value) > 0, err
 }
 
-// mark makes sure that starts know of what is to be sealed.
+// mark sets encryptedKey.
 func (s *encryption) mark() error {
 	if s.marked.Load() {
 		return nil
@@ -70,15 +69,15 @@ func (s *encryption) mark() error {
 	}
 	for _, key := range [][]byte{compactKey, encryptedKey} { // an earlier log may have been in raft.db
 		if err := s.stable.Set(key, markSet); err != nil {
-			return fmt.Errorf("write down that there is encryption: %w", err)
+			return fmt.Errorf("persist the encryption marker in raft.db: %w", err)
 		}
 	}
 	s.marked.Store(true)
 	return nil
 }
 
-// check refuses what cannot be read, before Raft looks for something that can. It schedules a compaction if the log has entries
-// under an older key, which end up in free pages.
+// check fails if a key is missing, before Raft can fall back to an older snapshot. It schedules a compaction if the log has
+// entries under an old key, which end up in free pages.
 func (s *encryption) check(log raft.LogStore, snapshots raft.SnapshotStore) error {
 	if !s.marked.Load() {
 		return nil
@@ -104,7 +103,7 @@ func (s *encryption) check(log raft.LogStore, snapshots raft.SnapshotStore) erro
 	return s.scheduleCompaction()
 }
 
-// look tells with which key each snapshot, as entry 0, and each entry is sealed.
+// scanKeys visits the key ID of each snapshot (as entry 0) and each log entry.
 func (s *encryption) scanKeys(log raft.LogStore, snapshots raft.SnapshotStore, visit func(entry uint64, what string, id atrest.ID, encrypted bool) error) error {
 	have, err := snapshots.List()
 	if err != nil {
@@ -113,7 +112,7 @@ func (s *encryption) scanKeys(log raft.LogStore, snapshots raft.SnapshotStore, v
 	for _, meta := range have {
 		head, err := readHeader(filepath.Join(s.dir, "snapshots", meta.ID, stateFile))
 		if errors.Is(err, os.ErrNotExist) {
-			continue // removed by now
+			continue // removed concurrently
 		}
 		if err != nil {
 			return err
@@ -160,30 +159,29 @@ func readHeader(path string) ([]byte, error) {
 	return head[:n], err
 }
 
-// maxRetainedBuffer is how many bytes of memory are kept from one batch to the next.
+// maxRetainedBuffer limits the buffers that are reused between batches.
 const maxRetainedBuffer = 1 << 20
 
-// A encryptedLog is a raft.LogStore that seals what another one stores.
+// An encryptedLog is a raft.LogStore that encrypts each entry.
 type encryptedLog struct {
 	raft.LogStore
 	*encryption
 
-	writes sync.RWMutex // held to write; guards what follows
+	writes sync.RWMutex // held to write; guards the fields below
 	text   []byte       // memory for one entry
 	buffer []byte       // memory for a batch
 }
 
-// A separator is an entry that is written behind the last one and deleted at once: with that a write-ahead log begins a new
-// file. A crash may leave it behind; it is deleted before anybody sees it.
+// A separator is appended and deleted at once to force a new WAL segment. Open removes one left by a crash.
 const separator raft.LogType = 0xfe
 
-// IsMonotonic tells whether the log has no gaps, as a write-ahead log.
+// IsMonotonic reports whether the log has no gaps, as a write-ahead log.
 func (l *encryptedLog) IsMonotonic() bool {
 	m, ok := l.LogStore.(raft.MonotonicLogStore)
 	return ok && m.IsMonotonic()
 }
 
-// entryAAD is where an entry belongs.
+// entryAAD returns the authenticated data that binds a ciphertext to its index, term and type.
 func entryAAD(e *raft.Log) []byte {
 	aad := append(make([]byte, 0, 24), "entry"...)
 	aad = binary.BigEndian.AppendUint64(aad, e.Index)
@@ -228,7 +226,7 @@ func (l *encryptedLog) LastIndex() (uint64, error) {
 // StoreLog stores one entry.
 func (l *encryptedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
 
-// StoreLogs seals and stores entries, which it does not change.
+// StoreLogs encrypts and stores copies of the entries.
 func (l *encryptedLog) StoreLogs(entries []*raft.Log) error {
 	l.writes.Lock()
 	defer l.writes.Unlock()
@@ -270,8 +268,7 @@ func (l *encryptedLog) DeleteRange(from, to uint64) error {
 	return l.LogStore.DeleteRange(from, to)
 }
 
-// cut makes the log begin a new file, and tells the index of the last entry before it. Once all up to there is deleted, no
-// file has any of it.
+// rotate starts a new segment and returns the last index before it. Deleting up to that index removes the old files.
 func (l *encryptedLog) rotate() (uint64, error) {
 	l.writes.Lock()
 	defer l.writes.Unlock()
@@ -285,7 +282,7 @@ func (l *encryptedLog) rotate() (uint64, error) {
 	return last, l.LogStore.DeleteRange(last+1, last+1)
 }
 
-// mend deletes a separator that a crash has left.
+// repair deletes a separator left by a crash.
 func (l *encryptedLog) repair() error {
 	last, err := l.LastIndex()
 	if err != nil || last == 0 {
@@ -298,8 +295,7 @@ func (l *encryptedLog) repair() error {
 	return l.DeleteRange(last, last)
 }
 
-// encryptedSnapshots is a raft.SnapshotStore that seals what another one keeps in files. What it tells of a snapshot is the size
-// of what is in it. The description of a snapshot (which index, which servers) stays plaintext.
+// encryptedSnapshots encrypts a file snapshot store. Open reports the plaintext size. Metadata is not encrypted.
 type encryptedSnapshots struct {
 	raft.SnapshotStore
 	*encryption
@@ -359,7 +355,7 @@ type opened struct {
 	io.Closer
 }
 
-// A encryptedSink seals a snapshot as it is written.
+// An encryptedSink encrypts a snapshot as it is written.
 type encryptedSink struct {
 	raft.SnapshotSink
 	w *atrest.Writer
@@ -376,7 +372,7 @@ func (s *encryptedSink) Close() error {
 	return s.SnapshotSink.Close()
 }
 
-// compact writes raft.db anew, without what is in its free pages, if that is due. It is closed.
+// compact rewrites raft.db without its free pages. The file must be closed.
 func compact(path string) error {
 	next := path + ".tmp"
 	if err := os.Remove(next); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -393,14 +389,14 @@ func compact(path string) error {
 	err = bbolt.Compact(to, from, 4<<20)
 	if err == nil {
 		err = to.Update(func(tx *bbolt.Tx) error {
-			if b := tx.Bucket([]byte("conf")); b != nil { // where raft-boltdb has what is not the log
+			if b := tx.Bucket([]byte("conf")); b != nil { // raft-boltdb's stable store
 				return b.Delete(compactKey)
 			}
 			return nil
 		})
 	}
 	if err = errors.Join(err, to.Close(), from.Close()); err != nil {
-		return fmt.Errorf("write %s anew: %w", path, err)
+		return fmt.Errorf("compact %s: %w", path, err)
 	}
 	if err := os.Rename(next, path); err != nil {
 		return err

@@ -34,7 +34,7 @@ func newKeyring(t testing.TB) *atrest.Ring {
 	return ring
 }
 
-// An entry opens at its own place alone.
+// An entry decrypts only at its own index, term and type.
 func TestEntriesStayInPlace(t *testing.T) {
 	c := quiet(t.TempDir())
 	c.AtRest, c.DisableLogCache = newKeyring(t), true
@@ -77,7 +77,7 @@ func TestEntriesStayInPlace(t *testing.T) {
 	}
 }
 
-// A snapshot that was cut, or is in the place of another one, does not open, even if its checksum fits.
+// A truncated or substituted snapshot is rejected even with a valid checksum.
 func TestSnapshotsStayWhole(t *testing.T) {
 	dir := t.TempDir()
 	c := quiet(dir)
@@ -142,7 +142,7 @@ func TestSnapshotsStayWhole(t *testing.T) {
 	}
 }
 
-// Whatever a crash leaves of a cut, the log is the same.
+// A crash during segment rotation does not change the log.
 func TestCrashWhileCutting(t *testing.T) {
 	c := quiet(t.TempDir())
 	c.DisableLogCache = true

@@ -11,7 +11,7 @@ import (
 )
 
 // BoltDB does not erase the pages of deleted log entries. So raft.db is compacted at the first start after the encryption key
-// has changed, and at each further start until the log has no entries under an older key (see sealing.check).
+// has changed, and at each further start until the log has no entries under an older key (see encryption.check).
 
 // writeKeyID names the record in raft.db of the key that encrypts new entries. The record is empty for plaintext.
 var writeKeyID = []byte("WriteKeyID")

@@ -12,21 +12,18 @@ import (
 	"github.com/hashicorp/raft-wal/metadb"
 )
 
-// The parts of a server's storage (see storage) tell one story together: raft.db what the server has promised, the log what
-// it has acknowledged, the snapshots what the log no longer has. A server that was robbed of one of them would go on in
-// silence with what is left: vote twice in a term, lead without what it has acknowledged, or never find a leader. No crash
-// takes a part away, so one that is missing has been removed by somebody, and the server does not start.
+// A server that lost raft.db, its log or its snapshots could vote twice in a term or lead without entries it acknowledged. A
+// crash never removes one of them, so the server refuses to start.
 
-// missing is the error of a server that lacks a part which it has had.
+// missingError describes an incomplete Raft directory.
 func missingError(c *Config, part, because string) error {
-	return fmt.Errorf("%s is missing, but %s: the parts of %s only make sense together. Put it back as it was, if it was moved. "+
-		"If not, and other servers of the cluster are well, remove all of %s: this server then joins anew and gets everything from them. "+
-		"If there are no others, remove all of %s, too, start, and restore a snapshot that was saved",
+	return fmt.Errorf("%s is missing, but %s: the Raft directory %s is incomplete. If files were moved, put them back. "+
+		"Otherwise, if the other servers are healthy, remove all of %s and restart to resync from the leader. "+
+		"If this is the only server, remove all of %s, restart and restore a snapshot",
 		part, because, c.Dir, c.Dir, c.Dir)
 }
 
-// checkStable refuses to make a new raft.db beside what belongs to an old one. It comes before raft.db is opened, which
-// would make it.
+// checkStable fails if a log or snapshots exist without raft.db. Call it before opening raft.db creates the file.
 func checkStable(c *Config) error {
 	path := filepath.Join(c.Dir, "raft.db")
 	if there, err := exists(path); there || err != nil {
@@ -43,14 +40,14 @@ func checkStable(c *Config) error {
 		return err
 	}
 	for _, e := range entries {
-		if e.IsDir() && !strings.HasSuffix(e.Name(), ".tmp") { // which is not complete
+		if e.IsDir() && !strings.HasSuffix(e.Name(), ".tmp") { // skip incomplete snapshots
 			return missingError(c, path, "there are snapshots in "+snapshots)
 		}
 	}
 	return nil
 }
 
-// checkLog refuses to make a new write-ahead log beside a raft.db that belongs to an old one.
+// checkLog fails if raft.db refers to a WAL that is missing.
 func checkLog(c *Config, owner string, stable raft.StableStore, dir string) error {
 	if owner != BackendWAL {
 		return nil
@@ -59,13 +56,13 @@ func checkLog(c *Config, owner string, stable raft.StableStore, dir string) erro
 		return err
 	}
 	term, err := currentTerm(stable)
-	if err != nil || term == 0 { // nothing has happened yet
+	if err != nil || term == 0 { // a new server
 		return err
 	}
-	return missingError(c, "the log in "+dir, fmt.Sprintf("%s tells that this server has taken part up to term %d", filepath.Join(c.Dir, "raft.db"), term))
+	return missingError(c, "the log in "+dir, fmt.Sprintf("%s records Raft term %d", filepath.Join(c.Dir, "raft.db"), term))
 }
 
-// checkTogether refuses a log that goes on from snapshots which are not there, or which raft.db knows nothing of.
+// CheckComplete fails if the log has no persisted term or follows a missing snapshot.
 func (s *Store) CheckComplete(c *Config) error {
 	if c.Dir == "" {
 		return nil
@@ -86,12 +83,12 @@ func (s *Store) CheckComplete(c *Config) error {
 		return err
 	}
 	if first > 1 && (len(have) == 0 || have[0].Index < first-1) {
-		return missingError(c, "what "+filepath.Join(c.Dir, "snapshots")+" had", fmt.Sprintf("the log begins at entry %d and goes on from there", first))
+		return missingError(c, "a snapshot in "+filepath.Join(c.Dir, "snapshots"), fmt.Sprintf("the log begins at entry %d", first))
 	}
 	return nil
 }
 
-// currentTerm is the term that a server has been part of; 0 if none.
+// currentTerm returns the persisted term, or 0.
 func currentTerm(stable raft.StableStore) (uint64, error) {
 	term, err := stable.GetUint64([]byte("CurrentTerm"))
 	if errors.Is(err, boltdb.ErrKeyNotFound) {

@@ -10,31 +10,32 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A follower replaces entries that its leader does not have: Raft deletes them, and stores others. If the disk fails in between, Raft 1.7 goes on
-// as if nothing had been deleted. It would look for the entries that are gone with every call of a leader, and refuse the call, until it is
-// started anew. A replacing log makes it true: the deletion is undone, in memory at once, and in the other log before anything else is
-// written there.
+// Log is the raft.LogStore that Raft uses. It keeps the log consistent with Raft's memory after disk errors.
 //
-// Raft goes on as well when it could not delete a log that a snapshot replaces, and when a write failed that is there in part or whole. Both would
-// be in the way of what comes next, and are deleted before that is stored. What such a write has left cannot be read: Raft would take entries behind it
-// without having seen the members in it, and the other log may lose it when it is opened anew.
+// A follower replaces conflicting entries by truncating and appending. If the append fails, Raft 1.7 assumes that the old
+// entries remain and rejects every later request. Log therefore undoes the truncation: at once in memory, and on disk before
+// the next write.
+//
+// Raft also continues after a partial write, and after failing to delete a log that a snapshot replaced. Log hides those
+// entries and deletes them before the next write: Raft has not seen their configuration changes, and reopening the WAL may
+// lose them.
 type Log struct {
 	raft.LogStore
 	snapshots raft.SnapshotStore
 	Halt      func(error)           // nil unless Raft runs on this log
-	fatal     atomic.Pointer[error] // why writes are refused; see fence
+	fatal     atomic.Pointer[error] // why writes are refused; see Fence
 
-	writes sync.Mutex // held to write to the other log, and guards what comes next
-	final  bool       // what was deleted last cannot be undone
-	stale  bool       // a snapshot has replaced the log, which is still there
+	writes sync.Mutex // serializes writes; guards final and stale
+	final  bool       // the last truncation cannot be undone
+	stale  bool       // a snapshot has replaced the log, but deleting it failed
 
-	mu     sync.RWMutex // guards what follows
-	tail   []raft.Log   // what was deleted last from the end of the log, until others are stored
-	torn   bool         // they are to be there, and the other log may lack them
-	hidden uint64       // from this index on the other log has what does not count; 0 if all does
+	mu     sync.RWMutex // guards the fields below
+	tail   []raft.Log   // the last truncated entries, until the next append
+	torn   bool         // tail must be written back
+	hidden uint64       // first index to hide, or 0
 }
 
-// IsMonotonic makes Raft delete the log that a snapshot replaces. Else it would keep some of it for slow followers, which may be of another history.
+// IsMonotonic makes Raft delete the whole log when it installs a snapshot. Trailing entries may have diverged.
 func (r *Log) IsMonotonic() bool { return true }
 
 // GetLog reads an entry.
@@ -55,14 +56,14 @@ func (r *Log) GetLog(index uint64, into *raft.Log) error {
 	return r.LogStore.GetLog(index, into)
 }
 
-// set notes what was deleted, and whether that is to be undone.
+// set records truncated entries and whether to restore them.
 func (r *Log) set(tail []raft.Log, torn bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.tail, r.torn = tail, torn && len(tail) > 0
 }
 
-// hide hides what a write that failed may have left, from an index on; 0 hides nothing.
+// hide hides entries from an index on. 0 hides none.
 func (r *Log) hide(from uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -77,7 +78,7 @@ func (r *Log) DeleteRange(from, to uint64) error {
 		return err
 	}
 	first, err := r.FirstIndex()
-	if err != nil || first == 0 && !r.torn { // raft.InmemStore would take an empty log for an endless one from then on
+	if err != nil || first == 0 && !r.torn { // deleting from an empty raft.InmemStore corrupts its last index
 		return err
 	}
 	if from <= first {
@@ -96,12 +97,12 @@ func (r *Log) DeleteRange(from, to uint64) error {
 	r.final = tail == nil
 	err = r.LogStore.DeleteRange(from, to)
 	r.check(err)
-	r.final = err == nil && (tail == nil || members) // Raft takes back the changes of members
+	r.final = err == nil && (tail == nil || members) // Raft has rolled back its configuration
 	r.set(tail, err != nil)
 	return err
 }
 
-// snapshotted is the last entry that the newest snapshot has; 0 if there is none.
+// SnapshotIndex returns the index of the latest snapshot, or 0.
 func (r *Log) SnapshotIndex() (uint64, error) {
 	have, err := r.snapshots.List()
 	if err != nil || len(have) == 0 {
@@ -110,8 +111,8 @@ func (r *Log) SnapshotIndex() (uint64, error) {
 	return have[0].Index, nil
 }
 
-// compact deletes what a snapshot has up to its end, and nothing behind that, which Raft takes to be there even if it has asked to delete all. It needs
-// writes.
+// compact deletes entries up to the snapshot index end. Raft relies on later entries even after asking to delete all. The
+// caller holds writes.
 func (r *Log) compact(from, to, end uint64) error {
 	last, err := r.LastIndex()
 	if err != nil {
@@ -123,13 +124,12 @@ func (r *Log) compact(from, to, end uint64) error {
 	}
 	err = r.LogStore.DeleteRange(from, min(to, end))
 	if r.stale = err != nil && end >= last; r.stale {
-		r.hide(1) // or entries behind it would be taken for what follows the snapshot
+		r.hide(1) // the old entries must not be matched against the leader's
 	}
 	return err
 }
 
-// read reads entries that are about to be deleted, and tells whether changes of the cluster's members are among them. It returns none if one cannot
-// be read.
+// read returns a range of entries, or nil on error, and reports whether it has a configuration change.
 func (r *Log) read(from, to uint64) (entries []raft.Log, members bool) {
 	for i := from; i <= to; i++ {
 		var e raft.Log
@@ -154,10 +154,10 @@ func (r *Log) check(err error) {
 	r.Fence(err)
 }
 
-// fence makes all later writes fail, and reports whether this is the first cause.
+// Fence makes all later writes fail, and reports whether this is the first cause.
 func (r *Log) Fence(cause error) bool { return r.fatal.CompareAndSwap(nil, &cause) }
 
-// fenced returns the first cause given to fence, or nil.
+// Fenced returns the first cause given to Fence, or nil.
 func (r *Log) Fenced() error {
 	if cause := r.fatal.Load(); cause != nil {
 		return *cause
@@ -200,16 +200,16 @@ func (r *Log) StoreLogs(entries []*raft.Log) error {
 	return err
 }
 
-// ErrConfigurationNotStored tells that a change of the members could not be stored. The Raft of a leader goes by it all the same.
-var ErrConfigurationNotStored = errors.New("the change of the members is not in the log")
+// ErrConfigurationNotStored marks a failed write of a configuration change, which a leader's Raft uses regardless.
+var ErrConfigurationNotStored = errors.New("configuration change was not written to the Raft log")
 
-// clear deletes what is in the way of entries from an index on. It needs writes.
+// clear deletes leftover entries that would block an append at an index. The caller holds writes.
 func (r *Log) clear(from uint64) error {
 	last, err := r.LastIndex()
 	if err != nil || last == 0 || last+1 == from && !r.stale {
 		return err
 	}
-	if last >= from { // a write has left it that failed
+	if last >= from { // left by a failed write
 		return dropFrom(r.LogStore, from)
 	}
 	end, err := r.SnapshotIndex()
@@ -223,12 +223,12 @@ func (r *Log) clear(from uint64) error {
 	return nil
 }
 
-// undo writes entries again whose deletion is to be undone. It needs writes.
+// undo writes truncated entries back. The caller holds writes.
 func (r *Log) undo() error {
 	if !r.torn {
 		return nil
 	}
-	if err := r.clear(r.tail[0].Index); err != nil { // some are left, or some of what was to take their place
+	if err := r.clear(r.tail[0].Index); err != nil { // old or replacement entries may remain
 		return err
 	}
 	var entries []*raft.Log
@@ -243,7 +243,7 @@ func (r *Log) undo() error {
 	return nil
 }
 
-// undoing tells whether entries are there in memory alone.
+// undoing reports whether truncated entries exist only in memory.
 func (r *Log) undoing() bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

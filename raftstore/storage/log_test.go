@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A log that could not be opened, as its disk failed, is opened by who reads it.
+// A read reopens a WAL that a disk error left closed.
 func TestLogIsOpenedAgainByReaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fails := false
@@ -35,21 +35,21 @@ func TestLogIsOpenedAgainByReaders(t *testing.T) {
 			t.Error("read while it is not open")
 		}
 		fails = false
-		time.Sleep(reopenPause)
+		time.Sleep(ReopenPause)
 		if _, err := r.LastIndex(); err != nil || !r.ready() {
 			t.Errorf("read when the disk works again: %v", err)
 		}
 		if err := r.Close(); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(reopenPause)
+		time.Sleep(ReopenPause)
 		if _, err := r.LastIndex(); err == nil {
 			t.Error("opened after its end")
 		}
 	})
 }
 
-// The separator that a change of keys writes does not stay if it could not be deleted at once.
+// The next write removes a separator whose deletion failed.
 func TestSeparatorIsDeletedLater(t *testing.T) {
 	syncs, fail := 0, 0
 	s, err := start(t.TempDir(), BackendWAL, func(step string) error {
@@ -67,7 +67,7 @@ func TestSeparatorIsDeletedLater(t *testing.T) {
 	if err := s.Logs.StoreLogs(entries(1, 7, 10)); err != nil {
 		t.Fatal(err)
 	}
-	fail = syncs + 2 // that of the deletion
+	fail = syncs + 2 // the deletion's sync
 	if _, err := s.encrypted.rotate(); err == nil {
 		t.Fatal("nothing failed")
 	}
@@ -76,7 +76,7 @@ func TestSeparatorIsDeletedLater(t *testing.T) {
 	}
 }
 
-// To delete from an empty log changes nothing, also in memory.
+// Deleting from an empty in-memory log changes nothing.
 func TestDeletionFromAnEmptyLog(t *testing.T) {
 	s, err := Open(&Config{Memory: NewMemory()})
 	if err != nil {

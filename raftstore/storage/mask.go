@@ -9,22 +9,22 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 )
 
-// What somebody stores may look like whole batches of the write-ahead log. If the power failed while that is half on disk, the next start would take it for
-// what was acknowledged behind a damage (see tail), and refuse. So an entry in plaintext that could hold the end of a batch is veiled: it is stored as
-// the exclusive or of itself and of random bytes, which are stored before it.
+// A user's value can look like committed WAL batches, which would make a torn write look like corruption (see tail). A
+// plaintext entry that could contain a commit frame is therefore XORed with a random pad stored in front of it. This is not
+// encryption.
 
 const (
-	maskPrefix = "\xc1V" // begins no command, nor a record that is sealed
-	padSize    = 32      // of the random bytes
+	maskPrefix = "\xc1V" // no command or encrypted record starts with it
+	padSize    = 32      // bytes
 )
 
 var batchEnd = []byte{segment.FrameCommit, 0, 0, 0}
 
-// veiled veils the entries that need it, and returns all. It does not change what it is given.
+// mask returns the entries, with masked copies where necessary.
 func mask(entries []*raft.Log) []*raft.Log {
 	var out []*raft.Log
 	for i, e := range entries {
-		if !bytes.Contains(e.Data, batchEnd) && !bytes.HasSuffix(e.Data, batchEnd[:3]) { // the log writes a zero behind it
+		if !bytes.Contains(e.Data, batchEnd) && !bytes.HasSuffix(e.Data, batchEnd[:3]) { // the WAL appends a zero
 			continue
 		}
 		if out == nil {
@@ -44,7 +44,7 @@ func mask(entries []*raft.Log) []*raft.Log {
 	return out
 }
 
-// unveil makes an entry what it was.
+// unmask reverses mask in place.
 func unmask(e *raft.Log) {
 	if len(e.Data) < len(maskPrefix)+padSize || string(e.Data[:len(maskPrefix)]) != maskPrefix {
 		return
@@ -54,7 +54,7 @@ func unmask(e *raft.Log) {
 	xorPad(e.Data, pad)
 }
 
-// lift puts a veil on a text, or takes it off.
+// xorPad XORs text with a repeating pad.
 func xorPad(text, pad []byte) {
 	for len(text) > 0 {
 		n := subtle.XORBytes(text, text, pad)

@@ -12,19 +12,19 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 )
 
-// lookalike is a value with a whole batch of the log in it, wherever it comes to lie in a file.
+// lookalike returns a value that contains a valid WAL batch at every alignment.
 func lookalike() []byte {
 	batch := []byte{segment.FrameEntry, 0, 0, 0, 8, 0, 0, 0, 1, 2, 3, 4, 5, 6, 7, 8}
 	end := binary.LittleEndian.AppendUint32([]byte{segment.FrameCommit, 0, 0, 0}, crc32.Checksum(batch, castagnoli))
 	var value []byte
 	for range frameHeader {
 		value = append(append(append(value, end...), batch...), end...)
-		value = append(value, 0) // the next one lies otherwise
+		value = append(value, 0) // shift the alignment
 	}
 	return value
 }
 
-// A write that a loss of power has torn is not taken for damage, whatever was written.
+// A torn write is never mistaken for corruption, whatever its payload.
 func TestTornLookalike(t *testing.T) {
 	dir := t.TempDir()
 	s, err := start(dir, BackendWAL, nil)
@@ -51,7 +51,7 @@ func TestTornLookalike(t *testing.T) {
 		t.Fatal(err)
 	}
 	found := scan(bytes.TrimRight(content, "\x00"))
-	clear(content[found.last+2048:]) // what came last did not arrive
+	clear(content[found.last+2048:]) // tear the write
 	if err := os.WriteFile(name, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func TestTornLookalike(t *testing.T) {
 	}
 }
 
-// What was stored is read, whatever it looks like, and what the caller has stays as it was.
+// Masking round-trips and does not modify the caller's entry.
 func TestMask(t *testing.T) {
 	for _, data := range [][]byte{nil, {}, []byte("plain"), batchEnd, batchEnd[:3], lookalike(), bytes.Repeat(batchEnd, 1000)} {
 		e := &raft.Log{Index: 1, Data: bytes.Clone(data)}

@@ -6,13 +6,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A membership is one configuration of the servers, as it stands in the log.
+// A Membership is an immutable Raft configuration.
 type Membership struct {
 	Index   uint64 // in the log
 	Servers []raft.Server
 	Voters  []raft.ServerID
 }
 
+// NewMembership wraps the configuration at a log index.
 func NewMembership(index uint64, c raft.Configuration) *Membership {
 	m := &Membership{Index: index, Servers: c.Servers}
 	for _, s := range c.Servers {
@@ -23,7 +24,7 @@ func NewMembership(index uint64, c raft.Configuration) *Membership {
 	return m
 }
 
-// find finds a server by its id.
+// Find looks up a server by ID.
 func (m *Membership) Find(id raft.ServerID) (raft.Server, bool) {
 	for _, s := range m.Servers {
 		if s.ID == id {
@@ -33,13 +34,13 @@ func (m *Membership) Find(id raft.ServerID) (raft.Server, bool) {
 	return raft.Server{}, false
 }
 
-// votes tells whether a server has a vote.
+// IsVoter reports whether a server is a voter.
 func (m *Membership) IsVoter(id raft.ServerID) bool { return slices.Contains(m.Voters, id) }
 
-// decides tells whether a server is the only one with a vote, so that it is a quorum by itself.
+// IsOnlyVoter reports whether a server is a quorum by itself.
 func (m *Membership) IsOnlyVoter(id raft.ServerID) bool {
 	return len(m.Voters) == 1 && m.Voters[0] == id
 }
 
-// quorum is how many voters it takes to decide.
+// Quorum returns the size of a majority.
 func (m *Membership) Quorum() int { return len(m.Voters)/2 + 1 }

@@ -7,18 +7,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// memory is a storage that outlives nothing but, in tests, a Node.
+// Memory holds Raft state without a data directory. Tests reuse one across restarts.
 type Memory struct {
 	*raft.InmemStore
 	snapshots *memorySnapshots
 }
 
+// NewMemory returns empty Raft state.
 func NewMemory() *Memory {
 	return &Memory{raft.NewInmemStore(), &memorySnapshots{newest: raft.NewInmemSnapshotStore()}}
 }
 
-// A kept is a raft.SnapshotStore in memory, which keeps the newest snapshot that is whole. Raft's own one takes whatever has been begun last for that,
-// also if it is never finished.
+// memorySnapshots retains the latest complete snapshot. Raft's in-memory store would expose an incomplete one.
 type memorySnapshots struct {
 	mu     sync.RWMutex // guards newest
 	newest *raft.InmemSnapshotStore
@@ -38,7 +38,7 @@ func (k *memorySnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, er
 	return k.store().Open(id)
 }
 
-// Create begins a snapshot, which takes its place when it is closed.
+// Create starts a snapshot, which becomes visible on Close.
 func (k *memorySnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport) (raft.SnapshotSink, error) {
 	own := raft.NewInmemSnapshotStore()
 	sink, err := own.Create(v, index, term, c, at, t)
@@ -55,7 +55,7 @@ type memorySink struct {
 	end Position
 }
 
-// Close ends a snapshot that is whole.
+// Close publishes the snapshot unless a newer one exists.
 func (s *memorySink) Close() error {
 	s.in.mu.Lock()
 	defer s.in.mu.Unlock()

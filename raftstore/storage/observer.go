@@ -8,17 +8,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A witness is a raft.LogStore that notes, as entries pass by, what Raft knows and does not tell: which index the newest
-// configuration has, which a safe change of it has to name, and which entries never reach the state machine, for whose
-// application nobody can wait.
+// A LogObserver is a raft.LogStore that tracks two things Raft does not expose: the index of the latest configuration, which
+// a safe membership change must name, and the entries that never reach the FSM, which a read cannot wait for.
 type LogObserver struct {
 	raft.LogStore
 	newest  atomic.Pointer[Membership] // never nil after newLogObserver
-	Started atomic.Bool                // Raft has read what there was when it started
-	Stored  Progress                   // since the start
+	Started atomic.Bool                // set once Raft has replayed the log
+	Stored  Progress                   // the last stored index
 
-	mu       sync.Mutex  // guards what follows
-	previous *Membership // what newest was before, for the case that its entry is taken back; Raft has one in doubt at most
+	mu       sync.Mutex  // guards the fields below
+	previous *Membership // restored if newest is truncated; at most one configuration is uncommitted
 	skipped  []uint64    // indexes of entries that the state machine does not see, ascending
 }
 
@@ -28,7 +27,7 @@ func newLogObserver(store raft.LogStore) *LogObserver {
 	return w
 }
 
-// GetLog reads an entry. Raft reads all of them when it starts, which is how configurations from before are noted.
+// GetLog reads an entry, and records configurations while Raft replays the log.
 func (w *LogObserver) GetLog(index uint64, into *raft.Log) error {
 	err := w.LogStore.GetLog(index, into)
 	if err == nil && into.Type == raft.LogConfiguration && !w.Started.Load() {
@@ -42,7 +41,7 @@ func (w *LogObserver) GetLog(index uint64, into *raft.Log) error {
 // StoreLog stores one entry.
 func (w *LogObserver) StoreLog(entry *raft.Log) error { return w.StoreLogs([]*raft.Log{entry}) }
 
-// StoreLogs stores entries. Raft takes a configuration as soon as it is stored, committed or not.
+// StoreLogs stores entries. A configuration takes effect when stored, before it is committed.
 func (w *LogObserver) StoreLogs(entries []*raft.Log) error {
 	if err := w.LogStore.StoreLogs(entries); err != nil {
 		return err
@@ -65,7 +64,7 @@ func (w *LogObserver) StoreLogs(entries []*raft.Log) error {
 	return nil
 }
 
-// DeleteRange deletes entries: the oldest, which a snapshot has, or the newest, which another leader does not have.
+// DeleteRange compacts the head of the log or truncates its tail.
 func (w *LogObserver) DeleteRange(from, to uint64) error {
 	first, err := w.LogStore.FirstIndex()
 	if err != nil {
@@ -84,7 +83,7 @@ func (w *LogObserver) DeleteRange(from, to uint64) error {
 	return nil
 }
 
-// follow notes a configuration behind the newest one. It needs mu.
+// observe records a newer configuration. The caller holds mu.
 func (w *LogObserver) observe(entry *raft.Log) {
 	if newest := w.newest.Load(); entry.Index > newest.Index {
 		w.previous = newest
@@ -92,7 +91,7 @@ func (w *LogObserver) observe(entry *raft.Log) {
 	}
 }
 
-// rollBack forgets a configuration that has this index or a later one. It needs mu.
+// rollBack discards a configuration at or after an index. The caller holds mu.
 func (w *LogObserver) rollBack(from uint64) {
 	if w.newest.Load().Index >= from && w.previous != nil {
 		w.newest.Store(w.previous)
@@ -100,7 +99,7 @@ func (w *LogObserver) rollBack(from uint64) {
 	}
 }
 
-// replace notes the configuration of a snapshot that takes the place of the log.
+// Replace records the configuration of a restored snapshot.
 func (w *LogObserver) Replace(index uint64, c raft.Configuration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -108,7 +107,7 @@ func (w *LogObserver) Replace(index uint64, c raft.Configuration) {
 	w.newest.Store(NewMembership(index, c))
 }
 
-// seen is the newest entry up to an index that the state machine gets to see.
+// LastFSMIndex returns the last entry at or before index that reaches the FSM.
 func (w *LogObserver) LastFSMIndex(index uint64) uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()

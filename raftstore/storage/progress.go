@@ -6,15 +6,15 @@ import (
 	"sync/atomic"
 )
 
-// progress is how far something has come in the log.
+// Progress is a log index that callers can wait for.
 type Progress struct {
 	at atomic.Uint64
 
 	mu      sync.Mutex    // guards changed
-	changed chan struct{} // closed at the next change of at; nil if nobody waits
+	changed chan struct{} // closed at the next change of at; nil without waiters
 }
 
-// set moves to an index and wakes who waits for one.
+// Set updates the index and wakes waiters.
 func (p *Progress) Set(index uint64) {
 	p.at.Store(index)
 	p.mu.Lock()
@@ -25,7 +25,7 @@ func (p *Progress) Set(index uint64) {
 	}
 }
 
-// await blocks until an index is reached.
+// Await blocks until an index is reached.
 func (p *Progress) Await(ctx context.Context, index uint64) error {
 	for {
 		reached, changed := p.Poll(index)
@@ -40,7 +40,7 @@ func (p *Progress) Await(ctx context.Context, index uint64) error {
 	}
 }
 
-// look tells whether an index is reached, else what is closed when it may be.
+// Poll reports whether an index is reached. If not, changed is closed at the next update.
 func (p *Progress) Poll(index uint64) (reached bool, changed <-chan struct{}) {
 	if p.at.Load() >= index {
 		return true, nil
@@ -50,7 +50,7 @@ func (p *Progress) Poll(index uint64) (reached bool, changed <-chan struct{}) {
 	if p.changed == nil {
 		p.changed = make(chan struct{})
 	}
-	return p.at.Load() >= index, p.changed // it may have come between the two looks
+	return p.at.Load() >= index, p.changed // Set may have run since the first check
 }
 
 // Index returns the current index.

@@ -13,15 +13,15 @@ import (
 	"lictor/internal/atrest"
 )
 
-// KeyUsage tells how much is under which key. The keys of the maps are ids of keys, "" for plaintext.
+// KeyUsage counts stored items by encryption key ID, with "" for plaintext.
 type KeyUsage struct {
 	Entries   map[string]int // of the log
 	Snapshots map[string]int
-	// Remains says that raft.db still has, in pages that are free, what was deleted from it: a start writes it anew.
+	// Remains is true if the free pages of raft.db may hold deleted data. A restart compacts the file.
 	Remains bool
 }
 
-// KeyUsage looks at all that is kept.
+// KeyUsage scans the log and the snapshots.
 func (s *Store) KeyUsage() (*KeyUsage, error) {
 	u := &KeyUsage{Entries: map[string]int{}, Snapshots: map[string]int{}}
 	log := s.encrypted
@@ -46,10 +46,10 @@ func (s *Store) KeyUsage() (*KeyUsage, error) {
 	return u, err
 }
 
-// small is the size of a raft.db that has never had a log.
+// emptyBoltSize is the maximum size of a raft.db that has never held a log.
 const emptyBoltSize = 256 << 10
 
-// remains tells whether raft.db may have what was deleted from it.
+// remains reports whether raft.db may hold deleted data.
 func (l *encryptedLog) remains() (bool, error) {
 	if err := l.trackKey(l.ring.Keys()); err != nil {
 		return false, err
@@ -66,7 +66,7 @@ func (l *encryptedLog) remains() (bool, error) {
 	return holdsLog || info.Size() > emptyBoltSize, nil
 }
 
-// Stale tells whether anything is not under the one key, or plaintext if that is "".
+// Stale reports whether any item uses another key ID.
 func (u *KeyUsage) Stale(key string) bool {
 	for _, m := range []map[string]int{u.Entries, u.Snapshots} {
 		for id := range m {
@@ -81,12 +81,12 @@ func (u *KeyUsage) Stale(key string) bool {
 // snapshotRetryInterval is the pause between attempts to take a snapshot.
 const snapshotRetryInterval = 200 * time.Millisecond
 
-// Reencrypt sees to it that nothing that was written before is left: it begins a new file of the log, takes as many snapshots
-// as are kept, and deletes what they have from the log. Followers that are behind get a snapshot then. It ends with ctx.
+// Reencrypt removes data written under other keys: it starts a new segment, replaces all retained snapshots and compacts the
+// log. Lagging followers then need a snapshot.
 func (s *Store) Reencrypt(ctx context.Context, takeSnapshot func() (index uint64, err error)) error {
 	log := s.encrypted
 	if log == nil {
-		return errors.New("nothing is kept on disk")
+		return errors.New("cannot re-encrypt: this server has no data directory")
 	}
 	current := ""
 	if id, ok := log.ring.Keys().Writes(); ok {
@@ -104,7 +104,7 @@ func (s *Store) Reencrypt(ctx context.Context, takeSnapshot func() (index uint64
 	}
 	upTo, err := log.rotate()
 	if err != nil {
-		return fmt.Errorf("begin a new file of the log: %w", err)
+		return fmt.Errorf("start a new WAL segment: %w", err)
 	}
 	for taken := 0; taken < retainedSnapshots; {
 		index, err := takeSnapshot()
@@ -118,7 +118,7 @@ func (s *Store) Reencrypt(ctx context.Context, takeSnapshot func() (index uint64
 		select {
 		case <-time.After(snapshotRetryInterval):
 		case <-ctx.Done():
-			return fmt.Errorf("take a snapshot of all up to entry %d: %w", upTo, err)
+			return fmt.Errorf("take a snapshot that includes entry %d: %w", upTo, err)
 		}
 	}
 	if err := log.scheduleCompaction(); err != nil {
@@ -132,7 +132,7 @@ func (s *Store) Reencrypt(ctx context.Context, takeSnapshot func() (index uint64
 	return s.unmark()
 }
 
-// unmark lets starts forget that there was encryption, once there is none.
+// unmark clears encryptedKey once all data is plaintext.
 func (s *Store) unmark() error {
 	log := s.encrypted
 	if _, ok := log.ring.Keys().Writes(); ok {

@@ -10,28 +10,26 @@ import (
 	boltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// A server that has something else than what the others have, and cannot give up a part of it (see compare and strays), begins anew: it ends, and drops its
-// log and its snapshots when it is started again. It then gets all from the leader, as a new follower does.
+// A server whose log has diverged from the leader's halts. At its next start it discards its log and snapshots and resyncs.
 //
-// What it had in common with the others may be what a majority has acknowledged with its help, and a vote for somebody who lacks that might cost it. So it remembers
-// how far that went: until its log goes as far again, it votes only for those whose logs do, and does not stand for election.
+// The discarded log may have been part of a commit quorum, so the server persists its last position. It votes only for
+// candidates whose logs reach that position, including itself.
 
 var (
-	// resyncKey is set in raft.db if the server is to drop what it has: it is the end that discardedKey will have.
+	// resyncKey schedules a resync. Its value is the next value of discardedKey.
 	resyncKey = []byte("BeginAnew")
-	// discardedKey is how far the log went that the server has dropped.
+	// discardedKey holds the last Position of the discarded log.
 	discardedKey = []byte("DroppedLogEnd")
 )
 
-// An end is the last entry of a log, which says how much that has (Ongaro and Ousterhout, 2014, 5.4.1).
+// A Position identifies a log entry. Positions are ordered by term, then index (Ongaro and Ousterhout, 2014, 5.4.1).
 type Position struct{ Term, Index uint64 }
 
 func (e Position) before(o Position) bool {
 	return e.Term < o.Term || e.Term == o.Term && e.Index < o.Index
 }
 
-// discardIfScheduled drops the log and the snapshots if that was asked for, unless the cluster is to be recovered from what this server has. It can be interrupted
-// at any time.
+// discardIfScheduled deletes the log and the snapshots for a resync, unless an outage recovery needs them. It is crash-safe.
 func (s *Store) discardIfScheduled(c *Config, logs raft.LogStore) error {
 	had, err := getPosition(s.Stable, resyncKey)
 	if err != nil || had == (Position{}) || c.AsFound {
@@ -48,7 +46,7 @@ func (s *Store) discardIfScheduled(c *Config, logs raft.LogStore) error {
 	if err := errors.Join(removeSnapshots(c.Dir, func(string) bool { return true }), dropFrom(logs, 0)); err != nil {
 		return err
 	}
-	c.Log.Warn("dropped all that this server had, as it was of another history than what the others have")
+	c.Log.Warn("discarded diverged Raft log and snapshots; resyncing from the leader")
 	return setPosition(s.Stable, resyncKey, Position{})
 }
 
@@ -56,7 +54,7 @@ func setPosition(stable raft.StableStore, key []byte, e Position) error {
 	return stable.Set(key, binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, e.Term), e.Index))
 }
 
-// getPosition reads an end; it is zero if there is none.
+// getPosition returns the zero Position for a missing key.
 func getPosition(stable raft.StableStore, key []byte) (Position, error) {
 	b, err := stable.Get(key)
 	if errors.Is(err, boltdb.ErrKeyNotFound) {
@@ -71,10 +69,10 @@ func getPosition(stable raft.StableStore, key []byte) (Position, error) {
 	return Position{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])}, nil
 }
 
-// behind tells whether a log that ends there lacks something of what this server has dropped.
+// Behind reports whether a position precedes the end of the discarded log.
 func (s *Store) Behind(there Position) bool { return there.before(s.Discarded) }
 
-// LastPosition finds the last entry, be it in the log or in a snapshot.
+// LastPosition returns the last entry in the log or the latest snapshot.
 func LastPosition(logs raft.LogStore, snapshots raft.SnapshotStore) (last Position, err error) {
 	index, err := logs.LastIndex()
 	if err != nil {

@@ -12,10 +12,10 @@ import (
 	"lictor/internal/sys/atomicfile"
 )
 
-// described is a raft.SnapshotStore whose snapshots carry what they are of with them: Raft hands the state machine
-// nothing but the bytes.
+// metaSnapshots opens snapshots as SnapshotReaders.
 type metaSnapshots struct{ raft.SnapshotStore }
 
+// A SnapshotReader carries the metadata of a snapshot, which Raft does not pass to the FSM.
 type SnapshotReader struct {
 	io.ReadCloser
 	Meta *raft.SnapshotMeta
@@ -30,7 +30,7 @@ func (d metaSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error
 	return meta, SnapshotReader{r, meta}, nil
 }
 
-// removeSnapshots removes snapshots from the disk, by the names of their directories.
+// removeSnapshots deletes the snapshot directories whose names match.
 func removeSnapshots(dir string, which func(name string) bool) error {
 	dir = filepath.Join(dir, "snapshots")
 	have, err := os.ReadDir(dir)
@@ -45,7 +45,7 @@ func removeSnapshots(dir string, which func(name string) bool) error {
 	return errors.Join(err, atomicfile.SyncDir(dir))
 }
 
-// unfinished tells whether the directory of a snapshot is of one that was not written to its end.
+// unfinished reports whether a directory holds an incomplete snapshot.
 func unfinished(name string) bool { return strings.HasSuffix(name, ".tmp") }
 
 // stateFile holds the data in a snapshot's directory.

@@ -56,22 +56,22 @@ func (c *Config) wrap(backend raft.LogStore) raft.LogStore {
 	return c.WrapBackend(backend)
 }
 
-// storage is where Raft keeps what must survive.
+// A Store holds a server's persistent Raft state.
 //
-//	<Dir>/raft.db     BoltDB: term, vote, the owner of the log, and the log itself if the backend is "boltdb"
-//	<Dir>/wal/        the log if the backend is "wal"
-//	<Dir>/snapshots/  the newest snapshots
+//	<Dir>/raft.db     BoltDB: term, vote, metadata, and the log with the "boltdb" backend
+//	<Dir>/wal/        the log with the "wal" backend
+//	<Dir>/snapshots/  the latest snapshots
 type Store struct {
 	Logs      *Log
 	Stable    raft.StableStore
 	Snapshots raft.SnapshotStore
-	Disk      *DiskMonitor   // the logs, watched
-	Observer  *LogObserver   // the logs, too
-	encrypted *encryptedLog  // the log as it is on disk; nil without Dir
-	wal       *reopeningWAL  // what keeps it; nil without Dir and with BoltDB
+	Disk      *DiskMonitor   // the layer below Observer
+	Observer  *LogObserver   // the layer below Logs
+	encrypted *encryptedLog  // the layer above the backend; nil without Dir
+	wal       *reopeningWAL  // nil without Dir and with BoltDB
 	closers   []func() error // called last to first
 
-	Discarded Position // how far the log went that this server has dropped; zero if it has not
+	Discarded Position // end of the log that a resync discarded, or zero
 }
 
 // lockTimeout bounds the wait for another process that has the files open.
@@ -80,6 +80,7 @@ const lockTimeout = 3 * time.Second
 // retainedSnapshots is how many snapshots stay on disk.
 const retainedSnapshots = 2
 
+// Open opens or creates a store and repairs it after a crash. The caller closes it.
 func Open(c *Config) (*Store, error) {
 	if c.Dir == "" {
 		m := c.Memory
@@ -110,7 +111,7 @@ func (s *Store) open(c *Config) error {
 	}
 	s.Stable = bolt
 	if err := removeSnapshots(c.Dir, unfinished); err != nil {
-		return fmt.Errorf("remove what is left of unfinished snapshots: %w", err)
+		return fmt.Errorf("remove incomplete snapshots: %w", err)
 	}
 	snapshots, err := raft.NewFileSnapshotStoreWithLogger(c.Dir, retainedSnapshots, c.RaftLog.Named("snapshot"))
 	if err != nil {
@@ -118,7 +119,7 @@ func (s *Store) open(c *Config) error {
 	}
 	encryption, err := openEncryption(c, bolt)
 	if err != nil {
-		return fmt.Errorf("read whether there is encryption: %w", err)
+		return fmt.Errorf("read the encryption state from raft.db: %w", err)
 	}
 	s.Snapshots = metaSnapshots{encryptedSnapshots{snapshots, encryption}}
 	backends := &backends{bolt: bolt, snapshots: s.Snapshots, walDir: filepath.Join(c.Dir, "wal"), log: c.Log, fault: c.Fault}
@@ -146,11 +147,11 @@ func (s *Store) open(c *Config) error {
 		return err
 	}
 	if err := s.discardIfScheduled(c, logs); err != nil {
-		return fmt.Errorf("drop what this server has, to begin anew: %w", err)
+		return fmt.Errorf("discard Raft state for a resync: %w", err)
 	}
 	s.encrypted = &encryptedLog{LogStore: logs, encryption: encryption}
 	if err := s.encrypted.repair(); err != nil {
-		return fmt.Errorf("look at the end of the log: %w", err)
+		return fmt.Errorf("check the last Raft log entry: %w", err)
 	}
 	if err := encryption.check(logs, s.Snapshots); err != nil {
 		return err
@@ -166,19 +167,19 @@ func (s *Store) open(c *Config) error {
 	return nil
 }
 
-// watch makes a log the one that Raft uses.
+// watch adds the upper layers to a log.
 func (s *Store) watch(logs raft.LogStore, c *Config) {
 	s.Disk = &DiskMonitor{LogStore: logs, fault: c.Fault, made: time.Now()}
 	s.Observer = newLogObserver(s.Disk)
 	s.Logs = &Log{LogStore: s.Observer, snapshots: s.Snapshots}
 }
 
-// sound tells, without waiting, whether the log can be read, and no write to it has failed since one succeeded.
+// Healthy reports whether the log is readable and its last write succeeded. It does not block.
 func (s *Store) Healthy() bool {
 	return s.Disk.failed.Load() == nil && !s.Logs.undoing() && (s.wal == nil || s.wal.ready())
 }
 
-// has tells whether an entry is in the log, or the last one in the newest snapshot. Every log has entry 0.
+// Has reports whether an entry is in the log or ends the latest snapshot. Entry 0 always exists.
 func (s *Store) Has(index, term uint64) (bool, error) {
 	if _, err := s.Logs.FirstIndex(); err != nil || index == 0 {
 		return err == nil, err
@@ -191,7 +192,7 @@ func (s *Store) Has(index, term uint64) (bool, error) {
 	return err == nil && len(have) > 0 && have[0].Index == index && have[0].Term == term, err
 }
 
-// continues tells whether an entry is in the log. Entry 0 is in those that begin with the first.
+// InLog reports whether an entry is in the log. Entry 0 is, if the log starts at index 1.
 func (s *Store) InLog(index, term uint64) (bool, error) {
 	if index == 0 {
 		first, err := s.Logs.FirstIndex()
@@ -204,8 +205,8 @@ func (s *Store) InLog(index, term uint64) (bool, error) {
 	return e.Index == index && e.Term == term, nil
 }
 
-// align drops a log that ends before the newest snapshot, or is of another history than that. A crash while a snapshot is installed or restored
-// leaves such a log. Raft goes on behind the snapshot, and a write-ahead log takes no entries with a gap.
+// align deletes a log that ends before the latest snapshot or conflicts with it, as after a crash during a restore. Raft
+// appends after the snapshot, and the WAL allows no gap.
 func (s *Store) align(c *Config, logs raft.LogStore) error {
 	have, err := s.Snapshots.List()
 	if err != nil || len(have) == 0 {
@@ -222,14 +223,14 @@ func (s *Store) align(c *Config, logs raft.LogStore) error {
 	if last >= have[0].Index {
 		var e raft.Log
 		if err := logs.GetLog(have[0].Index, &e); err != nil || e.Term == have[0].Term {
-			return nil // the log goes on behind the snapshot
+			return nil // the log continues the snapshot
 		}
 	}
-	c.Log.Warn("the newest snapshot is used instead of a log that does not reach it, or is not what it was made of", "last", last, "snapshot", have[0].Index)
+	c.Log.Warn("discarding a Raft log that ends before the latest snapshot or conflicts with it", "last", last, "snapshot", have[0].Index)
 	return logs.DeleteRange(first, last)
 }
 
-// openBolt opens raft.db and reports its figures until it is closed.
+// openBolt opens raft.db and emits its metrics until it is closed.
 func (s *Store) openBolt(c *Config) (*boltdb.BoltStore, error) {
 	path := filepath.Join(c.Dir, "raft.db")
 	_, missing := os.Stat(path)
@@ -289,7 +290,7 @@ func openWAL(c *Config, dir string) (raft.LogStore, func() error, error) {
 	return log, log.Close, nil
 }
 
-// openFiles opens the files of the log, after whatever a crash left behind at their end has been put in order.
+// openFiles repairs the last segment and opens the WAL.
 func openFiles(c *Config, dir string) (raft.LogStore, func() error, error) {
 	if err := makeDir(dir); err != nil {
 		return nil, nil, err
@@ -298,7 +299,7 @@ func openFiles(c *Config, dir string) (raft.LogStore, func() error, error) {
 	if size == 0 {
 		size = wal.DefaultSegmentSize
 	}
-	meta := &metadb.BoltMetaDB{} // the log leaves it open
+	meta := &metadb.BoltMetaDB{} // the WAL does not close it
 	tail := &tail{dir: dir, meta: meta, size: size, log: c.Log}
 	if err := tail.repair(); err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("open the log in %s: %w", dir, err), meta.Close())
@@ -313,6 +314,7 @@ func openFiles(c *Config, dir string) (raft.LogStore, func() error, error) {
 	return c.wrap(log), func() error { return errors.Join(log.Close(), meta.Close()) }, nil
 }
 
+// Close closes all files.
 func (s *Store) Close() error {
 	var errs []error
 	for i := len(s.closers) - 1; i >= 0; i-- {
@@ -321,7 +323,7 @@ func (s *Store) Close() error {
 	return errors.Join(errs...)
 }
 
-// makeDir makes a directory that is still there after a loss of power.
+// makeDir creates a directory durably.
 func makeDir(dir string) error {
 	if _, err := os.Stat(dir); err == nil {
 		return nil
@@ -332,7 +334,7 @@ func makeDir(dir string) error {
 	return atomicfile.SyncDir(filepath.Dir(dir))
 }
 
-// entryDigest identifies a log entry across clusters by the time at which its leader appended it, or for a
+// EntryDigest identifies a log entry across clusters by the time at which its leader appended it, or for a
 // configuration also by its servers. Commands may hold secrets and are not hashed. It is "" if the entry is unavailable.
 func (s *Store) EntryDigest(index uint64) string {
 	var entry raft.Log

@@ -15,26 +15,23 @@ import (
 	"lictor/internal/sys/atomicfile"
 )
 
-// raft-wal reads 64 KiB from a file for each entry, of which most are a few hundred bytes, and a start reads all
-// entries behind the newest snapshot, twice. frugal is a file system that reads a little first and says that the file
-// ends there if that holds the whole entry, which raft-wal is prepared for: 100,000 entries are replayed in less than
-// half of the time.
+// walFS adds short reads and strict fsync handling to raft-wal's file system.
 //
-// It must be sure that it is asked for an entry and not for the rest of a long one, which may happen to be 64 KiB, too:
-// a frame of an entry begins with the bytes 1 0 0 0, and the content of an entry never does, as it begins with the
-// entry's index and term, two numbers above zero in seven bits a byte.
+// raft-wal reads 64 KiB per entry, though most entries are a few hundred bytes. walFS reads 1 KiB first and returns io.EOF,
+// which raft-wal accepts, if that holds the whole entry. A frame starts with the bytes 1 0 0 0. A 64 KiB payload never does,
+// because it starts with the index and term as nonzero varints.
 type walFS struct {
 	*walfs.FS
-	open  atomic.Bool             // the log has been opened; before that it reads whole batches
-	fault func(step string) error // of tests; may be nil
+	open  atomic.Bool             // false during recovery, which reads whole batches
+	fault func(step string) error // see Config.Fault
 }
 
 const (
-	walRead   = 64 << 10 // what raft-wal asks for
+	walRead   = 64 << 10 // raft-wal's read size
 	shortRead = 1 << 10
 )
 
-// Create creates a file, or leaves none.
+// Create creates a file and removes it on failure.
 func (f *walFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	file, err := f.FS.Create(dir, name, size)
 	if err == nil && f.fault != nil {
@@ -49,8 +46,7 @@ func (f *walFS) Create(dir, name string, size uint64) (types.WritableFile, error
 	return &walFile{WritableFile: file, fs: f}, nil
 }
 
-// OpenWriter opens a file. A crash may have come before its name was durable, which raft-wal makes sure of for a file
-// only that it has created itself.
+// OpenWriter opens a file and syncs its directory, which a crash may have prevented. raft-wal does so only for new files.
 func (f *walFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 	file, err := f.FS.OpenWriter(dir, name)
 	if err != nil {
@@ -67,15 +63,14 @@ func (f *walFS) OpenReader(dir, name string) (types.ReadableFile, error) {
 	return walReader{file, &f.open}, err
 }
 
-// A walFile is a file that is written. Once a sync of it has failed it takes nothing any more: the kernel forgets the
-// pages that it could not write, and the next sync succeeds without them, so that it proves nothing. See renewed.
+// A walFile rejects writes after a failed fsync: the kernel drops the dirty pages, so a later fsync proves nothing.
 type walFile struct {
 	types.WritableFile
 	fs       *walFS
 	unsynced atomic.Bool // a sync has failed
 }
 
-// errUnsynced tells that a sync of the file has failed before.
+// errUnsynced makes reopeningWAL start a new segment.
 var errUnsynced = errors.New("an earlier sync of this file failed")
 
 func (f *walFile) ReadAt(p []byte, at int64) (int, error) {
@@ -90,7 +85,7 @@ func (f *walFile) WriteAt(p []byte, at int64) (int, error) {
 	return f.WritableFile.WriteAt(p, at)
 }
 
-// Sync makes what was written durable, or ends the use of the file.
+// Sync flushes the file. A failure is permanent.
 func (f *walFile) Sync() error {
 	if f.unsynced.Load() {
 		return errUnsynced

@@ -13,25 +13,21 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// A renewed is a write-ahead log that is opened anew when it has a full file at its end and could not begin the next one,
-// as on a full disk. raft-wal tries that once, and would refuse every write from then on, even with room on the disk again.
-// All that is in the full file is durable, so that opening it loses nothing.
+// A reopeningWAL reopens raft-wal after errors that it does not recover from:
 //
-// It is opened anew as well when a sync of the file at its end has failed. What was to be made durable then is dropped, which
-// begins a new file, so that nothing is acknowledged any more that a later sync of the old file would have to vouch for.
-//
-// And so it is before the next write when a deletion has failed: raft-wal may have noted it on disk and not in memory, or have
-// taken the file for sealed, and would write to one that the next start does not know.
+//   - Creating the next segment failed. raft-wal tries only once. The full segment is durable, so nothing is lost.
+//   - An fsync failed. The unsynced entries are truncated, which starts a new segment.
+//   - A deletion failed. The metadata in memory and on disk may differ, and a restart could lose later writes.
 type reopeningWAL struct {
 	open func() (raft.LogStore, func() error, error)
 	log  *slog.Logger
 
 	needsReopen atomic.Bool // a deletion has failed since the log was opened
 
-	mu     sync.RWMutex  // guards what follows; is held for writing while the log is opened
+	mu     sync.RWMutex  // guards the fields below; is held for writing while the log is opened
 	store  raft.LogStore // nil if the last attempt to open it failed
 	close  func() error
-	tried  time.Time // when that was
+	tried  time.Time // time of the last attempt
 	closed bool
 }
 
@@ -42,7 +38,8 @@ func newReopeningWAL(log *slog.Logger, open func() (raft.LogStore, func() error,
 	return r, err
 }
 
-var ErrNotOpen = errors.New("the log is not open: its disk failed")
+// ErrNotOpen is returned while the WAL cannot be reopened.
+var ErrNotOpen = errors.New("the WAL is closed after a disk error")
 
 // use calls do with the log.
 func (r *reopeningWAL) use(do func(raft.LogStore) error) error {
@@ -54,7 +51,7 @@ func (r *reopeningWAL) use(do func(raft.LogStore) error) error {
 	return do(r.store)
 }
 
-// ready tells whether the log is open, without waiting.
+// ready reports whether the log is open, without waiting.
 func (r *reopeningWAL) ready() bool {
 	if !r.mu.TryRLock() {
 		return false
@@ -63,7 +60,7 @@ func (r *reopeningWAL) ready() bool {
 	return r.store != nil
 }
 
-// read calls do with the log, which it opens if that failed before: a follower reads before it writes.
+// read calls do, reopening the log if necessary: a follower reads before it writes.
 func (r *reopeningWAL) read(do func(raft.LogStore) error) error {
 	err := r.use(do)
 	if !errors.Is(err, ErrNotOpen) {
@@ -75,7 +72,7 @@ func (r *reopeningWAL) read(do func(raft.LogStore) error) error {
 	return r.use(do)
 }
 
-// write calls do with the log, unless that has to be opened anew first.
+// write calls do, or returns ErrNotOpen if the log must be reopened.
 func (r *reopeningWAL) write(do func(raft.LogStore) error) error {
 	if r.needsReopen.Load() {
 		return ErrNotOpen
@@ -98,7 +95,7 @@ func (r *reopeningWAL) LastIndex() (index uint64, err error) {
 	return index, err
 }
 
-// GetLog reads an entry. It does not find those that were deleted from the beginning, some of which raft-wal would still read.
+// GetLog reads an entry. It hides compacted entries that raft-wal would still return.
 func (r *reopeningWAL) GetLog(index uint64, into *raft.Log) error {
 	return r.read(func(s raft.LogStore) error {
 		if first, err := s.FirstIndex(); err != nil || index < first {
@@ -108,13 +105,13 @@ func (r *reopeningWAL) GetLog(index uint64, into *raft.Log) error {
 	})
 }
 
-// DeleteRange deletes entries. They may be gone though it fails.
+// DeleteRange deletes entries. They may be deleted even if it fails.
 func (r *reopeningWAL) DeleteRange(from, to uint64) error {
 	remove := func(s raft.LogStore) error { return s.DeleteRange(from, to) }
 	err := r.write(remove)
 	if errors.Is(err, ErrNotOpen) {
 		if err := r.forceReopen(); err != nil {
-			return fmt.Errorf("open the log anew: %w", err)
+			return fmt.Errorf("reopen the WAL: %w", err)
 		}
 		err = r.write(remove)
 	}
@@ -135,15 +132,15 @@ func (r *reopeningWAL) StoreLogs(entries []*raft.Log) error {
 		return err
 	}
 	if err := r.forceReopen(); err != nil {
-		return fmt.Errorf("begin a new file of the log: %w", err)
+		return fmt.Errorf("start a new WAL segment: %w", err)
 	}
 	if err := dropFrom(r, entries[0].Index); err != nil {
-		return fmt.Errorf("drop what could not be synced: %w", err)
+		return fmt.Errorf("truncate unsynced entries: %w", err)
 	}
 	return r.write(store)
 }
 
-// dropFrom deletes the entries from an index on, which were written in part or whole by an attempt that failed.
+// dropFrom deletes all entries from an index on.
 func dropFrom(s raft.LogStore, index uint64) error {
 	first, err := s.FirstIndex()
 	if err != nil {
@@ -156,36 +153,36 @@ func dropFrom(s raft.LogStore, index uint64) error {
 	return s.DeleteRange(max(first, index), last)
 }
 
-// reopenPause is how long readers leave a log alone that could not be opened.
-const reopenPause = 250 * time.Millisecond
+// ReopenPause is the minimum time between reopen attempts by readers.
+const ReopenPause = 250 * time.Millisecond
 
-// reopen opens the log if it is not open, now and then.
+// reopen opens a closed log, at most once per ReopenPause.
 func (r *reopeningWAL) reopen() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
 	case r.store != nil:
 		return nil
-	case time.Since(r.tried) < reopenPause:
+	case time.Since(r.tried) < ReopenPause:
 		return ErrNotOpen
 	}
 	return r.openLocked()
 }
 
-// renew closes the log, if it is open, and opens it.
+// forceReopen closes and opens the log.
 func (r *reopeningWAL) forceReopen() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.store != nil {
 		if err := r.close(); err != nil {
-			r.log.Warn("could not close the log", "error", err)
+			r.log.Warn("failed to close the WAL", "error", err)
 		}
 		r.store = nil
 	}
 	return r.openLocked()
 }
 
-// openLocked opens the log. It needs mu.
+// openLocked opens the log. The caller holds mu.
 func (r *reopeningWAL) openLocked() error {
 	if r.closed {
 		return ErrNotOpen
@@ -197,7 +194,7 @@ func (r *reopeningWAL) openLocked() error {
 	}
 	r.store, r.close = store, closer
 	r.needsReopen.Store(false)
-	r.log.Info("the log is open again after its disk failed")
+	r.log.Info("reopened the WAL after a disk error")
 	return nil
 }
 

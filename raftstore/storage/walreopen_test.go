@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A log that cannot begin its next file takes entries again as soon as it can.
+// The WAL accepts writes again once it can create its next segment.
 func TestNoRoomForTheNextFile(t *testing.T) {
 	full, room := errors.New("no space left on device"), new(atomic.Bool) // raft-wal rotates segments in the background
 	room.Store(true)
@@ -47,10 +47,10 @@ func TestNoRoomForTheNextFile(t *testing.T) {
 	holds(t, c.Dir, last)
 }
 
-// A follower drops entries that its leader does not have. What is before them is read again after a restart.
+// Entries before a truncation survive a restart.
 func TestDroppedEntries(t *testing.T) {
 	dir := t.TempDir()
-	for range 2 { // in the first file, and behind it
+	for range 2 { // in the first and in a later segment
 		log, closer, err := openWAL(quiet(dir), dir)
 		if err != nil {
 			t.Fatal(err)
@@ -75,8 +75,7 @@ func TestDroppedEntries(t *testing.T) {
 	}
 }
 
-// After a sync that has failed, nothing is acknowledged in the same file: the log begins a new one without what was to be
-// synced, and a later start finds all that was acknowledged and nothing else.
+// After a failed fsync the WAL starts a new segment, and a restart finds exactly the acknowledged entries.
 func TestNoSyncIsBelievedAfterOneThatFailed(t *testing.T) {
 	dir := t.TempDir()
 	fails := false

@@ -18,23 +18,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A tail is the newest file of the write-ahead log. A crash may leave three things in it that raft-wal 0.4 does not
-// finish by itself, and that mend puts in order before the log is opened:
+// A tail is the last WAL segment. repair handles three states that raft-wal 0.4 does not:
 //
-//   - A file that is full and sealed, while the metadata do not say so yet. raft-wal would open it and refuse every
-//     write from then on. The change to the next file is completed.
-//   - A write that was torn, with bytes of it behind the last whole batch. No write in them was acknowledged, as a batch
-//     is acknowledged after its fsync. raft-wal writes over them, but only as far as the next batch reaches. They are
-//     wiped, so that no later start can take them for anything.
-//   - Damage in the middle. A batch is written only after the one before it is durable, so whole batches behind a
-//     broken one say that it was whole once, and may have been acknowledged. raft-wal would silently go back to before
-//     the damage; mend refuses.
+//   - The segment is sealed but the metadata is not updated. raft-wal would reject all writes, so the rotation is completed.
+//   - A torn, unacknowledged write follows the last complete batch. raft-wal overwrites only part of it, so it is zeroed.
+//   - Complete batches follow a corrupt one. raft-wal would silently drop acknowledged entries, so repair fails.
 //
-// The layout of a file, as raft-wal documents it:
+// Segment layout:
 //
-//	| header, 32 bytes | batch | batch | ... | zeros or nothing |
-//	batch: | entry | ... | index, in the last batch of a full file | commit |
-//	frame: | type, 3 x 0 | length (entry, index) or CRC of the batch (commit) | payload, padded to 8 bytes |
+//	file:  32-byte header, batches, optional zeros
+//	batch: entry frames, an index frame if the segment is full, a commit frame
+//	frame: type, three zeros, length (batch CRC in a commit frame), payload padded to 8 bytes
 type tail struct {
 	dir  string
 	meta *metadb.BoltMetaDB
@@ -49,7 +43,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// mend puts the newest file in order. It leaves the metadata open.
+// repair repairs the last segment. It leaves the metadata open.
 func (t *tail) repair() error {
 	state, err := t.meta.Load(t.dir)
 	if err != nil || len(state.Segments) == 0 {
@@ -76,11 +70,11 @@ func (t *tail) repair() error {
 	batch := bytes.Clone(content[min(found.last, found.end):found.end])
 	unmap()
 	if found.damaged {
-		return fmt.Errorf("%s is damaged at byte %d, and whole entries follow that may have been acknowledged: restore this server's "+
+		return fmt.Errorf("%s is damaged at byte %d, before entries that may be committed: restore this server's "+
 			"raft directory from a copy, or remove it and restore a snapshot", file.Name(), found.end)
 	}
 	if last := newest.BaseIndex + uint64(found.entries) - 1; found.entries > 0 && last < newest.MinIndex {
-		return fmt.Errorf("%s is damaged: it ends with entry %d, but entry %d was in it once: restore this server's raft directory "+
+		return fmt.Errorf("%s is damaged: it ends at entry %d, but should contain entry %d: restore this server's raft directory "+
 			"from a copy, or remove it and restore a snapshot", file.Name(), last, newest.MinIndex)
 	}
 	if err := rewriteBatch(file, batch, found.last); err != nil {
@@ -97,8 +91,7 @@ func (t *tail) repair() error {
 	return t.rotate(state, found)
 }
 
-// mapped makes the content of a file readable, up to the last byte that is not zero. Most of a young file is a hole,
-// which is not read.
+// mapped maps a file up to its last nonzero frame, skipping the preallocated hole.
 func mapped(file *os.File) (content []byte, unmap func(), err error) {
 	end, err := dataEnd(file)
 	if err != nil || end == 0 {
@@ -136,8 +129,7 @@ func dataEnd(file *os.File) (int, error) {
 	return int(end), nil
 }
 
-// again writes the last batch once more. A process that has ended with a sync that failed may have left it in the memory
-// of the kernel alone, which would never write it.
+// rewriteBatch writes the last batch again. After a failed fsync it may exist only in the page cache.
 func rewriteBatch(file *os.File, batch []byte, at int) error {
 	if len(batch) == 0 {
 		return nil
@@ -148,13 +140,13 @@ func rewriteBatch(file *os.File, batch []byte, at int) error {
 	return file.Sync()
 }
 
-// wipe makes zeros of all behind the last whole batch.
+// wipe zeroes the file from end on.
 func (t *tail) wipe(file *os.File, end int) error {
 	info, err := file.Stat()
 	if err != nil {
 		return err
 	}
-	t.log.Info("the log ends with a write that was cut short, and that nobody was told of: it is dropped", "file", file.Name(), "at", end)
+	t.log.Info("discarding an incomplete, unacknowledged write at the end of the WAL", "file", file.Name(), "at", end)
 	if err := file.Truncate(int64(end)); err != nil {
 		return err
 	}
@@ -164,7 +156,7 @@ func (t *tail) wipe(file *os.File, end int) error {
 	return file.Sync()
 }
 
-// rotate completes the change to the next file, which the log creates when it is opened.
+// rotate completes a segment rotation. The WAL creates the new file when it opens.
 func (t *tail) rotate(state types.PersistentState, found scanned) error {
 	full := &state.Segments[len(state.Segments)-1]
 	full.SealTime = time.Now()
@@ -179,10 +171,10 @@ func (t *tail) rotate(state types.PersistentState, found scanned) error {
 	return t.meta.CommitState(state)
 }
 
-// scanned is what a file holds.
+// scanned describes a segment's content.
 type scanned struct {
 	end     int  // of the last whole batch
-	last    int  // where that begins
+	last    int  // start of that batch
 	entries int  // in whole batches
 	index   int  // where the index begins; 0 if the file is not full
 	damaged bool // whole batches follow one that is broken
@@ -205,7 +197,7 @@ func scan(content []byte) scanned {
 	return s
 }
 
-// wholeBatchAfter looks for a batch that is whole and comes right after the end of another one.
+// wholeBatchAfter reports whether a valid batch follows any later commit frame.
 func wholeBatchAfter(content []byte, from int) bool {
 	for at := from; at+frameHeader <= len(content); at += frameHeader {
 		if content[at] != segment.FrameCommit {
@@ -220,7 +212,7 @@ func wholeBatchAfter(content []byte, from int) bool {
 
 type batch struct{ end, entries, index int }
 
-// nextBatch reads one batch whose frames begin at from and whose CRC covers all since sum.
+// nextBatch parses the batch at offset from. Its CRC starts at offset sum.
 func nextBatch(content []byte, from, sum int) (b batch, ok bool) {
 	for at := from; at+frameHeader <= len(content); {
 		if content[at+1]|content[at+2]|content[at+3] != 0 {

@@ -94,7 +94,7 @@ func holds(t *testing.T, dir string, want int) {
 	}
 }
 
-// Whatever is behind the last whole batch is dropped, once and for all.
+// Data after the last complete batch is discarded permanently.
 func TestTornTail(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for round := range 60 {
@@ -103,11 +103,11 @@ func TestTornTail(t *testing.T) {
 		last, before := ends[4], ends[3]
 		torn := bytes.Clone(content[before:last])
 		switch cut := random.IntN(len(torn)); round % 3 {
-		case 0: // only its begin arrived
+		case 0: // only the start was written
 			clear(torn[cut:])
-		case 1: // only its end arrived
+		case 1: // only the end was written
 			clear(torn[:cut+1])
-		case 2: // some bytes are others
+		case 2: // a flipped bit
 			torn[cut] ^= 0x10
 		}
 		damaged := append(bytes.Clone(content[:before]), torn...)
@@ -140,7 +140,7 @@ func TestShortFile(t *testing.T) {
 	}
 }
 
-// What breaks in front of whole batches was whole once: the log may not go back silently.
+// Corruption before complete batches is an error.
 func TestDamagedMiddle(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	for range 50 {
@@ -161,7 +161,7 @@ func TestDamagedMiddle(t *testing.T) {
 	}
 }
 
-// A crash after a file was sealed and before the metadata said so: raft-wal alone would take no write ever again.
+// A crash between sealing a segment and updating the metadata would make raft-wal reject all writes.
 func TestCrashBetweenFiles(t *testing.T) {
 	dir := t.TempDir()
 	content, ends := written(t, dir, 3, 10, 1000)
@@ -220,7 +220,7 @@ func TestCrashBetweenFiles(t *testing.T) {
 		holds(t, dir, 30)
 		holds(t, dir, 31)
 	})
-	t.Run("without mending", func(t *testing.T) { // the reason for all this: delete mend once this fails
+	t.Run("without mending", func(t *testing.T) { // tail.rotate can be removed once this fails
 		log, err := wal.Open(back(t, full), wal.WithSegmentSize(64<<10), wal.WithLogger(hclog.NewNullLogger()))
 		if err != nil {
 			t.Fatal(err)
@@ -232,7 +232,7 @@ func TestCrashBetweenFiles(t *testing.T) {
 	})
 }
 
-// Entries of all sizes around what is read at once come back as they were, from the newest file and from full ones.
+// Entries with sizes around the read buffer sizes round-trip, in open and sealed segments.
 func TestReadsOfAllSizes(t *testing.T) {
 	dir := t.TempDir()
 	c := quiet(dir)

@@ -122,7 +122,7 @@ func onCopy(t *testing.T, random *rand.Rand, s *server) {
 		t.Errorf("a copy, %s: it starts all the same", damage.what)
 	case damage.detected && !strings.Contains(err.Error(), "is damaged at byte"):
 		t.Errorf("a copy, %s: it does not say why it does not start: %v", damage.what, err)
-	case err != nil && strings.Contains(err.Error(), "is damaged: it ends with entry"): // cut to before a snapshot
+	case err != nil && strings.Contains(err.Error(), "is damaged: it ends at entry"): // cut to before a snapshot
 	case !damage.detected && err != nil:
 		t.Errorf("a copy, %s: %v", damage.what, err)
 	case !damage.detected:
