@@ -63,7 +63,7 @@ func (g *cloneGuard) recordAddress() error {
 	self, _ := n.store.Membership().Find(raft.ServerID(n.ID))
 	history = history.advance(directory, string(self.Address), n.Advertise.String())
 	g.history.Store(&history.Addresses)
-	if !g.selfConfirmed() && !n.alone() {
+	if !g.selfConfirmed() && !n.peers.alone() {
 		n.Log.Warn("data directory was copied from a server at another address: this server does not count towards a quorum "+
 			"until a leader readmits it or all voters are reachable. If the other servers are lost, recover with peers.json",
 			"configured_address", self.Address, "address", n.Advertise.String())

@@ -116,7 +116,7 @@ var errAddressChanged = errors.New("server address changed during the request")
 // sendTo fails if a request may have gone to another address: the transport looks the address up again.
 func (g *cloneGuard) sendTo(id raft.ServerID, address string, send func() error) error {
 	err := send()
-	if err == nil && g.node.address(id, address) != address {
+	if err == nil && g.node.peers.address(id, address) != address {
 		return errAddressChanged
 	}
 	return err
@@ -124,7 +124,7 @@ func (g *cloneGuard) sendTo(id raft.ServerID, address string, send func() error)
 
 // replicate sends a leader's request unless the server is an unconfirmed voter.
 func (g *cloneGuard) replicate(id raft.ServerID, term uint64, send func() error) error {
-	address := g.node.address(id, "")
+	address := g.node.peers.address(id, "")
 	if err := g.verify(id, address, term); err != nil {
 		return err
 	}
@@ -134,7 +134,7 @@ func (g *cloneGuard) replicate(id raft.ServerID, term uint64, send func() error)
 // countVote returns nil if a granted vote counts. If the voter or this server is unconfirmed, it blocks until the
 // election is unanimous or has timed out.
 func (g *cloneGuard) countVote(id raft.ServerID, address string, term uint64, response raft.RPCHeader) error {
-	others := g.node.otherVoters()
+	others := g.node.peers.otherVoters()
 	g.mu.Lock()
 	e := g.electionOf(term)
 	e.granted[id] = address

@@ -12,22 +12,22 @@ import (
 // queued is how many entries may wait for Raft's main loop, which takes up as many at once.
 const queued = 512
 
-func (n *Node) raftConfig() *raft.Config {
-	c := raft.DefaultConfig()
-	c.LocalID = raft.ServerID(n.ID)
-	set(&c.HeartbeatTimeout, n.HeartbeatTimeout)
-	set(&c.ElectionTimeout, n.ElectionTimeout)
-	set(&c.LeaderLeaseTimeout, n.LeaseTimeout)
-	c.BatchApplyCh = true
-	c.MaxAppendEntries = queued
-	c.Logger = n.RaftLog
-	c.PreVoteDisabled = n.PreVoteDisabled
-	c.NoLegacyTelemetry = true
-	c.ShutdownOnRemove = false // a server that was taken out can be taken in again
-	set(&c.SnapshotThreshold, n.SnapshotThreshold)
-	set(&c.SnapshotInterval, n.SnapshotInterval)
-	set(&c.TrailingLogs, n.TrailingLogs)
-	return c
+func (c *Config) raftConfig() *raft.Config {
+	conf := raft.DefaultConfig()
+	conf.LocalID = raft.ServerID(c.ID)
+	set(&conf.HeartbeatTimeout, c.HeartbeatTimeout)
+	set(&conf.ElectionTimeout, c.ElectionTimeout)
+	set(&conf.LeaderLeaseTimeout, c.LeaseTimeout)
+	conf.BatchApplyCh = true
+	conf.MaxAppendEntries = queued
+	conf.Logger = c.RaftLog
+	conf.PreVoteDisabled = c.PreVoteDisabled
+	conf.NoLegacyTelemetry = true
+	conf.ShutdownOnRemove = false // a server that was taken out can be taken in again
+	set(&conf.SnapshotThreshold, c.SnapshotThreshold)
+	set(&conf.SnapshotInterval, c.SnapshotInterval)
+	set(&conf.TrailingLogs, c.TrailingLogs)
+	return conf
 }
 
 func set[T comparable](field *T, value T) {
@@ -70,9 +70,6 @@ func (n *Node) Bootstrap(servers []Server) error {
 	return nil
 }
 
-// alone tells whether this server is the only voter of its cluster, so that nobody else can lead.
-func (n *Node) alone() bool { return n.store.Membership().IsOnlyVoter(raft.ServerID(n.ID)) }
-
 // A Server is one member of the replicated log.
 type Server struct {
 	ID        string
@@ -95,7 +92,7 @@ func (n *Node) Servers() ([]Server, uint64, error) {
 	_, leader := n.raft.LeaderWithID()
 	var out []Server
 	for _, s := range members.Servers {
-		server := Server{ID: string(s.ID), Address: n.address(s.ID, ""), Voter: s.Suffrage == raft.Voter, Leader: s.ID == leader, configured: string(s.Address)}
+		server := Server{ID: string(s.ID), Address: n.peers.address(s.ID, ""), Voter: s.Suffrage == raft.Voter, Leader: s.ID == leader, configured: string(s.Address)}
 		if server.ID == n.ID {
 			server.LastIndex = n.raft.LastIndex()
 		}
@@ -111,12 +108,12 @@ func (n *Node) Leader() (address, id string) {
 	if i == "" || string(i) == n.ID && !n.lead.ready.Load() {
 		return "", ""
 	}
-	return n.address(i, string(a)), string(i)
+	return n.peers.address(i, string(a)), string(i)
 }
 
 // Leads tells whether this server leads and has applied all that was committed before.
 func (n *Node) Leads() bool {
-	return n.raft.State() == raft.Leader && n.lead.caughtUp.Load() == n.raft.CurrentTerm() && (!n.store.Disk.Stalled.Load() || n.alone())
+	return n.raft.State() == raft.Leader && n.lead.caughtUp.Load() == n.raft.CurrentTerm() && (!n.store.Disk.Stalled.Load() || n.peers.alone())
 }
 
 // leadsIn tells whether Raft has this server lead in a term.

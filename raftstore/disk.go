@@ -21,8 +21,12 @@ import (
 // nobody, and so wins no election, until a write succeeds or diskPatience has passed and it is worth a try.
 const diskPatience = 5 * time.Second
 
-// watchDisk looks at the disk until Stop.
-func (n *Node) watchDisk() {
+// A diskGuard keeps a server with a stalled or failing disk from leading.
+type diskGuard struct{ node *Node }
+
+// watch looks at the disk until Stop.
+func (g *diskGuard) watch() {
+	n := g.node
 	defer n.done.Done()
 	tick := time.NewTicker(n.patience / 5)
 	defer tick.Stop()
@@ -38,7 +42,7 @@ func (n *Node) watchDisk() {
 		case stalled && !d.Stalled.Swap(true):
 			n.Log.Error("Raft log write stalled: rejecting writes and giving up leadership; check the disk", "path", n.Dir, "since", n.patience)
 			if n.raft.State() == raft.Leader {
-				n.resign(n.raft.CurrentTerm())
+				n.transfer.resign(n.raft.CurrentTerm())
 			}
 			n.trans.wire.sever() // dialer opens no others
 		case !stalled && d.Stalled.Swap(false):
@@ -56,9 +60,9 @@ func (n *Node) watchDisk() {
 }
 
 // writable is an error while the disk hangs.
-func (n *Node) writable() error {
-	if n.store.Disk.Stalled.Load() {
-		return fmt.Errorf("write to the log: disk write stalled in %s", n.Dir)
+func (g *diskGuard) writable() error {
+	if g.node.store.Disk.Stalled.Load() {
+		return fmt.Errorf("write to the log: disk write stalled in %s", g.node.Dir)
 	}
 	return nil
 }
@@ -67,23 +71,23 @@ func (n *Node) writable() error {
 // whose packets are repeated more and more rarely.
 const dialTimeout = 3 * time.Second
 
-// dialer opens a connection to another server. It refuses to while the disk hangs or fails.
-func (n *Node) dialer(ctx context.Context, id, address string) (net.Conn, error) {
-	if err := n.writable(); err != nil {
+// dial opens a connection to another server. It refuses to while the disk hangs or fails.
+func (g *diskGuard) dial(ctx context.Context, id, address string) (net.Conn, error) {
+	if err := g.writable(); err != nil {
 		return nil, err
 	}
-	if err := n.ailing(); err != nil {
+	if err := g.recentFailure(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	return n.Dial(ctx, id, address)
+	return g.node.Dial(ctx, id, address)
 }
 
-// ailing is an error for a while after a write has failed.
-func (n *Node) ailing() error {
-	if f := n.store.Disk.LastFailure(); f != nil && time.Since(f.At) < n.patience {
-		return fmt.Errorf("recent disk write failure in %s: %w", n.Dir, f.Err)
+// recentFailure is an error for a while after a write has failed.
+func (g *diskGuard) recentFailure() error {
+	if f := g.node.store.Disk.LastFailure(); f != nil && time.Since(f.At) < g.node.patience {
+		return fmt.Errorf("recent disk write failure in %s: %w", g.node.Dir, f.Err)
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func TestDiskHangs(t *testing.T) {
 		_, err := n.Apply(t.Context(), &kv.Put{Key: "a", Value: []byte("2")})
 		first <- err
 	}()
-	until(t, func() bool { return n.writable() != nil })
+	until(t, func() bool { return n.disk.writable() != nil })
 	begin := time.Now()
 	if _, err := n.Apply(t.Context(), &kv.Put{Key: "b"}); err == nil || time.Since(begin) > time.Second {
 		t.Errorf("a write: %v", err)
@@ -42,7 +42,7 @@ func TestDiskHangs(t *testing.T) {
 	if _, err := n.Fresh(t.Context(), state.ReadOptions{}); err != nil {
 		t.Errorf("a read of a server that is alone: %v", err)
 	}
-	if _, err := n.dialer(t.Context(), "other", "127.0.0.1:1"); err == nil {
+	if _, err := n.disk.dial(t.Context(), "other", "127.0.0.1:1"); err == nil {
 		t.Error("it still speaks to others")
 	}
 	hang.Store(false)
@@ -50,7 +50,7 @@ func TestDiskHangs(t *testing.T) {
 	if err := <-first; err != nil {
 		t.Errorf("the write that hung: %v", err)
 	}
-	until(t, func() bool { return n.writable() == nil })
+	until(t, func() bool { return n.disk.writable() == nil })
 	put(t, n, "b", "1")
 }
 

@@ -94,7 +94,7 @@ func handOverAfterRestarts(t *testing.T, resets bool) {
 		t.Helper()
 		begun := time.Now()
 		if l := c.elected(); l.ID != id {
-			if err := l.hand(t.Context(), []raft.ServerID{raft.ServerID(id)}); err != nil {
+			if err := l.transfer.run(t.Context(), []raft.ServerID{raft.ServerID(id)}); err != nil {
 				t.Fatalf("%s hands over to %s: %v", l.ID, id, err)
 			}
 		}

@@ -53,7 +53,7 @@ func TestNoStaleReadWhenLiveLeaderRefusesConnections(t *testing.T) {
 				}
 				refusing.Store(true)
 				c.isolate("a", stalls)
-				c.at("b").succession.suspect()
+				c.at("b").failover.suspect()
 				c.requireNoStaleRead(old)
 			})
 		})

@@ -13,6 +13,7 @@ import (
 
 // leadership is what is known of this server's own.
 type leadership struct {
+	node     *Node
 	caughtUp atomic.Uint64 // the term in which it leads and has applied all that was committed before; 0 is none
 	ready    atomic.Bool   // leads, and Lead has called ready
 
@@ -73,10 +74,67 @@ func (n *Node) AwaitCatchUp(ctx context.Context) error {
 const beginPause = 10 * time.Millisecond
 
 // begin writes the first entry of this server's leadership, and blocks until it is applied.
-func (n *Node) begin() error {
+func (l *leadership) begin() error {
+	n := l.node
 	entry, err := n.codec.Encode(&Begin{Leader: n.ID})
 	if err != nil {
 		return err
 	}
 	return n.ask(func() raft.Future { return n.raft.Apply(entry, 0) })
+}
+
+// watch starts and ends Lead as leadership comes and goes. Stop ends it.
+func (l *leadership) watch(led <-chan bool) {
+	defer l.node.done.Done()
+	for {
+		select {
+		case leads := <-led:
+			if leads {
+				l.runTerm(led)
+			}
+		case <-l.node.ctx.Done():
+			return
+		}
+	}
+}
+
+// runTerm runs Lead until the leadership is lost.
+func (l *leadership) runTerm(led <-chan bool) {
+	n := l.node
+	ctx, cancel := context.WithCancel(n.ctx)
+	var duties sync.WaitGroup
+	term := n.raft.CurrentTerm()
+	duties.Go(func() {
+		n.times.begun.Inc()
+		begun := time.Now()
+		for l.begin() != nil {
+			if !n.sleep(beginPause) || ctx.Err() != nil || n.raft.State() != raft.Leader {
+				return
+			}
+		}
+		n.times.barrier.Since(begun)
+		l.set(term)
+		if n.Lead != nil {
+			n.Lead(ctx, func() { l.ready.Store(true) })
+		} else {
+			l.ready.Store(true)
+		}
+	})
+	for lost := false; !lost; {
+		select {
+		case leads := <-led:
+			lost = !leads
+		case <-n.ctx.Done():
+			lost = true
+		}
+	}
+	l.set(0)
+	n.lease.lost()
+	if n.disk.recentFailure() != nil {
+		n.transfer.resign(term)
+	}
+	cancel()
+	duties.Wait()
+	l.set(0) // the duties may have caught up just then
+	l.ready.Store(false)
 }

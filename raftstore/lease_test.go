@@ -83,7 +83,7 @@ func TestFreshIsWhatIsCommitted(t *testing.T) {
 		c.put("key", "value")
 		committed := l.applied.Index()
 		l.applied.Set(committed - 1)
-		if from, err := l.readIndex(t.Context(), ReadIndex{}); err != nil || from.Index != committed {
+		if from, err := l.reads.readIndex(t.Context(), ReadIndex{}); err != nil || from.Index != committed {
 			t.Errorf("%+v, %v: %d is committed", from, err, committed)
 		}
 		time.AfterFunc(time.Second, func() { l.applied.Set(committed) })

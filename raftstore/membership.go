@@ -17,7 +17,7 @@ import (
 // is for the leader, blocks until the change is committed, and fails if the members have changed meanwhile. A deadline of
 // ctx bounds the wait for changes that are under way already.
 func (n *Node) AddVoter(ctx context.Context, id, address string) error {
-	return n.change(ctx, id, func(have raft.Server, member bool, index uint64, wait time.Duration) raft.Future {
+	return n.peers.change(ctx, id, func(have raft.Server, member bool, index uint64, wait time.Duration) raft.Future {
 		if member && have.Suffrage == raft.Voter && string(have.Address) == address {
 			return nil
 		}
@@ -38,7 +38,7 @@ func (n *Node) MoveVoter(ctx context.Context, id, address string) error {
 	case !errors.Is(err, errUnconfirmed):
 		return err
 	}
-	if err := n.prove(term); err != nil { // do not start a change that cannot be committed
+	if err := n.reads.verifyLeader(term); err != nil { // do not start a change that cannot be committed
 		return err
 	}
 	n.Log.Warn("demoting a server until it has caught up: it has a new address and a different data directory", "server", id, "address", address)
@@ -50,7 +50,7 @@ func (n *Node) MoveVoter(ctx context.Context, id, address string) error {
 
 // AddNonVoter makes a server a member without a vote. A member that has a vote keeps it, at this address.
 func (n *Node) AddNonVoter(ctx context.Context, id, address string) error {
-	return n.change(ctx, id, func(have raft.Server, member bool, index uint64, wait time.Duration) raft.Future {
+	return n.peers.change(ctx, id, func(have raft.Server, member bool, index uint64, wait time.Duration) raft.Future {
 		if member && string(have.Address) == address {
 			return nil
 		}
@@ -61,10 +61,10 @@ func (n *Node) AddNonVoter(ctx context.Context, id, address string) error {
 // Demote takes a member's vote. A leader that is to lose its own hands the leadership over, and answers ErrNoLeader: the next
 // leader can take it.
 func (n *Node) Demote(ctx context.Context, id string) error {
-	if err := n.yield(ctx, id); err != nil {
+	if err := n.transfer.yield(ctx, id); err != nil {
 		return err
 	}
-	return n.change(ctx, id, func(have raft.Server, member bool, index uint64, wait time.Duration) raft.Future {
+	return n.peers.change(ctx, id, func(have raft.Server, member bool, index uint64, wait time.Duration) raft.Future {
 		if !member || have.Suffrage != raft.Voter {
 			return nil
 		}
@@ -74,10 +74,10 @@ func (n *Node) Demote(ctx context.Context, id string) error {
 
 // Remove makes a server a member no more. The last voter cannot be removed, and a leader that is to be does as for Demote.
 func (n *Node) Remove(ctx context.Context, id string) error {
-	if err := n.yield(ctx, id); err != nil {
+	if err := n.transfer.yield(ctx, id); err != nil {
 		return err
 	}
-	return n.change(ctx, id, func(_ raft.Server, member bool, index uint64, wait time.Duration) raft.Future {
+	return n.peers.change(ctx, id, func(_ raft.Server, member bool, index uint64, wait time.Duration) raft.Future {
 		if !member {
 			return nil
 		}
@@ -87,15 +87,17 @@ func (n *Node) Remove(ctx context.Context, id string) error {
 
 // yield hands the leadership over if this server leads and has that id. Were it to end its own vote and be cut off before anybody has that change,
 // it would neither stand for election nor vote for those who lack it, without whom there may be no majority ever again.
-func (n *Node) yield(ctx context.Context, id string) error {
-	if id != n.ID || !n.Leads() || len(n.otherVoters()) == 0 {
+func (t *leaderTransfer) yield(ctx context.Context, id string) error {
+	n := t.node
+	if id != n.ID || !n.Leads() || len(n.peers.otherVoters()) == 0 {
 		return nil
 	}
 	return cmp.Or(n.Handover(ctx), state.ErrNoLeader)
 }
 
 // change changes the members as they stand now. No future means that there is nothing to change.
-func (n *Node) change(ctx context.Context, id string, how func(have raft.Server, member bool, index uint64, wait time.Duration) raft.Future) error {
+func (ps *peerSet) change(ctx context.Context, id string, how func(have raft.Server, member bool, index uint64, wait time.Duration) raft.Future) error {
+	n := ps.node
 	if !n.Leads() {
 		return state.ErrNoLeader
 	}
@@ -105,7 +107,7 @@ func (n *Node) change(ctx context.Context, id string, how func(have raft.Server,
 			return context.DeadlineExceeded
 		}
 	}
-	if err := n.ailing(); err != nil {
+	if err := n.disk.recentFailure(); err != nil {
 		return err
 	}
 	members := n.store.Membership()
@@ -119,7 +121,7 @@ func (n *Node) change(ctx context.Context, id string, how func(have raft.Server,
 	if errors.Is(err, storage.ErrConfigurationNotStored) {
 		n.halt(fmt.Errorf("failed to persist a Raft configuration change; check the disk: %w", err))
 	}
-	return n.explainPeers(err)
+	return translatePeerError(err)
 }
 
 // done is the future of what needs not be done.
@@ -137,7 +139,7 @@ const askMembersEvery = 200 * time.Millisecond
 func (n *Node) Removed(ctx context.Context, ask func(context.Context) (member bool, err error)) error {
 	for asked := time.Now(); ; {
 		members := n.store.Membership()
-		if _, member := members.Find(raft.ServerID(n.ID)); !member || n.alone() {
+		if _, member := members.Find(raft.ServerID(n.ID)); !member || n.peers.alone() {
 			return nil
 		}
 		if ask != nil && time.Since(asked) >= askMembersEvery {

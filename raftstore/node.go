@@ -77,25 +77,26 @@ type Config struct {
 // A Node is one server's part of the replicated log. It implements state.Log.
 type Node struct {
 	Config
-	db         *state.DB
-	codec      *Codec
-	times      *durations
-	raft       *raft.Raft
-	store      *storage.Store
-	trans      *transport
-	applied    storage.Progress
-	lead       leadership
-	lease      *lease
-	succession *succession
-	handing    atomic.Bool            // the leadership is being handed over, and no writes are taken
-	writing    atomic.Int64           // writes that have been taken and not answered
-	cluster    atomic.Pointer[string] // of which the log is; nil while that is not known
-	abstain    time.Time              // until when this server may be bound by the lease of a leader that it has forgotten
+	db       *state.DB
+	codec    *Codec
+	times    *durations
+	raft     *raft.Raft
+	store    *storage.Store
+	trans    *transport
+	applied  storage.Progress
+	lead     leadership
+	lease    *lease
+	failover *failover
+	writing  atomic.Int64           // writes that have been taken and not answered
+	cluster  atomic.Pointer[string] // of which the log is; nil while that is not known
+	abstain  time.Time              // until when this server may be bound by the lease of a leader that it has forgotten
 
-	proofs                         rounds[bool] // that this server still leads
-	questions, consistentQuestions rounds[ReadPoint]
-	canvass                        canvass
-	gathering                      *gathering
+	reads     readBarrier
+	transfer  leaderTransfer
+	peers     peerSet
+	disk      diskGuard
+	snapshots snapshotter
+	batcher   *batcher
 
 	ctx  context.Context
 	stop context.CancelFunc
@@ -115,6 +116,7 @@ func Open(c Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{Config: c, db: db, codec: NewCodec(c.Schema.Commands), times: newDurations(c.Schema, c.Metrics)}
+	n.lead.node, n.reads.node, n.transfer.node, n.peers.node, n.disk.node, n.snapshots.node = n, n, n, n, n, n
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	if n.store, err = storage.Open(n.Config.storageConfig()); err != nil {
 		return nil, err
@@ -150,8 +152,8 @@ func (n *Node) start() error {
 	}
 	n.patience = cmp.Or(n.patience, diskPatience)
 	n.lease = newLease(n.ID, readLease)
-	n.succession = newSuccession(n)
-	n.canvass.group = &n.done
+	n.failover = newFailover(n)
+	n.reads.canvass.group = &n.done
 	n.trans = newTransport(n)
 	if n.Config.Bootstrap {
 		if err := n.bootstrap(conf); err != nil {
@@ -181,76 +183,17 @@ func (n *Node) start() error {
 		n.Log.Error("failed to update the address history", "error", err)
 	}
 	n.Metrics.Collect(n.gauges)
-	n.gathering = newGathering(r.Apply, func() bool { return n.writing.Load() >= queued })
+	n.batcher = newBatcher(r.Apply, func() bool { return n.writing.Load() >= queued })
 	n.done.Add(4)
-	go n.follow(led)
-	n.done.Go(n.gathering.follow)
-	go n.watchDisk()
+	go n.lead.watch(led)
+	n.done.Go(n.batcher.follow)
+	go n.disk.watch()
 	go n.trans.serve()
-	go n.succession.run()
-	if n.alone() && n.store.Discarded == (storage.Position{}) {
+	go n.failover.run()
+	if n.peers.alone() && n.store.Discarded == (storage.Position{}) {
 		n.trans.standNow(n.raft.CurrentTerm()) // rather than after a heartbeat time-out, in which no leader could make itself heard anyway
 	}
 	return nil
-}
-
-// abstains is for how long this server still answers no candidate: it may have promised a leader, in a life that it has
-// forgotten, to wait.
-func (n *Node) abstains() time.Duration { return time.Until(n.abstain) }
-
-// follow starts and ends Lead as leadership comes and goes. Stop ends it.
-func (n *Node) follow(led <-chan bool) {
-	defer n.done.Done()
-	for {
-		select {
-		case leads := <-led:
-			if leads {
-				n.reign(led)
-			}
-		case <-n.ctx.Done():
-			return
-		}
-	}
-}
-
-// reign runs Lead until the leadership is lost.
-func (n *Node) reign(led <-chan bool) {
-	ctx, cancel := context.WithCancel(n.ctx)
-	var duties sync.WaitGroup
-	term := n.raft.CurrentTerm()
-	duties.Go(func() {
-		n.times.begun.Inc()
-		begun := time.Now()
-		for n.begin() != nil {
-			if !n.sleep(beginPause) || ctx.Err() != nil || n.raft.State() != raft.Leader {
-				return
-			}
-		}
-		n.times.barrier.Since(begun)
-		n.lead.set(term)
-		if n.Lead != nil {
-			n.Lead(ctx, func() { n.lead.ready.Store(true) })
-		} else {
-			n.lead.ready.Store(true)
-		}
-	})
-	for lost := false; !lost; {
-		select {
-		case leads := <-led:
-			lost = !leads
-		case <-n.ctx.Done():
-			lost = true
-		}
-	}
-	n.lead.set(0)
-	n.lease.lost()
-	if n.ailing() != nil {
-		n.resign(term)
-	}
-	cancel()
-	duties.Wait()
-	n.lead.set(0) // the duties may have caught up just then
-	n.lead.ready.Store(false)
 }
 
 // Stop ends this server's part in the cluster, after which the state can still be read but not written. Handover first
@@ -261,7 +204,7 @@ func (n *Node) Stop() error {
 	n.stopped = true
 	n.mu.Unlock()
 	n.asks.Wait()
-	n.gathering.stop()
+	n.batcher.stop()
 	err := errors.Join(n.trans.wire.Close(), n.raft.Shutdown().Error())
 	n.done.Wait()
 	n.trans.CloseStreams()
@@ -275,12 +218,12 @@ func (n *Node) Apply(ctx context.Context, cmd state.Command) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.writing.Add(1) // before handing is looked at: who has set that waits for those that were sooner
+	n.writing.Add(1) // Count this write before checking the flag, so a leadership transfer waits for it.
 	defer n.writing.Add(-1)
-	if n.raft.State() != raft.Leader || n.handing.Load() {
+	if n.raft.State() != raft.Leader || n.transfer.active.Load() {
 		return nil, n.notLeading()
 	}
-	if err := n.writable(); err != nil {
+	if err := n.disk.writable(); err != nil {
 		return nil, err
 	}
 	defer n.times.written[entry[0]].Since(time.Now())
@@ -292,9 +235,9 @@ func (n *Node) Apply(ctx context.Context, cmd state.Command) (any, error) {
 		return nil, state.ErrStopped
 	}
 	defer n.asks.Done()
-	response, err := n.gathering.apply(entry, deadline)
+	response, err := n.batcher.apply(entry, deadline)
 	if err != nil {
-		return nil, n.explain(err)
+		return nil, translateError(err)
 	}
 	answer := response.(applied)
 	return answer.value, answer.err
@@ -327,9 +270,9 @@ func (n *Node) notLeading() error {
 	return state.ErrNoLeader
 }
 
-// explain says what an answer of raft means for who wrote. ErrNoLeader and ErrStopped are certain that nothing was
+// translateError says what an answer of raft means for who wrote. ErrNoLeader and ErrStopped are certain that nothing was
 // written: Raft gives these answers in place of an entry in the log.
-func (n *Node) explain(err error) error {
+func translateError(err error) error {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return state.ErrNoLeader

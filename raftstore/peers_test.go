@@ -47,7 +47,7 @@ func TestPeersAreRemoved(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, b := two(t)
-			if err := a.remove(t.Context(), of(b)); err != nil {
+			if err := a.peers.remove(t.Context(), of(b)); err != nil {
 				t.Fatal(err)
 			}
 			servers, _, err := a.Servers()
@@ -89,7 +89,7 @@ func TestLeadershipIsTransferred(t *testing.T) {
 		t.Fatal(err)
 	}
 	waitUntil(t, "the second server leads", b.Leads)
-	if err := a.remove(t.Context(), Peer{ID: "two"}); !errors.Is(err, state.ErrNoLeader) {
+	if err := a.peers.remove(t.Context(), Peer{ID: "two"}); !errors.Is(err, state.ErrNoLeader) {
 		t.Errorf("a follower removes a peer: %v", err)
 	}
 	put(t, b, "key", "from two")

@@ -53,8 +53,8 @@ func chunkLen(entries []*raft.Log) int {
 }
 
 // dialSliding opens a Raft connection with a sliding deadline.
-func (n *Node) dialSliding(ctx context.Context, id, address string) (net.Conn, error) {
-	conn, err := n.dialer(ctx, id, address)
+func (g *diskGuard) dialSliding(ctx context.Context, id, address string) (net.Conn, error) {
+	conn, err := g.dial(ctx, id, address)
 	if err != nil {
 		return nil, err
 	}

@@ -24,12 +24,12 @@ import (
 //   - A server that has just started answers no candidate before a lease has passed that it may have been part of.
 //   - A new leader replicates only after earlier read leases have expired (see fence).
 //   - A voter that may be a clone does not count towards a quorum (see cloneGuard).
-//   - A voter whose leader refuses connections grants pre-votes (see succession).
+//   - A voter whose leader refuses connections grants pre-votes (see failover).
 //   - That a leader has asked a server to stand, so that voters need not be loyal to it, is only good for the term of
 //     that leader. Raft's message does not say which it was, and may be on its way until another one leads.
 //   - A follower commits no more than the leader has vouched for, and tells it when the disk fails (see entries).
 //   - What a snapshot has is not looked for in the log, and who has one that no other server has begins anew (see compare).
-//   - Such a server votes as if it still had its log (see behind).
+//   - Such a server votes as if it still had its log (see storage.Store.Behind).
 //   - No heartbeat is answered once the server stops.
 //   - What an election needs is sent again if a connection was kept from before the other server was started anew.
 type transport struct {
@@ -46,7 +46,7 @@ type transport struct {
 const keptConns = 3
 
 func newTransport(n *Node) *transport {
-	wire := &stream{Listener: n.Listener, advertise: n.Advertise, dial: n.dialSliding, ended: n.succession.suspect, ctx: n.ctx}
+	wire := &stream{Listener: n.Listener, advertise: n.Advertise, dial: n.disk.dialSliding, ended: n.failover.suspect, ctx: n.ctx}
 	return &transport{
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream: wire, ServerAddressProvider: provider{n}, MaxPool: keptConns, Timeout: 10 * time.Second, Logger: n.RaftLog,
@@ -65,7 +65,7 @@ func (t *transport) Consumer() <-chan raft.RPC { return t.calls }
 // EncodePeer is a server's address as others are told it.
 func (t *transport) EncodePeer(id raft.ServerID, address raft.ServerAddress) []byte {
 	if id != raft.ServerID(t.node.ID) {
-		address = raft.ServerAddress(t.node.address(id, string(address)))
+		address = raft.ServerAddress(t.node.peers.address(id, string(address)))
 	}
 	return []byte(address)
 }
@@ -197,8 +197,8 @@ func (t *transport) receive(call raft.RPC) {
 			return
 		}
 		t.node.done.Go(func() {
-			if !t.node.succession.answer(call, args) {
-				t.pass(call, t.node.abstains())
+			if !t.node.failover.answer(call, args) {
+				t.pass(call, t.node.trans.abstains())
 			}
 		})
 		return
@@ -334,25 +334,9 @@ var errNoAddress = errors.New("no address is known for the server ID")
 
 // ServerAddr is the server's current address, in the form of a stream.
 func (p provider) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
-	address := p.node.address(id, "")
+	address := p.node.peers.address(id, "")
 	if address == "" {
 		return "", errNoAddress
 	}
 	return join(id, address), nil
-}
-
-// address is where a server can be reached: what AddressOf says, else what the configuration says, else otherwise.
-func (n *Node) address(id raft.ServerID, otherwise string) string {
-	if id == raft.ServerID(n.ID) {
-		return n.Advertise.String()
-	}
-	if n.AddressOf != nil {
-		if address, ok := n.AddressOf(string(id)); ok {
-			return address
-		}
-	}
-	if s, ok := n.store.Membership().Find(id); ok {
-		return string(s.Address)
-	}
-	return otherwise
 }

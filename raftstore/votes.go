@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"slices"
+	"time"
 
 	"lictor/raftstore/storage"
 
@@ -26,7 +27,7 @@ func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 	request := *args // Raft shares args between voters
 	request.LeadershipTransfer = args.LeadershipTransfer && t.asked.Load() == args.Term-1
 	*candidateField(&request) = extension(flags...)
-	address := t.node.address(id, string(target))
+	address := t.node.peers.address(id, string(target))
 	err := t.clones.sendTo(id, address, func() error {
 		return insist(func() error { return t.NetworkTransport.RequestVote(id, target, &request, answer) })
 	})
@@ -39,11 +40,11 @@ func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 // vote responds to a vote request, and blocks for as long as the fence requires.
 func (t *transport) vote(call raft.RPC, args *raft.RequestVoteRequest) {
 	flags, extended := parseExtension(*candidateField(args))
-	if slices.Contains(flags, flagUnconfirmed) && t.node.address(raft.ServerID(args.ID), "") != string(args.Addr) {
+	if slices.Contains(flags, flagUnconfirmed) && t.node.peers.address(raft.ServerID(args.ID), "") != string(args.Addr) {
 		call.Respond(nil, errUnconfirmed) // gossip still has the original
 		return
 	}
-	if !args.LeadershipTransfer && !t.node.sleep(t.node.abstains()) {
+	if !args.LeadershipTransfer && !t.node.sleep(t.node.trans.abstains()) {
 		call.Respond(nil, raft.ErrRaftShutdown)
 		return
 	}
@@ -75,3 +76,7 @@ func (b selfVoteGuard) Set(key, value []byte) error {
 	}
 	return b.StableStore.Set(key, value)
 }
+
+// abstains is for how long this server still answers no candidate: it may have promised a leader, in a life that it has
+// forgotten, to wait.
+func (t *transport) abstains() time.Duration { return time.Until(t.node.abstain) }

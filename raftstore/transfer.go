@@ -3,6 +3,7 @@ package raftstore
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -24,15 +25,21 @@ const (
 // handingPause is how often the log of who takes over is looked at, and what has come of it.
 const handingPause = time.Millisecond
 
+// A leaderTransfer moves the leadership to another voter.
+type leaderTransfer struct {
+	node   *Node
+	active atomic.Bool // writes are rejected while it is set
+}
+
 // Handover hands the leadership to whichever voter first has the whole log, and blocks until another server is known to
 // lead. It does nothing if this server does not lead, or if nobody else has a vote. A leader calls it before it leaves or
 // stops: writes are refused for as long as an election takes, some ten milliseconds, and not for a heartbeat time-out.
 func (n *Node) Handover(ctx context.Context) error {
-	others := n.otherVoters()
+	others := n.peers.otherVoters()
 	if n.raft.State() != raft.Leader || len(others) == 0 {
 		return nil
 	}
-	if err := n.hand(ctx, others); err != nil {
+	if err := n.transfer.run(ctx, others); err != nil {
 		return err
 	}
 	for {
@@ -50,9 +57,9 @@ func (n *Node) Transfer(ctx context.Context, p Peer) error {
 	if !n.Leads() {
 		return state.ErrNoLeader
 	}
-	to := n.otherVoters()
+	to := n.peers.otherVoters()
 	if p != (Peer{}) {
-		found, _, err := n.find(p)
+		found, _, err := n.peers.find(p)
 		switch {
 		case err != nil:
 			return err
@@ -66,36 +73,27 @@ func (n *Node) Transfer(ctx context.Context, p Peer) error {
 	if len(to) == 0 {
 		return rpc.Errorf(rpc.Internal, textNobody)
 	}
-	return n.hand(ctx, to)
+	return n.transfer.run(ctx, to)
 }
 
-func (n *Node) otherVoters() []raft.ServerID {
-	var others []raft.ServerID
-	for _, id := range n.store.Membership().Voters {
-		if string(id) != n.ID {
-			others = append(others, id)
-		}
-	}
-	return others
-}
-
-// hand makes one of these servers stand for election and blocks until this server no longer leads. Writes are refused
+// run makes one of these servers stand for election and blocks until this server no longer leads. Writes are refused
 // meanwhile, and those under way are let finish first, so that none is left uncertain. Raft could do it, but whoever
 // waits for its transfer to a server that is out of reach waits for ever if the leadership is lost.
-func (n *Node) hand(ctx context.Context, to []raft.ServerID) error {
+func (t *leaderTransfer) run(ctx context.Context, to []raft.ServerID) error {
+	n := t.node
 	ctx, cancel := context.WithTimeout(ctx, n.ElectionTimeout)
 	defer cancel()
-	if !n.handing.CompareAndSwap(false, true) {
+	if !t.active.CompareAndSwap(false, true) {
 		return rpc.Errorf(rpc.Conflict, textUnderWay)
 	}
-	defer n.handing.Store(false)
+	defer t.active.Store(false)
 	if !n.enter() {
 		return state.ErrStopped
 	}
 	defer n.asks.Done()
 	term := n.raft.CurrentTerm()
 	settled := func() bool { return n.writing.Load() == 0 && n.raft.CommitIndex() == n.raft.LastIndex() }
-	heir, err := n.heir(ctx, to, term, settled)
+	heir, err := t.pickTarget(ctx, to, term, settled)
 	if err != nil {
 		return err
 	}
@@ -114,11 +112,12 @@ func (n *Node) hand(ctx context.Context, to []raft.ServerID) error {
 
 // resign asks whichever voter has the whole log to stand for election, if one is soon found, when this server, which
 // leads or has led in this term, has no disk to lead with.
-func (n *Node) resign(term uint64) {
+func (t *leaderTransfer) resign(term uint64) {
+	n := t.node
 	ctx, cancel := context.WithTimeout(n.ctx, resignTime)
 	defer cancel()
 	n.lease.void(term)
-	heir, err := n.heir(ctx, n.otherVoters(), term, func() bool { return true })
+	heir, err := t.pickTarget(ctx, n.peers.otherVoters(), term, func() bool { return true })
 	if err == nil {
 		err = n.trans.askToStand(heir, term)
 	}
@@ -129,15 +128,15 @@ func (n *Node) resign(term uint64) {
 
 const resignTime = 200 * time.Millisecond
 
-// heir finds the first of these servers that has all of the log, once that is settled.
-func (n *Node) heir(ctx context.Context, of []raft.ServerID, term uint64, settled func() bool) (raft.ServerID, error) {
+// pickTarget finds the first of these servers that has all of the log, once that is settled.
+func (t *leaderTransfer) pickTarget(ctx context.Context, of []raft.ServerID, term uint64, settled func() bool) (raft.ServerID, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	found := make(chan raft.ServerID, len(of))
 	for _, id := range of {
-		n.done.Go(func() {
-			for !settled() || !n.hasAll(id, term) {
-				if n.pause(ctx) != nil {
+		t.node.done.Go(func() {
+			for !settled() || !t.hasAll(id, term) {
+				if t.node.pause(ctx) != nil {
 					return
 				}
 			}
@@ -153,7 +152,8 @@ func (n *Node) heir(ctx context.Context, of []raft.ServerID, term uint64, settle
 }
 
 // hasAll asks a server whether its log is as long as this one's.
-func (n *Node) hasAll(id raft.ServerID, term uint64) bool {
+func (t *leaderTransfer) hasAll(id raft.ServerID, term uint64) bool {
+	n := t.node
 	index, lastTerm := n.lastEntry()
 	var answer raft.AppendEntriesResponse
 	err := n.trans.AppendEntries(id, "", &raft.AppendEntriesRequest{RPCHeader: n.trans.header(), Term: term,

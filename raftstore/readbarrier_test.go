@@ -93,7 +93,7 @@ func TestWhoAsksVouches(t *testing.T) {
 				{ReadIndex{Consistent: true, Asker: "stranger", Term: term}, false},
 				{ReadIndex{Consistent: true}, false},
 			} {
-				if _, err := l.readIndex(t.Context(), asked.r); (err == nil) != asked.ok {
+				if _, err := l.reads.readIndex(t.Context(), asked.r); (err == nil) != asked.ok {
 					t.Errorf("%d servers, %+v: %v", len(servers), asked.r, err)
 				}
 			}

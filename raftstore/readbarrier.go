@@ -1,6 +1,6 @@
 package raftstore
 
-//go:generate go tool msgp -o fresh_gen.go -tests=false -io=false
+//go:generate go tool msgp -o readbarrier_gen.go -tests=false -io=false
 
 import (
 	"context"
@@ -37,13 +37,13 @@ type ReadPoint struct {
 
 // ReadIndex answers from where on a read is fresh. Anybody may ask.
 func (s *Service) ReadIndex(ctx context.Context, _ acl.Authorizer, r *ReadIndex) (ReadPoint, error) {
-	return s.Node.readIndex(ctx, *r)
+	return s.Node.reads.readIndex(ctx, *r)
 }
 
 // Fresh implements state.Log.
 func (n *Node) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
 	if opts.Consistency == state.Stale {
-		if meta, ok := n.stale(opts.MaxStale); ok {
+		if meta, ok := n.reads.stale(opts.MaxStale); ok {
 			return meta, nil
 		}
 	}
@@ -51,21 +51,30 @@ func (n *Node) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMet
 	if r.Consistent {
 		defer n.times.fresh.Since(time.Now())
 	}
-	from, err := n.readIndex(ctx, r)
+	from, err := n.reads.readIndex(ctx, r)
 	if errors.Is(err, state.ErrNoLeader) {
-		from, err = n.askLeader(ctx, r)
+		from, err = n.reads.queryLeader(ctx, r)
 	}
 	if err != nil {
 		return state.ReadMeta{}, err
 	}
-	if err := n.caughtUp(ctx, from.Index); err != nil {
+	if err := n.reads.awaitApplied(ctx, from.Index); err != nil {
 		return state.ReadMeta{}, err
 	}
 	return state.ReadMeta{KnownLeader: true, Refreshed: opts.Consistency == state.Stale}, nil
 }
 
+// A readBarrier makes reads linearizable, on the leader and on followers.
+type readBarrier struct {
+	node                         *Node
+	proofs                       rounds[bool]      // leadership checks
+	requests, consistentRequests rounds[ReadPoint] // to the leader
+	canvass                      canvass
+}
+
 // readIndex is ReadIndex, by the leader.
-func (n *Node) readIndex(ctx context.Context, r ReadIndex) (ReadPoint, error) {
+func (b *readBarrier) readIndex(ctx context.Context, r ReadIndex) (ReadPoint, error) {
+	n := b.node
 	if !n.Leads() {
 		if n.raft.State() == raft.Leader {
 			n.lead.await(ctx, n.raft.CurrentTerm())
@@ -82,9 +91,9 @@ func (n *Node) readIndex(ctx context.Context, r ReadIndex) (ReadPoint, error) {
 	switch {
 	case n.store.Membership().IsOnlyVoter(raft.ServerID(n.ID)): // nobody else can lead
 	case !r.Consistent && n.lease.holds(term):
-	case n.vouched(r, term):
+	case b.vouched(r, term):
 	default:
-		if _, err := n.proofs.join(ctx, func() (bool, error) { return true, n.prove(term) }); err != nil {
+		if _, err := b.proofs.join(ctx, func() (bool, error) { return true, b.verifyLeader(term) }); err != nil {
 			return ReadPoint{}, err
 		}
 	}
@@ -94,15 +103,17 @@ func (n *Node) readIndex(ctx context.Context, r ReadIndex) (ReadPoint, error) {
 // vouched tells whether who asks and this server are a quorum, so that nobody else has to be asked whether this server leads. A
 // voter knows of a later term before it helps to elect a leader of it. So if neither of the two knew one when the reads had come for
 // which it is asked, no later leader can have acknowledged anything before them.
-func (n *Node) vouched(r ReadIndex, term uint64) bool {
+func (b *readBarrier) vouched(r ReadIndex, term uint64) bool {
+	n := b.node
 	members := n.store.Membership()
 	return r.Term == term && members.Quorum() == 2 && r.Asker != n.ID &&
 		(r.Address == "" || n.trans.clones.confirmed(raft.ServerID(r.Asker), r.Address, term)) &&
 		members.IsVoter(raft.ServerID(r.Asker)) && members.IsVoter(raft.ServerID(n.ID)) && n.leadsIn(term)
 }
 
-// prove blocks until a quorum has agreed, from now on, that this server leads in this term.
-func (n *Node) prove(term uint64) error {
+// verifyLeader blocks until a quorum has agreed, from now on, that this server leads in this term.
+func (b *readBarrier) verifyLeader(term uint64) error {
+	n := b.node
 	if !n.enter() {
 		return state.ErrNoLeader
 	}
@@ -112,7 +123,7 @@ func (n *Node) prove(term uint64) error {
 	now := time.Now()
 	for _, voter := range n.store.Membership().Voters {
 		if voter != raft.ServerID(n.ID) {
-			n.canvass.ask(voter, func() { n.beat(voter, term) })
+			b.canvass.ask(voter, func() { b.heartbeat(voter, term) })
 		}
 	}
 	if !n.lease.await(ctx, term, now, func() bool { return n.leadsIn(term) }) {
@@ -121,11 +132,11 @@ func (n *Node) prove(term uint64) error {
 	return nil
 }
 
-// beat sends one heartbeat, which the transport notes.
-func (n *Node) beat(to raft.ServerID, term uint64) {
-	args := &raft.AppendEntriesRequest{RPCHeader: n.trans.header(), Term: term}
-	if err := n.trans.AppendEntries(to, "", args, &raft.AppendEntriesResponse{}); err != nil {
-		n.Log.Debug("heartbeat to voter failed", "id", to, "error", err)
+// heartbeat sends one heartbeat, which the transport notes.
+func (b *readBarrier) heartbeat(to raft.ServerID, term uint64) {
+	args := &raft.AppendEntriesRequest{RPCHeader: b.node.trans.header(), Term: term}
+	if err := b.node.trans.AppendEntries(to, "", args, &raft.AppendEntriesResponse{}); err != nil {
+		b.node.Log.Debug("heartbeat to voter failed", "id", to, "error", err)
 	}
 }
 
@@ -163,21 +174,22 @@ func (c *canvass) ask(voter raft.ServerID, question func()) {
 	})
 }
 
-// askLeader is readIndex, by a follower. Those who ask at the same moment share one question.
-func (n *Node) askLeader(ctx context.Context, r ReadIndex) (ReadPoint, error) {
+// queryLeader is readIndex, by a follower. Those who ask at the same moment share one question.
+func (b *readBarrier) queryLeader(ctx context.Context, r ReadIndex) (ReadPoint, error) {
+	n := b.node
 	if _, leader := n.raft.LeaderWithID(); n.AskLeader == nil || leader == "" || string(leader) == n.ID {
 		return ReadPoint{}, state.ErrNoLeader
 	}
-	questions := &n.questions
+	questions := &b.requests
 	if r.Consistent {
-		questions = &n.consistentQuestions
+		questions = &b.consistentRequests
 	}
 	from, err := questions.join(ctx, func() (ReadPoint, error) {
 		ctx, cancel := context.WithTimeout(n.ctx, n.HeartbeatTimeout)
 		defer cancel()
 		from, err := n.AskLeader(ctx, ReadIndex{Consistent: r.Consistent, Asker: n.ID, Term: n.raft.CurrentTerm(), Address: n.Advertise.String()})
 		if err == nil {
-			n.hasten(ctx, from)
+			b.hasten(ctx, from)
 		}
 		return from, err
 	})
@@ -189,7 +201,8 @@ func (n *Node) askLeader(ctx context.Context, r ReadIndex) (ReadPoint, error) {
 }
 
 // hasten makes Raft apply the log up to there as soon as it has the entry.
-func (n *Node) hasten(ctx context.Context, upTo ReadPoint) {
+func (b *readBarrier) hasten(ctx context.Context, upTo ReadPoint) {
+	n := b.node
 	for {
 		applied, progress := n.applied.Poll(upTo.Index)
 		stored, arrival := n.store.Observer.Stored.Poll(upTo.Index)
@@ -208,8 +221,9 @@ func (n *Node) hasten(ctx context.Context, upTo ReadPoint) {
 	}
 }
 
-// caughtUp blocks until this server has applied the log up to an index.
-func (n *Node) caughtUp(ctx context.Context, index uint64) error {
+// awaitApplied blocks until this server has applied the log up to an index.
+func (b *readBarrier) awaitApplied(ctx context.Context, index uint64) error {
+	n := b.node
 	applied, members := n.applied.Index(), n.store.Membership()
 	_, member := members.Find(raft.ServerID(n.ID))
 	if applied >= index || member && len(members.Servers) == 1 && applied >= members.Index {
@@ -228,12 +242,12 @@ func (n *Node) caughtUp(ctx context.Context, index uint64) error {
 
 // stale tells how old an answer from what is here would be, and whether that is within a limit; 0 is none. What is too old has to
 // be as fresh as a default read.
-func (n *Node) stale(limit time.Duration) (meta state.ReadMeta, ok bool) {
-	if n.Leads() {
+func (b *readBarrier) stale(limit time.Duration) (meta state.ReadMeta, ok bool) {
+	if b.node.Leads() {
 		return state.ReadMeta{KnownLeader: true}, true
 	}
-	meta = state.ReadMeta{KnownLeader: n.raft.Leader() != ""}
-	last := n.raft.LastContact()
+	meta = state.ReadMeta{KnownLeader: b.node.raft.Leader() != ""}
+	last := b.node.raft.LastContact()
 	if !last.IsZero() {
 		meta.LastContact = time.Since(last)
 	}

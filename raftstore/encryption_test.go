@@ -202,7 +202,7 @@ func TestStartWithoutTheKey(t *testing.T) {
 			dir, good := t.TempDir(), ringOf(t, false, secret())
 			n := open(t, func(c *Config) { c.Dir, c.Backend, c.AtRest = dir, backend, good })
 			put(t, n, "key", plaintext)
-			if _, _, err := n.newest(); err != nil {
+			if _, _, err := n.snapshots.newest(); err != nil {
 				t.Fatal(err)
 			}
 			put(t, n, "key", plaintext)
@@ -248,7 +248,7 @@ func TestServersWithOtherKeys(t *testing.T) {
 	b := follower(t, a, "two", func(c *Config) { c.AtRest = ringOf(t, false, secret()) })
 	defer b.Stop()
 	put(t, a, "last", plaintext)
-	if err := b.caughtUp(t.Context(), a.applied.Index()); err != nil {
+	if err := b.reads.awaitApplied(t.Context(), a.applied.Index()); err != nil {
 		t.Fatal(err)
 	}
 	if value(b, "last") != plaintext || !strings.HasPrefix(value(b, "key/99"), plaintext) {
@@ -258,7 +258,7 @@ func TestServersWithOtherKeys(t *testing.T) {
 		t.Error(err)
 	}
 	put(t, a, "last", plaintext+"!")
-	if err := b.caughtUp(t.Context(), a.applied.Index()); err != nil || value(b, "last") != plaintext+"!" {
+	if err := b.reads.awaitApplied(t.Context(), a.applied.Index()); err != nil || value(b, "last") != plaintext+"!" {
 		t.Error("the other server does not go on", err)
 	}
 	for _, n := range []*Node{a, b} {

@@ -28,7 +28,7 @@ func (s *Service) Save(ctx context.Context, az acl.Authorizer, opts state.ReadOp
 	if err := acl.Current(az); err != nil {
 		return err
 	}
-	meta, content, err := s.Node.newest()
+	meta, content, err := s.Node.snapshots.newest()
 	if err != nil {
 		return err
 	}
@@ -37,9 +37,12 @@ func (s *Service) Save(ctx context.Context, az acl.Authorizer, opts state.ReadOp
 	return snapshot.Write(w, meta, meta.Size, content)
 }
 
+// A snapshotter takes snapshots on demand.
+type snapshotter struct{ node *Node }
+
 // newest takes a snapshot now, or the last one if nothing has been written since.
-func (n *Node) newest() (*raft.SnapshotMeta, io.ReadCloser, error) {
-	future := n.raft.Snapshot()
+func (s *snapshotter) newest() (*raft.SnapshotMeta, io.ReadCloser, error) {
+	future := s.node.raft.Snapshot()
 	err := future.Error()
 	if err == nil {
 		return future.Open()
@@ -47,14 +50,14 @@ func (n *Node) newest() (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return nil, nil, fmt.Errorf("take a snapshot: %w", err)
 	}
-	have, err := n.store.Snapshots.List()
+	have, err := s.node.store.Snapshots.List()
 	if err != nil {
 		return nil, nil, fmt.Errorf("list the snapshots: %w", err)
 	}
 	if len(have) == 0 {
 		return nil, nil, errors.New("no snapshot is available: no Raft entry has been applied yet")
 	}
-	return n.store.Snapshots.Open(have[0].ID)
+	return s.node.store.Snapshots.Open(have[0].ID)
 }
 
 // maxIndex bounds the index of an archive: the log goes on behind it.
@@ -83,7 +86,7 @@ func (s *Service) Restore(ctx context.Context, az acl.Authorizer, r io.Reader) (
 		return nil, state.ErrNoLeader
 	}
 	if err := s.Node.raft.Restore(raftMeta(a.Meta), a.State, 0); err != nil {
-		return nil, s.Node.explain(err)
+		return nil, translateError(err)
 	}
 	return imported, nil
 }
@@ -153,4 +156,17 @@ func (s *Service) convert(a *snapshot.Staged, now *state.Tx) (*Imported, error) 
 
 func raftMeta(m snapshot.Meta) *raft.SnapshotMeta {
 	return &raft.SnapshotMeta{Version: raft.SnapshotVersion(m.Version), ID: m.ID, Index: m.Index, Term: m.Term, Size: m.Size}
+}
+
+// take takes a snapshot and tells its index.
+func (s *snapshotter) take() (uint64, error) {
+	var future raft.SnapshotFuture
+	if err := s.node.ask(func() raft.Future { future = s.node.raft.Snapshot(); return future }); err != nil {
+		return 0, err
+	}
+	have, err := s.node.store.Snapshots.List()
+	if err != nil || len(have) == 0 {
+		return 0, err
+	}
+	return have[0].Index, nil
 }

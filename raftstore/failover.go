@@ -14,7 +14,7 @@ import (
 )
 
 // A leader whose process has ended is not missed for a heartbeat time-out, one to two seconds at raft_multiplier 1,
-// although its operating system says so at once: it closes the leader's connections, and refuses new ones. A succession
+// although its operating system says so at once: it closes the leader's connections, and refuses new ones. A failover
 // makes use of that without ever deposing a leader that is merely slow:
 //
 //   - A connection that ends is a hint, no more. The server that sees it dials the leader. A refusal usually means that
@@ -32,7 +32,7 @@ import (
 //
 // Nothing here can do harm to what is committed: who leads is decided by votes alone, as ever. What a mistake could cost
 // is a change of leader. Reads are safe too: the winner waits for the old leader's read lease to expire (see fence).
-type succession struct {
+type failover struct {
 	node  *Node
 	hints chan struct{} // of capacity 1
 
@@ -48,12 +48,12 @@ const (
 	lingering   = 50 * time.Millisecond  // a process that ends may accept connections for as long
 )
 
-func newSuccession(n *Node) *succession {
-	return &succession{node: n, hints: make(chan struct{}, 1)}
+func newFailover(n *Node) *failover {
+	return &failover{node: n, hints: make(chan struct{}, 1)}
 }
 
 // suspect takes a hint that the leader's process may have ended.
-func (s *succession) suspect() {
+func (s *failover) suspect() {
 	select {
 	case s.hints <- struct{}{}:
 	default:
@@ -61,7 +61,7 @@ func (s *succession) suspect() {
 }
 
 // run follows hints until Stop.
-func (s *succession) run() {
+func (s *failover) run() {
 	defer s.node.done.Done()
 	for {
 		select {
@@ -82,7 +82,7 @@ type reign struct {
 }
 
 // reign is the one that this server lives under, if that is another server's, and this one has a vote.
-func (s *succession) reign() (reign, bool) {
+func (s *failover) reign() (reign, bool) {
 	n := s.node
 	term := n.raft.CurrentTerm()
 	_, leader := n.raft.LeaderWithID()
@@ -90,14 +90,14 @@ func (s *succession) reign() (reign, bool) {
 }
 
 // lasts tells whether this server still lives under the reign.
-func (s *succession) lasts(r reign) bool {
+func (s *failover) lasts(r reign) bool {
 	now, ok := s.reign()
 	return ok && now == r
 }
 
 // ended tells whether the leader's process has. It looks again and again until the leader has been heard of since the
 // hint, or is overdue, as a process that ends may accept connections for a moment.
-func (s *succession) ended(r reign) bool {
+func (s *failover) ended(r reign) bool {
 	begin := time.Now()
 	for pause := 2 * time.Millisecond; time.Since(begin) < s.node.HeartbeatTimeout; pause *= 2 {
 		if s.gone(r.leader) {
@@ -114,13 +114,13 @@ func (s *succession) ended(r reign) bool {
 }
 
 // gone reports whether the leader's address refuses connections.
-func (s *succession) gone(leader raft.ServerID) bool {
+func (s *failover) gone(leader raft.ServerID) bool {
 	return errors.Is(s.reach(leader), syscall.ECONNREFUSED)
 }
 
 // reach tells why the leader cannot be dialed; nil if it can.
-func (s *succession) reach(leader raft.ServerID) error {
-	address := s.node.address(leader, "")
+func (s *failover) reach(leader raft.ServerID) error {
+	address := s.node.peers.address(leader, "")
 	if address == "" {
 		return errNoAddress
 	}
@@ -135,7 +135,7 @@ func (s *succession) reach(leader raft.ServerID) error {
 
 // succeed stands for election in this server's turn, unless another one has been faster. That the leader could not be
 // dialed for another reason than a refusal, as on a host that is short of processors, does not end it: that it can be does.
-func (s *succession) succeed(r reign) {
+func (s *failover) succeed(r reign) {
 	for rank := s.rank(r); ; rank = 1 + rand.IntN(3) {
 		wait := time.Duration(rank) * turn
 		if promised := s.sincePromise(); promised < promiseTime {
@@ -148,7 +148,7 @@ func (s *succession) succeed(r reign) {
 }
 
 // stand stands for election if a quorum has promised its votes, and tells whether it did.
-func (s *succession) stand(r reign) bool {
+func (s *failover) stand(r reign) bool {
 	s.mu.Lock()
 	s.asking = time.Since(s.promised) >= promiseTime
 	may := s.asking
@@ -170,7 +170,7 @@ func (s *succession) stand(r reign) bool {
 }
 
 // rank is this server's place among those that may succeed.
-func (s *succession) rank(r reign) int {
+func (s *failover) rank(r reign) int {
 	rank := 0
 	for _, id := range s.node.store.Membership().Voters {
 		if id != r.leader && id < raft.ServerID(s.node.ID) {
@@ -180,14 +180,14 @@ func (s *succession) rank(r reign) int {
 	return rank
 }
 
-func (s *succession) sincePromise() time.Duration {
+func (s *failover) sincePromise() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return time.Since(s.promised)
 }
 
 // elected asks for pre-votes and tells whether a quorum has given theirs, while the reign lasts.
-func (s *succession) elected(r reign) bool {
+func (s *failover) elected(r reign) bool {
 	n := s.node
 	members := n.store.Membership()
 	index, term := n.lastEntry()
@@ -227,10 +227,10 @@ func (s *succession) elected(r reign) bool {
 
 // answer answers a candidate whom Raft would refuse because there is a leader, if that leader's process has ended. It
 // tells whether it did.
-func (s *succession) answer(call raft.RPC, ask *raft.RequestPreVoteRequest) bool {
+func (s *failover) answer(call raft.RPC, ask *raft.RequestPreVoteRequest) bool {
 	r, ok := s.reign()
 	candidate := raft.ServerID(ask.ID)
-	if !ok || candidate == r.leader || ask.Term <= r.term || s.node.abstains() > 0 || !s.node.store.Membership().IsVoter(candidate) || !s.gone(r.leader) || !s.lasts(r) {
+	if !ok || candidate == r.leader || ask.Term <= r.term || s.node.trans.abstains() > 0 || !s.node.store.Membership().IsVoter(candidate) || !s.gone(r.leader) || !s.lasts(r) {
 		return false
 	}
 	index, term := s.node.lastEntry()
@@ -242,7 +242,7 @@ func (s *succession) answer(call raft.RPC, ask *raft.RequestPreVoteRequest) bool
 }
 
 // promise notes a promise, unless this server asks for promises itself.
-func (s *succession) promise() bool {
+func (s *failover) promise() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.asking {

@@ -10,7 +10,7 @@ import (
 	"lictor/internal/state"
 )
 
-//go:generate go tool msgp -o identity_gen.go -tests=false -io=false
+//go:generate go tool msgp -o clusterid_gen.go -tests=false -io=false
 
 // A Cluster is what the servers of one cluster have in common.
 type Cluster struct {

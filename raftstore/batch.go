@@ -8,11 +8,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A gathering puts the entries of several callers before Raft in one go, so that they share a write of the log, a message
+// A batcher puts the entries of several callers before Raft in one go, so that they share a write of the log, a message
 // to each follower and a commit. Raft by itself takes up an entry as soon as there is one, alone if need be; what comes
 // meanwhile waits for a write that was made for one. Whoever comes first lets the others that are about to write come,
 // and puts all before Raft; a caller that is alone loses no time.
-type gathering struct {
+type batcher struct {
 	put  func(entry []byte, wait time.Duration) raft.ApplyFuture
 	busy func() bool // there are so many writes that one may have to wait for a place in Raft's queue
 
@@ -32,15 +32,15 @@ type submission struct {
 	done     chan struct{} // has room for one
 }
 
-func newGathering(put func([]byte, time.Duration) raft.ApplyFuture, busy func() bool) *gathering {
-	return &gathering{
+func newBatcher(put func([]byte, time.Duration) raft.ApplyFuture, busy func() bool) *batcher {
+	return &batcher{
 		put: put, busy: busy, followed: make(chan []*submission, 64),
 		submissions: sync.Pool{New: func() any { return &submission{done: make(chan struct{}, 1)} }},
 	}
 }
 
 // apply writes an entry and blocks until Raft has answered.
-func (g *gathering) apply(entry []byte, deadline time.Time) (any, error) {
+func (g *batcher) apply(entry []byte, deadline time.Time) (any, error) {
 	s := g.submissions.Get().(*submission)
 	s.entry, s.deadline = entry, deadline
 	g.mu.Lock()
@@ -65,7 +65,7 @@ func (g *gathering) apply(entry []byte, deadline time.Time) (any, error) {
 }
 
 // submit puts all that wait before Raft. The first of them is for the caller to wait for.
-func (g *gathering) submit() {
+func (g *batcher) submit() {
 	g.mu.Lock()
 	all := g.waiting
 	g.waiting = nil
@@ -93,7 +93,7 @@ func (s *submission) wait() {
 }
 
 // follow tells callers of Raft's answers, which come in the order of the entries, until stop is called.
-func (g *gathering) follow() {
+func (g *batcher) follow() {
 	for all := range g.followed {
 		for _, s := range all {
 			s.wait()
@@ -103,4 +103,4 @@ func (g *gathering) follow() {
 }
 
 // stop ends follow. Nobody may be in apply any more.
-func (g *gathering) stop() { close(g.followed) }
+func (g *batcher) stop() { close(g.followed) }

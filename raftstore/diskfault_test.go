@@ -71,6 +71,7 @@ func (l *leading) run(first bool, change func(*raft.Config)) (stop func() error)
 	l.wire.Connect("follower", mine)
 	ctx, cancel := context.WithCancel(context.Background())
 	n := &Node{Config: Config{Dir: l.dir, Log: slog.New(slog.DiscardHandler), Fail: func(error) { l.ended.Store(true) }}, store: l.store, stop: func() {}, ctx: ctx}
+	n.peers.node = n
 	n.Advertise = address("follower")
 	n.trans = &transport{node: n, wire: new(stream), calls: make(chan raft.RPC), clones: &cloneGuard{node: n}}
 	conf := raft.DefaultConfig()

@@ -260,11 +260,11 @@ func TestCaughtUpWithTheFirstEntries(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	next := n.applied.Index() + 10
-	if err := n.caughtUp(ended, next); err != nil {
+	if err := n.reads.awaitApplied(ended, next); err != nil {
 		t.Errorf("the only member waits for itself: %v", err)
 	}
 	n.store.Observer.Replace(1, configurationOf("other"))
-	if n.caughtUp(ended, next) == nil {
+	if n.reads.awaitApplied(ended, next) == nil {
 		t.Error("it answers from what it has")
 	}
 }

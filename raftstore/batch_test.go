@@ -33,7 +33,7 @@ func TestGatheringAnswersEachCaller(t *testing.T) {
 			time.AfterFunc(time.Second, func() { close(f.answered) })
 			return f
 		}
-		g := newGathering(put, func() bool { return false })
+		g := newBatcher(put, func() bool { return false })
 		done := make(chan struct{})
 		go func() { g.follow(); close(done) }()
 		var callers sync.WaitGroup
@@ -64,7 +64,7 @@ func TestGatheringGathers(t *testing.T) {
 	var entries []string
 	f := &fakeFuture{answered: make(chan struct{})}
 	close(f.answered)
-	g := newGathering(func(entry []byte, _ time.Duration) raft.ApplyFuture {
+	g := newBatcher(func(entry []byte, _ time.Duration) raft.ApplyFuture {
 		entries = append(entries, string(entry))
 		return f
 	}, func() bool { return false })
@@ -81,7 +81,7 @@ func TestGatheringGathers(t *testing.T) {
 func TestGatheringGivesUpAtTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		busy, puts := false, 0
-		g := newGathering(func(_ []byte, wait time.Duration) raft.ApplyFuture {
+		g := newBatcher(func(_ []byte, wait time.Duration) raft.ApplyFuture {
 			puts++
 			if busy != (wait == time.Second) {
 				t.Errorf("waits for a place for %v", wait)
