@@ -14,6 +14,7 @@ import (
 // leadership is what is known of this server's own.
 type leadership struct {
 	node     *Node
+	elected  atomic.Uint64 // the latest term whose election this server won
 	caughtUp atomic.Uint64 // the term in which it leads and has applied all that was committed before; 0 is none
 	ready    atomic.Bool   // leads, and Lead has called ready
 
@@ -137,4 +138,13 @@ func (l *leadership) runTerm(led <-chan bool) {
 	duties.Wait()
 	l.set(0) // the duties may have caught up just then
 	l.ready.Store(false)
+}
+
+// observe records a won election. As the filter of a raft.Observer it runs on Raft's main goroutine, so it also sees a
+// leadership that ends at the first write.
+func (l *leadership) observe(*raft.Observation) bool {
+	if term := l.node.raft.CurrentTerm(); l.node.leadsIn(term) {
+		l.elected.Store(term)
+	}
+	return false
 }

@@ -179,6 +179,7 @@ func (n *Node) start() error {
 	}
 	n.store.Observer.Started.Store(true)
 	n.raft = r
+	r.RegisterObserver(raft.NewObserver(nil, false, n.lead.observe))
 	if err := n.trans.clones.recordAddress(); err != nil {
 		n.Log.Error("failed to update the address history", "error", err)
 	}

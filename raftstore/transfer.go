@@ -92,6 +92,9 @@ func (t *leaderTransfer) run(ctx context.Context, to []raft.ServerID) error {
 	}
 	defer n.asks.Done()
 	term := n.raft.CurrentTerm()
+	if !n.leadsIn(term) {
+		return state.ErrNoLeader
+	}
 	settled := func() bool { return n.writing.Load() == 0 && n.raft.CommitIndex() == n.raft.LastIndex() }
 	heir, err := t.pickTarget(ctx, to, term, settled)
 	if err != nil {
@@ -114,6 +117,9 @@ func (t *leaderTransfer) run(ctx context.Context, to []raft.ServerID) error {
 // leads or has led in this term, has no disk to lead with.
 func (t *leaderTransfer) resign(term uint64) {
 	n := t.node
+	if n.lead.elected.Load() != term { // Only the leader of a term can void its lease.
+		return
+	}
 	ctx, cancel := context.WithTimeout(n.ctx, resignTime)
 	defer cancel()
 	n.lease.void(term)
