@@ -18,10 +18,9 @@ type call struct {
 	stream  *outflow // nil if the call has one answer
 
 	// Guarded by the mutex of conn.
-	begun     bool   // false while arguments are still coming
-	abandoned bool   // nobody waits for the answer
-	stopped   bool   // the server has ended it
-	recall    func() // ends what a Passer has begun; nil if none has
+	begun     bool // false while arguments are still coming
+	abandoned bool // nobody waits for the answer
+	stopped   bool // the server has ended it
 }
 
 func newCall(c *inbound, id uint64, h *head) *call {
@@ -32,38 +31,10 @@ func newCall(c *inbound, id uint64, h *head) *call {
 	return k
 }
 
-// end ends the call before it is answered. The caller has locked the mutex of conn.
-func (k *call) end() {
-	k.cancel(context.Canceled)
-	if k.recall != nil {
-		go k.recall() // which may take a while
-		k.recall = nil
-	}
-}
-
-// begin offers a call that comes alone to the Passer. It runs on the reader's goroutine.
-func (k *call) begin() {
-	c := k.conn
-	recall := c.server.config.Pass(&k.callContext, &k.request, func(find func() ([]byte, error)) { go k.finish(find) })
-	if recall == nil {
-		c.server.workers.serve(k)
-		return
-	}
-	c.link.yield = false
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if k.recall = recall; k.abandoned || k.stopped {
-		k.end()
-	}
-}
-
-// serve runs the handler and sends its answer.
-func (k *call) serve() { k.finish(k.handle) }
-
-// finish finds the answer and sends it.
-func (k *call) finish(find func() ([]byte, error)) {
+// serve runs the handler and sends its response.
+func (k *call) serve() {
 	defer k.conn.running.Done()
-	reply, err := k.guard(find)
+	reply, err := k.handle()
 	c := k.conn
 	c.mu.Lock()
 	wanted := !k.abandoned && !(k.stopped && errors.Is(err, context.Canceled))
@@ -81,19 +52,14 @@ func (k *call) finish(find func() ([]byte, error)) {
 	c.remove(k.id, k)
 }
 
-// guard finds the answer. A panic is the answer's problem and not the server's.
-func (k *call) guard(find func() ([]byte, error)) (reply []byte, err error) {
+// handle runs the handler. A panic fails the call, not the server.
+func (k *call) handle() (reply []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			k.conn.server.config.Log.Error("a call has failed with a panic", "method", k.request.Method, "panic", p, "stack", string(debug.Stack()))
 			err = &Error{Internal, "internal error"}
 		}
 	}()
-	return find()
-}
-
-// handle runs the handler.
-func (k *call) handle() ([]byte, error) {
 	handler := k.conn.server.config.Handler
 	if k.stream != nil {
 		return nil, handler.Stream(&k.callContext, &k.request, k.send)

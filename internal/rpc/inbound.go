@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -23,7 +24,6 @@ type inbound struct {
 	peer   Peer
 	link   *link
 	names  names // used by the reader only
-	lone   *call // is to be begun by the reader, which alone uses it
 
 	mu       sync.Mutex // guards what follows
 	calls    map[uint64]*call
@@ -92,7 +92,7 @@ func (c *inbound) broken(err error) {
 // abandon ends a call that nobody waits for any more. The caller has locked mu.
 func (c *inbound) abandon(id uint64, k *call) {
 	k.abandoned = true
-	k.end()
+	k.cancel(context.Canceled)
 	if !k.begun {
 		c.remove(id, k)
 	}
@@ -144,7 +144,7 @@ func (c *inbound) cancel() {
 	c.stopping = true
 	for id, k := range c.calls {
 		k.stopped = true
-		k.end()
+		k.cancel(context.Canceled)
 		if !k.begun {
 			c.remove(id, k)
 			c.refuse(id)
@@ -164,12 +164,7 @@ func (c *inbound) finish() {
 func (c *inbound) receive(f frame) error {
 	switch f.kind {
 	case kindCall, kindStream:
-		err := c.open(f)
-		if k := c.lone; k != nil {
-			c.lone = nil
-			k.begin()
-		}
-		return err
+		return c.open(f)
 	case kindArgs:
 		return c.extend(f)
 	case kindCancel:
@@ -256,11 +251,7 @@ func (c *inbound) take(k *call, args []byte, more bool) error {
 	k.request.Args = k.parts.complete(args)
 	k.begun = true
 	c.running.Add(1)
-	if c.link.yield && c.server.config.Pass != nil {
-		c.lone = k
-	} else {
-		c.server.workers.serve(k)
-	}
+	c.server.workers.serve(k)
 	return nil
 }
 

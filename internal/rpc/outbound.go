@@ -31,10 +31,9 @@ type outbound struct {
 	err     error         // why no more calls are made
 }
 
-// A waiting is a call that is made here and not answered. The reader sets what it has to say and then tells done, or calls then.
+// A waiting is a call that is made here and not answered. The reader sets what it has to say and then tells done.
 type waiting struct {
 	done     chan struct{} // has room for one
-	then     func()        // instead of done, if not nil; does not block
 	deadline time.Time     // zero: none, or the caller watches it
 	parts    assembly
 	reply    []byte
@@ -107,33 +106,6 @@ func (c *outbound) call(ctx context.Context, h *head, args []byte) ([]byte, erro
 		return nil, err
 	}
 	return reply, nil
-}
-
-// begin is what Pool.Begin says, for a connection.
-func (c *outbound) begin(ctx context.Context, h *head, args []byte, answer func(reply []byte, err error)) (cancel func()) {
-	if h.depart(ctx) != nil || h.size()+len(args) > payloadMost {
-		return nil
-	}
-	w := new(waiting)
-	w.deadline, _ = ctx.Deadline()
-	w.then = func() {
-		if w.lost != nil {
-			w.err = &ConnError{Target: c.peer.target, Sent: true, Err: w.lost}
-		}
-		answer(w.reply, w.err)
-	}
-	id, alone, err := c.register(w)
-	if err != nil {
-		return nil
-	}
-	if _, err := c.link.out.request(kindCall, id, h, args, alone, atOnce); err != nil && c.retract(id) {
-		return nil
-	}
-	return func() {
-		if c.withdraw(id) {
-			w.finish(context.Canceled)
-		}
-	}
 }
 
 // retract forgets a call that was not made. It reports false if the connection has broken meanwhile.
@@ -364,7 +336,7 @@ func (c *outbound) failure(f frame) (err, broken error) {
 // finish tells the caller how its call has ended.
 func (w *waiting) finish(err error) {
 	w.err = err
-	w.tell()
+	w.done <- struct{}{}
 }
 
 // lose tells the caller that the connection has broken.
@@ -374,13 +346,5 @@ func (w *waiting) lose(err error) {
 		return
 	}
 	w.lost = err
-	w.tell()
-}
-
-func (w *waiting) tell() {
-	if w.then != nil {
-		w.then()
-	} else {
-		w.done <- struct{}{}
-	}
+	w.done <- struct{}{}
 }

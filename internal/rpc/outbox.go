@@ -133,16 +133,8 @@ func (o *outbox) part() error {
 	return o.control(kindPart, 0, nil)
 }
 
-// never is the end of those who wait for as long as it takes, and atOnce that of those who do not wait.
+// never is the done function of a caller that waits indefinitely.
 func never() <-chan struct{} { return nil }
-
-func atOnce() <-chan struct{} { return past }
-
-var past = func() chan struct{} {
-	c := make(chan struct{})
-	close(c)
-	return c
-}()
 
 // lock locks the outbox when there is room in it. If it returns an error, the outbox is not locked.
 func (o *outbox) lock(done func() <-chan struct{}) error {

@@ -100,27 +100,6 @@ func (p *Pool) Call(ctx context.Context, t Target, h Header, method string, args
 	}
 }
 
-// Begin is Call for who does not wait: answer is called with what Call would return, once, and must not block. Of ctx only the deadline
-// counts: what Begin returns ends the call before. It returns nil, and answer is not called, if it cannot make the call at once, as where no
-// connection is open.
-func (p *Pool) Begin(ctx context.Context, t Target, h Header, method string, args []byte, answer func(reply []byte, err error)) (cancel func()) {
-	head := head{Header: h, method: method}
-	p.mu.RLock()
-	pe := p.peers[t]
-	p.mu.RUnlock()
-	if pe == nil || head.check() != nil {
-		return nil
-	}
-	select {
-	case <-pe.ready:
-		if pe.err == nil {
-			return pe.conn.begin(ctx, &head, args, answer)
-		}
-	default:
-	}
-	return nil
-}
-
 // Stream makes a call that is answered with many messages. It does not wait for the first. The stream ends when ctx does.
 func (p *Pool) Stream(ctx context.Context, t Target, h Header, method string, args []byte) (*Stream, error) {
 	head := head{Header: h, method: method, window: uint32(p.config.Window)}

@@ -29,17 +29,10 @@ type Handler interface {
 	Transfer(ctx context.Context, r *Request, body io.Reader, reply io.Writer) error
 }
 
-// A Passer takes calls that come alone before the Handler gets them, to have them answered elsewhere without a goroutine that waits for
-// that: to wake one takes a while where nothing has happened for long. It must not block. If it takes a call, answer is to be called once
-// with what finds the answer: that gets a goroutine of its own, and may block, while answer does not. Recall is called when the answer is not
-// wanted any more. If it does not take the call it returns nil.
-type Passer func(ctx context.Context, r *Request, answer func(find func() ([]byte, error))) (recall func())
-
 // ServerConfig says what a Server answers. What is zero gets the default.
 type ServerConfig struct {
 	Calls, Bulk net.Listener // of Mux.Protocol(ProtocolCalls) and (ProtocolBulk); the server closes them. May be nil.
 	Handler     Handler
-	Pass        Passer // may be nil
 	Log         *slog.Logger
 	Handshake   time.Duration // how long a new connection may take until it is of use; 5 s
 	Keepalive   time.Duration // silence after which a connection with calls is probed; two more and it is dead; 2 s

@@ -8,15 +8,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -37,10 +34,7 @@ type site struct {
 }
 
 // federate starts so many datacenters, which are joined by equal links, and waits until each agent takes writes for its own.
-func federate(t *testing.T, number int, l link) *federation { return federateWith(t, number, l, nil) }
-
-// federateWith does that with more configuration for each agent.
-func federateWith(t *testing.T, number int, l link, more map[string]any) *federation {
+func federate(t *testing.T, number int, l link) *federation {
 	t.Helper()
 	if _, err := os.Stat(lictor()); err != nil {
 		t.Fatalf("build it first: %v", err)
@@ -64,8 +58,6 @@ func federateWith(t *testing.T, number int, l link, more map[string]any) *federa
 		server := map[string]any{"datacenter": s.name, "server": true, "bootstrap": true, "retry_join_wan": hubs,
 			"retry_interval_wan": "500ms", "ports": ports(8302)}
 		client := map[string]any{"datacenter": s.name, "retry_join": []string{h[0].address}, "ports": ports(-1)}
-		maps.Copy(server, more)
-		maps.Copy(client, more)
 		s.server, s.client = newAgent(t, h[0], dir, server), newAgent(t, h[1], dir, client)
 		hubs = append(hubs, h[0].address)
 		f.sites, f.servers = append(f.sites, s), append(f.servers, s.server, s.client)
@@ -380,145 +372,6 @@ func (f *federation) archives(t *testing.T) {
 // cli runs a command of the command line against an agent.
 func (f *federation) cli(a *agent, args ...string) error {
 	return try("ip", append([]string{"netns", "exec", f.network.prefix + "net", "env", "CONSUL_HTTP_ADDR=" + a.url(), lictor()}, args...)...)
-}
-
-// TestFederationCost prints what requests to another datacenter cost beside the round trip, over links with and without delay, and
-// while agents are asleep between them or others ask, too. The
-// round trip is that of a message of the same size over TCP, to a process that does nothing else; a request to a client agent crosses
-// the network to its server, too. Programs on the agent's own host ask it, which do as little as the one that measures the round trip, so
-// that this takes no part in the difference. Go's own client on another host is compared with a round trip of its own: of a request to a program
-// that does nothing else. What a request costs at least is
-// shown by echoes that are asked over HTTP and forward messages the way that agents forward requests. All take turns, so that all
-// meet the same load of this machine, and processes that have slept as long.
-func TestFederationCost(t *testing.T) {
-	f := federateWith(t, 2, link{}, map[string]any{"log_level": "INFO"}) // the default: lines cost time
-	f.converge(t)
-	f.put(t, f.sites[1].server, "far")
-	f.put(t, f.sites[0].server, "far")
-	here, there := f.sites[0], f.sites[1]
-	there.server.echo(t, "")
-	here.server.echo(t, there.server.address)
-	here.client.echo(t, here.server.address)
-	direct := talkTo(t, namespace(t, here.server.namespace), there.server.host)
-	there.client.echo(t, "")
-	near := talkTo(t, namespace(t, there.server.namespace), there.client.host)
-	web := &cluster{http: httpFrom(namespace(t, here.server.namespace), 30*time.Second)}
-	const number, far = 60, 40 * time.Millisecond
-	for _, at := range []struct {
-		delay   time.Duration
-		readers int
-	}{{0, 0}, {far, 0}, {far, 16}} {
-		f.join(1, 2, link{delay: at.delay})
-		rows := []row{{"round trip of the link", direct.ask}, {"round trip within a datacenter", near.ask}, {"round trip of the link, by net/http", func() error {
-			_, _, err := web.call("GET", "http://"+portOf(there.server.address, echoHTTPPort)+"/near", "")
-			return err
-		}}}
-		for _, a := range []*agent{here.server, here.client} {
-			talkTo(t, f.network.bridge, a.host) // it listens
-			bare, local := askerOf(t, a.host, echoHTTPPort), askerOf(t, a.host, a.port)
-			for _, path := range []string{"/near", "/far"} {
-				rows = append(rows, row{a.name + " bare " + path, func() error { return bare.get(path) }})
-			}
-			for _, path := range []string{"/v1/kv/far", "/v1/kv/far?dc=dc2", "/v1/kv/far?dc=dc2&consistent", "/v1/health/service/consul?dc=dc2"} {
-				rows = append(rows, row{a.name + " " + path, func() error { return local.get(path) }})
-			}
-			const path = "/v1/health/service/consul?dc=dc2"
-			rows = append(rows, row{a.name + " the same by net/http, from elsewhere", func() error { _, err := f.fetch(a, path); return err }})
-		}
-		done := f.readOn(t, []*agent{here.server, here.client}, "/v1/health/service/consul?dc=dc2", at.readers)
-		lines := []string{fmt.Sprintf("%s each way, %d others who read", at.delay, at.readers)}
-		for i, all := range inTurns(t, rows, number) {
-			lines = append(lines, fmt.Sprintf("%-40s %s", rows[i].name, percentiles(all)))
-		}
-		for _, a := range []*agent{here.server, here.client} {
-			lines = append(lines, fmt.Sprintf("%-40s %s", a.name+" wake-up after a write, one way", percentiles(f.wakeUps(t, a, number/2))))
-		}
-		done()
-		t.Log("\n" + strings.Join(lines, "\n"))
-	}
-}
-
-// readOn lets readers ask the agents in turn, each again as soon as it has its answer, until done is called.
-func (f *federation) readOn(t *testing.T, agents []*agent, path string, readers int) (done func()) {
-	t.Helper()
-	ctx, cancel := context.WithCancel(t.Context())
-	var all sync.WaitGroup
-	for i := range readers {
-		all.Go(func() {
-			for ctx.Err() == nil {
-				if _, err := f.fetch(agents[i%len(agents)], path); err != nil {
-					t.Error(err)
-					return
-				}
-			}
-		})
-	}
-	return func() {
-		cancel()
-		all.Wait()
-	}
-}
-
-// A row is something that is measured.
-type row struct {
-	name string
-	do   func() error
-}
-
-// inTurns measures each row so many times, one row after the other.
-func inTurns(t *testing.T, rows []row, number int) [][]time.Duration {
-	t.Helper()
-	all := make([][]time.Duration, len(rows))
-	for range number {
-		for i, r := range rows {
-			begun := time.Now()
-			if err := r.do(); err != nil {
-				t.Fatalf("%s: %v", r.name, err)
-			}
-			all[i] = append(all[i], time.Since(begun))
-		}
-	}
-	return all
-}
-
-// wakeUps measures how long after a write in dc2 was acknowledged there a read ends that waits for it at an agent.
-func (f *federation) wakeUps(t *testing.T, a *agent, number int) (all []time.Duration) {
-	t.Helper()
-	wait := func(index string) (string, error) {
-		answer, err := f.http.Get(a.url() + "/v1/kv/far?dc=dc2&wait=20s&index=" + index)
-		if err != nil {
-			return "", err
-		}
-		return answer.Header.Get("X-Consul-Index"), answer.Body.Close()
-	}
-	index, err := wait("0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i := range number {
-		type end struct {
-			at    time.Time
-			index string
-			err   error
-		}
-		woken := make(chan end, 1)
-		go func() {
-			index, err := wait(index)
-			woken <- end{time.Now(), index, err}
-		}()
-		time.Sleep(200 * time.Millisecond) // it waits by now
-		url := f.sites[1].server.url() + "/v1/kv/far"
-		if status, body, err := f.call("PUT", url, strconv.Itoa(i)); err != nil || status != http.StatusOK {
-			t.Fatal(status, string(body), err)
-		}
-		written := time.Now()
-		e := <-woken
-		if e.err != nil {
-			t.Fatal(e.err)
-		}
-		index, all = e.index, append(all, e.at.Sub(written))
-	}
-	return all
 }
 
 // await waits until try finds nothing wrong, and prints how long that took.
