@@ -351,7 +351,7 @@ func (t *netTransport) collect(c *trackedConn) error {
 		if err != nil {
 			return err
 		}
-		if !t.screen.packet(b) {
+		if !t.validator.Packet(b) {
 			continue
 		}
 		select {

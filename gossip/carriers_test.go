@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"lictor/internal/test/fakenet"
+	"lictor/internal/test/gossipmsg"
 )
 
 // porters are carriers between hosts of a fake network. Those who accept note what comes.
@@ -274,12 +275,12 @@ func TestArrivalsAreBounded(t *testing.T) {
 
 // FuzzFrames reads what strangers send: every packet is within bounds, and together they are what was sent.
 func FuzzFrames(f *testing.F) {
-	f.Add(appendFrame(appendFrame(nil, []byte("one")), []byte{msgPing, 0x80}))
+	f.Add(appendFrame(appendFrame(nil, []byte("one")), []byte{gossipmsg.Ping, 0x80}))
 	f.Add([]byte{0, 0})
 	f.Add([]byte{0xff, 0xff, 1})
 	f.Add(appendFrame(nil, make([]byte, maxFrame)))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		conn := &ackConn{Conn: newBytesConn(b)}
+		conn := &ackConn{Conn: gossipmsg.NewConn(b)}
 		in := &frames{conn: conn, in: bufio.NewReader(conn)}
 		var again []byte
 		packets := 0
@@ -319,7 +320,7 @@ func FuzzAcks(f *testing.F) {
 	f.Add([]byte("AAAA"), 4)
 	f.Add([]byte("AAAB"), 9)
 	f.Fuzz(func(t *testing.T, b []byte, owed int) {
-		a := &acks{conn: newBytesConn(b), owed: max(owed, 0)}
+		a := &acks{conn: gossipmsg.NewConn(b), owed: max(owed, 0)}
 		err := a.read()
 		wrong := len(bytes.Trim(b, string(rune(packetAck)))) > 0 || len(b) > max(owed, 0)
 		if !wrong && !errors.Is(err, io.EOF) || a.owed < 0 && !errors.Is(err, errFrame) {

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"lictor/internal/test/gossipmsg"
 )
 
 // lockedBuffer is a log that several goroutines write.
@@ -290,4 +292,4 @@ func TestRefusals(t *testing.T) {
 }
 
 // meta writes tags as serf does.
-func meta(t Tags) []byte { return message(255, t.Encode()) }
+func meta(t Tags) []byte { return gossipmsg.Encode(255, t.Encode()) }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/serf/serf"
+
+	"lictor/gossip/validate"
 )
 
 // Reasons for which a member is refused.
@@ -301,7 +303,7 @@ func decodeTags(meta []byte) map[string]string {
 		return map[string]string{tagRole: string(meta)}
 	}
 	tags := map[string]string{}
-	if err := decode(meta[1:], &tags); err != nil {
+	if err := validate.Decode(meta[1:], &tags); err != nil {
 		return nil // a member without our tags
 	}
 	return tags

@@ -15,6 +15,8 @@ import (
 
 	sockaddr "github.com/hashicorp/go-sockaddr"
 	"github.com/hashicorp/memberlist"
+
+	"lictor/gossip/validate"
 )
 
 const (
@@ -34,7 +36,7 @@ const (
 var errStranger = errors.New("member of another cluster")
 
 // netTransport is memberlist's transport over the sockets that Config.Transport wants. Unlike memberlist's own it bounds the
-// connections, copies packets at their size, has what comes from the network screened before memberlist sees it, and on
+// connections, copies packets at their size, has what comes from the network validated before memberlist sees it, and on
 // Shutdown ends its connections, dials in flight included, and waits for its goroutines.
 type netTransport struct {
 	bind      netip.AddrPort
@@ -42,7 +44,7 @@ type netTransport struct {
 	listeners []net.Listener
 	udp       net.PacketConn // nil: no packets over UDP
 	secure    *Secure        // nil: nothing over TLS
-	screen    *screen
+	validator *validate.Validator
 	guard     *guard
 	carriers  *carriers
 	carried   *arrivals // nil in a LAN, where packets come over UDP alone
@@ -78,12 +80,12 @@ func (p *Pool) openTransport() (*netTransport, error) {
 	}
 	t := &netTransport{
 		net: p.cfg.Network, secure: p.cfg.Secure, guard: p.guard, log: p.log, countUDP: p.udpCounter(),
-		screen:  newScreen(p.keys.ring, p.cfg.Encryption.AcceptPlaintext),
-		packets: make(chan *memberlist.Packet, packetBacklog),
-		streams: make(chan net.Conn),
-		asking:  make(chan struct{}, 1),
-		slots:   make(chan struct{}, maxStreams),
-		conns:   map[*trackedConn]struct{}{},
+		validator: validate.New(p.keys.ring, p.cfg.Encryption.AcceptPlaintext),
+		packets:   make(chan *memberlist.Packet, packetBacklog),
+		streams:   make(chan net.Conn),
+		asking:    make(chan struct{}, 1),
+		slots:     make(chan struct{}, maxStreams),
+		conns:     map[*trackedConn]struct{}{},
 	}
 	if t.net == nil {
 		t.net = sockets{}
@@ -228,7 +230,7 @@ func (t *netTransport) DialAddressTimeout(a memberlist.Address, timeout time.Dur
 	if !ok {
 		return nil, errors.Join(net.ErrClosed, conn.Close())
 	}
-	c.answer = t.screen
+	c.answer = t.validator
 	return c, nil
 }
 
@@ -277,7 +279,7 @@ func (t *netTransport) receive() {
 		}
 		t.countUDP(n)
 		t.echo.Load().receive(buf[:n])
-		if !t.screen.packet(buf[:n]) {
+		if !t.validator.Packet(buf[:n]) {
 			continue
 		}
 		packet := &memberlist.Packet{
@@ -337,7 +339,7 @@ func (t *netTransport) admit(conn net.Conn) {
 	go t.introduce(c)
 }
 
-// introduce screens a connection and hands it to memberlist, which closes it when done, or takes the packets on it.
+// introduce validates a connection and hands it to memberlist, which closes it when done, or takes the packets on it.
 func (t *netTransport) introduce(c *trackedConn) {
 	defer t.wg.Done()
 	carries, err := t.look(c)
@@ -371,7 +373,7 @@ func (t *netTransport) look(c *trackedConn) (carries bool, err error) {
 		}
 		c.head = first[:]
 	}
-	seen, err := t.screen.stream(c)
+	seen, err := t.validator.Stream(c)
 	if seen != nil {
 		c.head = seen
 	}
@@ -390,21 +392,21 @@ func (t *netTransport) track(conn net.Conn, release func()) (*trackedConn, bool)
 	return c, true
 }
 
-// trackedConn is a connection that its transport knows. What the screen has read of it is read again first.
+// trackedConn is a connection that its transport knows. What the validator has read of it is read again first.
 type trackedConn struct {
 	net.Conn
 	owner   *netTransport
 	release func()
 	once    sync.Once
 	head    []byte
-	answer  *screen // for what comes first, if it has not been screened
+	answer  *validate.Validator // for what comes first, if it has not been validated
 }
 
-// Read returns what was screened, then what comes.
+// Read returns what was validated, then what comes.
 func (c *trackedConn) Read(b []byte) (int, error) {
 	if s := c.answer; s != nil {
 		c.answer = nil
-		head, err := s.stream(c.Conn)
+		head, err := s.Stream(c.Conn)
 		if err != nil {
 			return 0, fmt.Errorf("answer of a member: %w", err)
 		}

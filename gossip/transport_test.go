@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"lictor/internal/test/gossipmsg"
 )
 
 // realPool runs a pool on loopback.
@@ -128,7 +130,7 @@ func TestNonsenseFromTheNetwork(t *testing.T) {
 			p := realPool(t, 1, change)
 			addr := p.Addr().String()
 			before, goroutines := heap(), runtime.NumGoroutine()
-			packets, streams := killers()
+			packets, streams := gossipmsg.Malformed()
 			udp, err := net.Dial("udp", addr)
 			if err != nil {
 				t.Fatal(err)

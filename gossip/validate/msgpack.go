@@ -1,0 +1,63 @@
+package validate
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+
+	"github.com/hashicorp/go-msgpack/v2/codec"
+	"github.com/tinylib/msgp/msgp"
+)
+
+// checkMsgpack verifies that b starts with a complete MessagePack value, so that its length prefixes can be trusted.
+func checkMsgpack(b []byte) error {
+	for left := int64(1); left > 0; left-- {
+		var n uint32
+		var err error
+		switch msgp.NextType(b) {
+		case msgp.MapType:
+			n, b, err = msgp.ReadMapHeaderBytes(b)
+			left += 2 * int64(n)
+		case msgp.ArrayType:
+			n, b, err = msgp.ReadArrayHeaderBytes(b)
+			left += int64(n)
+		default:
+			b, err = msgp.Skip(b)
+		}
+		if err != nil {
+			return fmt.Errorf("%w: %w", errMalformed, err)
+		}
+	}
+	return nil
+}
+
+// Decode decodes untrusted MessagePack with memberlist's codec, after verifying its length prefixes.
+func Decode(b []byte, out any) error {
+	if err := checkMsgpack(b); err != nil {
+		return err
+	}
+	return codec.NewDecoder(bytes.NewReader(b), &codec.MsgpackHandle{}).Decode(out)
+}
+
+// streamDecoder reads MessagePack values from a stream. It allocates only for bytes that have arrived.
+type streamDecoder struct {
+	in  *msgp.Reader
+	raw bytes.Buffer
+}
+
+// maxNesting limits the depth of MessagePack values. memberlist and serf use four levels.
+const maxNesting = 64
+
+func newStreamDecoder(in io.Reader) *streamDecoder {
+	v := &streamDecoder{in: msgp.NewReader(in)}
+	v.in.SetMaxRecursionDepth(maxNesting)
+	return v
+}
+
+func (v *streamDecoder) Decode(out any) error {
+	v.raw.Reset()
+	if _, err := v.in.CopyNext(&v.raw); err != nil {
+		return err
+	}
+	return Decode(v.raw.Bytes(), out)
+}
