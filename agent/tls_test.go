@@ -197,7 +197,7 @@ func TestWhoMaySpeak(t *testing.T) {
 			t.Errorf("%s gossips: %v", name, got)
 		}
 	}
-	if !strings.Contains(s.log.String(), "refused a connection") {
+	if !strings.Contains(s.log.String(), "refused RPC connection") {
 		t.Error("the log does not tell of it")
 	}
 }

@@ -54,7 +54,7 @@ func TestWANOverTLS(t *testing.T) {
 			t.Errorf("%s: it has become a member", x.dc)
 		}
 	}
-	if !strings.Contains(a.log.String(), "gossip on this port is for servers, over TLS: certificate does not identify a server") {
+	if !strings.Contains(a.log.String(), "gossip on the RPC port requires TLS with a server certificate: certificate does not identify a server") {
 		t.Error("the log does not say why the client was refused")
 	}
 

@@ -1,5 +1,5 @@
-// Package catalog keeps nodes, services and checks: types, tables, commands and queries. What HTTP calls the catalog
-// and what it calls health are two readings of the same tables. It knows nothing of who runs the checks.
+// Package catalog stores nodes, services and health checks: their types, tables, Raft commands and queries. The catalog
+// and health HTTP endpoints read the same tables. Package health runs the checks.
 package catalog
 
 import (

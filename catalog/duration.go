@@ -34,7 +34,7 @@ func (d *Duration) UnmarshalJSON(b []byte) error {
 		*d = Duration(v)
 		return nil
 	}
-	return fmt.Errorf("a duration is a string such as \"10s\" or a number of nanoseconds, not %s", b)
+	return fmt.Errorf("duration must be a string such as \"10s\" or a number of nanoseconds, not %s", b)
 }
 
 // UnmarshalText reads Go's notation; the empty text is zero.

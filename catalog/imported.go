@@ -18,12 +18,12 @@ func Import(tx *state.Tx, f consulsnap.Fields) error {
 	}
 	name := f.String("Node")
 	if name == "" {
-		return fmt.Errorf("%w: a node without a name", consulsnap.ErrDamaged)
+		return fmt.Errorf("%w: node has no name", consulsnap.ErrDamaged)
 	}
 	service, check := f.Struct("Service"), f.Struct("Check")
 	switch {
 	case service != nil && !HasNode(tx, name), check != nil && !HasNode(tx, name):
-		return fmt.Errorf("%w: a service or check on node %q, which is not there", consulsnap.ErrDamaged, name)
+		return fmt.Errorf("%w: service or check refers to unknown node %q", consulsnap.ErrDamaged, name)
 	case service != nil:
 		return importInstance(tx, name, service)
 	case check != nil:
@@ -53,7 +53,7 @@ func importInstance(tx *state.Tx, node string, f consulsnap.Fields) error {
 		return err
 	}
 	if i.ID == "" || i.Service == "" {
-		return fmt.Errorf("%w: a service without a name on node %q", consulsnap.ErrDamaged, node)
+		return fmt.Errorf("%w: service on node %q has no name", consulsnap.ErrDamaged, node)
 	}
 	row := *PutInstance(tx, node, i)
 	row.CreateIndex, row.ModifyIndex = i.CreateIndex, i.ModifyIndex
@@ -67,7 +67,7 @@ func importCheck(tx *state.Tx, node string, f consulsnap.Fields) error {
 		return err
 	}
 	if c.CheckID == "" {
-		return fmt.Errorf("%w: a check without a name on node %q", consulsnap.ErrDamaged, node)
+		return fmt.Errorf("%w: check on node %q has no name", consulsnap.ErrDamaged, node)
 	}
 	if err := c.RequireService(tx, node); err != nil {
 		return fmt.Errorf("%w: %w", consulsnap.ErrDamaged, err)
@@ -99,7 +99,7 @@ func ImportVirtual(tx *state.Tx, f consulsnap.Fields) error {
 	slices.Sort(v.Manual)
 	v.Manual = slices.Compact(v.Manual)
 	if v.Service == "" {
-		return fmt.Errorf("%w: a virtual address without a service", consulsnap.ErrDamaged)
+		return fmt.Errorf("%w: virtual IP has no service", consulsnap.ErrDamaged)
 	}
 	virtuals.Insert(tx, v)
 	return nil
@@ -119,12 +119,12 @@ func ImportSpare(tx *state.Tx, f consulsnap.Fields) error {
 func offset(f consulsnap.Fields) (uint32, error) {
 	ip, ok := netip.AddrFromSlice([]byte(f.String("IP")))
 	if ip = ip.Unmap(); !ok || !ip.Is4() {
-		return 0, fmt.Errorf("%w: a virtual address of %d bytes", consulsnap.ErrDamaged, len(f.String("IP")))
+		return 0, fmt.Errorf("%w: virtual IP has an invalid length of %d bytes", consulsnap.ErrDamaged, len(f.String("IP")))
 	}
 	b := ip.As4()
 	n := binary.BigEndian.Uint32(b[:])
 	if n == 0 || n > lastVirtual {
-		return 0, fmt.Errorf("%w: the virtual address %s is out of range", consulsnap.ErrDamaged, ip)
+		return 0, fmt.Errorf("%w: virtual IP %s is out of range", consulsnap.ErrDamaged, ip)
 	}
 	return n, nil
 }

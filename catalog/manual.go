@@ -40,7 +40,7 @@ func (s *Service) SetManual(ctx context.Context, az acl.Authorizer, m *SetManual
 		return Moved{}, err
 	}
 	if len(m.Addresses) > maxManual {
-		return Moved{}, rpc.Errorf(rpc.Invalid, "ManualVIPs: %d addresses are more than %d", len(m.Addresses), maxManual)
+		return Moved{}, rpc.Errorf(rpc.Invalid, "ManualVIPs: %d addresses exceed the limit of %d", len(m.Addresses), maxManual)
 	}
 	for i, text := range m.Addresses {
 		a, err := manualAddress(text)
@@ -72,7 +72,7 @@ func manualAddress(text string) (string, error) {
 		return "", rpc.Errorf(rpc.Invalid, "ManualVIPs: %q is not an IP address", text)
 	}
 	if a = a.Unmap(); assigned(a) {
-		return "", rpc.Errorf(rpc.Invalid, "ManualVIPs: %s is in 240.0.0.0/4, from which services are assigned their own addresses", a)
+		return "", rpc.Errorf(rpc.Invalid, "ManualVIPs: %s is in 240.0.0.0/4, which is reserved for automatically assigned virtual IPs", a)
 	}
 	return a.String(), nil
 }
@@ -104,7 +104,7 @@ func (m *SetManual) Apply(tx *state.Tx) (any, error) {
 	losers := m.losers(tx)
 	for _, other := range losers {
 		if m.Checked && !slices.Contains(m.From, other.Service) {
-			return nil, rpc.Errorf(rpc.Conflict, "ManualVIPs: service %q has been given some of the addresses just now: try again", other.Service)
+			return nil, rpc.Errorf(rpc.Conflict, "ManualVIPs: some of the addresses were concurrently assigned to service %q: try again", other.Service)
 		}
 	}
 	moved := Moved{Found: true}

@@ -42,7 +42,7 @@ func (s Sidecar) MarshalJSON() ([]byte, error) {
 		return []byte("null"), nil
 	}
 	if !json.Valid([]byte(s)) {
-		return nil, fmt.Errorf("a sidecar's definition is not JSON")
+		return nil, fmt.Errorf("sidecar service definition is not valid JSON")
 	}
 	return []byte(s), nil
 }

@@ -63,9 +63,9 @@ const (
 )
 
 var (
-	errFrame  = errors.New("malformed frame of a gossip packet")
-	errSilent = errors.New("packets are not acknowledged")
-	errCrowd  = errors.New("too many connections that carry packets")
+	errFrame  = errors.New("malformed gossip packet frame")
+	errSilent = errors.New("timed out waiting for packet acknowledgement")
+	errCrowd  = errors.New("too many gossip packet connections")
 )
 
 // carriers send packets over connections. None of their methods waits for the network.
@@ -93,7 +93,7 @@ func newCarriers(ctx context.Context, wg *sync.WaitGroup, dial func(context.Cont
 // send queues a copy of a packet. Packets for which there is no room are lost, the oldest first.
 func (c *carriers) send(w way, packet []byte) error {
 	if len(packet) == 0 || len(packet) > maxFrame {
-		return fmt.Errorf("%w: %d bytes, and %d are the most", errFrame, len(packet), maxFrame)
+		return fmt.Errorf("%w: %d bytes exceeds the limit of %d", errFrame, len(packet), maxFrame)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -165,12 +165,12 @@ func (c *carriers) run(k *carrier) {
 			served, err = k.carry(c.ctx, conn, packet)
 			if served {
 				pause, level = redialMin, slog.LevelWarn
-				log.Debug("a connection that carried gossip packets has ended", "reason", err)
+				log.Debug("gossip packet connection closed", "reason", err)
 				continue
 			}
 		}
 		if c.ctx.Err() == nil {
-			log.Log(c.ctx, level, "gossip packets are lost: no connection is of use", "error", err)
+			log.Log(c.ctx, level, "dropping gossip packets: no working connection to member", "error", err)
 			level = slog.LevelDebug
 		}
 		select {
@@ -188,7 +188,7 @@ func (c *carriers) open(w way) (net.Conn, error) {
 	return c.dial(ctx, w)
 }
 
-var errIdle = errors.New("nothing is to be sent")
+var errIdle = errors.New("connection idle")
 
 // next waits for a packet, until the carrier has been idle for long enough, ctx ends, or failed delivers an error.
 func (k *carrier) next(ctx context.Context, failed <-chan error) ([]byte, error) {

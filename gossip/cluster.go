@@ -53,7 +53,7 @@ func (g *guard) elect() {
 			}
 			strangers[p.addr] = true
 			if !g.strange(p.addr) {
-				g.log.Error("a member belongs to another cluster and is cut off", "name", name, "holder", p.String(),
+				g.log.Error("isolating member that belongs to another cluster", "name", name, "holder", p.String(),
 					"datacenter", p.datacenter, "cluster", p.cluster, "known_cluster", g.clusterOf(p.datacenter))
 			}
 		}

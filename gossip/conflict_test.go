@@ -276,8 +276,8 @@ func TestRefusals(t *testing.T) {
 		{"part of cluster two, not one", node(func(n *memberlist.Node) { n.Meta = meta(Tags{Datacenter: "dc1", ClusterID: "two"}) })},
 		{errBadName.Error(), node(func(n *memberlist.Node) { n.Name = "" })},
 		{errBadName.Error(), node(func(n *memberlist.Node) { n.Name = strings.Repeat("x", MaxNodeName+1) })},
-		{"address of 3 bytes", node(func(n *memberlist.Node) { n.Addr = []byte{1, 2, 3} })},
-		{"address of 0 bytes", node(func(n *memberlist.Node) { n.Addr = nil })},
+		{"address length of 3 bytes", node(func(n *memberlist.Node) { n.Addr = []byte{1, 2, 3} })},
+		{"address length of 0 bytes", node(func(n *memberlist.Node) { n.Addr = nil })},
 	} {
 		for _, err := range []error{g.NotifyAlive(c.node), g.NotifyMerge([]*memberlist.Node{c.node})} {
 			if (err == nil) != (c.reason == "") || err != nil && !strings.Contains(err.Error(), c.reason) {

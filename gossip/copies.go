@@ -54,7 +54,7 @@ func (e *echo) own() bool {
 
 // errAsking refuses whoever would have to wait for another question. Strangers may cause many, and what waits keeps others from
 // joining.
-var errAsking = errors.New("this agent is finding out whether another one has its name and node id")
+var errAsking = errors.New("a check for a duplicate of this agent's node name and ID is in progress; try again")
 
 // double asks whether another agent with this one's name is at an address. It waits until the pool has started.
 func (p *Pool) double(t *netTransport, at netip.AddrPort) (bool, error) {

@@ -119,7 +119,7 @@ func (q *pump) take(e serf.Event) {
 		}
 	case serf.UserEvent:
 		if len(q.userQueue) >= userBacklog {
-			q.log.Warn("user event dropped as its reader is too slow", "event", q.userQueue[0].Name)
+			q.log.Warn("dropped user event: consumer is too slow", "event", q.userQueue[0].Name)
 			q.userQueue = pop(q.userQueue)
 		}
 		q.userQueue = append(q.userQueue, UserEvent{Name: e.Name, Payload: e.Payload, LTime: uint64(e.LTime)})
@@ -129,7 +129,7 @@ func (q *pump) take(e serf.Event) {
 func (q *pump) takeMember(e Event) {
 	q.seen(e)
 	if len(q.queue) >= memberBacklog {
-		q.log.Warn("member events dropped as their reader is too slow", "events", len(q.queue))
+		q.log.Warn("dropped member events: consumer is too slow", "events", len(q.queue))
 		q.queue = append(q.queue[:0:0], Event{Type: EventsLost})
 	}
 	q.queue = append(q.queue, e)

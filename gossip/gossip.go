@@ -1,9 +1,8 @@
-// Package gossip finds the other agents and notices when they die. It is the only importer of serf and memberlist: a
-// Pool is one serf membership, the LAN pool of all agents of a datacenter or the WAN pool of the servers of all
-// datacenters.
+// Package gossip provides cluster membership and failure detection on top of serf and memberlist. A Pool is either the
+// LAN pool of all agents in a datacenter or the WAN pool of all federated servers.
 //
-// The package knows names, addresses, tags, keys, user events and network coordinates. It knows nothing of the catalog,
-// of Raft or of who leads: it emits member events on a channel, and whoever reads them decides what they mean.
+// A pool manages member tags, gossip keys, user events and network coordinates. It reports membership changes on a
+// channel and does not depend on the catalog or Raft. See DESIGN.md.
 package gossip
 
 import (
@@ -45,7 +44,7 @@ var (
 	// ErrNotRunning is returned by operations on a pool that was not started, or was stopped.
 	ErrNotRunning = errors.New("gossip pool is not running")
 	// ErrNoMember is returned by ForceLeave for a name that the pool does not hold.
-	ErrNoMember = errors.New("no member of that name")
+	ErrNoMember = errors.New("no member with that name")
 )
 
 // DefaultReconnectTimeout is how long a failed member is retried before it is reaped.
@@ -196,13 +195,13 @@ func (c *Config) validate() error {
 		return fmt.Errorf("node name of %d bytes is longer than %d", n, MaxNodeName)
 	}
 	if c.Kind == WAN && !c.Tags.Server {
-		return errors.New("only servers join the wan pool")
+		return errors.New("only servers can join the WAN pool")
 	}
 	if c.Kind == LAN && (c.Transport != OverUDP || c.Secure != nil) {
-		return errors.New("only the wan pool has a choice of transport")
+		return errors.New("gossip transport can only be set for the WAN pool")
 	}
 	if c.Transport == OverTLS && c.Secure == nil {
-		return errors.New("transport tls needs a way over TLS")
+		return errors.New("gossip transport tls requires TLS on the server RPC port")
 	}
 	for _, f := range []struct{ name, addr string }{{"bind", c.BindAddr}, {"advertise", c.AdvertiseAddr}} {
 		if f.addr == "" {

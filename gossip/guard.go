@@ -19,7 +19,7 @@ import (
 var (
 	errBadName   = errors.New("member name is empty or too long")
 	errNotServer = errors.New("not a server")
-	errBarred    = errors.New("another agent may have the name and node id of this one")
+	errBarred    = errors.New("another agent may be using this agent's node name and ID")
 )
 
 // conflictQuiet is how long the same conflict is not reported again.
@@ -140,8 +140,8 @@ func (g *guard) NotifyMerge(nodes []*memberlist.Node) error {
 			return err
 		}
 		if taken {
-			return fmt.Errorf("node name %q and node id %s of this agent at %s are those of another one that answers at %s: "+
-				"a copy needs a name of its own, and a data directory without the node-id of the first", g.name, self.id, self.addr, twin.addr)
+			return fmt.Errorf("node name %q and node id %s of this agent at %s are also used by a live agent at %s: "+
+				"give the cloned agent a unique node name and remove the node-id file from its data directory", g.name, self.id, self.addr, twin.addr)
 		}
 	}
 	g.bar(false)
@@ -172,13 +172,13 @@ func (g *guard) merge(nodes []*memberlist.Node) (self, twin peer, err error) {
 			return g.self, twin, err
 		}
 		if n.Name == g.name && claim.rivals(g.self) {
-			return g.self, twin, fmt.Errorf("node name %q of %s is that of a living member at %s", g.name, g.self, claim)
+			return g.self, twin, fmt.Errorf("node name %q of %s is already used by a live member at %s", g.name, g.self, claim)
 		}
 		if n.Name == g.name && claim.addr != g.self.addr && claim.id == g.self.id && claim.id != "" {
 			twin = claim
 		}
 		if n.Name != g.name && claim.id != "" && claim.id == g.self.id && claim.addr != g.self.addr {
-			return g.self, twin, fmt.Errorf("node id of %q at %s is that of the living member %q at %s", g.name, g.self, n.Name, claim.addr)
+			return g.self, twin, fmt.Errorf("node id of %q at %s is already used by live member %q at %s", g.name, g.self, n.Name, claim.addr)
 		}
 	}
 	return g.self, twin, nil
@@ -199,7 +199,7 @@ func (g *guard) NotifyAlive(n *memberlist.Node) error {
 	if held, ok := g.alive[n.Name]; ok && held.addr != claim.addr {
 		g.report(n.Name, held, claim)
 		if held.rivals(claim) {
-			return fmt.Errorf("node name %q of %s is that of a living member at %s", n.Name, claim, held)
+			return fmt.Errorf("node name %q of %s is already used by a live member at %s", n.Name, claim, held)
 		}
 	}
 	return g.checkID(n.Name, claim)
@@ -213,7 +213,7 @@ func (g *guard) admit(n *memberlist.Node) (peer, error) {
 	tags, ours := ParseTags(decodeTags(n.Meta))
 	claim := peerOf(netip.AddrPortFrom(addrOf(n.Addr), n.Port), tags)
 	if !claim.addr.Addr().IsValid() {
-		return claim, fmt.Errorf("member %q has an address of %d bytes", n.Name, len(n.Addr))
+		return claim, fmt.Errorf("member %q has an invalid address length of %d bytes", n.Name, len(n.Addr))
 	}
 	if !ours || n.Name == g.name {
 		return claim, nil
@@ -231,7 +231,7 @@ func (g *guard) admitTags(tags Tags) error {
 	case g.kind == WAN && !tags.Server:
 		return errNotServer
 	case g.kind == WAN && g.foreign(tags.Datacenter, tags.ClusterID):
-		return fmt.Errorf("part of cluster %s, but datacenter %q is cluster %s here: two clusters need two names of their datacenters",
+		return fmt.Errorf("part of cluster %s, but datacenter %q is cluster %s here: give each cluster a unique datacenter name",
 			tags.ClusterID, tags.Datacenter, g.clusterOf(tags.Datacenter))
 	case g.foreign(tags.Datacenter, tags.ClusterID):
 		return fmt.Errorf("part of cluster %s, not %s", tags.ClusterID, g.cluster)
@@ -245,7 +245,7 @@ func (g *guard) checkID(name string, claim peer) error {
 	if claim.id == "" || !ok || holder == name || g.alive[holder].addr == claim.addr {
 		return nil
 	}
-	return fmt.Errorf("node id of %q at %s is that of the living member %q at %s", name, claim, holder, g.alive[holder].addr)
+	return fmt.Errorf("node id of %q at %s is already used by live member %q at %s", name, claim, holder, g.alive[holder].addr)
 }
 
 // elsewhere notes that others know this agent, dead or alive, by another address.
@@ -272,11 +272,11 @@ func (g *guard) report(name string, held, claim peer) {
 	}
 	g.reported[key] = now
 	if !held.rivals(claim) {
-		g.log.Warn("member claims a new address, and gets it when it does not answer at its old one",
+		g.log.Warn("member announced a new address; it will be accepted once the old address stops responding",
 			"name", name, "holder", held.String(), "claimant", claim.String())
 		return
 	}
-	g.log.Error("two members claim one name; who has it keeps it while alive",
+	g.log.Error("node name conflict: the current member keeps the name while it is alive; rename one of the agents",
 		"name", name, "self", name == g.name, "holder", held.String(), "claimant", claim.String())
 }
 

@@ -103,7 +103,7 @@ func readKeyring(path string) ([][]byte, error) {
 		return nil, fmt.Errorf("gossip keyring %s: %w", path, err)
 	}
 	if len(texts) == 0 {
-		return nil, fmt.Errorf("gossip keyring %s holds no keys", path)
+		return nil, fmt.Errorf("gossip keyring %s contains no keys", path)
 	}
 	ring := make([][]byte, len(texts))
 	for i, text := range texts {
@@ -140,7 +140,7 @@ func (k *keys) keep(ctx context.Context, log *slog.Logger) {
 		select {
 		case <-tick.C:
 			if err := k.settle(); err != nil {
-				log.Error("gossip keyring not saved", "error", err)
+				log.Error("failed to save gossip keyring", "error", err)
 			}
 		case <-ctx.Done():
 			return

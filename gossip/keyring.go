@@ -74,7 +74,7 @@ func (p *Pool) InstallKey(ctx context.Context, key string, opts KeyOptions) (Key
 // not answer: the others would shut them out.
 func (p *Pool) UseKey(ctx context.Context, key string, opts KeyOptions) (KeyringReport, error) {
 	if held, err := p.ListKeys(ctx, opts); held.some(held.Keys[key]) {
-		return held, held.refusal("not all members hold the key: install it first", held.Keys[key], err)
+		return held, held.refusal("key is not installed on all members: install it first", held.Keys[key], err)
 	}
 	return p.operate(ctx, opts, func(m *serf.KeyManager, o *serf.KeyRequestOptions) (*serf.KeyResponse, error) {
 		return m.UseKeyWithOptions(key, o)
@@ -85,7 +85,7 @@ func (p *Pool) UseKey(ctx context.Context, key string, opts KeyOptions) (Keyring
 // all, encrypt with it or do not answer: the others would shut them out.
 func (p *Pool) RemoveKey(ctx context.Context, key string, opts KeyOptions) (KeyringReport, error) {
 	if used, err := p.ListKeys(ctx, opts); used.some(used.PrimaryKeys[key]) {
-		return used, used.refusal("some members encrypt with the key: use another one first", used.PrimaryKeys[key], err)
+		return used, used.refusal("key is still the primary key of some members: switch to another key first", used.PrimaryKeys[key], err)
 	}
 	return p.operate(ctx, opts, func(m *serf.KeyManager, o *serf.KeyRequestOptions) (*serf.KeyResponse, error) {
 		return m.RemoveKeyWithOptions(key, o)
@@ -98,9 +98,9 @@ func (r *KeyringReport) some(n int) bool { return n > 0 && n < r.NumNodes }
 // refusal words why an operation is not carried out; n members have the key in question.
 func (r *KeyringReport) refusal(why string, n int, err error) error {
 	if err != nil {
-		return fmt.Errorf("%s (%d of %d do; %w)", why, n, r.NumNodes, err)
+		return fmt.Errorf("%s (%d of %d members have it; %w)", why, n, r.NumNodes, err)
 	}
-	return fmt.Errorf("%s (%d of %d do)", why, n, r.NumNodes)
+	return fmt.Errorf("%s (%d of %d members have it)", why, n, r.NumNodes)
 }
 
 func (p *Pool) operate(ctx context.Context, opts KeyOptions, op keyOperation) (KeyringReport, error) {

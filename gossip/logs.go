@@ -52,7 +52,7 @@ func (b *bridge) Write(line []byte) (int, error) {
 		return len(line), nil
 	}
 	if suppressed > 0 {
-		b.to.Warn("gossip messages suppressed", "messages", suppressed)
+		b.to.Warn("suppressed gossip log messages", "messages", suppressed)
 	}
 	b.to.Log(context.Background(), level, string(text))
 	return len(line), nil

@@ -56,6 +56,6 @@ func (p *Pool) tell(s *serf.Serf) {
 	}
 	m := memberOf(living[rand.IntN(len(living))])
 	if _, err := s.Memberlist().Join([]string{m.Name + "/" + m.AddrPort().String()}); err != nil {
-		p.log.Debug("member not told of the new address", "member", m.Name, "error", err)
+		p.log.Debug("failed to announce new address to member", "member", m.Name, "error", err)
 	}
 }

@@ -86,7 +86,7 @@ func (p *Pool) Start() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.state != stateNew {
-		return errors.New("gossip pool was started before")
+		return errors.New("gossip pool is already started")
 	}
 	p.state = stateStopped // unless all goes well
 	p.begun = time.Now()
@@ -97,7 +97,7 @@ func (p *Pool) Start() error {
 	}
 	before, err := p.cfg.before()
 	if err != nil {
-		return fmt.Errorf("%s gossip: read who was a member: %w", p.cfg.Kind, err)
+		return fmt.Errorf("%s gossip: read rejoin list: %w", p.cfg.Kind, err)
 	}
 	p.roster.sought = maps.Clone(before)
 	transport, err := p.openTransport()
@@ -129,7 +129,7 @@ func (p *Pool) Start() error {
 	p.calls.Go(func() { p.insist(ctx, s) })
 	if p.roster.path != "" {
 		p.calls.Go(func() {
-			p.roster.keep(ctx, s.Members, func(err error) { p.log.Error("members not kept for the next start", "error", err) })
+			p.roster.keep(ctx, s.Members, func(err error) { p.log.Error("failed to persist rejoin list", "error", err) })
 		})
 	}
 	if len(before) > 0 {
@@ -154,7 +154,7 @@ func (p *Pool) checkOwnAddress(t *netTransport) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("this agent's address %s is in none of the allowed networks %v", own, p.cfg.AllowedCIDRs)
+	return fmt.Errorf("this agent's address %s is outside the allowed networks %v", own, p.cfg.AllowedCIDRs)
 }
 
 // pump runs until serf has shut down, which Stop does.
@@ -173,7 +173,7 @@ func (p *Pool) seen(e Event) {
 	proved := e.Type == MemberJoin && e.Member.Name != p.cfg.memberName() && !p.cfg.Encryption.AcceptPlaintext
 	if proved {
 		if err := p.keys.save(); err != nil {
-			p.log.Error("gossip keyring not saved", "error", err)
+			p.log.Error("failed to save gossip keyring", "error", err)
 		}
 	}
 }

@@ -246,7 +246,7 @@ func TestStrangersAreRefused(t *testing.T) {
 	}{
 		{"datacenter", func(c *Config) { c.Tags.Datacenter = "dc2" }, `datacenter "dc2"`},
 		{"cluster", func(c *Config) { c.Tags.ClusterID = "two" }, "cluster two"},
-		{"node id", func(c *Config) { c.Tags.ID = "id-1" }, "living member"},
+		{"node id", func(c *Config) { c.Tags.ID = "id-1" }, "live member"},
 		{"client in wan", nil, errNotServer.Error()},
 	} {
 		t.Run(c.name, func(t *testing.T) {

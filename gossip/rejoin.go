@@ -224,7 +224,7 @@ func (p *Pool) rejoin(ctx context.Context, s *serf.Serf) {
 				break
 			}
 			if _, err := s.Memberlist().Join([]string{name + "/" + addr}); err != nil {
-				p.log.Debug("member of before not found", "member", name, "address", addr, "error", err)
+				p.log.Debug("failed to rejoin previously known member", "member", name, "address", addr, "error", err)
 			}
 		}
 	}

@@ -163,7 +163,7 @@ func (t *netTransport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, err
 			return nil, 0, fmt.Errorf("find a private address: %w", err)
 		}
 		if private == "" {
-			return nil, 0, errors.New("no private address found to advertise: set one")
+			return nil, 0, errors.New("no private address found to advertise: set advertise_addr")
 		}
 		ip = private
 	}
@@ -273,7 +273,7 @@ func (t *netTransport) receive() {
 			return
 		}
 		if err != nil {
-			t.log.Warn("gossip packet not received", "error", err)
+			t.log.Warn("failed to receive gossip packet", "error", err)
 			t.pause()
 			continue
 		}
@@ -307,7 +307,7 @@ func (t *netTransport) accept(l net.Listener) {
 			return
 		}
 		if err != nil { // out of file descriptors, most likely
-			t.log.Warn("gossip connection not accepted", "error", err)
+			t.log.Warn("failed to accept gossip connection", "error", err)
 			t.pause()
 			continue
 		}
@@ -347,7 +347,7 @@ func (t *netTransport) introduce(c *trackedConn) {
 		err = t.collect(c)
 	}
 	if err != nil {
-		t.log.Debug("gossip connection ended", "from", c.RemoteAddr().String(), "reason", err)
+		t.log.Debug("gossip connection closed", "from", c.RemoteAddr().String(), "reason", err)
 		c.Close()
 		return
 	}
@@ -408,7 +408,7 @@ func (c *trackedConn) Read(b []byte) (int, error) {
 		c.answer = nil
 		head, err := s.Stream(c.Conn)
 		if err != nil {
-			return 0, fmt.Errorf("answer of a member: %w", err)
+			return 0, fmt.Errorf("read member response: %w", err)
 		}
 		c.head = head
 	}

@@ -99,7 +99,7 @@ func (t *netTransport) dial(ctx context.Context, w way) (net.Conn, error) {
 		return t.net.Dial(ctx, w.to.String())
 	}
 	if t.secure == nil {
-		return nil, fmt.Errorf("dial %s: it gossips over TLS, and this agent does not", w.to)
+		return nil, fmt.Errorf("dial %s: member requires gossip over TLS, which is not configured on this agent", w.to)
 	}
 	return t.secure.Dial(ctx, w.datacenter, w.to.String())
 }

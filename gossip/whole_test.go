@@ -39,7 +39,7 @@ func TestKeysOfAWholeCluster(t *testing.T) {
 		if diff := cmp.Diff(map[string]int{keyA: 5, keyB: 4}, report.Keys); diff != "" {
 			t.Error(diff)
 		}
-		const notAll = "not all members hold the key: install it first (4 of 5 do)"
+		const notAll = "key is not installed on all members: install it first (4 of 5 members have it)"
 		if report, err = p.UseKey(ctx, keyB, none); err == nil || err.Error() != notAll {
 			t.Errorf("one does not have the key: %v, %+v", err, report)
 		}
@@ -47,7 +47,7 @@ func TestKeysOfAWholeCluster(t *testing.T) {
 		if err := errors.Join(ring.AddKey(raw(keyB)), ring.UseKey(raw(keyB))); err != nil {
 			t.Fatal(err)
 		}
-		const used = "some members encrypt with the key: use another one first (1 of 5 do)"
+		const used = "key is still the primary key of some members: switch to another key first (1 of 5 members have it)"
 		if report, err = p.RemoveKey(ctx, keyB, none); err == nil || err.Error() != used {
 			t.Errorf("one uses the key: %v, %+v", err, report)
 		}

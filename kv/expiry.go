@@ -122,7 +122,7 @@ func (e *Expiry) end(ctx context.Context, items []expiry.Item) error {
 	}
 	_, err := e.log.Apply(ctx, x)
 	if err != nil && ctx.Err() == nil {
-		e.logger.Warn("failed to remove keys whose TTL is over", "keys", len(items), "error", err)
+		e.logger.Warn("failed to delete expired keys", "keys", len(items), "error", err)
 	}
 	return err
 }

@@ -15,7 +15,7 @@ func Import(tx *state.Tx, f consulsnap.Fields) error {
 		e.Value = []byte(v)
 	}
 	if e.Key == "" {
-		return fmt.Errorf("%w: a key without a name", consulsnap.ErrDamaged)
+		return fmt.Errorf("%w: KV entry has no key", consulsnap.ErrDamaged)
 	}
 	Entries.Insert(tx, e)
 	return nil
@@ -25,7 +25,7 @@ func Import(tx *state.Tx, f consulsnap.Fields) error {
 func ImportTombstone(tx *state.Tx, f consulsnap.Fields) error {
 	t := &Tombstone{Key: f.String("Key"), Index: f.Uint("ModifyIndex")}
 	if t.Key == "" {
-		return fmt.Errorf("%w: a tombstone without a key", consulsnap.ErrDamaged)
+		return fmt.Errorf("%w: tombstone has no key", consulsnap.ErrDamaged)
 	}
 	Tombstones.Insert(tx, t)
 	return nil

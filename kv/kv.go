@@ -1,5 +1,5 @@
-// Package kv keeps keys and values: types, tables, commands and queries. It knows when a key is locked and by which
-// session, not what a session is.
+// Package kv implements the key/value store: its types, tables, Raft commands and queries. It records which session
+// locks a key; package session manages the sessions.
 package kv
 
 import (

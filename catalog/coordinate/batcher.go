@@ -85,7 +85,7 @@ func (b *Batcher) flush(ctx context.Context) error {
 		}
 	}
 	if dropped > 0 {
-		return fmt.Errorf("%d coordinates were dropped: more came in %s than %d", dropped, b.cfg.Period, b.cfg.Size*b.cfg.MaxBatches)
+		return fmt.Errorf("dropped %d coordinate updates: the limit per %s is %d", dropped, b.cfg.Period, b.cfg.Size*b.cfg.MaxBatches)
 	}
 	return nil
 }

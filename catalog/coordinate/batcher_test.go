@@ -111,7 +111,7 @@ func TestTooManyUpdatesAreDropped(t *testing.T) {
 		if got := heights(log); len(got) != 12 || got["n0"] != 2 || fmt.Sprint(log.written()) != "[4 4 4]" {
 			t.Errorf("%v in writes of %v", got, log.written())
 		}
-		if err := <-errs; err.Error() != "8 coordinates were dropped: more came in 5s than 12" {
+		if err := <-errs; err.Error() != "dropped 8 coordinate updates: the limit per 5s is 12" {
 			t.Error(err)
 		}
 		for i := range 20 {

@@ -1,5 +1,5 @@
-// Package coordinate keeps the places of nodes in the space of round-trip times, and estimates from them how far two
-// nodes are apart. It knows neither how the places are found nor which nodes there are.
+// Package coordinate stores the network coordinates of nodes and estimates round-trip times from them. Package gossip
+// computes the coordinates.
 package coordinate
 
 import (

@@ -54,7 +54,7 @@ func (s *Service) Update(ctx context.Context, az acl.Authorizer, u *Update) (str
 		return struct{}{}, err
 	}
 	if u.Coord == nil {
-		return struct{}{}, rpc.Errorf(rpc.Invalid, "Coord must be given: the place of the node as Vec, Error, Adjustment and Height")
+		return struct{}{}, rpc.Errorf(rpc.Invalid, "Coord is required: a network coordinate with Vec, Error, Adjustment and Height")
 	}
 	if !u.Coord.Valid() || strings.Contains(u.Node+u.Segment, "\x00") {
 		return struct{}{}, ErrIncompatible

@@ -16,7 +16,7 @@ func Import(tx *state.Tx, f consulsnap.Fields) error {
 		return err
 	}
 	if validID(q.ID) != nil || q.Service.Service == "" || q.Session != "" && session.Find(tx, q.Session) == nil {
-		return fmt.Errorf("%w: prepared query %q for service %q with session %q", consulsnap.ErrDamaged, q.ID, q.Service.Service, q.Session)
+		return fmt.Errorf("%w: invalid prepared query %q (service %q, session %q)", consulsnap.ErrDamaged, q.ID, q.Service.Service, q.Session)
 	}
 	if q.Service.Peer != "" || q.isTemplate() && q.compile() != nil || q.validate() != nil {
 		return consulsnap.ErrNotSupported

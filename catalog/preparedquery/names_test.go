@@ -38,8 +38,8 @@ func TestNamesAreUnique(t *testing.T) {
 		{Query{Name: "first", Template: prefix, Service: web}, "name 'first' aliases an existing query name"},
 		{Query{ID: second, Name: "First", Service: web}, "name 'First' aliases an existing query name"},
 		{Query{Name: first, Service: web}, "Name: \"" + first + "\" is the ID of another query"},
-		{Query{Template: prefix, Service: web}, "Name: there is a template with an empty name; one is allowed"},
-		{Query{ID: second, Template: prefix, Service: web}, "Name: there is a template with an empty name; one is allowed"},
+		{Query{Template: prefix, Service: web}, "Name: a template with an empty name already exists; only one is allowed"},
+		{Query{ID: second, Template: prefix, Service: web}, "Name: a template with an empty name already exists; only one is allowed"},
 		{Query{Name: "third", Session: "none", Service: web}, `invalid session "none"`},
 	} {
 		var err error
@@ -66,7 +66,7 @@ func TestNamesAreUnique(t *testing.T) {
 	}
 	k.add(t, Query{Name: "first", Service: web})
 	_, _, err := k.Execute(k.Log.DB().Read(), acl.AllowAll(), &Execute{Name: catchAll})
-	if err == nil || !strings.Contains(err.Error(), "is a template; allowed are names that begin with its own") {
+	if err == nil || !strings.Contains(err.Error(), "is a template; execute it by a name that matches its prefix") {
 		t.Errorf("a template by its ID: %v", err)
 	}
 }
@@ -168,7 +168,7 @@ func TestLongNames(t *testing.T) {
 		t.Error("the template is not found")
 	}
 	_, _, err := k.Execute(k.Log.DB().Read(), acl.AllowAll(), &Execute{Name: strings.Repeat("x", maxName)})
-	if err == nil || !strings.Contains(err.Error(), "expressions make more than 262144 bytes of the name") {
+	if err == nil || !strings.Contains(err.Error(), "template expands to more than 262144 bytes") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -112,10 +112,10 @@ func (k *Keeper) mayChange(ctx context.Context, az acl.Authorizer, id string) er
 // validate refuses what no query may be.
 func (q *Query) validate() error {
 	if len(q.Name) > maxName {
-		return fmt.Errorf("Name: %d bytes; allowed are %d", len(q.Name), maxName)
+		return fmt.Errorf("Name: %d bytes exceeds the limit of %d", len(q.Name), maxName)
 	}
 	if n := len(q.Template.Regexp); n > maxRegexp {
-		return fmt.Errorf("Template.Regexp: %d bytes; allowed are %d", n, maxRegexp)
+		return fmt.Errorf("Template.Regexp: %d bytes exceeds the limit of %d", n, maxRegexp)
 	}
 	if !q.guarded() && q.Session == "" {
 		return errNoSession
@@ -137,7 +137,7 @@ func (s *Service) validate() error {
 	case s.SamenessGroup != "":
 		return errSameness
 	case f.NearestN < 0:
-		return fmt.Errorf("Service.Failover.NearestN: %d; allowed is 0 or more", f.NearestN)
+		return fmt.Errorf("Service.Failover.NearestN: %d is invalid; must be 0 or more", f.NearestN)
 	case len(f.Targets) > 0 && (f.NearestN != 0 || len(f.Datacenters) > 0):
 		return errTargets
 	}

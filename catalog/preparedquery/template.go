@@ -126,7 +126,7 @@ func (s *scope) interpolate(text string) (string, error) {
 				return "", err
 			}
 			if s.room -= len(value); s.room < 0 {
-				return "", fmt.Errorf("expressions make more than %d bytes of the name", maxRendered)
+				return "", fmt.Errorf("template expands to more than %d bytes", maxRendered)
 			}
 			b.WriteString(value)
 		default:
@@ -171,7 +171,7 @@ func (p *parser) expression() (string, error) {
 	p.space()
 	if p.at >= len(p.text) || p.text[p.at] != '(' {
 		p.at = begin
-		return "", p.fail("unknown variable accessed: %s; allowed are name.full, name.prefix, name.suffix, agent.segment and match(N)", word)
+		return "", p.fail("unknown variable accessed: %s; use name.full, name.prefix, name.suffix, agent.segment or match(N)", word)
 	}
 	p.at++
 	n, err := p.number()
@@ -183,7 +183,7 @@ func (p *parser) expression() (string, error) {
 	}
 	if word != "match" {
 		p.at = begin
-		return "", p.fail("unknown function called: %s; only match(N) is known", word)
+		return "", p.fail("unknown function called: %s; only match(N) is supported", word)
 	}
 	if n < len(p.matches) {
 		return p.matches[n], nil

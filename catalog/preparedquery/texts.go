@@ -34,15 +34,15 @@ var (
 	errNoService = errors.New("Must provide a Service name to query")
 	errTargets   = errors.New("Targets cannot be populated with NearestN or Datacenters")
 	errSameness  = errors.New("Service.SamenessGroup is a Consul Enterprise feature: leave it empty")
-	errHidden    = fmt.Errorf("Token: %q is what is shown in place of a token; allowed are a token's SecretID and \"\", which is none", hidden)
+	errHidden    = fmt.Errorf("Token: %q is the placeholder for a redacted token; use a token's SecretID, or \"\" for no token", hidden)
 )
 
 func errTTL(ttl string) error {
-	return fmt.Errorf("DNS.TTL: %q; allowed are durations of 0s and more, such as 10s, and \"\", which is the TTL of the service", ttl)
+	return fmt.Errorf("DNS.TTL: %q is invalid; use a non-negative duration such as 10s, or \"\" for the service's TTL", ttl)
 }
 
 func errByID(id string) error {
-	return rpc.Errorf(rpc.Internal, "query %s is a template; allowed are names that begin with its own, and not its ID", id)
+	return rpc.Errorf(rpc.Internal, "query %s is a template; execute it by a name that matches its prefix, not by ID", id)
 }
 
 func errMissing(id string) error {

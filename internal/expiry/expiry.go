@@ -1,5 +1,4 @@
-// Package expiry ends things in time: a queue of deadlines that one goroutine, on the leader, carries out. It works in
-// memory alone, and knows nothing of what ends.
+// Package expiry is an in-memory deadline queue. One goroutine on the leader processes it to expire items with a TTL.
 package expiry
 
 import (

@@ -1,5 +1,4 @@
-// Package filter decides by expressions that clients write which rows they get. It knows the language of go-bexpr, and
-// nothing of the rows.
+// Package filter parses and evaluates the filter expressions of the HTTP API, in go-bexpr syntax, for any row type.
 package filter
 
 import (

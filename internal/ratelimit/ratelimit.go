@@ -1,5 +1,5 @@
-// Package ratelimit bounds how many reads and writes there may be in a second, altogether and from each source, and has the
-// rest between two attempts. It knows nothing of what is read or written, or of what becomes of those that are too many.
+// Package ratelimit limits the rate of reads and writes, globally and per source. The caller decides how to handle a
+// request that exceeds a limit.
 package ratelimit
 
 import (

@@ -103,7 +103,7 @@ func (c *Copier[Z]) Run(ctx context.Context) {
 		}
 		pause := c.rounds.Reserve().Delay()
 		if err != nil {
-			c.Journal.Warn("failed to copy from the primary datacenter", "datacenter", c.Header().Datacenter, "what", c.name(), "error", err)
+			c.Journal.Warn("failed to replicate from the primary datacenter", "datacenter", c.Header().Datacenter, "what", c.name(), "error", err)
 			pause, retry = retry/2+rand.N(retry), min(2*retry, retryMax)
 		} else {
 			retry = retryMin
@@ -194,7 +194,7 @@ func (c *Copier[Z]) round(ctx context.Context) error {
 		return c.round(ctx)
 	}
 	if err == nil && len(list.Kinds) != len(c.Kinds) {
-		err = errors.New("an answer of the primary datacenter to another question")
+		err = errors.New("response from the primary datacenter does not match the request")
 	}
 	if err != nil {
 		c.forget() // it may come back as another cluster

@@ -91,5 +91,5 @@ func (o *Owner[Z]) kind(name string) (Kind[Z], error) {
 			return k, nil
 		}
 	}
-	return nil, rpc.Errorf(rpc.NotImplemented, "unknown kind of rows %q", name)
+	return nil, rpc.Errorf(rpc.NotImplemented, "unknown replication type %q", name)
 }

@@ -185,7 +185,7 @@ func (c *Copier[Z]) apply(ctx context.Context, k Kind[Z], rows []Row, gone []str
 		return err
 	}
 	if refused, _ := answer.([]string); len(refused) > 0 {
-		return fmt.Errorf("%s: rows of this datacenter alone are in the way of %s", k.name(), strings.Join(refused, ", "))
+		return fmt.Errorf("%s: cannot replicate %s: conflict with entries local to this datacenter", k.name(), strings.Join(refused, ", "))
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func (c *bulkInbound) run() {
 	defer c.bulk.close()
 	defer c.end()
 	if err := c.serve(); err != nil && !errors.Is(err, io.EOF) {
-		c.server.config.Log.Debug("a transfer has ended early", "from", c.bulk.conn.RemoteAddr(), "error", err)
+		c.server.config.Log.Debug("RPC transfer ended early", "from", c.bulk.conn.RemoteAddr(), "error", err)
 	}
 }
 
@@ -143,7 +143,7 @@ func (c *bulkInbound) handle(h *head, args []byte, body io.Reader) (err error) {
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			c.server.config.Log.Error("a transfer has failed with a panic", "method", h.method, "panic", p, "stack", string(debug.Stack()))
+			c.server.config.Log.Error("panic in RPC transfer handler", "method", h.method, "panic", p, "stack", string(debug.Stack()))
 			err = &Error{Internal, "internal error"}
 		}
 	}()

@@ -56,7 +56,7 @@ func (k *call) serve() {
 func (k *call) handle() (reply []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			k.conn.server.config.Log.Error("a call has failed with a panic", "method", k.request.Method, "panic", p, "stack", string(debug.Stack()))
+			k.conn.server.config.Log.Error("panic in RPC handler", "method", k.request.Method, "panic", p, "stack", string(debug.Stack()))
 			err = &Error{Internal, "internal error"}
 		}
 	}()

@@ -289,7 +289,7 @@ func TestTooMuch(t *testing.T) {
 		}
 		wait(180_000)
 		_, err = p.call(p.Context(), "Echo", make([]byte, 150_000))
-		limited("long arguments altogether", err)
+		limited("total size limit", err)
 		wait(10)
 		wait(10)
 		_, err = p.call(p.Context(), "Echo", nil)

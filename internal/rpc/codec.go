@@ -33,7 +33,7 @@ func Decode(b []byte, v any) error {
 	}
 	rest, err := Next(b, v)
 	if err == nil && len(rest) > 0 {
-		err = Errorf(Invalid, "%d bytes follow a message", len(rest))
+		err = Errorf(Invalid, "%d trailing bytes after message", len(rest))
 	}
 	return err
 }
@@ -100,13 +100,13 @@ func newCodec(t reflect.Type) (codec, error) {
 	case reflect.Slice, reflect.Pointer, reflect.Map:
 		return composed(t)
 	}
-	return nil, fmt.Errorf("no values of type %s can travel: it has no generated code", t)
+	return nil, fmt.Errorf("cannot encode type %s for RPC: it has no generated code", t)
 }
 
 // composed is the codec of a type that is made of another.
 func composed(t reflect.Type) (codec, error) {
 	if t.Kind() == reflect.Map && t.Key().Kind() != reflect.String {
-		return nil, fmt.Errorf("no values of type %s can travel: keys must be strings", t)
+		return nil, fmt.Errorf("cannot encode type %s for RPC: keys must be strings", t)
 	}
 	of, err := codecOf(t.Elem())
 	if err != nil {
@@ -177,13 +177,13 @@ func (plain) decode(b []byte, v reflect.Value) (rest []byte, err error) {
 	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
 		var x uint64
 		if x, rest, err = msgp.ReadUint64Bytes(b); v.OverflowUint(x) {
-			err = fmt.Errorf("%d is more than a %s", x, v.Type())
+			err = fmt.Errorf("%d overflows %s", x, v.Type())
 		}
 		v.SetUint(x)
 	default:
 		var x int64
 		if x, rest, err = msgp.ReadInt64Bytes(b); v.OverflowInt(x) {
-			err = fmt.Errorf("%d is more than a %s", x, v.Type())
+			err = fmt.Errorf("%d overflows %s", x, v.Type())
 		}
 		v.SetInt(x)
 	}

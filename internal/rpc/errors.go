@@ -31,13 +31,13 @@ func (e *ConnError) ErrorCode() string { return string(Unreachable) }
 
 // Why a connection ends that did nothing wrong.
 var (
-	errStopped   = errors.New("this node is stopping")
-	errRefused   = errors.New("the other node is stopping")
-	errForgotten = errors.New("the other node has left")
-	errIdle      = errors.New("the connection was not in use")
-	errDead      = errors.New("the other node does not answer")
-	errStalled   = errors.New("the other node does not read")
-	errClosed    = errors.New("the connection is closed")
+	errStopped   = errors.New("this node is shutting down")
+	errRefused   = errors.New("remote node is shutting down")
+	errForgotten = errors.New("remote node has left")
+	errIdle      = errors.New("idle connection closed")
+	errDead      = errors.New("remote node is not responding")
+	errStalled   = errors.New("write timed out: remote node is not reading")
+	errClosed    = errors.New("connection closed")
 )
 
 // A fault is an error on its way.

@@ -69,8 +69,8 @@ func appendFrameHeader(b []byte, k kind, more bool, call uint64, length int) []b
 }
 
 var (
-	errFrame = errors.New("a frame that breaks the protocol")
-	errHuge  = errors.New("a frame of more than 64 KiB")
+	errFrame = errors.New("invalid RPC frame")
+	errHuge  = errors.New("RPC frame exceeds 64 KiB")
 )
 
 // A frameReader reads frames. Its buffer grows with what comes.

@@ -32,7 +32,7 @@ var errProtocol = errors.New("unknown protocol")
 //	+----------+----------+----- ... -----+
 func Greet(conn net.Conn, protocol byte, id string) error {
 	if len(id) > 255 {
-		return fmt.Errorf("the id of a node has %d bytes, and 255 are the most", len(id))
+		return fmt.Errorf("node ID of %d bytes exceeds the limit of 255", len(id))
 	}
 	_, err := conn.Write(append([]byte{protocol, byte(len(id))}, id...))
 	return err

@@ -12,9 +12,9 @@ import (
 
 // What callers are told whose calls are too much.
 const (
-	textArgs    = "the arguments of the call are too long"
-	textPending = "the calls of this node have too long arguments altogether"
-	textCalls   = "too many calls of this node at once"
+	textArgs    = "RPC request is too large"
+	textPending = "pending RPC requests from this node exceed the total size limit"
+	textCalls   = "too many concurrent RPCs from this node"
 )
 
 // An inbound connection is one whose calls are answered here.
@@ -78,7 +78,7 @@ func (c *inbound) tick() (busy bool, err error) {
 
 func (c *inbound) broken(err error) {
 	if !errors.Is(err, io.EOF) && !errors.Is(err, errStopped) {
-		c.server.config.Log.Debug("lost a connection of calls", "from", c.conn.RemoteAddr(), "error", err)
+		c.server.config.Log.Debug("inbound RPC connection lost", "from", c.conn.RemoteAddr(), "error", err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

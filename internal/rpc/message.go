@@ -29,11 +29,11 @@ func hello() []byte {
 // checkHello tells why the other side cannot be understood.
 func checkHello(f frame) error {
 	if f.kind != kindHello || f.more || len(f.payload) < 4 {
-		return fmt.Errorf("no hello: %w", errFrame)
+		return fmt.Errorf("expected hello frame: %w", errFrame)
 	}
 	newest, oldest := binary.BigEndian.Uint16(f.payload), binary.BigEndian.Uint16(f.payload[2:])
 	if newest < versionOldest || oldest > versionNewest {
-		return fmt.Errorf("the other side speaks versions %d to %d of the protocol, and this one %d to %d", oldest, newest, versionOldest, versionNewest)
+		return fmt.Errorf("incompatible RPC protocol: remote node supports versions %d to %d, this node %d to %d", oldest, newest, versionOldest, versionNewest)
 	}
 	return nil
 }
@@ -63,18 +63,18 @@ const (
 // maxToken bounds the length of a token, so that a head fits in a frame.
 const maxToken = 16 << 10
 
-var errHead = errors.New("a call whose head is cut off")
+var errHead = errors.New("truncated RPC request header")
 
 func (h *head) check() error {
 	switch {
 	case len(h.method) > math.MaxUint8:
-		return Errorf(Invalid, "the name of a method is too long")
+		return Errorf(Invalid, "RPC method name is too long")
 	case len(h.Datacenter) > math.MaxUint8:
-		return Errorf(Invalid, "the name of a datacenter is too long")
+		return Errorf(Invalid, "datacenter name is too long")
 	case h.Hops > MaxHops:
-		return Errorf(Invalid, "a call has been sent on too often")
+		return Errorf(Invalid, "RPC was forwarded too many times")
 	case len(h.Token) > maxToken:
-		return Errorf(Invalid, "the token is too long")
+		return Errorf(Invalid, "ACL token is too long")
 	}
 	return nil
 }

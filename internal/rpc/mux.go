@@ -84,7 +84,7 @@ func accept(l net.Listener, log *slog.Logger, stop <-chan struct{}, take func(ne
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		log.Warn("failed to accept a connection", "error", err)
+		log.Warn("failed to accept RPC connection", "error", err)
 		select {
 		case <-time.After(50 * time.Millisecond):
 		case <-stop:
@@ -106,13 +106,13 @@ func (m *Mux) route(conn net.Conn) {
 		if errors.Is(err, errPlaintext) || errors.Is(err, errPeer) || errors.Is(err, errGossip) {
 			m.complain(conn.RemoteAddr(), err)
 		} else {
-			m.log.Debug("a connection did not say what it speaks", "from", conn.RemoteAddr(), "error", err)
+			m.log.Debug("failed to read RPC connection preamble", "from", conn.RemoteAddr(), "error", err)
 		}
 		conn.Close()
 		return
 	}
 	if a.id != "" && a.id != m.id {
-		m.log.Debug("refused a connection that is meant for another node", "from", conn.RemoteAddr(), "node_id", a.id)
+		m.log.Debug("refused RPC connection addressed to another node ID", "from", conn.RemoteAddr(), "node_id", a.id)
 		conn.Close()
 		return
 	}
@@ -129,7 +129,7 @@ func (m *Mux) route(conn net.Conn) {
 	m.branches[a.protocol].offer(conn)
 }
 
-var errCrowd = errors.New("it is beyond limits.rpc_max_conns_per_client")
+var errCrowd = errors.New("client exceeds limits.rpc_max_conns_per_client")
 
 // complain tells the operator of a connection that was refused, once a second at most.
 func (m *Mux) complain(from net.Addr, why error) {
@@ -141,7 +141,7 @@ func (m *Mux) complain(from net.Addr, why error) {
 	}
 	m.mu.Unlock()
 	if due {
-		m.log.Warn("refused a connection", "from", from, "reason", why)
+		m.log.Warn("refused RPC connection", "from", from, "reason", why)
 	}
 }
 

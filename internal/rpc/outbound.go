@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-const textReply = "the answer is too long"
+const textReply = "RPC response is too large"
 
 // errGone tells that a connection has ended before the call had begun.
-var errGone = errors.New("the connection has ended")
+var errGone = errors.New("connection closed before the RPC was sent")
 
 // An outbound connection is one whose calls are made here.
 type outbound struct {
@@ -225,7 +225,7 @@ func (c *outbound) broken(err error) {
 		w.lose(eof(err))
 	}
 	if len(calls) > 0 {
-		c.pool.config.Log.Debug("lost a connection with calls under way", "to", c.peer.target.Address, "calls", len(calls), "error", err)
+		c.pool.config.Log.Debug("RPC connection lost with requests in flight", "to", c.peer.target.Address, "calls", len(calls), "error", err)
 	}
 }
 

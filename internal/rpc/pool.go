@@ -267,7 +267,7 @@ func introduce(ctx context.Context, conn net.Conn, protocol byte, id string) (*f
 	frames := newFrameReader(conn)
 	f, err := frames.next()
 	if err != nil {
-		return nil, fmt.Errorf("refused: %w", eof(err))
+		return nil, fmt.Errorf("RPC handshake refused: %w", eof(err))
 	}
 	if err := checkHello(f); err != nil {
 		return nil, err

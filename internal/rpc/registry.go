@@ -46,7 +46,7 @@ func Handle[Z, A, R any](r *Registry[Z], m Method[A, R], do func(ctx context.Con
 		r.methods = map[string]handler[Z]{}
 	}
 	if _, taken := r.methods[m.Name]; taken {
-		panic("two methods are called " + m.Name)
+		panic("duplicate RPC method " + m.Name)
 	}
 	call := func(ctx context.Context, az Z, args, reply any) error {
 		answer, err := do(ctx, az, args.(*A))

@@ -1,5 +1,5 @@
-// Package rpc is how agents call one another: typed methods and queries, what travels with a call besides its
-// arguments, and errors that keep their code on the way. It knows nothing of what the methods do.
+// Package rpc implements RPC between agents: typed methods and queries, request headers, multiplexed connections, and
+// errors that retain their code across the network. DESIGN.md describes the wire protocol.
 package rpc
 
 import (

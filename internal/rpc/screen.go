@@ -5,7 +5,7 @@ import (
 )
 
 // errShort tells that a message ends too early, or claims to hold more than it does.
-var errShort = &Error{Invalid, "a message is shorter than it says"}
+var errShort = &Error{Invalid, "message is shorter than its declared length"}
 
 // screen looks at a message before anything is decoded: each length that it claims must be there. An element takes at
 // least one byte, so what is allocated for a message stays in proportion to its size.
@@ -22,7 +22,7 @@ func screen(b []byte) error {
 		pending += elements
 	}
 	if len(b) > 0 {
-		return Errorf(Invalid, "%d bytes follow a message", len(b))
+		return Errorf(Invalid, "%d trailing bytes after message", len(b))
 	}
 	return nil
 }

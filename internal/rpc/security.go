@@ -36,9 +36,9 @@ type Peer struct {
 }
 
 var (
-	errPlaintext = errors.New("it is not encrypted, and tls.internal_rpc.verify_incoming is set")
-	errPeer      = errors.New("Raft is for servers")
-	errGossip    = errors.New("gossip on this port is for servers, over TLS")
+	errPlaintext = errors.New("connection is not encrypted, and tls.internal_rpc.verify_incoming is set")
+	errPeer      = errors.New("Raft connections require a server certificate")
+	errGossip    = errors.New("gossip on the RPC port requires TLS with a server certificate")
 )
 
 // An arrival is a connection that has said what it speaks.

@@ -86,7 +86,7 @@ func (o *bulkOutbound) send() error {
 	if o.body != nil {
 		if _, err := io.CopyBuffer(o.bulk, source, make([]byte, payloadMost)); source.err != nil {
 			o.bulk.conn.Close()
-			return fmt.Errorf("read what is to be sent: %w", source.err)
+			return fmt.Errorf("read transfer request body: %w", source.err)
 		} else if err != nil {
 			return nil // the receiver finds out what has happened
 		}
@@ -122,7 +122,7 @@ func (o *bulkOutbound) receive() error {
 				continue
 			}
 			if _, err := o.reply.Write(f.payload); err != nil {
-				return fmt.Errorf("write what was received: %w", err)
+				return fmt.Errorf("write transfer response: %w", err)
 			}
 		case kindEnd:
 			return nil

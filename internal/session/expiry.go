@@ -68,7 +68,7 @@ func (e *Expiry) end(ctx context.Context, items []expiry.Item) error {
 	defer e.ended.Since(time.Now())
 	_, err := e.log.Apply(ctx, d)
 	if err != nil && ctx.Err() == nil {
-		e.logger.Warn("failed to end sessions whose TTL is over", "sessions", len(items), "error", err)
+		e.logger.Warn("failed to invalidate expired sessions", "sessions", len(items), "error", err)
 	}
 	return err
 }

@@ -15,7 +15,7 @@ func Import(tx *state.Tx, f consulsnap.Fields) error {
 		return err
 	}
 	if s.ID == "" || !catalog.HasNode(tx, s.Node) {
-		return fmt.Errorf("%w: session %q of node %q, which is not there", consulsnap.ErrDamaged, s.ID, s.Node)
+		return fmt.Errorf("%w: session %q refers to unknown node %q", consulsnap.ErrDamaged, s.ID, s.Node)
 	}
 	if s.Behavior != KeysDelete {
 		s.Behavior = KeysRelease

@@ -1,6 +1,5 @@
-// Package session keeps sessions, what they depend on and what they hold: types, tables, commands, queries, and the
-// leader's clocks for TTLs and lock delays. It knows that the locks on keys belong to sessions; it knows nothing of what
-// clients use them for.
+// Package session stores sessions and invalidates them when their node, health checks or TTL require it, releasing
+// their KV locks. It contains the tables, Raft commands, queries, and the leader's TTL and lock-delay timers.
 package session
 
 import (

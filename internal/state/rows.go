@@ -92,7 +92,7 @@ func (t *Table[T]) Insert(tx *Tx, row *T) {
 func (t *Table[T]) put(tx *Tx, row *T) {
 	e, key, slot := tx.writing(), t.key(row), t.slot(tx)
 	if key == "" {
-		panic(fmt.Sprintf("state: table %s: a row without a key", t.name))
+		panic(fmt.Sprintf("state: table %s: row has no key", t.name))
 	}
 	was := e.insert(slot, key, row)
 	for i := range t.others {

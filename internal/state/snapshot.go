@@ -85,7 +85,7 @@ func (c *counter) write(b []byte) error {
 }
 
 // ErrDamaged tells that a snapshot is not one, or is not whole.
-var ErrDamaged = errors.New("the snapshot is damaged")
+var ErrDamaged = errors.New("snapshot is corrupt")
 
 // Restore replaces the whole state by that of the stream and wakes every watcher. If it fails nothing has changed.
 func (db *DB) Restore(r io.Reader) error {
@@ -145,10 +145,10 @@ const maxName = 1 << 10
 func scan(in *msgp.Reader, known []AnyTable, visit func(AnyTable, Row) error) error {
 	in.SetMaxStringLength(maxName)
 	if magic, err := in.ReadString(); err != nil || magic != snapshotMagic {
-		return fmt.Errorf("%w: it does not begin as one that Lictor has saved", ErrDamaged)
+		return fmt.Errorf("%w: missing Lictor snapshot header", ErrDamaged)
 	}
 	if v, err := in.ReadUint(); err != nil || v != snapshotVersion {
-		return fmt.Errorf("%w: version %d, this server reads version %d", ErrDamaged, v, snapshotVersion)
+		return fmt.Errorf("%w: unsupported version %d, this server reads version %d", ErrDamaged, v, snapshotVersion)
 	}
 	tables := map[string]AnyTable{}
 	for _, t := range known {
@@ -165,7 +165,7 @@ func scan(in *msgp.Reader, known []AnyTable, visit func(AnyTable, Row) error) er
 		}
 		t := tables[name]
 		if t == nil {
-			return fmt.Errorf("%w: it has a table %q that this server does not know", ErrDamaged, name)
+			return fmt.Errorf("%w: unknown table %q; a newer Lictor version may have saved it", ErrDamaged, name)
 		}
 		row, err := readRow(in, t, &raw)
 		if err == nil {
@@ -180,7 +180,7 @@ func scan(in *msgp.Reader, known []AnyTable, visit func(AnyTable, Row) error) er
 // atEnd refuses what comes behind the end.
 func atEnd(in *msgp.Reader) error {
 	if _, err := in.R.Peek(1); !errors.Is(err, io.EOF) {
-		return fmt.Errorf("%w: it goes on behind its end", ErrDamaged)
+		return fmt.Errorf("%w: trailing data after the end marker", ErrDamaged)
 	}
 	return nil
 }

@@ -40,12 +40,12 @@ func Open(tables ...AnyTable) (*DB, error) {
 			db.slots = append(db.slots, -1)
 		}
 		if db.slots[t.identity()] >= 0 {
-			return nil, fmt.Errorf("two tables are called %q", t.Name())
+			return nil, fmt.Errorf("duplicate table name %q", t.Name())
 		}
 		names := t.indexNames()
 		for i, n := range names {
 			if n == "" || slices.Contains(names[:i], n) {
-				return nil, fmt.Errorf("table %s: an index is called %q, which is no name or that of another one", t.Name(), n)
+				return nil, fmt.Errorf("table %s: invalid or duplicate index name %q", t.Name(), n)
 			}
 		}
 		db.slots[t.identity()] = db.trees

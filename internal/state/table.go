@@ -48,7 +48,7 @@ type Index[T any] struct {
 // NewTable declares a table whose rows are told apart by key, which is never empty. *T must implement Row.
 func NewTable[T any](name string, key func(row *T) string, others ...Index[T]) *Table[T] {
 	if _, ok := any(new(T)).(Row); !ok {
-		panic(fmt.Sprintf("table %s: *%T is no Row", name, *new(T)))
+		panic(fmt.Sprintf("table %s: *%T does not implement Row", name, *new(T)))
 	}
 	return &Table[T]{name: name, number: numberOf(name), key: key, others: others}
 }
@@ -88,7 +88,7 @@ func (t *Table[T]) newRow() Row { return any(new(T)).(Row) }
 // check refuses a row that Insert would not take.
 func (t *Table[T]) check(row Row) error {
 	if t.key(any(row).(*T)) == "" {
-		return errors.New("a row without a key")
+		return errors.New("row has no key")
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ func (t *Table[T]) slot(tx *Tx) int {
 			return slot
 		}
 	}
-	panic(fmt.Sprintf("state: there is no table %q", t.name))
+	panic(fmt.Sprintf("state: unknown table %q", t.name))
 }
 
 // find is the place of an index, and whether no two rows have the same key in it.

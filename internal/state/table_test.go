@@ -110,7 +110,7 @@ func TestKeysSortByTheirParts(t *testing.T) {
 }
 
 func TestOpenRefuses(t *testing.T) {
-	if _, err := state.Open(newPets(), newPets()); err == nil || !strings.Contains(err.Error(), `two tables are called "pets"`) {
+	if _, err := state.Open(newPets(), newPets()); err == nil || !strings.Contains(err.Error(), `duplicate table name "pets"`) {
 		t.Errorf("two tables of one name: %v", err)
 	}
 	for _, name := range []string{"id", "", "colour"} {

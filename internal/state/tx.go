@@ -71,7 +71,7 @@ func (tx *Tx) Unwatched() *Tx {
 // writing is the edit of a writing Tx that has not ended.
 func (tx *Tx) writing() *edit {
 	if tx.edit == nil {
-		panic("state: a write in a Tx that only reads, or has ended")
+		panic("state: write in a read-only or finished transaction")
 	}
 	return tx.edit
 }

@@ -34,7 +34,7 @@ func (a *Apply) Apply(tx *state.Tx) (any, error) {
 }
 
 // errAgain tells that a lock delay may have begun since delays were looked at.
-var errAgain = errors.New("a key changed while it was to be locked")
+var errAgain = errors.New("key changed during lock acquisition")
 
 // A Failure tells that nothing was done because these operations cannot be carried out.
 type Failure struct {

@@ -84,7 +84,7 @@ func (r *run) lock(op *KVOp) error {
 
 // errDelayed tells that a key may not be locked yet.
 func errDelayed(key string) error {
-	return fmt.Errorf("failed to lock key %q, its lock-delay is not over", key)
+	return fmt.Errorf("failed to lock key %q, its lock-delay has not expired", key)
 }
 
 func (r *run) unlock(op *KVOp) error {

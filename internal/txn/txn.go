@@ -1,5 +1,5 @@
-// Package txn carries out several operations on keys, nodes, services, checks and sessions, all or none of them. It
-// knows which operations there are and who may do them; what each does is known to the package of what it is about.
+// Package txn authorizes and atomically applies transactions on keys, nodes, services, checks and sessions. Packages
+// kv, catalog and session implement the individual operations.
 package txn
 
 import (

@@ -112,7 +112,7 @@ func TestOperations(t *testing.T) {
 		{`{"KV":{"Verb":"unlock","Key":"l","Session":"s2"}}`, `0: failed to unlock key "l", lock isn't held, or is held by another session`, 0},
 		{`{"KV":{"Verb":"unlock","Key":"l"}}`, `0: missing session`, 0},
 		{`{"Session":{"Verb":"delete","Session":{"ID":"s1"}}},{"KV":{"Verb":"get","Key":"l"}}`, "", 1},
-		{`{"Session":{"Verb":"delete","Session":{"ID":"s1"}}},{"KV":{"Verb":"lock","Key":"l","Session":"s2"}}`, `1: failed to lock key "l", its lock-delay is not over`, 0},
+		{`{"Session":{"Verb":"delete","Session":{"ID":"s1"}}},{"KV":{"Verb":"lock","Key":"l","Session":"s2"}}`, `1: failed to lock key "l", its lock-delay has not expired`, 0},
 		{`{"Session":{"Verb":"delete","Session":{"ID":"s1"}}},{"KV":{"Verb":"check-session","Key":"l","Session":"s1"}}`, `1: failed session check for key "l", current session "" != "s1"`, 0},
 		{`{"Session":{"Verb":"set","Session":{"ID":"s1"}}}`, "0: unknown session operation: set", 0},
 		{`{"Session":{"Verb":"delete"}}`, "0: Must provide session", 0},

@@ -157,7 +157,7 @@ func (m *mirror) follow(ctx context.Context) {
 }
 
 // errBehind tells that what a stream delivers is older than what is held.
-var errBehind = errors.New("a server is behind")
+var errBehind = errors.New("server returned a result older than the cached one")
 
 // attend follows one server, and tells whether it has heard from it.
 func (m *mirror) attend(ctx context.Context) (heard bool, err error) {

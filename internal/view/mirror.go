@@ -85,7 +85,7 @@ func (m *mirror) asking(opts state.ReadOptions, had *Result) *Ask {
 // no older than the moment at which it was asked for. What is already held is returned where that is younger.
 func (m *mirror) take(p *Packed, had *Result, strict bool) (r *Result, older bool, err error) {
 	if p.Unchanged && had == nil {
-		return nil, false, rpc.Errorf(rpc.Internal, "a server says that %s is unchanged to who holds nothing", m.query.name)
+		return nil, false, rpc.Errorf(rpc.Internal, "server reported %s as unchanged, but no result is cached", m.query.name)
 	}
 	held := m.current.Load()
 	if held == nil && p.Unchanged && m.current.CompareAndSwap(nil, had) { // refused meanwhile

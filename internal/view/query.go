@@ -36,7 +36,7 @@ type query struct {
 // travel. An agent that has no state needs to know its queries, too, for their types; it evaluates none.
 func Handle[A comparable, R any](v *Views, q rpc.Query[A, R], eval Evaluator[A, R]) {
 	if v.queries[q.Name] != nil {
-		panic("two queries are called " + q.Name)
+		panic("duplicate query name " + q.Name)
 	}
 	var args any = *new(A)
 	_, personal := args.(Personal[A])

@@ -121,7 +121,7 @@ func (v *Views) stream(ctx context.Context, h rpc.Header, q *Ask, to follower) (
 }
 
 // errEnded tells that the reader's token has to be looked at.
-var errEnded = errors.New("a token has changed")
+var errEnded = errors.New("ACL token changed")
 
 // await blocks until the result has changed. At each tick of look it makes sure that there still is a leader.
 func (v *Views) await(ctx context.Context, r *Result, look <-chan time.Time, ended <-chan struct{}) (state.ReadMeta, error) {

@@ -95,7 +95,7 @@ func (c *copier) run(ctx context.Context) {
 		}
 		wait := pause + rand.N(pause/2)
 		if c.account.fail(err) {
-			c.logger.Warn("keys are not copied", "error", err, "again_in", wait)
+			c.logger.Warn("KV replication failed", "error", err, "again_in", wait)
 		}
 		c.Counts.Failures.Inc()
 		select {
@@ -108,9 +108,9 @@ func (c *copier) run(ctx context.Context) {
 
 // What ends an attempt that is no failure of the source.
 var (
-	errCompare    = errors.New("all keys are to be compared")
-	errSuperseded = errors.New("the rule was changed or carried on by somebody else")
-	errSilent     = fmt.Errorf("the source has said nothing for %s", silence)
+	errCompare    = errors.New("full key comparison required")
+	errSuperseded = errors.New("replication rule was changed or advanced concurrently")
+	errSilent     = fmt.Errorf("no response from the source datacenter for %s", silence)
 )
 
 // follow brings over what the source sends until that ends.
@@ -139,7 +139,7 @@ func (c *copier) follow(ctx context.Context) error {
 		defer watchdog.Reset(silence)
 		p := new(Page)
 		if err := rpc.Decode(body, p); err != nil {
-			return fmt.Errorf("a page that cannot be read: %w", err)
+			return fmt.Errorf("decode replication page: %w", err)
 		}
 		mine = c.take(ctx, p)
 		return mine
@@ -179,9 +179,9 @@ func (c *copier) take(ctx context.Context, p *Page) error {
 		}
 		c.account.copying()
 	case p.Epoch != next.Epoch:
-		return fmt.Errorf("the source sent changes of a state %q that is not the one that the copy is of, %q", p.Epoch, next.Epoch)
+		return fmt.Errorf("source sent changes for state %q, but the replica is based on state %q", p.Epoch, next.Epoch)
 	case p.Full && p.From != next.Cursor:
-		return fmt.Errorf("the source went on after %q, but the copy has come up to %q", p.From, next.Cursor)
+		return fmt.Errorf("source resumed after %q, but the replica is at %q", p.From, next.Cursor)
 	}
 	if err := c.bring(ctx, p, next); err != nil {
 		return err
@@ -202,7 +202,7 @@ func (c *copier) atEnd(p *Page) {
 		c.compare = time.Now().Add(c.feed.Compare)
 	}
 	if recovered := c.account.synced(); recovered {
-		c.logger.Info("keys are copied", "index", p.Index)
+		c.logger.Info("KV replication is in sync", "index", p.Index)
 	}
 }
 
@@ -224,7 +224,7 @@ type LoopError struct {
 }
 
 func (e *LoopError) Error() string {
-	return fmt.Sprintf("a circle: %q in datacenter %s is itself copied, directly or by way of others, from %q in this datacenter, %s; remove one of the rules that make it, or let one copy to where no other copies from",
+	return fmt.Sprintf("replication cycle: %q in datacenter %s is itself replicated, directly or indirectly, from %q in this datacenter, %s; remove one of the rules, or change its destination to a prefix that no other rule reads",
 		e.Rule.Source, e.Rule.Datacenter, e.From, e.Here)
 }
 

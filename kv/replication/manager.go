@@ -77,7 +77,7 @@ func (m *Manager) Run(ctx context.Context) {
 		m.mu.Unlock()
 		base := m.Log.DB().Read().Watch() // fires when a restore replaces the state: neither the rules nor the copies need be in the new one
 		if err := m.putInForce(ctx, feeds); err != nil {
-			m.Logger.Warn("failed to put the rules of kv_replication in force", "error", err)
+			m.Logger.Warn("failed to apply kv_replication rules", "error", err)
 			select {
 			case <-time.After(retryMin):
 			case <-ctx.Done():

@@ -1,6 +1,5 @@
-// Package replication copies keys below chosen prefixes from another datacenter into this one, and keeps the copies like
-// their source. It knows what has to change here, how far it has come and who must not copy from whom; it does not know how
-// the servers of another datacenter are reached, nor who leads.
+// Package replication replicates KV prefixes from another datacenter. It applies changes, records progress and detects
+// replication cycles. The caller supplies cross-datacenter RPC and runs it on the leader.
 package replication
 
 import (

@@ -130,7 +130,7 @@ func (s *Source) Follow(ctx context.Context, resolve func(context.Context) (acl.
 func (q *Follow) check() error {
 	for _, e := range q.Exclude {
 		if !strings.HasPrefix(e, q.Prefix) {
-			return rpc.Errorf(rpc.Invalid, "the prefix %q to exclude is not below %q", e, q.Prefix)
+			return rpc.Errorf(rpc.Invalid, "excluded prefix %q is not under %q", e, q.Prefix)
 		}
 	}
 	return nil
@@ -261,7 +261,7 @@ func (f *following) denied() error {
 	if accessor := f.az.Accessor(); accessor != "" {
 		who = fmt.Sprintf("the token with AccessorID '%s'", accessor)
 	}
-	return rpc.Errorf(rpc.PermissionDenied, "Permission denied: %s may not read all keys below %q: give it 'key_prefix:read' on that, or exclude what it may not read", who, f.Prefix)
+	return rpc.Errorf(rpc.PermissionDenied, "Permission denied: %s may not read all keys under %q: grant 'key_prefix:read' on that prefix, or exclude the unreadable keys", who, f.Prefix)
 }
 
 // add puts an entry into a page, and sends that if it is full.

@@ -303,7 +303,7 @@ func TestCopiesThatLie(t *testing.T) {
 		w.body = append(msgp.AppendString([]byte{0x81}, "Datacenters"), 0xdd, 1, 0, 0, 0)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		if s := w.during(func() { time.Sleep(time.Minute) }); !strings.Contains(s.LastErrorMessage, "a row that cannot be read") {
+		if s := w.during(func() { time.Sleep(time.Minute) }); !strings.Contains(s.LastErrorMessage, "failed to decode replicated row") {
 			t.Errorf("%+v", s)
 		}
 		if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > 64<<20 {

@@ -131,7 +131,7 @@ func TestCirclesOfDatacentersAreFound(t *testing.T) {
 			c := f.DC(i + 1)
 			c.Eventually("it is told", func() bool {
 				all := c.copies()
-				return len(all) == 1 && all[0].State == "failing" && strings.HasPrefix(all[0].LastError, "a circle: ")
+				return len(all) == 1 && all[0].State == "failing" && strings.HasPrefix(all[0].LastError, "replication cycle: ")
 			})
 		}
 		f.DC(1).Leader().Put("g/c", "3")

@@ -1,9 +1,9 @@
-// Package replicator keeps copies of rows that another datacenter owns. It knows what of them differs, when to look again and how
-// a round of copying goes; it knows nothing of what the rows say, who may read them or how the other datacenter is reached.
+// Package replicator replicates rows from the primary datacenter. The caller supplies the row types, ACL checks and
+// transport.
 //
-// A round is two kinds of calls at the owner. The first one waits until something has changed and brings the keys and digests
-// of all rows, of one moment (owner.go). The second ones bring the rows whose digests differ. What was changed or removed is
-// then written here in few commands, and nothing where nothing differs (copier.go).
+// Each round starts with a blocking query for a consistent list of keys and digests (owner.go). The replicator then
+// fetches the rows whose digests differ and applies updates and deletions in batches (copier.go). A round without
+// differences writes nothing.
 package replicator
 
 import (
@@ -17,7 +17,7 @@ import (
 )
 
 //msgp:ignore Kind Table encoded
-//go:generate go tool msgp -o replica_gen.go -tests=false -io=false
+//go:generate go tool msgp -o replicator_gen.go -tests=false -io=false
 
 // The methods of the owner.
 var (
@@ -221,10 +221,10 @@ func (t *Table[Z, T]) changed(tx *state.Tx, rows []Row) ([]Row, error) {
 func (t *Table[Z, T]) decode(row Row) (*T, error) {
 	r := new(T)
 	if err := rpc.Decode(row.Body, r); err != nil {
-		return nil, rpc.Errorf(rpc.Internal, "%s: a row that cannot be read: %s", t.Name, err)
+		return nil, rpc.Errorf(rpc.Internal, "%s: failed to decode replicated row: %s", t.Name, err)
 	}
 	if t.Key(r) != row.Key || !t.takes(r) {
-		return nil, rpc.Errorf(rpc.Internal, "%s: a row that was not asked for, or is not to be copied", t.Name)
+		return nil, rpc.Errorf(rpc.Internal, "%s: received a row that was not requested or is excluded from replication", t.Name)
 	}
 	return r, nil
 }

@@ -1,5 +1,5 @@
-// Package preparedquery keeps prepared queries: their definitions, their templates, and what executing one finds in the
-// catalog. It knows nothing of HTTP or DNS, and reaches other datacenters through Remotes alone.
+// Package preparedquery stores prepared queries and templates and executes them against the catalog. It is independent
+// of HTTP and DNS, and fails over to other datacenters through Remotes.
 package preparedquery
 
 import (
@@ -10,7 +10,7 @@ import (
 	"lictor/internal/state"
 )
 
-//go:generate go tool msgp -o query_gen.go -tests=false -io=false
+//go:generate go tool msgp -o preparedquery_gen.go -tests=false -io=false
 
 // A Query is a prepared query, as clients see it and as it is stored.
 type Query struct {

@@ -1,4 +1,4 @@
-// Package hclparse parses texts in HCL's first version, or in its JSON. It knows nothing of what they say.
+// Package hclparse parses HCL 1 and its JSON form, and converts parser panics on malformed input into errors.
 package hclparse
 
 import (
@@ -16,7 +16,7 @@ import (
 func Parse(text []byte) (file *ast.File, err error) {
 	defer func() {
 		if r := recover(); r != nil {
-			file, err = nil, fmt.Errorf("the text cannot be parsed: %v", r)
+			file, err = nil, fmt.Errorf("failed to parse HCL: %v", r)
 		}
 	}()
 	if file, err = hcl.ParseBytes(text); err != nil {
@@ -41,7 +41,7 @@ func Parse(text []byte) (file *ast.File, err error) {
 func evaluate(t token.Token) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
-			err = &parser.PosError{Pos: t.Pos, Err: fmt.Errorf("%s has no value: %v", t.Text, r)}
+			err = &parser.PosError{Pos: t.Pos, Err: fmt.Errorf("invalid literal %s: %v", t.Text, r)}
 		}
 	}()
 	t.Value()

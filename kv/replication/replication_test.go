@@ -211,7 +211,7 @@ func TestMissingRightsAreTold(t *testing.T) {
 		a.allow(func(_ acl.Access, key string) bool { return key != "g/secret" })
 		b.copies(from("dc1", "g/>g/"))
 		w.until("it is told", func() bool { return b.status().State == Failing })
-		if s := b.status(); !strings.HasPrefix(s.LastError, `token: Permission denied: the anonymous token may not read all keys below "g/"`) || strings.Contains(s.LastError, "secret") {
+		if s := b.status(); !strings.HasPrefix(s.LastError, `token: Permission denied: the anonymous token may not read all keys under "g/"`) || strings.Contains(s.LastError, "secret") {
 			t.Errorf("status: %+v", s)
 		}
 		if got := b.all(); got != "g/secret=old" {
@@ -259,7 +259,7 @@ func TestASourceThatLies(t *testing.T) {
 		runtime.ReadMemStats(&before)
 		w.forges(func([]byte) []byte { return append(msgp.AppendString([]byte{0x81}, "Items"), 0xdd, 1, 0, 0, 0) })
 		a.put("g/a=3")
-		w.until("it is told", func() bool { return strings.Contains(b.status().LastError, "a page that cannot be read") })
+		w.until("it is told", func() bool { return strings.Contains(b.status().LastError, "decode replication page") })
 		if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > 64<<20 {
 			t.Errorf("%d MiB were made room for", (after.TotalAlloc-before.TotalAlloc)>>20)
 		}
@@ -313,7 +313,7 @@ func TestCirclesAreFound(t *testing.T) {
 		a.copies(from("dc2", "g/>g/"))
 		circle := func(s *site) func() bool {
 			return func() bool {
-				return strings.HasPrefix(s.status().LastError, "a circle: ") && s.status().State == Failing
+				return strings.HasPrefix(s.status().LastError, "replication cycle: ") && s.status().State == Failing
 			}
 		}
 		w.until("both know", func() bool { return circle(a)() && circle(b)() })
@@ -348,7 +348,7 @@ func TestACircleComesToRest(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		before := map[string]uint64{}
 		for name, s := range w.sites {
-			if got := s.status(); !strings.HasPrefix(got.LastError, "a circle: ") {
+			if got := s.status(); !strings.HasPrefix(got.LastError, "replication cycle: ") {
 				t.Errorf("%s: %+v", name, got)
 			}
 			s.put("g/later=" + name)

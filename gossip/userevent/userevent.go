@@ -1,5 +1,5 @@
-// Package userevent is the users' own events: what one looks like, who is meant by it, and what this agent has received. It
-// knows nothing of how events travel, nor where services are registered.
+// Package userevent encodes and filters user events and buffers those that this agent has received. The caller supplies
+// the broadcast transport and the local services.
 package userevent
 
 import (
@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-//go:generate go tool msgp -o event_gen.go -tests=false -io=false
+//go:generate go tool msgp -o userevent_gen.go -tests=false -io=false
 
 // An Event is a user's event, as clients see it and as it travels. Names are short on the way, where room is scarce.
 type Event struct {
