@@ -130,8 +130,21 @@ func TestFailoverWithinTwoProbes(t *testing.T) {
 	}
 }
 
-// Who waits for a change in another datacenter is told of it by another server there within five seconds after the one that would
-// have told falls silent.
+// Timeouts of agent/router, agent/federation and internal/view that determine how soon a silent remote server is detected.
+const (
+	// nextProbe is the longest gap between probes: a monitor accepts a result up to 1 s old, then sleeps for 2 s.
+	nextProbe    = 3 * time.Second
+	probeTimeout = 3 * time.Second
+	// suspectAfter is the time from the start of an unanswered probe to the start of the relay search.
+	suspectAfter  = time.Second
+	searchTimeout = suspectAfter + probeTimeout
+	// remoteHold is how long a blocking query outlasts the loss of its stream.
+	remoteHold = 500 * time.Millisecond
+	// resubscribe covers network latency and the first two retry pauses, of up to 50 ms and 100 ms.
+	resubscribe = 200 * time.Millisecond
+)
+
+// A cross-datacenter blocking query moves to another server as soon as a probe of its server times out.
 func TestAStreamLeavesASilentServer(t *testing.T) {
 	Federate(t, 2, 3, 1, "", func(f *Federation) {
 		there := f.DC(2)
@@ -166,7 +179,7 @@ func TestAStreamLeavesASilentServer(t *testing.T) {
 			begun, value := time.Now(), fmt.Sprint("of round ", i)
 			there.Leader().Put("k", value)
 			for range waiting {
-				if e := <-ends; e.body != value || e.at.Sub(begun) > 5*time.Second {
+				if e := <-ends; e.body != value || e.at.Sub(begun) > nextProbe+probeTimeout+resubscribe {
 					t.Errorf("%s falls silent: %s reads %q after %s", silent.Name, e.node.Name, e.body, e.at.Sub(begun))
 				}
 			}
@@ -176,7 +189,7 @@ func TestAStreamLeavesASilentServer(t *testing.T) {
 	})
 }
 
-// Who waits for a change in a datacenter whose machines have all lost power is told so soon after that has been noticed.
+// A blocking query to a datacenter that has lost power fails once the search for a relay has ended.
 func TestWaitsForALostDatacenterEnd(t *testing.T) {
 	for _, servers := range []int{1, 3} {
 		Federate(t, 3, servers, 1, "", func(f *Federation) {
@@ -200,7 +213,7 @@ func TestWaitsForALostDatacenterEnd(t *testing.T) {
 					there.Cut(n)
 				}
 				for range cap(ends) {
-					if took := <-ends; took > 7*time.Second {
+					if took := <-ends; took > nextProbe+suspectAfter+searchTimeout+remoteHold+resubscribe {
 						t.Errorf("%d servers, round %d: it took %s", servers, round, took)
 					}
 				}
