@@ -26,7 +26,7 @@ var advisories = []struct {
 }{
 	{1, "TLS that is asked for is used", []string{"tls_test.go TestNothingLeavesInPlaintext"}},
 	{2, "a client's certificate is not a server's", []string{"tls_test.go TestWhoMaySpeak", "../internal/tlsconfig/tlsconfig_test.go TestSignedForClientsIsNoServer"}},
-	{3, "what stands for a hidden secret is no secret", []string{"advisories_test.go TestAdvisories", "../internal/acl/store/copies_test.go TestWithheldSecrets", "../internal/test/testcluster/replication_test.go TestReplicationTokenWithoutWrite"}},
+	{3, "what stands for a hidden secret is no secret", []string{"advisories_test.go TestAdvisories", "../internal/acl/store/replicate_test.go TestWithheldSecrets", "../internal/test/testcluster/replication_test.go TestReplicationTokenWithoutWrite"}},
 	{4, "a recursive deletion asks for every key", []string{"advisories_test.go TestAdvisories"}},
 	{5, "connections are bounded", []string{"siege_test.go TestSilence", "siege_test.go TestFlood", "abuse_test.go TestSlowHeaders", "abuse_test.go TestTooManyConnections"}},
 	{6, "every path asks for the token", []string{"access_test.go TestEveryPathAsks", "access_test.go TestEveryMethodAsks"}},
@@ -34,7 +34,7 @@ var advisories = []struct {
 	{8, "what is revoked in the primary datacenter is denied in all others within the TTL", []string{"../internal/test/testcluster/replication_test.go TestRevocationReachesTheSecondary", "../internal/test/testcluster/replication_test.go TestTokensOfThePrimaryWithoutCopies"}},
 	{9, "a local token is good in its own datacenter alone", []string{"../internal/test/testcluster/replication_test.go TestWritesOfASecondary", "../internal/test/testcluster/replication_test.go TestTokensOfThePrimaryWithoutCopies"}},
 	{10, "names that are not there do not fill the memory", []string{"hardening_test.go TestManyNamesThatAreNotThere"}},
-	{11, "what does not differ is not written", []string{"../internal/acl/store/copies_test.go TestCopies", "../internal/test/testcluster/replication_test.go TestTheSecondaryHasWhatThePrimaryOwns"}},
+	{11, "what does not differ is not written", []string{"../internal/acl/store/replicate_test.go TestCopies", "../internal/test/testcluster/replication_test.go TestTheSecondaryHasWhatThePrimaryOwns"}},
 	{12, "a raw value is no page", []string{"advisories_test.go TestAdvisories"}},
 	{13, "no key and no token in what is shown", []string{"advisories_test.go TestAdvisories"}},
 	{14, "every request has a record", []string{"auditing_test.go TestAdvisory14EveryPathHasARecord"}},

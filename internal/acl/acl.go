@@ -1,5 +1,5 @@
-// Package acl knows who may do what. It knows resources and access levels, and how a denial is worded; it knows
-// nothing of what is behind a resource's name.
+// Package acl parses ACL rules and makes authorization decisions. It has no storage: tokens, policies and their resolution
+// are in package acl/store.
 package acl
 
 import (
@@ -7,10 +7,10 @@ import (
 	"fmt"
 )
 
-// A Resource is a kind of thing that access is given to.
+// A Resource is a type of object that ACL rules protect.
 type Resource string
 
-// The resources, by the names that Consul's rules and messages use.
+// Resources, named as in Consul's rules and messages.
 const (
 	ACL       Resource = "acl"
 	Agent     Resource = "agent"
@@ -27,10 +27,10 @@ const (
 	Session   Resource = "session"
 )
 
-// Access is what is to be done with a resource.
+// Access is the operation requested on a resource.
 type Access string
 
-// The access levels. WritePrefix asks for write access to everything whose name begins with the given one.
+// Access types. WritePrefix requests write access to every name with the given prefix.
 const (
 	Read        Access = "read"
 	List        Access = "list"
@@ -38,27 +38,27 @@ const (
 	WritePrefix Access = "write-prefix"
 )
 
-// An Authorizer answers for one token, at one moment, what it may do. It may be used from any goroutine.
+// An Authorizer holds the permissions of one token at one point in time. It is safe for concurrent use.
 type Authorizer interface {
-	// Allow tells whether the access to the named resource is given. Resources without names (acl, keyring, mesh,
-	// operator, peering) take "".
+	// Allow reports whether access to the named resource is granted. Resources without names (acl, keyring, mesh, operator,
+	// peering) take "".
 	Allow(resource Resource, name string, access Access) bool
-	// ID is the same for two Authorizers if and only if they give the same answers: results may be shared by it.
+	// ID identifies the permissions. Authorizers with equal IDs make the same decisions and may share query results.
 	ID() string
-	// Accessor is the public name of the token, for messages; "" is the anonymous token.
+	// Accessor returns the token's accessor ID, or "" for the anonymous token.
 	Accessor() string
 }
 
-// A Denial is the error of an access that was not given.
+// A Denial is a permission-denied error.
 type Denial struct {
 	Accessor string
 	Resource Resource
 	Name     string
 	Access   Access
-	Cause    error // why it cannot be found out what the token may do, where acl.down_policy is to deny then; nil: it is known
+	Cause    error // why token resolution failed, if acl.down_policy caused the denial
 }
 
-// Error words the denial as Consul does.
+// Error formats the denial as Consul does.
 func (d *Denial) Error() string {
 	if d.Cause != nil {
 		return fmt.Sprintf("Permission denied: what this token may do cannot be found out, and acl.down_policy is %q: %s", DownDeny, d.Cause)
@@ -83,10 +83,10 @@ func (d *Denial) level() Access {
 	return d.Access
 }
 
-// ErrorCode is the code under which package rpc carries a denial.
+// ErrorCode returns the RPC error code.
 func (*Denial) ErrorCode() string { return "permission_denied" }
 
-// Require returns a *Denial unless the access is given.
+// Require returns a *Denial unless the access is granted.
 func Require(az Authorizer, resource Resource, name string, access Access) error {
 	if az.Allow(resource, name, access) {
 		return nil
@@ -94,7 +94,7 @@ func Require(az Authorizer, resource Resource, name string, access Access) error
 	return Deny(az, resource, name, access)
 }
 
-// Deny makes the error of an access that az has not given.
+// Deny returns the error for an access that az did not grant.
 func Deny(az Authorizer, resource Resource, name string, access Access) *Denial {
 	d := &Denial{Accessor: az.Accessor(), Resource: resource, Name: name, Access: access}
 	if b, ok := az.(*DownAuthorizer); ok {
@@ -109,7 +109,7 @@ func (allowAll) Allow(Resource, string, Access) bool { return true }
 func (allowAll) ID() string                          { return "" }
 func (allowAll) Accessor() string                    { return "" }
 
-// AllowAll gives every access: the Authorizer of a cluster without ACLs.
+// AllowAll grants every access. It is used when ACLs are disabled.
 func AllowAll() Authorizer { return allowAll{} }
 
 type denyAll struct{ allowAll }
@@ -117,10 +117,10 @@ type denyAll struct{ allowAll }
 func (denyAll) Allow(Resource, string, Access) bool { return false }
 func (denyAll) ID() string                          { return "deny" }
 
-// DenyAll gives no access at all.
+// DenyAll grants no access.
 func DenyAll() Authorizer { return denyAll{} }
 
-// Known tells whether there is such a resource and such an access to it.
+// Known reports whether the resource exists and supports the access type.
 func Known(resource Resource, access Access) bool {
 	if !unnamed[resource] && named[resource].rule == "" && resource != Intention {
 		return false
@@ -128,8 +128,8 @@ func Known(resource Resource, access Access) bool {
 	return access == Read || access == Write || resource == Key && (access == List || access == WritePrefix)
 }
 
-// Reworded is an error as the token of az gets it: tokens of the same rights share results, and a denial among these
-// names whoever asked first.
+// Reworded rewrites a Denial to name the token of az. Tokens with equal permissions share query results, so a shared
+// denial names the first caller's token.
 func Reworded(err error, az Authorizer) error {
 	var d *Denial
 	if !errors.As(err, &d) || d.Accessor == az.Accessor() {

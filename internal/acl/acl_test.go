@@ -7,13 +7,13 @@ import (
 	"lictor/internal/acl"
 )
 
-// named is an Authorizer that gives nothing, of a token with a name.
+// named adds an accessor ID to an Authorizer.
 type named struct{ acl.Authorizer }
 
 func (named) Accessor() string { return "11111111-2222-4333-8444-555555555555" }
 
-// The texts are Consul's: clients look for them.
-func TestDenialsAreWordedAsConsulDoes(t *testing.T) {
+// Clients match on these texts, which are Consul's.
+func TestDenialTextsMatchConsul(t *testing.T) {
 	anonymous, known := acl.DenyAll(), named{acl.DenyAll()}
 	for _, c := range []struct {
 		az       acl.Authorizer
@@ -37,7 +37,7 @@ func TestDenialsAreWordedAsConsulDoes(t *testing.T) {
 	}
 }
 
-func TestWhoMayDoEverythingIsNotAsked(t *testing.T) {
+func TestAllowAll(t *testing.T) {
 	if err := acl.Require(acl.AllowAll(), acl.Operator, "", acl.Write); err != nil {
 		t.Error(err)
 	}

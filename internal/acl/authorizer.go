@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// A PolicySet is the policies of a token, compiled. Tokens with the same policies share it.
+// A PolicySet is the compiled policies of a token. Tokens with the same policies share one.
 type PolicySet struct {
 	Defaults
 	rules  *compiled
@@ -19,7 +19,7 @@ type PolicySet struct {
 // A PolicySource is the name and rule text of a policy.
 type PolicySource struct{ Name, Rules string }
 
-// Defaults are what the configuration says of accesses that rules say nothing of.
+// Defaults are the agent settings that apply when no rule matches.
 type Defaults struct {
 	AllowAll bool // acl.default_policy
 	KeyList  bool // acl.enable_key_list_policy
@@ -59,7 +59,7 @@ func (r Rule) fold() Rule {
 	return r
 }
 
-// PolicySetID tells what is allowed by these rules from what is allowed by others.
+// PolicySetID hashes the rules and defaults. Policy names, order and duplicates do not affect it.
 func PolicySetID(policies []PolicySource, d Defaults) string {
 	texts := make([]string, len(policies))
 	for i, p := range policies {
@@ -85,7 +85,7 @@ func PolicySetID(policies []PolicySource, d Defaults) string {
 // can restrict access but never grants it.
 func (r *PolicySet) Allow(resource Resource, name string, access Access) bool {
 	if access == List && !r.KeyList {
-		return true // whoever lists keys sees those that may be read
+		return true // the listing is still filtered by read access
 	}
 	allowed := r.rules.allow(resource, name, access, r.AllowAll)
 	if !allowed || !caseInsensitive[resource] {
@@ -95,14 +95,14 @@ func (r *PolicySet) Allow(resource Resource, name string, access Access) bool {
 	return lower == name && r.folded == r.rules || r.folded.allow(resource, lower, access, r.AllowAll)
 }
 
-// An TokenAuthorizer is a token at work: an Authorizer.
+// A TokenAuthorizer is the Authorizer of a resolved token.
 type TokenAuthorizer struct {
 	*PolicySet
 	AccessorID string
 	Info       TokenInfo
 }
 
-// A TokenInfo is what is said of a token beside what it may do.
+// TokenInfo is the metadata of a token.
 type TokenInfo struct {
 	Description string
 	CreateTime  Timestamp
@@ -114,7 +114,7 @@ type Described interface {
 	Describe() TokenInfo
 }
 
-// Describe tells what is said of the token of an Authorizer; nothing, if it has none.
+// Describe returns the metadata of the token of az, or the zero value if it has no token.
 func Describe(az Authorizer) TokenInfo {
 	if b, ok := az.(Described); ok {
 		return b.Describe()
@@ -122,15 +122,16 @@ func Describe(az Authorizer) TokenInfo {
 	return TokenInfo{}
 }
 
+// Describe implements Described.
 func (i *TokenAuthorizer) Describe() TokenInfo { return i.Info }
 
-// ID is the same for tokens whose policies are the same.
+// ID implements Authorizer.
 func (i *TokenAuthorizer) ID() string { return i.id }
 
-// Accessor is the token's public name; "" is the anonymous token.
+// Accessor implements Authorizer.
 func (i *TokenAuthorizer) Accessor() string { return i.AccessorID }
 
-// Recovery is what an agent's recovery token may do: look after this agent, and see the nodes.
+// Recovery returns the Authorizer of the agent recovery token: agent:write on this node and node:read on all nodes.
 func Recovery(node string) Authorizer {
 	rules := []Rule{{Resource: Agent, Name: node, Level: LevelWrite}, {Resource: Node, Prefix: true, Level: LevelRead}}
 	token := TokenAuthorizer{newPolicySet(rules, Defaults{}, "recovery-"+node), "agent-recovery:" + node, TokenInfo{Description: "Recovery token of " + node}}

@@ -6,15 +6,14 @@ import (
 	"strings"
 )
 
-// A ruleset is compiled rules: an answer costs a look-up of the name and, for each length that a prefix has, one of the
-// beginning of the name.
+// A ruleset indexes the rules of one resource. A decision costs one map lookup plus one per distinct prefix length.
 type ruleset struct {
 	exact    map[string]Level
 	prefixes map[string]Level
-	lengths  []int // of prefixes, the longest first
+	lengths  []int // distinct prefix lengths, longest first
 }
 
-// compiled is the rules of some policies, by resource.
+// compiled holds merged rules by resource.
 type compiled struct {
 	named  map[Resource]*ruleset
 	single map[Resource]Level
@@ -49,8 +48,7 @@ func compile(rules []Rule) *compiled {
 	return c
 }
 
-// level is what the rules say of a name; unset if they say nothing. An exact rule counts more than any prefix, a longer
-// prefix more than a shorter one.
+// level returns the level for a name, or unset. An exact rule takes precedence, then the longest prefix.
 func (s *ruleset) level(name string) Level {
 	if s == nil {
 		return unset
@@ -72,14 +70,14 @@ func (s *ruleset) prefixLevel(name string) Level {
 	return unset
 }
 
-// allUnder tells whether every rule about names that begin with prefix gives the access.
+// allUnder reports whether every rule for names under prefix grants the access.
 func (s *ruleset) allUnder(prefix string, access Access) bool {
 	if s == nil {
 		return true
 	}
 	for _, names := range []map[string]Level{s.exact, s.prefixes} {
 		for name, level := range names {
-			if strings.HasPrefix(name, prefix) && !level.gives(access) {
+			if strings.HasPrefix(name, prefix) && !level.grants(access) {
 				return false
 			}
 		}
@@ -87,8 +85,7 @@ func (s *ruleset) allUnder(prefix string, access Access) bool {
 	return true
 }
 
-// level is what the rules say of a resource. Who may operate the cluster may operate its mesh and peerings, too, unless
-// rules speak of these.
+// level returns the level for a resource. Mesh and peering fall back to the operator rule.
 func (c *compiled) level(resource Resource, name string) Level {
 	if !unnamed[resource] {
 		return c.named[resource].level(name)
@@ -100,7 +97,7 @@ func (c *compiled) level(resource Resource, name string) Level {
 	return l
 }
 
-// allow tells whether the rules give an access; otherwise is what holds where they say nothing.
+// allow reports whether the rules grant an access. If no rule matches, otherwise applies.
 func (c *compiled) allow(resource Resource, name string, access Access, otherwise bool) bool {
 	if access == WritePrefix && !unnamed[resource] {
 		s := c.named[resource]
@@ -109,13 +106,13 @@ func (c *compiled) allow(resource Resource, name string, access Access, otherwis
 		}
 		if s != nil {
 			if l := s.prefixLevel(name); l != unset {
-				return l.gives(Write)
+				return l.grants(Write)
 			}
 		}
 		return otherwise
 	}
 	if l := c.level(resource, name); l != unset {
-		return l.gives(access)
+		return l.grants(access)
 	}
-	return otherwise && resource != ACL // a default of allow does not hand out the keys
+	return otherwise && resource != ACL // default_policy = "allow" never grants access to ACLs
 }

@@ -1,14 +1,14 @@
 package acl
 
-// What holds while the servers cannot be asked.
+// Values of acl.down_policy, which applies while the servers cannot resolve tokens.
 const (
-	DownAllow  = "allow"        // everything
-	DownDeny   = "deny"         // nothing
-	DownExtend = "extend-cache" // what was last heard; tokens that were never asked about get the error
-	DownAsync  = "async-cache"  // as extend-cache; and nobody waits for what has been heard once
+	DownAllow  = "allow"        // allow all requests
+	DownDeny   = "deny"         // deny all requests
+	DownExtend = "extend-cache" // use expired cache entries; uncached tokens get the RPC error
+	DownAsync  = "async-cache"  // like extend-cache, but refresh cached tokens in the background
 )
 
-// A DownAuthorizer is what holds for all tokens of which nothing can be heard.
+// A DownAuthorizer applies the allow or deny down policy to a token that could not be resolved.
 type DownAuthorizer struct {
 	Authorizer
 	*Lease

@@ -2,15 +2,15 @@ package acl
 
 import "lictor/internal/rpc"
 
-// The texts are Consul's: clients look for them.
+// Clients and other agents match on these texts.
 var (
-	// ErrNotFound tells that there is no token with the secret that a request has come with.
+	// ErrNotFound means that no token has the request's secret.
 	ErrNotFound error = &rpc.Error{Code: rpc.PermissionDenied, Text: "ACL not found"}
-	// ErrNotBootstrapped is ErrNotFound before there has been any token.
+	// ErrNotBootstrapped replaces ErrNotFound until ACLs are bootstrapped.
 	ErrNotBootstrapped error = &rpc.Error{Code: rpc.PermissionDenied, Text: "ACL system must be bootstrapped before making any requests that require authorization: ACL not found"}
-	// ErrDisabled tells that there are no ACLs.
+	// ErrDisabled means that ACLs are disabled.
 	ErrDisabled error = &rpc.Error{Code: CodeDisabled, Text: "ACL support disabled"}
-	// ErrOutdated tells that a token has to be resolved again: the state that a call is answered from has changed since.
+	// ErrOutdated means that the ACL state changed during a request, so its token must be resolved again.
 	ErrOutdated error = &rpc.Error{Code: rpc.Internal, Text: "the rights of the token have changed"}
 )
 

@@ -26,8 +26,7 @@ var (
 	_ Described = (*TokenAuthorizer)(nil)
 )
 
-// Ended is closed when the answers of an Authorizer are out of date, so that the token has to be resolved again; nil
-// never is.
+// Ended returns a channel that is closed when the token must be resolved again, or nil if az is not Revocable.
 func Ended(az Authorizer) <-chan struct{} {
 	if w, ok := az.(Revocable); ok {
 		return w.Ended()
@@ -35,14 +34,13 @@ func Ended(az Authorizer) <-chan struct{} {
 	return nil
 }
 
-// Fresh tells whether the answers of an Authorizer are still those that its token gives. It is true of one that cannot tell,
-// and of nil.
+// Fresh reports whether az still reflects its token's permissions. It is true if az is nil or not Revocable.
 func Fresh(az Authorizer) bool {
 	w, ok := az.(Revocable)
 	return !ok || w.Fresh()
 }
 
-// Current returns ErrOutdated if an Authorizer is not Fresh. It is for calls that have waited for a newer state before they read it.
+// Current returns ErrOutdated unless az is Fresh. Call it after waiting for newer state and before reading that state.
 func Current(az Authorizer) error {
 	if !Fresh(az) {
 		return ErrOutdated
@@ -50,7 +48,7 @@ func Current(az Authorizer) error {
 	return nil
 }
 
-// Left is how long the token of an Authorizer still has; 0 if it has no end.
+// Left returns the time until the token expires, or 0 if it never does.
 func Left(az Authorizer) time.Duration {
 	if l, ok := az.(Expiring); ok {
 		return l.Left()
@@ -58,23 +56,26 @@ func Left(az Authorizer) time.Duration {
 	return 0
 }
 
-// A Lease is how long an answer holds for who waits: then the token has to be looked at again.
+// A Lease limits how long a blocking query may use an Authorizer before resolving its token again.
 type Lease struct {
 	end  time.Time
-	once sync.Once // guards the start of the timer that closes over
-	over chan struct{}
+	once sync.Once // starts the timer that closes done
+	done chan struct{}
 }
 
-// shortestSpell keeps those who wait from asking again all the time where answers are good for a moment only.
-const shortestSpell = time.Second
+// minLease stops blocking queries from resolving tokens in a tight loop when the TTL is short.
+const minLease = time.Second
 
+// NewLease returns a lease that ends after ttl, but no sooner than one second.
 func NewLease(ttl time.Duration) *Lease {
-	return &Lease{end: time.Now().Add(max(ttl, shortestSpell)), over: make(chan struct{})}
+	return &Lease{end: time.Now().Add(max(ttl, minLease)), done: make(chan struct{})}
 }
 
+// Fresh reports whether the lease is still valid.
 func (s *Lease) Fresh() bool { return time.Now().Before(s.end) }
 
+// Ended returns a channel that is closed when the lease ends.
 func (s *Lease) Ended() <-chan struct{} {
-	s.once.Do(func() { time.AfterFunc(time.Until(s.end), func() { close(s.over) }) })
-	return s.over
+	s.once.Do(func() { time.AfterFunc(time.Until(s.end), func() { close(s.done) }) })
+	return s.done
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Permission is what a question is about.
+// A Permission is one type of access to a named resource.
 type Permission struct {
 	Resource Resource
 	Name     string
@@ -28,8 +28,8 @@ type PolicyRule struct{ Policy, Rule string }
 
 // Explain finds the rule that decides a permission.
 func Explain(policies []PolicySource, defaults Defaults, q *Permission) *Decision {
-	ruling := NewPolicySet(policies, defaults)
-	e := &Decision{Allowed: ruling.Allow(q.Resource, q.Name, q.Access), Default: "deny"}
+	policySet := NewPolicySet(policies, defaults)
+	e := &Decision{Allowed: policySet.Allow(q.Resource, q.Name, q.Access), Default: "deny"}
 	if defaults.AllowAll && q.Resource != ACL { // see compiled.allow
 		e.Default = "allow"
 	}
@@ -37,19 +37,19 @@ func Explain(policies []PolicySource, defaults Defaults, q *Permission) *Decisio
 		e.Deciding = "acl.enable_key_list_policy = false"
 		return e
 	}
-	deniedInOtherCase := !e.Allowed && ruling.rules.allow(q.Resource, q.Name, q.Access, ruling.AllowAll)
+	deniedInOtherCase := !e.Allowed && policySet.rules.allow(q.Resource, q.Name, q.Access, policySet.AllowAll)
 	e.search(policies, q, deniedInOtherCase)
 	if e.Allowed {
 		return e
 	}
-	more := needed(q)
+	more := rulesFor(q)
 	if NewPolicySet(append(slices.Clip(policies), PolicySource{Rules: more}), defaults).Allow(q.Resource, q.Name, q.Access) {
 		e.Needed = more
 	}
 	return e
 }
 
-// search finds the rules about a name, and the one among them that decides. With fold it ignores letter case.
+// search collects the matching rules and picks the deciding one. With fold it ignores letter case.
 func (e *Decision) search(policies []PolicySource, q *Permission, fold bool) {
 	if fold {
 		q = &Permission{q.Resource, strings.ToLower(q.Name), q.Access}
@@ -66,11 +66,11 @@ func (e *Decision) search(policies []PolicySource, q *Permission, fold bool) {
 			if fold {
 				r = r.fold()
 			}
-			if !r.about(q) {
+			if !r.matches(q) {
 				continue
 			}
 			o := PolicyRule{p.Name, written.String()}
-			if best == nil || r.beats(best, q) {
+			if best == nil || r.overrides(best, q) {
 				if best != nil {
 					e.Others = append(e.Others, PolicyRule{e.Policy, e.Deciding})
 				}
@@ -83,8 +83,8 @@ func (e *Decision) search(policies []PolicySource, q *Permission, fold bool) {
 	}
 }
 
-// about tells whether a rule speaks of what is asked about.
-func (r *Rule) about(q *Permission) bool {
+// matches reports whether the rule applies to q.
+func (r *Rule) matches(q *Permission) bool {
 	of := r.Resource == q.Resource || r.Resource == Operator && (q.Resource == Mesh || q.Resource == Peering)
 	switch {
 	case !of:
@@ -99,10 +99,10 @@ func (r *Rule) about(q *Permission) bool {
 	return r.Name == q.Name
 }
 
-// beats tells whether a rule counts more than another about the same thing.
-func (r *Rule) beats(o *Rule, q *Permission) bool {
-	if q.Access == WritePrefix { // one that refuses is enough
-		return !r.Level.gives(Write) && o.Level.gives(Write)
+// overrides reports whether r takes precedence over another matching rule.
+func (r *Rule) overrides(o *Rule, q *Permission) bool {
+	if q.Access == WritePrefix { // any rule that denies writing decides
+		return !r.Level.grants(Write) && o.Level.grants(Write)
 	}
 	own, others := r.Resource == q.Resource, o.Resource == q.Resource
 	switch {
@@ -116,7 +116,7 @@ func (r *Rule) beats(o *Rule, q *Permission) bool {
 	return r.Level > o.Level
 }
 
-// String is the rule as it is written.
+// String formats the rule in HCL.
 func (r Rule) String() string {
 	if unnamed[r.Resource] {
 		return fmt.Sprintf("%s = %q", r.Resource, r.Level)
@@ -131,8 +131,8 @@ func (r Rule) String() string {
 	return fmt.Sprintf("%s %q { %s = %q }", kind, r.Name, field, r.Level)
 }
 
-// needed are rules that would give an access.
-func needed(q *Permission) string {
+// rulesFor returns rules that grant q.
+func rulesFor(q *Permission) string {
 	level := Level(LevelRead)
 	switch q.Access {
 	case Write, WritePrefix:

@@ -8,11 +8,11 @@ import (
 	"lictor/internal/rpc"
 )
 
-// A Listing is the rows of an answer that the token may see. Its JSON is the rows alone, [] if there are none. The rows are
-// shared and must not be changed.
+// A Listing is an ACL-filtered query result. Its JSON is an array of the rows, never null. The rows are shared and must
+// not be modified.
 type Listing[T any] struct {
 	Rows     []T
-	Filtered bool // rows were left out that the token may not see
+	Filtered bool // ACLs removed at least one row
 }
 
 // MarshalJSON writes the rows.
@@ -50,5 +50,5 @@ func (l *Listing[T]) UnmarshalMsg(b []byte) ([]byte, error) {
 	return b, err
 }
 
-// FilteredByACLs tells whether rows were left out that the token may not see.
+// FilteredByACLs reports whether ACLs removed any rows.
 func (l Listing[T]) FilteredByACLs() bool { return l.Filtered }

@@ -212,7 +212,7 @@ func (p *parsedPolicy) block(kind, name string, body *ast.ObjectList) {
 	policy, intentions := fields["policy"], fields["intentions"]
 	level, ok := parseLevel(resource, policy)
 	if !ok {
-		p.reject("Invalid %s policy: %s", kind, wordRule(resource, name, policy, intentions))
+		p.reject("Invalid %s policy: %s", kind, formatRule(resource, name, policy, intentions))
 	}
 	p.rules = append(p.rules, Rule{resource, prefix, name, level})
 	if resource != Service {
@@ -223,7 +223,7 @@ func (p *parsedPolicy) block(kind, name string, body *ast.ObjectList) {
 		implied = "deny"
 	}
 	if level, ok = parseLevel(Intention, cmp.Or(intentions, implied)); !ok {
-		p.reject("Invalid %s intentions policy: %s", kind, wordRule(resource, name, policy, intentions))
+		p.reject("Invalid %s intentions policy: %s", kind, formatRule(resource, name, policy, intentions))
 	}
 	p.rules = append(p.rules, Rule{Intention, prefix, name, level})
 }
@@ -236,8 +236,8 @@ func keyTexts(keys []*ast.ObjectKey) []string {
 	return texts
 }
 
-// wordRule words a rule as Consul's messages do.
-func wordRule(resource Resource, name, policy, intentions string) string {
+// formatRule formats a rule as Consul's messages do.
+func formatRule(resource Resource, name, policy, intentions string) string {
 	n := named[resource]
 	text := fmt.Sprintf("&acl.%s{%s:%q, Policy:%q", n.rule, n.name, name, policy)
 	if resource == Service {

@@ -52,13 +52,13 @@ func TestRulesRestrictNamesInAnyCase(t *testing.T) {
 		} {
 			rule := string(resource) + c.rule
 			all := fmt.Sprintf(`%s_prefix "" { policy = "write" }`, resource)
-			for _, r := range []*PolicySet{ruling(t, Defaults{}, all, rule), ruling(t, Defaults{AllowAll: true}, rule)} {
+			for _, r := range []*PolicySet{policySet(t, Defaults{}, all, rule), policySet(t, Defaults{AllowAll: true}, rule)} {
 				if r.Allow(resource, c.name, Write) == folds || !r.Allow(resource, "Web", Write) {
 					t.Errorf("%s: wrong access to %s or Web", rule, c.name)
 				}
 			}
 		}
-		r := ruling(t, Defaults{}, fmt.Sprintf(`%s_prefix "" { policy = "deny" } %[1]s "Web" { policy = "write" }`, resource))
+		r := policySet(t, Defaults{}, fmt.Sprintf(`%s_prefix "" { policy = "deny" } %[1]s "Web" { policy = "write" }`, resource))
 		if !r.Allow(resource, "Web", Write) || r.Allow(resource, "web", Read) {
 			t.Errorf("%s: a grant must apply to its own spelling only", resource)
 		}

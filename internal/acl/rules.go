@@ -1,19 +1,19 @@
 package acl
 
-// A Rule gives a level of access to what it names.
+// A Rule sets the access level for a name or prefix.
 type Rule struct {
 	Resource Resource
-	Prefix   bool   // of everything whose name begins with Name
+	Prefix   bool   // Name is a prefix
 	Name     string // "" for resources without names
 	Level    Level
 }
 
-// Level is how much access a rule gives. A higher one includes the lower ones, but Deny, which takes everything away.
+// Level is the access that a rule grants. Each level includes the lower ones, except LevelDeny, which grants nothing.
 type Level uint8
 
-// The levels, by how rules for the same name are weighed: the highest wins.
+// Levels in order of precedence: among rules for the same name, the highest wins.
 const (
-	unset Level = iota // says nothing
+	unset Level = iota // no rule
 	LevelRead
 	LevelList
 	LevelWrite
@@ -22,7 +22,7 @@ const (
 
 var levelNames = map[string]Level{"read": LevelRead, "list": LevelList, "write": LevelWrite, "deny": LevelDeny}
 
-// String is the level as rules are written.
+// String returns the level's keyword.
 func (l Level) String() string {
 	for name, level := range levelNames {
 		if level == l {
@@ -32,8 +32,8 @@ func (l Level) String() string {
 	return ""
 }
 
-// gives tells whether a level includes an access.
-func (l Level) gives(access Access) bool {
+// grants reports whether the level includes an access.
+func (l Level) grants(access Access) bool {
 	switch access {
 	case Read:
 		return l == LevelRead || l == LevelList || l == LevelWrite
@@ -43,7 +43,7 @@ func (l Level) gives(access Access) bool {
 	return l == LevelWrite
 }
 
-// named are the resources whose rules name what they are about, with what messages call the rule and its fields.
+// named lists the resources whose rules take a name, with the type and field names used in Consul's error messages.
 var named = map[Resource]struct{ rule, name, rest string }{
 	Agent:   {"AgentRule", "Node", ""},
 	Event:   {"EventRule", "Event", ""},
@@ -54,7 +54,7 @@ var named = map[Resource]struct{ rule, name, rest string }{
 	Session: {"SessionRule", "Node", ""},
 }
 
-// unnamed are the resources of which there is one.
+// unnamed lists the resources whose rules take no name.
 var unnamed = map[Resource]bool{ACL: true, Keyring: true, Mesh: true, Operator: true, Peering: true}
 
 // caseInsensitive are the resources whose names are looked up in any letter case. Agent and session rules name nodes.

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func ruling(t testing.TB, d Defaults, texts ...string) *PolicySet {
+func policySet(t testing.TB, d Defaults, texts ...string) *PolicySet {
 	t.Helper()
 	var policies []PolicySource
 	for _, text := range texts {
@@ -16,7 +16,7 @@ func ruling(t testing.TB, d Defaults, texts ...string) *PolicySet {
 	return NewPolicySet(policies, d)
 }
 
-// Exact rules count more than prefixes, longer prefixes more than shorter ones, and deny more than anything for the same name.
+// Exact rules override prefixes, longer prefixes override shorter ones, and deny wins among rules for the same name.
 func TestWhichRuleDecides(t *testing.T) {
 	const app = `key_prefix "app/" { policy = "write" } key "app/secret" { policy = "deny" } key_prefix "app/ro/" { policy = "read" } key_prefix "app/ls/" { policy = "list" }`
 	for _, c := range []struct {
@@ -52,14 +52,14 @@ func TestWhichRuleDecides(t *testing.T) {
 		{[]string{`event_prefix "" { policy = "write" } query "q" { policy = "read" } agent "x" { policy = "write" }`}, Query, "q", Read, true},
 		{[]string{``}, Key, "x", Read, false},
 	} {
-		if got := ruling(t, Defaults{}, c.rules...).Allow(c.resource, c.name, c.access); got != c.want {
+		if got := policySet(t, Defaults{}, c.rules...).Allow(c.resource, c.name, c.access); got != c.want {
 			t.Errorf("%q: %s:%s %q is %v", c.rules, c.resource, c.access, c.name, got)
 		}
 	}
 }
 
 func TestDefaults(t *testing.T) {
-	open := ruling(t, Defaults{AllowAll: true}, `key "no" { policy = "deny" }`)
+	open := policySet(t, Defaults{AllowAll: true}, `key "no" { policy = "deny" }`)
 	for _, c := range []struct {
 		resource Resource
 		name     string
@@ -70,11 +70,11 @@ func TestDefaults(t *testing.T) {
 			t.Errorf("%v", c)
 		}
 	}
-	strict := ruling(t, Defaults{KeyList: true}, `key_prefix "a" { policy = "read" } key_prefix "b" { policy = "list" }`)
+	strict := policySet(t, Defaults{KeyList: true}, `key_prefix "a" { policy = "read" } key_prefix "b" { policy = "list" }`)
 	if strict.Allow(Key, "a", List) || !strict.Allow(Key, "b", List) || !strict.Allow(Key, "b", Read) || strict.Allow(Key, "b", Write) {
 		t.Error("enable_key_list_policy does not ask for list")
 	}
-	if open.id == strict.id || ruling(t, Defaults{}, `acl = "read"`, `mesh = "read"`).id != ruling(t, Defaults{}, `mesh = "read"`, `acl = "read"`, `acl = "read"`).id {
+	if open.id == strict.id || policySet(t, Defaults{}, `acl = "read"`, `mesh = "read"`).id != policySet(t, Defaults{}, `mesh = "read"`, `acl = "read"`, `acl = "read"`).id {
 		t.Error("what is the same does not share an id, or what is not does")
 	}
 }
@@ -104,8 +104,8 @@ func TestRulesThatAreRefused(t *testing.T) {
 	}
 }
 
-// Compiled rules answer as a search through all of them does.
-func TestCompiledAnswersAsASearchDoes(t *testing.T) {
+// Compiled rules agree with a linear search.
+func TestCompiledRulesMatchLinearSearch(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	word := func() string {
 		b := make([]byte, random.IntN(4))
@@ -134,7 +134,7 @@ func TestCompiledAnswersAsASearchDoes(t *testing.T) {
 			}
 		}
 		for _, access := range []Access{Read, List, Write} {
-			if got, want := c.allow(Key, name, access, false), best.gives(access); got != want {
+			if got, want := c.allow(Key, name, access, false), best.grants(access); got != want {
 				t.Fatalf("%v: %s of %q is %v", rules, access, name, got)
 			}
 		}
@@ -174,7 +174,7 @@ func BenchmarkAllow(b *testing.B) {
 	for i := range 20 {
 		texts = append(texts, `key_prefix "app`+strings.Repeat("x", i)+`/" { policy = "write" } service_prefix "web" { policy = "read" }`)
 	}
-	r := ruling(b, Defaults{}, texts...)
+	r := policySet(b, Defaults{}, texts...)
 	for b.Loop() {
 		r.Allow(Key, "app/color/of/the/thing", Read)
 	}

@@ -7,10 +7,10 @@ import (
 
 //go:generate go tool msgp -o timestamp_gen.go -tests=false -io=false
 
-// A Timestamp is a time in nanoseconds since 1970 began in UTC; 0 is none. In JSON it is a text of RFC 3339.
+// A Timestamp is Unix time in nanoseconds; 0 means unset. Its JSON is an RFC 3339 string.
 type Timestamp int64
 
-// TimestampOf is a time as a Moment.
+// TimestampOf converts t, mapping the zero time to 0.
 func TimestampOf(t time.Time) Timestamp {
 	if t.IsZero() {
 		return 0
@@ -18,7 +18,7 @@ func TimestampOf(t time.Time) Timestamp {
 	return Timestamp(t.UnixNano())
 }
 
-// Time is the moment as a time.
+// Time converts the timestamp to UTC, mapping 0 to the zero time.
 func (m Timestamp) Time() time.Time {
 	if m == 0 {
 		return time.Time{}
@@ -26,10 +26,10 @@ func (m Timestamp) Time() time.Time {
 	return time.Unix(0, int64(m)).UTC()
 }
 
-// MarshalJSON writes a text.
+// MarshalJSON implements json.Marshaler.
 func (m Timestamp) MarshalJSON() ([]byte, error) { return m.Time().MarshalJSON() }
 
-// UnmarshalJSON reads a text. Times that no Moment can be, before 1678 and after 2261, are the first and the last.
+// UnmarshalJSON implements json.Unmarshaler. Times before 1678 or after 2261 are clamped.
 func (m *Timestamp) UnmarshalJSON(b []byte) error {
 	var t time.Time
 	if err := json.Unmarshal(b, &t); err != nil {

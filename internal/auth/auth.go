@@ -9,21 +9,21 @@ import (
 	"lictor/internal/filter"
 )
 
-// A Verifier checks proofs of one auth method.
+// A Verifier checks credentials for one auth method.
 type Verifier interface {
-	// Verify tells what a bearer token proves. Errors are for who logs in.
+	// Verify returns the identity behind a bearer token. Its errors are shown to unauthenticated clients.
 	Verify(ctx context.Context, bearer string) (*Identity, error)
-	// Variables lists what binding rules may name in templates.
+	// Variables lists the names that binding rules may interpolate.
 	Variables() []string
 }
 
-// A Identity is what somebody has proven of themselves.
+// An Identity is the result of a successful verification.
 type Identity struct {
-	Values  map[string]string // by the names that templates have for them
+	Values  map[string]string // by variable name
 	Matches func(selector string) (bool, error)
 }
 
-// CheckSelector tells what is wrong with the selector of a rule for methods of a type.
+// CheckSelector validates a binding rule selector for an auth method type.
 func CheckSelector(kind, selector string) error {
 	var err error
 	switch kind {
@@ -37,8 +37,7 @@ func CheckSelector(kind, selector string) error {
 	return err
 }
 
-// matcher makes the function of a proof that evaluates selectors: the values are parameters of the expression, and never
-// part of its text.
+// matcher returns a selector evaluator. Field values are passed as data and never become part of the expression.
 func matcher[T any](fields T) func(string) (bool, error) {
 	return func(selector string) (bool, error) {
 		f, err := filter.Parse[T](selector)

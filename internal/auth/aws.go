@@ -6,7 +6,7 @@ import (
 	"lictor/internal/auth/awsiam"
 )
 
-// awsFields are what selectors may name.
+// awsFields are the selector fields of aws-iam methods.
 type awsFields struct {
 	EntityName string            `bexpr:"entity_name"`
 	EntityID   string            `bexpr:"entity_id"`
@@ -15,12 +15,13 @@ type awsFields struct {
 	EntityTags map[string]string `bexpr:"entity_tags"`
 }
 
-// An awsVerifier lets AWS tell who has signed.
+// An awsVerifier identifies the signer of a request through AWS STS.
 type awsVerifier struct {
 	config  awsiam.Config
 	checker *awsiam.Checker
 }
 
+// NewAWS returns the verifier of an aws-iam auth method.
 func NewAWS(text []byte) (Verifier, error) {
 	v := &awsVerifier{}
 	if err := DecodeConfig(text, &v.config); err != nil {
@@ -33,6 +34,7 @@ func NewAWS(text []byte) (Verifier, error) {
 	return v, nil
 }
 
+// Variables implements the Verifier interface.
 func (v *awsVerifier) Variables() []string {
 	all := []string{"entity_name", "entity_id", "account_id"}
 	if v.config.EnableIAMEntityDetails {
@@ -44,14 +46,15 @@ func (v *awsVerifier) Variables() []string {
 	return all
 }
 
+// Verify implements the Verifier interface.
 func (v *awsVerifier) Verify(ctx context.Context, bearer string) (*Identity, error) {
-	who, err := v.checker.Check(ctx, bearer)
+	caller, err := v.checker.Check(ctx, bearer)
 	if err != nil {
 		return nil, err
 	}
-	values := map[string]string{"entity_name": who.Name, "entity_id": who.ID, "account_id": who.Account, "entity_path": who.Path}
-	for name, value := range who.Tags {
+	values := map[string]string{"entity_name": caller.Name, "entity_id": caller.ID, "account_id": caller.Account, "entity_path": caller.Path}
+	for name, value := range caller.Tags {
 		values["entity_tags."+name] = value
 	}
-	return &Identity{values, matcher(awsFields{who.Name, who.ID, who.Account, who.Path, who.Tags})}, nil
+	return &Identity{values, matcher(awsFields{caller.Name, caller.ID, caller.Account, caller.Path, caller.Tags})}, nil
 }

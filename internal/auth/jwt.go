@@ -8,10 +8,11 @@ import (
 	"lictor/internal/auth/jwt"
 )
 
-// JWTConfig is the configuration of an auth method of type jwt.
+// JWTConfig is the configuration of a jwt or oidc auth method.
 type JWTConfig struct {
 	jwt.Config
-	// Those of the type oidc, which clients send empty for the type jwt. Tokens and claims are never logged, verbose or not.
+	// OIDC settings, which clients send empty for type jwt. VerboseOIDCLogging has no effect: tokens and claims are never
+	// logged.
 	OIDCClientID, OIDCClientSecret                 string
 	OIDCScopes, OIDCACRValues, AllowedRedirectURIs []string
 	VerboseOIDCLogging                             bool
@@ -20,9 +21,10 @@ type JWTConfig struct {
 // A jwtVerifier checks signed tokens.
 type jwtVerifier struct {
 	checker *jwt.Checker
-	mapped  map[string]string // claims with one value
+	mapped  map[string]string // ClaimMappings
 }
 
+// NewJWT returns the verifier of a jwt auth method.
 func NewJWT(text []byte, keys jwt.Keys) (Verifier, error) {
 	var c JWTConfig
 	if err := DecodeConfig(text, &c); err != nil {
@@ -56,9 +58,10 @@ func CheckDiscovery(ctx context.Context, methodType string, config []byte) error
 	return nil
 }
 
-// Variables lists what binding rules may name.
+// Variables implements Verifier.
 func (v *jwtVerifier) Variables() []string { return ClaimVariables(v.mapped) }
 
+// ClaimVariables returns the binding rule variables that ClaimMappings define.
 func ClaimVariables(mapped map[string]string) []string {
 	var all []string
 	for _, name := range mapped {
@@ -67,21 +70,23 @@ func ClaimVariables(mapped map[string]string) []string {
 	return all
 }
 
+// Verify implements the Verifier interface.
 func (v *jwtVerifier) Verify(ctx context.Context, bearer string) (*Identity, error) {
-	proven, err := v.checker.Check(ctx, bearer, nil)
+	claims, err := v.checker.Check(ctx, bearer, nil)
 	if errors.Is(err, jwt.ErrUnboundAudience) {
 		return nil, fmt.Errorf("error validating claims: %w", err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("error validating token: %w", err)
 	}
-	return FromClaims(proven), nil
+	return FromClaims(claims), nil
 }
 
-func FromClaims(proven *jwt.Claims) *Identity {
+// FromClaims returns the identity for verified JWT claims.
+func FromClaims(claims *jwt.Claims) *Identity {
 	values := map[string]string{}
-	for name, value := range proven.Value {
+	for name, value := range claims.Value {
 		values["value."+name] = value
 	}
-	return &Identity{values, matcher(*proven)}
+	return &Identity{values, matcher(*claims)}
 }

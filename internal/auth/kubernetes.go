@@ -15,29 +15,31 @@ import (
 
 // kubernetesConfig is the configuration of an auth method of type kubernetes.
 type kubernetesConfig struct {
-	Host              string // address of its API: a URL, or a host with or without a port, which speaks TLS
+	Host              string // API server URL, or host[:port] for HTTPS
 	CACert            string // certificates to trust, in PEM
-	ServiceAccountJWT string // token that may review others and read service accounts
+	ServiceAccountJWT string // needs permission to create TokenReviews and read service accounts
 }
 
-// kubernetesFields are what selectors may name.
+// kubernetesFields are the selector fields of kubernetes methods.
 type kubernetesFields struct {
 	ServiceAccount ServiceAccount `bexpr:"serviceaccount"`
 }
 
+// A ServiceAccount identifies a Kubernetes workload.
 type ServiceAccount struct {
 	Namespace string `bexpr:"namespace"`
 	Name      string `bexpr:"name"`
 	UID       string `bexpr:"uid"`
 }
 
-// A kubernetesVerifier lets Kubernetes check the tokens of service accounts.
+// A kubernetesVerifier checks service account tokens with the TokenReview API.
 type kubernetesVerifier struct {
 	config kubernetesConfig
-	api    string // where paths are appended
+	api    string // base URL
 	client *jwt.Client
 }
 
+// NewKubernetes returns the verifier of a kubernetes auth method.
 func NewKubernetes(text []byte) (Verifier, error) {
 	v := &kubernetesVerifier{}
 	c := &v.config
@@ -71,14 +73,15 @@ func NewKubernetes(text []byte) (Verifier, error) {
 	return v, nil
 }
 
+// Variables implements the Verifier interface.
 func (v *kubernetesVerifier) Variables() []string {
 	return []string{"serviceaccount.namespace", "serviceaccount.name", "serviceaccount.uid"}
 }
 
-// serviceNameAnnotation names an account's service where that is not the account's own name.
+// serviceNameAnnotation overrides the name of a service account.
 const serviceNameAnnotation = "consul.hashicorp.com/service-name"
 
-// A tokenReview is a question to Kubernetes and its answer.
+// A tokenReview is the request and response body of the TokenReview API.
 type tokenReview struct {
 	APIVersion string `json:"apiVersion"`
 	Kind       string `json:"kind"`
@@ -95,13 +98,14 @@ type tokenReview struct {
 	} `json:"status"`
 }
 
+// Verify implements the Verifier interface.
 func (v *kubernetesVerifier) Verify(ctx context.Context, bearer string) (*Identity, error) {
 	if len(bearer) > jwt.MaxToken {
 		return nil, fmt.Errorf("the token is longer than %d bytes", jwt.MaxToken)
 	}
 	review := tokenReview{APIVersion: "authentication.k8s.io/v1", Kind: "TokenReview"}
 	review.Spec.Token = strings.TrimSpace(bearer)
-	if err := v.ask(ctx, http.MethodPost, "/apis/authentication.k8s.io/v1/tokenreviews", &review, &review); err != nil {
+	if err := v.request(ctx, http.MethodPost, "/apis/authentication.k8s.io/v1/tokenreviews", &review, &review); err != nil {
 		return nil, err
 	}
 	switch {
@@ -121,7 +125,7 @@ func (v *kubernetesVerifier) Verify(ctx context.Context, bearer string) (*Identi
 		} `json:"metadata"`
 	}
 	path := "/api/v1/namespaces/" + url.PathEscape(account.Namespace) + "/serviceaccounts/" + url.PathEscape(account.Name)
-	if err := v.ask(ctx, http.MethodGet, path, nil, &stored); err != nil {
+	if err := v.request(ctx, http.MethodGet, path, nil, &stored); err != nil {
 		return nil, fmt.Errorf("annotation lookup failed: %w", err)
 	}
 	if name := stored.Metadata.Annotations[serviceNameAnnotation]; name != "" {
@@ -136,8 +140,8 @@ func (account ServiceAccount) Identity() *Identity {
 		"serviceaccount.namespace": account.Namespace, "serviceaccount.name": account.Name, "serviceaccount.uid": account.UID}}
 }
 
-// ask makes a request of the API of Kubernetes.
-func (v *kubernetesVerifier) ask(ctx context.Context, method, path string, in, out any) error {
+// request calls the Kubernetes API.
+func (v *kubernetesVerifier) request(ctx context.Context, method, path string, in, out any) error {
 	var body bytes.Buffer
 	if in != nil {
 		if err := json.NewEncoder(&body).Encode(in); err != nil {

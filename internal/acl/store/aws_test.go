@@ -10,7 +10,7 @@ import (
 )
 
 func TestLoginByAWS(t *testing.T) {
-	a, h := fakeaws.Start(t), newHouse(t)
+	a, h := fakeaws.Start(t), newFixture(t)
 	a.Principals["AKIAWEB"] = &fakeaws.Principal{Secret: "s", ARN: "arn:aws:iam::123456789012:user/teams/web", UserID: "AIDAWEB", Path: "/teams/", Tags: map[string]string{"service-name": "shop"}}
 	config := map[string]any{"BoundIAMPrincipalARNs": []string{"arn:aws:iam::123456789012:user/web"}, "STSEndpoint": a.URL, "IAMEndpoint": a.URL, "ServerIDHeaderValue": "here"}
 	h.method("plain", "aws-iam", config)

@@ -5,11 +5,11 @@ import "lictor/internal/rpc"
 // Clients match on these texts, which are Consul's.
 var (
 	errNoToken    = &rpc.Error{Code: rpc.PermissionDenied, Text: "token does not exist: ACL not found"}
-	errMethodType = refuse("the Type field of an Auth Method is immutable")
-	errNoLocal    = refuse("Local tokens are disabled") // for want of acl.enable_token_replication
+	errMethodType = errorf("the Type field of an Auth Method is immutable")
+	errNoLocal    = errorf("Local tokens are disabled") // acl.enable_token_replication is not set
 )
 
-func errBegun(index uint64) error {
+func errAlreadyBootstrapped(index uint64) error {
 	return rpc.Errorf(rpc.PermissionDenied, "Permission denied: ACL bootstrap no longer allowed (reset index: %d)", index)
 }
 
@@ -18,10 +18,10 @@ func errNoMethod(name string) error {
 }
 
 func errLookup(what string) error {
-	return refuse("failed acl %s lookup: index error: UUID must be 36 characters", what)
+	return errorf("failed acl %s lookup: index error: UUID must be 36 characters", what)
 }
 
-// refuse is an error that clients see with the status 500, as from Consul.
-func refuse(format string, args ...any) error { return rpc.Errorf(rpc.Internal, format, args...) }
+// errorf returns an error that the HTTP API reports with status 500, as Consul does.
+func errorf(format string, args ...any) error { return rpc.Errorf(rpc.Internal, format, args...) }
 
-func errInvalidMethod(cause error) error { return refuse("Invalid Auth Method: %s", cause) }
+func errInvalidMethod(cause error) error { return errorf("Invalid Auth Method: %s", cause) }

@@ -10,35 +10,31 @@ import (
 
 //go:generate go tool msgp -o explain_gen.go -tests=false -io=false
 
-// A ExplainRequest is whether a token has an access, and why.
+// An ExplainRequest asks why a token has or lacks a permission.
 type ExplainRequest struct {
-	AccessorID string // "" is the caller's own
+	AccessorID string // "" means the caller's token
 	Resource   string
 	Name       string
 	Access     string
 }
 
-// An Explanation answers a Question.
+// An Explanation is the response to an ExplainRequest. See acl.Decision for its fields.
 type Explanation struct {
 	AccessorID string
 	Allowed    bool
-	// Deciding is the rule that decides, in the words of rules; "" if none does and Default holds. Without a Policy it is a
-	// setting of the agents.
-	Deciding string
-	Policy   string // the name of the policy that has it
-	// Others are further rules about this name, that the deciding one has put aside.
-	Others  []PolicyRule `msg:"Others,allownil"`
-	Default string       // what holds where no rule speaks
-	// Needed are rules that would give the access; "" if there is nothing to add, or nothing that helps: deny wins.
-	Needed string
+	Deciding   string
+	Policy     string
+	Others     []PolicyRule `msg:"Others,allownil"`
+	Default    string
+	Needed     string
 }
 
-// An PolicyRule is a rule of a policy.
+// A PolicyRule is the wire form of acl.PolicyRule.
 type PolicyRule struct{ Policy, Rule string }
 
-// Explain tells which rule of which policy decides an access. Who may not read ACLs may ask about its own token.
-func (s *Service) Explain(_ context.Context, az acl.Authorizer, question *ExplainRequest) (*Explanation, error) {
-	q := &acl.Permission{Resource: acl.Resource(question.Resource), Name: question.Name, Access: acl.Access(question.Access)}
+// Explain returns the rule and policy that decide a permission. It requires acl:read.
+func (s *Service) Explain(_ context.Context, az acl.Authorizer, req *ExplainRequest) (*Explanation, error) {
+	q := &acl.Permission{Resource: acl.Resource(req.Resource), Name: req.Name, Access: acl.Access(req.Access)}
 	if !s.Enabled {
 		return nil, acl.ErrDisabled
 	}
@@ -49,7 +45,7 @@ func (s *Service) Explain(_ context.Context, az acl.Authorizer, question *Explai
 	if err := acl.Require(az, acl.ACL, "", acl.Read); err != nil {
 		return nil, err
 	}
-	id := question.AccessorID
+	id := req.AccessorID
 	if id == "" {
 		id = az.Accessor()
 	}
@@ -60,11 +56,11 @@ func (s *Service) Explain(_ context.Context, az acl.Authorizer, question *Explai
 		return nil, errLookup("token")
 	}
 	tx := s.Log.DB().Read().Unwatched()
-	t := tokenOf(tx, id)
+	t := tokenByAccessor(tx, id)
 	if t == nil || t.Expired(time.Now()) {
 		return nil, errNoToken
 	}
-	policies := policiesOf(tx, &t.Grants, s.Datacenter)
+	policies := effectivePolicies(tx, &t.Grants, s.Datacenter)
 	d := acl.Explain(sources(policies), s.Defaults, q)
 	e := &Explanation{AccessorID: t.AccessorID, Allowed: d.Allowed, Deciding: d.Deciding, Policy: d.Policy, Default: d.Default, Needed: d.Needed}
 	for _, rule := range d.Others {

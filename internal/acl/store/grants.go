@@ -7,11 +7,10 @@ import (
 	"lictor/internal/state"
 )
 
-// settle looks at grants that came from a client: links become those of rows that are there, and identities and
-// templates have to be well formed. Holder is what they are for, token or role.
-func settle(tx *state.Tx, g *Grants, holder string) error {
+// normalizeGrants resolves links and validates identities and templated policies. holder is "token" or "role", for errors.
+func normalizeGrants(tx *state.Tx, g *Grants, holder string) error {
 	var err error
-	if g.Policies, err = settleLinks(g.Policies, "policy", func(l Link) (Link, bool) {
+	if g.Policies, err = resolveLinks(g.Policies, "policy", func(l Link) (Link, bool) {
 		p := policyByName(tx, l.Name)
 		if l.ID != "" {
 			p = Policies.Get(tx, strings.ToLower(l.ID))
@@ -23,7 +22,7 @@ func settle(tx *state.Tx, g *Grants, holder string) error {
 	}); err != nil {
 		return err
 	}
-	if g.Roles, err = settleLinks(g.Roles, "role", func(l Link) (Link, bool) {
+	if g.Roles, err = resolveLinks(g.Roles, "role", func(l Link) (Link, bool) {
 		r := roleByName(tx, l.Name)
 		if l.ID != "" {
 			r = Roles.Get(tx, strings.ToLower(l.ID))
@@ -35,30 +34,30 @@ func settle(tx *state.Tx, g *Grants, holder string) error {
 	}); err != nil {
 		return err
 	}
-	if err := settleServices(g, holder); err != nil {
+	if err := normalizeServiceIdentities(g, holder); err != nil {
 		return err
 	}
-	if err := settleNodes(g, holder); err != nil {
+	if err := normalizeNodeIdentities(g, holder); err != nil {
 		return err
 	}
-	return settleTemplates(g)
+	return normalizeTemplates(g)
 }
 
-// A missingLink tells of a policy or a role that is not there.
+// A missingLink is the error for a link to a nonexistent policy or role.
 type missingLink struct{ error }
 
 func (m missingLink) Unwrap() error { return m.error }
 
-// settleLinks finds what links name. Each is kept once.
-func settleLinks(links []Link, kind string, find func(Link) (Link, bool)) ([]Link, error) {
+// resolveLinks fills in IDs and names and removes duplicates.
+func resolveLinks(links []Link, kind string, find func(Link) (Link, bool)) ([]Link, error) {
 	var out []Link
 	for _, l := range links {
 		found, ok := find(l)
 		switch {
 		case !ok && l.ID != "":
-			return nil, missingLink{refuse("No such ACL %s with ID %q", kind, l.ID)}
+			return nil, missingLink{errorf("No such ACL %s with ID %q", kind, l.ID)}
 		case !ok:
-			return nil, missingLink{refuse("No such ACL %s with name %q", kind, l.Name)}
+			return nil, missingLink{errorf("No such ACL %s with name %q", kind, l.Name)}
 		}
 		if !slices.ContainsFunc(out, func(o Link) bool { return o.ID == found.ID }) {
 			out = append(out, found)
@@ -67,25 +66,25 @@ func settleLinks(links []Link, kind string, find func(Link) (Link, bool)) ([]Lin
 	return out, nil
 }
 
-func settleServices(g *Grants, holder string) error {
+func normalizeServiceIdentities(g *Grants, holder string) error {
 	for i := range g.ServiceIdentities {
 		s := &g.ServiceIdentities[i]
 		switch {
 		case s.ServiceName == "":
-			return refuse("Service identity is missing the service name field on this %s", holder)
+			return errorf("Service identity is missing the service name field on this %s", holder)
 		case len(s.ServiceName) > 256 || !identityName.MatchString(s.ServiceName):
-			return refuse("Service identity %q has an invalid name. Only lowercase alphanumeric characters, '-' and '_' are allowed", s.ServiceName)
+			return errorf("Service identity %q has an invalid name. Only lowercase alphanumeric characters, '-' and '_' are allowed", s.ServiceName)
 		}
 		if len(s.Datacenters) == 0 {
 			s.Datacenters = nil
 		}
 	}
-	g.ServiceIdentities = joinServices(g.ServiceIdentities)
+	g.ServiceIdentities = mergeServiceIdentities(g.ServiceIdentities)
 	return nil
 }
 
-// joinServices orders identities by name, and makes one of those with the same: it holds wherever one of them does.
-func joinServices(all []ServiceIdentity) []ServiceIdentity {
+// mergeServiceIdentities sorts identities by name and merges duplicates, taking the union of their datacenters.
+func mergeServiceIdentities(all []ServiceIdentity) []ServiceIdentity {
 	var joined []ServiceIdentity
 	for _, s := range slices.SortedStableFunc(slices.Values(all), func(a, b ServiceIdentity) int { return strings.Compare(a.ServiceName, b.ServiceName) }) {
 		if len(joined) == 0 || joined[len(joined)-1].ServiceName != s.ServiceName {
@@ -94,7 +93,7 @@ func joinServices(all []ServiceIdentity) []ServiceIdentity {
 		}
 		last := &joined[len(joined)-1]
 		if last.Datacenters == nil || s.Datacenters == nil {
-			last.Datacenters = nil // everywhere
+			last.Datacenters = nil // all datacenters
 			continue
 		}
 		last.Datacenters = slices.Compact(slices.Sorted(slices.Values(slices.Concat(last.Datacenters, s.Datacenters))))
@@ -102,15 +101,15 @@ func joinServices(all []ServiceIdentity) []ServiceIdentity {
 	return joined
 }
 
-func settleNodes(g *Grants, holder string) error {
+func normalizeNodeIdentities(g *Grants, holder string) error {
 	for _, n := range g.NodeIdentities {
 		switch {
 		case n.NodeName == "":
-			return refuse("Node identity is missing the node name field on this %s", holder)
+			return errorf("Node identity is missing the node name field on this %s", holder)
 		case n.Datacenter == "":
-			return refuse("Node identity is missing the datacenter field on this %s", holder)
+			return errorf("Node identity is missing the datacenter field on this %s", holder)
 		case len(n.NodeName) > 256 || !identityName.MatchString(n.NodeName):
-			return refuse("Node identity %q has an invalid name. Only lowercase alphanumeric characters, '-' and '_' are allowed", n.NodeName)
+			return errorf("Node identity %q has an invalid name. Only lowercase alphanumeric characters, '-' and '_' are allowed", n.NodeName)
 		}
 	}
 	if len(g.NodeIdentities) == 0 {
@@ -119,22 +118,22 @@ func settleNodes(g *Grants, holder string) error {
 	return nil
 }
 
-func settleTemplates(g *Grants) error {
+func normalizeTemplates(g *Grants) error {
 	for i := range g.TemplatedPolicies {
 		p := &g.TemplatedPolicies[i]
 		t := FindTemplate(p.TemplateName, p.TemplateID)
 		switch {
 		case p.TemplateName == "" && p.TemplateID == "":
-			return refuse("templated policy is missing the template name field on this token")
+			return errorf("templated policy is missing the template name field on this token")
 		case t == nil:
-			return refuse("no such ACL templated policy with Name %q", p.TemplateName)
+			return errorf("no such ACL templated policy with Name %q", p.TemplateName)
 		case t.named && p.TemplateVariables == nil:
-			return refuse("validation error for templated policy %q: 1 error occurred:\n\t* Invalid type. Expected: object, given: null\n\n", t.TemplateName)
+			return errorf("validation error for templated policy %q: 1 error occurred:\n\t* Invalid type. Expected: object, given: null\n\n", t.TemplateName)
 		case t.named && p.TemplateVariables.Name == "":
-			return refuse("validation error for templated policy %q: 1 error occurred:\n\t* name is required\n\n", t.TemplateName)
+			return errorf("validation error for templated policy %q: 1 error occurred:\n\t* name is required\n\n", t.TemplateName)
 		}
 		if err := t.check(p.TemplateVariables); err != nil {
-			return refuse("validation error for templated policy: %q: %s", t.TemplateName, err)
+			return errorf("validation error for templated policy: %q: %s", t.TemplateName, err)
 		}
 		p.TemplateID, p.TemplateName = t.id, t.TemplateName
 		if !t.named {

@@ -14,7 +14,7 @@ func TestServicesOfOneNameAreJoined(t *testing.T) {
 		{[]ServiceIdentity{{"a", []string{"x"}}, {"a", nil}, {"a", []string{"y"}}}, []ServiceIdentity{{"a", nil}}},
 	} {
 		g := Grants{ServiceIdentities: c.given}
-		if err := settleServices(&g, "token"); err != nil || !reflect.DeepEqual(g.ServiceIdentities, c.want) {
+		if err := normalizeServiceIdentities(&g, "token"); err != nil || !reflect.DeepEqual(g.ServiceIdentities, c.want) {
 			t.Errorf("%v: got %v, %v, want %v", c.given, g.ServiceIdentities, err, c.want)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 
 func TestLoginWithoutBoundAudiences(t *testing.T) {
 	const want = "error validating claims: audience claim found in JWT but no audiences are bound"
-	h, i := newHouse(t), newIssuer(t)
+	h, i := newFixture(t), newIssuer(t)
 	for source, value := range map[string]string{"JWTValidationPubKeys": i.pem(), "JWKSURL": i.server.URL + "/keys", "OIDCDiscoveryURL": i.server.URL} {
 		h.method(source, "jwt", map[string]string{source: value, "JWTSupportedAlgs": "ES256", "VerboseOIDCLogging": "false"})
 		h.rule(source, "", "service", "web")
@@ -30,7 +30,7 @@ func TestLoginWithoutBoundAudiences(t *testing.T) {
 }
 
 func TestDiscoveryURLIsCheckedOnWrite(t *testing.T) {
-	h, i := newHouse(t), newIssuer(t)
+	h, i := newFixture(t), newIssuer(t)
 	_, err := h.SetAuthMethod(t.Context(), h.root, methodChange("m", "jwt", map[string]string{"OIDCDiscoveryURL": i.server.URL + "/typo"}))
 	if err == nil || !strings.Contains(err.Error(), "error checking OIDCDiscoveryURL") {
 		t.Errorf("got %v", err)
@@ -47,7 +47,7 @@ func TestShortRSAKeyLogsWarning(t *testing.T) {
 		t.Fatal(err)
 	}
 	var log strings.Builder
-	h := newHouse(t)
+	h := newFixture(t)
 	h.Keys = h.Keys.WithLog(slog.New(slog.NewTextHandler(&log, nil)))
 	public := pem.EncodeToMemory(&pem.Block{Type: "RSA PUBLIC KEY", Bytes: x509.MarshalPKCS1PublicKey(&key.PublicKey)})
 	h.method("m", "jwt", map[string]string{"JWTValidationPubKeys": string(public)})

@@ -23,31 +23,31 @@ import (
 //msgp:ignore oidcVerifier loginState
 //go:generate go tool msgp -o oidc_gen.go -tests=false -io=false
 
-// An OIDCStart asks where to send a browser that is to log in.
+// OIDCStart requests the authorization URL for a browser login.
 type OIDCStart struct {
 	AuthMethod  string
-	RedirectURI string            // where it comes back to, one of AllowedRedirectURIs
-	ClientNonce string            // what the asker alone knows, and says again in the OIDCCallback
+	RedirectURI string            // must be in AllowedRedirectURIs
+	ClientNonce string            // secret that the client repeats in OIDCCallback
 	Meta        map[string]string `msg:"Meta,allownil"`
 }
 
-// An OIDCAddress is where to send it.
+// OIDCAddress is the response to OIDCStart.
 type OIDCAddress struct{ AuthURL string }
 
-// An OIDCCallback asks for a token for who has come back from the provider with a state and a code.
+// OIDCCallback exchanges the state and authorization code from the provider's redirect for a token.
 type OIDCCallback struct {
 	AuthMethod, State, Code, ClientNonce string
-	// Iss is the parameter of that name which the browser has come back with, "" if it had none: RFC 9207. Consul's clients
-	// do not pass it on, and send nothing.
+	// Iss is the iss parameter of the redirect (RFC 9207), or "" if it had none. It is nil for Consul's clients, which do not
+	// forward it.
 	Iss *string `json:",omitempty"`
 }
 
-// An oidcVerifier lets people in who have logged in at a provider of OpenID with a browser.
+// An oidcVerifier implements the OIDC authorization code flow.
 type oidcVerifier struct {
 	provider  *jwt.Provider
-	mapped    map[string]string // claims with one value
+	mapped    map[string]string // ClaimMappings
 	redirects []string
-	seal      cipher.AEAD // of states; nil: the method has no key for that
+	aead      cipher.AEAD // encrypts loginState; nil if the method has no LoginKey
 }
 
 func newOIDC(m *AuthMethod, keys jwt.Keys) (auth.Verifier, error) {
@@ -72,29 +72,29 @@ func newOIDC(m *AuthMethod, keys jwt.Keys) (auth.Verifier, error) {
 			return nil, fmt.Errorf("AllowedRedirectURIs[%d] must be an address that begins with https:// or http://", i)
 		}
 	}
-	seal, err := stateSeal(m.LoginKey, c.OIDCClientSecret)
+	aead, err := newStateCipher(m.LoginKey, c.OIDCClientSecret)
 	if err != nil {
 		return nil, err
 	}
-	return &oidcVerifier{provider, c.ClaimMappings, c.AllowedRedirectURIs, seal}, nil
+	return &oidcVerifier{provider, c.ClaimMappings, c.AllowedRedirectURIs, aead}, nil
 }
 
+// Variables implements the Verifier interface.
 func (v *oidcVerifier) Variables() []string { return auth.ClaimVariables(v.mapped) }
 
-// Verify refuses: what people prove comes by way of OIDCCallback.
+// Verify always fails: OIDC logins use OIDCCallback.
 func (v *oidcVerifier) Verify(context.Context, string) (*auth.Identity, error) {
 	return nil, errors.New(`auth methods of type "oidc" take no bearer token: log in with a browser`)
 }
 
-// loginTime is how long somebody may take who logs in with a browser.
-const loginTime = 10 * time.Minute
+// loginStateTTL is how long a user has to complete a browser login.
+const loginStateTTL = 10 * time.Minute
 
-// maxState bounds a state, which travels in addresses, in characters.
+// maxState limits the length of the state URL parameter.
 const maxState = 2048
 
-// A loginState is what servers have to know of a login that has begun. The browser carries it, sealed with what only the
-// servers know: so it does not matter which server is asked first and which last, and strangers who begin
-// logins take no memory.
+// A loginState describes a pending login. It travels encrypted in the state parameter, so any server can complete the
+// login and unauthenticated clients consume no server memory.
 type loginState struct {
 	Redirect, Nonce, Verifier string
 	Client                    []byte // SHA-256 of ClientNonce
@@ -105,9 +105,8 @@ type loginState struct {
 // loginKeySize is the length of a LoginKey, in bytes.
 const loginKeySize = 32
 
-// settleKey gives a method by which people log in with a browser the key of the one that it takes the place of, or a new one.
-// What the asker has sent as such counts for nothing.
-func (m *AuthMethod) settleKey(old *AuthMethod) {
+// assignLoginKey keeps the existing key of an OIDC method or generates one. It ignores any key in the request.
+func (m *AuthMethod) assignLoginKey(old *AuthMethod) {
 	m.LoginKey = nil
 	switch {
 	case m.Type != "oidc":
@@ -119,9 +118,9 @@ func (m *AuthMethod) settleKey(old *AuthMethod) {
 	}
 }
 
-// stateSeal makes the seal of a method's states. The client secret is part of it, so that a new one ends what has begun; it
-// is never enough. Without a LoginKey there is no seal.
-func stateSeal(loginKey []byte, secret string) (cipher.AEAD, error) {
+// newStateCipher derives the state cipher from the login key and client secret, so rotating the secret invalidates pending
+// logins. It returns nil without a login key.
+func newStateCipher(loginKey []byte, secret string) (cipher.AEAD, error) {
 	if len(loginKey) != loginKeySize {
 		return nil, nil
 	}
@@ -140,7 +139,7 @@ func (s *loginState) visit(sealed string) jwt.Visit {
 	return jwt.Visit{RedirectURI: s.Redirect, State: sealed, Nonce: s.Nonce, Verifier: s.Verifier}
 }
 
-// begin gives the address at which somebody logs in.
+// begin returns the provider's authorization URL.
 func (v *oidcVerifier) begin(ctx context.Context, q *OIDCStart) (string, error) {
 	if q.ClientNonce == "" {
 		return "", errors.New("no ClientNonce is set: it has to be a new random text for each login, which is sent again with the code")
@@ -150,12 +149,12 @@ func (v *oidcVerifier) begin(ctx context.Context, q *OIDCStart) (string, error) 
 	}
 	client := sha256.Sum256([]byte(q.ClientNonce))
 	state := loginState{Redirect: q.RedirectURI, Nonce: rand.Text(), Verifier: rand.Text() + rand.Text(),
-		Client: client[:], Until: acl.TimestampOf(time.Now().Add(loginTime)), Meta: q.Meta}
+		Client: client[:], Until: acl.TimestampOf(time.Now().Add(loginStateTTL)), Meta: q.Meta}
 	text, err := json.Marshal(&state)
 	if err != nil {
 		return "", err
 	}
-	sealed := base64.RawURLEncoding.EncodeToString(v.seal.Seal(nil, nil, text, nil))
+	sealed := base64.RawURLEncoding.EncodeToString(v.aead.Seal(nil, nil, text, nil))
 	if len(sealed) > maxState {
 		return "", errors.New("RedirectURI and Meta are too long together")
 	}
@@ -164,13 +163,13 @@ func (v *oidcVerifier) begin(ctx context.Context, q *OIDCStart) (string, error) 
 
 var errState = errors.New("the State is of no login that has begun here, or it has expired: log in again")
 
-// finish gives what is proven of who has come back.
+// finish validates a callback and returns the identity and the login's metadata.
 func (v *oidcVerifier) finish(ctx context.Context, q *OIDCCallback) (*auth.Identity, map[string]string, error) {
 	sealed, err := base64.RawURLEncoding.DecodeString(q.State[:min(len(q.State), maxState)])
 	if err != nil {
 		return nil, nil, errState
 	}
-	text, err := v.seal.Open(nil, nil, sealed, nil)
+	text, err := v.aead.Open(nil, nil, sealed, nil)
 	if err != nil {
 		return nil, nil, errState
 	}
@@ -181,32 +180,32 @@ func (v *oidcVerifier) finish(ctx context.Context, q *OIDCCallback) (*auth.Ident
 	if client := sha256.Sum256([]byte(q.ClientNonce)); subtle.ConstantTimeCompare(client[:], state.Client) != 1 {
 		return nil, nil, errors.New("the ClientNonce is not that of who began to log in")
 	}
-	proven, err := v.provider.Redeem(ctx, state.visit(q.State), jwt.Return{Code: q.Code, Issuer: q.Iss})
+	claims, err := v.provider.Redeem(ctx, state.visit(q.State), jwt.Return{Code: q.Code, Issuer: q.Iss})
 	if err != nil {
 		return nil, nil, err
 	}
-	return auth.FromClaims(proven), state.Meta, nil
+	return auth.FromClaims(claims), state.Meta, nil
 }
 
-// byBrowser finds a method by which people log in with a browser.
-func (s *Service) byBrowser(ctx context.Context, name string) (*AuthMethod, *oidcVerifier, error) {
+// oidcMethod returns the named OIDC auth method and its verifier.
+func (s *Service) oidcMethod(ctx context.Context, name string) (*AuthMethod, *oidcVerifier, error) {
 	m, v, err := s.loginMethod(ctx, name)
 	if err != nil {
 		return nil, nil, err
 	}
 	browser, ok := v.(*oidcVerifier)
 	if !ok {
-		return nil, nil, refuse("auth method %q is of type %q: people log in with a browser by those of type \"oidc\"", m.Name, m.Type)
+		return nil, nil, errorf("auth method %q is of type %q: people log in with a browser by those of type \"oidc\"", m.Name, m.Type)
 	}
-	if browser.seal == nil {
-		return nil, nil, refuse("auth method %q comes from Consul or an older version and has no key for logins yet: an operator has to write it again, with lictor acl auth-method update -name=%[1]s", m.Name)
+	if browser.aead == nil {
+		return nil, nil, errorf("auth method %q comes from Consul or an older version and has no key for logins yet: an operator has to write it again, with lictor acl auth-method update -name=%[1]s", m.Name)
 	}
 	return m, browser, nil
 }
 
-// StartOIDC tells where to send the browser of who wants to log in. Nobody needs a token to ask.
+// StartOIDC returns the authorization URL for a browser login. It requires no permission.
 func (s *Service) StartOIDC(ctx context.Context, _ acl.Authorizer, q *OIDCStart) (*OIDCAddress, error) {
-	_, v, err := s.byBrowser(ctx, q.AuthMethod)
+	_, v, err := s.oidcMethod(ctx, q.AuthMethod)
 	if err != nil {
 		return nil, err
 	}
@@ -214,14 +213,14 @@ func (s *Service) StartOIDC(ctx context.Context, _ acl.Authorizer, q *OIDCStart)
 	defer cancel()
 	address, err := v.begin(bounded, q)
 	if err != nil {
-		return nil, refuse("%s", err)
+		return nil, errorf("%s", err)
 	}
 	return &OIDCAddress{address}, nil
 }
 
-// FinishOIDC makes a token for who has logged in at the provider. Nobody needs a token to ask.
+// FinishOIDC completes a browser login and creates its token. It requires no permission.
 func (s *Service) FinishOIDC(ctx context.Context, _ acl.Authorizer, q *OIDCCallback) (*Token, error) {
-	m, v, err := s.byBrowser(ctx, q.AuthMethod)
+	m, v, err := s.oidcMethod(ctx, q.AuthMethod)
 	if err != nil {
 		return nil, err
 	}
@@ -229,7 +228,7 @@ func (s *Service) FinishOIDC(ctx context.Context, _ acl.Authorizer, q *OIDCCallb
 	defer cancel()
 	p, meta, err := v.finish(bounded, q)
 	if err != nil {
-		return nil, refuse("%s", err)
+		return nil, errorf("%s", err)
 	}
-	return s.welcome(ctx, m, p, meta)
+	return s.issueToken(ctx, m, p, meta)
 }

@@ -9,9 +9,9 @@ import (
 	"lictor/internal/test/fakeoidc"
 )
 
-// The key that seals logins is the servers' own. A method keeps it while it is updated, and nobody is shown it.
+// Servers generate the login key, preserve it across updates and never return it.
 func TestLoginKeys(t *testing.T) {
-	h, p := newHouse(t), fakeoidc.New(t)
+	h, p := newFixture(t), fakeoidc.New(t)
 	stored := func(name string) []byte {
 		t.Helper()
 		return AuthMethods.Get(h.Log.DB().Read(), name).LoginKey
@@ -34,7 +34,7 @@ func TestLoginKeys(t *testing.T) {
 	if text, err := json.Marshal(AuthMethods.Get(h.Log.DB().Read(), "sso")); err != nil || strings.Contains(string(text), "LoginKey") {
 		t.Errorf("as JSON: %s, %v", text, err)
 	}
-	change.Method.Type = "" // as it was
+	change.Method.Type = "" // unchanged
 	change.Method.Description = "new"
 	if _, err := h.SetAuthMethod(t.Context(), h.root, change); err != nil || !bytes.Equal(stored("sso"), key) {
 		t.Errorf("an update makes the key %x of %x: %v", stored("sso"), key, err)
@@ -56,9 +56,9 @@ func TestLoginKeys(t *testing.T) {
 	}
 }
 
-// A method that has no key, as it was saved by Consul or an older version, lets nobody in until it is written again.
+// A method stored without a login key rejects logins until it is updated.
 func TestMethodWithoutLoginKey(t *testing.T) {
-	h, p := newHouse(t), fakeoidc.New(t)
+	h, p := newFixture(t), fakeoidc.New(t)
 	bare := methodChange("sso", "oidc", oidc(p)).Method
 	if _, err := h.Log.Apply(t.Context(), &SetAuthMethod{bare}); err != nil {
 		t.Fatal(err)

@@ -18,7 +18,7 @@ import (
 	"lictor/internal/test/fakeoidc"
 )
 
-// page answers with something of a type.
+// page serves a fixed body and content type.
 func page(kind, body string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", kind)
@@ -26,13 +26,13 @@ func page(kind, body string) http.HandlerFunc {
 	}
 }
 
-// Whatever a provider answers, the login fails with what is wrong, and that is short.
+// Any malformed provider response fails the login with a short, specific error.
 func TestGarbageFromProviders(t *testing.T) {
 	const discovery, html = "/.well-known/openid-configuration", "<!DOCTYPE html><title>Maintenance</title>"
 	giant := strings.Repeat(" ", 2<<20)
 	broken := func(w http.ResponseWriter, _ *http.Request) { http.Error(w, html, http.StatusBadGateway) }
 	circle := func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, r.URL.Path, http.StatusFound) }
-	hang := func(_ http.ResponseWriter, r *http.Request) { // until whoever asks has given up
+	hang := func(_ http.ResponseWriter, r *http.Request) { // until the client cancels
 		_, _ = io.Copy(io.Discard, r.Body)
 		<-r.Context().Done()
 	}
@@ -64,7 +64,7 @@ func TestGarbageFromProviders(t *testing.T) {
 		{"/token", circle, "302 Found"},
 		{"/token", hang, "deadline exceeded"},
 	} {
-		h, p := newHouse(t), fakeoidc.New(t)
+		h, p := newFixture(t), fakeoidc.New(t)
 		h.method("sso", "oidc", oidc(p))
 		p.Instead = map[string]http.HandlerFunc{c.path: c.as}
 		h.rule("sso", "", "service", "web")
@@ -84,9 +84,9 @@ func TestGarbageFromProviders(t *testing.T) {
 	}
 }
 
-// A provider is trusted by the authority that the method names, and by no other.
+// Only the method's configured CA is trusted.
 func TestProviderOverTLS(t *testing.T) {
-	h, p := newHouse(t), fakeoidc.NewTLS(t)
+	h, p := newFixture(t), fakeoidc.NewTLS(t)
 	c := oidc(p)
 	start := func() error {
 		if _, err := h.SetAuthMethod(t.Context(), h.root, methodChange("sso", "oidc", c)); err != nil {
@@ -109,7 +109,7 @@ func TestProviderOverTLS(t *testing.T) {
 	if _, err := h.browse(t); err != nil {
 		t.Errorf("with its own: %v", err)
 	}
-	// What is asked for over TLS is not answered without.
+	// An HTTPS request is never downgraded to HTTP.
 	bare := fakeoidc.New(t)
 	h.Keys = jwt.Remembering()
 	p.Instead = map[string]http.HandlerFunc{"/keys": http.RedirectHandler(bare.URL+"/keys", http.StatusFound).ServeHTTP}
@@ -125,7 +125,7 @@ func TestProviderOverTLS(t *testing.T) {
 	}
 }
 
-// otherCA is a certificate of somebody else.
+// otherCA returns an unrelated CA certificate.
 func otherCA(t *testing.T) string {
 	t.Helper()
 	_, key, err := ed25519.GenerateKey(nil)
@@ -140,9 +140,9 @@ func otherCA(t *testing.T) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}))
 }
 
-// A browser that comes back says who has sent it. Codes are told to nobody else.
+// The code is redeemed only if the iss parameter matches the provider.
 func TestProvidersThatNameThemselves(t *testing.T) {
-	h, honest, other := newHouse(t), fakeoidc.New(t), fakeoidc.New(t)
+	h, honest, other := newFixture(t), fakeoidc.New(t), fakeoidc.New(t)
 	honest.NamesItself = true
 	told := make(chan string, 9)
 	other.Instead = map[string]http.HandlerFunc{"/token": func(_ http.ResponseWriter, r *http.Request) { told <- r.FormValue("code") }}
@@ -157,7 +157,7 @@ func TestProvidersThatNameThemselves(t *testing.T) {
 		says   string // "" is success
 	}{
 		{"honest", text(honest.URL), ""},
-		{"honest", nil, ""}, // from a program that does not pass it on
+		{"honest", nil, ""}, // a client that does not forward iss
 		{"honest", text(""), "without the name of the provider (iss)"},
 		{"honest", text(other.URL), "from another provider (iss)"},
 		{"other", text(honest.URL), "from another provider (iss)"},
@@ -173,9 +173,9 @@ func TestProvidersThatNameThemselves(t *testing.T) {
 	}
 }
 
-// People have to authenticate in one of the ways that the method names.
+// The acr claim must be one of OIDCACRValues.
 func TestACRValuesAreRequired(t *testing.T) {
-	h, p := newHouse(t), fakeoidc.New(t)
+	h, p := newFixture(t), fakeoidc.New(t)
 	c := oidc(p)
 	h.method("sso", "oidc", c)
 	h.rule("sso", "", "service", "web")
@@ -197,10 +197,10 @@ func TestACRValuesAreRequired(t *testing.T) {
 	}
 }
 
-// A failing user info endpoint harms nobody of whom the ID token tells all that the mappings name. Of others it is not known
-// what they are not, and a rule may be for who is not something.
+// A UserInfo failure is tolerated only if the ID token has all mapped claims. Otherwise a negated selector could match by
+// mistake.
 func TestUserInfoThatFails(t *testing.T) {
-	h, p := newHouse(t), fakeoidc.New(t)
+	h, p := newFixture(t), fakeoidc.New(t)
 	p.UserInfo = map[string]any{"sub": "alice", "groups": []string{"guests"}}
 	h.method("sso", "oidc", oidc(p))
 	h.rule("sso", `"guests" not in list.groups`, "service", "web")

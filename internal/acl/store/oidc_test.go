@@ -23,8 +23,8 @@ func oidc(p *fakeoidc.Provider) map[string]any {
 		"ClaimMappings": map[string]string{"sub": "user"}, "ListClaimMappings": map[string]string{"groups": "groups"}, "VerboseOIDCLogging": true}
 }
 
-// visit logs in with a browser, and returns what that is sent back with.
-func visit(t *testing.T, h *house, start OIDCStart) (state, code string) {
+// visit simulates the browser and returns the parameters of the redirect.
+func visit(t *testing.T, h *fixture, start OIDCStart) (state, code string) {
 	t.Helper()
 	at, err := h.StartOIDC(t.Context(), nil, &start)
 	if err != nil {
@@ -38,14 +38,14 @@ func visit(t *testing.T, h *house, start OIDCStart) (state, code string) {
 }
 
 // browse logs in as the command does.
-func (h *house) browse(t *testing.T) (*Token, error) {
+func (h *fixture) browse(t *testing.T) (*Token, error) {
 	t.Helper()
 	state, code := visit(t, h, OIDCStart{"sso", backTo, "mine", map[string]string{"who": "alice"}})
 	return h.FinishOIDC(t.Context(), nil, &OIDCCallback{"sso", state, code, "mine", nil})
 }
 
 func TestLoginByOIDC(t *testing.T) {
-	h, p := newHouse(t), fakeoidc.New(t)
+	h, p := newFixture(t), fakeoidc.New(t)
 	p.Claims = map[string]any{"groups": []string{"ops", "dev"}}
 	h.method("SSO", "oidc", oidc(p))
 	h.rule("sso", `"ops" in list.groups`, "service", "of-${value.user}")
@@ -60,12 +60,12 @@ func TestLoginByOIDC(t *testing.T) {
 	if asked := p.Asked(); asked.Get("scope") != "openid groups" || asked.Get("acr_values") != "gold silver" || asked.Get("nonce") == "" {
 		t.Errorf("the browser was sent with %v", asked)
 	}
-	// Who is in none of the groups gets nothing.
+	// A user in none of the groups is denied.
 	p.Claims = nil
 	if _, err := h.browse(t); err == nil || err.Error() != "Permission denied" {
 		t.Errorf("a stranger: %v", err)
 	}
-	// Some providers tell the groups only where they tell all of a user, and want the secret elsewhere.
+	// Some providers return groups only from UserInfo and use another client authentication method.
 	p = fakeoidc.New(t)
 	p.UserInfo, p.SecretInBody = map[string]any{"sub": "alice", "groups": "ops", "iss": "ignored", "number": int64(9007199254740993)}, true
 	c := oidc(p)
@@ -81,9 +81,9 @@ func TestLoginByOIDC(t *testing.T) {
 	}
 }
 
-// What comes back must be of the login that was begun, and by who began it.
-func TestLoginByOIDCIsOfWhoBegan(t *testing.T) {
-	h, p := newHouse(t), fakeoidc.New(t)
+// A callback must match the pending login and its client.
+func TestOIDCCallbackIsBoundToClient(t *testing.T) {
+	h, p := newFixture(t), fakeoidc.New(t)
 	h.method("sso", "oidc", oidc(p))
 	h.method("other", "oidc", oidc(p))
 	h.rule("sso", "", "service", "web")
@@ -118,7 +118,7 @@ func TestLoginByOIDCIsOfWhoBegan(t *testing.T) {
 	if _, err := h.FinishOIDC(t.Context(), nil, &OIDCCallback{"sso", state, code, "mine", nil}); err == nil || !strings.Contains(err.Error(), "no such code") {
 		t.Errorf("the right one again: %v", err)
 	}
-	// A state of the secret of before is no longer one.
+	// Rotating the client secret invalidates pending states.
 	state, code = visit(t, h, start)
 	changed := oidc(p)
 	changed["OIDCClientSecret"] = "new"
@@ -132,7 +132,7 @@ func TestLoginByOIDCIsOfWhoBegan(t *testing.T) {
 }
 
 func TestForgedIDTokens(t *testing.T) {
-	h, p := newHouse(t), fakeoidc.New(t)
+	h, p := newFixture(t), fakeoidc.New(t)
 	h.method("sso", "oidc", oidc(p))
 	h.rule("sso", "", "service", "web")
 	for says, forge := range map[string]func(all jwt.MapClaims){
@@ -160,7 +160,7 @@ func TestForgedIDTokens(t *testing.T) {
 }
 
 func TestOIDCMethodsAreChecked(t *testing.T) {
-	h, p := newHouse(t), fakeoidc.New(t)
+	h, p := newFixture(t), fakeoidc.New(t)
 	for says, change := range map[string]map[string]any{
 		"'OIDCDiscoveryURL' must be set":               {"OIDCDiscoveryURL": ""},
 		"OIDCDiscoveryURL must be an address":          {"OIDCDiscoveryURL": "localhost"},
@@ -199,7 +199,7 @@ func TestOIDCMethodsAreChecked(t *testing.T) {
 	if _, err := h.Login(t.Context(), nil, &Login{AuthMethod: "sso", BearerToken: "x"}); err == nil || !strings.Contains(err.Error(), "log in with a browser") {
 		t.Errorf("a bearer token: %v", err)
 	}
-	// The state tells whoever sees the address nothing.
+	// The state parameter is opaque.
 	at, err := h.StartOIDC(t.Context(), nil, &OIDCStart{"sso", backTo, "client-nonce", map[string]string{"a": "told"}})
 	if err != nil {
 		t.Fatal(err)
@@ -209,9 +209,9 @@ func TestOIDCMethodsAreChecked(t *testing.T) {
 	}
 }
 
-// A claim that is null in the ID token is one that it lacks. No other of its claims is changed by what the user info says.
+// A null claim counts as missing. UserInfo never overrides other claims of the ID token.
 func TestNullClaims(t *testing.T) {
-	h, p := newHouse(t), fakeoidc.New(t)
+	h, p := newFixture(t), fakeoidc.New(t)
 	p.Claims = map[string]any{"groups": nil, "team": "blue"}
 	p.UserInfo = map[string]any{"sub": "alice", "groups": []string{"ops"}, "team": "red"}
 	c := oidc(p)
@@ -223,9 +223,9 @@ func TestNullClaims(t *testing.T) {
 	}
 }
 
-// The secret and the code go to the provider's endpoint alone, wherever that points.
+// The client secret and code do not follow redirects from the token endpoint.
 func TestCodesAreNotSentOn(t *testing.T) {
-	h, p := newHouse(t), fakeoidc.New(t)
+	h, p := newFixture(t), fakeoidc.New(t)
 	sent := make(chan string, 1)
 	elsewhere := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -245,9 +245,9 @@ func TestCodesAreNotSentOn(t *testing.T) {
 	}
 }
 
-// A provider that does not tell where to log in, or does not answer, is told of.
+// Missing login endpoints and an unreachable provider are reported.
 func TestProviderWithoutLogin(t *testing.T) {
-	h, i := newHouse(t), newIssuer(t)
+	h, i := newFixture(t), newIssuer(t)
 	c := oidc(&fakeoidc.Provider{URL: i.server.URL})
 	h.method("sso", "oidc", c)
 	if at, err := h.StartOIDC(t.Context(), nil, &OIDCStart{"sso", backTo, "n", nil}); err == nil || !strings.Contains(err.Error(), "authorization_endpoint") {

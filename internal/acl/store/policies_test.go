@@ -29,7 +29,7 @@ func TestInvalidPoliciesAreRejectedOrFailClosed(t *testing.T) {
 		`{"acl": "read"} {"key_prefix": {"private/": {"policy": "deny"}}}`:         false,
 		`key_prefix "private/" {`:                                                  false,
 	} {
-		h := newHouse(t)
+		h := newFixture(t)
 		h.resolver.Defaults.AllowAll = true
 		if _, err := h.SetPolicy(t.Context(), h.root, &PolicyChange{Policy{Name: "new", Rules: text}}); err == nil {
 			t.Errorf("%s: accepted in a new request", text)
@@ -44,7 +44,7 @@ func TestInvalidPoliciesAreRejectedOrFailClosed(t *testing.T) {
 }
 
 // storePolicy bypasses validation, as an old log entry does.
-func (h *house) storePolicy(name, rules string) {
+func (h *fixture) storePolicy(name, rules string) {
 	h.Helper()
 	if _, err := h.Log.Apply(h.Context(), &SetPolicy{Policy{ID: uuid.NewString(), Name: name, Rules: rules}}); err != nil {
 		h.Fatal(err)
@@ -62,7 +62,7 @@ func TestInvalidPolicyDoesNotTriggerDownPolicy(t *testing.T) {
 
 func TestLintPoliciesLogsEachPolicyOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHouse(t)
+		h := newFixture(t)
 		h.storePolicy("old", `keys "a" { policy = "deny" }`)
 		var log strings.Builder
 		go h.LintPolicies(t.Context(), slog.New(slog.NewTextHandler(&log, nil)))
@@ -77,7 +77,7 @@ func TestLintPoliciesLogsEachPolicyOnce(t *testing.T) {
 }
 
 func TestExplainNamesDenyInOtherCase(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	h.policy("p", `service_prefix "" { policy = "write" } service "Db" { policy = "deny" }`)
 	token := h.token(Token{Grants: Grants{Policies: []Link{{Name: "p"}}}})
 	for _, resource := range []string{"service", "intention"} {
@@ -88,7 +88,7 @@ func TestExplainNamesDenyInOtherCase(t *testing.T) {
 	}
 }
 
-// The built-in policies give what their names say.
+// The built-in policies grant full and read-only access.
 func TestBuiltInPolicies(t *testing.T) {
 	all, read := acl.NewPolicySet(sources(builtin()[:1]), acl.Defaults{}), acl.NewPolicySet(sources(builtin()[1:]), acl.Defaults{})
 	for _, resource := range []acl.Resource{acl.ACL, acl.Agent, acl.Event, acl.Intention, acl.Key, acl.Keyring, acl.Mesh, acl.Node, acl.Operator, acl.Peering, acl.Query, acl.Service, acl.Session} {
@@ -105,7 +105,7 @@ func TestBuiltInPolicies(t *testing.T) {
 	}
 }
 
-// Templates are laid out as the sample of Consul's documentation is.
+// Template formatting matches the sample in Consul's documentation.
 func TestLayoutOfTemplates(t *testing.T) {
 	const schema = "{\n\t\"type\": \"object\",\n\t\"properties\": {\n\t\t\"name\": { \"type\": \"string\", \"$ref\": \"#/definitions/min-length-one\" }\n\t},\n" +
 		"\t\"required\": [\"name\"],\n\t\"definitions\": {\n\t\t\"min-length-one\": {\n\t\t\t\t\"type\": \"string\",\n\t\t\t\t\"minLength\": 1\n\t\t}\n\t}\n}"

@@ -13,7 +13,7 @@ import (
 //msgp:ignore Queries
 //go:generate go tool msgp -o queries_gen.go -tests=false -io=false
 
-// The queries. Answers are nil for what is not there.
+// Blocking queries. A missing row yields nil, except that a missing token is an error.
 var (
 	TokenQuery        = rpc.Query[OneToken, *ExpandedToken]{Name: "ACL.TokenRead"}
 	SelfQuery         = rpc.Query[Self, *Token]{Name: "ACL.TokenSelf"}
@@ -34,37 +34,37 @@ type Queries struct{ service *Service }
 // Queries returns the query handlers.
 func (s *Service) Queries() Queries { return Queries{s} }
 
-// OneToken asks for a token, with Expanded for all that it amounts to.
+// OneToken selects a token. Expanded adds its effective policies and roles.
 type OneToken struct {
 	AccessorID string
 	Expanded   bool
 }
 
-// Self asks for the asker's own token.
+// Self selects the caller's token.
 type Self struct{ accessor string }
 
 // By implements view.Personal.
 func (Self) By(accessor string) Self { return Self{accessor} }
 
-// Named asks for a row by its ID, or by its name if there is one.
+// Named selects a row by Name if set, and otherwise by ID.
 type Named struct{ ID, Name string }
 
-// ListTokens asks for the tokens that hold what is named, or were made by a method.
+// ListTokens filters tokens by at most one field.
 type ListTokens struct{ Policy, Role, AuthMethod, ServiceName string }
 
-// ListPolicies asks for all policies.
+// ListPolicies selects all policies.
 type ListPolicies struct{}
 
-// ListRoles asks for the roles that hold a policy; "" asks for all.
+// ListRoles filters roles by policy ID; "" selects all.
 type ListRoles struct{ Policy string }
 
-// ListAuthMethods asks for all auth methods.
+// ListAuthMethods selects all auth methods.
 type ListAuthMethods struct{}
 
-// ListBindingRules asks for the binding rules of an auth method; "" asks for all.
+// ListBindingRules filters binding rules by auth method; "" selects all.
 type ListBindingRules struct{ AuthMethod string }
 
-// An ExpandedToken is a token and, if that was asked for, the policies and roles that it amounts to.
+// An ExpandedToken is a token with, if requested, its effective policies and roles.
 type ExpandedToken struct {
 	Token
 	Expanded         bool      `json:"-"`
@@ -83,10 +83,10 @@ type PolicyStub struct {
 	ModifyIndex uint64
 }
 
-// hidden is shown in place of a secret.
-const hidden = "<hidden>"
+// redactedSecret replaces a secret that the caller may not read.
+const redactedSecret = "<hidden>"
 
-// Token answers TokenQuery. Secrets are shown to who may write ACLs.
+// Token serves TokenQuery. The secret is redacted without acl:write.
 func (s Queries) Token(tx *state.Tx, az acl.Authorizer, q *OneToken) (*ExpandedToken, uint64, error) {
 	if err := s.service.require(az, acl.Read); err != nil {
 		return nil, 0, err
@@ -95,39 +95,39 @@ func (s Queries) Token(tx *state.Tx, az acl.Authorizer, q *OneToken) (*ExpandedT
 		return nil, 0, errLookup("token")
 	}
 	tx.Changed(Tokens.Name(), rulesIndex)
-	quiet := tx.Unwatched()
-	t := tokenOf(quiet, q.AccessorID)
+	unwatched := tx.Unwatched()
+	t := tokenByAccessor(unwatched, q.AccessorID)
 	if t == nil || t.Expired(time.Now()) {
 		return nil, 0, errNoToken
 	}
-	out := &ExpandedToken{Token: *shown(quiet, t), Expanded: q.Expanded}
+	out := &ExpandedToken{Token: *tokenResponse(unwatched, t), Expanded: q.Expanded}
 	if !az.Allow(acl.ACL, "", acl.Write) {
-		out.SecretID = hidden
+		out.SecretID = redactedSecret
 	}
 	if q.Expanded {
-		out.ExpandedPolicies = policiesOf(quiet, &t.Grants, s.service.Datacenter)
+		out.ExpandedPolicies = effectivePolicies(unwatched, &t.Grants, s.service.Datacenter)
 		for _, l := range out.Roles {
-			out.ExpandedRoles = append(out.ExpandedRoles, shownRole(quiet, Roles.Get(quiet, l.ID)))
+			out.ExpandedRoles = append(out.ExpandedRoles, roleResponse(unwatched, Roles.Get(unwatched, l.ID)))
 		}
 	}
-	return out, max(t.ModifyIndex, quiet.Changed(rulesIndex)), nil
+	return out, max(t.ModifyIndex, unwatched.Changed(rulesIndex)), nil
 }
 
-// Self answers SelfQuery. Whoever has a token may read it, with its secret.
+// Self serves SelfQuery. Any token may read itself, including its secret.
 func (s Queries) Self(tx *state.Tx, _ acl.Authorizer, q *Self) (*Token, uint64, error) {
 	if !s.service.Enabled {
 		return nil, 0, acl.ErrDisabled
 	}
 	tx.Changed(Tokens.Name(), rulesIndex)
-	quiet := tx.Unwatched()
-	t := tokenOf(quiet, q.accessor)
+	unwatched := tx.Unwatched()
+	t := tokenByAccessor(unwatched, q.accessor)
 	if q.accessor == "" || t == nil || t.Expired(time.Now()) {
 		return nil, 0, errNoToken
 	}
-	return shown(quiet, t), max(t.ModifyIndex, quiet.Changed(rulesIndex)), nil
+	return tokenResponse(unwatched, t), max(t.ModifyIndex, unwatched.Changed(rulesIndex)), nil
 }
 
-// Tokens answers TokensQuery.
+// Tokens serves TokensQuery.
 func (s Queries) Tokens(tx *state.Tx, az acl.Authorizer, q *ListTokens) ([]*Token, uint64, error) {
 	if err := s.service.require(az, acl.Read); err != nil {
 		return nil, 0, err
@@ -137,27 +137,27 @@ func (s Queries) Tokens(tx *state.Tx, az acl.Authorizer, q *ListTokens) ([]*Toke
 			return nil, 0, errLookup("token")
 		}
 	}
-	if q.several() {
-		return nil, 0, refuse("can only filter by one of policy, role, serviceName, or methodName at a time")
+	if q.hasMultipleFilters() {
+		return nil, 0, errorf("can only filter by one of policy, role, serviceName, or methodName at a time")
 	}
 	index := tx.Changed(Tokens.Name(), rulesIndex)
 	tx = tx.Unwatched()
 	found, now, open := []*Token{}, time.Now(), az.Allow(acl.ACL, "", acl.Write)
 	for t := range Tokens.All(tx) {
-		if t.Expired(now) || !q.takes(t) {
+		if t.Expired(now) || !q.matches(t) {
 			continue
 		}
-		t = shown(tx, t)
+		t = tokenResponse(tx, t)
 		if !open {
-			t.SecretID = hidden
+			t.SecretID = redactedSecret
 		}
 		found = append(found, t)
 	}
 	return found, index, nil
 }
 
-// several tells whether more than one thing is named.
-func (q *ListTokens) several() bool {
+// hasMultipleFilters reports whether more than one field is set.
+func (q *ListTokens) hasMultipleFilters() bool {
 	n := 0
 	for _, name := range []string{q.Policy, q.Role, q.AuthMethod, q.ServiceName} {
 		if name != "" {
@@ -167,24 +167,24 @@ func (q *ListTokens) several() bool {
 	return n > 1
 }
 
-// takes tells whether a token is one of those that are asked for.
-func (q *ListTokens) takes(t *Token) bool {
+// matches reports whether a token passes the filter.
+func (q *ListTokens) matches(t *Token) bool {
 	has := func(links []Link, id string) bool {
 		return id == "" || slices.ContainsFunc(links, func(l Link) bool { return strings.EqualFold(l.ID, id) })
 	}
-	return has(t.Grants.Policies, q.Policy) && has(t.Grants.Roles, q.Role) && (q.ServiceName == "" || t.serves(q.ServiceName)) &&
+	return has(t.Grants.Policies, q.Policy) && has(t.Grants.Roles, q.Role) && (q.ServiceName == "" || t.hasService(q.ServiceName)) &&
 		(q.AuthMethod == "" || strings.EqualFold(t.AuthMethod, q.AuthMethod))
 }
 
-// serves tells whether the grants are made for a service.
-func (g *Grants) serves(service string) bool {
+// hasService reports whether the grants include a service identity or service template for service.
+func (g *Grants) hasService(service string) bool {
 	return slices.ContainsFunc(g.ServiceIdentities, func(s ServiceIdentity) bool { return s.ServiceName == service }) ||
 		slices.ContainsFunc(g.TemplatedPolicies, func(p TemplatedPolicy) bool {
 			return p.TemplateName == "builtin/service" && p.TemplateVariables != nil && p.TemplateVariables.Name == service
 		})
 }
 
-// Policy answers PolicyQuery.
+// Policy serves PolicyQuery.
 func (s Queries) Policy(tx *state.Tx, az acl.Authorizer, q *Named) (*Policy, uint64, error) {
 	if err := s.service.require(az, acl.Read); err != nil {
 		return nil, 0, err
@@ -204,7 +204,7 @@ func (s Queries) Policy(tx *state.Tx, az acl.Authorizer, q *Named) (*Policy, uin
 	return p, p.ModifyIndex, nil
 }
 
-// Policies answers PoliciesQuery.
+// Policies serves PoliciesQuery.
 func (s Queries) Policies(tx *state.Tx, az acl.Authorizer, _ *ListPolicies) ([]*PolicyStub, uint64, error) {
 	if err := s.service.require(az, acl.Read); err != nil {
 		return nil, 0, err
@@ -217,7 +217,7 @@ func (s Queries) Policies(tx *state.Tx, az acl.Authorizer, _ *ListPolicies) ([]*
 	return found, index, nil
 }
 
-// Role answers RoleQuery.
+// Role serves RoleQuery.
 func (s Queries) Role(tx *state.Tx, az acl.Authorizer, q *Named) (*Role, uint64, error) {
 	if err := s.service.require(az, acl.Read); err != nil {
 		return nil, 0, err
@@ -234,10 +234,10 @@ func (s Queries) Role(tx *state.Tx, az acl.Authorizer, q *Named) (*Role, uint64,
 	if r == nil {
 		return nil, index, nil
 	}
-	return shownRole(tx, r), index, nil
+	return roleResponse(tx, r), index, nil
 }
 
-// Roles answers RolesQuery.
+// Roles serves RolesQuery.
 func (s Queries) Roles(tx *state.Tx, az acl.Authorizer, q *ListRoles) ([]*Role, uint64, error) {
 	if err := s.service.require(az, acl.Read); err != nil {
 		return nil, 0, err
@@ -250,13 +250,13 @@ func (s Queries) Roles(tx *state.Tx, az acl.Authorizer, q *ListRoles) ([]*Role, 
 	found := []*Role{}
 	for r := range Roles.All(tx) {
 		if q.Policy == "" || slices.ContainsFunc(r.Grants.Policies, func(l Link) bool { return strings.EqualFold(l.ID, q.Policy) }) {
-			found = append(found, shownRole(tx, r))
+			found = append(found, roleResponse(tx, r))
 		}
 	}
 	return found, index, nil
 }
 
-// AuthMethod answers AuthMethodQuery.
+// AuthMethod serves AuthMethodQuery.
 func (s Queries) AuthMethod(tx *state.Tx, az acl.Authorizer, q *Named) (*AuthMethod, uint64, error) {
 	if err := s.service.require(az, acl.Read); err != nil {
 		return nil, 0, err
@@ -266,10 +266,10 @@ func (s Queries) AuthMethod(tx *state.Tx, az acl.Authorizer, q *Named) (*AuthMet
 	if m == nil {
 		return nil, index, nil
 	}
-	return m.shown(), m.ModifyIndex, nil
+	return m.redacted(), m.ModifyIndex, nil
 }
 
-// AuthMethods answers AuthMethodsQuery.
+// AuthMethods serves AuthMethodsQuery.
 func (s Queries) AuthMethods(tx *state.Tx, az acl.Authorizer, _ *ListAuthMethods) ([]*AuthMethodStub, uint64, error) {
 	if err := s.service.require(az, acl.Read); err != nil {
 		return nil, 0, err
@@ -301,7 +301,7 @@ func durationText(d time.Duration) string {
 	return d.String()
 }
 
-// BindingRule answers BindingRuleQuery.
+// BindingRule serves BindingRuleQuery.
 func (s Queries) BindingRule(tx *state.Tx, az acl.Authorizer, q *Named) (*BindingRule, uint64, error) {
 	if err := s.service.require(az, acl.Read); err != nil {
 		return nil, 0, err
@@ -317,7 +317,7 @@ func (s Queries) BindingRule(tx *state.Tx, az acl.Authorizer, q *Named) (*Bindin
 	return r, r.ModifyIndex, nil
 }
 
-// BindingRules answers BindingRulesQuery.
+// BindingRules serves BindingRulesQuery.
 func (s Queries) BindingRules(tx *state.Tx, az acl.Authorizer, q *ListBindingRules) ([]*BindingRule, uint64, error) {
 	if err := s.service.require(az, acl.Read); err != nil {
 		return nil, 0, err

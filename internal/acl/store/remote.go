@@ -9,103 +9,104 @@ import (
 	"lictor/internal/rpc"
 )
 
-// A RemoteResolver finds what tokens may do where they are not known: on an agent without the state, which asks the servers, and on
-// servers that do not copy the tokens of the primary datacenter, which ask that. It keeps what they say.
+// A RemoteResolver resolves tokens by RPC and caches the results. Client agents use it to query servers; secondary servers
+// without token replication use it to query the primary datacenter.
 type RemoteResolver struct {
 	Fetch    func(ctx context.Context, secret string) (*Resolution, error)
 	Defaults acl.Defaults
-	TTL      time.Duration // for how long an answer is good
+	TTL      time.Duration // cache lifetime
 	Down     string
-	Context  context.Context // ends questions that nobody waits for
+	Context  context.Context // cancels background RPCs
 
-	mu     sync.Mutex // guards what follows
-	kept   map[string]*heard
-	failed map[string]*failure // of the last question about a token, if nobody could answer it
-	asking map[string]*question
+	mu      sync.Mutex // guards the maps, which are keyed by secret
+	cache   map[string]*remoteToken
+	failed  map[string]*failure // tokens whose last RPC failed
+	pending map[string]*pendingFetch
 }
 
-// A failure is what holds for a token since a question about it could not be answered. It holds for TTL: the servers are asked
-// meanwhile, but nobody waits for that.
+// A failure caches the down-policy result after a failed RPC. For one TTL, requests use it without waiting while retries
+// run in the background.
 type failure struct {
 	reply acl.Authorizer
 	at    time.Time
 }
 
-// still is what holds by a failure, if it still does. Whoever waits for an answer by it looks at it again soon.
-func (f *failure) still(ttl time.Duration) acl.Authorizer {
+// authorizer returns the cached result with a short lease, or nil if it has expired.
+func (f *failure) authorizer(ttl time.Duration) acl.Authorizer {
 	if f == nil || time.Since(f.at) >= ttl {
 		return nil
 	}
 	switch was := f.reply.(type) {
 	case *acl.DownAuthorizer:
 		return acl.NewDownAuthorizer(was.Authorizer, was.Cause)
-	case *heard:
-		if was.good() {
-			return was.again()
+	case *remoteToken:
+		if was.unexpired() {
+			return was.extend()
 		}
 	}
 	return nil
 }
 
-// heard is what was said of a token.
-type heard struct {
+// A remoteToken is the Authorizer for a cached Resolution.
+type remoteToken struct {
 	acl.TokenAuthorizer
 	*acl.Lease
-	said *Resolution
-	at   time.Time // when that was true, by this agent's clock, which need not be right
+	resolution *Resolution
+	at         time.Time // local time of the resolution; used only for durations, so clock skew is harmless
 }
 
 var (
-	_ acl.Revocable = (*heard)(nil)
-	_ acl.Expiring  = (*heard)(nil)
-	_ acl.Described = (*heard)(nil)
+	_ acl.Revocable = (*remoteToken)(nil)
+	_ acl.Expiring  = (*remoteToken)(nil)
+	_ acl.Described = (*remoteToken)(nil)
 )
 
-// again is the same for another moment, although it was heard too long ago.
-func (h *heard) again() *heard { return &heard{h.TokenAuthorizer, acl.NewLease(0), h.said, h.at} }
-
-func (h *heard) good() bool {
-	return h != nil && (h.said.Left == 0 || time.Since(h.at) < h.said.Left)
+// extend returns a copy with a new short lease, for use after the TTL.
+func (h *remoteToken) extend() *remoteToken {
+	return &remoteToken{h.TokenAuthorizer, acl.NewLease(0), h.resolution, h.at}
 }
 
-// left is the time until the token's end.
-func (h *heard) Left() time.Duration {
-	if h.said.Left == 0 {
+func (h *remoteToken) unexpired() bool {
+	return h != nil && (h.resolution.Left == 0 || time.Since(h.at) < h.resolution.Left)
+}
+
+// Left implements acl.Expiring.
+func (h *remoteToken) Left() time.Duration {
+	if h.resolution.Left == 0 {
 		return 0
 	}
-	return max(1, h.said.Left-time.Since(h.at))
+	return max(1, h.resolution.Left-time.Since(h.at))
 }
 
-// A question is under way for all who ask the same.
-type question struct {
+// A pendingFetch is an in-flight RPC shared by all requests with the same token.
+type pendingFetch struct {
 	done  chan struct{}
 	reply acl.Authorizer
 	err   error
 }
 
-// Resolve finds what the token with this secret may do; "" is the anonymous token. It fails with the error that the
-// servers have answered.
+// Resolve returns the Authorizer for a secret; "" is the anonymous token. Server errors are returned unchanged.
 func (r *RemoteResolver) Resolve(ctx context.Context, secret string) (acl.Authorizer, error) {
 	if known, ok := r.Cached(secret); ok {
 		return known, nil
 	}
 	r.mu.Lock()
-	h, holds := r.kept[secret], r.failed[secret].still(r.TTL)
-	q := r.asking[secret]
+	h, fallback := r.cache[secret], r.failed[secret].authorizer(r.TTL)
+	q := r.pending[secret]
 	if q == nil {
-		q = &question{done: make(chan struct{})}
-		if r.asking == nil {
-			r.asking = map[string]*question{}
+		q = &pendingFetch{done: make(chan struct{})}
+		if r.pending == nil {
+			r.pending = map[string]*pendingFetch{}
 		}
-		r.asking[secret] = q
-		go r.ask(secret, h, q)
+		r.pending[secret] = q
+		go r.refresh(secret, h, q)
 	}
 	r.mu.Unlock()
 	switch {
-	case holds != nil:
-		return holds, nil
-	case r.Down == acl.DownAsync && h.good():
-		return h.again(), nil
+	case fallback != nil:
+		return fallback, nil
+	case r.Down == acl.DownAsync && h.unexpired():
+		return h.extend(), nil
 	}
 	select {
 	case <-q.done:
@@ -115,68 +116,68 @@ func (r *RemoteResolver) Resolve(ctx context.Context, secret string) (acl.Author
 	}
 }
 
-// askTimeout bounds a question.
-const askTimeout = 10 * time.Second
+// fetchTimeout limits one resolution RPC.
+const fetchTimeout = 10 * time.Second
 
-// ask asks the servers. It ends when they have answered, or cannot be reached.
-func (r *RemoteResolver) ask(secret string, old *heard, q *question) {
-	ctx, cancel := context.WithTimeout(r.Context, askTimeout)
+// refresh performs the RPC, updates the cache and completes q.
+func (r *RemoteResolver) refresh(secret string, old *remoteToken, q *pendingFetch) {
+	ctx, cancel := context.WithTimeout(r.Context, fetchTimeout)
 	defer cancel()
-	said, err := r.Fetch(ctx, secret)
-	var fresh *heard
+	resolution, err := r.Fetch(ctx, secret)
+	var fresh *remoteToken
 	if err == nil {
-		fresh = r.take(said)
+		fresh = r.compile(resolution)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.asking, secret)
+	delete(r.pending, secret)
 	delete(r.failed, secret)
 	defer close(q.done)
 	switch code := rpc.CodeOf(err); {
 	case err == nil:
-		if r.kept == nil || len(r.kept) >= maxResolved {
-			r.kept = map[string]*heard{}
+		if r.cache == nil || len(r.cache) >= maxCacheEntries {
+			r.cache = map[string]*remoteToken{}
 		}
-		r.kept[secret] = fresh
+		r.cache[secret] = fresh
 		q.reply = fresh
 	case code == rpc.PermissionDenied || code == acl.CodeDisabled:
-		delete(r.kept, secret)
+		delete(r.cache, secret)
 		q.err = err
 	case r.Down == acl.DownAllow:
-		q.reply = r.fail(secret, acl.NewDownAuthorizer(acl.AllowAll(), err))
+		q.reply = r.recordFailure(secret, acl.NewDownAuthorizer(acl.AllowAll(), err))
 	case r.Down == acl.DownDeny:
-		q.reply = r.fail(secret, acl.NewDownAuthorizer(acl.DenyAll(), err))
-	case old.good():
-		q.reply = r.fail(secret, old.again())
+		q.reply = r.recordFailure(secret, acl.NewDownAuthorizer(acl.DenyAll(), err))
+	case old.unexpired():
+		q.reply = r.recordFailure(secret, old.extend())
 	default:
-		q.err = err // which says more than a denial
+		q.err = err // more informative than a denial
 	}
 }
 
-// fail notes what holds for a token while nobody can be asked. The caller holds mu.
-func (r *RemoteResolver) fail(secret string, reply acl.Authorizer) acl.Authorizer {
-	if r.failed == nil || len(r.failed) >= maxResolved {
+// recordFailure caches a down-policy result. The caller holds mu.
+func (r *RemoteResolver) recordFailure(secret string, reply acl.Authorizer) acl.Authorizer {
+	if r.failed == nil || len(r.failed) >= maxCacheEntries {
 		r.failed = map[string]*failure{}
 	}
 	r.failed[secret] = &failure{reply, time.Now()}
 	return reply
 }
 
-func (r *RemoteResolver) take(said *Resolution) *heard {
-	ruling := acl.NewPolicySet(sources(said.Policies), r.Defaults)
-	at := time.Now().Add(-said.Age)
-	ttl := r.TTL - said.Age
-	if said.Left != 0 {
-		ttl = min(ttl, said.Left-said.Age)
+func (r *RemoteResolver) compile(resolution *Resolution) *remoteToken {
+	policySet := acl.NewPolicySet(sources(resolution.Policies), r.Defaults)
+	at := time.Now().Add(-resolution.Age)
+	ttl := r.TTL - resolution.Age
+	if resolution.Left != 0 {
+		ttl = min(ttl, resolution.Left-resolution.Age)
 	}
-	info := acl.TokenInfo{Description: said.Description, CreateTime: said.CreateTime}
-	return &heard{acl.TokenAuthorizer{PolicySet: ruling, AccessorID: said.AccessorID, Info: info}, acl.NewLease(ttl), said, at}
+	info := acl.TokenInfo{Description: resolution.Description, CreateTime: resolution.CreateTime}
+	return &remoteToken{acl.TokenAuthorizer{PolicySet: policySet, AccessorID: resolution.AccessorID, Info: info}, acl.NewLease(ttl), resolution, at}
 }
 
-// Cached is what was last heard of a token, if that still holds: nobody has to be asked.
+// Cached returns the Authorizer for a secret if it is cached and within its TTL. It performs no RPC.
 func (r *RemoteResolver) Cached(secret string) (acl.Authorizer, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	h := r.kept[secret]
-	return h, h.good() && time.Since(h.at) < r.TTL
+	h := r.cache[secret]
+	return h, h.unexpired() && time.Since(h.at) < r.TTL
 }

@@ -10,58 +10,58 @@ import (
 	"lictor/internal/state"
 )
 
-// A Resolver finds what tokens may do, on a server: from the state that it holds. What it has found it keeps until the
-// token or any policy changes, so that a request costs one look-up.
+// A Resolver resolves tokens from a server's state store. It caches each result until the token or any policy or role
+// changes.
 type Resolver struct {
 	DB         func() *state.DB
 	Datacenter string
 	Defaults   acl.Defaults
-	// Secondary tells that another datacenter is the primary one, where ACLs begin. With LocalOnly, too, only local tokens are
-	// found: copies that were made of others in the past are not kept up to date.
+	// Secondary is set outside the primary datacenter. LocalOnly ignores global tokens: without token replication, any stored
+	// ones are stale.
 	Secondary, LocalOnly bool
-	// Context ends what the resolver runs.
+	// Context stops the resolver's goroutines.
 	Context context.Context
-	// Hit and Miss count look-ups; nil counts nothing.
+	// Hit and Miss are optional cache metrics hooks.
 	Hit, Miss func()
 
-	kept    sync.Map // secret -> *resolved
-	count   atomic.Int64
-	rulings sync.Map // ID -> *Ruling
-	compile atomic.Int64
+	cache          sync.Map // secret -> *watchedToken
+	cacheSize      atomic.Int64
+	policySets     sync.Map // ID -> *acl.PolicySet
+	policySetCount atomic.Int64
 }
 
-// maxResolved bounds what a Resolver keeps of each kind.
-const maxResolved = 8192
+// maxCacheEntries limits each resolver cache.
+const maxCacheEntries = 8192
 
-// A resolved token is an Authorizer that knows when it is out of date.
-type resolved struct {
+// A watchedToken is an Authorizer that watches the state it was resolved from.
+type watchedToken struct {
 	acl.TokenAuthorizer
 	watch   *state.WatchSet
 	expires time.Time // zero: never
 
-	once   sync.Once // guards the start of the goroutine that closes over
-	over   chan struct{}
+	once   sync.Once // starts the goroutine that closes done
+	done   chan struct{}
 	ctx    context.Context
 	cancel context.CancelFunc
 }
 
 var (
-	_ acl.Revocable = (*resolved)(nil)
-	_ acl.Expiring  = (*resolved)(nil)
-	_ acl.Described = (*resolved)(nil)
+	_ acl.Revocable = (*watchedToken)(nil)
+	_ acl.Expiring  = (*watchedToken)(nil)
+	_ acl.Described = (*watchedToken)(nil)
 )
 
-// fresh tells whether the answers are still those that the state gives.
-func (r *resolved) Fresh() bool {
+// Fresh implements acl.Revocable.
+func (r *watchedToken) Fresh() bool {
 	return !r.watch.Fired() && (r.expires.IsZero() || time.Now().Before(r.expires)) && r.ctx.Err() == nil
 }
 
-// ended is closed once the answers are out of date. A goroutine sees to that from the first call on; it ends with the
-// answers, or when the resolver forgets them.
-func (r *resolved) Ended() <-chan struct{} {
+// Ended implements acl.Revocable. The first call starts a goroutine, which exits when the token changes, expires or is
+// evicted.
+func (r *watchedToken) Ended() <-chan struct{} {
 	r.once.Do(func() {
 		go func() {
-			defer close(r.over)
+			defer close(r.done)
 			ctx := r.ctx
 			if !r.expires.IsZero() {
 				var cancel context.CancelFunc
@@ -71,22 +71,22 @@ func (r *resolved) Ended() <-chan struct{} {
 			_ = r.watch.Wait(ctx)
 		}()
 	})
-	return r.over
+	return r.done
 }
 
-// left is the time until the token's end.
-func (r *resolved) Left() time.Duration {
+// Left implements acl.Expiring.
+func (r *watchedToken) Left() time.Duration {
 	if r.expires.IsZero() {
 		return 0
 	}
 	return max(1, time.Until(r.expires))
 }
 
-// Resolve finds what the token with this secret may do; "" is the anonymous token. It fails with ErrNotFound or
-// ErrNotBootstrapped.
+// Resolve returns the Authorizer for a secret; "" is the anonymous token. It fails with acl.ErrNotFound or
+// acl.ErrNotBootstrapped.
 func (r *Resolver) Resolve(secret string) (acl.Authorizer, error) {
-	if found, ok := r.kept.Load(secret); ok {
-		if known := found.(*resolved); known.Fresh() {
+	if found, ok := r.cache.Load(secret); ok {
+		if known := found.(*watchedToken); known.Fresh() {
 			if r.Hit != nil {
 				r.Hit()
 			}
@@ -105,25 +105,24 @@ func (r *Resolver) find(secret string) (acl.Authorizer, error) {
 	if err != nil {
 		return nil, err
 	}
-	tx.Changed(rulesIndex) // watched, for all policies and roles
-	fresh := &resolved{watch: tx.Watch(), over: make(chan struct{})}
+	tx.Changed(rulesIndex) // watch all policies and roles
+	fresh := &watchedToken{watch: tx.Watch(), done: make(chan struct{})}
 	fresh.ctx, fresh.cancel = context.WithCancel(r.Context)
 	var policies []*Policy
 	if t != nil {
-		policies = policiesOf(tx.Unwatched(), &t.Grants, r.Datacenter)
+		policies = effectivePolicies(tx.Unwatched(), &t.Grants, r.Datacenter)
 		fresh.expires, fresh.Info = t.ExpirationTime.Time(), acl.TokenInfo{Description: t.Description, CreateTime: t.CreateTime}
 		if t.AccessorID != AnonymousID {
 			fresh.AccessorID = t.AccessorID
 		}
 	}
-	fresh.PolicySet = r.ruling(sources(policies))
-	r.keep(secret, fresh)
+	fresh.PolicySet = r.policySet(sources(policies))
+	r.cacheToken(secret, fresh)
 	return fresh, nil
 }
 
-// Within finds what a token may do by what tx sees, and keeps nothing: it is for an answer that depends on the rights of a
-// token other than the asker's. What it looks at is watched by tx, so that the answer is found anew when that changes. It
-// fails as Resolve does.
+// Within is like Resolve but reads from tx and does not cache the token. It serves queries that depend on a token other
+// than the caller's: tx watches the token, so a change reruns the query.
 func (r *Resolver) Within(tx *state.Tx, secret string) (acl.Authorizer, error) {
 	t, err := r.token(tx, secret)
 	if err != nil {
@@ -133,19 +132,19 @@ func (r *Resolver) Within(tx *state.Tx, secret string) (acl.Authorizer, error) {
 	var a acl.TokenAuthorizer
 	var policies []*Policy
 	if t != nil {
-		policies = policiesOf(tx.Unwatched(), &t.Grants, r.Datacenter)
+		policies = effectivePolicies(tx.Unwatched(), &t.Grants, r.Datacenter)
 		if t.AccessorID != AnonymousID {
 			a.AccessorID = t.AccessorID
 		}
 	}
-	a.PolicySet = r.ruling(sources(policies))
+	a.PolicySet = r.policySet(sources(policies))
 	return &a, nil
 }
 
-// token finds a token that is good. Where there is no anonymous token yet, it is nil.
+// token returns the unexpired token for a secret. It returns nil, nil if the anonymous token does not exist yet.
 func (r *Resolver) token(tx *state.Tx, secret string) (*Token, error) {
 	switch {
-	case secret == hidden: // which everybody knows
+	case secret == redactedSecret: // the placeholder is public
 		return nil, acl.ErrNotFound
 	case secret == "" && r.LocalOnly:
 		return nil, acl.ErrNotFound
@@ -162,43 +161,43 @@ func (r *Resolver) token(tx *state.Tx, secret string) (*Token, error) {
 	return nil, acl.ErrNotFound
 }
 
-// ruling compiles policies, unless that has been done before.
-func (r *Resolver) ruling(policies []acl.PolicySource) *acl.PolicySet {
+// policySet compiles policies, with caching.
+func (r *Resolver) policySet(policies []acl.PolicySource) *acl.PolicySet {
 	id := acl.PolicySetID(policies, r.Defaults)
-	if known, ok := r.rulings.Load(id); ok {
+	if known, ok := r.policySets.Load(id); ok {
 		return known.(*acl.PolicySet)
 	}
 	fresh := acl.NewPolicySet(policies, r.Defaults)
-	if r.compile.Add(1) > maxResolved {
-		r.rulings.Clear()
-		r.compile.Store(1)
+	if r.policySetCount.Add(1) > maxCacheEntries {
+		r.policySets.Clear()
+		r.policySetCount.Store(1)
 	}
-	r.rulings.Store(id, fresh)
+	r.policySets.Store(id, fresh)
 	return fresh
 }
 
-// keep remembers what a token may do. Where that is too much all is forgotten, which the next requests make good.
-func (r *Resolver) keep(secret string, fresh *resolved) {
-	if old, was := r.kept.Swap(secret, fresh); was {
-		old.(*resolved).cancel()
+// cacheToken stores a resolved token. A full cache is cleared.
+func (r *Resolver) cacheToken(secret string, fresh *watchedToken) {
+	if old, was := r.cache.Swap(secret, fresh); was {
+		old.(*watchedToken).cancel()
 		return
 	}
-	if r.count.Add(1) <= maxResolved {
+	if r.cacheSize.Add(1) <= maxCacheEntries {
 		return
 	}
-	r.kept.Range(func(k, v any) bool {
-		r.kept.Delete(k)
-		v.(*resolved).cancel()
+	r.cache.Range(func(k, v any) bool {
+		r.cache.Delete(k)
+		v.(*watchedToken).cancel()
 		return true
 	})
-	r.count.Store(0)
+	r.cacheSize.Store(0)
 }
 
-// policiesOf are the policies that grants amount to in a datacenter.
-func policiesOf(tx *state.Tx, g *Grants, datacenter string) []*Policy {
+// effectivePolicies expands grants into the policies that apply in a datacenter.
+func effectivePolicies(tx *state.Tx, g *Grants, datacenter string) []*Policy {
 	var all []*Policy
 	add := func(p *Policy) {
-		if p != nil && holdsIn(p.Datacenters, datacenter) {
+		if p != nil && appliesIn(p.Datacenters, datacenter) {
 			all = append(all, p)
 		}
 	}
@@ -227,8 +226,8 @@ func policiesOf(tx *state.Tx, g *Grants, datacenter string) []*Policy {
 	return all
 }
 
-// holdsIn tells whether what is for some datacenters holds in this one.
-func holdsIn(datacenters []string, here string) bool {
+// appliesIn reports whether a datacenter list includes here. An empty list means all datacenters.
+func appliesIn(datacenters []string, here string) bool {
 	for _, dc := range datacenters {
 		if dc == here {
 			return true

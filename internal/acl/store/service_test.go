@@ -28,8 +28,8 @@ import (
 	"lictor/internal/state"
 )
 
-// A house is an authority over a state of its own, with who resolves its tokens.
-type house struct {
+// A fixture is a Service and a Resolver over a private state store.
+type fixture struct {
 	*testing.T
 	*Service
 	resolver *Resolver
@@ -38,13 +38,13 @@ type house struct {
 
 const rootSecret = "00000000-aaaa-4aaa-8aaa-000000000001"
 
-func newHouse(t *testing.T) *house {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	log, err := state.NewLocal(10, Tables()...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := &house{T: t, Service: &Service{Log: log, Datacenter: "dc1", Enabled: true, Keys: jwt.Remembering()}}
+	h := &fixture{T: t, Service: &Service{Log: log, Datacenter: "dc1", Enabled: true, Keys: jwt.Remembering()}}
 	h.resolver = &Resolver{DB: log.DB, Datacenter: "dc1", Context: t.Context()}
 	if err := h.Initialize(t.Context(), rootSecret); err != nil {
 		t.Fatal(err)
@@ -53,7 +53,7 @@ func newHouse(t *testing.T) *house {
 	return h
 }
 
-func (h *house) resolve(secret string) acl.Authorizer {
+func (h *fixture) resolve(secret string) acl.Authorizer {
 	h.Helper()
 	az, err := h.resolver.Resolve(secret)
 	if err != nil {
@@ -62,7 +62,7 @@ func (h *house) resolve(secret string) acl.Authorizer {
 	return az
 }
 
-func (h *house) policy(name, rules string) *Policy {
+func (h *fixture) policy(name, rules string) *Policy {
 	h.Helper()
 	p, err := h.SetPolicy(h.Context(), h.root, &PolicyChange{Policy{Name: name, Rules: rules}})
 	if err != nil {
@@ -71,7 +71,7 @@ func (h *house) policy(name, rules string) *Policy {
 	return p
 }
 
-func (h *house) token(t Token) *Token {
+func (h *fixture) token(t Token) *Token {
 	h.Helper()
 	made, err := h.SetToken(h.Context(), h.root, &TokenChange{t, true})
 	if err != nil {
@@ -80,9 +80,9 @@ func (h *house) token(t Token) *Token {
 	return made
 }
 
-// What a token may do changes at the next request when its policies, its roles or itself do.
+// Changes to a token, its policies or its roles apply to the next request.
 func TestChangesHoldAtOnce(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	p := h.policy("p", `key "a" { policy = "read" }`)
 	role, err := h.SetRole(t.Context(), h.root, &RoleChange{Role{Name: "r", Grants: Grants{Policies: []Link{{Name: "p"}}}}})
 	if err != nil {
@@ -97,7 +97,7 @@ func TestChangesHoldAtOnce(t *testing.T) {
 	if _, err := h.SetPolicy(t.Context(), h.root, &PolicyChange{Policy{ID: p.ID, Name: "p", Rules: `key "a" { policy = "write" }`}}); err != nil {
 		t.Fatal(err)
 	}
-	<-ended // who waits is woken
+	<-ended // blocking queries wake up
 	if after := h.resolve(tok.SecretID); !after.Allow(acl.Key, "a", acl.Write) || after.ID() == before.ID() {
 		t.Error("the new policy does not hold")
 	}
@@ -120,10 +120,10 @@ func TestChangesHoldAtOnce(t *testing.T) {
 	}
 }
 
-// Tokens are good no longer than they say, and are removed then.
+// Expired tokens are rejected and reaped.
 func TestExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHouse(t)
+		h := newFixture(t)
 		ctx, stop := context.WithCancel(t.Context())
 		h.resolver.Context = ctx
 		done := make(chan struct{})
@@ -149,7 +149,7 @@ func TestExpiry(t *testing.T) {
 }
 
 func TestBootstrapIsOnce(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	_, err := h.Bootstrap(t.Context(), acl.DenyAll(), &Bootstrap{})
 	if err == nil || !strings.HasPrefix(err.Error(), "Permission denied: ACL bootstrap no longer allowed (reset index: ") {
 		t.Fatal(err)
@@ -165,8 +165,8 @@ func TestBootstrapIsOnce(t *testing.T) {
 	}
 }
 
-func TestSecretsAreForWhoMayWrite(t *testing.T) {
-	h := newHouse(t)
+func TestSecretsRequireACLWrite(t *testing.T) {
+	h := newFixture(t)
 	h.policy("look", `acl = "read"`)
 	looker := h.resolve(h.token(Token{Grants: Grants{Policies: []Link{{Name: "look"}}}}).SecretID)
 	all, _, err := h.Queries().Tokens(h.Log.DB().Read(), looker, &ListTokens{})
@@ -175,14 +175,14 @@ func TestSecretsAreForWhoMayWrite(t *testing.T) {
 		t.Errorf("%s, %v", text, err)
 	}
 	one, _, err := h.Queries().Token(h.Log.DB().Read(), looker, &OneToken{AccessorID: h.root.Accessor(), Expanded: true})
-	if err != nil || one.SecretID != hidden || len(one.ExpandedPolicies) != 1 {
+	if err != nil || one.SecretID != redactedSecret || len(one.ExpandedPolicies) != 1 {
 		t.Errorf("%v, %v", one, err)
 	}
 }
 
-// A token's identifiers are told as they were given, and its accessor is found in any case. Those that are reserved are refused.
+// Token IDs keep their letter case, accessor lookup ignores case, and reserved IDs are rejected.
 func TestIdentifiersOfTokens(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	const given, secret = "00000000-DEAD-BEEF-0000-000000000000", "DEADBEEF-0000-0000-0000-000000000000"
 	h.token(Token{AccessorID: given, SecretID: secret})
 	if az := h.resolve(secret); az.Accessor() != given {
@@ -211,7 +211,7 @@ func TestIdentifiersOfTokens(t *testing.T) {
 }
 
 func TestExplain(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	h.policy("wide", `key_prefix "" { policy = "write" }`)
 	h.policy("narrow", `key "secret" { policy = "deny" } operator = "read"`)
 	tok := h.token(Token{Grants: Grants{Policies: []Link{{Name: "wide"}, {Name: "narrow"}}}})
@@ -223,7 +223,7 @@ func TestExplain(t *testing.T) {
 		rule     string
 		needed   string
 	}{
-		{acl.Key, "secret", acl.Read, false, `key "secret" { policy = "deny" }`, ""}, // deny wins over what is added
+		{acl.Key, "secret", acl.Read, false, `key "secret" { policy = "deny" }`, ""}, // a deny overrides any added rule
 		{acl.Key, "other", acl.Write, true, `key_prefix "" { policy = "write" }`, ""},
 		{acl.Mesh, "", acl.Read, true, `operator = "read"`, ""},
 		{acl.Service, "web", acl.Write, false, "", `service "web" { policy = "write" }`},
@@ -286,7 +286,7 @@ func (i *issuer) sign(c gojwt.MapClaims) string {
 	return s
 }
 
-func (h *house) method(name, kind string, config any) {
+func (h *fixture) method(name, kind string, config any) {
 	h.Helper()
 	if _, err := h.SetAuthMethod(h.Context(), h.root, methodChange(name, kind, config)); err != nil {
 		h.Fatal(err)
@@ -298,7 +298,7 @@ func methodChange(name, kind string, config any) *AuthMethodChange {
 	return &AuthMethodChange{AuthMethod{Name: name, Type: kind, Config: text}}
 }
 
-func (h *house) rule(method, selector, kind, name string) {
+func (h *fixture) rule(method, selector, kind, name string) {
 	h.Helper()
 	if _, err := h.SetBindingRule(h.Context(), h.root, &BindingRuleChange{BindingRule{AuthMethod: method, Selector: selector, BindType: kind, BindName: name}}); err != nil {
 		h.Fatal(err)
@@ -306,7 +306,7 @@ func (h *house) rule(method, selector, kind, name string) {
 }
 
 func TestLoginByJWT(t *testing.T) {
-	h, i, other := newHouse(t), newIssuer(t), newIssuer(t)
+	h, i, other := newFixture(t), newIssuer(t), newIssuer(t)
 	common := map[string]any{"BoundAudiences": []string{"lic"}, "ClaimMappings": map[string]string{"sub": "sub", "/org/team": "team"}, "ListClaimMappings": map[string]string{"groups": "groups"}}
 	with := func(more map[string]any) map[string]any {
 		for k, v := range common {
@@ -369,7 +369,7 @@ func TestLoginByJWT(t *testing.T) {
 }
 
 func TestLogoutAndTheEndOfAMethod(t *testing.T) {
-	h, i := newHouse(t), newIssuer(t)
+	h, i := newFixture(t), newIssuer(t)
 	h.method("m", "jwt", map[string]any{"JWTValidationPubKeys": []string{i.pem()}})
 	h.rule("m", "", "node", "n1")
 	bearer := i.sign(gojwt.MapClaims{"exp": time.Now().Unix() + 60})
@@ -418,7 +418,7 @@ func TestLoginByKubernetes(t *testing.T) {
 	}))
 	defer k.Close()
 	cert := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: k.Certificate().Raw}))
-	h := newHouse(t)
+	h := newFixture(t)
 	h.method("k", "kubernetes", map[string]string{"Host": k.URL, "CACert": cert, "ServiceAccountJWT": "a.reviewer's.token"})
 	wrong := methodChange("wrong", "kubernetes", map[string]string{"Host": k.URL, "CACert": cert, "ServiceAccountJWT": "@file"})
 	if _, err := h.SetAuthMethod(t.Context(), h.root, wrong); err == nil || !strings.Contains(err.Error(), "Config.ServiceAccountJWT is not a valid JWT") {
@@ -440,14 +440,14 @@ func TestLoginByKubernetes(t *testing.T) {
 	}
 }
 
-// An agent without the state asks once in a while, and what holds while nobody answers is as configured.
+// The remote resolver caches for its TTL and applies the down policy when RPCs fail.
 func TestRemote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHouse(t)
+		h := newFixture(t)
 		asked, down := 0, false
 		for _, c := range []struct {
 			policy      string
-			known, open bool // rights while the servers are away: of a token that was known before, and of another
+			known, open bool // access during an outage, for a cached and an uncached token
 		}{{acl.DownExtend, true, false}, {acl.DownAsync, true, false}, {acl.DownDeny, false, false}, {acl.DownAllow, true, true}} {
 			asked, down = 0, false
 			r := &RemoteResolver{TTL: 30 * time.Second, Down: c.policy, Context: t.Context(), Fetch: func(ctx context.Context, secret string) (*Resolution, error) {
@@ -491,7 +491,7 @@ func TestRemote(t *testing.T) {
 	})
 }
 
-// A token's end is by the clocks of the servers: an agent whose clock is wrong keeps answers as long as others do.
+// Token expiry uses the servers' clocks, so clock skew on the agent does not affect caching.
 func TestRemoteWithAWrongClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		asked, down := 0, false
@@ -546,9 +546,9 @@ func BenchmarkResolve(b *testing.B) {
 	}
 }
 
-// While the servers are away a token's first request may wait for them; from then on all go by what holds without them, as long as they stay
-// away. Who waits for an answer with such a token does not ask all the time. Once they are back, what they say counts within the TTL.
-func TestOneRequestWaitsForServersThatAreAway(t *testing.T) {
+// During an outage only a token's first request waits; later ones use the down policy, and blocking queries do not spin.
+// After recovery, the servers' result applies within one TTL.
+func TestOnlyFirstRequestWaitsDuringOutage(t *testing.T) {
 	const ttl, hold = 30 * time.Second, 7 * time.Second
 	for policy, may := range map[string]bool{acl.DownExtend: true, acl.DownAsync: true, acl.DownAllow: true, acl.DownDeny: false} {
 		t.Run(policy, func(t *testing.T) {
@@ -611,7 +611,7 @@ func TestOneRequestWaitsForServersThatAreAway(t *testing.T) {
 	}
 }
 
-// What a claim holds is never read as part of a selector, or of the name that a rule binds to.
+// Claim values are never interpreted as selector or template syntax.
 func FuzzSelector(f *testing.F) {
 	for _, selector := range []string{"", "value.team == ops", `value.team != "o\"ps" and ops not in list.groups`, "not (value.team matches `^o+` or list.groups is empty)",
 		"value.none == x", "list.groups contains `a b`", "serviceaccount.name == web", "value.team ==", "((", `value.team != ""`} {
@@ -622,12 +622,12 @@ func FuzzSelector(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, selector, name, claim string) {
 		fields := jwt.Claims{Value: map[string]string{"team": claim, "sub": "x"}, List: map[string][]string{"groups": {"a", claim}}}
-		keeps := auth.FromClaims(&fields).Matches
+		matches := auth.FromClaims(&fields).Matches
 		for expression, want := range map[string]bool{
 			"value.team == ops": claim == "ops", `value.sub == x and value.team != "ops"`: claim != "ops",
 			"ops in list.groups": claim == "ops", `value.team == ""`: claim == "",
 		} {
-			if kept, err := keeps(expression); err != nil || kept != want {
+			if kept, err := matches(expression); err != nil || kept != want {
 				t.Errorf("%s with %q: %v, %v", expression, claim, kept, err)
 			}
 		}
@@ -636,7 +636,7 @@ func FuzzSelector(f *testing.F) {
 			t.Errorf("bound to %q, %v", bound, err)
 		}
 		if len(selector) < 200 && auth.CheckSelector("jwt", selector) == nil {
-			_, _ = keeps(selector)
+			_, _ = matches(selector)
 		}
 		if len(selector) < 200 && auth.CheckSelector("kubernetes", selector) == nil {
 			_, _ = auth.ServiceAccount{}.Identity().Matches(selector)
@@ -657,7 +657,7 @@ func TestTokensOfAService(t *testing.T) {
 		{Grants{TemplatedPolicies: []TemplatedPolicy{{TemplateName: "builtin/service", TemplateVariables: &TemplateVariables{Name: "db"}}}}, false},
 		{Grants{TemplatedPolicies: []TemplatedPolicy{{TemplateName: "builtin/node", TemplateVariables: web}, {TemplateName: "builtin/dns"}}}, false},
 	} {
-		if got := (&ListTokens{ServiceName: "web"}).takes(&Token{Grants: c.grants}); got != c.want {
+		if got := (&ListTokens{ServiceName: "web"}).matches(&Token{Grants: c.grants}); got != c.want {
 			t.Errorf("%+v: %t", c.grants, got)
 		}
 	}

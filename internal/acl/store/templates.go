@@ -8,7 +8,7 @@ import (
 	"lictor/internal/rpc"
 )
 
-// A Template is what policies for a common purpose are made of.
+// A Template is a built-in policy template.
 type Template struct {
 	TemplateName string
 	Schema       string
@@ -33,7 +33,7 @@ const nameSchema = `{
 	}
 }`
 
-// The texts of templates, laid out as Consul documents them; {{.Name}} stands for the name.
+// Rule templates, formatted as Consul documents them. {{.Name}} is the name variable.
 const (
 	serviceTemplate = `
 service "{{.Name}}" {
@@ -102,7 +102,7 @@ key_prefix "" {
 }`
 )
 
-// Templates lists the templates that there are.
+// Templates returns all built-in templates.
 func Templates() []*Template {
 	return []*Template{
 		{id: templateID(8), TemplateName: "builtin/api-gateway", Template: gatewayTemplate, Schema: nameSchema, named: true,
@@ -134,7 +134,7 @@ func FindTemplate(name, id string) *Template {
 	return all[i]
 }
 
-// Preview is the policy that a template makes of variables.
+// Preview validates the variables and renders the policy.
 func (t *Template) Preview(v *TemplateVariables, datacenters []string) (*Policy, error) {
 	if err := t.check(v); err != nil {
 		return nil, rpc.Errorf(rpc.Invalid, "validation error for templated policy: %q: %s", t.TemplateName, err)
@@ -142,7 +142,7 @@ func (t *Template) Preview(v *TemplateVariables, datacenters []string) (*Policy,
 	return t.policy(v, datacenters), nil
 }
 
-// check tells what is wrong with the variables.
+// check validates the variables.
 func (t *Template) check(v *TemplateVariables) error {
 	name := ""
 	if v != nil {
@@ -158,7 +158,7 @@ func (t *Template) check(v *TemplateVariables) error {
 	return nil
 }
 
-// policy is the policy that a template makes of variables that have been checked.
+// policy renders the template with validated variables.
 func (t *Template) policy(v *TemplateVariables, datacenters []string) *Policy {
 	name := ""
 	if v != nil {
@@ -172,12 +172,12 @@ func (t *Template) policy(v *TemplateVariables, datacenters []string) *Policy {
 	return p
 }
 
-// servicePolicy is what an identity of a service gives.
+// servicePolicy returns the synthetic policy of a service identity.
 func servicePolicy(s ServiceIdentity) *Policy {
 	return FindTemplate("builtin/service", "").policy(&TemplateVariables{s.ServiceName}, s.Datacenters)
 }
 
-// nodePolicy is what an identity of a node gives.
+// nodePolicy returns the synthetic policy of a node identity.
 func nodePolicy(n NodeIdentity) *Policy {
 	return FindTemplate("builtin/node", "").policy(&TemplateVariables{n.NodeName}, []string{n.Datacenter})
 }

@@ -14,13 +14,13 @@ import (
 
 //go:generate go tool msgp -o tokens_gen.go -tests=false -io=false
 
-// The bounds of a token's life, from now.
+// Limits on a token's TTL.
 const (
 	minTTL = time.Minute
 	maxTTL = 24 * time.Hour * 365
 )
 
-// SetToken makes or changes a token.
+// SetToken creates or updates a token.
 func (s *Service) SetToken(ctx context.Context, az acl.Authorizer, c *TokenChange) (*Token, error) {
 	if err := s.require(az, acl.Write); err != nil {
 		return nil, err
@@ -31,12 +31,12 @@ func (s *Service) SetToken(ctx context.Context, az acl.Authorizer, c *TokenChang
 	}
 	t := c.Token
 	if c.Create {
-		err = newToken(&t)
+		err = prepareNewToken(&t)
 	} else {
-		err = changedToken(tx, &t)
+		err = prepareTokenUpdate(tx, &t)
 	}
 	if err == nil {
-		err = s.settleToken(ctx, &t.Grants)
+		err = s.normalizeTokenGrants(ctx, &t.Grants)
 	}
 	if err != nil {
 		return nil, err
@@ -44,25 +44,25 @@ func (s *Service) SetToken(ctx context.Context, az acl.Authorizer, c *TokenChang
 	return s.putToken(ctx, &SetToken{Token: t, Create: c.Create})
 }
 
-// putToken writes a token and gives it as clients see it.
+// putToken commits a token and returns it in response form.
 func (s *Service) putToken(ctx context.Context, cmd *SetToken) (*Token, error) {
 	switch {
 	case s.Primary == "":
 	case !cmd.Token.Local:
-		return nil, refuse("tokens that are not local are made in the primary datacenter %q", s.Primary)
+		return nil, errorf("tokens that are not local are made in the primary datacenter %q", s.Primary)
 	case !s.TokenReplication:
 		return nil, errNoLocal
 	}
-	cmd.Token.seal()
+	cmd.Token.setHash()
 	made, err := apply[*Token](ctx, s, cmd)
 	if err != nil {
 		return nil, err
 	}
-	return shown(s.Log.DB().Read().Unwatched(), made), nil
+	return tokenResponse(s.Log.DB().Read().Unwatched(), made), nil
 }
 
-// newToken settles what a new token leaves open.
-func newToken(t *Token) error {
+// prepareNewToken validates a new token and fills in its IDs and timestamps.
+func prepareNewToken(t *Token) error {
 	for _, id := range []struct {
 		name  string
 		value *string
@@ -70,26 +70,26 @@ func newToken(t *Token) error {
 		if *id.value == "" {
 			*id.value = uuid.NewString()
 		} else if !uuidPattern.MatchString(*id.value) {
-			return refuse("Invalid Token: %s - not a valid UUID", id.name)
+			return errorf("Invalid Token: %s - not a valid UUID", id.name)
 		}
 	}
 	if strings.HasPrefix(t.AccessorID, reservedIDs) || strings.HasPrefix(t.SecretID, reservedIDs) {
-		return refuse("Invalid Token: UUIDs with the prefix %q are reserved", reservedIDs)
+		return errorf("Invalid Token: UUIDs with the prefix %q are reserved", reservedIDs)
 	}
 	if t.AuthMethod != "" {
-		return refuse("AuthMethod field is disallowed outside of login")
+		return errorf("AuthMethod field is disallowed outside of login")
 	}
 	t.CreateTime = acl.TimestampOf(time.Now())
-	return t.settleExpiry()
+	return t.setExpiration()
 }
 
-// settleExpiry makes the time of a new token's end.
-func (t *Token) settleExpiry() error {
+// setExpiration converts ExpirationTTL to ExpirationTime and validates it.
+func (t *Token) setExpiration() error {
 	switch {
 	case t.ExpirationTTL < 0:
-		return refuse("Token Expiration TTL '%s' should be > 0", t.ExpirationTTL)
+		return errorf("Token Expiration TTL '%s' should be > 0", t.ExpirationTTL)
 	case t.ExpirationTTL > 0 && t.ExpirationTime != 0:
-		return refuse("Token Expiration TTL and Expiration Time cannot both be set")
+		return errorf("Token Expiration TTL and Expiration Time cannot both be set")
 	case t.ExpirationTTL > 0:
 		t.ExpirationTime = acl.TimestampOf(t.CreateTime.Time().Add(t.ExpirationTTL))
 	}
@@ -99,41 +99,41 @@ func (t *Token) settleExpiry() error {
 	}
 	switch left := t.ExpirationTime.Time().Sub(t.CreateTime.Time()); {
 	case left < 0:
-		return refuse("ExpirationTime cannot be before CreateTime")
+		return errorf("ExpirationTime cannot be before CreateTime")
 	case left < minTTL:
-		return refuse("ExpirationTime cannot be less than %s in the future (was %s)", minTTL, left.Round(time.Second))
+		return errorf("ExpirationTime cannot be less than %s in the future (was %s)", minTTL, left.Round(time.Second))
 	case left > maxTTL:
-		return refuse("ExpirationTime cannot be more than %s in the future (was %s)", maxTTL, left.Round(time.Second))
+		return errorf("ExpirationTime cannot be more than %s in the future (was %s)", maxTTL, left.Round(time.Second))
 	}
 	return nil
 }
 
-// changedToken fills a change in with what cannot change.
-func changedToken(tx *state.Tx, t *Token) error {
+// prepareTokenUpdate rejects changes to immutable fields and copies them from the stored token.
+func prepareTokenUpdate(tx *state.Tx, t *Token) error {
 	if !uuidPattern.MatchString(t.AccessorID) {
 		return errLookup("token")
 	}
-	old := tokenOf(tx, t.AccessorID)
+	old := tokenByAccessor(tx, t.AccessorID)
 	switch {
 	case old == nil || old.Expired(time.Now()):
-		return refuse("Cannot find token %q", t.AccessorID)
+		return errorf("Cannot find token %q", t.AccessorID)
 	case t.SecretID != "" && t.SecretID != old.SecretID:
-		return refuse("Changing a token's SecretID is not permitted")
+		return errorf("Changing a token's SecretID is not permitted")
 	case t.Local != old.Local && t.Local:
-		return refuse("Cannot toggle local mode of %s", old.AccessorID)
+		return errorf("Cannot toggle local mode of %s", old.AccessorID)
 	case t.AuthMethod != "" && t.AuthMethod != old.AuthMethod:
-		return refuse("Cannot change AuthMethod of %s", old.AccessorID)
+		return errorf("Cannot change AuthMethod of %s", old.AccessorID)
 	case t.ExpirationTTL != 0:
-		return refuse("Cannot change expiration time of %s", old.AccessorID)
+		return errorf("Cannot change expiration time of %s", old.AccessorID)
 	case t.ExpirationTime != 0 && t.ExpirationTime != old.ExpirationTime:
-		return refuse("Cannot change expiration time of %s", old.AccessorID)
+		return errorf("Cannot change expiration time of %s", old.AccessorID)
 	}
 	t.AccessorID, t.SecretID, t.Local, t.AuthMethod = old.AccessorID, old.SecretID, old.Local, old.AuthMethod
 	t.CreateTime, t.ExpirationTime = old.CreateTime, old.ExpirationTime
 	return nil
 }
 
-// CloneToken makes a token with the grants of another.
+// CloneToken creates a token with the grants of an existing one.
 func (s *Service) CloneToken(ctx context.Context, az acl.Authorizer, c *Clone) (*Token, error) {
 	if err := s.require(az, acl.Write); err != nil {
 		return nil, err
@@ -145,14 +145,14 @@ func (s *Service) CloneToken(ctx context.Context, az acl.Authorizer, c *Clone) (
 	if !uuidPattern.MatchString(c.AccessorID) {
 		return nil, errLookup("token")
 	}
-	old := tokenOf(tx, c.AccessorID)
+	old := tokenByAccessor(tx, c.AccessorID)
 	switch {
 	case old == nil || old.Expired(time.Now()):
 		return nil, errNoToken
 	case old.AuthMethod != "":
 		return nil, rpc.Errorf(rpc.PermissionDenied, "Permission denied: cannot clone a token created from an auth method")
 	}
-	t := Token{AccessorID: uuid.NewString(), SecretID: uuid.NewString(), Description: old.Description, Grants: shownGrants(tx, &old.Grants), Local: old.Local,
+	t := Token{AccessorID: uuid.NewString(), SecretID: uuid.NewString(), Description: old.Description, Grants: refreshLinks(tx, &old.Grants), Local: old.Local,
 		ExpirationTime: old.ExpirationTime, CreateTime: acl.TimestampOf(time.Now())}
 	if c.Description != "" {
 		t.Description = c.Description
@@ -160,7 +160,7 @@ func (s *Service) CloneToken(ctx context.Context, az acl.Authorizer, c *Clone) (
 	return s.putToken(ctx, &SetToken{Token: t, Create: true})
 }
 
-// DeleteToken removes a token, and answers whether it was there.
+// DeleteToken removes a token and reports whether the row existed.
 func (s *Service) DeleteToken(ctx context.Context, az acl.Authorizer, q *ByID) (bool, error) {
 	if err := s.require(az, acl.Write); err != nil {
 		return false, err
@@ -169,23 +169,23 @@ func (s *Service) DeleteToken(ctx context.Context, az acl.Authorizer, q *ByID) (
 	case !uuidPattern.MatchString(q.ID):
 		return false, errLookup("token")
 	case strings.ToLower(q.ID) == AnonymousID:
-		return false, refuse("Delete operation not permitted on the anonymous token")
+		return false, errorf("Delete operation not permitted on the anonymous token")
 	case strings.EqualFold(q.ID, az.Accessor()):
-		return false, refuse("Deletion of the request's authorization token is not permitted")
+		return false, errorf("Deletion of the request's authorization token is not permitted")
 	}
 	n, err := apply[int](ctx, s, &DeleteTokens{[]string{q.ID}})
 	return n > 0, err
 }
 
-// Reap removes the tokens that have expired, at once when they do, until ctx ends. It is a duty of the leader.
+// Reap runs on the leader and deletes tokens as they expire, until ctx is canceled.
 func (s *Service) Reap(ctx context.Context) {
 	for ctx.Err() == nil {
 		tx := s.Log.DB().Read()
 		now, next := time.Now(), time.Now().Add(time.Hour)
 		var old []string
-		for t := range Tokens.Prefix(tx, "expires", "") { // the first to expire comes first
+		for t := range Tokens.Prefix(tx, "expires", "") { // ordered by expiration time
 			if !t.Expired(now) || len(old) == 512 {
-				if end := t.ExpirationTime.Time(); end.Before(next) { // else it is looked at again before, as the clock may be set
+				if end := t.ExpirationTime.Time(); end.Before(next) { // wake at least hourly in case the clock changes
 					next = end
 				}
 				break
@@ -204,31 +204,30 @@ func (s *Service) Reap(ctx context.Context) {
 	}
 }
 
-// A Resolution is what needs to be known of a token where it is not.
+// A Resolution holds the data that another agent needs to authorize a token.
 type Resolution struct {
 	AccessorID  string    // "" is the anonymous token
 	Policies    []*Policy `msg:"Policies,allownil"`
 	Description string
 	CreateTime  acl.Timestamp
-	Left        time.Duration // until the token's end, by the clock of the server, when all this was true; 0: it has no end
-	Age         time.Duration // since then
+	Left        time.Duration // remaining lifetime when resolved, by the server's clock; 0 means no expiry
+	Age         time.Duration // time since it was resolved
 }
 
-// Resolve tells another agent what the caller's token may do.
+// Resolve returns the resolution of the caller's token.
 func (s *Service) Resolve(_ context.Context, az acl.Authorizer, _ *struct{}) (*Resolution, error) {
 	switch known := az.(type) {
-	case *heard:
-		said := *known.said
-		said.Age = time.Since(known.at)
-		return &said, nil
-	case *acl.DownAuthorizer: // the agent has a policy of its own for that
+	case *remoteToken:
+		resolution := *known.resolution
+		resolution.Age = time.Since(known.at)
+		return &resolution, nil
+	case *acl.DownAuthorizer: // the calling agent applies its own down policy
 		return nil, known.Cause
 	}
 	return s.resolution(az, s.Datacenter)
 }
 
-// ResolveGlobal tells the servers of another datacenter what the caller's token may do there. Local tokens are good for nothing
-// in other datacenters.
+// ResolveGlobal resolves the caller's token for a secondary datacenter, where local tokens are invalid.
 func (s *Service) ResolveGlobal(_ context.Context, az acl.Authorizer, q *ResolveGlobalRequest) (*Resolution, error) {
 	if s.Primary != "" {
 		return nil, rpc.Errorf(rpc.NoDatacenter, "%q is not the primary datacenter: %q is", s.Datacenter, s.Primary)
@@ -236,7 +235,7 @@ func (s *Service) ResolveGlobal(_ context.Context, az acl.Authorizer, q *Resolve
 	return s.resolution(az, q.Datacenter)
 }
 
-// resolution is what a token may do in a datacenter.
+// resolution resolves the token of az for a datacenter.
 func (s *Service) resolution(az acl.Authorizer, datacenter string) (*Resolution, error) {
 	if !s.Enabled {
 		return nil, acl.ErrDisabled
@@ -246,16 +245,16 @@ func (s *Service) resolution(az acl.Authorizer, datacenter string) (*Resolution,
 	if id == "" {
 		id = AnonymousID
 	}
-	t, now := tokenOf(tx, id), time.Now()
+	t, now := tokenByAccessor(tx, id), time.Now()
 	switch {
 	case t == nil && id == AnonymousID:
 		return &Resolution{}, nil
 	case t == nil || t.Expired(now) || t.Local && datacenter != s.Datacenter:
 		return nil, acl.ErrNotFound
 	}
-	said := &Resolution{AccessorID: az.Accessor(), Policies: policiesOf(tx, &t.Grants, datacenter), Description: t.Description, CreateTime: t.CreateTime}
+	resolution := &Resolution{AccessorID: az.Accessor(), Policies: effectivePolicies(tx, &t.Grants, datacenter), Description: t.Description, CreateTime: t.CreateTime}
 	if t.ExpirationTime != 0 {
-		said.Left = t.ExpirationTime.Time().Sub(now)
+		resolution.Left = t.ExpirationTime.Time().Sub(now)
 	}
-	return said, nil
+	return resolution, nil
 }

@@ -16,37 +16,37 @@ import (
 
 //go:generate go tool msgp -o types_gen.go -tests=false -io=false
 
-// A Policy is rules under a name.
+// A Policy is a named set of rules.
 type Policy struct {
 	ID          string
 	Name        string
 	Description string
 	Rules       string
-	Datacenters []string `json:",omitempty" msg:"Datacenters,allownil"` // where it holds; none means everywhere
+	Datacenters []string `json:",omitempty" msg:"Datacenters,allownil"` // empty means all datacenters
 	Hash        []byte   `msg:"Hash,allownil"`
 	CreateIndex uint64
 	ModifyIndex uint64
 }
 
-// A Link names a policy or a role. What is stored has the ID; the name is that of the moment of reading.
+// A Link refers to a policy or role by ID. The name is refreshed on each read.
 type Link struct {
 	ID   string
 	Name string
 }
 
-// A ServiceIdentity is what an instance of a service needs.
+// A ServiceIdentity grants the standard permissions of a service.
 type ServiceIdentity struct {
 	ServiceName string
 	Datacenters []string `json:",omitempty" msg:"Datacenters,allownil"`
 }
 
-// A NodeIdentity is what the agent of a node needs.
+// A NodeIdentity grants the standard permissions of a node's agent.
 type NodeIdentity struct {
 	NodeName   string
 	Datacenter string
 }
 
-// A TemplatedPolicy is a policy made of a template.
+// A TemplatedPolicy instantiates a Template.
 type TemplatedPolicy struct {
 	TemplateID        string             `json:",omitempty"`
 	TemplateName      string             `json:",omitempty"`
@@ -54,21 +54,21 @@ type TemplatedPolicy struct {
 	Datacenters       []string           `json:",omitempty" msg:"Datacenters,allownil"`
 }
 
-// TemplateVariables are what a template is filled in with.
+// TemplateVariables are the parameters of a Template.
 type TemplateVariables struct {
 	Name string `json:"name,omitempty"`
 }
 
-// Grants are what tokens and roles may hold.
+// Grants are the sources of a token's or role's permissions.
 type Grants struct {
 	Policies          []Link            `json:",omitempty" msg:"Policies,allownil"`
-	Roles             []Link            `json:",omitempty" msg:"Roles,allownil"` // of tokens alone
+	Roles             []Link            `json:",omitempty" msg:"Roles,allownil"` // tokens only
 	ServiceIdentities []ServiceIdentity `json:",omitempty" msg:"ServiceIdentities,allownil"`
 	NodeIdentities    []NodeIdentity    `json:",omitempty" msg:"NodeIdentities,allownil"`
 	TemplatedPolicies []TemplatedPolicy `json:",omitempty" msg:"TemplatedPolicies,allownil"`
 }
 
-// A Role is grants under a name.
+// A Role is a named set of grants.
 type Role struct {
 	ID          string
 	Name        string
@@ -79,15 +79,15 @@ type Role struct {
 	ModifyIndex uint64
 }
 
-// A Token is a secret and what who knows it may do.
+// A Token is an ACL token.
 type Token struct {
-	AccessorID  string // its public name
+	AccessorID  string // public identifier
 	SecretID    string
 	Description string
 	Grants
 	Local          bool
-	AuthMethod     string        `json:",omitempty"` // by which it was made at a login
-	ExpirationTTL  time.Duration `json:"-"`          // of a new one; ExpirationTime is made of it
+	AuthMethod     string        `json:",omitempty"` // set for tokens created by login
+	ExpirationTTL  time.Duration `json:"-"`          // in create requests only; converted to ExpirationTime
 	ExpirationTime acl.Timestamp `json:",omitempty"`
 	CreateTime     acl.Timestamp
 	Hash           []byte `msg:"Hash,allownil"`
@@ -95,34 +95,34 @@ type Token struct {
 	ModifyIndex    uint64
 }
 
-// Expired tells whether the token is good no more.
+// Expired reports whether the token has expired at now.
 func (t *Token) Expired(now time.Time) bool {
 	return t.ExpirationTime != 0 && now.UnixNano() >= int64(t.ExpirationTime)
 }
 
-// An AuthMethod is a way to get a token with a proof of another system.
+// An AuthMethod exchanges credentials from an external identity provider for tokens.
 type AuthMethod struct {
 	Name          string
 	Type          string
 	DisplayName   string        `json:",omitempty"`
 	Description   string        `json:",omitempty"`
-	MaxTokenTTL   time.Duration `json:"-"` // of the tokens it makes; 0 is no end
+	MaxTokenTTL   time.Duration `json:"-"` // 0 means that tokens do not expire
 	TokenLocality string        `json:",omitempty"`
 	Config        Document
-	// LoginKey seals the logins with a browser that have begun: of the type oidc alone. Servers make it, and show it to nobody.
+	// LoginKey encrypts the state of pending OIDC logins. Servers generate it and never return it.
 	LoginKey    []byte `json:"-" msg:"LoginKey,omitempty"`
 	CreateIndex uint64
 	ModifyIndex uint64
 }
 
-// shown is an auth method as those who may read ACLs see it.
-func (m *AuthMethod) shown() *AuthMethod {
+// redacted returns a copy without LoginKey.
+func (m *AuthMethod) redacted() *AuthMethod {
 	c := *m
 	c.LoginKey = nil
 	return &c
 }
 
-// MarshalJSON writes the time as a text.
+// MarshalJSON writes MaxTokenTTL as a duration string.
 func (m *AuthMethod) MarshalJSON() ([]byte, error) {
 	type plain AuthMethod
 	out := struct {
@@ -135,7 +135,7 @@ func (m *AuthMethod) MarshalJSON() ([]byte, error) {
 	return json.Marshal(out)
 }
 
-// UnmarshalJSON reads the time as a text or as a number of nanoseconds.
+// UnmarshalJSON accepts MaxTokenTTL as a duration string or nanoseconds.
 func (m *AuthMethod) UnmarshalJSON(b []byte) error {
 	type plain AuthMethod
 	in := struct {
@@ -149,7 +149,7 @@ func (m *AuthMethod) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// A BindingRule says what a token gets that is made at a login.
+// A BindingRule maps verified identities to the grants of a login token.
 type BindingRule struct {
 	ID          string
 	Description string
@@ -162,10 +162,10 @@ type BindingRule struct {
 	ModifyIndex uint64
 }
 
-// A Document is JSON of any form.
+// A Document is raw JSON.
 type Document []byte
 
-// MarshalJSON writes the document; null if there is none, and a text if it is no JSON.
+// MarshalJSON writes null for an empty document and a string for invalid JSON.
 func (d Document) MarshalJSON() ([]byte, error) {
 	switch {
 	case len(d) == 0:
@@ -176,7 +176,7 @@ func (d Document) MarshalJSON() ([]byte, error) {
 	return d, nil
 }
 
-// UnmarshalJSON takes the document as it is.
+// UnmarshalJSON stores a copy of b.
 func (d *Document) UnmarshalJSON(b []byte) error {
 	*d = nil
 	if !bytes.Equal(b, []byte("null")) {
@@ -185,15 +185,15 @@ func (d *Document) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// Begun is that the ACLs have had their first token of all rights. Reset is the index at which that was.
-type Begun struct {
+// BootstrapState records the Raft index of the ACL bootstrap.
+type BootstrapState struct {
 	Key   string
 	Index uint64
 }
 
-const begunKey = "bootstrap"
+const bootstrapKey = "bootstrap"
 
-// The tables. Identifiers are lower case, but those of tokens are kept as they were given.
+// Tables. IDs are stored in lower case, except token IDs, which keep their case.
 var (
 	Policies = state.NewTable("acl-policies", func(p *Policy) string { return p.ID },
 		state.Index[Policy]{Name: "name", Unique: true, Keys: state.One(func(p *Policy) string { return state.Key(strings.ToLower(p.Name)) })})
@@ -216,19 +216,19 @@ var (
 	AuthMethods  = state.NewTable("acl-auth-methods", func(m *AuthMethod) string { return strings.ToLower(m.Name) })
 	BindingRules = state.NewTable("acl-binding-rules", func(r *BindingRule) string { return r.ID },
 		state.Index[BindingRule]{Name: "method", Keys: state.One(func(r *BindingRule) string { return state.Key(strings.ToLower(r.AuthMethod)) })})
-	begun = state.NewTable("acl-begun", func(b *Begun) string { return b.Key })
+	bootstrapTable = state.NewTable("acl-begun", func(b *BootstrapState) string { return b.Key })
 )
 
 // Tables lists the package's tables.
 func Tables() []state.AnyTable {
-	return []state.AnyTable{Policies, Roles, Tokens, AuthMethods, BindingRules, begun}
+	return []state.AnyTable{Policies, Roles, Tokens, AuthMethods, BindingRules, bootstrapTable}
 }
 
-// What is there from the beginning.
+// Built-in tokens and policies.
 const (
 	AnonymousID         = "00000000-0000-0000-0000-000000000002"
 	anonymousSecret     = "anonymous"
-	reservedIDs         = "00000000-0000-0000-0000-0000000000" // identifiers that begin so are nobody's
+	reservedIDs         = "00000000-0000-0000-0000-0000000000" // prefix that user-supplied IDs must not have
 	globalManagementID  = "00000000-0000-0000-0000-000000000001"
 	globalReadOnlyID    = "00000000-0000-0000-0000-000000000002"
 	globalManagement    = "global-management"
@@ -240,7 +240,7 @@ const (
 	managementAll       = "A built-in policy that grants read and write access to all Consul features"
 )
 
-// builtin are the policies that are there from the beginning.
+// builtin returns the built-in policies.
 func builtin() []*Policy {
 	return []*Policy{
 		{ID: globalManagementID, Name: globalManagement, Description: managementAll, Rules: managementRules},
@@ -248,7 +248,7 @@ func builtin() []*Policy {
 	}
 }
 
-// hashOf is what changes when what a row says does.
+// hashOf returns the SHA-256 of a value's JSON.
 func hashOf(row any) []byte {
 	b, err := json.Marshal(row)
 	if err != nil {
@@ -258,7 +258,7 @@ func hashOf(row any) []byte {
 	return sum[:]
 }
 
-// The names that are allowed.
+// Valid names and IDs.
 var (
 	policyName   = regexp.MustCompile(`^[A-Za-z0-9\-_]+(/[A-Za-z0-9\-_]+)?$`)
 	roleName     = regexp.MustCompile(`^[A-Za-z0-9\-_]{1,256}$`)

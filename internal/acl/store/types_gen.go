@@ -159,7 +159,7 @@ func (z *AuthMethod) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z Begun) MarshalMsg(b []byte) (o []byte, err error) {
+func (z BootstrapState) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// map header, size 2
 	// string "Key"
@@ -172,7 +172,7 @@ func (z Begun) MarshalMsg(b []byte) (o []byte, err error) {
 }
 
 // UnmarshalMsg implements msgp.Unmarshaler
-func (z *Begun) UnmarshalMsg(bts []byte) (o []byte, err error) {
+func (z *BootstrapState) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var field []byte
 	_ = field
 	var zb0001 uint32
@@ -214,7 +214,7 @@ func (z *Begun) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z Begun) Msgsize() (s int) {
+func (z BootstrapState) Msgsize() (s int) {
 	s = 1 + 4 + msgp.StringPrefixSize + len(z.Key) + 6 + msgp.Uint64Size
 	return
 }

@@ -12,27 +12,27 @@ const (
 	resolverNode = "resolver"
 )
 
-// A Chain is a discovery chain: the way of requests to a service, as a graph of nodes that ends at targets, in the form
-// that clients know. Names of nodes and targets mean nothing beyond it.
+// A Chain is a compiled discovery chain in its API form: a graph of nodes that ends at targets. Node and target names are
+// meaningful only within the chain.
 type Chain struct {
 	ServiceName       string
 	Namespace         string
 	Partition         string
-	Datacenter        string            // for which it was compiled
-	CustomizationHash string            `json:",omitempty"` // of the overrides that made a difference
-	Default           bool              `json:",omitempty"` // no router, splitter or resolver has a part in it
-	Protocol          string            // which all in it speak
+	Datacenter        string            // datacenter it was compiled for
+	CustomizationHash string            `json:",omitempty"` // hash of the overrides that had an effect
+	Default           bool              `json:",omitempty"` // no router, splitter or resolver entry was used
+	Protocol          string            // shared by all services in the chain
 	ServiceMeta       map[string]string `json:",omitempty"`
 	StartNode         string
 	Nodes             map[string]*Node
 	Targets           map[string]*Target
-	AutoVirtualIPs    []string // nil if the service has no address in the mesh
+	AutoVirtualIPs    []string // nil if the service has no virtual IP
 	ManualVirtualIPs  []string // likewise
 }
 
-// The parts of a chain, by the names that clients know.
+// Chain components. Field names are part of the HTTP API.
 type (
-	// Node is a station on the way. Its type says which of the other fields it has.
+	// Node is a router, splitter or resolver. Type determines which fields are set.
 	Node struct {
 		Type         string
 		Name         string
@@ -41,31 +41,31 @@ type (
 		Resolver     *Resolver                 `json:",omitempty"`
 		LoadBalancer *configentry.LoadBalancer `json:",omitempty"`
 	}
-	// Route is where requests go that match its definition. The first one that matches counts.
+	// Route sends matching requests to NextNode. The first match wins.
 	Route struct {
 		Definition *configentry.Route
 		NextNode   string
 	}
-	// Split is where a share of requests goes, in percent.
+	// Split sends a percentage of requests to NextNode.
 	Split struct {
 		Definition *configentry.Split
 		Weight     float32
 		NextNode   string
 	}
-	// Resolver is which instances answer.
+	// Resolver selects the target that serves requests.
 	Resolver struct {
-		Default        bool                    `json:",omitempty"` // no entry says so
+		Default        bool                    `json:",omitempty"` // the service has no service-resolver entry
 		ConnectTimeout catalog.Duration        `json:",omitzero"`
 		RequestTimeout configentry.Nanoseconds `json:",omitzero"`
 		Target         string
 		Failover       *Failover `json:",omitempty"`
 	}
-	// Failover is which others do while those are not healthy, the first choice first.
+	// Failover lists the targets to use when the primary target is unhealthy, in order of preference.
 	Failover struct {
 		Targets []string
 		Policy  *configentry.FailoverPolicy `json:",omitempty"`
 	}
-	// Target is how instances are found, and how they are reached.
+	// Target describes how to discover and connect to a set of instances.
 	Target struct {
 		ID               string
 		Service          string

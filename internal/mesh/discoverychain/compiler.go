@@ -19,42 +19,41 @@ const (
 	wildcard    = "*"
 )
 
-// defaultConnectTimeout is how long proxies try to connect where no entry says it.
+// defaultConnectTimeout applies when no entry sets ConnectTimeout.
 const defaultConnectTimeout = catalog.Duration(5 * time.Second)
 
-// Entries that lead to each other can describe a chain far larger than themselves, and whoever may write services may write
-// them. So all is counted in bytes against one bound: entries that are read, steps on the way, headers that are copied, and
-// the nodes and targets that come of it.
+// MaxSize is the byte budget of one compilation. Any token with service:write can create small entries that expand into a
+// huge chain, so entries read, traversal steps, copied headers, nodes and targets all count against it.
 const (
-	MaxSize   = 4 << 20
-	stepSize  = 400 // of each route, split, redirect and target of a failover, besides the names in it
-	placeSize = 100 // of each target of a failover, before anybody goes there
+	MaxSize      = 4 << 20
+	stepSize     = 400 // cost of a route, split, redirect or failover step, excluding names
+	failoverSize = 100 // cost of listing a failover target
 )
 
-// A compiler makes the chain of one service. Requests pass its router, splitters and then resolvers; a redirect of a
-// resolver leads to other resolvers, never back to a splitter.
+// A compiler builds the chain of one service. Requests pass through its router, splitters and then resolvers. A redirect
+// leads only to other resolvers, never back to a splitter.
 type compiler struct {
 	entries     *configentry.Lookup
-	ask         Request
+	req         Request
 	trustDomain string
-	protocol    string          // of the service, whatever is asked for
-	layered     bool            // routers and splitters count
-	size        int             // in bytes, but for entries that were read
-	within      map[string]bool // services whose splitters are being flattened
+	protocol    string          // the service's protocol, ignoring overrides
+	l7          bool            // routers and splitters apply
+	size        int             // bytes charged, excluding entries read
+	flattening  map[string]bool // services whose splitters are being flattened
 	chain       *Chain
 }
 
-// compile makes the chain of a service. An error says what keeps the entries from being one.
-func Compile(entries *configentry.Lookup, ask Request, trustDomain string) (*Chain, error) {
-	c := &compiler{entries: entries, ask: ask, trustDomain: trustDomain, protocol: entries.Protocol(ask.Service), within: map[string]bool{}}
-	c.layered = configentry.IsL7(c.protocol) && (ask.Protocol == "" || configentry.IsL7(ask.Protocol))
-	c.chain = &Chain{ServiceName: ask.Service, Namespace: defaultName, Partition: defaultName, Datacenter: ask.Datacenter,
-		Protocol: cmp.Or(ask.Protocol, c.protocol), Default: true, Nodes: map[string]*Node{}, Targets: map[string]*Target{}}
-	if d := c.entries.ServiceDefaults(ask.Service); d != nil {
+// Compile builds the discovery chain of a service. It fails if the entries are inconsistent or exceed MaxSize.
+func Compile(entries *configentry.Lookup, req Request, trustDomain string) (*Chain, error) {
+	c := &compiler{entries: entries, req: req, trustDomain: trustDomain, protocol: entries.Protocol(req.Service), flattening: map[string]bool{}}
+	c.l7 = configentry.IsL7(c.protocol) && (req.Protocol == "" || configentry.IsL7(req.Protocol))
+	c.chain = &Chain{ServiceName: req.Service, Namespace: defaultName, Partition: defaultName, Datacenter: req.Datacenter,
+		Protocol: cmp.Or(req.Protocol, c.protocol), Default: true, Nodes: map[string]*Node{}, Targets: map[string]*Target{}}
+	if d := c.entries.ServiceDefaults(req.Service); d != nil {
 		c.chain.ServiceMeta = d.Meta
 	}
-	if !configentry.IsL7(c.protocol) && (entries.Has(configentry.ServiceRouter, ask.Service) || entries.Has(configentry.ServiceSplitter, ask.Service)) {
-		return nil, errorf("discovery chain %q uses a protocol %q that does not permit advanced routing or splitting behavior", ask.Service, c.protocol)
+	if !configentry.IsL7(c.protocol) && (entries.Has(configentry.ServiceRouter, req.Service) || entries.Has(configentry.ServiceSplitter, req.Service)) {
+		return nil, errorf("discovery chain %q uses a protocol %q that does not permit advanced routing or splitting behavior", req.Service, c.protocol)
 	}
 	var err error
 	if c.chain.StartNode, err = c.start(); err != nil {
@@ -63,50 +62,50 @@ func Compile(entries *configentry.Lookup, ask Request, trustDomain string) (*Cha
 	return c.chain, c.customize()
 }
 
-// count notes that the chain has become larger, and refuses what is too much.
-func (c *compiler) count(size int) error {
+// charge adds size to the bytes used and fails above MaxSize.
+func (c *compiler) charge(size int) error {
 	c.size += size
 	if c.size+c.entries.BytesRead() > MaxSize {
 		return errorf("discovery chain %q is too large: its routes, splits, redirects and failover targets, with all they say, come to more than %d MB",
-			c.ask.Service, MaxSize>>20)
+			c.req.Service, MaxSize>>20)
 	}
 	return nil
 }
 
-// step counts a step on the way to a service.
+// step charges for one traversal step.
 func (c *compiler) step(names ...string) error {
 	size := stepSize
 	for _, n := range names {
 		size += len(n)
 	}
-	return c.count(size)
+	return c.charge(size)
 }
 
-// sizeOf is how much something takes in the answer.
+// sizeOf returns the JSON size of part.
 func sizeOf(part any) int {
-	text, _ := json.Marshal(part) // it was read from JSON
+	text, _ := json.Marshal(part) // cannot fail: decoded from JSON
 	return len(text)
 }
 
-// stationName is the name of a service's router or splitter.
-func stationName(service string) string { return service + "." + defaultName + "." + defaultName }
+// nodeName returns the name of a service's router or splitter node.
+func nodeName(service string) string { return service + "." + defaultName + "." + defaultName }
 
-// add adds a node, and gives its key.
+// add adds a node and returns its key.
 func (c *compiler) add(n *Node) (string, error) {
 	key := n.Type + ":" + n.Name
 	c.chain.Nodes[key] = n
-	return key, c.count(sizeOf(n))
+	return key, c.charge(sizeOf(n))
 }
 
-// start makes all nodes, and gives the key of the first one.
+// start builds all nodes and returns the key of the first.
 func (c *compiler) start() (string, error) {
-	service := c.ask.Service
+	service := c.req.Service
 	router := c.entries.ServiceRouter(service)
-	if router == nil || !c.layered {
+	if router == nil || !c.l7 {
 		return c.split(service, "")
 	}
 	c.chain.Default = false
-	n := &Node{Type: routerNode, Name: stationName(service)}
+	n := &Node{Type: routerNode, Name: nodeName(service)}
 	rest := configentry.Route{Match: &configentry.RouteMatch{HTTP: &configentry.HTTPMatch{PathPrefix: "/"}},
 		Destination: &configentry.RouteDestination{Service: service, Namespace: defaultName, Partition: defaultName}}
 	for _, route := range append(slices.Clone(router.Routes), rest) {
@@ -126,13 +125,13 @@ func (c *compiler) start() (string, error) {
 	return c.add(n)
 }
 
-// split goes on at a service's splitter, or at its resolver if it has none or a subset is asked for.
+// split builds a service's splitter node, or its resolver node if it has no splitter or a subset is requested.
 func (c *compiler) split(service, subset string) (string, error) {
 	splitter := c.splitter(service, subset)
 	if splitter == nil {
-		return c.resolve(c.place(service, subset))
+		return c.resolve(c.localTarget(service, subset))
 	}
-	n := &Node{Type: splitterNode, Name: stationName(service)}
+	n := &Node{Type: splitterNode, Name: nodeName(service)}
 	if key := n.Type + ":" + n.Name; c.chain.Nodes[key] != nil {
 		return key, nil
 	}
@@ -150,23 +149,24 @@ func (c *compiler) split(service, subset string) (string, error) {
 	return c.add(n)
 }
 
-// splitter is the one that shares out what goes to a service, nil if there is none.
+// splitter returns the applicable splitter entry, or nil.
 func (c *compiler) splitter(service, subset string) *configentry.Splitter {
-	if subset != "" || !c.layered {
+	if subset != "" || !c.l7 {
 		return nil
 	}
 	return c.entries.ServiceSplitter(service)
 }
 
-// flatten lists where a splitter's shares go in the end, past splitters on their way; path is those that have led here.
+// flatten expands nested splitters into splits that point at resolvers. path lists the enclosing splitters, for cycle
+// errors.
 func (c *compiler) flatten(service string, splitter *configentry.Splitter, path []string) ([]*Split, error) {
 	here := strings.ToLower(service)
 	path = append(path, here)
-	if c.within[here] {
+	if c.flattening[here] {
 		return nil, errorf("detected circular splits: [%s]", strings.Join(path, " -> "))
 	}
-	c.within[here] = true
-	defer delete(c.within, here)
+	c.flattening[here] = true
+	defer delete(c.flattening, here)
 	c.chain.Default = false
 	var all []*Split
 	for _, split := range splitter.Splits {
@@ -179,13 +179,13 @@ func (c *compiler) flatten(service string, splitter *configentry.Splitter, path 
 			if err != nil {
 				return nil, err
 			}
-			if inner, err = c.share(&split, inner); err != nil {
+			if inner, err = c.scale(&split, inner); err != nil {
 				return nil, err
 			}
 			all = append(all, inner...)
 			continue
 		}
-		next, err := c.resolve(c.place(to, split.ServiceSubset))
+		next, err := c.resolve(c.localTarget(to, split.ServiceSubset))
 		if err != nil {
 			return nil, err
 		}
@@ -194,9 +194,9 @@ func (c *compiler) flatten(service string, splitter *configentry.Splitter, path 
 	return all, nil
 }
 
-// share is what splits are that share out what another one lets through. Weights are counted in hundredths of a percent, and
-// add up to that of the outer one.
-func (c *compiler) share(outer *configentry.Split, inner []*Split) ([]*Split, error) {
+// scale applies an outer split to nested splits. Weights are rounded to hundredths of a percent and sum to the outer
+// weight.
+func (c *compiler) scale(outer *configentry.Split, inner []*Split) ([]*Split, error) {
 	size := sizeOf(outer)
 	weigh := func(hundredths float64) float64 {
 		return math.Round(hundredths * math.Round(float64(outer.Weight)*100) / 10_000)
@@ -204,7 +204,7 @@ func (c *compiler) share(outer *configentry.Split, inner []*Split) ([]*Split, er
 	var all []*Split
 	sum := 0.0 // of the inner weights
 	for _, s := range inner {
-		if err := c.count(size + sizeOf(s)); err != nil {
+		if err := c.charge(size + sizeOf(s)); err != nil {
 			return nil, err
 		}
 		d := *s.Definition
@@ -217,13 +217,13 @@ func (c *compiler) share(outer *configentry.Split, inner []*Split) ([]*Split, er
 	return all, nil
 }
 
-// hashes tells whether what a request says decides who answers it.
+// isHashBased reports whether the load balancer picks instances by hashing requests.
 func isHashBased(l *configentry.LoadBalancer) bool {
 	return l != nil && (l.Policy == "ring_hash" || l.Policy == "maglev")
 }
 
-// resolve makes the node for a place, and gives its key.
-func (c *compiler) resolve(at place) (string, error) {
+// resolve builds the resolver node for a target and returns its key.
+func (c *compiler) resolve(at targetKey) (string, error) {
 	at, r, err := c.follow(at)
 	if err != nil {
 		return "", err
@@ -248,7 +248,7 @@ func (c *compiler) resolve(at place) (string, error) {
 	return c.add(n)
 }
 
-// timeouts are those of a resolver, or else of the one for all services.
+// timeouts returns the resolver's timeouts, falling back to the wildcard resolver.
 func (c *compiler) timeouts(r *configentry.Resolver) (connect, request catalog.Duration) {
 	if r != nil {
 		connect, request = r.ConnectTimeout, r.RequestTimeout
@@ -259,24 +259,24 @@ func (c *compiler) timeouts(r *configentry.Resolver) (connect, request catalog.D
 	return cmp.Or(connect, defaultConnectTimeout), request
 }
 
-// failover lists where requests to a place go while nobody there is healthy; nil if nowhere.
-func (c *compiler) failover(at place, r *configentry.Resolver) (*Failover, error) {
+// failover returns the failover targets for at, or nil if there are none.
+func (c *compiler) failover(at targetKey, r *configentry.Resolver) (*Failover, error) {
 	f, ok := r.Failover[at.subset]
 	if !ok {
 		f = r.Failover[wildcard]
 	}
-	if err := c.count(placeSize * (len(f.Targets) + len(f.Datacenters))); err != nil {
+	if err := c.charge(failoverSize * (len(f.Targets) + len(f.Datacenters))); err != nil {
 		return nil, err
 	}
-	var to []place
+	var to []targetKey
 	for _, t := range f.Targets {
-		to = append(to, at.towards(t.Service, t.ServiceSubset, t.Datacenter, t.Peer))
+		to = append(to, at.redirect(t.Service, t.ServiceSubset, t.Datacenter, t.Peer))
 	}
 	for _, dc := range f.Datacenters {
-		to = append(to, at.towards(f.Service, f.ServiceSubset, dc, ""))
+		to = append(to, at.redirect(f.Service, f.ServiceSubset, dc, ""))
 	}
 	if len(to) == 0 && (f.Service != "" || f.ServiceSubset != "") {
-		to = append(to, at.towards(f.Service, f.ServiceSubset, "", ""))
+		to = append(to, at.redirect(f.Service, f.ServiceSubset, "", ""))
 	}
 	var targets []string
 	seen := map[string]bool{at.id(): true}
@@ -303,7 +303,7 @@ func (c *compiler) failover(at place, r *configentry.Resolver) (*Failover, error
 	return &Failover{Targets: targets, Policy: f.Policy}, nil
 }
 
-// then makes both changes, first h and then the later ones.
+// mergeHeaders combines two header modifiers. The later one takes precedence.
 func mergeHeaders(h, later *configentry.HeaderChanges) *configentry.HeaderChanges {
 	if h == nil || later == nil {
 		return cmp.Or(h, later)

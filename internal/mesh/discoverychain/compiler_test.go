@@ -18,9 +18,8 @@ import (
 	"lictor/internal/state"
 )
 
-// sketch draws a chain: its start, then each node and each target, with what differs from the defaults. The partition and
-// namespace that all names have are left out.
-func sketch(c *Chain) string {
+// summarize formats the start node, nodes and targets of a chain, omitting defaults, namespaces and partitions.
+func summarize(c *Chain) string {
 	lines := []string{strings.TrimSpace(fmt.Sprint(c.Protocol, " ", c.StartNode, map[bool]string{true: " default"}[c.Default], " ", c.CustomizationHash))}
 	for _, key := range slices.Sorted(maps.Keys(c.Nodes)) {
 		n := c.Nodes[key]
@@ -73,7 +72,7 @@ func TestCompile(t *testing.T) {
 	for _, c := range []struct {
 		about   string
 		entries []string
-		ask     Request
+		req     Request
 		want    string
 	}{
 		{"no entries", nil, Request{Service: "web"}, `
@@ -179,21 +178,21 @@ tcp resolver:web.dc1 default
 				t.Fatalf("%s: %s: %s", c.about, e, err)
 			}
 		}
-		if c.ask.Datacenter == "" {
-			c.ask.Datacenter = "dc1"
+		if c.req.Datacenter == "" {
+			c.req.Datacenter = "dc1"
 		}
-		chain, err := Compile(configentry.NewLookup(s.Log.DB().Read()), c.ask, "x.consul")
+		chain, err := Compile(configentry.NewLookup(s.Log.DB().Read()), c.req, "x.consul")
 		if err != nil {
 			t.Errorf("%s: %v", c.about, err)
 			continue
 		}
-		if d := cmp.Diff(strings.TrimSpace(c.want), sketch(chain)); d != "" {
+		if d := cmp.Diff(strings.TrimSpace(c.want), summarize(chain)); d != "" {
 			t.Errorf("%s: -want +got\n%s", c.about, d)
 		}
 	}
 }
 
-// Changes of headers on the way through several splitters are all made, in the order in which a request or an answer passes them.
+// Header modifiers of nested splitters apply in the order that a request or response passes through them.
 func TestHeadersOfSplits(t *testing.T) {
 	s := newFixture(t)
 	for _, e := range []string{allHTTP,
@@ -213,7 +212,7 @@ func TestHeadersOfSplits(t *testing.T) {
 	}
 }
 
-// What entries say together may be no chain. Who asks for it is told.
+// Inconsistent stored entries produce a compile error.
 func TestNoChain(t *testing.T) {
 	s := newFixture(t)
 	for _, fine := range []string{allHTTP,
@@ -245,7 +244,7 @@ func TestNoChain(t *testing.T) {
 	}
 }
 
-// Who waits for a chain is woken by what it is made of, and not by intentions.
+// A blocking query wakes for the entries of the chain, but not for intentions.
 func TestChainIsWatched(t *testing.T) {
 	log, err := state.NewLocal(1, slices.Concat(configentry.Tables(), catalog.Tables(), ca.Tables())...)
 	if err != nil {

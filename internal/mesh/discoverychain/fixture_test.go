@@ -22,7 +22,7 @@ func newFixture(t testing.TB) *fixture {
 	return &fixture{configentry.Service{Log: log}}
 }
 
-// write writes an entry as a client would, and gives the error's text.
+// write submits an entry as a client does and returns the error text.
 func (s *fixture) write(t testing.TB, text string) string {
 	t.Helper()
 	var f configentry.Form

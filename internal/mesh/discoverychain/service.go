@@ -18,20 +18,19 @@ import (
 //msgp:ignore Service
 //go:generate go tool msgp -o service_gen.go -tests=false -io=false
 
-// Query asks for the discovery chain of a service, as JSON: a Chain. Who asks must be allowed to read the service.
+// Query returns the Chain of a service as JSON. It requires service:read.
 var Query = rpc.Query[Request, configentry.Document]{Name: "DiscoveryChain.Get"}
 
-// Request is a service with the place for which its chain is compiled, and what is to be different from what the
-// entries say. All but the service may be left out.
+// A Request names the service to compile, with optional overrides.
 type Request struct {
 	Service        string
-	Datacenter     string // that of the server that answers if ""
-	Protocol       string // routers and splitters count only if both it and the service's own tell requests apart
-	MeshGateway    string // a mode
+	Datacenter     string // defaults to the server's datacenter
+	Protocol       string // routers and splitters apply only if this and the service's protocol are both L7
+	MeshGateway    string // mesh gateway mode
 	ConnectTimeout catalog.Duration
 }
 
-// Override reads what is to be different from a client's form.
+// Override reads the overrides from an HTTP request body.
 func (c *Request) Override(f configentry.Form) error {
 	var o struct {
 		OverrideMeshGateway    configentry.MeshMode
@@ -53,25 +52,25 @@ type Service struct {
 	Datacenter string // default for Request.Datacenter
 }
 
-// Get answers Query.
+// Get serves Query.
 func (s Service) Get(tx *state.Tx, az acl.Authorizer, q *Request) (configentry.Document, uint64, error) {
 	if err := acl.Require(az, acl.Service, q.Service, acl.Read); err != nil {
 		return configentry.Document{}, 0, err
 	}
-	ask := *q
-	if ask.Datacenter == "" {
-		ask.Datacenter = s.Datacenter
+	req := *q
+	if req.Datacenter == "" {
+		req.Datacenter = s.Datacenter
 	}
 	trustDomain := ca.TrustDomainOf(tx)
 	if trustDomain == "" {
 		return configentry.Document{}, 0, ca.ErrDisabled
 	}
 	index := configentry.WatchKinds(tx, configentry.ProxyDefaults, configentry.ServiceDefaults, configentry.ServiceRouter, configentry.ServiceSplitter, configentry.ServiceResolver)
-	chain, err := Compile(configentry.NewLookup(tx.Unwatched()), ask, trustDomain)
+	chain, err := Compile(configentry.NewLookup(tx.Unwatched()), req, trustDomain)
 	if err != nil {
 		return configentry.Document{}, 0, err
 	}
-	v, at := catalog.InMesh(tx, ask.Service)
+	v, at := catalog.InMesh(tx, req.Service)
 	if v != nil {
 		chain.AutoVirtualIPs, chain.ManualVirtualIPs = []string{v.Address()}, append([]string{}, v.Manual...)
 	}

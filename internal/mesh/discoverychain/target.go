@@ -10,50 +10,50 @@ import (
 	"lictor/internal/mesh/configentry"
 )
 
-// A place is where requests may end: instances of a service, in a datacenter or at a peer.
-type place struct{ service, subset, datacenter, peer string }
+// A targetKey identifies instances of a service in a datacenter or peer.
+type targetKey struct{ service, subset, datacenter, peer string }
 
-// place is a service where the chain is compiled for.
-func (c *compiler) place(service, subset string) place {
-	return place{service: service, subset: subset, datacenter: c.ask.Datacenter}
+// localTarget returns the key of a service in the chain's datacenter.
+func (c *compiler) localTarget(service, subset string) targetKey {
+	return targetKey{service: service, subset: subset, datacenter: c.req.Datacenter}
 }
 
-// towards is the place to which an entry leads that names what is different there. Of another datacenter it means the same
-// subset, of a service that it names the one that it names as well, or else its default.
-func (p place) towards(service, subset, datacenter, peer string) place {
+// redirect applies the non-empty fields of a redirect or failover. Changing the datacenter keeps the subset; naming a
+// service resets it.
+func (p targetKey) redirect(service, subset, datacenter, peer string) targetKey {
 	if service != "" {
 		p.service, p.subset = service, ""
 	}
 	p.subset, p.datacenter = cmp.Or(subset, p.subset), cmp.Or(datacenter, p.datacenter)
 	if peer != "" {
-		return place{service: p.service, peer: peer}
+		return targetKey{service: p.service, peer: peer}
 	}
 	return p
 }
 
-// lowered is the same for all ways to write the place.
-func (p place) lowered() place {
+// normalized returns the key with the service name in lower case.
+func (p targetKey) normalized() targetKey {
 	p.service = strings.ToLower(p.service)
 	return p
 }
 
-// id names the place in a chain.
-func (p place) id() string {
+// id returns the target's ID in the chain.
+func (p targetKey) id() string {
 	if p.peer != "" {
-		return stationName(p.service) + ".external." + p.peer
+		return nodeName(p.service) + ".external." + p.peer
 	}
-	return p.inSubset(stationName(p.service) + "." + p.datacenter)
+	return p.inSubset(nodeName(p.service) + "." + p.datacenter)
 }
 
-func (p place) inSubset(name string) string {
+func (p targetKey) inSubset(name string) string {
 	if p.subset == "" {
 		return name
 	}
 	return p.subset + "." + name
 }
 
-// sni is the name by which its instances are asked for in TLS.
-func (p place) sni(trustDomain string) string {
+// sni returns the target's TLS server name.
+func (p targetKey) sni(trustDomain string) string {
 	name := p.service + "." + defaultName + "."
 	if p.peer != "" {
 		return name + p.peer + ".external." + trustDomain
@@ -61,40 +61,40 @@ func (p place) sni(trustDomain string) string {
 	return p.inSubset(name + p.datacenter + ".internal." + trustDomain)
 }
 
-// follow goes where redirects lead, and gives the resolver there, nil if it has none.
-func (c *compiler) follow(at place) (place, *configentry.Resolver, error) {
+// follow follows redirects and returns the final target with its resolver entry, which may be nil.
+func (c *compiler) follow(at targetKey) (targetKey, *configentry.Resolver, error) {
 	var path []string
-	passed := map[place]bool{}
+	passed := map[targetKey]bool{}
 	for {
 		if err := c.step(at.service, at.subset, at.datacenter, at.peer); err != nil || at.peer != "" {
 			return at, nil, err
 		}
 		r := c.entries.ServiceResolver(at.service)
 		if r == nil {
-			return c.arrive(at, nil)
+			return c.finalize(at, nil)
 		}
 		c.chain.Default = false
 		if r.Redirect == nil {
-			return c.arrive(at, r)
+			return c.finalize(at, r)
 		}
-		d, here := r.Redirect, at.lowered()
-		next := at.towards(d.Service, d.ServiceSubset, d.Datacenter, d.Peer)
-		if next.lowered() == here && d.Datacenter != "" { // it is there already
-			return c.arrive(at, r)
+		d, here := r.Redirect, at.normalized()
+		next := at.redirect(d.Service, d.ServiceSubset, d.Datacenter, d.Peer)
+		if next.normalized() == here && d.Datacenter != "" { // already in that datacenter
+			return c.finalize(at, r)
 		}
 		path = append(path, here.service)
 		passed[here] = true
-		if there := next.lowered(); passed[there] {
+		if there := next.normalized(); passed[there] {
 			return at, nil, errorf("detected circular resolver redirect: [%s]", strings.Join(append(path, there.service), " -> "))
 		}
 		at = next
 	}
 }
 
-// arrive settles which subset is meant, and refuses what cannot be a part of the chain.
-func (c *compiler) arrive(at place, r *configentry.Resolver) (place, *configentry.Resolver, error) {
+// finalize applies the default subset and validates the protocol and subset.
+func (c *compiler) finalize(at targetKey, r *configentry.Resolver) (targetKey, *configentry.Resolver, error) {
 	if p := c.entries.Protocol(at.service); p != c.protocol {
-		return at, r, errorf("discovery chain %q uses inconsistent protocols; service %q has %q which is not %q", c.ask.Service, at.service, p, c.protocol)
+		return at, r, errorf("discovery chain %q uses inconsistent protocols; service %q has %q which is not %q", c.req.Service, at.service, p, c.protocol)
 	}
 	if r != nil {
 		at.subset = cmp.Or(at.subset, r.DefaultSubset)
@@ -105,8 +105,8 @@ func (c *compiler) arrive(at place, r *configentry.Resolver) (place, *configentr
 	return at, r, nil
 }
 
-// target adds the target for a place unless it is there, and gives its id.
-func (c *compiler) target(at place, r *configentry.Resolver) (string, error) {
+// target adds a target if it is missing and returns its ID.
+func (c *compiler) target(at targetKey, r *configentry.Resolver) (string, error) {
 	id := at.id()
 	if c.chain.Targets[id] != nil {
 		return id, nil
@@ -130,27 +130,27 @@ func (c *compiler) target(at place, r *configentry.Resolver) (string, error) {
 		t.MeshGateway, t.TransparentProxy = configentry.MeshMode{}, configentry.TransparentProxy{}
 	}
 	c.chain.Targets[id] = t
-	return id, c.count(sizeOf(t))
+	return id, c.charge(sizeOf(t))
 }
 
-// customize applies what is asked to be different from the entries, and tells by a hash what of it made a difference.
+// customize applies the request's overrides and hashes those that had an effect.
 func (c *compiler) customize() error {
-	type MeshGatewayConfig struct{ Mode string } // names are a part of the hash
-	var made struct {
+	type MeshGatewayConfig struct{ Mode string } // type and field names affect the hash
+	var applied struct {
 		OverrideMeshGateway    MeshGatewayConfig
 		OverrideProtocol       string
 		OverrideConnectTimeout int64 // nanoseconds
 	}
-	none := made
-	if c.ask.Protocol != "" && c.ask.Protocol != c.protocol {
-		made.OverrideProtocol = c.ask.Protocol
+	none := applied
+	if c.req.Protocol != "" && c.req.Protocol != c.protocol {
+		applied.OverrideProtocol = c.req.Protocol
 	}
 	for _, t := range c.chain.Targets {
-		if mode := c.ask.MeshGateway; mode != "" && !t.External && mode != t.MeshGateway.Mode {
-			t.MeshGateway.Mode, made.OverrideMeshGateway.Mode = mode, mode
+		if mode := c.req.MeshGateway; mode != "" && !t.External && mode != t.MeshGateway.Mode {
+			t.MeshGateway.Mode, applied.OverrideMeshGateway.Mode = mode, mode
 		}
-		if timeout := c.ask.ConnectTimeout; timeout > 0 && timeout != t.ConnectTimeout {
-			t.ConnectTimeout, made.OverrideConnectTimeout = timeout, int64(timeout)
+		if timeout := c.req.ConnectTimeout; timeout > 0 && timeout != t.ConnectTimeout {
+			t.ConnectTimeout, applied.OverrideConnectTimeout = timeout, int64(timeout)
 		}
 	}
 	for _, n := range c.chain.Nodes {
@@ -158,10 +158,10 @@ func (c *compiler) customize() error {
 			n.Resolver.ConnectTimeout = c.chain.Targets[n.Resolver.Target].ConnectTimeout
 		}
 	}
-	if made == none {
+	if applied == none {
 		return nil
 	}
-	hash, err := hashstructure.Hash(made, nil)
+	hash, err := hashstructure.Hash(applied, nil)
 	if err != nil {
 		return fmt.Errorf("hash overrides of a discovery chain: %w", err)
 	}

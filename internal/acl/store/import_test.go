@@ -20,7 +20,7 @@ type importCommand struct {
 func (c importCommand) Apply(tx *state.Tx) (any, error) { return nil, c.load(tx, c.fields) }
 
 func TestImportKeepsInvalidPoliciesAndAWSMethods(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	for _, c := range []importCommand{
 		{&SetPolicy{}, ImportPolicy, consulsnap.Fields{"ID": uuid.NewString(), "Name": "p", "Rules": `operator = "read" operator = "write"`}},
 		{&SetPolicy{}, ImportAuthMethod, consulsnap.Fields{"Name": "aws", "Type": "aws-iam",

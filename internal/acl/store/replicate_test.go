@@ -25,33 +25,33 @@ import (
 	"lictor/internal/telemetry"
 )
 
-// A twin is a datacenter that copies from a primary one, and the way there.
-type twin struct {
-	*house
-	primary *house
+// A replica is a secondary datacenter with a fake RPC connection to its primary.
+type replica struct {
+	*fixture
+	primary *fixture
 	known   rpc.Registry[acl.Authorizer] // of the primary datacenter
 	writes  atomic.Int64
 	token   string
-	before  func(method string) // is called before each call
-	newer   bool                // the primary datacenter is of a version that knows more of each row
-	body    []byte              // what the primary datacenter says that each row is; nil is the truth
-	ahead   atomic.Int64        // by how much the clock here is ahead of the primary datacenter's, in nanoseconds
+	before  func(method string) // runs before each RPC
+	newer   bool                // the primary runs a newer version with additional fields
+	body    []byte              // if not nil, replaces every row that the primary returns
+	ahead   atomic.Int64        // clock skew ahead of the primary, in nanoseconds
 }
 
-// Apply implements state.Log, and counts.
-func (w *twin) Apply(ctx context.Context, cmd state.Command) (any, error) {
+// Apply implements state.Log and counts writes.
+func (w *replica) Apply(ctx context.Context, cmd state.Command) (any, error) {
 	w.writes.Add(1)
-	return w.house.Log.Apply(ctx, cmd)
+	return w.fixture.Log.Apply(ctx, cmd)
 }
 
-func (w *twin) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
-	return w.house.Log.Fresh(ctx, opts)
+func (w *replica) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
+	return w.fixture.Log.Fresh(ctx, opts)
 }
 
-func (w *twin) DB() *state.DB { return w.house.Log.DB() }
+func (w *replica) DB() *state.DB { return w.fixture.Log.DB() }
 
 // Call implements rpc.Caller.
-func (w *twin) Call(ctx context.Context, h rpc.Header, method string, args, reply any) error {
+func (w *replica) Call(ctx context.Context, h rpc.Header, method string, args, reply any) error {
 	if w.before != nil {
 		w.before(method)
 	}
@@ -96,23 +96,23 @@ func (w *twin) Call(ctx context.Context, h rpc.Header, method string, args, repl
 	return nil
 }
 
-func newTwin(t *testing.T) *twin {
+func newReplica(t *testing.T) *replica {
 	t.Helper()
-	w := &twin{house: newSecondary(t), primary: newHouse(t), token: rootSecret}
+	w := &replica{fixture: newSecondary(t), primary: newFixture(t), token: rootSecret}
 	owner := &replicator.Owner[acl.Authorizer]{Log: w.primary.Log, Kinds: w.primary.Replicated(true), Current: acl.Current}
 	rpc.Handle(&w.known, replicator.ListMethod, owner.List)
 	rpc.Handle(&w.known, replicator.FetchMethod, owner.Fetch)
 	return w
 }
 
-// newSecondary makes a house in another datacenter than the primary one.
-func newSecondary(t *testing.T) *house {
+// newSecondary returns a fixture for a secondary datacenter.
+func newSecondary(t *testing.T) *fixture {
 	t.Helper()
 	log, err := state.NewLocal(1000, Tables()...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := &house{T: t, Service: &Service{Log: log, Datacenter: "dc2", Primary: "dc1", TokenReplication: true, Enabled: true, Keys: jwt.Remembering()}}
+	h := &fixture{T: t, Service: &Service{Log: log, Datacenter: "dc2", Primary: "dc1", TokenReplication: true, Enabled: true, Keys: jwt.Remembering()}}
 	h.resolver = &Resolver{DB: log.DB, Datacenter: "dc2", Secondary: true, Context: t.Context()}
 	if err := h.Initialize(t.Context(), rootSecret); err != nil {
 		t.Fatal(err)
@@ -120,8 +120,8 @@ func newSecondary(t *testing.T) *house {
 	return h
 }
 
-// during lets this server lead while do runs, and gives how the copying went.
-func (w *twin) during(do func()) replicator.Status {
+// during runs the replicator while do runs and returns its status.
+func (w *replica) during(do func()) replicator.Status {
 	w.Helper()
 	metrics, err := telemetry.New(telemetry.Config{Prefix: "consul"})
 	if err != nil {
@@ -141,8 +141,8 @@ func (w *twin) during(do func()) replicator.Status {
 	return s
 }
 
-// said is all that is copied, without indexes.
-func said(h *house) string {
+// dump formats all replicated rows without their indexes.
+func dump(h *fixture) string {
 	h.Helper()
 	var out []string
 	tx := h.Log.DB().Read()
@@ -162,28 +162,28 @@ func said(h *house) string {
 	return strings.Join(out, "\n")
 }
 
-// Many rows are copied in few writes; nothing is written where nothing differs, and all is right again after anything has changed.
+// Replication batches writes, skips unchanged rows and converges after any change.
 func TestCopies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTwin(t)
+		w := newReplica(t)
 		p := w.primary
 		for i := range 300 {
 			one := p.policy(fmt.Sprintf("p%03d", i), fmt.Sprintf("key \"%d\" { policy = \"write\" }", i))
 			p.token(Token{Grants: Grants{Policies: []Link{{ID: one.ID}}}})
 		}
 		p.token(Token{Local: true})
-		p.token(Token{AccessorID: "0000AAAA-0000-4000-8000-00000000000B"}) // before or behind the others, by case
+		p.token(Token{AccessorID: "0000AAAA-0000-4000-8000-00000000000B"}) // letter case changes the sort order
 		w.during(func() {
 			time.Sleep(20 * time.Second)
 			if got := w.writes.Load(); got > 8 {
 				t.Errorf("%d writes for 600 rows", got)
 			}
 		})
-		if said(w.house) != said(p) {
-			t.Fatalf("here: %s\nthere: %s", said(w.house), said(p))
+		if dump(w.fixture) != dump(p) {
+			t.Fatalf("here: %s\nthere: %s", dump(w.fixture), dump(p))
 		}
 		before := w.writes.Load()
-		for range 3 { // as three leaders, one after the other
+		for range 3 { // three successive leaders
 			if s := w.during(func() { time.Sleep(time.Hour) }); s.LastErrorMessage != "" || s.LastSuccess.IsZero() || slices.Contains(s.Indexes, 0) {
 				t.Errorf("%+v", s)
 			}
@@ -200,17 +200,17 @@ func TestCopies(t *testing.T) {
 				}
 			}
 			time.Sleep(10 * time.Second)
-			if said(w.house) != said(p) {
+			if dump(w.fixture) != dump(p) {
 				t.Error("two policies that have changed names are not what they are in the primary datacenter")
 			}
 		})
 	})
 }
 
-// Built-in policies may have other names, which the next leader and other datacenters keep; the rest of them stays as it is.
+// A renamed built-in policy keeps its name across leader changes and replication. Its other fields are unchanged.
 func TestBuiltinPoliciesAreRenamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTwin(t)
+		w := newReplica(t)
 		p := w.primary
 		w.during(func() {
 			time.Sleep(time.Minute)
@@ -225,8 +225,8 @@ func TestBuiltinPoliciesAreRenamed(t *testing.T) {
 					}
 				}
 			}
-			p.policy(globalManagement, `acl = "read"`) // somebody else has the name now
-			for _, h := range []*house{p, w.house} {
+			p.policy(globalManagement, `acl = "read"`) // another policy takes the old name
+			for _, h := range []*fixture{p, w.fixture} {
 				if err := h.Initialize(t.Context(), rootSecret); err != nil { // as the next leader does
 					t.Fatal(err)
 				}
@@ -236,8 +236,8 @@ func TestBuiltinPoliciesAreRenamed(t *testing.T) {
 		if got := Policies.Get(p.Log.DB().Read(), globalManagementID).Name; got != "all" {
 			t.Errorf("it is %q again", got)
 		}
-		if said(w.house) != said(p) {
-			t.Errorf("here: %s\nthere: %s", said(w.house), said(p))
+		if dump(w.fixture) != dump(p) {
+			t.Errorf("here: %s\nthere: %s", dump(w.fixture), dump(p))
 		}
 		if !w.resolve(rootSecret).Allow(acl.ACL, "", acl.Write) {
 			t.Error("the token of all rights has lost them in the other datacenter")
@@ -245,11 +245,11 @@ func TestBuiltinPoliciesAreRenamed(t *testing.T) {
 	})
 }
 
-// A token that has ended for the clock here, but not for that of the primary datacenter, is not copied and keeps no other from being
-// copied. It comes when the clock has been set right.
-func TestCopiesOfTokensThatAreOver(t *testing.T) {
+// A token that is expired only by the local clock is skipped without blocking others, and is replicated once the clock is
+// corrected.
+func TestReplicationOfExpiredTokens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTwin(t)
+		w := newReplica(t)
 		w.ahead.Store(int64(9 * time.Hour))
 		short, long := w.primary.token(Token{ExpirationTTL: 8 * time.Hour}), w.primary.token(Token{ExpirationTTL: 20 * time.Hour})
 		has := func(token *Token) bool { return Tokens.Get(w.DB().Read(), token.AccessorID) != nil }
@@ -265,8 +265,8 @@ func TestCopiesOfTokensThatAreOver(t *testing.T) {
 			}
 			w.ahead.Store(0)
 			time.Sleep(2 * time.Hour)
-			if said(w.house) != said(w.primary) {
-				t.Errorf("here: %s\nthere: %s", said(w.house), said(w.primary))
+			if dump(w.fixture) != dump(w.primary) {
+				t.Errorf("here: %s\nthere: %s", dump(w.fixture), dump(w.primary))
 			}
 		})
 		if s := w.during(func() { time.Sleep(time.Minute) }); s.LastErrorMessage != "" {
@@ -275,15 +275,15 @@ func TestCopiesOfTokensThatAreOver(t *testing.T) {
 	})
 }
 
-// Rows of which the primary datacenter, being of a newer version, says more than this one knows are written once.
-func TestCopiesOfANewerVersion(t *testing.T) {
+// Rows with unknown fields from a newer primary are written only once.
+func TestReplicationFromNewerVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTwin(t)
+		w := newReplica(t)
 		w.newer = true
 		w.primary.policy("p", "")
 		w.during(func() { time.Sleep(time.Minute) })
-		if said(w.house) != said(w.primary) {
-			t.Fatalf("here: %s\nthere: %s", said(w.house), said(w.primary))
+		if dump(w.fixture) != dump(w.primary) {
+			t.Fatalf("here: %s\nthere: %s", dump(w.fixture), dump(w.primary))
 		}
 		before := w.writes.Load()
 		if s := w.during(func() { time.Sleep(time.Hour) }); s.LastErrorMessage != "" {
@@ -295,10 +295,10 @@ func TestCopiesOfANewerVersion(t *testing.T) {
 	})
 }
 
-// Lengths that a primary datacenter claims are not believed.
-func TestCopiesThatLie(t *testing.T) {
+// Encoded lengths from the primary are validated.
+func TestReplicationRejectsBadLengths(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTwin(t)
+		w := newReplica(t)
 		w.primary.policy("p", "")
 		w.body = append(msgp.AppendString([]byte{0x81}, "Datacenters"), 0xdd, 1, 0, 0, 0)
 		var before, after runtime.MemStats
@@ -312,10 +312,10 @@ func TestCopiesThatLie(t *testing.T) {
 	})
 }
 
-// A token is not good before the policies that it holds are here, however they change meanwhile: one that denies would be missing.
-func TestCopiesAreOfOneMoment(t *testing.T) {
+// A token is never usable before its policies are replicated, because a missing policy might hold a deny.
+func TestPoliciesReplicateBeforeTokens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTwin(t)
+		w := newReplica(t)
 		p := w.primary
 		w.during(func() { time.Sleep(time.Minute) })
 		allow, deny := p.policy("allow", `key_prefix "" { policy = "write" }`), p.policy("deny", `key "secret" { policy = "deny" }`)
@@ -334,19 +334,19 @@ func TestCopiesAreOfOneMoment(t *testing.T) {
 			}
 		}
 		w.during(func() { time.Sleep(time.Minute) })
-		if said(w.house) != said(p) || left > 0 {
-			t.Errorf("%d left; here: %s\nthere: %s", left, said(w.house), said(p))
+		if dump(w.fixture) != dump(p) || left > 0 {
+			t.Errorf("%d left; here: %s\nthere: %s", left, dump(w.fixture), dump(p))
 		}
 	})
 }
 
-// A local token that has the accessor of one of the primary datacenter, or its secret, stays what it is; the status names the other.
+// A local token survives an accessor or secret collision, and the status names the skipped global token.
 func TestLocalTokensStay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTwin(t)
+		w := newReplica(t)
 		w.during(func() { time.Sleep(time.Minute) })
 		w.root = w.resolve(rootSecret)
-		mine := w.house.token(Token{Local: true, Description: "mine"})
+		mine := w.fixture.token(Token{Local: true, Description: "mine"})
 		theirs := w.primary.token(Token{AccessorID: mine.AccessorID, Description: "theirs"})
 		other := w.primary.token(Token{Description: "other"})
 		s := w.during(func() { time.Sleep(time.Minute) })
@@ -366,18 +366,18 @@ func TestLocalTokensStay(t *testing.T) {
 	})
 }
 
-// What stands for a secret that is withheld is never one.
+// The redaction placeholder is never accepted as a secret.
 func TestWithheldSecrets(t *testing.T) {
-	w := newTwin(t)
-	for _, secret := range []string{"", hidden} {
-		if _, err := copyTokens([]*Token{{AccessorID: uuid.NewString(), SecretID: secret}}, nil); err == nil || !strings.Contains(err.Error(), "acl:write") {
+	w := newReplica(t)
+	for _, secret := range []string{"", redactedSecret} {
+		if _, err := newReplicateTokens([]*Token{{AccessorID: uuid.NewString(), SecretID: secret}}, nil); err == nil || !strings.Contains(err.Error(), "acl:write") {
 			t.Errorf("a token with the secret %q: %v", secret, err)
 		}
 	}
-	if _, err := w.Log.Apply(t.Context(), &ReplicateTokens{Set: []*Token{{AccessorID: uuid.NewString(), SecretID: hidden, Grants: Grants{Policies: []Link{{ID: globalManagementID}}}}}}); err != nil {
+	if _, err := w.Log.Apply(t.Context(), &ReplicateTokens{Set: []*Token{{AccessorID: uuid.NewString(), SecretID: redactedSecret, Grants: Grants{Policies: []Link{{ID: globalManagementID}}}}}}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.resolver.Resolve(hidden); err == nil {
+	if _, err := w.resolver.Resolve(redactedSecret); err == nil {
 		t.Error("a token is good that everybody knows")
 	}
 	reader := w.primary.policy("reader", `acl = "read"`)
@@ -410,8 +410,8 @@ func TestWithheldSecrets(t *testing.T) {
 	}
 }
 
-// Local tokens are made elsewhere only where tokens are copied, and no others; an auth method of one name in both datacenters takes
-// with it what it has made, and nothing of the other.
+// A secondary creates only local tokens, and only with token replication. Deleting its auth method keeps the tokens of the
+// primary's method of the same name.
 func TestTokensOfASecondary(t *testing.T) {
 	h := newSecondary(t)
 	root := acl.AllowAll()
@@ -447,15 +447,15 @@ func TestTokensOfASecondary(t *testing.T) {
 	}
 }
 
-// A laggard is the log of a server that has not applied what the leader has, until it is asked for what is fresh.
-type laggard struct {
+// A laggingLog is behind the leader until a read barrier is requested.
+type laggingLog struct {
 	state.Log
 	behind    *state.DB
 	refreshed bool
 	failing   bool // there is no leader
 }
 
-func (l *laggard) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
+func (l *laggingLog) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
 	if l.failing {
 		<-ctx.Done()
 		return state.ReadMeta{}, ctx.Err()
@@ -464,15 +464,15 @@ func (l *laggard) Fresh(ctx context.Context, opts state.ReadOptions) (state.Read
 	return l.Log.Fresh(ctx, opts)
 }
 
-func (l *laggard) DB() *state.DB {
+func (l *laggingLog) DB() *state.DB {
 	if l.refreshed {
 		return l.Log.DB()
 	}
 	return l.behind
 }
 
-// A local token that was made a moment ago is a local one at each server, so that neither it nor what changes it goes elsewhere.
-func TestLocalTokensOfThisMoment(t *testing.T) {
+// Every server recognizes a newly created local token, so neither its secret nor its updates are forwarded to the primary.
+func TestNewLocalTokenOnFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newSecondary(t)
 		h.root = acl.AllowAll()
@@ -481,8 +481,8 @@ func TestLocalTokensOfThisMoment(t *testing.T) {
 			t.Fatal(err)
 		}
 		mine := h.token(Token{Local: true})
-		follower := func() (*laggard, *Service, *rpc.Registry[acl.Authorizer]) {
-			log := &laggard{Log: h.Log, behind: behind.DB()}
+		follower := func() (*laggingLog, *Service, *rpc.Registry[acl.Authorizer]) {
+			log := &laggingLog{Log: h.Log, behind: behind.DB()}
 			s, r := &Service{Log: log, Datacenter: "dc2", Primary: "dc1", TokenReplication: true, Enabled: true}, new(rpc.Registry[acl.Authorizer])
 			rpc.Handle(r, SetTokenMethod, s.SetToken)
 			rpc.Handle(r, CloneTokenMethod, s.CloneToken)
@@ -508,7 +508,7 @@ func TestLocalTokensOfThisMoment(t *testing.T) {
 		}
 		log, s, _ := follower()
 		log.failing = true
-		if begin := time.Now(); s.LocalSecret(t.Context(), uuid.NewString()) || time.Since(begin) > doubt {
+		if begin := time.Now(); s.LocalSecret(t.Context(), uuid.NewString()) || time.Since(begin) > barrierTimeout {
 			t.Errorf("without a leader it took %v to find out", time.Since(begin))
 		}
 		s.TokenReplication = false
@@ -518,10 +518,10 @@ func TestLocalTokensOfThisMoment(t *testing.T) {
 	})
 }
 
-// A policy or a role that was made in the primary datacenter a moment ago can be granted to a local token at once.
-func TestGrantsOfThisMoment(t *testing.T) {
+// A local token can link to a policy or role that was just created in the primary.
+func TestTokenWaitsForReplicatedLinks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newTwin(t)
+		w := newReplica(t)
 		w.root = acl.AllowAll()
 		w.during(func() {
 			time.Sleep(time.Minute)
@@ -530,14 +530,14 @@ func TestGrantsOfThisMoment(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			made := w.house.token(Token{Local: true, Grants: Grants{Policies: []Link{{Name: "new"}}, Roles: []Link{{Name: "fresh"}}}})
+			made := w.fixture.token(Token{Local: true, Grants: Grants{Policies: []Link{{Name: "new"}}, Roles: []Link{{Name: "fresh"}}}})
 			if made.Policies[0].ID != p.ID || made.Roles[0].ID != role.ID {
 				t.Errorf("%+v", made)
 			}
 			for name, g := range map[string]Grants{"No such ACL policy with name \"none\"": {Policies: []Link{{Name: "none"}}}, "missing the node name": {NodeIdentities: []NodeIdentity{{}}}} {
 				begin := time.Now()
 				_, err = w.SetToken(t.Context(), w.root, &TokenChange{Token{Local: true, Grants: g}, true})
-				if err == nil || !strings.Contains(err.Error(), name) || time.Since(begin) > copyTime {
+				if err == nil || !strings.Contains(err.Error(), name) || time.Since(begin) > replicationWait {
 					t.Errorf("after %s: %v", time.Since(begin), err)
 				}
 			}

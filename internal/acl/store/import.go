@@ -17,7 +17,7 @@ func ImportPolicy(tx *state.Tx, f consulsnap.Fields) error {
 		return err
 	}
 	p.ID = strings.ToLower(p.ID)
-	for _, b := range builtin() { // as they are here
+	for _, b := range builtin() { // built-in policies use Lictor's rules
 		if b.ID == p.ID {
 			p.Rules, p.Hash = b.Rules, hashOf(b)
 		}
@@ -30,7 +30,7 @@ func ImportPolicy(tx *state.Tx, f consulsnap.Fields) error {
 	return nil
 }
 
-// ImportRole takes over a role as Consul has saved it.
+// ImportRole imports a role from a Consul snapshot.
 func ImportRole(tx *state.Tx, f consulsnap.Fields) error {
 	r := &Role{}
 	f.Bytes("Hash")
@@ -46,8 +46,8 @@ func ImportRole(tx *state.Tx, f consulsnap.Fields) error {
 	return nil
 }
 
-// ImportToken takes over a token as Consul has saved it. Tokens with rules of their own, which Consul has given up, are left out.
-// Once there is one of all rights, the ACLs have begun.
+// ImportToken imports a token from a Consul snapshot. Legacy tokens with embedded rules are skipped. A management token
+// marks ACLs as bootstrapped.
 func ImportToken(tx *state.Tx, f consulsnap.Fields) error {
 	if f.String("Rules") != "" {
 		return consulsnap.ErrNotSupported
@@ -65,12 +65,12 @@ func ImportToken(tx *state.Tx, f consulsnap.Fields) error {
 	}
 	Tokens.Insert(tx, t)
 	if slices.ContainsFunc(t.Policies, func(l Link) bool { return l.ID == globalManagementID }) && BootstrapIndex(tx) == 0 {
-		begun.Insert(tx, &Begun{begunKey, tx.Index()})
+		bootstrapTable.Insert(tx, &BootstrapState{bootstrapKey, tx.Index()})
 	}
 	return nil
 }
 
-// ImportAuthMethod takes over an auth method as Consul has saved it. Types that nobody can log in by here are left out.
+// ImportAuthMethod imports an auth method from a Consul snapshot. Unsupported types are skipped.
 func ImportAuthMethod(tx *state.Tx, f consulsnap.Fields) error {
 	m := &AuthMethod{}
 	if err := f.Into(m); err != nil {
@@ -86,7 +86,7 @@ func ImportAuthMethod(tx *state.Tx, f consulsnap.Fields) error {
 	return nil
 }
 
-// ImportBindingRule takes over a binding rule as Consul has saved it.
+// ImportBindingRule imports a binding rule from a Consul snapshot.
 func ImportBindingRule(tx *state.Tx, f consulsnap.Fields) error {
 	r := &BindingRule{}
 	if err := f.Into(r); err != nil {
@@ -100,8 +100,8 @@ func ImportBindingRule(tx *state.Tx, f consulsnap.Fields) error {
 	return nil
 }
 
-// checkImport refuses rows that no server can have saved: two with one name, or without one. It does not tell names, as
-// those of tokens are secrets.
+// checkImport rejects invalid IDs and missing or duplicate names. The error omits the name, which for a token is its
+// secret.
 func checkImport(kind, id, name string, taken bool) error {
 	if !uuidPattern.MatchString(id) || name == "" || taken {
 		return fmt.Errorf("%w: %s %q, without a name of its own", consulsnap.ErrDamaged, kind, id)

@@ -11,9 +11,9 @@ import (
 )
 
 //msgp:timezone utc
-//go:generate go tool msgp -o replication_gen.go -tests=false -io=false
+//go:generate go tool msgp -o secondary_gen.go -tests=false -io=false
 
-// Own says which calls belong to the primary datacenter, where this is another one.
+// Own registers the RPCs that a secondary datacenter forwards to the primary.
 func (s *Service) Own(r *rpc.Registry[acl.Authorizer]) {
 	if s.Primary == "" {
 		return
@@ -22,54 +22,54 @@ func (s *Service) Own(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Own(r, DeletePolicyMethod, func(context.Context, rpc.Header, *ByID) bool { return true })
 	rpc.Own(r, SetRoleMethod, func(context.Context, rpc.Header, *RoleChange) bool { return true })
 	rpc.Own(r, DeleteRoleMethod, func(context.Context, rpc.Header, *ByID) bool { return true })
-	elsewhere := func(ctx context.Context, h rpc.Header, id string) bool {
-		return !stays(h, s.find(ctx, func(tx *state.Tx) *Token { return tokenOf(tx, id) }))
+	forward := func(ctx context.Context, h rpc.Header, id string) bool {
+		return !handledLocally(h, s.find(ctx, func(tx *state.Tx) *Token { return tokenByAccessor(tx, id) }))
 	}
 	rpc.Own(r, SetTokenMethod, func(ctx context.Context, h rpc.Header, c *TokenChange) bool {
 		if c.Create {
 			return !c.Token.Local
 		}
-		return elsewhere(ctx, h, c.Token.AccessorID)
+		return forward(ctx, h, c.Token.AccessorID)
 	})
-	rpc.Own(r, CloneTokenMethod, func(ctx context.Context, h rpc.Header, c *Clone) bool { return elsewhere(ctx, h, c.AccessorID) })
-	rpc.Own(r, DeleteTokenMethod, func(ctx context.Context, h rpc.Header, q *ByID) bool { return elsewhere(ctx, h, q.ID) })
+	rpc.Own(r, CloneTokenMethod, func(ctx context.Context, h rpc.Header, c *Clone) bool { return forward(ctx, h, c.AccessorID) })
+	rpc.Own(r, DeleteTokenMethod, func(ctx context.Context, h rpc.Header, q *ByID) bool { return forward(ctx, h, q.ID) })
 	rpc.Own(r, LogoutMethod, func(ctx context.Context, h rpc.Header, _ *struct{}) bool {
-		return !stays(h, s.find(ctx, withSecret(h.Token)))
+		return !handledLocally(h, s.find(ctx, withSecret(h.Token)))
 	})
 }
 
-// stays tells whether a call about a token is for this datacenter: it is a local one, or was one for the server that sent the call
-// on and is gone by now.
-func stays(h rpc.Header, t *Token) bool { return t != nil && t.Local || t == nil && h.Direct }
+// handledLocally reports whether a token RPC stays in this datacenter: the token is local, or was deleted after the
+// forwarding server found it to be local.
+func handledLocally(h rpc.Header, t *Token) bool { return t != nil && t.Local || t == nil && h.Direct }
 
-// LocalSecret tells whether a secret is that of a token which is good in this datacenter alone. Such a token does not travel
-// to others. It blocks if KnowsSecret does not tell that it need not.
+// LocalSecret reports whether a secret belongs to a local token, which must not be sent to other datacenters. It may block
+// unless KnowsSecret is true.
 func (s *Service) LocalSecret(ctx context.Context, secret string) bool {
 	t := s.find(ctx, withSecret(secret))
 	return t != nil && t.Local
 }
 
-// KnowsSecret tells whether LocalSecret knows its answer at once.
+// KnowsSecret reports whether LocalSecret returns without blocking.
 func (s *Service) KnowsSecret(secret string) bool {
-	return !s.makesLocal() || withSecret(secret)(s.Log.DB().Read().Unwatched()) != nil
+	return !s.allowsLocalTokens() || withSecret(secret)(s.Log.DB().Read().Unwatched()) != nil
 }
 
-// makesLocal tells whether tokens can be made here that are good in this datacenter alone.
-func (s *Service) makesLocal() bool { return s.Primary == "" || s.TokenReplication }
+// allowsLocalTokens reports whether this datacenter can create local tokens.
+func (s *Service) allowsLocalTokens() bool { return s.Primary == "" || s.TokenReplication }
 
 func withSecret(secret string) func(tx *state.Tx) *Token {
 	return func(tx *state.Tx) *Token { return Tokens.First(tx, "secret", state.Key(secret)) }
 }
 
-// doubt bounds how long a token that is not known here is waited for.
-const doubt = time.Second
+// barrierTimeout limits the read barrier for an unknown token.
+const barrierTimeout = time.Second
 
-// find finds a token that may be a local one. One that is not here may have been made a moment ago at the leader, so that is asked
-// how far this server has to be; while there is none, what is not here is not local.
+// find looks up a possibly local token. On a miss it retries after a read barrier, as the leader may have just created it.
+// Without a leader, an unknown token counts as not local.
 func (s *Service) find(ctx context.Context, by func(tx *state.Tx) *Token) *Token {
 	t := by(s.Log.DB().Read().Unwatched())
-	if t == nil && s.makesLocal() {
-		ctx, cancel := context.WithTimeout(ctx, doubt)
+	if t == nil && s.allowsLocalTokens() {
+		ctx, cancel := context.WithTimeout(ctx, barrierTimeout)
 		defer cancel()
 		if _, err := s.Log.Fresh(ctx, state.ReadOptions{}); err == nil {
 			t = by(s.Log.DB().Read().Unwatched())
@@ -78,19 +78,19 @@ func (s *Service) find(ctx context.Context, by func(tx *state.Tx) *Token) *Token
 	return t
 }
 
-// copyTime is how long a change takes at most until it has been copied, if all is well: a replica.Copier may just have begun a pause.
-const copyTime = 3 * time.Second
+// replicationWait covers normal replication lag, including the replicator's pause between rounds.
+const replicationWait = 3 * time.Second
 
-// settleToken is settle for a token. In another datacenter than the primary one it waits for policies and roles that are not here: they may just
-// have been made there.
-func (s *Service) settleToken(ctx context.Context, g *Grants) error {
-	ctx, cancel := context.WithTimeout(ctx, copyTime)
+// normalizeTokenGrants calls normalizeGrants. In a secondary datacenter it waits for missing policies and roles to
+// replicate.
+func (s *Service) normalizeTokenGrants(ctx context.Context, g *Grants) error {
+	ctx, cancel := context.WithTimeout(ctx, replicationWait)
 	defer cancel()
 	for {
-		tx, settled := s.Log.DB().Read(), *g
-		err := settle(tx, &settled, "token")
+		tx, normalized := s.Log.DB().Read(), *g
+		err := normalizeGrants(tx, &normalized, "token")
 		if err == nil {
-			*g = settled
+			*g = normalized
 		}
 		if _, missing := errors.AsType[missingLink](err); !missing || s.Primary == "" || tx.Watch().Wait(ctx) != nil {
 			return err
@@ -98,7 +98,7 @@ func (s *Service) settleToken(ctx context.Context, g *Grants) error {
 	}
 }
 
-// Replication is how the copying of ACLs goes. The indexes are those of the primary datacenter.
+// Replication is the ACL replication status. The indexes are the primary datacenter's.
 type Replication struct {
 	Enabled, Running                                           bool
 	SourceDatacenter, ReplicationType                          string
@@ -107,7 +107,7 @@ type Replication struct {
 	LastErrorMessage                                           string
 }
 
-// Replication tells how the copying of ACLs goes. Nobody needs a token to ask.
+// Replication returns the ACL replication status. It requires no permission.
 func (s *Service) Replication(_ context.Context, _ acl.Authorizer, _ *struct{}) (*Replication, error) {
 	if !s.Enabled || s.ReplicationStatus == nil {
 		return new(Replication), nil

@@ -10,10 +10,10 @@ import (
 	"lictor/internal/state"
 )
 
-//go:generate go tool msgp -o copies_gen.go -tests=false -io=false
+//go:generate go tool msgp -o replicate_gen.go -tests=false -io=false
 
-// Replicated are the rows of the primary datacenter that others copy: policies, roles that hold them, and with tokens those that
-// are not local and hold both.
+// Replicated lists the tables that secondary datacenters replicate, in dependency order: policies, roles and, optionally,
+// global tokens.
 func (s *Service) Replicated(tokens bool) []replicator.Kind[acl.Authorizer] {
 	readers := func(az acl.Authorizer) error { return s.require(az, acl.Read) }
 	kinds := []replicator.Kind[acl.Authorizer]{
@@ -31,19 +31,19 @@ func (s *Service) Replicated(tokens bool) []replicator.Kind[acl.Authorizer] {
 	}
 	return append(kinds, &replicator.Table[acl.Authorizer, Token]{Name: "acl-tokens", Rows: Tokens, Key: (*Token).key,
 		Takes: func(t *Token) bool { return !t.Local },
-		Over:  func(t *Token) bool { return t.Expired(time.Now()) }, // each datacenter removes those that have expired
+		Over:  func(t *Token) bool { return t.Expired(time.Now()) }, // each datacenter reaps expired tokens itself
 		Bare:  func(t Token) Token { t.CreateIndex, t.ModifyIndex = 0, 0; return t },
 		May: func(az acl.Authorizer, _ *Token, whole bool) error {
-			if whole { // its secret is part of it
+			if whole { // the full row includes the secret
 				return s.require(az, acl.Write)
 			}
 			return readers(az)
 		},
-		Command: copyTokens})
+		Command: newReplicateTokens})
 }
 
-// HasReplicatedTokens tells whether there are tokens of the primary datacenter, which always has one beside the anonymous token that each datacenter
-// makes.
+// HasReplicatedTokens reports whether any global token other than the anonymous one exists. Every datacenter creates its
+// own anonymous token; a primary always has another.
 func HasReplicatedTokens(tx *state.Tx) bool {
 	for t := range Tokens.All(tx) {
 		if !t.Local && t.AccessorID != AnonymousID {
@@ -57,23 +57,23 @@ func isBuiltin(policy string) bool {
 	return policy == globalManagementID || policy == globalReadOnlyID
 }
 
-// copyTokens makes what writes tokens. One whose secret is withheld is refused: what stands for it would be known to everybody.
-func copyTokens(rows []*Token, gone []string) (state.Command, error) {
+// newReplicateTokens rejects redacted tokens: storing one would make the public placeholder a valid secret.
+func newReplicateTokens(rows []*Token, gone []string) (state.Command, error) {
 	for _, t := range rows {
-		if t.SecretID == "" || t.SecretID == hidden {
-			return nil, refuse("the primary datacenter withholds the secret of token %q: acl.tokens.replication needs acl:write", t.AccessorID)
+		if t.SecretID == "" || t.SecretID == redactedSecret {
+			return nil, errorf("the primary datacenter withholds the secret of token %q: acl.tokens.replication needs acl:write", t.AccessorID)
 		}
 	}
 	return &ReplicateTokens{rows, gone}, nil
 }
 
-// A ReplicatePolicies makes policies what they are in the primary datacenter, and removes those that are gone there.
+// ReplicatePolicies applies policy updates and deletions from the primary datacenter.
 type ReplicatePolicies struct {
 	Set  []*Policy `msg:"Set,allownil"`
 	Gone []string  `msg:"Gone,allownil"`
 }
 
-// Apply answers nothing. A policy that has a name which another one had before takes its place.
+// Apply returns nil. A replicated policy replaces any other policy with its name.
 func (c *ReplicatePolicies) Apply(tx *state.Tx) (any, error) {
 	for _, id := range c.Gone {
 		if old := Policies.Get(tx, id); old != nil && !isBuiltin(id) {
@@ -90,13 +90,13 @@ func (c *ReplicatePolicies) Apply(tx *state.Tx) (any, error) {
 	return nil, nil
 }
 
-// A ReplicateRoles makes roles what they are in the primary datacenter, and removes those that are gone there.
+// ReplicateRoles applies role updates and deletions from the primary datacenter.
 type ReplicateRoles struct {
 	Set  []*Role  `msg:"Set,allownil"`
 	Gone []string `msg:"Gone,allownil"`
 }
 
-// Apply answers nothing. A role that has a name which another one had before takes its place.
+// Apply returns nil. A replicated role replaces any other role with its name.
 func (c *ReplicateRoles) Apply(tx *state.Tx) (any, error) {
 	for _, id := range c.Gone {
 		if old := Roles.Get(tx, id); old != nil {
@@ -113,23 +113,22 @@ func (c *ReplicateRoles) Apply(tx *state.Tx) (any, error) {
 	return nil, nil
 }
 
-// A ReplicateTokens makes tokens what they are in the primary datacenter, and removes those that are gone there. Local tokens stay
-// what they are.
+// ReplicateTokens applies token updates and deletions from the primary datacenter. It never changes local tokens.
 type ReplicateTokens struct {
 	Set  []*Token `msg:"Set,allownil"`
 	Gone []string `msg:"Gone,allownil"`
 }
 
-// Apply answers the accessors of tokens that it has not written, because a local one has the accessor or the secret.
+// Apply returns the accessor IDs of tokens skipped because a local token has the same accessor or secret.
 func (c *ReplicateTokens) Apply(tx *state.Tx) (any, error) {
 	for _, id := range c.Gone {
-		if old := tokenOf(tx, id); old != nil && !old.Local {
+		if old := tokenByAccessor(tx, id); old != nil && !old.Local {
 			Tokens.Delete(tx, old)
 		}
 	}
 	var refused []string
 	for _, t := range c.Set {
-		old, other := tokenOf(tx, t.AccessorID), Tokens.First(tx, "secret", state.Key(t.SecretID))
+		old, other := tokenByAccessor(tx, t.AccessorID), Tokens.First(tx, "secret", state.Key(t.SecretID))
 		switch {
 		case old != nil && old.Local || other != nil && other.Local || t.Local:
 			refused = append(refused, t.AccessorID)
@@ -142,16 +141,17 @@ func (c *ReplicateTokens) Apply(tx *state.Tx) (any, error) {
 	return refused, nil
 }
 
-// A DeleteLocalMethod removes an auth method of a datacenter that copies tokens, its binding rules and the tokens that it has
-// made there. Tokens of a method of this name in the primary datacenter stay.
+// DeleteLocalMethod deletes an auth method of a secondary datacenter with its binding rules and local tokens. It keeps
+// replicated tokens from a method of the same name in the primary.
 type DeleteLocalMethod struct{ Name string }
 
-// Apply answers whether it was there.
+// Apply reports whether the row existed.
 func (d *DeleteLocalMethod) Apply(tx *state.Tx) (any, error) {
 	return deleteMethod(tx, d.Name, func(t *Token) bool { return t.Local }), nil
 }
 
-// deleteMethod removes an auth method with those of its tokens that are ours, and tells whether it was there.
+// deleteMethod deletes an auth method, its binding rules and the tokens selected by ours. It reports whether the method
+// existed.
 func deleteMethod(tx *state.Tx, name string, ours func(*Token) bool) bool {
 	old := AuthMethods.Get(tx, strings.ToLower(name))
 	if old == nil {
