@@ -71,10 +71,12 @@ func (m *Mesh) check(r *report) {
 		if name, ok := kind.(string); ok && slices.Contains(kinds, name) {
 			e, err := configentry.Parse(entry)
 			if err == nil {
-				err = configentry.Check(e)
+				err = configentry.CheckBootstrap(e)
 			}
 			if err != nil {
 				r.refuse("config_entries.bootstrap", "entry %d (%s): %v", i, name, err)
+			} else if err := configentry.Check(e); err != nil {
+				r.warnKey("config_entries.bootstrap", "entry %d (%s) is bootstrapped, but the API would reject it and it should be corrected: %v", i, name, err)
 			}
 			continue
 		}

@@ -10,6 +10,14 @@ import (
 // The rules in this file apply to new requests only. Apply must not use them: an existing log entry has to give the
 // same result on every release.
 
+// strictContent is a kind with rules that API writes must pass but bootstrap entries need not. A new rule must depend on
+// strict, or an upgrade would stop an agent whose configuration file breaks it.
+type strictContent interface {
+	normalize(name string, strict bool) error
+}
+
+var _ = []strictContent{(*Router)(nil), (*ProxySettings)(nil), (*ServiceSettings)(nil)}
+
 // admit normalizes and validates the content of a new entry.
 func admit(name string, c Content) error {
 	if t, ok := c.(*Intentions); ok && name != "" {
@@ -21,6 +29,9 @@ func admit(name string, c Content) error {
 				return err
 			}
 		}
+	}
+	if c, ok := c.(strictContent); ok {
+		return c.normalize(name, true)
 	}
 	return c.settle(name)
 }

@@ -167,3 +167,47 @@ func TestFailoverIsCheckedOnceReachable(t *testing.T) {
 		}
 	}
 }
+
+func TestBootstrapAcceptsEntriesThatTheAPIRejects(t *testing.T) {
+	for _, c := range []struct{ kind, fields, stored string }{
+		{ServiceRouter, `"Routes":[{"Destination":{"RetryOn":["often"]}},{"Match":{"HTTP":{"Methods":["take"]}}}]`, `"TAKE"`},
+		{ServiceDefaults, `"UpstreamConfig":{"Defaults":{"Protocol":"HTTP","Limits":{"MaxConnections":-1}}}`, `"http"`},
+		{ServiceDefaults, `"Destination":{"Addresses":["a..b","a..b"],"Port":1}`, `["a..b","a..b"]`},
+		{ServiceDefaults, `"EnvoyExtensions":[{"Name":"builtin/lua"}]`, "builtin/lua"},
+		{ProxyDefaults, `"EnvoyExtensions":[{"Name":"mine"}],"AccessLogs":{"JSONFormat":"{"}`, "mine"},
+		{ServiceIntentions, `"JWT":{"Providers":[{"Name":"p"}]}`, "Providers"},
+		{ServiceIntentions, `"Sources":[{"Name":"a","Permissions":[{"Action":"deny","HTTP":{"Methods":["TAKE"]}}]}]`, `"Precedence":9`},
+	} {
+		s := newService(t)
+		if c.kind != ServiceDefaults {
+			s.mustWrite(t, webHTTP)
+		}
+		var form Form
+		if err := json.Unmarshal([]byte(entryJSON(c.kind, c.fields)), &form); err != nil {
+			t.Fatal(err)
+		}
+		e, err := Parse(form)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strict, lenient := Check(e), CheckBootstrap(e); strict == nil || lenient != nil {
+			t.Errorf("%s: Check: %v, CheckBootstrap: %v", c.fields, strict, lenient)
+		}
+		err = s.Ensure(t.Context(), []map[string]any{form})
+		if got := s.show(t, e.Kind, e.Name); err != nil || !strings.Contains(got, c.stored) {
+			t.Errorf("%s: stored %q, error %v", c.fields, got, err)
+		}
+	}
+}
+
+func TestDestinationAddresses(t *testing.T) {
+	long := strings.Repeat("a", 63)
+	for address, want := range map[string]bool{
+		"::1": true, "_a.example.com.": true, long: true,
+		"": false, ".a": false, "a..": false, "*.a": false, long + "a": false, strings.Repeat(long+".", 4): false,
+	} {
+		if got := isIPOrHostname(address); got != want {
+			t.Errorf("%q: got %v", address, got)
+		}
+	}
+}

@@ -192,7 +192,9 @@ func (r *Router) mentions() []string {
 	return names
 }
 
-func (r *Router) settle(name string) error {
+func (r *Router) settle(name string) error { return r.normalize(name, false) }
+
+func (r *Router) normalize(name string, strict bool) error {
 	if name == "" {
 		return errNoName
 	}
@@ -204,7 +206,7 @@ func (r *Router) settle(name string) error {
 			for j := range m.Methods {
 				m.Methods[j] = strings.ToUpper(m.Methods[j])
 			}
-			if err := m.validate(i); err != nil {
+			if err := m.validate(i, strict); err != nil {
 				return err
 			}
 		}
@@ -213,7 +215,7 @@ func (r *Router) settle(name string) error {
 				return refuse("Route[%d] cannot make use of PrefixRewrite without configuring either PathExact or PathPrefix", i)
 			}
 			for _, condition := range d.RetryOn {
-				if !slices.Contains(retryConditions, condition) {
+				if strict && !slices.Contains(retryConditions, condition) {
 					return refuse("Route[%d] contains an invalid retry condition: %q", i, condition)
 				}
 			}
@@ -249,7 +251,7 @@ func word(set bool) string {
 	return ""
 }
 
-func (m *HTTPMatch) validate(i int) error {
+func (m *HTTPMatch) validate(i int, strict bool) error {
 	switch {
 	case count(m.PathExact, m.PathPrefix, m.PathRegex) > 1:
 		return refuse("Route[%d] should only contain at most one of PathExact, PathPrefix, or PathRegex", i)
@@ -276,7 +278,7 @@ func (m *HTTPMatch) validate(i int) error {
 	}
 	seen := map[string]bool{}
 	for _, method := range m.Methods {
-		if !isHTTPMethod(method) {
+		if method == "" || strict && !isHTTPMethod(method) {
 			return refuse("Route[%d] Methods contains an invalid method %q", i, method)
 		}
 		if seen[method] {

@@ -15,11 +15,12 @@ var builtinExtensions = map[string]func(args map[string]any) errorList{
 	"builtin/wasm":                requireArgument("PluginConfig"),
 }
 
-func validateExtensions(all []Extension) (errs errorList) {
+func validateExtensions(all []Extension, strict bool) (errs errorList) {
 	for i, x := range all {
 		switch validate := builtinExtensions[x.Name]; {
 		case x.Name == "":
 			errs.addf("invalid EnvoyExtensions[%d]: Name is required", i)
+		case !strict:
 		case validate == nil:
 			errs.addf("invalid EnvoyExtensions[%d][%s]: name %q is not a built-in extension", i, x.Name, x.Name)
 		default:

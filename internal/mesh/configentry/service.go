@@ -45,7 +45,12 @@ func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, err
 	if err != nil {
 		return false, refuse("%v", err)
 	}
-	if err := admit(p.Entry.Name, c); err != nil {
+	if p.Missing { // see CheckBootstrap
+		err = c.settle(p.Entry.Name)
+	} else {
+		err = admit(p.Entry.Name, c)
+	}
+	if err != nil {
 		return false, err
 	}
 	if !p.Missing { // what the configuration has comes in any order
@@ -150,11 +155,21 @@ func (s *Service) Ensure(ctx context.Context, forms []map[string]any) error {
 	return nil
 }
 
-// Check tells what is wrong with an entry by itself.
+// Check validates a single entry by the rules for API writes.
 func Check(e *Entry) error {
 	c, err := e.Content()
 	if err != nil {
 		return err
 	}
 	return admit(e.Name, c)
+}
+
+// CheckBootstrap validates an entry of config_entries.bootstrap. It is more lenient than Check, so that configuration files
+// accepted by earlier releases still load.
+func CheckBootstrap(e *Entry) error {
+	c, err := e.Content()
+	if err != nil {
+		return err
+	}
+	return c.settle(e.Name)
 }

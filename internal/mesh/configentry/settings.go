@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/miekg/dns"
-
 	"lictor/internal/rpc"
 )
 
@@ -197,23 +195,25 @@ func errNotGlobal(name string) error {
 	return refuse("invalid name (%q), only %q is supported", name, globalName)
 }
 
-func (p *ProxySettings) settle(name string) error {
+func (p *ProxySettings) settle(name string) error { return p.normalize(name, false) }
+
+func (p *ProxySettings) normalize(name string, strict bool) error {
 	if name != globalName {
 		return errNotGlobal(name)
 	}
 	if err := mutualTLSMode(p.MutualTLSMode); err != nil {
 		return err
 	}
-	if err := p.AccessLogs.validate(); err != nil {
+	if err := p.AccessLogs.validate(strict); err != nil {
 		return err
 	}
-	if err := validateExtensions(p.EnvoyExtensions).err(); err != nil {
+	if err := validateExtensions(p.EnvoyExtensions, strict).err(); err != nil {
 		return err
 	}
 	return p.FailoverPolicy.validate()
 }
 
-func (l *AccessLogs) validate() error {
+func (l *AccessLogs) validate(strict bool) error {
 	switch {
 	case !slices.Contains([]string{"", "stdout", "stderr", "file"}, l.Type):
 		return refuse("invalid access log type: %s", l.Type)
@@ -223,7 +223,7 @@ func (l *AccessLogs) validate() error {
 		return refuse("path is only valid for file type access logs")
 	case l.JSONFormat != "" && l.TextFormat != "":
 		return refuse("cannot specify both access log JSONFormat and TextFormat")
-	case l.JSONFormat != "":
+	case strict && l.JSONFormat != "":
 		if err := json.Unmarshal([]byte(l.JSONFormat), new(json.RawMessage)); err != nil {
 			return refuse("invalid access log json for JSON format: %v", err)
 		}
@@ -251,7 +251,9 @@ func mutualTLSMode(mode string) error {
 // protocols are those that services may speak.
 var protocols = []string{"", "tcp", "http", "http2", "grpc"}
 
-func (s *ServiceSettings) settle(name string) error {
+func (s *ServiceSettings) settle(name string) error { return s.normalize(name, false) }
+
+func (s *ServiceSettings) normalize(name string, strict bool) error {
 	if name == "" {
 		return errNoName
 	}
@@ -268,10 +270,10 @@ func (s *ServiceSettings) settle(name string) error {
 	if !slices.Contains([]string{"", "exact_balance"}, s.BalanceInboundConnections) {
 		errs.addf("invalid value for balance_inbound_connections: %v", s.BalanceInboundConnections)
 	}
-	return slices.Concat(errs, s.UpstreamConfig.settle(), s.Destination.validate(), validateExtensions(s.EnvoyExtensions)).err()
+	return slices.Concat(errs, s.UpstreamConfig.settle(strict), s.Destination.validate(strict), validateExtensions(s.EnvoyExtensions, strict)).err()
 }
 
-func (d *Destination) validate() (errs errorList) {
+func (d *Destination) validate(strict bool) (errs errorList) {
 	if d == nil {
 		return nil
 	}
@@ -281,6 +283,7 @@ func (d *Destination) validate() (errs errorList) {
 	seen := map[string]bool{}
 	for _, a := range d.Addresses {
 		switch {
+		case !strict && !strings.Contains(a, wildcard):
 		case seen[a]:
 			errs.addf("Duplicate address '%s' is not allowed", a)
 		case !isIPOrHostname(a):
@@ -296,11 +299,17 @@ func (d *Destination) validate() (errs errorList) {
 
 func isIPOrHostname(address string) bool {
 	_, err := netip.ParseAddr(address)
-	_, isName := dns.IsDomainName(address)
-	return err == nil || isName && !strings.Contains(address, wildcard)
+	return err == nil || isDomainName(address) && !strings.Contains(address, wildcard)
 }
 
-func (u *Upstreams) settle() (errs errorList) {
+// isDomainName checks the length limits of RFC 1035. Like DNS itself, it allows any character in a label.
+func isDomainName(name string) bool {
+	name = strings.TrimSuffix(name, ".")
+	invalid := func(label string) bool { return label == "" || len(label) > 63 }
+	return len(name) <= 253 && !slices.ContainsFunc(strings.Split(name, "."), invalid)
+}
+
+func (u *Upstreams) settle(strict bool) (errs errorList) {
 	if u == nil {
 		return nil
 	}
@@ -308,7 +317,7 @@ func (u *Upstreams) settle() (errs errorList) {
 		if o == nil {
 			o = &Upstream{}
 		}
-		if err := o.settleOverride(); err != nil {
+		if err := o.settleOverride(strict); err != nil {
 			errs.addf("error in upstream override for %s:%s: %v", o.Name, o.Peer, err)
 		}
 	}
@@ -317,13 +326,13 @@ func (u *Upstreams) settle() (errs errorList) {
 	}
 	if u.Defaults.Name != "" {
 		errs.addf("error in upstream defaults: Name must be empty")
-	} else if err := u.Defaults.settle(); err != nil {
+	} else if err := u.Defaults.settle(strict); err != nil {
 		errs.addf("error in upstream defaults: %v", err)
 	}
 	return errs
 }
 
-func (u *Upstream) settleOverride() error {
+func (u *Upstream) settleOverride(strict bool) error {
 	switch {
 	case u.Name == "":
 		return errNoName
@@ -332,13 +341,13 @@ func (u *Upstream) settleOverride() error {
 	case u.Peer == wildcard:
 		return refuse("Wildcard peer is not supported")
 	}
-	return u.settle()
+	return u.settle(strict)
 }
 
-func (u *Upstream) settle() error {
+func (u *Upstream) settle(strict bool) error {
 	u.Protocol = strings.ToLower(u.Protocol)
 	var errs errorList
-	for _, err := range []error{u.PassiveHealthCheck.validate(), u.Limits.validate()} {
+	for _, err := range []error{u.PassiveHealthCheck.validate(), u.Limits.validate(strict)} {
 		if err != nil {
 			errs.addf("%v", err)
 		}
@@ -349,10 +358,10 @@ func (u *Upstream) settle() error {
 	return errs.err()
 }
 
-func (l *Limits) validate() error {
+func (l *Limits) validate(strict bool) error {
 	negative := func(n *int) bool { return n != nil && *n < 0 }
 	switch {
-	case l == nil:
+	case l == nil, !strict:
 	case negative(l.MaxConnections):
 		return refuse("max connections cannot be negative")
 	case negative(l.MaxPendingRequests):
