@@ -53,9 +53,9 @@ func TestLoginWithAWS(t *testing.T) {
 		"add -aws-secret-access-key": {"-aws-access-key-id=x"},
 		"security token included":    {"-aws-access-key-id=x", "-aws-secret-access-key=y"},
 		"add -aws-access-key-id\nIncomplete AWS credentials: add -aws-secret-access-key": {"-aws-session-token=x"},
-		"remove -type=oidc":                           {"-type=oidc"},
-		"add -aws-access-key-id":                      {"-aws-secret-access-key=y"},
-		"the endpoint of STS must be an address that": {"-aws-sts-endpoint=localhost"},
+		"remove -type=oidc":                   {"-type=oidc"},
+		"add -aws-access-key-id":              {"-aws-secret-access-key=y"},
+		"the STS endpoint must be a URL that": {"-aws-sts-endpoint=localhost"},
 	} {
 		if code, _, stderr := a.lictor(append(login, more...)...); code != 1 || !strings.Contains(stderr, says) {
 			t.Errorf("%v: %d %s", more, code, stderr)

@@ -121,7 +121,7 @@ func TestLoginWithABrowser(t *testing.T) {
 	}
 
 	// A browser that somebody else has sent, or that does not say who has, is not let in.
-	for iss, says := range map[string]string{"&iss=https://evil.example": "from another provider (iss)", "": "without the name of the provider (iss)"} {
+	for iss, says := range map[string]string{"&iss=https://evil.example": "names a different issuer (iss)", "": "lacks the issuer parameter (iss)"} {
 		j = login()
 		if status, body := page(t, home+"?code=x&state="+state(j.told(t))+iss); status != http.StatusOK {
 			t.Errorf("%d %s", status, body)

@@ -61,7 +61,7 @@ type Denial struct {
 // Error formats the denial as Consul does.
 func (d *Denial) Error() string {
 	if d.Cause != nil {
-		return fmt.Sprintf("Permission denied: what this token may do cannot be found out, and acl.down_policy is %q: %s", DownDeny, d.Cause)
+		return fmt.Sprintf("Permission denied: the token cannot be resolved and acl.down_policy is %q: %s", DownDeny, d.Cause)
 	}
 	text := fmt.Sprintf("Permission denied: token with AccessorID '%s' lacks permission '%s:%s'", d.Accessor, d.Resource, d.level())
 	if d.Accessor == "" {

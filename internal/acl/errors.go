@@ -2,7 +2,7 @@ package acl
 
 import "lictor/internal/rpc"
 
-// Clients and other agents match on these texts.
+// Clients match on the first three texts, which are Consul's.
 var (
 	// ErrNotFound means that no token has the request's secret.
 	ErrNotFound error = &rpc.Error{Code: rpc.PermissionDenied, Text: "ACL not found"}
@@ -11,7 +11,7 @@ var (
 	// ErrDisabled means that ACLs are disabled.
 	ErrDisabled error = &rpc.Error{Code: CodeDisabled, Text: "ACL support disabled"}
 	// ErrOutdated means that the ACL state changed during a request, so its token must be resolved again.
-	ErrOutdated error = &rpc.Error{Code: rpc.Internal, Text: "the rights of the token have changed"}
+	ErrOutdated error = &rpc.Error{Code: rpc.Internal, Text: "token permissions changed during the request"}
 )
 
 // CodeDisabled is the code of ErrDisabled.

@@ -39,8 +39,8 @@ func (s *Service) Explain(_ context.Context, az acl.Authorizer, req *ExplainRequ
 		return nil, acl.ErrDisabled
 	}
 	if !acl.Known(q.Resource, q.Access) {
-		return nil, rpc.Errorf(rpc.Invalid, "there is no access %q to a resource %q: resources are acl, agent, event, intention, key, keyring, mesh, node, operator, "+
-			"peering, query, service and session; accesses are read and write, and list for keys", q.Access, q.Resource)
+		return nil, rpc.Errorf(rpc.Invalid, "unknown access %q or resource %q: resources are acl, agent, event, intention, key, keyring, mesh, node, operator, "+
+			"peering, query, service and session; access types are read and write, and list for keys", q.Access, q.Resource)
 	}
 	if err := acl.Require(az, acl.ACL, "", acl.Read); err != nil {
 		return nil, err

@@ -77,7 +77,7 @@ func ImportAuthMethod(tx *state.Tx, f consulsnap.Fields) error {
 		return err
 	}
 	if m.Name == "" || AuthMethods.Get(tx, strings.ToLower(m.Name)) != nil {
-		return fmt.Errorf("%w: an auth method without a name of its own: %q", consulsnap.ErrDamaged, m.Name)
+		return fmt.Errorf("%w: auth method with a missing or duplicate name: %q", consulsnap.ErrDamaged, m.Name)
 	}
 	if !slices.Contains([]string{"aws-iam", "jwt", "kubernetes", "oidc"}, m.Type) {
 		return consulsnap.ErrNotSupported
@@ -104,7 +104,7 @@ func ImportBindingRule(tx *state.Tx, f consulsnap.Fields) error {
 // secret.
 func checkImport(kind, id, name string, taken bool) error {
 	if !uuidPattern.MatchString(id) || name == "" || taken {
-		return fmt.Errorf("%w: %s %q, without a name of its own", consulsnap.ErrDamaged, kind, id)
+		return fmt.Errorf("%w: %s %q has an invalid ID or a missing or duplicate name", consulsnap.ErrDamaged, kind, id)
 	}
 	return nil
 }

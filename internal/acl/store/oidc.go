@@ -69,7 +69,7 @@ func newOIDC(m *AuthMethod, keys jwt.Keys) (auth.Verifier, error) {
 	}
 	for i, uri := range c.AllowedRedirectURIs {
 		if !jwt.IsAddress(uri) {
-			return nil, fmt.Errorf("AllowedRedirectURIs[%d] must be an address that begins with https:// or http://", i)
+			return nil, fmt.Errorf("AllowedRedirectURIs[%d] must be a URL that begins with https:// or http://", i)
 		}
 	}
 	aead, err := newStateCipher(m.LoginKey, c.OIDCClientSecret)
@@ -142,10 +142,10 @@ func (s *loginState) visit(sealed string) jwt.Visit {
 // begin returns the provider's authorization URL.
 func (v *oidcVerifier) begin(ctx context.Context, q *OIDCStart) (string, error) {
 	if q.ClientNonce == "" {
-		return "", errors.New("no ClientNonce is set: it has to be a new random text for each login, which is sent again with the code")
+		return "", errors.New("no ClientNonce is set: generate a random value for each login and repeat it in the callback")
 	}
 	if !slices.Contains(v.redirects, q.RedirectURI) {
-		return "", fmt.Errorf("unauthorized RedirectURI %q: it is none of the AllowedRedirectURIs", q.RedirectURI)
+		return "", fmt.Errorf("unauthorized RedirectURI %q: not listed in AllowedRedirectURIs", q.RedirectURI)
 	}
 	client := sha256.Sum256([]byte(q.ClientNonce))
 	state := loginState{Redirect: q.RedirectURI, Nonce: rand.Text(), Verifier: rand.Text() + rand.Text(),
@@ -161,7 +161,7 @@ func (v *oidcVerifier) begin(ctx context.Context, q *OIDCStart) (string, error) 
 	return v.provider.AuthURL(ctx, state.visit(sealed))
 }
 
-var errState = errors.New("the State is of no login that has begun here, or it has expired: log in again")
+var errState = errors.New("the OIDC State is invalid or has expired: log in again")
 
 // finish validates a callback and returns the identity and the login's metadata.
 func (v *oidcVerifier) finish(ctx context.Context, q *OIDCCallback) (*auth.Identity, map[string]string, error) {
@@ -178,7 +178,7 @@ func (v *oidcVerifier) finish(ctx context.Context, q *OIDCCallback) (*auth.Ident
 		return nil, nil, errState
 	}
 	if client := sha256.Sum256([]byte(q.ClientNonce)); subtle.ConstantTimeCompare(client[:], state.Client) != 1 {
-		return nil, nil, errors.New("the ClientNonce is not that of who began to log in")
+		return nil, nil, errors.New("the ClientNonce does not match the one that started the login")
 	}
 	claims, err := v.provider.Redeem(ctx, state.visit(q.State), jwt.Return{Code: q.Code, Issuer: q.Iss})
 	if err != nil {
@@ -195,10 +195,10 @@ func (s *Service) oidcMethod(ctx context.Context, name string) (*AuthMethod, *oi
 	}
 	browser, ok := v.(*oidcVerifier)
 	if !ok {
-		return nil, nil, errorf("auth method %q is of type %q: people log in with a browser by those of type \"oidc\"", m.Name, m.Type)
+		return nil, nil, errorf("auth method %q is of type %q: browser login requires type \"oidc\"", m.Name, m.Type)
 	}
 	if browser.aead == nil {
-		return nil, nil, errorf("auth method %q comes from Consul or an older version and has no key for logins yet: an operator has to write it again, with lictor acl auth-method update -name=%[1]s", m.Name)
+		return nil, nil, errorf("auth method %q comes from Consul or an older version and has no login key: generate one with lictor acl auth-method update -name=%[1]s", m.Name)
 	}
 	return m, browser, nil
 }

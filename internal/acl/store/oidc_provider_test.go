@@ -41,25 +41,25 @@ func TestGarbageFromProviders(t *testing.T) {
 		as   http.HandlerFunc
 		says string
 	}{
-		{discovery, page("text/html", html), "not the JSON that is expected"},
+		{discovery, page("text/html", html), "unexpected JSON"},
 		{discovery, page("application/json", "[]"), "failed to decode provider discovery"},
 		{discovery, page("application/json", "null"), "did not match"},
-		{discovery, page("application/json", giant+"{}"), "answers more than 1048576 bytes"},
+		{discovery, page("application/json", giant+"{}"), "returned more than 1048576 bytes"},
 		{discovery, broken, "502 Bad Gateway"},
-		{discovery, circle, "sends on more than 5 times"},
+		{discovery, circle, "stopped after 5 redirects"},
 		{discovery, hang, "deadline exceeded"},
-		{"/keys", page("text/html", html), "not the JSON that is expected"},
+		{"/keys", page("text/html", html), "unexpected JSON"},
 		{"/keys", page("application/json", `{"keys": [{"kty": "EC"}, {"kty": 7}]}`), "no known key"},
 		{"/keys", page("application/json", `{"error": "busy"}`), `no "keys" member`},
 		{"/keys", page("application/json", `{"keys": []}`), "no known key"},
-		{"/keys", circle, "sends on more than 5 times"},
+		{"/keys", circle, "stopped after 5 redirects"},
 		{"/keys", hang, "deadline exceeded"},
 		{"/token", page("text/html", html), "cannot parse json"},
 		{"/token", page("text/plain", "access_token=x"), "no ID token"},
 		{"/token", page("application/json", `{"access_token": "x", "id_token": 7}`), "no ID token"},
 		{"/token", page("application/json", `{"access_token": "x", "id_token": "x.y.z"}`), "token is malformed"},
 		{"/token", page("application/json", giant+`{"access_token": "x"}`), "cannot parse json"},
-		{"/token", page("application/json", `{"error": "x", "error_description": "`+strings.Repeat(`\u001b`, 1000)+`"}`), `does not redeem the code: "\x1b`},
+		{"/token", page("application/json", `{"error": "x", "error_description": "`+strings.Repeat(`\u001b`, 1000)+`"}`), `rejected the authorization code: "\x1b`},
 		{"/token", broken, "502 Bad Gateway"},
 		{"/token", circle, "302 Found"},
 		{"/token", hang, "deadline exceeded"},
@@ -113,14 +113,14 @@ func TestProviderOverTLS(t *testing.T) {
 	bare := fakeoidc.New(t)
 	h.Keys = jwt.Remembering()
 	p.Instead = map[string]http.HandlerFunc{"/keys": http.RedirectHandler(bare.URL+"/keys", http.StatusFound).ServeHTTP}
-	if err := start(); err == nil || !strings.Contains(err.Error(), "sends on from https:// to http://") {
+	if err := start(); err == nil || !strings.Contains(err.Error(), "refused redirect from https:// to http://") {
 		t.Errorf("keys in the clear: %v", err)
 	}
 	h.Keys = jwt.Remembering()
 	p.Instead = map[string]http.HandlerFunc{"/.well-known/openid-configuration": page("application/json", `{"issuer": "`+p.URL+`", "jwks_uri": "`+p.URL+
 		`/keys", "authorization_endpoint": "`+p.URL+`/authorize", "token_endpoint": "`+bare.URL+`/token"}`)}
 	p.Instead["/keys"] = page("application/json", `{"keys": []}`)
-	if err := start(); err == nil || !strings.Contains(err.Error(), `sends people and codes to "`+bare.URL) {
+	if err := start(); err == nil || !strings.Contains(err.Error(), `advertises the insecure endpoint "`+bare.URL) {
 		t.Errorf("codes in the clear: %v", err)
 	}
 }
@@ -158,9 +158,9 @@ func TestProvidersThatNameThemselves(t *testing.T) {
 	}{
 		{"honest", text(honest.URL), ""},
 		{"honest", nil, ""}, // a client that does not forward iss
-		{"honest", text(""), "without the name of the provider (iss)"},
-		{"honest", text(other.URL), "from another provider (iss)"},
-		{"other", text(honest.URL), "from another provider (iss)"},
+		{"honest", text(""), "lacks the issuer parameter (iss)"},
+		{"honest", text(other.URL), "names a different issuer (iss)"},
+		{"other", text(honest.URL), "names a different issuer (iss)"},
 	} {
 		state, code := visit(t, h, OIDCStart{c.method, backTo, "mine", nil})
 		_, err := h.FinishOIDC(t.Context(), nil, &OIDCCallback{c.method, state, code, "mine", c.iss})
@@ -181,7 +181,7 @@ func TestACRValuesAreRequired(t *testing.T) {
 	h.rule("sso", "", "service", "web")
 	for _, way := range []any{"bronze", nil, "", []string{"gold"}, "Gold"} {
 		p.Claims = map[string]any{"acr": way}
-		if made, err := h.browse(t); err == nil || !strings.Contains(err.Error(), "of the OIDCACRValues") {
+		if made, err := h.browse(t); err == nil || !strings.Contains(err.Error(), "OIDCACRValues") {
 			t.Errorf("%v: %v, %v", way, made, err)
 		}
 	}
@@ -208,16 +208,16 @@ func TestUserInfoThatFails(t *testing.T) {
 	defer elsewhere.Close()
 	for says, as := range map[string]http.HandlerFunc{
 		"500 Internal Server Error":     func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) },
-		"not the JSON that is expected": page("application/jwt", "x.y.z"),
-		"another subject":               page("application/json", `{"groups": []}`),
-		"another subject ":              page("application/json", `{"sub": {}, "groups": []}`),
-		"another subject  ":             page("application/json", `null`),
+		"unexpected JSON":               page("application/jwt", "x.y.z"),
+		"does not match the ID token":   page("application/json", `{"groups": []}`),
+		"does not match the ID token ":  page("application/json", `{"sub": {}, "groups": []}`),
+		"does not match the ID token  ": page("application/json", `null`),
 		"307 Temporary Redirect":        http.RedirectHandler(elsewhere.URL, http.StatusTemporaryRedirect).ServeHTTP,
 	} {
 		p.Instead = map[string]http.HandlerFunc{"/userinfo": as}
 		p.Claims = nil
 		made, err := h.browse(t)
-		if err == nil || !strings.Contains(err.Error(), strings.TrimSpace(says)) || !strings.Contains(err.Error(), "lacks claims that the mappings name (groups)") {
+		if err == nil || !strings.Contains(err.Error(), strings.TrimSpace(says)) || !strings.Contains(err.Error(), "lacks mapped claims (groups)") {
 			t.Errorf("%s: %v, %v", says, made, err)
 		}
 		p.Claims = map[string]any{"groups": []string{"ops"}}

@@ -76,7 +76,7 @@ func TestLoginByOIDC(t *testing.T) {
 		t.Errorf("%+v, %v", made, err)
 	}
 	p.UserInfo["sub"] = "bob"
-	if _, err := h.browse(t); err == nil || !strings.Contains(err.Error(), "another subject") {
+	if _, err := h.browse(t); err == nil || !strings.Contains(err.Error(), "does not match the ID token") {
 		t.Errorf("claims of another: %v", err)
 	}
 }
@@ -163,12 +163,12 @@ func TestOIDCMethodsAreChecked(t *testing.T) {
 	h, p := newFixture(t), fakeoidc.New(t)
 	for says, change := range map[string]map[string]any{
 		"'OIDCDiscoveryURL' must be set":               {"OIDCDiscoveryURL": ""},
-		"OIDCDiscoveryURL must be an address":          {"OIDCDiscoveryURL": "localhost"},
+		"OIDCDiscoveryURL must be a URL":               {"OIDCDiscoveryURL": "localhost"},
 		"OIDCDiscoveryCACert":                          {"OIDCDiscoveryCACert": "x"},
 		"'OIDCClientID' must be set":                   {"OIDCClientID": ""},
 		"'OIDCClientSecret' must be set":               {"OIDCClientSecret": ""},
 		"'AllowedRedirectURIs' must be set":            {"AllowedRedirectURIs": []string{}},
-		"AllowedRedirectURIs[1] must be an address":    {"AllowedRedirectURIs": []string{backTo, "x"}},
+		"AllowedRedirectURIs[1] must be a URL":         {"AllowedRedirectURIs": []string{backTo, "x"}},
 		"must not be set for type \"oidc\"":            {"JWKSURL": p.URL},
 		"'BoundIssuer' and the leeways must not be":    {"ClockSkewLeeway": "1s"},
 		"unsupported signing algorithm":                {"JWTSupportedAlgs": []string{"none"}},

@@ -61,7 +61,7 @@ func isBuiltin(policy string) bool {
 func newReplicateTokens(rows []*Token, gone []string) (state.Command, error) {
 	for _, t := range rows {
 		if t.SecretID == "" || t.SecretID == redactedSecret {
-			return nil, errorf("the primary datacenter withholds the secret of token %q: acl.tokens.replication needs acl:write", t.AccessorID)
+			return nil, errorf("the primary datacenter redacted the secret of token %q: acl.tokens.replication needs acl:write", t.AccessorID)
 		}
 	}
 	return &ReplicateTokens{rows, gone}, nil

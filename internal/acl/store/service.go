@@ -348,7 +348,7 @@ func (s *Service) SetRole(ctx context.Context, az acl.Authorizer, c *RoleChange)
 	case !roleName.MatchString(r.Name):
 		return nil, errorf("Invalid Role: invalid Name. Only alphanumeric characters, '-' and '_' are allowed")
 	case len(r.Roles) > 0:
-		return nil, errorf("Invalid Role: a role cannot hold other roles")
+		return nil, errorf("Invalid Role: a role cannot contain other roles")
 	}
 	tx, err := s.read(ctx)
 	if err != nil {

@@ -91,7 +91,7 @@ func TestChangesHoldAtOnce(t *testing.T) {
 	tok := h.token(Token{Grants: Grants{Roles: []Link{{ID: role.ID}}}})
 	before := h.resolve(tok.SecretID)
 	if !before.Allow(acl.Key, "a", acl.Read) || before.Allow(acl.Key, "a", acl.Write) || before != h.resolve(tok.SecretID) {
-		t.Error("the role's policy does not hold, or what was found was not kept")
+		t.Error("the role's policy is not satisfied, or what was found was not kept")
 	}
 	ended := acl.Ended(before)
 	if _, err := h.SetPolicy(t.Context(), h.root, &PolicyChange{Policy{ID: p.ID, Name: "p", Rules: `key "a" { policy = "write" }`}}); err != nil {
@@ -99,7 +99,7 @@ func TestChangesHoldAtOnce(t *testing.T) {
 	}
 	<-ended // blocking queries wake up
 	if after := h.resolve(tok.SecretID); !after.Allow(acl.Key, "a", acl.Write) || after.ID() == before.ID() {
-		t.Error("the new policy does not hold")
+		t.Error("the new policy is not satisfied")
 	}
 	if _, err := h.DeleteRole(t.Context(), h.root, &ByID{role.ID}); err != nil {
 		t.Fatal(err)

@@ -49,7 +49,7 @@ func (s *Service) putToken(ctx context.Context, cmd *SetToken) (*Token, error) {
 	switch {
 	case s.Primary == "":
 	case !cmd.Token.Local:
-		return nil, errorf("tokens that are not local are made in the primary datacenter %q", s.Primary)
+		return nil, errorf("global tokens must be created in the primary datacenter %q", s.Primary)
 	case !s.TokenReplication:
 		return nil, errNoLocal
 	}

@@ -46,7 +46,7 @@ type Checker struct {
 func New(c Config) (*Checker, error) {
 	k := &Checker{config: c, allowed: slices.Clone(allowedHeaders), client: newClient(c.MaxRetries)}
 	if len(c.BoundIAMPrincipalARNs) == 0 {
-		return nil, errors.New("BoundIAMPrincipalARNs must name one role or user at least")
+		return nil, errors.New("BoundIAMPrincipalARNs must list at least one role or user")
 	}
 	for i, bound := range c.BoundIAMPrincipalARNs {
 		if err := checkBound(bound, c.EnableIAMEntityDetails); err != nil {
@@ -80,7 +80,7 @@ func (k *Checker) Check(ctx context.Context, bearer string) (*Identity, error) {
 		return nil, err
 	}
 	if err := k.check(asked, k.sts, "GetCallerIdentity"); err != nil {
-		return nil, fmt.Errorf("the request to STS: %w", err)
+		return nil, fmt.Errorf("invalid STS request: %w", err)
 	}
 	caller, err := k.client.caller(ctx, k.sts, asked)
 	if err != nil {
@@ -95,7 +95,7 @@ func (k *Checker) Check(ctx context.Context, bearer string) (*Identity, error) {
 		return nil, err
 	}
 	if err := k.check(about, k.iam, "GetRole", "GetUser"); err != nil {
-		return nil, fmt.Errorf("the request to IAM: %w", err)
+		return nil, fmt.Errorf("invalid IAM request: %w", err)
 	}
 	details, err := k.client.details(ctx, k.iam, about)
 	if err != nil {
@@ -103,7 +103,7 @@ func (k *Checker) Check(ctx context.Context, bearer string) (*Identity, error) {
 	}
 	// Anybody may ask for anybody's details: what the caller is has been told by STS.
 	if details.id != caller.id || details.account != caller.account || details.partition != caller.partition {
-		return nil, errors.New("the request to IAM asks for somebody else than who has signed")
+		return nil, errors.New("the IAM request names a principal other than the signer")
 	}
 	who.Path, who.Tags = details.path, map[string]string{}
 	for _, name := range k.config.IAMEntityTags {
@@ -120,7 +120,7 @@ func (k *Checker) admit(arn string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s is none of the BoundIAMPrincipalARNs", arn)
+	return fmt.Errorf("%s is not listed in BoundIAMPrincipalARNs", arn)
 }
 
 // serverIDHeader says for which servers a proof is.
@@ -129,7 +129,7 @@ const serverIDHeader = "X-Consul-Iam-Serverid"
 // check tells why a request may not be sent on: it must ask for one of some actions, and for nothing else.
 func (k *Checker) check(r *request, to endpoint, actions ...string) error {
 	if r.method != http.MethodPost {
-		return errors.New("it must be a POST")
+		return errors.New("method must be POST")
 	}
 	if _, err := to.route(r.address); err != nil {
 		return err
@@ -138,7 +138,7 @@ func (k *Checker) check(r *request, to endpoint, actions ...string) error {
 		return err
 	}
 	if want := k.config.ServerIDHeaderValue; want != "" && r.header.Get(serverIDHeader) != want {
-		return errors.New("it is not signed for this server: X-Consul-IAM-ServerID is missing or another one")
+		return errors.New("not signed for this server: X-Consul-IAM-ServerID is missing or does not match ServerIDHeaderValue")
 	}
 	return r.checkForm(actions)
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -131,28 +132,28 @@ func TestWhatIsNotSentOn(t *testing.T) {
 		change func(*request)
 		says   string
 	}{
-		"another host":           {to(evil.URL + "/"), "neither AWS's own"},
-		"a bucket":               {to("https://sts.s3.amazonaws.com/"), "neither AWS's own"},
-		"a bucket of a region":   {to("https://sts.s3-us-west-2.amazonaws.com/"), "neither AWS's own"},
-		"a longer name":          {to("https://sts.amazonaws.com.evil.example/"), "neither AWS's own"},
-		"a name in front":        {to("https://evil.example/sts.amazonaws.com"), "neither AWS's own"},
-		"IAM":                    {to("https://iam.amazonaws.com/"), "neither AWS's own"},
-		"AWS in plaintext":       {to("http://sts.amazonaws.com/"), "neither AWS's own"},
-		"a path":                 {to("https://sts.amazonaws.com/x"), "neither AWS's own"},
-		"a path of the endpoint": {to(a.URL + "/x"), "neither AWS's own"},
-		"a user":                 {to("https://sts.amazonaws.com@evil.example/"), "without a question"},
-		"a question":             {to(a.URL + "/?Action=GetSessionToken"), "without a question"},
-		"an empty question":      {to(a.URL + "/?"), "without a question"},
+		"another host":           {to(evil.URL + "/"), "neither an AWS endpoint"},
+		"a bucket":               {to("https://sts.s3.amazonaws.com/"), "neither an AWS endpoint"},
+		"a bucket of a region":   {to("https://sts.s3-us-west-2.amazonaws.com/"), "neither an AWS endpoint"},
+		"a longer name":          {to("https://sts.amazonaws.com.evil.example/"), "neither an AWS endpoint"},
+		"a name in front":        {to("https://evil.example/sts.amazonaws.com"), "neither an AWS endpoint"},
+		"IAM":                    {to("https://iam.amazonaws.com/"), "neither an AWS endpoint"},
+		"AWS in plaintext":       {to("http://sts.amazonaws.com/"), "neither an AWS endpoint"},
+		"a path":                 {to("https://sts.amazonaws.com/x"), "neither an AWS endpoint"},
+		"a path of the endpoint": {to(a.URL + "/x"), "neither an AWS endpoint"},
+		"a user":                 {to("https://sts.amazonaws.com@evil.example/"), "no query string"},
+		"a question":             {to(a.URL + "/?Action=GetSessionToken"), "no query string"},
+		"an empty question":      {to(a.URL + "/?"), "no query string"},
 		"GET":                    {func(r *request) { r.method = "GET"; anew(r) }, "POST"},
-		"another action":         {body("Action=GetSessionToken&Version=2011-06-15"), "its action must be GetCallerIdentity"},
-		"two actions":            {body("Action=GetCallerIdentity&Action=GetSessionToken"), "something twice"},
-		"more":                   {body("Action=GetCallerIdentity&RoleArn=x"), "does not need"},
-		"no form":                {body("Action=GetCallerIdentity;x"), "no form"},
-		"no body":                {body(""), "its action must be"},
+		"another action":         {body("Action=GetSessionToken&Version=2011-06-15"), "action must be GetCallerIdentity"},
+		"two actions":            {body("Action=GetCallerIdentity&Action=GetSessionToken"), "duplicate or unexpected parameter"},
+		"more":                   {body("Action=GetCallerIdentity&RoleArn=x"), "unexpected parameter"},
+		"no form":                {body("Action=GetCallerIdentity;x"), "not form-encoded"},
+		"no body":                {body(""), "action must be"},
 		"another form of body":   {header("Content-Type", "application/json"), "Content-Type"},
 		"another form of answer": {header("Accept", "application/json"), `"Accept" is signed`},
 		"another target":         {header("X-Amz-Target", "x"), `"X-Amz-Target" is signed`},
-		"two lines":              {header("User-Agent", "a\r\nX-Evil: b"), "one value of one line"},
+		"two lines":              {header("User-Agent", "a\r\nX-Evil: b"), "one single-line value"},
 		"another server":         {header(serverIDHeader, "there"), "not signed for this server"},
 		"no server":              {func(r *request) { r.header.Del(serverIDHeader); anew(r) }, "not signed for this server"},
 		"a server not signed": {func(r *request) {
@@ -161,10 +162,10 @@ func TestWhatIsNotSentOn(t *testing.T) {
 			r.header.Set(serverIDHeader, "here")
 		}, "not signed for this server"},
 		"a header twice":          {func(r *request) { r.header["x-consul-iam-serverid"] = []string{"there"} }, "twice"},
-		"two values":              {func(r *request) { r.header[serverIDHeader] = []string{"here", "there"} }, "one value"},
-		"a signed header missing": {func(r *request) { r.header.Del("X-Amz-Date") }, "signed and missing"},
-		"another service":         {func(r *request) { r.sign(web, scope{"us-east-1", "iam"}, time.Now()) }, "another service"},
-		"no signature":            {func(r *request) { r.header.Del("Authorization") }, "no signature"},
+		"two values":              {func(r *request) { r.header[serverIDHeader] = []string{"here", "there"} }, "one single-line value"},
+		"a signed header missing": {func(r *request) { r.header.Del("X-Amz-Date") }, "signed but missing"},
+		"another service":         {func(r *request) { r.sign(web, scope{"us-east-1", "iam"}, time.Now()) }, "a service other than"},
+		"no signature":            {func(r *request) { r.header.Del("Authorization") }, "no AWS Signature Version 4"},
 		"a signature of nothing": {func(r *request) {
 			r.header.Set("Authorization", strings.Replace(r.header.Get("Authorization"), ";host;", ";", 1))
 		}, "covers host"},
@@ -214,7 +215,7 @@ func TestRefusedSignatures(t *testing.T) {
 			t.Errorf("%s: AWS is asked %d times", says, len(asked))
 		}
 	}
-	if _, err := k.Check(t.Context(), proof(t, Signer{Keys: Keys{"AKIAFAR", "s3", ""}})); err == nil || !strings.Contains(err.Error(), "arn:aws:iam::999999999999:user/web is none of the BoundIAMPrincipalARNs") {
+	if _, err := k.Check(t.Context(), proof(t, Signer{Keys: Keys{"AKIAFAR", "s3", ""}})); err == nil || !strings.Contains(err.Error(), "arn:aws:iam::999999999999:user/web is not listed in BoundIAMPrincipalARNs") {
 		t.Errorf("a stranger: %v", err)
 	}
 }
@@ -235,23 +236,23 @@ func TestDetailsOfOthers(t *testing.T) {
 		})
 	}
 	s := Signer{Keys: eve, ServerID: "here"}
-	if _, err := k.Check(t.Context(), embed(s.about(&principal{kind: "role", name: "web"}))); err == nil || !strings.Contains(err.Error(), "somebody else") {
+	if _, err := k.Check(t.Context(), embed(s.about(&principal{kind: "role", name: "web"}))); err == nil || !strings.Contains(err.Error(), "other than the signer") {
 		t.Errorf("another's role: %v", err)
 	}
-	if _, err := k.Check(t.Context(), embed(s.about(&principal{kind: "user", name: "eve"}))); err == nil || !strings.Contains(err.Error(), "user/people/eve is none") {
+	if _, err := k.Check(t.Context(), embed(s.about(&principal{kind: "user", name: "eve"}))); err == nil || !strings.Contains(err.Error(), "user/people/eve is not listed") {
 		t.Errorf("who is not bound: %v", err)
 	}
 	elsewhere := s.about(&principal{kind: "user", name: "eve"})
 	elsewhere.address, _ = url.Parse("https://iam.s3.amazonaws.com/")
 	elsewhere.sign(eve, scope{"us-east-1", "iam"}, time.Now())
-	if _, err := k.Check(t.Context(), embed(elsewhere)); err == nil || !strings.Contains(err.Error(), "request to IAM: it is signed for an address") {
+	if _, err := k.Check(t.Context(), embed(elsewhere)); err == nil || !strings.Contains(err.Error(), "invalid IAM request: signed URL is neither") {
 		t.Errorf("a bucket: %v", err)
 	}
 	for _, body := range []string{"Action=GetRole&UserName=eve", "Action=GetUser", "Action=ListUsers", "Action=GetUser&UserName=eve&UserName=web"} {
 		odd := s.about(&principal{kind: "user", name: "eve"})
 		odd.body = body
 		odd.sign(eve, scope{"us-east-1", "iam"}, time.Now())
-		if _, err := k.Check(t.Context(), embed(odd)); err == nil || !strings.Contains(err.Error(), "request to IAM: its") {
+		if _, err := k.Check(t.Context(), embed(odd)); err == nil || !regexp.MustCompile("invalid IAM request: (body|action)").MatchString(err.Error()) {
 			t.Errorf("%s: %v", body, err)
 		}
 	}
@@ -328,15 +329,15 @@ func TestRetries(t *testing.T) {
 func TestConfigsAreChecked(t *testing.T) {
 	good := func() Config { return Config{BoundIAMPrincipalARNs: []string{role}} }
 	for says, change := range map[string]func(*Config){
-		"BoundIAMPrincipalARNs must name":            func(c *Config) { c.BoundIAMPrincipalARNs = nil },
-		"BoundIAMPrincipalARNs[0]: must be":          func(c *Config) { c.BoundIAMPrincipalARNs = []string{"web"} },
-		"BoundIAMPrincipalARNs[0]: must be the name": func(c *Config) { c.BoundIAMPrincipalARNs = []string{"arn:aws:s3:::x"} },
+		"BoundIAMPrincipalARNs must list":                  func(c *Config) { c.BoundIAMPrincipalARNs = nil },
+		"BoundIAMPrincipalARNs[0]: must be":                func(c *Config) { c.BoundIAMPrincipalARNs = []string{"web"} },
+		"BoundIAMPrincipalARNs[0]: must be a role or user": func(c *Config) { c.BoundIAMPrincipalARNs = []string{"arn:aws:s3:::x"} },
 		"role/web":                         func(c *Config) { c.BoundIAMPrincipalARNs = []string{"arn:aws:iam::1:role/team/web"} },
-		"no role or":                       func(c *Config) { c.BoundIAMPrincipalARNs = []string{"arn:aws:iam::1:root"} },
+		"not a role or":                    func(c *Config) { c.BoundIAMPrincipalARNs = []string{"arn:aws:iam::1:root"} },
 		"such as":                          func(c *Config) { c.BoundIAMPrincipalARNs = []string{"arn:aws:sts::1:assumed-role/web/i-1"} },
 		"only with EnableIAMEntityDetails": func(c *Config) { c.BoundIAMPrincipalARNs = []string{"arn:aws:iam::1:*"} },
-		"BoundIAMPrincipalARNs[0]: must be the name of ": func(c *Config) { c.BoundIAMPrincipalARNs, c.EnableIAMEntityDetails = []string{"arn:aws:iam::*"}, true },
-		"one * only": func(c *Config) {
+		"BoundIAMPrincipalARNs[0]: must be a role or user ARN": func(c *Config) { c.BoundIAMPrincipalARNs, c.EnableIAMEntityDetails = []string{"arn:aws:iam::*"}, true },
+		"only one *": func(c *Config) {
 			c.BoundIAMPrincipalARNs, c.EnableIAMEntityDetails = []string{"arn:aws:iam::1:*/*"}, true
 		},
 		"IAMEntityTags":      func(c *Config) { c.IAMEntityTags = []string{"x"} },

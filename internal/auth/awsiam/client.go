@@ -84,10 +84,10 @@ func (c *client) send(ctx context.Context, address string, r *request, into any)
 	}
 	kind, _, err := mime.ParseMediaType(answer.Header.Get("Content-Type"))
 	if err != nil || kind != "text/xml" || len(body) > maxAnswer {
-		return fmt.Errorf("%s answers what is not the XML that is expected", out.URL.Host)
+		return fmt.Errorf("%s returned unexpected XML", out.URL.Host)
 	}
 	if err := readXML(body, into); err != nil {
-		return fmt.Errorf("%s answers what is not the XML that is expected: %w", out.URL.Host, err)
+		return fmt.Errorf("%s returned unexpected XML: %w", out.URL.Host, err)
 	}
 	return nil
 }
@@ -106,10 +106,10 @@ func refusal(host, status string, body []byte) (code string, err error) {
 		Message single   `xml:"Error>Message"`
 	}
 	if readXML(body, &told) != nil || told.Code.text == "" {
-		return "", fmt.Errorf("%s answers %s", host, status)
+		return "", fmt.Errorf("%s returned %s", host, status)
 	}
 	reason, _, _ := strings.Cut(strings.TrimSpace(told.Message.text), "\n")
-	return told.Code.text, fmt.Errorf("%s refuses: %.*q: %.*q", host, maxReason, told.Code.text, maxReason, reason)
+	return told.Code.text, fmt.Errorf("%s rejected the request: %.*q: %.*q", host, maxReason, told.Code.text, maxReason, reason)
 }
 
 // readXML reads a document that is one element and has no declarations of types.
@@ -126,17 +126,17 @@ func readXML(text []byte, into any) error {
 		switch t := t.(type) {
 		case xml.StartElement:
 			if read {
-				return errors.New("there is more than one document")
+				return errors.New("found more than one document")
 			}
 			if err := d.DecodeElement(into, &t); err != nil {
 				return err
 			}
 			read = true
 		case xml.Directive:
-			return errors.New("there is a declaration")
+			return errors.New("XML directives are not allowed")
 		case xml.CharData:
 			if len(bytes.TrimSpace(t)) > 0 {
-				return errors.New("there is text around the document")
+				return errors.New("text outside the root element")
 			}
 		}
 	}
@@ -151,7 +151,7 @@ type single struct {
 // UnmarshalXML reads it.
 func (s *single) UnmarshalXML(d *xml.Decoder, start xml.StartElement) error {
 	if s.read {
-		return fmt.Errorf("there is more than one %s", start.Name.Local)
+		return fmt.Errorf("found more than one %s", start.Name.Local)
 	}
 	s.read = true
 	return d.DecodeElement(&s.text, &start)
@@ -174,7 +174,7 @@ func (c *client) caller(ctx context.Context, sts endpoint, r *request) (*princip
 	}
 	p.id, _, _ = strings.Cut(told.ID.text, ":") // what follows is the name of a role's session
 	if p.id == "" || told.Account.text != p.account {
-		return nil, errors.New("STS does not tell who has signed")
+		return nil, errors.New("STS response has no caller identity")
 	}
 	return p, nil
 }
@@ -211,7 +211,7 @@ func (c *client) details(ctx context.Context, iam endpoint, r *request) (*detail
 	}
 	found := append(told.Role, told.User...)
 	if len(found) != 1 {
-		return nil, errors.New("IAM does not tell of one role or user")
+		return nil, errors.New("IAM response must contain exactly one role or user")
 	}
 	e := found[0]
 	p, err := parseARN(e.ARN.text)
@@ -219,7 +219,7 @@ func (c *client) details(ctx context.Context, iam endpoint, r *request) (*detail
 		return nil, err
 	}
 	if p.id = e.RoleID.text + e.UserID.text; p.id == "" {
-		return nil, errors.New("IAM does not tell the id of a role or user")
+		return nil, errors.New("IAM response has no role or user ID")
 	}
 	d := &details{*p, e.Path.text, map[string]string{}, e.ARN.text}
 	for _, t := range e.Tags {

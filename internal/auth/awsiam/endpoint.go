@@ -19,7 +19,7 @@ func newEndpoint(service, address string) (endpoint, error) {
 	}
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" {
-		return endpoint{}, errors.New("must be an address that begins with https:// or http://, without a question")
+		return endpoint{}, errors.New("must be a URL that begins with https:// or http:// and has no query string")
 	}
 	return endpoint{service, u}, nil
 }
@@ -41,5 +41,5 @@ func (e endpoint) route(signed *url.URL) (string, error) {
 	if e.fixed != nil && strings.EqualFold(signed.Host, e.fixed.Host) && signed.Scheme == e.fixed.Scheme && path == strings.Trim(e.fixed.Path, "/") {
 		return signed.String(), nil
 	}
-	return "", errors.New("it is signed for an address that is neither AWS's own nor the endpoint of the auth method")
+	return "", errors.New("signed URL is neither an AWS endpoint nor the auth method's endpoint")
 }

@@ -37,7 +37,7 @@ type place struct {
 // SearchKeys looks in the environment, in ~/.aws/credentials, and asks the machine, when a key is needed. Where there is none the
 // error names the setting that would have given one.
 func SearchKeys(setting string) *credentials.Credentials {
-	return credentials.New(&searched{setting: setting, places: []place{{"the environment", &credentials.EnvAWS{}}, {"the file of credentials", &credentials.FileAWSCredentials{}}, {"the machine", &credentials.IAM{}}}})
+	return credentials.New(&searched{setting: setting, places: []place{{"the environment", &credentials.EnvAWS{}}, {"the credentials file", &credentials.FileAWSCredentials{}}, {"instance metadata", &credentials.IAM{}}}})
 }
 
 // RetrieveWithCredContext implements credentials.Provider.
@@ -54,7 +54,7 @@ func (s *searched) RetrieveWithCredContext(cc *credentials.CredContext) (credent
 		}
 		none = append(none, fmt.Sprintf("%s: %v", p.name, err))
 	}
-	return credentials.Value{}, fmt.Errorf("there is no key: %s is not set, and other places have none (%s)", s.setting, strings.Join(none, "; "))
+	return credentials.Value{}, fmt.Errorf("no AWS credentials found: %s is not set and no other source has any (%s)", s.setting, strings.Join(none, "; "))
 }
 
 // Retrieve implements credentials.Provider.

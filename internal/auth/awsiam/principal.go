@@ -22,7 +22,7 @@ func (p *principal) arn() string {
 
 // parseARN reads the name of a role, a user, or a session of a role. The path is in none of the fields.
 func parseARN(arn string) (*principal, error) {
-	unknown := fmt.Errorf("%q is the name of no role or user", arn)
+	unknown := fmt.Errorf("%q is not a role or user ARN", arn)
 	parts := strings.Split(arn, ":")
 	if len(parts) != 6 || parts[0] != "arn" || parts[1] == "" || parts[3] != "" || parts[4] == "" {
 		return nil, unknown
@@ -48,9 +48,9 @@ func checkBound(arn string, details bool) error {
 	start, open := strings.CutSuffix(arn, "*")
 	switch {
 	case len(parts) != 6 || parts[0] != "arn" || parts[2] != "iam":
-		return errors.New("must be the name of a role or a user, such as arn:aws:iam::123456789012:role/web")
+		return errors.New("must be a role or user ARN, such as arn:aws:iam::123456789012:role/web")
 	case strings.Contains(start, "*"):
-		return errors.New("may have one * only, at its end")
+		return errors.New("may contain only one *, at the end")
 	case open && !details:
 		return errors.New("may end in * only with EnableIAMEntityDetails")
 	case details:
@@ -58,7 +58,7 @@ func checkBound(arn string, details bool) error {
 	}
 	p, err := parseARN(arn)
 	if err == nil && p.arn() != arn {
-		return fmt.Errorf("may have a path only with EnableIAMEntityDetails: without it, who comes is %s", p.arn())
+		return fmt.Errorf("may have a path only with EnableIAMEntityDetails: without it, use %s", p.arn())
 	}
 	return err
 }

@@ -69,15 +69,15 @@ func newRequest(method, address, headers, body string) (*request, error) {
 	r := &request{method: method, header: http.Header{}, body: body}
 	var err error
 	if r.address, err = url.Parse(address); err != nil || r.address.Host == "" || r.address.User != nil || r.address.RawQuery != "" || r.address.Fragment != "" || r.address.ForceQuery {
-		return nil, errors.New("the address of a signed request must be one of a host, without a question")
+		return nil, errors.New("the URL of a signed request must have a host and no query string")
 	}
 	all, err := members[[]string](headers)
 	if err != nil {
-		return nil, fmt.Errorf("the headers of a signed request: what is there %w", err)
+		return nil, fmt.Errorf("the header list of a signed request %w", err)
 	}
 	for name, values := range all {
 		if len(values) != 1 || strings.ContainsFunc(values[0], func(c rune) bool { return c < ' ' || c == 0x7f }) {
-			return nil, errors.New("each header of a signed request must have one value of one line")
+			return nil, errors.New("each header of a signed request must have one single-line value")
 		}
 		r.header[textproto.CanonicalMIMEHeaderKey(name)] = values
 	}
@@ -87,7 +87,7 @@ func newRequest(method, address, headers, body string) (*request, error) {
 // members reads a JSON object in which no name comes twice, in whatever case: nobody is to read another one of two.
 func members[T any](text string) (map[string]T, error) {
 	d := json.NewDecoder(strings.NewReader(text))
-	odd := errors.New("is no JSON object of the expected form")
+	odd := errors.New("is not a JSON object of the expected form")
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
 		return nil, odd
 	}
@@ -134,10 +134,10 @@ func (r *request) keepSigned(service string, allowed []string) error {
 		value, there := r.header[name]
 		switch {
 		case !slices.Contains(allowed, name):
-			return fmt.Errorf("the header %q is signed, and is none of those that may be: AllowedSTSHeaderValues adds some", name)
+			return fmt.Errorf("the header %q is signed but not allowed: add it to AllowedSTSHeaderValues", name)
 		case name == "Host" || name == "Content-Length": // which every request has of its own
 		case !there:
-			return fmt.Errorf("the header %q is signed and missing", name)
+			return fmt.Errorf("the header %q is signed but missing", name)
 		default:
 			kept[name] = value
 		}
@@ -148,7 +148,7 @@ func (r *request) keepSigned(service string, allowed []string) error {
 
 // signedHeaders reads what a signature covers. It must cover the host and the time, and be for a service.
 func signedHeaders(signature, service string) ([]string, error) {
-	odd := errors.New("it has no signature of AWS's fourth version that covers host and x-amz-date")
+	odd := errors.New("no AWS Signature Version 4 that covers host and x-amz-date")
 	fields, ok := strings.CutPrefix(signature, algorithm+" ")
 	parts := strings.Split(fields, ",")
 	if !ok || len(parts) != 3 {
@@ -165,7 +165,7 @@ func signedHeaders(signature, service string) ([]string, error) {
 		return nil, odd
 	}
 	if scope[len(scope)-2] != service {
-		return nil, fmt.Errorf("it is signed for another service than %s", service)
+		return nil, fmt.Errorf("signed for a service other than %s", service)
 	}
 	return names, nil
 }
@@ -177,24 +177,24 @@ const formType = "application/x-www-form-urlencoded"
 func (r *request) checkForm(actions []string) error {
 	kind, _, err := mime.ParseMediaType(r.header.Get("Content-Type"))
 	if err != nil || kind != formType {
-		return errors.New("its Content-Type must be " + formType)
+		return errors.New("header Content-Type must be " + formType)
 	}
 	form, err := url.ParseQuery(r.body)
 	if err != nil {
-		return errors.New("its body is no form")
+		return errors.New("body is not form-encoded")
 	}
 	action := form.Get("Action")
 	if !slices.Contains(actions, action) {
-		return fmt.Errorf("its action must be %s", strings.Join(actions, " or "))
+		return fmt.Errorf("action must be %s", strings.Join(actions, " or "))
 	}
 	needed := map[string]string{"GetRole": "RoleName", "GetUser": "UserName"}[action]
 	for name, values := range form {
 		if len(values) != 1 || name != "Action" && name != "Version" && name != needed {
-			return fmt.Errorf("its body has what %s does not need, or something twice", action)
+			return fmt.Errorf("body has a duplicate or unexpected parameter for %s", action)
 		}
 	}
 	if needed != "" && form.Get(needed) == "" {
-		return fmt.Errorf("its body lacks %s", needed)
+		return fmt.Errorf("body lacks %s", needed)
 	}
 	return nil
 }

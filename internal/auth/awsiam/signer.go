@@ -33,7 +33,7 @@ func (s *Signer) Proof(ctx context.Context) (string, error) {
 	at := &url.URL{Scheme: "https", Host: host, Path: "/"}
 	sts, err := newEndpoint("sts", s.STSEndpoint)
 	if err != nil {
-		return "", fmt.Errorf("the endpoint of STS %w", err)
+		return "", fmt.Errorf("the STS endpoint %w", err)
 	}
 	if sts.fixed != nil {
 		at = sts.fixed.JoinPath("/")
@@ -44,7 +44,7 @@ func (s *Signer) Proof(ctx context.Context) (string, error) {
 		r.sign(s.Keys, scope, time.Now())
 		who, err := newClient(1).caller(ctx, sts, r)
 		if err != nil {
-			return "", fmt.Errorf("whose the keys are: %w", err)
+			return "", fmt.Errorf("get AWS caller identity: %w", err)
 		}
 		about := s.about(who)
 		headers, err := json.Marshal(about.header)

@@ -59,11 +59,11 @@ func parseAssertion(text string) (*assertion, error) {
 		return add(fact{claim: p[3], list: true, not: p[2] != "", parameter: p[1]})
 	})
 	if strings.Contains(text, "${") {
-		return nil, errors.New(`a parameter can only be compared: value.NAME == "${node}", or "${node}" in list.NAME, or their contraries`)
+		return nil, errors.New(`a parameter can only be compared: value.NAME == "${node}", or "${node}" in list.NAME, or their negations`)
 	}
 	for _, f := range a.facts {
 		if !slices.Contains(parameters, f.parameter) {
-			return nil, fmt.Errorf("there is no parameter %q, only: %s", f.parameter, strings.Join(parameters, ", "))
+			return nil, fmt.Errorf("unknown parameter %q; available: %s", f.parameter, strings.Join(parameters, ", "))
 		}
 	}
 	var err error
@@ -71,7 +71,7 @@ func parseAssertion(text string) (*assertion, error) {
 	return a, err
 }
 
-var errAssertion = errors.New("does not hold")
+var errAssertion = errors.New("is not satisfied")
 
 // holds returns nil if the assertion holds.
 func (a *assertion) holds(c *Claims, parameters map[string]string) error {

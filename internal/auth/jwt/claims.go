@@ -122,7 +122,7 @@ func New(c Config, keys Keys) (*Checker, error) {
 	for i, text := range c.Assertions {
 		a, err := parseAssertion(text)
 		if err != nil {
-			return nil, wrong("Assertions", "number %d: %s", i+1, err)
+			return nil, wrong("Assertions", "assertion %d: %s", i+1, err)
 		}
 		k.assertions = append(k.assertions, a)
 	}
@@ -205,7 +205,7 @@ func (k *Checker) checkSignature(token string) (all jwt.MapClaims, unknownKey bo
 	var wellFormed, weakKey bool
 	_, err = k.parser.ParseWithClaims(token, all, func(t *jwt.Token) (any, error) {
 		if _, critical := t.Header["crit"]; critical { // what it names has to be understood: RFC 7515, section 4.1.11
-			return nil, errors.New("the token has extensions that are not known here (crit)")
+			return nil, errors.New("the token has unsupported critical extensions (crit)")
 		}
 		wellFormed = true
 		var set jwt.VerificationKeySet

@@ -144,9 +144,9 @@ func TestUnusableConfigurations(t *testing.T) {
 		field, reason string
 		change        func(*Config)
 	}{
-		{"Assertions", "number 1", func(c *Config) { c.Assertions = []string{`value.node == "a${node}"`} }},
-		{"Assertions", "number 2", func(c *Config) { c.Assertions = []string{`value.node == "${node}"`, `value.node ==`} }},
-		{"Assertions", `there is no parameter "root"`, func(c *Config) { c.Assertions = []string{`value.node == "${root}"`} }},
+		{"Assertions", "assertion 1", func(c *Config) { c.Assertions = []string{`value.node == "a${node}"`} }},
+		{"Assertions", "assertion 2", func(c *Config) { c.Assertions = []string{`value.node == "${node}"`, `value.node ==`} }},
+		{"Assertions", `unknown parameter "root"`, func(c *Config) { c.Assertions = []string{`value.node == "${root}"`} }},
 		{"JWTSupportedAlgs", "HS256", func(c *Config) { c.JWTSupportedAlgs = []string{"HS256"} }},
 		{"JWTValidationPubKeys", "exactly one of", func(c *Config) { c.JWKSURL = "https://x" }},
 		{"JWTValidationPubKeys", "exactly one of", func(c *Config) { c.JWTValidationPubKeys, c.JWKSURL, c.OIDCDiscoveryURL = nil, "https://x", "https://x" }},

@@ -26,7 +26,7 @@ func NewClient(ca string) (*Client, error) {
 	if ca != "" {
 		settings.RootCAs = x509.NewCertPool()
 		if !settings.RootCAs.AppendCertsFromPEM([]byte(ca)) {
-			return nil, errors.New("the certificates to trust are no certificates in PEM")
+			return nil, errors.New("no valid PEM certificate in the CA bundle")
 		}
 	}
 	return &Client{&http.Client{Timeout: answerTime, CheckRedirect: checkRedirect,
@@ -37,9 +37,9 @@ func NewClient(ca string) (*Client, error) {
 func checkRedirect(next *http.Request, asked []*http.Request) error {
 	switch {
 	case len(asked) >= 5:
-		return errors.New("it sends on more than 5 times")
+		return errors.New("stopped after 5 redirects")
 	case asked[0].URL.Scheme == "https" && next.URL.Scheme != "https":
-		return fmt.Errorf("it sends on from https:// to %s://", next.URL.Scheme)
+		return fmt.Errorf("refused redirect from https:// to %s://", next.URL.Scheme)
 	}
 	return nil
 }
@@ -65,13 +65,13 @@ func (c *Client) Do(r *http.Request, into any) error {
 		return err
 	}
 	if len(body) > maxAnswer {
-		return fmt.Errorf("%s answers more than %d bytes", r.URL.Host, maxAnswer)
+		return fmt.Errorf("%s returned more than %d bytes", r.URL.Host, maxAnswer)
 	}
 	if answer.StatusCode/100 != 2 {
-		return fmt.Errorf("%s answers %s", r.URL.Host, answer.Status)
+		return fmt.Errorf("%s returned %s", r.URL.Host, answer.Status)
 	}
 	if err := json.Unmarshal(body, into); err != nil {
-		return fmt.Errorf("%s answers what is not the JSON that is expected: %w", r.URL.Host, err)
+		return fmt.Errorf("%s returned unexpected JSON: %w", r.URL.Host, err)
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ func (r *remote) describe(ctx context.Context) (*description, error) {
 	}
 	about := r.cached().about
 	if !about.loginable() {
-		return nil, errors.New("the issuer does not tell where to log in (authorization_endpoint and token_endpoint)")
+		return nil, errors.New("the OIDC discovery document needs a valid authorization_endpoint and token_endpoint")
 	}
 	return about, about.checkTLS()
 }
@@ -89,7 +89,7 @@ func IsAddress(text string) bool {
 func (d *description) checkTLS() error {
 	for _, address := range []string{d.Authorization, d.Token, d.UserInfo} {
 		if strings.HasPrefix(d.Issuer, "https:") && address != "" && !strings.HasPrefix(address, "https:") {
-			return fmt.Errorf("the issuer is at https://, and sends people and codes to %q", address)
+			return fmt.Errorf("the HTTPS issuer advertises the insecure endpoint %q", address)
 		}
 	}
 	return nil

@@ -72,7 +72,7 @@ func newPlace(c *Config) (place, error) {
 		p, address, name, caName = place{"", c.OIDCDiscoveryURL, c.OIDCDiscoveryCACert}, c.OIDCDiscoveryURL, "OIDCDiscoveryURL", "OIDCDiscoveryCACert"
 	}
 	if !IsAddress(address) {
-		return p, wrong(name, "%s must be an address that begins with https:// or http://", name)
+		return p, wrong(name, "%s must be a URL that begins with https:// or http://", name)
 	}
 	if _, err := NewClient(p.ca); err != nil {
 		return p, wrong(caName, "%s: %s", caName, err)

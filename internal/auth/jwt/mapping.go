@@ -122,7 +122,7 @@ func moment(claim any) (time.Time, error) {
 	number, _ := claim.(json.Number)
 	seconds, err := number.Float64()
 	if err != nil || seconds < 0 || seconds > 1<<40 {
-		return time.Time{}, errors.New("is not a time in seconds since 1970")
+		return time.Time{}, errors.New("is not a Unix timestamp in seconds")
 	}
 	if seconds == 0 {
 		return time.Time{}, nil

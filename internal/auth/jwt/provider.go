@@ -105,14 +105,14 @@ func (p *Provider) Redeem(ctx context.Context, v Visit, back Return) (*Claims, e
 	var refused *oauth2.RetrieveError
 	if errors.As(err, &refused) { // whose text has the whole answer
 		why := cmp.Or(refused.ErrorDescription, refused.ErrorCode, refused.Response.Status)
-		return nil, fmt.Errorf("the provider does not redeem the code: %.200q", why)
+		return nil, fmt.Errorf("the provider rejected the authorization code: %.200q", why)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("redeem the code: %w", err)
+		return nil, fmt.Errorf("exchange authorization code: %w", err)
 	}
 	token, _ := granted.Extra("id_token").(string)
 	if token == "" {
-		return nil, errors.New("the provider has given no ID token")
+		return nil, errors.New("the provider returned no ID token")
 	}
 	all, err := p.checker.verify(ctx, token)
 	if err != nil {
@@ -124,7 +124,7 @@ func (p *Provider) Redeem(ctx context.Context, v Visit, back Return) (*Claims, e
 	// What is not known of somebody is never taken for what is not so: a selector may want a claim to be missing.
 	if missing := p.checker.missing(all); about.UserInfo != "" && len(missing) > 0 {
 		if err := p.addUserInfo(ctx, c, about.UserInfo, granted.AccessToken, all); err != nil {
-			return nil, fmt.Errorf("the ID token lacks claims that the mappings name (%s), and the provider's user info cannot be used: %w", strings.Join(missing, ", "), err)
+			return nil, fmt.Errorf("the ID token lacks mapped claims (%s), and the provider's user info cannot be used: %w", strings.Join(missing, ", "), err)
 		}
 	}
 	return p.checker.conclude(all, nil)
@@ -137,9 +137,9 @@ func (d *description) sent(issuer *string) error {
 	case issuer == nil || *issuer == d.Issuer:
 		return nil
 	case *issuer != "":
-		return fmt.Errorf("the browser comes back from another provider (iss): %.200q", *issuer)
+		return fmt.Errorf("the callback names a different issuer (iss): %.200q", *issuer)
 	case d.NamesItself:
-		return errors.New("the browser comes back without the name of the provider (iss), which always gives it")
+		return errors.New("the callback lacks the issuer parameter (iss) that the provider advertises")
 	}
 	return nil
 }
@@ -175,9 +175,9 @@ func (p *Provider) checkWay(all map[string]any) error {
 	case len(p.config.ACRValues) == 0 || slices.Contains(p.config.ACRValues, way):
 		return nil
 	case way == "":
-		return errors.New("the provider does not tell how the user has authenticated (acr), which has to be one of the OIDCACRValues")
+		return errors.New("the ID token has no authentication context (acr), which OIDCACRValues requires")
 	}
-	return fmt.Errorf("the user has authenticated by %.200q (acr), which is none of the OIDCACRValues", way)
+	return fmt.Errorf("authentication context %.200q (acr) is not listed in OIDCACRValues", way)
 }
 
 // addUserInfo adds the claims that the provider's endpoint of that name has beyond those of the ID token: OpenID Connect
@@ -200,7 +200,7 @@ func (p *Provider) addUserInfo(ctx context.Context, c *Client, address, accessTo
 		return err
 	}
 	if more["sub"] != all["sub"] {
-		return errors.New("it is of another subject (sub)")
+		return errors.New("subject (sub) does not match the ID token")
 	}
 	for name, claim := range more {
 		if all[name] == nil {

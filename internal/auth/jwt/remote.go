@@ -98,7 +98,7 @@ func (r *remote) refresh(ctx context.Context) error {
 	if err == nil {
 		r.current.Store(set)
 	} else {
-		err = fmt.Errorf("fetch the keys of the issuer: %w", err)
+		err = fmt.Errorf("fetch JWKS: %w", err)
 	}
 	if ctx.Err() == nil { // one caller's cancellation must not fail the others
 		r.finished, r.err = number, err

@@ -27,7 +27,7 @@ const firstSerial = 7
 func Generate(clusterID string, now time.Time) (*Initialize, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("generate the key of the root: %w", err)
+		return nil, fmt.Errorf("generate root CA key: %w", err)
 	}
 	template, keyID, err := rootTemplate(clusterID, &key.PublicKey, now)
 	if err != nil {
@@ -35,11 +35,11 @@ func Generate(clusterID string, now time.Time) (*Initialize, error) {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
-		return nil, fmt.Errorf("sign the root: %w", err)
+		return nil, fmt.Errorf("sign root certificate: %w", err)
 	}
 	secret, err := x509.MarshalECPrivateKey(key)
 	if err != nil {
-		return nil, fmt.Errorf("encode the key of the root: %w", err)
+		return nil, fmt.Errorf("encode root CA key: %w", err)
 	}
 	fingerprint := sha1.Sum(der)
 	return &Initialize{
@@ -57,7 +57,7 @@ func Generate(clusterID string, now time.Time) (*Initialize, error) {
 func rootTemplate(clusterID string, key *ecdsa.PublicKey, now time.Time) (*x509.Certificate, []byte, error) {
 	der, err := x509.MarshalPKIXPublicKey(key)
 	if err != nil {
-		return nil, nil, fmt.Errorf("encode the public key of the root: %w", err)
+		return nil, nil, fmt.Errorf("encode root CA public key: %w", err)
 	}
 	keyID := sha256.Sum256(der)
 	domain := TrustDomain(clusterID)

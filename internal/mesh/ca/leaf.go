@@ -70,7 +70,7 @@ func RenewAfter(life time.Duration) time.Duration {
 func NewLeafRequest(uri string) (csr, key string, err error) {
 	id, err := url.Parse(uri)
 	if err != nil {
-		return "", "", fmt.Errorf("the URI of a service: %w", err)
+		return "", "", fmt.Errorf("invalid service URI: %w", err)
 	}
 	request, secret, err := newRequest(&x509.CertificateRequest{URIs: []*url.URL{id}})
 	return string(request), string(secret), err
@@ -111,11 +111,11 @@ func (s *Signer) SignLeaf(ctx context.Context, az acl.Authorizer, r *LeafRequest
 	id := func(domain string) *url.URL { return ServiceID(domain, s.Datacenter, r.Service) }
 	switch want := id(TrustDomain(root.ExternalTrustDomain)).String(); {
 	case r.Service == "":
-		return nil, rpc.Errorf(rpc.Invalid, "Service must be given")
+		return nil, rpc.Errorf(rpc.Invalid, "Service is required")
 	case csr.URIs[0].String() != want:
-		return nil, rpc.Errorf(rpc.Invalid, "CSR must be for the URI %q, and is for %q", want, csr.URIs[0])
+		return nil, rpc.Errorf(rpc.Invalid, "CSR must be for the URI %q, but is for %q", want, csr.URIs[0])
 	case len(csr.DNSNames)+len(csr.IPAddresses)+len(csr.EmailAddresses) > 0:
-		return nil, rpc.Errorf(rpc.Invalid, "CSR: the certificate of a service has no names but its URI")
+		return nil, rpc.Errorf(rpc.Invalid, "CSR: a service certificate must have no SANs other than its URI")
 	}
 	leave, err := s.admit(ctx)
 	if err != nil {

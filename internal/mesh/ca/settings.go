@@ -136,7 +136,7 @@ func (c *Reconfigure) Apply(tx *state.Tx) (any, error) {
 	return true, nil
 }
 
-var errNoAuthority = rpc.Errorf(rpc.NoLeader, "there is no certificate authority yet: try again later")
+var errNoAuthority = rpc.Errorf(rpc.NoLeader, "the CA is not initialized yet: try again later")
 
 // Settings answers SettingsMethod.
 func (s *Service) Settings(ctx context.Context, az acl.Authorizer, _ *struct{}) (*Settings, error) {
@@ -304,18 +304,18 @@ func (s *Service) nextRoot(f *form) (*Root, error) {
 	case kind == "" || strong(cert.PublicKey) != nil:
 		return nil, fmt.Errorf("PrivateKey must be ECDSA of 256 bits or more, or RSA of %d bits or more", minRSA)
 	case !cert.IsCA || cert.CheckSignatureFrom(cert) != nil:
-		return nil, fmt.Errorf("RootCert must be the certificate of an authority, signed by itself")
+		return nil, fmt.Errorf("RootCert must be a self-signed CA certificate")
 	case now.After(cert.NotAfter) || now.Add(backdated).Before(cert.NotBefore):
-		return nil, fmt.Errorf("RootCert must be valid now, and is from %s to %s", cert.NotBefore, cert.NotAfter)
+		return nil, fmt.Errorf("RootCert must be valid now, but is valid from %s to %s", cert.NotBefore, cert.NotAfter)
 	case len(cert.URIs) != 1 || cert.URIs[0].String() != "spiffe://"+TrustDomain(authority.ClusterID):
-		return nil, fmt.Errorf("RootCert must have the one URI spiffe://%s", TrustDomain(authority.ClusterID))
+		return nil, fmt.Errorf("RootCert must have exactly one URI SAN, spiffe://%s", TrustDomain(authority.ClusterID))
 	}
 	id := sha1.Sum(cert.Raw)
 	if roots[at].ID == colons(id[:]) {
 		return nil, nil
 	}
 	if len(roots) >= maxRoots {
-		return nil, fmt.Errorf("there are %d roots, more than %d are not kept", len(roots), maxRoots)
+		return nil, fmt.Errorf("too many CA roots: %d, the limit is %d", len(roots), maxRoots)
 	}
 	across, err := crossSign(cert, roots[at], authority)
 	if err != nil {
@@ -349,11 +349,11 @@ func keyKind(key crypto.PublicKey) (string, int) {
 func crossSign(next *x509.Certificate, old *Root, authority *Authority) (string, error) {
 	signer, err := tls.X509KeyPair([]byte(old.RootCert), []byte(authority.PrivateKey))
 	if err != nil {
-		return "", fmt.Errorf("the authority's key: %w", err)
+		return "", fmt.Errorf("load CA private key: %w", err)
 	}
 	parent, err := x509.ParseCertificate(signer.Certificate[0])
 	if err != nil {
-		return "", fmt.Errorf("the authority's certificate: %w", err)
+		return "", fmt.Errorf("load CA certificate: %w", err)
 	}
 	t := *next
 	t.AuthorityKeyId = parent.SubjectKeyId
@@ -362,11 +362,11 @@ func crossSign(next *x509.Certificate, old *Root, authority *Authority) (string,
 	}
 	t.SignatureAlgorithm = x509.UnknownSignatureAlgorithm // of the old key
 	if t.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)); err != nil {
-		return "", fmt.Errorf("choose a serial number: %w", err)
+		return "", fmt.Errorf("generate serial number: %w", err)
 	}
 	der, err := x509.CreateCertificate(rand.Reader, &t, parent, next.PublicKey, signer.PrivateKey)
 	if err != nil {
-		return "", fmt.Errorf("sign the new root with the old one: %w", err)
+		return "", fmt.Errorf("cross-sign the new root: %w", err)
 	}
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), nil
 }

@@ -85,7 +85,7 @@ func newRequest(t *x509.CertificateRequest) (csr, key []byte, err error) {
 	}
 	der, err := x509.CreateCertificateRequest(rand.Reader, t, secret)
 	if err != nil {
-		return nil, nil, fmt.Errorf("make a request for a certificate: %w", err)
+		return nil, nil, fmt.Errorf("create CSR: %w", err)
 	}
 	encoded, err := x509.MarshalECPrivateKey(secret)
 	if err != nil {
@@ -111,8 +111,8 @@ func NewSigner(s *Service, allowed bool, datacenter string, domains ...string) *
 
 // What clients are told that get no certificate.
 var (
-	errSignRate   = rpc.Errorf(rpc.Limited, "too many certificates are asked for: try again later")
-	errNotAllowed = rpc.Errorf(rpc.NotImplemented, "this server gives no certificates to clients: auto_encrypt.allow_tls is not set")
+	errSignRate   = rpc.Errorf(rpc.Limited, "certificate signing rate limit exceeded: try again later")
+	errNotAllowed = rpc.Errorf(rpc.NotImplemented, "this server does not issue client certificates: auto_encrypt.allow_tls is not set")
 )
 
 // Sign answers SignMethod, to who may register the node.
@@ -161,7 +161,7 @@ func readCSR(text string) (*x509.CertificateRequest, error) {
 		return nil, rpc.Errorf(rpc.Invalid, "CSR: %s", err)
 	}
 	if len(csr.URIs) != 1 {
-		return nil, rpc.Errorf(rpc.Invalid, "CSR must have exactly one URI, and has %d", len(csr.URIs))
+		return nil, rpc.Errorf(rpc.Invalid, "CSR must have exactly one URI, but has %d", len(csr.URIs))
 	}
 	return csr, strong(csr.PublicKey)
 }
@@ -173,14 +173,14 @@ func (s *Signer) read(r *SignRequest) (*x509.CertificateRequest, error) {
 		return nil, err
 	}
 	if id, want := csr.URIs[0], AgentID("", s.Datacenter, r.Node); id.Scheme != want.Scheme || id.Path != want.Path || id.RawQuery != "" || id.Fragment != "" || id.User != nil {
-		return nil, rpc.Errorf(rpc.Invalid, "CSR must be for the URI of node %q in datacenter %q, and is for %q", r.Node, s.Datacenter, id)
+		return nil, rpc.Errorf(rpc.Invalid, "CSR must be for the URI of node %q in datacenter %q, but is for %q", r.Node, s.Datacenter, id)
 	}
 	if len(csr.EmailAddresses) > 0 || len(csr.DNSNames)+len(csr.IPAddresses) > maxNames {
-		return nil, rpc.Errorf(rpc.Invalid, "CSR may have %d names and addresses at most, and no mail addresses", maxNames)
+		return nil, rpc.Errorf(rpc.Invalid, "CSR may have at most %d DNS and IP SANs, and no email SANs", maxNames)
 	}
 	for _, name := range csr.DNSNames {
 		if !s.signs(name) {
-			return nil, rpc.Errorf(rpc.Invalid, "CSR: a client's certificate cannot be for the name %q", name)
+			return nil, rpc.Errorf(rpc.Invalid, "CSR: a client certificate cannot include the name %q", name)
 		}
 	}
 	return csr, nil
@@ -245,11 +245,11 @@ func (s *Signer) issue(csr *x509.CertificateRequest, id func(domain string) *url
 	}
 	signer, err := tls.X509KeyPair([]byte(root.RootCert), []byte(authority.PrivateKey))
 	if err != nil {
-		return nil, fmt.Errorf("the authority's key: %w", err)
+		return nil, fmt.Errorf("load CA private key: %w", err)
 	}
 	parent, err := x509.ParseCertificate(signer.Certificate[0])
 	if err != nil {
-		return nil, fmt.Errorf("the authority's certificate: %w", err)
+		return nil, fmt.Errorf("load CA certificate: %w", err)
 	}
 	t, err := template(csr, id(TrustDomain(root.ExternalTrustDomain)), parent, settings(tx).LeafTTL)
 	if err != nil {
@@ -272,7 +272,7 @@ func (s *Signer) issue(csr *x509.CertificateRequest, id func(domain string) *url
 func template(csr *x509.CertificateRequest, id *url.URL, parent *x509.Certificate, ttl time.Duration) (*x509.Certificate, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {
-		return nil, fmt.Errorf("choose a serial number: %w", err)
+		return nil, fmt.Errorf("generate serial number: %w", err)
 	}
 	der, err := x509.MarshalPKIXPublicKey(csr.PublicKey)
 	if err != nil {

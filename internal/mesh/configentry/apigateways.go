@@ -215,7 +215,7 @@ func (g *Gateway) settle(name string) error {
 }
 
 func (*BoundGateway) settle(string) error {
-	return refuse("bound-api-gateway is made by the servers from api-gateway and its routes: write those")
+	return refuse("bound-api-gateway is read-only: write the api-gateway entry and its routes instead")
 }
 
 func parents(all []Reference) error {
@@ -338,7 +338,7 @@ func (c *Certificate) settle(name string) error {
 	}
 	pair, err := tls.X509KeyPair([]byte(c.Certificate), []byte(c.PrivateKey))
 	if err != nil {
-		return refuse("certificate and private key do not belong together: %v", err)
+		return refuse("certificate and private key do not match: %v", err)
 	}
 	if k, ok := pair.PrivateKey.(*rsa.PrivateKey); ok && k.N.BitLen() < 2048 {
 		return refuse("PrivateKey is too short: RSA keys need 2048 bits")

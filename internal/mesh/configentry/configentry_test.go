@@ -167,7 +167,7 @@ func TestRefused(t *testing.T) {
 		`{"Kind":"exported-services","Name":"default","Services":[{"Name":"web","Consumers":[{"Peer":"p"}]}]}`:         "cross-datacenter failover",
 		`{"Kind":"ingress-gateway","Name":"g","Listeners":[{"Port":1,"Protocol":"http","Services":[{"Name":"api"}]}]}`: "does not match defined listener protocol",
 		`{"Kind":"sameness-group","Name":"g"}`:                                                                         "enterprise-only",
-		`{"Kind":"bound-api-gateway","Name":"g"}`:                                                                      "made by the servers",
+		`{"Kind":"bound-api-gateway","Name":"g"}`:                                                                      "is read-only",
 		`{"Kind":"api-gateway","Name":"g"}`:                                                                            "Listeners must not be empty",
 		`{"Kind":"http-route","Name":"r","Rules":[{"Matches":[{"Method":"odd"}]}]}`:                                    "invalid method",
 		`{"Kind":"control-plane-request-limit","Name":"l"}`:                                                            "invalid config entry kind",

@@ -198,8 +198,8 @@ func TestIntentionsAreNamed(t *testing.T) {
 	}{
 		{ChangeIntention{Verb: UpdateIntention, Destination: "a"}, "Cannot modify non-existent intention: ''"},
 		{ChangeIntention{Verb: DeleteIntention}, "Cannot delete non-existent intention: ''"},
-		{ChangeIntention{Verb: CreateIntention, Destination: "a"}, "An intention is created with an ID"},
-		{ChangeIntention{Verb: CreateIntention, ID: idA, Destination: "a"}, "There is an intention of the ID '" + idA + "' already"},
+		{ChangeIntention{Verb: CreateIntention, Destination: "a"}, "ID is required to create an intention"},
+		{ChangeIntention{Verb: CreateIntention, ID: idA, Destination: "a"}, "An intention with ID '" + idA + "' already exists"},
 	} {
 		c.change.Source = `{"Name": "web", "Action": "allow"}`
 		if _, err := s.ChangeIntention(t.Context(), only{acl.DenyAll(), "a"}, &c.change); err == nil || err.Error() != c.want {

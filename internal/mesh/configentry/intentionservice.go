@@ -91,7 +91,7 @@ func (s *Service) ChangeIntention(ctx context.Context, az acl.Authorizer, c *Cha
 	if c.ID == "" { // which Apply would find in any intention without one
 		switch {
 		case c.Verb == CreateIntention:
-			return false, refuse("An intention is created with an ID")
+			return false, refuse("ID is required to create an intention")
 		case c.Verb == UpdateIntention:
 			return false, refuse(noSuchToModify, "")
 		case c.Verb == DeleteIntention && c.Destination == "":
@@ -103,7 +103,7 @@ func (s *Service) ChangeIntention(ctx context.Context, az acl.Authorizer, c *Cha
 		case err != nil:
 			return false, err
 		case e != nil && c.Verb == CreateIntention:
-			return false, refuse("There is an intention of the ID '%s' already", c.ID)
+			return false, refuse("An intention with ID '%s' already exists", c.ID)
 		case e != nil:
 			if err := may(az, ServiceIntentions, e.Name, acl.Write); err != nil {
 				return false, err
@@ -159,7 +159,7 @@ func Legacy(i *Intention, verb string) (*ChangeIntention, error) {
 	}
 	switch {
 	case len(i.Permissions) > 0:
-		say("Permissions: they can be written with /v1/connect/intentions/exact and as a configuration entry only")
+		say("Permissions can only be set through /v1/connect/intentions/exact or a service-intentions config entry")
 	case i.Action != Allow && i.Action != Deny:
 		say("Action must be set to 'allow' or 'deny'")
 	}

@@ -413,7 +413,7 @@ func validateTLS(lowest, highest string) error {
 
 func (m *MeshSettings) settle(name string) error {
 	if name != meshName {
-		return refuse("mesh has no Name but %q", meshName)
+		return refuse("mesh Name must be empty or %q", meshName)
 	}
 	if m.TLS != nil {
 		if err := m.TLS.Incoming.validate(); err != nil {

@@ -66,7 +66,7 @@ func Compile(entries *configentry.Lookup, req Request, trustDomain string) (*Cha
 func (c *compiler) charge(size int) error {
 	c.size += size
 	if c.size+c.entries.BytesRead() > MaxSize {
-		return errorf("discovery chain %q is too large: its routes, splits, redirects and failover targets, with all they say, come to more than %d MB",
+		return errorf("discovery chain %q is too large: its routes, splits, redirects and failover targets exceed %d MB",
 			c.req.Service, MaxSize>>20)
 	}
 	return nil
