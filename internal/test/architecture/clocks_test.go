@@ -7,20 +7,21 @@ import (
 
 // dated are the files that make numbers of moments or moments of numbers, with the reason why they may.
 var dated = map[string]string{
-	"internal/acl/moment.go":             "the end of a token is a moment by contract",
-	"internal/acl/types.go":              "the end of a token is a moment by contract",
-	"agent/handshake.go":                 "a deadline that is over for good",
-	"agent/info.go":                      "it is shown",
-	"agent/local/restore.go":             "it outlives the process, and counts for a TTL at most",
-	"agent/local/ttl.go":                 "it outlives the process",
-	"internal/logging/rotated.go":        "it is a name",
-	"internal/snapshot/backup/backup.go": "it outlives the process, and the future counts as now",
-	"internal/auth/jwt/mapping.go":       "a login's claims are moments by contract",
-	"cmd/lictor/snapshot.go":             "it is a name",
-	"dnsserver/nodes.go":                 "it is the serial number of a zone",
-	"health/h2ping.go":                   "a deadline that is over for good",
-	"health/udp.go":                      "a deadline that is over for good",
-	"httpapi/ui/directory.go":            "it is a name",
+	"raftstore/storage/store.go":              "it is hashed to identify a log entry",
+	"internal/acl/timestamp.go":               "the end of a token is a moment by contract",
+	"internal/acl/store/types.go":             "the end of a token is a moment by contract",
+	"httpapi/listener/tls.go":                 "a deadline that is over for good",
+	"agent/info.go":                           "it is shown",
+	"agent/local/restore.go":                  "it outlives the process, and counts for a TTL at most",
+	"agent/local/ttl.go":                      "it outlives the process",
+	"internal/logging/rotated.go":             "it is a name",
+	"internal/snapshot/backup/backup.go":      "it outlives the process, and the future counts as now",
+	"internal/auth/jwt/mapping.go":            "a login's claims are moments by contract",
+	"cmd/lictor/command/snapshot/snapshot.go": "it is a name",
+	"dnsserver/nodes.go":                      "it is the serial number of a zone",
+	"health/h2ping.go":                        "a deadline that is over for good",
+	"health/udp.go":                           "a deadline that is over for good",
+	"httpapi/ui/directory.go":                 "it is a name",
 }
 
 var dating = regexp.MustCompile(`\.Unix(Nano|Milli|Micro)?\(\)|\btime\.Unix(Milli|Micro)?\(`)

@@ -5,25 +5,42 @@ import (
 	"errors"
 	"io"
 	"os/exec"
+	"path"
+	"slices"
 	"strings"
 	"testing"
 )
 
-// levels says how high each package stands. A package may import those below it.
-var levels = map[string]int{
-	"internal/textfile": -1,
+// layers lists the packages from the bottom up. A package may import only those of earlier layers.
+var layers = [][]string{
+	{"internal/textfile", "internal/retry", "internal/keypath", "internal/view/gzipchunk"},
+	{"internal/state", "internal/rpc", "internal/expiry", "internal/telemetry", "internal/logging", "internal/tlsconfig", "internal/ratelimit", "internal/hclparse", "internal/snapshot/consulsnap", "internal/sys/*"},
+	{"internal/acl", "internal/atrest", "internal/filter", "internal/replicator", "internal/snapshot", "internal/view/rowset", "gossip/validate", "agent/watch", "cmd/lictor/client"},
+	{"internal/auth/*", "internal/view/list", "cmd/lictor/cli", "cmd/lictor/lock"},
+	{"raftstore/storage", "internal/auth"},
+	{"raftstore", "internal/view"}, // below all data domains
+	{"kv", "catalog", "catalog/coordinate", "gossip/userevent", "internal/acl/store", "internal/mesh/ca", "internal/snapshot/backup"},
+	{"kv/replication", "internal/session", "internal/mesh/configentry"},
+	{"catalog/preparedquery", "raftstore/autopilot", "internal/txn", "internal/mesh/discoverychain"},
+	{"gossip", "health", "internal/schema"},
+	{"httpapi/*"},
+	{"httpapi", "dnsserver"},
+	{"agent/config", "agent/remoteexec"},
+	{"agent/local", "agent/audit", "agent/leafcert", "agent/token"},
+	{"agent/agentenv"},
+	{"agent/router"},
+	{"agent/autoconfig", "agent/client", "agent/federation"},
+	{"agent/server"},
+	{"agent"},
+	{"cmd/lictor/command/*"},
+	{"cmd/lictor"},
+}
 
-	"internal/state": 0, "internal/expiry": 0, "internal/rpc": 0, "internal/telemetry": 0, "internal/tlsconfig": 0, "internal/ratelimit": 0, "internal/snapshot/consulsnap": 0, "internal/sys/subprocess": 0, "internal/sys/atomicfile": 0, "internal/sys/gctune": 0, "internal/hclparse": 0,
-	"internal/atrest": 1, "internal/filter": 1, "agent/watch": 1, "internal/replicator": 1,
-	"internal/auth/jwt": 2, "internal/auth/awsiam": 2,
-	"internal/acl": 3,
-	"kv":           4, "catalog": 4, "catalog/coordinate": 4, "gossip/userevent": 4, "internal/mesh/ca": 4, "internal/snapshot/backup": 4,
-	"internal/session": 5, "internal/mesh/configentry": 5, "kv/replication": 5, "catalog/preparedquery": 6, "internal/txn": 6, // query and txn name sessions
-	"raftstore": 7, "gossip": 7, "health": 7, "internal/view": 7,
-	"httpapi": 8, "dnsserver": 8, "httpapi/ui": 8,
-	"agent/config": 9, "internal/logging": 9, "agent/remoteexec": 9,
-	"agent/local": 10, "agent/audit": 10, "agent/leafcert": 10, "agent": 11,
-	"cmd/lictor/client": 1, "cmd/lictor/lock": 2, "cmd/lictor": 12,
+// layerOf returns a package's position in layers, or -1.
+func layerOf(name string) int {
+	return slices.IndexFunc(layers, func(layer []string) bool {
+		return slices.Contains(layer, name) || slices.Contains(layer, path.Dir(name)+"/*")
+	})
 }
 
 // owners says which packages alone may import a library.
@@ -31,17 +48,17 @@ var owners = map[string]struct {
 	packages []string
 	reason   string
 }{
-	"github.com/hashicorp/raft":        {[]string{"raftstore"}, "the rest of the house knows state.Log"},
-	"github.com/hashicorp/raft-wal":    {[]string{"raftstore"}, "the rest of the house knows state.Log"},
-	"github.com/hashicorp/raft-boltdb": {[]string{"raftstore"}, "the rest of the house knows state.Log"},
-	"github.com/hashicorp/serf":        {[]string{"gossip"}, "the rest of the house knows member events"},
-	"github.com/hashicorp/memberlist":  {[]string{"gossip"}, "the rest of the house knows member events"},
-	"github.com/miekg/dns":             {[]string{"dnsserver"}, "the rest of the house knows nothing of DNS packets"},
-	"github.com/minio/minio-go":        {[]string{"internal/snapshot/backup", "internal/auth/awsiam"}, "the rest of the house knows archives, not buckets, and who somebody is, not keys"},
+	"github.com/hashicorp/raft":        {[]string{"raftstore", "raftstore/storage"}, "other packages use state.Log"},
+	"github.com/hashicorp/raft-wal":    {[]string{"raftstore/storage"}, "other packages use state.Log"},
+	"github.com/hashicorp/raft-boltdb": {[]string{"raftstore/storage"}, "other packages use state.Log"},
+	"github.com/hashicorp/serf":        {[]string{"gossip"}, "other packages use member events"},
+	"github.com/hashicorp/memberlist":  {[]string{"gossip", "gossip/validate", "internal/test/gossipmsg"}, "other packages use member events"},
+	"github.com/miekg/dns":             {[]string{"dnsserver"}, "other packages never see DNS packets"},
+	"github.com/minio/minio-go":        {[]string{"internal/snapshot/backup", "internal/auth/awsiam"}, "other packages use snapshots and verified identities"},
 	"google.golang.org/grpc":           {[]string{"health"}, "it is there for gRPC health checks only"},
-	"github.com/golang-jwt/jwt":        {[]string{"internal/auth/jwt", "internal/test/fakeoidc"}, "the rest of the house knows claims"},
-	"golang.org/x/oauth2":              {[]string{"internal/auth/jwt"}, "the rest of the house knows claims"},
-	"github.com/spf13/cobra":           {[]string{"cmd/lictor"}, "only the command line has commands"},
+	"github.com/golang-jwt/jwt":        {[]string{"internal/auth/jwt", "internal/test/fakeoidc"}, "other packages use claims"},
+	"golang.org/x/oauth2":              {[]string{"internal/auth/jwt"}, "other packages use claims"},
+	"github.com/spf13/cobra":           {[]string{"cmd/lictor/cli"}, "only the command line has commands"},
 	"github.com/hashicorp/consul":      {nil, "its modules are for tests only"},
 }
 
@@ -72,20 +89,20 @@ func packages(t *testing.T) []listed {
 	}
 }
 
-func TestKnowledgeFlowsDown(t *testing.T) {
+func TestImportsFollowLayers(t *testing.T) {
 	for _, p := range packages(t) {
 		name := strings.TrimPrefix(p.ImportPath, module)
 		if strings.HasPrefix(name, "internal/test/") {
 			continue
 		}
-		level, ok := levels[name]
-		if !ok {
-			t.Errorf("%s has no level: give it one in this test and in docs/architecture.md", name)
+		level := layerOf(name)
+		if level < 0 {
+			t.Errorf("%s is missing from layers", name)
 		}
 		for _, imported := range p.Imports {
 			below, ours := strings.CutPrefix(imported, module)
-			if ours && !strings.HasPrefix(below, "internal/test/") && levels[below] >= level {
-				t.Errorf("%s (level %d) imports %s (level %d): knowledge flows down; declare what it needs as an interface of its own", name, level, below, levels[below])
+			if ours && !strings.HasPrefix(below, "internal/test/") && layerOf(below) >= level {
+				t.Errorf("%s (layer %d) imports %s (layer %d): declare what it needs as an interface of its own", name, level, below, layerOf(below))
 			}
 			if below == "agent/local" && name != "agent" {
 				t.Errorf("%s imports agent/local, which is for agent alone: declare the few methods it needs", name)

@@ -16,7 +16,7 @@ var trusting = map[string]string{
 	"catalog/listing.go":         "package rpc calls it, which has looked",
 	"gossip/userevent/inbox.go":  "an event has no lists",
 	"internal/state/snapshot.go": "all of a row has arrived, element by element",
-	"raftstore/commands.go":      "entries of the log come from servers, which have encoded them",
+	"raftstore/codec.go":         "entries of the log come from servers, which have encoded them",
 }
 
 // Generated code makes room for as many elements as a message claims to have. So whatever comes from others is decoded by
