@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"lictor/agent/base"
+	"lictor/agent/agentenv"
 	"lictor/agent/server"
 	"lictor/agent/token"
 	"lictor/internal/acl"
@@ -19,7 +19,7 @@ import (
 
 // aclResolver resolves ACL tokens to authorizers, in both modes.
 type aclResolver struct {
-	*base.Env
+	*agentenv.Env
 	caller  rpc.Caller
 	resolve server.ResolveFunc // tests may set it before Start
 }

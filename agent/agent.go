@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"lictor/agent/agentenv"
 	"lictor/agent/autoconfig"
-	"lictor/agent/base"
 	"lictor/agent/config"
 	"lictor/agent/local"
 	"lictor/agent/remoteexec"
@@ -59,7 +59,7 @@ type Build struct {
 // An Agent is one agent. New makes it, Start runs it, and Stop ends it, once and for all.
 type Agent struct {
 	Config
-	*base.Env
+	*agentenv.Env
 	sources   config.Sources
 	logs      *logging.Logger
 	described atomic.Pointer[config.Node] // replaced by Reload
@@ -110,7 +110,7 @@ func New(c Config) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	env := &base.Env{Cfg: loaded.Config, Log: logs.Slog()}
+	env := &agentenv.Env{Cfg: loaded.Config, Log: logs.Slog()}
 	a := &Agent{Config: c, Env: env, logs: logs, announced: map[string]bool{}, left: make(chan struct{}), failed: make(chan error, 1)}
 	env.Fail = a.reportFatal
 	a.transport = &transport{Env: env, network: c.Network, certs: new(tlsconfig.Store)}
@@ -238,8 +238,10 @@ func (a *Agent) openLocal() error {
 		Catalog: &local.Servers{Caller: a.caller, Views: a.views, Node: a.Cfg.Node.Name},
 		Health: health.Config{Log: a.Log.With("module", "agent.checks"), OutputMaxSize: a.Cfg.Checks.OutputMaxSize, DeregisterMin: a.Cfg.Internal.DeregisterMin,
 			EnableScriptChecks: a.Cfg.Checks.Scripts, EnableLocalScriptChecks: a.Cfg.Checks.LocalScripts, Alias: &aliases{a}, AgentTLS: a.transport.checkTLS(), DockerHost: os.Getenv("DOCKER_HOST")},
-		Settings:     localSettings(a.Cfg),
-		Tokens:       a.Tokens.Local,
+		Settings: localSettings(a.Cfg),
+		Tokens: func() local.Tokens {
+			return local.Tokens{Agent: a.Tokens.Get(token.Agent), Default: a.Tokens.Get(token.Default), ConfigFile: a.Tokens.Get(token.ConfigFile)}
+		},
 		ClusterSize:  a.pools.lan.NumMembers,
 		SyncInterval: a.Cfg.Internal.SyncInterval,
 		SidecarPorts: local.PortRange{Min: a.Cfg.Network.Ports.SidecarMin, Max: a.Cfg.Network.Ports.SidecarMax},

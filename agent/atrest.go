@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"lictor/agent/agentenv"
 	"lictor/agent/autoconfig"
-	"lictor/agent/base"
 	"lictor/agent/config"
 	"lictor/agent/local"
 	"lictor/agent/server"
@@ -22,7 +22,7 @@ import (
 
 // keyRotator reports and rotates the keys that encrypt the data directory.
 type keyRotator struct {
-	*base.Env
+	*agentenv.Env
 	local  *local.State
 	auto   *autoconfig.Client
 	server *server.Server // nil on client agents

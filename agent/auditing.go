@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
+	"lictor/agent/agentenv"
 	"lictor/agent/audit"
-	"lictor/agent/base"
 	"lictor/agent/config"
 	"lictor/dnsserver"
 	"lictor/httpapi"
@@ -19,7 +19,7 @@ import (
 
 // auditTrail writes HTTP requests, DNS queries and local operations to the audit log.
 type auditTrail struct {
-	*base.Env
+	*agentenv.Env
 	acls  *aclResolver
 	sinks *audit.Log
 }

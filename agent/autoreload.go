@@ -7,7 +7,7 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 
-	"lictor/agent/base"
+	"lictor/agent/agentenv"
 	"lictor/agent/config"
 )
 
@@ -16,7 +16,7 @@ import (
 const settle = 500 * time.Millisecond
 
 // startWatching reloads the configuration when one of its files changes, if auto_reload_config asks for it.
-func startWatching(env *base.Env, sources config.Sources, reload func()) {
+func startWatching(env *agentenv.Env, sources config.Sources, reload func()) {
 	if !env.Cfg.Node.AutoReload {
 		return
 	}
@@ -36,7 +36,7 @@ func startWatching(env *base.Env, sources config.Sources, reload func()) {
 	})
 }
 
-func (w *sourceWatch) run(env *base.Env, reload func()) {
+func (w *sourceWatch) run(env *agentenv.Env, reload func()) {
 	quiet := time.NewTimer(settle)
 	quiet.Stop()
 	for {

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"lictor/agent/base"
+	"lictor/agent/agentenv"
 	"lictor/catalog/coordinate"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
@@ -13,7 +13,7 @@ import (
 
 // coordinateUpdater sends the agent's network coordinate to the servers.
 type coordinateUpdater struct {
-	*base.Env
+	*agentenv.Env
 	pools  *gossipPools
 	caller rpc.Caller
 }

@@ -14,14 +14,14 @@ import (
 	"github.com/shirou/gopsutil/v4/host"
 	"golang.org/x/sys/unix"
 
-	"lictor/agent/base"
+	"lictor/agent/agentenv"
 	"lictor/internal/sys/atomicfile"
 	"lictor/internal/textfile"
 )
 
 // dataDirectory manages the lock, node ID and server metadata in data_dir.
 type dataDirectory struct {
-	*base.Env
+	*agentenv.Env
 }
 
 // openData makes the data directory this process's own, finds the node's id and writes the pid file.

@@ -1,7 +1,7 @@
 package agent
 
 import (
-	"lictor/agent/base"
+	"lictor/agent/agentenv"
 	"lictor/agent/remoteexec"
 	"lictor/agent/server"
 	"lictor/gossip"
@@ -10,7 +10,7 @@ import (
 
 // eventDispatcher dispatches the user events received over gossip.
 type eventDispatcher struct {
-	*base.Env
+	*agentenv.Env
 	events *userevent.Inbox
 	remote *remoteexec.Runner // nil if remote exec is disabled
 }

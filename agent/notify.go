@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"lictor/agent/base"
+	"lictor/agent/agentenv"
 	"lictor/internal/retry"
 )
 
@@ -20,7 +20,7 @@ const (
 
 // readiness tracks the startup state reported to systemd.
 type readiness struct {
-	*base.Env
+	*agentenv.Env
 	pools    *gossipPools
 	notified atomic.Bool // READY=1 has been sent
 }

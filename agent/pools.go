@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"lictor/agent/base"
+	"lictor/agent/agentenv"
 	"lictor/agent/config"
 	"lictor/agent/federation"
 	"lictor/gossip"
@@ -22,7 +22,7 @@ import (
 
 // gossipPools manages the agent's membership in the LAN and WAN pools.
 type gossipPools struct {
-	*base.Env
+	*agentenv.Env
 	transport *transport
 	build     Build
 	lan, wan  *gossip.Pool           // wan is nil on client agents

@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"lictor/agent/base"
+	"lictor/agent/agentenv"
 	"lictor/agent/config"
 	"lictor/agent/server"
 	"lictor/gossip"
@@ -19,7 +19,7 @@ import (
 
 // transport opens and accepts connections between agents and manages their certificates.
 type transport struct {
-	*base.Env
+	*agentenv.Env
 	network gossip.Network
 	certs   *tlsconfig.Store
 	mux     *rpc.Mux // nil on client agents

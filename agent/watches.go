@@ -13,14 +13,14 @@ import (
 	"sync"
 	"time"
 
-	"lictor/agent/base"
+	"lictor/agent/agentenv"
 	"lictor/agent/watch"
 )
 
 // watches are those of the configuration that run now. A reload leaves alone what has not changed, so that nothing is
 // delivered twice.
 type watches struct {
-	*base.Env
+	*agentenv.Env
 	api http.Handler
 
 	mu      sync.Mutex // guards what follows

@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"lictor/agent/base"
+	"lictor/agent/agentenv"
 	"lictor/agent/config"
 	"lictor/agent/router"
 	"lictor/internal/atrest"
@@ -30,7 +30,7 @@ import (
 
 // Client requests and renews a client agent's settings and certificate.
 type Client struct {
-	*base.Env
+	*agentenv.Env
 	certs  *tlsconfig.Store
 	dial   func(context.Context, rpc.Target) (net.Conn, error)
 	route  *router.Router // set by Start
@@ -38,7 +38,7 @@ type Client struct {
 }
 
 // NewClient returns a client that installs its certificates in certs. dial must connect without a client certificate.
-func NewClient(env *base.Env, certs *tlsconfig.Store, dial func(context.Context, rpc.Target) (net.Conn, error)) *Client {
+func NewClient(env *agentenv.Env, certs *tlsconfig.Store, dial func(context.Context, rpc.Target) (net.Conn, error)) *Client {
 	return &Client{Env: env, certs: certs, dial: dial}
 }
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"lictor/agent/base"
+	"lictor/agent/agentenv"
 	"lictor/agent/config"
 )
 
@@ -27,7 +27,7 @@ func TestIntroToken(t *testing.T) {
 			t.Errorf("%v: %v", row, err)
 			continue
 		}
-		if got, err := (&Client{Env: &base.Env{Cfg: l.Config}}).introToken(); err != nil || got != row.want {
+		if got, err := (&Client{Env: &agentenv.Env{Cfg: l.Config}}).introToken(); err != nil || got != row.want {
 			t.Errorf("%v: got %q, %v", row, got, err)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"lictor/agent/base"
+	"lictor/agent/agentenv"
 	"lictor/agent/config"
 	"lictor/gossip"
 	"lictor/internal/acl"
@@ -20,7 +20,7 @@ import (
 
 // Server handles auto_config requests.
 type Server struct {
-	*base.Env
+	*agentenv.Env
 	lan     *gossip.Pool
 	Signer  *ca.Signer   // must be set before the first request
 	checker *jwt.Checker // nil if authorization is disabled
@@ -34,7 +34,7 @@ var staticKeys = map[string]string{
 }
 
 // NewServer builds the intro token validator from the configuration.
-func NewServer(env *base.Env, lan *gossip.Pool) (*Server, error) {
+func NewServer(env *agentenv.Env, lan *gossip.Pool) (*Server, error) {
 	c := &env.Cfg.Auto.Config.Authorization
 	if !c.Enabled {
 		return &Server{Env: env, lan: lan}, nil
@@ -128,7 +128,7 @@ func (h *Server) settingsFor(node string) (string, error) {
 }
 
 // WatchRoots keeps certs trusting the built-in CA's roots until the agent stops.
-func WatchRoots(env *base.Env, views *view.Views, certs *tlsconfig.Store) {
+func WatchRoots(env *agentenv.Env, views *view.Views, certs *tlsconfig.Store) {
 	var index uint64
 	for env.Ctx.Err() == nil {
 		answer, err := view.Read(env.Ctx, views, ca.RootsQuery, &view.Options{MinIndex: index}, struct{}{})

@@ -8,7 +8,7 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 
-	"lictor/agent/base"
+	"lictor/agent/agentenv"
 	"lictor/agent/router"
 	"lictor/gossip"
 	"lictor/internal/acl"
@@ -18,10 +18,9 @@ import (
 	"lictor/internal/view"
 )
 
-// Client is an agent's way to the servers, where it is none itself: calls go to them, and answers to queries come from
-// views that they keep up to date.
+// Client forwards RPCs to the servers and feeds the agent's views from them.
 type Client struct {
-	*base.Env
+	*agentenv.Env
 	Router   *router.Router
 	Views    *view.Views
 	onLeader func()
@@ -30,7 +29,7 @@ type Client struct {
 }
 
 // New starts a client. registry lists the servers' RPC methods. onLeader is called after each leader change.
-func New(env *base.Env, lan *gossip.Pool, dial router.DialFunc, registry *rpc.Registry[acl.Authorizer], onLeader func()) *Client {
+func New(env *agentenv.Env, lan *gossip.Pool, dial router.DialFunc, registry *rpc.Registry[acl.Authorizer], onLeader func()) *Client {
 	c := &Client{Env: env, registry: registry, onLeader: onLeader}
 	c.Router = router.New(env, lan, dial, func() (rpc.Target, bool) {
 		if t := c.leader.Load(); t != nil {

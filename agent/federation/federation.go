@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"lictor/agent/base"
+	"lictor/agent/agentenv"
 	"lictor/agent/router"
 	"lictor/gossip"
 	"lictor/internal/rpc"
@@ -20,7 +20,7 @@ import (
 // Federation routes a server's cross-datacenter RPCs. It tracks remote servers through WAN gossip, and local servers as
 // possible relays.
 type Federation struct {
-	*base.Env
+	*agentenv.Env
 	route         *router.Router
 	lan, wan      *gossip.Pool // wan is nil if WAN gossip is disabled
 	outboundToken func(context.Context, string) string
@@ -30,7 +30,7 @@ type Federation struct {
 }
 
 // New returns a Federation. outboundToken maps a request's token to the one that may leave the datacenter.
-func New(env *base.Env, route *router.Router, lan, wan *gossip.Pool, outboundToken func(context.Context, string) string) *Federation {
+func New(env *agentenv.Env, route *router.Router, lan, wan *gossip.Pool, outboundToken func(context.Context, string) string) *Federation {
 	return &Federation{Env: env, route: route, lan: lan, wan: wan, outboundToken: outboundToken, remotes: map[string]*remoteDC{}}
 }
 

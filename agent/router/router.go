@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"lictor/agent/base"
+	"lictor/agent/agentenv"
 	"lictor/agent/config"
 	"lictor/gossip"
 	"lictor/internal/retry"
@@ -168,7 +168,7 @@ func (r *Router) LeaderOrBest() (rpc.Target, bool) {
 type DialFunc func(ctx context.Context, datacenter, address string) (net.Conn, error)
 
 // New returns a router for the local datacenter. Its connections close when the agent stops.
-func New(env *base.Env, lan *gossip.Pool, dial DialFunc, leader func() (rpc.Target, bool)) *Router {
+func New(env *agentenv.Env, lan *gossip.Pool, dial DialFunc, leader func() (rpc.Target, bool)) *Router {
 	l := &env.Cfg.Limits
 	r := &Router{ctx: env.Ctx, Servers: newServerList(env.NodeID, Distance(lan)), leader: leader, hold: env.Cfg.Raft.Performance.RPCHoldTimeout, timeout: l.RPCClientTimeout, datacenter: env.Cfg.Node.Datacenter, Removed: new(atomic.Bool)}
 	r.Servers.probeAlive = func(t rpc.Target) bool { return r.alive(t, 0) }

@@ -8,8 +8,8 @@ import (
 	"net"
 	"time"
 
+	"lictor/agent/agentenv"
 	"lictor/agent/autoconfig"
-	"lictor/agent/base"
 	"lictor/agent/config"
 	"lictor/agent/federation"
 	"lictor/agent/router"
@@ -49,7 +49,7 @@ type ResolveFunc = func(ctx context.Context, token string) (acl.Authorizer, erro
 
 // Deps are the parts of the agent that a server uses.
 type Deps struct {
-	*base.Env
+	*agentenv.Env
 	LAN, WAN *gossip.Pool // WAN is nil if WAN gossip is disabled
 	Mux      *rpc.Mux
 	Dial     router.DialFunc

@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 
 	"lictor/agent/config"
-	"lictor/agent/local"
 	"lictor/internal/atrest"
 	"lictor/internal/rpc"
 	"lictor/internal/sys/atomicfile"
@@ -151,11 +150,6 @@ func (s *Store) DNS() string {
 		return t
 	}
 	return s.Get(Default)
-}
-
-// Local returns the tokens for anti-entropy sync.
-func (s *Store) Local() local.Tokens {
-	return local.Tokens{Agent: s.Get(Agent), Default: s.Get(Default), ConfigFile: s.Get(ConfigFile)}
 }
 
 // Agent returns the token for the agent's own requests.

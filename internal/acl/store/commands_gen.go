@@ -7,187 +7,6 @@ import (
 )
 
 // MarshalMsg implements msgp.Marshaler
-func (z *Initialize) MarshalMsg(b []byte) (o []byte, err error) {
-	o = msgp.Require(b, z.Msgsize())
-	// map header, size 5
-	// string "Policies"
-	o = append(o, 0x85, 0xa8, 0x50, 0x6f, 0x6c, 0x69, 0x63, 0x69, 0x65, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Policies)))
-	for za0001 := range z.Policies {
-		if z.Policies[za0001] == nil {
-			o = msgp.AppendNil(o)
-		} else {
-			o, err = z.Policies[za0001].MarshalMsg(o)
-			if err != nil {
-				err = msgp.WrapError(err, "Policies", za0001)
-				return
-			}
-		}
-	}
-	// string "Anonymous"
-	o = append(o, 0xa9, 0x41, 0x6e, 0x6f, 0x6e, 0x79, 0x6d, 0x6f, 0x75, 0x73)
-	if z.Anonymous == nil {
-		o = msgp.AppendNil(o)
-	} else {
-		o, err = z.Anonymous.MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "Anonymous")
-			return
-		}
-	}
-	// string "Token"
-	o = append(o, 0xa5, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
-	if z.Token == nil {
-		o = msgp.AppendNil(o)
-	} else {
-		o, err = z.Token.MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "Token")
-			return
-		}
-	}
-	// string "Once"
-	o = append(o, 0xa4, 0x4f, 0x6e, 0x63, 0x65)
-	o = msgp.AppendBool(o, z.Once)
-	// string "Reset"
-	o = append(o, 0xa5, 0x52, 0x65, 0x73, 0x65, 0x74)
-	o = msgp.AppendUint64(o, z.Reset)
-	return
-}
-
-// UnmarshalMsg implements msgp.Unmarshaler
-func (z *Initialize) UnmarshalMsg(bts []byte) (o []byte, err error) {
-	var field []byte
-	_ = field
-	var zb0001 uint32
-	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
-	if err != nil {
-		err = msgp.WrapError(err)
-		return
-	}
-	for zb0001 > 0 {
-		zb0001--
-		field, bts, err = msgp.ReadMapKeyZC(bts)
-		if err != nil {
-			err = msgp.WrapError(err)
-			return
-		}
-		switch msgp.UnsafeString(field) {
-		case "Policies":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Policies")
-				return
-			}
-			if cap(z.Policies) >= int(zb0002) {
-				z.Policies = (z.Policies)[:zb0002]
-			} else {
-				z.Policies = make([]*Policy, zb0002)
-			}
-			for za0001 := range z.Policies {
-				if msgp.IsNil(bts) {
-					bts, err = msgp.ReadNilBytes(bts)
-					if err != nil {
-						return
-					}
-					z.Policies[za0001] = nil
-				} else {
-					if z.Policies[za0001] == nil {
-						z.Policies[za0001] = new(Policy)
-					}
-					bts, err = z.Policies[za0001].UnmarshalMsg(bts)
-					if err != nil {
-						err = msgp.WrapError(err, "Policies", za0001)
-						return
-					}
-				}
-			}
-		case "Anonymous":
-			if msgp.IsNil(bts) {
-				bts, err = msgp.ReadNilBytes(bts)
-				if err != nil {
-					return
-				}
-				z.Anonymous = nil
-			} else {
-				if z.Anonymous == nil {
-					z.Anonymous = new(Token)
-				}
-				bts, err = z.Anonymous.UnmarshalMsg(bts)
-				if err != nil {
-					err = msgp.WrapError(err, "Anonymous")
-					return
-				}
-			}
-		case "Token":
-			if msgp.IsNil(bts) {
-				bts, err = msgp.ReadNilBytes(bts)
-				if err != nil {
-					return
-				}
-				z.Token = nil
-			} else {
-				if z.Token == nil {
-					z.Token = new(Token)
-				}
-				bts, err = z.Token.UnmarshalMsg(bts)
-				if err != nil {
-					err = msgp.WrapError(err, "Token")
-					return
-				}
-			}
-		case "Once":
-			z.Once, bts, err = msgp.ReadBoolBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Once")
-				return
-			}
-		case "Reset":
-			z.Reset, bts, err = msgp.ReadUint64Bytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Reset")
-				return
-			}
-		default:
-			bts, err = msgp.Skip(bts)
-			if err != nil {
-				err = msgp.WrapError(err)
-				return
-			}
-		}
-	}
-	o = bts
-	return
-}
-
-// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z *Initialize) Msgsize() (s int) {
-	s = 1 + 9 + msgp.ArrayHeaderSize
-	for za0001 := range z.Policies {
-		if z.Policies[za0001] == nil {
-			s += msgp.NilSize
-		} else {
-			s += z.Policies[za0001].Msgsize()
-		}
-	}
-	s += 10
-	if z.Anonymous == nil {
-		s += msgp.NilSize
-	} else {
-		s += z.Anonymous.Msgsize()
-	}
-	s += 6
-	if z.Token == nil {
-		s += msgp.NilSize
-	} else {
-		s += z.Token.Msgsize()
-	}
-	s += 5 + msgp.BoolSize + 6 + msgp.Uint64Size
-	return
-}
-
-// MarshalMsg implements msgp.Marshaler
 func (z DeleteAuthMethod) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// map header, size 1
@@ -463,6 +282,187 @@ func (z *DeleteTokens) Msgsize() (s int) {
 	for za0001 := range z.AccessorIDs {
 		s += msgp.StringPrefixSize + len(z.AccessorIDs[za0001])
 	}
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z *Initialize) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// map header, size 5
+	// string "Policies"
+	o = append(o, 0x85, 0xa8, 0x50, 0x6f, 0x6c, 0x69, 0x63, 0x69, 0x65, 0x73)
+	o = msgp.AppendArrayHeader(o, uint32(len(z.Policies)))
+	for za0001 := range z.Policies {
+		if z.Policies[za0001] == nil {
+			o = msgp.AppendNil(o)
+		} else {
+			o, err = z.Policies[za0001].MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "Policies", za0001)
+				return
+			}
+		}
+	}
+	// string "Anonymous"
+	o = append(o, 0xa9, 0x41, 0x6e, 0x6f, 0x6e, 0x79, 0x6d, 0x6f, 0x75, 0x73)
+	if z.Anonymous == nil {
+		o = msgp.AppendNil(o)
+	} else {
+		o, err = z.Anonymous.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "Anonymous")
+			return
+		}
+	}
+	// string "Token"
+	o = append(o, 0xa5, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
+	if z.Token == nil {
+		o = msgp.AppendNil(o)
+	} else {
+		o, err = z.Token.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "Token")
+			return
+		}
+	}
+	// string "Once"
+	o = append(o, 0xa4, 0x4f, 0x6e, 0x63, 0x65)
+	o = msgp.AppendBool(o, z.Once)
+	// string "Reset"
+	o = append(o, 0xa5, 0x52, 0x65, 0x73, 0x65, 0x74)
+	o = msgp.AppendUint64(o, z.Reset)
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *Initialize) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var field []byte
+	_ = field
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	for zb0001 > 0 {
+		zb0001--
+		field, bts, err = msgp.ReadMapKeyZC(bts)
+		if err != nil {
+			err = msgp.WrapError(err)
+			return
+		}
+		switch msgp.UnsafeString(field) {
+		case "Policies":
+			var zb0002 uint32
+			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Policies")
+				return
+			}
+			if cap(z.Policies) >= int(zb0002) {
+				z.Policies = (z.Policies)[:zb0002]
+			} else {
+				z.Policies = make([]*Policy, zb0002)
+			}
+			for za0001 := range z.Policies {
+				if msgp.IsNil(bts) {
+					bts, err = msgp.ReadNilBytes(bts)
+					if err != nil {
+						return
+					}
+					z.Policies[za0001] = nil
+				} else {
+					if z.Policies[za0001] == nil {
+						z.Policies[za0001] = new(Policy)
+					}
+					bts, err = z.Policies[za0001].UnmarshalMsg(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Policies", za0001)
+						return
+					}
+				}
+			}
+		case "Anonymous":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.Anonymous = nil
+			} else {
+				if z.Anonymous == nil {
+					z.Anonymous = new(Token)
+				}
+				bts, err = z.Anonymous.UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Anonymous")
+					return
+				}
+			}
+		case "Token":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.Token = nil
+			} else {
+				if z.Token == nil {
+					z.Token = new(Token)
+				}
+				bts, err = z.Token.UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Token")
+					return
+				}
+			}
+		case "Once":
+			z.Once, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Once")
+				return
+			}
+		case "Reset":
+			z.Reset, bts, err = msgp.ReadUint64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Reset")
+				return
+			}
+		default:
+			bts, err = msgp.Skip(bts)
+			if err != nil {
+				err = msgp.WrapError(err)
+				return
+			}
+		}
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *Initialize) Msgsize() (s int) {
+	s = 1 + 9 + msgp.ArrayHeaderSize
+	for za0001 := range z.Policies {
+		if z.Policies[za0001] == nil {
+			s += msgp.NilSize
+		} else {
+			s += z.Policies[za0001].Msgsize()
+		}
+	}
+	s += 10
+	if z.Anonymous == nil {
+		s += msgp.NilSize
+	} else {
+		s += z.Anonymous.Msgsize()
+	}
+	s += 6
+	if z.Token == nil {
+		s += msgp.NilSize
+	} else {
+		s += z.Token.Msgsize()
+	}
+	s += 5 + msgp.BoolSize + 6 + msgp.Uint64Size
 	return
 }
 

@@ -1,5 +1,5 @@
-// Package base holds the state that an agent's components share, so that none of them depends on the agent itself.
-package base
+// Package agentenv holds the state that an agent's components share, so that none of them depends on the agent itself.
+package agentenv
 
 import (
 	"context"
