@@ -78,3 +78,10 @@ func appendMap(to, b []byte) (out, rest []byte, err error) {
 	}
 	return to, b, nil
 }
+
+// AppendCanonical appends a MessagePack value with the keys of its maps sorted, so that equal values give equal bytes.
+// The value must come from a local encoder: its lengths are trusted.
+func AppendCanonical(to, value []byte) ([]byte, error) {
+	to, _, err := appendSorted(to, value)
+	return to, err
+}

@@ -14,6 +14,7 @@ type edit struct {
 	first    uint64         // nodes of lower owners may be seen by readers
 	replaced []*trigger     // of nodes and leaves that readers may see
 	touched  map[string]uint64
+	pending  []pendingKey // for the journals
 }
 
 // A tree is one index of a table in the making.
@@ -41,6 +42,8 @@ func (e *edit) reset() {
 		e.touched = map[string]uint64{}
 	}
 	clear(e.touched)
+	clear(e.pending)
+	e.pending = e.pending[:0]
 	clear(e.replaced)
 	if e.replaced = e.replaced[:0]; cap(e.replaced) > lot {
 		e.replaced = nil

@@ -94,21 +94,41 @@ func (t *Table[T]) put(tx *Tx, row *T) {
 	if key == "" {
 		panic(fmt.Sprintf("state: table %s: row has no key", t.name))
 	}
-	was := e.insert(slot, key, row)
+	was, _ := e.insert(slot, key, row).(*T)
+	t.reindex(tx, key, was, row)
+}
+
+// reindex updates the secondary indexes and journals for a row that changes from was to row. Either may be nil.
+func (t *Table[T]) reindex(tx *Tx, key string, was, row *T) {
+	t.record(tx, 0, key)
+	slot := t.slot(tx)
 	for i := range t.others {
-		x, slot := &t.others[i], slot+1+i
-		keys := x.Keys(row)
-		if was != nil {
-			for j, k := range x.Keys(was.(*T)) {
-				if j >= len(keys) || keys[j] != k {
-					e.delete(slot, x.full(k, key))
-				}
+		x, nth := &t.others[i], i+1
+		before, after := x.keysOf(was), x.keysOf(row)
+		if x.Distinct {
+			t.recount(tx, nth, before, after)
+			continue
+		}
+		for j, k := range before {
+			if j >= len(after) || after[j] != k {
+				k = x.full(k, key)
+				tx.edit.delete(slot+nth, k)
+				t.record(tx, nth, k)
 			}
 		}
-		for _, k := range keys {
-			e.insert(slot, x.full(k, key), row)
+		for _, k := range after {
+			k = x.full(k, key)
+			tx.edit.insert(slot+nth, k, row)
+			t.record(tx, nth, k)
 		}
 	}
+}
+
+func (x *Index[T]) keysOf(row *T) []string {
+	if row == nil {
+		return nil
+	}
+	return x.Keys(row)
 }
 
 // Delete removes the row with the same key as row, if there is one, and moves the table's index.
@@ -118,12 +138,7 @@ func (t *Table[T]) Delete(tx *Tx, row *T) {
 	if l == nil {
 		return
 	}
-	for i := range t.others {
-		x := &t.others[i]
-		for _, k := range x.Keys(l.row.(*T)) {
-			e.delete(slot+1+i, x.full(k, key))
-		}
-	}
+	t.reindex(tx, key, l.row.(*T), nil)
 	e.delete(slot, key)
 	tx.Touch(t.name)
 }

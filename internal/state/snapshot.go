@@ -100,6 +100,7 @@ func (db *DB) Restore(r io.Reader) error {
 	db.showing.Lock()
 	defer db.showing.Unlock()
 	old := db.live.Swap(g)
+	db.resetJournals()
 	close(old.abandoned)
 	return nil
 }

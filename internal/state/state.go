@@ -22,7 +22,9 @@ type DB struct {
 	edit   *edit         // what writing transactions use, one after the other
 	// showing is held while a change becomes visible and wakes its watchers: who sees any of it finds that all watches
 	// on the rest have fired.
-	showing sync.RWMutex
+	showing  sync.RWMutex
+	version  Version   // guarded by showing
+	journals []journal // by slot; guarded by showing
 }
 
 // A generation is the store between two restores of a snapshot. Its abandoned channel is closed when a restore
@@ -51,6 +53,8 @@ func Open(tables ...AnyTable) (*DB, error) {
 		db.slots[t.identity()] = db.trees
 		db.trees += len(names)
 	}
+	db.journals = make([]journal, db.trees)
+	db.resetJournals()
 	db.edit = newEdit(&db.owners)
 	db.live.Store(newGeneration(db.empty()))
 	return db, nil
@@ -86,7 +90,7 @@ func (db *DB) Read() *Tx {
 	db.showing.RLock()
 	defer db.showing.RUnlock()
 	g := db.live.Load()
-	return &Tx{db: db, roots: *g.roots.Load(), watch: &WatchSet{abandoned: g.abandoned}}
+	return &Tx{db: db, roots: *g.roots.Load(), version: db.version, watch: &WatchSet{abandoned: g.abandoned}}
 }
 
 // Write begins a transaction that makes the state of the given log index. It blocks while another one is open and must

@@ -28,10 +28,11 @@ type AnyTable interface {
 // A Table declares rows of type T, which is never changed once inserted: to change a row, insert a changed copy.
 // A Table has no content; a Tx has. The zero value is not usable.
 type Table[T any] struct {
-	name   string
-	number int // see numberOf
-	key    func(row *T) string
-	others []Index[T]
+	name    string
+	number  int // see numberOf
+	key     func(row *T) string
+	others  []Index[T]
+	tracked uint64 // bit n is set if the nth index has a journal
 }
 
 // An Index finds rows by a key that is computed from the row.
@@ -43,6 +44,8 @@ type Index[T any] struct {
 	Keys func(row *T) []string
 	// Unique says that no two rows have the same key.
 	Unique bool
+	// Distinct makes the index hold each key once, without its rows. Only Table.Distinct and Table.Changes may read it.
+	Distinct bool
 }
 
 // NewTable declares a table whose rows are told apart by key, which is never empty. *T must implement Row.

@@ -3,13 +3,14 @@ package state
 // A Tx is one transaction. A reading Tx remembers what it looked at: Watch tells when any of it has changed. A Tx is
 // used by one goroutine.
 type Tx struct {
-	db     *DB
-	index  uint64
-	roots  []*node     // of a reading Tx
-	watch  *WatchSet   // of a reading Tx
-	edit   *edit       // of a writing Tx until its end
-	live   *generation // of a writing Tx
-	events []any       // facts that the command has stated
+	db      *DB
+	index   uint64
+	roots   []*node     // of a reading Tx
+	version Version     // of a reading Tx
+	watch   *WatchSet   // of a reading Tx
+	edit    *edit       // of a writing Tx until its end
+	live    *generation // of a writing Tx
+	events  []any       // facts that the command has stated
 }
 
 // Index is the log index that a writing Tx makes.
@@ -35,6 +36,7 @@ func (tx *Tx) Commit() {
 	roots := e.roots()
 	tx.db.showing.Lock()
 	tx.live.roots.Store(&roots)
+	tx.db.publish(e.pending)
 	for _, t := range e.replaced {
 		t.fire()
 	}
@@ -65,7 +67,7 @@ func (tx *Tx) Unwatched() *Tx {
 	if tx.edit != nil {
 		return tx
 	}
-	return &Tx{db: tx.db, roots: tx.roots, index: tx.index}
+	return &Tx{db: tx.db, roots: tx.roots, version: tx.version, index: tx.index}
 }
 
 // writing is the edit of a writing Tx that has not ended.

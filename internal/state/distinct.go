@@ -1,0 +1,50 @@
+package state
+
+import (
+	"iter"
+	"slices"
+)
+
+// A keyCount is what a Distinct index holds in place of a row.
+type keyCount struct {
+	key  string
+	rows int
+}
+
+// recount updates the table's nth index, which is Distinct, for a row whose keys change from before to after.
+func (t *Table[T]) recount(tx *Tx, nth int, before, after []string) {
+	for _, key := range after {
+		t.record(tx, nth, key)
+	}
+	if slices.Equal(before, after) {
+		return
+	}
+	slot := t.slot(tx) + nth
+	for _, key := range after {
+		addCount(tx, slot, key, 1)
+	}
+	for _, key := range before {
+		t.record(tx, nth, key)
+		addCount(tx, slot, key, -1)
+	}
+}
+
+func addCount(tx *Tx, slot int, key string, rows int) {
+	if l, _ := tx.root(slot).find(key); l != nil {
+		rows += l.row.(*keyCount).rows
+	}
+	if rows == 0 {
+		tx.edit.delete(slot, key)
+		return
+	}
+	tx.edit.insert(slot, key, &keyCount{key, rows})
+}
+
+// Distinct returns the keys of a Distinct index that start with prefix, in order. It is not watched.
+func (t *Table[T]) Distinct(tx *Tx, index, prefix string) iter.Seq[string] {
+	slot, _ := t.find(tx, index)
+	under, _ := tx.still(slot).seek(prefix)
+	return func(yield func(string) bool) {
+		under.walk(func(row any) bool { return yield(row.(*keyCount).key) })
+	}
+}
