@@ -1,0 +1,200 @@
+package rowset
+
+import (
+	"bytes"
+	"encoding/json"
+	"sync"
+
+	"lictor/internal/view/gzipchunk"
+)
+
+const (
+	partSize = 256 << 10 // a larger body is written in parts
+	// cacheLimit is how much of one body stays cached. The rest is encoded again for each response, one chunk at a time.
+	cacheLimit = 32 << 20
+)
+
+// A Part is a piece of an HTTP body. Data is valid only during the call that receives it.
+type Part struct {
+	Data []byte
+	Gzip bool // the body is compressed
+	Last bool
+}
+
+var writers = sync.Pool{New: func() any { return new(bodyWriter) }}
+
+// A bodyWriter assembles one JSON body from chunks.
+type bodyWriter struct {
+	format  *Format
+	out     []byte
+	scratch bytes.Buffer
+	gzip    bool
+	member  gzipchunk.Member
+	cached  int // bytes of the body that are cached in chunks
+}
+
+// WriteJSON passes the set's JSON to write, compressed if acceptGzip is set and the body is large enough. Its memory does
+// not grow with the size of the body beyond cacheLimit.
+func (s *Set) WriteJSON(acceptGzip bool, write func(Part) error) error {
+	w := writers.Get().(*bodyWriter)
+	defer writers.Put(w)
+	*w = bodyWriter{format: s.format, out: w.out[:0], scratch: w.scratch}
+	if w.gzip = acceptGzip && w.worthCompressing(s); w.gzip {
+		w.out = gzipchunk.AppendHeader(w.out)
+	}
+	brackets := "[]"
+	if s.format.Member != nil {
+		brackets = "{}"
+	}
+	w.literal(brackets[0])
+	remaining := s.length
+	for _, c := range s.chunks {
+		if c.length == 0 {
+			continue
+		}
+		if err := w.chunk(c); err != nil {
+			return err
+		}
+		if remaining -= c.length; remaining == 0 {
+			break
+		}
+		if w.literal(','); len(w.out) >= partSize {
+			if err := write(Part{Data: w.out, Gzip: w.gzip}); err != nil {
+				return err
+			}
+			w.out = w.out[:0]
+		}
+	}
+	if w.literal(brackets[1]); w.gzip {
+		w.out = w.member.AppendTrailer(w.out)
+	}
+	return write(Part{Data: w.out, Gzip: w.gzip, Last: true})
+}
+
+// worthCompressing reports whether the body reaches the compression threshold.
+func (w *bodyWriter) worthCompressing(s *Set) bool {
+	size := 1
+	for _, c := range s.chunks {
+		if c.length == 0 {
+			continue
+		}
+		z, err := w.compressed(c)
+		if err != nil {
+			return false // writing the chunk reports it
+		}
+		if size += z.Size + 1; size >= gzipchunk.Threshold {
+			return true
+		}
+	}
+	return false
+}
+
+func (w *bodyWriter) literal(b byte) {
+	if w.gzip {
+		w.out = w.member.AppendLiteral(w.out, b)
+	} else {
+		w.out = append(w.out, b)
+	}
+}
+
+func (w *bodyWriter) chunk(c *chunk) error {
+	if !w.gzip {
+		text, err := w.text(c, true)
+		w.out = append(w.out, text...)
+		return err
+	}
+	z, err := w.compressed(c)
+	if err == nil {
+		w.out = w.member.AppendChunk(w.out, z)
+	}
+	return err
+}
+
+// fits counts n bytes as cached and reports whether they are within cacheLimit.
+func (w *bodyWriter) fits(n int) bool {
+	w.cached += n
+	return w.cached <= cacheLimit
+}
+
+func (w *bodyWriter) compressed(c *chunk) (*gzipchunk.Chunk, error) {
+	if z := c.compressed.Load(); z != nil {
+		w.cached += len(z.Data)
+		return z, nil
+	}
+	c.compressing.Lock()
+	defer c.compressing.Unlock()
+	if z := c.compressed.Load(); z != nil {
+		return z, nil
+	}
+	text, err := w.text(c, c.derived) // a result that never changes retains only its compressed form
+	if err != nil {
+		return nil, err
+	}
+	z := gzipchunk.Compress(text)
+	if w.fits(len(z.Data)) {
+		c.compressed.Store(z)
+	}
+	return z, nil
+}
+
+// text returns the chunk's rows separated by commas. It encodes only rows without a cached encoding. The result is valid
+// until the next call.
+func (w *bodyWriter) text(c *chunk, cache bool) ([]byte, error) {
+	if text := c.json.Load(); text != nil {
+		w.cached += len(*text)
+		return *text, nil
+	}
+	w.scratch.Reset()
+	encoder, ends := json.NewEncoder(&w.scratch), make([]int, len(c.rows))
+	for i, r := range c.rows {
+		if err := w.row(encoder, r); err != nil {
+			return nil, err
+		}
+		ends[i] = w.scratch.Len()
+	}
+	text := w.scratch.Bytes()[:w.scratch.Len()-1]
+	if cache && w.fits(len(text)) {
+		c.cacheJSON(bytes.Clone(text), ends)
+	}
+	return text, nil
+}
+
+// row adds a row and a comma to the scratch buffer.
+func (w *bodyWriter) row(encoder *json.Encoder, r *Row) error {
+	if r.Excluded != nil {
+		return nil
+	}
+	if text := r.json.Load(); text != nil {
+		w.scratch.Write(*text)
+		return w.scratch.WriteByte(',')
+	}
+	if w.format.Member == nil {
+		return w.encode(encoder, r.Value, ',')
+	}
+	name, content := w.format.Member(r.Value)
+	if err := w.encode(encoder, name, ':'); err != nil {
+		return err
+	}
+	return w.encode(encoder, content, ',')
+}
+
+func (w *bodyWriter) encode(encoder *json.Encoder, value any, separator byte) error {
+	err := encoder.Encode(value)
+	if err == nil {
+		w.scratch.Bytes()[w.scratch.Len()-1] = separator // replaces the encoder's newline
+	}
+	return err
+}
+
+// cacheJSON retains text and points each row at its part, which frees the text of the chunk that the row came from.
+// ends holds the offset after each row's comma.
+func (c *chunk) cacheJSON(text []byte, ends []int) {
+	parts, start := make([][]byte, len(c.rows)), 0
+	for i, end := range ends {
+		if end > start {
+			parts[i], start = text[start:end-1], end
+			c.rows[i].json.Store(&parts[i])
+		}
+	}
+	c.json.Store(&text)
+}

@@ -1,0 +1,180 @@
+package rowset
+
+import (
+	"errors"
+	"fmt"
+	"weak"
+
+	"github.com/klauspost/compress/s2"
+	"github.com/tinylib/msgp/msgp"
+
+	"lictor/internal/rpc"
+)
+
+// A Patch turns one version of a set into another. Each element is a Snappy block of MessagePack records in key order:
+//
+//	+----------+--------+
+//	| from str | to str |      starts an edit: deletes the rows in the range
+//	+----------+--------+
+//	| key str  | value bin |   adds a row to the current edit
+//	+----------+-----------+
+type Patch = [][]byte
+
+const (
+	blockSize    = 256 << 10
+	maxExpansion = 32 // Snappy expands by a factor of less than 22
+)
+
+type patchWriter struct {
+	patch         Patch
+	block, packed []byte
+	err           error
+}
+
+func (w *patchWriter) edit(keys Range) {
+	w.flush(blockSize)
+	w.block = msgp.AppendString(msgp.AppendString(w.block, keys.From), keys.To)
+}
+
+func (w *patchWriter) row(key string, packed []byte, err error) {
+	if err != nil {
+		w.err = fmt.Errorf("encode row %q: %w", key, err)
+	}
+	w.flush(blockSize)
+	w.block = msgp.AppendBytes(msgp.AppendString(w.block, key), packed)
+}
+
+// replace writes an edit with all rows of a range.
+func (w *patchWriter) replace(s *Set, keys Range) {
+	w.edit(keys)
+	for r := range s.within(keys) {
+		var err error
+		w.packed, err = r.Value.MarshalMsg(w.packed[:0])
+		w.row(r.Key, w.packed, err)
+	}
+}
+
+func (w *patchWriter) flush(atLeast int) {
+	if len(w.block) >= atLeast {
+		w.patch = append(w.patch, append([]byte(nil), s2.EncodeSnappy(nil, w.block)...))
+		w.block = w.block[:0]
+	}
+}
+
+func (w *patchWriter) finish() (Patch, error) {
+	w.flush(1)
+	return w.patch, w.err
+}
+
+// Snapshot returns a patch that turns any set into s. It is encoded once and shared.
+func (s *Set) Snapshot() (Patch, error) {
+	if cached := s.snapshot.Load(); cached != nil {
+		return *cached, nil
+	}
+	w := patchWriter{block: make([]byte, 0, min(s.size, blockSize))}
+	w.replace(s, Range{})
+	patch, err := w.finish()
+	if err == nil {
+		s.snapshot.Store(&patch)
+	}
+	return patch, err
+}
+
+// PatchSize returns the size of a patch in bytes.
+func PatchSize(patch Patch) (bytes int) {
+	for _, block := range patch {
+		bytes += len(block)
+	}
+	return bytes
+}
+
+// PatchFrom returns the patch that turns old into s. Each changed row is encoded once for all subscribers.
+func (s *Set) PatchFrom(old *Set) (Patch, error) {
+	var w patchWriter
+	for c := range s.Diff(old) {
+		if w.edit(Exact(c.Key())); c.New != nil {
+			packed, err := c.New.pack()
+			w.row(c.New.Key, packed, err)
+		}
+	}
+	return w.finish()
+}
+
+// pack encodes a changed row. Subscribers need the encoding at about the same time, so it is retained only until the next
+// garbage collection.
+func (r *Row) pack() ([]byte, error) {
+	if ref := r.packed.Load(); ref != nil {
+		if packed := ref.Value(); packed != nil {
+			return *packed, nil
+		}
+	}
+	packed, err := r.Value.MarshalMsg(nil)
+	if err == nil {
+		r.packed.Store(new(weak.Make(&packed)))
+	}
+	return packed, err
+}
+
+// Apply returns s with a patch from another agent applied. A malformed patch is an error.
+func (s *Set) Apply(patch Patch) (*Set, error) {
+	r := patchReader{format: s.format}
+	for _, block := range patch {
+		if err := r.block(block); err != nil {
+			return nil, fmt.Errorf("decode result delta: %w", err)
+		}
+	}
+	return s.Update(r.edits...), nil
+}
+
+var errOrder = errors.New("keys are out of order")
+
+type patchReader struct {
+	format *Format
+	edits  []Edit
+}
+
+func (r *patchReader) block(compressed []byte) error {
+	if n, err := s2.DecodedLen(compressed); err != nil || n > maxExpansion*len(compressed) {
+		return s2.ErrCorrupt
+	}
+	b, err := s2.Decode(nil, compressed)
+	for err == nil && len(b) > 0 {
+		var key string
+		if key, b, err = msgp.ReadStringBytes(b); err != nil {
+			break
+		}
+		if msgp.NextType(b) == msgp.BinType {
+			b, err = r.row(key, b)
+		} else {
+			b, err = r.edit(key, b)
+		}
+	}
+	return err
+}
+
+func (r *patchReader) edit(from string, b []byte) ([]byte, error) {
+	to, b, err := msgp.ReadStringBytes(b)
+	keys := Range{from, to}
+	if n := len(r.edits); !keys.contains(from) || n > 0 && (r.edits[n-1].To == "" || from < r.edits[n-1].To) {
+		return nil, errOrder
+	}
+	r.edits = append(r.edits, Edit{Range: keys})
+	return b, err
+}
+
+func (r *patchReader) row(key string, b []byte) ([]byte, error) {
+	if len(r.edits) == 0 {
+		return nil, errOrder
+	}
+	e := &r.edits[len(r.edits)-1]
+	if n := len(e.Rows); !e.contains(key) || n > 0 && key <= e.Rows[n-1].Key {
+		return nil, errOrder
+	}
+	packed, b, err := msgp.ReadBytesZC(b)
+	if err != nil {
+		return nil, err
+	}
+	row := &Row{Key: key, Value: r.format.New()}
+	e.Rows = append(e.Rows, row)
+	return b, rpc.Decode(packed, row.Value)
+}

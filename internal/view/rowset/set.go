@@ -1,0 +1,185 @@
+// Package rowset holds a list result as an immutable ordered set of keyed rows. Rows are grouped into chunks, and versions
+// of a set share their unchanged rows and chunks with the cached encodings. Updating, comparing, encoding or compressing a
+// new version therefore costs one pointer per chunk plus the work for the rows that changed.
+package rowset
+
+import (
+	"errors"
+	"iter"
+	"reflect"
+	"sort"
+	"sync"
+	"sync/atomic"
+	"weak"
+
+	"github.com/tinylib/msgp/msgp"
+
+	"lictor/internal/view/gzipchunk"
+)
+
+// A Value is the content of a row: a pointer to a struct with generated MessagePack code.
+type Value = msgp.MarshalSizer
+
+// ErrNoMatch marks a row that the query's filter rejected.
+var ErrNoMatch = errors.New("row does not match the filter")
+
+// A Row is one element of a list result. It must not be changed once it is in a Set.
+type Row struct {
+	Key   string // orders the rows
+	Value Value
+	// Excluded is ErrNoMatch or the filter's error for a row that is not part of the result. Such a row stays in the set
+	// because ACLs apply before filters: neither an error nor the "filtered by ACLs" flag may reveal a hidden row's content.
+	Excluded error
+
+	json   atomic.Pointer[[]byte]
+	packed atomic.Pointer[weak.Pointer[[]byte]]
+	digest atomic.Uint64
+}
+
+func (r *Row) equal(other *Row) bool {
+	return r == other || errors.Is(r.Excluded, other.Excluded) && reflect.DeepEqual(r.Value, other.Value)
+}
+
+// A Format describes the rows of one query.
+type Format struct {
+	// New returns an empty value to decode into.
+	New func() Value
+	// Member is set if the result is a JSON object instead of an array. It returns a row's name and content.
+	Member func(Value) (name string, content any)
+}
+
+// A chunk is a non-empty run of consecutive rows.
+type chunk struct {
+	rows    []*Row
+	length  int   // rows that are not excluded
+	size    int   // estimated encoded size of all rows
+	err     error // first filter error
+	derived bool  // built from another chunk, so its rows are likely to be encoded again
+
+	json        atomic.Pointer[[]byte]
+	compressed  atomic.Pointer[gzipchunk.Chunk]
+	compressing sync.Mutex // lets requests that wake together share one compression
+}
+
+func (c *chunk) add(r *Row) {
+	c.rows = append(c.rows, r)
+	c.size += r.Value.Msgsize()
+	if r.Excluded == nil {
+		c.length++
+	} else if c.err == nil && !errors.Is(r.Excluded, ErrNoMatch) {
+		c.err = r.Excluded
+	}
+}
+
+func (c *chunk) first() string { return c.rows[0].Key }
+func (c *chunk) last() string  { return c.rows[len(c.rows)-1].Key }
+
+// footprint estimates the chunk's memory without the row values.
+func (c *chunk) footprint() int {
+	const perRow = 128
+	n := perRow * len(c.rows)
+	if text := c.json.Load(); text != nil {
+		n += len(*text)
+	}
+	if z := c.compressed.Load(); z != nil {
+		n += len(z.Data)
+	}
+	return n
+}
+
+// A Set is one version of a list result. It is safe for concurrent use.
+type Set struct {
+	format *Format
+	chunks []*chunk
+	length int
+	total  int
+	size   int
+	err    error
+
+	snapshot atomic.Pointer[Patch]
+}
+
+// Empty returns a set without rows.
+func Empty(f *Format) *Set { return &Set{format: f} }
+
+func (s *Set) add(c *chunk) {
+	if len(c.rows) == 0 {
+		return
+	}
+	s.chunks = append(s.chunks, c)
+	s.length += c.length
+	s.total += len(c.rows)
+	s.size += c.size
+	if s.err == nil {
+		s.err = c.err
+	}
+}
+
+// Len returns the number of rows that are not excluded.
+func (s *Set) Len() int { return s.length }
+
+// Total returns the number of rows, including excluded ones.
+func (s *Set) Total() int { return s.total }
+
+// Err returns the first error that the query's filter gave for a row of the set.
+func (s *Set) Err() error { return s.err }
+
+// Size estimates the encoded size of the row values in bytes.
+func (s *Set) Size() int { return s.size }
+
+// Footprint estimates the bytes of the set and its cached encodings, without the row values.
+func (s *Set) Footprint() (bytes int) {
+	for _, c := range s.chunks {
+		bytes += c.footprint()
+	}
+	return bytes + s.snapshotSize()
+}
+
+func (s *Set) snapshotSize() int {
+	if patch := s.snapshot.Load(); patch != nil {
+		return PatchSize(*patch)
+	}
+	return 0
+}
+
+// All returns the rows that are not excluded, in key order.
+func (s *Set) All() iter.Seq[*Row] { return s.within(Range{}) }
+
+func (s *Set) within(keys Range) iter.Seq[*Row] {
+	return func(yield func(*Row) bool) {
+		for c := s.seek(keys.From); c.in(keys); {
+			if r := c.next(); r.Excluded == nil && !yield(r) {
+				return
+			}
+		}
+	}
+}
+
+// A cursor is a position in a set.
+type cursor struct {
+	chunks []*chunk // starting with the current one
+	at     int
+}
+
+// seek returns the position of the first row whose key is not less than key.
+func (s *Set) seek(key string) cursor {
+	c := cursor{chunks: s.chunks[sort.Search(len(s.chunks), func(i int) bool { return s.chunks[i].last() >= key }):]}
+	if c.valid() {
+		rows := c.chunks[0].rows
+		c.at = sort.Search(len(rows), func(i int) bool { return rows[i].Key >= key })
+	}
+	return c
+}
+
+func (c *cursor) valid() bool        { return len(c.chunks) > 0 }
+func (c *cursor) key() string        { return c.chunks[0].rows[c.at].Key }
+func (c *cursor) in(keys Range) bool { return c.valid() && keys.contains(c.key()) }
+func (c *cursor) skipChunk()         { c.chunks, c.at = c.chunks[1:], 0 }
+
+func (c *cursor) next() *Row {
+	r := c.chunks[0].rows[c.at]
+	if c.at++; c.at == len(c.chunks[0].rows) {
+		c.skipChunk()
+	}
+	return r
+}

@@ -1,0 +1,168 @@
+package rowset
+
+import (
+	"cmp"
+	"iter"
+	"sort"
+)
+
+// chunkSize is the target size of a chunk in bytes. Larger chunks compress better; smaller ones make a change cheaper.
+const chunkSize = 48 << 10
+
+// A Range is the keys from From up to, but not including, To. An empty To has no upper limit.
+type Range struct{ From, To string }
+
+// Exact returns the range of one key.
+func Exact(key string) Range { return Range{key, key + "\x00"} }
+
+// Prefix returns the range of the keys that start with prefix.
+func Prefix(prefix string) Range {
+	to := []byte(prefix)
+	for len(to) > 0 && to[len(to)-1] == 0xff {
+		to = to[:len(to)-1]
+	}
+	if len(to) > 0 {
+		to[len(to)-1]++
+	}
+	return Range{prefix, string(to)}
+}
+
+func (r Range) contains(key string) bool { return key >= r.From && (r.To == "" || key < r.To) }
+
+// An Edit replaces all rows in a range. Rows are sorted by key and lie in the range.
+type Edit struct {
+	Range
+	Rows []*Row
+}
+
+// A Change is the difference in one row. Old is nil for an insert, and New is nil for a delete.
+type Change struct{ Old, New *Row }
+
+// Key returns the key of the changed row.
+func (c Change) Key() string { return cmp.Or(c.New, c.Old).Key }
+
+// Update applies edits, which are sorted and do not overlap. A row that equals its replacement stays, with its cached
+// encodings. If no row differs, Update returns s.
+func (s *Set) Update(edits ...Edit) *Set {
+	var changes []Change
+	for _, e := range edits {
+		changes = s.appendChanges(changes, e)
+	}
+	if len(changes) == 0 {
+		return s
+	}
+	next := &Set{format: s.format, chunks: make([]*chunk, 0, len(s.chunks)+1)}
+	open := &chunk{} // rows that are not yet in next
+	for i, c := range s.chunks {
+		n := len(changes)
+		if i+1 < len(s.chunks) {
+			n = sort.Search(n, func(j int) bool { return changes[j].Key() > c.last() })
+		}
+		if n == 0 && len(open.rows) == 0 {
+			next.add(c)
+			continue
+		}
+		open.merge(c.rows, changes[:n])
+		if changes = changes[n:]; open.size >= chunkSize/4 { // a smaller one absorbs its neighbour
+			next.addSplit(open)
+			open = &chunk{}
+		}
+	}
+	open.merge(nil, changes)
+	next.addSplit(open)
+	return next
+}
+
+// appendChanges reduces an edit to the rows that differ.
+func (s *Set) appendChanges(changes []Change, e Edit) []Change {
+	old := s.seek(e.From)
+	for _, row := range e.Rows {
+		for old.valid() && old.key() < row.Key {
+			changes = append(changes, Change{Old: old.next()})
+		}
+		if !old.valid() || old.key() != row.Key {
+			changes = append(changes, Change{New: row})
+		} else if was := old.next(); !was.equal(row) {
+			changes = append(changes, Change{was, row})
+		}
+	}
+	for old.in(e.Range) {
+		changes = append(changes, Change{Old: old.next()})
+	}
+	return changes
+}
+
+// merge adds rows with changes applied.
+func (c *chunk) merge(rows []*Row, changes []Change) {
+	c.derived = c.derived || len(rows) > 0
+	for _, change := range changes {
+		for ; len(rows) > 0 && rows[0].Key < change.Key(); rows = rows[1:] {
+			c.add(rows[0])
+		}
+		if change.Old != nil {
+			rows = rows[1:]
+		}
+		if change.New != nil {
+			c.add(change.New)
+		}
+	}
+	for _, r := range rows {
+		c.add(r)
+	}
+}
+
+// addSplit adds a chunk, divided evenly if it has twice the target size.
+func (s *Set) addSplit(c *chunk) {
+	if c.size < 2*chunkSize {
+		s.add(c)
+		return
+	}
+	target := c.size / (c.size / chunkSize)
+	piece := &chunk{derived: c.derived}
+	for _, r := range c.rows {
+		if piece.add(r); piece.size >= target {
+			s.add(piece)
+			piece = &chunk{derived: c.derived}
+		}
+	}
+	s.add(piece)
+}
+
+// Diff returns the changes from old to s in key order. Excluded rows count as absent. Shared chunks are skipped.
+func (s *Set) Diff(old *Set) iter.Seq[Change] {
+	return func(yield func(Change) bool) {
+		for a, b := (cursor{chunks: old.chunks}), (cursor{chunks: s.chunks}); a.valid() || b.valid(); {
+			var c Change
+			switch {
+			case a.valid() && b.valid() && a.chunks[0] == b.chunks[0] && a.at == b.at:
+				a.skipChunk()
+				b.skipChunk()
+			case !b.valid() || a.valid() && a.key() < b.key():
+				c.Old = included(a.next())
+			case !a.valid() || b.key() < a.key():
+				c.New = included(b.next())
+			default:
+				c = Change{included(a.next()), included(b.next())}
+			}
+			same := c.Old == c.New || c.Old != nil && c.New != nil && c.Old.equal(c.New)
+			if !same && !yield(c) {
+				return
+			}
+		}
+	}
+}
+
+func included(r *Row) *Row {
+	if r.Excluded != nil {
+		return nil
+	}
+	return r
+}
+
+// Equal reports whether both sets show the same rows.
+func (s *Set) Equal(other *Set) bool {
+	for range s.Diff(other) {
+		return false
+	}
+	return true
+}
