@@ -50,7 +50,7 @@ func BenchmarkServiceHealth(b *testing.B) {
 	tx := s.log.DB().Read()
 	b.ReportAllocs()
 	for range b.N {
-		if l, _, err := s.ServiceHealth(tx, acl.AllowAll(), &ServiceHealth{Service: "web", Passing: true}); err != nil || len(l.Rows) != 100 {
+		if l, _, err := s.ServiceHealth().Evaluate(tx, acl.AllowAll(), &ServiceHealth{Service: "web", Passing: true}); err != nil || len(l.Rows) != 100 {
 			b.Fatal(err, len(l.Rows))
 		}
 	}

@@ -127,18 +127,22 @@ func (t *CheckTarget) UnmarshalJSON(b []byte) error {
 
 // The tables. Names of nodes and services, and identifiers, differ only if they differ in more than case.
 var (
-	nodes = state.NewTable("nodes", func(n *Node) string { return fold(n.Node) },
+	nodes = state.NewTable("nodes", (*Node).key,
 		state.Index[Node]{Name: "uuid", Keys: state.One(func(n *Node) string { return optional(n.ID) })},
-		state.Index[Node]{Name: "address", Keys: state.One(func(n *Node) string { return optional(n.Address) })})
-	instances = state.NewTable("services", func(i *Instance) string { return fold(i.Node, i.ID) },
+		state.Index[Node]{Name: "address", Keys: state.One(func(n *Node) string { return optional(n.Address) })},
+	).Track("id")
+	instances = state.NewTable("services", (*Instance).key,
 		state.Index[Instance]{Name: "service", Keys: state.One(func(i *Instance) string { return fold(i.Service) })},
 		state.Index[Instance]{Name: "kind", Keys: state.One(func(i *Instance) string { return optional(i.Kind) })},
 		state.Index[Instance]{Name: "connect", Keys: state.One(func(i *Instance) string { return optional(i.Destination()) })},
-		state.Index[Instance]{Name: "address", Keys: state.One(func(i *Instance) string { return optional(i.Address) })})
-	checks = state.NewTable("checks", func(c *Check) string { return fold(c.Node, c.CheckID) },
+		state.Index[Instance]{Name: "address", Keys: state.One(func(i *Instance) string { return optional(i.Address) })},
+		state.Index[Instance]{Name: "names", Keys: (*Instance).nameAndTags, Distinct: true},
+	).Track("service", "connect", "names")
+	checks = state.NewTable("checks", (*Check).key,
 		state.Index[Check]{Name: "status", Keys: state.One(func(c *Check) string { return optional(c.Status) })},
 		state.Index[Check]{Name: "service", Keys: state.One(func(c *Check) string { return optional(c.ServiceName) })},
-		state.Index[Check]{Name: "owner", Keys: state.One(func(c *Check) string { return fold(c.Node, c.ServiceID) })})
+		state.Index[Check]{Name: "owner", Keys: state.One(func(c *Check) string { return fold(c.Node, c.ServiceID) })},
+	).Track("id", "status", "service", "owner")
 )
 
 // Tables lists the package's tables.

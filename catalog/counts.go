@@ -25,23 +25,23 @@ func newLookups(r *telemetry.Registry, of string) lookups {
 }
 
 // Count counts one answer to ServiceNodesQuery.
-func (c *Lookups) Count(q ServiceNodes, answer Listing[*ServiceNode]) {
+func (c *Lookups) Count(q ServiceNodes, rows int) {
 	l := &c.service
 	if q.Connect {
 		l = &c.connect
 	}
-	l.count(q.Service, q.Tags, len(answer.Rows))
+	l.count(q.Service, q.Tags, rows)
 }
 
 // CountHealth counts one response to ServiceHealthQuery.
-func (c *Lookups) CountHealth(q ServiceHealth, response Listing[*Entry]) {
+func (c *Lookups) CountHealth(q ServiceHealth, rows int) {
 	l := &c.health
 	if q.Connect {
 		l = &c.healthConnect
 	} else if q.Ingress {
 		l = &c.healthIngress
 	}
-	l.count(q.Service, q.Tags, len(response.Rows))
+	l.count(q.Service, q.Tags, rows)
 }
 
 func (l *lookups) count(service string, tagList List, rows int) {

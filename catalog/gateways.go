@@ -4,7 +4,6 @@ import (
 	"maps"
 	"strings"
 
-	"lictor/internal/acl"
 	"lictor/internal/state"
 )
 
@@ -16,39 +15,6 @@ type Gateways interface {
 	Before(tx *state.Tx, kind, service string) (gateways []string, index uint64)
 	// Linked lists the services that a terminating gateway names explicitly.
 	Linked(tx *state.Tx, gateway string) (services []string, index uint64)
-}
-
-// eachSelected visits the instances of a selection. A connect query includes the terminating gateways of the service,
-// and an ingress query returns only its ingress gateways. filtered reports whether ACLs hid an instance.
-func (s *Service) eachSelected(tx *state.Tx, az acl.Authorizer, q *selection, visit func(*Node, *Instance)) (index uint64, filtered bool) {
-	index = q.index(tx)
-	quiet := tx.Unwatched()
-	show := func(n *Node, i *Instance) {
-		if i.Kind == TerminatingGateway && s.Gateways != nil {
-			var at uint64
-			i, at = s.withLinkedVirtualIPs(tx, i)
-			index = max(index, at)
-		}
-		visit(n, i)
-	}
-	kind := IngressGateway
-	if !q.ingress {
-		kind, filtered = TerminatingGateway, q.each(quiet, az, show)
-	}
-	if s.Gateways == nil || !q.connect && !q.ingress {
-		return index, filtered
-	}
-	gateways, at := s.Gateways.Before(tx, kind, q.service)
-	index = max(index, at)
-	if len(gateways) > 0 && !az.Allow(acl.Service, q.service, acl.Read) {
-		return index, true
-	}
-	for _, name := range gateways {
-		g := selection{service: name, kind: kind, tags: q.tags, meta: q.meta, imported: q.imported}
-		index = max(index, g.index(tx))
-		filtered = g.each(quiet, az, show) || filtered
-	}
-	return index, filtered
 }
 
 // withLinkedVirtualIPs returns a copy of a terminating gateway with the tagged address "consul-virtual:SERVICE" for

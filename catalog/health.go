@@ -1,41 +1,65 @@
 package catalog
 
 import (
+	"strings"
+
 	"lictor/internal/acl"
 	"lictor/internal/state"
+	"lictor/internal/view/list"
+	"lictor/internal/view/rowset"
 )
 
-// ServiceHealth answers ServiceHealthQuery. The ways into a service are denied to who may not read it, and not left out.
-func (s *Service) ServiceHealth(tx *state.Tx, az acl.Authorizer, q *ServiceHealth) (Listing[*Entry], uint64, error) {
-	if q.Connect || q.Ingress {
-		if err := acl.Require(az, acl.Service, q.Service, acl.Read); err != nil {
-			return Listing[*Entry]{}, 0, err
+// ServiceHealth defines ServiceHealthQuery. A connect or ingress query is refused, not filtered, for a token that may not
+// read the service.
+func (s *Service) ServiceHealth() ListQuery[ServiceHealth, *Entry] {
+	query := listQuery((*Entry).key, s.openHealth)
+	query.Authorize = func(az acl.Authorizer, q *ServiceHealth) error {
+		if q.Connect || q.Ingress {
+			return acl.Require(az, acl.Service, q.Service, acl.Read)
 		}
+		return nil
 	}
-	return s.Instances(tx, az, q)
+	return query
 }
 
-// Instances are those that a token may see of what ServiceHealth asks for.
+// Instances evaluates a health query once. It filters what the token may not read and never refuses it.
 func (s *Service) Instances(tx *state.Tx, az acl.Authorizer, q *ServiceHealth) (Listing[*Entry], uint64, error) {
-	var l Listing[*Entry]
-	filter, err := NewFilter[*Entry](q.Filter)
-	if err != nil {
-		return l, 0, err
-	}
-	found := selection{service: q.Service, imported: q.Imported, tags: q.Tags.Items(), meta: q.NodeMeta, connect: q.Connect, ingress: q.Ingress}
-	quiet := tx.Unwatched()
-	var index uint64
-	index, l.Filtered = s.eachSelected(tx, az, &found, func(n *Node, i *Instance) {
-		if e := entry(quiet, n, i); !q.Passing || e.passing() {
-			l.Rows = append(l.Rows, e)
-		}
-	})
-	if l.Rows, err = filter.Rows(l.Rows); err != nil {
-		return l, 0, err
-	}
-	s.sort(quiet, q.Near, len(l.Rows), func(i int) string { return l.Rows[i].Node.Node }, func(order []int) { permute(l.Rows, order) })
-	return l, index, nil
+	return listQuery((*Entry).key, s.openHealth).Evaluate(tx, az, q)
 }
+
+func (s *Service) openHealth(q *ServiceHealth) (*list.Source[*Entry], error) {
+	filter, err := NewFilter[*Entry](q.Filter)
+	found := &selection{catalog: s, service: q.Service, imported: q.Imported, tags: q.Tags.Items(), meta: q.NodeMeta, connect: q.Connect, ingress: q.Ingress}
+	return nearest(s, q.Near, func(e *Entry) string { return e.Node.Node }, &list.Source[*Entry]{
+		Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*Entry]) {
+			found.scan(tx, span, func(key string, n *Node, i *Instance) {
+				if e := entry(tx, n, i); q.Passing && !e.passing() {
+					yield(key, e, rowset.ErrNoMatch)
+				} else {
+					yield(key, e, list.Verdict(filter.Keep(e)))
+				}
+			})
+		},
+		Changed: func(c *list.Changes) {
+			found.changed(c)
+			c.Each(checks, "owner", func(key string) { c.MarkPrefix(ownerPrefix(key)) })
+		},
+		Index:    found.index,
+		Readable: func(az acl.Authorizer, e *Entry) bool { return found.readable(az, e.Node.Node, e.Service) },
+	}), err
+}
+
+// ownerPrefix maps a check's key in the "owner" index to the instances whose health it affects: its own instance, or all
+// instances on the node for a node check.
+func ownerPrefix(key string) string {
+	node := strings.IndexByte(key, 0) + 1
+	if id := strings.IndexByte(key[node:], 0); id > 0 {
+		return key[:node+id+1]
+	}
+	return key[:node]
+}
+
+func (e *Entry) key() string { return e.Service.key() }
 
 // entry collects what tells an instance's health.
 func entry(tx *state.Tx, n *Node, i *Instance) *Entry {
@@ -66,104 +90,4 @@ func (e *Entry) passing() bool {
 		}
 	}
 	return true
-}
-
-// NodeChecks answers NodeChecksQuery.
-func (s *Service) NodeChecks(tx *state.Tx, az acl.Authorizer, q *NodeChecks) (Listing[*Check], uint64, error) {
-	node := q.Node
-	if !HasNode(tx.Unwatched(), node) {
-		if n := FindNodeByID(tx, node); n != nil {
-			node = n.Node
-		}
-	}
-	index := changed(tx, nodeChecksIndex, node, checks.Name())
-	c, err := s.newCheckList(tx, az, q.Filter)
-	if err != nil {
-		return c.Listing, 0, err
-	}
-	for row := range checks.Prefix(c.tx, "id", fold(node)) {
-		c.add(row)
-	}
-	return c.finish(index, "")
-}
-
-// ServiceChecks answers ServiceChecksQuery.
-func (s *Service) ServiceChecks(tx *state.Tx, az acl.Authorizer, q *ServiceChecks) (Listing[*Check], uint64, error) {
-	index := changed(tx, serviceChecksIndex, q.Service, checks.Name())
-	c, err := s.newCheckList(tx, az, q.Filter)
-	if err != nil {
-		return c.Listing, 0, err
-	}
-	index = c.onNodes(tx, q.NodeMeta, index)
-	for row := range checks.Each(c.tx, "service", fold(q.Service)) {
-		c.add(row)
-	}
-	return c.finish(index, q.Near)
-}
-
-// ChecksInState answers ChecksInStateQuery.
-func (s *Service) ChecksInState(tx *state.Tx, az acl.Authorizer, q *ChecksInState) (Listing[*Check], uint64, error) {
-	c, err := s.newCheckList(tx, az, q.Filter)
-	if err != nil {
-		return c.Listing, 0, err
-	}
-	if q.State == AnyState {
-		index := c.onNodes(tx, q.NodeMeta, tx.Changed(checks.Name()))
-		for row := range checks.All(c.tx) {
-			c.add(row)
-		}
-		return c.finish(index, q.Near)
-	}
-	index := c.onNodes(tx, q.NodeMeta, changed(tx, statusIndex, q.State, checks.Name()))
-	for row := range checks.Each(c.tx, "status", fold(q.State)) {
-		c.add(row)
-	}
-	return c.finish(index, q.Near)
-}
-
-// A checkList collects the checks that are an answer.
-type checkList struct {
-	Listing[*Check]
-	service *Service
-	tx      *state.Tx // does not watch
-	az      acl.Authorizer
-	filter  *Filter[*Check]
-	meta    Pairs // of the nodes
-}
-
-func (s *Service) newCheckList(tx *state.Tx, az acl.Authorizer, filter string) (*checkList, error) {
-	f, err := NewFilter[*Check](filter)
-	return &checkList{service: s, tx: tx.Unwatched(), az: az, filter: f}, err
-}
-
-// onNodes keeps to checks on nodes that have the metadata, and gives the index at which the checks or those nodes last
-// changed.
-func (c *checkList) onNodes(tx *state.Tx, meta Pairs, index uint64) uint64 {
-	if meta.empty() {
-		return index
-	}
-	c.meta = meta
-	return max(index, tx.Changed(nodes.Name()))
-}
-
-func (c *checkList) add(row *Check) {
-	if !c.meta.empty() {
-		if n := FindNode(c.tx, row.Node); n == nil || !c.meta.in(n.Meta) {
-			return
-		}
-	}
-	if !c.az.Allow(acl.Node, row.Node, acl.Read) || row.ServiceName != "" && !c.az.Allow(acl.Service, row.ServiceName, acl.Read) {
-		c.Filtered = true
-		return
-	}
-	c.Rows = append(c.Rows, row.shown())
-}
-
-func (c *checkList) finish(index uint64, near string) (Listing[*Check], uint64, error) {
-	var err error
-	if c.Rows, err = c.filter.Rows(c.Rows); err != nil {
-		return Listing[*Check]{}, 0, err
-	}
-	c.service.sort(c.tx, near, len(c.Rows), func(i int) string { return c.Rows[i].Node }, func(order []int) { permute(c.Rows, order) })
-	return c.Listing, index, nil
 }

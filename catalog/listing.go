@@ -9,10 +9,19 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
+	"lictor/internal/view/list"
+	"lictor/internal/view/rowset"
 )
 
 // A Listing is the answer to a query that gives rows. The rows are shared and must not be changed.
 type Listing[T any] = acl.Listing[T]
+
+// A ListQuery defines a query with arguments A whose result is a Listing.
+type ListQuery[A any, T rowset.Value] = list.Query[A, T, Listing[T]]
+
+func listQuery[A any, T rowset.Value](key func(T) string, open func(*A) (*list.Source[T], error)) ListQuery[A, T] {
+	return ListQuery[A, T]{Shape: list.Listing(key), Open: open}
+}
 
 // Lists are lists of strings by name. Unlike what is generated for such a map, what travels tells nil from empty lists.
 type Lists map[string][]string

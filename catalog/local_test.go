@@ -8,6 +8,8 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/state"
+	"lictor/internal/view/list"
+	"lictor/internal/view/rowset"
 )
 
 // A store is a Service over a log without Raft, with the words of the tests.
@@ -78,23 +80,23 @@ func questionOf[A comparable, R any](name string, eval func(*Service, *state.Tx,
 // questions are all queries with arguments of many kinds, about nodes a to c and services x to z.
 func questions() []question {
 	return []question{
-		questionOf("nodes", (*Service).Nodes, Nodes{}),
-		questionOf("nodes with metadata", (*Service).Nodes, Nodes{NodeMeta: PairsOf(map[string]string{"k": "v"}), Filter: "Node != b"}),
+		questionOf("nodes", evaluated((*Service).Nodes), Nodes{}),
+		questionOf("nodes with metadata", evaluated((*Service).Nodes), Nodes{NodeMeta: PairsOf(map[string]string{"k": "v"}), Filter: "Node != b"}),
 		questionOf("node a", (*Service).Node, OnNode{Node: "a"}),
 		questionOf("services on b", (*Service).NodeServices, OnNode{Node: "B", Filter: "Service == x"}),
-		questionOf("services", (*Service).Services, Services{}),
-		questionOf("services with metadata", (*Service).Services, Services{NodeMeta: PairsOf(map[string]string{"k": "v"})}),
-		questionOf("instances of x", (*Service).ServiceNodes, ServiceNodes{Service: "x"}),
-		questionOf("tagged instances of y", (*Service).ServiceNodes, ServiceNodes{Service: "Y", Tags: ListOf("T1")}),
-		questionOf("ways into x", (*Service).ServiceNodes, ServiceNodes{Service: "x", Connect: true}),
-		questionOf("health of x", (*Service).ServiceHealth, ServiceHealth{Service: "x"}),
-		questionOf("passing y", (*Service).ServiceHealth, ServiceHealth{Service: "y", Passing: true}),
-		questionOf("health of ways into y", (*Service).ServiceHealth, ServiceHealth{Service: "y", Connect: true}),
-		questionOf("checks of a", (*Service).NodeChecks, NodeChecks{Node: "a"}),
-		questionOf("checks of z", (*Service).ServiceChecks, ServiceChecks{Service: "z"}),
-		questionOf("critical checks", (*Service).ChecksInState, ChecksInState{State: Critical}),
-		questionOf("all checks", (*Service).ChecksInState, ChecksInState{State: AnyState}),
-		questionOf("warnings by metadata", (*Service).ChecksInState, ChecksInState{State: Warning, NodeMeta: PairsOf(map[string]string{"k": "v"})}),
+		questionOf("services", evaluated((*Service).Services), Services{}),
+		questionOf("services with metadata", evaluated((*Service).Services), Services{NodeMeta: PairsOf(map[string]string{"k": "v"})}),
+		questionOf("instances of x", evaluated((*Service).ServiceNodes), ServiceNodes{Service: "x"}),
+		questionOf("tagged instances of y", evaluated((*Service).ServiceNodes), ServiceNodes{Service: "Y", Tags: ListOf("T1")}),
+		questionOf("ways into x", evaluated((*Service).ServiceNodes), ServiceNodes{Service: "x", Connect: true}),
+		questionOf("health of x", evaluated((*Service).ServiceHealth), ServiceHealth{Service: "x"}),
+		questionOf("passing y", evaluated((*Service).ServiceHealth), ServiceHealth{Service: "y", Passing: true}),
+		questionOf("health of ways into y", evaluated((*Service).ServiceHealth), ServiceHealth{Service: "y", Connect: true}),
+		questionOf("checks of a", evaluated((*Service).NodeChecks), NodeChecks{Node: "a"}),
+		questionOf("checks of z", evaluated((*Service).ServiceChecks), ServiceChecks{Service: "z"}),
+		questionOf("critical checks", evaluated((*Service).ChecksInState), ChecksInState{State: Critical}),
+		questionOf("all checks", evaluated((*Service).ChecksInState), ChecksInState{State: AnyState}),
+		questionOf("warnings by metadata", evaluated((*Service).ChecksInState), ChecksInState{State: Warning, NodeMeta: PairsOf(map[string]string{"k": "v"})}),
 		questionOf("who has an address", (*Service).AtAddress, AtAddress{Address: "10.0.0.2"}),
 		questionOf("virtual address", (*Service).VirtualAddress, VirtualAddress{Service: "x"}),
 		questionOf("usage", (*Service).Usage, Count{}),
@@ -187,3 +189,10 @@ func (e either) Allow(r acl.Resource, name string, a acl.Access) bool {
 func token(all ...acl.Authorizer) acl.Authorizer { return either{acl.DenyAll(), all} }
 
 func may(r acl.Resource, prefix string) acl.Authorizer { return only{acl.DenyAll(), r, prefix} }
+
+// evaluated turns the definition of a list query into its evaluator.
+func evaluated[A any, T rowset.Value, R any](define func(*Service) list.Query[A, T, R]) func(*Service, *state.Tx, acl.Authorizer, *A) (R, uint64, error) {
+	return func(s *Service, tx *state.Tx, az acl.Authorizer, args *A) (R, uint64, error) {
+		return define(s).Evaluate(tx, az, args)
+	}
+}

@@ -8,32 +8,28 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/state"
+	"lictor/internal/view/list"
 )
 
-// Nodes answers NodesQuery.
-func (s *Service) Nodes(tx *state.Tx, az acl.Authorizer, q *Nodes) (Listing[*Node], uint64, error) {
-	var l Listing[*Node]
-	filter, err := NewFilter[*Node](q.Filter)
-	if err != nil {
-		return l, 0, err
-	}
-	index := tx.Changed(nodes.Name())
-	quiet := tx.Unwatched()
-	for n := range nodes.All(quiet) {
-		if !q.NodeMeta.in(n.Meta) {
-			continue
-		}
-		if !az.Allow(acl.Node, n.Node, acl.Read) {
-			l.Filtered = true
-			continue
-		}
-		l.Rows = append(l.Rows, n)
-	}
-	if l.Rows, err = filter.Rows(l.Rows); err != nil {
-		return l, 0, err
-	}
-	s.sort(quiet, q.Near, len(l.Rows), func(i int) string { return l.Rows[i].Node }, func(order []int) { permute(l.Rows, order) })
-	return l, index, nil
+func (n *Node) key() string { return fold(n.Node) }
+
+// Nodes defines NodesQuery.
+func (s *Service) Nodes() ListQuery[Nodes, *Node] {
+	return listQuery((*Node).key, func(q *Nodes) (*list.Source[*Node], error) {
+		filter, err := NewFilter[*Node](q.Filter)
+		return nearest(s, q.Near, func(n *Node) string { return n.Node }, &list.Source[*Node]{
+			Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*Node]) {
+				for n := range nodes.Prefix(tx, "id", span.Prefix) {
+					if q.NodeMeta.in(n.Meta) {
+						yield(n.key(), n, list.Verdict(filter.Keep(n)))
+					}
+				}
+			},
+			Changed:  func(c *list.Changes) { c.Each(nodes, "id", c.MarkPrefix) },
+			Index:    func(tx *state.Tx, _ []list.Span, _ uint64) uint64 { return tx.Changed(nodes.Name()) },
+			Readable: func(az acl.Authorizer, n *Node) bool { return az.Allow(acl.Node, n.Node, acl.Read) },
+		}), err
+	})
 }
 
 // Node answers NodeQuery.
@@ -102,75 +98,26 @@ func (i *Instance) shown() *Instance {
 	return &c
 }
 
-// Services answers ServicesQuery.
-func (s *Service) Services(tx *state.Tx, az acl.Authorizer, q *Services) (ServiceTags, uint64, error) {
-	answer := ServiceTags{Tags: Lists{}}
-	filter, err := NewFilter[*ServiceNode](q.Filter)
-	if err != nil {
-		return answer, 0, err
-	}
-	index := tx.Changed(instances.Name())
-	byNode := filter != nil || !q.NodeMeta.empty()
-	if byNode {
-		index = max(index, tx.Changed(nodes.Name()))
-	}
-	quiet := tx.Unwatched()
-	for i := range instances.Prefix(quiet, "service", "") {
-		if byNode {
-			n := FindNode(quiet, i.Node)
-			if n == nil || !q.NodeMeta.in(n.Meta) {
-				continue
-			}
-			if !az.Allow(acl.Service, i.Service, acl.Read) {
-				answer.Filtered = true
-				continue
-			}
-			if keep, err := filter.Keep(serviceNode(n, i)); err != nil {
-				return answer, 0, err
-			} else if !keep {
-				continue
-			}
-		} else if !az.Allow(acl.Service, i.Service, acl.Read) {
-			answer.Filtered = true
-			continue
-		}
-		answer.add(i)
-	}
-	for _, tags := range answer.Tags {
-		slices.Sort(tags)
-	}
-	return answer, index, nil
-}
-
-func (s *ServiceTags) add(i *Instance) {
-	tags, ok := s.Tags[i.Service]
-	if !ok {
-		tags = []string{}
-	}
-	for _, t := range i.Tags {
-		if !slices.Contains(tags, t) {
-			tags = append(tags, t)
-		}
-	}
-	s.Tags[i.Service] = tags
-}
-
-// ServiceNodes answers ServiceNodesQuery.
-func (s *Service) ServiceNodes(tx *state.Tx, az acl.Authorizer, q *ServiceNodes) (Listing[*ServiceNode], uint64, error) {
-	var l Listing[*ServiceNode]
-	filter, err := NewFilter[*ServiceNode](q.Filter)
-	if err != nil {
-		return l, 0, err
-	}
-	found := selection{service: q.Service, imported: q.Imported, tags: q.Tags.Items(), meta: q.NodeMeta, connect: q.Connect}
-	quiet := tx.Unwatched()
-	var index uint64
-	index, l.Filtered = s.eachSelected(tx, az, &found, func(n *Node, i *Instance) { l.Rows = append(l.Rows, serviceNode(n, i)) })
-	if l.Rows, err = filter.Rows(l.Rows); err != nil {
-		return l, 0, err
-	}
-	s.sort(quiet, q.Near, len(l.Rows), func(i int) string { return l.Rows[i].Node }, func(order []int) { permute(l.Rows, order) })
-	return l, index, nil
+// ServiceNodes defines ServiceNodesQuery.
+func (s *Service) ServiceNodes() ListQuery[ServiceNodes, *ServiceNode] {
+	key := func(row *ServiceNode) string { return fold(row.Node, row.ServiceID) }
+	return listQuery(key, func(q *ServiceNodes) (*list.Source[*ServiceNode], error) {
+		filter, err := NewFilter[*ServiceNode](q.Filter)
+		found := &selection{catalog: s, service: q.Service, imported: q.Imported, tags: q.Tags.Items(), meta: q.NodeMeta, connect: q.Connect}
+		return nearest(s, q.Near, func(row *ServiceNode) string { return row.Node }, &list.Source[*ServiceNode]{
+			Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*ServiceNode]) {
+				found.scan(tx, span, func(key string, n *Node, i *Instance) {
+					row := serviceNode(n, i)
+					yield(key, row, list.Verdict(filter.Keep(row)))
+				})
+			},
+			Changed: found.changed,
+			Index:   found.index,
+			Readable: func(az acl.Authorizer, row *ServiceNode) bool {
+				return found.readable(az, row.Node, &Instance{Kind: row.ServiceKind, Service: row.ServiceName, Proxy: row.ServiceProxy, Connect: row.ServiceConnect})
+			},
+		}), err
+	})
 }
 
 // GatewayServices answers GatewayQuery.
@@ -192,56 +139,6 @@ func (s *Service) GatewayServices(tx *state.Tx, az acl.Authorizer, q *GatewaySer
 		}
 	}
 	return l, max(index, at), nil
-}
-
-// A selection is the instances that a query asks for.
-type selection struct {
-	service  string
-	tags     []string
-	meta     Pairs
-	connect  bool
-	imported bool
-	ingress  bool
-	kind     string // if set, only instances of this kind
-}
-
-// index watches the instances and gives the index at which they last changed.
-func (q *selection) index(tx *state.Tx) uint64 {
-	if q.connect {
-		return changed(tx, connectIndex, q.service, instances.Name())
-	}
-	return changed(tx, serviceIndex, q.service, instances.Name())
-}
-
-// each visits the instances with their nodes and tells whether some were left out that the token may not see.
-func (q *selection) each(tx *state.Tx, az acl.Authorizer, visit func(*Node, *Instance)) (filtered bool) {
-	by := "service"
-	if q.connect {
-		by = "connect"
-	}
-	for i := range instances.Each(tx, by, fold(q.service)) {
-		n := FindNode(tx, i.Node)
-		if n == nil || q.kind != "" && i.Kind != q.kind || (i.PeerName != "") != q.imported || !q.meta.in(n.Meta) || !i.tagged(q.tags) {
-			continue
-		}
-		hidden := q.connect && !az.Allow(acl.Service, i.Destination(), acl.Read) // proxies tell of the service that they stand before
-		if hidden || !az.Allow(acl.Node, n.Node, acl.Read) || !az.Allow(acl.Service, i.Service, acl.Read) {
-			filtered = true
-			continue
-		}
-		visit(n, i)
-	}
-	return filtered
-}
-
-// tagged tells whether the instance has all of the tags, in any case.
-func (i *Instance) tagged(all []string) bool {
-	for _, want := range all {
-		if !slices.ContainsFunc(i.Tags, func(t string) bool { return strings.EqualFold(t, want) }) {
-			return false
-		}
-	}
-	return true
 }
 
 // AtAddress answers AddressQuery.

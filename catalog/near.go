@@ -1,37 +1,30 @@
 package catalog
 
 import (
+	"encoding/binary"
 	"math"
-	"slices"
-	"time"
 
 	"lictor/internal/state"
+	"lictor/internal/view/list"
+	"lictor/internal/view/rowset"
 )
 
-// sort puts n rows in the order of their nodes' distance from near, as far as it is known; those of which it is not
-// known come last, in the order that they had.
-func (s *Service) sort(tx *state.Tx, near string, n int, node func(i int) string, reorder func(order []int)) {
-	if near == "" || s.Distance == nil || n < 2 {
-		return
+// nearest orders the rows of a source by the round-trip time between their node and near. Nodes without a coordinate come
+// last. Coordinates move all the time, so each change rescans the rows; those that keep their distance are reused.
+func nearest[T rowset.Value](s *Service, near string, node func(T) string, source *list.Source[T]) *list.Source[T] {
+	if near == "" || s.Distance == nil {
+		return source
 	}
-	away := make([]time.Duration, n)
-	order := make([]int, n)
-	for i := range n {
-		order[i] = i
-		rtt, ok := s.Distance(tx, near, node(i))
-		if !ok {
-			rtt = math.MaxInt64
-		}
-		away[i] = rtt
+	scan := source.Scan
+	source.Changed = nil
+	source.Scan = func(tx *state.Tx, span list.Span, yield list.Yield[T]) {
+		scan(tx, span, func(key string, row T, excluded error) {
+			rtt, ok := s.Distance(tx, near, node(row))
+			if !ok {
+				rtt = math.MaxInt64
+			}
+			yield(string(binary.BigEndian.AppendUint64(nil, uint64(max(rtt, 0))))+key, row, excluded)
+		})
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return int(min(max(away[a]-away[b], -1), 1)) })
-	reorder(order)
-}
-
-// permute puts rows in an order.
-func permute[T any](rows []T, order []int) {
-	was := slices.Clone(rows)
-	for i, from := range order {
-		rows[i] = was[from]
-	}
+	return source
 }

@@ -103,16 +103,16 @@ func TestRowsThatMayNotBeSeenAreLeftOut(t *testing.T) {
 		q    question
 		want string
 	}{
-		{questionOf("", (*Service).Nodes, Nodes{}), `"Node":"n"`},
-		{questionOf("", (*Service).Services, Services{}), `{"web":[]}`},
-		{questionOf("", (*Service).ServiceNodes, ServiceNodes{Service: "db"}), `[]`},
-		{questionOf("", (*Service).ServiceHealth, ServiceHealth{Service: "db"}), `[]`},
+		{questionOf("", evaluated((*Service).Nodes), Nodes{}), `"Node":"n"`},
+		{questionOf("", evaluated((*Service).Services), Services{}), `{"web":[]}`},
+		{questionOf("", evaluated((*Service).ServiceNodes), ServiceNodes{Service: "db"}), `[]`},
+		{questionOf("", evaluated((*Service).ServiceHealth), ServiceHealth{Service: "db"}), `[]`},
 		{questionOf("", (*Service).Node, OnNode{Node: "secret"}), `null`},
 		{questionOf("", (*Service).Node, OnNode{Node: "n"}), `"ID":"web1"`},
 		{questionOf("", (*Service).NodeServices, OnNode{Node: "n"}), `"ID":"web1"`},
-		{questionOf("", (*Service).NodeChecks, NodeChecks{Node: "n"}), `"CheckID":"c"`},
-		{questionOf("", (*Service).ServiceChecks, ServiceChecks{Service: "db"}), `[]`},
-		{questionOf("", (*Service).ChecksInState, ChecksInState{State: AnyState}), `"CheckID":"c"`},
+		{questionOf("", evaluated((*Service).NodeChecks), NodeChecks{Node: "n"}), `"CheckID":"c"`},
+		{questionOf("", evaluated((*Service).ServiceChecks), ServiceChecks{Service: "db"}), `[]`},
+		{questionOf("", evaluated((*Service).ChecksInState), ChecksInState{State: AnyState}), `"CheckID":"c"`},
 	} {
 		value, _, err := c.q.ask(s, s.log.DB().Read(), az)
 		b, _ := json.Marshal(value)
@@ -133,16 +133,16 @@ func TestRowsThatMayNotBeSeenAreLeftOut(t *testing.T) {
 func TestWaysIntoAServiceAreDenied(t *testing.T) {
 	s := newStore(t)
 	for _, q := range []ServiceHealth{{Service: "db", Connect: true}, {Service: "db", Ingress: true}} {
-		if _, _, err := s.ServiceHealth(s.log.DB().Read(), may(acl.Service, "web"), &q); !strings.Contains(fmt.Sprint(err), `'service:read' on "db"`) {
+		if _, _, err := s.ServiceHealth().Evaluate(s.log.DB().Read(), may(acl.Service, "web"), &q); !strings.Contains(fmt.Sprint(err), `'service:read' on "db"`) {
 			t.Errorf("%+v: %v", q, err)
 		}
-		if _, _, err := s.ServiceHealth(s.log.DB().Read(), may(acl.Service, "db"), &q); err != nil {
+		if _, _, err := s.ServiceHealth().Evaluate(s.log.DB().Read(), may(acl.Service, "db"), &q); err != nil {
 			t.Errorf("%+v: %v", q, err)
 		}
 	}
 	s.register(Register{Node: "n", Address: "10.0.0.1", Service: &Instance{Service: "web-proxy", Kind: ConnectProxy, Port: 1, Proxy: Proxy{DestinationServiceName: "db"}}})
 	az := token(may(acl.Node, "n"), may(acl.Service, "web"), may(acl.Service, "DB"))
-	if l, _, err := s.ServiceHealth(s.log.DB().Read(), az, &ServiceHealth{Service: "DB", Connect: true}); err != nil || len(l.Rows) > 0 {
+	if l, _, err := s.ServiceHealth().Evaluate(s.log.DB().Read(), az, &ServiceHealth{Service: "DB", Connect: true}); err != nil || len(l.Rows) > 0 {
 		t.Errorf("under another spelling: %v, %v", l.Rows, err)
 	}
 }
@@ -211,7 +211,7 @@ func TestNearestFirst(t *testing.T) {
 		s.register(on(n, "w", "web"))
 	}
 	for near, want := range map[string]string{"n3": "n3 n2 n1 n0", "n1": "n1 n2 n3 n0", "unknown": "n0 n1 n2 n3", "": "n0 n1 n2 n3"} {
-		l, _, _ := s.ServiceHealth(s.log.DB().Read(), allow, &ServiceHealth{Service: "web", Near: near})
+		l, _, _ := s.ServiceHealth().Evaluate(s.log.DB().Read(), allow, &ServiceHealth{Service: "web", Near: near})
 		var got []string
 		for _, e := range l.Rows {
 			got = append(got, e.Node.Node)

@@ -58,7 +58,7 @@ func TestAgentWithoutState(t *testing.T) {
 		agent := view.New(view.Config{Source: source, Datacenter: "dc1"})
 		for _, v := range []*view.Views{source.Views, agent} {
 			defer v.Stop()
-			view.Handle(v, catalog.ServiceHealthQuery, service.ServiceHealth)
+			view.HandleList(v, catalog.ServiceHealthQuery, service.ServiceHealth())
 		}
 		settings := Defaults()
 		settings.AllowStale, settings.MaxStale = true, time.Hour

@@ -26,7 +26,7 @@ func TestCatalog(t *testing.T) {
 		return acl.AllowAll(), nil
 	}})
 	defer views.Stop()
-	view.Handle(views, catalog.ServiceHealthQuery, service.ServiceHealth)
+	view.HandleList(views, catalog.ServiceHealthQuery, service.ServiceHealth())
 	view.Handle(views, catalog.NodeQuery, service.Node)
 	view.Handle(views, catalog.AddressQuery, service.AtAddress)
 	view.Handle(views, catalog.VirtualAddressQuery, service.VirtualAddress)

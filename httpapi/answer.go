@@ -2,16 +2,16 @@ package httpapi
 
 import (
 	"bytes"
-	"compress/gzip"
 	"encoding/json"
 	"net/http"
 	"strconv"
 	"strings"
-	"sync"
 
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"
+	"lictor/internal/view/gzipchunk"
+	"lictor/internal/view/rowset"
 )
 
 type query[A comparable, R any] = rpc.Query[A, R]
@@ -50,12 +50,48 @@ func writeAnswer[R any](s *Server, w http.ResponseWriter, r *http.Request, answe
 			return written, nil
 		}
 	}
+	if !wantsPretty(r) {
+		return written, streamResult(w, r, answer.Result)
+	}
 	body, err := answer.JSON()
 	if err != nil {
 		return nil, err
 	}
 	s.writeBody(w, r, body)
 	return written, nil
+}
+
+// streamResult writes a result from its cached encodings, a large one in parts. It returns an error only before the first.
+func streamResult(w http.ResponseWriter, r *http.Request, result *view.Result) error {
+	started := false
+	err := result.WriteJSON(acceptsGzip(r.Header), func(part rowset.Part) error {
+		if !started {
+			started = true
+			w.Header()["Content-Type"] = jsonType
+			describeBody(w.Header(), part)
+		}
+		_, err := w.Write(part.Data)
+		return err
+	})
+	if started { // a truncated body is not valid JSON, so the client notices
+		return nil
+	}
+	return err
+}
+
+// describeBody sets the headers that depend on the first part of a body.
+func describeBody(h http.Header, first rowset.Part) {
+	if first.Last {
+		h["Content-Length"] = []string{strconv.Itoa(len(first.Data))}
+	}
+	if first.Gzip {
+		h["Content-Encoding"] = []string{"gzip"}
+		h["Vary"] = []string{"Accept-Encoding"}
+	}
+}
+
+func wantsPretty(r *http.Request) bool {
+	return strings.Contains(r.URL.RawQuery, "pretty") && parameters(r).Has("pretty")
 }
 
 // writeJSON encodes a value and writes it.
@@ -74,7 +110,7 @@ func (s *Server) writeJSON(w http.ResponseWriter, r *http.Request, value any) {
 
 // writeBody writes an encoded JSON body, indented if the request asks for it.
 func (s *Server) writeBody(w http.ResponseWriter, r *http.Request, body []byte) {
-	if strings.Contains(r.URL.RawQuery, "pretty") && parameters(r).Has("pretty") {
+	if wantsPretty(r) {
 		var out bytes.Buffer
 		if json.Indent(&out, body, "", "    ") == nil {
 			out.WriteByte('\n')
@@ -85,26 +121,14 @@ func (s *Server) writeBody(w http.ResponseWriter, r *http.Request, body []byte) 
 	send(w, r, body)
 }
 
-// compressFrom is the size in bytes from which an answer is compressed for those who accept it.
-const compressFrom = 1400
-
-var compressors = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
-
-// send writes the body, compressed if it is large and the client takes that.
+// send writes a body, compressed if it is large and the client accepts gzip.
 func send(w http.ResponseWriter, r *http.Request, body []byte) {
-	h := w.Header()
-	if len(body) < compressFrom || !acceptsGzip(r.Header) {
-		h["Content-Length"] = []string{strconv.Itoa(len(body))}
-		w.Write(body)
-		return
+	part := rowset.Part{Data: body, Last: true, Gzip: len(body) >= gzipchunk.Threshold && acceptsGzip(r.Header)}
+	if part.Gzip {
+		part.Data = gzipchunk.Encode(body)
 	}
-	h["Content-Encoding"] = []string{"gzip"}
-	h["Vary"] = []string{"Accept-Encoding"}
-	z := compressors.Get().(*gzip.Writer)
-	defer compressors.Put(z)
-	z.Reset(w)
-	z.Write(body)
-	z.Close()
+	describeBody(w.Header(), part)
+	w.Write(part.Data)
 }
 
 // acceptsGzip reports whether Accept-Encoding lists gzip with a weight above zero (RFC 9110, 12.5.3).

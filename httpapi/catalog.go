@@ -207,7 +207,7 @@ func writeCatalogMeta[R any](h http.Header, answer view.Answer[R], opts *view.Op
 	default:
 		h["X-Consul-Effective-Consistency"] = fromLeader
 	}
-	if f, ok := any(answer.Value()).(interface{ FilteredByACLs() bool }); ok && f.FilteredByACLs() && opts.Token != "" { // not disclosed to anonymous requests
+	if answer.Filtered() && opts.Token != "" { // not disclosed to anonymous requests
 		h["X-Consul-Results-Filtered-By-Acls"] = isTrue
 	}
 }

@@ -69,16 +69,16 @@ func newCatalogServer(t testing.TB, az acl.Authorizer) *catalogServer {
 }
 
 func catalogQueries(views *view.Views, c *catalog.Service, o *coordinate.Service) {
-	view.Handle(views, catalog.NodesQuery, c.Nodes)
+	view.HandleList(views, catalog.NodesQuery, c.Nodes())
 	view.Handle(views, catalog.NodeQuery, c.Node)
 	view.Handle(views, catalog.NodeServicesQuery, c.NodeServices)
-	view.Handle(views, catalog.ServicesQuery, c.Services)
-	view.Handle(views, catalog.ServiceNodesQuery, c.ServiceNodes)
+	view.HandleList(views, catalog.ServicesQuery, c.Services())
+	view.HandleList(views, catalog.ServiceNodesQuery, c.ServiceNodes())
 	view.Handle(views, catalog.GatewayQuery, c.GatewayServices)
-	view.Handle(views, catalog.ServiceHealthQuery, c.ServiceHealth)
-	view.Handle(views, catalog.NodeChecksQuery, c.NodeChecks)
-	view.Handle(views, catalog.ServiceChecksQuery, c.ServiceChecks)
-	view.Handle(views, catalog.ChecksInStateQuery, c.ChecksInState)
+	view.HandleList(views, catalog.ServiceHealthQuery, c.ServiceHealth())
+	view.HandleList(views, catalog.NodeChecksQuery, c.NodeChecks())
+	view.HandleList(views, catalog.ServiceChecksQuery, c.ServiceChecks())
+	view.HandleList(views, catalog.ChecksInStateQuery, c.ChecksInState())
 	view.Handle(views, catalog.UsageQuery, c.Usage)
 	view.Handle(views, coordinate.NodesQuery, o.Nodes)
 	view.Handle(views, coordinate.NodeQuery, o.Node)

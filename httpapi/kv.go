@@ -45,10 +45,10 @@ func (h kvHandler) get(w http.ResponseWriter, r *http.Request) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		if answer.Value().Filtered {
+		if answer.Filtered() {
 			markFiltered(w, r)
 		}
-		if len(answer.Value().Entries) == 0 {
+		if answer.Len() == 0 {
 			return notFound(w)
 		}
 		return writeAnswer(h.Server, w, r, answer)

@@ -49,7 +49,8 @@ var (
 				return ""
 			}
 			return mortal
-		})})
+		})},
+	).Track("id")
 	Tombstones = state.NewTable("tombstones", func(t *Tombstone) string { return t.Key })
 	forgotten  = state.NewTable("forgotten-tombstones", func(*Forgotten) string { return state.Key("kv") })
 )

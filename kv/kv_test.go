@@ -130,7 +130,7 @@ func TestDeletionMovesThePrefix(t *testing.T) {
 	}
 	list := func() (*state.WatchSet, uint64) {
 		tx := log.DB().Read()
-		_, index, err := (&kv.Service{}).List(tx, acl.AllowAll(), &kv.List{Prefix: "dir/"})
+		_, index, err := (&kv.Service{}).List().Evaluate(tx, acl.AllowAll(), &kv.List{Prefix: "dir/"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -180,7 +180,7 @@ func TestServiceAsksFirst(t *testing.T) {
 		t.Errorf("get: %v", err)
 	}
 	apply(t, log, &kv.Put{Key: "a"})
-	if found, _, err := s.List(log.DB().Read(), none, &kv.List{}); len(found.Entries) > 0 || !denied(err) {
+	if found, _, err := s.List().Evaluate(log.DB().Read(), none, &kv.List{}); len(found.Entries) > 0 || !denied(err) {
 		t.Errorf("list: %v, %v", found, err)
 	}
 	if found, _, err := s.Keys(log.DB().Read(), none, &kv.Keys{}); len(found.Keys) > 0 || !denied(err) {
@@ -239,7 +239,7 @@ func TestReplicasSnapshotsAndWatches(t *testing.T) {
 
 func list(t *testing.T, tx *state.Tx, prefix string) []kv.Entry {
 	t.Helper()
-	found, _, err := (&kv.Service{}).List(tx, acl.AllowAll(), &kv.List{Prefix: prefix})
+	found, _, err := (&kv.Service{}).List().Evaluate(tx, acl.AllowAll(), &kv.List{Prefix: prefix})
 	if err != nil {
 		t.Fatal(err)
 	}

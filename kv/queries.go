@@ -7,6 +7,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/view/list"
 )
 
 //go:generate go tool msgp -o queries_gen.go -tests=false -io=false
@@ -36,6 +37,9 @@ type Tree struct {
 // MarshalJSON writes the entries.
 func (t Tree) MarshalJSON() ([]byte, error) { return json.Marshal(t.Entries) }
 
+// FilteredByACLs reports whether ACLs hid an entry.
+func (t Tree) FilteredByACLs() bool { return t.Filtered }
+
 // A KeyList is keys below a prefix: nil if there are none that may be read. Its JSON is the keys alone.
 type KeyList struct {
 	Keys     []string `msg:"Keys,allownil"`
@@ -61,20 +65,58 @@ func (s *Service) Get(tx *state.Tx, az acl.Authorizer, q *Get) ([]*Entry, uint64
 	return nil, tx.Unwatched().Changed(Entries.Name(), Tombstones.Name()), nil
 }
 
-// List answers ListQuery.
-func (s *Service) List(tx *state.Tx, az acl.Authorizer, q *List) (Tree, uint64, error) {
-	var found Tree
-	if err := mayList(az, q.Prefix); err != nil {
-		return found, 0, err
+// List defines ListQuery.
+func (s *Service) List() list.Query[List, *Entry, Tree] {
+	return list.Query[List, *Entry, Tree]{
+		Shape: list.Shape[*Entry, Tree]{
+			Join:  func(entries []*Entry, filtered bool) Tree { return Tree{entries, filtered} },
+			Split: func(t Tree) ([]*Entry, bool) { return t.Entries, t.Filtered },
+			Key:   func(e *Entry) string { return e.Key },
+		},
+		Authorize: func(az acl.Authorizer, q *List) error { return mayList(az, q.Prefix) },
+		Open: func(q *List) (*list.Source[*Entry], error) {
+			readable := func(az acl.Authorizer, e *Entry) bool { return az.Allow(acl.Key, e.Key, acl.Read) }
+			return &list.Source[*Entry]{Scan: q.scan, Changed: q.changed, Index: q.index, Readable: readable}, nil
+		},
 	}
-	index := s.tree(tx, q.Prefix, func(e *Entry) {
-		if az.Allow(acl.Key, e.Key, acl.Read) {
-			found.Entries = append(found.Entries, e)
-		} else {
-			found.Filtered = true
+}
+
+// scan yields one changed key, or the whole prefix.
+func (q *List) scan(tx *state.Tx, span list.Span, yield list.Yield[*Entry]) {
+	if !span.Exact {
+		for e := range Entries.Prefix(tx, "id", q.Prefix) {
+			yield(e.Key, e, nil)
+		}
+	} else if e := Entries.Get(tx, span.Prefix); e != nil {
+		yield(e.Key, e, nil)
+	}
+}
+
+func (q *List) changed(c *list.Changes) {
+	c.Each(Entries, "id", func(key string) {
+		if strings.HasPrefix(key, q.Prefix) {
+			c.Mark(list.Span{Prefix: key, Exact: true})
 		}
 	})
-	return found, index, nil
+}
+
+// index raises the prefix's index to that of the changed keys.
+func (q *List) index(tx *state.Tx, changed []list.Span, index uint64) uint64 {
+	if index == 0 {
+		return tree(tx, q.Prefix, func(*Entry) {})
+	}
+	Entries.Prefix(tx, "id", q.Prefix) // watches the prefix without reading it
+	tx = tx.Unwatched()
+	for _, key := range changed {
+		if e := Entries.Get(tx, key.Prefix); e != nil {
+			index = max(index, e.ModifyIndex)
+		} else if t := Tombstones.Get(tx, key.Prefix); t != nil {
+			index = max(index, t.Index)
+		} else {
+			index = max(index, ForgottenUpTo(tx))
+		}
+	}
+	return index
 }
 
 // Keys answers KeysQuery.
@@ -84,7 +126,7 @@ func (s *Service) Keys(tx *state.Tx, az acl.Authorizer, q *Keys) (KeyList, uint6
 	}
 	var keys []string
 	filtered := false
-	index := s.tree(tx, q.Prefix, func(e *Entry) {
+	index := tree(tx, q.Prefix, func(e *Entry) {
 		if !az.Allow(acl.Key, e.Key, acl.Read) {
 			filtered = true
 			return
@@ -101,7 +143,7 @@ func (s *Service) Keys(tx *state.Tx, az acl.Authorizer, q *Keys) (KeyList, uint6
 }
 
 // tree visits the entries below a prefix and returns the index at which anything there has last changed.
-func (s *Service) tree(tx *state.Tx, prefix string, visit func(*Entry)) uint64 {
+func tree(tx *state.Tx, prefix string, visit func(*Entry)) uint64 {
 	var index uint64
 	for e := range Entries.Prefix(tx, "id", prefix) {
 		index = max(index, e.ModifyIndex)

@@ -70,6 +70,15 @@ func (c *Client) choose(h rpc.Header, opts state.ReadOptions) func() (rpc.Target
 	return c.Router.LeaderOrBest
 }
 
+// chooseFor selects the server for a query. Streamed results come from the agent's preferred server, which spreads the
+// streams of a datacenter over all servers.
+func (c *Client) chooseFor(q *view.Ask) func() (rpc.Target, bool) {
+	if q.Subscribed {
+		return c.Router.Servers.Best
+	}
+	return c.choose(q.Header, q.ReadOptions)
+}
+
 // Fetch implements view.Source.
 func (c *Client) Fetch(ctx context.Context, q *view.Ask) (*view.Packed, error) {
 	args, err := q.MarshalMsg(nil)
@@ -78,7 +87,7 @@ func (c *Client) Fetch(ctx context.Context, q *view.Ask) (*view.Packed, error) {
 	}
 	route := c.Router
 	p := new(view.Packed)
-	err = route.Do(ctx, c.choose(q.Header, q.ReadOptions), true, func(ctx context.Context, t rpc.Target) error {
+	err = route.Do(ctx, c.chooseFor(q), true, func(ctx context.Context, t rpc.Target) error {
 		reply, err := route.Pool.Call(ctx, t, q.Header, router.FetchMethod, args)
 		if err != nil {
 			return err
@@ -90,7 +99,7 @@ func (c *Client) Fetch(ctx context.Context, q *view.Ask) (*view.Packed, error) {
 
 // Follow implements view.Source.
 func (c *Client) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Packed) error) error {
-	t, ok := c.choose(q.Header, q.ReadOptions)()
+	t, ok := c.chooseFor(q)()
 	if !ok {
 		return router.ErrNoServers
 	}

@@ -37,7 +37,7 @@ func TestRealCatalog(t *testing.T) {
 		views := view.New(view.Config{Log: log, Datacenter: "dc1"})
 		defer views.Stop()
 		view.Handle(views, catalog.NodeServicesQuery, service.NodeServices)
-		view.Handle(views, catalog.NodeChecksQuery, service.NodeChecks)
+		view.HandleList(views, catalog.NodeChecksQuery, service.NodeChecks())
 		d := &desk{}
 		rpc.Handle(&d.registry, catalog.RegisterMethod, service.Register)
 		rpc.Handle(&d.registry, catalog.DeregisterMethod, service.Deregister)

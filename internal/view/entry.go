@@ -11,11 +11,13 @@ import (
 
 // An entry is the live result of one query with one set of arguments for one kind of reader.
 type entry struct {
+	interest
 	views   *Views
 	key     key
 	query   *query
-	eval    func(*state.Tx) (any, uint64, error)
-	keySize int64 // bytes of key that the views count
+	eval    func(*Result) error // fills in the content, index, tag and watch
+	shared  *sharedList         // nil unless the query is a list
+	keySize int64               // bytes of key that the views count
 	used    atomic.Bool
 	current atomic.Pointer[Result]
 
@@ -48,19 +50,17 @@ func (e *entry) refresh() (*Result, error) {
 // renew evaluates the query after old, which may be nil. The caller holds e.mu. It has a frame of its own, for the sake of the
 // many who wait and need not evaluate anything.
 func (e *entry) renew(old *Result) (*Result, error) {
-	tx := e.views.Log.DB().Read()
-	value, index, err := e.eval(tx)
-	e.failed = err
-	if err != nil {
-		return nil, err
+	r := &Result{meter: meter{views: e.views}, query: e.query, changed: make(chan struct{})}
+	if e.gone {
+		r.release()
 	}
-	r := &Result{value: value, index: max(index, tx.Floor(), 1), watch: tx.Watch(), changed: make(chan struct{}), views: e.views,
-		query: e.query, tag: e.views.nextTag()}
+	if e.failed = e.eval(r); e.failed != nil {
+		r.release()
+		return nil, e.failed
+	}
 	if old != nil {
 		r.follow(old, e.waiters > 0)
-	}
-	if e.gone {
-		r.size.Store(-1)
+		r.remember(old)
 	}
 	e.current.Store(r)
 	e.rewatch()
@@ -154,6 +154,7 @@ func (e *entry) join() (*Result, error) {
 		return nil, err
 	}
 	e.waiters++
+	e.setWaiters(e.views, e.waiters)
 	e.views.Counts.Blocking.Add(1)
 	e.rewatch()
 	return r, nil
@@ -164,6 +165,7 @@ func (e *entry) leave() {
 	defer e.mu.Unlock()
 	e.views.Counts.Blocking.Add(-1)
 	if e.waiters--; e.waiters == 0 {
+		e.setWaiters(e.views, 0)
 		e.unwatch()
 	}
 }
@@ -220,17 +222,32 @@ func (e *entry) advance(ctx context.Context) bool {
 func (e *entry) unused() bool { return !e.used.Swap(false) }
 
 // forget drops the entry from the views unless somebody waits on it.
-func (e *entry) forget() {
+func (e *entry) forget() bool {
 	if !e.mu.TryLock() {
-		return // in use
+		return false // in use
 	}
 	defer e.mu.Unlock()
 	if e.waiters > 0 || e.gone {
-		return
+		return false
 	}
 	e.gone = true
 	if r := e.current.Load(); r != nil {
 		r.release()
 	}
 	e.views.drop(e.key, e.keySize)
+	if e.shared != nil {
+		e.shared.unref()
+	}
+	return true
+}
+
+func (e *entry) footprint() int64 {
+	size := e.keySize
+	if r := e.current.Load(); r != nil {
+		size += r.bytes()
+	}
+	if e.shared != nil {
+		size += e.shared.bytes() / max(1, e.shared.refs.Load())
+	}
+	return size
 }

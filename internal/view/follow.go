@@ -54,7 +54,7 @@ func (v *Views) mayFollow() bool {
 	if v.followed.Load() >= v.MaxFollowed {
 		v.thin()
 	}
-	return v.followed.Load() < v.MaxFollowed && v.bytes.Load() <= v.MaxBytes
+	return v.followed.Load() < v.MaxFollowed && v.bytes.Load()-v.pinnedBytes.Load() <= v.MaxBytes
 }
 
 // thinning is how often room is made: names that somebody makes up, each asked for once, do not keep out those that are
@@ -78,6 +78,13 @@ func (v *Views) thin() {
 	})
 }
 
+// expectWaiter marks the result as watched before the fetch with which a blocking query starts.
+func (m *mirror) expectWaiter() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.setWaiters(m.views, m.waiters)
+}
+
 // join adds a reader who waits. It fails if the views have been stopped.
 func (m *mirror) join() bool {
 	m.mu.Lock()
@@ -86,6 +93,7 @@ func (m *mirror) join() bool {
 		return false
 	}
 	m.waiters++
+	m.setWaiters(m.views, m.waiters)
 	return true
 }
 
@@ -93,7 +101,9 @@ func (m *mirror) leave() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.touched.Store(true)
-	if m.waiters--; m.waiters == 0 && m.gone {
+	m.waiters--
+	m.setWaiters(m.views, m.waiters)
+	if m.waiters == 0 && m.gone {
 		m.halt(nil)
 	}
 }
@@ -162,17 +172,30 @@ var errBehind = errors.New("server returned a result older than the cached one")
 // attend follows one server, and tells whether it has heard from it.
 func (m *mirror) attend(ctx context.Context) (heard bool, err error) {
 	had := m.current.Load()
-	err = m.views.Source.Follow(ctx, m.asking(state.ReadOptions{}, had), func(p *Packed) error {
-		// The first answer is fresh. What comes later may cross with what a reader has fetched from another server.
-		_, older, err := m.take(p, had, !heard)
-		if err == nil && older && heard {
-			err = errBehind
-		}
+	rows := listOf(had) // the base of the stream's next delta; a fetch may have brought a newer result
+	deliver := func(p *Packed) error {
+		next, err := m.receiveRows(p, rows)
 		if err != nil {
 			return err
 		}
-		had, heard = m.current.Load(), true
+		// The first message is fresh. A later one may cross with what a reader has fetched from another server.
+		held, older, err := m.take(p, next, had, !heard)
+		if err != nil {
+			return err
+		}
+		if older && heard && held.tag.Server != p.Tag.Server {
+			return errBehind
+		}
+		had, rows, heard = m.current.Load(), next, true
 		return m.hear(ctx)
+	}
+	q := m.asking(state.ReadOptions{}, had)
+	q.Subscribed = true
+	err = withResync(q, had, func(q *Ask) error {
+		if heard { // the summary is outdated: the caller starts over
+			return errResync
+		}
+		return m.views.Source.Follow(ctx, q, deliver)
 	})
 	return heard, err
 }

@@ -20,7 +20,7 @@ func FuzzAsk(f *testing.F) {
 	views := view.New(view.Config{Log: log, Datacenter: "dc1", MaxEntries: 100})
 	f.Cleanup(views.Stop)
 	view.Handle(views, kv.GetQuery, (&kv.Service{}).Get)
-	view.Handle(views, catalog.ServiceHealthQuery, (&catalog.Service{}).ServiceHealth)
+	view.HandleList(views, catalog.ServiceHealthQuery, (&catalog.Service{}).ServiceHealth())
 	for _, q := range []view.Ask{
 		{Query: kv.GetQuery.Name, Args: must(rpc.Append(nil, &kv.Get{Key: "a"})), ReadOptions: state.ReadOptions{Consistency: 77}},
 		{Query: catalog.ServiceHealthQuery.Name, Args: must(rpc.Append(nil, &catalog.ServiceHealth{Service: "a", NodeMeta: catalog.PairsOf(map[string]string{"a": "b"})}))},

@@ -23,6 +23,8 @@ type link struct {
 	cut     chan struct{} // closed while there is no way
 	slow    time.Duration // each way
 
+	legacy                            atomic.Bool  // the server ignores the fields that negotiate deltas
+	received, resyncs                 atomic.Int64 // bytes of results; requests for a summary
 	fetches, follows, bodies, streams atomic.Int64
 }
 
@@ -95,7 +97,7 @@ func (l *link) Fetch(ctx context.Context, q *view.Ask) (*view.Packed, error) {
 	if err := l.wait(ctx); err != nil {
 		return nil, err
 	}
-	p, err := server.Answer(ctx, q.Header, travel(q))
+	p, err := server.Answer(ctx, q.Header, l.depart(q))
 	if err == nil {
 		err = l.wait(ctx)
 	}
@@ -114,7 +116,7 @@ func (l *link) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Packe
 	defer cancel(nil)
 	l.streams.Add(1)
 	defer l.streams.Add(-1)
-	err = server.Stream(ctx, q.Header, travel(q), func(p *view.Packed) error {
+	err = server.Stream(ctx, q.Header, l.depart(q), func(p *view.Packed) error {
 		if err := l.wait(ctx); err != nil {
 			return err
 		}
@@ -126,7 +128,19 @@ func (l *link) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Packe
 	return err
 }
 
+func (l *link) depart(q *view.Ask) *view.Ask {
+	q = travel(q)
+	if l.legacy.Load() {
+		q.Deltas, q.HaveRows, q.Summary = false, false, nil
+	}
+	return q
+}
+
 func (l *link) arrive(p *view.Packed) *view.Packed {
+	l.received.Add(int64(p.Msgsize()))
+	if p.Resync {
+		l.resyncs.Add(1)
+	}
 	if !p.Unchanged {
 		l.bodies.Add(1)
 	}
@@ -160,12 +174,12 @@ func newSite(t testing.TB, c view.Config) *site {
 	s.second = view.New(view.Config{Log: s.log, Datacenter: "dc1"})
 	service := &kv.Service{Log: s.log}
 	view.Handle(s.second, kv.GetQuery, service.Get)
-	view.Handle(s.second, kv.ListQuery, service.List)
+	view.HandleList(s.second, kv.ListQuery, service.List())
 	s.link = newLink(s.views, s.second)
 	c.Source, c.Datacenter = s.link, "dc1"
 	s.agent = view.New(c)
 	view.Handle(s.agent, kv.GetQuery, (&kv.Service{}).Get)
-	view.Handle(s.agent, kv.ListQuery, (&kv.Service{}).List)
+	view.HandleList(s.agent, kv.ListQuery, (&kv.Service{}).List())
 	return s
 }
 

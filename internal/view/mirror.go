@@ -14,6 +14,7 @@ import (
 // for anew by each plain read; for readers who wait, and for those who are content with what was last heard, it follows
 // the result on a server. See follow.go.
 type mirror struct {
+	interest
 	views   *Views
 	key     key
 	query   *query
@@ -48,8 +49,8 @@ const (
 // clock is the time since the views were made. It is never 0.
 func (v *Views) clock() time.Duration { return max(1, time.Since(v.began)) }
 
-// mirror finds the mirror of what is asked for, or makes it.
-func (v *Views) mirror(known *query, h rpc.Header, args any) (*mirror, error) {
+// mirror finds the mirror of what is asked for, or makes it. oneOff means that the caller will not subscribe.
+func (v *Views) mirror(known *query, h rpc.Header, args any, oneOff bool) (*mirror, error) {
 	if h.Datacenter == v.Datacenter {
 		h.Datacenter = ""
 	}
@@ -66,7 +67,10 @@ func (v *Views) mirror(known *query, h rpc.Header, args any) (*mirror, error) {
 		return nil, err
 	}
 	m := &mirror{views: v, key: k, query: known, turned: make(chan struct{})}
-	m.ask = Ask{Header: h, Query: known.name, Args: b}
+	m.ask = Ask{Header: h, Query: known.name, Args: b, Deltas: known.list != nil}
+	if m.gone = oneOff && known.skipsCache(k); m.gone {
+		return m, nil
+	}
 	m.keySize = k.size() + int64(len(k.az)+len(k.datacenter)+len(b))
 	return v.add(k, m, m.keySize).(*mirror), nil
 }
@@ -75,15 +79,16 @@ func (v *Views) mirror(known *query, h rpc.Header, args any) (*mirror, error) {
 func (m *mirror) asking(opts state.ReadOptions, had *Result) *Ask {
 	q := m.ask
 	q.ReadOptions = opts
+	q.Subscribed = m.phase.Load() != apart || m.watchedUntil() > m.views.clock()
 	if had != nil {
-		q.Have = had.tag
+		q.Have, q.HaveRows = had.tag, had.list != nil
 	}
 	return &q
 }
 
 // take makes a result of an answer for which had was held, or nil, when it was asked for. Strict says that the answer is
 // no older than the moment at which it was asked for. What is already held is returned where that is younger.
-func (m *mirror) take(p *Packed, had *Result, strict bool) (r *Result, older bool, err error) {
+func (m *mirror) take(p *Packed, rows *rowList, had *Result, strict bool) (r *Result, older bool, err error) {
 	if p.Unchanged && had == nil {
 		return nil, false, rpc.Errorf(rpc.Internal, "server reported %s as unchanged, but no result is cached", m.query.name)
 	}
@@ -95,12 +100,13 @@ func (m *mirror) take(p *Packed, had *Result, strict bool) (r *Result, older boo
 		m.vouch(p, strict)
 		return held, false, nil
 	}
-	value, err := m.query.decode(p.Body)
-	if err != nil {
-		return nil, false, err
+	r = &Result{meter: meter{views: m.views}, list: rows, index: max(p.Index, 1), served: max(p.Index, 1), tag: p.Tag,
+		changed: make(chan struct{}), query: m.query, mirror: m}
+	if rows == nil {
+		if r.value, err = m.query.decode(p.Body); err != nil {
+			return nil, false, err
+		}
 	}
-	r = &Result{value: value, index: max(p.Index, 1), served: max(p.Index, 1), tag: p.Tag, changed: make(chan struct{}),
-		views: m.views, query: m.query, mirror: m}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if held = m.current.Load(); held != nil && m.outdated(r, held, had, strict) {
@@ -160,25 +166,27 @@ func (m *mirror) outdated(r, held, had *Result, strict bool) bool {
 func (m *mirror) replace(old, r *Result, size int) {
 	if old != nil {
 		r.succeed(old, m.waiters > 0)
+		r.remember(old)
 	}
 	if m.gone {
-		r.size.Store(-1)
+		r.release()
 	}
 	m.current.Store(r)
-	r.count(size)
 	if old != nil {
 		old.release()
 		if r.changed != old.changed {
 			close(old.changed)
 		}
 	}
+	r.count(size)
+	r.recount()
 }
 
 // succeed is follow for results from servers: of the one before r it knows what the server said its index was. Where
 // that has gone back, as after a restore or on a server that looks at less, the index moves if the answer has. So it does
-// for those who wait where one server has two results with one index: the second may be of other rights.
+// for waiters when two results have one index: the token's permissions may have changed in between.
 func (r *Result) succeed(old *Result, waited bool) {
-	still := r.served == old.served && !(waited && r.tag.Server == old.tag.Server)
+	still := r.served == old.served && !waited
 	if r.served <= old.index && !still || waited && r.served > old.index {
 		still = r.same(old)
 	}
@@ -197,13 +205,13 @@ func (m *mirror) shows(r *Result) bool { return m.phase.Load() >= live && m.curr
 func (m *mirror) unused() bool { return !m.used.Swap(false) }
 
 // forget drops the mirror from the views, unless somebody waits on it or reads what it follows.
-func (m *mirror) forget() {
+func (m *mirror) forget() bool {
 	if !m.mu.TryLock() {
-		return // in use
+		return false // in use
 	}
 	defer m.mu.Unlock()
 	if m.waiters > 0 || m.gone || m.cancel != nil && m.touched.Load() {
-		return
+		return false
 	}
 	m.halt(nil)
 	m.gone = true
@@ -212,4 +220,12 @@ func (m *mirror) forget() {
 		r.release()
 	}
 	m.views.drop(m.key, m.keySize)
+	return true
+}
+
+func (m *mirror) footprint() int64 {
+	if r := m.current.Load(); r != nil {
+		return m.keySize + r.bytes()
+	}
+	return m.keySize
 }

@@ -22,14 +22,16 @@ type query struct {
 	name   string
 	eval   any // an Evaluator
 	types  rpc.Types
-	by     bool                                                           // its arguments are Personal
-	entry  func(v *Views, az acl.Authorizer, args []byte) (*entry, error) // finds the live result for encoded arguments
-	ask    func(args any) ([]byte, error)                                 // encodes arguments
-	args   func(body []byte) (any, error)                                 // decodes them
+	by     bool                                                                        // its arguments are Personal
+	entry  func(v *Views, az acl.Authorizer, args []byte, oneOff bool) (*entry, error) // finds the live result for encoded arguments
+	ask    func(args any) ([]byte, error)                                              // encodes arguments
+	args   func(body []byte) (any, error)                                              // decodes them
 	encode func(value any) ([]byte, error)
 	decode func(body []byte) (any, error)
 	// observe sees the arguments and answers of those who read the state; nil sees nothing.
-	observe func(args, value any)
+	observe func(args any, rows int)
+	list    *listQuery  // set by HandleList
+	recent  *recentKeys // set by HandleLookup
 }
 
 // Handle says how a query is answered. It panics if the name is taken, or if arguments or answers of these types cannot
@@ -41,12 +43,12 @@ func Handle[A comparable, R any](v *Views, q rpc.Query[A, R], eval Evaluator[A, 
 	var args any = *new(A)
 	_, personal := args.(Personal[A])
 	known := &query{name: q.Name, eval: eval, types: rpc.TypesOf[A, R](q.Name), by: personal}
-	known.entry = func(v *Views, az acl.Authorizer, b []byte) (*entry, error) {
+	known.entry = func(v *Views, az acl.Authorizer, b []byte, oneOff bool) (*entry, error) {
 		var args A
 		if err := rpc.Decode(b, &args); err != nil {
 			return nil, err
 		}
-		return entryOf[A, R](v, known, az, args), nil
+		return entryOf[A, R](v, known, az, args, oneOff), nil
 	}
 	known.ask = func(args any) ([]byte, error) {
 		a := args.(A)
@@ -69,17 +71,17 @@ func Handle[A comparable, R any](v *Views, q rpc.Query[A, R], eval Evaluator[A, 
 	v.queries[q.Name] = known
 }
 
-// Observe lets see look at the arguments and the answer of each read of a query from the state, once for each who asks or
-// follows. It is called before the first read, and see must be quick.
-func Observe[A comparable, R any](v *Views, q rpc.Query[A, R], see func(args A, answer R)) {
-	v.queries[q.Name].observe = func(args, value any) { see(args.(A), value.(R)) }
+// Observe reports the arguments and row count of each read of a list query from the state, and of each new stream. Call
+// it before the first read. see must be quick.
+func Observe[A comparable, R any](v *Views, q rpc.Query[A, R], see func(args A, rows int)) {
+	v.queries[q.Name].observe = func(args any, rows int) { see(args.(A), rows) }
 }
 
 // observe counts a read of a result, which is nil if there was none.
 func (e *entry) observe(r *Result) {
 	e.views.Counts.Query.Inc()
 	if r != nil && e.query.observe != nil {
-		e.query.observe(e.key.args, r.value)
+		e.query.observe(e.key.args, r.Len())
 	}
 }
 
@@ -91,8 +93,8 @@ func personal[A any](args *A, az acl.Authorizer) {
 	*args = any(*args).(Personal[A]).By(az.Accessor())
 }
 
-// entryOf finds the live result of a query, or makes its entry.
-func entryOf[A comparable, R any](v *Views, known *query, az acl.Authorizer, args A) *entry {
+// entryOf finds the live result of a query, or makes its entry. oneOff means that the caller will not wait.
+func entryOf[A comparable, R any](v *Views, known *query, az acl.Authorizer, args A, oneOff bool) *entry {
 	if known.by {
 		personal(&args, az)
 	}
@@ -104,14 +106,40 @@ func entryOf[A comparable, R any](v *Views, known *query, az acl.Authorizer, arg
 		}
 		return e
 	}
-	return newEntry[A, R](v, known, az, k)
+	return newEntry[A, R](v, known, az, k, oneOff)
 }
 
-func newEntry[A comparable, R any](v *Views, known *query, az acl.Authorizer, k key) *entry {
-	args, eval := k.args.(A), known.eval.(Evaluator[A, R])
-	e := &entry{views: v, key: k, query: known, keySize: k.size()}
-	e.eval = func(tx *state.Tx) (any, uint64, error) { return eval(tx, az, &args) }
-	return v.add(k, e, e.keySize).(*entry)
+func newEntry[A comparable, R any](v *Views, known *query, az acl.Authorizer, k key, oneOff bool) *entry {
+	e := &entry{views: v, key: k, query: known, gone: oneOff && known.skipsCache(k)}
+	if known.list != nil {
+		e.shared = v.acquireList(known.list, k)
+		e.eval = e.shared.evaluator(az)
+	} else {
+		e.eval = wholeEvaluator(known.eval.(Evaluator[A, R]), az, k.args.(A), !e.gone)
+	}
+	if e.gone {
+		return e
+	}
+	e.keySize = k.size()
+	winner := v.add(k, e, e.keySize).(*entry)
+	if winner != e && e.shared != nil {
+		e.shared.unref()
+	}
+	return winner
+}
+
+// wholeEvaluator returns an evaluation that computes the whole result. An unwatched result is never fresh, and leaves no
+// watch channel in the state.
+func wholeEvaluator[A comparable, R any](eval Evaluator[A, R], az acl.Authorizer, args A, watched bool) func(*Result) error {
+	return func(r *Result) error {
+		tx, tag := r.views.begin()
+		if !watched {
+			tx = tx.Unwatched()
+		}
+		value, index, err := eval(tx, az, &args)
+		r.value, r.index, r.watch, r.tag = value, max(index, tx.Floor(), 1), tx.Watch(), tag
+		return err
+	}
 }
 
 // find finds the query with this name.

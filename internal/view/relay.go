@@ -18,7 +18,7 @@ func (v *Views) relayOnce(ctx context.Context, h rpc.Header, q *Ask) (*Packed, e
 	if out.err != nil {
 		return nil, out.err
 	}
-	return out.result.answer(q.Have, out.meta, m.left())
+	return recipientOf(q).update(out.result, out.meta, m.left())
 }
 
 // relay sends another agent the answer to a query about another datacenter, now and after each change. All who follow the
@@ -36,15 +36,14 @@ func (v *Views) relay(ctx context.Context, h rpc.Header, q *Ask, send func(*Pack
 		return state.ErrStopped
 	}
 	defer m.leave()
-	for have := q.Have; ; {
-		p, err := out.result.answer(have, out.meta, m.left())
+	for to := recipientOf(q); ; {
+		p, err := to.update(out.result, out.meta, m.left())
 		if err != nil {
 			return err
 		}
-		if err := send(p); err != nil {
+		if err := send(p); err != nil || p.Resync {
 			return err
 		}
-		have = out.result.tag
 		if out = m.await(ctx, &Options{MinIndex: out.result.index}, nil); out.err != nil {
 			return out.err
 		}
@@ -76,5 +75,5 @@ func (v *Views) relayed(h rpc.Header, q *Ask) (*mirror, error) {
 	if err != nil {
 		return nil, err
 	}
-	return v.mirror(known, rpc.Header{Token: h.Token, Datacenter: h.Datacenter}, args)
+	return v.mirror(known, rpc.Header{Token: h.Token, Datacenter: h.Datacenter}, args, false)
 }

@@ -15,7 +15,7 @@ func (v *Views) readRemote(ctx context.Context, name string, opts *Options, args
 	if err != nil {
 		return nil, state.ReadMeta{}, err
 	}
-	m, err := v.mirror(known, opts.Header, args)
+	m, err := v.mirror(known, opts.Header, args, opts.MinIndex == 0 && !opts.Cached)
 	if err != nil {
 		return nil, state.ReadMeta{}, err
 	}
@@ -47,7 +47,14 @@ func (m *mirror) fetch(ctx context.Context, opts state.ReadOptions) outcome {
 
 func (m *mirror) fetchOnce(ctx context.Context, opts state.ReadOptions) outcome {
 	had := m.current.Load()
-	p, err := m.views.Source.Fetch(ctx, m.asking(opts, had))
+	var p *Packed
+	var rows *rowList
+	err := withResync(m.asking(opts, had), had, func(q *Ask) (err error) {
+		if p, err = m.views.Source.Fetch(ctx, q); err == nil {
+			rows, err = m.receiveRows(p, listOf(had))
+		}
+		return err
+	})
 	if err != nil {
 		m.views.Counts.Failed.Inc()
 		if m.views.ctx.Err() != nil {
@@ -58,7 +65,7 @@ func (m *mirror) fetchOnce(ctx context.Context, opts state.ReadOptions) outcome 
 		return outcome{err: err}
 	}
 	m.views.Counts.Fetched.Inc()
-	r, _, err := m.take(p, had, opts.Consistency != state.Stale)
+	r, _, err := m.take(p, rows, had, opts.Consistency != state.Stale)
 	return outcome{r, p.meta(), err}
 }
 
@@ -127,6 +134,7 @@ func (m *mirror) held() (r *Result, age time.Duration) {
 func (m *mirror) wait(ctx context.Context, opts *Options, limit time.Duration) outcome {
 	over := time.NewTimer(limit)
 	defer over.Stop()
+	m.expectWaiter()
 	out := m.read(ctx, opts)
 	if out.err != nil || out.result.index > opts.MinIndex {
 		return out

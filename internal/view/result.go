@@ -2,7 +2,6 @@ package view
 
 import (
 	"bytes"
-	"encoding/json"
 	"sync"
 	"sync/atomic"
 
@@ -11,24 +10,25 @@ import (
 
 // A Result is the answer to a query as of one change. It is shared by all who ask.
 type Result struct {
-	value   any
+	meter
 	index   uint64
 	tag     Tag
 	changed chan struct{} // closed once there is a Result with a higher index
-	views   *Views
 	query   *query
 
-	watch  *state.WatchSet // where it was evaluated
-	mirror *mirror         // where it came from servers,
-	served uint64          // under this index
+	value  any       // for a list, set on first use
+	joined sync.Once // guards value for a list
+	list   *rowList  // nil for other queries, and for a list from a server without delta support
 
-	once sync.Once // guards the making of body
-	body []byte
-	err  error
-	pack sync.Once // guards the making of packed
-	load []byte
-	bad  error
-	size atomic.Int64 // bytes that the views count; -1 once the result is out of use
+	watch  *state.WatchSet // set if this agent evaluated the result
+	mirror *mirror         // set if it came from a server
+	served uint64          // the index that the server sent
+
+	sent    atomic.Bool // another agent has the rows
+	history []version   // newest first
+
+	plain, gzipped body
+	wire           body // for Packed.Body
 }
 
 // Index is the log index at which the answer last changed; at least 1.
@@ -40,31 +40,23 @@ func (r *Result) Fresh() bool {
 	if r.mirror != nil {
 		return r.mirror.shows(r)
 	}
-	return !r.watch.Fired()
+	return r.watch != nil && !r.watch.Fired()
 }
 
-// JSON is the encoded answer, made once. The bytes are shared and must not be changed.
-func (r *Result) JSON() ([]byte, error) {
-	r.once.Do(func() {
-		r.body, r.err = json.Marshal(r.value)
-		r.count(len(r.body))
-	})
-	return r.body, r.err
-}
-
-// packed is the answer as it travels, made once.
+// packed returns the whole result in its RPC encoding, which is made once.
 func (r *Result) packed() ([]byte, error) {
-	r.pack.Do(func() {
-		r.load, r.bad = r.query.encode(r.value)
-		r.count(len(r.load))
+	b := &r.wire
+	b.once.Do(func() {
+		b.part.Data, b.err = r.query.encode(r.whole())
+		r.count(len(b.part.Data))
 	})
-	return r.load, r.bad
+	return b.part.Data, b.err
 }
 
 // follow makes the index of r continue that of the result before it: it never goes back, and where somebody waits and
 // the answer is the same to the letter, it stands still, so that nobody is woken. After a restore of older state all are.
 func (r *Result) follow(old *Result, waited bool) {
-	if old.watch.Abandoned() {
+	if old.watch != nil && old.watch.Abandoned() {
 		r.index = max(r.index, old.index+1)
 		return
 	}
@@ -77,30 +69,10 @@ func (r *Result) follow(old *Result, waited bool) {
 
 // same tells whether both show the same to the letter.
 func (r *Result) same(old *Result) bool {
+	if r.list != nil && old.list != nil {
+		return r.list.rows().Equal(old.list.rows())
+	}
 	a, err := old.JSON()
 	b, err2 := r.JSON()
 	return err == nil && err2 == nil && bytes.Equal(a, b)
-}
-
-// count adds n bytes to those that the views hold.
-func (r *Result) count(n int) {
-	for {
-		have := r.size.Load()
-		if n == 0 || have < 0 {
-			return
-		}
-		if r.size.CompareAndSwap(have, have+int64(n)) {
-			break
-		}
-	}
-	if v := r.views; v.bytes.Add(int64(n)) > v.MaxBytes {
-		v.trim()
-	}
-}
-
-// release takes the result's bytes out of the count.
-func (r *Result) release() {
-	if n := r.size.Swap(-1); n > 0 {
-		r.views.bytes.Add(-n)
-	}
 }

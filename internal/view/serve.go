@@ -16,7 +16,7 @@ func (v *Views) Answer(ctx context.Context, h rpc.Header, q *Ask) (*Packed, erro
 	if v.mirrors(h) {
 		return v.relayOnce(ctx, h, q)
 	}
-	e, az, meta, err := v.asked(ctx, h, q)
+	e, az, meta, err := v.asked(ctx, h, q, true)
 	if err != nil {
 		return nil, err
 	}
@@ -28,11 +28,11 @@ func (v *Views) Answer(ctx context.Context, h rpc.Header, q *Ask) (*Packed, erro
 	if err != nil {
 		return nil, acl.Reworded(err, az)
 	}
-	return r.answer(q.Have, meta, acl.Left(az))
+	return recipientOf(q).update(r, meta, acl.Left(az))
 }
 
 // asked finds what another agent asks for, once the state is as fresh as it wants it.
-func (v *Views) asked(ctx context.Context, h rpc.Header, q *Ask) (*entry, acl.Authorizer, state.ReadMeta, error) {
+func (v *Views) asked(ctx context.Context, h rpc.Header, q *Ask, oneOff bool) (*entry, acl.Authorizer, state.ReadMeta, error) {
 	az, meta, err := v.admit(ctx, h, q.ReadOptions)
 	if err != nil {
 		return nil, az, meta, err
@@ -41,19 +41,8 @@ func (v *Views) asked(ctx context.Context, h rpc.Header, q *Ask) (*entry, acl.Au
 	if err != nil {
 		return nil, az, meta, err
 	}
-	e, err := known.entry(v, az, q.Args)
+	e, err := known.entry(v, az, q.Args, oneOff)
 	return e, az, meta, err
-}
-
-// answer is the result for who holds another or the same one, and whose token has so much time left.
-func (r *Result) answer(have Tag, meta state.ReadMeta, left time.Duration) (*Packed, error) {
-	p := &Packed{Index: r.index, Tag: r.tag, LastContact: meta.LastContact, KnownLeader: meta.KnownLeader, Refreshed: meta.Refreshed, Left: left}
-	if p.Unchanged = r.tag == have; p.Unchanged {
-		return p, nil
-	}
-	var err error
-	p.Body, err = r.packed()
-	return p, err
 }
 
 // contact is how long a server may be without a leader before it sends away those who follow a result, and how often it
@@ -69,8 +58,8 @@ func (v *Views) Stream(ctx context.Context, h rpc.Header, q *Ask, send func(*Pac
 	}
 	look := time.NewTicker(contact - rand.N(contact/5))
 	defer look.Stop()
-	for have := q.Have; ; {
-		ended, err := v.stream(ctx, h, q, follower{&have, look.C, send})
+	for to := recipientOf(q); ; {
+		ended, err := v.stream(ctx, h, q, follower{to, look.C, send})
 		if !ended || err != nil {
 			return err
 		}
@@ -80,14 +69,14 @@ func (v *Views) Stream(ctx context.Context, h rpc.Header, q *Ask, send func(*Pac
 
 // A follower is who is sent a result and its changes.
 type follower struct {
-	have *Tag // the newest that it holds
+	*recipient
 	look <-chan time.Time
 	send func(*Packed) error
 }
 
 // stream is Stream until what the follower's token may do has to be looked up again.
 func (v *Views) stream(ctx context.Context, h rpc.Header, q *Ask, to follower) (ended bool, err error) {
-	e, az, meta, err := v.asked(ctx, h, q)
+	e, az, meta, err := v.asked(ctx, h, q, false)
 	if err != nil {
 		return false, err
 	}
@@ -97,18 +86,17 @@ func (v *Views) stream(ctx context.Context, h rpc.Header, q *Ask, to follower) (
 		return false, acl.Reworded(err, az)
 	}
 	defer e.leave()
-	if r, err = e.beyond(*to.have, r); err != nil {
+	if r, err = e.beyond(to.tag, r); err != nil {
 		return false, acl.Reworded(err, az)
 	}
 	for {
-		p, err := r.answer(*to.have, meta, acl.Left(az))
+		p, err := to.update(r, meta, acl.Left(az))
 		if err != nil {
 			return false, err
 		}
-		if err = to.send(p); err != nil {
+		if err = to.send(p); err != nil || p.Resync {
 			return false, err
 		}
-		*to.have = r.tag
 		if meta, err = v.await(ctx, r, to.look, acl.Ended(az)); errors.Is(err, errEnded) {
 			return true, nil
 		} else if err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/view/rowset"
 )
 
 //msgp:tuple Tag
@@ -19,7 +20,7 @@ type Source interface {
 	// Fetch gives one answer that is as fresh as the Ask wants it.
 	Fetch(ctx context.Context, q *Ask) (*Packed, error)
 	// Follow delivers the answer now, and again after each change, until ctx ends, deliver fails or the server goes away.
-	// Deliver is called by one goroutine at a time and does not keep what it is given.
+	// Deliver is called by one goroutine at a time and may retain the Patch of a Delta.
 	Follow(ctx context.Context, q *Ask, deliver func(*Packed) error) error
 }
 
@@ -30,6 +31,13 @@ type Ask struct {
 	Args              []byte     `msg:"a"` // as package rpc encodes them
 	state.ReadOptions `msg:"o"`
 	Have              Tag `msg:"h"` // of the result that the asker holds; the zero Tag is none
+
+	Deltas   bool            `msg:"d,omitempty"` // the caller understands Packed.Delta and Packed.Resync
+	HaveRows bool            `msg:"r,omitempty"` // the caller can apply a delta to the result that Have names
+	Summary  *rowset.Summary `msg:"s,omitempty"` // of that result, after a Resync
+	// Subscribed tells the Source that the result is streamed. It should send such requests to one server, which then
+	// recognizes Have, and spread its agents over all servers.
+	Subscribed bool `msg:"-"`
 }
 
 // A Packed is an answer as it travels.
@@ -42,6 +50,15 @@ type Packed struct {
 	Left        time.Duration `msg:"e,omitempty"` // until the end of the token that asks; 0: it has none
 	Unchanged   bool          `msg:"u"`           // it is what the asker holds, and has no Body
 	Body        []byte        `msg:"b,omitempty"` // the result, as package rpc encodes it; shared, must not be changed
+	Delta       *Delta        `msg:"d,omitempty"` // replaces Body for a list
+	Resync      bool          `msg:"s,omitempty"` // there is no result: repeat the request with a Summary
+}
+
+// A Delta carries the rows of a list result.
+type Delta struct {
+	Full     bool     `msg:"a,omitempty"` // Patch applies to an empty list instead of the caller's
+	Filtered bool     `msg:"f,omitempty"` // ACLs hid a row
+	Patch    [][]byte `msg:"p"`           // a rowset.Patch; shared, must not be changed
 }
 
 func (p *Packed) meta() state.ReadMeta {

@@ -3,32 +3,78 @@
 package view
 
 import (
+	"lictor/internal/view/rowset"
+
 	"github.com/tinylib/msgp/msgp"
 )
 
 // MarshalMsg implements msgp.Marshaler
 func (z *Ask) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 4
-	// string "q"
-	o = append(o, 0x84, 0xa1, 0x71)
-	o = msgp.AppendString(o, z.Query)
-	// string "a"
-	o = append(o, 0xa1, 0x61)
-	o = msgp.AppendBytes(o, z.Args)
-	// string "o"
-	o = append(o, 0xa1, 0x6f)
-	o, err = z.ReadOptions.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "ReadOptions")
-		return
+	// check for omitted fields
+	zb0001Len := uint32(7)
+	var zb0001Mask uint8 /* 7 bits */
+	_ = zb0001Mask
+	if z.Deltas == false {
+		zb0001Len--
+		zb0001Mask |= 0x10
 	}
-	// string "h"
-	o = append(o, 0xa1, 0x68)
-	// array header, size 2
-	o = append(o, 0x92)
-	o = msgp.AppendUint64(o, z.Have.Server)
-	o = msgp.AppendUint64(o, z.Have.Seq)
+	if z.HaveRows == false {
+		zb0001Len--
+		zb0001Mask |= 0x20
+	}
+	if z.Summary == nil {
+		zb0001Len--
+		zb0001Mask |= 0x40
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "q"
+		o = append(o, 0xa1, 0x71)
+		o = msgp.AppendString(o, z.Query)
+		// string "a"
+		o = append(o, 0xa1, 0x61)
+		o = msgp.AppendBytes(o, z.Args)
+		// string "o"
+		o = append(o, 0xa1, 0x6f)
+		o, err = z.ReadOptions.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "ReadOptions")
+			return
+		}
+		// string "h"
+		o = append(o, 0xa1, 0x68)
+		// array header, size 2
+		o = append(o, 0x92)
+		o = msgp.AppendUint64(o, z.Have.Server)
+		o = msgp.AppendUint64(o, z.Have.Seq)
+		if (zb0001Mask & 0x10) == 0 { // if not omitted
+			// string "d"
+			o = append(o, 0xa1, 0x64)
+			o = msgp.AppendBool(o, z.Deltas)
+		}
+		if (zb0001Mask & 0x20) == 0 { // if not omitted
+			// string "r"
+			o = append(o, 0xa1, 0x72)
+			o = msgp.AppendBool(o, z.HaveRows)
+		}
+		if (zb0001Mask & 0x40) == 0 { // if not omitted
+			// string "s"
+			o = append(o, 0xa1, 0x73)
+			if z.Summary == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				o, err = z.Summary.MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Summary")
+					return
+				}
+			}
+		}
+	}
 	return
 }
 
@@ -89,6 +135,35 @@ func (z *Ask) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Have", "Seq")
 				return
 			}
+		case "d":
+			z.Deltas, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Deltas")
+				return
+			}
+		case "r":
+			z.HaveRows, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "HaveRows")
+				return
+			}
+		case "s":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.Summary = nil
+			} else {
+				if z.Summary == nil {
+					z.Summary = new(rowset.Summary)
+				}
+				bts, err = z.Summary.UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Summary")
+					return
+				}
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -103,7 +178,122 @@ func (z *Ask) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Ask) Msgsize() (s int) {
-	s = 1 + 2 + msgp.StringPrefixSize + len(z.Query) + 2 + msgp.BytesPrefixSize + len(z.Args) + 2 + z.ReadOptions.Msgsize() + 2 + 1 + msgp.Uint64Size + msgp.Uint64Size
+	s = 1 + 2 + msgp.StringPrefixSize + len(z.Query) + 2 + msgp.BytesPrefixSize + len(z.Args) + 2 + z.ReadOptions.Msgsize() + 2 + 1 + msgp.Uint64Size + msgp.Uint64Size + 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2
+	if z.Summary == nil {
+		s += msgp.NilSize
+	} else {
+		s += z.Summary.Msgsize()
+	}
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z *Delta) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// check for omitted fields
+	zb0001Len := uint32(3)
+	var zb0001Mask uint8 /* 3 bits */
+	_ = zb0001Mask
+	if z.Full == false {
+		zb0001Len--
+		zb0001Mask |= 0x1
+	}
+	if z.Filtered == false {
+		zb0001Len--
+		zb0001Mask |= 0x2
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		if (zb0001Mask & 0x1) == 0 { // if not omitted
+			// string "a"
+			o = append(o, 0xa1, 0x61)
+			o = msgp.AppendBool(o, z.Full)
+		}
+		if (zb0001Mask & 0x2) == 0 { // if not omitted
+			// string "f"
+			o = append(o, 0xa1, 0x66)
+			o = msgp.AppendBool(o, z.Filtered)
+		}
+		// string "p"
+		o = append(o, 0xa1, 0x70)
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Patch)))
+		for za0001 := range z.Patch {
+			o = msgp.AppendBytes(o, z.Patch[za0001])
+		}
+	}
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *Delta) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var field []byte
+	_ = field
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	for zb0001 > 0 {
+		zb0001--
+		field, bts, err = msgp.ReadMapKeyZC(bts)
+		if err != nil {
+			err = msgp.WrapError(err)
+			return
+		}
+		switch msgp.UnsafeString(field) {
+		case "a":
+			z.Full, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Full")
+				return
+			}
+		case "f":
+			z.Filtered, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Filtered")
+				return
+			}
+		case "p":
+			var zb0002 uint32
+			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Patch")
+				return
+			}
+			if cap(z.Patch) >= int(zb0002) {
+				z.Patch = (z.Patch)[:zb0002]
+			} else {
+				z.Patch = make([][]byte, zb0002)
+			}
+			for za0001 := range z.Patch {
+				z.Patch[za0001], bts, err = msgp.ReadBytesBytes(bts, z.Patch[za0001])
+				if err != nil {
+					err = msgp.WrapError(err, "Patch", za0001)
+					return
+				}
+			}
+		default:
+			bts, err = msgp.Skip(bts)
+			if err != nil {
+				err = msgp.WrapError(err)
+				return
+			}
+		}
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *Delta) Msgsize() (s int) {
+	s = 1 + 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2 + msgp.ArrayHeaderSize
+	for za0001 := range z.Patch {
+		s += msgp.BytesPrefixSize + len(z.Patch[za0001])
+	}
 	return
 }
 
@@ -111,8 +301,8 @@ func (z *Ask) Msgsize() (s int) {
 func (z *Packed) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(8)
-	var zb0001Mask uint8 /* 8 bits */
+	zb0001Len := uint32(10)
+	var zb0001Mask uint16 /* 10 bits */
 	_ = zb0001Mask
 	if z.Refreshed == false {
 		zb0001Len--
@@ -125,6 +315,14 @@ func (z *Packed) MarshalMsg(b []byte) (o []byte, err error) {
 	if z.Body == nil {
 		zb0001Len--
 		zb0001Mask |= 0x80
+	}
+	if z.Delta == nil {
+		zb0001Len--
+		zb0001Mask |= 0x100
+	}
+	if z.Resync == false {
+		zb0001Len--
+		zb0001Mask |= 0x200
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -163,6 +361,24 @@ func (z *Packed) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "b"
 			o = append(o, 0xa1, 0x62)
 			o = msgp.AppendBytes(o, z.Body)
+		}
+		if (zb0001Mask & 0x100) == 0 { // if not omitted
+			// string "d"
+			o = append(o, 0xa1, 0x64)
+			if z.Delta == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				o, err = z.Delta.MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Delta")
+					return
+				}
+			}
+		}
+		if (zb0001Mask & 0x200) == 0 { // if not omitted
+			// string "s"
+			o = append(o, 0xa1, 0x73)
+			o = msgp.AppendBool(o, z.Resync)
 		}
 	}
 	return
@@ -249,6 +465,29 @@ func (z *Packed) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Body")
 				return
 			}
+		case "d":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.Delta = nil
+			} else {
+				if z.Delta == nil {
+					z.Delta = new(Delta)
+				}
+				bts, err = z.Delta.UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Delta")
+					return
+				}
+			}
+		case "s":
+			z.Resync, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Resync")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -263,7 +502,13 @@ func (z *Packed) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Packed) Msgsize() (s int) {
-	s = 1 + 2 + msgp.Uint64Size + 2 + 1 + msgp.Uint64Size + msgp.Uint64Size + 2 + msgp.DurationSize + 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2 + msgp.DurationSize + 2 + msgp.BoolSize + 2 + msgp.BytesPrefixSize + len(z.Body)
+	s = 1 + 2 + msgp.Uint64Size + 2 + 1 + msgp.Uint64Size + msgp.Uint64Size + 2 + msgp.DurationSize + 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2 + msgp.DurationSize + 2 + msgp.BoolSize + 2 + msgp.BytesPrefixSize + len(z.Body) + 2
+	if z.Delta == nil {
+		s += msgp.NilSize
+	} else {
+		s += z.Delta.Msgsize()
+	}
+	s += 2 + msgp.BoolSize
 	return
 }
 

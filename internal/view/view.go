@@ -1,12 +1,9 @@
-// Package view answers reads. Requests for the same thing share one live result: one evaluation, one watch and one
-// encoding for each change, however many ask. It knows when a result is fresh, who waits for the next one and when to
-// forget it; it knows nothing of what the queries look at.
+// Package view serves reads and blocking queries. Identical requests share one result, so a change costs one evaluation
+// and one encoding however many callers wait. A list result is updated row by row, once for all tokens (list.go).
 //
-// An agent that holds the state evaluates queries (entry.go), and answers those of other agents (serve.go). Any other
-// agent gets its results from a Source (source.go, remote.go): a plain read is one question to the servers, and readers
-// who wait, or take what was last heard, share one stream for each result (follow.go). Servers do the same for the state of
-// other datacenters, and pass on to other agents what they hold of it (relay.go). It knows nothing of how questions and
-// streams travel.
+// A server evaluates queries (entry.go) and serves them to other agents (serve.go), lists as deltas (delta.go). A client
+// agent caches results from a Source (mirror.go): a plain read is one RPC, and blocking and cached reads share one stream
+// per result (follow.go). Servers do the same for other datacenters, and relay those results (relay.go).
 package view
 
 import (
@@ -31,7 +28,7 @@ type Config struct {
 	Resolve func(ctx context.Context, token string) (acl.Authorizer, error)
 	// Datacenter is this agent's own.
 	Datacenter string
-	// MaxBytes bounds the encoded results that are kept, MaxEntries their number; 0 means 32 MiB and 16,384.
+	// MaxBytes and MaxEntries limit the cached results that nobody watches; 0 means 32 MiB and 16,384.
 	MaxBytes, MaxEntries int64
 	// MaxFollowed bounds how many results are followed for readers who do not wait; 0 means 1,024. HoldTimeout is how long
 	// blocking reads bear that no server can be followed, FollowIdle how long a result is followed that nobody reads; 0
@@ -65,15 +62,21 @@ func NewCounts(r *telemetry.Registry, holds bool) Counts {
 // Views holds the live results of one agent. It may be used from any goroutine.
 type Views struct {
 	Config
-	entries sync.Map // key -> *entry
-	count   atomic.Int64
-	bytes   atomic.Int64
-	trimmed sync.Mutex // held by the one goroutine that trims
-	ctx     context.Context
-	stop    context.CancelFunc
-	life    sync.RWMutex // held while stop is called; running is added to under it
-	running sync.WaitGroup
-	queries map[string]*query // by name; filled before the first read
+	entries                  sync.Map // key -> *entry
+	count                    atomic.Int64
+	bytes                    atomic.Int64
+	pinnedCount, pinnedBytes atomic.Int64 // the watched part of count and bytes at the last trim
+	sweeping                 atomic.Bool  // a trim is scheduled
+	trimmed                  sync.Mutex   // held by the one goroutine that trims
+	ctx                      context.Context
+	stop                     context.CancelFunc
+	life                     sync.RWMutex // held while stop is called; running is added to under it
+	running                  sync.WaitGroup
+	queries                  map[string]*query // by name; filled before the first read
+
+	listsMu sync.Mutex // guards lists
+	lists   map[key]*sharedList
+	tagging sync.Mutex // see begin
 
 	began    time.Time
 	server   uint64        // of the tags of results
@@ -84,6 +87,14 @@ type Views struct {
 
 // nextTag makes the tag of a new result.
 func (v *Views) nextTag() Tag { return Tag{v.server, v.seq.Add(1)} }
+
+// begin starts an evaluation. Taking the state and the tag together ensures that a higher tag never has older state, also
+// among evaluations that share no entry.
+func (v *Views) begin() (*state.Tx, Tag) {
+	v.tagging.Lock()
+	defer v.tagging.Unlock()
+	return v.Log.DB().Read(), v.nextTag()
+}
 
 // New makes Views without any query; Handle adds them before the first Read.
 func New(c Config) *Views {
@@ -97,7 +108,7 @@ func New(c Config) *Views {
 	c.MaxFollowed = orElse(c.MaxFollowed, 1024)
 	c.HoldTimeout = orElse(c.HoldTimeout, 7*time.Second)
 	c.FollowIdle = orElse(c.FollowIdle, 3*time.Minute)
-	v := &Views{Config: c, queries: map[string]*query{}, server: rand.Uint64() | 1, began: time.Now()}
+	v := &Views{Config: c, queries: map[string]*query{}, lists: map[key]*sharedList{}, server: rand.Uint64() | 1, began: time.Now()}
 	v.ctx, v.stop = context.WithCancel(context.Background())
 	return v
 }
@@ -147,7 +158,7 @@ type Answer[R any] struct {
 }
 
 // Value is what the query gave. It is shared and must not be changed.
-func (a Answer[R]) Value() R { return a.value.(R) }
+func (a Answer[R]) Value() R { return a.whole().(R) }
 
 // Read answers the query. It blocks as opts ask, and then returns what there is, changed or not.
 func Read[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R], opts *Options, args A) (Answer[R], error) {
@@ -164,7 +175,7 @@ func Read[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R],
 		if err != nil {
 			return Answer[R]{}, err
 		}
-		e := entryOf[A, R](v, known, az, args)
+		e := entryOf[A, R](v, known, az, args, opts.MinIndex == 0)
 		var r *Result
 		if opts.MinIndex == 0 {
 			r, err = e.fresh()

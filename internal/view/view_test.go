@@ -38,7 +38,7 @@ func start(t testing.TB, c view.Config) *bench {
 		b.evals.Add(1)
 		return s.Get(tx, az, q)
 	})
-	view.Handle(b.views, kv.ListQuery, s.List)
+	view.HandleList(b.views, kv.ListQuery, s.List())
 	return b
 }
 

@@ -1,0 +1,141 @@
+package catalog
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"lictor/internal/acl"
+	"lictor/internal/state"
+	"lictor/internal/view/list"
+)
+
+// A selection is the instances that a service query asks for. A connect query includes the terminating gateways of the
+// service, and an ingress query has only its ingress gateways.
+type selection struct {
+	catalog  *Service
+	service  string
+	tags     []string
+	meta     Pairs
+	connect  bool
+	ingress  bool
+	imported bool
+}
+
+// gatewayRows prefixes the row keys of gateways, which sorts them after all instances. Folded names are valid UTF-8 and
+// never start with it.
+const gatewayRows = "\xff"
+
+func (i *Instance) key() string { return fold(i.Node, i.ID) }
+
+// by returns the table index and the kind of index row for the selected instances.
+func (q *selection) by() (tableIndex, indexRow string) {
+	if q.connect {
+		return "connect", connectIndex
+	}
+	return "service", serviceIndex
+}
+
+// gateways lists the gateways whose instances belong to the selection.
+func (q *selection) gateways(tx *state.Tx) (kind string, names []string, index uint64) {
+	if q.catalog.Gateways == nil || !q.connect && !q.ingress {
+		return "", nil, 0
+	}
+	kind = TerminatingGateway
+	if q.ingress {
+		kind = IngressGateway
+	}
+	names, index = q.catalog.Gateways.Before(tx, kind, q.service)
+	return kind, names, index
+}
+
+// scan visits the instances of a span with their nodes.
+func (q *selection) scan(tx *state.Tx, span list.Span, visit func(key string, n *Node, i *Instance)) {
+	show := func(group string, i *Instance) {
+		n := nodeWithMeta(tx, i.Node, q.meta)
+		if n == nil || (i.PeerName != "") != q.imported || !i.tagged(q.tags) {
+			return
+		}
+		if i.Kind == TerminatingGateway && q.catalog.Gateways != nil {
+			i, _ = q.catalog.withLinkedVirtualIPs(tx, i)
+		}
+		visit(group+i.key(), n, i)
+	}
+	if by, _ := q.by(); !q.ingress {
+		for i := range instances.Prefix(tx, by, fold(q.service)+span.Prefix) {
+			show("", i)
+		}
+	}
+	if span.Prefix != "" && span.Prefix != gatewayRows {
+		return
+	}
+	kind, names, _ := q.gateways(tx)
+	for _, name := range names {
+		for i := range instances.Each(tx, "service", fold(name)) {
+			if i.Kind == kind {
+				show(gatewayRows+fold(name), i)
+			}
+		}
+	}
+}
+
+// changed marks the instances that changed, or whose node did. Gateways also depend on config entries; they are few, so
+// all of them are evaluated again.
+func (q *selection) changed(c *list.Changes) {
+	by, _ := q.by()
+	markWithin(c, instances, by, fold(q.service))
+	c.Each(nodes, "id", c.MarkPrefix)
+	c.MarkPrefix(gatewayRows)
+	for i := range instances.Each(c.Tx, "kind", fold(TerminatingGateway)) {
+		if strings.EqualFold(i.Service, q.service) {
+			c.MarkPrefix(i.key())
+		}
+	}
+}
+
+// markWithin marks the changed rows of a table that have, or had, one key in a secondary index.
+func markWithin(c *list.Changes, table list.Table, index, key string) {
+	c.Each(table, index, func(changed string) {
+		if primary, ok := strings.CutPrefix(changed, key); ok {
+			c.MarkPrefix(primary)
+		}
+	})
+}
+
+// index watches the selection and returns the index at which it last changed.
+func (q *selection) index(tx *state.Tx, _ []list.Span, _ uint64) uint64 {
+	_, indexRow := q.by()
+	_, names, index := q.gateways(tx)
+	index = max(index, changed(tx, indexRow, q.service, instances.Name()))
+	for _, name := range names {
+		index = max(index, changed(tx, serviceIndex, name, instances.Name()))
+	}
+	if q.catalog.Gateways == nil {
+		return index
+	}
+	for i := range instances.Each(tx.Unwatched(), "kind", fold(TerminatingGateway)) {
+		if strings.EqualFold(i.Service, q.service) || slices.Contains(names, strings.ToLower(i.Service)) {
+			_, at := q.catalog.withLinkedVirtualIPs(tx, i)
+			index = max(index, at)
+		}
+	}
+	return index
+}
+
+// readable reports whether a token may read an instance. A proxy or gateway also reveals the service behind it.
+func (q *selection) readable(az acl.Authorizer, node string, i *Instance) bool {
+	if (q.connect || q.ingress) && !az.Allow(acl.Service, cmp.Or(i.Destination(), q.service), acl.Read) {
+		return false
+	}
+	return az.Allow(acl.Node, node, acl.Read) && az.Allow(acl.Service, i.Service, acl.Read)
+}
+
+// tagged reports whether the instance has all of the tags, ignoring case.
+func (i *Instance) tagged(all []string) bool {
+	for _, want := range all {
+		if !slices.ContainsFunc(i.Tags, func(t string) bool { return strings.EqualFold(t, want) }) {
+			return false
+		}
+	}
+	return true
+}

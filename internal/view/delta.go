@@ -1,0 +1,163 @@
+package view
+
+import (
+	"errors"
+	"time"
+	"weak"
+
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view/rowset"
+)
+
+// A server sends a list result in the cheapest form that the caller can use:
+//
+//	caller                                         response
+//	has this version                               Unchanged
+//	does not set Ask.Deltas (an older agent)       Body, the whole result
+//	has a version that the server remembers        Delta with the changed rows
+//	sends a Summary                                Delta with the key ranges that differ
+//	has another version of a large result          Resync: the caller repeats the request with a Summary
+//	any other                                      Delta with all rows
+//
+// An older server ignores Ask.Deltas and sends Body.
+
+const (
+	// historyLength is how many earlier versions a result remembers. A blocking query starts with a fetch, which may
+	// overtake the stream by a version or two.
+	historyLength = 4
+	resyncFrom    = 128 << 10 // a smaller result is cheaper to send than to compare
+)
+
+// A version is a result that another agent may hold. list is nil if its rows are unknown.
+type version struct {
+	tag  Tag
+	list *rowList
+}
+
+// remember makes old, and the versions before it, available as the base of a delta if they were sent to another agent.
+func (r *Result) remember(old *Result) {
+	r.history = old.history
+	if old.sent.Load() {
+		r.history = append([]version{{old.tag, old.list}}, old.history[:min(len(old.history), historyLength-1)]...)
+	}
+}
+
+// A recipient is the agent at the other end of a fetch or stream.
+type recipient struct {
+	version      // what it holds
+	deltas  bool // it understands Delta
+	hasRows bool // it holds its result as rows
+	summary *rowset.Summary
+}
+
+func recipientOf(q *Ask) *recipient {
+	return &recipient{version: version{tag: q.Have}, deltas: q.Deltas, hasRows: q.HaveRows, summary: q.Summary}
+}
+
+// update returns the message that brings the recipient to r, and records that. left is the remaining life of its token.
+func (to *recipient) update(r *Result, meta state.ReadMeta, left time.Duration) (p *Packed, err error) {
+	p = &Packed{Index: r.index, Tag: r.tag, LastContact: meta.LastContact, KnownLeader: meta.KnownLeader, Refreshed: meta.Refreshed, Left: left}
+	switch {
+	case r.tag == to.tag:
+		p.Unchanged = true
+	case r.list == nil || !to.deltas:
+		p.Body, err = r.packed()
+		to.hasRows = false
+	default:
+		p.Delta, err = to.delta(r)
+		if p.Resync = p.Delta == nil; p.Resync {
+			return p, err
+		}
+		r.sent.Store(true)
+		to.hasRows = true
+	}
+	to.version, to.summary = version{r.tag, r.list}, nil
+	return p, err
+}
+
+// delta returns nil if the recipient should send a summary.
+func (to *recipient) delta(r *Result) (d *Delta, err error) {
+	d = &Delta{Filtered: r.list.filtered}
+	rows := r.list.rows()
+	switch base := to.base(r); {
+	case base != nil:
+		d.Patch, err = rows.PatchFrom(base.rows())
+	case to.summary != nil:
+		d.Patch, err = rows.PatchFor(to.summary)
+	case to.hasRows && rows.Size() >= resyncFrom:
+		return nil, nil
+	default:
+		d.Full = true
+		d.Patch, err = rows.Snapshot()
+		r.recount()
+	}
+	return d, err
+}
+
+// base returns the rows that the recipient holds, if they are known.
+func (to *recipient) base(r *Result) *rowList {
+	if !to.hasRows {
+		return nil
+	}
+	for _, earlier := range r.history {
+		if earlier.tag == to.tag {
+			return earlier.list
+		}
+	}
+	return to.list
+}
+
+// errResync ends a request that has to be repeated with a summary.
+var errResync = errors.New("server asked for a result summary")
+
+// withResync makes a request, and repeats it with a summary of had if the server asks for one.
+func withResync(q *Ask, had *Result, request func(*Ask) error) error {
+	err := request(q)
+	if !errors.Is(err, errResync) || !q.HaveRows {
+		return err
+	}
+	again := *q
+	if again.Summary, err = had.list.rows().Summary(); err != nil {
+		return err
+	}
+	return request(&again)
+}
+
+// receiveRows returns the rows that a message leads to from base. They are nil for a message with a Body.
+func (m *mirror) receiveRows(p *Packed, base *rowList) (*rowList, error) {
+	held, d := m.current.Load(), p.Delta
+	switch {
+	case p.Resync:
+		return nil, errResync
+	case p.Unchanged:
+		return base, nil
+	case d == nil:
+		return nil, nil
+	case m.query.list == nil || !d.Full && base == nil:
+		return nil, rpc.Errorf(rpc.Internal, "server sent a delta for %s, but this agent has no rows to apply it to", m.query.name)
+	case held != nil && held.tag == p.Tag && held.list != nil: // a fetch and the stream carried the same version
+		return held.list, nil
+	}
+	from := m.query.list.empty
+	if !d.Full {
+		from = base.rows()
+	}
+	set, err := from.Apply(d.Patch)
+	if err != nil {
+		return nil, err
+	}
+	l := &rowList{length: set.Len(), filtered: d.Filtered, set: set}
+	if d.Full && set.Size() <= packedLimit {
+		l.set, l.packed = nil, &packedRows{empty: from, patch: d.Patch, decoded: weak.Make(set)}
+	}
+	return l, nil
+}
+
+// listOf returns the rows of r, which may be nil.
+func listOf(r *Result) *rowList {
+	if r == nil {
+		return nil
+	}
+	return r.list
+}

@@ -1,0 +1,134 @@
+package view
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view/list"
+	"lictor/internal/view/rowset"
+)
+
+// A listQuery is a list.Query without its type parameters.
+type listQuery struct {
+	empty     *rowset.Set
+	authorize func(az acl.Authorizer, args any) error
+	open      func(args any) (rowSource, error)
+	join      func(rows *rowset.Set, filtered bool) any
+	split     func(result any) *rowset.Set
+	length    func(result any) int
+}
+
+// A rowSource is a list.Source.
+type rowSource interface {
+	Update(tx *state.Tx, last list.Evaluation) list.Evaluation
+	Allow(az acl.Authorizer, row rowset.Value) bool
+}
+
+// HandleList is Handle for a list query. Its result is maintained row by row, once for all tokens, and sent as deltas.
+func HandleList[A comparable, T rowset.Value, R any](v *Views, q rpc.Query[A, R], definition list.Query[A, T, R]) {
+	Handle(v, q, nil)
+	v.queries[q.Name].list = &listQuery{
+		empty: definition.Empty(),
+		authorize: func(az acl.Authorizer, args any) error {
+			if definition.Authorize == nil {
+				return nil
+			}
+			return definition.Authorize(az, new(args.(A)))
+		},
+		open:  func(args any) (rowSource, error) { return definition.Open(new(args.(A))) },
+		join:  func(rows *rowset.Set, filtered bool) any { return definition.Result(rows, filtered) },
+		split: func(result any) *rowset.Set { return definition.Rows(result.(R)) },
+		length: func(result any) int {
+			rows, _ := definition.Split(result.(R))
+			return len(rows)
+		},
+	}
+}
+
+// A sharedList is the rows of a list query before ACLs. It lives as long as the entry of any token refers to it.
+type sharedList struct {
+	meter
+	key  key
+	refs atomic.Int64 // changed under Views.listsMu
+
+	mu     sync.Mutex // guards what follows
+	source rowSource
+	last   list.Evaluation
+	floor  uint64
+	watch  *state.WatchSet
+	rows   atomic.Pointer[rowset.Set] // last.Rows, for readers without mu
+}
+
+// acquireList returns the shared list for an entry's key. The caller must call its unref.
+func (v *Views) acquireList(q *listQuery, k key) *sharedList {
+	k.az = ""
+	v.listsMu.Lock()
+	defer v.listsMu.Unlock()
+	s := v.lists[k]
+	if s == nil {
+		s = &sharedList{meter: meter{views: v}, key: k, last: list.Evaluation{Rows: q.empty}}
+		v.lists[k] = s
+	}
+	s.refs.Add(1)
+	return s
+}
+
+func (s *sharedList) unref() {
+	s.views.listsMu.Lock()
+	defer s.views.listsMu.Unlock()
+	if s.refs.Add(-1) == 0 {
+		delete(s.views.lists, s.key)
+		s.release()
+	}
+}
+
+// refresh applies the commits since the last call. It sets the index and watch of r, and returns the rows.
+func (s *sharedList) refresh(r *Result) (*rowset.Set, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.source == nil {
+		source, err := r.query.list.open(s.key.args)
+		if err != nil {
+			return nil, err
+		}
+		s.source = source
+	}
+	if s.watch == nil || s.watch.Fired() {
+		tx := s.views.Log.DB().Read()
+		s.last = s.source.Update(tx, s.last)
+		s.floor, s.watch = tx.Floor(), tx.Watch()
+		s.rows.Store(s.last.Rows)
+	}
+	r.index, r.watch = max(s.last.Index, s.floor, 1), s.watch
+	return s.last.Rows, nil
+}
+
+// recount updates the list's share of the cache size. Row values belong to the state, and a list holds them alone only
+// while it is outdated, so a fraction of their size counts.
+func (s *sharedList) recount() {
+	rows := s.rows.Load()
+	s.countRows(rows.Footprint() + rows.Size()/8)
+}
+
+// evaluator returns the evaluation of an entry: the shared rows that az may read. Calls must not overlap.
+func (s *sharedList) evaluator(az acl.Authorizer) func(*Result) error {
+	var visible rowset.Selection
+	allow := func(row rowset.Value) bool { return s.source.Allow(az, row) }
+	return func(r *Result) error {
+		if err := r.query.list.authorize(az, s.key.args); err != nil {
+			return err
+		}
+		all, err := s.refresh(r)
+		if err != nil {
+			return err
+		}
+		visible = visible.Next(all, allow)
+		r.tag = s.views.nextTag()
+		r.list = &rowList{set: visible.Rows, length: visible.Rows.Len(), filtered: visible.Partial(), shared: s, selection: visible}
+		r.recount()
+		return visible.Rows.Err()
+	}
+}
