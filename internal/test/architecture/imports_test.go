@@ -50,7 +50,7 @@ var owners = map[string]struct {
 }{
 	"github.com/hashicorp/raft":        {[]string{"raftstore", "raftstore/storage"}, "other packages use state.Log"},
 	"github.com/hashicorp/raft-wal":    {[]string{"raftstore/storage"}, "other packages use state.Log"},
-	"github.com/hashicorp/raft-boltdb": {[]string{"raftstore/storage"}, "other packages use state.Log"},
+	"github.com/hashicorp/raft-boltdb": {[]string{"raftstore", "raftstore/storage"}, "other packages use state.Log"},
 	"github.com/hashicorp/serf":        {[]string{"gossip"}, "other packages use member events"},
 	"github.com/hashicorp/memberlist":  {[]string{"gossip", "gossip/validate", "internal/test/gossipmsg"}, "other packages use member events"},
 	"github.com/miekg/dns":             {[]string{"dnsserver"}, "other packages never see DNS packets"},

@@ -236,7 +236,7 @@ func TestUnequalExpectations(t *testing.T) {
 		if c.leader() != nil {
 			t.Error("servers that expect different numbers have made a cluster")
 		}
-		for name, want := range map[string]string{"s1": "server s2 has bootstrap_expect = 2, and this one 3", "s2": "server s1 has bootstrap_expect = 3, and this one 2"} {
+		for name, want := range map[string]string{"s1": "server s2 has bootstrap_expect = 2, but this server has 3", "s2": "server s1 has bootstrap_expect = 3, but this server has 2"} {
 			if log := c.Node(name).log.String(); strings.Count(log, want) != 1 {
 				t.Errorf("the log of %s does not say once: %s\n%s", name, want, log)
 			}
