@@ -1,7 +1,10 @@
 package agent
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
 	"net/http"
@@ -9,9 +12,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/klauspost/compress/s2"
+	"github.com/tinylib/msgp/msgp"
+
+	"lictor/agent/router"
 	"lictor/catalog"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
+	"lictor/internal/view"
+	"lictor/internal/view/rowset"
 	"lictor/kv"
 )
 
@@ -99,6 +108,48 @@ func sent[A comparable, R any](r *realm, q rpc.Query[A, R], names []string, all 
 		}
 		return standing(names, text.String())
 	}
+}
+
+// sentAsDeltas lists the names that occur anywhere in the patches of a list query, row keys included. It subscribes both
+// without a result and with a summary that matches nothing.
+func sentAsDeltas[A comparable, R any](r *realm, q rpc.Query[A, R], names []string, all ...A) func(token string) []string {
+	return func(token string) []string {
+		var records []byte
+		for _, args := range all {
+			for _, summary := range []*rowset.Summary{nil, {Digests: []uint64{0}}} {
+				ask := &view.Ask{Query: q.Name, Args: wire[A, R](r.t, args, demand{}).args, Deltas: true, Summary: summary}
+				records = append(records, r.firstPatch(token, ask)...)
+			}
+		}
+		return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+			return !bytes.Contains(records, msgp.AppendString(nil, name)) && !bytes.Contains(records, []byte(name+"\x00"))
+		})
+	}
+}
+
+// firstPatch returns the decompressed first patch of a stream, or nil if the token is refused.
+func (r *realm) firstPatch(token string, ask *view.Ask) (records []byte) {
+	args, err := ask.MarshalMsg(nil)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	var p view.Packed
+	request := &rpc.Request{Header: rpc.Header{Token: token}, Method: router.FollowMethod, Args: args}
+	err = r.server.Handler.Stream(within(r.t), request, func(message []byte) error { return cmp.Or(rpc.Decode(message, &p), io.EOF) })
+	if rpc.CodeOf(err) == rpc.PermissionDenied {
+		return nil
+	}
+	if p.Delta == nil {
+		r.t.Fatalf("%s sent no delta: %v", ask.Query, err)
+	}
+	for _, block := range p.Delta.Patch {
+		decoded, err := s2.Decode(nil, block)
+		if err != nil {
+			r.t.Fatal(err)
+		}
+		records = append(records, decoded...)
+	}
+	return records
 }
 
 // authorized asks for each name whether an access is allowed.
@@ -190,6 +241,7 @@ func (r *realm) sights() ([]sight, map[string][]string) {
 				_, text := r.askAs(token, "PUT", "/v1/txn", `[{"KV": {"Verb": "get-tree", "Key": "key"}}, {"KV": {"Verb": "get-tree", "Key": "o"}}]`)
 				return standing(keys, text)
 			},
+			"deltas":         sentAsDeltas(r, kv.ListQuery, keys, kv.List{}),
 			"stream of rows": sent(r, kv.ListQuery, keys, kv.List{}), "stream of names": sent(r, kv.KeysQuery, keys, kv.Keys{}), "stream of one": sent(r, kv.GetQuery, keys, gets(keys)...),
 			"authorize": r.eachAuthorized(keys, "key", "read")}},
 		{"write a key", keys, r.single("PUT", "/v1/kv/NAME?cas=999999999"), map[string]func(string) []string{
@@ -199,12 +251,14 @@ func (r *realm) sights() ([]sight, map[string][]string) {
 			"lock in a transaction":   r.one(keys, "PUT", "/v1/txn", `[{"KV": {"Verb": "lock", "Key": "NAME", "Session": "`+someID+`"}}]`),
 			"authorize":               r.eachAuthorized(keys, "key", "write")}},
 		{"see a node", nodes, func(token, name string) bool { return len(r.told([]string{name}, "/v1/catalog/node/"+name)(token)) > 0 }, merged(lists("/v1/catalog/nodes", nodes), map[string]func(string) []string{
+			"deltas": sentAsDeltas(r, catalog.NodesQuery, nodes, catalog.Nodes{}),
 			"places": r.told(nodes, "/v1/coordinate/nodes"), "place": r.one(nodes, "GET", "/v1/coordinate/node/NAME", ""), "stream": sent(r, catalog.NodesQuery, nodes, catalog.Nodes{}),
 			"get in a transaction": r.one(nodes, "PUT", "/v1/txn", `[{"Node": {"Verb": "get", "Node": {"Node": "NAME"}}}]`), "authorize": r.eachAuthorized(nodes, "node", "read")})},
 		{"see a check of a node", checks, func(token, name string) bool {
 			return r.authorized("node", "read")(token, strings.TrimPrefix(name, "alive-"))
 		}, map[string]func(string) []string{"health": r.told(checks, onNode...), "state": r.told(checks, "/v1/health/state/any"), "waiting": r.told(checks, waiting("/v1/health/state/passing"))}},
 		{"see a service", services, r.authorized("service", "read"), merged(lists("/v1/catalog/services", services), map[string]func(string) []string{
+			"deltas": sentAsDeltas(r, catalog.ServicesQuery, services, catalog.Services{}),
 			"stream": sent(r, catalog.ServicesQuery, services, catalog.Services{}), "of the agent": r.told(services, "/v1/agent/services"), "one of the agent": r.one(services, "GET", "/v1/agent/service/NAME", ""),
 			"its health at the agent": r.one(services, "GET", "/v1/agent/health/service/id/NAME", ""), "by name": r.one(services, "GET", "/v1/agent/health/service/name/NAME", ""),
 			"its check at the agent": r.told(services, "/v1/agent/checks"), "its settings": r.one(services, "GET", "/v1/config/service-defaults/NAME", ""), "all settings": r.told(services, "/v1/config/service-defaults")})},
@@ -214,7 +268,9 @@ func (r *realm) sights() ([]sight, map[string][]string) {
 		{"see an instance", instances, nodeServices, map[string]func(string) []string{
 			"node": r.told(instances, ofNode...), "service": r.told(instances, ofService...), "health": r.told(instances, healths...), "waiting": r.told(instances, each(healths, waiting)...),
 			"query": r.told(instances, executions...), "checks": r.told(instances, checked...), "checks of nodes": r.told(instances, onNode...), "state": r.told(instances, "/v1/health/state/any"),
-			"stream": sent(r, catalog.ServiceHealthQuery, instances, catalog.ServiceHealth{Service: "svc-a"}, catalog.ServiceHealth{Service: "svc-ab"}, catalog.ServiceHealth{Service: "svc-b"})}},
+			"check deltas": sentAsDeltas(r, catalog.ChecksInStateQuery, instances, catalog.ChecksInState{State: "any"}),
+			"deltas":       sentAsDeltas(r, catalog.ServiceHealthQuery, instances, catalog.ServiceHealth{Service: "svc-a"}, catalog.ServiceHealth{Service: "svc-ab"}, catalog.ServiceHealth{Service: "svc-b"}),
+			"stream":       sent(r, catalog.ServiceHealthQuery, instances, catalog.ServiceHealth{Service: "svc-a"}, catalog.ServiceHealth{Service: "svc-ab"}, catalog.ServiceHealth{Service: "svc-b"})}},
 		{"see a session", sessions, func(token, id string) bool { return len(r.told([]string{id}, "/v1/session/info/"+id)(token)) > 0 }, merged(lists("/v1/session/list", sessions), map[string]func(string) []string{
 			"of nodes": r.told(sessions, sessionsOn...), "stream": sent(r, session.ListQuery, sessions, session.List{})})},
 		{"see a query", names, func(token, name string) bool {
