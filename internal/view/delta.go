@@ -39,8 +39,26 @@ type version struct {
 func (r *Result) remember(old *Result) {
 	r.history = old.history
 	if old.sent.Load() {
-		r.history = append([]version{{old.tag, old.list}}, old.history[:min(len(old.history), historyLength-1)]...)
+		sent := &rowList{set: old.list.set, packed: old.list.packed} // without the rows that ACLs hid
+		r.history = append([]version{{old.tag, sent}}, old.history[:min(len(old.history), historyLength-1)]...)
 	}
+}
+
+// historySize estimates the bytes that only the earlier versions retain, such as deleted rows.
+func (r *Result) historySize() (bytes int) {
+	newer := r.list
+	for _, earlier := range r.history {
+		switch l := earlier.list; {
+		case l.packed != nil:
+			bytes += rowset.PatchSize(l.packed.patch)
+		case newer == nil || newer.packed != nil:
+			bytes += l.set.Size()
+		default:
+			bytes += l.set.SizeNotIn(newer.set)
+		}
+		newer = earlier.list
+	}
+	return bytes
 }
 
 // A recipient is the agent at the other end of a fetch or stream.

@@ -70,6 +70,7 @@ func (e *entry) renew(old *Result) (*Result, error) {
 			close(old.changed)
 		}
 	}
+	r.count(r.historySize())
 	return r, nil
 }
 

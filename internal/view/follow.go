@@ -171,9 +171,15 @@ var errBehind = errors.New("server returned a result older than the cached one")
 
 // attend follows one server, and tells whether it has heard from it.
 func (m *mirror) attend(ctx context.Context) (heard bool, err error) {
+	streamCtx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream := &subscription{opened: time.Now(), cancel: cancel}
+	m.stream.Store(stream)
+	defer m.stream.CompareAndSwap(stream, nil)
 	had := m.current.Load()
 	rows := listOf(had) // the base of the stream's next delta; a fetch may have brought a newer result
 	deliver := func(p *Packed) error {
+		stream.server.Store(p.Tag.Server)
 		next, err := m.receiveRows(p, rows)
 		if err != nil {
 			return err
@@ -195,8 +201,11 @@ func (m *mirror) attend(ctx context.Context) (heard bool, err error) {
 		if heard { // the summary is outdated: the caller starts over
 			return errResync
 		}
-		return m.views.Source.Follow(ctx, q, deliver)
+		return m.views.Source.Follow(streamCtx, q, deliver)
 	})
+	if streamCtx.Err() != nil {
+		err = streamCtx.Err()
+	}
 	return heard, err
 }
 

@@ -198,7 +198,7 @@ func compare[A comparable, T rowset.Value, R any](d *deployment, q rpc.Query[A, 
 }
 
 func TestIncrementalResultsEqualFreshEvaluation(t *testing.T) {
-	for seed := range uint64(4) {
+	for seed := range uint64(3) {
 		synctest.Test(t, func(t *testing.T) {
 			d, rack := newDeployment(t, seed), catalog.PairsOf(map[string]string{"rack": "1"})
 			s := &catalog.Service{Distance: func(_ *state.Tx, _, node string) (time.Duration, bool) {

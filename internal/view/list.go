@@ -85,7 +85,7 @@ func (s *sharedList) unref() {
 	}
 }
 
-// refresh applies the commits since the last call. It sets the index and watch of r, and returns the rows.
+// refresh applies the commits since the last call. It sets the index, tag and watch of r, and returns the rows.
 func (s *sharedList) refresh(r *Result) (*rowset.Set, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,13 +96,13 @@ func (s *sharedList) refresh(r *Result) (*rowset.Set, error) {
 		}
 		s.source = source
 	}
+	tx, tag := s.views.begin() // before the watch is checked, so that the rows are those of tx either way
 	if s.watch == nil || s.watch.Fired() {
-		tx := s.views.Log.DB().Read()
 		s.last = s.source.Update(tx, s.last)
 		s.floor, s.watch = tx.Floor(), tx.Watch()
 		s.rows.Store(s.last.Rows)
 	}
-	r.index, r.watch = max(s.last.Index, s.floor, 1), s.watch
+	r.index, r.tag, r.watch = max(s.last.Index, s.floor, 1), tag, s.watch
 	return s.last.Rows, nil
 }
 
@@ -126,7 +126,6 @@ func (s *sharedList) evaluator(az acl.Authorizer) func(*Result) error {
 			return err
 		}
 		visible = visible.Next(all, allow)
-		r.tag = s.views.nextTag()
 		r.list = &rowList{set: visible.Rows, length: visible.Rows.Len(), filtered: visible.Partial(), shared: s, selection: visible}
 		r.recount()
 		return visible.Rows.Err()

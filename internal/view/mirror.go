@@ -23,10 +23,11 @@ type mirror struct {
 	used    atomic.Bool
 	current atomic.Pointer[Result]
 	phase   atomic.Int32
-	good    atomic.Int64 // when current was last known to be what servers have; see Views.clock
-	expires atomic.Int64 // of the reader's token; see Views.clock. 0: it has none
-	touched atomic.Bool  // by a reader of what was followed already, since its idleness was last looked at
-	fetches [3]flights   // by consistency
+	good    atomic.Int64                 // when current was last known to be what servers have; see Views.clock
+	expires atomic.Int64                 // of the reader's token; see Views.clock. 0: it has none
+	touched atomic.Bool                  // by a reader of what was followed already, since its idleness was last looked at
+	fetches [3]flights                   // by consistency
+	stream  atomic.Pointer[subscription] // nil unless one is open
 
 	mu       sync.Mutex // guards what follows, replacing current, and changes of phase
 	waiters  int
@@ -93,8 +94,8 @@ func (m *mirror) take(p *Packed, rows *rowList, had *Result, strict bool) (r *Re
 		return nil, false, rpc.Errorf(rpc.Internal, "server reported %s as unchanged, but no result is cached", m.query.name)
 	}
 	held := m.current.Load()
-	if held == nil && p.Unchanged && m.current.CompareAndSwap(nil, had) { // refused meanwhile
-		held = had
+	if held == nil && p.Unchanged { // another request was refused meanwhile, so had must not return to the cache
+		return had, false, nil
 	}
 	if p.Unchanged || held != nil && held.tag == p.Tag {
 		m.vouch(p, strict)
@@ -178,7 +179,7 @@ func (m *mirror) replace(old, r *Result, size int) {
 			close(old.changed)
 		}
 	}
-	r.count(size)
+	r.count(size + r.historySize())
 	r.recount()
 }
 

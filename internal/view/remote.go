@@ -65,6 +65,9 @@ func (m *mirror) fetchOnce(ctx context.Context, opts state.ReadOptions) outcome 
 		return outcome{err: err}
 	}
 	m.views.Counts.Fetched.Inc()
+	if s := m.stream.Load(); s != nil {
+		s.moveTo(p.Tag.Server)
+	}
 	r, _, err := m.take(p, rows, had, opts.Consistency != state.Stale)
 	return outcome{r, p.meta(), err}
 }

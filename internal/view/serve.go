@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -58,8 +59,8 @@ func (v *Views) Stream(ctx context.Context, h rpc.Header, q *Ask, send func(*Pac
 	}
 	look := time.NewTicker(contact - rand.N(contact/5))
 	defer look.Stop()
-	for to := recipientOf(q); ; {
-		ended, err := v.stream(ctx, h, q, follower{to, look.C, send})
+	for to := (&follower{recipientOf(q), q.Have, look.C, send}); ; {
+		ended, err := v.stream(ctx, h, q, to)
 		if !ended || err != nil {
 			return err
 		}
@@ -70,12 +71,13 @@ func (v *Views) Stream(ctx context.Context, h rpc.Header, q *Ask, send func(*Pac
 // A follower is who is sent a result and its changes.
 type follower struct {
 	*recipient
-	look <-chan time.Time
-	send func(*Packed) error
+	newest Tag // the highest tag that the agent may hold; a fetch can be ahead of the stream
+	look   <-chan time.Time
+	send   func(*Packed) error
 }
 
 // stream is Stream until what the follower's token may do has to be looked up again.
-func (v *Views) stream(ctx context.Context, h rpc.Header, q *Ask, to follower) (ended bool, err error) {
+func (v *Views) stream(ctx context.Context, h rpc.Header, q *Ask, to *follower) (ended bool, err error) {
 	e, az, meta, err := v.asked(ctx, h, q, false)
 	if err != nil {
 		return false, err
@@ -86,7 +88,7 @@ func (v *Views) stream(ctx context.Context, h rpc.Header, q *Ask, to follower) (
 		return false, acl.Reworded(err, az)
 	}
 	defer e.leave()
-	if r, err = e.beyond(to.tag, r); err != nil {
+	if r, err = e.beyond(to.newest, r); err != nil {
 		return false, acl.Reworded(err, az)
 	}
 	for {
@@ -98,6 +100,7 @@ func (v *Views) stream(ctx context.Context, h rpc.Header, q *Ask, to follower) (
 			return false, err
 		}
 		if meta, err = v.await(ctx, r, to.look, acl.Ended(az)); errors.Is(err, errEnded) {
+			to.newest = cmp.Or(e.current.Load(), r).tag
 			return true, nil
 		} else if err != nil {
 			return false, err

@@ -85,15 +85,12 @@ type Views struct {
 	thinned  atomic.Int64  // when room was last made for more of them
 }
 
-// nextTag makes the tag of a new result.
-func (v *Views) nextTag() Tag { return Tag{v.server, v.seq.Add(1)} }
-
 // begin starts an evaluation. Taking the state and the tag together ensures that a higher tag never has older state, also
 // among evaluations that share no entry.
 func (v *Views) begin() (*state.Tx, Tag) {
 	v.tagging.Lock()
 	defer v.tagging.Unlock()
-	return v.Log.DB().Read(), v.nextTag()
+	return v.Log.DB().Read(), Tag{v.server, v.seq.Add(1)}
 }
 
 // New makes Views without any query; Handle adds them before the first Read.

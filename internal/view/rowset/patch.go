@@ -68,6 +68,8 @@ func (w *patchWriter) finish() (Patch, error) {
 
 // Snapshot returns a patch that turns any set into s. It is encoded once and shared.
 func (s *Set) Snapshot() (Patch, error) {
+	s.encoding.Lock()
+	defer s.encoding.Unlock()
 	if cached := s.snapshot.Load(); cached != nil {
 		return *cached, nil
 	}

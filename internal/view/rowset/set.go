@@ -97,6 +97,7 @@ type Set struct {
 	err    error
 
 	snapshot atomic.Pointer[Patch]
+	encoding sync.Mutex // lets agents that subscribe together share one snapshot
 }
 
 // Empty returns a set without rows.

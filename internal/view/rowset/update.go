@@ -152,6 +152,28 @@ func (s *Set) Diff(old *Set) iter.Seq[Change] {
 	}
 }
 
+// SizeNotIn estimates the bytes of the rows, excluded ones too, that s does not share with newer, and of its snapshot.
+func (s *Set) SizeNotIn(newer *Set) int {
+	if s == newer {
+		return 0
+	}
+	bytes := s.snapshotSize()
+	for a, b := (cursor{chunks: s.chunks}), (cursor{chunks: newer.chunks}); a.valid(); {
+		switch {
+		case b.valid() && a.chunks[0] == b.chunks[0] && a.at == b.at:
+			a.skipChunk()
+			b.skipChunk()
+		case b.valid() && b.key() < a.key():
+			b.next()
+		default:
+			if r := a.next(); !b.valid() || b.key() != r.Key || b.next() != r {
+				bytes += r.Value.Msgsize()
+			}
+		}
+	}
+	return bytes
+}
+
 func included(r *Row) *Row {
 	if r.Excluded != nil {
 		return nil
