@@ -172,6 +172,7 @@ func visits(session, query string) map[string]struct{ path, body string } {
 		"GET /v1/health/ingress/":                  {"secret-service", ""},
 		"GET /v1/health/service/":                  {"secret-service", ""},
 		"GET /v1/kv/":                              {"secret/key", ""},
+		"GET /v1/watch":                            {"?key=secret/key&nodes", ""},
 		"PUT /v1/kv/":                              {"secret/key", "changed"},
 		"DELETE /v1/kv/":                           {"secret/key", ""},
 		"PUT /v1/session/create":                   {"", `{"Name": "mine"}`},

@@ -57,8 +57,8 @@ func TestStopWithoutStart(t *testing.T) {
 func TestStopEndsWhatIsOpen(t *testing.T) {
 	noLeaks(t)
 	s := start(t, t.TempDir())
-	ended := make(chan struct{}, 3)
-	for _, path := range []string{"/v1/kv/a?index=1000000&wait=5m", "/v1/agent/monitor", "/v1/agent/metrics/stream"} {
+	ended := make(chan struct{}, 4)
+	for _, path := range []string{"/v1/kv/a?index=1000000&wait=5m", "/v1/agent/monitor", "/v1/agent/metrics/stream", "/v1/watch?prefix="} {
 		go func() {
 			if r, err := s.http.Get(s.url(path)); err == nil {
 				buffer := make([]byte, 1024)
@@ -76,12 +76,12 @@ func TestStopEndsWhatIsOpen(t *testing.T) {
 	}
 	defer idle.Close()
 	s.eventually("all are connected", func() bool {
-		return s.conns.Counts()["127.0.0.1"] >= 4
+		return s.conns.Counts()["127.0.0.1"] >= 5
 	})
 	if err := s.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	for range 3 {
+	for range 4 {
 		<-ended
 	}
 }

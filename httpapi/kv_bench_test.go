@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"lictor/internal/rpc"
+	"lictor/internal/view/gzipchunk"
 )
 
 // yes answers every call with true.
@@ -48,7 +49,7 @@ func BenchmarkPut(b *testing.B) {
 
 // An answer tells its length, for HEAD as well, and however large it is.
 func TestLengthOfAnswers(t *testing.T) {
-	for _, size := range []int{0, 1, compressFrom - 1, compressFrom, 100_000} {
+	for _, size := range []int{0, 1, gzipchunk.Threshold - 1, gzipchunk.Threshold, 100_000} {
 		body := make([]byte, size)
 		srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { send(w, r, body) }))
 		for _, method := range []string{"GET", "HEAD"} {

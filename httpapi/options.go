@@ -24,6 +24,9 @@ func parameters(r *http.Request) url.Values {
 func checkParameters(r *http.Request) error {
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
+		if r.URL.Path == "/v1/watch" { // not bound to Consul's empty 500
+			return badRequest("Invalid selector encoding: " + err.Error())
+		}
 		return &statusError{http.StatusInternalServerError, ""}
 	}
 	if dc := q.Get("datacenter"); dc != "" && q.Get("dc") == "" {

@@ -10,6 +10,7 @@ import (
 	"lictor/catalog/coordinate"
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
+	"lictor/internal/view/gzipchunk"
 )
 
 func TestAcceptEncoding(t *testing.T) {
@@ -18,7 +19,7 @@ func TestAcceptEncoding(t *testing.T) {
 		"": false, "gzip;q=0": false, "gzip; Q=0.000, br": false, "notgzip": false,
 	} {
 		w := httptest.NewRecorder()
-		send(w, &http.Request{Header: http.Header{"Accept-Encoding": strings.Split(lines, "\n")}}, make([]byte, compressFrom))
+		send(w, &http.Request{Header: http.Header{"Accept-Encoding": strings.Split(lines, "\n")}}, make([]byte, gzipchunk.Threshold))
 		if got := w.Header().Get("Content-Encoding") == "gzip"; got != want {
 			t.Errorf("%q: compressed is %v", lines, got)
 		}

@@ -99,6 +99,7 @@ func routeTable(s *Server) []route {
 		on("/v1/status/leader", get, status.leader),
 		on("/v1/status/peers", get, status.peers),
 		on("/v1/txn", put, txn.apply),
+		on("/v1/watch", get, newWatchHandler(s).stream),
 		on("/v1/agent/self", get, agent.self),
 		on("/v1/agent/host", get, agent.host),
 		on("/v1/agent/security", get, agent.security),

@@ -49,7 +49,7 @@ func commands() []cli.Command {
 
 		{Name: "lock", Args: "[flags] PREFIX COMMAND...", About: "Run a command while holding a lock or semaphore on a KV prefix. The command is terminated if the lock is lost.", Example: "lictor lock service/backup ./backup.sh\nlictor lock -n=3 -try=10s service/work ./work.sh", New: kv.NewLock, Daemon: true},
 		{Name: "watch", Args: "[flags] -type=TYPE [COMMAND...]", About: "Watch for changes and run a handler for each one. " +
-			"The handler receives the result as JSON on standard input. Without a handler, the current result is printed once.", Example: "lictor watch -type=key -key=app/color cat\nlictor watch -type=service -service=web -passingonly", New: cluster.NewWatch},
+			"The handler receives the result as JSON on standard input. Without a handler, the current result is printed once.", Example: "lictor watch -type=key -key=app/color cat\nlictor watch -type=service -service=web -passingonly\nlictor watch -stream -prefix=app/ -service=web", New: cluster.NewWatch},
 
 		{Name: "keygen", About: "Generate a gossip encryption key.", Example: "lictor keygen", New: cluster.NewKeygen},
 		{Name: "keyring", Args: "[flags]", About: "Manage gossip encryption keys across the cluster.",

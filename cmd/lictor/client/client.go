@@ -89,6 +89,7 @@ type Request struct {
 	Method, Path string
 	Query        url.Values
 	Body         io.Reader
+	LastEventID  string // resumes an event stream
 }
 
 // Do sends a request and returns the answer, whose body the caller closes. An answer other than 200 becomes a
@@ -100,6 +101,9 @@ func (c *Client) Do(ctx context.Context, r Request) (*http.Response, error) {
 	}
 	if c.config.Token != "" {
 		req.Header.Set("X-Consul-Token", c.config.Token)
+	}
+	if r.LastEventID != "" {
+		req.Header.Set("Last-Event-ID", r.LastEventID)
 	}
 	if c.config.User != "" {
 		req.SetBasicAuth(c.config.User, c.config.Password)

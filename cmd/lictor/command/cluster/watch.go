@@ -21,7 +21,7 @@ import (
 func NewWatch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	cn := c.ClientFlags(fs)
 	var q watch.Query
-	var tags cli.List
+	var tags, selectors cli.List
 	fs.StringVar(&q.Type, "type", "", "Watch `type`: "+strings.Join(watch.Types(), ", ")+".")
 	fs.StringVar(&q.Key, "key", "", "The `key` to watch, for type key.")
 	fs.StringVar(&q.Prefix, "prefix", "", "The `prefix` of the keys to watch, for type keyprefix.")
@@ -33,8 +33,16 @@ func NewWatch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	fs.StringVar(&q.State, "state", "", "Only checks in this `state`, for type checks: any, passing, warning or critical.")
 	fs.StringVar(&q.Filter, "filter", "", "Filter `expression`, for types services, nodes, service and checks.")
 	shell := fs.Bool("shell", true, "Run the command with $SHELL, or /bin/sh if that is unset.")
+	stream := fs.Bool("stream", false, "Print a snapshot and then each changed row as a line of JSON, and resume after a lost connection. "+
+		"-type is optional, and -key, -prefix, -service and -state can be combined.")
+	fs.Var(&selectors, "select", "A `selector` of /v1/watch for -stream, such as prefix=app/ or nodes. May be repeated.")
 	return func(ctx context.Context, args []string) error {
-		if q.Type == "" {
+		switch {
+		case *stream && len(args) > 0:
+			return cli.Usagef("-stream does not run a handler: pipe its output to the command instead")
+		case !*stream && len(selectors) > 0:
+			return cli.Usagef("-select requires -stream")
+		case !*stream && q.Type == "":
 			return cli.Usagef("Watch type must be specified")
 		}
 		q.Tags = tags
@@ -51,6 +59,13 @@ func NewWatch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 				return err
 			}
 			*name = "/" + key // the watch drops one leading slash
+		}
+		if *stream {
+			query, err := streamQuery(q, selectors)
+			if err != nil {
+				return err
+			}
+			return runStream(ctx, c, cl, query)
 		}
 		w, err := watch.New(apiSource{cl}, q)
 		if err != nil {
