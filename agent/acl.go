@@ -24,7 +24,7 @@ type aclResolver struct {
 	resolve server.ResolveFunc // tests may set it before Start
 }
 
-// resolver makes what finds what a token may do. On a server node has the state, on a client agent it is nil.
+// resolver returns the token resolution function. node is nil on client agents.
 func (ar *aclResolver) resolver(node *raftstore.Node) func(ctx context.Context, token string) (acl.Authorizer, error) {
 	if !ar.Cfg.ACL.Enabled {
 		return allowAll
@@ -34,29 +34,29 @@ func (ar *aclResolver) resolver(node *raftstore.Node) func(ctx context.Context, 
 	if node != nil {
 		r := ar.newResolver()
 		r.DB, r.Context, r.Hit, r.Miss = node.DB, ar.Ctx, func() { hit.Add(1) }, func() { miss.Add(1) }
-		there, begins := ar.primaryResolver(func() { miss.Add(1) }), ar.awaitsReplication(node)
+		primary, replicationPending := ar.primaryResolver(func() { miss.Add(1) }), ar.awaitsReplication(node)
 		return func(ctx context.Context, token string) (acl.Authorizer, error) {
 			defer took.Since(time.Now())
 			az, err := r.Resolve(token)
 			if !unknownToken(err) {
 				return az, err
 			}
-			if there != nil && !ar.ReplicatesTokens() {
-				if known, ok := there.Cached(token); ok {
+			if primary != nil && !ar.ReplicatesTokens() {
+				if known, ok := primary.Cached(token); ok {
 					return known, nil
 				}
 			}
 			current := server.CaughtUp(ctx, node)
-			if current { // it may have been made a moment ago, at another server
+			if current { // another server may just have created the token
 				az, err = r.Resolve(token)
 			}
-			if there != nil && unknownToken(err) && (!ar.ReplicatesTokens() || current && begins()) {
-				az, err = there.Resolve(ctx, token)
+			if primary != nil && unknownToken(err) && (!ar.ReplicatesTokens() || current && replicationPending()) {
+				az, err = primary.Resolve(ctx, token)
 			}
 			if err != nil && ar.isRecoveryToken(token) { // last, as a stored token may have the same secret
 				return acl.Recovery(ar.Cfg.Node.Name), nil
 			}
-			if !current && rpc.CodeOf(err) == rpc.PermissionDenied { // who knows but an old state can deny nothing
+			if !current && rpc.CodeOf(err) == rpc.PermissionDenied { // stale state cannot prove that a token is unknown
 				return nil, state.ErrNoLeader
 			}
 			return az, err
@@ -72,8 +72,7 @@ func (ar *aclResolver) resolver(node *raftstore.Node) func(ctx context.Context, 
 	}
 }
 
-// inTx makes what finds what a token may do that is not the asker's, in the state that an answer is made from; nil where
-// there are no ACLs.
+// inTx returns a function that resolves a stored token within a query's transaction, or nil if ACLs are disabled.
 func (ar *aclResolver) inTx() func(*state.Tx, string) (acl.Authorizer, error) {
 	if !ar.Cfg.ACL.Enabled {
 		return nil
@@ -81,13 +80,13 @@ func (ar *aclResolver) inTx() func(*state.Tx, string) (acl.Authorizer, error) {
 	return ar.newResolver().Within
 }
 
-// newResolver makes what finds what tokens may do by the state of a server.
+// newResolver returns a resolver that reads a server's state store.
 func (ar *aclResolver) newResolver() *aclstore.Resolver {
 	secondary := ar.Primary() != ""
 	return &aclstore.Resolver{Datacenter: ar.Cfg.Node.Datacenter, Defaults: ar.ACLDefaults(), Secondary: secondary, LocalOnly: secondary && !ar.ReplicatesTokens()}
 }
 
-// forDNS makes what finds the rights of DNS questions; nil where there are no ACLs.
+// forDNS returns the token resolver for DNS queries, or nil if ACLs are disabled.
 func (ar *aclResolver) forDNS() func(context.Context, string) (acl.Authorizer, error) {
 	if !ar.Cfg.ACL.Enabled {
 		return nil
@@ -95,7 +94,7 @@ func (ar *aclResolver) forDNS() func(context.Context, string) (acl.Authorizer, e
 	return ar.resolve
 }
 
-// resolveLocal finds what a token may do that has come to this very agent: its recovery token is good here alone.
+// resolveLocal resolves the token of a request to this agent, and also accepts the agent's recovery token.
 func (ar *aclResolver) resolveLocal(ctx context.Context, token string) (acl.Authorizer, error) {
 	if ar.isRecoveryToken(token) {
 		return acl.Recovery(ar.Cfg.Node.Name), nil
@@ -108,10 +107,10 @@ func (ar *aclResolver) isRecoveryToken(secret string) bool {
 	return recovery != "" && ar.Cfg.ACL.Enabled && subtle.ConstantTimeCompare([]byte(recovery), []byte(secret)) == 1
 }
 
-// allowAll finds what a token may do where there are no ACLs: everybody may do everything.
+// allowAll is the token resolver when ACLs are disabled.
 func allowAll(context.Context, string) (acl.Authorizer, error) { return acl.AllowAll(), nil }
 
-// primaryResolver makes what finds the rights of tokens that only the primary datacenter knows; nil where this is that.
+// primaryResolver returns a resolver that queries the primary datacenter, or nil in the primary itself.
 func (ar *aclResolver) primaryResolver(count func()) *aclstore.RemoteResolver {
 	primary := ar.Primary()
 	if primary == "" {
@@ -119,27 +118,27 @@ func (ar *aclResolver) primaryResolver(count func()) *aclstore.RemoteResolver {
 	}
 	return ar.newRemote(func(ctx context.Context, token string) (*aclstore.Resolution, error) {
 		count()
-		said, err := aclstore.ResolveGlobalMethod.Call(ctx, ar.caller, rpc.Header{Token: token, Datacenter: primary}, &aclstore.ResolveGlobalRequest{Datacenter: ar.Cfg.Node.Datacenter})
-		return said, server.WrapPrimaryError(ar.Primary(), err)
+		resolution, err := aclstore.ResolveGlobalMethod.Call(ctx, ar.caller, rpc.Header{Token: token, Datacenter: primary}, &aclstore.ResolveGlobalRequest{Datacenter: ar.Cfg.Node.Datacenter})
+		return resolution, server.WrapPrimaryError(ar.Primary(), err)
 	})
 }
 
-// awaitsReplication makes what tells whether the tokens of the primary datacenter are to be copied, and none has been yet: until then that is asked
-// about them, so that one of them can be used to begin.
+// awaitsReplication returns a function that reports whether the first token replication is pending. Until then tokens are
+// resolved in the primary datacenter, so that an operator can use one to set the replication token.
 func (ar *aclResolver) awaitsReplication(node *raftstore.Node) func() bool {
-	var copied atomic.Bool
+	var replicated atomic.Bool
 	return func() bool {
-		if ar.ReplicatesTokens() && !copied.Load() && aclstore.HasReplicatedTokens(node.DB().Read().Unwatched()) {
-			copied.Store(true)
+		if ar.ReplicatesTokens() && !replicated.Load() && aclstore.HasReplicatedTokens(node.DB().Read().Unwatched()) {
+			replicated.Store(true)
 		}
-		return ar.ReplicatesTokens() && !copied.Load()
+		return ar.ReplicatesTokens() && !replicated.Load()
 	}
 }
 
-// newRemote makes what asks for the rights of tokens, and keeps the answers as the configuration says.
-func (ar *aclResolver) newRemote(ask func(ctx context.Context, token string) (*aclstore.Resolution, error)) *aclstore.RemoteResolver {
-	r := &aclstore.RemoteResolver{Defaults: ar.ACLDefaults(), TTL: ar.Cfg.ACL.TokenTTL, Down: ar.Cfg.ACL.DownPolicy, Context: ar.Ctx, Fetch: ask}
-	for _, ttl := range []time.Duration{ar.Cfg.ACL.PolicyTTL, ar.Cfg.ACL.RoleTTL} { // all that a token may do is one answer
+// newRemote returns a resolver that fetches tokens by RPC and caches them for the configured TTL.
+func (ar *aclResolver) newRemote(fetch func(ctx context.Context, token string) (*aclstore.Resolution, error)) *aclstore.RemoteResolver {
+	r := &aclstore.RemoteResolver{Defaults: ar.ACLDefaults(), TTL: ar.Cfg.ACL.TokenTTL, Down: ar.Cfg.ACL.DownPolicy, Context: ar.Ctx, Fetch: fetch}
+	for _, ttl := range []time.Duration{ar.Cfg.ACL.PolicyTTL, ar.Cfg.ACL.RoleTTL} { // a token is cached together with its policies and roles
 		if ttl > 0 {
 			r.TTL = min(r.TTL, ttl)
 		}
@@ -147,7 +146,7 @@ func (ar *aclResolver) newRemote(ask func(ctx context.Context, token string) (*a
 	return r
 }
 
-// unknownToken tells whether there is no such token in the state that was looked at.
+// unknownToken reports whether err means that the token does not exist.
 func unknownToken(err error) bool {
 	return errors.Is(err, acl.ErrNotFound) || errors.Is(err, acl.ErrNotBootstrapped)
 }

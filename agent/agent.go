@@ -36,13 +36,13 @@ import (
 	"lictor/internal/view"
 )
 
-// Config is what an agent is made of.
+// Config holds the dependencies of an agent.
 type Config struct {
 	// Load reads the configuration, at the start and at each Reload.
 	Load func() (*config.Loaded, error)
-	// Output takes the log, as text or JSON.
+	// Output receives the log, as text or JSON.
 	Output io.Writer
-	// Build is what the agent says of its version.
+	// Build is the version that the agent reports.
 	Build Build
 	// Network carries the traffic between agents; nil means the operating system's. HTTP and DNS are not part of it.
 	Network gossip.Network
@@ -56,7 +56,7 @@ type Build struct {
 	Own      string // Lictor's version
 }
 
-// An Agent is one agent. New makes it, Start runs it, and Stop ends it, once and for all.
+// An Agent is a server or client agent. It cannot be restarted after Stop.
 type Agent struct {
 	Config
 	*agentenv.Env
@@ -98,7 +98,7 @@ type Agent struct {
 	failed   chan error    // receives the first fatal error
 }
 
-// New makes an agent of the configuration. Start runs it.
+// New loads the configuration and returns an agent that is ready to Start.
 func New(c Config) (*Agent, error) {
 	loaded, err := c.Load()
 	if err != nil {
@@ -132,7 +132,7 @@ func New(c Config) (*Agent, error) {
 	return a, nil
 }
 
-// announce says what is odd about the configuration, once.
+// announce logs each configuration warning once.
 func (a *Agent) announce(loaded *config.Loaded) {
 	for _, w := range loaded.Warnings {
 		if !a.announced[w] {
@@ -148,15 +148,15 @@ func (a *Agent) announce(loaded *config.Loaded) {
 	}
 }
 
-// Start runs the agent and returns when it answers. If it fails, nothing is left running.
+// Start returns once the agent serves requests. If it fails, nothing is left running.
 func (a *Agent) Start() error {
 	a.Started = time.Now()
 	dir := &dataDirectory{a.Env}
 	for _, step := range []func() error{
-		dir.openData, dir.checkAway, a.autoConfigure, a.openTokens, a.startTelemetry, a.audit.openAudit,
+		dir.openData, dir.checkRejoinAge, a.autoConfigure, a.openTokens, a.startTelemetry, a.audit.openAudit,
 		a.transport.openTLS, a.transport.openMux, a.pools.openPools, a.openMode,
 		a.openLocal, a.startPools, a.startRemote, a.startEvents, a.startDNS, a.startHTTP, a.startLocal,
-		func() error { return a.watches.startWatches(a.http) }, dir.noteRunning,
+		func() error { return a.watches.startWatches(a.http) }, dir.trackLastRun,
 	} {
 		if err := step(); err != nil {
 			return errors.Join(err, a.Stop())
@@ -174,7 +174,7 @@ func (a *Agent) Start() error {
 	return nil
 }
 
-// Stop ends the agent without leaving the cluster. It may be called twice.
+// Stop shuts the agent down without leaving the cluster. It is idempotent.
 func (a *Agent) Stop() error {
 	if len(a.Cleanups) == 0 {
 		return nil
@@ -191,13 +191,13 @@ func (a *Agent) Stop() error {
 	return err
 }
 
-// Left is closed when the agent has left the cluster, as Leave or the API asked it to.
+// Left is closed after a graceful leave.
 func (a *Agent) Left() <-chan struct{} { return a.left }
 
-// Failed delivers the error that ends the agent, if one comes from inside.
+// Failed delivers the first fatal error.
 func (a *Agent) Failed() <-chan error { return a.failed }
 
-// reportFatal ends the agent for a reason that arises while it runs.
+// reportFatal delivers an error to Failed, which stops the agent.
 func (a *Agent) reportFatal(err error) {
 	select {
 	case a.failed <- err:
@@ -205,7 +205,7 @@ func (a *Agent) reportFatal(err error) {
 	}
 }
 
-// startTelemetry opens the metrics.
+// startTelemetry sets up the metrics and their sinks.
 func (a *Agent) startTelemetry() error {
 	t := a.Cfg.Telemetry
 	var err error
@@ -230,7 +230,7 @@ func (a *Agent) startTelemetry() error {
 	return nil
 }
 
-// openLocal opens what is registered on this agent.
+// openLocal loads the agent's services and checks.
 func (a *Agent) openLocal() error {
 	var err error
 	a.local, err = local.New(local.Config{
@@ -255,7 +255,7 @@ func (a *Agent) openLocal() error {
 	return err
 }
 
-// startLocal begins to bring the catalog in line with what is registered.
+// startLocal starts anti-entropy sync.
 func (a *Agent) startLocal() error {
 	a.local.Start()
 	a.Cleanups.Add(func() error { a.local.Stop(); return nil })
@@ -282,16 +282,16 @@ func (a *Agent) startDNS() error {
 	return nil
 }
 
-// Handler is the HTTP API, for who needs no listener.
+// Handler returns the HTTP API for in-process use.
 func (a *Agent) Handler() http.Handler { return a.http }
 
-// Serves tells whether this agent is to be a server.
+// Serves reports whether the agent is configured as a server.
 func (a *Agent) Serves() bool { return a.Cfg.Server.Server }
 
-// Leads tells whether this agent is the server that leads.
+// Leads reports whether the agent is the Raft leader.
 func (a *Agent) Leads() bool { return a.server != nil && a.server.Raft.Leads() }
 
-// HTTPAddrs are where the HTTP API listens.
+// HTTPAddrs returns the addresses of the HTTP listeners.
 func (a *Agent) HTTPAddrs() []net.Addr {
 	var out []net.Addr
 	for _, l := range a.listeners {
@@ -300,10 +300,10 @@ func (a *Agent) HTTPAddrs() []net.Addr {
 	return out
 }
 
-// DNSAddrs are where DNS listens.
+// DNSAddrs returns the addresses of the DNS listeners.
 func (a *Agent) DNSAddrs() []net.Addr { return a.dns.Addrs() }
 
-// setToken takes a token over the API, and tries again what may have failed for want of it.
+// setToken stores an agent token and retries work that may have failed without it.
 func (p process) setToken(name, value string) error {
 	if err := p.Tokens.Set(name, value); err != nil {
 		return err
@@ -317,7 +317,7 @@ func (a *Agent) openTokens() (err error) {
 	return err
 }
 
-// node is this agent's node as the catalog should have it.
+// node returns the agent's catalog node.
 func (a *Agent) node() *catalog.Node {
 	meta := map[string]string{"consul-network-segment": a.Cfg.Paid.Segment, "consul-version": a.Build.Version}
 	said := a.described.Load()

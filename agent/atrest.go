@@ -28,25 +28,25 @@ type keyRotator struct {
 	server *server.Server // nil on client agents
 }
 
-// An atRestReport tells how much of what an agent keeps is under which key.
+// An atRestReport counts the stored data by encryption key.
 type atRestReport struct {
-	File    string      // of keys; "" if there is none
-	Writes  string      // id of the key that writes; "" is plaintext
+	File    string      // key file path, or ""
+	Writes  string      // ID of the active key; "" is plaintext
 	Under   []atRestUse // keys in use, and plaintext as ""
-	Unused  []string    // keys of the file that nothing needs any more
-	Done    bool        // all is as Writes says
-	Restart bool        // raft.db is written anew at the next start, and may have remains of what was deleted until then
+	Unused  []string    // keys that can be removed from the file
+	Done    bool        // all data uses the active key
+	Restart bool        // raft.db may hold deleted data until the next start compacts it
 }
 
-// An atRestUse tells what is under one key.
+// An atRestUse counts the data encrypted with one key.
 type atRestUse struct {
 	Key       string
-	Entries   int // of Raft's log
-	Snapshots int // of Raft
-	Files     int // registrations, tokens, and what the servers gave
+	Entries   int // Raft log entries
+	Snapshots int // Raft snapshots
+	Files     int // registrations, tokens and the auto_config response
 }
 
-// openKeys reads the file of keys at the start.
+// openKeys reads the key file at startup.
 func (d *dataDirectory) openKeys() error {
 	keys, err := loadKeys(d.Cfg)
 	if err != nil {
@@ -67,7 +67,7 @@ func loadKeys(c *config.Config) (*atrest.Keys, error) {
 	return keys, nil
 }
 
-// newKeys reads the file of keys while the agent runs. Keys that are in use must stay.
+// newKeys rereads the key file. It fails if a key in use is missing.
 func (k *keyRotator) newKeys(c *config.Config) (*atrest.Keys, error) {
 	if k.DataDir() == "" {
 		return nil, nil
@@ -95,8 +95,8 @@ func (k *keyRotator) newKeys(c *config.Config) (*atrest.Keys, error) {
 	return keys, nil
 }
 
-// keptFiles lists the files that are encrypted as a whole.
-func (k *keyRotator) keptFiles() ([]string, error) {
+// encryptedFiles lists the files that are encrypted as a whole.
+func (k *keyRotator) encryptedFiles() ([]string, error) {
 	files, err := k.local.Files()
 	if err != nil {
 		return nil, err
@@ -105,7 +105,7 @@ func (k *keyRotator) keptFiles() ([]string, error) {
 	return append(files, filepath.Join(k.DataDir(), "acl-tokens.json"), filepath.Join(k.DataDir(), autoconfig.FileName)), nil
 }
 
-// atRestNow looks at all that is kept.
+// atRestNow scans the data directory for key usage.
 func (k *keyRotator) atRestNow() (*atRestReport, error) {
 	keys := k.Keyring.Keys()
 	r := &atRestReport{File: keys.Path(), Done: true, Unused: []string{}, Under: []atRestUse{}}
@@ -148,9 +148,9 @@ func (k *keyRotator) atRestNow() (*atRestReport, error) {
 	return r, nil
 }
 
-// countFiles tells the key of each file, "" for plaintext.
+// countFiles reports the key ID of each file, "" for plaintext.
 func (k *keyRotator) countFiles(tell func(key string)) error {
-	files, err := k.keptFiles()
+	files, err := k.encryptedFiles()
 	if err != nil {
 		return err
 	}
@@ -169,26 +169,26 @@ func (k *keyRotator) countFiles(tell func(key string)) error {
 	return nil
 }
 
-// errNothingKept is the answer of an agent that keeps nothing.
-func errNothingKept() error {
+// errNoDataDir is returned in dev mode.
+func errNoDataDir() error {
 	return rpc.Errorf(rpc.Invalid, "this agent runs with -dev and stores no data on disk")
 }
 
-// AtRest tells what is kept under which key.
+// AtRest reports key usage.
 func (p process) AtRest() (any, error) {
 	if p.DataDir() == "" {
-		return nil, errNothingKept()
+		return nil, errNoDataDir()
 	}
 	return p.keyRotator().atRestNow()
 }
 
-// rotation bounds how long it may take until a snapshot can be taken of all that was written before.
+// rotation limits the wait for a snapshot that covers all earlier writes.
 const rotation = 2 * time.Minute
 
-// RotateAtRest reads the file of keys again and brings all that is kept under the key that writes then.
+// RotateAtRest rereads the key file and re-encrypts the data directory.
 func (p process) RotateAtRest(ctx context.Context) (any, error) {
 	if p.DataDir() == "" {
-		return nil, errNothingKept()
+		return nil, errNoDataDir()
 	}
 	p.reload.Lock()
 	defer p.reload.Unlock()
@@ -199,7 +199,7 @@ func (p process) RotateAtRest(ctx context.Context) (any, error) {
 	p.Keyring.Use(keys)
 	ctx, cancel := context.WithTimeout(ctx, rotation)
 	defer cancel()
-	if err := p.keyRotator().reseal(ctx); err != nil {
+	if err := p.keyRotator().reencrypt(ctx); err != nil {
 		return nil, err
 	}
 	now, err := p.keyRotator().atRestNow()
@@ -209,8 +209,8 @@ func (p process) RotateAtRest(ctx context.Context) (any, error) {
 	return now, err
 }
 
-// reseal brings all under the key that writes.
-func (k *keyRotator) reseal(ctx context.Context) error {
+// reencrypt rewrites all stored data with the active key.
+func (k *keyRotator) reencrypt(ctx context.Context) error {
 	if err := k.local.Reseal(); err != nil {
 		return err
 	}

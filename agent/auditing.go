@@ -24,7 +24,7 @@ type auditTrail struct {
 	sinks *audit.Log
 }
 
-// openAudit begins the record of who does what.
+// openAudit opens the audit log.
 func (t *auditTrail) openAudit() error {
 	l := audit.New(audit.Config{Datacenter: t.Cfg.Node.Datacenter, Node: t.Cfg.Node.Name, Log: t.Log.With("module", "agent.audit"),
 		Written: t.countAudit("audit.written"), Lost: t.countAudit("audit.lost")})
@@ -41,12 +41,12 @@ func (t *auditTrail) openAudit() error {
 	return nil
 }
 
-// countAudit makes what counts records; the counter appears with the first.
+// countAudit returns a function that counts audit records. The metric is created on first use.
 func (t *auditTrail) countAudit(name string) func() {
 	return func() { t.Metrics.Counter(name).Inc() }
 }
 
-// auditSinks are where the configuration wants the record; none is nowhere.
+// auditSinks returns the configured audit sinks.
 func auditSinks(c *config.Config) []audit.Sink {
 	var all []audit.Sink
 	if !c.Paid.Audit.Enabled {
@@ -60,7 +60,7 @@ func auditSinks(c *config.Config) []audit.Sink {
 	return all
 }
 
-// httpAuditor notes requests; it is nil where there is no audit log.
+// httpAuditor returns the auditor for HTTP requests, or nil if audit logging is disabled.
 func (t *auditTrail) httpAuditor(c *config.Config) httpapi.Auditor {
 	if !c.Paid.Audit.Enabled {
 		return nil
@@ -75,7 +75,7 @@ func (t *auditTrail) httpAuditor(c *config.Config) httpapi.Auditor {
 	}
 }
 
-// dnsAuditor notes questions of DNS; it is nil where there is no audit log.
+// dnsAuditor returns the auditor for DNS queries, or nil if audit logging is disabled.
 func (t *auditTrail) dnsAuditor(c *config.Config) func(*dnsserver.Asked) {
 	if !c.Paid.Audit.Enabled || !t.Cfg.ACL.Enabled {
 		return nil
@@ -88,7 +88,7 @@ func (t *auditTrail) dnsAuditor(c *config.Config) func(*dnsserver.Asked) {
 	}
 }
 
-// auditAuth tells who has a token.
+// auditAuth returns a token's identity for an audit record.
 func (t *auditTrail) auditAuth(who acl.Authorizer, err error) *audit.Auth {
 	switch {
 	case !t.Cfg.ACL.Enabled:
@@ -104,8 +104,8 @@ func (t *auditTrail) auditAuth(who acl.Authorizer, err error) *audit.Auth {
 	return w
 }
 
-// noteReset records that somebody with access to the host has allowed one more bootstrap of ACLs, and that it was used.
-func (t *auditTrail) noteReset(path string) {
+// auditBootstrapReset records the use of an ACL bootstrap reset file.
+func (t *auditTrail) auditBootstrapReset(path string) {
 	if t.sinks != nil {
 		t.sinks.Note(audit.Local, &audit.Auth{Description: "user of the host"}, audit.Request{Operation: "acl bootstrap reset", Endpoint: path}, audit.Response{Status: "used"})
 	}

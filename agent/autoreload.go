@@ -11,11 +11,10 @@ import (
 	"lictor/agent/config"
 )
 
-// settle is how long the configuration files must be quiet before they are read again: who writes several of them, or
-// one in several steps, causes one reload.
+// settle is how long the configuration files must be unchanged before a reload, so that a series of writes causes only one.
 const settle = 500 * time.Millisecond
 
-// startWatching reloads the configuration when one of its files changes, if auto_reload_config asks for it.
+// startWatching implements auto_reload_config.
 func startWatching(env *agentenv.Env, sources config.Sources, reload func()) {
 	if !env.Cfg.Node.AutoReload {
 		return
@@ -59,16 +58,16 @@ func (w *sourceWatch) run(env *agentenv.Env, reload func()) {
 	}
 }
 
-// A sourceWatch tells when the files that a configuration is read from have changed. It watches directories, because
-// editors replace files and new files appear in them, and what else happens in a directory is found to change nothing.
+// A sourceWatch detects changes to configuration files. It watches their directories, because editors replace files and new
+// files can appear.
 type sourceWatch struct {
 	events  *fsnotify.Watcher
 	sources config.Sources
-	seen    map[string]os.FileInfo // by path; what a symbolic link leads to
+	seen    map[string]os.FileInfo // by path; symbolic links are followed
 }
 
-// follow watches all directories that files can come from now: those given, those of the files, and, as a file may be
-// reached through symbolic links that are swapped (Kubernetes mounts configuration so), those where links lead to.
+// follow watches the configuration directories, the files' parent directories and those of symbolic link targets. Kubernetes
+// updates mounted configuration by swapping links.
 func (w *sourceWatch) follow() error {
 	dirs := map[string]bool{}
 	for _, path := range append(w.sources.Files(), w.sources.Paths...) {
@@ -87,7 +86,7 @@ func (w *sourceWatch) follow() error {
 	return nil
 }
 
-// resolved is where a path leads to.
+// resolved follows the symbolic links in a path.
 func resolved(path string) string {
 	if to, err := filepath.EvalSymlinks(path); err == nil {
 		return to
@@ -95,7 +94,7 @@ func resolved(path string) string {
 	return path
 }
 
-// changed tells whether the files differ from those of the call before: others, or with other content.
+// changed reports whether the set of files or their content differs from the previous call.
 func (w *sourceWatch) changed() bool {
 	before := w.seen
 	w.seen = map[string]os.FileInfo{}

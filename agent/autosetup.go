@@ -7,7 +7,7 @@ import (
 	"lictor/agent/config"
 )
 
-// autoConfigure gets this agent its settings, from its disk or from a server, before anything else is opened.
+// autoConfigure loads the auto_config settings from disk or from a server, before other components start.
 func (a *Agent) autoConfigure() error {
 	if !a.Cfg.Auto.Config.Enabled {
 		return nil
@@ -29,7 +29,7 @@ func (a *Agent) autoConfigure() error {
 	return nil
 }
 
-// load reads the configuration, with what servers have given below all else.
+// load reads the configuration. Settings from auto_config have the lowest precedence.
 func (a *Agent) load() (*config.Loaded, error) {
 	loaded, err := a.Load()
 	if err != nil || a.given == "" {
@@ -38,8 +38,7 @@ func (a *Agent) load() (*config.Loaded, error) {
 	return loaded.Under(a.given)
 }
 
-// startCerts begins to ask for this agent's certificate, if that is where it comes from; servers that sign accept
-// what they have signed.
+// startCerts starts certificate renewal on client agents, and makes servers trust the agent certificates that they sign.
 func (a *Agent) startCerts() {
 	switch {
 	case a.server != nil && a.SignsAgentCerts():

@@ -5,39 +5,38 @@ import (
 	"time"
 )
 
-// A cluster has an id, minted when it is made, so that two clusters that come to gossip with each other do not merge, nor
-// pass for one datacenter in the WAN pool. Servers have it from the replicated state; client agents go by the servers that
-// they have joined, which package gossip sees to.
+// The cluster ID keeps two clusters from merging their LAN pools or appearing as one datacenter in the WAN pool. Servers read
+// it from the replicated state. Client agents learn it through gossip from the servers that they join.
 
-// advertiseClusterID lets a server tell its cluster's id to the others as soon as it knows it.
+// advertiseClusterID publishes the cluster ID as soon as this server knows it.
 func (a *Agent) advertiseClusterID() {
 	if a.server != nil {
 		a.Tasks.Go(func() { a.server.Raft.FollowCluster(a.Ctx, a.pools.setClusterID) })
 	}
 }
 
-// foundingTime is how long a server that makes a cluster of its own may take, before it joins others all the same.
-const foundingTime = 10 * time.Second
+// clusterIDTimeout limits how long awaitClusterID delays joins.
+const clusterIDTimeout = 10 * time.Second
 
-// awaitClusterID blocks while this server makes a cluster of its own, which must have its id before it meets others: they would take the
-// server for one that is new.
+// awaitClusterID blocks until a server in bootstrap mode has its cluster ID. Without one, another cluster would admit it as a
+// new server.
 func (gp *gossipPools) awaitClusterID() {
 	if !gp.tags().Bootstrap {
 		return
 	}
 	select {
 	case <-gp.named:
-	case <-time.After(foundingTime):
+	case <-time.After(clusterIDTimeout):
 	case <-gp.Ctx.Done():
 	}
 }
 
-// setClusterID notes of which cluster this agent is part, and tells the others.
+// setClusterID stores the cluster ID and advertises it in the gossip tags.
 func (gp *gossipPools) setClusterID(id string) {
 	first := gp.cluster.Swap(&id) == nil
 	var told sync.WaitGroup
 	for _, p := range gp.poolsByPort() {
-		told.Go(func() { // it waits for the news to spread
+		told.Go(func() { // blocks until the update is broadcast
 			if err := p.SetTags(gp.Ctx, gp.tags()); err != nil && gp.Ctx.Err() == nil {
 				gp.Log.Warn("failed to advertise the cluster ID", "error", err)
 			}

@@ -18,8 +18,7 @@ type coordinateUpdater struct {
 	caller rpc.Caller
 }
 
-// start tells the servers again and again where this agent is in the space of round-trip times. All agents together
-// do so at the rate of sync_coordinate_rate_target, so that in a large cluster each speaks rarely.
+// start sends coordinate updates periodically. The interval grows with the cluster to meet sync_coordinate_rate_target.
 func (u *coordinateUpdater) start() {
 	if u.Cfg.Gossip.NoCoordinates {
 		return
@@ -35,13 +34,13 @@ func (u *coordinateUpdater) start() {
 	})
 }
 
-// interval is the shortest pause between two updates of this agent.
+// interval returns the minimum time between updates.
 func (u *coordinateUpdater) interval() time.Duration {
 	i := &u.Cfg.Internal
 	return max(coordinate.Pacing{Rate: i.CoordinateRate, Min: i.CoordinateMin}.Interval(u.pools.lan.NumMembers()), time.Millisecond)
 }
 
-// update tells the servers once.
+// update sends one coordinate update.
 func (u *coordinateUpdater) update() {
 	at, err := u.pools.lan.Coordinate()
 	if err != nil {

@@ -24,7 +24,7 @@ type dataDirectory struct {
 	*agentenv.Env
 }
 
-// openData makes the data directory this process's own, finds the node's id and writes the pid file.
+// openData locks the data directory, loads the node ID and writes the PID file.
 func (d *dataDirectory) openData() error {
 	if dir := d.DataDir(); dir != "" {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -46,11 +46,10 @@ func (d *dataDirectory) openData() error {
 	return d.writePID()
 }
 
-// lockPatience is how long a start waits for the lock of the data directory: an agent that was killed a moment ago may
-// not have ended altogether.
-const lockPatience = 2 * time.Second
+// lockTimeout limits the wait for the data directory lock, which a killed agent may hold briefly.
+const lockTimeout = 2 * time.Second
 
-// ErrInUse is the error of LockDir if an agent runs with the directory.
+// ErrInUse means that another agent has locked the data directory.
 var ErrInUse = errors.New("in use by another agent")
 
 // LockDir keeps other agents out of a data directory until unlock is called or the process ends.
@@ -60,7 +59,7 @@ func LockDir(dir string) (unlock func() error, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("data_dir: %w", err)
 	}
-	for end := time.Now().Add(lockPatience); unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil; time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(lockTimeout); unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil; time.Sleep(20 * time.Millisecond) {
 		if time.Now().Before(end) {
 			continue
 		}
@@ -70,7 +69,7 @@ func LockDir(dir string) (unlock func() error, err error) {
 	return f.Close, nil
 }
 
-// nodeID is the configured id, or the one in the data directory, or a new one that is kept there.
+// nodeID returns the configured or persisted node ID, or generates and persists one.
 func (d *dataDirectory) nodeID() (string, error) {
 	if d.DataDir() == "" {
 		if d.Cfg.Node.ID != "" {
@@ -93,7 +92,7 @@ func (d *dataDirectory) nodeID() (string, error) {
 	return id, atomicfile.Replace(path, []byte(id), 0o600)
 }
 
-// firstID is random, or that of the host if disable_host_node_id is false and the host has one.
+// firstID generates a node ID: from the host ID if disable_host_node_id is false and there is one, and otherwise at random.
 func (d *dataDirectory) firstID() string {
 	if d.Cfg.Node.DisableHostID {
 		return uuid.NewString()
@@ -106,7 +105,7 @@ func (d *dataDirectory) firstID() string {
 	return idOfHost(id)
 }
 
-// idOfHost is the id that Consul and Nomad give to the node of a host.
+// idOfHost derives a node ID from a host ID, as Consul and Nomad do.
 func idOfHost(host string) string {
 	sum := sha512.Sum512([]byte(host))
 	return uuid.UUID(sum[:16]).String()
@@ -125,7 +124,7 @@ func validID(path, id string) (string, error) {
 	return "", fmt.Errorf("%s contains %q, which is not a UUID; remove the file to generate a new node ID", path, id)
 }
 
-// writePID writes the process's id where the configuration asks for it.
+// writePID writes pid_file, if it is set.
 func (d *dataDirectory) writePID() error {
 	path := d.Cfg.Node.PIDFile
 	if path == "" {

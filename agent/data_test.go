@@ -15,7 +15,7 @@ func TestLockOfOneJustKilled(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		time.AfterFunc(lockPatience/2, func() { unlockFirst() })
+		time.AfterFunc(lockTimeout/2, func() { unlockFirst() })
 		unlock, err := LockDir(dir)
 		if err != nil {
 			t.Fatal(err)

@@ -12,16 +12,16 @@ import (
 	"lictor/internal/sys/subprocess"
 )
 
-// What is to be joined may be a question to a cloud, as in "provider=aws tag_key=role tag_value=consul". Clients of all clouds are as large as all the
-// rest of this program, so another one asks: the command of the library that Consul has for it.
+// Cloud auto-join ("provider=aws tag_key=role tag_value=consul") runs go-discover's command, because linking the cloud SDKs
+// would double the size of the binary.
 
-// discoverTime bounds one question, and discoverMost the bytes of its answer.
+// Limits on the run time and output of the discover command.
 const (
-	discoverTime = time.Minute
-	discoverMost = 64 << 10
+	discoverTimeout   = time.Minute
+	maxDiscoverOutput = 64 << 10
 )
 
-// discover puts the addresses that clouds give in the place of the questions to them. With an error it returns what could be found out.
+// discover replaces cloud auto-join entries with addresses. On error it also returns the partial result.
 func discover(ctx context.Context, addresses []string) ([]string, error) {
 	var found []string
 	var failed error
@@ -30,23 +30,23 @@ func discover(ctx context.Context, addresses []string) ([]string, error) {
 			found = append(found, address)
 			continue
 		}
-		more, err := askCloud(ctx, address)
+		more, err := runDiscover(ctx, address)
 		found, failed = append(found, more...), errors.Join(failed, err)
 	}
 	return found, failed
 }
 
-// askCloud returns the addresses that a cloud gives.
-func askCloud(ctx context.Context, question string) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, discoverTime)
+// runDiscover returns the addresses for one cloud auto-join entry.
+func runDiscover(ctx context.Context, question string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, discoverTimeout)
 	defer cancel()
-	stdout, stderr := subprocess.NewTail(discoverMost), subprocess.NewTail(discoverMost)
+	stdout, stderr := subprocess.NewTail(maxDiscoverOutput), subprocess.NewTail(maxDiscoverOutput)
 	code, err := subprocess.Run(ctx, subprocess.Command{Args: []string{config.Discoverer, "addrs", question}, Output: stdout, Stderr: stderr})
 	if err != nil {
 		return nil, fmt.Errorf("cloud auto-join: %w", err)
 	}
-	if stdout.Total() > discoverMost {
-		return nil, fmt.Errorf("%s printed more than %d bytes of addresses", config.Discoverer, discoverMost)
+	if stdout.Total() > maxDiscoverOutput {
+		return nil, fmt.Errorf("%s printed more than %d bytes of addresses", config.Discoverer, maxDiscoverOutput)
 	}
 	found := strings.Fields(stdout.Text()) // IP addresses or host names, with or without a port
 	if code != 0 || len(found) == 0 {

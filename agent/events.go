@@ -15,7 +15,7 @@ type eventDispatcher struct {
 	remote *remoteexec.Runner // nil if remote exec is disabled
 }
 
-// startEvents begins to receive the events that users fire.
+// startEvents starts receiving user events.
 func (a *Agent) startEvents() error {
 	a.events = userevent.NewInbox(userevent.Target{Node: a.Cfg.Node.Name, Services: func(yield func(string, []string) bool) {
 		for _, row := range a.local.Services() {
@@ -29,11 +29,11 @@ func (a *Agent) startEvents() error {
 	return nil
 }
 
-// followUserEvents takes what the pool delivers, until that stops.
+// followUserEvents handles user events until the pool stops.
 func (d *eventDispatcher) followUserEvents(events <-chan gossip.UserEvent) {
 	for e := range events {
 		if e.Name == server.LeaderEvent {
-			d.Log.Info("New leader elected", "payload", string(e.Payload)) // in Consul's words, for which others wait
+			d.Log.Info("New leader elected", "payload", string(e.Payload)) // Consul's text, which scripts wait for
 			continue
 		}
 		got, err := d.events.Receive(e.Name, e.Payload, e.LTime)
@@ -41,7 +41,7 @@ func (d *eventDispatcher) followUserEvents(events <-chan gossip.UserEvent) {
 		case err != nil:
 			d.Log.Warn("failed to decode user event", "error", err)
 		case got != nil && got.Name == userevent.Exec:
-			d.takeJob(got)
+			d.handleExecEvent(got)
 		case got != nil:
 			d.Log.Debug("received user event", "event", got.Name, "id", got.ID)
 		}

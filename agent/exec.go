@@ -11,7 +11,7 @@ import (
 	"lictor/kv"
 )
 
-// startRemote makes ready to run the jobs of lictor exec, if disable_remote_exec does not forbid it.
+// startRemote enables remote exec unless disable_remote_exec is set.
 func (a *Agent) startRemote() error {
 	if a.Cfg.Node.DisableRemoteExec {
 		return nil
@@ -21,8 +21,8 @@ func (a *Agent) startRemote() error {
 	return nil
 }
 
-// takeJob runs what an event of lictor exec tells of.
-func (d *eventDispatcher) takeJob(e *userevent.Event) {
+// handleExecEvent handles a remote exec event.
+func (d *eventDispatcher) handleExecEvent(e *userevent.Event) {
 	if d.remote == nil {
 		d.Log.Warn("ignoring remote exec request: disable_remote_exec is set", "id", e.ID)
 		return
@@ -35,14 +35,14 @@ func (d *eventDispatcher) takeJob(e *userevent.Event) {
 	d.remote.Start(d.Ctx, call)
 }
 
-// jobs keeps the jobs of lictor exec in the cluster's keys. It acts as the agent.
+// jobs accesses remote exec jobs in the KV store with the agent's token.
 type jobs struct{ agent *Agent }
 
 func (j *jobs) header() rpc.Header {
 	return rpc.Header{Token: j.agent.Tokens.Agent()}
 }
 
-// Get implements remote.Store.
+// Get implements remoteexec.Store.
 func (j *jobs) Get(ctx context.Context, key string) ([]byte, error) {
 	found, err := view.Read(ctx, j.agent.views, kv.GetQuery, &view.Options{Header: j.header()}, kv.Get{Key: key})
 	if err != nil || len(found.Value()) == 0 {
@@ -51,7 +51,7 @@ func (j *jobs) Get(ctx context.Context, key string) ([]byte, error) {
 	return append([]byte{}, found.Value()[0].Value...), nil
 }
 
-// Put implements remote.Store.
+// Put implements remoteexec.Store.
 func (j *jobs) Put(ctx context.Context, key string, value []byte, id string) (bool, error) {
 	done, err := session.LockMethod.Call(ctx, j.agent.caller, j.header(), &session.Lock{Key: key, Value: value, Session: id})
 	if err != nil {
@@ -62,7 +62,7 @@ func (j *jobs) Put(ctx context.Context, key string, value []byte, id string) (bo
 	return done, err
 }
 
-// Lives implements remote.Store.
+// Lives implements remoteexec.Store.
 func (j *jobs) Lives(ctx context.Context, id string) (bool, error) {
 	found, err := view.Read(ctx, j.agent.views, session.InfoQuery, &view.Options{Header: j.header()}, session.Info{ID: id})
 	if err != nil {

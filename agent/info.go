@@ -21,10 +21,10 @@ import (
 	"lictor/internal/logging"
 )
 
-// process is the agent as the HTTP API sees it.
+// process adapts the agent to httpapi.Process.
 type process struct{ *Agent }
 
-// self is what /v1/agent/self shows.
+// self is the response of /v1/agent/self.
 type self struct {
 	Config      selfConfig
 	DebugConfig map[string]any
@@ -64,7 +64,7 @@ func (p process) Self(context.Context) (any, error) {
 	return out, nil
 }
 
-// stats are the figures of `lictor info`.
+// stats returns the statistics for `lictor info`.
 func (p process) stats() map[string]map[string]string {
 	services, checks := p.local.Services(), p.local.Checks()
 	ttls := 0
@@ -158,7 +158,7 @@ func (p process) monitor(level string, json bool) (<-chan []byte, func(), error)
 	return s.Lines(), s.Close, nil
 }
 
-// defaultPolicy is what holds where no rule speaks, as each answer tells.
+// defaultPolicy returns the value of the X-Consul-Default-Acl-Policy header.
 func defaultPolicy(cfg *config.Config) string {
 	if !cfg.ACL.Enabled {
 		return "allow"
@@ -166,13 +166,13 @@ func defaultPolicy(cfg *config.Config) string {
 	return cfg.ACL.DefaultPolicy
 }
 
-// hostName is what the operating system calls this host; "" if it does not say.
+// hostName returns the host name, or "" if it is unavailable.
 func hostName() string {
 	name, _ := os.Hostname()
 	return name
 }
 
-// httpConfig is what the HTTP API is made of.
+// httpConfig returns the dependencies of the HTTP API.
 func (a *Agent) httpConfig() httpapi.Config {
 	c := httpapi.Config{
 		Caller: a.caller, Views: a.views, Resolve: a.acls.resolveLocal, ACLBarrier: process{a}.agentACLBarrier, DefaultToken: func() string { return a.Tokens.Get(token.Default) }, SetToken: process{a}.setToken,

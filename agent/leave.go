@@ -10,15 +10,13 @@ import (
 )
 
 const (
-	// leaveTimeout bounds how long a graceful leave may take.
+	// leaveTimeout limits a graceful leave.
 	leaveTimeout = 15 * time.Second
 )
 
-// Leave makes the agent leave the cluster gracefully, in leaveTimeout at most and whether or not who asked for it is
-// still there. The owner then stops it. A second call waits for the first and returns the same.
-//
-// A server that leads hands the leadership over first. Then the other agents learn that this one has left, the leader takes
-// a server's vote, and for leave_drain_time a server still answers those who have not heard yet.
+// Leave leaves the cluster gracefully within leaveTimeout, even if the caller cancels. It does not stop the agent. Later calls
+// wait for the first and return its result. A leader transfers leadership before it leaves the gossip pools. A server then
+// waits for its removal from Raft and serves requests for leave_drain_time.
 func (a *Agent) Leave(ctx context.Context) error {
 	a.leaving.Do(func() {
 		a.pools.departing.Store(true)
@@ -36,7 +34,7 @@ func (a *Agent) Leave(ctx context.Context) error {
 	return a.leaveErr
 }
 
-// leavePools says goodbye in both pools at once.
+// leavePools leaves both gossip pools concurrently.
 func (gp *gossipPools) leavePools(ctx context.Context) error {
 	pools := []*gossip.Pool{gp.wan, gp.lan}
 	errs := make([]error, len(pools))

@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// LeavesOn tells whether the agent leaves the cluster before it ends on a signal: on SIGINT unless
-// skip_leave_on_interrupt, on SIGTERM if leave_on_terminate.
+// LeavesOn reports whether a signal causes a graceful leave: SIGINT unless skip_leave_on_interrupt, SIGTERM if
+// leave_on_terminate.
 func (a *Agent) LeavesOn(s os.Signal) bool {
 	if s == syscall.SIGTERM {
 		return a.Cfg.Join.LeaveOnTerminate
@@ -16,10 +16,10 @@ func (a *Agent) LeavesOn(s os.Signal) bool {
 	return !a.Cfg.Join.SkipLeaveOnInt
 }
 
-// ReloadNow is Reload for who has nobody to report to but the log, which has the error already.
+// ReloadNow is like Reload but only logs errors.
 func (a *Agent) ReloadNow() { _ = a.Reload() }
 
-// DumpMetrics writes the metrics of the last interval as lines for people.
+// DumpMetrics writes the metrics of the last interval as text.
 func (a *Agent) DumpMetrics(w io.Writer) error { return a.Metrics.Summary().Dump(w) }
 
 // Welcome prints the startup banner and logs the agent's listeners.
@@ -35,7 +35,7 @@ func (a *Agent) Welcome() {
 		}
 		a.Log.Info("HTTP API", "address", scheme+"://"+l.Addr().String())
 	}
-	if path := pagePath(a.Cfg); path != "" {
+	if path := uiPath(a.Cfg); path != "" {
 		for _, l := range a.listeners {
 			if l.Addr().Network() != "unix" {
 				scheme := "http://"
@@ -49,6 +49,6 @@ func (a *Agent) Welcome() {
 	for _, l := range a.dns.Addrs() {
 		a.Log.Info("DNS", "address", l.String())
 	}
-	// What starts agents in containers waits for this line.
+	// Container tooling waits for this line.
 	a.Log.Info("Consul agent running!", "node", a.Cfg.Node.Name, "id", a.NodeID, "datacenter", a.Cfg.Node.Datacenter, "server", a.server != nil)
 }

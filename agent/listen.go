@@ -33,7 +33,7 @@ func (a *Agent) startHTTP() error {
 	}
 	a.conns = listener.NewConnLimiter(a.Cfg.Limits.HTTPMaxConns)
 	server.ConnState = a.conns.ConnState
-	server.TLSConfig = a.transport.certs.Incoming(tlsconfig.HTTPS) // tells the server that HTTP/2 may come
+	server.TLSConfig = a.transport.certs.Incoming(tlsconfig.HTTPS) // enables HTTP/2
 	if len(a.Cfg.Network.Endpoints.HTTPS) > 0 && !a.transport.certs.Serves(tlsconfig.HTTPS) && !a.AutoCert() {
 		a.Log.Warn("ports.https is enabled without a certificate: set cert_file and key_file in tls.https or tls.defaults")
 	}
@@ -60,7 +60,7 @@ func (a *Agent) startHTTP() error {
 	return nil
 }
 
-// listenHTTP opens all listeners of the HTTP API, bounded and, for HTTPS, encrypted.
+// listenHTTP opens the HTTP and HTTPS listeners with their connection limits.
 func (a *Agent) listenHTTP(secure *tls.Config) ([]net.Listener, error) {
 	var served []net.Listener
 	for i, all := range [][]config.Listen{a.Cfg.Network.Endpoints.HTTP, a.Cfg.Network.Endpoints.HTTPS} {
@@ -69,7 +69,7 @@ func (a *Agent) listenHTTP(secure *tls.Config) ([]net.Listener, error) {
 			if err != nil {
 				return nil, portError([]string{"ports.http", "ports.https"}[i], err)
 			}
-			a.Cleanups.Add(func() error { ln.Close(); return nil }) // if the server does not come to serve it
+			a.Cleanups.Add(func() error { ln.Close(); return nil }) // in case startup fails before it is served
 			a.listeners = append(a.listeners, ln)
 			outer := a.conns.Wrap(ln)
 			if i == 1 {
@@ -83,7 +83,7 @@ func (a *Agent) listenHTTP(secure *tls.Config) ([]net.Listener, error) {
 	return served, nil
 }
 
-// portError names the key of the configuration that a listener fails for, and says what to do about it.
+// portError adds the configuration key and advice to a listen error.
 func portError(key string, err error) error {
 	switch {
 	case errors.Is(err, unix.EADDRINUSE):
@@ -94,7 +94,7 @@ func portError(key string, err error) error {
 	return fmt.Errorf("%s: %w", key, err)
 }
 
-// listen opens one listener, TCP or a unix socket with the owner and mode that the configuration asks for.
+// listen opens a TCP listener, or a Unix socket with the configured owner and mode.
 func listen(l config.Listen, sockets *config.Sockets) (net.Listener, error) {
 	if l.Network != "unix" {
 		return net.Listen(l.Network, l.Address)
@@ -113,7 +113,7 @@ func listen(l config.Listen, sockets *config.Sockets) (net.Listener, error) {
 	return listener, nil
 }
 
-// socketInUse tells whether somebody listens on a unix socket.
+// socketInUse reports whether a process is listening on a Unix socket.
 func socketInUse(path string) bool {
 	conn, err := net.DialTimeout("unix", path, time.Second)
 	if err != nil {
@@ -159,7 +159,7 @@ func setSocketOwner(path string, s *config.Sockets) error {
 	return os.Chown(path, uid, gid)
 }
 
-// idOf is a numeric id as it stands, or that of a name; -1 for none.
+// idOf resolves a user or group name or numeric ID. It returns -1 for "".
 func idOf(name string, look func(string) (string, error)) (int, error) {
 	if name == "" {
 		return -1, nil

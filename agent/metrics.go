@@ -7,8 +7,7 @@ import (
 	"lictor/internal/telemetry"
 )
 
-// declareMetrics makes what the libraries count appear from the start, as 0, rather than with the first event: an alarm
-// cannot be set on what is not there.
+// declareMetrics exports the libraries' metrics as 0 from startup, so that alerts can refer to them before the first event.
 func declareMetrics(cfg *config.Config, metrics *telemetry.Registry) {
 	names := []string{"memberlist.degraded.probe", "memberlist.degraded.timeout", "memberlist.msg.alive", "memberlist.msg.dead",
 		"memberlist.msg.suspect", "memberlist.tcp.accept", "memberlist.tcp.connect", "memberlist.tcp.sent", "memberlist.udp.sent",

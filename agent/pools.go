@@ -32,7 +32,7 @@ type gossipPools struct {
 	departing atomic.Bool            // a graceful leave has started
 }
 
-// openPools makes the LAN pool, and on servers the WAN pool, without starting them.
+// openPools creates the LAN pool, and on servers the WAN pool, without starting them.
 func (gp *gossipPools) openPools() error {
 	ends := &gp.Cfg.Network.Endpoints
 	var err error
@@ -78,7 +78,7 @@ func tuning(t config.Tuning) gossip.Tuning {
 		ProbeTimeout: t.ProbeTimeout, SuspicionMult: t.SuspicionMult, RetransmitMult: t.RetransmitMult}
 }
 
-// prefixes parses networks that the configuration has checked.
+// prefixes parses CIDR blocks that are already validated.
 func prefixes(texts []string) []netip.Prefix {
 	var out []netip.Prefix
 	for _, t := range texts {
@@ -89,7 +89,7 @@ func prefixes(texts []string) []netip.Prefix {
 	return out
 }
 
-// tags are what the other members learn of this agent.
+// tags returns the agent's gossip tags.
 func (gp *gossipPools) tags() gossip.Tags {
 	n := &gp.Cfg.Network
 	t := gossip.Tags{
@@ -120,7 +120,7 @@ func (gp *gossipPools) tags() gossip.Tags {
 	return t
 }
 
-// startPools begins to gossip.
+// startPools starts the gossip pools.
 func (a *Agent) startPools() error {
 	for key, p := range a.pools.poolsByPort() {
 		if err := p.Start(); err != nil {
@@ -140,7 +140,7 @@ func (a *Agent) startPools() error {
 	return nil
 }
 
-// countMembers tells how many agents of each kind are alive.
+// countMembers reports the number of live servers and client agents.
 func (gp *gossipPools) countMembers(emit telemetry.Emit) {
 	count := map[bool]int{}
 	for _, m := range gp.lan.Members() {
@@ -153,7 +153,7 @@ func (gp *gossipPools) countMembers(emit telemetry.Emit) {
 	emit("members.clients", float64(count[false]), dc)
 }
 
-// poolsByPort yields the pools by the keys of their ports.
+// poolsByPort yields each pool with the configuration key of its port.
 func (gp *gossipPools) poolsByPort() iter.Seq2[string, *gossip.Pool] {
 	return func(yield func(string, *gossip.Pool) bool) {
 		if yield("ports.serf_lan", gp.lan) && gp.wan != nil {
@@ -162,7 +162,7 @@ func (gp *gossipPools) poolsByPort() iter.Seq2[string, *gossip.Pool] {
 	}
 }
 
-// failOnExit ends the agent when a pool ends by itself, which only a fault in it can bring about.
+// failOnExit stops the agent if a pool shuts down unexpectedly.
 func (gp *gossipPools) failOnExit(p *gossip.Pool) {
 	select {
 	case <-p.Done():
@@ -174,14 +174,13 @@ func (gp *gossipPools) failOnExit(p *gossip.Pool) {
 	}
 }
 
-// drain reads what nobody is interested in, until the channel is closed.
+// drain discards values until the channel is closed.
 func drain[T any](events <-chan T) {
 	for range events {
 	}
 }
 
-// followMembers keeps what is known of the servers, and tells the leader's duties of changes in the LAN pool, until that
-// stops.
+// followMembers passes LAN member events to the server list and the leader tasks until the pool stops.
 func (a *Agent) followMembers(events <-chan gossip.Event) {
 	for e := range events {
 		var gone []rpc.Target
@@ -197,7 +196,7 @@ func (a *Agent) followMembers(events <-chan gossip.Event) {
 	}
 }
 
-// startJoining joins the members that the configuration names.
+// startJoining starts retry_join and retry_join_wan.
 func (gp *gossipPools) startJoining() {
 	j, f := &gp.Cfg.Join, &gp.Cfg.Federate
 	gp.join(joining{"retry_join", gp.lan, j.RetryJoin, j.RetryInterval, j.RetryMax})
@@ -206,27 +205,26 @@ func (gp *gossipPools) startJoining() {
 	}
 }
 
-// joining is what to join, as keys of the configuration say.
+// joining holds the retry join settings of one pool.
 type joining struct {
 	key       string
 	pool      *gossip.Pool
 	addresses []string
 	interval  time.Duration
-	most      int // attempts, if they were an interval apart; 0 means no end
+	most      int // counted in full intervals; 0 means unlimited
 }
 
-// joinAgain is the pause after the first attempt. The next ones double, up to the interval: agents are often started together, and the
-// first of them finds nobody yet.
-const joinAgain = time.Second
+// minJoinBackoff is the first retry delay. It doubles up to the retry interval, because agents often start together.
+const minJoinBackoff = time.Second
 
-// join joins members of a pool, again and again until one answers, in the background.
+// join retries a join in the background until it succeeds.
 func (gp *gossipPools) join(j joining) {
 	if len(j.addresses) == 0 {
 		return
 	}
 	gp.Tasks.Go(func() {
 		gp.awaitClusterID()
-		begun, pause := time.Now(), min(joinAgain, j.interval)
+		begun, pause := time.Now(), min(minJoinBackoff, j.interval)
 		for try := 1; ; try++ {
 			addresses, unknown := discover(gp.Ctx, j.addresses)
 			n, err := j.pool.Join(gp.Ctx, addresses)
@@ -285,8 +283,8 @@ func (gp *gossipPools) Join(ctx context.Context, address string, wan bool) error
 	return err
 }
 
-// ForceLeave implements httpapi.Pools. A server leaves both pools, unless only the WAN pool is meant, where names end in the
-// datacenter. A name that the LAN pool does not know is looked for there as well, so that servers of other datacenters leave by it.
+// ForceLeave implements httpapi.Pools. It removes a server from both pools unless only the WAN pool is requested. A name
+// unknown in the LAN pool is also looked up in the WAN pool, where names end in the datacenter.
 func (gp *gossipPools) ForceLeave(ctx context.Context, node string, wan, prune bool) error {
 	if wan && gp.wan == nil {
 		return fmt.Errorf("this agent is not in the WAN pool: only servers are")

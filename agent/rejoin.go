@@ -13,19 +13,19 @@ import (
 )
 
 const (
-	// ranFile tells by its time when this server ran last. Its name is that of Consul, whose users know to remove it.
-	ranFile = "server_metadata.json"
-	// notedEvery is how often a server notes that it runs, in case it is killed.
-	notedEvery = time.Hour
+	// metadataFile records in its modification time when this server last ran. The name matches Consul's.
+	metadataFile = "server_metadata.json"
+	// metadataInterval is how often the file is updated, in case the server is killed.
+	metadataInterval = time.Hour
 )
 
-// checkAway refuses to start a server that has been away for longer than server_rejoin_age_max: it may have been taken out of
-// service, and started by mistake. One that is a cluster by itself disturbs nobody.
-func (d *dataDirectory) checkAway() error {
+// checkRejoinAge refuses to start a server that was down for longer than server_rejoin_age_max, because it may have been
+// decommissioned. A single-server cluster is exempt.
+func (d *dataDirectory) checkRejoinAge() error {
 	if !d.Cfg.Server.Server || d.DataDir() == "" {
 		return nil
 	}
-	path, most := filepath.Join(d.DataDir(), ranFile), d.Cfg.Server.RejoinAgeMax
+	path, most := filepath.Join(d.DataDir(), metadataFile), d.Cfg.Server.RejoinAgeMax
 	switch info, err := os.Stat(path); {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("check server_rejoin_age_max: %w", err)
@@ -36,12 +36,12 @@ func (d *dataDirectory) checkAway() error {
 	return nil
 }
 
-// noteRunning notes that this server runs, now, once in a while and at its end.
-func (d *dataDirectory) noteRunning() error {
+// trackLastRun updates the metadata file now, periodically and at shutdown.
+func (d *dataDirectory) trackLastRun() error {
 	if !d.Cfg.Server.Server || d.DataDir() == "" {
 		return nil
 	}
-	path := filepath.Join(d.DataDir(), ranFile)
+	path := filepath.Join(d.DataDir(), metadataFile)
 	var writing sync.Mutex // held to replace the file
 	note := func() {
 		writing.Lock()
@@ -53,7 +53,7 @@ func (d *dataDirectory) noteRunning() error {
 	note()
 	d.Cleanups.Add(func() error { note(); return nil })
 	d.Tasks.Go(func() {
-		for tick := time.NewTicker(notedEvery); ; {
+		for tick := time.NewTicker(metadataInterval); ; {
 			select {
 			case <-d.Ctx.Done():
 				tick.Stop()

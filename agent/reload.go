@@ -8,8 +8,7 @@ import (
 	"lictor/internal/logging"
 )
 
-// Reload reads the configuration again and puts in force what can change while the agent runs. If the configuration
-// cannot be used, nothing changes.
+// Reload rereads the configuration and applies the reloadable settings. An invalid configuration changes nothing.
 func (a *Agent) Reload() error {
 	a.reload.Lock()
 	defer a.reload.Unlock()
@@ -20,7 +19,7 @@ func (a *Agent) Reload() error {
 	return err
 }
 
-// renew is Reload without its guards.
+// renew performs a reload. Reload serializes calls and logs errors.
 func (a *Agent) renew() error {
 	a.readiness.notifyReload("RELOADING=1")
 	defer a.readiness.notifyReload("READY=1")
@@ -28,7 +27,7 @@ func (a *Agent) renew() error {
 	if err != nil {
 		var problems config.Problems
 		if errors.As(err, &problems) {
-			return errors.New(problems.Explain()) // with file, line and what is allowed
+			return errors.New(problems.Explain()) // includes file, line and allowed values
 		}
 		return fmt.Errorf("reload the configuration: %w", err)
 	}
@@ -42,11 +41,11 @@ func (a *Agent) renew() error {
 		return err
 	}
 	before := a.transport.protection()
-	if err := a.transport.certs.Load(certsConfig(fresh)); err != nil { // first, as this is what is most likely to fail
+	if err := a.transport.certs.Load(certsConfig(fresh)); err != nil { // first, because it is the most likely step to fail
 		return fmt.Errorf("certificates: %w", err)
 	}
 	a.protect(before)
-	if err := a.audit.sinks.Reload(auditSinks(fresh)); err != nil { // before there are requests to note
+	if err := a.audit.sinks.Reload(auditSinks(fresh)); err != nil { // before there are requests to audit
 		return err
 	}
 	a.Keyring.Use(keys)

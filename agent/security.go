@@ -15,21 +15,21 @@ import (
 	"lictor/internal/tlsconfig"
 )
 
-// securityFinding is something that lets in more people than it has to, and what closes it.
+// securityFinding is an insecure setting and its fix.
 type securityFinding struct {
-	Key   string // of the configuration that is about it
-	Text  string // what is open, and to whom
-	Close string // line of the configuration, or command, that closes it
+	Key   string // configuration key
+	Text  string // description of the risk
+	Close string // configuration line or command
 }
 
-// securityCheck looks for one kind of opening. It returns nothing where all is well.
+// securityCheck detects one kind of insecure setting.
 type securityCheck struct {
 	key   string
 	look  func(a *Agent, c *config.Config) (text string)
 	close string
 }
 
-// securityChecks is THE list of what Security looks at.
+// securityChecks lists the checks of lictor check-security.
 func securityChecks() []securityCheck {
 	return []securityCheck{
 		{"addresses.http", openHTTP, "ports { http = -1 https = 8501 }, or client_addr = \"127.0.0.1\""},
@@ -85,7 +85,7 @@ func when(open bool, text string) string {
 	return ""
 }
 
-// securityFindings are what of this agent is open.
+// securityFindings runs all security checks.
 func (p process) securityFindings() []securityFinding {
 	c := p.Current.Load()
 	all := []securityFinding{}
@@ -97,7 +97,7 @@ func (p process) securityFindings() []securityFinding {
 	return all
 }
 
-// openHTTP finds plaintext that others than this host reach.
+// openHTTP reports plaintext HTTP listeners that other hosts can reach.
 func openHTTP(_ *Agent, c *config.Config) string {
 	for _, l := range c.Network.Endpoints.HTTP {
 		host, _, err := net.SplitHostPort(l.Address)
@@ -124,7 +124,7 @@ func oldTLS(a *Agent, c *config.Config) string {
 	return ""
 }
 
-// readableKeys finds files of keys that others than their owner can read.
+// readableKeys reports key files that other users can read.
 func readableKeys(_ *Agent, c *config.Config) string {
 	var open []string
 	for _, f := range []string{c.TLS.InternalRPC.KeyFile, c.TLS.HTTPS.KeyFile, c.AtRest.KeyFile} {
@@ -138,7 +138,7 @@ func readableKeys(_ *Agent, c *config.Config) string {
 	return fmt.Sprintf("TLS or at-rest key files are accessible to other users: %v", open)
 }
 
-// readableData finds that others can list the data directory; what is in it is protected on its own.
+// readableData reports a data directory that other users can list. Its files have their own permissions.
 func readableData(_ *Agent, c *config.Config) string {
 	for _, name := range []string{"serf/local.keyring", "serf/remote.keyring", "raft/raft.db"} {
 		if f := filepath.Join(c.Node.DataDir, name); c.Node.DataDir != "" && readable(f, 0o007) && readable(filepath.Dir(f), 0o007) && readable(c.Node.DataDir, 0o007) {
@@ -148,7 +148,7 @@ func readableData(_ *Agent, c *config.Config) string {
 	return ""
 }
 
-// readableSources finds files of the configuration that hold secrets and can be read by everybody on the host.
+// readableSources reports world-readable configuration files if the configuration has secrets.
 func readableSources(a *Agent, c *config.Config) string {
 	if !holdsSecrets(c) {
 		return ""
@@ -161,7 +161,7 @@ func readableSources(a *Agent, c *config.Config) string {
 	return ""
 }
 
-// holdsSecrets tells whether the configuration has a key, a token or a password.
+// holdsSecrets reports whether the configuration contains a key, token or password.
 func holdsSecrets(c *config.Config) bool {
 	t := &c.ACL.Tokens
 	ofCheck := func(d *catalog.CheckDefinition) bool { return d != nil && d.Token != "" }
@@ -174,7 +174,7 @@ func holdsSecrets(c *config.Config) bool {
 		slices.ContainsFunc(c.Watches.List, func(w map[string]any) bool { return w["token"] != nil })
 }
 
-// readable tells whether a file has one of some permissions.
+// readable reports whether a file has any of the permission bits.
 func readable(path string, perm fs.FileMode) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.Mode().Perm()&perm != 0

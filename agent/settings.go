@@ -15,7 +15,7 @@ import (
 	"lictor/internal/view"
 )
 
-// dnsSettings are what the configuration says of DNS.
+// dnsSettings extracts the DNS server's settings.
 func dnsSettings(trail *auditTrail, c *config.Config) dnsserver.Settings {
 	d := &c.DNS.Config
 	return dnsserver.Settings{
@@ -27,7 +27,7 @@ func dnsSettings(trail *auditTrail, c *config.Config) dnsserver.Settings {
 	}
 }
 
-// httpRules are what the configuration says of who may ask for what.
+// httpRules extracts the HTTP access rules.
 func httpRules(trail *auditTrail, c *config.Config) httpapi.Rules {
 	h := &c.HTTP.Config
 	rules := httpapi.Rules{BlockEndpoints: h.Block, AllowWriteFrom: h.AllowWriteFrom, Audit: trail.httpAuditor(c), Profiles: c.HTTP.Debug}
@@ -35,7 +35,7 @@ func httpRules(trail *auditTrail, c *config.Config) httpapi.Rules {
 	return rules
 }
 
-// localSettings are what the configuration says of registrations.
+// localSettings extracts the settings for local services and checks.
 func localSettings(c *config.Config) local.Settings {
 	return local.Settings{CheckUpdateInterval: c.Checks.UpdateInterval, DiscardCheckOutput: c.Checks.DiscardOutput}
 }
@@ -44,7 +44,7 @@ func definitionsOf(c *config.Config) local.Definitions {
 	return local.Definitions{Services: c.Checks.Services, Checks: c.Checks.Checks}
 }
 
-// aliases tells checks that follow the checks of another node what those are.
+// aliases provides alias checks with the health of other nodes.
 type aliases struct{ agent *Agent }
 
 // Aliased implements health.AliasSource.

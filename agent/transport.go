@@ -25,7 +25,7 @@ type transport struct {
 	mux     *rpc.Mux // nil on client agents
 }
 
-// certsConfig is what the configuration says of certificates.
+// certsConfig extracts the TLS settings.
 func certsConfig(c *config.Config) tlsconfig.Config {
 	out := tlsconfig.Config{Datacenter: c.Node.Datacenter, Domain: c.DNS.Domain, Auto: c.Auto.Encrypt.TLS || c.Auto.Config.Enabled}
 	for p, t := range map[tlsconfig.Protocol]*config.TLSProtocol{tlsconfig.RPC: &c.TLS.InternalRPC, tlsconfig.HTTPS: &c.TLS.HTTPS, tlsconfig.GRPC: &c.TLS.GRPC} {
@@ -57,12 +57,12 @@ func (tr *transport) openTLS() error {
 }
 
 const (
-	lookAtCerts   = 5 * time.Second // how often to look whether files of certificates have changed
-	reviewOfCerts = 12 * time.Hour  // how often to look whether one expires
+	lookAtCerts   = 5 * time.Second // poll interval for certificate files
+	reviewOfCerts = 12 * time.Hour  // interval between expiry checks
 )
 
-// followCerts puts new files of certificates in use, and warns of those that expire, until the agent stops. It looks at
-// the files rather than being told, because they may come by links that are swapped, and over networks.
+// followCerts reloads changed certificates and checks their expiry until the agent stops. It polls, because file notifications
+// miss swapped symbolic links and network file systems.
 func (tr *transport) followCerts() {
 	look, review := time.NewTicker(lookAtCerts), time.NewTicker(reviewOfCerts)
 	defer look.Stop()
@@ -86,7 +86,8 @@ func (tr *transport) followCerts() {
 	}
 }
 
-// reviewCerts warns of certificates that have expired or will soon, when a fifth of their time is left, and of a server's that is none.
+// reviewCerts warns about certificates with less than a fifth of their lifetime left, and about a server certificate without
+// the server name.
 func (tr *transport) reviewCerts() {
 	if tr.Cfg.Server.Server {
 		if err := tr.certs.Unfit(); err != nil {
@@ -109,7 +110,7 @@ func (tr *transport) reviewCerts() {
 	}
 }
 
-// rpcSecurity is how connections of other agents are accepted.
+// rpcSecurity returns the TLS policy for inbound RPC connections.
 func (tr *transport) rpcSecurity() rpc.Security {
 	s := rpc.Security{
 		Incoming: tr.certs.Incoming(tlsconfig.RPC),
@@ -123,17 +124,17 @@ func (tr *transport) rpcSecurity() rpc.Security {
 	return s
 }
 
-// A protection tells which connections between agents are never in plaintext.
+// A protection records which RPC connections require TLS.
 type protection struct {
-	opened   bool // those that this agent opens
-	accepted bool // those that it accepts
+	opened   bool // outbound connections
+	accepted bool // inbound connections
 }
 
 func (tr *transport) protection() protection {
 	return protection{tr.certs.Outgoing("") != nil, tr.certs.Requires(tlsconfig.RPC)}
 }
 
-// protect replaces connections that are open in plaintext, and would not be opened or accepted so any more.
+// protect replaces plaintext connections that the new TLS settings forbid.
 func (a *Agent) protect(before protection) {
 	now := a.transport.protection()
 	opened, accepted := now.opened && !before.opened, now.accepted && !before.accepted
@@ -147,7 +148,7 @@ func (a *Agent) protect(before protection) {
 
 var errWaits = errors.New("this agent has no certificate yet: waiting for the servers to issue one")
 
-// dialServer connects to a server of a datacenter, "" being this one, over TLS if that is configured.
+// dialServer connects to a server, over TLS if configured. An empty datacenter means the local one.
 func (tr *transport) dialServer(ctx context.Context, datacenter, address string) (net.Conn, error) {
 	if tr.certs.Waits() {
 		return nil, errWaits
@@ -155,7 +156,7 @@ func (tr *transport) dialServer(ctx context.Context, datacenter, address string)
 	return tr.dialSecure(ctx, address, tr.certs.Outgoing(datacenter), false)
 }
 
-// dialGossip connects to a server of a datacenter, "" being any, to gossip over TLS.
+// dialGossip connects to a server for gossip over TLS. An empty datacenter accepts any.
 func (tr *transport) dialGossip(ctx context.Context, datacenter, address string) (net.Conn, error) {
 	c, err := tr.certs.OutgoingGossip(datacenter)
 	if err != nil {
@@ -178,7 +179,7 @@ func (tr *transport) dialSecure(ctx context.Context, address string, c *tls.Conf
 	if err != nil {
 		conn.Close()
 		var broken *net.OpError
-		if errors.As(err, &broken) && broken.Op != "remote error" || ctx.Err() != nil { // an alert is what the server says of it
+		if errors.As(err, &broken) && broken.Op != "remote error" || ctx.Err() != nil { // a TLS alert from the server
 			return nil, err
 		}
 		return nil, fmt.Errorf("%w (check tls.internal_rpc: the server may have no certificate or may have rejected this agent's)", err)
@@ -186,7 +187,7 @@ func (tr *transport) dialSecure(ctx context.Context, address string, c *tls.Conf
 	return secure, nil
 }
 
-// checkTLS is how health checks connect with the agent's own certificate; nil is without.
+// checkTLS returns the TLS configuration for enable_agent_tls_for_checks, or nil.
 func (tr *transport) checkTLS() func() *tls.Config {
 	if !tr.Cfg.Checks.AgentTLS {
 		return nil
@@ -194,7 +195,7 @@ func (tr *transport) checkTLS() func() *tls.Config {
 	return tr.certs.Checks
 }
 
-// openMux listens on the port that servers share between calls, Raft and, where it is asked for, gossip.
+// openMux listens on the server port, which carries RPC, Raft and optionally WAN gossip.
 func (tr *transport) openMux() error {
 	if !tr.Cfg.Server.Server {
 		return nil
@@ -210,7 +211,7 @@ func (tr *transport) openMux() error {
 	return nil
 }
 
-// dialRaft opens a connection to another server that speaks Raft, and to no other server that may have its address by now.
+// dialRaft opens a Raft connection to a specific server. Another server that has taken over the address refuses it.
 func (tr *transport) dialRaft(ctx context.Context, id, address string) (net.Conn, error) {
 	conn, err := tr.dialServer(ctx, "", address)
 	if err != nil {
@@ -219,7 +220,7 @@ func (tr *transport) dialRaft(ctx context.Context, id, address string) (net.Conn
 	return sendPreamble(ctx, conn, address, rpc.ProtocolRaft, id)
 }
 
-// sendPreamble says what a connection is for, in the time that ctx leaves, or closes it.
+// sendPreamble writes the connection preamble within the deadline of ctx. It closes the connection on failure.
 func sendPreamble(ctx context.Context, conn net.Conn, address string, protocol byte, id string) (net.Conn, error) {
 	end, _ := ctx.Deadline()
 	err := conn.SetDeadline(end)

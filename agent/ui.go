@@ -8,17 +8,17 @@ import (
 	"lictor/httpapi/ui"
 )
 
-// page is the web page and the path below which it is served, or nil and "" if it is off.
+// page returns the web UI's handler and path, or nil and "" if the UI is disabled.
 func page(cfg *config.Config) (http.Handler, string) {
-	base := pagePath(cfg)
+	base := uiPath(cfg)
 	if base == "" {
 		return nil, ""
 	}
 	return ui.Handler(ui.Config{Path: base, Dir: cfg.UI.Dir}), base
 }
 
-// pagePath is the path below which the web page is served, or "" if it is off.
-func pagePath(cfg *config.Config) string {
+// uiPath returns the web UI's path, or "" if the UI is disabled.
+func uiPath(cfg *config.Config) string {
 	c := &cfg.UI
 	if !c.Enabled && c.Dir == "" {
 		return ""
@@ -26,7 +26,7 @@ func pagePath(cfg *config.Config) string {
 	return ui.Base(c.ContentPath)
 }
 
-// reachable is an address that a browser on this host can open: one that stands for all interfaces becomes localhost.
+// reachable replaces a wildcard address with localhost, so that a browser can open it.
 func reachable(address string) string {
 	host, port, err := net.SplitHostPort(address)
 	if ip := net.ParseIP(host); err == nil && ip != nil && ip.IsUnspecified() {

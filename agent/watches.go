@@ -17,13 +17,12 @@ import (
 	"lictor/agent/watch"
 )
 
-// watches are those of the configuration that run now. A reload leaves alone what has not changed, so that nothing is
-// delivered twice.
+// watches holds the running watches. A reload keeps unchanged ones, so that no result is delivered twice.
 type watches struct {
 	*agentenv.Env
 	api http.Handler
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	stopped bool
 	active  map[string]*handled // by definition
 }
@@ -34,7 +33,7 @@ type handled struct {
 	done chan struct{}
 }
 
-// startWatches runs the handlers of the configuration.
+// startWatches starts the configured watches.
 func (w *watches) startWatches(api http.Handler) error {
 	w.api = api
 	w.active = map[string]*handled{}
@@ -49,7 +48,7 @@ func (w *watches) startWatches(api http.Handler) error {
 	return nil
 }
 
-// replaceWatches ends the watches that are no longer wanted, waits until their handlers are gone, and starts new ones.
+// replaceWatches stops removed watches, waits for their handlers and starts new ones.
 func (w *watches) replaceWatches(definitions []watch.Definition) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -78,7 +77,7 @@ func (w *watches) replaceWatches(definitions []watch.Definition) {
 	}
 }
 
-// identity is what distinguishes a definition from others, also from the same once more.
+// identity returns a key for a watch definition. Duplicates get distinct keys.
 func identity(d watch.Definition, taken map[string]watch.Definition) string {
 	text, _ := json.Marshal(struct {
 		watch.Definition
@@ -92,7 +91,7 @@ func identity(d watch.Definition, taken map[string]watch.Definition) string {
 	}
 }
 
-// handle follows one watch in a goroutine of its own, until the watch is stopped.
+// handle runs one watch in a goroutine until it is stopped.
 func (w *watches) handle(d watch.Definition) *handled {
 	ctx, cancel := context.WithCancel(w.Ctx)
 	h := &handled{stop: cancel, done: make(chan struct{})}
@@ -123,7 +122,7 @@ func (w *watches) handle(d watch.Definition) *handled {
 	return h
 }
 
-// ownAPI asks this agent's own API, without a connection.
+// ownAPI calls the agent's HTTP API in process.
 type ownAPI struct {
 	handler           http.Handler
 	token, datacenter string
@@ -185,15 +184,15 @@ func (o *ownAPI) parameters(q watch.Question) url.Values {
 	return out
 }
 
-// maxAnswer is how large a watched answer may be, in bytes.
-const maxAnswer = 64 << 20
+// maxWatchResponse limits a watch response, in bytes.
+const maxWatchResponse = 64 << 20
 
-// A recorder keeps an answer.
+// A recorder buffers an HTTP response.
 type recorder struct {
 	header http.Header
 	status int
 	body   bytes.Buffer
-	full   bool // there was more than it keeps
+	full   bool // the response exceeded the limit
 }
 
 func (r *recorder) Header() http.Header { return r.header }
@@ -205,7 +204,7 @@ func (r *recorder) WriteHeader(status int) {
 }
 
 func (r *recorder) Write(b []byte) (int, error) {
-	if r.full = r.full || r.body.Len()+len(b) > maxAnswer; r.full {
+	if r.full = r.full || r.body.Len()+len(b) > maxWatchResponse; r.full {
 		return len(b), nil
 	}
 	return r.body.Write(b)

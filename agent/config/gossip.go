@@ -23,7 +23,7 @@ type Gossip struct {
 	NetworksWAN []netip.Prefix `config:"-"` // AllowedWAN, parsed
 }
 
-// Tuning is the pace of one pool.
+// Tuning holds the gossip timing of one pool.
 type Tuning struct {
 	GossipNodes    int           `config:"gossip_nodes" debug:"GossipNodes"`       // number of members to gossip to per interval
 	GossipInterval time.Duration `config:"gossip_interval" debug:"GossipInterval"` // interval between gossip rounds
