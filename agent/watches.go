@@ -116,7 +116,7 @@ func (w *watches) handle(d watch.Definition) *handled {
 			}
 			return nil
 		}, func(err error, next time.Duration) {
-			log.Error("watch query failed", "error", err, "again_in", next)
+			log.Error("watch query failed", "error", err, "retry_in", next)
 		})
 	})
 	return h

@@ -25,7 +25,7 @@ type Backup struct {
 	CertFile   string         `config:"cert_file"`          // ignored; the leader needs no address
 	KeyFile    string         `config:"key_file"`           // ignored; the leader needs no address
 	ServerName string         `config:"tls_server_name"`    // ignored; the leader needs no address
-	License    string         `config:"license_path"`       // ignored; no licence is needed
+	License    string         `config:"license_path"`       // ignored; no license is needed
 	Login      map[string]any `config:"login"`              // ignored; the leader needs no token
 	Log        map[string]any `config:"log"`                // ignored; the agent's log is used
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"go/ast"
@@ -113,13 +114,26 @@ func (b *docsBuilder) types(group *ast.GenDecl) {
 	}
 }
 
+// titles holds the headings of sections whose Go name is not the feature's name.
+var titles = map[string]string{
+	"Auto":      "Auto-encrypt and auto-config",
+	"Federate":  "WAN federation",
+	"AtRest":    "Encryption at rest",
+	"Replicate": "KV replication",
+	"Paid":      "Audit log and Enterprise keys",
+}
+
 func (b *docsBuilder) page() string {
 	b.out.WriteString(docsIntro)
 	root := reflect.ValueOf(Default()).Elem()
 	for i := range root.NumField() {
 		f := root.Type().Field(i)
 		name, _, _ := strings.Cut(f.Tag.Get("config"), ",")
-		fmt.Fprintf(&b.out, "\n## %s\n\n%s\n\n", f.Name, b.comments[f.Type.Name()])
+		intro := b.comments[f.Type.Name()]
+		if titles[f.Name] != "" {
+			intro = "This section" + strings.TrimPrefix(intro, f.Type.Name())
+		}
+		fmt.Fprintf(&b.out, "\n## %s\n\n%s\n\n", cmp.Or(titles[f.Name], f.Name), intro)
 		b.out.WriteString("| key | type | default | meaning | |\n|---|---|---|---|---|\n")
 		prefix := ""
 		if name != "" {

@@ -15,11 +15,11 @@ type Paid struct {
 	Partition         string        `config:"partition"`                   // admin partition of this agent; only "" and "default"
 	Segment           string        `config:"segment" debug:"SegmentName"` // network segment of this agent
 	Segments          []Segment     `config:"segments" debug:"Segments"`   // network segments of this server
-	LicensePath       string        `config:"license_path"`                // ignored; no licence is needed
-	LicensePollBase   time.Duration `config:"license_poll_base_time"`      // ignored; no licence is needed
-	LicensePollMax    time.Duration `config:"license_poll_max_time"`       // ignored; no licence is needed
-	LicenseUpdateBase time.Duration `config:"license_update_base_time"`    // ignored; no licence is needed
-	LicenseUpdateMax  time.Duration `config:"license_update_max_time"`     // ignored; no licence is needed
+	LicensePath       string        `config:"license_path"`                // ignored; no license is needed
+	LicensePollBase   time.Duration `config:"license_poll_base_time"`      // ignored; no license is needed
+	LicensePollMax    time.Duration `config:"license_poll_max_time"`       // ignored; no license is needed
+	LicenseUpdateBase time.Duration `config:"license_update_base_time"`    // ignored; no license is needed
+	LicenseUpdateMax  time.Duration `config:"license_update_max_time"`     // ignored; no license is needed
 	Reporting         Reporting     `config:"reporting"`
 }
 

@@ -20,7 +20,7 @@ type UI struct {
 	DashboardURLs map[string]string `config:"dashboard_url_templates" debug:"DashboardURLTemplates"` // dashboard URL templates, by dashboard type
 }
 
-// A MetricsProxy lets the web interface reach metrics through the agent.
+// A MetricsProxy lets the web UI reach metrics through the agent.
 type MetricsProxy struct {
 	BaseURL   string        `config:"base_url" debug:"BaseURL"`             // base URL of the metrics backend
 	Headers   []ProxyHeader `config:"add_headers" debug:"AddHeaders"`       // headers that are added to requests

@@ -183,7 +183,7 @@ func load[T any](ring *atrest.Ring, path string, valid func(*T) bool) (*T, error
 const damaged = ".damaged"
 
 func (s *store) setAside(path string, reason error) {
-	s.log.Warn("quarantined corrupt registration file; register its service or check again", "file", path, "kept_as", path+damaged, "error", reason)
+	s.log.Warn("quarantined corrupt registration file; register its service or check again", "file", path, "moved_to", path+damaged, "error", reason)
 	if err := os.Rename(path, path+damaged); err != nil {
 		s.log.Warn("failed to quarantine corrupt registration file", "file", path, "error", err)
 	}

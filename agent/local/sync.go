@@ -257,11 +257,11 @@ func (s *syncer) make(ctx context.Context, w *write) error {
 	defer s.mu.Unlock()
 	if err == nil {
 		s.table.done(w)
-		s.Log.Log(ctx, w.level(), w.deed(), "what", w.names())
+		s.Log.Log(ctx, w.level(), w.deed(), "registrations", w.names())
 		return nil
 	}
 	s.table.shelve(w)
-	s.Log.Warn("catalog rejected a local registration", "what", w.names(), "error", err)
+	s.Log.Warn("catalog rejected a local registration", "registrations", w.names(), "error", err)
 	if refused(err) {
 		return nil
 	}

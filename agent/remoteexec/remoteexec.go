@@ -135,7 +135,7 @@ func (r *Runner) run(ctx context.Context, c Call) error {
 	if err := report.put(ctx, "ack", nil); err != nil {
 		return fmt.Errorf("acknowledge job: %w", err)
 	}
-	r.log.Info("a job begins", "session", c.Session, "command", job.Command)
+	r.log.Info("remote exec job started", "session", c.Session, "command", job.Command)
 	timed, cancel := context.WithTimeout(ctx, maxTime)
 	defer cancel()
 	code, err := r.carryOut(timed, job, report)

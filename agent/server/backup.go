@@ -197,7 +197,7 @@ func (k *backupScheduler) finish(ctx context.Context, r backupResult) {
 		k.forced = true
 		r.err = errors.Join(r.err, fmt.Errorf("record backup result: %w", err))
 	} else if r.last != nil {
-		k.Log.Info("backup saved and verified", "name", r.last.Name, "place", r.last.Place, "index", r.last.Index, "bytes", r.last.Size)
+		k.Log.Info("backup saved and verified", "name", r.last.Name, "destination", r.last.Place, "index", r.last.Index, "bytes", r.last.Size)
 	}
 	if r.err == nil {
 		k.failed = 0
@@ -209,7 +209,7 @@ func (k *backupScheduler) finish(ctx context.Context, r backupResult) {
 	k.Metrics.Counter("snapshot_agent.failures").Inc()
 	wait := min(backupRetry<<min(k.failed-1, 10), backupRetryMax, max(k.conf.Snapshot.Interval, backupPoll))
 	k.retry = time.Now().Add(wait)
-	k.Log.Error("backup failed", "failures", k.failed, "again_in", wait, "error", r.err)
+	k.Log.Error("backup failed", "failures", k.failed, "retry_in", wait, "error", r.err)
 }
 
 // record stores the result in Raft for later leaders.

@@ -119,6 +119,6 @@ func (s *Server) Restore(ctx context.Context, h rpc.Header, r io.Reader, report 
 	if imported == nil {
 		return nil
 	}
-	s.Log.Warn("restored a Consul snapshot", "index", imported.Index, "taken_over", imported.TakenOver, "not_supported", imported.NotSupported)
+	s.Log.Warn("restored a Consul snapshot", "index", imported.Index, "imported", imported.TakenOver, "not_supported", imported.NotSupported)
 	return json.NewEncoder(report).Encode(imported)
 }

@@ -43,7 +43,7 @@ func (l *leaderLoop) tasks() []leaderTask {
 		{"remove expired tokens", l.services.acl.Reap},
 		{"lint ACL policies", func(ctx context.Context) { l.services.acl.LintPolicies(ctx, l.Log) }},
 		{"expire keys", l.services.kv.Expiry.Run},
-		{"make backups", l.runBackups},
+		{"take scheduled snapshots", l.runBackups},
 		{"replicate ACLs", l.acls.Run},
 		{"replicate config entries", l.entries.Run},
 		{"replicate keys", l.services.kvReplication.Run},

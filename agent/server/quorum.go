@@ -101,7 +101,7 @@ func (q *quorumStatus) describeVoter(ctx context.Context, v raftstore.Server) st
 		return fmt.Sprintf("%s at %s is this server", name, t.Address)
 	}
 	if _, err := logStats(ctx, q.route, t); err != nil {
-		return fmt.Sprintf("%s at %s does not answer", name, t.Address)
+		return fmt.Sprintf("%s at %s is unreachable", name, t.Address)
 	}
-	return fmt.Sprintf("%s at %s answers", name, t.Address)
+	return fmt.Sprintf("%s at %s is reachable", name, t.Address)
 }

@@ -40,7 +40,7 @@ func TestTroubleshootLeader(t *testing.T) {
 	if err := two.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	one.finds(1, "troubleshoot leader", "no leader: voters: ", "b at ", "does not answer", "operator raft recover")
+	one.finds(1, "troubleshoot leader", "no leader: voters: ", "b at ", "is unreachable", "operator raft recover")
 	client.finds(1, "troubleshoot leader", "no leader: ")
 
 	newRealAgent(t, oneServer).finds(0, "troubleshoot leader", "is the leader", "ok     healthy servers: 1, voters: 1", "cannot survive")

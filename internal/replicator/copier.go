@@ -103,7 +103,7 @@ func (c *Copier[Z]) Run(ctx context.Context) {
 		}
 		pause := c.rounds.Reserve().Delay()
 		if err != nil {
-			c.Journal.Warn("failed to replicate from the primary datacenter", "datacenter", c.Header().Datacenter, "what", c.name(), "error", err)
+			c.Journal.Warn("failed to replicate from the primary datacenter", "datacenter", c.Header().Datacenter, "type", c.name(), "error", err)
 			pause, retry = retry/2+rand.N(retry), min(2*retry, retryMax)
 		} else {
 			retry = retryMin
