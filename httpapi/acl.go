@@ -2,6 +2,8 @@ package httpapi
 
 import (
 	"encoding/json"
+	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -26,7 +28,7 @@ func (h aclHandler) ifEnabled(next handler) handler {
 	}
 }
 
-// decodeACL reads a body of known fields. What is said of one that cannot be read begins with what it is.
+// decodeACL decodes a JSON body and rejects unknown fields. Errors start with what, and wrap io.EOF if the body is empty.
 func decodeACL(r *http.Request, what string, into any) error {
 	if r.ContentLength > maxBody {
 		return bodyTooLarge()
@@ -40,6 +42,8 @@ func decodeACL(r *http.Request, what string, into any) error {
 		return nil
 	case limited.N <= 0:
 		return bodyTooLarge()
+	case errors.Is(err, io.EOF):
+		return fmt.Errorf("%w: %w", badRequest(what), err)
 	}
 	return badRequest(what + ": " + wordDecodeError(err, nil))
 }
@@ -99,7 +103,7 @@ func removed(was bool, err error, what string) (any, error) {
 func (h aclHandler) bootstrap(_ http.ResponseWriter, r *http.Request) (any, error) {
 	var body struct{ BootstrapSecret string }
 	if r.ContentLength != 0 {
-		if err := decodeACL(r, "Request decode failed", &body); err != nil && err.Error() != "Request decode failed: EOF" {
+		if err := decodeACL(r, "Request decode failed", &body); err != nil && !errors.Is(err, io.EOF) {
 			return nil, err
 		}
 	}

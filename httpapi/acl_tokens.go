@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"encoding/json"
+	"errors"
 	"net/http"
 	"strings"
 	"time"
@@ -60,7 +61,7 @@ func (h tokenHandler) read(w http.ResponseWriter, r *http.Request) (any, error) 
 	if err != nil {
 		return nil, err
 	}
-	found, err := readRow(h.Server, w, r, aclstore.TokenQuery, aclstore.OneToken{AccessorID: id, Expanded: parameters(r).Has("expanded")}, "token does not exist: ACL not found")
+	found, err := readRow(h.Server, w, r, aclstore.TokenQuery, aclstore.OneToken{AccessorID: id, Expanded: parameters(r).Has("expanded")}, acl.ErrNoToken.Error())
 	if err != nil {
 		return nil, err
 	}
@@ -86,17 +87,17 @@ func (h tokenHandler) read(w http.ResponseWriter, r *http.Request) (any, error) 
 // self handles GET /v1/acl/token/self. A valid token that is missing from this datacenter is read from the primary datacenter,
 // because token replication may be disabled or lagging.
 func (h tokenHandler) self(w http.ResponseWriter, r *http.Request) (any, error) {
-	const missing = "token does not exist: ACL not found"
+	missing := acl.ErrNoToken.Error()
 	opts, err := readOptions(r)
 	if err != nil {
 		return nil, err
 	}
 	t, err := readRowWith(h.Server, w, r, aclstore.SelfQuery, opts, aclstore.Self{}, missing)
-	if h.Primary != "" && opts.Datacenter == "" && err != nil && err.Error() == missing && !h.tokenRejected(r) {
+	if h.Primary != "" && opts.Datacenter == "" && errors.Is(err, acl.ErrNoToken) && !h.tokenRejected(r) {
 		opts.Datacenter = h.Primary
 		t, err = readRowWith(h.Server, w, r, aclstore.SelfQuery, opts, aclstore.Self{}, missing)
 	}
-	if err != nil && err.Error() == acl.ErrNotFound.Error() {
+	if errors.Is(err, acl.ErrNotFound) {
 		err = &statusError{http.StatusForbidden, missing}
 	}
 	return t, err

@@ -130,7 +130,7 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	err := t.clones.replicate(id, args.Term, func() error { return t.appendInChunks(id, target, args, answer) })
 	_, extended := parseExtension(answer.Addr)
 	t.node.lease.note(exchange{
-		id: id, term: args.Term, sent: sent, failed: err != nil && !strings.HasPrefix(err.Error(), diskFails),
+		id: id, term: args.Term, sent: sent, failed: err != nil && !isDiskFailure(err),
 		agrees: err == nil && answer.Success && answer.Term == args.Term, later: err == nil && answer.Term > args.Term,
 		heartbeat: isHeartbeat(args), extended: extended,
 	}, t.node.store.Membership())
@@ -228,8 +228,11 @@ func (t *transport) entries(call raft.RPC, args *raft.AppendEntriesRequest) {
 	t.node.done.Go(func() { t.unsound(call, args) })
 }
 
-// diskFails begins what a follower answers whose disk fails.
+// diskFails prefixes a follower's disk errors. Raft sends errors as text and 0.1.0 matches this one, so it must not change.
 const diskFails = "the disk fails: "
+
+// isDiskFailure reports whether a follower responded with a disk error.
+func isDiskFailure(err error) bool { return strings.HasPrefix(err.Error(), diskFails) }
 
 // unsound passes on entries while the disk fails or has just failed. That they cannot be read or written is an error. Raft would refuse them as if
 // it lacked the ones before, and the leader would look for some that this server has, back to the first, and then send a snapshot in the

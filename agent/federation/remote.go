@@ -3,8 +3,6 @@ package federation
 import (
 	"context"
 	"errors"
-	"fmt"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -112,7 +110,7 @@ func (r *remoteDC) tryServers(idempotent bool, try func(t rpc.Target) error) err
 		if !ok || r.circuitOpen.Load() {
 			break
 		}
-		err := try(t)
+		err := decodeError(try(t))
 		var broken *rpc.ConnError
 		if !errors.As(err, &broken) {
 			if r.recordResult(t, err) && left > 1 && idempotent {
@@ -142,34 +140,6 @@ func (r *remoteDC) recordResult(t rpc.Target, err error) (another bool) {
 	r.servers.MarkLeaderless(t.ID)
 	next, ok := r.servers.Best()
 	return ok && router.IsNoLeader(err) && r.servers.IsHealthy(next.ID)
-}
-
-// unreachableError means that no server of a datacenter is reachable.
-type unreachableError struct {
-	datacenter string
-	cause      error // nil if no attempt was made
-}
-
-// unreachableText must not change: clients and other servers match it to tell an unreachable datacenter from an unknown one.
-const unreachableText = "Remote DC has no server currently reachable"
-
-// Error implements error.
-func (e *unreachableError) Error() string {
-	text := fmt.Sprintf("%s (%s)", unreachableText, e.datacenter)
-	if e.cause != nil {
-		text += ": " + e.cause.Error()
-	}
-	return text
-}
-
-// ErrorCode returns the RPC error code.
-func (*unreachableError) ErrorCode() string { return string(rpc.NoDatacenter) }
-
-// isNoRoute reports whether a datacenter was not reached at all. On the wire this shares the NoDatacenter code with a
-// datacenter that has no leader or cannot reach its primary, so the prefix is part of the protocol.
-func isNoRoute(err error) bool {
-	return rpc.CodeOf(err) == rpc.NoDatacenter &&
-		(strings.HasPrefix(err.Error(), rpc.ErrNoDatacenter.Error()) || strings.HasPrefix(err.Error(), unreachableText))
 }
 
 // finalError converts a retryable error into a final one, because the remote datacenter has already retried.
@@ -284,7 +254,7 @@ func (r *remoteDC) stream(ctx context.Context, h rpc.Header, method string, args
 		return &unreachableError{r.name, nil}
 	}
 	defer r.monitorStream(t)()
-	return r.finalError(r.route.Stream(ctx, t, h, method, args, deliver))
+	return r.finalError(decodeError(r.route.Stream(ctx, t, h, method, args, deliver)))
 }
 
 // shed counts a rejected request and returns its error.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"lictor/internal/acl"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -15,7 +16,10 @@ var ErrNoServers = rpc.Errorf(rpc.NoLeader, "No known Consul servers")
 var errRateLimited = rpc.Errorf(rpc.Limited, "RPC rate limit exceeded")
 
 // Sentinels are the errors that errors.Is still recognizes after an RPC.
-var Sentinels = []error{state.ErrNoLeader, state.ErrUncertain, state.ErrStopped, rpc.ErrNoDatacenter, ErrNoServers, errRateLimited}
+var Sentinels = []error{
+	state.ErrNoLeader, state.ErrUncertain, state.ErrStopped, rpc.ErrNoDatacenter, ErrNoServers, errRateLimited,
+	acl.ErrNotFound, acl.ErrNoToken, acl.ErrNotBootstrapped,
+}
 
 // notExecuted returns the error for an RPC whose context ended before any server executed it.
 func notExecuted(ctx context.Context) error {

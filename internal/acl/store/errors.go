@@ -4,7 +4,6 @@ import "lictor/internal/rpc"
 
 // Clients match on these texts, which are Consul's.
 var (
-	errNoToken    = &rpc.Error{Code: rpc.PermissionDenied, Text: "token does not exist: ACL not found"}
 	errMethodType = errorf("the Type field of an Auth Method is immutable")
 	errNoLocal    = errorf("Local tokens are disabled") // acl.enable_token_replication is not set
 )

@@ -58,7 +58,7 @@ func (s *Service) Explain(_ context.Context, az acl.Authorizer, req *ExplainRequ
 	tx := s.Log.DB().Read().Unwatched()
 	t := tokenByAccessor(tx, id)
 	if t == nil || t.Expired(time.Now()) {
-		return nil, errNoToken
+		return nil, acl.ErrNoToken
 	}
 	policies := effectivePolicies(tx, &t.Grants, s.Datacenter)
 	d := acl.Explain(sources(policies), s.Defaults, q)

@@ -98,7 +98,7 @@ func (s Queries) Token(tx *state.Tx, az acl.Authorizer, q *OneToken) (*ExpandedT
 	unwatched := tx.Unwatched()
 	t := tokenByAccessor(unwatched, q.AccessorID)
 	if t == nil || t.Expired(time.Now()) {
-		return nil, 0, errNoToken
+		return nil, 0, acl.ErrNoToken
 	}
 	out := &ExpandedToken{Token: *tokenResponse(unwatched, t), Expanded: q.Expanded}
 	if !az.Allow(acl.ACL, "", acl.Write) {
@@ -122,7 +122,7 @@ func (s Queries) Self(tx *state.Tx, _ acl.Authorizer, q *Self) (*Token, uint64, 
 	unwatched := tx.Unwatched()
 	t := tokenByAccessor(unwatched, q.accessor)
 	if q.accessor == "" || t == nil || t.Expired(time.Now()) {
-		return nil, 0, errNoToken
+		return nil, 0, acl.ErrNoToken
 	}
 	return tokenResponse(unwatched, t), max(t.ModifyIndex, unwatched.Changed(rulesIndex)), nil
 }

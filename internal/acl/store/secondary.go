@@ -43,15 +43,10 @@ func (s *Service) Own(r *rpc.Registry[acl.Authorizer]) {
 func handledLocally(h rpc.Header, t *Token) bool { return t != nil && t.Local || t == nil && h.Direct }
 
 // LocalSecret reports whether a secret belongs to a local token, which must not be sent to other datacenters. It may block
-// unless KnowsSecret is true.
+// on a read barrier if the secret is unknown.
 func (s *Service) LocalSecret(ctx context.Context, secret string) bool {
 	t := s.find(ctx, withSecret(secret))
 	return t != nil && t.Local
-}
-
-// KnowsSecret reports whether LocalSecret returns without blocking.
-func (s *Service) KnowsSecret(secret string) bool {
-	return !s.allowsLocalTokens() || withSecret(secret)(s.Log.DB().Read().Unwatched()) != nil
 }
 
 // allowsLocalTokens reports whether this datacenter can create local tokens.

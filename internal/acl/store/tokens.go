@@ -148,7 +148,7 @@ func (s *Service) CloneToken(ctx context.Context, az acl.Authorizer, c *Clone) (
 	old := tokenByAccessor(tx, c.AccessorID)
 	switch {
 	case old == nil || old.Expired(time.Now()):
-		return nil, errNoToken
+		return nil, acl.ErrNoToken
 	case old.AuthMethod != "":
 		return nil, rpc.Errorf(rpc.PermissionDenied, "Permission denied: cannot clone a token created from an auth method")
 	}

@@ -1,0 +1,50 @@
+package federation
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"lictor/internal/rpc"
+)
+
+// unreachableError means that no server of a datacenter is reachable.
+type unreachableError struct {
+	datacenter string
+	cause      error // nil if no attempt was made
+}
+
+// unreachableText must not change: clients and other servers match it to tell an unreachable datacenter from an unknown one.
+const unreachableText = "Remote DC has no server currently reachable"
+
+// Error implements error.
+func (e *unreachableError) Error() string {
+	text := fmt.Sprintf("%s (%s)", unreachableText, e.datacenter)
+	if e.cause != nil {
+		text += ": " + e.cause.Error()
+	}
+	return text
+}
+
+// ErrorCode returns the RPC error code.
+func (*unreachableError) ErrorCode() string { return string(rpc.NoDatacenter) }
+
+// noRouteError is another server's response that it has no route to the target datacenter.
+type noRouteError struct{ error }
+
+func (e noRouteError) Unwrap() error { return e.error }
+
+// decodeError gives a type to a "no route" response. On the wire it shares the NoDatacenter code with a datacenter that has
+// no leader or cannot reach its primary, and 0.1.0 servers distinguish it only by the start of the text.
+func decodeError(err error) error {
+	if rpc.CodeOf(err) == rpc.NoDatacenter &&
+		(strings.HasPrefix(err.Error(), rpc.ErrNoDatacenter.Error()) || strings.HasPrefix(err.Error(), unreachableText)) {
+		return noRouteError{err}
+	}
+	return err
+}
+
+// isNoRoute reports whether a request did not reach its datacenter, from this server or from a relay.
+func isNoRoute(err error) bool {
+	return errors.As(err, new(*unreachableError)) || errors.As(err, new(noRouteError))
+}

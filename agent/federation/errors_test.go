@@ -1,0 +1,32 @@
+package federation
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"lictor/internal/rpc"
+)
+
+// The texts are those that 0.1.0 sends and expects.
+func TestDecodeError(t *testing.T) {
+	const unreachable = "Remote DC has no server currently reachable (dc2)"
+	if err := (&unreachableError{datacenter: "dc2"}); err.Error() != unreachable || !isNoRoute(err) {
+		t.Errorf("local error %q: isNoRoute = %t", err, isNoRoute(err))
+	}
+	for sent, want := range map[error]bool{
+		rpc.ErrNoDatacenter:                                                 true,
+		rpc.Errorf(rpc.NoDatacenter, unreachable):                           true,
+		rpc.Errorf(rpc.Internal, unreachable):                               false,
+		rpc.Errorf(rpc.NoDatacenter, `datacenter "dc2": No cluster leader`): false,
+		fmt.Errorf(`primary datacenter "dc1": %w`, rpc.ErrNoDatacenter):     false,
+	} {
+		got := decodeError(sent)
+		if isNoRoute(got) != want {
+			t.Errorf("%q: isNoRoute = %t", sent, !want)
+		}
+		if !errors.Is(got, sent) || got.Error() != sent.Error() || rpc.CodeOf(got) != rpc.CodeOf(sent) {
+			t.Errorf("%q became %q with code %s", sent, got, rpc.CodeOf(got))
+		}
+	}
+}
