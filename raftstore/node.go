@@ -188,6 +188,7 @@ func (n *Node) start() error {
 	n.done.Add(4)
 	go n.lead.watch(led)
 	n.done.Go(n.batcher.follow)
+	n.done.Go(n.reads.pollCommits)
 	go n.disk.watch()
 	go n.trans.serve()
 	go n.failover.run()
