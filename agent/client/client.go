@@ -79,6 +79,14 @@ func (c *Client) chooseFor(q *view.Ask) func() (rpc.Target, bool) {
 	return c.choose(q.Header, q.ReadOptions)
 }
 
+// headerFor sets Direct for a streamed result, so that a server without a leader refuses the query and the agent tries
+// another. Once all servers have failed, the query waits on one of them for the election.
+func (c *Client) headerFor(q *view.Ask, t rpc.Target) rpc.Header {
+	h := q.Header
+	h.Direct = q.Subscribed && q.Consistency != state.Stale && !c.Router.IsRemote(h) && c.Router.Servers.IsHealthy(t.ID)
+	return h
+}
+
 // Fetch implements view.Source.
 func (c *Client) Fetch(ctx context.Context, q *view.Ask) (*view.Packed, error) {
 	args, err := q.MarshalMsg(nil)
@@ -88,7 +96,7 @@ func (c *Client) Fetch(ctx context.Context, q *view.Ask) (*view.Packed, error) {
 	route := c.Router
 	p := new(view.Packed)
 	err = route.Do(ctx, c.chooseFor(q), true, func(ctx context.Context, t rpc.Target) error {
-		reply, err := route.Pool.Call(ctx, t, q.Header, router.FetchMethod, args)
+		reply, err := route.Pool.Call(ctx, t, c.headerFor(q, t), router.FetchMethod, args)
 		if err != nil {
 			return err
 		}
@@ -107,7 +115,7 @@ func (c *Client) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Pac
 	if err != nil {
 		return err
 	}
-	return c.Router.Stream(ctx, t, q.Header, router.FollowMethod, args, func(body []byte) error {
+	return c.Router.Stream(ctx, t, c.headerFor(q, t), router.FollowMethod, args, func(body []byte) error {
 		p := new(view.Packed)
 		if err := rpc.Decode(body, p); err != nil {
 			return err

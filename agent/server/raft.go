@@ -45,6 +45,9 @@ type holdingLog struct {
 
 // Fresh implements state.Log.
 func (h *holdingLog) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
+	if failsFast(ctx) {
+		return h.freshOrFail(ctx, opts)
+	}
 	meta, err := h.Node.Fresh(ctx, opts)
 	if err == nil || opts.Consistency == state.Stale && opts.MaxStale == 0 || !router.IsNoLeader(err) {
 		return meta, err

@@ -1,0 +1,40 @@
+package server
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"lictor/internal/state"
+)
+
+// maxLeaderSilence is how long a follower may go without leader contact before it sends subscribers to another server. A
+// leader contacts its followers every 100 ms, whatever the raft_multiplier.
+const maxLeaderSilence = 2 * time.Second
+
+type failFastKey struct{}
+
+// withFailFast returns a context whose reads do not wait for a leader while the flag is set. This server may be the only
+// one that is partitioned, and the caller can try another.
+func withFailFast(ctx context.Context, enabled bool) (context.Context, *atomic.Bool) {
+	flag := new(atomic.Bool)
+	flag.Store(enabled)
+	return context.WithValue(ctx, failFastKey{}, flag), flag
+}
+
+func failsFast(ctx context.Context) bool {
+	flag, ok := ctx.Value(failFastKey{}).(*atomic.Bool)
+	return ok && flag.Load()
+}
+
+// freshOrFail is Fresh without rpc_hold_timeout.
+func (h *holdingLog) freshOrFail(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
+	meta, err := h.Node.Fresh(ctx, state.ReadOptions{Consistency: state.Stale})
+	switch {
+	case err != nil || opts.Consistency == state.Stale && opts.MaxStale == 0:
+		return meta, err
+	case meta.LastContact > maxLeaderSilence:
+		return state.ReadMeta{}, state.ErrNoLeader
+	}
+	return h.Node.Fresh(ctx, opts)
+}
