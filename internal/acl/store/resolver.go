@@ -24,13 +24,13 @@ type Resolver struct {
 	// Hit and Miss are optional cache metrics hooks.
 	Hit, Miss func()
 
-	cache          sync.Map // secret -> *watchedToken
-	cacheSize      atomic.Int64
-	policySets     sync.Map // ID -> *acl.PolicySet
+	cache          sync.Map     // secret -> *watchedToken
+	cacheSize      atomic.Int64 // tokens added since the last eviction
+	policySets     sync.Map     // ID -> *acl.PolicySet
 	policySetCount atomic.Int64
 }
 
-// maxCacheEntries limits each resolver cache.
+// maxCacheEntries limits each resolver cache. A Resolver also retains valid tokens that a blocking query or stream has used.
 const maxCacheEntries = 8192
 
 // A watchedToken is an Authorizer that watches the state it was resolved from.
@@ -39,10 +39,11 @@ type watchedToken struct {
 	watch   *state.WatchSet
 	expires time.Time // zero: never
 
-	once   sync.Once // starts the goroutine that closes done
-	done   chan struct{}
-	ctx    context.Context
-	cancel context.CancelFunc
+	watched atomic.Bool // Ended was called
+	once    sync.Once   // starts the goroutine that closes done
+	done    chan struct{}
+	ctx     context.Context
+	cancel  context.CancelFunc
 }
 
 var (
@@ -60,6 +61,7 @@ func (r *watchedToken) Fresh() bool {
 // evicted.
 func (r *watchedToken) Ended() <-chan struct{} {
 	r.once.Do(func() {
+		r.watched.Store(true)
 		go func() {
 			defer close(r.done)
 			ctx := r.ctx
@@ -176,7 +178,8 @@ func (r *Resolver) policySet(policies []acl.PolicySource) *acl.PolicySet {
 	return fresh
 }
 
-// cacheToken stores a resolved token. A full cache is cleared.
+// cacheToken stores a resolved token. A full cache evicts all others except valid, watched ones: their streams would
+// resolve them again at once. The token table limits their number.
 func (r *Resolver) cacheToken(secret string, fresh *watchedToken) {
 	if old, was := r.cache.Swap(secret, fresh); was {
 		old.(*watchedToken).cancel()
@@ -186,8 +189,10 @@ func (r *Resolver) cacheToken(secret string, fresh *watchedToken) {
 		return
 	}
 	r.cache.Range(func(k, v any) bool {
-		r.cache.Delete(k)
-		v.(*watchedToken).cancel()
+		t := v.(*watchedToken)
+		if retain := t == fresh || t.watched.Load() && t.Fresh(); !retain && r.cache.CompareAndDelete(k, v) {
+			t.cancel()
+		}
 		return true
 	})
 	r.cacheSize.Store(0)
