@@ -5,7 +5,7 @@ RELEASE := ef655cd
 LICTOR_RELEASED ?= bin/lictor-$(RELEASE)
 UPGRADE_TEST = LICTOR_RELEASED='$(abspath $(LICTOR_RELEASED))' $(GO) test -v -count=1 -tags upgrade -timeout 20m ./internal/test/upgrade
 
-.PHONY: build run cluster federation test race check check-generated cross upgrade-test upgrade-fixtures bench fuzz crash chaos federation-test soak siege sim clean
+.PHONY: build run cluster federation test race check check-generated cross upgrade-test upgrade-fixtures bench fuzz crash chaos federation-test soak siege sim fleet clean
 
 build: ## build a static, stripped binary in bin/
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o $(BIN) ./cmd/lictor
@@ -47,5 +47,7 @@ siege: build ## measure client impact while each port is overloaded; tune with S
 	$(GO) test -v -count=1 -tags siege -timeout 2h ./internal/test/overload
 sim: ## simulate a 1,000-member gossip pool and a WAN of 20 datacenters, in one process: about ten minutes
 	$(GO) test -count=1 -tags sim -timeout 60m -run TestScale -v ./gossip
+fleet: build ## stream changes to 5,000 simulated client agents: one minute; Linux only; tune with FLEET_AGENTS, FLEET_RATE and FLEET_SECONDS
+	$(GO) test -v -tags fleet -bench Fleet -benchtime 1x ./internal/test/fleet
 clean:
 	rm -rf bin
