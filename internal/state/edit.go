@@ -6,7 +6,7 @@ import (
 )
 
 // An edit is what a writing Tx has made so far. Each tree of it has an owner, a number that no other edit ever has, and so
-// have the nodes that were made for it: these are edited in place, so that the commands of a batch share copies. When a
+// have the inner nodes that were made for it: these are edited in place, so that the commands of a batch share copies. When a
 // run over a tree begins its owner ends, and what the run sees is copied from then on.
 type edit struct {
 	trees    []tree
@@ -80,7 +80,7 @@ func (e *edit) own(t *tree, n *node, room int) *node {
 		return n
 	}
 	e.replace(n)
-	c := &node{owner: t.owner, leaf: n.leaf, prefix: n.prefix}
+	c := newInner(t.owner, n.prefix, n.leaf)
 	if len(n.edges)+room > 0 {
 		c.edges = append(make([]edge, 0, len(n.edges)+room), n.edges...)
 	}
@@ -106,7 +106,7 @@ func (e *edit) insert(slot int, key string, row any) (old any) {
 		i, found := (*at).edge(rest[0])
 		if !found {
 			n := e.own(t, *at, 1)
-			n.edges = slices.Insert(n.edges, i, edge{rest[0], newTwig(t.owner, rest, row)})
+			n.addEdge(i, newTwig(rest, row))
 			*at = n
 			return nil
 		}
@@ -128,7 +128,7 @@ func (e *edit) insert(slot int, key string, row any) (old any) {
 	prefix := key[len(key)-len(n.prefix):] // the key of the old row is not kept for it
 	if len(n.edges) == 0 && n != t.root {
 		e.replace(n)
-		*at = newTwig(t.owner, prefix, row)
+		*at = newTwig(prefix, row)
 		return old
 	}
 	n = e.own(t, n, 0)
@@ -139,21 +139,31 @@ func (e *edit) insert(slot int, key string, row any) (old any) {
 
 // split puts a node between child and its parent, where the rest of a key leaves the prefix of child.
 func (e *edit) split(t *tree, child *node, common int, rest string, row any) *node {
-	lower := e.own(t, child, 0)
-	upper := &node{owner: t.owner, prefix: rest[:common]}
-	lower.prefix = lower.prefix[common:]
+	lower := e.trimPrefix(t, child, common)
+	upper := newInner(t.owner, rest[:common], nil)
 	upper.edges = append(make([]edge, 0, 2), edge{lower.prefix[0], lower})
 	if rest = rest[common:]; rest == "" {
 		upper.leaf = &leaf{row: row}
 		return upper
 	}
-	added := edge{rest[0], newTwig(t.owner, rest, row)}
+	added := edge{rest[0], newTwig(rest, row)}
 	if added.label < upper.edges[0].label {
 		upper.edges = append(upper.edges[:0], added, upper.edges[0])
 	} else {
 		upper.edges = append(upper.edges, added)
 	}
 	return upper
+}
+
+// trimPrefix returns n, or a copy of it, without the first count bytes of its prefix.
+func (e *edit) trimPrefix(t *tree, n *node, count int) *node {
+	if n.branch == childless {
+		e.replace(n)
+		return &node{leaf: n.leaf, prefix: n.prefix[count:], branch: childless}
+	}
+	n = e.own(t, n, 0)
+	n.prefix = n.prefix[count:]
+	return n
 }
 
 // delete removes a key, if it is there.

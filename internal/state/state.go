@@ -64,7 +64,7 @@ func Open(tables ...AnyTable) (*DB, error) {
 func (db *DB) empty() []*node {
 	roots := make([]*node, db.trees)
 	for i := range roots {
-		roots[i] = &node{}
+		roots[i] = newRoot()
 	}
 	return roots
 }

@@ -1,6 +1,9 @@
 package state
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // An index of a table is a radix tree: a node stands for the bytes on the way to it, and inner nodes with one child and no
 // row are left out.
@@ -21,11 +24,33 @@ import "strings"
 // A node is never changed once a reader may see it, but for its trigger.
 type node struct {
 	changed trigger
-	owner   uint64 // who may edit it in place: see edit
 	leaf    *leaf  // nil if no key ends here
 	prefix  string // the bytes that lead here from the parent; empty for the root alone
-	edges   []edge // in the order of their labels
+	*branch
 }
+
+// A branch holds the fields that only inner nodes and roots need.
+type branch struct {
+	owner uint64 // may edit the node in place: see edit
+	edges []edge // in the order of their labels
+}
+
+// childless is the branch that all twigs share. No edit owns it, so a twig is never changed in place.
+var childless = &branch{}
+
+// newInner allocates a node together with a branch of its own.
+func newInner(owner uint64, prefix string, l *leaf) *node {
+	n := &struct {
+		node   node
+		branch branch
+	}{}
+	n.branch.owner = owner
+	n.node.prefix, n.node.leaf, n.node.branch = prefix, l, &n.branch
+	return &n.node
+}
+
+// newRoot returns an empty tree.
+func newRoot() *node { return newInner(0, "", nil) }
 
 // An edge leads to the child whose prefix begins with label.
 type edge struct {
@@ -39,14 +64,15 @@ type leaf struct {
 	row     any
 }
 
-// newTwig makes a node at the end of a branch. It is one object with its leaf, as most nodes end one.
-func newTwig(owner uint64, prefix string, row any) *node {
+// newTwig allocates a node without children together with its leaf. Most nodes are twigs, and one fills the allocator's
+// 64-byte size class exactly.
+func newTwig(prefix string, row any) *node {
 	t := &struct {
 		node node
 		leaf leaf
 	}{}
 	t.leaf.row = row
-	t.node.owner, t.node.prefix, t.node.leaf = owner, prefix, &t.leaf
+	t.node.prefix, t.node.leaf, t.node.branch = prefix, &t.leaf, childless
 	return &t.node
 }
 
@@ -61,6 +87,15 @@ func (n *node) edge(label byte) (at int, found bool) {
 		}
 	}
 	return lo, lo < len(n.edges) && n.edges[lo].label == label
+}
+
+// addEdge inserts a child at a position. It grows the slice by less than append would, because unused capacity stays
+// allocated for as long as the node.
+func (n *node) addEdge(at int, child *node) {
+	if used := len(n.edges); used == cap(n.edges) {
+		n.edges = append(make([]edge, 0, used+max(2, used/3)), n.edges...)
+	}
+	n.edges = slices.Insert(n.edges, at, edge{child.prefix[0], child})
 }
 
 // find looks for a key below n, which is a root. It returns the leaf, or nil, and the deepest node on the way.

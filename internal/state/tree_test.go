@@ -283,7 +283,7 @@ func (tr *trial) check(q question, put, removed []string) (fired bool) {
 }
 
 func runTrial(t *testing.T, script []byte) {
-	tr := &trial{T: t, script: script, root: &node{}, edit: newEdit(&atomic.Uint64{})}
+	tr := &trial{T: t, script: script, root: newRoot(), edit: newEdit(&atomic.Uint64{})}
 	for len(tr.script) > 0 {
 		tr.transaction()
 	}
@@ -310,7 +310,7 @@ func FuzzTree(f *testing.F) {
 func TestTreeOfMany(t *testing.T) {
 	var owners atomic.Uint64
 	e := newEdit(&owners)
-	e.start([]*node{{}})
+	e.start([]*node{newRoot()})
 	key := func(i int) string { return string([]byte{byte(i >> 16), byte(i >> 8), byte(i)}) }
 	const many = 200_000
 	for i := range many {
