@@ -17,6 +17,8 @@ type Schema struct {
 
 	// Import writes the rows of a Consul snapshot to tx. current is the state that the snapshot will replace.
 	Import func(tx, current *state.Tx, rows *consulsnap.Reader) (*Imported, error)
+	// Streamed lists large tables that Import writes but never reads: see state.Builder.
+	Streamed []state.AnyTable
 }
 
 // A Command describes one type of log entry.

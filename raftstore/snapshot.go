@@ -123,10 +123,6 @@ func (s *Service) prepare(a *snapshot.Staged) (*Imported, error) {
 
 // convert replaces the staged state of a Consul snapshot with its equivalent in Lictor's format.
 func (s *Service) convert(a *snapshot.Staged, now *state.Tx) (*Imported, error) {
-	db, err := state.Open(s.Node.Schema.Tables...)
-	if err != nil {
-		return nil, err
-	}
 	in, err := consulsnap.NewReader(a.State)
 	if err != nil {
 		return nil, err
@@ -134,18 +130,17 @@ func (s *Service) convert(a *snapshot.Staged, now *state.Tx) (*Imported, error) 
 	if in.LastIndex > maxIndex {
 		return nil, fmt.Errorf("its index %d is out of range", in.LastIndex)
 	}
-	tx := db.Write(max(in.LastIndex, a.Meta.Index, 1))
-	imported, err := s.Node.Schema.Import(tx, now, in)
-	if err != nil {
-		tx.Abort()
-		return nil, err
-	}
-	tx.Commit()
 	file, err := snapshot.NewScratchFile(s.Node.Dir)
 	if err != nil {
 		return nil, err
 	}
-	size, err := db.Snapshot().WriteTo(file)
+	schema := s.Node.Schema
+	builder := state.Builder{Tables: schema.Tables, Streamed: schema.Streamed, Index: max(in.LastIndex, a.Meta.Index, 1)}
+	var imported *Imported
+	size, err := builder.Build(file, func(tx *state.Tx) (err error) {
+		imported, err = schema.Import(tx, now, in)
+		return err
+	})
 	if err != nil {
 		return nil, errors.Join(err, file.Close())
 	}

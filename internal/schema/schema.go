@@ -36,6 +36,7 @@ func New(delays *session.Delays) *raftstore.Schema {
 		Applied:   delays.Note,
 		Operation: operationLabel,
 		Import:    importConsul,
+		Streamed:  []state.AnyTable{kv.Entries, kv.Tombstones},
 	}
 }
 

@@ -14,7 +14,8 @@ type edit struct {
 	first    uint64         // nodes of lower owners may be seen by readers
 	replaced []*trigger     // of nodes and leaves that readers may see
 	touched  map[string]uint64
-	pending  []pendingKey // for the journals
+	pending  []pendingKey      // for the journals
+	streamed map[int]rowWriter // by table number: see Builder
 }
 
 // A tree is one index of a table in the making.

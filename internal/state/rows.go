@@ -94,6 +94,10 @@ func (t *Table[T]) put(tx *Tx, row *T) {
 	if key == "" {
 		panic(fmt.Sprintf("state: table %s: row has no key", t.name))
 	}
+	if write := e.streamed[t.number]; write != nil {
+		write(row)
+		return
+	}
 	was, _ := e.insert(slot, key, row).(*T)
 	t.reindex(tx, key, was, row)
 }

@@ -1,12 +1,10 @@
 package state
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
 	"io"
-	"reflect"
 
 	"github.com/tinylib/msgp/msgp"
 )
@@ -18,8 +16,8 @@ import (
 //	| string | uint    |     | string     |           |     |            |
 //	+--------+---------+     +------------+-----------+     +------------+
 //
-// Rows come table by table in the order of the tables' list. A reader skips fields that it does not know, and refuses
-// tables that it does not know. The keys of maps in rows are sorted: see canonical.go.
+// WriteTo writes the rows table by table, in the order of the tables' list. A reader accepts any order, and keeps the last
+// row of a key. It skips unknown fields and rejects unknown tables. The keys of maps in rows are sorted: see canonical.go.
 const (
 	snapshotMagic   = "lictor-state"
 	snapshotVersion = 1
@@ -38,50 +36,7 @@ func (db *DB) Snapshot() *Snapshot {
 
 // WriteTo streams the snapshot, in memory that does not grow with its size.
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
-	out := &counter{w: bufio.NewWriterSize(w, 256<<10)}
-	buf := msgp.AppendUint(msgp.AppendString(nil, snapshotMagic), snapshotVersion)
-	if err := out.write(buf); err != nil {
-		return out.n, err
-	}
-	var raw []byte
-	for _, t := range s.db.tables {
-		shuffled := hasMaps(reflect.TypeOf(t.newRow()), map[reflect.Type]bool{})
-		var err error
-		s.roots[s.db.slots[t.identity()]].walk(func(row any) bool {
-			buf = msgp.AppendString(buf[:0], t.Name())
-			if shuffled {
-				if raw, err = row.(Row).MarshalMsg(raw[:0]); err == nil {
-					buf, _, err = appendSorted(buf, raw)
-				}
-			} else {
-				buf, err = row.(Row).MarshalMsg(buf)
-			}
-			if err != nil {
-				err = fmt.Errorf("encode a row of %s: %w", t.Name(), err)
-			} else {
-				err = out.write(buf)
-			}
-			return err == nil
-		})
-		if err != nil {
-			return out.n, err
-		}
-	}
-	if err := out.write(msgp.AppendString(buf[:0], "")); err != nil {
-		return out.n, err
-	}
-	return out.n, out.w.Flush()
-}
-
-type counter struct {
-	w *bufio.Writer
-	n int64
-}
-
-func (c *counter) write(b []byte) error {
-	n, err := c.w.Write(b)
-	c.n += int64(n)
-	return err
+	return newEncoder(w).finish(s)
 }
 
 // ErrDamaged tells that a snapshot is not one, or is not whole.
