@@ -106,16 +106,20 @@ func (h txnHandler) decodeOps(r *http.Request) (txn.Ops, error) {
 // array. The dropped operation could be the guard for the others.
 func checkNoDroppedOps(body []byte) error {
 	var elements []struct{ KV, Node, Service, Check, Session occurrences }
-	d := json.NewDecoder(bytes.NewReader(body))
-	if err := d.Decode(&elements); err != nil {
-		return err
+	var trailing []byte
+	if json.Unmarshal(body, &elements) != nil { // a Decoder accepts trailing data, but copies the body
+		d := json.NewDecoder(bytes.NewReader(body))
+		if err := d.Decode(&elements); err != nil {
+			return err
+		}
+		trailing = body[d.InputOffset():]
 	}
 	for i, e := range elements {
 		if n := e.KV + e.Node + e.Service + e.Check + e.Session; n > 1 {
 			return fmt.Errorf("element %d holds %d operations; put each in its own array element", i, n)
 		}
 	}
-	if bytes.ContainsRune(body[d.InputOffset():], '{') {
+	if bytes.ContainsRune(trailing, '{') {
 		return errors.New("found more operations after the end of the array")
 	}
 	return nil
