@@ -9,19 +9,18 @@ import (
 	"sync"
 )
 
-// The garbage collector runs when the heap has grown by some share of what is in use. Go's own choice, 100%, suits
-// neither a small agent nor a large server: with 6 MiB in use a busy server collects all the time (with 24 MiB of room
-// a KV write costs a third less CPU, and so does a read), and with 90 MiB in use it takes 90 more that are free for
-// nothing. So the heap may grow by half of what is in use, but always by 24 MiB, and by more while that stays below
-// 56 MiB. A client agent, of which there is one on every host, makes do with 10 MiB. While there are two states in memory,
-// which happens at a restore, an eighth and those 24 MiB must do. Who sets GOGC decides for himself.
+// The garbage collector runs when the heap has grown by a share of its live size. Go's default of 100% makes a busy server
+// with a small heap collect constantly (24 MiB of headroom saves a third of the CPU of a KV read or write), and doubles the
+// memory of a large one. So the share falls as the heap grows: the headroom is the largest that any tier allows. Halving a
+// share doubles the collector's CPU time. Setting GOGC turns this tuning off.
 const (
-	ServerRoom = 24 << 20 // bytes that the heap of a server may grow by at least
-	ClientRoom = 10 << 20 // bytes, the same on a client agent
-	easyRoom   = 56 << 20 // bytes, up to which
-	easyShare  = 150      // percent of what is in use are room
-	roomShare  = 50       // percent of what is in use, beyond that
-	spareShare = 12       // percent, instead of the two before
+	ServerRoom = 24 << 20 // minimum headroom of a server, in bytes
+	ClientRoom = 10 << 20 // minimum headroom of a client agent, which runs on every host
+
+	smallShare, smallRoom   = 150, 56 << 20 // percent of the live heap, up to this many bytes
+	mediumShare, mediumRoom = 50, 112 << 20
+	largeShare              = 38 // at 30, a KV write with a million keys costs 17% more CPU than at 50
+	spareShare              = 12 // replaces all tiers while a restore holds two states
 )
 
 // pace is the process's. It is off until Pace is called.
@@ -43,15 +42,17 @@ func Pace(room uint64) {
 	}
 }
 
-// Spare collects what is garbage, and makes the collector keep the heap close to what is in use until done is called, at
-// the price of CPU: for whoever is about to make a second copy of something large.
+// Spare keeps the heap close to its live size until done is called, at the cost of CPU. Call it before making a second copy
+// of something large. Both Spare and done collect garbage and return free memory to the OS. Otherwise the discarded copy
+// would stay resident and count towards the next heap goal.
 func Spare() (done func()) {
 	pace.Lock()
 	pace.sparing++
 	pace.Unlock()
-	runtime.GC()
+	debug.FreeOSMemory()
 	pace.adjust()
 	return sync.OnceFunc(func() {
+		debug.FreeOSMemory()
 		pace.Lock()
 		pace.sparing--
 		pace.Unlock()
@@ -110,7 +111,7 @@ const goLeast = 4 << 20
 // percentFor is the growth that is allowed from a number of bytes in use, in percent: by so many bytes at least.
 func percentFor(used, least uint64, sparing bool) int {
 	used = max(used, goLeast)
-	room := max(min(easyRoom, used*easyShare/100), used*roomShare/100)
+	room := max(min(smallRoom, used*smallShare/100), min(mediumRoom, used*mediumShare/100), used*largeShare/100)
 	if sparing {
 		room = used * spareShare / 100
 	}

@@ -1,12 +1,16 @@
 package gctune
 
-import "testing"
+import (
+	"runtime"
+	"testing"
+)
 
 func TestRoomOfTheHeap(t *testing.T) {
 	for _, c := range []struct {
 		used         uint64
 		want, sparse int
-	}{{0, 600, 600}, {1 << 20, 600, 600}, {6 << 20, 400, 400}, {24 << 20, 150, 100}, {56 << 20, 100, 42}, {1 << 30, 50, 11}} {
+	}{{0, 600, 600}, {1 << 20, 600, 600}, {6 << 20, 400, 400}, {24 << 20, 150, 100}, {56 << 20, 100, 42},
+		{200 << 20, 50, 12}, {280 << 20, 40, 11}, {1000 << 20, 38, 12}} {
 		if got := percentFor(c.used, ServerRoom, false); got != c.want {
 			t.Errorf("%d bytes: %d%%, not %d%%", c.used, got, c.want)
 		}
@@ -16,6 +20,19 @@ func TestRoomOfTheHeap(t *testing.T) {
 	}
 	if got := percentFor(6<<20, ClientRoom, false); got != 166 {
 		t.Errorf("on a client agent: %d%%", got)
+	}
+}
+
+func TestSpareReleasesTheDiscardedCopy(t *testing.T) {
+	const size = 64 << 20
+	discarded := make([]byte, size)
+	done := Spare()
+	runtime.KeepAlive(discarded)
+	done()
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	if retained := m.HeapSys - m.HeapReleased; retained >= size || m.NextGC >= size {
+		t.Errorf("%d bytes retained and a heap goal of %d, want both below %d", retained, m.NextGC, size)
 	}
 }
 
