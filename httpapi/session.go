@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"io"
@@ -51,9 +50,12 @@ func decodeSession(r *http.Request, into *session.Session) error {
 		LockDelay *lockDelay
 		*Alias
 	}{Alias: (*Alias)(into)}
-	var read bytes.Buffer
+	var body json.RawMessage
 	limited := &io.LimitedReader{R: r.Body, N: maxBody + 1}
-	err := json.NewDecoder(io.TeeReader(limited, &read)).Decode(&form)
+	err := json.NewDecoder(limited).Decode(&body)
+	if err == nil {
+		err = json.Unmarshal(body, &form)
+	}
 	switch {
 	case err != nil && limited.N <= 0:
 		return bodyTooLarge()
@@ -66,7 +68,7 @@ func decodeSession(r *http.Request, into *session.Session) error {
 		into.LockDelay = time.Duration(*form.LockDelay)
 	}
 	var present struct{ Checks, NodeChecks json.RawMessage } // distinguishes null from absent
-	if err := json.NewDecoder(&read).Decode(&present); err != nil {
+	if err := json.Unmarshal(body, &present); err != nil {
 		return badRequest("Request decode failed: " + err.Error())
 	}
 	into.Checks = form.Checks
