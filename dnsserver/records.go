@@ -47,15 +47,6 @@ func nodeName(node, datacenter, domain string) string {
 	return escape(node) + ".node." + escape(datacenter) + "." + domain
 }
 
-// hostName is an address that is no IP address, as a domain name; "" if it cannot be one.
-func hostName(address string) string {
-	full := dns.Fqdn(address)
-	if _, ok := dns.IsDomainName(full); !ok || address == "" || full == "." {
-		return ""
-	}
-	return full
-}
-
 // notes makes TXT records of what is noted of a node: key=value, or the value alone for keys that say so.
 func notes(owner string, meta map[string]string, ttl uint32) []dns.RR {
 	var out []dns.RR

@@ -95,7 +95,7 @@ func (c *copier) run(ctx context.Context) {
 		}
 		wait := pause + rand.N(pause/2)
 		if c.account.fail(err) {
-			c.logger.Warn("KV replication failed", "error", err, "again_in", wait)
+			c.logger.Warn("KV replication failed", "error", err, "retry_in", wait)
 		}
 		c.Counts.Failures.Inc()
 		select {
