@@ -34,6 +34,9 @@ type Row struct {
 	json   atomic.Pointer[[]byte]
 	packed atomic.Pointer[weak.Pointer[[]byte]]
 	digest atomic.Uint64
+	// id is random and not zero. replaces is the id of the row that Update found to differ from this one, which saves each
+	// subscriber the comparison. A collision only reports an equal row as changed.
+	id, replaces uint32
 }
 
 func (r *Row) equal(other *Row) bool {

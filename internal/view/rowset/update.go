@@ -3,6 +3,7 @@ package rowset
 import (
 	"cmp"
 	"iter"
+	"math/rand/v2"
 	"sort"
 )
 
@@ -29,7 +30,7 @@ func Prefix(prefix string) Range {
 
 func (r Range) contains(key string) bool { return key >= r.From && (r.To == "" || key < r.To) }
 
-// An Edit replaces all rows in a range. Rows are sorted by key and lie in the range.
+// An Edit replaces all rows in a range. Rows are new, sorted by key and within the range.
 type Edit struct {
 	Range
 	Rows []*Row
@@ -77,12 +78,14 @@ func (s *Set) Update(edits ...Edit) *Set {
 func (s *Set) appendChanges(changes []Change, e Edit) []Change {
 	old := s.seek(e.From)
 	for _, row := range e.Rows {
+		row.id = rand.Uint32() | 1
 		for old.valid() && old.key() < row.Key {
 			changes = append(changes, Change{Old: old.next()})
 		}
 		if !old.valid() || old.key() != row.Key {
 			changes = append(changes, Change{New: row})
 		} else if was := old.next(); !was.equal(row) {
+			row.replaces = was.id
 			changes = append(changes, Change{was, row})
 		}
 	}
@@ -144,7 +147,7 @@ func (s *Set) Diff(old *Set) iter.Seq[Change] {
 			default:
 				c = Change{included(a.next()), included(b.next())}
 			}
-			same := c.Old == c.New || c.Old != nil && c.New != nil && c.Old.equal(c.New)
+			same := c.Old == c.New || c.Old != nil && c.New != nil && c.New.replaces != c.Old.id && c.Old.equal(c.New)
 			if !same && !yield(c) {
 				return
 			}
