@@ -92,6 +92,9 @@ func PatchSize(patch Patch) (bytes int) {
 
 // PatchFrom returns the patch that turns old into s. Each changed row is encoded once for all subscribers.
 func (s *Set) PatchFrom(old *Set) (Patch, error) {
+	if cached := s.delta.Load(); cached != nil && cached.from.Value() == old {
+		return cached.patch, nil
+	}
 	var w patchWriter
 	for c := range s.Diff(old) {
 		if w.edit(Exact(c.Key())); c.New != nil {
@@ -99,7 +102,20 @@ func (s *Set) PatchFrom(old *Set) (Patch, error) {
 			w.row(c.New.Key, packed, err)
 		}
 	}
-	return w.finish()
+	patch, err := w.finish()
+	if err == nil && PatchSize(patch) <= maxCachedPatch {
+		s.delta.Store(&cachedPatch{weak.Make(old), patch})
+	}
+	return patch, err
+}
+
+// maxCachedPatch is small because a cached patch does not count in Footprint.
+const maxCachedPatch = 4 << 10
+
+// A cachedPatch serves the subscribers that hold the same version. It does not keep that version alive.
+type cachedPatch struct {
+	from  weak.Pointer[Set]
+	patch Patch
 }
 
 // pack encodes a changed row. Subscribers need the encoding at about the same time, so it is retained only until the next

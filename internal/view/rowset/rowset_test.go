@@ -108,7 +108,7 @@ func TestChangeCostsOneChunk(t *testing.T) {
 	visible := rowset.Selection{}.Next(old, allow)
 	change := put(&kv.Entry{Key: "005000"})
 	set := old.Update(change)
-	if checked = 0; visible.Next(set, allow).Rows != set || checked > 400 {
+	if checked = 0; visible.Next(set, allow).Rows != set || checked != 1 {
 		t.Errorf("checked %d rows, or did not share the set", checked)
 	}
 	if set.Update(put(&kv.Entry{Key: "005000"})) != set {

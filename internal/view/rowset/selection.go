@@ -10,7 +10,7 @@ type Selection struct {
 	parts []*chunk // the allowed rows of each chunk of from
 }
 
-// Next selects from a newer version of the set. It calls allow only for rows of new chunks.
+// Next selects from a newer version of the set. It calls allow only for the new or denied rows of new chunks.
 func (s Selection) Next(from *Set, allow func(Value) bool) Selection {
 	if from == s.from {
 		return s
@@ -25,7 +25,7 @@ func (s Selection) Next(from *Set, allow func(Value) bool) Selection {
 			parts[i] = s.parts[at]
 			at++
 		} else {
-			parts[i] = c.subset(allow)
+			parts[i] = s.subset(c, allow)
 		}
 	}
 	if slices.Equal(parts, from.chunks) {
@@ -54,16 +54,32 @@ func (s Selection) Footprint() (bytes int) {
 	return bytes + s.Rows.snapshotSize()
 }
 
-func (c *chunk) subset(allow func(Value) bool) *chunk {
-	denied := slices.IndexFunc(c.rows, func(r *Row) bool { return !allow(r.Value) })
+// subset returns the allowed rows of c, and c itself if that is all of them.
+func (s Selection) subset(c *chunk, allow func(Value) bool) *chunk {
+	var known cursor
+	if s.Rows != nil {
+		known = s.Rows.seek(c.first())
+	}
+	allowed := func(r *Row) bool { return known.pass(r) || allow(r.Value) }
+	denied := slices.IndexFunc(c.rows, func(r *Row) bool { return !allowed(r) })
 	if denied < 0 {
 		return c
 	}
 	part := &chunk{derived: true}
 	for i, r := range c.rows {
-		if i < denied || i > denied && allow(r.Value) {
+		if i < denied || i > denied && allowed(r) {
 			part.add(r)
 		}
 	}
 	return part
+}
+
+// pass moves the cursor past the key of r, and reports whether it met that very row.
+func (c *cursor) pass(r *Row) bool {
+	for c.valid() && c.key() <= r.Key {
+		if c.next() == r {
+			return true
+		}
+	}
+	return false
 }

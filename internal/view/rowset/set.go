@@ -100,7 +100,8 @@ type Set struct {
 	err    error
 
 	snapshot atomic.Pointer[Patch]
-	encoding sync.Mutex // lets agents that subscribe together share one snapshot
+	delta    atomic.Pointer[cachedPatch] // the last small result of PatchFrom
+	encoding sync.Mutex                  // lets agents that subscribe together share one snapshot
 }
 
 // Empty returns a set without rows.
