@@ -19,7 +19,7 @@ const (
 
 	smallShare, smallRoom   = 150, 56 << 20 // percent of the live heap, up to this many bytes
 	mediumShare, mediumRoom = 50, 112 << 20
-	largeShare              = 38 // at 30, a KV write with a million keys costs 17% more CPU than at 50
+	largeShare              = 25 // memory limits the size of the state, so a large server trades CPU for it
 	spareShare              = 12 // replaces all tiers while a restore holds two states
 )
 

@@ -10,7 +10,7 @@ func TestRoomOfTheHeap(t *testing.T) {
 		used         uint64
 		want, sparse int
 	}{{0, 600, 600}, {1 << 20, 600, 600}, {6 << 20, 400, 400}, {24 << 20, 150, 100}, {56 << 20, 100, 42},
-		{200 << 20, 50, 12}, {280 << 20, 40, 11}, {1000 << 20, 38, 12}} {
+		{200 << 20, 50, 12}, {280 << 20, 40, 11}, {1000 << 20, 25, 12}} {
 		if got := percentFor(c.used, ServerRoom, false); got != c.want {
 			t.Errorf("%d bytes: %d%%, not %d%%", c.used, got, c.want)
 		}
