@@ -171,7 +171,8 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	f.restores.Add(1)
 	if !f.db.Untouched() {
-		defer gctune.Spare()()
+		done := gctune.Spare()
+		defer func() { go done() }() // writes need not wait until the old state is freed
 	}
 	if err := f.db.Restore(r); err != nil {
 		return err

@@ -43,13 +43,13 @@ func Pace(room uint64) {
 }
 
 // Spare keeps the heap close to its live size until done is called, at the cost of CPU. Call it before making a second copy
-// of something large. Both Spare and done collect garbage and return free memory to the OS. Otherwise the discarded copy
+// of something large. Both collect garbage, and done also returns free memory to the OS. Otherwise the discarded copy
 // would stay resident and count towards the next heap goal.
 func Spare() (done func()) {
 	pace.Lock()
 	pace.sparing++
 	pace.Unlock()
-	debug.FreeOSMemory()
+	runtime.GC()
 	pace.adjust()
 	return sync.OnceFunc(func() {
 		debug.FreeOSMemory()
