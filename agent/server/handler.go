@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"lictor/agent/router"
@@ -134,11 +135,7 @@ func (rh *handler) Stream(ctx context.Context, r *rpc.Request, send func([]byte)
 		ctx, failFast := withFailFast(ctx, r.Direct)
 		return rh.server.Views.Stream(ctx, r.Header, q, func(p *view.Packed) error {
 			failFast.Store(true) // only the initial result may wait for a leader
-			body, err := p.MarshalMsg(nil)
-			if err != nil {
-				return err
-			}
-			return send(body)
+			return sendResult(p, send)
 		})
 	case router.LeaderMethod:
 		return rh.streamLeader(ctx, send)
@@ -209,4 +206,21 @@ func (rh *handler) serveSave(ctx context.Context, r *rpc.Request, reply io.Write
 		err = failed
 	}
 	return err
+}
+
+var resultBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// sendResult encodes one message of a view stream. Streams are many and mostly idle, so they share their buffers.
+func sendResult(p *view.Packed, send func([]byte) error) error {
+	const maxPooled = 64 << 10
+	buffer := resultBuffers.Get().(*[]byte)
+	defer resultBuffers.Put(buffer)
+	body, err := p.MarshalMsg((*buffer)[:0])
+	if err != nil {
+		return err
+	}
+	if cap(body) <= maxPooled {
+		*buffer = body
+	}
+	return send(body)
 }

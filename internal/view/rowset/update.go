@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"iter"
 	"math/rand/v2"
+	"slices"
 	"sort"
 )
 
@@ -76,6 +77,7 @@ func (s *Set) Update(edits ...Edit) *Set {
 
 // appendChanges reduces an edit to the rows that differ.
 func (s *Set) appendChanges(changes []Change, e Edit) []Change {
+	changes = slices.Grow(changes, max(0, len(e.Rows)-s.total)) // at least that many rows are new
 	old := s.seek(e.From)
 	for _, row := range e.Rows {
 		row.id = rand.Uint32() | 1
