@@ -48,7 +48,7 @@ func Handle[A comparable, R any](v *Views, q rpc.Query[A, R], eval Evaluator[A, 
 		if err := rpc.Decode(b, &args); err != nil {
 			return nil, err
 		}
-		return entryOf[A, R](v, known, az, args, oneOff), nil
+		return entryOf[A, R](v, known, az, &args, oneOff), nil
 	}
 	known.ask = func(args any) ([]byte, error) {
 		a := args.(A)
@@ -94,11 +94,12 @@ func personal[A any](args *A, az acl.Authorizer) {
 }
 
 // entryOf finds the live result of a query, or makes its entry. oneOff means that the caller will not wait.
-func entryOf[A comparable, R any](v *Views, known *query, az acl.Authorizer, args A, oneOff bool) *entry {
+// args is a pointer to keep the stack of a blocking query within 4 KiB.
+func entryOf[A comparable, R any](v *Views, known *query, az acl.Authorizer, args *A, oneOff bool) *entry {
 	if known.by {
-		personal(&args, az)
+		personal(args, az)
 	}
-	k := key{known.name, az.ID(), "", args}
+	k := key{known.name, az.ID(), "", *args}
 	if found, ok := v.entries.Load(k); ok {
 		e := found.(*entry)
 		if !e.used.Load() {

@@ -36,7 +36,7 @@ func Subscribe[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A
 		if err != nil {
 			return err
 		}
-		err = entryOf[A, R](v, known, az, args, false).subscribe(ctx, az, leaderCheck.C, typed)
+		err = entryOf[A, R](v, known, az, &args, false).subscribe(ctx, az, leaderCheck.C, typed)
 		if !errors.Is(err, errEnded) {
 			return acl.Reworded(err, az)
 		}

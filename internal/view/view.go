@@ -172,7 +172,7 @@ func Read[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R],
 		if err != nil {
 			return Answer[R]{}, err
 		}
-		e := entryOf[A, R](v, known, az, args, opts.MinIndex == 0)
+		e := entryOf[A, R](v, known, az, &args, opts.MinIndex == 0)
 		var r *Result
 		if opts.MinIndex == 0 {
 			r, err = e.fresh()
