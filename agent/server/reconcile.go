@@ -20,6 +20,7 @@ type reconciler struct {
 	node       *raftstore.Node
 	federation *federation.Federation
 	events     chan gossip.Event
+	grace      rejoinGrace // used only by run
 }
 
 // The check and service texts match Consul.
@@ -98,9 +99,12 @@ func (rc *reconciler) reconcile(ctx context.Context, selected func(name string) 
 	}
 	missing := rc.LAN.Missing()
 	tx := rc.node.DB().Read().Unwatched()
+	if rc.grace.update(tx, func(name string) bool { return known[name] || missing[name] }) {
+		rc.Log.Info("waiting for restored nodes to rejoin", "nodes", len(rc.grace.waiting), "grace_period", rejoinGracePeriod)
+	}
 	for n := range catalog.AllNodes(tx) {
 		switch check := catalog.FindCheck(tx, n.Node, serfCheckID); {
-		case known[n.Node] || check == nil || !selected(n.Node):
+		case known[n.Node] || check == nil || !selected(n.Node) || rc.grace.waiting[n.Node]:
 		case !missing[n.Node]:
 			rc.deregister(ctx, n.Node)
 		case check.Status != catalog.Critical && time.Since(rc.Started) >= reconcileEvery:
