@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"strings"
@@ -249,7 +250,7 @@ func TestImportedManualAddresses(t *testing.T) {
 	given := []any{"::ffff:2.2.2.2", "1.1.1.1", "2.2.2.2", "FD00::0:1", "", "x", "fe80::1%eth0", int64(7), "240.0.0.2"}
 	row := consulsnap.Fields{"IP": "\x00\x00\x00\x01", "ManualIPs": given, "Service": map[string]any{"ServiceName": map[string]any{"Name": "one"}}}
 	tx := s.log.DB().Write(1)
-	if err := ImportVirtual(tx, row); err != nil {
+	if err := ImportVirtual(tx, row); !errors.Is(err, consulsnap.ErrChanged) || !strings.Contains(err.Error(), "240.0.0.2") {
 		t.Fatal(err)
 	}
 	tx.Commit()

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"net/netip"
@@ -14,7 +15,8 @@ import (
 // of other clusters are left out.
 func Import(tx *state.Tx, f consulsnap.Fields) error {
 	if f.String("PeerName") != "" {
-		return consulsnap.ErrNotSupported
+		return fmt.Errorf("%w node %q of peer %q with its services and checks: cluster peering is not supported",
+			consulsnap.ErrNotSupported, f.String("Node"), f.String("PeerName"))
 	}
 	name := f.String("Node")
 	if name == "" {
@@ -34,6 +36,8 @@ func Import(tx *state.Tx, f consulsnap.Fields) error {
 	if err := f.Into(n); err != nil {
 		return err
 	}
+	// Consul 1.7 saves nodes without indexes. The snapshot's index is at least as high as any that a client has seen.
+	n.CreateIndex, n.ModifyIndex = cmp.Or(n.CreateIndex, tx.Index()), cmp.Or(n.ModifyIndex, tx.Index())
 	nodes.Insert(tx, n)
 	touch(tx, nodeIndex, n.Node)
 	return nil
@@ -86,14 +90,18 @@ func ImportVirtual(tx *state.Tx, f consulsnap.Fields) error {
 		return err
 	}
 	if of.String("Peer") != "" {
-		return consulsnap.ErrNotSupported
+		return fmt.Errorf("%w virtual IP of service %q of peer %q: cluster peering is not supported",
+			consulsnap.ErrNotSupported, of.Struct("ServiceName").String("Name"), of.String("Peer"))
 	}
 	v := &Virtual{Service: of.Struct("ServiceName").String("Name"), Number: number}
 	manual, _ := f["ManualIPs"].([]any)
+	var dropped []string
 	for _, given := range manual {
 		text, _ := given.(string)
 		if a, err := manualAddress(text); err == nil {
 			v.Manual = append(v.Manual, a)
+		} else {
+			dropped = append(dropped, text)
 		}
 	}
 	slices.Sort(v.Manual)
@@ -102,6 +110,9 @@ func ImportVirtual(tx *state.Tx, f consulsnap.Fields) error {
 		return fmt.Errorf("%w: virtual IP has no service", consulsnap.ErrDamaged)
 	}
 	virtuals.Insert(tx, v)
+	if len(dropped) > 0 {
+		return fmt.Errorf("%w service %q: dropped invalid or reserved manual virtual IPs %q", consulsnap.ErrChanged, v.Service, dropped)
+	}
 	return nil
 }
 

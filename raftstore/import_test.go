@@ -57,7 +57,7 @@ func TestImport(t *testing.T) {
 			t.Errorf("%d of kind %s, not %d", done.TakenOver[kind], kind, want)
 		}
 	}
-	for kind, want := range map[string]int{"ConnectCA": 1, "FederationState": 1} {
+	for kind, want := range map[string]int{"ConnectCA": 0, "FederationState": 1} {
 		if done.NotSupported[kind] != want {
 			t.Errorf("%d of kind %s left out, not %d", done.NotSupported[kind], kind, want)
 		}

@@ -35,4 +35,5 @@ type Imported struct {
 	Index        uint64
 	TakenOver    map[string]int
 	NotSupported map[string]int
+	Warnings     []string `json:",omitempty"` // name the skipped and changed records
 }

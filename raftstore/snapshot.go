@@ -145,7 +145,7 @@ func (s *Service) convert(a *snapshot.Staged, now *state.Tx) (*Imported, error) 
 		return nil, errors.Join(err, file.Close())
 	}
 	a.State.Close()
-	a.State, a.Meta.Size = file, size
+	a.State, a.Meta.Size, a.Meta.Index = file, size, builder.Index
 	return imported, nil
 }
 

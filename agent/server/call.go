@@ -120,5 +120,8 @@ func (s *Server) Restore(ctx context.Context, h rpc.Header, r io.Reader, report 
 		return nil
 	}
 	s.Log.Warn("restored a Consul snapshot", "index", imported.Index, "imported", imported.TakenOver, "not_supported", imported.NotSupported)
+	for _, warning := range imported.Warnings {
+		s.Log.Warn("Consul snapshot record was not imported as saved", "detail", warning)
+	}
 	return json.NewEncoder(report).Encode(imported)
 }

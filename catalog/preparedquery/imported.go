@@ -1,6 +1,7 @@
 package preparedquery
 
 import (
+	"errors"
 	"fmt"
 
 	"lictor/internal/session"
@@ -18,8 +19,18 @@ func Import(tx *state.Tx, f consulsnap.Fields) error {
 	if validID(q.ID) != nil || q.Service.Service == "" || q.Session != "" && session.Find(tx, q.Session) == nil {
 		return fmt.Errorf("%w: invalid prepared query %q (service %q, session %q)", consulsnap.ErrDamaged, q.ID, q.Service.Service, q.Session)
 	}
-	if q.Service.Peer != "" || q.isTemplate() && q.compile() != nil || q.validate() != nil {
-		return consulsnap.ErrNotSupported
+	var err error
+	switch {
+	case q.Service.Peer != "":
+		err = errors.New("cluster peering is not supported")
+	case q.isTemplate():
+		err = q.compile()
+	}
+	if err == nil {
+		err = q.validate()
+	}
+	if err != nil { // The ID is omitted because it grants access to the query.
+		return fmt.Errorf("%w prepared query %q for service %q: %w", consulsnap.ErrNotSupported, q.Name, q.Service.Service, err)
 	}
 	Queries.Insert(tx, q)
 	return nil

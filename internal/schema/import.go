@@ -1,9 +1,11 @@
 package schema
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"lictor/catalog"
 	"lictor/catalog/coordinate"
@@ -19,73 +21,133 @@ import (
 	"lictor/raftstore/autopilot"
 )
 
-// importers maps the row types of a Consul snapshot to their importers. Other types are reported as unsupported.
+// A rowImporter imports one record of a Consul snapshot.
+type rowImporter func(*state.Tx, consulsnap.Fields) error
+
+// newImporters maps the row types of a Consul snapshot to their importers. Other types are reported as unsupported.
 // A nil importer skips rows that are derived from others or are internal to Consul.
-var importers = map[consulsnap.Kind]func(*state.Tx, consulsnap.Fields) error{
-	consulsnap.Register:      catalog.Import,
-	consulsnap.KVS:           kv.Import,
-	consulsnap.Session:       session.Import,
-	consulsnap.Tombstone:     kv.ImportTombstone,
-	consulsnap.Coordinates:   coordinate.Import,
-	consulsnap.Autopilot:     autopilot.Import,
-	consulsnap.PreparedQuery: preparedquery.Import,
-	consulsnap.Policy:        aclstore.ImportPolicy,
-	consulsnap.Role:          aclstore.ImportRole,
-	consulsnap.Token:         aclstore.ImportToken,
-	consulsnap.AuthMethod:    aclstore.ImportAuthMethod,
-	consulsnap.BindingRule:   aclstore.ImportBindingRule,
-	consulsnap.ConfigEntry:   configentry.Import,
-	consulsnap.VirtualIP:     catalog.ImportVirtual,
-	consulsnap.FreeVirtualIP: catalog.ImportSpare,
-	consulsnap.Index:         nil,
-	consulsnap.Chunking:      nil,
-	consulsnap.Metadata:      nil,
-	consulsnap.KindNames:     nil,
+func newImporters(authority *ca.Importer, intentions *configentry.IntentionImporter) map[consulsnap.Kind]rowImporter {
+	return map[consulsnap.Kind]rowImporter{
+		consulsnap.Register:        catalog.Import,
+		consulsnap.KVS:             kv.Import,
+		consulsnap.Session:         session.Import,
+		consulsnap.Tombstone:       kv.ImportTombstone,
+		consulsnap.Coordinates:     coordinate.Import,
+		consulsnap.Autopilot:       autopilot.Import,
+		consulsnap.PreparedQuery:   preparedquery.Import,
+		consulsnap.Policy:          aclstore.ImportPolicy,
+		consulsnap.Role:            aclstore.ImportRole,
+		consulsnap.Token:           aclstore.ImportToken,
+		consulsnap.AuthMethod:      aclstore.ImportAuthMethod,
+		consulsnap.BindingRule:     aclstore.ImportBindingRule,
+		consulsnap.ConfigEntry:     configentry.Import,
+		consulsnap.VirtualIP:       catalog.ImportVirtual,
+		consulsnap.FreeVirtualIP:   catalog.ImportSpare,
+		consulsnap.Intention:       intentions.Add,
+		consulsnap.ConnectCA:       authority.AddRoot,
+		consulsnap.CAProviderState: authority.AddProviderState,
+		consulsnap.CAConfig:        authority.AddConfig,
+		consulsnap.Index:           aclstore.ImportIndex,
+		consulsnap.Chunking:        nil,
+		consulsnap.Metadata:        nil,
+		consulsnap.KindNames:       nil,
+	}
 }
 
-// importConsul implements raftstore.Schema.Import. The cluster keeps its current CA.
+// importConsul implements raftstore.Schema.Import.
 func importConsul(tx, current *state.Tx, in *consulsnap.Reader) (*raftstore.Imported, error) {
-	report := &raftstore.Imported{Index: tx.Index(), TakenOver: map[string]int{}, NotSupported: map[string]int{}}
+	report := &importReport{
+		Imported: raftstore.Imported{Index: tx.Index(), TakenOver: map[string]int{}, NotSupported: map[string]int{}},
+		warnings: map[consulsnap.Kind]int{},
+	}
+	var authority ca.Importer
+	var intentions configentry.IntentionImporter
+	importers := newImporters(&authority, &intentions)
 	for {
 		row, err := in.Next()
 		if errors.Is(err, io.EOF) {
-			ca.Keep(current, tx)
-			return report, nil
+			break
 		}
 		if err != nil {
 			return nil, err
 		}
-		if err := importRow(report, tx, row); err != nil {
+		if importer, known := importers[row.Kind]; !known {
+			err = report.record(row.Kind, unsupportedRow(row))
+		} else if importer != nil {
+			err = importRow(report, tx, row, importer)
+		}
+		if err != nil {
 			return nil, err
 		}
 		tx.Events()
 		tx.Advance(tx.Index()) // Reset change tracking, which would grow with each row.
 	}
+	if err := intentions.Finish(tx); err != nil {
+		return nil, err
+	}
+	if err := report.warn(consulsnap.ConnectCA, authority.Finish(tx, current)); err != nil {
+		return nil, err
+	}
+	return &report.Imported, nil
 }
 
-func importRow(report *raftstore.Imported, tx *state.Tx, row *consulsnap.Row) error {
+func importRow(report *importReport, tx *state.Tx, row *consulsnap.Row, importer rowImporter) error {
 	all, err := row.Structs()
 	if err != nil {
 		return err
 	}
-	importer, known := importers[row.Kind]
-	if known && importer == nil {
+	for _, f := range all {
+		if err := report.record(row.Kind, importer(tx, f)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// unsupportedRow names a row that has no importer. IDs are omitted because they may be secrets.
+func unsupportedRow(row *consulsnap.Row) error {
+	f, _ := row.Fields() // such a row need not be a struct
+	label := row.Kind.String()
+	if name := cmp.Or(f.String("Name"), f.String("PeerName"), f.Struct("State").String("Datacenter")); name != "" {
+		label += fmt.Sprintf(" %q", name)
+	}
+	return fmt.Errorf("%w %s: this record type is not supported", consulsnap.ErrNotSupported, label)
+}
+
+// maxWarnings limits the warnings per row type, so that a frequent one cannot hide the others.
+const maxWarnings = 200
+
+// An importReport collects the results of importers.
+type importReport struct {
+	raftstore.Imported
+	warnings map[consulsnap.Kind]int
+}
+
+// record counts a record by its importer's result. It returns the errors that abort the import.
+func (r *importReport) record(kind consulsnap.Kind, result error) error {
+	if errors.Is(result, consulsnap.ErrNotSupported) {
+		r.NotSupported[kind.String()]++
+	} else if kind != consulsnap.Index {
+		r.TakenOver[kind.String()]++
+	}
+	return r.warn(kind, result)
+}
+
+// warn adds a warning for a skipped or changed record and returns any other error.
+func (r *importReport) warn(kind consulsnap.Kind, result error) error {
+	if result == nil {
 		return nil
 	}
-	kind := row.Kind.String()
-	for _, f := range all {
-		err := consulsnap.ErrNotSupported
-		if importer != nil {
-			err = importer(tx, f)
-		}
-		switch {
-		case errors.Is(err, consulsnap.ErrNotSupported):
-			report.NotSupported[kind]++
-		case err != nil:
-			return fmt.Errorf("%s: %w", kind, err)
-		default:
-			report.TakenOver[kind]++
-		}
+	if !errors.Is(result, consulsnap.ErrNotSupported) && !errors.Is(result, consulsnap.ErrChanged) {
+		return fmt.Errorf("%s: %w", kind, result)
+	}
+	text := fmt.Sprintf("%.500s", result)
+	if r.warnings[kind] >= maxWarnings {
+		text = fmt.Sprintf("further warnings about %s records are omitted", kind)
+	}
+	if !slices.Contains(r.Warnings, text) {
+		r.warnings[kind]++
+		r.Warnings = append(r.Warnings, text)
 	}
 	return nil
 }

@@ -46,12 +46,9 @@ func ImportRole(tx *state.Tx, f consulsnap.Fields) error {
 	return nil
 }
 
-// ImportToken imports a token from a Consul snapshot. Legacy tokens with embedded rules are skipped. A management token
-// marks ACLs as bootstrapped.
+// ImportToken imports a token from a Consul snapshot and upgrades it if it is a legacy token. A management token marks ACLs as
+// bootstrapped.
 func ImportToken(tx *state.Tx, f consulsnap.Fields) error {
-	if f.String("Rules") != "" {
-		return consulsnap.ErrNotSupported
-	}
 	f.Bytes("Hash")
 	if err := f.Times("CreateTime", "ExpirationTime"); err != nil {
 		return err
@@ -60,12 +57,28 @@ func ImportToken(tx *state.Tx, f consulsnap.Fields) error {
 	if err := f.Into(t); err != nil {
 		return err
 	}
+	policy, err := upgradeLegacyToken(tx, t, f.String("Type"), f.String("Rules"))
+	if err != nil {
+		return fmt.Errorf("%w legacy token %q (%q): %w", consulsnap.ErrNotSupported, t.AccessorID, t.Description, err)
+	}
 	if err := checkImport("token", t.key(), t.SecretID, Tokens.First(tx, "secret", state.Key(t.SecretID)) != nil); err != nil {
 		return err
 	}
 	Tokens.Insert(tx, t)
 	if slices.ContainsFunc(t.Policies, func(l Link) bool { return l.ID == globalManagementID }) && BootstrapIndex(tx) == 0 {
 		bootstrapTable.Insert(tx, &BootstrapState{bootstrapKey, tx.Index()})
+	}
+	if policy != "" {
+		return fmt.Errorf("%w legacy token %q (%q): its rules are now policy %q", consulsnap.ErrChanged, t.AccessorID, t.Description, policy)
+	}
+	return nil
+}
+
+// ImportIndex imports the ACL bootstrap index and ignores other index rows. Without it, a cluster whose bootstrap token was
+// deleted could be bootstrapped again.
+func ImportIndex(tx *state.Tx, f consulsnap.Fields) error {
+	if at := f.Uint("Value"); at > 0 && f.String("Key") == "acl-token-bootstrap" {
+		bootstrapTable.Insert(tx, &BootstrapState{bootstrapKey, at})
 	}
 	return nil
 }
@@ -80,8 +93,9 @@ func ImportAuthMethod(tx *state.Tx, f consulsnap.Fields) error {
 		return fmt.Errorf("%w: auth method with a missing or duplicate name: %q", consulsnap.ErrDamaged, m.Name)
 	}
 	if !slices.Contains([]string{"aws-iam", "jwt", "kubernetes", "oidc"}, m.Type) {
-		return consulsnap.ErrNotSupported
+		return fmt.Errorf("%w auth method %q: unknown type %q", consulsnap.ErrNotSupported, m.Name, m.Type)
 	}
+	m.assignLoginKey(nil)
 	AuthMethods.Insert(tx, m)
 	return nil
 }

@@ -1,42 +1,120 @@
 package configentry
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
 
 	"lictor/internal/snapshot/consulsnap"
 	"lictor/internal/state"
 )
 
-// Import takes over an entry as Consul has saved it. Kinds that are not stored here are left out.
+// Import imports a config entry from a Consul snapshot. It reports unknown kinds, and unknown fields that are set.
 func Import(tx *state.Tx, f consulsnap.Fields) error {
+	name := fmt.Sprintf("config entry %q", f.String("Kind")+"/"+f.String("Name"))
 	if !KnownKind(f.String("Kind")) {
-		return consulsnap.ErrNotSupported
+		return fmt.Errorf("%w %s: unknown kind", consulsnap.ErrNotSupported, name)
 	}
-	if sources, ok := f["Sources"].([]any); ok {
-		for _, s := range sources {
-			if m, ok := s.(map[string]any); ok {
-				if err := consulsnap.Fields(m).Times("LegacyCreateTime", "LegacyUpdateTime"); err != nil {
-					return err
-				}
-			}
+	for _, part := range slices.Concat(f.Structs("Sources"), f.Struct("Status").Structs("Conditions")) {
+		if err := part.Times("LegacyCreateTime", "LegacyUpdateTime", "LastTransitionTime"); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	times(f["Status"])
+	if f.String("Kind") == ProxyDefaults {
+		delete(f, "Protocol") // derived from Config
+	}
 	e, err := parse(Form(f), false)
 	if err != nil {
-		return fmt.Errorf("%w: %w", consulsnap.ErrDamaged, err)
+		return fmt.Errorf("%w: %s: %w", consulsnap.ErrDamaged, name, err)
 	}
 	if e.Name == "" {
 		return fmt.Errorf("%w: an entry of kind %s without a name", consulsnap.ErrDamaged, e.Kind)
 	}
 	e.CreateIndex, e.ModifyIndex = f.Uint("CreateIndex"), f.Uint("ModifyIndex")
 	store(tx, e, CommandVersion)
+	pruneZeroFields(map[string]any(f))
+	if _, err := Parse(Form(f)); err != nil {
+		return fmt.Errorf("%w %s: dropped unknown fields: %s", consulsnap.ErrChanged, name, strings.Join(strings.Fields(err.Error()), " "))
+	}
 	return nil
 }
 
-// times forgets when a gateway's or route's conditions have changed: they are found anew.
-func times(status any) {
-	if m, ok := status.(map[string]any); ok {
-		delete(m, "Conditions")
+// pruneZeroFields deletes zero fields at any depth and reports whether v is then empty.
+func pruneZeroFields(v any) bool {
+	switch v := v.(type) {
+	case map[string]any:
+		maps.DeleteFunc(v, func(_ string, field any) bool { return pruneZeroFields(field) })
+		return len(v) == 0
+	case []any:
+		for _, item := range v {
+			pruneZeroFields(item)
+		}
+		return len(v) == 0
 	}
+	return v == nil || reflect.ValueOf(v).IsZero()
+}
+
+// An IntentionImporter converts the intention rows of Consul before 1.9 to service-intentions entries. The zero value is ready.
+type IntentionImporter struct {
+	byDestination map[string][]*Intention
+}
+
+// Add collects an intention for Finish.
+func (im *IntentionImporter) Add(_ *state.Tx, f consulsnap.Fields) error {
+	delete(f, "Hash")
+	i := &Intention{}
+	if err := cmp.Or(f.Times("CreatedAt", "UpdatedAt"), f.Into(i)); err != nil {
+		return err
+	}
+	name := fmt.Sprintf("intention %q => %q", i.SourceNS+"/"+i.SourceName, i.DestinationNS+"/"+i.DestinationName)
+	if known := []string{"", defaultName, wildcard}; !slices.Contains(known, i.SourceNS) || !slices.Contains(known, i.DestinationNS) {
+		return fmt.Errorf("%w %s: namespaces are not supported", consulsnap.ErrNotSupported, name)
+	}
+	if im.byDestination == nil {
+		im.byDestination = map[string][]*Intention{}
+	}
+	destination := strings.ToLower(i.DestinationName)
+	im.byDestination[destination] = append(im.byDestination[destination], i)
+	if i.SourceNS == wildcard || i.DestinationNS == wildcard {
+		return fmt.Errorf("%w %s: moved to the default namespace unless it is defined there too; check its precedence", consulsnap.ErrChanged, name)
+	}
+	return nil
+}
+
+// Finish stores one entry per destination. An existing entry wins: Consul has already converted those intentions.
+func (im *IntentionImporter) Finish(tx *state.Tx) error {
+	for _, destination := range slices.Sorted(maps.Keys(im.byDestination)) {
+		e, err := mergeIntentions(im.byDestination[destination])
+		if err != nil {
+			return fmt.Errorf("%w: intentions for %q: %w", consulsnap.ErrDamaged, destination, err)
+		}
+		if Find(tx, e.Kind, e.Name) == nil {
+			store(tx, e, CommandVersion)
+		}
+	}
+	return nil
+}
+
+// mergeIntentions builds the entry of one destination. Among intentions with the same source, the highest precedence wins.
+func mergeIntentions(all []*Intention) (*Entry, error) {
+	slices.SortFunc(all, earlier)
+	e := &Entry{Kind: ServiceIntentions, Name: all[0].DestinationName, CreateIndex: all[0].CreateIndex}
+	content, seen := &Intentions{}, map[string]bool{}
+	for _, i := range all {
+		e.CreateIndex, e.ModifyIndex = min(e.CreateIndex, i.CreateIndex), max(e.ModifyIndex, i.ModifyIndex)
+		if seen[i.SourceName] {
+			continue
+		}
+		seen[i.SourceName] = true
+		s := i.source()
+		s.LegacyID, s.LegacyCreateTime, s.LegacyUpdateTime = i.ID, i.CreatedAt, i.UpdatedAt
+		content.Sources = append(content.Sources, s)
+	}
+	if err := content.settle(e.Name); err != nil {
+		return nil, err
+	}
+	return e, e.seal(content)
 }

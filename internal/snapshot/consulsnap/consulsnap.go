@@ -1,4 +1,4 @@
-// Package consulsnap decodes the rows of a snapshot saved by Consul 1.21. Each data domain interprets its own rows.
+// Package consulsnap decodes the rows of a snapshot saved by Consul 1.7 to 1.21. Each data domain interprets its own rows.
 package consulsnap
 
 import (
@@ -24,33 +24,36 @@ type Kind byte
 
 // The kinds of rows that something is made of.
 const (
-	Register      Kind = 0
-	KVS           Kind = 2
-	Session       Kind = 3
-	Tombstone     Kind = 5
-	Coordinates   Kind = 6
-	PreparedQuery Kind = 7
-	Autopilot     Kind = 9
-	ConnectCA     Kind = 13
-	Index         Kind = 16
-	Token         Kind = 17
-	Policy        Kind = 19
-	ConfigEntry   Kind = 22
-	Role          Kind = 23
-	BindingRule   Kind = 25
-	AuthMethod    Kind = 27
-	Chunking      Kind = 29
-	Metadata      Kind = 31
-	VirtualIP     Kind = 32
-	FreeVirtualIP Kind = 33
-	KindNames     Kind = 34
+	Register        Kind = 0
+	KVS             Kind = 2
+	Session         Kind = 3
+	Tombstone       Kind = 5
+	Coordinates     Kind = 6
+	PreparedQuery   Kind = 7
+	Autopilot       Kind = 9
+	Intention       Kind = 12
+	ConnectCA       Kind = 13
+	CAProviderState Kind = 14
+	CAConfig        Kind = 15
+	Index           Kind = 16
+	Token           Kind = 17
+	Policy          Kind = 19
+	ConfigEntry     Kind = 22
+	Role            Kind = 23
+	BindingRule     Kind = 25
+	AuthMethod      Kind = 27
+	Chunking        Kind = 29
+	Metadata        Kind = 31
+	VirtualIP       Kind = 32
+	FreeVirtualIP   Kind = 33
+	KindNames       Kind = 34
 )
 
 // names are what Consul's own tools call the kinds.
 var names = map[Kind]string{
 	Register: "Register", 1: "Deregister", KVS: "KVS", Session: "Session", 4: "ACL (Deprecated)", Tombstone: "Tombstone",
 	Coordinates: "CoordinateBatchUpdate", PreparedQuery: "PreparedQuery", 8: "Txn", Autopilot: "Autopilot", 10: "Area",
-	11: "ACLBootstrap", 12: "Intention", ConnectCA: "ConnectCA", 14: "ConnectCAProviderState", 15: "ConnectCAConfig",
+	11: "ACLBootstrap", Intention: "Intention", ConnectCA: "ConnectCA", CAProviderState: "ConnectCAProviderState", CAConfig: "ConnectCAConfig",
 	Index: "Index", Token: "ACLToken", 18: "ACLTokenDelete", Policy: "ACLPolicy", 20: "ACLPolicyDelete", 21: "ConnectCALeaf",
 	ConfigEntry: "ConfigEntry", Role: "ACLRole", 24: "ACLRoleDelete", BindingRule: "ACLBindingRule", 26: "ACLBindingRuleDelete",
 	AuthMethod: "ACLAuthMethod", 28: "ACLAuthMethodDelete", Chunking: "ChunkingState", 30: "FederationState",
@@ -70,8 +73,12 @@ func (k Kind) String() string {
 // ErrDamaged tells that a state is not one that Consul has saved, or is not whole.
 var ErrDamaged = errors.New("the snapshot is damaged")
 
-// ErrNotSupported is what a domain answers for a row of a kind that it takes over, but which has no place here.
-var ErrNotSupported = errors.New("not supported")
+// Importers wrap these errors with the name of the record and the reason. Neither aborts the import. The text is logged, so it
+// must not contain secrets.
+var (
+	ErrNotSupported = errors.New("skipped")
+	ErrChanged      = errors.New("changed") // the record was imported, but not exactly as saved
+)
 
 const (
 	maxRow   = 32 << 20 // bytes of a row

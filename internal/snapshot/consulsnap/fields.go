@@ -71,17 +71,29 @@ func (r *Row) Value() (any, error) {
 // A decoder decodes one row.
 type decoder struct{ left int }
 
+// entry decodes a config entry: its kind, followed by a request that contains the entry.
 func (d *decoder) entry(b []byte) (any, []byte, error) {
-	_, b, err := d.value(b, maxDepth)
+	kind, b, err := d.value(b, 1)
 	if err != nil {
 		return nil, b, err
 	}
 	v, b, err := d.value(b, maxDepth)
-	request, _ := v.(map[string]any)
-	if err == nil && request["Entry"] == nil {
-		err = errors.New("missing entry")
+	if err != nil {
+		return nil, b, err
 	}
-	return request["Entry"], b, err
+	request, _ := v.(map[string]any)
+	v = request["Entry"]
+	if packed, ok := v.(string); ok && len(b) == 0 { // proxy-defaults is encoded once more
+		if v, b, err = d.value([]byte(packed), maxDepth); err != nil {
+			return nil, b, err
+		}
+	}
+	entry, ok := v.(map[string]any)
+	if !ok {
+		return nil, b, errors.New("missing entry")
+	}
+	entry["Kind"] = kind // mesh and exported-services have no such field
+	return entry, b, nil
 }
 
 func (d *decoder) value(b []byte, depth int) (v any, rest []byte, err error) {
@@ -145,8 +157,11 @@ func (d *decoder) fields(b []byte, depth int) (any, []byte, error) {
 	fields := make(map[string]any, min(int(n), 1024))
 	for range n {
 		var key, v any
-		if key, b, err = d.value(b, 1); err != nil {
+		if key, b, err = d.value(b, min(depth-1, 2)); err != nil {
 			return nil, b, err
+		}
+		if service, ok := key.(map[string]any); ok { // the Services of bound-api-gateway have struct keys
+			key = service["Name"]
 		}
 		name, ok := key.(string)
 		if !ok {
@@ -187,6 +202,18 @@ func (f Fields) Bool(name string) bool {
 func (f Fields) Struct(name string) Fields {
 	m, _ := f[name].(map[string]any)
 	return m
+}
+
+// Structs returns the structs of a list field.
+func (f Fields) Structs(name string) []Fields {
+	list, _ := f[name].([]any)
+	var all []Fields
+	for _, v := range list {
+		if m, ok := v.(map[string]any); ok {
+			all = append(all, m)
+		}
+	}
+	return all
 }
 
 // packedTime is how many bytes a time has, or one more if its offset from UTC has seconds.

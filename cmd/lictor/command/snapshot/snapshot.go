@@ -161,7 +161,10 @@ const maxSummaryBytes = 1 << 20
 
 // printImport prints the import summary of a Consul snapshot. Restoring a Lictor snapshot returns no summary.
 func printImport(c *cli.Console, answer io.Reader) error {
-	var done struct{ TakenOver, NotSupported map[string]int }
+	var done struct {
+		TakenOver, NotSupported map[string]int
+		Warnings                []string
+	}
 	err := json.NewDecoder(io.LimitReader(answer, maxSummaryBytes)).Decode(&done)
 	if errors.Is(err, io.EOF) {
 		return nil
@@ -178,6 +181,9 @@ func printImport(c *cli.Console, answer io.Reader) error {
 	}
 	for _, kind := range slices.Sorted(maps.Keys(done.NotSupported)) {
 		c.Printf("  %s: %d\n", kind, done.NotSupported[kind])
+	}
+	for _, warning := range done.Warnings {
+		c.Printf("Warning: %s\n", warning)
 	}
 	return nil
 }

@@ -1,0 +1,151 @@
+package schema
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tinylib/msgp/msgp"
+
+	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/snapshot/consulsnap"
+	"lictor/internal/state"
+)
+
+type savedFields = map[string]any
+
+type savedRow struct {
+	kind  consulsnap.Kind
+	value any
+}
+
+// importSaved imports rows into an empty state and returns it with the warnings, one per line.
+func importSaved(t *testing.T, rows ...savedRow) (*state.Tx, string) {
+	t.Helper()
+	db, err := state.Open(Tables()...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	saved := []byte("\x81\xa9LastIndex\x09")
+	for _, row := range rows {
+		if saved, err = msgp.AppendIntf(append(saved, byte(row.kind)), row.value); err != nil {
+			t.Fatal(err)
+		}
+	}
+	in, err := consulsnap.NewReader(bytes.NewReader(saved))
+	if err != nil {
+		t.Fatal(err)
+	}
+	current, tx := db.Read(), db.Write(9)
+	report, err := importConsul(tx, current, in)
+	if err != nil {
+		t.Fatal(err)
+	}
+	tx.Commit()
+	return db.Read(), strings.Join(report.Warnings, "\n")
+}
+
+func TestImportNamesSkippedAndChangedRecords(t *testing.T) {
+	var rows []savedRow
+	for i := range 2 * maxWarnings {
+		rows = append(rows, savedRow{consulsnap.Register, savedFields{"Node": fmt.Sprint("n", i), "PeerName": "east"}})
+	}
+	_, warnings := importSaved(t, append(rows, []savedRow{
+		{99, "not a struct"},
+		{35, savedFields{"Name": "east", "ID": "hidden"}},
+		{consulsnap.ConfigEntry, savedFields{"Kind": "future", "Name": "x"}},
+		{consulsnap.ConfigEntry, savedFields{"Kind": "service-defaults", "Name": "web", "Novel": 1, "hidden": savedFields{"Unset": ""}}},
+		{consulsnap.AuthMethod, savedFields{"Name": "corp", "Type": "ldap"}},
+		{consulsnap.Token, savedFields{"SecretID": "hidden", "Description": "broken", "Type": "client", "Rules": "key {"}},
+		{consulsnap.Intention, savedFields{"SourceNS": "team", "SourceName": "a", "DestinationName": "b"}},
+	}...)...)
+	for _, want := range []string{`node "n0" of peer "east"`, "further warnings about Register", "Unknown(99)", `PeeringWrite "east"`,
+		"future/x", "Novel", `"corp"`, `"broken"`, "team/a"} {
+		if strings.Count(warnings, want) != 1 {
+			t.Errorf("want one warning with %s", want)
+		}
+	}
+	if strings.Contains(warnings, "hidden") {
+		t.Errorf("a warning contains a secret or an unset field:\n%s", warnings)
+	}
+}
+
+func TestImportOfExternalCAKeepsTrustDomainAndRoot(t *testing.T) {
+	const cluster = "f4181031-006b-ef0f-3fc9-75a3a8f0abb2"
+	old, err := ca.Generate(cluster, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	tx, warnings := importSaved(t,
+		savedRow{consulsnap.ConnectCA, savedFields{"ID": old.Root.ID, "RootCert": old.Root.RootCert, "Active": true}},
+		savedRow{consulsnap.CAConfig, savedFields{"ClusterID": cluster, "Provider": "vault"}})
+	roots := slices.Collect(ca.RootTable.All(tx))
+	if len(roots) != 2 || ca.TrustDomainOf(tx) != cluster+".consul" || !strings.Contains(warnings, `"vault"`) {
+		t.Fatalf("%d roots, trust domain %q, warnings %q", len(roots), ca.TrustDomainOf(tx), warnings)
+	}
+	for _, root := range roots {
+		if root.Active == (root.ID == old.Root.ID) {
+			t.Errorf("only the new root should be active: %+v", root)
+		}
+	}
+}
+
+func TestImportPrefersIntentionInDefaultNamespace(t *testing.T) {
+	intention := func(namespace, action string, precedence int) savedRow {
+		return savedRow{consulsnap.Intention, savedFields{"SourceNS": namespace, "SourceName": "*", "DestinationName": "db", "Action": action, "Precedence": precedence}}
+	}
+	tx, warnings := importSaved(t, intention("*", "allow", 7), intention("default", "deny", 8))
+	if e := configentry.Find(tx, configentry.ServiceIntentions, "db"); e == nil || strings.Contains(e.Text, "allow") || !strings.Contains(warnings, "*/*") {
+		t.Errorf("entry %+v, warnings %q", e, warnings)
+	}
+}
+
+func TestImportKeepsBootstrapIndexAndGeneratesOIDCKey(t *testing.T) {
+	tx, _ := importSaved(t,
+		savedRow{consulsnap.Index, savedFields{"Key": "acl-token-bootstrap", "Value": 5}},
+		savedRow{consulsnap.AuthMethod, savedFields{"Name": "sso", "Type": "oidc"}})
+	if got := aclstore.BootstrapIndex(tx); got != 5 {
+		t.Errorf("bootstrap index %d, want 5", got)
+	}
+	if len(aclstore.AuthMethods.Get(tx, "sso").LoginKey) == 0 {
+		t.Error("the OIDC method has no login key")
+	}
+}
+
+func TestImportTranslatesLegacyTokens(t *testing.T) {
+	const rules = `key "a/" { policy = "write" } key "a/private" { policy = "deny" } key_prefix "b" { policy = "write" }
+		service "web" { policy = "read" intentions = "write" } operator = "write" acl = "write"`
+	tx, _ := importSaved(t,
+		savedRow{consulsnap.Token, savedFields{"SecretID": "root", "Type": "management"}},
+		savedRow{consulsnap.Token, savedFields{"SecretID": "one", "Type": "client", "Rules": rules}},
+		savedRow{consulsnap.Token, savedFields{"SecretID": "anonymous", "Type": "client", "Rules": rules}},
+		savedRow{consulsnap.Policy, savedFields{"ID": "00000000-0000-0000-0000-000000000001", "Name": "global-management"}})
+	resolver := &aclstore.Resolver{Datacenter: "dc1"}
+	for _, c := range []struct {
+		secret   string
+		resource acl.Resource
+		name     string
+		want     bool
+	}{
+		{"root", acl.ACL, "", true},
+		{"", acl.Key, "a/x", true},
+		{"one", acl.Key, "a/x", true},
+		{"one", acl.Key, "a/private/x", false},
+		{"one", acl.Key, "b", false},
+		{"one", acl.Service, "web-1", false},
+		{"one", acl.Intention, "web-1", true},
+		{"one", acl.Operator, "", true},
+		{"one", acl.ACL, "", false},
+	} {
+		az, err := resolver.Within(tx, c.secret)
+		if err != nil || az.Allow(c.resource, c.name, acl.Write) != c.want {
+			t.Errorf("write access should be %+v: %v", c, err)
+		}
+	}
+}
