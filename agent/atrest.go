@@ -102,7 +102,7 @@ func (k *keyRotator) encryptedFiles() ([]string, error) {
 		return nil, err
 	}
 	files = slices.DeleteFunc(files, func(path string) bool { return strings.HasSuffix(path, atomicfile.Temporary) })
-	return append(files, filepath.Join(k.DataDir(), "acl-tokens.json"), filepath.Join(k.DataDir(), autoconfig.FileName)), nil
+	return append(files, filepath.Join(k.DataDir(), "acl-tokens.json"), autoconfig.Path(k.DataDir())), nil
 }
 
 // atRestNow scans the data directory for key usage.

@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"net"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -34,7 +33,7 @@ type Client struct {
 	certs  *tlsconfig.Store
 	dial   func(context.Context, rpc.Target) (net.Conn, error)
 	route  *router.Router // set by Start
-	fileMu sync.Mutex     // serializes writes to FileName
+	fileMu sync.Mutex     // serializes writes to Path(ac.DataDir())
 }
 
 // NewClient returns a client that installs its certificates in certs. dial must connect without a client certificate.
@@ -88,11 +87,8 @@ type response struct {
 	Roots    []string
 }
 
-const (
-	FileName = "auto-config.json"
-	// startupTimeout limits the wait for auto_config at startup.
-	startupTimeout = time.Minute
-)
+// startupTimeout limits the wait for auto_config at startup.
+const startupTimeout = time.Minute
 
 func (in *response) granted() (*tlsconfig.Granted, error) {
 	return parseGrant(&ca.Signed{Cert: in.Cert, Roots: in.Roots}, []byte(in.Key))
@@ -103,7 +99,7 @@ func (ac *Client) readPersisted() (*response, error) {
 	if ac.DataDir() == "" {
 		return nil, errors.New("no data directory")
 	}
-	text, err := ac.Keyring.ReadFile(filepath.Join(ac.DataDir(), FileName))
+	text, err := ac.Keyring.ReadFile(Path(ac.DataDir()))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, errors.New("no persisted configuration")
 	}
@@ -112,7 +108,7 @@ func (ac *Client) readPersisted() (*response, error) {
 	}
 	in := new(response)
 	if err := json.Unmarshal(text, in); err != nil {
-		return nil, fmt.Errorf("parse %s: %w", FileName, err)
+		return nil, fmt.Errorf("parse %s: %w", Path(ac.DataDir()), err)
 	}
 	g, err := in.granted()
 	if err == nil && time.Now().After(g.Pair.Leaf.NotAfter) {
@@ -210,7 +206,7 @@ func (ac *Client) persist(in *response) error {
 	if err != nil {
 		return fmt.Errorf("encode auto_config response: %w", err)
 	}
-	path := filepath.Join(ac.DataDir(), FileName)
+	path := Path(ac.DataDir())
 	ac.fileMu.Lock()
 	defer ac.fileMu.Unlock()
 	return atomicfile.Replace(path, ac.Keyring.Seal(path, text), 0o600)
@@ -244,7 +240,7 @@ func (ac *Client) unauthenticatedPool() *rpc.Pool {
 func (ac *Client) Reencrypt() error {
 	ac.fileMu.Lock()
 	defer ac.fileMu.Unlock()
-	err := ac.Keyring.Reseal(filepath.Join(ac.DataDir(), FileName))
+	err := ac.Keyring.Reseal(Path(ac.DataDir()))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

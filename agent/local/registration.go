@@ -152,9 +152,7 @@ func (s *State) keepService(r registration) error {
 	if r.kept {
 		return nil
 	}
-	bare := *r.def
-	bare.Checks = nil
-	file := serviceFile{Token: firstOf(r.def.Token, r.token), Service: &bare, Source: r.source, Sidecar: r.parent}
+	file := serviceFile{Token: firstOf(r.def.Token, r.token), Service: &storedService{*r.def}, Source: r.source, LocallyRegisteredAsSidecar: r.parent != ""}
 	if err := s.disk.write(s.disk.servicePath(r.def.ID), &file, true); err != nil {
 		return fmt.Errorf("persist service %q: %w", r.def.ID, err)
 	}
@@ -168,8 +166,7 @@ func (s *State) keepService(r registration) error {
 }
 
 func (s *State) keepCheck(d *catalog.CheckDefinition, row *catalog.Check, token string) error {
-	file := checkFile{Token: token, Check: row, ChkType: d, Source: API}
-	if err := s.disk.write(s.disk.checkPath(row.CheckID), &file, true); err != nil {
+	if err := s.disk.write(s.disk.checkPath(row.CheckID), newCheckFile(d, row, token), true); err != nil {
 		return fmt.Errorf("persist check %q: %w", row.CheckID, err)
 	}
 	return nil
@@ -248,7 +245,7 @@ func (s *State) remove(id string) error {
 	s.table.checksChanged(id)
 	s.mu.Unlock()
 	signal(s.syncer.wake)
-	err := s.disk.remove(s.disk.servicePath(id))
+	err := cmp.Or(s.disk.remove(s.disk.servicePath(id)), s.disk.remove(s.disk.defaultsPath(id)))
 	for _, check := range checks {
 		err = cmp.Or(err, s.discard(check))
 	}

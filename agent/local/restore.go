@@ -8,7 +8,7 @@ import (
 
 // restoreServices enters the services that the data directory holds, unless the configuration defines them.
 func (l loader) restoreServices() error {
-	services, err := loadAll(&l.disk, "services", (*serviceFile).valid)
+	services, err := loadAll[serviceFile](&l.disk, "services")
 	if err != nil {
 		return err
 	}
@@ -22,7 +22,7 @@ func (l loader) restoreServices() error {
 
 // restoreChecks enters the checks that the data directory holds.
 func (l loader) restoreChecks() error {
-	checks, err := loadAll(&l.disk, "checks", (*checkFile).valid)
+	checks, err := loadAll[checkFile](&l.disk, "checks")
 	if err != nil {
 		return err
 	}
@@ -35,26 +35,33 @@ func (l loader) restoreChecks() error {
 }
 
 func (l loader) restoreService(f *serviceFile) error {
-	d := normalService(f.Service)
-	if row, _ := l.Service(d.ID); row != nil || f.Source != API {
+	d := normalService(&f.Service.ServiceDefinition)
+	if row, _ := l.Service(d.ID); row != nil {
 		return l.disk.remove(l.disk.servicePath(d.ID))
 	}
 	if err := d.Validate(); err != nil {
 		l.Log.Warn("skipping invalid persisted service; register it again", "service", d.ID, "error", err)
 		return nil
 	}
-	return l.enter(registration{def: d, token: f.Token, source: API, parent: f.Sidecar, kept: true})
+	if d.Kind != "" && l.disk.has(l.disk.defaultsPath(d.ID)) {
+		l.Log.Warn("central defaults cached by Consul are not applied to this proxy", "service", d.ID)
+	}
+	return l.enter(registration{def: d, token: f.Token, source: API, parent: f.parent(), kept: true})
 }
 
 func (l loader) restoreCheck(f *checkFile) error {
 	id := f.Check.CheckID
 	of, _ := l.Service(f.Check.ServiceID)
-	if l.CheckRow(id) != nil || f.Source != API || f.Check.ServiceID != "" && of == nil {
+	orphan := f.Check.ServiceID != "" && of == nil
+	if orphan && l.disk.has(l.disk.servicePath(f.Check.ServiceID)) {
+		return nil // the service was skipped, but Consul may accept it
+	}
+	if l.CheckRow(id) != nil || orphan {
 		return l.disk.remove(l.disk.checkPath(id))
 	}
-	c := &check{def: f.ChkType, row: f.Check}
+	c := &check{def: f.definition(), row: f.Check}
 	c.source, c.token = API, f.Token
-	c.def.ID, c.def.ServiceID = id, f.Check.ServiceID
+	c.row.ServiceTags = append([]string{}, c.row.ServiceTags...)
 	c.row.Node = l.Node.Node
 	c.row.Output = ""
 	if c.row.Type == maintenanceType {
@@ -76,7 +83,7 @@ func (l loader) restoreCheck(f *checkFile) error {
 
 // restoreStates gives TTL checks the states that are still good.
 func (l loader) restoreStates() error {
-	states, err := loadAll(&l.disk, "checks/state", (*stateFile).valid)
+	states, err := loadAll[stateFile](&l.disk, "checks/state")
 	if err != nil {
 		return err
 	}
@@ -98,7 +105,7 @@ func (l loader) restoreState(f *stateFile) (*check, time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := l.table.check(f.CheckID)
-	remaining := time.Until(time.UnixMilli(f.Expires))
+	remaining := time.Until(f.expiry())
 	if c == nil || c.row.Type != catalog.TypeTTL || remaining <= 0 || f.Status == "" || !catalog.ValidStatus(f.Status) {
 		return nil, 0
 	}

@@ -111,7 +111,7 @@ func New(c Config) (*State, error) {
 		c.MaxOutput = 4096
 	}
 	s := &State{
-		Config: c, disk: store{c.DataDir, c.Log, c.AtRest}, table: newTable(c.Node, c.Server),
+		Config: c, disk: store{dir: c.DataDir, log: c.Log, atRest: c.AtRest}, table: newTable(c.Node, c.Server),
 		settings: c.Settings,
 	}
 	s.syncer = newSyncer(s)

@@ -1,8 +1,6 @@
 package local
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,16 +10,16 @@ import (
 	"path/filepath"
 	"strings"
 
-	"lictor/catalog"
 	"lictor/internal/atrest"
 	"lictor/internal/sys/atomicfile"
 )
 
 // A store keeps registrations in the data directory, one JSON file each, named by the hash of the id:
 //
-//	services/<hash>        what came over HTTP
-//	checks/<hash>          likewise, also maintenance
-//	checks/state/<hash>    the last state of a TTL check
+//	services/<hash>          services registered through the HTTP API
+//	services/configs/<hash>  Consul's cache of central defaults; not read, and removed with the service
+//	checks/<hash>            checks registered through the HTTP API, and maintenance mode
+//	checks/state/<hash>      the last state of a TTL check
 //
 // A file is written beside its place, brought to the disk and then renamed. A store without a directory keeps nothing.
 // It has no lock: its owner orders the calls.
@@ -29,44 +27,11 @@ type store struct {
 	dir    string
 	log    *slog.Logger
 	atRest *atrest.Ring // encrypts the files
+
+	md5Names bool // the hash is MD5 instead of SHA-256
 }
 
-// A serviceFile is the content of a file in services.
-type serviceFile struct {
-	Token   string                     `json:",omitempty"`
-	Service *catalog.ServiceDefinition // without its checks, which have files of their own
-	Source  Source
-	Sidecar string `json:"SidecarOf,omitempty"`
-}
-
-// A checkFile is the content of a file in checks.
-type checkFile struct {
-	Token   string `json:",omitempty"`
-	Check   *catalog.Check
-	ChkType *catalog.CheckDefinition
-	Source  Source
-}
-
-// A stateFile is the content of a file in checks/state.
-type stateFile struct {
-	CheckID string
-	Status  string
-	Output  string
-	Expires int64 // Unix time in milliseconds
-}
-
-func hashOf(id string) string {
-	sum := sha256.Sum256([]byte(id))
-	return hex.EncodeToString(sum[:])
-}
-
-func (s *store) servicePath(id string) string { return filepath.Join(s.dir, "services", hashOf(id)) }
-func (s *store) checkPath(id string) string   { return filepath.Join(s.dir, "checks", hashOf(id)) }
-func (s *store) statePath(id string) string {
-	return filepath.Join(s.dir, "checks", "state", hashOf(id))
-}
-
-// open makes the directories.
+// open creates the directories and detects how their files are named.
 func (s *store) open() error {
 	if s.dir == "" {
 		return nil
@@ -76,7 +41,15 @@ func (s *store) open() error {
 			return err
 		}
 	}
-	return nil
+	files, err := s.files()
+	s.md5Names = onlyMD5Names(files)
+	return err
+}
+
+// has reports whether a file exists.
+func (s *store) has(path string) bool {
+	_, err := os.Stat(path)
+	return s.dir != "" && err == nil
 }
 
 // write puts a value into a file that is there as a whole or not at all. Durably says that it must outlive a loss of
@@ -111,19 +84,19 @@ func (s *store) remove(path string) error {
 	return nil
 }
 
-// loadAll reads all files of a directory into values. A file that cannot be read is moved aside.
-func loadAll[T any](s *store, dir string, valid func(*T) bool) ([]*T, error) {
+// loadAll returns one record per ID from a subdirectory. It quarantines corrupt files and renames misnamed ones.
+func loadAll[T record](s *store, dir string) ([]*T, error) {
 	if s.dir == "" {
 		return nil, nil
 	}
-	dir = filepath.Join(s.dir, dir)
-	files, err := os.ReadDir(dir)
+	files, err := os.ReadDir(filepath.Join(s.dir, dir))
 	if err != nil {
 		return nil, err
 	}
 	var all []*T
+	misnamed := map[string]string{} // current path to expected path
 	for _, f := range files {
-		path := filepath.Join(dir, f.Name())
+		path := filepath.Join(s.dir, dir, f.Name())
 		if f.IsDir() || strings.HasSuffix(path, damaged) {
 			continue
 		}
@@ -131,18 +104,29 @@ func loadAll[T any](s *store, dir string, valid func(*T) bool) ([]*T, error) {
 			os.Remove(path)
 			continue
 		}
-		v, err := load(s.atRest, path, valid)
+		v, err := load[T](s.atRest, path)
 		var missing *atrest.MissingKey
-		if errors.As(err, &missing) {
+		if errors.As(err, &missing) || errors.Is(err, fs.ErrPermission) {
 			return nil, err
 		}
 		if err != nil {
 			s.setAside(path, err)
 			continue
 		}
+		if want := s.path(dir, (*v).id()); !strings.EqualFold(path, want) { // the file system may ignore case
+			misnamed[path] = want
+		}
 		all = append(all, v)
 	}
-	return all, nil
+	if len(misnamed) == 0 {
+		return all, nil
+	}
+	for _, path := range sortedKeys(misnamed) {
+		if err := s.rename(path, misnamed[path]); err != nil {
+			return nil, fmt.Errorf("rename registration file: %w", err)
+		}
+	}
+	return loadAll[T](s, dir)
 }
 
 // files lists all that is kept, what could not be read among it.
@@ -164,7 +148,7 @@ func (s *store) files() ([]string, error) {
 
 var errIncomplete = errors.New("registration file is missing required fields")
 
-func load[T any](ring *atrest.Ring, path string, valid func(*T) bool) (*T, error) {
+func load[T record](ring *atrest.Ring, path string) (*T, error) {
 	content, err := ring.ReadFile(path)
 	if err != nil {
 		return nil, err
@@ -173,7 +157,7 @@ func load[T any](ring *atrest.Ring, path string, valid func(*T) bool) (*T, error
 	if err := json.Unmarshal(content, v); err != nil {
 		return nil, err
 	}
-	if !valid(v) {
+	if (*v).id() == "" {
 		return nil, errIncomplete
 	}
 	return v, nil
@@ -188,11 +172,3 @@ func (s *store) setAside(path string, reason error) {
 		s.log.Warn("failed to quarantine corrupt registration file", "file", path, "error", err)
 	}
 }
-
-func (f *serviceFile) valid() bool { return f.Service != nil && f.Service.Name != "" }
-
-func (f *checkFile) valid() bool {
-	return f.Check != nil && f.ChkType != nil && f.Check.CheckID != "" && f.Check.Name != ""
-}
-
-func (f *stateFile) valid() bool { return f.CheckID != "" }

@@ -23,7 +23,7 @@ func (s *State) UpdateCheck(ctx context.Context, id, status, output string) erro
 		return err
 	}
 	expires := time.Now().Add(time.Duration(d.TTL))
-	file := stateFile{CheckID: id, Status: status, Output: output, Expires: expires.UnixMilli()}
+	file := stateFile{CheckID: id, Status: status, Output: output, Expires: expires.Round(time.Second).Unix()}
 	return s.disk.write(s.disk.statePath(id), &file, false)
 }
 

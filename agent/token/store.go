@@ -2,6 +2,7 @@
 package token
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ type Store struct {
 	path    string // file for tokens set through the API; "" disables persistence
 	atRest  *atrest.Ring
 	log     *slog.Logger
+	legacy  bool // the file has legacyRecovery, which is kept up to date for a rollback
 
 	mu         sync.Mutex        // guards the fields below and writes to current
 	fromConfig map[string]string // by token name
@@ -40,11 +42,14 @@ const (
 	DNS         = "dns"
 )
 
+// legacyRecovery is the name of the Recovery token in Consul 1.7.
+const legacyRecovery = "agent_master"
+
 // aliases maps current and legacy API names to token names.
 var aliases = map[string]string{
 	Default: Default, "acl_token": Default,
 	Agent: Agent, "acl_agent_token": Agent,
-	Recovery: Recovery, "agent_master": Recovery, "acl_agent_master_token": Recovery,
+	Recovery: Recovery, legacyRecovery: Recovery, "acl_agent_master_token": Recovery,
 	Replication: Replication, "acl_replication_token": Replication,
 	ConfigFile: ConfigFile, DNS: DNS,
 }
@@ -63,6 +68,10 @@ func Open(c *config.Config, dir string, keyring *atrest.Ring, log *slog.Logger) 
 				return nil, fmt.Errorf("invalid token file %s: %w; remove it and set the tokens again", s.path, err)
 			}
 		}
+	}
+	if value, ok := s.fromAPI[legacyRecovery]; ok {
+		s.legacy = true
+		s.fromAPI[Recovery] = cmp.Or(s.fromAPI[Recovery], value)
 	}
 	s.Configure(&c.ACL.Tokens)
 	return s, nil
@@ -116,6 +125,9 @@ func (s *Store) Set(name, value string) error {
 		if other != known {
 			fromAPI[other] = v
 		}
+	}
+	if s.legacy {
+		fromAPI[legacyRecovery] = fromAPI[Recovery]
 	}
 	if s.path != "" {
 		text, err := json.Marshal(fromAPI)
