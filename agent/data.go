@@ -17,6 +17,7 @@ import (
 	"lictor/agent/agentenv"
 	"lictor/internal/sys/atomicfile"
 	"lictor/internal/textfile"
+	"lictor/raftstore/storage"
 )
 
 // dataDirectory manages the lock, node ID and server metadata in data_dir.
@@ -52,9 +53,39 @@ const lockTimeout = 2 * time.Second
 // ErrInUse means that another agent has locked the data directory.
 var ErrInUse = errors.New("in use by another agent")
 
-// LockDir keeps other agents out of a data directory until unlock is called or the process ends.
+// LockDir keeps other agents out of a data directory until unlock is called or the process ends. It refuses the directory
+// of a Consul server and leaves it unchanged.
 func LockDir(dir string) (unlock func() error, err error) {
 	path := filepath.Join(dir, "lock")
+	if _, err := os.Stat(path); err != nil { // check before creating the lock file
+		if err := refuseConsulServer(dir); err != nil {
+			return nil, err
+		}
+		return lockFile(dir, path)
+	}
+	if unlock, err = lockFile(dir, path); err != nil { // lock first: a running agent has the Raft files open
+		return nil, err
+	}
+	if err := refuseConsulServer(dir); err != nil {
+		return nil, errors.Join(err, unlock())
+	}
+	return unlock, nil
+}
+
+// refuseConsulServer fails if dir holds the Raft data of a Consul server.
+func refuseConsulServer(dir string) error {
+	consul, err := storage.WrittenByConsul(filepath.Join(dir, "raft"))
+	if err != nil {
+		return fmt.Errorf("data_dir: %w; if this directory belongs to a Consul server, see docs/migrating.md", err)
+	}
+	if consul {
+		return fmt.Errorf("data_dir: %s belongs to a Consul server, whose Raft data Lictor cannot use. Nothing was changed. "+
+			"Keep it for a rollback, give Lictor an empty data_dir and move the data as described in docs/migrating.md", dir)
+	}
+	return nil
+}
+
+func lockFile(dir, path string) (unlock func() error, err error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("data_dir: %w", err)
