@@ -32,6 +32,7 @@ type Config struct {
 	SetToken     func(name, secret string) error
 	ACLs         bool // there are ACLs
 	Snapshots    Snapshots
+	ScratchDir   string // for the temporary file of a snapshot export; "" is the system default
 	Process      Process
 	Security     func() any // what of the agent is open, and what closes it
 	Pools        Pools

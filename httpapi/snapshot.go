@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 
@@ -26,6 +27,13 @@ type snapshotHandler struct{ *Server }
 
 // save handles GET /v1/snapshot.
 func (h snapshotHandler) save(w http.ResponseWriter, r *http.Request) (any, error) {
+	switch format := r.URL.Query().Get("format"); format {
+	case "", "lictor":
+	case "consul":
+		return h.export(w, r)
+	default:
+		return nil, badRequest(fmt.Sprintf("Invalid snapshot format %q: use lictor or consul", format))
+	}
 	opts, err := readOptions(r)
 	if err != nil {
 		return nil, err

@@ -22,7 +22,7 @@ var layers = [][]string{
 	{"kv", "catalog", "catalog/coordinate", "gossip/userevent", "internal/acl/store", "internal/mesh/ca", "internal/snapshot/backup"},
 	{"kv/replication", "internal/session", "internal/mesh/configentry"},
 	{"catalog/preparedquery", "raftstore/autopilot", "internal/txn", "internal/mesh/discoverychain"},
-	{"gossip", "health", "internal/schema"},
+	{"gossip", "health", "internal/schema", "internal/snapshot/consulexport"},
 	{"httpapi/*"},
 	{"httpapi", "dnsserver"},
 	{"agent/config", "agent/remoteexec"},

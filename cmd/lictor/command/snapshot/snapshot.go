@@ -11,6 +11,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,7 +20,6 @@ import (
 
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/client"
-	"lictor/internal/snapshot"
 )
 
 // oneFile returns the single FILE argument.
@@ -49,10 +49,17 @@ func NewSave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	cn := c.ClientFlags(fs)
 	var parts cli.List
 	fs.Var(&parts, "append-filename", "Comma-separated `parts` to append to the file name: version, dc, node or status.")
+	format := fs.String("format", "lictor", "Snapshot `format`: lictor, or consul for a snapshot that Consul 1.21 can restore.")
 	return func(ctx context.Context, args []string) error {
 		name, err := oneFile(args)
 		if err != nil {
 			return err
+		}
+		request := client.Request{Method: http.MethodGet, Path: "/v1/snapshot"}
+		if *format == "consul" {
+			request.Query = url.Values{"format": {*format}}
+		} else if *format != "lictor" {
+			return cli.Failf("Invalid -format value %q: use lictor or consul", *format)
 		}
 		cl, err := cn.Client()
 		if err != nil {
@@ -63,17 +70,17 @@ func NewSave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 				return err
 			}
 		}
-		res, err := cl.Do(ctx, client.Request{Method: http.MethodGet, Path: "/v1/snapshot"})
+		res, err := cl.Do(ctx, request)
 		if err != nil {
 			return cli.Failf("Error saving snapshot: %w", err)
 		}
 		defer res.Body.Close()
-		index, err := saveVerified(name, res.Body)
+		index, err := saveVerified(name, *format, res.Body)
 		if err != nil {
 			return err
 		}
 		c.Printf("Saved and verified snapshot to index %d\n", index)
-		return nil
+		return printOmitted(c, res.Header)
 	}
 }
 
@@ -105,7 +112,7 @@ func extendName(ctx context.Context, cl *client.Client, name string, parts []str
 }
 
 // saveVerified writes a snapshot to a temporary file, verifies it and renames it. It returns the snapshot's Raft index.
-func saveVerified(name string, from io.Reader) (index uint64, err error) {
+func saveVerified(name, format string, from io.Reader) (index uint64, err error) {
 	temporary := fmt.Sprintf("%s.unverified.tmp%d", name, time.Now().UnixNano())
 	file, err := os.OpenFile(temporary, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 	if err != nil {
@@ -119,7 +126,7 @@ func saveVerified(name string, from io.Reader) (index uint64, err error) {
 	if err != nil {
 		return 0, cli.Failf("Error writing unverified snapshot file: %w", errors.Join(err, file.Close()))
 	}
-	meta, err := snapshot.Read(file, func(io.Reader) error { return nil })
+	meta, err := verifyFormat(file, format)
 	if err = errors.Join(err, file.Close()); err != nil {
 		return 0, cli.Failf("Error verifying snapshot file: %w", err)
 	}

@@ -1,0 +1,48 @@
+package snapshot
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/internal/snapshot"
+	"lictor/internal/snapshot/consulexport"
+	"lictor/internal/snapshot/consulsnap"
+)
+
+// verifyFormat verifies a snapshot archive and, for -format=consul, that its state is in Consul's format.
+func verifyFormat(archive io.Reader, format string) (snapshot.Meta, error) {
+	var head []byte
+	meta, err := snapshot.Read(archive, func(state io.Reader) (err error) {
+		head, err = io.ReadAll(io.LimitReader(state, 16))
+		return err
+	})
+	if err == nil && format == "consul" && !consulsnap.Begins(head) {
+		err = errors.New("the agent ignored -format=consul and sent a Lictor snapshot, which would crash Consul: " +
+			"set -http-addr to an up-to-date Lictor agent")
+	}
+	return meta, err
+}
+
+// printOmitted lists the data that an export in Consul's format left out.
+func printOmitted(c *cli.Console, header http.Header) error {
+	report := header.Get(consulexport.OmittedHeader)
+	if report == "" {
+		return nil
+	}
+	var omitted map[string]int
+	if err := json.Unmarshal([]byte(report), &omitted); err != nil {
+		return cli.Failf("Error reading the list of omitted data: %w", err)
+	}
+	if len(omitted) > 0 {
+		c.Printf("Data left out because Consul does not support it:\n")
+	}
+	for _, what := range slices.Sorted(maps.Keys(omitted)) {
+		c.Printf("  %s: %d\n", what, omitted[what])
+	}
+	return nil
+}

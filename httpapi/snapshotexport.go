@@ -1,0 +1,51 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+
+	"lictor/internal/snapshot/consulexport"
+	"lictor/internal/state"
+)
+
+// export handles GET /v1/snapshot?format=consul. This agent converts an ordinary snapshot, so the result does not depend on
+// the version of the servers. The response starts only after the conversion has succeeded.
+func (h snapshotHandler) export(w http.ResponseWriter, r *http.Request) (any, error) {
+	opts, err := readOptions(r)
+	if err != nil {
+		return nil, err
+	}
+	var index uint64
+	var meta state.ReadMeta
+	archive, pipe := io.Pipe()
+	saved := make(chan error, 1)
+	go func() { // Closing archive stops it.
+		err := h.Snapshots.Save(r.Context(), opts.Header, opts.ReadOptions, pipe, func(i uint64, m state.ReadMeta) { index, meta = i, m })
+		pipe.CloseWithError(err)
+		saved <- err
+	}()
+	export, err := consulexport.Convert(archive, h.ScratchDir)
+	archive.Close()
+	if saveErr := <-saved; saveErr != nil && errors.Is(err, saveErr) {
+		return nil, saveErr // the status and text of an ordinary save
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer export.Close()
+	omitted, err := json.Marshal(export.Omitted)
+	if err != nil {
+		return nil, err
+	}
+	writeMeta(w.Header(), index, meta)
+	w.Header().Set("Content-Type", "application/x-gzip")
+	w.Header().Set("X-Lictor-Snapshot-Format", "consul")
+	w.Header().Set(consulexport.OmittedHeader, string(omitted))
+	if err := export.WriteArchive(w); err != nil {
+		h.Log.Error("failed to send a snapshot", "error", err)
+		panic(http.ErrAbortHandler) // the client must not mistake a partial snapshot for a complete one
+	}
+	return written, nil
+}

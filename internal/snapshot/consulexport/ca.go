@@ -1,0 +1,89 @@
+package consulexport
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"lictor/internal/mesh/ca"
+	"lictor/internal/snapshot/consulsnap"
+)
+
+// writeCA writes the roots, the built-in provider's private key and the CA configuration.
+func (s *source) writeCA(out *encoder) {
+	if s.authority == nil {
+		return
+	}
+	var active *ca.Root
+	for _, root := range s.roots {
+		row := out.fields(root)
+		if root.Active {
+			active = root
+		} else {
+			row["RotatedOutAt"] = out.time(time.Now()) // Lictor does not record it. A later time only delays pruning.
+		}
+		out.row(consulsnap.ConnectCA, row)
+	}
+	if active == nil {
+		out.check(errors.New("the CA has no active root"))
+		return
+	}
+	settings := s.caConfig
+	if settings == nil {
+		settings = &ca.Settings{LeafTTL: 72 * time.Hour, IntermediateTTL: 8760 * time.Hour, RootTTL: 87600 * time.Hour,
+			CreateIndex: s.authority.CreateIndex, ModifyIndex: s.authority.ModifyIndex}
+	}
+	config, err := providerConfig(settings, out.omitted)
+	if err != nil {
+		out.check(fmt.Errorf("CA configuration: %w", err))
+		return
+	}
+	keyType, keyBits := active.PrivateKeyType, active.PrivateKeyBits
+	if keyType == "rsa" && keyBits != 2048 {
+		keyBits = 4096 // The configuration allows no other size, but an operator's own root may have one.
+	}
+	if keyType != "ec" || keyBits != 256 || config["PrivateKeyType"] != nil || config["PrivateKeyBits"] != nil {
+		config["PrivateKeyType"], config["PrivateKeyBits"] = keyType, float64(keyBits)
+	}
+	out.row(consulsnap.CAProviderState, fields{"ID": providerID(keyType, keyBits), "PrivateKey": s.authority.PrivateKey,
+		"RootCert": active.RootCert, "CreateIndex": s.authority.CreateIndex, "ModifyIndex": s.authority.ModifyIndex})
+	out.row(consulsnap.CAConfig, fields{"ClusterID": s.authority.ClusterID, "Provider": "consul", "Config": config,
+		"State": settings.State, "CreateIndex": settings.CreateIndex, "ModifyIndex": settings.ModifyIndex})
+}
+
+// providerID returns the ID under which a primary datacenter stores the private key for a CA configuration without PrivateKey
+// and RootCert. It matches the recorded snapshots. With any other ID, Consul would generate a new root.
+func providerID(keyType string, keyBits int) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, ",,%s,%d,true", keyType, keyBits))
+	return strings.ReplaceAll(fmt.Sprintf("% x", sum), " ", ":")
+}
+
+// providerKeys are the CA configuration keys that Lictor validates. Others have no effect in Lictor and could keep Consul's CA
+// from starting.
+var providerKeys = []string{"LeafCertTTL", "IntermediateCertTTL", "RootCertTTL", "CSRMaxPerSecond", "CSRMaxConcurrent", "PrivateKeyType", "PrivateKeyBits"}
+
+// providerConfig returns the providerKeys of the configuration that the API shows, in their canonical spelling.
+func providerConfig(settings *ca.Settings, omitted map[string]int) (fields, error) {
+	text, err := json.Marshal(settings)
+	if err != nil {
+		return nil, err
+	}
+	var shown struct{ Config fields }
+	if err := json.Unmarshal(text, &shown); err != nil {
+		return nil, err
+	}
+	config := fields{}
+	for key, value := range shown.Config {
+		key = strings.ReplaceAll(key, "_", "")
+		if i := slices.IndexFunc(providerKeys, func(k string) bool { return strings.EqualFold(k, key) }); i < 0 {
+			omitted["Unused CA configuration keys"]++
+		} else if value != nil {
+			config[providerKeys[i]] = value
+		}
+	}
+	return config, nil
+}

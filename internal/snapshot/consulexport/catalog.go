@@ -1,0 +1,82 @@
+package consulexport
+
+import (
+	"maps"
+	"net"
+	"strings"
+
+	"lictor/catalog"
+	"lictor/internal/snapshot/consulsnap"
+)
+
+// writeCatalog writes one registration for each node, service and check, and then the network coordinates.
+func (s *source) writeCatalog(out *encoder) {
+	nodes := make(map[string]fields, len(s.nodes))
+	for _, n := range s.nodes {
+		node := out.fields(n)
+		node["NodeMeta"] = node["Meta"]
+		delete(node, "Meta")
+		nodes[strings.ToLower(n.Node)] = node
+		out.row(consulsnap.Register, node)
+	}
+	// Every registration repeats the node, because restoring it overwrites the node.
+	register := func(node, field string, value any) {
+		row := maps.Clone(nodes[strings.ToLower(node)])
+		if row == nil {
+			out.omitted["Services and checks of unregistered nodes"]++
+			return
+		}
+		row[field] = out.fields(value)
+		out.row(consulsnap.Register, row)
+	}
+	key := func(node, id string) string { return strings.ToLower(node + "\x00" + id) }
+	exported := make(map[string]bool, len(s.services))
+	for _, service := range s.services {
+		if service.Meta[catalog.DutyMeta] != "" {
+			out.omitted["Status services of scheduled backups"]++
+			continue
+		}
+		exported[key(service.Node, service.ID)] = true
+		register(service.Node, "Service", service)
+	}
+	for _, check := range s.checks {
+		if check.ServiceID == "" || exported[key(check.Node, check.ServiceID)] {
+			register(check.Node, "Check", check)
+		}
+	}
+	for _, c := range s.coordinates {
+		out.row(consulsnap.Coordinates, []any{out.fields(c)})
+	}
+}
+
+// writeVirtualIPs writes the assigned and the free virtual IPs, and the counter from which Consul allocates new ones.
+func (s *source) writeVirtualIPs(out *encoder) {
+	var highest uint32
+	for _, v := range s.virtualIPs {
+		highest = max(highest, v.Number)
+		out.row(consulsnap.VirtualIP, fields{"Service": fields{"ServiceName": fields{"Name": v.Service}},
+			"IP": ipOffset(v.Number), "ManualIPs": v.Manual, "CreateIndex": s.index, "ModifyIndex": s.index})
+	}
+	for _, free := range s.freeIPs {
+		highest = max(highest, free.Number)
+		out.row(consulsnap.FreeVirtualIP, fields{"IP": ipOffset(free.Number)})
+	}
+	if highest > 0 {
+		out.row(consulsnap.FreeVirtualIP, fields{"IP": ipOffset(highest), "IsCounter": true})
+	}
+}
+
+// ipOffset encodes an offset from 240.0.0.0 as a 16-byte address.
+func ipOffset(n uint32) []byte { return net.IPv4(byte(n>>24), byte(n>>16), byte(n>>8), byte(n)) }
+
+func (s *source) writeSessions(out *encoder) {
+	for _, session := range s.sessions {
+		out.row(consulsnap.Session, out.fields(session))
+	}
+}
+
+func (s *source) writeQueries(out *encoder) {
+	for _, query := range s.queries {
+		out.row(consulsnap.PreparedQuery, out.fields(query))
+	}
+}

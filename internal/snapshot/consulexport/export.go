@@ -1,0 +1,91 @@
+// Package consulexport converts a Lictor snapshot into one that Consul 1.21 restores.
+//
+// A Consul server panics on a row that it cannot decode. Rows are built from Lictor's own types, whose fields have Consul's
+// names, so the tests compare every field with recorded snapshots. A field that Consul lacks belongs in lictorOnly.
+package consulexport
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+
+	"lictor/internal/snapshot"
+)
+
+// OmittedHeader is the HTTP response header that carries Export.Omitted as a JSON object.
+const OmittedHeader = "X-Lictor-Snapshot-Omitted"
+
+// An Export is a converted snapshot. KV data is in an encrypted temporary file, and the other rows are in memory.
+type Export struct {
+	// Omitted counts the data that Consul cannot store, by description.
+	Omitted map[string]int
+
+	meta       snapshot.Meta
+	head, tail bytes.Buffer // the rows before and after the KV data
+	kv         *snapshot.ScratchFile
+}
+
+// Convert reads and verifies a Lictor snapshot archive and converts it. The temporary file goes in dir, or in the system's
+// temporary directory if dir is empty. The caller closes the result.
+func Convert(archive io.Reader, dir string) (*Export, error) {
+	e := &Export{Omitted: map[string]int{}}
+	if err := e.convert(archive, dir); err != nil {
+		return nil, errors.Join(fmt.Errorf("convert snapshot to Consul's format: %w", err), e.Close())
+	}
+	return e, nil
+}
+
+func (e *Export) convert(archive io.Reader, dir string) (err error) {
+	var src source
+	e.meta, err = snapshot.Read(archive, func(state io.Reader) (err error) {
+		if e.kv, err = snapshot.NewScratchFile(dir); err != nil {
+			return err
+		}
+		buffered := bufio.NewWriterSize(e.kv, 256<<10)
+		if err := src.read(state, newEncoder(buffered, e.Omitted)); err != nil {
+			return err
+		}
+		return buffered.Flush()
+	})
+	if err != nil {
+		return err
+	}
+	src.index = e.meta.Index
+
+	// Row kinds are in the order in which Consul saves them.
+	head := newEncoder(&e.head, e.Omitted)
+	head.write(fields{"LastIndex": src.index})
+	src.writeVirtualIPs(head)
+	src.writeCatalog(head)
+	src.writeSessions(head)
+	src.writeACLs(head)
+	tail := newEncoder(&e.tail, e.Omitted)
+	src.writeQueries(tail)
+	src.writeAutopilot(tail)
+	src.writeCA(tail)
+	src.writeConfigEntries(tail)
+	src.writeMetadata(tail)
+	src.writeIndexes(tail)
+
+	size, err := e.kv.Seek(0, io.SeekCurrent)
+	e.meta.Size = int64(e.head.Len()) + size + int64(e.tail.Len())
+	return errors.Join(err, head.err, tail.err)
+}
+
+// WriteArchive writes the Consul snapshot archive to w.
+func (e *Export) WriteArchive(w io.Writer) error {
+	if _, err := e.kv.Seek(0, io.SeekStart); err != nil {
+		return err
+	}
+	return snapshot.Write(w, e.meta, e.meta.Size, io.MultiReader(bytes.NewReader(e.head.Bytes()), e.kv, bytes.NewReader(e.tail.Bytes())))
+}
+
+// Close frees the temporary file.
+func (e *Export) Close() error {
+	if e.kv == nil {
+		return nil
+	}
+	return e.kv.Close()
+}
