@@ -54,7 +54,7 @@ var ends = []string{"/v1/agent/leave", "/v1/snapshot"}
 // Every path of the reference is there: with its methods, or with a plain word on what a later version will have.
 func TestEveryPathOfTheReference(t *testing.T) {
 	s := start(t, t.TempDir())
-	later := regexp.MustCompile(`^[a-z ]+: not in this version of Lictor yet$`)
+	later := regexp.MustCompile(`^[a-zA-Z ]+: not in this version of Lictor yet$`)
 	for _, line := range strings.Split(strings.TrimSpace(read(t, "testdata/endpoints.tsv")), "\n") {
 		path, methods, _ := strings.Cut(line, "\t")
 		if strings.HasSuffix(path, "/") {
