@@ -21,6 +21,10 @@ func (d Duration) MarshalJSON() ([]byte, error) {
 
 // UnmarshalJSON reads a string in Go's notation, an empty string (zero) or a number of nanoseconds.
 func (d *Duration) UnmarshalJSON(b []byte) error {
+	if n, err := strconv.ParseInt(string(b), 10, 64); err == nil { // a float64 would overflow for the longest durations
+		*d = Duration(n)
+		return nil
+	}
 	var v any
 	if err := json.Unmarshal(b, &v); err != nil {
 		return err

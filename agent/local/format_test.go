@@ -2,6 +2,7 @@ package local
 
 import (
 	"encoding/json"
+	"math"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -208,5 +209,16 @@ func TestSkippedServiceKeepsItsChecks(t *testing.T) {
 	defer c.Stop()
 	if left := files(t, c.DataDir); len(c.Services())+len(c.Checks()) != 0 || len(left) != 2 {
 		t.Errorf("services %v, checks %v, files %v; want only the two files", c.Services(), c.Checks(), left)
+	}
+}
+
+func TestLongestTTLSurvivesRestart(t *testing.T) {
+	b := open(t, func(c *Config) { c.DataDir = t.TempDir() })
+	defer b.Stop()
+	b.register(&catalog.ServiceDefinition{Name: "web", Check: ttl(math.MaxInt64)})
+	c := crash(t, b, nil)
+	defer c.Stop()
+	if got, ok := c.hand.find("service:web"); !ok || got.Definition.TTL != math.MaxInt64 {
+		t.Errorf("restored check: %+v", got.Definition)
 	}
 }
