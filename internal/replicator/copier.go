@@ -31,8 +31,11 @@ type Copier[Z any] struct {
 	Journal *slog.Logger
 	Metrics *telemetry.Registry
 
-	mu     sync.Mutex // guards status
-	status Status
+	mu      sync.Mutex // guards status and healthy
+	status  Status
+	healthy []bool // by kind; nil unless Run is active
+
+	registerGauges sync.Once
 
 	// What follows belongs to Run.
 	following []*following
@@ -55,8 +58,6 @@ type Status struct {
 type following struct {
 	at    uint64            // index of the owner
 	known map[string]string // digests that the owner gave for what is here; nil if that is to be found out
-	index *telemetry.Gauge
-	well  *telemetry.Gauge
 }
 
 // How fast it is copied: a round each roundPause, and up to roundsAtOnce after a quiet time, so that what has been made can be used
@@ -93,6 +94,7 @@ func (c *Copier[Z]) Run(ctx context.Context) {
 	}
 	c.begin()
 	defer c.note(func(s *Status) {
+		c.healthy = nil
 		*s = Status{LastSuccess: s.LastSuccess, LastError: s.LastError, LastErrorMessage: s.LastErrorMessage}
 	})
 	for retry := retryMin; ctx.Err() == nil; {
@@ -124,12 +126,28 @@ func (c *Copier[Z]) rest(ctx context.Context, token string, pause time.Duration)
 // begin forgets what was known when this server last led.
 func (c *Copier[Z]) begin() {
 	c.following, c.base = nil, nil
-	for _, k := range c.Kinds {
-		c.following = append(c.following, &following{index: c.Metrics.Gauge("leader.replication." + k.name() + ".index"), well: c.Metrics.Gauge("leader.replication." + k.name() + ".status")})
+	for range c.Kinds {
+		c.following = append(c.following, &following{})
 	}
+	c.registerGauges.Do(func() { c.Metrics.Collect(c.gauges) })
 	c.rounds = rate.NewLimiter(rate.Every(roundPause), roundsAtOnce)
 	c.batches = rate.NewLimiter(batchesASecond, batchesASecond)
-	c.note(func(s *Status) { s.Running, s.Indexes = true, make([]uint64, len(c.Kinds)) })
+	c.note(func(s *Status) {
+		s.Running, s.Indexes = true, make([]uint64, len(c.Kinds))
+		c.healthy = make([]bool, len(c.Kinds))
+	})
+}
+
+// gauges emits the replication gauges on the leader only, so that a former leader reports no stale values.
+func (c *Copier[Z]) gauges(emit telemetry.Emit) {
+	c.mu.Lock()
+	healthy, indexes := slices.Clone(c.healthy), slices.Clone(c.status.Indexes)
+	c.mu.Unlock()
+	for i, ok := range healthy {
+		prefix := "leader.replication." + c.Kinds[i].name()
+		emit(prefix+".index", float64(indexes[i]))
+		emit(prefix+".status", map[bool]float64{true: 1}[ok])
+	}
 }
 
 func (c *Copier[Z]) name() string { return c.Kinds[len(c.Kinds)-1].name() }
@@ -146,8 +164,7 @@ func (c *Copier[Z]) report(err error) {
 	c.note(func(s *Status) {
 		for i, f := range c.following {
 			s.Indexes[i] = f.at
-			f.index.Set(float64(f.at))
-			f.well.Set(map[bool]float64{true: 1, false: 0}[f.known != nil])
+			c.healthy[i] = f.known != nil
 		}
 		if err != nil {
 			s.LastError, s.LastErrorMessage = now, err.Error()

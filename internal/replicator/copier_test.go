@@ -2,6 +2,7 @@ package replicator
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"lictor/internal/state"
+	"lictor/internal/telemetry"
 )
 
 func TestWritesOnlyDifferencesInDependencyOrder(t *testing.T) {
@@ -136,4 +138,33 @@ func TestConvergesAfterConcurrentWritesAndRPCFailures(t *testing.T) {
 			p.wantConverged()
 		})
 	}
+}
+
+func TestGaugesAreReportedOnlyWhileLeading(t *testing.T) {
+	withPair(t, func(p *pair) {
+		metrics, err := telemetry.New(telemetry.Config{FilterDefault: true})
+		p.check(err)
+		p.copier.Metrics = metrics
+		expect := func(series string, want bool) {
+			p.Helper()
+			advance(2 * waitDefault)
+			var text strings.Builder
+			p.check(metrics.WritePrometheus(&text))
+			if got := strings.Contains(text.String(), "consul_leader_replication_"+series); got != want {
+				p.Errorf("series %q reported: got %t, want %t", series, got, want)
+			}
+		}
+		p.set(p.primary, tokens, "a", "1")
+		for range 2 {
+			ctx, stepDown := context.WithCancel(p.Context())
+			p.locked(func() { p.token = "root" })
+			go p.copier.Run(ctx)
+			expect("tokens_status 1\n", true)
+			expect("tokens_index 10\n", true)
+			p.locked(func() { p.token = "revoked" })
+			expect("tokens_status 0\n", true)
+			stepDown()
+			expect("", false)
+		}
+	})
 }
