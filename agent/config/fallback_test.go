@@ -105,3 +105,30 @@ func TestNamedFileWithOtherExtensionIsSkipped(t *testing.T) {
 	l := mustLoad(t, Options{Dev: true, Paths: []string{filepath.Join(dir, "consul.env")}})
 	checkEqual(t, "warnings", strings.Count(strings.Join(l.Warnings, "\n"), "skipping file"), 1)
 }
+
+func TestNamedFileWithSecuritySettingsIsNotSkipped(t *testing.T) {
+	for text, key := range map[string]string{
+		`acl { enabled = true default_policy = "deny" }`: "acl",
+		"\ufeff" + `{"ACL": {"enabled": true}}`:          "ACL",
+		`log_level = "info" verify_incoming = true`:      "verify_incoming",
+		`encrypt = "x"`:      "encrypt",
+		`log_level = "info"`: "",
+		``:                   "",
+	} {
+		dir := write(t, map[string]string{"agent.conf": text})
+		_, err := Load(Options{Dev: true, Paths: []string{filepath.Join(dir, "agent.conf")}})
+		if (err != nil) != (key != "") || err != nil && !strings.Contains(err.Error(), "security setting "+key) {
+			t.Errorf("%s: got error %v, want one only for key %q", text, err, key)
+		}
+		mustLoad(t, Options{Dev: true, Paths: []string{dir}}) // a directory may hold backups and templates
+	}
+}
+
+func TestVerifyIncomingRequiresKeyFile(t *testing.T) {
+	for _, protocol := range []string{"defaults", "internal_rpc", "https"} {
+		_, err := loadText(t, "a.hcl", `data_dir = "/x" tls { `+protocol+` { ca_file = "a" cert_file = "b" verify_incoming = true } }`)
+		if err == nil || !strings.Contains(err.Error(), "key_file") {
+			t.Errorf("%s: got %v, want an error that names key_file", protocol, err)
+		}
+	}
+}

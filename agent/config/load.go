@@ -198,7 +198,7 @@ func formatOf(path string) string {
 func (l *Loaded) readFile(d *decoder, file, format string) {
 	d.file = file
 	if format = cmp.Or(format, formatOf(file)); format == "" {
-		l.Warnings = append(l.Warnings, fmt.Sprintf("skipping file %s: the name must end in .hcl or .json, or -config-format must be given", file))
+		l.skipFile(d, file)
 		return
 	}
 	text, err := textfile.Read(file)
@@ -209,16 +209,53 @@ func (l *Loaded) readFile(d *decoder, file, format string) {
 	l.apply(d, text, format)
 }
 
+// skipFile warns about a named file of unknown format, which Consul skips. A file with security settings is an error instead:
+// the agent would start unprotected.
+func (l *Loaded) skipFile(d *decoder, file string) {
+	const hint = "the name must end in .hcl or .json, or -config-format must be given"
+	if key := securitySetting(file); key != "" {
+		text := fmt.Sprintf("cannot skip a file with the security setting %s: %s", key, hint)
+		d.newer = append(d.newer, part{file: file, problem: &Problem{File: file, Text: text, summary: file + ": " + text}})
+		return
+	}
+	l.Warnings = append(l.Warnings, fmt.Sprintf("skipping file %s: %s", file, hint))
+}
+
+// securityPrefixes match the top-level keys, current and deprecated, that restrict access or enable encryption.
+var securityPrefixes = []string{"acl", "auto_config", "auto_encrypt", "default_intention_policy", "encrypt", "http_config", "tls", "verify_"}
+
+// securitySetting returns the first security setting in a file, or "" if it has none or is not valid HCL or JSON.
+func securitySetting(file string) string {
+	text, err := textfile.Read(file)
+	if err != nil {
+		return ""
+	}
+	root, p := parseAs(text, "hcl")
+	if p != nil {
+		return ""
+	}
+	for _, f := range root.fields {
+		if slices.ContainsFunc(securityPrefixes, func(prefix string) bool { return strings.HasPrefix(strings.ToLower(f.name), prefix) }) {
+			return f.name
+		}
+	}
+	return ""
+}
+
+// parseAs parses text in a format. HCL includes JSON.
+func parseAs(text []byte, format string) (*value, *Problem) {
+	if format == "json" || bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
+		return parseJSON(text)
+	}
+	return parseHCL(text)
+}
+
 // apply parses one text and decodes it. An empty text is an empty configuration.
 func (l *Loaded) apply(d *decoder, text []byte, format string) {
 	if len(bytes.TrimSpace(text)) == 0 {
 		return
 	}
-	parse := parseHCL
-	if format == "json" || bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
-		parse = parseJSON
-	}
-	root, p := parse(text)
+	root, p := parseAs(text, format)
 	if p != nil {
 		p.summary = fmt.Sprintf("failed to parse %s: %s", d.file, cmp.Or(p.summary, p.Text))
 		d.newer = append(d.newer, part{file: d.file, problem: p})
