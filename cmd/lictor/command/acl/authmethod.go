@@ -167,6 +167,9 @@ func NewMethodDelete(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if *name == "" {
 			return cli.Failf("Must specify the -name parameter")
 		}
+		if err := c.IgnoreNonFlags(args); err != nil {
+			return err
+		}
 		return methodResource.delete(ctx, cn, objectRef{name: *name})
 	}
 }

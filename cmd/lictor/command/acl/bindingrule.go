@@ -140,6 +140,9 @@ func NewRuleDelete(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if *id == "" {
 			return cli.Failf("Must specify the -id parameter")
 		}
+		if err := c.IgnoreNonFlags(args); err != nil {
+			return err
+		}
 		return ruleResource.delete(ctx, cn, objectRef{id: *id})
 	}
 }

@@ -218,6 +218,9 @@ func NewTokenDelete(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := needAccessor(*id); err != nil {
 			return err
 		}
+		if err := c.IgnoreNonFlags(args); err != nil {
+			return err
+		}
 		return tokenResource.delete(ctx, cn, objectRef{id: *id})
 	}
 }
