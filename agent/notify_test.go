@@ -2,23 +2,28 @@ package agent
 
 import (
 	"fmt"
+	"log/slog"
 	"net"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"lictor/agent/agentenv"
+	"lictor/agent/config"
 )
 
-func TestReadyWaitsForJoin(t *testing.T) {
-	server := start(t, t.TempDir())
+// listenAsSystemd sets NOTIFY_SOCKET and returns a function that checks the next notification.
+func listenAsSystemd(t *testing.T) func(want string) {
 	path := filepath.Join(t.TempDir(), "notify")
 	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
+	t.Cleanup(func() { l.Close() })
 	t.Setenv("NOTIFY_SOCKET", path)
-	expect := func(want string) {
+	return func(want string) {
 		t.Helper()
 		l.SetReadDeadline(time.Now().Add(patience))
 		b := make([]byte, 100)
@@ -26,6 +31,11 @@ func TestReadyWaitsForJoin(t *testing.T) {
 			t.Fatalf("got %q, %v, want %q", b[:max(n, 0)], err, want)
 		}
 	}
+}
+
+func TestReadyWaitsForJoin(t *testing.T) {
+	server := start(t, t.TempDir())
+	expect := listenAsSystemd(t)
 	client, err := newSubject(t, ports(t), fmt.Sprintf(`node_name = "c1" bind_addr = "127.0.0.1" data_dir = %q retry_join = ["127.0.0.1:%d"]`, t.TempDir(), freePort(t)))
 	if err != nil {
 		t.Fatal(err)
@@ -41,5 +51,24 @@ func TestReadyWaitsForJoin(t *testing.T) {
 	notify("STATUS=marker") // arrives first only if the agent has sent nothing
 	expect("STATUS=marker")
 	client.put(fmt.Sprintf("/v1/agent/join/127.0.0.1:%d", server.Cfg.Network.Ports.SerfLAN), "")
+	expect("READY=1")
+}
+
+func TestReadyTimeout(t *testing.T) {
+	alone := start(t, t.TempDir())
+	expect := listenAsSystemd(t)
+	cfg := config.Default()
+	cfg.Join.RetryJoin = []string{"never dialed"}
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		r := &readiness{pools: alone.readiness.pools,
+			Env: &agentenv.Env{Cfg: cfg, Ctx: t.Context(), Started: time.Now(), Log: slog.New(slog.NewTextHandler(&log, nil))}}
+		time.Sleep(20 * time.Second) // a slow start counts toward the limit
+		r.notifyReady()
+		r.Tasks.Wait()
+		if waited := time.Since(r.Started); waited != 50*time.Second || !strings.Contains(log.String(), "retry_join has not succeeded") {
+			t.Errorf("ready after %s with log %q, want 50s and a warning", waited, log.String())
+		}
+	})
 	expect("READY=1")
 }

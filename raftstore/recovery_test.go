@@ -171,3 +171,15 @@ func TestPlanRecovery(t *testing.T) {
 		t.Errorf("nothing to recover: %v", err)
 	}
 }
+
+func TestPeersFileEncodings(t *testing.T) {
+	const text = `[{"id": "a", "address": "127.0.0.1:8300"}]` + "\r\n"
+	for name, content := range map[string]string{
+		"UTF-8 with BOM": "\ufeff" + text,
+		"UTF-16LE":       "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00",
+	} {
+		if got, err := parsePeers([]byte(content)); err != nil || len(got) != 1 || got[0].ID != "a" || got[0].Address != "127.0.0.1:8300" {
+			t.Errorf("%s: got %v, %v", name, got, err)
+		}
+	}
+}

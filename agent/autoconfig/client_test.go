@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -50,5 +51,24 @@ func TestRenewal(t *testing.T) {
 	}
 	if d := renewalDelay(&x509.Certificate{NotBefore: begin, NotAfter: begin}, begin); d != minBackoff {
 		t.Errorf("of a certificate without any time: %s", d)
+	}
+}
+
+func TestIntroTokenFileEncodings(t *testing.T) {
+	t.Setenv(config.IntroVariable, "")
+	const text = "a.b.c\r\n"
+	for name, content := range map[string]string{
+		"UTF-8 with BOM": "\ufeff" + text,
+		"UTF-16LE":       "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00",
+	} {
+		path := filepath.Join(t.TempDir(), "file")
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		cfg := config.Default()
+		cfg.Auto.Config.IntroFile = path
+		if got, err := (&Client{Env: &agentenv.Env{Cfg: cfg}}).introToken(); err != nil || got != "a.b.c" {
+			t.Errorf("%s: got %q, %v", name, got, err)
+		}
 	}
 }

@@ -1,0 +1,58 @@
+package autoconfig
+
+import (
+	"crypto/ed25519"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"lictor/agent/agentenv"
+	"lictor/agent/config"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/ca"
+)
+
+func TestIntroTokenAudience(t *testing.T) {
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	der, err := x509.MarshalPKIXPublicKey(key.Public())
+	if err != nil {
+		t.Fatal(err)
+	}
+	accepted := ca.ErrDisabled // only an authorized request reaches the disabled signer
+	for _, row := range []struct {
+		bound, audience []string
+		want            error
+	}{
+		{nil, nil, accepted},
+		{nil, []string{"other-app"}, errInvalidToken},
+		{[]string{"consul"}, []string{"other-app", "consul"}, accepted},
+		{[]string{"consul"}, []string{"other-app"}, errInvalidToken},
+		{[]string{"consul"}, nil, errInvalidToken},
+	} {
+		cfg := config.Default()
+		cfg.Auto.Config.Authorization = config.AutoAuthorization{Enabled: true, Static: config.AutoStatic{
+			Keys:       []string{string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))},
+			Algorithms: []string{"EdDSA"},
+			Audiences:  row.bound,
+		}}
+		server, err := NewServer(&agentenv.Env{Cfg: cfg, Log: slog.New(slog.DiscardHandler)}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		server.Signer = &ca.Signer{Service: &ca.Service{}}
+		claims := jwt.RegisteredClaims{Audience: row.audience, IssuedAt: jwt.NewNumericDate(time.Now()), ExpiresAt: jwt.NewNumericDate(time.Now().Add(time.Hour))}
+		token, err := jwt.NewWithClaims(jwt.SigningMethodEdDSA, claims).SignedString(key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = server.Handle(t.Context(), acl.AllowAll(), &ca.Introduce{Datacenter: cfg.Node.Datacenter, Node: "c1", JWT: token})
+		if !errors.Is(err, row.want) {
+			t.Errorf("bound_audiences %q, aud %q: got %v, want %v", row.bound, row.audience, err, row.want)
+		}
+	}
+}
