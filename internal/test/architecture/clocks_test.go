@@ -12,7 +12,7 @@ var dated = map[string]string{
 	"internal/acl/store/types.go":             "the end of a token is a moment by contract",
 	"httpapi/listener/tls.go":                 "a deadline that is over for good",
 	"agent/info.go":                           "it is shown",
-	"agent/local/restore.go":                  "it outlives the process, and counts for a TTL at most",
+	"agent/local/format.go":                   "it outlives the process, and counts for a TTL at most",
 	"agent/local/ttl.go":                      "it outlives the process",
 	"internal/logging/rotated.go":             "it is a name",
 	"internal/snapshot/backup/backup.go":      "it outlives the process, and the future counts as now",
