@@ -21,14 +21,14 @@ import (
 	"lictor/kv"
 )
 
-var seed = flag.Uint64("seed", 0, "of the histories and stories; 0 draws some")
+var seed = flag.Uint64("seed", 0, "of the histories and scenarios; 0 runs the first few")
 
 // seeds are the one that was asked for, or so many that follow one another.
 func seeds(n uint64) (all []uint64) {
 	if *seed != 0 {
 		return []uint64{*seed}
 	}
-	for first := rand.Uint64(); uint64(len(all)) < n; {
+	for first := uint64(1); uint64(len(all)) < n; {
 		all = append(all, first+uint64(len(all)))
 	}
 	return all

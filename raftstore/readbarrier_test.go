@@ -47,6 +47,7 @@ func TestFollowerCutOff(t *testing.T) {
 		if meta, err := stale(state.ReadOptions{MaxStale: time.Second}); err != nil || meta.Refreshed || !meta.KnownLeader || meta.LastContact > 250*time.Millisecond {
 			t.Errorf("%+v, %v", meta, err)
 		}
+		time.Sleep(2 * time.Nanosecond) // in fake time, the last contact may have been this very instant
 		if meta, err := stale(state.ReadOptions{MaxStale: 1}); err != nil || !meta.Refreshed {
 			t.Errorf("what is too old is not asked of the leader: %+v, %v", meta, err)
 		}
