@@ -3,6 +3,7 @@ package gossip
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -185,6 +186,11 @@ func TestDatacenterMadeAnewInItsPlace(t *testing.T) {
 				}
 			}
 			return alive(other) == 4 && all(anew, func(p *Pool) bool { return alive(p) == 4 })()
+		})
+		// A member that was never declared dead refutes its old tags only in a push/pull with the other datacenter. Each side
+		// picks a random peer once a minute, so five minutes pass without one in about 2% of cases.
+		s.until(30*time.Minute, "the old tags are replaced", func() bool {
+			return !slices.ContainsFunc(other.Members(), func(m Member) bool { return m.Meta.ClusterID == "one" })
 		})
 		time.Sleep(5 * time.Minute)
 		for _, m := range other.Members() {
