@@ -68,7 +68,7 @@ func (c *Console) IgnoreArguments(args []string) {
 	}
 }
 
-// IgnoreNonFlags is IgnoreArguments for commands that delete data or grant access. It refuses to skip a flag, such as -cas
+// IgnoreNonFlags is IgnoreArguments for commands that delete data, grant access or affect availability. It refuses to skip a flag, such as -cas
 // or -datacenter, that follows a stray argument.
 func (c *Console) IgnoreNonFlags(args []string) error {
 	for _, arg := range args {

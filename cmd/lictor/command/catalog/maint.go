@@ -30,7 +30,9 @@ func NewMaint(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	service := fs.String("service", "", "The `ID` of a service on this agent. Default: the whole node.")
 	return func(ctx context.Context, args []string) error {
 		if *enable || *disable {
-			c.IgnoreArguments(args)
+			if err := c.IgnoreNonFlags(args); err != nil {
+				return err
+			}
 		}
 		switch {
 		case *enable && *disable:

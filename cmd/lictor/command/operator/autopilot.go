@@ -80,7 +80,9 @@ func NewAutopilotSetConfig(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	fs.Var(cli.DurationValue(&change.stabilization), "server-stabilization-time", "Minimum `duration` a server must be healthy before it becomes a voter.")
 	fs.Var(cli.StringValue(&change.version), "upgrade-version-tag", "The node metadata `key` that holds a server's version for upgrades.")
 	return func(ctx context.Context, args []string) error {
-		c.IgnoreArguments(args)
+		if err := c.IgnoreNonFlags(args); err != nil {
+			return err
+		}
 		cl, err := cn.Client()
 		if err != nil {
 			return err
