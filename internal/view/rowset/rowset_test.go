@@ -169,3 +169,13 @@ func BenchmarkChangeAndCompress(b *testing.B) {
 		}
 	}
 }
+
+func TestSupersededSetDropsItsSnapshot(t *testing.T) {
+	old := filled(100)
+	bare := old.Footprint()
+	must(old.Snapshot())
+	old.Update(put(&kv.Entry{Key: "new"}))
+	if got := old.Footprint(); got != bare {
+		t.Errorf("the old version takes %d bytes, want %d", got, bare)
+	}
+}

@@ -15,6 +15,9 @@ func (s Selection) Next(from *Set, allow func(Value) bool) Selection {
 	if from == s.from {
 		return s
 	}
+	if s.Partial() {
+		s.Rows.snapshot.Store(nil) // see Update
+	}
 	parts := make([]*chunk, len(from.chunks))
 	at := 0
 	for i, c := range from.chunks {

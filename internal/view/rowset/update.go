@@ -53,6 +53,7 @@ func (s *Set) Update(edits ...Edit) *Set {
 	if len(changes) == 0 {
 		return s
 	}
+	s.snapshot.Store(nil) // new subscribers get the next version, and a history that retains s must not retain this too
 	next := &Set{format: s.format, chunks: make([]*chunk, 0, len(s.chunks)+1)}
 	open := &chunk{} // rows that are not yet in next
 	for i, c := range s.chunks {
