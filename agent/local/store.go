@@ -122,6 +122,7 @@ func loadAll[T record](s *store, dir string) ([]*T, error) {
 		return all, nil
 	}
 	for _, path := range sortedKeys(misnamed) {
+		s.log.Warn("renaming registration file; if both files exist, the newer one is kept", "file", path, "to", misnamed[path])
 		if err := s.rename(path, misnamed[path]); err != nil {
 			return nil, fmt.Errorf("rename registration file: %w", err)
 		}

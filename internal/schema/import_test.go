@@ -106,6 +106,15 @@ func TestImportPrefersIntentionInDefaultNamespace(t *testing.T) {
 	}
 }
 
+func TestImportNamesMergedIntentionDestinations(t *testing.T) {
+	_, warnings := importSaved(t,
+		savedRow{consulsnap.Intention, savedFields{"SourceName": "a", "DestinationName": "db", "Action": "allow"}},
+		savedRow{consulsnap.Intention, savedFields{"SourceName": "b", "DestinationName": "DB", "Action": "deny"}})
+	if !strings.Contains(warnings, "differs only in case") {
+		t.Errorf("warnings %q", warnings)
+	}
+}
+
 func TestImportKeepsBootstrapIndexAndGeneratesOIDCKey(t *testing.T) {
 	tx, _ := importSaved(t,
 		savedRow{consulsnap.Index, savedFields{"Key": "acl-token-bootstrap", "Value": 5}},

@@ -78,6 +78,9 @@ func (im *IntentionImporter) Add(_ *state.Tx, f consulsnap.Fields) error {
 	}
 	destination := strings.ToLower(i.DestinationName)
 	im.byDestination[destination] = append(im.byDestination[destination], i)
+	if first := im.byDestination[destination][0].DestinationName; first != i.DestinationName {
+		return fmt.Errorf("%w %s: merged with the intentions for %q, which differs only in case; check the result", consulsnap.ErrChanged, name, first)
+	}
 	if i.SourceNS == wildcard || i.DestinationNS == wildcard {
 		return fmt.Errorf("%w %s: moved to the default namespace unless it is defined there too; check its precedence", consulsnap.ErrChanged, name)
 	}
