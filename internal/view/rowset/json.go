@@ -36,6 +36,9 @@ type bodyWriter struct {
 // WriteJSON passes the set's JSON to write, compressed if acceptGzip is set and the body is large enough. Its memory does
 // not grow with the size of the body beyond cacheLimit.
 func (s *Set) WriteJSON(acceptGzip bool, write func(Part) error) error {
+	if body := s.body.load(); body != nil && !acceptGzip {
+		return write(Part{Data: body, Last: true})
+	}
 	w := writers.Get().(*bodyWriter)
 	defer writers.Put(w)
 	*w = bodyWriter{format: s.format, out: w.out[:0], scratch: w.scratch}
@@ -47,7 +50,7 @@ func (s *Set) WriteJSON(acceptGzip bool, write func(Part) error) error {
 		brackets = "{}"
 	}
 	w.literal(brackets[0])
-	remaining := s.length
+	remaining, onePart := s.length, true
 	for _, c := range s.chunks {
 		if c.length == 0 {
 			continue
@@ -62,11 +65,13 @@ func (s *Set) WriteJSON(acceptGzip bool, write func(Part) error) error {
 			if err := write(Part{Data: w.out, Gzip: w.gzip}); err != nil {
 				return err
 			}
-			w.out = w.out[:0]
+			w.out, onePart = w.out[:0], false
 		}
 	}
 	if w.literal(brackets[1]); w.gzip {
 		w.out = w.member.AppendTrailer(w.out)
+	} else if onePart && !acceptGzip {
+		s.body.store(bytes.Clone(w.out))
 	}
 	return write(Part{Data: w.out, Gzip: w.gzip, Last: true})
 }

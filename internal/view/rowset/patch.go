@@ -118,17 +118,14 @@ type cachedPatch struct {
 	patch Patch
 }
 
-// pack encodes a changed row. Subscribers need the encoding at about the same time, so it is retained only until the next
-// garbage collection.
+// pack encodes a changed row. Subscribers need the encoding at about the same time.
 func (r *Row) pack() ([]byte, error) {
-	if ref := r.packed.Load(); ref != nil {
-		if packed := ref.Value(); packed != nil {
-			return *packed, nil
-		}
+	if packed := r.packed.load(); packed != nil {
+		return packed, nil
 	}
 	packed, err := r.Value.MarshalMsg(nil)
 	if err == nil {
-		r.packed.Store(new(weak.Make(&packed)))
+		r.packed.store(packed)
 	}
 	return packed, err
 }

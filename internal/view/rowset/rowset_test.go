@@ -179,3 +179,15 @@ func TestSupersededSetDropsItsSnapshot(t *testing.T) {
 		t.Errorf("the old version takes %d bytes, want %d", got, bare)
 	}
 }
+
+func TestRepeatedBodiesAreEqual(t *testing.T) {
+	for _, rows := range []int{0, 300, 2000} {
+		set := filled(rows)
+		want := body(t, set, true)
+		for _, acceptGzip := range []bool{false, false, true} {
+			if body(t, set, acceptGzip) != want {
+				t.Errorf("%d rows, gzip %v: the body changed", rows, acceptGzip)
+			}
+		}
+	}
+}

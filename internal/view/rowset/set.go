@@ -10,7 +10,6 @@ import (
 	"sort"
 	"sync"
 	"sync/atomic"
-	"weak"
 
 	"github.com/tinylib/msgp/msgp"
 
@@ -32,7 +31,7 @@ type Row struct {
 	Excluded error
 
 	json   atomic.Pointer[[]byte]
-	packed atomic.Pointer[weak.Pointer[[]byte]]
+	packed weakBytes
 	digest atomic.Uint64
 	// id is random and not zero. replaces is the id of the row that Update found to differ from this one, which saves each
 	// subscriber the comparison. A collision only reports an equal row as changed.
@@ -99,6 +98,7 @@ type Set struct {
 	size   int
 	err    error
 
+	body     weakBytes // the uncompressed JSON, if it fits in one Part
 	snapshot atomic.Pointer[Patch]
 	delta    atomic.Pointer[cachedPatch] // the last small result of PatchFrom
 	encoding sync.Mutex                  // lets agents that subscribe together share one snapshot
