@@ -115,23 +115,22 @@ func (s *Server) listen(l net.Listener, serve func(net.Conn) served) {
 	s.running.Add(1)
 	go func() {
 		defer s.running.Done()
-		accept(l, s.config.Log, s.stopped, func(conn net.Conn) { s.take(serve(conn)) })
+		accept(l, s.config.Log, s.stopped, func(conn net.Conn) { s.take(conn, serve) })
 	}()
 }
 
-// take runs the connection, or ends it at once if the server has been stopped.
-func (s *Server) take(c served) {
+// take serves a new connection. A draining or stopped server closes it before the handshake instead: a request sent on it
+// could cross the shutdown, and its caller could not tell that it is safe to retry.
+func (s *Server) take(conn net.Conn, serve func(net.Conn) served) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	select {
-	case <-s.stopped:
-		c.cancel()
-	default:
-		s.conns[c] = true
-		if s.draining {
-			c.cancel()
-		}
+	if s.draining {
+		s.mu.Unlock()
+		conn.Close()
+		return
 	}
+	defer s.mu.Unlock()
+	c := serve(conn)
+	s.conns[c] = true
 	s.running.Add(1)
 	go func() {
 		defer s.running.Done()
@@ -187,6 +186,7 @@ func (s *Server) Expel(ctx context.Context, which func(Peer) bool) {
 // connections. Calls that come meanwhile are refused, so that their callers know that they were not begun.
 func (s *Server) Stop() {
 	s.mu.Lock()
+	s.draining = true
 	select {
 	case <-s.stopped:
 	default:
