@@ -290,7 +290,7 @@ func TestOneOffLookupIsNotCached(t *testing.T) {
 		got := value(succeed(view.Read(t.Context(), d.agents[localClient], kv.GetQuery, &view.Options{}, kv.Get{Key: "a"})))
 		server, _ := d.agents[0].Size()
 		client, _ := d.agents[localClient].Size()
-		if got != "1" || server != want || client != want {
+		if got != "1" || server != want || client != 1 {
 			t.Errorf("read %d: value %q, %d views on the server and %d on the client", want+1, got, server, client)
 		}
 	}
@@ -314,4 +314,21 @@ func TestWatchedResultSurvivesBetweenBlockingQueries(t *testing.T) {
 			t.Errorf("%d results of %d bytes remain after the watcher left", results, size)
 		}
 	})
+}
+
+func TestStaleLookupDoesNotGoBack(t *testing.T) {
+	current, lagging := start(t, view.Config{}), start(t, view.Config{})
+	defer current.views.Stop()
+	defer lagging.views.Stop()
+	current.put(t, "a", "1")
+	l := newLink(current.views, lagging.views)
+	agent := view.New(view.Config{Source: l, Datacenter: "dc1"})
+	defer agent.Stop()
+	view.HandleLookup(agent, kv.GetQuery, (&kv.Service{}).Get)
+	for server := range 2 {
+		l.turn(server)
+		if got := value(succeed(view.Read(t.Context(), agent, kv.GetQuery, new(stale), kv.Get{Key: "a"}))); got != "1" {
+			t.Errorf("server %d: got %q", server, got)
+		}
+	}
 }

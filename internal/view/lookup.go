@@ -7,8 +7,9 @@ import (
 	"lictor/internal/rpc"
 )
 
-// HandleLookup is Handle for a query that is cheaper to evaluate than to cache, such as the read of one key. It gets a
-// cached view only when a caller blocks on it or it is read again soon.
+// HandleLookup is Handle for a query that is cheaper to evaluate than to cache, such as the read of one key. A server
+// caches its result only when a caller blocks on it or it is read again soon. Other agents always cache it: they need the
+// last index to recognize a lagging server.
 func HandleLookup[A comparable, R any](v *Views, q rpc.Query[A, R], eval Evaluator[A, R]) {
 	Handle(v, q, eval)
 	v.queries[q.Name].recent = &recentKeys{seed: maphash.MakeSeed()}

@@ -50,8 +50,8 @@ const (
 // clock is the time since the views were made. It is never 0.
 func (v *Views) clock() time.Duration { return max(1, time.Since(v.began)) }
 
-// mirror finds the mirror of what is asked for, or makes it. oneOff means that the caller will not subscribe.
-func (v *Views) mirror(known *query, h rpc.Header, args any, oneOff bool) (*mirror, error) {
+// mirror finds the mirror of what is asked for, or makes it.
+func (v *Views) mirror(known *query, h rpc.Header, args any) (*mirror, error) {
 	if h.Datacenter == v.Datacenter {
 		h.Datacenter = ""
 	}
@@ -69,9 +69,6 @@ func (v *Views) mirror(known *query, h rpc.Header, args any, oneOff bool) (*mirr
 	}
 	m := &mirror{views: v, key: k, query: known, turned: make(chan struct{})}
 	m.ask = Ask{Header: h, Query: known.name, Args: b, Deltas: known.list != nil}
-	if m.gone = oneOff && known.skipsCache(k); m.gone {
-		return m, nil
-	}
 	m.keySize = k.size() + int64(len(k.az)+len(k.datacenter)+len(b))
 	return v.add(k, m, m.keySize).(*mirror), nil
 }

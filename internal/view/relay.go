@@ -75,5 +75,5 @@ func (v *Views) relayed(h rpc.Header, q *Ask) (*mirror, error) {
 	if err != nil {
 		return nil, err
 	}
-	return v.mirror(known, rpc.Header{Token: h.Token, Datacenter: h.Datacenter}, args, false)
+	return v.mirror(known, rpc.Header{Token: h.Token, Datacenter: h.Datacenter}, args)
 }

@@ -15,7 +15,7 @@ func (v *Views) readRemote(ctx context.Context, name string, opts *Options, args
 	if err != nil {
 		return nil, state.ReadMeta{}, err
 	}
-	m, err := v.mirror(known, opts.Header, args, opts.MinIndex == 0 && !opts.Cached)
+	m, err := v.mirror(known, opts.Header, args)
 	if err != nil {
 		return nil, state.ReadMeta{}, err
 	}

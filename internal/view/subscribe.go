@@ -23,7 +23,7 @@ func Subscribe[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A
 	}
 	typed := func(r *Result) { deliver(Answer[R]{Result: r}) }
 	if v.Log == nil || v.mirrors(opts.Header) {
-		m, err := v.mirror(known, opts.Header, args, false)
+		m, err := v.mirror(known, opts.Header, args)
 		if err != nil {
 			return err
 		}
