@@ -35,7 +35,14 @@ func (e *entry) fresh() (*Result, error) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.refresh()
+	r, err := e.refresh()
+	if err == nil && r.watch == nil {
+		// An uncached lookup defers to an entry that appeared meanwhile. Later reads get that entry's index, which may be lower.
+		if other, ok := e.views.entries.Load(e.key); ok {
+			return other.(*entry).fresh()
+		}
+	}
+	return r, err
 }
 
 // refresh evaluates the query unless the result is fresh. The caller holds e.mu.

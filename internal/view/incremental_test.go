@@ -332,3 +332,24 @@ func TestStaleLookupDoesNotGoBack(t *testing.T) {
 		}
 	}
 }
+
+func TestUncachedLookupDoesNotOvertakeCachedResult(t *testing.T) {
+	d := newDeployment(t, 0)
+	var index uint64
+	read := func() uint64 {
+		return succeed(view.Read(t.Context(), d.agents[0], kv.GetQuery, &view.Options{}, kv.Get{Key: "missing"})).Index()
+	}
+	// As for a missing key, the index rises without waking a watch. A second read caches its result during the first.
+	nested := false
+	view.HandleLookup(d.agents[0], kv.GetQuery, func(*state.Tx, acl.Authorizer, *kv.Get) ([]*kv.Entry, uint64, error) {
+		if !nested {
+			nested = true
+			read()
+		}
+		index++
+		return nil, index, nil
+	})
+	if first, next := read(), read(); next < first {
+		t.Errorf("the index went back from %d to %d", first, next)
+	}
+}
