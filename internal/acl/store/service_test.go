@@ -478,6 +478,7 @@ func TestRemote(t *testing.T) {
 			if err != nil || known.Allow(acl.Key, "a", acl.Read) != c.known {
 				t.Errorf("%s: a token that is known may %v", c.policy, known.Allow(acl.Key, "a", acl.Read))
 			}
+			synctest.Wait() // async-cache refreshes in the background
 			other, err := r.Resolve(t.Context(), someID)
 			if c.known && !c.open {
 				if !errors.Is(err, state.ErrNoLeader) {
