@@ -1,0 +1,54 @@
+// Package consulwire serves the RPC methods that Consul client agents call on port 8300. Like httpapi, it only translates:
+// the domain services authorize, validate and forward each request.
+package consulwire
+
+import (
+	"context"
+	"maps"
+
+	"lictor/internal/rpc"
+	"lictor/internal/view"
+)
+
+// An Adapter translates Consul's RPC methods into Lictor's methods and queries.
+type Adapter struct {
+	Caller     rpc.Caller
+	Views      *view.Views
+	Datacenter string
+}
+
+// A Method is one of Consul's RPC methods.
+type Method struct {
+	Write bool // counts against the write rate limit
+	// Serve takes the MessagePack arguments and returns the reply, ready for Encode.
+	Serve func(ctx context.Context, a *Adapter, args []byte) (any, error)
+}
+
+// Methods holds every supported method by Consul's name for it.
+var Methods = mergeMethods(
+	kvMethods,
+)
+
+func mergeMethods(groups ...map[string]Method) map[string]Method {
+	all := map[string]Method{}
+	for _, group := range groups {
+		maps.Copy(all, group)
+	}
+	return all
+}
+
+func readMethod[A, R any](serve func(context.Context, *Adapter, *A) (R, error)) Method {
+	return Method{Serve: func(ctx context.Context, a *Adapter, body []byte) (any, error) {
+		args := new(A)
+		if err := Decode(body, args); err != nil {
+			return nil, rpc.Errorf(rpc.Invalid, "failed to decode RPC arguments: %v", err)
+		}
+		return serve(ctx, a, args)
+	}}
+}
+
+func writeMethod[A, R any](serve func(context.Context, *Adapter, *A) (R, error)) Method {
+	m := readMethod(serve)
+	m.Write = true
+	return m
+}

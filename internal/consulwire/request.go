@@ -1,0 +1,62 @@
+package consulwire
+
+import (
+	"context"
+	"time"
+
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
+)
+
+// request holds the arguments that all methods share.
+type request struct {
+	Datacenter string
+	Token      string
+}
+
+func (r *request) header() rpc.Header { return rpc.Header{Token: r.Token, Datacenter: r.Datacenter} }
+
+// queryRequest holds the arguments that all reads share.
+type queryRequest struct {
+	request
+	MinQueryIndex     uint64
+	MaxQueryTime      time.Duration
+	AllowStale        bool
+	RequireConsistent bool
+	Filter            string
+}
+
+func (r *queryRequest) options() *view.Options {
+	o := &view.Options{Header: r.header(), MinIndex: r.MinQueryIndex, Wait: r.MaxQueryTime}
+	switch {
+	case r.RequireConsistent:
+		o.Consistency = state.Consistent
+	case r.AllowStale:
+		o.Consistency = state.Stale
+	}
+	return o
+}
+
+// queryMeta is embedded in the reply of every read.
+type queryMeta struct {
+	Index                 uint64
+	KnownLeader           bool
+	LastContact           time.Duration
+	ResultsFilteredByACLs bool
+}
+
+// query runs a possibly blocking query. The result is shared and must not be modified.
+func query[A comparable, R any](ctx context.Context, a *Adapter, r *queryRequest, q rpc.Query[A, R], args A) (result R, meta queryMeta, err error) {
+	answer, err := view.Read(ctx, a.Views, q, r.options(), args)
+	if err != nil {
+		return result, meta, err
+	}
+	return answer.Value(), queryMeta{
+		Index:       max(answer.Index(), 1),
+		KnownLeader: answer.KnownLeader,
+		LastContact: answer.LastContact,
+		// Anonymous callers must not learn that hidden results exist.
+		ResultsFilteredByACLs: answer.Filtered() && r.Token != "",
+	}, nil
+}
