@@ -66,3 +66,6 @@ func serviceNode(n *Node, i *Instance) *ServiceNode {
 	}
 	return s
 }
+
+// ServiceNode returns the entry's node and instance as one row.
+func (e *Entry) ServiceNode() *ServiceNode { return serviceNode(e.Node, e.Service) }

@@ -15,6 +15,9 @@ type Adapter struct {
 	Caller     rpc.Caller
 	Views      *view.Views
 	Datacenter string
+
+	MaxValueSize int64 // limits.kv_max_value_size; 0 is unlimited
+	MaxTxnSize   int64 // limits.txn_max_req_len; 0 is unlimited
 }
 
 // A Method is one of Consul's RPC methods.
@@ -26,7 +29,13 @@ type Method struct {
 
 // Methods holds every supported method by Consul's name for it.
 var Methods = mergeMethods(
+	catalogMethods,
+	coordinateMethods,
+	healthMethods,
 	kvMethods,
+	preparedQueryMethods,
+	sessionMethods,
+	txnMethods,
 )
 
 func mergeMethods(groups ...map[string]Method) map[string]Method {

@@ -104,6 +104,9 @@ func (s *Service) delayed(ops Ops) (seen uint64, refused []OpError) {
 // Read carries out a transaction that only reads.
 func (s *Service) Read(ctx context.Context, az acl.Authorizer, q *Read) (ReadResponse, error) {
 	defer s.Reads.Since(time.Now())
+	if !q.Ops.ReadOnly() {
+		return ReadResponse{}, rpc.Errorf(rpc.Invalid, "a read-only transaction cannot contain write operations")
+	}
 	var r run
 	var refused []OpError
 	meta, err := state.Read(ctx, s.Log, q.ReadOptions, func(tx *state.Tx) error {

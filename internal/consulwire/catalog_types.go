@@ -1,0 +1,119 @@
+package consulwire
+
+import (
+	"cmp"
+	"encoding/json"
+
+	"lictor/catalog"
+	"lictor/internal/rpc"
+)
+
+// Nodes and checks have Consul's field names and types. A client takes the fields that they lack for zero.
+type (
+	catalogNode  = catalog.Node
+	catalogCheck = catalog.Check
+)
+
+// catalogService is a service instance.
+type catalogService struct {
+	Kind              string
+	ID                string
+	Service           string
+	Tags              []string
+	Address           string
+	TaggedAddresses   map[string]catalog.ServiceAddress
+	Meta              map[string]string
+	Port              int
+	SocketPath        string
+	Weights           *catalog.Weights
+	EnableTagOverride bool
+	Proxy             catalog.Proxy
+	Connect           catalogConnect
+	PeerName          string
+	Locality          *catalog.Locality
+	CreateIndex       uint64
+	ModifyIndex       uint64
+}
+
+// catalogConnect omits SidecarService, which has no effect in the catalog.
+type catalogConnect struct{ Native bool }
+
+// healthEntry is an instance with its node and checks.
+type healthEntry struct {
+	Node    *catalogNode
+	Service *catalogService
+	Checks  []*catalogCheck
+}
+
+// catalogServiceNode is an instance and its node in one row. ServiceConnect shadows the embedded field.
+type catalogServiceNode struct {
+	catalog.ServiceNode
+	ServiceConnect catalogConnect
+}
+
+// convertRows converts each row. It returns nil if there are none.
+func convertRows[F, T any](rows []F, convert func(F) T) []T {
+	if len(rows) == 0 {
+		return nil
+	}
+	converted := make([]T, len(rows))
+	for i, row := range rows {
+		converted[i] = convert(row)
+	}
+	return converted
+}
+
+func toCatalogService(i *catalog.Instance) *catalogService {
+	if i == nil {
+		return nil
+	}
+	return &catalogService{
+		Kind: i.Kind, ID: i.ID, Service: i.Service, Tags: i.Tags, Address: i.Address, TaggedAddresses: i.TaggedAddresses,
+		Meta: i.Meta, Port: i.Port, SocketPath: i.SocketPath, Weights: i.Weights, EnableTagOverride: i.EnableTagOverride,
+		Proxy: toCatalogProxy(i.Proxy), Connect: catalogConnect{i.Connect.Native}, PeerName: i.PeerName, Locality: i.Locality,
+		CreateIndex: i.CreateIndex, ModifyIndex: i.ModifyIndex,
+	}
+}
+
+// toCatalogProxy fills in the optional blocks, which are never nil on the wire.
+func toCatalogProxy(p catalog.Proxy) catalog.Proxy {
+	p.TransparentProxy = cmp.Or(p.TransparentProxy, &catalog.TransparentProxy{})
+	return p
+}
+
+func toHealthEntry(e *catalog.Entry) healthEntry {
+	return healthEntry{e.Node, toCatalogService(e.Service), e.Checks}
+}
+
+func toCatalogServiceNode(n *catalog.ServiceNode) *catalogServiceNode {
+	row := &catalogServiceNode{*n, catalogConnect{n.ServiceConnect.Native}}
+	row.ServiceProxy = toCatalogProxy(n.ServiceProxy)
+	return row
+}
+
+// instance converts a client's service. It preserves nil and empty lists, which anti-entropy sync distinguishes.
+func (s *catalogService) instance() (*catalog.Instance, error) {
+	if s == nil {
+		return nil, nil
+	}
+	// MessagePack can carry values such as NaN that would make every HTTP response with this instance fail.
+	if _, err := json.Marshal(s.Proxy); err != nil {
+		return nil, rpc.Errorf(rpc.Invalid, "invalid proxy configuration of service %q: %v", s.Service, err)
+	}
+	proxy := s.Proxy
+	proxy.TransparentProxy = omitZeroBlock(proxy.TransparentProxy)
+	return &catalog.Instance{
+		Kind: s.Kind, ID: s.ID, Service: s.Service, Tags: s.Tags, Address: s.Address, TaggedAddresses: s.TaggedAddresses,
+		Meta: s.Meta, Port: s.Port, SocketPath: s.SocketPath, Weights: s.Weights, EnableTagOverride: s.EnableTagOverride,
+		Proxy: proxy, Connect: catalog.Connect{Native: s.Connect.Native}, PeerName: s.PeerName, Locality: s.Locality,
+		ModifyIndex: s.ModifyIndex,
+	}, nil
+}
+
+func omitZeroBlock[T comparable](block *T) *T {
+	var zero T
+	if block == nil || *block == zero {
+		return nil
+	}
+	return block
+}

@@ -1,0 +1,119 @@
+package consulwire
+
+import (
+	"context"
+
+	"lictor/catalog/preparedquery"
+	"lictor/internal/rpc"
+)
+
+var preparedQueryMethods = map[string]Method{
+	"PreparedQuery.Apply":   writeMethod(preparedQueryApply),
+	"PreparedQuery.Get":     readMethod(preparedQueryGet),
+	"PreparedQuery.List":    readMethod(preparedQueryList),
+	"PreparedQuery.Explain": readMethod(preparedQueryExplain),
+	"PreparedQuery.Execute": readMethod(preparedQueryExecute),
+}
+
+type preparedQueryApplyRequest struct {
+	request
+	Op    string
+	Query preparedquery.Query
+}
+
+func preparedQueryApply(ctx context.Context, a *Adapter, args *preparedQueryApplyRequest) (id string, err error) {
+	switch args.Op {
+	case "create":
+		return preparedquery.CreateMethod.Call(ctx, a.Caller, args.header(), &preparedquery.Set{Query: args.Query})
+	case "update":
+		_, err = preparedquery.UpdateMethod.Call(ctx, a.Caller, args.header(), &preparedquery.Set{Query: args.Query})
+	case "delete":
+		_, err = preparedquery.DeleteMethod.Call(ctx, a.Caller, args.header(), &preparedquery.Delete{ID: args.Query.ID})
+	default:
+		err = rpc.Errorf(rpc.Invalid, "unknown prepared query operation %q", args.Op)
+	}
+	return args.Query.ID, err
+}
+
+type preparedQueryGetRequest struct {
+	queryRequest
+	QueryID string
+}
+
+type preparedQueriesReply struct {
+	Queries []*preparedquery.Query
+	queryMeta
+}
+
+func preparedQueryGet(ctx context.Context, a *Adapter, args *preparedQueryGetRequest) (preparedQueriesReply, error) {
+	found, meta, err := query(ctx, a, &args.queryRequest, preparedquery.GetQuery, preparedquery.Get{ID: args.QueryID})
+	return preparedQueriesReply{found.Rows, meta}, err
+}
+
+func preparedQueryList(ctx context.Context, a *Adapter, args *queryRequest) (preparedQueriesReply, error) {
+	found, meta, err := query(ctx, a, args, preparedquery.ListQuery, preparedquery.List{})
+	return preparedQueriesReply{found.Rows, meta}, err
+}
+
+type preparedQueryExecuteRequest struct {
+	queryRequest
+	QueryIDOrName string
+	Limit         int
+	Connect       bool
+	Source        catalogSource
+	Agent         catalogSource
+}
+
+// resolvePreparedQuery runs Explain or Execute, neither of which blocks.
+func resolvePreparedQuery[A comparable, R any](ctx context.Context, a *Adapter, r queryRequest, q rpc.Query[A, *R], args A) (*R, queryMeta, error) {
+	r.MinQueryIndex = 0
+	found, meta, err := query(ctx, a, &r, q, args)
+	if err == nil && found == nil {
+		err = preparedquery.ErrNotFound
+	}
+	return found, meta, err
+}
+
+type preparedQueryExplainReply struct {
+	Query *preparedquery.Query
+	queryMeta
+}
+
+func preparedQueryExplain(ctx context.Context, a *Adapter, args *preparedQueryExecuteRequest) (preparedQueryExplainReply, error) {
+	found, meta, err := resolvePreparedQuery(ctx, a, args.queryRequest, preparedquery.ExplainQuery,
+		preparedquery.Explain{Name: args.QueryIDOrName, Segment: args.Agent.Segment})
+	return preparedQueryExplainReply{found, meta}, err
+}
+
+type preparedQueryExecuteReply struct {
+	Service    string
+	Nodes      []healthEntry
+	DNS        preparedquery.DNS
+	Datacenter string
+	Failovers  int
+	queryMeta
+}
+
+func preparedQueryExecute(ctx context.Context, a *Adapter, args *preparedQueryExecuteRequest) (preparedQueryExecuteReply, error) {
+	execute := preparedquery.Execute{Name: args.QueryIDOrName, Agent: args.Agent.Node, Segment: args.Agent.Segment, Connect: args.Connect}
+	if !args.Source.DisableNode {
+		execute.Near = args.Source.Node
+	}
+	found, meta, err := resolvePreparedQuery(ctx, a, args.queryRequest, preparedquery.ExecuteQuery, execute)
+	if err == nil && found.ByIP { // the address is left out at first, so that callers share a cached result
+		execute.IP = args.Source.IP
+		found, meta, err = resolvePreparedQuery(ctx, a, args.queryRequest, preparedquery.ExecuteQuery, execute)
+	}
+	if err == nil && found.FailsOver && len(found.Nodes) == 0 {
+		found, err = preparedquery.ElsewhereMethod.Call(ctx, a.Caller, args.header(), &preparedquery.Elsewhere{Execute: execute, Token: args.Token, Limit: args.Limit})
+		if err == nil && found == nil {
+			err = preparedquery.ErrNotFound
+		}
+	}
+	if err != nil {
+		return preparedQueryExecuteReply{}, err
+	}
+	meta.ResultsFilteredByACLs = found.Filtered && args.Token != ""
+	nodes := convertRows(found.Choose(args.Limit), toHealthEntry)
+	return preparedQueryExecuteReply{found.Service, nodes, found.DNS, found.Datacenter, found.Failovers, meta}, nil
+}
