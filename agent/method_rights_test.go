@@ -326,7 +326,7 @@ func TestRightsOfMethods(t *testing.T) {
 				t.Errorf("%s: who is no server gets %v", name, err)
 			}
 		}
-		if _, err := r.incoming(management, name, &w, rpc.Peer{Stranger: true}); !slices.Contains(server.UnauthenticatedMethods, name) && rpc.CodeOf(err) != rpc.PermissionDenied {
+		if _, err := r.incoming(management, name, &w, rpc.Peer{Unauthenticated: true}); !slices.Contains(server.UnauthenticatedMethods, name) && rpc.CodeOf(err) != rpc.PermissionDenied {
 			t.Errorf("%s: who has no certificate gets %v", name, err)
 		}
 		for who, secret := range r.spent(w.rules) {

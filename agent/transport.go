@@ -119,7 +119,7 @@ func (tr *transport) rpcSecurity() rpc.Security {
 		Gossip:   tr.certs.VerifyGossip,
 	}
 	if tr.SignsAgentCerts() {
-		s.Stranger = tr.certs.IncomingStranger()
+		s.Unauthenticated = tr.certs.IncomingUnauthenticated()
 	}
 	return s
 }
@@ -239,5 +239,5 @@ func sendPreamble(ctx context.Context, conn net.Conn, address string, protocol b
 
 // dialUnauthenticated connects over TLS without a client certificate, to request one.
 func (tr *transport) dialUnauthenticated(ctx context.Context, t rpc.Target) (net.Conn, error) {
-	return tr.dialSecure(ctx, t.Address, tr.certs.OutgoingStranger(), true)
+	return tr.dialSecure(ctx, t.Address, tr.certs.OutgoingUnauthenticated(), true)
 }

@@ -27,7 +27,7 @@ type handler struct {
 // Answer implements rpc.Handler: calls of other agents.
 func (rh *handler) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
 	remote := rh.server.Router.IsRemote(r.Header)
-	if r.Peer.Stranger && !slices.Contains(UnauthenticatedMethods, r.Method) {
+	if r.Peer.Unauthenticated && !slices.Contains(UnauthenticatedMethods, r.Method) {
 		return nil, errNoCertificate
 	}
 	if r.Method == router.FetchMethod && remote && r.Hops > 0 {
@@ -117,7 +117,7 @@ func (rh *handler) execute(ctx context.Context, h rpc.Header, method string, arg
 
 // Stream implements rpc.Handler.
 func (rh *handler) Stream(ctx context.Context, r *rpc.Request, send func([]byte) error) error {
-	if r.Peer.Stranger {
+	if r.Peer.Unauthenticated {
 		return errNoCertificate
 	}
 	if rh.server.Router.IsRemote(r.Header) && (r.Hops > 0 || r.Method != router.FollowMethod) {

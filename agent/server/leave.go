@@ -44,6 +44,9 @@ func (s *Server) Drain() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), finishTimeout)
 	defer cancel()
+	if s.consul != nil {
+		s.consul.Drain(ctx)
+	}
 	s.calls.Drain(ctx)
 }
 

@@ -16,6 +16,7 @@ import (
 	"lictor/catalog"
 	"lictor/gossip"
 	"lictor/internal/acl"
+	"lictor/internal/consulwire/transport"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
@@ -34,8 +35,9 @@ type Server struct {
 	Raft         *raftstore.Node
 	services     *services
 	Registry     rpc.Registry[acl.Authorizer]
-	calls        *rpc.Server   // nil until Open succeeds
-	opened       chan struct{} // closed by EnableLeaderLoop
+	calls        *rpc.Server       // nil until Open succeeds
+	consul       *transport.Server // nil until Open succeeds, or if Consul's protocol is disabled
+	opened       chan struct{}     // closed by EnableLeaderLoop
 	count        *callCounts
 	Quorum       *quorumStatus
 	Federation   *federation.Federation
@@ -115,6 +117,7 @@ func (s *Server) Open() error {
 	s.startBackupMetrics(s.Metrics)
 	s.Metrics.Collect(s.services.kvReplicationGauges)
 	s.Tasks.Go(func() { s.Raft.WatchLeader(s.Ctx, s.Router.Servers.LeaderChanged) })
+	s.serveConsul()
 	mux.Serve()
 	calls.Serve()
 	s.calls = calls
@@ -138,6 +141,9 @@ func (s *Server) RequireTLS(incoming bool) {
 		s.Tasks.Go(func() {
 			ctx, cancel := context.WithTimeout(s.Ctx, expelTime)
 			defer cancel()
+			if s.consul != nil {
+				defer s.consul.ClosePlaintext(ctx)
+			}
 			s.calls.Expel(ctx, func(p rpc.Peer) bool { return !p.Encrypted })
 		})
 	}

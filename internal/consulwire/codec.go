@@ -29,8 +29,12 @@ func Encode(values ...any) ([]byte, error) {
 	return data, nil
 }
 
-// Decode reads consecutive values from data. It skips unknown fields.
+// Decode reads consecutive values from data. It skips unknown fields. It first checks nesting and claimed lengths, so packed
+// values must be decoded with it too.
 func Decode(data []byte, values ...any) error {
+	if err := checkValues(data); err != nil {
+		return err
+	}
 	decoder := codec.NewDecoderBytes(data, handle)
 	for _, v := range values {
 		if err := decoder.Decode(v); err != nil {

@@ -20,7 +20,7 @@ type bulkInbound struct {
 }
 
 func newBulkInbound(s *Server, conn net.Conn) *bulkInbound {
-	c := &bulkInbound{server: s, peer: peerOf(conn), bulk: newBulk(conn, newFrameReader(conn), s.config.Keepalive), done: make(chan struct{})}
+	c := &bulkInbound{server: s, peer: PeerOf(conn), bulk: newBulk(conn, newFrameReader(conn), s.config.Keepalive), done: make(chan struct{})}
 	c.ctx, c.end = context.WithCancel(context.Background())
 	return c
 }

@@ -612,7 +612,7 @@ func TestPlaintextIsRefused(t *testing.T) {
 	})
 	refuses := rpc.Security{Server: func(*tls.ConnectionState) error { return errors.New("no server") }}
 	peers := handler{answer: func(_ context.Context, r *rpc.Request) ([]byte, error) {
-		if r.Peer.Server || r.Peer.Stranger {
+		if r.Peer.Server || r.Peer.Unauthenticated {
 			t.Errorf("%+v", r.Peer)
 		}
 		return nil, nil

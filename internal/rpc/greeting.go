@@ -16,8 +16,8 @@ const (
 	ProtocolGossip byte = 6 // gossip between servers of several datacenters, inside TLS only
 
 	// These stand alone before the greeting, which then comes inside TLS.
-	protocolTLS      byte = 4
-	protocolStranger byte = 5 // TLS with who has no certificate yet: it may make introducing calls only
+	protocolTLS             byte = 4
+	protocolUnauthenticated byte = 5 // TLS with who has no certificate yet: it may make introducing calls only
 )
 
 var errProtocol = errors.New("unknown protocol")

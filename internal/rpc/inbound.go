@@ -37,7 +37,7 @@ type inbound struct {
 }
 
 func newInbound(s *Server, conn net.Conn) *inbound {
-	c := &inbound{server: s, conn: conn, peer: peerOf(conn), calls: map[uint64]*call{}}
+	c := &inbound{server: s, conn: conn, peer: PeerOf(conn), calls: map[uint64]*call{}}
 	c.link = newLink(conn, newFrameReader(conn), newOutbox(conn, s.buffers), s.config.Keepalive, c)
 	return c
 }

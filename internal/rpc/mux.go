@@ -103,7 +103,7 @@ func (m *Mux) route(conn net.Conn) {
 	a, err := m.arrive(conn)
 	m.untrack(conn)
 	if err != nil {
-		if errors.Is(err, errPlaintext) || errors.Is(err, errPeer) || errors.Is(err, errGossip) {
+		if errors.Is(err, errPlaintext) || errors.Is(err, errPeer) || errors.Is(err, errGossip) || errors.Is(err, errConsul) {
 			m.complain(conn.RemoteAddr(), err)
 		} else {
 			m.log.Debug("failed to read RPC connection preamble", "from", conn.RemoteAddr(), "error", err)
@@ -118,7 +118,7 @@ func (m *Mux) route(conn net.Conn) {
 	}
 	conn.SetDeadline(time.Time{})
 	conn = a.conn
-	if a.protocol == ProtocolCalls || a.protocol == ProtocolBulk {
+	if a.protocol == ProtocolCalls || a.protocol == ProtocolBulk || a.protocol >= ProtocolConsulRPC {
 		admitted := m.clients.admit(conn)
 		if admitted == nil {
 			m.complain(conn.RemoteAddr(), errCrowd)

@@ -14,7 +14,7 @@ func screen(b []byte) error {
 		if pending > len(b) {
 			return errShort
 		}
-		size, elements, ok := measure(b)
+		size, elements, ok := MeasureValue(b)
 		if !ok || size > len(b) || elements > len(b) {
 			return errShort
 		}
@@ -27,8 +27,9 @@ func screen(b []byte) error {
 	return nil
 }
 
-// measure tells how many bytes the first object takes, without the elements inside it, and how many those are.
-func measure(b []byte) (size, elements int, ok bool) {
+// MeasureValue returns the size of the first MessagePack value in b without its elements, and the number of those. It fails if
+// the value's header, at most 5 bytes, is incomplete or invalid. b must not be empty.
+func MeasureValue(b []byte) (size, elements int, ok bool) {
 	switch lead := b[0]; {
 	case lead < 0x80 || lead >= 0xe0: // small numbers
 		return 1, 0, true

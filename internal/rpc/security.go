@@ -13,8 +13,8 @@ import (
 type Security struct {
 	// Incoming is how connections are accepted that begin with TLS; nil refuses them.
 	Incoming *tls.Config
-	// Stranger is how those are accepted that have no certificate yet; nil refuses them.
-	Stranger *tls.Config
+	// Unauthenticated is how those are accepted that have no certificate yet; nil refuses them.
+	Unauthenticated *tls.Config
 	// Required tells, for each connection, whether plaintext is refused. Nil never does.
 	Required func() bool
 	// Server tells why whoever has connected is not to be taken for a server; the state is nil in plaintext. Raft is for
@@ -29,8 +29,8 @@ type Peer struct {
 	Address string // of its host
 	// Server tells that it has proven to be a server, or that nobody has to prove it.
 	Server bool
-	// Stranger tells that it has no certificate, though one is required.
-	Stranger bool
+	// Unauthenticated tells that it has no certificate, though one is required.
+	Unauthenticated bool
 	// Encrypted tells that the connection is.
 	Encrypted bool
 }
@@ -56,21 +56,27 @@ func (m *Mux) arrive(conn net.Conn) (*arrival, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &arrival{conn: conn, protocol: first}
+	peeked := &peekedConn{Conn: conn}
+	if consul, err := isConsul(first, peeked); err != nil {
+		return nil, err
+	} else if consul {
+		return m.arriveConsul(first, peeked)
+	}
+	a := &arrival{conn: peeked, protocol: first}
 	var state *tls.ConnectionState
 	switch {
 	case first == protocolTLS && s.Incoming != nil:
 		state, err = a.encrypt(s.Incoming)
-	case first == protocolStranger && s.Stranger != nil:
-		a.peer.Stranger = true
-		state, err = a.encrypt(s.Stranger)
+	case first == protocolUnauthenticated && s.Unauthenticated != nil:
+		a.peer.Unauthenticated = true
+		state, err = a.encrypt(s.Unauthenticated)
 	case s.required():
 		return nil, errPlaintext
 	}
 	if err != nil {
 		return nil, err
 	}
-	if m.branches[a.protocol] == nil || a.peer.Stranger && a.protocol != ProtocolCalls {
+	if m.branches[a.protocol] == nil || a.protocol >= ProtocolConsulRPC || a.peer.Unauthenticated && a.protocol != ProtocolCalls {
 		return nil, errProtocol
 	}
 	var refused error
@@ -78,7 +84,7 @@ func (m *Mux) arrive(conn net.Conn) (*arrival, error) {
 		refused = s.Server(state)
 	}
 	a.peer.Address, a.peer.Encrypted = hostOf(conn.RemoteAddr()), state != nil
-	a.peer.Server = refused == nil && !a.peer.Stranger
+	a.peer.Server = refused == nil && !a.peer.Unauthenticated
 	if a.protocol == ProtocolRaft && !a.peer.Server {
 		return nil, fmt.Errorf("%w: %w", errPeer, refused)
 	}
@@ -93,6 +99,12 @@ func (m *Mux) arrive(conn net.Conn) (*arrival, error) {
 	a.id, err = readName(a.conn)
 	if err == nil && state == nil && s.required() { // since the connection began
 		err = errPlaintext
+	}
+	if state == nil {
+		a.conn = conn // readName has consumed the peeked byte
+	}
+	if err == nil && a.protocol == ProtocolRaft {
+		err = m.refuseConsulRaft(a)
 	}
 	return a, err
 }
@@ -114,12 +126,12 @@ func (a *arrival) encrypt(c *tls.Config) (*tls.ConnectionState, error) {
 	return &state, nil
 }
 
-// Encrypt begins TLS on a connection that was dialled, before it is greeted. It closes nothing. A stranger has no
-// certificate yet, and may make introducing calls only.
-func Encrypt(ctx context.Context, conn net.Conn, c *tls.Config, stranger bool) (net.Conn, error) {
+// Encrypt begins TLS on a connection that was dialled, before it is greeted. It closes nothing. An unauthenticated
+// agent has no certificate yet and may only request one.
+func Encrypt(ctx context.Context, conn net.Conn, c *tls.Config, unauthenticated bool) (net.Conn, error) {
 	first := protocolTLS
-	if stranger {
-		first = protocolStranger
+	if unauthenticated {
+		first = protocolUnauthenticated
 	}
 	end, _ := ctx.Deadline()
 	if err := conn.SetWriteDeadline(end); err != nil {
@@ -141,8 +153,8 @@ type vouched struct {
 	peer Peer
 }
 
-// peerOf is who is at the other end. A connection that did not come through a Mux is trusted.
-func peerOf(conn net.Conn) Peer {
+// PeerOf is who is at the other end. A connection that did not come through a Mux is trusted.
+func PeerOf(conn net.Conn) Peer {
 	if k, ok := conn.(*vouched); ok {
 		return k.peer
 	}

@@ -41,11 +41,12 @@ type ServerConfig struct {
 	MaxPending  int           // bytes of the arguments of all calls that are under way on one connection; 64 MiB
 }
 
+// Defaults of ServerConfig.
 const (
 	defaultKeepalive  = 2 * time.Second
-	defaultMaxCalls   = 16 << 10
+	DefaultMaxCalls   = 16 << 10
 	defaultMaxArgs    = 16 << 20
-	defaultMaxPending = 64 << 20
+	DefaultMaxPending = 64 << 20
 )
 
 // A Server answers calls.
@@ -80,9 +81,9 @@ func NewServer(c ServerConfig) *Server {
 	c.Log = orDiscard(c.Log)
 	fill(&c.Handshake, defaultHandshake)
 	fill(&c.Keepalive, defaultKeepalive)
-	fill(&c.MaxCalls, defaultMaxCalls)
+	fill(&c.MaxCalls, DefaultMaxCalls)
 	fill(&c.MaxArgs, defaultMaxArgs)
-	fill(&c.MaxPending, max(defaultMaxPending, c.MaxArgs))
+	fill(&c.MaxPending, max(DefaultMaxPending, c.MaxArgs))
 	s := &Server{config: c, buffers: newBuffers(), stopped: make(chan struct{}), conns: map[served]bool{}}
 	s.workers = workers{calls: make(chan *call), stopped: s.stopped, running: &s.running}
 	return s

@@ -17,8 +17,8 @@ func (s *Store) Incoming(p Protocol) *tls.Config {
 	}}
 }
 
-// IncomingStranger is how agents are accepted that ask for their first certificate: none is asked of them.
-func (s *Store) IncomingStranger() *tls.Config {
+// IncomingUnauthenticated is how agents are accepted that ask for their first certificate: none is asked of them.
+func (s *Store) IncomingUnauthenticated() *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		c, err := s.current.Load().incoming(RPC)
 		if err == nil {
@@ -203,9 +203,9 @@ func servesSomewhere(name, domain string) bool {
 	return ok && under && datacenter != "" && !strings.ContainsAny(datacenter, ".*")
 }
 
-// OutgoingStranger is how an agent without a certificate asks servers for one; they still prove who they are, as far as
+// OutgoingUnauthenticated is how an agent without a certificate asks servers for one; they still prove who they are, as far as
 // this agent is told how to tell. Nil is in plaintext, where nothing is told.
-func (s *Store) OutgoingStranger() *tls.Config {
+func (s *Store) OutgoingUnauthenticated() *tls.Config {
 	st := s.current.Load()
 	m := &st.of[RPC]
 	name := ""

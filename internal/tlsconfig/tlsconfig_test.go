@@ -247,7 +247,7 @@ func TestOnlyAgentsOfTheServersAuthority(t *testing.T) {
 				t.Errorf("%s meets %s: %v, %v", name, accepts, serverErr, clientErr)
 			}
 		}
-		if _, err, _ := meet(server.IncomingStranger(), dial); err != nil {
+		if _, err, _ := meet(server.IncomingUnauthenticated(), dial); err != nil {
 			t.Errorf("%s asks for a certificate: %v", name, err)
 		}
 	}

@@ -1,0 +1,45 @@
+package server
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"lictor/internal/consulwire"
+	"lictor/internal/consulwire/transport"
+	"lictor/internal/rpc"
+)
+
+// serveConsul serves Consul client agents on the RPC port. Call it before Mux.Serve.
+func (s *Server) serveConsul() {
+	adapter := &consulwire.Adapter{
+		Caller:     s,
+		Views:      s.Views,
+		Datacenter: s.Cfg.Node.Datacenter,
+	}
+	limits := &s.Cfg.Limits
+	s.consul = transport.New(s.Mux, transport.Config{
+		Adapter: adapter, Methods: consulwire.Methods, Log: s.Log.With("module", "agent.rpc"),
+		RateLimit: s.rateLimitConsul, Observe: s.observeConsul,
+		Handshake: limits.RPCHandshake, MaxArgs: maxArgs(limits), MaxPending: max(rpc.DefaultMaxPending, maxArgs(limits)), MaxCalls: rpc.DefaultMaxCalls,
+	})
+	s.Cleanups.Add(func() error { s.consul.Stop(); return nil })
+	// gRPC connections come from s.Mux.Protocol(rpc.ProtocolConsulGRPC); rpc.PeerOf(conn) gives the peer for s.rateLimitConsul.
+}
+
+// rateLimitConsul applies limits.request_limits to an RPC from a Consul agent.
+func (s *Server) rateLimitConsul(peer rpc.Peer, method string, write bool) error {
+	return s.Handler.rateLimit(&rpc.Request{Method: method, Peer: peer}, !write)
+}
+
+// observeConsul records the metrics of an RPC from a Consul agent.
+func (s *Server) observeConsul(ctx context.Context, method string, write bool, start time.Time, err error) {
+	(&meteredHandler{s.Handler}).counted(ctx, err)
+	requestType := "read"
+	if method == "" {
+		method, requestType = "unreported", "unreported"
+	} else if write {
+		requestType = "write"
+	}
+	s.count.took.With(method, strconv.FormatBool(err != nil), requestType, "net/rpc", strconv.FormatBool(s.Raft.Leads())).Since(start)
+}
