@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"lictor/internal/consulwire"
+	"lictor/internal/consulwire/grpcapi"
 	"lictor/internal/consulwire/transport"
 	"lictor/internal/rpc"
 )
@@ -24,7 +25,10 @@ func (s *Server) serveConsul() {
 		Handshake: limits.RPCHandshake, MaxArgs: maxArgs(limits), MaxPending: max(rpc.DefaultMaxPending, maxArgs(limits)), MaxCalls: rpc.DefaultMaxCalls,
 	})
 	s.Cleanups.Add(func() error { s.consul.Stop(); return nil })
-	// gRPC connections come from s.Mux.Protocol(rpc.ProtocolConsulGRPC); rpc.PeerOf(conn) gives the peer for s.rateLimitConsul.
+	streaming := grpcapi.Start(s.Mux.Protocol(rpc.ProtocolConsulGRPC), grpcapi.Config{
+		Caller: adapter.Caller, Views: s.Views, RateLimit: s.rateLimitConsul, Handshake: limits.RPCHandshake, MaxStreams: rpc.DefaultMaxCalls,
+	})
+	s.Cleanups.Add(func() error { streaming.Stop(); return nil })
 }
 
 // rateLimitConsul applies limits.request_limits to an RPC from a Consul agent.

@@ -1,0 +1,144 @@
+package grpcapi
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	"lictor/catalog"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
+	"lictor/raftstore"
+)
+
+// unary adapts a call that has one reply and takes its token and query options from the request headers.
+func unary(serve func(context.Context, *Config, *view.Options, message) (message, error)) handler {
+	return func(c *Config, stream grpc.ServerStream, body message) error {
+		opts, err := queryOptions(stream.Context())
+		if err != nil {
+			return err
+		}
+		reply, err := serve(stream.Context(), c, opts, body)
+		if err != nil {
+			return err
+		}
+		return stream.SendMsg(reply)
+	}
+}
+
+func queryOptions(ctx context.Context) (opts *view.Options, err error) {
+	header := func(name string) string {
+		if values := metadata.ValueFromIncomingContext(ctx, name); len(values) > 0 {
+			return values[0]
+		}
+		return ""
+	}
+	opts = &view.Options{Header: rpc.Header{Token: header("x-consul-token")}}
+	if header("allow-stale") == "true" {
+		opts.Consistency = state.Stale
+	}
+	if v := header("min-query-index"); v != "" {
+		if opts.MinIndex, err = strconv.ParseUint(v, 10, 64); err != nil {
+			return nil, rpc.Errorf(rpc.Invalid, "invalid min-query-index %q", v)
+		}
+	}
+	if v := header("max-query-time"); v != "" {
+		if opts.Wait, err = time.ParseDuration(v); err != nil {
+			return nil, rpc.Errorf(rpc.Invalid, "invalid max-query-time %q", v)
+		}
+	}
+	return opts, nil
+}
+
+func setQueryMeta(ctx context.Context, index uint64, meta state.ReadMeta) error {
+	return grpc.SetHeader(ctx, metadata.Pairs(
+		"index", strconv.FormatUint(index, 10),
+		"knownleader", strconv.FormatBool(meta.KnownLeader),
+		"lastcontact", meta.LastContact.String(),
+		"backend", "blocking-query",
+		"consistencylevel", "",
+		"notmodified", "false",
+		"resultsfilteredbyacls", "false",
+	))
+}
+
+// readPeerings serves PeeringList and PeeringRead. No peering can exist, so both replies are empty.
+func readPeerings(ctx context.Context, c *Config, opts *view.Options, _ message) (message, error) {
+	answer, err := view.Read(ctx, c.Views, configentry.PeeringsQuery, opts, struct{}{})
+	if err != nil {
+		return nil, err
+	}
+	return nil, setQueryMeta(ctx, answer.Index(), answer.ReadMeta)
+}
+
+// listTrustBundles serves the blocking query that a client runs for each proxy. Without peerings the list is empty and
+// its index stays 1, so a blocking query lasts until its timeout or until the token loses access.
+func listTrustBundles(ctx context.Context, c *Config, opts *view.Options, body message) (message, error) {
+	const index = 1
+	var service, kind string
+	if err := body.decode(fields{1: &service, 4: &kind}); err != nil {
+		return nil, err
+	}
+	meta, err := c.Views.Log.Fresh(ctx, opts.ReadOptions)
+	if err != nil {
+		return nil, err
+	}
+	wait := opts.Wait
+	if wait <= 0 {
+		wait = c.Views.DefaultWait
+	}
+	timeout := time.After(min(wait, c.Views.MaxWait))
+	for blocking := opts.MinIndex >= index; ; {
+		az, err := c.Views.Resolve(ctx, opts.Token)
+		if err != nil {
+			return nil, err
+		}
+		if err := acl.Require(az, acl.Service, service, acl.Write); err != nil {
+			return nil, err
+		}
+		if !blocking {
+			break
+		}
+		select {
+		case <-acl.Ended(az):
+		case <-timeout:
+			blocking = false
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	var reply message
+	if kind != catalog.MeshGatewayKind { // Consul gives a mesh gateway the index in the headers only
+		reply = reply.uint(1, index)
+	}
+	return reply, setQueryMeta(ctx, index, meta)
+}
+
+func listExportedServices(ctx context.Context, c *Config, opts *view.Options, _ message) (message, error) {
+	answer, err := view.Read(ctx, c.Views, configentry.ExportedQuery, opts, configentry.Exported{})
+	if err != nil {
+		return nil, err
+	}
+	var reply message
+	for _, e := range answer.Value() {
+		reply = reply.nested(1, message{}.string(1, e.Service).nested(3, message{}.strings(1, e.Consumers.Peers)))
+	}
+	return reply, setQueryMeta(ctx, answer.Index(), answer.ReadMeta)
+}
+
+// transferLeader takes the server ID and the success flag, the only values of the HTTP endpoint, to be field 1 of their
+// messages. The recordings contain neither.
+func transferLeader(ctx context.Context, c *Config, opts *view.Options, body message) (message, error) {
+	var to raftstore.Peer
+	if err := body.decode(fields{1: &to.ID}); err != nil {
+		return nil, err
+	}
+	_, err := raftstore.TransferLeaderMethod.Call(ctx, c.Caller, opts.Header, &to)
+	return message{}.bool(1, true), err
+}
