@@ -59,6 +59,7 @@ func importInstance(tx *state.Tx, node string, f consulsnap.Fields) error {
 	if i.ID == "" || i.Service == "" {
 		return fmt.Errorf("%w: service on node %q has no name", consulsnap.ErrDamaged, node)
 	}
+	i.Proxy.dropEmptyFields()
 	row := *PutInstance(tx, node, i)
 	row.CreateIndex, row.ModifyIndex = i.CreateIndex, i.ModifyIndex
 	instances.Insert(tx, &row)

@@ -73,12 +73,15 @@ func (s *Service) NodeServices(tx *state.Tx, az acl.Authorizer, q *OnNode) (*Nod
 		return answer, index, nil
 	}
 	answer.Node, answer.Services = n, []*Instance{}
+	central := s.central(q.MergeCentralConfig)
+	index = max(index, central.Watch(tx))
+	merge := central.Merger(tx)
 	for i := range instances.Prefix(tx.Unwatched(), "id", fold(n.Node)) {
 		if !az.Allow(acl.Service, i.Service, acl.Read) {
 			answer.Filtered = true
 			continue
 		}
-		answer.Services = append(answer.Services, i.shown())
+		answer.Services = append(answer.Services, merge(i).shown())
 	}
 	kept, err := filter.Rows(answer.Services)
 	if kept == nil {
@@ -103,7 +106,7 @@ func (s *Service) ServiceNodes() ListQuery[ServiceNodes, *ServiceNode] {
 	key := func(row *ServiceNode) string { return fold(row.Node, row.ServiceID) }
 	return listQuery(key, func(q *ServiceNodes) (*list.Source[*ServiceNode], error) {
 		filter, err := NewFilter[*ServiceNode](q.Filter)
-		found := &selection{catalog: s, service: q.Service, imported: q.Imported, tags: q.Tags.Items(), meta: q.NodeMeta, connect: q.Connect}
+		found := &selection{catalog: s, service: q.Service, imported: q.Imported, tags: q.Tags.Items(), meta: q.NodeMeta, merge: q.MergeCentralConfig, connect: q.Connect}
 		return nearest(s, q.Near, func(row *ServiceNode) string { return row.Node }, &list.Source[*ServiceNode]{
 			Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*ServiceNode]) {
 				found.scan(tx, span, func(key string, n *Node, i *Instance) {

@@ -15,11 +15,38 @@ type Proxy struct {
 	MeshGateway            MeshGateway       `json:"MeshGateway" config:"mesh_gateway"`
 	Expose                 Expose            `json:"Expose" config:"expose"`
 	TransparentProxy       *TransparentProxy `json:"TransparentProxy,omitempty" config:"transparent_proxy"`
+
+	// Version 0.1.0 lacks these fields. They are encoded only when set; see Service.DropUnsupported.
+	MutualTLSMode   string           `json:"MutualTLSMode,omitempty" config:"mutual_tls_mode" msg:"MutualTLSMode,omitempty"`
+	AccessLogs      *AccessLogs      `json:"AccessLogs,omitzero" config:"access_logs" msg:"AccessLogs,omitempty"`
+	EnvoyExtensions []EnvoyExtension `json:"EnvoyExtensions,omitempty" config:"envoy_extensions" msg:"EnvoyExtensions,omitempty"`
+}
+
+// AccessLogs configures Envoy's access logs.
+type AccessLogs struct {
+	Enabled             bool   `json:"Enabled,omitempty" config:"enabled"`
+	DisableListenerLogs bool   `json:"DisableListenerLogs,omitempty" config:"disable_listener_logs"`
+	Type                string `json:"Type,omitempty" config:"type"`
+	Path                string `json:"Path,omitempty" config:"path"`
+	JSONFormat          string `json:"JSONFormat,omitempty" config:"json_format"`
+	TextFormat          string `json:"TextFormat,omitempty" config:"text_format"`
+}
+
+// IsZero reports whether l is nil or empty.
+func (l *AccessLogs) IsZero() bool { return l == nil || *l == AccessLogs{} }
+
+// An EnvoyExtension modifies the Envoy configuration of a proxy.
+type EnvoyExtension struct {
+	Name          string         `config:"name"`
+	Required      bool           `config:"required"`
+	Arguments     map[string]any `config:"arguments" bexpr:"-" msg:"Arguments,allownil"`
+	ConsulVersion string         `config:"consul_version"`
+	EnvoyVersion  string         `config:"envoy_version"`
 }
 
 // An Upstream is a service that a proxy reaches on behalf of the service it stands before.
 type Upstream struct {
-	DestinationType      string         `json:"DestinationType,omitempty" config:"destination_type"`
+	DestinationType      string         `json:"DestinationType" config:"destination_type"`
 	DestinationNamespace string         `json:"DestinationNamespace,omitempty" config:"destination_namespace"`
 	DestinationPartition string         `json:"DestinationPartition,omitempty" config:"destination_partition"`
 	DestinationPeer      string         `json:"DestinationPeer,omitempty" config:"destination_peer"`
@@ -31,6 +58,9 @@ type Upstream struct {
 	LocalBindSocketMode  string         `json:"LocalBindSocketMode,omitempty" config:"local_bind_socket_mode"`
 	Config               map[string]any `json:"Config,omitempty" config:"config" bexpr:"-" msg:"Config,allownil"`
 	MeshGateway          MeshGateway    `json:"MeshGateway" config:"mesh_gateway"`
+
+	// CentrallyConfigured marks an upstream that config entries add to a transparent proxy. It has no listener.
+	CentrallyConfigured bool `json:"CentrallyConfigured,omitempty" bexpr:"-" msg:"CentrallyConfigured,omitempty"`
 }
 
 // MeshGateway says which gateway traffic takes to another datacenter.

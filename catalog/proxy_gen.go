@@ -7,6 +7,237 @@ import (
 )
 
 // MarshalMsg implements msgp.Marshaler
+func (z *AccessLogs) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// map header, size 6
+	// string "Enabled"
+	o = append(o, 0x86, 0xa7, 0x45, 0x6e, 0x61, 0x62, 0x6c, 0x65, 0x64)
+	o = msgp.AppendBool(o, z.Enabled)
+	// string "DisableListenerLogs"
+	o = append(o, 0xb3, 0x44, 0x69, 0x73, 0x61, 0x62, 0x6c, 0x65, 0x4c, 0x69, 0x73, 0x74, 0x65, 0x6e, 0x65, 0x72, 0x4c, 0x6f, 0x67, 0x73)
+	o = msgp.AppendBool(o, z.DisableListenerLogs)
+	// string "Type"
+	o = append(o, 0xa4, 0x54, 0x79, 0x70, 0x65)
+	o = msgp.AppendString(o, z.Type)
+	// string "Path"
+	o = append(o, 0xa4, 0x50, 0x61, 0x74, 0x68)
+	o = msgp.AppendString(o, z.Path)
+	// string "JSONFormat"
+	o = append(o, 0xaa, 0x4a, 0x53, 0x4f, 0x4e, 0x46, 0x6f, 0x72, 0x6d, 0x61, 0x74)
+	o = msgp.AppendString(o, z.JSONFormat)
+	// string "TextFormat"
+	o = append(o, 0xaa, 0x54, 0x65, 0x78, 0x74, 0x46, 0x6f, 0x72, 0x6d, 0x61, 0x74)
+	o = msgp.AppendString(o, z.TextFormat)
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *AccessLogs) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var field []byte
+	_ = field
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	for zb0001 > 0 {
+		zb0001--
+		field, bts, err = msgp.ReadMapKeyZC(bts)
+		if err != nil {
+			err = msgp.WrapError(err)
+			return
+		}
+		switch msgp.UnsafeString(field) {
+		case "Enabled":
+			z.Enabled, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Enabled")
+				return
+			}
+		case "DisableListenerLogs":
+			z.DisableListenerLogs, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "DisableListenerLogs")
+				return
+			}
+		case "Type":
+			z.Type, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Type")
+				return
+			}
+		case "Path":
+			z.Path, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Path")
+				return
+			}
+		case "JSONFormat":
+			z.JSONFormat, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "JSONFormat")
+				return
+			}
+		case "TextFormat":
+			z.TextFormat, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "TextFormat")
+				return
+			}
+		default:
+			bts, err = msgp.Skip(bts)
+			if err != nil {
+				err = msgp.WrapError(err)
+				return
+			}
+		}
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *AccessLogs) Msgsize() (s int) {
+	s = 1 + 8 + msgp.BoolSize + 20 + msgp.BoolSize + 5 + msgp.StringPrefixSize + len(z.Type) + 5 + msgp.StringPrefixSize + len(z.Path) + 11 + msgp.StringPrefixSize + len(z.JSONFormat) + 11 + msgp.StringPrefixSize + len(z.TextFormat)
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z *EnvoyExtension) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// map header, size 5
+	// string "Name"
+	o = append(o, 0x85, 0xa4, 0x4e, 0x61, 0x6d, 0x65)
+	o = msgp.AppendString(o, z.Name)
+	// string "Required"
+	o = append(o, 0xa8, 0x52, 0x65, 0x71, 0x75, 0x69, 0x72, 0x65, 0x64)
+	o = msgp.AppendBool(o, z.Required)
+	// string "Arguments"
+	o = append(o, 0xa9, 0x41, 0x72, 0x67, 0x75, 0x6d, 0x65, 0x6e, 0x74, 0x73)
+	if z.Arguments == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendMapHeader(o, uint32(len(z.Arguments)))
+		for za0001, za0002 := range z.Arguments {
+			o = msgp.AppendString(o, za0001)
+			o, err = msgp.AppendIntf(o, za0002)
+			if err != nil {
+				err = msgp.WrapError(err, "Arguments", za0001)
+				return
+			}
+		}
+	}
+	// string "ConsulVersion"
+	o = append(o, 0xad, 0x43, 0x6f, 0x6e, 0x73, 0x75, 0x6c, 0x56, 0x65, 0x72, 0x73, 0x69, 0x6f, 0x6e)
+	o = msgp.AppendString(o, z.ConsulVersion)
+	// string "EnvoyVersion"
+	o = append(o, 0xac, 0x45, 0x6e, 0x76, 0x6f, 0x79, 0x56, 0x65, 0x72, 0x73, 0x69, 0x6f, 0x6e)
+	o = msgp.AppendString(o, z.EnvoyVersion)
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *EnvoyExtension) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var field []byte
+	_ = field
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	for zb0001 > 0 {
+		zb0001--
+		field, bts, err = msgp.ReadMapKeyZC(bts)
+		if err != nil {
+			err = msgp.WrapError(err)
+			return
+		}
+		switch msgp.UnsafeString(field) {
+		case "Name":
+			z.Name, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Name")
+				return
+			}
+		case "Required":
+			z.Required, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Required")
+				return
+			}
+		case "Arguments":
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Arguments = nil
+			} else {
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadMapHeaderBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Arguments")
+					return
+				}
+				if z.Arguments == nil {
+					z.Arguments = make(map[string]interface{}, zb0002)
+				} else if len(z.Arguments) > 0 {
+					clear(z.Arguments)
+				}
+				for zb0002 > 0 {
+					var za0002 interface{}
+					zb0002--
+					var za0001 string
+					za0001, bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Arguments")
+						return
+					}
+					za0002, bts, err = msgp.ReadIntfBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Arguments", za0001)
+						return
+					}
+					z.Arguments[za0001] = za0002
+				}
+			}
+		case "ConsulVersion":
+			z.ConsulVersion, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "ConsulVersion")
+				return
+			}
+		case "EnvoyVersion":
+			z.EnvoyVersion, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "EnvoyVersion")
+				return
+			}
+		default:
+			bts, err = msgp.Skip(bts)
+			if err != nil {
+				err = msgp.WrapError(err)
+				return
+			}
+		}
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *EnvoyExtension) Msgsize() (s int) {
+	s = 1 + 5 + msgp.StringPrefixSize + len(z.Name) + 9 + msgp.BoolSize + 10 + msgp.MapHeaderSize
+	if z.Arguments != nil {
+		for za0001, za0002 := range z.Arguments {
+			_ = za0002
+			s += msgp.StringPrefixSize + len(za0001) + msgp.GuessSize(za0002)
+		}
+	}
+	s += 14 + msgp.StringPrefixSize + len(z.ConsulVersion) + 13 + msgp.StringPrefixSize + len(z.EnvoyVersion)
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
 func (z *Expose) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// map header, size 3
@@ -242,79 +473,130 @@ func (z MeshGateway) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Proxy) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 11
-	// string "DestinationServiceName"
-	o = append(o, 0x8b, 0xb6, 0x44, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x4e, 0x61, 0x6d, 0x65)
-	o = msgp.AppendString(o, z.DestinationServiceName)
-	// string "DestinationServiceID"
-	o = append(o, 0xb4, 0x44, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x49, 0x44)
-	o = msgp.AppendString(o, z.DestinationServiceID)
-	// string "LocalServiceAddress"
-	o = append(o, 0xb3, 0x4c, 0x6f, 0x63, 0x61, 0x6c, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73)
-	o = msgp.AppendString(o, z.LocalServiceAddress)
-	// string "LocalServicePort"
-	o = append(o, 0xb0, 0x4c, 0x6f, 0x63, 0x61, 0x6c, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x50, 0x6f, 0x72, 0x74)
-	o = msgp.AppendInt(o, z.LocalServicePort)
-	// string "LocalServiceSocketPath"
-	o = append(o, 0xb6, 0x4c, 0x6f, 0x63, 0x61, 0x6c, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x53, 0x6f, 0x63, 0x6b, 0x65, 0x74, 0x50, 0x61, 0x74, 0x68)
-	o = msgp.AppendString(o, z.LocalServiceSocketPath)
-	// string "Mode"
-	o = append(o, 0xa4, 0x4d, 0x6f, 0x64, 0x65)
-	o = msgp.AppendString(o, z.Mode)
-	// string "Config"
-	o = append(o, 0xa6, 0x43, 0x6f, 0x6e, 0x66, 0x69, 0x67)
-	if z.Config == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendMapHeader(o, uint32(len(z.Config)))
-		for za0001, za0002 := range z.Config {
-			o = msgp.AppendString(o, za0001)
-			o, err = msgp.AppendIntf(o, za0002)
-			if err != nil {
-				err = msgp.WrapError(err, "Config", za0001)
-				return
+	// check for omitted fields
+	zb0001Len := uint32(14)
+	var zb0001Mask uint16 /* 14 bits */
+	_ = zb0001Mask
+	if z.MutualTLSMode == "" {
+		zb0001Len--
+		zb0001Mask |= 0x800
+	}
+	if z.AccessLogs == nil {
+		zb0001Len--
+		zb0001Mask |= 0x1000
+	}
+	if z.EnvoyExtensions == nil {
+		zb0001Len--
+		zb0001Mask |= 0x2000
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "DestinationServiceName"
+		o = append(o, 0xb6, 0x44, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x4e, 0x61, 0x6d, 0x65)
+		o = msgp.AppendString(o, z.DestinationServiceName)
+		// string "DestinationServiceID"
+		o = append(o, 0xb4, 0x44, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x49, 0x44)
+		o = msgp.AppendString(o, z.DestinationServiceID)
+		// string "LocalServiceAddress"
+		o = append(o, 0xb3, 0x4c, 0x6f, 0x63, 0x61, 0x6c, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73)
+		o = msgp.AppendString(o, z.LocalServiceAddress)
+		// string "LocalServicePort"
+		o = append(o, 0xb0, 0x4c, 0x6f, 0x63, 0x61, 0x6c, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x50, 0x6f, 0x72, 0x74)
+		o = msgp.AppendInt(o, z.LocalServicePort)
+		// string "LocalServiceSocketPath"
+		o = append(o, 0xb6, 0x4c, 0x6f, 0x63, 0x61, 0x6c, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x53, 0x6f, 0x63, 0x6b, 0x65, 0x74, 0x50, 0x61, 0x74, 0x68)
+		o = msgp.AppendString(o, z.LocalServiceSocketPath)
+		// string "Mode"
+		o = append(o, 0xa4, 0x4d, 0x6f, 0x64, 0x65)
+		o = msgp.AppendString(o, z.Mode)
+		// string "Config"
+		o = append(o, 0xa6, 0x43, 0x6f, 0x6e, 0x66, 0x69, 0x67)
+		if z.Config == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendMapHeader(o, uint32(len(z.Config)))
+			for za0001, za0002 := range z.Config {
+				o = msgp.AppendString(o, za0001)
+				o, err = msgp.AppendIntf(o, za0002)
+				if err != nil {
+					err = msgp.WrapError(err, "Config", za0001)
+					return
+				}
 			}
 		}
-	}
-	// string "Upstreams"
-	o = append(o, 0xa9, 0x55, 0x70, 0x73, 0x74, 0x72, 0x65, 0x61, 0x6d, 0x73)
-	if z.Upstreams == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Upstreams)))
-		for za0003 := range z.Upstreams {
-			o, err = z.Upstreams[za0003].MarshalMsg(o)
-			if err != nil {
-				err = msgp.WrapError(err, "Upstreams", za0003)
-				return
+		// string "Upstreams"
+		o = append(o, 0xa9, 0x55, 0x70, 0x73, 0x74, 0x72, 0x65, 0x61, 0x6d, 0x73)
+		if z.Upstreams == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Upstreams)))
+			for za0003 := range z.Upstreams {
+				o, err = z.Upstreams[za0003].MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Upstreams", za0003)
+					return
+				}
 			}
 		}
-	}
-	// string "MeshGateway"
-	o = append(o, 0xab, 0x4d, 0x65, 0x73, 0x68, 0x47, 0x61, 0x74, 0x65, 0x77, 0x61, 0x79)
-	// map header, size 1
-	// string "Mode"
-	o = append(o, 0x81, 0xa4, 0x4d, 0x6f, 0x64, 0x65)
-	o = msgp.AppendString(o, z.MeshGateway.Mode)
-	// string "Expose"
-	o = append(o, 0xa6, 0x45, 0x78, 0x70, 0x6f, 0x73, 0x65)
-	o, err = z.Expose.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "Expose")
-		return
-	}
-	// string "TransparentProxy"
-	o = append(o, 0xb0, 0x54, 0x72, 0x61, 0x6e, 0x73, 0x70, 0x61, 0x72, 0x65, 0x6e, 0x74, 0x50, 0x72, 0x6f, 0x78, 0x79)
-	if z.TransparentProxy == nil {
-		o = msgp.AppendNil(o)
-	} else {
-		// map header, size 2
-		// string "OutboundListenerPort"
-		o = append(o, 0x82, 0xb4, 0x4f, 0x75, 0x74, 0x62, 0x6f, 0x75, 0x6e, 0x64, 0x4c, 0x69, 0x73, 0x74, 0x65, 0x6e, 0x65, 0x72, 0x50, 0x6f, 0x72, 0x74)
-		o = msgp.AppendInt(o, z.TransparentProxy.OutboundListenerPort)
-		// string "DialedDirectly"
-		o = append(o, 0xae, 0x44, 0x69, 0x61, 0x6c, 0x65, 0x64, 0x44, 0x69, 0x72, 0x65, 0x63, 0x74, 0x6c, 0x79)
-		o = msgp.AppendBool(o, z.TransparentProxy.DialedDirectly)
+		// string "MeshGateway"
+		o = append(o, 0xab, 0x4d, 0x65, 0x73, 0x68, 0x47, 0x61, 0x74, 0x65, 0x77, 0x61, 0x79)
+		// map header, size 1
+		// string "Mode"
+		o = append(o, 0x81, 0xa4, 0x4d, 0x6f, 0x64, 0x65)
+		o = msgp.AppendString(o, z.MeshGateway.Mode)
+		// string "Expose"
+		o = append(o, 0xa6, 0x45, 0x78, 0x70, 0x6f, 0x73, 0x65)
+		o, err = z.Expose.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "Expose")
+			return
+		}
+		// string "TransparentProxy"
+		o = append(o, 0xb0, 0x54, 0x72, 0x61, 0x6e, 0x73, 0x70, 0x61, 0x72, 0x65, 0x6e, 0x74, 0x50, 0x72, 0x6f, 0x78, 0x79)
+		if z.TransparentProxy == nil {
+			o = msgp.AppendNil(o)
+		} else {
+			// map header, size 2
+			// string "OutboundListenerPort"
+			o = append(o, 0x82, 0xb4, 0x4f, 0x75, 0x74, 0x62, 0x6f, 0x75, 0x6e, 0x64, 0x4c, 0x69, 0x73, 0x74, 0x65, 0x6e, 0x65, 0x72, 0x50, 0x6f, 0x72, 0x74)
+			o = msgp.AppendInt(o, z.TransparentProxy.OutboundListenerPort)
+			// string "DialedDirectly"
+			o = append(o, 0xae, 0x44, 0x69, 0x61, 0x6c, 0x65, 0x64, 0x44, 0x69, 0x72, 0x65, 0x63, 0x74, 0x6c, 0x79)
+			o = msgp.AppendBool(o, z.TransparentProxy.DialedDirectly)
+		}
+		if (zb0001Mask & 0x800) == 0 { // if not omitted
+			// string "MutualTLSMode"
+			o = append(o, 0xad, 0x4d, 0x75, 0x74, 0x75, 0x61, 0x6c, 0x54, 0x4c, 0x53, 0x4d, 0x6f, 0x64, 0x65)
+			o = msgp.AppendString(o, z.MutualTLSMode)
+		}
+		if (zb0001Mask & 0x1000) == 0 { // if not omitted
+			// string "AccessLogs"
+			o = append(o, 0xaa, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x4c, 0x6f, 0x67, 0x73)
+			if z.AccessLogs == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				o, err = z.AccessLogs.MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "AccessLogs")
+					return
+				}
+			}
+		}
+		if (zb0001Mask & 0x2000) == 0 { // if not omitted
+			// string "EnvoyExtensions"
+			o = append(o, 0xaf, 0x45, 0x6e, 0x76, 0x6f, 0x79, 0x45, 0x78, 0x74, 0x65, 0x6e, 0x73, 0x69, 0x6f, 0x6e, 0x73)
+			o = msgp.AppendArrayHeader(o, uint32(len(z.EnvoyExtensions)))
+			for za0004 := range z.EnvoyExtensions {
+				o, err = z.EnvoyExtensions[za0004].MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "EnvoyExtensions", za0004)
+					return
+				}
+			}
+		}
 	}
 	return
 }
@@ -511,6 +793,48 @@ func (z *Proxy) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					}
 				}
 			}
+		case "MutualTLSMode":
+			z.MutualTLSMode, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "MutualTLSMode")
+				return
+			}
+		case "AccessLogs":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.AccessLogs = nil
+			} else {
+				if z.AccessLogs == nil {
+					z.AccessLogs = new(AccessLogs)
+				}
+				bts, err = z.AccessLogs.UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "AccessLogs")
+					return
+				}
+			}
+		case "EnvoyExtensions":
+			var zb0006 uint32
+			zb0006, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "EnvoyExtensions")
+				return
+			}
+			if cap(z.EnvoyExtensions) >= int(zb0006) {
+				z.EnvoyExtensions = (z.EnvoyExtensions)[:zb0006]
+			} else {
+				z.EnvoyExtensions = make([]EnvoyExtension, zb0006)
+			}
+			for za0004 := range z.EnvoyExtensions {
+				bts, err = z.EnvoyExtensions[za0004].UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "EnvoyExtensions", za0004)
+					return
+				}
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -541,6 +865,16 @@ func (z *Proxy) Msgsize() (s int) {
 		s += msgp.NilSize
 	} else {
 		s += 1 + 21 + msgp.IntSize + 15 + msgp.BoolSize
+	}
+	s += 14 + msgp.StringPrefixSize + len(z.MutualTLSMode) + 11
+	if z.AccessLogs == nil {
+		s += msgp.NilSize
+	} else {
+		s += z.AccessLogs.Msgsize()
+	}
+	s += 16 + msgp.ArrayHeaderSize
+	for za0004 := range z.EnvoyExtensions {
+		s += z.EnvoyExtensions[za0004].Msgsize()
 	}
 	return
 }
@@ -609,58 +943,76 @@ func (z TransparentProxy) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Upstream) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 12
-	// string "DestinationType"
-	o = append(o, 0x8c, 0xaf, 0x44, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x54, 0x79, 0x70, 0x65)
-	o = msgp.AppendString(o, z.DestinationType)
-	// string "DestinationNamespace"
-	o = append(o, 0xb4, 0x44, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x4e, 0x61, 0x6d, 0x65, 0x73, 0x70, 0x61, 0x63, 0x65)
-	o = msgp.AppendString(o, z.DestinationNamespace)
-	// string "DestinationPartition"
-	o = append(o, 0xb4, 0x44, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x50, 0x61, 0x72, 0x74, 0x69, 0x74, 0x69, 0x6f, 0x6e)
-	o = msgp.AppendString(o, z.DestinationPartition)
-	// string "DestinationPeer"
-	o = append(o, 0xaf, 0x44, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x50, 0x65, 0x65, 0x72)
-	o = msgp.AppendString(o, z.DestinationPeer)
-	// string "DestinationName"
-	o = append(o, 0xaf, 0x44, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x4e, 0x61, 0x6d, 0x65)
-	o = msgp.AppendString(o, z.DestinationName)
-	// string "Datacenter"
-	o = append(o, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Datacenter)
-	// string "LocalBindAddress"
-	o = append(o, 0xb0, 0x4c, 0x6f, 0x63, 0x61, 0x6c, 0x42, 0x69, 0x6e, 0x64, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73)
-	o = msgp.AppendString(o, z.LocalBindAddress)
-	// string "LocalBindPort"
-	o = append(o, 0xad, 0x4c, 0x6f, 0x63, 0x61, 0x6c, 0x42, 0x69, 0x6e, 0x64, 0x50, 0x6f, 0x72, 0x74)
-	o = msgp.AppendInt(o, z.LocalBindPort)
-	// string "LocalBindSocketPath"
-	o = append(o, 0xb3, 0x4c, 0x6f, 0x63, 0x61, 0x6c, 0x42, 0x69, 0x6e, 0x64, 0x53, 0x6f, 0x63, 0x6b, 0x65, 0x74, 0x50, 0x61, 0x74, 0x68)
-	o = msgp.AppendString(o, z.LocalBindSocketPath)
-	// string "LocalBindSocketMode"
-	o = append(o, 0xb3, 0x4c, 0x6f, 0x63, 0x61, 0x6c, 0x42, 0x69, 0x6e, 0x64, 0x53, 0x6f, 0x63, 0x6b, 0x65, 0x74, 0x4d, 0x6f, 0x64, 0x65)
-	o = msgp.AppendString(o, z.LocalBindSocketMode)
-	// string "Config"
-	o = append(o, 0xa6, 0x43, 0x6f, 0x6e, 0x66, 0x69, 0x67)
-	if z.Config == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendMapHeader(o, uint32(len(z.Config)))
-		for za0001, za0002 := range z.Config {
-			o = msgp.AppendString(o, za0001)
-			o, err = msgp.AppendIntf(o, za0002)
-			if err != nil {
-				err = msgp.WrapError(err, "Config", za0001)
-				return
+	// check for omitted fields
+	zb0001Len := uint32(13)
+	var zb0001Mask uint16 /* 13 bits */
+	_ = zb0001Mask
+	if z.CentrallyConfigured == false {
+		zb0001Len--
+		zb0001Mask |= 0x1000
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "DestinationType"
+		o = append(o, 0xaf, 0x44, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x54, 0x79, 0x70, 0x65)
+		o = msgp.AppendString(o, z.DestinationType)
+		// string "DestinationNamespace"
+		o = append(o, 0xb4, 0x44, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x4e, 0x61, 0x6d, 0x65, 0x73, 0x70, 0x61, 0x63, 0x65)
+		o = msgp.AppendString(o, z.DestinationNamespace)
+		// string "DestinationPartition"
+		o = append(o, 0xb4, 0x44, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x50, 0x61, 0x72, 0x74, 0x69, 0x74, 0x69, 0x6f, 0x6e)
+		o = msgp.AppendString(o, z.DestinationPartition)
+		// string "DestinationPeer"
+		o = append(o, 0xaf, 0x44, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x50, 0x65, 0x65, 0x72)
+		o = msgp.AppendString(o, z.DestinationPeer)
+		// string "DestinationName"
+		o = append(o, 0xaf, 0x44, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x4e, 0x61, 0x6d, 0x65)
+		o = msgp.AppendString(o, z.DestinationName)
+		// string "Datacenter"
+		o = append(o, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Datacenter)
+		// string "LocalBindAddress"
+		o = append(o, 0xb0, 0x4c, 0x6f, 0x63, 0x61, 0x6c, 0x42, 0x69, 0x6e, 0x64, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73)
+		o = msgp.AppendString(o, z.LocalBindAddress)
+		// string "LocalBindPort"
+		o = append(o, 0xad, 0x4c, 0x6f, 0x63, 0x61, 0x6c, 0x42, 0x69, 0x6e, 0x64, 0x50, 0x6f, 0x72, 0x74)
+		o = msgp.AppendInt(o, z.LocalBindPort)
+		// string "LocalBindSocketPath"
+		o = append(o, 0xb3, 0x4c, 0x6f, 0x63, 0x61, 0x6c, 0x42, 0x69, 0x6e, 0x64, 0x53, 0x6f, 0x63, 0x6b, 0x65, 0x74, 0x50, 0x61, 0x74, 0x68)
+		o = msgp.AppendString(o, z.LocalBindSocketPath)
+		// string "LocalBindSocketMode"
+		o = append(o, 0xb3, 0x4c, 0x6f, 0x63, 0x61, 0x6c, 0x42, 0x69, 0x6e, 0x64, 0x53, 0x6f, 0x63, 0x6b, 0x65, 0x74, 0x4d, 0x6f, 0x64, 0x65)
+		o = msgp.AppendString(o, z.LocalBindSocketMode)
+		// string "Config"
+		o = append(o, 0xa6, 0x43, 0x6f, 0x6e, 0x66, 0x69, 0x67)
+		if z.Config == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendMapHeader(o, uint32(len(z.Config)))
+			for za0001, za0002 := range z.Config {
+				o = msgp.AppendString(o, za0001)
+				o, err = msgp.AppendIntf(o, za0002)
+				if err != nil {
+					err = msgp.WrapError(err, "Config", za0001)
+					return
+				}
 			}
 		}
+		// string "MeshGateway"
+		o = append(o, 0xab, 0x4d, 0x65, 0x73, 0x68, 0x47, 0x61, 0x74, 0x65, 0x77, 0x61, 0x79)
+		// map header, size 1
+		// string "Mode"
+		o = append(o, 0x81, 0xa4, 0x4d, 0x6f, 0x64, 0x65)
+		o = msgp.AppendString(o, z.MeshGateway.Mode)
+		if (zb0001Mask & 0x1000) == 0 { // if not omitted
+			// string "CentrallyConfigured"
+			o = append(o, 0xb3, 0x43, 0x65, 0x6e, 0x74, 0x72, 0x61, 0x6c, 0x6c, 0x79, 0x43, 0x6f, 0x6e, 0x66, 0x69, 0x67, 0x75, 0x72, 0x65, 0x64)
+			o = msgp.AppendBool(o, z.CentrallyConfigured)
+		}
 	}
-	// string "MeshGateway"
-	o = append(o, 0xab, 0x4d, 0x65, 0x73, 0x68, 0x47, 0x61, 0x74, 0x65, 0x77, 0x61, 0x79)
-	// map header, size 1
-	// string "Mode"
-	o = append(o, 0x81, 0xa4, 0x4d, 0x6f, 0x64, 0x65)
-	o = msgp.AppendString(o, z.MeshGateway.Mode)
 	return
 }
 
@@ -804,6 +1156,12 @@ func (z *Upstream) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					}
 				}
 			}
+		case "CentrallyConfigured":
+			z.CentrallyConfigured, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "CentrallyConfigured")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -825,6 +1183,6 @@ func (z *Upstream) Msgsize() (s int) {
 			s += msgp.StringPrefixSize + len(za0001) + msgp.GuessSize(za0002)
 		}
 	}
-	s += 12 + 1 + 5 + msgp.StringPrefixSize + len(z.MeshGateway.Mode)
+	s += 12 + 1 + 5 + msgp.StringPrefixSize + len(z.MeshGateway.Mode) + 20 + msgp.BoolSize
 	return
 }

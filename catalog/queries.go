@@ -41,6 +41,8 @@ type Nodes struct {
 type OnNode struct {
 	Node   string
 	Filter string // of the services
+
+	MergeCentralConfig bool `msg:"MergeCentralConfig,omitempty"` // see CentralConfig
 }
 
 // NodeServices is a node with its services by their identifiers.
@@ -92,6 +94,8 @@ type ServiceNodes struct {
 	Near     string
 	Connect  bool
 	Imported bool
+
+	MergeCentralConfig bool `msg:"MergeCentralConfig,omitempty"` // see CentralConfig
 }
 
 // GatewayServices asks for the services that a gateway stands before.
@@ -124,6 +128,8 @@ type ServiceHealth struct {
 	Ingress  bool
 	Passing  bool
 	Imported bool
+
+	MergeCentralConfig bool `msg:"MergeCentralConfig,omitempty"` // see CentralConfig
 }
 
 // An Entry is an instance with its node and all checks that tell its health: the node's own, then those of the instance.

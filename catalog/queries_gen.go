@@ -1306,13 +1306,31 @@ func (z Nodes) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z OnNode) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 2
-	// string "Node"
-	o = append(o, 0x82, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
-	o = msgp.AppendString(o, z.Node)
-	// string "Filter"
-	o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Filter)
+	// check for omitted fields
+	zb0001Len := uint32(3)
+	var zb0001Mask uint8 /* 3 bits */
+	_ = zb0001Mask
+	if z.MergeCentralConfig == false {
+		zb0001Len--
+		zb0001Mask |= 0x4
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Node"
+		o = append(o, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
+		o = msgp.AppendString(o, z.Node)
+		// string "Filter"
+		o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Filter)
+		if (zb0001Mask & 0x4) == 0 { // if not omitted
+			// string "MergeCentralConfig"
+			o = append(o, 0xb2, 0x4d, 0x65, 0x72, 0x67, 0x65, 0x43, 0x65, 0x6e, 0x74, 0x72, 0x61, 0x6c, 0x43, 0x6f, 0x6e, 0x66, 0x69, 0x67)
+			o = msgp.AppendBool(o, z.MergeCentralConfig)
+		}
+	}
 	return
 }
 
@@ -1346,6 +1364,12 @@ func (z *OnNode) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Filter")
 				return
 			}
+		case "MergeCentralConfig":
+			z.MergeCentralConfig, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "MergeCentralConfig")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -1360,7 +1384,7 @@ func (z *OnNode) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z OnNode) Msgsize() (s int) {
-	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 7 + msgp.StringPrefixSize + len(z.Filter)
+	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 7 + msgp.StringPrefixSize + len(z.Filter) + 19 + msgp.BoolSize
 	return
 }
 
@@ -1478,34 +1502,52 @@ func (z *ServiceChecks) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *ServiceHealth) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 9
-	// string "Service"
-	o = append(o, 0x89, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
-	o = msgp.AppendString(o, z.Service)
-	// string "Tags"
-	o = append(o, 0xa4, 0x54, 0x61, 0x67, 0x73)
-	o = msgp.AppendString(o, string(z.Tags))
-	// string "NodeMeta"
-	o = append(o, 0xa8, 0x4e, 0x6f, 0x64, 0x65, 0x4d, 0x65, 0x74, 0x61)
-	o = msgp.AppendString(o, textOfPairs(z.NodeMeta))
-	// string "Filter"
-	o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Filter)
-	// string "Near"
-	o = append(o, 0xa4, 0x4e, 0x65, 0x61, 0x72)
-	o = msgp.AppendString(o, z.Near)
-	// string "Connect"
-	o = append(o, 0xa7, 0x43, 0x6f, 0x6e, 0x6e, 0x65, 0x63, 0x74)
-	o = msgp.AppendBool(o, z.Connect)
-	// string "Ingress"
-	o = append(o, 0xa7, 0x49, 0x6e, 0x67, 0x72, 0x65, 0x73, 0x73)
-	o = msgp.AppendBool(o, z.Ingress)
-	// string "Passing"
-	o = append(o, 0xa7, 0x50, 0x61, 0x73, 0x73, 0x69, 0x6e, 0x67)
-	o = msgp.AppendBool(o, z.Passing)
-	// string "Imported"
-	o = append(o, 0xa8, 0x49, 0x6d, 0x70, 0x6f, 0x72, 0x74, 0x65, 0x64)
-	o = msgp.AppendBool(o, z.Imported)
+	// check for omitted fields
+	zb0001Len := uint32(10)
+	var zb0001Mask uint16 /* 10 bits */
+	_ = zb0001Mask
+	if z.MergeCentralConfig == false {
+		zb0001Len--
+		zb0001Mask |= 0x200
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Service"
+		o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
+		o = msgp.AppendString(o, z.Service)
+		// string "Tags"
+		o = append(o, 0xa4, 0x54, 0x61, 0x67, 0x73)
+		o = msgp.AppendString(o, string(z.Tags))
+		// string "NodeMeta"
+		o = append(o, 0xa8, 0x4e, 0x6f, 0x64, 0x65, 0x4d, 0x65, 0x74, 0x61)
+		o = msgp.AppendString(o, textOfPairs(z.NodeMeta))
+		// string "Filter"
+		o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Filter)
+		// string "Near"
+		o = append(o, 0xa4, 0x4e, 0x65, 0x61, 0x72)
+		o = msgp.AppendString(o, z.Near)
+		// string "Connect"
+		o = append(o, 0xa7, 0x43, 0x6f, 0x6e, 0x6e, 0x65, 0x63, 0x74)
+		o = msgp.AppendBool(o, z.Connect)
+		// string "Ingress"
+		o = append(o, 0xa7, 0x49, 0x6e, 0x67, 0x72, 0x65, 0x73, 0x73)
+		o = msgp.AppendBool(o, z.Ingress)
+		// string "Passing"
+		o = append(o, 0xa7, 0x50, 0x61, 0x73, 0x73, 0x69, 0x6e, 0x67)
+		o = msgp.AppendBool(o, z.Passing)
+		// string "Imported"
+		o = append(o, 0xa8, 0x49, 0x6d, 0x70, 0x6f, 0x72, 0x74, 0x65, 0x64)
+		o = msgp.AppendBool(o, z.Imported)
+		if (zb0001Mask & 0x200) == 0 { // if not omitted
+			// string "MergeCentralConfig"
+			o = append(o, 0xb2, 0x4d, 0x65, 0x72, 0x67, 0x65, 0x43, 0x65, 0x6e, 0x74, 0x72, 0x61, 0x6c, 0x43, 0x6f, 0x6e, 0x66, 0x69, 0x67)
+			o = msgp.AppendBool(o, z.MergeCentralConfig)
+		}
+	}
 	return
 }
 
@@ -1589,6 +1631,12 @@ func (z *ServiceHealth) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Imported")
 				return
 			}
+		case "MergeCentralConfig":
+			z.MergeCentralConfig, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "MergeCentralConfig")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -1603,35 +1651,53 @@ func (z *ServiceHealth) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *ServiceHealth) Msgsize() (s int) {
-	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 5 + msgp.StringPrefixSize + len(string(z.Tags)) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 8 + msgp.BoolSize + 8 + msgp.BoolSize + 8 + msgp.BoolSize + 9 + msgp.BoolSize
+	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 5 + msgp.StringPrefixSize + len(string(z.Tags)) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 8 + msgp.BoolSize + 8 + msgp.BoolSize + 8 + msgp.BoolSize + 9 + msgp.BoolSize + 19 + msgp.BoolSize
 	return
 }
 
 // MarshalMsg implements msgp.Marshaler
 func (z *ServiceNodes) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 7
-	// string "Service"
-	o = append(o, 0x87, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
-	o = msgp.AppendString(o, z.Service)
-	// string "Tags"
-	o = append(o, 0xa4, 0x54, 0x61, 0x67, 0x73)
-	o = msgp.AppendString(o, string(z.Tags))
-	// string "NodeMeta"
-	o = append(o, 0xa8, 0x4e, 0x6f, 0x64, 0x65, 0x4d, 0x65, 0x74, 0x61)
-	o = msgp.AppendString(o, textOfPairs(z.NodeMeta))
-	// string "Filter"
-	o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Filter)
-	// string "Near"
-	o = append(o, 0xa4, 0x4e, 0x65, 0x61, 0x72)
-	o = msgp.AppendString(o, z.Near)
-	// string "Connect"
-	o = append(o, 0xa7, 0x43, 0x6f, 0x6e, 0x6e, 0x65, 0x63, 0x74)
-	o = msgp.AppendBool(o, z.Connect)
-	// string "Imported"
-	o = append(o, 0xa8, 0x49, 0x6d, 0x70, 0x6f, 0x72, 0x74, 0x65, 0x64)
-	o = msgp.AppendBool(o, z.Imported)
+	// check for omitted fields
+	zb0001Len := uint32(8)
+	var zb0001Mask uint8 /* 8 bits */
+	_ = zb0001Mask
+	if z.MergeCentralConfig == false {
+		zb0001Len--
+		zb0001Mask |= 0x80
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Service"
+		o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
+		o = msgp.AppendString(o, z.Service)
+		// string "Tags"
+		o = append(o, 0xa4, 0x54, 0x61, 0x67, 0x73)
+		o = msgp.AppendString(o, string(z.Tags))
+		// string "NodeMeta"
+		o = append(o, 0xa8, 0x4e, 0x6f, 0x64, 0x65, 0x4d, 0x65, 0x74, 0x61)
+		o = msgp.AppendString(o, textOfPairs(z.NodeMeta))
+		// string "Filter"
+		o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Filter)
+		// string "Near"
+		o = append(o, 0xa4, 0x4e, 0x65, 0x61, 0x72)
+		o = msgp.AppendString(o, z.Near)
+		// string "Connect"
+		o = append(o, 0xa7, 0x43, 0x6f, 0x6e, 0x6e, 0x65, 0x63, 0x74)
+		o = msgp.AppendBool(o, z.Connect)
+		// string "Imported"
+		o = append(o, 0xa8, 0x49, 0x6d, 0x70, 0x6f, 0x72, 0x74, 0x65, 0x64)
+		o = msgp.AppendBool(o, z.Imported)
+		if (zb0001Mask & 0x80) == 0 { // if not omitted
+			// string "MergeCentralConfig"
+			o = append(o, 0xb2, 0x4d, 0x65, 0x72, 0x67, 0x65, 0x43, 0x65, 0x6e, 0x74, 0x72, 0x61, 0x6c, 0x43, 0x6f, 0x6e, 0x66, 0x69, 0x67)
+			o = msgp.AppendBool(o, z.MergeCentralConfig)
+		}
+	}
 	return
 }
 
@@ -1703,6 +1769,12 @@ func (z *ServiceNodes) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Imported")
 				return
 			}
+		case "MergeCentralConfig":
+			z.MergeCentralConfig, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "MergeCentralConfig")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -1717,7 +1789,7 @@ func (z *ServiceNodes) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *ServiceNodes) Msgsize() (s int) {
-	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 5 + msgp.StringPrefixSize + len(string(z.Tags)) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 8 + msgp.BoolSize + 9 + msgp.BoolSize
+	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 5 + msgp.StringPrefixSize + len(string(z.Tags)) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 8 + msgp.BoolSize + 9 + msgp.BoolSize + 19 + msgp.BoolSize
 	return
 }
 

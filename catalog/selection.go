@@ -20,6 +20,7 @@ type selection struct {
 	connect  bool
 	ingress  bool
 	imported bool
+	merge    bool // apply CentralConfig
 }
 
 // gatewayRows prefixes the row keys of gateways, which sorts them after all instances. Folded names are valid UTF-8 and
@@ -51,6 +52,7 @@ func (q *selection) gateways(tx *state.Tx) (kind string, names []string, index u
 
 // scan visits the instances of a span with their nodes.
 func (q *selection) scan(tx *state.Tx, span list.Span, visit func(key string, n *Node, i *Instance)) {
+	merge := q.catalog.central(q.merge).Merger(tx)
 	show := func(group string, i *Instance) {
 		n := nodeWithMeta(tx, i.Node, q.meta)
 		if n == nil || (i.PeerName != "") != q.imported || !i.tagged(q.tags) {
@@ -59,7 +61,7 @@ func (q *selection) scan(tx *state.Tx, span list.Span, visit func(key string, n 
 		if i.Kind == TerminatingGateway && q.catalog.Gateways != nil {
 			i, _ = q.catalog.withLinkedVirtualIPs(tx, i)
 		}
-		visit(group+i.key(), n, i)
+		visit(group+i.key(), n, merge(i))
 	}
 	if by, _ := q.by(); !q.ingress {
 		for i := range instances.Prefix(tx, by, fold(q.service)+span.Prefix) {
@@ -82,6 +84,10 @@ func (q *selection) scan(tx *state.Tx, span list.Span, visit func(key string, n 
 // changed marks the instances that changed, or whose node did. Gateways also depend on config entries; they are few, so
 // all of them are evaluated again.
 func (q *selection) changed(c *list.Changes) {
+	if q.merge { // a config entry can change every row
+		c.MarkPrefix("")
+		return
+	}
 	by, _ := q.by()
 	markWithin(c, instances, by, fold(q.service))
 	c.Each(nodes, "id", c.MarkPrefix)
@@ -106,7 +112,7 @@ func markWithin(c *list.Changes, table list.Table, index, key string) {
 func (q *selection) index(tx *state.Tx, _ []list.Span, _ uint64) uint64 {
 	_, indexRow := q.by()
 	_, names, index := q.gateways(tx)
-	index = max(index, changed(tx, indexRow, q.service, instances.Name()))
+	index = max(index, changed(tx, indexRow, q.service, instances.Name()), q.catalog.central(q.merge).Watch(tx))
 	for _, name := range names {
 		index = max(index, changed(tx, serviceIndex, name, instances.Name()))
 	}

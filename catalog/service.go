@@ -24,7 +24,10 @@ type Service struct {
 	Datacenter string // of the nodes that are registered without one
 	// Distance estimates the round trip between two nodes; ok is false if it is not known. Nil knows of none.
 	Distance func(tx *state.Tx, a, b string) (rtt time.Duration, ok bool)
-	Gateways Gateways // nil knows of none
+	Gateways Gateways      // nil knows of none
+	Central  CentralConfig // may be nil
+	// HasOldServers reports whether a Raft peer may run version 0.1.0. Nil means that none does.
+	HasOldServers func() bool
 }
 
 // Register writes a node with a service and checks. Who may not write the node may repeat it as it stands.
@@ -36,6 +39,9 @@ func (s *Service) Register(ctx context.Context, az acl.Authorizer, r *Register) 
 		return false, err
 	}
 	s.keepNodeSpelling(r)
+	if r.Service != nil {
+		s.DropUnsupported(r.Service)
+	}
 	_, err := s.Log.Apply(ctx, r)
 	return err == nil, err
 }
@@ -241,6 +247,7 @@ func (i *Instance) Prepare(node string) error {
 	if i.Weights == nil || i.Weights.validate() != nil { // Consul's client sends zeros for what it does not set
 		i.Weights = &Weights{Passing: 1, Warning: 1}
 	}
+	i.Proxy.dropEmptyFields()
 	return printable(i.ID, i.Service, i.Kind, i.Address, i.Proxy.DestinationServiceName)
 }
 

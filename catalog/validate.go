@@ -190,6 +190,9 @@ func validateUpstreams(upstreams []Upstream) several {
 			wrong = append(wrong, err)
 			continue
 		}
+		if u.CentrallyConfigured {
+			continue
+		}
 		if at := u.listener(); seen[at] {
 			wrong = append(wrong, fmt.Sprintf("upstreams cannot contain duplicates by local bind address and port or unix path; %q is specified twice", at))
 		} else {
@@ -205,9 +208,9 @@ func (u *Upstream) validate() string {
 		return fmt.Sprintf("unknown upstream destination type: %q", u.DestinationType)
 	case u.DestinationName == "":
 		return "upstream destination name cannot be empty"
-	case u.DestinationName == "*":
+	case u.DestinationName == "*" && !u.CentrallyConfigured:
 		return "upstream destination name cannot be a wildcard"
-	case u.LocalBindPort == 0 && u.LocalBindSocketPath == "":
+	case u.LocalBindPort == 0 && u.LocalBindSocketPath == "" && !u.CentrallyConfigured:
 		return "upstream local bind port or local socket path must be defined and nonzero"
 	}
 	return ""

@@ -62,8 +62,7 @@ func decodeDefinition(r *http.Request, body any, t reflect.Type) error {
 // otherKeys are keys that stand for others, by the type they occur in, written small; "" are those that say nothing here.
 var otherKeys = map[reflect.Type]map[string]string{
 	reflect.TypeFor[catalog.CheckDefinition]():   {"args": "ScriptArgs"},
-	reflect.TypeFor[catalog.Proxy]():             {"envoyextensions": "", "accesslogs": "", "mutualtlsmode": ""},
-	reflect.TypeFor[catalog.Upstream]():          {"centrallyconfigured": "", "ingresshosts": ""},
+	reflect.TypeFor[catalog.Upstream]():          {"ingresshosts": ""},
 	reflect.TypeFor[catalog.ExposePath]():        {"parsedfromcheck": ""},
 	reflect.TypeFor[catalog.ConnectDefinition](): {"proxy": ""},
 }

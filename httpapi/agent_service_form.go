@@ -168,6 +168,7 @@ func showProxy(p *catalog.Proxy) *AgentServiceConnectProxyConfig {
 			DestinationName: u.DestinationName, Datacenter: u.Datacenter, LocalBindAddress: u.LocalBindAddress,
 			LocalBindPort: u.LocalBindPort, LocalBindSocketPath: u.LocalBindSocketPath,
 			LocalBindSocketMode: u.LocalBindSocketMode, Config: u.Config, MeshGateway: MeshGatewayConfig(u.MeshGateway),
+			CentrallyConfigured: u.CentrallyConfigured,
 		})
 	}
 	return shown

@@ -207,10 +207,11 @@ func TestServiceBodies(t *testing.T) {
 			Name: "web", Check: &catalog.CheckDefinition{ScriptArgs: []string{"a", "b"}, Interval: 10e9, DockerContainerID: "c",
 				Header: map[string][]string{"X_y": {"1"}}},
 			Checks: []*catalog.CheckDefinition{{TTL: 1e9}}},
-		`{"Name":"p","Proxy":{"destination_service_name":"d","config":{"local_x":1},"envoy_extensions":[],"upstreams":[{"local_bind_port":5,"config":{"a_b":true}}]},
+		`{"Name":"p","Proxy":{"destination_service_name":"d","config":{"local_x":1},"envoy_extensions":[{"name":"x"}],"upstreams":[{"local_bind_port":5,"config":{"a_b":true}}]},
 		  "Connect":{"sidecar_service":{"check":{"tcp_use_tls":true}}}}`: {
 			Name: "p", Proxy: &catalog.Proxy{DestinationServiceName: "d", Config: map[string]any{"local_x": 1.0},
-				Upstreams: []catalog.Upstream{{LocalBindPort: 5, Config: map[string]any{"a_b": true}}}},
+				EnvoyExtensions: []catalog.EnvoyExtension{{Name: "x"}},
+				Upstreams:       []catalog.Upstream{{LocalBindPort: 5, Config: map[string]any{"a_b": true}}}},
 			Connect: &catalog.ConnectDefinition{SidecarService: &catalog.ServiceDefinition{Check: &catalog.CheckDefinition{TCPUseTLS: true}}}},
 	} {
 		got, err := decodeService(httptest.NewRequest(put, "/", strings.NewReader(body)))

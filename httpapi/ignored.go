@@ -20,14 +20,11 @@ import (
 type ignoredFields map[reflect.Type][]string
 
 var (
-	ignoredInProxy = []string{"AccessLogs", "EnvoyExtensions", "MutualTLSMode"}
-
 	// A Token in a body grants nothing: only the request's own token counts.
 	ignoredInRequest = ignoredFields{
 		reflect.TypeFor[catalog.Register]():   {"Token", "CreateIndex", "ModifyIndex"},
 		reflect.TypeFor[catalog.Deregister](): {"Token"},
 		reflect.TypeFor[catalog.Instance]():   {"ContentHash", "Datacenter"},
-		reflect.TypeFor[catalog.Proxy]():      ignoredInProxy,
 		reflect.TypeFor[coordinate.Update]():  {"Token"},
 		reflect.TypeFor[keyringBody]():        {"Token"},
 	}
@@ -39,7 +36,6 @@ var (
 		reflect.TypeFor[catalog.Instance]():          {"Namespace", "Partition", "ContentHash", "Datacenter"},
 		reflect.TypeFor[catalog.ServiceDefinition](): {"Namespace", "Partition"},
 		reflect.TypeFor[catalog.Check]():             {"Namespace", "Partition"},
-		reflect.TypeFor[catalog.Proxy]():             ignoredInProxy,
 		reflect.TypeFor[session.Session]():           {"Namespace"},
 	}
 )

@@ -16,9 +16,6 @@ import (
 	"lictor/internal/view"
 )
 
-// maxMatches bounds for how many services at once intentions are looked up.
-const maxMatches = 256
-
 // readIntention reads an intention. Fields that are not known are left out.
 func readIntention(r *http.Request) (*configentry.Intention, error) {
 	if r.ContentLength > maxBody {
@@ -219,8 +216,8 @@ func (h intentionHandler) match(w http.ResponseWriter, r *http.Request) (any, er
 		return nil, rpc.Errorf(rpc.Internal, "'by' parameter must be one of 'source' or 'destination'")
 	case len(names) == 0:
 		return nil, rpc.Errorf(rpc.Internal, "required query parameter 'name' not set")
-	case len(names) > maxMatches:
-		return nil, badRequest(fmt.Sprintf("parameter 'name' is given %d times: at most %d are allowed", len(names), maxMatches))
+	case len(names) > configentry.MaxMatchNames:
+		return nil, badRequest(fmt.Sprintf("parameter 'name' is given %d times: at most %d are allowed", len(names), configentry.MaxMatchNames))
 	}
 	match := configentry.Match{Source: by == "source"}
 	plain := make([]string, len(names))

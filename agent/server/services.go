@@ -32,6 +32,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 	log := &holdingLog{node, s}
 	keys := kv.NewExpiry(node, s.Log.With("module", "agent.server"))
 	entries := &catalog.Service{Log: node, Datacenter: s.Cfg.Node.Datacenter, Distance: coordinate.Distance, Gateways: configentry.Gateways{}}
+	entries.HasOldServers = func() bool { return s.configEntryVersion(node) == 0 }
 	authority := &ca.Service{Log: node, Enabled: s.HasCA()}
 	pilot := &autopilot.Service{Node: node, Members: s.servers, FetchStats: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {
 		return logStats(ctx, s.Router, rpc.Target{ID: m.ID, Address: m.Address})

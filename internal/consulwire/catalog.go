@@ -115,7 +115,7 @@ func catalogServiceNodes(ctx context.Context, a *Adapter, args *catalogServiceRe
 	}
 	nodes, meta, err := catalogQuery(ctx, a, &args.catalogRequest, catalog.ServiceNodesQuery, catalog.ServiceNodes{
 		Service: args.ServiceName, Tags: args.tags(), NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a),
-		Connect: args.Connect,
+		Connect: args.Connect, MergeCentralConfig: args.MergeCentralConfig,
 	})
 	return catalogServiceNodesReply{convertRows(nodes.Rows, toCatalogServiceNode), meta}, err
 }
@@ -142,7 +142,8 @@ func catalogNodeServiceList(ctx context.Context, a *Adapter, args *catalogNodeRe
 	if args.Node == "" {
 		return catalogNodeListReply{}, rpc.Errorf(rpc.Invalid, "Must provide node")
 	}
-	found, meta, err := catalogQuery(ctx, a, &args.catalogRequest, catalog.NodeServicesQuery, catalog.OnNode{Node: args.Node, Filter: args.Filter})
+	found, meta, err := catalogQuery(ctx, a, &args.catalogRequest, catalog.NodeServicesQuery,
+		catalog.OnNode{Node: args.Node, Filter: args.Filter, MergeCentralConfig: args.MergeCentralConfig})
 	reply := catalogNodeListReply{queryMeta: meta}
 	if found != nil {
 		reply.NodeServices.Node, reply.NodeServices.Services = found.Node, convertRows(found.Services, toCatalogService)

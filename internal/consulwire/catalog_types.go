@@ -78,6 +78,7 @@ func toCatalogService(i *catalog.Instance) *catalogService {
 // toCatalogProxy fills in the optional blocks, which are never nil on the wire.
 func toCatalogProxy(p catalog.Proxy) catalog.Proxy {
 	p.TransparentProxy = cmp.Or(p.TransparentProxy, &catalog.TransparentProxy{})
+	p.AccessLogs = cmp.Or(p.AccessLogs, &catalog.AccessLogs{})
 	return p
 }
 

@@ -60,6 +60,7 @@ func healthServiceNodes(ctx context.Context, a *Adapter, args *catalogServiceReq
 	entries, meta, err := catalogQuery(ctx, a, &args.catalogRequest, catalog.ServiceHealthQuery, catalog.ServiceHealth{
 		Service: args.ServiceName, Tags: args.tags(), NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a),
 		Connect: args.Connect, Ingress: args.Ingress, Passing: args.HealthFilterType == healthOnlyPassing,
+		MergeCentralConfig: args.MergeCentralConfig,
 	})
 	nodes := convertRows(entries.Rows, toHealthEntry)
 	if args.HealthFilterType == healthExcludeCritical {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"lictor/catalog"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/session"
 	"lictor/internal/state"
@@ -42,6 +43,17 @@ func clearAddedFields(cmd state.Command) bool {
 	return true
 }
 
+// proxyOf returns the proxy in a filled command, or nil.
+func proxyOf(cmd state.Command) *catalog.Proxy {
+	switch c := cmd.(type) {
+	case *catalog.Register:
+		return &c.Service.Proxy
+	case *txn.Apply:
+		return &c.Ops[0].Service.Service.Proxy
+	}
+	return nil
+}
+
 // Servers of different versions share a log, so every command has a golden file with all its fields set.
 func TestEncodingOfCommands(t *testing.T) {
 	ids := map[byte]bool{}
@@ -53,6 +65,12 @@ func TestEncodingOfCommands(t *testing.T) {
 		original, extended := kind.New(), kind.New()
 		fill(reflect.ValueOf(original).Elem())
 		fill(reflect.ValueOf(extended).Elem())
+		if proxyOf(extended) != nil {
+			checkGolden(t, fmt.Sprintf("testdata/proxy-%03d-", kind.ID), extended)
+			for _, p := range []*catalog.Proxy{proxyOf(original), proxyOf(extended)} {
+				p.MutualTLSMode, p.AccessLogs, p.EnvoyExtensions, p.Upstreams[0].CentrallyConfigured = "", nil, nil, false
+			}
+		}
 		if clearAddedFields(original) {
 			checkGolden(t, fmt.Sprintf("testdata/extended-%03d-", kind.ID), extended)
 		}

@@ -54,6 +54,11 @@ func (s *Service) Write(ctx context.Context, az acl.Authorizer, ops *Ops) (Respo
 	if refused := s.inspect(az, *ops); refused != nil {
 		return Response{Errors: refused}, nil
 	}
+	for _, op := range *ops {
+		if op.Service != nil {
+			s.Catalog.DropUnsupported(&op.Service.Service)
+		}
+	}
 	for {
 		seen, refused := s.delayed(*ops)
 		if refused != nil {

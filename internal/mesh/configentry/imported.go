@@ -18,15 +18,7 @@ func Import(tx *state.Tx, f consulsnap.Fields) error {
 	if !KnownKind(f.String("Kind")) {
 		return fmt.Errorf("%w %s: unknown kind", consulsnap.ErrNotSupported, name)
 	}
-	for _, part := range slices.Concat(f.Structs("Sources"), f.Struct("Status").Structs("Conditions")) {
-		if err := part.Times("LegacyCreateTime", "LegacyUpdateTime", "LastTransitionTime"); err != nil {
-			return fmt.Errorf("%s: %w", name, err)
-		}
-	}
-	if f.String("Kind") == ProxyDefaults {
-		delete(f, "Protocol") // derived from Config
-	}
-	e, err := parse(Form(f), false)
+	e, err := parseKnownFields(f)
 	if err != nil {
 		return fmt.Errorf("%w: %s: %w", consulsnap.ErrDamaged, name, err)
 	}
@@ -35,11 +27,37 @@ func Import(tx *state.Tx, f consulsnap.Fields) error {
 	}
 	e.CreateIndex, e.ModifyIndex = f.Uint("CreateIndex"), f.Uint("ModifyIndex")
 	store(tx, e, CommandVersion)
-	pruneZeroFields(map[string]any(f))
-	if _, err := Parse(Form(f)); err != nil {
+	if err := checkUnknownFields(f); err != nil {
 		return fmt.Errorf("%w %s: dropped unknown fields: %s", consulsnap.ErrChanged, name, strings.Join(strings.Fields(err.Error()), " "))
 	}
 	return nil
+}
+
+// ParseConsul parses an entry in Consul's MessagePack form. It refuses unknown fields that are set, and modifies f.
+func ParseConsul(f consulsnap.Fields) (*Entry, error) {
+	e, err := parseKnownFields(f)
+	if err != nil {
+		return nil, err
+	}
+	return e, checkUnknownFields(f)
+}
+
+func parseKnownFields(f consulsnap.Fields) (*Entry, error) {
+	for _, part := range slices.Concat(f.Structs("Sources"), f.Struct("Status").Structs("Conditions")) {
+		if err := part.Times("LegacyCreateTime", "LegacyUpdateTime", "LastTransitionTime"); err != nil {
+			return nil, err
+		}
+	}
+	if f.String("Kind") == ProxyDefaults {
+		delete(f, "Protocol") // derived from Config
+	}
+	return parse(Form(f), false)
+}
+
+func checkUnknownFields(f consulsnap.Fields) error {
+	pruneZeroFields(map[string]any(f))
+	_, err := Parse(Form(f))
+	return err
 }
 
 // pruneZeroFields deletes zero fields at any depth and reports whether v is then empty.

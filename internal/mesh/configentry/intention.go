@@ -25,6 +25,7 @@ type Intention struct {
 	SourceType      string
 	Action          string              `json:",omitempty"`
 	Permissions     []*PermissionToCall `json:",omitempty"`
+	JWT             *JWTRequirement     `json:",omitempty"` // of the destination; ignored in writes
 	Meta            map[string]string   `json:",omitempty"`
 	Precedence      int
 	CreatedAt       *time.Time `json:",omitempty"`
@@ -85,8 +86,11 @@ func intentionsOf(e *Entry) ([]*Intention, error) {
 		return nil, err
 	}
 	var all []*Intention
-	for _, s := range c.(*Intentions).Sources {
-		all = append(all, e.intention(s))
+	content := c.(*Intentions)
+	for _, s := range content.Sources {
+		i := e.intention(s)
+		i.JWT = content.JWT
+		all = append(all, i)
 	}
 	return all, nil
 }

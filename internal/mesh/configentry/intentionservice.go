@@ -52,6 +52,9 @@ type ListIntentions struct{ Filter string }
 // OneIntention asks for one, by its ID or else by the services between which it is.
 type OneIntention struct{ ID, Source, Peer, Destination string }
 
+// MaxMatchNames limits the services in one Match request.
+const MaxMatchNames = 256
+
 // Match asks for the intentions that speak of services, as sources or else as destinations.
 type Match struct {
 	Source bool

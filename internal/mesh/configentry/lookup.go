@@ -51,3 +51,14 @@ func WatchKinds(tx *state.Tx, kinds ...string) uint64 {
 	}
 	return tx.Changed(names...)
 }
+
+// EnvoyExtensions returns the extensions of a service in order of application: those of proxy-defaults come first.
+func (l *Lookup) EnvoyExtensions(service string) (all []Extension) {
+	if global := l.ProxyDefaults(); global != nil {
+		all = append(all, global.EnvoyExtensions...)
+	}
+	if own := l.ServiceDefaults(service); own != nil {
+		all = append(all, own.EnvoyExtensions...)
+	}
+	return all
+}

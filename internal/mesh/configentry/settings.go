@@ -191,6 +191,9 @@ type (
 	}
 )
 
+// DefaultProtocol returns the protocol in Config, or "".
+func (p *ProxySettings) DefaultProtocol() string { return p.protocol(false) }
+
 func errNotGlobal(name string) error {
 	return refuse("invalid name (%q), only %q is supported", name, globalName)
 }

@@ -18,11 +18,12 @@ type Chain struct {
 	ServiceName       string
 	Namespace         string
 	Partition         string
-	Datacenter        string            // datacenter it was compiled for
-	CustomizationHash string            `json:",omitempty"` // hash of the overrides that had an effect
-	Default           bool              `json:",omitempty"` // no router, splitter or resolver entry was used
-	Protocol          string            // shared by all services in the chain
-	ServiceMeta       map[string]string `json:",omitempty"`
+	Datacenter        string                  // datacenter it was compiled for
+	CustomizationHash string                  `json:",omitempty"` // hash of the overrides that had an effect
+	Default           bool                    `json:",omitempty"` // no router, splitter or resolver entry was used
+	Protocol          string                  // shared by all services in the chain
+	ServiceMeta       map[string]string       `json:",omitempty"`
+	EnvoyExtensions   []configentry.Extension `json:",omitempty"`
 	StartNode         string
 	Nodes             map[string]*Node
 	Targets           map[string]*Target

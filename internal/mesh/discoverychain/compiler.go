@@ -49,6 +49,7 @@ func Compile(entries *configentry.Lookup, req Request, trustDomain string) (*Cha
 	c.l7 = configentry.IsL7(c.protocol) && (req.Protocol == "" || configentry.IsL7(req.Protocol))
 	c.chain = &Chain{ServiceName: req.Service, Namespace: defaultName, Partition: defaultName, Datacenter: req.Datacenter,
 		Protocol: cmp.Or(req.Protocol, c.protocol), Default: true, Nodes: map[string]*Node{}, Targets: map[string]*Target{}}
+	c.chain.EnvoyExtensions = entries.EnvoyExtensions(req.Service)
 	if d := c.entries.ServiceDefaults(req.Service); d != nil {
 		c.chain.ServiceMeta = d.Meta
 	}

@@ -1,7 +1,7 @@
 package consulexport
 
 import (
-	"strings"
+	"io"
 
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/snapshot/consulsnap"
@@ -10,43 +10,48 @@ import (
 // writeConfigEntries writes each entry as a string of two MessagePack values: its kind, and a request that holds the entry.
 func (s *source) writeConfigEntries(out *encoder) {
 	for _, entry := range s.entries {
-		if entry.Kind == configentry.BoundAPIGateway {
-			continue // Consul derives it from the gateway and its routes.
-		}
-		content, err := entry.Content()
-		if err != nil {
-			out.check(err)
-			return
-		}
-		row := out.fields(content)
-		row["Kind"], row["Name"], row["Hash"] = entry.Kind, entry.Name, entry.Hash
-		row["CreateIndex"], row["ModifyIndex"] = entry.CreateIndex, entry.ModifyIndex
-		request := fields{"Entry": row}
-		switch content := content.(type) {
-		case *configentry.MeshSettings:
-			delete(row, "Kind")
-			delete(row, "Name")
-		case *configentry.Exports:
-			delete(row, "Kind")
-		case *configentry.ProxySettings:
-			row["Protocol"] = defaultProtocol(content.Config)
-			request["Entry"] = out.pack(row)
-		case *configentry.Sameness:
+		switch entry.Kind {
+		case configentry.BoundAPIGateway: // Consul derives it from the gateway and its routes.
+		case configentry.SamenessGroup:
 			out.omitted["sameness-group config entries"]++
-			continue
+		default:
+			out.row(consulsnap.ConfigEntry, append(out.pack(entry.Kind), out.pack(fields{"Entry": out.configEntry(entry)})...))
 		}
-		out.row(consulsnap.ConfigEntry, append(out.pack(entry.Kind), out.pack(request)...))
 	}
 }
 
-// defaultProtocol returns the protocol in the Config of proxy-defaults, which Consul also stores as a field.
-func defaultProtocol(config map[string]any) string {
-	value := config["protocol"]
-	for key := range config {
-		if value == nil && strings.EqualFold(key, "protocol") {
-			value = config[key]
-		}
+// ConfigEntry converts an entry to the value that Consul encodes in snapshots and RPC replies.
+func ConfigEntry(entry *configentry.Entry) (any, error) {
+	e := newEncoder(io.Discard, map[string]int{})
+	value := e.configEntry(entry)
+	return value, e.err
+}
+
+func (e *encoder) configEntry(entry *configentry.Entry) any {
+	content, err := entry.Content()
+	if err != nil {
+		e.check(err)
+		return nil
 	}
-	protocol, _ := value.(string)
-	return strings.ToLower(protocol)
+	row := e.fields(content)
+	row["Kind"], row["Name"], row["Hash"] = entry.Kind, entry.Name, entry.Hash
+	row["CreateIndex"], row["ModifyIndex"] = entry.CreateIndex, entry.ModifyIndex
+	switch content := content.(type) {
+	case *configentry.MeshSettings:
+		delete(row, "Kind")
+		delete(row, "Name")
+	case *configentry.Exports:
+		delete(row, "Kind")
+	case *configentry.BoundGateway:
+		type serviceName struct{ Name string }
+		services := map[serviceName]any{}
+		for name, routes := range content.Services {
+			services[serviceName{name}] = routes
+		}
+		row["Services"] = services
+	case *configentry.ProxySettings:
+		row["Protocol"] = content.DefaultProtocol()
+		return e.pack(row)
+	}
+	return row
 }
