@@ -335,10 +335,19 @@ func query[A comparable, R any](q rpc.Query[A, R], args A) (string, trial) {
 	}
 }
 
+// foreignServiceCSR returns a well-formed request for secret-service in another trust domain.
+func foreignServiceCSR() ca.CSRRequest {
+	csr, _, err := ca.NewLeafRequest(ca.ServiceID("other.consul", "dc1", "secret-service").String())
+	if err != nil {
+		panic(err)
+	}
+	return ca.CSRRequest{CSR: csr}
+}
+
 // publicMethods answer everybody.
 var publicMethods = []string{"Status.Leader", "Status.Peers", "Coordinate.Datacenters", "Catalog.Datacenters", "ConnectCA.Roots", "Servers.Invite", "Operator.LogStats", "Raft.ReadIndex",
-	"AutoConfig.InitialConfiguration",                                                                                                                               // which asks the token that introduces
-	"ACL.Bootstrap", "ACL.Login", "ACL.OIDCAuthURL", "ACL.OIDCCallback", "ACL.Logout", "ACL.TokenSelf", "ACL.Resolve", "ACL.ResolveGlobal", "ACL.ReplicationStatus"} // whoever comes first; to each its own
+	"AutoConfig.InitialConfiguration", "AutoConfig.AgentToken", // which asks the token that introduces
+	"ACL.Bootstrap", "ACL.Login", "ACL.OIDCAuthURL", "ACL.OIDCCallback", "ACL.Logout", "ACL.TokenSelf", "ACL.TokenLinks", "ACL.Resolve", "ACL.ResolveGlobal", "ACL.ReplicationStatus"} // whoever comes first; to each its own
 
 // Each method and query asks, in its own service and not only in the HTTP API. If this fails for a new one, its row is
 // missing below, or it does not ask.
@@ -411,6 +420,9 @@ func TestEveryMethodAsks(t *testing.T) {
 	add(method(raftstore.ReadIndexMethod, raftstore.ReadIndex{}))
 	add(method(server.InviteMethod, nil))
 	add(method(ca.IntroduceMethod, ca.Introduce{}))
+	add(method(ca.AgentTokenMethod, ca.Introduce{}))
+	add(method(ca.SignCSRMethod, foreignServiceCSR()))
+	add(query(aclstore.LinksQuery, aclstore.Self{}))
 	add(method(raftstore.PeersMethod, struct{}{}))
 	add(method(raftstore.ConfigurationMethod, struct{}{}))
 	add(method(raftstore.RemovePeerMethod, raftstore.Peer{ID: "x"}))

@@ -2,15 +2,11 @@ package httpapi
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
 
-	"lictor/catalog/coordinate"
 	"lictor/gossip"
-	"lictor/internal/rpc"
 )
 
 // keyringHandler serves the gossip keyring at /v1/operator/keyring.
@@ -25,32 +21,10 @@ func (h keyringHandler) list(w http.ResponseWriter, r *http.Request) (any, error
 	return h.broadcast(r, &args)
 }
 
-// broadcast runs an operation in this datacenter and, unless it is local-only, in the LAN pools of all others. The error covers
-// every remote datacenter that failed.
 func (h keyringHandler) broadcast(r *http.Request, args *gossip.KeyringRequest) ([]gossip.KeyringAnswer, error) {
 	hdr := header(r)
-	all, err := gossip.KeyringMethod.Call(r.Context(), h.Caller, hdr, args)
-	if err != nil || args.LocalOnly {
-		return all, err
-	}
-	names, err := coordinate.NamesMethod.Call(r.Context(), h.Caller, hdr, &struct{}{})
-	if err != nil {
-		return nil, err
-	}
-	own, failed := cmp.Or(hdr.Datacenter, h.Datacenter), []error(nil)
-	for _, hdr.Datacenter = range names {
-		if hdr.Datacenter == own {
-			continue
-		}
-		other := *args
-		other.LocalOnly = true
-		more, err := gossip.KeyringMethod.Call(r.Context(), h.Caller, hdr, &other)
-		if err != nil {
-			failed = append(failed, fmt.Errorf("datacenter %q: %w", hdr.Datacenter, err))
-		}
-		all = append(all, more...)
-	}
-	return all, errors.Join(failed...)
+	hdr.Datacenter = cmp.Or(hdr.Datacenter, h.Datacenter)
+	return gossip.BroadcastKeyring(r.Context(), h.Caller, hdr, args)
 }
 
 // install handles POST /v1/operator/keyring.
@@ -79,11 +53,6 @@ func (h keyringHandler) modify(w http.ResponseWriter, r *http.Request, op gossip
 	args := gossip.KeyringRequest{Operation: op, Key: body.Key}
 	if err := readKeyringOptions(&args, parameters(r)); err != nil {
 		return nil, err
-	}
-	if op != gossip.InstallKey { // an unreachable datacenter may lack the key, or use it
-		if _, err := h.broadcast(r, &gossip.KeyringRequest{Operation: gossip.ListKeys}); rpc.CodeOf(err) == rpc.NoDatacenter {
-			return nil, fmt.Errorf("nothing was changed: %w", err)
-		}
 	}
 	if _, err := h.broadcast(r, &args); err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"lictor/agent/config"
 	"lictor/gossip"
 	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/auth/jwt"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/retry"
@@ -22,8 +23,9 @@ import (
 type Server struct {
 	*agentenv.Env
 	lan     *gossip.Pool
-	Signer  *ca.Signer   // must be set before the first request
-	checker *jwt.Checker // nil if authorization is disabled
+	Signer  *ca.Signer        // must be set before the first request
+	ACLs    *aclstore.Service // must be set before the first request
+	checker *jwt.Checker      // nil if authorization is disabled
 }
 
 // staticKeys maps jwt.Config fields to keys under auto_config.authorization.static.
@@ -65,18 +67,8 @@ var (
 
 // Handle serves ca.IntroduceMethod. The intro token authorizes the request; ACLs do not apply.
 func (h *Server) Handle(ctx context.Context, _ acl.Authorizer, q *ca.Introduce) (*ca.Introduction, error) {
-	if h.checker == nil {
-		return nil, errDisabled
-	}
-	if q.Datacenter != h.Cfg.Node.Datacenter {
-		return nil, rpc.Errorf(rpc.Invalid, "this server is in datacenter %q, not %q", h.Cfg.Node.Datacenter, q.Datacenter)
-	}
-	if !config.ValidNode(q.Node) || q.Segment != "" || q.Partition != "" && q.Partition != "default" {
-		return nil, rpc.Errorf(rpc.Invalid, "node name may contain only letters, digits, dots, dashes and underscores; segments and partitions are not supported")
-	}
-	if _, err := h.checker.Check(ctx, q.JWT, map[string]string{"node": q.Node, "segment": q.Segment, "partition": q.Partition}); err != nil {
-		h.Log.Warn("auto_config: rejected intro token", "node", q.Node, "error", err)
-		return nil, errInvalidToken
+	if err := h.authenticate(ctx, q); err != nil {
+		return nil, err
 	}
 	signed, err := h.Signer.SignFor(&ca.SignRequest{Node: q.Node, CSR: q.CSR})
 	if err != nil {
@@ -88,6 +80,36 @@ func (h *Server) Handle(ctx context.Context, _ acl.Authorizer, q *ca.Introduce) 
 	}
 	h.Log.Info("auto_config: issued configuration to agent", "node", q.Node)
 	return &ca.Introduction{Settings: settings, Signed: signed}, nil
+}
+
+// AgentToken serves ca.AgentTokenMethod on the leader. The intro token authorizes the request.
+func (h *Server) AgentToken(ctx context.Context, _ acl.Authorizer, q *ca.Introduce) (string, error) {
+	if err := h.authenticate(ctx, q); err != nil {
+		return "", err
+	}
+	t, err := h.ACLs.AgentToken(ctx, q.Node)
+	if err != nil {
+		return "", err
+	}
+	return t.SecretID, nil
+}
+
+// authenticate checks that the intro token is valid for the requested node.
+func (h *Server) authenticate(ctx context.Context, q *ca.Introduce) error {
+	if h.checker == nil {
+		return errDisabled
+	}
+	if q.Datacenter != h.Cfg.Node.Datacenter {
+		return rpc.Errorf(rpc.Invalid, "this server is in datacenter %q, not %q", h.Cfg.Node.Datacenter, q.Datacenter)
+	}
+	if !config.ValidNode(q.Node) || q.Segment != "" || q.Partition != "" && q.Partition != "default" {
+		return rpc.Errorf(rpc.Invalid, "node name may contain only letters, digits, dots, dashes and underscores; segments and partitions are not supported")
+	}
+	if _, err := h.checker.Check(ctx, q.JWT, map[string]string{"node": q.Node, "segment": q.Segment, "partition": q.Partition}); err != nil {
+		h.Log.Warn("auto_config: rejected intro token", "node", q.Node, "error", err)
+		return errInvalidToken
+	}
+	return nil
 }
 
 // settingsFor returns a client agent's configuration as JSON.

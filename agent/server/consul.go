@@ -15,6 +15,8 @@ import (
 func (s *Server) serveConsul() {
 	adapter := &consulwire.Adapter{
 		Caller:     s,
+		ACL:        consulwire.ACLSettings{Node: s.Cfg.Node.Name, Primary: s.Primary(), DefaultPolicy: s.Cfg.ACL.DefaultPolicy, DownPolicy: s.Cfg.ACL.DownPolicy},
+		TLS:        s.TLS,
 		Views:      s.Views,
 		Datacenter: s.Cfg.Node.Datacenter,
 	}

@@ -67,6 +67,7 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, ca.SetSettingsMethod, s.ca.SetSettings)
 	rpc.Handle(r, ca.SignMethod, s.signer.Sign)
 	rpc.Handle(r, ca.SignLeafMethod, s.signer.SignLeaf)
+	rpc.Handle(r, ca.SignCSRMethod, s.signer.SignCSR)
 	rpc.Handle(r, catalog.RegisterMethod, s.catalog.Register)
 	rpc.Handle(r, catalog.DeregisterMethod, s.catalog.Deregister)
 	rpc.Handle(r, catalog.SetManualMethod, s.catalog.SetManual)
@@ -108,6 +109,7 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, aclstore.TokenQuery, s.acl.Queries().Token)
 	view.Handle(v, aclstore.SelfQuery, s.acl.Queries().Self)
+	view.Handle(v, aclstore.LinksQuery, s.acl.Queries().Links)
 	view.Handle(v, aclstore.TokensQuery, s.acl.Queries().Tokens)
 	view.Handle(v, aclstore.PolicyQuery, s.acl.Queries().Policy)
 	view.Handle(v, aclstore.PoliciesQuery, s.acl.Queries().Policies)

@@ -21,6 +21,7 @@ import (
 	"lictor/internal/rpc"
 	"lictor/internal/session"
 	"lictor/internal/state"
+	"lictor/internal/tlsconfig"
 	"lictor/internal/view"
 	"lictor/raftstore"
 )
@@ -54,6 +55,7 @@ type Deps struct {
 	*agentenv.Env
 	LAN, WAN *gossip.Pool // WAN is nil if WAN gossip is disabled
 	Mux      *rpc.Mux
+	TLS      *tlsconfig.Store
 	Dial     router.DialFunc
 	DialRaft func(ctx context.Context, id, address string) (net.Conn, error)
 
@@ -101,7 +103,7 @@ func (s *Server) Open() error {
 	s.Cleanups.Add(s.Raft.Stop)
 	s.resolve = s.NewResolver(s.Raft)
 	s.services = s.newServices(s.Raft)
-	autoConfig.Signer = s.services.signer
+	autoConfig.Signer, autoConfig.ACLs = s.services.signer, s.services.acl
 	s.Quorum = &quorumStatus{Deps: s.Deps, node: s.Raft, route: s.Router, services: s.services, turn: make(chan struct{}, 1)}
 	s.bootstrapper = &bootstrapper{Deps: s.Deps, node: s.Raft, route: s.Router}
 	members := &reconciler{Deps: s.Deps, node: s.Raft, federation: s.Federation, events: make(chan gossip.Event, 1024)}
@@ -109,6 +111,7 @@ func (s *Server) Open() error {
 	s.services.registerMethods(&s.Registry)
 	rpc.Handle(&s.Registry, InviteMethod, s.bootstrapper.handleInvite)
 	rpc.Handle(&s.Registry, ca.IntroduceMethod, autoConfig.Handle)
+	rpc.Handle(&s.Registry, ca.AgentTokenMethod, autoConfig.AgentToken)
 	s.openReplication()
 	s.Views = view.New(view.Config{Log: &holdingLog{s.Raft, s}, Source: s.Federation, Counts: view.NewCounts(s.Metrics, true), Resolve: s.resolve, Datacenter: s.Cfg.Node.Datacenter,
 		DefaultWait: s.Cfg.Queries.DefaultTime, MaxWait: s.Cfg.Queries.MaxTime})

@@ -10,10 +10,15 @@ import (
 // A Timestamp is Unix time in nanoseconds; 0 means unset. Its JSON is an RFC 3339 string.
 type Timestamp int64
 
-// TimestampOf converts t, mapping the zero time to 0.
+// TimestampOf converts t, mapping the zero time to 0. Times before 1678 or after 2261 are clamped.
 func TimestampOf(t time.Time) Timestamp {
-	if t.IsZero() {
+	switch {
+	case t.IsZero():
 		return 0
+	case t.Year() < 1678:
+		return -1 << 63
+	case t.Year() > 2261:
+		return 1<<63 - 1
 	}
 	return Timestamp(t.UnixNano())
 }
@@ -29,21 +34,12 @@ func (m Timestamp) Time() time.Time {
 // MarshalJSON implements json.Marshaler.
 func (m Timestamp) MarshalJSON() ([]byte, error) { return m.Time().MarshalJSON() }
 
-// UnmarshalJSON implements json.Unmarshaler. Times before 1678 or after 2261 are clamped.
+// UnmarshalJSON implements json.Unmarshaler.
 func (m *Timestamp) UnmarshalJSON(b []byte) error {
 	var t time.Time
 	if err := json.Unmarshal(b, &t); err != nil {
 		return err
 	}
-	switch {
-	case t.IsZero():
-		*m = 0
-	case t.Year() < 1678:
-		*m = -1 << 63
-	case t.Year() > 2261:
-		*m = 1<<63 - 1
-	default:
-		*m = TimestampOf(t)
-	}
+	*m = TimestampOf(t)
 	return nil
 }

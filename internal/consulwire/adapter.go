@@ -7,6 +7,7 @@ import (
 	"maps"
 
 	"lictor/internal/rpc"
+	"lictor/internal/tlsconfig"
 	"lictor/internal/view"
 )
 
@@ -15,6 +16,8 @@ type Adapter struct {
 	Caller     rpc.Caller
 	Views      *view.Views
 	Datacenter string
+	ACL        ACLSettings
+	TLS        *tlsconfig.Store
 
 	MaxValueSize int64 // limits.kv_max_value_size; 0 is unlimited
 	MaxTxnSize   int64 // limits.txn_max_req_len; 0 is unlimited
@@ -29,6 +32,10 @@ type Method struct {
 
 // Methods holds every supported method by Consul's name for it.
 var Methods = mergeMethods(
+	aclMethods,
+	caMethods,
+	operatorMethods,
+	statusMethods,
 	catalogMethods,
 	coordinateMethods,
 	healthMethods,

@@ -86,6 +86,9 @@ type PolicyStub struct {
 // redactedSecret replaces a secret that the caller may not read.
 const redactedSecret = "<hidden>"
 
+// Redacted reports whether the secret was hidden from the caller.
+func (t *Token) Redacted() bool { return t.SecretID == redactedSecret }
+
 // Token serves TokenQuery. The secret is redacted without acl:write.
 func (s Queries) Token(tx *state.Tx, az acl.Authorizer, q *OneToken) (*ExpandedToken, uint64, error) {
 	if err := s.service.require(az, acl.Read); err != nil {

@@ -8,6 +8,10 @@ import "lictor/internal/rpc"
 // may ask; there is no ACL token yet.
 var IntroduceMethod = rpc.Method[Introduce, *Introduction]{Name: "AutoConfig.InitialConfiguration", Anywhere: true, Repeatable: true}
 
+// AgentTokenMethod exchanges an intro token for the secret of an ACL token with the node's identity. Consul client agents
+// expect one from auto_config.
+var AgentTokenMethod = rpc.Method[Introduce, string]{Name: "AutoConfig.AgentToken", Repeatable: true}
+
 // An Introduce is how an agent introduces itself.
 type Introduce struct {
 	Node       string

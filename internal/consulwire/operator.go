@@ -1,0 +1,107 @@
+package consulwire
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+
+	"lictor/catalog"
+	"lictor/catalog/coordinate"
+	"lictor/gossip"
+	"lictor/internal/rpc"
+	"lictor/raftstore"
+)
+
+var operatorMethods = map[string]Method{
+	"Internal.KeyringOperation":          readMethod(keyringOperation), // no Raft write
+	"Operator.AutopilotGetConfiguration": readMethod(autopilotGetConfiguration),
+	"Operator.AutopilotSetConfiguration": writeMethod(autopilotSetConfiguration),
+	"Operator.AutopilotState":            readMethod(autopilotState),
+	"Operator.RaftGetConfiguration":      readMethod(raftGetConfiguration),
+	"Operator.RaftRemovePeerByAddress":   writeMethod(raftRemovePeerByAddress),
+	"Operator.RaftRemovePeerByID":        writeMethod(raftRemovePeerByID),
+	"Operator.ServerHealth":              readMethod(autopilotHealth),
+	"Operator.Usage":                     readMethod(operatorUsage),
+}
+
+type raftServer struct {
+	ID, Node, Address, ProtocolVersion string
+	Leader, Voter                      bool
+	LastIndex                          uint64
+}
+
+type raftConfigurationReply struct {
+	Servers []raftServer
+	Index   uint64
+}
+
+func raftGetConfiguration(ctx context.Context, a *Adapter, args *queryRequest) (raftConfigurationReply, error) {
+	h := args.header()
+	h.Direct = args.AllowStale
+	c, err := raftstore.ConfigurationMethod.Call(ctx, a.Caller, h, &struct{}{})
+	reply := raftConfigurationReply{Index: c.Index}
+	for _, s := range c.Servers {
+		reply.Servers = append(reply.Servers, raftServer{ID: s.ID, Node: cmp.Or(s.Name, "(unknown)"), Address: s.Address,
+			ProtocolVersion: strconv.Itoa(raftstore.ProtocolVersion), Leader: s.Leader, Voter: s.Voter, LastIndex: s.LastIndex})
+	}
+	return reply, err
+}
+
+type raftPeerRequest struct {
+	request
+	ID, Address string
+}
+
+func raftRemovePeerByAddress(ctx context.Context, a *Adapter, args *raftPeerRequest) (struct{}, error) {
+	return raftstore.RemovePeerMethod.Call(ctx, a.Caller, args.header(), &raftstore.Peer{Address: args.Address})
+}
+
+func raftRemovePeerByID(ctx context.Context, a *Adapter, args *raftPeerRequest) (struct{}, error) {
+	return raftstore.RemovePeerMethod.Call(ctx, a.Caller, args.header(), &raftstore.Peer{ID: args.ID})
+}
+
+type usageRequest struct {
+	queryRequest
+	Global bool
+}
+
+type usageReply struct {
+	Usage map[string]catalog.Usage
+	queryMeta
+}
+
+// operatorUsage omits unreachable datacenters from a global report.
+func operatorUsage(ctx context.Context, a *Adapter, args *usageRequest) (usageReply, error) {
+	first := cmp.Or(args.Datacenter, a.Datacenter)
+	usage, meta, err := query(ctx, a, &args.queryRequest, catalog.UsageQuery, catalog.Count{})
+	reply := usageReply{map[string]catalog.Usage{first: usage}, meta}
+	if err != nil || !args.Global {
+		return reply, err
+	}
+	names, err := coordinate.NamesMethod.Call(ctx, a.Caller, rpc.Header{Token: args.Token}, &struct{}{})
+	args.MinQueryIndex = 0
+	for _, args.Datacenter = range names {
+		if args.Datacenter == first {
+			continue
+		}
+		if usage, _, err := query(ctx, a, &args.queryRequest, catalog.UsageQuery, catalog.Count{}); err == nil {
+			reply.Usage[args.Datacenter] = usage
+		}
+	}
+	return reply, cmp.Or(err, ctx.Err())
+}
+
+type keyringRequest struct {
+	request
+	gossip.KeyringRequest
+}
+
+type keyringReply struct{ Responses []gossip.KeyringAnswer }
+
+// keyringOperation reports failures as one RPC error, which has the text that a client would build from per-pool errors.
+func keyringOperation(ctx context.Context, a *Adapter, args *keyringRequest) (keyringReply, error) {
+	h := args.header()
+	h.Datacenter = cmp.Or(h.Datacenter, a.Datacenter)
+	pools, err := gossip.BroadcastKeyring(ctx, a.Caller, h, &args.KeyringRequest)
+	return keyringReply{pools}, err
+}
