@@ -70,7 +70,14 @@ func encodeProxy(p *catalog.Proxy) (message, error) {
 		string(3, p.LocalServiceAddress).int(4, p.LocalServicePort).
 		nested(7, message{}.string(1, p.MeshGateway.Mode)).nested(8, encodeExpose(&p.Expose)).
 		string(9, p.Mode).nested(10, transparent).string(11, p.LocalServiceSocketPath).
-		nested(13, nil)
+		nested(13, encodeAccessLogs(p.AccessLogs))
+	for _, e := range p.EnvoyExtensions {
+		extension, err := message{}.string(1, e.Name).bool(2, e.Required).object(3, e.Arguments)
+		if err != nil {
+			return nil, err
+		}
+		m = m.nested(12, extension)
+	}
 	for i := range p.Upstreams {
 		upstream, err := encodeUpstream(&p.Upstreams[i])
 		if err != nil {
@@ -79,6 +86,14 @@ func encodeProxy(p *catalog.Proxy) (message, error) {
 		m = m.nested(6, upstream)
 	}
 	return m.object(5, p.Config)
+}
+
+func encodeAccessLogs(l *catalog.AccessLogs) message {
+	if l == nil {
+		return nil
+	}
+	return message{}.bool(1, l.Enabled).bool(2, l.DisableListenerLogs).string(3, l.Type).string(4, l.Path).
+		string(5, l.JSONFormat).string(6, l.TextFormat)
 }
 
 func encodeExpose(e *catalog.Expose) message {

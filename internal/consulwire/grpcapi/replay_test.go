@@ -38,7 +38,7 @@ func recordings() []recording {
 // Each state that a recorded stream passed through must produce the events that Consul sent for it.
 func TestReplaySubscriptions(t *testing.T) {
 	notStored := cmpopts.IgnoreMapEntries(func(name string, _ any) bool {
-		return name == "OutputMaxSize" || name == "AccessLogs" || name == "EnvoyExtensions"
+		return name == "OutputMaxSize"
 	})
 	for _, r := range recordings() {
 		if r.Method != subscribeMethod || len(r.Replies) == 0 {
