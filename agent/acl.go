@@ -46,6 +46,7 @@ func (ar *aclResolver) resolver(node *raftstore.Node) func(ctx context.Context, 
 					return known, nil
 				}
 			}
+			awaiting := ar.Cfg.Server.AwaitRestore && !server.Restored(node)
 			current := server.CaughtUp(ctx, node)
 			if current { // another server may just have created the token
 				az, err = r.Resolve(token)
@@ -55,6 +56,9 @@ func (ar *aclResolver) resolver(node *raftstore.Node) func(ctx context.Context, 
 			}
 			if err != nil && ar.isRecoveryToken(token) { // last, as a stored token may have the same secret
 				return acl.Recovery(ar.Cfg.Node.Name), nil
+			}
+			if awaiting && unknownToken(err) { // the snapshot may contain it
+				return nil, server.ErrAwaitingRestore
 			}
 			if !current && rpc.CodeOf(err) == rpc.PermissionDenied { // stale state cannot prove that a token is unknown
 				return nil, state.ErrNoLeader

@@ -15,6 +15,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/agent/leafcert"
+	"lictor/agent/server"
 	"lictor/agent/token"
 	"lictor/gossip"
 	"lictor/httpapi"
@@ -95,6 +96,9 @@ func (p process) stats() map[string]map[string]string {
 		out["consul"]["leader_addr"] = address
 		out["consul"]["bootstrap"] = strconv.FormatBool(p.pools.tags().Bootstrap)
 		out["consul"]["known_datacenters"] = count(len(p.server.Federation.DatacenterNames()))
+		if p.Cfg.Server.AwaitRestore {
+			out["consul"]["awaiting_restore"] = strconv.FormatBool(!server.Restored(p.server.Raft))
+		}
 		if address == "" {
 			out["consul"]["no_leader"] = p.server.Quorum.Describe()
 		}

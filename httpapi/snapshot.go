@@ -22,6 +22,13 @@ type Snapshots interface {
 	Restore(ctx context.Context, h rpc.Header, r io.Reader, report io.Writer) error
 }
 
+// InitialRestorer is the part of Snapshots that only servers implement.
+type InitialRestorer interface {
+	// RestoreInitial is Restore, but fails unless this server is the leader and still waits for its first snapshot
+	// (await_restore). Repeating it cannot overwrite newer writes.
+	RestoreInitial(ctx context.Context, token string, r io.Reader, report io.Writer) error
+}
+
 // snapshotHandler serves /v1/snapshot.
 type snapshotHandler struct{ *Server }
 
@@ -54,7 +61,7 @@ func (h snapshotHandler) save(w http.ResponseWriter, r *http.Request) (any, erro
 // restore handles PUT /v1/snapshot.
 func (h snapshotHandler) restore(w http.ResponseWriter, r *http.Request) (any, error) {
 	var report bytes.Buffer
-	if err := h.Snapshots.Restore(r.Context(), header(r), r.Body, &report); err != nil {
+	if err := h.restoreBody(r, &report); err != nil {
 		return nil, err
 	}
 	if report.Len() > 0 {
@@ -62,4 +69,16 @@ func (h snapshotHandler) restore(w http.ResponseWriter, r *http.Request) (any, e
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	return written, nil
+}
+
+func (h snapshotHandler) restoreBody(r *http.Request, report io.Writer) error {
+	query := r.URL.Query()
+	if !query.Has("initial") {
+		return h.Snapshots.Restore(r.Context(), header(r), r.Body, report)
+	}
+	server, ok := h.Snapshots.(InitialRestorer)
+	if !ok || query.Has("dc") || query.Has("datacenter") {
+		return badRequest("An initial restore is not forwarded: send it to the leader, without the dc parameter")
+	}
+	return server.RestoreInitial(r.Context(), header(r).Token, r.Body, report)
 }

@@ -30,10 +30,15 @@ type Service struct {
 	NameOf func(id string) string
 	// LastIndexOf returns the last known log index of a server, or 0.
 	LastIndexOf func(id string) uint64
+	// HideLeader, if set, reports whether Leader must answer as if there were no leader.
+	HideLeader func() bool
 }
 
 // Leader tells the address of the leader, to anybody: it is how clients find out whether a cluster works.
 func (s *Service) Leader(context.Context, acl.Authorizer, *struct{}) (string, error) {
+	if s.HideLeader != nil && s.HideLeader() {
+		return "", nil
+	}
 	address, _ := s.Node.Leader()
 	return address, nil
 }

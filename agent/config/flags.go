@@ -39,6 +39,7 @@ func AgentFlags() []Flag {
 		{"allow-write-http-from", ListFlag, "http_config.allow_write_http_from", "CIDR block allowed to call HTTP write endpoints. May be repeated."},
 		{"alt-domain", StringFlag, "alt_domain", "Alternate DNS domain."},
 		{"auto-reload-config", BoolFlag, "auto_reload_config", "Reload when a configuration file changes."},
+		{"await-restore", BoolFlag, "await_restore", "Answer \"No cluster leader\" until a snapshot is restored into this new cluster."},
 		{"bind", StringFlag, "bind_addr", "Bind address for gossip and RPC."},
 		{"bootstrap", BoolFlag, "bootstrap", "Bootstrap a cluster with this server alone."},
 		{"bootstrap-expect", IntFlag, "bootstrap_expect", "Number of servers to wait for before bootstrapping the cluster."},

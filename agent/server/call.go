@@ -55,14 +55,14 @@ func (s *Server) dispatch(ctx context.Context, h rpc.Header, method string, args
 	if err := s.aclBarrier(ctx, method, h.Token); err != nil {
 		return err
 	}
-	return s.withAuthorizer(ctx, h.Token, func(az acl.Authorizer) error { return s.Registry.Dispatch(ctx, az, method, args, reply) })
+	return s.withAuthorizer(ctx, method, h.Token, func(az acl.Authorizer) error { return s.Registry.Dispatch(ctx, az, method, args, reply) })
 }
 
 // withAuthorizer runs do with the token's authorizer. It resolves the token again if the authorizer became outdated while do
 // waited.
-func (s *Server) withAuthorizer(ctx context.Context, token string, do func(az acl.Authorizer) error) error {
+func (s *Server) withAuthorizer(ctx context.Context, method, token string, do func(az acl.Authorizer) error) error {
 	for {
-		az, err := s.resolve(ctx, token)
+		az, err := s.gate.resolveFor(ctx, method, token)
 		if err != nil {
 			return err
 		}
@@ -94,7 +94,7 @@ func (s *Server) Save(ctx context.Context, h rpc.Header, opts state.ReadOptions,
 	if s.Router.IsRemote(h) {
 		return s.Federation.SaveSnapshot(ctx, h, opts, w, before)
 	}
-	return s.withAuthorizer(ctx, h.Token, func(az acl.Authorizer) error { return s.services.raft.Save(ctx, az, opts, w, before) })
+	return s.withAuthorizer(ctx, router.SaveMethod, h.Token, func(az acl.Authorizer) error { return s.services.raft.Save(ctx, az, opts, w, before) })
 }
 
 // Restore implements httpapi.Snapshots.
@@ -106,7 +106,7 @@ func (s *Server) Restore(ctx context.Context, h rpc.Header, r io.Reader, report 
 		h.Direct = true
 		return s.Router.RestoreSnapshot(ctx, s.leader, h, r, report)
 	}
-	az, err := s.resolve(ctx, h.Token)
+	az, err := s.gate.ungated(ctx, h.Token)
 	if err != nil {
 		return err
 	}

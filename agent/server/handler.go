@@ -108,7 +108,7 @@ func (rh *handler) execute(ctx context.Context, h rpc.Header, method string, arg
 	if err := rh.server.aclBarrier(ctx, method, h.Token); err != nil {
 		return nil, err
 	}
-	err = rh.server.withAuthorizer(ctx, h.Token, func(az acl.Authorizer) (err error) {
+	err = rh.server.withAuthorizer(ctx, method, h.Token, func(az acl.Authorizer) (err error) {
 		reply, err = rh.server.Registry.Answer(ctx, az, method, args)
 		return err
 	})

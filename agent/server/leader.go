@@ -22,6 +22,7 @@ type leaderLoop struct {
 	route         *router.Router
 	services      *services
 	members       *reconciler
+	gate          *restoreGate
 	acls, entries primaryReplicator
 }
 
@@ -43,10 +44,10 @@ func (l *leaderLoop) tasks() []leaderTask {
 		{"remove expired tokens", l.services.acl.Reap},
 		{"lint ACL policies", func(ctx context.Context) { l.services.acl.LintPolicies(ctx, l.Log) }},
 		{"expire keys", l.services.kv.Expiry.Run},
-		{"take scheduled snapshots", l.runBackups},
+		{"take scheduled snapshots", l.gate.whenOpen(l.runBackups)},
 		{"replicate ACLs", l.acls.Run},
 		{"replicate config entries", l.entries.Run},
-		{"replicate keys", l.services.kvReplication.Run},
+		{"replicate keys", l.gate.whenOpen(l.services.kvReplication.Run)},
 	}
 }
 

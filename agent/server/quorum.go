@@ -35,6 +35,9 @@ func (s *Server) explainNoLeader(ctx context.Context, err error) error {
 	if !router.IsNoLeader(err) || ctx.Err() != nil || s.Router.Removed.Load() {
 		return err
 	}
+	if s.gate.closed() {
+		return ErrAwaitingRestore
+	}
 	return s.Quorum.noLeaderError()
 }
 

@@ -33,6 +33,7 @@ type Server struct {
 	Views        *view.Views
 	Handler      *handler
 	resolve      ResolveFunc
+	gate         *restoreGate
 	Raft         *raftstore.Node
 	services     *services
 	Registry     rpc.Registry[acl.Authorizer]
@@ -101,13 +102,17 @@ func (s *Server) Open() error {
 		return err
 	}
 	s.Cleanups.Add(s.Raft.Stop)
-	s.resolve = s.NewResolver(s.Raft)
+	s.gate = &restoreGate{node: s.Raft, enabled: s.Cfg.Server.AwaitRestore, ungated: s.NewResolver(s.Raft)}
+	s.resolve = s.gate.resolve
+	if s.gate.closed() {
+		s.Log.Warn("await_restore is set: requests fail until a snapshot is restored; with ACLs, the restore needs acl.tokens.initial_management")
+	}
 	s.services = s.newServices(s.Raft)
 	autoConfig.Signer, autoConfig.ACLs = s.services.signer, s.services.acl
 	s.Quorum = &quorumStatus{Deps: s.Deps, node: s.Raft, route: s.Router, services: s.services, turn: make(chan struct{}, 1)}
 	s.bootstrapper = &bootstrapper{Deps: s.Deps, node: s.Raft, route: s.Router}
 	members := &reconciler{Deps: s.Deps, node: s.Raft, federation: s.Federation, events: make(chan gossip.Event, 1024)}
-	s.leaderLoop = &leaderLoop{Deps: s.Deps, node: s.Raft, route: s.Router, services: s.services, members: members}
+	s.leaderLoop = &leaderLoop{Deps: s.Deps, node: s.Raft, route: s.Router, services: s.services, members: members, gate: s.gate}
 	s.services.registerMethods(&s.Registry)
 	rpc.Handle(&s.Registry, InviteMethod, s.bootstrapper.handleInvite)
 	rpc.Handle(&s.Registry, ca.IntroduceMethod, autoConfig.Handle)

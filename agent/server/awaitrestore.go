@@ -1,0 +1,91 @@
+package server
+
+import (
+	"context"
+	"io"
+	"sync/atomic"
+
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/raftstore"
+)
+
+// ErrAwaitingRestore is the answer of a server with await_restore. Consul's clients retry on the text of state.ErrNoLeader.
+var ErrAwaitingRestore = rpc.Errorf(rpc.NoLeader, "%s (await_restore is set and no snapshot has been restored yet)", state.ErrNoLeader)
+
+// Restored reports whether the state descends from a restored snapshot. This is replicated and survives restarts.
+func Restored(node *raftstore.Node) bool { return node.DB().Read().Floor() > 0 }
+
+// restoreGate implements await_restore. Every RPC, query and stream resolves a token first, with or without ACLs, so the gate
+// wraps the token resolver.
+type restoreGate struct {
+	node    *raftstore.Node
+	enabled bool
+	ungated ResolveFunc
+	opened  atomic.Bool // caches Restored
+	initial atomic.Bool // set while RestoreInitial runs
+}
+
+func (g *restoreGate) closed() bool {
+	if !g.enabled || g.opened.Load() {
+		return false
+	}
+	if !Restored(g.node) {
+		return true
+	}
+	g.opened.Store(true)
+	return false
+}
+
+func (g *restoreGate) resolve(ctx context.Context, token string) (acl.Authorizer, error) {
+	if g.closed() {
+		return nil, ErrAwaitingRestore
+	}
+	return g.ungated(ctx, token)
+}
+
+// resolveFor exempts the RPC methods that form and inspect the Raft cluster.
+func (g *restoreGate) resolveFor(ctx context.Context, method, token string) (acl.Authorizer, error) {
+	switch method {
+	case InviteMethod.Name, raftstore.LogStatsMethod.Name, raftstore.ReadIndexMethod.Name,
+		raftstore.LeaderMethod.Name, raftstore.PeersMethod.Name, raftstore.ConfigurationMethod.Name:
+		return g.ungated(ctx, token)
+	}
+	return g.resolve(ctx, token)
+}
+
+// whenOpen delays a leader task that must not see the empty state.
+func (g *restoreGate) whenOpen(task func(context.Context)) func(context.Context) {
+	return func(ctx context.Context) {
+		// A restore fires every watch on the old state, even an empty one.
+		for tx := g.node.DB().Read(); g.closed(); tx = g.node.DB().Read() {
+			if tx.Watch().Wait(ctx) != nil {
+				return
+			}
+		}
+		task(ctx)
+	}
+}
+
+// RestoreInitial implements httpapi.InitialRestorer.
+func (s *Server) RestoreInitial(ctx context.Context, token string, r io.Reader, report io.Writer) error {
+	az, err := s.gate.ungated(ctx, token)
+	if err != nil {
+		return err
+	}
+	if err := acl.Require(az, acl.ACL, "", acl.Write); err != nil {
+		return err
+	}
+	if !s.gate.initial.CompareAndSwap(false, true) {
+		return rpc.Errorf(rpc.Conflict, "initial restore refused: another one is in progress")
+	}
+	defer s.gate.initial.Store(false)
+	if !s.Raft.Leads() || !CaughtUp(ctx, s.Raft) {
+		return rpc.Errorf(rpc.Conflict, "initial restore refused: this server is not the leader")
+	}
+	if !s.gate.closed() {
+		return rpc.Errorf(rpc.Conflict, "initial restore refused: a snapshot was already restored, or await_restore is not set")
+	}
+	return s.Restore(ctx, rpc.Header{Token: token, Direct: true}, r, report)
+}

@@ -1,0 +1,88 @@
+package testcluster
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+)
+
+func TestAwaitRestore(t *testing.T) {
+	const root, unknown = "11111111-1111-4111-8111-111111111111", "22222222-2222-4222-8222-222222222222"
+	for name, acls := range map[string]string{
+		"open": "",
+		"acls": `acl { enabled = true default_policy = "deny" tokens { initial_management = "` + root + `" default = "` + root + `" } }`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			var archive string
+			Run(t, 1, 0, acls, func(c *Cluster) {
+				c.Leader().Put("key", "saved")
+				archive = c.Leader().Get("/v1/snapshot")
+			})
+			Run(t, 0, 0, acls, func(c *Cluster) {
+				for _, name := range []string{"s1", "s2", "s3"} {
+					c.Add(name, true, "bootstrap_expect = 3 await_restore = true")
+				}
+				client := c.Add("c1", false)
+				var leader *Node
+				restart := func() {
+					for _, n := range c.all[:3] {
+						n.Crash()
+					}
+					for _, n := range c.all[:3] {
+						n.Start()
+					}
+				}
+				elected := func() bool {
+					for _, leader = range c.all[:3] {
+						if strings.Contains(leader.Get("/v1/agent/self"), `"leader":"true"`) {
+							return true
+						}
+					}
+					return false
+				}
+				c.Eventually("a leader", elected)
+				restart()
+				c.Eventually("a leader", elected)
+				for _, n := range c.Running() {
+					for _, request := range []string{"PUT /v1/kv/key", "GET /v1/kv/key", "GET /v1/kv/key?stale&token=" + unknown, "GET /v1/catalog/services?stale",
+						"GET /v1/health/service/web?cached", "GET /v1/health/service/web?stale&index=1&wait=1s", "GET /v1/snapshot?stale",
+						"GET /v1/connect/ca/roots", "PUT /v1/session/renew/" + unknown} {
+						method, path, _ := strings.Cut(request, " ")
+						if a := n.Ask(method, path, ""); a.Status < 500 || !strings.Contains(a.Body, "No cluster leader") {
+							c.Errorf("%s: %s: %d %.200s", n.Name, request, a.Status, a.Body)
+						}
+					}
+					if got := n.Get("/v1/status/leader"); strings.TrimSpace(got) != `""` {
+						c.Errorf("%s reports leader %s", n.Name, got)
+					}
+				}
+				if acls != "" {
+					for _, path := range []string{"/v1/snapshot?token=" + unknown, "/v1/snapshot?initial&token=" + unknown, "/v1/snapshot?initial&token=anonymous"} {
+						if leader.Ask(http.MethodPut, path, archive).OK() {
+							c.Fatalf("%s was accepted", path)
+						}
+					}
+				}
+				if a := leader.Ask(http.MethodPut, "/v1/snapshot?initial", archive); !a.OK() {
+					c.Fatalf("restore: %d %s", a.Status, a.Body)
+				}
+				everywhere := func(want string) {
+					for _, n := range c.Running() {
+						c.Eventually(want+" on "+n.Name, func() bool { got, _ := n.Value("key", "stale"); return got == want })
+					}
+				}
+				everywhere("saved")
+				client.Put("key", "newer")
+				restart()
+				c.Add("s4", true, "await_restore = true")
+				everywhere("newer")
+				for _, n := range c.Running() {
+					if a := n.Ask(http.MethodPut, "/v1/snapshot?initial", archive); a.Status/100 != 4 {
+						c.Errorf("second initial restore on %s: %d %s", n.Name, a.Status, a.Body)
+					}
+				}
+				everywhere("newer")
+			})
+		})
+	}
+}
