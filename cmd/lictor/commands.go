@@ -8,6 +8,7 @@ import (
 	"lictor/cmd/lictor/command/diagnose"
 	"lictor/cmd/lictor/command/kv"
 	"lictor/cmd/lictor/command/mesh"
+	"lictor/cmd/lictor/command/migrate"
 	"lictor/cmd/lictor/command/operator"
 	"lictor/cmd/lictor/command/setup"
 	"lictor/cmd/lictor/command/snapshot"
@@ -199,6 +200,11 @@ func commands() []cli.Command {
 			Example: "lictor troubleshoot ports -host=10.0.0.1 -ports=8300,8301", New: diagnose.NewTroubleshootPorts},
 		{Name: "troubleshoot service", Args: "[flags] SERVICE", About: "Diagnose why a service or some of its instances are missing from DNS.",
 			Example: "lictor troubleshoot service web", New: diagnose.NewTroubleshootService},
+
+		{Name: "migrate", About: "Move a running Consul cluster to Lictor."},
+		{Name: "migrate cutover", Args: "[flags]", About: "Replace the Consul servers with Lictor servers while the clients keep running. " +
+			"Stops the Consul servers, restores their final snapshot and joins the clients. Run it again to resume after an interruption.",
+			Example: "lictor migrate cutover -from=old1:8500,old2:8500,old3:8500 -to=new1:8500,new2:8500,new3:8500 -stop-command=./stop-consul", New: migrate.NewCutover},
 
 		{Name: "snapshot", About: "Save, restore and inspect snapshots of cluster state."},
 		{Name: "snapshot agent", Args: "[flags]", About: "Explain how to configure automatic snapshots. " +

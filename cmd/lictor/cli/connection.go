@@ -130,3 +130,10 @@ func (cn *Connection) WithToken(token string) *Connection {
 	other.token, other.tokenFile = token, ""
 	return &other
 }
+
+// WithAddress returns a copy of the connection that uses the given agent address.
+func (cn *Connection) WithAddress(address string) *Connection {
+	other := *cn
+	other.addr = address
+	return &other
+}

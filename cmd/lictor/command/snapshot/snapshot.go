@@ -9,12 +9,10 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -159,40 +157,8 @@ func NewRestore(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		defer res.Body.Close()
 		c.Printf("Restored snapshot\n")
-		return printImport(c, res.Body)
+		return cli.PrintImport(c, res.Body)
 	}
-}
-
-// maxSummaryBytes limits the response to a restore.
-const maxSummaryBytes = 1 << 20
-
-// printImport prints the import summary of a Consul snapshot. Restoring a Lictor snapshot returns no summary.
-func printImport(c *cli.Console, answer io.Reader) error {
-	var done struct {
-		TakenOver, NotSupported map[string]int
-		Warnings                []string
-	}
-	err := json.NewDecoder(io.LimitReader(answer, maxSummaryBytes)).Decode(&done)
-	if errors.Is(err, io.EOF) {
-		return nil
-	}
-	if err != nil {
-		return cli.Failf("Error reading the restore summary: %w", err)
-	}
-	c.Printf("Records imported from the Consul snapshot:\n")
-	for _, kind := range slices.Sorted(maps.Keys(done.TakenOver)) {
-		c.Printf("  %s: %d\n", kind, done.TakenOver[kind])
-	}
-	if len(done.NotSupported) > 0 {
-		c.Printf("Records skipped because this version does not support them:\n")
-	}
-	for _, kind := range slices.Sorted(maps.Keys(done.NotSupported)) {
-		c.Printf("  %s: %d\n", kind, done.NotSupported[kind])
-	}
-	for _, warning := range done.Warnings {
-		c.Printf("Warning: %s\n", warning)
-	}
-	return nil
 }
 
 // NewDecode implements "lictor snapshot decode".

@@ -1,0 +1,103 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"time"
+
+	"lictor/cmd/lictor/client"
+	"lictor/internal/snapshot"
+	"lictor/internal/sys/atomicfile"
+)
+
+// serverAPI is the HTTP API of one Consul or Lictor server.
+type serverAPI struct {
+	*client.Client
+	address string
+}
+
+// serverStatus is the part of /v1/agent/self that a cutover reads. Servers answer it without a leader.
+type serverStatus struct {
+	Config struct {
+		NodeName, NodeID, Datacenter string
+		Server                       bool
+	}
+	DebugConfig struct{ LeaveOnTerm bool }
+	Member      struct{ Addr string }
+	Stats       struct {
+		Build  struct{ Lictor *string }
+		Consul struct {
+			ACL             string
+			AwaitingRestore string `json:"awaiting_restore"` // "" without await_restore
+		}
+		LAN  struct{ Encrypted string } `json:"serf_lan"`
+		Raft struct {
+			State        string
+			Term         uint64 `json:"term,string"`
+			LastLogTerm  uint64 `json:"last_log_term,string"`
+			CommitIndex  uint64 `json:"commit_index,string"`
+			AppliedIndex uint64 `json:"applied_index,string"`
+			Pending      uint64 `json:"fsm_pending,string"`
+		}
+	}
+}
+
+func (s *serverStatus) isLictor() bool   { return s.Stats.Build.Lictor != nil }
+func (s *serverStatus) isLeader() bool   { return s.Stats.Raft.State == "Leader" }
+func (s *serverStatus) isRestored() bool { return s.Stats.Consul.AwaitingRestore == "false" }
+
+// call makes a short request.
+func (s *serverAPI) call(ctx context.Context, r client.Request, out any) error {
+	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
+	defer cancel()
+	if err := s.Call(ctx, r, out); err != nil {
+		return fmt.Errorf("%s: %w", s.address, err)
+	}
+	return nil
+}
+
+func (s *serverAPI) read(ctx context.Context, path string, out any) error {
+	return s.call(ctx, client.Request{Method: http.MethodGet, Path: path}, out)
+}
+
+func (s *serverAPI) status(ctx context.Context) (*serverStatus, error) {
+	status := new(serverStatus)
+	return status, s.read(ctx, "/v1/agent/self", status)
+}
+
+// isDown reports whether a request failed to connect. A timeout does not count: a slow server can still vote.
+func isDown(err error) bool {
+	var op *net.OpError
+	return errors.As(err, &op) && op.Op == "dial" && !op.Timeout() && !errors.Is(err, context.Canceled) && !errors.As(err, new(*net.DNSError))
+}
+
+// saveSnapshot verifies and durably stores a snapshot of the server's own state. That needs no leader.
+func (s *serverAPI) saveSnapshot(ctx context.Context, path string) (meta snapshot.Meta, err error) {
+	res, err := s.Do(ctx, client.Request{Method: http.MethodGet, Path: "/v1/snapshot", Query: url.Values{"stale": {""}}})
+	if err != nil {
+		return meta, err
+	}
+	defer res.Body.Close()
+	file, err := os.OpenFile(path+atomicfile.Temporary, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	if err != nil {
+		return meta, err
+	}
+	defer os.Remove(file.Name())
+	if meta, err = snapshot.Read(io.TeeReader(res.Body, file), func(io.Reader) error { return nil }); err == nil {
+		_, err = io.Copy(file, res.Body)
+	}
+	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
+		return meta, err
+	}
+	if err := os.Rename(file.Name(), path); err != nil {
+		return meta, err
+	}
+	return meta, atomicfile.SyncDir(filepath.Dir(path))
+}

@@ -1,0 +1,88 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"lictor/cmd/lictor/client"
+)
+
+// planCutover checks the Consul servers, records the cluster's members and saves a backup. It changes nothing in the cluster.
+func planCutover(ctx context.Context, c *cutover) error {
+	j := &c.journal
+	if j.begun() {
+		c.progress("Resuming the cutover recorded in %s", j.dir)
+		return nil
+	}
+	c.progress("Checking the Consul servers")
+	*j = journal{dir: j.dir}
+	for _, api := range c.from {
+		status, err := api.status(ctx)
+		switch {
+		case err != nil:
+			return fmt.Errorf("every Consul server must be reachable with a management token: %w", err)
+		case status.isLictor() || !status.Config.Server:
+			return fmt.Errorf("%s is not a Consul server", api.address)
+		case status.DebugConfig.LeaveOnTerm && len(c.from) > 1:
+			c.console.Warnf("Warning: %s has leave_on_terminate set. Stop it with SIGKILL, or the leader keeps its quorum.\n", status.Config.NodeName)
+		}
+		j.Settings = sharedSettingsOf(status)
+		j.Servers = append(j.Servers, &oldServer{Name: status.Config.NodeName, IP: status.Member.Addr, ID: status.Config.NodeID, HTTP: api.address, api: api})
+	}
+	if err := checkRaftPeers(ctx, c); err != nil {
+		return err
+	}
+	var members []client.Member
+	if err := c.from[0].read(ctx, "/v1/agent/members", &members); err != nil {
+		return err
+	}
+	for _, m := range members {
+		if !m.IsServer() && m.State() == "alive" {
+			j.Clients = append(j.Clients, m.Address())
+		}
+	}
+	if err := os.MkdirAll(j.dir, 0o700); err != nil {
+		return err
+	}
+	if _, err := c.from[0].saveSnapshot(ctx, j.path(backupSnapshot)); err != nil {
+		return fmt.Errorf("save a backup from %s: %w", c.from[0].address, err)
+	}
+	c.progress("Found %d servers and %d clients; saved a backup to %s", len(j.Servers), len(j.Clients), j.path(backupSnapshot))
+	return nil
+}
+
+func sharedSettingsOf(s *serverStatus) sharedSettings {
+	return sharedSettings{s.Config.Datacenter, s.Stats.Consul.ACL == "enabled", s.Stats.LAN.Encrypted == "true"}
+}
+
+// checkRaftPeers requires that -from names exactly the Raft peers. The fence must observe all of them.
+func checkRaftPeers(ctx context.Context, c *cutover) error {
+	var raft struct {
+		Servers []struct {
+			ID, Node string
+			Voter    bool
+		}
+	}
+	if err := c.from[0].read(ctx, "/v1/operator/raft/configuration", &raft); err != nil {
+		return err
+	}
+	voters := 0
+	for _, peer := range raft.Servers {
+		if !slices.ContainsFunc(c.journal.Servers, func(s *oldServer) bool { return s.ID == peer.ID }) {
+			return fmt.Errorf("-from lacks Raft peer %s: add it, or remove it with \"consul operator raft remove-peer\" if it is dead", peer.Node)
+		}
+		if peer.Voter {
+			voters++
+		}
+	}
+	if len(raft.Servers) != len(c.from) {
+		return fmt.Errorf("-from has %d addresses, but the cluster has %d Raft peers", len(c.from), len(raft.Servers))
+	}
+	if voters == 1 && !c.writesStopped {
+		return errors.New("a single voter cannot be fenced: add a second Consul server, or block all writes and pass -writes-stopped")
+	}
+	return nil
+}

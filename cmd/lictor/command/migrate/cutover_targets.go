@@ -1,0 +1,191 @@
+package migrate
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/cmd/lictor/client"
+)
+
+// probeTargets returns the status of each Lictor server, and rejects servers that must not receive the snapshot.
+func probeTargets(ctx context.Context, c *cutover) ([]*serverStatus, error) {
+	var targets []*serverStatus
+	for _, api := range c.to {
+		status, err := api.status(ctx)
+		switch {
+		case client.Passing(err):
+			return nil, fmt.Errorf("%w; the servers must have joined each other and have your token as acl.tokens.initial_management", err)
+		case err != nil:
+			return nil, err
+		case status.Stats.Consul.AwaitingRestore == "":
+			err = fmt.Errorf("%s is not a Lictor server with await_restore", api.address)
+		case status.isRestored() && !c.journal.RestoreSent:
+			err = fmt.Errorf("%s already holds a restored snapshot: start the Lictor servers with empty data directories", api.address)
+		case sharedSettingsOf(status) != c.journal.Settings:
+			err = fmt.Errorf("%s has the settings %+v, but Consul has %+v", api.address, sharedSettingsOf(status), c.journal.Settings)
+		default:
+			err = checkIdentity(c, status)
+		}
+		if err != nil {
+			return nil, permanentError{err}
+		}
+		targets = append(targets, status)
+	}
+	return targets, nil
+}
+
+// checkIdentity requires a Lictor server to be either a new node or exactly an old one. Gossip rejects a known name at another
+// address, and another node ID invalidates the node's sessions.
+func checkIdentity(c *cutover, target *serverStatus) error {
+	for _, s := range c.journal.Servers {
+		sameName, sameID := strings.EqualFold(s.Name, target.Config.NodeName), s.ID == target.Config.NodeID
+		if c.inPlace && sameName != sameID {
+			return fmt.Errorf("the Lictor server that replaces %s needs an empty data directory and -node=%s -node-id=%s", s.Name, s.Name, s.ID)
+		}
+		if !c.inPlace && (sameName || sameID) {
+			return fmt.Errorf("a Lictor server has the name or node ID of Consul server %s: change it, or use -in-place", s.Name)
+		}
+	}
+	return nil
+}
+
+// targetLeader returns the leader of the Lictor servers.
+func targetLeader(c *cutover, targets []*serverStatus) (*serverAPI, error) {
+	i := slices.IndexFunc(targets, (*serverStatus).isLeader)
+	if i < 0 || slices.ContainsFunc(targets[i+1:], (*serverStatus).isLeader) {
+		return nil, errors.New("they do not have exactly one leader; check bootstrap_expect and retry_join")
+	}
+	return c.to[i], nil
+}
+
+// checkTargets waits until Lictor servers on new hosts are ready, before any Consul server is stopped.
+func checkTargets(ctx context.Context, c *cutover) error {
+	if c.inPlace {
+		if len(c.to) != len(c.from) {
+			return errors.New("with -in-place, -to needs one address for each address of -from, in the same order")
+		}
+		return nil
+	}
+	c.progress("Checking the Lictor servers")
+	return c.wait(ctx, "the Lictor servers", func() error {
+		targets, err := probeTargets(ctx, c)
+		if err == nil {
+			_, err = targetLeader(c, targets)
+		}
+		return err
+	})
+}
+
+// restoreTargets restores the final snapshot unless that has happened, and waits until every Lictor server has it.
+func restoreTargets(ctx context.Context, c *cutover) error {
+	var done bool
+	restore := func() error {
+		targets, err := probeTargets(ctx, c)
+		if err != nil {
+			return err
+		}
+		waiting := slices.IndexFunc(targets, func(s *serverStatus) bool { return !s.isRestored() })
+		if done = waiting < 0; done {
+			return nil
+		}
+		leader, err := targetLeader(c, targets)
+		if err != nil {
+			return err
+		}
+		if targets[slices.Index(c.to, leader)].isRestored() {
+			return fmt.Errorf("the snapshot has not been replicated to %s", c.to[waiting].address)
+		}
+		return sendFinalSnapshot(ctx, c, leader)
+	}
+	for !done {
+		if err := c.wait(ctx, "the Lictor servers", restore); err != nil {
+			return err
+		}
+	}
+	c.progress("All Lictor servers have the snapshot")
+	return nil
+}
+
+// sendFinalSnapshot is safe to repeat: the leader accepts only one initial restore.
+func sendFinalSnapshot(ctx context.Context, c *cutover, leader *serverAPI) error {
+	file, err := os.Open(c.journal.path(finalSnapshot))
+	if err != nil {
+		return permanentError{err}
+	}
+	defer file.Close()
+	if !c.journal.RestoreSent {
+		c.progress("Restoring the snapshot at index %d", c.journal.SnapshotIndex)
+	}
+	c.journal.RestoreSent = true
+	if err := c.journal.save(); err != nil {
+		return permanentError{err}
+	}
+	res, err := leader.Do(ctx, client.Request{Method: http.MethodPut, Path: "/v1/snapshot", Query: url.Values{"initial": {""}}, Body: file})
+	if err != nil {
+		err = fmt.Errorf("restore the snapshot on %s: %w", leader.address, err)
+		if status := new(client.Status); errors.As(err, &status) && status.Code != http.StatusConflict {
+			return permanentError{err}
+		}
+		return err
+	}
+	defer res.Body.Close()
+	return cli.PrintImport(c.console, res.Body)
+}
+
+// joinClients joins each Lictor server to one client. Gossip tells the other clients.
+func joinClients(ctx context.Context, c *cutover) error {
+	clients, next := c.journal.Clients, 0
+	if len(clients) == 0 {
+		return nil
+	}
+	c.progress("Joining the clients")
+	for _, api := range c.to {
+		err := c.wait(ctx, "a client to accept the join (check the gossip key and firewalls)", func() error {
+			ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+			defer cancel()
+			next++
+			return api.call(ctx, client.Request{Method: http.MethodPut, Path: "/v1/agent/join/" + clients[next%len(clients)]}, nil)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// retireOldServers marks the Consul servers as left and deregisters them.
+func retireOldServers(ctx context.Context, c *cutover) error {
+	if c.inPlace {
+		return nil
+	}
+	c.progress("Removing the Consul servers from gossip and the catalog")
+	var members []client.Member
+	if err := c.to[0].read(ctx, "/v1/agent/members", &members); err != nil {
+		return err
+	}
+	for _, s := range c.journal.Servers {
+		if slices.ContainsFunc(members, func(m client.Member) bool { return m.Name == s.Name }) {
+			if err := c.to[0].call(ctx, client.Request{Method: http.MethodPut, Path: "/v1/agent/force-leave/" + s.Name}, nil); err != nil {
+				return err
+			}
+		}
+		body, err := json.Marshal(map[string]string{"Node": s.Name})
+		if err != nil {
+			return err
+		}
+		if err := c.to[0].call(ctx, client.Request{Method: http.MethodPut, Path: "/v1/catalog/deregister", Body: bytes.NewReader(body)}, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,239 @@
+package migrate
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/internal/snapshot"
+	"lictor/internal/test/testport"
+)
+
+// cutoverModel simulates three Consul servers (0 to 2), a Lictor server (3) and the operator. Each request commits a write
+// while Consul has a quorum. Followers lag behind the leader.
+type cutoverModel struct {
+	t         *testing.T
+	dir       string
+	addresses []string
+
+	mu           sync.Mutex // guards the fields below
+	running      map[int]*http.Server
+	leader, term int
+	quorum       int
+	committed    uint64
+	restored     []uint64 // the index of each restored snapshot
+	joined       bool
+	output       string
+	onEvent      func(event string) // called with mu held, before a stop or a request
+}
+
+func newCutoverModel(t *testing.T) *cutoverModel {
+	m := &cutoverModel{t: t, dir: t.TempDir(), running: map[int]*http.Server{}, term: 2, quorum: 2, committed: 10, onEvent: func(string) {}}
+	for range 4 {
+		m.addresses = append(m.addresses, testport.Addr(t))
+	}
+	m.startAll()
+	return m
+}
+
+func (m *cutoverModel) locked(do func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	do()
+}
+
+// startAll starts the stopped servers, which then hold an election.
+func (m *cutoverModel) startAll() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.term++
+	for i, address := range m.addresses {
+		if m.running[i] != nil {
+			continue
+		}
+		listener, err := net.Listen("tcp", address)
+		if err != nil {
+			m.t.Fatal(err)
+		}
+		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { m.locked(func() { m.serve(i, w, r) }) })}
+		server.SetKeepAlivesEnabled(false)
+		go func() { _ = server.Serve(listener) }()
+		m.t.Cleanup(func() { _ = server.Close() })
+		m.running[i] = server
+	}
+}
+
+func (m *cutoverModel) serve(i int, w http.ResponseWriter, r *http.Request) {
+	type object = map[string]any
+	request, index, role := r.Method+" "+r.URL.Path, m.committed-1, "Follower"
+	m.onEvent(request)
+	writable := len(m.running)-1 >= m.quorum && m.running[m.leader] != nil
+	if writable {
+		m.committed++
+	}
+	if i == m.leader {
+		index = m.committed
+	}
+	if i == 3 || i == m.leader && writable {
+		role = "Leader"
+	}
+	switch request {
+	case "GET /v1/agent/self":
+		stats := object{"raft": object{"state": role, "term": fmt.Sprint(m.term), "last_log_term": fmt.Sprint(m.term), "commit_index": fmt.Sprint(index)}}
+		if i == 3 {
+			stats["build"], stats["consul"] = object{"lictor": "0"}, object{"awaiting_restore": fmt.Sprint(len(m.restored) == 0)}
+		}
+		_ = json.NewEncoder(w).Encode(object{"Config": object{"NodeName": fmt.Sprint("s", i), "NodeID": fmt.Sprint(i), "Server": true}, "Stats": stats})
+	case "GET /v1/operator/raft/configuration":
+		fmt.Fprint(w, `{"Servers": [{"ID": "0", "Voter": true}, {"ID": "1", "Voter": true}, {"ID": "2", "Node": "s2", "Voter": true}]}`)
+	case "GET /v1/agent/members":
+		fmt.Fprint(w, `[{"Name": "c1", "Addr": "127.0.0.1", "Port": 1, "Status": 1}]`)
+	case "GET /v1/snapshot":
+		_ = snapshot.Write(w, snapshot.Meta{Index: index, Size: 1, Version: 1}, 1, bytes.NewReader([]byte{0}))
+	case "PUT /v1/snapshot":
+		if len(m.restored) > 0 && r.URL.Query().Has("initial") {
+			w.WriteHeader(http.StatusConflict)
+		} else if meta, err := snapshot.Read(r.Body, func(io.Reader) error { return nil }); err == nil {
+			m.restored = append(m.restored, meta.Index)
+		}
+	case "PUT /v1/agent/join/127.0.0.1:1":
+		m.joined = true
+	}
+}
+
+// Write receives the command's output and obeys its prompts.
+func (m *cutoverModel) Write(p []byte) (int, error) {
+	m.locked(func() {
+		m.output += string(p)
+		if match := regexp.MustCompile(`^Stop Consul on s(\d)`).FindSubmatch(p); match != nil {
+			i := int(match[1][0] - '0')
+			m.onEvent(fmt.Sprint("stop ", i))
+			_ = m.running[i].Close()
+			delete(m.running, i)
+		}
+	})
+	return len(p), nil
+}
+
+// run runs a cutover, and interrupts it at the first event for which interrupt returns true.
+func (m *cutoverModel) run(interrupt func(event string) bool, flags ...string) error {
+	ctx, cancel := context.WithCancel(m.t.Context())
+	defer cancel()
+	m.locked(func() {
+		m.onEvent = func(event string) {
+			if interrupt != nil && interrupt(event) {
+				cancel()
+			}
+		}
+	})
+	fs := flag.NewFlagSet("cutover", flag.ContinueOnError)
+	run := NewCutover(fs, &cli.Console{In: strings.NewReader("\n\n\n"), Out: m, Err: m, Getenv: func(string) string { return "" }})
+	if err := fs.Parse(append([]string{"-from=" + strings.Join(m.addresses[:3], ","), "-to=" + m.addresses[3], "-state-dir=" + m.dir}, flags...)); err != nil {
+		m.t.Fatal(err)
+	}
+	return run(ctx, nil)
+}
+
+// finish resumes the cutover and checks that every write was restored, once.
+func (m *cutoverModel) finish() {
+	m.t.Helper()
+	err := m.run(nil)
+	m.locked(func() {
+		if err != nil || len(m.restored) != 1 || m.restored[0] != m.committed || len(m.running) != 1 || !m.joined {
+			m.t.Fatalf("error %v, restored %v, committed %d, %d running, joined %t\n%s", err, m.restored, m.committed, len(m.running), m.joined, m.output)
+		}
+	})
+}
+
+func (m *cutoverModel) wantFailure(err error, text string, restores int) {
+	m.t.Helper()
+	m.locked(func() {
+		if err == nil || !strings.Contains(err.Error(), text) || len(m.restored) != restores {
+			m.t.Fatalf("got %v after restoring %v, want %q\n%s", err, m.restored, text, m.output)
+		}
+	})
+}
+
+func TestCutoverResumesAfterEveryStep(t *testing.T) {
+	for step, interrupted := 1, true; interrupted; step++ {
+		m, events := newCutoverModel(t), 0
+		_ = m.run(func(string) bool { events++; return events == step })
+		m.finish()
+		m.locked(func() { interrupted = events >= step })
+	}
+}
+
+func TestCutoverFollowsALeaderChange(t *testing.T) {
+	m := newCutoverModel(t)
+	_ = m.run(func(event string) bool {
+		if event == "stop 1" {
+			m.leader, m.term = 2, m.term+1
+		}
+		return false
+	})
+	m.finish()
+}
+
+func TestCutoverRefusesAFormerLeadersSnapshot(t *testing.T) {
+	m := newCutoverModel(t)
+	m.wantFailure(m.run(func(event string) bool {
+		if event == "stop 2" {
+			m.leader, m.term = 2, m.term+1
+		}
+		return false
+	}, "-timeout=300ms"), "leadership changed", 0)
+	m.startAll()
+	m.finish()
+}
+
+func TestCutoverDetectsGracefulLeaves(t *testing.T) {
+	m := newCutoverModel(t)
+	m.locked(func() { m.quorum = 1 })
+	m.wantFailure(m.run(nil, "-timeout=300ms"), "still the leader", 0)
+}
+
+func TestCutoverReplacesAnOutdatedSnapshot(t *testing.T) {
+	m, saves := newCutoverModel(t), 0
+	m.wantFailure(m.run(func(event string) bool {
+		if event == "GET /v1/snapshot" {
+			saves++
+			return false
+		}
+		return saves == 2
+	}), "To cancel", 0)
+	m.startAll()
+	m.finish()
+}
+
+func TestCutoverRefusesDivergedClusters(t *testing.T) {
+	m := newCutoverModel(t)
+	m.wantFailure(m.run(func(event string) bool { return event == "stop 0" }), "resume", 1)
+	m.startAll()
+	m.wantFailure(m.run(nil), "both clusters may have new writes", 1)
+	m.wantFailure(m.run(nil, "-state-dir="+t.TempDir()), "already holds a restored snapshot", 1)
+}
+
+func TestCutoverChecksBeforeStopping(t *testing.T) {
+	m := newCutoverModel(t)
+	for argument, want := range map[string]string{
+		"-from=" + m.addresses[0]:      "3 Raft peers",
+		"-from=" + m.addresses[3]:      "not a Consul server",
+		"-to=" + m.addresses[0]:        "not a Lictor server",
+		"-stop-command=no-such --hook": "without arguments",
+		"-in-place":                    "one address for each",
+	} {
+		err := m.run(nil, argument)
+		m.wantFailure(err, want, 0)
+		m.wantFailure(err, "has not stopped any server", 0)
+	}
+}
