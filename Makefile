@@ -5,7 +5,7 @@ RELEASE := ef655cd
 LICTOR_RELEASED ?= bin/lictor-$(RELEASE)
 UPGRADE_TEST = LICTOR_RELEASED='$(abspath $(LICTOR_RELEASED))' $(GO) test -v -count=1 -tags upgrade -timeout 20m ./internal/test/upgrade
 
-.PHONY: build run cluster federation test race check check-generated cross upgrade-test upgrade-fixtures bench fuzz crash chaos federation-test soak siege sim fleet clean
+.PHONY: build run cluster federation test race check check-generated cross upgrade-test upgrade-fixtures migration-test bench fuzz crash chaos federation-test soak siege sim fleet clean
 
 build: ## build a static, stripped binary in bin/
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o $(BIN) ./cmd/lictor
@@ -33,6 +33,8 @@ upgrade-fixtures: $(LICTOR_RELEASED) ## regenerate the upgrade test's fixtures w
 	$(UPGRADE_TEST) -run TestGenerateFixtures -generate
 bin/lictor-$(RELEASE):
 	GO='$(GO)' .ci/build-release $(RELEASE) $@
+migration-test: build ## move a loaded Consul cluster to Lictor and back; needs Consul 1.7.3 in PATH, or CONSUL=/path/to/consul
+	$(GO) test -v -count=1 -tags migration -timeout 20m ./internal/test/migration
 bench: ## run the benchmarks
 	$(GO) test -run '^$$' -bench . -benchmem ./...
 fuzz: ## ten seconds for each fuzz test

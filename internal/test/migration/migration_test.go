@@ -1,0 +1,222 @@
+//go:build migration
+
+package migration
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/consul/api"
+	"github.com/miekg/dns"
+
+	"lictor/internal/snapshot"
+	"lictor/internal/snapshot/consulsnap"
+)
+
+func TestNewHostsAndBack(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	servers := c.newServers("new1", "new2", "new3")
+	for _, s := range servers {
+		s.start(c.lictor, "-await-restore")
+	}
+	old, clients := startConsul(c)
+	load := startLoad(c, clients)
+	checkAwaitingRestore(c, servers[0])
+
+	c.check(os.WriteFile(c.path("stop"), []byte("#!/bin/sh\nkill \"$(cat \"$1.pid\")\"\n"), 0o700))
+	cutover := []string{"migrate", "cutover", "-from=" + httpAddrs(old), "-to=" + httpAddrs(servers), "-stop-command=./stop"}
+	t.Log("\n" + c.run(c.lictor, cutover...))
+	t.Log("longest pauses on new hosts:", load.awaitProgress())
+	load.verify(clients[0])
+
+	// Resume as if the command had been killed just before it finished. Writes since the restore must survive.
+	journal := c.path("lictor-cutover/progress.json")
+	progress, err := os.ReadFile(journal)
+	c.check(err)
+	c.check(os.WriteFile(journal, bytes.Replace(progress, []byte(`"Done": true`), []byte(`"Done": false`), 1), 0o600))
+	if out := c.run(c.lictor, cutover...); !strings.Contains(out, "Resuming") {
+		t.Fatalf("the cutover did not resume:\n%s", out)
+	}
+	load.verify(clients[1])
+
+	for i, a := range clients {
+		a.stop()
+		a.useServers(servers)
+		a.start(c.lictor)
+		load.awaitProgress()
+		load.verify(a)
+		if i == 0 {
+			checkEventAndExec(c, c.lictor, clients[0], clients[1])
+			checkEventAndExec(c, c.consul, clients[1], clients[0])
+		}
+	}
+	load.stop()
+	goBack(c, servers, clients)
+	load.verify(clients[0])
+	c.eventually("DNS on Consul", resolver(clients[0], len(clients)))
+}
+
+// TestInPlace follows the prompts, as an operator would.
+func TestInPlace(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	servers, clients := startConsul(c)
+	load := startLoad(c, clients)
+
+	cmd := c.command(c.lictor, "migrate", "cutover", "-in-place", "-from="+httpAddrs(servers))
+	in, err := cmd.StdinPipe()
+	c.check(err)
+	out, err := cmd.StdoutPipe()
+	c.check(err)
+	cmd.Stderr = cmd.Stdout
+	c.check(cmd.Start())
+	for lines := bufio.NewScanner(out); lines.Scan(); {
+		t.Log(lines.Text())
+		prompt, ok := strings.CutSuffix(lines.Text(), ", then press Enter.")
+		if !ok {
+			continue
+		}
+		words := strings.Fields(prompt)
+		s := servers[slices.IndexFunc(servers, func(s *agent) bool { return slices.Contains(words, s.name) })]
+		if words[0] == "Stop" {
+			s.stop()
+		} else {
+			s.config["data_dir"] = c.path(s.name + "-lictor")
+			s.start(c.lictor, words[len(words)-2:]...)
+		}
+		c.ok(io.WriteString(in, "\n"))
+	}
+	c.check(cmd.Wait())
+	t.Log("longest pauses in place:", load.awaitProgress())
+	load.verify(clients[0])
+}
+
+// startConsul starts three servers and two clients with a service each. The second client uses auto_encrypt.
+func startConsul(c *cluster) (servers, clients []*agent) {
+	servers = c.newServers("old1", "old2", "old3")
+	for _, s := range servers {
+		s.start(c.consul)
+	}
+	for _, s := range servers {
+		s.awaitACLs()
+	}
+	createTokens(c, servers[0])
+	clients = []*agent{c.newAgent("c1", "client"), c.newAgent("c2", "client")}
+	clients[1].config["auto_encrypt"] = object{"tls": true}
+	delete(clients[1].config, "cert_file")
+	delete(clients[1].config, "key_file")
+	for _, a := range clients {
+		a.useServers(servers)
+		a.start(c.consul)
+	}
+	for i, a := range clients {
+		a.awaitACLs()
+		c.check(a.app.Agent().ServiceRegister(&api.AgentServiceRegistration{Name: "web", Port: 8000 + i, Check: &api.AgentServiceCheck{TTL: "1h"}}))
+		c.check(a.app.Agent().UpdateTTL("service:web", "", api.HealthPassing))
+	}
+	for _, a := range slices.Concat(servers, clients) {
+		c.eventually("the service on "+a.name, resolver(a, len(clients)))
+	}
+	return servers, clients
+}
+
+func createTokens(c *cluster, server *agent) {
+	for secret, rules := range map[string]string{
+		agentToken: `node_prefix "" { policy = "write" } service_prefix "" { policy = "read" } key_prefix "_rexec" { policy = "write" }`,
+		appToken:   `node_prefix "" { policy = "read" } service "web" { policy = "write" } key_prefix "app/" { policy = "write" } session_prefix "" { policy = "write" }`,
+	} {
+		policy, _, err := server.ACL().PolicyCreate(&api.ACLPolicy{Name: "policy-" + secret[34:], Rules: rules}, nil)
+		c.check(err)
+		_, _, err = server.ACL().TokenCreate(&api.ACLToken{SecretID: secret, Policies: []*api.ACLTokenPolicyLink{{ID: policy.ID}}}, nil)
+		c.check(err)
+	}
+}
+
+func checkAwaitingRestore(c *cluster, server *agent) {
+	c.eventually(server.name+" to start", func() error { _, err := server.Agent().Self(); return err })
+	for _, client := range []*api.Client{server.Client, server.app} {
+		if _, _, err := client.Catalog().Services(&api.QueryOptions{AllowStale: true}); err == nil || !strings.Contains(err.Error(), "No cluster leader") {
+			c.Errorf("stale read before the restore: %v", err)
+		}
+	}
+	c.eventually("a DNS answer", func() error {
+		reply, err := lookUpWeb(server)
+		if err == nil && reply.Rcode != dns.RcodeServerFailure {
+			c.Errorf("DNS before the restore: %v", reply)
+		}
+		return err
+	})
+}
+
+// checkEventAndExec sends from one product to the other. Gossip delivery is best effort, and the stopped servers still use up
+// retransmissions, so both are repeated until they arrive.
+func checkEventAndExec(c *cluster, program string, from, to *agent) {
+	name := "deploy-" + from.name
+	c.eventually("an event on "+to.name, func() error {
+		_, _, err := from.Event().Fire(&api.UserEvent{Name: name, Payload: []byte("v2")}, nil)
+		if events, _, _ := to.Event().List(name, nil); len(events) == 0 || string(events[0].Payload) != "v2" {
+			return errors.Join(err, fmt.Errorf("received %v", events))
+		}
+		return nil
+	})
+	c.eventually("exec on "+to.name, func() error {
+		out, err := c.command(program, "exec", "-http-addr="+from.addr("http"), "-node=^"+to.name+"$", "echo", "hello").CombinedOutput()
+		if !strings.Contains(string(out), to.name+": hello") {
+			return errors.Join(err, errors.New(string(out)))
+		}
+		return err
+	})
+}
+
+// goBack follows "Going back to Consul" in docs/migrating.md.
+func goBack(c *cluster, servers, clients []*agent) {
+	c.run(c.lictor, "snapshot", "save", "-http-addr="+servers[0].addr("http"), "-format=consul", "back.snap")
+	for _, a := range slices.Concat(clients, servers) {
+		a.stop()
+	}
+	back := c.newServers("back1")
+	back[0].config["performance"] = object{"raft_multiplier": 1}
+	back[0].start(c.consul)
+	back[0].awaitACLs()
+	createTokens(c, back[0]) // auto_encrypt needs the agent token before the client can join
+	for _, a := range clients {
+		a.useServers(back)
+		a.start(c.consul)
+	}
+	for _, a := range clients {
+		a.awaitACLs()
+	}
+	c.check(back[0].Snapshot().Restore(nil, reduceForConsul17(c, c.path("back.snap"))))
+}
+
+// reduceForConsul17 drops the record types that Consul added after 1.7 from an export. The other records stay byte for byte.
+func reduceForConsul17(c *cluster, path string) io.Reader {
+	archive, err := os.ReadFile(path)
+	c.check(err)
+	var state, rows []byte
+	meta, err := snapshot.Read(bytes.NewReader(archive), func(r io.Reader) (err error) { state, err = io.ReadAll(r); return err })
+	c.check(err)
+	in, err := consulsnap.NewReader(bytes.NewReader(state))
+	c.check(err)
+	header := len(state)
+	for row, err := in.Next(); !errors.Is(err, io.EOF); row, err = in.Next() {
+		c.check(err)
+		header -= 1 + len(row.Raw)
+		if row.Kind <= consulsnap.Chunking {
+			rows = append(append(rows, byte(row.Kind)), row.Raw...)
+		}
+	}
+	state = slices.Concat(state[:header], rows)
+	meta.Size = int64(len(state))
+	reduced := new(bytes.Buffer)
+	c.check(snapshot.Write(reduced, meta, meta.Size, bytes.NewReader(state)))
+	return reduced
+}
