@@ -12,6 +12,7 @@ import (
 	"lictor/agent/agentenv"
 	"lictor/agent/config"
 	"lictor/agent/federation"
+	"lictor/agent/router"
 	"lictor/gossip"
 	"lictor/httpapi"
 	"lictor/internal/mesh/configentry"
@@ -25,6 +26,7 @@ type gossipPools struct {
 	*agentenv.Env
 	transport *transport
 	build     Build
+	probe     func(context.Context, gossip.Member) bool
 	lan, wan  *gossip.Pool           // wan is nil on client agents
 	cluster   atomic.Pointer[string] // cluster ID, nil until known
 	named     chan struct{}          // closed once the cluster ID has been advertised
@@ -55,7 +57,7 @@ func (gp *gossipPools) openPools() error {
 func (gp *gossipPools) poolConfig(kind gossip.Kind, bind, advertise netip.AddrPort) gossip.Config {
 	g := &gp.Cfg.Gossip
 	c := gossip.Config{
-		Kind: kind, NodeName: gp.Cfg.Node.Name, Tags: gp.tags(), Network: gp.transport.network,
+		Kind: kind, NodeName: gp.Cfg.Node.Name, Tags: gp.tags(), Network: gp.transport.network, ProbeServer: gp.probe,
 		BindAddr: bind.Addr().String(), BindPort: int(bind.Port()),
 		AdvertiseAddr: advertise.Addr().String(), AdvertisePort: int(advertise.Port()),
 		AllowedCIDRs: prefixes(g.AllowedLAN), DataDir: gp.DataDir(),
@@ -93,7 +95,7 @@ func prefixes(texts []string) []netip.Prefix {
 func (gp *gossipPools) tags() gossip.Tags {
 	n := &gp.Cfg.Network
 	t := gossip.Tags{
-		Server: gp.Cfg.Server.Server, Datacenter: gp.Cfg.Node.Datacenter, ID: gp.NodeID,
+		Server: gp.Cfg.Server.Server, Datacenter: gp.Cfg.Node.Datacenter, ID: gp.NodeID, Lictor: true,
 		Build: gp.build.Version + ":" + gp.build.Revision, ACLs: "0", ReconnectTimeout: gp.Cfg.Join.AdvertiseTimeout,
 	}
 	if gp.Cfg.ACL.Enabled {
@@ -118,6 +120,17 @@ func (gp *gossipPools) tags() gossip.Tags {
 		}
 	}
 	return t
+}
+
+// probeServer implements gossip.Config.ProbeServer.
+func (a *Agent) probeServer(ctx context.Context, m gossip.Member) bool {
+	ctx, cancel := context.WithTimeout(ctx, router.ProbeTimeout)
+	defer cancel()
+	t := router.TargetOf(m)
+	if m.Meta.Datacenter != a.Cfg.Node.Datacenter {
+		t.Datacenter = m.Meta.Datacenter
+	}
+	return a.route.Pool.Reach(ctx, t) == nil
 }
 
 // startPools starts the gossip pools.

@@ -66,6 +66,11 @@ type pump struct {
 	seen    func(Event)
 	log     *slog.Logger
 
+	// These connect the pump to serverProducts.
+	classify  func(Event) Event
+	confirmed <-chan *candidate
+	confirm   func(*candidate) bool
+
 	queue     []Event
 	userQueue []UserEvent
 }
@@ -79,6 +84,10 @@ func (q *pump) run() {
 		select {
 		case e := <-q.in:
 			q.take(e)
+		case c := <-q.confirmed:
+			if q.confirm(c) {
+				q.takeMember(Event{Type: MemberJoin, Member: c.member})
+			}
 		case memberOut <- member:
 			q.queue = pop(q.queue)
 		case userOut <- user:
@@ -115,7 +124,7 @@ func (q *pump) take(e serf.Event) {
 			if e.Type == serf.EventMemberJoin || e.Type == serf.EventMemberUpdate { // serf has it leave while word of how it left before is still about, and never says when that is over
 				m.Status = serf.StatusAlive
 			}
-			q.takeMember(Event{Type: eventTypeOf(e.Type), Member: memberOf(m)})
+			q.takeMember(q.classify(Event{Type: eventTypeOf(e.Type), Member: memberOf(m)}))
 		}
 	case serf.UserEvent:
 		if len(q.userQueue) >= userBacklog {

@@ -6,6 +6,7 @@
 package gossip
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -88,6 +89,10 @@ type Config struct {
 	Encryption         Encryption
 	Tuning             Tuning
 	DisableCoordinates bool
+
+	// ProbeServer reports whether a server responds to Lictor's RPC protocol. It must time out by itself. If it is nil, the pool
+	// does not check for Consul servers.
+	ProbeServer func(context.Context, Member) bool
 
 	// Logger receives the pool's messages and those of the libraries under it; nil discards them.
 	Logger *slog.Logger

@@ -129,6 +129,9 @@ func (g *guard) seen(e Event) {
 // were apart would never come together again. Each claim is looked at when it comes to it, by NotifyAlive. Second clusters are another
 // matter: who has one among its members has to part with it first.
 func (g *guard) NotifyMerge(nodes []*memberlist.Node) error {
+	if len(nodes) == 0 { // a member list request from joinCheck
+		return nil
+	}
 	self, twin, err := g.merge(nodes)
 	if err != nil {
 		return err

@@ -72,7 +72,7 @@ func TestSlowReaderLosesEventsNotSerf(t *testing.T) {
 
 // Serf has who joins, or comes back before it was missed, leave while word of how it left before is still about.
 func TestWhoJoinsIsAlive(t *testing.T) {
-	q := &pump{seen: func(Event) {}}
+	q := &pump{seen: func(Event) {}, classify: func(e Event) Event { return e }}
 	for i, how := range []serf.EventType{serf.EventMemberJoin, serf.EventMemberUpdate} {
 		q.take(serf.MemberEvent{Type: how, Members: []serf.Member{{Name: "x", Status: serf.StatusLeaving}}})
 		if e := q.queue[i]; e.Member.Status != StatusAlive {

@@ -41,6 +41,8 @@ type Member struct {
 	// Meta is Tags (and what is hidden of them) read as fields; Ours is false where the member has none of our tags.
 	Meta Tags
 	Ours bool
+	// ConsulServer marks a server that is not known to run Lictor. Ours is false for it, but true for Consul client agents.
+	ConsulServer bool
 
 	Versions MemberVersions
 }

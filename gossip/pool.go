@@ -22,16 +22,18 @@ import (
 // Pool is one membership of this agent. New makes it, Start makes it a member of a pool of one, Join merges that with
 // others, Stop ends it for good. Its methods may be called from any goroutine.
 type Pool struct {
-	cfg     Config
-	log     *slog.Logger
-	keys    *keys
-	guard   *guard
-	roster  *roster
-	pace    *pace // belongs to the pump
-	events  chan Event
-	users   chan UserEvent
-	done    chan struct{}
-	started chan struct{} // closed once serf runs
+	cfg       Config
+	log       *slog.Logger
+	keys      *keys
+	guard     *guard
+	products  *serverProducts
+	joinCheck *joinCheck // nil on client agents; set by Start
+	roster    *roster
+	pace      *pace // belongs to the pump
+	events    chan Event
+	users     chan UserEvent
+	done      chan struct{}
+	started   chan struct{} // closed once serf runs
 	// joining holds a token while serf joins others.
 	joining chan struct{}
 	// cancel ends what runs beside serf.
@@ -76,7 +78,8 @@ func New(cfg Config) (*Pool, error) {
 	}
 	return &Pool{
 		cfg: cfg, log: log, keys: k, guard: newGuard(&cfg, log), roster: newRoster(cfg.rosterPath()),
-		events: make(chan Event), users: make(chan UserEvent), done: make(chan struct{}), started: make(chan struct{}), joining: make(chan struct{}, 1),
+		products: &serverProducts{probe: cfg.ProbeServer, log: log, confirmed: make(chan *candidate), candidates: map[string]*candidate{}},
+		events:   make(chan Event), users: make(chan UserEvent), done: make(chan struct{}), started: make(chan struct{}), joining: make(chan struct{}, 1),
 	}, nil
 }
 
@@ -110,6 +113,7 @@ func (p *Pool) Start() error {
 	if p.cfg.Kind == LAN {
 		p.guard.double = func(at netip.AddrPort) (bool, error) { return p.double(transport, at) }
 	}
+	p.joinCheck = transport.joinCheck
 	in := make(chan serf.Event, serfBacklog)
 	p.conf = p.serfConfig(transport, in)
 	s, err := serf.Create(p.conf)
@@ -138,7 +142,7 @@ func (p *Pool) Start() error {
 	if p.keys.ring != nil && p.keys.path != "" {
 		p.calls.Go(func() { p.keys.keep(ctx, p.log) })
 	}
-	go p.pump(in, s.ShutdownCh())
+	go p.pump(ctx, in, s.ShutdownCh())
 	return nil
 }
 
@@ -158,9 +162,11 @@ func (p *Pool) checkOwnAddress(t *netTransport) error {
 }
 
 // pump runs until serf has shut down, which Stop does.
-func (p *Pool) pump(in <-chan serf.Event, stopped <-chan struct{}) {
+func (p *Pool) pump(ctx context.Context, in <-chan serf.Event, stopped <-chan struct{}) {
 	defer close(p.done)
 	q := &pump{in: in, stopped: stopped, members: p.events, users: p.users, seen: p.seen, log: p.log}
+	q.confirmed, q.confirm = p.products.confirmed, p.products.confirm
+	q.classify = func(e Event) Event { return p.products.observe(ctx, e) }
 	q.run()
 }
 
@@ -194,6 +200,7 @@ func (p *Pool) Stop() error {
 	err := s.Shutdown()
 	p.calls.Wait()
 	<-p.done
+	p.products.probes.Wait()
 	return err
 }
 
@@ -255,7 +262,7 @@ func (p *Pool) Members() []Member {
 	known := s.Members()
 	out := make([]Member, len(known))
 	for i, m := range known {
-		out[i] = memberOf(m)
+		out[i] = p.products.classify(memberOf(m))
 	}
 	sortMembers(out)
 	return out
@@ -321,6 +328,12 @@ func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 	}
 	joined := make(chan int, 1)
 	err = p.await(ctx, func() error {
+		var refused error
+		if p.joinCheck != nil {
+			if targets, refused = p.joinCheck.filter(targets); len(targets) == 0 {
+				return refused
+			}
+		}
 		select { // one at a time, as serf would see to for longer than the caller has
 		case p.joining <- struct{}{}:
 		case <-ctx.Done():
@@ -329,7 +342,10 @@ func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 		defer func() { <-p.joining }()
 		n, err := s.Join(targets, true)
 		joined <- n
-		return err
+		if n > 0 && refused != nil {
+			p.log.Warn("skipped join addresses", "error", refused)
+		}
+		return errors.Join(err, refused)
 	})
 	n := 0
 	select {

@@ -73,6 +73,9 @@ func (p *Pool) memberlistConfig(transport *netTransport) *memberlist.Config {
 	m.ProbeInterval, m.ProbeTimeout = t.ProbeInterval, t.ProbeTimeout
 	m.SuspicionMult, m.RetransmitMult = t.SuspicionMult, t.RetransmitMult
 	m.Merge, m.Alive = p.guard, p.guard
+	if transport.joinCheck != nil {
+		m.Merge = transport.joinCheck
+	}
 	m.QueueCheckInterval = queueInterval
 	m.MetricLabels = p.metricLabels()
 	m.DeadNodeReclaimTime = reclaimAfter

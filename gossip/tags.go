@@ -38,6 +38,7 @@ const (
 	tagReconnectTimeout   = "rto"
 	tagTransport          = "wt"
 	tagConfigEntryVersion = "cev"
+	tagLictor             = "lictor"
 )
 
 // Protocol versions that every agent of this release speaks.
@@ -59,6 +60,8 @@ type Tags struct {
 	// Build is the release and its revision, as "1.21.4:abcdef12".
 	Build   string
 	Segment string
+	// Lictor is the product tag. Consul and Lictor 0.1.0 do not send it.
+	Lictor bool
 	// ClusterID is minted when a cluster is bootstrapped; agents of two clusters refuse each other. Empty, as on an agent
 	// that has not joined yet, matches every cluster.
 	ClusterID string
@@ -101,6 +104,7 @@ func (t Tags) Encode() map[string]string {
 	putInt(m, tagVersion, orInt(t.Versions.Current, protocolVersion))
 	putInt(m, tagVersionMin, orInt(t.Versions.Min, protocolVersionMin))
 	putInt(m, tagVersionMax, orInt(t.Versions.Max, protocolVersionMax))
+	putBool(m, tagLictor, t.Lictor)
 	if t.ClusterID != "" {
 		m[tagClusterID] = t.ClusterID
 	}
@@ -145,6 +149,7 @@ func ParseTags(m map[string]string) (Tags, bool) {
 		ID:         m[tagID],
 		Build:      m[tagBuild],
 		Segment:    m[tagSegment],
+		Lictor:     m[tagLictor] == tagYes,
 		ClusterID:  m[tagClusterID],
 		Versions: Versions{
 			Current: getInt(m, tagVersion), Min: getInt(m, tagVersionMin),
@@ -174,7 +179,7 @@ func ParseTags(m map[string]string) (Tags, bool) {
 func publicTags(m map[string]string) map[string]string {
 	out := make(map[string]string, len(m))
 	for k, v := range m {
-		if k != tagClusterID && k != tagReconnectTimeout && k != tagTransport && k != tagConfigEntryVersion {
+		if k != tagLictor && k != tagClusterID && k != tagReconnectTimeout && k != tagTransport && k != tagConfigEntryVersion {
 			out[k] = v
 		}
 	}

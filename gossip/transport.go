@@ -46,6 +46,7 @@ type netTransport struct {
 	secure    *Secure        // nil: nothing over TLS
 	validator *validate.Validator
 	guard     *guard
+	joinCheck *joinCheck // nil on client agents
 	carriers  *carriers
 	carried   *arrivals // nil in a LAN, where packets come over UDP alone
 	log       *slog.Logger
@@ -86,6 +87,9 @@ func (p *Pool) openTransport() (*netTransport, error) {
 		asking:    make(chan struct{}, 1),
 		slots:     make(chan struct{}, maxStreams),
 		conns:     map[*trackedConn]struct{}{},
+	}
+	if p.cfg.Tags.Server && p.cfg.ProbeServer != nil {
+		t.joinCheck = &joinCheck{pool: p, transport: t}
 	}
 	if t.net == nil {
 		t.net = sockets{}
@@ -351,8 +355,12 @@ func (t *netTransport) introduce(c *trackedConn) {
 		c.Close()
 		return
 	}
+	var stream net.Conn = c
+	if t.joinCheck != nil {
+		stream = &heldConn{Conn: c, check: t.joinCheck}
+	}
 	select {
-	case t.streams <- c:
+	case t.streams <- stream:
 	case <-t.ctx.Done():
 		c.Close()
 	}

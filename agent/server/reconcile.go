@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -115,9 +116,12 @@ func (rc *reconciler) reconcile(ctx context.Context, selected func(name string) 
 	}
 }
 
-// reconcileMember updates the catalog for one member. It ignores members that are not Lictor agents.
+// reconcileMember updates the catalog for one member. It ignores members that are neither Lictor nor Consul agents.
 func (rc *reconciler) reconcileMember(ctx context.Context, m gossip.Member) {
-	if !m.Ours {
+	if m.ConsulServer {
+		m.Meta.Server = false
+		rc.deregisterConsulService(ctx, m)
+	} else if !m.Ours {
 		return
 	}
 	defer rc.Metrics.Sample("leader.reconcileMember").Since(time.Now())
@@ -135,6 +139,19 @@ func (rc *reconciler) reconcileMember(ctx context.Context, m gossip.Member) {
 	}
 	if err != nil && ctx.Err() == nil {
 		rc.Log.Warn("failed to register member in the catalog", "node", m.Name, "error", err)
+	}
+}
+
+// deregisterConsulService removes a Consul server from the consul service, where a restored snapshot lists it. A Raft peer
+// stays: it is a Lictor server that gossip has not identified yet.
+func (rc *reconciler) deregisterConsulService(ctx context.Context, m gossip.Member) {
+	peers, _, err := rc.node.Servers()
+	if err != nil || slices.ContainsFunc(peers, func(p raftstore.Server) bool { return p.ID == m.Meta.ID }) ||
+		catalog.FindInstance(rc.node.DB().Read().Unwatched(), m.Name, consulService) == nil {
+		return
+	}
+	if _, err := rc.node.Apply(ctx, &catalog.Deregister{Node: m.Name, ServiceID: consulService}); err != nil && ctx.Err() == nil {
+		rc.Log.Warn("failed to remove Consul server from the consul service", "node", m.Name, "error", err)
 	}
 }
 

@@ -1,0 +1,161 @@
+package gossip
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+	"github.com/hashicorp/serf/serf"
+)
+
+// ErrConsulServer is returned when a Lictor server tries to join a pool in which a Consul server is running.
+var ErrConsulServer = errors.New("a Lictor server cannot join a gossip pool with running Consul servers; stop them first (see docs/migrating.md)")
+
+var errListOnly = errors.New("only listing members")
+
+// listTimeout limits one member list request in the LAN pool. A Consul server that takes longer counts as stopped.
+const listTimeout = time.Second
+
+// joinCheck keeps a Lictor server out of pools with a running Consul server.
+//
+// A Consul leader adds every server that it sees to its Raft configuration, and memberlist sends the local members before it
+// consults the merge delegate. So an outbound join first lists the remote members anonymously, and the response to an inbound
+// join is held until the merge is accepted.
+type joinCheck struct {
+	pool      *Pool
+	transport *netTransport
+	refusals  atomic.Uint64
+}
+
+// NotifyMerge implements memberlist.MergeDelegate.
+func (j *joinCheck) NotifyMerge(nodes []*memberlist.Node) error {
+	if err := j.check(liveMembers(nodes)); err != nil {
+		j.refusals.Add(1)
+		return err
+	}
+	return j.pool.guard.NotifyMerge(nodes)
+}
+
+// filter returns the targets that may be joined and the reasons against the others. Unreachable targets pass, so that the join
+// reports them.
+func (j *joinCheck) filter(targets []string) (allowed []string, err error) {
+	errs := make([]error, len(targets))
+	var checks sync.WaitGroup
+	for i, target := range targets {
+		checks.Go(func() { errs[i] = j.check(j.list(target)) })
+	}
+	checks.Wait()
+	for i, target := range targets {
+		if errs[i] == nil {
+			allowed = append(allowed, target)
+		} else {
+			err = errors.Join(err, fmt.Errorf("join %s: %w", target, errs[i]))
+		}
+	}
+	return allowed, err
+}
+
+// check fails if one of the members is a running Consul server. A pool that already has a Lictor cluster passes, so that a
+// stray Consul server cannot lock that cluster's agents out.
+func (j *joinCheck) check(members []Member) error {
+	if slices.ContainsFunc(members, func(m Member) bool { return m.Meta.ClusterID != "" && m.Name != j.pool.cfg.memberName() }) {
+		return nil
+	}
+	members = slices.DeleteFunc(members, func(m Member) bool { return !m.mayBeConsulServer() })
+	running := make([]bool, len(members))
+	var checks sync.WaitGroup
+	for i, m := range members {
+		checks.Go(func() { running[i] = j.runsConsul(m) })
+	}
+	checks.Wait()
+	if i := slices.Index(running, true); i >= 0 {
+		return fmt.Errorf("server %q at %s does not respond as a Lictor server: %w", members[i].Name, members[i].AddrPort(), ErrConsulServer)
+	}
+	return nil
+}
+
+// runsConsul asks the member itself, because gossip lists a stopped or replaced server as alive for several seconds.
+func (j *joinCheck) runsConsul(listed Member) bool {
+	for _, m := range j.list(listed.Name + "/" + listed.AddrPort().String()) {
+		if m.AddrPort() == listed.AddrPort() && m.Meta.provesLictor() {
+			return false // a Lictor agent took over the address, possibly under another name
+		}
+		if m.Name == listed.Name && m.mayBeConsulServer() {
+			listed.ConsulServer = true
+		}
+	}
+	return listed.ConsulServer && (!listed.Meta.mayBeUntaggedLictor() || !j.pool.cfg.ProbeServer(j.transport.ctx, listed))
+}
+
+// list returns the live members known at target, or nil if it does not respond. It joins from a temporary memberlist without
+// members, so the target learns nothing.
+func (j *joinCheck) list(target string) []Member {
+	lister := &memberLister{netTransport: j.transport}
+	c := j.pool.memberlistConfig(j.transport)
+	c.Transport, c.Merge, c.Alive = lister, lister, lister
+	c.ProbeInterval, c.GossipInterval, c.PushPullInterval = 0, 0, 0
+	c.TCPTimeout, c.Logger = max(listTimeout, c.ProbeTimeout), log.New(io.Discard, "", 0)
+	m, err := memberlist.Create(c)
+	if err != nil {
+		return nil
+	}
+	_, _ = m.Join([]string{target}) // always fails: lister refuses the merge
+	_ = m.Shutdown()
+	return lister.members
+}
+
+// memberLister is the dial-only transport and the delegate of a temporary memberlist.
+type memberLister struct {
+	*netTransport
+	members []Member
+}
+
+func (*memberLister) PacketCh() <-chan *memberlist.Packet { return nil }
+func (*memberLister) StreamCh() <-chan net.Conn           { return nil }
+func (*memberLister) Shutdown() error                     { return nil }
+func (*memberLister) NotifyAlive(*memberlist.Node) error  { return errListOnly }
+
+func (l *memberLister) NotifyMerge(nodes []*memberlist.Node) error {
+	l.members = liveMembers(nodes)
+	return errListOnly
+}
+
+func liveMembers(nodes []*memberlist.Node) []Member {
+	var members []Member
+	for _, n := range nodes {
+		if n.State == memberlist.StateAlive || n.State == memberlist.StateSuspect {
+			members = append(members, memberOf(serf.Member{Name: n.Name, Addr: n.Addr, Port: n.Port, Tags: decodeTags(n.Meta), Status: serf.StatusAlive}))
+		}
+	}
+	return members
+}
+
+// heldConn delays the response on an inbound connection until memberlist closes it, which follows the merge. The merge delegate
+// is not told the connection, so a refusal drops every response held at that time; their senders retry.
+type heldConn struct {
+	net.Conn
+	check    *joinCheck
+	response []byte
+	refusals uint64 // when the response was written
+}
+
+func (c *heldConn) Write(b []byte) (int, error) {
+	c.response, c.refusals = append(c.response, b...), c.check.refusals.Load()
+	return len(b), nil
+}
+
+func (c *heldConn) Close() error {
+	var err error
+	if len(c.response) > 0 && c.refusals == c.check.refusals.Load() {
+		_, err = c.Conn.Write(c.response)
+	}
+	c.response = nil
+	return errors.Join(err, c.Conn.Close())
+}

@@ -1,0 +1,108 @@
+package gossip
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+func consulServer(c *Config) { c.Tags.Server = true }
+
+func lictorServer(c *Config) {
+	c.Tags.Server, c.Tags.Lictor = true, true
+	c.ProbeServer = func(context.Context, Member) bool { return false }
+}
+
+func usableServers(p *Pool) (names []string) {
+	for _, m := range p.Members() {
+		if m.Ours && m.Meta.Server {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+func TestRunningConsulServerNeverSeesLictorServer(t *testing.T) {
+	for _, kind := range []Kind{LAN, WAN} {
+		for _, build := range []string{"1.7.3:", "1.21.4:"} {
+			simulate(t, func(s *sim) {
+				const key = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="
+				consul := s.start(1, func(c *Config) { consulServer(c); c.Kind, c.Tags.Build, c.Encryption.Key = kind, build, key })
+				other := s.start(2, func(c *Config) { c.Kind, c.Tags.Server, c.Encryption.Key = kind, kind == WAN, key })
+				lictor := s.start(3, func(c *Config) { lictorServer(c); c.Kind, c.Encryption.Key = kind, key })
+				s.join(other, 1)
+				for _, p := range []*Pool{consul, other} {
+					if _, err := lictor.Join(context.Background(), []string{p.Addr().String()}); !errors.Is(err, ErrConsulServer) {
+						s.t.Errorf("%v %s: outbound join: %v", kind, build, err)
+					}
+					if _, err := p.Join(context.Background(), []string{lictor.Addr().String()}); err == nil {
+						s.t.Errorf("%v %s: inbound join succeeded", kind, build)
+					}
+				}
+				time.Sleep(time.Minute)
+				if consul.NumMembers() != 2 || lictor.NumMembers() != 1 {
+					s.t.Errorf("%v %s: Consul has %d members, Lictor %d", kind, build, consul.NumMembers(), lictor.NumMembers())
+				}
+			})
+		}
+	}
+}
+
+func TestLictorServerReplacesStoppedConsulServers(t *testing.T) {
+	for _, status := range []Status{StatusAlive, StatusFailed, StatusLeft} {
+		for _, host := range []int{1, 4} { // 1 reuses a name, ID and address
+			simulate(t, func(s *sim) {
+				old, client := []*Pool{s.start(1, consulServer), s.start(2, consulServer)}, s.start(3, nil)
+				s.join(client, 1)
+				s.join(client, 2)
+				for _, p := range old {
+					if status == StatusLeft {
+						if err := p.Leave(context.Background()); err != nil {
+							s.t.Fatal(err)
+						}
+					}
+					p.Stop()
+				}
+				s.until(time.Minute, "old servers are "+status.String(), func() bool { return statusOf(client, "node2") == status })
+				lictor := s.start(host, lictorServer)
+				s.join(lictor, 3)
+				if got := usableServers(lictor); !slices.Equal(got, []string{fmt.Sprint("node", host)}) {
+					s.t.Errorf("%v: usable servers are %v", status, got)
+				}
+				s.until(time.Minute, "client sees the new server", func() bool {
+					return slices.ContainsFunc(client.Members(), func(m Member) bool { return m.Meta.Lictor && m.Status == StatusAlive })
+				})
+			})
+		}
+	}
+}
+
+func TestUntaggedServerIsUsedOnlyAfterProbe(t *testing.T) {
+	simulate(t, func(s *sim) {
+		var responds atomic.Bool
+		client := s.start(1, func(c *Config) { c.ProbeServer = func(context.Context, Member) bool { return responds.Load() } })
+		s.join(s.start(2, consulServer), 1)
+		s.join(s.start(3, func(c *Config) { c.Tags.Server, c.Tags.ClusterID = true, "c" }), 1)
+		s.join(s.start(4, func(c *Config) { c.Tags.Server, c.Tags.Build = true, "1.7.3:" }), 1)
+		time.Sleep(time.Minute)
+		if got := usableServers(client); !slices.Equal(got, []string{"node3"}) {
+			s.t.Errorf("before the probe succeeds: %v", got)
+		}
+		responds.Store(true)
+		s.until(time.Minute, "join event for node2", func() bool {
+			select {
+			case e := <-client.Events():
+				return e.Type == MemberJoin && e.Member.Name == "node2" && e.Member.Ours
+			default:
+				return false
+			}
+		})
+		if got := usableServers(client); !slices.Equal(got, []string{"node2", "node3"}) {
+			s.t.Errorf("after the probe succeeds: %v", got)
+		}
+	})
+}
