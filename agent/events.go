@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"bytes"
+
 	"lictor/agent/agentenv"
 	"lictor/agent/remoteexec"
 	"lictor/agent/server"
@@ -13,6 +15,9 @@ type eventDispatcher struct {
 	*agentenv.Env
 	events *userevent.Inbox
 	remote *remoteexec.Runner // nil if remote exec is disabled
+	lan    *gossip.Pool
+	relay  userevent.Relay
+	leader gossip.UserEvent // the last leader announcement that was logged
 }
 
 // startEvents starts receiving user events.
@@ -24,7 +29,7 @@ func (a *Agent) startEvents() error {
 			}
 		}
 	}})
-	d := &eventDispatcher{Env: a.Env, events: a.events, remote: a.remote}
+	d := &eventDispatcher{Env: a.Env, events: a.events, remote: a.remote, lan: a.pools.lan, relay: userevent.Relay{Broadcast: a.pools.lan.UserEvent}}
 	a.Tasks.Go(func() { d.followUserEvents(a.pools.lan.UserEvents()) })
 	return nil
 }
@@ -32,10 +37,11 @@ func (a *Agent) startEvents() error {
 // followUserEvents handles user events until the pool stops.
 func (d *eventDispatcher) followUserEvents(events <-chan gossip.UserEvent) {
 	for e := range events {
-		if e.Name == server.LeaderEvent {
-			d.Log.Info("New leader elected", "payload", string(e.Payload)) // Consul's text, which scripts wait for
+		if e.Name == server.LeaderEvent || e.Name == server.LegacyLeaderEvent {
+			d.logLeader(e)
 			continue
 		}
+		d.relayToConsul(e)
 		got, err := d.events.Receive(e.Name, e.Payload, e.LTime)
 		switch {
 		case err != nil:
@@ -45,5 +51,29 @@ func (d *eventDispatcher) followUserEvents(events <-chan gossip.UserEvent) {
 		case got != nil:
 			d.Log.Debug("received user event", "event", got.Name, "id", got.ID)
 		}
+	}
+}
+
+// logLeader logs an announcement once, although it may arrive under both names.
+func (d *eventDispatcher) logLeader(e gossip.UserEvent) {
+	if e.Name != d.leader.Name && bytes.Equal(e.Payload, d.leader.Payload) {
+		d.leader = gossip.UserEvent{}
+		return
+	}
+	d.leader = e
+	d.Log.Info("New leader elected", "payload", string(e.Payload)) // Consul's text, which scripts wait for
+}
+
+// relayToConsul passes an event from a Lictor 0.1.0 server on to Consul agents.
+func (d *eventDispatcher) relayToConsul(e gossip.UserEvent) {
+	if !d.Cfg.Server.Server {
+		return
+	}
+	if legacy := d.relay.Observe(e.Name, e.Payload); legacy != nil && d.lan.IsEventRelay() {
+		d.Tasks.Go(func() {
+			if err := d.relay.Forward(d.Ctx, legacy); err != nil && d.Ctx.Err() == nil {
+				d.Log.Warn("failed to relay user event to Consul agents", "event", legacy.Name, "error", err)
+			}
+		})
 	}
 }

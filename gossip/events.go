@@ -52,7 +52,7 @@ const (
 	serfBacklog = 1024
 	// memberBacklog and userBacklog bound what waits for a slow reader.
 	memberBacklog = 4096
-	userBacklog   = 256
+	userBacklog   = 512
 )
 
 // pump carries events from serf to the pool's channels. It reads always and at once, so that serf, which holds locks

@@ -306,11 +306,14 @@ func (p *Pool) SetTags(ctx context.Context, tags Tags) error {
 }
 
 // UserEvent broadcasts an event to all members, this one too. Name and payload together are limited to
-// MaxUserEvent bytes as encoded.
+// MaxUserEvent bytes.
 func (p *Pool) UserEvent(name string, payload []byte) error {
 	s, err := p.running()
 	if err != nil {
 		return err
+	}
+	if len(name)+len(payload) > MaxUserEvent {
+		return fmt.Errorf("user event exceeds configured limit of %d bytes before encoding", MaxUserEvent)
 	}
 	return s.UserEvent(name, payload, false)
 }

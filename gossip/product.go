@@ -3,9 +3,12 @@ package gossip
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/hashicorp/serf/serf"
 
 	"lictor/internal/retry"
 )
@@ -117,4 +120,26 @@ func (s *serverProducts) confirm(c *candidate) bool {
 func (s *serverProducts) logIgnored(m Member) {
 	s.log.Warn("ignoring Consul server: Lictor does not use it for Raft or RPC; stop it if it is still running (see docs/migrating.md)",
 		"server", m.Name, "address", m.AddrPort().String(), "build", m.Meta.Build)
+}
+
+// HasLegacyMembers reports whether a member may run Lictor 0.1.0, which cannot read Consul's user event format.
+func (p *Pool) HasLegacyMembers() bool {
+	return p.anyMember(func(_ serf.Member, t Tags) bool { return t.mayBeUntaggedLictor() })
+}
+
+// IsEventRelay reports whether this agent must translate the user events of Lictor 0.1.0 servers for Consul agents. That falls
+// to the live server with the product tag whose name sorts first.
+func (p *Pool) IsEventRelay() bool {
+	return p.cfg.Tags.Server && !p.anyMember(func(m serf.Member, t Tags) bool {
+		return t.Server && t.Lictor && m.Status == serf.StatusAlive && m.Name < p.cfg.memberName()
+	}) && p.anyMember(func(_ serf.Member, t Tags) bool { return !t.provesLictor() })
+}
+
+// anyMember reports whether a member that has not left matches.
+func (p *Pool) anyMember(match func(serf.Member, Tags) bool) bool {
+	s, err := p.running()
+	return err == nil && slices.ContainsFunc(s.Members(), func(m serf.Member) bool {
+		t, ok := ParseTags(m.Tags)
+		return ok && m.Status != serf.StatusLeft && match(m, t)
+	})
 }

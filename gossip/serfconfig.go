@@ -10,8 +10,10 @@ import (
 )
 
 const (
-	// MaxUserEvent bounds the name and payload of a user event, in bytes as encoded.
+	// MaxUserEvent bounds the name and payload of a user event, in bytes.
 	MaxUserEvent = 512
+	// userEventEnvelope exempts serf's framing from the limit, so that every event that Lictor 0.1.0 accepts fits in Consul's format.
+	userEventEnvelope = 64
 
 	// Queues of more than minQueue messages are cut down to twice the number of members.
 	minQueue      = 4096
@@ -43,7 +45,8 @@ func (p *Pool) serfConfig(transport *netTransport, events chan<- serf.Event) *se
 	c.KeyringFile = p.cfg.keyringPath()
 	c.DisableCoordinates = p.cfg.DisableCoordinates
 	c.EnableNameConflictResolution = false // a vote ends both when only the two are there; see guard
-	c.UserEventSizeLimit = MaxUserEvent
+	c.UserEventSizeLimit = MaxUserEvent + userEventEnvelope
+	c.EventBuffer *= 2 // an event may be sent in two formats
 	c.ReconnectTimeout = p.cfg.ReconnectTimeout
 	c.TombstoneTimeout = max(p.cfg.ReconnectTimeout, p.cfg.ReconnectTimeoutServers, tombstoneMin)
 	c.ReapInterval = min(max(p.cfg.shortestReconnect()/4, reapIntervalMin), reapIntervalMax)

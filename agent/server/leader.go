@@ -170,10 +170,16 @@ func (l *leaderLoop) announce(ctx context.Context) {
 			return
 		}
 	}
+	if l.LAN.HasLegacyMembers() {
+		_ = l.LAN.UserEvent(LegacyLeaderEvent, []byte(l.Cfg.Node.Name)) // fails only at shutdown
+	}
 }
 
-// LeaderEvent is the gossip event that announces a new leader. Its payload is the node name.
-const LeaderEvent = "leader"
+// The gossip events that announce a new leader. The payload is its node name.
+const (
+	LeaderEvent       = "consul:new-leader"
+	LegacyLeaderEvent = "leader" // from and for Lictor 0.1.0
+)
 
 // saveKeyrings persists the gossip keys, which winning an election has shown to be correct.
 func (l *leaderLoop) saveKeyrings() error {

@@ -44,7 +44,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		signer:        ca.NewSigner(authority, s.Cfg.Auto.Encrypt.AllowTLS, s.Cfg.Node.Datacenter, s.Cfg.DNS.Domain, s.Cfg.DNS.AltDomain),
 		catalog:       entries,
 		coordinate:    s.newCoordinates(node),
-		event:         &userevent.Service{Broadcast: s.LAN.UserEvent},
+		event:         &userevent.Service{Broadcast: s.LAN.UserEvent, NeedsLegacy: s.LAN.HasLegacyMembers},
 		gossip:        &gossip.Service{LAN: s.LAN, WAN: s.WAN, Datacenter: s.Cfg.Node.Datacenter},
 		kv:            &kv.Service{Log: node, Expiry: keys},
 		kvReplication: s.newKVReplication(node),

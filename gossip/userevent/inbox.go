@@ -2,7 +2,6 @@ package userevent
 
 import (
 	"fmt"
-	"strings"
 	"sync"
 )
 
@@ -27,12 +26,12 @@ func NewInbox(t Target) *Inbox {
 // Receive takes what the pool delivers and returns the event if it is for this agent and new, else nil. What is not a
 // user's event at all, going by its name, is left alone; one that cannot be read is an error.
 func (b *Inbox) Receive(name string, payload []byte, ltime uint64) (*Event, error) {
-	if !strings.HasPrefix(name, prefix) {
-		return nil, nil
-	}
-	e := &Event{}
-	if _, err := e.UnmarshalMsg(payload); err != nil {
+	e, err := decodeGossip(name, payload)
+	if err != nil {
 		return nil, fmt.Errorf("decode event %q: %w", name, err)
+	}
+	if e == nil {
+		return nil, nil
 	}
 	if _, err := parseID(e.ID); err != nil {
 		return nil, fmt.Errorf("event %q: %w", name, err)

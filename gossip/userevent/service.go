@@ -18,9 +18,11 @@ var FireMethod = rpc.Method[Event, Event]{Name: "Event.Fire", Anywhere: true}
 type Service struct {
 	// Broadcast sends an event to all members of the pool, this one included.
 	Broadcast func(name string, payload []byte) error
+	// NeedsLegacy reports whether a member may run Lictor 0.1.0. Nil means that none does.
+	NeedsLegacy func() bool
 }
 
-// Fire broadcasts an event.
+// Fire broadcasts an event. It generates the ID unless the event has one, as those from Consul client agents do.
 func (s *Service) Fire(_ context.Context, az acl.Authorizer, e *Event) (Event, error) {
 	if !az.Allow(acl.Event, e.Name, acl.Write) {
 		return Event{}, errDenied
@@ -32,15 +34,29 @@ func (s *Service) Fire(_ context.Context, az acl.Authorizer, e *Event) (Event, e
 		return Event{}, err
 	}
 	fired := *e
-	fired.ID, fired.Version, fired.LTime = uuid.NewString(), version, 0
-	payload, err := fired.MarshalMsg(nil)
-	if err != nil {
-		return Event{}, fmt.Errorf(textBroadcast, err)
+	fired.Version, fired.LTime = version, 0
+	if _, err := parseID(e.ID); err != nil {
+		fired.ID = uuid.NewString()
 	}
-	if err := s.Broadcast(prefix+fired.Name, payload); err != nil {
+	if err := s.broadcast(&fired); err != nil {
 		return Event{}, fmt.Errorf(textBroadcast, err)
 	}
 	return fired, nil
+}
+
+// broadcast sends the larger format first, so that an event over the size limit reaches no agent.
+func (s *Service) broadcast(e *Event) error {
+	payload, err := e.encode()
+	if err != nil {
+		return err
+	}
+	if err := s.Broadcast(prefix+e.Name, payload); err != nil || s.NeedsLegacy == nil || !s.NeedsLegacy() {
+		return err
+	}
+	if payload, err = e.MarshalMsg(nil); err != nil {
+		return err
+	}
+	return s.Broadcast(legacyPrefix, payload)
 }
 
 // errDenied is what Consul answers: it does not say which permission is lacking.

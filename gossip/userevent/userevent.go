@@ -12,7 +12,7 @@ import (
 
 //go:generate go tool msgp -o userevent_gen.go -tests=false -io=false
 
-// An Event is a user's event, as clients see it and as it travels. Names are short on the way, where room is scarce.
+// An Event is a user event. Its msg tags define the RPC format and the gossip format of Lictor 0.1.0.
 type Event struct {
 	ID            string `msg:"i"` // a UUID
 	Name          string `msg:"n"`
@@ -37,8 +37,25 @@ const (
 // Exec is the name of the events of lictor exec. They are no users' events, and lists do not show them.
 const Exec = "_rexec"
 
-// prefix tells, in gossip, our users' events from others.
-const prefix = "event:"
+// A gossip event's name is a prefix and the user event's name. The prefix selects the format: Consul's, or that of Lictor 0.1.0.
+// legacyPrefix alone names a copy for 0.1.0 agents, which take the name from the payload. Newer agents ignore the copy.
+const (
+	prefix       = "consul:event:"
+	legacyPrefix = "event:"
+)
+
+// decodeGossip returns nil for gossip events that are not user events, and for legacy copies.
+func decodeGossip(name string, payload []byte) (*Event, error) {
+	switch {
+	case strings.HasPrefix(name, prefix):
+		return Decode(payload)
+	case strings.HasPrefix(name, legacyPrefix) && name != legacyPrefix:
+		e := new(Event)
+		_, err := e.UnmarshalMsg(payload)
+		return e, err
+	}
+	return nil, nil
+}
 
 // Index is what a blocking list of events waits for after this one: Consul's clients derive it from the ID.
 func (e *Event) Index() uint64 {

@@ -119,7 +119,7 @@ func TestInboxKeepsTheNewestOnce(t *testing.T) {
 
 func TestForeignEventsAreTolerated(t *testing.T) {
 	b := NewInbox(target())
-	if e, err := b.Receive("consul:event:deploy", []byte("not ours"), 1); e != nil || err != nil {
+	if e, err := b.Receive("other:deploy", []byte("not ours"), 1); e != nil || err != nil {
 		t.Errorf("%v, %v", e, err)
 	}
 	for name, e := range map[string]Event{"no id": {Name: "x"}, "bad filter": {ID: uuid.NewString(), NodeFilter: "["}} {
@@ -127,7 +127,7 @@ func TestForeignEventsAreTolerated(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := b.Receive(prefix+"x", payload, 1); got != nil || err == nil {
+		if got, err := b.Receive(legacyPrefix+"x", payload, 1); got != nil || err == nil {
 			t.Errorf("%s: %v, %v", name, got, err)
 		}
 	}

@@ -39,6 +39,7 @@ var Methods = mergeMethods(
 	catalogMethods,
 	coordinateMethods,
 	healthMethods,
+	eventMethods,
 	kvMethods,
 	preparedQueryMethods,
 	sessionMethods,

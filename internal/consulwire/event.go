@@ -1,0 +1,30 @@
+package consulwire
+
+import (
+	"context"
+
+	"lictor/gossip/userevent"
+	"lictor/internal/rpc"
+)
+
+var eventMethods = map[string]Method{
+	"Internal.EventFire": writeMethod(eventFire),
+}
+
+type eventFireRequest struct {
+	request
+	Name    string
+	Payload []byte // the encoded event, with the ID that the client reports to its caller
+}
+
+func eventFire(ctx context.Context, a *Adapter, args *eventFireRequest) (queryMeta, error) {
+	e, err := userevent.Decode(args.Payload)
+	if err != nil {
+		return queryMeta{}, rpc.Errorf(rpc.Invalid, "failed to decode user event: %v", err)
+	}
+	if e.Name != args.Name {
+		return queryMeta{}, rpc.Errorf(rpc.Invalid, "event name %q does not match the name %q in its payload", args.Name, e.Name)
+	}
+	_, err = userevent.FireMethod.Call(ctx, a.Caller, args.header(), e)
+	return queryMeta{Index: 1, KnownLeader: true}, err
+}
