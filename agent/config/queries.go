@@ -15,7 +15,8 @@ type Queries struct {
 
 // RPC is what servers offer to clients.
 type RPC struct {
-	EnableStreaming bool `config:"enable_streaming" debug:"RPCConfigEnableStreaming"` // ignored; identical blocking queries always share results
+	EnableConsulProtocol bool `config:"enable_consul_protocol" debug:"RPCConfigEnableConsulProtocol"` // serve Consul client agents on the server port
+	EnableStreaming      bool `config:"enable_streaming" debug:"RPCConfigEnableStreaming"`            // ignored; identical blocking queries always share results
 }
 
 // Cache bounds the agent's cache.
@@ -27,7 +28,7 @@ type Cache struct {
 func defaultQueries() Queries {
 	return Queries{
 		DefaultTime: 5 * time.Minute, MaxTime: 10 * time.Minute, SessionTTLMin: 10 * time.Second, Streaming: true,
-		RPC: RPC{EnableStreaming: true}, Cache: Cache{MaxBurst: 2, Rate: -1},
+		RPC: RPC{EnableConsulProtocol: true, EnableStreaming: true}, Cache: Cache{MaxBurst: 2, Rate: -1},
 	}
 }
 

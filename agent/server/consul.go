@@ -22,7 +22,7 @@ func (s *Server) serveConsul() {
 	}
 	limits := &s.Cfg.Limits
 	s.consul = transport.New(s.Mux, transport.Config{
-		Adapter: adapter, Methods: consulwire.Methods, Log: s.Log.With("module", "agent.rpc"),
+		Adapter: adapter, Methods: consulwire.Methods, Snapshots: s, Log: s.Log.With("module", "agent.rpc"),
 		RateLimit: s.rateLimitConsul, Observe: s.observeConsul,
 		Handshake: limits.RPCHandshake, MaxArgs: maxArgs(limits), MaxPending: max(rpc.DefaultMaxPending, maxArgs(limits)), MaxCalls: rpc.DefaultMaxCalls,
 	})

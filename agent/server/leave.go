@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"lictor/raftstore"
@@ -45,7 +46,9 @@ func (s *Server) Drain() {
 	ctx, cancel := context.WithTimeout(context.Background(), finishTimeout)
 	defer cancel()
 	if s.consul != nil {
-		s.consul.Drain(ctx)
+		var consul sync.WaitGroup
+		defer consul.Wait()
+		consul.Go(func() { s.consul.Drain(ctx) })
 	}
 	s.calls.Drain(ctx)
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"sync"
 	"time"
 
 	"lictor/agent/agentenv"
@@ -125,7 +126,9 @@ func (s *Server) Open() error {
 	s.startBackupMetrics(s.Metrics)
 	s.Metrics.Collect(s.services.kvReplicationGauges)
 	s.Tasks.Go(func() { s.Raft.WatchLeader(s.Ctx, s.Router.Servers.LeaderChanged) })
-	s.serveConsul()
+	if s.Cfg.Queries.RPC.EnableConsulProtocol {
+		s.serveConsul()
+	}
 	mux.Serve()
 	calls.Serve()
 	s.calls = calls
@@ -150,7 +153,9 @@ func (s *Server) RequireTLS(incoming bool) {
 			ctx, cancel := context.WithTimeout(s.Ctx, expelTime)
 			defer cancel()
 			if s.consul != nil {
-				defer s.consul.ClosePlaintext(ctx)
+				var consul sync.WaitGroup
+				defer consul.Wait()
+				consul.Go(func() { s.consul.ClosePlaintext(ctx) })
 			}
 			s.calls.Expel(ctx, func(p rpc.Peer) bool { return !p.Encrypted })
 		})

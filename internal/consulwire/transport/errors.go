@@ -1,7 +1,12 @@
 package transport
 
 import (
+	"cmp"
+	"errors"
+	"strings"
+
 	"lictor/internal/rpc"
+	"lictor/internal/state"
 )
 
 // noLeader in an error makes a Consul client send the RPC again, even a write.
@@ -14,8 +19,25 @@ var (
 
 // errorText returns the text that makes a Consul client handle err correctly.
 func errorText(err error, write bool) string {
-	if !write && rpc.CodeOf(err) == rpc.Unreachable {
-		return noLeader + " (" + err.Error() + ")"
+	text := cmp.Or(err.Error(), "unknown error") // an empty text means success
+	switch retry := canRetry(err, write); {
+	case retry && !strings.Contains(text, noLeader):
+		return noLeader + " (" + text + ")"
+	case !retry && write:
+		return strings.ReplaceAll(text, noLeader, "leader unavailable")
 	}
-	return err.Error()
+	return text
+}
+
+// canRetry reports whether err is temporary and the RPC has certainly changed nothing.
+func canRetry(err error, write bool) bool {
+	code := rpc.CodeOf(err)
+	if errors.Is(err, state.ErrUncertain) || code == rpc.CodeOf(state.ErrUncertain) {
+		return !write
+	}
+	if code == rpc.Unreachable {
+		broken, ok := errors.AsType[*rpc.ConnError](err)
+		return !write || ok && !broken.Sent
+	}
+	return code == rpc.NoLeader || code == rpc.CodeOf(state.ErrStopped)
 }

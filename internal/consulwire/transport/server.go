@@ -15,9 +15,10 @@ import (
 
 // Config configures a Server. All fields are required.
 type Config struct {
-	Adapter *consulwire.Adapter
-	Methods map[string]consulwire.Method
-	Log     *slog.Logger
+	Adapter   *consulwire.Adapter
+	Methods   map[string]consulwire.Method
+	Snapshots Snapshots
+	Log       *slog.Logger
 
 	// RateLimit returns an error if the RPC must be rejected.
 	RateLimit func(peer rpc.Peer, method string, write bool) error
@@ -46,6 +47,7 @@ func New(mux *rpc.Mux, c Config) *Server {
 	s := &Server{config: c, conns: map[*connection]bool{}}
 	s.accept(mux.Protocol(rpc.ProtocolConsulRPC), (*connection).serveSession)
 	s.accept(mux.Protocol(rpc.ProtocolConsulBootstrap), (*connection).serveBootstrap)
+	s.accept(mux.Protocol(rpc.ProtocolConsulSnapshot), (*connection).serveSnapshot)
 	return s
 }
 
