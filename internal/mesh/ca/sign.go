@@ -61,6 +61,9 @@ func AgentID(domain, datacenter, node string) *url.URL {
 
 const agentPath = "/agent/client/dc/"
 
+// placeholderDomain is the trust domain in the CSR of an agent that does not know the real one yet.
+const placeholderDomain = "dummy.trustdomain"
+
 // IsAgent tells whether a certificate of the authority with this trust domain is that of a client agent: an AgentID is all
 // that it names by URI.
 func IsAgent(c *x509.Certificate, domain string) bool {
@@ -68,6 +71,9 @@ func IsAgent(c *x509.Certificate, domain string) bool {
 		return false
 	}
 	id := c.URIs[0]
+	if id.Host == placeholderDomain { // Consul 1.7.3 copies it from the CSR into the certificate
+		domain = placeholderDomain
+	}
 	rest, ok := strings.CutPrefix(id.Path, agentPath)
 	datacenter, node, named := strings.Cut(rest, "/id/")
 	return ok && named && datacenter != "" && node != "" && id.String() == AgentID(domain, datacenter, node).String()
@@ -75,7 +81,7 @@ func IsAgent(c *x509.Certificate, domain string) bool {
 
 // NewRequest makes a key and the request for a certificate of it, both PEM.
 func NewRequest(datacenter, node string, names []string, addresses []net.IP) (csr, key []byte, err error) {
-	return newRequest(&x509.CertificateRequest{URIs: []*url.URL{AgentID("dummy.trustdomain", datacenter, node)}, DNSNames: names, IPAddresses: addresses})
+	return newRequest(&x509.CertificateRequest{URIs: []*url.URL{AgentID(placeholderDomain, datacenter, node)}, DNSNames: names, IPAddresses: addresses})
 }
 
 func newRequest(t *x509.CertificateRequest) (csr, key []byte, err error) {

@@ -80,6 +80,8 @@ func TestIsAgent(t *testing.T) {
 	}{
 		"an agent":                 {[]string{"spiffe://x.consul/agent/client/dc/dc1/id/n1"}, true},
 		"one whose name is odd":    {[]string{ca.AgentID("x.consul", "dc1", "a b/id/c").String()}, true},
+		"signed by Consul 1.7.3":   {[]string{"spiffe://dummy.trustdomain/agent/client/dc/dc1/id/n1"}, true},
+		"a placeholder service":    {[]string{"spiffe://dummy.trustdomain/ns/default/dc/dc1/svc/web"}, false},
 		"a service":                {[]string{"spiffe://x.consul/ns/default/dc/dc1/svc/web"}, false},
 		"of another trust domain":  {[]string{"spiffe://y.consul/agent/client/dc/dc1/id/n1"}, false},
 		"without a name":           {[]string{"spiffe://x.consul/agent/client/dc/dc1/id/"}, false},
