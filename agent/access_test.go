@@ -24,6 +24,7 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
+	"lictor/internal/mesh/serviceconfig"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
@@ -406,6 +407,7 @@ func TestEveryMethodAsks(t *testing.T) {
 	add(query(configentry.OneIntentionQuery, configentry.OneIntention{Source: "secret-caller", Destination: "secret-service"}))
 	add(query(configentry.MatchQuery, configentry.Match{Names: catalog.ListOf("secret-service")}))
 	add(query(discoverychain.Query, discoverychain.Request{Service: "secret-service"}))
+	add(query(serviceconfig.Query, serviceconfig.Request{Service: "secret-service"}))
 	add(query(configentry.CheckQuery, configentry.CheckCall{Source: "x", Destination: "secret-service"}))
 	add(query(configentry.RulesQuery, configentry.RulesFor{Destination: "secret-service"}))
 	add(method(coordinate.UpdateMethod, coordinate.Update{Node: "secret-node"}))

@@ -233,9 +233,14 @@ func (a *Agent) startTelemetry() error {
 // openLocal loads the agent's services and checks.
 func (a *Agent) openLocal() error {
 	var err error
+	servers := &local.Servers{Caller: a.caller, Views: a.views, Node: a.Cfg.Node.Name}
+	var central local.CentralConfig
+	if a.Cfg.Mesh.Central {
+		central = servers
+	}
 	a.local, err = local.New(local.Config{
 		Node: a.node(), Server: a.Cfg.Server.Server, DataDir: a.DataDir(), AtRest: &a.Keyring,
-		Catalog: &local.Servers{Caller: a.caller, Views: a.views, Node: a.Cfg.Node.Name},
+		Catalog: servers, Central: central,
 		Health: health.Config{Log: a.Log.With("module", "agent.checks"), OutputMaxSize: a.Cfg.Checks.OutputMaxSize, DeregisterMin: a.Cfg.Internal.DeregisterMin,
 			EnableScriptChecks: a.Cfg.Checks.Scripts, EnableLocalScriptChecks: a.Cfg.Checks.LocalScripts, Alias: &aliases{a}, AgentTLS: a.transport.checkTLS(), DockerHost: os.Getenv("DOCKER_HOST")},
 		Settings: localSettings(a.Cfg),

@@ -21,6 +21,7 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
+	"lictor/internal/mesh/serviceconfig"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
@@ -269,6 +270,7 @@ func (r *realm) demands(t *testing.T) map[string]wired {
 	asked(d, configentry.OneIntentionQuery, configentry.OneIntention{Source: "secret-caller", Destination: "secret-service"}, readIntentions)
 	asked(d, configentry.MatchQuery, configentry.Match{Names: catalog.ListOf("secret-service")}, readIntentions)
 	asked(d, discoverychain.Query, discoverychain.Request{Service: "secret-service"}, demand{rules: onService("read"), narrow: onNode("write")})
+	asked(d, serviceconfig.Query, serviceconfig.Request{Service: "secret-service"}, demand{rules: onService("read"), narrow: onNode("write")})
 	asked(d, configentry.CheckQuery, configentry.CheckCall{Source: "x", Destination: "secret-service"}, demand{rules: onService("read"), narrow: onNode("write")})
 	asked(d, configentry.RulesQuery, configentry.RulesFor{Destination: "secret-service"}, shown(intentions("read"), intentions("deny"), "secret-caller"))
 	asked(d, configentry.RulesQuery, configentry.RulesFor{Destination: "secret-service"}, demand{rules: onService("write"), narrow: `service "secret-service" { policy = "read" intentions = "write" }`})

@@ -98,7 +98,7 @@ func (h catalogHandler) serviceNodes(w http.ResponseWriter, r *http.Request, pat
 	}
 	p := h.rowParameters(r)
 	args := catalog.ServiceNodes{Service: name, Tags: p.tags, NodeMeta: p.meta, Filter: p.filter, Near: p.near,
-		Connect: connect, Imported: parameters(r).Get("peer") != ""}
+		Connect: connect, Imported: parameters(r).Get("peer") != "", MergeCentralConfig: parameters(r).Has("merge-central-config")}
 	h.cached.note(w, r, args)
 	return serveCatalogQuery(h.Server, w, r, catalog.ServiceNodesQuery, args)
 }
@@ -118,7 +118,7 @@ func (h catalogHandler) nodeServices(w http.ResponseWriter, r *http.Request) (an
 	if name == "" {
 		return nil, errMissingNodeName
 	}
-	args := catalog.OnNode{Node: name, Filter: h.rowParameters(r).filter}
+	args := catalog.OnNode{Node: name, Filter: h.rowParameters(r).filter, MergeCentralConfig: parameters(r).Has("merge-central-config")}
 	h.cached.note(w, r, args)
 	return serveCatalogQuery(h.Server, w, r, catalog.NodeServicesQuery, args)
 }

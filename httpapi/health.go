@@ -106,7 +106,8 @@ func (h healthHandler) parseServiceQuery(r *http.Request, by *way) (*healthQuest
 	}
 	q.args.Tags, q.args.NodeMeta, q.args.Filter, q.args.Near = p.tags, p.meta, p.filter, p.near
 	q.args.Imported = query.Get("peer") != ""
-	q.stream = !by.ingress && p.near == "" && (query.Has("cached") || q.opts.MinIndex > 0)
+	q.args.MergeCentralConfig = query.Has("merge-central-config")
+	q.stream = !by.ingress && !q.args.MergeCentralConfig && p.near == "" && (query.Has("cached") || q.opts.MinIndex > 0)
 	q.args.Passing, err = passing(query)
 	return q, err
 }

@@ -21,7 +21,6 @@ func notYet() []NoEffect {
 		{"connect.ca_provider", "external CA providers"},
 		{"connect.default_deregister_critical_service_after", "service mesh"},
 		{"connect.enable_mesh_gateway_wan_federation", "mesh gateways between datacenters"},
-		{"enable_central_service_config", "configuration entries"},
 		{"experiments", "experiments"},
 		{"partition", "admin partitions"},
 		{"peering", "cluster peering"},

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/mesh/serviceconfig"
 )
 
 // A Source says where a registration came from.
@@ -39,6 +40,8 @@ type service struct {
 	checks  map[string]*check
 	parent  string        // the service whose sidecar it is
 	changed chan struct{} // closed when the service changes or goes
+
+	central *serviceconfig.Resolved // merged into row; nil until the servers have answered
 }
 
 // A check is one registration. Its row is replaced, never changed, so that readers may keep it.

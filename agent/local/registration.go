@@ -110,6 +110,7 @@ func (s *State) enter(r registration) error {
 	s.mu.Lock()
 	e := &service{def: r.def, row: instanceOf(r.def, s.Node.Node), parent: r.parent}
 	e.source, e.token = r.source, firstOf(r.def.Token, r.token)
+	centralWatcher{s}.replace(s.table.service(e.row.ID), e)
 	s.table.putService(e)
 	var runs []*check
 	named := map[string]bool{}
@@ -242,6 +243,9 @@ func (s *State) remove(id string) error {
 		stopTimer(&c.deferral)
 	}
 	s.table.dropService(e)
+	if e.row.Kind != "" {
+		signal(s.proxiesChanged)
+	}
 	s.table.checksChanged(id)
 	s.mu.Unlock()
 	signal(s.syncer.wake)

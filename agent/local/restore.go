@@ -43,9 +43,6 @@ func (l loader) restoreService(f *serviceFile) error {
 		l.Log.Warn("skipping invalid persisted service; register it again", "service", d.ID, "error", err)
 		return nil
 	}
-	if d.Kind != "" && l.disk.has(l.disk.defaultsPath(d.ID)) {
-		l.Log.Warn("central defaults cached by Consul are not applied to this proxy", "service", d.ID)
-	}
 	return l.enter(registration{def: d, token: f.Token, source: API, parent: f.parent(), kept: true})
 }
 

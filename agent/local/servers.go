@@ -2,8 +2,10 @@ package local
 
 import (
 	"context"
+	"encoding/json"
 
 	"lictor/catalog"
+	"lictor/internal/mesh/serviceconfig"
 	"lictor/internal/rpc"
 	"lictor/internal/view"
 )
@@ -40,4 +42,14 @@ func (s *Servers) Registered(ctx context.Context, token string) (*Remote, error)
 	}
 	list := services.Value()
 	return &Remote{Node: list.Node, Services: list.Services, Checks: checks.Value().Rows}, nil
+}
+
+// Resolve implements CentralConfig.
+func (s *Servers) Resolve(ctx context.Context, token string, req serviceconfig.Request, minIndex uint64) (*serviceconfig.Resolved, uint64, error) {
+	answer, err := view.Read(ctx, s.Views, serviceconfig.Query, &view.Options{Header: rpc.Header{Token: token}, MinIndex: minIndex}, req)
+	if err != nil {
+		return nil, 0, err
+	}
+	resolved := new(serviceconfig.Resolved)
+	return resolved, answer.Index(), json.Unmarshal([]byte(answer.Value().Text), resolved)
 }

@@ -32,6 +32,7 @@ type Config struct {
 	DataDir string        // where registrations are kept; "" keeps nothing
 	AtRest  *atrest.Ring  // encrypts them; nil does not
 	Catalog Catalog
+	Central CentralConfig // nil leaves proxies as registered
 	// Health says how checks are run. Its Alias is asked about other nodes only; Reap is the State's own.
 	Health   health.Config
 	Runner   Runner        // runs checks instead of a scheduler as Health says, for tests
@@ -88,6 +89,8 @@ type State struct {
 	stopped  bool
 	stop     context.CancelFunc // ends anti-entropy; nil unless it runs
 
+	proxiesChanged chan struct{} // wakes the centralWatcher
+
 	syncer  *syncer
 	running sync.WaitGroup
 }
@@ -112,7 +115,7 @@ func New(c Config) (*State, error) {
 	}
 	s := &State{
 		Config: c, disk: store{dir: c.DataDir, log: c.Log, atRest: c.AtRest}, table: newTable(c.Node, c.Server),
-		settings: c.Settings,
+		settings: c.Settings, proxiesChanged: make(chan struct{}, 1),
 	}
 	s.syncer = newSyncer(s)
 	if s.Runner == nil {

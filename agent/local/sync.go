@@ -53,6 +53,9 @@ func (s *State) Start() {
 	s.mu.Lock()
 	s.stop = stop
 	s.mu.Unlock()
+	if s.Central != nil {
+		s.running.Go(func() { centralWatcher{s}.run(ctx) })
+	}
 	s.running.Add(1)
 	go func() {
 		defer s.running.Done()

@@ -71,6 +71,15 @@ func (t *table) putService(s *service) {
 	}
 }
 
+// setProxy replaces the proxy configuration of a registered service.
+func (t *table) setProxy(s *service, proxy catalog.Proxy) {
+	row := *s.row
+	row.Proxy = proxy
+	close(s.changed)
+	s.row, s.changed = &row, make(chan struct{})
+	t.touch(key{aService, row.ID}, &s.entry)
+}
+
 // putCheck adds a check or replaces the one with its id; written says that the catalog has it like this.
 func (t *table) putCheck(c *check, written bool) {
 	if old := t.checks[c.row.CheckID]; old != nil {

@@ -11,6 +11,7 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
+	"lictor/internal/mesh/serviceconfig"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
 	"lictor/internal/txn"
@@ -139,6 +140,7 @@ func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, configentry.ExportedQuery, s.entry.Exported)
 	view.Handle(v, configentry.PeeringsQuery, s.entry.Peerings)
 	view.Handle(v, discoverychain.Query, s.chain.Get)
+	view.Handle(v, serviceconfig.Query, serviceconfig.Get)
 	view.Handle(v, configentry.ListIntentionsQuery, s.entry.ListIntentions)
 	view.Handle(v, configentry.OneIntentionQuery, s.entry.OneIntention)
 	view.Handle(v, configentry.MatchQuery, s.entry.Match)

@@ -17,6 +17,7 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
+	"lictor/internal/mesh/serviceconfig"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
 	"lictor/internal/state"
@@ -32,6 +33,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 	log := &holdingLog{node, s}
 	keys := kv.NewExpiry(node, s.Log.With("module", "agent.server"))
 	entries := &catalog.Service{Log: node, Datacenter: s.Cfg.Node.Datacenter, Distance: coordinate.Distance, Gateways: configentry.Gateways{}}
+	entries.Central = serviceconfig.Central{}
 	entries.HasOldServers = func() bool { return s.configEntryVersion(node) == 0 }
 	authority := &ca.Service{Log: node, Enabled: s.HasCA()}
 	pilot := &autopilot.Service{Node: node, Members: s.servers, FetchStats: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {

@@ -15,7 +15,7 @@ import (
 	"lictor/internal/state"
 )
 
-//msgp:ignore Service
+//msgp:ignore Service Overrides
 //go:generate go tool msgp -o service_gen.go -tests=false -io=false
 
 // Query returns the Chain of a service as JSON. It requires service:read.
@@ -30,16 +30,24 @@ type Request struct {
 	ConnectTimeout catalog.Duration
 }
 
+// Overrides are the settings of an upstream that take precedence over config entries.
+type Overrides struct {
+	OverrideMeshGateway    configentry.MeshMode
+	OverrideProtocol       string
+	OverrideConnectTimeout catalog.Duration
+}
+
 // Override reads the overrides from an HTTP request body.
 func (c *Request) Override(f configentry.Form) error {
-	var o struct {
-		OverrideMeshGateway    configentry.MeshMode
-		OverrideProtocol       string
-		OverrideConnectTimeout catalog.Duration
-	}
+	var o Overrides
 	if err := configentry.DecodeForm(f, &o); err != nil {
 		return err
 	}
+	return c.SetOverrides(o)
+}
+
+// SetOverrides validates and applies overrides.
+func (c *Request) SetOverrides(o Overrides) error {
 	if modes := []string{"", "none", "local", "remote"}; !slices.Contains(modes, o.OverrideMeshGateway.Mode) {
 		return fmt.Errorf("OverrideMeshGateway.Mode %q: allowed are %s", o.OverrideMeshGateway.Mode, strings.Join(modes[1:], ", "))
 	}

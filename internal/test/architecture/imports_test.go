@@ -21,7 +21,7 @@ var layers = [][]string{
 	{"raftstore", "internal/view"}, // below all data domains
 	{"kv", "catalog", "catalog/coordinate", "gossip/userevent", "internal/acl/store", "internal/mesh/ca", "internal/snapshot/backup"},
 	{"kv/replication", "internal/session", "internal/mesh/configentry"},
-	{"catalog/preparedquery", "raftstore/autopilot", "internal/txn", "internal/mesh/discoverychain"},
+	{"catalog/preparedquery", "raftstore/autopilot", "internal/txn", "internal/mesh/serviceconfig", "internal/mesh/discoverychain"},
 	{"gossip", "health", "internal/schema", "internal/snapshot/consulexport"},
 	{"httpapi/*", "internal/consulwire"},
 	{"httpapi", "dnsserver", "internal/consulwire/*"},

@@ -1,0 +1,93 @@
+package local
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"lictor/internal/mesh/serviceconfig"
+	"lictor/internal/retry"
+)
+
+// CentralConfig reads the central configuration of proxies from the servers.
+type CentralConfig interface {
+	// Resolve is a blocking query: it returns the configuration and its index once that exceeds minIndex, or on timeout.
+	Resolve(ctx context.Context, token string, req serviceconfig.Request, minIndex uint64) (*serviceconfig.Resolved, uint64, error)
+}
+
+// A centralWatcher merges central configuration into the agent's proxies and gateways.
+type centralWatcher struct{ *State }
+
+// run maintains one watch per registration until ctx ends, and then waits for the watches to stop.
+func (w centralWatcher) run(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	watches := map[*service]context.CancelFunc{}
+	for {
+		w.mu.Lock()
+		for e, cancel := range watches {
+			if w.table.service(e.row.ID) != e {
+				cancel()
+				delete(watches, e)
+			}
+		}
+		for _, e := range w.table.services {
+			if !e.gone && e.row.Kind != "" && watches[e] == nil {
+				watchCtx, cancel := context.WithCancel(ctx)
+				watches[e] = cancel
+				running.Go(func() { w.watch(watchCtx, e) })
+			}
+		}
+		w.mu.Unlock()
+		select {
+		case <-w.proxiesChanged:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// watch follows the configuration of one registration. The last result stays in effect while the query fails.
+func (w centralWatcher) watch(ctx context.Context, e *service) {
+	w.mu.Lock()
+	registered, token := instanceOf(e.def, w.Node.Node), e.token
+	w.mu.Unlock()
+	req, ok := serviceconfig.RequestFor(registered)
+	if !ok {
+		return
+	}
+	var index uint64
+	var backoff time.Duration
+	for ctx.Err() == nil {
+		resolved, next, err := w.Central.Resolve(ctx, firstOf(token, w.Tokens().Default), req, index)
+		if err != nil {
+			if backoff == 0 && ctx.Err() == nil {
+				w.Log.Warn("failed to read central service config; retrying", "service", registered.ID, "error", err)
+			}
+			index, backoff = 0, min(2*backoff+250*time.Millisecond, 30*time.Second)
+			_ = retry.Sleep(ctx, backoff) // the loop checks ctx
+			continue
+		}
+		index, backoff = max(next, 1), 0
+		proxy := resolved.Merge(registered.Proxy)
+		w.mu.Lock()
+		e.central = resolved
+		if w.table.service(registered.ID) == e && !sameProxy(&proxy, &e.row.Proxy) {
+			w.table.setProxy(e, proxy)
+			signal(w.syncer.wake)
+		}
+		w.mu.Unlock()
+	}
+}
+
+// replace prepares the registration e, which replaces old (or nil). It carries the last central configuration over, so that
+// registering a proxy again does not briefly remove its defaults. The caller holds mu.
+func (w centralWatcher) replace(old, e *service) {
+	if old != nil && old.row.Kind == e.row.Kind && old.row.Service == e.row.Service && old.row.Destination() == e.row.Destination() {
+		e.central = old.central
+		e.row.Proxy = e.central.Merge(e.row.Proxy)
+	}
+	if e.row.Kind != "" || old != nil && old.row.Kind != "" {
+		signal(w.proxiesChanged)
+	}
+}
