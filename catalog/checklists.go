@@ -15,7 +15,9 @@ func (s *Service) NodeChecks() ListQuery[NodeChecks, *Check] {
 		return &list.Source[*Check]{
 			Scan: func(tx *state.Tx, _ list.Span, yield list.Yield[*Check]) {
 				for c := range checks.Prefix(tx, "id", fold(nodeName(tx, q.Node))) {
-					c = c.shown()
+					if !q.KeepNilTags {
+						c = c.shown()
+					}
 					yield(c.key(), c, list.Verdict(filter.Keep(c)))
 				}
 			},

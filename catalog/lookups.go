@@ -81,7 +81,10 @@ func (s *Service) NodeServices(tx *state.Tx, az acl.Authorizer, q *OnNode) (*Nod
 			answer.Filtered = true
 			continue
 		}
-		answer.Services = append(answer.Services, merge(i).shown())
+		if i = merge(i); !q.KeepNilTags {
+			i = i.shown()
+		}
+		answer.Services = append(answer.Services, i)
 	}
 	kept, err := filter.Rows(answer.Services)
 	if kept == nil {

@@ -42,6 +42,7 @@ type OnNode struct {
 	Node   string
 	Filter string // of the services
 
+	KeepNilTags        bool `msg:"KeepNilTags,omitempty"`        // do not turn nil tags into an empty list
 	MergeCentralConfig bool `msg:"MergeCentralConfig,omitempty"` // see CentralConfig
 }
 
@@ -143,6 +144,8 @@ type Entry struct {
 type NodeChecks struct {
 	Node   string
 	Filter string
+
+	KeepNilTags bool `msg:"KeepNilTags,omitempty"` // as in OnNode
 }
 
 // ServiceChecks asks for the checks of a service's instances, on nodes that have the metadata.

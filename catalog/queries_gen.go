@@ -863,13 +863,31 @@ func (z List) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z NodeChecks) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 2
-	// string "Node"
-	o = append(o, 0x82, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
-	o = msgp.AppendString(o, z.Node)
-	// string "Filter"
-	o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Filter)
+	// check for omitted fields
+	zb0001Len := uint32(3)
+	var zb0001Mask uint8 /* 3 bits */
+	_ = zb0001Mask
+	if z.KeepNilTags == false {
+		zb0001Len--
+		zb0001Mask |= 0x4
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Node"
+		o = append(o, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
+		o = msgp.AppendString(o, z.Node)
+		// string "Filter"
+		o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Filter)
+		if (zb0001Mask & 0x4) == 0 { // if not omitted
+			// string "KeepNilTags"
+			o = append(o, 0xab, 0x4b, 0x65, 0x65, 0x70, 0x4e, 0x69, 0x6c, 0x54, 0x61, 0x67, 0x73)
+			o = msgp.AppendBool(o, z.KeepNilTags)
+		}
+	}
 	return
 }
 
@@ -903,6 +921,12 @@ func (z *NodeChecks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Filter")
 				return
 			}
+		case "KeepNilTags":
+			z.KeepNilTags, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "KeepNilTags")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -917,7 +941,7 @@ func (z *NodeChecks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z NodeChecks) Msgsize() (s int) {
-	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 7 + msgp.StringPrefixSize + len(z.Filter)
+	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 7 + msgp.StringPrefixSize + len(z.Filter) + 12 + msgp.BoolSize
 	return
 }
 
@@ -1304,15 +1328,19 @@ func (z Nodes) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z OnNode) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *OnNode) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(3)
-	var zb0001Mask uint8 /* 3 bits */
+	zb0001Len := uint32(4)
+	var zb0001Mask uint8 /* 4 bits */
 	_ = zb0001Mask
-	if z.MergeCentralConfig == false {
+	if z.KeepNilTags == false {
 		zb0001Len--
 		zb0001Mask |= 0x4
+	}
+	if z.MergeCentralConfig == false {
+		zb0001Len--
+		zb0001Mask |= 0x8
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -1326,6 +1354,11 @@ func (z OnNode) MarshalMsg(b []byte) (o []byte, err error) {
 		o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
 		o = msgp.AppendString(o, z.Filter)
 		if (zb0001Mask & 0x4) == 0 { // if not omitted
+			// string "KeepNilTags"
+			o = append(o, 0xab, 0x4b, 0x65, 0x65, 0x70, 0x4e, 0x69, 0x6c, 0x54, 0x61, 0x67, 0x73)
+			o = msgp.AppendBool(o, z.KeepNilTags)
+		}
+		if (zb0001Mask & 0x8) == 0 { // if not omitted
 			// string "MergeCentralConfig"
 			o = append(o, 0xb2, 0x4d, 0x65, 0x72, 0x67, 0x65, 0x43, 0x65, 0x6e, 0x74, 0x72, 0x61, 0x6c, 0x43, 0x6f, 0x6e, 0x66, 0x69, 0x67)
 			o = msgp.AppendBool(o, z.MergeCentralConfig)
@@ -1364,6 +1397,12 @@ func (z *OnNode) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Filter")
 				return
 			}
+		case "KeepNilTags":
+			z.KeepNilTags, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "KeepNilTags")
+				return
+			}
 		case "MergeCentralConfig":
 			z.MergeCentralConfig, bts, err = msgp.ReadBoolBytes(bts)
 			if err != nil {
@@ -1383,8 +1422,8 @@ func (z *OnNode) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z OnNode) Msgsize() (s int) {
-	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 7 + msgp.StringPrefixSize + len(z.Filter) + 19 + msgp.BoolSize
+func (z *OnNode) Msgsize() (s int) {
+	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 7 + msgp.StringPrefixSize + len(z.Filter) + 12 + msgp.BoolSize + 19 + msgp.BoolSize
 	return
 }
 

@@ -21,6 +21,7 @@ func (s *Server) serveConsul() {
 		Datacenter: s.Cfg.Node.Datacenter,
 	}
 	limits := &s.Cfg.Limits
+	adapter.MaxValueSize, adapter.MaxTxnSize = int64(limits.KVMaxValueSize), int64(limits.TxnMaxReqLen)
 	s.consul = transport.New(s.Mux, transport.Config{
 		Adapter: adapter, Methods: consulwire.Methods, Snapshots: s, Log: s.Log.With("module", "agent.rpc"),
 		RateLimit: s.rateLimitConsul, Observe: s.observeConsul,

@@ -138,12 +138,14 @@ type catalogNodeListReply struct {
 	queryMeta
 }
 
+// catalogNodeServiceList returns services as they were registered. A client that finds [] where it sent nil, or the
+// reverse, registers the service again on every anti-entropy sync.
 func catalogNodeServiceList(ctx context.Context, a *Adapter, args *catalogNodeRequest) (catalogNodeListReply, error) {
 	if args.Node == "" {
 		return catalogNodeListReply{}, rpc.Errorf(rpc.Invalid, "Must provide node")
 	}
 	found, meta, err := catalogQuery(ctx, a, &args.catalogRequest, catalog.NodeServicesQuery,
-		catalog.OnNode{Node: args.Node, Filter: args.Filter, MergeCentralConfig: args.MergeCentralConfig})
+		catalog.OnNode{Node: args.Node, KeepNilTags: true, Filter: args.Filter, MergeCentralConfig: args.MergeCentralConfig})
 	reply := catalogNodeListReply{queryMeta: meta}
 	if found != nil {
 		reply.NodeServices.Node, reply.NodeServices.Services = found.Node, convertRows(found.Services, toCatalogService)

@@ -83,7 +83,21 @@ func toCatalogProxy(p catalog.Proxy) catalog.Proxy {
 }
 
 func toHealthEntry(e *catalog.Entry) healthEntry {
-	return healthEntry{e.Node, toCatalogService(e.Service), e.Checks}
+	service := toCatalogService(e.Service)
+	if service != nil && len(service.Tags) == 0 {
+		service.Tags = nil
+	}
+	return healthEntry{e.Node, service, convertRows(e.Checks, toCatalogCheck)}
+}
+
+// toCatalogCheck restores the nil tags that queries replace with an empty list for the HTTP API.
+func toCatalogCheck(c *catalog.Check) *catalogCheck {
+	if len(c.ServiceTags) > 0 {
+		return c
+	}
+	copied := *c
+	copied.ServiceTags = nil
+	return &copied
 }
 
 func toCatalogServiceNode(n *catalog.ServiceNode) *catalogServiceNode {

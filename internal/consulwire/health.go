@@ -33,19 +33,19 @@ type healthChecksReply struct {
 func healthChecksInState(ctx context.Context, a *Adapter, args *healthStateRequest) (healthChecksReply, error) {
 	checks, meta, err := catalogQuery(ctx, a, &args.catalogRequest, catalog.ChecksInStateQuery,
 		catalog.ChecksInState{State: args.State, NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a)})
-	return healthChecksReply{checks.Rows, meta}, err
+	return healthChecksReply{convertRows(checks.Rows, toCatalogCheck), meta}, err
 }
 
 func healthNodeChecks(ctx context.Context, a *Adapter, args *catalogNodeRequest) (healthChecksReply, error) {
 	checks, meta, err := catalogQuery(ctx, a, &args.catalogRequest, catalog.NodeChecksQuery,
-		catalog.NodeChecks{Node: args.Node, Filter: args.Filter})
+		catalog.NodeChecks{Node: args.Node, Filter: args.Filter, KeepNilTags: true})
 	return healthChecksReply{checks.Rows, meta}, err
 }
 
 func healthServiceChecks(ctx context.Context, a *Adapter, args *catalogServiceRequest) (healthChecksReply, error) {
 	checks, meta, err := catalogQuery(ctx, a, &args.catalogRequest, catalog.ServiceChecksQuery,
 		catalog.ServiceChecks{Service: args.ServiceName, NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a)})
-	return healthChecksReply{checks.Rows, meta}, err
+	return healthChecksReply{convertRows(checks.Rows, toCatalogCheck), meta}, err
 }
 
 type healthNodesReply struct {
