@@ -225,8 +225,11 @@ func (s *Service) mayNode(az acl.Authorizer, op *NodeOp) error {
 	case Get:
 		return acl.Require(az, acl.Node, n.Node, acl.Read)
 	case Set, CAS:
+		if err := acl.Require(az, acl.Node, n.Node, acl.Write); err != nil { // also if the node would not change
+			return err
+		}
 		return s.Catalog.MayRegister(az, &catalog.Register{ID: n.ID, Node: n.Node, Address: n.Address, Datacenter: n.Datacenter,
-			TaggedAddresses: n.TaggedAddresses, NodeMeta: n.Meta, PeerName: n.PeerName})
+			TaggedAddresses: n.TaggedAddresses, NodeMeta: n.Meta, PeerName: n.PeerName, Locality: n.Locality})
 	}
 	return s.Catalog.MayDeregister(az, &catalog.Deregister{Node: n.Node})
 }
