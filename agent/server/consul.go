@@ -28,7 +28,7 @@ func (s *Server) serveConsul() {
 		Handshake: limits.RPCHandshake, MaxArgs: maxArgs(limits), MaxPending: max(rpc.DefaultMaxPending, maxArgs(limits)), MaxCalls: rpc.DefaultMaxCalls,
 	})
 	s.Cleanups.Add(func() error { s.consul.Stop(); return nil })
-	streaming := grpcapi.Start(s.Mux.Protocol(rpc.ProtocolConsulGRPC), grpcapi.Config{
+	streaming := grpcapi.Start(s.consul.Track(s.Mux.Protocol(rpc.ProtocolConsulGRPC)), grpcapi.Config{
 		Caller: adapter.Caller, Views: s.Views, RateLimit: s.rateLimitConsul, Handshake: limits.RPCHandshake, MaxStreams: rpc.DefaultMaxCalls,
 	})
 	s.Cleanups.Add(func() error { streaming.Stop(); return nil })

@@ -166,3 +166,21 @@ func TestDrainingServerRejectsRPCsOnNewConnections(t *testing.T) {
 	client := consulrpc.NewClient(t, consulrpc.Dial(t, f.Session.RemoteAddr().String(), 4))
 	wantError(t, client.CallInto("Write", nil, nil), "No cluster leader")
 }
+
+func TestClosePlaintextClosesTrackedConnections(t *testing.T) {
+	f := newFixture(t)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	consulrpc.Dial(t, l.Addr().String(), 8)
+	conn, err := f.server.Track(l).Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	f.server.ClosePlaintext(t.Context())
+	_, err = conn.Read(make([]byte, 1))
+	wantError(t, err, net.ErrClosed.Error())
+}
