@@ -68,7 +68,7 @@ func closed(t testing.TB, conn net.Conn) {
 }
 
 func TestFirstByteChooses(t *testing.T) {
-	const ours = 9
+	const ours = 20
 	address, _ := serveMux(t, ours)
 	for first := range 256 {
 		conn := dial(t, address)
@@ -90,7 +90,7 @@ func TestFirstByteChooses(t *testing.T) {
 }
 
 func TestCloseHangsUp(t *testing.T) {
-	address, mux := serveMux(t, 9)
+	address, mux := serveMux(t, 20)
 	silent := dial(t, address)
 	other := dial(t, address) // accepted after the silent one
 	if err := rpc.Greet(other, 9, ""); err != nil {
@@ -112,7 +112,7 @@ func TestCloseHangsUp(t *testing.T) {
 
 // Strangers who come, say something wrong and go leave nothing behind.
 func TestStrangersLeaveNothing(t *testing.T) {
-	address, _ := serveMux(t, 9)
+	address, _ := serveMux(t, 20)
 	knock := func(n int) {
 		for i := range n {
 			conn := dial(t, address)
@@ -140,7 +140,7 @@ func TestStrangersLeaveNothing(t *testing.T) {
 }
 
 func FuzzMux(f *testing.F) {
-	const ours = 9
+	const ours = 20
 	f.Add([]byte("GET / HTTP/1.1\r\n\r\n"))
 	f.Add([]byte{ours})
 	f.Add([]byte{0x16, 3, 1, 0, 5})
