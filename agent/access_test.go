@@ -16,6 +16,7 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
+	"lictor/catalog/summary"
 	"lictor/gossip"
 	"lictor/gossip/userevent"
 	"lictor/httpapi"
@@ -25,6 +26,7 @@ import (
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
 	"lictor/internal/mesh/serviceconfig"
+	"lictor/internal/mesh/topology"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
@@ -113,6 +115,8 @@ func visits(session, query string) map[string]struct{ path, body string } {
 	return map[string]struct{ path, body string }{
 		"POST /v1/discovery-chain/":                {"secret-service", `{}`},
 		"PUT /v1/internal/service-virtual-ip":      {"", `{"Service": "secret-service", "ManualVIPs": ["10.6.6.7"]}`},
+		"GET /v1/internal/ui/node/":                {"secret-node", ""},
+		"GET /v1/internal/ui/service-topology/":    {"secret-service?kind=", ""},
 		"POST /v1/query":                           {"", `{"Name": "secret-query", "Service": {"Service": "secret-service"}}`},
 		"GET /v1/query/":                           {query, ""},
 		"PUT /v1/query/":                           {query, `{"Name": "secret-query", "Service": {"Service": "secret-service"}}`},
@@ -225,6 +229,8 @@ var public = map[string]string{
 	"GET /v1/connect/ca/roots":        "root certificates are public",
 	"GET /v1/agent/connect/ca/roots":  "root certificates are public",
 	"GET /v1/agent/version":           "which version this is is told to everybody, as Consul documents it",
+
+	"GET /v1/internal/ui/metrics-proxy/": "it only returns an error",
 }
 
 var secrets = regexp.MustCompile(`secret|10\.6\.6\.6`)
@@ -346,7 +352,7 @@ func foreignServiceCSR() ca.CSRRequest {
 }
 
 // publicMethods answer everybody.
-var publicMethods = []string{"Status.Leader", "Status.Peers", "Coordinate.Datacenters", "Catalog.Datacenters", "ConnectCA.Roots", "Servers.Invite", "Operator.LogStats", "Raft.ReadIndex",
+var publicMethods = []string{"Topology.PeeredServices", "Status.Leader", "Status.Peers", "Coordinate.Datacenters", "Catalog.Datacenters", "ConnectCA.Roots", "Servers.Invite", "Operator.LogStats", "Raft.ReadIndex",
 	"AutoConfig.InitialConfiguration", "AutoConfig.AgentToken", // which asks the token that introduces
 	"ACL.Bootstrap", "ACL.Login", "ACL.OIDCAuthURL", "ACL.OIDCCallback", "ACL.Logout", "ACL.TokenSelf", "ACL.TokenLinks", "ACL.Resolve", "ACL.ResolveGlobal", "ACL.ReplicationStatus"} // whoever comes first; to each its own
 
@@ -477,6 +483,18 @@ func TestEveryMethodAsks(t *testing.T) {
 	add(query(session.InfoQuery, session.Info{ID: id}))
 	add(query(session.ListQuery, session.List{}))
 	add(query(session.NodeQuery, session.OnNode{Node: "secret-node"}))
+	add(query(summary.NodesQuery, summary.NodesRequest{}))
+	add(query(summary.ServicesQuery, summary.ServicesRequest{}))
+	add(query(summary.ServiceDumpQuery, summary.DumpRequest{}))
+	add(query(summary.GatewayServicesQuery, summary.GatewayRequest{Gateway: "secret-service"}))
+	add(query(summary.GatewayDumpQuery, summary.GatewayRequest{Gateway: "secret-service"}))
+	add(query(summary.OverviewQuery, struct{}{}))
+	add(query(summary.MeshGatewaysQuery, struct{}{}))
+	add(query(topology.DumpQuery, topology.Request{Service: "secret-service"}))
+	add(query(topology.SummaryQuery, topology.Request{Service: "secret-service"}))
+	add(query(topology.UpstreamsQuery, topology.UpstreamsRequest{Service: "secret-service"}))
+	add(query(topology.GatewayIntentionsQuery, summary.GatewayRequest{Gateway: "secret-service"}))
+	add(query(topology.PeeredServicesQuery, struct{}{}))
 
 	names := s.server.Registry.Names()
 	for _, q := range reflect.ValueOf(s.views).Elem().FieldByName("queries").MapKeys() {

@@ -189,6 +189,7 @@ func (a *Agent) httpConfig() httpapi.Config {
 	}
 	c.Leaves = leafcert.New(leafcert.Config{Caller: a.caller, Views: a.views, Log: a.Log.With("module", "agent.leaf-certs"), Spread: a.Cfg.Mesh.Connect.TestSpread})
 	c.ScratchDir = a.DataDir()
+	c.ACLDefaults = a.ACLDefaults()
 	c.UI, c.UIPath = page(a.Cfg)
 	return c
 }

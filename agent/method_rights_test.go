@@ -15,6 +15,7 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
+	"lictor/catalog/summary"
 	"lictor/gossip"
 	"lictor/gossip/userevent"
 	aclstore "lictor/internal/acl/store"
@@ -22,6 +23,7 @@ import (
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
 	"lictor/internal/mesh/serviceconfig"
+	"lictor/internal/mesh/topology"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
@@ -274,6 +276,23 @@ func (r *realm) demands(t *testing.T) map[string]wired {
 	asked(d, configentry.CheckQuery, configentry.CheckCall{Source: "x", Destination: "secret-service"}, demand{rules: onService("read"), narrow: onNode("write")})
 	asked(d, configentry.RulesQuery, configentry.RulesFor{Destination: "secret-service"}, shown(intentions("read"), intentions("deny"), "secret-caller"))
 	asked(d, configentry.RulesQuery, configentry.RulesFor{Destination: "secret-service"}, demand{rules: onService("write"), narrow: `service "secret-service" { policy = "read" intentions = "write" }`})
+
+	const readGateway = `service "secret-gateway" { policy = "read" } `
+	gateway := summary.GatewayRequest{Gateway: "secret-gateway"}
+	behindGateway := shown(readGateway+onService("read")+onNode("read"), readGateway+onService("write"), "secret-node")
+	readService := demand{rules: onService("read"), narrow: onNode("write")}
+	asked(d, summary.NodesQuery, summary.NodesRequest{}, shown(onNode("read")+onService("read"), onNode("write"), "secret-service"))
+	asked(d, summary.ServicesQuery, summary.ServicesRequest{}, shown(onNode("read")+onService("read"), onService("write"), "secret-service"))
+	asked(d, summary.ServiceDumpQuery, summary.DumpRequest{}, shown(onNode("read")+onService("read"), onService("write"), "secret-service"))
+	asked(d, summary.GatewayServicesQuery, gateway, behindGateway)
+	asked(d, summary.GatewayDumpQuery, gateway, behindGateway)
+	asked(d, summary.OverviewQuery, struct{}{}, operator("read", ""))
+	asked(d, summary.MeshGatewaysQuery, struct{}{}, operator("read", ""))
+	asked(d, topology.DumpQuery, topology.Request{Service: "secret-service"}, readService)
+	asked(d, topology.SummaryQuery, topology.Request{Service: "secret-service"}, readService)
+	asked(d, topology.UpstreamsQuery, topology.UpstreamsRequest{Service: "secret-service"}, readService)
+	asked(d, topology.GatewayIntentionsQuery, gateway, shown(readGateway+intentions("read"), readGateway+intentions("deny"), "secret-caller"))
+	asked(d, topology.PeeredServicesQuery, struct{}{}, demand{open: "the list is always empty"})
 
 	called(d, coordinate.UpdateMethod, coordinate.Update{Node: "secret-node", Coord: &coordinate.Coordinate{Vec: make([]float64, 8), Error: 1.5}}, nodeWrite)
 	called(d, coordinate.NamesMethod, struct{}{}, demand{open: "which datacenters there are is no secret"})

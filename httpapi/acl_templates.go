@@ -6,7 +6,6 @@ import (
 
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
-	"lictor/internal/rpc"
 )
 
 // requireACLRead checks on this agent that the request's token has acl:read.
@@ -59,41 +58,6 @@ func (h aclHandler) templatePreview(_ http.ResponseWriter, r *http.Request) (any
 		}
 	}
 	return t.Preview(&v, nil)
-}
-
-// maxAsked bounds the accesses that one request may ask about.
-const maxAsked = 64
-
-// authorize handles POST /v1/internal/acl/authorize, which checks a batch of permissions.
-func (h aclHandler) authorize(_ http.ResponseWriter, r *http.Request) (any, error) {
-	az, err := h.authorizer(r)
-	if err != nil {
-		return nil, err
-	}
-	type access struct {
-		Resource acl.Resource
-		Segment  string `json:",omitempty"`
-		Access   acl.Access
-	}
-	var asked []access
-	if err := decodeLoose(r, &asked); err != nil {
-		return nil, err
-	}
-	if len(asked) > maxAsked {
-		return nil, rpc.Errorf(rpc.Invalid, "Refusing to process %d authorizations at once, the limit is %d", len(asked), maxAsked)
-	}
-	type verdict struct {
-		access
-		Allow bool
-	}
-	out := []verdict{}
-	for _, a := range asked {
-		if !acl.Known(a.Resource, a.Access) {
-			return nil, badRequest("Invalid access level " + string(a.Access) + " for resource " + string(a.Resource))
-		}
-		out = append(out, verdict{a, az.Allow(a.Resource, a.Segment, a.Access)})
-	}
-	return out, nil
 }
 
 // decodeLoose reads a body whose fields need not be known.

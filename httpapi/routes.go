@@ -62,6 +62,7 @@ func routeTable(s *Server) []route {
 		session    = sessionHandler{s}
 		snapshot   = snapshotHandler{s}
 		status     = statusHandler{s}
+		summaries  = summaryHandler{s}
 		tokens     = tokenHandler{s}
 		txn        = txnHandler{s}
 	)
@@ -143,6 +144,14 @@ func routeTable(s *Server) []route {
 		on("/v1/event/fire/", put, event.fire),
 		on("/v1/event/list", get, event.list),
 		on("/v1/internal/service-virtual-ip", put, catalog.setVirtualIPs),
+		on("/v1/internal/ui/catalog-overview", get, summaries.overview),
+		on("/v1/internal/ui/gateway-intentions/", get, summaries.gatewayIntentions),
+		on("/v1/internal/ui/gateway-services-nodes/", get, summaries.gatewayServices),
+		on("/v1/internal/ui/metrics-proxy/", get, summaries.metricsProxy),
+		on("/v1/internal/ui/node/", get, summaries.node),
+		on("/v1/internal/ui/nodes", get, summaries.nodes),
+		on("/v1/internal/ui/service-topology/", get, summaries.topology),
+		on("/v1/internal/ui/services", get, summaries.services),
 		on("/v1/operator/usage", get, catalog.usage),
 		on("/v1/operator/raft/configuration", get, operator.raftConfiguration),
 		on("/v1/operator/raft/peer", del, operator.raftRemovePeer),
@@ -192,15 +201,7 @@ func routeTable(s *Server) []route {
 		on("/v1/internal/federation-state/", get, notImplemented("the service mesh")),
 		on("/v1/internal/federation-states", get, notImplemented("the service mesh")),
 		on("/v1/internal/federation-states/mesh-gateways", get, notImplemented("the service mesh")),
-		on("/v1/internal/ui/catalog-overview", get, notImplemented("the web UI")),
 		on("/v1/internal/ui/exported-services", get, notImplemented("cluster peering")),
-		on("/v1/internal/ui/gateway-intentions/", get, notImplemented("the service mesh")),
-		on("/v1/internal/ui/gateway-services-nodes/", get, notImplemented("the service mesh")),
-		on("/v1/internal/ui/metrics-proxy/", get, notImplemented("the web UI")),
-		on("/v1/internal/ui/node/", get, notImplemented("the web UI")),
-		on("/v1/internal/ui/nodes", get, notImplemented("the web UI")),
-		on("/v1/internal/ui/service-topology/", get, notImplemented("the service mesh")),
-		on("/v1/internal/ui/services", get, notImplemented("the web UI")),
 		on("/v1/peering/establish", post, notImplemented("cluster peering")),
 		on("/v1/peering/token", post, notImplemented("cluster peering")),
 	}

@@ -31,6 +31,7 @@ type Config struct {
 	DefaultToken func() string
 	SetToken     func(name, secret string) error
 	ACLs         bool // there are ACLs
+	ACLDefaults  acl.Defaults
 	Snapshots    Snapshots
 	ScratchDir   string // for the temporary file of a snapshot export; "" is the system default
 	Process      Process

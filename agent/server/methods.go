@@ -4,6 +4,7 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
+	"lictor/catalog/summary"
 	"lictor/gossip"
 	"lictor/gossip/userevent"
 	"lictor/internal/acl"
@@ -12,6 +13,7 @@ import (
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
 	"lictor/internal/mesh/serviceconfig"
+	"lictor/internal/mesh/topology"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
 	"lictor/internal/txn"
@@ -39,6 +41,8 @@ type services struct {
 	raft          *raftstore.Service
 	autopilot     *autopilot.Service
 	session       *session.Service
+	summary       summary.Service
+	topology      topology.Service
 	txn           *txn.Service
 }
 
@@ -158,6 +162,18 @@ func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, session.InfoQuery, s.session.Info)
 	view.Handle(v, session.ListQuery, s.session.List)
 	view.Handle(v, session.NodeQuery, s.session.OnNode)
+	view.Handle(v, summary.NodesQuery, s.summary.Nodes)
+	view.Handle(v, summary.ServicesQuery, s.summary.Services)
+	view.Handle(v, summary.ServiceDumpQuery, s.summary.ServiceDump)
+	view.Handle(v, summary.GatewayServicesQuery, s.summary.GatewayServices)
+	view.Handle(v, summary.GatewayDumpQuery, s.summary.GatewayDump)
+	view.Handle(v, summary.OverviewQuery, s.summary.Overview)
+	view.Handle(v, summary.MeshGatewaysQuery, s.summary.MeshGateways)
+	view.Handle(v, topology.DumpQuery, s.topology.Dump)
+	view.Handle(v, topology.SummaryQuery, s.topology.Summary)
+	view.Handle(v, topology.UpstreamsQuery, s.topology.Upstreams)
+	view.Handle(v, topology.GatewayIntentionsQuery, s.topology.GatewayIntentions)
+	view.Handle(v, topology.PeeredServicesQuery, s.topology.PeeredServices)
 }
 
 // DeclareMethods registers the types and traits of the domain RPC methods, for a client agent. The handlers must not be called.

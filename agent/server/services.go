@@ -10,6 +10,7 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
+	"lictor/catalog/summary"
 	"lictor/gossip"
 	"lictor/gossip/userevent"
 	aclstore "lictor/internal/acl/store"
@@ -18,6 +19,7 @@ import (
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
 	"lictor/internal/mesh/serviceconfig"
+	"lictor/internal/mesh/topology"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
 	"lictor/internal/state"
@@ -65,7 +67,9 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 			ClusterVersion: func() int { return s.configEntryVersion(node) }, Logger: s.Log.With("module", "agent.server")},
 		session: &session.Service{Log: node, Delays: &s.lockDelays, Expiry: session.NewExpiry(node, s.Log.With("module", "agent.server"), s.Metrics),
 			Keys: keys, MinTTL: s.Cfg.Queries.SessionTTLMin, Renewed: s.Metrics.Sample("session.renew")},
-		txn: &txn.Service{Log: log, Catalog: entries, Delays: &s.lockDelays, Keys: keys, Reads: s.Metrics.Sample("txn.read")},
+		summary:  summary.Service{Gateways: configentry.Gateways{}, Datacenter: s.Cfg.Node.Datacenter, Domain: s.Cfg.DNS.Domain},
+		topology: topology.Service{Datacenter: s.Cfg.Node.Datacenter, DefaultAllow: !s.deniesCalls()},
+		txn:      &txn.Service{Log: log, Catalog: entries, Delays: &s.lockDelays, Keys: keys, Reads: s.Metrics.Sample("txn.read")},
 	}
 }
 

@@ -214,6 +214,11 @@ type Resolution struct {
 	Age         time.Duration // time since it was resolved
 }
 
+// Authorizer compiles the policies for a single use. It does not track the token's expiry.
+func (r *Resolution) Authorizer(defaults acl.Defaults) acl.Authorizer {
+	return &acl.TokenAuthorizer{PolicySet: acl.NewPolicySet(sources(r.Policies), defaults), AccessorID: r.AccessorID}
+}
+
 // Resolve returns the resolution of the caller's token.
 func (s *Service) Resolve(_ context.Context, az acl.Authorizer, _ *struct{}) (*Resolution, error) {
 	switch known := az.(type) {

@@ -20,9 +20,9 @@ var layers = [][]string{
 	{"raftstore/storage", "internal/auth"},
 	{"raftstore", "internal/view"}, // below all data domains
 	{"kv", "catalog", "catalog/coordinate", "gossip/userevent", "internal/acl/store", "internal/mesh/ca", "internal/snapshot/backup"},
-	{"kv/replication", "internal/session", "internal/mesh/configentry"},
+	{"kv/replication", "catalog/summary", "internal/session", "internal/mesh/configentry"},
 	{"catalog/preparedquery", "raftstore/autopilot", "internal/txn", "internal/mesh/serviceconfig", "internal/mesh/discoverychain"},
-	{"gossip", "health", "internal/schema", "internal/snapshot/consulexport"},
+	{"gossip", "health", "internal/mesh/topology", "internal/schema", "internal/snapshot/consulexport"},
 	{"httpapi/*", "internal/consulwire"},
 	{"httpapi", "dnsserver", "internal/consulwire/*"},
 	{"agent/config", "agent/remoteexec"},

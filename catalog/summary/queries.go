@@ -1,0 +1,119 @@
+package summary
+
+import (
+	"lictor/catalog"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+)
+
+//go:generate go tool msgp -o queries_gen.go -tests=false -io=false
+
+// These queries omit the nodes, services and checks that the token may not read, and apply filter expressions to the rest.
+// The gateway queries also require service:read on the gateway.
+var (
+	NodesQuery           = rpc.Query[NodesRequest, acl.Listing[*Node]]{Name: "Summary.Nodes"}
+	ServicesQuery        = rpc.Query[ServicesRequest, acl.Listing[*ListedService]]{Name: "Summary.Services"}
+	ServiceDumpQuery     = rpc.Query[DumpRequest, Dump]{Name: "Summary.ServiceDump"}
+	GatewayServicesQuery = rpc.Query[GatewayRequest, acl.Listing[*Summary]]{Name: "Summary.GatewayServices"}
+	GatewayDumpQuery     = rpc.Query[GatewayRequest, acl.Listing[*GatewayTarget]]{Name: "Summary.GatewayDump"}
+)
+
+// These queries require operator:read and, as in Consul, are not filtered by node or service rules.
+var (
+	OverviewQuery     = rpc.Query[struct{}, Overview]{Name: "Summary.Overview"}
+	MeshGatewaysQuery = rpc.Query[struct{}, []*catalog.Entry]{Name: "Summary.MeshGateways"}
+)
+
+// A NodesRequest selects one node by name, or all nodes if Node is empty.
+type NodesRequest struct {
+	Node   string
+	Filter string // applied to each Node
+}
+
+// A Node is a catalog node with its services and checks.
+type Node struct {
+	ID              string
+	Node            string
+	PeerName        string `json:",omitempty"`
+	Address         string
+	TaggedAddresses map[string]string   `msg:"TaggedAddresses,allownil"`
+	Meta            map[string]string   `msg:"Meta,allownil"`
+	Services        []*catalog.Instance `msg:"Services,allownil"`
+	Checks          []*catalog.Check    `msg:"Checks,allownil"`
+}
+
+// A ServicesRequest selects the instances to summarize.
+type ServicesRequest struct {
+	Filter string // applied to each catalog.Entry
+	Peer   string // only instances imported from this peer
+}
+
+// A Summary aggregates the instances of a service. Check counts include node checks and the checks of sidecar proxies.
+type Summary struct {
+	Kind             string `json:",omitempty"`
+	Name             string
+	Datacenter       string   // empty if there are no instances
+	Tags             []string `msg:"Tags,allownil"`
+	Nodes            []string `msg:"Nodes,allownil"` // one element per instance
+	ExternalSources  []string `msg:"ExternalSources,allownil"`
+	InstanceCount    int
+	ChecksPassing    int
+	ChecksWarning    int
+	ChecksCritical   int
+	GatewayConfig    GatewayConfig
+	TransparentProxy bool // the service has sidecar proxies, all registered in transparent mode
+	ConnectNative    bool
+}
+
+// GatewayConfig describes a gateway, or a service behind an ingress gateway.
+type GatewayConfig struct {
+	AssociatedServiceCount int      `json:",omitempty"`
+	Addresses              []string `json:",omitempty" msg:"Addresses,allownil"`
+}
+
+// A ListedService is a Summary that also says how the service is connected to the mesh.
+type ListedService struct {
+	Summary
+	ConnectedWithProxy   bool
+	ConnectedWithGateway bool
+}
+
+// A DumpRequest selects instances across all services.
+type DumpRequest struct {
+	ServicesRequest
+	Kind       string
+	UseKind    bool // Kind applies; the empty kind selects plain services
+	NoGateways bool // omit Dump.Gateways
+}
+
+// A Dump holds instances in order of node, and the services of all gateways.
+type Dump struct {
+	Entries  []*catalog.Entry          `msg:"Entries,allownil"`
+	Gateways []*catalog.GatewayService `msg:"Gateways,allownil"`
+	Filtered bool
+}
+
+// FilteredByACLs reports whether ACLs removed any rows.
+func (d Dump) FilteredByACLs() bool { return d.Filtered }
+
+// A GatewayRequest names an ingress or terminating gateway.
+type GatewayRequest struct{ Gateway string }
+
+// A GatewayTarget is a service behind a gateway, with its instances if it has any.
+type GatewayTarget struct {
+	Link    *catalog.GatewayService
+	Entries []*catalog.Entry `msg:"Entries,allownil"`
+}
+
+// An Overview counts nodes, instances by service name and checks by check name.
+type Overview struct {
+	Nodes    []HealthCount `msg:"Nodes,allownil"`
+	Services []HealthCount `msg:"Services,allownil"`
+	Checks   []HealthCount `msg:"Checks,allownil"`
+}
+
+// A HealthCount counts objects by the status of their worst check.
+type HealthCount struct {
+	Name                              string `json:",omitempty"`
+	Total, Passing, Warning, Critical int
+}

@@ -1,0 +1,72 @@
+package summary
+
+import (
+	"slices"
+
+	"lictor/catalog"
+	"lictor/internal/acl"
+	"lictor/internal/state"
+)
+
+// Services serves ServicesQuery.
+func (s Service) Services(tx *state.Tx, az acl.Authorizer, q *ServicesRequest) (acl.Listing[*ListedService], uint64, error) {
+	dump, index, err := s.ServiceDump(tx, az, &DumpRequest{ServicesRequest: *q})
+	if err != nil {
+		return acl.Listing[*ListedService]{}, 0, err
+	}
+	all := aggregates{}
+	for _, e := range dump.Entries {
+		all.add(e)
+	}
+	for _, link := range dump.Gateways {
+		gateway := all[link.Gateway.Name]
+		if gateway == nil || gateway.InstanceCount == 0 {
+			continue
+		}
+		gateway.GatewayConfig.AssociatedServiceCount++
+		if service := all[link.Service.Name]; service != nil {
+			service.ConnectedWithGateway = true
+		}
+	}
+	return acl.Listing[*ListedService]{Rows: all.sorted(), Filtered: dump.Filtered}, index, nil
+}
+
+// ServiceDump serves ServiceDumpQuery.
+func (s Service) ServiceDump(tx *state.Tx, az acl.Authorizer, q *DumpRequest) (dump Dump, index uint64, err error) {
+	filter, err := catalog.NewFilter[*catalog.Entry](q.Filter)
+	if err != nil {
+		return dump, 0, err
+	}
+	if q.UseKind && q.Kind != "" {
+		dump.Entries, index = catalog.KindEntries(tx, q.Kind)
+	} else {
+		dump.Entries, index = slices.Collect(catalog.AllEntries(tx)), catalog.WatchAll(tx)
+	}
+	dump.Entries = slices.DeleteFunc(dump.Entries, func(e *catalog.Entry) bool {
+		return q.UseKind && e.Service.Kind != q.Kind || e.Service.PeerName != q.Peer
+	})
+	dump.Entries, dump.Filtered = Readable(az, dump.Entries)
+	if dump.Entries, err = filter.Rows(dump.Entries); err != nil || q.NoGateways || q.Peer != "" {
+		return dump, index, err
+	}
+	gateways, at := s.Gateways.Names(tx)
+	index = max(index, at)
+	for _, gateway := range gateways {
+		links, at := s.Gateways.Behind(tx, gateway)
+		index = max(index, at)
+		for _, link := range links {
+			if az.Allow(acl.Service, link.Gateway.Name, acl.Read) && az.Allow(acl.Service, link.Service.Name, acl.Read) {
+				dump.Gateways = append(dump.Gateways, link)
+			} else {
+				dump.Filtered = true
+			}
+		}
+	}
+	return dump, index, nil
+}
+
+// Readable removes the entries that the token may not read, in place, and reports whether it removed any.
+func Readable(az acl.Authorizer, entries []*catalog.Entry) (kept []*catalog.Entry, filtered bool) {
+	kept = slices.DeleteFunc(entries, func(e *catalog.Entry) bool { return !e.Readable(az) })
+	return kept, len(kept) < len(entries)
+}

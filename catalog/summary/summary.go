@@ -1,0 +1,23 @@
+// Package summary serves catalog-wide reads: node and service dumps, per-service summaries and health totals. They back
+// /v1/internal/ui and the Internal RPC methods of Consul client agents.
+package summary
+
+import (
+	"lictor/catalog"
+	"lictor/internal/state"
+)
+
+// Gateways maps gateways to services. Each method watches what it reads and returns the index for blocking queries.
+type Gateways interface {
+	// Names lists the gateways that have a config entry.
+	Names(tx *state.Tx) ([]string, uint64)
+	// Behind lists the services of a gateway, sorted by name and port.
+	Behind(tx *state.Tx, gateway string) ([]*catalog.GatewayService, uint64)
+}
+
+// Service evaluates the package's queries on a server.
+type Service struct {
+	Gateways   Gateways
+	Datacenter string
+	Domain     string // DNS domain, for the default hosts of ingress gateways
+}

@@ -1,0 +1,130 @@
+package consulwire
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"lictor/catalog"
+	"lictor/catalog/coordinate"
+	"lictor/catalog/summary"
+)
+
+// Lictor does not replicate federation states. These methods read the mesh gateways from each datacenter's catalog.
+// FederationState.Apply is absent because only Consul servers call it.
+var federationMethods = map[string]Method{
+	"FederationState.Get":              readMethod(federationGet),
+	"FederationState.List":             readMethod(federationList),
+	"FederationState.ListMeshGateways": readMethod(federationListMeshGateways),
+}
+
+// federationTimeout limits how long a list waits for other datacenters.
+const federationTimeout = 3 * time.Second
+
+type federationState struct {
+	Datacenter                                   string
+	MeshGateways                                 []healthEntry
+	UpdatedAt                                    time.Time // when the catalog was read
+	PrimaryModifyIndex, CreateIndex, ModifyIndex uint64    // the index of that read
+}
+
+func readFederationState(ctx context.Context, a *Adapter, r *queryRequest) (*federationState, queryMeta, error) {
+	gateways, meta, err := query(ctx, a, r, summary.MeshGatewaysQuery, struct{}{})
+	return &federationState{Datacenter: cmp.Or(r.Datacenter, a.Datacenter), MeshGateways: convertRows(gateways, toHealthEntry),
+		UpdatedAt: time.Now().UTC(), PrimaryModifyIndex: meta.Index, CreateIndex: meta.Index, ModifyIndex: meta.Index}, meta, err
+}
+
+// federationGetRequest asks TargetDatacenter for the state of Datacenter.
+type federationGetRequest struct {
+	queryRequest
+	TargetDatacenter string
+}
+
+type federationGetReply struct {
+	State *federationState // nil for an unknown datacenter
+	queryMeta
+}
+
+func federationGet(ctx context.Context, a *Adapter, args *federationGetRequest) (reply federationGetReply, err error) {
+	target := args.queryRequest
+	target.Datacenter = args.TargetDatacenter
+	names, err := coordinate.NamesMethod.Call(ctx, a.Caller, target.header(), &struct{}{})
+	switch {
+	case err != nil:
+	case slices.Contains(names, args.Datacenter):
+		reply.State, reply.queryMeta, err = readFederationState(ctx, a, &args.queryRequest)
+	default:
+		_, reply.queryMeta, err = readFederationState(ctx, a, &target)
+	}
+	return reply, err
+}
+
+type federationListReply struct {
+	States []*federationState
+	queryMeta
+}
+
+func federationList(ctx context.Context, a *Adapter, args *queryRequest) (federationListReply, error) {
+	states, meta, err := readAllDatacenters(ctx, a, args, readFederationState)
+	reply := federationListReply{queryMeta: meta}
+	for _, name := range slices.Sorted(maps.Keys(states)) {
+		reply.States = append(reply.States, states[name])
+	}
+	return reply, err
+}
+
+type federationGatewaysReply struct {
+	DatacenterNodes map[string][]healthEntry
+	queryMeta
+}
+
+func federationListMeshGateways(ctx context.Context, a *Adapter, args *queryRequest) (federationGatewaysReply, error) {
+	gateways, meta, err := readAllDatacenters(ctx, a, args, readMeshGateways)
+	maps.DeleteFunc(gateways, func(_ string, entries []healthEntry) bool { return len(entries) == 0 })
+	return federationGatewaysReply{gateways, meta}, err
+}
+
+func readMeshGateways(ctx context.Context, a *Adapter, r *queryRequest) ([]healthEntry, queryMeta, error) {
+	dump, meta, err := query(ctx, a, r, summary.ServiceDumpQuery, summary.DumpRequest{Kind: catalog.MeshGatewayKind, UseKind: true, NoGateways: true})
+	return convertRows(dump.Entries, toHealthEntry), meta, err
+}
+
+// readAllDatacenters runs a possibly blocking read in the requested datacenter, then a stale read in each of the others.
+// It omits another datacenter that is unreachable or rejects the token.
+func readAllDatacenters[T any](ctx context.Context, a *Adapter, r *queryRequest,
+	read func(context.Context, *Adapter, *queryRequest) (T, queryMeta, error)) (map[string]T, queryMeta, error) {
+	first, meta, err := read(ctx, a, r)
+	if err != nil {
+		return nil, meta, err
+	}
+	names, err := coordinate.NamesMethod.Call(ctx, a.Caller, r.header(), &struct{}{})
+	if err != nil {
+		return nil, meta, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, federationTimeout)
+	defer cancel()
+	requested := cmp.Or(r.Datacenter, a.Datacenter)
+	results := map[string]T{requested: first}
+	var mu sync.Mutex // guards results and meta
+	var reads sync.WaitGroup
+	for _, name := range names {
+		if name == requested {
+			continue
+		}
+		reads.Go(func() {
+			result, remote, err := read(ctx, a, &queryRequest{request: request{Datacenter: name, Token: r.Token}, AllowStale: true})
+			if err != nil {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			results[name] = result
+			meta.ResultsFilteredByACLs = meta.ResultsFilteredByACLs || remote.ResultsFilteredByACLs
+		})
+	}
+	reads.Wait()
+	return results, meta, nil
+}

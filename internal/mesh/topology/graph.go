@@ -1,0 +1,184 @@
+package topology
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"lictor/catalog"
+	"lictor/catalog/summary"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/discoverychain"
+	"lictor/internal/state"
+)
+
+// sources maps a service name to the source of its edge.
+type sources map[string]string
+
+// A graph finds the edges of one service. It watches what it reads and tracks the index for blocking queries.
+type graph struct {
+	Service
+	tx       *state.Tx
+	az       acl.Authorizer
+	config   *configentry.Lookup
+	name     string
+	routed   map[string]bool // cached results of reaches
+	index    uint64
+	filtered bool
+}
+
+func newGraph(s Service, tx *state.Tx, az acl.Authorizer, service string) *graph {
+	index := configentry.WatchKinds(tx, configentry.ProxyDefaults, configentry.ServiceDefaults, configentry.ServiceIntentions,
+		configentry.ServiceRouter, configentry.ServiceSplitter, configentry.ServiceResolver, configentry.IngressGateway)
+	return &graph{Service: s, tx: tx, az: az, config: configentry.NewLookup(tx.Unwatched()), name: service,
+		routed: map[string]bool{}, index: max(index, catalog.Changed(tx))}
+}
+
+// upstreams also reports whether the service has sidecar proxies that are all transparent.
+func (g *graph) upstreams() (found sources, allTransparent bool) {
+	found = sources{}
+	var native, transparent, direct bool
+	for i := range catalog.MeshInstances(g.tx.Unwatched()) {
+		switch {
+		case !strings.EqualFold(i.Destination(), g.name):
+			continue
+		case i.Kind != catalog.ConnectProxy:
+			native = true
+		case g.isTransparent(i):
+			transparent = true
+		default:
+			direct = true
+		}
+		for _, name := range g.registeredUpstreams(i) {
+			found[name] = g.upstreamSource(name)
+		}
+	}
+	if native || transparent {
+		names, _ := serviceNames(g.tx)
+		for _, name := range names {
+			if _, source := g.decide(g.config, g.name, name); source != "" {
+				found[name] = cmp.Or(found[name], source)
+			}
+		}
+	}
+	return found, transparent && !direct
+}
+
+// ingressUpstreams also returns the protocol that all listeners share, or else "tcp".
+func (g *graph) ingressUpstreams() (found sources, protocol string) {
+	found = sources{}
+	for _, link := range g.ingressLinks(g.name) {
+		found[link.Service.Name] = g.upstreamSource(link.Service.Name)
+		if protocol = cmp.Or(protocol, link.Protocol); protocol != link.Protocol {
+			protocol = "tcp"
+		}
+	}
+	return found, cmp.Or(protocol, "tcp")
+}
+
+func (g *graph) ingressLinks(gateway string) []*catalog.GatewayService {
+	links, index := configentry.Gateways{}.Behind(g.tx, gateway)
+	g.index = max(g.index, index)
+	return slices.DeleteFunc(links, func(link *catalog.GatewayService) bool { return link.GatewayKind != catalog.IngressGateway })
+}
+
+func (g *graph) downstreams() sources {
+	found := sources{}
+	for i := range catalog.MeshInstances(g.tx.Unwatched()) {
+		switch name := i.Destination(); {
+		case slices.ContainsFunc(g.registeredUpstreams(i), g.reaches):
+			found[name] = FromRegistration
+		case found[name] == "" && (i.Connect.Native || g.isTransparent(i)):
+			if _, source := g.decide(g.config, name, g.name); source != "" {
+				found[name] = source
+			}
+		}
+	}
+	for _, gateway := range g.config.Names(configentry.IngressGateway) {
+		if slices.ContainsFunc(g.ingressLinks(gateway), func(link *catalog.GatewayService) bool { return g.reaches(link.Service.Name) }) {
+			found[gateway] = FromRegistration
+		}
+	}
+	return found
+}
+
+// registeredUpstreams lists the services of this datacenter that a proxy names as upstreams.
+func (g *graph) registeredUpstreams(proxy *catalog.Instance) (names []string) {
+	for _, u := range proxy.Proxy.Upstreams {
+		local := u.DestinationPeer == "" && cmp.Or(u.Datacenter, g.Datacenter) == g.Datacenter
+		if local && u.DestinationType != "prepared_query" && u.DestinationName != "*" {
+			names = append(names, u.DestinationName)
+		}
+	}
+	return names
+}
+
+// isTransparent takes the mode from the registration, then service-defaults, then proxy-defaults.
+func (g *graph) isTransparent(proxy *catalog.Instance) bool {
+	mode := proxy.Proxy.Mode
+	if defaults := g.config.ServiceDefaults(proxy.Destination()); defaults != nil {
+		mode = cmp.Or(mode, defaults.Mode)
+	}
+	if defaults := g.config.ProxyDefaults(); defaults != nil {
+		mode = cmp.Or(mode, defaults.Mode)
+	}
+	return mode == "transparent"
+}
+
+func (g *graph) hasRoutingConfig(service string) bool {
+	return g.config.Has(configentry.ServiceRouter, service) || g.config.Has(configentry.ServiceSplitter, service) ||
+		g.config.Has(configentry.ServiceResolver, service)
+}
+
+func (g *graph) upstreamSource(upstream string) string {
+	if p, _ := catalog.PresenceOf(g.tx.Unwatched(), upstream); !p.Registered && !p.Mesh && g.hasRoutingConfig(upstream) {
+		return FromRoutingConfig
+	}
+	return FromRegistration
+}
+
+// reaches reports whether an upstream is the graph's service, or has it as a discovery chain target.
+func (g *graph) reaches(upstream string) bool {
+	reaches, known := g.routed[upstream]
+	if !known {
+		reaches = strings.EqualFold(upstream, g.name) || g.hasRoutingConfig(upstream) && g.chainReaches(upstream)
+		g.routed[upstream] = reaches
+	}
+	return reaches
+}
+
+func (g *graph) chainReaches(upstream string) bool {
+	// Each chain needs its own Lookup, because the entries read count against the size limit.
+	chain, err := discoverychain.Compile(configentry.NewLookup(g.tx.Unwatched()), discoverychain.Request{Service: upstream, Datacenter: g.Datacenter}, "")
+	if err != nil {
+		return false // such a chain carries no traffic, and must not break the topology of other services
+	}
+	for _, target := range chain.Targets {
+		if strings.EqualFold(target.Service, g.name) && target.Peer == "" && target.Datacenter == g.Datacenter {
+			return true
+		}
+	}
+	return false
+}
+
+// edges loads the readable instances of each service, in order of name.
+func (g *graph) edges(found sources) (edges []Edge) {
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		if strings.EqualFold(name, g.name) {
+			continue
+		}
+		instances, instancesIndex := catalog.ServiceEntries(g.tx, name)
+		proxies, proxiesIndex := catalog.ProxyEntries(g.tx, name)
+		g.index = max(g.index, instancesIndex, proxiesIndex)
+		if !g.az.Allow(acl.Service, name, acl.Read) {
+			g.filtered = g.filtered || len(instances)+len(proxies) > 0 || found[name] == FromRoutingConfig
+			continue
+		}
+		entries, filtered := summary.Readable(g.az, append(instances, proxies...))
+		g.filtered = g.filtered || filtered
+		edges = append(edges, Edge{Service: name, Source: found[name], Entries: entries})
+	}
+	return edges
+}
