@@ -55,6 +55,9 @@ type aclTokenReply struct {
 func aclTokenRead(ctx context.Context, a *Adapter, args *aclTokenRequest) (*aclTokenReply, error) {
 	source := cmp.Or(args.Datacenter, a.Datacenter)
 	if args.TokenIDType == "secret" {
+		if args.TokenID == "" { // clients resolve the anonymous token by its secret
+			return nil, acl.ErrNoToken
+		}
 		args.Token = args.TokenID // knowing the secret is sufficient
 		links, meta, err := aclTokenLinks(ctx, a, args.queryRequest)
 		if err != nil {
