@@ -35,6 +35,9 @@ func (r *Report) Open(args []string) (*client.Client, error) {
 	return r.cn.Client()
 }
 
+// Connection returns the client flags, for a command that also calls a second agent.
+func (r *Report) Connection() *Connection { return r.cn }
+
 // Print writes v as JSON, or calls pretty for text output.
 func (r *Report) Print(v any, pretty func()) error {
 	if r.format == "json" {

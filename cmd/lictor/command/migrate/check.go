@@ -1,0 +1,67 @@
+package migrate
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"slices"
+
+	"lictor/cmd/lictor/cli"
+)
+
+// A finding is one obstacle to a migration.
+type finding struct{ Problem, Remedy string }
+
+// A checkReport is the output of migrate check.
+type checkReport struct{ Blockers, Warnings []finding }
+
+func (r *checkReport) block(problem, remedy string) {
+	r.Blockers = append(r.Blockers, finding{problem, remedy})
+}
+
+func (r *checkReport) warn(problem, remedy string) {
+	r.Warnings = append(r.Warnings, finding{problem, remedy})
+}
+
+// NewCheck implements "lictor migrate check".
+func NewCheck(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	r := c.ReportFlags(fs)
+	var paths cli.List
+	fs.Var(&paths, "config-file", "Consul configuration `file` to check. Can be repeated; all files must belong to one agent.")
+	fs.Var(&paths, "config-dir", "Consul configuration `directory` to check. Can be repeated.")
+	return func(ctx context.Context, args []string) error {
+		cl, err := r.Open(args)
+		if err != nil {
+			return err
+		}
+		report := &checkReport{Blockers: []finding{}, Warnings: []finding{}}
+		if err := (&clusterCheck{checkReport: report, client: cl}).run(ctx); err != nil {
+			return cli.Failf("Error querying the Consul agent: %w", err)
+		}
+		report.checkConfig(paths)
+		if err := r.Print(report, func() { report.print(c) }); err != nil || len(report.Blockers) == 0 {
+			return err
+		}
+		return &cli.ExitError{Code: exitFindings}
+	}
+}
+
+func (r *checkReport) print(c *cli.Console) {
+	for _, f := range r.Blockers {
+		c.Printf("BLOCKER %s\n    fix: %s\n", f.Problem, f.Remedy)
+	}
+	for _, f := range r.Warnings {
+		c.Printf("WARNING %s\n    fix: %s\n", f.Problem, f.Remedy)
+	}
+	c.Printf("Blockers: %d. Warnings: %d.\n", len(r.Blockers), len(r.Warnings))
+}
+
+// quoteNames formats the first few of the distinct names, in sorted order.
+func quoteNames(names []string) string {
+	const limit = 10
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	if len(names) > limit {
+		return fmt.Sprintf("%q and %d more", names[:limit], len(names)-limit)
+	}
+	return fmt.Sprintf("%q", names)
+}

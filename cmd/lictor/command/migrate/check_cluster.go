@@ -1,0 +1,201 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"lictor/cmd/lictor/client"
+)
+
+// clusterCheck inspects a live Consul cluster with read-only requests.
+type clusterCheck struct {
+	*checkReport
+	client  *client.Client
+	members map[string]client.Member // by node name
+}
+
+// run fails only if the agent cannot be queried at all. A check that cannot complete is a blocker.
+func (k *clusterCheck) run(ctx context.Context) error {
+	var self struct{ Config struct{ Version string } }
+	if err := k.client.Get(ctx, "/v1/agent/self", nil, &self); err != nil {
+		return err
+	}
+	for _, step := range []struct {
+		subject string
+		check   func(context.Context) error
+	}{
+		{"members", k.checkMembers}, {"Raft health", k.checkRaft}, {"WAN federation", k.checkFederation},
+		{"Enterprise features and peerings", k.checkFeatures}, {"CA provider", k.checkCA}, {"snapshot", k.checkSnapshot},
+	} {
+		if err := step.check(ctx); err != nil {
+			k.block(fmt.Sprintf("Failed to check the %s: %v", step.subject, err), "Use a management token, and make sure that the cluster has a leader.")
+		}
+	}
+	if strings.Contains(self.Config.Version, "+ent") {
+		k.warn("The agent runs Consul Enterprise.", "Check that you do not depend on Sentinel policies, which Lictor does not enforce.")
+	}
+	return ctx.Err()
+}
+
+func (k *clusterCheck) checkMembers(ctx context.Context) error {
+	var members []client.Member
+	if err := k.client.Get(ctx, "/v1/agent/members", nil, &members); err != nil {
+		return err
+	}
+	k.members = map[string]client.Member{}
+	var failed, old, newer, legacyACLs []string
+	for _, m := range members {
+		if m.State() == "left" {
+			continue
+		}
+		k.members[m.Name] = m
+		if m.State() == "failed" {
+			failed = append(failed, m.Name)
+		}
+		if m.IsServer() && m.Tags["acls"] == "2" {
+			legacyACLs = append(legacyACLs, m.Name)
+		}
+		var major, minor int
+		switch _, err := fmt.Sscanf(m.Tags["build"], "%d.%d", &major, &minor); {
+		case err != nil || major > 1 || minor > 21:
+			newer = append(newer, m.Name)
+		case major < 1 || minor < 7:
+			old = append(old, m.Name)
+		}
+	}
+	reportNames(k.block, old, "Agents run a Consul version before 1.7", "Upgrade them to a version from 1.7 to 1.21.")
+	reportNames(k.block, legacyACLs, "Servers are in legacy ACL mode", "Finish the upgrade to the ACL system of Consul 1.4.")
+	reportNames(k.warn, newer, "Agents run an unknown Consul version or one after 1.21", "Rehearse the migration on a copy of the cluster.")
+	reportNames(k.warn, failed, "Agents have failed", "Restart or force-leave them. Nodes that do not rejoin after the cutover are deregistered.")
+	return nil
+}
+
+// reportNames adds a finding unless names is empty.
+func reportNames(add func(problem, remedy string), names []string, problem, remedy string) {
+	if len(names) > 0 {
+		add(problem+": "+quoteNames(names)+".", remedy)
+	}
+}
+
+func (k *clusterCheck) checkRaft(ctx context.Context) error {
+	var health struct{ Healthy bool }
+	err := k.client.Get(ctx, "/v1/operator/autopilot/health", nil, &health)
+	if err != nil && !hasStatus(err, http.StatusTooManyRequests) { // the status of an unhealthy cluster
+		return err
+	}
+	if !health.Healthy {
+		k.block("Autopilot reports that the Raft cluster is unhealthy.", "Repair or remove the servers that /v1/operator/autopilot/health lists as unhealthy.")
+	}
+	return nil
+}
+
+func (k *clusterCheck) checkFederation(ctx context.Context) error {
+	var datacenters []string
+	err := k.client.Get(ctx, "/v1/catalog/datacenters", nil, &datacenters)
+	if len(datacenters) > 1 {
+		reportNames(k.block, datacenters, "Datacenters are WAN federated",
+			"Lictor servers do not federate with Consul servers. Separate the datacenters, migrate each, then federate them again.")
+	}
+	return err
+}
+
+// checkFeatures lists objects that Lictor does not support. Versions and editions without a feature have no route for it.
+func (k *clusterCheck) checkFeatures(ctx context.Context) error {
+	var errs []error
+	for _, feature := range []struct{ path, name, builtin, remedy string }{
+		{"/v1/namespaces", "namespaces", "default", "Move their data to the default namespace and delete them."},
+		{"/v1/partitions", "admin partitions", "default", "Move their agents and data to the default partition and delete them."},
+		{"/v1/operator/segment", "network segments", "", "Move their agents to the default segment."},
+		{"/v1/operator/area", "network areas", "", "Delete them with consul operator area delete."},
+		{"/v1/peerings", "cluster peerings", "", "Move their traffic elsewhere, then run consul peering delete."},
+	} {
+		var items []any
+		err := k.client.Get(ctx, feature.path, nil, &items)
+		if err != nil && !client.NotFound(err) && !featureDisabled(err) {
+			errs = append(errs, fmt.Errorf("list %s: %w", feature.name, err))
+		}
+		var names []string
+		for _, item := range items {
+			name, _ := item.(string)
+			if fields, ok := item.(map[string]any); ok {
+				name = stateRow(fields).join("", "Name", "PeerDatacenter")
+			}
+			if name != feature.builtin {
+				names = append(names, name)
+			}
+		}
+		reportNames(k.block, names, "Lictor does not support "+feature.name, feature.remedy)
+	}
+	return errors.Join(errs...)
+}
+
+func (k *clusterCheck) checkCA(ctx context.Context) error {
+	var ca struct{ Provider string }
+	if err := k.client.Get(ctx, "/v1/connect/ca/configuration", nil, &ca); err != nil && !featureDisabled(err) {
+		return err
+	}
+	if ca.Provider != "" && ca.Provider != "consul" {
+		k.block(fmt.Sprintf("The Connect CA uses the external provider %q.", ca.Provider),
+			"Rotate to the built-in provider with consul connect ca set-config, and wait until leaf certificates are renewed.")
+	}
+	return nil
+}
+
+// checkSnapshot runs a trial import.
+func (k *clusterCheck) checkSnapshot(ctx context.Context) error {
+	inv, err := fetchInventory(ctx, k.client)
+	if err != nil {
+		return err
+	}
+	if inv.imported == nil {
+		k.warn("The servers already run Lictor.", "Use lictor migrate verify to check the migrated data.")
+	} else {
+		dropped, changed := inv.importNotes()
+		for _, record := range dropped {
+			k.block("The import would drop "+record, "Delete or replace it in Consul.")
+		}
+		for _, warning := range changed {
+			k.warn("The trial import "+warning, "Review the record after the cutover, or update it in Consul first.")
+		}
+	}
+	if k.members != nil {
+		k.checkWorkloads(inv)
+	}
+	return nil
+}
+
+// checkWorkloads reports proxies and sessions that depend on a Consul server or on xDS.
+func (k *clusterCheck) checkWorkloads(inv *inventory) {
+	var agentless, servers, clients, sessions []string
+	for _, node := range inv.proxyNodes {
+		switch m, hasAgent := k.members[node]; {
+		case !hasAgent:
+			agentless = append(agentless, node)
+		case m.IsServer():
+			servers = append(servers, node)
+		default:
+			clients = append(clients, node)
+		}
+	}
+	for _, node := range inv.sessionNodes {
+		if k.members[node].IsServer() {
+			sessions = append(sessions, node)
+		}
+	}
+	reportNames(k.block, agentless, "Proxies or gateways are registered on nodes without an agent, as with consul-dataplane",
+		"Lictor servers do not serve xDS. Run these proxies against Consul client agents, or deregister them if they are stale.")
+	reportNames(k.block, servers, "Proxies or gateways are registered on servers", "Lictor does not serve xDS to Envoy. Move them to Consul client agents.")
+	reportNames(k.warn, clients, "Proxies or gateways are registered on client agents", "Keep Consul on these clients: Lictor does not serve xDS to Envoy.")
+	reportNames(k.warn, sessions, "Sessions belong to server nodes, and can lose their locks when those servers stop", "Connect the lock holders to client agents.")
+}
+
+func hasStatus(err error, code int) bool {
+	var status *client.Status
+	return errors.As(err, &status) && status.Code == code
+}
+
+// featureDisabled recognizes the error for disabled Connect or peering, which has no status code of its own.
+func featureDisabled(err error) bool { return strings.Contains(err.Error(), "must be enabled") }

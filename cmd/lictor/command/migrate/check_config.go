@@ -1,0 +1,41 @@
+package migrate
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"lictor/agent/config"
+)
+
+// blockingKeys have no effect in Lictor, but a cluster that sets them depends on them.
+var blockingKeys = []string{"connect.ca_provider", "connect.enable_mesh_gateway_wan_federation", "primary_gateways", "segment", "segments"}
+
+// checkConfig loads one agent's configuration as a Lictor agent would.
+func (r *checkReport) checkConfig(paths []string) {
+	if len(paths) == 0 {
+		r.warn("No configuration files were checked.", "Run again with -config-dir or -config-file, on a server and on a client.")
+		return
+	}
+	loaded, err := config.Load(config.Options{Paths: paths})
+	if err != nil {
+		problems := config.Problems{{Text: err.Error()}}
+		errors.As(err, &problems)
+		for _, p := range problems {
+			r.block("Lictor rejects the configuration: "+p.String(),
+				"Correct or remove the setting. If the agent gets it from a flag, pass it here in an additional file.")
+		}
+		return
+	}
+	for _, n := range loaded.NoEffect {
+		problem := fmt.Sprintf("Configuration key %s (%s) has no effect in Lictor.", n.Key, n.Feature)
+		if slices.Contains(blockingKeys, n.Key) {
+			r.block(problem, "Stop using this feature in Consul, then remove the key.")
+		} else {
+			r.warn(problem, "Check that nothing depends on it. The key can stay.")
+		}
+	}
+	for _, warning := range loaded.Warnings {
+		r.warn("Configuration: "+warning, "Review the setting. Lictor starts with it.")
+	}
+}

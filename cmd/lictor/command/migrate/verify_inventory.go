@@ -1,0 +1,211 @@
+package migrate
+
+import (
+	"bufio"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/tinylib/msgp/msgp"
+
+	"lictor/cmd/lictor/client"
+	"lictor/internal/schema"
+	"lictor/internal/snapshot"
+	"lictor/internal/snapshot/consulsnap"
+	"lictor/internal/state"
+	"lictor/raftstore"
+)
+
+// An objectKind describes how the rows of one table are matched and named.
+type objectKind struct {
+	label string
+	key   []string // fields that identify a row
+	name  []string // fields to print instead, if the key is a secret or is not readable
+}
+
+// objectKinds lists the compared tables. Network coordinates change constantly and are left out.
+var objectKinds = map[string]objectKind{
+	"kvs":                  {label: "KV entry", key: []string{"Key"}},
+	"nodes":                {label: "node", key: []string{"Node"}},
+	"services":             {label: "service instance", key: []string{"Node", "ID"}},
+	"checks":               {label: "health check", key: []string{"Node", "CheckID"}},
+	"virtual-ips":          {label: "virtual IP", key: []string{"Service"}},
+	"sessions":             {label: "session", key: []string{"ID"}, name: []string{"Node", "Name"}},
+	"prepared-queries":     {label: "prepared query", key: []string{"ID"}, name: []string{"Name"}},
+	"config-entries":       {label: "config entry", key: []string{"Kind", "Name"}},
+	"acl-tokens":           {label: "ACL token", key: []string{"SecretID"}, name: []string{"AccessorID"}},
+	"acl-policies":         {label: "ACL policy", key: []string{"ID"}, name: []string{"Name"}},
+	"acl-roles":            {label: "ACL role", key: []string{"ID"}, name: []string{"Name"}},
+	"acl-auth-methods":     {label: "ACL auth method", key: []string{"Name"}},
+	"acl-binding-rules":    {label: "ACL binding rule", key: []string{"ID"}},
+	"autopilot-config":     {label: "autopilot configuration"},
+	"connect-ca-roots":     {label: "CA root", key: []string{"ID"}},
+	"connect-ca-authority": {label: "CA signing key"},
+	"connect-ca-settings":  {label: "CA configuration"},
+}
+
+type objectID struct{ table, key string }
+
+type object struct {
+	name              string
+	digest            [sha256.Size]byte // of all fields except the indexes
+	created, modified uint64
+}
+
+// An inventory summarizes a snapshot without retaining its values.
+type inventory struct {
+	objects    map[objectID]object
+	indexes    map[string]uint64   // the index table
+	tombstones map[string]uint64   // by KV key
+	reaped     uint64              // tombstones up to this index are gone
+	imported   *raftstore.Imported // nil for a Lictor snapshot
+
+	proxyNodes, sessionNodes []string // the node of each proxy or gateway, and of each session
+}
+
+// fetchInventory takes a snapshot of a live cluster. Nothing is written to disk.
+func fetchInventory(ctx context.Context, cl *client.Client) (*inventory, error) {
+	response, err := cl.Do(ctx, client.Request{Method: http.MethodGet, Path: "/v1/snapshot"})
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	return readInventory(response.Body)
+}
+
+// readInventory reads a snapshot archive of either product.
+func readInventory(archive io.Reader) (*inventory, error) {
+	inv := &inventory{objects: map[objectID]object{}, indexes: map[string]uint64{}, tombstones: map[string]uint64{}}
+	_, err := snapshot.Read(archive, func(content io.Reader) error {
+		in := bufio.NewReader(content)
+		if head, _ := in.Peek(16); consulsnap.Begins(head) {
+			return inv.importConsul(in)
+		}
+		return inv.readState(in)
+	})
+	return inv, err
+}
+
+// importIndex marks the rows that a trial import generates itself. No real index reaches it.
+const importIndex = 1 << 62
+
+// importConsul converts Consul's state as a server would, and reads the result.
+func (inv *inventory) importConsul(content io.Reader) error {
+	in, err := consulsnap.NewReader(content)
+	if err != nil {
+		return err
+	}
+	s := schema.New(nil)
+	empty, err := state.Open(s.Tables...)
+	if err != nil {
+		return err
+	}
+	r, w := io.Pipe()
+	read := make(chan error, 1)
+	go func() {
+		err := inv.readState(r)
+		_, _ = io.Copy(io.Discard, r) // lets the builder finish
+		read <- err
+	}()
+	_, err = state.Builder{Tables: s.Tables, Streamed: s.Streamed, Index: importIndex}.Build(w, func(tx *state.Tx) (err error) {
+		inv.imported, err = s.Import(tx, empty.Read().Unwatched(), in)
+		return err
+	})
+	w.Close()
+	if readErr := <-read; err == nil {
+		return readErr
+	}
+	return err
+}
+
+// readState reads a state file in the format of package state.
+func (inv *inventory) readState(content io.Reader) error {
+	in := msgp.NewReader(content)
+	if magic, err := in.ReadString(); err != nil || magic != "lictor-state" {
+		return errors.New("not a Lictor or Consul snapshot")
+	}
+	if err := in.Skip(); err != nil { // format version
+		return err
+	}
+	for {
+		table, err := in.ReadString()
+		if err != nil || table == "" {
+			return err
+		}
+		row := stateRow{}
+		if err = in.ReadMapStrIntf(row); err == nil {
+			err = inv.add(table, row)
+		}
+		if err != nil {
+			return fmt.Errorf("table %s: %w", table, err)
+		}
+	}
+}
+
+func (inv *inventory) add(table string, row stateRow) error {
+	switch table {
+	case "services":
+		if row.join("", "Kind") != "" {
+			inv.proxyNodes = append(inv.proxyNodes, row.join("", "Node"))
+		}
+	case "sessions":
+		inv.sessionNodes = append(inv.sessionNodes, row.join("", "Node"))
+	case "index":
+		inv.indexes[row.join("", "Name")] = row.index("Index")
+	case "tombstones":
+		inv.tombstones[row.join("", "Key")] = row.index("Index")
+	case "forgotten-tombstones":
+		inv.reaped = row.index("Index")
+	}
+	kind, compared := objectKinds[table]
+	if !compared {
+		return nil
+	}
+	o := object{name: row.join("/", kind.key...), created: row.index("CreateIndex"), modified: row.index("ModifyIndex")}
+	if kind.name != nil {
+		o.name = row.join("/", kind.name...)
+	}
+	delete(row, "CreateIndex")
+	delete(row, "ModifyIndex")
+	content, err := json.Marshal(row) // sorts map keys
+	o.digest = sha256.Sum256(content)
+	inv.objects[objectID{table, row.join("\x00", kind.key...)}] = o
+	return err
+}
+
+// importNotes splits the import warnings into dropped and changed records. It omits the federation state, which Consul derives
+// from the catalog even in a single datacenter.
+func (inv *inventory) importNotes() (dropped, changed []string) {
+	for _, warning := range inv.imported.Warnings {
+		switch record, skipped := strings.CutPrefix(warning, consulsnap.ErrNotSupported.Error()+" "); {
+		case !skipped:
+			changed = append(changed, warning)
+		case !strings.HasPrefix(record, "FederationState"):
+			dropped = append(dropped, record)
+		}
+	}
+	return dropped, changed
+}
+
+type stateRow map[string]any
+
+func (r stateRow) join(separator string, fields ...string) string {
+	parts := make([]string, len(fields))
+	for i, field := range fields {
+		parts[i], _ = r[field].(string)
+	}
+	return strings.Join(parts, separator)
+}
+
+func (r stateRow) index(field string) uint64 {
+	if small, ok := r[field].(int64); ok {
+		return uint64(small)
+	}
+	n, _ := r[field].(uint64)
+	return n
+}

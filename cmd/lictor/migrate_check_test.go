@@ -1,0 +1,124 @@
+package main
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"lictor/internal/snapshot"
+)
+
+func richConsulSnapshot(version string) string {
+	return "../../internal/test/testcluster/testdata/consul-" + version + "-rich.snap"
+}
+
+// fakeConsulAPI serves a snapshot file and fixed responses, and returns its URL. An int is an error status.
+func fakeConsulAPI(t *testing.T, snapshot string, responses map[string]any) string {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch response := responses[strings.TrimPrefix(r.URL.Path, "/v1/")].(type) {
+		case string:
+			io.WriteString(w, response)
+		case int:
+			w.WriteHeader(response)
+		default:
+			if r.URL.Path == "/v1/snapshot" {
+				http.ServeFile(w, r, snapshot)
+			} else {
+				http.NotFound(w, r)
+			}
+		}
+	}))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func TestMigrateCheckFindings(t *testing.T) {
+	for _, tc := range []struct {
+		path            string
+		response        any
+		config, blocker string
+	}{
+		{},
+		{path: "namespaces", response: `[{"Name":"default"}]`, config: `ports { grpc = 8502 }`},
+		{path: "namespaces", response: `[{"Name":"default"},{"Name":"team"}]`, blocker: `namespaces: ["team"]`},
+		{path: "operator/segment", response: `["","dmz"]`, blocker: `segments: ["dmz"]`},
+		{path: "peerings", response: `[{"Name":"east"}]`, blocker: `peerings: ["east"]`},
+		{path: "catalog/datacenters", response: `["dc1","dc2"]`, blocker: "WAN federated"},
+		{path: "connect/ca/configuration", response: `{"Provider":"vault","Config":{"Token":"s3cret"}}`, blocker: `provider "vault"`},
+		{path: "operator/autopilot/health", response: 429, blocker: "unhealthy"},
+		{path: "agent/members", response: `[{"Name":"a","Status":1,"Tags":{"build":"1.6.2:"}}]`, blocker: "before 1.7"},
+		{path: "snapshot", response: 403, blocker: "Failed to check the snapshot"},
+		{config: `no_such_key = "s3cret"`, blocker: "no_such_key"},
+	} {
+		address := fakeConsulAPI(t, "../../raftstore/testdata/consul-1.21.snap", map[string]any{
+			"agent/self": `{}`, "agent/members": `[]`, "operator/autopilot/health": `{"Healthy":true}`,
+			"catalog/datacenters": `["dc1"]`, "connect/ca/configuration": `{"Provider":"consul"}`, tc.path: tc.response,
+		})
+		file := filepath.Join(t.TempDir(), "consul.hcl")
+		if err := os.WriteFile(file, []byte(`data_dir = "data" bind_addr = "127.0.0.1" `+tc.config), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		code, out, stderr := invoke("migrate", "check", "-http-addr="+address, "-config-file="+file)
+		found := regexp.MustCompile("BLOCKER .*" + regexp.QuoteMeta(tc.blocker)).MatchString(out)
+		if tc.blocker == "" && code != 0 || tc.blocker != "" && (code != 2 || !found) || strings.Contains(out, "s3cret") {
+			t.Errorf("%+v: exit code %d\n%s%s", tc, code, out, stderr)
+		}
+	}
+}
+
+func TestMigrateCheckTrialImport(t *testing.T) {
+	address := fakeConsulAPI(t, richConsulSnapshot("1.21"), map[string]any{"agent/self": `{}`, "agent/members": `[]`})
+	_, out, _ := invoke("migrate", "check", "-http-addr="+address)
+	if !strings.Contains(out, "consul-dataplane") || strings.Contains(out, "FederationState") {
+		t.Error(out)
+	}
+
+	const peering = "\x81\xa9LastIndex\x01\x23\x81\xa4Name\xa4east"
+	var archive strings.Builder
+	meta := snapshot.Meta{Version: 1, Index: 1, Size: int64(len(peering))}
+	if err := snapshot.Write(&archive, meta, meta.Size, strings.NewReader(peering)); err != nil {
+		t.Fatal(err)
+	}
+	address = fakeConsulAPI(t, "", map[string]any{"agent/self": `{}`, "snapshot": archive.String()})
+	if _, out, _ := invoke("migrate", "check", "-http-addr="+address); !strings.Contains(out, `BLOCKER The import would drop PeeringWrite "east"`) {
+		t.Error(out)
+	}
+}
+
+func TestMigrateVerifyRichSnapshots(t *testing.T) {
+	for _, version := range []string{"1.7", "1.21"} {
+		a, file := newRealAgent(t, `server = true bootstrap = true`).leads(), richConsulSnapshot(version)
+		code, out, _ := a.lictor("migrate", "verify", "-format=json", "-snapshot="+file)
+		_, decoded, _ := invoke("snapshot", "decode", file)
+		secrets := regexp.MustCompile(`"SecretID":"([0-9a-f-]{36})"`).FindAllStringSubmatch(decoded, -1)
+		if code != 2 || len(secrets) == 0 || !strings.Contains(out, "ACL token") {
+			t.Fatalf("%s before the restore: exit code %d, %d secrets\n%s", version, code, len(secrets), out)
+		}
+		for _, secret := range secrets {
+			if strings.Contains(out, secret[1]) {
+				t.Errorf("%s: printed the secret %s", version, secret[1])
+			}
+		}
+		for _, args := range [][]string{{"snapshot", "restore", file}, {"kv", "delete", "-recurse", ""}, {"kv", "put", "new", "1"}} {
+			if code, _, stderr := a.lictor(args...); code != 0 {
+				t.Fatalf("%v: %s", args, stderr)
+			}
+			_, out, stderr := a.lictor("migrate", "verify", "-format=json", "-consul-addr="+fakeConsulAPI(t, file, nil))
+			var report struct{ Counts map[string]map[string]int }
+			if err := json.Unmarshal([]byte(out), &report); err != nil || report.Counts["ACL token"]["same"] == 0 {
+				t.Fatalf("%s after %v: %v\n%s%s", version, args, err, out, stderr)
+			}
+			for kind, counts := range report.Counts {
+				if counts["lost"] > 0 && kind != "unsupported record" {
+					t.Errorf("%s after %v: lost %s\n%s", version, args, kind, out)
+				}
+			}
+		}
+	}
+}
