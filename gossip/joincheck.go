@@ -6,7 +6,9 @@ import (
 	"io"
 	"log"
 	"net"
+	"os"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -60,6 +62,22 @@ func (j *joinCheck) filter(targets []string) (allowed []string, err error) {
 		}
 	}
 	return allowed, err
+}
+
+// consulClientLine starts a line of the rejoin list with the address of a client agent that may run Consul.
+const consulClientLine = "consul: "
+
+// checkRejoin fails if the clients from the last run have gone back to Consul servers. Serf rejoins them as soon as it starts.
+func (j *joinCheck) checkRejoin() error {
+	text, _ := os.ReadFile(j.pool.cfg.rosterPath()) // Start has already reported any error except a missing file
+	var clients []string
+	for line := range strings.Lines(string(text)) {
+		if address, ok := strings.CutPrefix(line, consulClientLine); ok && len(clients) < rejoinSample {
+			clients = append(clients, strings.TrimSpace(address))
+		}
+	}
+	_, err := j.filter(clients)
+	return err
 }
 
 // check fails if one of the members is a running Consul server. A pool that already has a Lictor cluster passes, so that a

@@ -113,7 +113,11 @@ func (p *Pool) Start() error {
 	if p.cfg.Kind == LAN {
 		p.guard.double = func(at netip.AddrPort) (bool, error) { return p.double(transport, at) }
 	}
-	p.joinCheck = transport.joinCheck
+	if p.joinCheck = transport.joinCheck; p.joinCheck != nil {
+		if err := p.joinCheck.checkRejoin(); err != nil {
+			return errors.Join(fmt.Errorf("%s gossip: %w", p.cfg.Kind, err), transport.Shutdown())
+		}
+	}
 	in := make(chan serf.Event, serfBacklog)
 	p.conf = p.serfConfig(transport, in)
 	s, err := serf.Create(p.conf)

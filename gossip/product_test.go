@@ -106,3 +106,22 @@ func TestUntaggedServerIsUsedOnlyAfterProbe(t *testing.T) {
 		}
 	})
 }
+
+func TestLictorServerDoesNotRejoinAfterRollback(t *testing.T) {
+	dir := t.TempDir()
+	simulate(t, func(s *sim) {
+		lictor := s.start(1, func(c *Config) { lictorServer(c); c.DataDir, c.Tags.ClusterID = dir, "c" })
+		s.join(s.start(2, nil), 1)
+		time.Sleep(time.Minute)
+		lictor.Stop()
+		s.join(s.start(3, consulServer), 2)
+		restarted, err := New(lictor.cfg)
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		defer restarted.Stop()
+		if err := restarted.Start(); !errors.Is(err, ErrConsulServer) {
+			s.t.Errorf("start: %v", err)
+		}
+	})
+}

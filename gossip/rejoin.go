@@ -109,7 +109,11 @@ func (r *roster) write(members []serf.Member) error {
 	add := func(name, address string) { lines = append(lines, fmt.Sprintf("alive: %s %s\n", name, address)) }
 	for _, m := range members {
 		if m.Status == serf.StatusAlive || m.Status == serf.StatusFailed {
-			add(m.Name, memberOf(m).AddrPort().String())
+			member := memberOf(m)
+			add(m.Name, member.AddrPort().String())
+			if m.Status == serf.StatusAlive && !member.Meta.Server && !member.Meta.Lictor {
+				lines = append(lines, consulClientLine+member.AddrPort().String()+"\n")
+			}
 		}
 	}
 	for name, address := range r.sought {
