@@ -10,6 +10,7 @@ var dated = map[string]string{
 	"raftstore/storage/store.go":              "it is hashed to identify a log entry",
 	"internal/acl/timestamp.go":               "the end of a token is a moment by contract",
 	"internal/acl/store/types.go":             "the end of a token is a moment by contract",
+	"internal/consulwire/autoconfig_proto.go": "certificate validity is wall-clock time",
 	"httpapi/listener/tls.go":                 "a deadline that is over for good",
 	"agent/info.go":                           "it is shown",
 	"agent/local/format.go":                   "it outlives the process, and counts for a TTL at most",
