@@ -39,12 +39,16 @@ func (c transportCA) issue(kind string) tlsconfig.Pair {
 
 // start runs a server with verify_incoming.
 func (c transportCA) start(autoEncrypt bool) *Server {
+	return Start(c.t, c.serverConfig(true), fmt.Sprintf("auto_encrypt { allow_tls = %t }", autoEncrypt))
+}
+
+func (c transportCA) serverConfig(verifyIncoming bool) string {
 	dir, pair := c.t.TempDir(), c.issue("server")
 	for name, pem := range map[string][]byte{"ca": c.root.Cert, "cert": pair.Cert, "key": pair.Key} {
 		must(c.t, os.WriteFile(filepath.Join(dir, name), pem, 0o600))
 	}
-	return Start(c.t, fmt.Sprintf(`tls { internal_rpc { ca_file = "%[1]s/ca" cert_file = "%[1]s/cert" key_file = "%[1]s/key"
-		verify_incoming = true verify_outgoing = true verify_server_hostname = true } } auto_encrypt { allow_tls = %t }`, dir, autoEncrypt))
+	return fmt.Sprintf(`tls { internal_rpc { ca_file = "%[1]s/ca" cert_file = "%[1]s/cert" key_file = "%[1]s/key"
+		verify_incoming = %t verify_outgoing = true verify_server_hostname = true } }`, dir, verifyIncoming)
 }
 
 func (c transportCA) dial(s *Server, first byte, pair tlsconfig.Pair) net.Conn {
