@@ -34,6 +34,17 @@ type Server struct {
 // Start runs a server until the test ends, and waits until it leads and has registered itself. Pass ACLs to enable them.
 func Start(t testing.TB, hcl ...string) *Server {
 	t.Helper()
+	s := launch(t, hcl...)
+	Eventually(t, "the server registers itself", func() bool {
+		_, body := s.TryHTTP(ManagementToken, "GET", "/v1/health/service/consul", "")
+		return strings.Contains(body, "serfHealth")
+	})
+	return s
+}
+
+// launch is Start without waiting.
+func launch(t testing.TB, hcl ...string) *Server {
+	t.Helper()
 	ports := testport.ReserveN(t, 3)
 	base := fmt.Sprintf(`node_name = "s1" bind_addr = "127.0.0.1" log_level = "info"
 		ports { http = -1 dns = -1 grpc = -1 grpc_tls = -1 server = %d serf_lan = %d serf_wan = %d }`, ports[0], ports[1], ports[2])
@@ -48,10 +59,6 @@ func Start(t testing.TB, hcl ...string) *Server {
 	must(t, s.Agent.Start())
 	t.Cleanup(func() { must(t, s.Agent.Stop()) })
 	s.Client = NewClient(t, Dial(t, s.Addr, 4))
-	Eventually(t, "the server registers itself", func() bool {
-		_, body := s.TryHTTP(ManagementToken, "GET", "/v1/health/service/consul", "")
-		return strings.Contains(body, "serfHealth")
-	})
 	return s
 }
 

@@ -46,6 +46,7 @@ func newCluster(t *testing.T) *cluster {
 	c.consul = consul
 	c.lictor, err = filepath.Abs("../../../bin/lictor")
 	c.check(err)
+	c.check(os.WriteFile(c.path("stop"), []byte("#!/bin/sh\nkill \"$(cat \"$1.pid\")\"\n"), 0o700))
 	c.run(c.consul, "tls", "ca", "create")
 	c.run(c.consul, "tls", "cert", "create", "-server")
 	c.run(c.consul, "tls", "cert", "create", "-client")

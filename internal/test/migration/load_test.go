@@ -106,11 +106,15 @@ func (l *load) writer(a *agent) func() error {
 
 func (l *load) lockHolder(a *agent) func() error {
 	key := "app/lock/" + a.name
-	session, _, err := a.app.Session().Create(&api.SessionEntry{TTL: "60s"}, nil)
-	l.c.check(err)
-	if held, _, err := a.app.KV().Acquire(&api.KVPair{Key: key, Session: session}, nil); !held {
-		l.c.Fatalf("acquire %s: %v", key, err)
-	}
+	var session string
+	l.c.eventually("a session", func() (err error) {
+		session, _, err = a.app.Session().Create(&api.SessionEntry{TTL: "60s"}, nil)
+		return err
+	})
+	l.c.eventually("the lock", func() error {
+		_, _, err := a.app.KV().Acquire(&api.KVPair{Key: key, Session: session}, nil)
+		return err
+	})
 	l.locks[key] = session
 	return func() error {
 		renewed, _, err := a.app.Session().Renew(session, new(api.WriteOptions).WithContext(l.ctx))

@@ -30,12 +30,13 @@ func TestNewHostsAndBack(t *testing.T) {
 	old, clients := startConsul(c)
 	load := startLoad(c, clients)
 	checkAwaitingRestore(c, servers[0])
+	c.run(c.lictor, "migrate", "check", "-http-addr="+old[0].addr("http"), "-config-file=old1.json")
 
-	c.check(os.WriteFile(c.path("stop"), []byte("#!/bin/sh\nkill \"$(cat \"$1.pid\")\"\n"), 0o700))
 	cutover := []string{"migrate", "cutover", "-from=" + httpAddrs(old), "-to=" + httpAddrs(servers), "-stop-command=./stop"}
 	t.Log("\n" + c.run(c.lictor, cutover...))
 	t.Log("longest pauses on new hosts:", load.awaitProgress())
 	load.verify(clients[0])
+	c.run(c.lictor, "migrate", "verify", "-http-addr="+servers[0].addr("http"), "-snapshot=lictor-cutover/final.snap")
 
 	// Resume as if the command had been killed just before it finished. Writes since the restore must survive.
 	journal := c.path("lictor-cutover/progress.json")
@@ -69,6 +70,7 @@ func TestInPlace(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	servers, clients := startConsul(c)
+	failAndRollBack(c, servers, clients)
 	load := startLoad(c, clients)
 
 	cmd := c.command(c.lictor, "migrate", "cutover", "-in-place", "-from="+httpAddrs(servers))
@@ -97,6 +99,24 @@ func TestInPlace(t *testing.T) {
 	c.check(cmd.Wait())
 	t.Log("longest pauses in place:", load.awaitProgress())
 	load.verify(clients[0])
+	c.run(c.lictor, "migrate", "verify", "-http-addr="+servers[0].addr("http"), "-snapshot=lictor-cutover/final.snap")
+}
+
+// failAndRollBack lets a cutover fail after the final snapshot, and restarts the Consul servers. The state directory stays, so
+// the next run must notice that its snapshot is outdated.
+func failAndRollBack(c *cluster, servers, clients []*agent) {
+	out, err := c.command(c.lictor, "migrate", "cutover", "-in-place", "-from="+httpAddrs(servers), "-stop-command=./stop", "-start-command=false").CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "false failed for old1") {
+		c.Fatalf("cutover with a failing start command: %v\n%s", err, out)
+	}
+	for _, s := range servers {
+		<-s.exited
+		s.start(c.consul)
+	}
+	for _, a := range slices.Concat(servers, clients) {
+		a.awaitACLs()
+		c.eventually("the service on "+a.name, resolver(a, len(clients)))
+	}
 }
 
 // startConsul starts three servers and two clients with a service each. The second client uses auto_encrypt.
@@ -194,29 +214,44 @@ func goBack(c *cluster, servers, clients []*agent) {
 	for _, a := range clients {
 		a.awaitACLs()
 	}
-	c.check(back[0].Snapshot().Restore(nil, reduceForConsul17(c, c.path("back.snap"))))
+	c.check(back[0].Snapshot().Restore(nil, reduceForConsul17(c, "back.snap", "lictor-cutover/final.snap")))
 }
 
-// reduceForConsul17 drops the record types that Consul added after 1.7 from an export. The other records stay byte for byte.
-func reduceForConsul17(c *cluster, path string) io.Reader {
-	archive, err := os.ReadFile(path)
-	c.check(err)
-	var state, rows []byte
-	meta, err := snapshot.Read(bytes.NewReader(archive), func(r io.Reader) (err error) { state, err = io.ReadAll(r); return err })
-	c.check(err)
-	in, err := consulsnap.NewReader(bytes.NewReader(state))
-	c.check(err)
-	header := len(state)
-	for row, err := in.Next(); !errors.Is(err, io.EOF); row, err = in.Next() {
+// reduceForConsul17 drops the record types that Consul added after 1.7 from an export, and stores the CA key under the ID that it
+// has in a snapshot of 1.7. Everything else stays byte for byte.
+func reduceForConsul17(c *cluster, export, original string) io.Reader {
+	caKeyID := func(rows []consulsnap.Row) []byte {
+		fields, err := rows[slices.IndexFunc(rows, func(r consulsnap.Row) bool { return r.Kind == consulsnap.CAProviderState })].Fields()
 		c.check(err)
-		header -= 1 + len(row.Raw)
+		return []byte(fields.String("ID"))
+	}
+	meta, state, rows := readSnapshot(c, export)
+	for _, row := range rows {
 		if row.Kind <= consulsnap.Chunking {
-			rows = append(append(rows, byte(row.Kind)), row.Raw...)
+			state = append(append(state, byte(row.Kind)), row.Raw...)
 		}
 	}
-	state = slices.Concat(state[:header], rows)
+	_, _, originalRows := readSnapshot(c, original)
+	state = bytes.Replace(state, caKeyID(rows), caKeyID(originalRows), 1) // both are SHA-256 sums
 	meta.Size = int64(len(state))
 	reduced := new(bytes.Buffer)
 	c.check(snapshot.Write(reduced, meta, meta.Size, bytes.NewReader(state)))
 	return reduced
+}
+
+func readSnapshot(c *cluster, name string) (meta snapshot.Meta, header []byte, rows []consulsnap.Row) {
+	archive, err := os.ReadFile(c.path(name))
+	c.check(err)
+	var state []byte
+	meta, err = snapshot.Read(bytes.NewReader(archive), func(r io.Reader) (err error) { state, err = io.ReadAll(r); return err })
+	c.check(err)
+	in, err := consulsnap.NewReader(bytes.NewReader(state))
+	c.check(err)
+	size := len(state)
+	for row, err := in.Next(); !errors.Is(err, io.EOF); row, err = in.Next() {
+		c.check(err)
+		size -= 1 + len(row.Raw)
+		rows = append(rows, consulsnap.Row{Kind: row.Kind, Raw: bytes.Clone(row.Raw)})
+	}
+	return meta, state[:size], rows
 }

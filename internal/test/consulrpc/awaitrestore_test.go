@@ -1,0 +1,29 @@
+package consulrpc
+
+import (
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/types/known/emptypb"
+)
+
+func TestAwaitRestoreAnswersNoLeader(t *testing.T) {
+	s := launch(t, ACLs, `await_restore = true performance { rpc_hold_timeout = "10ms" }`)
+	Eventually(t, "the management token exists", func() bool {
+		status, _ := s.TryHTTP(ManagementToken, "GET", "/v1/operator/raft/configuration", "")
+		return status == 200
+	})
+	c := dialGRPC(t, s)
+	for _, token := range []string{"", ManagementToken, grpcUnknown} {
+		c.wantStatus(c.subscribe(token, "dc1").RecvMsg(new(emptypb.Empty)), codes.Unavailable, "No cluster leader")
+		args := Map{"Datacenter": "dc1", "Token": token, "AllowStale": true, "TokenID": token, "TokenIDType": "secret",
+			"PolicyIDs": []string{grpcAccessor}, "RoleIDs": []string{grpcAccessor}, "Key": "k", "Node": "c1", "ServiceName": "web", "SessionID": grpcAccessor}
+		for _, method := range []string{"ACL.TokenRead", "ACL.PolicyResolve", "ACL.RoleResolve", "ACL.BootstrapTokens", "KVS.Get", "Session.Renew",
+			"Catalog.NodeServiceList", "Catalog.Deregister", "Health.ServiceNodes", "ConnectCA.Roots"} {
+			if reply, err := s.Call(method, args); err == nil || !strings.Contains(err.Error(), "No cluster leader") {
+				t.Errorf("%s with token %q: %v, %v", method, token, reply, err)
+			}
+		}
+	}
+}
