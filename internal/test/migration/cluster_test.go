@@ -201,10 +201,28 @@ func (a *agent) stop() {
 func (a *agent) awaitACLs() {
 	a.c.Helper()
 	a.c.eventually("ACLs on "+a.name, func() error {
+		a.restartAfterStartupPanic()
 		if leader, err := a.Status().Leader(); leader == "" {
 			return cmp.Or(err, errors.New("no leader"))
 		}
 		_, _, err := a.ACL().TokenReadSelf(nil)
 		return err
 	})
+}
+
+// restartAfterStartupPanic works around a race in Consul 1.7.3: a client with ACLs sometimes panics before it has joined any
+// agent. Any other exit fails the test.
+func (a *agent) restartAfterStartupPanic() {
+	select {
+	case <-a.exited:
+	default:
+		return
+	}
+	path := a.c.path(a.name + ".log")
+	if log, _ := os.ReadFile(path); !strings.Contains(string(log), "router.(*Manager).checkServers(0x0") {
+		a.c.Fatalf("%s has exited", a.name)
+	}
+	a.c.Logf("Consul panicked during the startup of %s; starting it again", a.name)
+	a.c.check(os.Remove(path))
+	a.start(a.c.consul)
 }
