@@ -3,6 +3,7 @@ package agent
 import (
 	"net"
 	"net/http"
+	"strings"
 
 	"lictor/agent/config"
 	"lictor/httpapi/ui"
@@ -14,7 +15,13 @@ func page(cfg *config.Config) (http.Handler, string) {
 	if base == "" {
 		return nil, ""
 	}
-	return ui.Handler(ui.Config{Path: base, Dir: cfg.UI.Dir}), base
+	return ui.Handler(ui.Config{Path: base, Dir: cfg.UI.Dir, Settings: ui.Settings{
+		Datacenter:            cfg.Node.Datacenter,
+		Node:                  cfg.Node.Name,
+		Domain:                strings.TrimSuffix(cfg.DNS.Domain, "."),
+		ACLs:                  cfg.ACL.Enabled,
+		DashboardURLTemplates: cfg.UI.DashboardURLs,
+	}}), base
 }
 
 // uiPath returns the web UI's path, or "" if the UI is disabled.

@@ -1,13 +1,9 @@
-// Package ui serves the web page of the agent: services, nodes and keys. The page is plain files that are part of the
-// program; all that it shows comes from the public HTTP API, with the token that its user gives it. The package knows
-// files and headers, and nothing of the agent.
+// Package ui serves the web UI: the embedded build of web/, or a custom directory. The UI uses only the HTTP API, with
+// its user's token.
 package ui
 
 import (
-	"crypto/sha256"
-	"embed"
 	"fmt"
-	"html"
 	"net/http"
 	"path"
 	"strings"
@@ -17,10 +13,9 @@ import (
 type Config struct {
 	Path string // below which the page is; "" means /ui/
 	Dir  string // directory of a page of one's own, which is served instead; "" means the page of this package
-}
 
-//go:embed page
-var page embed.FS
+	Settings Settings
+}
 
 // policy lets the page load nothing but its own files, talk to nobody but its own agent, and make no markup of texts.
 const policy = "default-src 'self'; object-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; " +
@@ -44,7 +39,7 @@ func Handler(c Config) http.Handler {
 	if c.Dir != "" {
 		files = guarded(dirPolicy, directory(c.Dir))
 	} else {
-		files = guarded(policy, embedded(base))
+		files = guarded(policy, embedded(base, c.Settings))
 	}
 	return http.StripPrefix(strings.TrimSuffix(base, "/"), files)
 }
@@ -97,46 +92,4 @@ func cacheable(w http.ResponseWriter, name, tag string) {
 	offer(w, "Cache-Control", "no-cache")
 	w.Header().Set("ETag", tag)
 	w.Header().Set("Content-Type", contentType(name))
-}
-
-// An asset is one file of the page, as it goes out.
-type asset struct {
-	body string
-	tag  string
-}
-
-// embedded serves the page of this package.
-func embedded(base string) http.Handler {
-	assets := load(base)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		name := strings.TrimPrefix(r.URL.Path, "/")
-		a, ok := assets[name]
-		if !ok {
-			name = index
-			a = assets[index]
-		}
-		cacheable(w, name, a.tag)
-		http.ServeContent(w, r, name, noTime(), strings.NewReader(a.body))
-	})
-}
-
-// load reads the files of the page and tells the index where it lives.
-func load(base string) map[string]asset {
-	assets := map[string]asset{}
-	entries, err := page.ReadDir("page")
-	if err != nil {
-		panic(err) // the files are part of the program
-	}
-	for _, e := range entries {
-		text, err := page.ReadFile("page/" + e.Name())
-		if err != nil {
-			panic(err)
-		}
-		body := string(text)
-		if e.Name() == index {
-			body = strings.ReplaceAll(body, "{base}", html.EscapeString(base))
-		}
-		assets[e.Name()] = asset{body: body, tag: fmt.Sprintf(`"%x"`, sha256.Sum256([]byte(body)))}
-	}
-	return assets
 }

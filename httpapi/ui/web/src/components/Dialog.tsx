@@ -1,0 +1,69 @@
+import { signal } from '@preact/signals';
+import type { ComponentChildren } from 'preact';
+import { useLayoutEffect, useRef } from 'preact/hooks';
+
+/** A modal dialog, open for as long as it is rendered. */
+export function Dialog({
+  title,
+  wide,
+  onClose,
+  children,
+}: {
+  title: string;
+  wide?: boolean;
+  onClose: () => void;
+  children: ComponentChildren;
+}) {
+  const ref = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => {
+    const dialog = ref.current;
+    dialog?.showModal();
+    return () => dialog?.close(); // restores the focus
+  }, []);
+  return (
+    <dialog
+      ref={ref}
+      class={wide ? 'wide' : undefined}
+      aria-label={title}
+      onCancel={(event) => event.target === ref.current && onClose()}
+    >
+      <div class="stack">
+        <h2>{title}</h2>
+        {children}
+      </div>
+    </dialog>
+  );
+}
+
+interface Confirmation {
+  title: string;
+  detail: ComponentChildren;
+  /** The confirming button's label. */
+  action: string;
+}
+
+const pending = signal<Confirmation & { resolve: (confirmed: boolean) => void }>();
+
+/** Asks before a destructive action. */
+export const confirmAction = (confirmation: Confirmation) =>
+  new Promise<boolean>((resolve) => (pending.value = { ...confirmation, resolve }));
+
+export function ConfirmHost() {
+  if (!pending.value) return null;
+  const { title, detail, action, resolve } = pending.value;
+  const finish = (confirmed: boolean) => {
+    pending.value = undefined;
+    resolve(confirmed);
+  };
+  return (
+    <Dialog title={title} onClose={() => finish(false)}>
+      <div>{detail}</div>
+      <div class="row end">
+        <button onClick={() => finish(false)}>Cancel</button>
+        <button class="danger" onClick={() => finish(true)}>
+          {action}
+        </button>
+      </div>
+    </Dialog>
+  );
+}

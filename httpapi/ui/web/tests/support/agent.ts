@@ -1,0 +1,108 @@
+import { spawn, type ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect } from '@playwright/test';
+
+const binary = process.env.LICTOR ?? join(import.meta.dirname, '../../../../../bin/lictor');
+
+export const rootToken = '6d1f0c52-7a44-4b0e-9c1d-2f6b8e3a5c70';
+
+// Stay below the ephemeral range, so that no outgoing connection takes a port before the agent binds it.
+let nextPort = 10_000 + (process.pid % 50) * 100;
+
+async function freePort(): Promise<number> {
+  const port = nextPort++;
+  const server = createServer().listen(port, '127.0.0.1');
+  try {
+    await once(server, 'listening');
+  } catch {
+    return freePort();
+  }
+  await once(server.close(), 'close');
+  return port;
+}
+
+/** An agent process on loopback, with ACLs that deny by default. */
+export class Agent {
+  private constructor(
+    readonly url: string,
+    readonly lan: string,
+    readonly wan: string,
+    private readonly child: ChildProcess,
+    private readonly dir: string,
+  ) {}
+
+  /** `config` replaces top-level configuration keys. */
+  static async start(name: string, config: object = {}) {
+    const dir = await mkdtemp(join(tmpdir(), 'lictor-ui-'));
+    const ports = {
+      http: await freePort(),
+      serf_lan: await freePort(),
+      serf_wan: await freePort(),
+      server: await freePort(),
+      dns: -1,
+      grpc: -1,
+      grpc_tls: -1,
+    };
+    const file = join(dir, 'agent.json');
+    await writeFile(
+      file,
+      JSON.stringify({
+        node_name: name,
+        data_dir: join(dir, 'data'),
+        bind_addr: '127.0.0.1',
+        ports,
+        primary_datacenter: 'dc1',
+        ui_config: { enabled: true },
+        acl: {
+          enabled: true,
+          default_policy: 'deny',
+          tokens: { initial_management: rootToken, agent: rootToken, replication: rootToken },
+        },
+        ...config,
+      }),
+    );
+    const child = spawn(binary, ['agent', '-config-file', file], { stdio: ['ignore', 'ignore', 'inherit'] });
+    process.once('exit', () => child.kill('SIGKILL'));
+    const agent = new Agent(
+      `http://127.0.0.1:${ports.http}`,
+      `127.0.0.1:${ports.serf_lan}`,
+      `127.0.0.1:${ports.serf_wan}`,
+      child,
+      dir,
+    );
+    await expect(() => fetch(agent.url)).toPass({ timeout: 30_000 });
+    return agent;
+  }
+
+  /** Calls the HTTP API with the management token. Strings and buffers are sent unchanged, other bodies as JSON. */
+  async api<T = unknown>(method: string, path: string, body?: unknown) {
+    const response = await fetch(this.url + path, {
+      method,
+      headers: { 'X-Consul-Token': rootToken },
+      body: typeof body === 'string' ? body : body instanceof Uint8Array ? new Uint8Array(body) : JSON.stringify(body),
+    });
+    const text = await response.text();
+    if (response.status === 404 && method === 'GET') return null as T;
+    if (!response.ok) throw new Error(`${method} ${path}: ${response.status} ${text}`);
+    return JSON.parse(text || 'null') as T;
+  }
+
+  /** Creates a token with these ACL rules and returns its secret. */
+  async tokenWith(rules: string) {
+    const { ID } = await this.api<{ ID: string }>('PUT', '/v1/acl/policy', { Name: `test-${crypto.randomUUID()}`, Rules: rules });
+    return (await this.api<{ SecretID: string }>('PUT', '/v1/acl/token', { Policies: [{ ID }] })).SecretID;
+  }
+
+  async waitForNodes(count: number) {
+    await expect(async () => expect(await this.api('GET', '/v1/catalog/nodes')).toHaveLength(count)).toPass({ timeout: 60_000 });
+  }
+
+  async stop() {
+    if (this.child.kill('SIGKILL')) await once(this.child, 'exit');
+    await rm(this.dir, { recursive: true, force: true });
+  }
+}

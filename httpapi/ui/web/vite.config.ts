@@ -1,0 +1,13 @@
+import { defineConfig } from 'vite';
+
+export default defineConfig({
+  base: './', // the agent chooses the path at run time
+  build: {
+    outDir: '../assets',
+    emptyOutDir: true,
+    assetsDir: '_static',
+    assetsInlineLimit: 0, // the CSP forbids data: URLs
+    modulePreload: { polyfill: false },
+  },
+  server: { proxy: { '/v1': { target: 'http://127.0.0.1:8500' } } },
+});
