@@ -14,7 +14,7 @@ var trusting = map[string]string{
 	"internal/rpc/codec.go":      "it looks at them first",
 	"internal/acl/listing.go":    "package rpc calls it, which has looked",
 	"catalog/listing.go":         "package rpc calls it, which has looked",
-	"gossip/userevent/inbox.go":  "an event has no lists",
+	"gossip/userevent/userevent.go":  "an event has no lists",
 	"internal/state/snapshot.go": "all of a row has arrived, element by element",
 	"raftstore/codec.go":         "entries of the log come from servers, which have encoded them",
 }
