@@ -1,9 +1,15 @@
 import { render } from 'preact';
 import { App } from './app/App';
 import { startRouter } from './app/router';
+import { LoginGate } from './auth/LoginGate';
 import './styles/base.css';
 import './styles/components.css';
 import './styles/layout.css';
 
 startRouter();
-render(<App />, document.getElementById('app')!);
+render(
+  <LoginGate>
+    <App />
+  </LoginGate>,
+  document.getElementById('app')!,
+);

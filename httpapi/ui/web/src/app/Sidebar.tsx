@@ -1,3 +1,4 @@
+import { Account } from '../auth/Account';
 import icon from './icon.svg';
 import { href, route } from './router';
 import { sections } from './sections';
@@ -16,6 +17,7 @@ export function Sidebar() {
           </a>
         ))}
       </nav>
+      <Account />
     </header>
   );
 }

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import type { APIError } from '../api/client';
 import type { Query } from '../api/useQuery';
+import { Denied } from '../auth/Denied';
 import { Page } from './Page';
 
 export function Empty({ title, children }: { title: string; children?: ComponentChildren }) {
@@ -21,10 +22,10 @@ export function NotFound() {
 }
 
 export function ErrorNotice({ error }: { error?: APIError }) {
+  if (error?.status === 403) return <Denied error={error} />;
   return (
     error && (
       <div class="notice critical" role="alert">
-        {error.status === 403 && <strong>Access denied</strong>}
         {error.message}
       </div>
     )
