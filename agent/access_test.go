@@ -214,6 +214,8 @@ func visits(session, query string) map[string]struct{ path, body string } {
 
 // public are the paths that answer everybody, and why.
 var public = map[string]string{
+	"GET /v1/internal/ui/oidc-auth-methods": "the login form needs the names",
+
 	"GET /v1/status/leader":           "which server leads is told to everybody, as by Consul",
 	"GET /v1/status/peers":            "which servers there are is told to everybody, as by Consul",
 	"GET /v1/catalog/datacenters":     "which datacenters there are is no secret",
@@ -354,7 +356,7 @@ func foreignServiceCSR() ca.CSRRequest {
 // publicMethods answer everybody.
 var publicMethods = []string{"Topology.PeeredServices", "Status.Leader", "Status.Peers", "Coordinate.Datacenters", "Catalog.Datacenters", "ConnectCA.Roots", "Servers.Invite", "Operator.LogStats", "Raft.ReadIndex",
 	"AutoConfig.InitialConfiguration", "AutoConfig.AgentToken", // which asks the token that introduces
-	"ACL.Bootstrap", "ACL.Login", "ACL.OIDCAuthURL", "ACL.OIDCCallback", "ACL.Logout", "ACL.TokenSelf", "ACL.TokenLinks", "ACL.Resolve", "ACL.ResolveGlobal", "ACL.ReplicationStatus"} // whoever comes first; to each its own
+	"ACL.Bootstrap", "ACL.Login", "ACL.OIDCMethodList", "ACL.OIDCAuthURL", "ACL.OIDCCallback", "ACL.Logout", "ACL.TokenSelf", "ACL.TokenLinks", "ACL.Resolve", "ACL.ResolveGlobal", "ACL.ReplicationStatus"} // whoever comes first; to each its own
 
 // Each method and query asks, in its own service and not only in the HTTP API. If this fails for a new one, its row is
 // missing below, or it does not ask.
@@ -376,6 +378,7 @@ func TestEveryMethodAsks(t *testing.T) {
 	add(method(aclstore.DeleteBindingRuleMethod, aclstore.ByID{ID: someID}))
 	add(method(aclstore.LoginMethod, aclstore.Login{}))
 	add(method(aclstore.StartOIDCMethod, aclstore.OIDCStart{}))
+	add(method(aclstore.ListOIDCMethod, struct{}{}))
 	add(method(aclstore.FinishOIDCMethod, aclstore.OIDCCallback{}))
 	add(method(aclstore.LogoutMethod, struct{}{}))
 	add(method(aclstore.ExplainMethod, aclstore.ExplainRequest{Resource: "key", Access: "read"}))

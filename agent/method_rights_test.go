@@ -170,6 +170,7 @@ func (r *realm) demands(t *testing.T) map[string]wired {
 	called(d, aclstore.BootstrapMethod, aclstore.Bootstrap{}, demand{open: "whoever comes first"})
 	called(d, aclstore.LoginMethod, aclstore.Login{AuthMethod: "none"}, demand{open: "whoever can prove something"})
 	called(d, aclstore.StartOIDCMethod, aclstore.OIDCStart{AuthMethod: "none"}, demand{open: "whoever wants to prove something"})
+	called(d, aclstore.ListOIDCMethod, struct{}{}, demand{open: "the login form needs the names"})
 	called(d, aclstore.FinishOIDCMethod, aclstore.OIDCCallback{AuthMethod: "none"}, demand{open: "whoever can prove something"})
 	called(d, aclstore.LogoutMethod, struct{}{}, demand{open: "to each its own"})
 	called(d, aclstore.ResolveMethod, struct{}{}, demand{open: "to each its own"})

@@ -133,6 +133,11 @@ func (h authHandler) login(_ http.ResponseWriter, r *http.Request) (any, error) 
 	return callUnauthenticated(h.Server, r, aclstore.LoginMethod)
 }
 
+// oidcMethods handles GET /v1/internal/ui/oidc-auth-methods. It ignores the request's token, which may have expired.
+func (h authHandler) oidcMethods(_ http.ResponseWriter, r *http.Request) (any, error) {
+	return aclstore.ListOIDCMethod.Call(r.Context(), h.Caller, rpc.Header{Datacenter: header(r).Datacenter}, &struct{}{})
+}
+
 // oidcAuthURL handles POST /v1/acl/oidc/auth-url.
 func (h authHandler) oidcAuthURL(_ http.ResponseWriter, r *http.Request) (any, error) {
 	return callUnauthenticated(h.Server, r, aclstore.StartOIDCMethod)

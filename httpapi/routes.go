@@ -191,6 +191,7 @@ func routeTable(s *Server) []route {
 		on("/v1/acl/tokens", get, acls.ifEnabled(tokens.list)),
 		on("/v1/agent/token/", put, acls.ifEnabled(tokens.setAgentToken)),
 		on("/v1/internal/acl/authorize", post, acls.ifEnabled(acls.authorize)),
+		on("/v1/internal/ui/oidc-auth-methods", get, acls.ifEnabled(auth.oidcMethods)),
 		on("/v1/config", put, config.put),
 		on("/v1/config/", get, config.get, del, config.delete),
 		on("/v1/exported-services", get, config.exportedServices),

@@ -62,6 +62,7 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, aclstore.DeleteBindingRuleMethod, s.acl.DeleteBindingRule)
 	rpc.Handle(r, aclstore.LoginMethod, s.acl.Login)
 	rpc.Handle(r, aclstore.StartOIDCMethod, s.acl.StartOIDC)
+	rpc.Handle(r, aclstore.ListOIDCMethod, s.acl.ListOIDC)
 	rpc.Handle(r, aclstore.FinishOIDCMethod, s.acl.FinishOIDC)
 	rpc.Handle(r, aclstore.LogoutMethod, s.acl.Logout)
 	rpc.Handle(r, aclstore.ExplainMethod, s.acl.Explain)

@@ -23,6 +23,9 @@ import (
 //msgp:ignore oidcVerifier loginState
 //go:generate go tool msgp -o oidc_gen.go -tests=false -io=false
 
+// An OIDCMethodName is the public part of an OIDC auth method.
+type OIDCMethodName struct{ Name, DisplayName string }
+
 // OIDCStart requests the authorization URL for a browser login.
 type OIDCStart struct {
 	AuthMethod  string
@@ -201,6 +204,20 @@ func (s *Service) oidcMethod(ctx context.Context, name string) (*AuthMethod, *oi
 		return nil, nil, errorf("auth method %q comes from Consul or an older version and has no login key: generate one with lictor acl auth-method update -name=%[1]s", m.Name)
 	}
 	return m, browser, nil
+}
+
+// ListOIDC returns the names of the OIDC auth methods for a login form. It requires no permission.
+func (s *Service) ListOIDC(context.Context, acl.Authorizer, *struct{}) ([]*OIDCMethodName, error) {
+	if !s.Enabled {
+		return nil, acl.ErrDisabled
+	}
+	names := []*OIDCMethodName{}
+	for m := range AuthMethods.All(s.Log.DB().Read().Unwatched()) {
+		if m.Type == "oidc" {
+			names = append(names, &OIDCMethodName{m.Name, m.DisplayName})
+		}
+	}
+	return names, nil
 }
 
 // StartOIDC returns the authorization URL for a browser login. It requires no permission.

@@ -33,6 +33,7 @@ var (
 	SetBindingRuleMethod    = rpc.Method[BindingRuleChange, *BindingRule]{Name: "ACL.BindingRuleSet"}
 	DeleteBindingRuleMethod = rpc.Method[ByID, bool]{Name: "ACL.BindingRuleDelete"}
 	LoginMethod             = rpc.Method[Login, *Token]{Name: "ACL.Login"}
+	ListOIDCMethod          = rpc.Method[struct{}, []*OIDCMethodName]{Name: "ACL.OIDCMethodList", Repeatable: true}
 	StartOIDCMethod         = rpc.Method[OIDCStart, *OIDCAddress]{Name: "ACL.OIDCAuthURL", Repeatable: true}
 	FinishOIDCMethod        = rpc.Method[OIDCCallback, *Token]{Name: "ACL.OIDCCallback"}
 	LogoutMethod            = rpc.Method[struct{}, bool]{Name: "ACL.Logout"}
