@@ -1,1 +1,61 @@
-export { NotFound as default } from '../../components/States';
+import { href, route } from '../../app/router';
+import type { SectionProps } from '../../app/sections';
+import { settings } from '../../app/settings';
+import { NotFound } from '../../components/States';
+import { authMethods } from './authMethods';
+import { bindingRules } from './bindingRules';
+import { Disabled } from './Disabled';
+import { Explain } from './Explain';
+import { ItemList } from './ItemList';
+import { ItemPage } from './ItemPage';
+import type { Kind } from './kind';
+import { policies } from './policies';
+import { roles } from './roles';
+import { SectionPage } from './SectionPage';
+import { tokens } from './tokens';
+import type { Item } from './types';
+import { useReadOnly } from './useReadOnly';
+import './acls.css';
+
+function KindPages<T extends Item>({ kind, path: [, segment, subpage] }: SectionProps & { kind: Kind<T> }) {
+  const readOnly = useReadOnly();
+  if (segment) {
+    const creating = segment === 'create' && !subpage;
+    const id = creating ? route.value.query.get('from') : segment;
+    return <ItemPage key={`${kind.plural}/${creating}/${id}`} kind={kind} id={id} creating={creating} readOnly={readOnly} />;
+  }
+  return (
+    <SectionPage
+      tab={kind.plural}
+      actions={
+        !readOnly && (
+          <a class="button primary" href={href('acls', kind.plural, 'create')}>
+            Create {kind.noun}
+          </a>
+        )
+      }
+    >
+      <ItemList key={kind.plural} kind={kind} />
+    </SectionPage>
+  );
+}
+
+export default function AccessControl({ path }: SectionProps) {
+  if (!settings.ACLs) return <Disabled />;
+  switch (path[0] || 'tokens') {
+    case 'tokens':
+      return <KindPages kind={tokens} path={path} />;
+    case 'policies':
+      return <KindPages kind={policies} path={path} />;
+    case 'roles':
+      return <KindPages kind={roles} path={path} />;
+    case 'auth-methods':
+      return <KindPages kind={authMethods} path={path} />;
+    case 'binding-rules':
+      return <KindPages kind={bindingRules} path={path} />;
+    case 'explain':
+      return <Explain />;
+    default:
+      return <NotFound />;
+  }
+}

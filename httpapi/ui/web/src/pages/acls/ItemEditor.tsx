@@ -1,0 +1,117 @@
+import { useState } from 'preact/hooks';
+import { request, withParams } from '../../api/client';
+import { useAction } from '../../api/useAction';
+import { href, navigate, useUnsavedGuard } from '../../app/router';
+import { confirmAction } from '../../components/Dialog';
+import { Form } from '../../components/Form';
+import { Card, Page } from '../../components/Page';
+import { ErrorNotice } from '../../components/States';
+import { toast } from '../../components/Toast';
+import { itemHref, itemPath, readItem, type Kind } from './kind';
+import type { Item } from './types';
+
+export interface EditorProps<T extends Item> {
+  kind: Kind<T>;
+  creating: boolean;
+  readOnly: boolean;
+}
+
+/** A replicated object has the same hash in every datacenter, but not the same index. */
+const version = (item: Item) => item.Hash ?? item.ModifyIndex;
+
+/** The ACL API has no check-and-set, so this compares versions just before the write. */
+async function mayOverwrite(path: string, saved: Item, noun: string) {
+  const current = await readItem<Item>(path);
+  if (!current) throw new Error(`This ${noun} no longer exists.`);
+  return (
+    version(current) === version(saved) ||
+    confirmAction({
+      title: `This ${noun} changed after you opened it`,
+      detail: 'Saving discards the other change. To see it, cancel and reload the page.',
+      action: 'Overwrite',
+    })
+  );
+}
+
+export function ItemEditor<T extends Item>({ kind, initial, creating, readOnly }: EditorProps<T> & { initial: T }) {
+  const [saved, setSaved] = useState(initial);
+  const [draft, setDraft] = useState(initial);
+  const saving = useAction();
+  const deleting = useAction();
+  const changed = JSON.stringify(draft) !== JSON.stringify(saved);
+  useUnsavedGuard(changed);
+  const path = creating ? `/v1/acl/${kind.singular}` : itemPath(kind.singular, kind.id(saved));
+  const parent = kind.parent?.(draft) ?? { title: kind.title, href: href('acls', kind.plural) };
+
+  async function save() {
+    const json = (await kind.prepare?.(draft, creating)) ?? draft;
+    if (!creating && !(await mayOverwrite(path, saved, kind.noun))) return;
+    const result = await request<T>(path, { method: 'PUT', json });
+    setSaved(result);
+    setDraft((latest) => (latest === draft ? result : latest));
+    toast(`${creating ? 'Created' : 'Saved'} ${kind.noun}`);
+    if (creating) navigate(kind.parent ? parent.href : itemHref(kind.plural, kind.id(result)));
+  }
+
+  async function remove() {
+    if (
+      !(await confirmAction({ title: `Delete ${kind.noun} ${kind.name(saved)}?`, detail: kind.deleteWarning, action: 'Delete' }))
+    )
+      return;
+    await request(path, { method: 'DELETE' });
+    toast(`Deleted ${kind.noun}`);
+    navigate(parent.href);
+  }
+
+  return (
+    <Page
+      title={creating ? `New ${kind.noun}` : kind.name(saved)}
+      breadcrumbs={[parent]}
+      actions={
+        !creating &&
+        !readOnly && (
+          <>
+            {kind.clone(saved) && (
+              <a class="button" href={withParams(href('acls', kind.plural, 'create'), { from: kind.id(saved) })}>
+                Clone
+              </a>
+            )}
+            {!kind.undeletable?.(saved) && (
+              <button class="danger" onClick={() => deleting.run(remove)}>
+                Delete
+              </button>
+            )}
+          </>
+        )
+      }
+    >
+      <ErrorNotice error={deleting.error} />
+      {readOnly && <p class="notice info">Read-only: your token lacks the acl:write permission.</p>}
+      {!creating && kind.Summary && <kind.Summary item={saved} />}
+      <Card>
+        <Form onSubmit={() => saving.run(save)}>
+          <fieldset class="stack acl-fields" disabled={readOnly}>
+            <kind.Fields
+              draft={draft}
+              update={(change) => setDraft((last) => ({ ...last, ...change }))}
+              creating={creating}
+              readOnly={readOnly}
+            />
+          </fieldset>
+          <ErrorNotice error={saving.error} />
+          {!readOnly && (
+            <div class="row">
+              <button class="primary" disabled={saving.busy || !(changed || creating)}>
+                {creating ? 'Create' : 'Save'}
+              </button>
+              <a class="button" href={parent.href}>
+                Cancel
+              </a>
+            </div>
+          )}
+        </Form>
+      </Card>
+      {!creating && kind.Related && <kind.Related item={saved} readOnly={readOnly} />}
+    </Page>
+  );
+}

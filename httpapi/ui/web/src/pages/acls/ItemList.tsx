@@ -1,0 +1,49 @@
+import type { Params } from '../../api/client';
+import { useQuery } from '../../api/useQuery';
+import { useQueryParam } from '../../app/router';
+import { matches, Search } from '../../components/Form';
+import { Empty, QueryState } from '../../components/States';
+import { Table } from '../../components/Table';
+import { itemHref, type Kind } from './kind';
+import type { Item } from './types';
+
+interface Props<T extends Item> {
+  kind: Kind<T>;
+  /** Selects the objects related to another one. */
+  params?: Params;
+  emptyText?: string;
+}
+
+export function ItemList<T extends Item>({ kind, params, emptyText = kind.purpose }: Props<T>) {
+  const query = useQuery<T[]>(`/v1/acl/${kind.plural}`, { params, blocking: true });
+  const [search, setSearch] = useQueryParam(params ? kind.plural : 'filter');
+  const nouns = kind.title.toLowerCase();
+  const nameCell = (item: T) => (
+    <>
+      <a href={itemHref(kind.plural, kind.id(item))}>{kind.name(item)}</a>
+      {item.Description !== kind.name(item) && <div class="muted">{item.Description}</div>}
+    </>
+  );
+  return (
+    <QueryState query={query}>
+      {(items) =>
+        items.length === 0 ? (
+          <Empty title={`No ${nouns}`}>{emptyText}</Empty>
+        ) : (
+          <>
+            <Search label={`Search ${nouns}`} value={search} onChange={setSearch} />
+            <Table
+              label={kind.title}
+              rows={items
+                .filter((item) => matches(search, kind.id(item), kind.name(item), item.Description, kind.searchText?.(item)))
+                .sort((a, b) => kind.name(a).localeCompare(kind.name(b)))}
+              rowKey={kind.id}
+              columns={[{ title: 'Name', cell: nameCell }, ...kind.columns]}
+              empty={<Empty title={`No ${nouns} match`}>Try a shorter search.</Empty>}
+            />
+          </>
+        )
+      }
+    </QueryState>
+  );
+}

@@ -1,0 +1,34 @@
+import { useState } from 'preact/hooks';
+import { TextField } from '../../components/Form';
+import type { Item } from './types';
+
+export function DescriptionField({ draft, update }: { draft: Item; update: (change: Item) => void }) {
+  return <TextField label="Description" value={draft.Description ?? ''} onChange={(Description) => update({ Description })} />;
+}
+
+const split = (text: string) => text.split(/[\s,]+/).filter(Boolean);
+
+export function DatacentersField({
+  value,
+  disabled,
+  onChange,
+}: {
+  value?: string[] | null;
+  disabled?: boolean;
+  onChange: (value: string[]) => void;
+}) {
+  const [typed, setTyped] = useState(''); // keeps a trailing comma while the user types
+  const text = value?.join(', ') ?? '';
+  return (
+    <TextField
+      label="Datacenters"
+      placeholder="All, or a list such as dc1, dc2"
+      disabled={disabled}
+      value={split(typed).join(', ') === text ? typed : text}
+      onChange={(input) => {
+        setTyped(input);
+        onChange(split(input));
+      }}
+    />
+  );
+}
