@@ -7,6 +7,7 @@ export default defineConfig({
     emptyOutDir: true,
     assetsDir: '_static',
     assetsInlineLimit: 0, // the CSP forbids data: URLs
+    license: { fileName: '_static/licenses.txt' },
     modulePreload: { polyfill: false },
   },
   server: { proxy: { '/v1': { target: 'http://127.0.0.1:8500' } } },

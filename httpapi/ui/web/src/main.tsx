@@ -2,11 +2,13 @@ import { render } from 'preact';
 import { App } from './app/App';
 import { startRouter } from './app/router';
 import { LoginGate } from './auth/LoginGate';
+import { startShortcuts } from './app/shortcuts';
 import './styles/base.css';
 import './styles/components.css';
 import './styles/layout.css';
 
 startRouter();
+startShortcuts();
 render(
   <LoginGate>
     <App />

@@ -1,8 +1,11 @@
 import { token } from '../api/token';
+import { useQuery } from '../api/useQuery';
 import { ConfirmHost } from '../components/Dialog';
 import { NotFound, QueryState } from '../components/States';
 import { ToastHost } from '../components/Toast';
 import { useModule } from '../components/useModule';
+import { ClusterStatus } from './ClusterStatus';
+import { ErrorBoundary } from './ErrorBoundary';
 import { route } from './router';
 import { sections, type Section } from './sections';
 import { Sidebar } from './Sidebar';
@@ -14,12 +17,17 @@ function SectionPage({ section, path }: { section: Section; path: string[] }) {
 export function App() {
   const { dc, section: name, path } = route.value;
   const section = sections.find((s) => s.name === name);
+  const datacenters = useQuery<string[]>('/v1/catalog/datacenters', { poll: 15_000 }).data;
   return (
     <>
-      <Sidebar />
+      <Sidebar datacenters={datacenters} />
       <main id="main" tabIndex={-1}>
-        {/* The key discards page state when the datacenter or token changes. */}
-        {section ? <SectionPage key={`${dc}/${name}/${token.value}`} section={section} path={path} /> : <NotFound />}
+        <ClusterStatus key={dc} datacenters={datacenters}>
+          <ErrorBoundary>
+            {/* The key discards page state when the datacenter or token changes. */}
+            {section ? <SectionPage key={`${dc}/${name}/${token.value}`} section={section} path={path} /> : <NotFound />}
+          </ErrorBoundary>
+        </ClusterStatus>
       </main>
       <ConfirmHost />
       <ToastHost />

@@ -80,6 +80,9 @@ function followLink(event: MouseEvent) {
 }
 
 export function startRouter() {
+  // Browsers resolve the icon's relative URL again after each navigation.
+  const icon = document.querySelector<HTMLLinkElement>('link[rel=icon]');
+  icon?.setAttribute('href', icon.href);
   document.addEventListener('click', followLink);
   addEventListener('popstate', () => {
     if (mayLeave()) navigate(location.href, { replace: true });

@@ -1,4 +1,5 @@
 import type { ComponentType } from 'preact';
+import type { IconName } from './Icon';
 
 export interface SectionProps {
   /** The URL's segments below the section. */
@@ -6,7 +7,7 @@ export interface SectionProps {
 }
 
 export interface Section {
-  name: string;
+  name: IconName;
   title: string;
   load: () => Promise<{ default: ComponentType<SectionProps> }>;
 }

@@ -5,6 +5,7 @@ interface Settings {
   Node: string;
   Domain: string;
   ACLs: boolean;
+  BackupService: string;
   DashboardURLTemplates: Record<string, string> | null;
 }
 
@@ -14,6 +15,7 @@ const devServerSettings: Settings = {
   Node: '',
   Domain: 'consul',
   ACLs: true,
+  BackupService: '',
   DashboardURLTemplates: null,
 };
 const content = document.querySelector<HTMLMetaElement>('meta[name=lictor-settings]')?.content;
@@ -21,7 +23,7 @@ const content = document.querySelector<HTMLMetaElement>('meta[name=lictor-settin
 export const settings = content ? (JSON.parse(content) as Settings) : devServerSettings;
 
 /** The UI's path as the browser sees it, with a trailing slash. */
-export const uiBase = settings.ContentPath;
+export const uiBase = content ? new URL(import.meta.url).pathname.replace(/_static\/[^/]+$/, '') : '/';
 
-/** The prefix of /v1/ as the browser sees it. */
-export const apiBase = '';
+/** The prefix of /v1/ as the browser sees it: the path that a reverse proxy strips, if any. */
+export const apiBase = uiBase.endsWith(settings.ContentPath) ? uiBase.slice(0, -settings.ContentPath.length) : '';

@@ -1,0 +1,46 @@
+import type { ComponentChildren } from 'preact';
+import { useQuery, type Query } from '../api/useQuery';
+import { Empty } from '../components/States';
+import { hrefIn, route } from './router';
+import { settings } from './settings';
+
+function describeOutage({ data, error }: Query<string>, dc: string) {
+  if (error && [0, 502, 504].includes(error.status))
+    return { title: `Agent ${settings.Node} is unreachable`, advice: 'Check the agent and your connection.' };
+  const advice = (
+    <>
+      Run <code>lictor troubleshoot leader</code> in {dc} to find the cause.
+    </>
+  );
+  if (error && error.status >= 500) return { title: `The servers of ${dc} are unreachable`, advice };
+  if (data === '') return { title: `Datacenter ${dc} has no leader`, advice };
+}
+
+/** Explains an outage above the page. The page stays mounted, so that unsaved input survives. */
+export function ClusterStatus({ datacenters, children }: { datacenters?: string[]; children: ComponentChildren }) {
+  const { dc, section } = route.value;
+  const leader = useQuery<string>('/v1/status/leader', { poll: 3000 });
+  const unknown = leader.data === undefined && dc !== settings.Datacenter && datacenters?.includes(dc) === false;
+  const outage = describeOutage(leader, dc);
+  if (unknown) {
+    return (
+      <div class="stack">
+        <h1>Unknown datacenter</h1>
+        <Empty title={`This agent knows no datacenter named ${dc}`}>
+          Check the address and WAN federation, or <a href={hrefIn(settings.Datacenter, section)}>go to {settings.Datacenter}</a>.
+        </Empty>
+      </div>
+    );
+  }
+  return (
+    <>
+      {outage && (
+        <div class="notice warning outage" role="alert">
+          <strong>{outage.title}</strong>
+          <p>Data may be out of date and changes cannot be saved. This page retries automatically. {outage.advice}</p>
+        </div>
+      )}
+      {children}
+    </>
+  );
+}

@@ -1,0 +1,48 @@
+import { useWatch } from '../../api/useWatch';
+import { href, useQueryParam } from '../../app/router';
+import { settings } from '../../app/settings';
+import { Badge } from '../../components/Badge';
+import { matches, Search } from '../../components/Form';
+import { Empty } from '../../components/States';
+import { Table } from '../../components/Table';
+import type { Check } from './check';
+import { QueryCard } from './QueryCard';
+
+/** Also the sort key: "critical" precedes "warning". */
+const key = (check: Check) => `${check.Status}\n${check.Node}\n${check.CheckID}`;
+
+export function FailingChecks() {
+  const query = useWatch<{ checks: Check }>({ checks: ['critical', 'warning'] });
+  const [search, setSearch] = useQueryParam('search');
+  return (
+    <QueryCard title="Failing checks" query={query} needs="node:read">
+      {({ checks }) =>
+        checks.length === 0 ? (
+          <Empty title={settings.ACLs ? 'No failing checks are visible to your token' : 'No failing checks'} />
+        ) : (
+          <>
+            <Search label="Search failing checks" value={search} onChange={setSearch} />
+            <Table
+              label="Failing checks"
+              rowKey={key}
+              empty={<Empty title="No failing check matches the search" />}
+              rows={checks
+                .filter((c) => matches(search, c.Status, c.Name, c.Node, c.ServiceName, c.Output))
+                .sort((a, b) => key(a).localeCompare(key(b)))}
+              columns={[
+                { title: 'Status', cell: (c) => <Badge tone={c.Status}>{c.Status}</Badge> },
+                {
+                  title: 'Service',
+                  cell: (c) => (c.ServiceName ? <a href={href('services', c.ServiceName)}>{c.ServiceName}</a> : '–'),
+                },
+                { title: 'Node', cell: (c) => <a href={href('nodes', c.Node)}>{c.Node}</a> },
+                { title: 'Check', cell: (c) => c.Name },
+                { title: 'Output', class: 'wide-only', cell: (c) => <code class="excerpt">{c.Output || c.Notes}</code> },
+              ]}
+            />
+          </>
+        )
+      }
+    </QueryCard>
+  );
+}

@@ -1,0 +1,9 @@
+export interface Check {
+  Node: string;
+  CheckID: string;
+  Name: string;
+  Status: 'passing' | 'warning' | 'critical';
+  Output: string;
+  Notes: string;
+  ServiceName: string;
+}
