@@ -1,11 +1,13 @@
 GO ?= go
 BIN := bin/lictor
+WEB := httpapi/ui/web
+WEB_DEPS := $(WEB)/node_modules/.package-lock.json
 # The release that upgrades are tested from. Set LICTOR_RELEASED to its binary in a checkout without git history.
 RELEASE := ef655cd
 LICTOR_RELEASED ?= bin/lictor-$(RELEASE)
 UPGRADE_TEST = LICTOR_RELEASED='$(abspath $(LICTOR_RELEASED))' $(GO) test -v -count=1 -tags upgrade -timeout 20m ./internal/test/upgrade
 
-.PHONY: build run cluster federation test race check check-generated cross upgrade-test upgrade-fixtures migration-test bench fuzz crash chaos federation-test soak siege sim fleet clean
+.PHONY: build run cluster federation test race check check-generated cross ui ui-check ui-test upgrade-test upgrade-fixtures migration-test bench fuzz crash chaos federation-test soak siege sim fleet clean
 
 build: ## build a static, stripped binary in bin/
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o $(BIN) ./cmd/lictor
@@ -27,6 +29,15 @@ check-generated: ## fail if go generate would change a file
 	.ci/generated
 cross: ## compile for the other supported platforms
 	.ci/cross
+ui: $(WEB_DEPS) ## rebuild the committed web UI assets; needs Node.js 20.19 or later
+	cd $(WEB) && npm run build
+ui-check: $(WEB_DEPS) ## type-check and lint the web UI, and fail if its assets are out of date
+	cd $(WEB) && npm run check
+	.ci/ui-assets
+ui-test: build $(WEB_DEPS) ## run the browser tests; needs chromium in PATH, or CHROMIUM=/path/to/browser
+	cd $(WEB) && npm test
+$(WEB_DEPS): $(WEB)/package.json $(WEB)/package-lock.json
+	cd $(WEB) && npm ci --ignore-scripts --no-audit --no-fund
 upgrade-test: build $(LICTOR_RELEASED) ## open data written by the release, and roll a cluster from the release to this tree
 	$(UPGRADE_TEST)
 upgrade-fixtures: $(LICTOR_RELEASED) ## regenerate the upgrade test's fixtures with the release; Linux only

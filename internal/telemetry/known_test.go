@@ -21,6 +21,9 @@ func reporting() []string {
 func TestAllNamesAreKnown(t *testing.T) {
 	known := helpTexts()
 	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
+		if err == nil && d.Name() == "node_modules" && d.IsDir() {
+			return fs.SkipDir
+		}
 		if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
 		}

@@ -11,12 +11,12 @@ import (
 
 // trusting are the files that decode without a look at the lengths that a message claims, with the reason why they may.
 var trusting = map[string]string{
-	"internal/rpc/codec.go":      "it looks at them first",
-	"internal/acl/listing.go":    "package rpc calls it, which has looked",
-	"catalog/listing.go":         "package rpc calls it, which has looked",
-	"gossip/userevent/userevent.go":  "an event has no lists",
-	"internal/state/snapshot.go": "all of a row has arrived, element by element",
-	"raftstore/codec.go":         "entries of the log come from servers, which have encoded them",
+	"internal/rpc/codec.go":         "it looks at them first",
+	"internal/acl/listing.go":       "package rpc calls it, which has looked",
+	"catalog/listing.go":            "package rpc calls it, which has looked",
+	"gossip/userevent/userevent.go": "an event has no lists",
+	"internal/state/snapshot.go":    "all of a row has arrived, element by element",
+	"raftstore/codec.go":            "entries of the log come from servers, which have encoded them",
 }
 
 // Generated code makes room for as many elements as a message claims to have. So whatever comes from others is decoded by
@@ -35,6 +35,9 @@ func checkFiles(t *testing.T, does func(text string) bool, listed map[string]str
 	root := filepath.Join("..", "..", "..")
 	var found []string
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		if err == nil && d.Name() == "node_modules" && d.IsDir() {
+			return fs.SkipDir
+		}
 		if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_gen.go") || strings.HasSuffix(path, "_test.go") {
 			return err
 		}
