@@ -20,6 +20,7 @@ func page(cfg *config.Config) (http.Handler, string) {
 		Node:                  cfg.Node.Name,
 		Domain:                strings.TrimSuffix(cfg.DNS.Domain, "."),
 		ACLs:                  cfg.ACL.Enabled,
+		BackupService:         cfg.Backup.Snapshot.Service,
 		DashboardURLTemplates: cfg.UI.DashboardURLs,
 	}}), base
 }

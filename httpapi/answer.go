@@ -64,7 +64,7 @@ func writeAnswer[R any](s *Server, w http.ResponseWriter, r *http.Request, answe
 // streamResult writes a result from its cached encodings, a large one in parts. It returns an error only before the first.
 func streamResult(w http.ResponseWriter, r *http.Request, result *view.Result) error {
 	started := false
-	err := result.WriteJSON(acceptsGzip(r.Header), func(part rowset.Part) error {
+	err := result.WriteJSON(gzipchunk.Accepted(r.Header), func(part rowset.Part) error {
 		if !started {
 			started = true
 			w.Header()["Content-Type"] = jsonType
@@ -123,29 +123,10 @@ func (s *Server) writeBody(w http.ResponseWriter, r *http.Request, body []byte) 
 
 // send writes a body, compressed if it is large and the client accepts gzip.
 func send(w http.ResponseWriter, r *http.Request, body []byte) {
-	part := rowset.Part{Data: body, Last: true, Gzip: len(body) >= gzipchunk.Threshold && acceptsGzip(r.Header)}
+	part := rowset.Part{Data: body, Last: true, Gzip: len(body) >= gzipchunk.Threshold && gzipchunk.Accepted(r.Header)}
 	if part.Gzip {
 		part.Data = gzipchunk.Encode(body)
 	}
 	describeBody(w.Header(), part)
 	w.Write(part.Data)
-}
-
-// acceptsGzip reports whether Accept-Encoding lists gzip with a weight above zero (RFC 9110, 12.5.3).
-func acceptsGzip(h http.Header) bool {
-	for _, line := range h["Accept-Encoding"] {
-		for item := range strings.SplitSeq(strings.ToLower(line), ",") {
-			coding, parameter, _ := strings.Cut(item, ";")
-			if strings.TrimSpace(coding) != "gzip" {
-				continue
-			}
-			weight, weighted := strings.CutPrefix(strings.TrimSpace(parameter), "q=")
-			if !weighted {
-				return true
-			}
-			q, err := strconv.ParseFloat(weight, 64)
-			return err == nil && q > 0
-		}
-	}
-	return false
 }

@@ -72,12 +72,15 @@ func (s *Server) followsRedirect(r *http.Request) bool {
 // sameSite tells whether a request comes from a page of this agent, from no page at all, or from one that the configured
 // headers let in.
 func (s *Server) sameSite(r *http.Request) bool {
+	if r.Header.Get("Sec-Fetch-Site") == "same-origin" { // holds even if a reverse proxy rewrote Host
+		return true
+	}
 	origin := r.Header.Get("Origin")
 	if origin != "" {
 		return s.ownOrigin(r, origin)
 	}
 	switch r.Header.Get("Sec-Fetch-Site") {
-	case "", "same-origin", "none":
+	case "", "none":
 		return true
 	}
 	return false
@@ -92,7 +95,9 @@ func (s *Server) ownOrigin(r *http.Request, origin string) bool {
 			return value == origin || value == "*" && r.Header.Get("X-Consul-Token") != ""
 		}
 	}
-	return false
+	// Browsers omit Sec-Fetch-Site over plain HTTP. Without CORS, another site's page cannot set X-Forwarded-Host.
+	host, _, _ := strings.Cut(r.Header.Get("X-Forwarded-Host"), ",")
+	return host != "" && strings.EqualFold(origin, "http://"+host) && s.Hosts.include(host)
 }
 
 // include tells whether a name, perhaps with a port, is one at which browsers are answered.

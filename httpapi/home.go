@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"net/http"
+	"path"
 	"strings"
 )
 
@@ -14,7 +15,7 @@ func (s *Server) home(w http.ResponseWriter, r *http.Request) {
 		s.UI.ServeHTTP(w, r)
 	case s.UI != nil && (r.URL.Path == "/" || r.URL.Path+"/" == s.UIPath):
 		w.Header().Set("Cache-Control", "no-store") // the page may be switched off again
-		http.Redirect(w, r, s.UIPath, http.StatusMovedPermanently)
+		s.redirectToUI(w, r)
 	case r.URL.Path == "/":
 		plain(w, http.StatusOK, "Lictor agent: the HTTP API is at /v1/ and Prometheus metrics are at /v1/agent/metrics?format=prometheus.\n"+off)
 	case s.UI == nil && strings.HasPrefix(r.URL.Path+"/", "/ui/"):
@@ -22,6 +23,18 @@ func (s *Server) home(w http.ResponseWriter, r *http.Request) {
 	default:
 		unknownPath(w, r)
 	}
+}
+
+// redirectToUI gives browsers a relative location, which keeps a reverse proxy's path prefix. Other clients get the
+// absolute path, as in Consul.
+func (s *Server) redirectToUI(w http.ResponseWriter, r *http.Request) {
+	if !s.fromBrowser(r) {
+		http.Redirect(w, r, s.UIPath, http.StatusMovedPermanently)
+		return
+	}
+	dir, _ := path.Split(r.URL.Path)
+	w.Header().Set("Location", "./"+strings.TrimPrefix(s.UIPath, dir))
+	w.WriteHeader(http.StatusMovedPermanently)
 }
 
 // offerHeaders sets what the configuration adds to each answer.

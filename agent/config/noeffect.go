@@ -40,7 +40,6 @@ func notYet() []NoEffect {
 		{"snapshot_agent.azure_blob_storage", "backups to Azure"},
 		{"snapshot_agent.google_storage", "backups to Google"},
 		{"tls.grpc", "gRPC"},
-		{"ui_config.dashboard_url_templates", "dashboards in the web UI"},
 		{"ui_config.metrics_provider", "metrics in the web UI"},
 		{"ui_config.metrics_provider_files", "metrics in the web UI"},
 		{"ui_config.metrics_provider_options_json", "metrics in the web UI"},

@@ -1,6 +1,8 @@
 package ui
 
 import (
+	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"embed"
 	"encoding/json"
@@ -8,6 +10,8 @@ import (
 	"html"
 	"net/http"
 	"strings"
+
+	"lictor/internal/view/gzipchunk"
 )
 
 // Settings are written into index.html, which is served without a token.
@@ -16,6 +20,7 @@ type Settings struct {
 	Node                  string
 	Domain                string
 	ACLs                  bool
+	BackupService         string
 	DashboardURLTemplates map[string]string
 }
 
@@ -26,21 +31,50 @@ var (
 	assets embed.FS
 )
 
+// licenses is the only asset without a content hash in its name.
+const licenses = "/_static/licenses.txt"
+
 // embedded serves the built UI.
 func embedded(base string, settings Settings) http.Handler {
 	encoded, _ := json.Marshal(struct { // strings and booleans always encode
 		Settings
 		ContentPath string
 	}{settings, base})
-	page := strings.NewReplacer(`"./`, `"`+html.EscapeString(base), `content=""`, `content="`+html.EscapeString(string(encoded))+`"`).Replace(indexTemplate)
-	tag := fmt.Sprintf(`"%x"`, sha256.Sum256([]byte(page)))
+	page := strings.Replace(indexTemplate, `content=""`, `content="`+html.EscapeString(string(encoded))+`"`, 1)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasPrefix(r.URL.Path, "/_static/") {
-			w.Header().Set("Content-Type", contentType(r.URL.Path))
-			http.ServeFileFS(w, r, assets, "assets"+r.URL.Path)
-			return
+		if strings.HasPrefix(r.URL.Path+"/", "/_static/") {
+			serveAsset(w, r)
+		} else {
+			serveIndex(w, r, page)
 		}
-		cacheable(w, index, tag)
-		http.ServeContent(w, r, index, noTime(), strings.NewReader(page))
 	})
+}
+
+// serveIndex links the assets relative to the request, because a reverse proxy may have changed the path's prefix.
+func serveIndex(w http.ResponseWriter, r *http.Request, page string) {
+	depth := strings.Count(strings.TrimPrefix(cmp.Or(r.URL.RawPath, r.URL.Path), "/"), "/")
+	serveContent(w, r, index, []byte(strings.ReplaceAll(page, `"./`, `"./`+strings.Repeat("../", depth))))
+}
+
+// serveAsset compresses on each request. A browser fetches an asset once, so a cache would only cost memory.
+func serveAsset(w http.ResponseWriter, r *http.Request) {
+	body, err := assets.ReadFile("assets" + r.URL.Path)
+	if err != nil {
+		plain(w, http.StatusNotFound, errMissing)
+		return
+	}
+	if r.URL.Path != licenses {
+		offer(w, "Cache-Control", "max-age=31536000, immutable")
+	}
+	w.Header().Add("Vary", "Accept-Encoding")
+	if len(body) >= gzipchunk.Threshold && gzipchunk.Accepted(r.Header) {
+		w.Header().Set("Content-Encoding", "gzip")
+		body = gzipchunk.Encode(body)
+	}
+	serveContent(w, r, r.URL.Path, body)
+}
+
+func serveContent(w http.ResponseWriter, r *http.Request, name string, body []byte) {
+	cacheable(w, name, fmt.Sprintf(`"%x"`, sha256.Sum256(body)))
+	http.ServeContent(w, r, name, noTime(), bytes.NewReader(body))
 }

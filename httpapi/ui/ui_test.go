@@ -19,14 +19,14 @@ func get(t *testing.T, h http.Handler, method, target string) *httptest.Response
 func TestPageFiles(t *testing.T) {
 	const html = "text/html; charset=utf-8"
 	for _, c := range []struct{ path, target, contentType, holds string }{
-		{"", "/ui/", html, `src="/ui/_static/`},
-		{"", "/ui/index.html", html, `href="/ui/_static/`},
-		{"", "/ui/dc1/services/web", html, `src="/ui/_static/`},
-		{"", "/ui/dc1/kv/a/page.js", html, `src="/ui/_static/`},
-		{"", "/ui/..%2f..%2fui.go", html, `src="/ui/_static/`},
-		{"/", "/", html, `src="/_static/`},
-		{"consul", "/consul/x", html, `src="/consul/_static/`},
-		{"/a//b/", "/a/b/nodes", html, `src="/a/b/_static/`},
+		{"", "/ui/", html, `src="./_static/`},
+		{"", "/ui/index.html", html, `href="./_static/`},
+		{"", "/ui/dc1/services/web", html, `src="./../../_static/`},
+		{"", "/ui/dc1/kv/a/page.js", html, `src="./../../../_static/`},
+		{"", "/ui/..%2f..%2fui.go", html, `src="./_static/`},
+		{"/", "/", html, `src="./_static/`},
+		{"consul", "/consul/x", html, `src="./_static/`},
+		{"/a//b/", "/a/b/nodes", html, `src="./_static/`},
 	} {
 		w := get(t, Handler(Config{Path: c.path}), http.MethodGet, c.target)
 		if w.Code != http.StatusOK || w.Header().Get("Content-Type") != c.contentType || !strings.Contains(w.Body.String(), c.holds) {
