@@ -17,6 +17,7 @@ func page(cfg *config.Config) (http.Handler, string) {
 	}
 	return ui.Handler(ui.Config{Path: base, Dir: cfg.UI.Dir, Settings: ui.Settings{
 		Datacenter:            cfg.Node.Datacenter,
+		PrimaryDatacenter:     cfg.Federate.Primary,
 		Node:                  cfg.Node.Name,
 		Domain:                strings.TrimSuffix(cfg.DNS.Domain, "."),
 		ACLs:                  cfg.ACL.Enabled,

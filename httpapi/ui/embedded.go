@@ -17,6 +17,7 @@ import (
 // Settings are written into index.html, which is served without a token.
 type Settings struct {
 	Datacenter            string
+	PrimaryDatacenter     string
 	Node                  string
 	Domain                string
 	ACLs                  bool

@@ -2,6 +2,7 @@
 interface Settings {
   ContentPath: string;
   Datacenter: string;
+  PrimaryDatacenter: string;
   Node: string;
   Domain: string;
   ACLs: boolean;
@@ -12,6 +13,7 @@ interface Settings {
 const devServerSettings: Settings = {
   ContentPath: '/',
   Datacenter: 'dc1',
+  PrimaryDatacenter: 'dc1',
   Node: '',
   Domain: 'consul',
   ACLs: true,

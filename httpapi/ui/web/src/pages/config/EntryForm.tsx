@@ -1,0 +1,60 @@
+import { useState } from 'preact/hooks';
+import { useAction } from '../../api/useAction';
+import { href, useUnsavedGuard } from '../../app/router';
+import { Empty, ErrorNotice } from '../../components/States';
+import { Editor } from '../../editor';
+import { formatEntry, nameOf, readFromPrimary, type Entry } from './entries';
+import { ExternalSource } from './ExternalSource';
+import { ReviewDialog, type Change } from './ReviewDialog';
+
+function parse(text: string, base: Entry | null) {
+  const entry = JSON.parse(text) as Entry | null;
+  if (!entry?.Kind || (!entry.Name && entry.Kind !== 'mesh'))
+    throw new Error('The entry must be a JSON object with "Kind" and "Name".');
+  if (base && (entry.Kind !== base.Kind || nameOf(entry) !== nameOf(base)))
+    throw new Error('Kind and Name cannot be changed. Create a new entry instead.');
+  return entry;
+}
+
+/** Follows the stored entry until the user starts to edit. */
+export function EntryForm({ stored, template }: { stored: Entry | null; template?: Entry }) {
+  const [draft, setDraft] = useState<{ text: string; base: Entry | null }>();
+  const [problem, setProblem] = useState<string>();
+  const [change, setChange] = useState<Change>();
+  const { run, error } = useAction();
+  const initial = formatEntry(template ?? stored);
+  const { text, base } = draft ?? { text: initial, base: stored };
+  useUnsavedGuard(text !== initial);
+  if (!initial && !draft) return <Empty title="Config entry not found">It may have been deleted.</Empty>;
+
+  async function review() {
+    const entry = parse(text, base);
+    setChange({ entry, base, current: await readFromPrimary(entry.Kind, nameOf(entry)) });
+  }
+  return (
+    <>
+      <ExternalSource meta={stored?.Meta} />
+      <Editor
+        label="Config entry"
+        language="json"
+        value={text}
+        onChange={(text) => setDraft({ text, base })}
+        onValidate={setProblem}
+      />
+      <ErrorNotice error={error} />
+      <div class="row">
+        <button
+          class="primary"
+          disabled={Boolean(problem) || !text.trim() || text === formatEntry(stored)}
+          onClick={() => run(review)}
+        >
+          Review changes
+        </button>
+        <a class="button" href={href('config')}>
+          Cancel
+        </a>
+      </div>
+      {change && <ReviewDialog change={change} onConflict={review} onClose={() => setChange(undefined)} />}
+    </>
+  );
+}

@@ -1,0 +1,31 @@
+import { href } from '../../app/router';
+import { Page } from '../../components/Page';
+import { breadcrumbs } from './entries';
+import { EntryForm } from './EntryForm';
+import { kinds } from './kinds';
+
+export function NewEntry({ kind = '' }: { kind?: string }) {
+  const chosen = kinds.get(kind);
+  if (chosen?.template) {
+    return (
+      <Page title={`New ${kind} entry`} subtitle={chosen.purpose} breadcrumbs={breadcrumbs()}>
+        <EntryForm key={kind} stored={null} template={{ Kind: kind, ...chosen.template }} />
+      </Page>
+    );
+  }
+  return (
+    <Page title="New config entry" subtitle="Choose a kind to start from its template" breadcrumbs={breadcrumbs()}>
+      <nav class="grid" aria-label="Kinds">
+        {[...kinds].map(
+          ([name, { purpose, template }]) =>
+            template && (
+              <a key={name} class="card" href={href('config', 'create', name)}>
+                <strong>{name}</strong>
+                <p class="muted">{purpose}</p>
+              </a>
+            ),
+        )}
+      </nav>
+    </Page>
+  );
+}

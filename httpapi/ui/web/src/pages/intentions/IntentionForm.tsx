@@ -1,0 +1,61 @@
+import { useState } from 'preact/hooks';
+import { useAction } from '../../api/useAction';
+import { href, navigate, useUnsavedGuard } from '../../app/router';
+import { Form, Select, TextField } from '../../components/Form';
+import { Card } from '../../components/Page';
+import { ErrorNotice } from '../../components/States';
+import { toast } from '../../components/Toast';
+import type { Action, Intention } from './intentions';
+import { newPermission, Permissions } from './Permissions';
+import { ServicePair } from './ServicePair';
+import { saveIntention } from './write';
+
+const actions: [Action | 'l7', string][] = [
+  ['allow', 'Allow all connections'],
+  ['deny', 'Deny all connections'],
+  ['l7', 'Decide per request (L7 permissions)'],
+];
+
+export function IntentionForm({ initial, isNew }: { initial: Intention; isNew?: boolean }) {
+  const [draft, setDraft] = useState(initial);
+  const { run, busy, error } = useAction();
+  const permissions = draft.Permissions ?? [newPermission];
+  useUnsavedGuard(JSON.stringify(draft) !== JSON.stringify(initial));
+  async function save() {
+    const names = isNew && { SourceName: draft.SourceName.trim(), DestinationName: draft.DestinationName.trim() };
+    const intention = { ...draft, ...names, Permissions: draft.Action ? undefined : permissions };
+    if (!(await saveIntention(intention, isNew ? undefined : initial))) return;
+    toast('Intention saved');
+    navigate(href('intentions'));
+  }
+  return (
+    <Form onSubmit={() => run(save)}>
+      <Card>
+        {isNew && <ServicePair value={draft} onChange={setDraft} />}
+        <div class="grid">
+          <Select
+            label="Action"
+            options={actions}
+            value={draft.Action ?? 'l7'}
+            onChange={(action) => setDraft({ ...draft, Action: action === 'l7' ? undefined : action })}
+          />
+          <TextField
+            label="Description"
+            value={draft.Description ?? ''}
+            onChange={(Description) => setDraft({ ...draft, Description })}
+          />
+        </div>
+      </Card>
+      {!draft.Action && <Permissions value={permissions} onChange={(list) => setDraft({ ...draft, Permissions: list })} />}
+      <ErrorNotice error={error} />
+      <div class="row">
+        <button class="primary" disabled={busy}>
+          Save
+        </button>
+        <a class="button" href={href('intentions')}>
+          Cancel
+        </a>
+      </div>
+    </Form>
+  );
+}
