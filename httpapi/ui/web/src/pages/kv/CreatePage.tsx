@@ -1,0 +1,58 @@
+import { useState } from 'preact/hooks';
+import { useAction } from '../../api/useAction';
+import { navigate, useUnsavedGuard } from '../../app/router';
+import { confirmAction } from '../../components/Dialog';
+import { Form, TextField } from '../../components/Form';
+import { Card, Page } from '../../components/Page';
+import { ErrorNotice } from '../../components/States';
+import { toast } from '../../components/Toast';
+import { draftContent, type Draft } from './draft';
+import { asFolder, breadcrumbs, checkNewName, folderHref, keyHref } from './paths';
+import { contentOf, writeEntry } from './store';
+import { useSaveShortcut } from './useSaveShortcut';
+import { ValueFields } from './ValueFields';
+
+export function CreatePage({ prefix }: { prefix: string }) {
+  const [name, setName] = useState(prefix);
+  const [draft, setDraft] = useState<Draft>(contentOf());
+  const [problem, setProblem] = useState<string>();
+  const { run, busy, error } = useAction();
+  async function create() {
+    if (!name) throw new Error('Enter a name for the key.');
+    checkNewName(name, prefix);
+    const content = draftContent(draft);
+    if (problem && !(await confirmAction({ title: 'The value has a syntax error', detail: problem, action: 'Create anyway' })))
+      return;
+    await writeEntry(name, content, null);
+    toast(`Created ${name}`);
+    navigate(name.endsWith('/') && !content.Value ? folderHref(name) : keyHref(name));
+  }
+  useUnsavedGuard(name !== prefix || Boolean(draft.text || draft.base64 || draft.Value));
+  useSaveShortcut(() => busy || run(create));
+  return (
+    <Page title="New key" breadcrumbs={breadcrumbs(asFolder(prefix))}>
+      <Card>
+        <Form onSubmit={() => run(create)}>
+          <TextField
+            label="Key"
+            required
+            autofocus
+            hint="The full path. End it with / to create a folder."
+            value={name}
+            onChange={setName}
+          />
+          <ValueFields name={name} draft={draft} onChange={setDraft} onValidate={setProblem} />
+          <ErrorNotice error={error} />
+          <div class="row">
+            <button class="primary" disabled={busy}>
+              Create
+            </button>
+            <a class="button" href={folderHref(asFolder(prefix))}>
+              Cancel
+            </a>
+          </div>
+        </Form>
+      </Card>
+    </Page>
+  );
+}

@@ -1,0 +1,100 @@
+import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
+import { useAction } from '../../api/useAction';
+import { useUnsavedGuard } from '../../app/router';
+import { Badge } from '../../components/Badge';
+import { Checkbox } from '../../components/Form';
+import { count, formatBytes } from '../../components/format';
+import { Card } from '../../components/Page';
+import { Empty, ErrorNotice } from '../../components/States';
+import { Table } from '../../components/Table';
+import { toast } from '../../components/Toast';
+import { ContentDiff } from './ContentDiff';
+import { sizeOf } from './encoding';
+import { applyBatches, batchWrites, isAtomic, overwrites, type PlannedWrite } from './plan';
+
+interface Props {
+  action: string;
+  plan: PlannedWrite[];
+  onBack: () => void;
+  onDone: (written: number) => void;
+}
+
+/** Previews and runs an import, copy or move. Existing keys are skipped unless the user chooses to overwrite them. */
+export function PlanReview({ action, plan, onBack, onDone }: Props) {
+  const [overwrite, setOverwrite] = useState(false);
+  const [compared, setCompared] = useState<PlannedWrite>();
+  const { run, busy, error } = useAction();
+  const conflicts = plan.filter(overwrites);
+  const writes = useMemo(
+    () => plan.filter((write) => (overwrites(write) ? overwrite : !write.current || write.deleteSource)),
+    [plan, overwrite],
+  );
+  const batches = useMemo(() => batchWrites(writes), [writes]);
+  // Leaving stops the remaining steps, which could otherwise reach another datacenter.
+  const [mounted] = useState(() => new AbortController());
+  useLayoutEffect(() => () => mounted.abort(new Error('the dialog was closed.')), [mounted]);
+  useUnsavedGuard(busy);
+  async function apply() {
+    await applyBatches(batches, mounted.signal).catch((failure: Error) => {
+      if (mounted.signal.aborted) toast(failure.message);
+      throw failure;
+    });
+    if (!mounted.signal.aborted) onDone(writes.length);
+  }
+  function outcome(write: PlannedWrite) {
+    if (!write.current) return <Badge tone="passing">New</Badge>;
+    if (!overwrites(write)) return <Badge>Identical</Badge>;
+    return overwrite ? <Badge tone="critical">Overwrite</Badge> : <Badge tone="warning">Exists, skipped</Badge>;
+  }
+  return (
+    <>
+      <div class="kv-scroll">
+        <Table
+          label="Preview"
+          rows={[...conflicts, ...plan.filter((write) => !overwrites(write))]}
+          rowKey={({ key }) => key}
+          empty={<Empty title="There are no keys to write" />}
+          columns={[
+            { title: 'Destination', cell: ({ key }) => <code class="kv-name">{key}</code> },
+            { title: 'Result', cell: outcome },
+            { title: 'Size', class: 'end wide-only', cell: ({ content }) => formatBytes(sizeOf(content.Value)) },
+            {
+              title: 'Changes',
+              class: 'end',
+              cell: (write) => (
+                <button class="small" aria-label={`Diff ${write.key}`} onClick={() => setCompared(write)}>
+                  Diff
+                </button>
+              ),
+            },
+          ]}
+        />
+      </div>
+      {compared && (
+        <Card title={compared.key}>
+          <ContentDiff before={compared.current} after={compared.content} />
+        </Card>
+      )}
+      {conflicts.length > 0 && (
+        <Checkbox label={`Overwrite ${count(conflicts.length, 'existing key')}`} value={overwrite} onChange={setOverwrite} />
+      )}
+      {isAtomic(batches) ? (
+        <p class="muted">This runs as one transaction. It writes nothing if a key has changed since this preview.</p>
+      ) : (
+        <div class="notice warning">
+          This is too large for one transaction, so it runs in steps and stops if a key has changed since this preview. Completed
+          steps are not rolled back.
+        </div>
+      )}
+      <ErrorNotice error={error} />
+      <div class="row end">
+        <button disabled={busy} onClick={onBack}>
+          Back
+        </button>
+        <button class="primary" disabled={busy || !writes.length || Boolean(error)} onClick={() => run(apply)}>
+          {action} {count(writes.length, 'key')}
+        </button>
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,35 @@
+import type { ComponentChildren } from 'preact';
+import { useAction } from '../../api/useAction';
+import { Dialog } from '../../components/Dialog';
+import { ErrorNotice } from '../../components/States';
+import { ContentDiff } from './ContentDiff';
+import type { Content, Entry } from './store';
+
+interface Props {
+  title: string;
+  action: string;
+  before: Entry | null;
+  after: Content;
+  onConfirm: () => Promise<void>;
+  onClose: () => void;
+  children?: ComponentChildren;
+}
+
+/** Shows what a write will change, and runs it once the user confirms. */
+export function ReviewDialog({ title, action, before, after, onConfirm, onClose, children }: Props) {
+  const { run, busy, error } = useAction();
+  return (
+    <Dialog wide title={title} onClose={onClose}>
+      {children}
+      {before?.Session && <div class="notice info">A session holds the lock on this key and will keep it.</div>}
+      <ContentDiff before={before} after={after} />
+      <ErrorNotice error={error} />
+      <div class="row end">
+        <button onClick={onClose}>Cancel</button>
+        <button class="primary" disabled={busy} onClick={() => run(() => onConfirm().then(onClose))}>
+          {action}
+        </button>
+      </div>
+    </Dialog>
+  );
+}

@@ -1,0 +1,48 @@
+import { useQuery } from '../../../api/useQuery';
+import { useQueryParam } from '../../../app/router';
+import { matches, Search } from '../../../components/Form';
+import { Card } from '../../../components/Page';
+import { Empty, QueryState } from '../../../components/States';
+import { Table } from '../../../components/Table';
+import { historyHref, keyHref } from '../paths';
+import { historyPath, type Revision } from './api';
+import { revisionColumns } from './columns';
+import { Settings } from './Settings';
+
+export function FolderHistory({ folder }: { folder: string }) {
+  const query = useQuery<Revision[]>(historyPath('deleted', folder), { blocking: true });
+  const [search, setSearch] = useQueryParam('filter');
+  return (
+    <>
+      <Settings folder={folder} />
+      <Card title="Deleted keys">
+        <Search label="Search deleted keys" value={search} onChange={setSearch} />
+        <QueryState query={query}>
+          {(deletions) => (
+            <Table
+              label="Deletions"
+              rows={deletions.filter(({ Key }) => matches(search, Key))}
+              rowKey={({ Key }) => Key}
+              empty={
+                <Empty title={search ? 'No deleted key matches the search' : 'No deleted keys'}>
+                  Keys that are deleted while history is on can be restored from here.
+                </Empty>
+              }
+              columns={[
+                {
+                  title: 'Key',
+                  cell: ({ Key }) => (
+                    <a class="kv-name" href={historyHref(keyHref(Key))}>
+                      {Key}
+                    </a>
+                  ),
+                },
+                ...revisionColumns,
+              ]}
+            />
+          )}
+        </QueryState>
+      </Card>
+    </>
+  );
+}

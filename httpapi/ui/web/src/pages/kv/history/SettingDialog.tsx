@@ -1,0 +1,74 @@
+import { useState } from 'preact/hooks';
+import { request } from '../../../api/client';
+import { useAction } from '../../../api/useAction';
+import { Dialog } from '../../../components/Dialog';
+import { Form, TextField } from '../../../components/Form';
+import { ErrorNotice } from '../../../components/States';
+import { toast } from '../../../components/Toast';
+import { historyPath, type Setting } from './api';
+
+const mebibyte = 1 << 20;
+
+/** An empty limit gives undefined, which selects the server's default. */
+function parseLimit(label: string, input: string, unit = 1) {
+  if (!input.trim()) return undefined;
+  const limit = Math.ceil(Number(input) * unit);
+  if (!Number.isSafeInteger(limit) || limit <= 0) throw new Error(`${label} must be a positive number.`);
+  return limit;
+}
+
+interface Props {
+  folder: string;
+  /** The setting to edit. Without it, the dialog adds one. */
+  setting?: Setting;
+  existing: Setting[];
+  onClose: () => void;
+}
+
+export function SettingDialog({ folder, setting, existing, onClose }: Props) {
+  const [prefix, setPrefix] = useState(setting?.Prefix ?? folder);
+  const [revisions, setRevisions] = useState(String(setting?.MaxRevisions ?? ''));
+  const [age, setAge] = useState(setting?.MaxAge ?? '');
+  const [size, setSize] = useState(setting ? String(setting.MaxBytes / mebibyte) : '');
+  const { run, busy, error } = useAction();
+  async function save() {
+    if (!setting && existing.some(({ Prefix }) => Prefix === prefix))
+      throw new Error('This prefix already has a setting. Edit that one.');
+    const json = {
+      MaxRevisions: parseLimit('Revisions per key', revisions),
+      MaxAge: age.trim() || undefined,
+      MaxBytes: parseLimit('Total size', size, mebibyte),
+    };
+    await request(historyPath('settings', prefix), { method: 'PUT', json });
+    toast(`History is on for ${prefix || 'all keys'}`);
+    onClose();
+  }
+  return (
+    <Dialog title={setting ? 'Edit history limits' : 'Enable history'} onClose={onClose}>
+      <Form onSubmit={() => run(save)}>
+        <div class="notice warning">
+          Anyone who can read a key can read its old values, including secrets. Revisions beyond these limits are deleted.
+        </div>
+        <TextField label="Prefix" placeholder="All keys" disabled={Boolean(setting)} value={prefix} onChange={setPrefix} />
+        <TextField label="Revisions per key" placeholder="20" pattern="\s*\d*\s*" value={revisions} onChange={setRevisions} />
+        <TextField label="Maximum age" placeholder="720h" hint="A duration such as 90m or 168h." value={age} onChange={setAge} />
+        <TextField
+          label="Total size in MiB"
+          placeholder="16"
+          hint="For all revisions under the prefix."
+          value={size}
+          onChange={setSize}
+        />
+        <ErrorNotice error={error} />
+        <div class="row end">
+          <button type="button" onClick={onClose}>
+            Cancel
+          </button>
+          <button class="primary" disabled={busy}>
+            Save
+          </button>
+        </div>
+      </Form>
+    </Dialog>
+  );
+}

@@ -1,0 +1,77 @@
+import { useState } from 'preact/hooks';
+import { request } from '../../../api/client';
+import { useAction } from '../../../api/useAction';
+import { useQuery } from '../../../api/useQuery';
+import { confirmAction } from '../../../components/Dialog';
+import { formatBytes } from '../../../components/format';
+import { Card } from '../../../components/Page';
+import { Empty, ErrorNotice, QueryState } from '../../../components/States';
+import { Table } from '../../../components/Table';
+import { toast } from '../../../components/Toast';
+import { confirmPurge, historyPath, type Setting } from './api';
+import { SettingDialog } from './SettingDialog';
+
+const nameOf = ({ Prefix }: Setting) => Prefix || 'all keys';
+
+async function disable(setting: Setting) {
+  const detail = 'This removes the setting and deletes its revisions. Current values stay.';
+  if (!(await confirmAction({ title: `Disable history for ${nameOf(setting)}?`, detail, action: 'Disable' }))) return;
+  await request(historyPath('settings', setting.Prefix), { method: 'DELETE' });
+  toast(`Removed the history setting for ${nameOf(setting)}`);
+}
+
+/** The history settings that apply to a folder or to part of it. */
+export function Settings({ folder }: { folder: string }) {
+  const query = useQuery<Setting[]>('/v1/kv-history/settings', { blocking: true });
+  const [dialog, setDialog] = useState<{ setting?: Setting }>();
+  const { run, error } = useAction();
+  const rows = query.data?.filter(({ Prefix }) => folder.startsWith(Prefix) || Prefix.startsWith(folder)) ?? [];
+  const buttons = (setting: Setting) => (
+    <div class="row end">
+      <button class="small" aria-label={`Edit ${nameOf(setting)}`} onClick={() => setDialog({ setting })}>
+        Edit
+      </button>
+      <button class="small danger" aria-label={`Disable ${nameOf(setting)}`} onClick={() => run(() => disable(setting))}>
+        Disable
+      </button>
+    </div>
+  );
+  return (
+    <Card
+      title="History settings"
+      actions={
+        <div class="row">
+          <button onClick={() => setDialog({})}>{rows.length ? 'Add prefix' : 'Enable history'}</button>
+          <button class="danger" onClick={() => run(() => confirmPurge(folder, { recurse: true }))}>
+            Purge history
+          </button>
+        </div>
+      }
+    >
+      <ErrorNotice error={error} />
+      <QueryState query={query}>
+        {() => (
+          <Table
+            label="Prefixes"
+            rows={rows}
+            rowKey={({ Prefix }) => Prefix}
+            empty={
+              <Empty title="No history settings here">
+                History is off by default, because old values may be secrets. Only settings that you may read are listed.
+              </Empty>
+            }
+            columns={[
+              { title: 'Prefix', cell: ({ Prefix }) => (Prefix ? <code>{Prefix}</code> : 'All keys') },
+              { title: 'Revisions per key', cell: ({ MaxRevisions }) => MaxRevisions },
+              { title: 'Maximum age', class: 'wide-only', cell: ({ MaxAge }) => MaxAge },
+              { title: 'Total size', class: 'wide-only', cell: ({ MaxBytes }) => formatBytes(MaxBytes) },
+              { title: 'Actions', class: 'end', cell: buttons },
+            ]}
+          />
+        )}
+      </QueryState>
+      {rows.length > 1 && <p class="muted">The longest matching prefix applies to a key.</p>}
+      {dialog && <SettingDialog {...dialog} folder={folder} existing={query.data ?? []} onClose={() => setDialog(undefined)} />}
+    </Card>
+  );
+}

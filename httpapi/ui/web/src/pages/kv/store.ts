@@ -1,0 +1,106 @@
+import { APIError, request, send, type Params } from '../../api/client';
+import { fromBase64 } from './encoding';
+import { parseWithFlags, stringifyWithFlags } from './flags';
+
+/** The fields that a write sets. Value is base64, Flags is decimal, and TTL is '' for a key that does not expire. */
+export interface Content {
+  Value: string;
+  Flags: string;
+  TTL: string;
+}
+
+export interface Entry extends Content {
+  Key: string;
+  Session?: string;
+  LockIndex: number;
+  CreateIndex: number;
+  ModifyIndex: number;
+}
+
+export interface Operation extends Partial<Content> {
+  Verb: 'get-or-empty' | 'cas' | 'lock' | 'check-index' | 'delete' | 'delete-cas';
+  Key: string;
+  Index?: number;
+  Session?: string;
+}
+
+/** The agent's default txn_max_req_len. */
+export const maxTxnBytes = 512 * 1024;
+
+export const contentOf = (source?: Partial<Content> | null): Content => ({
+  Value: source?.Value ?? '',
+  Flags: source?.Flags ?? '0',
+  TTL: source?.TTL ?? '',
+});
+
+export const sameContent = (a: Content | null, b: Content | null) =>
+  a?.Value === b?.Value && a?.Flags === b?.Flags && a?.TTL === b?.TTL;
+
+const withDefaults = (entry: Entry): Entry => ({ ...entry, ...contentOf(entry) });
+
+/** Browsers resolve a lone dot segment even if it is escaped. Transactions reach these two keys. */
+export const isDotKey = (key: string) => key === '.' || key === '..';
+
+export function kvPath(key: string, endpoint = '/v1/kv/') {
+  if (isDotKey(key))
+    throw new APIError(400, `A browser cannot send this request for the key "${key}". Use the lictor kv command.`);
+  return endpoint + encodeURIComponent(key);
+}
+
+/** Reads a list from /v1/kv. A 404 is an empty list. */
+export async function readList<T>(key: string, params?: Params) {
+  const response = await send(kvPath(key), { params, accept: [404] });
+  const text = await response.text();
+  return {
+    rows: (response.ok && parseWithFlags<T[] | null>(text)) || [],
+    filtered: response.headers.has('X-Consul-Results-Filtered-By-ACLs'),
+  };
+}
+
+export async function readTree(folder: string) {
+  const { rows, filtered } = await readList<Entry>(folder, { recurse: true });
+  return { entries: rows.map(withDefaults), filtered };
+}
+
+export async function readEntry(key: string) {
+  const [entry] = isDotKey(key) ? await transact([{ Verb: 'get-or-empty', Key: key }]) : (await readList<Entry>(key)).rows;
+  return entry?.ModifyIndex ? withDefaults(entry) : null;
+}
+
+export const txnBody = (operations: Operation[]) =>
+  new TextEncoder().encode(stringifyWithFlags(operations.map((KV) => ({ KV }))));
+
+export async function transact(operations: Operation[]) {
+  const response = await send('/v1/txn', { method: 'PUT', body: txnBody(operations), accept: [409] });
+  const result = parseWithFlags<{ Results?: { KV: Entry }[]; Errors?: { What: string }[] }>(await response.text());
+  const failure = result.Errors?.[0]?.What;
+  if (failure) throw new APIError(failure.startsWith('Permission denied') ? 403 : 409, failure);
+  return result.Results?.map(({ KV }) => withDefaults(KV)) ?? [];
+}
+
+/** A check-and-set write over `current`. A locked key is written as its holder, because a plain write resets LockIndex. */
+export function writeOperations(Key: string, content: Content, current: Entry | null): Operation[] {
+  if (!current?.Session) return [{ Verb: 'cas', Key, ...contentOf(content), Index: current?.ModifyIndex ?? 0 }];
+  return [
+    { Verb: 'check-index', Key, Index: current.ModifyIndex },
+    { Verb: 'lock', Key, ...contentOf(content), Session: current.Session },
+  ];
+}
+
+/** Writes a key if it still equals `current`, where null means that it does not exist. */
+export async function writeEntry(key: string, content: Content, current: Entry | null) {
+  const operations = writeOperations(key, content, current);
+  if (isDotKey(key) || (current?.Session && txnBody(operations).length <= maxTxnBytes)) {
+    await transact(operations);
+    return;
+  }
+  const params = { cas: current?.ModifyIndex ?? 0, flags: content.Flags, ttl: content.TTL || undefined };
+  if (await request<boolean>(kvPath(key), { method: 'PUT', params, body: fromBase64(content.Value) })) return;
+  throw new APIError(409, `Not saved: ${key} ${current ? 'was changed or deleted in the meantime' : 'already exists'}.`);
+}
+
+export async function deleteEntry({ Key, ModifyIndex }: Entry) {
+  if (isDotKey(Key)) await transact([{ Verb: 'delete-cas', Key, Index: ModifyIndex }]);
+  else if (!(await request<boolean>(kvPath(Key), { method: 'DELETE', params: { cas: ModifyIndex } })))
+    throw new APIError(409, `Not deleted: ${Key} was changed in the meantime.`);
+}
