@@ -14,7 +14,7 @@ import (
 // early.
 func TestBackupsAndDeadlinesMoveWithTheLeader(t *testing.T) {
 	dir := t.TempDir()
-	hcl := fmt.Sprintf(`snapshot_agent { snapshot { interval = "1h" } local_storage { path = %q } }`, dir)
+	hcl := fmt.Sprintf(`snapshot_agent { snapshot { interval = "10m" } local_storage { path = %q } }`, dir)
 	count := func() int {
 		found, err := filepath.Glob(filepath.Join(dir, "*.snap"))
 		if err != nil {
@@ -41,11 +41,11 @@ func TestBackupsAndDeadlinesMoveWithTheLeader(t *testing.T) {
 			t.Errorf("the key went early: %q", got)
 		}
 		c.Eventually("the key ends", func() bool { return !next.Ask("GET", "/v1/kv/mortal", "").OK() })
-		c.Sleep(40 * time.Minute)
+		c.Sleep(5 * time.Minute)
 		if n := count(); n != 1 {
-			t.Errorf("%d backups before the hour is over", n)
+			t.Errorf("%d backups before the interval is over", n)
 		}
-		c.Sleep(20 * time.Minute)
+		c.Sleep(5 * time.Minute)
 		if n := count(); n != 2 {
 			t.Errorf("%d backups after it", n)
 		}
@@ -105,7 +105,7 @@ func saved(t *testing.T, hcl string) (archive string) {
 // part, nor does it remove the other one's backups, and whoever leads next has his name.
 func TestARestoredClusterKeepsItsIdentity(t *testing.T) {
 	dir := t.TempDir()
-	hcl := fmt.Sprintf(`snapshot_agent { snapshot { interval = "1h" retain = 1 } local_storage { path = %q } }`, dir)
+	hcl := fmt.Sprintf(`snapshot_agent { snapshot { interval = "10m" retain = 1 } local_storage { path = %q } }`, dir)
 	archives := func() []string {
 		found, err := filepath.Glob(filepath.Join(dir, "*.snap"))
 		if err != nil {
@@ -123,7 +123,7 @@ func TestARestoredClusterKeepsItsIdentity(t *testing.T) {
 		if a := c.Node("c1").Ask("PUT", "/v1/snapshot", archive); !a.OK() {
 			t.Fatal(a.Body)
 		}
-		c.Sleep(30 * time.Minute)
+		c.Sleep(5 * time.Minute)
 		if now := archives(); !slices.Equal(now, before) {
 			t.Errorf("a backup before its time: %q, then %q", before, now)
 		}
@@ -131,7 +131,7 @@ func TestARestoredClusterKeepsItsIdentity(t *testing.T) {
 		c.Add("c2", false)
 		c.Leader().Kill()
 		c.Settled()
-		c.Sleep(30 * time.Minute)
+		c.Sleep(5 * time.Minute)
 		c.Eventually("the next backup takes the place of its own last one", func() bool {
 			now := archives()
 			return len(now) == 2 && slices.Contains(now, others[0]) && !slices.Equal(now, before)

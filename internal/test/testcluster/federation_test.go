@@ -500,7 +500,7 @@ func TestNoLeaderIsSoonToldToClients(t *testing.T) {
 }
 
 // A read in another datacenter counts once against the bounds of a server, though no connection is open when it comes.
-func TestAPassedReadCountsOnce(t *testing.T) {
+func TestForwardedReadCountsOnce(t *testing.T) {
 	Federate(t, 2, 1, 1, `limits { request_limits { mode = "enforcing" read_rate = 3 } }`, func(f *Federation) {
 		f.DC(2).Leader().Put("k", "v")
 		here, refused := f.DC(1).Node("dc1-c1"), 0
