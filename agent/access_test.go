@@ -178,6 +178,7 @@ func visits(session, query string) map[string]struct{ path, body string } {
 		"GET /v1/health/service/":                  {"secret-service", ""},
 		"GET /v1/kv/":                              {"secret/key", ""},
 		"GET /v1/watch":                            {"?key=secret/key&nodes", ""},
+		"PUT /v1/kv-history/rollback/":             {"secret/key?revision=1&cas=0", ""},
 		"PUT /v1/kv/":                              {"secret/key", "changed"},
 		"DELETE /v1/kv/":                           {"secret/key", ""},
 		"PUT /v1/session/create":                   {"", `{"Name": "mine"}`},
@@ -250,7 +251,7 @@ func TestEveryPathAsks(t *testing.T) {
 			if _, known := good[name]; !known && strings.HasSuffix(e.Path, "/") {
 				visit.path = "secret"
 			}
-			for _, more := range []string{"", "recurse", "keys", "raw", "stale", "cached", `filter=Node=="secret-node"`} {
+			for _, more := range []string{"", "recurse", "keys", "raw", "history", "revision=1", "stale", "cached", `filter=Node=="secret-node"`} {
 				if more != "" && (method != "GET" || more != "stale" && more != "cached" && more[0] != 'f' && e.Path != "/v1/kv/") {
 					continue
 				}

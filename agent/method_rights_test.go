@@ -31,7 +31,9 @@ import (
 	"lictor/internal/txn"
 	"lictor/internal/view"
 	"lictor/kv"
+	"lictor/kv/history"
 	"lictor/kv/replication"
+	"lictor/kv/revision"
 	"lictor/raftstore"
 	"lictor/raftstore/autopilot"
 )
@@ -304,6 +306,18 @@ func (r *realm) demands(t *testing.T) map[string]wired {
 
 	called(d, kv.PutMethod, kv.Put{Key: "secret/key"}, demand{rules: onKey("write"), narrow: onKey("read")})
 	called(d, kv.DeleteMethod, kv.Delete{Key: "secret/gone"}, demand{rules: `key "secret/gone" { policy = "write" }`, narrow: onKey("write")})
+	r.must("PUT", "/v1/kv-history/settings/secret/", "")
+	r.must("PUT", "/v1/kv-history/settings/old/", "")
+	r.must("PUT", "/v1/kv/secret/deleted", "x")
+	r.must("DELETE", "/v1/kv/secret/deleted", "")
+	const onOld = `key_prefix "old/" { policy = "write" } `
+	called(d, history.EnableMethod, revision.Setting{Prefix: "old/"}, demand{rules: onOld + `operator = "write"`, narrow: onOld + `operator = "read"`})
+	called(d, history.DisableMethod, history.Disable{Prefix: "old/"}, demand{rules: onOld + `operator = "write"`, narrow: `operator = "write"`})
+	called(d, history.PurgeMethod, history.Purge{Key: "old/", Recurse: true}, demand{rules: onOld, narrow: onOld + `key "old/a" { policy = "read" }`})
+	called(d, history.RollbackMethod, history.Rollback{Key: "secret/key", Revision: 1}, demand{rules: onKey("write"), narrow: onKey("read"), fails: "no revision"})
+	asked(d, history.GetQuery, history.Get{Key: "secret/key"}, demand{rules: onKey("read"), narrow: `operator = "write"`})
+	asked(d, history.DeletedQuery, kv.List{Prefix: "secret/"}, shown(`key "secret/deleted" { policy = "read" }`, onKey("write"), "secret/deleted"))
+	asked(d, history.SettingsQuery, struct{}{}, shown(`operator = "read"`, onOld, "secret/"))
 	asked(d, kv.GetQuery, kv.Get{Key: "secret/key"}, demand{rules: onKey("read"), narrow: `key_prefix "secret/k" { policy = "read" } ` + onKey("deny")})
 	asked(d, kv.ListQuery, kv.List{Prefix: "secret/"}, shown(onKey("read"), `key "secret/" { policy = "write" }`, "secret/key"))
 	asked(d, kv.KeysQuery, kv.Keys{Prefix: "secret/"}, shown(onKey("read"), `key "secret/" { policy = "write" }`, "secret/key"))

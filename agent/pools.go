@@ -13,6 +13,7 @@ import (
 	"lictor/agent/config"
 	"lictor/agent/federation"
 	"lictor/agent/router"
+	"lictor/agent/server"
 	"lictor/gossip"
 	"lictor/httpapi"
 	"lictor/internal/mesh/configentry"
@@ -114,6 +115,7 @@ func (gp *gossipPools) tags() gossip.Tags {
 		t.ReadReplica = gp.Cfg.Server.ReadReplica
 		t.Features = []string{"fs", "si"}
 		t.ConfigEntryVersion = configentry.CommandVersion
+		t.ServerFeatures = server.Features()
 		t.TLS = gp.transport.certs.Serves(tlsconfig.RPC)
 		if gp.Cfg.Server.BootstrapExpect > 1 {
 			t.Expect = gp.Cfg.Server.BootstrapExpect

@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -38,6 +39,7 @@ const (
 	tagReconnectTimeout   = "rto"
 	tagTransport          = "wt"
 	tagConfigEntryVersion = "cev"
+	tagServerFeatures     = "sf"
 	tagLictor             = "lictor"
 )
 
@@ -82,7 +84,9 @@ type Tags struct {
 	TLS         bool
 	// ConfigEntryVersion is the highest version of config entry commands that the server can apply.
 	ConfigEntryVersion int
-	// Features are the names of server features, sent as ft_NAME=1.
+	// ServerFeatures name the optional Raft commands and tables that a Lictor server supports.
+	ServerFeatures []string
+	// Features are the names of Consul's server features, sent as ft_NAME=1.
 	Features []string
 }
 
@@ -126,6 +130,9 @@ func (t Tags) encodeServer(m map[string]string) {
 	putInt(m, tagGRPCTLSPort, t.Ports.GRPCTLS)
 	putInt(m, tagExpect, t.Expect)
 	putInt(m, tagConfigEntryVersion, t.ConfigEntryVersion)
+	if len(t.ServerFeatures) > 0 {
+		m[tagServerFeatures] = strings.Join(t.ServerFeatures, ",")
+	}
 	if t.Transport != OverUDP {
 		m[tagTransport] = t.Transport.String()
 	}
@@ -168,6 +175,9 @@ func ParseTags(m map[string]string) (Tags, bool) {
 		Features:    features(m),
 	}
 	t.ConfigEntryVersion = getInt(m, tagConfigEntryVersion)
+	if names := m[tagServerFeatures]; names != "" {
+		t.ServerFeatures = strings.Split(names, ",")
+	}
 	if d, err := time.ParseDuration(m[tagReconnectTimeout]); err == nil && d > 0 {
 		t.ReconnectTimeout = d
 	}
@@ -179,7 +189,7 @@ func ParseTags(m map[string]string) (Tags, bool) {
 func publicTags(m map[string]string) map[string]string {
 	out := make(map[string]string, len(m))
 	for k, v := range m {
-		if k != tagLictor && k != tagClusterID && k != tagReconnectTimeout && k != tagTransport && k != tagConfigEntryVersion {
+		if k != tagLictor && k != tagClusterID && k != tagReconnectTimeout && k != tagTransport && k != tagConfigEntryVersion && k != tagServerFeatures {
 			out[k] = v
 		}
 	}

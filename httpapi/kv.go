@@ -24,6 +24,8 @@ func (h kvHandler) get(w http.ResponseWriter, r *http.Request) (any, error) {
 		q = parameters(r)
 	}
 	switch {
+	case q.Has("history") || q.Has("revision"):
+		return kvHistoryHandler(h).get(w, r, key)
 	case q.Has("keys"):
 		separator := cmp.Or(q.Get("separator"), q.Get("seperator")) // Consul accepts the misspelling
 		answer, err := read(h.Server, w, r, kv.KeysQuery, kv.Keys{Prefix: key, Separator: separator})
@@ -92,6 +94,9 @@ func (h kvHandler) put(w http.ResponseWriter, r *http.Request) (any, error) {
 	var q url.Values
 	if r.URL.RawQuery != "" {
 		q = parameters(r)
+		if err := rejectHistoryParameters(q); err != nil {
+			return nil, err
+		}
 		if err := conflicting(q, "cas", "acquire", "release"); err != nil {
 			return nil, err
 		}
@@ -187,6 +192,9 @@ func number(q url.Values, name string, into *uint64) error {
 func (h kvHandler) delete(w http.ResponseWriter, r *http.Request) (any, error) {
 	q := parameters(r)
 	d := &kv.Delete{Key: strings.TrimPrefix(r.URL.Path, "/v1/kv/"), Recurse: q.Has("recurse"), CAS: q.Has("cas")}
+	if err := rejectHistoryParameters(q); err != nil {
+		return nil, err
+	}
 	if err := conflicting(q, "recurse", "cas"); err != nil {
 		return nil, err
 	}

@@ -56,6 +56,7 @@ func routeTable(s *Server) []route {
 		intentions = intentionHandler{s}
 		keyring    = keyringHandler{s}
 		kv         = kvHandler{s}
+		kvHistory  = kvHistoryHandler{s}
 		operator   = operatorHandler{s}
 		peering    = peeringHandler{s}
 		queries    = preparedQueryHandler{s}
@@ -88,6 +89,11 @@ func routeTable(s *Server) []route {
 		on("/v1/health/service/", get, health.service),
 		on("/v1/health/state/", get, health.state),
 		on("/v1/kv/", get, kv.get, put, kv.put, del, kv.delete),
+		on("/v1/kv-history/deleted/", get, kvHistory.deleted),
+		on("/v1/kv-history/revisions/", del, kvHistory.purge),
+		on("/v1/kv-history/rollback/", put, kvHistory.rollback),
+		on("/v1/kv-history/settings", get, kvHistory.settings),
+		on("/v1/kv-history/settings/", put, kvHistory.enable, del, kvHistory.disable),
 		on("/v1/query", get, queries.list, post, queries.create),
 		on("/v1/query/", get, queries.read, put, queries.update, del, queries.delete),
 		on("/v1/session/create", put, session.create),

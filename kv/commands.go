@@ -54,6 +54,7 @@ func store(tx *state.Tx, old, e *Entry) *Entry {
 		e.CreateIndex = old.CreateIndex
 	}
 	Entries.Insert(tx, e)
+	recordChange(tx, e.Key, old, e)
 	return e
 }
 
@@ -87,6 +88,7 @@ func Remove(tx *state.Tx, key string) {
 		return
 	}
 	Entries.Delete(tx, e)
+	recordChange(tx, key, e, nil)
 	Tombstones.Insert(tx, &Tombstone{key, tx.Index()})
 }
 

@@ -8,6 +8,7 @@ import (
 	"lictor/internal/expiry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/kv/revision"
 )
 
 //msgp:ignore Expiry
@@ -60,6 +61,7 @@ func (x *Expire) Apply(tx *state.Tx) (any, error) {
 	for _, k := range x.Keys {
 		if e := Entries.Get(tx, k.Key); e != nil && e.TTL != "" && e.ModifyIndex == k.Index {
 			Remove(tx, k.Key)
+			revision.SetOp(tx, k.Key, revision.OpExpire)
 		}
 	}
 	return nil, nil

@@ -6,6 +6,7 @@ import (
 	"bytes"
 
 	"lictor/internal/state"
+	"lictor/kv/revision"
 )
 
 //go:generate go tool msgp -o kv_gen.go -tests=false -io=false
@@ -55,8 +56,10 @@ var (
 	forgotten  = state.NewTable("forgotten-tombstones", func(*Forgotten) string { return state.Key("kv") })
 )
 
-// Tables lists the package's tables.
-func Tables() []state.AnyTable { return []state.AnyTable{Entries, Tombstones, forgotten} }
+// Tables lists the tables that KV commands write.
+func Tables() []state.AnyTable {
+	return append([]state.AnyTable{Entries, Tombstones, forgotten}, revision.Tables()...)
+}
 
 // A Forgotten says up to which log index deletions have no tombstones any more.
 type Forgotten struct{ Index uint64 }

@@ -4,10 +4,17 @@ import (
 	"fmt"
 	"reflect"
 
+	"github.com/tinylib/msgp/msgp"
+
 	"lictor/internal/state"
 )
 
-// A Codec turns commands into log entries and back: one byte of id, then the command in MessagePack.
+// A Codec turns commands into log entries and back. All but the ID is MessagePack. The time and accessor, a state.Origin, are optional.
+//
+//	+--------+---------+ - - - + - - - - -+
+//	| ID     | command | time  | accessor |
+//	| 1 byte | map     | int   | string   |
+//	+--------+---------+ - - - + - - - - -+
 type Codec struct {
 	byID   [256]*Command
 	byType map[reflect.Type]byte
@@ -38,12 +45,27 @@ func (c *Codec) Encode(cmd state.Command) ([]byte, error) {
 
 // Decode returns the command in a log entry and its type.
 func (c *Codec) Decode(entry []byte) (*Command, state.Command, error) {
+	return c.decode(entry, new(state.Origin))
+}
+
+func appendOrigin(entry []byte, o state.Origin) []byte {
+	return msgp.AppendString(msgp.AppendInt64(entry, o.Time), o.Accessor)
+}
+
+// decode is like Decode, and also fills in origin if the entry has one.
+func (c *Codec) decode(entry []byte, origin *state.Origin) (*Command, state.Command, error) {
 	if len(entry) == 0 || c.byID[entry[0]] == nil {
 		return nil, nil, fmt.Errorf("unknown command in the log: %.1x; a newer server wrote it", entry)
 	}
 	kind := c.byID[entry[0]]
 	cmd := kind.New()
-	if _, err := cmd.UnmarshalMsg(entry[1:]); err != nil {
+	rest, err := cmd.UnmarshalMsg(entry[1:])
+	if err == nil && len(rest) > 0 {
+		if origin.Time, rest, err = msgp.ReadInt64Bytes(rest); err == nil {
+			origin.Accessor, _, err = msgp.ReadStringBytes(rest)
+		}
+	}
+	if err != nil {
 		return nil, nil, fmt.Errorf("decode %s from the log: %w", kind.Name, err)
 	}
 	return kind, cmd, nil

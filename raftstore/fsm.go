@@ -82,7 +82,8 @@ func (f *fsm) together(entries []*raft.Log, answers []any) (n int, ok bool) {
 			n = i + 1
 			continue
 		}
-		kind, cmd, err := f.decode(entry)
+		var origin state.Origin
+		kind, cmd, err := f.decode(entry, &origin)
 		if _, isolated := cmd.(state.Isolated); isolated || err != nil {
 			if i == 0 {
 				answers[0] = f.alone(entry)
@@ -96,6 +97,7 @@ func (f *fsm) together(entries []*raft.Log, answers []any) (n int, ok bool) {
 			clock.end()
 		}
 		tx.Advance(entry.Index)
+		tx.SetOrigin(origin)
 		answers[i] = f.run(tx, cmd)
 		f.schema.Applied(tx)
 		f.times.applied(kind.ID, cmd, clock.end())
@@ -107,7 +109,7 @@ func (f *fsm) together(entries []*raft.Log, answers []any) (n int, ok bool) {
 }
 
 // decode returns the command of an entry. It never panics, and fails for every entry once f.failed is set.
-func (f *fsm) decode(entry *raft.Log) (kind *Command, cmd state.Command, err error) {
+func (f *fsm) decode(entry *raft.Log, origin *state.Origin) (kind *Command, cmd state.Command, err error) {
 	if f.failed != nil {
 		return nil, nil, f.failed
 	}
@@ -116,7 +118,7 @@ func (f *fsm) decode(entry *raft.Log) (kind *Command, cmd state.Command, err err
 			err = fmt.Errorf("decode command: %v", p)
 		}
 	}()
-	return f.codec.Decode(entry.Data)
+	return f.codec.decode(entry.Data, origin)
 }
 
 func (f *fsm) run(tx *state.Tx, cmd state.Command) applied {
@@ -127,7 +129,8 @@ func (f *fsm) run(tx *state.Tx, cmd state.Command) applied {
 
 // alone applies one entry in a transaction of its own, which is undone if the command fails.
 func (f *fsm) alone(entry *raft.Log) (answer applied) {
-	kind, cmd, err := f.decode(entry)
+	var origin state.Origin
+	kind, cmd, err := f.decode(entry, &origin)
 	if err != nil {
 		if f.failed == nil {
 			f.failed = fmt.Errorf("failed to apply Raft log entry %d; run the same version as the other servers: %w", entry.Index, err)
@@ -140,6 +143,7 @@ func (f *fsm) alone(entry *raft.Log) (answer applied) {
 	begun := time.Now()
 	defer func() { f.times.applied(kind.ID, cmd, time.Since(begun)) }()
 	tx := f.db.Write(entry.Index)
+	tx.SetOrigin(origin)
 	defer func() {
 		if p := recover(); p != nil {
 			tx.Abort()

@@ -220,6 +220,9 @@ func (n *Node) Apply(ctx context.Context, cmd state.Command) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if n.Schema.NeedsOrigin != nil && n.Schema.NeedsOrigin(n.db) {
+		entry = appendOrigin(entry, state.Origin{Time: time.Now().UnixNano(), Accessor: state.AccessorOf(ctx)})
+	}
 	n.writing.Add(1) // Count this write before checking the flag, so a leadership transfer waits for it.
 	defer n.writing.Add(-1)
 	if n.raft.State() != raft.Leader || n.transfer.active.Load() {

@@ -5,7 +5,7 @@ import (
 	"lictor/internal/state"
 )
 
-// A Schema defines the state machine that a Node replicates. All fields are required.
+// A Schema defines the state machine that a Node replicates. All fields but NeedsOrigin are required.
 type Schema struct {
 	Commands  []Command // must include Begin and NameCluster
 	Tables    []state.AnyTable
@@ -14,6 +14,9 @@ type Schema struct {
 	Cascade   func(*state.Tx)            // runs after each command, in its transaction
 	Applied   func(*state.Tx)            // runs after Cascade, unless the command is rolled back
 	Operation func(state.Command) string // returns the op label of a command's metric, or ""
+
+	// NeedsOrigin reports whether new log entries must carry a state.Origin.
+	NeedsOrigin func(*state.DB) bool
 
 	// Import writes the rows of a Consul snapshot to tx. current is the state that the snapshot will replace.
 	Import func(tx, current *state.Tx, rows *consulsnap.Reader) (*Imported, error)

@@ -25,6 +25,9 @@ type Configuration struct {
 
 // A Service answers the package's methods.
 type Service struct {
+	// Features rejects the restore of a snapshot that a peer could not read. It may be nil.
+	Features *FeatureGate
+
 	Node *Node
 	// NameOf finds the name of the node with this id, or "".
 	NameOf func(id string) string

@@ -78,22 +78,33 @@ func (s *Service) Restore(ctx context.Context, az acl.Authorizer, r io.Reader) (
 	if a.Meta.Index > maxIndex {
 		return nil, fmt.Errorf("failed to restore snapshot: its index %d is out of range", a.Meta.Index)
 	}
-	imported, err := s.prepare(a)
+	var features []string
+	imported, err := s.prepare(a, func(row state.Row) {
+		if f, ok := row.(*RequireFeature); ok {
+			features = append(features, f.Name)
+		}
+	})
 	if err != nil {
 		return nil, fmt.Errorf("failed to restore snapshot: %w", err)
 	}
 	if !s.Node.Leads() {
 		return nil, state.ErrNoLeader
 	}
-	if err := s.Node.raft.Restore(raftMeta(a.Meta), a.State, 0); err != nil {
-		return nil, translateError(err)
+	err = s.Features.ifSupported(features, func() error {
+		if err := s.Node.raft.Restore(raftMeta(a.Meta), a.State, 0); err != nil {
+			return translateError(err)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
 	return imported, nil
 }
 
 // prepare makes sure that the state of an archive can be restored, makes it one of ours if it is of Consul's, and writes into
-// it that it is restored now, and what is this cluster's own.
-func (s *Service) prepare(a *snapshot.Staged) (*Imported, error) {
+// it that it is restored now, and what is this cluster's own. visit sees the rows of a Lictor snapshot.
+func (s *Service) prepare(a *snapshot.Staged, visit func(state.Row)) (*Imported, error) {
 	head := make([]byte, 16)
 	n, err := io.ReadFull(a.State, head)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
@@ -109,7 +120,7 @@ func (s *Service) prepare(a *snapshot.Staged) (*Imported, error) {
 		imported, err = s.convert(a, now)
 		done()
 	} else {
-		err = state.Verify(a.State, s.Node.Schema.Tables...)
+		err = state.VerifyRows(a.State, visit, s.Node.Schema.Tables...)
 	}
 	if err != nil {
 		return nil, err

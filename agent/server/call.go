@@ -55,7 +55,9 @@ func (s *Server) dispatch(ctx context.Context, h rpc.Header, method string, args
 	if err := s.aclBarrier(ctx, method, h.Token); err != nil {
 		return err
 	}
-	return s.withAuthorizer(ctx, method, h.Token, func(az acl.Authorizer) error { return s.Registry.Dispatch(ctx, az, method, args, reply) })
+	return s.withAuthorizer(ctx, method, h.Token, func(az acl.Authorizer) error {
+		return s.Registry.Dispatch(s.attributed(ctx, az), az, method, args, reply)
+	})
 }
 
 // withAuthorizer runs do with the token's authorizer. It resolves the token again if the authorizer became outdated while do

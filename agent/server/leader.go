@@ -44,6 +44,7 @@ func (l *leaderLoop) tasks() []leaderTask {
 		{"remove expired tokens", l.services.acl.Reap},
 		{"lint ACL policies", func(ctx context.Context) { l.services.acl.LintPolicies(ctx, l.Log) }},
 		{"expire keys", l.services.kv.Expiry.Run},
+		{"prune KV history", l.services.kvHistory.Run},
 		{"take scheduled snapshots", l.gate.whenOpen(l.runBackups)},
 		{"replicate ACLs", l.acls.Run},
 		{"replicate config entries", l.entries.Run},
@@ -99,6 +100,7 @@ func (l *leaderLoop) establish(ctx context.Context) error {
 		return err
 	}
 	l.ensureEntries(ctx)
+	l.enableDevHistory(ctx)
 	return l.saveKeyrings()
 }
 

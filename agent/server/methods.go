@@ -19,6 +19,7 @@ import (
 	"lictor/internal/txn"
 	"lictor/internal/view"
 	"lictor/kv"
+	"lictor/kv/history"
 	"lictor/kv/replication"
 	"lictor/raftstore"
 	"lictor/raftstore/autopilot"
@@ -36,6 +37,7 @@ type services struct {
 	event         *userevent.Service
 	gossip        *gossip.Service
 	kv            *kv.Service
+	kvHistory     *history.Service
 	kvReplication *replication.Manager
 	query         *preparedquery.Keeper
 	raft          *raftstore.Service
@@ -87,6 +89,10 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, gossip.KeyringMethod, s.gossip.Keyring)
 	rpc.Handle(r, kv.PutMethod, s.kv.Put)
 	rpc.Handle(r, kv.DeleteMethod, s.kv.Delete)
+	rpc.Handle(r, history.EnableMethod, s.kvHistory.Enable)
+	rpc.Handle(r, history.DisableMethod, s.kvHistory.Disable)
+	rpc.Handle(r, history.PurgeMethod, s.kvHistory.Purge)
+	rpc.Handle(r, history.RollbackMethod, s.kvHistory.Rollback)
 	rpc.Handle(r, replication.StatusMethod, s.kvReplication.Status)
 	rpc.Handle(r, preparedquery.CreateMethod, s.query.Create)
 	rpc.Handle(r, preparedquery.UpdateMethod, s.query.Update)
@@ -156,6 +162,9 @@ func (s *services) registerQueries(v *view.Views) {
 	view.HandleLookup(v, kv.GetQuery, s.kv.Get)
 	view.HandleList(v, kv.ListQuery, s.kv.List())
 	view.Handle(v, kv.KeysQuery, s.kv.Keys)
+	view.Handle(v, history.GetQuery, s.kvHistory.Get)
+	view.Handle(v, history.DeletedQuery, s.kvHistory.Deleted)
+	view.Handle(v, history.SettingsQuery, s.kvHistory.Settings)
 	view.Handle(v, preparedquery.ListQuery, s.query.List)
 	view.Handle(v, preparedquery.GetQuery, s.query.Get)
 	view.Handle(v, preparedquery.ExplainQuery, s.query.Explain)

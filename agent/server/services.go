@@ -26,6 +26,7 @@ import (
 	"lictor/internal/textfile"
 	"lictor/internal/txn"
 	"lictor/kv"
+	"lictor/kv/history"
 	"lictor/raftstore"
 	"lictor/raftstore/autopilot"
 )
@@ -38,7 +39,8 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 	entries.Central = serviceconfig.Central{}
 	entries.HasOldServers = func() bool { return s.configEntryVersion(node) == 0 }
 	authority := &ca.Service{Log: node, Enabled: s.HasCA()}
-	pilot := &autopilot.Service{Node: node, Members: s.servers, FetchStats: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {
+	features := &raftstore.FeatureGate{Node: node, Advertised: s.advertisedFeatures}
+	pilot := &autopilot.Service{Node: node, Features: features, Members: s.servers, FetchStats: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {
 		return logStats(ctx, s.Router, rpc.Target{ID: m.ID, Address: m.Address})
 	}, ForceLeave: s.forceLeaveServer}
 	return &services{
@@ -51,10 +53,11 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		event:         &userevent.Service{Broadcast: s.LAN.UserEvent, NeedsLegacy: s.LAN.HasLegacyMembers},
 		gossip:        &gossip.Service{LAN: s.LAN, WAN: s.WAN, Datacenter: s.Cfg.Node.Datacenter},
 		kv:            &kv.Service{Log: node, Expiry: keys},
+		kvHistory:     &history.Service{Log: node, Logger: s.Log.With("module", "agent.server"), RequireFeature: features.Require},
 		kvReplication: s.newKVReplication(node),
 		query: &preparedquery.Keeper{Log: node, Catalog: entries, Datacenter: s.Cfg.Node.Datacenter, Remotes: queryFailover{s}, Resolve: s.ResolveInTx,
 			Times: preparedquery.NewTimes(s.Metrics)},
-		raft: &raftstore.Service{Node: node, HideLeader: s.gate.closed, LastIndexOf: pilot.LastIndex, NameOf: func(id string) string {
+		raft: &raftstore.Service{Node: node, Features: features, HideLeader: s.gate.closed, LastIndexOf: pilot.LastIndex, NameOf: func(id string) string {
 			for _, m := range s.LAN.Members() {
 				if m.Meta.ID == id {
 					return m.Name

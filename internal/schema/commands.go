@@ -12,6 +12,7 @@ import (
 	"lictor/internal/state"
 	"lictor/internal/txn"
 	"lictor/kv"
+	"lictor/kv/history"
 	"lictor/kv/replication"
 	"lictor/raftstore"
 	"lictor/raftstore/autopilot"
@@ -61,6 +62,12 @@ var commands = []raftstore.Command{
 	command[backup.Note](22, "backup"),
 	command[replication.Configure](26, "kv-replication"),
 	command[replication.Batch](27, "kvs"),
+	command[raftstore.RequireFeature](70, "cluster"),
+	command[history.Enable](71, "kv-history"),
+	command[history.Disable](72, "kv-history"),
+	command[history.Purge](73, "kv-history"),
+	command[history.Rollback](74, "kv-history"),
+	command[history.Prune](75, "kv-history"),
 }
 
 func command[T any, P interface {

@@ -18,6 +18,7 @@ import (
 	"lictor/internal/state"
 	"lictor/kv"
 	"lictor/kv/replication"
+	"lictor/kv/revision"
 	"lictor/raftstore"
 	"lictor/raftstore/autopilot"
 )
@@ -33,10 +34,11 @@ func New(delays *session.Delays) *raftstore.Schema {
 			session.Cascade(tx)
 			preparedquery.Cascade(tx)
 		},
-		Applied:   delays.Note,
-		Operation: operationLabel,
-		Import:    importConsul,
-		Streamed:  []state.AnyTable{kv.Entries, kv.Tombstones},
+		Applied:     delays.Note,
+		Operation:   operationLabel,
+		NeedsOrigin: revision.Enabled,
+		Import:      importConsul,
+		Streamed:    []state.AnyTable{kv.Entries, kv.Tombstones},
 	}
 }
 
@@ -58,5 +60,6 @@ func Tables() []state.AnyTable {
 		replication.Tables(),
 		autopilot.Tables(),
 		raftstore.Tables(),
+		[]state.AnyTable{raftstore.RequiredFeatures},
 	)
 }

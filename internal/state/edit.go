@@ -9,6 +9,7 @@ import (
 // have the inner nodes that were made for it: these are edited in place, so that the commands of a batch share copies. When a
 // run over a tree begins its owner ends, and what the run sees is copied from then on.
 type edit struct {
+	origin   Origin // of the current command
 	trees    []tree
 	owners   *atomic.Uint64 // the last one that was given out
 	first    uint64         // nodes of lower owners may be seen by readers

@@ -55,6 +55,11 @@ func end[T any](tx *Tx, l *leaf, deepest *node) *T {
 	return l.row.(*T)
 }
 
+// Empty reports whether the table has no committed rows. It neither locks nor allocates.
+func (t *Table[T]) Empty(db *DB) bool {
+	return (*db.live.Load().roots.Load())[db.slots[t.number]].last() == nil
+}
+
 // All runs over the table in the order of its keys.
 func (t *Table[T]) All(tx *Tx) iter.Seq[*T] { return t.Prefix(tx, "id", "") }
 

@@ -87,7 +87,15 @@ func Stamp(snapshot io.WriteSeeker, index uint64, now *Tx, own ...AnyTable) (int
 
 // Verify reads a snapshot to its end and tells whether Restore would accept it for these tables.
 func Verify(r io.Reader, tables ...AnyTable) error {
-	return scan(msgp.NewReaderSize(r, 256<<10), append([]AnyTable{indexes}, tables...), AnyTable.check)
+	return VerifyRows(r, func(Row) {}, tables...)
+}
+
+// VerifyRows is like Verify, and also passes each row to visit.
+func VerifyRows(r io.Reader, visit func(Row), tables ...AnyTable) error {
+	return scan(msgp.NewReaderSize(r, 256<<10), append([]AnyTable{indexes}, tables...), func(t AnyTable, row Row) error {
+		visit(row)
+		return t.check(row)
+	})
 }
 
 func (db *DB) load(tx *Tx, in *msgp.Reader) error {

@@ -54,6 +54,7 @@ func (tx *Tx) Abort() {
 // end gives the edit back: what is visible by now is changed by nobody.
 func (tx *Tx) end() {
 	tx.edit.reset()
+	tx.edit.origin = Origin{}
 	tx.edit = nil
 	tx.db.writer.Unlock()
 }

@@ -142,7 +142,7 @@ func (s *Service) Read(ctx context.Context, az acl.Authorizer, q *Read) (ReadRes
 // index is the log index at which anything that a transaction can read has last changed.
 func (r *run) index() uint64 {
 	index := uint64(1)
-	for _, tables := range [][]state.AnyTable{kv.Tables(), catalog.Tables()} {
+	for _, tables := range [][]state.AnyTable{{kv.Entries, kv.Tombstones}, catalog.Tables()} {
 		for _, t := range tables {
 			index = max(index, r.tx.Changed(t.Name()))
 		}

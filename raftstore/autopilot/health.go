@@ -50,6 +50,7 @@ type ServerState struct {
 
 	configured string // address in the Raft configuration
 	rejection  string // why the server cannot be added, or ""
+	outdated   bool   // the rejection is for a missing server feature
 }
 
 // Votes reports whether the server is a voter.
@@ -148,6 +149,11 @@ func (s *Service) poll(ctx context.Context) (State, Config, error) {
 		}
 		if server.Role == RoleNone && !s.Node.SharesLog(reported[i]) {
 			server.rejection = rejectionReason(reported[i], raftstore.ClusterID(tx))
+		}
+		if server.Role == RoleNone {
+			if err := s.Features.Check(server.ID); err != nil {
+				server.rejection, server.outdated = err.Error(), true
+			}
 		}
 		s.stable.recordIndex(server.ID, server.LastIndex)
 		server.Healthy = reported[i] != nil && server.Status == aliveStatus && config.keepsUp(*reported[i], own)

@@ -19,6 +19,8 @@ const (
 // A Service runs autopilot and serves its RPC methods.
 type Service struct {
 	Node *raftstore.Node
+	// Features keeps servers that are too old out of Raft. It may be nil.
+	Features *raftstore.FeatureGate
 	// Members lists the servers in the gossip pool.
 	Members func() []raftstore.Member
 	// FetchStats queries another server's log position. It may be nil.
@@ -84,6 +86,11 @@ func (s *Service) Run(ctx context.Context, interval time.Duration, report func(S
 // logRejections logs each rejection once. It skips servers that have not responded, which may still be starting.
 func (s *Service) logRejections(f State, refused map[string]string) {
 	for _, x := range f.Servers {
+		if x.outdated && x.rejection != refused[x.ID] {
+			refused[x.ID] = x.rejection
+			s.Node.Log.Error("refusing to add server to the Raft configuration; upgrade it",
+				"server", x.ID, "name", x.Name, "address", x.Address, "reason", x.rejection)
+		}
 		if x.rejection != refused[x.ID] && x.LastIndex > 0 {
 			refused[x.ID] = x.rejection
 			if x.rejection != "" {
@@ -118,7 +125,7 @@ func (s *Service) apply(ctx context.Context, c change) error {
 	x := c.server
 	switch c.action {
 	case addServer:
-		return s.Node.AddNonVoter(ctx, x.ID, x.Address)
+		return s.Features.Admit(x.ID, func() error { return s.Node.AddNonVoter(ctx, x.ID, x.Address) })
 	case promoteServer:
 		return s.Node.AddVoter(ctx, x.ID, x.configured)
 	case moveServer:

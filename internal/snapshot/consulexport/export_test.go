@@ -25,6 +25,7 @@ import (
 	"lictor/internal/state"
 	"lictor/kv"
 	"lictor/kv/replication"
+	"lictor/kv/revision"
 )
 
 const testIndex = 1000
@@ -205,6 +206,8 @@ func TestEveryTableHasAHandler(t *testing.T) {
 func TestLictorOnlyDataIsReported(t *testing.T) {
 	exported, omitted := export(t, stateOf(
 		tableRow{"kvs", &kv.Entry{Key: "k", TTL: "1h"}},
+		tableRow{"kv-history", &revision.Revision{}},
+		tableRow{"kv-history-settings", &revision.Setting{}},
 		tableRow{"kv-replication", &replication.Progress{}},
 		tableRow{"nodes", &catalog.Node{Node: "n"}},
 		tableRow{"services", &catalog.Instance{Node: "n", ID: "b", Meta: map[string]string{catalog.DutyMeta: "backup"}}},
@@ -214,7 +217,7 @@ func TestLictorOnlyDataIsReported(t *testing.T) {
 	))
 	want := map[string]int{
 		"KV TTLs (the keys are exported and no longer expire)": 1, "KV replication checkpoints": 1, "Status services of scheduled backups": 1,
-		"OIDC auth methods (their tokens are exported)": 1, "Binding rules of OIDC auth methods": 1,
+		"OIDC auth methods (their tokens are exported)": 1, "Binding rules of OIDC auth methods": 1, "KV history revisions": 1, "KV history settings": 1,
 	}
 	if diff := cmp.Diff(want, omitted); diff != "" {
 		t.Error(diff)

@@ -19,8 +19,9 @@ var layers = [][]string{
 	{"internal/auth/*", "internal/view/list", "cmd/lictor/cli", "cmd/lictor/lock"},
 	{"raftstore/storage", "internal/auth"},
 	{"raftstore", "internal/view"}, // below all data domains
+	{"kv/revision"},
 	{"kv", "catalog", "catalog/coordinate", "gossip/userevent", "internal/acl/store", "internal/mesh/ca", "internal/snapshot/backup"},
-	{"kv/replication", "catalog/summary", "internal/session", "internal/mesh/configentry"},
+	{"kv/replication", "kv/history", "catalog/summary", "internal/session", "internal/mesh/configentry"},
 	{"catalog/preparedquery", "raftstore/autopilot", "internal/txn", "internal/mesh/serviceconfig", "internal/mesh/discoverychain"},
 	{"gossip", "health", "internal/mesh/topology", "internal/schema", "internal/snapshot/consulexport"},
 	{"httpapi/*", "internal/consulwire"},

@@ -9,7 +9,8 @@ import (
 )
 
 func TestEveryTableIsComparedOrExempt(t *testing.T) {
-	exempt := []string{"tombstones", "forgotten-tombstones", "coordinates", "free-virtual-ips", "acl-begun", "backup", "kv-replication", "cluster"}
+	exempt := []string{"tombstones", "forgotten-tombstones", "coordinates", "free-virtual-ips", "acl-begun", "backup", "kv-replication", "cluster",
+		"kv-history", "kv-history-settings", "kv-history-usage", "server-features"}
 	for _, table := range schema.Tables() {
 		if _, compared := objectKinds[table.Name()]; compared == slices.Contains(exempt, table.Name()) {
 			t.Errorf("table %s must be either in objectKinds or exempt", table.Name())

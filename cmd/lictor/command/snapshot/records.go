@@ -45,7 +45,8 @@ type record struct {
 var kinds = map[string]string{"kvs": "KVS", "index": "Index", "nodes": "Register", "services": "Register", "checks": "Register",
 	"tombstones": "Tombstone", "sessions": "Session", "coordinates": "CoordinateBatchUpdate", "config-entries": "ConfigEntry",
 	"autopilot-config": "Autopilot", "connect-ca-roots": "ConnectCA", "connect-ca-authority": "ConnectCAProviderState",
-	"virtual-ips": "ServiceVirtualIP", "free-virtual-ips": "FreeVirtualIP"}
+	"virtual-ips": "ServiceVirtualIP", "free-virtual-ips": "FreeVirtualIP",
+	"kv-history": "KVHistory", "kv-history-settings": "KVHistorySetting", "kv-history-usage": "KVHistoryUsage", "server-features": "ServerFeature"}
 
 // readRecords visits each record of a Lictor or Consul state file.
 func readRecords(from io.Reader, visit func(record) error) error {

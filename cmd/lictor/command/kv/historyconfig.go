@@ -1,0 +1,91 @@
+package kv
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/cmd/lictor/client"
+	"lictor/kv/history"
+	"lictor/kv/revision"
+)
+
+const settingsPath = "/v1/kv-history/settings"
+
+// openPrefix returns an API client and the prefix in the only argument. It rejects "", which may be an unset shell variable.
+func openPrefix(cn *cli.Connection, args []string) (*client.Client, string, error) {
+	if len(args) != 1 || args[0] == "" {
+		return nil, "", cli.Failf("Error! Expected one PREFIX argument; use / for all keys")
+	}
+	cl, err := cn.Client()
+	return cl, strings.TrimPrefix(args[0], "/"), err
+}
+
+// NewHistoryEnable implements "lictor kv history-config enable".
+func NewHistoryEnable(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	cn := c.ClientFlags(fs)
+	var s revision.Setting
+	fs.IntVar(&s.MaxRevisions, "max-revisions", history.DefaultMaxRevisions, "Maximum `number` of revisions per key, including the current one.")
+	fs.StringVar(&s.MaxAge, "max-age", history.DefaultMaxAge, "Retain a replaced or deleted value for this `duration`.")
+	fs.Int64Var(&s.MaxBytes, "max-bytes", history.DefaultMaxBytes, "Maximum size of all revisions under the prefix, in `bytes`.")
+	return func(ctx context.Context, args []string) error {
+		cl, prefix, err := openPrefix(cn, args)
+		if err != nil {
+			return err
+		}
+		s.Prefix = prefix
+		if err := cl.Put(ctx, settingsPath+"/"+prefix, nil, s); err != nil {
+			return historyError("enabling KV history", err)
+		}
+		c.Printf("Success! Enabled KV history for prefix: %s\n", args[0])
+		return nil
+	}
+}
+
+// NewHistoryDisable implements "lictor kv history-config disable".
+func NewHistoryDisable(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	cn := c.ClientFlags(fs)
+	return func(ctx context.Context, args []string) error {
+		cl, prefix, err := openPrefix(cn, args)
+		if err != nil {
+			return err
+		}
+		var settings []revision.Setting
+		if err := cl.Get(ctx, settingsPath, nil, &settings); err != nil {
+			return historyError("reading KV history settings", err)
+		}
+		if err := cl.Call(ctx, client.Request{Method: http.MethodDelete, Path: settingsPath + "/" + prefix}, nil); err != nil {
+			return cli.Failf("Error disabling KV history: %w", err)
+		}
+		c.Printf("Success! Removed the KV history setting and revisions of prefix: %s\n", args[0])
+		for _, s := range settings {
+			if s.Prefix != prefix && (strings.HasPrefix(prefix, s.Prefix) || strings.HasPrefix(s.Prefix, prefix)) {
+				c.Warnf("Warning: the setting for prefix %q still records keys under %q\n", s.Prefix, prefix)
+			}
+		}
+		return nil
+	}
+}
+
+// NewHistoryList implements "lictor kv history-config list".
+func NewHistoryList(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	report := c.ReportFlags(fs)
+	return func(ctx context.Context, args []string) error {
+		cl, err := report.Open(args)
+		if err != nil {
+			return err
+		}
+		var settings []revision.Setting
+		if err := cl.Get(ctx, settingsPath, nil, &settings); err != nil {
+			return historyError("reading KV history settings", err)
+		}
+		rows := [][]string{{"Prefix", "MaxRevisions", "MaxAge", "MaxBytes"}}
+		for _, s := range settings {
+			rows = append(rows, []string{"/" + s.Prefix, fmt.Sprint(s.MaxRevisions), s.MaxAge, fmt.Sprint(s.MaxBytes)})
+		}
+		return report.Print(settings, func() { c.Columns(rows) })
+	}
+}

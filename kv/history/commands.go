@@ -1,0 +1,84 @@
+package history
+
+import (
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/kv"
+	"lictor/kv/revision"
+)
+
+//go:generate go tool msgp -o commands_gen.go -tests=false -io=false
+
+// Enable creates or replaces the setting of a prefix.
+type Enable struct {
+	Setting revision.Setting
+	Time    int64 // Unix nanoseconds
+}
+
+// Apply returns true.
+func (c *Enable) Apply(tx *state.Tx) (any, error) {
+	c.Setting.Enable(tx, c.Time)
+	return true, nil
+}
+
+// Disable removes the setting of a prefix and its revisions.
+type Disable struct{ Prefix string }
+
+// Apply returns true.
+func (c *Disable) Apply(tx *state.Tx) (any, error) {
+	if s := revision.SettingAt(tx, c.Prefix); s != nil {
+		s.Disable(tx)
+	}
+	return true, nil
+}
+
+// Purge removes the revisions of a key, or with Recurse of all keys that begin with Key.
+type Purge struct {
+	Key     string
+	Recurse bool
+}
+
+// Apply returns true.
+func (c *Purge) Apply(tx *state.Tx) (any, error) {
+	revision.Purge(tx, c.Key, c.Recurse)
+	return true, nil
+}
+
+// Rollback writes the value and flags of a revision if the key's ModifyIndex is CAS. A deleted key has index 0.
+type Rollback struct {
+	Key      string
+	Revision uint64
+	CAS      uint64
+}
+
+// Apply returns whether the check-and-set succeeded.
+func (c *Rollback) Apply(tx *state.Tx) (any, error) {
+	r := read(tx, c.Key).Find(c.Revision)
+	if r == nil {
+		return false, ErrNoRevision(c.Key, c.Revision)
+	}
+	if r.Deleted() {
+		return false, rpc.Errorf(rpc.Invalid, "revision %d of key %q is a deletion: choose a revision that has a value", c.Revision, c.Key)
+	}
+	put := kv.Put{Key: c.Key, Flags: r.Flags, Value: r.Value, CAS: true, Index: c.CAS}
+	done, err := put.Apply(tx)
+	revision.SetOp(tx, c.Key, revision.OpRollback)
+	return done, err
+}
+
+// Prune removes up to Limit revisions that have exceeded their maximum age.
+type Prune struct {
+	Time  int64 // Unix nanoseconds
+	Limit int
+}
+
+// Apply returns true.
+func (c *Prune) Apply(tx *state.Tx) (any, error) {
+	left := c.Limit
+	for _, s := range revision.Settings(tx) {
+		for ; left > 0 && s.HasExpired(tx, c.Time); left-- {
+			s.EvictOldest(tx)
+		}
+	}
+	return true, nil
+}

@@ -1,0 +1,165 @@
+// Package history serves KV history: per-prefix settings, revision queries, rollback and purge.
+package history
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"lictor/internal/acl"
+	"lictor/internal/retry"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/kv"
+	"lictor/kv/revision"
+)
+
+// Feature is the server feature that the commands and tables of KV history need.
+const Feature = "kv-history"
+
+// The defaults of a setting.
+const (
+	DefaultMaxRevisions = 20
+	DefaultMaxAge       = "720h"
+	DefaultMaxBytes     = 16 << 20
+)
+
+const (
+	maxSettings   = 256  // every KV write scans the settings
+	maxRevisions  = 1000 // and the revisions of its key
+	minBytes      = 1024
+	pruneInterval = 10 * time.Second
+	pruneBatch    = 1000
+)
+
+// The methods. Only RollbackMethod can return false, for a failed check-and-set.
+var (
+	EnableMethod   = rpc.Method[revision.Setting, bool]{Name: "KVHistory.Enable"}
+	DisableMethod  = rpc.Method[Disable, bool]{Name: "KVHistory.Disable"}
+	PurgeMethod    = rpc.Method[Purge, bool]{Name: "KVHistory.Purge"}
+	RollbackMethod = rpc.Method[Rollback, bool]{Name: "KVHistory.Rollback"}
+)
+
+// A Service serves the package's methods and queries. While history is off, only Enable writes to the log, which older
+// servers may be reading.
+type Service struct {
+	Log    state.Log
+	Logger *slog.Logger
+	// RequireFeature fails unless every server supports a feature.
+	RequireFeature func(ctx context.Context, name string) error
+}
+
+// authorizeSetting checks both permissions: a setting spends server memory, and retains or destroys the prefix's old values.
+func authorizeSetting(az acl.Authorizer, prefix string) error {
+	return cmp.Or(acl.Require(az, acl.Operator, "", acl.Write), acl.Require(az, acl.Key, prefix, acl.WritePrefix))
+}
+
+// Enable creates or replaces a setting. Zero limits get their defaults.
+func (s *Service) Enable(ctx context.Context, az acl.Authorizer, in *revision.Setting) (bool, error) {
+	if err := authorizeSetting(az, in.Prefix); err != nil {
+		return false, err
+	}
+	setting := revision.Setting{Prefix: in.Prefix, MaxRevisions: cmp.Or(in.MaxRevisions, DefaultMaxRevisions),
+		MaxAge: cmp.Or(in.MaxAge, DefaultMaxAge), MaxBytes: cmp.Or(in.MaxBytes, DefaultMaxBytes)}
+	if err := validate(s.Log.DB().Read().Unwatched(), setting); err != nil {
+		return false, err
+	}
+	if err := s.RequireFeature(ctx, Feature); err != nil {
+		return false, err
+	}
+	return s.apply(ctx, &Enable{setting, time.Now().UnixNano()})
+}
+
+func validate(tx *state.Tx, s revision.Setting) error {
+	switch age, err := time.ParseDuration(s.MaxAge); {
+	case err != nil || age < time.Second:
+		return rpc.Errorf(rpc.Invalid, `invalid MaxAge %q: use a duration of at least 1s, such as "720h"`, s.MaxAge)
+	case s.MaxRevisions < 2 || s.MaxRevisions > maxRevisions:
+		return rpc.Errorf(rpc.Invalid, "invalid MaxRevisions %d: use 2 to %d", s.MaxRevisions, maxRevisions)
+	case s.MaxBytes < minBytes:
+		return rpc.Errorf(rpc.Invalid, "invalid MaxBytes %d: use at least %d", s.MaxBytes, minBytes)
+	case revision.SettingAt(tx, s.Prefix) == nil && len(revision.Settings(tx)) >= maxSettings:
+		return rpc.Errorf(rpc.Invalid, "KV history is limited to %d prefixes: use a common parent prefix", maxSettings)
+	}
+	return nil
+}
+
+// Disable removes a setting and its revisions.
+func (s *Service) Disable(ctx context.Context, az acl.Authorizer, c *Disable) (bool, error) {
+	if err := authorizeSetting(az, c.Prefix); err != nil {
+		return false, err
+	}
+	if _, err := s.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
+		return false, err
+	}
+	if revision.SettingAt(s.Log.DB().Read().Unwatched(), c.Prefix) == nil {
+		return false, rpc.Errorf(rpc.NotFound, "prefix %q has no KV history setting", c.Prefix)
+	}
+	return s.apply(ctx, c)
+}
+
+// Purge removes revisions. Current values stay.
+func (s *Service) Purge(ctx context.Context, az acl.Authorizer, c *Purge) (bool, error) {
+	access := acl.Write
+	if c.Recurse {
+		access = acl.WritePrefix
+	}
+	if err := acl.Require(az, acl.Key, c.Key, access); err != nil {
+		return false, err
+	}
+	if c.Key == "" && !c.Recurse {
+		return false, kv.ErrMissingKey
+	}
+	if _, err := s.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
+		return false, err
+	}
+	if !revision.Enabled(s.Log.DB()) {
+		return true, nil
+	}
+	return s.apply(ctx, c)
+}
+
+// Rollback restores a revision with check-and-set.
+func (s *Service) Rollback(ctx context.Context, az acl.Authorizer, c *Rollback) (bool, error) {
+	if err := acl.Require(az, acl.Key, c.Key, acl.Write); err != nil {
+		return false, err
+	}
+	if _, err := s.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
+		return false, err
+	}
+	if !revision.Enabled(s.Log.DB()) {
+		return false, ErrNoRevision(c.Key, c.Revision)
+	}
+	return s.apply(ctx, c)
+}
+
+func (s *Service) apply(ctx context.Context, cmd state.Command) (bool, error) {
+	done, err := s.Log.Apply(ctx, cmd)
+	if err != nil {
+		return false, err
+	}
+	return done.(bool), nil
+}
+
+// Run removes revisions that exceed their maximum age until ctx is done. The leader runs it.
+func (s *Service) Run(ctx context.Context) {
+	for retry.Sleep(ctx, pruneInterval) == nil {
+		if err := s.prune(ctx, time.Now().UnixNano()); err != nil && ctx.Err() == nil {
+			s.Logger.Warn("failed to remove expired KV revisions", "error", err)
+		}
+	}
+}
+
+func (s *Service) prune(ctx context.Context, now int64) error {
+	for {
+		tx := s.Log.DB().Read().Unwatched()
+		if !slices.ContainsFunc(revision.Settings(tx), func(s *revision.Setting) bool { return s.HasExpired(tx, now) }) {
+			return nil
+		}
+		if _, err := s.Log.Apply(ctx, &Prune{now, pruneBatch}); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,139 @@
+// Package revision stores the revisions of KV entries and enforces their retention limits. Package kv records changes here;
+// package history serves them.
+package revision
+
+import (
+	"encoding/binary"
+	"iter"
+	"slices"
+	"strings"
+
+	"lictor/internal/state"
+)
+
+//go:generate go tool msgp -o revision_gen.go -tests=false -io=false -unexported
+
+// The values of Revision.Op.
+const (
+	OpInitial  = "initial" // a value whose write was not recorded, or is no longer retained
+	OpSet      = "set"
+	OpRollback = "rollback"
+	OpDelete   = "delete"
+	OpExpire   = "expire"
+)
+
+// A Revision is the state of a key after the Raft log entry at Index.
+type Revision struct {
+	Key        string
+	Index      uint64
+	Op         string
+	Value      []byte `msg:"Value,allownil"`
+	Flags      uint64
+	Time       string `json:",omitempty"` // RFC 3339
+	AccessorID string `json:",omitempty"`
+}
+
+// Deleted reports whether the revision removed the key.
+func (r *Revision) Deleted() bool { return r.Op == OpDelete || r.Op == OpExpire }
+
+// Size is what the revision counts towards Setting.MaxBytes. Eviction depends on it, so it must never change.
+func (r *Revision) Size() int64 {
+	const overhead = 256
+	return int64(len(r.Key) + len(r.Value) + overhead)
+}
+
+// A Setting enables history for the keys under a prefix. The longest matching prefix applies.
+type Setting struct {
+	Prefix       string
+	MaxRevisions int    // per key, including the current one
+	MaxAge       string // a duration, counted from when a revision was replaced
+	MaxBytes     int64  // for all keys to which the setting applies
+}
+
+// A record is a stored revision.
+type record struct {
+	Revision Revision
+	Prefix   string // of the setting that applies
+	Since    int64  // Unix nanoseconds at which it was replaced, or written if it is the newest
+}
+
+// A usage is the bookkeeping of a setting. It has its own table so that writes do not wake all queries on the setting.
+type usage struct {
+	Prefix  string
+	Bytes   int64
+	Enabled int64 // Unix nanoseconds
+}
+
+var (
+	settings = state.NewTable("kv-history-settings", func(s *Setting) string { return exact(s.Prefix) })
+	usages   = state.NewTable("kv-history-usage", func(u *usage) string { return exact(u.Prefix) })
+	records  = state.NewTable("kv-history", func(r *record) string { return exact(r.Revision.Key) + sortable(r.Revision.Index) },
+		state.Index[record]{Name: "age", Keys: state.One(func(r *record) string {
+			return exact(r.Prefix) + sortable(uint64(r.Since)) + sortable(r.Revision.Index)
+		})})
+)
+
+// escape and exact replace state.Key, because KV keys may contain NUL. Both preserve order.
+func escape(prefix string) string { return strings.ReplaceAll(prefix, "\x00", "\x00\x01") }
+func exact(key string) string     { return escape(key) + "\x00\x00" }
+
+func sortable(n uint64) string { return string(binary.BigEndian.AppendUint64(nil, n)) }
+
+// Tables lists the package's tables.
+func Tables() []state.AnyTable { return []state.AnyTable{settings, usages, records} }
+
+// Enabled reports whether any prefix has history. It neither locks nor allocates.
+func Enabled(db *state.DB) bool { return !settings.Empty(db) }
+
+// Changed returns the index of the last change to any setting or revision. It is not watched.
+func Changed(tx *state.Tx) uint64 { return tx.Unwatched().Changed(settings.Name(), records.Name()) }
+
+// Settings returns all settings, sorted by prefix.
+func Settings(tx *state.Tx) []*Setting { return slices.Collect(settings.All(tx)) }
+
+// SettingAt returns the setting of exactly this prefix, or nil.
+func SettingAt(tx *state.Tx, prefix string) *Setting { return settings.Get(tx, exact(prefix)) }
+
+// SettingFor returns the setting that applies to a key, or nil.
+func SettingFor(tx *state.Tx, key string) *Setting {
+	if settings.Last(tx, "id") == nil {
+		return nil
+	}
+	var longest *Setting
+	for s := range settings.All(tx) {
+		if strings.HasPrefix(key, s.Prefix) {
+			longest = s
+		}
+	}
+	return longest
+}
+
+// Of returns the stored revisions of a key, newest first. The result is never nil.
+func Of(tx *state.Tx, key string) []*Revision {
+	all := []*Revision{}
+	for _, r := range slices.Backward(recordsOf(tx, key)) {
+		all = append(all, &r.Revision)
+	}
+	return all
+}
+
+// Newest yields the newest stored revision of each key under a prefix, sorted by key.
+func Newest(tx *state.Tx, prefix string) iter.Seq[*Revision] {
+	return func(yield func(*Revision) bool) {
+		var last *Revision
+		for r := range records.Prefix(tx, "id", escape(prefix)) {
+			if last != nil && last.Key != r.Revision.Key && !yield(last) {
+				return
+			}
+			last = &r.Revision
+		}
+		if last != nil {
+			yield(last)
+		}
+	}
+}
+
+// recordsOf returns the records of a key, oldest first.
+func recordsOf(tx *state.Tx, key string) []*record {
+	return slices.Collect(records.Prefix(tx, "id", exact(key)))
+}

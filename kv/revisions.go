@@ -1,0 +1,27 @@
+package kv
+
+import (
+	"lictor/internal/state"
+	"lictor/kv/revision"
+)
+
+// InitialRevision describes an entry that has no stored revision. It returns nil for a nil entry.
+func (e *Entry) InitialRevision() *revision.Revision {
+	if e == nil {
+		return nil
+	}
+	return &revision.Revision{Key: e.Key, Index: e.ModifyIndex, Op: revision.OpInitial, Value: e.Value, Flags: e.Flags}
+}
+
+// recordChange adds a revision if history is enabled for the key. old is nil for a new key, and e is nil for a deletion.
+func recordChange(tx *state.Tx, key string, old, e *Entry) {
+	setting := revision.SettingFor(tx, key)
+	if setting == nil {
+		return
+	}
+	after := revision.Revision{Key: key, Op: revision.OpDelete}
+	if e != nil {
+		after.Op, after.Value, after.Flags = revision.OpSet, e.Value, e.Flags
+	}
+	setting.Record(tx, old.InitialRevision(), after)
+}
