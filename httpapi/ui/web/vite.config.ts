@@ -7,6 +7,7 @@ export default defineConfig({
     emptyOutDir: true,
     assetsDir: '_static',
     assetsInlineLimit: 0, // the CSP forbids data: URLs
+    chunkSizeWarningLimit: 600, // the editor, which loads on demand
     license: { fileName: '_static/licenses.txt' },
     modulePreload: { polyfill: false },
   },

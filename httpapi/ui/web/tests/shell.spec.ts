@@ -58,10 +58,11 @@ test('every section loads from the agent alone', async ({ page, open, agent }) =
   expect(await licenses.text()).toMatch(/preact.*Permission is hereby granted/s);
 });
 
-test('a page that fails to render leaves the others usable', async ({ page, agent }) => {
+test('a page that fails to render recovers on navigation', async ({ page, agent }) => {
   await page.route('**/v1/agent/security', (route) => route.fulfill({ json: {} }));
   await page.goto(`${agent.url}/ui/dc1/overview`);
   await expect(page.getByRole('heading', { name: 'This page failed to render' })).toBeVisible();
-  await page.getByRole('link', { name: 'Nodes' }).click();
-  await expect(page.getByRole('heading', { level: 1 })).toHaveText('Nodes');
+  await page.unrouteAll();
+  await page.getByRole('link', { name: 'Overview' }).click();
+  await expect(page.getByRole('region', { name: 'Security findings' })).toContainText('agent:read');
 });

@@ -22,7 +22,10 @@ export function QueryCard<T>({ title, query, needs, children }: Props<T>) {
           Needs a token with <code>{needs}</code>.
         </p>
       ) : (
-        <p class="muted">Unavailable: {query.error.message}</p>
+        <details class="muted">
+          <summary>Unavailable</summary>
+          {query.error.message}
+        </details>
       )}
     </Card>
   );

@@ -37,7 +37,13 @@ function Peers() {
 }
 
 export function Servers({ autopilot }: { autopilot: Query<AutopilotState> }) {
-  if (autopilot.error && autopilot.error.status >= 500) return <Peers />;
+  if (autopilot.error && autopilot.error.status >= 500)
+    return (
+      <>
+        <p class="notice critical">{autopilot.error.message}</p>
+        <Peers />
+      </>
+    );
   return (
     <QueryCard title="Servers" query={autopilot} needs="operator:read">
       {(state) => (
