@@ -15,7 +15,7 @@ const entry = { Kind: 'service-defaults', Name: 'config-billing', Protocol: 'htt
 const path = `/v1/config/${entry.Kind}/${entry.Name}`;
 
 test('create, edit with a conflict, and delete a config entry', async ({ page, open, agent }) => {
-  await open('/ui/dc1/config/create');
+  await open('/ui/dc1/config/create', await agent.tokenWith(`service "${entry.Name}" { policy = "write" }`));
   await expect(page.getByRole('heading', { name: 'New config entry' })).toBeVisible();
   await audit(page, 'config-kinds');
   await page.getByRole('link', { name: 'service-defaults' }).click();
@@ -61,8 +61,10 @@ test('templates are valid, and check-and-set works in a secondary datacenter wit
     await primary.waitForNodes(1);
     for (const [Kind, { template }] of kinds) {
       // An inline certificate needs the user's key.
-      if (template && Kind !== 'inline-certificate')
-        await expect.soft(primary.api('PUT', '/v1/config', { Kind, ...template }), Kind).resolves.toBe(true);
+      if (!template || Kind === 'inline-certificate') continue;
+      await primary.api('PUT', '/v1/config', { Kind, ...template });
+      const [stored] = await primary.api<object[]>('GET', `/v1/config/${Kind}`);
+      await expect.soft(primary.api('PUT', '/v1/config', stored), `save ${Kind} as it was read`).resolves.toBe(true);
     }
     await secondary.waitForNodes(1);
     await open(`${secondary.url}/ui/dc2/config?kind=mesh`, '');

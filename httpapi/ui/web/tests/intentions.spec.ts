@@ -84,5 +84,8 @@ test('a restricted token edits a legacy intention, which keeps its ID', async ({
   await page.getByLabel('Destination service').fill('mesh-db');
   await page.getByRole('button', { name: 'Save' }).click();
   await expect(page.getByRole('alert')).toContainText('already exists');
+  await page.getByLabel('Source service').fill('mesh-added');
+  await page.getByRole('button', { name: 'Save' }).click();
+  await expect(page.getByRole('link', { name: 'mesh-added' })).toBeVisible();
   expect(await agent.api('GET', `/v1/connect/intentions/${ID}`)).toMatchObject({ ...intention, Action: 'deny' });
 });

@@ -29,6 +29,7 @@ test('create, execute and delete a query template', async ({ page, open, agent }
   await page.getByRole('dialog').getByRole('button', { name: 'Delete' }).click();
   await expect(page.getByText('Prepared query deleted')).toBeVisible();
   expect(await agent.api('GET', path)).toBeNull();
+  await agent.api('PUT', '/v1/agent/service/deregister/query-db');
 });
 
 test("editing preserves a query's token unless the user replaces it", async ({ page, open, agent }) => {

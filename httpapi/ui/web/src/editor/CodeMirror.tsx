@@ -61,11 +61,7 @@ export function CodeMirror(props: EditorProps) {
 
   return (
     <div class="editor">
-      {/* Outside the shadow root a key does not look like typing, and would trigger the page's shortcuts. */}
-      <div
-        ref={host}
-        onKeyDown={(event) => event.key.length === 1 && !event.ctrlKey && !event.metaKey && event.stopPropagation()}
-      />
+      <div ref={host} />
       <div class={problem ? 'editor-status invalid' : 'editor-status'} aria-live="polite">
         {problem ?? (language === 'text' ? 'Plain text' : `${language.toUpperCase()}, no syntax errors`)}
       </div>

@@ -19,7 +19,10 @@ const exactParams = (i: Intention) => ({
 /** Uses the legacy API if it can express the intention, because tools such as Terraform track intentions by ID. */
 async function saveLegacy(intention: Intention, id?: string) {
   if (!intention.Permissions && !intention.SourcePeer) {
-    await send(id ? `${intentionsPath}/${id}` : intentionsPath, { method: id ? 'PUT' : 'POST', json: { ...intention, ID: id } });
+    await send(id ? `${intentionsPath}/${id}` : intentionsPath, {
+      method: id ? 'PUT' : 'POST',
+      json: { ...intention, ID: id, SourceType: 'consul' },
+    });
     return true;
   }
   const confirmed = await confirmAction({
