@@ -1,5 +1,5 @@
 import { signal } from '@preact/signals';
-import { useEffect } from 'preact/hooks';
+import { useLayoutEffect } from 'preact/hooks';
 import { sections } from './sections';
 import { settings, uiBase } from './settings';
 
@@ -61,7 +61,7 @@ let unsavedForms = 0;
 
 /** Asks before the user leaves the page while `unsaved` is true. */
 export function useUnsavedGuard(unsaved: boolean) {
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (!unsaved) return;
     unsavedForms++;
     return () => void unsavedForms--;
