@@ -158,7 +158,7 @@ func overtake(t *testing.T, change func(*Config), kept int) {
 			t.Fatal(err)
 		}
 		defer a.Close()
-		if _, err := l.service.prepare(a); err != nil {
+		if _, err := l.service.prepare(a, func(state.Row) {}); err != nil {
 			t.Fatal(err)
 		}
 		overtaken := make(chan error, 1)

@@ -7,6 +7,9 @@ import (
 
 // dated are the files that make numbers of moments or moments of numbers, with the reason why they may.
 var dated = map[string]string{
+	"kv/history/service.go":                   "the age of a revision must survive restarts and leader changes",
+	"kv/revision/retention.go":                "it formats the time in a log entry",
+	"raftstore/node.go":                       "a KV revision shows the wall-clock time of its write",
 	"raftstore/storage/store.go":              "it is hashed to identify a log entry",
 	"internal/acl/timestamp.go":               "the end of a token is a moment by contract",
 	"internal/acl/store/types.go":             "the end of a token is a moment by contract",
