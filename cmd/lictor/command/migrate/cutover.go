@@ -26,6 +26,9 @@ type cutover struct {
 
 	from, to []*serverAPI
 	journal  journal
+	// keepSnapshot is set once this run has saved the final snapshot or found it restored. -writes-stopped does not vouch for
+	// the snapshot of an earlier run, because the operator may have allowed writes in between.
+	keepSnapshot bool
 }
 
 // NewCutover implements "lictor migrate cutover".

@@ -92,7 +92,7 @@ func fenceHeld(c *cutover, running []runningServer) bool {
 	if j.SnapshotIndex == 0 || j.LogTerm > j.Term {
 		return false
 	}
-	return len(running) == 0 || len(running) == 1 && running[0].ID == j.Leader && (!running[0].isLeader() || c.writesStopped)
+	return len(running) == 0 || len(running) == 1 && running[0].ID == j.Leader && (!running[0].isLeader() || c.writesStopped && c.keepSnapshot)
 }
 
 // discardFinalSnapshot invalidates the final snapshot, if any, because the Consul servers have run again.
@@ -165,7 +165,7 @@ func saveFinalSnapshot(ctx context.Context, c *cutover, s runningServer) error {
 			return err
 		}
 	}
-	j.SnapshotIndex = meta.Index
+	j.SnapshotIndex, c.keepSnapshot = meta.Index, true
 	return j.save()
 }
 

@@ -30,7 +30,7 @@ func probeTargets(ctx context.Context, c *cutover) ([]*serverStatus, error) {
 		case status.Stats.Consul.AwaitingRestore == "":
 			err = fmt.Errorf("%s is not a Lictor server with await_restore", api.address)
 		case status.isRestored() && !c.journal.RestoreSent:
-			err = fmt.Errorf("%s already holds a restored snapshot: start the Lictor servers with empty data directories", api.address)
+			err = fmt.Errorf("%s already holds a restored snapshot or other data: start the Lictor servers with empty data directories", api.address)
 		case sharedSettingsOf(status) != c.journal.Settings:
 			err = fmt.Errorf("%s has the settings %+v, but Consul has %+v", api.address, sharedSettingsOf(status), c.journal.Settings)
 		default:
@@ -80,6 +80,7 @@ func checkTargets(ctx context.Context, c *cutover) error {
 	return c.wait(ctx, "the Lictor servers", func() error {
 		targets, err := probeTargets(ctx, c)
 		if err == nil {
+			c.keepSnapshot = slices.ContainsFunc(targets, (*serverStatus).isRestored)
 			_, err = targetLeader(c, targets)
 		}
 		return err

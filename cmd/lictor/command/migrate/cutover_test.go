@@ -9,6 +9,8 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
@@ -19,12 +21,13 @@ import (
 	"lictor/internal/test/testport"
 )
 
-// cutoverModel simulates three Consul servers (0 to 2), a Lictor server (3) and the operator. Each request commits a write
-// while Consul has a quorum. Followers lag behind the leader.
+// cutoverModel simulates Consul servers, one Lictor server and the operator. Each request commits a write while Consul has a
+// quorum. Followers lag behind the leader.
 type cutoverModel struct {
 	t         *testing.T
 	dir       string
 	addresses []string
+	lictor    int // the position of the Lictor server, which follows the Consul servers
 
 	mu           sync.Mutex // guards the fields below
 	running      map[int]*http.Server
@@ -33,13 +36,17 @@ type cutoverModel struct {
 	committed    uint64
 	restored     []uint64 // the index of each restored snapshot
 	joined       bool
+	blocked      bool // the operator has stopped all writes
+	diskFull     bool // restores fail
 	output       string
 	onEvent      func(event string) // called with mu held, before a stop or a request
 }
 
-func newCutoverModel(t *testing.T) *cutoverModel {
-	m := &cutoverModel{t: t, dir: t.TempDir(), running: map[int]*http.Server{}, term: 2, quorum: 2, committed: 10, onEvent: func(string) {}}
-	for range 4 {
+func newCutoverModel(t *testing.T) *cutoverModel { return newCutoverModelOf(t, 3) }
+
+func newCutoverModelOf(t *testing.T, servers int) *cutoverModel {
+	m := &cutoverModel{t: t, dir: t.TempDir(), running: map[int]*http.Server{}, term: 2, lictor: servers, quorum: servers/2 + 1, committed: 10, onEvent: func(string) {}}
+	for range servers + 1 {
 		m.addresses = append(m.addresses, testport.Addr(t))
 	}
 	m.startAll()
@@ -78,30 +85,36 @@ func (m *cutoverModel) serve(i int, w http.ResponseWriter, r *http.Request) {
 	request, index, role := r.Method+" "+r.URL.Path, m.committed-1, "Follower"
 	m.onEvent(request)
 	writable := len(m.running)-1 >= m.quorum && m.running[m.leader] != nil
-	if writable {
+	if writable && !m.blocked {
 		m.committed++
 	}
 	if i == m.leader {
 		index = m.committed
 	}
-	if i == 3 || i == m.leader && writable {
+	if i == m.lictor || i == m.leader && writable {
 		role = "Leader"
 	}
 	switch request {
 	case "GET /v1/agent/self":
 		stats := object{"raft": object{"state": role, "term": fmt.Sprint(m.term), "last_log_term": fmt.Sprint(m.term), "commit_index": fmt.Sprint(index)}}
-		if i == 3 {
+		if i == m.lictor {
 			stats["build"], stats["consul"] = object{"lictor": "0"}, object{"awaiting_restore": fmt.Sprint(len(m.restored) == 0)}
 		}
 		_ = json.NewEncoder(w).Encode(object{"Config": object{"NodeName": fmt.Sprint("s", i), "NodeID": fmt.Sprint(i), "Server": true}, "Stats": stats})
 	case "GET /v1/operator/raft/configuration":
-		fmt.Fprint(w, `{"Servers": [{"ID": "0", "Voter": true}, {"ID": "1", "Voter": true}, {"ID": "2", "Node": "s2", "Voter": true}]}`)
+		var peers []object
+		for id := range m.lictor {
+			peers = append(peers, object{"ID": fmt.Sprint(id), "Voter": true})
+		}
+		_ = json.NewEncoder(w).Encode(object{"Servers": peers})
 	case "GET /v1/agent/members":
 		fmt.Fprint(w, `[{"Name": "c1", "Addr": "127.0.0.1", "Port": 1, "Status": 1}]`)
 	case "GET /v1/snapshot":
 		_ = snapshot.Write(w, snapshot.Meta{Index: index, Size: 1, Version: 1}, 1, bytes.NewReader([]byte{0}))
 	case "PUT /v1/snapshot":
-		if len(m.restored) > 0 && r.URL.Query().Has("initial") {
+		if m.diskFull {
+			w.WriteHeader(http.StatusInternalServerError)
+		} else if len(m.restored) > 0 && r.URL.Query().Has("initial") {
 			w.WriteHeader(http.StatusConflict)
 		} else if meta, err := snapshot.Read(r.Body, func(io.Reader) error { return nil }); err == nil {
 			m.restored = append(m.restored, meta.Index)
@@ -137,17 +150,17 @@ func (m *cutoverModel) run(interrupt func(event string) bool, flags ...string) e
 		}
 	})
 	fs := flag.NewFlagSet("cutover", flag.ContinueOnError)
-	run := NewCutover(fs, &cli.Console{In: strings.NewReader("\n\n\n"), Out: m, Err: m, Getenv: func(string) string { return "" }})
-	if err := fs.Parse(append([]string{"-from=" + strings.Join(m.addresses[:3], ","), "-to=" + m.addresses[3], "-state-dir=" + m.dir}, flags...)); err != nil {
+	run := NewCutover(fs, &cli.Console{In: strings.NewReader(strings.Repeat("\n", m.lictor)), Out: m, Err: m, Getenv: func(string) string { return "" }})
+	if err := fs.Parse(append([]string{"-from=" + strings.Join(m.addresses[:m.lictor], ","), "-to=" + m.addresses[m.lictor], "-state-dir=" + m.dir}, flags...)); err != nil {
 		m.t.Fatal(err)
 	}
 	return run(ctx, nil)
 }
 
 // finish resumes the cutover and checks that every write was restored, once.
-func (m *cutoverModel) finish() {
+func (m *cutoverModel) finish(flags ...string) {
 	m.t.Helper()
-	err := m.run(nil)
+	err := m.run(nil, flags...)
 	m.locked(func() {
 		if err != nil || len(m.restored) != 1 || m.restored[0] != m.committed || len(m.running) != 1 || !m.joined {
 			m.t.Fatalf("error %v, restored %v, committed %d, %d running, joined %t\n%s", err, m.restored, m.committed, len(m.running), m.joined, m.output)
@@ -236,4 +249,43 @@ func TestCutoverChecksBeforeStopping(t *testing.T) {
 		m.wantFailure(err, want, 0)
 		m.wantFailure(err, "has not stopped any server", 0)
 	}
+}
+
+func TestCutoverOfFiveServers(t *testing.T) {
+	for _, electionAt := range []string{"never", "stop 1", "stop 2"} {
+		m := newCutoverModelOf(t, 5)
+		_ = m.run(func(event string) bool {
+			if event == electionAt {
+				m.leader, m.term = 4, m.term+1
+			}
+			return event == "stop 3"
+		})
+		m.finish()
+	}
+}
+
+func TestCutoverOfOneServerSavesAgainOnResume(t *testing.T) {
+	m := newCutoverModelOf(t, 1)
+	m.wantFailure(m.run(nil), "-writes-stopped", 0)
+	m.locked(func() { m.blocked, m.diskFull = true, true })
+	m.wantFailure(m.run(nil, "-writes-stopped"), "restore the snapshot", 0)
+	m.locked(func() { m.diskFull, m.committed = false, m.committed+5 }) // the operator allowed writes during the repair
+	m.wantFailure(m.run(nil, "-writes-stopped", "-stop-command=false"), "false failed", 1)
+	m.finish("-writes-stopped")
+}
+
+func TestCutoverRunsStartCommand(t *testing.T) {
+	m := newCutoverModel(t)
+	hook := filepath.Join(t.TempDir(), "start")
+	if err := os.WriteFile(hook, []byte("#!/bin/sh\necho \"started $1 as $3\"\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	// The first Lictor server is already running. The hook leaves the others down.
+	m.wantFailure(m.run(nil, "-in-place", "-to="+m.addresses[1], "-to="+m.addresses[2], "-start-command="+hook, "-timeout=300ms"), "the Lictor servers", 0)
+	m.locked(func() {
+		got := regexp.MustCompile(`Stop Consul on s0|started .*`).FindAllString(m.output, -1)
+		if strings.Join(got, ", ") != "Stop Consul on s0, started s1 as 1, started s2 as 2" {
+			t.Errorf("got steps %q\n%s", got, m.output)
+		}
+	})
 }
