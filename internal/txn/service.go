@@ -118,11 +118,12 @@ func (s *Service) Read(ctx context.Context, az acl.Authorizer, q *Read) (ReadRes
 		if err := acl.Current(az); err != nil {
 			return err
 		}
-		if refused = s.inspect(az, q.Ops); refused != nil {
+		ops, filtered := skipUnreadable(az, q.Ops)
+		if refused = s.inspect(az, ops); refused != nil {
 			return nil
 		}
-		r = run{tx: tx.Unwatched(), az: az}
-		r.all(q.Ops)
+		r = run{tx: tx.Unwatched(), az: az, filtered: filtered}
+		r.all(ops)
 		return nil
 	})
 	if err != nil {
@@ -137,6 +138,18 @@ func (s *Service) Read(ctx context.Context, az acl.Authorizer, q *Read) (ReadRes
 		answer.Results = r.results
 	}
 	return answer, nil
+}
+
+// skipUnreadable replaces each get of an unreadable key with an empty operation, because Consul omits its result. The key
+// is not looked up, so the response does not reveal whether it exists. In a write, a get is a guard and cannot be skipped.
+func skipUnreadable(az acl.Authorizer, ops Ops) (_ Ops, skipped bool) {
+	ops = slices.Clone(ops)
+	for i := range ops {
+		if op := ops[i].KV; op != nil && op.Verb == Get && op.Key != "" && !az.Allow(acl.Key, op.Key, acl.Read) {
+			ops[i], skipped = Op{}, true
+		}
+	}
+	return ops, skipped
 }
 
 // index is the log index at which anything that a transaction can read has last changed.

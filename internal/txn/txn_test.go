@@ -199,7 +199,7 @@ func TestAccess(t *testing.T) {
 	}{
 		{`{"KV":{"Verb":"set","Key":"k"}}`, []string{"key:write:k"}},
 		{`{"KV":{"Verb":"cas","Key":"k","Index":13}}`, []string{"key:write:k"}},
-		{`{"KV":{"Verb":"get","Key":"k"}}`, []string{"key:read:k"}},
+		{`{"KV":{"Verb":"get","Key":"k"}},{"Session":{"Verb":"delete","Session":{"ID":"none"}}}`, []string{"key:read:k"}},
 		{`{"KV":{"Verb":"check-not-exists","Key":"no"}}`, []string{"key:read:no"}},
 		{`{"KV":{"Verb":"lock","Key":"k","Session":"s1"}}`, []string{"key:write:k"}},
 		{`{"KV":{"Verb":"delete","Key":"k"}}`, []string{"key:write:k"}},

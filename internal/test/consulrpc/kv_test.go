@@ -68,3 +68,15 @@ func TestTxnVerbs(t *testing.T) {
 		t.Errorf("renewed a deleted session: %v", left)
 	}
 }
+
+func TestTxnReadOmitsUnreadableKeys(t *testing.T) {
+	s := Start(t, ACLs)
+	s.HTTP("PUT", "/v1/kv/secret", "x")
+	token := s.MustCall("ACL.TokenSet", Map{"Token": ManagementToken}).(Map)["SecretID"]
+	for _, key := range []string{"secret", "missing"} { // the reply must not show which one exists
+		reply := s.MustCall("Txn.Read", Map{"Token": token, "Ops": []Map{txnKVOp("get", Map{"Key": key})}}).(Map)
+		if results, _ := reply["Results"].([]any); len(results) > 0 || reply["Errors"] != nil || reply["ResultsFilteredByACLs"] != true {
+			t.Errorf("%s: %v", key, reply)
+		}
+	}
+}
