@@ -10,11 +10,11 @@ import (
 )
 
 // ServiceHealth defines ServiceHealthQuery. A connect or ingress query is refused, not filtered, for a token that may not
-// read the service.
+// read the service, unless FilterDenied is set.
 func (s *Service) ServiceHealth() ListQuery[ServiceHealth, *Entry] {
 	query := listQuery((*Entry).key, s.openHealth)
 	query.Authorize = func(az acl.Authorizer, q *ServiceHealth) error {
-		if q.Connect || q.Ingress {
+		if q.Connect && !q.FilterDenied || q.Ingress {
 			return acl.Require(az, acl.Service, q.Service, acl.Read)
 		}
 		return nil

@@ -131,6 +131,7 @@ type ServiceHealth struct {
 	Imported bool
 
 	MergeCentralConfig bool `msg:"MergeCentralConfig,omitempty"` // see CentralConfig
+	FilterDenied       bool `msg:"FilterDenied,omitempty"`       // without service:read, a connect query is empty instead of refused
 }
 
 // An Entry is an instance with its node and all checks that tell its health: the node's own, then those of the instance.

@@ -1542,12 +1542,16 @@ func (z *ServiceChecks) Msgsize() (s int) {
 func (z *ServiceHealth) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(10)
-	var zb0001Mask uint16 /* 10 bits */
+	zb0001Len := uint32(11)
+	var zb0001Mask uint16 /* 11 bits */
 	_ = zb0001Mask
 	if z.MergeCentralConfig == false {
 		zb0001Len--
 		zb0001Mask |= 0x200
+	}
+	if z.FilterDenied == false {
+		zb0001Len--
+		zb0001Mask |= 0x400
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -1585,6 +1589,11 @@ func (z *ServiceHealth) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "MergeCentralConfig"
 			o = append(o, 0xb2, 0x4d, 0x65, 0x72, 0x67, 0x65, 0x43, 0x65, 0x6e, 0x74, 0x72, 0x61, 0x6c, 0x43, 0x6f, 0x6e, 0x66, 0x69, 0x67)
 			o = msgp.AppendBool(o, z.MergeCentralConfig)
+		}
+		if (zb0001Mask & 0x400) == 0 { // if not omitted
+			// string "FilterDenied"
+			o = append(o, 0xac, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72, 0x44, 0x65, 0x6e, 0x69, 0x65, 0x64)
+			o = msgp.AppendBool(o, z.FilterDenied)
 		}
 	}
 	return
@@ -1676,6 +1685,12 @@ func (z *ServiceHealth) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "MergeCentralConfig")
 				return
 			}
+		case "FilterDenied":
+			z.FilterDenied, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "FilterDenied")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -1690,7 +1705,7 @@ func (z *ServiceHealth) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *ServiceHealth) Msgsize() (s int) {
-	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 5 + msgp.StringPrefixSize + len(string(z.Tags)) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 8 + msgp.BoolSize + 8 + msgp.BoolSize + 8 + msgp.BoolSize + 9 + msgp.BoolSize + 19 + msgp.BoolSize
+	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 5 + msgp.StringPrefixSize + len(string(z.Tags)) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 8 + msgp.BoolSize + 8 + msgp.BoolSize + 8 + msgp.BoolSize + 9 + msgp.BoolSize + 19 + msgp.BoolSize + 13 + msgp.BoolSize
 	return
 }
 

@@ -30,9 +30,13 @@ type grpcClient struct {
 }
 
 func dialGRPC(t *testing.T, s *Server) *grpcClient {
-	conn, err := grpc.NewClient("passthrough:///"+s.Addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
-			conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	return dialGRPCWith(t, func(ctx context.Context) (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "tcp", s.Addr) })
+}
+
+func dialGRPCWith(t *testing.T, dial func(context.Context) (net.Conn, error)) *grpcClient {
+	conn, err := grpc.NewClient("passthrough:///127.0.0.1", grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+			conn, err := dial(ctx)
 			if err == nil {
 				_, err = conn.Write([]byte{8})
 			}
@@ -56,10 +60,16 @@ func grpcMessage(encoded string) *emptypb.Empty {
 
 // subscribe opens a health subscription for the service web.
 func (c *grpcClient) subscribe(token, datacenter string) grpc.ClientStream {
-	const healthTopic = "\x08\x01"
+	return c.subscribeTo(healthTopic, token, datacenter)
+}
+
+// The encoded topic field of a subscription.
+const healthTopic, connectTopic = "\x08\x01", "\x08\x02"
+
+func (c *grpcClient) subscribeTo(topic, token, datacenter string) grpc.ClientStream {
 	stream, err := c.conn.NewStream(c.ctx, &grpc.StreamDesc{ServerStreams: true}, "/subscribe.StateChangeSubscription/Subscribe")
 	must(c.t, err)
-	must(c.t, stream.SendMsg(grpcMessage(healthTopic+grpcField(3, token)+grpcField(5, datacenter)+grpcField(10, grpcField(1, "web")))))
+	must(c.t, stream.SendMsg(grpcMessage(topic+grpcField(3, token)+grpcField(5, datacenter)+grpcField(10, grpcField(1, "web")))))
 	return stream
 }
 
@@ -158,4 +168,19 @@ func TestGRPCUnaryCallsCheckACLs(t *testing.T) {
 			must(t, err)
 		}
 	}
+}
+
+func TestGRPCConnectSubscriptionFilters(t *testing.T) {
+	s := Start(t, ACLs)
+	c := dialGRPC(t, s)
+	s.HTTP("PUT", "/v1/catalog/register", `{"Node":"ext","Address":"127.0.0.1",
+		"Service":{"Kind":"connect-proxy","Service":"proxy","Port":1,"Proxy":{"DestinationServiceName":"web"}}}`)
+	s.HTTP("PUT", "/v1/acl/policy", fmt.Sprintf(`{"Name":"proxy","Rules":%q}`, `service "proxy" { policy = "read" } node "ext" { policy = "read" }`))
+	s.HTTP("PUT", "/v1/acl/token", fmt.Sprintf(`{"AccessorID":%q,"SecretID":%q,"Policies":[{"Name":"proxy"}]}`, grpcAccessor, grpcToken))
+	stream := c.subscribeTo(connectTopic, grpcToken, "dc1")
+	index := c.expect(stream, "end of snapshot", 0)
+	_, err := s.Call("Health.ServiceNodes", Map{"Token": grpcToken, "ServiceName": "web", "Connect": true})
+	assertTransportError(t, err, "Permission denied")
+	s.HTTP("PUT", "/v1/acl/token/"+grpcAccessor, `{"ServiceIdentities":[{"ServiceName":"api"}]}`)
+	c.expect(stream, "register", index)
 }
