@@ -46,7 +46,7 @@ func (ar *aclResolver) resolver(node *raftstore.Node) func(ctx context.Context, 
 					return known, nil
 				}
 			}
-			awaiting := ar.Cfg.Server.AwaitRestore && !server.Restored(node)
+			awaiting := ar.Cfg.Server.AwaitRestore && !server.Populated(node)
 			current := server.CaughtUp(ctx, node)
 			if current { // another server may just have created the token
 				az, err = r.Resolve(token)

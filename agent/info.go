@@ -97,7 +97,7 @@ func (p process) stats() map[string]map[string]string {
 		out["consul"]["bootstrap"] = strconv.FormatBool(p.pools.tags().Bootstrap)
 		out["consul"]["known_datacenters"] = count(len(p.server.Federation.DatacenterNames()))
 		if p.Cfg.Server.AwaitRestore {
-			out["consul"]["awaiting_restore"] = strconv.FormatBool(!server.Restored(p.server.Raft))
+			out["consul"]["awaiting_restore"] = strconv.FormatBool(!server.Populated(p.server.Raft))
 		}
 		if address == "" {
 			out["consul"]["no_leader"] = p.server.Quorum.Describe()

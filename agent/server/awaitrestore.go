@@ -5,17 +5,27 @@ import (
 	"io"
 	"sync/atomic"
 
+	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/kv"
 	"lictor/raftstore"
 )
 
 // ErrAwaitingRestore is the answer of a server with await_restore. Consul's clients retry on the text of state.ErrNoLeader.
 var ErrAwaitingRestore = rpc.Errorf(rpc.NoLeader, "%s (await_restore is set and no snapshot has been restored yet)", state.ErrNoLeader)
 
-// Restored reports whether the state descends from a restored snapshot. This is replicated and survives restarts.
-func Restored(node *raftstore.Node) bool { return node.DB().Read().Floor() > 0 }
+// Populated reports whether the state descends from a restored snapshot, or has keys or services. A cluster that awaits a
+// restore can write neither, so they mean that await_restore was added to a cluster in use.
+func Populated(node *raftstore.Node) bool {
+	tx := node.DB().Read().Unwatched()
+	if tx.Floor() > 0 || tx.Changed(kv.Entries.Name()) > 0 {
+		return true
+	}
+	services, _ := catalog.ServiceNames(tx)
+	return len(services) > 0
+}
 
 // restoreGate implements await_restore. Every RPC, query and stream resolves a token first, with or without ACLs, so the gate
 // wraps the token resolver.
@@ -23,7 +33,7 @@ type restoreGate struct {
 	node    *raftstore.Node
 	enabled bool
 	ungated ResolveFunc
-	opened  atomic.Bool // caches Restored
+	opened  atomic.Bool // caches Populated
 	initial atomic.Bool // set while RestoreInitial runs
 }
 
@@ -31,7 +41,7 @@ func (g *restoreGate) closed() bool {
 	if !g.enabled || g.opened.Load() {
 		return false
 	}
-	if !Restored(g.node) {
+	if !Populated(g.node) {
 		return true
 	}
 	g.opened.Store(true)
@@ -85,7 +95,7 @@ func (s *Server) RestoreInitial(ctx context.Context, token string, r io.Reader, 
 		return rpc.Errorf(rpc.Conflict, "initial restore refused: this server is not the leader")
 	}
 	if !s.gate.closed() {
-		return rpc.Errorf(rpc.Conflict, "initial restore refused: a snapshot was already restored, or await_restore is not set")
+		return rpc.Errorf(rpc.Conflict, "initial restore refused: the cluster already has data, or await_restore is not set")
 	}
 	return s.Restore(ctx, rpc.Header{Token: token, Direct: true}, r, report)
 }

@@ -106,7 +106,7 @@ func (s *Server) Open() error {
 	s.gate = &restoreGate{node: s.Raft, enabled: s.Cfg.Server.AwaitRestore, ungated: s.NewResolver(s.Raft)}
 	s.resolve = s.gate.resolve
 	if s.gate.closed() {
-		s.Log.Warn("await_restore is set: requests fail until a snapshot is restored; with ACLs, the restore needs acl.tokens.initial_management")
+		s.Log.Warn("await_restore is set: in a new cluster, requests fail until a snapshot is restored; with ACLs, the restore needs acl.tokens.initial_management")
 	}
 	s.services = s.newServices(s.Raft)
 	autoConfig.Signer, autoConfig.ACLs = s.services.signer, s.services.acl

@@ -1,6 +1,7 @@
 package consulrpc
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -25,5 +26,30 @@ func TestAwaitRestoreAnswersNoLeader(t *testing.T) {
 				t.Errorf("%s with token %q: %v, %v", method, token, reply, err)
 			}
 		}
+	}
+}
+
+func TestAwaitRestoreIsIgnoredInUsedCluster(t *testing.T) {
+	for _, write := range []string{"/v1/kv/a", "/v1/catalog/register"} {
+		t.Run(write, func(t *testing.T) {
+			t.Parallel()
+			config := fmt.Sprintf(`server = true bootstrap = true performance { raft_multiplier = 1 } data_dir = %q`, t.TempDir())
+			var archive string
+			t.Run("first start", func(t *testing.T) {
+				s := launchWith(t, false, config)
+				Eventually(t, "the server leads", func() bool { return s.CallInto("KVS.List", Map{}, new(any)) == nil })
+				archive = s.HTTP("GET", "/v1/snapshot", "")
+				s.HTTP("PUT", write, grpcRegistration)
+			})
+			s := launchWith(t, false, config, "await_restore = true")
+			Eventually(t, "the server leads", func() bool {
+				status, _ := s.TryHTTP("", "GET", "/v1/operator/raft/configuration", "")
+				return status == 200
+			})
+			if status, body := s.TryHTTP("", "PUT", "/v1/snapshot?initial", archive); status != 409 {
+				t.Errorf("initial restore over existing data: %d %s", status, body)
+			}
+			Eventually(t, "the server answers", func() bool { return s.CallInto("KVS.List", Map{}, new(any)) == nil })
+		})
 	}
 }

@@ -45,6 +45,12 @@ func Start(t testing.TB, hcl ...string) *Server {
 // launch is Start without waiting.
 func launch(t testing.TB, hcl ...string) *Server {
 	t.Helper()
+	return launchWith(t, true, hcl...)
+}
+
+// launchWith is launch with a choice of development mode, in which a server always bootstraps.
+func launchWith(t testing.TB, dev bool, hcl ...string) *Server {
+	t.Helper()
 	ports := testport.ReserveN(t, 3)
 	base := fmt.Sprintf(`node_name = "s1" bind_addr = "127.0.0.1" log_level = "info"
 		ports { http = -1 dns = -1 grpc = -1 grpc_tls = -1 server = %d serf_lan = %d serf_wan = %d }`, ports[0], ports[1], ports[2])
@@ -53,7 +59,7 @@ func launch(t testing.TB, hcl ...string) *Server {
 	must(t, err)
 	t.Cleanup(func() { log.Close() })
 	s.Agent, err = agent.New(agent.Config{Output: log, Build: agent.Build{Version: "1.21.4", Own: "0"}, Load: func() (*config.Loaded, error) {
-		return config.Load(config.Options{Dev: true, Fragments: append([]string{base}, hcl...)})
+		return config.Load(config.Options{Dev: dev, Fragments: append([]string{base}, hcl...)})
 	}})
 	must(t, err)
 	must(t, s.Agent.Start())
