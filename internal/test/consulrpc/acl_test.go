@@ -2,11 +2,16 @@ package consulrpc
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/internal/acl"
+	"lictor/internal/snapshot"
 )
 
 // normalizeACLReply sorts lists by ID and removes differences that do not affect a client: empty versus nil service identities,
@@ -160,4 +165,44 @@ func TestACLTokenSecrets(t *testing.T) {
 
 func TestACLResolveWhenDisabled(t *testing.T) {
 	expectRPCError(t, Start(t), "ACL.TokenRead", Map{"TokenIDType": "secret", "TokenID": "anonymous"}, "ACL support disabled")
+}
+
+func TestACLBootstrap(t *testing.T) {
+	s := launch(t, `acl { enabled = true default_policy = "deny" }`)
+	Eventually(t, "the server leads", func() bool { return s.CallInto("Catalog.ListNodes", Map{}, new(any)) == nil })
+	args := Map{"Datacenter": "dc1", "BootstrapSecret": ManagementToken}
+	if token := s.MustCall("ACL.BootstrapTokens", args).(Map); token["SecretID"] != ManagementToken {
+		t.Errorf("got token %v", token)
+	}
+	s.HTTP("PUT", "/v1/kv/a", "allowed")
+	assertTransportError(t, s.CallInto("ACL.BootstrapTokens", args, new(any)), "ACL bootstrap no longer allowed")
+}
+
+func TestACLExpiredToken(t *testing.T) {
+	s := Start(t, ACLs)
+	expiry := time.Now().Add(time.Hour)
+	secret := s.MustCall("ACL.TokenSet", Map{"Token": ManagementToken, "ACLToken": Map{"ExpirationTime": expiry}}).(Map)["SecretID"].(string)
+	args := Map{"Token": secret, "TokenID": secret, "TokenIDType": "secret", "AllowStale": true}
+	var reply struct {
+		Token struct{ ExpirationTime time.Time }
+	}
+	must(t, s.CallInto("ACL.TokenRead", args, &reply))
+	if got := reply.Token.ExpirationTime; !got.Equal(expiry) { // a client needs it to expire its cached copy
+		t.Errorf("got expiration time %v, want %v", got, expiry)
+	}
+
+	// The shortest TTL is a minute, so backdate the token in a snapshot.
+	var saved, archive bytes.Buffer
+	meta, err := snapshot.Read(strings.NewReader(s.HTTP("GET", "/v1/snapshot", "")), func(r io.Reader) error {
+		_, err := saved.ReadFrom(r)
+		return err
+	})
+	must(t, err)
+	encode := func(at time.Time) []byte { return binary.BigEndian.AppendUint64(nil, uint64(acl.TimestampOf(at))) }
+	backdated := bytes.ReplaceAll(saved.Bytes(), encode(expiry), encode(expiry.Add(-2*time.Hour)))
+	must(t, snapshot.Write(&archive, meta, meta.Size, bytes.NewReader(backdated)))
+	s.HTTP("PUT", "/v1/snapshot", archive.String())
+	for _, method := range []string{"ACL.TokenRead", "ACL.PolicyResolve", "ACL.RoleResolve", "KVS.List"} {
+		assertTransportError(t, s.CallInto(method, args, new(any)), "ACL not found")
+	}
 }

@@ -1,6 +1,7 @@
 package consulrpc
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
@@ -134,4 +135,18 @@ func TestTransportTrustsImportedCA(t *testing.T) {
 	if c.probe(fresh, tlsconfig.Pair{Cert: []byte(service.CertPEM), Key: []byte(service.PrivateKeyPEM)}) == nil {
 		t.Error("a service certificate was accepted")
 	}
+}
+
+func TestStreamsAndSnapshotsInsideTLS(t *testing.T) {
+	authority := newTransportCA(t)
+	s, pair := authority.start(false), authority.issue("client")
+	s.HTTP("PUT", "/v1/catalog/register", grpcRegistration)
+	secure := authority.dial(s, 3, pair)
+	c := dialGRPCWith(t, func(context.Context) (net.Conn, error) { return secure, nil })
+	c.expect(c.subscribe("", "dc1"), "register", 0)
+
+	assertSnapshotRoundTrip(t, s, func(request, archive []byte) (Map, []byte) {
+		conn := authority.dial(s, 3, pair).(*tls.Conn)
+		return transferSnapshotOn(t, conn, conn.NetConn(), append([]byte{5}, request...), archive)
+	})
 }

@@ -106,9 +106,15 @@ func TestTransportRateLimitAndMetrics(t *testing.T) {
 func transferSnapshot(t *testing.T, s *Server, request, archive []byte) (reply Map, saved []byte) {
 	t.Helper()
 	conn := Dial(t, s.Addr, 5)
+	return transferSnapshotOn(t, conn, conn, request, archive)
+}
+
+// transferSnapshotOn ends the request by half-closing tcp, the connection under conn.
+func transferSnapshotOn(t *testing.T, conn, tcp net.Conn, request, archive []byte) (reply Map, saved []byte) {
+	t.Helper()
 	_, err := conn.Write(slices.Concat(request, archive))
 	must(t, err)
-	must(t, conn.(*net.TCPConn).CloseWrite())
+	must(t, tcp.(*net.TCPConn).CloseWrite())
 	r := bufio.NewReader(conn)
 	raw, err := consulwire.ReadValue(r, 1<<20)
 	must(t, err)
