@@ -236,7 +236,14 @@ func (r *realm) sights() ([]sight, map[string][]string) {
 	seen := []sight{
 		{"see a key", keys, r.single("GET", "/v1/kv/NAME"), map[string]func(string) []string{
 			"recurse": r.told(keys, "/v1/kv/?recurse"), "keys": r.told(keys, "/v1/kv/?keys"), "waiting": r.told(keys, "/v1/kv/?recurse&index=1&wait=10ms"), "cached": r.told(keys, "/v1/kv/?keys&cached"),
-			"get in a transaction": r.one(keys, "PUT", "/v1/txn", `[{"KV": {"Verb": "get", "Key": "NAME"}}]`),
+			"get in a transaction": func(token string) []string {
+				var all strings.Builder
+				for _, key := range keys {
+					_, text := r.askAs(token, "PUT", "/v1/txn", `[{"KV": {"Verb": "get", "Key": "`+key+`"}}]`)
+					all.WriteString(text)
+				}
+				return standing(keys, all.String())
+			},
 			"tree in a transaction": func(token string) []string {
 				_, text := r.askAs(token, "PUT", "/v1/txn", `[{"KV": {"Verb": "get-tree", "Key": "key"}}, {"KV": {"Verb": "get-tree", "Key": "o"}}]`)
 				return standing(keys, text)
