@@ -1,6 +1,7 @@
 package consulrpc
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -18,7 +19,7 @@ func TestAwaitRestoreAnswersNoLeader(t *testing.T) {
 	c := dialGRPC(t, s)
 	for _, token := range []string{"", ManagementToken, grpcUnknown} {
 		c.wantStatus(c.subscribe(token, "dc1").RecvMsg(new(emptypb.Empty)), codes.Unavailable, "No cluster leader")
-		args := Map{"Datacenter": "dc1", "Token": token, "AllowStale": true, "TokenID": token, "TokenIDType": "secret",
+		args := Map{"Datacenter": "dc1", "Token": token, "AllowStale": true, "TokenID": cmp.Or(token, "anonymous"), "TokenIDType": "secret",
 			"PolicyIDs": []string{grpcAccessor}, "RoleIDs": []string{grpcAccessor}, "Key": "k", "Node": "c1", "ServiceName": "web", "SessionID": grpcAccessor}
 		for _, method := range []string{"ACL.TokenRead", "ACL.PolicyResolve", "ACL.RoleResolve", "ACL.BootstrapTokens", "KVS.Get", "Session.Renew",
 			"Catalog.NodeServiceList", "Catalog.Deregister", "Health.ServiceNodes", "ConnectCA.Roots"} {
