@@ -203,9 +203,14 @@ func (e *entry) unwatch() {
 func (e *entry) watch(ctx context.Context) {
 	for {
 		r := e.current.Load()
-		if r == nil || r.watch.Wait(ctx) != nil || !e.advance(ctx) {
+		if r == nil || r.watch.Wait(ctx) != nil {
 			return
 		}
+		start := e.views.clock()
+		if !e.advance(ctx) {
+			return
+		}
+		e.query.throttle(ctx, e.views.clock()-start)
 	}
 }
 

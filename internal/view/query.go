@@ -32,6 +32,8 @@ type query struct {
 	observe func(args any, rows int)
 	list    *listQuery  // set by HandleList
 	recent  *recentKeys // set by HandleLookup
+
+	throttled bool // set by HandleThrottled
 }
 
 // Handle says how a query is answered. It panics if the name is taken, or if arguments or answers of these types cannot
