@@ -14,7 +14,7 @@ export interface QueryOptions {
   params?: Params;
   /** Follow the result with blocking queries. Use this only where useWatch has no selector. */
   blocking?: boolean;
-  /** Repeat the request at this interval in milliseconds. */
+  /** Repeat the request at this interval in milliseconds. With `blocking`, the minimum interval. */
   poll?: number;
   /** Turn a 404 into `data: null`. */
   optional?: boolean;
@@ -49,7 +49,7 @@ export function useQuery<T>(
           });
           if (!blocking && !poll) return;
           index = blocking ? Number(response.headers.get('X-Consul-Index')) : 0;
-          await sleep(index ? minBlockingInterval : (poll ?? 5000), signal);
+          await sleep(poll ?? (index ? minBlockingInterval : 5000), signal);
         }
       },
       (error) => setState((last) => failed(last, url, error)),

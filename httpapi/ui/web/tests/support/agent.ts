@@ -97,6 +97,10 @@ export class Agent {
     return (await this.api<{ SecretID: string }>('PUT', '/v1/acl/token', { Policies: [{ ID }] })).SecretID;
   }
 
+  get pid() {
+    return this.child.pid;
+  }
+
   async waitForNodes(count: number) {
     await expect(async () => expect(await this.api('GET', '/v1/catalog/nodes')).toHaveLength(count)).toPass({ timeout: 60_000 });
   }

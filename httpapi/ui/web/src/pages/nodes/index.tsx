@@ -1,1 +1,7 @@
-export { NotFound as default } from '../../components/States';
+import type { SectionProps } from '../../app/sections';
+import { NodeList } from './NodeList';
+import { NodePage } from './NodePage';
+
+export default function Nodes({ path: [name, tab] }: SectionProps) {
+  return name ? <NodePage key={name} name={name} tab={tab} /> : <NodeList />;
+}

@@ -1,0 +1,60 @@
+import { href } from '../app/router';
+import { Empty } from '../components/States';
+import { checkStatus, isMaintenance, unhealthyFirst } from './health';
+import { SearchTable } from './SearchTable';
+import { StatusBadge } from './Status';
+import type { Check } from './types';
+
+const sorted = (checks: Check[]) =>
+  unhealthyFirst(
+    checks.map((check) => ({ ...check, status: checkStatus(check) })),
+    (check) => check.Name,
+  );
+
+/** Explains a row's status with the maintenance reason or the worst check's output. */
+export function Cause({ checks }: { checks: Check[] }) {
+  const check = checks.find(isMaintenance) ?? sorted(checks)[0];
+  if (!check || check.Status === 'passing') return null;
+  return (
+    <div class="catalog-excerpt">
+      {isMaintenance(check) ? check.Notes : [check.Name, check.Output].filter(Boolean).join(': ')}
+    </div>
+  );
+}
+
+function CheckDetails({ check }: { check: Check }) {
+  return (
+    <div class="stack catalog-check">
+      <div class="row">
+        <StatusBadge status={checkStatus(check)} />
+        <strong>{check.Name}</strong>
+        <small>{[check.CheckID, check.Type, check.Interval && `every ${check.Interval}`].filter(Boolean).join(' · ')}</small>
+      </div>
+      {check.Notes && <p>{check.Notes}</p>}
+      {check.Output && <pre tabIndex={0}>{check.Output}</pre>}
+    </div>
+  );
+}
+
+/** The checks of one node. */
+export function Checks({ checks }: { checks: Check[] }) {
+  return (
+    <SearchTable
+      label="Checks"
+      rows={sorted(checks)}
+      rowKey={(c) => c.CheckID}
+      terms={(c) => [c.Name, c.CheckID, c.Type, c.Notes, c.Output, c.ServiceID, c.ServiceName]}
+      health={(c) => [c.status]}
+      columns={[
+        { title: 'Check', cell: (c) => <CheckDetails check={c} /> },
+        {
+          title: 'Applies to',
+          class: 'end',
+          cell: (c) =>
+            c.ServiceID ? <a href={href('services', c.ServiceName, 'instances', c.Node, c.ServiceID)}>{c.ServiceID}</a> : 'Node',
+        },
+      ]}
+      empty={<Empty title="No health checks">Without checks, DNS and the health API assume a passing status.</Empty>}
+    />
+  );
+}

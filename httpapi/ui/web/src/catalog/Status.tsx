@@ -1,0 +1,37 @@
+import { Badge, type Tone } from '../components/Badge';
+import { Select } from '../components/Form';
+import { statuses, type Counts, type Status } from './health';
+
+const styles: Record<Status, { title: string; tone: Tone }> = {
+  critical: { title: 'Critical', tone: 'critical' },
+  warning: { title: 'Warning', tone: 'warning' },
+  maintenance: { title: 'Maintenance', tone: 'info' },
+  passing: { title: 'Passing', tone: 'passing' },
+  empty: { title: 'No checks', tone: 'neutral' },
+};
+
+export function StatusBadge({ status }: { status: Status }) {
+  return <Badge tone={styles[status].tone}>{styles[status].title}</Badge>;
+}
+
+export function StatusCounts({ counts, none = 'No checks' }: { counts: Counts; none?: string }) {
+  const present = statuses.filter((status) => status !== 'empty' && counts[status]);
+  if (present.length === 0) return <span class="muted">{none}</span>;
+  return (
+    <span class="tags">
+      {present.map((status) => (
+        <Badge key={status} tone={styles[status].tone}>
+          {counts[status]?.toLocaleString()}&nbsp;{status}
+        </Badge>
+      ))}
+    </span>
+  );
+}
+
+export function StatusSelect({ counts, value, onChange }: { counts: Counts; value: string; onChange: (value: string) => void }) {
+  const options = statuses
+    .filter((status) => counts[status] || status === value)
+    .map((status): [string, string] => [status, `${styles[status].title} (${(counts[status] ?? 0).toLocaleString()})`]);
+  if (value && !options.some(([status]) => status === value)) options.push([value, value]); // a list from a bookmark
+  return <Select compact label="Health" value={value} onChange={onChange} options={[['', 'Any health'], ...options]} />;
+}

@@ -1,0 +1,76 @@
+export type Meta = Record<string, string> | null;
+
+export interface Node {
+  ID: string;
+  Node: string;
+  Address: string;
+  TaggedAddresses: Meta;
+  Meta: Meta;
+}
+
+export interface Check {
+  Node: string;
+  CheckID: string;
+  Name: string;
+  Status: string;
+  Type: string;
+  Notes: string;
+  Output: string;
+  Interval?: string;
+  ServiceID: string;
+  ServiceName: string;
+}
+
+export interface Upstream {
+  DestinationType?: string;
+  DestinationName: string;
+  Datacenter?: string;
+  LocalBindAddress?: string;
+  LocalBindPort?: number;
+  LocalBindSocketPath?: string;
+}
+
+export interface Instance {
+  Kind?: string;
+  ID: string;
+  Service: string;
+  Tags: string[] | null;
+  Meta: Meta;
+  Address: string;
+  Port?: number;
+  SocketPath?: string;
+  TaggedAddresses?: Record<string, { Address: string; Port: number }> | null;
+  Weights?: { Passing: number; Warning: number };
+  Connect?: { Native?: boolean };
+  Proxy?: {
+    DestinationServiceName?: string;
+    DestinationServiceID?: string;
+    Mode?: string;
+    Upstreams?: Upstream[] | null;
+    Expose?: { Paths?: { Path: string; Protocol?: string; ListenerPort: number; LocalPathPort: number }[] | null };
+  };
+}
+
+/** An instance with its node and the checks of both. */
+export interface Entry {
+  Node: Node;
+  Service: Instance;
+  Checks: Check[];
+}
+
+/** A row of /v1/internal/ui/services. */
+export interface ServiceSummary {
+  Kind?: string;
+  Name: string;
+  Tags: string[] | null;
+  Nodes: string[] | null;
+  ExternalSources: string[] | null;
+  InstanceCount: number;
+  ChecksPassing: number;
+  ChecksWarning: number;
+  ChecksCritical: number;
+  GatewayConfig: { Addresses?: string[] };
+  ConnectNative: boolean;
+  ConnectedWithProxy?: boolean;
+  ConnectedWithGateway?: boolean;
+}

@@ -1,0 +1,73 @@
+import { useEffect } from 'preact/hooks';
+import { withParams } from '../../api/client';
+import { href, navigate } from '../../app/router';
+import { DNSName } from '../../catalog/Details';
+import { statusOf, tally } from '../../catalog/health';
+import { Instances } from '../../catalog/Instances';
+import { kindTitles } from '../../catalog/names';
+import { StatusCounts } from '../../catalog/Status';
+import { TabPanels } from '../../catalog/TabPanels';
+import type { Entry } from '../../catalog/types';
+import { Card, Facts, Page } from '../../components/Page';
+import { QueryState } from '../../components/States';
+import { DashboardLink } from './DashboardLink';
+import { LinkedServices } from './LinkedServices';
+import { ServiceTags } from './ServiceTags';
+import { Upstreams } from './Upstreams';
+import { useService } from './useService';
+
+const nodeColumn = { title: 'Node', cell: ({ Node }: Entry) => <a href={href('nodes', Node.Node)}>{Node.Node}</a> };
+
+export function ServicePage({ name, tab }: { name: string; tab?: string }) {
+  const { query, instances, proxies } = useService(name);
+  const intentions = withParams(href('intentions'), { filter: name });
+  useEffect(() => {
+    if (tab === 'intentions') navigate(intentions, { replace: true });
+  }, [tab, intentions]);
+  const kind = instances[0]?.Service.Kind ?? '';
+  const destination = instances[0]?.Service.Proxy?.DestinationServiceName;
+  const sidecars = [...instances, ...proxies].filter((entry) => entry.Service.Kind === 'connect-proxy');
+  const linked = { title: 'Linked services', content: <LinkedServices gateway={name} /> };
+  const panels = [
+    { name: 'instances', title: 'Instances', content: <Instances entries={instances} parent={nodeColumn} /> },
+    { name: 'proxies', title: 'Proxies', hidden: !proxies.length, content: <Instances entries={proxies} parent={nodeColumn} /> },
+    kind === 'ingress-gateway'
+      ? { name: 'upstreams', ...linked }
+      : { name: 'upstreams', title: 'Upstreams', hidden: !sidecars.length, content: <Upstreams proxies={sidecars} /> },
+    { name: 'services', hidden: kind !== 'terminating-gateway', ...linked },
+    { name: 'tags', title: 'Tags and metadata', content: <ServiceTags instances={instances} /> },
+  ];
+  return (
+    <Page
+      title={name}
+      breadcrumbs={[{ title: 'Services', href: href('services') }]}
+      actions={
+        <>
+          <DashboardLink service={name} />
+          <a class="button" href={intentions}>
+            View intentions
+          </a>
+        </>
+      }
+    >
+      <QueryState query={query}>
+        {() => (
+          <>
+            <Card>
+              <Facts
+                facts={[
+                  ['Instances', instances.length.toLocaleString()],
+                  ['Health', <StatusCounts counts={tally(instances.map((entry) => statusOf(entry.Checks)))} />],
+                  ['Type', kindTitles[kind]],
+                  ['Proxy for', destination && <a href={href('services', destination)}>{destination}</a>],
+                  ['DNS name', <DNSName kind="service" name={name} />],
+                ]}
+              />
+            </Card>
+            <TabPanels base={href('services', name)} selected={tab} panels={panels} />
+          </>
+        )}
+      </QueryState>
+    </Page>
+  );
+}

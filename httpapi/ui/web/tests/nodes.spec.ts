@@ -1,0 +1,65 @@
+import { audit, expect, markup, test } from './support/fixtures';
+
+test('browse from the live node list to a node', async ({ page, open, agent }) => {
+  const register = (Node: string, fields = {}) =>
+    agent.api('PUT', '/v1/catalog/register', { Node, Address: '2001:db8::1', NodeMeta: { rack: markup }, ...fields });
+  for (const n of [1, 2]) {
+    await register(`rack-${n}`, { Service: { Service: 'storage', Port: 9000 } });
+    const Coord = { Vec: [0.003 * n, 0.004 * n, 0, 0, 0, 0, 0, 0], Height: 0.001, Adjustment: 0.0005, Error: 1 };
+    await agent.api('PUT', '/v1/coordinate/update', { Node: `rack-${n}`, Coord });
+  }
+  const rows = page.locator('tbody tr');
+  const follow = (name: string) => page.getByRole('link', { name, exact: true }).click();
+
+  await open('/ui/dc1/nodes');
+  await page.getByLabel('Search nodes').fill('rack=');
+  await expect(rows).toHaveText([/rack-1/, /rack-2/]);
+  await register('rack-2', { Check: { Name: 'Disk space', Status: 'warning', Output: markup } });
+  await expect(rows).toHaveText([/rack-2.*Warning/, /rack-1/]);
+  await audit(page, 'nodes');
+
+  await follow('rack-2');
+  await expect(rows.locator('pre')).toHaveText(markup);
+  await expect(page.getByText('rack-2.node.dc1.consul')).toBeVisible();
+  await follow('Service instances');
+  await expect(rows).toHaveText([/storage.*Warning.*\[2001:db8::1\]:9000/]);
+  await follow('Metadata');
+  await expect(page.getByRole('region', { name: 'Metadata' })).toContainText(markup);
+  await follow('Round-trip times');
+  await expect(rows.filter({ hasText: 'rack-1' })).toContainText('8.00 ms');
+  await audit(page, 'node-rtt');
+  await agent.api('PUT', '/v1/catalog/deregister', { Node: 'rack-2' });
+  await expect(page.getByText('Node not found')).toBeVisible();
+
+  await open('/ui/nodes', await agent.tokenWith('node "rack-1" { policy = "read" }'));
+  await expect(rows).toHaveText([/rack-1/]);
+});
+
+test('invalidate a session and toggle node maintenance', async ({ page, open, agent }) => {
+  await open('/ui/dc1/nodes/client-1/lock-sessions');
+  const { ID } = await agent.api<{ ID: string }>('PUT', '/v1/session/create', { Name: markup, TTL: '1h', Behavior: 'delete' });
+  const button = (name: string) => page.getByRole('button', { name, exact: true });
+  const row = page.getByRole('row', { name: ID });
+  await row.getByRole('button').click();
+  await expect(page.getByRole('dialog')).toContainText(`${markup} will be deleted`);
+  await button('Cancel').click();
+  await audit(page, 'node-sessions');
+  expect(await agent.api('GET', `/v1/session/info/${ID}`)).toHaveLength(1);
+  await row.getByRole('button').click();
+  await button('Invalidate').click();
+  await expect(row).toHaveCount(0);
+  expect(await agent.api('GET', `/v1/session/info/${ID}`)).toEqual([]);
+
+  await button('Enable maintenance').click();
+  await page.getByLabel('Reason').fill('Kernel upgrade');
+  await button('Enable').click();
+  await expect(page.getByRole('note')).toContainText('Kernel upgrade');
+  await open('/ui/dc1/nodes?status=maintenance');
+  await page.getByRole('row', { name: 'Kernel upgrade' }).getByRole('link', { name: 'client-1' }).click();
+  await expect(page.getByRole('note')).toBeVisible();
+  await audit(page, 'node');
+  await button('Disable maintenance').click();
+  await button('Disable').click();
+  await expect(page.getByRole('note')).toHaveCount(0);
+  expect(await agent.api('GET', '/v1/agent/checks')).not.toHaveProperty('_node_maintenance');
+});

@@ -1,0 +1,155 @@
+import { execFileSync } from 'node:child_process';
+import { Agent } from './support/agent';
+import { audit, expect, markup, test } from './support/fixtures';
+
+const register = (
+  agent: Agent,
+  Node: string,
+  service: { Service: string; ID?: string; [field: string]: unknown },
+  Status = 'passing',
+) => {
+  const ID = service.ID ?? service.Service;
+  return agent.api('PUT', '/v1/catalog/register', {
+    Node,
+    Address: '192.0.2.10',
+    Service: { Port: 8080, ID, ...service },
+    Check: { CheckID: `ready:${ID}`, Name: 'Readiness', ServiceID: ID, Status, Output: markup },
+  });
+};
+
+test('browse from the live service list to an instance', async ({ page, open, agent }) => {
+  const web = { Service: 'shop-web', ID: "web/1 it's $HOME", Tags: ['v2', markup], Meta: { owner: markup } };
+  await register(agent, 'shop-1', { Service: 'shop-api' });
+  await register(agent, 'shop-1', web);
+  await register(agent, 'shop-2', { Service: 'shop-web', Tags: ['v1'] });
+  await register(agent, 'shop-1', {
+    Service: 'shop-web-proxy',
+    Kind: 'connect-proxy',
+    Proxy: {
+      DestinationServiceName: 'shop-web',
+      DestinationServiceID: web.ID,
+      Upstreams: [{ DestinationName: 'shop-api', LocalBindPort: 9191 }],
+    },
+  });
+  const rows = page.locator('tbody tr');
+  const follow = (name: string) => page.getByRole('link', { name, exact: true }).click();
+
+  await open('/ui/services');
+  await page.getByLabel('Search services').fill('shop-');
+  await expect(rows).toHaveText([/shop-api/, /shop-web.*In the mesh/]);
+  await register(agent, 'shop-1', web, 'critical');
+  await expect(rows).toHaveText([/shop-web.*1\scritical/, /shop-api/]);
+  await audit(page, 'services');
+  await page.getByLabel('Type').selectOption('connect-proxy');
+  await expect(rows).toHaveText([/shop-web-proxy/]);
+  await page.getByLabel('Type').selectOption('');
+  await page.getByLabel('Health').selectOption('critical');
+  await expect(rows).toHaveCount(1);
+
+  await follow('shop-web');
+  await expect(page.getByText('shop-web.service.dc1.consul', { exact: true })).toBeVisible();
+  await expect(rows).toContainText([`Readiness: ${markup}`, 'Passing']);
+  await audit(page, 'service');
+  await follow('Proxies');
+  await expect(rows).toHaveText([/shop-web-proxy/]);
+  await follow('Upstreams');
+  await expect(rows).toHaveText([/shop-api.*127.0.0.1:9191/]);
+  await follow('Tags and metadata');
+  await expect(rows.filter({ hasText: `owner=${markup}` })).toContainText('1 of 2');
+
+  await open('/ui/dc1/services/shop-web/unknown-tab');
+  await follow(web.ID);
+  await page.reload();
+  await expect(rows.locator('pre')).toHaveText([markup, markup]);
+  await audit(page, 'instance');
+  await page.emulateMedia({ colorScheme: 'dark' });
+  await page.setViewportSize({ width: 390, height: 800 });
+  await audit(page, 'instance-narrow');
+  await follow('Metadata');
+  await expect(page.getByRole('region', { name: 'Metadata' })).toContainText(markup);
+
+  await page.getByRole('button', { name: 'Enable maintenance' }).click();
+  const reason = `'; echo "$(echo x)"`;
+  await page.getByLabel('Reason').fill(reason);
+  await expect(page.locator('dialog pre')).toContainText('-reason');
+  await audit(page, 'maintenance-command');
+  const words = execFileSync('sh', ['-c', `printf '%s\\n' ${await page.locator('dialog pre').textContent()}`], {
+    encoding: 'utf8',
+  });
+  expect(words.trim().split('\n')).toEqual(['lictor', 'maint', '-enable', `-service=${web.ID}`, `-reason=${reason}`]);
+  await agent.api('PUT', '/v1/catalog/deregister', { Node: 'shop-1', ServiceID: web.ID });
+  await expect(page.getByText('Instance not found')).toBeVisible();
+});
+
+test('toggle maintenance of a local instance', async ({ page, open, agent }) => {
+  await agent.api('PUT', '/v1/agent/service/register', { Name: 'mailer', ID: 'mailer/1' });
+  const url = '/ui/dc1/services/mailer/instances/client-1/mailer%2F1/health-checks';
+  async function enable() {
+    await page.getByRole('button', { name: 'Enable maintenance' }).click();
+    await page.getByLabel('Reason').fill(markup);
+    await page.keyboard.press('Enter');
+  }
+  await open(url, await agent.tokenWith('service "mailer" { policy = "read" }\nnode_prefix "" { policy = "read" }'));
+  await enable();
+  await expect(page.getByRole('dialog')).toContainText('Permission denied');
+  await expect(page.getByLabel('Reason')).toHaveValue(markup);
+
+  await open(url);
+  await enable();
+  await expect(page.getByRole('note')).toContainText(markup);
+  expect(await agent.api('GET', '/v1/health/service/mailer?passing')).toEqual([]);
+  await open('/ui/dc1/services?status=maintenance');
+  await expect(page.getByRole('row', { name: 'mailer' })).toContainText(markup);
+  await expect(page.getByRole('row', { name: 'mailer' })).not.toContainText('critical');
+  await open(url);
+  await page.getByRole('button', { name: 'Disable maintenance' }).click();
+  await page.getByRole('button', { name: 'Disable', exact: true }).click();
+  await expect.poll(() => agent.api('GET', '/v1/health/service/mailer?passing')).toHaveLength(1);
+});
+
+test('gateways list their linked services', async ({ page, open, agent }) => {
+  await register(agent, 'edge-1', { Service: 'edge-db' }, 'warning');
+  await register(agent, 'edge-1', { Service: 'edge-in', Kind: 'ingress-gateway' });
+  await register(agent, 'edge-1', { Service: 'edge-out', Kind: 'terminating-gateway' });
+  const Services = [{ Name: 'edge-db' }];
+  await agent.api('PUT', '/v1/config', { Kind: 'ingress-gateway', Name: 'edge-in', Listeners: [{ Port: 5432, Services }] });
+  await agent.api('PUT', '/v1/config', { Kind: 'terminating-gateway', Name: 'edge-out', Services });
+  await open('/ui/dc1/services/edge-in/upstreams');
+  await expect(page.getByText('edge-db.ingress.dc1.consul:5432')).toBeVisible();
+  await audit(page, 'gateway');
+  await open('/ui/dc1/services/edge-out/services');
+  await expect(page.getByRole('row', { name: 'edge-db' })).toContainText('1 warning');
+});
+
+test('the list works when servers lack the summary query', async ({ page, open }) => {
+  await page.route('**/v1/internal/ui/services*', (route) =>
+    route.fulfill({ status: 501, body: 'unknown query "Summary.Services"' }),
+  );
+  await open('/ui/dc1/services');
+  await expect(page.getByRole('note')).toContainText('Upgrade every server');
+  await expect(page.getByRole('link', { name: 'consul', exact: true })).toBeVisible();
+});
+
+test('dashboard links escape the service name, without ACLs', async ({ page, open }) => {
+  const service = 'https://dashboard.invalid/{{Datacenter}}?service={{ Service.Name }}';
+  const agent = await Agent.start('dashboards', {
+    server: true,
+    bootstrap: true,
+    acl: {},
+    ui_config: { enabled: true, dashboard_url_templates: { service } },
+  });
+  try {
+    await agent.waitForNodes(1);
+    await register(agent, 'host', { Service: 'a&b/#$&' });
+    await open(`${agent.url}/ui/`, '');
+    await page.getByRole('link', { name: 'Services', exact: true }).click();
+    await page.getByRole('link', { name: 'a&b/#$&' }).click();
+    await expect(page.getByRole('link', { name: 'Open dashboard' })).toHaveAttribute(
+      'href',
+      'https://dashboard.invalid/dc1?service=a%26b%2F%23%24%26',
+    );
+    await expect(page.getByRole('row', { name: 'host' })).toContainText('Passing');
+  } finally {
+    await agent.stop();
+  }
+});
