@@ -20,7 +20,7 @@ const nodeColumn = { title: 'Node', cell: ({ Node }: Entry) => <a href={href('no
 
 export function ServicePage({ name, tab }: { name: string; tab?: string }) {
   const { query, instances, proxies } = useService(name);
-  const intentions = withParams(href('intentions'), { filter: name });
+  const intentions = withParams(href('intentions'), { search: name });
   useEffect(() => {
     if (tab === 'intentions') navigate(intentions, { replace: true });
   }, [tab, intentions]);
