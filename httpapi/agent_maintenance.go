@@ -21,6 +21,9 @@ func (h agentServiceHandler) nodeMaintenance(w http.ResponseWriter, r *http.Requ
 	if err != nil {
 		return nil, err
 	}
+	if err := h.checkTargetNode(r); err != nil {
+		return nil, err
+	}
 	return done(w, h.Maintain(r.Context(), on, parameters(r).Get("reason"), token(r)))
 }
 
@@ -37,7 +40,18 @@ func (h agentServiceHandler) serviceMaintenance(w http.ResponseWriter, r *http.R
 	if err := h.authorizeWrite(r, id); err != nil {
 		return nil, err
 	}
+	if err := h.checkTargetNode(r); err != nil {
+		return nil, err
+	}
 	return done(w, h.Services.SetServiceMaintenance(r.Context(), id, on, parameters(r).Get("reason"), token(r)))
+}
+
+// checkTargetNode rejects a request whose ?expect-node names another node, as can happen behind a load balancer.
+func (h agentServiceHandler) checkTargetNode(r *http.Request) error {
+	if node := parameters(r).Get("expect-node"); node != "" && !strings.EqualFold(node, h.Node) {
+		return &statusError{http.StatusConflict, "This agent is not node " + strconv.Quote(node) + ": connect to that node's agent directly"}
+	}
+	return nil
 }
 
 // enable reads ?enable, which must be there.

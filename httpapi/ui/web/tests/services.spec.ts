@@ -56,6 +56,8 @@ test('browse from the live service list to an instance', async ({ page, open, ag
   await expect(rows).toHaveText([/shop-api.*127.0.0.1:9191/]);
   await follow('Tags and metadata');
   await expect(rows.filter({ hasText: `owner=${markup}` })).toContainText('1 of 2');
+  await follow('View intentions');
+  await expect(page).toHaveURL(/\/dc1\/intentions\?search=shop-web$/);
 
   await open('/ui/dc1/services/shop-web/unknown-tab');
   await follow(web.ID);
@@ -93,6 +95,10 @@ test('toggle maintenance of a local instance', async ({ page, open, agent }) => 
   await enable();
   await expect(page.getByRole('dialog')).toContainText('Permission denied');
   await expect(page.getByLabel('Reason')).toHaveValue(markup);
+
+  for (const path of ['maintenance', 'service/maintenance/mailer%2F1']) {
+    await expect(agent.api('PUT', `/v1/agent/${path}?enable=true&expect-node=server-1`)).rejects.toThrow('409');
+  }
 
   await open(url);
   await enable();

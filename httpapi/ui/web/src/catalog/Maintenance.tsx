@@ -30,7 +30,7 @@ function MaintenanceDialog({ node, serviceID, enable, onClose }: Target & { enab
   const command = `lictor maint ${enable ? '-enable' : '-disable'}${flag('service', serviceID)}${flag('reason', reason)}`;
   async function apply() {
     const path = serviceID ? apiPath`/v1/agent/service/maintenance/${serviceID}` : '/v1/agent/maintenance';
-    await send(path, { method: 'PUT', params: { enable: String(enable), reason } });
+    await send(path, { method: 'PUT', params: { enable: String(enable), reason, 'expect-node': node } });
     toast(enable ? 'Maintenance enabled' : 'Maintenance disabled');
     onClose();
   }
