@@ -209,6 +209,7 @@ test('auth methods and binding rules', async ({ page, open, agent, provider }) =
   });
   expect(await page.content()).not.toContain('client-secret');
   await audit(page, 'auth-method');
+  page.on('dialog', (dialog) => void dialog.accept());
   await follow('operators');
   await expect(field('Bind name')).toHaveValue('operators');
   await remove('acls-method');
@@ -217,7 +218,6 @@ test('auth methods and binding rules', async ({ page, open, agent, provider }) =
   await field('Name').fill('acls-method');
   await button('Create').click();
   await expect(page.getByRole('alert')).toContainText('already exists');
-  page.once('dialog', (dialog) => void dialog.accept());
   await follow('Cancel');
   await follow('acls-method');
   await remove();
@@ -272,6 +272,28 @@ test('OIDC login and logout', async ({ page, open, agent, provider, browser }) =
   expect(await issued()).toHaveLength(1);
   await button('Log out').click();
   await expect.poll(issued).toEqual([]);
+});
+
+test('a secondary datacenter without token replication', async ({ page, open }) => {
+  const { button, field, create, account, logIn } = controls(page);
+  const server = { server: true, bootstrap_expect: 1 };
+  const primary = await Agent.start('primary', server);
+  await primary.waitForNodes(1);
+  const secondary = await Agent.start('secondary', { ...server, datacenter: 'dc2', retry_join_wan: [primary.wan] });
+  try {
+    await expect(() => primary.api('GET', '/v1/acl/policies?dc=dc2')).toPass();
+    await open(`${primary.url}/ui/dc2/acls/tokens/create`, '');
+    await account.getByRole('button', { name: 'Log in' }).click();
+    await logIn(rootToken);
+    await expect(account).toContainText('Initial Management Token');
+    await field('Description').fill('from dc2');
+    await create('from dc2');
+    await button('Show secret').click();
+    const token = await primary.api<Token>('GET', `/v1/acl/token/${page.url().split('/').pop()}`);
+    await expect(page.getByText(token.SecretID)).toBeVisible();
+  } finally {
+    await Promise.all([primary.stop(), secondary.stop()]);
+  }
 });
 
 test('ACLs disabled', async ({ page, open }) => {

@@ -8,7 +8,8 @@ export const loginOpen = signal(false);
 /** Holds the datacenter that issued the current token, if a login in this tab created it. */
 const issuerKey = 'lictor-token-issuer';
 
-export const isUnknownToken = (error?: APIError) => error?.status === 403 && error.message.includes('ACL not found');
+export const isUnknownToken = (error?: APIError) =>
+  error?.status === 403 && error.message.includes('ACL not found') && !error.message.includes('must be bootstrapped');
 
 /** Replaces the current token. `issuer` marks the new token as one to destroy on logout. */
 export function startSession(secret: string, issuer?: string) {

@@ -7,13 +7,14 @@ import { Form } from '../../components/Form';
 import { Card, Page } from '../../components/Page';
 import { ErrorNotice } from '../../components/States';
 import { toast } from '../../components/Toast';
-import { itemHref, itemPath, readItem, type Kind } from './kind';
+import { itemPath, readItem, type Kind } from './kind';
 import type { Item } from './types';
 
 export interface EditorProps<T extends Item> {
   kind: Kind<T>;
   creating: boolean;
   readOnly: boolean;
+  onCreated: (item: T) => void;
 }
 
 /** A replicated object has the same hash in every datacenter, but not the same index. */
@@ -22,7 +23,7 @@ const version = (item: Item) => item.Hash ?? item.ModifyIndex;
 /** The ACL API has no check-and-set, so this compares versions just before the write. */
 async function mayOverwrite(path: string, saved: Item, noun: string) {
   const current = await readItem<Item>(path);
-  if (!current) throw new Error(`This ${noun} no longer exists.`);
+  if (!current) throw new Error(`This ${noun} was deleted, or is not replicated to this datacenter.`);
   return (
     version(current) === version(saved) ||
     confirmAction({
@@ -33,7 +34,7 @@ async function mayOverwrite(path: string, saved: Item, noun: string) {
   );
 }
 
-export function ItemEditor<T extends Item>({ kind, initial, creating, readOnly }: EditorProps<T> & { initial: T }) {
+export function ItemEditor<T extends Item>({ kind, initial, creating, readOnly, onCreated }: EditorProps<T> & { initial: T }) {
   const [saved, setSaved] = useState(initial);
   const [draft, setDraft] = useState(initial);
   const saving = useAction();
@@ -50,7 +51,7 @@ export function ItemEditor<T extends Item>({ kind, initial, creating, readOnly }
     setSaved(result);
     setDraft((latest) => (latest === draft ? result : latest));
     toast(`${creating ? 'Created' : 'Saved'} ${kind.noun}`);
-    if (creating) navigate(kind.parent ? parent.href : itemHref(kind.plural, kind.id(result)));
+    if (creating) onCreated(result);
   }
 
   async function remove() {

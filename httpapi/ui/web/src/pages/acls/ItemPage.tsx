@@ -7,11 +7,12 @@ import { isMissing, itemPath } from './kind';
 import type { Item } from './types';
 
 /** Loads the object to edit or, when creating one, the object to clone. */
-export function ItemPage<T extends Item>({ id, ...props }: EditorProps<T> & { id: string | null }) {
+export function ItemPage<T extends Item>({ id, created, ...props }: EditorProps<T> & { id: string | null; created?: T }) {
   const { kind, creating } = props;
   const query = useQuery<T>(id && itemPath(kind.singular, id));
   if (!id) return <ItemEditor {...props} initial={kind.blank()} />;
-  if (query.data) return <ItemEditor {...props} initial={creating ? (kind.clone(query.data) ?? kind.blank()) : query.data} />;
+  const item = query.data ?? created;
+  if (item) return <ItemEditor {...props} initial={creating ? (kind.clone(item) ?? kind.blank()) : item} />;
   return (
     <Page title={id} breadcrumbs={[{ title: kind.title, href: href('acls', kind.plural) }]}>
       {isMissing(query.error) ? (

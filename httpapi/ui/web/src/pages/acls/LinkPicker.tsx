@@ -49,6 +49,7 @@ export function LinkPicker({
         )}
       </QueryState>
       <div class="tags">
+        {links.length === 0 && <small>None selected</small>}
         {links.map(({ ID, Name }) => (
           <a key={ID} class="badge info" href={itemHref(plural, ID)}>
             {Name}

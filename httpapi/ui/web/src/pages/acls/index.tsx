@@ -1,4 +1,5 @@
-import { href, route } from '../../app/router';
+import { useState } from 'preact/hooks';
+import { href, navigate, route, type Route } from '../../app/router';
 import type { SectionProps } from '../../app/sections';
 import { settings } from '../../app/settings';
 import { NotFound } from '../../components/States';
@@ -8,7 +9,7 @@ import { Disabled } from './Disabled';
 import { Explain } from './Explain';
 import { ItemList } from './ItemList';
 import { ItemPage } from './ItemPage';
-import type { Kind } from './kind';
+import { itemHref, type Kind } from './kind';
 import { policies } from './policies';
 import { roles } from './roles';
 import { SectionPage } from './SectionPage';
@@ -19,10 +20,26 @@ import './acls.css';
 
 function KindPages<T extends Item>({ kind, path: [, segment, subpage] }: SectionProps & { kind: Kind<T> }) {
   const readOnly = useReadOnly();
+  // A new object is shown from the write's response: a secondary datacenter replicates it later, or never.
+  const [created, setCreated] = useState<{ item: T; on: Route }>();
+  function showCreated(item: T) {
+    navigate(kind.parent?.(item).href ?? itemHref(kind.plural, kind.id(item)));
+    if (!kind.parent) setCreated({ item, on: route.peek() });
+  }
   if (segment) {
     const creating = segment === 'create' && !subpage;
     const id = creating ? route.value.query.get('from') : segment;
-    return <ItemPage key={`${kind.plural}/${creating}/${id}`} kind={kind} id={id} creating={creating} readOnly={readOnly} />;
+    return (
+      <ItemPage
+        key={`${kind.plural}/${creating}/${id}`}
+        kind={kind}
+        id={id}
+        creating={creating}
+        created={created?.on === route.value ? created.item : undefined}
+        onCreated={showCreated}
+        readOnly={readOnly}
+      />
+    );
   }
   return (
     <SectionPage
