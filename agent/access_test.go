@@ -34,7 +34,9 @@ import (
 	"lictor/internal/txn"
 	"lictor/internal/view"
 	"lictor/kv"
+	"lictor/kv/history"
 	"lictor/kv/replication"
+	"lictor/kv/revision"
 	"lictor/raftstore"
 	"lictor/raftstore/autopilot"
 )
@@ -481,6 +483,13 @@ func TestEveryMethodAsks(t *testing.T) {
 	add(query(catalog.UsageQuery, catalog.Count{}))
 	add(query(coordinate.NodesQuery, coordinate.Nodes{}))
 	add(query(coordinate.NodeQuery, coordinate.OneNode{Node: "secret-node"}))
+	add(method(history.EnableMethod, revision.Setting{Prefix: "secret/"}))
+	add(method(history.DisableMethod, history.Disable{Prefix: "secret/"}))
+	add(method(history.PurgeMethod, history.Purge{Key: "secret/key"}))
+	add(method(history.RollbackMethod, history.Rollback{Key: "secret/key", Revision: 1}))
+	add(query(history.GetQuery, history.Get{Key: "secret/key"}))
+	add(query(history.DeletedQuery, kv.List{}))
+	add(query(history.SettingsQuery, struct{}{}))
 	add(query(kv.GetQuery, kv.Get{Key: "secret/key"}))
 	add(query(kv.ListQuery, kv.List{Prefix: ""}))
 	add(query(kv.KeysQuery, kv.Keys{Prefix: ""}))
