@@ -71,6 +71,10 @@ test('every key name and URL form reaches its own key', async ({ page, open, age
   await button(page, 'Delete').click();
   await confirm(page, 'Delete');
   await expect.poll(() => stored(agent, 'odd/../odd/x')).toBeUndefined();
+  await link(page, 'Key/Value').click();
+  await button(page, 'Delete /').click();
+  await confirm(page, 'Delete');
+  await expect.poll(() => stored(agent, '/odd/x')).toBeUndefined();
   expect(await stored(agent, 'odd/x')).toBeDefined();
 });
 

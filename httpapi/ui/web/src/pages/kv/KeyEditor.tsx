@@ -43,7 +43,7 @@ export function KeyEditor({ name, entry, refresh }: { name: string; entry: Entry
     } finally {
       await refresh().catch(() => undefined); // the page reports read errors
     }
-    setEdit(undefined);
+    setEdit((latest) => (latest === edit ? undefined : latest)); // the user may have resumed typing during a slow write
     toast(`Saved ${name}`);
   }
   async function discard() {
@@ -93,7 +93,10 @@ export function KeyEditor({ name, entry, refresh }: { name: string; entry: Entry
           onClose={() => setReview(undefined)}
         >
           {overwrites && <div class="notice warning">Saving replaces a change that was made while you were editing.</div>}
-          {problem && <div class="notice warning">The value has a syntax error: {problem}</div>}
+          {!sameContent(entry, review.before) && !sameContent(entry, review.after) && (
+            <div class="notice warning">The key has just changed. Choose Cancel to compare or merge; your edit is kept.</div>
+          )}
+          {problem && <div class="notice warning">The value has a syntax error. {problem}</div>}
         </ReviewDialog>
       )}
     </>

@@ -1,18 +1,17 @@
-import { useMemo, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import { useAction } from '../../api/useAction';
-import { useQuery } from '../../api/useQuery';
 import { useQueryParam } from '../../app/router';
-import { matches, Search } from '../../components/Form';
-import { count } from '../../components/format';
+import { Search } from '../../components/Form';
 import { Empty, ErrorNotice, QueryState } from '../../components/States';
 import { Table } from '../../components/Table';
 import { confirmDeleteFolder, confirmDeleteKey } from './deletion';
 import { folderHref, keyHref } from './paths';
-import { kvPath, readEntry } from './store';
-import { treeRows, type TreeRow } from './tree';
+import { readEntry } from './store';
+import type { TreeRow } from './tree';
+import { useTree } from './useTree';
 
-async function remove({ path, keys }: TreeRow) {
-  if (keys) return confirmDeleteFolder(path);
+async function remove({ path, isFolder }: TreeRow) {
+  if (isFolder) return confirmDeleteFolder(path);
   const entry = await readEntry(path);
   return entry && confirmDeleteKey(entry);
 }
@@ -20,15 +19,15 @@ async function remove({ path, keys }: TreeRow) {
 function RowName({ row, open, onToggle }: { row: TreeRow; open: boolean; onToggle: () => void }) {
   return (
     <div class="kv-node" style={{ '--depth': row.depth }}>
-      {row.keys ? (
+      {row.isFolder ? (
         <button class="kv-toggle" aria-label={`Contents of ${row.path}`} aria-expanded={open} onClick={onToggle} />
       ) : (
         <span />
       )}
       <svg viewBox="0 0 16 16" aria-hidden="true">
-        <path d={row.keys ? 'M1.5 3h4.5l1.5 2h7v8h-13z' : 'M3.5 1.5h6l3 3v10h-9zM6 8h4M6 11h4'} />
+        <path d={row.isFolder ? 'M1.5 3h4.5l1.5 2h7v8h-13z' : 'M3.5 1.5h6l3 3v10h-9zM6 8h4M6 11h4'} />
       </svg>
-      <a class="kv-name" href={row.keys ? folderHref(row.path) : keyHref(row.path)}>
+      <a class="kv-name" href={row.isFolder ? folderHref(row.path) : keyHref(row.path)}>
         {row.label || '(value of this folder)'}
       </a>
     </div>
@@ -36,26 +35,18 @@ function RowName({ row, open, onToggle }: { row: TreeRow; open: boolean; onToggl
 }
 
 export function KeyTree({ folder }: { folder: string }) {
-  // A prefix watch would download every value, and the tree needs only names.
-  const query = useQuery<string[] | null>(kvPath(folder), { params: { keys: true }, blocking: true, optional: true });
   const [search, setSearch] = useQueryParam('filter');
   const [expanded, setExpanded] = useState<string[]>([]);
   const { run, error } = useAction();
-  const rows = useMemo((): TreeRow[] => {
-    const keys = query.data ?? [];
-    if (!search) return treeRows(folder, keys, expanded);
-    return keys
-      .map((path) => ({ path, label: path.slice(folder.length), depth: 0 }))
-      .filter(({ label }) => matches(search, label));
-  }, [query.data, folder, search, expanded]);
+  const query = useTree(folder, search, expanded);
   const toggle = (path: string) =>
-    setExpanded(expanded.includes(path) ? expanded.filter((p) => p !== path) : [...expanded, path]);
+    setExpanded(expanded.includes(path) ? expanded.filter((p) => !p.startsWith(path)) : [...expanded, path]);
   return (
     <>
       <Search label="Search this folder and its subfolders" value={search} onChange={setSearch} />
       <ErrorNotice error={error} />
       <QueryState query={query}>
-        {() => (
+        {(rows) => (
           <Table
             label="Keys"
             rows={rows}
@@ -72,7 +63,6 @@ export function KeyTree({ folder }: { folder: string }) {
                 title: 'Name',
                 cell: (row) => <RowName row={row} open={expanded.includes(row.path)} onToggle={() => toggle(row.path)} />,
               },
-              { title: 'Contents', class: 'end muted wide-only', cell: ({ keys }) => keys && count(keys.length, 'key') },
               {
                 title: 'Actions',
                 class: 'end kv-actions',

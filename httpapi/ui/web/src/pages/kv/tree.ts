@@ -2,24 +2,25 @@ export interface TreeRow {
   path: string;
   label: string;
   depth: number;
-  /** The keys in a folder and its subfolders. A key's row has none. */
-  keys?: string[];
+  isFolder?: boolean;
 }
 
 /** Lists a folder, subfolders first, with the contents of expanded subfolders. */
 export function treeRows(folder: string, keys: string[], expanded: string[], depth = 0): TreeRow[] {
-  const subfolders = new Map<string, string[]>();
+  const row = (path: string): TreeRow => ({ path, label: path.slice(folder.length), depth });
+  const subfolders = new Set<string>();
   const leaves: TreeRow[] = [];
   for (const key of keys) {
+    if (!key.startsWith(folder)) continue;
     const subfolder = key.slice(0, key.indexOf('/', folder.length) + 1);
-    if (!subfolder) leaves.push({ path: key, label: key.slice(folder.length), depth });
-    else if (subfolders.has(subfolder)) subfolders.get(subfolder)?.push(key);
-    else subfolders.set(subfolder, [key]);
+    if (subfolder) subfolders.add(subfolder);
+    else leaves.push(row(key));
   }
   return [...subfolders]
-    .flatMap(([path, contents]) => [
-      { path, label: path.slice(folder.length), depth, keys: contents },
-      ...(expanded.includes(path) ? treeRows(path, contents, expanded, depth + 1) : []),
+    .sort()
+    .flatMap((path) => [
+      { ...row(path), isFolder: true },
+      ...(expanded.includes(path) ? treeRows(path, keys, expanded, depth + 1) : []),
     ])
     .concat(leaves);
 }

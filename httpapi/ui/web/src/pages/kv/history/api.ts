@@ -2,7 +2,7 @@ import { APIError, request, send } from '../../../api/client';
 import { confirmAction } from '../../../components/Dialog';
 import { toast } from '../../../components/Toast';
 import { parseWithFlags } from '../flags';
-import { kvPath, type Entry } from '../store';
+import { kvPath, writeEntry, type Entry } from '../store';
 
 export interface Setting {
   Prefix: string;
@@ -40,7 +40,9 @@ export async function readHistory(key: string, index: number, signal: AbortSigna
   return { history, index: Number(response.headers.get('X-Consul-Index')) };
 }
 
-export async function rollBack({ Key, Index }: Revision, current: Entry | null) {
+export async function rollBack({ Key, Index, Value, Flags }: Revision, current: Entry | null) {
+  // The rollback endpoint is a plain write, which would remove the TTL and reset LockIndex.
+  if (current?.TTL || current?.Session) return writeEntry(Key, { Value: Value ?? '', Flags, TTL: current.TTL }, current);
   const params = { revision: Index, cas: current?.ModifyIndex ?? 0 };
   if (!(await request<boolean>(historyPath('rollback', Key), { method: 'PUT', params })))
     throw new APIError(409, `Not rolled back: ${Key} was changed in the meantime.`);
