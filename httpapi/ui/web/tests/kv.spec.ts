@@ -38,6 +38,12 @@ test('browse, search, create and delete keys', async ({ page, open, agent }) => 
   await expect(page.getByRole('dialog')).toContainText('3 keys');
   await confirm(page, 'Delete');
   await expect.poll(() => listKeys(agent, 'shop/')).toEqual([`shop/${markup}`, 'shop/dbx']);
+
+  await button(page, 'Delete shop/dbx').click();
+  await expect(page.getByRole('dialog')).toBeVisible();
+  await page.goBack();
+  await expect(page.getByRole('dialog')).toHaveCount(0);
+  expect(await stored(agent, 'shop/dbx')).toBeDefined();
 });
 
 test('every key name and URL form reaches its own key', async ({ page, open, agent }) => {

@@ -48,6 +48,12 @@ const pending = signal<Confirmation & { resolve: (confirmed: boolean) => void }>
 export const confirmAction = (confirmation: Confirmation) =>
   new Promise<boolean>((resolve) => (pending.value = { ...confirmation, resolve }));
 
+// Back and Forward cancel a confirmation. Its action could otherwise run in another datacenter.
+addEventListener('popstate', () => {
+  pending.value?.resolve(false);
+  pending.value = undefined;
+});
+
 export function ConfirmHost() {
   if (!pending.value) return null;
   const { title, detail, action, resolve } = pending.value;
