@@ -1,0 +1,57 @@
+import { audit, expect, markup, test } from './support/fixtures';
+import { button, confirm, link, maxFlags, stored } from './support/kv';
+
+test('enable history, compare, roll back, restore a deleted key, purge and disable', async ({ page, open, agent }) => {
+  const key = 'tracked/app.yaml';
+  const history = () => agent.api<{ Setting: unknown; Revisions: unknown[] }>('GET', `/v1/kv/${key}?history`);
+  await agent.api('PUT', `/v1/kv/${key}?flags=${maxFlags}`, 'replicas: 1\n');
+  const first = String((await stored(agent, key))?.ModifyIndex);
+  await open(`/ui/dc1/kv/${key}/edit`);
+  await link(page, 'History').click();
+  await link(page, 'history settings').click();
+  await button(page, 'Enable history').click();
+  await page.getByLabel('Revisions per key').fill('10');
+  await audit(page, 'kv-history-setting');
+  await confirm(page, 'Save');
+  await button(page, 'Edit tracked/').click();
+  await page.getByLabel('Total size').fill('0.5');
+  await confirm(page, 'Save');
+  expect((await history()).Setting).toMatchObject({ Prefix: 'tracked/', MaxRevisions: 10, MaxBytes: 512 << 10 });
+
+  await page.goBack();
+  await agent.api('PUT', `/v1/kv/${key}`, 'replicas: 2\n');
+  await agent.api('PUT', `/v1/kv/${key}?ttl=1h`, `replicas: 3\nbanner: ${markup}\n`);
+  const comparison = page.getByRole('region', { name: 'Compare' });
+  await expect(comparison).toContainText(markup);
+  await expect(comparison.getByRole('deletion')).toHaveText('replicas: 2');
+  await page.getByLabel('Compare from').selectOption(first);
+  await expect(comparison.getByRole('deletion')).toHaveText('replicas: 1');
+  await expect(comparison).toContainText(`${maxFlags} → 0`);
+  await expect(page.getByText('TTL 1h')).toBeVisible();
+  await audit(page, 'kv-history');
+  await button(page, `Roll back to revision ${first}`).click();
+  await confirm(page, 'Roll back');
+  expect(await stored(agent, key)).toMatchObject({ text: 'replicas: 1\n', Flags: maxFlags, TTL: '1h' });
+
+  await link(page, 'History settings').click();
+  await agent.api('DELETE', `/v1/kv/${key}`);
+  await expect(link(page, key)).toBeVisible();
+  await audit(page, 'kv-history-folder');
+  await link(page, key).click();
+  await button(page, `Restore to revision ${first}`).click();
+  await confirm(page, 'Restore');
+  expect(await stored(agent, key)).toMatchObject({ text: 'replicas: 1\n', Flags: maxFlags });
+
+  await button(page, 'Purge history').click();
+  await confirm(page, 'Purge');
+  await expect(page.locator('tbody tr')).toHaveCount(1);
+  await agent.api('DELETE', `/v1/kv/${key}`);
+  await link(page, 'History settings').click();
+  await expect(link(page, key)).toBeVisible();
+  await button(page, 'Purge history').click();
+  await confirm(page, 'Purge');
+  await expect(page.getByText('No deleted keys')).toBeVisible();
+  await button(page, 'Disable tracked/').click();
+  await confirm(page, 'Disable');
+  await expect.poll(history).toMatchObject({ Setting: null, Revisions: [] });
+});
