@@ -45,6 +45,10 @@ type holdingLog struct {
 
 // Fresh implements state.Log.
 func (h *holdingLog) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
+	// Clients use a server as soon as gossip announces it, and would report an empty catalog.
+	if opts.Consistency == state.Stale && h.DB().Untouched() {
+		opts = state.ReadOptions{}
+	}
 	if failsFast(ctx) {
 		return h.freshOrFail(ctx, opts)
 	}

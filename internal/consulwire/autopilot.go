@@ -9,7 +9,7 @@ import (
 )
 
 func autopilotGetConfiguration(ctx context.Context, a *Adapter, args *queryRequest) (autopilot.Config, error) {
-	return autopilot.GetConfigMethod.Call(ctx, a.Caller, args.header(), &args.options(a).ReadOptions)
+	return autopilot.GetConfigMethod.Call(ctx, a.Caller, args.header(), &args.options().ReadOptions)
 }
 
 type autopilotSetRequest struct {

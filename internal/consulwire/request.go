@@ -27,14 +27,12 @@ type queryRequest struct {
 	Filter            string
 }
 
-// options makes a stale read wait for a leader if this server has no state yet. Clients use a server as soon as gossip
-// announces it, and would report an empty catalog.
-func (r *queryRequest) options(a *Adapter) *view.Options {
+func (r *queryRequest) options() *view.Options {
 	o := &view.Options{Header: r.header(), MinIndex: r.MinQueryIndex, Wait: r.MaxQueryTime}
 	switch {
 	case r.RequireConsistent:
 		o.Consistency = state.Consistent
-	case r.AllowStale && !a.Views.Log.DB().Untouched():
+	case r.AllowStale:
 		o.Consistency = state.Stale
 	}
 	return o
@@ -50,7 +48,7 @@ type queryMeta struct {
 
 // query runs a possibly blocking query. The result is shared and must not be modified.
 func query[A comparable, R any](ctx context.Context, a *Adapter, r *queryRequest, q rpc.Query[A, R], args A) (result R, meta queryMeta, err error) {
-	answer, err := view.Read(ctx, a.Views, q, r.options(a), args)
+	answer, err := view.Read(ctx, a.Views, q, r.options(), args)
 	if err != nil {
 		return result, meta, err
 	}

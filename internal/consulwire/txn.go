@@ -131,7 +131,7 @@ func txnRead(ctx context.Context, a *Adapter, args *txnRequest) (txnReadReply, e
 	if err != nil {
 		return txnReadReply{}, err
 	}
-	response, err := txn.ReadMethod.Call(ctx, a.Caller, args.header(), &txn.Read{Ops: ops, ReadOptions: args.options(a).ReadOptions})
+	response, err := txn.ReadMethod.Call(ctx, a.Caller, args.header(), &txn.Read{Ops: ops, ReadOptions: args.options().ReadOptions})
 	return txnReadReply{toTxnReply(response.Results, response.Errors), queryMeta{
 		Index: response.Index, KnownLeader: response.KnownLeader, LastContact: response.LastContact,
 		ResultsFilteredByACLs: response.ResultsFilteredByACLs && args.Token != "",

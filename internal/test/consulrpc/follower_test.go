@@ -45,6 +45,9 @@ func TestServerWithoutStateNeverAnswersEmpty(t *testing.T) {
 				t.Errorf("%s: %v, %v", method, reply, err)
 			}
 		}
+		if status, body := s.TryHTTP("", "GET", "/v1/health/service/web?stale", ""); !strings.Contains(body, "No cluster leader") {
+			t.Errorf("stale HTTP read: %d %s", status, body)
+		}
 		c := dialGRPC(t, s)
 		c.wantStatus(c.subscribe("", "dc1").RecvMsg(new(emptypb.Empty)), codes.Unavailable, "No cluster leader")
 	}
