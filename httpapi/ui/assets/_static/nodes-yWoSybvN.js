@@ -1,1 +1,0 @@
-export{t as default}from"./index-2AAEsxMt.js";
