@@ -27,6 +27,8 @@ type bundle struct {
 	console *cli.Console
 	dir     string
 
+	progress *cli.Progress
+
 	self struct {
 		Config      struct{ NodeName, Datacenter, Version string }
 		DebugConfig struct {
@@ -35,12 +37,14 @@ type bundle struct {
 		}
 	}
 
-	mu     sync.Mutex // guards errors and console
+	mu     sync.Mutex // guards errors
 	errors []string
 }
 
 // record captures until the duration elapses or ctx is canceled, then saves the results.
 func (b *bundle) record(ctx context.Context) error {
+	b.progress = b.console.StartProgress(cli.Phase{Label: "Querying agent"})
+	defer b.progress.Stop()
 	if err := b.client.Get(ctx, "/v1/agent/self", nil, &b.self); err != nil {
 		return cli.Failf("Error querying target agent: %w", err)
 	}
@@ -50,7 +54,7 @@ func (b *bundle) record(ctx context.Context) error {
 		if err := b.mayProfile(ctx); err != nil {
 			profiles = false
 			b.failed("pprof", err)
-			b.console.Warnf("To capture profiles, set enable_debug on the agent or, with ACLs enabled, use a token with operator:read.\n")
+			b.progress.Fprintf(b.console.Err, "To capture profiles, set enable_debug on the agent or, with ACLs enabled, use a token with operator:read.\n")
 		}
 	}
 	dir, err := os.MkdirTemp(filepath.Dir(b.options.output), ".debug-")
@@ -60,17 +64,20 @@ func (b *bundle) record(ctx context.Context) error {
 	b.dir = dir
 	defer os.RemoveAll(dir)
 
-	b.console.Printf("Capturing %s of agent %s for %s, every %s.\n", &b.options.capture, b.self.Config.NodeName, b.options.duration, b.options.interval)
+	b.progress.Fprintf(b.console.Out, "Capturing %s of agent %s for %s, every %s.\n", &b.options.capture, b.self.Config.NodeName, b.options.duration, b.options.interval)
 	start := time.Now()
 	b.captureOnce(ctx)
 	b.oldLogs()
+	b.progress.Begin(cli.Phase{Label: "Capturing", Duration: b.options.duration})
 	b.captureChanges(ctx, profiles)
+	b.progress.Begin(cli.Phase{Label: "Writing archive"})
 	if err := b.index(start); err != nil {
 		return cli.Failf("Error writing index: %w", err)
 	}
 	if err := b.finish(); err != nil {
 		return cli.Failf("Error writing %s: %w", b.options.target(), err)
 	}
+	b.progress.Stop()
 	if ctx.Err() != nil {
 		b.console.Printf("Interrupted after %s.\n", time.Since(start).Round(time.Second))
 	}
@@ -215,7 +222,7 @@ func (b *bundle) failed(what string, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.errors = append(b.errors, fmt.Sprintf("%s: %s", what, err))
-	b.console.Warnf("Could not capture %s: %s\n", what, err)
+	b.progress.Fprintf(b.console.Err, "Could not capture %s: %s\n", what, err)
 }
 
 // index writes the capture's metadata.

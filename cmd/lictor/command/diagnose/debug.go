@@ -122,7 +122,7 @@ func (b *bundle) oldLogs() {
 	}
 	path := b.self.DebugConfig.Logging.LogFilePath
 	if path == "" {
-		b.console.Warnf("-since has no effect: the agent writes no log files.\n")
+		b.progress.Fprintf(b.console.Err, "-since has no effect: the agent writes no log files.\n")
 		return
 	}
 	if !strings.HasSuffix(path, string(filepath.Separator)) {

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"flag"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -14,6 +15,7 @@ import (
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/client"
 	"lictor/internal/keypath"
+	"lictor/kv"
 )
 
 // exportedEntry is an entry in the format of kv export and kv import.
@@ -39,9 +41,9 @@ func NewExport(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		entries, err := readTree(ctx, cl, prefix)
-		if err != nil {
-			return err
+		entries, err := downloadTree(ctx, c, cl, prefix)
+		if err != nil && !client.NotFound(err) {
+			return cli.Failf("Error querying Consul agent: %w", err)
 		}
 		exported := make([]exportedEntry, len(entries))
 		for i, e := range entries {
@@ -54,6 +56,23 @@ func NewExport(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		c.Printf("%s\n", text)
 		return nil
 	}
+}
+
+// downloadTree reads the entries under a prefix and shows its progress.
+func downloadTree(ctx context.Context, c *cli.Console, cl *client.Client, prefix string) ([]kv.Entry, error) {
+	progress := c.StartProgress(cli.Phase{Label: "Downloading keys", Unit: cli.Bytes})
+	defer progress.Stop()
+	r := client.Request{Method: http.MethodGet, Path: "/v1/kv/" + prefix, Query: url.Values{"recurse": {""}}}
+	res, err := cl.Do(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	defer res.Body.Close()
+	var entries []kv.Entry
+	if err := json.NewDecoder(progress.Reader(res.Body, cli.Phase{Label: "Decoding keys"})).Decode(&entries); err != nil {
+		return nil, fmt.Errorf("invalid response from %s: %w", r.Path, err)
+	}
+	return entries, nil
 }
 
 // NewImport implements "lictor kv import".
@@ -94,11 +113,14 @@ func NewImport(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := resolveImport(ctx, c, cl, *prefix, entries); err != nil {
 			return err
 		}
+		progress := c.StartProgress(cli.Phase{Label: "Importing keys", Unit: cli.Items, Total: int64(len(entries))})
+		defer progress.Stop()
 		for i, e := range entries {
 			if err := importEntry(ctx, cl, &e, values[i]); err != nil {
 				return err
 			}
-			c.Printf("Imported: %s\n", e.Key)
+			progress.Add(1)
+			progress.Fprintf(c.Out, "Imported: %s\n", e.Key)
 		}
 		return nil
 	}

@@ -68,12 +68,16 @@ func NewSave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 				return err
 			}
 		}
+		progress := c.StartProgress(cli.Phase{Label: "Creating snapshot"})
+		defer progress.Stop()
 		res, err := cl.Do(ctx, request)
 		if err != nil {
 			return cli.Failf("Error saving snapshot: %w", err)
 		}
 		defer res.Body.Close()
-		index, err := saveVerified(name, *format, res.Body)
+		progress.Begin(cli.Phase{Label: "Downloading snapshot", Unit: cli.Bytes, Total: res.ContentLength})
+		index, err := saveVerified(name, *format, progress.Reader(res.Body, cli.Phase{Label: "Verifying snapshot"}))
+		progress.Stop()
 		if err != nil {
 			return err
 		}
@@ -151,7 +155,17 @@ func NewRestore(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		res, err := cl.Do(ctx, client.Request{Method: http.MethodPut, Path: "/v1/snapshot", Body: file})
+		upload := cli.Phase{Label: "Uploading snapshot", Unit: cli.Bytes}
+		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
+			upload.Total = info.Size()
+		}
+		progress := c.StartProgress(upload)
+		body := struct {
+			io.Reader
+			io.Closer
+		}{progress.Reader(file, cli.Phase{Label: "Restoring snapshot"}), file}
+		res, err := cl.Do(ctx, client.Request{Method: http.MethodPut, Path: "/v1/snapshot", Body: body})
+		progress.Stop()
 		if err != nil {
 			return cli.Failf("Error restoring snapshot: %w", err)
 		}
