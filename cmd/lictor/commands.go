@@ -22,6 +22,8 @@ func commands() []cli.Command {
 		{Name: "agent", Args: "[flags]", About: "Run a server or client agent.",
 			Example: "lictor agent -dev", New: newAgentCommand, Daemon: true},
 		{Name: "version", Args: "[flags]", About: "Print the version.", Example: "lictor version -format=json", New: newVersion},
+		{Name: "man-pages", Args: "DIRECTORY", About: "Write a man page for each command to a directory.",
+			Example: "lictor man-pages /usr/local/share/man/man1", New: newManPages, Files: true},
 		{Name: "validate", Args: "[flags] FILE-OR-DIRECTORY...", About: "Validate configuration files without starting an agent. Also loads the certificates and keys they refer to.",
 			Example: "lictor validate /etc/lictor.d", New: newValidate, Files: true},
 		{Name: "info", Args: "[flags]", About: "Print the agent's runtime statistics.", Example: "lictor info", New: cluster.NewInfo},

@@ -4,16 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"flag"
-	"runtime/debug"
 
 	"lictor/cmd/lictor/cli"
 )
 
-// The Consul version that Lictor is compatible with, and Lictor's own version.
-const (
-	consulVersion = "1.21.4"
-	lictorVersion = "0.1.0"
-)
+// consulVersion is the Consul version that Lictor is compatible with and reports to clients.
+const consulVersion = "1.21.4"
 
 // protocols holds the supported protocol versions, in Consul's numbering.
 type protocols struct{ Default, Min, Max int }
@@ -24,6 +20,8 @@ type versionReport struct {
 	Prerelease string
 	BuildDate  string
 	RPC        protocols
+
+	LictorVersion string
 }
 
 // newVersion implements "lictor version".
@@ -33,7 +31,7 @@ func newVersion(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 }
 
 func writeVersion(c *cli.Console, format string) error {
-	v := versionReport{Version: consulVersion, RPC: protocols{Default: 2, Min: 2, Max: 3}}
+	v := versionReport{Version: consulVersion, RPC: protocols{Default: 2, Min: 2, Max: 3}, LictorVersion: lictorVersion}
 	v.Revision, v.BuildDate = revision()
 	switch format {
 	case "json":
@@ -50,22 +48,4 @@ func writeVersion(c *cli.Console, format string) error {
 	c.Printf("Protocol %d spoken by default, understands %d to %d (agent will automatically use protocol >%d when speaking to compatible agents)\n",
 		v.RPC.Default, v.RPC.Min, v.RPC.Max, v.RPC.Default)
 	return nil
-}
-
-// revision is the commit that this binary was built from, and its time.
-func revision() (commit, date string) {
-	date = "1970-01-01T00:00:01Z"
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "", date
-	}
-	for _, s := range info.Settings {
-		switch s.Key {
-		case "vcs.revision":
-			commit = s.Value[:min(8, len(s.Value))]
-		case "vcs.time":
-			date = s.Value
-		}
-	}
-	return commit, date
 }
