@@ -1,5 +1,11 @@
 GO ?= go
 BIN := bin/lictor
+PREFIX ?= /usr/local
+PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 freebsd/amd64 windows/amd64
+VERSION := $(shell sed -n 's/.*lictorVersion = "\(.*\)"/\1/p' cmd/lictor/buildinfo.go)
+COMMIT := $(shell test -e .git && git rev-parse HEAD 2>/dev/null)
+DATE := $(shell test -e .git && git log -1 --no-show-signature --format=%cI 2>/dev/null)
+GO_LDFLAGS = -s -w -X main.lictorVersion=$(VERSION) -X main.buildCommit=$(COMMIT) -X main.buildDate=$(DATE)
 WEB := httpapi/ui/web
 WEB_DEPS := $(WEB)/node_modules/.package-lock.json
 # The release that upgrades are tested from. Set LICTOR_RELEASED to its binary in a checkout without git history.
@@ -7,10 +13,20 @@ RELEASE := ef655cd
 LICTOR_RELEASED ?= bin/lictor-$(RELEASE)
 UPGRADE_TEST = LICTOR_RELEASED='$(abspath $(LICTOR_RELEASED))' $(GO) test -v -count=1 -tags upgrade -timeout 20m ./internal/test/upgrade
 
-.PHONY: build run cluster federation test race check check-generated cross ui ui-check ui-test upgrade-test upgrade-fixtures migration-test bench fuzz crash chaos federation-test soak siege sim fleet clean
+.PHONY: install uninstall dist dist-test
+.PHONY: build run cluster federation test race check check-generated ui ui-check ui-test upgrade-test upgrade-fixtures migration-test bench fuzz crash chaos federation-test soak siege sim fleet clean
 
 build: ## build a static, stripped binary in bin/
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o $(BIN) ./cmd/lictor
+	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(GO_LDFLAGS)' -o $(BIN) ./cmd/lictor
+# sudo usually drops Go from PATH. In that case, install the binary that `make build` left.
+install: $(if $(shell command -v $(GO) 2>/dev/null),build) ## install the binary, man pages, completions and systemd unit; honours PREFIX and DESTDIR
+	DESTDIR='$(DESTDIR)' PREFIX='$(PREFIX:~/%=$(HOME)/%)' dist/install $(BIN)
+uninstall: ## remove the installed files; keeps configuration and data
+	DESTDIR='$(DESTDIR)' PREFIX='$(PREFIX:~/%=$(HOME)/%)' dist/install -u
+dist: build ## build archives, deb and rpm packages and checksums in bin/dist for PLATFORMS
+	GO='$(GO)' GO_LDFLAGS='$(GO_LDFLAGS)' VERSION='$(VERSION)' dist/release $(PLATFORMS)
+dist-test: dist ## test the release files, and installing the last commit from source; needs dpkg and unzip, and root and rpm for all tests
+	PLATFORMS='$(PLATFORMS)' $(GO) test -v -count=1 -tags dist -timeout 20m ./internal/test/install
 run: build ## run an in-memory development server on Consul's ports
 	$(BIN) agent -dev -log-level=info
 cluster: build ## run three servers and a client on loopback
@@ -27,8 +43,6 @@ check: ## gofmt, vet, staticcheck, errorlint
 	.ci/lint
 check-generated: ## fail if go generate would change a file
 	.ci/generated
-cross: ## compile for the other supported platforms
-	.ci/cross
 ui: $(WEB_DEPS) ## rebuild the committed web UI assets; needs Node.js 20.19 or later
 	cd $(WEB) && npm run build
 ui-check: $(WEB_DEPS) ## type-check and lint the web UI, and fail if its assets are out of date

@@ -1,0 +1,31 @@
+# nfpm configuration. Sources are relative to the staging directory of dist/release.
+name: lictor
+arch: ${ARCH}
+version: ${PACKAGE_VERSION}
+maintainer: ${MAINTAINER}
+section: net
+license: Apache-2.0
+description: |-
+  Service discovery, health checks, DNS and key/value store
+  Lictor implements the HTTP API, DNS names, configuration and CLI of Consul.
+recommends: [ca-certificates]
+overrides:
+  rpm: {depends: [/bin/sh, /usr/sbin/useradd]}
+deb: {predepends: [passwd]}
+rpm: {buildhost: localhost}
+scripts:
+  preinstall: preinstall
+  postinstall: postinstall
+  preremove: preremove
+  postremove: postremove
+contents:
+  - {src: usr/bin/lictor, dst: /usr/bin/lictor}
+  - {src: usr/lib/systemd/system/lictor.service, dst: /usr/lib/systemd/system/lictor.service}
+  - {src: usr/share/man/man1/*, dst: /usr/share/man/man1/}
+  - {src: usr/share/bash-completion/completions/lictor, dst: /usr/share/bash-completion/completions/lictor}
+  - {src: usr/share/fish/vendor_completions.d/lictor.fish, dst: /usr/share/fish/vendor_completions.d/lictor.fish}
+  - {src: usr/share/zsh/site-functions/_lictor, dst: /usr/share/zsh/vendor-completions/_lictor, packager: deb}
+  - {src: usr/share/zsh/site-functions/_lictor, dst: /usr/share/zsh/site-functions/_lictor, packager: rpm}
+  - {src: LICENSE, dst: /usr/share/doc/lictor/copyright, file_info: {mode: 0644}}
+  - {dst: /etc/lictor.d, type: dir, file_info: {mode: 0750, group: lictor}}
+  - {src: 00-defaults.hcl, dst: /etc/lictor.d/00-defaults.hcl, type: config|noreplace, file_info: {mode: 0640, group: lictor}}

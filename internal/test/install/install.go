@@ -1,0 +1,2 @@
+// Package install tests `make install` and the release files in bin/dist. Run it with `make dist-test`.
+package install
