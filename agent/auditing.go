@@ -41,9 +41,9 @@ func (t *auditTrail) openAudit() error {
 	return nil
 }
 
-// countAudit returns a function that counts audit records. The metric is created on first use.
+// countAudit returns a function that counts audit records. The metric starts at zero, so that alerts see its first increase.
 func (t *auditTrail) countAudit(name string) func() {
-	return func() { t.Metrics.Counter(name).Inc() }
+	return t.Metrics.Counter(name).Inc
 }
 
 // auditSinks returns the configured audit sinks.

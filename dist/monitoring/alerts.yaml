@@ -1,0 +1,145 @@
+# Prometheus alert rules. They expect the target labels in prometheus.yaml.
+groups:
+  - name: lictor
+    rules:
+      - alert: LictorAgentDown
+        expr: up{job="lictor"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Prometheus cannot scrape {{ $labels.instance }}"
+          description: Check the agent and the scrape token.
+      - alert: LictorNoLeader
+        expr: max by (dc) (consul_server_isLeader{job="lictor"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.dc }} has no Raft leader"
+          description: Writes fail. Run lictor troubleshoot leader.
+      - alert: LictorDatacenterDown
+        expr: count by (dc) (up{job="lictor"}) unless count by (dc) (consul_server_isLeader{job="lictor"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "No server in {{ $labels.dc }} reports metrics"
+          description: Check the servers, the scrape token and telemetry.disable_hostname.
+      - alert: LictorServerUnhealthy
+        expr: min by (dc) (consul_autopilot_healthy{job="lictor"}) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A server in {{ $labels.dc }} is unhealthy"
+          description: Run lictor operator autopilot state.
+      - alert: LictorNoFailureTolerance
+        expr: max by (dc) (consul_autopilot_failure_tolerance{job="lictor"}) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "One more server failure loses the quorum in {{ $labels.dc }}"
+          description: Repair or add a server.
+      - alert: LictorLeaderFlapping
+        expr: sum by (dc) (resets(consul_server_isLeader{job="lictor"}[15m])) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.dc }} lost its leader more than 3 times in 15 minutes"
+          description: Check server CPU, disks and network.
+      - alert: LictorSlowCommits
+        expr: rate(consul_raft_commitTime_sum{job="lictor"}[5m]) / rate(consul_raft_commitTime_count{job="lictor"}[5m]) > 200
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Raft commits on {{ $labels.instance }} average over 200 ms"
+          description: Check disk latency and the network between servers.
+      - alert: LictorRPCFailures
+        expr: rate(consul_client_rpc_failed{job="lictor"}[5m]) / rate(consul_client_rpc{job="lictor"}[5m]) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Over 5% of RPCs from {{ $labels.instance }} fail"
+          description: Check the agent log and its connections to the servers.
+      - alert: LictorRateLimited
+        expr: sum by (dc, job, instance) (rate(consul_rpc_rate_limit_exceeded{job="lictor"}[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Requests to {{ $labels.instance }} exceed a rate limit"
+          description: Find the caller or raise limits.request_limits.
+      - alert: LictorCrossDatacenterLoadShed
+        expr: rate(consul_rpc_cross_dc_shed{job="lictor"}[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} sheds requests to another datacenter"
+          description: Check the WAN link and the remote servers.
+      - alert: LictorCertificateExpiring
+        expr: consul_agent_tls_cert_expiry{job="lictor"} < 6 * 3600
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The TLS certificate of {{ $labels.instance }} expires within 6 hours"
+          description: Renew the certificate and reload the agent.
+      - alert: LictorServerCertificateExpiring
+        expr: consul_agent_tls_cert_expiry{job="lictor"} < 14 * 86400 and on (dc, instance) consul_server_isLeader{job="lictor"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The TLS certificate of server {{ $labels.instance }} expires within 14 days"
+          description: Renew the certificate and reload the agent.
+      - alert: LictorRootCAExpiring
+        expr: min by (dc) (consul_mesh_active_root_ca_expiry{job="lictor"}) < 30 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The mesh root CA of {{ $labels.dc }} expires within 30 days"
+          description: Rotate it with lictor connect ca set-config.
+      - alert: LictorBackupFailing
+        expr: increase(consul_snapshot_agent_failures{job="lictor"}[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Scheduled snapshots failed on {{ $labels.instance }} in the last hour"
+          description: Read the check output of the consul-snapshot service.
+      - alert: LictorBackupStale
+        expr: min by (dc) (consul_snapshot_agent_age{job="lictor"}) > 26 * 3600
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The newest snapshot of {{ $labels.dc }} is over 26 hours old"
+          description: Read the check output of the consul-snapshot service.
+      - alert: LictorReplicationFailing
+        expr: >-
+          consul_leader_replication_acl_policies_status{job="lictor"} == 0
+          or consul_leader_replication_acl_roles_status{job="lictor"} == 0
+          or consul_leader_replication_acl_tokens_status{job="lictor"} == 0
+          or consul_leader_replication_config_entries_status{job="lictor"} == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "ACL or config entry replication fails on {{ $labels.instance }}"
+          description: Check the replication token and the primary datacenter.
+      - alert: LictorKVReplicationFailing
+        expr: rate(consul_kv_replication_failures{job="lictor"}[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "KV replication fails on {{ $labels.instance }}"
+          description: Run lictor operator kv-replication.
+      - alert: LictorKVReplicationBehind
+        expr: consul_kv_replication_behind_seconds{job="lictor"} > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "KV replication on {{ $labels.instance }} is over 15 minutes behind"
+          description: Run lictor operator kv-replication.
+      - alert: LictorAuditRecordsLost
+        expr: increase(consul_audit_lost{job="lictor"}[15m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} dropped audit records"
+          description: Check the audit sink and its disk.
+      - alert: LictorFileDescriptorsLow
+        expr: process_open_fds{job="lictor"} / process_max_fds{job="lictor"} > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses over 80% of its file descriptors"
+          description: Raise the limit or find the client that holds the connections.

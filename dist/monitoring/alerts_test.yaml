@@ -1,0 +1,296 @@
+# promtool test rules alerts_test.yaml
+# Each alert must fire for the datacenter "bad" only, and not before its pending period ends.
+rule_files: [alerts.yaml]
+tests:
+  - name: AgentDown
+    interval: 1m
+    input_series:
+      - {series: 'up{job="lictor", dc="bad", instance="a"}', values: 0x60}
+      - {series: 'up{job="lictor", dc="good", instance="a"}', values: 1x60}
+    alert_rule_test:
+      - {alertname: LictorAgentDown, eval_time: 1m}
+      - alertname: LictorAgentDown
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad, job: lictor, instance: a}
+            exp_annotations:
+              summary: Prometheus cannot scrape a
+              description: Check the agent and the scrape token.
+  - name: NoLeader
+    interval: 1m
+    input_series:
+      - {series: 'consul_server_isLeader{job="lictor", dc="bad", instance="a"}', values: 0x60}
+      - {series: 'consul_server_isLeader{job="lictor", dc="good", instance="a"}', values: 1x60}
+      - {series: 'consul_server_isLeader{job="lictor", dc="bad", instance="b"}', values: 0x60}
+      - {series: 'consul_server_isLeader{job="lictor", dc="good", instance="b"}', values: 0x60}
+    alert_rule_test:
+      - {alertname: LictorNoLeader, eval_time: 0m}
+      - alertname: LictorNoLeader
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, dc: bad}
+            exp_annotations:
+              summary: bad has no Raft leader
+              description: Writes fail. Run lictor troubleshoot leader.
+  - name: DatacenterDown
+    interval: 1m
+    input_series:
+      - {series: 'up{job="lictor", dc="bad", instance="a"}', values: 0x60}
+      - {series: 'up{job="lictor", dc="good", instance="a"}', values: 1x60}
+      - {series: 'consul_server_isLeader{job="lictor", dc="good", instance="a"}', values: 1x60}
+    alert_rule_test:
+      - {alertname: LictorDatacenterDown, eval_time: 1m}
+      - alertname: LictorDatacenterDown
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, dc: bad}
+            exp_annotations:
+              summary: No server in bad reports metrics
+              description: Check the servers, the scrape token and telemetry.disable_hostname.
+  - name: ServerUnhealthy
+    interval: 1m
+    input_series:
+      - {series: 'consul_autopilot_healthy{job="lictor", dc="bad", instance="a"}', values: 0x60}
+      - {series: 'consul_autopilot_healthy{job="lictor", dc="good", instance="a"}', values: 1x60}
+    alert_rule_test:
+      - {alertname: LictorServerUnhealthy, eval_time: 4m}
+      - alertname: LictorServerUnhealthy
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad}
+            exp_annotations:
+              summary: A server in bad is unhealthy
+              description: Run lictor operator autopilot state.
+  - name: NoFailureTolerance
+    interval: 1m
+    input_series:
+      - {series: 'consul_autopilot_failure_tolerance{job="lictor", dc="bad", instance="a"}', values: 0x60}
+      - {series: 'consul_autopilot_failure_tolerance{job="lictor", dc="good", instance="a"}', values: 1x60}
+    alert_rule_test:
+      - {alertname: LictorNoFailureTolerance, eval_time: 9m}
+      - alertname: LictorNoFailureTolerance
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad}
+            exp_annotations:
+              summary: One more server failure loses the quorum in bad
+              description: Repair or add a server.
+  - name: LeaderFlapping
+    interval: 1m
+    input_series:
+      - {series: 'consul_server_isLeader{job="lictor", dc="bad", instance="a"}', values: 1x20 0 1 0 1 0 1 0 1x30}
+      - {series: 'consul_server_isLeader{job="lictor", dc="good", instance="a"}', values: 1x20 0x40}
+    alert_rule_test:
+      - {alertname: LictorLeaderFlapping, eval_time: 0m}
+      - alertname: LictorLeaderFlapping
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad}
+            exp_annotations:
+              summary: bad lost its leader more than 3 times in 15 minutes
+              description: Check server CPU, disks and network.
+  - name: SlowCommits
+    interval: 1m
+    input_series:
+      - {series: 'consul_raft_commitTime_sum{job="lictor", dc="bad", instance="a"}', values: 0+300x60}
+      - {series: 'consul_raft_commitTime_sum{job="lictor", dc="good", instance="a"}', values: 0+100x60}
+      - {series: 'consul_raft_commitTime_count{job="lictor", dc="bad", instance="a"}', values: 0+1x60}
+      - {series: 'consul_raft_commitTime_count{job="lictor", dc="good", instance="a"}', values: 0+1x60}
+    alert_rule_test:
+      - {alertname: LictorSlowCommits, eval_time: 9m}
+      - alertname: LictorSlowCommits
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad, job: lictor, instance: a}
+            exp_annotations:
+              summary: Raft commits on a average over 200 ms
+              description: Check disk latency and the network between servers.
+  - name: RPCFailures
+    interval: 1m
+    input_series:
+      - {series: 'consul_client_rpc_failed{job="lictor", dc="bad", instance="a"}', values: 0+10x60}
+      - {series: 'consul_client_rpc_failed{job="lictor", dc="good", instance="a"}', values: 0+1x60}
+      - {series: 'consul_client_rpc{job="lictor", dc="bad", instance="a"}', values: 0+100x60}
+      - {series: 'consul_client_rpc{job="lictor", dc="good", instance="a"}', values: 0+100x60}
+    alert_rule_test:
+      - {alertname: LictorRPCFailures, eval_time: 9m}
+      - alertname: LictorRPCFailures
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad, job: lictor, instance: a}
+            exp_annotations:
+              summary: Over 5% of RPCs from a fail
+              description: Check the agent log and its connections to the servers.
+  - name: RateLimited
+    interval: 1m
+    input_series:
+      - {series: 'consul_rpc_rate_limit_exceeded{job="lictor", dc="bad", instance="a"}', values: 0+60x60}
+      - {series: 'consul_rpc_rate_limit_exceeded{job="lictor", dc="good", instance="a"}', values: 5x60}
+    alert_rule_test:
+      - {alertname: LictorRateLimited, eval_time: 9m}
+      - alertname: LictorRateLimited
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad, job: lictor, instance: a}
+            exp_annotations:
+              summary: Requests to a exceed a rate limit
+              description: Find the caller or raise limits.request_limits.
+  - name: CrossDatacenterLoadShed
+    interval: 1m
+    input_series:
+      - {series: 'consul_rpc_cross_dc_shed{job="lictor", dc="bad", instance="a"}', values: 0+60x60}
+      - {series: 'consul_rpc_cross_dc_shed{job="lictor", dc="good", instance="a"}', values: 5x60}
+    alert_rule_test:
+      - {alertname: LictorCrossDatacenterLoadShed, eval_time: 9m}
+      - alertname: LictorCrossDatacenterLoadShed
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad, job: lictor, instance: a}
+            exp_annotations:
+              summary: a sheds requests to another datacenter
+              description: Check the WAN link and the remote servers.
+  - name: CertificateExpiring
+    interval: 1m
+    input_series:
+      - {series: 'consul_agent_tls_cert_expiry{job="lictor", dc="bad", instance="a"}', values: 3600x60}
+      - {series: 'consul_agent_tls_cert_expiry{job="lictor", dc="good", instance="a"}', values: 86400x60}
+    alert_rule_test:
+      - {alertname: LictorCertificateExpiring, eval_time: 4m}
+      - alertname: LictorCertificateExpiring
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, dc: bad, job: lictor, instance: a}
+            exp_annotations:
+              summary: The TLS certificate of a expires within 6 hours
+              description: Renew the certificate and reload the agent.
+  - name: ServerCertificateExpiring
+    interval: 1m
+    input_series:
+      - {series: 'consul_agent_tls_cert_expiry{job="lictor", dc="bad", instance="a"}', values: 86400x60}
+      - {series: 'consul_agent_tls_cert_expiry{job="lictor", dc="good", instance="a"}', values: 86400x60}
+      - {series: 'consul_server_isLeader{job="lictor", dc="bad", instance="a"}', values: 0x60}
+    alert_rule_test:
+      - {alertname: LictorServerCertificateExpiring, eval_time: 4m}
+      - alertname: LictorServerCertificateExpiring
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad, job: lictor, instance: a}
+            exp_annotations:
+              summary: The TLS certificate of server a expires within 14 days
+              description: Renew the certificate and reload the agent.
+  - name: RootCAExpiring
+    interval: 1m
+    input_series:
+      - {series: 'consul_mesh_active_root_ca_expiry{job="lictor", dc="bad", instance="a"}', values: 86400x60}
+      - {series: 'consul_mesh_active_root_ca_expiry{job="lictor", dc="good", instance="a"}', values: 8640000x60}
+    alert_rule_test:
+      - {alertname: LictorRootCAExpiring, eval_time: 4m}
+      - alertname: LictorRootCAExpiring
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad}
+            exp_annotations:
+              summary: The mesh root CA of bad expires within 30 days
+              description: Rotate it with lictor connect ca set-config.
+  - name: BackupFailing
+    interval: 1m
+    input_series:
+      - {series: 'consul_snapshot_agent_failures{job="lictor", dc="bad", instance="a"}', values: 0+60x60}
+      - {series: 'consul_snapshot_agent_failures{job="lictor", dc="good", instance="a"}', values: 5x60}
+    alert_rule_test:
+      - {alertname: LictorBackupFailing, eval_time: 0m}
+      - alertname: LictorBackupFailing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad, job: lictor, instance: a}
+            exp_annotations:
+              summary: Scheduled snapshots failed on a in the last hour
+              description: Read the check output of the consul-snapshot service.
+  - name: BackupStale
+    interval: 1m
+    input_series:
+      - {series: 'consul_snapshot_agent_age{job="lictor", dc="bad", instance="a"}', values: 100000x60}
+      - {series: 'consul_snapshot_agent_age{job="lictor", dc="good", instance="a"}', values: 3600x60}
+    alert_rule_test:
+      - {alertname: LictorBackupStale, eval_time: 4m}
+      - alertname: LictorBackupStale
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, dc: bad}
+            exp_annotations:
+              summary: The newest snapshot of bad is over 26 hours old
+              description: Read the check output of the consul-snapshot service.
+  - name: ReplicationFailing
+    interval: 1m
+    input_series:
+      - {series: 'consul_leader_replication_acl_policies_status{job="lictor", dc="bad", instance="a"}', values: 1x60}
+      - {series: 'consul_leader_replication_acl_policies_status{job="lictor", dc="good", instance="a"}', values: 1x60}
+      - {series: 'consul_leader_replication_config_entries_status{job="lictor", dc="bad", instance="a"}', values: 0x60}
+      - {series: 'consul_leader_replication_config_entries_status{job="lictor", dc="good", instance="a"}', values: 1x60}
+    alert_rule_test:
+      - {alertname: LictorReplicationFailing, eval_time: 9m}
+      - alertname: LictorReplicationFailing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad, job: lictor, instance: a}
+            exp_annotations:
+              summary: ACL or config entry replication fails on a
+              description: Check the replication token and the primary datacenter.
+  - name: KVReplicationFailing
+    interval: 1m
+    input_series:
+      - {series: 'consul_kv_replication_failures{job="lictor", dc="bad", instance="a"}', values: 0+60x60}
+      - {series: 'consul_kv_replication_failures{job="lictor", dc="good", instance="a"}', values: 5x60}
+    alert_rule_test:
+      - {alertname: LictorKVReplicationFailing, eval_time: 9m}
+      - alertname: LictorKVReplicationFailing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad, job: lictor, instance: a}
+            exp_annotations:
+              summary: KV replication fails on a
+              description: Run lictor operator kv-replication.
+  - name: KVReplicationBehind
+    interval: 1m
+    input_series:
+      - {series: 'consul_kv_replication_behind_seconds{job="lictor", dc="bad", instance="a"}', values: 1000x60}
+      - {series: 'consul_kv_replication_behind_seconds{job="lictor", dc="good", instance="a"}', values: 5x60}
+    alert_rule_test:
+      - {alertname: LictorKVReplicationBehind, eval_time: 4m}
+      - alertname: LictorKVReplicationBehind
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad, job: lictor, instance: a}
+            exp_annotations:
+              summary: KV replication on a is over 15 minutes behind
+              description: Run lictor operator kv-replication.
+  - name: AuditRecordsLost
+    interval: 1m
+    input_series:
+      - {series: 'consul_audit_lost{job="lictor", dc="bad", instance="a"}', values: 0x25 1x35}
+      - {series: 'consul_audit_lost{job="lictor", dc="good", instance="a"}', values: 5x60}
+    alert_rule_test:
+      - {alertname: LictorAuditRecordsLost, eval_time: 0m}
+      - alertname: LictorAuditRecordsLost
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, dc: bad, job: lictor, instance: a}
+            exp_annotations:
+              summary: a dropped audit records
+              description: Check the audit sink and its disk.
+  - name: FileDescriptorsLow
+    interval: 1m
+    input_series:
+      - {series: 'process_open_fds{job="lictor", dc="bad", instance="a"}', values: 900x60}
+      - {series: 'process_open_fds{job="lictor", dc="good", instance="a"}', values: 100x60}
+      - {series: 'process_max_fds{job="lictor", dc="bad", instance="a"}', values: 1000x60}
+      - {series: 'process_max_fds{job="lictor", dc="good", instance="a"}', values: 1000x60}
+    alert_rule_test:
+      - {alertname: LictorFileDescriptorsLow, eval_time: 4m}
+      - alertname: LictorFileDescriptorsLow
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad, job: lictor, instance: a}
+            exp_annotations:
+              summary: a uses over 80% of its file descriptors
+              description: Raise the limit or find the client that holds the connections.
