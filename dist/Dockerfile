@@ -1,24 +1,34 @@
 # docker build -f dist/Dockerfile -t lictor .
-# docker run --rm -p 8500:8500 -p 8600:8600/udp -p 8600:8600/tcp lictor
-# docker run -d --network host -v lictor:/data -v /etc/lictor.d:/etc/lictor.d:ro lictor agent -config-dir=/etc/lictor.d -data-dir=/data
+# docker run --rm -p 127.0.0.1:8500:8500 -p 127.0.0.1:8600:8600/udp -p 127.0.0.1:8600:8600/tcp lictor
+# docs/deployment.md lists the variables and paths.
 FROM golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-RUN make build && mkdir -p /root-of-image/data /root-of-image/etc/lictor.d /root-of-image/tmp && chmod 1777 /root-of-image/tmp \
- && printf 'lictor:x:65532:65532::/data:/sbin/nologin\n' > /root-of-image/etc/passwd \
- && printf 'lictor:x:65532:\n' > /root-of-image/etc/group
+# The build context has no .git, so `lictor version` gets these from --build-arg.
+ARG COMMIT
+ARG DATE
+RUN make build COMMIT="$COMMIT" DATE="$DATE"
 
-FROM scratch
-COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
-COPY --from=build --chown=65532:65532 /root-of-image/ /
+FROM alpine:3.22
+# Existing volumes and commands depend on user 65532, /data, /etc/lictor.d and /lictor.
+RUN apk add --no-cache ca-certificates curl tini \
+ && echo 'lictor:x:65532:65532::/data:/sbin/nologin' >> /etc/passwd \
+ && echo 'lictor:x:65532:' >> /etc/group \
+ && mkdir -p /data /etc/lictor.d /consul/data /consul/config \
+ && chown -R 65532:65532 /data /etc/lictor.d /consul \
+ && ln -s /lictor /bin/lictor \
+ && ln -s /lictor /bin/consul \
+ && ln -s /lictor /usr/local/bin/docker-entrypoint.sh \
+ && ln -s /lictor /usr/local/bin/lictor-healthcheck
 COPY --from=build /src/bin/lictor /lictor
 USER 65532:65532
-VOLUME /data
+VOLUME /data /consul/data
 EXPOSE 8300 8301/tcp 8301/udp 8302/tcp 8302/udp 8500 8600/tcp 8600/udp
 STOPSIGNAL SIGTERM
-HEALTHCHECK --interval=10s --timeout=3s CMD ["/lictor", "info"]
-ENTRYPOINT ["/lictor"]
+HEALTHCHECK --interval=10s --timeout=5s --start-period=1m CMD ["/usr/local/bin/lictor-healthcheck"]
+# tini forwards signals and reaps the orphans of script checks; -s also does so when it is not process 1.
+ENTRYPOINT ["/sbin/tini", "-s", "--", "/usr/local/bin/docker-entrypoint.sh"]
 # A single server, reachable from outside the container.
 CMD ["agent", "-server", "-bootstrap-expect=1", "-data-dir=/data", "-client=0.0.0.0", "-config-dir=/etc/lictor.d"]

@@ -23,6 +23,9 @@ type Options struct {
 	Format    string   // "hcl" or "json" for all files; empty means by the ends of their names
 	Dev       bool     // start from the defaults of -dev
 	Hostname  string   // default of node_name; empty asks the system
+	DataDir   string   // default of data_dir
+
+	Inline *InlineFile // optional
 
 	given string // JSON that is read before all files; see Under
 
@@ -76,6 +79,7 @@ func Load(o Options) (*Loaded, error) {
 		return nil, Invalid{Problems{{File: "-config-format", Text: fmt.Sprintf("is %q, but must be hcl or json", o.Format)}}}
 	}
 	cfg := Default()
+	cfg.Node.DataDir = o.DataDir
 	if o.Dev {
 		cfg.develop()
 	}
@@ -116,7 +120,12 @@ func (l *Loaded) read(d *decoder, o Options) {
 		if p != nil {
 			d.newer = append(d.newer, part{file: path, problem: p})
 		}
-		for _, file := range files {
+		for _, file := range o.Inline.addTo(path, files) {
+			if o.Inline != nil && file == o.Inline.Path {
+				d.file = o.Inline.Name
+				l.apply(d, []byte(o.Inline.JSON), "json")
+				continue
+			}
 			l.readFile(d, file, o.Format)
 		}
 	}

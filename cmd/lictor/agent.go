@@ -14,11 +14,23 @@ import (
 	"lictor/agent"
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
+	"lictor/cmd/lictor/container"
 	"lictor/internal/sys/gctune"
 )
 
 // newAgentCommand implements "lictor agent".
 func newAgentCommand(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	return agentCommand(fs, c, func(flags []config.FlagValue) (*config.Loaded, error) {
+		options, err := config.FromFlags(flags)
+		if err != nil {
+			return nil, err
+		}
+		return config.Load(options)
+	})
+}
+
+// agentCommand declares the agent's flags. The agent calls loadFlags at startup and on each reload.
+func agentCommand(fs *flag.FlagSet, c *cli.Console, loadFlags func([]config.FlagValue) (*config.Loaded, error)) cli.RunFunc {
 	var given []config.FlagValue
 	for _, f := range config.AgentFlags() {
 		note := func(value string) error {
@@ -35,13 +47,7 @@ func newAgentCommand(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if len(args) > 0 {
 			return cli.Failf("Unexpected extra arguments: %v", args)
 		}
-		load := func() (*config.Loaded, error) {
-			options, err := config.FromFlags(given)
-			if err != nil {
-				return nil, err
-			}
-			return config.Load(options)
-		}
+		load := func() (*config.Loaded, error) { return loadFlags(given) }
 		return runAgent(c, load)
 	}
 }
@@ -59,6 +65,7 @@ func runAgent(c *cli.Console, load func() (*config.Loaded, error)) error {
 		room = gctune.ClientRoom
 	}
 	gctune.Pace(room)
+	container.LimitMemory(os.Getenv)
 	if err := a.Start(); err != nil {
 		return fmt.Errorf("failed to start the agent: %w", err)
 	}

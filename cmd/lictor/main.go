@@ -21,5 +21,11 @@ func main() {
 
 // run executes one command line and returns the exit code.
 func run(ctx context.Context, c *cli.Console, args []string) int {
+	switch c.Name {
+	case entrypointName:
+		return runEntrypoint(ctx, c, args)
+	case healthcheckName:
+		return runHealthcheck(ctx, c)
+	}
 	return cli.Run(ctx, c, commands(), func() error { return writeVersion(c, "pretty") }, args)
 }

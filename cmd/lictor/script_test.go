@@ -24,6 +24,10 @@ var update = flag.Bool("update", false, "write what the commands print into test
 
 // A probe of memberlist outlives the pool by its own time-out.
 func TestMain(m *testing.M) {
+	if root := os.Getenv("LICTOR_TEST_IMAGE_ROOT"); root != "" { // a child process of the container tests
+		imageRoot = root
+		main()
+	}
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
 }
 

@@ -33,7 +33,7 @@ var layers = [][]string{
 	{"agent/autoconfig", "agent/client", "agent/federation"},
 	{"agent/server"},
 	{"agent"},
-	{"cmd/lictor/command/*"},
+	{"cmd/lictor/container", "cmd/lictor/command/*"},
 	{"cmd/lictor"},
 }
 
