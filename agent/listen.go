@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -28,7 +29,8 @@ func (a *Agent) startHTTP() error {
 	h := &a.Cfg.HTTP.Config
 	a.http = httpapi.New(a.httpConfig())
 	server := &http.Server{
-		Handler: a.http, MaxHeaderBytes: h.MaxHeaderBytes, ReadHeaderTimeout: listener.HeaderTimeout,
+		Handler: a.http, MaxHeaderBytes: h.MaxHeaderBytes, ReadHeaderTimeout: cmp.Or(h.ReadHeaderTimeout, listener.HeaderTimeout),
+		ReadTimeout: h.ReadTimeout, WriteTimeout: h.WriteTimeout, IdleTimeout: h.IdleTimeout,
 		ErrorLog: logging.Standard(a.Log.With(logging.Module, "agent.http"), slog.LevelDebug),
 	}
 	a.conns = listener.NewConnLimiter(a.Cfg.Limits.HTTPMaxConns)

@@ -14,6 +14,8 @@ type Federate struct {
 	RetryInterval    time.Duration `config:"retry_interval_wan" debug:"RetryJoinIntervalWAN"`           // interval between join attempts; the first retries are faster
 	RetryMax         int           `config:"retry_max_wan" debug:"RetryJoinMaxAttemptsWAN"`             // maximum join attempts before the agent exits; 0 means unlimited
 	ReconnectTimeout time.Duration `config:"reconnect_timeout_wan" debug:"ReconnectTimeoutWAN"`         // time before a failed WAN member is reaped
+
+	StateSyncInterval time.Duration `config:"federation_state_anti_entropy_sync_interval" debug:"FederationStateAntiEntropySyncInterval"` // minimum interval between federation state syncs
 }
 
 func defaultFederate() Federate {

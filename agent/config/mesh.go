@@ -11,6 +11,8 @@ import (
 
 // Mesh configures the service mesh.
 type Mesh struct {
+	TokenDirs string `config:"token_dirs" debug:"TokenDirs"` // directories from which the Vault CA provider may read credentials
+
 	Connect       Connect       `config:"connect"`
 	XDS           XDS           `config:"xds"`
 	ConfigEntries ConfigEntries `config:"config_entries"`

@@ -69,7 +69,7 @@ func (r *report) origin(key string) Origin {
 }
 
 // atLeast refuses a value below a limit.
-func atLeast[T int | int64 | uint | uint64 | float64](r *report, key string, v, limit T) {
+func atLeast[T int | ~int64 | uint | uint64 | float64](r *report, key string, v, limit T) {
 	if v < limit {
 		r.refuse(key, "is %v, but must be %v or more", v, limit)
 	}
