@@ -38,6 +38,7 @@ type Instance struct {
 	TaggedAddresses   map[string]ServiceAddress `json:",omitempty" msg:"TaggedAddresses,allownil"`
 	Meta              map[string]string         `msg:"Meta,allownil"`
 	Port              int                       `json:",omitempty"`
+	Ports             []NamedPort               `json:",omitempty" msg:"Ports,omitempty"`
 	SocketPath        string                    `json:",omitempty"`
 	Weights           *Weights
 	EnableTagOverride bool

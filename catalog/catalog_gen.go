@@ -574,112 +574,137 @@ func (z Duration) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Instance) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 18
-	// string "Kind"
-	o = append(o, 0xde, 0x0, 0x12, 0xa4, 0x4b, 0x69, 0x6e, 0x64)
-	o = msgp.AppendString(o, z.Kind)
-	// string "ID"
-	o = append(o, 0xa2, 0x49, 0x44)
-	o = msgp.AppendString(o, z.ID)
-	// string "Service"
-	o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
-	o = msgp.AppendString(o, z.Service)
-	// string "Tags"
-	o = append(o, 0xa4, 0x54, 0x61, 0x67, 0x73)
-	if z.Tags == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Tags)))
-		for za0001 := range z.Tags {
-			o = msgp.AppendString(o, z.Tags[za0001])
-		}
+	// check for omitted fields
+	zb0001Len := uint32(19)
+	var zb0001Mask uint32 /* 19 bits */
+	_ = zb0001Mask
+	if z.Ports == nil {
+		zb0001Len--
+		zb0001Mask |= 0x100
 	}
-	// string "Address"
-	o = append(o, 0xa7, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73)
-	o = msgp.AppendString(o, z.Address)
-	// string "TaggedAddresses"
-	o = append(o, 0xaf, 0x54, 0x61, 0x67, 0x67, 0x65, 0x64, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
-	if z.TaggedAddresses == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendMapHeader(o, uint32(len(z.TaggedAddresses)))
-		for za0002, za0003 := range z.TaggedAddresses {
-			o = msgp.AppendString(o, za0002)
-			o, err = za0003.MarshalMsg(o)
+	// variable map header, size zb0001Len
+	o = msgp.AppendMapHeader(o, zb0001Len)
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Kind"
+		o = append(o, 0xa4, 0x4b, 0x69, 0x6e, 0x64)
+		o = msgp.AppendString(o, z.Kind)
+		// string "ID"
+		o = append(o, 0xa2, 0x49, 0x44)
+		o = msgp.AppendString(o, z.ID)
+		// string "Service"
+		o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
+		o = msgp.AppendString(o, z.Service)
+		// string "Tags"
+		o = append(o, 0xa4, 0x54, 0x61, 0x67, 0x73)
+		if z.Tags == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Tags)))
+			for za0001 := range z.Tags {
+				o = msgp.AppendString(o, z.Tags[za0001])
+			}
+		}
+		// string "Address"
+		o = append(o, 0xa7, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73)
+		o = msgp.AppendString(o, z.Address)
+		// string "TaggedAddresses"
+		o = append(o, 0xaf, 0x54, 0x61, 0x67, 0x67, 0x65, 0x64, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
+		if z.TaggedAddresses == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendMapHeader(o, uint32(len(z.TaggedAddresses)))
+			for za0002, za0003 := range z.TaggedAddresses {
+				o = msgp.AppendString(o, za0002)
+				o, err = za0003.MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "TaggedAddresses", za0002)
+					return
+				}
+			}
+		}
+		// string "Meta"
+		o = append(o, 0xa4, 0x4d, 0x65, 0x74, 0x61)
+		if z.Meta == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendMapHeader(o, uint32(len(z.Meta)))
+			for za0004, za0005 := range z.Meta {
+				o = msgp.AppendString(o, za0004)
+				o = msgp.AppendString(o, za0005)
+			}
+		}
+		// string "Port"
+		o = append(o, 0xa4, 0x50, 0x6f, 0x72, 0x74)
+		o = msgp.AppendInt(o, z.Port)
+		if (zb0001Mask & 0x100) == 0 { // if not omitted
+			// string "Ports"
+			o = append(o, 0xa5, 0x50, 0x6f, 0x72, 0x74, 0x73)
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Ports)))
+			for za0006 := range z.Ports {
+				o, err = z.Ports[za0006].MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Ports", za0006)
+					return
+				}
+			}
+		}
+		// string "SocketPath"
+		o = append(o, 0xaa, 0x53, 0x6f, 0x63, 0x6b, 0x65, 0x74, 0x50, 0x61, 0x74, 0x68)
+		o = msgp.AppendString(o, z.SocketPath)
+		// string "Weights"
+		o = append(o, 0xa7, 0x57, 0x65, 0x69, 0x67, 0x68, 0x74, 0x73)
+		if z.Weights == nil {
+			o = msgp.AppendNil(o)
+		} else {
+			o, err = z.Weights.MarshalMsg(o)
 			if err != nil {
-				err = msgp.WrapError(err, "TaggedAddresses", za0002)
+				err = msgp.WrapError(err, "Weights")
 				return
 			}
 		}
-	}
-	// string "Meta"
-	o = append(o, 0xa4, 0x4d, 0x65, 0x74, 0x61)
-	if z.Meta == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendMapHeader(o, uint32(len(z.Meta)))
-		for za0004, za0005 := range z.Meta {
-			o = msgp.AppendString(o, za0004)
-			o = msgp.AppendString(o, za0005)
-		}
-	}
-	// string "Port"
-	o = append(o, 0xa4, 0x50, 0x6f, 0x72, 0x74)
-	o = msgp.AppendInt(o, z.Port)
-	// string "SocketPath"
-	o = append(o, 0xaa, 0x53, 0x6f, 0x63, 0x6b, 0x65, 0x74, 0x50, 0x61, 0x74, 0x68)
-	o = msgp.AppendString(o, z.SocketPath)
-	// string "Weights"
-	o = append(o, 0xa7, 0x57, 0x65, 0x69, 0x67, 0x68, 0x74, 0x73)
-	if z.Weights == nil {
-		o = msgp.AppendNil(o)
-	} else {
-		o, err = z.Weights.MarshalMsg(o)
+		// string "EnableTagOverride"
+		o = append(o, 0xb1, 0x45, 0x6e, 0x61, 0x62, 0x6c, 0x65, 0x54, 0x61, 0x67, 0x4f, 0x76, 0x65, 0x72, 0x72, 0x69, 0x64, 0x65)
+		o = msgp.AppendBool(o, z.EnableTagOverride)
+		// string "Proxy"
+		o = append(o, 0xa5, 0x50, 0x72, 0x6f, 0x78, 0x79)
+		o, err = z.Proxy.MarshalMsg(o)
 		if err != nil {
-			err = msgp.WrapError(err, "Weights")
+			err = msgp.WrapError(err, "Proxy")
 			return
 		}
-	}
-	// string "EnableTagOverride"
-	o = append(o, 0xb1, 0x45, 0x6e, 0x61, 0x62, 0x6c, 0x65, 0x54, 0x61, 0x67, 0x4f, 0x76, 0x65, 0x72, 0x72, 0x69, 0x64, 0x65)
-	o = msgp.AppendBool(o, z.EnableTagOverride)
-	// string "Proxy"
-	o = append(o, 0xa5, 0x50, 0x72, 0x6f, 0x78, 0x79)
-	o, err = z.Proxy.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "Proxy")
-		return
-	}
-	// string "Connect"
-	o = append(o, 0xa7, 0x43, 0x6f, 0x6e, 0x6e, 0x65, 0x63, 0x74)
-	o, err = z.Connect.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "Connect")
-		return
-	}
-	// string "PeerName"
-	o = append(o, 0xa8, 0x50, 0x65, 0x65, 0x72, 0x4e, 0x61, 0x6d, 0x65)
-	o = msgp.AppendString(o, z.PeerName)
-	// string "Locality"
-	o = append(o, 0xa8, 0x4c, 0x6f, 0x63, 0x61, 0x6c, 0x69, 0x74, 0x79)
-	if z.Locality == nil {
-		o = msgp.AppendNil(o)
-	} else {
-		o, err = z.Locality.MarshalMsg(o)
+		// string "Connect"
+		o = append(o, 0xa7, 0x43, 0x6f, 0x6e, 0x6e, 0x65, 0x63, 0x74)
+		o, err = z.Connect.MarshalMsg(o)
 		if err != nil {
-			err = msgp.WrapError(err, "Locality")
+			err = msgp.WrapError(err, "Connect")
 			return
 		}
+		// string "PeerName"
+		o = append(o, 0xa8, 0x50, 0x65, 0x65, 0x72, 0x4e, 0x61, 0x6d, 0x65)
+		o = msgp.AppendString(o, z.PeerName)
+		// string "Locality"
+		o = append(o, 0xa8, 0x4c, 0x6f, 0x63, 0x61, 0x6c, 0x69, 0x74, 0x79)
+		if z.Locality == nil {
+			o = msgp.AppendNil(o)
+		} else {
+			o, err = z.Locality.MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "Locality")
+				return
+			}
+		}
+		// string "Node"
+		o = append(o, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
+		o = msgp.AppendString(o, z.Node)
+		// string "CreateIndex"
+		o = append(o, 0xab, 0x43, 0x72, 0x65, 0x61, 0x74, 0x65, 0x49, 0x6e, 0x64, 0x65, 0x78)
+		o = msgp.AppendUint64(o, z.CreateIndex)
+		// string "ModifyIndex"
+		o = append(o, 0xab, 0x4d, 0x6f, 0x64, 0x69, 0x66, 0x79, 0x49, 0x6e, 0x64, 0x65, 0x78)
+		o = msgp.AppendUint64(o, z.ModifyIndex)
 	}
-	// string "Node"
-	o = append(o, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
-	o = msgp.AppendString(o, z.Node)
-	// string "CreateIndex"
-	o = append(o, 0xab, 0x43, 0x72, 0x65, 0x61, 0x74, 0x65, 0x49, 0x6e, 0x64, 0x65, 0x78)
-	o = msgp.AppendUint64(o, z.CreateIndex)
-	// string "ModifyIndex"
-	o = append(o, 0xab, 0x4d, 0x6f, 0x64, 0x69, 0x66, 0x79, 0x49, 0x6e, 0x64, 0x65, 0x78)
-	o = msgp.AppendUint64(o, z.ModifyIndex)
 	return
 }
 
@@ -821,6 +846,25 @@ func (z *Instance) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Port")
 				return
 			}
+		case "Ports":
+			var zb0005 uint32
+			zb0005, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Ports")
+				return
+			}
+			if cap(z.Ports) >= int(zb0005) {
+				z.Ports = (z.Ports)[:zb0005]
+			} else {
+				z.Ports = make([]NamedPort, zb0005)
+			}
+			for za0006 := range z.Ports {
+				bts, err = z.Ports[za0006].UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Ports", za0006)
+					return
+				}
+			}
 		case "SocketPath":
 			z.SocketPath, bts, err = msgp.ReadStringBytes(bts)
 			if err != nil {
@@ -935,7 +979,11 @@ func (z *Instance) Msgsize() (s int) {
 			s += msgp.StringPrefixSize + len(za0004) + msgp.StringPrefixSize + len(za0005)
 		}
 	}
-	s += 5 + msgp.IntSize + 11 + msgp.StringPrefixSize + len(z.SocketPath) + 8
+	s += 5 + msgp.IntSize + 6 + msgp.ArrayHeaderSize
+	for za0006 := range z.Ports {
+		s += z.Ports[za0006].Msgsize()
+	}
+	s += 11 + msgp.StringPrefixSize + len(z.SocketPath) + 8
 	if z.Weights == nil {
 		s += msgp.NilSize
 	} else {

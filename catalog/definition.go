@@ -55,6 +55,7 @@ type ServiceDefinition struct {
 	TaggedAddresses   map[string]ServiceAddress `json:"TaggedAddresses,omitempty" config:"tagged_addresses"`
 	Meta              map[string]string         `json:"Meta,omitempty" config:"meta"`
 	Port              int                       `json:"Port,omitempty" config:"port"`
+	Ports             []NamedPort               `json:"Ports,omitempty" config:"ports"`
 	SocketPath        string                    `json:"SocketPath,omitempty" config:"socket_path"`
 	Check             *CheckDefinition          `json:"Check,omitempty" config:"check"`
 	Checks            []*CheckDefinition        `json:"Checks,omitempty" config:"checks"`

@@ -60,6 +60,7 @@ func importInstance(tx *state.Tx, node string, f consulsnap.Fields) error {
 		return fmt.Errorf("%w: service on node %q has no name", consulsnap.ErrDamaged, node)
 	}
 	i.Proxy.dropEmptyFields()
+	i.NormalizePorts()
 	row := *PutInstance(tx, node, i)
 	row.CreateIndex, row.ModifyIndex = i.CreateIndex, i.ModifyIndex
 	instances.Insert(tx, &row)

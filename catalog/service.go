@@ -28,6 +28,8 @@ type Service struct {
 	Central  CentralConfig // may be nil
 	// HasOldServers reports whether a Raft peer may run version 0.1.0. Nil means that none does.
 	HasOldServers func() bool
+	// RequireFeature fails unless every Raft peer supports a server feature. Nil means that all do.
+	RequireFeature func(ctx context.Context, name string) error
 }
 
 // Register writes a node with a service and checks. Who may not write the node may repeat it as it stands.
@@ -41,6 +43,9 @@ func (s *Service) Register(ctx context.Context, az acl.Authorizer, r *Register) 
 	s.keepNodeSpelling(r)
 	if r.Service != nil {
 		s.DropUnsupported(r.Service)
+		if err := s.RequirePortsSupport(ctx, r.Service); err != nil {
+			return false, err
+		}
 	}
 	_, err := s.Log.Apply(ctx, r)
 	return err == nil, err
@@ -241,6 +246,10 @@ func (i *Instance) Prepare(node string) error {
 	if err := validateMeta(i.Kind, i.Meta); err != nil {
 		return rpc.Errorf(rpc.Internal, "failed inserting service: Invalid Service Meta for node %s and serviceID %s: %v", node, i.ID, err)
 	}
+	if err := i.ValidatePorts(); err != nil {
+		return invalid("Invalid Ports: %v", err)
+	}
+	i.NormalizePorts()
 	if err := i.validate(); err != nil {
 		return rpc.Errorf(rpc.Internal, "%v", err)
 	}

@@ -26,6 +26,7 @@ func (d *ServiceDefinition) Instance(node string) *Instance {
 		TaggedAddresses:   maps.Clone(d.TaggedAddresses),
 		Meta:              d.Meta,
 		Port:              d.Port,
+		Ports:             d.Ports,
 		SocketPath:        d.SocketPath,
 		Weights:           d.Weights,
 		EnableTagOverride: d.EnableTagOverride,
@@ -40,6 +41,7 @@ func (d *ServiceDefinition) Instance(node string) *Instance {
 	if d.Connect != nil {
 		i.Connect.Native = d.Connect.Native
 	}
+	i.NormalizePorts()
 	i.tagFamily()
 	return i
 }

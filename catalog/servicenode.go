@@ -19,6 +19,7 @@ type ServiceNode struct {
 	ServiceWeights           Weights
 	ServiceMeta              map[string]string `msg:"ServiceMeta,allownil"`
 	ServicePort              int
+	ServicePorts             []NamedPort `json:",omitempty" msg:"ServicePorts,omitempty"`
 	ServiceSocketPath        string
 	ServiceEnableTagOverride bool
 	ServiceProxy             Proxy
@@ -46,6 +47,7 @@ func serviceNode(n *Node, i *Instance) *ServiceNode {
 		ServiceTaggedAddresses:   i.TaggedAddresses,
 		ServiceMeta:              i.Meta,
 		ServicePort:              i.Port,
+		ServicePorts:             i.Ports,
 		ServiceSocketPath:        i.SocketPath,
 		ServiceEnableTagOverride: i.EnableTagOverride,
 		ServiceProxy:             i.Proxy,

@@ -9,139 +9,164 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *ServiceNode) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 23
-	// string "ID"
-	o = append(o, 0xde, 0x0, 0x17, 0xa2, 0x49, 0x44)
-	o = msgp.AppendString(o, z.ID)
-	// string "Node"
-	o = append(o, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
-	o = msgp.AppendString(o, z.Node)
-	// string "Address"
-	o = append(o, 0xa7, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73)
-	o = msgp.AppendString(o, z.Address)
-	// string "Datacenter"
-	o = append(o, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Datacenter)
-	// string "TaggedAddresses"
-	o = append(o, 0xaf, 0x54, 0x61, 0x67, 0x67, 0x65, 0x64, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
-	if z.TaggedAddresses == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendMapHeader(o, uint32(len(z.TaggedAddresses)))
-		for za0001, za0002 := range z.TaggedAddresses {
-			o = msgp.AppendString(o, za0001)
-			o = msgp.AppendString(o, za0002)
-		}
+	// check for omitted fields
+	zb0001Len := uint32(24)
+	var zb0001Mask uint32 /* 24 bits */
+	_ = zb0001Mask
+	if z.ServicePorts == nil {
+		zb0001Len--
+		zb0001Mask |= 0x8000
 	}
-	// string "NodeMeta"
-	o = append(o, 0xa8, 0x4e, 0x6f, 0x64, 0x65, 0x4d, 0x65, 0x74, 0x61)
-	if z.NodeMeta == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendMapHeader(o, uint32(len(z.NodeMeta)))
-		for za0003, za0004 := range z.NodeMeta {
-			o = msgp.AppendString(o, za0003)
-			o = msgp.AppendString(o, za0004)
+	// variable map header, size zb0001Len
+	o = msgp.AppendMapHeader(o, zb0001Len)
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "ID"
+		o = append(o, 0xa2, 0x49, 0x44)
+		o = msgp.AppendString(o, z.ID)
+		// string "Node"
+		o = append(o, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
+		o = msgp.AppendString(o, z.Node)
+		// string "Address"
+		o = append(o, 0xa7, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73)
+		o = msgp.AppendString(o, z.Address)
+		// string "Datacenter"
+		o = append(o, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Datacenter)
+		// string "TaggedAddresses"
+		o = append(o, 0xaf, 0x54, 0x61, 0x67, 0x67, 0x65, 0x64, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
+		if z.TaggedAddresses == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendMapHeader(o, uint32(len(z.TaggedAddresses)))
+			for za0001, za0002 := range z.TaggedAddresses {
+				o = msgp.AppendString(o, za0001)
+				o = msgp.AppendString(o, za0002)
+			}
 		}
-	}
-	// string "ServiceKind"
-	o = append(o, 0xab, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x4b, 0x69, 0x6e, 0x64)
-	o = msgp.AppendString(o, z.ServiceKind)
-	// string "ServiceID"
-	o = append(o, 0xa9, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x49, 0x44)
-	o = msgp.AppendString(o, z.ServiceID)
-	// string "ServiceName"
-	o = append(o, 0xab, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x4e, 0x61, 0x6d, 0x65)
-	o = msgp.AppendString(o, z.ServiceName)
-	// string "ServiceTags"
-	o = append(o, 0xab, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x54, 0x61, 0x67, 0x73)
-	if z.ServiceTags == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.ServiceTags)))
-		for za0005 := range z.ServiceTags {
-			o = msgp.AppendString(o, z.ServiceTags[za0005])
+		// string "NodeMeta"
+		o = append(o, 0xa8, 0x4e, 0x6f, 0x64, 0x65, 0x4d, 0x65, 0x74, 0x61)
+		if z.NodeMeta == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendMapHeader(o, uint32(len(z.NodeMeta)))
+			for za0003, za0004 := range z.NodeMeta {
+				o = msgp.AppendString(o, za0003)
+				o = msgp.AppendString(o, za0004)
+			}
 		}
-	}
-	// string "ServiceAddress"
-	o = append(o, 0xae, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73)
-	o = msgp.AppendString(o, z.ServiceAddress)
-	// string "ServiceTaggedAddresses"
-	o = append(o, 0xb6, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x54, 0x61, 0x67, 0x67, 0x65, 0x64, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
-	if z.ServiceTaggedAddresses == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendMapHeader(o, uint32(len(z.ServiceTaggedAddresses)))
-		for za0006, za0007 := range z.ServiceTaggedAddresses {
-			o = msgp.AppendString(o, za0006)
-			o, err = za0007.MarshalMsg(o)
+		// string "ServiceKind"
+		o = append(o, 0xab, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x4b, 0x69, 0x6e, 0x64)
+		o = msgp.AppendString(o, z.ServiceKind)
+		// string "ServiceID"
+		o = append(o, 0xa9, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x49, 0x44)
+		o = msgp.AppendString(o, z.ServiceID)
+		// string "ServiceName"
+		o = append(o, 0xab, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x4e, 0x61, 0x6d, 0x65)
+		o = msgp.AppendString(o, z.ServiceName)
+		// string "ServiceTags"
+		o = append(o, 0xab, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x54, 0x61, 0x67, 0x73)
+		if z.ServiceTags == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.ServiceTags)))
+			for za0005 := range z.ServiceTags {
+				o = msgp.AppendString(o, z.ServiceTags[za0005])
+			}
+		}
+		// string "ServiceAddress"
+		o = append(o, 0xae, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73)
+		o = msgp.AppendString(o, z.ServiceAddress)
+		// string "ServiceTaggedAddresses"
+		o = append(o, 0xb6, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x54, 0x61, 0x67, 0x67, 0x65, 0x64, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
+		if z.ServiceTaggedAddresses == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendMapHeader(o, uint32(len(z.ServiceTaggedAddresses)))
+			for za0006, za0007 := range z.ServiceTaggedAddresses {
+				o = msgp.AppendString(o, za0006)
+				o, err = za0007.MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "ServiceTaggedAddresses", za0006)
+					return
+				}
+			}
+		}
+		// string "ServiceWeights"
+		o = append(o, 0xae, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x57, 0x65, 0x69, 0x67, 0x68, 0x74, 0x73)
+		o, err = z.ServiceWeights.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "ServiceWeights")
+			return
+		}
+		// string "ServiceMeta"
+		o = append(o, 0xab, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x4d, 0x65, 0x74, 0x61)
+		if z.ServiceMeta == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendMapHeader(o, uint32(len(z.ServiceMeta)))
+			for za0008, za0009 := range z.ServiceMeta {
+				o = msgp.AppendString(o, za0008)
+				o = msgp.AppendString(o, za0009)
+			}
+		}
+		// string "ServicePort"
+		o = append(o, 0xab, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x50, 0x6f, 0x72, 0x74)
+		o = msgp.AppendInt(o, z.ServicePort)
+		if (zb0001Mask & 0x8000) == 0 { // if not omitted
+			// string "ServicePorts"
+			o = append(o, 0xac, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x50, 0x6f, 0x72, 0x74, 0x73)
+			o = msgp.AppendArrayHeader(o, uint32(len(z.ServicePorts)))
+			for za0010 := range z.ServicePorts {
+				o, err = z.ServicePorts[za0010].MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "ServicePorts", za0010)
+					return
+				}
+			}
+		}
+		// string "ServiceSocketPath"
+		o = append(o, 0xb1, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x53, 0x6f, 0x63, 0x6b, 0x65, 0x74, 0x50, 0x61, 0x74, 0x68)
+		o = msgp.AppendString(o, z.ServiceSocketPath)
+		// string "ServiceEnableTagOverride"
+		o = append(o, 0xb8, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x45, 0x6e, 0x61, 0x62, 0x6c, 0x65, 0x54, 0x61, 0x67, 0x4f, 0x76, 0x65, 0x72, 0x72, 0x69, 0x64, 0x65)
+		o = msgp.AppendBool(o, z.ServiceEnableTagOverride)
+		// string "ServiceProxy"
+		o = append(o, 0xac, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x50, 0x72, 0x6f, 0x78, 0x79)
+		o, err = z.ServiceProxy.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "ServiceProxy")
+			return
+		}
+		// string "ServiceConnect"
+		o = append(o, 0xae, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x43, 0x6f, 0x6e, 0x6e, 0x65, 0x63, 0x74)
+		o, err = z.ServiceConnect.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "ServiceConnect")
+			return
+		}
+		// string "ServiceLocality"
+		o = append(o, 0xaf, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x4c, 0x6f, 0x63, 0x61, 0x6c, 0x69, 0x74, 0x79)
+		if z.ServiceLocality == nil {
+			o = msgp.AppendNil(o)
+		} else {
+			o, err = z.ServiceLocality.MarshalMsg(o)
 			if err != nil {
-				err = msgp.WrapError(err, "ServiceTaggedAddresses", za0006)
+				err = msgp.WrapError(err, "ServiceLocality")
 				return
 			}
 		}
+		// string "PeerName"
+		o = append(o, 0xa8, 0x50, 0x65, 0x65, 0x72, 0x4e, 0x61, 0x6d, 0x65)
+		o = msgp.AppendString(o, z.PeerName)
+		// string "CreateIndex"
+		o = append(o, 0xab, 0x43, 0x72, 0x65, 0x61, 0x74, 0x65, 0x49, 0x6e, 0x64, 0x65, 0x78)
+		o = msgp.AppendUint64(o, z.CreateIndex)
+		// string "ModifyIndex"
+		o = append(o, 0xab, 0x4d, 0x6f, 0x64, 0x69, 0x66, 0x79, 0x49, 0x6e, 0x64, 0x65, 0x78)
+		o = msgp.AppendUint64(o, z.ModifyIndex)
 	}
-	// string "ServiceWeights"
-	o = append(o, 0xae, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x57, 0x65, 0x69, 0x67, 0x68, 0x74, 0x73)
-	o, err = z.ServiceWeights.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "ServiceWeights")
-		return
-	}
-	// string "ServiceMeta"
-	o = append(o, 0xab, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x4d, 0x65, 0x74, 0x61)
-	if z.ServiceMeta == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendMapHeader(o, uint32(len(z.ServiceMeta)))
-		for za0008, za0009 := range z.ServiceMeta {
-			o = msgp.AppendString(o, za0008)
-			o = msgp.AppendString(o, za0009)
-		}
-	}
-	// string "ServicePort"
-	o = append(o, 0xab, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x50, 0x6f, 0x72, 0x74)
-	o = msgp.AppendInt(o, z.ServicePort)
-	// string "ServiceSocketPath"
-	o = append(o, 0xb1, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x53, 0x6f, 0x63, 0x6b, 0x65, 0x74, 0x50, 0x61, 0x74, 0x68)
-	o = msgp.AppendString(o, z.ServiceSocketPath)
-	// string "ServiceEnableTagOverride"
-	o = append(o, 0xb8, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x45, 0x6e, 0x61, 0x62, 0x6c, 0x65, 0x54, 0x61, 0x67, 0x4f, 0x76, 0x65, 0x72, 0x72, 0x69, 0x64, 0x65)
-	o = msgp.AppendBool(o, z.ServiceEnableTagOverride)
-	// string "ServiceProxy"
-	o = append(o, 0xac, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x50, 0x72, 0x6f, 0x78, 0x79)
-	o, err = z.ServiceProxy.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "ServiceProxy")
-		return
-	}
-	// string "ServiceConnect"
-	o = append(o, 0xae, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x43, 0x6f, 0x6e, 0x6e, 0x65, 0x63, 0x74)
-	o, err = z.ServiceConnect.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "ServiceConnect")
-		return
-	}
-	// string "ServiceLocality"
-	o = append(o, 0xaf, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x4c, 0x6f, 0x63, 0x61, 0x6c, 0x69, 0x74, 0x79)
-	if z.ServiceLocality == nil {
-		o = msgp.AppendNil(o)
-	} else {
-		o, err = z.ServiceLocality.MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "ServiceLocality")
-			return
-		}
-	}
-	// string "PeerName"
-	o = append(o, 0xa8, 0x50, 0x65, 0x65, 0x72, 0x4e, 0x61, 0x6d, 0x65)
-	o = msgp.AppendString(o, z.PeerName)
-	// string "CreateIndex"
-	o = append(o, 0xab, 0x43, 0x72, 0x65, 0x61, 0x74, 0x65, 0x49, 0x6e, 0x64, 0x65, 0x78)
-	o = msgp.AppendUint64(o, z.CreateIndex)
-	// string "ModifyIndex"
-	o = append(o, 0xab, 0x4d, 0x6f, 0x64, 0x69, 0x66, 0x79, 0x49, 0x6e, 0x64, 0x65, 0x78)
-	o = msgp.AppendUint64(o, z.ModifyIndex)
 	return
 }
 
@@ -379,6 +404,25 @@ func (z *ServiceNode) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "ServicePort")
 				return
 			}
+		case "ServicePorts":
+			var zb0007 uint32
+			zb0007, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "ServicePorts")
+				return
+			}
+			if cap(z.ServicePorts) >= int(zb0007) {
+				z.ServicePorts = (z.ServicePorts)[:zb0007]
+			} else {
+				z.ServicePorts = make([]NamedPort, zb0007)
+			}
+			for za0010 := range z.ServicePorts {
+				bts, err = z.ServicePorts[za0010].UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "ServicePorts", za0010)
+					return
+				}
+			}
 		case "ServiceSocketPath":
 			z.ServiceSocketPath, bts, err = msgp.ReadStringBytes(bts)
 			if err != nil {
@@ -484,7 +528,11 @@ func (z *ServiceNode) Msgsize() (s int) {
 			s += msgp.StringPrefixSize + len(za0008) + msgp.StringPrefixSize + len(za0009)
 		}
 	}
-	s += 12 + msgp.IntSize + 18 + msgp.StringPrefixSize + len(z.ServiceSocketPath) + 25 + msgp.BoolSize + 13 + z.ServiceProxy.Msgsize() + 15 + z.ServiceConnect.Msgsize() + 16
+	s += 12 + msgp.IntSize + 13 + msgp.ArrayHeaderSize
+	for za0010 := range z.ServicePorts {
+		s += z.ServicePorts[za0010].Msgsize()
+	}
+	s += 18 + msgp.StringPrefixSize + len(z.ServiceSocketPath) + 25 + msgp.BoolSize + 13 + z.ServiceProxy.Msgsize() + 15 + z.ServiceConnect.Msgsize() + 16
 	if z.ServiceLocality == nil {
 		s += msgp.NilSize
 	} else {

@@ -78,6 +78,9 @@ func everyField(v reflect.Value) any {
 		if d, ok := v.Interface().(CheckDefinition); ok {
 			d.showAs(fields)
 		}
+		if d, ok := v.Interface().(ServiceDefinition); ok && len(d.Ports) == 0 {
+			delete(fields, "Ports") // Consul 1.21 has no such field
+		}
 		return fields
 	}
 	return v.Interface()

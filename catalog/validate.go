@@ -45,6 +45,9 @@ func (d *ServiceDefinition) Validate() error {
 			return invalid("Invalid check: %v", err)
 		}
 	}
+	if err := d.Instance("").ValidatePorts(); err != nil {
+		return invalid("Invalid Ports: %v", err)
+	}
 	if err := d.validateKind(); err != nil {
 		return invalid("Validation failed: %v", err)
 	}

@@ -96,7 +96,9 @@ func (t *task) instanceEndpoint(i *Instance) endpoint {
 		e = t.nodeEndpoint(i.Node)
 	}
 	e.port = i.Service.Port
-	if t.useWAN() {
+	if p, ok := i.Service.FindPort(t.name.port); ok && !p.Default {
+		e.port = p.Port // the WAN port translates only the default port
+	} else if t.useWAN() {
 		e.port = cmp.Or(tagged["wan"].Port, e.port)
 	}
 	return e

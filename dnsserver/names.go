@@ -3,6 +3,7 @@ package dnsserver
 import (
 	"encoding/hex"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/miekg/dns"
@@ -51,6 +52,7 @@ type name struct {
 	domain     string // the zone, such as "consul."
 	target     string // of a node, service or prepared query
 	tag        string
+	port       string // a named port; "" is the default port
 	datacenter string // "" is our own
 	peer       string
 	addr       netip.Addr
@@ -91,6 +93,9 @@ func zone(full string, domains []string) string {
 // within parses the labels in front of the domain: the last keyword parts the name from where it is looked up.
 func within(labels []string) name {
 	for i := len(labels) - 1; i >= 0; i-- {
+		if i > 1 && i+1 < len(labels) && labels[i+1] == "port" && slices.Contains(labels[1:i], "service") {
+			continue // a port name may be a keyword, such as "query"
+		}
 		if f, ok := keyword(labels[i]); ok {
 			return place(what(f, labels[:i]), labels[i+1:])
 		}
@@ -176,6 +181,11 @@ func place(n name, labels []string) name {
 			n.datacenter = value
 		case "peer":
 			n.peer = value
+		case "port":
+			if n.form != serviceForm {
+				return name{form: unknown}
+			}
+			n.port = value
 		default:
 			return name{form: unknown}
 		}

@@ -19,7 +19,7 @@ func (t *task) service(q ServiceQuestion) {
 	healthy := 0
 	list := instances{task: t, ttl: t.settings.serviceTTL(q.Name), seen: map[string]bool{}}
 	for i := range all {
-		if t.healthy(&all[i]) {
+		if t.healthy(&all[i]) && t.hasPort(&all[i]) {
 			healthy++
 			list.add(&all[i])
 		}
@@ -34,6 +34,12 @@ func (t *task) service(q ServiceQuestion) {
 // healthy tells whether an instance may be named.
 func (t *task) healthy(i *Instance) bool {
 	return i.Status == catalog.Passing || i.Status == catalog.Warning && !t.settings.OnlyPassing
+}
+
+// hasPort reports whether an instance has the port that the query names, if any.
+func (t *task) hasPort(i *Instance) bool {
+	_, ok := i.Service.FindPort(t.name.port)
+	return ok || t.name.port == ""
 }
 
 // instances collects the records of a service's instances. Equal ones are kept once.

@@ -17,6 +17,7 @@ type AgentService struct {
 	Tags              []string
 	Meta              map[string]string
 	Port              int
+	Ports             []ServicePort `json:",omitempty"`
 	Address           string
 	SocketPath        string                    `json:",omitempty"`
 	TaggedAddresses   map[string]ServiceAddress `json:",omitempty"`
@@ -30,6 +31,18 @@ type AgentService struct {
 	PeerName          string                          `json:",omitempty"`
 	Datacenter        string                          `json:",omitempty" bexpr:"-" hash:"ignore"`
 	Locality          *Locality                       `json:",omitempty" bexpr:"-" hash:"ignore"`
+}
+
+// HashInclude omits empty Ports from ContentHash, so that a single-port service has the same hash as in Consul 1.21.
+func (s *AgentService) HashInclude(field string, _ any) (bool, error) {
+	return field != "Ports" || len(s.Ports) > 0, nil
+}
+
+// ServicePort is a named port of a service.
+type ServicePort struct {
+	Name    string
+	Port    int
+	Default bool
 }
 
 // AgentWeights are a service's DNS weights.
@@ -125,6 +138,9 @@ func showService(row *catalog.Instance, dc string) *AgentService {
 	}
 	if shown.Meta == nil {
 		shown.Meta = map[string]string{}
+	}
+	for _, p := range row.Ports {
+		shown.Ports = append(shown.Ports, ServicePort(p))
 	}
 	if row.Weights != nil {
 		shown.Weights = AgentWeights(*row.Weights)

@@ -34,6 +34,9 @@ func (h catalogHandler) register(_ http.ResponseWriter, r *http.Request) (any, e
 	if err := h.decodeRequest(r, &reg, catalogNames); err != nil {
 		return nil, err
 	}
+	if reg.Service != nil {
+		reg.Service.NormalizePorts() // a 0.1.0 server ignores Ports
+	}
 	return countedCall(h.Server, r, catalog.RegisterMethod, reg.Datacenter, &reg)
 }
 

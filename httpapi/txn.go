@@ -94,6 +94,9 @@ func (h txnHandler) decodeOps(r *http.Request) (txn.Ops, error) {
 		return nil, badRequest("Failed to parse body: " + err.Error())
 	}
 	for i := range ops {
+		if op := ops[i].Service; op != nil {
+			op.Service.NormalizePorts() // a 0.1.0 server ignores Ports
+		}
 		if op := ops[i].KV; op != nil && int64(len(op.Value)) > h.MaxValueSize {
 			return nil, &statusError{http.StatusRequestEntityTooLarge,
 				fmt.Sprintf("Value for key %q is too large (%d > %d bytes)", op.Key, len(op.Value), h.MaxValueSize)}

@@ -117,7 +117,7 @@ func (s *Service) prepare(a *snapshot.Staged, visit func(state.Row)) (*Imported,
 	now := s.Node.DB().Read().Unwatched()
 	if consulsnap.Begins(head[:n]) {
 		done := gctune.Spare()
-		imported, err = s.convert(a, now)
+		imported, err = s.convert(a, now, visit)
 		done()
 	} else {
 		err = state.VerifyRows(a.State, visit, s.Node.Schema.Tables...)
@@ -132,8 +132,8 @@ func (s *Service) prepare(a *snapshot.Staged, visit func(state.Row)) (*Imported,
 	return imported, err
 }
 
-// convert replaces the staged state of a Consul snapshot with its equivalent in Lictor's format.
-func (s *Service) convert(a *snapshot.Staged, now *state.Tx) (*Imported, error) {
+// convert replaces the staged state of a Consul snapshot with its equivalent in Lictor's format. It visits only the required features.
+func (s *Service) convert(a *snapshot.Staged, now *state.Tx, visit func(state.Row)) (*Imported, error) {
 	in, err := consulsnap.NewReader(a.State)
 	if err != nil {
 		return nil, err
@@ -150,6 +150,9 @@ func (s *Service) convert(a *snapshot.Staged, now *state.Tx) (*Imported, error) 
 	var imported *Imported
 	size, err := builder.Build(file, func(tx *state.Tx) (err error) {
 		imported, err = schema.Import(tx, now, in)
+		for f := range RequiredFeatures.All(tx) {
+			visit(f)
+		}
 		return err
 	})
 	if err != nil {

@@ -136,6 +136,9 @@ func TestCheckDefinitions(t *testing.T) {
 	for _, row := range []struct{ text, want string }{
 		{`service { port = 80 }`, "services[0]: a service needs a name"},
 		{`service { name = "a" kind = "connect-proxy" }`, "proxy.destination_service_name"},
+		{`service { name = "a" ports = [{ name = "http" port = 1 }] }`, "exactly one named port"},
+		{`service { name = "a" ports { name = "http" port = 1 default = true } ports { name = "admin" port = 2 } }`, ""},
+		{`http_config { read_header_timeout = "-1s" }`, "read_header_timeout"},
 		{`service { name = "a" port = 1 socket_path = "/x" }`, "socket_path"},
 		{`service { name = "a" weights { passing = -1 } }`, "weights"},
 		{`service { name = "a" weights { passing = 0 } }`, "weights"},

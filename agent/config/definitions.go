@@ -63,6 +63,9 @@ func checkServiceBody(s *catalog.ServiceDefinition, refuse refusal) {
 	if s.SocketPath != "" && (s.Port != 0 || s.Address != "") {
 		refuse("socket_path", "cannot be used together with address or port")
 	}
+	if err := s.Instance("").ValidatePorts(); err != nil {
+		refuse("ports", "%v", err)
+	}
 	if w := s.Weights; w != nil && (w.Passing < 1 || w.Warning < 0 || w.Passing > 65535 || w.Warning > 65535) {
 		refuse("weights", "must be from 0 to 65535, and passing must be at least 1")
 	}

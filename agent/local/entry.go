@@ -74,7 +74,7 @@ func sameInstance(mine, theirs *catalog.Instance) bool {
 		mine.Address == theirs.Address && mine.Port == theirs.Port && mine.SocketPath == theirs.SocketPath &&
 		mine.EnableTagOverride == theirs.EnableTagOverride && mine.Connect == theirs.Connect &&
 		(mine.EnableTagOverride || slices.Equal(mine.Tags, theirs.Tags)) &&
-		maps.Equal(mine.Meta, theirs.Meta) &&
+		slices.Equal(mine.Ports, theirs.Ports) && maps.Equal(mine.Meta, theirs.Meta) &&
 		maps.Equal(mine.TaggedAddresses, withoutVirtual(mine, theirs)) &&
 		equal(mine.Weights, theirs.Weights) && equal(mine.Locality, theirs.Locality) &&
 		sameProxy(&mine.Proxy, &theirs.Proxy)

@@ -17,9 +17,15 @@ type Servers struct {
 	Node   string // this agent's
 }
 
-// Register makes one write.
+// Register makes one write. Servers reject named ports during a rolling upgrade, so a rejected service is registered with
+// its default port only. Anti-entropy sync adds the named ports later.
 func (s *Servers) Register(ctx context.Context, token string, r *catalog.Register) error {
 	_, err := catalog.RegisterMethod.Call(ctx, s.Caller, rpc.Header{Token: token}, r)
+	if err != nil && rpc.CodeOf(err) == rpc.Invalid && r.Service != nil && len(r.Service.Ports) > 0 {
+		retry, service := *r, *r.Service
+		retry.Service, service.Ports = &service, nil
+		return s.Register(ctx, token, &retry)
+	}
 	return err
 }
 

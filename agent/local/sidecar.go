@@ -38,6 +38,7 @@ func sidecarDefinition(of *catalog.ServiceDefinition) *catalog.ServiceDefinition
 	d := *of.Connect.SidecarService
 	d.Kind = catalog.ConnectProxy
 	d.ID = sidecarID(of.ID)
+	d.Port = d.DefaultPort()
 	d.Name = firstOf(d.Name, of.Name+"-sidecar-proxy")
 	d.Token = firstOf(d.Token, of.Token)
 	if d.Tags == nil {
@@ -62,7 +63,7 @@ func sidecarDefinition(of *catalog.ServiceDefinition) *catalog.ServiceDefinition
 	if p.LocalServiceSocketPath == "" {
 		p.LocalServiceAddress = firstOf(p.LocalServiceAddress, "127.0.0.1")
 		if p.LocalServicePort == 0 {
-			p.LocalServicePort = of.Port
+			p.LocalServicePort = of.DefaultPort()
 		}
 	}
 	d.Proxy = &p
@@ -88,6 +89,9 @@ func (s *State) sidecarPort(id string) (int, error) {
 			return row.Port, nil
 		}
 		taken[row.Port] = true
+		for _, p := range row.Ports {
+			taken[p.Port] = true
+		}
 	}
 	for port := s.SidecarPorts.Min; port <= s.SidecarPorts.Max; port++ {
 		if !taken[port] {

@@ -40,6 +40,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 	entries.HasOldServers = func() bool { return s.configEntryVersion(node) == 0 }
 	authority := &ca.Service{Log: node, Enabled: s.HasCA()}
 	features := &raftstore.FeatureGate{Node: node, Advertised: s.advertisedFeatures}
+	entries.RequireFeature = features.Require
 	pilot := &autopilot.Service{Node: node, Features: features, Members: s.servers, FetchStats: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {
 		return logStats(ctx, s.Router, rpc.Target{ID: m.ID, Address: m.Address})
 	}, ForceLeave: s.forceLeaveServer}

@@ -24,6 +24,7 @@ type catalogService struct {
 	TaggedAddresses   map[string]catalog.ServiceAddress
 	Meta              map[string]string
 	Port              int
+	Ports             []catalog.NamedPort `codec:",omitempty"`
 	SocketPath        string
 	Weights           *catalog.Weights
 	EnableTagOverride bool
@@ -69,7 +70,7 @@ func toCatalogService(i *catalog.Instance) *catalogService {
 	}
 	return &catalogService{
 		Kind: i.Kind, ID: i.ID, Service: i.Service, Tags: i.Tags, Address: i.Address, TaggedAddresses: i.TaggedAddresses,
-		Meta: i.Meta, Port: i.Port, SocketPath: i.SocketPath, Weights: i.Weights, EnableTagOverride: i.EnableTagOverride,
+		Meta: i.Meta, Port: i.Port, Ports: i.Ports, SocketPath: i.SocketPath, Weights: i.Weights, EnableTagOverride: i.EnableTagOverride,
 		Proxy: toCatalogProxy(i.Proxy), Connect: catalogConnect{i.Connect.Native}, PeerName: i.PeerName, Locality: i.Locality,
 		CreateIndex: i.CreateIndex, ModifyIndex: i.ModifyIndex,
 	}
@@ -119,7 +120,7 @@ func (s *catalogService) instance() (*catalog.Instance, error) {
 	proxy.TransparentProxy = omitZeroBlock(proxy.TransparentProxy)
 	return &catalog.Instance{
 		Kind: s.Kind, ID: s.ID, Service: s.Service, Tags: s.Tags, Address: s.Address, TaggedAddresses: s.TaggedAddresses,
-		Meta: s.Meta, Port: s.Port, SocketPath: s.SocketPath, Weights: s.Weights, EnableTagOverride: s.EnableTagOverride,
+		Meta: s.Meta, Port: s.Port, Ports: s.Ports, SocketPath: s.SocketPath, Weights: s.Weights, EnableTagOverride: s.EnableTagOverride,
 		Proxy: proxy, Connect: catalog.Connect{Native: s.Connect.Native}, PeerName: s.PeerName, Locality: s.Locality,
 		ModifyIndex: s.ModifyIndex,
 	}, nil

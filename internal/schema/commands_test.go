@@ -43,13 +43,13 @@ func clearAddedFields(cmd state.Command) bool {
 	return true
 }
 
-// proxyOf returns the proxy in a filled command, or nil.
-func proxyOf(cmd state.Command) *catalog.Proxy {
+// instanceOf returns the service instance in a filled command, or nil.
+func instanceOf(cmd state.Command) *catalog.Instance {
 	switch c := cmd.(type) {
 	case *catalog.Register:
-		return &c.Service.Proxy
+		return c.Service
 	case *txn.Apply:
-		return &c.Ops[0].Service.Service.Proxy
+		return &c.Ops[0].Service.Service
 	}
 	return nil
 }
@@ -65,9 +65,11 @@ func TestEncodingOfCommands(t *testing.T) {
 		original, extended := kind.New(), kind.New()
 		fill(reflect.ValueOf(original).Elem())
 		fill(reflect.ValueOf(extended).Elem())
-		if proxyOf(extended) != nil {
+		if instanceOf(extended) != nil {
+			checkGolden(t, fmt.Sprintf("testdata/ports-%03d-", kind.ID), extended)
+			instanceOf(original).Ports, instanceOf(extended).Ports = nil, nil
 			checkGolden(t, fmt.Sprintf("testdata/proxy-%03d-", kind.ID), extended)
-			for _, p := range []*catalog.Proxy{proxyOf(original), proxyOf(extended)} {
+			for _, p := range []*catalog.Proxy{&instanceOf(original).Proxy, &instanceOf(extended).Proxy} {
 				p.MutualTLSMode, p.AccessLogs, p.EnvoyExtensions, p.Upstreams[0].CentrallyConfigured = "", nil, nil, false
 			}
 		}

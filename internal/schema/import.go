@@ -28,7 +28,7 @@ type rowImporter func(*state.Tx, consulsnap.Fields) error
 // A nil importer skips rows that are derived from others or are internal to Consul.
 func newImporters(authority *ca.Importer, intentions *configentry.IntentionImporter) map[consulsnap.Kind]rowImporter {
 	return map[consulsnap.Kind]rowImporter{
-		consulsnap.Register:        catalog.Import,
+		consulsnap.Register:        importRegistration,
 		consulsnap.KVS:             kv.Import,
 		consulsnap.Session:         session.Import,
 		consulsnap.Tombstone:       kv.ImportTombstone,
@@ -52,6 +52,17 @@ func newImporters(authority *ca.Importer, intentions *configentry.IntentionImpor
 		consulsnap.Metadata:        nil,
 		consulsnap.KindNames:       nil,
 	}
+}
+
+// importRegistration imports a node, service or check. Named ports, which Consul 1.22 stores, require their server feature.
+func importRegistration(tx *state.Tx, f consulsnap.Fields) error {
+	if err := catalog.Import(tx, f); err != nil {
+		return err
+	}
+	if ports, _ := f.Struct("Service")["Ports"].([]any); len(ports) > 0 {
+		raftstore.RequiredFeatures.Insert(tx, &raftstore.RequireFeature{Name: catalog.PortsFeature})
+	}
+	return nil
 }
 
 // importConsul implements raftstore.Schema.Import.

@@ -10,12 +10,14 @@ import (
 
 	"github.com/tinylib/msgp/msgp"
 
+	"lictor/catalog"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/snapshot/consulsnap"
 	"lictor/internal/state"
+	"lictor/raftstore"
 )
 
 type savedFields = map[string]any
@@ -73,6 +75,18 @@ func TestImportNamesSkippedAndChangedRecords(t *testing.T) {
 	}
 	if strings.Contains(warnings, "hidden") {
 		t.Errorf("a warning contains a secret or an unset field:\n%s", warnings)
+	}
+}
+
+func TestImportNamedPorts(t *testing.T) {
+	service := savedFields{"ID": "web", "Service": "web", "Ports": []any{savedFields{"Name": "http", "Port": 80, "Default": true}}}
+	tx, _ := importSaved(t, savedRow{consulsnap.Register, savedFields{"Node": "n"}},
+		savedRow{consulsnap.Register, savedFields{"Node": "n", "Service": service}})
+	if i := catalog.FindInstance(tx, "n", "web"); i.Port != 80 || len(i.Ports) != 1 {
+		t.Errorf("imported %+v", i)
+	}
+	if raftstore.RequiredFeatures.Get(tx, catalog.PortsFeature) == nil {
+		t.Error("the server feature is not required")
 	}
 }
 

@@ -55,8 +55,11 @@ func (s *Service) Write(ctx context.Context, az acl.Authorizer, ops *Ops) (Respo
 		return Response{Errors: refused}, nil
 	}
 	for _, op := range *ops {
-		if op.Service != nil {
+		if op.Service != nil && (op.Service.Verb == Set || op.Service.Verb == CAS) {
 			s.Catalog.DropUnsupported(&op.Service.Service)
+			if err := s.Catalog.RequirePortsSupport(ctx, &op.Service.Service); err != nil {
+				return Response{}, err
+			}
 		}
 	}
 	for {

@@ -25,7 +25,7 @@ type fields = map[string]any
 // description hold no user data and are not reported.
 var lictorOnly = map[reflect.Type]map[string]string{
 	reflect.TypeFor[kv.Entry]():                    {"TTL": "KV TTLs (the keys are exported and no longer expire)"},
-	reflect.TypeFor[catalog.Instance]():            {"Node": ""},
+	reflect.TypeFor[catalog.Instance]():            {"Node": "", "Ports": "Named ports of services (the default port is exported)"},
 	reflect.TypeFor[catalog.Connect]():             {"SidecarService": ""},
 	reflect.TypeFor[catalog.Expose]():              {"Port": "Proxy.Expose.Port of services"},
 	reflect.TypeFor[session.Session]():             {"NullNodeChecks": ""},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"strings"
 
 	"lictor/agent/config"
 	"lictor/catalog"
@@ -24,13 +25,15 @@ func NewServicesRegister(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	fs.StringVar(&s.Kind, "kind", "", "The service's `kind`, if it is a proxy or a gateway.")
 	fs.StringVar(&s.Address, "address", "", "Service `address`. Default: the node address.")
 	fs.IntVar(&s.Port, "port", 0, "The service's `port`.")
+	var ports cli.List
+	fs.Var(&ports, "named-port", "A named port, `name=port`, instead of -port. May be repeated; the first is the default port.")
 	fs.StringVar(&s.SocketPath, "socket", "", "The `path` of the unix socket that the service listens on, instead of a port.")
 	fs.Var(cli.Pairs(s.Meta), "meta", "Metadata, `key=value`. May be repeated.")
 	fs.Var((*cli.List)(&s.Tags), "tag", "Service `tag`. May be repeated.")
 	fs.Var(addresses, "tagged-address", "A tagged address, `tag=address:port`. May be repeated.")
 	return func(ctx context.Context, args []string) error {
 		flags := s.ID != "" || s.Name != "" || s.Kind != "" || s.Address != "" || s.Port != 0 || s.SocketPath != "" ||
-			len(s.Meta)+len(s.Tags)+len(addresses) > 0
+			len(s.Meta)+len(s.Tags)+len(addresses)+len(ports) > 0
 		switch {
 		case s.Name == "" && len(args) == 0:
 			return cli.Failf("Service registration requires at least one argument or flags.")
@@ -43,6 +46,9 @@ func NewServicesRegister(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		var warnings []string
 		var err error
 		if len(args) == 0 {
+			if s.Ports, err = namedPorts(ports); err != nil {
+				return cli.Failf("Error: %w", err)
+			}
 			s.TaggedAddresses, err = taggedAddresses(addresses)
 		} else {
 			services, warnings, err = config.ReadServices(args)
@@ -53,6 +59,19 @@ func NewServicesRegister(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		return registerServices(ctx, c, cn, services)
 	}
+}
+
+func namedPorts(given []string) ([]catalog.NamedPort, error) {
+	var ports []catalog.NamedPort
+	for i, text := range given {
+		name, port, _ := strings.Cut(text, "=")
+		number, err := strconv.Atoi(port)
+		if err != nil {
+			return nil, fmt.Errorf("invalid -named-port %q: use name=port, such as http=8080", text)
+		}
+		ports = append(ports, catalog.NamedPort{Name: name, Port: number, Default: i == 0})
+	}
+	return ports, nil
 }
 
 func taggedAddresses(given cli.Pairs) (map[string]catalog.ServiceAddress, error) {

@@ -83,6 +83,19 @@ test('browse from the live service list to an instance', async ({ page, open, ag
   await expect(page.getByText('Instance not found')).toBeVisible();
 });
 
+test('show the named ports of an instance', async ({ page, open, agent }) => {
+  const Ports = [
+    { Name: markup, Port: 9102 },
+    { Name: 'http', Port: 8443, Default: true },
+  ];
+  await register(agent, 'multiport-1', { Service: 'multiport', Port: 0, Ports });
+  await open('/ui/dc1/services/multiport/instances/multiport-1/multiport/health-checks');
+  for (const text of ['192.0.2.10:8443', 'http: 8443 (default)', `${markup}: 9102`]) {
+    await expect(page.getByText(text, { exact: true })).toBeVisible();
+  }
+  await audit(page, 'instance-ports');
+});
+
 test('toggle maintenance of a local instance', async ({ page, open, agent }) => {
   await agent.api('PUT', '/v1/agent/service/register', { Name: 'mailer', ID: 'mailer/1' });
   const url = '/ui/dc1/services/mailer/instances/client-1/mailer%2F1/health-checks';

@@ -38,6 +38,7 @@ export interface Instance {
   Meta: Meta;
   Address: string;
   Port?: number;
+  Ports?: { Name: string; Port: number; Default: boolean }[];
   SocketPath?: string;
   TaggedAddresses?: Record<string, { Address: string; Port: number }> | null;
   Weights?: { Passing: number; Warning: number };

@@ -16,6 +16,7 @@ import { useService, type MeshEntry } from './useService';
 function InstanceFacts({ entry }: { entry: MeshEntry }) {
   const { Node, Service, sidecars } = entry;
   const destination = Service.Proxy?.DestinationServiceName;
+  const ports = Service.Ports?.map((p) => `${p.Name}: ${p.Port}${p.Default ? ' (default)' : ''}`);
   return (
     <Card>
       <Facts
@@ -23,6 +24,7 @@ function InstanceFacts({ entry }: { entry: MeshEntry }) {
           ['Health', <StatusBadge status={statusOf(entry.Checks)} />],
           ['Node', <a href={href('nodes', Node.Node)}>{Node.Node}</a>],
           ['Address', <Copyable label="address" text={instanceAddress(entry)} />],
+          ['Ports', ports && <Tags tags={ports} />],
           ['Service DNS name', <DNSName kind="service" name={Service.Service} />],
           ['Type', Service.Connect?.Native ? 'Mesh-native' : kindTitles[Service.Kind ?? '']],
           ['Proxy for', destination && <a href={href('services', destination)}>{destination}</a>],
