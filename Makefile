@@ -60,6 +60,10 @@ bin/lictor-$(RELEASE):
 	GO='$(GO)' .ci/build-release $(RELEASE) $@
 migration-test: build ## move a loaded Consul cluster to Lictor and back; needs Consul 1.7.3 in PATH, or CONSUL=/path/to/consul
 	$(GO) test -v -count=1 -tags migration -timeout 20m ./internal/test/migration
+.PHONY: windows-test
+windows-test: build ## smoke-test the Windows build; needs Linux amd64 with wine, wine64 and binutils
+	CGO_ENABLED=0 GOOS=windows GOARCH=amd64 $(GO) build -trimpath -ldflags '-s -w' -o bin/lictor.exe ./cmd/lictor
+	$(GO) test -v -count=1 -tags wine -parallel 5 ./internal/test/wine
 bench: ## run the benchmarks
 	$(GO) test -run '^$$' -bench . -benchmem ./...
 fuzz: ## ten seconds for each fuzz test

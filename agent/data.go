@@ -12,10 +12,10 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/shirou/gopsutil/v4/host"
-	"golang.org/x/sys/unix"
 
 	"lictor/agent/agentenv"
 	"lictor/internal/sys/atomicfile"
+	"lictor/internal/sys/filelock"
 	"lictor/internal/textfile"
 	"lictor/raftstore/storage"
 )
@@ -28,6 +28,9 @@ type dataDirectory struct {
 // openData locks the data directory, loads the node ID and writes the PID file.
 func (d *dataDirectory) openData() error {
 	if dir := d.DataDir(); dir != "" {
+		if err := storage.CheckPlatform(); err != nil && d.Cfg.Server.Server {
+			return err
+		}
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return fmt.Errorf("data_dir: %w", err)
 		}
@@ -90,7 +93,7 @@ func lockFile(dir, path string) (unlock func() error, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("data_dir: %w", err)
 	}
-	for end := time.Now().Add(lockTimeout); unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil; time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(lockTimeout); filelock.TryLock(f) != nil; time.Sleep(20 * time.Millisecond) {
 		if time.Now().Before(end) {
 			continue
 		}

@@ -12,15 +12,15 @@ import (
 	"net/http"
 	"os"
 	"os/user"
+	"runtime"
 	"strconv"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"lictor/agent/config"
 	"lictor/httpapi"
 	"lictor/httpapi/listener"
 	"lictor/internal/logging"
+	"lictor/internal/sys/socket"
 	"lictor/internal/tlsconfig"
 )
 
@@ -88,9 +88,9 @@ func (a *Agent) listenHTTP(secure *tls.Config) ([]net.Listener, error) {
 // portError adds the configuration key and advice to a listen error.
 func portError(key string, err error) error {
 	switch {
-	case errors.Is(err, unix.EADDRINUSE):
+	case errors.Is(err, socket.ErrAddrInUse):
 		return fmt.Errorf("%s: %w: another process is using the port; stop it or choose another port", key, err)
-	case errors.Is(err, unix.EADDRNOTAVAIL):
+	case errors.Is(err, socket.ErrAddrNotAvailable):
 		return fmt.Errorf("%s: %w: the address is not assigned to this host", key, err)
 	}
 	return fmt.Errorf("%s: %w", key, err)
@@ -126,6 +126,9 @@ func socketInUse(path string) bool {
 }
 
 func setSocketOwner(path string, s *config.Sockets) error {
+	if runtime.GOOS == "windows" && s.Mode+s.User+s.Group != "" {
+		return errors.New("unix_sockets is not supported on Windows; restrict the socket's directory instead")
+	}
 	if s.Mode != "" {
 		mode, err := strconv.ParseUint(s.Mode, 8, 32)
 		if err != nil {

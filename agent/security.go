@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 
 	"lictor/agent/config"
@@ -174,8 +175,8 @@ func holdsSecrets(c *config.Config) bool {
 		slices.ContainsFunc(c.Watches.List, func(w map[string]any) bool { return w["token"] != nil })
 }
 
-// readable reports whether a file has any of the permission bits.
+// readable reports whether a file has any of the permission bits. They mean nothing on Windows, which uses ACLs.
 func readable(path string, perm fs.FileMode) bool {
 	info, err := os.Stat(path)
-	return err == nil && info.Mode().Perm()&perm != 0
+	return err == nil && runtime.GOOS != "windows" && info.Mode().Perm()&perm != 0
 }

@@ -10,13 +10,13 @@ import (
 	"net/netip"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	sockaddr "github.com/hashicorp/go-sockaddr"
 	"github.com/hashicorp/memberlist"
 
 	"lictor/gossip/validate"
+	"lictor/internal/sys/socket"
 )
 
 const (
@@ -148,7 +148,7 @@ func bindBoth(network Network, bind netip.AddrPort) (net.Listener, net.PacketCon
 			return tcp, udp, nil
 		}
 		failure = errors.Join(err, tcp.Close())
-		if bind.Port() != 0 || !errors.Is(err, syscall.EADDRINUSE) {
+		if bind.Port() != 0 || !errors.Is(err, socket.ErrAddrInUse) {
 			break
 		}
 	}

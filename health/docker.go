@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"runtime"
 	"strings"
 	"time"
 
@@ -45,6 +46,9 @@ func newDocker(env environment, d *catalog.CheckDefinition) (prober, error) {
 
 // dockerEndpoint finds the URL of the daemon, and has the transport dial its socket if it listens on one.
 func dockerEndpoint(host string, t *http.Transport) (base string, err error) {
+	if host == "" && runtime.GOOS == "windows" {
+		return "", errors.New("on Windows, Docker checks need DOCKER_HOST=tcp://host:port; named pipes are not supported")
+	}
 	if host == "" {
 		host = defaultDockerHost
 	}

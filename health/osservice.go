@@ -11,9 +11,10 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/sys/subprocess"
+	"lictor/internal/sys/winservice"
 )
 
-// An osServiceProber asks systemd about a unit: active is passing, all else is critical.
+// An osServiceProber passes while a systemd unit is active or a Windows service is running.
 type osServiceProber struct {
 	systemctl, service string
 	timeout            time.Duration
@@ -24,6 +25,9 @@ func newOSService(env environment, d *catalog.CheckDefinition) (prober, error) {
 }
 
 func (p *osServiceProber) probe(ctx context.Context) result {
+	if runtime.GOOS == "windows" {
+		return p.probeWindows()
+	}
 	if runtime.GOOS != "linux" {
 		return critical(fmt.Sprintf("OS service checks need systemd; they are not supported on %s", runtime.GOOS))
 	}
@@ -42,6 +46,17 @@ func (p *osServiceProber) probe(ctx context.Context) result {
 		return passing(fmt.Sprintf("Service %q is %s", p.service, state(out, "active")))
 	}
 	return critical(fmt.Sprintf("Service %q is not active: %s", p.service, state(out, "unknown")))
+}
+
+func (p *osServiceProber) probeWindows() result {
+	state, running, err := winservice.State(p.service)
+	switch {
+	case err != nil:
+		return failed(err)
+	case running:
+		return passing(fmt.Sprintf("Service %q is running", p.service))
+	}
+	return critical(fmt.Sprintf("Service %q is not running: %s", p.service, state))
 }
 
 // state is what systemctl printed.

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"os"
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/sys/socket"
 )
 
 // udpQuestion is what a UDP check sends. Servers need not understand it: any answer will do.
@@ -33,12 +35,16 @@ func (p *udpProber) probe(ctx context.Context) result {
 		return failed(err)
 	}
 	defer conn.Close()
+	if err := socket.ReportUnreachable(conn.(*net.UDPConn)); err != nil {
+		return failed(err)
+	}
 	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	if _, err := conn.Write([]byte(udpQuestion)); err != nil {
 		return failed(err)
 	}
-	if _, err := conn.Read(make([]byte, 1)); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+	// On Windows, a read fails if the response does not fit.
+	if _, err := conn.Read(make([]byte, math.MaxUint16)); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 		return failed(err)
 	}
 	return passing(fmt.Sprintf("UDP connect %s: Success", p.address))

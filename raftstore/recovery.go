@@ -124,6 +124,9 @@ type Recovery struct {
 // the caller, makes of the configuration. Of the Config it takes ID, Dir, Schema, Log and RaftLog. It changes nothing but what
 // a crash has left half-done.
 func PlanRecovery(c Config, otherwise []Server) (*Recovery, error) {
+	if err := storage.CheckPlatform(); err != nil {
+		return nil, err
+	}
 	if _, err := os.Stat(filepath.Join(c.Dir, "raft.db")); err != nil {
 		return nil, fmt.Errorf("no Raft data found in %s: %w", c.Dir, err)
 	}

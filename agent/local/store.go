@@ -70,7 +70,7 @@ func (s *store) write(path string, value any, durably bool) error {
 	if err := os.WriteFile(next, content, 0o600); err != nil {
 		return err
 	}
-	return os.Rename(next, path)
+	return atomicfile.Rename(next, path)
 }
 
 // remove deletes a file, if it is there.
@@ -169,7 +169,7 @@ const damaged = ".damaged"
 
 func (s *store) setAside(path string, reason error) {
 	s.log.Warn("quarantined corrupt registration file; register its service or check again", "file", path, "moved_to", path+damaged, "error", reason)
-	if err := os.Rename(path, path+damaged); err != nil {
+	if err := atomicfile.Rename(path, path+damaged); err != nil {
 		s.log.Warn("failed to quarantine corrupt registration file", "file", path, "error", err)
 	}
 }

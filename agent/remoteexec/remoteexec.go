@@ -210,17 +210,16 @@ func (j Job) arguments() (args []string, cleanup func(), err error) {
 	cleanup = func() {}
 	switch {
 	case len(j.Script) > 0:
-		file, err := os.CreateTemp("", "rexec-")
+		file, err := os.CreateTemp("", "rexec-*"+subprocess.ScriptExtension)
 		if err != nil {
 			return nil, cleanup, err
 		}
 		cleanup = func() { os.Remove(file.Name()) }
 		_, err = file.Write(j.Script)
-		err = errors.Join(err, file.Chmod(0o700), file.Close())
-		if strings.HasPrefix(string(j.Script), "#!") {
-			return []string{file.Name()}, cleanup, err
+		if err = errors.Join(err, file.Chmod(0o700), file.Close()); err == nil {
+			args, err = subprocess.Script(file.Name(), j.Script)
 		}
-		return []string{"/bin/sh", file.Name()}, cleanup, err
+		return args, cleanup, err
 	case len(j.Args) > 0:
 		return j.Args, cleanup, nil
 	case j.Command != "":

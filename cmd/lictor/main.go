@@ -4,19 +4,23 @@ package main
 
 import (
 	"context"
+	"io"
 	"os"
 	"os/signal"
 	"path/filepath"
 	"syscall"
 
 	"lictor/cmd/lictor/cli"
+	"lictor/internal/sys/winservice"
 )
 
 func main() {
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
-	c := &cli.Console{Name: filepath.Base(os.Args[0]), In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Getenv: os.Getenv, Signals: signals}
-	os.Exit(run(context.Background(), c, os.Args[1:]))
+	os.Exit(winservice.Run(signals, func(stdout, stderr io.Writer) int {
+		c := &cli.Console{Name: filepath.Base(os.Args[0]), In: os.Stdin, Out: stdout, Err: stderr, Getenv: os.Getenv, Signals: signals}
+		return run(context.Background(), c, os.Args[1:])
+	}))
 }
 
 // run executes one command line and returns the exit code.

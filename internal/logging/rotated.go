@@ -34,6 +34,7 @@ type rotated struct {
 	file  *os.File
 	size  int64
 	begun time.Time
+	stamp int64 // timestamp in the name of the last rotated file
 	whole bool  // not a regular file: it is never rotated
 	torn  int64 // bytes that the last write has left of a line that it could not write whole
 }
@@ -68,7 +69,7 @@ func (r *rotated) begin(directory fs.FileMode) error {
 
 // filePath returns the file that a setting means.
 func filePath(setting string) string {
-	if info, err := os.Stat(setting); strings.HasSuffix(setting, "/") || (err == nil && info.IsDir()) {
+	if info, err := os.Stat(setting); strings.HasSuffix(filepath.ToSlash(setting), "/") || (err == nil && info.IsDir()) {
 		return filepath.Join(setting, defaultFileName)
 	}
 	if filepath.Ext(setting) == "" {
@@ -125,7 +126,8 @@ func (r *rotated) due(more int) bool {
 func (r *rotated) rotate() error {
 	err := r.close()
 	prefix, ext := r.nameParts()
-	return errors.Join(err, os.Rename(r.path, prefix+strconv.FormatInt(time.Now().UnixNano(), 10)+ext), r.prune())
+	r.stamp = max(r.stamp+1, time.Now().UnixNano()) // the clock of Windows may not advance between rotations
+	return errors.Join(err, os.Rename(r.path, prefix+strconv.FormatInt(r.stamp, 10)+ext), r.prune())
 }
 
 func (r *rotated) close() error {

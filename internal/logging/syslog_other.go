@@ -5,5 +5,5 @@ package logging
 import "errors"
 
 func dialSyslog(string) (priorityWriter, error) {
-	return nil, errors.New("syslog is not supported on this platform")
+	return nil, errors.New("syslog is not supported on this platform; log to a file instead")
 }

@@ -5,7 +5,6 @@ import (
 	"crypto/cipher"
 	"crypto/rand"
 	"encoding/binary"
-	"errors"
 	"os"
 )
 
@@ -25,12 +24,9 @@ func NewScratchFile(dir string) (*ScratchFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	file, err := os.CreateTemp(dir, "restore-")
+	file, err := createUnlinked(dir)
 	if err != nil {
 		return nil, err
-	}
-	if err := os.Remove(file.Name()); err != nil {
-		return nil, errors.Join(err, file.Close())
 	}
 	f := &ScratchFile{file: file, block: block}
 	f.seekStream(0)

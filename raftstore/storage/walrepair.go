@@ -9,13 +9,11 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
-	"golang.org/x/sys/unix"
 )
 
 // A tail is the last WAL segment. repair handles three states that raft-wal 0.4 does not:
@@ -89,44 +87,6 @@ func (t *tail) repair() error {
 		return nil
 	}
 	return t.rotate(state, found)
-}
-
-// mapped maps a file up to its last nonzero frame, skipping the preallocated hole.
-func mapped(file *os.File) (content []byte, unmap func(), err error) {
-	end, err := dataEnd(file)
-	if err != nil || end == 0 {
-		return nil, func() {}, err
-	}
-	all, err := syscall.Mmap(int(file.Fd()), 0, end, syscall.PROT_READ, syscall.MAP_SHARED)
-	if err != nil {
-		return nil, nil, fmt.Errorf("map %s: %w", file.Name(), err)
-	}
-	for end > 0 && all[end-1] == 0 {
-		end--
-	}
-	return all[:min((end+frameHeader-1)/frameHeader*frameHeader, len(all))], func() { _ = syscall.Munmap(all) }, nil
-}
-
-// dataEnd is where the last hole of a file begins.
-func dataEnd(file *os.File) (int, error) {
-	info, err := file.Stat()
-	if err != nil {
-		return 0, err
-	}
-	end := int64(0)
-	for end < info.Size() {
-		at, err := file.Seek(end, unix.SEEK_DATA)
-		if errors.Is(err, syscall.ENXIO) {
-			break
-		}
-		if err != nil { // a file system without holes
-			return int(info.Size()), nil
-		}
-		if end, err = file.Seek(at, unix.SEEK_HOLE); err != nil {
-			return int(info.Size()), nil
-		}
-	}
-	return int(end), nil
 }
 
 // rewriteBatch writes the last batch again. After a failed fsync it may exist only in the page cache.

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"lictor/internal/sys/subprocess"
 )
 
 // ChildCommand describes a child process.
@@ -24,10 +26,9 @@ type ChildCommand struct {
 
 // Child is a running child process. The caller must call Wait.
 type Child struct {
-	cmd        *exec.Cmd
-	foreground bool
-	done       chan error     // receives the result of cmd.Wait
-	forwarded  chan os.Signal // signals to forward unchanged
+	group     *subprocess.Group
+	done      chan error     // receives the result of cmd.Wait
+	forwarded chan os.Signal // signals to forward unchanged
 }
 
 // childGrace is the delay between SIGTERM and SIGKILL.
@@ -35,29 +36,26 @@ const childGrace = 5 * time.Second
 
 // Start starts a child process that writes to the console.
 func (c *Console) Start(what ChildCommand) (*Child, error) {
-	name, args := what.Args[0], what.Args[1:]
+	args := what.Args
 	if what.Shell {
-		if name = c.Getenv("SHELL"); name == "" {
-			name = "/bin/sh"
-		}
-		args = []string{"-c", strings.Join(what.Args, " ")}
+		args = subprocess.ShellFrom(c.Getenv, strings.Join(args, " "))
 	}
-	cmd := exec.Command(name, args...)
+	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = what.Stdin, c.Out, c.Err
 	cmd.Env = append(os.Environ(), what.Env...)
 	cmd.WaitDelay = childGrace
-	if !what.Foreground {
-		setProcessGroup(cmd)
-	}
-	ch := &Child{cmd: cmd, foreground: what.Foreground, done: make(chan error, 1), forwarded: make(chan os.Signal, 8)}
+	ch := &Child{group: &subprocess.Group{Cmd: cmd, Foreground: what.Foreground}, done: make(chan error, 1), forwarded: make(chan os.Signal, 8)}
 	notifyUserSignals(ch.forwarded)
-	if err := cmd.Start(); err != nil {
+	if err := ch.group.Start(); err != nil {
 		signal.Stop(ch.forwarded)
 		return nil, err
 	}
-	go func() { ch.done <- cmd.Wait() }()
+	go func() { ch.done <- ch.group.Wait() }()
 	return ch, nil
 }
+
+// signal signals the child. It ignores errors, because the child may have exited.
+func (ch *Child) signal(s os.Signal) { _ = ch.group.Signal(s) }
 
 // Wait blocks until the child exits. When stop is closed or a termination signal arrives, it sends SIGTERM and later
 // SIGKILL. It forwards SIGHUP, SIGUSR1 and SIGUSR2 unchanged.

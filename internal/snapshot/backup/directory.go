@@ -77,7 +77,7 @@ func (d Directory) List(_ context.Context, prefix string) ([]string, error) {
 
 // Rename implements Store.
 func (d Directory) Rename(_ context.Context, from, to string) error {
-	if err := os.Rename(d.path(from), d.path(to)); err != nil {
+	if err := atomicfile.Rename(d.path(from), d.path(to)); err != nil {
 		return err
 	}
 	return atomicfile.SyncDir(string(d))

@@ -34,22 +34,17 @@ func Run(ctx context.Context, c Command) (code int, err error) {
 		cmd.Env = append(os.Environ(), c.Env...)
 	}
 	cmd.WaitDelay = outputGrace
-	inGroup(cmd)
-	if err := cmd.Start(); err != nil {
+	group := &Group{Cmd: cmd}
+	cmd.Cancel = func() error { return group.Signal(os.Kill) }
+	if err := group.Start(); err != nil {
 		return -1, err
 	}
-	err = cmd.Wait()
+	err = group.Wait()
 	if cmd.ProcessState == nil {
 		return -1, err
 	}
 	return cmd.ProcessState.ExitCode(), nil
 }
 
-// Shell is a line for the shell as arguments: for that of the environment variable SHELL, or /bin/sh.
-func Shell(line string) []string {
-	shell := os.Getenv("SHELL")
-	if shell == "" {
-		shell = "/bin/sh"
-	}
-	return []string{shell, "-c", line}
-}
+// Shell is ShellFrom with the environment of this process.
+func Shell(line string) []string { return ShellFrom(os.Getenv, line) }

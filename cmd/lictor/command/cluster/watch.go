@@ -32,7 +32,7 @@ func NewWatch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	fs.Var((*cli.BoolWord)(&q.PassingOnly), "passingonly", "Only instances whose checks pass, for type service.")
 	fs.StringVar(&q.State, "state", "", "Only checks in this `state`, for type checks: any, passing, warning or critical.")
 	fs.StringVar(&q.Filter, "filter", "", "Filter `expression`, for types services, nodes, service and checks.")
-	shell := fs.Bool("shell", true, "Run the command with $SHELL, or /bin/sh if that is unset.")
+	shell := fs.Bool("shell", true, "Run the command with $SHELL, or /bin/sh if that is unset; on Windows, with cmd.exe.")
 	stream := fs.Bool("stream", false, "Print a snapshot and then each changed row as a line of JSON, and resume after a lost connection. "+
 		"-type is optional, and -key, -prefix, -service and -state can be combined.")
 	fs.Var(&selectors, "select", "A `selector` of /v1/watch for -stream, such as prefix=app/ or nodes. May be repeated.")

@@ -42,7 +42,7 @@ func NewLock(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	fs.IntVar(&o.retries, "monitor-retry", 3, "Treat the lock as lost after this `number` of consecutive agent errors, retried once a second.")
 	fs.BoolVar(&o.childCode, "child-exit-code", false, "Exit with code 2 if the child command fails.")
 	fs.BoolVar(&o.passStdin, "pass-stdin", false, "Pass standard input to the child command.")
-	fs.BoolVar(&o.shell, "shell", true, "Run the command with $SHELL, or /bin/sh if that is unset.")
+	fs.BoolVar(&o.shell, "shell", true, "Run the command with $SHELL, or /bin/sh if that is unset; on Windows, with cmd.exe.")
 	fs.BoolVar(&o.verbose, "verbose", false, "Print progress messages.")
 	return func(ctx context.Context, args []string) error {
 		if err := o.check(args); err != nil {

@@ -96,7 +96,7 @@ func (s *serverAPI) saveSnapshot(ctx context.Context, path string) (meta snapsho
 	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
 		return meta, err
 	}
-	if err := os.Rename(file.Name(), path); err != nil {
+	if err := atomicfile.Rename(file.Name(), path); err != nil {
 		return meta, err
 	}
 	return meta, atomicfile.SyncDir(filepath.Dir(path))

@@ -18,6 +18,7 @@ import (
 
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/client"
+	"lictor/internal/sys/atomicfile"
 )
 
 // oneFile returns the single FILE argument.
@@ -132,7 +133,7 @@ func saveVerified(name, format string, from io.Reader) (index uint64, err error)
 	if err = errors.Join(err, file.Close()); err != nil {
 		return 0, cli.Failf("Error verifying snapshot file: %w", err)
 	}
-	if err := os.Rename(temporary, name); err != nil {
+	if err := atomicfile.Rename(temporary, name); err != nil {
 		return 0, cli.Failf("Error renaming snapshot file: %w", err)
 	}
 	return meta.Index, nil
