@@ -6,6 +6,8 @@ VERSION := $(shell sed -n 's/.*lictorVersion = "\(.*\)"/\1/p' cmd/lictor/buildin
 COMMIT := $(shell test -e .git && git rev-parse HEAD 2>/dev/null)
 DATE := $(shell test -e .git && git log -1 --no-show-signature --format=%cI 2>/dev/null)
 GO_LDFLAGS = -s -w -X main.lictorVersion=$(VERSION) -X main.buildCommit=$(COMMIT) -X main.buildDate=$(DATE)
+# Leave out the validation code of Envoy's types, which halves their size.
+TAGS := disable_pgv
 WEB := httpapi/ui/web
 WEB_DEPS := $(WEB)/node_modules/.package-lock.json
 # The release that upgrades are tested from. Set LICTOR_RELEASED to its binary in a checkout without git history.
@@ -17,14 +19,14 @@ UPGRADE_TEST = LICTOR_RELEASED='$(abspath $(LICTOR_RELEASED))' $(GO) test -v -co
 .PHONY: build run cluster federation test race check check-generated ui ui-check ui-test upgrade-test upgrade-fixtures migration-test bench fuzz crash chaos federation-test soak siege sim fleet clean
 
 build: ## build a static, stripped binary in bin/
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(GO_LDFLAGS)' -o $(BIN) ./cmd/lictor
+	CGO_ENABLED=0 $(GO) build -tags $(TAGS) -trimpath -ldflags '$(GO_LDFLAGS)' -o $(BIN) ./cmd/lictor
 # sudo usually drops Go from PATH. In that case, install the binary that `make build` left.
 install: $(if $(shell command -v $(GO) 2>/dev/null),build) ## install the binary, man pages, completions and systemd unit; honours PREFIX and DESTDIR
 	DESTDIR='$(DESTDIR)' PREFIX='$(PREFIX:~/%=$(HOME)/%)' dist/install $(BIN)
 uninstall: ## remove the installed files; keeps configuration and data
 	DESTDIR='$(DESTDIR)' PREFIX='$(PREFIX:~/%=$(HOME)/%)' dist/install -u
 dist: build ## build archives, deb and rpm packages and checksums in bin/dist for PLATFORMS
-	GO='$(GO)' GO_LDFLAGS='$(GO_LDFLAGS)' VERSION='$(VERSION)' dist/release $(PLATFORMS)
+	GO='$(GO)' TAGS=$(TAGS) GO_LDFLAGS='$(GO_LDFLAGS)' VERSION='$(VERSION)' dist/release $(PLATFORMS)
 dist-test: dist ## test the release files, and installing the last commit from source; needs dpkg and unzip, and root and rpm for all tests
 	PLATFORMS='$(PLATFORMS)' $(GO) test -v -count=1 -tags dist -timeout 20m ./internal/test/install
 run: build ## run an in-memory development server on Consul's ports
@@ -34,11 +36,11 @@ cluster: build ## run three servers and a client on loopback
 federation: build ## run two datacenters with a server and a client each on loopback
 	dist/federation $(BIN)
 test: ## run the quick tests
-	$(GO) test ./...
+	$(GO) test -tags $(TAGS) -timeout 20m ./...
 # These tests change a follower's address, which triggers a data race inside hashicorp/raft (docs/raft.md). `make test` runs them.
 RAFT_ADDRESS_TESTS := ServersComeBackElsewhere|AllAddressesChange|MovedServerCompletesQuorum|CloneGivesNoSecondLeader|CloneReplacesOriginal|WholeClusterIsCopiedToNewHosts
 race: ## run the quick tests under the race detector; needs a C compiler
-	CGO_ENABLED=1 $(GO) test -race -timeout 45m -skip '^Test($(RAFT_ADDRESS_TESTS))$$' ./...
+	CGO_ENABLED=1 $(GO) test -tags $(TAGS) -race -timeout 45m -skip '^Test($(RAFT_ADDRESS_TESTS))$$' ./...
 check: ## gofmt, vet, staticcheck, errorlint
 	.ci/lint
 check-generated: ## fail if go generate would change a file
@@ -62,7 +64,7 @@ migration-test: build ## move a loaded Consul cluster to Lictor and back; needs 
 	$(GO) test -v -count=1 -tags migration -timeout 20m ./internal/test/migration
 .PHONY: windows-test
 windows-test: build ## smoke-test the Windows build; needs Linux amd64 with wine, wine64 and binutils
-	CGO_ENABLED=0 GOOS=windows GOARCH=amd64 $(GO) build -trimpath -ldflags '-s -w' -o bin/lictor.exe ./cmd/lictor
+	CGO_ENABLED=0 GOOS=windows GOARCH=amd64 $(GO) build -tags $(TAGS) -trimpath -ldflags '-s -w' -o bin/lictor.exe ./cmd/lictor
 	$(GO) test -v -count=1 -tags wine -parallel 5 ./internal/test/wine
 bench: ## run the benchmarks
 	$(GO) test -run '^$$' -bench . -benchmem ./...
