@@ -24,6 +24,7 @@ var layers = [][]string{
 	{"kv/replication", "kv/history", "catalog/summary", "internal/session", "internal/mesh/configentry"},
 	{"catalog/preparedquery", "raftstore/autopilot", "internal/txn", "internal/mesh/serviceconfig", "internal/mesh/discoverychain"},
 	{"gossip", "health", "internal/mesh/topology", "internal/schema", "internal/snapshot/consulexport"},
+	{"internal/mesh/proxystate", "internal/grpcserver"},
 	{"httpapi/*", "internal/consulwire"},
 	{"httpapi", "dnsserver", "internal/consulwire/*"},
 	{"agent/config", "agent/remoteexec"},
