@@ -250,6 +250,7 @@ func (a *Agent) openLocal() error {
 		ClusterSize:  a.pools.lan.NumMembers,
 		SyncInterval: a.Cfg.Internal.SyncInterval,
 		SidecarPorts: local.PortRange{Min: a.Cfg.Network.Ports.SidecarMin, Max: a.Cfg.Network.Ports.SidecarMax},
+		ExposePorts:  local.PortRange{Min: a.Cfg.Network.Ports.ExposeMin, Max: a.Cfg.Network.Ports.ExposeMax},
 		MaxOutput:    a.Cfg.Checks.OutputMaxSize,
 		Definitions:  definitionsOf(a.Cfg),
 		Log:          a.Log.With("module", "agent"),

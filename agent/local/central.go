@@ -70,13 +70,17 @@ func (w centralWatcher) watch(ctx context.Context, e *service) {
 		}
 		index, backoff = max(next, 1), 0
 		proxy := resolved.Merge(registered.Proxy)
+		w.registering.Lock()
 		w.mu.Lock()
 		e.central = resolved
 		if w.table.service(registered.ID) == e && !sameProxy(&proxy, &e.row.Proxy) {
 			w.table.setProxy(e, proxy)
+			w.exposer.track(e.row)
 			signal(w.syncer.wake)
 		}
 		w.mu.Unlock()
+		w.exposer.reconcile()
+		w.registering.Unlock()
 	}
 }
 

@@ -73,6 +73,7 @@ func (s *State) removeCheck(id string) error {
 	s.table.checksChanged(c.row.ServiceID)
 	s.mu.Unlock()
 	signal(s.syncer.wake)
+	s.exposer.reconcile()
 	return s.discard(id)
 }
 

@@ -112,6 +112,7 @@ func (s *State) enter(r registration) error {
 	e.source, e.token = r.source, firstOf(r.def.Token, r.token)
 	centralWatcher{s}.replace(s.table.service(e.row.ID), e)
 	s.table.putService(e)
+	s.exposer.track(e.row)
 	var runs []*check
 	named := map[string]bool{}
 	for _, d := range r.def.Checks {
@@ -177,6 +178,7 @@ func (s *State) keepCheck(d *catalog.CheckDefinition, row *catalog.Check, token 
 // its state to it. The caller holds mu.
 func (s *State) put(c *check) *check {
 	written := false
+	c.row.ExposedPort = s.exposer.checks[c.row.CheckID].path.ListenerPort
 	if old := s.table.check(c.row.CheckID); old != nil {
 		same := old.row.Type == c.row.Type
 		if same {
@@ -197,9 +199,10 @@ func (s *State) put(c *check) *check {
 // start has the runner run checks, in the place of those with the same ids. One that it cannot run is not registered.
 // The caller holds registering, not mu.
 func (s *State) start(checks []*check) error {
+	s.exposer.reconcile()
 	var failed error
 	for _, c := range checks {
-		if c == nil || c.row.Type == maintenanceType {
+		if c == nil {
 			continue
 		}
 		if err := s.run(c, 0); err != nil {
@@ -213,10 +216,13 @@ func (s *State) start(checks []*check) error {
 // run has the runner run a check. Remaining is for how long the state of a TTL check is good, 0 for its whole TTL.
 func (s *State) run(c *check, remaining time.Duration) error {
 	s.mu.Lock()
-	row := c.row
+	row, def := c.row, s.exposer.checks[c.row.CheckID].reroute(c.def)
 	s.mu.Unlock()
+	if row.Type == maintenanceType {
+		return nil
+	}
 	return s.Runner.Add(health.Check{
-		ID: row.CheckID, ServiceID: row.ServiceID, Definition: c.def, Status: row.Status, Output: row.Output,
+		ID: row.CheckID, ServiceID: row.ServiceID, Definition: def, Status: row.Status, Output: row.Output,
 		Remaining: remaining, Report: func(status, output string) { s.report(c, status, output) },
 	})
 }
@@ -249,6 +255,7 @@ func (s *State) remove(id string) error {
 	s.table.checksChanged(id)
 	s.mu.Unlock()
 	signal(s.syncer.wake)
+	s.exposer.reconcile()
 	err := cmp.Or(s.disk.remove(s.disk.servicePath(id)), s.disk.remove(s.disk.defaultsPath(id)))
 	for _, check := range checks {
 		err = cmp.Or(err, s.discard(check))

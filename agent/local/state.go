@@ -42,6 +42,7 @@ type Config struct {
 	ClusterSize  func() int
 	SyncInterval time.Duration // between full syncs in a small cluster; 0 means a minute
 	SidecarPorts PortRange     // of sidecars that name none; zero means 21000 to 21255
+	ExposePorts  PortRange     // for exposed checks; zero exposes none
 	MaxOutput    int           // of a check, in bytes; 0 means 4096
 	Definitions  Definitions   // at the start; see Reload
 	Log          *slog.Logger
@@ -91,6 +92,7 @@ type State struct {
 
 	proxiesChanged chan struct{} // wakes the centralWatcher
 
+	exposer *exposer
 	syncer  *syncer
 	running sync.WaitGroup
 }
@@ -117,6 +119,7 @@ func New(c Config) (*State, error) {
 		Config: c, disk: store{dir: c.DataDir, log: c.Log, atRest: c.AtRest}, table: newTable(c.Node, c.Server),
 		settings: c.Settings, proxiesChanged: make(chan struct{}, 1),
 	}
+	s.exposer = &exposer{state: s, proxies: map[string]bool{}}
 	s.syncer = newSyncer(s)
 	if s.Runner == nil {
 		s.scheduler = s.newScheduler()

@@ -1,0 +1,187 @@
+package local
+
+import (
+	"cmp"
+	"maps"
+	"net"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"lictor/catalog"
+)
+
+// An exposure routes one check through a listener of its service's proxy.
+type exposure struct {
+	proxyID, host string
+	path          catalog.ExposePath // ListenerPort is 0 if no port was free
+}
+
+// An exposer implements Proxy.Expose.Checks. State.mu guards its maps.
+type exposer struct {
+	state   *State
+	proxies map[string]bool     // IDs of services that may have Expose.Checks set
+	checks  map[string]exposure // by check ID
+}
+
+// ExposedChecks returns the listeners that a proxy must open for the checks of its service, sorted by port. The channel that
+// Service returns for the proxy is closed when they change.
+func (s *State) ExposedChecks(proxyID string) []catalog.ExposePath {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var paths []catalog.ExposePath
+	for _, e := range s.exposer.checks {
+		if e.proxyID == proxyID && e.path.ListenerPort != 0 {
+			paths = append(paths, e.path)
+		}
+	}
+	slices.SortFunc(paths, func(a, b catalog.ExposePath) int { return a.ListenerPort - b.ListenerPort })
+	return paths
+}
+
+// track records a new or changed service for reconcile. The caller holds mu.
+func (x *exposer) track(row *catalog.Instance) {
+	if row.Proxy.Expose.Checks {
+		x.proxies[row.ID] = true
+	}
+}
+
+// reconcile assigns and releases ports, and restarts the checks whose target changed. The caller holds registering, not mu.
+func (x *exposer) reconcile() {
+	s := x.state
+	s.mu.Lock()
+	old := x.checks
+	x.checks = x.plan()
+	var rerouted []*check
+	for id, e := range old {
+		if _, still := x.checks[id]; !still {
+			rerouted = append(rerouted, x.update(id, e))
+		}
+	}
+	for id, e := range x.checks {
+		if e != old[id] {
+			rerouted = append(rerouted, x.update(id, old[id]))
+		}
+	}
+	s.mu.Unlock()
+	for _, c := range rerouted {
+		if c == nil {
+			continue
+		}
+		if err := s.run(c, 0); err != nil {
+			s.Log.Error("failed to reroute an exposed check", "check", c.def.ID, "error", err)
+		}
+	}
+}
+
+// update publishes a changed exposure and returns its check, or nil if that was deregistered.
+func (x *exposer) update(id string, old exposure) *check {
+	s, next := x.state, x.checks[id]
+	for _, proxyID := range []string{old.proxyID, next.proxyID} {
+		if p := s.table.service(proxyID); p != nil {
+			close(p.changed)
+			p.changed = make(chan struct{})
+		}
+	}
+	if next.proxyID != "" && next.path.ListenerPort == 0 {
+		s.Log.Error("cannot expose check: no free port between ports.expose_min_port and ports.expose_max_port", "check", id)
+	}
+	c := s.table.check(id)
+	if c != nil {
+		row := *c.row
+		row.ExposedPort = next.path.ListenerPort
+		c.row = &row
+		s.touchCheck(c)
+	}
+	return c
+}
+
+// plan returns the exposures that the registrations call for. A check keeps its port. Of several proxies for one service, the
+// one with the lowest ID is used.
+func (x *exposer) plan() map[string]exposure {
+	if len(x.proxies) == 0 {
+		return nil
+	}
+	t, planned := x.state.table, map[string]exposure{}
+	for _, proxyID := range sortedKeys(x.proxies) {
+		p := t.service(proxyID)
+		if p == nil || !p.row.Proxy.Expose.Checks {
+			delete(x.proxies, proxyID)
+			continue
+		}
+		// ACLs authorize a proxy for the destination's name, so the ID must not select another service.
+		target := t.service(p.row.Proxy.DestinationServiceID)
+		if target == nil || target.row.Service != p.row.Proxy.DestinationServiceName {
+			continue
+		}
+		for id, c := range target.checks {
+			if path, ok := exposePath(c); ok && planned[id].proxyID == "" {
+				planned[id] = exposure{proxyID, cmp.Or(p.row.Address, t.node.Address), path}
+			}
+		}
+	}
+	x.assignPorts(planned)
+	return planned
+}
+
+// assignPorts sets the listener ports, avoiding those of explicitly exposed paths.
+func (x *exposer) assignPorts(planned map[string]exposure) {
+	explicit := map[int]bool{}
+	for _, s := range x.state.table.services {
+		for _, p := range s.row.Proxy.Expose.Paths {
+			explicit[p.ListenerPort] = explicit[p.ListenerPort] || !s.gone
+		}
+	}
+	used := maps.Clone(explicit)
+	for id := range planned {
+		used[x.checks[id].path.ListenerPort] = true
+	}
+	free := x.state.ExposePorts.Min
+	for _, id := range sortedKeys(planned) {
+		for used[free] {
+			free++
+		}
+		e := planned[id]
+		if port := x.checks[id].path.ListenerPort; port != 0 && !explicit[port] {
+			e.path.ListenerPort = port
+		} else if free <= x.state.ExposePorts.Max {
+			e.path.ListenerPort, used[free] = free, true
+		}
+		planned[id] = e
+	}
+}
+
+// exposePath returns the path of an HTTP or gRPC check. Checks that use TLS are not exposed, because the listener is plaintext.
+func exposePath(c *check) (catalog.ExposePath, bool) {
+	switch c.row.Type {
+	case catalog.TypeHTTP:
+		if u, err := url.Parse(c.def.HTTP); err == nil && u.Scheme == "http" {
+			port, err := strconv.Atoi(cmp.Or(u.Port(), "80"))
+			return catalog.ExposePath{Path: cmp.Or(u.EscapedPath(), "/"), LocalPathPort: port, Protocol: "http"}, err == nil
+		}
+	case catalog.TypeGRPC:
+		address, _, _ := strings.Cut(c.def.GRPC, "/")
+		if _, text, err := net.SplitHostPort(address); err == nil && !c.def.GRPCUseTLS {
+			port, err := strconv.Atoi(text)
+			return catalog.ExposePath{Path: "/grpc.health.v1.Health/Check", LocalPathPort: port, Protocol: "http2"}, err == nil
+		}
+	}
+	return catalog.ExposePath{}, false
+}
+
+// reroute returns the definition to run: d itself, or a copy that targets the proxy.
+func (e exposure) reroute(d *catalog.CheckDefinition) *catalog.CheckDefinition {
+	if e.path.ListenerPort == 0 {
+		return d
+	}
+	routed, listener := *d, net.JoinHostPort(e.host, strconv.Itoa(e.path.ListenerPort))
+	if d.Type() == catalog.TypeGRPC {
+		address, _, _ := strings.Cut(d.GRPC, "/")
+		routed.GRPC = listener + d.GRPC[len(address):]
+	} else if u, err := url.Parse(d.HTTP); err == nil {
+		u.Host = listener
+		routed.HTTP = u.String()
+	}
+	return &routed
+}
