@@ -1,0 +1,120 @@
+package authz
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"slices"
+	"unicode/utf8"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	jwtv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/jwt_authn/v3"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"lictor/internal/mesh/configentry"
+)
+
+const (
+	jwtFilterName = "envoy.filters.http.jwt_authn"
+	payloadPrefix = "jwt_payload_"
+	// defaultClockSkew is stored in entries that set none. Consul does not send it, which leaves Envoy's 60 seconds.
+	defaultClockSkew = 30
+)
+
+// providerNames lists the JWT providers that intentions refer to, sorted.
+func providerNames(intentions ...*configentry.Intention) []string {
+	var names []string
+	add := func(r *configentry.JWTRequirement) {
+		if r != nil {
+			for _, need := range r.Providers {
+				names = append(names, need.Name)
+			}
+		}
+	}
+	for _, i := range intentions {
+		add(i.JWT)
+		for _, permission := range i.Permissions {
+			add(permission.JWT)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// jwtAuthentication returns nil if no provider is used. The filter rejects nothing: it stores the payloads of valid
+// tokens for the RBAC filter.
+func (p Policy) jwtAuthentication() *jwtv3.JwtAuthentication {
+	providers := map[string]*jwtv3.JwtProvider{}
+	var each []*jwtv3.JwtRequirement
+	for _, name := range providerNames(p.Intentions...) {
+		provider, err := jwtProvider(name, p.Providers[name])
+		if err != nil {
+			continue // The intentions that need it deny; see enforceable.
+		}
+		providers[name] = provider
+		each = append(each, &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_RequiresAny{
+			RequiresAny: &jwtv3.JwtRequirementOrList{Requirements: []*jwtv3.JwtRequirement{
+				{RequiresType: &jwtv3.JwtRequirement_ProviderName{ProviderName: name}},
+				{RequiresType: &jwtv3.JwtRequirement_AllowMissingOrFailed{AllowMissingOrFailed: &emptypb.Empty{}}},
+			}},
+		}})
+	}
+	if len(each) == 0 {
+		return nil
+	}
+	requires := each[0]
+	if len(each) > 1 {
+		requires = &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_RequiresAll{RequiresAll: &jwtv3.JwtRequirementAndList{Requirements: each}}}
+	}
+	return &jwtv3.JwtAuthentication{Providers: providers, Rules: []*jwtv3.RequirementRule{{
+		Match:           &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_Prefix{Prefix: "/"}},
+		RequirementType: &jwtv3.RequirementRule_Requires{Requires: requires},
+	}}}
+}
+
+func jwtProvider(name string, entry *configentry.Provider) (*jwtv3.JwtProvider, error) {
+	if entry == nil || entry.JSONWebKeySet == nil {
+		return nil, errors.New("config entry not found")
+	}
+	provider := &jwtv3.JwtProvider{Issuer: entry.Issuer, Audiences: entry.Audiences, PayloadInMetadata: payloadPrefix + name}
+	for _, l := range entry.Locations {
+		switch {
+		case l.Header != nil:
+			provider.FromHeaders = append(provider.FromHeaders, &jwtv3.JwtHeader{Name: l.Header.Name, ValuePrefix: l.Header.ValuePrefix})
+			provider.Forward = provider.Forward || l.Header.Forward
+		case l.QueryParam != nil:
+			provider.FromParams = append(provider.FromParams, l.QueryParam.Name)
+		case l.Cookie != nil:
+			provider.FromCookies = append(provider.FromCookies, l.Cookie.Name)
+		}
+	}
+	if f := entry.Forwarding; f != nil {
+		provider.ForwardPayloadHeader, provider.PadForwardPayloadHeader = f.HeaderName, f.PadForwardPayloadHeader
+	}
+	if entry.ClockSkewSeconds != defaultClockSkew {
+		provider.ClockSkewSeconds = uint32(entry.ClockSkewSeconds)
+	}
+	if entry.CacheConfig != nil {
+		provider.JwtCacheConfig = &jwtv3.JwtCacheConfig{JwtCacheSize: uint32(entry.CacheConfig.Size)}
+	}
+	var err error
+	if keys := entry.JSONWebKeySet; keys.Remote != nil {
+		provider.JwksSourceSpecifier, err = remoteJWKS(name, keys.Remote)
+	} else {
+		provider.JwksSourceSpecifier, err = localJWKS(keys.Local)
+	}
+	return provider, err
+}
+
+func localJWKS(keys *configentry.LocalKeys) (*jwtv3.JwtProvider_LocalJwks, error) {
+	source := &corev3.DataSource{Specifier: &corev3.DataSource_Filename{Filename: keys.Filename}}
+	if keys.Filename == "" {
+		text, err := base64.StdEncoding.DecodeString(keys.JWKS)
+		if err != nil || !json.Valid(text) || !utf8.Valid(text) {
+			return nil, errors.New("JWKS is not base64-encoded JSON")
+		}
+		source.Specifier = &corev3.DataSource_InlineString{InlineString: string(text)}
+	}
+	return &jwtv3.JwtProvider_LocalJwks{LocalJwks: source}, nil
+}

@@ -1,0 +1,164 @@
+package authz
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	rbacv3 "github.com/envoyproxy/go-control-plane/envoy/config/rbac/v3"
+
+	"lictor/internal/mesh/configentry"
+)
+
+const wildcard = "*"
+
+// effective returns the deciding intention of each source, in order of precedence. Only the last can have a wildcard
+// source. Peer sources are left out: no peer's certificate is trusted.
+func (p Policy) effective() []*configentry.Intention {
+	sorted := slices.SortedFunc(slices.Values(p.Intentions), func(a, b *configentry.Intention) int {
+		return cmp.Or(
+			configentry.Precedence(b.SourceName, b.DestinationName)-configentry.Precedence(a.SourceName, a.DestinationName),
+			cmp.Compare(a.SourceName, b.SourceName))
+	})
+	var deciding []*configentry.Intention
+	seen := map[string]bool{}
+	for _, i := range sorted {
+		if i.SourcePeer == "" && !seen[i.SourceName] && !seen[wildcard] {
+			seen[i.SourceName] = true
+			deciding = append(deciding, i)
+		}
+	}
+	return deciding
+}
+
+// enforceable returns the reason why Envoy could not evaluate an intention, or nil.
+func (p Policy) enforceable(i *configentry.Intention, http bool) error {
+	providers := providerNames(i)
+	if !http && len(providers)+len(i.Permissions) > 0 {
+		return errors.New("permissions and JWT requirements need the protocol http, http2 or grpc")
+	}
+	for _, name := range providers {
+		if _, err := jwtProvider(name, p.Providers[name]); err != nil {
+			return fmt.Errorf("jwt-provider %q: %w", name, err)
+		}
+	}
+	for _, permission := range i.Permissions {
+		if err := checkRequestRule(permission.HTTP); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rules lists the exceptions to the default policy. RBAC policies have no order, so precedence is expressed by
+// excluding from each rule what an earlier one matches.
+func (p Policy) rules(http bool) *rbacv3.RBAC {
+	rules := &rbacv3.RBAC{Policies: map[string]*rbacv3.Policy{}}
+	if p.DefaultAllow {
+		rules.Action = rbacv3.RBAC_DENY
+	}
+	var layer4, notEarlier []*rbacv3.Principal
+	position := 0
+	for _, i := range p.effective() {
+		source := p.identity(i.SourceName)
+		if i.SourceName == wildcard {
+			source = allIDs(append([]*rbacv3.Principal{source}, notEarlier...)...)
+		} else {
+			notEarlier = append(notEarlier, notID(source))
+		}
+		always, layer7 := p.exceptions(i, source, http)
+		if always != nil {
+			layer4 = append(layer4, always)
+		}
+		if layer7 != nil {
+			rules.Policies[fmt.Sprintf("consul-intentions-layer7-%d", position)] = layer7
+		}
+		if always != nil || layer7 != nil {
+			position++
+		}
+	}
+	if len(layer4) > 0 {
+		rules.Policies["consul-intentions-layer4"] = &rbacv3.Policy{Principals: layer4, Permissions: []*rbacv3.Permission{allRules()}}
+	}
+	return rules
+}
+
+// exceptions returns where one intention differs from the default policy: the callers for whom it always does, and a
+// policy for individual requests. Either can be nil.
+func (p Policy) exceptions(i *configentry.Intention, source *rbacv3.Principal, http bool) (always *rbacv3.Principal, layer7 *rbacv3.Policy) {
+	if i.Action == configentry.Deny || p.enforceable(i, http) != nil {
+		if p.DefaultAllow {
+			return source, nil
+		}
+		return nil, nil
+	}
+	if token := p.tokenPrincipal(i.JWT); token != nil && p.DefaultAllow {
+		always = allIDs(source, notID(token))
+	} else if token != nil {
+		source = allIDs(source, token)
+	}
+	if i.Action == configentry.Allow && !p.DefaultAllow {
+		return source, nil
+	}
+	if requests := p.requestExceptions(i.Permissions); len(requests) > 0 {
+		layer7 = &rbacv3.Policy{Principals: []*rbacv3.Principal{source}, Permissions: requests}
+	}
+	return always, layer7
+}
+
+// requestExceptions matches the requests for which permissions differ from the default policy. The first permission
+// whose HTTP criteria match decides. It allows only if its action is allow and its JWT requirement is met.
+func (p Policy) requestExceptions(permissions []*configentry.PermissionToCall) []*rbacv3.Permission {
+	var exceptions, notEarlier []*rbacv3.Permission
+	for _, permission := range permissions {
+		request := requestRule(permission.HTTP)
+		decides := allRules(append([]*rbacv3.Permission{request}, notEarlier...)...)
+		notEarlier = slices.Insert(notEarlier, 0, notRule(request))
+
+		allow := permission.Action == configentry.Allow
+		switch token := p.tokenRule(permission.JWT); {
+		case allow && token != nil && p.DefaultAllow:
+			exceptions = append(exceptions, allRules(decides, notRule(token)))
+		case allow && token != nil:
+			exceptions = append(exceptions, allRules(decides, token))
+		case allow != p.DefaultAllow:
+			exceptions = append(exceptions, decides)
+		}
+	}
+	return exceptions
+}
+
+// identity matches the SPIFFE ID of a service in any datacenter.
+func (p Policy) identity(service string) *rbacv3.Principal {
+	name := "[^/]+"
+	if service != wildcard {
+		// A certificate that Consul issued, or one signed from a CSR, can escape fewer characters than ca.ServiceID.
+		lenient := strings.ReplaceAll((&url.URL{Path: service}).EscapedPath(), "/", "%2F")
+		name = alternatives(slices.Compact([]string{url.PathEscape(service), lenient}))
+	}
+	// Consul leaves this dot unescaped. That is harmless, since the CA signs only for its own trust domain.
+	domain := strings.ReplaceAll(alternatives(p.TrustDomains), `\.consul`, ".consul")
+	return &rbacv3.Principal{Identifier: &rbacv3.Principal_Authenticated_{Authenticated: &rbacv3.Principal_Authenticated{
+		PrincipalName: regex("^spiffe://" + domain + "/ns/default/dc/[^/]+/svc/" + name + "$"),
+	}}}
+}
+
+// alternatives returns a subexpression that matches any of the literals.
+func alternatives(literals []string) string {
+	if len(literals) == 1 {
+		return quoteAll(literals)
+	}
+	return "(?:" + quoteAll(literals) + ")"
+}
+
+func quoteAll(literals []string) string {
+	quoted := make([]string, len(literals))
+	for i, literal := range literals {
+		quoted[i] = regexp.QuoteMeta(literal)
+	}
+	return strings.Join(quoted, "|")
+}
