@@ -86,6 +86,7 @@ type Agent struct {
 	listeners []net.Listener // HTTP and HTTPS
 	secure    []net.Listener // HTTPS only
 	conns     *listener.ConnLimiter
+	grpc      grpcPorts
 
 	reload    sync.Mutex      // serializes reloads and guards the next two fields
 	given     string          // settings from auto_config, as JSON
@@ -114,7 +115,7 @@ func New(c Config) (*Agent, error) {
 	a := &Agent{Config: c, Env: env, logs: logs, announced: map[string]bool{}, left: make(chan struct{}), failed: make(chan error, 1)}
 	env.Fail = a.reportFatal
 	a.transport = &transport{Env: env, network: c.Network, certs: new(tlsconfig.Store)}
-	a.pools = &gossipPools{Env: env, transport: a.transport, build: c.Build, probe: a.probeServer, named: make(chan struct{})}
+	a.pools = &gossipPools{Env: env, transport: a.transport, grpc: &a.grpc, build: c.Build, probe: a.probeServer, named: make(chan struct{})}
 	a.acls = &aclResolver{Env: env}
 	a.auto = autoconfig.NewClient(env, a.transport.certs, a.transport.dialUnauthenticated)
 	a.audit = &auditTrail{Env: env, acls: a.acls}
@@ -154,8 +155,8 @@ func (a *Agent) Start() error {
 	dir := &dataDirectory{a.Env}
 	for _, step := range []func() error{
 		dir.openData, dir.checkRejoinAge, a.autoConfigure, a.openTokens, a.startTelemetry, a.audit.openAudit,
-		a.transport.openTLS, a.transport.openMux, a.pools.openPools, a.openMode,
-		a.openLocal, a.startPools, a.startRemote, a.startEvents, a.startDNS, a.startHTTP, a.startLocal,
+		a.transport.openTLS, a.transport.openMux, a.openGRPC, a.pools.openPools, a.openMode,
+		a.openLocal, a.startPools, a.startRemote, a.startEvents, a.startDNS, a.startHTTP, a.startGRPC, a.startLocal,
 		func() error { return a.watches.startWatches(a.http) }, dir.trackLastRun,
 	} {
 		if err := step(); err != nil {

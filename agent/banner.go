@@ -36,7 +36,7 @@ func (a *Agent) banner() string {
 	row("Node name", "'%s'", c.Node.Name)
 	row("Datacenter", "'%s' (Segment: '%s')", c.Node.Datacenter, segment)
 	row("Server", "%t (Bootstrap: %t)", c.Server.Server, c.Server.Bootstrap)
-	row("Client Addr", "%v (HTTP: %d, HTTPS: %d, gRPC: -1, gRPC-TLS: -1, DNS: %d)", c.Network.Endpoints.Client, ports.HTTP, ports.HTTPS, ports.DNS)
+	row("Client Addr", "%v (HTTP: %d, HTTPS: %d, gRPC: %d, gRPC-TLS: %d, DNS: %d)", c.Network.Endpoints.Client, ports.HTTP, ports.HTTPS, a.grpc.plain.number, a.grpc.secure.number, ports.DNS)
 	row("Cluster Addr", "%s (LAN: %d, WAN: %d)", c.Network.Endpoints.Advertise, ports.SerfLAN, ports.SerfWAN)
 	row("Gossip Encryption", "%t", a.pools.lan.Encrypted())
 	row("Auto-Encrypt-TLS", "%t", c.Auto.Encrypt.TLS || c.Auto.Encrypt.AllowTLS)

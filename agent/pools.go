@@ -26,6 +26,7 @@ import (
 type gossipPools struct {
 	*agentenv.Env
 	transport *transport
+	grpc      *grpcPorts
 	build     Build
 	probe     func(context.Context, gossip.Member) bool
 	lan, wan  *gossip.Pool           // wan is nil on client agents
@@ -107,7 +108,7 @@ func (gp *gossipPools) tags() gossip.Tags {
 	}
 	if t.Server {
 		t.Transport = gp.WANTransport()
-		t.Ports = gossip.Ports{Server: n.Ports.Server, WAN: n.Ports.SerfWAN, GRPC: max(n.Ports.GRPC, 0), GRPCTLS: max(n.Ports.GRPCTLS, 0)}
+		t.Ports = gossip.Ports{Server: n.Ports.Server, WAN: n.Ports.SerfWAN, GRPC: max(gp.grpc.plain.number, 0), GRPCTLS: max(gp.grpc.secure.number, 0)}
 		if t.Transport == gossip.OverTLS && n.Ports.SerfWAN > 0 {
 			t.Ports.WAN = n.Ports.Server
 		}

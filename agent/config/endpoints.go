@@ -74,7 +74,7 @@ func (e *Endpoints) collide(r *report, server bool) {
 		key string
 		on  []Listen
 	}{
-		{"ports.http", e.HTTP}, {"ports.https", e.HTTPS}, {"ports.dns", e.DNS}, // nothing listens on the gRPC ports
+		{"ports.http", e.HTTP}, {"ports.https", e.HTTPS}, {"ports.dns", e.DNS}, // a gRPC port that collides stays closed
 	}
 	for _, c := range clients {
 		for _, l := range c.on {

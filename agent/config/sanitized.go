@@ -25,9 +25,6 @@ func (c *Config) Sanitized() map[string]any {
 		flatten(reflect.ValueOf(*from), prefix, shown)
 	}
 	shown["DNSAddrs"] = shownDNS(c.Network.Endpoints.DNS)
-	// There is no gRPC listener. Nomad schedules mesh jobs on any node that reports a gRPC port.
-	shown["GRPCPort"], shown["GRPCTLSPort"] = -1, -1
-	shown["GRPCAddrs"], shown["GRPCTLSAddrs"] = []string{}, []string{}
 	shown["UIConfig"] = shownStruct(reflect.ValueOf(c.UI))
 	shown["Telemetry"] = shownStruct(reflect.ValueOf(c.Telemetry))
 	shown["TLS"] = shownStruct(reflect.ValueOf(c.TLS))

@@ -59,7 +59,7 @@ func (t *TLS) check(r *report, auto bool) {
 			p.to.CertFile, p.to.KeyFile = "", ""
 		}
 		if !auto {
-			r.ifUsed(p.to != &t.GRPC, "there is no gRPC listener", func(r *report) { p.to.needs(r, p.key) })
+			r.ifUsed(p.to != &t.GRPC, "it affects only connections to ports.grpc_tls", func(r *report) { p.to.needs(r, p.key) })
 		}
 	}
 	if rpc := &t.InternalRPC; rpc.VerifyName {

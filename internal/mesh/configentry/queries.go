@@ -27,6 +27,8 @@ type Get struct{ Kind, Name string }
 type List struct {
 	Kind   string
 	Filter string
+	// ForService makes JWT providers readable with service:write on this service, whose proxy needs them.
+	ForService string `msg:"ForService,omitempty"`
 }
 
 // Get answers GetQuery.
@@ -62,8 +64,9 @@ func (s *Service) List(tx *state.Tx, az acl.Authorizer, q *List) (Listing, uint6
 	default:
 		return l, 0, unknownKind(q.Kind)
 	}
+	forProxy := q.Kind == JWTProvider && q.ForService != "" && az.Allow(acl.Service, q.ForService, acl.Write)
 	for e := range all {
-		if may(az, e.Kind, e.Name, acl.Read) != nil {
+		if !forProxy && may(az, e.Kind, e.Name, acl.Read) != nil {
 			l.Filtered = true
 			continue
 		}

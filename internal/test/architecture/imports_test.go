@@ -57,7 +57,7 @@ var owners = map[string]struct {
 	"github.com/hashicorp/memberlist":  {[]string{"gossip", "gossip/validate", "internal/test/gossipmsg"}, "other packages use member events"},
 	"github.com/miekg/dns":             {[]string{"dnsserver"}, "other packages never see DNS packets"},
 	"github.com/minio/minio-go":        {[]string{"internal/snapshot/backup", "internal/auth/awsiam"}, "other packages use snapshots and verified identities"},
-	"google.golang.org/grpc":           {[]string{"health", "internal/consulwire/grpcapi"}, "it is there for gRPC health checks and Consul clients only"},
+	"google.golang.org/grpc":           {[]string{"health", "internal/consulwire/grpcapi", "internal/grpcserver", "internal/mesh/xds"}, "other packages use Lictor's own RPC"},
 	"github.com/golang-jwt/jwt":        {[]string{"internal/auth/jwt", "internal/test/fakeoidc"}, "other packages use claims"},
 	"golang.org/x/oauth2":              {[]string{"internal/auth/jwt"}, "other packages use claims"},
 	"github.com/spf13/cobra":           {[]string{"cmd/lictor/cli"}, "only the command line has commands"},

@@ -1,0 +1,85 @@
+package agent
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+
+	"lictor/agent/config"
+	"lictor/internal/grpcserver"
+	"lictor/internal/logging"
+	"lictor/internal/tlsconfig"
+)
+
+// grpcPorts holds the listeners of ports.grpc and ports.grpc_tls.
+type grpcPorts struct{ plain, secure grpcPort }
+
+type grpcPort struct {
+	number    int // -1 unless a TCP listener is open
+	listeners []net.Listener
+}
+
+// openGRPC binds the gRPC ports before gossip advertises them.
+func (a *Agent) openGRPC() error {
+	n := &a.Cfg.Network
+	a.grpc.plain = a.openGRPCPort("ports.grpc", n.Ports.GRPC, n.Endpoints.GRPC)
+	a.grpc.secure = a.openGRPCPort("ports.grpc_tls", n.Ports.GRPCTLS, n.Endpoints.GRPCTLS)
+	return nil
+}
+
+// openGRPCPort only warns of an unavailable address: version 0.1.0 did not bind these ports, and its configurations must still start.
+func (a *Agent) openGRPCPort(key string, number int, addresses []config.Listen) grpcPort {
+	port := grpcPort{number: -1}
+	for _, address := range addresses {
+		l, err := a.listenGRPC(address)
+		if err != nil {
+			a.Log.Warn("failed to open gRPC listener; proxies and peers cannot connect to it", "error", portError(key, err))
+			continue
+		}
+		a.Cleanups.Add(func() error { l.Close(); return nil }) // in case startup fails before it is served
+		port.listeners = append(port.listeners, l)
+		if address.Network == "tcp" {
+			port.number = number
+		}
+	}
+	return port
+}
+
+func (a *Agent) listenGRPC(l config.Listen) (net.Listener, error) {
+	n := &a.Cfg.Network
+	address, _ := netip.ParseAddrPort(l.Address) // port 0 for a Unix socket
+	others := []int{n.Ports.HTTP, n.Ports.HTTPS, n.Ports.DNS, n.Ports.SerfLAN, n.Ports.SerfWAN}
+	if slices.Contains(others, int(address.Port())) || slices.Contains(slices.Concat(n.Endpoints.HTTP, n.Endpoints.HTTPS), l) {
+		return nil, errors.New("another listener of this agent is configured for " + l.Address)
+	}
+	if a.Network != nil && l.Network == "tcp" {
+		return a.Network.Listen(address)
+	}
+	return listen(l, &n.Sockets)
+}
+
+// startGRPC registers the gRPC services and serves the open listeners.
+func (a *Agent) startGRPC() error {
+	c := grpcserver.Config{KeepaliveInterval: a.Cfg.Raft.Performance.KeepaliveInterval, KeepaliveTimeout: a.Cfg.Raft.Performance.KeepaliveTimeout,
+		Log: a.Log.With(logging.Module, "agent.grpc")}
+	plain := grpcserver.New(c)
+	c.TLS = a.transport.certs.Incoming(tlsconfig.GRPC)
+	secure := grpcserver.New(c)
+
+	a.serveGRPC(plain, a.grpc.plain)
+	a.serveGRPC(secure, a.grpc.secure)
+	return nil
+}
+
+func (a *Agent) serveGRPC(server *grpcserver.Server, port grpcPort) {
+	a.Cleanups.Add(func() error { server.Stop(); return nil })
+	for _, l := range port.listeners {
+		a.Tasks.Go(func() {
+			if err := server.Serve(l); err != nil {
+				a.Fail(fmt.Errorf("gRPC at %s: %w", l.Addr(), err))
+			}
+		})
+	}
+}

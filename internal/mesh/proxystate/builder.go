@@ -1,0 +1,100 @@
+package proxystate
+
+import (
+	"context"
+	"encoding/json"
+
+	"lictor/catalog"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/rpc"
+	"lictor/internal/view"
+)
+
+// builders completes the snapshot of each proxy kind, after builder.common.
+var builders = map[string]func(*builder){
+	catalog.ConnectProxy: buildSidecar,
+}
+
+// A builder fills one Snapshot. Reading an input subscribes to it, and any change of an input runs the build again. Reads never
+// block: a missing input yields a zero value, so a build function must tolerate those.
+type builder struct {
+	*Snapshot
+	watch      *Watch
+	token      string
+	incomplete bool // the snapshot must not be published
+}
+
+// A result is the state of an input.
+type result[T any] struct {
+	b     *builder
+	value T // the last one received
+	ok    bool
+	err   error // may accompany an older value
+}
+
+// required holds the snapshot back until the input has a value.
+func (r result[T]) required() T {
+	r.b.incomplete = r.b.incomplete || !r.ok
+	return r.value
+}
+
+// optional holds the snapshot back until the servers answer, but not if they reject the query.
+func (r result[T]) optional() T {
+	r.b.incomplete = r.b.incomplete || !r.ok && unanswered(r.err)
+	return r.value
+}
+
+// read returns the state of an input whose feed publishes values of type T. Feeds with equal keys must be interchangeable.
+func read[T any](b *builder, key sourceKey, run feed) result[T] {
+	w := b.watch
+	in := w.inputs[key]
+	if in == nil {
+		in = &input{source: w.manager.acquire(w, key, run)}
+		w.inputs[key] = in
+	}
+	in.lastBuild = w.build
+	value, err := in.get()
+	typed, ok := value.(T)
+	return result[T]{b, typed, ok, err}
+}
+
+// query reads a view of the local datacenter. decode runs once per change for all proxies. The same query, arguments and type T
+// must always be decoded alike.
+func query[A comparable, R, T any](b *builder, q rpc.Query[A, R], args A, decode func(R) (T, error)) result[T] {
+	return queryIn(b, b.Datacenter, q, args, decode)
+}
+
+// typedArgs separates the sources that decode one query into different types.
+type typedArgs[A comparable, T any] struct{ Args A }
+
+// queryIn is query for any datacenter.
+func queryIn[A comparable, R, T any](b *builder, datacenter string, q rpc.Query[A, R], args A, decode func(R) (T, error)) result[T] {
+	views, header := b.watch.manager.Views, b.header(datacenter)
+	return read[T](b, sourceKey{q.Name, datacenter, b.token, typedArgs[A, T]{args}}, func(ctx context.Context, publish func(any)) error {
+		ctx, cancel := context.WithCancelCause(ctx)
+		cancel(view.Subscribe(ctx, views, q, view.Options{Header: header}, args, func(a view.Answer[R]) {
+			if value, err := decode(a.Value()); err != nil {
+				cancel(rpc.Errorf(rpc.Invalid, "%v", err))
+			} else {
+				publish(value)
+			}
+		}))
+		return context.Cause(ctx)
+	})
+}
+
+func (b *builder) header(datacenter string) rpc.Header {
+	if datacenter == b.Datacenter {
+		datacenter = ""
+	}
+	return rpc.Header{Token: b.token, Datacenter: datacenter}
+}
+
+func unchanged[T any](value T) (T, error) { return value, nil }
+
+func rows[T any](l catalog.Listing[T]) ([]T, error) { return l.Rows, nil }
+
+func fromJSON[T any](d configentry.Document) (value T, err error) {
+	err = json.Unmarshal([]byte(d.Text), &value)
+	return value, err
+}

@@ -1,0 +1,121 @@
+package proxystate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"lictor/catalog"
+	"lictor/catalog/summary"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/serviceconfig"
+	"lictor/internal/view"
+)
+
+// common reads the inputs of every proxy kind, and reports whether Service is set.
+func (b *builder) common(reg Registration) bool {
+	b.Roots = query(b, ca.RootsQuery, struct{}{}, func(r *ca.Roots) (*ca.Roots, error) {
+		if r == nil || r.TrustDomain == "" {
+			return nil, errors.New("the mesh CA is not initialized")
+		}
+		return r, nil
+	}).required()
+	b.Mesh = cmp.Or(entry[configentry.MeshSettings](b, configentry.Mesh, "mesh").required(), &configentry.MeshSettings{})
+	b.Central = &serviceconfig.Resolved{}
+	if b.watch.manager.CentralConfig || b.watch.inCatalog() {
+		req, _ := serviceconfig.RequestFor(reg.Service)
+		if b.Central = query(b, serviceconfig.Query, req, fromJSON[*serviceconfig.Resolved]).required(); b.Central == nil {
+			return false
+		}
+	}
+	merged := *reg.Service
+	merged.Proxy = b.Central.Merge(merged.Proxy)
+	b.Service, b.ExposedChecks = &merged, reg.ExposedChecks
+	return true
+}
+
+// entry reads a config entry with content type T. The value is nil if the entry does not exist.
+func entry[T any](b *builder, kind, name string) result[*T] {
+	return query(b, configentry.GetQuery, configentry.Get{Kind: kind, Name: name}, func(l configentry.Listing) (*T, error) {
+		if len(l.Rows) == 0 {
+			return nil, nil
+		}
+		return fromJSON[*T](configentry.Document{Text: l.Rows[0].Text})
+	})
+}
+
+// entriesByName decodes a list of config entries with content type T.
+func entriesByName[T any](l configentry.Listing) (all map[string]*T, err error) {
+	all = make(map[string]*T, len(l.Rows))
+	for _, e := range l.Rows {
+		if all[e.Name], err = fromJSON[*T](configentry.Document{Text: e.Text}); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// leaf reads the certificate of a service, and renews it when it is due.
+func (b *builder) leaf(service string) result[*ca.Leaf] {
+	m, header := b.watch.manager, b.header(b.Datacenter)
+	return read[*ca.Leaf](b, sourceKey{"leaf certificate", b.Datacenter, b.token, service}, func(ctx context.Context, publish func(any)) error {
+		for opts := (view.Options{Header: header}); ctx.Err() == nil; {
+			leaf, err := m.Leaf(ctx, &opts, service)
+			if err != nil {
+				return err
+			}
+			publish(leaf)
+			opts.MinIndex = leaf.ModifyIndex
+		}
+		return ctx.Err()
+	})
+}
+
+// intentions reads the intentions to a service. The last result stays in effect during an outage. If the token may not read
+// them, they are replaced by one that denies every source.
+func (b *builder) intentions(service string) []*configentry.Intention {
+	r := query(b, configentry.MatchQuery, configentry.Match{Names: catalog.ListOf(service)}, func(d configentry.Document) ([]*configentry.Intention, error) {
+		matches, err := fromJSON[map[string][]*configentry.Intention](d)
+		if err == nil && (d.Filtered || matches[service] == nil) {
+			return denyAll(service), nil
+		}
+		return matches[service], err
+	})
+	if denied(r.err) {
+		return denyAll(service)
+	}
+	return r.required()
+}
+
+func denyAll(service string) []*configentry.Intention {
+	return []*configentry.Intention{{SourceNS: "default", SourceName: "*", DestinationNS: "default", DestinationName: service,
+		SourceType: "consul", Action: configentry.Deny}}
+}
+
+// jwtProviders reads all JWT providers on behalf of a service that the token may write.
+func (b *builder) jwtProviders(service string) map[string]*configentry.Provider {
+	list := configentry.List{Kind: configentry.JWTProvider, ForService: service}
+	return query(b, configentry.ListQuery, list, entriesByName[configentry.Provider]).optional()
+}
+
+// endpoints adds the instances of a service, or a datacenter's mesh gateways, to Snapshot.Endpoints and returns them.
+func (b *builder) endpoints(key EndpointKey) []*catalog.Entry {
+	if key.MeshGateways {
+		req := summary.DumpRequest{Kind: catalog.MeshGatewayKind, UseKind: true, NoGateways: true}
+		return b.setEndpoints(key, queryIn(b, key.Datacenter, summary.ServiceDumpQuery, req, func(d summary.Dump) ([]*catalog.Entry, error) { return d.Entries, nil }))
+	}
+	req := catalog.ServiceHealth{Service: key.Service, Filter: key.Filter, Connect: key.Connect}
+	return b.setEndpoints(key, queryIn(b, key.Datacenter, catalog.ServiceHealthQuery, req, rows))
+}
+
+// setEndpoints waits for the local datacenter only. A query that was rejected from the start has no endpoints.
+func (b *builder) setEndpoints(key EndpointKey, r result[[]*catalog.Entry]) []*catalog.Entry {
+	if key.Datacenter == b.Datacenter {
+		r.optional()
+	}
+	if r.ok || !unanswered(r.err) {
+		b.Endpoints[key] = r.value
+	}
+	return r.value
+}

@@ -1,0 +1,167 @@
+package proxystate
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"strings"
+	"sync"
+
+	"lictor/catalog"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/rpc"
+	"lictor/internal/view"
+)
+
+// A Registration is a proxy as it was registered, without central configuration.
+type Registration struct {
+	Service       *catalog.Instance // nil if it is not registered
+	Token         string            // reads the proxy's configuration
+	ExposedChecks []catalog.ExposePath
+}
+
+// Options holds the dependencies of a Manager.
+type Options struct {
+	Views  *view.Views
+	Caller rpc.Caller
+	Log    *slog.Logger
+	// Local returns a registration of this agent, and a channel that is closed when it may have changed.
+	Local func(id string) (Registration, <-chan struct{})
+	// Leaf is a blocking query for the leaf certificate of a service.
+	Leaf         func(ctx context.Context, opts *view.Options, service string) (*ca.Leaf, error)
+	DefaultToken func() string
+
+	Node, Datacenter string
+	Server           bool // also serve proxies that are registered in the catalog on other nodes
+	CentralConfig    bool // enable_central_service_config
+	DefaultAllow     bool
+}
+
+// A Manager shares subscriptions between the watches of an agent. It runs nothing while there is no watch.
+type Manager struct {
+	Options
+	running sync.WaitGroup
+
+	mu      sync.Mutex
+	sources map[sourceKey]*source
+}
+
+// NewManager returns a Manager without watches.
+func NewManager(o Options) *Manager { return &Manager{Options: o, sources: map[sourceKey]*source{}} }
+
+// Wait blocks until all subscriptions have ended. Close all watches first.
+func (m *Manager) Wait() { m.running.Wait() }
+
+// An Identity is what a proxy presents when it connects.
+type Identity struct {
+	ID    string // service ID
+	Node  string // "" is this agent
+	Token string
+}
+
+// A Watch tracks the inputs of one proxy's snapshot. It is not safe for concurrent use.
+type Watch struct {
+	manager *Manager
+	id      Identity
+	changed chan struct{}
+	inputs  map[sourceKey]*input
+	build   uint64 // counts calls of Snapshot
+}
+
+type input struct {
+	*source
+	lastBuild uint64 // that read it
+}
+
+// Watch starts to watch a proxy, which need not be registered yet. The caller must close it.
+func (m *Manager) Watch(id Identity) *Watch {
+	w := &Watch{manager: m, id: id, changed: make(chan struct{}, 1), inputs: map[sourceKey]*input{}}
+	w.changed <- struct{}{}
+	return w
+}
+
+// Changed receives a value when Snapshot should be called.
+func (w *Watch) Changed() <-chan struct{} { return w.changed }
+
+// Snapshot builds the proxy's state without blocking. It returns nil while the proxy is not registered or a required input is
+// missing. It fails if az may not act as the proxy, or if the service is not a proxy.
+func (w *Watch) Snapshot(az acl.Authorizer) (*Snapshot, error) {
+	w.build++
+	b := &builder{watch: w, token: w.id.Token, Snapshot: &Snapshot{Endpoints: map[EndpointKey][]*catalog.Entry{}}}
+	b.Datacenter, b.DefaultAllow = w.manager.Datacenter, w.manager.DefaultAllow
+	reg := b.registration()
+	if reg.Service == nil {
+		w.releaseUnused()
+		return nil, nil
+	}
+	if err := Authorize(az, reg.Service); err != nil {
+		return nil, err
+	}
+	build := builders[reg.Service.Kind]
+	if build == nil {
+		return nil, rpc.Errorf(rpc.Invalid, "service %q is not a sidecar proxy or a gateway", w.id.ID)
+	}
+	b.token = reg.Token
+	if b.common(reg) {
+		build(b)
+	}
+	if b.incomplete {
+		return nil, nil
+	}
+	w.releaseUnused()
+	return b.Snapshot, nil
+}
+
+// Authorize requires service:write on the service behind a sidecar, or on a gateway itself.
+func Authorize(az acl.Authorizer, proxy *catalog.Instance) error {
+	name := proxy.Service
+	if proxy.Kind == catalog.ConnectProxy {
+		name = proxy.Proxy.DestinationServiceName
+	}
+	return acl.Require(az, acl.Service, name, acl.Write)
+}
+
+// Close ends the watch's subscriptions.
+func (w *Watch) Close() {
+	w.build++
+	w.releaseUnused()
+}
+
+func (w *Watch) releaseUnused() {
+	for key, in := range w.inputs {
+		if in.lastBuild != w.build {
+			w.manager.release(w, key)
+			delete(w.inputs, key)
+		}
+	}
+}
+
+// inCatalog reports whether the registration comes from the catalog instead of this agent.
+func (w *Watch) inCatalog() bool {
+	return w.manager.Server && w.id.Node != "" && !strings.EqualFold(w.id.Node, w.manager.Node)
+}
+
+func (b *builder) registration() Registration {
+	m, id := b.watch.manager, b.watch.id
+	if b.watch.inCatalog() {
+		node := query(b, catalog.NodeQuery, catalog.OnNode{Node: id.Node}, unchanged).value
+		if node == nil {
+			return Registration{}
+		}
+		return Registration{Service: node.Services[id.ID], Token: id.Token}
+	}
+	reg := read[Registration](b, sourceKey{name: "registration", args: id.ID}, func(ctx context.Context, publish func(any)) error {
+		for {
+			reg, changed := m.Local(id.ID)
+			publish(reg)
+			select {
+			case <-changed:
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+	}).value
+	reg.Token = cmp.Or(reg.Token, m.DefaultToken())
+	return reg
+}

@@ -1,0 +1,117 @@
+package proxystate
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"lictor/catalog"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/topology"
+)
+
+// allowedUpstreams lists the services, or the external destinations, that intentions allow the sidecar's service to dial.
+func (b *builder) allowedUpstreams(destinations bool) []string {
+	req := topology.UpstreamsRequest{Service: b.Service.Proxy.DestinationServiceName, Destinations: destinations}
+	return query(b, topology.UpstreamsQuery, req, rows).optional()
+}
+
+// implicitUpstreams adds the allowed services that the registration does not list.
+func (b *builder) implicitUpstreams() {
+	configured := map[string]catalog.Upstream{}
+	for _, u := range b.Service.Proxy.Upstreams {
+		if u.DestinationType != "prepared_query" && u.DestinationPeer == "" && u.Datacenter == "" {
+			configured[u.DestinationName] = u
+		}
+	}
+	for _, name := range b.allowedUpstreams(false) {
+		u, named := configured[name]
+		if !named {
+			u = catalog.Upstream{DestinationName: name, Config: configured["*"].Config, MeshGateway: configured["*"].MeshGateway}
+		} else if !u.CentrallyConfigured {
+			continue
+		}
+		if up := b.upstream(u); up != nil {
+			up.Implicit = true
+			b.Upstreams = append(b.Upstreams, up)
+		}
+	}
+}
+
+// virtualIPs sets Upstream.VirtualIPs. Envoy rejects a listener that matches an address twice, so the first claim wins. The
+// addresses that the servers assigned come before those that instances declare.
+func (b *builder) virtualIPs() {
+	claimed := map[netip.Addr]bool{}
+	claim := func(u *Upstream, addresses ...string) {
+		for _, address := range addresses {
+			if ip, err := netip.ParseAddr(address); err == nil && !claimed[ip] {
+				claimed[ip], u.VirtualIPs = true, append(u.VirtualIPs, ip.String())
+			}
+		}
+	}
+	redirected := slices.DeleteFunc(slices.Clone(b.Upstreams), func(u *Upstream) bool {
+		return u.Chain == nil || u.Chain.Datacenter != b.Datacenter || u.LocalBindPort != 0 || u.LocalBindSocketPath != ""
+	})
+	for _, u := range redirected {
+		claim(u, slices.Concat(u.Chain.AutoVirtualIPs, u.Chain.ManualVirtualIPs)...)
+	}
+	for _, u := range redirected {
+		for _, e := range b.endpoints(EndpointKey{Datacenter: b.Datacenter, Service: u.DestinationName, Connect: true}) {
+			if e.Service.Kind != catalog.TerminatingGateway {
+				claim(u, e.Service.TaggedAddresses["virtual"].Address)
+			}
+		}
+		slices.Sort(u.VirtualIPs)
+	}
+}
+
+// passthroughAddresses sets Target.Passthrough. An address that was reused belongs to the most recent registration.
+func (b *builder) passthroughAddresses() {
+	type owner struct {
+		upstream *Upstream
+		target   string
+		index    uint64
+	}
+	owners := map[string]owner{}
+	for _, u := range b.Upstreams {
+		for _, id := range slices.Sorted(maps.Keys(u.Targets)) {
+			for _, e := range b.Endpoints[u.Targets[id].Instances] {
+				if !b.dialedDirectly(u, id, e.Service) {
+					continue
+				}
+				ip, err := netip.ParseAddr(cmp.Or(e.Service.Address, e.Node.Address))
+				if old, taken := owners[ip.String()]; err == nil && (!taken || old.index < e.Service.ModifyIndex) {
+					owners[ip.String()] = owner{u, id, e.Service.ModifyIndex}
+				}
+			}
+		}
+	}
+	for _, u := range b.Upstreams {
+		for _, address := range u.VirtualIPs {
+			delete(owners, address)
+		}
+	}
+	for _, address := range slices.Sorted(maps.Keys(owners)) {
+		o := owners[address]
+		t := o.upstream.Targets[o.target]
+		t.Passthrough = append(t.Passthrough, address)
+		o.upstream.Targets[o.target] = t
+	}
+}
+
+func (b *builder) dialedDirectly(u *Upstream, targetID string, i *catalog.Instance) bool {
+	t, own := u.Chain.Targets[targetID], i.Proxy.TransparentProxy
+	return t.Datacenter == b.Datacenter && i.Kind != catalog.TerminatingGateway && (t.TransparentProxy.DialedDirectly || own != nil && own.DialedDirectly)
+}
+
+func (b *builder) destinations() {
+	for _, name := range b.allowedUpstreams(true) {
+		defaults := entry[configentry.ServiceSettings](b, configentry.ServiceDefaults, name).optional()
+		if defaults != nil && defaults.Destination != nil {
+			key := EndpointKey{Datacenter: b.Datacenter, Service: name, Connect: true}
+			b.endpoints(key)
+			b.Destinations = append(b.Destinations, Destination{Name: name, Defaults: defaults, Gateways: key})
+		}
+	}
+}

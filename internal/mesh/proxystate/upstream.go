@@ -1,0 +1,100 @@
+package proxystate
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"lictor/catalog"
+	"lictor/catalog/preparedquery"
+	"lictor/internal/mesh/discoverychain"
+	"lictor/internal/retry"
+)
+
+// failoverPollInterval is how often a prepared query without local instances is run in its failover datacenters.
+const failoverPollInterval = 10 * time.Second
+
+// upstream reads the discovery chain and endpoints of an upstream. It returns nil if the chain is unavailable.
+func (b *builder) upstream(u catalog.Upstream) *Upstream {
+	datacenter := cmp.Or(u.Datacenter, b.Datacenter)
+	if u.DestinationType == "prepared_query" {
+		key := EndpointKey{Datacenter: datacenter, PreparedQuery: u.DestinationName}
+		b.preparedQuery(key)
+		return &Upstream{Upstream: u, Query: key}
+	}
+	if u.DestinationPeer != "" { // mesh traffic to peers is not supported, and must not reach a local service of the same name
+		return nil
+	}
+	protocol, _ := u.Config["protocol"].(string)
+	timeout, _ := strconv.ParseFloat(fmt.Sprint(u.Config["connect_timeout_ms"]), 64) // a number or a string; 0 if unset
+	chain := query(b, discoverychain.Query, discoverychain.Request{
+		Service: u.DestinationName, Datacenter: datacenter, Protocol: strings.ToLower(protocol),
+		MeshGateway:    cmp.Or(u.MeshGateway.Mode, b.Service.Proxy.MeshGateway.Mode),
+		ConnectTimeout: catalog.Duration(timeout * float64(time.Millisecond)),
+	}, fromJSON[struct{ Chain *discoverychain.Chain }]).optional().Chain
+	if chain == nil {
+		return nil
+	}
+	up := &Upstream{Upstream: u, Chain: chain, Targets: make(map[string]Target, len(chain.Targets))}
+	for id, t := range chain.Targets {
+		up.Targets[id] = b.target(t)
+	}
+	return up
+}
+
+func (b *builder) target(t *discoverychain.Target) (target Target) {
+	if t.Peer != "" {
+		return target
+	}
+	target.Instances = EndpointKey{Datacenter: t.Datacenter, Service: t.Service, Filter: t.Subset.Filter, Connect: true}
+	b.endpoints(target.Instances)
+	if mode := t.MeshGateway.Mode; t.Datacenter != b.Datacenter && (mode == "local" || mode == "remote") {
+		target.Gateways = EndpointKey{Datacenter: t.Datacenter, MeshGateways: true}
+		if mode == "local" {
+			target.Gateways.Datacenter = b.Datacenter
+		}
+		b.endpoints(target.Gateways)
+	}
+	return target
+}
+
+// preparedQuery adds the result of a prepared query to Snapshot.Endpoints. Local instances are streamed; failover is polled.
+func (b *builder) preparedQuery(key EndpointKey) {
+	m, header := b.watch.manager, b.header(key.Datacenter)
+	args := preparedquery.Execute{Name: key.PreparedQuery, Agent: m.Node, Connect: true}
+	r := queryIn(b, key.Datacenter, preparedquery.ExecuteQuery, args, unchanged)
+	if r.value == nil || !r.value.FailsOver || len(r.value.Nodes) > 0 {
+		b.setEndpoints(key, result[[]*catalog.Entry]{b, queryInstances(r.value), r.ok, r.err})
+		return
+	}
+	method := preparedquery.ElsewhereMethod
+	failover := read[[]*catalog.Entry](b, sourceKey{method.Name, key.Datacenter, b.token, args}, func(ctx context.Context, publish func(any)) error {
+		for {
+			found, err := method.Call(ctx, m.Caller, header, &preparedquery.Elsewhere{Execute: args, Token: header.Token})
+			if err != nil {
+				return err
+			}
+			publish(queryInstances(found))
+			if err := retry.Sleep(ctx, failoverPollInterval); err != nil {
+				return err
+			}
+		}
+	})
+	if failover.ok {
+		b.Endpoints[key] = failover.value
+	}
+}
+
+// queryInstances returns a result's instances in a stable order. A query that does not exist has none.
+func queryInstances(r *preparedquery.Response) []*catalog.Entry {
+	if r == nil {
+		return nil
+	}
+	return slices.SortedFunc(slices.Values(r.Nodes), func(a, b *catalog.Entry) int {
+		return cmp.Or(cmp.Compare(a.Node.Node, b.Node.Node), cmp.Compare(a.Service.ID, b.Service.ID))
+	})
+}
