@@ -16,7 +16,7 @@ LICTOR_RELEASED ?= bin/lictor-$(RELEASE)
 UPGRADE_TEST = LICTOR_RELEASED='$(abspath $(LICTOR_RELEASED))' $(GO) test -v -count=1 -tags upgrade -timeout 20m ./internal/test/upgrade
 
 .PHONY: install uninstall dist dist-test
-.PHONY: build run cluster federation test race check check-generated ui ui-check ui-test upgrade-test upgrade-fixtures migration-test bench fuzz crash chaos federation-test soak siege sim fleet clean
+.PHONY: build run cluster federation test race check check-generated ui ui-check ui-test upgrade-test upgrade-fixtures migration-test windows-test bench fuzz crash chaos federation-test soak siege sim fleet clean
 
 build: ## build a static, stripped binary in bin/
 	CGO_ENABLED=0 $(GO) build -tags $(TAGS) -trimpath -ldflags '$(GO_LDFLAGS)' -o $(BIN) ./cmd/lictor
@@ -62,7 +62,6 @@ bin/lictor-$(RELEASE):
 	GO='$(GO)' .ci/build-release $(RELEASE) $@
 migration-test: build ## move a loaded Consul cluster to Lictor and back; needs Consul 1.7.3 in PATH, or CONSUL=/path/to/consul
 	$(GO) test -v -count=1 -tags migration -timeout 20m ./internal/test/migration
-.PHONY: windows-test
 windows-test: build ## smoke-test the Windows build; needs Linux amd64 with wine, wine64 and binutils
 	CGO_ENABLED=0 GOOS=windows GOARCH=amd64 $(GO) build -tags $(TAGS) -trimpath -ldflags '-s -w' -o bin/lictor.exe ./cmd/lictor
 	$(GO) test -v -count=1 -tags wine -parallel 5 ./internal/test/wine
