@@ -29,6 +29,8 @@ type Config struct {
 	Roots      *ca.Roots
 	Leaf       *ca.Leaf // of the service behind a sidecar, or of an ingress or API gateway
 
+	NodeAddress string // of the proxy's node; selects the IP family and may call exposed checks
+
 	DefaultAllow bool                             // applies when no intention matches
 	Intentions   []*configentry.Intention         // to the service behind a sidecar, highest precedence first
 	JWTProviders map[string]*configentry.Provider // by name

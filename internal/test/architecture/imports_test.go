@@ -25,6 +25,7 @@ var layers = [][]string{
 	{"catalog/preparedquery", "raftstore/autopilot", "internal/txn", "internal/mesh/serviceconfig", "internal/mesh/discoverychain", "internal/mesh/xds/authz", "internal/mesh/xds/accesslog"},
 	{"gossip", "health", "internal/mesh/topology", "internal/schema", "internal/snapshot/consulexport"},
 	{"internal/mesh/proxystate", "internal/grpcserver"},
+	{"internal/mesh/xds/resources"},
 	{"httpapi/*", "internal/consulwire"},
 	{"httpapi", "dnsserver", "internal/consulwire/*"},
 	{"agent/config", "agent/remoteexec"},

@@ -1,0 +1,94 @@
+package resources
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
+
+	"lictor/catalog"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/xds/authz"
+)
+
+// accessPolicy returns the policy of a sidecar's service, or an error if the service has restrictions that are unsupported.
+func (g *generator) accessPolicy(http bool) (authz.Policy, error) {
+	if limits := g.snap.Central.RateLimits.InstanceLevel; limits.RequestsPerSecond > 0 || len(limits.Routes) > 0 {
+		return authz.Policy{}, errors.New("RateLimits in service-defaults are not supported; remove them to restore traffic")
+	}
+	policy := authz.Policy{
+		Intentions:   g.snap.Intentions,
+		DefaultAllow: g.snap.DefaultAllow,
+		TrustDomains: authz.TrustDomains(g.snap.Roots.TrustDomain, g.snap.Roots.Roots),
+		Providers:    g.snap.JWTProviders,
+	}
+	for _, warning := range policy.Warnings(http) {
+		g.warnf("%s", warning)
+	}
+	return policy, nil
+}
+
+func (g *generator) tcpAccessFilter() (*listenerv3.Filter, error) {
+	policy, err := g.accessPolicy(false)
+	if err != nil {
+		return nil, err
+	}
+	return policy.NetworkFilter()
+}
+
+func (g *generator) httpAccessFilters() ([]*hcmv3.HttpFilter, error) {
+	policy, err := g.accessPolicy(true)
+	if err != nil {
+		return nil, err
+	}
+	return policy.HTTPFilters()
+}
+
+// addJWKSClusters adds the clusters from which Envoy fetches JWT keys. Without its cluster a provider verifies no token.
+func (g *generator) addJWKSClusters() {
+	clusters, err := authz.JWKSClusters(g.snap.JWTProviders)
+	if err != nil {
+		g.warnf("failed to configure remote JWKS: %v", err)
+	}
+	g.set.Clusters = append(g.set.Clusters, clusters...)
+}
+
+// unsupported reports whether Envoy extensions require the proxy to deny inbound traffic. A gateway's listeners count as
+// both inbound and outbound.
+func (g *generator) unsupported(extensions []catalog.EnvoyExtension) bool {
+	return g.blockedByExtension(extensions, "inbound") ||
+		g.snap.Service.Kind != catalog.ConnectProxy && g.blockedByExtension(extensions, "outbound")
+}
+
+// blockedByExtension reports whether an extension for this kind of proxy and traffic direction is required or might reject
+// requests. Extensions are never applied, so such traffic must be denied.
+func (g *generator) blockedByExtension(extensions []catalog.EnvoyExtension, direction string) (blocked bool) {
+	for _, x := range extensions {
+		if !extensionApplies(x, g.snap.Service.Kind, direction) {
+			continue
+		}
+		if !x.Required && slices.Contains([]string{"builtin/aws/lambda", "builtin/otel-access-logging", "builtin/property-override"}, x.Name) {
+			g.warnf("ignoring unsupported Envoy extension %q", x.Name)
+			continue
+		}
+		g.warnf("denying all %s traffic: unsupported Envoy extension %q is required or may restrict access; remove it to restore traffic",
+			direction, x.Name)
+		blocked = true
+	}
+	return blocked
+}
+
+func extensionApplies(x catalog.EnvoyExtension, kind, direction string) bool {
+	var args struct{ ProxyType, Listener, ListenerType string }
+	if configentry.DecodeForm(x.Arguments, &args) != nil {
+		return true
+	}
+	if !strings.HasSuffix(args.ProxyType, "-gateway") {
+		args.ProxyType = catalog.ConnectProxy
+	}
+	outbound := strings.EqualFold(cmp.Or(args.Listener, args.ListenerType), "outbound")
+	return args.ProxyType == kind && outbound == (direction == "outbound")
+}

@@ -1,0 +1,115 @@
+package resources
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	aggregatev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/clusters/aggregate/v3"
+	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"lictor/internal/mesh/discoverychain"
+	"lictor/internal/mesh/proxystate"
+)
+
+// addChain adds the clusters and endpoints of an upstream's discovery chain. A resolver with failover becomes an aggregate
+// cluster over one cluster per target.
+func (g *generator) addChain(u *proxystate.Upstream, config upstreamConfig) {
+	config.Protocol = u.Chain.Protocol
+	for _, key := range slices.Sorted(maps.Keys(u.Chain.Nodes)) {
+		node := u.Chain.Nodes[key]
+		if node.Resolver == nil {
+			continue
+		}
+		name, timeout := resolverCluster(u.Chain, node), time.Duration(node.Resolver.ConnectTimeout)
+		add := func(name, target string) {
+			c := serviceCluster(name, timeout, config)
+			setLoadBalancer(c, node.LoadBalancer)
+			g.addChainTarget(c, u, target)
+		}
+		if node.Resolver.Failover == nil {
+			add(name, node.Resolver.Target)
+			continue
+		}
+		var members []string
+		for i, target := range append([]string{node.Resolver.Target}, node.Resolver.Failover.Targets...) {
+			members = append(members, fmt.Sprintf("failover-target~%d~%s", i, name))
+			add(members[i], target)
+		}
+		g.set.Clusters = append(g.set.Clusters, aggregateCluster(name, timeout, members))
+	}
+}
+
+// addChainTarget adds a cluster with the mutual TLS settings and endpoints of a discovery chain target.
+func (g *generator) addChainTarget(c *clusterv3.Cluster, u *proxystate.Upstream, id string) {
+	target := u.Chain.Targets[id]
+	if !g.endpointsOnly {
+		c.TransportSocket = g.upstreamTLS(target.SNI, g.spiffeIDs(target.Datacenter, target.Service))
+	}
+	if target.Peer != "" {
+		g.warnf("service %q of peer %q has no endpoints: mesh traffic between peers is not supported", target.Service, target.Peer)
+		g.addCluster(c, nil)
+		return
+	}
+	g.addTargetCluster(c, u.Targets[id], target.Subset.OnlyPassing)
+}
+
+func upstreamCluster(name string, timeout time.Duration, config upstreamConfig) *clusterv3.Cluster {
+	c := edsCluster(name, timeout)
+	c.CircuitBreakers, c.OutlierDetection = circuitBreakers(config.Limits), outlierDetection(config.PassiveHealthCheck)
+	if isHTTP2(config.Protocol) {
+		useHTTP2(c)
+	}
+	return c
+}
+
+// serviceCluster returns an upstream cluster without panic mode, in which Envoy would use unhealthy endpoints.
+func serviceCluster(name string, timeout time.Duration, config upstreamConfig) *clusterv3.Cluster {
+	c := upstreamCluster(name, timeout, config)
+	c.AltStatName, c.CommonLbConfig = name, &clusterv3.Cluster_CommonLbConfig{HealthyPanicThreshold: &typev3.Percent{}}
+	return c
+}
+
+func aggregateCluster(name string, timeout time.Duration, members []string) *clusterv3.Cluster {
+	return &clusterv3.Cluster{
+		Name:           name,
+		AltStatName:    name,
+		ConnectTimeout: durationpb.New(timeout),
+		LbPolicy:       clusterv3.Cluster_CLUSTER_PROVIDED,
+		ClusterDiscoveryType: &clusterv3.Cluster_ClusterType{ClusterType: &clusterv3.Cluster_CustomClusterType{
+			Name: "envoy.clusters.aggregate", TypedConfig: pack(&aggregatev3.ClusterConfig{Clusters: members}),
+		}},
+	}
+}
+
+func resolverCluster(chain *discoverychain.Chain, node *discoverychain.Node) string {
+	name := chain.Targets[node.Resolver.Target].Name
+	if chain.CustomizationHash != "" {
+		return chain.CustomizationHash + "~" + name
+	}
+	return name
+}
+
+// chainCluster returns the cluster for traffic that is not routed per request: that of the default route and first split.
+func chainCluster(chain *discoverychain.Chain) string {
+	node := chain.Nodes[chain.StartNode]
+	if n := len(node.Routes); n > 0 {
+		node = chain.Nodes[node.Routes[n-1].NextNode]
+	}
+	if len(node.Splits) > 0 {
+		node = chain.Nodes[node.Splits[0].NextNode]
+	}
+	return resolverCluster(chain, node)
+}
+
+func chainStatPrefix(chain *discoverychain.Chain) string {
+	return "upstream." + qualifiedName(chain.ServiceName, chain.Datacenter)
+}
+
+// qualifiedName returns SERVICE.NAMESPACE.PARTITION.DATACENTER.
+func qualifiedName(service, datacenter string) string {
+	return service + ".default.default." + datacenter
+}

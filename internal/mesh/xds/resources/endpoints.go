@@ -1,0 +1,120 @@
+package resources
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"lictor/catalog"
+	"lictor/internal/mesh/proxystate"
+)
+
+// ClustersDependOnEndpoints reports whether clusters contain instance data: the SPIFFE IDs of a prepared query's result,
+// or hostnames.
+func ClustersDependOnEndpoints(snap *proxystate.Snapshot) bool {
+	for key, entries := range snap.Endpoints {
+		if key.PreparedQuery != "" {
+			return true
+		}
+		for _, e := range entries {
+			if host, _ := instanceAddress(e, isRemote(snap, key.Datacenter)); isHostname(host) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func isRemote(snap *proxystate.Snapshot, datacenter string) bool {
+	return datacenter != "" && datacenter != snap.Datacenter
+}
+
+func loadAssignment(name string, endpoints []*endpointv3.LbEndpoint) *endpointv3.ClusterLoadAssignment {
+	return &endpointv3.ClusterLoadAssignment{ClusterName: name, Endpoints: []*endpointv3.LocalityLbEndpoints{{LbEndpoints: endpoints}}}
+}
+
+// lbEndpoints converts instances to endpoints, sorted by address. It skips instances that cannot be dialed, because one
+// invalid endpoint makes Envoy reject them all.
+func lbEndpoints(entries []*catalog.Entry, onlyPassing, wan bool) []*endpointv3.LbEndpoint {
+	endpoints := make([]*endpointv3.LbEndpoint, 0, len(entries))
+	for _, entry := range entries {
+		host, port := instanceAddress(entry, wan)
+		if host == "" || port < 0 || port > math.MaxUint16 {
+			continue
+		}
+		e := endpointAt(socketAddress(host, port))
+		e.HealthStatus, e.LoadBalancingWeight = healthAndWeight(entry, onlyPassing)
+		endpoints = append(endpoints, e)
+	}
+	slices.SortStableFunc(endpoints, func(a, b *endpointv3.LbEndpoint) int {
+		x, y := socketOf(a), socketOf(b)
+		return cmp.Or(cmp.Compare(x.Address, y.Address), cmp.Compare(x.GetPortValue(), y.GetPortValue()))
+	})
+	return endpoints
+}
+
+func instanceAddress(e *catalog.Entry, wan bool) (host string, port int) {
+	if !wan {
+		return cmp.Or(e.Service.Address, e.Node.Address), e.Service.Port
+	}
+	tagged := e.Service.TaggedAddresses["wan"]
+	return cmp.Or(tagged.Address, e.Service.Address, e.Node.TaggedAddresses["wan"], e.Node.Address), cmp.Or(tagged.Port, e.Service.Port)
+}
+
+// healthAndWeight reports an instance of weight zero as unhealthy, because Envoy's minimum weight is one.
+func healthAndWeight(e *catalog.Entry, onlyPassing bool) (corev3.HealthStatus, *wrapperspb.UInt32Value) {
+	weights := cmp.Or(orZero(e.Service.Weights), catalog.Weights{Passing: 1, Warning: 1})
+	healthy, weight := true, weights.Passing
+	for _, check := range e.Checks {
+		switch check.Status {
+		case catalog.Passing:
+		case catalog.Warning:
+			healthy, weight = healthy && !onlyPassing, weights.Warning
+		default:
+			healthy = false
+		}
+	}
+	if healthy && weight > 0 {
+		return corev3.HealthStatus_HEALTHY, positiveUint32(weight)
+	}
+	return corev3.HealthStatus_UNHEALTHY, positiveUint32(max(weight, 1))
+}
+
+func endpointAt(address *corev3.Address) *endpointv3.LbEndpoint {
+	return &endpointv3.LbEndpoint{HostIdentifier: &endpointv3.LbEndpoint_Endpoint{Endpoint: &endpointv3.Endpoint{Address: address}}}
+}
+
+func socketOf(e *endpointv3.LbEndpoint) *corev3.SocketAddress {
+	return e.GetEndpoint().GetAddress().GetSocketAddress()
+}
+
+func hasHostname(e *endpointv3.LbEndpoint) bool { return isHostname(socketOf(e).GetAddress()) }
+
+func isHealthy(e *endpointv3.LbEndpoint) bool { return e.HealthStatus != corev3.HealthStatus_UNHEALTHY }
+
+// addTargetCluster adds a cluster with the endpoints of a target. Until they are known it adds no assignment, so that a
+// reconnecting Envoy retains the endpoints it has.
+func (g *generator) addTargetCluster(c *clusterv3.Cluster, target proxystate.Target, onlyPassing bool) {
+	entries, known := g.snap.Endpoints[target.Instances]
+	endpoints := lbEndpoints(entries, onlyPassing, isRemote(g.snap, target.Instances.Datacenter))
+	if known && target.Gateways != (proxystate.EndpointKey{}) {
+		available := slices.ContainsFunc(endpoints, isHealthy)
+		entries, known = g.snap.Endpoints[target.Gateways]
+		endpoints = lbEndpoints(entries, false, isRemote(g.snap, target.Gateways.Datacenter))
+		if !available { // healthy gateways must not prevent failover
+			for _, e := range endpoints {
+				e.HealthStatus = corev3.HealthStatus_UNHEALTHY
+			}
+		}
+	}
+	if !known {
+		g.set.Clusters = append(g.set.Clusters, c)
+		return
+	}
+	g.addCluster(c, endpoints)
+}

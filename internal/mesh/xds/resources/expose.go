@@ -1,0 +1,60 @@
+package resources
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"lictor/catalog"
+	"lictor/internal/mesh/configentry"
+)
+
+// addExposedPaths adds the listeners that serve single HTTP paths without mutual TLS. Those of health checks accept only
+// connections from the proxy's node.
+func (g *generator) addExposedPaths() {
+	for _, path := range g.snap.Service.Proxy.Expose.Paths {
+		g.addExposedPath(path, nil)
+	}
+	sources := []*corev3.CidrRange{{AddressPrefix: loopbackAddress, PrefixLen: wrapperspb.UInt32(8)}, hostRange("::1")}
+	if node := hostRange(g.snap.NodeAddress); node != nil && node.AddressPrefix != "::1" {
+		sources = append(sources, node)
+	}
+	for _, path := range g.snap.ExposedChecks {
+		g.addExposedPath(path, &listenerv3.FilterChainMatch{SourcePrefixRanges: sources})
+	}
+}
+
+func (g *generator) addExposedPath(path catalog.ExposePath, match *listenerv3.FilterChainMatch) {
+	cluster, protocol := localAppCluster, strings.ToLower(path.Protocol)
+	port := cmp.Or(path.LocalPathPort, g.snap.Service.Proxy.LocalServicePort)
+	// The application's cluster speaks HTTP/2 only if the service does.
+	if port != g.snap.Service.Proxy.LocalServicePort || isHTTP2(protocol) && !isHTTP2(g.config.Protocol) {
+		cluster = "exposed_cluster_" + strconv.Itoa(port)
+		c := g.localCluster(cluster, g.localAddress(port))
+		if isHTTP2(protocol) {
+			useHTTP2(c)
+		}
+		g.set.Clusters = append(g.set.Clusters, c)
+	}
+	label := strings.Map(alphanumeric, path.Path)
+	name := fmt.Sprintf("exposed_path_filter_%s_%d", label, path.ListenerPort)
+	route := routeTo(cluster)
+	route.Match = routeMatch(&configentry.HTTPMatch{PathExact: cmp.Or(path.Path, "/")})
+	m := g.httpManager(name, protocol)
+	useRoutes(m, name, name, route)
+	l := g.listener("exposed_path_"+label, g.inboundAddress(), path.ListenerPort, corev3.TrafficDirection_INBOUND)
+	l.FilterChains = []*listenerv3.FilterChain{filterChain(match, managerFilter(m))}
+	g.set.Listeners = append(g.set.Listeners, l)
+}
+
+func alphanumeric(r rune) rune {
+	if 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' {
+		return r
+	}
+	return -1
+}

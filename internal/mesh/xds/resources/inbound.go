@@ -1,0 +1,103 @@
+package resources
+
+import (
+	"cmp"
+	"slices"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	connlimitv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/connection_limit/v3"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"lictor/internal/mesh/configentry"
+)
+
+// inboundAddress returns the bind address of a sidecar's inbound listeners. Envoy cannot bind to a hostname.
+func (g *generator) inboundAddress() string {
+	if host := g.snap.Service.Address; host != "" && !isHostname(host) {
+		return cmp.Or(g.config.BindAddress, host)
+	}
+	if g.isIPv6() {
+		return cmp.Or(g.config.BindAddress, "::")
+	}
+	return cmp.Or(g.config.BindAddress, "0.0.0.0")
+}
+
+// addPublicListener adds the listener for mesh traffic. If access control cannot be enforced, the listener denies all
+// connections; returning an error instead would leave Envoy with its previous rules.
+func (g *generator) addPublicListener() error {
+	l := g.listener(publicListenerName, g.inboundAddress(), cmp.Or(g.config.BindPort, g.snap.Service.Port), corev3.TrafficDirection_INBOUND)
+	complete := g.buildPublicListener
+	if text := g.config.EnvoyPublicListenerJSON; text != "" {
+		l, complete = &listenerv3.Listener{}, g.secureCustomListener
+		if err := parseOverride("envoy_public_listener_json", text, l); err != nil {
+			return err
+		}
+	}
+	err := complete(l)
+	if err != nil {
+		g.warnf("denying all inbound traffic: %v", err)
+	}
+	if g.unsupported(g.snap.Service.Proxy.EnvoyExtensions) || err != nil {
+		g.closeListener(l)
+		l.FilterChains[0].TransportSocket = g.inboundTLS()
+	}
+	g.set.Listeners = append(g.set.Listeners, l)
+	return nil
+}
+
+func (g *generator) inboundTLS() *corev3.TransportSocket {
+	common := g.commonTLS(g.snap.Leaf, g.incomingTLS())
+	common.AlpnProtocols = alpn(g.config.Protocol)
+	return downstreamTLS(common, true)
+}
+
+func (g *generator) buildPublicListener(l *listenerv3.Listener) error {
+	filters, err := g.inboundFilters()
+	if err != nil {
+		return err
+	}
+	if limit := g.config.MaxInboundConnections; limit > 0 {
+		filters = slices.Insert(filters, len(filters)-1, networkFilter("envoy.filters.network.connection_limit",
+			&connlimitv3.ConnectionLimit{StatPrefix: "inbound_connection_limit", MaxConnections: wrapperspb.UInt64(uint64(limit))}))
+	}
+	l.ConnectionBalanceConfig = connectionBalance(g.config.BalanceInboundConnections)
+	l.FilterChains = []*listenerv3.FilterChain{{Filters: filters, TransportSocket: g.inboundTLS()}}
+	if g.snap.Service.Proxy.MutualTLSMode == "permissive" {
+		g.allowPlaintext(l)
+	}
+	return nil
+}
+
+// allowPlaintext accepts connections that were redirected from the application's port, without mutual TLS or intentions.
+func (g *generator) allowPlaintext(l *listenerv3.Listener) {
+	port := g.snap.Service.Proxy.LocalServicePort
+	if !g.isTransparent() || port <= 0 || port == cmp.Or(g.config.BindPort, g.snap.Service.Port) {
+		g.warnf("ignoring permissive MutualTLSMode: it requires transparent mode and a LocalServicePort that differs from the proxy's port")
+		return
+	}
+	l.ListenerFilters = append(l.ListenerFilters, originalDstFilter())
+	l.FilterChains = append(l.FilterChains, filterChain(&listenerv3.FilterChainMatch{DestinationPort: positiveUint32(port)},
+		g.tcpProxy("permissive_"+publicListenerName, localAppCluster)))
+}
+
+func (g *generator) inboundFilters() ([]*listenerv3.Filter, error) {
+	idle := optionalMillis(g.config.LocalIdleTimeoutMs)
+	if !configentry.IsL7(g.config.Protocol) {
+		rbac, err := g.tcpAccessFilter()
+		return []*listenerv3.Filter{rbac, g.tcpProxyWithTimeout(publicListenerName, localAppCluster, idle)}, err
+	}
+	filters, err := g.httpAccessFilters()
+	if err != nil {
+		return nil, err
+	}
+	m := g.httpManager(publicListenerName, g.config.Protocol, filters...)
+	if g.config.Protocol != "grpc" && g.forwardClientCert(m) {
+		m.HttpFilters = slices.Insert(m.HttpFilters, len(m.HttpFilters)-1, clientMetadataFilter())
+	}
+	g.normalizeRequests(m)
+	route := routeTo(localAppCluster)
+	route.GetRoute().Timeout, route.GetRoute().IdleTimeout = optionalMillis(g.config.LocalRequestTimeoutMs), idle
+	useRoutes(m, publicListenerName, publicListenerName, route)
+	return []*listenerv3.Filter{managerFilter(m)}, nil
+}

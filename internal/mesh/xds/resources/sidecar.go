@@ -1,0 +1,86 @@
+package resources
+
+import (
+	"cmp"
+	"fmt"
+
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
+
+	"lictor/internal/mesh/configentry"
+)
+
+const (
+	localAppCluster    = "local_app"
+	publicListenerName = "public_listener"
+	loopbackAddress    = "127.0.0.1"
+)
+
+func (g *generator) sidecar() error {
+	for _, u := range g.snap.Service.Proxy.Upstreams {
+		if u.DestinationPeer != "" {
+			g.warnf("ignoring upstream %q of peer %q: mesh traffic between peers is not supported", u.DestinationName, u.DestinationPeer)
+		}
+	}
+	for _, u := range g.snap.Upstreams {
+		if err := g.addUpstream(u); err != nil {
+			return fmt.Errorf("upstream %q: %w", upstreamName(u), err)
+		}
+	}
+	g.addDestinationClusters()
+	if g.endpointsOnly {
+		return nil
+	}
+	if g.isTransparent() {
+		g.addOutboundListener()
+	}
+	if g.blockedByExtension(g.snap.Service.Proxy.EnvoyExtensions, "outbound") {
+		for _, l := range g.set.Listeners {
+			g.closeListener(l)
+		}
+	}
+	g.addExposedPaths()
+	g.addJWKSClusters()
+	if err := g.addLocalCluster(); err != nil {
+		return err
+	}
+	return g.addPublicListener()
+}
+
+func (g *generator) addLocalCluster() error {
+	if text := g.config.EnvoyLocalClusterJSON; text != "" {
+		c := &clusterv3.Cluster{}
+		g.set.Clusters = append(g.set.Clusters, c)
+		return parseOverride("envoy_local_cluster_json", text, c)
+	}
+	proxy := &g.snap.Service.Proxy
+	address := g.localAddress(proxy.LocalServicePort)
+	if proxy.LocalServiceSocketPath != "" {
+		address = pipeAddress(proxy.LocalServiceSocketPath, 0)
+	}
+	c := g.localCluster(localAppCluster, address)
+	if isHTTP2(g.config.Protocol) {
+		useDownstreamProtocol(c)
+	}
+	g.set.Clusters = append(g.set.Clusters, c)
+	return nil
+}
+
+func (g *generator) localAddress(port int) *corev3.Address {
+	return socketAddress(cmp.Or(g.snap.Service.Proxy.LocalServiceAddress, loopbackAddress), port)
+}
+
+// localCluster returns a plaintext cluster for an address of the application.
+func (g *generator) localCluster(name string, address *corev3.Address) *clusterv3.Cluster {
+	c := newCluster(name, clusterv3.Cluster_STATIC, connectTimeout(g.config.LocalConnectTimeoutMs))
+	endpoints := []*endpointv3.LbEndpoint{endpointAt(address)}
+	c.LoadAssignment = loadAssignment(name, endpoints)
+	if hasHostname(endpoints[0]) {
+		useDNS(c, clusterv3.Cluster_LOGICAL_DNS, endpoints)
+	}
+	if limit := g.config.MaxInboundConnections; limit > 0 {
+		c.CircuitBreakers = circuitBreakers(&configentry.Limits{MaxConnections: &limit})
+	}
+	return c
+}

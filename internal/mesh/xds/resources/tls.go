@@ -1,0 +1,92 @@
+package resources
+
+import (
+	"strings"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/xds/authz"
+)
+
+// cipherNames converts IANA cipher suite names to Envoy's OpenSSL names.
+var cipherNames = strings.NewReplacer(
+	"TLS_RSA_WITH_", "", "TLS_", "", "_WITH_", "-", "AES_", "AES", "_CBC", "", "POLY1305_SHA256", "POLY1305", "_", "-")
+
+// tlsParams converts TLS versions and cipher suites. A nil r selects Envoy's defaults.
+func tlsParams(r *configentry.TLSRange) *tlsv3.TlsParameters {
+	params := &tlsv3.TlsParameters{}
+	if r == nil {
+		return params
+	}
+	versions := tlsv3.TlsParameters_TlsProtocol_value
+	params.TlsMinimumProtocolVersion = tlsv3.TlsParameters_TlsProtocol(versions[r.TLSMinVersion])
+	params.TlsMaximumProtocolVersion = tlsv3.TlsParameters_TlsProtocol(versions[r.TLSMaxVersion])
+	for _, name := range r.CipherSuites {
+		params.CipherSuites = append(params.CipherSuites, cipherNames.Replace(name))
+	}
+	return params
+}
+
+func (g *generator) incomingTLS() *configentry.TLSRange { return orZero(g.snap.Mesh.TLS).Incoming }
+
+// commonTLS presents a leaf certificate and trusts all CA roots of the mesh.
+func (g *generator) commonTLS(leaf *ca.Leaf, r *configentry.TLSRange) *tlsv3.CommonTlsContext {
+	var roots strings.Builder
+	for _, root := range g.snap.Roots.Roots {
+		roots.WriteString(terminatedPEM(root.RootCert))
+	}
+	return &tlsv3.CommonTlsContext{
+		TlsParams: tlsParams(r),
+		TlsCertificates: []*tlsv3.TlsCertificate{{
+			CertificateChain: inlineString(terminatedPEM(leaf.CertPEM)),
+			PrivateKey:       inlineString(terminatedPEM(leaf.PrivateKeyPEM)),
+		}},
+		ValidationContextType: &tlsv3.CommonTlsContext_ValidationContext{
+			ValidationContext: &tlsv3.CertificateValidationContext{TrustedCa: inlineString(roots.String())},
+		},
+	}
+}
+
+func terminatedPEM(text string) string { return strings.TrimSuffix(text, "\n") + "\n" }
+
+// upstreamTLS configures mutual TLS to a server that must present one of the SPIFFE IDs.
+func (g *generator) upstreamTLS(sni string, ids []string) *corev3.TransportSocket {
+	common := g.commonTLS(g.snap.Leaf, orZero(g.snap.Mesh.TLS).Outgoing)
+	validation := common.GetValidationContext()
+	for _, id := range ids {
+		validation.MatchTypedSubjectAltNames = append(validation.MatchTypedSubjectAltNames,
+			&tlsv3.SubjectAltNameMatcher{SanType: tlsv3.SubjectAltNameMatcher_URI, Matcher: exactMatcher(id)})
+	}
+	return tlsSocket(&tlsv3.UpstreamTlsContext{CommonTlsContext: common, Sni: sni})
+}
+
+// spiffeIDs returns the ID of a service in each trusted trust domain.
+func (g *generator) spiffeIDs(datacenter, service string) (ids []string) {
+	for _, domain := range authz.TrustDomains(g.snap.Roots.TrustDomain, g.snap.Roots.Roots) {
+		ids = append(ids, ca.ServiceID(domain, datacenter, service).String())
+	}
+	return ids
+}
+
+func downstreamTLS(common *tlsv3.CommonTlsContext, requireClientCert bool) *corev3.TransportSocket {
+	return tlsSocket(&tlsv3.DownstreamTlsContext{CommonTlsContext: common, RequireClientCertificate: wrapperspb.Bool(requireClientCert)})
+}
+
+func tlsSocket(context proto.Message) *corev3.TransportSocket {
+	return &corev3.TransportSocket{Name: "tls", ConfigType: &corev3.TransportSocket_TypedConfig{TypedConfig: pack(context)}}
+}
+
+func alpn(protocol string) []string {
+	switch {
+	case isHTTP2(protocol):
+		return []string{"h2", "http/1.1"}
+	case protocol == "http":
+		return []string{"http/1.1"}
+	}
+	return nil
+}

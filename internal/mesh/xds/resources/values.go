@@ -1,0 +1,103 @@
+package resources
+
+import (
+	"fmt"
+	"math"
+	"net/netip"
+	"strings"
+	"time"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+)
+
+// pack wraps a message with a deterministic encoding. Encoding fails only for invalid UTF-8; the result is then a type
+// that Envoy rejects, never an empty configuration that it might accept.
+func pack(m proto.Message) *anypb.Any {
+	packed := &anypb.Any{}
+	if err := anypb.MarshalFrom(packed, m, proto.MarshalOptions{Deterministic: true}); err != nil {
+		return &anypb.Any{TypeUrl: fmt.Sprintf("failed to encode %s: %v", proto.MessageName(m), err)}
+	}
+	return packed
+}
+
+func adsSource() *corev3.ConfigSource {
+	return &corev3.ConfigSource{
+		ResourceApiVersion:    corev3.ApiVersion_V3,
+		ConfigSourceSpecifier: &corev3.ConfigSource_Ads{Ads: &corev3.AggregatedConfigSource{}},
+	}
+}
+
+func socketAddress(host string, port int) *corev3.Address {
+	return &corev3.Address{Address: &corev3.Address_SocketAddress{SocketAddress: &corev3.SocketAddress{
+		Address:       strings.Trim(host, "[]"),
+		PortSpecifier: &corev3.SocketAddress_PortValue{PortValue: uint32(port)},
+	}}}
+}
+
+func pipeAddress(path string, mode uint32) *corev3.Address {
+	return &corev3.Address{Address: &corev3.Address_Pipe{Pipe: &corev3.Pipe{Path: path, Mode: mode}}}
+}
+
+func isHostname(host string) bool {
+	_, err := netip.ParseAddr(strings.Trim(host, "[]"))
+	return err != nil && host != ""
+}
+
+// hostRange returns the CIDR range of a single IP address, or nil if host is not one.
+func hostRange(host string) *corev3.CidrRange {
+	ip, err := netip.ParseAddr(strings.Trim(host, "[]"))
+	if err != nil {
+		return nil
+	}
+	ip = ip.Unmap().WithZone("")
+	return &corev3.CidrRange{AddressPrefix: ip.String(), PrefixLen: wrapperspb.UInt32(uint32(ip.BitLen()))}
+}
+
+func inlineString(s string) *corev3.DataSource {
+	return &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: s}}
+}
+
+func exactMatcher(s string) *matcherv3.StringMatcher {
+	return &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Exact{Exact: s}}
+}
+
+func optionalUint32[T int | uint32](n *T) *wrapperspb.UInt32Value {
+	if n == nil {
+		return nil
+	}
+	return wrapperspb.UInt32(uint32(min(uint64(max(*n, 0)), math.MaxUint32)))
+}
+
+func positiveUint32[T int | uint32](n T) *wrapperspb.UInt32Value {
+	if n <= 0 {
+		return nil
+	}
+	return optionalUint32(&n)
+}
+
+func optionalMillis(ms *int) *durationpb.Duration {
+	if ms == nil {
+		return nil
+	}
+	return durationpb.New(time.Duration(max(*ms, 0)) * time.Millisecond)
+}
+
+// optionalTimeout converts a config entry's timeout: zero selects Envoy's default and a negative value disables it.
+func optionalTimeout[T ~int64](d T) *durationpb.Duration {
+	if d == 0 {
+		return nil
+	}
+	return durationpb.New(time.Duration(max(d, 0)))
+}
+
+func orZero[T any](p *T) (value T) {
+	if p != nil {
+		value = *p
+	}
+	return value
+}
