@@ -92,3 +92,5 @@ func connectTimeout(ms int) time.Duration {
 }
 
 func isHTTP2(protocol string) bool { return protocol == "http2" || protocol == "grpc" }
+
+func isHTTP(protocol string) bool { return protocol == "http" || isHTTP2(protocol) }

@@ -13,7 +13,6 @@ import (
 	httpinspectorv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/listener/http_inspector/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 
-	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/proxystate"
 )
 
@@ -76,7 +75,7 @@ func (g *generator) destinationChains(port int, destinations []proxystate.Destin
 			switch {
 			case ip != nil:
 				chains = append(chains, filterChain(&listenerv3.FilterChainMatch{PrefixRanges: []*corev3.CidrRange{ip}}, filter))
-			case configentry.IsL7(d.Defaults.Protocol):
+			case isHTTP(d.Defaults.Protocol):
 				domains := []string{address, address + ":" + strconv.Itoa(port)}
 				hosts = append(hosts, &routev3.VirtualHost{Name: cluster, Domains: domains, Routes: []*routev3.Route{routeTo(cluster)}})
 			default:

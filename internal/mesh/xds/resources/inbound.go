@@ -8,8 +8,6 @@ import (
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	connlimitv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/connection_limit/v3"
 	"google.golang.org/protobuf/types/known/wrapperspb"
-
-	"lictor/internal/mesh/configentry"
 )
 
 // inboundAddress returns the bind address of a sidecar's inbound listeners. Envoy cannot bind to a hostname.
@@ -83,7 +81,7 @@ func (g *generator) allowPlaintext(l *listenerv3.Listener) {
 
 func (g *generator) inboundFilters() ([]*listenerv3.Filter, error) {
 	idle := optionalMillis(g.config.LocalIdleTimeoutMs)
-	if !configentry.IsL7(g.config.Protocol) {
+	if !isHTTP(g.config.Protocol) {
 		rbac, err := g.tcpAccessFilter()
 		return []*listenerv3.Filter{rbac, g.tcpProxyWithTimeout(publicListenerName, localAppCluster, idle)}, err
 	}

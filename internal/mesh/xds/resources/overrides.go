@@ -10,8 +10,6 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
-
-	"lictor/internal/mesh/configentry"
 )
 
 // parseOverride replaces into with the value of an envoy_*_json setting. The top-level "@type" is optional. Nested types
@@ -59,7 +57,7 @@ func (g *generator) secureCustomListener(l *listenerv3.Listener) error {
 func (g *generator) enforceIntentions(chain *listenerv3.FilterChain) error {
 	for _, filter := range chain.Filters {
 		m := &hcmv3.HttpConnectionManager{}
-		if !configentry.IsL7(g.config.Protocol) || filter.GetTypedConfig().UnmarshalTo(m) != nil {
+		if !isHTTP(g.config.Protocol) || filter.GetTypedConfig().UnmarshalTo(m) != nil {
 			continue
 		}
 		filters, err := g.httpAccessFilters()

@@ -10,7 +10,6 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 
-	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/proxystate"
 )
 
@@ -126,12 +125,16 @@ func (g *generator) upstreamFilter(u *proxystate.Upstream, protocol, cluster str
 	if u.Chain != nil {
 		host, protocol = qualifiedName(u.Chain.ServiceName, u.Chain.Datacenter), u.Chain.Protocol
 	}
-	if !configentry.IsL7(protocol) {
+	if !isHTTP(protocol) {
 		return g.tcpProxy("upstream."+host, cluster)
 	}
 	m := g.httpManager("upstream."+host, protocol)
 	if u.Chain == nil || u.Chain.Default {
-		useRoutes(m, name, host, routeTo(cluster))
+		route := routeTo(cluster)
+		if u.Chain != nil { // the wildcard resolver applies to default chains too
+			route.GetRoute().Timeout = optionalTimeout(u.Chain.Nodes[u.Chain.StartNode].Resolver.RequestTimeout)
+		}
+		useRoutes(m, name, host, route)
 	} else {
 		useRDS(m, name)
 		g.addRoutes(name, wildcardHost(name, chainRoutes(u.Chain)...))
