@@ -83,5 +83,8 @@ sim: ## simulate a 1,000-member gossip pool and a WAN of 20 datacenters, in one 
 	$(GO) test -count=1 -tags sim -timeout 60m -run TestScale -v ./gossip
 fleet: build ## stream changes to 5,000 simulated client agents: one minute; Linux only; tune with FLEET_AGENTS, FLEET_RATE and FLEET_SECONDS
 	$(GO) test -v -tags fleet -bench Fleet -benchtime 1x ./internal/test/fleet
+.PHONY: xds-bench
+xds-bench: build ## time one endpoint change reaching 1,000 xDS streams; Linux only
+	$(GO) test -v -tags fleet,$(TAGS) -run '^$$' -bench XDS -benchtime 20x ./internal/test/fleet
 clean:
 	rm -rf bin

@@ -17,7 +17,7 @@ import (
 type grpcPorts struct{ plain, secure grpcPort }
 
 type grpcPort struct {
-	number    int // -1 unless a TCP listener is open
+	number    int // -1 unless a listener is open
 	listeners []net.Listener
 }
 
@@ -40,9 +40,7 @@ func (a *Agent) openGRPCPort(key string, number int, addresses []config.Listen) 
 		}
 		a.Cleanups.Add(func() error { l.Close(); return nil }) // in case startup fails before it is served
 		port.listeners = append(port.listeners, l)
-		if address.Network == "tcp" {
-			port.number = number
-		}
+		port.number = number
 	}
 	return port
 }
@@ -68,6 +66,9 @@ func (a *Agent) startGRPC() error {
 	c.TLS = a.transport.certs.Incoming(tlsconfig.GRPC)
 	secure := grpcserver.New(c)
 
+	ads := a.newXDS()
+	ads.Register(plain)
+	ads.Register(secure)
 	a.serveGRPC(plain, a.grpc.plain)
 	a.serveGRPC(secure, a.grpc.secure)
 	return nil

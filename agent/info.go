@@ -56,8 +56,8 @@ func (p process) Self(context.Context) (any, error) {
 		DebugConfig: p.Current.Load().Sanitized(),
 		Stats:       p.stats(),
 		Meta:        p.node().Meta,
-		XDS:         map[string]any{"SupportedProxies": map[string]any{}, "Port": -1}, // there is no gRPC listener
 	}
+	p.grpc.describe(&out)
 	out.Coord, _ = p.pools.lan.Coordinate()
 	if m, ok := p.pools.lan.Local(); ok {
 		out.Member = member(m)

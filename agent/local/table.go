@@ -19,13 +19,14 @@ type table struct {
 	watches    map[string]chan struct{} // closed when checks of a service change, by its id; "" is the node
 	dirty      map[key]struct{}         // entries that the catalog may not have as they are
 	revision   uint64
+	registered chan struct{} // closed and replaced at each service registration
 }
 
 func newTable(node *catalog.Node, server bool) *table {
 	return &table{
 		node: node, server: server,
 		services: map[string]*service{}, checks: map[string]*check{}, nodeChecks: map[string]*check{}, dirty: map[key]struct{}{},
-		watches: map[string]chan struct{}{},
+		watches: map[string]chan struct{}{}, registered: make(chan struct{}),
 	}
 }
 
@@ -57,6 +58,8 @@ func (t *table) putService(s *service) {
 	}
 	s.changed = make(chan struct{})
 	t.services[s.row.ID] = s
+	close(t.registered)
+	t.registered = make(chan struct{})
 	t.touch(k, &s.entry)
 	if written {
 		t.settle(k, s.revision)

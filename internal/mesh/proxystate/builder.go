@@ -79,7 +79,11 @@ func queryIn[A comparable, R, T any](b *builder, datacenter string, q rpc.Query[
 				publish(value)
 			}
 		}))
-		return context.Cause(ctx)
+		err := context.Cause(ctx)
+		if views.Log != nil && header.Datacenter == "" && rpc.CodeOf(err) == rpc.Internal { // evaluated here, so not a network error
+			return rpc.Errorf(rpc.Internal, "%v", err)
+		}
+		return err
 	})
 }
 

@@ -29,6 +29,7 @@ type object = map[string]any
 // A server is a running server process.
 type server struct {
 	name, url string
+	grpc      string
 	pid       int
 	target    rpc.Target
 	client    *http.Client
@@ -47,14 +48,14 @@ func startCluster(b *testing.B) (servers []*server) {
 }
 
 func startServer(b *testing.B, name string, gossipPort, joinPort int) *server {
-	ports := testport.ReserveN(b, 2)
+	ports := testport.ReserveN(b, 3)
 	// All agents connect from one address, so the per-client connection limits are raised.
 	config := fmt.Sprintf(`node_name = %q data_dir = %q server = true bootstrap_expect = 3 bind_addr = "127.0.0.1"
-		ports { http = %d server = %d serf_lan = %d serf_wan = -1 dns = -1 grpc = -1 grpc_tls = -1 }
+		ports { http = %d server = %d serf_lan = %d serf_wan = -1 dns = -1 grpc = %d grpc_tls = -1 }
 		retry_join = ["127.0.0.1:%d"] retry_interval = "300ms" log_level = "error" enable_debug = true
 		limits { rpc_max_conns_per_client = 100000 http_max_conns_per_client = 100000 }
-		acl { enabled = true default_policy = "deny" tokens { initial_management = %q agent = %[7]q } }`,
-		name, b.TempDir(), ports[0], ports[1], gossipPort, joinPort, managementToken)
+		acl { enabled = true default_policy = "deny" tokens { initial_management = %q agent = %[8]q } }`,
+		name, b.TempDir(), ports[0], ports[1], gossipPort, ports[2], joinPort, managementToken)
 	cmd := exec.Command(cmp.Or(os.Getenv("LICTOR"), "../../../bin/lictor"), "agent", "-hcl", config)
 	var log bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &log, &log
@@ -68,6 +69,7 @@ func startServer(b *testing.B, name string, gossipPort, joinPort int) *server {
 		}
 	})
 	return &server{name: name, pid: cmd.Process.Pid, url: fmt.Sprint("http://127.0.0.1:", ports[0]),
+		grpc:   fmt.Sprint("127.0.0.1:", ports[2]),
 		target: rpc.Target{Address: fmt.Sprint("127.0.0.1:", ports[1])},
 		client: &http.Client{Timeout: time.Minute, Transport: &http.Transport{MaxIdleConnsPerHost: workers}}}
 }

@@ -186,9 +186,11 @@ func (k *clusterCheck) checkWorkloads(inv *inventory) {
 		}
 	}
 	reportNames(k.block, agentless, "Proxies or gateways are registered on nodes without an agent, as with consul-dataplane",
-		"Lictor servers do not serve xDS. Run these proxies against Consul client agents, or deregister them if they are stale.")
-	reportNames(k.block, servers, "Proxies or gateways are registered on servers", "Lictor does not serve xDS to Envoy. Move them to Consul client agents.")
-	reportNames(k.warn, clients, "Proxies or gateways are registered on client agents", "Keep Consul on these clients: Lictor does not serve xDS to Envoy.")
+		"Lictor does not support consul-dataplane. Run these proxies against client agents, or deregister them if they are stale.")
+	reportNames(k.warn, servers, "Proxies or gateways are registered on servers",
+		"Lictor's xDS is not yet verified with Envoy. Test it in staging, or move them to Consul client agents.")
+	reportNames(k.warn, clients, "Proxies or gateways are registered on client agents",
+		"Lictor's xDS is not yet verified with Envoy. Test it in staging before you replace Consul on these clients.")
 	reportNames(k.warn, sessions, "Sessions belong to server nodes, and can lose their locks when those servers stop", "Connect the lock holders to client agents.")
 }
 

@@ -1,0 +1,41 @@
+package agent
+
+import (
+	"cmp"
+
+	"lictor/agent/token"
+	"lictor/internal/logging"
+	"lictor/internal/mesh/proxystate"
+	"lictor/internal/mesh/xds"
+)
+
+// newXDS returns the xDS service. It shares its leaf certificates with the HTTP API.
+func (a *Agent) newXDS() *xds.Server {
+	log := a.Log.With(logging.Module, "agent.envoy.xds")
+	proxies := proxystate.NewManager(proxystate.Options{
+		Views: a.views, Caller: a.caller, Log: log, Leaf: a.http.Leaves.Leaf,
+		Local: func(id string) (proxystate.Registration, <-chan struct{}) {
+			service, secret, changed := a.local.Registration(id)
+			return proxystate.Registration{Service: service, Token: secret, ExposedChecks: a.local.ExposedChecks(id)}, changed
+		},
+		DefaultToken: func() string { return a.Tokens.Get(token.Default) },
+		Node:         a.Cfg.Node.Name, Datacenter: a.Cfg.Node.Datacenter, Server: a.server != nil, CentralConfig: a.Cfg.Mesh.Central,
+		DefaultAllow: cmp.Or(a.Cfg.Mesh.Intentions, defaultPolicy(a.Cfg)) == "allow",
+	})
+	a.Cleanups.Add(func() error { proxies.Wait(); return nil })
+	return xds.NewServer(xds.Config{Proxies: proxies, Resolve: a.acls.resolveLocal, Log: log, Metrics: a.Metrics})
+}
+
+// describe adds the ports that are really open to /v1/agent/self. Nomad schedules mesh jobs on any node that reports one.
+func (p *grpcPorts) describe(out *self) {
+	preferred := p.plain.number
+	if preferred < 0 {
+		preferred = p.secure.number
+	}
+	out.DebugConfig["GRPCPort"], out.DebugConfig["GRPCTLSPort"] = p.plain.number, p.secure.number
+	out.XDS = map[string]any{
+		"SupportedProxies": map[string]any{"envoy": xds.EnvoyVersions()},
+		"Port":             preferred,
+		"Ports":            map[string]int{"Plaintext": p.plain.number, "TLS": p.secure.number},
+	}
+}

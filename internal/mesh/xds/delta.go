@@ -1,0 +1,127 @@
+package xds
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"lictor/internal/mesh/xds/resources"
+)
+
+const (
+	clusterType  = "type.googleapis.com/envoy.config.cluster.v3.Cluster"
+	endpointType = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment"
+	listenerType = "type.googleapis.com/envoy.config.listener.v3.Listener"
+	routeType    = "type.googleapis.com/envoy.config.route.v3.RouteConfiguration"
+)
+
+// maxWarming limits how long listeners and routes wait for clusters. Envoy withholds its ACK while a cluster lacks endpoints, as
+// one in an unreachable datacenter does, and listeners carry intentions and certificates.
+const maxWarming = 2 * time.Second
+
+// A deltaState orders the responses of one stream so that no resource refers to a missing one (make before break).
+// It does no I/O.
+type deltaState struct {
+	clusters, endpoints, listeners, routes *subscription
+	warmingUntil                           time.Time // zero unless listeners and routes are held back
+}
+
+func newDeltaState() *deltaState {
+	return &deltaState{clusters: newSubscription(clusterType), endpoints: newSubscription(endpointType),
+		listeners: newSubscription(listenerType), routes: newSubscription(routeType)}
+}
+
+// receive applies a request and reports whether it is a NACK. Requests for other types are ignored.
+func (d *deltaState) receive(req *request) (rejected bool, err error) {
+	for _, s := range []*subscription{d.clusters, d.endpoints, d.listeners, d.routes} {
+		if s.typeURL == req.GetTypeUrl() {
+			return s.acknowledge(req), s.subscribe(req)
+		}
+	}
+	return false, nil
+}
+
+func (d *deltaState) setAll(set resources.Set) error {
+	clusters, clusterErr := encode(set.Clusters, (*clusterv3.Cluster).GetName)
+	listeners, listenerErr := encode(set.Listeners, (*listenerv3.Listener).GetName)
+	routes, routeErr := encode(set.Routes, (*routev3.RouteConfiguration).GetName)
+	if err := errors.Join(clusterErr, listenerErr, routeErr); err != nil {
+		return err
+	}
+	d.clusters.update(clusters)
+	d.listeners.update(listeners)
+	d.routes.update(routes)
+	return d.setEndpoints(set.Endpoints)
+}
+
+// setEndpoints replaces the assignments. A cluster whose new assignment is still loading retains its last one.
+func (d *deltaState) setEndpoints(assignments []*endpointv3.ClusterLoadAssignment) error {
+	endpoints, err := encode(assignments, (*endpointv3.ClusterLoadAssignment).GetClusterName)
+	if err != nil {
+		return err
+	}
+	for name, old := range d.endpoints.desired {
+		if endpoints[name] == nil && d.clusters.desired[name] != nil {
+			endpoints[name] = old
+		}
+	}
+	d.endpoints.update(endpoints)
+	return nil
+}
+
+// responses returns what to send now: clusters, their endpoints, then listeners and routes, and last the removal of clusters.
+// Endpoints and routes need no removal, because Envoy unsubscribes from them when their cluster or listener is gone.
+func (d *deltaState) responses(now time.Time) []*response {
+	clusters := d.clusters.respond(nil)
+	for _, c := range clusters.GetResources() {
+		delete(d.endpoints.held, c.Name) // a changed cluster keeps warming until its endpoints are sent again
+		if d.warmingUntil.IsZero() {
+			d.warmingUntil = now.Add(maxWarming)
+		}
+	}
+	all := []*response{clusters, d.endpoints.respond(nil)}
+	if !now.Before(d.warmingUntil) || d.warm() {
+		d.warmingUntil = time.Time{}
+		// Removals go with the updates: a renamed listener needs the address of the old one.
+		all = append(all, d.listeners.respond(d.listeners.obsolete()), d.routes.respond(nil))
+		if d.listeners.nonce > 0 && d.listeners.accepted() && d.routes.accepted() {
+			all = append(all, d.clusters.respond(d.clusters.obsolete()))
+		}
+	}
+	return slices.DeleteFunc(all, func(r *response) bool { return r == nil })
+}
+
+// warm reports whether the proxy has answered all cluster updates and was sent their endpoints.
+func (d *deltaState) warm() bool {
+	for name := range d.endpoints.desired {
+		if _, sent := d.endpoints.held[name]; !sent && d.clusters.desired[name] != nil {
+			return false
+		}
+	}
+	return len(d.clusters.inFlight) == 0
+}
+
+// encode serializes resources. The version is a hash of the content, so a proxy can resume on any agent.
+func encode[T proto.Message](messages []T, name func(T) string) (map[string]*discoveryv3.Resource, error) {
+	all := make(map[string]*discoveryv3.Resource, len(messages))
+	for _, m := range messages {
+		body := new(anypb.Any)
+		if err := anypb.MarshalFrom(body, m, proto.MarshalOptions{Deterministic: true}); err != nil {
+			return nil, fmt.Errorf("encode %q: %w", name(m), err)
+		}
+		sum := sha256.Sum256(body.Value)
+		all[name(m)] = &discoveryv3.Resource{Name: name(m), Version: hex.EncodeToString(sum[:16]), Resource: body}
+	}
+	return all, nil
+}

@@ -1,0 +1,127 @@
+// Package xds serves Envoy's incremental aggregated discovery service (ADS) from proxy snapshots.
+package xds
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"lictor/internal/acl"
+	"lictor/internal/grpcserver"
+	"lictor/internal/mesh/proxystate"
+	"lictor/internal/rpc"
+	"lictor/internal/telemetry"
+)
+
+const (
+	// maxWaiting limits the streams that have no snapshot yet. Anyone who can reach the port can open those.
+	maxWaiting          = 4096
+	maxNameBytes        = 4096
+	firstRequestTimeout = 30 * time.Second
+	minEnvoyMinor       = 31
+)
+
+// EnvoyVersions lists a release of each Envoy series that Consul 1.21 supports, newest first.
+func EnvoyVersions() []string { return []string{"1.34.1", "1.33.2", "1.32.5", "1.31.8"} }
+
+// Config holds the dependencies of a Server.
+type Config struct {
+	Proxies *proxystate.Manager
+	Resolve func(ctx context.Context, token string) (acl.Authorizer, error)
+	Log     *slog.Logger
+	Metrics *telemetry.Registry
+}
+
+// A Server implements incremental ADS. The state-of-the-world variant is not supported.
+type Server struct {
+	discoveryv3.UnimplementedAggregatedDiscoveryServiceServer
+	Config
+	streams, waiting atomic.Int64
+	streamStart      *telemetry.Sample
+	nacks, failures  *telemetry.Counter
+}
+
+// NewServer returns a Server and registers its metrics.
+func NewServer(c Config) *Server {
+	s := &Server{Config: c, streamStart: c.Metrics.Sample("xds.server.streamStart"),
+		nacks: c.Metrics.Counter("xds.server.nacks"), failures: c.Metrics.Counter("xds.server.generationErrors")}
+	c.Metrics.GaugeFunc("xds.server.streams", func() float64 { return float64(s.streams.Load()) }, telemetry.Label{Name: "version", Value: "v3"})
+	c.Metrics.GaugeFunc("xds.server.streamsWaiting", func() float64 { return float64(s.waiting.Load()) })
+	return s
+}
+
+// Register adds the service to a gRPC server.
+func (s *Server) Register(r grpc.ServiceRegistrar) {
+	discoveryv3.RegisterAggregatedDiscoveryServiceServer(r, s)
+}
+
+type (
+	request   = discoveryv3.DeltaDiscoveryRequest
+	response  = discoveryv3.DeltaDiscoveryResponse
+	transport = discoveryv3.AggregatedDiscoveryService_DeltaAggregatedResourcesServer
+)
+
+// DeltaAggregatedResources serves one proxy until it disconnects or loses its authorization.
+func (s *Server) DeltaAggregatedResources(t transport) error {
+	st := &stream{server: s, transport: t, log: s.Log, opened: time.Now(), delta: newDeltaState(),
+		token: cmp.Or(grpcserver.Token(t.Context()), s.Proxies.DefaultToken())}
+	s.streams.Add(1)
+	defer func() {
+		s.streams.Add(-1)
+		if st.snapshot == nil {
+			s.waiting.Add(-1)
+		}
+	}()
+	if s.waiting.Add(1) > maxWaiting {
+		return status.Error(codes.ResourceExhausted, "too many xDS streams are waiting for their first configuration")
+	}
+	err := st.run()
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	if t.Context().Err() == nil {
+		st.log.Warn("closing xDS stream", "error", err)
+	}
+	return statusOf(err)
+}
+
+func statusOf(err error) error {
+	if _, ok := status.FromError(err); ok {
+		return err
+	}
+	code := codes.Unavailable
+	switch rpc.CodeOf(err) {
+	case rpc.Invalid:
+		code = codes.InvalidArgument
+	case rpc.PermissionDenied:
+		code = codes.PermissionDenied
+		if strings.HasSuffix(err.Error(), acl.ErrNotFound.Error()) { // only the text survives an RPC
+			code = codes.Unauthenticated
+		}
+	}
+	return status.Error(code, err.Error())
+}
+
+// identify validates the node of a stream's first request.
+func identify(node *corev3.Node, token string) (proxystate.Identity, error) {
+	id := proxystate.Identity{ID: node.GetId(), Node: node.GetMetadata().GetFields()["node_name"].GetStringValue(), Token: token}
+	if id.ID == "" || len(id.ID)+len(id.Node) > maxNameBytes {
+		return id, status.Error(codes.InvalidArgument, "the first request must set node.id to the proxy's service ID")
+	}
+	v := node.GetUserAgentBuildVersion().GetVersion()
+	if node.GetUserAgentName() == "envoy" && v.GetMajorNumber() == 1 && v.GetMinorNumber() < minEnvoyMinor {
+		return id, status.Errorf(codes.InvalidArgument, "Envoy 1.%d.%d is too old: 1.%d.0 or later is required", v.GetMinorNumber(), v.GetPatch(), minEnvoyMinor)
+	}
+	return id, nil
+}

@@ -1,0 +1,191 @@
+package xds
+
+import (
+	"context"
+	"log/slog"
+	"reflect"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"lictor/internal/mesh/proxystate"
+	"lictor/internal/mesh/xds/resources"
+)
+
+// recheckInterval is how often the token of an idle stream is checked again.
+const recheckInterval = time.Minute
+
+// A stream is the connection of one proxy.
+type stream struct {
+	server    *Server
+	transport transport
+	token     string
+	log       *slog.Logger
+	opened    time.Time
+
+	watch    *proxystate.Watch
+	snapshot *proxystate.Snapshot // the last one published
+	delta    *deltaState
+	warnings []string // already logged
+	failure  string   // why the last generation failed
+}
+
+func (s *stream) run() error {
+	ctx, cancel := context.WithCancelCause(s.transport.Context())
+	defer cancel(nil)
+	requests := make(chan *request)
+	go func() { cancel(s.receive(ctx, requests)) }() // Recv fails once the handler has returned
+	select {
+	case first := <-requests:
+		id, err := identify(first.GetNode(), s.token)
+		if err != nil {
+			return err
+		}
+		s.log, s.watch = s.log.With("proxy", id.ID), s.server.Proxies.Watch(id)
+		defer s.watch.Close()
+		if err := s.handle(first); err != nil {
+			return err
+		}
+	case <-time.After(firstRequestTimeout):
+		return status.Errorf(codes.DeadlineExceeded, "no request within %s", firstRequestTimeout)
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	return s.serve(ctx, requests)
+}
+
+func (s *stream) receive(ctx context.Context, requests chan<- *request) error {
+	for {
+		req, err := s.transport.Recv()
+		if err != nil {
+			return err
+		}
+		select {
+		case requests <- req:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func (s *stream) serve(ctx context.Context, requests <-chan *request) (err error) {
+	recheck := time.NewTicker(recheckInterval)
+	defer recheck.Stop()
+	for err == nil {
+		var warmed <-chan time.Time
+		if !s.delta.warmingUntil.IsZero() {
+			warmed = time.After(time.Until(s.delta.warmingUntil))
+		}
+		select {
+		case req := <-requests:
+			err = s.handle(req)
+		case <-s.watch.Changed():
+			err = s.refresh(ctx)
+		case <-recheck.C:
+			if err = s.refresh(ctx); err == nil && s.snapshot == nil {
+				s.log.Warn("proxy has no configuration yet: check that it is registered and that its token can read the registration")
+			}
+		case <-warmed:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+		if err == nil && s.snapshot != nil {
+			err = s.push(ctx)
+		}
+	}
+	return err
+}
+
+func (s *stream) handle(req *request) error {
+	rejected, err := s.delta.receive(req)
+	if rejected {
+		message := req.GetErrorDetail().GetMessage()
+		s.server.nacks.Add(1)
+		s.log.Error("proxy rejected its configuration (NACK)", "type", req.GetTypeUrl(), "error", message[:min(len(message), 2048)])
+	}
+	return err
+}
+
+// refresh regenerates the resources from the current snapshot. Without a snapshot, the proxy retains what it has.
+func (s *stream) refresh(ctx context.Context) error {
+	az, err := s.server.Resolve(ctx, s.token)
+	if err != nil {
+		return err
+	}
+	next, err := s.watch.Snapshot(az)
+	if next == nil {
+		return err
+	}
+	if s.snapshot == nil {
+		s.server.waiting.Add(-1)
+		s.server.streamStart.Since(s.opened)
+	}
+	previous := s.snapshot
+	s.snapshot = next
+	if s.failure == "" && sameConfig(previous, next) {
+		err = s.generateEndpoints()
+	} else {
+		err = s.generate()
+	}
+	if err == nil {
+		s.failure = ""
+	} else if s.failure != err.Error() {
+		// The listeners enforce intentions. Leaving them in place would ignore every later deny.
+		s.failure = err.Error()
+		s.delta.listeners.update(nil)
+		s.server.failures.Add(1)
+		s.log.Error("failed to generate Envoy configuration; the proxy's listeners are removed until this is fixed", "error", err)
+	}
+	return nil
+}
+
+// sameConfig reports whether two snapshots can differ only in their endpoint assignments. Unchanged inputs are the same pointers,
+// which makes the comparison cheap.
+func sameConfig(a, b *proxystate.Snapshot) bool {
+	return a != nil && reflect.DeepEqual(&a.Config, &b.Config) && !resources.ClustersDependOnEndpoints(a) && !resources.ClustersDependOnEndpoints(b)
+}
+
+func (s *stream) generate() error {
+	set, err := resources.Generate(s.snapshot)
+	if err != nil {
+		return err
+	}
+	for _, warning := range set.Warnings {
+		if !slices.Contains(s.warnings, warning) {
+			s.log.Warn("problem in proxy configuration", "problem", warning)
+		}
+	}
+	s.warnings = set.Warnings
+	return s.delta.setAll(set)
+}
+
+func (s *stream) generateEndpoints() error {
+	endpoints, err := resources.Endpoints(s.snapshot)
+	if err != nil {
+		return err
+	}
+	return s.delta.setEndpoints(endpoints)
+}
+
+// push sends the responses that are due, if the token still authorizes the proxy.
+func (s *stream) push(ctx context.Context) error {
+	responses := s.delta.responses(time.Now())
+	if len(responses) == 0 {
+		return nil
+	}
+	az, err := s.server.Resolve(ctx, s.token)
+	if err != nil {
+		return err
+	}
+	if err := proxystate.Authorize(az, s.snapshot.Service); err != nil {
+		return err
+	}
+	for _, r := range responses {
+		if err := s.transport.Send(r); err != nil {
+			return err
+		}
+	}
+	return nil
+}

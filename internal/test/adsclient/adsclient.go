@@ -1,0 +1,99 @@
+// Package adsclient is a minimal incremental ADS client for tests. It subscribes to all clusters, their endpoints and all listeners.
+package adsclient
+
+import (
+	"context"
+	"crypto/tls"
+	"strings"
+	"testing"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/types/known/structpb"
+)
+
+// Resource type URLs.
+const (
+	Clusters  = "type.googleapis.com/envoy.config.cluster.v3.Cluster"
+	Endpoints = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment"
+	Listeners = "type.googleapis.com/envoy.config.listener.v3.Listener"
+)
+
+// Options identify the agent and the proxy.
+type Options struct {
+	Target, ID, Node, Token string
+	TLS                     *tls.Config
+}
+
+// A Client is one stream on its own connection. It is not safe for concurrent use.
+type Client struct {
+	Held   map[string]map[string]string // encoded resources by type URL and name
+	stream discoveryv3.AggregatedDiscoveryService_DeltaAggregatedResourcesClient
+	err    error
+}
+
+// Dial opens a stream that lasts until ctx or the test ends. Until reports connection errors.
+func Dial(ctx context.Context, t testing.TB, o Options) *Client {
+	creds := insecure.NewCredentials()
+	if o.TLS != nil {
+		creds = credentials.NewTLS(o.TLS)
+	}
+	conn, err := grpc.NewClient(o.Target, grpc.WithTransportCredentials(creds), grpc.WithNoProxy())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	c := &Client{Held: map[string]map[string]string{Clusters: {}, Endpoints: {}, Listeners: {}}}
+	ctx = metadata.AppendToOutgoingContext(ctx, "x-consul-token", o.Token)
+	if c.stream, c.err = discoveryv3.NewAggregatedDiscoveryServiceClient(conn).DeltaAggregatedResources(ctx); c.err == nil {
+		meta := &structpb.Struct{Fields: map[string]*structpb.Value{"node_name": structpb.NewStringValue(o.Node)}}
+		c.send(&discoveryv3.DeltaDiscoveryRequest{TypeUrl: Clusters, Node: &corev3.Node{Id: o.ID, Metadata: meta}})
+		c.send(&discoveryv3.DeltaDiscoveryRequest{TypeUrl: Listeners})
+	}
+	return c
+}
+
+// Until applies and acknowledges responses until the condition holds or the stream fails.
+func (c *Client) Until(done func() bool) error {
+	for c.err == nil && !done() {
+		var resp *discoveryv3.DeltaDiscoveryResponse
+		if resp, c.err = c.stream.Recv(); c.err != nil {
+			break
+		}
+		held := c.Held[resp.TypeUrl]
+		for _, r := range resp.Resources {
+			if resp.TypeUrl == Clusters && held[r.Name] == "" {
+				c.send(&discoveryv3.DeltaDiscoveryRequest{TypeUrl: Endpoints, ResourceNamesSubscribe: []string{r.Name}})
+			}
+			held[r.Name] = string(r.Resource.Value)
+		}
+		for _, name := range resp.RemovedResources {
+			delete(held, name)
+		}
+		c.send(&discoveryv3.DeltaDiscoveryRequest{TypeUrl: resp.TypeUrl, ResponseNonce: resp.Nonce})
+	}
+	return c.err
+}
+
+// Contains reports whether a resource of a type contains a string.
+func (c *Client) Contains(typeURL, text string) bool {
+	for _, body := range c.Held[typeURL] {
+		if strings.Contains(body, text) {
+			return true
+		}
+	}
+	return false
+}
+
+// Await receives until a resource of a type contains a string.
+func (c *Client) Await(typeURL, text string) error {
+	return c.Until(func() bool { return c.Contains(typeURL, text) })
+}
+
+func (c *Client) send(req *discoveryv3.DeltaDiscoveryRequest) {
+	_ = c.stream.Send(req) // Recv reports why the stream ended
+}
