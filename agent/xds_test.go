@@ -45,6 +45,8 @@ func TestXDSBadUpstreamsDoNotHoldBackIntentions(t *testing.T) {
 	s.put("/v1/agent/service/register", good)
 	s.put("/v1/agent/service/register", sidecarJSON("db", ""))
 	s.awaitXDS(c, adsclient.Endpoints, "192.0.2.7", true)
+	s.awaitXDS(c, adsclient.Listeners, "public_listener", true)
+	s.awaitXDS(c, adsclient.Listeners, "consul-intentions", false) // default allow, no intentions
 	s.put("/v1/config", `{"Kind": "service-intentions", "Name": "web", "Sources": [{"Name": "billing", "Action": "deny"}]}`)
 	s.awaitXDS(c, adsclient.Listeners, "svc/billing", true)
 

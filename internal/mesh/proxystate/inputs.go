@@ -77,7 +77,7 @@ func (b *builder) leaf(service string) result[*ca.Leaf] {
 func (b *builder) intentions(service string) []*configentry.Intention {
 	r := query(b, configentry.MatchQuery, configentry.Match{Names: catalog.ListOf(service)}, func(d configentry.Document) ([]*configentry.Intention, error) {
 		matches, err := fromJSON[map[string][]*configentry.Intention](d)
-		if err == nil && (d.Filtered || matches[service] == nil) {
+		if _, listed := matches[service]; err == nil && (d.Filtered || !listed) {
 			return denyAll(service), nil
 		}
 		return matches[service], err
