@@ -1,0 +1,54 @@
+package authz
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
+
+	"lictor/internal/mesh/configentry"
+)
+
+func policyWithKeys(keys *configentry.KeySet) Policy {
+	return Policy{
+		Providers: map[string]*configentry.Provider{"idp": {JSONWebKeySet: keys}},
+		Intentions: []*configentry.Intention{{SourceName: "api", DestinationName: "web", Action: "allow",
+			JWT: &configentry.JWTRequirement{Providers: []*configentry.JWTNeed{{Name: "idp"}}}}},
+	}
+}
+
+func TestUnusableProviderDeniesWithWarning(t *testing.T) {
+	for want, keys := range map[string]*configentry.KeySet{
+		"not found":    nil,
+		"JSON":         {Local: &configentry.LocalKeys{JWKS: "////"}},
+		"invalid port": {Remote: &configentry.RemoteKeys{URI: "https://idp.test:70000"}},
+	} {
+		p := policyWithKeys(keys)
+		if got := strings.Join(p.Warnings(true), "\n"); !strings.Contains(got, want) {
+			t.Errorf("got warnings %q, want %q", got, want)
+		}
+		if filters, err := p.HTTPFilters(); err != nil || len(filters) != 1 || len(p.rules(true).Policies) > 0 {
+			t.Errorf("%s: got %v, %v, want only an RBAC filter that allows nothing", want, filters, err)
+		}
+	}
+}
+
+func TestRemoteKeysAreVerifiedByDefault(t *testing.T) {
+	p := policyWithKeys(&configentry.KeySet{Remote: &configentry.RemoteKeys{URI: "https://idp.test/keys", CacheDuration: configentry.Nanoseconds(time.Minute)}})
+	clusters, err := JWKSClusters(p.Providers)
+	if err != nil || len(clusters) != 1 || clusters[0].GetType() != clusterv3.Cluster_STRICT_DNS {
+		t.Fatalf("got %v, %v", clusters, err)
+	}
+	tls := new(tlsv3.UpstreamTlsContext)
+	if err := clusters[0].TransportSocket.GetTypedConfig().UnmarshalTo(tls); err != nil {
+		t.Fatal(err)
+	}
+	if v := tls.CommonTlsContext.GetValidationContext(); tls.Sni != "idp.test" || v.TrustedCa.GetFilename() != systemRoots || v.MatchTypedSubjectAltNames[0].Matcher.GetExact() != "idp.test" {
+		t.Errorf("got %v", tls)
+	}
+	if remote := p.jwtAuthentication().Providers["idp"].GetRemoteJwks(); remote.HttpUri.GetCluster() != clusters[0].Name || remote.CacheDuration.AsDuration() != time.Minute {
+		t.Errorf("got %v", remote)
+	}
+}
