@@ -6,6 +6,7 @@ import (
 	"lictor/cmd/lictor/command/catalog"
 	"lictor/cmd/lictor/command/cluster"
 	"lictor/cmd/lictor/command/diagnose"
+	"lictor/cmd/lictor/command/envoy"
 	"lictor/cmd/lictor/command/kv"
 	"lictor/cmd/lictor/command/mesh"
 	"lictor/cmd/lictor/command/migrate"
@@ -158,8 +159,12 @@ func commands() []cli.Command {
 		{Name: "connect ca get-config", Args: "[flags]", About: "Print the CA configuration.", Example: "lictor connect ca get-config", New: mesh.NewConnectCAGetConfig},
 		{Name: "connect ca set-config", Args: "[flags]", About: "Update the CA configuration. Setting PrivateKey and RootCert rotates the root.",
 			Example: "lictor connect ca set-config -config-file=ca.json", New: mesh.NewConnectCASetConfig, Files: true},
+		{Name: "connect envoy", Args: "[flags] [-- ENVOY-ARGUMENTS...]", About: "Run Envoy as a sidecar proxy or gateway, or print its bootstrap configuration.",
+			Example: "lictor connect envoy -sidecar-for=web\nlictor connect envoy -gateway=ingress -register -service=edge -bootstrap", New: envoy.NewConnectEnvoy},
 		{Name: "connect expose", Args: "[flags] -service=NAME -ingress-gateway=NAME -port=PORT", About: "Expose a service through an ingress gateway. Also writes an intention that allows the gateway to connect.",
 			Example: "lictor connect expose -service=web -ingress-gateway=edge -port=8080", New: mesh.NewConnectExpose},
+		{Name: "connect redirect-traffic", Args: "[flags] -proxy-uid=UID", About: "Redirect TCP traffic through a transparent proxy. Requires Linux, iptables and CAP_NET_ADMIN.",
+			Example: "lictor connect redirect-traffic -proxy-uid=1234 -proxy-id=web-sidecar-proxy -netns=/var/run/netns/web", New: envoy.NewRedirectTraffic},
 
 		{Name: "intention", About: "Manage intentions, which allow or deny connections between services."},
 		{Name: "intention check", Args: "[flags] SOURCE DESTINATION", About: "Check whether one service may connect to another. The exit code is 0 if allowed, 1 if denied and 2 if the query fails.",

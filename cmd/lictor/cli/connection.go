@@ -49,10 +49,11 @@ func (c *Console) ClientFlags(fs *flag.FlagSet) *Connection {
 // Client builds an API client from the flags and the environment.
 func (cn *Connection) Client() (*client.Client, error) {
 	env := cn.Console.Getenv
-	token, err := cn.resolveToken()
+	token, err := cn.Token()
 	if err != nil {
 		return nil, err
 	}
+	caFile, caPath := cn.CA()
 	config := client.Config{
 		Address:    cmp.Or(cn.addr, env("CONSUL_HTTP_ADDR")),
 		Token:      token,
@@ -61,8 +62,8 @@ func (cn *Connection) Client() (*client.Client, error) {
 		Datacenter: cn.Datacenter,
 		Stale:      cn.Stale,
 		TLS: client.TLS{
-			CAFile:     cmp.Or(cn.caFile, env("CONSUL_CACERT")),
-			CAPath:     cmp.Or(cn.caPath, env("CONSUL_CAPATH")),
+			CAFile:     caFile,
+			CAPath:     caPath,
 			CertFile:   cmp.Or(cn.clientCert, env("CONSUL_CLIENT_CERT")),
 			KeyFile:    cmp.Or(cn.clientKey, env("CONSUL_CLIENT_KEY")),
 			ServerName: cmp.Or(cn.serverName, env("CONSUL_TLS_SERVER_NAME")),
@@ -79,9 +80,9 @@ func (cn *Connection) Client() (*client.Client, error) {
 	return cl, nil
 }
 
-// resolveToken returns the ACL token. Flags override the environment; within each, a non-empty token file overrides a literal
+// Token returns the ACL token. Flags override the environment; within each, a non-empty token file overrides a literal
 // token.
-func (cn *Connection) resolveToken() (string, error) {
+func (cn *Connection) Token() (string, error) {
 	env := cn.Console.Getenv
 	file, token := cn.tokenFile, cmp.Or(cn.token, env("CONSUL_HTTP_TOKEN"))
 	if file == "" && cn.token == "" {
@@ -136,4 +137,9 @@ func (cn *Connection) WithAddress(address string) *Connection {
 	other := *cn
 	other.addr = address
 	return &other
+}
+
+// CA returns the CA certificate file and directory that Client uses.
+func (cn *Connection) CA() (file, directory string) {
+	return cmp.Or(cn.caFile, cn.Console.Getenv("CONSUL_CACERT")), cmp.Or(cn.caPath, cn.Console.Getenv("CONSUL_CAPATH"))
 }

@@ -1,0 +1,106 @@
+package envoy
+
+import (
+	"cmp"
+	"context"
+	"encoding/pem"
+	"flag"
+	"fmt"
+	"strings"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/cmd/lictor/client"
+	"lictor/internal/textfile"
+	"lictor/internal/tlsconfig"
+)
+
+// xdsServer is the agent's gRPC listener.
+type xdsServer struct {
+	address address
+	caPEM   string // empty for plaintext
+}
+
+type grpcFlags struct{ address, caFile, caPath string }
+
+func (g *grpcFlags) declare(fs *flag.FlagSet) {
+	fs.StringVar(&g.address, "grpc-addr", "", "Agent gRPC `address`: host:port, https://host:port or unix://PATH. Environment: CONSUL_GRPC_ADDR. Default: the agent's port on localhost, preferring TLS.")
+	fs.StringVar(&g.caFile, "grpc-ca-file", "", "CA certificate `file` for verifying the agent's gRPC port. Environment: CONSUL_GRPC_CACERT. Default: -ca-file.")
+	fs.StringVar(&g.caPath, "grpc-ca-path", "", "CA certificate `directory` for verifying the agent's gRPC port. Environment: CONSUL_GRPC_CAPATH. Default: -ca-path.")
+}
+
+func (g *grpcFlags) resolve(ctx context.Context, cn *cli.Connection, cl *client.Client) (server xdsServer, err error) {
+	env := cn.Console.Getenv
+	target := cmp.Or(g.address, env("CONSUL_GRPC_ADDR"))
+	if target == "" {
+		if target, err = discoverGRPC(ctx, cn.Console, cl); err != nil {
+			return server, err
+		}
+	}
+	caFile, caPath := cmp.Or(g.caFile, env("CONSUL_GRPC_CACERT")), cmp.Or(g.caPath, env("CONSUL_GRPC_CAPATH"))
+	hasCA := caFile != "" || caPath != ""
+	target, secure := strings.CutPrefix(target, "https://")
+	if socket, ok := strings.CutPrefix(target, "unix://"); ok && socket != "" {
+		server.address.socket, secure = socket, hasCA
+	} else if server.address, err = resolveAddress(ctx, strings.TrimPrefix(target, "http://")); err != nil {
+		return server, fmt.Errorf("invalid -grpc-addr: %w", err)
+	}
+	if !secure {
+		if hasCA {
+			cn.Console.Warnf("Warning: Envoy will connect without TLS, because the gRPC address does not start with https://\n")
+		}
+		return server, nil
+	}
+	if !hasCA {
+		caFile, caPath = cn.CA()
+	}
+	if caFile == "" && caPath == "" {
+		return server, cli.Failf("TLS is enabled for xDS connections but no CA certificates are available. Set -grpc-ca-file or -grpc-ca-path")
+	}
+	server.caPEM, err = readCertificates(caFile, caPath)
+	return server, err
+}
+
+func discoverGRPC(ctx context.Context, c *cli.Console, cl *client.Client) (string, error) {
+	var self struct {
+		XDS struct{ Ports struct{ Plaintext, TLS int } }
+	}
+	if err := cl.Get(ctx, "/v1/agent/self", nil, &self); err != nil {
+		// A service identity lacks agent:read, so this is common.
+		c.Warnf("Warning: failed to read the agent's gRPC port, using localhost:8502; set -grpc-addr to override: %v\n", err)
+		return "localhost:8502", nil
+	}
+	switch ports := self.XDS.Ports; {
+	case ports.TLS > 0:
+		return fmt.Sprintf("https://localhost:%d", ports.TLS), nil
+	case ports.Plaintext > 0:
+		return fmt.Sprintf("localhost:%d", ports.Plaintext), nil
+	}
+	return "", cli.Failf("The agent has no gRPC listener. Set ports.grpc or ports.grpc_tls in its configuration")
+}
+
+// readCertificates returns the certificates in a file, or else in a directory. It leaves out private keys.
+func readCertificates(file, directory string) (string, error) {
+	files := []string{file}
+	if file == "" {
+		var err error
+		if files, err = tlsconfig.FilesBelow(directory); err != nil {
+			return "", fmt.Errorf("read CA certificates: %w", err)
+		}
+	}
+	var bundle []byte
+	for _, name := range files {
+		text, err := textfile.Read(name)
+		if err != nil {
+			return "", fmt.Errorf("read CA certificate: %w", err)
+		}
+		for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+			if block.Type == "CERTIFICATE" {
+				bundle = append(bundle, pem.EncodeToMemory(block)...)
+			}
+		}
+	}
+	if len(bundle) == 0 {
+		return "", fmt.Errorf("no CA certificate found in %s", cmp.Or(file, directory))
+	}
+	return string(bundle), nil
+}
