@@ -136,7 +136,7 @@ func (p Policy) requestExceptions(permissions []*configentry.PermissionToCall) [
 func (p Policy) identity(service string) *rbacv3.Principal {
 	name := "[^/]+"
 	if service != wildcard {
-		// A certificate that Consul issued, or one signed from a CSR, can escape fewer characters than ca.ServiceID.
+		// A certificate that Consul issued before a migration can escape fewer characters than ca.ServiceID.
 		lenient := strings.ReplaceAll((&url.URL{Path: service}).EscapedPath(), "/", "%2F")
 		name = alternatives(slices.Compact([]string{url.PathEscape(service), lenient}))
 	}
