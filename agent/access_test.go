@@ -403,6 +403,7 @@ func TestEveryMethodAsks(t *testing.T) {
 	add(query(aclstore.BindingRulesQuery, aclstore.ListBindingRules{}))
 	add(method(ca.SettingsMethod, struct{}{}))
 	add(method(ca.SetSettingsMethod, ca.Change{Provider: "consul"}))
+	add(method(ca.SignIntermediateMethod, ca.CSRRequest{}))
 	add(method(ca.SignMethod, ca.SignRequest{Node: "secret-node"}))
 	add(method(ca.SignLeafMethod, ca.LeafRequest{Service: "secret-service"}))
 	add(query(ca.TermsQuery, ca.ForService{Service: "secret-service"}))

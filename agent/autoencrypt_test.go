@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"net/http"
 	"testing"
+	"time"
 
 	"lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
@@ -50,5 +51,31 @@ func TestServicesAreNoAgents(t *testing.T) {
 	}
 	if speak(t, s.rpcAddr(), service, rpc.ProtocolCalls) {
 		t.Error("a service makes calls")
+	}
+}
+
+func TestAgentCertificateSurvivesTrustDomainChange(t *testing.T) {
+	v := newVault(t)
+	s, _ := startSecure(t, v, "auto_encrypt { allow_tls = true }")
+	newAgent := func() *tls.Config {
+		csr, key, err := ca.NewRequest("dc1", "c1", nil, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		signed := must(ca.SignMethod.Call(within(t), s.caller, rpc.Header{}, &ca.SignRequest{Node: "c1", CSR: string(csr)}))
+		pair := must(tls.X509KeyPair([]byte(signed.Cert), key))
+		c := v.client("")
+		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+		return c
+	}
+	before := newAgent()
+	next := must(ca.Generate("99999999-2222-3333-4444-555555555555", time.Now()))
+	for old := range ca.RootTable.All(s.server.Raft.DB().Read()) {
+		must(s.server.Raft.Apply(within(t), &ca.SetIssuer{Replaces: old.SigningKeyID, Root: next.Root, Key: next.Authority.PrivateKey}))
+	}
+	after := newAgent()
+	s.eventually("the new root is trusted", func() bool { return speak(t, s.rpcAddr(), after, rpc.ProtocolCalls) })
+	if !speak(t, s.rpcAddr(), before, rpc.ProtocolCalls) {
+		t.Error("the certificate from the former trust domain was rejected")
 	}
 }

@@ -214,6 +214,7 @@ func (r *realm) demands(t *testing.T) map[string]wired {
 	amongServers := demand{open: "servers alone may call it"}
 	called(d, ca.SettingsMethod, struct{}{}, operator("write", ""))
 	called(d, ca.SetSettingsMethod, ca.Change{Provider: "none"}, operator("write", "none"))
+	called(d, ca.SignIntermediateMethod, ca.CSRRequest{}, operator("write", "CSR must be"))
 	called(d, ca.SignMethod, ca.SignRequest{Node: "secret-node"}, demand{rules: onNode("write"), narrow: onNode("read"), fails: "auto_encrypt"})
 	called(d, ca.SignLeafMethod, ca.LeafRequest{Service: "secret-service"}, demand{rules: onService("write"), narrow: onService("read"), fails: "CSR must be"})
 	asked(d, ca.TermsQuery, ca.ForService{Service: "secret-service"}, demand{rules: onService("write"), narrow: onService("read")})

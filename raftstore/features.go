@@ -32,7 +32,24 @@ type FeatureGate struct {
 	// Advertised returns the features of the server with this ID, or nil if it is unknown.
 	Advertised func(id string) []string
 
-	mu sync.Mutex // serializes requiring a feature with adding a peer
+	once sync.Once
+	busy chan struct{}
+}
+
+// lock serializes requiring a feature with adding a peer. It is held across Raft writes, so it uses a channel: waiting for a
+// mutex would stop the fake clock of cluster tests.
+func (g *FeatureGate) lock() (unlock func()) {
+	g.once.Do(func() { g.busy = make(chan struct{}, 1) })
+	g.busy <- struct{}{}
+	return func() { <-g.busy }
+}
+
+// Supported fails unless every Raft peer supports the feature. It writes nothing.
+func (g *FeatureGate) Supported(name string) error {
+	if RequiredFeatures.Get(g.Node.DB().Read().Unwatched(), name) != nil {
+		return nil
+	}
+	return g.ifSupported([]string{name}, func() error { return nil })
 }
 
 // Require fails unless every Raft peer supports the feature, and then keeps servers without it out of Raft. Call it before
@@ -52,8 +69,7 @@ func (g *FeatureGate) ifSupported(names []string, write func() error) error {
 	if g == nil || len(names) == 0 {
 		return write()
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
+	defer g.lock()()
 	peers, _, err := g.Node.Servers()
 	if err != nil {
 		return err
@@ -84,8 +100,7 @@ func (g *FeatureGate) Check(id string) error {
 // Admit runs add if the server passes Check. No feature becomes required meanwhile.
 func (g *FeatureGate) Admit(id string, add func() error) error {
 	if g != nil {
-		g.mu.Lock()
-		defer g.mu.Unlock()
+		defer g.lock()()
 	}
 	if err := g.Check(id); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"time"
 
 	"lictor/agent/router"
@@ -27,8 +28,17 @@ const (
 )
 
 // authorityOf trusts the built-in CA for agent certificates only, because it also signs service certificates.
+// Besides domain, it accepts the trust domains of the roots, so certificates survive the move to the primary datacenter's root.
 func authorityOf(domain string, roots []*x509.Certificate) tlsconfig.Authority {
-	return tlsconfig.Authority{Roots: roots, IsAgent: func(c *x509.Certificate) bool { return ca.IsAgent(c, domain) }}
+	domains := []string{domain}
+	for _, root := range roots {
+		for _, id := range root.URIs {
+			domains = append(domains, id.Host)
+		}
+	}
+	return tlsconfig.Authority{Roots: roots, IsAgent: func(c *x509.Certificate) bool {
+		return slices.ContainsFunc(domains, func(d string) bool { return ca.IsAgent(c, d) })
+	}}
 }
 
 func parseAll(texts []string) ([]*x509.Certificate, error) {

@@ -154,11 +154,11 @@ func WatchRoots(env *agentenv.Env, views *view.Views, certs *tlsconfig.Store) {
 	var index uint64
 	for env.Ctx.Err() == nil {
 		answer, err := view.Read(env.Ctx, views, ca.RootsQuery, &view.Options{MinIndex: index}, struct{}{})
-		if rpc.CodeOf(err) == rpc.NoLeader { // auto_encrypt clients cannot connect until the roots are read
+		if rpc.CodeOf(err) == rpc.NoLeader || err == nil && len(answer.Value().Roots) == 0 { // auto_encrypt clients cannot connect until the roots are read
 			retry.Wait(env.Ctx, nil, minBackoff/10)
 			continue
 		}
-		if err != nil || len(answer.Value().Roots) == 0 {
+		if err != nil {
 			retry.Wait(env.Ctx, nil, minBackoff)
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 )
 
@@ -23,8 +24,8 @@ type Mesh struct {
 // Connect is the certificate authority and what belongs to it.
 type Connect struct {
 	Enabled      bool           `config:"enabled" debug:"ConnectEnabled"`                                                    // run the certificate authority
-	CAProvider   string         `config:"ca_provider" debug:"ConnectCAProvider"`                                             // consul, vault or aws-pca
-	CAConfig     map[string]any `config:"ca_config" debug:"ConnectCAConfig,secret"`                                          // settings of the provider
+	CAProvider   string         `config:"ca_provider" debug:"ConnectCAProvider"`                                             // only consul is supported; vault and aws-pca fall back to it with a warning
+	CAConfig     map[string]any `config:"ca_config" debug:"ConnectCAConfig,secret"`                                          // initial settings of the built-in CA; ignored once the CA exists
 	WANGateways  bool           `config:"enable_mesh_gateway_wan_federation" debug:"ConnectMeshGatewayWANFederationEnabled"` // reach other datacenters through gateways only
 	DeregisterIn time.Duration  `config:"default_deregister_critical_service_after"`                                         // time before critical gateways and proxies are deregistered
 	TestSpread   time.Duration  `config:"test_ca_leaf_root_change_spread"`                                                   // for tests: period over which leaf certificates are renewed after root rotation
@@ -58,6 +59,12 @@ const entryKinds = `service-defaults proxy-defaults service-router service-split
 func (m *Mesh) check(r *report) {
 	if m.Connect.CAProvider != "" {
 		r.oneOf("connect.ca_provider", m.Connect.CAProvider, "consul", "vault", "aws-pca")
+	}
+	if p := m.Connect.CAProvider; p == "vault" || p == "aws-pca" {
+		r.warnKey("connect.ca_provider", "%q is not supported: the built-in CA signs certificates instead, and stores its private key in Raft", p)
+	}
+	if _, err := ca.ParseBootstrap(m.Connect.CAConfig); err != nil {
+		r.warnKey("connect.ca_config", "is invalid, so a new CA gets the default settings and a generated root: %v", err)
 	}
 	if m.Intentions != "" {
 		r.oneOf("default_intention_policy", m.Intentions, "allow", "deny")

@@ -17,7 +17,6 @@ func notYet() []NoEffect {
 		{"acl.tokens.managed_service_provider", "managed clusters"},
 		{"auto_config.authorization.static.allow_reuse", "single-use tokens"},
 		{"cache", "agent cache"},
-		{"connect.ca_config", "CA settings"},
 		{"connect.ca_provider", "external CA providers"},
 		{"connect.default_deregister_critical_service_after", "service mesh"},
 		{"connect.enable_mesh_gateway_wan_federation", "mesh gateways between datacenters"},

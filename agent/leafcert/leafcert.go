@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -131,9 +132,12 @@ func (e *kept) current(ctx context.Context, k *Keeper, h rpc.Header, service str
 	case <-ctx.Done():
 		return nil, 0, ctx.Err()
 	}
-	good := e.leaf != nil && e.leaf.ServiceURI == terms.URI && age(e.made) < e.life
+	good := e.leaf != nil && age(e.made) < e.life && (e.leaf.ServiceURI == terms.URI || slices.Contains(terms.Retired, e.leaf.Root))
 	if good {
 		e.notice(terms.Root, k.Spread)
+		if e.leaf.ServiceURI != terms.URI { // other datacenters do not accept the former trust domain
+			e.renew = 0
+		}
 		if left := e.left(); left > 0 {
 			return e.leaf, left, nil
 		}

@@ -154,3 +154,28 @@ func TestBound(t *testing.T) {
 		t.Errorf("%d are kept", len(k.kept))
 	}
 }
+
+func TestTrustDomainChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k, s := newKeeper(t)
+		first := k.ask(t, "web", 0)
+		k.ask(t, "db", 0)
+		next, err := ca.Generate("99999999-2222-3333-4444-555555555555", time.Now())
+		if err != nil {
+			t.Fatal(err)
+		}
+		old := ca.RootTable.Get(s.Log.DB().Read(), state.Key(first.Root))
+		if _, err := s.Log.Apply(t.Context(), &ca.SetIssuer{Replaces: old.SigningKeyID, Root: next.Root, Key: next.Authority.PrivateKey}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		if k.ask(t, "db", 0).Root != next.Root.ID {
+			t.Error("the certificate was not renewed at once")
+		}
+		failure := context.DeadlineExceeded
+		s.fail.Store(&failure)
+		if k.ask(t, "web", 0) != first {
+			t.Error("a failed renewal must return the valid certificate")
+		}
+	})
+}

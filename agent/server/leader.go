@@ -21,6 +21,7 @@ type leaderLoop struct {
 	node          *raftstore.Node
 	route         *router.Router
 	services      *services
+	caRenewer     *ca.Renewer
 	members       *reconciler
 	gate          *restoreGate
 	acls, entries primaryReplicator
@@ -46,6 +47,7 @@ func (l *leaderLoop) tasks() []leaderTask {
 		{"expire keys", l.services.kv.Expiry.Run},
 		{"prune KV history", l.services.kvHistory.Run},
 		{"take scheduled snapshots", l.gate.whenOpen(l.runBackups)},
+		{"renew the intermediate CA certificate", l.gate.whenOpen(l.renewCA)},
 		{"replicate ACLs", l.acls.Run},
 		{"replicate config entries", l.entries.Run},
 		{"replicate keys", l.gate.whenOpen(l.services.kvReplication.Run)},
@@ -75,11 +77,9 @@ const establishRetry = time.Second
 
 // establish creates the state that clients expect once there is a leader, such as the CA root and the leader's catalog node.
 func (l *leaderLoop) establish(ctx context.Context) error {
-	if l.HasCA() {
-		if err := ca.Ensure(ctx, l.node, l.clusterID(), time.Now()); err != nil {
-			l.Log.Error("failed to initialize the CA root", "error", err)
-			return err
-		}
+	if err := l.ensureCA(ctx); err != nil {
+		l.Log.Error("failed to initialize the CA root", "error", err)
+		return err
 	}
 	if _, err := l.services.raft.EnsureCluster(ctx, uuid.NewString); err != nil {
 		l.Log.Error("failed to initialize the cluster ID", "error", err)
@@ -113,14 +113,6 @@ func (l *leaderLoop) ensureEntries(ctx context.Context) {
 	if err := l.services.entry.Ensure(ctx, l.Current.Load().Mesh.ConfigEntries.Bootstrap); err != nil {
 		l.Log.Error("failed to apply config_entries.bootstrap", "error", err)
 	}
-}
-
-// clusterID returns the ID for a new cluster's trust domain.
-func (l *leaderLoop) clusterID() string {
-	if id, ok := l.Cfg.Mesh.Connect.CAConfig["cluster_id"].(string); ok && len(id) == 36 {
-		return id
-	}
-	return uuid.NewString()
 }
 
 // tombstoneAge is how long KV tombstones are retained, as in Consul. The reaper runs twice per period.

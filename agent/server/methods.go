@@ -73,6 +73,7 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, aclstore.ReplicationMethod, s.acl.Replication)
 	rpc.Handle(r, ca.SettingsMethod, s.ca.Settings)
 	rpc.Handle(r, ca.SetSettingsMethod, s.ca.SetSettings)
+	rpc.Handle(r, ca.SignIntermediateMethod, s.ca.SignIntermediate)
 	rpc.Handle(r, ca.SignMethod, s.signer.Sign)
 	rpc.Handle(r, ca.SignLeafMethod, s.signer.SignLeaf)
 	rpc.Handle(r, ca.SignCSRMethod, s.signer.SignCSR)

@@ -30,14 +30,16 @@ func (s *Server) startMetrics() {
 	s.Tasks.Go(func() { s.leaderLoop.reportHealthAsFollower(s.Ctx) })
 }
 
-// caExpiry emits the seconds until the active CA root expires. The root signs leaf certificates itself.
+// caExpiry emits the seconds until the active CA root and the certificate that signs leaves expire.
 func (s *Server) caExpiry(emit telemetry.Emit) {
-	for root := range ca.RootTable.All(s.Raft.DB().Read().Unwatched()) {
+	tx := s.Raft.DB().Read().Unwatched()
+	for root := range ca.RootTable.All(tx) {
 		if root.Active {
-			left := time.Until(root.NotAfter).Seconds()
-			emit("mesh.active-root-ca.expiry", left)
-			emit("mesh.active-signing-ca.expiry", left)
+			emit("mesh.active-root-ca.expiry", time.Until(root.NotAfter).Seconds())
 		}
+	}
+	if issuer, err := ca.ActiveIssuer(tx); err == nil {
+		emit("mesh.active-signing-ca.expiry", time.Until(issuer.Cert.NotAfter).Seconds())
 	}
 }
 

@@ -114,6 +114,7 @@ func (s *Server) Open() error {
 	s.bootstrapper = &bootstrapper{Deps: s.Deps, node: s.Raft, route: s.Router}
 	members := &reconciler{Deps: s.Deps, node: s.Raft, federation: s.Federation, events: make(chan gossip.Event, 1024)}
 	s.leaderLoop = &leaderLoop{Deps: s.Deps, node: s.Raft, route: s.Router, services: s.services, members: members, gate: s.gate}
+	s.leaderLoop.caRenewer = s.newCARenewer()
 	s.services.registerMethods(&s.Registry)
 	rpc.Handle(&s.Registry, InviteMethod, s.bootstrapper.handleInvite)
 	rpc.Handle(&s.Registry, ca.IntroduceMethod, autoConfig.Handle)

@@ -38,8 +38,8 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 	entries := &catalog.Service{Log: node, Datacenter: s.Cfg.Node.Datacenter, Distance: coordinate.Distance, Gateways: configentry.Gateways{}}
 	entries.Central = serviceconfig.Central{}
 	entries.HasOldServers = func() bool { return s.configEntryVersion(node) == 0 }
-	authority := &ca.Service{Log: node, Enabled: s.HasCA()}
 	features := &raftstore.FeatureGate{Node: node, Advertised: s.advertisedFeatures}
+	authority := &ca.Service{Log: node, Enabled: s.HasCA(), Primary: s.Primary(), RequireFeature: features.Require}
 	entries.RequireFeature = features.Require
 	pilot := &autopilot.Service{Node: node, Features: features, Members: s.servers, FetchStats: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {
 		return logStats(ctx, s.Router, rpc.Target{ID: m.ID, Address: m.Address})

@@ -42,6 +42,7 @@ var commands = []raftstore.Command{
 	command[ca.Initialize](20, "ca"),
 	command[ca.Reconfigure](61, "ca"),
 	command[ca.NumberLeaf](62, "ca.leaf"),
+	command[ca.SetIssuer](68, "ca"),
 	command[aclstore.Initialize](30, "acl.bootstrap"),
 	command[aclstore.SetPolicy](31, "acl.policy"),
 	command[aclstore.DeletePolicy](32, "acl.policy"),

@@ -99,6 +99,9 @@ func importConsul(tx, current *state.Tx, in *consulsnap.Reader) (*raftstore.Impo
 	if err := report.warn(consulsnap.ConnectCA, authority.Finish(tx, current)); err != nil {
 		return nil, err
 	}
+	if issuer, err := ca.ActiveIssuer(tx); err == nil && issuer.Intermediate != "" {
+		raftstore.RequiredFeatures.Insert(tx, &raftstore.RequireFeature{Name: ca.Feature})
+	}
 	return &report.Imported, nil
 }
 

@@ -1,5 +1,5 @@
-// Package ca keeps the built-in certificate authority: its roots, in the replicated state, and how the first one is
-// made. It knows X.509 and the SPIFFE trust domain; it knows nothing of who is given a certificate.
+// Package ca is the built-in certificate authority. It stores and rotates the roots, signs certificates for services and client
+// agents, and gives each secondary datacenter an intermediate below the primary datacenter's root.
 package ca
 
 import (
@@ -33,7 +33,7 @@ type Root struct {
 type Authority struct {
 	ClusterID   string // the trust domain is ClusterID.consul
 	Provider    string // "consul": keys in the replicated state
-	PrivateKey  string // of the active root, PEM
+	PrivateKey  string // PEM; of the active root or, in a secondary datacenter, its last intermediate
 	CreateIndex uint64
 	ModifyIndex uint64
 }

@@ -114,11 +114,11 @@ func (s *Signer) authorizeID(az acl.Authorizer, requested *url.URL) (func(domain
 // validateWorkloadCSR checks the CSR of a service or gateway. Ingress gateways need DNS SANs, including wildcards, but no SAN
 // may match a server's name: Consul clients with auto_encrypt trust this CA when they verify servers.
 func (s *Signer) validateWorkloadCSR(csr *x509.CertificateRequest, id func(domain string) *url.URL) error {
-	root := activeRoot(s.Log.DB().Read().Unwatched())
-	if root == nil {
+	expected := csrDomain(s.Log.DB().Read().Unwatched(), csr.URIs[0].Host)
+	if expected == "" {
 		return errNoAuthority
 	}
-	got, want := csr.URIs[0], id(TrustDomain(root.ExternalTrustDomain))
+	got, want := csr.URIs[0], id(expected)
 	if got.Scheme != want.Scheme || !strings.EqualFold(got.Host, want.Host) || got.Path != want.Path {
 		return rpc.Errorf(rpc.Invalid, "CSR must be for the URI %q, but is for %q", want, got)
 	}

@@ -1,15 +1,13 @@
 package ca
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
+	"crypto"
 	"crypto/rand"
 	"crypto/sha1"
 	"crypto/sha256"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/hex"
-	"encoding/pem"
 	"fmt"
 	"math/big"
 	"net/url"
@@ -23,57 +21,72 @@ const rootTTL = 87600 * time.Hour
 // firstSerial numbers the certificates of an authority; the root is the first.
 const firstSerial = 7
 
-// Generate makes a root of its own key for the cluster with this id.
+const caKeyUsage = x509.KeyUsageCertSign | x509.KeyUsageCRLSign | x509.KeyUsageDigitalSignature
+
+// Generate creates a root with the default settings for the cluster with this ID.
 func Generate(clusterID string, now time.Time) (*Initialize, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, fmt.Errorf("generate root CA key: %w", err)
+	return defaultForm().root(clusterID, now)
+}
+
+// root returns the configured root, generating the key and certificate unless they are supplied.
+func (f *form) root(clusterID string, now time.Time) (*Initialize, error) {
+	if f.cert != "" {
+		return suppliedRoot(f.cert, f.key, clusterID, now)
 	}
-	template, keyID, err := rootTemplate(clusterID, &key.PublicKey, now)
+	key, keyPEM, err := f.privateKey()
 	if err != nil {
 		return nil, err
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	public, err := x509.MarshalPKIXPublicKey(key.Public())
+	if err != nil {
+		return nil, fmt.Errorf("encode root CA public key: %w", err)
+	}
+	keyID := sha256.Sum256(public)
+	t := &x509.Certificate{
+		SerialNumber: big.NewInt(firstSerial), Subject: caName("pri", keyID[:], clusterID),
+		URIs:      []*url.URL{{Scheme: "spiffe", Host: TrustDomain(clusterID)}},
+		NotBefore: now.Add(-backdated), NotAfter: now.Add(f.RootTTL),
+		KeyUsage: caKeyUsage, BasicConstraintsValid: true, IsCA: true, SubjectKeyId: keyID[:], AuthorityKeyId: keyID[:],
+	}
+	der, err := x509.CreateCertificate(rand.Reader, t, t, key.Public(), key)
 	if err != nil {
 		return nil, fmt.Errorf("sign root certificate: %w", err)
 	}
-	secret, err := x509.MarshalECPrivateKey(key)
+	cert, err := x509.ParseCertificate(der)
 	if err != nil {
-		return nil, fmt.Errorf("encode root CA key: %w", err)
+		return nil, fmt.Errorf("parse root certificate: %w", err)
 	}
-	fingerprint := sha1.Sum(der)
-	return &Initialize{
-		Root: Root{
-			ID: colons(fingerprint[:]), Name: "Consul CA Primary Cert", SerialNumber: firstSerial, SigningKeyID: colons(keyID),
-			ExternalTrustDomain: clusterID, NotBefore: template.NotBefore, NotAfter: template.NotAfter,
-			RootCert: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})),
-			Active:   true, PrivateKeyType: "ec", PrivateKeyBits: 256,
-		},
-		Authority: Authority{ClusterID: clusterID, Provider: "consul",
-			PrivateKey: string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: secret}))},
-	}, nil
+	return describeRoot(cert, keyPEM, clusterID)
 }
 
-func rootTemplate(clusterID string, key *ecdsa.PublicKey, now time.Time) (*x509.Certificate, []byte, error) {
-	der, err := x509.MarshalPKIXPublicKey(key)
-	if err != nil {
-		return nil, nil, fmt.Errorf("encode root CA public key: %w", err)
+func (f *form) privateKey() (crypto.Signer, string, error) {
+	if f.key == "" {
+		return f.spec.generate()
 	}
-	keyID := sha256.Sum256(der)
-	domain := TrustDomain(clusterID)
-	now = now.UTC().Truncate(time.Second)
-	return &x509.Certificate{
-		SerialNumber:          big.NewInt(firstSerial),
-		Subject:               pkix.Name{CommonName: "pri-" + clusterID[:8] + ".consul.ca." + clusterID[:8] + ".consul"},
-		URIs:                  []*url.URL{{Scheme: "spiffe", Host: domain}},
-		NotBefore:             now.Add(-time.Minute),
-		NotAfter:              now.Add(rootTTL),
-		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign | x509.KeyUsageDigitalSignature,
-		BasicConstraintsValid: true,
-		IsCA:                  true,
-		SubjectKeyId:          keyID[:],
-		AuthorityKeyId:        keyID[:],
-	}, keyID[:], nil
+	key, err := parseKey(f.key)
+	return key, f.key, err
+}
+
+// caName is unique per key, because TLS libraries look up issuers by name.
+func caName(role string, keyID []byte, clusterID string) pkix.Name {
+	return pkix.Name{CommonName: fmt.Sprintf("%s-%.4x.consul.ca.%.8s.consul", role, keyID, clusterID)}
+}
+
+// describeRoot builds the rows for a root certificate and its key.
+func describeRoot(cert *x509.Certificate, keyPEM, clusterID string) (*Initialize, error) {
+	kind, bits := KeyType(cert.PublicKey)
+	if kind == "" || strong(cert.PublicKey) != nil {
+		return nil, fmt.Errorf("PrivateKey must be ECDSA of 256 bits or more, or RSA of %d bits or more", minRSA)
+	}
+	id, keyID := sha1.Sum(cert.Raw), sha256.Sum256(cert.RawSubjectPublicKeyInfo)
+	return &Initialize{
+		Root: Root{
+			ID: colons(id[:]), Name: "Consul CA Primary Cert", SerialNumber: cert.SerialNumber.Uint64(), SigningKeyID: colons(keyID[:]),
+			ExternalTrustDomain: clusterID, NotBefore: cert.NotBefore, NotAfter: cert.NotAfter,
+			RootCert: encodePEM("CERTIFICATE", cert.Raw), Active: true, PrivateKeyType: kind, PrivateKeyBits: bits,
+		},
+		Authority: Authority{ClusterID: clusterID, Provider: "consul", PrivateKey: keyPEM},
+	}, nil
 }
 
 // TrustDomain is the SPIFFE trust domain of the cluster with this id.

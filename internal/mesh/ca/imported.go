@@ -17,7 +17,7 @@ import (
 
 // An Importer assembles the CA from the rows of a Consul snapshot, in any order. The zero value is ready.
 type Importer struct {
-	keys   []string // PEM; one of them may belong to the active root
+	keys   []string // PEM; one of them may belong to the active root or its intermediate
 	config consulsnap.Fields
 }
 
@@ -59,20 +59,29 @@ func (im *Importer) Finish(tx, current *state.Tx) error {
 	if err := uuid.Validate(root.ExternalTrustDomain); err != nil {
 		return fmt.Errorf("%w: CA cluster ID %q: %w", consulsnap.ErrDamaged, root.ExternalTrustDomain, err)
 	}
-	at := slices.IndexFunc(im.keys, func(key string) bool {
-		_, err := tls.X509KeyPair([]byte(root.RootCert), []byte(key))
-		return err == nil
-	})
-	if at < 0 {
+	key := im.signingKey(&root)
+	if key == "" {
 		return im.replaceRoot(tx, &root)
 	}
 	RootTable.Insert(tx, &root)
-	AuthorityTable.Insert(tx, &Authority{ClusterID: root.ExternalTrustDomain, Provider: "consul", PrivateKey: im.keys[at],
+	AuthorityTable.Insert(tx, &Authority{ClusterID: root.ExternalTrustDomain, Provider: "consul", PrivateKey: key,
 		CreateIndex: im.config.Uint("CreateIndex"), ModifyIndex: im.config.Uint("ModifyIndex")})
 	if err := im.storeSettings(tx); err != nil {
 		return fmt.Errorf("%w CA configuration: reset to the defaults: %w", consulsnap.ErrChanged, err)
 	}
 	return nil
+}
+
+// signingKey returns the key of the root or, for a secondary datacenter, of its newest intermediate. It returns "" if there is none.
+func (im *Importer) signingKey(root *Root) string {
+	for _, cert := range slices.Backward(append(slices.Clone(root.IntermediateCerts), root.RootCert)) {
+		for _, key := range im.keys {
+			if _, err := tls.X509KeyPair([]byte(cert), []byte(key)); err == nil {
+				return key
+			}
+		}
+	}
+	return ""
 }
 
 func (im *Importer) storeSettings(tx *state.Tx) error {
@@ -90,8 +99,8 @@ func (im *Importer) storeSettings(tx *state.Tx) error {
 	return nil
 }
 
-// replaceRoot generates a root in the same trust domain, because the key of the old one is held by an external provider or by the
-// primary datacenter. The old root stays trusted.
+// replaceRoot generates a root in the same trust domain, because the key of the old one is held by an external provider.
+// The old root stays trusted.
 func (im *Importer) replaceRoot(tx *state.Tx, old *Root) error {
 	next, err := Generate(old.ExternalTrustDomain, time.Now())
 	if err != nil {

@@ -31,6 +31,8 @@ type ForService struct{ Service string }
 type Terms struct {
 	URI  string // the service's SPIFFE id
 	Root string // the id of the root under which it is signed
+	// Retired lists the IDs of inactive roots, whose certificates remain valid.
+	Retired []string `msg:"Retired,allownil"`
 }
 
 // A LeafRequest is for the certificate of a service.
@@ -89,7 +91,13 @@ func (s *Signer) Terms(tx *state.Tx, az acl.Authorizer, q *ForService) (*Terms, 
 	if root == nil {
 		return nil, 0, errNoAuthority
 	}
-	return &Terms{ServiceID(TrustDomain(root.ExternalTrustDomain), s.Datacenter, q.Service).String(), root.ID}, index, nil
+	terms := &Terms{URI: ServiceID(TrustDomain(root.ExternalTrustDomain), s.Datacenter, q.Service).String(), Root: root.ID}
+	for r := range RootTable.All(tx.Unwatched()) {
+		if !r.Active {
+			terms.Retired = append(terms.Retired, r.ID)
+		}
+	}
+	return terms, index, nil
 }
 
 // SignLeaf answers SignLeafMethod. What it writes to the log first proves that this server leads, and so knows the newest root.
@@ -104,12 +112,12 @@ func (s *Signer) SignLeaf(ctx context.Context, az acl.Authorizer, r *LeafRequest
 	if err != nil {
 		return nil, err
 	}
-	root := activeRoot(s.Log.DB().Read().Unwatched())
-	if root == nil {
+	expected := csrDomain(s.Log.DB().Read().Unwatched(), csr.URIs[0].Host)
+	if expected == "" {
 		return nil, errNoAuthority
 	}
 	id := func(domain string) *url.URL { return ServiceID(domain, s.Datacenter, r.Service) }
-	switch want := id(TrustDomain(root.ExternalTrustDomain)).String(); {
+	switch want := id(expected).String(); {
 	case r.Service == "":
 		return nil, rpc.Errorf(rpc.Invalid, "Service is required")
 	case csr.URIs[0].String() != want:

@@ -289,15 +289,25 @@ func (z NumberLeaf) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z Terms) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *Terms) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 2
+	// map header, size 3
 	// string "URI"
-	o = append(o, 0x82, 0xa3, 0x55, 0x52, 0x49)
+	o = append(o, 0x83, 0xa3, 0x55, 0x52, 0x49)
 	o = msgp.AppendString(o, z.URI)
 	// string "Root"
 	o = append(o, 0xa4, 0x52, 0x6f, 0x6f, 0x74)
 	o = msgp.AppendString(o, z.Root)
+	// string "Retired"
+	o = append(o, 0xa7, 0x52, 0x65, 0x74, 0x69, 0x72, 0x65, 0x64)
+	if z.Retired == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Retired)))
+		for za0001 := range z.Retired {
+			o = msgp.AppendString(o, z.Retired[za0001])
+		}
+	}
 	return
 }
 
@@ -331,6 +341,30 @@ func (z *Terms) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Root")
 				return
 			}
+		case "Retired":
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Retired = nil
+			} else {
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Retired")
+					return
+				}
+				if z.Retired != nil && cap(z.Retired) >= int(zb0002) {
+					z.Retired = (z.Retired)[:zb0002]
+				} else {
+					z.Retired = make([]string, zb0002)
+				}
+				for za0001 := range z.Retired {
+					z.Retired[za0001], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Retired", za0001)
+						return
+					}
+				}
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -344,7 +378,10 @@ func (z *Terms) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z Terms) Msgsize() (s int) {
-	s = 1 + 4 + msgp.StringPrefixSize + len(z.URI) + 5 + msgp.StringPrefixSize + len(z.Root)
+func (z *Terms) Msgsize() (s int) {
+	s = 1 + 4 + msgp.StringPrefixSize + len(z.URI) + 5 + msgp.StringPrefixSize + len(z.Root) + 8 + msgp.ArrayHeaderSize
+	for za0001 := range z.Retired {
+		s += msgp.StringPrefixSize + len(z.Retired[za0001])
+	}
 	return
 }

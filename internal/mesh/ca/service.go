@@ -2,6 +2,7 @@ package ca
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"lictor/internal/acl"
@@ -22,10 +23,36 @@ type Roots struct {
 	Roots        []*Root `msg:"Roots,allownil"`
 }
 
+// TrustDomains returns the trust domains whose identities are valid, the current one first. A datacenter that has moved to the
+// primary's root also accepts its former trust domain.
+func (r *Roots) TrustDomains() []string {
+	domains := []string{r.TrustDomain}
+	for _, root := range r.Roots {
+		if d := TrustDomain(root.ExternalTrustDomain); root.ExternalTrustDomain != "" && !slices.Contains(domains, d) {
+			domains = append(domains, d)
+		}
+	}
+	return domains
+}
+
+// csrDomain returns the trust domain to expect in a CSR that names host. A former one is accepted, because the agent's cached
+// roots may be behind. The certificate always gets the current one.
+func csrDomain(tx *state.Tx, host string) string {
+	for r := range RootTable.All(tx) {
+		if TrustDomain(r.ExternalTrustDomain) == host {
+			return host
+		}
+	}
+	return TrustDomainOf(tx)
+}
+
 // A Service answers the package's queries on a server.
 type Service struct {
 	Log     state.Log
-	Enabled bool // as configured by connect.enabled
+	Enabled bool   // as configured by connect.enabled
+	Primary string // the primary datacenter; empty in the primary itself
+	// RequireFeature fails unless every server supports a feature. Only intermediates need it.
+	RequireFeature func(ctx context.Context, name string) error
 }
 
 // ErrDisabled tells that the mesh is switched off.
@@ -54,15 +81,7 @@ func TrustDomainOf(tx *state.Tx) string {
 	return ""
 }
 
-// Ensure makes the first root of the cluster with this id, unless there is one: a duty of the leader.
+// Ensure creates a root with the default settings for the cluster with this ID, unless there is one.
 func Ensure(ctx context.Context, log state.Log, clusterID string, now time.Time) error {
-	for range RootTable.All(log.DB().Read()) {
-		return nil
-	}
-	first, err := Generate(clusterID, now)
-	if err != nil {
-		return err
-	}
-	_, err = log.Apply(ctx, first)
-	return err
+	return (&Bootstrap{clusterID, defaultForm()}).Ensure(ctx, log, now)
 }

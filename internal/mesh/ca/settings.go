@@ -3,18 +3,8 @@ package ca
 import (
 	"bytes"
 	"context"
-	"crypto"
-	"crypto/ecdsa"
-	"crypto/rand"
-	"crypto/rsa"
-	"crypto/sha1"
-	"crypto/sha256"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
 	"fmt"
-	"math/big"
 	"slices"
 	"strings"
 	"time"
@@ -160,6 +150,9 @@ func (s *Service) SetSettings(ctx context.Context, az acl.Authorizer, c *Change)
 	if !s.Enabled {
 		return false, ErrDisabled
 	}
+	if c.Provider == "vault" || c.Provider == "aws-pca" {
+		return false, rpc.Errorf(rpc.Internal, `could not initialize provider: CA provider %q is not supported: use the built-in provider "consul"`, c.Provider)
+	}
 	if c.Provider != "consul" {
 		return false, rpc.Errorf(rpc.Internal, "could not initialize provider: unknown CA provider %q", c.Provider)
 	}
@@ -168,13 +161,12 @@ func (s *Service) SetSettings(ctx context.Context, az acl.Authorizer, c *Change)
 		return false, rpc.Errorf(rpc.Internal, "error configuring provider: %v", err)
 	}
 	change := &Reconfigure{Settings: form.Settings}
-	if form.key != "" || form.cert != "" {
-		if change.Root, err = s.nextRoot(form); err != nil {
-			return false, rpc.Errorf(rpc.Internal, "error configuring provider: %v", err)
-		}
-		if change.Root != nil {
-			change.Key = form.key
-		}
+	next, err := s.nextRoot(form)
+	if err != nil {
+		return false, rpc.Errorf(rpc.Internal, "error configuring provider: %v", err)
+	}
+	if next != nil {
+		change.Root, change.Key = &next.Root, next.Authority.PrivateKey
 	}
 	_, err = s.Log.Apply(ctx, change)
 	return err == nil, err
@@ -183,13 +175,16 @@ func (s *Service) SetSettings(ctx context.Context, az acl.Authorizer, c *Change)
 // A form is what an operator has sent.
 type form struct {
 	Settings
-	key, cert string // PEM
-	kind      string // of a key to make, and its length: checked, but the roots that are made here have P-256 keys
-	bits      int
+	key, cert string  // PEM
+	spec      keySpec // of a key to generate
+}
+
+func defaultForm() *form {
+	return &form{Settings: Settings{LeafTTL: leafTTL, IntermediateTTL: intermediateTTL, RootTTL: rootTTL}}
 }
 
 func readConfig(text string) (*form, error) {
-	f := &form{Settings: Settings{LeafTTL: leafTTL, IntermediateTTL: intermediateTTL, RootTTL: rootTTL}}
+	f := defaultForm()
 	fields := map[string]json.RawMessage{}
 	if text != "" && text != "null" {
 		if err := json.Unmarshal([]byte(text), &fields); err != nil {
@@ -215,9 +210,9 @@ func readConfig(text string) (*form, error) {
 		case "csrmaxconcurrent":
 			err = json.Unmarshal(unquoted(value), &f.Signers)
 		case "privatekeytype":
-			err = json.Unmarshal(value, &f.kind)
+			err = json.Unmarshal(value, &f.spec.kind)
 		case "privatekeybits":
-			err = json.Unmarshal(unquoted(value), &f.bits)
+			err = json.Unmarshal(unquoted(value), &f.spec.bits)
 		case "teststate":
 			err = json.Unmarshal(value, &f.State)
 		case "privatekey":
@@ -239,11 +234,11 @@ func readConfig(text string) (*form, error) {
 		f.Written = string(written)
 	}
 	switch {
-	case f.kind != "" && f.kind != "ec" && f.kind != "rsa":
+	case f.spec.kind != "" && f.spec.kind != "ec" && f.spec.kind != "rsa":
 		return nil, fmt.Errorf("private key type must be either 'ec' or 'rsa'")
-	case f.kind == "rsa" && f.bits != 0 && f.bits != 2048 && f.bits != 4096:
+	case f.spec.kind == "rsa" && f.spec.bits != 0 && f.spec.bits != 2048 && f.spec.bits != 4096:
 		return nil, fmt.Errorf("RSA key length must be 2048 or 4096 bits")
-	case f.kind != "rsa" && !slices.Contains([]int{0, 224, 256, 384, 521}, f.bits):
+	case f.spec.kind != "rsa" && !slices.Contains([]int{0, 224, 256, 384, 521}, f.spec.bits):
 		return nil, fmt.Errorf("EC key length must be one of (224, 256, 384, 521) bits")
 	case f.SignRate < 0 && f.SignRate != unlimited:
 		return nil, fmt.Errorf("Config.CSRMaxPerSecond must not be negative")
@@ -276,97 +271,4 @@ func readTTL(value json.RawMessage) (time.Duration, error) {
 		return 0, err
 	}
 	return time.ParseDuration(text)
-}
-
-// nextRoot makes the root of a key and certificate that an operator brings, signed across by the root before it; nil if it is
-// the active one.
-func (s *Service) nextRoot(f *form) (*Root, error) {
-	if f.key == "" || f.cert == "" {
-		return nil, fmt.Errorf("PrivateKey and RootCert must be given together")
-	}
-	tx := s.Log.DB().Read().Unwatched()
-	authority := AuthorityTable.Get(tx, state.Key("authority"))
-	roots := slices.Collect(RootTable.All(tx))
-	at := slices.IndexFunc(roots, func(r *Root) bool { return r.Active })
-	if authority == nil || at < 0 {
-		return nil, errNoAuthority
-	}
-	pair, err := tls.X509KeyPair([]byte(f.cert), []byte(f.key))
-	if err != nil {
-		return nil, fmt.Errorf("PrivateKey and RootCert: %w", err)
-	}
-	cert, err := x509.ParseCertificate(pair.Certificate[0])
-	if err != nil {
-		return nil, fmt.Errorf("RootCert: %w", err)
-	}
-	kind, bits := keyKind(cert.PublicKey)
-	switch now := time.Now(); {
-	case kind == "" || strong(cert.PublicKey) != nil:
-		return nil, fmt.Errorf("PrivateKey must be ECDSA of 256 bits or more, or RSA of %d bits or more", minRSA)
-	case !cert.IsCA || cert.CheckSignatureFrom(cert) != nil:
-		return nil, fmt.Errorf("RootCert must be a self-signed CA certificate")
-	case now.After(cert.NotAfter) || now.Add(backdated).Before(cert.NotBefore):
-		return nil, fmt.Errorf("RootCert must be valid now, but is valid from %s to %s", cert.NotBefore, cert.NotAfter)
-	case len(cert.URIs) != 1 || cert.URIs[0].String() != "spiffe://"+TrustDomain(authority.ClusterID):
-		return nil, fmt.Errorf("RootCert must have exactly one URI SAN, spiffe://%s", TrustDomain(authority.ClusterID))
-	}
-	id := sha1.Sum(cert.Raw)
-	if roots[at].ID == colons(id[:]) {
-		return nil, nil
-	}
-	if len(roots) >= maxRoots {
-		return nil, fmt.Errorf("too many CA roots: %d, the limit is %d", len(roots), maxRoots)
-	}
-	across, err := crossSign(cert, roots[at], authority)
-	if err != nil {
-		return nil, err
-	}
-	der, err := x509.MarshalPKIXPublicKey(cert.PublicKey)
-	if err != nil {
-		return nil, err
-	}
-	keyID := sha256.Sum256(der)
-	return &Root{
-		ID: colons(id[:]), Name: "Consul CA Primary Cert", SerialNumber: cert.SerialNumber.Uint64(), SigningKeyID: colons(keyID[:]),
-		ExternalTrustDomain: authority.ClusterID, NotBefore: cert.NotBefore, NotAfter: cert.NotAfter,
-		RootCert:          string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw})),
-		IntermediateCerts: []string{across}, Active: true, PrivateKeyType: kind, PrivateKeyBits: bits,
-	}, nil
-}
-
-// keyKind names the kind of a root's key as clients know it, and its length; "" if it can be of none.
-func keyKind(key crypto.PublicKey) (string, int) {
-	switch k := key.(type) {
-	case *ecdsa.PublicKey:
-		return "ec", k.Params().BitSize
-	case *rsa.PublicKey:
-		return "rsa", k.N.BitLen()
-	}
-	return "", 0
-}
-
-// crossSign makes the certificate by which who trusts only the old root trusts what the new one signs, PEM.
-func crossSign(next *x509.Certificate, old *Root, authority *Authority) (string, error) {
-	signer, err := tls.X509KeyPair([]byte(old.RootCert), []byte(authority.PrivateKey))
-	if err != nil {
-		return "", fmt.Errorf("load CA private key: %w", err)
-	}
-	parent, err := x509.ParseCertificate(signer.Certificate[0])
-	if err != nil {
-		return "", fmt.Errorf("load CA certificate: %w", err)
-	}
-	t := *next
-	t.AuthorityKeyId = parent.SubjectKeyId
-	if t.NotAfter.After(parent.NotAfter) {
-		t.NotAfter = parent.NotAfter
-	}
-	t.SignatureAlgorithm = x509.UnknownSignatureAlgorithm // of the old key
-	if t.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)); err != nil {
-		return "", fmt.Errorf("generate serial number: %w", err)
-	}
-	der, err := x509.CreateCertificate(rand.Reader, &t, parent, next.PublicKey, signer.PrivateKey)
-	if err != nil {
-		return "", fmt.Errorf("cross-sign the new root: %w", err)
-	}
-	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), nil
 }

@@ -9,7 +9,6 @@ import (
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/sha256"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
@@ -245,28 +244,21 @@ func activeRoot(tx *state.Tx) *Root {
 // issue signs what has been read, for the id that is given the trust domain.
 func (s *Signer) issue(csr *x509.CertificateRequest, id func(domain string) *url.URL) (*issued, error) {
 	tx := s.Log.DB().Read().Unwatched()
-	root, authority := activeRoot(tx), AuthorityTable.Get(tx, state.Key("authority"))
-	if root == nil || authority == nil {
-		return nil, errNoAuthority
-	}
-	signer, err := tls.X509KeyPair([]byte(root.RootCert), []byte(authority.PrivateKey))
-	if err != nil {
-		return nil, fmt.Errorf("load CA private key: %w", err)
-	}
-	parent, err := x509.ParseCertificate(signer.Certificate[0])
-	if err != nil {
-		return nil, fmt.Errorf("load CA certificate: %w", err)
-	}
-	t, err := template(csr, id(TrustDomain(root.ExternalTrustDomain)), parent, settings(tx).LeafTTL)
+	issuer, err := ActiveIssuer(tx)
 	if err != nil {
 		return nil, err
 	}
-	der, err := x509.CreateCertificate(rand.Reader, t, parent, csr.PublicKey, signer.PrivateKey)
+	t, err := template(csr, id(TrustDomain(issuer.root.ExternalTrustDomain)), issuer.Cert, settings(tx).LeafTTL)
 	if err != nil {
-		return nil, fmt.Errorf("sign a certificate: %w", err)
+		return nil, err
 	}
-	answer := &issued{Certificate: t, root: root.ID}
-	answer.chain = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})) + strings.Join(root.IntermediateCerts, "")
+	answer := &issued{Certificate: t, root: issuer.root.ID}
+	if answer.chain, err = issuer.sign(t, csr.PublicKey); err != nil {
+		return nil, err
+	}
+	for _, cert := range slices.Backward(issuer.root.IntermediateCerts) { // the leaf's issuer comes first
+		answer.chain += cert
+	}
 	for r := range RootTable.All(tx) {
 		answer.roots = append(answer.roots, r.RootCert)
 	}
@@ -286,6 +278,9 @@ func template(csr *x509.CertificateRequest, id *url.URL, parent *x509.Certificat
 	}
 	keyID := sha256.Sum256(der)
 	now := time.Now().UTC().Truncate(time.Second)
+	if now.After(parent.NotAfter) {
+		return nil, fmt.Errorf("the CA's signing certificate expired at %s", parent.NotAfter.Format(time.RFC3339))
+	}
 	end := now.Add(ttl)
 	if end.After(parent.NotAfter) {
 		end = parent.NotAfter

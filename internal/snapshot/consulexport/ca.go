@@ -43,22 +43,27 @@ func (s *source) writeCA(out *encoder) {
 		return
 	}
 	keyType, keyBits := active.PrivateKeyType, active.PrivateKeyBits
+	var intermediate string // set in a secondary datacenter
+	if issuer, err := active.Issuer(s.authority.PrivateKey); err == nil && issuer.Intermediate != "" {
+		intermediate = issuer.Intermediate
+		keyType, keyBits = ca.KeyType(issuer.Cert.PublicKey)
+	}
 	if keyType == "rsa" && keyBits != 2048 {
 		keyBits = 4096 // The configuration allows no other size, but an operator's own root may have one.
 	}
 	if keyType != "ec" || keyBits != 256 || config["PrivateKeyType"] != nil || config["PrivateKeyBits"] != nil {
 		config["PrivateKeyType"], config["PrivateKeyBits"] = keyType, float64(keyBits)
 	}
-	out.row(consulsnap.CAProviderState, fields{"ID": providerID(keyType, keyBits), "PrivateKey": s.authority.PrivateKey,
-		"RootCert": active.RootCert, "CreateIndex": s.authority.CreateIndex, "ModifyIndex": s.authority.ModifyIndex})
+	out.row(consulsnap.CAProviderState, fields{"ID": providerID(keyType, keyBits, intermediate == ""), "PrivateKey": s.authority.PrivateKey,
+		"RootCert": active.RootCert, "IntermediateCert": intermediate, "CreateIndex": s.authority.CreateIndex, "ModifyIndex": s.authority.ModifyIndex})
 	out.row(consulsnap.CAConfig, fields{"ClusterID": s.authority.ClusterID, "Provider": "consul", "Config": config,
 		"State": settings.State, "CreateIndex": settings.CreateIndex, "ModifyIndex": settings.ModifyIndex})
 }
 
-// providerID returns the ID under which a primary datacenter stores the private key for a CA configuration without PrivateKey
-// and RootCert. It matches the recorded snapshots. With any other ID, Consul would generate a new root.
-func providerID(keyType string, keyBits int) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, ",,%s,%d,true", keyType, keyBits))
+// providerID returns the ID under which Consul stores the private key for a CA configuration without PrivateKey
+// and RootCert. It matches the recorded snapshots of primary datacenters. With any other ID, Consul would generate a new root.
+func providerID(keyType string, keyBits int, primary bool) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, ",,%s,%d,%t", keyType, keyBits, primary))
 	return strings.ReplaceAll(fmt.Sprintf("% x", sum), " ", ":")
 }
 

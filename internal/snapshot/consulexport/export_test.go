@@ -238,7 +238,7 @@ func TestACLsStayBootstrapped(t *testing.T) {
 	}
 }
 
-// Lictor accepts a key type without rotating the root. Consul must still find the active root's key.
+// The stored key type may differ from that of the root. Consul must still find the active root's key.
 func TestCAConfigMatchesTheActiveRoot(t *testing.T) {
 	generated := must(ca.Generate("11111111-2222-3333-4444-555555555555", time.Now()))
 	exported, _ := export(t, stateOf(tableRow{"connect-ca-roots", &generated.Root}, tableRow{"connect-ca-authority", &generated.Authority},

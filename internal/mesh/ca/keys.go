@@ -1,0 +1,144 @@
+package ca
+
+import (
+	"cmp"
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"slices"
+
+	"lictor/internal/state"
+)
+
+// A keySpec holds PrivateKeyType and PrivateKeyBits. The zero value means that neither is configured.
+type keySpec struct {
+	kind string
+	bits int
+}
+
+// effective fills in the defaults. P-224 becomes P-256, because TLS libraries do not support it.
+func (k keySpec) effective() keySpec {
+	if k.kind == "rsa" {
+		return keySpec{"rsa", cmp.Or(k.bits, minRSA)}
+	}
+	return keySpec{"ec", max(k.bits, 256)}
+}
+
+// excludes reports whether k is configured and the key is of another type or length.
+func (k keySpec) excludes(key crypto.PublicKey) bool {
+	kind, bits := KeyType(key)
+	return k != keySpec{} && k.effective() != keySpec{kind, bits}
+}
+
+// generate returns a new private key and its PEM encoding.
+func (k keySpec) generate() (crypto.Signer, string, error) {
+	if k = k.effective(); k.kind == "rsa" {
+		key, err := rsa.GenerateKey(rand.Reader, k.bits)
+		if err != nil {
+			return nil, "", fmt.Errorf("generate CA key: %w", err)
+		}
+		return key, encodePEM("RSA PRIVATE KEY", x509.MarshalPKCS1PrivateKey(key)), nil
+	}
+	curves := map[int]elliptic.Curve{256: elliptic.P256(), 384: elliptic.P384(), 521: elliptic.P521()}
+	key, err := ecdsa.GenerateKey(curves[k.bits], rand.Reader)
+	if err != nil {
+		return nil, "", fmt.Errorf("generate CA key: %w", err)
+	}
+	der, err := x509.MarshalECPrivateKey(key)
+	return key, encodePEM("EC PRIVATE KEY", der), err
+}
+
+// keySpec returns the configured key type. Stored settings were validated when they were written.
+func (s *Settings) keySpec() keySpec {
+	if f, err := readConfig(s.Written); err == nil {
+		return f.spec
+	}
+	return keySpec{}
+}
+
+// KeyType returns a key's PrivateKeyType and PrivateKeyBits, or "" if a CA cannot use the key.
+func KeyType(key crypto.PublicKey) (string, int) {
+	switch k := key.(type) {
+	case *ecdsa.PublicKey:
+		return "ec", k.Params().BitSize
+	case *rsa.PublicKey:
+		return "rsa", k.N.BitLen()
+	}
+	return "", 0
+}
+
+func encodePEM(kind string, der []byte) string {
+	return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
+}
+
+func parseCert(text string) (*x509.Certificate, error) {
+	block, _ := pem.Decode([]byte(text))
+	if block == nil {
+		return nil, errors.New("no PEM-encoded certificate found")
+	}
+	return x509.ParseCertificate(block.Bytes)
+}
+
+func parseKey(text string) (crypto.Signer, error) {
+	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
+		if key, err := x509.ParseECPrivateKey(block.Bytes); err == nil {
+			return key, nil
+		}
+		if key, err := x509.ParsePKCS1PrivateKey(block.Bytes); err == nil {
+			return key, nil
+		}
+		if key, err := x509.ParsePKCS8PrivateKey(block.Bytes); err == nil {
+			if signer, ok := key.(crypto.Signer); ok {
+				return signer, nil
+			}
+		}
+	}
+	return nil, errors.New("PrivateKey must be a PEM-encoded EC or RSA key")
+}
+
+// An Issuer is the certificate and key with which a datacenter signs: the root, or an intermediate below it.
+type Issuer struct {
+	Cert         *x509.Certificate
+	Intermediate string // Cert in PEM; empty if Cert is the root
+	root         *Root
+	key          crypto.PrivateKey
+}
+
+// Issuer finds the certificate of a PEM-encoded private key: the root itself, or else the newest matching intermediate.
+func (r *Root) Issuer(key string) (*Issuer, error) {
+	pair, err := tls.X509KeyPair([]byte(r.RootCert), []byte(key))
+	if err == nil {
+		return &Issuer{Cert: pair.Leaf, root: r, key: pair.PrivateKey}, nil
+	}
+	for _, cert := range slices.Backward(r.IntermediateCerts) {
+		if pair, err := tls.X509KeyPair([]byte(cert), []byte(key)); err == nil {
+			return &Issuer{Cert: pair.Leaf, Intermediate: cert, root: r, key: pair.PrivateKey}, nil
+		}
+	}
+	return nil, fmt.Errorf("load CA private key: %w", err)
+}
+
+// ActiveIssuer returns the issuer of new certificates. It fails if the CA is not initialized.
+func ActiveIssuer(tx *state.Tx) (*Issuer, error) {
+	root, authority := activeRoot(tx), AuthorityTable.Get(tx, state.Key("authority"))
+	if root == nil || authority == nil {
+		return nil, errNoAuthority
+	}
+	return root.Issuer(authority.PrivateKey)
+}
+
+// sign returns a PEM-encoded certificate.
+func (i *Issuer) sign(template *x509.Certificate, key crypto.PublicKey) (string, error) {
+	der, err := x509.CreateCertificate(rand.Reader, template, i.Cert, key, i.key)
+	if err != nil {
+		return "", fmt.Errorf("sign a certificate: %w", err)
+	}
+	return encodePEM("CERTIFICATE", der), nil
+}

@@ -1,0 +1,97 @@
+package ca
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"math/big"
+	"slices"
+	"time"
+)
+
+// nextRoot returns the root and key that a configuration rotates to, or nil if the active root stays.
+func (s *Service) nextRoot(f *form) (*Initialize, error) {
+	supplied := f.key != "" || f.cert != ""
+	tx := s.Log.DB().Read().Unwatched()
+	// The API never returns a supplied key, so writing back an unchanged key type must not replace that root.
+	if !supplied && f.spec == settings(tx).keySpec() {
+		return nil, nil
+	}
+	issuer, err := ActiveIssuer(tx)
+	if err != nil {
+		return nil, err
+	}
+	follows := s.Primary != "" && issuer.Intermediate != ""
+	switch {
+	case !supplied && (follows || !f.spec.excludes(issuer.Cert.PublicKey)):
+		return nil, nil
+	case follows:
+		return nil, fmt.Errorf("PrivateKey and RootCert must be set in the primary datacenter %q", s.Primary)
+	case supplied && (f.key == "" || f.cert == ""):
+		return nil, errors.New("PrivateKey and RootCert must be given together")
+	}
+	next, err := f.root(issuer.root.ExternalTrustDomain, time.Now())
+	if err != nil || next.Root.ID == issuer.root.ID && issuer.Intermediate == "" {
+		return nil, err
+	}
+	if n := len(slices.Collect(RootTable.All(tx))); n >= maxRoots {
+		return nil, fmt.Errorf("too many CA roots: %d, the limit is %d", n, maxRoots)
+	}
+	next.Root.IntermediateCerts, err = issuer.crossSign(&next.Root)
+	return next, err
+}
+
+// suppliedRoot validates an operator's root certificate and key.
+func suppliedRoot(certPEM, keyPEM, clusterID string, now time.Time) (*Initialize, error) {
+	pair, err := tls.X509KeyPair([]byte(certPEM), []byte(keyPEM))
+	if err != nil {
+		return nil, fmt.Errorf("PrivateKey and RootCert: %w", err)
+	}
+	switch cert := pair.Leaf; {
+	case !cert.IsCA || cert.CheckSignatureFrom(cert) != nil:
+		return nil, errors.New("RootCert must be a self-signed CA certificate")
+	case now.After(cert.NotAfter) || now.Add(backdated).Before(cert.NotBefore):
+		return nil, fmt.Errorf("RootCert must be valid now, but is valid from %s to %s", cert.NotBefore, cert.NotAfter)
+	case len(cert.URIs) != 1 || cert.URIs[0].String() != "spiffe://"+TrustDomain(clusterID):
+		return nil, fmt.Errorf("RootCert must have exactly one URI SAN, spiffe://%s", TrustDomain(clusterID))
+	}
+	return describeRoot(pair.Leaf, keyPEM, clusterID)
+}
+
+// crossSign returns the certificate that links a new root to the issuer's, for peers that trust only the latter. It returns none
+// for an intermediate, whose path length forbids it.
+func (i *Issuer) crossSign(next *Root) ([]string, error) {
+	if i.Intermediate != "" {
+		return nil, nil
+	}
+	t, err := parseCert(next.RootCert)
+	if err != nil {
+		return nil, fmt.Errorf("parse the new root: %w", err)
+	}
+	t.AuthorityKeyId = i.Cert.SubjectKeyId
+	if t.NotAfter.After(i.Cert.NotAfter) {
+		t.NotAfter = i.Cert.NotAfter
+	}
+	t.SignatureAlgorithm = x509.UnknownSignatureAlgorithm // chosen by the issuer's key
+	if t.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)); err != nil {
+		return nil, fmt.Errorf("generate serial number: %w", err)
+	}
+	cert, err := i.sign(t, t.PublicKey)
+	if err != nil {
+		return nil, fmt.Errorf("cross-sign the new root: %w", err)
+	}
+	return []string{cert}, nil
+}
+
+// promote gives a former secondary datacenter its own root in the same trust domain, since nobody can renew its intermediate.
+func (s *Service) promote(ctx context.Context, old *Issuer) error {
+	current := settings(s.Log.DB().Read().Unwatched())
+	next, err := (&form{Settings: *current, spec: current.keySpec()}).root(old.root.ExternalTrustDomain, time.Now())
+	if err != nil {
+		return err
+	}
+	return s.setIssuer(ctx, &SetIssuer{Replaces: old.root.SigningKeyID, Root: next.Root, Key: next.Authority.PrivateKey})
+}
