@@ -137,8 +137,8 @@ func TestMoveToPrimaryRoot(t *testing.T) {
 		time.Sleep(time.Minute)
 		leaf, err := secondary.sign(ownRoots.TrustDomain) // an agent with outdated roots
 		noError(t, err)
-		if !strings.Contains(leaf.ServiceURI, primary.roots().TrustDomain) || len(secondary.roots().TrustDomains()) != 2 {
-			t.Errorf("URI %s, trust domains %v", leaf.ServiceURI, secondary.roots().TrustDomains())
+		if !strings.Contains(leaf.ServiceURI, primary.roots().TrustDomain) {
+			t.Errorf("%s is not in the primary's trust domain", leaf.ServiceURI)
 		}
 		noError(t, verifyLeaf(leaf, primary.roots()))
 		noError(t, verifyLeaf(leaf, ownRoots))

@@ -2,7 +2,6 @@ package ca
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"lictor/internal/acl"
@@ -21,18 +20,6 @@ type Roots struct {
 	ActiveRootID string
 	TrustDomain  string
 	Roots        []*Root `msg:"Roots,allownil"`
-}
-
-// TrustDomains returns the trust domains whose identities are valid, the current one first. A datacenter that has moved to the
-// primary's root also accepts its former trust domain.
-func (r *Roots) TrustDomains() []string {
-	domains := []string{r.TrustDomain}
-	for _, root := range r.Roots {
-		if d := TrustDomain(root.ExternalTrustDomain); root.ExternalTrustDomain != "" && !slices.Contains(domains, d) {
-			domains = append(domains, d)
-		}
-	}
-	return domains
 }
 
 // csrDomain returns the trust domain to expect in a CSR that names host. A former one is accepted, because the agent's cached
