@@ -126,6 +126,9 @@ func (cmd *command) generate(ctx context.Context) ([]byte, error) {
 		if b.options, err = parseOptions(b.proxy.Proxy.Config); err != nil {
 			return nil, err
 		}
+		if err := b.proxy.loadAccessLogs(ctx, cl); err != nil {
+			cmd.console.Warnf("Warning: failed to read AccessLogs from proxy-defaults, using -admin-access-log-path: %v\n", err)
+		}
 	}
 	if b.options.CollectorSocketDir != "" {
 		cmd.console.Warnf("Warning: envoy_telemetry_collector_bind_socket_dir has no effect; the telemetry collector is not supported\n")

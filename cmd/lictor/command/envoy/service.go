@@ -25,6 +25,16 @@ type service struct {
 // sourceService is the name under which the proxy reports metrics.
 func (s *service) sourceService() string { return cmp.Or(s.Proxy.DestinationServiceName, s.Service) }
 
+// loadAccessLogs reads AccessLogs from proxy-defaults, because the agent's service endpoints omit them.
+func (s *service) loadAccessLogs(ctx context.Context, cl *client.Client) error {
+	var defaults struct{ AccessLogs *catalog.AccessLogs }
+	if err := cl.Get(ctx, "/v1/config/proxy-defaults/global", nil, &defaults); err != nil && !client.NotFound(err) {
+		return err
+	}
+	s.Proxy.AccessLogs = cmp.Or(s.Proxy.AccessLogs, defaults.AccessLogs)
+	return nil
+}
+
 // readProxy reads a proxy from the agent, or from the catalog if node is set.
 func readProxy(ctx context.Context, cl *client.Client, node, id string) (*service, error) {
 	s, err := readService(ctx, cl, node, id)

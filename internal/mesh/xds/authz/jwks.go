@@ -120,7 +120,6 @@ func (s jwksServer) cluster(name string, keys *configentry.RemoteKeys) (*cluster
 		}}},
 	}
 	if discovery == clusterv3.Cluster_STRICT_DNS || discovery == clusterv3.Cluster_LOGICAL_DNS {
-		//lint:ignore SA1019 Older Envoy releases lack the DNS cluster extension.
 		cluster.DnsLookupFamily = clusterv3.Cluster_V4_PREFERRED
 	}
 	if !s.tls {
