@@ -50,6 +50,7 @@ func (l *leaderLoop) tasks() []leaderTask {
 		{"renew the intermediate CA certificate", l.gate.whenOpen(l.renewCA)},
 		{"replicate ACLs", l.acls.Run},
 		{"replicate config entries", l.entries.Run},
+		{"bind API gateway routes", l.bindRoutes},
 		{"replicate keys", l.gate.whenOpen(l.services.kvReplication.Run)},
 	}
 }
@@ -102,6 +103,13 @@ func (l *leaderLoop) establish(ctx context.Context) error {
 	l.ensureEntries(ctx)
 	l.enableDevHistory(ctx)
 	return l.saveKeyrings()
+}
+
+// bindRoutes runs in the primary datacenter only. Secondary datacenters replicate the bindings with the other config entries.
+func (l *leaderLoop) bindRoutes(ctx context.Context) {
+	if l.Primary() == "" {
+		l.services.routeBinder.Run(ctx)
+	}
 }
 
 // ensureEntries writes missing config_entries.bootstrap entries. Failures are only logged, so that a conflict cannot leave the

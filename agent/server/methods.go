@@ -12,6 +12,7 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
+	"lictor/internal/mesh/routebinding"
 	"lictor/internal/mesh/serviceconfig"
 	"lictor/internal/mesh/topology"
 	"lictor/internal/rpc"
@@ -33,6 +34,7 @@ type services struct {
 	catalog       *catalog.Service
 	coordinate    *coordinate.Service
 	entry         *configentry.Service
+	routeBinder   *routebinding.Binder
 	chain         discoverychain.Service
 	event         *userevent.Service
 	gossip        *gossip.Service

@@ -18,6 +18,7 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
+	"lictor/internal/mesh/routebinding"
 	"lictor/internal/mesh/serviceconfig"
 	"lictor/internal/mesh/topology"
 	"lictor/internal/rpc"
@@ -44,6 +45,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 	pilot := &autopilot.Service{Node: node, Features: features, Members: s.servers, FetchStats: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {
 		return logStats(ctx, s.Router, rpc.Target{ID: m.ID, Address: m.Address})
 	}, ForceLeave: s.forceLeaveServer}
+	binder := routebinding.New(node, s.Log.With("module", "agent.server"))
 	return &services{
 		autopilot:     pilot,
 		acl:           s.newACLService(node),
@@ -67,8 +69,9 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 			return ""
 		}},
 		chain: discoverychain.Service{Datacenter: s.Cfg.Node.Datacenter},
-		entry: &configentry.Service{Log: node, Datacenter: s.Cfg.Node.Datacenter, DenyCalls: s.deniesCalls(),
+		entry: &configentry.Service{Log: node, Datacenter: s.Cfg.Node.Datacenter, DenyCalls: s.deniesCalls(), AfterWrite: binder.EntryWritten,
 			ClusterVersion: func() int { return s.configEntryVersion(node) }, Logger: s.Log.With("module", "agent.server")},
+		routeBinder: binder,
 		session: &session.Service{Log: node, Delays: &s.lockDelays, Expiry: session.NewExpiry(node, s.Log.With("module", "agent.server"), s.Metrics),
 			Keys: keys, MinTTL: s.Cfg.Queries.SessionTTLMin, Renewed: s.Metrics.Sample("session.renew")},
 		summary:  summary.Service{Gateways: configentry.Gateways{}, Datacenter: s.Cfg.Node.Datacenter, Domain: s.Cfg.DNS.Domain},

@@ -243,7 +243,10 @@ var (
 	httpMethods  = []string{"", "CONNECT", "DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT", "TRACE"}
 )
 
-func (r *HTTPRoutes) mentions() []string {
+func (r *HTTPRoutes) mentions() []string { return r.ServiceNames() }
+
+// ServiceNames lists the services that the route targets.
+func (r *HTTPRoutes) ServiceNames() []string {
 	var names []string
 	for _, rule := range r.Rules {
 		for _, s := range rule.Services {
@@ -307,7 +310,10 @@ func (m *RuleMatch) validate() error {
 	return nil
 }
 
-func (r *TCPRoutes) mentions() []string {
+func (r *TCPRoutes) mentions() []string { return r.ServiceNames() }
+
+// ServiceNames lists the services that the route targets.
+func (r *TCPRoutes) ServiceNames() []string {
 	var names []string
 	for _, s := range r.Services {
 		names = append(names, s.Name)

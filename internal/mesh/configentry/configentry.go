@@ -66,6 +66,12 @@ func (e *Entry) Content() (Content, error) {
 	return c, nil
 }
 
+// NewEntry encodes content as an entry, without validating it.
+func NewEntry(kind, name string, c Content) (*Entry, error) {
+	e := &Entry{Kind: kind, Name: name}
+	return e, e.seal(c)
+}
+
 // seal fills in what follows from the content.
 func (e *Entry) seal(c Content) error {
 	text, err := json.Marshal(c)

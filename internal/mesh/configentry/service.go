@@ -27,6 +27,8 @@ type Service struct {
 	ClusterVersion func() int
 	// Logger receives warnings about accepted entries. Nil discards them.
 	Logger *slog.Logger
+	// AfterWrite, if set, runs after Put or Delete is applied and before it returns.
+	AfterWrite func(ctx context.Context, kind string)
 }
 
 func (s *Service) commandVersion() int {
@@ -58,6 +60,7 @@ func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, err
 			return false, err
 		}
 	}
+	inheritStatus(s.Log.DB().Read().Unwatched(), &p.Entry, c)
 	if err := p.Entry.seal(c); err != nil {
 		return false, err
 	}
@@ -67,7 +70,7 @@ func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, err
 		}
 	}
 	p.Version = s.commandVersion()
-	answer, err := s.Log.Apply(ctx, p)
+	answer, err := s.apply(ctx, p.Entry.Kind, p)
 	if err != nil {
 		return false, err
 	}
@@ -95,11 +98,19 @@ func (s *Service) Delete(ctx context.Context, az acl.Authorizer, d *Delete) (boo
 		}
 	}
 	d.Version = s.commandVersion()
-	answer, err := s.Log.Apply(ctx, d)
+	answer, err := s.apply(ctx, d.Kind, d)
 	if err != nil {
 		return false, err
 	}
 	return answer.(bool), nil
+}
+
+func (s *Service) apply(ctx context.Context, kind string, cmd state.Command) (any, error) {
+	result, err := s.Log.Apply(ctx, cmd)
+	if err == nil && s.AfterWrite != nil {
+		s.AfterWrite(ctx, kind)
+	}
+	return result, err
 }
 
 // mayReach asks for access to an entry by a name, and by that of the entry which is found so, as it may be spelled otherwise.

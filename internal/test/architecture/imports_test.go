@@ -22,7 +22,7 @@ var layers = [][]string{
 	{"kv/revision"},
 	{"kv", "catalog", "catalog/coordinate", "gossip/userevent", "internal/acl/store", "internal/mesh/ca", "internal/snapshot/backup"},
 	{"kv/replication", "kv/history", "catalog/summary", "internal/session", "internal/mesh/configentry"},
-	{"catalog/preparedquery", "raftstore/autopilot", "internal/txn", "internal/mesh/serviceconfig", "internal/mesh/discoverychain", "internal/mesh/xds/authz", "internal/mesh/xds/accesslog"},
+	{"catalog/preparedquery", "internal/mesh/routebinding", "raftstore/autopilot", "internal/txn", "internal/mesh/serviceconfig", "internal/mesh/discoverychain", "internal/mesh/xds/authz", "internal/mesh/xds/accesslog"},
 	{"gossip", "health", "internal/mesh/topology", "internal/schema", "internal/snapshot/consulexport"},
 	{"internal/mesh/proxystate", "internal/grpcserver"},
 	{"internal/mesh/xds/resources"},
