@@ -68,13 +68,13 @@ func RenewAfter(life time.Duration) time.Duration {
 	return life/2 + rand.N(life/6+1)
 }
 
-// NewLeafRequest makes a key and the request for a certificate with one URI, both PEM.
-func NewLeafRequest(uri string) (csr, key string, err error) {
+// NewLeafRequest makes a key and the request for a certificate with one URI, both PEM. DNS names require SignCSRMethod.
+func NewLeafRequest(uri string, dnsNames ...string) (csr, key string, err error) {
 	id, err := url.Parse(uri)
 	if err != nil {
 		return "", "", fmt.Errorf("invalid service URI: %w", err)
 	}
-	request, secret, err := newRequest(&x509.CertificateRequest{URIs: []*url.URL{id}})
+	request, secret, err := newRequest(&x509.CertificateRequest{URIs: []*url.URL{id}, DNSNames: dnsNames})
 	return string(request), string(secret), err
 }
 
