@@ -19,6 +19,7 @@ func (a *Agent) newXDS() *xds.Server {
 			return proxystate.Registration{Service: service, Token: secret, ExposedChecks: a.local.ExposedChecks(id)}, changed
 		},
 		DefaultToken: func() string { return a.Tokens.Get(token.Default) },
+		DNSDomains:   []string{a.Cfg.DNS.Domain, a.Cfg.DNS.AltDomain},
 		Node:         a.Cfg.Node.Name, Datacenter: a.Cfg.Node.Datacenter, Server: a.server != nil, CentralConfig: a.Cfg.Mesh.Central,
 		DefaultAllow: cmp.Or(a.Cfg.Mesh.Intentions, defaultPolicy(a.Cfg)) == "allow",
 	})

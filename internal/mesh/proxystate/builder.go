@@ -12,7 +12,11 @@ import (
 
 // builders completes the snapshot of each proxy kind, after builder.common.
 var builders = map[string]func(*builder){
-	catalog.ConnectProxy: buildSidecar,
+	catalog.ConnectProxy:       buildSidecar,
+	catalog.IngressGateway:     buildIngressGateway,
+	catalog.TerminatingGateway: buildTerminatingGateway,
+	catalog.MeshGatewayKind:    buildMeshGateway,
+	catalog.APIGateway:         buildAPIGateway,
 }
 
 // A builder fills one Snapshot. Reading an input subscribes to it, and any change of an input runs the build again. Reads never

@@ -10,6 +10,7 @@ import (
 	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/rpc"
 	"lictor/internal/view"
 )
@@ -36,6 +37,8 @@ type Options struct {
 	Server           bool // also serve proxies that are registered in the catalog on other nodes
 	CentralConfig    bool // enable_central_service_config
 	DefaultAllow     bool
+
+	DNSDomains []string // domain and alt_domain, for the certificates of ingress gateways
 }
 
 // A Manager shares subscriptions between the watches of an agent. It runs nothing while there is no watch.
@@ -67,6 +70,8 @@ type Watch struct {
 	changed chan struct{}
 	inputs  map[sourceKey]*input
 	build   uint64 // counts calls of Snapshot
+
+	ingressDefaults *configentry.IngressDefaults // as in Consul, they stay in effect after their removal from the entry
 }
 
 type input struct {

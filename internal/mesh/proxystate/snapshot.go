@@ -38,6 +38,11 @@ type Config struct {
 	Upstreams     []*Upstream
 	Destinations  []Destination        // transparent mode only
 	ExposedChecks []catalog.ExposePath // for Expose.Checks
+
+	Ingress        IngressGateway
+	API            APIGateway
+	MeshGateway    MeshGateway
+	LinkedServices []LinkedService // of a terminating gateway
 }
 
 // An EndpointKey identifies a set of instances. The zero value is never in Snapshot.Endpoints.

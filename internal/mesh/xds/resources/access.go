@@ -19,8 +19,12 @@ func (g *generator) accessPolicy(http bool) (authz.Policy, error) {
 	if limits := g.snap.Central.RateLimits.InstanceLevel; limits.RequestsPerSecond > 0 || len(limits.Routes) > 0 {
 		return authz.Policy{}, errors.New("RateLimits in service-defaults are not supported; remove them to restore traffic")
 	}
+	return g.policy(g.snap.Intentions, http), nil
+}
+
+func (g *generator) policy(intentions []*configentry.Intention, http bool) authz.Policy {
 	policy := authz.Policy{
-		Intentions:   g.snap.Intentions,
+		Intentions:   intentions,
 		DefaultAllow: g.snap.DefaultAllow,
 		TrustDomains: authz.TrustDomains(g.snap.Roots.TrustDomain, g.snap.Roots.Roots),
 		Providers:    g.snap.JWTProviders,
@@ -28,7 +32,7 @@ func (g *generator) accessPolicy(http bool) (authz.Policy, error) {
 	for _, warning := range policy.Warnings(http) {
 		g.warnf("%s", warning)
 	}
-	return policy, nil
+	return policy
 }
 
 func (g *generator) tcpAccessFilter() (*listenerv3.Filter, error) {

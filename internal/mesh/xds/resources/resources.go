@@ -72,6 +72,8 @@ func (g *generator) run() error {
 	switch kind := g.snap.Service.Kind; kind {
 	case catalog.ConnectProxy:
 		return g.sidecar()
+	case catalog.IngressGateway, catalog.TerminatingGateway, catalog.MeshGatewayKind, catalog.APIGateway:
+		return g.gateway()
 	default:
 		return fmt.Errorf("cannot generate Envoy configuration for service kind %q", kind)
 	}

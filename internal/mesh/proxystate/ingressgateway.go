@@ -1,0 +1,141 @@
+package proxystate
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"slices"
+
+	"lictor/catalog"
+	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/retry"
+	"lictor/internal/rpc"
+)
+
+// IngressGateway is the state of an ingress gateway.
+type IngressGateway struct {
+	TLS       configentry.GatewayTLS
+	Defaults  *configentry.IngressDefaults
+	Listeners []IngressListener
+}
+
+// An IngressListener is a listener with its wildcard expanded. It has at least one service.
+type IngressListener struct {
+	Port     int
+	Protocol string
+	TLS      *configentry.GatewayTLS
+	Services []IngressService
+}
+
+// An IngressService is a service of a listener, with its discovery chain.
+type IngressService struct {
+	configentry.IngressService
+	Upstream *Upstream
+}
+
+func buildIngressGateway(b *builder) {
+	spec := entry[configentry.Ingress](b, configentry.IngressGateway, b.Service.Service).required()
+	if spec == nil {
+		return
+	}
+	b.watch.ingressDefaults = cmp.Or(spec.Defaults, b.watch.ingressDefaults)
+	b.Ingress = IngressGateway{TLS: spec.TLS, Defaults: b.watch.ingressDefaults}
+	for _, l := range spec.Listeners {
+		listener := IngressListener{Port: l.Port, Protocol: l.Protocol, TLS: l.TLS}
+		for _, s := range b.expandWildcard(l) {
+			if u := b.upstream(catalog.Upstream{DestinationName: s.Name, Config: map[string]any{"protocol": l.Protocol}}); u != nil {
+				listener.Services = append(listener.Services, IngressService{s, u})
+			}
+		}
+		if len(listener.Services) > 0 {
+			b.Ingress.Listeners = append(b.Ingress.Listeners, listener)
+		}
+	}
+	b.Leaf = b.leaf(b.Service.Service).required()
+	if names := ingressDNSNames(spec, b.Datacenter, b.watch.manager.DNSDomains); len(names) > 0 && b.Leaf != nil {
+		b.Leaf = cmp.Or(b.leafWithNames(b.Leaf, names).optional(), b.Leaf) // the CA may refuse a name
+	}
+}
+
+func (b *builder) gatewayServices() []*catalog.GatewayService {
+	return query(b, catalog.GatewayQuery, catalog.GatewayServices{Gateway: b.Service.Service}, rows).required()
+}
+
+func (b *builder) expandWildcard(l configentry.Listener) (services []configentry.IngressService) {
+	for _, s := range l.Services {
+		if s.Name != "*" {
+			services = append(services, s)
+			continue
+		}
+		for _, row := range b.gatewayServices() {
+			if row.GatewayKind == catalog.IngressGateway && row.FromWildcard && row.Port == l.Port {
+				s.Name = row.Service.Name
+				services = append(services, s)
+			}
+		}
+	}
+	return services
+}
+
+// ingressDNSNames returns the DNS SANs of the gateway's certificate, or nil if no listener presents it.
+func ingressDNSNames(spec *configentry.Ingress, datacenter string, domains []string) (names []string) {
+	enabled := spec.TLS.Enabled
+	for _, l := range spec.Listeners {
+		enabled = enabled || l.TLS != nil && l.TLS.Enabled
+		for _, s := range l.Services {
+			names = append(names, ServerNames(s.Hosts)...)
+		}
+	}
+	if !enabled {
+		return nil
+	}
+	for _, domain := range domains {
+		if domain != "" {
+			names = append(names, "*.ingress."+domain, "*.ingress."+datacenter+"."+domain)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// ServerNames converts the Hosts of an ingress service to TLS server names, which have no port and cannot be "*".
+func ServerNames(hosts []string) (names []string) {
+	for _, host := range hosts {
+		if name, _, err := net.SplitHostPort(host); err == nil {
+			host = name
+		}
+		if host != "*" && !slices.Contains(names, host) {
+			names = append(names, host)
+		}
+	}
+	return names
+}
+
+// leafWithNames reads a certificate with the identity of base and DNS SANs. It is renewed when due, and when base gets a new root.
+func (b *builder) leafWithNames(base *ca.Leaf, names []string) result[*ca.Leaf] {
+	caller, header := b.watch.manager.Caller, b.header(b.Datacenter)
+	key := sourceKey{"ingress certificate", b.Datacenter, b.token, fmt.Sprintf("%s %s %q", base.ServiceURI, base.Root, names)}
+	return read[*ca.Leaf](b, key, func(ctx context.Context, publish func(any)) error {
+		for {
+			csr, privateKey, err := ca.NewLeafRequest(base.ServiceURI, names...)
+			if err != nil {
+				return rpc.Errorf(rpc.Invalid, "%v", err)
+			}
+			signed, err := ca.SignCSRMethod.Call(ctx, caller, header, &ca.CSRRequest{CSR: csr})
+			if err != nil {
+				return err
+			}
+			pair, err := tls.X509KeyPair([]byte(signed.Chain), []byte(privateKey))
+			if err != nil {
+				return fmt.Errorf("parse signed certificate: %w", err)
+			}
+			publish(&ca.Leaf{CertPEM: signed.Chain, PrivateKeyPEM: privateKey, Service: base.Service, ServiceURI: base.ServiceURI})
+			if err := retry.Sleep(ctx, ca.RenewAfter(max(pair.Leaf.NotAfter.Sub(pair.Leaf.NotBefore), maxBackoff))); err != nil {
+				return err
+			}
+		}
+	})
+}

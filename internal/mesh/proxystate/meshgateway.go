@@ -1,0 +1,108 @@
+package proxystate
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"lictor/catalog"
+	"lictor/catalog/coordinate"
+	"lictor/catalog/summary"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/retry"
+)
+
+// datacenterPollInterval applies because the list of datacenters does not support blocking queries.
+const datacenterPollInterval = 5 * time.Second
+
+// MeshGateway is the state of a mesh gateway.
+type MeshGateway struct {
+	Services []GatewayService // those with instances in the local mesh
+	Remotes  []EndpointKey    // the gateways of each other datacenter
+	Limits   *configentry.Limits
+}
+
+// A GatewayService is a local service that a mesh or terminating gateway selects by SNI.
+type GatewayService struct {
+	Name     string
+	Resolver configentry.Resolver
+	Subsets  []Subset // the first has no name and stands for the service itself
+}
+
+// A Subset locates the instances of a service-resolver subset.
+type Subset struct {
+	Name        string
+	Instances   EndpointKey
+	OnlyPassing bool
+}
+
+func buildMeshGateway(b *builder) {
+	req := summary.DumpRequest{}
+	req.Filter = `Service.Kind == "connect-proxy" or Service.Connect.Native == true`
+	for _, name := range query(b, summary.ServiceDumpQuery, req, meshServiceNames).required() {
+		if key := (EndpointKey{Datacenter: b.Datacenter, Service: name, Connect: true}); len(b.endpoints(key)) > 0 {
+			b.MeshGateway.Services = append(b.MeshGateway.Services, b.gatewayService(key))
+		}
+	}
+	for _, datacenter := range b.datacenters() {
+		if datacenter != b.Datacenter {
+			key := EndpointKey{Datacenter: datacenter, MeshGateways: true}
+			b.endpoints(key)
+			b.MeshGateway.Remotes = append(b.MeshGateway.Remotes, key)
+		}
+	}
+	own := entry[configentry.ServiceSettings](b, configentry.ServiceDefaults, b.Service.Service).optional()
+	if own != nil && own.UpstreamConfig != nil && own.UpstreamConfig.Defaults != nil {
+		b.MeshGateway.Limits = own.UpstreamConfig.Defaults.Limits
+	}
+}
+
+// meshServiceNames lists the services with a sidecar, a native instance or a terminating gateway.
+func meshServiceNames(d summary.Dump) ([]string, error) {
+	names := map[string]bool{}
+	for _, e := range d.Entries {
+		names[e.Service.Destination()] = true
+	}
+	for _, link := range d.Gateways {
+		if link.GatewayKind == catalog.TerminatingGateway {
+			names[link.Service.Name] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(names)), nil
+}
+
+// gatewayService reads the resolver of a service and the instances of each subset.
+func (b *builder) gatewayService(key EndpointKey) GatewayService {
+	s := GatewayService{Name: key.Service}
+	resolvers := query(b, configentry.ListQuery, configentry.List{Kind: configentry.ServiceResolver}, entriesByName[configentry.Resolver]).required()
+	if r := resolvers[s.Name]; r != nil {
+		s.Resolver = *r
+	}
+	add := func(name string, subset configentry.Subset) {
+		key.Filter = subset.Filter
+		b.endpoints(key)
+		s.Subsets = append(s.Subsets, Subset{name, key, subset.OnlyPassing})
+	}
+	add("", s.Resolver.Subsets[s.Resolver.DefaultSubset])
+	for _, name := range slices.Sorted(maps.Keys(s.Resolver.Subsets)) {
+		add(name, s.Resolver.Subsets[name])
+	}
+	return s
+}
+
+func (b *builder) datacenters() []string {
+	caller, header := b.watch.manager.Caller, b.header(b.Datacenter)
+	return read[[]string](b, sourceKey{name: coordinate.NamesMethod.Name, token: b.token}, func(ctx context.Context, publish func(any)) error {
+		for {
+			names, err := coordinate.NamesMethod.Call(ctx, caller, header, &struct{}{})
+			if err != nil {
+				return err
+			}
+			publish(slices.Sorted(slices.Values(names)))
+			if err := retry.Sleep(ctx, datacenterPollInterval); err != nil {
+				return err
+			}
+		}
+	}).optional()
+}

@@ -1,0 +1,134 @@
+package resources
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
+
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/proxystate"
+)
+
+// An apiGateway exposes mesh services through the routes that are bound to its listeners.
+type apiGateway struct{ *gateway }
+
+func (g apiGateway) build() {
+	for _, name := range slices.Sorted(maps.Keys(g.snap.API.Backends)) {
+		if u := g.snap.API.Backends[name]; u != nil {
+			g.addChain(u, upstreamConfig{})
+		}
+	}
+	if g.endpointsOnly {
+		return
+	}
+	ports := map[int][]*proxystate.APIListener{}
+	for _, l := range g.snap.API.Listeners {
+		if err := checkAPIListener(&l); err != nil {
+			g.warnf("listener %q is not served: %v", l.Name, err)
+		} else if len(l.HTTPRoutes)+len(l.TCPRoutes) > 0 {
+			ports[l.Port] = append(ports[l.Port], &l)
+		}
+	}
+	for _, port := range slices.Sorted(maps.Keys(ports)) {
+		switch listeners := ports[port]; {
+		case !canSharePort(listeners):
+			g.warnf("port %d is not served: listeners that share a port must be HTTP and have the same TLS options", port)
+		case listeners[0].Protocol == "tcp":
+			g.addTCPListener(listeners[0])
+		default:
+			g.addHTTPListener(listeners)
+		}
+	}
+}
+
+func checkAPIListener(l *proxystate.APIListener) error {
+	for _, c := range l.Certificates {
+		if c.Inline == nil && c.File == nil {
+			return fmt.Errorf("certificate %q does not exist, or the gateway's token lacks mesh:read", c.Name)
+		}
+	}
+	switch {
+	case hasProviders(orZero(l.Default).JWT) || hasProviders(orZero(l.Override).JWT):
+		return errors.New("JWT policies are not supported on API gateways")
+	case len(l.Certificates) == 0 && (l.TLS.MinVersion != "" || l.TLS.MaxVersion != "" || len(l.TLS.CipherSuites) > 0):
+		return errors.New("it has TLS options but no certificate")
+	case len(l.TCPRoutes) > 1:
+		return errors.New("more than one tcp-route is bound to it")
+	}
+	return nil
+}
+
+func hasProviders(jwt *configentry.JWTRequirement) bool { return len(orZero(jwt).Providers) > 0 }
+
+func canSharePort(listeners []*proxystate.APIListener) bool {
+	a := listeners[0]
+	return !slices.ContainsFunc(listeners[1:], func(b *proxystate.APIListener) bool {
+		return a.Protocol != "http" || b.Protocol != "http" || (len(a.Certificates) == 0) != (len(b.Certificates) == 0) ||
+			a.TLS.MinVersion != b.TLS.MinVersion || a.TLS.MaxVersion != b.TLS.MaxVersion || !slices.Equal(a.TLS.CipherSuites, b.TLS.CipherSuites)
+	})
+}
+
+func (g apiGateway) addTCPListener(l *proxystate.APIListener) {
+	for _, s := range l.TCPRoutes[0].Services { // at most one
+		if u := g.snap.API.Backends[s.Name]; u != nil {
+			chain := filterChain(nil, g.tcpProxy(apiStatPrefix(l, chainStatPrefix(u.Chain)), chainCluster(u.Chain)))
+			chain.TransportSocket = apiTLS(l)
+			g.addEdgeListeners(s.Name, l.Port, chain.TransportSocket != nil, chain)
+		}
+	}
+}
+
+// addHTTPListener merges the listeners of one port.
+func (g apiGateway) addHTTPListener(listeners []*proxystate.APIListener) {
+	first := listeners[0]
+	name := strconv.Itoa(first.Port)
+	g.addRoutes(name, g.virtualHosts(listeners)...)
+	m := g.httpManager(apiStatPrefix(first, "ingress_upstream_"+name), first.Protocol)
+	m.MaxRequestHeadersKb = cmp.Or(positiveUint32(orZero(first.MaxRequestHeadersKB)), m.MaxRequestHeadersKb)
+	useRDS(m, name)
+	chain := filterChain(nil, managerFilter(m))
+	chain.TransportSocket = apiTLS(listeners...)
+	g.addEdgeListeners(first.Protocol, first.Port, chain.TransportSocket != nil, chain)
+}
+
+func apiStatPrefix(l *proxystate.APIListener, plaintext string) string {
+	if len(l.Certificates) == 0 {
+		return plaintext
+	}
+	return "ingress_upstream_" + l.Certificates[0].Name
+}
+
+// apiTLS offers all certificates of a port, among which Envoy selects by SNI. It returns nil for plaintext.
+func apiTLS(listeners ...*proxystate.APIListener) *corev3.TransportSocket {
+	var certificates []*tlsv3.TlsCertificate
+	seen := map[proxystate.APICertificate]bool{}
+	for _, l := range listeners {
+		for _, c := range l.Certificates {
+			if !seen[c] {
+				seen[c], certificates = true, append(certificates, apiCertificate(c))
+			}
+		}
+	}
+	if len(certificates) == 0 {
+		return nil
+	}
+	l := listeners[0]
+	return downstreamTLS(&tlsv3.CommonTlsContext{
+		TlsParams:       tlsParams(&configentry.TLSRange{TLSMinVersion: l.TLS.MinVersion, TLSMaxVersion: l.TLS.MaxVersion, CipherSuites: l.TLS.CipherSuites}),
+		TlsCertificates: certificates,
+		AlpnProtocols:   alpn(l.Protocol),
+	}, false)
+}
+
+func apiCertificate(c proxystate.APICertificate) *tlsv3.TlsCertificate {
+	if c.File != nil {
+		return &tlsv3.TlsCertificate{CertificateChain: fileSource(c.File.Certificate), PrivateKey: fileSource(c.File.PrivateKey)}
+	}
+	return &tlsv3.TlsCertificate{CertificateChain: inlineString(terminatedPEM(c.Inline.Certificate)), PrivateKey: inlineString(terminatedPEM(c.Inline.PrivateKey))}
+}

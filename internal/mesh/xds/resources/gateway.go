@@ -1,0 +1,174 @@
+package resources
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	sniclusterv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/sni_cluster/v3"
+
+	"lictor/catalog"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/proxystate"
+)
+
+// gatewayConfig holds the keys of Proxy.Config that only gateways use.
+type gatewayConfig struct {
+	ConnectTimeoutMs                       int
+	EnvoyGatewayNoDefaultBind              bool                              `alias:"envoy_mesh_gateway_no_default_bind"`
+	EnvoyGatewayBindTaggedAddresses        bool                              `alias:"envoy_mesh_gateway_bind_tagged_addresses"`
+	EnvoyGatewayBindAddresses              map[string]catalog.ServiceAddress `alias:"envoy_mesh_gateway_bind_addresses"`
+	EnvoyGatewayRemoteTCPEnableKeepalive   bool
+	EnvoyGatewayRemoteTCPKeepaliveTime     int
+	EnvoyGatewayRemoteTCPKeepaliveInterval int
+	EnvoyGatewayRemoteTCPKeepaliveProbes   int
+}
+
+// A gateway holds the builders that all kinds of gateway share.
+type gateway struct {
+	*generator
+	options gatewayConfig
+}
+
+func (g *generator) gateway() error {
+	gw := &gateway{generator: g}
+	if err := configentry.DecodeForm(g.snap.Service.Proxy.Config, &gw.options); err != nil {
+		return fmt.Errorf("invalid Proxy.Config: %w", err)
+	}
+	switch g.snap.Service.Kind {
+	case catalog.IngressGateway:
+		ingressGateway{gw}.build()
+	case catalog.APIGateway:
+		apiGateway{gw}.build()
+	case catalog.MeshGatewayKind:
+		meshGateway{gw}.build()
+	case catalog.TerminatingGateway:
+		if err := (terminatingGateway{gw}).build(); err != nil {
+			return err
+		}
+	}
+	if g.unsupported(g.snap.Service.Proxy.EnvoyExtensions) {
+		for _, l := range g.set.Listeners {
+			g.closeListener(l)
+		}
+	}
+	return nil
+}
+
+type bindAddress struct {
+	name string
+	catalog.ServiceAddress
+}
+
+// bindAddresses lists the distinct addresses that the gateway listens on.
+func (g *gateway) bindAddresses() (all []bindAddress) {
+	anyHost := "0.0.0.0"
+	if g.isIPv6() {
+		anyHost = "::"
+	}
+	add := func(addresses map[string]catalog.ServiceAddress) {
+		for _, name := range slices.Sorted(maps.Keys(addresses)) {
+			a := addresses[name]
+			if a.Address = cmp.Or(a.Address, anyHost); isHostname(a.Address) {
+				g.warnf("cannot listen on hostname %q; set an IP address in envoy_gateway_bind_addresses", a.Address)
+			} else if !slices.ContainsFunc(all, func(b bindAddress) bool { return b.ServiceAddress == a }) {
+				all = append(all, bindAddress{name, a})
+			}
+		}
+	}
+	if !g.options.EnvoyGatewayNoDefaultBind {
+		add(map[string]catalog.ServiceAddress{"default": {Address: g.snap.Service.Address, Port: g.snap.Service.Port}})
+	}
+	if g.options.EnvoyGatewayBindTaggedAddresses {
+		tagged := maps.Clone(g.snap.Service.TaggedAddresses)
+		maps.DeleteFunc(tagged, func(name string, _ catalog.ServiceAddress) bool { return strings.HasPrefix(name, "consul-virtual") })
+		add(tagged)
+	}
+	add(g.options.EnvoyGatewayBindAddresses)
+	return all
+}
+
+// addEdgeListeners adds a listener of an ingress or API gateway on each bind address.
+func (g *gateway) addEdgeListeners(name string, port int, inspectTLS bool, chains ...*listenerv3.FilterChain) {
+	for _, a := range g.bindAddresses() {
+		l := g.listener(name, a.Address, port, corev3.TrafficDirection_OUTBOUND)
+		l.FilterChains = chains
+		if inspectTLS {
+			l.ListenerFilters = []*listenerv3.ListenerFilter{tlsInspector()}
+		}
+		g.set.Listeners = append(g.set.Listeners, l)
+	}
+}
+
+// addSNIListener adds a listener of a mesh or terminating gateway. A connection that matches none of the chains goes to the
+// cluster named by its SNI.
+func (g *gateway) addSNIListener(a bindAddress, direction corev3.TrafficDirection, statPrefix string, chains []*listenerv3.FilterChain) {
+	l := g.listener(a.name, a.Address, a.Port, direction)
+	l.ListenerFilters = []*listenerv3.ListenerFilter{tlsInspector()}
+	l.FilterChains = append(slices.Clone(chains),
+		filterChain(nil, networkFilter("envoy.filters.network.sni_cluster", &sniclusterv3.SniCluster{}), g.tcpProxy(statPrefix+"."+a.name, "")))
+	g.set.Listeners = append(g.set.Listeners, l)
+}
+
+func matchSNI(names ...string) *listenerv3.FilterChainMatch {
+	return &listenerv3.FilterChainMatch{ServerNames: names}
+}
+
+func (g *gateway) datacenterSNI(datacenter string) string {
+	return datacenter + ".internal." + g.snap.Roots.TrustDomain
+}
+
+// subsetCluster returns the cluster of a local service or one of its subsets. Its name is the SNI that callers send.
+func (g *gateway) subsetCluster(s *proxystate.GatewayService, subset string) *clusterv3.Cluster {
+	name := s.Name + ".default." + g.datacenterSNI(g.snap.Datacenter)
+	if subset != "" {
+		name = subset + "." + name
+	}
+	return edsCluster(name, cmp.Or(time.Duration(s.Resolver.ConnectTimeout), connectTimeout(g.options.ConnectTimeoutMs)))
+}
+
+func (g *gateway) remoteKeepalive() *clusterv3.UpstreamConnectionOptions {
+	if !g.options.EnvoyGatewayRemoteTCPEnableKeepalive {
+		return nil
+	}
+	return &clusterv3.UpstreamConnectionOptions{TcpKeepalive: &corev3.TcpKeepalive{
+		KeepaliveTime:     positiveUint32(g.options.EnvoyGatewayRemoteTCPKeepaliveTime),
+		KeepaliveInterval: positiveUint32(g.options.EnvoyGatewayRemoteTCPKeepaliveInterval),
+		KeepaliveProbes:   positiveUint32(g.options.EnvoyGatewayRemoteTCPKeepaliveProbes),
+	}}
+}
+
+// A nameSet hands out each domain or server name once, because Envoy rejects a duplicate.
+type nameSet map[string]bool
+
+func (s nameSet) claim(names []string) (unclaimed []string) {
+	for _, name := range names {
+		if key := strings.ToLower(name); !s[key] {
+			s[key], unclaimed = true, append(unclaimed, name)
+		}
+	}
+	return unclaimed
+}
+
+// hostDomains returns the Host headers that select the hosts on a port.
+func hostDomains(port int, hosts ...string) []string {
+	domains := slices.Clone(hosts)
+	for _, host := range hosts {
+		if _, _, err := net.SplitHostPort(host); err != nil {
+			domains = append(domains, host+":"+strconv.Itoa(port))
+		}
+	}
+	return domains
+}
+
+func fileSource(path string) *corev3.DataSource {
+	return &corev3.DataSource{Specifier: &corev3.DataSource_Filename{Filename: path}}
+}

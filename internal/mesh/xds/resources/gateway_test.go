@@ -1,0 +1,167 @@
+package resources
+
+import (
+	"crypto/tls"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"lictor/catalog"
+)
+
+// A gatewayCase has the fields of the gateway's config entry and Proxy.Config, other entries, and patterns for hasLine.
+type gatewayCase struct {
+	spec, config          string
+	entries, want, absent []string
+}
+
+func runGatewayCases(t *testing.T, kind string, cases map[string]gatewayCase) {
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				entries := append([]string{httpDefaults, `{"Kind":"service-defaults","Name":"db","Protocol":"tcp"}`}, c.entries...)
+				if c.spec != "" {
+					entries = append(entries, `{"Kind":"`+kind+`","Name":"gw",`+c.spec+`}`)
+				}
+				s := newGatewayServer(t, entries...)
+				snap := s.watch(kind, c.config)()
+				set, err := Generate(snap)
+				s.check(err)
+				text := renderSet(t, set)
+				for _, pattern := range c.want {
+					if !hasLine(text, pattern) {
+						t.Errorf("missing %s in\n%s", pattern, text)
+					}
+				}
+				for _, pattern := range c.absent {
+					if hasLine(text, pattern) {
+						t.Errorf("unexpected %s in\n%s", pattern, text)
+					}
+				}
+				endpoints, err := Endpoints(snap)
+				s.check(err)
+				if renderLines(t, "", endpoints) != renderLines(t, "", set.Endpoints) {
+					t.Error("Endpoints and Generate differ")
+				}
+			})
+		})
+	}
+}
+
+func TestIngressGateway(t *testing.T) {
+	runGatewayCases(t, catalog.IngressGateway, map[string]gatewayCase{
+		"wildcard and limits": {
+			spec:   `"Defaults":{"MaxConnections":5,"MaxPendingRequests":6},"Listeners":[{"Port":80,"Protocol":"http","Services":[{"Name":"*","MaxConnections":7}]}]`,
+			want:   []string{"domains:[web.ingress.*,web.ingress.*:80]", "max_connections:7,max_pending_requests:6"},
+			absent: []string{"legacy", "DownstreamTlsContext"},
+		},
+		"inherited SDS": {
+			spec: `"TLS":{"TLSMinVersion":"TLSv1_3","SDS":{"ClusterName":"vault","CertResource":"shared"}},"Listeners":[{"Port":80,"Protocol":"http",
+				"Services":[{"Name":"api"},{"Name":"web","Hosts":["w.test","w.test:80"],"TLS":{"SDS":{"CertResource":"own"}}}]}]`,
+			want: []string{"server_names:[w.test]...route_config_name:80_web...TLSv1_3...name:own...cluster_name:vault...name:shared...tls_inspector", "domains:[w.test,w.test:80]"},
+		},
+		"incomplete SDS": {
+			spec: `"Listeners":[{"Port":80,"TLS":{"SDS":{"ClusterName":"vault"}},"Services":[{"Name":"db"}]}]`,
+			want: []string{"port 80 is not served"}, absent: []string{"listener{"},
+		},
+		"host that the CA refuses": {
+			spec: `"TLS":{"Enabled":true},"Listeners":[{"Port":80,"Protocol":"http","Services":[{"Name":"web","Hosts":["server.dc1.consul"]}]}]`,
+			want: []string{"DownstreamTlsContext...leaf-gw"},
+		},
+	})
+}
+
+func TestIngressCertificateIsRenewed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newGatewayServer(t, httpDefaults, `{"Kind":"ingress-gateway","Name":"gw",
+			"Listeners":[{"Port":80,"Protocol":"http","TLS":{"Enabled":true},"Services":[{"Name":"web","Hosts":["w.test:80"]}]}]}`)
+		snapshot := s.watch(catalog.IngressGateway, "")
+		first := snapshot().Leaf
+		pair, err := tls.X509KeyPair([]byte(first.CertPEM), []byte(first.PrivateKeyPEM))
+		s.check(err)
+		if got := strings.Join(pair.Leaf.DNSNames, " "); got != "*.ingress.consul. *.ingress.dc1.consul. w.test" {
+			t.Errorf("DNS names are %s", got)
+		}
+		time.Sleep(time.Until(pair.Leaf.NotAfter) - time.Hour)
+		if snapshot().Leaf.CertPEM == first.CertPEM {
+			t.Error("the certificate was not renewed")
+		}
+	})
+}
+
+func TestTerminatingGateway(t *testing.T) {
+	runGatewayCases(t, catalog.TerminatingGateway, map[string]gatewayCase{
+		"wildcard, subset and destination": {
+			spec: `"Services":[{"Name":"*","CAFile":"ca.pem","SNI":"ext.test"}]`,
+			entries: []string{
+				`{"Kind":"service-resolver","Name":"legacy","Subsets":{"v1":{}}}`,
+				`{"Kind":"service-intentions","Name":"legacy","Sources":[{"Name":"web","Action":"allow"}]}`,
+				`{"Kind":"service-defaults","Name":"ext","Destination":{"Addresses":["ext.test"],"Port":443}}`,
+			},
+			want: []string{
+				"server_names:[v1.legacy...svc/web...leaf-legacy...require_client_certificate:true", "auto_host_rewrite:true",
+				"cluster{name:destination.ext-test.ext...LOGICAL_DNS...filename:ca.pem...sni:ext.test", "server_names:[destination.ext-test.ext.",
+			},
+			absent: []string{"cluster{name:ext."},
+		},
+		"no certificate": {spec: `"Services":[{"Name":"forbidden"},{"Name":"db"}]`, want: []string{"connect_authz...leaf-db"}, absent: []string{"forbidden"}},
+	})
+}
+
+func TestMeshGateway(t *testing.T) {
+	runGatewayCases(t, catalog.MeshGatewayKind, map[string]gatewayCase{
+		"services and datacenters": {
+			config:  `"connect_timeout_ms":2000,"envoy_gateway_remote_tcp_enable_keepalive":true,"envoy_gateway_remote_tcp_keepalive_time":"30"`,
+			entries: []string{`{"Kind":"service-resolver","Name":"web","Subsets":{"v2":{"Filter":"Service.Port == 2"}},"LoadBalancer":{"Policy":"maglev"}}`},
+			want:    []string{"endpoints{cluster_name:web...192.0.2.1", "cluster{name:v2.web.", "cluster{name:dc2...2s...keepalive_time:30", "server_names:[*.dc2."},
+			absent:  []string{"legacy", "MAGLEV", "cluster_name:v2.web...192.0.2.1"},
+		},
+		"bind addresses": {
+			config: `"envoy_mesh_gateway_no_default_bind":true,"envoy_gateway_bind_tagged_addresses":true,
+				"envoy_gateway_bind_addresses":[{"extra":[{"address":"192.0.2.8","port":1}]},{"repeated":{"Address":"192.0.2.9","Port":443}}]`,
+			want: []string{"name:wan:192.0.2.9:443", "name:extra:192.0.2.8:1"}, absent: []string{"name:default:", "repeated"},
+		},
+	})
+}
+
+func TestAPIGateway(t *testing.T) {
+	const jwt, toWeb = `{"JWT":{"Providers":[{"Name":"idp"}]}}`, `"Services":[{"Name":"web"}]`
+	const certificate = `,"TLS":{"Certificates":[{"Kind":"file-system-certificate","Name":"c"}]}`
+	const files = `{"Kind":"file-system-certificate","Name":"c","Certificate":"c.pem","PrivateKey":"k.pem"}`
+	listener := func(fields string) string {
+		return `"Listeners":[{"Name":"l","Port":80,"Protocol":"http"` + fields + `}]`
+	}
+	route := func(rules string, others ...string) []string {
+		return append(others, `{"Kind":"http-route","Name":"r","Parents":[{"Name":"gw"}],"Rules":[{`+rules+`}]}`)
+	}
+	tcpRoute := func(name string) string {
+		return `{"Kind":"tcp-route","Name":"` + name + `","Parents":[{"Name":"gw"}],"Services":[{"Name":"db"}]}`
+	}
+	closed := func(spec, warning string, entries ...string) gatewayCase {
+		return gatewayCase{spec: spec, entries: route(toWeb, entries...), want: []string{warning}, absent: []string{"listener{"}}
+	}
+	runGatewayCases(t, catalog.APIGateway, map[string]gatewayCase{
+		"precedence and JWT filter": {
+			spec: listener(""),
+			entries: route(toWeb + `},{"Matches":[{"Path":{"Match":"prefix","Value":"/admin"}}],"Filters":` + jwt + `,` + toWeb +
+				`},{"Matches":[{"Path":{"Match":"exact","Value":"/a"},"Query":[{"Match":"exact","Name":"q","Value":"1"}]}],"Filters":{"RetryFilter":{"NumRetries":2}},` + toWeb),
+			want: []string{"path:/a,...exact:1...num_retries:2...{prefix:/admin},direct_response:{status:403}...{prefix:/},route:", "JWT filters are not supported"},
+		},
+		"nested split": {
+			spec: listener(""),
+			entries: route(`"Services":[{"Name":"web"},{"Name":"api","Filters":{"Headers":[{"Remove":["x"]}]}}]`,
+				`{"Kind":"service-splitter","Name":"web","Splits":[{"Weight":80},{"Weight":20,"Service":"beta"}]}`),
+			want: []string{"name:web...weight:4000...name:beta...weight:1000...name:api...weight:5000,request_headers_to_remove:[x]"},
+		},
+		"shared port": {
+			spec:    listener(certificate + `},{"Name":"m","Port":80,"Protocol":"http","Hostname":"m.test"` + certificate),
+			entries: route(toWeb, files),
+			want:    []string{"domains:[m.test,m.test:80]...domains:[*,*:80]", "filename:c.pem"}, absent: []string{"c.pem...c.pem"},
+		},
+		"TLS and plaintext on a port": closed(listener(`},{"Name":"m","Port":80,"Protocol":"http"`+certificate), "port 80 is not served", files),
+		"missing certificate":         closed(listener(certificate), `certificate "c" does not exist`),
+		"JWT policy":                  closed(listener(`,"Default":`+jwt), "JWT policies are not supported"),
+		"TCP conflict":                closed(`"Listeners":[{"Name":"l","Port":80,"Protocol":"tcp"}]`, "more than one tcp-route", tcpRoute("a"), tcpRoute("b")),
+	})
+}

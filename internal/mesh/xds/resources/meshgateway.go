@@ -1,0 +1,45 @@
+package resources
+
+import (
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+
+	"lictor/internal/mesh/proxystate"
+)
+
+// A meshGateway forwards TLS connections by SNI, to local services or to the gateways of other datacenters.
+type meshGateway struct{ *gateway }
+
+func (g meshGateway) build() {
+	state := &g.snap.MeshGateway
+	for _, s := range state.Services {
+		for _, subset := range s.Subsets {
+			c := g.subsetCluster(&s, subset.Name)
+			if policy := orZero(s.Resolver.LoadBalancer).Policy; policy != "ring_hash" && policy != "maglev" { // it cannot see requests
+				setLoadBalancer(c, s.Resolver.LoadBalancer)
+			}
+			g.addLimitedCluster(c, subset.Instances, subset.OnlyPassing)
+		}
+	}
+	for _, remote := range state.Remotes {
+		c := edsCluster(g.datacenterSNI(remote.Datacenter), connectTimeout(g.options.ConnectTimeoutMs))
+		c.UpstreamConnectionOptions = g.remoteKeepalive()
+		g.addLimitedCluster(c, remote, false)
+	}
+	for _, a := range g.bindAddresses() {
+		var chains []*listenerv3.FilterChain
+		for _, remote := range state.Remotes {
+			sni := g.datacenterSNI(remote.Datacenter)
+			chains = append(chains, filterChain(matchSNI("*."+sni), g.tcpProxy("mesh_gateway_remote."+a.name+"."+remote.Datacenter, sni)))
+		}
+		g.addSNIListener(a, corev3.TrafficDirection_UNSPECIFIED, "mesh_gateway_local", chains)
+	}
+}
+
+func (g meshGateway) addLimitedCluster(c *clusterv3.Cluster, instances proxystate.EndpointKey, onlyPassing bool) {
+	if limits := g.snap.MeshGateway.Limits; limits != nil {
+		c.CircuitBreakers = circuitBreakers(limits)
+	}
+	g.addTargetCluster(c, proxystate.Target{Instances: instances}, onlyPassing)
+}

@@ -1,0 +1,123 @@
+package resources
+
+import (
+	"fmt"
+	"strings"
+
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"lictor/catalog"
+	"lictor/internal/mesh/proxystate"
+)
+
+// A terminatingGateway terminates mutual TLS and enforces intentions on behalf of services outside the mesh.
+type terminatingGateway struct{ *gateway }
+
+// build gives every cluster of a service a filter chain. The listener's fallback would otherwise reach it without mutual TLS.
+func (g terminatingGateway) build() error {
+	var chains []*listenerv3.FilterChain
+	claimed := nameSet{}
+	for _, s := range g.snap.LinkedServices {
+		if g.unsupported(s.Central.Merge(catalog.Proxy{}).EnvoyExtensions) {
+			continue
+		}
+		for _, cluster := range claimed.claim(g.addClusters(&s)) {
+			if g.endpointsOnly {
+				break
+			}
+			filters, err := g.filters(&s, cluster)
+			if err != nil {
+				return fmt.Errorf("linked service %q: %w", s.Name, err)
+			}
+			chain := filterChain(matchSNI(cluster), filters...)
+			chain.TransportSocket = downstreamTLS(g.commonTLS(s.Leaf, g.incomingTLS()), true)
+			chains = append(chains, chain)
+		}
+	}
+	for _, a := range g.bindAddresses() {
+		g.addSNIListener(a, corev3.TrafficDirection_INBOUND, "terminating_gateway", chains)
+	}
+	g.addJWKSClusters()
+	return nil
+}
+
+// addClusters adds a cluster for each subset of a service, or each address of a destination, and returns their names.
+func (g terminatingGateway) addClusters(s *proxystate.LinkedService) (names []string) {
+	configure := func(c *clusterv3.Cluster) *clusterv3.Cluster {
+		names = append(names, c.Name)
+		c.TransportSocket, c.UpstreamConnectionOptions = originateTLS(s.Link), g.remoteKeepalive()
+		setLoadBalancer(c, s.Resolver.LoadBalancer)
+		if isHTTP2(linkedProtocol(s)) {
+			useHTTP2(c)
+		}
+		return c
+	}
+	for _, address := range s.Central.Destination.Addresses {
+		c := configure(edsCluster(g.destinationSNI(s.Name, address), connectTimeout(g.options.ConnectTimeoutMs)))
+		g.addCluster(c, []*endpointv3.LbEndpoint{endpointAt(socketAddress(address, s.Central.Destination.Port))})
+	}
+	if s.Link.ServiceKind == "destination" {
+		return names
+	}
+	for _, subset := range s.Subsets {
+		g.addTargetCluster(configure(g.subsetCluster(&s.GatewayService, subset.Name)), proxystate.Target{Instances: subset.Instances}, subset.OnlyPassing)
+	}
+	return names
+}
+
+func linkedProtocol(s *proxystate.LinkedService) string {
+	protocol, _ := s.Central.ProxyConfig["protocol"].(string)
+	return strings.ToLower(protocol)
+}
+
+func (g terminatingGateway) filters(s *proxystate.LinkedService, cluster string) ([]*listenerv3.Filter, error) {
+	protocol, statPrefix := linkedProtocol(s), "upstream."+qualifiedName(s.Name, g.snap.Datacenter)
+	if !isHTTP(protocol) {
+		rbac, err := g.policy(s.Intentions, false).NetworkFilter()
+		return []*listenerv3.Filter{rbac, g.tcpProxy(statPrefix, cluster)}, err
+	}
+	rbac, err := g.policy(s.Intentions, true).HTTPFilters()
+	if err != nil {
+		return nil, err
+	}
+	route := routeTo(cluster)
+	action := route.GetRoute()
+	action.HashPolicy, action.Timeout = hashPolicies(s.Resolver.LoadBalancer), optionalTimeout(s.Resolver.RequestTimeout)
+	if s.Link.AutoHostRewrite {
+		action.HostRewriteSpecifier = &routev3.RouteAction_AutoHostRewrite{AutoHostRewrite: wrapperspb.Bool(true)}
+	}
+	g.addRoutes(cluster, wildcardHost(cluster, route))
+	m := g.httpManager(statPrefix, protocol, rbac...)
+	useRDS(m, cluster)
+	g.forwardClientCert(m)
+	if orZero(orZero(g.snap.Mesh.HTTP).Incoming).RequestNormalization != nil {
+		g.normalizeRequests(m)
+	}
+	return []*listenerv3.Filter{managerFilter(m)}, nil
+}
+
+// originateTLS configures TLS to a linked service with files on the gateway's host. Without CAFile it returns nil.
+func originateTLS(link *catalog.GatewayService) *corev3.TransportSocket {
+	if link.CAFile == "" {
+		return nil
+	}
+	validation := &tlsv3.CertificateValidationContext{TrustedCa: fileSource(link.CAFile)}
+	if link.SNI != "" {
+		for _, kind := range []tlsv3.SubjectAltNameMatcher_SanType{
+			tlsv3.SubjectAltNameMatcher_DNS, tlsv3.SubjectAltNameMatcher_EMAIL, tlsv3.SubjectAltNameMatcher_IP_ADDRESS, tlsv3.SubjectAltNameMatcher_URI,
+		} {
+			validation.MatchTypedSubjectAltNames = append(validation.MatchTypedSubjectAltNames, &tlsv3.SubjectAltNameMatcher{SanType: kind, Matcher: exactMatcher(link.SNI)})
+		}
+	}
+	common := &tlsv3.CommonTlsContext{TlsParams: tlsParams(nil), ValidationContextType: &tlsv3.CommonTlsContext_ValidationContext{ValidationContext: validation}}
+	if link.CertFile != "" {
+		common.TlsCertificates = []*tlsv3.TlsCertificate{{CertificateChain: fileSource(link.CertFile), PrivateKey: fileSource(link.KeyFile)}}
+	}
+	return tlsSocket(&tlsv3.UpstreamTlsContext{CommonTlsContext: common, Sni: link.SNI})
+}
