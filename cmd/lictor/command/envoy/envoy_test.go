@@ -27,7 +27,7 @@ func fakeAgent(t *testing.T, config object) (url string, registered <-chan strin
 	mux := http.NewServeMux()
 	for path, response := range map[string]object{
 		"config/proxy-defaults/global": {"AccessLogs": object{"Enabled": true, "Type": "file", "Path": "/log"}},
-		"agent/self":                   {"xDS": object{"Ports": object{"Plaintext": 9502, "TLS": -1}}},
+		"agent/self":                   {"xDS": object{"Ports": object{"Plaintext": 9502, "TLS": 9503}}},
 		"agent/services":               {"web-proxy": proxy, "edge": edge, "a": object{"Kind": "mesh-gateway", "ID": "a"}, "b": object{"Kind": "mesh-gateway", "ID": "b"}},
 		"agent/service/web-proxy":      proxy,
 		"agent/service/edge":           edge,
@@ -108,6 +108,7 @@ func TestBootstrap(t *testing.T) {
 		"TLS on a socket":  {"-grpc-addr unix://a/b -grpc-ca-file ca.pem", nil, fields{trusted: certificate, clusters + "0" + endpoint + "pipe.path": "a/b"}},
 		"no central":       {"-no-central-config", object{"envoy_stats_flush_interval": "1s"}, fields{"stats_flush_interval": "<nil>"}},
 		"access logs":      {"", nil, fields{"admin.access_log.0.typed_config.path": "/log"}},
+		"TLS port":         {"-grpc-ca-file ca.pem", nil, fields{trusted: certificate, clusters + "0" + endpoint + "socket_address.port_value": "9503"}},
 		"unregistered":     {"-no-central-config -proxy-id later", nil, fields{"node.id": "later"}},
 		"sinks": {"", object{"envoy_statsd_url": "udp://${HOST_IP}:8125", "envoy_dogstatsd_url": "$SINK", "envoy_extra_stats_sinks_json": `{"name":"x"}`, "envoy_stats_flush_interval": "1m"}, fields{
 			"stats_sinks.0.typed_config.address.socket_address.address": "192.0.2.1", "stats_sinks.1.typed_config.address.pipe.path": "/run/statsd",

@@ -23,35 +23,35 @@ type xdsServer struct {
 type grpcFlags struct{ address, caFile, caPath string }
 
 func (g *grpcFlags) declare(fs *flag.FlagSet) {
-	fs.StringVar(&g.address, "grpc-addr", "", "Agent gRPC `address`: host:port, https://host:port or unix://PATH. Environment: CONSUL_GRPC_ADDR. Default: the agent's port on localhost, preferring TLS.")
+	fs.StringVar(&g.address, "grpc-addr", "", "Agent gRPC `address`: host:port, https://host:port or unix://PATH. Environment: CONSUL_GRPC_ADDR. Default: the agent's port on localhost, preferring TLS if a CA is set.")
 	fs.StringVar(&g.caFile, "grpc-ca-file", "", "CA certificate `file` for verifying the agent's gRPC port. Environment: CONSUL_GRPC_CACERT. Default: -ca-file.")
 	fs.StringVar(&g.caPath, "grpc-ca-path", "", "CA certificate `directory` for verifying the agent's gRPC port. Environment: CONSUL_GRPC_CAPATH. Default: -ca-path.")
 }
 
 func (g *grpcFlags) resolve(ctx context.Context, cn *cli.Connection, cl *client.Client) (server xdsServer, err error) {
 	env := cn.Console.Getenv
+	caFile, caPath := cmp.Or(g.caFile, env("CONSUL_GRPC_CACERT")), cmp.Or(g.caPath, env("CONSUL_GRPC_CAPATH"))
+	hasGRPCCA := caFile != "" || caPath != ""
+	if !hasGRPCCA {
+		caFile, caPath = cn.CA()
+	}
 	target := cmp.Or(g.address, env("CONSUL_GRPC_ADDR"))
 	if target == "" {
-		if target, err = discoverGRPC(ctx, cn.Console, cl); err != nil {
+		if target, err = discoverGRPC(ctx, cn.Console, cl, caFile != "" || caPath != ""); err != nil {
 			return server, err
 		}
 	}
-	caFile, caPath := cmp.Or(g.caFile, env("CONSUL_GRPC_CACERT")), cmp.Or(g.caPath, env("CONSUL_GRPC_CAPATH"))
-	hasCA := caFile != "" || caPath != ""
 	target, secure := strings.CutPrefix(target, "https://")
 	if socket, ok := strings.CutPrefix(target, "unix://"); ok && socket != "" {
-		server.address.socket, secure = socket, hasCA
+		server.address.socket, secure = socket, hasGRPCCA
 	} else if server.address, err = resolveAddress(ctx, strings.TrimPrefix(target, "http://")); err != nil {
 		return server, fmt.Errorf("invalid -grpc-addr: %w", err)
 	}
 	if !secure {
-		if hasCA {
+		if hasGRPCCA {
 			cn.Console.Warnf("Warning: Envoy will connect without TLS, because the gRPC address does not start with https://\n")
 		}
 		return server, nil
-	}
-	if !hasCA {
-		caFile, caPath = cn.CA()
 	}
 	if caFile == "" && caPath == "" {
 		return server, cli.Failf("TLS is enabled for xDS connections but no CA certificates are available. Set -grpc-ca-file or -grpc-ca-path")
@@ -60,7 +60,7 @@ func (g *grpcFlags) resolve(ctx context.Context, cn *cli.Connection, cl *client.
 	return server, err
 }
 
-func discoverGRPC(ctx context.Context, c *cli.Console, cl *client.Client) (string, error) {
+func discoverGRPC(ctx context.Context, c *cli.Console, cl *client.Client, preferTLS bool) (string, error) {
 	var self struct {
 		XDS struct{ Ports struct{ Plaintext, TLS int } }
 	}
@@ -70,7 +70,7 @@ func discoverGRPC(ctx context.Context, c *cli.Console, cl *client.Client) (strin
 		return "localhost:8502", nil
 	}
 	switch ports := self.XDS.Ports; {
-	case ports.TLS > 0:
+	case ports.TLS > 0 && (preferTLS || ports.Plaintext <= 0):
 		return fmt.Sprintf("https://localhost:%d", ports.TLS), nil
 	case ports.Plaintext > 0:
 		return fmt.Sprintf("localhost:%d", ports.Plaintext), nil
