@@ -16,7 +16,7 @@ func (a *Agent) newXDS() *xds.Server {
 		Views: a.views, Caller: a.caller, Log: log, Leaf: a.http.Leaves.Leaf,
 		Local: func(id string) (proxystate.Registration, <-chan struct{}) {
 			service, secret, changed := a.local.Registration(id)
-			return proxystate.Registration{Service: service, Token: secret, ExposedChecks: a.local.ExposedChecks(id)}, changed
+			return proxystate.Registration{Service: service, Token: secret, ExposedChecks: a.local.ExposedChecks(id), NodeAddress: a.local.Node.Address}, changed
 		},
 		DefaultToken: func() string { return a.Tokens.Get(token.Default) },
 		DNSDomains:   []string{a.Cfg.DNS.Domain, a.Cfg.DNS.AltDomain},

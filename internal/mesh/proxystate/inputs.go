@@ -31,7 +31,7 @@ func (b *builder) common(reg Registration) bool {
 	}
 	merged := *reg.Service
 	merged.Proxy = b.Central.Merge(merged.Proxy)
-	b.Service, b.ExposedChecks = &merged, reg.ExposedChecks
+	b.Service, b.ExposedChecks, b.NodeAddress = &merged, reg.ExposedChecks, reg.NodeAddress
 	return true
 }
 

@@ -20,6 +20,7 @@ type Registration struct {
 	Service       *catalog.Instance // nil if it is not registered
 	Token         string            // reads the proxy's configuration
 	ExposedChecks []catalog.ExposePath
+	NodeAddress   string
 }
 
 // Options holds the dependencies of a Manager.
@@ -154,7 +155,7 @@ func (b *builder) registration() Registration {
 		if node == nil {
 			return Registration{}
 		}
-		return Registration{Service: node.Services[id.ID], Token: id.Token}
+		return Registration{Service: node.Services[id.ID], Token: id.Token, NodeAddress: node.Node.Address}
 	}
 	reg := read[Registration](b, sourceKey{name: "registration", args: id.ID}, func(ctx context.Context, publish func(any)) error {
 		for {
