@@ -16,13 +16,13 @@ func TestListFilters(t *testing.T) {
 	s.mustWrite(t, webHTTP, `{"Kind":"mesh"}`, entryJSON(ServiceIntentions, `"Sources":[{"Name":"a","Action":"deny"}]`),
 		`{"Kind":"service-defaults","Name":"db","Meta":{"a":"b"},"Destination":{"Addresses":["db.test"],"Port":1}}`)
 	cases := map[List]string{
-		{ServiceDefaults, "Protocol == http and Name == web"}: "web",
-		{ServiceDefaults, "Destination.Port == 1"}:            "db",
-		{ServiceIntentions, "Sources.Action == deny"}:         "web",
-		{"", "Meta.a == b or Name == mesh"}:                   "mesh db",
+		{Kind: ServiceDefaults, Filter: "Protocol == http and Name == web"}: "web",
+		{Kind: ServiceDefaults, Filter: "Destination.Port == 1"}:            "db",
+		{Kind: ServiceIntentions, Filter: "Sources.Action == deny"}:         "web",
+		{Kind: "", Filter: "Meta.a == b or Name == mesh"}:                   "mesh db",
 	}
 	for kind := range kinds {
-		cases[List{kind, "Name == none and Meta.a == b"}] = ""
+		cases[List{Kind: kind, Filter: "Name == none and Meta.a == b"}] = ""
 	}
 	for q, want := range cases {
 		l, _, err := s.List(s.Log.DB().Read(), acl.AllowAll(), &q)
@@ -34,7 +34,7 @@ func TestListFilters(t *testing.T) {
 			t.Errorf("%v: got %q, %v, want %q", q, got, err, want)
 		}
 	}
-	if _, _, err := s.List(s.Log.DB().Read(), acl.AllowAll(), &List{ServiceRouter, "Protocol == http"}); err == nil {
+	if _, _, err := s.List(s.Log.DB().Read(), acl.AllowAll(), &List{Kind: ServiceRouter, Filter: "Protocol == http"}); err == nil {
 		t.Error("a selector of another kind was accepted")
 	}
 }
