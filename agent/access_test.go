@@ -27,6 +27,7 @@ import (
 	"lictor/internal/mesh/discoverychain"
 	"lictor/internal/mesh/serviceconfig"
 	"lictor/internal/mesh/topology"
+	"lictor/internal/peering"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
@@ -179,6 +180,9 @@ func visits(session, query string) map[string]struct{ path, body string } {
 		"GET /v1/health/ingress/":                  {"secret-service", ""},
 		"GET /v1/health/service/":                  {"secret-service", ""},
 		"GET /v1/kv/":                              {"secret/key", ""},
+		"POST /v1/peering/token":                   {"", `{"PeerName": "far"}`},
+		"POST /v1/peering/establish":               {"", `{"PeerName": "far", "PeeringToken": "e30="}`},
+		"GET /v1/internal/ui/exported-services":    {"?peer=far", ""},
 		"GET /v1/watch":                            {"?key=secret/key&nodes", ""},
 		"PUT /v1/kv-history/rollback/":             {"secret/key?revision=1&cas=0", ""},
 		"PUT /v1/kv/":                              {"secret/key", "changed"},
@@ -414,7 +418,20 @@ func TestEveryMethodAsks(t *testing.T) {
 	add(query(configentry.GetQuery, configentry.Get{Kind: configentry.ServiceDefaults, Name: "secret-service"}))
 	add(query(configentry.ListQuery, configentry.List{}))
 	add(query(configentry.ExportedQuery, configentry.Exported{}))
-	add(query(configentry.PeeringsQuery, struct{}{}))
+	importSecretService(t, s.server.Raft)
+	add(query(peering.ListQuery, struct{}{}))
+	add(query(peering.ExportedQuery, "far"))
+	add(method(peering.TokenMethod, peering.Request{PeerName: "far"}))
+	add(method(peering.EstablishMethod, peering.Request{PeerName: "far"}))
+	add(method(peering.DeleteMethod, "far"))
+	add(query(catalog.PeerQuery(catalog.NodesQuery), catalog.Nodes{Peer: "far"}))
+	add(query(catalog.PeerQuery(catalog.NodeQuery), catalog.OnNode{Node: "secret-far", Peer: "far"}))
+	add(query(catalog.PeerQuery(catalog.NodeServicesQuery), catalog.OnNode{Node: "secret-far", Peer: "far"}))
+	add(query(catalog.PeerQuery(catalog.ServicesQuery), catalog.Services{Peer: "far"}))
+	add(query(catalog.PeerQuery(catalog.NodeChecksQuery), catalog.NodeChecks{Node: "secret-far", Peer: "far"}))
+	add(query(catalog.PeerQuery(catalog.ServiceChecksQuery), catalog.ServiceChecks{Service: "secret-far", Peer: "far"}))
+	add(query(catalog.PeerQuery(catalog.ChecksInStateQuery), catalog.ChecksInState{State: "any", Peer: "far"}))
+	add(query(catalog.PeerQuery(summary.NodesQuery), summary.NodesRequest{Peer: "far"}))
 	add(method(configentry.ChangeIntentionMethod, configentry.ChangeIntention{Verb: configentry.UpsertIntention, Destination: "secret-service", Source: `{"Name": "x", "Action": "allow"}`}))
 	add(query(configentry.ListIntentionsQuery, configentry.ListIntentions{}))
 	add(query(configentry.OneIntentionQuery, configentry.OneIntention{Source: "secret-caller", Destination: "secret-service"}))

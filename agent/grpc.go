@@ -63,6 +63,9 @@ func (a *Agent) startGRPC() error {
 	c := grpcserver.Config{KeepaliveInterval: a.Cfg.Raft.Performance.KeepaliveInterval, KeepaliveTimeout: a.Cfg.Raft.Performance.KeepaliveTimeout,
 		Log: a.Log.With(logging.Module, "agent.grpc")}
 	plain := grpcserver.New(c)
+	if a.server != nil {
+		c.Handoff = a.server.PeeringHandoff()
+	}
 	c.TLS = a.transport.certs.Incoming(tlsconfig.GRPC)
 	secure := grpcserver.New(c)
 

@@ -148,7 +148,7 @@ var (
 
 // Tables lists the package's tables.
 func Tables() []state.AnyTable {
-	return []state.AnyTable{nodes, instances, checks, virtuals, spares}
+	return []state.AnyTable{nodes, instances, checks, virtuals, spares, peerEntries}
 }
 
 // optional is the key of a name that may be empty; those rows are not in the index.

@@ -11,6 +11,9 @@ func (c *Check) key() string { return fold(c.Node, c.CheckID) }
 // NodeChecks defines NodeChecksQuery. A node has few checks, so each change rescans them.
 func (s *Service) NodeChecks() ListQuery[NodeChecks, *Check] {
 	return listQuery((*Check).key, func(q *NodeChecks) (*list.Source[*Check], error) {
+		if q.Peer != "" {
+			return peerChecks{peer: q.Peer, node: q.Node}.source(q.Filter)
+		}
 		filter, err := NewFilter[*Check](q.Filter)
 		return &list.Source[*Check]{
 			Scan: func(tx *state.Tx, _ list.Span, yield list.Yield[*Check]) {
@@ -42,6 +45,9 @@ func nodeName(tx *state.Tx, nameOrID string) string {
 // ServiceChecks defines ServiceChecksQuery.
 func (s *Service) ServiceChecks() ListQuery[ServiceChecks, *Check] {
 	return listQuery((*Check).key, func(q *ServiceChecks) (*list.Source[*Check], error) {
+		if q.Peer != "" {
+			return peerChecks{peer: q.Peer, service: q.Service, meta: q.NodeMeta}.source(q.Filter)
+		}
 		index := func(tx *state.Tx) uint64 { return changed(tx, serviceChecksIndex, q.Service, checks.Name()) }
 		return s.checkSource(checkGroup{"service", fold(q.Service), index}, q.NodeMeta, q.Filter, q.Near)
 	})
@@ -50,6 +56,9 @@ func (s *Service) ServiceChecks() ListQuery[ServiceChecks, *Check] {
 // ChecksInState defines ChecksInStateQuery.
 func (s *Service) ChecksInState() ListQuery[ChecksInState, *Check] {
 	return listQuery((*Check).key, func(q *ChecksInState) (*list.Source[*Check], error) {
+		if q.Peer != "" {
+			return peerChecks{peer: q.Peer, status: q.State, meta: q.NodeMeta}.source(q.Filter)
+		}
 		group := checkGroup{"status", fold(q.State), func(tx *state.Tx) uint64 { return changed(tx, statusIndex, q.State, checks.Name()) }}
 		if q.State == AnyState {
 			group = checkGroup{"id", "", func(tx *state.Tx) uint64 { return tx.Changed(checks.Name()) }}

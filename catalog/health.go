@@ -30,6 +30,9 @@ func (s *Service) Instances(tx *state.Tx, az acl.Authorizer, q *ServiceHealth) (
 func (s *Service) openHealth(q *ServiceHealth) (*list.Source[*Entry], error) {
 	filter, err := NewFilter[*Entry](q.Filter)
 	found := &selection{catalog: s, service: q.Service, imported: q.Imported, tags: q.Tags.Items(), meta: q.NodeMeta, merge: q.MergeCentralConfig, connect: q.Connect, ingress: q.Ingress}
+	if q.Peer != "" {
+		return peerHealth(q, found, filter), err
+	}
 	return nearest(s, q.Near, func(e *Entry) string { return e.Node.Node }, &list.Source[*Entry]{
 		Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*Entry]) {
 			found.scan(tx, span, func(key string, n *Node, i *Instance) {

@@ -15,7 +15,7 @@ import (
 // of other clusters are left out.
 func Import(tx *state.Tx, f consulsnap.Fields) error {
 	if f.String("PeerName") != "" {
-		return fmt.Errorf("%w node %q of peer %q with its services and checks: cluster peering is not supported",
+		return fmt.Errorf("%w node %q of peer %q with its services and checks: Consul's peerings cannot be imported",
 			consulsnap.ErrNotSupported, f.String("Node"), f.String("PeerName"))
 	}
 	name := f.String("Node")
@@ -92,7 +92,7 @@ func ImportVirtual(tx *state.Tx, f consulsnap.Fields) error {
 		return err
 	}
 	if of.String("Peer") != "" {
-		return fmt.Errorf("%w virtual IP of service %q of peer %q: cluster peering is not supported",
+		return fmt.Errorf("%w virtual IP of service %q of peer %q: Consul's peerings cannot be imported",
 			consulsnap.ErrNotSupported, of.Struct("ServiceName").String("Name"), of.String("Peer"))
 	}
 	v := &Virtual{Service: of.Struct("ServiceName").String("Name"), Number: number}

@@ -17,6 +17,9 @@ func (n *Node) key() string { return fold(n.Node) }
 func (s *Service) Nodes() ListQuery[Nodes, *Node] {
 	return listQuery((*Node).key, func(q *Nodes) (*list.Source[*Node], error) {
 		filter, err := NewFilter[*Node](q.Filter)
+		if q.Peer != "" {
+			return peerNodeList(q, filter), err
+		}
 		return nearest(s, q.Near, func(n *Node) string { return n.Node }, &list.Source[*Node]{
 			Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*Node]) {
 				for n := range nodes.Prefix(tx, "id", span.Prefix) {
@@ -59,6 +62,9 @@ func (s *Service) NodeServices(tx *state.Tx, az acl.Authorizer, q *OnNode) (*Nod
 	filter, err := NewFilter[*Instance](q.Filter)
 	if err != nil {
 		return nil, 0, err
+	}
+	if q.Peer != "" {
+		return peerNodeServices(tx, az, q, filter)
 	}
 	answer := &NodeServiceList{}
 	n := FindNode(tx.Unwatched(), q.Node)
@@ -110,6 +116,9 @@ func (s *Service) ServiceNodes() ListQuery[ServiceNodes, *ServiceNode] {
 	return listQuery(key, func(q *ServiceNodes) (*list.Source[*ServiceNode], error) {
 		filter, err := NewFilter[*ServiceNode](q.Filter)
 		found := &selection{catalog: s, service: q.Service, imported: q.Imported, tags: q.Tags.Items(), meta: q.NodeMeta, merge: q.MergeCentralConfig, connect: q.Connect}
+		if q.Peer != "" {
+			return peerServiceNodes(q.Peer, found, filter), err
+		}
 		return nearest(s, q.Near, func(row *ServiceNode) string { return row.Node }, &list.Source[*ServiceNode]{
 			Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*ServiceNode]) {
 				found.scan(tx, span, func(key string, n *Node, i *Instance) {

@@ -34,6 +34,8 @@ type Nodes struct {
 	NodeMeta Pairs
 	Filter   string
 	Near     string
+
+	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
 }
 
 // OnNode asks for a node, by name or identifier, with its services. The answer to NodeQuery is nil if there is no such
@@ -44,6 +46,8 @@ type OnNode struct {
 
 	KeepNilTags        bool `msg:"KeepNilTags,omitempty"`        // do not turn nil tags into an empty list
 	MergeCentralConfig bool `msg:"MergeCentralConfig,omitempty"` // see CentralConfig
+
+	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
 }
 
 // NodeServices is a node with its services by their identifiers.
@@ -70,6 +74,8 @@ func (n *NodeServiceList) FilteredByACLs() bool { return n.Filtered }
 type Services struct {
 	NodeMeta Pairs
 	Filter   string // of instances, as ServiceNode
+
+	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
 }
 
 // ServiceTags are the tags that a service's instances have, each once and sorted, by the service's name.
@@ -97,6 +103,8 @@ type ServiceNodes struct {
 	Imported bool
 
 	MergeCentralConfig bool `msg:"MergeCentralConfig,omitempty"` // see CentralConfig
+
+	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
 }
 
 // GatewayServices asks for the services that a gateway stands before.
@@ -132,6 +140,8 @@ type ServiceHealth struct {
 
 	MergeCentralConfig bool `msg:"MergeCentralConfig,omitempty"` // see CentralConfig
 	FilterDenied       bool `msg:"FilterDenied,omitempty"`       // without service:read, a connect query is empty instead of refused
+
+	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
 }
 
 // An Entry is an instance with its node and all checks that tell its health: the node's own, then those of the instance.
@@ -147,6 +157,8 @@ type NodeChecks struct {
 	Filter string
 
 	KeepNilTags bool `msg:"KeepNilTags,omitempty"` // as in OnNode
+
+	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
 }
 
 // ServiceChecks asks for the checks of a service's instances, on nodes that have the metadata.
@@ -155,6 +167,8 @@ type ServiceChecks struct {
 	NodeMeta Pairs
 	Filter   string
 	Near     string
+
+	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
 }
 
 // ChecksInState asks for all checks in a state, or in AnyState, on nodes that have the metadata.
@@ -163,6 +177,8 @@ type ChecksInState struct {
 	NodeMeta Pairs
 	Filter   string
 	Near     string
+
+	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
 }
 
 // AnyState stands for all states of checks.

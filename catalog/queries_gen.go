@@ -61,19 +61,37 @@ func (z AtAddress) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *ChecksInState) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 4
-	// string "State"
-	o = append(o, 0x84, 0xa5, 0x53, 0x74, 0x61, 0x74, 0x65)
-	o = msgp.AppendString(o, z.State)
-	// string "NodeMeta"
-	o = append(o, 0xa8, 0x4e, 0x6f, 0x64, 0x65, 0x4d, 0x65, 0x74, 0x61)
-	o = msgp.AppendString(o, textOfPairs(z.NodeMeta))
-	// string "Filter"
-	o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Filter)
-	// string "Near"
-	o = append(o, 0xa4, 0x4e, 0x65, 0x61, 0x72)
-	o = msgp.AppendString(o, z.Near)
+	// check for omitted fields
+	zb0001Len := uint32(5)
+	var zb0001Mask uint8 /* 5 bits */
+	_ = zb0001Mask
+	if z.Peer == "" {
+		zb0001Len--
+		zb0001Mask |= 0x10
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "State"
+		o = append(o, 0xa5, 0x53, 0x74, 0x61, 0x74, 0x65)
+		o = msgp.AppendString(o, z.State)
+		// string "NodeMeta"
+		o = append(o, 0xa8, 0x4e, 0x6f, 0x64, 0x65, 0x4d, 0x65, 0x74, 0x61)
+		o = msgp.AppendString(o, textOfPairs(z.NodeMeta))
+		// string "Filter"
+		o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Filter)
+		// string "Near"
+		o = append(o, 0xa4, 0x4e, 0x65, 0x61, 0x72)
+		o = msgp.AppendString(o, z.Near)
+		if (zb0001Mask & 0x10) == 0 { // if not omitted
+			// string "Peer"
+			o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
+			o = msgp.AppendString(o, z.Peer)
+		}
+	}
 	return
 }
 
@@ -123,6 +141,12 @@ func (z *ChecksInState) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Near")
 				return
 			}
+		case "Peer":
+			z.Peer, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Peer")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -137,7 +161,7 @@ func (z *ChecksInState) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *ChecksInState) Msgsize() (s int) {
-	s = 1 + 6 + msgp.StringPrefixSize + len(z.State) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near)
+	s = 1 + 6 + msgp.StringPrefixSize + len(z.State) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 5 + msgp.StringPrefixSize + len(z.Peer)
 	return
 }
 
@@ -861,15 +885,19 @@ func (z List) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z NodeChecks) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *NodeChecks) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(3)
-	var zb0001Mask uint8 /* 3 bits */
+	zb0001Len := uint32(4)
+	var zb0001Mask uint8 /* 4 bits */
 	_ = zb0001Mask
 	if z.KeepNilTags == false {
 		zb0001Len--
 		zb0001Mask |= 0x4
+	}
+	if z.Peer == "" {
+		zb0001Len--
+		zb0001Mask |= 0x8
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -886,6 +914,11 @@ func (z NodeChecks) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "KeepNilTags"
 			o = append(o, 0xab, 0x4b, 0x65, 0x65, 0x70, 0x4e, 0x69, 0x6c, 0x54, 0x61, 0x67, 0x73)
 			o = msgp.AppendBool(o, z.KeepNilTags)
+		}
+		if (zb0001Mask & 0x8) == 0 { // if not omitted
+			// string "Peer"
+			o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
+			o = msgp.AppendString(o, z.Peer)
 		}
 	}
 	return
@@ -927,6 +960,12 @@ func (z *NodeChecks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "KeepNilTags")
 				return
 			}
+		case "Peer":
+			z.Peer, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Peer")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -940,8 +979,8 @@ func (z *NodeChecks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z NodeChecks) Msgsize() (s int) {
-	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 7 + msgp.StringPrefixSize + len(z.Filter) + 12 + msgp.BoolSize
+func (z *NodeChecks) Msgsize() (s int) {
+	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 7 + msgp.StringPrefixSize + len(z.Filter) + 12 + msgp.BoolSize + 5 + msgp.StringPrefixSize + len(z.Peer)
 	return
 }
 
@@ -1254,18 +1293,36 @@ func (z *NodeServices) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z Nodes) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *Nodes) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 3
-	// string "NodeMeta"
-	o = append(o, 0x83, 0xa8, 0x4e, 0x6f, 0x64, 0x65, 0x4d, 0x65, 0x74, 0x61)
-	o = msgp.AppendString(o, textOfPairs(z.NodeMeta))
-	// string "Filter"
-	o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Filter)
-	// string "Near"
-	o = append(o, 0xa4, 0x4e, 0x65, 0x61, 0x72)
-	o = msgp.AppendString(o, z.Near)
+	// check for omitted fields
+	zb0001Len := uint32(4)
+	var zb0001Mask uint8 /* 4 bits */
+	_ = zb0001Mask
+	if z.Peer == "" {
+		zb0001Len--
+		zb0001Mask |= 0x8
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "NodeMeta"
+		o = append(o, 0xa8, 0x4e, 0x6f, 0x64, 0x65, 0x4d, 0x65, 0x74, 0x61)
+		o = msgp.AppendString(o, textOfPairs(z.NodeMeta))
+		// string "Filter"
+		o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Filter)
+		// string "Near"
+		o = append(o, 0xa4, 0x4e, 0x65, 0x61, 0x72)
+		o = msgp.AppendString(o, z.Near)
+		if (zb0001Mask & 0x8) == 0 { // if not omitted
+			// string "Peer"
+			o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
+			o = msgp.AppendString(o, z.Peer)
+		}
+	}
 	return
 }
 
@@ -1309,6 +1366,12 @@ func (z *Nodes) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Near")
 				return
 			}
+		case "Peer":
+			z.Peer, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Peer")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -1322,8 +1385,8 @@ func (z *Nodes) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z Nodes) Msgsize() (s int) {
-	s = 1 + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near)
+func (z *Nodes) Msgsize() (s int) {
+	s = 1 + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 5 + msgp.StringPrefixSize + len(z.Peer)
 	return
 }
 
@@ -1331,8 +1394,8 @@ func (z Nodes) Msgsize() (s int) {
 func (z *OnNode) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(4)
-	var zb0001Mask uint8 /* 4 bits */
+	zb0001Len := uint32(5)
+	var zb0001Mask uint8 /* 5 bits */
 	_ = zb0001Mask
 	if z.KeepNilTags == false {
 		zb0001Len--
@@ -1341,6 +1404,10 @@ func (z *OnNode) MarshalMsg(b []byte) (o []byte, err error) {
 	if z.MergeCentralConfig == false {
 		zb0001Len--
 		zb0001Mask |= 0x8
+	}
+	if z.Peer == "" {
+		zb0001Len--
+		zb0001Mask |= 0x10
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -1362,6 +1429,11 @@ func (z *OnNode) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "MergeCentralConfig"
 			o = append(o, 0xb2, 0x4d, 0x65, 0x72, 0x67, 0x65, 0x43, 0x65, 0x6e, 0x74, 0x72, 0x61, 0x6c, 0x43, 0x6f, 0x6e, 0x66, 0x69, 0x67)
 			o = msgp.AppendBool(o, z.MergeCentralConfig)
+		}
+		if (zb0001Mask & 0x10) == 0 { // if not omitted
+			// string "Peer"
+			o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
+			o = msgp.AppendString(o, z.Peer)
 		}
 	}
 	return
@@ -1409,6 +1481,12 @@ func (z *OnNode) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "MergeCentralConfig")
 				return
 			}
+		case "Peer":
+			z.Peer, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Peer")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -1423,7 +1501,7 @@ func (z *OnNode) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *OnNode) Msgsize() (s int) {
-	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 7 + msgp.StringPrefixSize + len(z.Filter) + 12 + msgp.BoolSize + 19 + msgp.BoolSize
+	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 7 + msgp.StringPrefixSize + len(z.Filter) + 12 + msgp.BoolSize + 19 + msgp.BoolSize + 5 + msgp.StringPrefixSize + len(z.Peer)
 	return
 }
 
@@ -1458,19 +1536,37 @@ func (z Pairs) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *ServiceChecks) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 4
-	// string "Service"
-	o = append(o, 0x84, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
-	o = msgp.AppendString(o, z.Service)
-	// string "NodeMeta"
-	o = append(o, 0xa8, 0x4e, 0x6f, 0x64, 0x65, 0x4d, 0x65, 0x74, 0x61)
-	o = msgp.AppendString(o, textOfPairs(z.NodeMeta))
-	// string "Filter"
-	o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Filter)
-	// string "Near"
-	o = append(o, 0xa4, 0x4e, 0x65, 0x61, 0x72)
-	o = msgp.AppendString(o, z.Near)
+	// check for omitted fields
+	zb0001Len := uint32(5)
+	var zb0001Mask uint8 /* 5 bits */
+	_ = zb0001Mask
+	if z.Peer == "" {
+		zb0001Len--
+		zb0001Mask |= 0x10
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Service"
+		o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
+		o = msgp.AppendString(o, z.Service)
+		// string "NodeMeta"
+		o = append(o, 0xa8, 0x4e, 0x6f, 0x64, 0x65, 0x4d, 0x65, 0x74, 0x61)
+		o = msgp.AppendString(o, textOfPairs(z.NodeMeta))
+		// string "Filter"
+		o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Filter)
+		// string "Near"
+		o = append(o, 0xa4, 0x4e, 0x65, 0x61, 0x72)
+		o = msgp.AppendString(o, z.Near)
+		if (zb0001Mask & 0x10) == 0 { // if not omitted
+			// string "Peer"
+			o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
+			o = msgp.AppendString(o, z.Peer)
+		}
+	}
 	return
 }
 
@@ -1520,6 +1616,12 @@ func (z *ServiceChecks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Near")
 				return
 			}
+		case "Peer":
+			z.Peer, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Peer")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -1534,7 +1636,7 @@ func (z *ServiceChecks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *ServiceChecks) Msgsize() (s int) {
-	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near)
+	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 5 + msgp.StringPrefixSize + len(z.Peer)
 	return
 }
 
@@ -1542,8 +1644,8 @@ func (z *ServiceChecks) Msgsize() (s int) {
 func (z *ServiceHealth) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(11)
-	var zb0001Mask uint16 /* 11 bits */
+	zb0001Len := uint32(12)
+	var zb0001Mask uint16 /* 12 bits */
 	_ = zb0001Mask
 	if z.MergeCentralConfig == false {
 		zb0001Len--
@@ -1552,6 +1654,10 @@ func (z *ServiceHealth) MarshalMsg(b []byte) (o []byte, err error) {
 	if z.FilterDenied == false {
 		zb0001Len--
 		zb0001Mask |= 0x400
+	}
+	if z.Peer == "" {
+		zb0001Len--
+		zb0001Mask |= 0x800
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -1594,6 +1700,11 @@ func (z *ServiceHealth) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "FilterDenied"
 			o = append(o, 0xac, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72, 0x44, 0x65, 0x6e, 0x69, 0x65, 0x64)
 			o = msgp.AppendBool(o, z.FilterDenied)
+		}
+		if (zb0001Mask & 0x800) == 0 { // if not omitted
+			// string "Peer"
+			o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
+			o = msgp.AppendString(o, z.Peer)
 		}
 	}
 	return
@@ -1691,6 +1802,12 @@ func (z *ServiceHealth) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "FilterDenied")
 				return
 			}
+		case "Peer":
+			z.Peer, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Peer")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -1705,7 +1822,7 @@ func (z *ServiceHealth) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *ServiceHealth) Msgsize() (s int) {
-	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 5 + msgp.StringPrefixSize + len(string(z.Tags)) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 8 + msgp.BoolSize + 8 + msgp.BoolSize + 8 + msgp.BoolSize + 9 + msgp.BoolSize + 19 + msgp.BoolSize + 13 + msgp.BoolSize
+	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 5 + msgp.StringPrefixSize + len(string(z.Tags)) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 8 + msgp.BoolSize + 8 + msgp.BoolSize + 8 + msgp.BoolSize + 9 + msgp.BoolSize + 19 + msgp.BoolSize + 13 + msgp.BoolSize + 5 + msgp.StringPrefixSize + len(z.Peer)
 	return
 }
 
@@ -1713,12 +1830,16 @@ func (z *ServiceHealth) Msgsize() (s int) {
 func (z *ServiceNodes) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(8)
-	var zb0001Mask uint8 /* 8 bits */
+	zb0001Len := uint32(9)
+	var zb0001Mask uint16 /* 9 bits */
 	_ = zb0001Mask
 	if z.MergeCentralConfig == false {
 		zb0001Len--
 		zb0001Mask |= 0x80
+	}
+	if z.Peer == "" {
+		zb0001Len--
+		zb0001Mask |= 0x100
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -1750,6 +1871,11 @@ func (z *ServiceNodes) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "MergeCentralConfig"
 			o = append(o, 0xb2, 0x4d, 0x65, 0x72, 0x67, 0x65, 0x43, 0x65, 0x6e, 0x74, 0x72, 0x61, 0x6c, 0x43, 0x6f, 0x6e, 0x66, 0x69, 0x67)
 			o = msgp.AppendBool(o, z.MergeCentralConfig)
+		}
+		if (zb0001Mask & 0x100) == 0 { // if not omitted
+			// string "Peer"
+			o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
+			o = msgp.AppendString(o, z.Peer)
 		}
 	}
 	return
@@ -1829,6 +1955,12 @@ func (z *ServiceNodes) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "MergeCentralConfig")
 				return
 			}
+		case "Peer":
+			z.Peer, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Peer")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -1843,7 +1975,7 @@ func (z *ServiceNodes) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *ServiceNodes) Msgsize() (s int) {
-	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 5 + msgp.StringPrefixSize + len(string(z.Tags)) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 8 + msgp.BoolSize + 9 + msgp.BoolSize + 19 + msgp.BoolSize
+	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 5 + msgp.StringPrefixSize + len(string(z.Tags)) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 8 + msgp.BoolSize + 9 + msgp.BoolSize + 19 + msgp.BoolSize + 5 + msgp.StringPrefixSize + len(z.Peer)
 	return
 }
 
@@ -1915,13 +2047,31 @@ func (z *ServiceTags) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z Services) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 2
-	// string "NodeMeta"
-	o = append(o, 0x82, 0xa8, 0x4e, 0x6f, 0x64, 0x65, 0x4d, 0x65, 0x74, 0x61)
-	o = msgp.AppendString(o, textOfPairs(z.NodeMeta))
-	// string "Filter"
-	o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Filter)
+	// check for omitted fields
+	zb0001Len := uint32(3)
+	var zb0001Mask uint8 /* 3 bits */
+	_ = zb0001Mask
+	if z.Peer == "" {
+		zb0001Len--
+		zb0001Mask |= 0x4
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "NodeMeta"
+		o = append(o, 0xa8, 0x4e, 0x6f, 0x64, 0x65, 0x4d, 0x65, 0x74, 0x61)
+		o = msgp.AppendString(o, textOfPairs(z.NodeMeta))
+		// string "Filter"
+		o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Filter)
+		if (zb0001Mask & 0x4) == 0 { // if not omitted
+			// string "Peer"
+			o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
+			o = msgp.AppendString(o, z.Peer)
+		}
+	}
 	return
 }
 
@@ -1959,6 +2109,12 @@ func (z *Services) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Filter")
 				return
 			}
+		case "Peer":
+			z.Peer, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Peer")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -1973,7 +2129,7 @@ func (z *Services) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z Services) Msgsize() (s int) {
-	s = 1 + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter)
+	s = 1 + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Peer)
 	return
 }
 

@@ -80,5 +80,8 @@ func storedEntries(tx *state.Tx, index, name string) (entries []*Entry) {
 
 // Readable reports whether a token may read both the node and the service.
 func (e *Entry) Readable(az acl.Authorizer) bool {
+	if e.Node.PeerName != "" {
+		return PeersReadable(az)
+	}
 	return az.Allow(acl.Node, e.Node.Node, acl.Read) && az.Allow(acl.Service, e.Service.Service, acl.Read)
 }

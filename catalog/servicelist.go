@@ -58,6 +58,9 @@ func splitServices(all ServiceTags) (rows []*TaggedService, filtered bool) {
 
 func openServices(q *Services) (*list.Source[*TaggedService], error) {
 	filter, err := NewFilter[*ServiceNode](q.Filter)
+	if q.Peer != "" {
+		return peerServiceList(q, filter), err
+	}
 	byInstance, tables := filter != nil || !q.NodeMeta.empty(), []string{instances.Name()}
 	if byInstance {
 		tables = append(tables, nodes.Name())

@@ -241,3 +241,6 @@ func (s several) Error() string {
 	}
 	return head + "\n\t* " + strings.Join(s, "\n\t* ") + "\n\n"
 }
+
+// ValidateMeta checks metadata against the limits for nodes and services.
+func ValidateMeta(meta map[string]string) error { return validateMeta("", meta) }

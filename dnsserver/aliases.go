@@ -39,7 +39,7 @@ func (t *task) chase(target string, qtype uint16) *reply {
 	next.owner, next.qtype, next.reply = target, qtype, &reply{}
 	next.chain = append(slices.Clip(t.chain), strings.ToLower(t.owner))
 	next.name = parse(target, t.domains)
-	next.place.Datacenter = ""
+	next.place.Datacenter, next.place.Peer = "", ""
 	switch {
 	case len(next.chain) > maxChase, slices.Contains(next.chain, strings.ToLower(target)):
 	case next.name.form != outside:

@@ -27,6 +27,7 @@ type Lookup interface {
 type Place struct {
 	Token      string
 	Datacenter string // "" is our own
+	Peer       string // for nodes and services imported from a cluster peer
 	AllowStale bool
 	MaxStale   time.Duration
 }

@@ -88,8 +88,9 @@ func (t *task) run() {
 // lookup answers by what kind of thing the name is.
 func (t *task) lookup() {
 	n := &t.name
-	if n.peer != "" && n.form != virtualForm {
-		t.missing() // there are no peers
+	t.place.Peer = n.peer
+	if n.peer != "" && n.form != virtualForm && (n.datacenter != "" || n.form == queryForm) {
+		t.missing()
 		return
 	}
 	switch n.form {

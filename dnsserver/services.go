@@ -90,6 +90,9 @@ func (l *instances) addTarget(i *Instance) {
 	e := l.instanceEndpoint(i)
 	dc := cmp.Or(i.Node.Datacenter, l.datacenter())
 	node := nodeName(i.Node.Node, dc, l.name.domain)
+	if i.Node.PeerName != "" {
+		node, dc = nodeName(i.Node.Node, i.Node.PeerName+".peer", l.name.domain), l.Datacenter
+	}
 	target := e.host
 	switch {
 	case e.host != "":
@@ -133,7 +136,7 @@ func weight(i *Instance) uint16 {
 // virtual answers with the address that stands for a service in the mesh, whatever the type.
 func (t *task) virtual() {
 	if t.name.peer != "" {
-		return // there are no peers
+		return // mesh traffic between peers is not supported
 	}
 	found, err := t.Lookup.Virtual(t.ctx, &t.place, t.name.target)
 	addr, ok := look(t, found, err)

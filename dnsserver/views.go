@@ -43,7 +43,7 @@ func found[R, T any](a view.Answer[R], err error, value func(R) T) (Found[T], er
 }
 
 func (v *views) Service(ctx context.Context, from *Place, q ServiceQuestion) (Found[[]Instance], error) {
-	args := catalog.ServiceHealth{Service: q.Name, Connect: q.Connect, Ingress: q.Ingress}
+	args := catalog.ServiceHealth{Service: q.Name, Connect: q.Connect, Ingress: q.Ingress, Peer: from.Peer, Imported: from.Peer != ""}
 	if q.Tag != "" {
 		args.Tags = catalog.ListOf(q.Tag)
 	}
@@ -75,7 +75,10 @@ func worst(checks []*catalog.Check) string {
 }
 
 func (v *views) Node(ctx context.Context, from *Place, name string) (Found[*catalog.Node], error) {
-	a, err := view.Read(ctx, v.all, catalog.NodeQuery, from.options(), catalog.OnNode{Node: name})
+	a, err := view.Read(ctx, v.all, catalog.ForPeer(catalog.NodeQuery, from.Peer), from.options(), catalog.OnNode{Node: name, Peer: from.Peer})
+	if from.Peer != "" && rpc.CodeOf(err) == rpc.NotImplemented { // a cluster with a 0.1.0 server has no peerings
+		return Found[*catalog.Node]{}, nil
+	}
 	return found(a, err, func(n *catalog.NodeServices) *catalog.Node {
 		if n == nil {
 			return nil

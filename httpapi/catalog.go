@@ -73,15 +73,15 @@ func (h catalogHandler) datacenters(w http.ResponseWriter, r *http.Request) (any
 // nodes handles GET /v1/catalog/nodes.
 func (h catalogHandler) nodes(w http.ResponseWriter, r *http.Request) (any, error) {
 	p := h.rowParameters(r)
-	return serveCatalogQuery(h.Server, w, r, catalog.NodesQuery, catalog.Nodes{NodeMeta: p.meta, Filter: p.filter, Near: p.near})
+	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.NodesQuery, p.peer), catalog.Nodes{NodeMeta: p.meta, Peer: p.peer, Filter: p.filter, Near: p.near})
 }
 
 // services handles GET /v1/catalog/services.
 func (h catalogHandler) services(w http.ResponseWriter, r *http.Request) (any, error) {
 	p := h.rowParameters(r)
-	args := catalog.Services{NodeMeta: p.meta, Filter: p.filter}
+	args := catalog.Services{NodeMeta: p.meta, Peer: p.peer, Filter: p.filter}
 	h.cached.note(w, r, args)
-	return serveCatalogQuery(h.Server, w, r, catalog.ServicesQuery, args)
+	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.ServicesQuery, p.peer), args)
 }
 
 // service handles GET /v1/catalog/service/NAME.
@@ -100,8 +100,8 @@ func (h catalogHandler) serviceNodes(w http.ResponseWriter, r *http.Request, pat
 		return nil, errMissingServiceName
 	}
 	p := h.rowParameters(r)
-	args := catalog.ServiceNodes{Service: name, Tags: p.tags, NodeMeta: p.meta, Filter: p.filter, Near: p.near,
-		Connect: connect, Imported: parameters(r).Get("peer") != "", MergeCentralConfig: parameters(r).Has("merge-central-config")}
+	args := catalog.ServiceNodes{Service: name, Tags: p.tags, NodeMeta: p.meta, Peer: p.peer, Filter: p.filter, Near: p.near,
+		Connect: connect, Imported: p.peer != "", MergeCentralConfig: parameters(r).Has("merge-central-config")}
 	h.cached.note(w, r, args)
 	return serveCatalogQuery(h.Server, w, r, catalog.ServiceNodesQuery, args)
 }
@@ -112,7 +112,8 @@ func (h catalogHandler) node(w http.ResponseWriter, r *http.Request) (any, error
 	if name == "" {
 		return nil, errMissingNodeName
 	}
-	return serveCatalogQuery(h.Server, w, r, catalog.NodeQuery, catalog.OnNode{Node: name, Filter: h.rowParameters(r).filter})
+	p := h.rowParameters(r)
+	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.NodeQuery, p.peer), catalog.OnNode{Node: name, Peer: p.peer, Filter: p.filter})
 }
 
 // nodeServices handles GET /v1/catalog/node-services/NAME.
@@ -121,9 +122,10 @@ func (h catalogHandler) nodeServices(w http.ResponseWriter, r *http.Request) (an
 	if name == "" {
 		return nil, errMissingNodeName
 	}
-	args := catalog.OnNode{Node: name, Filter: h.rowParameters(r).filter, MergeCentralConfig: parameters(r).Has("merge-central-config")}
+	p := h.rowParameters(r)
+	args := catalog.OnNode{Node: name, Peer: p.peer, Filter: p.filter, MergeCentralConfig: parameters(r).Has("merge-central-config")}
 	h.cached.note(w, r, args)
-	return serveCatalogQuery(h.Server, w, r, catalog.NodeServicesQuery, args)
+	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.NodeServicesQuery, p.peer), args)
 }
 
 // gatewayServices handles GET /v1/catalog/gateway-services/NAME.
@@ -146,6 +148,7 @@ type rowParameters struct {
 	meta   catalog.Pairs
 	filter string
 	near   string
+	peer   string
 }
 
 func (s *Server) rowParameters(r *http.Request) (p rowParameters) {
@@ -155,7 +158,7 @@ func (s *Server) rowParameters(r *http.Request) (p rowParameters) {
 	q := parameters(r)
 	p.tags = catalog.ListOf(q["tag"]...)
 	p.meta = nodeMeta(q)
-	p.filter = q.Get("filter")
+	p.filter, p.peer = q.Get("filter"), q.Get("peer")
 	if p.near = q.Get("near"); p.near == "_agent" {
 		p.near = s.Node
 	}

@@ -19,7 +19,8 @@ func (h healthHandler) node(w http.ResponseWriter, r *http.Request) (any, error)
 	if name == "" {
 		return nil, errMissingNodeName
 	}
-	return serveCatalogQuery(h.Server, w, r, catalog.NodeChecksQuery, catalog.NodeChecks{Node: name, Filter: h.rowParameters(r).filter})
+	p := h.rowParameters(r)
+	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.NodeChecksQuery, p.peer), catalog.NodeChecks{Node: name, Peer: p.peer, Filter: p.filter})
 }
 
 // checks handles GET /v1/health/checks/NAME.
@@ -29,8 +30,8 @@ func (h healthHandler) checks(w http.ResponseWriter, r *http.Request) (any, erro
 		return nil, errMissingServiceName
 	}
 	p := h.rowParameters(r)
-	return serveCatalogQuery(h.Server, w, r, catalog.ServiceChecksQuery,
-		catalog.ServiceChecks{Service: name, NodeMeta: p.meta, Filter: p.filter, Near: p.near})
+	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.ServiceChecksQuery, p.peer),
+		catalog.ServiceChecks{Service: name, NodeMeta: p.meta, Peer: p.peer, Filter: p.filter, Near: p.near})
 }
 
 // state handles GET /v1/health/state/STATE.
@@ -40,8 +41,8 @@ func (h healthHandler) state(w http.ResponseWriter, r *http.Request) (any, error
 		return nil, badRequest("Missing check state")
 	}
 	p := h.rowParameters(r)
-	return serveCatalogQuery(h.Server, w, r, catalog.ChecksInStateQuery,
-		catalog.ChecksInState{State: status, NodeMeta: p.meta, Filter: p.filter, Near: p.near})
+	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.ChecksInStateQuery, p.peer),
+		catalog.ChecksInState{State: status, NodeMeta: p.meta, Peer: p.peer, Filter: p.filter, Near: p.near})
 }
 
 // A way is how a service's instances are reached, and the path that asks for that.
@@ -105,7 +106,7 @@ func (h healthHandler) parseServiceQuery(r *http.Request, by *way) (*healthQuest
 		return nil, &statusError{http.StatusInternalServerError, "sameness groups are not supported in consul CE"}
 	}
 	q.args.Tags, q.args.NodeMeta, q.args.Filter, q.args.Near = p.tags, p.meta, p.filter, p.near
-	q.args.Imported = query.Get("peer") != ""
+	q.args.Peer, q.args.Imported = p.peer, p.peer != ""
 	q.args.MergeCentralConfig = query.Has("merge-central-config")
 	q.stream = !by.ingress && !q.args.MergeCentralConfig && p.near == "" && (query.Has("cached") || q.opts.MinIndex > 0)
 	q.args.Passing, err = passing(query)

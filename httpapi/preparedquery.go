@@ -58,11 +58,8 @@ func (h preparedQueryHandler) update(w http.ResponseWriter, r *http.Request) (an
 
 // warnUnsupported logs the parts of a stored prepared query that cannot return instances.
 func (h preparedQueryHandler) warnUnsupported(q *preparedquery.Query) {
-	if q.Service.Peer != "" {
-		h.Log.Warn("prepared query targets a peer and will return no instances from it: cluster peering is not supported", "query", q.Name, "peer", q.Service.Peer)
-	}
-	if slices.ContainsFunc(q.Service.Failover.Targets, func(t preparedquery.Target) bool { return t.Peer != "" || t.Datacenter == "" }) {
-		h.Log.Warn("prepared query has an empty or peer failover target: only datacenters are tried", "query", q.Name)
+	if slices.Contains(q.Service.Failover.Targets, preparedquery.Target{}) {
+		h.Log.Warn("prepared query has an empty failover target, which is skipped", "query", q.Name)
 	}
 }
 
@@ -184,7 +181,7 @@ func (h preparedQueryHandler) execute(w http.ResponseWriter, r *http.Request, na
 	if h.useWAN(found.Datacenter) { // after a failover, this is not the datacenter in the request
 		nodes = editCopies(nodes, setEntryWAN)
 	}
-	return queryResult{Service: found.Service, Nodes: nodes, DNS: found.DNS, Datacenter: found.Datacenter,
+	return queryResult{Service: found.Service, Nodes: nodes, DNS: found.DNS, Datacenter: found.Datacenter, PeerName: found.PeerName,
 		Failovers: found.Failovers, readMeta: metaOf(w, answer, found.Filtered && token(r) != "")}, nil
 }
 

@@ -203,14 +203,14 @@ func routeTable(s *Server) []route {
 		on("/v1/exported-services", get, config.exportedServices),
 		on("/v1/peering/", get, peering.read, del, peering.delete),
 		on("/v1/peerings", get, peering.list),
+		on("/v1/internal/ui/exported-services", get, peering.exported),
+		on("/v1/peering/establish", post, peering.establish),
+		on("/v1/peering/token", post, peering.token),
 
 		// Consul endpoints that are not implemented.
 		on("/v1/internal/federation-state/", get, notImplemented("the service mesh")),
 		on("/v1/internal/federation-states", get, notImplemented("the service mesh")),
 		on("/v1/internal/federation-states/mesh-gateways", get, notImplemented("the service mesh")),
-		on("/v1/internal/ui/exported-services", get, notImplemented("cluster peering")),
-		on("/v1/peering/establish", post, notImplemented("cluster peering")),
-		on("/v1/peering/token", post, notImplemented("cluster peering")),
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 
+	"lictor/catalog"
 	"lictor/catalog/summary"
 	"lictor/internal/mesh/topology"
 	"lictor/internal/state"
@@ -21,7 +22,8 @@ func (h summaryHandler) services(w http.ResponseWriter, r *http.Request) (any, e
 
 // nodes handles GET /v1/internal/ui/nodes.
 func (h summaryHandler) nodes(w http.ResponseWriter, r *http.Request) (any, error) {
-	return serveSummary(h.Server, w, r, summary.NodesQuery, summary.NodesRequest{Filter: parameters(r).Get("filter")})
+	peer := peerParameter(r)
+	return serveSummary(h.Server, w, r, catalog.ForPeer(summary.NodesQuery, peer), summary.NodesRequest{Peer: peer, Filter: parameters(r).Get("filter")})
 }
 
 // node handles GET /v1/internal/ui/node/NAME. A missing node and a hidden node get the same response.
@@ -30,12 +32,13 @@ func (h summaryHandler) node(w http.ResponseWriter, r *http.Request) (any, error
 	if name == "" {
 		return nil, errMissingNodeName
 	}
-	answer, err := readSummary(h.Server, w, r, summary.NodesQuery, summary.NodesRequest{Node: name})
+	peer := peerParameter(r)
+	answer, err := readSummary(h.Server, w, r, catalog.ForPeer(summary.NodesQuery, peer), summary.NodesRequest{Peer: peer, Node: name})
 	if err != nil {
 		return nil, err
 	}
 	nodes := answer.Value().Rows
-	if len(nodes) == 0 || nodes[0].PeerName != parameters(r).Get("peer") {
+	if len(nodes) == 0 {
 		w.WriteHeader(http.StatusNotFound)
 		return written, nil
 	}

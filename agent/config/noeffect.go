@@ -23,7 +23,7 @@ func notYet() []NoEffect {
 		{"experiments", "experiments"},
 		{"federation_state_anti_entropy_sync_interval", "mesh gateways between datacenters"},
 		{"partition", "admin partitions"},
-		{"peering", "cluster peering"},
+		{"peering.test_allow_peer_registrations", "registration on behalf of a peer"},
 		{"performance.enable_xds_load_balancing", "xDS load balancing"},
 		{"primary_gateways", "mesh gateways between datacenters"},
 		{"primary_gateways_interval", "mesh gateways between datacenters"},

@@ -51,6 +51,7 @@ func (l *leaderLoop) tasks() []leaderTask {
 		{"replicate ACLs", l.acls.Run},
 		{"replicate config entries", l.entries.Run},
 		{"bind API gateway routes", l.bindRoutes},
+		{"replicate with cluster peers", l.runPeering},
 		{"replicate keys", l.gate.whenOpen(l.services.kvReplication.Run)},
 	}
 }

@@ -15,6 +15,8 @@ import (
 	"lictor/internal/mesh/routebinding"
 	"lictor/internal/mesh/serviceconfig"
 	"lictor/internal/mesh/topology"
+	"lictor/internal/peering"
+	"lictor/internal/peering/stream"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
 	"lictor/internal/txn"
@@ -41,6 +43,8 @@ type services struct {
 	kv            *kv.Service
 	kvHistory     *history.Service
 	kvReplication *replication.Manager
+	peering       *peering.Service
+	peerStreams   *stream.Manager
 	query         *preparedquery.Keeper
 	raft          *raftstore.Service
 	autopilot     *autopilot.Service
@@ -97,6 +101,9 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, history.PurgeMethod, s.kvHistory.Purge)
 	rpc.Handle(r, history.RollbackMethod, s.kvHistory.Rollback)
 	rpc.Handle(r, replication.StatusMethod, s.kvReplication.Status)
+	rpc.Handle(r, peering.TokenMethod, s.peering.GenerateToken)
+	rpc.Handle(r, peering.EstablishMethod, s.peering.Establish)
+	rpc.Handle(r, peering.DeleteMethod, s.peering.Delete)
 	rpc.Handle(r, preparedquery.CreateMethod, s.query.Create)
 	rpc.Handle(r, preparedquery.UpdateMethod, s.query.Update)
 	rpc.Handle(r, preparedquery.DeleteMethod, s.query.Delete)
@@ -137,22 +144,30 @@ func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, ca.RootsQuery, s.ca.Roots)
 	view.Handle(v, ca.TermsQuery, s.signer.Terms)
 	view.HandleList(v, catalog.NodesQuery, s.catalog.Nodes())
+	view.HandleList(v, catalog.PeerQuery(catalog.NodesQuery), s.catalog.Nodes())
 	view.Handle(v, catalog.NodeQuery, s.catalog.Node)
+	view.Handle(v, catalog.PeerQuery(catalog.NodeQuery), s.catalog.Node)
 	view.Handle(v, catalog.NodeServicesQuery, s.catalog.NodeServices)
+	view.Handle(v, catalog.PeerQuery(catalog.NodeServicesQuery), s.catalog.NodeServices)
 	view.HandleList(v, catalog.ServicesQuery, s.catalog.Services())
+	view.HandleList(v, catalog.PeerQuery(catalog.ServicesQuery), s.catalog.Services())
 	view.HandleList(v, catalog.ServiceNodesQuery, s.catalog.ServiceNodes())
 	view.Handle(v, catalog.GatewayQuery, s.catalog.GatewayServices)
 	view.HandleList(v, catalog.ServiceHealthQuery, s.catalog.ServiceHealth())
 	view.HandleList(v, catalog.NodeChecksQuery, s.catalog.NodeChecks())
+	view.HandleList(v, catalog.PeerQuery(catalog.NodeChecksQuery), s.catalog.NodeChecks())
 	view.HandleList(v, catalog.ServiceChecksQuery, s.catalog.ServiceChecks())
+	view.HandleList(v, catalog.PeerQuery(catalog.ServiceChecksQuery), s.catalog.ServiceChecks())
 	view.HandleList(v, catalog.ChecksInStateQuery, s.catalog.ChecksInState())
+	view.HandleList(v, catalog.PeerQuery(catalog.ChecksInStateQuery), s.catalog.ChecksInState())
 	view.Handle(v, catalog.AddressQuery, s.catalog.AtAddress)
 	view.Handle(v, catalog.VirtualAddressQuery, s.catalog.VirtualAddress)
 	view.Handle(v, catalog.UsageQuery, s.catalog.Usage)
 	view.Handle(v, configentry.GetQuery, s.entry.Get)
 	view.Handle(v, configentry.ListQuery, s.entry.List)
 	view.Handle(v, configentry.ExportedQuery, s.entry.Exported)
-	view.Handle(v, configentry.PeeringsQuery, s.entry.Peerings)
+	view.Handle(v, peering.ListQuery, s.peering.List)
+	view.Handle(v, peering.ExportedQuery, s.peering.Exported)
 	view.Handle(v, discoverychain.Query, s.chain.Get)
 	view.Handle(v, serviceconfig.Query, serviceconfig.Get)
 	view.Handle(v, configentry.ListIntentionsQuery, s.entry.ListIntentions)
@@ -176,6 +191,7 @@ func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, session.ListQuery, s.session.List)
 	view.Handle(v, session.NodeQuery, s.session.OnNode)
 	view.HandleThrottled(v, summary.NodesQuery, s.summary.Nodes)
+	view.HandleThrottled(v, catalog.PeerQuery(summary.NodesQuery), s.summary.Nodes)
 	view.HandleThrottled(v, summary.ServicesQuery, s.summary.Services)
 	view.HandleThrottled(v, summary.ServiceDumpQuery, s.summary.ServiceDump)
 	view.Handle(v, summary.GatewayServicesQuery, s.summary.GatewayServices)

@@ -60,6 +60,7 @@ type Deps struct {
 	TLS      *tlsconfig.Store
 	Dial     router.DialFunc
 	DialRaft func(ctx context.Context, id, address string) (net.Conn, error)
+	DialPeer func(ctx context.Context, address string) (net.Conn, error)
 
 	CatalogNode func() *catalog.Node // the agent's own node
 	Tags        func() gossip.Tags
@@ -109,6 +110,7 @@ func (s *Server) Open() error {
 		s.Log.Warn("await_restore is set: in a new cluster, requests fail until a snapshot is restored; with ACLs, the restore needs acl.tokens.initial_management")
 	}
 	s.services = s.newServices(s.Raft)
+	s.openPeering()
 	autoConfig.Signer, autoConfig.ACLs = s.services.signer, s.services.acl
 	s.Quorum = &quorumStatus{Deps: s.Deps, node: s.Raft, route: s.Router, services: s.services, turn: make(chan struct{}, 1)}
 	s.bootstrapper = &bootstrapper{Deps: s.Deps, node: s.Raft, route: s.Router}

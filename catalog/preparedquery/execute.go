@@ -62,12 +62,15 @@ type search struct {
 // fill adds what a search finds, and gives the index at which that has changed.
 func (k *Keeper) fill(tx *state.Tx, az acl.Authorizer, r *Response, s *search) (uint64, error) {
 	found, at, err := k.Catalog.Instances(tx, az, &catalog.ServiceHealth{Service: s.Service.Service, Connect: s.Connect,
-		NodeMeta: catalog.PairsOf(s.NodeMeta), Near: s.near, Imported: s.Peer != ""})
+		NodeMeta: catalog.PairsOf(s.NodeMeta), Near: s.near, Peer: s.Peer})
 	if err != nil {
 		return 0, err
 	}
 	r.Service, r.Datacenter = s.Service.Service, k.Datacenter
 	r.Filtered, r.Sorted = found.Filtered, s.near != ""
+	if s.Peer != "" { // a peer's nodes have no coordinates
+		r.Datacenter, r.PeerName, r.Sorted = "", s.Peer, false
+	}
 	r.Nodes = slices.DeleteFunc(found.Rows, func(i *catalog.Entry) bool { return !s.takes(i) })
 	for _, i := range r.Nodes {
 		nullEmptyLists(i)

@@ -66,11 +66,15 @@ func (k *Keeper) Elsewhere(ctx context.Context, az acl.Authorizer, e *Elsewhere)
 	if q.Token != "" {
 		token = q.Token
 	}
-	others := slices.DeleteFunc(q.Service.Failover.order(k.Remotes.Nearest()), func(dc string) bool { return dc == k.Datacenter })
+	others := slices.DeleteFunc(q.Service.Failover.order(k.Remotes.Nearest()), func(t Target) bool { return t.Datacenter == k.Datacenter })
 	service := q.Service
 	service.Peer, service.Failover = "", Failover{} // a failover datacenter searches only its own catalog
-	found, tried := searchEach(ctx, others, func(ctx context.Context, dc string) (*Response, error) {
-		return k.Remotes.Search(ctx, dc, token, &Search{service, q.DNS, e.Limit})
+	found, tried := searchEach(ctx, others, func(ctx context.Context, t Target) (*Response, error) {
+		s := &Search{service, q.DNS, e.Limit}
+		if s.Service.Peer = t.Peer; t.Peer != "" {
+			return k.searchPeer(az, q.Token, s)
+		}
+		return k.Remotes.Search(ctx, t.Datacenter, token, s)
 	})
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -82,13 +86,26 @@ func (k *Keeper) Elsewhere(ctx context.Context, az acl.Authorizer, e *Elsewhere)
 	return r, nil
 }
 
+// searchPeer searches the instances imported from a peer, with the query's own token if it has one.
+func (k *Keeper) searchPeer(az acl.Authorizer, token string, s *Search) (r *Response, err error) {
+	tx := k.Log.DB().Read().Unwatched()
+	if token != "" && k.Resolve != nil {
+		if az, err = k.Resolve(tx, token); err != nil {
+			return nil, err
+		}
+	}
+	r = &Response{DNS: s.DNS}
+	_, err = k.fill(tx, az, r, &search{Service: &s.Service})
+	return r, err
+}
+
 // patience is how long a datacenter may take until the next one is asked, too. Those who ask by DNS often give up after five seconds, which
 // is about what it takes to notice that all machines of a datacenter have lost power.
 const patience = time.Second
 
-// searchEach searches one datacenter after the other until one has something, and tells how many that were. If none has, it returns the
+// searchEach searches one target after the other until one has something, and tells how many that were. If none has, it returns the
 // answer of the last one that gave any, which may be nil.
-func searchEach(ctx context.Context, datacenters []string, search func(context.Context, string) (*Response, error)) (found *Response, tried int) {
+func searchEach[T any](ctx context.Context, targets []T, search func(context.Context, T) (*Response, error)) (found *Response, tried int) {
 	type answer struct {
 		*Response // nil if there was none
 		from      int
@@ -97,18 +114,18 @@ func searchEach(ctx context.Context, datacenters []string, search func(context.C
 	defer searching.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answers, last := make(chan answer, len(datacenters)), -1
+	answers, last := make(chan answer, len(targets)), -1
 	next := time.NewTimer(0)
 	defer next.Stop()
-	for answered := 0; answered < len(datacenters); {
+	for answered := 0; answered < len(targets); {
 		select {
 		case <-next.C:
-			if tried == len(datacenters) {
+			if tried == len(targets) {
 				continue
 			}
 			from := tried
 			searching.Go(func() {
-				r, err := search(ctx, datacenters[from])
+				r, err := search(ctx, targets[from])
 				if err != nil {
 					r = nil
 				}
@@ -154,17 +171,20 @@ func (k *Keeper) Search(ctx context.Context, az acl.Authorizer, s *Search) (*Res
 	return r, nil
 }
 
-// order lists the known datacenters to be looked at: the nearest so many, then the named ones, each once.
-func (f *Failover) order(known []string) []string {
-	list := slices.Clone(known[:min(max(f.NearestN, 0), len(known))])
-	names := slices.Clone(f.Datacenters)
-	for _, t := range f.Targets {
-		names = append(names, t.Datacenter)
-	}
-	for _, dc := range names {
-		if slices.Contains(known, dc) && !slices.Contains(list, dc) {
-			list = append(list, dc)
+// order lists the failover targets, each once: the nearest datacenters, then the named datacenters and peers. It skips
+// unknown datacenters. For a target with both fields, the datacenter comes before the peer.
+func (f *Failover) order(known []string) (list []Target) {
+	add := func(t Target) {
+		if (t.Peer != "" || slices.Contains(known, t.Datacenter)) && !slices.Contains(list, t) {
+			list = append(list, t)
 		}
+	}
+	for _, dc := range slices.Concat(known[:min(max(f.NearestN, 0), len(known))], f.Datacenters) {
+		add(Target{Datacenter: dc})
+	}
+	for _, t := range f.Targets {
+		add(Target{Datacenter: t.Datacenter})
+		add(Target{Peer: t.Peer})
 	}
 	return list
 }

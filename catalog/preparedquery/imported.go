@@ -1,7 +1,6 @@
 package preparedquery
 
 import (
-	"errors"
 	"fmt"
 
 	"lictor/internal/session"
@@ -9,8 +8,7 @@ import (
 	"lictor/internal/state"
 )
 
-// Import takes over a query as Consul has saved it. Queries that look in peers are left out, as there are none. The session
-// of a query must be there.
+// Import takes over a query as Consul has saved it. The session of a query must be there.
 func Import(tx *state.Tx, f consulsnap.Fields) error {
 	q := &Query{}
 	if err := f.Into(q); err != nil {
@@ -20,10 +18,7 @@ func Import(tx *state.Tx, f consulsnap.Fields) error {
 		return fmt.Errorf("%w: invalid prepared query %q (service %q, session %q)", consulsnap.ErrDamaged, q.ID, q.Service.Service, q.Session)
 	}
 	var err error
-	switch {
-	case q.Service.Peer != "":
-		err = errors.New("cluster peering is not supported")
-	case q.isTemplate():
+	if q.isTemplate() {
 		err = q.compile()
 	}
 	if err == nil {

@@ -71,8 +71,8 @@ type Failover struct {
 
 // A Target is one place to look.
 type Target struct {
-	Peer       string `json:",omitempty"`
-	Datacenter string `json:",omitempty"`
+	Peer       string
+	Datacenter string
 }
 
 // DNS says how answers over DNS are given.
@@ -142,4 +142,6 @@ type Response struct {
 	Sorted    bool `json:"-"` // the nearest come first; else the order says nothing
 	ByIP      bool `json:"-"` // the order depends on the asker's address
 	FailsOver bool `json:"-"` // the query says where else to look if there are no Nodes: see ElsewhereMethod
+
+	PeerName string `msg:"PeerName,omitempty"` // replaces Datacenter for imported instances
 }

@@ -423,52 +423,70 @@ func (z *Query) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 9
-	// string "Service"
-	o = append(o, 0x89, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
-	o = msgp.AppendString(o, z.Service)
-	// string "Nodes"
-	o = append(o, 0xa5, 0x4e, 0x6f, 0x64, 0x65, 0x73)
-	if z.Nodes == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Nodes)))
-		for za0001 := range z.Nodes {
-			if z.Nodes[za0001] == nil {
-				o = msgp.AppendNil(o)
-			} else {
-				o, err = z.Nodes[za0001].MarshalMsg(o)
-				if err != nil {
-					err = msgp.WrapError(err, "Nodes", za0001)
-					return
+	// check for omitted fields
+	zb0001Len := uint32(10)
+	var zb0001Mask uint16 /* 10 bits */
+	_ = zb0001Mask
+	if z.PeerName == "" {
+		zb0001Len--
+		zb0001Mask |= 0x200
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Service"
+		o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
+		o = msgp.AppendString(o, z.Service)
+		// string "Nodes"
+		o = append(o, 0xa5, 0x4e, 0x6f, 0x64, 0x65, 0x73)
+		if z.Nodes == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Nodes)))
+			for za0001 := range z.Nodes {
+				if z.Nodes[za0001] == nil {
+					o = msgp.AppendNil(o)
+				} else {
+					o, err = z.Nodes[za0001].MarshalMsg(o)
+					if err != nil {
+						err = msgp.WrapError(err, "Nodes", za0001)
+						return
+					}
 				}
 			}
 		}
+		// string "DNS"
+		o = append(o, 0xa3, 0x44, 0x4e, 0x53)
+		// map header, size 1
+		// string "TTL"
+		o = append(o, 0x81, 0xa3, 0x54, 0x54, 0x4c)
+		o = msgp.AppendString(o, z.DNS.TTL)
+		// string "Datacenter"
+		o = append(o, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Datacenter)
+		// string "Failovers"
+		o = append(o, 0xa9, 0x46, 0x61, 0x69, 0x6c, 0x6f, 0x76, 0x65, 0x72, 0x73)
+		o = msgp.AppendInt(o, z.Failovers)
+		// string "Filtered"
+		o = append(o, 0xa8, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72, 0x65, 0x64)
+		o = msgp.AppendBool(o, z.Filtered)
+		// string "Sorted"
+		o = append(o, 0xa6, 0x53, 0x6f, 0x72, 0x74, 0x65, 0x64)
+		o = msgp.AppendBool(o, z.Sorted)
+		// string "ByIP"
+		o = append(o, 0xa4, 0x42, 0x79, 0x49, 0x50)
+		o = msgp.AppendBool(o, z.ByIP)
+		// string "FailsOver"
+		o = append(o, 0xa9, 0x46, 0x61, 0x69, 0x6c, 0x73, 0x4f, 0x76, 0x65, 0x72)
+		o = msgp.AppendBool(o, z.FailsOver)
+		if (zb0001Mask & 0x200) == 0 { // if not omitted
+			// string "PeerName"
+			o = append(o, 0xa8, 0x50, 0x65, 0x65, 0x72, 0x4e, 0x61, 0x6d, 0x65)
+			o = msgp.AppendString(o, z.PeerName)
+		}
 	}
-	// string "DNS"
-	o = append(o, 0xa3, 0x44, 0x4e, 0x53)
-	// map header, size 1
-	// string "TTL"
-	o = append(o, 0x81, 0xa3, 0x54, 0x54, 0x4c)
-	o = msgp.AppendString(o, z.DNS.TTL)
-	// string "Datacenter"
-	o = append(o, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Datacenter)
-	// string "Failovers"
-	o = append(o, 0xa9, 0x46, 0x61, 0x69, 0x6c, 0x6f, 0x76, 0x65, 0x72, 0x73)
-	o = msgp.AppendInt(o, z.Failovers)
-	// string "Filtered"
-	o = append(o, 0xa8, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72, 0x65, 0x64)
-	o = msgp.AppendBool(o, z.Filtered)
-	// string "Sorted"
-	o = append(o, 0xa6, 0x53, 0x6f, 0x72, 0x74, 0x65, 0x64)
-	o = msgp.AppendBool(o, z.Sorted)
-	// string "ByIP"
-	o = append(o, 0xa4, 0x42, 0x79, 0x49, 0x50)
-	o = msgp.AppendBool(o, z.ByIP)
-	// string "FailsOver"
-	o = append(o, 0xa9, 0x46, 0x61, 0x69, 0x6c, 0x73, 0x4f, 0x76, 0x65, 0x72)
-	o = msgp.AppendBool(o, z.FailsOver)
 	return
 }
 
@@ -596,6 +614,12 @@ func (z *Response) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "FailsOver")
 				return
 			}
+		case "PeerName":
+			z.PeerName, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "PeerName")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -618,7 +642,7 @@ func (z *Response) Msgsize() (s int) {
 			s += z.Nodes[za0001].Msgsize()
 		}
 	}
-	s += 4 + 1 + 4 + msgp.StringPrefixSize + len(z.DNS.TTL) + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 10 + msgp.IntSize + 9 + msgp.BoolSize + 7 + msgp.BoolSize + 5 + msgp.BoolSize + 10 + msgp.BoolSize
+	s += 4 + 1 + 4 + msgp.StringPrefixSize + len(z.DNS.TTL) + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 10 + msgp.IntSize + 9 + msgp.BoolSize + 7 + msgp.BoolSize + 5 + msgp.BoolSize + 10 + msgp.BoolSize + 9 + msgp.StringPrefixSize + len(z.PeerName)
 	return
 }
 

@@ -37,7 +37,7 @@ func newAggregate(service string) *aggregate {
 }
 
 func (a *aggregate) addInstance(e *catalog.Entry) {
-	a.Kind, a.Datacenter = e.Service.Kind, e.Node.Datacenter
+	a.Kind, a.Datacenter, a.PeerName = e.Service.Kind, e.Node.Datacenter, e.Node.PeerName
 	a.InstanceCount++
 	a.Nodes = append(a.Nodes, e.Node.Node)
 	a.ConnectNative = a.ConnectNative || e.Service.Connect.Native

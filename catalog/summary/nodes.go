@@ -19,31 +19,38 @@ func (Service) Nodes(tx *state.Tx, az acl.Authorizer, q *NodesRequest) (result a
 		result.Filtered = result.Filtered || !allowed
 		return allowed
 	}
-	nodes, index := selectNodes(tx, q.Node)
-	tx = tx.Unwatched()
+	nodes, index := selectNodes(tx, q)
+	quiet := tx.Unwatched()
 	for _, n := range nodes {
 		if !readable(acl.Node, n.Node) {
 			continue
 		}
 		row := &Node{ID: n.ID, Node: n.Node, PeerName: n.PeerName, Address: n.Address, TaggedAddresses: n.TaggedAddresses, Meta: n.Meta,
 			Services: []*catalog.Instance{}, Checks: []*catalog.Check{}}
-		for i := range catalog.InstancesOn(tx, n.Node) {
+		for i := range catalog.InstancesOn(quiet, n.Node) {
 			if readable(acl.Service, i.Service) {
 				row.Services = append(row.Services, withNilTags(i))
 			}
 		}
-		for c := range catalog.ChecksOn(tx, n.Node) {
+		for c := range catalog.ChecksOn(quiet, n.Node) {
 			if c.ServiceName == "" || readable(acl.Service, c.ServiceName) {
 				row.Checks = append(row.Checks, withNilServiceTags(c))
 			}
 		}
 		result.Rows = append(result.Rows, row)
 	}
+	if q.Peer != "" || q.Node == "" {
+		index = max(index, addPeerNodes(tx, az, q, &result))
+	}
 	result.Rows, err = filter.Rows(result.Rows)
 	return result, index, err
 }
 
-func selectNodes(tx *state.Tx, name string) (nodes []*catalog.Node, index uint64) {
+func selectNodes(tx *state.Tx, q *NodesRequest) (nodes []*catalog.Node, index uint64) {
+	if q.Peer != "" {
+		return nil, 0
+	}
+	name := q.Node
 	if name == "" {
 		return slices.Collect(catalog.AllNodes(tx.Unwatched())), catalog.WatchAll(tx)
 	}

@@ -28,6 +28,7 @@ var (
 type NodesRequest struct {
 	Node   string
 	Filter string // applied to each Node
+	Peer   string `msg:"Peer,omitempty"` // only nodes imported from this peer; see catalog.PeerQuery
 }
 
 // A Node is a catalog node with its services and checks.
@@ -52,6 +53,7 @@ type ServicesRequest struct {
 type Summary struct {
 	Kind             string `json:",omitempty"`
 	Name             string
+	PeerName         string   `json:",omitempty" msg:"PeerName,omitempty"`
 	Datacenter       string   // empty if there are no instances
 	Tags             []string `msg:"Tags,allownil"`
 	Nodes            []string `msg:"Nodes,allownil"` // one element per instance

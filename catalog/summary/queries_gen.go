@@ -1041,13 +1041,31 @@ func (z *Node) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z NodesRequest) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 2
-	// string "Node"
-	o = append(o, 0x82, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
-	o = msgp.AppendString(o, z.Node)
-	// string "Filter"
-	o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Filter)
+	// check for omitted fields
+	zb0001Len := uint32(3)
+	var zb0001Mask uint8 /* 3 bits */
+	_ = zb0001Mask
+	if z.Peer == "" {
+		zb0001Len--
+		zb0001Mask |= 0x4
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Node"
+		o = append(o, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
+		o = msgp.AppendString(o, z.Node)
+		// string "Filter"
+		o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Filter)
+		if (zb0001Mask & 0x4) == 0 { // if not omitted
+			// string "Peer"
+			o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
+			o = msgp.AppendString(o, z.Peer)
+		}
+	}
 	return
 }
 
@@ -1081,6 +1099,12 @@ func (z *NodesRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Filter")
 				return
 			}
+		case "Peer":
+			z.Peer, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Peer")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -1095,7 +1119,7 @@ func (z *NodesRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z NodesRequest) Msgsize() (s int) {
-	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 7 + msgp.StringPrefixSize + len(z.Filter)
+	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Peer)
 	return
 }
 
@@ -1331,80 +1355,98 @@ func (z ServicesRequest) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Summary) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 13
-	// string "Kind"
-	o = append(o, 0x8d, 0xa4, 0x4b, 0x69, 0x6e, 0x64)
-	o = msgp.AppendString(o, z.Kind)
-	// string "Name"
-	o = append(o, 0xa4, 0x4e, 0x61, 0x6d, 0x65)
-	o = msgp.AppendString(o, z.Name)
-	// string "Datacenter"
-	o = append(o, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Datacenter)
-	// string "Tags"
-	o = append(o, 0xa4, 0x54, 0x61, 0x67, 0x73)
-	if z.Tags == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Tags)))
-		for za0001 := range z.Tags {
-			o = msgp.AppendString(o, z.Tags[za0001])
-		}
+	// check for omitted fields
+	zb0001Len := uint32(14)
+	var zb0001Mask uint16 /* 14 bits */
+	_ = zb0001Mask
+	if z.PeerName == "" {
+		zb0001Len--
+		zb0001Mask |= 0x4
 	}
-	// string "Nodes"
-	o = append(o, 0xa5, 0x4e, 0x6f, 0x64, 0x65, 0x73)
-	if z.Nodes == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Nodes)))
-		for za0002 := range z.Nodes {
-			o = msgp.AppendString(o, z.Nodes[za0002])
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Kind"
+		o = append(o, 0xa4, 0x4b, 0x69, 0x6e, 0x64)
+		o = msgp.AppendString(o, z.Kind)
+		// string "Name"
+		o = append(o, 0xa4, 0x4e, 0x61, 0x6d, 0x65)
+		o = msgp.AppendString(o, z.Name)
+		if (zb0001Mask & 0x4) == 0 { // if not omitted
+			// string "PeerName"
+			o = append(o, 0xa8, 0x50, 0x65, 0x65, 0x72, 0x4e, 0x61, 0x6d, 0x65)
+			o = msgp.AppendString(o, z.PeerName)
 		}
-	}
-	// string "ExternalSources"
-	o = append(o, 0xaf, 0x45, 0x78, 0x74, 0x65, 0x72, 0x6e, 0x61, 0x6c, 0x53, 0x6f, 0x75, 0x72, 0x63, 0x65, 0x73)
-	if z.ExternalSources == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.ExternalSources)))
-		for za0003 := range z.ExternalSources {
-			o = msgp.AppendString(o, z.ExternalSources[za0003])
+		// string "Datacenter"
+		o = append(o, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Datacenter)
+		// string "Tags"
+		o = append(o, 0xa4, 0x54, 0x61, 0x67, 0x73)
+		if z.Tags == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Tags)))
+			for za0001 := range z.Tags {
+				o = msgp.AppendString(o, z.Tags[za0001])
+			}
 		}
-	}
-	// string "InstanceCount"
-	o = append(o, 0xad, 0x49, 0x6e, 0x73, 0x74, 0x61, 0x6e, 0x63, 0x65, 0x43, 0x6f, 0x75, 0x6e, 0x74)
-	o = msgp.AppendInt(o, z.InstanceCount)
-	// string "ChecksPassing"
-	o = append(o, 0xad, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73, 0x50, 0x61, 0x73, 0x73, 0x69, 0x6e, 0x67)
-	o = msgp.AppendInt(o, z.ChecksPassing)
-	// string "ChecksWarning"
-	o = append(o, 0xad, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73, 0x57, 0x61, 0x72, 0x6e, 0x69, 0x6e, 0x67)
-	o = msgp.AppendInt(o, z.ChecksWarning)
-	// string "ChecksCritical"
-	o = append(o, 0xae, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73, 0x43, 0x72, 0x69, 0x74, 0x69, 0x63, 0x61, 0x6c)
-	o = msgp.AppendInt(o, z.ChecksCritical)
-	// string "GatewayConfig"
-	o = append(o, 0xad, 0x47, 0x61, 0x74, 0x65, 0x77, 0x61, 0x79, 0x43, 0x6f, 0x6e, 0x66, 0x69, 0x67)
-	// map header, size 2
-	// string "AssociatedServiceCount"
-	o = append(o, 0x82, 0xb6, 0x41, 0x73, 0x73, 0x6f, 0x63, 0x69, 0x61, 0x74, 0x65, 0x64, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x43, 0x6f, 0x75, 0x6e, 0x74)
-	o = msgp.AppendInt(o, z.GatewayConfig.AssociatedServiceCount)
-	// string "Addresses"
-	o = append(o, 0xa9, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
-	if z.GatewayConfig.Addresses == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.GatewayConfig.Addresses)))
-		for za0004 := range z.GatewayConfig.Addresses {
-			o = msgp.AppendString(o, z.GatewayConfig.Addresses[za0004])
+		// string "Nodes"
+		o = append(o, 0xa5, 0x4e, 0x6f, 0x64, 0x65, 0x73)
+		if z.Nodes == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Nodes)))
+			for za0002 := range z.Nodes {
+				o = msgp.AppendString(o, z.Nodes[za0002])
+			}
 		}
+		// string "ExternalSources"
+		o = append(o, 0xaf, 0x45, 0x78, 0x74, 0x65, 0x72, 0x6e, 0x61, 0x6c, 0x53, 0x6f, 0x75, 0x72, 0x63, 0x65, 0x73)
+		if z.ExternalSources == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.ExternalSources)))
+			for za0003 := range z.ExternalSources {
+				o = msgp.AppendString(o, z.ExternalSources[za0003])
+			}
+		}
+		// string "InstanceCount"
+		o = append(o, 0xad, 0x49, 0x6e, 0x73, 0x74, 0x61, 0x6e, 0x63, 0x65, 0x43, 0x6f, 0x75, 0x6e, 0x74)
+		o = msgp.AppendInt(o, z.InstanceCount)
+		// string "ChecksPassing"
+		o = append(o, 0xad, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73, 0x50, 0x61, 0x73, 0x73, 0x69, 0x6e, 0x67)
+		o = msgp.AppendInt(o, z.ChecksPassing)
+		// string "ChecksWarning"
+		o = append(o, 0xad, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73, 0x57, 0x61, 0x72, 0x6e, 0x69, 0x6e, 0x67)
+		o = msgp.AppendInt(o, z.ChecksWarning)
+		// string "ChecksCritical"
+		o = append(o, 0xae, 0x43, 0x68, 0x65, 0x63, 0x6b, 0x73, 0x43, 0x72, 0x69, 0x74, 0x69, 0x63, 0x61, 0x6c)
+		o = msgp.AppendInt(o, z.ChecksCritical)
+		// string "GatewayConfig"
+		o = append(o, 0xad, 0x47, 0x61, 0x74, 0x65, 0x77, 0x61, 0x79, 0x43, 0x6f, 0x6e, 0x66, 0x69, 0x67)
+		// map header, size 2
+		// string "AssociatedServiceCount"
+		o = append(o, 0x82, 0xb6, 0x41, 0x73, 0x73, 0x6f, 0x63, 0x69, 0x61, 0x74, 0x65, 0x64, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x43, 0x6f, 0x75, 0x6e, 0x74)
+		o = msgp.AppendInt(o, z.GatewayConfig.AssociatedServiceCount)
+		// string "Addresses"
+		o = append(o, 0xa9, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
+		if z.GatewayConfig.Addresses == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.GatewayConfig.Addresses)))
+			for za0004 := range z.GatewayConfig.Addresses {
+				o = msgp.AppendString(o, z.GatewayConfig.Addresses[za0004])
+			}
+		}
+		// string "TransparentProxy"
+		o = append(o, 0xb0, 0x54, 0x72, 0x61, 0x6e, 0x73, 0x70, 0x61, 0x72, 0x65, 0x6e, 0x74, 0x50, 0x72, 0x6f, 0x78, 0x79)
+		o = msgp.AppendBool(o, z.TransparentProxy)
+		// string "ConnectNative"
+		o = append(o, 0xad, 0x43, 0x6f, 0x6e, 0x6e, 0x65, 0x63, 0x74, 0x4e, 0x61, 0x74, 0x69, 0x76, 0x65)
+		o = msgp.AppendBool(o, z.ConnectNative)
 	}
-	// string "TransparentProxy"
-	o = append(o, 0xb0, 0x54, 0x72, 0x61, 0x6e, 0x73, 0x70, 0x61, 0x72, 0x65, 0x6e, 0x74, 0x50, 0x72, 0x6f, 0x78, 0x79)
-	o = msgp.AppendBool(o, z.TransparentProxy)
-	// string "ConnectNative"
-	o = append(o, 0xad, 0x43, 0x6f, 0x6e, 0x6e, 0x65, 0x63, 0x74, 0x4e, 0x61, 0x74, 0x69, 0x76, 0x65)
-	o = msgp.AppendBool(o, z.ConnectNative)
 	return
 }
 
@@ -1436,6 +1478,12 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			z.Name, bts, err = msgp.ReadStringBytes(bts)
 			if err != nil {
 				err = msgp.WrapError(err, "Name")
+				return
+			}
+		case "PeerName":
+			z.PeerName, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "PeerName")
 				return
 			}
 		case "Datacenter":
@@ -1619,7 +1667,7 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Summary) Msgsize() (s int) {
-	s = 1 + 5 + msgp.StringPrefixSize + len(z.Kind) + 5 + msgp.StringPrefixSize + len(z.Name) + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 5 + msgp.ArrayHeaderSize
+	s = 1 + 5 + msgp.StringPrefixSize + len(z.Kind) + 5 + msgp.StringPrefixSize + len(z.Name) + 9 + msgp.StringPrefixSize + len(z.PeerName) + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 5 + msgp.ArrayHeaderSize
 	for za0001 := range z.Tags {
 		s += msgp.StringPrefixSize + len(z.Tags[za0001])
 	}

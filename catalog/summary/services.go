@@ -8,8 +8,18 @@ import (
 	"lictor/internal/state"
 )
 
-// Services serves ServicesQuery.
-func (s Service) Services(tx *state.Tx, az acl.Authorizer, q *ServicesRequest) (acl.Listing[*ListedService], uint64, error) {
+// Services serves ServicesQuery. Imported services follow the local ones.
+func (s Service) Services(tx *state.Tx, az acl.Authorizer, q *ServicesRequest) (result acl.Listing[*ListedService], index uint64, err error) {
+	if q.Peer == "" {
+		if result, index, err = s.localServices(tx, az, q); err != nil {
+			return result, 0, err
+		}
+	}
+	at, err := addPeerServices(tx, az, q, &result)
+	return result, max(index, at), err
+}
+
+func (s Service) localServices(tx *state.Tx, az acl.Authorizer, q *ServicesRequest) (acl.Listing[*ListedService], uint64, error) {
 	dump, index, err := s.ServiceDump(tx, az, &DumpRequest{ServicesRequest: *q})
 	if err != nil {
 		return acl.Listing[*ListedService]{}, 0, err
@@ -37,7 +47,9 @@ func (s Service) ServiceDump(tx *state.Tx, az acl.Authorizer, q *DumpRequest) (d
 	if err != nil {
 		return dump, 0, err
 	}
-	if q.UseKind && q.Kind != "" {
+	if q.Peer != "" {
+		dump.Entries, index = slices.Collect(catalog.PeerEntries(tx.Unwatched(), q.Peer)), catalog.WatchPeers(tx)
+	} else if q.UseKind && q.Kind != "" {
 		dump.Entries, index = catalog.KindEntries(tx, q.Kind)
 	} else {
 		dump.Entries, index = slices.Collect(catalog.AllEntries(tx)), catalog.WatchAll(tx)

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -14,6 +15,11 @@ type PolicySet struct {
 	rules  *compiled
 	folded *compiled // the rules after Rule.fold; the same pointer if that changes none
 	id     string
+
+	imported struct { // caches allowImported
+		sync.Once
+		allowed bool
+	}
 }
 
 // A PolicySource is the name and rule text of a policy.
@@ -86,6 +92,9 @@ func PolicySetID(policies []PolicySource, d Defaults) string {
 func (r *PolicySet) Allow(resource Resource, name string, access Access) bool {
 	if access == List && !r.KeyList {
 		return true // the listing is still filtered by read access
+	}
+	if access == ReadImported {
+		return r.allowImported()
 	}
 	allowed := r.rules.allow(resource, name, access, r.AllowAll)
 	if !allowed || !caseInsensitive[resource] {

@@ -74,7 +74,7 @@ type catalogNodesReply struct {
 }
 
 func catalogListNodes(ctx context.Context, a *Adapter, args *catalogRequest) (catalogNodesReply, error) {
-	nodes, meta, err := catalogQuery(ctx, a, args, catalog.NodesQuery, catalog.Nodes{NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a)})
+	nodes, meta, err := query(ctx, a, &args.queryRequest, catalog.ForPeer(catalog.NodesQuery, args.PeerName), catalog.Nodes{Peer: args.PeerName, NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a)})
 	return catalogNodesReply{nodes.Rows, meta}, err
 }
 
@@ -84,7 +84,7 @@ type catalogServicesReply[T any] struct {
 }
 
 func catalogListServices(ctx context.Context, a *Adapter, args *catalogRequest) (catalogServicesReply[catalog.Lists], error) {
-	services, meta, err := catalogQuery(ctx, a, args, catalog.ServicesQuery, catalog.Services{NodeMeta: args.nodeMeta(), Filter: args.Filter})
+	services, meta, err := query(ctx, a, &args.queryRequest, catalog.ForPeer(catalog.ServicesQuery, args.PeerName), catalog.Services{Peer: args.PeerName, NodeMeta: args.nodeMeta(), Filter: args.Filter})
 	return catalogServicesReply[catalog.Lists]{services.Tags, meta}, err
 }
 
@@ -113,9 +113,9 @@ func catalogServiceNodes(ctx context.Context, a *Adapter, args *catalogServiceRe
 	if err := args.validate(); err != nil {
 		return catalogServiceNodesReply{}, err
 	}
-	nodes, meta, err := catalogQuery(ctx, a, &args.catalogRequest, catalog.ServiceNodesQuery, catalog.ServiceNodes{
+	nodes, meta, err := query(ctx, a, &args.queryRequest, catalog.ServiceNodesQuery, catalog.ServiceNodes{
 		Service: args.ServiceName, Tags: args.tags(), NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a),
-		Connect: args.Connect, MergeCentralConfig: args.MergeCentralConfig,
+		Connect: args.Connect, MergeCentralConfig: args.MergeCentralConfig, Peer: args.PeerName, Imported: args.PeerName != "",
 	})
 	return catalogServiceNodesReply{convertRows(nodes.Rows, toCatalogServiceNode), meta}, err
 }
@@ -144,8 +144,8 @@ func catalogNodeServiceList(ctx context.Context, a *Adapter, args *catalogNodeRe
 	if args.Node == "" {
 		return catalogNodeListReply{}, rpc.Errorf(rpc.Invalid, "Must provide node")
 	}
-	found, meta, err := catalogQuery(ctx, a, &args.catalogRequest, catalog.NodeServicesQuery,
-		catalog.OnNode{Node: args.Node, KeepNilTags: true, Filter: args.Filter, MergeCentralConfig: args.MergeCentralConfig})
+	found, meta, err := query(ctx, a, &args.queryRequest, catalog.ForPeer(catalog.NodeServicesQuery, args.PeerName),
+		catalog.OnNode{Peer: args.PeerName, Node: args.Node, KeepNilTags: true, Filter: args.Filter, MergeCentralConfig: args.MergeCentralConfig})
 	reply := catalogNodeListReply{queryMeta: meta}
 	if found != nil {
 		reply.NodeServices.Node, reply.NodeServices.Services = found.Node, convertRows(found.Services, toCatalogService)

@@ -75,7 +75,7 @@ func (r *catalogServiceRequest) validate() error {
 	return nil
 }
 
-// catalogQuery is query, but returns the zero result for a peer, because cluster peering is not supported. The query
+// catalogQuery is query, but returns the zero result for a peer, which exports no gateways or addresses. The query
 // still runs, so that it checks the token and blocks.
 func catalogQuery[A comparable, R any](ctx context.Context, a *Adapter, r *catalogRequest, q rpc.Query[A, R], args A) (R, queryMeta, error) {
 	result, meta, err := query(ctx, a, &r.queryRequest, q, args)

@@ -31,20 +31,20 @@ type healthChecksReply struct {
 }
 
 func healthChecksInState(ctx context.Context, a *Adapter, args *healthStateRequest) (healthChecksReply, error) {
-	checks, meta, err := catalogQuery(ctx, a, &args.catalogRequest, catalog.ChecksInStateQuery,
-		catalog.ChecksInState{State: args.State, NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a)})
+	checks, meta, err := query(ctx, a, &args.queryRequest, catalog.ForPeer(catalog.ChecksInStateQuery, args.PeerName),
+		catalog.ChecksInState{Peer: args.PeerName, State: args.State, NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a)})
 	return healthChecksReply{convertRows(checks.Rows, toCatalogCheck), meta}, err
 }
 
 func healthNodeChecks(ctx context.Context, a *Adapter, args *catalogNodeRequest) (healthChecksReply, error) {
-	checks, meta, err := catalogQuery(ctx, a, &args.catalogRequest, catalog.NodeChecksQuery,
-		catalog.NodeChecks{Node: args.Node, Filter: args.Filter, KeepNilTags: true})
+	checks, meta, err := query(ctx, a, &args.queryRequest, catalog.ForPeer(catalog.NodeChecksQuery, args.PeerName),
+		catalog.NodeChecks{Peer: args.PeerName, Node: args.Node, Filter: args.Filter, KeepNilTags: true})
 	return healthChecksReply{checks.Rows, meta}, err
 }
 
 func healthServiceChecks(ctx context.Context, a *Adapter, args *catalogServiceRequest) (healthChecksReply, error) {
-	checks, meta, err := catalogQuery(ctx, a, &args.catalogRequest, catalog.ServiceChecksQuery,
-		catalog.ServiceChecks{Service: args.ServiceName, NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a)})
+	checks, meta, err := query(ctx, a, &args.queryRequest, catalog.ForPeer(catalog.ServiceChecksQuery, args.PeerName),
+		catalog.ServiceChecks{Peer: args.PeerName, Service: args.ServiceName, NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a)})
 	return healthChecksReply{convertRows(checks.Rows, toCatalogCheck), meta}, err
 }
 
@@ -57,10 +57,10 @@ func healthServiceNodes(ctx context.Context, a *Adapter, args *catalogServiceReq
 	if err := args.validate(); err != nil {
 		return healthNodesReply{}, err
 	}
-	entries, meta, err := catalogQuery(ctx, a, &args.catalogRequest, catalog.ServiceHealthQuery, catalog.ServiceHealth{
+	entries, meta, err := query(ctx, a, &args.queryRequest, catalog.ServiceHealthQuery, catalog.ServiceHealth{
 		Service: args.ServiceName, Tags: args.tags(), NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a),
 		Connect: args.Connect, Ingress: args.Ingress, Passing: args.HealthFilterType == healthOnlyPassing,
-		MergeCentralConfig: args.MergeCentralConfig,
+		MergeCentralConfig: args.MergeCentralConfig, Peer: args.PeerName, Imported: args.PeerName != "",
 	})
 	nodes := convertRows(entries.Rows, toHealthEntry)
 	if args.HealthFilterType == healthExcludeCritical {

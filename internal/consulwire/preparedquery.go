@@ -90,6 +90,7 @@ type preparedQueryExecuteReply struct {
 	Nodes      []healthEntry
 	DNS        preparedquery.DNS
 	Datacenter string
+	PeerName   string
 	Failovers  int
 	queryMeta
 }
@@ -115,5 +116,5 @@ func preparedQueryExecute(ctx context.Context, a *Adapter, args *preparedQueryEx
 	}
 	meta.ResultsFilteredByACLs = found.Filtered && args.Token != ""
 	nodes := convertRows(found.Choose(args.Limit), toHealthEntry)
-	return preparedQueryExecuteReply{found.Service, nodes, found.DNS, found.Datacenter, found.Failovers, meta}, nil
+	return preparedQueryExecuteReply{found.Service, nodes, found.DNS, found.Datacenter, found.PeerName, found.Failovers, meta}, nil
 }

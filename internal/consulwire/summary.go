@@ -59,7 +59,8 @@ func summaryNodeInfo(ctx context.Context, a *Adapter, args *catalogNodeRequest) 
 }
 
 func summaryNodes(ctx context.Context, a *Adapter, args *catalogRequest, q summary.NodesRequest) (summaryNodesReply, error) {
-	nodes, meta, err := query(ctx, a, &args.queryRequest, summary.NodesQuery, q)
+	q.Peer = args.PeerName
+	nodes, meta, err := query(ctx, a, &args.queryRequest, catalog.ForPeer(summary.NodesQuery, q.Peer), q)
 	rows := slices.DeleteFunc(convertRows(nodes.Rows, toSummaryNode), func(n summaryNode) bool { return n.PeerName != args.PeerName })
 	return summaryNodesReply{emptyIfFiltered(rows, nodes.Filtered), meta}, err
 }

@@ -8,7 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"runtime/debug"
-	"strings"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -16,7 +16,6 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 )
 
@@ -29,19 +28,11 @@ const (
 
 // Config configures a Server.
 type Config struct {
-	TLS *tls.Config // nil for plaintext; otherwise GetConfigForClient must be set
-	SNI *SNIService // optional, TLS only
+	TLS     *tls.Config // nil for plaintext; otherwise GetConfigForClient must be set
+	Handoff *Handoff    // optional, TLS only
 
 	KeepaliveInterval, KeepaliveTimeout time.Duration
 	Log                                 *slog.Logger
-}
-
-// An SNIService is a gRPC service with its own certificate, selected by the TLS server name. Its connections are exempt from
-// verify_incoming, so they can call no other service, and the service must authenticate its callers.
-type SNIService struct {
-	Name        string                       // full gRPC service name
-	Matches     func(serverName string) bool // must depend on the name alone
-	Certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 }
 
 // A Server is a gRPC server. Register services before calling Serve. Stop waits for all handlers.
@@ -59,10 +50,10 @@ func New(c Config) *Server {
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPingInterval, PermitWithoutStream: true}),
 		grpc.WaitForHandlers(true),
 		grpc.StreamInterceptor(func(service any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-			return s.intercept(stream.Context(), info.FullMethod, func() error { return handler(service, stream) })
+			return s.intercept(info.FullMethod, func() error { return handler(service, stream) })
 		}),
 		grpc.UnaryInterceptor(func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (resp any, err error) {
-			err = s.intercept(ctx, info.FullMethod, func() (err error) {
+			err = s.intercept(info.FullMethod, func() (err error) {
 				resp, err = handler(ctx, req)
 				return err
 			})
@@ -70,7 +61,8 @@ func New(c Config) *Server {
 		}),
 	}
 	if c.TLS != nil {
-		options = append(options, grpc.Creds(credentials.NewTLS(&tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: s.tlsConfig})))
+		secure := credentials.NewTLS(&tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: s.tlsConfig})
+		options = append(options, grpc.Creds(handoffCredentials{secure, c.Handoff}))
 	}
 	s.Server = grpc.NewServer(options...)
 	return s
@@ -85,33 +77,21 @@ func (s *Server) Serve(l net.Listener) error {
 }
 
 func (s *Server) tlsConfig(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-	if sni := s.config.SNI; sni != nil && sni.Matches(hello.ServerName) {
-		return &tls.Config{MinVersion: tls.VersionTLS13, GetCertificate: sni.Certificate, SessionTicketsDisabled: true}, nil
+	if h := s.config.Handoff; h != nil && slices.Contains(hello.SupportedProtos, h.Protocol) {
+		return h.TLSConfig()
 	}
 	return s.config.TLS.GetConfigForClient(hello)
 }
 
-// intercept confines the connections of an SNIService, and keeps a handler's panic from stopping the agent.
-func (s *Server) intercept(ctx context.Context, method string, handle func() error) (err error) {
+// intercept keeps a handler's panic from stopping the agent.
+func (s *Server) intercept(method string, handle func() error) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			s.config.Log.Error("panic in gRPC handler", "method", method, "panic", cause, "stack", string(debug.Stack()))
 			err = status.Error(codes.Internal, "internal error; see the agent's log")
 		}
 	}()
-	if sni := s.config.SNI; sni != nil && sni.Matches(serverName(ctx)) && !strings.HasPrefix(method, "/"+sni.Name+"/") {
-		return status.Errorf(codes.PermissionDenied, "this TLS server name serves only %s", sni.Name)
-	}
 	return handle()
-}
-
-func serverName(ctx context.Context) string {
-	if p, ok := peer.FromContext(ctx); ok {
-		if info, ok := p.AuthInfo.(credentials.TLSInfo); ok {
-			return info.State.ServerName
-		}
-	}
-	return ""
 }
 
 // Token returns the ACL token of a request, or "" if it has none.

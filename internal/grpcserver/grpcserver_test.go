@@ -4,15 +4,10 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"io"
 	"net"
 	"testing"
 	"time"
-
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/emptypb"
 
 	"lictor/internal/tlsconfig"
 )
@@ -24,32 +19,39 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-func TestSNIConnectionsReachOnlyTheirService(t *testing.T) {
+func TestHandoffConnectionsNeverReachGRPC(t *testing.T) {
 	authority := must(tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{Valid: time.Hour}))
 	pair := must(tlsconfig.Issue(authority, tlsconfig.LeafOptions{Names: []string{"peer.test", "other.test"}, Valid: time.Hour}))
 	cert, roots := must(tls.X509KeyPair(pair.Cert, pair.Key)), x509.NewCertPool()
 	roots.AppendCertsFromPEM(authority.Cert)
 	s := New(Config{
 		TLS: &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return nil, errors.New("no certificate") }},
-		SNI: &SNIService{Name: "Peer", Matches: func(name string) bool { return name == "peer.test" },
-			Certificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &cert, nil }},
+		Handoff: &Handoff{
+			Protocol: "peer",
+			TLSConfig: func() (*tls.Config, error) {
+				return &tls.Config{Certificates: []tls.Certificate{cert}, NextProtos: []string{"peer"}}, nil
+			},
+			Accept: func(conn net.Conn) {
+				io.WriteString(conn, "handed off")
+				conn.Close()
+			},
+		},
 	})
-	for _, name := range []string{"Peer", "Other"} {
-		s.RegisterService(&grpc.ServiceDesc{ServiceName: name, Streams: []grpc.StreamDesc{{StreamName: "Call", ServerStreams: true,
-			Handler: func(_ any, stream grpc.ServerStream) error { return stream.SendMsg(&emptypb.Empty{}) }}}}, nil)
-	}
 	l := must(net.Listen("tcp", "127.0.0.1:0"))
 	go s.Serve(l)
 	defer s.Stop()
-	for _, tc := range []struct {
-		serverName, method string
-		want               codes.Code
-	}{{"peer.test", "/Peer/Call", codes.OK}, {"peer.test", "/Other/Call", codes.PermissionDenied}, {"other.test", "/Peer/Call", codes.Unavailable}} {
-		creds := credentials.NewTLS(&tls.Config{RootCAs: roots, ServerName: tc.serverName})
-		conn := must(grpc.NewClient(l.Addr().String(), grpc.WithTransportCredentials(creds), grpc.WithNoProxy()))
-		if err := conn.Invoke(t.Context(), tc.method, &emptypb.Empty{}, &emptypb.Empty{}); status.Code(err) != tc.want {
-			t.Errorf("%+v: %v", tc, err)
+	dial := func(protocols ...string) (*tls.Conn, error) {
+		return tls.Dial("tcp", l.Addr().String(), &tls.Config{RootCAs: roots, ServerName: "peer.test", NextProtos: protocols})
+	}
+	for _, protocols := range [][]string{{"peer"}, {"h2", "peer"}} {
+		conn := must(dial(protocols...))
+		if got, err := io.ReadAll(conn); string(got) != "handed off" {
+			t.Errorf("%v: got %q, %v", protocols, got, err)
 		}
 		conn.Close()
+	}
+	if conn, err := dial("h2"); err == nil {
+		conn.Close()
+		t.Error("a gRPC client got the handoff's certificate")
 	}
 }

@@ -7,6 +7,7 @@ import (
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/peering"
 	"lictor/internal/session"
 	"lictor/internal/snapshot/backup"
 	"lictor/internal/state"
@@ -63,6 +64,15 @@ var commands = []raftstore.Command{
 	command[backup.Note](22, "backup"),
 	command[replication.Configure](26, "kv-replication"),
 	command[replication.Batch](27, "kvs"),
+	command[peering.Initialize](90, "peering"),
+	command[peering.Offer](91, "peering"),
+	command[peering.Redeem](92, "peering"),
+	command[peering.Establish](93, "peering"),
+	command[peering.Delete](94, "peering"),
+	command[peering.Terminate](95, "peering"),
+	command[peering.Connect](96, "peering"),
+	command[peering.Disconnect](97, "peering"),
+	command[peering.Import](98, "peering"),
 	command[raftstore.RequireFeature](70, "cluster"),
 	command[history.Enable](71, "kv-history"),
 	command[history.Disable](72, "kv-history"),

@@ -12,6 +12,7 @@ import (
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/peering"
 	"lictor/internal/session"
 	"lictor/internal/snapshot"
 	"lictor/internal/snapshot/backup"
@@ -61,5 +62,6 @@ func Tables() []state.AnyTable {
 		autopilot.Tables(),
 		raftstore.Tables(),
 		[]state.AnyTable{raftstore.RequiredFeatures},
+		peering.Tables(),
 	)
 }

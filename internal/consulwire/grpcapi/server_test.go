@@ -21,6 +21,7 @@ import (
 	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/peering"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"
@@ -52,12 +53,12 @@ func (f *fixture) Fresh(ctx context.Context, opts state.ReadOptions) (state.Read
 func start(t *testing.T) *fixture {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
-	f := &fixture{Local: must(state.NewLocal(10, catalog.Tables()...)), t: t, ctx: ctx}
+	f := &fixture{Local: must(state.NewLocal(10, append(catalog.Tables(), peering.Tables()...)...)), t: t, ctx: ctx}
 	f.catalog = &catalog.Service{Log: f, Datacenter: "dc1"}
 	views := view.New(view.Config{Log: f, Datacenter: "dc1"})
 	t.Cleanup(views.Stop)
 	view.HandleList(views, catalog.ServiceHealthQuery, f.catalog.ServiceHealth())
-	view.Handle(views, configentry.PeeringsQuery, new(configentry.Service).Peerings)
+	view.Handle(views, peering.ListQuery, (&peering.Service{Enabled: true}).List)
 	view.Handle(views, configentry.ExportedQuery, func(*state.Tx, acl.Authorizer, *configentry.Exported) ([]*configentry.Export, uint64, error) {
 		return []*configentry.Export{{Service: "web", Consumers: configentry.Consumers{Peers: []string{"other"}}}}, 60, nil
 	})

@@ -65,7 +65,7 @@ func subscribe(c *Config, stream grpc.ServerStream, body message) error {
 		return err
 	}
 	w := eventWriter{send: func(m message) error { return stream.SendMsg(m) }, peer: r.peer, resumed: r.index != 0}
-	args := catalog.ServiceHealth{Service: r.service, Connect: r.topic == topicConnect, Imported: r.peer != ""}
+	args := catalog.ServiceHealth{Service: r.service, Connect: r.topic == topicConnect, Peer: r.peer, Imported: r.peer != ""}
 	args.FilterDenied = args.Connect // one unreadable upstream must not fail a sidecar's watch
 	var writeErr error
 	err = view.Subscribe(ctx, c.Views, catalog.ServiceHealthQuery, opts, args, func(a view.Answer[catalog.Listing[*catalog.Entry]]) {

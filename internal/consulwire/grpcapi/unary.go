@@ -11,6 +11,7 @@ import (
 	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/peering"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"
@@ -68,9 +69,9 @@ func setQueryMeta(ctx context.Context, index uint64, meta state.ReadMeta) error 
 	))
 }
 
-// readPeerings serves PeeringList and PeeringRead. No peering can exist, so both replies are empty.
+// readPeerings serves PeeringList and PeeringRead. Both replies are empty: peerings are managed through Lictor agents.
 func readPeerings(ctx context.Context, c *Config, opts *view.Options, _ message) (message, error) {
-	answer, err := view.Read(ctx, c.Views, configentry.PeeringsQuery, opts, struct{}{})
+	answer, err := view.Read(ctx, c.Views, peering.ListQuery, opts, struct{}{})
 	if err != nil {
 		return nil, err
 	}

@@ -90,3 +90,14 @@ func (x exports) rows() []*Export {
 	}
 	return rows
 }
+
+// ExportedTo watches and returns the sorted names of the services exported to a peer. The consul service is never exported.
+func ExportedTo(tx *state.Tx, peer string) (names []string, index uint64, err error) {
+	all, index, err := new(Service).Exported(tx, acl.AllowAll(), &Exported{})
+	for _, e := range all {
+		if slices.Contains(e.Consumers.Peers, peer) && !strings.EqualFold(e.Service, "consul") {
+			names = append(names, e.Service)
+		}
+	}
+	return names, index, err
+}

@@ -65,7 +65,7 @@ func (s Service) summarize(edges []Edge) []EdgeSummary {
 	return summaries
 }
 
-// PeeredServices serves PeeredServicesQuery. Cluster peering is not supported, so the list is empty and never changes.
+// PeeredServices serves PeeredServicesQuery. Mesh traffic between peers is not supported, so the list is empty and never changes.
 func (Service) PeeredServices(*state.Tx, acl.Authorizer, *struct{}) ([]string, uint64, error) {
 	return nil, 1, nil
 }

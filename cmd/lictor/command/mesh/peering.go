@@ -6,20 +6,23 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
+	"time"
 
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/client"
+	"lictor/internal/peering"
 )
 
-// peering holds the fields of a cluster peering that the commands print.
-type peering struct {
-	ID, Name, State     string
-	Meta                map[string]string
-	PeerID              string
-	PeerServerAddresses []string
-	StreamStatus        struct{ ImportedServices, ExportedServices []string }
+// openPeering is Report.Open with the message that Consul's peering commands print for an invalid -format.
+func openPeering(r *cli.Report, fs *flag.FlagSet, args []string) (*client.Client, error) {
+	if format := fs.Lookup("format").Value.String(); format != "pretty" && format != "json" {
+		return nil, cli.Failf("Invalid format, valid formats are {json|pretty}")
+	}
+	return r.Open(args)
 }
 
 // peerFlag declares -name and returns a function that checks it is set.
@@ -37,11 +40,11 @@ func peerFlag(fs *flag.FlagSet) (name *string, check func() error) {
 func NewPeeringList(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	r := c.ReportFlags(fs)
 	return func(ctx context.Context, args []string) error {
-		cl, err := r.Open(args)
+		cl, err := openPeering(r, fs, args)
 		if err != nil {
 			return err
 		}
-		all, raw, err := readPeerings[[]peering](ctx, cl, "/v1/peerings")
+		all, raw, err := readPeerings[[]peering.Peering](ctx, cl, "/v1/peerings")
 		if err != nil {
 			return cli.Failf("Error listing peerings: %w", err)
 		}
@@ -68,18 +71,18 @@ func readPeerings[T any](ctx context.Context, cl *client.Client, path string) (v
 }
 
 // onePeering builds a command that reads one peering and prints it.
-func onePeering(c *cli.Console, fs *flag.FlagSet, print func(r *cli.Report, p *peering, raw json.RawMessage) error) cli.RunFunc {
+func onePeering(c *cli.Console, fs *flag.FlagSet, print func(r *cli.Report, p *peering.Peering, raw json.RawMessage) error) cli.RunFunc {
 	r := c.ReportFlags(fs)
 	name, named := peerFlag(fs)
 	return func(ctx context.Context, args []string) error {
 		if err := named(); err != nil {
 			return err
 		}
-		cl, err := r.Open(args)
+		cl, err := openPeering(r, fs, args)
 		if err != nil {
 			return err
 		}
-		p, raw, err := readPeerings[peering](ctx, cl, "/v1/peering/"+*name)
+		p, raw, err := readPeerings[peering.Peering](ctx, cl, "/v1/peering/"+*name)
 		switch {
 		case client.NotFound(err):
 			return cli.Failf("No peering with name %s found.", *name)
@@ -92,18 +95,39 @@ func onePeering(c *cli.Console, fs *flag.FlagSet, print func(r *cli.Report, p *p
 
 // NewPeeringRead implements "lictor peering read".
 func NewPeeringRead(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	return onePeering(c, fs, func(r *cli.Report, p *peering, raw json.RawMessage) error {
-		return r.Print(raw, func() {
-			c.Columns([][]string{{"Name:", p.Name}, {"ID:", p.ID}, {"State:", p.State}, {"Meta:", cli.JoinPairs(p.Meta)}, {"Peer ID:", p.PeerID},
-				{"Peer Server Addresses:", strings.Join(p.PeerServerAddresses, ", ")},
-				{"Imported Services:", fmt.Sprint(len(p.StreamStatus.ImportedServices))}, {"Exported Services:", fmt.Sprint(len(p.StreamStatus.ExportedServices))}})
-		})
+	return onePeering(c, fs, func(r *cli.Report, p *peering.Peering, raw json.RawMessage) error {
+		return r.Print(raw, func() { printPeering(c, p) })
 	})
+}
+
+func printPeering(c *cli.Console, p *peering.Peering) {
+	c.Columns([][]string{{"Name:", p.Name}, {"ID:", p.ID}, {"State:", p.State}})
+	if len(p.Meta) > 0 {
+		c.Printf("Meta:\n")
+		for _, key := range slices.Sorted(maps.Keys(p.Meta)) {
+			c.Printf("    %s=%s\n", key, p.Meta[key])
+		}
+	}
+	c.Printf("\n")
+	c.Columns([][]string{{"Peer ID:", p.PeerID}, {"Peer Server Name:", p.PeerServerName}, {"Peer CA Pems:", fmt.Sprint(len(p.PeerCAPems))}})
+	if len(p.PeerServerAddresses) > 0 {
+		c.Printf("Peer Server Addresses:\n    %s", strings.Join(p.PeerServerAddresses, "\n    "))
+	}
+	status := &p.StreamStatus
+	c.Printf("\nImported Services: %d\nExported Services: %d\n\n", len(status.ImportedServices), len(status.ExportedServices))
+	when := func(t *time.Time) string {
+		if t == nil {
+			return "never"
+		}
+		return t.String()
+	}
+	c.Columns([][]string{{"Last Heartbeat:", when(status.LastHeartbeat)}, {"Last Send:", when(status.LastSend)}, {"Last Receive:", when(status.LastReceive)}})
+	c.Printf("\nCreate Index: %d\nModify Index: %d\n", p.CreateIndex, p.ModifyIndex)
 }
 
 // NewPeeringExported implements "lictor peering exported-services".
 func NewPeeringExported(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	return onePeering(c, fs, func(r *cli.Report, p *peering, _ json.RawMessage) error {
+	return onePeering(c, fs, func(r *cli.Report, p *peering.Peering, _ json.RawMessage) error {
 		return r.Print(p.StreamStatus.ExportedServices, func() {
 			for _, service := range p.StreamStatus.ExportedServices {
 				c.Printf("%s\n", service)
@@ -143,7 +167,7 @@ func NewPeeringToken(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := named(); err != nil {
 			return err
 		}
-		cl, err := r.Open(args)
+		cl, err := openPeering(r, fs, args)
 		if err != nil {
 			return err
 		}

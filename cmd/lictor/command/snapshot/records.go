@@ -46,6 +46,7 @@ var kinds = map[string]string{"kvs": "KVS", "index": "Index", "nodes": "Register
 	"tombstones": "Tombstone", "sessions": "Session", "coordinates": "CoordinateBatchUpdate", "config-entries": "ConfigEntry",
 	"autopilot-config": "Autopilot", "connect-ca-roots": "ConnectCA", "connect-ca-authority": "ConnectCAProviderState",
 	"virtual-ips": "ServiceVirtualIP", "free-virtual-ips": "FreeVirtualIP",
+	"peerings": "Peering", "peering-secrets": "PeeringSecrets", "peering-identity": "PeeringIdentity", "peer-services": "PeerService",
 	"kv-history": "KVHistory", "kv-history-settings": "KVHistorySetting", "kv-history-usage": "KVHistoryUsage", "server-features": "ServerFeature"}
 
 // readRecords visits each record of a Lictor or Consul state file.

@@ -1,0 +1,66 @@
+package server
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+
+	"lictor/gossip"
+	"lictor/internal/grpcserver"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/peering"
+	"lictor/internal/peering/stream"
+	"lictor/internal/telemetry"
+)
+
+// openPeering builds the peering service and the stream manager.
+func (s *Server) openPeering() {
+	dc := s.Cfg.Node.Datacenter
+	s.services.peerStreams = &stream.Manager{Log: s.Raft, Logger: s.Log.With("module", "agent.server.peering"), Datacenter: dc,
+		Addresses: s.peeringAddresses, Dial: s.DialPeer}
+	s.services.peering = &peering.Service{Log: s.Raft, Enabled: s.Cfg.Peering.Enabled, Datacenter: dc, Addresses: s.peeringAddresses,
+		RequireFeature: s.services.raft.Features.Require, Dialer: s.services.peerStreams}
+	s.Metrics.Collect(s.peeringGauges)
+}
+
+// PeeringHandoff returns the handler of peering connections on the gRPC TLS port, or nil if peering is disabled.
+func (s *Server) PeeringHandoff() *grpcserver.Handoff {
+	if !s.Cfg.Peering.Enabled {
+		return nil
+	}
+	streams := s.services.peerStreams
+	return &grpcserver.Handoff{Protocol: peering.Protocol, TLSConfig: streams.TLSConfig, Accept: streams.Accept}
+}
+
+func (l *leaderLoop) runPeering(ctx context.Context) {
+	if l.Cfg.Peering.Enabled {
+		l.services.peerStreams.Run(ctx)
+	}
+}
+
+// peeringAddresses lists the servers' gRPC TLS addresses. It includes failed servers, which may lead by the time a peer dials.
+func (d *Deps) peeringAddresses() (addresses []string) {
+	for _, m := range d.LAN.Members() {
+		if port := m.Meta.Ports.GRPCTLS; m.Ours && m.Meta.Server && port > 0 && m.Status != gossip.StatusLeft {
+			addresses = append(addresses, netip.AddrPortFrom(m.Addr, uint16(port)).String())
+		}
+	}
+	slices.Sort(addresses)
+	return slices.Compact(addresses)
+}
+
+// peeringGauges emits, on the leader, the health and number of exported services of each established peering.
+func (s *Server) peeringGauges(emit telemetry.Emit) {
+	tx := s.Raft.DB().Read().Unwatched()
+	for p := range peering.Peerings.All(tx) {
+		healthy, established := map[string]float64{peering.Active: 1, peering.Failing: 0}[p.State]
+		if !established || !s.Raft.Leads() {
+			continue
+		}
+		labels := []telemetry.Label{{Name: "peer_name", Value: p.Name}, {Name: "peer_id", Value: p.ID}}
+		emit("peering.healthy", healthy, labels...)
+		if names, _, err := configentry.ExportedTo(tx, p.Name); err == nil {
+			emit("peering.exported_services", float64(len(names)), labels...)
+		}
+	}
+}

@@ -1,0 +1,54 @@
+package summary
+
+import (
+	"maps"
+	"slices"
+
+	"lictor/catalog"
+	"lictor/internal/acl"
+	"lictor/internal/state"
+)
+
+// addPeerNodes appends the imported nodes that a request selects.
+func addPeerNodes(tx *state.Tx, az acl.Authorizer, q *NodesRequest, to *acl.Listing[*Node]) uint64 {
+	for _, group := range catalog.PeerNodes(tx.Unwatched(), q.Peer, q.Node) {
+		if !catalog.PeersReadable(az) {
+			to.Filtered = true
+			break
+		}
+		n := group[0].Node
+		row := &Node{ID: n.ID, Node: n.Node, PeerName: n.PeerName, Address: n.Address, TaggedAddresses: n.TaggedAddresses, Meta: n.Meta, Checks: []*catalog.Check{}}
+		for _, e := range group {
+			row.Services = append(row.Services, withNilTags(e.Service))
+			for _, c := range e.Checks {
+				row.Checks = append(row.Checks, withNilServiceTags(c))
+			}
+		}
+		to.Rows = append(to.Rows, row)
+	}
+	return catalog.WatchPeers(tx)
+}
+
+// addPeerServices appends a summary of each service imported from the requested peer, or from all peers.
+func addPeerServices(tx *state.Tx, az acl.Authorizer, q *ServicesRequest, to *acl.Listing[*ListedService]) (uint64, error) {
+	filter, err := catalog.NewFilter[*catalog.Entry](q.Filter)
+	if err != nil {
+		return 0, err
+	}
+	entries, filtered := Readable(az, slices.Collect(catalog.PeerEntries(tx.Unwatched(), q.Peer)))
+	to.Filtered = to.Filtered || filtered
+	if entries, err = filter.Rows(entries); err != nil {
+		return 0, err
+	}
+	peers := map[string]aggregates{}
+	for _, e := range entries {
+		if peers[e.Node.PeerName] == nil {
+			peers[e.Node.PeerName] = aggregates{}
+		}
+		peers[e.Node.PeerName].add(e)
+	}
+	for _, peer := range slices.Sorted(maps.Keys(peers)) {
+		to.Rows = append(to.Rows, peers[peer].sorted()...)
+	}
+	return catalog.WatchPeers(tx), nil
+}

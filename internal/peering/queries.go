@@ -1,0 +1,55 @@
+package peering
+
+import (
+	"encoding/json"
+
+	"lictor/catalog/summary"
+	"lictor/internal/acl"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+)
+
+// ListQuery returns all peerings as a JSON array, the form that 0.1.0 uses too. It requires peering:read.
+var ListQuery = rpc.Query[struct{}, configentry.Document]{Name: "Peering.List"}
+
+// ExportedQuery lists the services exported to the named peer. Without mesh:write, it omits those that the token may not read.
+var ExportedQuery = rpc.Query[string, acl.Listing[*summary.ListedService]]{Name: "Peering.Exported"}
+
+// List serves ListQuery.
+func (s *Service) List(tx *state.Tx, az acl.Authorizer, _ *struct{}) (configentry.Document, uint64, error) {
+	if err := s.authorize(az, acl.Read); err != nil {
+		return configentry.Document{}, 0, err
+	}
+	all, index := []Peering{}, tx.Changed(Peerings.Name())
+	for stored := range Peerings.All(tx.Unwatched()) {
+		p := *stored
+		if p.State == Active || p.State == Failing {
+			names, at, err := configentry.ExportedTo(tx, p.Name)
+			if err != nil {
+				return configentry.Document{}, 0, err
+			}
+			p.StreamStatus.ExportedServices, index = names, max(index, at)
+		}
+		all = append(all, p)
+	}
+	text, err := json.Marshal(all)
+	return configentry.Document{Text: string(text)}, index, err
+}
+
+// Exported serves ExportedQuery.
+func (s *Service) Exported(tx *state.Tx, az acl.Authorizer, peer *string) (result acl.Listing[*summary.ListedService], index uint64, err error) {
+	all := az.Allow(acl.Mesh, "", acl.Write)
+	if index = tx.Changed(Peerings.Name()); Peerings.Get(tx, *peer) == nil {
+		return result, index, nil
+	}
+	names, at, err := configentry.ExportedTo(tx, *peer)
+	for _, name := range names {
+		if all || az.Allow(acl.Service, name, acl.Read) {
+			result.Rows = append(result.Rows, &summary.ListedService{Summary: summary.Summary{Name: name, Datacenter: s.Datacenter}})
+		} else {
+			result.Filtered = true
+		}
+	}
+	return result, max(index, at), err
+}

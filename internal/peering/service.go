@@ -1,0 +1,168 @@
+package peering
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"lictor/catalog"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+)
+
+//msgp:ignore Service Dialer
+//go:generate go tool msgp -o service_gen.go -tests=false -io=false
+
+// These methods require peering:write. TokenMethod returns the token, and DeleteMethod takes the peer name.
+var (
+	TokenMethod     = rpc.Method[Request, string]{Name: "Peering.GenerateToken"}
+	EstablishMethod = rpc.Method[Request, struct{}]{Name: "Peering.Establish"}
+	DeleteMethod    = rpc.Method[string, struct{}]{Name: "Peering.Delete"}
+)
+
+// A Request generates or redeems a token.
+type Request struct {
+	PeerName, Partition     string
+	Meta                    map[string]string `msg:"Meta,allownil"`
+	ServerExternalAddresses []string          `msg:"ServerExternalAddresses,allownil"` // for TokenMethod
+	PeeringToken            string            // for EstablishMethod
+}
+
+const nameCharacters = "abcdefghijklmnopqrstuvwxyz0123456789-"
+
+func (r *Request) validate() error {
+	if r.Partition != "" && !strings.EqualFold(r.Partition, "default") {
+		return rpc.Errorf(rpc.Internal, "Partitions are a Consul Enterprise feature")
+	}
+	if name := r.PeerName; len(name) > 64 {
+		return errors.New("a peering name must not exceed 64 characters")
+	} else if name == "" || strings.Trim(name, nameCharacters) != "" || strings.Trim(name, "-") != name {
+		return fmt.Errorf("%s is not a valid peer name: a valid peering name must consist of lower case alphanumeric characters or '-', "+
+			"and must start and end with an alphanumeric character", name)
+	}
+	if err := catalog.ValidateMeta(r.Meta); err != nil {
+		return fmt.Errorf("meta tags failed validation: %w", err)
+	}
+	return ValidateAddresses(r.ServerExternalAddresses)
+}
+
+// A Dialer sends requests to an acceptor.
+type Dialer interface {
+	// Redeem trades a token's secret for the stream secret.
+	Redeem(ctx context.Context, p *Peering, tokenSecret, streamSecret string) error
+	// NotifyDeleted reports in the background that the peering was deleted.
+	NotifyDeleted(p *Peering, streamSecret string)
+}
+
+// A Service serves the package's methods and queries.
+type Service struct {
+	Log            state.Log
+	Enabled        bool // peering.enabled
+	Datacenter     string
+	Addresses      func() []string // gRPC TLS addresses of this cluster's servers
+	RequireFeature func(ctx context.Context, name string) error
+	Dialer         Dialer
+}
+
+func (s *Service) authorize(az acl.Authorizer, access acl.Access) error {
+	if !s.Enabled {
+		return errors.New("peering must be enabled to use this endpoint")
+	}
+	return acl.Require(az, acl.Peering, "", access)
+}
+
+// identity enables the server feature and returns the cluster's identity, which it creates on first use.
+func (s *Service) identity(ctx context.Context) (*Identity, error) {
+	if err := s.RequireFeature(ctx, Feature); err != nil {
+		return nil, err
+	}
+	if id := FindIdentity(s.Log.DB().Read().Unwatched()); id != nil {
+		return id, nil
+	}
+	id, err := newIdentity(s.Datacenter)
+	if err != nil {
+		return nil, fmt.Errorf("create the peering certificate: %w", err)
+	}
+	stored, err := s.Log.Apply(ctx, &Initialize{id})
+	if err != nil {
+		return nil, err
+	}
+	return stored.(*Identity), nil
+}
+
+// GenerateToken serves TokenMethod.
+func (s *Service) GenerateToken(ctx context.Context, az acl.Authorizer, r *Request) (string, error) {
+	if err := cmp.Or(s.authorize(az, acl.Write), r.validate()); err != nil {
+		return "", err
+	}
+	t := token{Protocol: Protocol, ServerAddresses: s.Addresses(), ManualServerAddresses: r.ServerExternalAddresses, EstablishmentSecret: rand.Text()}
+	if len(t.ServerAddresses) == 0 {
+		return "", errors.New("no server accepts peering connections: set ports.grpc_tls on the servers")
+	}
+	identity, err := s.identity(ctx)
+	if err != nil {
+		return "", err
+	}
+	id, err := s.Log.Apply(ctx, &Offer{ID: uuid.NewString(), Name: r.PeerName, Meta: r.Meta, TokenHash: Hash(t.EstablishmentSecret)})
+	if err != nil {
+		return "", err
+	}
+	t.PeerID, t.CA, t.ServerName, t.Remote.Datacenter = id.(string), []string{identity.Certificate}, identity.ServerName, s.Datacenter
+	return t.encode()
+}
+
+// Establish serves EstablishMethod. It makes all local checks before it uses up the token.
+func (s *Service) Establish(ctx context.Context, az acl.Authorizer, r *Request) (none struct{}, err error) {
+	if err := cmp.Or(s.authorize(az, acl.Write), r.validate()); err != nil {
+		return none, err
+	}
+	t, err := decodeToken(r.PeeringToken)
+	if err != nil {
+		return none, err
+	}
+	identity, err := s.identity(ctx)
+	if err != nil {
+		return none, err
+	}
+	if identity.ServerName == t.ServerName {
+		return none, fmt.Errorf("cannot create a peering within the same cluster %q. Refer to the `exported-services` documentation "+
+			"if you want to export between partitions without peering", t.ServerName)
+	}
+	c := &Establish{StreamSecret: rand.Text(), Peering: Peering{ID: uuid.NewString(), Name: r.PeerName, Meta: r.Meta, PeerID: t.PeerID, PeerCAPems: t.CA,
+		PeerServerName: t.ServerName, PeerServerAddresses: t.ServerAddresses, ManualServerAddresses: t.ManualServerAddresses, Remote: t.Remote}}
+	if _, err := state.Read(ctx, s.Log, state.ReadOptions{}, c.check); err != nil {
+		return none, err
+	}
+	if err := s.Dialer.Redeem(ctx, &c.Peering, t.EstablishmentSecret, c.StreamSecret); err != nil {
+		return none, err
+	}
+	if _, err := s.Log.Apply(context.WithoutCancel(ctx), c); err != nil {
+		return none, rpc.Errorf(rpc.Internal, "failed to store the peering after redeeming the token; generate a new token: %v", err)
+	}
+	return none, nil
+}
+
+// Delete serves DeleteMethod.
+func (s *Service) Delete(ctx context.Context, az acl.Authorizer, name *string) (none struct{}, err error) {
+	if err := s.authorize(az, acl.Write); err != nil {
+		return none, err
+	}
+	if _, err := s.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
+		return none, err
+	}
+	tx := s.Log.DB().Read().Unwatched()
+	p := Peerings.Get(tx, *name)
+	if p == nil {
+		return none, nil
+	}
+	if _, err = s.Log.Apply(ctx, &Delete{p.ID}); err == nil && p.Dials() && p.State != Terminated {
+		s.Dialer.NotifyDeleted(p, SecretsOf(tx, p.ID).StreamSecret)
+	}
+	return none, err
+}

@@ -1,0 +1,146 @@
+package stream
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"lictor/catalog"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/peering"
+	"lictor/internal/retry"
+	"lictor/internal/state"
+	"lictor/internal/view/list"
+	"lictor/internal/view/rowset"
+)
+
+const (
+	batchSize   = 128 << 10             // bytes after which an update is sent
+	exportPause = 20 * time.Millisecond // coalesces catalog changes
+)
+
+// A feed is the incremental health view of one exported service, as last sent.
+type feed struct {
+	source *list.Source[*catalog.Entry]
+	last   list.Evaluation
+}
+
+// An exporter sends the changes of the exported services.
+type exporter struct {
+	*session
+	names   []string
+	feeds   map[string]*feed // by lower-case name; nil before the first round
+	pending update
+	size    int // of pending; positive if there is something to send
+}
+
+func (s *session) export(ctx context.Context) error {
+	e := &exporter{session: s}
+	for {
+		tx, start := s.Log.DB().Read(), time.Now()
+		if err := e.round(tx); err != nil {
+			return err
+		}
+		if err := retry.Sleep(ctx, exportPause+min(10*time.Since(start), time.Second)); err != nil {
+			return err
+		}
+		if err := tx.Watch().Wait(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// round sends the differences between the last round and tx. The peering, its exports and the instances come from the same
+// transaction, so nothing registered after a revocation is sent.
+func (e *exporter) round(tx *state.Tx) error {
+	if !e.isCurrent(peering.Peerings.Get(tx, e.peer.Name)) {
+		return peering.ErrSuperseded
+	}
+	names, _, err := configentry.ExportedTo(tx, e.peer.Name)
+	if err != nil {
+		return err
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return !peering.ValidCatalogName(name) })
+	if e.feeds == nil || !slices.Equal(names, e.names) {
+		e.pending.HasServices, e.pending.Services, e.names, e.size = true, names, names, 1
+	}
+	if len(names) > 0 {
+		catalog.WatchAll(tx)
+	}
+	feeds := make(map[string]*feed, len(names))
+	for _, name := range names {
+		name = strings.ToLower(name)
+		if feeds[name], err = e.refresh(tx.Unwatched(), name); err != nil {
+			return err
+		}
+	}
+	e.pending.Synced, e.feeds = e.feeds == nil, feeds
+	if e.size == 0 && !e.pending.Synced {
+		return nil
+	}
+	return e.flush()
+}
+
+// refresh queues the changes of one service and returns its feed.
+func (e *exporter) refresh(tx *state.Tx, name string) (*feed, error) {
+	f := e.feeds[name]
+	if f == nil {
+		query := new(catalog.Service).ServiceHealth()
+		source, err := query.Open(&catalog.ServiceHealth{Service: name})
+		if err != nil {
+			return nil, err
+		}
+		f = &feed{source, list.Evaluation{Rows: query.Empty()}}
+	} else if f.source.Index(tx, nil, 0) == f.last.Index {
+		return f, nil
+	}
+	old := f.last.Rows
+	f.last = f.source.Update(tx, f.last)
+	for change := range f.last.Rows.Diff(old) {
+		if err := e.queue(exportable(change.Old), exportable(change.New)); err != nil {
+			return nil, err
+		}
+	}
+	return f, nil
+}
+
+// exportable returns nil for a missing row, a proxy or a gateway.
+func exportable(row *rowset.Row) *peering.Instance {
+	if row == nil || row.Value.(*catalog.Entry).Service.Kind != "" {
+		return nil
+	}
+	return peering.InstanceOf(row.Value.(*catalog.Entry))
+}
+
+func (e *exporter) queue(old, current *peering.Instance) error {
+	if reflect.DeepEqual(old, current) { // for example, only check output changed
+		return nil
+	}
+	if current != nil {
+		if err := current.Validate(); err != nil {
+			e.Logger.Warn("instance is not exported", "peer", e.peer.Name, "service", current.Service, "node", current.Node, "error", err)
+			current = nil
+		}
+	}
+	if current != nil {
+		b, err := current.MarshalMsg(nil)
+		if err != nil {
+			return err
+		}
+		e.pending.Put, e.size = append(e.pending.Put, b), e.size+len(b)
+	} else if old != nil && old.Validate() == nil {
+		e.pending.Delete, e.size = append(e.pending.Delete, old.Key()), e.size+len(old.Key())
+	}
+	if e.size < batchSize {
+		return nil
+	}
+	return e.flush()
+}
+
+func (e *exporter) flush() error {
+	u := e.pending
+	e.pending, e.size = update{}, 0
+	return e.send(&u)
+}
