@@ -16,7 +16,7 @@ var layers = [][]string{
 	{"internal/textfile", "internal/retry", "internal/keypath", "internal/view/gzipchunk"},
 	{"internal/state", "internal/rpc", "internal/expiry", "internal/telemetry", "internal/logging", "internal/tlsconfig", "internal/ratelimit", "internal/hclparse", "internal/snapshot/consulsnap", "internal/sys/*"},
 	{"internal/acl", "internal/atrest", "internal/filter", "internal/replicator", "internal/snapshot", "internal/view/rowset", "gossip/validate", "agent/watch", "cmd/lictor/client"},
-	{"internal/auth/*", "internal/view/list", "cmd/lictor/cli", "cmd/lictor/lock"},
+	{"internal/auth/*", "internal/view/list", "cmd/lictor/cli", "cmd/lictor/lock", "cmd/lictor/proxy"},
 	{"raftstore/storage", "internal/auth"},
 	{"raftstore", "internal/view"}, // below all data domains
 	{"kv/revision"},

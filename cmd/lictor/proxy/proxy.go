@@ -1,0 +1,120 @@
+// Package proxy is the built-in service mesh proxy: a TCP proxy with mutual TLS, configured through an agent's HTTP API.
+//
+// One goroutine turns the results of blocking queries into an immutable snapshot. Connections read only the current
+// snapshot and never call the agent.
+package proxy
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"lictor/cmd/lictor/client"
+)
+
+// Config configures a proxy. Set either ProxyID or Static.
+type Config struct {
+	Client       *client.Client
+	Log          *slog.Logger
+	ProxyID      string        // the registration to watch on the local agent
+	Static       *Service      // a fixed configuration
+	Register     bool          // register Static with the agent while the proxy is listening
+	DrainTimeout time.Duration // how long open connections may continue after a stop
+}
+
+type proxy struct {
+	Config
+	current     atomic.Pointer[snapshot]
+	inbound     inboundConns
+	connections sync.WaitGroup // accept loops and connections
+
+	// Only the goroutine of Run uses these.
+	watches   *watchSet
+	listeners map[address]*listener
+	warned    map[string]bool
+}
+
+// Run serves until ctx ends, then drains connections. It opens no port before it has loaded certificates and
+// intentions, and fails only if it cannot open the listeners of its first configuration.
+func Run(ctx context.Context, config Config) error {
+	serving, abort := context.WithCancel(context.WithoutCancel(ctx))
+	p := &proxy{Config: config, watches: newWatchSet(serving, config.Client, config.Log), listeners: map[address]*listener{}}
+	var registration sync.WaitGroup
+	defer func() {
+		p.closeListeners()
+		abort()
+		p.connections.Wait()
+		p.watches.running.Wait()
+		registration.Wait()
+	}()
+	for started := false; ; {
+		var rebind <-chan time.Time
+		if s := p.refresh(); s != nil {
+			switch err := p.syncListeners(serving, s); {
+			case err != nil && !started:
+				return err
+			case err != nil:
+				p.Log.Error("failed to open listener, retrying", "error", err)
+				rebind = time.After(maxRetryDelay)
+			case !started:
+				started = true
+				p.Log.Info("proxy is ready", "identity", s.credentials.id)
+				if p.Register {
+					registration.Go(func() { p.stayRegistered(ctx) })
+				}
+			}
+		}
+		select {
+		case <-p.watches.changed:
+		case <-rebind:
+		case <-ctx.Done():
+			p.drain()
+			return nil
+		}
+	}
+}
+
+// refresh publishes a new snapshot if all required inputs have loaded, and returns the current one, which may be nil.
+func (p *proxy) refresh() *snapshot {
+	s := p.buildSnapshot()
+	p.watches.stopUnused()
+	if s == nil {
+		// The previous snapshot's intentions, if any, belong to another service and are no longer watched.
+		p.inbound.setPolicy(policy{})
+		return p.current.Load()
+	}
+	if old := p.current.Swap(s); old != nil {
+		close(old.replaced)
+	}
+	p.inbound.setPolicy(s.policy)
+	warned := map[string]bool{}
+	for _, warning := range s.warnings {
+		if !p.warned[warning] && !warned[warning] {
+			p.Log.Warn(warning)
+		}
+		warned[warning] = true
+	}
+	p.warned = warned
+	return s
+}
+
+// drain stops accepting and waits for open connections. Intention changes still apply to them.
+func (p *proxy) drain() {
+	p.closeListeners()
+	p.Log.Info("draining connections", "timeout", p.DrainTimeout)
+	ctx, drained := context.WithTimeout(context.Background(), p.DrainTimeout)
+	go func() {
+		p.connections.Wait()
+		drained()
+	}()
+	for {
+		select {
+		case <-p.watches.changed:
+			p.refresh()
+		case <-ctx.Done():
+			return
+		}
+	}
+}

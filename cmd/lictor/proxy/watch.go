@@ -1,0 +1,167 @@
+package proxy
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"maps"
+	"net/url"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"lictor/cmd/lictor/client"
+	"lictor/internal/retry"
+)
+
+const (
+	queryWait     = time.Minute
+	queryTimeout  = queryWait + 20*time.Second
+	minRetryDelay = 100 * time.Millisecond
+	maxRetryDelay = 3 * time.Second
+	pollInterval  = 3 * time.Second
+)
+
+var (
+	errLoading  = errors.New("not loaded from the agent yet")
+	errNotFound = errors.New("not found")
+)
+
+// A query reads a T from the agent. Its path and parameters identify it.
+type query[T any] struct {
+	path     string
+	params   url.Values
+	optional bool                            // a 404 yields the zero T
+	poll     bool                            // the endpoint does not support blocking queries
+	prepare  func(context.Context, *T) error // validates and completes each result; may be nil
+}
+
+// A watchSet runs the queries that the last snapshot used. One goroutine owns it.
+type watchSet struct {
+	ctx     context.Context // stops all watches
+	client  *client.Client
+	log     *slog.Logger
+	changed chan struct{}
+	watches map[string]*watch
+	running sync.WaitGroup
+}
+
+type watch struct {
+	stop   context.CancelFunc
+	used   bool
+	result atomic.Pointer[watchResult]
+}
+
+type watchResult struct {
+	value any
+	err   error
+}
+
+func newWatchSet(ctx context.Context, cl *client.Client, log *slog.Logger) *watchSet {
+	return &watchSet{ctx: ctx, client: cl, log: log, changed: make(chan struct{}, 1), watches: map[string]*watch{}}
+}
+
+// stopUnused stops the watches that were not read since the previous call.
+func (s *watchSet) stopUnused() {
+	for key, w := range s.watches {
+		if !w.used {
+			w.stop()
+			delete(s.watches, key)
+		}
+		w.used = false
+	}
+}
+
+func (s *watchSet) publish(w *watch, result watchResult) {
+	w.result.Store(&result)
+	select {
+	case s.changed <- struct{}{}:
+	default:
+	}
+}
+
+// latest returns the last successful result, and starts watching if necessary. It never blocks. Before the first
+// success it returns errLoading or the last failure.
+func (q query[T]) latest(s *watchSet) (*T, error) {
+	key := q.path + "?" + q.params.Encode()
+	w := s.watches[key]
+	if w == nil {
+		ctx, stop := context.WithCancel(s.ctx)
+		w = &watch{stop: stop}
+		w.result.Store(&watchResult{err: errLoading})
+		s.watches[key] = w
+		s.running.Go(func() { q.run(ctx, s, w) })
+	}
+	w.used = true
+	result := w.result.Load()
+	value, _ := result.value.(*T)
+	return value, result.err
+}
+
+// A cursor is the version that a blocking query waits to change. The zero cursor does not block.
+type cursor struct {
+	index uint64
+	hash  string
+}
+
+func (q query[T]) run(ctx context.Context, s *watchSet, w *watch) {
+	limiter := rate.NewLimiter(20, 5)
+	var at cursor
+	var delay time.Duration
+	var failure string // the last one logged
+	for retry.Sleep(ctx, delay) == nil && limiter.Wait(ctx) == nil {
+		value, next, err := q.fetch(ctx, s.client, at)
+		if ctx.Err() != nil {
+			return
+		}
+		at = next
+		if err != nil {
+			if failure != err.Error() {
+				failure = err.Error()
+				s.log.Warn("agent query failed, retrying", "path", q.path, "error", err)
+			}
+			if w.result.Load().err != nil {
+				s.publish(w, watchResult{err: err})
+			}
+			delay = min(max(2*delay, minRetryDelay), maxRetryDelay)
+			continue
+		}
+		if failure != "" {
+			s.log.Info("agent query recovered", "path", q.path)
+		}
+		s.publish(w, watchResult{value: value})
+		failure, delay = "", 0
+		if q.poll {
+			at, delay = cursor{}, pollInterval
+		}
+	}
+}
+
+func (q query[T]) fetch(ctx context.Context, cl *client.Client, at cursor) (*T, cursor, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	params := url.Values{"wait": {queryWait.String()}}
+	maps.Copy(params, q.params)
+	if at.hash != "" {
+		params.Set("hash", at.hash)
+	}
+	response, err := client.Read(ctx, cl, client.Request{Path: q.path, Query: params}, at.index)
+	value := new(T)
+	switch {
+	case err != nil:
+	case !response.Missing:
+		err = json.Unmarshal(response.Body, value)
+	case !q.optional:
+		err = errNotFound
+	}
+	if err == nil && q.prepare != nil {
+		err = q.prepare(ctx, value)
+	}
+	if err != nil {
+		return nil, cursor{}, err
+	}
+	return value, cursor{max(response.Newer(at.index), 1), response.Hash}, nil
+}
