@@ -35,6 +35,11 @@ cluster: build ## run three servers and a client on loopback
 	dist/cluster $(BIN)
 federation: build ## run two datacenters with a server and a client each on loopback
 	dist/federation $(BIN)
+.PHONY: mesh proxy-bench
+mesh: build ## run two services that talk through built-in sidecar proxies on loopback
+	dist/mesh $(BIN)
+proxy-bench: build ## compare the built-in proxy with HAProxy over mutual TLS: 45 seconds; needs Linux and haproxy in PATH
+	$(GO) test -run '^$$' -tags proxybench -bench . -benchtime 1x ./internal/test/proxybench
 test: ## run the quick tests
 	$(GO) test -tags $(TAGS) -timeout 20m ./...
 # These tests change a follower's address, which triggers a data race inside hashicorp/raft (docs/raft.md). `make test` runs them.
