@@ -34,6 +34,10 @@ type securityCheck struct {
 func securityChecks() []securityCheck {
 	return []securityCheck{
 		{"addresses.http", openHTTP, "ports { http = -1 https = 8501 }, or client_addr = \"127.0.0.1\""},
+		{"addresses.grpc", func(_ *Agent, c *config.Config) string {
+			address := reachableAddress(c.Network.Endpoints.GRPC)
+			return when(address != "", fmt.Sprintf("xDS is served in plaintext at %s, tokens and private keys included", address))
+		}, "ports { grpc = -1 grpc_tls = 8503 }, or addresses { grpc = \"127.0.0.1\" }"},
 		{"acl.enabled", func(_ *Agent, c *config.Config) string {
 			return when(!c.ACL.Enabled, "ACLs are disabled: anyone who can reach the API has full access")
 		}, "acl { enabled = true default_policy = \"deny\" }"},
@@ -100,13 +104,19 @@ func (p process) securityFindings() []securityFinding {
 
 // openHTTP reports plaintext HTTP listeners that other hosts can reach.
 func openHTTP(_ *Agent, c *config.Config) string {
-	for _, l := range c.Network.Endpoints.HTTP {
+	address := reachableAddress(c.Network.Endpoints.HTTP)
+	return when(address != "", fmt.Sprintf("the API is served in plaintext at %s, tokens included", address))
+}
+
+// reachableAddress returns the first TCP address that is not on loopback, or "".
+func reachableAddress(listeners []config.Listen) string {
+	for _, l := range listeners {
 		host, _, err := net.SplitHostPort(l.Address)
 		if err != nil || l.Network != "tcp" {
 			continue
 		}
 		if ip := net.ParseIP(host); ip == nil || !ip.IsLoopback() {
-			return fmt.Sprintf("the API is served in plaintext at %s, tokens included", l.Address)
+			return l.Address
 		}
 	}
 	return ""

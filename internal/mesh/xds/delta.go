@@ -65,7 +65,7 @@ func (d *deltaState) setAll(set resources.Set) error {
 	return d.setEndpoints(set.Endpoints)
 }
 
-// setEndpoints replaces the assignments. A cluster whose new assignment is still loading retains its last one.
+// setEndpoints replaces the assignments. A cluster without a new one, unchanged or still loading, retains its last one.
 func (d *deltaState) setEndpoints(assignments []*endpointv3.ClusterLoadAssignment) error {
 	endpoints, err := encode(assignments, (*endpointv3.ClusterLoadAssignment).GetClusterName)
 	if err != nil {

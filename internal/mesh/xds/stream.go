@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"lictor/catalog"
 	"lictor/internal/mesh/proxystate"
 	"lictor/internal/mesh/xds/resources"
 )
@@ -125,7 +126,7 @@ func (s *stream) refresh(ctx context.Context) error {
 	previous := s.snapshot
 	s.snapshot = next
 	if s.failure == "" && sameConfig(previous, next) {
-		err = s.generateEndpoints()
+		err = s.generateEndpoints(previous)
 	} else {
 		err = s.generate()
 	}
@@ -161,8 +162,25 @@ func (s *stream) generate() error {
 	return s.delta.setAll(set)
 }
 
-func (s *stream) generateEndpoints() error {
-	endpoints, err := resources.Endpoints(s.snapshot)
+// generateEndpoints updates the assignments. For a sidecar, it skips the upstreams whose instances are unchanged.
+func (s *stream) generateEndpoints(previous *proxystate.Snapshot) error {
+	partial := *s.snapshot
+	if partial.Service.Kind == catalog.ConnectProxy {
+		same := func(key proxystate.EndpointKey) bool {
+			old, had := previous.Endpoints[key]
+			current, has := partial.Endpoints[key]
+			return had == has && slices.Equal(old, current)
+		}
+		partial.Upstreams = slices.DeleteFunc(slices.Clone(partial.Upstreams), func(u *proxystate.Upstream) bool {
+			for _, t := range u.Targets {
+				if !same(t.Instances) || !same(t.Gateways) {
+					return false
+				}
+			}
+			return same(u.Query)
+		})
+	}
+	endpoints, err := resources.Endpoints(&partial)
 	if err != nil {
 		return err
 	}

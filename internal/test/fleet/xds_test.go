@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -58,6 +59,11 @@ func BenchmarkXDS(b *testing.B) {
 	awaitAll(adsclient.Listeners, "public_listener")
 	awaitAll(adsclient.Endpoints, "192.0.2.0")
 
+	if dir := os.Getenv("FLEET_PROFILE"); dir != "" {
+		profiled := make(chan error, 1)
+		go func() { profiled <- s.profile(dir) }()
+		defer func() { check(b, <-profiled) }()
+	}
 	var took []time.Duration
 	cpu := cpuSeconds(b, s.pid)
 	for b.Loop() {
