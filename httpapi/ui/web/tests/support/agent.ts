@@ -25,6 +25,9 @@ async function freePort(): Promise<number> {
   return port;
 }
 
+const running = new Set<ChildProcess>();
+process.once('exit', () => running.forEach((child) => child.kill('SIGKILL')));
+
 /** An agent process on loopback, with ACLs that deny by default. */
 export class Agent {
   private constructor(
@@ -35,7 +38,7 @@ export class Agent {
     private readonly dir: string,
   ) {}
 
-  /** `config` replaces top-level configuration keys. */
+  /** `config` replaces top-level configuration keys. With a `peering` key, the agent gets a grpc_tls port. */
   static async start(name: string, config: object = {}) {
     const dir = await mkdtemp(join(tmpdir(), 'lictor-ui-'));
     const ports = {
@@ -45,7 +48,7 @@ export class Agent {
       server: await freePort(),
       dns: -1,
       grpc: -1,
-      grpc_tls: -1,
+      grpc_tls: 'peering' in config ? await freePort() : -1,
     };
     const file = join(dir, 'agent.json');
     await writeFile(
@@ -66,7 +69,8 @@ export class Agent {
       }),
     );
     const child = spawn(binary, ['agent', '-config-file', file], { stdio: ['ignore', 'ignore', 'inherit'] });
-    process.once('exit', () => child.kill('SIGKILL'));
+    running.add(child);
+    child.once('exit', () => running.delete(child));
     const agent = new Agent(
       `http://127.0.0.1:${ports.http}`,
       `127.0.0.1:${ports.serf_lan}`,
