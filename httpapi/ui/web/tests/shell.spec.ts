@@ -47,7 +47,7 @@ test('every section loads from the agent alone', async ({ page, open, agent }) =
   page.on('request', (request) => origins.add(new URL(request.url()).origin));
   await open('/ui/');
   const links = page.getByRole('navigation', { name: 'Sections' }).getByRole('link');
-  await expect(links).toHaveCount(8);
+  await expect(links).toHaveCount(9);
   for (const link of await links.all()) {
     await link.click();
     await expect(page.getByRole('heading', { level: 1 })).toBeVisible();
@@ -56,6 +56,18 @@ test('every section loads from the agent alone', async ({ page, open, agent }) =
   expect([...origins]).toEqual([agent.url]);
   const licenses = await page.request.get(agent.url + (await page.getByRole('link', { name: 'Licenses' }).getAttribute('href')));
   expect(await licenses.text()).toMatch(/preact.*Permission is hereby granted/s);
+});
+
+test('switching tokens asks before it discards an edit', async ({ page, open, agent }) => {
+  await open('/ui/dc1/intentions/create');
+  await page.getByLabel('Description').fill('unsaved');
+  await page.getByRole('button', { name: 'Switch token' }).click();
+  const secret = page.getByLabel('ACL token');
+  await secret.fill(await agent.tokenWith('operator = "read"'));
+  await Promise.all([page.waitForEvent('dialog').then((dialog) => dialog.dismiss()), secret.press('Enter')]);
+  await expect(page.getByLabel('Description')).toHaveValue('unsaved');
+  await Promise.all([page.waitForEvent('dialog').then((dialog) => dialog.accept()), secret.press('Enter')]);
+  await expect(page.getByLabel('Description')).toHaveValue('');
 });
 
 test('a page that fails to render recovers on navigation', async ({ page, agent }) => {

@@ -20,5 +20,6 @@ export const sections: Section[] = [
   { name: 'intentions', title: 'Intentions', load: () => import('../pages/intentions') },
   { name: 'config', title: 'Config entries', load: () => import('../pages/config') },
   { name: 'queries', title: 'Prepared queries', load: () => import('../pages/queries') },
+  { name: 'peers', title: 'Peers', load: () => import('../pages/peers') },
   { name: 'acls', title: 'Access control', load: () => import('../pages/acls') },
 ];

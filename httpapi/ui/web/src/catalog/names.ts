@@ -17,6 +17,10 @@ export const hostPort = (host: string, port?: number) => (port ? `${host.include
 export const instanceAddress = ({ Node, Service }: Entry) =>
   Service.SocketPath || hostPort(Service.Address || Node.Address, Service.Port);
 
+/** An imported service has its own page, because a local service can have the same name. */
+export const serviceHref = (name: string, peer?: string) =>
+  peer ? href('peers', peer, 'imported-services', name) : href('services', name);
+
 export const instanceHref = ({ Node, Service }: Entry) => href('services', Service.Service, 'instances', Node.Node, Service.ID);
 
 /** Metadata as key=value, for searching. */

@@ -24,6 +24,7 @@ export interface Check {
 export interface Upstream {
   DestinationType?: string;
   DestinationName: string;
+  DestinationPeer?: string;
   Datacenter?: string;
   LocalBindAddress?: string;
   LocalBindPort?: number;
@@ -63,6 +64,8 @@ export interface Entry {
 export interface ServiceSummary {
   Kind?: string;
   Name: string;
+  /** Set if the service is imported. */
+  PeerName?: string;
   Tags: string[] | null;
   Nodes: string[] | null;
   ExternalSources: string[] | null;

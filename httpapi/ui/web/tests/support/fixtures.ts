@@ -57,3 +57,14 @@ export async function audit(page: Page, name: string) {
   const { violations } = await new AxeBuilder({ page }).setLegacyMode().analyze();
   expect(violations.map(({ id, nodes }) => `${id}: ${nodes.map((node) => node.html).join(' ')}`)).toEqual([]);
 }
+
+/** Audits the page in dark mode at the width of a phone, where it must not scroll sideways. */
+export async function auditNarrow(page: Page, name: string) {
+  const viewport = page.viewportSize()!;
+  await page.setViewportSize({ width: 390, height: 800 });
+  await page.emulateMedia({ colorScheme: 'dark' });
+  await audit(page, `${name}-narrow`);
+  expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(390);
+  await page.setViewportSize(viewport);
+  await page.emulateMedia({ colorScheme: 'light' });
+}

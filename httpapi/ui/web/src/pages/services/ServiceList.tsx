@@ -1,9 +1,9 @@
 import { useQuery } from '../../api/useQuery';
-import { href, useQueryParam } from '../../app/router';
-import { kindTitles } from '../../catalog/names';
+import { useQueryParam } from '../../app/router';
+import { kindTitles, serviceHref } from '../../catalog/names';
 import { SearchTable } from '../../catalog/SearchTable';
 import type { ServiceSummary } from '../../catalog/types';
-import { Tags } from '../../components/Badge';
+import { Badge, Tags } from '../../components/Badge';
 import { Select } from '../../components/Form';
 import { count } from '../../components/format';
 import { Page } from '../../components/Page';
@@ -47,15 +47,21 @@ export function ServiceList() {
           <SearchTable
             label="Services"
             rows={rows}
-            rowKey={(s) => s.Name}
-            terms={(s) => [s.Name, s.Tags, s.ExternalSources]}
+            rowKey={(s) => serviceHref(s.Name, s.PeerName)}
+            terms={(s) => [s.Name, s.PeerName, s.Tags, s.ExternalSources]}
             health={serviceStatuses}
             columns={[
               {
                 title: 'Service',
                 cell: (s) => (
                   <>
-                    <a href={href('services', s.Name)}>{s.Name}</a>
+                    <a href={serviceHref(s.Name, s.PeerName)}>{s.Name}</a>
+                    {s.PeerName && (
+                      <>
+                        {' '}
+                        <Badge tone="info">Imported from {s.PeerName}</Badge>
+                      </>
+                    )}
                     <div class="catalog-excerpt">{describe(s)}</div>
                   </>
                 ),

@@ -12,7 +12,9 @@ import { Card, Facts, Page } from '../../components/Page';
 import { QueryState } from '../../components/States';
 import { DashboardLink } from './DashboardLink';
 import { LinkedServices } from './LinkedServices';
+import { Routing } from './routing/Routing';
 import { ServiceTags } from './ServiceTags';
+import { Topology } from './topology/Topology';
 import { Upstreams } from './Upstreams';
 import { useService } from './useService';
 
@@ -27,9 +29,17 @@ export function ServicePage({ name, tab }: { name: string; tab?: string }) {
   const kind = instances[0]?.Service.Kind ?? '';
   const destination = instances[0]?.Service.Proxy?.DestinationServiceName;
   const sidecars = [...instances, ...proxies].filter((entry) => entry.Service.Kind === 'connect-proxy');
+  const health = tally(instances.map((entry) => statusOf(entry.Checks)));
   const linked = { title: 'Linked services', content: <LinkedServices gateway={name} /> };
   const panels = [
     { name: 'instances', title: 'Instances', content: <Instances entries={instances} parent={nodeColumn} /> },
+    {
+      name: 'topology',
+      title: 'Topology',
+      hidden: kind !== '' && kind !== 'ingress-gateway',
+      content: <Topology service={name} kind={kind} health={health} />,
+    },
+    { name: 'routing', title: 'Routing', hidden: kind !== '', content: <Routing service={name} /> },
     { name: 'proxies', title: 'Proxies', hidden: !proxies.length, content: <Instances entries={proxies} parent={nodeColumn} /> },
     kind === 'ingress-gateway'
       ? { name: 'upstreams', ...linked }
@@ -57,7 +67,7 @@ export function ServicePage({ name, tab }: { name: string; tab?: string }) {
               <Facts
                 facts={[
                   ['Instances', instances.length.toLocaleString()],
-                  ['Health', <StatusCounts counts={tally(instances.map((entry) => statusOf(entry.Checks)))} />],
+                  ['Health', <StatusCounts counts={health} />],
                   ['Type', kindTitles[kind]],
                   ['Proxy for', destination && <a href={href('services', destination)}>{destination}</a>],
                   ['DNS name', <DNSName kind="service" name={name} />],

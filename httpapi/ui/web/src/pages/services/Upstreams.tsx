@@ -1,16 +1,19 @@
 import { hrefIn, route } from '../../app/router';
-import { hostPort } from '../../catalog/names';
+import { hostPort, serviceHref } from '../../catalog/names';
 import { SearchTable } from '../../catalog/SearchTable';
 import type { Entry, Upstream } from '../../catalog/types';
 import { Empty } from '../../components/States';
 
-const datacenter = (u: Upstream) => u.Datacenter || route.value.dc;
+const datacenter = (u: Upstream) => (u.DestinationPeer ? `Peer ${u.DestinationPeer}` : u.Datacenter || route.value.dc);
 const listener = (u: Upstream) =>
   u.LocalBindSocketPath || (u.LocalBindPort ? hostPort(u.LocalBindAddress || '127.0.0.1', u.LocalBindPort) : '');
 const isQuery = (u: Upstream) => u.DestinationType === 'prepared_query';
 const key = (u: Upstream) => JSON.stringify([isQuery(u), u.DestinationName, datacenter(u), listener(u)]);
-const destination = (u: Upstream) =>
-  isQuery(u) ? hrefIn(datacenter(u), 'queries') : hrefIn(datacenter(u), 'services', u.DestinationName);
+
+function destination(u: Upstream) {
+  if (u.DestinationPeer) return serviceHref(u.DestinationName, u.DestinationPeer);
+  return isQuery(u) ? hrefIn(datacenter(u), 'queries') : hrefIn(datacenter(u), 'services', u.DestinationName);
+}
 
 /** The distinct upstreams that the proxies are registered with. */
 export function Upstreams({ proxies }: { proxies: Entry[] }) {

@@ -10,7 +10,8 @@ function toRows(services: ServiceSummary[], maintenanceChecks: Check[]) {
   const byService = Map.groupBy(maintenanceChecks, (check) => check.ServiceName);
   const rows = services.map((service) => {
     const ofNodes = byNode.size ? [...new Set(service.Nodes)].flatMap((node) => byNode.get(node.toLowerCase()) ?? []) : [];
-    const maintenance = [...(byService.get(service.Name) ?? []), ...ofNodes];
+    // The checks are local, and a peer can use the same service and node names.
+    const maintenance = service.PeerName ? [] : [...(byService.get(service.Name) ?? []), ...ofNodes];
     const counts = summaryCounts(service, maintenance.length);
     return { ...service, maintenance, counts, status: worst(counts) };
   });

@@ -1,0 +1,72 @@
+import { useQuery } from '../../api/useQuery';
+import { href } from '../../app/router';
+import { summaryCounts, unhealthyFirst, worst } from '../../catalog/health';
+import { serviceHref } from '../../catalog/names';
+import { SearchTable } from '../../catalog/SearchTable';
+import { StatusCounts } from '../../catalog/Status';
+import type { ServiceSummary } from '../../catalog/types';
+import { Tags } from '../../components/Badge';
+import { Empty, QueryState } from '../../components/States';
+import { entryPath, type Entry } from '../config/entries';
+import type { Peering } from './peerings';
+
+export function ImportedServices({ peer }: { peer: string }) {
+  const query = useQuery<ServiceSummary[] | null>('/v1/internal/ui/services', {
+    params: { peer },
+    blocking: true,
+    poll: 2000,
+  });
+  const rows = (query.data ?? []).map((service) => ({ ...service, status: worst(summaryCounts(service)) }));
+  return (
+    <QueryState query={query}>
+      {() => (
+        <SearchTable
+          label="Imported services"
+          rows={unhealthyFirst(rows, (s) => s.Name)}
+          rowKey={(s) => s.Name}
+          terms={(s) => [s.Name, s.Tags]}
+          health={(s) => [s.status]}
+          columns={[
+            { title: 'Service', cell: (s) => <a href={serviceHref(s.Name, peer)}>{s.Name}</a> },
+            { title: 'Checks', cell: (s) => <StatusCounts counts={summaryCounts(s)} /> },
+            { title: 'Tags', class: 'wide-only', cell: (s) => <Tags tags={s.Tags} /> },
+            { title: 'Instances', class: 'end', cell: (s) => s.InstanceCount.toLocaleString() },
+          ]}
+          empty={
+            <Empty title="No imported services">
+              The peer exports no instances to this cluster, or your token cannot read them.
+            </Empty>
+          }
+        />
+      )}
+    </QueryState>
+  );
+}
+
+export function ExportedServices({ peering }: { peering: Peering }) {
+  const entry = useQuery<Entry | null>(entryPath('exported-services', 'default'), { optional: true }).data;
+  return (
+    <SearchTable
+      label="Exported services"
+      rows={peering.StreamStatus.ExportedServices?.toSorted() ?? []}
+      rowKey={(name) => name}
+      terms={(name) => [name]}
+      columns={[{ title: 'Service', cell: (name) => <a href={serviceHref(name)}>{name}</a> }]}
+      empty={
+        <Empty title="No exported services">
+          Services appear here once the peering is active and the exported-services config entry lists {peering.Name} as their
+          consumer.
+        </Empty>
+      }
+    >
+      {entry !== undefined && (
+        <a
+          class="button"
+          href={entry ? href('config', 'exported-services', 'default') : href('config', 'create', 'exported-services')}
+        >
+          Edit exports
+        </a>
+      )}
+    </SearchTable>
+  );
+}

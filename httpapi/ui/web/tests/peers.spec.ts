@@ -1,0 +1,100 @@
+import { Agent } from './support/agent';
+import { audit, auditNarrow, expect, markup, test } from './support/fixtures';
+
+let east: Agent, west: Agent;
+
+async function startCluster(datacenter: string) {
+  const agent = await Agent.start(`${datacenter}-server`, {
+    server: true,
+    bootstrap_expect: 1,
+    datacenter,
+    primary_datacenter: datacenter,
+    peering: { enabled: true },
+  });
+  await agent.waitForNodes(1);
+  return agent;
+}
+
+test.beforeAll(async () => {
+  [east, west] = await Promise.all([startCluster('dc1'), startCluster('dc2')]);
+});
+test.afterAll(() => Promise.all([east.stop(), west.stop()]));
+
+// Both clusters use the same node and service names.
+const register = (agent: Agent, Address: string, check: object) =>
+  agent.api('PUT', '/v1/catalog/register', {
+    Node: 'app-1',
+    Address,
+    Service: { Service: 'billing', Port: 80, Tags: [markup] },
+    Check: { Name: 'ready', ServiceID: 'billing', ...check },
+  });
+
+test('peer two clusters, browse an imported service and delete the peering', async ({ page, open }) => {
+  const rows = page.locator('tbody tr');
+  const dialog = page.getByRole('dialog');
+  const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
+  const follow = (name: string) => page.getByRole('link', { name, exact: true }).click();
+  await register(east, '192.0.2.1', { CheckID: '_service_maintenance:billing', Status: 'critical' });
+  await register(west, '192.0.2.2', { Status: 'passing' });
+
+  await open(`${east.url}/ui/dc1/peers`, '');
+  await expect(page.getByRole('main')).toContainText('peering:read');
+  await open(`${east.url}/ui/dc1/peers`);
+  await expect(page.getByText('No peers')).toBeVisible();
+  await press('Generate token');
+  await page.getByLabel('Peer name').fill('west');
+  await press('Generate');
+  await expect(page.getByLabel('Peering token')).toBeFocused();
+  await audit(page, 'peer-token');
+  await press('Done');
+  await expect(rows).toHaveText([/westPending/]);
+  await press('Generate token');
+  await page.getByLabel('Peer name').fill('west');
+  await press('Generate');
+  await expect(dialog.getByRole('alert')).toContainText('already exists');
+  await press('Cancel');
+  await follow('west');
+  await press('Generate new token');
+  await press('Generate');
+  const token = await page.getByLabel('Peering token').inputValue();
+
+  await open(`${west.url}/ui/dc2/peers`);
+  await press('Establish peering');
+  await page.getByLabel('Peer name').fill('east');
+  await page.getByLabel('Peering token').fill('!!');
+  await press('Establish');
+  await expect(dialog.getByRole('alert')).toContainText('failed to decode token');
+  await page.getByLabel('Peering token').fill(token);
+  await press('Establish');
+  await west.api('PUT', '/v1/config', {
+    Kind: 'exported-services',
+    Name: 'default',
+    Services: [{ Name: 'billing', Consumers: [{ Peer: 'east' }] }],
+  });
+  await expect(rows.getByRole('cell')).toHaveText(['east', 'Active', 'dc1', '0', '1']);
+  await audit(page, 'peers');
+  await follow('east');
+  await follow('Exported services');
+  await expect(rows).toHaveText(['billing']);
+  await expect(page.getByRole('link', { name: 'Edit exports' })).toHaveAttribute('href', /exported-services\/default$/);
+  await audit(page, 'peer');
+
+  await open(`${east.url}/ui/dc1/services?filter=billing`);
+  await expect(rows).toHaveText([/^billing1\smaintenance/, /^billing Imported from west1\spassing/]);
+  await expect(rows.first().getByRole('link')).toHaveAttribute('href', '/ui/dc1/services/billing');
+  await rows.last().getByRole('link').click();
+  await expect(rows.getByRole('cell')).toHaveText(['billing', 'Passing', 'app-1', '192.0.2.2:80', markup]);
+  await register(west, '192.0.2.2', { Status: 'critical' });
+  await expect(rows).toHaveText([/Critical/]);
+  await audit(page, 'imported-service');
+  await follow('west');
+  await expect(rows).toHaveText([/billing1\scritical/]);
+  await auditNarrow(page, 'peer');
+
+  await press('Delete');
+  await dialog.getByRole('button', { name: 'Delete' }).click();
+  await expect(page.getByText('No peers')).toBeVisible();
+  expect(await east.api('GET', '/v1/peering/west')).toBeNull();
+  await open(`${west.url}/ui/dc2/peers/east`);
+  await expect(page.getByRole('note')).toContainText('The other cluster deleted this peering');
+});
