@@ -100,7 +100,12 @@ func tagged(tags []string, tag string) bool {
 }
 
 func (m *memory) Node(_ context.Context, from *Place, name string) (Found[*catalog.Node], error) {
-	return answerOf(m, from, func() *catalog.Node { return m.nodes[name] })
+	return answerOf(m, from, func() *catalog.Node {
+		if from.Peer != "" {
+			return nil
+		}
+		return m.nodes[name]
+	})
 }
 
 func (m *memory) Address(_ context.Context, from *Place, addr netip.Addr) (Found[Owner], error) {

@@ -28,6 +28,7 @@ func TestCatalog(t *testing.T) {
 	defer views.Stop()
 	view.HandleList(views, catalog.ServiceHealthQuery, service.ServiceHealth())
 	view.Handle(views, catalog.NodeQuery, service.Node)
+	view.Handle(views, catalog.PeerQuery(catalog.NodeQuery), service.Node)
 	view.Handle(views, catalog.AddressQuery, service.AtAddress)
 	view.Handle(views, catalog.VirtualAddressQuery, service.VirtualAddress)
 	token := ""
@@ -70,7 +71,15 @@ func TestCatalog(t *testing.T) {
 	expect("web.service.consul", "A", "NOERROR aa", "A web.service.consul. 0 IN A 10.2.2.2")
 	expect("v1.web.service.consul", "A", missing...)
 	expect("web.service.dc9.consul", "A", missing...)
+	expect("web.service.far.peer.consul", "A", missing...)
+	tx := log.DB().Write(1000)
+	catalog.PutPeerEntry(tx, "far", &catalog.Entry{Node: &catalog.Node{Node: "n1", Address: "10.8.0.1"}, Service: &catalog.Instance{Node: "n1", ID: "web", Service: "web", Port: 81}})
+	tx.Commit()
+	expect("web.service.far.peer.consul", "SRV", "NOERROR aa", "A web.service.far.peer.consul. 0 IN SRV 1 1 81 n1.node.far.peer.consul.", "X n1.node.far.peer.consul. 0 IN A 10.8.0.1")
+	expect("n1.node.far.peer.consul", "A", "NOERROR aa", "A n1.node.far.peer.consul. 0 IN A 10.8.0.1")
+	expect("n2.node.far.peer.consul", "A", missing...)
 	token = "none"
+	expect("web.service.far.peer.consul", "A", missing...)
 	expect("web.service.consul", "A", missing...)
 	expect("n1.node.consul", "A", missing...)
 	expect("web.virtual.consul", "A", "NOERROR aa")

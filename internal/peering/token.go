@@ -105,7 +105,7 @@ func newIdentity(datacenter string) (Identity, error) {
 	name := "server." + datacenter + ".peering." + uuid.NewString() + ".consul"
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "Lictor peering"}, DNSNames: []string{name},
-		NotBefore: time.Unix(0, 0), NotAfter: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC),
+		NotBefore: time.Date(1970, 1, 1, 0, 0, 0, 0, time.UTC), NotAfter: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
 	certificate, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)

@@ -19,6 +19,7 @@ import (
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/peering"
 	"lictor/internal/schema"
 	"lictor/internal/snapshot"
 	"lictor/internal/snapshot/consulsnap"
@@ -214,10 +215,12 @@ func TestLictorOnlyDataIsReported(t *testing.T) {
 		tableRow{"checks", &catalog.Check{Node: "n", CheckID: "c", ServiceID: "b"}},
 		tableRow{"acl-auth-methods", &aclstore.AuthMethod{Name: "SSO", Type: "oidc"}},
 		tableRow{"acl-binding-rules", &aclstore.BindingRule{AuthMethod: "sso"}},
+		tableRow{"peerings", &peering.Peering{}}, tableRow{"peering-secrets", &peering.Secrets{}}, tableRow{"peer-services", &catalog.Entry{}},
 	))
 	want := map[string]int{
 		"KV TTLs (the keys are exported and no longer expire)": 1, "KV replication checkpoints": 1, "Status services of scheduled backups": 1,
 		"OIDC auth methods (their tokens are exported)": 1, "Binding rules of OIDC auth methods": 1, "KV history revisions": 1, "KV history settings": 1,
+		"Cluster peerings": 1, "Service instances imported from peers": 1,
 	}
 	if diff := cmp.Diff(want, omitted); diff != "" {
 		t.Error(diff)
