@@ -71,16 +71,16 @@ type AgentServiceConnect struct {
 
 // AgentServiceConnectProxyConfig is what a proxy or a gateway stands before.
 type AgentServiceConnectProxyConfig struct {
-	EnvoyExtensions        []struct{}              `json:",omitempty" bexpr:"-"` // never shown
-	DestinationServiceName string                  `json:",omitempty"`
-	DestinationServiceID   string                  `json:",omitempty"`
-	LocalServiceAddress    string                  `json:",omitempty"`
-	LocalServicePort       int                     `json:",omitempty"`
-	LocalServiceSocketPath string                  `json:",omitempty"`
-	Mode                   string                  `json:",omitempty"`
-	TransparentProxy       *TransparentProxyConfig `json:",omitempty"`
-	Config                 map[string]any          `json:",omitempty" bexpr:"-"`
-	Upstreams              []Upstream              `json:",omitempty"`
+	EnvoyExtensions        []catalog.EnvoyExtension `json:",omitempty" bexpr:"-"` // only with ?envoy-extensions
+	DestinationServiceName string                   `json:",omitempty"`
+	DestinationServiceID   string                   `json:",omitempty"`
+	LocalServiceAddress    string                   `json:",omitempty"`
+	LocalServicePort       int                      `json:",omitempty"`
+	LocalServiceSocketPath string                   `json:",omitempty"`
+	Mode                   string                   `json:",omitempty"`
+	TransparentProxy       *TransparentProxyConfig  `json:",omitempty"`
+	Config                 map[string]any           `json:",omitempty" bexpr:"-"`
+	Upstreams              []Upstream               `json:",omitempty"`
 	MeshGateway            MeshGatewayConfig
 	Expose                 ExposeConfig
 	AccessLogs             *struct{} `json:",omitempty" bexpr:"-"` // never shown
@@ -190,9 +190,12 @@ func showProxy(p *catalog.Proxy) *AgentServiceConnectProxyConfig {
 	return shown
 }
 
-// hashService gives a row the form in which its agent shows it alone.
-func hashService(row *catalog.Instance, dc string) (*AgentService, error) {
+// hashService is showService with ContentHash. Consul omits Envoy extensions, but the built-in proxy needs them to fail closed.
+func hashService(row *catalog.Instance, dc string, withExtensions bool) (*AgentService, error) {
 	shown := showService(row, dc)
+	if withExtensions && shown.Proxy != nil {
+		shown.Proxy.EnvoyExtensions = row.Proxy.EnvoyExtensions
+	}
 	hash, err := hashstructure.Hash(shown, nil)
 	if err != nil {
 		return nil, fmt.Errorf("hash service %q: %w", row.ID, err)

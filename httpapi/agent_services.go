@@ -86,7 +86,7 @@ func (h agentServiceHandler) read(w http.ResponseWriter, r *http.Request) (any, 
 		if err := acl.Require(az, acl.Service, row.Service, acl.Read); err != nil {
 			return nil, err
 		}
-		shown, err := hashService(row, h.Datacenter)
+		shown, err := hashService(row, h.Datacenter, parameters(r).Has("envoy-extensions"))
 		if err != nil {
 			return nil, err
 		}

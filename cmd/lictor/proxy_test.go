@@ -300,3 +300,16 @@ func TestProxyRejectsBadFlags(t *testing.T) {
 		}
 	}
 }
+
+func TestProxyDeniesExtensionInRegistration(t *testing.T) {
+	t.Parallel()
+	m := newTestMesh(t, "")
+	db, port := m.sidecar("db", "db1")
+	_, addr := m.upstream("db")
+	conn := m.connect(addr, "db1")
+	m.put("agent/service/register", `{"Name":"db","ID":"db1","Address":"127.0.0.1","Port":%d,
+		"Connect":{"SidecarService":{"Port":%d,"Check":{"TTL":"1h","Status":"passing"},"Proxy":{"EnvoyExtensions":[
+			{"Name":"builtin/lua","Arguments":{"ProxyType":"connect-proxy","Listener":"inbound","Script":"x"}}]}}}}`, m.echo("db1"), port)
+	m.expectClosed(conn)
+	db.refuses(addr, "cannot enforce the extension builtin/lua")
+}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -66,7 +67,7 @@ type Upstream struct {
 type gatewayMode struct{ Mode string }
 
 func serviceQuery(id string) query[Service] {
-	return query[Service]{path: "/v1/agent/service/" + id, prepare: func(_ context.Context, s *Service) error {
+	return query[Service]{path: "/v1/agent/service/" + id, params: url.Values{"envoy-extensions": {""}}, prepare: func(_ context.Context, s *Service) error {
 		if s.Kind != Kind {
 			return fmt.Errorf("service %q is not a %s: use -sidecar-for to run its sidecar", id, Kind)
 		}

@@ -3,6 +3,7 @@ package proxy
 import (
 	"cmp"
 	"fmt"
+	"slices"
 )
 
 // A snapshot holds everything that a new connection needs. It is immutable once published.
@@ -53,13 +54,13 @@ func (p *proxy) service() (_ *Service, err error) {
 			return nil, err
 		}
 	}
-	// The agent's API omits Envoy extensions from registrations. The service's own chain lists the central ones.
+	// The service's own chain lists the central Envoy extensions, which also apply to an unregistered proxy.
 	service := *registered
 	own, err := chainQuery(service.Proxy.DestinationServiceName, "").latest(p.watches)
 	if err != nil {
 		return nil, err
 	}
-	service.Proxy.EnvoyExtensions = own.Chain.EnvoyExtensions
+	service.Proxy.EnvoyExtensions = slices.Concat(own.Chain.EnvoyExtensions, service.Proxy.EnvoyExtensions)
 	return &service, nil
 }
 
