@@ -1,2 +1,0 @@
-const __vite__mapDeps=(i,m=__vite__mapDeps,d=(m.f||(m.f=["./CodeMirror-D08DzwOA.js","./index-B4XRREur.js","./index-DmRaF_4n.css"])))=>i.map(i=>d[i]);
-import{D as e,K as t,f as n,g as r}from"./index-B4XRREur.js";var i=()=>t(()=>import(`./CodeMirror-D08DzwOA.js`),__vite__mapDeps([0,1,2]),import.meta.url);function a(t){return e(r,{query:n(i),children:({CodeMirror:n})=>e(n,{...t})})}export{a as t};
