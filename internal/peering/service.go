@@ -45,6 +45,8 @@ func (r *Request) validate() error {
 	} else if name == "" || strings.Trim(name, nameCharacters) != "" || strings.Trim(name, "-") != name {
 		return fmt.Errorf("%s is not a valid peer name: a valid peering name must consist of lower case alphanumeric characters or '-', "+
 			"and must start and end with an alphanumeric character", name)
+	} else if name == "token" || name == "establish" {
+		return fmt.Errorf("peer name %q is reserved for the endpoint /v1/peering/%s: choose another name", name, name)
 	}
 	if err := catalog.ValidateMeta(r.Meta); err != nil {
 		return fmt.Errorf("meta tags failed validation: %w", err)
