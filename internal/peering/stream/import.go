@@ -65,7 +65,7 @@ func (in *importer) apply(ctx context.Context, u *update) error {
 	if err := in.updateStatus(u); err != nil {
 		return err
 	}
-	put, err := in.decode(u.Put)
+	put, err := in.decode(u)
 	if err != nil {
 		return err
 	}
@@ -112,9 +112,13 @@ func (in *importer) updateStatus(u *update) error {
 	return nil
 }
 
-func (in *importer) decode(encoded [][]byte) (instances []*peering.Instance, err error) {
+// decode returns the instances in u.Put. Each may occur only once, and not also in u.Delete.
+func (in *importer) decode(u *update) (instances []*peering.Instance, err error) {
 	seen := map[string]bool{}
-	for _, b := range encoded {
+	for _, key := range u.Delete {
+		seen[key] = true
+	}
+	for _, b := range u.Put {
 		if len(b) > peering.MaxInstanceSize {
 			return nil, fmt.Errorf("instance exceeds %d bytes", peering.MaxInstanceSize)
 		}

@@ -94,3 +94,18 @@ func TestOversizedFrameIsRefused(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestUpdateCannotPutAndDeleteAnInstance(t *testing.T) {
+	log := newPeering(t)
+	in, u, key := connect(t, log), fullSync(1, nil), catalog.PeerEntryKey("web", "n", "0")
+	if err := in.apply(t.Context(), u); err != nil {
+		t.Fatal(err)
+	}
+	u.Delete = []string{key}
+	if err := in.apply(t.Context(), u); err == nil || !strings.Contains(err.Error(), "duplicate") {
+		t.Errorf("want a duplicate instance error, got %v", err)
+	}
+	if catalog.FindPeerEntry(log.DB().Read(), "far", key) == nil {
+		t.Error("the instance was deleted")
+	}
+}
