@@ -28,4 +28,4 @@ contents:
   - {src: usr/share/zsh/site-functions/_lictor, dst: /usr/share/zsh/site-functions/_lictor, packager: rpm}
   - {src: LICENSE, dst: /usr/share/doc/lictor/copyright, file_info: {mode: 0644}}
   - {dst: /etc/lictor.d, type: dir, file_info: {mode: 0750, group: lictor}}
-  - {src: 00-defaults.hcl, dst: /etc/lictor.d/00-defaults.hcl, type: config|noreplace, file_info: {mode: 0640, group: lictor}}
+  - {src: 0-defaults.hcl, dst: /etc/lictor.d/0-defaults.hcl, type: config|noreplace, file_info: {mode: 0640, group: lictor}}

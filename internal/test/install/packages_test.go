@@ -43,11 +43,11 @@ func TestPackageLifecycle(t *testing.T) {
 			s := newShell(t)
 			s.run(makeRoot)
 			s.run(c.install)
-			s.expect(`chroot root /bin/stat -c '%U:%G %a' /var/lib/lictor /etc/lictor.d /etc/lictor.d/00-defaults.hcl /usr/bin/lictor`,
+			s.expect(`chroot root /bin/stat -c '%U:%G %a' /var/lib/lictor /etc/lictor.d /etc/lictor.d/0-defaults.hcl /usr/bin/lictor`,
 				"lictor:lictor 700\nroot:lictor 750\nroot:lictor 640\nroot:root 755")
 			s.checkStamp("root/usr/bin/lictor")
 
-			s.run(`echo data >root/var/lib/lictor/state; cd root/etc/lictor.d; echo edited >00-defaults.hcl; echo added >agent.hcl`)
+			s.run(`echo data >root/var/lib/lictor/state; cd root/etc/lictor.d; echo edited >0-defaults.hcl; echo added >agent.hcl`)
 			s.run(c.upgrade)
 			s.expect("cat root/var/lib/lictor/state root/etc/lictor.d/*.hcl", "data\nedited\nadded")
 			s.expect(serviceCalls, "")
