@@ -36,6 +36,7 @@ type Options struct {
 
 	Node, Datacenter string
 	Server           bool // also serve proxies that are registered in the catalog on other nodes
+	Secondary        bool // primary_datacenter names another datacenter
 	CentralConfig    bool // enable_central_service_config
 	DefaultAllow     bool
 
@@ -95,7 +96,7 @@ func (w *Watch) Changed() <-chan struct{} { return w.changed }
 func (w *Watch) Snapshot(az acl.Authorizer) (*Snapshot, error) {
 	w.build++
 	b := &builder{watch: w, token: w.id.Token, Snapshot: &Snapshot{Endpoints: map[EndpointKey][]*catalog.Entry{}}}
-	b.Datacenter, b.DefaultAllow = w.manager.Datacenter, w.manager.DefaultAllow
+	b.Datacenter, b.Secondary, b.DefaultAllow = w.manager.Datacenter, w.manager.Secondary, w.manager.DefaultAllow
 	reg := b.registration()
 	if reg.Service == nil {
 		w.releaseUnused()

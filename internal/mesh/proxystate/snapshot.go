@@ -23,6 +23,7 @@ type Snapshot struct {
 // Config is the part of a Snapshot that determines clusters, listeners and routes.
 type Config struct {
 	Datacenter string
+	Secondary  bool                      // primary_datacenter names another datacenter
 	Service    *catalog.Instance         // the proxy's registration, with central configuration merged in
 	Central    *serviceconfig.Resolved   // never nil
 	Mesh       *configentry.MeshSettings // never nil

@@ -25,6 +25,8 @@ type Policy struct {
 	DefaultAllow bool
 	TrustDomains []string                         // see TrustDomains
 	Providers    map[string]*configentry.Provider // jwt-provider entries by name
+
+	AnyTrustDomain bool // sources match in every trust domain that TLS accepts, not only in TrustDomains
 }
 
 // TrustDomains lists the current trust domain and those of the other trusted roots. There are several while a

@@ -142,6 +142,9 @@ func (p Policy) identity(service string) *rbacv3.Principal {
 	}
 	// Consul leaves this dot unescaped. That is harmless, since the CA signs only for its own trust domain.
 	domain := strings.ReplaceAll(alternatives(p.TrustDomains), `\.consul`, ".consul")
+	if p.AnyTrustDomain {
+		domain = "[^/]+"
+	}
 	return &rbacv3.Principal{Identifier: &rbacv3.Principal_Authenticated_{Authenticated: &rbacv3.Principal_Authenticated{
 		PrincipalName: regex("^spiffe://" + domain + "/ns/default/dc/[^/]+/svc/" + name + "$"),
 	}}}

@@ -2,6 +2,8 @@ package resources
 
 import (
 	"cmp"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"slices"
 	"strings"
@@ -10,6 +12,7 @@ import (
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 
 	"lictor/catalog"
+	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/xds/authz"
 )
@@ -28,11 +31,29 @@ func (g *generator) policy(intentions []*configentry.Intention, http bool) authz
 		DefaultAllow: g.snap.DefaultAllow,
 		TrustDomains: authz.TrustDomains(g.snap.Roots.TrustDomain, g.snap.Roots.Roots),
 		Providers:    g.snap.JWTProviders,
+		// A secondary's own root will cross-sign the primary's. TLS then accepts the primary's trust domain, possibly before
+		// the proxy learns of it, and a deny must still match.
+		AnyTrustDomain: g.snap.DefaultAllow && g.snap.Secondary && !slices.ContainsFunc(g.snap.Roots.Roots, signsWithIntermediate),
 	}
 	for _, warning := range policy.Warnings(http) {
 		g.warnf("%s", warning)
 	}
 	return policy
+}
+
+// signsWithIntermediate reports whether a root is active and has an intermediate other than its cross-signed copies.
+func signsWithIntermediate(root *ca.Root) bool {
+	return root.Active && slices.ContainsFunc(root.IntermediateCerts, func(cert string) bool { return publicKey(cert) != publicKey(root.RootCert) })
+}
+
+// publicKey returns the encoded key of a PEM certificate, or "" if it is invalid.
+func publicKey(certPEM string) string {
+	block, _ := pem.Decode([]byte(certPEM))
+	cert, err := x509.ParseCertificate(orZero(block).Bytes)
+	if err != nil {
+		return ""
+	}
+	return string(cert.RawSubjectPublicKeyInfo)
 }
 
 func (g *generator) tcpAccessFilter() (*listenerv3.Filter, error) {
