@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	"lictor/catalog"
+	"lictor/internal/acl"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/rpc"
 	"lictor/internal/view"
@@ -25,7 +26,8 @@ type builder struct {
 	*Snapshot
 	watch      *Watch
 	token      string
-	incomplete bool // the snapshot must not be published
+	stream     acl.Authorizer // of the token that the proxy presented, which can differ from token
+	incomplete bool           // the snapshot must not be published
 }
 
 // A result is the state of an input.

@@ -95,7 +95,7 @@ func (w *Watch) Changed() <-chan struct{} { return w.changed }
 // missing. It fails if az may not act as the proxy, or if the service is not a proxy.
 func (w *Watch) Snapshot(az acl.Authorizer) (*Snapshot, error) {
 	w.build++
-	b := &builder{watch: w, token: w.id.Token, Snapshot: &Snapshot{Endpoints: map[EndpointKey][]*catalog.Entry{}}}
+	b := &builder{watch: w, token: w.id.Token, stream: az, Snapshot: &Snapshot{Endpoints: map[EndpointKey][]*catalog.Entry{}}}
 	b.Datacenter, b.Secondary, b.DefaultAllow = w.manager.Datacenter, w.manager.Secondary, w.manager.DefaultAllow
 	reg := b.registration()
 	if reg.Service == nil {

@@ -44,6 +44,7 @@ type Config struct {
 	API            APIGateway
 	MeshGateway    MeshGateway
 	LinkedServices []LinkedService // of a terminating gateway
+	DeniedServices []string        // linked, but the stream's token may not have their private keys
 }
 
 // An EndpointKey identifies a set of instances. The zero value is never in Snapshot.Endpoints.

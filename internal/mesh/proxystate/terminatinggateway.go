@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"lictor/catalog"
+	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/serviceconfig"
@@ -18,13 +19,17 @@ type LinkedService struct {
 	Intentions []*configentry.Intention
 }
 
-// buildTerminatingGateway leaves out the services for which the gateway's token cannot get a certificate.
+// buildTerminatingGateway leaves out the services for which the registration's or the stream's token cannot get a certificate.
 func buildTerminatingGateway(b *builder) {
 	for _, link := range b.gatewayServices() {
 		if link.GatewayKind != catalog.TerminatingGateway {
 			continue
 		}
 		name := link.Service.Name
+		if !b.stream.Allow(acl.Service, name, acl.Write) {
+			b.DeniedServices = append(b.DeniedServices, name)
+			continue
+		}
 		s := LinkedService{
 			GatewayService: b.gatewayService(EndpointKey{Datacenter: b.Datacenter, Service: name}),
 			Link:           link,

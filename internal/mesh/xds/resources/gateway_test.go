@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/acl"
 )
 
 // A gatewayCase has the fields of the gateway's config entry and Proxy.Config, other entries, and patterns for hasLine.
@@ -106,6 +107,22 @@ func TestTerminatingGateway(t *testing.T) {
 			absent: []string{"cluster{name:ext."},
 		},
 		"no certificate": {spec: `"Services":[{"Name":"forbidden"},{"Name":"db"}]`, want: []string{"connect_authz...leaf-db"}, absent: []string{"forbidden"}},
+	})
+}
+
+type withoutDB struct{ acl.Authorizer }
+
+func (withoutDB) Allow(_ acl.Resource, name string, _ acl.Access) bool { return name != "db" }
+
+func TestLinkedServiceKeyNeedsWriteOnStreamToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newGatewayServer(t, `{"Kind":"terminating-gateway","Name":"gw","Services":[{"Name":"db"},{"Name":"legacy"}]}`)
+		s.stream = withoutDB{acl.AllowAll()}
+		set, err := Generate(s.watch(catalog.TerminatingGateway, "")())
+		s.check(err)
+		if text := renderSet(t, set); hasLine(text, "leaf-db") || !hasLine(text, "leaf-legacy") || !hasLine(text, `"db" is not served`) {
+			t.Errorf("want only the certificate of legacy, and a warning about db, in\n%s", text)
+		}
 	})
 }
 

@@ -30,10 +30,11 @@ type gatewayServer struct {
 	*testing.T
 	views  *view.Views
 	signer *ca.Signer
+	stream acl.Authorizer // the token of the xDS stream
 }
 
 func newGatewayServer(t *testing.T, entries ...string) *gatewayServer {
-	s := &gatewayServer{T: t}
+	s := &gatewayServer{T: t, stream: acl.AllowAll()}
 	log, err := state.NewLocal(1, append(append(configentry.Tables(), catalog.Tables()...), ca.Tables()...)...)
 	s.check(err)
 	s.check(ca.Ensure(t.Context(), log, "11111111-2222-3333-4444-555555555555", time.Now()))
@@ -118,7 +119,7 @@ func (s *gatewayServer) watch(kind, proxyConfig string) func() *proxystate.Snaps
 	return func() *proxystate.Snapshot {
 		for range 20 { // each round can discover more inputs
 			synctest.Wait()
-			snap, err := w.Snapshot(acl.AllowAll())
+			snap, err := w.Snapshot(s.stream)
 			s.check(err)
 			if snap != nil {
 				return snap

@@ -21,6 +21,9 @@ type terminatingGateway struct{ *gateway }
 
 // build gives every cluster of a service a filter chain. The listener's fallback would otherwise reach it without mutual TLS.
 func (g terminatingGateway) build() error {
+	for _, name := range g.snap.DeniedServices {
+		g.warnf("linked service %q is not served: Envoy's ACL token lacks service:write on it", name)
+	}
 	var chains []*listenerv3.FilterChain
 	claimed := nameSet{}
 	for _, s := range g.snap.LinkedServices {
