@@ -106,6 +106,11 @@ func TestTerminatingGateway(t *testing.T) {
 			},
 			absent: []string{"cluster{name:ext."},
 		},
+		"path intention": {
+			spec:    `"Services":[{"Name":"legacy"}]`,
+			entries: []string{`{"Kind":"service-intentions","Name":"legacy","Sources":[{"Name":"web","Permissions":[{"Action":"allow","HTTP":{"PathPrefix":"/public/"}}]}]}`},
+			want:    []string{"prefix:/public/...normalize_path:true"},
+		},
 		"no certificate": {spec: `"Services":[{"Name":"forbidden"},{"Name":"db"}]`, want: []string{"connect_authz...leaf-db"}, absent: []string{"forbidden"}},
 	})
 }

@@ -2,6 +2,7 @@ package resources
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"lictor/catalog"
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/proxystate"
 )
 
@@ -99,10 +101,18 @@ func (g terminatingGateway) filters(s *proxystate.LinkedService, cluster string)
 	m := g.httpManager(statPrefix, protocol, rbac...)
 	useRDS(m, cluster)
 	g.forwardClientCert(m)
-	if orZero(orZero(g.snap.Mesh.HTTP).Incoming).RequestNormalization != nil {
+	if orZero(orZero(g.snap.Mesh.HTTP).Incoming).RequestNormalization != nil || slices.ContainsFunc(s.Intentions, matchesPaths) {
 		g.normalizeRequests(m)
 	}
 	return []*listenerv3.Filter{managerFilter(m)}, nil
+}
+
+// matchesPaths reports whether an intention has criteria that a path such as /public/../admin would evade.
+func matchesPaths(i *configentry.Intention) bool {
+	return slices.ContainsFunc(i.Permissions, func(p *configentry.PermissionToCall) bool {
+		h := orZero(p.HTTP)
+		return h.PathExact != "" || h.PathPrefix != "" || h.PathRegex != ""
+	})
 }
 
 // originateTLS configures TLS to a linked service with files on the gateway's host. Without CAFile it returns nil.
