@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
+	"unicode/utf8"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -22,7 +24,7 @@ func ClustersDependOnEndpoints(snap *proxystate.Snapshot) bool {
 			return true
 		}
 		for _, e := range entries {
-			if host, _ := instanceAddress(e, isRemote(snap, key.Datacenter)); isHostname(host) {
+			if host, _ := instanceAddress(e, isRemote(snap, key.Datacenter)); isHostname(host) && validHost(host) {
 				return true
 			}
 		}
@@ -44,7 +46,7 @@ func lbEndpoints(entries []*catalog.Entry, onlyPassing, wan bool) []*endpointv3.
 	endpoints := make([]*endpointv3.LbEndpoint, 0, len(entries))
 	for _, entry := range entries {
 		host, port := instanceAddress(entry, wan)
-		if host == "" || port < 0 || port > math.MaxUint16 {
+		if !validHost(host) || port < 0 || port > math.MaxUint16 {
 			continue
 		}
 		e := endpointAt(socketAddress(host, port))
@@ -57,6 +59,9 @@ func lbEndpoints(entries []*catalog.Entry, onlyPassing, wan bool) []*endpointv3.
 	})
 	return endpoints
 }
+
+// validHost reports whether an address can be encoded and is not empty. The catalog accepts any text.
+func validHost(host string) bool { return strings.Trim(host, "[]") != "" && utf8.ValidString(host) }
 
 func instanceAddress(e *catalog.Entry, wan bool) (host string, port int) {
 	if !wan {

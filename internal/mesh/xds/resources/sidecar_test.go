@@ -74,6 +74,11 @@ func TestSidecar(t *testing.T) {
 		}, want: []string{"STRICT_DNS...192.0.2.1...db.test", "local_app,type:LOGICAL_DNS", "public_listener:0.0.0.0"}, absent: []string{"endpoints{"}},
 		"unknown endpoints are not cleared": {proxy: dbUpstream, change: func(s *proxystate.Snapshot) { clear(s.Endpoints) },
 			want: []string{"cluster{name:db"}, absent: []string{"endpoints{"}},
+		"invalid addresses": {proxy: dbUpstream, change: func(s *proxystate.Snapshot) {
+			for _, address := range []string{"[]", "\xff", "fe80::1%\xff"} {
+				s.Endpoints[db] = append(s.Endpoints[db], instanceAt(address, catalog.Passing)...)
+			}
+		}, want: []string{"endpoints{cluster_name:db...192.0.2.1"}, absent: []string{"STRICT_DNS"}},
 		"zero weight": {proxy: dbUpstream, change: func(s *proxystate.Snapshot) {
 			s.Endpoints[db] = instanceAt("2001:db8::1", catalog.Warning)
 			s.Endpoints[db][0].Service.Weights = &catalog.Weights{Passing: 5}
