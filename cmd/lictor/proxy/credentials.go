@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // An identity is the SPIFFE ID of a service.
@@ -115,6 +116,10 @@ func (c *credentials) serverConfig(source *identity) *tls.Config {
 	config := c.incoming.config(c.certificate)
 	config.ClientAuth = tls.RequireAnyClientCert
 	config.VerifyConnection = func(state tls.ConnectionState) (err error) {
+		// Expiry limits how long outdated intentions apply, and a client need not check it.
+		if time.Now().After(c.certificate.Leaf.NotAfter) {
+			return errors.New("the proxy's certificate has expired: check its agent and ACL token")
+		}
 		*source, err = c.roots.verify(state.PeerCertificates, x509.ExtKeyUsageClientAuth)
 		return err
 	}

@@ -3,6 +3,7 @@ package proxy
 import (
 	"crypto/ed25519"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/json"
@@ -48,6 +49,14 @@ func TestVerifyPeer(t *testing.T) {
 	must(json.Unmarshal(fmt.Appendf(nil, `{"TrustDomain":%q,"Roots":[{"ExternalTrustDomain":"old","RootCert":%q,"IntermediateCerts":[%q]}]}`,
 		domain, encode(root), encode(listed)), &r))
 	must(parseRoots(t.Context(), &r))
+
+	for _, ttl := range []time.Duration{time.Hour, -time.Minute} {
+		c := &credentials{leaf: &leaf{certificate: tls.Certificate{Leaf: issue(root, domain, web, ttl)}}, roots: &r}
+		err := c.serverConfig(new(identity)).VerifyConnection(tls.ConnectionState{PeerCertificates: []*x509.Certificate{service}})
+		if (err == nil) != (ttl > 0) {
+			t.Errorf("inbound connection to a proxy whose certificate expires in %s: %v", ttl, err)
+		}
+	}
 
 	type certs = []*x509.Certificate
 	for name, c := range map[string]struct {
