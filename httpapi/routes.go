@@ -208,9 +208,9 @@ func routeTable(s *Server) []route {
 		on("/v1/peering/token", post, peering.token),
 
 		// Consul endpoints that are not implemented.
-		on("/v1/internal/federation-state/", get, notImplemented("the service mesh")),
-		on("/v1/internal/federation-states", get, notImplemented("the service mesh")),
-		on("/v1/internal/federation-states/mesh-gateways", get, notImplemented("the service mesh")),
+		on("/v1/internal/federation-state/", get, notImplemented("WAN federation through mesh gateways")),
+		on("/v1/internal/federation-states", get, notImplemented("WAN federation through mesh gateways")),
+		on("/v1/internal/federation-states/mesh-gateways", get, notImplemented("WAN federation through mesh gateways")),
 	}
 }
 

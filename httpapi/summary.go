@@ -95,7 +95,7 @@ func (h summaryHandler) metricsProxy(w http.ResponseWriter, r *http.Request) (an
 	if h.UI == nil {
 		return nil, &statusError{http.StatusNotFound, "UI is not enabled"}
 	}
-	return notImplemented("the web UI")(w, r)
+	return notImplemented("the metrics proxy of the web UI")(w, r)
 }
 
 func serveSummary[A comparable, R any](s *Server, w http.ResponseWriter, r *http.Request, q query[A, R], args A) (any, error) {
