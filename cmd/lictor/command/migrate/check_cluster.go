@@ -110,7 +110,7 @@ func (k *clusterCheck) checkFeatures(ctx context.Context) error {
 		{"/v1/partitions", "admin partitions", "default", "Move their agents and data to the default partition and delete them."},
 		{"/v1/operator/segment", "network segments", "", "Move their agents to the default segment."},
 		{"/v1/operator/area", "network areas", "", "Delete them with consul operator area delete."},
-		{"/v1/peerings", "cluster peerings", "", "Lictor peers only with Lictor, and carries no mesh traffic between peers. Run consul peering delete, migrate both clusters, then peer them again."},
+		{"/v1/peerings", "Consul's cluster peerings", "", "Lictor peers only with Lictor, and carries no mesh traffic between peers. Run consul peering delete, migrate both clusters, then peer them again."},
 	} {
 		var items []any
 		err := k.client.Get(ctx, feature.path, nil, &items)
@@ -161,6 +161,7 @@ func (k *clusterCheck) checkSnapshot(ctx context.Context) error {
 			k.warn("The trial import "+warning, "Review the record after the cutover, or update it in Consul first.")
 		}
 	}
+	k.checkProxySettings(inv.unsupported)
 	if k.members != nil {
 		k.checkWorkloads(inv)
 	}

@@ -66,6 +66,7 @@ type inventory struct {
 	imported   *raftstore.Imported // nil for a Lictor snapshot
 
 	proxyNodes, sessionNodes []string // the node of each proxy or gateway, and of each session
+	unsupported              unsupportedProxySettings
 }
 
 // fetchInventory takes a snapshot of a live cluster. Nothing is written to disk.
@@ -149,7 +150,12 @@ func (inv *inventory) readState(content io.Reader) error {
 
 func (inv *inventory) add(table string, row stateRow) error {
 	switch table {
+	case "config-entries":
+		if err := inv.unsupported.addConfigEntry(row); err != nil {
+			return err
+		}
 	case "services":
+		inv.unsupported.addService(row)
 		if row.join("", "Kind") != "" {
 			inv.proxyNodes = append(inv.proxyNodes, row.join("", "Node"))
 		}

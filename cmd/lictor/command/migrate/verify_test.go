@@ -10,7 +10,8 @@ import (
 
 func TestEveryTableIsComparedOrExempt(t *testing.T) {
 	exempt := []string{"tombstones", "forgotten-tombstones", "coordinates", "free-virtual-ips", "acl-begun", "backup", "kv-replication", "cluster",
-		"kv-history", "kv-history-settings", "kv-history-usage", "server-features"}
+		"kv-history", "kv-history-settings", "kv-history-usage", "server-features",
+		"peerings", "peering-secrets", "peering-identity", "peer-services"}
 	for _, table := range schema.Tables() {
 		if _, compared := objectKinds[table.Name()]; compared == slices.Contains(exempt, table.Name()) {
 			t.Errorf("table %s must be either in objectKinds or exempt", table.Name())
