@@ -28,6 +28,7 @@ type builder struct {
 	token      string
 	stream     acl.Authorizer // of the token that the proxy presented, which can differ from token
 	incomplete bool           // the snapshot must not be published
+	denial     error          // why the token cannot read a required input
 }
 
 // A result is the state of an input.
@@ -41,6 +42,9 @@ type result[T any] struct {
 // required holds the snapshot back until the input has a value.
 func (r result[T]) required() T {
 	r.b.incomplete = r.b.incomplete || !r.ok
+	if !r.ok && denied(r.err) {
+		r.b.denial = r.err
+	}
 	return r.value
 }
 

@@ -3,6 +3,8 @@ package proxystate
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
@@ -91,8 +93,11 @@ func (m *Manager) Watch(id Identity) *Watch {
 // Changed receives a value when Snapshot should be called.
 func (w *Watch) Changed() <-chan struct{} { return w.changed }
 
+// ErrRegistrationToken means that there is no snapshot because ACLs deny a required input. The watch continues to retry.
+var ErrRegistrationToken = errors.New("the token of the proxy's registration cannot read its configuration")
+
 // Snapshot builds the proxy's state without blocking. It returns nil while the proxy is not registered or a required input is
-// missing. It fails if az may not act as the proxy, or if the service is not a proxy.
+// missing. It fails if az may not act as the proxy, if the service is not a proxy, or with ErrRegistrationToken.
 func (w *Watch) Snapshot(az acl.Authorizer) (*Snapshot, error) {
 	w.build++
 	b := &builder{watch: w, token: w.id.Token, stream: az, Snapshot: &Snapshot{Endpoints: map[EndpointKey][]*catalog.Entry{}}}
@@ -112,6 +117,9 @@ func (w *Watch) Snapshot(az acl.Authorizer) (*Snapshot, error) {
 	b.token = reg.Token
 	if b.common(reg) {
 		build(b)
+	}
+	if b.denial != nil {
+		return nil, fmt.Errorf("%w: %w", ErrRegistrationToken, b.denial)
 	}
 	if b.incomplete {
 		return nil, nil

@@ -26,7 +26,9 @@ import (
 
 const (
 	// maxWaiting limits the streams that have no snapshot yet. Anyone who can reach the port can open those.
-	maxWaiting          = 4096
+	maxWaiting = 4096
+	// reservedWaiting more are accepted from clients that present a valid token.
+	reservedWaiting     = 4096
 	maxNameBytes        = 4096
 	firstRequestTimeout = 30 * time.Second
 	minEnvoyMinor       = 31
@@ -83,7 +85,7 @@ func (s *Server) DeltaAggregatedResources(t transport) error {
 			s.waiting.Add(-1)
 		}
 	}()
-	if s.waiting.Add(1) > maxWaiting {
+	if n := s.waiting.Add(1); n > maxWaiting+reservedWaiting || n > maxWaiting && !s.authenticated(t.Context()) {
 		return status.Error(codes.ResourceExhausted, "too many xDS streams are waiting for their first configuration")
 	}
 	err := st.run()
@@ -94,6 +96,16 @@ func (s *Server) DeltaAggregatedResources(t transport) error {
 		st.log.Warn("closing xDS stream", "error", err)
 	}
 	return statusOf(err)
+}
+
+// authenticated reports whether a stream presents a valid token. The default and anonymous tokens do not count: anyone can use them.
+func (s *Server) authenticated(ctx context.Context) bool {
+	token := grpcserver.Token(ctx)
+	if token == "" {
+		return false
+	}
+	az, err := s.Resolve(ctx, token)
+	return err == nil && az.Accessor() != ""
 }
 
 func statusOf(err error) error {

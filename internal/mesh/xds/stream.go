@@ -2,6 +2,7 @@ package xds
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"reflect"
 	"slices"
@@ -94,6 +95,8 @@ func (s *stream) serve(ctx context.Context, requests <-chan *request) (err error
 		}
 		if err == nil && s.snapshot != nil {
 			err = s.push(ctx)
+		} else if err == nil && s.failure != "" {
+			err = s.removeResumedListeners()
 		}
 	}
 	return err
@@ -109,13 +112,17 @@ func (s *stream) handle(req *request) error {
 	return err
 }
 
-// refresh regenerates the resources from the current snapshot. Without a snapshot, the proxy retains what it has.
+// refresh regenerates the resources from the current snapshot. While that is loading, the proxy retains what it has.
 func (s *stream) refresh(ctx context.Context) error {
 	az, err := s.server.Resolve(ctx, s.token)
 	if err != nil {
 		return err
 	}
 	next, err := s.watch.Snapshot(az)
+	if errors.Is(err, proxystate.ErrRegistrationToken) {
+		s.failClosed(err)
+		return nil
+	}
 	if next == nil {
 		return err
 	}
@@ -132,12 +139,28 @@ func (s *stream) refresh(ctx context.Context) error {
 	}
 	if err == nil {
 		s.failure = ""
-	} else if s.failure != err.Error() {
-		// The listeners enforce intentions. Leaving them in place would ignore every later deny.
+	} else {
+		s.failClosed(err)
+	}
+	return nil
+}
+
+// failClosed withdraws the listeners. They enforce intentions, so leaving them in place would ignore every later deny.
+func (s *stream) failClosed(err error) {
+	if s.failure != err.Error() {
 		s.failure = err.Error()
 		s.delta.listeners.update(nil)
 		s.server.failures.Add(1)
 		s.log.Error("failed to generate Envoy configuration; the proxy's listeners are removed until this is fixed", "error", err)
+	}
+}
+
+// removeResumedListeners removes the listeners that a proxy has from an earlier stream, when this one has no snapshot.
+func (s *stream) removeResumedListeners() error {
+	if names := s.delta.listeners.obsolete(); len(names) > 0 {
+		if r := s.delta.listeners.respond(names); r != nil {
+			return s.transport.Send(r)
+		}
 	}
 	return nil
 }

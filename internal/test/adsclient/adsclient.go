@@ -4,6 +4,7 @@ package adsclient
 import (
 	"context"
 	"crypto/tls"
+	"maps"
 	"strings"
 	"testing"
 
@@ -27,6 +28,7 @@ const (
 type Options struct {
 	Target, ID, Node, Token string
 	TLS                     *tls.Config
+	Listeners               map[string]string // held from an earlier stream, by name; the content is also the version
 }
 
 // A Client is one stream on its own connection. It is not safe for concurrent use.
@@ -48,11 +50,12 @@ func Dial(ctx context.Context, t testing.TB, o Options) *Client {
 	}
 	t.Cleanup(func() { conn.Close() })
 	c := &Client{Held: map[string]map[string]string{Clusters: {}, Endpoints: {}, Listeners: {}}}
+	maps.Copy(c.Held[Listeners], o.Listeners)
 	ctx = metadata.AppendToOutgoingContext(ctx, "x-consul-token", o.Token)
 	if c.stream, c.err = discoveryv3.NewAggregatedDiscoveryServiceClient(conn).DeltaAggregatedResources(ctx); c.err == nil {
 		meta := &structpb.Struct{Fields: map[string]*structpb.Value{"node_name": structpb.NewStringValue(o.Node)}}
 		c.send(&discoveryv3.DeltaDiscoveryRequest{TypeUrl: Clusters, Node: &corev3.Node{Id: o.ID, Metadata: meta}})
-		c.send(&discoveryv3.DeltaDiscoveryRequest{TypeUrl: Listeners})
+		c.send(&discoveryv3.DeltaDiscoveryRequest{TypeUrl: Listeners, InitialResourceVersions: o.Listeners})
 	}
 	return c
 }
