@@ -17,7 +17,7 @@ func TestExec(t *testing.T) {
 	newRealAgent(t, fmt.Sprintf(`node_name = "unwilling" retry_join = [%q]`, s.gate))
 	eventually(t, "all are members", func() bool {
 		_, out, _ := s.lictor("catalog", "nodes")
-		return strings.Contains(out, "c1") && strings.Contains(out, "unwilling")
+		return strings.Contains(out, "\nc1 ") && strings.Contains(out, "unwilling")
 	})
 	for _, x := range []struct {
 		args []string

@@ -26,7 +26,7 @@ func TestAgentsReachOtherDatacenters(t *testing.T) {
 				t.Errorf("%s: the key is here as well", n.Name)
 			}
 			a := n.Ask("GET", "/v1/catalog/nodes?dc=dc2", "")
-			if !a.OK() || strings.Count(a.Body, `"Datacenter":"dc2"`) != 3 || strings.Contains(a.Body, "dc1-") {
+			if !a.OK() || strings.Count(a.Body, `"Datacenter":"dc2"`) != 3 || strings.Contains(a.Body, `"dc1-`) {
 				t.Errorf("%s: nodes of dc2: %d %s", n.Name, a.Status, a.Body)
 			}
 			if a := n.Ask("GET", "/v1/kv/x?dc=dc9", ""); a.Status != http.StatusInternalServerError || a.Body != "No path to datacenter" {
