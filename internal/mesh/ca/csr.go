@@ -77,20 +77,11 @@ func (s *Signer) SignCSR(ctx context.Context, az acl.Authorizer, r *CSRRequest) 
 	if err != nil {
 		return nil, err
 	}
-	release, err := s.admit(ctx)
+	signed, index, err := s.issueIndexed(ctx, csr, id)
 	if err != nil {
 		return nil, err
 	}
-	defer release()
-	index, err := s.Log.Apply(ctx, &NumberLeaf{})
-	if err != nil {
-		return nil, err
-	}
-	signed, err := s.issue(csr, id)
-	if err != nil {
-		return nil, err
-	}
-	return &Certificate{Chain: signed.chain, Index: index.(uint64)}, nil
+	return &Certificate{Chain: signed.chain, Index: index}, nil
 }
 
 // authorizeID checks the permission for a requested SPIFFE ID. It returns a function that builds the canonical ID.

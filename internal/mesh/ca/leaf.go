@@ -100,7 +100,7 @@ func (s *Signer) Terms(tx *state.Tx, az acl.Authorizer, q *ForService) (*Terms, 
 	return terms, index, nil
 }
 
-// SignLeaf answers SignLeafMethod. What it writes to the log first proves that this server leads, and so knows the newest root.
+// SignLeaf answers SignLeafMethod.
 func (s *Signer) SignLeaf(ctx context.Context, az acl.Authorizer, r *LeafRequest) (*Leaf, error) {
 	if err := acl.Require(az, acl.Service, r.Service, acl.Write); err != nil {
 		return nil, err
@@ -125,21 +125,28 @@ func (s *Signer) SignLeaf(ctx context.Context, az acl.Authorizer, r *LeafRequest
 	case len(csr.DNSNames)+len(csr.IPAddresses)+len(csr.EmailAddresses) > 0:
 		return nil, rpc.Errorf(rpc.Invalid, "CSR: a service certificate must have no SANs other than its URI")
 	}
-	leave, err := s.admit(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer leave()
-	index, err := s.Log.Apply(ctx, &NumberLeaf{})
-	if err != nil {
-		return nil, err
-	}
-	signed, err := s.issue(csr, id)
+	signed, index, err := s.issueIndexed(ctx, csr, id)
 	if err != nil {
 		return nil, err
 	}
 	return &Leaf{
 		SerialNumber: colons(signed.SerialNumber.Bytes()), CertPEM: signed.chain, Service: r.Service, ServiceURI: signed.URIs[0].String(),
-		ValidAfter: signed.NotBefore, ValidBefore: signed.NotAfter, CreateIndex: index.(uint64), ModifyIndex: index.(uint64), Root: signed.root,
+		ValidAfter: signed.NotBefore, ValidBefore: signed.NotAfter, CreateIndex: index, ModifyIndex: index, Root: signed.root,
 	}, nil
+}
+
+// issueIndexed signs a CSR within the rate limits and returns the certificate's Raft index. The log entry comes first: it
+// proves that this server leads, and so has the newest root.
+func (s *Signer) issueIndexed(ctx context.Context, csr *x509.CertificateRequest, id func(domain string) *url.URL) (*issued, uint64, error) {
+	release, err := s.admit(ctx)
+	if err != nil {
+		return nil, 0, err
+	}
+	defer release()
+	index, err := s.Log.Apply(ctx, &NumberLeaf{})
+	if err != nil {
+		return nil, 0, err
+	}
+	signed, err := s.issue(csr, id)
+	return signed, index.(uint64), err
 }
