@@ -5,8 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -126,26 +124,13 @@ func (inv *inventory) importConsul(content io.Reader) error {
 
 // readState reads a state file in the format of package state.
 func (inv *inventory) readState(content io.Reader) error {
-	in := msgp.NewReader(content)
-	if magic, err := in.ReadString(); err != nil || magic != "lictor-state" {
-		return errors.New("not a Lictor or Consul snapshot")
-	}
-	if err := in.Skip(); err != nil { // format version
-		return err
-	}
-	for {
-		table, err := in.ReadString()
-		if err != nil || table == "" {
+	return snapshot.ReadRows(content, func(table string, raw []byte) error {
+		row, _, err := msgp.ReadMapStrIntfBytes(raw, nil)
+		if err != nil {
 			return err
 		}
-		row := stateRow{}
-		if err = in.ReadMapStrIntf(row); err == nil {
-			err = inv.add(table, row)
-		}
-		if err != nil {
-			return fmt.Errorf("table %s: %w", table, err)
-		}
-	}
+		return inv.add(table, row)
+	})
 }
 
 func (inv *inventory) add(table string, row stateRow) error {

@@ -59,22 +59,7 @@ func readRecords(from io.Reader, visit func(record) error) error {
 	if consulsnap.Begins(head) {
 		return readConsulRecords(buffered, visit)
 	}
-	in := msgp.NewReader(buffered)
-	if magic, err := in.ReadString(); err != nil || magic != "lictor-state" {
-		return errors.New("not a Lictor or Consul snapshot")
-	}
-	if err := in.Skip(); err != nil { // format version
-		return err
-	}
-	for {
-		table, err := in.ReadString()
-		if err != nil || table == "" {
-			return err
-		}
-		var raw msgp.Raw
-		if err := raw.DecodeMsg(in); err != nil {
-			return err
-		}
+	return snapshot.ReadRows(buffered, func(table string, raw []byte) error {
 		r := record{kind: cmp.Or(kinds[table], table), size: len(raw), value: func() (any, error) {
 			v, _, err := msgp.ReadIntfBytes(raw)
 			return v, err
@@ -84,10 +69,8 @@ func readRecords(from io.Reader, visit func(record) error) error {
 				r.key, _, _ = msgp.ReadStringBytes(key)
 			}
 		}
-		if err := visit(r); err != nil {
-			return err
-		}
-	}
+		return visit(r)
+	})
 }
 
 func readConsulRecords(from io.Reader, visit func(record) error) error {
