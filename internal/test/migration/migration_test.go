@@ -117,6 +117,18 @@ func failAndRollBack(c *cluster, servers, clients []*agent) {
 		a.awaitACLs()
 		c.eventually("the service on "+a.name, resolver(a, len(clients)))
 	}
+	awaitHealthy(c, servers[0])
+}
+
+// awaitHealthy waits for three healthy voters. Autopilot updates its report periodically, so it lags behind the election.
+func awaitHealthy(c *cluster, server *agent) {
+	c.eventually("a healthy Raft cluster", func() error {
+		health, err := server.Operator().AutopilotServerHealth(nil)
+		if err == nil && (!health.Healthy || health.FailureTolerance != 1) {
+			return fmt.Errorf("autopilot reports %+v", health)
+		}
+		return err
+	})
 }
 
 // startConsul starts three servers and two clients with a service each. The second client uses auto_encrypt.
@@ -145,6 +157,7 @@ func startConsul(c *cluster) (servers, clients []*agent) {
 	for _, a := range slices.Concat(servers, clients) {
 		c.eventually("the service on "+a.name, resolver(a, len(clients)))
 	}
+	awaitHealthy(c, servers[0])
 	return servers, clients
 }
 
