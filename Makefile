@@ -45,7 +45,7 @@ test: ## run the quick tests
 # These tests change a follower's address, which triggers a data race inside hashicorp/raft (docs/raft.md). `make test` runs them.
 RAFT_ADDRESS_TESTS := ServersComeBackElsewhere|AllAddressesChange|MovedServerCompletesQuorum|CloneGivesNoSecondLeader|CloneReplacesOriginal|WholeClusterIsCopiedToNewHosts
 race: ## run the quick tests under the race detector; needs a C compiler
-	CGO_ENABLED=1 $(GO) test -tags $(TAGS) -race -timeout 45m -skip '^Test($(RAFT_ADDRESS_TESTS))$$' ./...
+	GO='$(GO)' .ci/race -tags $(TAGS) -timeout 45m -skip '^Test($(RAFT_ADDRESS_TESTS))$$'
 check: ## gofmt, vet, staticcheck, errorlint
 	.ci/lint
 check-generated: ## fail if go generate would change a file
