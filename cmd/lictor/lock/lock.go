@@ -75,7 +75,7 @@ func Acquire(ctx context.Context, c Config) (*Held, error) {
 		behaviour = "delete" // of the contender's key
 	}
 	begun := time.Now()
-	id, err := create(ctx, c.Agent, newSession{Name: c.Session, Node: c.Node, TTL: sessionTTL.String(), Behavior: behaviour})
+	id, err := client.CreateSession(ctx, c.Agent, newSession{Name: c.Session, Node: c.Node, TTL: sessionTTL.String(), Behavior: behaviour})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoSession, err)
 	}
@@ -132,5 +132,5 @@ func (h *Held) close(ctx context.Context) error {
 	h.running.Wait()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTime)
 	defer cancel()
-	return destroy(ctx, h.config.Agent, h.session)
+	return client.DestroySession(ctx, h.config.Agent, h.session)
 }

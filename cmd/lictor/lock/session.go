@@ -1,11 +1,8 @@
 package lock
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"time"
@@ -29,29 +26,6 @@ type newSession struct {
 	Node     string `json:",omitempty"`
 	TTL      string
 	Behavior string
-}
-
-func create(ctx context.Context, agent client.Doer, s newSession) (id string, err error) {
-	body, err := json.Marshal(s)
-	if err != nil {
-		return "", err
-	}
-	answer, err := put(ctx, agent, client.Request{Path: "/v1/session/create", Body: bytes.NewReader(body)})
-	if err != nil {
-		return "", err
-	}
-	var made struct{ ID string }
-	if err := json.Unmarshal(answer, &made); err != nil || made.ID == "" {
-		return "", fmt.Errorf("the agent returned no session ID: %q", answer)
-	}
-	return made.ID, nil
-}
-
-func destroy(ctx context.Context, agent client.Doer, id string) error {
-	if _, err := put(ctx, agent, client.Request{Path: "/v1/session/destroy/" + id}); err != nil {
-		return fmt.Errorf("failed to destroy session: %w", err)
-	}
-	return nil
 }
 
 // keep renews a session until the context ends, the session is gone, or no renewal has succeeded for as long as the

@@ -152,15 +152,11 @@ func (x *execution) createSession(ctx context.Context) error {
 		}
 		request["Node"] = node
 	}
-	body, err := json.Marshal(request)
+	id, err := client.CreateSession(ctx, x.client, request)
 	if err != nil {
-		return err
-	}
-	var made struct{ ID string }
-	if err := x.client.Call(ctx, client.Request{Method: http.MethodPut, Path: "/v1/session/create", Body: strings.NewReader(string(body))}, &made); err != nil {
 		return cli.Failf("Failed to create session: %w", err)
 	}
-	x.session = made.ID
+	x.session = id
 	x.verbosef("Created remote execution session: %s", x.session)
 	return nil
 }
