@@ -1,6 +1,6 @@
 // Package client talks to the HTTP API of an agent on behalf of the command line. It knows addresses (TCP, TLS, unix
-// sockets), tokens, the query parameters that every request shares, and how an agent reports errors. It knows nothing
-// of single endpoints and nothing of flags or the environment.
+// sockets), tokens, the query parameters that every request shares, and how an agent reports errors. It also has the
+// requests that several commands share, such as creating a session. It reads neither flags nor the environment.
 package client
 
 import (

@@ -225,7 +225,7 @@ func (x *execution) stepError(ctx context.Context, what string, err error) error
 
 // clean destroys the session and deletes the job's keys.
 func (x *execution) clean(ctx context.Context) error {
-	err := x.client.Put(ctx, "/v1/session/destroy/"+x.session, nil, nil)
+	err := client.DestroySession(ctx, x.client, x.session)
 	r := client.Request{Method: http.MethodDelete, Path: "/v1/kv/" + x.base(), Query: url.Values{"recurse": {""}}}
 	if failed := x.client.Call(ctx, r, nil); err == nil {
 		err = failed
