@@ -72,7 +72,7 @@ func commands() []cli.Command {
 		{Name: "kv history-config", About: "Manage the prefixes that have KV history."},
 		{Name: "kv history-config disable", Args: "[flags] PREFIX", About: "Disable KV history for a prefix and remove its revisions.",
 			Example: "lictor kv history-config disable app/", New: kv.NewHistoryDisable},
-		{Name: "kv history-config enable", Args: "[flags] PREFIX", About: "Enable KV history for a prefix, or replace all its limits. Use / for all keys.",
+		{Name: "kv history-config enable", Args: "[flags] PREFIX", About: "Enable KV history for a prefix, or change the given limits. Use / for all keys.",
 			Example: "lictor kv history-config enable -max-revisions=50 app/", New: kv.NewHistoryEnable},
 		{Name: "kv history-config list", Args: "[flags]", About: "List the prefixes that have KV history and their limits.",
 			Example: "lictor kv history-config list", New: kv.NewHistoryList},

@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"lictor/internal/acl"
@@ -49,6 +50,10 @@ type Service struct {
 	Logger *slog.Logger
 	// RequireFeature fails unless every server supports a feature.
 	RequireFeature func(ctx context.Context, name string) error
+
+	// turn serializes Enable's read and write of a setting. It is not a mutex, because it is held across a Raft commit.
+	turn     chan struct{}
+	makeTurn sync.Once
 }
 
 // authorizeSetting checks both permissions: a setting spends server memory, and retains or destroys the prefix's old values.
@@ -56,20 +61,50 @@ func authorizeSetting(az acl.Authorizer, prefix string) error {
 	return cmp.Or(acl.Require(az, acl.Operator, "", acl.Write), acl.Require(az, acl.Key, prefix, acl.WritePrefix))
 }
 
-// Enable creates or replaces a setting. Zero limits get their defaults.
+// Enable creates or updates a setting. Limits that are zero keep their values: see currentLimits.
 func (s *Service) Enable(ctx context.Context, az acl.Authorizer, in *revision.Setting) (bool, error) {
 	if err := authorizeSetting(az, in.Prefix); err != nil {
 		return false, err
 	}
-	setting := revision.Setting{Prefix: in.Prefix, MaxRevisions: cmp.Or(in.MaxRevisions, DefaultMaxRevisions),
-		MaxAge: cmp.Or(in.MaxAge, DefaultMaxAge), MaxBytes: cmp.Or(in.MaxBytes, DefaultMaxBytes)}
-	if err := validate(s.Log.DB().Read().Unwatched(), setting); err != nil {
+	s.makeTurn.Do(func() { s.turn = make(chan struct{}, 1) })
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
+	if _, err := s.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
+		return false, err
+	}
+	tx := s.Log.DB().Read().Unwatched()
+	current := currentLimits(tx, in.Prefix)
+	setting := revision.Setting{Prefix: in.Prefix, MaxRevisions: cmp.Or(in.MaxRevisions, current.MaxRevisions),
+		MaxAge: cmp.Or(in.MaxAge, current.MaxAge), MaxBytes: cmp.Or(in.MaxBytes, current.MaxBytes)}
+	if err := validate(tx, setting); err != nil {
 		return false, err
 	}
 	if err := s.RequireFeature(ctx, Feature); err != nil {
 		return false, err
 	}
 	return s.apply(ctx, &Enable{setting, time.Now().UnixNano()})
+}
+
+// currentLimits returns the limits of a prefix's setting. A new prefix gets the defaults, raised to the limits of the
+// enclosing prefix, because it takes over that prefix's revisions and must not evict them unasked.
+func currentLimits(tx *state.Tx, prefix string) revision.Setting {
+	if own := revision.SettingAt(tx, prefix); own != nil {
+		return *own
+	}
+	limits := revision.Setting{MaxRevisions: DefaultMaxRevisions, MaxAge: DefaultMaxAge, MaxBytes: DefaultMaxBytes}
+	if parent := revision.SettingFor(tx, prefix); parent != nil {
+		limits.MaxRevisions = max(limits.MaxRevisions, parent.MaxRevisions)
+		limits.MaxBytes = max(limits.MaxBytes, parent.MaxBytes)
+		parentAge, _ := time.ParseDuration(parent.MaxAge) // validated before it was stored
+		if defaultAge, _ := time.ParseDuration(DefaultMaxAge); parentAge > defaultAge {
+			limits.MaxAge = parent.MaxAge
+		}
+	}
+	return limits
 }
 
 func validate(tx *state.Tx, s revision.Setting) error {

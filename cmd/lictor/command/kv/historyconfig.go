@@ -28,9 +28,14 @@ func openPrefix(cn *cli.Connection, args []string) (*client.Client, string, erro
 func NewHistoryEnable(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	cn := c.ClientFlags(fs)
 	var s revision.Setting
-	fs.IntVar(&s.MaxRevisions, "max-revisions", history.DefaultMaxRevisions, "Maximum `number` of revisions per key, including the current one.")
-	fs.StringVar(&s.MaxAge, "max-age", history.DefaultMaxAge, "Retain a replaced or deleted value for this `duration`.")
-	fs.Int64Var(&s.MaxBytes, "max-bytes", history.DefaultMaxBytes, "Maximum size of all revisions under the prefix, in `bytes`.")
+	// An omitted limit is sent as zero, and the leader fills in the stored value.
+	const omitted = " Default: unchanged, or %v for a new prefix."
+	fs.IntVar(&s.MaxRevisions, "max-revisions", 0,
+		fmt.Sprintf("Maximum `number` of revisions per key, including the current one."+omitted, history.DefaultMaxRevisions))
+	fs.StringVar(&s.MaxAge, "max-age", "",
+		fmt.Sprintf("Retain a replaced or deleted value for this `duration`."+omitted, history.DefaultMaxAge))
+	fs.Int64Var(&s.MaxBytes, "max-bytes", 0,
+		fmt.Sprintf("Maximum size of all revisions under the prefix, in `bytes`."+omitted, history.DefaultMaxBytes))
 	return func(ctx context.Context, args []string) error {
 		cl, prefix, err := openPrefix(cn, args)
 		if err != nil {
