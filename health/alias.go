@@ -44,10 +44,12 @@ type AliasSource interface {
 	Aliased(ctx context.Context, q AliasQuery) (AliasState, error)
 }
 
+var errNoAliases = errors.New("alias checks are not available on this agent")
+
 // startAlias follows the checks of something else. An alias is driven by changes, so it has a goroutine and no timer.
 func startAlias(s *Scheduler, e *entry) error {
 	if s.conf.Alias == nil {
-		return errors.New("alias checks are not available on this agent")
+		return errNoAliases
 	}
 	s.running.Go(func() { s.follow(e) })
 	return nil

@@ -8,17 +8,19 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/sys/subprocess"
 )
 
 // An environment is what all checks have in common.
 type environment struct {
 	conf      Config
-	transport *http.Transport // of the HTTP checks that ask for no TLS of their own
-	systemctl string          // the command that asks about services of the system
+	transport *http.Transport     // of the HTTP checks that ask for no TLS of their own
+	systemctl string              // the command that asks about services of the system
+	drainer   *subprocess.Drainer // for the background jobs of scripts
 }
 
 func newEnvironment(conf Config) environment {
-	e := environment{conf: conf, systemctl: "systemctl"}
+	e := environment{conf: conf, systemctl: "systemctl", drainer: new(subprocess.Drainer)}
 	e.transport = e.httpTransport(&catalog.CheckDefinition{})
 	return e
 }
@@ -33,12 +35,15 @@ func (e environment) httpTransport(d *catalog.CheckDefinition) *http.Transport {
 	return t
 }
 
+// maxResponseHeaders limits the headers of a response, in bytes. It is net/http's default, which ordinary clients accept.
+const maxResponseHeaders = 10 << 20
+
 // newTransport makes a transport that leaves nothing behind: a check should find out whether a connection can be made,
 // and one that is not checked any more should not hold connections.
 func newTransport(d tlsDialer) *http.Transport {
 	t := &http.Transport{
 		DisableKeepAlives:      true,
-		MaxResponseHeaderBytes: 64 << 10,
+		MaxResponseHeaderBytes: maxResponseHeaders,
 	}
 	if d.config != nil {
 		t.DialTLSContext = d.DialContext

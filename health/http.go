@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"lictor/catalog"
+	"lictor/internal/sys/httpheader"
 )
 
 // What an HTTP check says of itself unless its definition has headers of these names.
@@ -87,19 +88,11 @@ func (p *httpProber) request(ctx context.Context) (*http.Request, error) {
 	if err != nil {
 		return nil, err
 	}
-	for name, values := range p.def.Header {
-		for _, v := range values {
-			q.Header.Add(name, v)
-		}
-	}
-	if host := q.Header.Get("Host"); host != "" {
-		q.Host = host
-		q.Header.Del("Host")
-	}
+	httpheader.Set(q, p.def.Header)
 	if _, set := q.Header["User-Agent"]; !set {
 		q.Header.Set("User-Agent", userAgent)
 	}
-	if _, set := q.Header["Accept"]; !set {
+	if !httpheader.Has(q.Header, "Accept") {
 		q.Header.Set("Accept", acceptedTypes)
 	}
 	return q, nil

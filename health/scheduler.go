@@ -70,13 +70,31 @@ func (s *Scheduler) Allowed(d *catalog.CheckDefinition, remote bool) error {
 	return s.conf.Allowed(d, remote)
 }
 
+// Supports returns the error with which Add would reject a definition. It starts nothing.
+func (s *Scheduler) Supports(d *catalog.CheckDefinition) error {
+	k, ok := kindOf(d)
+	switch {
+	case !ok:
+		return errNoType
+	case k.name == catalog.TypeAlias && s.conf.Alias == nil:
+		return errNoAliases
+	case k.build != nil:
+		_, err := k.build(s.environment, d)
+		return err
+	}
+	return nil
+}
+
 // Add runs a check from now on, in the place of the one with its id if there is one. The first run comes at a random
 // moment within the first interval. Add fails if the definition chooses no type of check, or one that this agent cannot
 // run; then nothing has changed. After Stop it does nothing.
 func (s *Scheduler) Add(c Check) error {
 	k, ok := kindOf(c.Definition)
 	if !ok {
-		return fmt.Errorf("check %q: missing check type", c.ID)
+		return fmt.Errorf("check %q: %w", c.ID, errNoType)
+	}
+	if k.build != nil {
+		return s.add(c, every(k.build))
 	}
 	return s.add(c, k.start)
 }
@@ -138,6 +156,7 @@ func (s *Scheduler) Stop() {
 	s.cancel()
 	s.mu.Unlock()
 	s.running.Wait()
+	s.drainer.Close()
 }
 
 // arm sets an entry's first run. The caller holds mu.
@@ -195,7 +214,7 @@ func (s *Scheduler) next() *entry {
 func (s *Scheduler) run(e *entry) {
 	r := e.prober.probe(e.ctx)
 	e.reporting.Lock()
-	if status, ok := e.handler.Next(r.status); ok {
+	if status, ok := e.handler.Next(e.status, r.status); ok {
 		s.report(e, status, r.output)
 	}
 	e.reporting.Unlock()

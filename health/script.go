@@ -15,17 +15,18 @@ type scriptProber struct {
 	args    []string
 	timeout time.Duration
 	limit   int
+	drainer *subprocess.Drainer
 }
 
 func newScript(env environment, d *catalog.CheckDefinition) (prober, error) {
-	return &scriptProber{d.ScriptArgs, timeout(d, DefaultScriptTimeout), env.limit(d)}, nil
+	return &scriptProber{d.ScriptArgs, timeout(d, DefaultScriptTimeout), env.limit(d), env.drainer}, nil
 }
 
 func (p *scriptProber) probe(ctx context.Context) result {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
 	out := subprocess.NewTail(p.limit)
-	code, err := subprocess.Run(ctx, subprocess.Command{Args: p.args, Output: out})
+	code, err := subprocess.Run(ctx, subprocess.Command{Args: p.args, Output: out, Drainer: p.drainer})
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return timedOut(p.timeout, out)
 	}

@@ -67,13 +67,22 @@ func TestScriptTimeoutKillsTheGroup(t *testing.T) {
 	await(t, "the child is dead", func() bool { return !alive(t, child) })
 }
 
-// A process that a script leaves behind does not hold up the check.
+// A background job neither delays the check nor dies when it prints later.
 func TestScriptLeavesAProcessBehind(t *testing.T) {
-	start := time.Now()
-	expect(t, check(t, Config{}, shell("sleep 20 & echo started")), "passing", "started\n")
-	if d := time.Since(start); d > 10*time.Second {
-		t.Errorf("the check took %s", d)
+	dir, env := t.TempDir(), newEnvironment(Config{OutputMaxSize: 100})
+	defer env.drainer.Close()
+	p, err := newScript(env, ptr(shell("cd "+dir+"; (until [ -e start ]; do sleep 0.05; done; echo late; touch finished) & echo started")))
+	if err != nil {
+		t.Fatal(err)
 	}
+	expect(t, p.probe(t.Context()), "passing", "started\n")
+	if err := os.WriteFile(filepath.Join(dir, "start"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "the background job has finished", func() bool {
+		_, err := os.Stat(filepath.Join(dir, "finished"))
+		return err == nil
+	})
 }
 
 func ptr[T any](v T) *T { return &v }

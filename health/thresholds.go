@@ -26,17 +26,18 @@ func thresholds(d *catalog.CheckDefinition) Thresholds {
 	}
 }
 
-// Next takes one result and tells the status that follows; with ok false the status stays what it was.
-func (h *StatusHandler) Next(result string) (status string, ok bool) {
+// Next returns the status to report for a result, given the current status. If ok is false, nothing is reported. The failure
+// thresholds only delay a change for the worse: a failure never lifts a critical check to warning.
+func (h *StatusHandler) Next(current, result string) (status string, ok bool) {
 	if result == catalog.Critical {
-		return h.failure()
+		return h.failure(current)
 	}
 	h.failures = 0
 	h.successes++
 	return result, h.successes >= h.SuccessBeforePassing
 }
 
-func (h *StatusHandler) failure() (status string, ok bool) {
+func (h *StatusHandler) failure(current string) (status string, ok bool) {
 	h.successes = 0
 	h.failures++
 	warn := h.FailuresBeforeWarning
@@ -44,7 +45,7 @@ func (h *StatusHandler) failure() (status string, ok bool) {
 		warn = h.FailuresBeforeCritical
 	}
 	switch {
-	case h.failures >= h.FailuresBeforeCritical:
+	case current == catalog.Critical, h.failures >= h.FailuresBeforeCritical:
 		return catalog.Critical, true
 	case h.failures >= warn:
 		return catalog.Warning, true

@@ -1,28 +1,34 @@
 package health
 
 import (
+	"errors"
+
 	"lictor/catalog"
 )
+
+var errNoType = errors.New("missing check type")
 
 // A kind is one type of check. Catalog's CheckDefinition.Type says which definition is of which.
 type kind struct {
 	name  string                                   // as Check.Type tells it
 	start func(s *Scheduler, e *entry) (err error) // begins to run a check; must not block
+	// build replaces start for checks that run at intervals. It has no side effects.
+	build func(environment, *catalog.CheckDefinition) (prober, error)
 }
 
 // kinds lists the types of checks.
 func kinds() []kind {
 	return []kind{
-		{catalog.TypeTTL, startTTL},
-		{catalog.TypeAlias, startAlias},
-		{catalog.TypeHTTP, every(newHTTP)},
-		{catalog.TypeTCP, every(newTCP)},
-		{catalog.TypeUDP, every(newUDP)},
-		{catalog.TypeGRPC, every(newGRPC)},
-		{catalog.TypeH2PING, every(newH2Ping)},
-		{catalog.TypeScript, every(newScript)},
-		{catalog.TypeDocker, every(newDocker)},
-		{catalog.TypeOSService, every(newOSService)},
+		{name: catalog.TypeTTL, start: startTTL},
+		{name: catalog.TypeAlias, start: startAlias},
+		{name: catalog.TypeHTTP, build: newHTTP},
+		{name: catalog.TypeTCP, build: newTCP},
+		{name: catalog.TypeUDP, build: newUDP},
+		{name: catalog.TypeGRPC, build: newGRPC},
+		{name: catalog.TypeH2PING, build: newH2Ping},
+		{name: catalog.TypeScript, build: newScript},
+		{name: catalog.TypeDocker, build: newDocker},
+		{name: catalog.TypeOSService, build: newOSService},
 	}
 }
 

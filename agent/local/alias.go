@@ -15,6 +15,7 @@ func (s *State) Aliased(ctx context.Context, q health.AliasQuery) (health.AliasS
 		if s.Health.Alias == nil {
 			return health.AliasState{}, rpc.Errorf(rpc.Invalid, "checks on other nodes are unavailable")
 		}
+		q.Token = firstOf(q.Token, s.aliasToken(q.Check))
 		return s.Health.Alias.Aliased(ctx, q)
 	}
 	s.mu.Lock()

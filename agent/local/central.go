@@ -50,7 +50,7 @@ func (w centralWatcher) run(ctx context.Context) {
 // watch follows the configuration of one registration. The last result stays in effect while the query fails.
 func (w centralWatcher) watch(ctx context.Context, e *service) {
 	w.mu.Lock()
-	registered, token := instanceOf(e.def, w.Node.Node), e.token
+	registered := instanceOf(e.def, w.Node.Node)
 	w.mu.Unlock()
 	req, ok := serviceconfig.RequestFor(registered)
 	if !ok {
@@ -59,7 +59,8 @@ func (w centralWatcher) watch(ctx context.Context, e *service) {
 	var index uint64
 	var backoff time.Duration
 	for ctx.Err() == nil {
-		resolved, next, err := w.Central.Resolve(ctx, firstOf(token, w.Tokens().Default), req, index)
+		tokens := w.Tokens()
+		resolved, next, err := w.Central.Resolve(ctx, firstOf(tokens.forEntry(&e.entry), tokens.Default), req, index)
 		if err != nil {
 			if backoff == 0 && ctx.Err() == nil {
 				w.Log.Warn("failed to read central service config; retrying", "service", registered.ID, "error", err)

@@ -23,7 +23,7 @@ func (s *State) RegisterCheck(ctx context.Context, d *catalog.CheckDefinition, t
 func (s *State) enterCheck(d *catalog.CheckDefinition, token string, source Source) error {
 	of, _ := s.Service(d.ServiceID)
 	if d.ServiceID != "" && of == nil {
-		return rpc.Errorf(rpc.NotFound, "ServiceID %q does not exist", d.ServiceID)
+		return missingService(d.ServiceID)
 	}
 	if err := s.permit(d, source); err != nil {
 		return err
@@ -40,12 +40,14 @@ func (s *State) enterCheck(d *catalog.CheckDefinition, token string, source Sour
 	return s.install(c)
 }
 
+// missingService is the error for a check that names a service that is not registered here.
+func missingService(id string) error {
+	return rpc.Errorf(rpc.NotFound, "ServiceID %q does not exist", id)
+}
+
 // install puts a check that is kept already into the table and to the runner. The caller holds registering.
 func (s *State) install(c *check) error {
 	s.mu.Lock()
-	if e := s.table.service(c.row.ServiceID); e != nil {
-		c.token = firstOf(c.token, e.token)
-	}
 	r := s.put(c)
 	s.table.checksChanged(c.row.ServiceID)
 	s.mu.Unlock()
@@ -139,6 +141,19 @@ func (s *State) deferOutput(c *check) {
 			s.touchCheck(c)
 		}
 	})
+}
+
+// consulDeregisterMin is the value to which Consul raises a shorter deregister_critical_service_after.
+const consulDeregisterMin = time.Minute
+
+// warnEarlyDeregistration warns about a check that can deregister its service sooner than it would in Consul.
+func (s *State) warnEarlyDeregistration(c *check) {
+	after := time.Duration(c.def.DeregisterCriticalServiceAfter)
+	if after <= 0 || c.row.ServiceID == "" || max(after, s.Health.DeregisterMin) >= consulDeregisterMin {
+		return
+	}
+	s.Log.Warn("deregister_critical_service_after is below one minute and applies as given, whereas Consul raises it to one minute; "+
+		"raise it, or set check_deregister_interval_min to 1m", "check", c.row.CheckID, "service", c.row.ServiceID, "after", after.String())
 }
 
 // Reap deregisters the service of a check that has been critical for as long as its definition allows. It is what

@@ -24,12 +24,13 @@ const (
 
 // An entry is what services and checks have in common.
 type entry struct {
-	token    string // secret it was registered with; "" means the agent's default
+	token    string // secret it was registered with, or ""; never a copy of an agent token: see tokens.go
 	source   Source
 	revision uint64 // grows with each change, so that a write of an older state does not pass for the newest
 	gone     bool   // deregistered here, perhaps not yet in the catalog
 	stranger bool   // found in the catalog, never registered here
 	refused  bool   // the catalog has not taken it as it is
+	failure  error  // why the last write was rejected; nil once the entry is in sync
 }
 
 // A service is one registration. Its row is replaced, never changed, so that readers may keep it.

@@ -30,7 +30,7 @@ type covered struct {
 const maxChecks = 64
 
 // writes lists what the dirty entries ask for. All writes of one step may run at once; a step needs the ones before.
-func (t *table) writes() [][]*write {
+func (t *table) writes(tokens Tokens) [][]*write {
 	if !t.nodeSynced {
 		return [][]*write{{t.nodeWrite()}} // the rest refers to the node, and comes when it is there
 	}
@@ -41,7 +41,7 @@ func (t *table) writes() [][]*write {
 	following := t.following(keys)
 	for _, k := range keys {
 		if s := t.services[k.id]; k.kind == aService && s != nil {
-			w := t.serviceWrite(s)
+			w := t.serviceWrite(s, tokens)
 			if s.gone {
 				w.covers = append(w.covers, following[k.id]...)
 			}
@@ -63,12 +63,12 @@ func (t *table) writes() [][]*write {
 		switch {
 		case k.kind != aCheck || taken[k] || c == nil:
 		case c.gone:
-			removals = append(removals, t.checkRemoval(c))
+			removals = append(removals, t.checkRemoval(c, tokens))
 		default:
 			loose = append(loose, c)
 		}
 	}
-	checks = t.checkWrites(loose)
+	checks = t.checkWrites(loose, tokens)
 	return [][]*write{removals, services, checks}
 }
 
@@ -107,8 +107,8 @@ func (t *table) nodeWrite() *write {
 }
 
 // serviceWrite carries a service with those of its checks that have changed and the same token.
-func (t *table) serviceWrite(s *service) *write {
-	w := &write{token: s.token, byAgent: s.stranger, covers: []covered{{key{aService, s.row.ID}, s.revision}}}
+func (t *table) serviceWrite(s *service, tokens Tokens) *write {
+	w := &write{token: tokens.forEntry(&s.entry), byAgent: s.stranger, covers: []covered{{key{aService, s.row.ID}, s.revision}}}
 	if s.gone {
 		w.deregister = &catalog.Deregister{Node: t.node.Node, Datacenter: t.node.Datacenter, ServiceID: s.row.ID}
 		return w
@@ -118,7 +118,7 @@ func (t *table) serviceWrite(s *service) *write {
 	for _, id := range sortedKeys(s.checks) {
 		c := s.checks[id]
 		k := key{aCheck, id}
-		if _, dirty := t.dirty[k]; dirty && c.token == s.token {
+		if _, dirty := t.dirty[k]; dirty && t.checkToken(c, tokens) == w.token {
 			w.register.Checks = append(w.register.Checks, copyCheck(c.row))
 			w.covers = append(w.covers, covered{k, c.revision})
 		}
@@ -133,23 +133,24 @@ func (t *table) checkMove(c *check) *write {
 		deregister: &catalog.Deregister{Node: t.node.Node, Datacenter: t.node.Datacenter, CheckID: id}}
 }
 
-func (t *table) checkRemoval(c *check) *write {
+func (t *table) checkRemoval(c *check, tokens Tokens) *write {
 	id := c.row.CheckID
 	return &write{
-		token: c.token, byAgent: c.stranger, covers: []covered{{key{aCheck, id}, c.revision}},
+		token: t.checkToken(c, tokens), byAgent: c.stranger, covers: []covered{{key{aCheck, id}, c.revision}},
 		deregister: &catalog.Deregister{Node: t.node.Node, Datacenter: t.node.Datacenter, CheckID: id},
 	}
 }
 
 // checkWrites carries checks together that have the same token.
-func (t *table) checkWrites(checks []*check) []*write {
+func (t *table) checkWrites(checks []*check, tokens Tokens) []*write {
 	open := map[string]*write{}
 	var all []*write
 	for _, c := range checks {
-		w := open[c.token]
+		token := t.checkToken(c, tokens)
+		w := open[token]
 		if w == nil || len(w.register.Checks) == maxChecks {
-			w = &write{token: c.token, register: t.base()}
-			open[c.token] = w
+			w = &write{token: token, register: t.base()}
+			open[token] = w
 			all = append(all, w)
 		}
 		w.register.Checks = append(w.register.Checks, copyCheck(c.row))
@@ -173,14 +174,23 @@ func (t *table) singly(w *write) []*write {
 }
 
 // shelve notes that the catalog has not taken a write, which is not to be repeated before the next comparison.
-func (t *table) shelve(w *write) {
+func (t *table) shelve(w *write, cause error) {
 	if w.node && w.as == t.node {
 		t.nodeSynced = true // what stands on a node that others have registered may still be taken
 	}
 	for _, c := range w.covers {
 		if e := t.entryOf(c.key); e != nil && e.revision == c.revision {
 			delete(t.dirty, c.key)
-			e.refused = true
+			e.refused, e.failure = true, cause
+		}
+	}
+}
+
+// retryRefused marks the entries that the catalog rejected as dirty again.
+func (t *table) retryRefused() {
+	for k, e := range t.entries() {
+		if e.refused {
+			t.dirty[k] = struct{}{}
 		}
 	}
 }

@@ -30,7 +30,7 @@ func (s *State) RegisterService(ctx context.Context, d *catalog.ServiceDefinitio
 	defer s.settle(ctx)
 	s.registering.Lock()
 	defer s.registering.Unlock()
-	all, err := s.expand(registration{def: normalService(d), token: token, source: API, replace: replaceChecks})
+	all, err := s.expand(registration{def: normalService(d), token: token, source: API, replace: replaceChecks}, nil)
 	if err != nil {
 		return err
 	}
@@ -45,7 +45,7 @@ func (s *State) RegisterService(ctx context.Context, d *catalog.ServiceDefinitio
 // Concerned names the services that a registration adds, with those that they are a way into, or replaces, its sidecar's too unless that
 // comes with a token of its own, and those that lose a check by it; "" is the node.
 func (s *State) Concerned(d *catalog.ServiceDefinition) ([]string, error) {
-	all, err := s.withSidecar(registration{def: normalService(d)})
+	all, err := s.withSidecar(registration{def: normalService(d)}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -70,17 +70,18 @@ func (s *State) Concerned(d *catalog.ServiceDefinition) ([]string, error) {
 	return slices.Compact(names), nil
 }
 
-func (s *State) withSidecar(r registration) ([]registration, error) {
-	sidecar, err := s.sidecar(r)
+func (s *State) withSidecar(r registration, used portSet) ([]registration, error) {
+	sidecar, err := s.sidecar(r, used)
 	if err != nil || sidecar == nil {
 		return []registration{r}, err
 	}
 	return []registration{r, *sidecar}, nil
 }
 
-// expand completes a registration with that of its sidecar and makes sure that all their checks may be run.
-func (s *State) expand(r registration) ([]registration, error) {
-	all, err := s.withSidecar(r)
+// expand completes a registration with that of its sidecar and makes sure that all their checks may be run. The
+// sidecar gets no port in used; nil means the ports of the registered services.
+func (s *State) expand(r registration, used portSet) ([]registration, error) {
+	all, err := s.withSidecar(r, used)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +100,13 @@ func (s *State) permit(d *catalog.CheckDefinition, source Source) error {
 	if !catalog.ValidStatus(d.Status) {
 		return rpc.Errorf(rpc.Invalid, "Status for checks must 'passing', 'warning', 'critical'")
 	}
-	return s.Runner.Allowed(d, source == API)
+	if err := s.Runner.Allowed(d, source == API); err != nil {
+		return err
+	}
+	if err := s.Runner.Supports(d); err != nil {
+		return rpc.Errorf(rpc.Invalid, "Invalid check: check %q: %v", d.ID, err)
+	}
+	return nil
 }
 
 // enter puts a registration on the disk, into the table and to the runner. The caller holds registering.
@@ -179,7 +186,11 @@ func (s *State) keepCheck(d *catalog.CheckDefinition, row *catalog.Check, token 
 func (s *State) put(c *check) *check {
 	written := false
 	c.row.ExposedPort = s.exposer.checks[c.row.CheckID].path.ListenerPort
-	if old := s.table.check(c.row.CheckID); old != nil {
+	old := s.table.check(c.row.CheckID)
+	if old == nil || old.def.DeregisterCriticalServiceAfter != c.def.DeregisterCriticalServiceAfter {
+		s.warnEarlyDeregistration(c)
+	}
+	if old != nil {
 		same := old.row.Type == c.row.Type
 		if same {
 			c.row.Status, c.row.Output = old.row.Status, old.row.Output

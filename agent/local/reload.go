@@ -19,7 +19,7 @@ func (s *State) Reload(d Definitions, settings Settings) error {
 	s.registering.Lock()
 	defer s.registering.Unlock()
 	l := loader{s}
-	p, err := l.plan(d)
+	p, err := l.planReload(d)
 	if err != nil {
 		return err
 	}
@@ -33,6 +33,22 @@ func (s *State) Reload(d Definitions, settings Settings) error {
 	return l.enterChecks(p)
 }
 
+// ValidateReload returns the error with which Reload would reject the definitions. It changes nothing.
+func (s *State) ValidateReload(d Definitions) error {
+	s.registering.Lock()
+	defer s.registering.Unlock()
+	_, err := loader{s}.planReload(d)
+	return err
+}
+
+func (l loader) planReload(d Definitions) (*plan, error) {
+	p, err := l.plan(d)
+	if err != nil {
+		return nil, err
+	}
+	return p, l.resolve(p)
+}
+
 // Describe says what the catalog should have of this node from now on. Its name and id are as before.
 func (s *State) Describe(node *catalog.Node) {
 	s.mu.Lock()
@@ -44,91 +60,22 @@ func (s *State) Describe(node *catalog.Node) {
 	signal(s.syncer.wake)
 }
 
-// load takes over the first configuration and what the data directory holds.
+// load takes over the first configuration and what the data directory holds. Persisted services come first: their sidecars
+// keep their ports, and checks in the configuration may refer to them.
 func (l loader) load(d Definitions) error {
 	p, err := l.plan(d)
 	if err != nil {
 		return err
 	}
-	for _, step := range []func() error{
-		func() error { return l.enterServices(p) },
-		l.restoreServices,
-		func() error { return l.enterChecks(p) }, // they may belong to services that were kept
-		l.restoreChecks,
-		l.restoreStates,
-	} {
-		if err := step(); err != nil {
+	for _, step := range []func(*plan) error{l.restoreServices, l.resolve, l.enterServices, l.enterChecks} {
+		if err := step(p); err != nil {
 			return err
 		}
 	}
-	return nil
-}
-
-// A plan is what a configuration defines, completed and judged.
-type plan struct {
-	services []registration
-	checks   []*catalog.CheckDefinition
-	ids      map[key]bool // also of sidecars
-}
-
-func (l loader) plan(d Definitions) (*plan, error) {
-	p := &plan{ids: map[key]bool{}}
-	for _, def := range d.Services {
-		if err := l.planService(p, def); err != nil {
-			return nil, fmt.Errorf("service %q: %w", def.Identity(), err)
-		}
-	}
-	for _, def := range d.Checks {
-		if err := l.planCheck(p, def); err != nil {
-			return nil, fmt.Errorf("check %q: %w", def.Identity(), err)
-		}
-	}
-	return p, nil
-}
-
-func (l loader) planService(p *plan, def *catalog.ServiceDefinition) error {
-	if err := def.Validate(); err != nil {
+	if err := l.restoreChecks(); err != nil {
 		return err
 	}
-	r := registration{def: normalService(def), token: l.Tokens().ConfigFile, source: File, replace: true}
-	if err := p.claim(key{aService, r.def.ID}); err != nil {
-		return err
-	}
-	if r.def.Connect != nil && r.def.Connect.SidecarService != nil {
-		if err := p.claim(key{aService, sidecarID(r.def.ID)}); err != nil {
-			return err
-		}
-	}
-	for _, c := range r.def.Checks {
-		if err := l.permit(c, File); err != nil {
-			return err
-		}
-	}
-	p.services = append(p.services, r)
-	return nil
-}
-
-func (l loader) planCheck(p *plan, def *catalog.CheckDefinition) error {
-	c := normalCheck(def)
-	if c.Name == "" {
-		return rpc.Errorf(rpc.Invalid, "Missing check name")
-	}
-	if err := c.Validate(); err != nil {
-		return err
-	}
-	p.checks = append(p.checks, c)
-	if err := p.claim(key{aCheck, c.ID}); err != nil {
-		return err
-	}
-	return l.permit(c, File)
-}
-
-func (p *plan) claim(k key) error {
-	if p.ids[k] {
-		return fmt.Errorf("the id %q is defined twice", k.id)
-	}
-	p.ids[k] = true
-	return nil
+	return l.restoreStates()
 }
 
 // removeLeft removes what an earlier configuration defined and this one does not.
@@ -170,17 +117,11 @@ func (l loader) defined() (services, checks []string) {
 
 func (l loader) enterServices(p *plan) error {
 	for _, r := range p.services {
-		all, err := l.expand(r)
-		if err != nil {
-			return fmt.Errorf("service %q: %w", r.def.ID, err)
+		if l.serviceStands(p, r.def) {
+			continue
 		}
-		for _, r := range all {
-			if l.serviceStands(r.def) {
-				continue
-			}
-			if err := l.enter(r); err != nil {
-				return fmt.Errorf("service %q: %w", r.def.ID, err)
-			}
+		if err := l.enter(r); err != nil {
+			return fmt.Errorf("service %q: %w", r.def.ID, err)
 		}
 	}
 	return nil
@@ -191,15 +132,21 @@ func (l loader) enterChecks(p *plan) error {
 		if l.checkStands(d) {
 			continue
 		}
-		if err := l.enterCheck(d, firstOf(d.Token, l.Tokens().ConfigFile), File); err != nil {
+		if err := l.enterCheck(d, "", File); err != nil {
 			return fmt.Errorf("check %q: %w", d.ID, err)
 		}
 	}
 	return nil
 }
 
-// serviceStands tells whether a service is registered from a file just so.
-func (l loader) serviceStands(d *catalog.ServiceDefinition) bool {
+// serviceStands reports whether a service and all its checks are registered from a file exactly as defined. A check that the
+// plan also defines on its own replaces the service's check with that ID.
+func (l loader) serviceStands(p *plan, d *catalog.ServiceDefinition) bool {
+	for _, c := range d.Checks {
+		if !p.ids[key{aCheck, c.ID}] && !l.checkStands(c) {
+			return false
+		}
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e := l.table.service(d.ID)

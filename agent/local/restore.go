@@ -7,12 +7,15 @@ import (
 )
 
 // restoreServices enters the services that the data directory holds, unless the configuration defines them.
-func (l loader) restoreServices() error {
+func (l loader) restoreServices(p *plan) error {
 	services, err := loadAll[serviceFile](&l.disk, "services")
 	if err != nil {
 		return err
 	}
 	for _, f := range services {
+		if p.ids[key{aService, f.id()}] {
+			continue // entering the definition removes the file
+		}
 		if err := l.restoreService(f); err != nil {
 			return err
 		}
@@ -36,9 +39,6 @@ func (l loader) restoreChecks() error {
 
 func (l loader) restoreService(f *serviceFile) error {
 	d := normalService(&f.Service.ServiceDefinition)
-	if row, _ := l.Service(d.ID); row != nil {
-		return l.disk.remove(l.disk.servicePath(d.ID))
-	}
 	if err := d.Validate(); err != nil {
 		l.Log.Warn("skipping invalid persisted service; register it again", "service", d.ID, "error", err)
 		return nil

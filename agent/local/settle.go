@@ -52,7 +52,7 @@ type round struct {
 func (s *syncer) finish(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.round.err = err
+	s.round.err, s.failure = err, err
 	close(s.round.done)
 	s.round = &round{stuck: err != nil, done: make(chan struct{})}
 }

@@ -9,13 +9,20 @@ import (
 )
 
 // sidecar is the registration of the proxy that is defined together with a service; nil if there is none.
-func (s *State) sidecar(r registration) (*registration, error) {
+func (s *State) sidecar(r registration, used portSet) (*registration, error) {
 	if r.def.Connect == nil || r.def.Connect.SidecarService == nil {
 		return nil, nil
 	}
 	d := sidecarDefinition(r.def)
 	if d.Port == 0 {
-		port, err := s.sidecarPort(d.ID)
+		if used == nil {
+			used = portSet{}
+			used.addDefinition(r.def)
+			for _, row := range s.Services() {
+				used.add(row.Port, row.Ports)
+			}
+		}
+		port, err := s.sidecarPort(d.ID, used)
 		if err != nil {
 			return nil, err
 		}
@@ -81,20 +88,33 @@ func sidecarChecks(d *catalog.ServiceDefinition, of string) []*catalog.CheckDefi
 
 const sidecarInterval = catalog.Duration(10e9)
 
-// sidecarPort is the port that a sidecar has already, or the lowest of the range that no service here has.
-func (s *State) sidecarPort(id string) (int, error) {
-	taken := map[int]bool{}
-	for other, row := range s.Services() {
-		if other == id && row.Port >= s.SidecarPorts.Min && row.Port <= s.SidecarPorts.Max {
-			return row.Port, nil
-		}
-		taken[row.Port] = true
-		for _, p := range row.Ports {
-			taken[p.Port] = true
-		}
+// A portSet holds the ports that a new sidecar must not get.
+type portSet map[int]bool
+
+func (set portSet) add(port int, named []catalog.NamedPort) {
+	set[port] = true
+	for _, p := range named {
+		set[p.Port] = true
+	}
+}
+
+// addDefinition adds the ports that a definition sets for its service and its sidecar.
+func (set portSet) addDefinition(d *catalog.ServiceDefinition) {
+	set.add(d.Port, d.Ports)
+	if d.Connect != nil && d.Connect.SidecarService != nil {
+		set.addDefinition(d.Connect.SidecarService)
+	}
+}
+
+// sidecarPort returns the port that a sidecar already has. Otherwise it adds the lowest free port of the range to used and
+// returns that.
+func (s *State) sidecarPort(id string, used portSet) (int, error) {
+	if row, _ := s.Service(id); row != nil && row.Port >= s.SidecarPorts.Min && row.Port <= s.SidecarPorts.Max {
+		return row.Port, nil
 	}
 	for port := s.SidecarPorts.Min; port <= s.SidecarPorts.Max; port++ {
-		if !taken[port] {
+		if !used[port] {
+			used[port] = true
 			return port, nil
 		}
 	}

@@ -17,14 +17,6 @@ import (
 	"lictor/internal/rpc"
 )
 
-// Tokens are the agent's own secrets.
-type Tokens struct {
-	Agent   string // for the agent's own business: the node, and what it removes
-	Default string // for what was registered without a token
-	// ConfigFile is for what files define without a token, in place of Default.
-	ConfigFile string
-}
-
 // Config configures a State. Node, Catalog and Log are required.
 type Config struct {
 	Node    *catalog.Node // this agent's node, as the catalog should have it
@@ -68,6 +60,8 @@ type PortRange struct{ Min, Max int }
 type Runner interface {
 	// Allowed tells why a check must not be registered: remote says that it came over HTTP.
 	Allowed(d *catalog.CheckDefinition, remote bool) error
+	// Supports fails if this agent cannot run a check, so that a registration can be rejected before it changes anything.
+	Supports(d *catalog.CheckDefinition) error
 	// Add runs a check from now on, in the place of the one with its id.
 	Add(c health.Check) error
 	// Remove ends a check. A report may still come.

@@ -137,6 +137,13 @@ func (h *hand) Allowed(d *catalog.CheckDefinition, remote bool) error {
 	return (&health.Config{EnableLocalScriptChecks: true}).Allowed(d, remote)
 }
 
+func (h *hand) Supports(d *catalog.CheckDefinition) error {
+	if d.HTTP == "unsupported" {
+		return errors.New("not supported on this agent")
+	}
+	return nil
+}
+
 func (h *hand) Add(c health.Check) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -1,7 +1,6 @@
 package local
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -37,9 +36,10 @@ const (
 // A syncer brings the catalog in line with a State. Its one goroutine is all that writes to the catalog.
 type syncer struct {
 	*State
-	wake   chan struct{} // has a token when something is dirty
-	resync chan struct{} // has a token when the whole is to be compared
-	round  *round        // that is under way, or comes next; guarded by the State's mu
+	wake    chan struct{} // has a token when something is dirty
+	resync  chan struct{} // has a token when the whole is to be compared
+	round   *round        // that is under way, or comes next; guarded by the State's mu
+	failure error         // of the last round; guarded by the State's mu
 }
 
 func newSyncer(s *State) *syncer {
@@ -90,7 +90,7 @@ func (s *State) StopSync() {
 	}
 }
 
-// ServersChanged says that there is a new leader, or a first one: the catalog is compared soon.
+// ServersChanged requests a full sync soon. Call it when there is a new leader or an agent token has changed.
 func (s *State) ServersChanged() { signal(s.syncer.resync) }
 
 // loop compares and writes until ctx is done.
@@ -127,31 +127,44 @@ func (s *syncer) loop(ctx context.Context) {
 
 // run compares everything if full, and then writes what is dirty until nothing is.
 func (s *syncer) run(ctx context.Context, full bool) error {
-	if full {
-		ctx, cancel := context.WithTimeout(ctx, writeTimeout)
-		defer cancel()
-		remote, err := s.Catalog.Registered(ctx, s.agentToken())
-		if err != nil {
-			return err
-		}
-		s.mu.Lock()
-		s.table.compare(remote)
-		s.mu.Unlock()
-	}
 	var fails error
+	if full {
+		if fails = s.compareAll(ctx); transient(fails) {
+			return fails
+		}
+	}
 	for {
+		tokens := s.Tokens()
 		s.mu.Lock()
-		steps := s.table.writes()
+		steps := s.table.writes(tokens)
 		s.mu.Unlock()
 		wrote := false
 		for _, step := range steps {
 			wrote = wrote || len(step) > 0
-			fails = cmp.Or(fails, s.makeAll(ctx, step))
+			if err := s.makeAll(ctx, step); fails == nil || transient(err) {
+				fails = err
+			}
 		}
 		if !wrote || transient(fails) || ctx.Err() != nil {
 			return fails
 		}
 	}
+}
+
+// compareAll marks every difference from the catalog as dirty. If the catalog cannot be read, it marks the rejected entries
+// instead: they have their own tokens, so an invalid agent token must not keep them from being synced.
+func (s *syncer) compareAll(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	remote, err := s.Catalog.Registered(ctx, s.agentToken())
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err != nil {
+		s.table.retryRefused()
+		return err
+	}
+	s.table.compare(remote)
+	return nil
 }
 
 // pause waits until there is something to do, for d at most, and tells whether that is everything. While nothing can be
@@ -232,7 +245,9 @@ func (s *syncer) makeAll(ctx context.Context, writes []*write) error {
 			for w := range queue {
 				if err := s.make(ctx, w); err != nil {
 					mu.Lock()
-					fails = cmp.Or(fails, err)
+					if fails == nil || transient(err) {
+						fails = err
+					}
 					mu.Unlock()
 				}
 			}
@@ -263,7 +278,7 @@ func (s *syncer) make(ctx context.Context, w *write) error {
 		s.Log.Log(ctx, w.level(), w.deed(), "registrations", w.names())
 		return nil
 	}
-	s.table.shelve(w)
+	s.table.shelve(w, err)
 	s.Log.Warn("catalog rejected a local registration", "registrations", w.names(), "error", err)
 	if refused(err) {
 		return nil

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"iter"
 	"reflect"
 	"slices"
 
@@ -158,6 +159,22 @@ func (t *table) entryOf(k key) *entry {
 	return nil
 }
 
+// entries iterates over all services and checks, including those that await removal from the catalog.
+func (t *table) entries() iter.Seq2[key, *entry] {
+	return func(yield func(key, *entry) bool) {
+		for id, s := range t.services {
+			if !yield(key{aService, id}, &s.entry) {
+				return
+			}
+		}
+		for id, c := range t.checks {
+			if !yield(key{aCheck, id}, &c.entry) {
+				return
+			}
+		}
+	}
+}
+
 // settle notes that the catalog has an entry as it was at a revision, or will not take it.
 func (t *table) settle(k key, revision uint64) {
 	e := t.entryOf(k)
@@ -165,7 +182,7 @@ func (t *table) settle(k key, revision uint64) {
 		return
 	}
 	delete(t.dirty, k)
-	e.refused = false
+	e.refused, e.failure = false, nil
 	if !e.gone {
 		return
 	}

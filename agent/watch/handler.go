@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"lictor/internal/sys/httpheader"
 	"lictor/internal/sys/subprocess"
 )
 
@@ -28,6 +29,8 @@ const maxOutput = 4 << 10
 type Script struct {
 	Args []string
 	Line string // for a shell, instead of Args
+	// Drainer keeps the command's background jobs alive. It may be nil.
+	Drainer *subprocess.Drainer `json:"-"`
 }
 
 // Handle implements Handler. The command may run for as long as it likes.
@@ -37,7 +40,7 @@ func (s *Script) Handle(ctx context.Context, c Change) (string, error) {
 		args = subprocess.Shell(s.Line)
 	}
 	out := subprocess.NewTail(maxOutput)
-	code, err := subprocess.Run(ctx, subprocess.Command{Args: args, Output: out, Stdin: bytes.NewReader(c.line()),
+	code, err := subprocess.Run(ctx, subprocess.Command{Args: args, Output: out, Drainer: s.Drainer, Stdin: bytes.NewReader(c.line()),
 		Env: []string{"CONSUL_INDEX=" + strconv.FormatUint(c.Index, 10)}})
 	switch {
 	case ctx.Err() != nil:
@@ -68,14 +71,9 @@ func (h *HTTP) Handle(ctx context.Context, c Change) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	for name, values := range h.Header {
-		r.Header[name] = values
-	}
-	if host := h.Header.Get("Host"); host != "" {
-		r.Host = host
-	}
-	r.Header.Set("Content-Type", "application/json")
-	r.Header.Set("X-Consul-Index", strconv.FormatUint(c.Index, 10))
+	httpheader.Set(r, h.Header)
+	httpheader.Replace(r.Header, "Content-Type", "application/json")
+	httpheader.Replace(r.Header, "X-Consul-Index", strconv.FormatUint(c.Index, 10))
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true,
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: h.SkipVerify}}
 	answer, err := (&http.Client{Transport: transport}).Do(r)

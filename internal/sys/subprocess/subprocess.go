@@ -20,13 +20,25 @@ type Command struct {
 	Stdin  io.Reader // nothing if nil
 	Output io.Writer // gets both outputs, from one goroutine at a time
 	Stderr io.Writer // if set, gets standard error instead of Output
+	// Drainer takes over Output's pipe if a background job still holds it after the command has exited. With nil, the pipe
+	// is closed, and the job dies of SIGPIPE at its next write.
+	Drainer *Drainer
 }
 
 // Run runs a command and tells its exit code, -1 if a signal ended it. When ctx is done it kills the command with all
 // that it started. It fails if the command could not start.
 func Run(ctx context.Context, c Command) (code int, err error) {
 	cmd := exec.CommandContext(ctx, c.Args[0], c.Args[1:]...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, c.Output, c.Output
+	output := c.Output
+	if c.Drainer != nil {
+		p, err := newOutputPipe(c.Output)
+		if err != nil {
+			return -1, err
+		}
+		defer p.finish(c.Drainer)
+		output = p.writeEnd
+	}
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, output, output
 	if c.Stderr != nil {
 		cmd.Stderr = c.Stderr
 	}

@@ -1,0 +1,40 @@
+package local
+
+import "cmp"
+
+// Tokens are the agent's own secrets. They can be rotated at any time, so they are looked up for each request and never
+// stored in a registration.
+type Tokens struct {
+	Agent   string // for the node, and for removing catalog entries that are not registered here
+	Default string // for registrations without a token
+	// ConfigFile replaces Default for registrations from configuration files.
+	ConfigFile string
+}
+
+// forEntry returns the entry's own token or the config file token, or "" if neither applies.
+func (t Tokens) forEntry(e *entry) string {
+	if e.source == File {
+		return cmp.Or(e.token, t.ConfigFile)
+	}
+	return e.token
+}
+
+// checkToken returns the token that syncs a check, or "" for the default token. A check without a token uses the current
+// token of its service.
+func (t *table) checkToken(c *check, tokens Tokens) string {
+	token := tokens.forEntry(&c.entry)
+	if s := t.services[c.row.ServiceID]; s != nil && token == "" {
+		return tokens.forEntry(&s.entry)
+	}
+	return token
+}
+
+// aliasToken returns the token that an alias check or its service was registered with, or "" for the default token.
+func (s *State) aliasToken(checkID string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c := s.table.check(checkID); c != nil {
+		return s.table.checkToken(c, Tokens{})
+	}
+	return ""
+}
