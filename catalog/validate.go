@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"lictor/internal/inputlimit"
 	"lictor/internal/rpc"
 )
 
@@ -189,6 +190,9 @@ func validateUpstreams(upstreams []Upstream) several {
 	var wrong several
 	seen := map[string]bool{}
 	for _, u := range upstreams {
+		if len(wrong) > inputlimit.MaxErrors {
+			break
+		}
 		if err := u.validate(); err != "" {
 			wrong = append(wrong, err)
 			continue
@@ -234,13 +238,7 @@ func (u *Upstream) listener() string {
 // several are errors that are told together.
 type several []string
 
-func (s several) Error() string {
-	head := fmt.Sprintf("%d errors occurred:", len(s))
-	if len(s) == 1 {
-		head = "1 error occurred:"
-	}
-	return head + "\n\t* " + strings.Join(s, "\n\t* ") + "\n\n"
-}
+func (s several) Error() string { return inputlimit.FormatErrors(s) }
 
 // ValidateMeta checks metadata against the limits for nodes and services.
 func ValidateMeta(meta map[string]string) error { return validateMeta("", meta) }

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -34,7 +33,7 @@ func decodeACL(r *http.Request, what string, into any) error {
 		return bodyTooLarge()
 	}
 	limited := &io.LimitedReader{R: r.Body, N: maxBody + 1}
-	d := json.NewDecoder(limited)
+	d := newBodyDecoder(limited)
 	d.DisallowUnknownFields()
 	err := d.Decode(into)
 	switch {

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"encoding/json"
 	"net/http"
 	"time"
 
@@ -151,7 +150,7 @@ func (h authHandler) oidcCallback(_ http.ResponseWriter, r *http.Request) (any, 
 // callUnauthenticated calls a method of a login with the body. The token of the request, if there is one, plays no part.
 func callUnauthenticated[In, Out any](s *Server, r *http.Request, method rpc.Method[In, Out]) (any, error) {
 	var in In
-	if err := json.NewDecoder(http.MaxBytesReader(nil, r.Body, maxBody)).Decode(&in); err != nil {
+	if err := newBodyDecoder(http.MaxBytesReader(nil, r.Body, maxBody)).Decode(&in); err != nil {
 		return nil, badRequest("Failed to decode request body: " + wordDecodeError(err, nil))
 	}
 	return method.Call(r.Context(), s.Caller, rpc.Header{Datacenter: header(r).Datacenter}, &in)

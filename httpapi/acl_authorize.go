@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"encoding/json"
 	"net/http"
 
 	"lictor/internal/acl"
@@ -25,7 +24,7 @@ func (h aclHandler) authorize(_ http.ResponseWriter, r *http.Request) (any, erro
 		return nil, err
 	}
 	var requested []authorization
-	if err := json.NewDecoder(http.MaxBytesReader(nil, r.Body, maxBody)).Decode(&requested); err != nil {
+	if err := newBodyDecoder(http.MaxBytesReader(nil, r.Body, maxBody)).Decode(&requested); err != nil {
 		return nil, badRequest("Failed to decode request body: " + wordDecodeError(err, nil))
 	}
 	if len(requested) > maxAuthorizations {

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"encoding/json"
 	"net/http"
 
 	"lictor/internal/acl"
@@ -62,7 +61,7 @@ func (h aclHandler) templatePreview(_ http.ResponseWriter, r *http.Request) (any
 
 // decodeLoose reads a body whose fields need not be known.
 func decodeLoose(r *http.Request, into any) error {
-	if err := json.NewDecoder(http.MaxBytesReader(nil, r.Body, maxBody)).Decode(into); err != nil {
+	if err := newBodyDecoder(http.MaxBytesReader(nil, r.Body, maxBody)).Decode(into); err != nil {
 		return badRequest("Request decode failed: " + wordDecodeError(err, nil))
 	}
 	return nil

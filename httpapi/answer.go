@@ -1,12 +1,13 @@
 package httpapi
 
 import (
-	"bytes"
 	"encoding/json"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
+	"lictor/internal/inputlimit"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"
@@ -111,11 +112,7 @@ func (s *Server) writeJSON(w http.ResponseWriter, r *http.Request, value any) {
 // writeBody writes an encoded JSON body, indented if the request asks for it.
 func (s *Server) writeBody(w http.ResponseWriter, r *http.Request, body []byte) {
 	if wantsPretty(r) {
-		var out bytes.Buffer
-		if json.Indent(&out, body, "", "    ") == nil {
-			out.WriteByte('\n')
-			body = out.Bytes()
-		}
+		body = append(slices.Clip(inputlimit.Indent(body)), '\n') // body may be shared
 	}
 	w.Header()["Content-Type"] = jsonType
 	send(w, r, body)

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"encoding/json"
 	"io"
 	"net/http"
 	"strconv"
@@ -39,7 +38,7 @@ func (h operatorHandler) autopilotConfigure(_ http.ResponseWriter, r *http.Reque
 
 func readAutopilot(r *http.Request, into *autopilot.Config) error {
 	limited := &io.LimitedReader{R: r.Body, N: maxBody + 1}
-	d := json.NewDecoder(limited)
+	d := newBodyDecoder(limited)
 	d.DisallowUnknownFields()
 	err := d.Decode(into)
 	switch {

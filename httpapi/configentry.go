@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -40,7 +39,7 @@ func readForm(r *http.Request) (configentry.Form, error) {
 	}
 	limited := &io.LimitedReader{R: r.Body, N: maxBody + 1}
 	var form map[string]any // clients see this type name in errors
-	err := json.NewDecoder(limited).Decode(&form)
+	err := newBodyDecoder(limited).Decode(&form)
 	switch {
 	case err != nil && limited.N <= 0:
 		return nil, bodyTooLarge()

@@ -7,10 +7,20 @@ import (
 	"io"
 	"net/http"
 	"strings"
+
+	"lictor/internal/inputlimit"
 )
 
 // maxBody bounds the bodies that have no setting of their own, in bytes.
 const maxBody = 4 << 20
+
+// newBodyDecoder returns a decoder for a request body. It refuses deep nesting and very long arrays.
+//
+// These limits are checked here and not on the servers, because an agent must still be able to sync a registration that
+// it accepted before they existed.
+func newBodyDecoder(body io.Reader) *json.Decoder {
+	return json.NewDecoder(inputlimit.JSONReader(body))
+}
 
 // decode reads a JSON body of at most maxBody bytes, whose keys are read without regard to case and must be known.
 // Names translates the names of our types to those that Consul's messages use.
@@ -19,7 +29,7 @@ func decode(r *http.Request, into any, names map[string]string) error {
 		return bodyTooLarge()
 	}
 	limited := &io.LimitedReader{R: r.Body, N: maxBody + 1}
-	d := json.NewDecoder(limited)
+	d := newBodyDecoder(limited)
 	d.DisallowUnknownFields()
 	err := d.Decode(into)
 	if err == nil {

@@ -12,6 +12,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/catalog/coordinate"
+	"lictor/internal/inputlimit"
 	"lictor/internal/session"
 	"lictor/internal/txn"
 )
@@ -61,6 +62,9 @@ func (s *Server) decodeRequest(r *http.Request, into any, names map[string]strin
 // unmarshalIgnoring decodes b and rejects any field that is neither known nor ignored. A body without ignored fields
 // is parsed only once.
 func (s *Server) unmarshalIgnoring(b []byte, into any, ignored ignoredFields) error {
+	if err := inputlimit.CheckJSON(b); err != nil { // see newBodyDecoder
+		return err
+	}
 	err := unmarshalStrict(b, into)
 	if err == nil || errors.As(err, new(*json.UnmarshalTypeError)) {
 		return err

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -23,7 +22,7 @@ func readIntention(r *http.Request) (*configentry.Intention, error) {
 	}
 	limited := &io.LimitedReader{R: r.Body, N: maxBody + 1}
 	i := &configentry.Intention{}
-	err := json.NewDecoder(limited).Decode(i)
+	err := newBodyDecoder(limited).Decode(i)
 	switch {
 	case err != nil && limited.N <= 0:
 		return nil, bodyTooLarge()

@@ -98,7 +98,7 @@ func (h peeringHandler) exported(w http.ResponseWriter, r *http.Request) (any, e
 
 func decodePeering(w http.ResponseWriter, r *http.Request, action string) (*peering.Request, error) {
 	request := new(peering.Request)
-	switch err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBody)).Decode(request); {
+	switch err := newBodyDecoder(http.MaxBytesReader(w, r.Body, maxBody)).Decode(request); {
 	case errors.As(err, new(*http.MaxBytesError)):
 		return nil, bodyTooLarge()
 	case err != nil:

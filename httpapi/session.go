@@ -52,7 +52,7 @@ func decodeSession(r *http.Request, into *session.Session) error {
 	}{Alias: (*Alias)(into)}
 	var body json.RawMessage
 	limited := &io.LimitedReader{R: r.Body, N: maxBody + 1}
-	err := json.NewDecoder(limited).Decode(&body)
+	err := newBodyDecoder(limited).Decode(&body)
 	if err == nil {
 		err = json.Unmarshal(body, &form)
 	}

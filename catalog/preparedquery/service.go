@@ -9,6 +9,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/inputlimit"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/telemetry"
@@ -82,6 +83,9 @@ func (k *Keeper) Delete(ctx context.Context, az acl.Authorizer, d *Delete) (bool
 func (k *Keeper) write(ctx context.Context, s *Set) error {
 	if err := s.Query.validate(); err != nil {
 		return rpc.Errorf(rpc.Internal, "Invalid prepared query: %v", err)
+	}
+	if err := inputlimit.CheckRegexp(s.Query.Template.Regexp); err != nil { // not in validate, which imports also use
+		return rpc.Errorf(rpc.Internal, "Invalid prepared query: Template.Regexp: %v", err)
 	}
 	_, err := k.Log.Apply(ctx, s)
 	return said(err)

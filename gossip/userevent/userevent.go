@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"lictor/internal/inputlimit"
 )
 
 //go:generate go tool msgp -o userevent_gen.go -tests=false -io=false
@@ -86,6 +88,9 @@ func (e *Event) filters() (filters, error) {
 	}{{"node", e.NodeFilter, &f.node}, {"service", e.ServiceFilter, &f.service}, {"tag", e.TagFilter, &f.tag}} {
 		if x.expression == "" {
 			continue
+		}
+		if err := inputlimit.CheckRegexp(x.expression); err != nil {
+			return f, fmt.Errorf(textFilter, x.name, err)
 		}
 		compiled, err := regexp.Compile(x.expression)
 		if err != nil {

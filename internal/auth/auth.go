@@ -23,18 +23,15 @@ type Identity struct {
 	Matches func(selector string) (bool, error)
 }
 
-// CheckSelector validates a binding rule selector for an auth method type.
+// CheckSelector validates the selector of a new binding rule for an auth method type.
 func CheckSelector(kind, selector string) error {
-	var err error
 	switch kind {
 	case "kubernetes":
-		_, err = filter.Parse[kubernetesFields](selector)
+		return filter.Check[kubernetesFields](selector)
 	case "aws-iam":
-		_, err = filter.Parse[awsFields](selector)
-	default:
-		_, err = filter.Parse[jwt.Claims](selector)
+		return filter.Check[awsFields](selector)
 	}
-	return err
+	return filter.Check[jwt.Claims](selector)
 }
 
 // matcher returns a selector evaluator. Field values are passed as data and never become part of the expression.

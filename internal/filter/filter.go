@@ -3,11 +3,13 @@ package filter
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 	"unicode/utf8"
 
 	"github.com/hashicorp/go-bexpr"
 
+	"lictor/internal/inputlimit"
 	"lictor/internal/rpc"
 )
 
@@ -33,23 +35,30 @@ func NewFor[T any](expression string, sample T) (*Filter[T], error) {
 	if expression == "" {
 		return nil, nil
 	}
-	holds, err := parse(expression, sample)
+	holds, err := parse(expression, sample, true)
 	if err != nil {
 		return nil, rpc.Errorf(rpc.Internal, "Failed to create boolean expression evaluator: %v", err)
 	}
 	return &Filter[T]{holds}, nil
 }
 
-// Parse parses an expression.
+// Check validates an expression that a request wants to store. It applies the limits of New.
+func Check[T any](expression string) error {
+	_, err := parse(expression, *new(T), true)
+	return err
+}
+
+// Parse parses an expression that is stored or configured. It does not limit the size of regular expressions, because
+// the expression may be older than that limit.
 func Parse[T any](expression string) (*Filter[T], error) {
-	holds, err := parse(expression, *new(T))
+	holds, err := parse(expression, *new(T), false)
 	if err != nil {
 		return nil, err
 	}
 	return &Filter[T]{holds}, nil
 }
 
-func parse[T any](expression string, sample T) (predicate[T], error) {
+func parse[T any](expression string, sample T, limitRegexps bool) (predicate[T], error) {
 	if len(expression) > maxFilter {
 		return nil, fmt.Errorf("the expression is longer than %d bytes", maxFilter)
 	}
@@ -62,6 +71,9 @@ func parse[T any](expression string, sample T) (predicate[T], error) {
 		i += size
 	}
 	p := &filterParser[T]{text: expression, words: split(expression), sample: sample}
+	if limitRegexps {
+		p.regexps = &inputlimit.RegexpBudget{Limit: inputlimit.MaxRegexp}
+	}
 	holds, err := p.or()
 	if err == nil && p.at < len(p.words) {
 		err = p.unexpected()
@@ -110,6 +122,19 @@ func match[T any](text string, sample T) (predicate[T], error) {
 		}()
 		return eval.Evaluate(row)
 	}, nil
+}
+
+// regexpOf returns the regular expression of a match, or "" if it has none or is invalid.
+func regexpOf(match string) string {
+	if !strings.Contains(match, "matches") { // parsing is slow
+		return ""
+	}
+	parsed, err := bexpr.Parse("", []byte(match))
+	m, ok := parsed.(*bexpr.MatchExpression)
+	if err != nil || !ok || m.Operator != bexpr.MatchMatches && m.Operator != bexpr.MatchNotMatches {
+		return ""
+	}
+	return m.Value.Raw
 }
 
 // holdsWithoutValue tells whether a match holds for a row that does not have what it selects. It does as go-bexpr for keys that a

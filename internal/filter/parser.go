@@ -3,6 +3,8 @@ package filter
 import (
 	"fmt"
 	"strings"
+
+	"lictor/internal/inputlimit"
 )
 
 // A filterParser parses what stands around the matches of a filter's expression:
@@ -16,7 +18,8 @@ type filterParser[T any] struct {
 	at    int // the next word
 	depth int
 
-	sample T // gives go-bexpr the type of the rows
+	sample  T                        // gives go-bexpr the type of the rows
+	regexps *inputlimit.RegexpBudget // shared by all matches; nil is no limit
 }
 
 // A filterWord is a parenthesis, or what stands between blanks and parentheses, with quoted strings in one piece.
@@ -155,6 +158,11 @@ func (p *filterParser[T]) match() (predicate[T], error) {
 	from, to := p.words[begin].from, p.words[p.at-1].to
 	if begin == 0 && p.at == len(p.words) {
 		from, to = 0, len(p.text)
+	}
+	if p.regexps != nil {
+		if err := p.regexps.Add(regexpOf(p.text[from:to])); err != nil {
+			return nil, err
+		}
 	}
 	holds, err := match(p.text[from:to], p.sample)
 	return holds, shift(err, from)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/client"
+	"lictor/internal/inputlimit"
 )
 
 // Report holds the client flags and -format for commands that print a response as text or JSON.
@@ -49,11 +50,11 @@ func (r *Report) Print(v any, pretty func()) error {
 
 // JSON prints a value, indented.
 func (c *Console) JSON(v any) error {
-	out, err := json.MarshalIndent(v, "", "    ")
+	out, err := json.Marshal(v)
 	if err != nil {
 		return err
 	}
-	c.Printf("%s\n", out)
+	c.Printf("%s\n", inputlimit.Indent(out))
 	return nil
 }
 

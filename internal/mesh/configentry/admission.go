@@ -20,6 +20,9 @@ var _ = []strictContent{(*Router)(nil), (*ProxySettings)(nil), (*ServiceSettings
 
 // admit normalizes and validates the content of a new entry.
 func admit(name string, c Content) error {
+	if err := admitRegexps(c); err != nil {
+		return err
+	}
 	if t, ok := c.(*Intentions); ok && name != "" {
 		if len(t.Sources) == 0 {
 			return errNoSources
@@ -59,6 +62,9 @@ func (s *Source) admit(i int) error {
 
 // admit validates the source that the command writes. An upsert cannot store Meta, so it may only repeat the stored Meta.
 func (c *ChangeIntention) admit(tx *state.Tx, source *Source) error {
+	if err := admitRegexps(&Intentions{Sources: []*Source{source}}); err != nil {
+		return err
+	}
 	if err := (&sight{tx: tx}).issuers(&Intentions{Sources: []*Source{source}}); err != nil {
 		return err
 	}

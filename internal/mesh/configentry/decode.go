@@ -2,6 +2,7 @@ package configentry
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/inputlimit"
 )
 
 // decode copies a form into a struct, as forgiving as Consul: the case of names and underscores in them do not matter,
@@ -18,31 +20,33 @@ import (
 func decode(from map[string]any, into any, strict bool) error {
 	d := &decoder{}
 	d.fields(from, reflect.ValueOf(into).Elem(), "")
-	if len(d.wrong) > 0 {
-		slices.Sort(d.wrong)
+	slices.Sort(d.wrong)
+	slices.Sort(d.unknown)
+	switch {
+	case d.wrong.full():
+		return fmt.Errorf("more than %d errors decoding, including:\n\n* %s", inputlimit.MaxErrors, strings.Join(d.wrong[:inputlimit.MaxErrors], "\n* "))
+	case len(d.wrong) > 0:
 		return fmt.Errorf("%d error(s) decoding:\n\n* %s", len(d.wrong), strings.Join(d.wrong, "\n* "))
-	}
-	if strict && len(d.unknown) > 0 {
-		slices.Sort(d.unknown)
-		text := "1 error occurred:"
-		if len(d.unknown) > 1 {
-			text = fmt.Sprintf("%d errors occurred:", len(d.unknown))
-		}
-		for _, u := range d.unknown {
-			text += fmt.Sprintf("\n\t* invalid config key %q", u)
-		}
-		return fmt.Errorf("%s\n\n", text)
+	case strict && len(d.unknown) > 0:
+		return errors.New(inputlimit.FormatErrors(d.unknown))
 	}
 	return nil
 }
 
-type decoder struct {
-	wrong   []string
-	unknown []string
+// A decoder stops once wrong is full. Unknown keys do not stop it, because they may be ignored.
+type decoder struct{ wrong, unknown errorList }
+
+// pathPart shortens a key for use in the path of a value, which is copied for every value below it.
+func pathPart(key string) string {
+	const limit = 256
+	if len(key) > limit {
+		return strings.ToValidUTF8(key[:limit], "") + "..."
+	}
+	return key
 }
 
 func (d *decoder) mismatch(at, want string, v any) {
-	d.wrong = append(d.wrong, fmt.Sprintf("'%s' expected %s, got '%s'", at, want, typeName(v)))
+	d.wrong.addf("'%s' expected %s, got '%s'", at, want, typeName(v))
 }
 
 func typeName(v any) string {
@@ -56,9 +60,9 @@ func fold(name string) string { return strings.ToLower(strings.ReplaceAll(name, 
 
 // field finds a struct's field by a name that a client wrote.
 func field(s reflect.Value, name string) reflect.Value {
-	t := s.Type()
+	t, folded := s.Type(), fold(name)
 	for i := range t.NumField() {
-		if f := t.Field(i); fold(f.Name) == fold(name) || f.Tag.Get("alias") == name {
+		if f := t.Field(i); fold(f.Name) == folded || f.Tag.Get("alias") == name {
 			return s.Field(i)
 		}
 	}
@@ -67,9 +71,9 @@ func field(s reflect.Value, name string) reflect.Value {
 
 func (d *decoder) fields(from map[string]any, into reflect.Value, at string) {
 	for name, v := range from {
-		path := name
+		path := pathPart(name)
 		if at != "" {
-			path = at + "." + name
+			path = at + "." + path
 		}
 		f := field(into, name)
 		switch {
@@ -77,7 +81,7 @@ func (d *decoder) fields(from map[string]any, into reflect.Value, at string) {
 			d.value(v, f, path)
 		case fold(name) == "namespace" || fold(name) == "partition": // of the free edition there is one
 		default:
-			d.unknown = append(d.unknown, path)
+			d.unknown.addf("invalid config key %q", path)
 		}
 	}
 }
@@ -89,7 +93,7 @@ var (
 )
 
 func (d *decoder) value(v any, into reflect.Value, at string) {
-	if v == nil {
+	if v == nil || d.wrong.full() {
 		return
 	}
 	switch into.Type() {
@@ -99,7 +103,7 @@ func (d *decoder) value(v any, into reflect.Value, at string) {
 	case timeType:
 		t, err := time.Parse(time.RFC3339Nano, fmt.Sprint(v))
 		if err != nil {
-			d.wrong = append(d.wrong, fmt.Sprintf("error decoding '%s': %v", at, err))
+			d.wrong.addf("error decoding '%s': %v", at, err)
 			return
 		}
 		into.Set(reflect.ValueOf(t))
@@ -200,7 +204,7 @@ func (d *decoder) list(v any, into reflect.Value, at string) {
 		from = reflect.ValueOf([]any{v})
 	}
 	list := reflect.MakeSlice(into.Type(), from.Len(), from.Len())
-	for i := range from.Len() {
+	for i := 0; i < from.Len() && !d.wrong.full(); i++ {
 		d.value(from.Index(i).Interface(), list.Index(i), fmt.Sprintf("%s[%d]", at, i))
 	}
 	into.Set(list)
@@ -215,7 +219,7 @@ func (d *decoder) entries(v any, into reflect.Value, at string) {
 	m := reflect.MakeMap(into.Type())
 	for k, item := range from {
 		e := reflect.New(into.Type().Elem()).Elem()
-		d.value(item, e, fmt.Sprintf("%s[%s]", at, k))
+		d.value(item, e, fmt.Sprintf("%s[%s]", at, pathPart(k)))
 		if e.Kind() == reflect.Interface && e.IsNil() {
 			e.SetZero()
 		}
@@ -229,7 +233,7 @@ func (d *decoder) duration(v any, into reflect.Value, at string) {
 	case string:
 		var t catalog.Duration
 		if err := t.UnmarshalText([]byte(v)); err != nil {
-			d.wrong = append(d.wrong, fmt.Sprintf("error decoding '%s': %v", at, err))
+			d.wrong.addf("error decoding '%s': %v", at, err)
 			return
 		}
 		into.SetInt(int64(t))
@@ -291,7 +295,7 @@ func (d *decoder) scalar(v any, into reflect.Value, at string) {
 		}
 	}
 	if err != nil {
-		d.wrong = append(d.wrong, fmt.Sprintf("cannot parse '%s' as %s: %v", at, into.Kind(), err))
+		d.wrong.addf("cannot parse '%s' as %s: %v", at, into.Kind(), err)
 	}
 }
 

@@ -2,21 +2,27 @@ package configentry
 
 import (
 	"fmt"
-	"strings"
+
+	"lictor/internal/inputlimit"
 )
 
 // An errorList collects validation errors and formats them as Consul does.
 type errorList []string
 
-func (l *errorList) addf(format string, args ...any) { *l = append(*l, fmt.Sprintf(format, args...)) }
+// addf adds an error unless the list is full.
+func (l *errorList) addf(format string, args ...any) {
+	if !l.full() {
+		*l = append(*l, fmt.Sprintf(format, args...))
+	}
+}
+
+// full reports whether the list has more errors than are reported.
+func (l errorList) full() bool { return len(l) > inputlimit.MaxErrors }
 
 // err returns nil if the list is empty.
 func (l errorList) err() error {
-	switch len(l) {
-	case 0:
+	if len(l) == 0 {
 		return nil
-	case 1:
-		return refuse("1 error occurred:\n\t* %s\n\n", l[0])
 	}
-	return refuse("%d errors occurred:\n\t* %s\n\n", len(l), strings.Join(l, "\n\t* "))
+	return refuse("%s", inputlimit.FormatErrors(l))
 }

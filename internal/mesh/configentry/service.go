@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"lictor/internal/acl"
+	"lictor/internal/inputlimit"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -43,6 +44,9 @@ func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, err
 	if err := mayReach(s.Log.DB().Read(), az, p.Entry.Kind, p.Entry.Name, acl.Write); err != nil {
 		return false, err
 	}
+	if err := inputlimit.CheckJSON([]byte(p.Entry.Text)); err != nil && !p.Missing { // older agents forward it unchecked
+		return false, refuse("%v", err)
+	}
 	c, err := p.Entry.Content()
 	if err != nil {
 		return false, refuse("%v", err)
@@ -75,7 +79,7 @@ func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, err
 		return false, err
 	}
 	if w := warnings(p.Entry.Name, c); len(w) > 0 && s.Logger != nil {
-		s.Logger.Warn("config entry has suspicious settings", "kind", p.Entry.Kind, "name", p.Entry.Name, "count", len(w), "first", w[0])
+		s.Logger.Warn("config entry has suspicious settings", "kind", p.Entry.Kind, "name", p.Entry.Name, "first", w[0], "more", len(w) > 1)
 	}
 	return answer.(bool), nil
 }

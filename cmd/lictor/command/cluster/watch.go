@@ -3,7 +3,6 @@ package cluster
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"maps"
@@ -15,6 +14,7 @@ import (
 	"lictor/agent/watch"
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/client"
+	"lictor/internal/inputlimit"
 )
 
 // NewWatch implements "lictor watch".
@@ -110,11 +110,7 @@ var errShown = errors.New("the state was printed")
 
 // printResult prints a result and ends the watch.
 func printResult(c *cli.Console, change watch.Change) error {
-	var out bytes.Buffer
-	if err := json.Indent(&out, change.JSON, "", "    "); err != nil {
-		return err
-	}
-	c.Printf("%s\n", out.String())
+	c.Printf("%s\n", inputlimit.Indent(change.JSON))
 	return errShown
 }
 
