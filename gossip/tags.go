@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 	"time"
@@ -28,6 +29,8 @@ const (
 	tagTLS         = "use_tls"
 	tagFeature     = "ft_"
 
+	tagReconnectTimeout = "rc_tm"
+
 	roleServer = "consul"
 	roleClient = "node"
 	tagYes     = "1"
@@ -36,7 +39,7 @@ const (
 // Tags of this software's own, which travel in gossip but are kept out of Member.Tags.
 const (
 	tagClusterID          = "cid"
-	tagReconnectTimeout   = "rto"
+	tagLegacyReconnect    = "rto" // like rc_tm, which Lictor 0.1.0 and 0.2.0 do not read
 	tagTransport          = "wt"
 	tagConfigEntryVersion = "cev"
 	tagServerFeatures     = "sf"
@@ -113,7 +116,10 @@ func (t Tags) Encode() map[string]string {
 		m[tagClusterID] = t.ClusterID
 	}
 	if t.ReconnectTimeout > 0 {
-		m[tagReconnectTimeout] = t.ReconnectTimeout.String()
+		m[tagLegacyReconnect] = t.ReconnectTimeout.String()
+		if !t.Server { // Consul has the setting only for clients, and a server's tags are close to memberlist's 512 bytes
+			m[tagReconnectTimeout] = m[tagLegacyReconnect]
+		}
 	}
 	if t.Server {
 		t.encodeServer(m)
@@ -178,7 +184,7 @@ func ParseTags(m map[string]string) (Tags, bool) {
 	if names := m[tagServerFeatures]; names != "" {
 		t.ServerFeatures = strings.Split(names, ",")
 	}
-	if d, err := time.ParseDuration(m[tagReconnectTimeout]); err == nil && d > 0 {
+	if d, err := time.ParseDuration(cmp.Or(m[tagReconnectTimeout], m[tagLegacyReconnect])); err == nil && d > 0 {
 		t.ReconnectTimeout = d
 	}
 	ours := t.Datacenter != "" && (t.Server || m[tagRole] == roleClient)
@@ -189,7 +195,7 @@ func ParseTags(m map[string]string) (Tags, bool) {
 func publicTags(m map[string]string) map[string]string {
 	out := make(map[string]string, len(m))
 	for k, v := range m {
-		if k != tagLictor && k != tagClusterID && k != tagReconnectTimeout && k != tagTransport && k != tagConfigEntryVersion && k != tagServerFeatures {
+		if k != tagLictor && k != tagClusterID && k != tagLegacyReconnect && k != tagTransport && k != tagConfigEntryVersion && k != tagServerFeatures {
 			out[k] = v
 		}
 	}

@@ -107,3 +107,15 @@ func TestSplitHostPort(t *testing.T) {
 		}
 	}
 }
+
+func TestReconnectTimeoutCrossesProductsAndVersions(t *testing.T) {
+	sent := Tags{Datacenter: "dc1", ReconnectTimeout: 90 * time.Second}.Encode()
+	for _, tag := range []string{"rc_tm", "rto"} {
+		if sent[tag] != "1m30s" {
+			t.Errorf("sent %s = %q", tag, sent[tag])
+		}
+		if got, _ := ParseTags(map[string]string{tag: "1m30s"}); got.ReconnectTimeout != 90*time.Second {
+			t.Errorf("read %s as %v", tag, got.ReconnectTimeout)
+		}
+	}
+}
