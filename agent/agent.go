@@ -115,7 +115,7 @@ func New(c Config) (*Agent, error) {
 	a := &Agent{Config: c, Env: env, logs: logs, announced: map[string]bool{}, left: make(chan struct{}), failed: make(chan error, 1)}
 	env.Fail = a.reportFatal
 	a.transport = &transport{Env: env, network: c.Network, certs: new(tlsconfig.Store)}
-	a.pools = &gossipPools{Env: env, transport: a.transport, grpc: &a.grpc, build: c.Build, probe: a.probeServer, named: make(chan struct{})}
+	a.pools = &gossipPools{Env: env, transport: a.transport, grpc: &a.grpc, build: c.Build, probe: a.probeServer, awaiting: a.awaitingRestore, named: make(chan struct{})}
 	a.acls = &aclResolver{Env: env}
 	a.auto = autoconfig.NewClient(env, a.transport.certs, a.transport.dialUnauthenticated)
 	a.audit = &auditTrail{Env: env, acls: a.acls}

@@ -29,6 +29,7 @@ type gossipPools struct {
 	grpc      *grpcPorts
 	build     Build
 	probe     func(context.Context, gossip.Member) bool
+	awaiting  func() bool            // reports whether await_restore still applies
 	lan, wan  *gossip.Pool           // wan is nil on client agents
 	cluster   atomic.Pointer[string] // cluster ID, nil until known
 	named     chan struct{}          // closed once the cluster ID has been advertised
@@ -59,7 +60,7 @@ func (gp *gossipPools) openPools() error {
 func (gp *gossipPools) poolConfig(kind gossip.Kind, bind, advertise netip.AddrPort) gossip.Config {
 	g := &gp.Cfg.Gossip
 	c := gossip.Config{
-		Kind: kind, NodeName: gp.Cfg.Node.Name, Tags: gp.tags(), Network: gp.transport.network, ProbeServer: gp.probe,
+		Kind: kind, NodeName: gp.Cfg.Node.Name, Tags: gp.tags(), Network: gp.transport.network, ProbeServer: gp.probe, AwaitingRestore: gp.awaiting,
 		BindAddr: bind.Addr().String(), BindPort: int(bind.Port()),
 		AdvertiseAddr: advertise.Addr().String(), AdvertisePort: int(advertise.Port()),
 		AllowedCIDRs: prefixes(g.AllowedLAN), DataDir: gp.DataDir(),
@@ -135,6 +136,9 @@ func (a *Agent) probeServer(ctx context.Context, m gossip.Member) bool {
 	}
 	return a.route.Pool.Reach(ctx, t) == nil
 }
+
+// awaitingRestore implements gossip.Config.AwaitingRestore. The pools start after the server has opened.
+func (a *Agent) awaitingRestore() bool { return a.server != nil && a.server.AwaitingRestore() }
 
 // startPools starts the gossip pools.
 func (a *Agent) startPools() error {
@@ -318,4 +322,9 @@ func (gp *gossipPools) ForceLeave(ctx context.Context, node string, wan, prune b
 		return fmt.Errorf("agent: No node found with name '%s'", node)
 	}
 	return err
+}
+
+// AnnounceLeft implements httpapi.Pools.
+func (gp *gossipPools) AnnounceLeft(ctx context.Context, node string) error {
+	return gp.lan.AnnounceLeft(ctx, node)
 }

@@ -20,12 +20,16 @@ import (
 // ErrConsulServer is returned when a Lictor server tries to join a pool in which a Consul server is running.
 var ErrConsulServer = errors.New("a Lictor server cannot join a gossip pool with running Consul servers; stop them first (see docs/migrating.md)")
 
+// ErrAwaitingRestore is returned when a server that awaits a restore would share a pool with a client agent.
+var ErrAwaitingRestore = errors.New("this server admits no client agents until a snapshot is restored, because await_restore is set (see docs/migrating.md)")
+
 var errListOnly = errors.New("only listing members")
 
 // listTimeout limits one member list request in the LAN pool. A Consul server that takes longer counts as stopped.
 const listTimeout = time.Second
 
-// joinCheck keeps a Lictor server out of pools with a running Consul server.
+// joinCheck keeps a Lictor server out of pools with a running Consul server, and away from client agents while it awaits a
+// restore. A client that was admitted then could go on to join the Consul servers, which would merge both pools.
 //
 // A Consul leader adds every server that it sees to its Raft configuration, and memberlist sends the local members before it
 // consults the merge delegate. So an outbound join first lists the remote members anonymously, and the response to an inbound
@@ -34,15 +38,45 @@ type joinCheck struct {
 	pool      *Pool
 	transport *netTransport
 	refusals  atomic.Uint64
+	// established is set once this server has merged with a Lictor cluster that has clients. It was added to that cluster, and
+	// gets its state through Raft.
+	established atomic.Bool
 }
 
 // NotifyMerge implements memberlist.MergeDelegate.
 func (j *joinCheck) NotifyMerge(nodes []*memberlist.Node) error {
-	if err := j.check(liveMembers(nodes)); err != nil {
+	members := liveMembers(nodes)
+	if err := j.check(members); err != nil {
 		j.refusals.Add(1)
 		return err
 	}
-	return j.pool.guard.NotifyMerge(nodes)
+	if err := j.pool.guard.NotifyMerge(nodes); err != nil {
+		return err
+	}
+	if j.hasLictorCluster(members) && slices.ContainsFunc(members, isClient) {
+		j.established.Store(true)
+	}
+	return nil
+}
+
+// NotifyAlive implements memberlist.AliveDelegate. Clients gossip without a join to a server on a Consul server's address.
+func (j *joinCheck) NotifyAlive(n *memberlist.Node) error {
+	if j.refusesClients() && decodeTags(n.Meta)[tagRole] != roleServer {
+		return ErrAwaitingRestore
+	}
+	return j.pool.guard.NotifyAlive(n)
+}
+
+func (j *joinCheck) refusesClients() bool {
+	awaiting := j.pool.cfg.AwaitingRestore
+	return awaiting != nil && !j.established.Load() && awaiting()
+}
+
+func isClient(m Member) bool { return !m.Meta.Server }
+
+// hasLictorCluster reports whether another member is a server of a bootstrapped Lictor cluster.
+func (j *joinCheck) hasLictorCluster(members []Member) bool {
+	return slices.ContainsFunc(members, func(m Member) bool { return m.Meta.ClusterID != "" && m.Name != j.pool.cfg.memberName() })
 }
 
 // filter returns the targets that may be joined and the reasons against the others. Unreachable targets pass, so that the join
@@ -76,17 +110,30 @@ func (j *joinCheck) checkRejoin() error {
 			clients = append(clients, strings.TrimSpace(address))
 		}
 	}
-	_, err := j.filter(clients)
-	return err
+	if _, err := j.filter(clients); errors.Is(err, ErrConsulServer) {
+		return err
+	}
+	return nil
 }
 
-// check fails if one of the members is a running Consul server. A pool that already has a Lictor cluster passes, so that a
-// stray Consul server cannot lock that cluster's agents out.
+// check fails if one of the members is a running Consul server, or a client that this server must not admit yet. A pool that
+// already has a Lictor cluster passes, so that a stray Consul server cannot lock that cluster's agents out, and so that a server
+// with await_restore can be added to a restored cluster.
 func (j *joinCheck) check(members []Member) error {
-	if slices.ContainsFunc(members, func(m Member) bool { return m.Meta.ClusterID != "" && m.Name != j.pool.cfg.memberName() }) {
+	if j.hasLictorCluster(members) {
 		return nil
 	}
-	members = slices.DeleteFunc(members, func(m Member) bool { return !m.mayBeConsulServer() })
+	if err := j.checkConsulServers(members); err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(members, isClient); i >= 0 && j.refusesClients() {
+		return fmt.Errorf("client %q at %s: %w", members[i].Name, members[i].AddrPort(), ErrAwaitingRestore)
+	}
+	return nil
+}
+
+func (j *joinCheck) checkConsulServers(members []Member) error {
+	members = slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.mayBeConsulServer() })
 	running := make([]bool, len(members))
 	var checks sync.WaitGroup
 	for i, m := range members {

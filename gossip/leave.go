@@ -70,3 +70,12 @@ func (p *Pool) ForceLeave(ctx context.Context, name string, prune bool) error {
 		return s.RemoveFailedNode(name)
 	})
 }
+
+// AnnounceLeft tells the other members that a node has left, even if this pool does not know it. A joining agent learns only
+// of live members, so it cannot ForceLeave those that had already failed. A node that is alive objects and stays.
+func (p *Pool) AnnounceLeft(ctx context.Context, name string) error {
+	if err := p.ForceLeave(ctx, name, false); !errors.Is(err, ErrNoMember) {
+		return err
+	}
+	return p.await(ctx, func() error { return p.serf.Load().RemoveFailedNode(name) })
+}

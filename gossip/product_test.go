@@ -125,3 +125,91 @@ func TestLictorServerDoesNotRejoinAfterRollback(t *testing.T) {
 		}
 	})
 }
+
+func awaitingServer(awaiting *atomic.Bool) func(*Config) {
+	return func(c *Config) { lictorServer(c); c.Tags.ClusterID, c.AwaitingRestore = "c", awaiting.Load }
+}
+
+func TestClientCannotMergeAwaitingServersWithConsul(t *testing.T) {
+	for _, lictorClient := range []bool{false, true} {
+		simulate(t, func(s *sim) {
+			var awaiting atomic.Bool
+			awaiting.Store(true)
+			old, first, second := s.start(1, consulServer), s.start(2, awaitingServer(&awaiting)), s.start(3, awaitingServer(&awaiting))
+			s.join(first, 3)
+			client := s.start(4, func(c *Config) { c.Tags.Lictor = lictorClient })
+			if _, err := first.Join(context.Background(), []string{client.Addr().String()}); !errors.Is(err, ErrAwaitingRestore) {
+				s.t.Errorf("outbound join: %v", err)
+			}
+			if n, err := client.Join(context.Background(), []string{first.Addr().String(), second.Addr().String(), old.Addr().String()}); n != 1 {
+				s.t.Errorf("the client joined %d servers: %v", n, err)
+			}
+			time.Sleep(time.Minute)
+			for _, p := range []*Pool{old, first, second, client} {
+				if p.NumMembers() != 2 {
+					s.t.Errorf("%s has %d members, want 2", p.cfg.NodeName, p.NumMembers())
+				}
+			}
+
+			awaiting.Store(false)
+			old.Stop()
+			s.join(first, 4)
+			s.until(time.Minute, "the other server knows the client", func() bool { return statusOf(second, "node4") == StatusAlive })
+		})
+	}
+}
+
+func TestAwaitingServerOnConsulAddressAdmitsNoClient(t *testing.T) {
+	simulate(t, func(s *sim) {
+		var awaiting atomic.Bool
+		awaiting.Store(true)
+		old, client := s.start(1, consulServer), s.start(2, nil)
+		s.join(client, 1)
+		old.Stop()
+		lictor := s.start(1, awaitingServer(&awaiting))
+		time.Sleep(5 * time.Minute)
+		if n := lictor.NumMembers(); n != 1 {
+			s.t.Errorf("the server has %d members", n)
+		}
+		awaiting.Store(false)
+		s.join(lictor, 2)
+		s.until(time.Minute, "the client sees the new server", func() bool { return client.ClusterID() == "c" })
+	})
+}
+
+func TestAwaitingServerJoinsRestoredCluster(t *testing.T) {
+	for _, through := range []int{1, 2} {
+		simulate(t, func(s *sim) {
+			s.start(1, awaitingServer(new(atomic.Bool)))
+			s.join(s.start(2, nil), 1)
+			added := s.start(3, func(c *Config) { lictorServer(c); c.AwaitingRestore = func() bool { return true } })
+			s.join(added, through)
+			if got := statusOf(added, "node2"); got != StatusAlive {
+				s.t.Errorf("the client is %v", got)
+			}
+		})
+	}
+}
+
+func TestAnnounceLeftReachesMembersThatKnowTheNode(t *testing.T) {
+	simulate(t, func(s *sim) {
+		old, client := s.start(1, consulServer), s.start(2, nil)
+		s.join(client, 1)
+		old.Stop()
+		s.until(time.Minute, "the old server fails", func() bool { return statusOf(client, "node1") == StatusFailed })
+		lictor := s.start(3, lictorServer)
+		s.join(lictor, 2)
+		if err := lictor.ForceLeave(context.Background(), "node1", false); !errors.Is(err, ErrNoMember) {
+			s.t.Fatalf("ForceLeave: %v", err)
+		}
+		for _, name := range []string{"node1", "node2"} {
+			if err := lictor.AnnounceLeft(context.Background(), name); err != nil {
+				s.t.Fatal(err)
+			}
+		}
+		time.Sleep(time.Minute)
+		if old, alive := statusOf(client, "node1"), statusOf(lictor, "node2"); old != StatusLeft || alive != StatusAlive {
+			s.t.Errorf("the old server is %v and the client is %v", old, alive)
+		}
+	})
+}

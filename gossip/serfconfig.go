@@ -77,7 +77,7 @@ func (p *Pool) memberlistConfig(transport *netTransport) *memberlist.Config {
 	m.SuspicionMult, m.RetransmitMult = t.SuspicionMult, t.RetransmitMult
 	m.Merge, m.Alive = p.guard, p.guard
 	if transport.joinCheck != nil {
-		m.Merge = transport.joinCheck
+		m.Merge, m.Alive = transport.joinCheck, transport.joinCheck
 	}
 	m.QueueCheckInterval = queueInterval
 	m.MetricLabels = p.metricLabels()

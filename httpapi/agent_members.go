@@ -33,6 +33,8 @@ type Pools interface {
 	Join(ctx context.Context, address string, wan bool) error
 	// ForceLeave declares a failed member to have left, and with prune forgets it.
 	ForceLeave(ctx context.Context, node string, wan, prune bool) error
+	// AnnounceLeft tells the LAN pool that a node has left, whether or not this agent knows it.
+	AnnounceLeft(ctx context.Context, node string) error
 }
 
 // members handles GET /v1/agent/members, with ?wan, ?segment and ?filter.
@@ -83,12 +85,18 @@ func (h agentHandler) join(w http.ResponseWriter, r *http.Request) (any, error) 
 	return done(w, h.Pools.Join(r.Context(), address, parameters(r).Get("wan") != ""))
 }
 
-// forceLeave handles PUT /v1/agent/force-leave/NODE, with ?prune and ?wan.
+// forceLeave handles PUT /v1/agent/force-leave/NODE, with ?prune and ?wan, or with ?announce.
 func (h agentHandler) forceLeave(w http.ResponseWriter, r *http.Request) (any, error) {
 	node := strings.TrimPrefix(r.URL.Path, "/v1/agent/force-leave/")
 	if err := h.require(r, acl.Operator, "", acl.Write); err != nil {
 		return nil, err
 	}
 	q := parameters(r)
+	if q.Has("announce") {
+		if node == "" || q.Has("wan") || q.Has("prune") {
+			return nil, badRequest("?announce requires a node name and cannot be combined with ?wan or ?prune")
+		}
+		return done(w, h.Pools.AnnounceLeft(r.Context(), node))
+	}
 	return done(w, h.Pools.ForceLeave(r.Context(), node, q.Has("wan"), q.Has("prune")))
 }

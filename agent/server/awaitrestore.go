@@ -78,6 +78,9 @@ func (g *restoreGate) whenOpen(task func(context.Context)) func(context.Context)
 	}
 }
 
+// AwaitingRestore reports whether await_restore is set and the server has no restored state yet.
+func (s *Server) AwaitingRestore() bool { return s.gate.closed() }
+
 // RestoreInitial implements httpapi.InitialRestorer.
 func (s *Server) RestoreInitial(ctx context.Context, token string, r io.Reader, report io.Writer) error {
 	az, err := s.gate.ungated(ctx, token)

@@ -3,6 +3,7 @@ package consulrpc
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,6 +27,21 @@ func TestAwaitRestoreAnswersNoLeader(t *testing.T) {
 			if reply, err := s.Call(method, args); err == nil || !strings.Contains(err.Error(), "No cluster leader") {
 				t.Errorf("%s with token %q: %v, %v", method, token, reply, err)
 			}
+		}
+	}
+}
+
+// Without ACLs, no token check could hide a method that bypasses the gate.
+func TestAwaitRestoreRefusesEveryRecordedMethod(t *testing.T) {
+	s := launch(t, "await_restore = true", neverBlock)
+	Eventually(t, "the server leads", func() bool {
+		status, _ := s.TryHTTP("", "GET", "/v1/operator/raft/configuration", "")
+		return status == 200
+	})
+	exempt := []string{"Status.Ping", "Status.Leader", "Status.Peers", "Operator.RaftGetConfiguration"}
+	for _, r := range Load(t, "methods") {
+		if reply, err := s.Call(r.Method, r.Args()); err == nil && !slices.Contains(exempt, r.Method) {
+			t.Errorf("%s answered %v", r.Method, reply)
 		}
 	}
 }

@@ -43,7 +43,10 @@ func TestAwaitRestore(t *testing.T) {
 				c.Eventually("a leader", elected)
 				restart()
 				c.Eventually("a leader", elected)
-				for _, n := range c.Running() {
+				for _, n := range c.all[:3] {
+					if members := n.Get("/v1/agent/members"); strings.Contains(members, `"c1"`) {
+						c.Errorf("%s admitted the client before the restore", n.Name)
+					}
 					for _, request := range []string{"PUT /v1/kv/key", "GET /v1/kv/key", "GET /v1/kv/key?stale&token=" + unknown, "GET /v1/catalog/services?stale",
 						"GET /v1/health/service/web?cached", "GET /v1/health/service/web?stale&index=1&wait=1s", "GET /v1/snapshot?stale",
 						"GET /v1/connect/ca/roots", "PUT /v1/session/renew/" + unknown} {
@@ -55,6 +58,9 @@ func TestAwaitRestore(t *testing.T) {
 					if got := n.Get("/v1/status/leader"); strings.TrimSpace(got) != `""` {
 						c.Errorf("%s reports leader %s", n.Name, got)
 					}
+				}
+				if a := client.Ask(http.MethodGet, "/v1/health/service/web?stale", ""); a.Status < 500 {
+					c.Errorf("the client answered before the restore: %d %.200s", a.Status, a.Body)
 				}
 				if acls != "" {
 					for _, path := range []string{"/v1/snapshot?token=" + unknown, "/v1/snapshot?initial&token=" + unknown, "/v1/snapshot?initial&token=anonymous"} {

@@ -170,15 +170,14 @@ func retireOldServers(ctx context.Context, c *cutover) error {
 		return nil
 	}
 	c.progress("Removing the Consul servers from gossip and the catalog")
-	var members []client.Member
-	if err := c.to[0].read(ctx, "/v1/agent/members", &members); err != nil {
-		return err
-	}
 	for _, s := range c.journal.Servers {
-		if slices.ContainsFunc(members, func(m client.Member) bool { return m.Name == s.Name }) {
-			if err := c.to[0].call(ctx, client.Request{Method: http.MethodPut, Path: "/v1/agent/force-leave/" + s.Name}, nil); err != nil {
+		// The Lictor servers never learn of a server that the clients already suspected when they joined.
+		leave := client.Request{Method: http.MethodPut, Path: "/v1/agent/force-leave/" + s.Name, Query: url.Values{"announce": {""}}}
+		if err := c.to[0].call(ctx, leave, nil); err != nil {
+			if ctx.Err() != nil {
 				return err
 			}
+			c.console.Warnf("Warning: %s may stay failed on the clients. Run \"consul force-leave %s\" on one of them. %v\n", s.Name, s.Name, err)
 		}
 		body, err := json.Marshal(map[string]string{"Node": s.Name})
 		if err != nil {
