@@ -14,6 +14,10 @@ func DecodeConfig(text []byte, into any) error {
 	if len(text) == 0 {
 		return nil
 	}
+	text = DropUnsetNewerKeys(text) // an imported method may have them
+	if err := checkUnsupportedKeys(text); err != nil {
+		return err
+	}
 	d := json.NewDecoder(bytes.NewReader(coerceStrings(text, reflect.TypeOf(into).Elem())))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {

@@ -16,6 +16,8 @@ type JWTConfig struct {
 	OIDCClientID, OIDCClientSecret                 string
 	OIDCScopes, OIDCACRValues, AllowedRedirectURIs []string
 	VerboseOIDCLogging                             bool
+	// OIDCClientUsePKCE has no effect: logins always use PKCE, and a provider without it ignores its parameters.
+	OIDCClientUsePKCE bool
 }
 
 // A jwtVerifier checks signed tokens.

@@ -43,6 +43,7 @@ func (s *Service) SetAuthMethod(ctx context.Context, az acl.Authorizer, c *AuthM
 		return nil, errNoLocal
 	}
 	m := c.Method
+	m.Config = auth.DropUnsetNewerKeys(m.Config)
 	tx, err := s.read(ctx)
 	if err != nil {
 		return nil, err

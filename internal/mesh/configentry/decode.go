@@ -80,6 +80,10 @@ func (d *decoder) fields(from map[string]any, into reflect.Value, at string) {
 		case f.IsValid():
 			d.value(v, f, path)
 		case fold(name) == "namespace" || fold(name) == "partition": // of the free edition there is one
+		case newerField(into.Type(), name) != nil:
+			if isUnset := newerField(into.Type(), name); !isUnset(v) {
+				d.unknown.addf("invalid config key %q: this setting of newer Consul versions is not supported", path)
+			}
 		default:
 			d.unknown.addf("invalid config key %q", path)
 		}
