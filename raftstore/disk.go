@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -17,8 +18,8 @@ import (
 // so, and refuses writes rather than let them wait.
 //
 // A disk that fails is another thing: Raft steps down at the first write that does, and tells who asked for it. But a
-// server that cannot write would be elected again as likely as not, fail again, and hold up the cluster. So it calls
-// nobody, and so wins no election, until a write succeeds or diskPatience has passed and it is worth a try.
+// server that cannot write would be elected again as likely as not, fail again, and hold up the cluster. So it opens no
+// connection, requests no vote and refuses leadership transfers until a write succeeds or diskPatience has passed.
 const diskPatience = 5 * time.Second
 
 // A diskGuard keeps a server with a stalled or failing disk from leading.
@@ -73,16 +74,16 @@ const dialTimeout = 3 * time.Second
 
 // dial opens a connection to another server. It refuses to while the disk hangs or fails.
 func (g *diskGuard) dial(ctx context.Context, id, address string) (net.Conn, error) {
-	if err := g.writable(); err != nil {
-		return nil, err
-	}
-	if err := g.recentFailure(); err != nil {
+	if err := g.canLead(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	return g.node.Dial(ctx, id, address)
 }
+
+// canLead returns an error while the disk is stalled or has recently failed.
+func (g *diskGuard) canLead() error { return cmp.Or(g.writable(), g.recentFailure()) }
 
 // recentFailure is an error for a while after a write has failed.
 func (g *diskGuard) recentFailure() error {

@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"lictor/internal/state"
 	"lictor/kv"
 )
@@ -216,5 +218,63 @@ func TestMembersThatCouldNotBeStored(t *testing.T) {
 		if err := c.at(leader).AddNonVoter(ctx, "d", "d:8300"); err != nil {
 			t.Errorf("another change: %v", err)
 		}
+	})
+}
+
+// Servers that all fail to write do not pass the leadership around.
+func TestFullDisksCauseFewElections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var full atomic.Bool
+		c := newCluster(t, func(conf *Config) {
+			conf.reached = func(string) error {
+				if full.Load() {
+					return syscall.ENOSPC
+				}
+				return nil
+			}
+		}, "a", "b", "c")
+		c.put("key", "1")
+		time.Sleep(time.Second)
+		leader := c.elected()
+		before := leader.raft.CurrentTerm()
+		full.Store(true)
+		if _, err := leader.Apply(t.Context(), &kv.Put{Key: "key"}); !errors.Is(err, syscall.ENOSPC) {
+			t.Fatalf("write: %v", err)
+		}
+		const rounds = 5
+		time.Sleep(rounds * diskPatience)
+		if elections := leader.raft.CurrentTerm() - before; elections > 3*(rounds+1) {
+			t.Errorf("%d elections in %s", elections, rounds*diskPatience)
+		}
+		full.Store(false)
+		c.equal()
+	})
+}
+
+// The leadership reaches the one server that can write, without waiting for an election timeout.
+func TestLeadershipSkipsFullDisks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var full atomic.Bool
+		c := newCluster(t, func(conf *Config) {
+			id := conf.ID
+			conf.reached = func(string) error {
+				if full.Load() && id != "e" {
+					return syscall.ENOSPC
+				}
+				return nil
+			}
+		}, "a", "b", "c", "d", "e")
+		c.put("key", "1")
+		time.Sleep(time.Second)
+		full.Store(true)
+		if _, err := c.elected().Apply(t.Context(), &kv.Put{Key: "key"}); !errors.Is(err, syscall.ENOSPC) {
+			t.Fatalf("write: %v", err)
+		}
+		time.Sleep(500 * time.Millisecond)
+		if state := c.at("e").raft.State(); state != raft.Leader {
+			t.Errorf("the server with a working disk is a %s", state)
+		}
+		full.Store(false)
+		c.equal()
 	})
 }

@@ -106,7 +106,7 @@ func (s *failover) ended(r reign) bool {
 		if !s.node.sleep(pause) || !s.lasts(r) {
 			return false
 		}
-		if time.Since(begin) >= lingering && s.node.raft.LastContact().After(begin) {
+		if time.Since(begin) >= lingering && s.node.lastContact().After(begin) {
 			return false
 		}
 	}

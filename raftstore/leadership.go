@@ -114,6 +114,7 @@ func (l *leadership) runTerm(led <-chan bool) {
 			}
 		}
 		n.times.barrier.Since(begun)
+		n.reads.replayed.Store(true)
 		l.set(term)
 		if n.Lead != nil {
 			n.Lead(ctx, func() { l.ready.Store(true) })

@@ -48,7 +48,7 @@ func (n *Node) LogStats() LogStats {
 	}
 	if _, id := n.raft.LeaderWithID(); string(id) != n.ID {
 		stats.LastContact = -1
-		if last := n.raft.LastContact(); !last.IsZero() {
+		if last := n.lastContact(); !last.IsZero() {
 			stats.LastContact = time.Since(last)
 		}
 	}

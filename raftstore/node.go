@@ -89,7 +89,8 @@ type Node struct {
 	failover *failover
 	writing  atomic.Int64           // writes that have been taken and not answered
 	cluster  atomic.Pointer[string] // of which the log is; nil while that is not known
-	abstain  time.Time              // until when this server may be bound by the lease of a leader that it has forgotten
+	started  time.Time
+	abstain  time.Time // until when this server may be bound by the lease of a leader that it has forgotten
 
 	reads     readBarrier
 	transfer  leaderTransfer
@@ -147,8 +148,9 @@ func (n *Node) start() error {
 	if err != nil {
 		return fmt.Errorf("read the Raft log: %w", err)
 	}
+	n.started = time.Now()
 	if has {
-		n.abstain = time.Now().Add(n.LeaseTimeout)
+		n.abstain = n.started.Add(n.LeaseTimeout)
 	}
 	n.patience = cmp.Or(n.patience, diskPatience)
 	n.lease = newLease(n.ID, readLease)
@@ -191,6 +193,8 @@ func (n *Node) start() error {
 	n.done.Go(n.reads.pollCommits)
 	go n.disk.watch()
 	go n.trans.serve()
+	n.trans.startHeartbeats()
+	n.done.Go(n.reads.catchUp)
 	go n.failover.run()
 	if n.peers.alone() && n.store.Discarded == (storage.Position{}) {
 		n.trans.standNow(n.raft.CurrentTerm()) // rather than after a heartbeat time-out, in which no leader could make itself heard anyway

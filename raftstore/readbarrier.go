@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -42,8 +43,8 @@ func (s *Service) ReadIndex(ctx context.Context, _ acl.Authorizer, r *ReadIndex)
 
 // Fresh implements state.Log.
 func (n *Node) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
-	if opts.Consistency == state.Stale {
-		if meta, ok := n.reads.stale(opts.MaxStale); ok {
+	if opts.Consistency == state.Stale && n.Replayed() {
+		if meta := n.Contact(); opts.MaxStale <= 0 || meta.LastContact <= opts.MaxStale {
 			return meta, nil
 		}
 	}
@@ -61,6 +62,9 @@ func (n *Node) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMet
 	if err := n.reads.awaitApplied(ctx, from.Index); err != nil {
 		return state.ReadMeta{}, err
 	}
+	if !n.Replayed() {
+		n.reads.replayed.Store(true)
+	}
 	return state.ReadMeta{KnownLeader: true, Refreshed: opts.Consistency == state.Stale}, nil
 }
 
@@ -70,6 +74,7 @@ type readBarrier struct {
 	proofs                       rounds[bool]      // leadership checks
 	requests, consistentRequests rounds[ReadPoint] // to the leader
 	canvass                      canvass
+	replayed                     atomic.Bool // see Node.Replayed
 }
 
 // readIndex is ReadIndex, by the leader.
@@ -238,18 +243,4 @@ func (b *readBarrier) awaitApplied(ctx context.Context, index uint64) error {
 		return state.ErrNoLeader
 	}
 	return nil
-}
-
-// stale tells how old an answer from what is here would be, and whether that is within a limit; 0 is none. What is too old has to
-// be as fresh as a default read.
-func (b *readBarrier) stale(limit time.Duration) (meta state.ReadMeta, ok bool) {
-	if b.node.Leads() {
-		return state.ReadMeta{KnownLeader: true}, true
-	}
-	meta = state.ReadMeta{KnownLeader: b.node.raft.Leader() != ""}
-	last := b.node.raft.LastContact()
-	if !last.IsZero() {
-		meta.LastContact = time.Since(last)
-	}
-	return meta, limit <= 0 || !last.IsZero() && meta.LastContact <= limit
 }

@@ -39,7 +39,7 @@ func TestFollowerCutOff(t *testing.T) {
 		leader := c.elected().ID
 		c.put("key", "old")
 		f := c.other(leader)
-		c.await("all have it", func() bool { return value(f.Node, "key") == "old" })
+		c.await("all have it", func() bool { return f.Replayed() && value(f.Node, "key") == "old" })
 		stale := func(opts state.ReadOptions) (state.ReadMeta, error) {
 			opts.Consistency = state.Stale
 			return f.Fresh(t.Context(), opts)

@@ -3,6 +3,7 @@ package raftstore
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -123,12 +124,17 @@ func (t *leaderTransfer) resign(term uint64) {
 	ctx, cancel := context.WithTimeout(n.ctx, resignTime)
 	defer cancel()
 	n.lease.void(term)
-	heir, err := t.pickTarget(ctx, n.peers.otherVoters(), term, func() bool { return true })
-	if err == nil {
-		err = n.trans.askToStand(heir, term)
-	}
-	if err != nil {
-		n.Log.Debug("failed to transfer leadership after a disk failure", "error", err)
+	for candidates := n.peers.otherVoters(); len(candidates) > 0; {
+		target, err := t.pickTarget(ctx, candidates, term, func() bool { return true })
+		if err != nil {
+			n.Log.Debug("failed to transfer leadership after a disk failure", "error", err)
+			return
+		}
+		if err = n.trans.askToStand(target, term); err == nil {
+			return
+		}
+		n.Log.Debug("voter did not accept the leadership", "id", target, "error", err) // its disk may be failing too
+		candidates = slices.DeleteFunc(slices.Clone(candidates), func(id raft.ServerID) bool { return id == target })
 	}
 }
 

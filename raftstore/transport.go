@@ -30,7 +30,7 @@ import (
 //   - A follower commits no more than the leader has vouched for, and tells it when the disk fails (see entries).
 //   - What a snapshot has is not looked for in the log, and who has one that no other server has begins anew (see compare).
 //   - Such a server votes as if it still had its log (see storage.Store.Behind).
-//   - No heartbeat is answered once the server stops.
+//   - Only Raft's main loop changes the term or the role on a heartbeat (see heartbeats).
 //   - What an election needs is sent again if a connection was kept from before the other server was started anew.
 type transport struct {
 	*raft.NetworkTransport
@@ -38,6 +38,7 @@ type transport struct {
 	wire   *stream
 	fence  fence
 	clones *cloneGuard
+	beats  heartbeats
 	calls  chan raft.RPC // what Raft gets to see
 	asked  atomic.Uint64 // the last term whose leader has asked this server to stand for election, or has ended
 }
@@ -54,7 +55,7 @@ func newTransport(n *Node) *transport {
 			// the follower gets nothing until the leader changes, which then cannot be stopped. Batches grow instead.
 			MaxRPCsInFlight: 1,
 		}),
-		node: n, wire: wire, calls: make(chan raft.RPC),
+		node: n, wire: wire, calls: make(chan raft.RPC), beats: heartbeats{pending: make(chan *raft.AppendEntriesRequest, 1)},
 		fence: fence{legacyLease: n.LeaseTimeout}, clones: &cloneGuard{node: n},
 	}
 }
@@ -70,54 +71,12 @@ func (t *transport) EncodePeer(id raft.ServerID, address raft.ServerAddress) []b
 	return []byte(address)
 }
 
-// SetHeartbeatHandler takes what answers heartbeats: on the goroutines of connections, for which Raft does not wait when it ends. Stop does, before it
-// closes what they write to.
-func (t *transport) SetHeartbeatHandler(answer func(raft.RPC)) {
-	t.NetworkTransport.SetHeartbeatHandler(t.untilStop(func(call raft.RPC) {
-		t.heartbeat(call, func(call raft.RPC) raft.RPCResponse {
-			result := make(chan raft.RPCResponse, 1)
-			answer(raft.RPC{Command: call.Command, RespChan: result})
-			select {
-			case r := <-result:
-				return r
-			default: // Raft does not respond once it has shut down
-				return raft.RPCResponse{Error: raft.ErrRaftShutdown}
-			}
-		})
-	}))
-}
-
-// heartbeat has Raft handle a heartbeat, and adds the extension to the response.
-func (t *transport) heartbeat(call raft.RPC, handle func(raft.RPC) raft.RPCResponse) {
-	t.fence.observe(call.Command.(*raft.AppendEntriesRequest))
-	result := handle(call)
-	if response, ok := result.Response.(*raft.AppendEntriesResponse); ok {
-		response.Addr = extension(t.clones.addresses()...)
-	}
-	call.Respond(result.Response, result.Error)
-}
-
-func isHeartbeat(args *raft.AppendEntriesRequest) bool {
-	return args.PrevLogEntry == 0 && len(args.Entries) == 0
-}
-
 // InstallSnapshot sends a snapshot to a follower. Raft counts that towards the commit index, like entries.
 func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, answer *raft.InstallSnapshotResponse, data io.Reader) error {
 	if !t.node.sleep(t.fence.replicationDelay(args.Term)) {
 		return raft.ErrRaftShutdown
 	}
 	return t.clones.replicate(id, args.Term, func() error { return t.NetworkTransport.InstallSnapshot(id, target, args, answer, data) })
-}
-
-func (t *transport) untilStop(answer func(raft.RPC)) func(raft.RPC) {
-	return func(call raft.RPC) {
-		if !t.node.enter() {
-			call.Respond(nil, raft.ErrRaftShutdown)
-			return
-		}
-		defer t.node.asks.Done()
-		answer(call)
-	}
 }
 
 // AppendEntries sends entries, or none, to a follower.
@@ -141,6 +100,9 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 func (t *transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, answer *raft.RequestPreVoteResponse) error {
 	if t.node.store.Behind(storage.Position{Term: args.LastLogTerm, Index: args.LastLogIndex}) {
 		return errBehind
+	}
+	if err := t.node.disk.canLead(); err != nil {
+		return err
 	}
 	return insist(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, answer) })
 }
@@ -212,7 +174,7 @@ func (t *transport) receive(call raft.RPC) {
 // has committed as much, while it may be something else that the leader has there (Ongaro and Ousterhout, 2014, figure 2: "index of last new entry").
 func (t *transport) entries(call raft.RPC, args *raft.AppendEntriesRequest) {
 	if isHeartbeat(args) {
-		t.node.done.Go(func() { t.heartbeat(call, t.ask) })
+		t.node.done.Go(func() { t.heartbeat(call) })
 		return
 	}
 	t.fence.observe(args)
@@ -294,6 +256,10 @@ func (t *transport) toStand(call raft.RPC, args *raft.TimeoutNowRequest) {
 	}
 	if term < t.node.raft.CurrentTerm() { // it has come twice, and this server may lead by now
 		call.Respond(nil, errPastTerm)
+		return
+	}
+	if err := t.node.disk.canLead(); err != nil {
+		call.Respond(nil, err)
 		return
 	}
 	t.fence.release(term)

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft answers heartbeats on goroutines that it does not wait for. None is answered when what it writes to may be closed.
+// Heartbeats arrive on connection goroutines, which outlive the server.
 func TestNoHeartbeatAfterStop(t *testing.T) {
 	n := open(t, nil)
 	answered := 0

@@ -17,6 +17,9 @@ func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 	if t.node.store.Behind(storage.Position{Term: args.LastLogTerm, Index: args.LastLogIndex}) {
 		return errBehind
 	}
+	if err := t.node.disk.canLead(); err != nil {
+		return err
+	}
 	var flags []string
 	if t.fence.waived(args.Term) {
 		flags = append(flags, flagNoLease)

@@ -9,10 +9,15 @@ import (
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/ca"
+	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/raftstore"
 	"lictor/raftstore/autopilot"
 )
+
+// ErrNotReplayed is the answer of a server that cannot verify a token yet. Consul's clients retry on the text of state.ErrNoLeader.
+var ErrNotReplayed = rpc.Errorf(rpc.NoLeader, "%s (this server has not caught up since it started and cannot verify ACL tokens; "+
+	"the agent recovery token works)", state.ErrNoLeader)
 
 // aclBarrier applies the committed log before a server authorizes an RPC that it answers itself and that has no read barrier
 // of its own. Without it, a follower would accept a token whose revocation the leader has already acknowledged.
@@ -31,7 +36,10 @@ func (s *Server) aclBarrier(ctx context.Context, method, token string) error {
 	case gossip.KeyringMethod.Name, ca.SignMethod.Name:
 		return s.SyncACLs(ctx, true)
 	case aclstore.ResolveMethod.Name, aclstore.ResolveGlobalMethod.Name, aclstore.ExplainMethod.Name, autopilot.GetConfigMethod.Name:
-		return s.SyncACLs(ctx, false)
+		if err := s.SyncACLs(ctx, false); err != nil || s.Raft.Replayed() {
+			return err
+		}
+		return ErrNotReplayed // the caller would cache outdated permissions, even for the anonymous token
 	}
 	return nil
 }
@@ -47,12 +55,12 @@ func (s *Server) SyncACLs(ctx context.Context, write bool) error {
 	if err := ctx.Err(); err != nil || !write { // a caller must not skip the barrier by closing its connection
 		return err
 	}
-	meta, err := s.Raft.Fresh(ctx, state.ReadOptions{Consistency: state.Stale})
+	meta := s.Raft.Contact()
 	lagging := !s.Raft.Leads() && meta.KnownLeader && meta.LastContact < time.Since(start)
 	if lagging || s.Cfg.ACL.DownPolicy == acl.DownDeny {
 		return state.ErrNoLeader
 	}
-	return err
+	return nil
 }
 
 // CaughtUp waits until the committed log is applied locally and reports whether that succeeded.

@@ -12,6 +12,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/raftstore"
 )
 
 // Call implements rpc.Caller: in this process where this server can answer, else at the leader.
@@ -63,6 +64,9 @@ func (s *Server) dispatch(ctx context.Context, h rpc.Header, method string, args
 // withAuthorizer runs do with the token's authorizer. It resolves the token again if the authorizer became outdated while do
 // waited.
 func (s *Server) withAuthorizer(ctx context.Context, method, token string, do func(az acl.Authorizer) error) error {
+	if !s.Raft.Replayed() && (method == raftstore.LeaderMethod.Name || method == raftstore.PeersMethod.Name) {
+		token = "" // these need no permission, and must work while the server cannot verify tokens
+	}
 	for {
 		az, err := s.gate.resolveFor(ctx, method, token)
 		if err != nil {

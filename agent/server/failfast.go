@@ -5,7 +5,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/view"
 )
 
 // maxLeaderSilence is how long a follower may go without leader contact before it sends subscribers to another server. A
@@ -27,13 +29,16 @@ func failsFast(ctx context.Context) bool {
 	return ok && flag.Load()
 }
 
+// canRetryElsewhere reports whether a query from another agent should fail instead of waiting for a leader here. That holds for a
+// stale read at a restarted server, because a server that kept running can answer it without a leader.
+func (s *Server) canRetryElsewhere(r *rpc.Request, q *view.Ask) bool {
+	return r.Direct || q.Consistency == state.Stale && !s.Raft.Replayed()
+}
+
 // freshOrFail is Fresh without rpc_hold_timeout.
 func (h *holdingLog) freshOrFail(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
-	meta, err := h.Node.Fresh(ctx, state.ReadOptions{Consistency: state.Stale})
-	switch {
-	case err != nil || opts.Consistency == state.Stale && opts.MaxStale == 0:
-		return meta, err
-	case meta.LastContact > maxLeaderSilence:
+	unlimited := opts.Consistency == state.Stale && opts.MaxStale == 0
+	if !h.Replayed() || !unlimited && h.Contact().LastContact > maxLeaderSilence {
 		return state.ReadMeta{}, state.ErrNoLeader
 	}
 	return h.Node.Fresh(ctx, opts)

@@ -84,7 +84,7 @@ func (rh *handler) fetch(ctx context.Context, r *rpc.Request) ([]byte, error) {
 	if err := rpc.Decode(r.Args, q); err != nil {
 		return nil, fmt.Errorf("decode query: %w", err)
 	}
-	if r.Direct {
+	if rh.server.canRetryElsewhere(r, q) {
 		ctx, _ = withFailFast(ctx, true)
 	}
 	p, err := rh.server.Views.Answer(ctx, r.Header, q)
@@ -132,7 +132,7 @@ func (rh *handler) Stream(ctx context.Context, r *rpc.Request, send func([]byte)
 		if err := rpc.Decode(r.Args, q); err != nil {
 			return fmt.Errorf("decode query: %w", err)
 		}
-		ctx, failFast := withFailFast(ctx, r.Direct)
+		ctx, failFast := withFailFast(ctx, rh.server.canRetryElsewhere(r, q))
 		return rh.server.Views.Stream(ctx, r.Header, q, func(p *view.Packed) error {
 			failFast.Store(true) // only the initial result may wait for a leader
 			return sendResult(p, send)

@@ -45,12 +45,11 @@ type holdingLog struct {
 
 // Fresh implements state.Log.
 func (h *holdingLog) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
-	// Clients use a server as soon as gossip announces it, and would report an empty catalog.
-	if opts.Consistency == state.Stale && h.DB().Untouched() {
-		opts = state.ReadOptions{}
-	}
 	if failsFast(ctx) {
 		return h.freshOrFail(ctx, opts)
+	}
+	if opts.Consistency == state.Stale && !h.Replayed() { // wait for a leader, like a default read
+		opts = state.ReadOptions{}
 	}
 	meta, err := h.Node.Fresh(ctx, opts)
 	if err == nil || opts.Consistency == state.Stale && opts.MaxStale == 0 || !router.IsNoLeader(err) {

@@ -1,0 +1,33 @@
+package raftstore
+
+import (
+	"cmp"
+	"time"
+
+	"lictor/internal/state"
+)
+
+// Replayed reports whether this server has applied everything that was committed before it started.
+//
+// A server starts from its latest snapshot, and only a leader can tell it which of the later log entries are committed. Until it
+// has passed one read barrier, its state can be older than what it served before the restart, so it serves no stale read.
+func (n *Node) Replayed() bool { return n.reads.replayed.Load() }
+
+// replayRetry is the pause between attempts to pass the first read barrier.
+const replayRetry = 100 * time.Millisecond
+
+// catchUp passes the first read barrier without waiting for a read, so that the server can serve stale reads in a later outage.
+func (b *readBarrier) catchUp() {
+	for n := b.node; n.sleep(replayRetry) && !n.Replayed(); {
+		_, _ = n.Fresh(n.ctx, state.ReadOptions{}) // success sets replayed
+	}
+}
+
+// Contact reports whether a leader is known and how long ago it was heard from, without blocking. With no contact yet, that is the
+// time since this server started.
+func (n *Node) Contact() state.ReadMeta {
+	if n.Leads() {
+		return state.ReadMeta{KnownLeader: true}
+	}
+	return state.ReadMeta{KnownLeader: n.raft.Leader() != "", LastContact: time.Since(cmp.Or(n.lastContact(), n.started))}
+}
