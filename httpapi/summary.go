@@ -17,7 +17,8 @@ type summaryHandler struct{ *Server }
 // services handles GET /v1/internal/ui/services.
 func (h summaryHandler) services(w http.ResponseWriter, r *http.Request) (any, error) {
 	p := parameters(r)
-	return serveSummary(h.Server, w, r, summary.ServicesQuery, summary.ServicesRequest{Filter: p.Get("filter"), Peer: p.Get("peer")})
+	args := summary.ServicesRequest{Filter: p.Get("filter"), Peer: p.Get("peer"), InstanceHealth: p.Has("instance-health")}
+	return serveSummary(h.Server, w, r, summary.ServicesQuery, args)
 }
 
 // nodes handles GET /v1/internal/ui/nodes.
@@ -78,7 +79,8 @@ func (h summaryHandler) gatewayServices(w http.ResponseWriter, r *http.Request) 
 	if name == "" {
 		return nil, badRequest("Missing gateway name")
 	}
-	return serveSummary(h.Server, w, r, summary.GatewayServicesQuery, summary.GatewayRequest{Gateway: name})
+	args := summary.GatewayRequest{Gateway: name, InstanceHealth: parameters(r).Has("instance-health")}
+	return serveSummary(h.Server, w, r, summary.GatewayServicesQuery, args)
 }
 
 // gatewayIntentions handles GET /v1/internal/ui/gateway-intentions/NAME.

@@ -40,15 +40,19 @@ func addPeerServices(tx *state.Tx, az acl.Authorizer, q *ServicesRequest, to *ac
 	if entries, err = filter.Rows(entries); err != nil {
 		return 0, err
 	}
-	peers := map[string]aggregates{}
+	peers := map[string][]*catalog.Entry{}
 	for _, e := range entries {
-		if peers[e.Node.PeerName] == nil {
-			peers[e.Node.PeerName] = aggregates{}
-		}
-		peers[e.Node.PeerName].add(e)
+		peers[e.Node.PeerName] = append(peers[e.Node.PeerName], e)
 	}
 	for _, peer := range slices.Sorted(maps.Keys(peers)) {
-		to.Rows = append(to.Rows, peers[peer].sorted()...)
+		all := aggregates{}
+		for _, e := range peers[peer] {
+			all.add(e)
+		}
+		if q.InstanceHealth {
+			setInstanceHealth(all, peers[peer])
+		}
+		to.Rows = append(to.Rows, all.sorted()...)
 	}
 	return catalog.WatchPeers(tx), nil
 }

@@ -47,6 +47,8 @@ type Node struct {
 type ServicesRequest struct {
 	Filter string // applied to each catalog.Entry
 	Peer   string // only instances imported from this peer
+
+	InstanceHealth bool `msg:"InstanceHealth,omitempty"` // set Summary.InstanceHealth
 }
 
 // A Summary aggregates the instances of a service. Check counts include node checks and the checks of sidecar proxies.
@@ -65,6 +67,17 @@ type Summary struct {
 	GatewayConfig    GatewayConfig
 	TransparentProxy bool // the service has sidecar proxies, all registered in transparent mode
 	ConnectNative    bool
+
+	// InstanceHealth is set only on request, and never by servers up to 0.2.0.
+	InstanceHealth *InstanceHealth `json:",omitempty" msg:"InstanceHealth,omitempty"`
+}
+
+// InstanceHealth counts instances by the worst check of the instance, its node and its sidecar proxies. Maintenance takes
+// precedence, because checks are expected to fail during it.
+type InstanceHealth struct {
+	Passing, Warning, Critical, Maintenance, Unchecked int
+
+	MaintenanceReason string `json:",omitempty"` // of one instance in maintenance
 }
 
 // GatewayConfig describes a gateway, or a service behind an ingress gateway.
@@ -99,7 +112,10 @@ type Dump struct {
 func (d Dump) FilteredByACLs() bool { return d.Filtered }
 
 // A GatewayRequest names an ingress or terminating gateway.
-type GatewayRequest struct{ Gateway string }
+type GatewayRequest struct {
+	Gateway        string
+	InstanceHealth bool `msg:"InstanceHealth,omitempty"` // set Summary.InstanceHealth
+}
 
 // A GatewayTarget is a service behind a gateway, with its instances if it has any.
 type GatewayTarget struct {

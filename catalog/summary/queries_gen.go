@@ -188,13 +188,31 @@ func (z *DumpRequest) MarshalMsg(b []byte) (o []byte, err error) {
 	// map header, size 4
 	// string "ServicesRequest"
 	o = append(o, 0x84, 0xaf, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x73, 0x52, 0x65, 0x71, 0x75, 0x65, 0x73, 0x74)
-	// map header, size 2
-	// string "Filter"
-	o = append(o, 0x82, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.ServicesRequest.Filter)
-	// string "Peer"
-	o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
-	o = msgp.AppendString(o, z.ServicesRequest.Peer)
+	// check for omitted fields
+	zb0002Len := uint32(3)
+	var zb0002Mask uint8 /* 3 bits */
+	_ = zb0002Mask
+	if z.ServicesRequest.InstanceHealth == false {
+		zb0002Len--
+		zb0002Mask |= 0x4
+	}
+	// variable map header, size zb0002Len
+	o = append(o, 0x80|uint8(zb0002Len))
+
+	// skip if no fields are to be emitted
+	if zb0002Len != 0 {
+		// string "Filter"
+		o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.ServicesRequest.Filter)
+		// string "Peer"
+		o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
+		o = msgp.AppendString(o, z.ServicesRequest.Peer)
+		if (zb0002Mask & 0x4) == 0 { // if not omitted
+			// string "InstanceHealth"
+			o = append(o, 0xae, 0x49, 0x6e, 0x73, 0x74, 0x61, 0x6e, 0x63, 0x65, 0x48, 0x65, 0x61, 0x6c, 0x74, 0x68)
+			o = msgp.AppendBool(o, z.ServicesRequest.InstanceHealth)
+		}
+	}
 	// string "Kind"
 	o = append(o, 0xa4, 0x4b, 0x69, 0x6e, 0x64)
 	o = msgp.AppendString(o, z.Kind)
@@ -252,6 +270,12 @@ func (z *DumpRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 						err = msgp.WrapError(err, "ServicesRequest", "Peer")
 						return
 					}
+				case "InstanceHealth":
+					z.ServicesRequest.InstanceHealth, bts, err = msgp.ReadBoolBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "ServicesRequest", "InstanceHealth")
+						return
+					}
 				default:
 					bts, err = msgp.Skip(bts)
 					if err != nil {
@@ -292,7 +316,7 @@ func (z *DumpRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *DumpRequest) Msgsize() (s int) {
-	s = 1 + 16 + 1 + 7 + msgp.StringPrefixSize + len(z.ServicesRequest.Filter) + 5 + msgp.StringPrefixSize + len(z.ServicesRequest.Peer) + 5 + msgp.StringPrefixSize + len(z.Kind) + 8 + msgp.BoolSize + 11 + msgp.BoolSize
+	s = 1 + 16 + 1 + 7 + msgp.StringPrefixSize + len(z.ServicesRequest.Filter) + 5 + msgp.StringPrefixSize + len(z.ServicesRequest.Peer) + 15 + msgp.BoolSize + 5 + msgp.StringPrefixSize + len(z.Kind) + 8 + msgp.BoolSize + 11 + msgp.BoolSize
 	return
 }
 
@@ -388,10 +412,28 @@ func (z *GatewayConfig) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z GatewayRequest) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 1
-	// string "Gateway"
-	o = append(o, 0x81, 0xa7, 0x47, 0x61, 0x74, 0x65, 0x77, 0x61, 0x79)
-	o = msgp.AppendString(o, z.Gateway)
+	// check for omitted fields
+	zb0001Len := uint32(2)
+	var zb0001Mask uint8 /* 2 bits */
+	_ = zb0001Mask
+	if z.InstanceHealth == false {
+		zb0001Len--
+		zb0001Mask |= 0x2
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Gateway"
+		o = append(o, 0xa7, 0x47, 0x61, 0x74, 0x65, 0x77, 0x61, 0x79)
+		o = msgp.AppendString(o, z.Gateway)
+		if (zb0001Mask & 0x2) == 0 { // if not omitted
+			// string "InstanceHealth"
+			o = append(o, 0xae, 0x49, 0x6e, 0x73, 0x74, 0x61, 0x6e, 0x63, 0x65, 0x48, 0x65, 0x61, 0x6c, 0x74, 0x68)
+			o = msgp.AppendBool(o, z.InstanceHealth)
+		}
+	}
 	return
 }
 
@@ -419,6 +461,12 @@ func (z *GatewayRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Gateway")
 				return
 			}
+		case "InstanceHealth":
+			z.InstanceHealth, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "InstanceHealth")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -433,7 +481,7 @@ func (z *GatewayRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z GatewayRequest) Msgsize() (s int) {
-	s = 1 + 8 + msgp.StringPrefixSize + len(z.Gateway)
+	s = 1 + 8 + msgp.StringPrefixSize + len(z.Gateway) + 15 + msgp.BoolSize
 	return
 }
 
@@ -659,6 +707,103 @@ func (z *HealthCount) UnmarshalMsg(bts []byte) (o []byte, err error) {
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *HealthCount) Msgsize() (s int) {
 	s = 1 + 5 + msgp.StringPrefixSize + len(z.Name) + 6 + msgp.IntSize + 8 + msgp.IntSize + 8 + msgp.IntSize + 9 + msgp.IntSize
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z *InstanceHealth) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// map header, size 6
+	// string "Passing"
+	o = append(o, 0x86, 0xa7, 0x50, 0x61, 0x73, 0x73, 0x69, 0x6e, 0x67)
+	o = msgp.AppendInt(o, z.Passing)
+	// string "Warning"
+	o = append(o, 0xa7, 0x57, 0x61, 0x72, 0x6e, 0x69, 0x6e, 0x67)
+	o = msgp.AppendInt(o, z.Warning)
+	// string "Critical"
+	o = append(o, 0xa8, 0x43, 0x72, 0x69, 0x74, 0x69, 0x63, 0x61, 0x6c)
+	o = msgp.AppendInt(o, z.Critical)
+	// string "Maintenance"
+	o = append(o, 0xab, 0x4d, 0x61, 0x69, 0x6e, 0x74, 0x65, 0x6e, 0x61, 0x6e, 0x63, 0x65)
+	o = msgp.AppendInt(o, z.Maintenance)
+	// string "Unchecked"
+	o = append(o, 0xa9, 0x55, 0x6e, 0x63, 0x68, 0x65, 0x63, 0x6b, 0x65, 0x64)
+	o = msgp.AppendInt(o, z.Unchecked)
+	// string "MaintenanceReason"
+	o = append(o, 0xb1, 0x4d, 0x61, 0x69, 0x6e, 0x74, 0x65, 0x6e, 0x61, 0x6e, 0x63, 0x65, 0x52, 0x65, 0x61, 0x73, 0x6f, 0x6e)
+	o = msgp.AppendString(o, z.MaintenanceReason)
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *InstanceHealth) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var field []byte
+	_ = field
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	for zb0001 > 0 {
+		zb0001--
+		field, bts, err = msgp.ReadMapKeyZC(bts)
+		if err != nil {
+			err = msgp.WrapError(err)
+			return
+		}
+		switch msgp.UnsafeString(field) {
+		case "Passing":
+			z.Passing, bts, err = msgp.ReadIntBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Passing")
+				return
+			}
+		case "Warning":
+			z.Warning, bts, err = msgp.ReadIntBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Warning")
+				return
+			}
+		case "Critical":
+			z.Critical, bts, err = msgp.ReadIntBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Critical")
+				return
+			}
+		case "Maintenance":
+			z.Maintenance, bts, err = msgp.ReadIntBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Maintenance")
+				return
+			}
+		case "Unchecked":
+			z.Unchecked, bts, err = msgp.ReadIntBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Unchecked")
+				return
+			}
+		case "MaintenanceReason":
+			z.MaintenanceReason, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "MaintenanceReason")
+				return
+			}
+		default:
+			bts, err = msgp.Skip(bts)
+			if err != nil {
+				err = msgp.WrapError(err)
+				return
+			}
+		}
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *InstanceHealth) Msgsize() (s int) {
+	s = 1 + 8 + msgp.IntSize + 8 + msgp.IntSize + 9 + msgp.IntSize + 12 + msgp.IntSize + 10 + msgp.IntSize + 18 + msgp.StringPrefixSize + len(z.MaintenanceReason)
 	return
 }
 
@@ -1294,13 +1439,31 @@ func (z *Overview) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z ServicesRequest) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 2
-	// string "Filter"
-	o = append(o, 0x82, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Filter)
-	// string "Peer"
-	o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Peer)
+	// check for omitted fields
+	zb0001Len := uint32(3)
+	var zb0001Mask uint8 /* 3 bits */
+	_ = zb0001Mask
+	if z.InstanceHealth == false {
+		zb0001Len--
+		zb0001Mask |= 0x4
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Filter"
+		o = append(o, 0xa6, 0x46, 0x69, 0x6c, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Filter)
+		// string "Peer"
+		o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Peer)
+		if (zb0001Mask & 0x4) == 0 { // if not omitted
+			// string "InstanceHealth"
+			o = append(o, 0xae, 0x49, 0x6e, 0x73, 0x74, 0x61, 0x6e, 0x63, 0x65, 0x48, 0x65, 0x61, 0x6c, 0x74, 0x68)
+			o = msgp.AppendBool(o, z.InstanceHealth)
+		}
+	}
 	return
 }
 
@@ -1334,6 +1497,12 @@ func (z *ServicesRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Peer")
 				return
 			}
+		case "InstanceHealth":
+			z.InstanceHealth, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "InstanceHealth")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -1348,7 +1517,7 @@ func (z *ServicesRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z ServicesRequest) Msgsize() (s int) {
-	s = 1 + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Peer)
+	s = 1 + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Peer) + 15 + msgp.BoolSize
 	return
 }
 
@@ -1356,12 +1525,16 @@ func (z ServicesRequest) Msgsize() (s int) {
 func (z *Summary) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(14)
-	var zb0001Mask uint16 /* 14 bits */
+	zb0001Len := uint32(15)
+	var zb0001Mask uint16 /* 15 bits */
 	_ = zb0001Mask
 	if z.PeerName == "" {
 		zb0001Len--
 		zb0001Mask |= 0x4
+	}
+	if z.InstanceHealth == nil {
+		zb0001Len--
+		zb0001Mask |= 0x4000
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -1446,6 +1619,19 @@ func (z *Summary) MarshalMsg(b []byte) (o []byte, err error) {
 		// string "ConnectNative"
 		o = append(o, 0xad, 0x43, 0x6f, 0x6e, 0x6e, 0x65, 0x63, 0x74, 0x4e, 0x61, 0x74, 0x69, 0x76, 0x65)
 		o = msgp.AppendBool(o, z.ConnectNative)
+		if (zb0001Mask & 0x4000) == 0 { // if not omitted
+			// string "InstanceHealth"
+			o = append(o, 0xae, 0x49, 0x6e, 0x73, 0x74, 0x61, 0x6e, 0x63, 0x65, 0x48, 0x65, 0x61, 0x6c, 0x74, 0x68)
+			if z.InstanceHealth == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				o, err = z.InstanceHealth.MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "InstanceHealth")
+					return
+				}
+			}
+		}
 	}
 	return
 }
@@ -1653,6 +1839,23 @@ func (z *Summary) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "ConnectNative")
 				return
 			}
+		case "InstanceHealth":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.InstanceHealth = nil
+			} else {
+				if z.InstanceHealth == nil {
+					z.InstanceHealth = new(InstanceHealth)
+				}
+				bts, err = z.InstanceHealth.UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "InstanceHealth")
+					return
+				}
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -1683,6 +1886,11 @@ func (z *Summary) Msgsize() (s int) {
 	for za0004 := range z.GatewayConfig.Addresses {
 		s += msgp.StringPrefixSize + len(z.GatewayConfig.Addresses[za0004])
 	}
-	s += 17 + msgp.BoolSize + 14 + msgp.BoolSize
+	s += 17 + msgp.BoolSize + 14 + msgp.BoolSize + 15
+	if z.InstanceHealth == nil {
+		s += msgp.NilSize
+	} else {
+		s += z.InstanceHealth.Msgsize()
+	}
 	return
 }

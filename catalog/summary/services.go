@@ -28,6 +28,9 @@ func (s Service) localServices(tx *state.Tx, az acl.Authorizer, q *ServicesReque
 	for _, e := range dump.Entries {
 		all.add(e)
 	}
+	if q.InstanceHealth {
+		setInstanceHealth(all, dump.Entries)
+	}
 	for _, link := range dump.Gateways {
 		gateway := all[link.Gateway.Name]
 		if gateway == nil || gateway.InstanceCount == 0 {

@@ -96,6 +96,9 @@ func (r *PolicySet) Allow(resource Resource, name string, access Access) bool {
 	if access == ReadImported {
 		return r.allowImported()
 	}
+	if access == WriteAny {
+		return r.allowWriteAny(resource, name)
+	}
 	allowed := r.rules.allow(resource, name, access, r.AllowAll)
 	if !allowed || !caseInsensitive[resource] {
 		return allowed
