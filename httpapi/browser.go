@@ -28,6 +28,9 @@ type Hosts struct {
 const (
 	crossSiteText = "Cross-origin write requests are not allowed; to allow an origin, set Access-Control-Allow-Origin in http_config.response_headers"
 	hostText      = "Host header is not allowed for browser requests; if the host name belongs to this agent, add it to http_config.allowed_hosts"
+	proxyText     = "Cross-origin write requests are not allowed: the Origin and Host headers differ. " +
+		"Behind a reverse proxy, forward the Host header with its port (nginx: proxy_set_header Host $http_host;) and add the public name to http_config.allowed_hosts. " +
+		"To allow another site, set Access-Control-Allow-Origin in http_config.response_headers"
 )
 
 // checkBrowser tells why a request of a web page is not let in.
@@ -38,10 +41,14 @@ func (s *Server) checkBrowser(r *http.Request) error {
 	if r.TLS == nil && !s.Hosts.include(r.Host) {
 		return &statusError{http.StatusForbidden, hostText}
 	}
-	if !reads(r) && !s.sameSite(r) {
-		return &statusError{http.StatusForbidden, crossSiteText}
+	if reads(r) || s.sameSite(r) {
+		return nil
 	}
-	return nil
+	// Over plain HTTP browsers omit Sec-Fetch-Site, so the UI behind a proxy that rewrites Host looks like another site.
+	if r.Header.Get("Sec-Fetch-Site") == "" && r.Header.Get("Origin") != "null" {
+		return &statusError{http.StatusForbidden, proxyText}
+	}
+	return &statusError{http.StatusForbidden, crossSiteText}
 }
 
 // fromBrowser tells whether a request may be a browser's. Each of these a page may avoid to send in some browsers, but

@@ -39,6 +39,9 @@ func TestBrowsers(t *testing.T) {
 		"another site":                     {"PUT", "localhost:8500", map[string]string{"Origin": evil, "Sec-Fetch-Site": "cross-site"}, crossSiteText},
 		"another site, without its origin": {"POST", "localhost:8500", map[string]string{"Sec-Fetch-Site": "cross-site"}, crossSiteText},
 		"another port":                     {"PUT", "localhost:8500", map[string]string{"Origin": "http://localhost:3000", "Sec-Fetch-Site": "same-site"}, crossSiteText},
+		"a proxy that rewrites Host":       {"PUT", "127.0.0.1:8500", map[string]string{"Origin": "http://api.example.org:8080"}, proxyText},
+		"a proxy that drops the port":      {"PUT", "api.example.org", map[string]string{"Origin": "http://api.example.org:8080"}, proxyText},
+		"a proxy that forwards Host":       {"PUT", "api.example.org:8080", map[string]string{"Origin": "http://api.example.org:8080"}, ""},
 		"a page of nowhere":                {"PUT", "localhost:8500", map[string]string{"Origin": "null"}, crossSiteText},
 		"reading from elsewhere":           {"GET", "localhost:8500", map[string]string{"Origin": evil, "Sec-Fetch-Site": "cross-site"}, ""},
 	} {
