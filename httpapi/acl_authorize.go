@@ -39,7 +39,7 @@ func (h aclHandler) authorize(_ http.ResponseWriter, r *http.Request) (any, erro
 		switch {
 		case !acl.Known(a.Resource, acl.Read):
 			return nil, rpc.Errorf(rpc.Invalid, "Invalid ACL resource requested: %q", a.Resource)
-		case !acl.Known(a.Resource, a.Access):
+		case !acl.Known(a.Resource, a.Access) && a.Access != acl.WriteAny:
 			return nil, rpc.Errorf(rpc.Invalid, "Invalid access level for %s resource: %s", a.Resource, a.Access)
 		}
 		decisions = append(decisions, decision{a, az.Allow(a.Resource, a.Segment, a.Access)})
