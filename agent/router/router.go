@@ -4,6 +4,7 @@ package router
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"net"
 	"sync/atomic"
@@ -88,7 +89,7 @@ func (r *Router) Try(ctx context.Context, t rpc.Target, try Attempt) error {
 	err := try(bounded, t)
 	var broken *rpc.ConnError // dialing has its own, shorter timeout
 	if errors.Is(err, context.DeadlineExceeded) && !expired(ctx) && !errors.As(err, &broken) {
-		return rpc.Errorf(rpc.Internal, "RPC to server %s timed out after %s", t.Address, r.timeout)
+		return fmt.Errorf("RPC to server %s timed out after %s", t.Address, r.timeout) // uncoded, so views retain their results
 	}
 	return err
 }

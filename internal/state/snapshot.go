@@ -49,12 +49,18 @@ func (db *DB) Restore(r io.Reader) error {
 	if err := db.load(tx, msgp.NewReaderSize(r, 256<<10)); err != nil {
 		return err
 	}
+	var applied uint64
+	tx.still(indexes.slot(tx)).walk(func(row any) bool {
+		applied = max(applied, row.(*indexRow).Index)
+		return true
+	})
 	g := newGeneration(tx.edit.roots())
 	db.writer.Lock()
 	defer db.writer.Unlock()
 	db.showing.Lock()
 	defer db.showing.Unlock()
 	old := db.live.Swap(g)
+	db.applied = applied
 	db.resetJournals()
 	close(old.abandoned)
 	return nil

@@ -24,6 +24,7 @@ type DB struct {
 	// on the rest have fired.
 	showing  sync.RWMutex
 	version  Version   // guarded by showing
+	applied  uint64    // see Applied; guarded by showing
 	journals []journal // by slot; guarded by showing
 }
 
@@ -90,7 +91,14 @@ func (db *DB) Read() *Tx {
 	db.showing.RLock()
 	defer db.showing.RUnlock()
 	g := db.live.Load()
-	return &Tx{db: db, roots: *g.roots.Load(), version: db.version, watch: &WatchSet{abandoned: g.abandoned}}
+	return &Tx{db: db, roots: *g.roots.Load(), version: db.version, applied: db.applied, watch: &WatchSet{abandoned: g.abandoned}}
+}
+
+// Applied returns the log index of the last commit. After Restore it is the highest index that the snapshot records.
+func (db *DB) Applied() uint64 {
+	db.showing.RLock()
+	defer db.showing.RUnlock()
+	return db.applied
 }
 
 // Write begins a transaction that makes the state of the given log index. It blocks while another one is open and must

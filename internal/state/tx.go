@@ -7,6 +7,7 @@ type Tx struct {
 	index   uint64
 	roots   []*node     // of a reading Tx
 	version Version     // of a reading Tx
+	applied uint64      // of a reading Tx
 	watch   *WatchSet   // of a reading Tx
 	edit    *edit       // of a writing Tx until its end
 	live    *generation // of a writing Tx
@@ -15,6 +16,9 @@ type Tx struct {
 
 // Index is the log index that a writing Tx makes.
 func (tx *Tx) Index() uint64 { return tx.index }
+
+// Applied is DB.Applied for the state that a reading Tx sees.
+func (tx *Tx) Applied() uint64 { return tx.applied }
 
 // Advance lets the same writing Tx carry the next command of a batch.
 func (tx *Tx) Advance(index uint64) { tx.index = index }
@@ -36,6 +40,7 @@ func (tx *Tx) Commit() {
 	roots := e.roots()
 	tx.db.showing.Lock()
 	tx.live.roots.Store(&roots)
+	tx.db.applied = tx.index
 	tx.db.publish(e.pending)
 	for _, t := range e.replaced {
 		t.fire()
@@ -68,7 +73,7 @@ func (tx *Tx) Unwatched() *Tx {
 	if tx.edit != nil {
 		return tx
 	}
-	return &Tx{db: tx.db, roots: tx.roots, version: tx.version, index: tx.index}
+	return &Tx{db: tx.db, roots: tx.roots, version: tx.version, applied: tx.applied, index: tx.index}
 }
 
 // writing is the edit of a writing Tx that has not ended.

@@ -75,7 +75,7 @@ func recipientOf(q *Ask) *recipient {
 
 // update returns the message that brings the recipient to r, and records that. left is the remaining life of its token.
 func (to *recipient) update(r *Result, meta state.ReadMeta, left time.Duration) (p *Packed, err error) {
-	p = &Packed{Index: r.index, Tag: r.tag, LastContact: meta.LastContact, KnownLeader: meta.KnownLeader, Refreshed: meta.Refreshed, Left: left}
+	p = &Packed{Index: r.index, Applied: r.appliedIndex(), Tag: r.tag, LastContact: meta.LastContact, KnownLeader: meta.KnownLeader, Refreshed: meta.Refreshed, Left: left}
 	switch {
 	case r.tag == to.tag:
 		p.Unchanged = true

@@ -2,7 +2,6 @@ package view
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"time"
 
@@ -49,19 +48,19 @@ func (m *mirror) begin() bool {
 	return !m.gone && m.views.mayFollow() && m.start()
 }
 
-// mayFollow tells whether there is room to follow one more result.
+// mayFollow reports whether there is room for one more subscription without waiters.
 func (v *Views) mayFollow() bool {
-	if v.followed.Load() >= v.MaxFollowed {
+	if v.idle.Load() >= v.MaxFollowed {
 		v.thin()
 	}
-	return v.followed.Load() < v.MaxFollowed && v.bytes.Load()-v.pinnedBytes.Load() <= v.MaxBytes
+	return v.idle.Load() < v.MaxFollowed && v.bytes.Load()-v.pinnedBytes.Load() <= v.MaxBytes
 }
 
 // thinning is how often room is made: names that somebody makes up, each asked for once, do not keep out those that are
 // asked for again and again.
 const thinning = time.Second
 
-// thin stops following what was read only once since its idleness was last looked at.
+// thin ends the subscriptions that have no waiter and no recent cached read besides the one that started them.
 func (v *Views) thin() {
 	last, now := v.thinned.Load(), int64(v.clock())
 	if now-last < int64(thinning) || !v.thinned.CompareAndSwap(last, now) {
@@ -92,19 +91,42 @@ func (m *mirror) join() bool {
 	if m.cancel == nil && !m.start() {
 		return false
 	}
-	m.waiters++
+	if m.waiters++; m.waiters == 1 {
+		m.views.idle.Add(-1)
+	}
 	m.setWaiters(m.views, m.waiters)
 	return true
 }
 
+const (
+	// maxIdleKey limits the arguments of a subscription that outlives its waiters. They count towards the server's limit
+	// on pending bytes per connection.
+	maxIdleKey = 8 << 10
+	// remoteIdle replaces FollowIdle after a client agent's blocking query to another datacenter. The relaying server cannot
+	// tell an idle subscription from a live one, and shares its limit among all agents.
+	remoteIdle = 2 * time.Second
+)
+
+// leave removes a waiter. The subscription stays open for the caller's next blocking query if there is room for it.
 func (m *mirror) leave() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.touched.Store(true)
+	v := m.views
 	m.waiters--
-	m.setWaiters(m.views, m.waiters)
-	if m.waiters == 0 && m.gone {
+	m.setWaiters(v, m.waiters)
+	if m.waiters > 0 || m.cancel == nil {
+		return
+	}
+	if v.idle.Add(1) > v.MaxFollowed {
+		v.thin()
+	}
+	switch {
+	case m.gone || m.keySize > maxIdleKey || v.idle.Load() > v.MaxFollowed:
 		m.halt(nil)
+	case v.Log == nil && m.key.datacenter != "":
+		m.idle.Reset(remoteIdle)
+	default:
+		m.idle.Reset(v.FollowIdle)
 	}
 }
 
@@ -116,7 +138,9 @@ func (m *mirror) start() bool {
 		return false
 	}
 	m.cancel = cancel
-	m.views.followed.Add(1)
+	if m.waiters == 0 {
+		m.views.idle.Add(1)
+	}
 	m.idle = time.AfterFunc(m.views.FollowIdle, func() { m.rest(ctx) })
 	m.turn(connecting, nil)
 	return true
@@ -130,7 +154,9 @@ func (m *mirror) halt(why error) {
 	m.cancel()
 	m.cancel = nil
 	m.idle.Stop()
-	m.views.followed.Add(-1)
+	if m.waiters == 0 {
+		m.views.idle.Add(-1)
+	}
 	m.turn(apart, why)
 }
 
@@ -166,9 +192,6 @@ func (m *mirror) follow(ctx context.Context) {
 	}
 }
 
-// errBehind tells that what a stream delivers is older than what is held.
-var errBehind = errors.New("server returned a result older than the cached one")
-
 // attend follows one server, and tells whether it has heard from it.
 func (m *mirror) attend(ctx context.Context) (heard bool, err error) {
 	streamCtx, cancel := context.WithCancel(ctx)
@@ -176,7 +199,8 @@ func (m *mirror) attend(ctx context.Context) (heard bool, err error) {
 	stream := &subscription{opened: time.Now(), cancel: cancel}
 	m.stream.Store(stream)
 	defer m.stream.CompareAndSwap(stream, nil)
-	had := m.current.Load()
+	from := m.basis(true) // only the first message passes a read barrier
+	had := from.result
 	rows := listOf(had) // the base of the stream's next delta; a fetch may have brought a newer result
 	deliver := func(p *Packed) error {
 		stream.server.Store(p.Tag.Server)
@@ -184,15 +208,10 @@ func (m *mirror) attend(ctx context.Context) (heard bool, err error) {
 		if err != nil {
 			return err
 		}
-		// The first message is fresh. A later one may cross with what a reader has fetched from another server.
-		held, older, err := m.take(p, next, had, !heard)
-		if err != nil {
+		if _, err := m.take(p, next, from); err != nil { // after errBehind, the next stream starts with a strict read
 			return err
 		}
-		if older && heard && held.tag.Server != p.Tag.Server {
-			return errBehind
-		}
-		had, rows, heard = m.current.Load(), next, true
+		from, rows, heard = m.basis(false), next, true
 		return m.hear(ctx)
 	}
 	q := m.asking(state.ReadOptions{}, had)
@@ -236,6 +255,9 @@ func (m *mirror) lose(ctx context.Context, err error) bool {
 		m.refuse(err)
 		return false
 	}
+	if rpc.CodeOf(err) == rpc.Limited && m.waiters > 0 { // idle subscriptions may take up the server's limit
+		m.views.thin()
+	}
 	if m.phase.Load() == live {
 		m.good.Store(int64(m.views.clock()))
 	}
@@ -247,9 +269,13 @@ func (m *mirror) lose(ctx context.Context, err error) bool {
 // taken away from all who read it. The caller holds m.mu.
 func (m *mirror) refuse(err error) {
 	m.halt(err)
-	if r := m.current.Swap(nil); r != nil {
+	r := m.current.Swap(nil)
+	if r != nil {
 		r.release()
 		close(r.changed)
+	}
+	if r != nil || rpc.CodeOf(err) == rpc.PermissionDenied {
+		m.refusal.Store(&refusal{err})
 	}
 }
 
@@ -257,7 +283,7 @@ func (m *mirror) refuse(err error) {
 func (m *mirror) withdraw(had *Result, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if had != nil && m.current.Load() == had {
+	if m.current.Load() == had && (had != nil || rpc.CodeOf(err) == rpc.PermissionDenied) {
 		m.refuse(err)
 	}
 }

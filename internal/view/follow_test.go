@@ -445,11 +445,7 @@ func TestRemoteRestore(t *testing.T) {
 		var old bytes.Buffer
 		s.log.DB().Snapshot().WriteTo(&old)
 		s.put(t, "a", "2")
-		later(time.Second, func() {
-			if err := s.log.DB().Restore(&old); err != nil {
-				t.Error(err)
-			}
-		})
+		later(time.Second, func() { s.restore(t, old.Bytes(), 12) })
 		began := time.Now()
 		a, err := s.ask(t.Context(), "a", view.Options{MinIndex: 11})
 		if value(a) != "1" || a.Index() != 12 {

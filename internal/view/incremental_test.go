@@ -321,6 +321,7 @@ func TestStaleLookupDoesNotGoBack(t *testing.T) {
 	defer current.views.Stop()
 	defer lagging.views.Stop()
 	current.put(t, "a", "1")
+	lagging.views.Log = restarted{lagging.log}
 	l := newLink(current.views, lagging.views)
 	agent := view.New(view.Config{Source: l, Datacenter: "dc1"})
 	defer agent.Stop()

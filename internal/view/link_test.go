@@ -23,7 +23,7 @@ type link struct {
 	cut     chan struct{} // closed while there is no way
 	slow    time.Duration // each way
 
-	legacy                            atomic.Bool  // the server ignores the fields that negotiate deltas
+	legacy                            atomic.Bool  // the server supports no deltas and sends no Raft index
 	received, resyncs                 atomic.Int64 // bytes of results; requests for a summary
 	fetches, follows, bodies, streams atomic.Int64
 }
@@ -144,7 +144,11 @@ func (l *link) arrive(p *view.Packed) *view.Packed {
 	if !p.Unchanged {
 		l.bodies.Add(1)
 	}
-	return travel(p)
+	p = travel(p)
+	if l.legacy.Load() {
+		p.Applied = 0
+	}
+	return p
 }
 
 // travel is what arrives of a message.

@@ -103,6 +103,7 @@ func (s *sharedList) refresh(r *Result) (*rowset.Set, error) {
 		s.rows.Store(s.last.Rows)
 	}
 	r.index, r.tag, r.watch = max(s.last.Index, s.floor, 1), tag, s.watch
+	r.applied.Store(tx.Applied())
 	return s.last.Rows, nil
 }
 

@@ -29,14 +29,16 @@ type mirror struct {
 	fetches [3]flights                   // by consistency
 	stream  atomic.Pointer[subscription] // nil unless one is open
 
-	mu       sync.Mutex // guards what follows, replacing current, and changes of phase
-	waiters  int
-	cancel   context.CancelFunc // ends the goroutine that follows; set while that runs
-	idle     *time.Timer        // stops following
-	turned   chan struct{}      // closed when the phase changes
-	failed   error              // why following has ended or is broken
-	doubtful time.Duration      // since when a server answers with an older index; see outdated
-	gone     bool               // forgotten by the views
+	refusal   atomic.Pointer[refusal] // set only while current is nil; changed under mu
+	verifying atomic.Bool             // see verify
+
+	mu      sync.Mutex // guards what follows, replacing current, and changes of phase
+	waiters int
+	cancel  context.CancelFunc // ends the goroutine that follows; set while that runs
+	idle    *time.Timer        // stops following
+	turned  chan struct{}      // closed when the phase changes
+	failed  error              // why following has ended or is broken
+	gone    bool               // forgotten by the views
 }
 
 // The phases of a mirror.
@@ -84,35 +86,67 @@ func (m *mirror) asking(opts state.ReadOptions, had *Result) *Ask {
 	return &q
 }
 
-// take makes a result of an answer for which had was held, or nil, when it was asked for. Strict says that the answer is
-// no older than the moment at which it was asked for. What is already held is returned where that is younger.
-func (m *mirror) take(p *Packed, rows *rowList, had *Result, strict bool) (r *Result, older bool, err error) {
-	if p.Unchanged && had == nil {
-		return nil, false, rpc.Errorf(rpc.Internal, "server reported %s as unchanged, but no result is cached", m.query.name)
+// take caches a response and returns the result for the caller, which is the cached one if that is newer. It returns
+// errBehind if only a strict read can decide that.
+func (m *mirror) take(p *Packed, rows *rowList, from basis) (*Result, error) {
+	if p.Unchanged && from.result == nil {
+		return nil, rpc.Errorf(rpc.Internal, "server reported %s as unchanged, but no result is cached", m.query.name)
 	}
-	held := m.current.Load()
-	if held == nil && p.Unchanged { // another request was refused meanwhile, so had must not return to the cache
-		return had, false, nil
-	}
-	if p.Unchanged || held != nil && held.tag == p.Tag {
-		m.vouch(p, strict)
-		return held, false, nil
-	}
-	r = &Result{meter: meter{views: m.views}, list: rows, index: max(p.Index, 1), served: max(p.Index, 1), tag: p.Tag,
-		changed: make(chan struct{}), query: m.query, mirror: m}
-	if rows == nil {
-		if r.value, err = m.query.decode(p.Body); err != nil {
-			return nil, false, err
+	r := m.current.Load()
+	if p.Unchanged {
+		r = from.result
+	} else if r == nil || r.tag != p.Tag {
+		var err error
+		if r, err = m.decode(p, rows); err != nil {
+			return nil, err
 		}
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if held = m.current.Load(); held != nil && m.outdated(r, held, had, strict) {
-		return held, true, nil
+	held := m.current.Load()
+	switch refused := m.refusal.Load(); {
+	case refused != nil && !from.strict:
+		return nil, errBehind
+	case refused != nil && refused != from.refusal, held == nil && r.published:
+		return r, nil // another request was refused meanwhile, so r must not enter the cache
+	case held == nil:
+	case r.published || r.tag == held.tag:
+		m.revalidate(held, p, from)
+		return held, nil
+	case r.tag.Server == held.tag.Server && r.tag.Seq < held.tag.Seq:
+		return held, nil
+	case from.supersedes(held) || !r.precedes(held):
+	case r.same(held): // r's tag lets its server respond with deltas
+		r.served = held.served
+		r.applied.Store(held.applied.Load())
+	case from.strict:
+		return held, nil
+	default:
+		return nil, errBehind
 	}
+	m.refusal.Store(nil)
 	m.replace(held, r, len(p.Body))
-	m.vouch(p, strict)
-	return r, false, nil
+	m.vouch(p, from.strict)
+	return r, nil
+}
+
+// decode returns the result in a response. rows is nil unless the response has a Delta.
+func (m *mirror) decode(p *Packed, rows *rowList) (r *Result, err error) {
+	r = &Result{meter: meter{views: m.views}, list: rows, index: max(p.Index, 1), served: max(p.Index, 1), tag: p.Tag,
+		changed: make(chan struct{}), query: m.query, mirror: m}
+	r.applied.Store(p.Applied)
+	if rows == nil {
+		r.value, err = m.query.decode(p.Body)
+	}
+	return r, err
+}
+
+// revalidate records a response that brought no new result. The caller holds m.mu.
+func (m *mirror) revalidate(held *Result, p *Packed, from basis) {
+	if held.tag == p.Tag && (p.Applied > held.applied.Load() || from.supersedes(held)) {
+		held.applied.Store(p.Applied)
+	}
+	m.vouch(p, from.strict)
 }
 
 // vouch notes that what is held was right when a server said so.
@@ -139,27 +173,6 @@ func (m *mirror) left() time.Duration {
 	return max(1, end-m.views.clock())
 }
 
-// doubt is how long a server that answers with an older index is taken for one that is behind: after that it is the
-// result that is not there any more, as after a restore.
-const doubt = 10 * time.Second
-
-// outdated tells whether r is older than what is held. That is sure if both are of the same server. Otherwise indexes
-// tell, unless r is so fresh that nothing that was held when it was asked for can be younger. The caller holds m.mu.
-func (m *mirror) outdated(r, held, had *Result, strict bool) bool {
-	if r.tag.Server == held.tag.Server {
-		return r.tag.Seq < held.tag.Seq
-	}
-	if r.served >= held.served || strict && held == had {
-		m.doubtful = 0
-		return false
-	}
-	now := m.views.clock()
-	if m.doubtful == 0 {
-		m.doubtful = now
-	}
-	return now-m.doubtful < doubt
-}
-
 // replace makes r the current result, with an index that continues that of the one before it. The caller holds m.mu.
 func (m *mirror) replace(old, r *Result, size int) {
 	if old != nil {
@@ -169,6 +182,7 @@ func (m *mirror) replace(old, r *Result, size int) {
 	if m.gone {
 		r.release()
 	}
+	r.published = true
 	m.current.Store(r)
 	if old != nil {
 		old.release()

@@ -141,6 +141,7 @@ func wholeEvaluator[A comparable, R any](eval Evaluator[A, R], az acl.Authorizer
 		}
 		value, index, err := eval(tx, az, &args)
 		r.value, r.index, r.watch, r.tag = value, max(index, tx.Floor(), 1), tx.Watch(), tag
+		r.applied.Store(tx.Applied())
 		return err
 	}
 }

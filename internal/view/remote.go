@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"lictor/internal/acl"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -31,6 +32,9 @@ func (v *Views) readRemote(ctx context.Context, name string, opts *Options, args
 // read answers at once.
 func (m *mirror) read(ctx context.Context, opts *Options) outcome {
 	if opts.Cached {
+		if opts.MinIndex == 0 && m.phase.Load() >= live && !m.touched.Load() {
+			m.touched.Store(true)
+		}
 		return m.last(ctx, opts.ReadOptions)
 	}
 	return m.fetch(ctx, opts.ReadOptions)
@@ -46,7 +50,8 @@ func (m *mirror) fetch(ctx context.Context, opts state.ReadOptions) outcome {
 }
 
 func (m *mirror) fetchOnce(ctx context.Context, opts state.ReadOptions) outcome {
-	had := m.current.Load()
+	from := m.basis(opts.Consistency != state.Stale)
+	had := from.result
 	var p *Packed
 	var rows *rowList
 	err := withResync(m.asking(opts, had), had, func(q *Ask) (err error) {
@@ -59,7 +64,7 @@ func (m *mirror) fetchOnce(ctx context.Context, opts state.ReadOptions) outcome 
 		m.views.Counts.Failed.Inc()
 		if m.views.ctx.Err() != nil {
 			err = state.ErrStopped
-		} else if !brief(err) && opts.Consistency != state.Stale { // a stale read's server may be behind
+		} else if from.strict && !brief(err) || errors.Is(err, acl.ErrNotFound) { // a server that lags never reports a token as unknown
 			m.withdraw(had, err)
 		}
 		return outcome{err: err}
@@ -68,7 +73,10 @@ func (m *mirror) fetchOnce(ctx context.Context, opts state.ReadOptions) outcome 
 	if s := m.stream.Load(); s != nil {
 		s.moveTo(p.Tag.Server)
 	}
-	r, _, err := m.take(p, rows, had, opts.Consistency != state.Stale)
+	r, err := m.take(p, rows, from)
+	if errors.Is(err, errBehind) {
+		return m.fetchBehind(ctx, opts, p.meta())
+	}
 	return outcome{r, p.meta(), err}
 }
 
@@ -79,9 +87,6 @@ const staleAfter = 250 * time.Millisecond
 // last is what was last heard. The first to ask for it begins to follow the result, and blocks until there is one.
 func (m *mirror) last(ctx context.Context, opts state.ReadOptions) outcome {
 	var late <-chan time.Time
-	if m.phase.Load() >= live && !m.touched.Load() {
-		m.touched.Store(true)
-	}
 	for begun := false; ; begun = true {
 		if r := m.current.Load(); r != nil && m.phase.Load() == live {
 			return outcome{result: r, meta: state.ReadMeta{KnownLeader: true}}
@@ -219,7 +224,7 @@ func (m *mirror) end(ctx context.Context, opts *Options, r *Result) outcome {
 	if held == nil {
 		return out
 	}
-	return outcome{result: r, meta: state.ReadMeta{LastContact: age}}
+	return outcome{result: held, meta: state.ReadMeta{LastContact: age}}
 }
 
 // changed is closed once there is a result with a higher index than r has.

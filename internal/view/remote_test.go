@@ -356,42 +356,6 @@ func TestTokenChangesBehindAnotherServer(t *testing.T) {
 	})
 }
 
-// An answer from a server that is behind does not take an index back, nor does what is followed change to it.
-func TestIndexesNeverGoBack(t *testing.T) {
-	behind, err := state.NewLocal(10, kv.Tables()...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	inBubble(t, view.Config{}, func(t *testing.T, s *site) {
-		old := view.New(view.Config{Log: behind, Datacenter: "dc1"})
-		defer old.Stop()
-		view.Handle(old, kv.GetQuery, (&kv.Service{}).Get)
-		behind.Apply(t.Context(), &kv.Put{Key: "a", Value: []byte("0")})
-		s.link.servers = append(s.link.servers, old)
-		s.put(t, "b", "1")
-		s.put(t, "a", "2")
-		s.ask(t.Context(), "a", view.Options{})
-		s.link.turn(2)
-		for range 3 {
-			if a, err := s.ask(t.Context(), "a", stale); value(a) != "2" || a.Index() != 12 {
-				t.Errorf("behind: %q at %d, %v", value(a), a.Index(), err)
-			}
-		}
-		time.Sleep(time.Minute) // nobody is behind for so long: the state was restored
-		if a, err := s.ask(t.Context(), "a", stale); value(a) != "0" || a.Index() != 13 {
-			t.Errorf("restored: %q at %d, %v", value(a), a.Index(), err)
-		}
-		s.link.turn(0)
-		if a, err := s.ask(t.Context(), "a", view.Options{}); value(a) != "2" || a.Index() != 14 {
-			t.Errorf("at the first server again: %q at %d, %v", value(a), a.Index(), err)
-		}
-		s.link.turn(2) // what is fresh is right whatever its index
-		if a, err := s.ask(t.Context(), "a", view.Options{}); value(a) != "0" || a.Index() != 15 {
-			t.Errorf("restored: %q at %d, %v", value(a), a.Index(), err)
-		}
-	})
-}
-
 // Servers that give the same answer under different indexes wake nobody in vain.
 func TestSameAnswerOfAnotherServer(t *testing.T) {
 	inBubble(t, view.Config{}, func(t *testing.T, s *site) {

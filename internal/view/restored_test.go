@@ -2,11 +2,8 @@ package view_test
 
 import (
 	"bytes"
-	"os"
-	"path/filepath"
 	"testing"
 
-	"lictor/internal/state"
 	"lictor/internal/view"
 )
 
@@ -17,24 +14,8 @@ func TestIndexesAfterARestore(t *testing.T) {
 		if _, err := s.log.DB().Snapshot().WriteTo(&old); err != nil {
 			t.Fatal(err)
 		}
-		file, err := os.Create(filepath.Join(t.TempDir(), "state"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer file.Close()
-		if _, err := file.Write(old.Bytes()); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := state.Stamp(file, 500, nil); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := file.Seek(0, 0); err != nil {
-			t.Fatal(err)
-		}
 		s.put(t, "a", "2")
-		if err := s.log.DB().Restore(file); err != nil {
-			t.Fatal(err)
-		}
+		s.restore(t, old.Bytes(), 500)
 		for _, key := range []string{"a", "never"} {
 			if a, err := s.ask(t.Context(), key, view.Options{}); err != nil || a.Index() < 500 {
 				t.Errorf("%s: %d, %v", key, a.Index(), err)

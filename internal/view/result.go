@@ -2,6 +2,7 @@ package view
 
 import (
 	"bytes"
+	"reflect"
 	"sync"
 	"sync/atomic"
 
@@ -12,6 +13,7 @@ import (
 type Result struct {
 	meter
 	index   uint64
+	applied atomic.Uint64 // see appliedIndex; for a result from a server, changed under mirror.mu
 	tag     Tag
 	changed chan struct{} // closed once there is a Result with a higher index
 	query   *query
@@ -23,6 +25,8 @@ type Result struct {
 	watch  *state.WatchSet // set if this agent evaluated the result
 	mirror *mirror         // set if it came from a server
 	served uint64          // the index that the server sent
+
+	published bool // it is or was the mirror's current result; guarded by mirror.mu
 
 	sent    atomic.Bool // another agent has the rows
 	history []version   // newest first
@@ -67,12 +71,31 @@ func (r *Result) follow(old *Result, waited bool) {
 	r.index, r.changed = old.index, old.changed
 }
 
-// same tells whether both show the same to the letter.
+// same reports whether callers cannot tell the results apart, by body or by headers.
 func (r *Result) same(old *Result) bool {
+	if r.Filtered() != old.Filtered() {
+		return false
+	}
 	if r.list != nil && old.list != nil {
 		return r.list.rows().Equal(old.list.rows())
 	}
 	a, err := old.JSON()
 	b, err2 := r.JSON()
-	return err == nil && err2 == nil && bytes.Equal(a, b)
+	return err == nil && err2 == nil && bytes.Equal(a, b) && sameOmitted(r.whole(), old.whole())
+}
+
+// sameOmitted compares the top-level fields that JSON omits, such as whether a prepared query fails over. a and b have the
+// same type.
+func sameOmitted(a, b any) bool {
+	x, y := reflect.Indirect(reflect.ValueOf(a)), reflect.Indirect(reflect.ValueOf(b))
+	if x.Kind() != reflect.Struct || y.Kind() != reflect.Struct {
+		return true
+	}
+	for i := range x.NumField() {
+		field := x.Type().Field(i)
+		if field.IsExported() && field.Tag.Get("json") == "-" && !reflect.DeepEqual(x.Field(i).Interface(), y.Field(i).Interface()) {
+			return false
+		}
+	}
+	return true
 }

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"reflect"
 	"sync"
 	"weak"
 
@@ -73,7 +74,7 @@ func (r *Result) Filtered() bool {
 		return r.list.filtered
 	}
 	value, ok := r.value.(interface{ FilteredByACLs() bool })
-	return ok && value.FilteredByACLs()
+	return ok && reflect.Indirect(reflect.ValueOf(value)).IsValid() && value.FilteredByACLs()
 }
 
 // whole returns the result as the query's Go type. For a list, the first call costs one step per row.

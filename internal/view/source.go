@@ -43,6 +43,7 @@ type Ask struct {
 // A Packed is an answer as it travels.
 type Packed struct {
 	Index       uint64        `msg:"i"`
+	Applied     uint64        `msg:"a,omitempty"` // a Raft index at which this is the result; 0 from servers up to 0.2.0
 	Tag         Tag           `msg:"t"`
 	LastContact time.Duration `msg:"l"`
 	KnownLeader bool          `msg:"k"`

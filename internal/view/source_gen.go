@@ -301,28 +301,32 @@ func (z *Delta) Msgsize() (s int) {
 func (z *Packed) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(10)
-	var zb0001Mask uint16 /* 10 bits */
+	zb0001Len := uint32(11)
+	var zb0001Mask uint16 /* 11 bits */
 	_ = zb0001Mask
-	if z.Refreshed == false {
+	if z.Applied == 0 {
 		zb0001Len--
-		zb0001Mask |= 0x10
+		zb0001Mask |= 0x2
 	}
-	if z.Left == 0 {
+	if z.Refreshed == false {
 		zb0001Len--
 		zb0001Mask |= 0x20
 	}
-	if z.Body == nil {
+	if z.Left == 0 {
 		zb0001Len--
-		zb0001Mask |= 0x80
+		zb0001Mask |= 0x40
 	}
-	if z.Delta == nil {
+	if z.Body == nil {
 		zb0001Len--
 		zb0001Mask |= 0x100
 	}
-	if z.Resync == false {
+	if z.Delta == nil {
 		zb0001Len--
 		zb0001Mask |= 0x200
+	}
+	if z.Resync == false {
+		zb0001Len--
+		zb0001Mask |= 0x400
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -332,6 +336,11 @@ func (z *Packed) MarshalMsg(b []byte) (o []byte, err error) {
 		// string "i"
 		o = append(o, 0xa1, 0x69)
 		o = msgp.AppendUint64(o, z.Index)
+		if (zb0001Mask & 0x2) == 0 { // if not omitted
+			// string "a"
+			o = append(o, 0xa1, 0x61)
+			o = msgp.AppendUint64(o, z.Applied)
+		}
 		// string "t"
 		o = append(o, 0xa1, 0x74)
 		// array header, size 2
@@ -344,12 +353,12 @@ func (z *Packed) MarshalMsg(b []byte) (o []byte, err error) {
 		// string "k"
 		o = append(o, 0xa1, 0x6b)
 		o = msgp.AppendBool(o, z.KnownLeader)
-		if (zb0001Mask & 0x10) == 0 { // if not omitted
+		if (zb0001Mask & 0x20) == 0 { // if not omitted
 			// string "r"
 			o = append(o, 0xa1, 0x72)
 			o = msgp.AppendBool(o, z.Refreshed)
 		}
-		if (zb0001Mask & 0x20) == 0 { // if not omitted
+		if (zb0001Mask & 0x40) == 0 { // if not omitted
 			// string "e"
 			o = append(o, 0xa1, 0x65)
 			o = msgp.AppendDuration(o, z.Left)
@@ -357,12 +366,12 @@ func (z *Packed) MarshalMsg(b []byte) (o []byte, err error) {
 		// string "u"
 		o = append(o, 0xa1, 0x75)
 		o = msgp.AppendBool(o, z.Unchanged)
-		if (zb0001Mask & 0x80) == 0 { // if not omitted
+		if (zb0001Mask & 0x100) == 0 { // if not omitted
 			// string "b"
 			o = append(o, 0xa1, 0x62)
 			o = msgp.AppendBytes(o, z.Body)
 		}
-		if (zb0001Mask & 0x100) == 0 { // if not omitted
+		if (zb0001Mask & 0x200) == 0 { // if not omitted
 			// string "d"
 			o = append(o, 0xa1, 0x64)
 			if z.Delta == nil {
@@ -375,7 +384,7 @@ func (z *Packed) MarshalMsg(b []byte) (o []byte, err error) {
 				}
 			}
 		}
-		if (zb0001Mask & 0x200) == 0 { // if not omitted
+		if (zb0001Mask & 0x400) == 0 { // if not omitted
 			// string "s"
 			o = append(o, 0xa1, 0x73)
 			o = msgp.AppendBool(o, z.Resync)
@@ -406,6 +415,12 @@ func (z *Packed) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			z.Index, bts, err = msgp.ReadUint64Bytes(bts)
 			if err != nil {
 				err = msgp.WrapError(err, "Index")
+				return
+			}
+		case "a":
+			z.Applied, bts, err = msgp.ReadUint64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Applied")
 				return
 			}
 		case "t":
@@ -502,7 +517,7 @@ func (z *Packed) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Packed) Msgsize() (s int) {
-	s = 1 + 2 + msgp.Uint64Size + 2 + 1 + msgp.Uint64Size + msgp.Uint64Size + 2 + msgp.DurationSize + 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2 + msgp.DurationSize + 2 + msgp.BoolSize + 2 + msgp.BytesPrefixSize + len(z.Body) + 2
+	s = 1 + 2 + msgp.Uint64Size + 2 + msgp.Uint64Size + 2 + 1 + msgp.Uint64Size + msgp.Uint64Size + 2 + msgp.DurationSize + 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2 + msgp.DurationSize + 2 + msgp.BoolSize + 2 + msgp.BytesPrefixSize + len(z.Body) + 2
 	if z.Delta == nil {
 		s += msgp.NilSize
 	} else {

@@ -30,9 +30,9 @@ type Config struct {
 	Datacenter string
 	// MaxBytes and MaxEntries limit the cached results that nobody watches; 0 means 32 MiB and 16,384.
 	MaxBytes, MaxEntries int64
-	// MaxFollowed bounds how many results are followed for readers who do not wait; 0 means 1,024. HoldTimeout is how long
-	// blocking reads bear that no server can be followed, FollowIdle how long a result is followed that nobody reads; 0
-	// means 7 seconds and 3 minutes.
+	// MaxFollowed limits the subscriptions without waiters, which serve cached reads or remain from finished blocking
+	// queries; 0 means 1,024. HoldTimeout is how long blocking queries tolerate a lost subscription, and FollowIdle how long
+	// an unused one stays open; 0 means 7 seconds and 3 minutes.
 	MaxFollowed             int64
 	HoldTimeout, FollowIdle time.Duration
 	// Counts count what is read.
@@ -78,11 +78,11 @@ type Views struct {
 	lists   map[key]*sharedList
 	tagging sync.Mutex // see begin
 
-	began    time.Time
-	server   uint64        // of the tags of results
-	seq      atomic.Uint64 // of the newest tag
-	followed atomic.Int64  // results that are followed
-	thinned  atomic.Int64  // when room was last made for more of them
+	began   time.Time
+	server  uint64        // of the tags of results
+	seq     atomic.Uint64 // of the newest tag
+	idle    atomic.Int64  // subscriptions without waiters
+	thinned atomic.Int64  // when room was last made for more of them
 }
 
 // begin starts an evaluation. Taking the state and the tag together ensures that a higher tag never has older state, also

@@ -1,0 +1,113 @@
+package view_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"lictor/internal/rpc"
+	"lictor/internal/view"
+	"lictor/kv"
+)
+
+// finishQueries runs n short blocking queries for distinct keys.
+func (s *site) finishQueries(t *testing.T, n int, prefix string, cached bool) {
+	for i := range n {
+		must(s.ask(t.Context(), fmt.Sprint(prefix, i), view.Options{MinIndex: 1000, Wait: time.Millisecond, Cached: cached}))
+	}
+	synctest.Wait()
+}
+
+func TestFinishedBlockingQueriesGiveWay(t *testing.T) {
+	for _, useCache := range []bool{false, true} {
+		inBubble(t, view.Config{MaxFollowed: 20}, func(t *testing.T, s *site) {
+			for range 2 {
+				must(s.ask(t.Context(), "a", cached))
+			}
+			s.finishQueries(t, 2000, "job/", useCache)
+			if n := s.link.streams.Load(); n > 20 {
+				t.Errorf("%d streams remain", n)
+			}
+			time.Sleep(time.Second)
+			follows := s.link.follows.Load()
+			for _, key := range []string{"a", "new"} {
+				if a, err := s.ask(t.Context(), key, cached); err != nil || !a.Fresh() {
+					t.Errorf("%s has no subscription: %v", key, err)
+				}
+			}
+			if n := s.link.follows.Load() - follows; n != 1 {
+				t.Errorf("%d new streams, want one for the new key", n)
+			}
+		})
+	}
+}
+
+func TestFinishedBlockingQueriesWithLongKeys(t *testing.T) {
+	inBubble(t, view.Config{}, func(t *testing.T, s *site) {
+		s.finishQueries(t, 10, strings.Repeat("k", 100<<10), false)
+		if n := s.link.streams.Load(); n != 0 {
+			t.Errorf("%d streams remain", n)
+		}
+	})
+}
+
+func TestWaitersLeaveRoomForCachedReads(t *testing.T) {
+	inBubble(t, view.Config{MaxFollowed: 5}, func(t *testing.T, s *site) {
+		for i := range 10 {
+			go s.ask(t.Context(), fmt.Sprint(i), blocking(time.Minute))
+		}
+		synctest.Wait()
+		if a, err := s.ask(t.Context(), "a", cached); err != nil || !a.Fresh() {
+			t.Errorf("no subscription: %v", err)
+		}
+	})
+}
+
+// limitedLink refuses streams beyond a limit, as a server's connection does.
+type limitedLink struct {
+	*link
+	maxStreams int64
+}
+
+func (l limitedLink) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Packed) error) error {
+	if l.streams.Load() >= l.maxStreams {
+		return rpc.Errorf(rpc.Limited, "too many streams")
+	}
+	return l.link.Follow(ctx, q, deliver)
+}
+
+func TestIdleSubscriptionsGiveWayAtTheServersLimit(t *testing.T) {
+	inBubble(t, view.Config{}, func(t *testing.T, s *site) {
+		s.agent.Source = limitedLink{s.link, 5}
+		s.finishQueries(t, 5, "job/", false)
+		time.Sleep(2 * time.Second)
+		began := time.Now()
+		later(time.Second, func() { s.put(t, "a", "2") })
+		if a, err := s.ask(t.Context(), "a", blocking(time.Minute)); value(a) != "2" {
+			t.Errorf("%q, %v", value(a), err)
+		}
+		took(t, began, time.Second, time.Second)
+	})
+}
+
+func TestFinishedCrossDatacenterQueriesFreeTheRelay(t *testing.T) {
+	inBubble(t, view.Config{}, func(t *testing.T, s *site) {
+		relay := view.New(view.Config{Log: s.log, Source: s.link, Datacenter: "dc2", MaxFollowed: 5})
+		defer relay.Stop()
+		agent := view.New(view.Config{Source: newLink(relay), Datacenter: "dc2"})
+		defer agent.Stop()
+		view.Handle(relay, kv.GetQuery, (&kv.Service{}).Get)
+		view.Handle(agent, kv.GetQuery, (&kv.Service{}).Get)
+		opts := view.Options{Header: rpc.Header{Datacenter: "dc1"}, MinIndex: 1000, Wait: time.Millisecond}
+		for i := range 50 {
+			must(view.Read(t.Context(), agent, kv.GetQuery, &opts, kv.Get{Key: fmt.Sprint(i)}))
+		}
+		time.Sleep(3 * time.Second)
+		if n := s.link.streams.Load(); n > 5 {
+			t.Errorf("%d streams remain between the datacenters", n)
+		}
+	})
+}

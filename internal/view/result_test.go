@@ -1,0 +1,51 @@
+package view_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+
+	"lictor/catalog/preparedquery"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/internal/view"
+	"lictor/kv"
+)
+
+// listOnly may list prefixes, but read no key.
+type listOnly struct{ acl.Authorizer }
+
+func (listOnly) Allow(_ acl.Resource, _ string, access acl.Access) bool { return access != acl.Read }
+func (listOnly) ID() string                                             { return "list only" }
+
+func TestCachedListLearnsOfAHiddenRow(t *testing.T) {
+	inBubble(t, view.Config{}, func(t *testing.T, s *site) {
+		s.views.Resolve = func(context.Context, string) (acl.Authorizer, error) { return listOnly{acl.AllowAll()}, nil }
+		for _, want := range []bool{false, true} {
+			if got := must(view.Read(t.Context(), s.agent, kv.ListQuery, &cached, kv.List{Prefix: "b"})).Filtered(); got != want {
+				t.Errorf("filtered is %t", got)
+			}
+			s.put(t, "b", "1")
+			synctest.Wait()
+		}
+	})
+}
+
+func TestCachedResultLearnsOfAFieldThatJSONOmits(t *testing.T) {
+	type result = *preparedquery.Response
+	query := rpc.Query[kv.Get, result]{Name: "Test.Omitted"}
+	inBubble(t, view.Config{}, func(t *testing.T, s *site) {
+		view.Handle(s.views, query, func(tx *state.Tx, _ acl.Authorizer, q *kv.Get) (result, uint64, error) {
+			return &preparedquery.Response{FailsOver: kv.Entries.Get(tx, q.Key) != nil}, tx.Changed(kv.Entries.Name()), nil
+		})
+		view.Handle(s.agent, query, nil)
+		for _, want := range []bool{false, true} {
+			if got := must(view.Read(t.Context(), s.agent, query, &cached, kv.Get{Key: "b"})).Value(); got.FailsOver != want {
+				t.Errorf("got %+v", got)
+			}
+			s.put(t, "b", "1")
+			synctest.Wait()
+		}
+	})
+}
