@@ -206,7 +206,7 @@ func (c *inbound) open(f frame) error {
 		return errFrame
 	case c.stopping:
 		return c.link.out.control(kindRefuse, f.call, nil)
-	case len(c.calls) >= c.server.config.MaxCalls:
+	case c.inFlight(f.kind == kindStream) >= c.server.config.MaxCalls:
 		return c.reject(f.call, textCalls)
 	}
 	c.calls[f.call] = k
@@ -216,6 +216,15 @@ func (c *inbound) open(f frame) error {
 		c.link.yield = c.quiet.alone(len(c.calls) - c.streams)
 	}
 	return c.take(k, args, f.more)
+}
+
+// inFlight counts the streams or the other calls. They have separate limits, so that subscriptions cannot block writes.
+// The caller holds mu.
+func (c *inbound) inFlight(streams bool) int {
+	if streams {
+		return c.streams
+	}
+	return len(c.calls) - c.streams
 }
 
 // extend takes more arguments of a call.

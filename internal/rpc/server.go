@@ -36,7 +36,7 @@ type ServerConfig struct {
 	Log         *slog.Logger
 	Handshake   time.Duration // how long a new connection may take until it is of use; 5 s
 	Keepalive   time.Duration // silence after which a connection with calls is probed; two more and it is dead; 2 s
-	MaxCalls    int           // calls at once on one connection; 16384
+	MaxCalls    int           // concurrent calls on one connection, and separately streams; 16384
 	MaxArgs     int           // bytes of the arguments of one call; 16 MiB
 	MaxPending  int           // bytes of the arguments of all calls that are under way on one connection; 64 MiB
 }

@@ -251,3 +251,22 @@ func TestServerStopsStreams(t *testing.T) {
 		lost(p, err, true)
 	})
 }
+
+func TestStreamsAtTheLimitDoNotBlockCalls(t *testing.T) {
+	h := echoes(nil)
+	h.stream = func(ctx context.Context, _ *rpc.Request, _ func([]byte) error) error {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	inPair(t, h, setup{server: rpc.ServerConfig{MaxCalls: 3}}, func(p *pair) {
+		for range 3 {
+			defer p.stream(p.Context(), "Wait", nil).Close()
+		}
+		surplus := p.stream(p.Context(), "Wait", nil)
+		defer surplus.Close()
+		if _, err := surplus.Next(p.Context()); rpc.CodeOf(err) != rpc.Limited {
+			p.Errorf("a fourth stream: %v", err)
+		}
+		p.answers()
+	})
+}
