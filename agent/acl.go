@@ -10,10 +10,12 @@ import (
 	"lictor/agent/agentenv"
 	"lictor/agent/server"
 	"lictor/agent/token"
+	"lictor/catalog"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/view"
 	"lictor/raftstore"
 )
 
@@ -21,6 +23,7 @@ import (
 type aclResolver struct {
 	*agentenv.Env
 	caller  rpc.Caller
+	views   func() *view.Views // a server creates its views after its resolver
 	resolve server.ResolveFunc // tests may set it before Start
 }
 
@@ -66,7 +69,7 @@ func (ar *aclResolver) resolver(node *raftstore.Node) func(ctx context.Context, 
 			return az, err
 		}
 	}
-	r := ar.newRemote(func(ctx context.Context, token string) (*aclstore.Resolution, error) {
+	r := ar.newRemote("", func(ctx context.Context, token string) (*aclstore.Resolution, error) {
 		miss.Add(1)
 		return aclstore.ResolveMethod.Call(ctx, ar.caller, rpc.Header{Token: token}, &struct{}{})
 	})
@@ -120,7 +123,7 @@ func (ar *aclResolver) primaryResolver(count func()) *aclstore.RemoteResolver {
 	if primary == "" {
 		return nil
 	}
-	return ar.newRemote(func(ctx context.Context, token string) (*aclstore.Resolution, error) {
+	return ar.newRemote(primary, func(ctx context.Context, token string) (*aclstore.Resolution, error) {
 		count()
 		resolution, err := aclstore.ResolveGlobalMethod.Call(ctx, ar.caller, rpc.Header{Token: token, Datacenter: primary}, &aclstore.ResolveGlobalRequest{Datacenter: ar.Cfg.Node.Datacenter})
 		return resolution, server.WrapPrimaryError(ar.Primary(), err)
@@ -139,9 +142,12 @@ func (ar *aclResolver) awaitsReplication(node *raftstore.Node) func() bool {
 	}
 }
 
-// newRemote returns a resolver that fetches tokens by RPC and caches them for the configured TTL.
-func (ar *aclResolver) newRemote(fetch func(ctx context.Context, token string) (*aclstore.Resolution, error)) *aclstore.RemoteResolver {
+// newRemote returns a resolver that fetches tokens from a datacenter ("" is the local one) and caches them for the configured TTL.
+func (ar *aclResolver) newRemote(datacenter string, fetch func(ctx context.Context, token string) (*aclstore.Resolution, error)) *aclstore.RemoteResolver {
 	r := &aclstore.RemoteResolver{Defaults: ar.ACLDefaults(), TTL: ar.Cfg.ACL.TokenTTL, Down: ar.Cfg.ACL.DownPolicy, Context: ar.Ctx, Fetch: fetch}
+	r.Barrier = func(ctx context.Context, token string) error { // a node lookup is cheap and needs no permission
+		return view.Barrier(ctx, ar.views(), catalog.NodeQuery, rpc.Header{Token: token, Datacenter: datacenter}, catalog.OnNode{Node: ar.Cfg.Node.Name})
+	}
 	for _, ttl := range []time.Duration{ar.Cfg.ACL.PolicyTTL, ar.Cfg.ACL.RoleTTL} { // a token is cached together with its policies and roles
 		if ttl > 0 {
 			r.TTL = min(r.TTL, ttl)
@@ -164,8 +170,8 @@ func (p process) agentACLBarrier(ctx context.Context, token string, write bool) 
 }
 
 // open sets up token resolution. node is nil on client agents.
-func (ar *aclResolver) open(caller rpc.Caller, node *raftstore.Node) server.ResolveFunc {
-	ar.caller = caller
+func (ar *aclResolver) open(caller rpc.Caller, views func() *view.Views, node *raftstore.Node) server.ResolveFunc {
+	ar.caller, ar.views = caller, views
 	if ar.resolve == nil {
 		ar.resolve = ar.resolver(node)
 	}

@@ -5,6 +5,7 @@ import (
 	"lictor/agent/server"
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
+	"lictor/internal/view"
 	"lictor/raftstore"
 )
 
@@ -17,13 +18,15 @@ func (a *Agent) openMode() error {
 		c := client.New(a.Env, a.pools.lan, a.transport.dialServer, registry, triggerSync)
 		server.DeclareQueries(c.Views)
 		a.route, a.views, a.caller, a.snapshots = c.Router, c.Views, c, c
-		a.acls.open(c, nil)
+		a.acls.open(c, func() *view.Views { return c.Views }, nil)
 		return nil
 	}
 	s := server.New(&server.Deps{
 		Env: a.Env, LAN: a.pools.lan, WAN: a.pools.wan, Mux: a.transport.mux, TLS: a.transport.certs, Dial: a.transport.dialServer, DialRaft: a.transport.dialRaft,
 		DialPeer: a.transport.network.Dial, CatalogNode: a.node, Tags: a.pools.tags, ResolveInTx: a.acls.inTx(), TriggerSync: triggerSync, OnBootstrapReset: a.audit.auditBootstrapReset,
-		NewResolver: func(node *raftstore.Node) server.ResolveFunc { return a.acls.open(a.caller, node) },
+		NewResolver: func(node *raftstore.Node) server.ResolveFunc {
+			return a.acls.open(a.caller, func() *view.Views { return a.server.Views }, node)
+		},
 	})
 	a.server, a.route, a.caller, a.snapshots = s, s.Router, s, s
 	err := s.Open()

@@ -2,6 +2,8 @@ package store
 
 import (
 	"context"
+	"crypto/sha256"
+	"errors"
 	"sync"
 	"time"
 
@@ -12,7 +14,9 @@ import (
 // A RemoteResolver resolves tokens by RPC and caches the results. Client agents use it to query servers; secondary servers
 // without token replication use it to query the primary datacenter.
 type RemoteResolver struct {
-	Fetch    func(ctx context.Context, secret string) (*Resolution, error)
+	Fetch func(ctx context.Context, secret string) (*Resolution, error)
+	// Barrier waits until the server that Fetch uses has caught up with a leader, and fails if it rejects the token.
+	Barrier  func(ctx context.Context, secret string) error
 	Defaults acl.Defaults
 	TTL      time.Duration // cache lifetime
 	Down     string
@@ -22,6 +26,8 @@ type RemoteResolver struct {
 	cache   map[string]*remoteToken
 	failed  map[string]*failure // tokens whose last RPC failed
 	pending map[string]*pendingFetch
+
+	rejected map[[sha256.Size]byte]bool // by hash, because callers choose the length of an unknown secret
 }
 
 // A failure caches the down-policy result after a failed RPC. For one TTL, requests use it without waiting while retries
@@ -123,11 +129,7 @@ const fetchTimeout = 10 * time.Second
 func (r *RemoteResolver) refresh(secret string, old *remoteToken, q *pendingFetch) {
 	ctx, cancel := context.WithTimeout(r.Context, fetchTimeout)
 	defer cancel()
-	resolution, err := r.Fetch(ctx, secret)
-	var fresh *remoteToken
-	if err == nil {
-		fresh = r.compile(resolution)
-	}
+	fresh, err := r.fetchInOrder(ctx, secret, old)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.pending, secret)
@@ -135,11 +137,12 @@ func (r *RemoteResolver) refresh(secret string, old *remoteToken, q *pendingFetc
 	defer close(q.done)
 	switch code := rpc.CodeOf(err); {
 	case err == nil:
-		if r.cache == nil || len(r.cache) >= maxCacheEntries {
-			r.cache = map[string]*remoteToken{}
-		}
-		r.cache[secret] = fresh
+		r.cache = putBounded(r.cache, secret, fresh)
+		delete(r.rejected, sha256.Sum256([]byte(secret)))
 		q.reply = fresh
+	case errors.Is(err, acl.ErrNotFound):
+		r.rejected = putBounded(r.rejected, sha256.Sum256([]byte(secret)), true)
+		fallthrough
 	case code == rpc.PermissionDenied || code == acl.CodeDisabled:
 		delete(r.cache, secret)
 		q.err = err
@@ -154,12 +157,55 @@ func (r *RemoteResolver) refresh(secret string, old *remoteToken, q *pendingFetc
 	}
 }
 
+// fetchInOrder resolves a token without going back in time. A lagging server may accept a token that was already rejected,
+// or return older policies than old has. Such a response counts only if it repeats after a barrier, as it does after a
+// restore or in a rebuilt cluster.
+func (r *RemoteResolver) fetchInOrder(ctx context.Context, secret string, old *remoteToken) (*remoteToken, error) {
+	resolution, err := r.Fetch(ctx, secret)
+	if err != nil {
+		return nil, err
+	}
+	r.mu.Lock()
+	rejected := r.rejected[sha256.Sum256([]byte(secret))]
+	r.mu.Unlock()
+	fresh := r.compile(resolution)
+	older := old != nil && resolution.Applied != 0 && resolution.Applied < old.resolution.Applied
+	if older && fresh.ID() == old.ID() {
+		resolution.Applied, older = old.resolution.Applied, false
+	}
+	if !rejected && !older {
+		return fresh, nil
+	}
+	if err = r.Barrier(ctx, secret); err == nil {
+		resolution, err = r.Fetch(ctx, secret)
+	}
+	switch {
+	case err == nil:
+		return r.compile(resolution), nil
+	case rejected:
+		return nil, acl.ErrNotFound
+	}
+	return nil, err
+}
+
+// putBounded stores a value in m, which may be nil, and returns the map. A full map loses an arbitrary entry.
+func putBounded[K comparable, V any](m map[K]V, key K, value V) map[K]V {
+	if m == nil {
+		m = map[K]V{}
+	}
+	if _, exists := m[key]; !exists && len(m) >= maxCacheEntries {
+		for evicted := range m {
+			delete(m, evicted)
+			break
+		}
+	}
+	m[key] = value
+	return m
+}
+
 // recordFailure caches a down-policy result. The caller holds mu.
 func (r *RemoteResolver) recordFailure(secret string, reply acl.Authorizer) acl.Authorizer {
-	if r.failed == nil || len(r.failed) >= maxCacheEntries {
-		r.failed = map[string]*failure{}
-	}
-	r.failed[secret] = &failure{reply, time.Now()}
+	r.failed = putBounded(r.failed, secret, &failure{reply, time.Now()})
 	return reply
 }
 

@@ -212,6 +212,7 @@ type Resolution struct {
 	CreateTime  acl.Timestamp
 	Left        time.Duration // remaining lifetime when resolved, by the server's clock; 0 means no expiry
 	Age         time.Duration // time since it was resolved
+	Applied     uint64        `msg:"Applied,omitempty"` // Raft index of the state it was read from; 0 from servers up to 0.2.0
 }
 
 // Authorizer compiles the policies for a single use. It does not track the token's expiry.
@@ -257,7 +258,7 @@ func (s *Service) resolution(az acl.Authorizer, datacenter string) (*Resolution,
 	case t == nil || t.Expired(now) || t.Local && datacenter != s.Datacenter:
 		return nil, acl.ErrNotFound
 	}
-	resolution := &Resolution{AccessorID: az.Accessor(), Policies: effectivePolicies(tx, &t.Grants, datacenter), Description: t.Description, CreateTime: t.CreateTime}
+	resolution := &Resolution{AccessorID: az.Accessor(), Policies: effectivePolicies(tx, &t.Grants, datacenter), Description: t.Description, CreateTime: t.CreateTime, Applied: tx.Applied()}
 	if t.ExpirationTime != 0 {
 		resolution.Left = t.ExpirationTime.Time().Sub(now)
 	}

@@ -9,44 +9,62 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *Resolution) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 6
-	// string "AccessorID"
-	o = append(o, 0x86, 0xaa, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x6f, 0x72, 0x49, 0x44)
-	o = msgp.AppendString(o, z.AccessorID)
-	// string "Policies"
-	o = append(o, 0xa8, 0x50, 0x6f, 0x6c, 0x69, 0x63, 0x69, 0x65, 0x73)
-	if z.Policies == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Policies)))
-		for za0001 := range z.Policies {
-			if z.Policies[za0001] == nil {
-				o = msgp.AppendNil(o)
-			} else {
-				o, err = z.Policies[za0001].MarshalMsg(o)
-				if err != nil {
-					err = msgp.WrapError(err, "Policies", za0001)
-					return
+	// check for omitted fields
+	zb0001Len := uint32(7)
+	var zb0001Mask uint8 /* 7 bits */
+	_ = zb0001Mask
+	if z.Applied == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x40
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "AccessorID"
+		o = append(o, 0xaa, 0x41, 0x63, 0x63, 0x65, 0x73, 0x73, 0x6f, 0x72, 0x49, 0x44)
+		o = msgp.AppendString(o, z.AccessorID)
+		// string "Policies"
+		o = append(o, 0xa8, 0x50, 0x6f, 0x6c, 0x69, 0x63, 0x69, 0x65, 0x73)
+		if z.Policies == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Policies)))
+			for za0001 := range z.Policies {
+				if z.Policies[za0001] == nil {
+					o = msgp.AppendNil(o)
+				} else {
+					o, err = z.Policies[za0001].MarshalMsg(o)
+					if err != nil {
+						err = msgp.WrapError(err, "Policies", za0001)
+						return
+					}
 				}
 			}
 		}
+		// string "Description"
+		o = append(o, 0xab, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x70, 0x74, 0x69, 0x6f, 0x6e)
+		o = msgp.AppendString(o, z.Description)
+		// string "CreateTime"
+		o = append(o, 0xaa, 0x43, 0x72, 0x65, 0x61, 0x74, 0x65, 0x54, 0x69, 0x6d, 0x65)
+		o, err = z.CreateTime.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "CreateTime")
+			return
+		}
+		// string "Left"
+		o = append(o, 0xa4, 0x4c, 0x65, 0x66, 0x74)
+		o = msgp.AppendDuration(o, z.Left)
+		// string "Age"
+		o = append(o, 0xa3, 0x41, 0x67, 0x65)
+		o = msgp.AppendDuration(o, z.Age)
+		if (zb0001Mask & 0x40) == 0 { // if not omitted
+			// string "Applied"
+			o = append(o, 0xa7, 0x41, 0x70, 0x70, 0x6c, 0x69, 0x65, 0x64)
+			o = msgp.AppendUint64(o, z.Applied)
+		}
 	}
-	// string "Description"
-	o = append(o, 0xab, 0x44, 0x65, 0x73, 0x63, 0x72, 0x69, 0x70, 0x74, 0x69, 0x6f, 0x6e)
-	o = msgp.AppendString(o, z.Description)
-	// string "CreateTime"
-	o = append(o, 0xaa, 0x43, 0x72, 0x65, 0x61, 0x74, 0x65, 0x54, 0x69, 0x6d, 0x65)
-	o, err = z.CreateTime.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "CreateTime")
-		return
-	}
-	// string "Left"
-	o = append(o, 0xa4, 0x4c, 0x65, 0x66, 0x74)
-	o = msgp.AppendDuration(o, z.Left)
-	// string "Age"
-	o = append(o, 0xa3, 0x41, 0x67, 0x65)
-	o = msgp.AppendDuration(o, z.Age)
 	return
 }
 
@@ -133,6 +151,12 @@ func (z *Resolution) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Age")
 				return
 			}
+		case "Applied":
+			z.Applied, bts, err = msgp.ReadUint64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Applied")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -155,6 +179,6 @@ func (z *Resolution) Msgsize() (s int) {
 			s += z.Policies[za0001].Msgsize()
 		}
 	}
-	s += 12 + msgp.StringPrefixSize + len(z.Description) + 11 + z.CreateTime.Msgsize() + 5 + msgp.DurationSize + 4 + msgp.DurationSize
+	s += 12 + msgp.StringPrefixSize + len(z.Description) + 11 + z.CreateTime.Msgsize() + 5 + msgp.DurationSize + 4 + msgp.DurationSize + 8 + msgp.Uint64Size
 	return
 }
