@@ -24,14 +24,14 @@ func Sockets() Network { return sockets{} }
 // sockets is the Network of this host.
 type sockets struct{}
 
-// Listen listens for TCP on an IPv4 or an IPv6 address.
+// Listen listens for TCP. 0.0.0.0 and :: both cover every address family that the host has.
 func (sockets) Listen(addr netip.AddrPort) (net.Listener, error) {
-	return net.ListenTCP("tcp"+family(addr), net.TCPAddrFromAddrPort(addr))
+	return net.ListenTCP("tcp", net.TCPAddrFromAddrPort(addr))
 }
 
-// ListenPacket listens for UDP on an IPv4 or an IPv6 address.
+// ListenPacket listens for UDP, on the same addresses as Listen.
 func (sockets) ListenPacket(addr netip.AddrPort) (net.PacketConn, error) {
-	udp, err := net.ListenUDP("udp"+family(addr), net.UDPAddrFromAddrPort(addr))
+	udp, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(addr))
 	if err != nil {
 		return nil, err
 	}
@@ -44,14 +44,6 @@ func (sockets) ListenPacket(addr netip.AddrPort) (net.PacketConn, error) {
 func (sockets) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	var d net.Dialer
 	return d.DialContext(ctx, "tcp", addr)
-}
-
-// family keeps 0.0.0.0 from taking IPv6 as well.
-func family(addr netip.AddrPort) string {
-	if addr.Addr().Is4() {
-		return "4"
-	}
-	return ""
 }
 
 // addrPortOf returns the address of a socket; IPv4 in the form of IPv6 is IPv4.
