@@ -138,7 +138,6 @@ func TestCheckDefinitions(t *testing.T) {
 		{`service { name = "a" kind = "connect-proxy" }`, "proxy.destination_service_name"},
 		{`service { name = "a" ports = [{ name = "http" port = 1 }] }`, "exactly one named port"},
 		{`service { name = "a" ports { name = "http" port = 1 default = true } ports { name = "admin" port = 2 } }`, ""},
-		{`http_config { read_header_timeout = "-1s" }`, "read_header_timeout"},
 		{`service { name = "a" port = 1 socket_path = "/x" }`, "socket_path"},
 		{`service { name = "a" weights { passing = -1 } }`, "weights"},
 		{`service { name = "a" weights { passing = 0 } }`, "weights"},

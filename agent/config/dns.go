@@ -31,8 +31,8 @@ type DNSConfig struct {
 	UDPAnswerLimit     int                      `config:"udp_answer_limit" debug:"DNSUDPAnswerLimit"`             // maximum instances in a 512-byte response, up to 8
 	NodeMetaTXT        bool                     `config:"enable_additional_node_meta_txt" debug:"DNSNodeMetaTXT"` // add node_meta as TXT records
 	SOA                SOA                      `config:"soa" debug:"DNSSOA"`
-	UseCache           bool                     `config:"use_cache" debug:"DNSUseCache"`        // answer from the agent's cache
-	CacheMaxAge        time.Duration            `config:"cache_max_age" debug:"DNSCacheMaxAge"` // maximum age of a cached result
+	UseCache           bool                     `config:"use_cache" debug:"DNSUseCache"`        // ignored; results come from live views, not from a cache
+	CacheMaxAge        time.Duration            `config:"cache_max_age" debug:"DNSCacheMaxAge"` // ignored; max_stale limits the age of a result
 	PreferNamespace    bool                     `config:"prefer_namespace"`                     // ignored; there are no namespaces
 }
 

@@ -23,23 +23,19 @@ type HTTPConfig struct {
 	AllowedHosts    []string          `config:"allowed_hosts" debug:"AllowedHosts"`               // additional host names allowed in browser requests, such as "consul.example.com" or "*.example.com"
 	AllowWriteFrom  []string          `config:"allow_write_http_from" debug:"AllowWriteHTTPFrom"` // CIDR blocks allowed to call write endpoints; empty allows all
 	ResponseHeaders map[string]string `config:"response_headers" debug:"HTTPResponseHeaders"`     // headers added to every response
-	UseCache        bool              `config:"use_cache" debug:"HTTPUseCache"`                   // whether ?cached reads the agent's cache
+	UseCache        bool              `config:"use_cache" debug:"HTTPUseCache"`                   // ignored; ?cached reads a live view either way
 	MaxHeaderBytes  int               `config:"max_header_bytes" debug:"HTTPMaxHeaderBytes"`      // maximum size of request headers, in bytes; 0 means 1 MiB
 
-	ReadHeaderTimeout time.Duration `config:"read_header_timeout" debug:"HTTPReadHeaderTimeout"` // time limit for reading request headers; 0 means 10s
-	ReadTimeout       time.Duration `config:"read_timeout" debug:"HTTPReadTimeout"`              // time limit for reading a whole request, including a snapshot upload; 0 means no limit
-	WriteTimeout      time.Duration `config:"write_timeout" debug:"HTTPWriteTimeout"`            // time limit for a response, including a blocking query's wait; 0 means no limit
-	IdleTimeout       time.Duration `config:"idle_timeout" debug:"HTTPIdleTimeout"`              // time before an idle connection is closed; 0 means read_timeout
+	ReadHeaderTimeout time.Duration `config:"read_header_timeout" debug:"HTTPReadHeaderTimeout"` // time limit for reading request headers; 0 means 10s, negative means no limit
+	ReadTimeout       time.Duration `config:"read_timeout" debug:"HTTPReadTimeout"`              // time limit for reading a whole request, including a snapshot upload; 0 or negative means no limit
+	WriteTimeout      time.Duration `config:"write_timeout" debug:"HTTPWriteTimeout"`            // time limit for a response, including a blocking query's wait; 0 or negative means no limit
+	IdleTimeout       time.Duration `config:"idle_timeout" debug:"HTTPIdleTimeout"`              // time before an idle connection is closed; 0 means read_timeout, negative means no limit
 }
 
 func defaultHTTP() HTTP { return HTTP{Config: HTTPConfig{UseCache: true}} }
 
 func (h *HTTP) check(r *report) {
 	h.WriteNetworks = r.networks("http_config.allow_write_http_from", h.Config.AllowWriteFrom)
-	atLeast(r, "http_config.read_header_timeout", h.Config.ReadHeaderTimeout, 0)
-	atLeast(r, "http_config.read_timeout", h.Config.ReadTimeout, 0)
-	atLeast(r, "http_config.write_timeout", h.Config.WriteTimeout, 0)
-	atLeast(r, "http_config.idle_timeout", h.Config.IdleTimeout, 0)
 	for _, host := range h.Config.AllowedHosts {
 		if !onlyOf(strings.TrimPrefix(host, "*."), ".-_") {
 			r.refuse("http_config.allowed_hosts", "contains %q, which is not a host name such as \"consul.example.com\" or \"*.example.com\", without a port", host)

@@ -10,7 +10,7 @@ import (
 // Network configures bind addresses, advertise addresses and ports. Addresses may be go-sockaddr templates such as {{
 // GetPrivateIP }}, which are resolved when the configuration is loaded.
 type Network struct {
-	Bind           string            `config:"bind_addr"`               // bind address for gossip and server RPC
+	Bind           string            `config:"bind_addr"`               // bind address for gossip and server RPC; 0.0.0.0 and :: both listen on IPv4 and IPv6
 	Advertise      string            `config:"advertise_addr"`          // address advertised in this datacenter; defaults to bind_addr or the host's private address
 	AdvertiseV4    string            `config:"advertise_addr_ipv4"`     // IPv4 address advertised in this datacenter
 	AdvertiseV6    string            `config:"advertise_addr_ipv6"`     // IPv6 address advertised in this datacenter

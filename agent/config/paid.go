@@ -114,6 +114,8 @@ type Reporting struct {
 	License ReportingLicense `config:"license"`
 	WAL     WAL              `config:"wal"`
 	BoltDB  BoltDB           `config:"boltdb"`
+
+	SnapshotRetention string `config:"snapshot_retention_time"` // ignored; nothing is reported
 }
 
 // ReportingLicense is accepted, and nothing is told.

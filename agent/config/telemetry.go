@@ -9,20 +9,21 @@ import (
 
 // Telemetry configures metric sinks and filters.
 type Telemetry struct {
-	DisableHostname  bool          `config:"disable_hostname" debug:"DisableHostname"`                                // omit the hostname from gauge names
-	NoTenancyUsage   bool          `config:"disable_per_tenancy_usage_metrics" debug:"DisablePerTenancyUsageMetrics"` // omit per-tenancy usage metrics
-	HostMetrics      bool          `config:"enable_host_metrics" debug:"EnableHostMetrics"`                           // report host CPU, memory and disk metrics
-	DogstatsdAddr    string        `config:"dogstatsd_addr" debug:"DogstatsdAddr"`                                    // host:port or unix:// path of a DogStatsD agent
-	DogstatsdTags    []string      `config:"dogstatsd_tags" debug:"DogstatsdTags"`                                    // tags added to all DogStatsD metrics
-	RetryConnection  bool          `config:"retry_failed_connection" debug:"RetryFailedConfiguration"`                // retry if a sink is unreachable at startup
-	FilterDefault    bool          `config:"filter_default" debug:"FilterDefault"`                                    // allow metrics that match no prefix_filter rule
-	PrefixFilter     []string      `config:"prefix_filter" debug:"PrefixFilter"`                                      // "+prefix" allows metrics, "-prefix" blocks them
-	Prefix           string        `config:"metrics_prefix" debug:"MetricsPrefix"`                                    // prefix for all metric names
-	PrometheusRetain time.Duration `config:"prometheus_retention_time" debug:"PrometheusRetentionTime"`               // how long a metric is retained after its last update; 0s means forever
-	StatsdAddr       string        `config:"statsd_address" debug:"StatsdAddr"`                                       // host:port of a statsd agent
-	StatsiteAddr     string        `config:"statsite_address" debug:"StatsiteAddr"`                                   // host:port of a statsite agent
-	Allowed          []string      `config:"-" debug:"AllowedPrefixes"`                                               // prefixes of prefix_filter that pass
-	Blocked          []string      `config:"-" debug:"BlockedPrefixes"`                                               // prefixes of prefix_filter that do not pass
+	DisableHostname  bool           `config:"disable_hostname" debug:"DisableHostname"`                                // omit the hostname from gauge names
+	NoTenancyUsage   bool           `config:"disable_per_tenancy_usage_metrics" debug:"DisablePerTenancyUsageMetrics"` // ignored; there are no namespaces or partitions
+	HostMetrics      bool           `config:"enable_host_metrics" debug:"EnableHostMetrics"`                           // report host CPU, memory and disk metrics
+	DogstatsdAddr    string         `config:"dogstatsd_addr" debug:"DogstatsdAddr"`                                    // host:port or unix:// path of a DogStatsD agent
+	DogstatsdTags    []string       `config:"dogstatsd_tags" debug:"DogstatsdTags"`                                    // tags added to all DogStatsD metrics
+	RetryConnection  bool           `config:"retry_failed_connection" debug:"RetryFailedConfiguration"`                // retry if a sink is unreachable at startup
+	FilterDefault    bool           `config:"filter_default" debug:"FilterDefault"`                                    // allow metrics that match no prefix_filter rule
+	PrefixFilter     []string       `config:"prefix_filter" debug:"PrefixFilter"`                                      // "+prefix" allows metrics, "-prefix" blocks them
+	Prefix           string         `config:"metrics_prefix" debug:"MetricsPrefix"`                                    // prefix for all metric names
+	PrometheusRetain time.Duration  `config:"prometheus_retention_time" debug:"PrometheusRetentionTime"`               // how long a metric is retained after its last update; 0s means forever
+	StatsdAddr       string         `config:"statsd_address" debug:"StatsdAddr"`                                       // host:port of a statsd agent
+	StatsiteAddr     string         `config:"statsite_address" debug:"StatsiteAddr"`                                   // host:port of a statsite agent
+	Certificate      map[string]any `config:"certificate"`                                                             // ignored; settings of Consul 2.0 for certificate expiry metrics
+	Allowed          []string       `config:"-" debug:"AllowedPrefixes"`                                               // prefixes of prefix_filter that pass
+	Blocked          []string       `config:"-" debug:"BlockedPrefixes"`                                               // prefixes of prefix_filter that do not pass
 }
 
 func defaultTelemetry() Telemetry {

@@ -1,0 +1,18 @@
+package config
+
+import "testing"
+
+func TestIgnoredKeysWarn(t *testing.T) {
+	for key, text := range map[string]string{
+		"dns_config.use_cache":                        `dns_config { use_cache = true }`,
+		"dns_config.cache_max_age":                    `dns_config { cache_max_age = "10s" }`,
+		"http_config.use_cache":                       `http_config { use_cache = false }`,
+		"reporting.snapshot_retention_time":           `reporting { snapshot_retention_time = "9600h" }`,
+		"telemetry.certificate":                       `telemetry { certificate { enabled = true critical_threshold_days = 7 } }`,
+		"telemetry.disable_per_tenancy_usage_metrics": `telemetry { disable_per_tenancy_usage_metrics = true }`,
+	} {
+		if got := mustLoad(t, Options{Dev: true, Fragments: []string{text}}).NoEffect; len(got) != 1 || got[0].Key != key {
+			t.Errorf("%s: reported %v", text, got)
+		}
+	}
+}
