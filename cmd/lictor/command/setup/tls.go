@@ -90,7 +90,7 @@ func NewTLSCACreate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	fs.StringVar(&o.cluster, "cluster-id", "", "Cluster `ID` for the SPIFFE URI in the certificate.")
 	fs.IntVar(&o.days, "days", 1825, "Validity of the CA in `days`.")
 	fs.BoolVar(&o.constrain, "name-constraint", false, "Restrict the CA to names in the domain and localhost.")
-	fs.Var(&o.names, "additional-name-constraint", "Additional `domain` that the CA may sign for. Requires -name-constraint. May be repeated.")
+	fs.Var(&o.names, "additional-name-constraint", "Additional `domain` that the CA may sign for. Implies -name-constraint. May be repeated.")
 	return func(_ context.Context, args []string) error {
 		if err := c.IgnoreNonFlags(args); err != nil {
 			return err
@@ -100,7 +100,10 @@ func NewTLSCACreate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		if len(o.names) > 0 && !o.constrain {
-			return cli.Failf("-additional-name-constraint requires -name-constraint")
+			// Consul ignores the names here and creates a CA that can sign for any name.
+			o.constrain = true
+			c.Warnf("Warning: -additional-name-constraint implies -name-constraint: the CA can sign only for %s, %s and localhost\n",
+				strings.Join(o.names, ", "), o.domain)
 		}
 		if err := checkNamePart("-domain", o.domain); err != nil {
 			return err
