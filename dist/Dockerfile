@@ -13,7 +13,7 @@ RUN make build COMMIT="$COMMIT" DATE="$DATE"
 
 FROM alpine:3.22
 # Existing volumes and commands depend on user 65532, /data, /etc/lictor.d and /lictor.
-RUN apk add --no-cache ca-certificates curl tini \
+RUN apk add --no-cache ca-certificates curl iptables jq tini \
  && echo 'lictor:x:65532:65532::/data:/sbin/nologin' >> /etc/passwd \
  && echo 'lictor:x:65532:' >> /etc/group \
  && mkdir -p /data /etc/lictor.d /consul/data /consul/config \

@@ -37,6 +37,48 @@ func TestUnitRefusesBadReload(t *testing.T) {
 	}
 }
 
+// TestUnitReloadNeedsOnlyTheShell runs the second reload command with no programs in PATH.
+func TestUnitReloadNeedsOnlyTheShell(t *testing.T) {
+	unit, err := os.ReadFile("../../dist/lictor.service")
+	if err != nil {
+		t.Fatal(err)
+	}
+	command := settings(string(unit), "ExecReload")[1]
+	script, ok := strings.CutPrefix(command, "/bin/sh -c ")
+	if !ok {
+		t.Fatalf("%s needs a program other than the shell", command)
+	}
+	agent := exec.Command("sleep", "600")
+	if err := agent.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer agent.Process.Kill()
+	reload := exec.Command("/bin/sh", "-c", strings.Trim(script, "'"))
+	reload.Env = []string{"PATH=/nonexistent", "MAINPID=" + strconv.Itoa(agent.Process.Pid)}
+	if out, err := reload.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v: %s", command, err, out)
+	}
+	if err := agent.Wait(); err == nil || !strings.Contains(err.Error(), "hangup") {
+		t.Errorf("the process ended with %v, want SIGHUP", err)
+	}
+}
+
+func TestUnitKeepsRestartingAndAllowsDocumentedPaths(t *testing.T) {
+	unit, err := os.ReadFile("../../dist/lictor.service")
+	if err != nil {
+		t.Fatal(err)
+	}
+	unitSection, serviceSection, _ := strings.Cut(string(unit), "\n[Service]\n")
+	if got := settings(unitSection, "StartLimitIntervalSec"); !slices.Equal(got, []string{"0"}) {
+		t.Errorf("StartLimitIntervalSec in [Unit] is %q: a quickly failing agent would stay down", got)
+	}
+	for _, name := range []string{"StateDirectory", "LogsDirectory", "RuntimeDirectory"} {
+		if got := settings(serviceSection, name); !slices.Equal(got, []string{"lictor"}) {
+			t.Errorf("%s is %q: ProtectSystem makes the documented directory read-only", name, got)
+		}
+	}
+}
+
 // settings returns the values of a setting of a unit file, in their order.
 func settings(unit, name string) []string {
 	var values []string

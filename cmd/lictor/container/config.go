@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,7 +22,7 @@ type Image struct {
 
 // Load loads the agent's configuration from its flags and the image's variables and paths.
 func (im Image) Load(flags []config.FlagValue) (*config.Loaded, error) {
-	addresses, err := im.addressFlags()
+	addresses, warnings, err := im.addressFlags()
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +52,11 @@ func (im Image) Load(flags []config.FlagValue) (*config.Loaded, error) {
 		// A flag would override data_dir in a file, and start an existing server with empty state.
 		o.DataDir = im.dataDir()
 	}
-	return config.Load(o)
+	loaded, err := config.Load(o)
+	if err == nil {
+		loaded.Warnings = append(loaded.Warnings, warnings...)
+	}
+	return loaded, err
 }
 
 func sameFile(a, b string) bool {
@@ -80,46 +83,4 @@ func hasState(dir string) bool {
 		_, err := os.Stat(filepath.Join(dir, name))
 		return !errors.Is(err, os.ErrNotExist)
 	})
-}
-
-// addressFlags turns CONSUL_BIND_INTERFACE and CONSUL_CLIENT_INTERFACE into -bind and -client.
-func (im Image) addressFlags() ([]config.FlagValue, error) {
-	var flags []config.FlagValue
-	for _, v := range []struct{ variable, flag string }{{"CONSUL_BIND_INTERFACE", "bind"}, {"CONSUL_CLIENT_INTERFACE", "client"}} {
-		name := im.Getenv(v.variable)
-		if name == "" {
-			continue
-		}
-		ip, err := interfaceIP(name)
-		if err != nil {
-			return nil, fmt.Errorf("%s=%q: %w", v.variable, name, err)
-		}
-		flags = append(flags, config.FlagValue{Name: v.flag, Value: ip.String()})
-	}
-	return flags, nil
-}
-
-// interfaceIP returns an interface's first IPv4 address, or else its first IPv6 address that is not link-local.
-func interfaceIP(name string) (net.IP, error) {
-	iface, err := net.InterfaceByName(name)
-	if err != nil {
-		return nil, err
-	}
-	addrs, err := iface.Addrs()
-	if err != nil {
-		return nil, err
-	}
-	var v6 net.IP
-	for _, addr := range addrs {
-		switch n, ok := addr.(*net.IPNet); {
-		case ok && n.IP.To4() != nil:
-			return n.IP, nil
-		case ok && v6 == nil && !n.IP.IsLinkLocalUnicast():
-			v6 = n.IP
-		}
-	}
-	if v6 == nil {
-		return nil, errors.New("the interface has no usable IP address")
-	}
-	return v6, nil
 }
