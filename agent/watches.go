@@ -6,8 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -15,6 +17,7 @@ import (
 
 	"lictor/agent/agentenv"
 	"lictor/agent/watch"
+	"lictor/internal/sys/subprocess"
 )
 
 // watches holds the running watches. A reload keeps unchanged ones, so that no result is delivered twice.
@@ -22,33 +25,77 @@ type watches struct {
 	*agentenv.Env
 	api http.Handler
 
+	drainer subprocess.Drainer // for the background jobs of handlers
+
 	mu      sync.Mutex // guards the fields below
 	stopped bool
 	active  map[string]*handled // by definition
+	retired []*handled          // removed by a reload, oldest first; their handlers may still be running
 }
 
-// A handled watch runs until stop is called, and has ended when done is closed.
+// maxRetired limits the handlers of removed watches that may still run. Beyond it, the oldest is killed.
+const maxRetired = 64
+
+// A handled watch runs until stop or kill is called, and has ended when done is closed.
 type handled struct {
-	stop context.CancelFunc
-	done chan struct{}
+	endQuery context.CancelFunc
+	kill     context.CancelFunc // ends the query and the handler
+	done     chan struct{}
+
+	mu      sync.Mutex // guards the fields below
+	busy    bool       // the handler is running
+	stopped bool
+}
+
+// stop ends the query and reports whether the handler is still running. It will not be started again.
+func (h *handled) stop() (busy bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.stopped = true
+	h.endQuery()
+	return h.busy
+}
+
+// setBusy records whether the handler runs, and returns false if the watch has been stopped.
+func (h *handled) setBusy(busy bool) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.busy = busy && !h.stopped
+	return !h.stopped
+}
+
+func (h *handled) ended() bool {
+	select {
+	case <-h.done:
+		return true
+	default:
+		return false
+	}
 }
 
 // startWatches starts the configured watches.
 func (w *watches) startWatches(api http.Handler) error {
 	w.api = api
 	w.active = map[string]*handled{}
-	w.Cleanups.Add(func() error {
-		w.replaceWatches(nil)
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		w.stopped = true
-		return nil
-	})
+	w.Cleanups.Add(func() error { w.stopWatches(); return nil })
 	w.replaceWatches(w.Cfg.Watches.Definitions())
 	return nil
 }
 
-// replaceWatches stops removed watches, waits for their handlers and starts new ones.
+// stopWatches kills all handlers and waits for them.
+func (w *watches) stopWatches() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.stopped = true
+	for _, h := range slices.AppendSeq(w.retired, maps.Values(w.active)) {
+		h.kill()
+		<-h.done
+	}
+	w.drainer.Close()
+}
+
+// replaceWatches stops removed watches and starts new ones. It does not wait for the handlers of removed watches, because
+// a handler may itself have requested the reload.
 func (w *watches) replaceWatches(definitions []watch.Definition) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -59,21 +106,31 @@ func (w *watches) replaceWatches(definitions []watch.Definition) {
 	for _, d := range definitions {
 		wanted[identity(d, wanted)] = d
 	}
-	var ending []*handled
 	for id, h := range w.active {
 		if _, ok := wanted[id]; !ok {
-			h.stop()
-			ending = append(ending, h)
 			delete(w.active, id)
+			w.retire(h)
 		}
-	}
-	for _, h := range ending {
-		<-h.done
 	}
 	for id, d := range wanted {
 		if w.active[id] == nil {
 			w.active[id] = w.handle(d)
 		}
+	}
+}
+
+// retire stops a watch and tracks it until its handler has finished. The caller holds mu.
+func (w *watches) retire(h *handled) {
+	if busy := h.stop(); !busy {
+		<-h.done
+		return
+	}
+	w.retired = append(slices.DeleteFunc(w.retired, (*handled).ended), h)
+	if len(w.retired) > maxRetired {
+		w.Log.Warn("killing the oldest handler of a removed watch: too many are still running", "limit", maxRetired)
+		w.retired[0].kill()
+		<-w.retired[0].done
+		w.retired = slices.Delete(w.retired, 0, 1)
 	}
 }
 
@@ -94,7 +151,11 @@ func identity(d watch.Definition, taken map[string]watch.Definition) string {
 // handle runs one watch in a goroutine until it is stopped.
 func (w *watches) handle(d watch.Definition) *handled {
 	ctx, cancel := context.WithCancel(w.Ctx)
-	h := &handled{stop: cancel, done: make(chan struct{})}
+	queryCtx, endQuery := context.WithCancel(ctx)
+	h := &handled{endQuery: endQuery, kill: cancel, done: make(chan struct{})}
+	if script, ok := d.Handler.(*watch.Script); ok {
+		d.Handler = &watch.Script{Args: script.Args, Line: script.Line, Drainer: &w.drainer}
+	}
 	log := w.Log.With("module", "agent.watch", "type", d.Type)
 	source := &ownAPI{handler: w.api, token: d.Token, datacenter: d.Datacenter, stale: d.Stale}
 	w.Tasks.Go(func() {
@@ -105,7 +166,11 @@ func (w *watches) handle(d watch.Definition) *handled {
 			log.Error("failed to start watch", "error", err)
 			return
 		}
-		_ = plan.Run(ctx, func(c watch.Change) error {
+		_ = plan.Run(queryCtx, func(c watch.Change) error {
+			if !h.setBusy(true) {
+				return context.Canceled
+			}
+			defer h.setBusy(false)
 			output, err := d.Handler.Handle(ctx, c)
 			switch {
 			case ctx.Err() != nil:

@@ -7,10 +7,10 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 )
 
 // noted is a handler that adds what it is told to a file.
@@ -92,20 +92,51 @@ func TestWatchesByHTTP(t *testing.T) {
 	}
 }
 
-// What a handler has started ends with the agent, and at a reload that does not want it any more.
+// processAlive reports whether a process exists and is not a zombie.
+func processAlive(pid string) bool {
+	stat, err := os.ReadFile("/proc/" + pid + "/stat")
+	return err == nil && !strings.Contains(string(stat), ") Z ")
+}
+
+// Hung handlers of removed watches run until there are too many of them, or until the agent stops.
 func TestWatchesEnd(t *testing.T) {
 	noLeaks(t)
-	pid := filepath.Join(t.TempDir(), "pid")
-	s := start(t, t.TempDir(), fmt.Sprintf(`watches { type = "nodes" handler = "sleep 1000 & echo $! > %s; wait" }`, pid))
-	running := func() string { return strings.Join(s.lines(pid), "") }
-	s.eventually("the handler runs", func() bool { return running() != "" })
-	begun := time.Now()
-	s.reloads()
-	if d := time.Since(begun); d > patience/2 {
-		t.Errorf("the reload has taken %s", d)
+	file := filepath.Join(t.TempDir(), "pids")
+	s := start(t, t.TempDir())
+	for i := range maxRetired + 2 {
+		s.reloads(fmt.Sprintf(`watches { type = "nodes" handler = "sleep %d & echo $! >> %s; wait" }`, 1000+i, file))
+		s.eventually("the handler runs", func() bool { return len(s.lines(file)) > i })
 	}
-	s.eventually("nothing is left", func() bool {
-		stat, err := os.ReadFile("/proc/" + running() + "/stat")
-		return err != nil || strings.Contains(string(stat), ") Z ")
-	})
+	pids := s.lines(file)
+	s.eventually("the oldest handler is killed", func() bool { return !processAlive(pids[0]) })
+	if n := len(s.watches.retired); n != maxRetired {
+		t.Errorf("%d handlers of removed watches run, want %d", n, maxRetired)
+	}
+	if err := s.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	s.eventually("no handler is left", func() bool { return !slices.ContainsFunc(pids, processAlive) })
+}
+
+func TestWatchHandlerFinishes(t *testing.T) {
+	const job = "touch begun; until [ -e proceed ]; do sleep 0.05; done; echo output; touch finished"
+	for name, script := range map[string]string{"in the foreground": job, "in the background": "(" + job + ") &"} {
+		t.Run(name, func(t *testing.T) {
+			noLeaks(t)
+			dir := t.TempDir()
+			exists := func(name string) func() bool {
+				return func() bool { _, err := os.Stat(filepath.Join(dir, name)); return err == nil }
+			}
+			s := start(t, t.TempDir(), fmt.Sprintf(`log_level = "debug" watches { type = "key" key = "k" handler = "cd %s; %s" }`, dir, script))
+			s.eventually("the job has begun", exists("begun"))
+			if script != job {
+				s.eventually("the handler has returned", func() bool { return strings.Contains(s.log.String(), "watch handler finished") })
+			}
+			s.reloads()
+			if err := os.WriteFile(filepath.Join(dir, "proceed"), nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			s.eventually("the job has finished", exists("finished"))
+		})
+	}
 }

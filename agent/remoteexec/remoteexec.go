@@ -83,6 +83,7 @@ type Runner struct {
 	slots   chan struct{}
 	queue   chan struct{}
 	running sync.WaitGroup
+	drainer subprocess.Drainer
 }
 
 // New makes a Runner for a node.
@@ -112,8 +113,11 @@ func (r *Runner) Start(ctx context.Context, c Call) {
 	})
 }
 
-// Wait returns when no job runs any more.
-func (r *Runner) Wait() { r.running.Wait() }
+// Wait returns when no job runs any more, and closes the output of processes that jobs left behind.
+func (r *Runner) Wait() {
+	r.running.Wait()
+	r.drainer.Close()
+}
 
 func (r *Runner) run(ctx context.Context, c Call) error {
 	base := c.Prefix + "/" + c.Session + "/"
@@ -170,7 +174,7 @@ func (r *Runner) carryOut(ctx context.Context, job Job, report *report) (int, er
 		}
 	})
 	sending.Go(func() { r.watch(alive, report.session, cancel) })
-	code, err := subprocess.Run(alive, subprocess.Command{Args: args, Output: out})
+	code, err := subprocess.Run(alive, subprocess.Command{Args: args, Output: out, Drainer: &r.drainer})
 	if err != nil {
 		fmt.Fprintf(out, "%s\n", err)
 		code = failed

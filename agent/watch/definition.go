@@ -232,9 +232,7 @@ func (p *reader) header() http.Header {
 	for name := range table {
 		var values []string
 		lists.texts(name, &values)
-		for _, v := range values {
-			out.Add(name, v)
-		}
+		out[name] = values
 	}
 	if lists.err != nil {
 		p.refuse("header: %w", lists.err)
