@@ -53,7 +53,7 @@ func (t *task) chase(target string, qtype uint16) *reply {
 // external fills the reply from the recursors.
 func (t *task) external() {
 	t.reply.volatile = true
-	m := t.recurse(t.recursorCtx, t.settings, new(dns.Msg).SetQuestion(t.owner, t.qtype), false)
+	m := t.recurseInFull(t.recursorCtx, t.settings, new(dns.Msg).SetQuestion(t.owner, t.qtype))
 	if m == nil {
 		return
 	}

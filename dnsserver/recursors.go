@@ -18,6 +18,11 @@ func (s *Server) forward(ctx context.Context, settings *Settings, m *dns.Msg, q 
 	if r == nil {
 		r = new(dns.Msg).SetRcode(m, dns.RcodeServerFailure)
 	}
+	if len(r.Answer)+len(r.Ns)+len(r.Extra) == 0 && (r.Truncated || r.Rcode != dns.RcodeSuccess) {
+		if opt := new(reply).opt(q); opt != nil { // without it, the client concludes that this server lacks EDNS
+			r.Extra = []dns.RR{opt}
+		}
+	}
 	r.Id = m.Id
 	r.RecursionAvailable = true
 	r.Compress = !settings.DisableCompression
@@ -62,6 +67,15 @@ func (s *Server) recurse(ctx context.Context, settings *Settings, m *dns.Msg, tc
 	return nil
 }
 
+// recurseInFull is recurse for the server's own lookups, which have no client to repeat a truncated query over TCP.
+func (s *Server) recurseInFull(ctx context.Context, settings *Settings, m *dns.Msg) *dns.Msg {
+	r := s.recurse(ctx, settings, m, false)
+	if r != nil && r.Truncated && len(r.Answer) == 0 {
+		return s.recurse(ctx, settings, m, true)
+	}
+	return r
+}
+
 // exchange asks one recursor. It blocks until that answers, the client's timeout is over or ctx is done.
 func exchange(ctx context.Context, client *dns.Client, m *dns.Msg, server string) (*dns.Msg, error) {
 	conn, err := client.DialContext(ctx, server)
@@ -71,10 +85,22 @@ func exchange(ctx context.Context, client *dns.Client, m *dns.Msg, server string
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	r, _, err := client.ExchangeWithConnContext(ctx, m, conn)
+	if r != nil && r.Response && r.Id == m.Id && headerOnly(r, err) {
+		return &dns.Msg{MsgHdr: r.MsgHdr, Question: m.Question}, nil
+	}
 	if err == nil && !answers(r, m) {
 		err = errOtherQuestion
 	}
 	return r, err
+}
+
+// headerOnly reports whether a response is usable for its header alone: it is truncated and its question is missing or its
+// body does not parse, or it is an error code without a body. parseErr is the error of reading it.
+func headerOnly(r *dns.Msg, parseErr error) bool {
+	if r.Truncated {
+		return parseErr != nil || len(r.Question) == 0
+	}
+	return parseErr == nil && r.Rcode != dns.RcodeSuccess && len(r.Question)+len(r.Answer)+len(r.Ns)+len(r.Extra) == 0
 }
 
 var errOtherQuestion = errors.New("recursor response does not match the query")
