@@ -6,19 +6,16 @@ import (
 	"context"
 	"io"
 	"os"
-	"os/signal"
 	"path/filepath"
-	"syscall"
 
 	"lictor/cmd/lictor/cli"
+	"lictor/internal/sys/signals"
 	"lictor/internal/sys/winservice"
 )
 
 func main() {
-	signals := make(chan os.Signal, 8)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
-	os.Exit(winservice.Run(signals, func(stdout, stderr io.Writer) int {
-		c := &cli.Console{Name: filepath.Base(os.Args[0]), In: os.Stdin, Out: stdout, Err: stderr, Getenv: os.Getenv, Signals: signals}
+	os.Exit(winservice.Run(signals.Received(), func(stdout, stderr io.Writer) int {
+		c := &cli.Console{Name: filepath.Base(os.Args[0]), In: os.Stdin, Out: stdout, Err: stderr, Getenv: os.Getenv, Signals: signals.Received()}
 		return run(context.Background(), c, os.Args[1:])
 	}))
 }
