@@ -43,6 +43,11 @@ func ReadServiceIDs(paths []string) (services []*catalog.ServiceDefinition, warn
 }
 
 func readServices(paths []string, check func(*report, *Checks)) ([]*catalog.ServiceDefinition, []string, error) {
+	for _, path := range paths { // the agent skips such a file, but a command must not succeed without doing its job
+		if info, err := stat(path); err == nil && !info.IsDir() && formatOf(path) == "" {
+			return nil, nil, fmt.Errorf("cannot read services from %s: the name must end in .hcl or .json", path)
+		}
+	}
 	l, d := &Loaded{Config: Default()}, newDecoder()
 	l.read(d, Options{Paths: paths})
 	if len(d.problems) > 0 {
@@ -52,6 +57,9 @@ func readServices(paths []string, check func(*report, *Checks)) ([]*catalog.Serv
 	check(r, c)
 	if len(r.problems) > 0 {
 		return nil, nil, Invalid{r.problems}
+	}
+	if len(c.Services) == 0 {
+		r.warnings = append(r.warnings, "the given files define no service")
 	}
 	return c.Services, r.warnings, nil
 }
