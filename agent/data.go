@@ -115,11 +115,14 @@ func (d *dataDirectory) nodeID() (string, error) {
 	id := d.Cfg.Node.ID
 	if id == "" {
 		text, err := textfile.Read(path)
-		if err == nil {
-			return validID(path, strings.ToLower(strings.TrimSpace(string(text))))
-		}
-		if !errors.Is(err, os.ErrNotExist) {
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return "", fmt.Errorf("read node ID: %w", err)
+		}
+		if stored := strings.Trim(string(text), "\x00 \t\r\n"); stored != "" { // a power loss can leave NUL bytes
+			return validID(path, strings.ToLower(stored))
+		}
+		if err == nil {
+			d.Log.Warn("node ID file is empty; generating a new ID. To keep the identity of a server that has Raft data, set node_id to its old ID", "file", path)
 		}
 		id = d.firstID()
 	}
@@ -164,11 +167,12 @@ func (d *dataDirectory) writePID() error {
 	if path == "" {
 		return nil
 	}
-	if err := atomicfile.Replace(path, []byte(strconv.Itoa(os.Getpid())), 0o644); err != nil {
+	if err := atomicfile.ReplaceOrOverwrite(path, []byte(strconv.Itoa(os.Getpid())), 0o644); err != nil {
 		return fmt.Errorf("pid_file: %w", err)
 	}
 	d.Cleanups.Add(func() error {
-		if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+		// In a directory that the agent cannot write, an empty file is the next best thing to none.
+		if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) && os.Truncate(path, 0) != nil {
 			return fmt.Errorf("pid_file: %w", err)
 		}
 		return nil

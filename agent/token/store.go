@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"maps"
 	"os"
@@ -59,14 +60,8 @@ func Open(c *config.Config, dir string, keyring *atrest.Ring, log *slog.Logger) 
 	s := &Store{atRest: keyring, log: log}
 	if dir != "" && c.ACL.Persistence {
 		s.path = filepath.Join(dir, "acl-tokens.json")
-		text, err := s.atRest.ReadFile(s.path)
-		if err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := s.load(); err != nil {
 			return nil, fmt.Errorf("read persisted agent tokens: %w", err)
-		}
-		if len(text) > 0 {
-			if err := json.Unmarshal(text, &s.fromAPI); err != nil {
-				return nil, fmt.Errorf("invalid token file %s: %w; remove it and set the tokens again", s.path, err)
-			}
 		}
 	}
 	if value, ok := s.fromAPI[legacyRecovery]; ok {
@@ -75,6 +70,27 @@ func Open(c *config.Config, dir string, keyring *atrest.Ring, log *slog.Logger) 
 	}
 	s.Configure(&c.ACL.Tokens)
 	return s, nil
+}
+
+// load reads the token file. A corrupt file, as a power loss can leave it, is ignored until the next Set replaces it. A file
+// that is unreadable or needs a missing encryption key is an error, because its tokens can still be recovered.
+func (s *Store) load() error {
+	text, err := s.atRest.ReadFile(s.path)
+	var unreadable *fs.PathError
+	var missing *atrest.MissingKey
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		return nil
+	case errors.As(err, &unreadable), errors.As(err, &missing):
+		return err
+	case err == nil && len(text) > 0:
+		err = json.Unmarshal(text, &s.fromAPI)
+	}
+	if err != nil {
+		s.fromAPI = nil
+		s.log.Warn("ignoring corrupt token file; set the tokens again with lictor acl set-agent-token", "file", s.path, "error", err)
+	}
+	return nil
 }
 
 // Configure sets the configured tokens at startup and on reload. They apply where the API has set no token or an empty one.

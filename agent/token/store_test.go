@@ -3,6 +3,7 @@ package token
 import (
 	"bytes"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -38,5 +39,28 @@ func TestConfiguredTokenBehindOneOfTheAPI(t *testing.T) {
 	s.Configure(&config.Tokens{Agent: "newer"})
 	if got := s.Get(Agent); got != "newer" {
 		t.Errorf("%q is in use, though none is set over the API any more", got)
+	}
+}
+
+func TestCorruptFileIsIgnored(t *testing.T) {
+	for _, content := range []string{strings.Repeat("\x00", 64), `{"agent":"half`, `{"agent":"x","default":1}`} {
+		dir, c := t.TempDir(), config.Default()
+		c.ACL.Persistence, c.ACL.Tokens.Agent = true, "configured"
+		if err := os.WriteFile(filepath.Join(dir, "acl-tokens.json"), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var text bytes.Buffer
+		for _, want := range []string{"configured", "posted"} {
+			s, err := Open(c, dir, &atrest.Ring{}, slog.New(slog.NewTextHandler(&text, nil)))
+			if err != nil {
+				t.Fatalf("%q: %v", content, err)
+			}
+			if got := s.Get(Agent); got != want || strings.Count(text.String(), "corrupt token file") != 1 {
+				t.Errorf("%q: token %q, want %q; log: %s", content, got, want, &text)
+			}
+			if err := s.Set(Agent, "posted"); err != nil {
+				t.Fatal(err)
+			}
+		}
 	}
 }

@@ -7,8 +7,10 @@ package atomicfile
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 )
 
 // Temporary ends the names of files that Replace has not given their own yet. A process that is killed leaves one beside the
@@ -38,4 +40,20 @@ func Replace(path string, content []byte, mode os.FileMode) error {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
 	return SyncDir(dir)
+}
+
+// ReplaceOrOverwrite is Replace for a path that an operator has chosen. If the file is writable but cannot be replaced,
+// because its directory is read-only or it is a mount point, it is overwritten in place: not atomically, and with the owner
+// and mode that it has.
+func ReplaceOrOverwrite(path string, content []byte, mode os.FileMode) error {
+	err := Replace(path, content, mode)
+	if !errors.Is(err, fs.ErrPermission) && !errors.Is(err, syscall.EROFS) && !errors.Is(err, syscall.EBUSY) {
+		return err
+	}
+	f, openErr := os.OpenFile(path, os.O_WRONLY|os.O_TRUNC, 0)
+	if openErr != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	return errors.Join(err, f.Close())
 }

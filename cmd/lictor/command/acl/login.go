@@ -81,7 +81,7 @@ func (f *loginFlags) saveToken(ctx context.Context, cn *cli.Connection, cl *clie
 	if err := cli.Send(ctx, cl, http.MethodPost, path, proof, &made); err != nil {
 		return cli.Failf("Error logging in: %w", err)
 	}
-	if err := atomicfile.Replace(f.sink, []byte(made.SecretID), 0o600); err != nil {
+	if err := atomicfile.ReplaceOrOverwrite(f.sink, []byte(made.SecretID), 0o600); err != nil {
 		return errors.Join(cli.Failf("Error writing token to file sink: %w", err), logout(ctx, cn, made.SecretID))
 	}
 	return nil
