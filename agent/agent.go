@@ -264,6 +264,7 @@ func (a *Agent) openLocal() error {
 
 // startLocal starts anti-entropy sync.
 func (a *Agent) startLocal() error {
+	declareSyncMetric(a.local, a.Metrics)
 	a.local.Start()
 	a.Cleanups.Add(func() error { a.local.Stop(); return nil })
 	return nil

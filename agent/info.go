@@ -17,6 +17,7 @@ import (
 	"lictor/agent/leafcert"
 	"lictor/agent/server"
 	"lictor/agent/token"
+	"lictor/catalog"
 	"lictor/gossip"
 	"lictor/httpapi"
 	"lictor/internal/logging"
@@ -68,20 +69,21 @@ func (p process) Self(context.Context) (any, error) {
 // stats returns the statistics for `lictor info`.
 func (p process) stats() map[string]map[string]string {
 	services, checks := p.local.Services(), p.local.Checks()
-	ttls := 0
+	byType := map[string]int{}
 	for _, c := range checks {
-		if c.Type == "ttl" {
-			ttls++
-		}
+		byType[c.Type]++
 	}
 	count := func(n int) string { return strconv.Itoa(n) }
 	out := map[string]map[string]string{
-		"agent": {"check_monitors": "0", "check_ttls": count(ttls), "checks": count(len(checks)), "services": count(len(services))},
+		"agent": {"check_monitors": count(byType[catalog.TypeScript]), "check_ttls": count(byType[catalog.TypeTTL]), "checks": count(len(checks)), "services": count(len(services))},
 		"build": {"revision": p.Build.Revision, "version": p.Build.Version, "version_metadata": "", "prerelease": "", "lictor": p.Build.Own},
 		"runtime": {"arch": runtime.GOARCH, "os": runtime.GOOS, "version": runtime.Version(), "cpu_count": count(runtime.NumCPU()),
 			"goroutines": count(runtime.NumGoroutine()), "max_procs": count(runtime.GOMAXPROCS(0))},
 		"serf_lan": p.pools.lan.Stats(),
 		"consul":   {"acl": "disabled", "server": strconv.FormatBool(p.server != nil)},
+	}
+	if n, example := p.local.SyncFailures(); n > 0 {
+		out["agent"]["sync_failures"], out["agent"]["sync_error"] = count(n), example.Error()
 	}
 	if p.Cfg.ACL.Enabled {
 		out["consul"]["acl"] = "enabled"

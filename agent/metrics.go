@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"lictor/agent/config"
+	"lictor/agent/local"
 	"lictor/internal/telemetry"
 )
 
@@ -44,4 +45,12 @@ func declaredLabels(name string) []telemetry.Label {
 		return nil
 	}
 	return []telemetry.Label{{Name: "network", Value: "lan"}}
+}
+
+// declareSyncMetric exports the number of local services and checks that anti-entropy has failed to sync.
+func declareSyncMetric(state *local.State, metrics *telemetry.Registry) {
+	metrics.GaugeFunc("agent.sync.failures", func() float64 {
+		n, _ := state.SyncFailures()
+		return float64(n)
+	})
 }

@@ -36,36 +36,39 @@ func (a *Agent) renew() error {
 	for _, key := range config.Diff(a.Cfg, fresh) {
 		a.Log.Warn("configuration change requires a restart", "key", key)
 	}
-	keys, err := a.keyRotator().newKeys(fresh)
-	if err != nil {
-		return err
-	}
-	before := a.transport.protection()
-	if err := a.transport.certs.Load(certsConfig(fresh)); err != nil { // first, because it is the most likely step to fail
-		return fmt.Errorf("certificates: %w", err)
-	}
-	a.protect(before)
-	if err := a.audit.sinks.Reload(auditSinks(fresh)); err != nil { // before there are requests to audit
-		return err
-	}
-	a.Keyring.Use(keys)
-	a.transport.reviewCerts()
-	if err := a.local.Reload(definitionsOf(fresh), localSettings(fresh)); err != nil {
-		if undone := a.audit.sinks.Reload(auditSinks(a.Current.Load())); undone != nil {
-			a.Log.Error("failed to restore the previous audit sinks", "error", undone)
-		}
-		return fmt.Errorf("reload services and checks: %w", err)
-	}
-	current := a.Cfg.Reloaded(fresh)
-	a.Current.Store(current)
-	a.described.Store(&current.Node)
-	a.local.Describe(a.node())
-	a.Tokens.Configure(&fresh.ACL.Tokens)
-	a.dns.Reload(dnsSettings(a.audit, fresh))
 	level, err := logging.ParseLevel(fresh.Log.Level)
 	if err != nil {
 		return fmt.Errorf("log_level: %w", err)
 	}
+	if err := a.local.ValidateReload(definitionsOf(fresh)); err != nil {
+		return fmt.Errorf("reload services and checks: %w", err)
+	}
+	keys, err := a.keyRotator().newKeys(fresh)
+	if err != nil {
+		return err
+	}
+	if err := a.audit.sinks.Reload(auditSinks(fresh)); err != nil { // before there are requests to audit
+		return err
+	}
+	before := a.transport.protection()
+	if err := a.transport.certs.Load(certsConfig(fresh)); err != nil {
+		a.restoreAuditSinks()
+		return fmt.Errorf("certificates: %w", err)
+	}
+	a.protect(before)
+	a.Keyring.Use(keys)
+	a.transport.reviewCerts()
+	a.Tokens.Configure(&fresh.ACL.Tokens) // before the services, which may need the new tokens
+	if err := a.local.Reload(definitionsOf(fresh), localSettings(fresh)); err != nil {
+		a.restoreAuditSinks()
+		return fmt.Errorf("reload services and checks: %w", err)
+	}
+	a.local.ServersChanged() // retries what the old tokens could not sync
+	current := a.Cfg.Reloaded(fresh)
+	a.Current.Store(current)
+	a.described.Store(&current.Node)
+	a.local.Describe(a.node())
+	a.dns.Reload(dnsSettings(a.audit, fresh))
 	a.logs.SetLevel(level)
 	a.http.Reload(httpRules(a.audit, fresh))
 	a.conns.SetLimit(fresh.Limits.HTTPMaxConns)
@@ -81,4 +84,11 @@ func (a *Agent) renew() error {
 	}
 	a.Log.Info("configuration reloaded")
 	return nil
+}
+
+// restoreAuditSinks returns to the audit sinks of the current configuration after a failed reload.
+func (a *Agent) restoreAuditSinks() {
+	if err := a.audit.sinks.Reload(auditSinks(a.Current.Load())); err != nil {
+		a.Log.Error("failed to restore the previous audit sinks", "error", err)
+	}
 }

@@ -57,6 +57,13 @@ groups:
         annotations:
           summary: "Over 5% of RPCs from {{ $labels.instance }} fail"
           description: Check the agent log and its connections to the servers.
+      - alert: LictorSyncFailing
+        expr: consul_agent_sync_failures{job="lictor"} > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot sync services or checks to the catalog"
+          description: Failed services may still be reported as healthy. Run lictor troubleshoot service NAME on that node.
       - alert: LictorRateLimited
         expr: sum by (dc, job, instance) (rate(consul_rpc_rate_limit_exceeded{job="lictor"}[5m])) > 0
         for: 10m

@@ -121,6 +121,20 @@ tests:
             exp_annotations:
               summary: Over 5% of RPCs from a fail
               description: Check the agent log and its connections to the servers.
+  - name: SyncFailing
+    interval: 1m
+    input_series:
+      - {series: 'consul_agent_sync_failures{job="lictor", dc="bad", instance="a"}', values: 1x60}
+      - {series: 'consul_agent_sync_failures{job="lictor", dc="good", instance="a"}', values: 0x60}
+    alert_rule_test:
+      - {alertname: LictorSyncFailing, eval_time: 1m}
+      - alertname: LictorSyncFailing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, dc: bad, job: lictor, instance: a}
+            exp_annotations:
+              summary: a cannot sync services or checks to the catalog
+              description: Failed services may still be reported as healthy. Run lictor troubleshoot service NAME on that node.
   - name: RateLimited
     interval: 1m
     input_series:

@@ -62,6 +62,10 @@ type agentSelf struct {
 		DNSOnlyPassing  bool
 	}
 	Stats struct {
+		Agent struct {
+			SyncFailures string `json:"sync_failures"`
+			SyncError    string `json:"sync_error"`
+		}
 		Consul struct {
 			NoLeader string `json:"no_leader"`
 			Server   string

@@ -56,6 +56,9 @@ func (d *diagnosis) check(ctx context.Context, id string) error {
 			d.report(finding{fmt.Sprintf("the agent reports %s for %s, but the catalog reports %s", o.Status, o.title(), c.Status), "If this persists, check the agent log for anti-entropy errors: lictor monitor"})
 		}
 	}
+	if _, local := own[id]; local {
+		d.syncFailures(self)
+	}
 	if len(matching) == 0 {
 		do := "lictor troubleshoot service NAME shows the checks of a service."
 		if near := similar(id, known); near != "" {

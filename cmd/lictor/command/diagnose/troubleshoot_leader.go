@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/client"
@@ -23,28 +25,66 @@ func (d *diagnosis) leader(ctx context.Context, _ string) error {
 	}
 	d.ok("the agent on node %s is reachable", self.Config.NodeName)
 	if d.datacenter != "" {
-		return d.remoteLeader(ctx)
+		d.remoteLeader(ctx, self)
+		return nil
+	}
+	if leader := d.knownLeader(ctx); leader != "" {
+		if d.probeLeader(ctx, self, leader) {
+			d.autopilot(ctx)
+			return nil
+		}
+		if d.knownLeader(ctx) != "" {
+			return nil
+		}
+		if now, err := d.self(ctx); err == nil { // the agent may have learned more during the probe
+			self = now
+		}
 	}
 	var members []client.Member
 	if err := d.client.Get(ctx, "/v1/agent/members", nil, &members); err != nil {
-		return cli.Failf("Error retrieving members: %w", err)
+		d.report(finding{fmt.Sprintf("no leader, and the members cannot be listed: %s", err), "Query a server: lictor troubleshoot leader -http-addr=ADDRESS"})
+		return nil
 	}
-	servers := serversOf(members)
-	var leader string
-	// An error means that no leader is known.
-	_ = d.client.Get(ctx, "/v1/status/leader", url.Values{"stale": {""}}, &leader)
-	if leader != "" {
-		d.ok("the server at %s is the leader", leader)
-		return d.autopilot(ctx)
-	}
-	if !d.noServers(self, servers) {
+	if servers := serversOf(members); !d.noServers(self, servers) {
 		d.noQuorum(self, servers)
 	}
 	return nil
 }
 
+// knownLeader returns the address of the last known leader, which may be down, or "".
+func (d *diagnosis) knownLeader(ctx context.Context) string {
+	var leader string
+	// An error means that no leader is known.
+	_ = d.client.Get(ctx, "/v1/status/leader", url.Values{"stale": {""}}, &leader)
+	return leader
+}
+
+// leaderProbeTimeout is longer than the default rpc_hold_timeout, so that the agent can say why the probe failed.
+const leaderProbeTimeout = 15 * time.Second
+
+// probeLeader verifies the last known leader with a consistent read, which needs a leader and a quorum. It prints the
+// outcome and reports whether the read succeeded.
+func (d *diagnosis) probeLeader(ctx context.Context, self agentSelf, leader string) bool {
+	probeCtx, cancel := context.WithTimeout(ctx, leaderProbeTimeout)
+	defer cancel()
+	var node json.RawMessage // ACLs filter this result rather than deny it
+	err := d.client.Get(probeCtx, "/v1/catalog/node/"+self.Config.NodeName, url.Values{"consistent": {""}}, &node)
+	var status *client.Status
+	switch {
+	case err == nil:
+		d.ok("the server at %s is the leader", cmp.Or(d.knownLeader(ctx), leader)) // the read may have waited for an election
+	case errors.As(err, &status) && status.Code < http.StatusInternalServerError:
+		d.report(finding{fmt.Sprintf("cannot verify that the server at %s is the leader: %s", leader, err),
+			"Use a token that the servers accept, which the recovery token is not, and omit -stale."})
+	default:
+		d.report(finding{fmt.Sprintf("no leader: the last known leader at %s does not serve a consistent read: %s", leader, err),
+			"Check its process and its RPC port (default 8300). If a quorum of servers is running, they elect a new leader within seconds: run this command again."})
+	}
+	return err == nil
+}
+
 // remoteLeader diagnoses a remote datacenter, using only its servers' responses.
-func (d *diagnosis) remoteLeader(ctx context.Context) error {
+func (d *diagnosis) remoteLeader(ctx context.Context, self agentSelf) {
 	var leader string
 	err := d.client.Get(ctx, "/v1/status/leader", nil, &leader)
 	switch {
@@ -53,11 +93,9 @@ func (d *diagnosis) remoteLeader(ctx context.Context) error {
 			"Check the status of its servers from a server in this datacenter: lictor members -wan -http-addr=ADDRESS"})
 	case leader == "":
 		d.report(finding{fmt.Sprintf("datacenter %s has no leader", d.datacenter), "Query one of its servers: lictor troubleshoot leader -http-addr=ADDRESS"})
-	default:
-		d.ok("the server at %s is the leader", leader)
-		return d.autopilot(ctx)
+	case d.probeLeader(ctx, self, leader):
+		d.autopilot(ctx)
 	}
-	return nil
 }
 
 func serversOf(members []client.Member) []client.Member {
@@ -135,7 +173,7 @@ func formatMembers(members []client.Member) string {
 }
 
 // autopilot reports unhealthy servers in a cluster that has a leader.
-func (d *diagnosis) autopilot(ctx context.Context) error {
+func (d *diagnosis) autopilot(ctx context.Context) {
 	var health struct {
 		Healthy          bool
 		FailureTolerance int
@@ -155,7 +193,9 @@ func (d *diagnosis) autopilot(ctx context.Context) error {
 		err = json.Unmarshal([]byte(status.Text), &health)
 	}
 	if err != nil {
-		return cli.Failf("Error querying autopilot: %w", err)
+		d.report(finding{fmt.Sprintf("cannot read the health of the servers: %s", err),
+			"With ACLs, the token needs operator:read. Otherwise the leader may just have failed: run this command again."})
+		return
 	}
 	voters := 0
 	for _, s := range health.Servers {
@@ -178,7 +218,6 @@ func (d *diagnosis) autopilot(ctx context.Context) error {
 	default:
 		d.ok("failure tolerance is %d", health.FailureTolerance)
 	}
-	return nil
 }
 
 // NewTroubleshootLeader implements "lictor troubleshoot leader".

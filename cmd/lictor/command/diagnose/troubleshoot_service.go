@@ -37,19 +37,29 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 	var instances []serviceInstance
 	if err := d.client.Get(ctx, "/v1/health/service/"+name, nil, &instances); err != nil {
 		d.catalogFailed(err)
+		d.syncFailures(self)
 		return nil
-	}
-	if len(instances) == 0 {
-		return d.unregistered(ctx, name)
 	}
 	own, err := d.checks(ctx)
 	if err != nil {
 		return err
 	}
+	registered, err := d.compareWithAgent(ctx, self, name, instances)
+	if err != nil {
+		return err
+	}
+	d.compareChecks(self, instances, own)
+	d.syncFailures(self)
+	if len(instances) == 0 {
+		if registered {
+			return nil
+		}
+		return d.unregistered(ctx, name)
+	}
 	served := 0
 	for _, i := range instances {
 		for n, c := range i.Checks {
-			if o, ok := own[c.CheckID]; ok && i.Node.Node == self.Config.NodeName {
+			if o, ok := own[c.CheckID]; ok && i.Node.Node == self.Config.NodeName && o.Status == c.Status {
 				i.Checks[n].Output = o.Output // The catalog's output may be stale.
 			}
 		}
@@ -68,19 +78,9 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 
 // unregistered explains why a service is not in the catalog.
 func (d *diagnosis) unregistered(ctx context.Context, name string) error {
-	var own map[string]struct{ Service string }
 	where := "this datacenter"
 	if d.datacenter != "" {
 		where = "datacenter " + d.datacenter
-	} else if err := d.client.Get(ctx, "/v1/agent/services", nil, &own); err != nil {
-		return cli.Failf("Error querying the agent's services: %w", err)
-	}
-	for id, s := range own {
-		if s.Service == name {
-			d.report(finding{fmt.Sprintf("service %s (%s) is registered on this agent but missing from the catalog", name, id),
-				"The agent syncs it when a leader is available. If this persists, check the agent log for anti-entropy errors: lictor monitor"})
-			return nil
-		}
 	}
 	var services map[string][]string
 	if err := d.client.Get(ctx, "/v1/catalog/services", nil, &services); err != nil {

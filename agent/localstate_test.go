@@ -1,0 +1,83 @@
+package agent
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestConfigFileTokenRotation(t *testing.T) {
+	const (
+		accessor = "22222222-aaaa-4bbb-8ccc-000000000001"
+		old      = "11111111-aaaa-4bbb-8ccc-000000000001"
+		rotated  = "11111111-aaaa-4bbb-8ccc-000000000002"
+		shop     = `service { name = "shop" check { id = "shop-ttl" ttl = "1h" } }`
+	)
+	acls := func(token string) string {
+		return fmt.Sprintf(`acl { enabled = true default_policy = "deny"
+			tokens { initial_management = %q default = %[1]q config_file_service_registration = %q } }`, management, token)
+	}
+	for name, rotate := range map[string]func(*subject){
+		"reload": func(s *subject) { s.reloads(acls(rotated), shop) },
+		"API": func(s *subject) {
+			s.put("/v1/agent/token/config_file_service_registration", `{"Token": "`+rotated+`"}`)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := start(t, t.TempDir(), acls(old))
+			s.put("/v1/acl/token", fmt.Sprintf(`{"AccessorID": %q, "SecretID": %q, "ServiceIdentities": [{"ServiceName": "shop"}]}`, accessor, old))
+			s.put("/v1/acl/token", fmt.Sprintf(`{"SecretID": %q, "ServiceIdentities": [{"ServiceName": "shop"}]}`, rotated))
+			has := func(path, text string) {
+				t.Helper()
+				s.eventually(path+" has "+text, func() bool { return strings.Contains(s.get(path), text) })
+			}
+			s.reloads(acls(old), shop)
+			s.put("/v1/agent/check/pass/shop-ttl", "")
+			has("/v1/health/checks/shop", `"Status":"passing"`)
+
+			s.ask("DELETE", "/v1/acl/token/"+accessor, "")
+			s.put("/v1/agent/check/fail/shop-ttl", "")
+			has("/v1/agent/metrics?format=prometheus", "\nconsul_agent_sync_failures 1\n")
+			has("/v1/agent/self", `"sync_error":"check \"shop-ttl\": ACL not found`)
+
+			rotate(s)
+			has("/v1/health/checks/shop", `"Status":"critical"`)
+			has("/v1/agent/metrics?format=prometheus", "\nconsul_agent_sync_failures 0\n")
+		})
+	}
+}
+
+func TestFailedReloadKeepsServicesAndTokens(t *testing.T) {
+	const queue = `check { name = "queue" service_id = "shop" ttl = "1m" }`
+	s := start(t, t.TempDir(), `service { name = "shop" }`, queue)
+	s.configure(`service { name = "store" } acl { tokens { agent = "new" } }`, queue)
+	if err := s.Reload(); err == nil {
+		t.Error("a check without its service was accepted")
+	}
+	if got := s.fields(s.get("/v1/agent/services")); len(got) != 1 || got["shop"] == nil || s.Tokens.Agent() != "" {
+		t.Errorf("services %v, agent token %q", got, s.Tokens.Agent())
+	}
+}
+
+func TestCheckStatistics(t *testing.T) {
+	s := start(t, t.TempDir(), `enable_local_script_checks = true
+		checks = [{ name = "a", args = ["true"], interval = "1h" }, { name = "b", args = ["true"], interval = "1h" }, { name = "c", ttl = "1h" }]`)
+	if got := (process{s.Agent}).stats()["agent"]; got["check_monitors"] != "2" || got["check_ttls"] != "1" || got["checks"] != "3" {
+		t.Errorf("statistics: %v", got)
+	}
+}
+
+func TestEmptyNodeIDFile(t *testing.T) {
+	for _, content := range []string{"", "\n", strings.Repeat("\x00", 36)} {
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, "node-id"), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		s := start(t, dir)
+		if got := read(t, dir, "node-id"); len(got) != 36 || got != s.NodeID || !strings.Contains(s.log.String(), "node ID file is empty") {
+			t.Errorf("%q: the file holds %q, and the agent has the ID %q", content, got, s.NodeID)
+		}
+	}
+}

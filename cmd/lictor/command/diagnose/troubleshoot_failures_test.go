@@ -1,0 +1,70 @@
+package diagnose
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/cmd/lictor/client"
+)
+
+// diagnoseAgent runs a diagnosis against an agent with fixed responses. Other paths fail for lack of a leader.
+func diagnoseAgent(t *testing.T, look func(*diagnosis, context.Context, string) error, responses map[string]string) string {
+	t.Helper()
+	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if body, ok := responses[r.URL.Path]; ok {
+			io.WriteString(w, body)
+		} else {
+			http.Error(w, "No cluster leader", http.StatusInternalServerError)
+		}
+	}))
+	defer agent.Close()
+	cl, err := client.New(client.Config{Address: agent.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out bytes.Buffer
+	d := &diagnosis{console: &cli.Console{Out: &out, Err: &out}, client: cl}
+	if err := look(d, t.Context(), "shop"); err != nil || d.result() == nil {
+		t.Errorf("want findings and no error, got error %v and:\n%s", err, &out)
+	}
+	return out.String()
+}
+
+func TestLeaderIsProbed(t *testing.T) {
+	responses := map[string]string{"/v1/agent/self": `{"Config": {"NodeName": "n1"}}`, "/v1/status/leader": `"10.0.0.1:8300"`}
+	got := diagnoseAgent(t, (*diagnosis).leader, responses)
+	if strings.Contains(got, "is the leader") || !strings.Contains(got, "FOUND  no leader: the last known leader at 10.0.0.1:8300") {
+		t.Errorf("with a dead leader:\n%s", got)
+	}
+	responses["/v1/catalog/node/n1"] = "null"
+	got = diagnoseAgent(t, (*diagnosis).leader, responses)
+	if !strings.Contains(got, "is the leader") || !strings.Contains(got, "FOUND  cannot read the health of the servers") {
+		t.Errorf("with a leader that fails after the probe:\n%s", got)
+	}
+}
+
+func TestServiceReportsSyncFailures(t *testing.T) {
+	got := diagnoseAgent(t, (*diagnosis).service, map[string]string{
+		"/v1/agent/self":     `{"Config": {"NodeName": "n1"}, "Stats": {"agent": {"sync_failures": "3", "sync_error": "ACL not found"}}}`,
+		"/v1/agent/services": `{"shop": {"Service": "shop"}, "shop-2": {"Service": "shop"}}`,
+		"/v1/agent/checks": `{"http": {"Node": "n1", "CheckID": "http", "ServiceID": "shop", "Status": "critical"},
+			"disk": {"Node": "n1", "CheckID": "disk", "Status": "warning"}, "other": {"CheckID": "other", "ServiceID": "cart"}}`,
+		"/v1/health/service/shop": `[{"Node": {"Node": "n1"}, "Service": {"ID": "shop"}, "Checks": [{"CheckID": "http", "Status": "passing"}]}]`,
+	})
+	for _, want := range []string{
+		"FOUND  service shop (shop-2) is registered on this agent but missing from the catalog",
+		"FOUND  the agent reports critical for check http of node n1, but the catalog reports passing",
+		"FOUND  the agent reports warning for check disk of node n1, but the catalog lacks that check",
+		"FOUND  the agent on node n1 failed to sync 3 of its services and checks, so the catalog and DNS may be wrong: ACL not found",
+	} {
+		if !strings.Contains(got, want) || strings.Contains(got, "check other") {
+			t.Errorf("want %q in:\n%s", want, got)
+		}
+	}
+}
