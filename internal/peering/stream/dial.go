@@ -20,8 +20,6 @@ const (
 	maxBackoff    = 8 * time.Second
 	redeemTimeout = 15 * time.Second
 	notifyTimeout = 10 * time.Minute
-	// establishDelay precedes the first stream. Clients written for Consul wait for the ESTABLISHING state.
-	establishDelay = 1500 * time.Millisecond
 )
 
 var (
@@ -69,9 +67,6 @@ func (m *Manager) request(ctx context.Context, p *peering.Peering, h *hello, tim
 // dialLoop maintains a stream for as long as the peering has this secret.
 func (m *Manager) dialLoop(ctx context.Context, p *peering.Peering, secret string) {
 	var backoff time.Duration
-	if p.State == peering.Establishing {
-		backoff = establishDelay
-	}
 	for logged := (time.Time{}); retry.Sleep(ctx, backoff) == nil; {
 		tx := m.read()
 		if p = peering.Find(tx, p.ID); p == nil || peering.SecretsOf(tx, p.ID).StreamSecret != secret {

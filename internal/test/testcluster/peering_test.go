@@ -226,3 +226,33 @@ func TestPeeringTokenWorksOnce(t *testing.T) {
 		}
 	})
 }
+
+// This covers the Go client's TestAPI_Peering_GenerateToken_Read_Establish_Delete, which .ci/api-tests leaves out.
+func TestPeeringLifecycle(t *testing.T) {
+	twoClusters(t, 1, func(a, b *Cluster) {
+		expect := func(c *Cluster, state string) {
+			c.Helper()
+			type shown struct {
+				Name, State string
+				Meta        map[string]string
+			}
+			var one shown
+			var all []shown
+			if json.Unmarshal([]byte(c.Leader().Get("/v1/peering/far")), &one) != nil || json.Unmarshal([]byte(c.Leader().Get("/v1/peerings")), &all) != nil ||
+				one.Name != "far" || one.State != state || one.Meta["foo"] != "bar" || len(all) != 1 || all[0].State != state {
+				c.Errorf("got %+v and the list %+v, want state %s and the Meta", one, all, state)
+			}
+		}
+		var reply struct{ PeeringToken string }
+		if err := json.Unmarshal([]byte(a.atLeader("POST", "/v1/peering/token", `{"PeerName": "far", "Meta": {"foo": "bar"}}`)), &reply); err != nil {
+			a.Fatal(err)
+		}
+		expect(a, peering.Pending)
+		b.atLeader("POST", "/v1/peering/establish", `{"PeerName": "far", "Meta": {"foo": "bar"}, "PeeringToken": "`+reply.PeeringToken+`"}`)
+		a.Sleep(500 * time.Millisecond) // of simulated time: the dialer connects at once
+		expect(a, peering.Active)
+		expect(b, peering.Active)
+		a.atLeader("DELETE", "/v1/peering/far", "")
+		a.Eventually("the peering is gone", func() bool { return a.Leader().Ask("GET", "/v1/peering/far", "").Status == http.StatusNotFound })
+	})
+}
