@@ -28,7 +28,7 @@ const (
 
 // Config configures a Server.
 type Config struct {
-	TLS     *tls.Config // nil for plaintext; otherwise GetConfigForClient must be set
+	TLS     *tls.Config // nil for plaintext; otherwise GetConfigForClient must return a configuration
 	Handoff *Handoff    // optional, TLS only
 
 	KeepaliveInterval, KeepaliveTimeout time.Duration
@@ -61,8 +61,8 @@ func New(c Config) *Server {
 		}),
 	}
 	if c.TLS != nil {
-		secure := credentials.NewTLS(&tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: s.tlsConfig})
-		options = append(options, grpc.Creds(handoffCredentials{secure, c.Handoff}))
+		secure := &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: s.tlsConfig}
+		options = append(options, grpc.Creds(serverCredentials{credentials.NewTLS(secure), secure, c.Handoff}))
 	}
 	s.Server = grpc.NewServer(options...)
 	return s
@@ -80,7 +80,24 @@ func (s *Server) tlsConfig(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	if h := s.config.Handoff; h != nil && slices.Contains(hello.SupportedProtos, h.Protocol) {
 		return h.TLSConfig()
 	}
-	return s.config.TLS.GetConfigForClient(hello)
+	config, err := s.config.TLS.GetConfigForClient(hello)
+	if err != nil {
+		return nil, err
+	}
+	config = config.Clone()
+	config.NextProtos = []string{"h2"}
+	if config.CipherSuites == nil {
+		config.CipherSuites = http2CipherSuites()
+	}
+	return config, nil
+}
+
+// http2CipherSuites lists the TLS 1.2 suites that HTTP/2 permits (RFC 9113, section 9.2.2).
+func http2CipherSuites() []uint16 {
+	return []uint16{
+		tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
+		tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
+	}
 }
 
 // intercept keeps a handler's panic from stopping the agent.

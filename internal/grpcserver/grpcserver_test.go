@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/net/http2"
+
 	"lictor/internal/tlsconfig"
 )
 
@@ -53,5 +55,26 @@ func TestHandoffConnectionsNeverReachGRPC(t *testing.T) {
 	if conn, err := dial("h2"); err == nil {
 		conn.Close()
 		t.Error("a gRPC client got the handoff's certificate")
+	}
+}
+
+func TestTLSWithAndWithoutALPN(t *testing.T) {
+	authority := must(tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{Valid: time.Hour}))
+	pair := must(tlsconfig.Issue(authority, tlsconfig.LeafOptions{Names: []string{"agent.test"}, Valid: time.Hour}))
+	cert, roots := must(tls.X509KeyPair(pair.Cert, pair.Key)), x509.NewCertPool()
+	roots.AppendCertsFromPEM(authority.Cert)
+	s := New(Config{TLS: &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		return &tls.Config{Certificates: []tls.Certificate{cert}}, nil
+	}}})
+	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	go s.Serve(l)
+	defer s.Stop()
+	for want, offered := range map[string][]string{"": nil, "h2": {"h2"}} {
+		conn := must(tls.Dial("tcp", l.Addr().String(), &tls.Config{RootCAs: roots, ServerName: "agent.test", NextProtos: offered}))
+		frame, err := http2.NewFramer(conn, conn).ReadFrame()
+		if _, ok := frame.(*http2.SettingsFrame); !ok || conn.ConnectionState().NegotiatedProtocol != want {
+			t.Errorf("ALPN %q: got %v, %v and protocol %q, want HTTP/2 settings", offered, frame, err, conn.ConnectionState().NegotiatedProtocol)
+		}
+		conn.Close()
 	}
 }

@@ -17,16 +17,24 @@ type Handoff struct {
 	Accept func(net.Conn)
 }
 
-type handoffCredentials struct {
+// serverCredentials replaces gRPC's TLS handshake, which closes a connection without ALPN. A TLS tunnel in front of the port
+// may offer none.
+type serverCredentials struct {
 	credentials.TransportCredentials
+	config  *tls.Config
 	handoff *Handoff // may be nil
 }
 
-func (c handoffCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	conn, info, err := c.TransportCredentials.ServerHandshake(raw)
-	if secure, ok := info.(credentials.TLSInfo); ok && c.handoff != nil && secure.State.NegotiatedProtocol == c.handoff.Protocol {
+func (c serverCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	conn := tls.Server(raw, c.config)
+	if err := conn.Handshake(); err != nil {
+		conn.Close()
+		return nil, nil, err
+	}
+	state := conn.ConnectionState()
+	if c.handoff != nil && state.NegotiatedProtocol == c.handoff.Protocol {
 		c.handoff.Accept(conn)
 		return nil, nil, credentials.ErrConnDispatched
 	}
-	return conn, info, err
+	return conn, credentials.TLSInfo{State: state, CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}, nil
 }
