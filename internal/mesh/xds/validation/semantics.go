@@ -1,0 +1,131 @@
+package validation
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+)
+
+const (
+	maxSocketPath      = 107 // sun_path on Linux, less the terminating zero
+	defaultMinRingSize = 1024
+	defaultMaxRingSize = 8 << 20
+)
+
+// headerMutator is a route, virtual host or weighted cluster.
+type headerMutator interface {
+	GetRequestHeadersToAdd() []*corev3.HeaderValueOption
+	GetRequestHeadersToRemove() []string
+	GetResponseHeadersToAdd() []*corev3.HeaderValueOption
+	GetResponseHeadersToRemove() []string
+}
+
+// checkSemantics applies the checks that Envoy makes beyond the rules of its API. It does not descend into fields.
+func checkSemantics(m proto.Message) error {
+	switch m := m.(type) {
+	case *durationpb.Duration:
+		if m.Seconds < 0 || m.Nanos < 0 {
+			return errors.New("must not be negative")
+		}
+	case *matcherv3.RegexMatcher:
+		return checkRegexp(m.Regex)
+	case *corev3.Pipe:
+		if len(m.Path) > maxSocketPath {
+			return fmt.Errorf("socket path is longer than %d bytes", maxSocketPath)
+		}
+	case *listenerv3.Listener:
+		return requireIP(m.Address)
+	case *clusterv3.Cluster:
+		return checkDiscovery(m)
+	case *clusterv3.Cluster_RingHashLbConfig:
+		if low, high := cmp.Or(m.MinimumRingSize.GetValue(), defaultMinRingSize), cmp.Or(m.MaximumRingSize.GetValue(), defaultMaxRingSize); low > high {
+			return fmt.Errorf("minimum ring size %d exceeds maximum %d", low, high)
+		}
+	case headerMutator:
+		return checkHeaderChanges(m)
+	}
+	return nil
+}
+
+func requireIP(address *corev3.Address) error {
+	if socket := address.GetSocketAddress(); socket != nil && socket.ResolverName == "" {
+		if _, err := netip.ParseAddr(socket.Address); err != nil {
+			return fmt.Errorf("address %q is not an IP address", socket.Address)
+		}
+	}
+	return nil
+}
+
+func checkDiscovery(c *clusterv3.Cluster) error {
+	switch kind := c.GetType(); {
+	case c.GetClusterType() != nil:
+	case kind == clusterv3.Cluster_EDS && c.EdsClusterConfig == nil:
+		return errors.New("type EDS needs eds_cluster_config")
+	case kind == clusterv3.Cluster_ORIGINAL_DST && c.LoadAssignment != nil:
+		return errors.New("type ORIGINAL_DST allows no endpoints")
+	case kind == clusterv3.Cluster_STATIC:
+		for _, locality := range c.LoadAssignment.GetEndpoints() {
+			for _, e := range locality.LbEndpoints {
+				if err := requireIP(e.GetEndpoint().GetAddress()); err != nil {
+					return fmt.Errorf("type STATIC: %w", err)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func checkHeaderChanges(m headerMutator) error {
+	names := slices.Concat(m.GetRequestHeadersToRemove(), m.GetResponseHeadersToRemove())
+	for _, option := range slices.Concat(m.GetRequestHeadersToAdd(), m.GetResponseHeadersToAdd()) {
+		names = append(names, option.GetHeader().GetKey())
+	}
+	for _, name := range names {
+		if strings.HasPrefix(name, ":") || strings.EqualFold(name, "host") {
+			return fmt.Errorf("header %q cannot be modified", name)
+		}
+	}
+	return nil
+}
+
+// checkRegexp accepts the patterns that RE2 compiles. Go has the same syntax, but more names for Unicode classes.
+func checkRegexp(pattern string) error {
+	if _, err := regexp.Compile(pattern); err != nil {
+		return err
+	}
+	for rest := pattern; ; {
+		var escaped bool
+		if _, rest, escaped = strings.Cut(rest, `\`); !escaped {
+			return nil
+		}
+		kind := rest[0] // the pattern compiled, so its escapes are complete
+		switch rest = rest[1:]; kind {
+		case 'Q':
+			_, rest, _ = strings.Cut(rest, `\E`)
+		case 'p', 'P':
+			name := rest[:1]
+			if name == "{" {
+				name, _, _ = strings.Cut(rest[1:], "}")
+			}
+			if !isRE2Class(strings.TrimPrefix(name, "^")) {
+				return fmt.Errorf(`RE2 has no Unicode class %q: use a short category name or a script, such as \p{L} or \p{Greek}`, name)
+			}
+		}
+	}
+}
+
+func isRE2Class(name string) bool {
+	return name == "Any" || unicode.Scripts[name] != nil || unicode.Categories[name] != nil && name != "Cn" && name != "LC"
+}
