@@ -10,6 +10,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/rpc"
 )
 
@@ -143,6 +144,9 @@ func (h agentServiceHandler) register(w http.ResponseWriter, r *http.Request) (a
 	if err := d.Validate(); err != nil {
 		return nil, err
 	}
+	if err := checkProxies(d); err != nil {
+		return nil, err
+	}
 	concerned, err := h.Services.Concerned(d)
 	if err != nil {
 		return nil, err
@@ -153,6 +157,16 @@ func (h agentServiceHandler) register(w http.ResponseWriter, r *http.Request) (a
 		}
 	}
 	return done(w, h.Services.RegisterService(r.Context(), d, token(r), replaces(parameters(r))))
+}
+
+// checkProxies refuses mistyped proxy settings of a service or its sidecar. Validate cannot, since it also sees stored services.
+func checkProxies(d *catalog.ServiceDefinition) error {
+	if d.Connect != nil && d.Connect.SidecarService != nil {
+		if err := configentry.CheckProxy(d.Connect.SidecarService.Proxy); err != nil {
+			return err
+		}
+	}
+	return configentry.CheckProxy(d.Proxy)
 }
 
 // replaces reads ?replace-existing-checks, which may stand alone or have a value.

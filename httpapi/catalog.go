@@ -9,6 +9,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/catalog/coordinate"
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"
@@ -36,6 +37,10 @@ func (h catalogHandler) register(_ http.ResponseWriter, r *http.Request) (any, e
 	}
 	if reg.Service != nil {
 		reg.Service.NormalizePorts() // a 0.1.0 server ignores Ports
+		// The RPC must not check this, because it also carries anti-entropy syncs of stored registrations.
+		if err := configentry.CheckProxy(&reg.Service.Proxy); err != nil {
+			return nil, err
+		}
 	}
 	return countedCall(h.Server, r, catalog.RegisterMethod, reg.Datacenter, &reg)
 }

@@ -207,6 +207,9 @@ func (p *ProxySettings) normalize(name string, strict bool) error {
 	if err := mutualTLSMode(p.MutualTLSMode); err != nil {
 		return err
 	}
+	if err := checkProxyConfig("Config", p.Config); err != nil && strict {
+		return err
+	}
 	if err := p.AccessLogs.validate(strict); err != nil {
 		return err
 	}

@@ -1,0 +1,133 @@
+package configentry
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
+
+	"lictor/catalog"
+	"lictor/internal/rpc"
+)
+
+// ProxyConfig holds the keys of a proxy's opaque Config that affect its xDS resources. Other keys are allowed and ignored.
+type ProxyConfig struct {
+	Protocol                  string
+	BindAddress               string
+	BindPort                  int
+	LocalConnectTimeoutMs     int
+	LocalRequestTimeoutMs     *int // zero disables the timeout
+	LocalIdleTimeoutMs        *int // likewise
+	XDSFetchTimeoutMs         *int // likewise
+	MaxInboundConnections     int
+	MaxRequestHeadersKB       uint32
+	BalanceInboundConnections string
+	EnvoyDNSDiscoveryType     string
+	EnvoyPublicListenerJSON   string
+	EnvoyLocalClusterJSON     string
+	EnvoyListenerTracingJSON  string
+
+	// Only gateways use these.
+	ConnectTimeoutMs                       int
+	EnvoyGatewayNoDefaultBind              bool                              `alias:"envoy_mesh_gateway_no_default_bind"`
+	EnvoyGatewayBindTaggedAddresses        bool                              `alias:"envoy_mesh_gateway_bind_tagged_addresses"`
+	EnvoyGatewayBindAddresses              map[string]catalog.ServiceAddress `alias:"envoy_mesh_gateway_bind_addresses"`
+	EnvoyGatewayRemoteTCPEnableKeepalive   bool
+	EnvoyGatewayRemoteTCPKeepaliveTime     int
+	EnvoyGatewayRemoteTCPKeepaliveInterval int
+	EnvoyGatewayRemoteTCPKeepaliveProbes   int
+}
+
+// launchConfig holds the keys of the same Config that `connect envoy` and `connect proxy` read.
+type launchConfig struct {
+	LocalServiceAddress string
+	HandshakeTimeoutMs  int
+
+	EnvoyStatsdURL, EnvoyDogstatsdURL, EnvoyStatsFlushInterval                            string
+	EnvoyStatsTags                                                                        []string
+	EnvoyPrometheusBindAddr, EnvoyStatsBindAddr, EnvoyReadyBindAddr                       string
+	EnvoyBootstrapJSONTpl, EnvoyStatsConfigJSON, EnvoyTracingJSON                         string
+	EnvoyExtraStaticClustersJSON, EnvoyExtraStaticListenersJSON, EnvoyExtraStatsSinksJSON string
+}
+
+// UpstreamConfig holds the keys of an upstream's opaque Config that affect xDS resources.
+type UpstreamConfig struct {
+	EnvoyListenerJSON          string
+	EnvoyClusterJSON           string
+	Protocol                   string
+	ConnectTimeoutMs           int
+	Limits                     *Limits
+	PassiveHealthCheck         *PassiveHealth
+	BalanceOutboundConnections string
+}
+
+// A KeyError describes a key of an opaque Config whose value has the wrong type.
+type KeyError struct {
+	key, problem string
+}
+
+// Error names the key and the expected type.
+func (e KeyError) Error() string { return e.problem }
+
+// IsAny reports whether the key is a spelling of one of the names.
+func (e KeyError) IsAny(names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return fold(name) == fold(e.key) })
+}
+
+// DecodeConfig decodes an opaque Config into the struct T, key by key. A field whose value has the wrong type stays zero and is
+// reported. Among several spellings of a key, the lower-case one wins.
+func DecodeConfig[T any](raw map[string]any) (config T, wrong []KeyError) {
+	for _, key := range sortedKeys(raw) {
+		into := field(reflect.ValueOf(&config).Elem(), key)
+		if key == "" || raw[key] == nil || !into.IsValid() {
+			continue
+		}
+		d, value := &decoder{}, reflect.New(into.Type()).Elem()
+		if d.value(raw[key], value, key); len(d.wrong) > 0 {
+			wrong = append(wrong, KeyError{key, slices.Min(d.wrong)})
+		} else {
+			into.Set(value)
+		}
+	}
+	return config, wrong
+}
+
+// SocketMode parses an upstream's LocalBindSocketMode. It returns zero if the mode is not set.
+func SocketMode(text string) (uint32, error) {
+	mode, err := strconv.ParseUint(text, 8, 9)
+	if err != nil && text != "" {
+		return 0, fmt.Errorf("LocalBindSocketMode %.64q is not an octal file mode such as 0600", text)
+	}
+	return uint32(mode), nil
+}
+
+// CheckProxy refuses a proxy whose known keys have the wrong type. A nil proxy is valid. It is for API writes only: anti-entropy,
+// configuration files and the data directory carry registrations that earlier releases accepted.
+func CheckProxy(p *catalog.Proxy) error {
+	if p == nil {
+		return nil
+	}
+	if err := checkProxyConfig("Proxy.Config", p.Config); err != nil {
+		return err
+	}
+	for i, u := range p.Upstreams {
+		if _, wrong := DecodeConfig[UpstreamConfig](u.Config); len(wrong) > 0 {
+			return rpc.Errorf(rpc.Invalid, "invalid Proxy.Upstreams[%d].Config: %v", i, wrong[0])
+		}
+		if _, err := SocketMode(u.LocalBindSocketMode); err != nil && u.LocalBindSocketPath != "" {
+			return rpc.Errorf(rpc.Invalid, "invalid Proxy.Upstreams[%d]: %v", i, err)
+		}
+	}
+	return nil
+}
+
+func checkProxyConfig(path string, raw map[string]any) error {
+	_, wrong := DecodeConfig[ProxyConfig](raw)
+	if len(wrong) == 0 {
+		_, wrong = DecodeConfig[launchConfig](raw)
+	}
+	if len(wrong) > 0 {
+		return rpc.Errorf(rpc.Invalid, "invalid %s: %v", path, wrong[0])
+	}
+	return nil
+}
