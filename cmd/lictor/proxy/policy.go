@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -79,7 +80,8 @@ func loadPolicy(w *watchSet, s *Settings) (policy, error) {
 	case s.Config.EnvoyCluster != "":
 		p.denyAll = needsEnvoy("envoy_local_cluster_json")
 	default:
-		p.denyAll = checkExtensions(s.EnvoyExtensions, "inbound")
+		p.denyAll = cmp.Or(checkExtensions(s.EnvoyExtensions, "inbound"),
+			s.Config.mistyped.require("bind_address", "local_service_address", "envoy_public_listener_json", "envoy_local_cluster_json"))
 	}
 	return p, nil
 }

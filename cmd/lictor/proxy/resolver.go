@@ -96,7 +96,8 @@ func (r resolver) checkSupported() error {
 	case u.Config.EnvoyCluster != "":
 		return needsEnvoy("envoy_cluster_json")
 	}
-	return checkExtensions(r.snapshot.settings.EnvoyExtensions, "outbound")
+	return cmp.Or(checkExtensions(r.snapshot.settings.EnvoyExtensions, "outbound"),
+		r.upstream.Config.mistyped.require("envoy_listener_json", "envoy_cluster_json"))
 }
 
 func (r resolver) fromPreparedQuery() ([]split, error) {

@@ -3,13 +3,11 @@ package proxy
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net"
 	"net/url"
 	"strconv"
 	"strings"
-	"time"
 )
 
 // Kind is the service kind of a proxy registration.
@@ -35,16 +33,7 @@ type Settings struct {
 		Checks bool
 		Paths  []struct{}
 	}
-	Config struct {
-		BindAddress         string `json:"bind_address"`
-		BindPort            number `json:"bind_port"`
-		LocalServiceAddress string `json:"local_service_address"`
-		LocalConnectTimeout number `json:"local_connect_timeout_ms"`
-		HandshakeTimeout    number `json:"handshake_timeout_ms"`
-		MaxConnections      number `json:"max_inbound_connections"`
-		EnvoyListener       string `json:"envoy_public_listener_json"`
-		EnvoyCluster        string `json:"envoy_local_cluster_json"`
-	}
+	Config proxyConfig
 }
 
 // PreparedQuery is the DestinationType of an upstream that names a prepared query.
@@ -56,12 +45,7 @@ type Upstream struct {
 	LocalBindAddress, LocalBindSocketPath, LocalBindSocketMode    string
 	LocalBindPort                                                 int
 	MeshGateway                                                   gatewayMode
-	Config                                                        struct {
-		ConnectTimeout number `json:"connect_timeout_ms"`
-		Limits         limits
-		EnvoyListener  string `json:"envoy_listener_json"`
-		EnvoyCluster   string `json:"envoy_cluster_json"`
-	}
+	Config                                                        upstreamConfig
 }
 
 type gatewayMode struct{ Mode string }
@@ -73,42 +57,6 @@ func serviceQuery(id string) query[Service] {
 		}
 		return nil
 	}}
-}
-
-// A number is an integer in an opaque config map, where it may be quoted.
-type number int
-
-// UnmarshalJSON accepts a number, a numeric string or null.
-func (n *number) UnmarshalJSON(text []byte) error {
-	if string(text) == "null" {
-		return nil
-	}
-	v, err := strconv.ParseUint(strings.Trim(string(text), `"`), 10, 32)
-	if err != nil {
-		return fmt.Errorf("proxy config value %s is not a non-negative integer", text)
-	}
-	*n = number(v)
-	return nil
-}
-
-func (n number) milliseconds() time.Duration { return time.Duration(n) * time.Millisecond }
-
-type limits struct{ maxConnections number }
-
-// UnmarshalJSON accepts the spellings of registrations and config entries, and the list that an HCL block becomes.
-func (l *limits) UnmarshalJSON(text []byte) error {
-	if text[0] != '[' {
-		text = fmt.Appendf(nil, "[%s]", text)
-	}
-	var blocks []struct {
-		Registered number `json:"max_connections"`
-		Central    number `json:"MaxConnections"`
-	}
-	err := json.Unmarshal(text, &blocks)
-	for _, b := range blocks {
-		l.maxConnections = cmp.Or(b.Registered, b.Central)
-	}
-	return err
 }
 
 type extension struct {

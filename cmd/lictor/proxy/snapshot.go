@@ -68,6 +68,14 @@ func (s *snapshot) warnUnsupported() {
 	if s.policy.denyAll != nil {
 		s.warnf("denying all inbound connections: %v", s.policy.denyAll)
 	}
+	for _, key := range s.settings.Config.mistyped {
+		s.warnf("ignoring %s in Proxy.Config or proxy-defaults: it has the wrong type", key)
+	}
+	for _, u := range s.settings.Upstreams {
+		for _, key := range u.Config.mistyped {
+			s.warnf("ignoring %s in the Config of upstream %s: it has the wrong type", key, u.DestinationName)
+		}
+	}
 	if s.settings.Mode == "transparent" {
 		s.warnf("transparent mode needs Envoy: serving only upstreams with a local port or socket")
 	}

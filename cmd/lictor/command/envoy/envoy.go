@@ -123,7 +123,7 @@ func (cmd *command) generate(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	if !cmd.noCentralConfig {
-		if b.options, err = parseOptions(b.proxy.Proxy.Config); err != nil {
+		if b.options, err = parseOptions(b.proxy.Proxy.Config, cmd.console.Warnf); err != nil {
 			return nil, err
 		}
 		if err := b.proxy.loadAccessLogs(ctx, cl); err != nil {

@@ -107,6 +107,7 @@ func TestBootstrap(t *testing.T) {
 		"TLS":              {"-grpc-addr https://[::1]:8503 -grpc-ca-path .", nil, fields{trusted: certificate, clusters + "0" + endpoint + "socket_address.address": "::1"}},
 		"TLS on a socket":  {"-grpc-addr unix://a/b -grpc-ca-file ca.pem", nil, fields{trusted: certificate, clusters + "0" + endpoint + "pipe.path": "a/b"}},
 		"no central":       {"-no-central-config", object{"envoy_stats_flush_interval": "1s"}, fields{"stats_flush_interval": "<nil>"}},
+		"mistyped option":  {"", object{"envoy_stats_tags": 1, "envoy_stats_flush_interval": "1s"}, fields{"stats_flush_interval": "1s"}},
 		"access logs":      {"", nil, fields{"admin.access_log.0.typed_config.path": "/log"}},
 		"TLS port":         {"-grpc-ca-file ca.pem", nil, fields{trusted: certificate, clusters + "0" + endpoint + "socket_address.port_value": "9503"}},
 		"unregistered":     {"-no-central-config -proxy-id later", nil, fields{"node.id": "later"}},
@@ -159,7 +160,7 @@ func TestInvalidFlags(t *testing.T) {
 
 func TestInvalidOptionIsNamed(t *testing.T) {
 	for key, value := range (object{
-		"envoy_statsd_url": "tcp://127.0.0.1:1", "envoy_dogstatsd_url": "$UNSET", "envoy_stats_tags": 1, "envoy_stats_flush_interval": "soon",
+		"envoy_statsd_url": "tcp://127.0.0.1:1", "envoy_dogstatsd_url": "$UNSET", "envoy_stats_config_json": 1, "envoy_stats_flush_interval": "soon",
 		"envoy_prometheus_bind_addr": "9102", "envoy_extra_static_clusters_json": `{}], "admin": [{}`, "envoy_tracing_json": "{},{}",
 		"envoy_bootstrap_json_tpl": "{{.Unknown}}",
 	}) {

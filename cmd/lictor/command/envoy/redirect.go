@@ -48,7 +48,7 @@ func NewRedirectTraffic(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			if err != nil {
 				return err
 			}
-			if err := r.loadPorts(ctx, cl); err != nil {
+			if err := r.loadPorts(ctx, cl, c); err != nil {
 				return err
 			}
 		}
@@ -78,12 +78,12 @@ func (r *redirection) checkFlags() error {
 }
 
 // loadPorts reads the proxy's ports, and excludes those that serve clients outside the mesh.
-func (r *redirection) loadPorts(ctx context.Context, cl *client.Client) error {
+func (r *redirection) loadPorts(ctx context.Context, cl *client.Client, c *cli.Console) error {
 	s, err := readProxy(ctx, cl, r.nodeName, r.proxyID)
 	if err != nil {
 		return err
 	}
-	o, err := parseOptions(s.Proxy.Config)
+	o, err := parseOptions(s.Proxy.Config, c.Warnf)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -109,12 +110,20 @@ type options struct {
 	Tracing            string      `json:"envoy_tracing_json"`
 }
 
-func parseOptions(config map[string]any) (options, error) {
+// parseOptions warns of a value of the wrong type and uses its default, so that one of them in proxy-defaults does not keep every
+// proxy from starting. It fails for the options that add or replace parts of the bootstrap configuration.
+func parseOptions(config map[string]any, warnf func(format string, args ...any)) (options, error) {
 	var o options
-	for key, value := range config { // one at a time, so that an error names its key
-		text, err := json.Marshal(map[string]any{key: value})
-		if err = errors.Join(err, json.Unmarshal(text, &o)); err != nil {
+	for _, key := range slices.Sorted(maps.Keys(config)) {
+		next := o
+		text, err := json.Marshal(map[string]any{key: config[key]})
+		switch err = errors.Join(err, json.Unmarshal(text, &next)); {
+		case err == nil:
+			o = next
+		case strings.Contains(strings.ToLower(key), "_json"):
 			return o, fmt.Errorf("invalid %s in the proxy's configuration: %w", key, err)
+		default:
+			warnf("Warning: ignoring %s in the proxy's configuration: %v\n", key, err)
 		}
 	}
 	return o, nil
