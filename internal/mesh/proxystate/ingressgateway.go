@@ -41,8 +41,7 @@ func buildIngressGateway(b *builder) {
 	if spec == nil {
 		return
 	}
-	b.watch.ingressDefaults = cmp.Or(spec.Defaults, b.watch.ingressDefaults)
-	b.Ingress = IngressGateway{TLS: spec.TLS, Defaults: b.watch.ingressDefaults}
+	b.Ingress = IngressGateway{TLS: spec.TLS, Defaults: spec.Defaults}
 	for _, l := range spec.Listeners {
 		listener := IngressListener{Port: l.Port, Protocol: l.Protocol, TLS: l.TLS}
 		for _, s := range b.expandWildcard(l) {

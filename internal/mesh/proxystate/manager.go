@@ -12,7 +12,6 @@ import (
 	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
-	"lictor/internal/mesh/configentry"
 	"lictor/internal/rpc"
 	"lictor/internal/view"
 )
@@ -41,6 +40,7 @@ type Options struct {
 	Secondary        bool // primary_datacenter names another datacenter
 	CentralConfig    bool // enable_central_service_config
 	DefaultAllow     bool
+	NoIPv6           bool // see HostLacksIPv6
 
 	DNSDomains []string // domain and alt_domain, for the certificates of ingress gateways
 }
@@ -74,8 +74,6 @@ type Watch struct {
 	changed chan struct{}
 	inputs  map[sourceKey]*input
 	build   uint64 // counts calls of Snapshot
-
-	ingressDefaults *configentry.IngressDefaults // as in Consul, they stay in effect after their removal from the entry
 }
 
 type input struct {
@@ -114,7 +112,7 @@ func (w *Watch) Snapshot(az acl.Authorizer) (*Snapshot, error) {
 	if build == nil {
 		return nil, rpc.Errorf(rpc.Invalid, "service %q is not a sidecar proxy or a gateway", w.id.ID)
 	}
-	b.token = reg.Token
+	b.token, b.NoIPv6 = reg.Token, w.manager.NoIPv6 && !w.inCatalog()
 	if b.common(reg) {
 		build(b)
 	}

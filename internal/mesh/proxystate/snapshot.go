@@ -31,6 +31,7 @@ type Config struct {
 	Leaf       *ca.Leaf // of the service behind a sidecar, or of an ingress or API gateway
 
 	NodeAddress string // of the proxy's node; selects the IP family and may call exposed checks
+	NoIPv6      bool   // the proxy shares a kernel without IPv6 with this agent
 
 	DefaultAllow bool                             // applies when no intention matches
 	Intentions   []*configentry.Intention         // to the service behind a sidecar, highest precedence first

@@ -3,14 +3,14 @@ package proxystate
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"lictor/catalog"
 	"lictor/catalog/preparedquery"
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
 	"lictor/internal/retry"
 )
@@ -29,12 +29,11 @@ func (b *builder) upstream(u catalog.Upstream) *Upstream {
 	if u.DestinationPeer != "" { // mesh traffic to peers is not supported, and must not reach a local service of the same name
 		return nil
 	}
-	protocol, _ := u.Config["protocol"].(string)
-	timeout, _ := strconv.ParseFloat(fmt.Sprint(u.Config["connect_timeout_ms"]), 64) // a number or a string; 0 if unset
+	config, _ := configentry.DecodeConfig[configentry.UpstreamConfig](u.Config) // package resources reports mistyped keys
 	chain := query(b, discoverychain.Query, discoverychain.Request{
-		Service: u.DestinationName, Datacenter: datacenter, Protocol: strings.ToLower(protocol),
+		Service: u.DestinationName, Datacenter: datacenter, Protocol: strings.ToLower(config.Protocol),
 		MeshGateway:    cmp.Or(u.MeshGateway.Mode, b.Service.Proxy.MeshGateway.Mode),
-		ConnectTimeout: catalog.Duration(timeout * float64(time.Millisecond)),
+		ConnectTimeout: catalog.Duration(time.Duration(min(max(config.ConnectTimeoutMs, 0), math.MaxInt32)) * time.Millisecond),
 	}, fromJSON[struct{ Chain *discoverychain.Chain }]).optional().Chain
 	if chain == nil {
 		return nil

@@ -33,6 +33,8 @@ func every[T any](list []T, f func(T) bool) bool {
 
 func (e evaluator) principal(p *rbacv3.Principal) bool {
 	switch id := p.Identifier.(type) {
+	case *rbacv3.Principal_Any:
+		return id.Any
 	case *rbacv3.Principal_AndIds:
 		return every(id.AndIds.Ids, e.principal)
 	case *rbacv3.Principal_OrIds:

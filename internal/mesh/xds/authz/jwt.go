@@ -1,25 +1,21 @@
 package authz
 
 import (
-	"encoding/base64"
-	"encoding/json"
 	"errors"
+	"math"
 	"slices"
-	"unicode/utf8"
 
-	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	jwtv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/jwt_authn/v3"
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/xds/validation"
 )
 
 const (
 	jwtFilterName = "envoy.filters.http.jwt_authn"
 	payloadPrefix = "jwt_payload_"
-	// defaultClockSkew is stored in entries that set none. Consul does not send it, which leaves Envoy's 60 seconds.
-	defaultClockSkew = 30
 )
 
 // providerNames lists the JWT providers that intentions refer to, sorted.
@@ -92,9 +88,7 @@ func jwtProvider(name string, entry *configentry.Provider) (*jwtv3.JwtProvider, 
 	if f := entry.Forwarding; f != nil {
 		provider.ForwardPayloadHeader, provider.PadForwardPayloadHeader = f.HeaderName, f.PadForwardPayloadHeader
 	}
-	if entry.ClockSkewSeconds != defaultClockSkew {
-		provider.ClockSkewSeconds = uint32(entry.ClockSkewSeconds)
-	}
+	provider.ClockSkewSeconds = uint32(min(int64(entry.ClockSkewSeconds), math.MaxUint32))
 	if entry.CacheConfig != nil {
 		provider.JwtCacheConfig = &jwtv3.JwtCacheConfig{JwtCacheSize: uint32(entry.CacheConfig.Size)}
 	}
@@ -104,17 +98,8 @@ func jwtProvider(name string, entry *configentry.Provider) (*jwtv3.JwtProvider, 
 	} else {
 		provider.JwksSourceSpecifier, err = localJWKS(keys.Local)
 	}
-	return provider, err
-}
-
-func localJWKS(keys *configentry.LocalKeys) (*jwtv3.JwtProvider_LocalJwks, error) {
-	source := &corev3.DataSource{Specifier: &corev3.DataSource_Filename{Filename: keys.Filename}}
-	if keys.Filename == "" {
-		text, err := base64.StdEncoding.DecodeString(keys.JWKS)
-		if err != nil || !json.Valid(text) || !utf8.Valid(text) {
-			return nil, errors.New("JWKS is not base64-encoded JSON")
-		}
-		source.Specifier = &corev3.DataSource_InlineString{InlineString: string(text)}
+	if err != nil {
+		return nil, err
 	}
-	return &jwtv3.JwtProvider_LocalJwks{LocalJwks: source}, nil
+	return provider, validation.Check(provider)
 }

@@ -1,6 +1,11 @@
 package authz
 
 import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"encoding/base64"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -23,6 +28,7 @@ func TestUnusableProviderDeniesWithWarning(t *testing.T) {
 	for want, keys := range map[string]*configentry.KeySet{
 		"not found":    nil,
 		"JSON":         {Local: &configentry.LocalKeys{JWKS: "////"}},
+		`"keys" list`:  inlineKeys(`{"kty":"oct","k":"c2VjcmV0"}`),
 		"invalid port": {Remote: &configentry.RemoteKeys{URI: "https://idp.test:70000"}},
 	} {
 		p := policyWithKeys(keys)
@@ -50,5 +56,48 @@ func TestRemoteKeysAreVerifiedByDefault(t *testing.T) {
 	}
 	if remote := p.jwtAuthentication().Providers["idp"].GetRemoteJwks(); remote.HttpUri.GetCluster() != clusters[0].Name || remote.CacheDuration.AsDuration() != time.Minute {
 		t.Errorf("got %v", remote)
+	}
+}
+
+func inlineKeys(text string) *configentry.KeySet {
+	return &configentry.KeySet{Local: &configentry.LocalKeys{JWKS: base64.StdEncoding.EncodeToString([]byte(text))}}
+}
+
+func TestInlineJWKSNeedsAUsableKey(t *testing.T) {
+	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	point, err := private.PublicKey.Bytes()
+	if err != nil {
+		t.Fatal(err)
+	}
+	encode := base64.RawURLEncoding.EncodeToString
+	ec := fmt.Sprintf(`"kty":"EC","x":%q,"y":%q`, encode(point[1:33]), encode(point[33:]))
+	for keys, usable := range map[string]bool{
+		``: false, `1`: false,
+		`{"kty":"oct","k":"c2VjcmV0cw=="}`:                               true,
+		`{"kty":"other"},{"kty":"RSA","n":"AQAB","e":"AQAB"}`:            true,
+		`{"kty":"RSA","e":"AQAB"}`:                                       false,
+		`{"kty":"RSA","alg":"HS256","n":"AQAB","e":"AQAB"}`:              false,
+		`{` + ec + `,"crv":"P-256","alg":"ES256"}`:                       true,
+		`{` + ec + `,"crv":"P-384"}`:                                     false,
+		`{"kty":"OKP","crv":"Ed25519","x":"` + encode(point[:32]) + `"}`: true,
+		`{"kty":"OKP","crv":"Ed25519","x":"AQAB"}`:                       false,
+	} {
+		p := policyWithKeys(inlineKeys(`{"keys":[` + keys + `]}`))
+		if sent, allowed := p.jwtAuthentication() != nil, len(p.rules(true).Policies) > 0; sent != usable || allowed != usable {
+			t.Errorf("%s: sent=%t allowed=%t, want %t", keys, sent, allowed, usable)
+		}
+	}
+}
+
+func TestClockSkewIsSentAsConfigured(t *testing.T) {
+	p := policyWithKeys(&configentry.KeySet{Local: &configentry.LocalKeys{Filename: "keys"}})
+	for _, seconds := range []int{5, 30} {
+		p.Providers["idp"].ClockSkewSeconds = seconds
+		if got := p.jwtAuthentication().Providers["idp"].ClockSkewSeconds; int(got) != seconds {
+			t.Errorf("got %d, want %d", got, seconds)
+		}
 	}
 }

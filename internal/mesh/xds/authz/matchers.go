@@ -1,35 +1,12 @@
 package authz
 
 import (
-	"fmt"
-	"regexp"
-	"strings"
-
 	rbacv3 "github.com/envoyproxy/go-control-plane/envoy/config/rbac/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 
 	"lictor/internal/mesh/configentry"
 )
-
-// checkRequestRule finds criteria for which Envoy would reject the whole listener.
-func checkRequestRule(h *configentry.HTTPPermission) error {
-	if h == nil {
-		return nil
-	}
-	if _, err := regexp.Compile(h.PathRegex); err != nil {
-		return fmt.Errorf("invalid PathRegex: %w", err)
-	}
-	for _, header := range h.Header {
-		if strings.ContainsAny(header.Name, "\x00\r\n") {
-			return fmt.Errorf("invalid header name %q", header.Name)
-		}
-		if _, err := regexp.Compile(header.Regex); err != nil {
-			return fmt.Errorf("invalid Regex for header %q: %w", header.Name, err)
-		}
-	}
-	return nil
-}
 
 func requestRule(h *configentry.HTTPPermission) *rbacv3.Permission {
 	if h == nil {

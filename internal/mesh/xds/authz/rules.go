@@ -12,6 +12,7 @@ import (
 	rbacv3 "github.com/envoyproxy/go-control-plane/envoy/config/rbac/v3"
 
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/xds/validation"
 )
 
 const wildcard = "*"
@@ -46,8 +47,15 @@ func (p Policy) enforceable(i *configentry.Intention, http bool) error {
 			return fmt.Errorf("jwt-provider %q: %w", name, err)
 		}
 	}
+	rules := []*rbacv3.Permission{p.tokenRule(i.JWT)}
 	for _, permission := range i.Permissions {
-		if err := checkRequestRule(permission.HTTP); err != nil {
+		rules = append(rules, requestRule(permission.HTTP), p.tokenRule(permission.JWT))
+	}
+	for _, rule := range rules {
+		if rule == nil {
+			continue
+		}
+		if err := validation.Check(rule); err != nil {
 			return err
 		}
 	}
@@ -132,8 +140,12 @@ func (p Policy) requestExceptions(permissions []*configentry.PermissionToCall) [
 	return exceptions
 }
 
-// identity matches the SPIFFE ID of a service in any datacenter.
+// identity matches the SPIFFE ID of a service in any datacenter. The CA also signs certificates of agents and mesh gateways:
+// a wildcard matches those where the rules deny, but not where they allow.
 func (p Policy) identity(service string) *rbacv3.Principal {
+	if service == wildcard && p.DefaultAllow {
+		return &rbacv3.Principal{Identifier: &rbacv3.Principal_Any{Any: true}}
+	}
 	name := "[^/]+"
 	if service != wildcard {
 		// A certificate that Consul issued before a migration can escape fewer characters than ca.ServiceID.

@@ -27,6 +27,8 @@ var criteria = []struct {
 	{&configentry.HTTPPermission{Header: []configentry.HeaderPermission{{Name: "team", Exact: "BLUE", IgnoreCase: true}}}, func(c call) bool { return c.team == "blue" }},
 	{&configentry.HTTPPermission{Header: []configentry.HeaderPermission{{Name: "team", Present: true, Invert: true}}}, func(c call) bool { return c.team == "" }},
 	{&configentry.HTTPPermission{PathRegex: "("}, nil},
+	{&configentry.HTTPPermission{PathRegex: `/\p{Letter}`}, nil},
+	{&configentry.HTTPPermission{Header: []configentry.HeaderPermission{{Name: "a\nb", Present: true}}}, nil},
 }
 
 func meaning(h *configentry.HTTPPermission) func(call) bool {
@@ -138,6 +140,27 @@ func TestFiltersAreDeterministic(t *testing.T) {
 		for i := range first {
 			if !slices.Equal(first[i].GetTypedConfig().Value, second[i].GetTypedConfig().Value) {
 				t.Errorf("seed %d: %s differs", seed, first[i].Name)
+			}
+		}
+	}
+}
+
+func TestWildcardDeniesButDoesNotAllowOtherIdentities(t *testing.T) {
+	deniedPath := []*configentry.PermissionToCall{{Action: "deny", HTTP: &configentry.HTTPPermission{PathPrefix: "/"}}}
+	for name, c := range map[string]struct {
+		defaultAllow bool
+		wildcard     configentry.Intention
+	}{
+		"deny":                     {true, configentry.Intention{Action: "deny"}},
+		"denied path":              {true, configentry.Intention{Permissions: deniedPath}},
+		"allow under default deny": {false, configentry.Intention{Action: "allow"}},
+	} {
+		c.wildcard.SourceName, c.wildcard.DestinationName = "*", "web"
+		rules := Policy{DefaultAllow: c.defaultAllow, TrustDomains: []string{"td.consul"},
+			Intentions: []*configentry.Intention{&c.wildcard, {SourceName: "api", DestinationName: "web", Action: "allow"}}}.rules(true)
+		for id, want := range map[string]bool{"/agent/client/dc/dc1/id/api": false, "/gateway/mesh/dc/dc1": false, "/ns/default/dc/dc1/svc/api": true} {
+			if e := (evaluator{spiffeID: "spiffe://td.consul" + id, path: "/", compiled: map[string]*regexp.Regexp{}}); e.allows(rules) != want {
+				t.Errorf("%s: want allowed=%t for %s", name, want, id)
 			}
 		}
 	}

@@ -30,7 +30,7 @@ func (g apiGateway) build() {
 	ports := map[int][]*proxystate.APIListener{}
 	for _, l := range g.snap.API.Listeners {
 		if err := checkAPIListener(&l); err != nil {
-			g.warnf("listener %q is not served: %v", l.Name, err)
+			g.errorf("listener %q is not served: %v", l.Name, err)
 		} else if len(l.HTTPRoutes)+len(l.TCPRoutes) > 0 {
 			ports[l.Port] = append(ports[l.Port], &l)
 		}
@@ -38,7 +38,7 @@ func (g apiGateway) build() {
 	for _, port := range slices.Sorted(maps.Keys(ports)) {
 		switch listeners := ports[port]; {
 		case !canSharePort(listeners):
-			g.warnf("port %d is not served: listeners that share a port must be HTTP and have the same TLS options", port)
+			g.errorf("port %d is not served: listeners that share a port must be HTTP and have the same TLS options", port)
 		case listeners[0].Protocol == "tcp":
 			g.addTCPListener(listeners[0])
 		default:
@@ -78,7 +78,7 @@ func (g apiGateway) addTCPListener(l *proxystate.APIListener) {
 	for _, s := range l.TCPRoutes[0].Services { // at most one
 		if u := g.snap.API.Backends[s.Name]; u != nil {
 			chain := filterChain(nil, g.tcpProxy(apiStatPrefix(l, chainStatPrefix(u.Chain)), chainCluster(u.Chain)))
-			chain.TransportSocket = apiTLS(l)
+			chain.TransportSocket = g.listenerTLS(l)
 			g.addEdgeListeners(s.Name, l.Port, chain.TransportSocket != nil, chain)
 		}
 	}
@@ -90,10 +90,10 @@ func (g apiGateway) addHTTPListener(listeners []*proxystate.APIListener) {
 	name := strconv.Itoa(first.Port)
 	g.addRoutes(name, g.virtualHosts(listeners)...)
 	m := g.httpManager(apiStatPrefix(first, "ingress_upstream_"+name), first.Protocol)
-	m.MaxRequestHeadersKb = cmp.Or(positiveUint32(orZero(first.MaxRequestHeadersKB)), m.MaxRequestHeadersKb)
-	useRDS(m, name)
+	m.MaxRequestHeadersKb = cmp.Or(g.atMost("MaxRequestHeadersKB", positiveUint32(orZero(first.MaxRequestHeadersKB)), maxRequestHeadersKB), m.MaxRequestHeadersKb)
+	g.useRDS(m, name)
 	chain := filterChain(nil, managerFilter(m))
-	chain.TransportSocket = apiTLS(listeners...)
+	chain.TransportSocket = g.listenerTLS(listeners...)
 	g.addEdgeListeners(first.Protocol, first.Port, chain.TransportSocket != nil, chain)
 }
 
@@ -104,14 +104,13 @@ func apiStatPrefix(l *proxystate.APIListener, plaintext string) string {
 	return "ingress_upstream_" + l.Certificates[0].Name
 }
 
-// apiTLS offers all certificates of a port, among which Envoy selects by SNI. It returns nil for plaintext.
-func apiTLS(listeners ...*proxystate.APIListener) *corev3.TransportSocket {
-	var certificates []*tlsv3.TlsCertificate
-	seen := map[proxystate.APICertificate]bool{}
+// listenerTLS offers all certificates of a port, among which Envoy selects by SNI. It returns nil for plaintext.
+func (g apiGateway) listenerTLS(listeners ...*proxystate.APIListener) *corev3.TransportSocket {
+	var certificates []proxystate.APICertificate
 	for _, l := range listeners {
 		for _, c := range l.Certificates {
-			if !seen[c] {
-				seen[c], certificates = true, append(certificates, apiCertificate(c))
+			if !slices.Contains(certificates, c) {
+				certificates = append(certificates, c)
 			}
 		}
 	}
@@ -119,11 +118,30 @@ func apiTLS(listeners ...*proxystate.APIListener) *corev3.TransportSocket {
 		return nil
 	}
 	l := listeners[0]
-	return downstreamTLS(&tlsv3.CommonTlsContext{
-		TlsParams:       tlsParams(&configentry.TLSRange{TLSMinVersion: l.TLS.MinVersion, TLSMaxVersion: l.TLS.MaxVersion, CipherSuites: l.TLS.CipherSuites}),
-		TlsCertificates: certificates,
-		AlpnProtocols:   alpn(l.Protocol),
-	}, false)
+	common := &tlsv3.CommonTlsContext{
+		TlsParams:     g.tlsParams(&configentry.TLSRange{TLSMinVersion: l.TLS.MinVersion, TLSMaxVersion: l.TLS.MaxVersion, CipherSuites: l.TLS.CipherSuites}),
+		AlpnProtocols: alpn(l.Protocol),
+	}
+	// Envoy reloads only the files that a secret names, and one port cannot mix secrets with inline certificates.
+	useSecrets := slices.ContainsFunc(certificates, func(c proxystate.APICertificate) bool { return c.File != nil })
+	for _, c := range certificates {
+		if useSecrets {
+			common.TlsCertificateSdsSecretConfigs = append(common.TlsCertificateSdsSecretConfigs, g.addSecret(c))
+		} else {
+			common.TlsCertificates = append(common.TlsCertificates, apiCertificate(c))
+		}
+	}
+	return downstreamTLS(common, false)
+}
+
+// addSecret adds a certificate as a secret, and returns the reference to it.
+func (g apiGateway) addSecret(c proxystate.APICertificate) *tlsv3.SdsSecretConfig {
+	name := c.Name
+	if c.File == nil { // entries of the two kinds can have the same name
+		name = configentry.InlineCertificate + "/" + name
+	}
+	g.set.Secrets = append(g.set.Secrets, &tlsv3.Secret{Name: name, Type: &tlsv3.Secret_TlsCertificate{TlsCertificate: apiCertificate(c)}})
+	return &tlsv3.SdsSecretConfig{Name: name, SdsConfig: g.adsSource()}
 }
 
 func apiCertificate(c proxystate.APICertificate) *tlsv3.TlsCertificate {

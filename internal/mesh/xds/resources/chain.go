@@ -26,8 +26,8 @@ func (g *generator) addChain(u *proxystate.Upstream, config upstreamConfig) {
 		}
 		name, timeout := resolverCluster(u.Chain, node), time.Duration(node.Resolver.ConnectTimeout)
 		add := func(name, target string) {
-			c := serviceCluster(name, timeout, config)
-			setLoadBalancer(c, node.LoadBalancer)
+			c := g.serviceCluster(name, timeout, config)
+			g.setLoadBalancer(c, node.LoadBalancer)
 			g.addChainTarget(c, u, target)
 		}
 		if node.Resolver.Failover == nil {
@@ -57,9 +57,9 @@ func (g *generator) addChainTarget(c *clusterv3.Cluster, u *proxystate.Upstream,
 	g.addTargetCluster(c, u.Targets[id], target.Subset.OnlyPassing)
 }
 
-func upstreamCluster(name string, timeout time.Duration, config upstreamConfig) *clusterv3.Cluster {
-	c := edsCluster(name, timeout)
-	c.CircuitBreakers, c.OutlierDetection = circuitBreakers(config.Limits), outlierDetection(config.PassiveHealthCheck)
+func (g *generator) upstreamCluster(name string, timeout time.Duration, config upstreamConfig) *clusterv3.Cluster {
+	c := g.edsCluster(name, timeout)
+	c.CircuitBreakers, c.OutlierDetection = circuitBreakers(config.Limits), g.outlierDetection(config.PassiveHealthCheck)
 	if isHTTP2(config.Protocol) {
 		useHTTP2(c)
 	}
@@ -67,8 +67,8 @@ func upstreamCluster(name string, timeout time.Duration, config upstreamConfig) 
 }
 
 // serviceCluster returns an upstream cluster without panic mode, in which Envoy would use unhealthy endpoints.
-func serviceCluster(name string, timeout time.Duration, config upstreamConfig) *clusterv3.Cluster {
-	c := upstreamCluster(name, timeout, config)
+func (g *generator) serviceCluster(name string, timeout time.Duration, config upstreamConfig) *clusterv3.Cluster {
+	c := g.upstreamCluster(name, timeout, config)
 	c.AltStatName, c.CommonLbConfig = name, &clusterv3.Cluster_CommonLbConfig{HealthyPanicThreshold: &typev3.Percent{}}
 	return c
 }

@@ -17,6 +17,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/xds/validation"
 )
 
 const dnsRefreshRate = 10 * time.Second
@@ -30,9 +31,9 @@ func newCluster(name string, discovery clusterv3.Cluster_DiscoveryType, timeout 
 }
 
 // edsCluster returns a cluster whose endpoints are sent separately, with Envoy's default outlier detection.
-func edsCluster(name string, timeout time.Duration) *clusterv3.Cluster {
+func (g *generator) edsCluster(name string, timeout time.Duration) *clusterv3.Cluster {
 	c := newCluster(name, clusterv3.Cluster_EDS, timeout)
-	c.EdsClusterConfig = &clusterv3.Cluster_EdsClusterConfig{EdsConfig: adsSource()}
+	c.EdsClusterConfig = &clusterv3.Cluster_EdsClusterConfig{EdsConfig: g.adsSource()}
 	c.OutlierDetection = &clusterv3.OutlierDetection{}
 	return c
 }
@@ -79,7 +80,7 @@ func (g *generator) useGatewayDNS(c *clusterv3.Cluster, endpoints []*endpointv3.
 	}
 }
 
-func setLoadBalancer(c *clusterv3.Cluster, lb *configentry.LoadBalancer) {
+func (g *generator) setLoadBalancer(c *clusterv3.Cluster, lb *configentry.LoadBalancer) {
 	switch orZero(lb).Policy {
 	case "random":
 		c.LbPolicy = clusterv3.Cluster_RANDOM
@@ -102,7 +103,11 @@ func setLoadBalancer(c *clusterv3.Cluster, lb *configentry.LoadBalancer) {
 			if ring.MaximumRingSize > 0 {
 				config.MaximumRingSize = wrapperspb.UInt64(ring.MaximumRingSize)
 			}
-			c.LbConfig = &clusterv3.Cluster_RingHashLbConfig_{RingHashLbConfig: config}
+			if err := validation.Check(config); err != nil {
+				g.warnf("ignoring RingHashConfig of cluster %q: %v", c.Name, err)
+			} else {
+				c.LbConfig = &clusterv3.Cluster_RingHashLbConfig_{RingHashLbConfig: config}
+			}
 		}
 	}
 }
@@ -118,13 +123,13 @@ func circuitBreakers(limits *configentry.Limits) *clusterv3.CircuitBreakers {
 	}}}
 }
 
-func outlierDetection(check *configentry.PassiveHealth) *clusterv3.OutlierDetection {
+func (g *generator) outlierDetection(check *configentry.PassiveHealth) *clusterv3.OutlierDetection {
 	p := orZero(check)
 	return &clusterv3.OutlierDetection{
 		Interval:                 optionalTimeout(max(p.Interval, 0)),
 		Consecutive_5Xx:          positiveUint32(p.MaxFailures),
-		EnforcingConsecutive_5Xx: optionalUint32(p.EnforcingConsecutive5xx),
-		MaxEjectionPercent:       optionalUint32(p.MaxEjectionPercent),
+		EnforcingConsecutive_5Xx: g.atMost("enforcing_consecutive_5xx", optionalUint32(p.EnforcingConsecutive5xx), 100),
+		MaxEjectionPercent:       g.atMost("max_ejection_percent", optionalUint32(p.MaxEjectionPercent), 100),
 		BaseEjectionTime:         optionalTimeout(max(orZero(p.BaseEjectionTime), 0)),
 	}
 }

@@ -2,75 +2,79 @@ package resources
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"strings"
 	"time"
 
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/proxystate"
 	"lictor/internal/mesh/xds/accesslog"
+	"lictor/internal/mesh/xds/validation"
 )
 
 const defaultConnectTimeout = 5 * time.Second
 
-// proxyConfig holds the keys of Proxy.Config that affect xDS resources.
-type proxyConfig struct {
-	Protocol                  string
-	BindAddress               string
-	BindPort                  int
-	LocalConnectTimeoutMs     int
-	LocalRequestTimeoutMs     *int // zero disables the timeout
-	LocalIdleTimeoutMs        *int // likewise
-	MaxInboundConnections     int
-	MaxRequestHeadersKB       uint32
-	BalanceInboundConnections string
-	EnvoyDNSDiscoveryType     string
-	EnvoyPublicListenerJSON   string
-	EnvoyLocalClusterJSON     string
-	EnvoyListenerTracingJSON  string
-}
+type upstreamConfig = configentry.UpstreamConfig
 
-// upstreamConfig holds the keys of an upstream's Config, which are the fields of its central configuration.
-type upstreamConfig = configentry.Upstream
-
-func (g *generator) loadConfig() error {
+// loadConfig reads Proxy.Config. A stored value of the wrong type is replaced by its default. Where that could widen access,
+// the builders check mistypedKey.
+func (g *generator) loadConfig() {
 	proxy := &g.snap.Service.Proxy
-	if err := configentry.DecodeForm(proxy.Config, &g.config); err != nil {
-		return fmt.Errorf("invalid Proxy.Config: %w", err)
-	}
+	g.config, g.mistyped = configentry.DecodeConfig[configentry.ProxyConfig](proxy.Config)
 	g.config.Protocol = strings.ToLower(g.config.Protocol)
 	if g.endpointsOnly {
-		return nil
+		return
+	}
+	for _, err := range g.mistyped {
+		g.warnf("ignoring a key of Proxy.Config or proxy-defaults: %v", err)
 	}
 	// By default, only requests that already belong to a trace are traced.
 	g.tracing = &hcmv3.HttpConnectionManager_Tracing{RandomSampling: &typev3.Percent{}}
 	if text := g.config.EnvoyListenerTracingJSON; text != "" {
-		if err := parseOverride("envoy_listener_tracing_json", text, g.tracing); err != nil {
-			return err
+		custom := &hcmv3.HttpConnectionManager_Tracing{}
+		if err := parseOverride("envoy_listener_tracing_json", text, custom); err != nil {
+			g.warnf("tracing is disabled: %v", err)
+		} else {
+			g.tracing = custom
 		}
 	}
 	var listenerErr, filterErr error
 	g.listenerLogs, listenerErr = accesslog.Listener(proxy.AccessLogs)
 	g.filterLogs, filterErr = accesslog.Filter(proxy.AccessLogs)
-	if err := cmp.Or(listenerErr, filterErr); err != nil {
+	if err := cmp.Or(listenerErr, filterErr, validation.Check(&listenerv3.Listener{AccessLog: g.filterLogs})); err != nil {
+		g.listenerLogs, g.filterLogs = nil, nil
 		g.warnf("access logs are disabled: %v", err)
+	}
+}
+
+// mistypedKey returns the error of the first key that is among the names, or nil.
+func mistypedKey(wrong []configentry.KeyError, names ...string) error {
+	for _, err := range wrong {
+		if err.IsAny(names...) {
+			return err
+		}
 	}
 	return nil
 }
 
-func parseUpstreamConfig(raw map[string]any) (upstreamConfig, error) {
-	raw = maps.Clone(raw)
+// loadUpstreamConfig uses the default for a value of the wrong type. It fails for an override, which may restrict access.
+func (g *generator) loadUpstreamConfig(u *proxystate.Upstream) (upstreamConfig, error) {
+	raw := maps.Clone(u.Config)
 	for _, key := range []string{"limits", "passive_health_check"} {
 		if block, ok := raw[key].(map[string]any); ok {
 			raw[key] = preferRegistered(block)
 		}
 	}
-	var config upstreamConfig
-	if err := configentry.DecodeForm(raw, &config); err != nil {
-		return config, fmt.Errorf("invalid Config: %w", err)
+	config, wrong := configentry.DecodeConfig[upstreamConfig](raw)
+	if err := mistypedKey(wrong, "envoy_listener_json", "envoy_cluster_json"); err != nil {
+		return config, err
+	}
+	for _, err := range wrong {
+		g.warnf("ignoring a key of the Config of upstream %q: %v", upstreamName(u), err)
 	}
 	config.Protocol = strings.ToLower(config.Protocol)
 	return config, nil
@@ -88,7 +92,7 @@ func preferRegistered(block map[string]any) map[string]any {
 }
 
 func connectTimeout(ms int) time.Duration {
-	return cmp.Or(time.Duration(max(ms, 0))*time.Millisecond, defaultConnectTimeout)
+	return cmp.Or(millis(ms), defaultConnectTimeout)
 }
 
 func isHTTP2(protocol string) bool { return protocol == "http2" || protocol == "grpc" }

@@ -26,7 +26,7 @@ func (g *generator) destinationSNI(service, address string) string {
 func (g *generator) addDestinationClusters() {
 	for _, d := range g.snap.Destinations {
 		for _, address := range d.Defaults.Destination.Addresses {
-			c := serviceCluster(g.destinationSNI(d.Name, address), defaultConnectTimeout, upstreamConfig{Protocol: d.Defaults.Protocol})
+			c := g.serviceCluster(g.destinationSNI(d.Name, address), defaultConnectTimeout, upstreamConfig{Protocol: d.Defaults.Protocol})
 			c.TransportSocket = g.upstreamTLS(c.Name, g.spiffeIDs(g.snap.Datacenter, d.Name))
 			g.addTargetCluster(c, proxystate.Target{Instances: d.Gateways}, false)
 		}
@@ -99,7 +99,7 @@ func (g *generator) httpDestinationChain(port int, hosts []*routev3.VirtualHost)
 	name := "destination." + strconv.Itoa(port)
 	g.addRoutes(name, hosts...)
 	m := g.httpManager("upstream."+name, "http")
-	useRDS(m, name)
+	g.useRDS(m, name)
 	return filterChain(&listenerv3.FilterChainMatch{
 		TransportProtocol: "raw_buffer", ApplicationProtocols: []string{"http/1.0", "http/1.1", "h2c"},
 	}, managerFilter(m))

@@ -17,15 +17,21 @@ import (
 // addExposedPaths adds the listeners that serve single HTTP paths without mutual TLS. Those of health checks accept only
 // connections from the proxy's node.
 func (g *generator) addExposedPaths() {
-	for _, path := range g.snap.Service.Proxy.Expose.Paths {
-		g.addExposedPath(path, nil)
+	add := func(path catalog.ExposePath, match *listenerv3.FilterChainMatch) {
+		g.addPart(fmt.Sprintf("exposed path %q", path.Path), func() error { g.addExposedPath(path, match); return nil })
 	}
-	sources := []*corev3.CidrRange{{AddressPrefix: loopbackAddress, PrefixLen: wrapperspb.UInt32(8)}, hostRange("::1")}
+	for _, path := range g.snap.Service.Proxy.Expose.Paths {
+		add(path, nil)
+	}
+	sources := []*corev3.CidrRange{{AddressPrefix: loopbackAddress, PrefixLen: wrapperspb.UInt32(8)}}
+	if !g.snap.NoIPv6 { // Envoy rejects an address of a family that its kernel lacks
+		sources = append(sources, hostRange("::1"))
+	}
 	if node := hostRange(g.snap.NodeAddress); node != nil && node.AddressPrefix != "::1" {
 		sources = append(sources, node)
 	}
 	for _, path := range g.snap.ExposedChecks {
-		g.addExposedPath(path, &listenerv3.FilterChainMatch{SourcePrefixRanges: sources})
+		add(path, &listenerv3.FilterChainMatch{SourcePrefixRanges: sources})
 	}
 }
 

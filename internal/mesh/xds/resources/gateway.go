@@ -2,7 +2,6 @@ package resources
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"net"
 	"slices"
@@ -13,36 +12,16 @@ import (
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
-	sniclusterv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/sni_cluster/v3"
 
 	"lictor/catalog"
-	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/proxystate"
 )
 
-// gatewayConfig holds the keys of Proxy.Config that only gateways use.
-type gatewayConfig struct {
-	ConnectTimeoutMs                       int
-	EnvoyGatewayNoDefaultBind              bool                              `alias:"envoy_mesh_gateway_no_default_bind"`
-	EnvoyGatewayBindTaggedAddresses        bool                              `alias:"envoy_mesh_gateway_bind_tagged_addresses"`
-	EnvoyGatewayBindAddresses              map[string]catalog.ServiceAddress `alias:"envoy_mesh_gateway_bind_addresses"`
-	EnvoyGatewayRemoteTCPEnableKeepalive   bool
-	EnvoyGatewayRemoteTCPKeepaliveTime     int
-	EnvoyGatewayRemoteTCPKeepaliveInterval int
-	EnvoyGatewayRemoteTCPKeepaliveProbes   int
-}
-
 // A gateway holds the builders that all kinds of gateway share.
-type gateway struct {
-	*generator
-	options gatewayConfig
-}
+type gateway struct{ *generator }
 
-func (g *generator) gateway() error {
-	gw := &gateway{generator: g}
-	if err := configentry.DecodeForm(g.snap.Service.Proxy.Config, &gw.options); err != nil {
-		return fmt.Errorf("invalid Proxy.Config: %w", err)
-	}
+func (g *generator) gateway() {
+	gw := &gateway{g}
 	switch g.snap.Service.Kind {
 	case catalog.IngressGateway:
 		ingressGateway{gw}.build()
@@ -51,16 +30,13 @@ func (g *generator) gateway() error {
 	case catalog.MeshGatewayKind:
 		meshGateway{gw}.build()
 	case catalog.TerminatingGateway:
-		if err := (terminatingGateway{gw}).build(); err != nil {
-			return err
-		}
+		terminatingGateway{gw}.build()
 	}
 	if g.unsupported(g.snap.Service.Proxy.EnvoyExtensions) {
 		for _, l := range g.set.Listeners {
 			g.closeListener(l)
 		}
 	}
-	return nil
 }
 
 type bindAddress struct {
@@ -84,15 +60,20 @@ func (g *gateway) bindAddresses() (all []bindAddress) {
 			}
 		}
 	}
-	if !g.options.EnvoyGatewayNoDefaultBind {
+	if err := mistypedKey(g.mistyped, "envoy_gateway_no_default_bind", "envoy_mesh_gateway_no_default_bind"); err != nil {
+		g.errorf("the gateway's default address is not served: %v", err)
+	} else if !g.config.EnvoyGatewayNoDefaultBind {
 		add(map[string]catalog.ServiceAddress{"default": {Address: g.snap.Service.Address, Port: g.snap.Service.Port}})
 	}
-	if g.options.EnvoyGatewayBindTaggedAddresses {
+	if g.config.EnvoyGatewayBindTaggedAddresses {
 		tagged := maps.Clone(g.snap.Service.TaggedAddresses)
 		maps.DeleteFunc(tagged, func(name string, _ catalog.ServiceAddress) bool { return strings.HasPrefix(name, "consul-virtual") })
 		add(tagged)
 	}
-	add(g.options.EnvoyGatewayBindAddresses)
+	add(g.config.EnvoyGatewayBindAddresses)
+	if len(all) == 0 {
+		g.errorf("the gateway has no address to listen on: check its address and the envoy_gateway_bind options")
+	}
 	return all
 }
 
@@ -108,13 +89,13 @@ func (g *gateway) addEdgeListeners(name string, port int, inspectTLS bool, chain
 	}
 }
 
-// addSNIListener adds a listener of a mesh or terminating gateway. A connection that matches none of the chains goes to the
-// cluster named by its SNI.
-func (g *gateway) addSNIListener(a bindAddress, direction corev3.TrafficDirection, statPrefix string, chains []*listenerv3.FilterChain) {
+// addSNIListener adds a listener of a mesh or terminating gateway. Envoy closes a connection that matches none of the chains.
+func (g *gateway) addSNIListener(a bindAddress, direction corev3.TrafficDirection, chains []*listenerv3.FilterChain) {
 	l := g.listener(a.name, a.Address, a.Port, direction)
-	l.ListenerFilters = []*listenerv3.ListenerFilter{tlsInspector()}
-	l.FilterChains = append(slices.Clone(chains),
-		filterChain(nil, networkFilter("envoy.filters.network.sni_cluster", &sniclusterv3.SniCluster{}), g.tcpProxy(statPrefix+"."+a.name, "")))
+	l.ListenerFilters, l.FilterChains = []*listenerv3.ListenerFilter{tlsInspector()}, chains
+	if len(chains) == 0 { // Envoy rejects a listener without any, and the gateway's health check needs the port
+		g.closeListener(l)
+	}
 	g.set.Listeners = append(g.set.Listeners, l)
 }
 
@@ -132,17 +113,17 @@ func (g *gateway) subsetCluster(s *proxystate.GatewayService, subset string) *cl
 	if subset != "" {
 		name = subset + "." + name
 	}
-	return edsCluster(name, cmp.Or(time.Duration(s.Resolver.ConnectTimeout), connectTimeout(g.options.ConnectTimeoutMs)))
+	return g.edsCluster(name, cmp.Or(time.Duration(s.Resolver.ConnectTimeout), connectTimeout(g.config.ConnectTimeoutMs)))
 }
 
 func (g *gateway) remoteKeepalive() *clusterv3.UpstreamConnectionOptions {
-	if !g.options.EnvoyGatewayRemoteTCPEnableKeepalive {
+	if !g.config.EnvoyGatewayRemoteTCPEnableKeepalive {
 		return nil
 	}
 	return &clusterv3.UpstreamConnectionOptions{TcpKeepalive: &corev3.TcpKeepalive{
-		KeepaliveTime:     positiveUint32(g.options.EnvoyGatewayRemoteTCPKeepaliveTime),
-		KeepaliveInterval: positiveUint32(g.options.EnvoyGatewayRemoteTCPKeepaliveInterval),
-		KeepaliveProbes:   positiveUint32(g.options.EnvoyGatewayRemoteTCPKeepaliveProbes),
+		KeepaliveTime:     positiveUint32(g.config.EnvoyGatewayRemoteTCPKeepaliveTime),
+		KeepaliveInterval: positiveUint32(g.config.EnvoyGatewayRemoteTCPKeepaliveInterval),
+		KeepaliveProbes:   positiveUint32(g.config.EnvoyGatewayRemoteTCPKeepaliveProbes),
 	}}
 }
 

@@ -1,7 +1,12 @@
 package resources
 
 import (
+	"crypto/rand"
+	"crypto/rsa"
 	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -57,6 +62,10 @@ func TestIngressGateway(t *testing.T) {
 			want:   []string{"domains:[web.ingress.*,web.ingress.*:80]", "max_connections:7,max_pending_requests:6"},
 			absent: []string{"legacy", "DownstreamTlsContext"},
 		},
+		"default passive health check": {
+			spec: `"Defaults":{"PassiveHealthCheck":{"MaxFailures":3}},"Listeners":[{"Port":80,"Services":[{"Name":"db"}]}]`,
+			want: []string{"outlier_detection:{consecutive_5xx:3}"},
+		},
 		"inherited SDS": {
 			spec: `"TLS":{"TLSMinVersion":"TLSv1_3","SDS":{"ClusterName":"vault","CertResource":"shared"}},"Listeners":[{"Port":80,"Protocol":"http",
 				"Services":[{"Name":"api"},{"Name":"web","Hosts":["w.test","w.test:80"],"TLS":{"SDS":{"CertResource":"own"}}}]}]`,
@@ -70,6 +79,22 @@ func TestIngressGateway(t *testing.T) {
 			spec: `"TLS":{"Enabled":true},"Listeners":[{"Port":80,"Protocol":"http","Services":[{"Name":"web","Hosts":["server.dc1.consul"]}]}]`,
 			want: []string{"DownstreamTlsContext...leaf-gw"},
 		},
+	})
+}
+
+func TestDeletedIngressDefaultsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const entry = `{"Kind":"ingress-gateway","Name":"gw",%s"Listeners":[{"Port":80,"Services":[{"Name":"db"}]}]}`
+		s := newGatewayServer(t)
+		snapshot := s.watch(catalog.IngressGateway, "")
+		for _, defaults := range []string{`"Defaults":{"MaxConnections":5},`, ""} {
+			s.put(fmt.Sprintf(entry, defaults))
+			set, err := Generate(snapshot())
+			s.check(err)
+			if text := renderSet(t, set); !hasLine(text, "cluster{name:db") || hasLine(text, "max_connections:5") != (defaults != "") {
+				t.Errorf("with %q, got\n%s", defaults, text)
+			}
+		}
 	})
 }
 
@@ -104,8 +129,9 @@ func TestTerminatingGateway(t *testing.T) {
 				"server_names:[v1.legacy...svc/web...leaf-legacy...require_client_certificate:true", "auto_host_rewrite:true",
 				"cluster{name:destination.ext-test.ext...LOGICAL_DNS...filename:ca.pem...sni:ext.test", "server_names:[destination.ext-test.ext.",
 			},
-			absent: []string{"cluster{name:ext."},
+			absent: []string{"cluster{name:ext.", "sni_cluster", "},{filters:", "default_filter_chain"}, // every chain matches an SNI
 		},
+		"no linked service": {want: []string{"listener{name:default:...rules:{}...cluster:unsupported_config"}, absent: []string{"sni_cluster"}},
 		"path intention": {
 			spec:    `"Services":[{"Name":"legacy"}]`,
 			entries: []string{`{"Kind":"service-intentions","Name":"legacy","Sources":[{"Name":"web","Permissions":[{"Action":"allow","HTTP":{"PathPrefix":"/public/"}}]}]}`},
@@ -147,6 +173,20 @@ func TestMeshGateway(t *testing.T) {
 	})
 }
 
+func inlineCertificate(t *testing.T, name string) string {
+	key, err := rsa.GenerateKey(rand.Reader, 2048)
+	if err != nil {
+		t.Fatal(err)
+	}
+	template := &x509.Certificate{DNSNames: []string{"a.test"}}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Sprintf(`{"Kind":"inline-certificate","Name":%q,"Certificate":%q,"PrivateKey":%q}`, name,
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}))
+}
+
 func TestAPIGateway(t *testing.T) {
 	const jwt, toWeb = `{"JWT":{"Providers":[{"Name":"idp"}]}}`, `"Services":[{"Name":"web"}]`
 	const certificate = `,"TLS":{"Certificates":[{"Kind":"file-system-certificate","Name":"c"}]}`
@@ -179,7 +219,15 @@ func TestAPIGateway(t *testing.T) {
 		"shared port": {
 			spec:    listener(certificate + `},{"Name":"m","Port":80,"Protocol":"http","Hostname":"m.test"` + certificate),
 			entries: route(toWeb, files),
-			want:    []string{"domains:[m.test,m.test:80]...domains:[*,*:80]", "filename:c.pem"}, absent: []string{"c.pem...c.pem"},
+			want: []string{"domains:[m.test,m.test:80]...domains:[*,*:80]", "tls_certificate_sds_secret_configs:[{name:c,sds_config:{ads:{},resource_api_version:V3}}]",
+				"secret{name:c,tls_certificate:{certificate_chain:{filename:c.pem},private_key:{filename:k.pem}}}"},
+			absent: []string{"listener{...c.pem"},
+		},
+		"inline and file certificate": {
+			spec:    listener(`,"TLS":{"Certificates":[{"Kind":"file-system-certificate","Name":"c"},{"Kind":"inline-certificate","Name":"c"}]}`),
+			entries: route(toWeb, files, inlineCertificate(t, "c")),
+			want:    []string{"secret_configs:[{name:c,...{name:inline-certificate/c,", "secret{name:inline-certificate/c...inline_string"},
+			absent:  []string{"listener{...tls_certificates"},
 		},
 		"TLS and plaintext on a port": closed(listener(`},{"Name":"m","Port":80,"Protocol":"http"`+certificate), "port 80 is not served", files),
 		"missing certificate":         closed(listener(certificate), `certificate "c" does not exist`),

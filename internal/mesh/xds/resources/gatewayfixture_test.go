@@ -29,6 +29,7 @@ import (
 type gatewayServer struct {
 	*testing.T
 	views  *view.Views
+	config *configentry.Service
 	signer *ca.Signer
 	stream acl.Authorizer // the token of the xDS stream
 }
@@ -41,13 +42,9 @@ func newGatewayServer(t *testing.T, entries ...string) *gatewayServer {
 	authority := &ca.Service{Log: log, Enabled: true}
 	s.signer = ca.NewSigner(authority, false, "dc1", "consul.")
 	config := &configentry.Service{Log: log, AfterWrite: routebinding.New(log, slog.New(slog.DiscardHandler)).EntryWritten}
+	s.config = config
 	for _, text := range entries {
-		var form configentry.Form
-		s.check(json.Unmarshal([]byte(text), &form))
-		entry, err := configentry.Parse(form)
-		s.check(err)
-		_, err = config.Put(t.Context(), acl.AllowAll(), &configentry.Put{Entry: *entry})
-		s.check(err)
+		s.put(text)
 	}
 	services := &catalog.Service{Log: log, Datacenter: "dc1", Gateways: configentry.Gateways{}}
 	for _, i := range []*catalog.Instance{
@@ -69,6 +66,17 @@ func newGatewayServer(t *testing.T, entries ...string) *gatewayServer {
 	view.Handle(s.views, serviceconfig.Query, serviceconfig.Get)
 	view.Handle(s.views, summary.ServiceDumpQuery, summary.Service{Gateways: configentry.Gateways{}, Datacenter: "dc1"}.ServiceDump)
 	return s
+}
+
+// put writes a config entry.
+func (s *gatewayServer) put(text string) {
+	s.Helper()
+	var form configentry.Form
+	s.check(json.Unmarshal([]byte(text), &form))
+	entry, err := configentry.Parse(form)
+	s.check(err)
+	_, err = s.config.Put(s.Context(), acl.AllowAll(), &configentry.Put{Entry: *entry})
+	s.check(err)
 }
 
 func (s *gatewayServer) check(err error) {

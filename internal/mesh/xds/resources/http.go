@@ -17,6 +17,8 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
+const maxRequestHeadersKB = 8192
+
 // clientCertPattern captures the parts of the last SPIFFE ID in the x-forwarded-client-cert header.
 const clientCertPattern = `.*URI=spiffe://([^/]+.[^/]+)(?:/ap/([^/]+))?/ns/([^/]+)/dc/([^/]+)/svc/([^/;,]+).*`
 
@@ -26,7 +28,7 @@ func (g *generator) httpManager(statPrefix, protocol string, filters ...*hcmv3.H
 		StatPrefix:          statName(statPrefix),
 		AccessLog:           g.filterLogs,
 		Tracing:             g.tracing,
-		MaxRequestHeadersKb: positiveUint32(g.config.MaxRequestHeadersKB),
+		MaxRequestHeadersKb: g.atMost("max_request_headers_kb", positiveUint32(g.config.MaxRequestHeadersKB), maxRequestHeadersKB),
 		UpgradeConfigs:      []*hcmv3.HttpConnectionManager_UpgradeConfig{{UpgradeType: "websocket"}},
 	}
 	if isHTTP2(protocol) {
@@ -53,8 +55,8 @@ func httpFilter(name string, config proto.Message) *hcmv3.HttpFilter {
 	return &hcmv3.HttpFilter{Name: name, ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: pack(config)}}
 }
 
-func useRDS(m *hcmv3.HttpConnectionManager, name string) {
-	m.RouteSpecifier = &hcmv3.HttpConnectionManager_Rds{Rds: &hcmv3.Rds{RouteConfigName: name, ConfigSource: adsSource()}}
+func (g *generator) useRDS(m *hcmv3.HttpConnectionManager, name string) {
+	m.RouteSpecifier = &hcmv3.HttpConnectionManager_Rds{Rds: &hcmv3.Rds{RouteConfigName: name, ConfigSource: g.adsSource()}}
 }
 
 // useRoutes sets inline routes for all hosts.

@@ -22,8 +22,11 @@ func (g *generator) inboundAddress() string {
 }
 
 // addPublicListener adds the listener for mesh traffic. If access control cannot be enforced, the listener denies all
-// connections; returning an error instead would leave Envoy with its previous rules.
+// connections. It fails if the override is invalid.
 func (g *generator) addPublicListener() error {
+	if err := mistypedKey(g.mistyped, "envoy_public_listener_json"); err != nil {
+		return err
+	}
 	l := g.listener(publicListenerName, g.inboundAddress(), cmp.Or(g.config.BindPort, g.snap.Service.Port), corev3.TrafficDirection_INBOUND)
 	complete := g.buildPublicListener
 	if text := g.config.EnvoyPublicListenerJSON; text != "" {

@@ -36,7 +36,7 @@ func (g ingressGateway) build() {
 			add = g.addTCPListener
 		}
 		if err := add(&l); err != nil {
-			g.warnf("listener on port %d is not served: %v", l.Port, err)
+			g.errorf("listener on port %d is not served: %v", l.Port, err)
 		}
 	}
 }
@@ -50,9 +50,6 @@ func ingressLimits(defaults configentry.IngressDefaults, s *configentry.IngressS
 		return nil
 	}
 	own, base := orZero(s.PassiveHealthCheck), orZero(defaults.PassiveHealthCheck)
-	if defaults.PassiveHealthCheck != nil { // Consul sends 0 here, not Envoy's default
-		base.MaxEjectionPercent = cmp.Or(base.MaxEjectionPercent, new(uint32))
-	}
 	return upstreamConfig{
 		Limits: &configentry.Limits{
 			MaxConnections:        limit(s.MaxConnections, defaults.MaxConnections),
@@ -129,7 +126,7 @@ func (g ingressGateway) hostRouter(l *proxystate.IngressListener, name string, s
 	}
 	g.addRoutes(name, hosts...)
 	m := g.httpManager("ingress_upstream_"+name, l.Protocol)
-	useRDS(m, name)
+	g.useRDS(m, name)
 	return managerFilter(m)
 }
 
@@ -149,7 +146,7 @@ func (g ingressGateway) listenerTLS(l *proxystate.IngressListener, service *conf
 	var common *tlsv3.CommonTlsContext
 	switch {
 	case cluster != "" && resource != "":
-		common = &tlsv3.CommonTlsContext{TlsParams: tlsParams(params), TlsCertificateSdsSecretConfigs: []*tlsv3.SdsSecretConfig{sdsSecret(cluster, resource)}}
+		common = &tlsv3.CommonTlsContext{TlsParams: g.tlsParams(params), TlsCertificateSdsSecretConfigs: []*tlsv3.SdsSecretConfig{sdsSecret(cluster, resource)}}
 	case resource != "" || service != nil || orZero(own.SDS).ClusterName != "":
 		return nil, errors.New("TLS.SDS needs both ClusterName and CertResource")
 	case own.Enabled || base.Enabled:

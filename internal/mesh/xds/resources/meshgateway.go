@@ -4,6 +4,7 @@ import (
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	sniclusterv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/sni_cluster/v3"
 
 	"lictor/internal/mesh/proxystate"
 )
@@ -17,13 +18,13 @@ func (g meshGateway) build() {
 		for _, subset := range s.Subsets {
 			c := g.subsetCluster(&s, subset.Name)
 			if policy := orZero(s.Resolver.LoadBalancer).Policy; policy != "ring_hash" && policy != "maglev" { // it cannot see requests
-				setLoadBalancer(c, s.Resolver.LoadBalancer)
+				g.setLoadBalancer(c, s.Resolver.LoadBalancer)
 			}
 			g.addLimitedCluster(c, subset.Instances, subset.OnlyPassing)
 		}
 	}
 	for _, remote := range state.Remotes {
-		c := edsCluster(g.datacenterSNI(remote.Datacenter), connectTimeout(g.options.ConnectTimeoutMs))
+		c := g.edsCluster(g.datacenterSNI(remote.Datacenter), connectTimeout(g.config.ConnectTimeoutMs))
 		c.UpstreamConnectionOptions = g.remoteKeepalive()
 		g.addLimitedCluster(c, remote, false)
 	}
@@ -33,7 +34,9 @@ func (g meshGateway) build() {
 			sni := g.datacenterSNI(remote.Datacenter)
 			chains = append(chains, filterChain(matchSNI("*."+sni), g.tcpProxy("mesh_gateway_remote."+a.name+"."+remote.Datacenter, sni)))
 		}
-		g.addSNIListener(a, corev3.TrafficDirection_UNSPECIFIED, "mesh_gateway_local", chains)
+		// Other connections go to the cluster that their SNI names. Its sidecar or terminating gateway demands mutual TLS.
+		local := filterChain(nil, networkFilter("envoy.filters.network.sni_cluster", &sniclusterv3.SniCluster{}), g.tcpProxy("mesh_gateway_local."+a.name, ""))
+		g.addSNIListener(a, corev3.TrafficDirection_UNSPECIFIED, append(chains, local))
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
+
+	"lictor/internal/mesh/xds/validation"
 )
 
 // parseOverride replaces into with the value of an envoy_*_json setting. The top-level "@type" is optional. Nested types
@@ -34,6 +36,9 @@ func parseOverride(key, text string, into proto.Message) error {
 	}
 	if named, ok := into.(interface{ GetName() string }); ok && named.GetName() == "" {
 		return fmt.Errorf("invalid %s: name is required", key)
+	}
+	if err := validation.Check(into); err != nil {
+		return fmt.Errorf("invalid %s: %w", key, err)
 	}
 	return nil
 }

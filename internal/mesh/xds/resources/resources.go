@@ -1,4 +1,4 @@
-// Package resources translates a proxy's snapshot into Envoy clusters, endpoints, listeners and routes. Generation is pure
+// Package resources translates a proxy's snapshot into Envoy clusters, endpoints, listeners, routes and secrets. Generation is pure
 // and deterministic, and resource names match Consul's because metrics and overrides refer to them.
 package resources
 
@@ -13,8 +13,11 @@ import (
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
+	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
+	"google.golang.org/protobuf/proto"
 
 	"lictor/catalog"
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/proxystate"
 )
 
@@ -24,10 +27,15 @@ type Set struct {
 	Endpoints []*endpointv3.ClusterLoadAssignment
 	Listeners []*listenerv3.Listener
 	Routes    []*routev3.RouteConfiguration
-	Warnings  []string // settings that were ignored or made a listener deny all traffic; the caller logs them
+	Secrets   []*tlsv3.Secret
+
+	// The caller logs these.
+	Warnings []string // settings that were ignored or made a listener deny all traffic
+	Errors   []string // parts of the configuration that are left out because they are invalid
 }
 
-// Generate returns all resources of a proxy. It fails if the proxy's configuration is invalid.
+// Generate returns all resources of a proxy. An invalid setting affects only the part that it configures; see Set.Errors.
+// It fails if the service is not a proxy.
 func Generate(snap *proxystate.Snapshot) (Set, error) {
 	return (&generator{snap: snap}).generate()
 }
@@ -43,46 +51,52 @@ func Endpoints(snap *proxystate.Snapshot) ([]*endpointv3.ClusterLoadAssignment, 
 type generator struct {
 	snap          *proxystate.Snapshot
 	endpointsOnly bool // other resources may be skipped
-	config        proxyConfig
+	config        configentry.ProxyConfig
+	mistyped      []configentry.KeyError // of config
 	tracing       *hcmv3.HttpConnectionManager_Tracing
 	listenerLogs  []*accesslogv3.AccessLog
 	filterLogs    []*accesslogv3.AccessLog
 	redirects     []*listenerv3.FilterChain // of the transparent proxy listener
 	redirected    map[string]bool           // the addresses that they match
+	valid         map[proto.Message]bool    // resources that have passed validation
 	set           Set
 }
 
 func (g *generator) generate() (Set, error) {
-	if err := g.loadConfig(); err != nil {
-		return Set{}, err
+	g.loadConfig()
+	switch kind := g.snap.Service.Kind; kind {
+	case catalog.ConnectProxy:
+		g.sidecar()
+	case catalog.IngressGateway, catalog.TerminatingGateway, catalog.MeshGatewayKind, catalog.APIGateway:
+		g.gateway()
+	default:
+		return Set{}, fmt.Errorf("cannot generate Envoy configuration for service kind %q", kind)
 	}
-	if err := g.run(); err != nil {
-		return Set{}, err
-	}
+	g.removeInvalid()
 	return Set{
 		Clusters:  uniqueByName(g.set.Clusters, (*clusterv3.Cluster).GetName),
 		Endpoints: uniqueByName(g.set.Endpoints, (*endpointv3.ClusterLoadAssignment).GetClusterName),
 		Listeners: uniqueByName(g.set.Listeners, (*listenerv3.Listener).GetName),
 		Routes:    uniqueByName(g.set.Routes, (*routev3.RouteConfiguration).GetName),
+		Secrets:   uniqueByName(g.set.Secrets, (*tlsv3.Secret).GetName),
 		Warnings:  g.set.Warnings,
+		Errors:    g.set.Errors,
 	}, nil
 }
 
-func (g *generator) run() error {
-	switch kind := g.snap.Service.Kind; kind {
-	case catalog.ConnectProxy:
-		return g.sidecar()
-	case catalog.IngressGateway, catalog.TerminatingGateway, catalog.MeshGatewayKind, catalog.APIGateway:
-		return g.gateway()
-	default:
-		return fmt.Errorf("cannot generate Envoy configuration for service kind %q", kind)
-	}
+func (g *generator) warnf(format string, args ...any) {
+	g.set.Warnings = appendNew(g.set.Warnings, fmt.Sprintf(format, args...))
 }
 
-func (g *generator) warnf(format string, args ...any) {
-	if text := fmt.Sprintf(format, args...); !slices.Contains(g.set.Warnings, text) {
-		g.set.Warnings = append(g.set.Warnings, text)
+func (g *generator) errorf(format string, args ...any) {
+	g.set.Errors = appendNew(g.set.Errors, fmt.Sprintf(format, args...))
+}
+
+func appendNew(all []string, text string) []string {
+	if slices.Contains(all, text) {
+		return all
 	}
+	return append(all, text)
 }
 
 // uniqueByName sorts resources and retains the first of each name. Discovery chains that share a target repeat its cluster.

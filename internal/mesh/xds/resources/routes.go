@@ -18,7 +18,7 @@ import (
 
 // addRoutes adds a route configuration for RDS.
 func (g *generator) addRoutes(name string, hosts ...*routev3.VirtualHost) {
-	config := &routev3.RouteConfiguration{Name: name, VirtualHosts: hosts}
+	config := &routev3.RouteConfiguration{Name: name, VirtualHosts: g.validHosts(hosts)}
 	if g.snap.Mesh.ValidateClusters {
 		config.ValidateClusters = wrapperspb.Bool(true)
 	}

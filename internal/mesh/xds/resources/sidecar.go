@@ -17,20 +17,18 @@ const (
 	loopbackAddress    = "127.0.0.1"
 )
 
-func (g *generator) sidecar() error {
+func (g *generator) sidecar() {
 	for _, u := range g.snap.Service.Proxy.Upstreams {
 		if u.DestinationPeer != "" {
 			g.warnf("ignoring upstream %q of peer %q: mesh traffic between peers is not supported", u.DestinationName, u.DestinationPeer)
 		}
 	}
 	for _, u := range g.snap.Upstreams {
-		if err := g.addUpstream(u); err != nil {
-			return fmt.Errorf("upstream %q: %w", upstreamName(u), err)
-		}
+		g.addPart(fmt.Sprintf("upstream %q", upstreamName(u)), func() error { return g.addUpstream(u) })
 	}
 	g.addDestinationClusters()
 	if g.endpointsOnly {
-		return nil
+		return
 	}
 	if g.isTransparent() {
 		g.addOutboundListener()
@@ -40,15 +38,18 @@ func (g *generator) sidecar() error {
 			g.closeListener(l)
 		}
 	}
-	g.addExposedPaths()
 	g.addJWKSClusters()
-	if err := g.addLocalCluster(); err != nil {
-		return err
+	if g.addPart("inbound traffic", g.addLocalCluster) {
+		g.addExposedPaths()
+		g.addPart("the public listener", g.addPublicListener)
 	}
-	return g.addPublicListener()
 }
 
+// addLocalCluster fails if the addresses of inbound traffic are in doubt, because their defaults could expose the application.
 func (g *generator) addLocalCluster() error {
+	if err := mistypedKey(g.mistyped, "envoy_local_cluster_json", "bind_address"); err != nil {
+		return err
+	}
 	if text := g.config.EnvoyLocalClusterJSON; text != "" {
 		c := &clusterv3.Cluster{}
 		g.set.Clusters = append(g.set.Clusters, c)

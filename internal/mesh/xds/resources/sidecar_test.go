@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -20,7 +19,7 @@ const (
 	customListener = `{"@type":"type.googleapis.com/envoy.config.listener.v3.Listener","name":"custom",
 		"filter_chains":[{"filters":[{"name":"manager","typed_config":{
 			"@type":"type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager",
-			"upgrade_configs":[{"filters":[{"name":"upgraded"}]}],
+			"stat_prefix":"custom","route_config":{},"upgrade_configs":[{"filters":[{"name":"upgraded"}]}],
 			"http_filters":[{"name":"lua","typed_config":{"@type":"type.googleapis.com/xds.type.v3.TypedStruct","value":{"a":1,"b":2,"c":3}}}]}}]}],
 		"default_filter_chain":{"filters":[{"name":"fallback"}]}}`
 )
@@ -98,6 +97,11 @@ func TestSidecar(t *testing.T) {
 		"exposed check on IPv6": {change: func(s *proxystate.Snapshot) {
 			s.NodeAddress, s.ExposedChecks = "2001:db8::1", []catalog.ExposePath{{Path: "/up", ListenerPort: 21500, LocalPathPort: 81}}
 		}, want: []string{"public_listener::::21000", "exposed_path_up...2001:db8::1,prefix_len:128...path:/up...exposed_cluster_81"}},
+		"exposed check without IPv6": {change: func(s *proxystate.Snapshot) {
+			s.NoIPv6, s.NodeAddress, s.ExposedChecks = true, "192.0.2.5", []catalog.ExposePath{{Path: "/up", ListenerPort: 21500}}
+		}, want: []string{"exposed_path_up...127.0.0.1,prefix_len:8...192.0.2.5,prefix_len:32"}, absent: []string{"address_prefix:::1"}},
+		"fetch timeout": {proxy: `{"Config":{"xds_fetch_timeout_ms":99000},` + dbUpstream[1:], entries: []string{httpDefaults, `{"Kind":"service-router","Name":"db"}`},
+			want: []string{"cluster{name:db...eds_config:{ads:{},initial_fetch_timeout:99s", "listener{name:db...rds:{config_source:{ads:{},initial_fetch_timeout:99s"}},
 		"peer upstream": {proxy: `{"Upstreams":[{"DestinationName":"db","DestinationPeer":"east","LocalBindPort":9191}]}`,
 			want: []string{`peer "east"`}, absent: []string{"{name:db", "192.0.2.1"}},
 		"peer failover": {proxy: dbUpstream, entries: []string{`{"Kind":"service-resolver","Name":"db","Failover":{"*":{"Targets":[{"Peer":"east"}]}}}`},
@@ -122,7 +126,7 @@ func TestSidecar(t *testing.T) {
 			"default_filter_chain...connect_authz...fallback...require_client_certificate:true",
 		}},
 		"custom TCP listener": {proxy: withProxyConfig("envoy_public_listener_json", customListener), want: []string{"connect_authz...name:manager"}},
-		"custom cluster": {proxy: withUpstreamConfig("envoy_cluster_json", `{"name":"mine","type":"EDS"}`),
+		"custom cluster": {proxy: withUpstreamConfig("envoy_cluster_json", `{"name":"mine","type":"EDS","eds_cluster_config":{"eds_config":{"ads":{}}}}`),
 			want: []string{"cluster{name:mine.../svc/db", "endpoints{cluster_name:mine", "listener{name:db...cluster:mine"}},
 		"custom upstream listener": {proxy: withUpstreamConfig("envoy_listener_json", `{"name":"mine"}`),
 			want: []string{"listener{name:mine}"}, absent: []string{"listener{name:db"}},
@@ -180,25 +184,9 @@ func sameMessages[M proto.Message](a, b []M) bool {
 	return slices.EqualFunc(a, b, func(x, y M) bool { return proto.Equal(x, y) })
 }
 
-func TestInvalidSidecarConfig(t *testing.T) {
-	unknownType := strings.Replace(customListener, "xds.type.v3.TypedStruct", "example.Unknown", 1)
-	for _, test := range []struct{ proxy, want string }{
-		{withProxyConfig("envoy_public_listener_json", unknownType), "envoy_public_listener_json...example.Unknown...TypedStruct"},
-		{withProxyConfig("envoy_local_cluster_json", customListener), "envoy_local_cluster_json...expected...v3.Cluster"},
-		{withProxyConfig("bind_port", "many"), "bind_port"},
-		{withUpstreamConfig("envoy_cluster_json", "{"), `upstream "db": envoy_cluster_json is not a JSON object`},
-		{withUpstreamConfig("envoy_listener_json", "{}"), "name is required"},
-		{`{"Upstreams":[{"DestinationName":"db","LocalBindSocketPath":"/db","LocalBindSocketMode":"rw"}]}`, "LocalBindSocketMode"},
-	} {
-		if _, err := Generate(sidecarSnapshot(t, test.proxy)); !hasLine(fmt.Sprint(err), test.want) {
-			t.Errorf("got %v, want %s", err, test.want)
-		}
-	}
-}
-
 func TestCipherSuiteNames(t *testing.T) {
-	got := tlsParams(&configentry.TLSRange{CipherSuites: []string{
-		"TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256", "TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA", "TLS_RSA_WITH_AES_128_GCM_SHA256",
+	got := new(generator).tlsParams(&configentry.TLSRange{CipherSuites: []string{
+		"TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256", "TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA", "TLS_RSA_WITH_AES_128_GCM_SHA256", "TLS_UNKNOWN",
 	}}).CipherSuites
 	if want := []string{"ECDHE-ECDSA-CHACHA20-POLY1305", "ECDHE-RSA-AES256-SHA", "AES128-GCM-SHA256"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

@@ -3,6 +3,7 @@ package resources
 import (
 	"encoding/json"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -33,11 +34,15 @@ func sidecarSnapshot(t testing.TB, proxy string, entries ...string) *proxystate.
 	}
 	log, err := state.NewLocal(1, append(configentry.Tables(), catalog.Tables()...)...)
 	check(err)
+	mesh := &configentry.MeshSettings{}
 	for _, text := range entries {
 		var form configentry.Form
 		check(json.Unmarshal([]byte(text), &form))
 		entry, err := configentry.Parse(form)
 		check(err)
+		if entry.Kind == configentry.Mesh {
+			check(json.Unmarshal([]byte(text), mesh))
+		}
 		_, err = (&configentry.Service{Log: log}).Put(t.Context(), acl.AllowAll(), &configentry.Put{Entry: *entry})
 		check(err)
 	}
@@ -46,7 +51,7 @@ func sidecarSnapshot(t testing.TB, proxy string, entries ...string) *proxystate.
 	lookup := configentry.NewLookup(log.DB().Read())
 	request, _ := serviceconfig.RequestFor(service)
 	snap := &proxystate.Snapshot{Endpoints: map[proxystate.EndpointKey][]*catalog.Entry{}, Config: proxystate.Config{
-		Datacenter: "dc1", Service: service, Central: serviceconfig.Resolve(lookup, request), Mesh: &configentry.MeshSettings{},
+		Datacenter: "dc1", Service: service, Central: serviceconfig.Resolve(lookup, request), Mesh: mesh,
 		Roots: &ca.Roots{TrustDomain: "td", Roots: []*ca.Root{{RootCert: "root"}}}, Leaf: &ca.Leaf{CertPEM: "leaf"}, DefaultAllow: true,
 	}}
 	service.Proxy = snap.Central.Merge(service.Proxy)
@@ -88,7 +93,8 @@ func renderLines[M proto.Message](t testing.TB, kind string, all []M) (text stri
 func renderSet(t testing.TB, set Set) string {
 	t.Helper()
 	return renderLines(t, "cluster", set.Clusters) + renderLines(t, "endpoints", set.Endpoints) +
-		renderLines(t, "listener", set.Listeners) + renderLines(t, "routes", set.Routes) + strings.Join(set.Warnings, "\n")
+		renderLines(t, "listener", set.Listeners) + renderLines(t, "routes", set.Routes) + renderLines(t, "secret", set.Secrets) +
+		strings.Join(slices.Concat(set.Warnings, set.Errors), "\n")
 }
 
 // hasLine reports whether a line contains the pattern, in which "..." matches anything.

@@ -21,8 +21,7 @@ import (
 // A terminatingGateway terminates mutual TLS and enforces intentions on behalf of services outside the mesh.
 type terminatingGateway struct{ *gateway }
 
-// build gives every cluster of a service a filter chain. The listener's fallback would otherwise reach it without mutual TLS.
-func (g terminatingGateway) build() error {
+func (g terminatingGateway) build() {
 	for _, name := range g.snap.DeniedServices {
 		g.warnf("linked service %q is not served: Envoy's ACL token lacks service:write on it", name)
 	}
@@ -32,24 +31,36 @@ func (g terminatingGateway) build() error {
 		if g.unsupported(s.Central.Merge(catalog.Proxy{}).EnvoyExtensions) {
 			continue
 		}
-		for _, cluster := range claimed.claim(g.addClusters(&s)) {
-			if g.endpointsOnly {
-				break
-			}
-			filters, err := g.filters(&s, cluster)
-			if err != nil {
-				return fmt.Errorf("linked service %q: %w", s.Name, err)
-			}
-			chain := filterChain(matchSNI(cluster), filters...)
-			chain.TransportSocket = downstreamTLS(g.commonTLS(s.Leaf, g.incomingTLS()), true)
-			chains = append(chains, chain)
+		var own []*listenerv3.FilterChain
+		add := func() (err error) {
+			own, err = g.filterChains(&s, claimed.claim(g.addClusters(&s)))
+			return err
+		}
+		if g.addPart(fmt.Sprintf("linked service %q", s.Name), add) {
+			chains = append(chains, own...)
 		}
 	}
 	for _, a := range g.bindAddresses() {
-		g.addSNIListener(a, corev3.TrafficDirection_INBOUND, "terminating_gateway", chains)
+		g.addSNIListener(a, corev3.TrafficDirection_INBOUND, chains)
 	}
 	g.addJWKSClusters()
-	return nil
+}
+
+// filterChains returns a chain with mutual TLS and intentions for each cluster of a service. No other chain leads to them.
+func (g terminatingGateway) filterChains(s *proxystate.LinkedService, clusters []string) (chains []*listenerv3.FilterChain, err error) {
+	if g.endpointsOnly {
+		return nil, nil
+	}
+	for _, cluster := range clusters {
+		filters, err := g.filters(s, cluster)
+		if err != nil {
+			return nil, err
+		}
+		chain := filterChain(matchSNI(cluster), filters...)
+		chain.TransportSocket = downstreamTLS(g.commonTLS(s.Leaf, g.incomingTLS()), true)
+		chains = append(chains, chain)
+	}
+	return chains, checkAll(g.generator, chains)
 }
 
 // addClusters adds a cluster for each subset of a service, or each address of a destination, and returns their names.
@@ -57,14 +68,14 @@ func (g terminatingGateway) addClusters(s *proxystate.LinkedService) (names []st
 	configure := func(c *clusterv3.Cluster) *clusterv3.Cluster {
 		names = append(names, c.Name)
 		c.TransportSocket, c.UpstreamConnectionOptions = originateTLS(s.Link), g.remoteKeepalive()
-		setLoadBalancer(c, s.Resolver.LoadBalancer)
+		g.setLoadBalancer(c, s.Resolver.LoadBalancer)
 		if isHTTP2(linkedProtocol(s)) {
 			useHTTP2(c)
 		}
 		return c
 	}
 	for _, address := range s.Central.Destination.Addresses {
-		c := configure(edsCluster(g.destinationSNI(s.Name, address), connectTimeout(g.options.ConnectTimeoutMs)))
+		c := configure(g.edsCluster(g.destinationSNI(s.Name, address), connectTimeout(g.config.ConnectTimeoutMs)))
 		g.addCluster(c, []*endpointv3.LbEndpoint{endpointAt(socketAddress(address, s.Central.Destination.Port))})
 	}
 	if s.Link.ServiceKind == "destination" {
@@ -99,7 +110,7 @@ func (g terminatingGateway) filters(s *proxystate.LinkedService, cluster string)
 	}
 	g.addRoutes(cluster, wildcardHost(cluster, route))
 	m := g.httpManager(statPrefix, protocol, rbac...)
-	useRDS(m, cluster)
+	g.useRDS(m, cluster)
 	g.forwardClientCert(m)
 	if orZero(orZero(g.snap.Mesh.HTTP).Incoming).RequestNormalization != nil || slices.ContainsFunc(s.Intentions, matchesPaths) {
 		g.normalizeRequests(m)
@@ -128,7 +139,7 @@ func originateTLS(link *catalog.GatewayService) *corev3.TransportSocket {
 			validation.MatchTypedSubjectAltNames = append(validation.MatchTypedSubjectAltNames, &tlsv3.SubjectAltNameMatcher{SanType: kind, Matcher: exactMatcher(link.SNI)})
 		}
 	}
-	common := &tlsv3.CommonTlsContext{TlsParams: tlsParams(nil), ValidationContextType: &tlsv3.CommonTlsContext_ValidationContext{ValidationContext: validation}}
+	common := &tlsv3.CommonTlsContext{TlsParams: &tlsv3.TlsParameters{}, ValidationContextType: &tlsv3.CommonTlsContext_ValidationContext{ValidationContext: validation}}
 	if link.CertFile != "" {
 		common.TlsCertificates = []*tlsv3.TlsCertificate{{CertificateChain: fileSource(link.CertFile), PrivateKey: fileSource(link.KeyFile)}}
 	}

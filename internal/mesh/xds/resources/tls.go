@@ -1,6 +1,7 @@
 package resources
 
 import (
+	"regexp"
 	"strings"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -17,8 +18,11 @@ import (
 var cipherNames = strings.NewReplacer(
 	"TLS_RSA_WITH_", "", "TLS_", "", "_WITH_", "-", "AES_", "AES", "_CBC", "", "POLY1305_SHA256", "POLY1305", "_", "-")
 
+// envoyCiphers matches the cipher suites of Envoy's TLS library. Any other name makes Envoy reject the listener or cluster.
+var envoyCiphers = regexp.MustCompile(`^((ECDHE-(ECDSA|RSA)-)?AES(128-GCM-SHA256|256-GCM-SHA384|128-SHA|256-SHA)|ECDHE-(ECDSA|RSA)-CHACHA20-POLY1305)$`)
+
 // tlsParams converts TLS versions and cipher suites. A nil r selects Envoy's defaults.
-func tlsParams(r *configentry.TLSRange) *tlsv3.TlsParameters {
+func (g *generator) tlsParams(r *configentry.TLSRange) *tlsv3.TlsParameters {
 	params := &tlsv3.TlsParameters{}
 	if r == nil {
 		return params
@@ -27,7 +31,11 @@ func tlsParams(r *configentry.TLSRange) *tlsv3.TlsParameters {
 	params.TlsMinimumProtocolVersion = tlsv3.TlsParameters_TlsProtocol(versions[r.TLSMinVersion])
 	params.TlsMaximumProtocolVersion = tlsv3.TlsParameters_TlsProtocol(versions[r.TLSMaxVersion])
 	for _, name := range r.CipherSuites {
-		params.CipherSuites = append(params.CipherSuites, cipherNames.Replace(name))
+		if cipher := cipherNames.Replace(name); envoyCiphers.MatchString(cipher) {
+			params.CipherSuites = append(params.CipherSuites, cipher)
+		} else {
+			g.warnf("ignoring cipher suite %q, which Envoy does not support", name)
+		}
 	}
 	return params
 }
@@ -41,7 +49,7 @@ func (g *generator) commonTLS(leaf *ca.Leaf, r *configentry.TLSRange) *tlsv3.Com
 		roots.WriteString(terminatedPEM(root.RootCert))
 	}
 	return &tlsv3.CommonTlsContext{
-		TlsParams: tlsParams(r),
+		TlsParams: g.tlsParams(r),
 		TlsCertificates: []*tlsv3.TlsCertificate{{
 			CertificateChain: inlineString(terminatedPEM(leaf.CertPEM)),
 			PrivateKey:       inlineString(terminatedPEM(leaf.PrivateKeyPEM)),

@@ -2,14 +2,13 @@ package resources
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strconv"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/proxystate"
 )
 
@@ -37,7 +36,7 @@ func (g *generator) addUpstream(u *proxystate.Upstream) error {
 	if u.DestinationPeer != "" {
 		return nil
 	}
-	config, err := parseUpstreamConfig(u.Config)
+	config, err := g.loadUpstreamConfig(u)
 	if err != nil {
 		return err
 	}
@@ -58,11 +57,11 @@ func (g *generator) addUpstream(u *proxystate.Upstream) error {
 	}
 	l := g.listener(upstreamName(u), cmp.Or(u.LocalBindAddress, loopbackAddress), u.LocalBindPort, corev3.TrafficDirection_OUTBOUND)
 	if u.LocalBindPort == 0 {
-		mode, err := strconv.ParseUint(cmp.Or(u.LocalBindSocketMode, "0"), 8, 9)
+		mode, err := configentry.SocketMode(u.LocalBindSocketMode)
 		if err != nil {
-			return fmt.Errorf("LocalBindSocketMode %q is not an octal file mode such as 0600", u.LocalBindSocketMode)
+			return err
 		}
-		l.Name, l.Address = upstreamName(u)+":"+u.LocalBindSocketPath, pipeAddress(u.LocalBindSocketPath, uint32(mode))
+		l.Name, l.Address = upstreamName(u)+":"+u.LocalBindSocketPath, pipeAddress(u.LocalBindSocketPath, mode)
 	}
 	l.ConnectionBalanceConfig = connectionBalance(config.BalanceOutboundConnections)
 	l.FilterChains = []*listenerv3.FilterChain{filterChain(nil, g.upstreamFilter(u, config.Protocol, cluster))}
@@ -89,7 +88,7 @@ func (g *generator) addUpstreamClusters(u *proxystate.Upstream, config upstreamC
 		}
 		c.TransportSocketMatches = nil
 	case u.Chain == nil:
-		c = upstreamCluster(g.querySNI(u), connectTimeout(config.ConnectTimeoutMs), config)
+		c = g.upstreamCluster(g.querySNI(u), connectTimeout(config.ConnectTimeoutMs), config)
 	default:
 		g.addChain(u, config)
 		return chainCluster(u.Chain), nil
@@ -136,7 +135,7 @@ func (g *generator) upstreamFilter(u *proxystate.Upstream, protocol, cluster str
 		}
 		useRoutes(m, name, host, route)
 	} else {
-		useRDS(m, name)
+		g.useRDS(m, name)
 		g.addRoutes(name, wildcardHost(name, chainRoutes(u.Chain)...))
 	}
 	return managerFilter(m)

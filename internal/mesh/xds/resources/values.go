@@ -25,10 +25,12 @@ func pack(m proto.Message) *anypb.Any {
 	return packed
 }
 
-func adsSource() *corev3.ConfigSource {
+// adsSource refers to resources on the proxy's own stream.
+func (g *generator) adsSource() *corev3.ConfigSource {
 	return &corev3.ConfigSource{
 		ResourceApiVersion:    corev3.ApiVersion_V3,
 		ConfigSourceSpecifier: &corev3.ConfigSource_Ads{Ads: &corev3.AggregatedConfigSource{}},
+		InitialFetchTimeout:   optionalMillis(g.config.XDSFetchTimeoutMs),
 	}
 }
 
@@ -84,7 +86,22 @@ func optionalMillis(ms *int) *durationpb.Duration {
 	if ms == nil {
 		return nil
 	}
-	return durationpb.New(time.Duration(max(*ms, 0)) * time.Millisecond)
+	return durationpb.New(millis(*ms))
+}
+
+// millis converts a timeout, which it limits to a century so that neither Go nor Envoy overflows.
+func millis(ms int) time.Duration {
+	const century = 100 * 365 * 24 * time.Hour
+	return min(time.Duration(max(ms, 0)), century/time.Millisecond) * time.Millisecond
+}
+
+// atMost returns nil, which selects Envoy's default, for a setting above Envoy's limit.
+func (g *generator) atMost(name string, value *wrapperspb.UInt32Value, limit uint32) *wrapperspb.UInt32Value {
+	if value.GetValue() > limit {
+		g.warnf("ignoring %s %d: Envoy allows at most %d", name, value.Value, limit)
+		return nil
+	}
+	return value
 }
 
 // optionalTimeout converts a config entry's timeout: zero selects Envoy's default and a negative value disables it.
