@@ -12,6 +12,7 @@ import (
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
@@ -24,27 +25,42 @@ const (
 	endpointType = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment"
 	listenerType = "type.googleapis.com/envoy.config.listener.v3.Listener"
 	routeType    = "type.googleapis.com/envoy.config.route.v3.RouteConfiguration"
+	secretType   = "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.Secret"
 )
 
 // maxWarming limits how long listeners and routes wait for clusters. Envoy withholds its ACK while a cluster lacks endpoints, as
 // one in an unreachable datacenter does, and listeners carry intentions and certificates.
 const maxWarming = 2 * time.Second
 
+// Envoy also rejects a resource for passing reasons, such as a port in use or a missing file, and never asks for it again. The
+// pause before each retry doubles between these limits.
+const (
+	minRetryPause = time.Second
+	maxRetryPause = time.Minute
+)
+
 // A deltaState orders the responses of one stream so that no resource refers to a missing one (make before break).
 // It does no I/O.
 type deltaState struct {
-	clusters, endpoints, listeners, routes *subscription
-	warmingUntil                           time.Time // zero unless listeners and routes are held back
+	clusters, endpoints, listeners, routes, secrets *subscription
+
+	warmingUntil time.Time     // zero unless listeners and routes are held back
+	retryAt      time.Time     // zero unless a rejected resource awaits a retry
+	retryPause   time.Duration // before the last retry; zero once the proxy has accepted everything
 }
 
 func newDeltaState() *deltaState {
 	return &deltaState{clusters: newSubscription(clusterType), endpoints: newSubscription(endpointType),
-		listeners: newSubscription(listenerType), routes: newSubscription(routeType)}
+		listeners: newSubscription(listenerType), routes: newSubscription(routeType), secrets: newSubscription(secretType)}
+}
+
+func (d *deltaState) subscriptions() []*subscription {
+	return []*subscription{d.clusters, d.endpoints, d.listeners, d.routes, d.secrets}
 }
 
 // receive applies a request and reports whether it is a NACK. Requests for other types are ignored.
 func (d *deltaState) receive(req *request) (rejected bool, err error) {
-	for _, s := range []*subscription{d.clusters, d.endpoints, d.listeners, d.routes} {
+	for _, s := range d.subscriptions() {
 		if s.typeURL == req.GetTypeUrl() {
 			return s.acknowledge(req), s.subscribe(req)
 		}
@@ -56,12 +72,14 @@ func (d *deltaState) setAll(set resources.Set) error {
 	clusters, clusterErr := encode(set.Clusters, (*clusterv3.Cluster).GetName)
 	listeners, listenerErr := encode(set.Listeners, (*listenerv3.Listener).GetName)
 	routes, routeErr := encode(set.Routes, (*routev3.RouteConfiguration).GetName)
-	if err := errors.Join(clusterErr, listenerErr, routeErr); err != nil {
+	secrets, secretErr := encode(set.Secrets, (*tlsv3.Secret).GetName)
+	if err := errors.Join(clusterErr, listenerErr, routeErr, secretErr); err != nil {
 		return err
 	}
 	d.clusters.update(clusters)
 	d.listeners.update(listeners)
 	d.routes.update(routes)
+	d.secrets.update(secrets)
 	return d.setEndpoints(set.Endpoints)
 }
 
@@ -80,26 +98,57 @@ func (d *deltaState) setEndpoints(assignments []*endpointv3.ClusterLoadAssignmen
 	return nil
 }
 
-// responses returns what to send now: clusters, their endpoints, then listeners and routes, and last the removal of clusters.
-// Endpoints and routes need no removal, because Envoy unsubscribes from them when their cluster or listener is gone.
+// responses returns what to send now: clusters, their endpoints and secrets, then listeners and routes, and last the removal of
+// clusters. The other types need no removal, because Envoy unsubscribes from them when their cluster or listener is gone.
 func (d *deltaState) responses(now time.Time) []*response {
-	clusters := d.clusters.respond(nil)
-	for _, c := range clusters.GetResources() {
-		delete(d.endpoints.held, c.Name) // a changed cluster keeps warming until its endpoints are sent again
-		if d.warmingUntil.IsZero() {
-			d.warmingUntil = now.Add(maxWarming)
+	d.retryRejected(now)
+	all := d.clusters.respond(nil)
+	for _, r := range all {
+		for _, c := range r.Resources {
+			delete(d.endpoints.held, c.Name) // a changed cluster keeps warming until its endpoints are sent again
+			if d.warmingUntil.IsZero() {
+				d.warmingUntil = now.Add(maxWarming)
+			}
 		}
 	}
-	all := []*response{clusters, d.endpoints.respond(nil)}
+	all = slices.Concat(all, d.endpoints.respond(nil), d.secrets.respond(nil))
 	if !now.Before(d.warmingUntil) || d.warm() {
 		d.warmingUntil = time.Time{}
 		// Removals go with the updates: a renamed listener needs the address of the old one.
-		all = append(all, d.listeners.respond(d.listeners.obsolete()), d.routes.respond(nil))
+		all = slices.Concat(all, d.listeners.respond(d.listeners.obsolete()), d.routes.respond(nil))
 		if d.listeners.nonce > 0 && d.listeners.accepted() && d.routes.accepted() {
-			all = append(all, d.clusters.respond(d.clusters.obsolete()))
+			all = append(all, d.clusters.respond(d.clusters.obsolete())...)
 		}
 	}
-	return slices.DeleteFunc(all, func(r *response) bool { return r == nil })
+	return all
+}
+
+// retryRejected schedules the next retry, or starts it if it is due.
+func (d *deltaState) retryRejected(now time.Time) {
+	all := d.subscriptions()
+	switch {
+	case !slices.ContainsFunc(all, func(s *subscription) bool { return len(s.rejected) > 0 }):
+		d.retryAt = time.Time{}
+		if !slices.ContainsFunc(all, func(s *subscription) bool { return len(s.retrying) > 0 }) {
+			d.retryPause = 0
+		}
+	case d.retryAt.IsZero():
+		d.retryPause = min(max(2*d.retryPause, minRetryPause), maxRetryPause)
+		d.retryAt = now.Add(d.retryPause)
+	case !now.Before(d.retryAt):
+		d.retryAt = time.Time{}
+		for _, s := range all {
+			s.retry()
+		}
+	}
+}
+
+// deadline returns when responses must be called even if nothing happens, or the zero time.
+func (d *deltaState) deadline() time.Time {
+	if d.warmingUntil.IsZero() || !d.retryAt.IsZero() && d.retryAt.Before(d.warmingUntil) {
+		return d.retryAt
+	}
+	return d.warmingUntil
 }
 
 // warm reports whether the proxy has answered all cluster updates and was sent their endpoints.
@@ -112,7 +161,7 @@ func (d *deltaState) warm() bool {
 	return len(d.clusters.inFlight) == 0
 }
 
-// encode serializes resources. The version is a hash of the content, so a proxy can resume on any agent.
+// encode serializes resources. The version is a hash of the content.
 func encode[T proto.Message](messages []T, name func(T) string) (map[string]*discoveryv3.Resource, error) {
 	all := make(map[string]*discoveryv3.Resource, len(messages))
 	for _, m := range messages {

@@ -11,6 +11,7 @@ import (
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -33,17 +34,23 @@ func routedTo(cluster string) resources.Set {
 	}
 }
 
+// describe returns a response's type, followed by +NAME for each resource and -NAME for each removal.
+func describe(r *response) string {
+	text := path.Ext(r.TypeUrl)[1:]
+	for _, added := range r.Resources {
+		text += " +" + added.Name
+	}
+	for _, name := range r.RemovedResources {
+		text += " -" + name
+	}
+	return text
+}
+
 func (x *exchange) expect(err error, want string) {
 	x.t.Helper()
 	var words []string
 	for _, r := range x.responses(x.now) {
-		words = append(words, path.Ext(r.TypeUrl)[1:])
-		for _, added := range r.Resources {
-			words = append(words, "+"+added.Name)
-		}
-		for _, name := range r.RemovedResources {
-			words = append(words, "-"+name)
-		}
+		words = append(words, describe(r))
 	}
 	if got := strings.Join(words, " "); err != nil || got != want {
 		x.t.Fatalf("got %q, %v; want %q", got, err, want)
@@ -110,11 +117,57 @@ func TestResume(t *testing.T) {
 	old.clusters.held["gone"] = "1"
 	x := &exchange{newDeltaState(), t, old.now}
 	x.expect(x.setAll(routedTo("a")), "")
-	x.expect(x.send(&request{TypeUrl: clusterType, InitialResourceVersions: old.clusters.held}), "Cluster")
-	x.expect(x.send(&request{TypeUrl: listenerType, InitialResourceVersions: old.listeners.held}), "Listener")
-	x.expect(x.send(&request{TypeUrl: routeType, ResourceNamesSubscribe: []string{"r"}, InitialResourceVersions: old.routes.held}), "")
+	// Equal versions prove nothing: Envoy may have applied a part of a response that it rejected.
+	x.expect(x.send(&request{TypeUrl: clusterType, InitialResourceVersions: old.clusters.held}), "Cluster +a")
+	x.expect(x.subscribe(endpointType, "a"), "ClusterLoadAssignment +a")
+	x.expect(x.ack(x.clusters), "")
+	x.expect(x.send(&request{TypeUrl: listenerType, InitialResourceVersions: old.listeners.held}), "Listener +l")
+	x.expect(x.send(&request{TypeUrl: routeType, ResourceNamesSubscribe: []string{"r"}, InitialResourceVersions: old.routes.held}), "RouteConfiguration +r")
+	x.expect(x.ack(x.routes), "")
 	x.expect(x.ack(x.listeners), "Cluster -gone")
-	x.expect(x.subscribe(routeType, "r"), "RouteConfiguration +r")
+}
+
+func (x *exchange) nack(s *subscription) error {
+	return x.send(&request{TypeUrl: s.typeURL, ResponseNonce: strconv.FormatUint(s.nonce, 10), ErrorDetail: status.New(codes.Internal, "no").Proto()})
+}
+
+func TestRejectedListenersAreRetriedAloneWithBackoff(t *testing.T) {
+	x := connected(t)
+	set := routedTo("a")
+	set.Listeners = []*listenerv3.Listener{{Name: "l", StatPrefix: "changed"}, {Name: "m"}}
+	x.expect(x.setAll(set), "Listener +l +m")
+	retryAfter := func(seconds time.Duration, want string) {
+		t.Helper()
+		x.expect(x.nack(x.listeners), "")
+		if pause := x.deadline().Sub(x.now); pause != seconds*time.Second {
+			t.Fatalf("the retry is due in %s, want %d s", pause, seconds)
+		}
+		x.now = x.deadline()
+		x.expect(nil, want)
+	}
+	retryAfter(1, "Listener +l Listener +m")
+	x.expect(x.send(&request{TypeUrl: listenerType, ResponseNonce: strconv.FormatUint(x.listeners.nonce-1, 10)}), "")
+	for _, seconds := range []time.Duration{2, 4, 8, 16, 32, 60, 60} {
+		retryAfter(seconds, "Listener +m")
+	}
+	x.expect(x.ack(x.listeners), "")
+	if !x.deadline().IsZero() {
+		t.Error("a retry is scheduled although everything was accepted")
+	}
+	set.Listeners[1].StatPrefix = "changed"
+	x.expect(x.setAll(set), "Listener +m")
+	retryAfter(1, "Listener +m")
+}
+
+func TestSecrets(t *testing.T) {
+	x := connected(t)
+	set := routedTo("a")
+	set.Secrets = []*tlsv3.Secret{{Name: "s"}, {Name: "unused"}}
+	x.expect(x.setAll(set), "")
+	x.expect(x.subscribe(secretType, "s"), "Secret +s")
+	x.expect(x.nack(x.secrets), "") // its files do not exist yet
+	x.now = x.deadline()
+	x.expect(nil, "Secret +s")
 }
 
 func TestLimits(t *testing.T) {

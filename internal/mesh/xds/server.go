@@ -31,11 +31,14 @@ const (
 	reservedWaiting     = 4096
 	maxNameBytes        = 4096
 	firstRequestTimeout = 30 * time.Second
-	minEnvoyMinor       = 31
+	// minEnvoyMinor is the first series that keeps the endpoints of a changed cluster when it gets no new assignment, as
+	// happens while a datacenter is unreachable.
+	minEnvoyMinor = 32
 )
 
-// EnvoyVersions lists a release of each Envoy series that Consul 1.21 supports, newest first.
-func EnvoyVersions() []string { return []string{"1.34.1", "1.33.2", "1.32.5", "1.31.8"} }
+// EnvoyVersions lists a release of each Envoy series that both Consul 1.21 and Lictor accept, newest first. Nomad uses the first
+// as the tag of its sidecar image.
+func EnvoyVersions() []string { return []string{"1.34.14", "1.33.2", "1.32.5"} }
 
 // Config holds the dependencies of a Server.
 type Config struct {

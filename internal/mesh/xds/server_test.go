@@ -5,6 +5,8 @@ import (
 	"io"
 	"testing"
 
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -55,6 +57,16 @@ func TestAnonymousStreamsDoNotBlockValidTokens(t *testing.T) {
 		err := s.DeltaAggregatedResources(emptyTransport{ctx: metadata.NewIncomingContext(t.Context(), metadata.Pairs("x-consul-token", c.token))})
 		if status.Code(err) != c.want || s.waiting.Load() != c.waiting {
 			t.Errorf("%+v: got %v, with %d streams waiting afterwards", c, err, s.waiting.Load())
+		}
+	}
+}
+
+func TestOldEnvoyIsRefused(t *testing.T) {
+	for minor, want := range map[uint32]codes.Code{31: codes.InvalidArgument, 32: codes.OK} {
+		node := &corev3.Node{Id: "p", UserAgentName: "envoy", UserAgentVersionType: &corev3.Node_UserAgentBuildVersion{
+			UserAgentBuildVersion: &corev3.BuildVersion{Version: &typev3.SemanticVersion{MajorNumber: 1, MinorNumber: minor}}}}
+		if _, err := identify(node, ""); status.Code(err) != want {
+			t.Errorf("Envoy 1.%d: got %v, want %v", minor, err, want)
 		}
 	}
 }

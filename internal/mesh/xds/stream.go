@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -30,8 +31,10 @@ type stream struct {
 	watch    *proxystate.Watch
 	snapshot *proxystate.Snapshot // the last one published
 	delta    *deltaState
-	warnings []string // already logged
+	problems []string // warnings and errors that were already logged
 	failure  string   // why the last generation failed
+	// generated is set by the first success. Envoy takes any first response as the end of its initialization, so it gets none before.
+	generated bool
 }
 
 func (s *stream) run() error {
@@ -76,9 +79,9 @@ func (s *stream) serve(ctx context.Context, requests <-chan *request) (err error
 	recheck := time.NewTicker(recheckInterval)
 	defer recheck.Stop()
 	for err == nil {
-		var warmed <-chan time.Time
-		if !s.delta.warmingUntil.IsZero() {
-			warmed = time.After(time.Until(s.delta.warmingUntil))
+		var due <-chan time.Time
+		if deadline := s.delta.deadline(); !deadline.IsZero() {
+			due = time.After(time.Until(deadline))
 		}
 		select {
 		case req := <-requests:
@@ -89,11 +92,11 @@ func (s *stream) serve(ctx context.Context, requests <-chan *request) (err error
 			if err = s.refresh(ctx); err == nil && s.snapshot == nil {
 				s.log.Warn("proxy has no configuration yet: check that it is registered and that its token can read the registration")
 			}
-		case <-warmed:
+		case <-due:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
-		if err == nil && s.snapshot != nil {
+		if err == nil && s.generated {
 			err = s.push(ctx)
 		} else if err == nil && s.failure != "" {
 			err = s.removeResumedListeners()
@@ -138,7 +141,7 @@ func (s *stream) refresh(ctx context.Context) error {
 		err = s.generate()
 	}
 	if err == nil {
-		s.failure = ""
+		s.failure, s.generated = "", true
 	} else {
 		s.failClosed(err)
 	}
@@ -155,12 +158,10 @@ func (s *stream) failClosed(err error) {
 	}
 }
 
-// removeResumedListeners removes the listeners that a proxy has from an earlier stream, when this one has no snapshot.
+// removeResumedListeners removes the listeners that a proxy has from an earlier stream, when this one has no resources.
 func (s *stream) removeResumedListeners() error {
 	if names := s.delta.listeners.obsolete(); len(names) > 0 {
-		if r := s.delta.listeners.respond(names); r != nil {
-			return s.transport.Send(r)
-		}
+		return s.send(s.delta.listeners.respond(names))
 	}
 	return nil
 }
@@ -177,11 +178,21 @@ func (s *stream) generate() error {
 		return err
 	}
 	for _, warning := range set.Warnings {
-		if !slices.Contains(s.warnings, warning) {
+		if !slices.Contains(s.problems, warning) {
 			s.log.Warn("problem in proxy configuration", "problem", warning)
 		}
 	}
-	s.warnings = set.Warnings
+	if len(set.Listeners) == 0 && len(set.Errors) > 0 {
+		s.problems = set.Warnings
+		return errors.New(strings.Join(set.Errors, "; "))
+	}
+	for _, problem := range set.Errors {
+		if !slices.Contains(s.problems, problem) {
+			s.server.failures.Add(1)
+			s.log.Error("failed to generate part of the Envoy configuration", "error", problem)
+		}
+	}
+	s.problems = slices.Concat(set.Warnings, set.Errors)
 	return s.delta.setAll(set)
 }
 
@@ -223,6 +234,10 @@ func (s *stream) push(ctx context.Context) error {
 	if err := proxystate.Authorize(az, s.snapshot.Service); err != nil {
 		return err
 	}
+	return s.send(responses)
+}
+
+func (s *stream) send(responses []*response) error {
 	for _, r := range responses {
 		if err := s.transport.Send(r); err != nil {
 			return err

@@ -2,7 +2,6 @@ package xds
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strconv"
 
@@ -28,15 +27,17 @@ type subscription struct {
 	started   bool
 	names     map[string]bool
 	nameBytes int
-	held      map[string]string // versions that were sent or resumed; "" if unknown
+	held      map[string]string // versions that were sent; "" if the proxy may have any version
 
 	nonce    uint64 // of the last response
 	inFlight []*response
-	rejected map[string]bool // names in rejected responses
+	rejected map[string]bool // names in rejected responses that await a retry
+	retrying map[string]bool // names that are sent in responses of their own until the proxy accepts them
 }
 
 func newSubscription(typeURL string) *subscription {
-	return &subscription{typeURL: typeURL, names: map[string]bool{}, held: map[string]string{}, rejected: map[string]bool{}}
+	return &subscription{typeURL: typeURL, names: map[string]bool{}, held: map[string]string{},
+		rejected: map[string]bool{}, retrying: map[string]bool{}}
 }
 
 func (s *subscription) subscribe(req *request) error {
@@ -51,6 +52,7 @@ func (s *subscription) subscribe(req *request) error {
 		delete(s.names, name)
 		delete(s.held, name)
 		delete(s.rejected, name)
+		delete(s.retrying, name)
 	}
 	for _, name := range added {
 		if !s.names[name] {
@@ -62,9 +64,12 @@ func (s *subscription) subscribe(req *request) error {
 		}
 		delete(s.held, name) // the protocol requires a resend, as the proxy may have dropped the resource
 	}
-	// Endpoints are always resent: a cluster may have changed since the last stream, or may still be warming.
+	// The versions that a proxy resumes with are not trusted: Envoy applies the valid resources of a response that it rejects,
+	// but does not record their versions. It skips resources that it already has. The names tell what to remove.
 	if !s.started && s.typeURL != endpointType {
-		maps.Copy(s.held, req.GetInitialResourceVersions())
+		for name := range req.GetInitialResourceVersions() {
+			s.held[name] = ""
+		}
 	}
 	s.started = true
 	return nil
@@ -86,17 +91,28 @@ func (s *subscription) acknowledge(req *request) (rejected bool) {
 			s.rejected[name] = true
 		} else {
 			delete(s.rejected, name)
+			delete(s.retrying, name)
 		}
 	}
 	s.inFlight = slices.Delete(s.inFlight, 0, at+1)
 	return rejected
 }
 
-// update replaces the desired resources. Rejected ones are retried now and not earlier, which avoids a NACK loop.
+// update replaces the desired resources, and retries the rejected ones.
 func (s *subscription) update(desired map[string]*discoveryv3.Resource) {
 	s.desired = desired
+	s.retry()
+	for name := range s.retrying {
+		if desired[name] == nil {
+			delete(s.retrying, name)
+		}
+	}
+}
+
+// retry makes the rejected resources and removals due again.
+func (s *subscription) retry() {
 	for name := range s.rejected {
-		s.held[name] = ""
+		s.held[name], s.retrying[name] = "", true
 	}
 	clear(s.rejected)
 }
@@ -114,27 +130,45 @@ func (s *subscription) obsolete() (names []string) {
 	return names
 }
 
-// respond returns the changed resources with the given removals, or nil if no response is due. A wildcard subscription always gets a
-// first response, because Envoy waits for it to finish starting.
-func (s *subscription) respond(removed []string) *response {
-	if len(s.inFlight) >= maxInFlight {
-		return nil
-	}
-	var changed []*discoveryv3.Resource
+// respond returns the responses that are due: one with the changed resources and the given removals, then one for each retried
+// resource, so that it cannot fail the others again. A wildcard subscription always gets a first response, because Envoy waits
+// for it to finish starting.
+func (s *subscription) respond(removed []string) (all []*response) {
+	var changed, retried []*discoveryv3.Resource
 	for name, r := range s.desired {
-		if s.held[name] != r.Version && (s.names[wildcard] || s.names[name]) {
-			changed, s.held[name] = append(changed, r), r.Version
+		switch {
+		case s.held[name] == r.Version || !s.names[wildcard] && !s.names[name]:
+		case s.retrying[name]:
+			retried = append(retried, r)
+		default:
+			changed = append(changed, r)
 		}
 	}
-	if len(changed)+len(removed) == 0 && (s.nonce > 0 || !s.names[wildcard]) {
-		return nil
+	byName := func(a, b *discoveryv3.Resource) int { return cmp.Compare(a.Name, b.Name) }
+	slices.SortFunc(changed, byName)
+	slices.SortFunc(retried, byName)
+	if len(changed)+len(removed) > 0 || s.nonce == 0 && s.names[wildcard] {
+		all = s.appendResponse(all, changed, removed)
+	}
+	for i := range retried {
+		all = s.appendResponse(all, retried[i:i+1], nil)
+	}
+	return all
+}
+
+// appendResponse records a response as sent, unless too many are in flight.
+func (s *subscription) appendResponse(all []*response, resources []*discoveryv3.Resource, removed []string) []*response {
+	if len(s.inFlight) >= maxInFlight {
+		return all
+	}
+	for _, r := range resources {
+		s.held[r.Name] = r.Version
 	}
 	for _, name := range removed {
 		delete(s.held, name)
 	}
-	slices.SortFunc(changed, func(a, b *discoveryv3.Resource) int { return cmp.Compare(a.Name, b.Name) })
 	s.nonce++
-	r := &response{TypeUrl: s.typeURL, Nonce: strconv.FormatUint(s.nonce, 10), Resources: changed, RemovedResources: removed}
+	r := &response{TypeUrl: s.typeURL, Nonce: strconv.FormatUint(s.nonce, 10), Resources: resources, RemovedResources: removed}
 	s.inFlight = append(s.inFlight, r)
-	return r
+	return append(all, r)
 }

@@ -1,0 +1,51 @@
+package agent
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"lictor/internal/test/adsclient"
+)
+
+func TestMistypedProxyConfigIsRefused(t *testing.T) {
+	s := start(t, t.TempDir(), "")
+	const proxy = `{"DestinationServiceName": "web", "Config": {"local_idle_timeout_ms": "30s"}}`
+	const instance = `{"Kind": "connect-proxy", "Service": "p", "Port": 1, "Proxy": ` + proxy + `}`
+	upstream := func(fields string) string {
+		return sidecarJSON("web", `, "Upstreams": [{"DestinationName": "db", `+fields+`}]`)
+	}
+	for _, c := range []struct{ path, body, want string }{
+		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"local_idle_timeout_ms": "30s"}}`, "local_idle_timeout_ms"},
+		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"envoy_tracing_json": {"http": {}}}}`, "envoy_tracing_json"},
+		{"/v1/agent/service/register", `{"Name": "web", "Port": 1, "Connect": {"SidecarService": {"Proxy": ` + proxy + `}}}`, "local_idle_timeout_ms"},
+		{"/v1/agent/service/register", upstream(`"LocalBindPort": 1, "Config": {"connect_timeout_ms": "2s"}`), "connect_timeout_ms"},
+		{"/v1/agent/service/register", upstream(`"LocalBindSocketPath": "/db", "LocalBindSocketMode": "0o660"`), "LocalBindSocketMode"},
+		{"/v1/catalog/register", `{"Node": "n", "Address": "192.0.2.1", "Service": ` + instance + `}`, "local_idle_timeout_ms"},
+		{"/v1/txn", `[{"Service": {"Verb": "set", "Node": "n", "Service": ` + instance + `}}]`, "local_idle_timeout_ms"},
+	} {
+		if response, body := s.ask("PUT", c.path, c.body); response != http.StatusBadRequest || !strings.Contains(body, c.want) {
+			t.Errorf("%s %s: got %v %s, want 400 that names %s", c.path, c.body, response, body, c.want)
+		}
+	}
+	s.put("/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"local_idle_timeout_ms": "30000", "own": {"a": [1]}}}`)
+}
+
+// Configuration files take the same path as data of earlier releases: it loads, syncs to the catalog and is served.
+func TestStoredMistypedProxyConfigIsServed(t *testing.T) {
+	s := start(t, t.TempDir(), fmt.Sprintf(`ports { grpc = %d }
+		config_entries { bootstrap = [{ kind = "proxy-defaults" name = "global" config { protocol = "http" local_idle_timeout_ms = "30s" } }] }
+		service { kind = "connect-proxy" name = "web-proxy" port = 21000 proxy {
+			destination_service_name = "web" local_service_port = 80
+			upstreams = [{ destination_name = "db" local_bind_port = 9191 config { connect_timeout_ms = "2s" } },
+				{ destination_name = "cache" local_bind_socket_path = "/cache" local_bind_socket_mode = "0o660" }]
+		} }`, freePort(t)))
+	c := s.dialXDS("")
+	s.awaitXDS(c, adsclient.Listeners, "http_connection_manager", true)
+	if held := c.Held[adsclient.Listeners]; len(held) != 2 || held["public_listener:0.0.0.0:21000"] == "" || held["db:127.0.0.1:9191"] == "" {
+		t.Errorf("got %d listeners, want the public one and that of db", len(held))
+	}
+	s.put("/v1/agent/service/register", sidecarJSON("db", ""))
+	s.awaitXDS(c, adsclient.Endpoints, "192.0.2.7", true)
+}
