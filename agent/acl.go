@@ -41,6 +41,12 @@ func (ar *aclResolver) resolver(node *raftstore.Node) func(ctx context.Context, 
 		return func(ctx context.Context, token string) (acl.Authorizer, error) {
 			defer took.Since(time.Now())
 			az, err := r.Resolve(token)
+			if err == nil && token != "" && !node.Replayed() { // the token may have been revoked after the snapshot
+				if !server.CaughtUp(ctx, node) {
+					return nil, server.ErrNotReplayed
+				}
+				az, err = r.Resolve(token)
+			}
 			if !unknownToken(err) {
 				return az, err
 			}
