@@ -224,6 +224,7 @@ var public = map[string]string{
 	"GET /v1/internal/ui/oidc-auth-methods": "the login form needs the names",
 
 	"GET /v1/status/leader":           "which server leads is told to everybody, as by Consul",
+	"GET /v1/agent/ready":             "readiness probes have no token",
 	"GET /v1/status/peers":            "which servers there are is told to everybody, as by Consul",
 	"GET /v1/catalog/datacenters":     "which datacenters there are is no secret",
 	"GET /v1/coordinate/datacenters":  "which datacenters there are is no secret",

@@ -69,8 +69,6 @@ spec:
   replicas: 3
   # The first pod cannot become ready without the others.
   podManagementPolicy: Parallel
-  # Give a restarted server time to catch up before a rolling update stops the next one.
-  minReadySeconds: 30
   selector:
     matchLabels: {app.kubernetes.io/name: lictor}
   template:
@@ -120,9 +118,8 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            # Without a leader, the response is 200 with an empty string.
-            exec:
-              command: [sh, -c, "curl -fsS -m 4 http://127.0.0.1:8500/v1/status/leader | grep -q :"]
+            # A rolling update or an eviction stops the next server only once this one has caught up and votes.
+            httpGet: {path: "/v1/agent/ready?voter", port: http}
             periodSeconds: 5
             timeoutSeconds: 5
           resources:

@@ -15,6 +15,8 @@ type Process interface {
 	Host() (any, error)
 	// Version is what /v1/agent/version shows.
 	Version() any
+	// Ready returns why the agent cannot serve current data, or nil. With voter, it must be a server with a vote.
+	Ready(ctx context.Context, voter bool) error
 	// Reload reads the configuration again.
 	Reload() error
 	// AtRest tells what is kept under which key.
@@ -27,6 +29,14 @@ type Process interface {
 
 // agentHandler serves the agent's status, lifecycle, gossip membership, metrics and logs.
 type agentHandler struct{ *Server }
+
+// ready handles GET /v1/agent/ready, for readiness probes. It needs no token.
+func (h agentHandler) ready(w http.ResponseWriter, r *http.Request) (any, error) {
+	if err := h.Process.Ready(r.Context(), parameters(r).Has("voter")); err != nil {
+		return nil, &statusError{http.StatusServiceUnavailable, err.Error()}
+	}
+	return true, nil
+}
 
 // self handles GET /v1/agent/self.
 func (h agentHandler) self(w http.ResponseWriter, r *http.Request) (any, error) {

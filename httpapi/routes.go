@@ -110,6 +110,7 @@ func routeTable(s *Server) []route {
 		on("/v1/agent/self", get, agent.self),
 		on("/v1/agent/host", get, agent.host),
 		on("/v1/agent/security", get, agent.security),
+		on("/v1/agent/ready", get, agent.ready),
 		on("/v1/agent/version", get, agent.version),
 		on("/v1/agent/at-rest", get, agent.atRest),
 		on("/v1/agent/at-rest/rotate", put, agent.rotateAtRest),

@@ -1,0 +1,34 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/raftstore"
+)
+
+// readyTimeout keeps a readiness check within a probe's usual timeout.
+const readyTimeout = 2 * time.Second
+
+// Ready implements httpapi.Process. A client agent is ready while it reaches a server that knows a leader.
+func (p process) Ready(ctx context.Context, voter bool) error {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
+	if p.server == nil && voter {
+		return errors.New("this agent is not a server")
+	}
+	if p.server != nil {
+		if err := p.server.Raft.Ready(ctx, voter); err != nil {
+			return err
+		}
+	}
+	// The leader is also hidden while the cluster awaits its restore.
+	leader, err := raftstore.LeaderMethod.Call(ctx, p.caller, rpc.Header{}, &struct{}{})
+	if err == nil && leader == "" {
+		return state.ErrNoLeader
+	}
+	return err
+}

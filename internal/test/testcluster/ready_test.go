@@ -1,0 +1,41 @@
+package testcluster
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestReadiness(t *testing.T) {
+	Run(t, 3, 1, closed, func(c *Cluster) {
+		expect := func(n *Node, query string, status int, body string) {
+			t.Helper()
+			if a := n.Ask("GET", "/v1/agent/ready?token=unknown&"+query, ""); a.Status != status || !strings.Contains(a.Body, body) {
+				t.Errorf("%s at %s: %d %q, want %d %q", query, n.Name, a.Status, a.Body, status, body)
+			}
+		}
+		leader, follower, client := c.Leader(), c.Follower(), c.Node("c1")
+		expect(leader, "voter", http.StatusOK, "")
+		expect(follower, "voter", http.StatusOK, "")
+		expect(client, "", http.StatusOK, "")
+		expect(client, "voter", http.StatusServiceUnavailable, "not a server")
+
+		follower.Crash()
+		leader.Put("color", "new")
+		c.Sleep(6 * time.Second)
+		follower.Start()
+		c.Eventually("the restarted server is ready", func() bool { return follower.Ask("GET", "/v1/agent/ready?voter", "").OK() })
+		c.Cut(follower)
+		if got, err := follower.Value("color", "stale"); got != "new" {
+			t.Errorf("ready server has %q, %v", got, err)
+		}
+		expect(follower, "", http.StatusServiceUnavailable, "not caught up")
+		c.Heal()
+		c.Settled()
+
+		replica := c.Add("s4", true, "read_replica = true")
+		c.Eventually("the read replica is ready", func() bool { return replica.Ask("GET", "/v1/agent/ready", "").OK() })
+		expect(replica, "voter", http.StatusServiceUnavailable, "not a voter")
+	})
+}

@@ -1,0 +1,30 @@
+package raftstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/hashicorp/raft"
+
+	"lictor/internal/state"
+)
+
+// Ready returns nil if this server is a Raft peer that can write its log and has applied all committed entries. With voter, it
+// must also have a vote, so that another voter may be stopped.
+func (n *Node) Ready(ctx context.Context, voter bool) error {
+	if failure := n.store.Disk.LastFailure(); failure != nil || n.store.Disk.Stalled.Load() {
+		return errors.New("this server cannot write its Raft log")
+	}
+	if _, err := n.Fresh(ctx, state.ReadOptions{}); err != nil {
+		return fmt.Errorf("this server has not caught up with a leader: %w", err)
+	}
+	self, ok := n.store.Membership().Find(raft.ServerID(n.ID))
+	switch {
+	case !ok:
+		return errors.New("this server is not a Raft peer")
+	case voter && self.Suffrage != raft.Voter:
+		return errors.New("this server is not a voter")
+	}
+	return nil
+}
