@@ -6,6 +6,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"lictor/catalog"
+	"lictor/raftstore"
 )
 
 func TestConfigFileTokenRotation(t *testing.T) {
@@ -79,5 +82,29 @@ func TestEmptyNodeIDFile(t *testing.T) {
 		if got := read(t, dir, "node-id"); len(got) != 36 || got != s.NodeID || !strings.Contains(s.log.String(), "node ID file is empty") {
 			t.Errorf("%q: the file holds %q, and the agent has the ID %q", content, got, s.NodeID)
 		}
+	}
+}
+
+func TestSessionCheck(t *testing.T) {
+	const check = `{"Node": "n2", "CheckID": "alive", "Name": "Alive", "Type": "session", "Definition": {"SessionName": "monitor"}}`
+	for path, body := range map[string]string{
+		"/v1/catalog/register": `{"Node": "n2", "Address": "127.0.0.40", "Check": ` + check + `}`,
+		"/v1/txn":              `[{"Node": {"Verb": "set", "Node": {"Node": "n2", "Address": "127.0.0.40"}}}, {"Check": {"Verb": "set", "Check": ` + check + `}}]`,
+	} {
+		s := start(t, t.TempDir())
+		s.put(path, body)
+		if raftstore.RequiredFeatures.Get(s.server.Raft.DB().Read(), catalog.SessionChecksFeature) == nil {
+			t.Errorf("%s does not require the server feature", path)
+		}
+		want := func(status string) {
+			t.Helper()
+			if got := s.get("/v1/health/node/n2"); !strings.Contains(got, `"Status":"`+status) || !strings.Contains(got, `"SessionName":"monitor"`) {
+				t.Fatalf("%s: want %s, got %s", path, status, got)
+			}
+		}
+		_, created := s.ask("PUT", "/v1/session/create", `{"Name": "monitor", "Node": "n2", "NodeChecks": ["alive"]}`)
+		want("passing")
+		s.put("/v1/session/destroy/"+s.fields(created)["ID"].(string), "")
+		want("critical")
 	}
 }

@@ -118,6 +118,7 @@ type CheckTarget struct {
 	AliasNode                      string   `json:",omitempty"`
 	AliasService                   string   `json:",omitempty"`
 	TTL                            Duration `json:",omitzero"`
+	SessionName                    string   `json:",omitempty" msg:"SessionName,omitempty"` // see SessionChecksFeature
 }
 
 // UnmarshalJSON reads what is known and passes over the rest, as Consul does: a registration does not fail for it.
@@ -143,6 +144,7 @@ var (
 		state.Index[Check]{Name: "status", Keys: state.One(func(c *Check) string { return optional(c.Status) })},
 		state.Index[Check]{Name: "service", Keys: state.One(func(c *Check) string { return optional(c.ServiceName) })},
 		state.Index[Check]{Name: "owner", Keys: state.One(func(c *Check) string { return fold(c.Node, c.ServiceID) })},
+		state.Index[Check]{Name: "session", Keys: state.One((*Check).sessionKey)},
 	).Track("id", "status", "service", "owner")
 )
 

@@ -47,6 +47,11 @@ func (s *Service) Register(ctx context.Context, az acl.Authorizer, r *Register) 
 			return false, err
 		}
 	}
+	for _, c := range r.Checks {
+		if err := s.PrepareSessionCheck(ctx, c); err != nil {
+			return false, err
+		}
+	}
 	_, err := s.Log.Apply(ctx, r)
 	return err == nil, err
 }

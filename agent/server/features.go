@@ -10,7 +10,7 @@ import (
 // Features lists the server features that this version advertises in gossip: see raftstore.FeatureGate. Names are stored and
 // must not change. Keep them short, since all gossip tags share 512 bytes.
 func Features() []string {
-	return []string{history.Feature, catalog.PortsFeature, ca.Feature, peering.Feature}
+	return []string{history.Feature, catalog.PortsFeature, ca.Feature, peering.Feature, catalog.SessionChecksFeature}
 }
 
 // advertisedFeatures returns the features of a server according to gossip.

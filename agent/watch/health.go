@@ -60,7 +60,7 @@ func rewriteCheck(check object) {
 	}
 	given, _ := check["Definition"].(object)
 	for key, value := range given {
-		if _, known := definition[key]; known {
+		if _, known := definition[key]; known || key == "SessionName" { // the latter is omitted if empty
 			definition[key] = value
 		}
 	}

@@ -14,7 +14,7 @@ type Create struct {
 }
 
 // Apply answers nothing. It fails, and has changed nothing, if the session's node or one of its checks does not exist,
-// or a check is critical.
+// or a check is critical. A check that follows this session may be critical, and becomes passing.
 func (c *Create) Apply(tx *state.Tx) (any, error) {
 	s := c.Session
 	if !catalog.HasNode(tx, s.Node) {
@@ -24,12 +24,13 @@ func (c *Create) Apply(tx *state.Tx) (any, error) {
 		switch check := catalog.FindCheck(tx, s.Node, id); {
 		case check == nil:
 			return nil, refuse("Missing check '%s' registration", id)
-		case check.Status == catalog.Critical:
+		case check.Status == catalog.Critical && !check.FollowsSession(s.Name):
 			return nil, refuse("Check '%s' is in %s state", id, check.Status)
 		}
 	}
 	s.CreateIndex, s.ModifyIndex = tx.Index(), tx.Index()
 	Sessions.Insert(tx, &s)
+	passChecks(tx, &s)
 	return nil, nil
 }
 

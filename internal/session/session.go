@@ -146,6 +146,7 @@ func Remove(tx *state.Tx, id string) {
 		}
 	}
 	Sessions.Delete(tx, s)
+	failChecks(tx, s)
 	tx.Emit(Ended{ID: s.ID, Keys: keys, LockDelay: s.LockDelay})
 }
 

@@ -61,6 +61,11 @@ func (s *Service) Write(ctx context.Context, az acl.Authorizer, ops *Ops) (Respo
 				return Response{}, err
 			}
 		}
+		if op.Check != nil && (op.Check.Verb == Set || op.Check.Verb == CAS) {
+			if err := s.Catalog.PrepareSessionCheck(ctx, &op.Check.Check); err != nil {
+				return Response{}, err
+			}
+		}
 	}
 	for {
 		seen, refused := s.delayed(*ops)

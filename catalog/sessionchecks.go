@@ -1,0 +1,55 @@
+package catalog
+
+import (
+	"context"
+
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+)
+
+// TypeSession is the type of a catalog check that passes while its node has a session named Definition.SessionName.
+const TypeSession = "session"
+
+// SessionChecksFeature is the server feature that storing Definition.SessionName requires. Session commands change only
+// checks that have this field, so log entries from before the feature apply as they did.
+const SessionChecksFeature = "session-checks"
+
+// FollowsSession reports whether the check's status follows the sessions with this name.
+func (c *Check) FollowsSession(name string) bool {
+	return name != "" && c.Type == TypeSession && c.Definition.SessionName == name
+}
+
+func (c *Check) sessionKey() string {
+	if !c.FollowsSession(c.Definition.SessionName) {
+		return ""
+	}
+	return fold(c.Node, c.Definition.SessionName)
+}
+
+// SessionChecks returns the checks of a node that follow the sessions with this name.
+func SessionChecks(tx *state.Tx, node, name string) []*Check {
+	if name == "" {
+		return nil
+	}
+	var found []*Check
+	for c := range checks.Each(tx, "session", fold(node, name)) {
+		if c.FollowsSession(name) { // the index ignores letter case
+			found = append(found, c)
+		}
+	}
+	return found
+}
+
+// PrepareSessionCheck must be called before writing a check. It requires SessionChecksFeature if the check has a
+// SessionName. While a Raft peer lacks the feature, it drops the field as that peer would, so that the registration succeeds.
+func (s *Service) PrepareSessionCheck(ctx context.Context, c *Check) error {
+	if c.Definition.SessionName == "" || s.RequireFeature == nil {
+		return nil
+	}
+	err := s.RequireFeature(ctx, SessionChecksFeature)
+	if err != nil && rpc.CodeOf(err) == rpc.Invalid {
+		c.Definition.SessionName = ""
+		return nil
+	}
+	return err
+}
