@@ -24,6 +24,11 @@ func (s *Sidecar) UnmarshalJSON(b []byte) error {
 	if err := decoder.Decode(&d); err != nil {
 		return err
 	}
+	// Each check is stored with every field, so "{}" grows to kilobytes of memory. A stored definition already has every
+	// field, and therefore always passes.
+	if n := d.countChecks(); n > 1024+len(b)/256 {
+		return fmt.Errorf("SidecarService has too many checks (%d)", n)
+	}
 	shown := everyField(reflect.ValueOf(d)).(map[string]any)
 	if d.Kind == "" {
 		delete(shown, "Kind")
@@ -34,6 +39,14 @@ func (s *Sidecar) UnmarshalJSON(b []byte) error {
 	text, err := json.Marshal(shown)
 	*s = Sidecar(text)
 	return err
+}
+
+// countChecks counts the entries of Checks in a definition and its sidecars.
+func (d *ServiceDefinition) countChecks() int {
+	if d.Connect == nil || d.Connect.SidecarService == nil {
+		return len(d.Checks)
+	}
+	return len(d.Checks) + d.Connect.SidecarService.countChecks()
 }
 
 // MarshalJSON writes the definition as it is shown.
