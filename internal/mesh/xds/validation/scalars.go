@@ -87,6 +87,8 @@ func checkString(s string, rules *validate.StringRules) error {
 		return fmt.Errorf("must be one of %q", rules.In)
 	case !strings.HasPrefix(s, rules.GetPrefix()):
 		return fmt.Errorf("must start with %q", rules.GetPrefix())
+	case !strings.HasSuffix(s, rules.GetSuffix()):
+		return fmt.Errorf("must end with %q", rules.GetSuffix())
 	case !validHeaderText(s, rules):
 		return errors.New("has a character that is not allowed in an HTTP header")
 	case rules.Pattern != nil:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -44,6 +45,12 @@ func checkSemantics(m proto.Message) error {
 	case *corev3.Pipe:
 		if len(m.Path) > maxSocketPath {
 			return fmt.Errorf("socket path is longer than %d bytes", maxSocketPath)
+		}
+	case *corev3.SubstitutionFormatString:
+		return cmp.Or(checkFormat(m.GetTextFormatSource().GetInlineString()), checkJSONFormat(m.GetJsonFormat().AsMap()))
+	case *listenerv3.FilterChainMatch:
+		if i := slices.IndexFunc(m.ServerNames, func(name string) bool { return strings.Contains(strings.TrimPrefix(name, "*."), "*") }); i >= 0 {
+			return fmt.Errorf("server name %q has a partial wildcard", m.ServerNames[i])
 		}
 	case *listenerv3.Listener:
 		return requireIP(m.Address)
@@ -91,6 +98,9 @@ func checkHeaderChanges(m headerMutator) error {
 	names := slices.Concat(m.GetRequestHeadersToRemove(), m.GetResponseHeadersToRemove())
 	for _, option := range slices.Concat(m.GetRequestHeadersToAdd(), m.GetResponseHeadersToAdd()) {
 		names = append(names, option.GetHeader().GetKey())
+		if err := checkFormat(option.GetHeader().GetValue()); err != nil {
+			return fmt.Errorf("header %q: %w", option.GetHeader().GetKey(), err)
+		}
 	}
 	for _, name := range names {
 		if strings.HasPrefix(name, ":") || strings.EqualFold(name, "host") {
@@ -98,6 +108,30 @@ func checkHeaderChanges(m headerMutator) error {
 		}
 	}
 	return nil
+}
+
+// formatOperator matches %% or %NAME(ARGUMENT):LENGTH% in a log format or header value. The names vary with Envoy's version.
+var formatOperator = regexp.MustCompile(`%%|%[A-Z0-9_]+(\(.*?\))?(:[0-9]+)?%`)
+
+func checkFormat(format string) error {
+	if strings.Contains(formatOperator.ReplaceAllString(format, ""), "%") {
+		return errors.New("a % does not start an operator such as %DURATION%; write %% for the character")
+	}
+	return nil
+}
+
+func checkJSONFormat(value any) (err error) {
+	switch value := value.(type) {
+	case string:
+		return checkFormat(value)
+	case map[string]any:
+		return checkJSONFormat(slices.Collect(maps.Values(value)))
+	case []any:
+		for _, item := range value {
+			err = cmp.Or(err, checkJSONFormat(item))
+		}
+	}
+	return err
 }
 
 // checkRegexp accepts the patterns that RE2 compiles. Go has the same syntax, but more names for Unicode classes.

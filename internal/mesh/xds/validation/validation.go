@@ -66,6 +66,11 @@ func checkList(field protoreflect.FieldDescriptor, list protoreflect.List, rules
 		if err := checkValue(field, list.Get(i), rules.GetItems()); err != nil {
 			return fmt.Errorf("item %d: %w", i, err)
 		}
+		for j := 0; j < i && rules.GetUnique(); j++ {
+			if list.Get(j).Equal(list.Get(i)) {
+				return fmt.Errorf("item %d repeats item %d", i, j)
+			}
+		}
 	}
 	return nil
 }

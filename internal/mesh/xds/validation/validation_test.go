@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	_ "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
@@ -52,6 +53,11 @@ func TestCheck(t *testing.T) {
 		{route(`"request_headers_to_add":[{}]`), "header: a value is required"},
 		{route(`"request_headers_to_add":[{"header":{"key":"x","value":"a\nb"}}]`), "value: has a character"},
 		{route(`"request_headers_to_add":[{"header":{"key":"Host"}}]`), `"Host" cannot be modified`},
+		{route(`"request_headers_to_add":[{"header":{"key":"x","value":"%START_TIME(%s.%3f)% %REQ(a):9% 5%%"}}]`), ""},
+		{route(`"request_headers_to_add":[{"header":{"key":"x","value":"100%"}}]`), "does not start an operator"},
+		{resource{&corev3.SubstitutionFormatString{}, `{"json_format":{"a":[{"b":"%DURATION"}]}}`}, "does not start an operator"},
+		{resource{&listenerv3.FilterChainMatch{}, `{"server_names":["*.a.test","a*.test"]}`}, `"a*.test" has a partial wildcard`},
+		{resource{&routev3.InternalRedirectPolicy{}, `{"response_headers_to_copy":["a","b","a"]}`}, "item 2 repeats item 0"},
 		{route(`"response_headers_to_remove":[""]`), "response_headers_to_remove: item 0: is empty"},
 		{route(`"metadata":{"typed_filter_metadata":{"":{}}}`), `key "": is empty`},
 	} {
