@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"lictor/catalog"
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/snapshot/consulsnap"
 )
 
@@ -30,6 +31,7 @@ func (s *source) writeCatalog(out *encoder) {
 		out.row(consulsnap.Register, row)
 	}
 	key := func(node, id string) string { return strings.ToLower(node + "\x00" + id) }
+	linked := s.linkedAddresses(out)
 	exported := make(map[string]bool, len(s.services))
 	for _, service := range s.services {
 		if service.Meta[catalog.DutyMeta] != "" {
@@ -37,7 +39,7 @@ func (s *source) writeCatalog(out *encoder) {
 			continue
 		}
 		exported[key(service.Node, service.ID)] = true
-		register(service.Node, "Service", service)
+		register(service.Node, "Service", withLinkedAddresses(service, linked))
 	}
 	for _, check := range s.checks {
 		if check.ServiceID == "" || exported[key(check.Node, check.ServiceID)] {
@@ -47,6 +49,53 @@ func (s *source) writeCatalog(out *encoder) {
 	for _, c := range s.coordinates {
 		out.row(consulsnap.Coordinates, []any{out.fields(c)})
 	}
+}
+
+// linkedTag starts the tagged addresses in which a terminating gateway has the virtual IPs of its services. Consul stores them,
+// whereas Lictor derives them on each read.
+const linkedTag = "consul-virtual:"
+
+// linkedAddresses returns those tagged addresses for each terminating gateway, by its name in lower case.
+func (s *source) linkedAddresses(out *encoder) map[string]map[string]catalog.ServiceAddress {
+	virtualIPs := make(map[string]string, len(s.virtualIPs))
+	for _, v := range s.virtualIPs {
+		virtualIPs[strings.ToLower(v.Service)] = v.Address()
+	}
+	gateways := map[string]map[string]catalog.ServiceAddress{}
+	for _, entry := range s.entries {
+		if entry.Kind != configentry.TerminatingGateway {
+			continue
+		}
+		content, err := entry.Content()
+		if err != nil {
+			out.check(err)
+			continue
+		}
+		tagged := map[string]catalog.ServiceAddress{}
+		for _, service := range content.(*configentry.Terminating).Services {
+			if ip := virtualIPs[strings.ToLower(service.Name)]; ip != "" {
+				tagged[linkedTag+service.Name] = catalog.ServiceAddress{Address: ip}
+			}
+		}
+		gateways[strings.ToLower(entry.Name)] = tagged
+	}
+	return gateways
+}
+
+// withLinkedAddresses replaces the linked addresses of a terminating gateway. Those left from an import may be outdated.
+func withLinkedAddresses(service *catalog.Instance, linked map[string]map[string]catalog.ServiceAddress) *catalog.Instance {
+	if service.Kind != catalog.TerminatingGateway {
+		return service
+	}
+	gateway := *service
+	gateway.TaggedAddresses = map[string]catalog.ServiceAddress{}
+	for tag, address := range service.TaggedAddresses {
+		if !strings.HasPrefix(tag, linkedTag) {
+			gateway.TaggedAddresses[tag] = address
+		}
+	}
+	maps.Copy(gateway.TaggedAddresses, linked[strings.ToLower(service.Service)])
+	return &gateway
 }
 
 // writeVirtualIPs writes the assigned and the free virtual IPs, and the counter from which Consul allocates new ones.
