@@ -57,7 +57,7 @@ func TestImport(t *testing.T) {
 			t.Errorf("%d of kind %s, not %d", done.TakenOver[kind], kind, want)
 		}
 	}
-	for kind, want := range map[string]int{"ConnectCA": 0, "FederationState": 1} {
+	for kind, want := range map[string]int{"ConnectCA": 0, "FederationState": 0} {
 		if done.NotSupported[kind] != want {
 			t.Errorf("%d of kind %s left out, not %d", done.NotSupported[kind], kind, want)
 		}
@@ -123,7 +123,7 @@ func TestImport(t *testing.T) {
 	if ClusterID(tx) != "mine" || len(slices.Collect(ca.RootTable.All(tx))) != 1 {
 		t.Error("the cluster's id or root is lost")
 	}
-	if at := tx.Changed("kvs", "nodes", "service/db"); at < 161 {
+	if at := tx.Floor(); at <= 161 {
 		t.Errorf("indexes begin at %d", at)
 	}
 	if _, err := n.Apply(t.Context(), &kv.Put{Key: "after"}); err != nil {

@@ -33,13 +33,14 @@ type Service struct {
 	NameOf func(id string) string
 	// LastIndexOf returns the last known log index of a server, or 0.
 	LastIndexOf func(id string) uint64
-	// HideLeader, if set, reports whether Leader must answer as if there were no leader.
-	HideLeader func() bool
+	// AwaitingRestore, if set, reports whether the cluster has served no client because it waits for its first restore.
+	// Leader then answers as if there were no leader, and an import keeps Consul's query indexes.
+	AwaitingRestore func() bool
 }
 
 // Leader tells the address of the leader, to anybody: it is how clients find out whether a cluster works.
 func (s *Service) Leader(context.Context, acl.Authorizer, *struct{}) (string, error) {
-	if s.HideLeader != nil && s.HideLeader() {
+	if s.AwaitingRestore != nil && s.AwaitingRestore() {
 		return "", nil
 	}
 	address, _ := s.Node.Leader()

@@ -125,7 +125,12 @@ func (s *Service) prepare(a *snapshot.Staged, visit func(state.Row)) (*Imported,
 	if err != nil {
 		return nil, err
 	}
-	if a.Meta.Size, err = state.Stamp(a.State, max(s.Node.raft.LastIndex(), a.Meta.Index)+1, now, s.Node.Schema.Preserved...); err != nil {
+	index := max(s.Node.raft.LastIndex(), a.Meta.Index) + 1
+	a.Meta.Size, err = state.Stamp(a.State, index, now, s.Node.Schema.Preserved...)
+	if err == nil && imported != nil && s.AwaitingRestore != nil && s.AwaitingRestore() {
+		a.Meta.Size, err = state.StampContinued(a.State, index)
+	}
+	if err != nil {
 		return nil, err
 	}
 	_, err = a.State.Seek(0, io.SeekStart)

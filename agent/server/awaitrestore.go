@@ -20,7 +20,7 @@ var ErrAwaitingRestore = rpc.Errorf(rpc.NoLeader, "%s (await_restore is set and 
 // restore can write neither, so they mean that await_restore was added to a cluster in use.
 func Populated(node *raftstore.Node) bool {
 	tx := node.DB().Read().Unwatched()
-	if tx.Floor() > 0 || tx.Changed(kv.Entries.Name()) > 0 {
+	if tx.Restored() > 0 || tx.Changed(kv.Entries.Name()) > 0 {
 		return true
 	}
 	services, _ := catalog.ServiceNames(tx)

@@ -21,12 +21,12 @@ type rejoinGrace struct {
 
 // update refreshes waiting and reports whether a grace period has just started.
 func (g *rejoinGrace) update(tx *state.Tx, isMember func(name string) bool) bool {
-	if tx.Floor() == g.restoreIndex {
+	if tx.Restored() == g.restoreIndex {
 		expired := time.Since(g.started) >= rejoinGracePeriod
 		maps.DeleteFunc(g.waiting, func(name string, _ bool) bool { return expired || isMember(name) })
 		return false
 	}
-	*g = rejoinGrace{restoreIndex: tx.Floor(), started: time.Now(), waiting: map[string]bool{}}
+	*g = rejoinGrace{restoreIndex: tx.Restored(), started: time.Now(), waiting: map[string]bool{}}
 	for n := range catalog.AllNodes(tx) {
 		if check := catalog.FindCheck(tx, n.Node, serfCheckID); check != nil && check.ModifyIndex < g.restoreIndex && !isMember(n.Node) {
 			g.waiting[n.Node] = true

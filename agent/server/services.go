@@ -60,7 +60,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		kvReplication: s.newKVReplication(node),
 		query: &preparedquery.Keeper{Log: node, Catalog: entries, Datacenter: s.Cfg.Node.Datacenter, Remotes: queryFailover{s}, Resolve: s.ResolveInTx,
 			Times: preparedquery.NewTimes(s.Metrics)},
-		raft: &raftstore.Service{Node: node, Features: features, HideLeader: s.gate.closed, LastIndexOf: pilot.LastIndex, NameOf: func(id string) string {
+		raft: &raftstore.Service{Node: node, Features: features, AwaitingRestore: s.gate.closed, LastIndexOf: pilot.LastIndex, NameOf: func(id string) string {
 			for _, m := range s.LAN.Members() {
 				if m.Meta.ID == id {
 					return m.Name

@@ -22,6 +22,8 @@ var catalogMethods = map[string]Method{
 	"Catalog.NodeServiceList":     readMethod(catalogNodeServiceList),
 	"Catalog.GatewayServices":     readMethod(catalogGatewayServices),
 	"Catalog.VirtualIPForService": readMethod(catalogVirtualIP),
+
+	"Internal.AssignManualServiceVIPs": writeMethod(catalogAssignVirtualIPs),
 }
 
 type catalogRegisterRequest struct {
@@ -98,7 +100,8 @@ func catalogServiceList(ctx context.Context, a *Adapter, args *catalogRequest) (
 
 func catalogGatewayServices(ctx context.Context, a *Adapter, args *catalogServiceRequest) (catalogServicesReply[[]*catalog.GatewayService], error) {
 	services, meta, err := catalogQuery(ctx, a, &args.catalogRequest, catalog.GatewayQuery, catalog.GatewayServices{Gateway: args.ServiceName})
-	return catalogServicesReply[[]*catalog.GatewayService]{services.Rows, meta}, err
+	// The client passes a nil list on as null.
+	return catalogServicesReply[[]*catalog.GatewayService]{append([]*catalog.GatewayService{}, services.Rows...), meta}, err
 }
 
 type catalogServiceNodesReply struct {
@@ -178,4 +181,24 @@ func catalogNodeServices(ctx context.Context, a *Adapter, args *catalogNodeReque
 func catalogVirtualIP(ctx context.Context, a *Adapter, args *catalogServiceRequest) (string, error) {
 	ip, _, err := catalogQuery(ctx, a, &args.catalogRequest, catalog.VirtualAddressQuery, catalog.VirtualAddress{Service: args.ServiceName})
 	return ip, err
+}
+
+// The fields of these two types are those of the HTTP endpoint in Consul's API client. No recording has this RPC.
+type manualVirtualIPsRequest struct {
+	request
+	Service    string
+	ManualVIPs []string
+}
+
+type manualVirtualIPsReply struct {
+	Found          bool
+	UnassignedFrom []struct{ ServiceName catalogServiceName }
+}
+
+func catalogAssignVirtualIPs(ctx context.Context, a *Adapter, args *manualVirtualIPsRequest) (manualVirtualIPsReply, error) {
+	moved, err := catalog.SetManualMethod.Call(ctx, a.Caller, args.header(), &catalog.SetManual{Service: args.Service, Addresses: args.ManualVIPs})
+	return manualVirtualIPsReply{moved.Found, convertRows(moved.From, func(name string) (s struct{ ServiceName catalogServiceName }) {
+		s.ServiceName.Name = name
+		return s
+	})}, err
 }

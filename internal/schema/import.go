@@ -26,7 +26,7 @@ type rowImporter func(*state.Tx, consulsnap.Fields) error
 
 // newImporters maps the row types of a Consul snapshot to their importers. Other types are reported as unsupported.
 // A nil importer skips rows that are derived from others or are internal to Consul.
-func newImporters(authority *ca.Importer, intentions *configentry.IntentionImporter) map[consulsnap.Kind]rowImporter {
+func newImporters(authority *ca.Importer, intentions *configentry.IntentionImporter, indexes *indexImporter) map[consulsnap.Kind]rowImporter {
 	return map[consulsnap.Kind]rowImporter{
 		consulsnap.Register:        importRegistration,
 		consulsnap.KVS:             kv.Import,
@@ -47,9 +47,8 @@ func newImporters(authority *ca.Importer, intentions *configentry.IntentionImpor
 		consulsnap.ConnectCA:       authority.AddRoot,
 		consulsnap.CAProviderState: authority.AddProviderState,
 		consulsnap.CAConfig:        authority.AddConfig,
-		consulsnap.Index:           aclstore.ImportIndex,
+		consulsnap.Index:           indexes.addIndex,
 		consulsnap.Chunking:        nil,
-		consulsnap.Metadata:        nil,
 		consulsnap.KindNames:       nil,
 	}
 }
@@ -70,10 +69,11 @@ func importConsul(tx, current *state.Tx, in *consulsnap.Reader) (*raftstore.Impo
 	report := &importReport{
 		Imported: raftstore.Imported{Index: tx.Index(), TakenOver: map[string]int{}, NotSupported: map[string]int{}},
 		warnings: map[consulsnap.Kind]int{},
+		indexes:  indexImporter{saved: consulsnap.Indexes{}, altered: map[string]bool{}},
 	}
 	var authority ca.Importer
 	var intentions configentry.IntentionImporter
-	importers := newImporters(&authority, &intentions)
+	importers := newImporters(&authority, &intentions, &report.indexes)
 	for {
 		row, err := in.Next()
 		if errors.Is(err, io.EOF) {
@@ -82,9 +82,13 @@ func importConsul(tx, current *state.Tx, in *consulsnap.Reader) (*raftstore.Impo
 		if err != nil {
 			return nil, err
 		}
-		if importer, known := importers[row.Kind]; !known {
-			err = report.record(row.Kind, unsupportedRow(row))
-		} else if importer != nil {
+		switch importer, known := importers[row.Kind]; {
+		case row.Kind == consulsnap.Metadata:
+			report.indexes.intentionsAreEntries = true
+		case isEmptyFederationState(row):
+		case !known:
+			err = report.record(row.Kind, nil, unsupportedRow(row))
+		case importer != nil:
 			err = importRow(report, tx, row, importer)
 		}
 		if err != nil {
@@ -96,12 +100,13 @@ func importConsul(tx, current *state.Tx, in *consulsnap.Reader) (*raftstore.Impo
 	if err := intentions.Finish(tx); err != nil {
 		return nil, err
 	}
-	if err := report.warn(consulsnap.ConnectCA, authority.Finish(tx, current)); err != nil {
+	if err := report.warn(consulsnap.ConnectCA, nil, authority.Finish(tx, current)); err != nil {
 		return nil, err
 	}
 	if issuer, err := ca.ActiveIssuer(tx); err == nil && issuer.Intermediate != "" {
 		raftstore.RequiredFeatures.Insert(tx, &raftstore.RequireFeature{Name: ca.Feature})
 	}
+	report.indexes.finish(tx)
 	return &report.Imported, nil
 }
 
@@ -111,11 +116,20 @@ func importRow(report *importReport, tx *state.Tx, row *consulsnap.Row, importer
 		return err
 	}
 	for _, f := range all {
-		if err := report.record(row.Kind, importer(tx, f)); err != nil {
+		if err := report.record(row.Kind, f, importer(tx, f)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// isEmptyFederationState recognizes the row that Consul keeps for every datacenter, even one without mesh gateways.
+func isEmptyFederationState(row *consulsnap.Row) bool {
+	if row.Kind != consulsnap.FederationState {
+		return false
+	}
+	f, err := row.Fields()
+	return err == nil && len(f.Struct("State").Structs("MeshGateways")) == 0
 }
 
 // unsupportedRow names a row that has no importer. IDs are omitted because they may be secrets.
@@ -135,26 +149,28 @@ const maxWarnings = 200
 type importReport struct {
 	raftstore.Imported
 	warnings map[consulsnap.Kind]int
+	indexes  indexImporter
 }
 
 // record counts a record by its importer's result. It returns the errors that abort the import.
-func (r *importReport) record(kind consulsnap.Kind, result error) error {
+func (r *importReport) record(kind consulsnap.Kind, f consulsnap.Fields, result error) error {
 	if errors.Is(result, consulsnap.ErrNotSupported) {
 		r.NotSupported[kind.String()]++
 	} else if kind != consulsnap.Index {
 		r.TakenOver[kind.String()]++
 	}
-	return r.warn(kind, result)
+	return r.warn(kind, f, result)
 }
 
 // warn adds a warning for a skipped or changed record and returns any other error.
-func (r *importReport) warn(kind consulsnap.Kind, result error) error {
+func (r *importReport) warn(kind consulsnap.Kind, f consulsnap.Fields, result error) error {
 	if result == nil {
 		return nil
 	}
 	if !errors.Is(result, consulsnap.ErrNotSupported) && !errors.Is(result, consulsnap.ErrChanged) {
 		return fmt.Errorf("%s: %w", kind, result)
 	}
+	r.indexes.alter(kind, f)
 	text := fmt.Sprintf("%.500s", result)
 	if r.warnings[kind] >= maxWarnings {
 		text = fmt.Sprintf("further warnings about %s records are omitted", kind)

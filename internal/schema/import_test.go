@@ -3,6 +3,8 @@ package schema
 import (
 	"bytes"
 	"fmt"
+	"io"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +17,7 @@ import (
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/snapshot"
 	"lictor/internal/snapshot/consulsnap"
 	"lictor/internal/state"
 	"lictor/raftstore"
@@ -169,6 +172,75 @@ func TestImportTranslatesLegacyTokens(t *testing.T) {
 		az, err := resolver.Within(tx, c.secret)
 		if err != nil || az.Allow(c.resource, c.name, acl.Write) != c.want {
 			t.Errorf("write access should be %+v: %v", c, err)
+		}
+	}
+}
+
+func TestImportWarnsOnlyOfFederationStatesWithGateways(t *testing.T) {
+	federation := func(datacenter string, gateways any) savedRow {
+		return savedRow{consulsnap.FederationState, savedFields{"State": savedFields{"Datacenter": datacenter, "MeshGateways": gateways}}}
+	}
+	_, warnings := importSaved(t, federation("dc1", nil), federation("dc2", []any{savedFields{}}))
+	if strings.Contains(warnings, "dc1") || !strings.Contains(warnings, "dc2") {
+		t.Errorf("warnings %q", warnings)
+	}
+}
+
+func savedIndex(key string, value int) savedRow {
+	return savedRow{consulsnap.Index, savedFields{"Key": key, "Value": value}}
+}
+
+func wantIndexes(t *testing.T, tx *state.Tx, want map[string]uint64) {
+	t.Helper()
+	for name, index := range want {
+		if got := tx.Changed(name); got != index {
+			t.Errorf("%s has index %d, want %d", name, got, index)
+		}
+	}
+}
+
+// A client that missed the last deletion must still wake.
+func TestImportKeepsIndexesOfEmptyTables(t *testing.T) {
+	tx, _ := importSaved(t, savedIndex("kvs", 2), savedIndex("sessions", 3), savedIndex("config-entries", 4), savedIndex("connect-intentions", 5),
+		savedIndex("checks", 7), savedIndex("peer.~:checks", 6))
+	wantIndexes(t, tx, map[string]uint64{"kvs": 2, "sessions": 3, "config-entries/service-defaults": 4, "config-entries/service-intentions": 5,
+		"config-entries": 5, "checks": 6, "prepared-queries": 0})
+}
+
+func TestImportRaisesIndexesOfAlteredData(t *testing.T) {
+	tx, _ := importSaved(t, savedIndex("config-entries", 9), savedIndex("acl-auth-methods", 3), savedIndex("kvs", 2),
+		savedRow{consulsnap.ConfigEntry, savedFields{"Kind": "service-resolver", "Name": "web", "Novel": 1}},
+		savedRow{consulsnap.AuthMethod, savedFields{"Name": "corp", "Type": "ldap"}})
+	wantIndexes(t, tx, map[string]uint64{"config-entries/service-resolver": 10, "acl-auth-methods": 10, "config-entries/service-defaults": 9, "kvs": 2})
+}
+
+// TestImportKeepsConsulIndexes fails for an index that a domain adds or renames without a value from the snapshot.
+func TestImportKeepsConsulIndexes(t *testing.T) {
+	archive, err := os.Open("../snapshot/consulexport/testdata/consul-1.21-rich.snap")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer archive.Close()
+	db, err := state.Open(Tables()...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const snapshotIndex = 1000
+	current, tx := db.Read(), db.Write(snapshotIndex)
+	defer tx.Abort()
+	if _, err := snapshot.Read(archive, func(content io.Reader) error {
+		in, err := consulsnap.NewReader(content)
+		if err == nil {
+			_, err = importConsul(tx, current, in)
+		}
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	noBlockingQuery := []string{"imported", "acl-begun", "autopilot-config", "connect-ca-authority", "connect-ca-settings", "free-virtual-ips", "server-features"}
+	for name := range tx.Touched() {
+		if tx.Changed(name) >= snapshotIndex && !slices.Contains(noBlockingQuery, name) {
+			t.Errorf("%s did not get its index from Consul", name)
 		}
 	}
 }

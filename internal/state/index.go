@@ -41,9 +41,18 @@ func (tx *Tx) Changed(names ...string) uint64 {
 // restoredIndex is the name of the index at which an older state was restored.
 const restoredIndex = "restored"
 
-// Floor is the log index at which an older state was last restored, 0 if none ever was. What clients have seen before has
-// indexes up to there: an answer with a lower one would take them back.
-func (tx *Tx) Floor() uint64 { return tx.Unwatched().Changed(restoredIndex) }
+// Restored returns the log index at which a snapshot was last restored, or 0 if none ever was.
+func (tx *Tx) Restored() uint64 { return tx.Unwatched().Changed(restoredIndex) }
+
+// Floor returns the lowest index that a result may have. It is Restored, because clients may have seen the replaced state at
+// any index below that, or 0 after a continued restore (see continued.go).
+func (tx *Tx) Floor() uint64 {
+	restored := tx.Restored()
+	if restored > 0 && restored == tx.Unwatched().Changed(continuedIndex) {
+		return 0
+	}
+	return restored
+}
 
 // flush writes the indexes that the commands of a batch have moved, each once.
 func (tx *Tx) flush() {

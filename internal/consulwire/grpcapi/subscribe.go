@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"lictor/catalog"
+	"lictor/internal/consulwire"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"
@@ -72,7 +73,7 @@ func subscribe(c *Config, stream grpc.ServerStream, body message) error {
 		if writeErr != nil {
 			return
 		}
-		if writeErr = w.write(a.Rows(), a.Index()); writeErr != nil {
+		if writeErr = w.write(a.Rows(), consulwire.ContinueIndex(c.Views, r.Datacenter, a.Index(), r.index)); writeErr != nil {
 			cancel()
 		}
 	})

@@ -10,6 +10,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/consulwire"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
 	"lictor/internal/rpc"
@@ -75,7 +76,7 @@ func readPeerings(ctx context.Context, c *Config, opts *view.Options, _ message)
 	if err != nil {
 		return nil, err
 	}
-	return nil, setQueryMeta(ctx, answer.Index(), answer.ReadMeta)
+	return nil, setQueryMeta(ctx, consulwire.ContinueIndex(c.Views, "", answer.Index(), opts.MinIndex), answer.ReadMeta)
 }
 
 // listTrustBundles serves the blocking query that a client runs for each proxy. Without peerings the list is empty and
@@ -130,7 +131,7 @@ func listExportedServices(ctx context.Context, c *Config, opts *view.Options, _ 
 	for _, e := range answer.Value() {
 		reply = reply.nested(1, message{}.string(1, e.Service).nested(3, message{}.strings(1, e.Consumers.Peers)))
 	}
-	return reply, setQueryMeta(ctx, answer.Index(), answer.ReadMeta)
+	return reply, setQueryMeta(ctx, consulwire.ContinueIndex(c.Views, "", answer.Index(), opts.MinIndex), answer.ReadMeta)
 }
 
 // transferLeader takes the server ID and the success flag, the only values of the HTTP endpoint, to be field 1 of their

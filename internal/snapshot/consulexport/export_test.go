@@ -2,6 +2,7 @@ package consulexport
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -268,6 +269,43 @@ func TestBadInputIsRefused(t *testing.T) {
 	} {
 		if _, err := Convert(bytes.NewReader(archive), t.TempDir()); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error = %v, want %s", err, want)
+		}
+	}
+}
+
+func TestTerminatingGatewayIsExportedWithLinkedAddresses(t *testing.T) {
+	exported, _ := export(t, stateOf(
+		tableRow{"nodes", &catalog.Node{Node: "n"}},
+		tableRow{"services", &catalog.Instance{Node: "n", ID: "out", Service: "out", Kind: catalog.TerminatingGateway,
+			TaggedAddresses: map[string]catalog.ServiceAddress{"wan": {Address: "192.0.2.1"}, "consul-virtual:unlinked": {Address: "240.0.0.9"}}}},
+		tableRow{"virtual-ips", &catalog.Virtual{Service: "db", Number: 2}},
+		tableRow{"config-entries", &configentry.Entry{Kind: configentry.TerminatingGateway, Name: "out", Text: `{"Services":[{"Name":"db"},{"Name":"*"}]}`}},
+	))
+	want := fields{"wan": fields{"Address": "192.0.2.1"}, "consul-virtual:db": fields{"Address": "240.0.0.2"}}
+	if diff := cmp.Diff(want, rowsOf(exported)["Register"][1].(fields)["Service"].(fields)["TaggedAddresses"]); diff != "" {
+		t.Error(diff)
+	}
+}
+
+// Lictor 0.2.0 stored opaque configuration as deep as encoding/json decodes it.
+func TestDeeplyNestedDataSurvivesExportAndImport(t *testing.T) {
+	for _, depth := range []int{100, 9990} {
+		nested := strings.Repeat(`{"a":[`, depth/2) + `"leaf"` + strings.Repeat("]}", depth/2)
+		sidecar := &catalog.Instance{Node: "n", ID: "p", Service: "p", Kind: catalog.ConnectProxy}
+		if err := json.Unmarshal([]byte(`{"DestinationServiceName":"web","Config":`+nested+`}`), &sidecar.Proxy); err != nil {
+			t.Fatal(err)
+		}
+		exported, _ := export(t, stateOf(
+			tableRow{"nodes", &catalog.Node{Node: "n"}},
+			tableRow{"services", sidecar},
+			tableRow{"config-entries", &configentry.Entry{Kind: configentry.ProxyDefaults, Name: "global", Text: `{"Config":` + nested + `}`}},
+		))
+		var s source
+		if err := s.read(bytes.NewReader(importState(exported)), newEncoder(io.Discard, map[string]int{})); err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(s.entries[0].Text, nested) || !bytes.Contains(must(json.Marshal(s.services[0].Proxy)), []byte(nested)) {
+			t.Errorf("depth %d: the configuration changed", depth)
 		}
 	}
 }

@@ -43,10 +43,12 @@ const (
 	BindingRule     Kind = 25
 	AuthMethod      Kind = 27
 	Chunking        Kind = 29
+	FederationState Kind = 30
 	Metadata        Kind = 31
 	VirtualIP       Kind = 32
 	FreeVirtualIP   Kind = 33
 	KindNames       Kind = 34
+	Peering         Kind = 35
 )
 
 // names are what Consul's own tools call the kinds.
@@ -56,9 +58,9 @@ var names = map[Kind]string{
 	11: "ACLBootstrap", Intention: "Intention", ConnectCA: "ConnectCA", CAProviderState: "ConnectCAProviderState", CAConfig: "ConnectCAConfig",
 	Index: "Index", Token: "ACLToken", 18: "ACLTokenDelete", Policy: "ACLPolicy", 20: "ACLPolicyDelete", 21: "ConnectCALeaf",
 	ConfigEntry: "ConfigEntry", Role: "ACLRole", 24: "ACLRoleDelete", BindingRule: "ACLBindingRule", 26: "ACLBindingRuleDelete",
-	AuthMethod: "ACLAuthMethod", 28: "ACLAuthMethodDelete", Chunking: "ChunkingState", 30: "FederationState",
+	AuthMethod: "ACLAuthMethod", 28: "ACLAuthMethodDelete", Chunking: "ChunkingState", FederationState: "FederationState",
 	Metadata: "SystemMetadata", VirtualIP: "ServiceVirtualIP", FreeVirtualIP: "FreeVirtualIP", KindNames: "KindServiceNames",
-	35: "PeeringWrite", 36: "PeeringDelete", 37: "PeeringTerminateByID", 38: "PeeringTrustBundleWrite",
+	Peering: "PeeringWrite", 36: "PeeringDelete", 37: "PeeringTerminateByID", 38: "PeeringTrustBundleWrite",
 	39: "PeeringTrustBundleDelete", 40: "PeeringSecretsWrite",
 }
 
@@ -82,8 +84,12 @@ var (
 
 const (
 	maxRow   = 32 << 20 // bytes of a row
-	maxDepth = 64       // lists and maps within each other
 	maxParts = 1 << 20  // values in a row
+	// maxDepth limits nested lists and maps. It admits a row around the 10,000 levels that encoding/json accepts, which was
+	// the only limit on opaque configuration in Lictor 0.2.0.
+	maxDepth = 10_000 + 16
+	// maxPrealloc limits the capacity reserved for the length that a list or map claims, at each level.
+	maxPrealloc = 32
 )
 
 // A Row is one row as it was saved.

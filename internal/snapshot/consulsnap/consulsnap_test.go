@@ -57,7 +57,7 @@ func TestBounds(t *testing.T) {
 		"list":   {2, 0xdd, 0xff, 0xff, 0xff, 0xff},
 		"map":    {2, 0xdf, 0xff, 0xff, 0xff, 0xff},
 		"text":   {2, 0xdb, 0xff, 0xff, 0xff, 0xff},
-		"depth":  append([]byte{2}, strings.Repeat("\x91", 1000)+"\xc0"...),
+		"depth":  append([]byte{2}, strings.Repeat("\x91", maxDepth)+"\xc0"...),
 		"values": append([]byte{2, 0xdd, 0, 0x20, 0, 0}, bytes.Repeat([]byte{0xc0}, 2<<20)...),
 		"long":   append([]byte{2, 0xc6, 3, 0, 0, 0}, make([]byte, 3<<24)...),
 		"key":    {2, 0x81, 0x07, 0x07},

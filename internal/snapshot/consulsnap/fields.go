@@ -135,7 +135,7 @@ func (d *decoder) list(b []byte, depth int) (any, []byte, error) {
 	if int(n) > len(b) {
 		return nil, b, errors.New("a list is longer than its row")
 	}
-	list := make([]any, 0, min(int(n), 1024))
+	list := make([]any, 0, min(int(n), maxPrealloc))
 	for range n {
 		var v any
 		if v, b, err = d.value(b, depth-1); err != nil {
@@ -154,7 +154,7 @@ func (d *decoder) fields(b []byte, depth int) (any, []byte, error) {
 	if int(n) > len(b) {
 		return nil, b, errors.New("a map is longer than its row")
 	}
-	fields := make(map[string]any, min(int(n), 1024))
+	fields := make(map[string]any, min(int(n), maxPrealloc))
 	for range n {
 		var key, v any
 		if key, b, err = d.value(b, min(depth-1, 2)); err != nil {

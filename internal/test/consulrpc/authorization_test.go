@@ -210,6 +210,7 @@ func (f *authzFixture) meshRows() []authzRow {
 	return []authzRow{
 		{methods: "ConfigEntry.Get ConfigEntry.ResolveServiceConfig DiscoveryChain.Get Internal.ServiceTopology", args: billing, needs: "service:read"},
 		{methods: "Catalog.VirtualIPForService", args: billing, needs: "service:read", shows: "240.0.0."},
+		{methods: "Internal.AssignManualServiceVIPs", args: Map{"Service": "billing"}, needs: "service:write"},
 		{methods: "ConfigEntry.List", args: billing, needs: "service:read", shows: "billing"},
 		{methods: "ConfigEntry.Apply ConfigEntry.Delete", args: Map{"Entry": Map{"Kind": "service-defaults", "Name": "new"}}, needs: "service:write"},
 		{methods: "Catalog.GatewayServices Internal.GatewayServiceDump", args: Map{"ServiceName": "out"}, needs: "service:read"},

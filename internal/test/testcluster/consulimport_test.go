@@ -90,12 +90,12 @@ func TestConsulImportMatchesRecordedContents(t *testing.T) {
 		index           int
 		warning, differ string
 	}{
-		"1.21": {94, `skipped FederationState "dc1"`, common},
+		"1.21": {94, "", common},
 		"1.7":  {60, `changed legacy token "49863cda-`, common + upgraded},
 	} {
 		t.Run(version, func(t *testing.T) {
 			runImported(t, version, 1, func(c *Cluster, warnings []string) {
-				if len(warnings) != 1 || !strings.HasPrefix(warnings[0], want.warning) {
+				if len(warnings) != min(len(want.warning), 1) || !strings.HasPrefix(strings.Join(warnings, ""), want.warning) {
 					c.Errorf("warnings: %q", warnings)
 				}
 				recorded, got := map[string]any{}, map[string]any{}

@@ -1,0 +1,50 @@
+package state
+
+import (
+	"io"
+	"iter"
+	"maps"
+
+	"github.com/tinylib/msgp/msgp"
+)
+
+// A restore normally raises the index of every result to Floor, because clients may have seen a state that it replaced.
+// A continued restore replaces a state that no client has seen with an import of the cluster that they have been using. Each
+// result keeps the index that it had there, so a blocking query wakes only if it missed a change.
+const (
+	importedIndex  = "imported"  // the last log index of the imported cluster
+	continuedIndex = "continued" // equals restoredIndex if the last restore was a continued one
+)
+
+// MarkImported records that the transaction imports another cluster's state as of Index.
+func (tx *Tx) MarkImported() { tx.Touch(importedIndex) }
+
+// TouchAt is Touch for an import, which supplies the index. It must not be below the index of the last change.
+func (tx *Tx) TouchAt(name string, index uint64) { tx.writing().touched[name] = index }
+
+// Touched yields the names of the indexes that a writing Tx has moved. The caller may pass them to TouchAt meanwhile.
+func (tx *Tx) Touched() iter.Seq[string] { return maps.Keys(tx.writing().touched) }
+
+// StampContinued marks the restore that Stamp has recorded at index as a continued one. It returns the snapshot's new size.
+func StampContinued(snapshot io.WriteSeeker, index uint64) (int64, error) {
+	if _, err := snapshot.Seek(-1, io.SeekEnd); err != nil { // overwrite the end marker
+		return 0, err
+	}
+	row, err := (&indexRow{continuedIndex, index}).MarshalMsg(msgp.AppendString(nil, indexes.Name()))
+	if err != nil {
+		return 0, err
+	}
+	if _, err := snapshot.Write(msgp.AppendString(row, "")); err != nil {
+		return 0, err
+	}
+	return snapshot.Seek(0, io.SeekCurrent)
+}
+
+// ContinueIndex returns the index to report for a result to a client that holds the index held. The imported cluster may have
+// given an unchanged result a higher index than this one does; the client then keeps its own.
+func (tx *Tx) ContinueIndex(index, held uint64) uint64 {
+	if held > index && tx.Restored() > tx.Floor() && held <= tx.Unwatched().Changed(importedIndex) {
+		return held
+	}
+	return index
+}
