@@ -28,14 +28,19 @@ func TestNewHostsAndBack(t *testing.T) {
 		s.start(c.lictor, "-await-restore")
 	}
 	old, clients := startConsul(c)
+	checkNewServersListedFirst(c, old, servers)
+	writeQuietData(c, old[0])
 	load := startLoad(c, clients)
 	checkAwaitingRestore(c, servers[0])
 	c.run(c.lictor, "migrate", "check", "-http-addr="+old[0].addr("http"), "-config-file=old1.json")
 
 	cutover := []string{"migrate", "cutover", "-from=" + httpAddrs(old), "-to=" + httpAddrs(servers), "-stop-command=./stop"}
+	indexes := quietIndexes(c, clients[0], nil)
 	t.Log("\n" + c.run(c.lictor, cutover...))
 	t.Log("longest pauses on new hosts:", load.awaitProgress())
 	load.verify(clients[0])
+	quietIndexes(c, clients[0], indexes)
+	checkOldServersLeft(c, clients)
 	c.run(c.lictor, "migrate", "verify", "-http-addr="+servers[0].addr("http"), "-snapshot=lictor-cutover/final.snap")
 
 	// Resume as if the command had been killed just before it finished. Writes since the restore must survive.

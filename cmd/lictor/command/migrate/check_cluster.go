@@ -97,7 +97,8 @@ func (k *clusterCheck) checkFederation(ctx context.Context) error {
 	err := k.client.Get(ctx, "/v1/catalog/datacenters", nil, &datacenters)
 	if len(datacenters) > 1 {
 		reportNames(k.block, datacenters, "Datacenters are WAN federated",
-			"Lictor servers do not federate with Consul servers. Separate the datacenters, migrate each, then federate them again.")
+			"Lictor servers do not federate with Consul servers, so migrate cutover does not apply. "+
+				"Move all datacenters together, as \"Migrate with an outage\" in docs/migrating.md describes.")
 	}
 	return err
 }
@@ -162,6 +163,7 @@ func (k *clusterCheck) checkSnapshot(ctx context.Context) error {
 		}
 	}
 	k.checkProxySettings(inv.unsupported)
+	k.checkDifferences(inv.differences)
 	if k.members != nil {
 		k.checkWorkloads(inv)
 	}

@@ -27,6 +27,7 @@ func (r *checkReport) checkConfig(paths []string) {
 		}
 		return
 	}
+	r.checkAgentChecks(loaded.Config)
 	for _, n := range loaded.NoEffect {
 		problem := fmt.Sprintf("Configuration key %s (%s) has no effect in Lictor.", n.Key, n.Feature)
 		if slices.Contains(blockingKeys, n.Key) {

@@ -31,15 +31,7 @@ func TestCheckWarnsOfUnsupportedProxySettings(t *testing.T) {
 		{"services", sidecar(), ""},
 		{"services", sidecar(catalog.EnvoyExtension{Name: "builtin/ext-authz"}), `extensions: ["n1/web-proxy"]`},
 	} {
-		header := msgp.AppendInt(msgp.AppendString(nil, "lictor-state"), 1)
-		content, err := tc.row.MarshalMsg(msgp.AppendString(header, tc.table))
-		if err != nil {
-			t.Fatal(err)
-		}
-		inv := &inventory{objects: map[objectID]object{}}
-		if err := inv.readState(bytes.NewReader(msgp.AppendString(content, ""))); err != nil {
-			t.Fatal(err)
-		}
+		inv := inventoryOf(t, tableRow{tc.table, tc.row})
 		var report checkReport
 		report.checkProxySettings(inv.unsupported)
 		got := report.Warnings

@@ -80,18 +80,21 @@ func isDown(err error) bool {
 
 // saveSnapshot verifies and durably stores a snapshot of the server's own state. That needs no leader.
 func (s *serverAPI) saveSnapshot(ctx context.Context, path string) (meta snapshot.Meta, err error) {
-	res, err := s.Do(ctx, client.Request{Method: http.MethodGet, Path: "/v1/snapshot", Query: url.Values{"stale": {""}}})
-	if err != nil {
-		return meta, err
-	}
-	defer res.Body.Close()
+	err = downloadSnapshot(ctx, s.Client, url.Values{"stale": {""}}, func(archive io.Reader) (err error) {
+		meta, err = storeSnapshot(archive, path)
+		return err
+	})
+	return meta, err
+}
+
+func storeSnapshot(archive io.Reader, path string) (meta snapshot.Meta, err error) {
 	file, err := os.OpenFile(path+atomicfile.Temporary, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
 		return meta, err
 	}
 	defer os.Remove(file.Name())
-	if meta, err = snapshot.Read(io.TeeReader(res.Body, file), func(io.Reader) error { return nil }); err == nil {
-		_, err = io.Copy(file, res.Body)
+	if meta, err = snapshot.Read(io.TeeReader(archive, file), func(io.Reader) error { return nil }); err == nil {
+		_, err = io.Copy(file, archive)
 	}
 	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
 		return meta, err

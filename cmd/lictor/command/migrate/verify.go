@@ -3,6 +3,7 @@ package migrate
 import (
 	"context"
 	"flag"
+	"fmt"
 	"maps"
 	"os"
 	"slices"
@@ -13,8 +14,11 @@ import (
 	"lictor/internal/textfile"
 )
 
-// exitFindings is the exit code for blockers and lost data. Code 1 means that the command could not run.
-const exitFindings = 2
+// Exit code 1 means that a command could not run.
+const (
+	exitFindings    = 2 // blockers or lost data
+	exitUnconfirmed = 3 // objects are missing that may have been deleted
+)
 
 // maxPrintedDifferences limits the text output.
 const maxPrintedDifferences = 100
@@ -52,10 +56,11 @@ func NewVerify(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return cli.Failf("The cluster at -http-addr has Consul servers: set -http-addr to an agent of the Lictor cluster")
 		}
 		report := compareInventories(consul, lictor)
-		if err := r.Print(report, func() { report.print(c) }); err != nil || report.total(resultLost) == 0 {
+		_, code := report.verdict()
+		if err := r.Print(report, func() { report.print(c) }); err != nil || code == 0 {
 			return err
 		}
-		return &cli.ExitError{Code: exitFindings}
+		return &cli.ExitError{Code: code}
 	}
 }
 
@@ -106,12 +111,16 @@ func (r *verifyReport) print(c *cli.Console) {
 	for _, warning := range r.Warnings {
 		c.Printf("WARNING %s\n", warning)
 	}
-	switch {
-	case r.total(resultLost) > 0:
-		c.Printf("Verification failed. Lost objects: %d.\n", r.total(resultLost))
-	case r.total(resultUnconfirmed) > 0:
-		c.Printf("No lost data found. Check that the unconfirmed deletions are expected.\n")
-	default:
-		c.Printf("No lost data found.\n")
+	summary, _ := r.verdict()
+	c.Printf("%s\n", summary)
+}
+
+func (r *verifyReport) verdict() (summary string, exitCode int) {
+	if n := r.total(resultLost); n > 0 {
+		return fmt.Sprintf("Verification failed. Lost objects: %d.", n), exitFindings
 	}
+	if n := r.total(resultUnconfirmed); n > 0 {
+		return fmt.Sprintf("Verification is inconclusive. Missing objects: %d. Check that each was deleted on purpose.", n), exitUnconfirmed
+	}
+	return "No lost data found.", 0
 }

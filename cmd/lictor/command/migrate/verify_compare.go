@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // The results of comparing one object.
@@ -52,17 +53,20 @@ type comparison struct {
 
 func compareInventories(consul, lictor *inventory) *verifyReport {
 	c := comparison{consul: consul, lictor: lictor, restored: lictor.indexes["restored"]}
-	for _, index := range lictor.indexes { // an import sets all of these to the snapshot's index
+	for _, index := range lictor.indexes { // the import of Lictor 0.2.0 sets all of these to the snapshot's index
 		if index < c.restored {
 			c.source = max(c.source, index)
 		}
 	}
-	c.source = cmp.Or(c.source, c.restored)
+	c.source = cmp.Or(lictor.indexes["imported"], c.source, c.restored)
 
 	dropped, changed := consul.importNotes()
 	report := &verifyReport{Counts: map[string]map[string]int{}, Differences: []difference{}, Warnings: append([]string{}, changed...)}
 	if c.restored == 0 {
 		report.Warnings = append(report.Warnings, "no snapshot has been restored into this Lictor cluster")
+	}
+	if retired := slices.DeleteFunc(slices.Collect(maps.Keys(consul.servers)), func(node string) bool { return !c.isRetired(node) }); len(retired) > 0 {
+		report.Warnings = append(report.Warnings, "the Consul servers "+quoteNames(retired)+" were deregistered with their services, checks and sessions")
 	}
 	for _, record := range dropped {
 		report.add(difference{Result: resultLost, Kind: "unsupported record", Reason: record})
@@ -103,16 +107,34 @@ func (c comparison) compare(id objectID) (result, reason string) {
 	return resultLost, "differs, and was not written after the restore"
 }
 
+// explainMissing decides whether an object that Lictor lacks was deleted after the restore. Only keys have a record of their
+// deletion. Another object is lost unless every trace that its deletion would leave is there.
 func (c comparison) explainMissing(id objectID) (result, reason string) {
+	const notDeleted = "missing, and was not deleted after the restore"
+	want := c.consul.objects[id]
+	unmoved := func(scope string) bool {
+		index, exists := c.lictor.indexes[scope]
+		return exists && !c.afterRestore(index)
+	}
 	switch {
-	case id.table != "kvs" && c.afterRestore(c.lictor.indexes[id.table]):
-		return resultUnconfirmed, "missing; probably deleted or expired after the restore"
 	case id.table == "kvs" && c.afterRestore(c.lictor.tombstones[id.key]):
 		return resultLater, ""
 	case id.table == "kvs" && c.afterRestore(c.lictor.reaped):
 		return resultUnconfirmed, "missing; the tombstones that would confirm its deletion have expired"
+	case id.table == "kvs", !c.afterRestore(c.lictor.indexes[id.table]), slices.ContainsFunc(want.scopes, unmoved):
+		return resultLost, notDeleted
+	case id.table == "sessions" && c.lictor.lockHolders[id.key]:
+		return resultLost, "missing, but still holds a lock"
+	case c.isRetired(want.node), !want.expires.IsZero() && want.expires.Before(time.Now()):
+		return resultLater, ""
 	}
-	return resultLost, "missing, and was not deleted after the restore"
+	return resultUnconfirmed, "missing; it may have been deleted after the restore, or lost"
+}
+
+// isRetired reports whether a node is a Consul server that is gone, as a cutover to new hosts leaves it.
+func (c comparison) isRetired(node string) bool {
+	_, present := c.lictor.objects[objectID{"nodes", node}]
+	return c.consul.servers[node] && !present && c.afterRestore(c.lictor.indexes["nodes"])
 }
 
 func (c comparison) afterRestore(index uint64) bool { return c.restored > 0 && index > c.restored }

@@ -5,9 +5,10 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"io"
-	"net/http"
 	"strings"
+	"time"
 
 	"github.com/tinylib/msgp/msgp"
 
@@ -53,6 +54,30 @@ type object struct {
 	name              string
 	digest            [sha256.Size]byte // of all fields except the indexes
 	created, modified uint64
+
+	node    string    // the node that the object is or belongs to
+	scopes  []string  // index rows, narrower than the table's, that its deletion moves or removes
+	expires time.Time // of a token; zero if it does not expire
+}
+
+// describe fills in what can explain why an object is missing.
+func (o *object) describe(table string, row stateRow) {
+	o.node = row.join("", "Node")
+	switch node := strings.ToLower(o.node); table {
+	case "services":
+		o.scopes = []string{"node-services/" + node, "service/" + strings.ToLower(row.join("", "Service"))}
+	case "checks":
+		o.scopes = []string{"node-checks/" + node, "status/" + strings.ToLower(row.join("", "Status"))}
+		if service := row.join("", "ServiceName"); service != "" {
+			o.scopes = append(o.scopes, "service-checks/"+strings.ToLower(service))
+		}
+	case "config-entries":
+		o.scopes = []string{"config-entries/" + row.join("", "Kind")}
+	case "acl-tokens":
+		if at, _ := row["ExpirationTime"].(int64); at != 0 {
+			o.expires = time.Unix(0, at)
+		}
+	}
 }
 
 // An inventory summarizes a snapshot without retaining its values.
@@ -63,23 +88,31 @@ type inventory struct {
 	reaped     uint64              // tombstones up to this index are gone
 	imported   *raftstore.Imported // nil for a Lictor snapshot
 
+	servers     map[string]bool // the nodes that have the service "consul"
+	lockHolders map[string]bool // by session ID
+
 	proxyNodes, sessionNodes []string // the node of each proxy or gateway, and of each session
 	unsupported              unsupportedProxySettings
+	differences              behaviorDifferences
+}
+
+func newInventory() *inventory {
+	return &inventory{objects: map[objectID]object{}, indexes: map[string]uint64{}, tombstones: map[string]uint64{},
+		servers: map[string]bool{}, lockHolders: map[string]bool{}}
 }
 
 // fetchInventory takes a snapshot of a live cluster. Nothing is written to disk.
-func fetchInventory(ctx context.Context, cl *client.Client) (*inventory, error) {
-	response, err := cl.Do(ctx, client.Request{Method: http.MethodGet, Path: "/v1/snapshot"})
-	if err != nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-	return readInventory(response.Body)
+func fetchInventory(ctx context.Context, cl *client.Client) (inv *inventory, err error) {
+	err = downloadSnapshot(ctx, cl, nil, func(archive io.Reader) (err error) {
+		inv, err = readInventory(archive)
+		return err
+	})
+	return inv, err
 }
 
 // readInventory reads a snapshot archive of either product.
 func readInventory(archive io.Reader) (*inventory, error) {
-	inv := &inventory{objects: map[objectID]object{}, indexes: map[string]uint64{}, tombstones: map[string]uint64{}}
+	inv := newInventory()
 	_, err := snapshot.Read(archive, func(content io.Reader) error {
 		in := bufio.NewReader(content)
 		if head, _ := in.Peek(16); consulsnap.Begins(head) {
@@ -136,10 +169,19 @@ func (inv *inventory) readState(content io.Reader) error {
 func (inv *inventory) add(table string, row stateRow) error {
 	switch table {
 	case "config-entries":
-		if err := inv.unsupported.addConfigEntry(row); err != nil {
+		if err := errors.Join(inv.unsupported.addConfigEntry(row), inv.differences.addConfigEntry(row)); err != nil {
 			return err
 		}
+	case "checks":
+		inv.differences.addCheck(row)
+	case "kvs":
+		if session := row.join("", "Session"); session != "" {
+			inv.lockHolders[session] = true
+		}
 	case "services":
+		if row.join("", "ID") == "consul" {
+			inv.servers[row.join("", "Node")] = true
+		}
 		inv.unsupported.addService(row)
 		if row.join("", "Kind") != "" {
 			inv.proxyNodes = append(inv.proxyNodes, row.join("", "Node"))
@@ -153,6 +195,10 @@ func (inv *inventory) add(table string, row stateRow) error {
 	case "forgotten-tombstones":
 		inv.reaped = row.index("Index")
 	}
+	return inv.addObject(table, row)
+}
+
+func (inv *inventory) addObject(table string, row stateRow) error {
 	kind, compared := objectKinds[table]
 	if !compared {
 		return nil
@@ -161,6 +207,7 @@ func (inv *inventory) add(table string, row stateRow) error {
 	if kind.name != nil {
 		o.name = row.join("/", kind.name...)
 	}
+	o.describe(table, row)
 	delete(row, "CreateIndex")
 	delete(row, "ModifyIndex")
 	content, err := json.Marshal(row) // sorts map keys
@@ -169,8 +216,8 @@ func (inv *inventory) add(table string, row stateRow) error {
 	return err
 }
 
-// importNotes splits the import warnings into dropped and changed records. It omits the federation state, which Consul derives
-// from the catalog even in a single datacenter.
+// importNotes splits the import warnings into dropped and changed records. It omits federation states, which list the mesh
+// gateways of the catalog.
 func (inv *inventory) importNotes() (dropped, changed []string) {
 	for _, warning := range inv.imported.Warnings {
 		switch record, skipped := strings.CutPrefix(warning, consulsnap.ErrNotSupported.Error()+" "); {
