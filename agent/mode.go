@@ -23,7 +23,7 @@ func (a *Agent) openMode() error {
 	}
 	s := server.New(&server.Deps{
 		Env: a.Env, LAN: a.pools.lan, WAN: a.pools.wan, Mux: a.transport.mux, TLS: a.transport.certs, Dial: a.transport.dialServer, DialRaft: a.transport.dialRaft,
-		DialPeer: a.transport.network.Dial, CatalogNode: a.node, Tags: a.pools.tags, ResolveInTx: a.acls.inTx(), TriggerSync: triggerSync, OnBootstrapReset: a.audit.auditBootstrapReset,
+		DialPeer: a.transport.wan().Dial, CatalogNode: a.node, Tags: a.pools.tags, ResolveInTx: a.acls.inTx(), TriggerSync: triggerSync, OnBootstrapReset: a.audit.auditBootstrapReset,
 		NewResolver: func(node *raftstore.Node) server.ResolveFunc {
 			return a.acls.open(a.caller, func() *view.Views { return a.server.Views }, node)
 		},

@@ -60,7 +60,7 @@ func (gp *gossipPools) openPools() error {
 func (gp *gossipPools) poolConfig(kind gossip.Kind, bind, advertise netip.AddrPort) gossip.Config {
 	g := &gp.Cfg.Gossip
 	c := gossip.Config{
-		Kind: kind, NodeName: gp.Cfg.Node.Name, Tags: gp.tags(), Network: gp.transport.network, ProbeServer: gp.probe, AwaitingRestore: gp.awaiting,
+		Kind: kind, NodeName: gp.Cfg.Node.Name, Tags: gp.tags(), Network: gp.transport.from(bind.Addr()), ProbeServer: gp.probe, AwaitingRestore: gp.awaiting,
 		BindAddr: bind.Addr().String(), BindPort: int(bind.Port()),
 		AdvertiseAddr: advertise.Addr().String(), AdvertisePort: int(advertise.Port()),
 		AllowedCIDRs: prefixes(g.AllowedLAN), DataDir: gp.DataDir(),

@@ -153,7 +153,11 @@ func (tr *transport) dialServer(ctx context.Context, datacenter, address string)
 	if tr.certs.Waits() {
 		return nil, errWaits
 	}
-	return tr.dialSecure(ctx, address, tr.certs.Outgoing(datacenter), false)
+	network := tr.lan()
+	if datacenter != "" && datacenter != tr.Cfg.Node.Datacenter {
+		network = tr.wan()
+	}
+	return dialSecure(ctx, network, address, tr.certs.Outgoing(datacenter), false)
 }
 
 // dialGossip connects to a server for gossip over TLS. An empty datacenter accepts any.
@@ -162,7 +166,7 @@ func (tr *transport) dialGossip(ctx context.Context, datacenter, address string)
 	if err != nil {
 		return nil, fmt.Errorf("gossip over TLS: %w: see tls.internal_rpc", err)
 	}
-	conn, err := tr.dialSecure(ctx, address, c, false)
+	conn, err := dialSecure(ctx, tr.wan(), address, c, false)
 	if err != nil {
 		return nil, err
 	}
@@ -170,8 +174,8 @@ func (tr *transport) dialGossip(ctx context.Context, datacenter, address string)
 }
 
 // dialSecure connects over TLS; c is nil for plaintext.
-func (tr *transport) dialSecure(ctx context.Context, address string, c *tls.Config, stranger bool) (net.Conn, error) {
-	conn, err := tr.network.Dial(ctx, address)
+func dialSecure(ctx context.Context, network gossip.Network, address string, c *tls.Config, stranger bool) (net.Conn, error) {
+	conn, err := network.Dial(ctx, address)
 	if err != nil || c == nil {
 		return conn, err
 	}
@@ -239,5 +243,5 @@ func sendPreamble(ctx context.Context, conn net.Conn, address string, protocol b
 
 // dialUnauthenticated connects over TLS without a client certificate, to request one.
 func (tr *transport) dialUnauthenticated(ctx context.Context, t rpc.Target) (net.Conn, error) {
-	return tr.dialSecure(ctx, t.Address, tr.certs.OutgoingUnauthenticated(), true)
+	return dialSecure(ctx, tr.lan(), t.Address, tr.certs.OutgoingUnauthenticated(), true)
 }

@@ -1,0 +1,33 @@
+package socket
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+)
+
+func TestReaches(t *testing.T) {
+	for _, c := range []struct {
+		source, targets string
+		want            bool
+	}{
+		{"10.0.0.1", "10.0.0.2", true},
+		{"10.0.0.1", "::ffff:192.0.2.1", true},
+		{"10.0.0.1", "2001:db8::1 192.0.2.1", true},
+		{"127.0.1.1", "127.0.0.1", true},
+		{"2001:db8::2", "2001:db8::1", true},
+		{"10.0.0.1", "2001:db8::1", false},
+		{"2001:db8::1", "10.0.0.1", false},
+		{"127.0.0.1", "10.0.0.1", false},
+		{"10.0.0.1", "127.0.0.1", false},
+		{"fe80::1%eth0", "2001:db8::1", false},
+	} {
+		var targets []netip.Addr
+		for target := range strings.FieldsSeq(c.targets) {
+			targets = append(targets, netip.MustParseAddr(target))
+		}
+		if got := reaches(netip.MustParseAddr(c.source), targets); got != c.want {
+			t.Errorf("%s to %s: got %t", c.source, c.targets, got)
+		}
+	}
+}
