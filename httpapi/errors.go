@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 
+	"lictor/httpapi/eventstream"
 	"lictor/internal/rpc"
 )
 
@@ -45,5 +46,9 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 		w.Header().Set("Retry-After", "1")
 	}
 	s.Log.Debug("request failed", "method", r.Method, "path", r.URL.Path, "status", status, "error", err)
+	if reconnects(r, status) {
+		eventstream.Retry(w, r, status, err)
+		return
+	}
 	plain(w, status, err.Error())
 }

@@ -55,6 +55,12 @@ func (h watchHandler) stream(w http.ResponseWriter, r *http.Request) (any, error
 	return written, nil
 }
 
+// reconnects reports whether a failed request is an EventSource's watch, and may succeed later.
+func reconnects(r *http.Request, status int) bool {
+	temporary := status == http.StatusTooManyRequests || status == http.StatusInternalServerError
+	return temporary && r.Method == http.MethodGet && r.URL.Path == "/v1/watch" && eventstream.Accepted(r.Header)
+}
+
 func (h watchHandler) parse(r *http.Request) (request eventstream.Request, err error) {
 	q := parameters(r)
 	selectors, err := parseSelectors(q)

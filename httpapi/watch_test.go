@@ -1,11 +1,17 @@
 package httpapi
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"lictor/internal/acl"
+	"lictor/internal/state"
+	"lictor/internal/view"
+	"lictor/kv"
 )
 
 func TestWatchRejectsRequest(t *testing.T) {
@@ -35,6 +41,40 @@ func TestWatchRejectsRequest(t *testing.T) {
 		s.ServeHTTP(w, httptest.NewRequest("GET", "/v1/watch?"+query, nil))
 		if got := fmt.Sprint(w.Code, " ", w.Body); !strings.HasPrefix(got, want) {
 			t.Errorf("?%s: got %s, want %s", query, got, want)
+		}
+	}
+}
+
+// failingSource is a view.Source whose servers refuse every query.
+type failingSource struct{ err error }
+
+func (s failingSource) Fetch(context.Context, *view.Ask) (*view.Packed, error) { return nil, s.err }
+
+func (s failingSource) Follow(context.Context, *view.Ask, func(*view.Packed) error) error {
+	return s.err
+}
+
+func TestWatchLetsEventSourceReconnect(t *testing.T) {
+	const event = "200 retry: 2000\nevent: error\nid: 5d1c\ndata: "
+	for _, c := range []struct {
+		err          error
+		accept, want string
+	}{
+		{state.ErrNoLeader, "text/event-stream", event + `{"Status":500,"Error":"selector \"key=a\": No cluster leader"}` + "\n\n"},
+		{errRate, "application/json, Text/Event-Stream;q=0.5", event + `{"Status":429,`},
+		{state.ErrNoLeader, "*/*", `500 selector "key=a": No cluster leader`},
+		{acl.ErrNotFound, "text/event-stream", `403 selector "key=a": ACL not found`},
+	} {
+		views := view.New(view.Config{Source: failingSource{c.err}})
+		t.Cleanup(views.Stop)
+		view.Handle(views, kv.GetQuery, nil)
+		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "/v1/watch?key=a", nil)
+		r.Header.Set("Accept", c.accept)
+		r.Header.Set("Last-Event-ID", "5d1c")
+		New(Config{Log: slog.New(slog.DiscardHandler), Views: views}).ServeHTTP(w, r)
+		isStream := w.Header().Get("Content-Type") == "text/event-stream"
+		if got := fmt.Sprint(w.Code, " ", w.Body); !strings.HasPrefix(got, c.want) || isStream != (w.Code == 200) {
+			t.Errorf("%v with Accept %s: got %q as %s, want %q", c.err, c.accept, got, w.Header().Get("Content-Type"), c.want)
 		}
 	}
 }

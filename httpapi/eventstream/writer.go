@@ -10,6 +10,7 @@ import (
 )
 
 const (
+	contentType  = "text/event-stream"
 	writeTimeout = 30 * time.Second
 	closeTimeout = time.Second // for the last writes of a stream that has ended
 	bufferSize   = 16 << 10
@@ -26,7 +27,7 @@ type writer struct {
 // newWriter sets the response headers. The end of ctx interrupts a blocked write.
 func newWriter(ctx context.Context, w http.ResponseWriter) *writer {
 	h := w.Header()
-	h.Set("Content-Type", "text/event-stream")
+	h.Set("Content-Type", contentType)
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cache-Control", "no-store, no-transform")
 	h.Set("X-Accel-Buffering", "no") // disables response buffering in nginx
