@@ -269,12 +269,15 @@ func TestRequestLimits(t *testing.T) {
 			if _, err := s.server.Handler.Answer(within(t), &rpc.Request{Method: router.FetchMethod, Args: q}); errors.Is(err, server.ErrRateLimited) {
 				reads++
 			}
-			if _, err := s.server.Handler.Answer(within(t), &rpc.Request{Method: "Catalog.Deregister", Args: []byte{0x80}}); errors.Is(err, server.ErrRateLimited) {
+			if _, err := s.server.Handler.Answer(within(t), &rpc.Request{Method: "Catalog.Deregister", Args: []byte{0x80}, Peer: rpc.Peer{Address: "192.0.2.7"}}); errors.Is(err, server.ErrRateLimited) {
 				writes++
 			}
 		}
 		if (reads > 0) != refused || (writes > 0) != refused {
 			t.Errorf("%s: %d reads and %d writes of 10 are refused", mode, reads, writes)
+		}
+		if mode != "disabled" {
+			s.eventually("the log names the source", func() bool { return strings.Contains(s.log.String(), "method=Catalog.Deregister from=192.0.2.7") })
 		}
 		// This form counts from the start. The other one tells of the last whole interval, which may have ended before.
 		if told := refusals.MatchString(s.get("/v1/agent/metrics?format=prometheus")); told != (mode != "disabled") {

@@ -34,6 +34,7 @@ type guard struct {
 	writers []netip.Prefix // that may change something; none means all
 	enforce bool
 	pacing  *ratelimit.Pace
+	excess  *ratelimit.Log
 	audit   Auditor
 
 	profiles bool
@@ -41,7 +42,7 @@ type guard struct {
 
 // newGuard takes networks that have been checked by who read the configuration; others let nobody in.
 func newGuard(rules Rules) *guard {
-	g := &guard{blocked: rules.BlockEndpoints, enforce: rules.Enforce, pacing: ratelimit.New(rules.Rates), audit: rules.Audit, profiles: rules.Profiles}
+	g := &guard{blocked: rules.BlockEndpoints, enforce: rules.Enforce, pacing: ratelimit.New(rules.Rates), excess: ratelimit.NewLog(), audit: rules.Audit, profiles: rules.Profiles}
 	for _, w := range rules.AllowWriteFrom {
 		p, err := netip.ParsePrefix(w)
 		if err != nil {
@@ -95,7 +96,7 @@ func (s *Server) exceededCounts() (all [4]*telemetry.Counter) {
 	return all
 }
 
-// beyond counts a request that is beyond the rates.
+// beyond counts and logs a request that exceeds a rate limit.
 func (s *Server) beyond(g *guard, r *http.Request) {
 	i := 0
 	if reads(r) {
@@ -105,6 +106,7 @@ func (s *Server) beyond(g *guard, r *http.Request) {
 		i |= 2
 	}
 	s.exceeded[i].Inc()
+	g.excess.Exceeded(s.Log, g.enforce, r.Method, sourceOf(r), "path", r.URL.Path)
 }
 
 // pace tells whether a request that needs the servers is beyond the rates.
@@ -112,12 +114,17 @@ func (g *guard) pace(r *http.Request) error {
 	if strings.HasPrefix(r.URL.Path, "/v1/agent/") || strings.HasPrefix(r.URL.Path, "/v1/status/") {
 		return nil
 	}
-	host, _, err := net.SplitHostPort(r.RemoteAddr)
-	if err != nil {
-		host = r.RemoteAddr // of a unix socket
-	}
-	if g.pacing.Allow(reads(r), host) {
+	if g.pacing.Allow(reads(r), sourceOf(r)) {
 		return nil
 	}
 	return errRate
+}
+
+// sourceOf returns the client's address without its port.
+func sourceOf(r *http.Request) string {
+	host, _, err := net.SplitHostPort(r.RemoteAddr)
+	if err != nil {
+		return r.RemoteAddr // of a unix socket
+	}
+	return host
 }

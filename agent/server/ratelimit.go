@@ -15,6 +15,7 @@ type rateLimiter struct{ rules atomic.Pointer[rateLimits] }
 type rateLimits struct {
 	enforce bool
 	limiter *ratelimit.Pace
+	log     *ratelimit.Log
 }
 
 // ErrRateLimited means that limits.request_limits was exceeded.
@@ -31,7 +32,7 @@ func Rates(l *config.RequestLimits) (r ratelimit.Rates, enforce bool) {
 // set replaces the limits.
 func (p *rateLimiter) set(l *config.RequestLimits) {
 	r, enforce := Rates(l)
-	p.rules.Store(&rateLimits{enforce, ratelimit.New(r)})
+	p.rules.Store(&rateLimits{enforce, ratelimit.New(r), ratelimit.NewLog()})
 }
 
 // allows reports whether an RPC is within the limits.
@@ -39,7 +40,7 @@ func (p *rateLimiter) allows(r *rpc.Request, reads bool) bool {
 	return p.rules.Load().limiter.Allow(reads, r.Peer.Address)
 }
 
-// rateLimit rejects an RPC that exceeds the limits. In permissive mode it only counts and logs it.
+// rateLimit counts and logs an RPC that exceeds the limits, and rejects it in enforcing mode.
 func (rh *handler) rateLimit(r *rpc.Request, reads bool) error {
 	if rh.limiter.allows(r, reads) {
 		return nil
@@ -53,8 +54,8 @@ func (rh *handler) rateLimit(r *rpc.Request, reads bool) error {
 		mode = "enforcing"
 	}
 	rh.server.Metrics.Counter("rpc.rate_limit.exceeded", telemetry.Label{Name: "limit_type", Value: kind}, telemetry.Label{Name: "op", Value: r.Method}, telemetry.Label{Name: "mode", Value: mode}).Add(1)
+	rules.log.Exceeded(rh.server.Log, rules.enforce, r.Method, r.Peer.Address)
 	if !rules.enforce {
-		rh.server.Log.Debug("RPC exceeds limits.request_limits; allowed in permissive mode", "method", r.Method, "from", r.Peer.Address)
 		return nil
 	}
 	return ErrRateLimited

@@ -1,0 +1,24 @@
+package httpapi
+
+import (
+	"log/slog"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"lictor/internal/ratelimit"
+)
+
+func TestRateLimitLogsTheSource(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		s := New(Config{Log: slog.New(slog.NewTextHandler(&out, nil)), Rules: Rules{Rates: ratelimit.Rates{Write: 1}, Enforce: true}})
+		for range 100 {
+			s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("PUT", "/v1/none", nil))
+		}
+		if strings.Count(out.String(), `refused" method=PUT from=192.0.2.1 path=/v1/none`) != 1 {
+			t.Errorf("the log is %q", out.String())
+		}
+	})
+}
