@@ -49,6 +49,11 @@ func TestLeaves(t *testing.T) {
 	if status, text := s.ask("GET", "/v1/agent/connect/ca/leaf/web?dc=nowhere", ""); status != http.StatusInternalServerError || text != "No path to datacenter" {
 		t.Errorf("%d %s", status, text)
 	}
+	for _, want := range []string{"MISS", "HIT"} {
+		if got := c.request("GET", "/v1/agent/connect/ca/leaf/db", "").header.Get("X-Cache"); got != want {
+			t.Errorf("X-Cache is %q, want %q", got, want)
+		}
+	}
 	next := make(chan string, 1)
 	answer := s.request("GET", "/v1/agent/connect/ca/leaf/web", "")
 	go func() {

@@ -37,7 +37,7 @@ func writeMeta(h http.Header, index uint64, meta state.ReadMeta) {
 	h["X-Consul-Lastcontact"] = zero
 	if meta.LastContact > 0 {
 		h["X-Consul-Lastcontact"] = []string{strconv.FormatInt(meta.LastContact.Milliseconds(), 10)}
-		if h["Age"] != nil { // from a cache, as cachedMarks has said
+		if h["Age"] != nil { // a cache hit
 			h["Age"] = []string{strconv.Itoa(int(meta.LastContact.Seconds()))}
 		}
 	}

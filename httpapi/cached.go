@@ -1,40 +1,36 @@
 package httpapi
 
 import (
-	"hash/maphash"
 	"net/http"
 	"strconv"
 	"strings"
-	"sync"
 )
 
-// maxCachedMarks bounds how many answers are remembered to have been asked for with ?cached.
-const maxCachedMarks = 8192
+// Values of X-Cache, shared by all responses and never changed.
+var cacheHit, cacheMiss = []string{"HIT"}, []string{"MISS"}
 
-// cachedMarks remembers which answers clients have asked for with ?cached. Every answer comes from a live view, which is
-// never older than what a cache would give, and on an agent without the state ?cached saves asking the servers; clients of Consul only expect to be told whether theirs was a hit.
-type cachedMarks struct {
-	mu    sync.Mutex // guards what follows
-	seed  maphash.Seed
-	asked map[uint64]bool // by hash, because clients choose how large the arguments are
-}
-
-// note adds the headers of a cached answer, if the request asks for one. It comes before writeMeta, which knows how old the answer is.
-func (c *cachedMarks) note(w http.ResponseWriter, r *http.Request, key any) {
+// cacheable marks the response of an endpoint that reports X-Cache under ?cached. It is a miss until reportCache says otherwise.
+func cacheable(w http.ResponseWriter, r *http.Request) {
 	if asksCached(r) {
-		c.tell(w, r, key)
+		w.Header()["X-Cache"] = cacheMiss
 	}
 }
 
-// tell adds these headers to an answer that always comes from a cache, for Consul's clients.
-func (c *cachedMarks) tell(w http.ResponseWriter, r *http.Request, key any) {
-	h := w.Header()
-	if c.mark(key) && !asksFresh(r) {
-		h["X-Cache"] = []string{"HIT"}
-		h["Age"] = zero
+// reportCache updates the headers of a response that cacheable has marked. Call it before writeMeta, which sets the age.
+func reportCache(h http.Header, hit bool) {
+	if h["X-Cache"] != nil {
+		writeCache(h, hit)
+	}
+}
+
+// writeCache sets X-Cache, and Age for a hit.
+func writeCache(h http.Header, hit bool) {
+	if hit {
+		h["X-Cache"], h["Age"] = cacheHit, zero
 		return
 	}
-	h["X-Cache"] = []string{"MISS"}
+	h["X-Cache"] = cacheMiss
+	delete(h, "Age")
 }
 
 // asksCached tells whether a request takes an answer from a cache, and asksFresh whether it wants a new one all the same.
@@ -65,20 +61,4 @@ func parseCacheControl(h http.Header) (revalidate bool, err error) {
 		}
 	}
 	return revalidate, nil
-}
-
-// mark tells whether the answer was asked for before.
-func (c *cachedMarks) mark(key any) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.asked == nil {
-		c.seed = maphash.MakeSeed()
-	}
-	if c.asked == nil || len(c.asked) >= maxCachedMarks {
-		c.asked = map[uint64]bool{}
-	}
-	hash := maphash.Comparable(c.seed, key)
-	was := c.asked[hash]
-	c.asked[hash] = true
-	return was
 }

@@ -69,7 +69,7 @@ func (h catalogHandler) datacenters(w http.ResponseWriter, r *http.Request) (any
 	if err != nil {
 		return nil, err
 	}
-	h.cached.note(w, r, "datacenters")
+	cacheable(w, r)
 	h.counts[datacentersRead].ask()
 	h.counts[datacentersRead].done(r, nil)
 	return names, nil
@@ -85,7 +85,7 @@ func (h catalogHandler) nodes(w http.ResponseWriter, r *http.Request) (any, erro
 func (h catalogHandler) services(w http.ResponseWriter, r *http.Request) (any, error) {
 	p := h.rowParameters(r)
 	args := catalog.Services{NodeMeta: p.meta, Peer: p.peer, Filter: p.filter}
-	h.cached.note(w, r, args)
+	cacheable(w, r)
 	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.ServicesQuery, p.peer), args)
 }
 
@@ -107,7 +107,7 @@ func (h catalogHandler) serviceNodes(w http.ResponseWriter, r *http.Request, pat
 	p := h.rowParameters(r)
 	args := catalog.ServiceNodes{Service: name, Tags: p.tags, NodeMeta: p.meta, Peer: p.peer, Filter: p.filter, Near: p.near,
 		Connect: connect, Imported: p.peer != "", MergeCentralConfig: parameters(r).Has("merge-central-config")}
-	h.cached.note(w, r, args)
+	cacheable(w, r)
 	return serveCatalogQuery(h.Server, w, r, catalog.ServiceNodesQuery, args)
 }
 
@@ -129,7 +129,7 @@ func (h catalogHandler) nodeServices(w http.ResponseWriter, r *http.Request) (an
 	}
 	p := h.rowParameters(r)
 	args := catalog.OnNode{Node: name, Peer: p.peer, Filter: p.filter, MergeCentralConfig: parameters(r).Has("merge-central-config")}
-	h.cached.note(w, r, args)
+	cacheable(w, r)
 	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.NodeServicesQuery, p.peer), args)
 }
 
@@ -209,6 +209,7 @@ var (
 
 // writeCatalogMeta writes the headers of an answer, with those that only the catalog and what is made of it have.
 func writeCatalogMeta[R any](h http.Header, answer view.Answer[R], opts *view.Options) {
+	reportCache(h, answer.Hit)
 	writeMeta(h, answer.Index(), answer.ReadMeta)
 	switch {
 	case opts.Consistency == state.Consistent:

@@ -19,6 +19,8 @@ type Leaves interface {
 	// Leaf gives that of a service to who may register the service. Where opts have an index it blocks until there is one with
 	// another index, for as long as they say.
 	Leaf(ctx context.Context, opts *view.Options, service string) (*ca.Leaf, error)
+	// Cached returns the certificate that the agent holds for a service, or nil. It checks no permission.
+	Cached(datacenter, service string) *ca.Leaf
 }
 
 // connectHandler serves the service mesh CA and connection authorization.
@@ -83,11 +85,12 @@ func (h connectHandler) caLeaf(w http.ResponseWriter, r *http.Request) (any, err
 	if err != nil {
 		return nil, err
 	}
+	held := h.Leaves.Cached(opts.Datacenter, service)
 	leaf, err := h.Leaves.Leaf(r.Context(), opts, service)
 	if err != nil {
 		return nil, err
 	}
-	h.cached.tell(w, r, leaf.SerialNumber)
+	writeCache(w.Header(), leaf == held)
 	w.Header()["X-Consul-Index"] = []string{strconv.FormatUint(leaf.ModifyIndex, 10)}
 	return leaf, nil
 }
@@ -116,11 +119,11 @@ func (h connectHandler) authorize(w http.ResponseWriter, r *http.Request) (any, 
 		return nil, err
 	}
 	opts.MinIndex, opts.Cached = 0, true
-	verdict, err := h.evaluateIntentions(r.Context(), opts, source, form.Target)
+	verdict, hit, err := h.evaluateIntentions(r.Context(), opts, source, form.Target)
 	if err != nil {
 		return nil, err
 	}
-	h.cached.tell(w, r, configentry.RulesFor{Destination: form.Target})
+	writeCache(w.Header(), hit)
 	return struct {
 		Authorized bool
 		Reason     string
@@ -128,17 +131,17 @@ func (h connectHandler) authorize(w http.ResponseWriter, r *http.Request) (any, 
 }
 
 // evaluateIntentions applies the target's intentions, which the agent caches once for all sources.
-func (h connectHandler) evaluateIntentions(ctx context.Context, opts *view.Options, source, target string) (configentry.Verdict, error) {
+func (h connectHandler) evaluateIntentions(ctx context.Context, opts *view.Options, source, target string) (verdict configentry.Verdict, hit bool, err error) {
 	rules, err := view.Read(ctx, h.Views, configentry.RulesQuery, opts, configentry.RulesFor{Destination: target})
 	if err != nil {
-		return configentry.Verdict{}, err
+		return verdict, false, err
 	}
 	if len(rules.Value()) > 0 {
-		return rules.Value().Decide(source), nil
+		return rules.Value().Decide(source), rules.Hit, nil
 	}
 	answer, err := view.Read(ctx, h.Views, configentry.CheckQuery, opts, configentry.CheckCall{Source: source, Destination: target, Own: true})
 	if err != nil {
-		return configentry.Verdict{}, err
+		return verdict, false, err
 	}
-	return answer.Value(), nil
+	return answer.Value(), rules.Hit && answer.Hit, nil
 }

@@ -23,6 +23,6 @@ func (h configEntryHandler) discoveryChain(w http.ResponseWriter, r *http.Reques
 			return nil, badRequest("Request decoding failed: " + err.Error())
 		}
 	}
-	h.cached.note(w, r, ask)
+	cacheable(w, r)
 	return serveCatalogQuery(h.Server, w, r, discoverychain.Query, ask)
 }

@@ -114,7 +114,7 @@ func (h healthHandler) parseServiceQuery(r *http.Request, by *way) (*healthQuest
 }
 
 func (h healthHandler) writeServiceHealth(w http.ResponseWriter, r *http.Request, q *healthQuestion, answer view.Answer[catalog.Listing[*catalog.Entry]]) (any, error) {
-	h.cached.note(w, r, q.args)
+	cacheable(w, r)
 	writeCatalogMeta(w.Header(), answer, q.opts)
 	if q.stream {
 		w.Header()["X-Consul-Query-Backend"] = streaming

@@ -152,7 +152,7 @@ func (h preparedQueryHandler) execute(w http.ResponseWriter, r *http.Request, na
 			return nil, &statusError{http.StatusInternalServerError, "Bad connect: " + err.Error()}
 		}
 	}
-	h.cached.note(w, r, args)
+	cacheable(w, r)
 	answer, err := readOnce(h.Server, w, r, opts, preparedquery.ExecuteQuery, args)
 	if err == nil && answer.Value().ByIP {
 		args.IP = askerIP(r)
@@ -163,6 +163,7 @@ func (h preparedQueryHandler) execute(w http.ResponseWriter, r *http.Request, na
 	}
 	found := answer.Value()
 	if found.FailsOver && len(found.Nodes) == 0 {
+		reportCache(w.Header(), false)
 		found, err = call(h.Server, r, preparedquery.ElsewhereMethod, &preparedquery.Elsewhere{Execute: args, Token: token(r), Limit: limit})
 		if err == nil && found == nil {
 			err = preparedquery.ErrNotFound

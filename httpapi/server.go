@@ -75,7 +75,6 @@ type Server struct {
 	mux      *http.ServeMux
 	folders  map[string]bool // routes that take more behind them, without the slash at their end
 	guard    atomic.Pointer[guard]
-	cached   cachedMarks
 	counts   map[string]*apiCounts // of the catalog
 	exceeded [4]*telemetry.Counter // requests beyond the rates; see Server.beyond
 
@@ -193,7 +192,6 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request) error {
 		s.beyond(g, r)
 	}
 	if err != nil && !g.enforce {
-		s.Log.Warn("HTTP request exceeded the rate limit in limits.request_limits; allowed in permissive mode", "path", r.URL.Path)
 		return nil
 	}
 	return err

@@ -13,6 +13,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"lictor/internal/mesh/ca"
@@ -75,12 +76,26 @@ func (k *Keeper) Leaf(ctx context.Context, opts *view.Options, service string) (
 	}
 }
 
+// Cached returns the cached certificate of a service, which may have expired, or nil. It checks no permission.
+func (k *Keeper) Cached(datacenter, service string) *ca.Leaf {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if one := k.kept[k.nameOf(datacenter, service)]; one != nil {
+		return one.latest.Load()
+	}
+	return nil
+}
+
+func (k *Keeper) nameOf(datacenter, service string) name {
+	if datacenter == k.Views.Datacenter {
+		datacenter = ""
+	}
+	return name{datacenter, service}
+}
+
 // find finds what is kept of a service, and makes room for it if it is new.
 func (k *Keeper) find(h rpc.Header, service string) *kept {
-	key := name{h.Datacenter, service}
-	if key.datacenter == k.Views.Datacenter {
-		key.datacenter = ""
-	}
+	key := k.nameOf(h.Datacenter, service)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	one := k.kept[key]
@@ -109,6 +124,8 @@ func (k *Keeper) forget() {
 
 // kept is one certificate with what is to become of it.
 type kept struct {
+	latest atomic.Pointer[ca.Leaf] // leaf, for readers that do not hold turn
+
 	asked time.Time     // guarded by Keeper.mu
 	turn  chan struct{} // holds one element while somebody looks at what follows, or renews it
 	leaf  *ca.Leaf      // nil if there is none yet
@@ -185,6 +202,7 @@ func (e *kept) left() time.Duration { return max(e.renew-age(e.made), time.Until
 
 func (e *kept) take(l *ca.Leaf) {
 	e.leaf, e.root, e.made, e.again, e.failed = l, l.Root, time.Now(), time.Time{}, nil
+	e.latest.Store(l)
 	e.life = l.ValidBefore.Sub(l.ValidAfter)
 	e.renew = ca.RenewAfter(e.life)
 }

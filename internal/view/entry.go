@@ -19,6 +19,7 @@ type entry struct {
 	shared  *sharedList         // nil unless the query is a list
 	keySize int64               // bytes of key that the views count
 	used    atomic.Bool
+	cached  atomic.Bool // a cached read has used the entry
 	current atomic.Pointer[Result]
 
 	mu      sync.Mutex // guards what follows, and replacing current
@@ -43,6 +44,15 @@ func (e *entry) fresh() (*Result, error) {
 		}
 	}
 	return r, err
+}
+
+// cachedResult returns the result that the entry holds for cached reads, which is nil for the first of them.
+func (e *entry) cachedResult() *Result {
+	if !e.cached.Load() {
+		e.cached.Store(true)
+		return nil
+	}
+	return e.current.Load()
 }
 
 // refresh evaluates the query unless the result is fresh. The caller holds e.mu.

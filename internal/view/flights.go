@@ -12,6 +12,7 @@ import (
 type outcome struct {
 	result *Result
 	meta   state.ReadMeta
+	hit    bool // see Answer.Hit
 	err    error
 }
 

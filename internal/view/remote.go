@@ -11,22 +11,19 @@ import (
 )
 
 // readRemote is Read on an agent that has no state.
-func (v *Views) readRemote(ctx context.Context, name string, opts *Options, args any) (*Result, state.ReadMeta, error) {
+func (v *Views) readRemote(ctx context.Context, name string, opts *Options, args any) outcome {
 	known, err := v.find(name)
 	if err != nil {
-		return nil, state.ReadMeta{}, err
+		return outcome{err: err}
 	}
 	m, err := v.mirror(known, opts.Header, args)
 	if err != nil {
-		return nil, state.ReadMeta{}, err
+		return outcome{err: err}
 	}
-	var out outcome
 	if opts.MinIndex == 0 {
-		out = m.read(ctx, opts)
-	} else {
-		out = m.wait(ctx, opts, v.limit(opts.Wait))
+		return m.read(ctx, opts)
 	}
-	return out.result, out.meta, out.err
+	return m.wait(ctx, opts, v.limit(opts.Wait))
 }
 
 // read answers at once.
@@ -77,7 +74,7 @@ func (m *mirror) fetchOnce(ctx context.Context, opts state.ReadOptions) outcome 
 	if errors.Is(err, errBehind) {
 		return m.fetchBehind(ctx, opts, p.meta())
 	}
-	return outcome{r, p.meta(), err}
+	return outcome{result: r, meta: p.meta(), err: err}
 }
 
 // staleAfter is how long who takes what is stale waits until a result is followed. That begins with a fresh one, for which a server
@@ -89,7 +86,7 @@ func (m *mirror) last(ctx context.Context, opts state.ReadOptions) outcome {
 	var late <-chan time.Time
 	for begun := false; ; begun = true {
 		if r := m.current.Load(); r != nil && m.phase.Load() == live {
-			return outcome{result: r, meta: state.ReadMeta{KnownLeader: true}}
+			return outcome{result: r, meta: state.ReadMeta{KnownLeader: true}, hit: !begun}
 		}
 		phase, turned, failed := m.state()
 		switch {
@@ -97,7 +94,7 @@ func (m *mirror) last(ctx context.Context, opts state.ReadOptions) outcome {
 			continue
 		case phase == broken:
 			if r, age := m.held(); r != nil && (opts.MaxStale <= 0 || age <= opts.MaxStale) && !m.datacenterLeft(failed, age) {
-				return outcome{result: r, meta: state.ReadMeta{LastContact: age}}
+				return outcome{result: r, meta: state.ReadMeta{LastContact: age}, hit: true}
 			}
 			return m.fetch(ctx, opts)
 		case phase == apart && begun && failed != nil:

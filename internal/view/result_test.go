@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"lictor/catalog/preparedquery"
 	"lictor/internal/acl"
@@ -47,5 +48,28 @@ func TestCachedResultLearnsOfAFieldThatJSONOmits(t *testing.T) {
 			s.put(t, "b", "1")
 			synctest.Wait()
 		}
+	})
+}
+
+func TestHit(t *testing.T) {
+	inBubble(t, view.Config{FollowIdle: time.Minute}, func(t *testing.T, s *site) {
+		check := func(step string, opts view.Options, onServer, onClient bool) {
+			t.Helper()
+			server := must(view.Read(t.Context(), s.second, kv.GetQuery, &opts, kv.Get{Key: "a"}))
+			if client := must(s.ask(t.Context(), "a", opts)); server.Hit != onServer || client.Hit != onClient {
+				t.Errorf("%s: hit is %t on a server and %t on a client agent", step, server.Hit, client.Hit)
+			}
+			synctest.Wait()
+		}
+		check("plain read", view.Options{}, false, false)
+		check("first cached read", cached, false, false)
+		check("second cached read", cached, true, true)
+		check("plain read again", view.Options{}, false, false)
+		s.put(t, "a", "2")
+		check("after a write", cached, false, true)
+		time.Sleep(time.Hour)
+		check("after the subscription has ended", cached, true, false)
+		s.link.sever()
+		check("during an outage", cached, true, true)
 	})
 }

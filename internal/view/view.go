@@ -144,7 +144,7 @@ type Options struct {
 	MinIndex uint64        // wait until the answer's index is higher; 0 does not wait
 	Wait     time.Duration // how long; 0 is the default
 	// Cached asks for what this agent last heard, without asking the servers again, and to go on hearing of changes.
-	// An agent that holds the state does not need it, as it knows what is fresh.
+	// For a server's own datacenter it affects only Answer.Hit.
 	Cached bool
 }
 
@@ -152,6 +152,8 @@ type Options struct {
 type Answer[R any] struct {
 	*Result
 	state.ReadMeta
+	// Hit reports that a cached read needed no RPC and no evaluation. The first cached read of a view is never a hit.
+	Hit bool
 }
 
 // Value is what the query gave. It is shared and must not be changed.
@@ -160,8 +162,8 @@ func (a Answer[R]) Value() R { return a.whole().(R) }
 // Read answers the query. It blocks as opts ask, and then returns what there is, changed or not.
 func Read[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R], opts *Options, args A) (Answer[R], error) {
 	if v.Log == nil || v.mirrors(opts.Header) {
-		r, meta, err := v.readRemote(ctx, q.Name, opts, args)
-		return Answer[R]{r, meta}, err
+		out := v.readRemote(ctx, q.Name, opts, args)
+		return Answer[R]{out.result, out.meta, out.hit}, out.err
 	}
 	known, err := v.find(q.Name)
 	if err != nil {
@@ -173,7 +175,10 @@ func Read[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R],
 			return Answer[R]{}, err
 		}
 		e := entryOf[A, R](v, known, az, &args, opts.MinIndex == 0)
-		var r *Result
+		var r, held *Result
+		if opts.Cached {
+			held = e.cachedResult()
+		}
 		if opts.MinIndex == 0 {
 			r, err = e.fresh()
 		} else {
@@ -190,7 +195,7 @@ func Read[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R],
 		}
 		e.observe(r)
 		v.Counts.Local.Inc()
-		return Answer[R]{r, meta}, err
+		return Answer[R]{r, meta, r != nil && r == held}, err
 	}
 }
 
