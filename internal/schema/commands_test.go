@@ -54,6 +54,17 @@ func instanceOf(cmd state.Command) *catalog.Instance {
 	return nil
 }
 
+// checksOf returns the checks in a filled command.
+func checksOf(cmd state.Command) []*catalog.Check {
+	switch c := cmd.(type) {
+	case *catalog.Register:
+		return []*catalog.Check{c.Check, c.Checks[0]}
+	case *txn.Apply:
+		return []*catalog.Check{&c.Ops[0].Check.Check}
+	}
+	return nil
+}
+
 // Servers of different versions share a log, so every command has a golden file with all its fields set.
 func TestEncodingOfCommands(t *testing.T) {
 	ids := map[byte]bool{}
@@ -65,6 +76,12 @@ func TestEncodingOfCommands(t *testing.T) {
 		original, extended := kind.New(), kind.New()
 		fill(reflect.ValueOf(original).Elem())
 		fill(reflect.ValueOf(extended).Elem())
+		if checksOf(extended) != nil {
+			checkGolden(t, fmt.Sprintf("testdata/session-checks-%03d-", kind.ID), extended)
+			for _, c := range append(checksOf(original), checksOf(extended)...) {
+				c.Definition.SessionName = ""
+			}
+		}
 		if instanceOf(extended) != nil {
 			checkGolden(t, fmt.Sprintf("testdata/ports-%03d-", kind.ID), extended)
 			instanceOf(original).Ports, instanceOf(extended).Ports = nil, nil

@@ -53,13 +53,16 @@ func newImporters(authority *ca.Importer, intentions *configentry.IntentionImpor
 	}
 }
 
-// importRegistration imports a node, service or check. Named ports, which Consul 1.22 stores, require their server feature.
+// importRegistration imports a node, service or check. Named ports and session checks require their server features.
 func importRegistration(tx *state.Tx, f consulsnap.Fields) error {
 	if err := catalog.Import(tx, f); err != nil {
 		return err
 	}
 	if ports, _ := f.Struct("Service")["Ports"].([]any); len(ports) > 0 {
 		raftstore.RequiredFeatures.Insert(tx, &raftstore.RequireFeature{Name: catalog.PortsFeature})
+	}
+	if f.Struct("Check").Struct("Definition").String("SessionName") != "" {
+		raftstore.RequiredFeatures.Insert(tx, &raftstore.RequireFeature{Name: catalog.SessionChecksFeature})
 	}
 	return nil
 }

@@ -244,3 +244,12 @@ func TestImportKeepsConsulIndexes(t *testing.T) {
 		}
 	}
 }
+
+func TestImportSessionCheck(t *testing.T) {
+	check := savedFields{"Node": "n", "CheckID": "alive", "Type": "session", "Definition": savedFields{"SessionName": "monitor"}}
+	tx, _ := importSaved(t, savedRow{consulsnap.Register, savedFields{"Node": "n"}},
+		savedRow{consulsnap.Register, savedFields{"Node": "n", "Check": check}})
+	if len(catalog.SessionChecks(tx, "n", "monitor")) != 1 || raftstore.RequiredFeatures.Get(tx, catalog.SessionChecksFeature) == nil {
+		t.Errorf("the server feature is not required, or the check is incomplete: %+v", catalog.FindCheck(tx, "n", "alive"))
+	}
+}
