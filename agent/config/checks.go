@@ -58,9 +58,6 @@ func readServices(paths []string, check func(*report, *Checks)) ([]*catalog.Serv
 	if len(r.problems) > 0 {
 		return nil, nil, Invalid{r.problems}
 	}
-	if len(c.Services) == 0 {
-		r.warnings = append(r.warnings, "the given files define no service")
-	}
 	return c.Services, r.warnings, nil
 }
 

@@ -20,7 +20,7 @@ func TestServiceFileWithOtherExtension(t *testing.T) {
 			t.Errorf("a named file: %v", err)
 		}
 	}
-	if _, warnings, err := ReadServices([]string{dir}); err != nil || len(warnings) != 1 {
-		t.Errorf("a directory: warnings %q, error %v", warnings, err)
+	if services, _, err := ReadServices([]string{dir}); err != nil || len(services) != 0 {
+		t.Errorf("a directory: services %v, error %v", services, err)
 	}
 }
