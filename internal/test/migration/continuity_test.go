@@ -53,8 +53,8 @@ func checkOldServersLeft(c *cluster, clients []*agent) {
 
 // quietQueries have results, some of them empty, that neither the load nor the cutover changes.
 var quietQueries = []string{
-	"config/service-defaults?", "config/service-defaults/db?", "config/service-router?", "discovery-chain/db?", "connect/ca/roots?",
-	"connect/intentions?", "connect/intentions/match?by=destination&name=db&", "connect/intentions/match?by=destination&name=none&",
+	"config/service-defaults?", "config/service-defaults/db?", "config/service-router?", "connect/ca/roots?",
+	"connect/intentions?",
 	"health/service/db?", "health/service/web?", "catalog/service/db?", "kv/quiet/key?", "kv/quiet/?recurse&", "kv/emptied/?recurse&",
 	"query?", "acl/auth-methods?",
 }

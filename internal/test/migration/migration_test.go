@@ -235,8 +235,8 @@ func goBack(c *cluster, servers, clients []*agent) {
 	c.check(back[0].Snapshot().Restore(nil, reduceForConsul17(c, "back.snap", "lictor-cutover/final.snap")))
 }
 
-// reduceForConsul17 drops the record types that Consul added after 1.7 from an export, and stores the CA key under the ID that it
-// has in a snapshot of 1.7. Everything else stays byte for byte.
+// reduceForConsul17 drops the record types and the config entry kind that Consul added after 1.7 from an export, and stores the
+// CA key under the ID that it has in a snapshot of 1.7. Everything else stays byte for byte.
 func reduceForConsul17(c *cluster, export, original string) io.Reader {
 	caKeyID := func(rows []consulsnap.Row) []byte {
 		fields, err := rows[slices.IndexFunc(rows, func(r consulsnap.Row) bool { return r.Kind == consulsnap.CAProviderState })].Fields()
@@ -245,7 +245,7 @@ func reduceForConsul17(c *cluster, export, original string) io.Reader {
 	}
 	meta, state, rows := readSnapshot(c, export)
 	for _, row := range rows {
-		if row.Kind <= consulsnap.Chunking {
+		if row.Kind <= consulsnap.Chunking && !(row.Kind == consulsnap.ConfigEntry && bytes.Contains(row.Raw, []byte("service-intentions"))) {
 			state = append(append(state, byte(row.Kind)), row.Raw...)
 		}
 	}
