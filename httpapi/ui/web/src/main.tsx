@@ -1,4 +1,5 @@
 import { render } from 'preact';
+import { shareLogin } from './api/token';
 import { App } from './app/App';
 import { startRouter } from './app/router';
 import { LoginGate } from './auth/LoginGate';
@@ -9,9 +10,11 @@ import './styles/layout.css';
 
 startRouter();
 startShortcuts();
-render(
-  <LoginGate>
-    <App />
-  </LoginGate>,
-  document.getElementById('app')!,
+void shareLogin().then(() =>
+  render(
+    <LoginGate>
+      <App />
+    </LoginGate>,
+    document.getElementById('app')!,
+  ),
 );

@@ -1,6 +1,7 @@
 import { mkdir } from 'node:fs/promises';
 import { Agent, rootToken } from './support/agent';
 import { audit, expect, test } from './support/fixtures';
+import { button, confirm, editor } from './support/kv';
 import { startProxy } from './support/proxy';
 
 const cleanups: (() => unknown)[] = [];
@@ -21,7 +22,7 @@ for (const { name, prefixes, root, ui } of proxies) {
   test(`a reverse proxy that ${name} a prefix and rewrites Host`, async ({ page, open, agent }) => {
     const proxy = await startProxy(agent.url, prefixes);
     cleanups.push(proxy.stop);
-    await open(proxy.url + root);
+    await open(proxy.url + root, rootToken, root.slice(0, -1));
     await page.getByRole('link', { name: 'Overview' }).click();
     await expect(page).toHaveURL(`${proxy.url}${ui}dc1/overview`);
     await page.goto(`${proxy.url}${ui}dc1/overview/server-status`);
@@ -52,6 +53,18 @@ test('a second datacenter with backups, under content_path', async ({ page, open
   await expect(leader).toContainText('west-1');
   await expect(page.getByRole('region', { name: 'Last backup' }).locator('time')).toBeVisible();
   await expect(page.getByRole('region', { name: 'Security findings on east-1' })).toContainText('default_policy');
+  await page.goto(`${east.url}/admin/consul/dc2/kv/where/edit`);
+  await editor(page).fill('west');
+  await button(page, 'Review and save').click();
+  await expect(page.getByRole('dialog')).toContainText('Datacenter dc2');
+  await confirm(page, 'Save');
+  await button(page, 'Delete').click();
+  await expect(page.getByRole('dialog')).toContainText('Datacenter dc2');
+  await confirm(page, 'Cancel');
+  await page.goto(`${east.url}/admin/consul/dc2/config/create/service-defaults`);
+  await button(page, 'Review changes').click();
+  await expect(page.getByRole('dialog')).toContainText('Datacenter dc2 and any federated with it');
+  await confirm(page, 'Keep editing');
   await west.stop();
   await expect(page.getByRole('alert')).toContainText('The servers of dc2 are unreachable');
 });

@@ -1,5 +1,5 @@
-import { audit, expect, markup, test } from './support/fixtures';
-import { button, confirm, link, maxFlags, stored } from './support/kv';
+import { audit, auditNarrow, expect, markup, test } from './support/fixtures';
+import { button, confirm, link, maxFlags, putKeys, stored } from './support/kv';
 
 test('enable history, compare, roll back, restore a deleted key, purge and disable', async ({ page, open, agent }) => {
   const key = 'tracked/app.yaml';
@@ -54,4 +54,42 @@ test('enable history, compare, roll back, restore a deleted key, purge and disab
   await button(page, 'Disable tracked/').click();
   await confirm(page, 'Disable');
   await expect.poll(history).toMatchObject({ Setting: null, Revisions: [] });
+});
+
+test('history fits a phone', async ({ page, open, agent }) => {
+  await agent.api('PUT', '/v1/kv-history/settings/phone/production/', {});
+  for (const value of ['1', '2', '3'])
+    await putKeys(agent, { 'phone/production/settings.json': value, 'phone/production/feature_flags.json': value });
+  await agent.api('DELETE', '/v1/kv/phone/production/feature_flags.json');
+  await page.setViewportSize({ width: 375, height: 800 });
+  for (const [name, path, action] of [
+    ['key', 'phone/production/settings.json/edit', /^Roll back/],
+    ['folder', 'phone/', /^Disable/],
+  ] as const) {
+    await open(`/ui/dc1/kv/${path}?history`);
+    await expect(page.getByRole('button', { name: action }).first()).toBeVisible();
+    await auditNarrow(page, `history-${name}`);
+    for (const table of await page.locator('.table').all())
+      expect(await table.evaluate((e) => e.scrollWidth - e.clientWidth), name).toBe(0);
+  }
+  await agent.api('DELETE', '/v1/kv-history/settings/phone/production/');
+});
+
+test('saving history settings keeps the limits that the user left alone', async ({ page, open, agent }) => {
+  const setting = async (key: string) => (await agent.api<{ Setting: unknown }>('GET', `/v1/kv/${key}?history`)).Setting;
+  const limits = { MaxRevisions: 500, MaxAge: '2000h', MaxBytes: 50_000_001 };
+  await agent.api('PUT', '/v1/kv-history/settings/limits/', limits);
+  await open('/ui/dc1/kv/limits/?history');
+  await button(page, 'Edit limits/').click();
+  await agent.api('PUT', '/v1/kv-history/settings/limits/', { ...limits, MaxAge: '3000h' });
+  await page.getByLabel('Revisions per key').fill('600');
+  await page.getByLabel('Total size').fill('');
+  await confirm(page, 'Save');
+  const expected = { ...limits, MaxRevisions: 600, MaxAge: '3000h' };
+  expect(await setting('limits/key')).toMatchObject(expected);
+  await button(page, 'Add prefix').click();
+  await page.getByLabel('Prefix', { exact: true }).fill('limits/inner/');
+  await confirm(page, 'Save');
+  expect(await setting('limits/inner/key')).toMatchObject({ ...expected, Prefix: 'limits/inner/' });
+  for (const prefix of ['limits/inner/', 'limits/']) await agent.api('DELETE', `/v1/kv-history/settings/${prefix}`);
 });

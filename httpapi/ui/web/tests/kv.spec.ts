@@ -141,8 +141,13 @@ test('a conflict or a denied write keeps the edit', async ({ page, open, agent }
   await save(page, 'Overwrite');
   expect(await stored(agent, 'contested')).toMatchObject({ text: 'mine' });
 
-  await open('/ui/dc1/kv/contested/edit', await agent.tokenWith('key "contested" { policy = "read" }'));
+  const policy = { Name: 'contested', Rules: 'key "contested" { policy = "write" }' };
+  const { ID } = await agent.api<{ ID: string }>('PUT', '/v1/acl/policy', policy);
+  const { SecretID } = await agent.api<{ SecretID: string }>('PUT', '/v1/acl/token', { Policies: [{ ID }] });
+  await open('/ui/dc1/kv/contested/edit', SecretID);
   await editor(page).fill('forbidden');
+  await expect(button(page, 'Delete')).toBeVisible();
+  await agent.api('PUT', `/v1/acl/policy/${ID}`, { ...policy, Rules: 'key "contested" { policy = "read" }' });
   await button(page, 'Review and save').click();
   await button(page, 'Save').click();
   await expect(page.getByRole('dialog')).toContainText('key:write');

@@ -1,4 +1,4 @@
-import { audit, expect, markup, test } from './support/fixtures';
+import { audit, auditNarrow, expect, markup, test } from './support/fixtures';
 
 test('browse from the live node list to a node', async ({ page, open, agent }) => {
   const register = (Node: string, fields = {}) =>
@@ -62,4 +62,27 @@ test('invalidate a session and toggle node maintenance', async ({ page, open, ag
   await button('Disable').click();
   await expect(page.getByRole('note')).toHaveCount(0);
   expect(await agent.api('GET', '/v1/agent/checks')).not.toHaveProperty('_node_maintenance');
+});
+
+test('node names stay on one line', async ({ page, open, agent }) => {
+  const Node = 'ip-10-20-30-40.eu-central-1.compute.internal';
+  const Check = { Name: 'ready', ServiceID: 'wrapped', Status: 'critical', Output: 'connection refused '.repeat(20) };
+  await agent.api('PUT', '/v1/catalog/register', { Node, Address: '192.0.2.1', Service: { Service: 'wrapped' }, Check });
+  for (const path of ['nodes', 'services/wrapped', 'overview']) {
+    await open(`/ui/dc1/${path}`);
+    for (const width of [375, 1280]) {
+      await page.setViewportSize({ width, height: 800 });
+      expect((await page.getByRole('link', { name: Node }).boundingBox())?.height, `${path} at ${width}`).toBeLessThan(30);
+      expect(
+        await page
+          .locator('.table')
+          .first()
+          .evaluate((e) => e.scrollWidth - e.clientWidth),
+        `${path} at ${width}`,
+      ).toBe(0);
+    }
+    await audit(page, `long-name-${path.replace('/', '-')}`);
+    await auditNarrow(page, `long-name-${path.replace('/', '-')}`);
+  }
+  await agent.api('PUT', '/v1/catalog/deregister', { Node });
 });

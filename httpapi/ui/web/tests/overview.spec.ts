@@ -24,6 +24,7 @@ test('servers, charts, findings and live failing checks', async ({ page, open, a
   await expect(page.getByRole('searchbox')).toHaveValue('overview-1');
   const row = card('Failing checks').getByRole('row', { name: 'overview-1' });
   await expect(row).toContainText(markup);
+  await expect(page.getByRole('main').getByRole('heading', { level: 2 }).first()).toHaveText('Failing checks');
   await audit(page, 'overview');
   await register('warning');
   await expect(row).toHaveText([/warning/]);

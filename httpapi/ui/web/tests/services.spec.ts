@@ -83,6 +83,26 @@ test('browse from the live service list to an instance', async ({ page, open, ag
   await expect(page.getByText('Instance not found')).toBeVisible();
 });
 
+test('the service list counts instances, and falls back to checks with older servers', async ({ page, open, agent }) => {
+  for (const [ID, Status] of Object.entries({ a: 'passing', b: 'passing', c: 'critical' })) {
+    const Checks = ['first', 'second'].map((Name) => ({ CheckID: ID + Name, Name, ServiceID: ID, Status }));
+    await agent.api('PUT', '/v1/catalog/register', {
+      Node: 'counted-1',
+      Address: '192.0.2.1',
+      Service: { Service: 'counted', ID },
+      Checks,
+    });
+  }
+  await open('/ui/dc1/services?filter=counted');
+  await expect(page.getByRole('table')).toContainText(/Health.*counted1\scritical2\spassing3/);
+  expect(JSON.stringify(await agent.api('GET', '/v1/internal/ui/services'))).not.toContain('InstanceHealth');
+  await page.route('**/v1/internal/ui/services*', (route) =>
+    route.continue({ url: route.request().url().replace('instance-health', 'ignored') }),
+  );
+  await page.reload();
+  await expect(page.getByRole('table')).toContainText(/Checks.*counted2\scritical4\spassing3/);
+});
+
 test('show the named ports of an instance', async ({ page, open, agent }) => {
   const Ports = [
     { Name: markup, Port: 9102 },
@@ -104,7 +124,10 @@ test('toggle maintenance of a local instance', async ({ page, open, agent }) => 
     await page.getByLabel('Reason').fill(markup);
     await page.keyboard.press('Enter');
   }
-  await open(url, await agent.tokenWith('service "mailer" { policy = "read" }\nnode_prefix "" { policy = "read" }'));
+  await page.route('**/v1/agent/service/maintenance/**', (route) => route.fulfill({ status: 403, body: 'Permission denied' }), {
+    times: 1,
+  });
+  await open(url);
   await enable();
   await expect(page.getByRole('dialog')).toContainText('Permission denied');
   await expect(page.getByLabel('Reason')).toHaveValue(markup);

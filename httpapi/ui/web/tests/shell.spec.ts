@@ -58,18 +58,6 @@ test('every section loads from the agent alone', async ({ page, open, agent }) =
   expect(await licenses.text()).toMatch(/preact.*Permission is hereby granted/s);
 });
 
-test('switching tokens asks before it discards an edit', async ({ page, open, agent }) => {
-  await open('/ui/dc1/intentions/create');
-  await page.getByLabel('Description').fill('unsaved');
-  await page.getByRole('button', { name: 'Switch token' }).click();
-  const secret = page.getByLabel('ACL token');
-  await secret.fill(await agent.tokenWith('operator = "read"'));
-  await Promise.all([page.waitForEvent('dialog').then((dialog) => dialog.dismiss()), secret.press('Enter')]);
-  await expect(page.getByLabel('Description')).toHaveValue('unsaved');
-  await Promise.all([page.waitForEvent('dialog').then((dialog) => dialog.accept()), secret.press('Enter')]);
-  await expect(page.getByLabel('Description')).toHaveValue('');
-});
-
 test('a page that fails to render recovers on navigation', async ({ page, agent }) => {
   await page.route('**/v1/agent/security', (route) => route.fulfill({ json: {} }));
   await page.goto(`${agent.url}/ui/dc1/overview`);

@@ -1,8 +1,12 @@
+import { computed } from '@preact/signals';
 import { toAPIError, type APIError } from './client';
+import { leaderless } from './outage';
+import { token } from './token';
 
 /** Resolves after `ms`, or earlier if the signal aborts. */
 export function sleep(ms: number, signal: AbortSignal) {
   return new Promise<void>((resolve) => {
+    if (signal.aborted) return resolve();
     const finish = () => {
       clearTimeout(timer);
       signal.removeEventListener('abort', finish);
@@ -13,9 +17,12 @@ export function sleep(ms: number, signal: AbortSignal) {
   });
 }
 
+/** Changes whenever a request in flight would now be sent differently. */
+const requestContext = computed(() => [token.value, leaderless.value]);
+
 /**
  * Runs `task` until it succeeds and returns a function that stops it. A hidden tab aborts the task and restarts it when shown,
- * because browsers allow only six connections per host.
+ * because browsers allow only six connections per host. The task also restarts with a new token, and when a leader is lost or found.
  */
 export function runWhileVisible(task: (signal: AbortSignal) => Promise<void>, onError: (error: APIError) => void) {
   let controller = new AbortController();
@@ -39,8 +46,9 @@ export function runWhileVisible(task: (signal: AbortSignal) => Promise<void>, on
     if (!document.hidden && !finished) void retry(controller.signal);
   }
   document.addEventListener('visibilitychange', restart);
-  restart();
+  const unsubscribe = requestContext.subscribe(restart); // also starts the task
   return () => {
+    unsubscribe();
     document.removeEventListener('visibilitychange', restart);
     controller.abort();
   };

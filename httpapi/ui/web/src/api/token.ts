@@ -1,12 +1,72 @@
 import { signal } from '@preact/signals';
+import { apiBase } from '../app/settings';
 
-const storageKey = 'lictor-token';
+// The secret stays in each tab's sessionStorage, so it is gone once the last tab closes. Tabs pass it to each other over a
+// BroadcastChannel. localStorage holds only a random ID of the current login: a tab that the browser had unloaded or
+// suspended compares it with its own, and so learns of a logout that it missed.
 
-/** The ACL token's secret. It is kept until the tab closes. */
-export const token = signal(sessionStorage.getItem(storageKey) ?? '');
+interface Login {
+  id: string;
+  secret: string;
+  /** The datacenter whose auth method created the token, if a login in the UI created it. */
+  issuer: string;
+}
 
-export function setToken(secret: string) {
-  if (secret) sessionStorage.setItem(storageKey, secret);
-  else sessionStorage.removeItem(storageKey);
-  token.value = secret;
+const loggedOut: Login = { id: '', secret: '', issuer: '' };
+
+// Clusters behind one reverse proxy share an origin, but must not get each other's tokens.
+const keys = { id: `lictor-login${apiBase}`, secret: `lictor-token${apiBase}`, issuer: `lictor-token-issuer${apiBase}` };
+const channel = new BroadcastChannel(keys.id);
+
+const currentID = () => localStorage.getItem(keys.id) ?? '';
+
+function readLogin(): Login {
+  const field = (name: keyof Login) => sessionStorage.getItem(keys[name]) ?? '';
+  return { id: field('id'), secret: field('secret'), issuer: field('issuer') };
+}
+
+/** The ACL token's secret, or '' for the anonymous token. */
+export const token = signal(readLogin().secret);
+
+export const tokenIssuer = () => readLogin().issuer;
+
+function store(login: Login) {
+  for (const name of ['id', 'secret', 'issuer'] as const) {
+    if (login[name]) sessionStorage.setItem(keys[name], login[name]);
+    else sessionStorage.removeItem(keys[name]);
+  }
+  token.value = login.secret;
+}
+
+/** Sets the token in all tabs. An empty secret logs them out. */
+export function setToken(secret: string, issuer = '') {
+  const login = secret ? { id: crypto.getRandomValues(new Uint32Array(4)).join('-'), secret, issuer } : loggedOut;
+  if (secret) localStorage.setItem(keys.id, login.id);
+  else localStorage.removeItem(keys.id);
+  store(login);
+  channel.postMessage(login);
+}
+
+/** Drops a login that is no longer the current one, and asks the other tabs for that. */
+function catchUp() {
+  if (readLogin().id === currentID()) return;
+  store(loggedOut);
+  if (currentID()) channel.postMessage('request');
+}
+
+const maxReplyWait = 500;
+
+/** Starts to share the login. It resolves once another tab has sent it, or probably none will. A later reply still applies. */
+export function shareLogin() {
+  return new Promise<void>((resolve) => {
+    channel.onmessage = ({ data }: MessageEvent<Login | 'request'>) => {
+      if (data !== 'request') {
+        store(data);
+        resolve();
+      } else if (token.peek() && readLogin().id === currentID()) channel.postMessage(readLogin());
+    };
+    document.addEventListener('visibilitychange', catchUp);
+    catchUp();
+    setTimeout(resolve, readLogin().id === currentID() ? 0 : maxReplyWait);
+  });
 }

@@ -1,6 +1,9 @@
 import { useEffect, useState } from 'preact/hooks';
+import { hasInput } from '../app/router';
 import { send, withParams, type APIError, type Params } from './client';
+import { connectionHeld, holdForQuery, nextRefresh } from './connection';
 import { runWhileVisible, sleep } from './live';
+import { leaderless } from './outage';
 
 /** `data` is undefined until the first response, and keeps the last result during an outage. */
 export interface Query<T> {
@@ -8,24 +11,52 @@ export interface Query<T> {
   error?: APIError;
   /** ACLs hid part of the result. */
   filtered?: boolean;
+  /** When the agent last confirmed `data`, in milliseconds since the epoch. */
+  updated?: number;
 }
 
-export interface QueryOptions {
+export interface QueryOptions<T> {
   params?: Params;
-  /** Follow the result with blocking queries. Use this only where useWatch has no selector. */
+  /** Follow the result: with blocking queries if the page's connection is free, or else by polling. */
   blocking?: boolean;
   /** Repeat the request at this interval in milliseconds. With `blocking`, the minimum interval. */
   poll?: number;
   /** Turn a 404 into `data: null`. */
   optional?: boolean;
+  /** Replaces JSON.parse. It must be the same function on every render. */
+  parse?: (text: string) => T;
 }
 
+/** Common reverse proxies close a connection that is idle for 30 seconds. */
+const blockingWait = { wait: '20s', timeout: 30_000 };
 const minBlockingInterval = 500;
+
+/** Polls every 2 seconds, plus one second per 100 KB of the result, up to 30 seconds. */
+const pollInterval = (bytes: number) => Math.min(2000 + bytes / 100, 30_000);
+
+/** With an index, this is a blocking query. */
+async function read(url: string, optional: boolean | undefined, signal: AbortSignal, index = 0) {
+  const { wait, timeout } = blockingWait;
+  const response = await send(url, {
+    signal,
+    allowStale: true,
+    accept: optional ? [404] : [],
+    ...(index ? { params: { index, wait }, timeout } : {}),
+  });
+  const text = await response.text();
+  return {
+    text: response.ok ? text : '',
+    index: Number(response.headers.get('X-Consul-Index')),
+    filtered: response.headers.has('X-Consul-Results-Filtered-By-ACLs'),
+  };
+}
+
+const mayBlock = (index: number) => index > 0 && !connectionHeld() && !leaderless.peek();
 
 /** Reads a JSON endpoint. A null path sends no request. */
 export function useQuery<T>(
   path: string | null,
-  { params, blocking, poll, optional }: QueryOptions = {},
+  { params, blocking, poll, optional, parse = JSON.parse }: QueryOptions<T> = {},
 ): Query<T> & { reload: () => void } {
   const url = path && withParams(path, params);
   const [state, setState] = useState<Query<T> & { url?: string }>({});
@@ -35,30 +66,27 @@ export function useQuery<T>(
     return runWhileVisible(
       async (signal) => {
         for (let index = 0; !signal.aborted;) {
-          const response = await send(url, {
-            signal,
-            params: index ? { index, wait: '50s' } : {},
-            accept: optional ? [404] : [],
-          });
-          const text = await response.text();
-          if (signal.aborted) return;
-          setState({
-            url,
-            data: (response.ok && text ? JSON.parse(text) : null) as T,
-            filtered: response.headers.has('X-Consul-Results-Filtered-By-ACLs'),
-          });
+          const refresh = nextRefresh();
+          const result = await (mayBlock(index)
+            ? holdForQuery(signal, (held) => read(url, optional, held, index))
+            : read(url, optional, signal));
+          if (!result || signal.aborted) continue;
+          setState({ url, data: parse(result.text || 'null'), filtered: result.filtered, updated: Date.now() });
           if (!blocking && !poll) return;
-          index = blocking ? Number(response.headers.get('X-Consul-Index')) : 0;
-          await sleep(poll ?? (index ? minBlockingInterval : 5000), signal);
+          index = blocking ? result.index : 0;
+          await sleep(poll ?? minBlockingInterval, signal);
+          if (blocking && !mayBlock(index))
+            await sleep(pollInterval(result.text.length) - (poll ?? minBlockingInterval), AbortSignal.any([signal, refresh]));
         }
       },
       (error) => setState((last) => failed(last, url, error)),
     );
-  }, [url, blocking, poll, optional, reloads]);
+  }, [url, blocking, poll, optional, parse, reloads]);
   return { ...(state.url === url ? state : {}), reload: () => setReloads((n) => n + 1) };
 }
 
-/** Keeps the last result of the same URL, unless it is now denied or gone. */
+/** Keeps the last result of the same URL, unless it is now denied or gone. An unsaved edit needs it even then. */
 export function failed<T>(last: Query<T> & { url?: string }, url: string, error: APIError) {
-  return last.url === url && error.status !== 403 && error.status !== 404 ? { ...last, error } : { url, error };
+  const keep = (error.status !== 403 && error.status !== 404) || hasInput();
+  return last.url === url && keep ? { ...last, error } : { url, error };
 }

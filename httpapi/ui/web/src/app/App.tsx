@@ -1,4 +1,3 @@
-import { token } from '../api/token';
 import { useQuery } from '../api/useQuery';
 import { ConfirmHost } from '../components/Dialog';
 import { NotFound, QueryState } from '../components/States';
@@ -6,6 +5,7 @@ import { ToastHost } from '../components/Toast';
 import { useModule } from '../components/useModule';
 import { ClusterStatus } from './ClusterStatus';
 import { ErrorBoundary } from './ErrorBoundary';
+import { pageKey } from './pageKey';
 import { route } from './router';
 import { sections, type Section } from './sections';
 import { Sidebar } from './Sidebar';
@@ -24,8 +24,8 @@ export function App() {
       <main id="main" tabIndex={-1}>
         <ClusterStatus key={dc} datacenters={datacenters}>
           <ErrorBoundary>
-            {/* The key discards page state when the datacenter or token changes. */}
-            {section ? <SectionPage key={`${dc}/${name}/${token.value}`} section={section} path={path} /> : <NotFound />}
+            {/* The key discards page state when the datacenter or the user changes. */}
+            {section ? <SectionPage key={`${dc}/${name}/${pageKey.value}`} section={section} path={path} /> : <NotFound />}
           </ErrorBoundary>
         </ClusterStatus>
       </main>

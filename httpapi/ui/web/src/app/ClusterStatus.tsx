@@ -1,19 +1,24 @@
 import type { ComponentChildren } from 'preact';
+import { useLayoutEffect } from 'preact/hooks';
+import { leaderless } from '../api/outage';
 import { useQuery, type Query } from '../api/useQuery';
+import { formatTime } from '../components/format';
 import { Empty } from '../components/States';
 import { hrefIn, route } from './router';
 import { settings } from './settings';
 
-function describeOutage({ data, error }: Query<string>, dc: string) {
+function describeOutage({ data, error, updated }: Query<string>, dc: string) {
+  const age = updated ? `This page was last updated on ${formatTime(updated)}.` : 'Data may be out of date.';
   if (error && [0, 502, 504].includes(error.status))
-    return { title: `Agent ${settings.Node} is unreachable`, advice: 'Check the agent and your connection.' };
+    return { title: `Agent ${settings.Node} is unreachable`, age, advice: error.message };
   const advice = (
     <>
       Run <code>lictor troubleshoot leader</code> in {dc} to find the cause.
     </>
   );
-  if (error && error.status >= 500) return { title: `The servers of ${dc} are unreachable`, advice };
-  if (data === '') return { title: `Datacenter ${dc} has no leader`, advice };
+  if (error && error.status >= 500) return { title: `The servers of ${dc} are unreachable`, age, advice };
+  if (data === '')
+    return { title: `Datacenter ${dc} has no leader`, age: 'This page shows stale data, which may be out of date.', advice };
 }
 
 /** Explains an outage above the page. The page stays mounted, so that unsaved input survives. */
@@ -22,6 +27,11 @@ export function ClusterStatus({ datacenters, children }: { datacenters?: string[
   const leader = useQuery<string>('/v1/status/leader', { poll: 3000 });
   const unknown = leader.data === undefined && dc !== settings.Datacenter && datacenters?.includes(dc) === false;
   const outage = describeOutage(leader, dc);
+  const noLeader = leader.data === '';
+  useLayoutEffect(() => {
+    leaderless.value = noLeader;
+    return () => void (leaderless.value = false);
+  }, [noLeader]);
   if (unknown) {
     return (
       <div class="stack">
@@ -37,7 +47,9 @@ export function ClusterStatus({ datacenters, children }: { datacenters?: string[
       {outage && (
         <div class="notice warning outage" role="alert">
           <strong>{outage.title}</strong>
-          <p>Data may be out of date and changes cannot be saved. This page retries automatically. {outage.advice}</p>
+          <p>
+            {outage.age} Changes cannot be saved. The page retries automatically. {outage.advice}
+          </p>
         </div>
       )}
       {children}

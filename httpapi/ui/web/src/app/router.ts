@@ -68,6 +68,9 @@ export function useUnsavedGuard(unsaved: boolean) {
   }, [unsaved]);
 }
 
+/** Reports whether the page has unsaved changes or an open dialog. */
+export const hasInput = () => unsavedForms > 0 || document.querySelector('main dialog[open]') !== null;
+
 export const mayLeave = () => unsavedForms === 0 || confirm('Discard unsaved changes?');
 
 function followLink(event: MouseEvent) {

@@ -1,7 +1,7 @@
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
+import { token } from '../api/token';
 import { useAction } from '../api/useAction';
 import { useQuery } from '../api/useQuery';
-import { mayLeave } from '../app/router';
 import { Dialog } from '../components/Dialog';
 import { Form, TextField } from '../components/Form';
 import { startOIDC } from './oidc';
@@ -11,6 +11,12 @@ export function LoginDialog({ failure, onClose }: { failure?: string; onClose: (
   const [secret, setSecret] = useState('');
   const methods = useQuery<{ Name: string; DisplayName: string }[]>('/v1/internal/ui/oidc-auth-methods');
   const { busy, error, run } = useAction();
+  // An OIDC login may finish in another tab.
+  const [before] = useState(token.peek());
+  const loggedIn = token.value !== '' && token.value !== before;
+  useEffect(() => {
+    if (loggedIn) onClose();
+  }, [loggedIn, onClose]);
   const problem = error?.message ?? failure;
   return (
     <Dialog title="Log in" onClose={onClose}>
@@ -19,10 +25,10 @@ export function LoginDialog({ failure, onClose }: { failure?: string; onClose: (
           {problem}
         </div>
       )}
-      <Form onSubmit={() => mayLeave() && run(() => logIn(secret.trim()).then(onClose))}>
+      <Form onSubmit={() => run(() => logIn(secret.trim()).then(onClose))}>
         <TextField
           label="ACL token"
-          hint="The token's secret ID. It is kept until this tab closes."
+          hint="The token's secret ID. All tabs share it until you log out or close the last one."
           secret
           required
           value={secret}

@@ -1,5 +1,5 @@
 import { request } from '../api/client';
-import { route } from '../app/router';
+import { hasInput, route } from '../app/router';
 import { uiBase } from '../app/settings';
 import { startSession } from './session';
 
@@ -12,6 +12,8 @@ interface PendingLogin {
   nonce: string;
   dc: string;
   returnTo: string;
+  /** The tab was opened only for this login. */
+  temporary: boolean;
 }
 
 export const onCallbackPage = () => route.value.dc === 'oidc' && route.value.section === 'callback';
@@ -21,17 +23,31 @@ const pendingLogin = () => JSON.parse(sessionStorage.getItem(storageKey) ?? 'nul
 /** The page on which the pending login started. */
 export const returnURL = () => pendingLogin()?.returnTo ?? uiBase;
 
-/** Sends the browser to the identity provider. The client nonce binds the login to this tab. */
+/** Sends the browser to the identity provider, in a new tab if leaving this one would discard input. */
 export async function startOIDC(method: string) {
+  if (!hasInput()) return redirect(window, method);
+  const tab = window.open();
+  if (!tab) throw new Error('The browser blocked the login tab. Allow pop-ups, or log in from another tab to keep your changes.');
+  await redirect(tab, method).catch((error) => {
+    tab.close();
+    throw error;
+  });
+}
+
+/** The client nonce binds the login to the tab. */
+async function redirect(tab: Window, method: string) {
   const nonce = Array.from(crypto.getRandomValues(new Uint8Array(20)), (byte) => byte.toString(16).padStart(2, '0')).join('');
   const { AuthURL } = await request<{ AuthURL: string }>('/v1/acl/oidc/auth-url', {
     method: 'POST',
+    readOnly: true,
     token: '',
     json: { AuthMethod: method, RedirectURI: redirectURI, ClientNonce: nonce },
   });
-  const pending: PendingLogin = { method, nonce, dc: route.peek().dc, returnTo: location.pathname + location.search };
-  sessionStorage.setItem(storageKey, JSON.stringify(pending));
-  location.assign(AuthURL);
+  const temporary = tab !== window;
+  const pending: PendingLogin = { method, nonce, dc: route.peek().dc, returnTo: location.pathname + location.search, temporary };
+  tab.sessionStorage.setItem(storageKey, JSON.stringify(pending));
+  if (temporary) tab.opener = null; // the provider's page must not be able to navigate this tab
+  tab.location.assign(AuthURL);
 }
 
 /** Exchanges the parameters of the provider's redirect for a token. */
@@ -53,5 +69,6 @@ export async function finishOIDC(query: URLSearchParams) {
       Iss: query.get('iss') ?? '',
     },
   });
-  startSession(SecretID, pending.dc);
+  await startSession(SecretID, pending.dc);
+  if (pending.temporary) window.close();
 }

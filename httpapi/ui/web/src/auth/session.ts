@@ -1,32 +1,31 @@
 import { signal } from '@preact/signals';
 import { APIError, request, send, toAPIError } from '../api/client';
-import { setToken, token } from '../api/token';
+import { setToken, token, tokenIssuer } from '../api/token';
+import { resetPage } from '../app/pageKey';
 import { toast } from '../components/Toast';
 
 export const loginOpen = signal(false);
 
-/** Holds the datacenter that issued the current token, if a login in this tab created it. */
-const issuerKey = 'lictor-token-issuer';
-
 export const isUnknownToken = (error?: APIError) =>
   error?.status === 403 && error.message.includes('ACL not found') && !error.message.includes('must be bootstrapped');
 
-/** Replaces the current token. `issuer` marks the new token as one to destroy on logout. */
-export function startSession(secret: string, issuer?: string) {
-  const previous = token.peek();
-  const dc = sessionStorage.getItem(issuerKey);
+/** Replaces the token in all tabs. `issuer` marks the new token as one to destroy on logout. */
+export async function startSession(secret: string, issuer?: string) {
+  const [previous, dc] = [token.peek(), tokenIssuer()];
   if (secret === previous) return;
-  if (issuer) sessionStorage.setItem(issuerKey, issuer);
-  else sessionStorage.removeItem(issuerKey);
-  setToken(secret);
+  setToken(secret, issuer);
   if (!dc || !previous) return;
   // 401 and 403 mean that the token is already gone.
-  send('/v1/acl/logout', { method: 'POST', token: previous, params: { dc }, accept: [401, 403] }).catch((error) =>
+  await send('/v1/acl/logout', { method: 'POST', token: previous, params: { dc }, accept: [401, 403] }).catch((error) =>
     toast(`Logged out, but failed to destroy the login token: ${toAPIError(error).message}`),
   );
 }
 
-export const logOut = () => startSession('');
+/** Logs out all tabs, and discards the unsaved changes of this one. */
+export function logOut() {
+  void startSession('');
+  resetPage();
+}
 
 /** Keeps a token once the servers accept it. */
 export async function logIn(secret: string) {
@@ -35,10 +34,11 @@ export async function logIn(secret: string) {
   await request('/v1/internal/acl/authorize', {
     method: 'POST',
     token: secret,
+    readOnly: true,
     json: [{ Resource: 'acl', Access: 'read' }],
   }).catch((error) => {
     if (!isUnknownToken(toAPIError(error))) throw error;
     throw new APIError(0, 'This token does not exist or has expired. Enter its secret ID, not its accessor ID.');
   });
-  startSession(secret);
+  void startSession(secret);
 }

@@ -3,6 +3,8 @@ import { apiPath, send } from '../api/client';
 import { useAction } from '../api/useAction';
 import { route } from '../app/router';
 import { settings } from '../app/settings';
+import { IfAllowed } from '../auth/IfAllowed';
+import type { Permission } from '../auth/permissions';
 import { CopyButton } from '../components/CopyButton';
 import { Dialog } from '../components/Dialog';
 import { Form, TextField } from '../components/Form';
@@ -35,7 +37,7 @@ function MaintenanceDialog({ node, serviceID, enable, onClose }: Target & { enab
     onClose();
   }
   return (
-    <Dialog title={actionTitle(enable)} onClose={onClose}>
+    <Dialog scope="datacenter" title={actionTitle(enable)} onClose={onClose}>
       <Form onSubmit={() => local && action.run(apply)}>
         <p>
           {serviceID ? 'The instance' : 'Every instance on'} <strong>{serviceID || node}</strong>{' '}
@@ -71,13 +73,15 @@ function MaintenanceDialog({ node, serviceID, enable, onClose }: Target & { enab
   );
 }
 
-export function MaintenanceButton({ checks, ...target }: Target & { checks: Check[] }) {
+export function MaintenanceButton({ checks, needs, ...target }: Target & { checks: Check[]; needs: Permission }) {
   const enable = !checks.some((check) => isMaintenance(check) && sameName(check.ServiceID, target.serviceID));
   // A live update must not reverse the action of an open dialog.
   const [dialog, setDialog] = useState<{ enable: boolean }>();
   return (
     <>
-      <button onClick={() => setDialog({ enable })}>{actionTitle(enable)}</button>
+      <IfAllowed to={[needs]}>
+        <button onClick={() => setDialog({ enable })}>{actionTitle(enable)}</button>
+      </IfAllowed>
       {dialog && <MaintenanceDialog {...target} {...dialog} onClose={() => setDialog(undefined)} />}
     </>
   );

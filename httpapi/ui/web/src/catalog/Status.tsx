@@ -14,14 +14,16 @@ export function StatusBadge({ status }: { status: Status }) {
   return <Badge tone={styles[status].tone}>{styles[status].title}</Badge>;
 }
 
-export function StatusCounts({ counts, none = 'No checks' }: { counts: Counts; none?: string }) {
-  const present = statuses.filter((status) => status !== 'empty' && counts[status]);
-  if (present.length === 0) return <span class="muted">{none}</span>;
+/** `unit` names what is counted, where a reader would assume instances. */
+export function StatusCounts({ counts, none = 'No checks', unit }: { counts: Counts; none?: string; unit?: string }) {
+  const present = statuses.filter((status) => counts[status]);
+  if (present.every((status) => status === 'empty')) return <span class="muted">{none}</span>;
   return (
     <span class="tags">
       {present.map((status) => (
         <Badge key={status} tone={styles[status].tone}>
-          {counts[status]?.toLocaleString()}&nbsp;{status}
+          {counts[status]?.toLocaleString()}&nbsp;{status === 'empty' ? 'without checks' : status}
+          {unit && ` ${unit}${counts[status] === 1 ? '' : 's'}`}
         </Badge>
       ))}
     </span>

@@ -5,7 +5,7 @@ export const statuses = ['critical', 'warning', 'maintenance', 'passing', 'empty
 export type Status = (typeof statuses)[number];
 export type Counts = Partial<Record<Status, number>>;
 
-export const maintenanceCheckID = /^_(node_maintenance$|service_maintenance:)/;
+const maintenanceCheckID = /^_(node_maintenance$|service_maintenance:)/;
 export const isMaintenance = (check: Check) => maintenanceCheckID.test(check.CheckID);
 export const isNodeCheck = (check: Check) => !check.ServiceID;
 
@@ -25,13 +25,12 @@ export const worst = (counts: Counts) => statuses.find((status) => counts[status
 /** The status of a node or instance. Maintenance wins, because checks are expected to fail during it. */
 export const statusOf = (checks: Check[]) => (checks.some(isMaintenance) ? 'maintenance' : worst(tally(checks.map(checkStatus))));
 
-/** Separates a summary's maintenance checks, which servers count as critical. */
-export const summaryCounts = (service: ServiceSummary, maintenance = 0): Counts => ({
-  critical: Math.max(0, service.ChecksCritical - maintenance),
-  warning: service.ChecksWarning,
-  maintenance,
-  passing: service.ChecksPassing,
-});
+/** Counts a summary's instances by health, or else its checks. */
+export function summaryCounts({ InstanceHealth: health, ...service }: ServiceSummary): Counts {
+  if (!health) return { critical: service.ChecksCritical, warning: service.ChecksWarning, passing: service.ChecksPassing };
+  const { Critical: critical, Warning: warning, Maintenance: maintenance, Passing: passing, Unchecked: empty } = health;
+  return { critical, warning, maintenance, passing, empty };
+}
 
 const collator = new Intl.Collator(undefined, { numeric: true });
 

@@ -73,6 +73,10 @@ export interface ServiceSummary {
   ChecksPassing: number;
   ChecksWarning: number;
   ChecksCritical: number;
+  /** Sent for ?instance-health, except by servers up to 0.2.0. */
+  InstanceHealth?: Record<'Passing' | 'Warning' | 'Critical' | 'Maintenance' | 'Unchecked', number> & {
+    MaintenanceReason?: string;
+  };
   GatewayConfig: { Addresses?: string[] };
   ConnectNative: boolean;
   ConnectedWithProxy?: boolean;

@@ -1,16 +1,20 @@
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
+import { WriteScope, type Scope } from './WriteScope';
 
 /** A modal dialog, open for as long as it is rendered. */
 export function Dialog({
   title,
   wide,
+  scope,
   onClose,
   children,
 }: {
   title: string;
   wide?: boolean;
+  /** Set it if the dialog writes to the cluster. */
+  scope?: Scope;
   onClose: () => void;
   children: ComponentChildren;
 }) {
@@ -28,7 +32,10 @@ export function Dialog({
       onCancel={(event) => event.target === ref.current && onClose()}
     >
       <div class="stack">
-        <h2>{title}</h2>
+        <div>
+          <h2>{title}</h2>
+          {scope && <WriteScope scope={scope} />}
+        </div>
         {children}
       </div>
     </dialog>
@@ -40,6 +47,8 @@ interface Confirmation {
   detail: ComponentChildren;
   /** The confirming button's label. */
   action: string;
+  /** The default is 'datacenter'. */
+  scope?: Scope | 'none';
 }
 
 const pending = signal<Confirmation & { resolve: (confirmed: boolean) => void }>();
@@ -56,13 +65,13 @@ addEventListener('popstate', () => {
 
 export function ConfirmHost() {
   if (!pending.value) return null;
-  const { title, detail, action, resolve } = pending.value;
+  const { title, detail, action, scope = 'datacenter', resolve } = pending.value;
   const finish = (confirmed: boolean) => {
     pending.value = undefined;
     resolve(confirmed);
   };
   return (
-    <Dialog title={title} onClose={() => finish(false)}>
+    <Dialog title={title} scope={scope === 'none' ? undefined : scope} onClose={() => finish(false)}>
       <div>{detail}</div>
       <div class="row end">
         <button onClick={() => finish(false)}>Cancel</button>

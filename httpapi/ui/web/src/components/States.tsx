@@ -2,6 +2,7 @@ import type { ComponentChildren } from 'preact';
 import type { APIError } from '../api/client';
 import type { Query } from '../api/useQuery';
 import { Denied } from '../auth/Denied';
+import { formatTime } from './format';
 import { Page } from './Page';
 
 export function Empty({ title, children }: { title: string; children?: ComponentChildren }) {
@@ -22,7 +23,8 @@ export function NotFound() {
 }
 
 export function ErrorNotice({ error }: { error?: APIError }) {
-  if (error?.status === 403) return <Denied error={error} />;
+  // The agent's checks of Host and Origin also give 403, but another token does not help.
+  if (error?.status === 403 && !error.message.includes('http_config.')) return <Denied error={error} />;
   return (
     error && (
       <div class="notice critical" role="alert">
@@ -32,11 +34,25 @@ export function ErrorNotice({ error }: { error?: APIError }) {
   );
 }
 
+/** Marks what follows it as old: see the `outdated` class. */
+function Outdated({ error, updated }: { error: APIError; updated?: number }) {
+  return (
+    <div class="notice warning outdated" role="alert">
+      <strong>{updated ? `Not updated since ${formatTime(updated)}` : 'This data may be out of date'}</strong>
+      {error.message}
+    </div>
+  );
+}
+
 /** Renders a query's result, its error or a loading indicator. */
 export function QueryState<T>({ query, children }: { query: Query<T>; children: (data: T) => ComponentChildren }) {
   return (
     <>
-      <ErrorNotice error={query.error} />
+      {query.error && query.error.status !== 403 && query.data !== undefined ? (
+        <Outdated error={query.error} updated={query.updated} />
+      ) : (
+        <ErrorNotice error={query.error} />
+      )}
       {query.data !== undefined
         ? children(query.data)
         : !query.error && (

@@ -1,6 +1,6 @@
 export const count = (n: number, noun: string, plural = `${noun}s`) => `${n.toLocaleString()} ${n === 1 ? noun : plural}`;
 
-export const formatTime = (time: string) =>
+export const formatTime = (time: string | number) =>
   new Date(time).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
 
 export function formatBytes(bytes: number) {

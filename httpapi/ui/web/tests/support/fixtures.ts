@@ -9,8 +9,8 @@ export { expect };
 export const markup = '<img src=x onerror=alert(1)>';
 
 interface TestFixtures {
-  /** Opens a URL as a logged-in user; '' is the anonymous token. */
-  open: (url: string, token?: string) => Promise<void>;
+  /** Opens a URL as a logged-in user; '' is the anonymous token. `prefix` is the path that a proxy strips. */
+  open: (url: string, token?: string, prefix?: string) => Promise<void>;
 }
 
 interface WorkerFixtures {
@@ -39,10 +39,16 @@ export const test = base.extend<TestFixtures, WorkerFixtures>({
     page.on('console', (message) => {
       if (/Content.Security.Policy|Trusted/.test(message.text())) errors.push(message.text());
     });
-    await use(async (path, token = rootToken) => {
+    await use(async (path, token = rootToken, prefix = '') => {
       const url = new URL(path, agent.url);
       await page.goto(`${url.origin}/v1/`);
-      await page.evaluate((secret) => sessionStorage.setItem('lictor-token', secret), token);
+      await page.evaluate(
+        ({ prefix, token }) => {
+          sessionStorage.setItem(`lictor-token${prefix}`, token);
+          for (const storage of [sessionStorage, localStorage]) storage.setItem(`lictor-login${prefix}`, 'test');
+        },
+        { prefix, token },
+      );
       await page.goto(url.href);
     });
     expect(errors, 'script errors and CSP violations').toEqual([]);
@@ -61,10 +67,10 @@ export async function audit(page: Page, name: string) {
 /** Audits the page in dark mode at the width of a phone, where it must not scroll sideways. */
 export async function auditNarrow(page: Page, name: string) {
   const viewport = page.viewportSize()!;
-  await page.setViewportSize({ width: 390, height: 800 });
+  await page.setViewportSize({ width: 375, height: 800 });
   await page.emulateMedia({ colorScheme: 'dark' });
   await audit(page, `${name}-narrow`);
-  expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(390);
+  expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(375);
   await page.setViewportSize(viewport);
   await page.emulateMedia({ colorScheme: 'light' });
 }

@@ -1,6 +1,7 @@
 import { withParams } from '../../api/client';
 import { useQuery } from '../../api/useQuery';
 import { href } from '../../app/router';
+import { IfAllowed } from '../../auth/IfAllowed';
 import { Card } from '../../components/Page';
 import { itemHref } from './kind';
 import type { Link } from './types';
@@ -41,11 +42,13 @@ export function Decision({ AccessorID, Allowed, Deciding, Policy, Others, Defaul
         <>
           <h3>This rule would allow it</h3>
           <pre>{Needed}</pre>
-          <div>
-            <a class="button" href={withParams(href('acls', 'policies', 'create'), { rules: Needed })}>
-              Create a policy with this rule
-            </a>
-          </div>
+          <IfAllowed to={[['acl', 'write']]}>
+            <div>
+              <a class="button" href={withParams(href('acls', 'policies', 'create'), { rules: Needed })}>
+                Create a policy with this rule
+              </a>
+            </div>
+          </IfAllowed>
         </>
       )}
       {!Allowed && !Needed && <p>The deciding rule would override a new one. Change it, or remove its policy from the token.</p>}

@@ -31,6 +31,7 @@ function Result({ params }: { params: URLSearchParams }) {
     setQuery({});
     request<Explanation>('/v1/acl/explain', {
       method: 'POST',
+      readOnly: true,
       json: { AccessorID: accessor.trim(), Resource: resource, Access: access, Name: name },
     }).then(
       (data) => current && setQuery({ data }),

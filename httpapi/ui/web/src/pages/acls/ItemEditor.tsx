@@ -7,6 +7,7 @@ import { Form } from '../../components/Form';
 import { Card, Page } from '../../components/Page';
 import { ErrorNotice } from '../../components/States';
 import { toast } from '../../components/Toast';
+import { WriteScope, type Scope } from '../../components/WriteScope';
 import { itemPath, readItem, type Kind } from './kind';
 import type { Item } from './types';
 
@@ -21,7 +22,7 @@ export interface EditorProps<T extends Item> {
 const version = (item: Item) => item.Hash ?? item.ModifyIndex;
 
 /** The ACL API has no check-and-set, so this compares versions just before the write. */
-async function mayOverwrite(path: string, saved: Item, noun: string) {
+async function mayOverwrite(path: string, saved: Item, noun: string, scope: Scope) {
   const current = await readItem<Item>(path);
   if (!current) throw new Error(`This ${noun} was deleted, or is not replicated to this datacenter.`);
   return (
@@ -30,6 +31,7 @@ async function mayOverwrite(path: string, saved: Item, noun: string) {
       title: `This ${noun} changed after you opened it`,
       detail: 'Saving discards the other change. To see it, cancel and reload the page.',
       action: 'Overwrite',
+      scope,
     })
   );
 }
@@ -42,11 +44,12 @@ export function ItemEditor<T extends Item>({ kind, initial, creating, readOnly, 
   const changed = JSON.stringify(draft) !== JSON.stringify(saved);
   useUnsavedGuard(changed);
   const path = creating ? `/v1/acl/${kind.singular}` : itemPath(kind.singular, kind.id(saved));
+  const scope = kind.scope(draft);
   const parent = kind.parent?.(draft) ?? { title: kind.title, href: href('acls', kind.plural) };
 
   async function save() {
     const json = (await kind.prepare?.(draft, creating)) ?? draft;
-    if (!creating && !(await mayOverwrite(path, saved, kind.noun))) return;
+    if (!creating && !(await mayOverwrite(path, saved, kind.noun, scope))) return;
     const result = await request<T>(path, { method: 'PUT', json });
     setSaved(result);
     setDraft((latest) => (latest === draft ? result : latest));
@@ -56,7 +59,12 @@ export function ItemEditor<T extends Item>({ kind, initial, creating, readOnly, 
 
   async function remove() {
     if (
-      !(await confirmAction({ title: `Delete ${kind.noun} ${kind.name(saved)}?`, detail: kind.deleteWarning, action: 'Delete' }))
+      !(await confirmAction({
+        title: `Delete ${kind.noun} ${kind.name(saved)}?`,
+        detail: kind.deleteWarning,
+        action: 'Delete',
+        scope,
+      }))
     )
       return;
     await request(path, { method: 'DELETE' });
@@ -108,6 +116,7 @@ export function ItemEditor<T extends Item>({ kind, initial, creating, readOnly, 
               <a class="button" href={parent.href}>
                 Cancel
               </a>
+              <WriteScope scope={scope} />
             </div>
           )}
         </Form>

@@ -130,6 +130,7 @@ export const authMethods: Kind<AuthMethod> = {
     { title: 'Token scope', class: 'wide-only', cell: (item) => (item.TokenLocality === 'global' ? 'Global' : 'Local') },
     { title: 'Token TTL', class: 'wide-only', cell: (item) => item.MaxTokenTTL ?? 'No expiry' },
   ],
+  scope: () => 'datacenter',
   blank: () => ({ Name: '', Type: 'oidc', MaxTokenTTL: '8h', Config: blankConfigs.oidc! }),
   clone: (item) => ({ ...item, Name: `${item.Name}-copy` }),
   prepare,

@@ -71,6 +71,7 @@ export const bindingRules: Kind<BindingRule> = {
     { title: 'Bind type', cell: (item) => item.BindType },
     { title: 'Selector', cell: (item) => (item.Selector ? <code>{item.Selector}</code> : 'Every login') },
   ],
+  scope: () => 'datacenter',
   blank: () => ({ ID: '', AuthMethod: route.peek().query.get('method') ?? '', Selector: '', BindType: 'role', BindName: '' }),
   clone: (item) => ({ ...item, ID: '' }),
   parent: ({ AuthMethod: name }) =>

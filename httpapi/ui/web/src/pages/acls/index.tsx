@@ -2,6 +2,7 @@ import { useState } from 'preact/hooks';
 import { href, navigate, route, type Route } from '../../app/router';
 import type { SectionProps } from '../../app/sections';
 import { settings } from '../../app/settings';
+import { useAllowed } from '../../auth/permissions';
 import { NotFound } from '../../components/States';
 import { authMethods } from './authMethods';
 import { bindingRules } from './bindingRules';
@@ -15,11 +16,10 @@ import { roles } from './roles';
 import { SectionPage } from './SectionPage';
 import { tokens } from './tokens';
 import type { Item } from './types';
-import { useReadOnly } from './useReadOnly';
 import './acls.css';
 
 function KindPages<T extends Item>({ kind, path: [, segment, subpage] }: SectionProps & { kind: Kind<T> }) {
-  const readOnly = useReadOnly();
+  const writable = useAllowed([['acl', 'write']]);
   // A new object is shown from the write's response: a secondary datacenter replicates it later, or never.
   const [created, setCreated] = useState<{ item: T; on: Route }>();
   function showCreated(item: T) {
@@ -37,7 +37,7 @@ function KindPages<T extends Item>({ kind, path: [, segment, subpage] }: Section
         creating={creating}
         created={created?.on === route.value ? created.item : undefined}
         onCreated={showCreated}
-        readOnly={readOnly}
+        readOnly={writable === false}
       />
     );
   }
@@ -45,7 +45,7 @@ function KindPages<T extends Item>({ kind, path: [, segment, subpage] }: Section
     <SectionPage
       tab={kind.plural}
       actions={
-        !readOnly && (
+        writable && (
           <a class="button primary" href={href('acls', kind.plural, 'create')}>
             Create {kind.noun}
           </a>

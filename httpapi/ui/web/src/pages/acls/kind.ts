@@ -3,6 +3,7 @@ import { apiPath, request, toAPIError, type APIError } from '../../api/client';
 import { href } from '../../app/router';
 import type { Link } from '../../components/Page';
 import type { Column } from '../../components/Table';
+import type { Scope } from '../../components/WriteScope';
 import type { Item } from './types';
 
 export interface FieldsProps<T> {
@@ -26,6 +27,8 @@ export interface Kind<T extends Item> {
   name: (item: T) => string;
   searchText?: (item: T) => string[];
   columns: Column<T>[];
+  /** Where a write of the object applies. */
+  scope: (item: T) => Scope;
   blank: () => T;
   /** Returns undefined if the object cannot be cloned. */
   clone: (item: T) => T | undefined;

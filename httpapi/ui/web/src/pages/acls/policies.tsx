@@ -70,6 +70,7 @@ export const policies: Kind<Policy> = {
     { title: 'Type', class: 'wide-only', cell: (item) => (isBuiltIn(item) ? 'Built-in' : 'Custom') },
     { title: 'Datacenters', cell: (item) => item.Datacenters?.join(', ') || 'All' },
   ],
+  scope: () => 'global',
   blank: () => ({ ID: '', Name: '', Rules: route.peek().query.get('rules') ?? '' }),
   clone: (item) => ({ ...item, ID: '', Name: `${item.Name.replace('builtin/', '')}-copy` }),
   undeletable: isBuiltIn,

@@ -41,6 +41,7 @@ export const roles: Kind<Role> = {
   name: (item) => item.Name,
   searchText: grantNames,
   columns: [grantsColumn],
+  scope: () => 'global',
   blank: () => ({ ID: '', Name: '' }),
   clone: (item) => ({ ...item, ID: '', Name: `${item.Name}-copy` }),
   Fields,

@@ -112,6 +112,7 @@ export const tokens: Kind<Token> = {
     { title: 'Scope', class: 'wide-only', cell: scope },
     { title: 'Expires', class: 'wide-only', cell: expiry },
   ],
+  scope: (item) => (item.Local ? 'datacenter' : 'global'),
   blank: () => ({ AccessorID: '', SecretID: '', Local: false }),
   clone: (item) =>
     item.AuthMethod ? undefined : { ...item, AccessorID: '', SecretID: '', Description: `Clone of ${tokens.name(item)}` },

@@ -1,9 +1,11 @@
 import { useState } from 'preact/hooks';
 import { useAction } from '../../api/useAction';
 import { href, useUnsavedGuard } from '../../app/router';
+import { ReadOnlyNotice } from '../../auth/IfAllowed';
+import { useAllowed } from '../../auth/permissions';
 import { Empty, ErrorNotice } from '../../components/States';
 import { Editor } from '../../editor';
-import { formatEntry, nameOf, readFromPrimary, type Entry } from './entries';
+import { formatEntry, nameOf, readFromPrimary, writePermission, type Entry } from './entries';
 import { ExternalSource } from './ExternalSource';
 import { ReviewDialog, type Change } from './ReviewDialog';
 
@@ -24,6 +26,8 @@ export function EntryForm({ stored, template }: { stored: Entry | null; template
   const { run, error } = useAction();
   const initial = formatEntry(template ?? stored);
   const { text, base } = draft ?? { text: initial, base: stored };
+  const needs = base ? writePermission(base.Kind, nameOf(base)) : writePermission(template?.Kind ?? '');
+  const readOnly = useAllowed([needs]) === false;
   useUnsavedGuard(text !== initial);
   if (!initial && !draft) return <Empty title="Config entry not found">It may have been deleted.</Empty>;
 
@@ -38,22 +42,27 @@ export function EntryForm({ stored, template }: { stored: Entry | null; template
         label="Config entry"
         language="json"
         value={text}
+        readOnly={readOnly}
         onChange={(text) => setDraft({ text, base })}
         onValidate={setProblem}
       />
       <ErrorNotice error={error} />
-      <div class="row">
-        <button
-          class="primary"
-          disabled={Boolean(problem) || !text.trim() || text === formatEntry(stored)}
-          onClick={() => run(review)}
-        >
-          Review changes
-        </button>
-        <a class="button" href={href('config')}>
-          Cancel
-        </a>
-      </div>
+      {readOnly ? (
+        <ReadOnlyNotice needs={needs} />
+      ) : (
+        <div class="row">
+          <button
+            class="primary"
+            disabled={Boolean(problem) || !text.trim() || text === formatEntry(stored)}
+            onClick={() => run(review)}
+          >
+            Review changes
+          </button>
+          <a class="button" href={href('config')}>
+            Cancel
+          </a>
+        </div>
+      )}
       {change && <ReviewDialog change={change} onConflict={review} onClose={() => setChange(undefined)} />}
     </>
   );

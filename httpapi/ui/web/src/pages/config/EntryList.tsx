@@ -1,10 +1,11 @@
 import { href, useQueryParam } from '../../app/router';
+import { IfAllowed } from '../../auth/IfAllowed';
 import { Tags } from '../../components/Badge';
 import { matches, Search, Select } from '../../components/Form';
 import { Page } from '../../components/Page';
 import { Empty, QueryState } from '../../components/States';
 import { Table, type Column } from '../../components/Table';
-import { nameOf, type Entry } from './entries';
+import { createPermissions, nameOf, writePermission, type Entry } from './entries';
 import { kinds } from './kinds';
 import { useEntries } from './useEntries';
 
@@ -28,9 +29,11 @@ export function EntryList() {
       title="Config entries"
       subtitle="Service mesh settings, shared by all datacenters"
       actions={
-        <a class="button primary" href={href('config', 'create', kind)}>
-          Create entry
-        </a>
+        <IfAllowed any to={kind ? [writePermission(kind)] : createPermissions}>
+          <a class="button primary" href={href('config', 'create', kind)}>
+            Create entry
+          </a>
+        </IfAllowed>
       }
     >
       <div class="row">

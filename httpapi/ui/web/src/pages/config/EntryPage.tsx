@@ -1,12 +1,13 @@
 import { useAction } from '../../api/useAction';
 import { useQuery } from '../../api/useQuery';
 import { href, navigate } from '../../app/router';
+import { IfAllowed } from '../../auth/IfAllowed';
 import { Badge } from '../../components/Badge';
 import { confirmAction } from '../../components/Dialog';
 import { Page } from '../../components/Page';
 import { ErrorNotice, QueryState } from '../../components/States';
 import { toast } from '../../components/Toast';
-import { breadcrumbs, deleteEntry, entryPath, type Entry } from './entries';
+import { breadcrumbs, deleteEntry, entryPath, writePermission, type Entry } from './entries';
 import { EntryForm } from './EntryForm';
 import { kinds } from './kinds';
 
@@ -18,7 +19,8 @@ export function EntryPage({ kind, name }: { kind: string; name: string }) {
     if (
       !(await confirmAction({
         title: 'Delete config entry?',
-        detail: `This deletes ${kind}/${name} in all datacenters.`,
+        detail: `This deletes ${kind}/${name}.`,
+        scope: 'global',
         action: 'Delete',
       }))
     )
@@ -39,9 +41,11 @@ export function EntryPage({ kind, name }: { kind: string; name: string }) {
       }
       actions={
         entry && (
-          <button class="danger" onClick={() => run(() => remove(entry))}>
-            Delete
-          </button>
+          <IfAllowed to={[writePermission(kind, name)]}>
+            <button class="danger" onClick={() => run(() => remove(entry))}>
+              Delete
+            </button>
+          </IfAllowed>
         )
       }
     >

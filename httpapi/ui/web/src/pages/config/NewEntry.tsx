@@ -1,6 +1,7 @@
 import { href } from '../../app/router';
+import { IfAllowed } from '../../auth/IfAllowed';
 import { Page } from '../../components/Page';
-import { breadcrumbs } from './entries';
+import { breadcrumbs, writePermission } from './entries';
 import { EntryForm } from './EntryForm';
 import { kinds } from './kinds';
 
@@ -19,10 +20,12 @@ export function NewEntry({ kind = '' }: { kind?: string }) {
         {[...kinds].map(
           ([name, { purpose, template }]) =>
             template && (
-              <a key={name} class="card" href={href('config', 'create', name)}>
-                <strong>{name}</strong>
-                <p class="muted">{purpose}</p>
-              </a>
+              <IfAllowed key={name} to={[writePermission(name)]}>
+                <a class="card" href={href('config', 'create', name)}>
+                  <strong>{name}</strong>
+                  <p class="muted">{purpose}</p>
+                </a>
+              </IfAllowed>
             ),
         )}
       </nav>

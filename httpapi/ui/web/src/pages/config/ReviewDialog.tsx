@@ -42,7 +42,7 @@ export function ReviewDialog({
     navigate(href('config'));
   }
   return (
-    <Dialog wide title="Review changes" onClose={onClose}>
+    <Dialog scope="global" wide title="Review changes" onClose={onClose}>
       {conflict && (
         <p class="notice warning" role="alert">
           {conflict}

@@ -1,6 +1,7 @@
 import { apiPath, request, send } from '../../api/client';
 import { href } from '../../app/router';
 import { settings } from '../../app/settings';
+import type { Permission } from '../../auth/permissions';
 
 export interface Entry {
   Kind: string;
@@ -13,6 +14,17 @@ export interface Entry {
 export const nameOf = (entry: Entry) => entry.Name ?? entry.Kind;
 
 export const entryPath = (kind: string, name: string) => apiPath`/v1/config/${kind}/${name}`;
+
+const serviceKinds = ['service-defaults', 'service-router', 'service-splitter', 'service-resolver'];
+
+/** The permission to write an entry, or without a name to write some entry of the kind. */
+export function writePermission(kind: string, name?: string): Permission {
+  const resource = kind === 'service-intentions' ? 'intention' : serviceKinds.includes(kind) ? 'service' : 'mesh';
+  return name === undefined ? [resource, 'write-any'] : [resource, 'write', name];
+}
+
+/** A token with one of these can create some entry. */
+export const createPermissions = ['service-defaults', 'service-intentions', 'mesh'].map((kind) => writePermission(kind));
 
 export const breadcrumbs = () => [{ title: 'Config entries', href: href('config') }];
 

@@ -10,7 +10,7 @@ const pollInterval = 10_000;
 async function readAll(signal: AbortSignal) {
   const responses = await Promise.all(
     [...kinds.keys()].map(async (kind) => {
-      const response = await send(apiPath`/v1/config/${kind}`, { signal });
+      const response = await send(apiPath`/v1/config/${kind}`, { signal, allowStale: true });
       return {
         entries: (await response.json()) as Entry[] | null,
         filtered: response.headers.has('X-Consul-Results-Filtered-By-ACLs'),
@@ -29,7 +29,7 @@ export function useEntries(kind: string): Query<Entry[]> {
     return runWhileVisible(
       async (signal) => {
         while (!signal.aborted) {
-          setAll(await readAll(signal));
+          setAll({ ...(await readAll(signal)), updated: Date.now() });
           await sleep(pollInterval, signal);
         }
       },

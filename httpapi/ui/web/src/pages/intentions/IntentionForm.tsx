@@ -1,10 +1,13 @@
 import { useState } from 'preact/hooks';
 import { useAction } from '../../api/useAction';
 import { href, navigate, useUnsavedGuard } from '../../app/router';
+import { ReadOnlyNotice } from '../../auth/IfAllowed';
+import { useAllowed, type Permission } from '../../auth/permissions';
 import { Form, Select, TextField } from '../../components/Form';
 import { Card } from '../../components/Page';
 import { ErrorNotice } from '../../components/States';
 import { toast } from '../../components/Toast';
+import { WriteScope } from '../../components/WriteScope';
 import type { Action, Intention } from './intentions';
 import { newPermission, Permissions } from './Permissions';
 import { ServicePair } from './ServicePair';
@@ -20,6 +23,8 @@ export function IntentionForm({ initial, isNew }: { initial: Intention; isNew?: 
   const [draft, setDraft] = useState(initial);
   const { run, busy, error } = useAction();
   const permissions = draft.Permissions ?? [newPermission];
+  const needs: Permission = isNew ? ['intention', 'write-any'] : ['intention', 'write', initial.DestinationName];
+  const readOnly = useAllowed([needs]) === false;
   useUnsavedGuard(JSON.stringify(draft) !== JSON.stringify(initial));
   async function save() {
     const names = isNew && { SourceName: draft.SourceName.trim(), DestinationName: draft.DestinationName.trim() };
@@ -30,32 +35,39 @@ export function IntentionForm({ initial, isNew }: { initial: Intention; isNew?: 
   }
   return (
     <Form onSubmit={() => run(save)}>
-      <Card>
-        {isNew && <ServicePair value={draft} onChange={setDraft} />}
-        <div class="grid">
-          <Select
-            label="Action"
-            options={actions}
-            value={draft.Action ?? 'l7'}
-            onChange={(action) => setDraft({ ...draft, Action: action === 'l7' ? undefined : action })}
-          />
-          <TextField
-            label="Description"
-            value={draft.Description ?? ''}
-            onChange={(Description) => setDraft({ ...draft, Description })}
-          />
-        </div>
-      </Card>
-      {!draft.Action && <Permissions value={permissions} onChange={(list) => setDraft({ ...draft, Permissions: list })} />}
+      <fieldset class="stack plain" disabled={readOnly}>
+        <Card>
+          {isNew && <ServicePair value={draft} onChange={setDraft} />}
+          <div class="grid">
+            <Select
+              label="Action"
+              options={actions}
+              value={draft.Action ?? 'l7'}
+              onChange={(action) => setDraft({ ...draft, Action: action === 'l7' ? undefined : action })}
+            />
+            <TextField
+              label="Description"
+              value={draft.Description ?? ''}
+              onChange={(Description) => setDraft({ ...draft, Description })}
+            />
+          </div>
+        </Card>
+        {!draft.Action && <Permissions value={permissions} onChange={(list) => setDraft({ ...draft, Permissions: list })} />}
+      </fieldset>
       <ErrorNotice error={error} />
-      <div class="row">
-        <button class="primary" disabled={busy}>
-          Save
-        </button>
-        <a class="button" href={href('intentions')}>
-          Cancel
-        </a>
-      </div>
+      {readOnly ? (
+        <ReadOnlyNotice needs={needs} />
+      ) : (
+        <div class="row">
+          <button class="primary" disabled={busy}>
+            Save
+          </button>
+          <a class="button" href={href('intentions')}>
+            Cancel
+          </a>
+          <WriteScope scope="global" />
+        </div>
+      )}
     </Form>
   );
 }

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import { useQuery } from '../../api/useQuery';
 import { href, useQueryParam } from '../../app/router';
+import { IfAllowed } from '../../auth/IfAllowed';
 import { Badge } from '../../components/Badge';
 import { matches, Search, Select } from '../../components/Form';
 import { count } from '../../components/format';
@@ -72,9 +73,11 @@ export function IntentionList() {
       actions={
         <>
           <button onClick={() => setChecking(true)}>Check a connection</button>
-          <a class="button primary" href={href('intentions', 'create')}>
-            Create intention
-          </a>
+          <IfAllowed to={[['intention', 'write-any']]}>
+            <a class="button primary" href={href('intentions', 'create')}>
+              Create intention
+            </a>
+          </IfAllowed>
         </>
       }
     >

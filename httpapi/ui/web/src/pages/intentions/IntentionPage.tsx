@@ -1,6 +1,7 @@
 import { useAction } from '../../api/useAction';
 import { useQuery } from '../../api/useQuery';
 import { href, navigate } from '../../app/router';
+import { IfAllowed } from '../../auth/IfAllowed';
 import { confirmAction } from '../../components/Dialog';
 import { Page } from '../../components/Page';
 import { Empty, ErrorNotice, QueryState } from '../../components/States';
@@ -13,7 +14,7 @@ import { deleteIntention } from './write';
 
 async function remove(intention: Intention) {
   const detail = `Wildcard intentions or the default policy will then decide ${intentionTitle(intention)}.`;
-  if (!(await confirmAction({ title: 'Delete intention?', detail, action: 'Delete' }))) return;
+  if (!(await confirmAction({ title: 'Delete intention?', detail, action: 'Delete', scope: 'global' }))) return;
   await deleteIntention(intention);
   toast('Intention deleted');
   navigate(href('intentions'));
@@ -34,9 +35,11 @@ export function IntentionPage({ id }: { id: string }) {
             <a class="button" href={href('config', 'service-intentions', intention.DestinationName)}>
               Open config entry
             </a>
-            <button class="danger" onClick={() => run(() => remove(intention))}>
-              Delete
-            </button>
+            <IfAllowed to={[['intention', 'write', intention.DestinationName]]}>
+              <button class="danger" onClick={() => run(() => remove(intention))}>
+                Delete
+              </button>
+            </IfAllowed>
           </>
         )
       }

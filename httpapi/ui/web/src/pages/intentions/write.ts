@@ -29,6 +29,7 @@ async function saveLegacy(intention: Intention, id?: string) {
     title: 'Convert legacy intentions?',
     detail: `All intentions with the destination ${intention.DestinationName} will lose their IDs and metadata.`,
     action: 'Convert',
+    scope: 'global',
   });
   if (confirmed)
     await send(`${intentionsPath}/exact`, { method: 'PUT', params: exactParams(intention), json: ruleOf(intention) });
@@ -43,7 +44,8 @@ export async function saveIntention(intention: Intention, base?: Intention) {
   if (stored && !base) throw new Error('An intention with this source and destination already exists. Edit it instead.');
   if (base && JSON.stringify(ruleOf(base)) !== JSON.stringify(ruleOf(stored ?? {}))) {
     const detail = `This intention was ${stored ? 'changed' : 'deleted'} while you were editing.`;
-    if (!(await confirmAction({ title: 'Overwrite the other change?', detail, action: 'Overwrite' }))) return false;
+    if (!(await confirmAction({ title: 'Overwrite the other change?', detail, action: 'Overwrite', scope: 'global' })))
+      return false;
   }
   if (sources.length > 0 && sources.every(({ LegacyID }) => LegacyID)) return saveLegacy(intention, stored?.LegacyID);
 

@@ -47,7 +47,7 @@ export function CopyDialog(props: Props) {
     navigate(recursive ? folderHref(destination) : keyHref(destination));
   }
   return (
-    <Dialog title={`${mode} ${source}`} wide={Boolean(preview)} onClose={onClose}>
+    <Dialog scope="datacenter" title={`${mode} ${source}`} wide={Boolean(preview)} onClose={onClose}>
       {preview?.filtered && <div class="notice warning">Keys that your token cannot read are left out.</div>}
       {preview ? (
         <PlanReview action={mode} plan={preview.plan} onBack={() => setPreview(undefined)} onDone={done} />

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import { useAction } from '../../api/useAction';
 import { navigate } from '../../app/router';
+import { IfAllowed } from '../../auth/IfAllowed';
 import { confirmAction } from '../../components/Dialog';
 import { count } from '../../components/format';
 import { Page, Tabs } from '../../components/Page';
@@ -37,20 +38,28 @@ export function FolderPage({ folder, showHistory }: { folder: string; showHistor
       breadcrumbs={folder ? breadcrumbs(parentOf(folder)) : undefined}
       actions={
         <>
-          <button onClick={() => setDialog('Import')}>Import</button>
+          <IfAllowed to={[['key', 'write-any']]}>
+            <button onClick={() => setDialog('Import')}>Import</button>
+          </IfAllowed>
           <button onClick={() => run(() => exportFolder(folder))}>Export</button>
           {folder && (
             <>
-              <button onClick={() => setDialog('Copy')}>Copy</button>
-              <button onClick={() => setDialog('Move')}>Move</button>
-              <button class="danger" onClick={() => run(remove)}>
-                Delete
-              </button>
+              <IfAllowed to={[['key', 'write-any']]}>
+                <button onClick={() => setDialog('Copy')}>Copy</button>
+              </IfAllowed>
+              <IfAllowed to={[['key', 'write-prefix', folder]]}>
+                <button onClick={() => setDialog('Move')}>Move</button>
+                <button class="danger" onClick={() => run(remove)}>
+                  Delete
+                </button>
+              </IfAllowed>
             </>
           )}
-          <a class="button primary" href={createHref(folder)}>
-            New key
-          </a>
+          <IfAllowed to={[['key', 'write-any', folder]]}>
+            <a class="button primary" href={createHref(folder)}>
+              New key
+            </a>
+          </IfAllowed>
         </>
       }
     >

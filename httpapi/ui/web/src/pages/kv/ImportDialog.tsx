@@ -27,7 +27,7 @@ export function ImportDialog({ onClose }: { onClose: () => void }) {
     onClose();
   }
   return (
-    <Dialog title="Import keys" wide={Boolean(plan)} onClose={onClose}>
+    <Dialog scope="datacenter" title="Import keys" wide={Boolean(plan)} onClose={onClose}>
       {plan ? (
         <PlanReview action="Import" plan={plan} onBack={() => setPlan(undefined)} onDone={done} />
       ) : (

@@ -1,6 +1,8 @@
 import { useState } from 'preact/hooks';
 import { useAction } from '../../api/useAction';
 import { useUnsavedGuard } from '../../app/router';
+import { ReadOnlyNotice } from '../../auth/IfAllowed';
+import { useAllowed, type Permission } from '../../auth/permissions';
 import { confirmAction } from '../../components/Dialog';
 import { Form } from '../../components/Form';
 import { Card } from '../../components/Page';
@@ -20,7 +22,9 @@ export function KeyEditor({ name, entry, refresh }: { name: string; entry: Entry
   const [problem, setProblem] = useState<string>();
   const { run, error } = useAction();
   const { base, draft } = edit ?? { base: entry, draft: contentOf(entry) };
-  const canSave = Boolean(edit) || !entry;
+  const needs: Permission = ['key', 'write', name];
+  const readOnly = useAllowed([needs]) === false;
+  const canSave = !readOnly && (Boolean(edit) || !entry);
   const overwrites = review && !sameContent(base, review.before);
 
   function change(next: Draft) {
@@ -52,6 +56,7 @@ export function KeyEditor({ name, entry, refresh }: { name: string; entry: Entry
         title: 'Discard your changes?',
         detail: 'The editor returns to the stored value.',
         action: 'Discard',
+        scope: 'none',
       })
     )
       setEdit(undefined);
@@ -72,16 +77,20 @@ export function KeyEditor({ name, entry, refresh }: { name: string; entry: Entry
       <ErrorNotice error={error} />
       <Card>
         <Form onSubmit={startReview}>
-          <ValueFields name={name} draft={draft} onChange={change} onValidate={setProblem} />
-          <div class="row">
-            <button class="primary" disabled={!canSave}>
-              Review and save
-            </button>
-            <button type="button" disabled={!edit} onClick={() => run(discard)}>
-              Discard changes
-            </button>
-            {edit && <span class="muted">Unsaved changes. Ctrl+S opens the review.</span>}
-          </div>
+          <ValueFields name={name} draft={draft} readOnly={readOnly} onChange={change} onValidate={setProblem} />
+          {readOnly ? (
+            <ReadOnlyNotice needs={needs} />
+          ) : (
+            <div class="row">
+              <button class="primary" disabled={!canSave}>
+                Review and save
+              </button>
+              <button type="button" disabled={!edit} onClick={() => run(discard)}>
+                Discard changes
+              </button>
+              {edit && <span class="muted">Unsaved changes. Ctrl+S opens the review.</span>}
+            </div>
+          )}
         </Form>
       </Card>
       {review && (

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import { useAction } from '../../api/useAction';
 import { mayLeave, navigate } from '../../app/router';
+import { IfAllowed } from '../../auth/IfAllowed';
 import { Badge } from '../../components/Badge';
 import { Page, Tabs } from '../../components/Page';
 import { ErrorNotice, QueryState } from '../../components/States';
@@ -35,11 +36,15 @@ export function KeyPage({ name, showHistory }: { name: string; showHistory: bool
       actions={
         entry && (
           <>
-            <button onClick={() => mayLeave() && setMode('Copy')}>Copy</button>
-            <button onClick={() => mayLeave() && setMode('Move')}>Move</button>
-            <button class="danger" onClick={() => run(remove)}>
-              Delete
-            </button>
+            <IfAllowed to={[['key', 'write-any']]}>
+              <button onClick={() => mayLeave() && setMode('Copy')}>Copy</button>
+            </IfAllowed>
+            <IfAllowed to={[['key', 'write', name]]}>
+              <button onClick={() => mayLeave() && setMode('Move')}>Move</button>
+              <button class="danger" onClick={() => run(remove)}>
+                Delete
+              </button>
+            </IfAllowed>
           </>
         )
       }

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import { useAction } from '../../api/useAction';
 import { useQueryParam } from '../../app/router';
+import { IfAllowed } from '../../auth/IfAllowed';
 import { Search } from '../../components/Form';
 import { Empty, ErrorNotice, QueryState } from '../../components/States';
 import { Table } from '../../components/Table';
@@ -67,9 +68,11 @@ export function KeyTree({ folder }: { folder: string }) {
                 title: 'Actions',
                 class: 'end kv-actions',
                 cell: (row) => (
-                  <button class="small" aria-label={`Delete ${row.path}`} onClick={() => run(() => remove(row))}>
-                    Delete
-                  </button>
+                  <IfAllowed to={[['key', row.isFolder ? 'write-prefix' : 'write', row.path]]}>
+                    <button class="small" aria-label={`Delete ${row.path}`} onClick={() => run(() => remove(row))}>
+                      Delete
+                    </button>
+                  </IfAllowed>
                 ),
               },
             ]}

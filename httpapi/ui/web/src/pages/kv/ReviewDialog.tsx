@@ -19,7 +19,7 @@ interface Props {
 export function ReviewDialog({ title, action, before, after, onConfirm, onClose, children }: Props) {
   const { run, busy, error } = useAction();
   return (
-    <Dialog wide title={title} onClose={onClose}>
+    <Dialog scope="datacenter" wide title={title} onClose={onClose}>
       {children}
       {before?.Session && <div class="notice info">A session holds the lock on this key and will keep it.</div>}
       <ContentDiff before={before} after={after} />

@@ -30,12 +30,13 @@ const maxUploadBytes = 16 << 20;
 interface Props {
   name: string;
   draft: Draft;
+  readOnly?: boolean;
   onChange: (draft: Draft) => void;
   onValidate: (problem: string | undefined) => void;
 }
 
 /** The inputs for a key's value, flags and TTL. */
-export function ValueFields({ name, draft, onChange, onValidate }: Props) {
+export function ValueFields({ name, draft, readOnly, onChange, onValidate }: Props) {
   const { run, error } = useAction();
   const [chosen, setChosen] = useState<Format>();
   const decoded = useMemo(() => decodeText(draft.Value), [draft.Value]);
@@ -71,7 +72,7 @@ export function ValueFields({ name, draft, onChange, onValidate }: Props) {
           <span class="muted">{describeEncoding(decoded)}</span>
         </div>
         <div class="row">
-          <FileButton label="Upload" onChoose={(file) => run(() => upload(file))} />
+          {!readOnly && <FileButton label="Upload" onChoose={(file) => run(() => upload(file))} />}
           <button type="button" onClick={() => attempt(() => download(baseName(name) || 'value', fromBase64(draftValue(draft))))}>
             Download
           </button>
@@ -86,6 +87,7 @@ export function ValueFields({ name, draft, onChange, onValidate }: Props) {
         <Editor
           key="base64"
           label="Value"
+          readOnly={readOnly}
           language="text"
           value={draft.base64 ?? draft.Value}
           onValidate={onValidate}
@@ -95,6 +97,7 @@ export function ValueFields({ name, draft, onChange, onValidate }: Props) {
         <Editor
           key="text"
           label="Value"
+          readOnly={readOnly}
           language={format}
           value={text}
           onValidate={onValidate}
@@ -104,12 +107,14 @@ export function ValueFields({ name, draft, onChange, onValidate }: Props) {
       <div class="grid">
         <TextField
           label="Flags"
+          disabled={readOnly}
           hint="An unsigned 64-bit number for your application."
           value={draft.Flags}
           onChange={(Flags) => onChange({ ...draft, Flags })}
         />
         <TextField
           label="TTL"
+          disabled={readOnly}
           placeholder="Never expires"
           hint="From 1s to 24h. Every save restarts it."
           value={draft.TTL}

@@ -1,4 +1,4 @@
-import { APIError, request, send, type Params } from '../../api/client';
+import { APIError, request, send, type Params, type RequestOptions } from '../../api/client';
 import { fromBase64 } from './encoding';
 import { parseWithFlags, stringifyWithFlags } from './flags';
 
@@ -48,8 +48,8 @@ export function kvPath(key: string, endpoint = '/v1/kv/') {
 }
 
 /** Reads a list from /v1/kv. A 404 is an empty list. */
-export async function readList<T>(key: string, params?: Params) {
-  const response = await send(kvPath(key), { params, accept: [404] });
+export async function readList<T>(key: string, params?: Params, options?: RequestOptions) {
+  const response = await send(kvPath(key), { ...options, params, accept: [404] });
   const text = await response.text();
   return {
     rows: (response.ok && parseWithFlags<T[] | null>(text)) || [],
@@ -62,8 +62,10 @@ export async function readTree(folder: string) {
   return { entries: rows.map(withDefaults), filtered };
 }
 
-export async function readEntry(key: string) {
-  const [entry] = isDotKey(key) ? await transact([{ Verb: 'get-or-empty', Key: key }]) : (await readList<Entry>(key)).rows;
+export async function readEntry(key: string, options?: RequestOptions) {
+  const [entry] = isDotKey(key)
+    ? await transact([{ Verb: 'get-or-empty', Key: key }])
+    : (await readList<Entry>(key, {}, options)).rows;
   return entry?.ModifyIndex ? withDefaults(entry) : null;
 }
 

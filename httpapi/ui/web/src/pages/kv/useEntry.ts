@@ -1,4 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
+import { refreshPolls } from '../../api/connection';
 import { runWhileVisible } from '../../api/live';
 import type { Query } from '../../api/useQuery';
 import { useWatch } from '../../api/useWatch';
@@ -16,8 +17,10 @@ export function useEntry(key: string) {
     () =>
       runWhileVisible(
         async (signal) => {
-          const data = await readEntry(key);
-          if (!signal.aborted) setState({ data });
+          const data = await readEntry(key, { signal, allowStale: true });
+          if (signal.aborted) return;
+          setState({ data });
+          refreshPolls(); // the key's history
         },
         (error) => setState((last) => ({ ...last, error })),
       ),
@@ -27,5 +30,5 @@ export function useEntry(key: string) {
     const data = await readEntry(key);
     setState((last) => (data && last.data && last.data.ModifyIndex > data.ModifyIndex ? last : { data }));
   }
-  return { data: state.data, error: state.error ?? watch.error, refresh };
+  return { data: state.data, error: state.error ?? watch.error, updated: watch.updated, refresh };
 }

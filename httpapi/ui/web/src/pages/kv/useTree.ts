@@ -27,5 +27,5 @@ export function useTree(folder: string, search: string, expanded: string[]): Que
       .map((path) => ({ path, label: path.slice(folder.length), depth: 0 }))
       .filter(({ label }) => matches(search, label));
   }, [level.data, deep.data, folder, subtree, search, expanded]);
-  return { data, error: level.error ?? deep.error, filtered: level.filtered };
+  return { data, error: level.error ?? deep.error, filtered: level.filtered, updated: (level.error ? level : deep).updated };
 }

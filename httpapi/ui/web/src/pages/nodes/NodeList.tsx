@@ -1,6 +1,5 @@
 import { useMemo } from 'preact/hooks';
 import { useWatch } from '../../api/useWatch';
-import { href } from '../../app/router';
 import { settings } from '../../app/settings';
 import { Cause } from '../../catalog/Checks';
 import { checkStatus, isNodeCheck, statusOf, tally, unhealthyFirst, type Status } from '../../catalog/health';
@@ -9,6 +8,7 @@ import { SearchTable } from '../../catalog/SearchTable';
 import { StatusBadge, StatusCounts } from '../../catalog/Status';
 import type { Check, Node } from '../../catalog/types';
 import { count } from '../../components/format';
+import { NodeLink } from '../../components/NodeLink';
 import { Page } from '../../components/Page';
 import { Empty, QueryState } from '../../components/States';
 
@@ -41,7 +41,7 @@ export function NodeList() {
             terms={(n) => [n.Node, n.Address, metaTerms(n.Meta)]}
             health={(n) => [n.status]}
             columns={[
-              { title: 'Node', cell: (n) => <a href={href('nodes', n.Node)}>{n.Node}</a> },
+              { title: 'Node', cell: (n) => <NodeLink node={n.Node} /> },
               {
                 title: 'Health',
                 cell: (n) => (

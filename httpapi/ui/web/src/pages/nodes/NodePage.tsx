@@ -57,7 +57,7 @@ export function NodePage({ name, tab }: { name: string; tab?: string }) {
     <Page
       title={name}
       breadcrumbs={[{ title: 'Nodes', href: href('nodes') }]}
-      actions={row && <MaintenanceButton node={name} serviceID="" checks={checks} />}
+      actions={row && <MaintenanceButton node={name} serviceID="" checks={checks} needs={['node', 'write', row.Node.Node]} />}
     >
       <QueryState query={query}>
         {() =>

@@ -1,7 +1,7 @@
 import { useQuery } from '../../api/useQuery';
-import { href } from '../../app/router';
 import { sameName } from '../../catalog/names';
 import { SearchTable } from '../../catalog/SearchTable';
+import { NodeLink } from '../../components/NodeLink';
 import { Card, Facts } from '../../components/Page';
 import { Empty, QueryState } from '../../components/States';
 
@@ -56,7 +56,7 @@ export function RoundTripTimes({ node }: { node: string }) {
             rowKey={(row) => row.node}
             terms={(row) => [row.node]}
             columns={[
-              { title: 'Node', cell: (row) => <a href={href('nodes', row.node, 'round-trip-time')}>{row.node}</a> },
+              { title: 'Node', cell: (row) => <NodeLink node={row.node} tab="round-trip-time" /> },
               {
                 title: 'Relative to the maximum',
                 class: 'wide-only',

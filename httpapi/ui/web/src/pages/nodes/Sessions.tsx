@@ -1,6 +1,7 @@
 import { apiPath, send } from '../../api/client';
 import { useAction } from '../../api/useAction';
 import { useQuery } from '../../api/useQuery';
+import { IfAllowed } from '../../auth/IfAllowed';
 import { SearchTable } from '../../catalog/SearchTable';
 import { Tags } from '../../components/Badge';
 import { confirmAction } from '../../components/Dialog';
@@ -62,14 +63,16 @@ export function Sessions({ node }: { node: string }) {
                 title: 'Actions',
                 class: 'end',
                 cell: (s) => (
-                  <button
-                    class="small danger"
-                    aria-label={`Invalidate ${s.Name || s.ID}`}
-                    disabled={action.busy}
-                    onClick={() => void invalidate(s)}
-                  >
-                    Invalidate
-                  </button>
+                  <IfAllowed to={[['session', 'write', node]]}>
+                    <button
+                      class="small danger"
+                      aria-label={`Invalidate ${s.Name || s.ID}`}
+                      disabled={action.busy}
+                      onClick={() => void invalidate(s)}
+                    >
+                      Invalidate
+                    </button>
+                  </IfAllowed>
                 ),
               },
             ]}

@@ -1,4 +1,4 @@
-import { useWatch } from '../../api/useWatch';
+import type { Query } from '../../api/useQuery';
 import { settings } from '../../app/settings';
 import { Badge } from '../../components/Badge';
 import { formatTime } from '../../components/format';
@@ -6,10 +6,10 @@ import { Empty } from '../../components/States';
 import type { Check } from './check';
 import { QueryCard } from './QueryCard';
 
+export const backupService = settings.BackupService || 'consul-snapshot';
+
 /** Shows the health check through which the leader reports scheduled snapshots. */
-export function Backup() {
-  const service = settings.BackupService || 'consul-snapshot';
-  const query = useWatch<{ 'service-checks': Check }>({ 'service-checks': service });
+export function Backup({ query }: { query: Query<{ 'service-checks': Check[] }> }) {
   return (
     <QueryCard title="Last backup" query={query} needs="service:read">
       {({ 'service-checks': [check] }) => {
@@ -17,7 +17,7 @@ export function Backup() {
           return (
             <Empty title="No scheduled backup found">
               Configure <code>snapshot_agent</code> on the servers.
-              {settings.ACLs && ` Your token must be able to read the ${service} service and the leader's node.`}
+              {settings.ACLs && ` Your token must be able to read the ${backupService} service and the leader's node.`}
             </Empty>
           );
         }

@@ -1,8 +1,9 @@
-import { useWatch } from '../../api/useWatch';
+import type { Query } from '../../api/useQuery';
 import { href, useQueryParam } from '../../app/router';
 import { settings } from '../../app/settings';
 import { Badge } from '../../components/Badge';
 import { matches, Search } from '../../components/Form';
+import { NodeLink } from '../../components/NodeLink';
 import { Empty } from '../../components/States';
 import { Table } from '../../components/Table';
 import type { Check } from './check';
@@ -11,8 +12,7 @@ import { QueryCard } from './QueryCard';
 /** Also the sort key: "critical" precedes "warning". */
 const key = (check: Check) => `${check.Status}\n${check.Node}\n${check.CheckID}`;
 
-export function FailingChecks() {
-  const query = useWatch<{ checks: Check }>({ checks: ['critical', 'warning'] });
+export function FailingChecks({ query }: { query: Query<{ checks: Check[] }> }) {
   const [search, setSearch] = useQueryParam('search');
   return (
     <QueryCard title="Failing checks" query={query} needs="node:read">
@@ -30,13 +30,21 @@ export function FailingChecks() {
                 .filter((c) => matches(search, c.Status, c.Name, c.Node, c.ServiceName, c.Output))
                 .sort((a, b) => key(a).localeCompare(key(b)))}
               columns={[
-                { title: 'Status', cell: (c) => <Badge tone={c.Status}>{c.Status}</Badge> },
+                {
+                  title: 'Status',
+                  cell: (c) => (
+                    <>
+                      <Badge tone={c.Status}>{c.Status}</Badge>
+                      <div class="narrow-only">{c.Name}</div>
+                    </>
+                  ),
+                },
                 {
                   title: 'Service',
                   cell: (c) => (c.ServiceName ? <a href={href('services', c.ServiceName)}>{c.ServiceName}</a> : '–'),
                 },
-                { title: 'Node', cell: (c) => <a href={href('nodes', c.Node)}>{c.Node}</a> },
-                { title: 'Check', cell: (c) => c.Name },
+                { title: 'Node', cell: (c) => <NodeLink node={c.Node} /> },
+                { title: 'Check', class: 'wide-only', cell: (c) => c.Name },
                 { title: 'Output', class: 'wide-only', cell: (c) => <code class="excerpt">{c.Output || c.Notes}</code> },
               ]}
             />

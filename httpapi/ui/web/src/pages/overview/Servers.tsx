@@ -1,7 +1,7 @@
 import { useQuery, type Query } from '../../api/useQuery';
-import { href } from '../../app/router';
 import { Badge } from '../../components/Badge';
 import { count } from '../../components/format';
+import { NodeLink } from '../../components/NodeLink';
 import { Empty } from '../../components/States';
 import { Table } from '../../components/Table';
 import { lag, type AutopilotState } from './autopilot';
@@ -26,7 +26,7 @@ function Peers() {
           rowKey={(peer) => peer.ID}
           empty={<Empty title="The cluster has not bootstrapped yet" />}
           columns={[
-            { title: 'Server', cell: (peer) => peer.Node },
+            { title: 'Server', cell: (peer) => <NodeLink node={peer.Node} /> },
             { title: 'Role', cell: (peer) => <Badge>{peer.Voter ? 'voter' : 'non-voter'}</Badge> },
             { title: 'Address', cell: (peer) => <code>{peer.Address}</code> },
           ]}
@@ -57,7 +57,7 @@ export function Servers({ autopilot }: { autopilot: Query<AutopilotState> }) {
               title: 'Server',
               cell: (s) => (
                 <>
-                  <a href={href('nodes', s.Name)}>{s.Name}</a> <small>{s.RedundancyZone}</small>
+                  <NodeLink node={s.Name} /> <small>{s.RedundancyZone}</small>
                 </>
               ),
             },

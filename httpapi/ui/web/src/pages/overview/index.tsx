@@ -1,8 +1,10 @@
 import { useQuery } from '../../api/useQuery';
+import { useWatch } from '../../api/useWatch';
 import { Page } from '../../components/Page';
 import type { AutopilotState } from './autopilot';
-import { Backup } from './Backup';
+import { Backup, backupService } from './Backup';
 import { Charts } from './Charts';
+import type { Check } from './check';
 import { FailingChecks } from './FailingChecks';
 import './overview.css';
 import { Security } from './Security';
@@ -11,15 +13,19 @@ import { Summary } from './Summary';
 
 export default function Overview() {
   const autopilot = useQuery<AutopilotState>('/v1/operator/autopilot/state', { poll: 4000 });
+  const checks = useWatch<{ checks: Check; 'service-checks': Check }>({
+    checks: ['critical', 'warning'],
+    'service-checks': backupService,
+  });
   return (
     <Page title="Overview">
       <div class="stack overview">
+        <FailingChecks query={checks} />
         <Summary autopilot={autopilot} />
         <Charts autopilot={autopilot} />
         <Servers autopilot={autopilot} />
-        <FailingChecks />
         <div class="grid">
-          <Backup />
+          <Backup query={checks} />
           <Security />
         </div>
       </div>

@@ -36,7 +36,14 @@ export function ImportedServicePage({ peer, name }: { peer: string; name: string
             columns={[
               { title: 'Instance', cell: (e) => <strong>{e.Service.ID}</strong> },
               { title: 'Health', cell: (e) => <StatusBadge status={e.status} /> },
-              { title: 'Node', cell: (e) => e.Node.Node },
+              {
+                title: 'Node',
+                cell: (e) => (
+                  <span class="node-name" title={e.Node.Node}>
+                    {e.Node.Node}
+                  </span>
+                ),
+              },
               { title: 'Address', cell: (e) => <code>{instanceAddress(e)}</code> },
               {
                 title: 'Tags and metadata',

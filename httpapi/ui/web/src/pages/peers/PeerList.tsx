@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import { useQuery } from '../../api/useQuery';
 import { href } from '../../app/router';
+import { IfAllowed } from '../../auth/IfAllowed';
 import { metaTerms } from '../../catalog/names';
 import { SearchTable } from '../../catalog/SearchTable';
 import { Page } from '../../components/Page';
@@ -18,12 +19,12 @@ export function PeerList() {
       title="Peers"
       actions={
         query.data && (
-          <>
+          <IfAllowed to={[['peering', 'write']]}>
             <button onClick={() => setDialog('establish')}>Establish peering</button>
             <button class="primary" onClick={() => setDialog('token')}>
               Generate token
             </button>
-          </>
+          </IfAllowed>
         )
       }
     >

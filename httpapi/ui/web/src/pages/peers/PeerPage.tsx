@@ -3,6 +3,7 @@ import { apiPath, send } from '../../api/client';
 import { useAction } from '../../api/useAction';
 import { useQuery } from '../../api/useQuery';
 import { href, navigate } from '../../app/router';
+import { IfAllowed } from '../../auth/IfAllowed';
 import { Pairs } from '../../catalog/Details';
 import { TabPanels } from '../../catalog/TabPanels';
 import { Tags } from '../../components/Badge';
@@ -69,12 +70,12 @@ export function PeerPage({ name, tab }: { name: string; tab?: string }) {
       breadcrumbs={breadcrumbs()}
       actions={
         peering && (
-          <>
+          <IfAllowed to={[['peering', 'write']]}>
             <button onClick={() => setRenewing(true)}>{isDialer(peering) ? 'Establish again' : 'Generate new token'}</button>
             <button class="danger" onClick={() => run(() => remove(name))}>
               Delete
             </button>
-          </>
+          </IfAllowed>
         )
       }
     >

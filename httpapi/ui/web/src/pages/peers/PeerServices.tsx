@@ -1,34 +1,34 @@
 import { useQuery } from '../../api/useQuery';
 import { href } from '../../app/router';
-import { summaryCounts, unhealthyFirst, worst } from '../../catalog/health';
+import { IfAllowed } from '../../auth/IfAllowed';
 import { serviceHref } from '../../catalog/names';
 import { SearchTable } from '../../catalog/SearchTable';
-import { StatusCounts } from '../../catalog/Status';
 import type { ServiceSummary } from '../../catalog/types';
 import { Tags } from '../../components/Badge';
 import { Empty, QueryState } from '../../components/States';
 import { entryPath, type Entry } from '../config/entries';
+import { healthColumn, healthRows, serviceStatuses, withInstanceHealth } from '../services/serviceHealth';
 import type { Peering } from './peerings';
 
 export function ImportedServices({ peer }: { peer: string }) {
   const query = useQuery<ServiceSummary[] | null>('/v1/internal/ui/services', {
-    params: { peer },
+    params: { peer, ...withInstanceHealth },
     blocking: true,
     poll: 2000,
   });
-  const rows = (query.data ?? []).map((service) => ({ ...service, status: worst(summaryCounts(service)) }));
+  const rows = healthRows(query.data);
   return (
     <QueryState query={query}>
       {() => (
         <SearchTable
           label="Imported services"
-          rows={unhealthyFirst(rows, (s) => s.Name)}
+          rows={rows}
           rowKey={(s) => s.Name}
           terms={(s) => [s.Name, s.Tags]}
-          health={(s) => [s.status]}
+          health={serviceStatuses}
           columns={[
             { title: 'Service', cell: (s) => <a href={serviceHref(s.Name, peer)}>{s.Name}</a> },
-            { title: 'Checks', cell: (s) => <StatusCounts counts={summaryCounts(s)} /> },
+            healthColumn(rows),
             { title: 'Tags', class: 'wide-only', cell: (s) => <Tags tags={s.Tags} /> },
             { title: 'Instances', class: 'end', cell: (s) => s.InstanceCount.toLocaleString() },
           ]}
@@ -60,12 +60,14 @@ export function ExportedServices({ peering }: { peering: Peering }) {
       }
     >
       {entry !== undefined && (
-        <a
-          class="button"
-          href={entry ? href('config', 'exported-services', 'default') : href('config', 'create', 'exported-services')}
-        >
-          Edit exports
-        </a>
+        <IfAllowed to={[['mesh', 'write']]}>
+          <a
+            class="button"
+            href={entry ? href('config', 'exported-services', 'default') : href('config', 'create', 'exported-services')}
+          >
+            Edit exports
+          </a>
+        </IfAllowed>
       )}
     </SearchTable>
   );

@@ -65,7 +65,7 @@ export function TokenDialog(props: Props) {
   }
   if (token)
     return (
-      <Dialog key="result" title="Token generated" onClose={props.onClose}>
+      <Dialog scope="datacenter" key="result" title="Token generated" onClose={props.onClose}>
         <p>
           In the other cluster, choose Establish peering and paste this token. It is a secret, works once and is not shown again.
         </p>
@@ -86,7 +86,7 @@ export function TokenDialog(props: Props) {
       </Dialog>
     );
   return (
-    <Dialog title="Generate token" onClose={props.onClose}>
+    <Dialog scope="datacenter" title="Generate token" onClose={props.onClose}>
       <PeerForm {...props} action="Generate" onSubmit={generate}>
         <TextField
           label="External server addresses"
@@ -107,7 +107,7 @@ export function EstablishDialog(props: Props) {
     props.onClose();
   }
   return (
-    <Dialog title="Establish peering" onClose={props.onClose}>
+    <Dialog scope="datacenter" title="Establish peering" onClose={props.onClose}>
       <PeerForm {...props} action="Establish" onSubmit={establish}>
         <TextField
           label="Peering token"

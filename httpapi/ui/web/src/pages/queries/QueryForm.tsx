@@ -8,6 +8,7 @@ import { Checkbox, Form, TextField } from '../../components/Form';
 import { Card } from '../../components/Page';
 import { ErrorNotice } from '../../components/States';
 import { toast } from '../../components/Toast';
+import { WriteScope } from '../../components/WriteScope';
 import { hiddenToken, queryPath, type PreparedQuery } from './queries';
 import { ServiceFields } from './ServiceFields';
 import { TokenFields } from './TokenFields';
@@ -110,6 +111,7 @@ export function QueryForm({ initial }: { initial: PreparedQuery }) {
         <a class="button" href={href('queries', initial.ID)}>
           Cancel
         </a>
+        <WriteScope scope="datacenter" />
       </div>
     </Form>
   );

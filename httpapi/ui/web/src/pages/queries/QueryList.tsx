@@ -1,5 +1,6 @@
 import { useQuery } from '../../api/useQuery';
 import { href, useQueryParam } from '../../app/router';
+import { IfAllowed } from '../../auth/IfAllowed';
 import { Badge, Tags } from '../../components/Badge';
 import { matches, Search } from '../../components/Form';
 import { Page } from '../../components/Page';
@@ -32,9 +33,11 @@ export function QueryList() {
       title="Prepared queries"
       subtitle="Stored service lookups with filters and datacenter failover"
       actions={
-        <a class="button primary" href={href('queries', 'create')}>
-          Create query
-        </a>
+        <IfAllowed to={[['query', 'write-any']]}>
+          <a class="button primary" href={href('queries', 'create')}>
+            Create query
+          </a>
+        </IfAllowed>
       }
     >
       <Search label="Search prepared queries" value={search} onChange={setSearch} />

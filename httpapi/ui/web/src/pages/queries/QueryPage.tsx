@@ -3,6 +3,7 @@ import { useAction } from '../../api/useAction';
 import { useQuery } from '../../api/useQuery';
 import { href, navigate, route } from '../../app/router';
 import { settings } from '../../app/settings';
+import { IfAllowed } from '../../auth/IfAllowed';
 import { Tags } from '../../components/Badge';
 import { CopyButton } from '../../components/CopyButton';
 import { confirmAction } from '../../components/Dialog';
@@ -10,7 +11,7 @@ import { Card, Facts, Page } from '../../components/Page';
 import { Empty, ErrorNotice, QueryState } from '../../components/States';
 import { toast } from '../../components/Toast';
 import { Execute } from './Execute';
-import { breadcrumbs, describeFailover, queryPath, queryTitle, type PreparedQuery } from './queries';
+import { breadcrumbs, describeFailover, queryPath, queryTitle, writePermissions, type PreparedQuery } from './queries';
 import { QueryForm } from './QueryForm';
 
 async function remove(query: PreparedQuery) {
@@ -61,14 +62,14 @@ export function QueryPage({ id, editing }: { id: string; editing: boolean }) {
       actions={
         query &&
         !editing && (
-          <>
+          <IfAllowed to={writePermissions(query)}>
             <a class="button" href={href('queries', id, 'edit')}>
               Edit
             </a>
             <button class="danger" onClick={() => run(() => remove(query))}>
               Delete
             </button>
-          </>
+          </IfAllowed>
         )
       }
     >

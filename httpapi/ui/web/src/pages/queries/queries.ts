@@ -1,5 +1,6 @@
 import { apiPath } from '../../api/client';
 import { href } from '../../app/router';
+import type { Permission } from '../../auth/permissions';
 import { count } from '../../components/format';
 
 export interface Failover {
@@ -59,3 +60,7 @@ export const describeFailover = ({ NearestN, Datacenters, Targets }: Failover) =
     .flat()
     .filter(Boolean)
     .join(', ') || 'None';
+
+/** A query with only a session is protected by its ID alone. */
+export const writePermissions = (query: PreparedQuery): Permission[] =>
+  query.Name || query.Template.Type ? [['query', 'write', query.Name]] : [];

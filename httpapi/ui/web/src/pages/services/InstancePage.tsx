@@ -90,7 +90,12 @@ export function InstancePage({ name, node, id, tab }: { name: string; node: stri
         entry && (
           <>
             <DashboardLink service={name} />
-            <MaintenanceButton node={node} serviceID={entry.Service.ID} checks={entry.Checks} />
+            <MaintenanceButton
+              node={node}
+              serviceID={entry.Service.ID}
+              checks={entry.Checks}
+              needs={['service', 'write', entry.Service.Service]}
+            />
           </>
         )
       }

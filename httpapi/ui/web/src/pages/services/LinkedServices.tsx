@@ -5,13 +5,15 @@ import { SearchTable } from '../../catalog/SearchTable';
 import type { ServiceSummary } from '../../catalog/types';
 import { Empty, QueryState } from '../../components/States';
 import { lacksSummaries, UpgradeNotice } from './OldServers';
-import { checksColumn, serviceStatuses, useServiceHealth } from './serviceHealth';
+import { healthColumn, healthRows, serviceStatuses, withInstanceHealth } from './serviceHealth';
 
 /** The services behind an ingress or terminating gateway. */
 export function LinkedServices({ gateway }: { gateway: string }) {
-  // Polls, because the page already holds three connections.
-  const query = useQuery<ServiceSummary[] | null>(apiPath`/v1/internal/ui/gateway-services-nodes/${gateway}`, { poll: 3000 });
-  const rows = useServiceHealth(query.data);
+  const query = useQuery<ServiceSummary[] | null>(apiPath`/v1/internal/ui/gateway-services-nodes/${gateway}`, {
+    params: withInstanceHealth,
+    blocking: true,
+  });
+  const rows = healthRows(query.data);
   if (lacksSummaries(query)) return <UpgradeNotice missing="this gateway’s services" />;
   return (
     <QueryState query={query}>
@@ -32,7 +34,7 @@ export function LinkedServices({ gateway }: { gateway: string }) {
                 </>
               ),
             },
-            checksColumn,
+            healthColumn(rows),
             { title: 'Instances', class: 'end', cell: (s) => s.InstanceCount.toLocaleString() },
           ]}
           empty={

@@ -1,3 +1,4 @@
+import { useMemo } from 'preact/hooks';
 import { useQuery } from '../../api/useQuery';
 import { useQueryParam } from '../../app/router';
 import { kindTitles, serviceHref } from '../../catalog/names';
@@ -9,7 +10,7 @@ import { count } from '../../components/format';
 import { Page } from '../../components/Page';
 import { Empty, QueryState } from '../../components/States';
 import { BasicServiceList, lacksSummaries } from './OldServers';
-import { checksColumn, serviceStatuses, useServiceHealth } from './serviceHealth';
+import { healthColumn, healthRows, serviceStatuses, withInstanceHealth } from './serviceHealth';
 
 // In a busy cluster every request makes a server scan the catalog.
 const minRefreshInterval = 2000;
@@ -34,9 +35,13 @@ const describe = (s: ServiceSummary) =>
   [kindTitles[s.Kind ?? ''], inMesh(s) && 'In the mesh', ...(s.ExternalSources ?? [])].filter(Boolean).join(' · ');
 
 export function ServiceList() {
-  const services = useQuery<ServiceSummary[]>('/v1/internal/ui/services', { blocking: true, poll: minRefreshInterval });
+  const services = useQuery<ServiceSummary[]>('/v1/internal/ui/services', {
+    params: withInstanceHealth,
+    blocking: true,
+    poll: minRefreshInterval,
+  });
   const [kind, setKind] = useQueryParam('kind');
-  const all = useServiceHealth(services.data);
+  const all = useMemo(() => healthRows(services.data), [services.data]);
   if (lacksSummaries(services)) return <BasicServiceList />;
   const rows = all.filter((row) => kind.split(',').some((k) => hasKind(row, k)));
   const instances = rows.reduce((sum, row) => sum + row.InstanceCount, 0);
@@ -66,7 +71,7 @@ export function ServiceList() {
                   </>
                 ),
               },
-              checksColumn,
+              healthColumn(rows),
               { title: 'Tags', class: 'wide-only', cell: (s) => <Tags tags={abbreviate(s.Tags ?? [])} /> },
               { title: 'Instances', class: 'end', cell: (s) => s.InstanceCount.toLocaleString() },
             ]}

@@ -8,6 +8,7 @@ import { kindTitles } from '../../catalog/names';
 import { StatusCounts } from '../../catalog/Status';
 import { TabPanels } from '../../catalog/TabPanels';
 import type { Entry } from '../../catalog/types';
+import { NodeLink } from '../../components/NodeLink';
 import { Card, Facts, Page } from '../../components/Page';
 import { QueryState } from '../../components/States';
 import { DashboardLink } from './DashboardLink';
@@ -18,7 +19,7 @@ import { Topology } from './topology/Topology';
 import { Upstreams } from './Upstreams';
 import { useService } from './useService';
 
-const nodeColumn = { title: 'Node', cell: ({ Node }: Entry) => <a href={href('nodes', Node.Node)}>{Node.Node}</a> };
+const nodeColumn = { title: 'Node', cell: ({ Node }: Entry) => <NodeLink node={Node.Node} /> };
 
 export function ServicePage({ name, tab }: { name: string; tab?: string }) {
   const { query, instances, proxies } = useService(name);

@@ -15,7 +15,9 @@ export function useService(name: string) {
   const proxies = mesh.data?.filter((entry) => entry.Service.Kind) ?? [];
   const byNode = Map.groupBy(proxies, (proxy) => proxy.Node.Node);
   const instances = query.data?.service.map((entry) => withSidecars(entry, byNode.get(entry.Node.Node) ?? [])) ?? [];
-  return { query, instances, proxies };
+  // The health of an instance includes that of its sidecars, so it is only as recent as both results.
+  const { error, updated } = query.error || mesh.error?.status === 403 ? query : mesh;
+  return { query: { ...query, error, updated }, instances, proxies };
 }
 
 /** Adds the checks of an instance's sidecars, as the service list does. */

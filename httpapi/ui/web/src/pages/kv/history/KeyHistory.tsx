@@ -1,5 +1,7 @@
 import { useRef, useState } from 'preact/hooks';
 import { useAction } from '../../../api/useAction';
+import { IfAllowed } from '../../../auth/IfAllowed';
+import { useAllowed } from '../../../auth/permissions';
 import { Badge } from '../../../components/Badge';
 import { Select } from '../../../components/Form';
 import { count } from '../../../components/format';
@@ -29,6 +31,7 @@ const contentAt = (revision?: Revision) =>
 function Revisions({ name, entry, refresh, revisions }: Props & { revisions: Revision[] }) {
   const [selection, setSelection] = useState<{ from?: number; to?: number }>({});
   const [rollback, setRollback] = useState<{ revision: Revision; before: Entry | null }>();
+  const writable = useAllowed([['key', 'write', name]]);
   const comparison = useRef<HTMLDivElement>(null);
   const to = revisions.find(({ Index }) => Index === selection.to) ?? revisions[0];
   if (!to) return <Empty title="No revisions yet">The next write to this key will appear here.</Empty>;
@@ -48,8 +51,8 @@ function Revisions({ name, entry, refresh, revisions }: Props & { revisions: Rev
     await refresh();
   }
   const buttons = (revision: Revision) => (
-    <div class="row end">
-      {!isDeletion(revision) && !isCurrent(revision) && (
+    <div class="row end kv-buttons">
+      {writable && !isDeletion(revision) && !isCurrent(revision) && (
         <button
           class="small"
           aria-label={`${action} to revision ${revision.Index}`}
@@ -144,9 +147,11 @@ export function KeyHistory(props: Props) {
                 Retains up to {count(setting.MaxRevisions, 'revision')} for {setting.MaxAge}.{' '}
                 <a href={settingsURL}>History settings</a>
               </p>
-              <button class="danger" disabled={!revisions.length} onClick={() => run(() => confirmPurge(props.name))}>
-                Purge history
-              </button>
+              <IfAllowed to={[['key', 'write', props.name]]}>
+                <button class="danger" disabled={!revisions.length} onClick={() => run(() => confirmPurge(props.name))}>
+                  Purge history
+                </button>
+              </IfAllowed>
             </div>
             <ErrorNotice error={error} />
             <Revisions {...props} revisions={revisions} />

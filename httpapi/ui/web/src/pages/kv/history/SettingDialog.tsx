@@ -9,7 +9,11 @@ import { historyPath, type Setting } from './api';
 
 const mebibyte = 1 << 20;
 
-/** An empty limit gives undefined, which selects the server's default. */
+/** Returns the setting that applies to a prefix now. */
+const settingOf = (prefix: string, settings: Setting[]) =>
+  settings.filter(({ Prefix }) => prefix.startsWith(Prefix)).sort((a, b) => b.Prefix.length - a.Prefix.length)[0];
+
+/** An empty limit gives undefined. */
 function parseLimit(label: string, input: string, unit = 1) {
   if (!input.trim()) return undefined;
   const limit = Math.ceil(Number(input) * unit);
@@ -21,40 +25,56 @@ interface Props {
   folder: string;
   /** The setting to edit. Without it, the dialog adds one. */
   setting?: Setting;
-  existing: Setting[];
+  settings: Setting[];
   onClose: () => void;
 }
 
-export function SettingDialog({ folder, setting, existing, onClose }: Props) {
+export function SettingDialog({ folder, setting, settings, onClose }: Props) {
   const [prefix, setPrefix] = useState(setting?.Prefix ?? folder);
   const [revisions, setRevisions] = useState(String(setting?.MaxRevisions ?? ''));
   const [age, setAge] = useState(setting?.MaxAge ?? '');
   const [size, setSize] = useState(setting ? String(setting.MaxBytes / mebibyte) : '');
   const { run, busy, error } = useAction();
+  const effective = settingOf(prefix, settings);
+  /** A limit that the user left alone or empty keeps the value that applies now, because a lower one deletes revisions. */
   async function save() {
-    if (!setting && existing.some(({ Prefix }) => Prefix === prefix))
-      throw new Error('This prefix already has a setting. Edit that one.');
+    const current = settingOf(prefix, await request<Setting[]>('/v1/kv-history/settings'));
+    if (!setting && current?.Prefix === prefix) throw new Error('This prefix already has a setting. Edit that one.');
+    const limit = <K extends keyof Setting>(name: K, input?: Setting[K]) =>
+      input === undefined || input === setting?.[name] ? (current?.[name] ?? input) : input;
     const json = {
-      MaxRevisions: parseLimit('Revisions per key', revisions),
-      MaxAge: age.trim() || undefined,
-      MaxBytes: parseLimit('Total size', size, mebibyte),
+      MaxRevisions: limit('MaxRevisions', parseLimit('Revisions per key', revisions)),
+      MaxAge: limit('MaxAge', age.trim() || undefined),
+      MaxBytes: limit('MaxBytes', parseLimit('Total size', size, mebibyte)),
     };
     await request(historyPath('settings', prefix), { method: 'PUT', json });
     toast(`History is on for ${prefix || 'all keys'}`);
     onClose();
   }
   return (
-    <Dialog title={setting ? 'Edit history limits' : 'Enable history'} onClose={onClose}>
+    <Dialog scope="datacenter" title={setting ? 'Edit history limits' : 'Enable history'} onClose={onClose}>
       <Form onSubmit={() => run(save)}>
         <div class="notice warning">
           Anyone who can read a key can read its old values, including secrets. Revisions beyond these limits are deleted.
         </div>
         <TextField label="Prefix" placeholder="All keys" disabled={Boolean(setting)} value={prefix} onChange={setPrefix} />
-        <TextField label="Revisions per key" placeholder="20" pattern="\s*\d*\s*" value={revisions} onChange={setRevisions} />
-        <TextField label="Maximum age" placeholder="720h" hint="A duration such as 90m or 168h." value={age} onChange={setAge} />
+        <TextField
+          label="Revisions per key"
+          placeholder={String(effective?.MaxRevisions ?? 20)}
+          pattern="\s*\d*\s*"
+          value={revisions}
+          onChange={setRevisions}
+        />
+        <TextField
+          label="Maximum age"
+          placeholder={effective?.MaxAge ?? '720h'}
+          hint="A duration such as 90m or 168h."
+          value={age}
+          onChange={setAge}
+        />
         <TextField
           label="Total size in MiB"
-          placeholder="16"
+          placeholder={String(effective ? effective.MaxBytes / mebibyte : 16)}
           hint="For all revisions under the prefix."
           value={size}
           onChange={setSize}

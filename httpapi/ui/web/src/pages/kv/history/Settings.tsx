@@ -2,6 +2,7 @@ import { useState } from 'preact/hooks';
 import { request } from '../../../api/client';
 import { useAction } from '../../../api/useAction';
 import { useQuery } from '../../../api/useQuery';
+import { IfAllowed } from '../../../auth/IfAllowed';
 import { confirmAction } from '../../../components/Dialog';
 import { formatBytes } from '../../../components/format';
 import { Card } from '../../../components/Page';
@@ -27,24 +28,40 @@ export function Settings({ folder }: { folder: string }) {
   const { run, error } = useAction();
   const rows = query.data?.filter(({ Prefix }) => folder.startsWith(Prefix) || Prefix.startsWith(folder)) ?? [];
   const buttons = (setting: Setting) => (
-    <div class="row end">
-      <button class="small" aria-label={`Edit ${nameOf(setting)}`} onClick={() => setDialog({ setting })}>
-        Edit
-      </button>
-      <button class="small danger" aria-label={`Disable ${nameOf(setting)}`} onClick={() => run(() => disable(setting))}>
-        Disable
-      </button>
-    </div>
+    <IfAllowed
+      to={[
+        ['operator', 'write'],
+        ['key', 'write-prefix', setting.Prefix],
+      ]}
+    >
+      <div class="row end kv-buttons">
+        <button class="small" aria-label={`Edit ${nameOf(setting)}`} onClick={() => setDialog({ setting })}>
+          Edit
+        </button>
+        <button class="small danger" aria-label={`Disable ${nameOf(setting)}`} onClick={() => run(() => disable(setting))}>
+          Disable
+        </button>
+      </div>
+    </IfAllowed>
   );
   return (
     <Card
       title="History settings"
       actions={
         <div class="row">
-          <button onClick={() => setDialog({})}>{rows.length ? 'Add prefix' : 'Enable history'}</button>
-          <button class="danger" onClick={() => run(() => confirmPurge(folder, { recurse: true }))}>
-            Purge history
-          </button>
+          <IfAllowed
+            to={[
+              ['operator', 'write'],
+              ['key', 'write-any', folder],
+            ]}
+          >
+            <button onClick={() => setDialog({})}>{rows.length ? 'Add prefix' : 'Enable history'}</button>
+          </IfAllowed>
+          <IfAllowed to={[['key', 'write-prefix', folder]]}>
+            <button class="danger" onClick={() => run(() => confirmPurge(folder, { recurse: true }))}>
+              Purge history
+            </button>
+          </IfAllowed>
         </div>
       }
     >
@@ -61,7 +78,7 @@ export function Settings({ folder }: { folder: string }) {
               </Empty>
             }
             columns={[
-              { title: 'Prefix', cell: ({ Prefix }) => (Prefix ? <code>{Prefix}</code> : 'All keys') },
+              { title: 'Prefix', cell: ({ Prefix }) => (Prefix ? <code class="kv-name">{Prefix}</code> : 'All keys') },
               { title: 'Revisions per key', cell: ({ MaxRevisions }) => MaxRevisions },
               { title: 'Maximum age', class: 'wide-only', cell: ({ MaxAge }) => MaxAge },
               { title: 'Total size', class: 'wide-only', cell: ({ MaxBytes }) => formatBytes(MaxBytes) },
@@ -71,7 +88,7 @@ export function Settings({ folder }: { folder: string }) {
         )}
       </QueryState>
       {rows.length > 1 && <p class="muted">The longest matching prefix applies to a key.</p>}
-      {dialog && <SettingDialog {...dialog} folder={folder} existing={query.data ?? []} onClose={() => setDialog(undefined)} />}
+      {dialog && <SettingDialog {...dialog} folder={folder} settings={query.data ?? []} onClose={() => setDialog(undefined)} />}
     </Card>
   );
 }

@@ -1,7 +1,6 @@
-import { APIError, request, send } from '../../../api/client';
+import { APIError, request } from '../../../api/client';
 import { confirmAction } from '../../../components/Dialog';
 import { toast } from '../../../components/Toast';
-import { parseWithFlags } from '../flags';
 import { kvPath, writeEntry, type Entry } from '../store';
 
 export interface Setting {
@@ -31,14 +30,6 @@ export const historyPath = (endpoint: 'deleted' | 'rollback' | 'revisions' | 'se
   kvPath(key, `/v1/kv-history/${endpoint}/`);
 
 export const isDeletion = ({ Op }: Revision) => Op === 'delete' || Op === 'expire';
-
-/** With the index of an earlier result, this is a blocking query. */
-export async function readHistory(key: string, index: number, signal: AbortSignal) {
-  const response = await send(kvPath(key), { signal, params: { history: true, ...(index ? { index, wait: '50s' } : {}) } });
-  const history = parseWithFlags<History | Entry[]>(await response.text());
-  if (Array.isArray(history)) throw new Error('This agent does not support KV history. Upgrade it.');
-  return { history, index: Number(response.headers.get('X-Consul-Index')) };
-}
 
 export async function rollBack({ Key, Index, Value, Flags }: Revision, current: Entry | null) {
   // The rollback endpoint is a plain write, which would remove the TTL and reset LockIndex.

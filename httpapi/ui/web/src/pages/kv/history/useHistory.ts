@@ -1,20 +1,18 @@
-import { useEffect, useState } from 'preact/hooks';
-import { runWhileVisible, sleep } from '../../../api/live';
-import type { Query } from '../../../api/useQuery';
-import { readHistory, type History } from './api';
+import { APIError } from '../../../api/client';
+import { useQuery, type Query } from '../../../api/useQuery';
+import { parseWithFlags } from '../flags';
+import { isDotKey, kvPath, type Entry } from '../store';
+import type { History } from './api';
 
-/** Follows a key's history. Unlike useQuery, it does not round flags. */
-export function useHistory(key: string) {
-  const [state, setState] = useState<Query<History>>({});
-  useEffect(() => {
-    async function follow(signal: AbortSignal) {
-      for (let index = 0; !signal.aborted; await sleep(500, signal)) {
-        const result = await readHistory(key, index, signal);
-        setState({ data: result.history });
-        index = result.index;
-      }
-    }
-    return runWhileVisible(follow, (error) => setState((last) => (error.status === 403 ? { error } : { ...last, error })));
-  }, [key]);
-  return state;
+function parse(text: string) {
+  const history = parseWithFlags<History | Entry[]>(text);
+  if (Array.isArray(history)) throw new Error('This agent does not support KV history. Upgrade it.');
+  return history;
+}
+
+/** Follows a key's history without rounding its flags. */
+export function useHistory(key: string): Query<History> {
+  const query = useQuery(isDotKey(key) ? null : kvPath(key), { params: { history: true }, blocking: true, parse });
+  if (!isDotKey(key)) return query;
+  return { error: new APIError(400, `A browser cannot request the history of the key "${key}". Use the lictor kv command.`) };
 }

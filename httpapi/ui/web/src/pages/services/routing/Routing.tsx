@@ -1,6 +1,7 @@
 import { apiPath } from '../../../api/client';
 import { useQuery } from '../../../api/useQuery';
 import { href } from '../../../app/router';
+import { IfAllowed } from '../../../auth/IfAllowed';
 import { QueryState } from '../../../components/States';
 import type { Chain } from './chain';
 import { Steps } from './Steps';
@@ -19,9 +20,11 @@ export function Routing({ service }: { service: string }) {
               {chain.Default && ' No router, splitter or resolver is configured.'}
               {chain.Nodes[chain.StartNode]?.Routes && ' The first matching route applies.'}
             </p>
-            <a class="button" href={href('config', 'create')}>
-              New config entry
-            </a>
+            <IfAllowed to={[['service', 'write', service]]}>
+              <a class="button" href={href('config', 'create')}>
+                New config entry
+              </a>
+            </IfAllowed>
           </div>
           <ul class="routing" aria-label="Discovery chain">
             <Steps chain={chain} node={chain.StartNode} requested={{ Service: service }} />

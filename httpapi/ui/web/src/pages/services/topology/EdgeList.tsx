@@ -1,4 +1,5 @@
 import { href } from '../../../app/router';
+import { IfAllowed } from '../../../auth/IfAllowed';
 import { summaryCounts } from '../../../catalog/health';
 import { kindTitles } from '../../../catalog/names';
 import { StatusCounts } from '../../../catalog/Status';
@@ -40,15 +41,17 @@ function EdgeCard({ service, direction, edge }: Side & { edge: Edge }) {
         <a href={href('services', edge.Name, isVirtual(edge) ? 'routing' : 'topology')}>
           <strong>{edge.Name}</strong>
         </a>
-        {!isVirtual(edge) && <StatusCounts counts={summaryCounts(edge)} />}
+        {!isVirtual(edge) && <StatusCounts counts={summaryCounts(edge)} unit="check" />}
       </div>
       <small>{describe(edge)}</small>
       <div class="row spread">
         <Badge tone={tone}>{title}</Badge>
         {!isVirtual(edge) && (
-          <a class="button small" href={link.href} aria-label={`${link.title} from ${source} to ${destination}`}>
-            {link.title}
-          </a>
+          <IfAllowed to={[['intention', 'write', destination]]}>
+            <a class="button small" href={link.href} aria-label={`${link.title} from ${source} to ${destination}`}>
+              {link.title}
+            </a>
+          </IfAllowed>
         )}
       </div>
     </li>

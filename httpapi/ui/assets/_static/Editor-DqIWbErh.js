@@ -1,2 +1,0 @@
-const __vite__mapDeps=(i,m=__vite__mapDeps,d=(m.f||(m.f=["./CodeMirror-AZ5WxRX9.js","./index-DXupIRK6.js","./index-DmRaF_4n.css"])))=>i.map(i=>d[i]);
-import{D as e,K as t,f as n,g as r}from"./index-DXupIRK6.js";var i=()=>t(()=>import(`./CodeMirror-AZ5WxRX9.js`),__vite__mapDeps([0,1,2]),import.meta.url);function a(t){return e(r,{query:n(i),children:({CodeMirror:n})=>e(n,{...t})})}export{a as t};

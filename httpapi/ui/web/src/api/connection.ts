@@ -1,0 +1,41 @@
+// On HTTP/1.1 a browser opens six connections to a host for all of its windows, so a page holds at most one. Its stream has
+// it if there is one, or else one blocking query at a time. The other queries poll.
+
+let streams = 0;
+let blockingQuery: AbortController | undefined;
+
+/** Runs a stream, and interrupts the blocking query that holds the connection. */
+export async function holdForStream(run: () => Promise<void>) {
+  streams++;
+  blockingQuery?.abort();
+  try {
+    await run();
+  } finally {
+    streams--;
+  }
+}
+
+export const connectionHeld = () => streams > 0 || blockingQuery !== undefined;
+
+/** Runs a blocking query while the connection is not held. It returns undefined if a stream interrupts the query. */
+export async function holdForQuery<T>(signal: AbortSignal, run: (signal: AbortSignal) => Promise<T>) {
+  const own = (blockingQuery = new AbortController());
+  try {
+    return await run(AbortSignal.any([signal, own.signal]));
+  } catch (error) {
+    if (!own.signal.aborted) throw error;
+  } finally {
+    blockingQuery = undefined;
+  }
+}
+
+let pollers = new AbortController();
+
+/** Aborts at the next refreshPolls. */
+export const nextRefresh = () => pollers.signal;
+
+/** Makes the queries that poll instead of blocking read again at once. */
+export function refreshPolls() {
+  pollers.abort();
+  pollers = new AbortController();
+}

@@ -1,0 +1,127 @@
+import type { Page } from '@playwright/test';
+import { rootToken } from './support/agent';
+import { expect, test } from './support/fixtures';
+import { button, editor, putKeys, save, stored } from './support/kv';
+import { startProvider } from './support/oidc';
+import { startProxy } from './support/proxy';
+
+const account = (page: Page) => page.getByRole('region', { name: 'Account' });
+
+async function logIn(page: Page, secret: string) {
+  await account(page)
+    .getByRole('button', { name: /Log in|Switch token/ })
+    .click();
+  await page.getByLabel('ACL token').fill(secret);
+  await page.keyboard.press('Enter');
+  await expect(page.getByRole('dialog')).toHaveCount(0);
+}
+
+test('tabs share logins and logouts, and the token ends with the last tab', async ({ context, page, agent }) => {
+  async function newTab() {
+    const tab = await context.newPage();
+    await tab.goto(`${agent.url}/ui/dc1/acls/policies`);
+    return tab;
+  }
+  const loggedIn = (tab: Page) => expect(tab.getByRole('main')).toContainText('global-management');
+  const loggedOut = (tab: Page) => expect(tab.getByRole('main')).toContainText('anonymous token lacks');
+  await page.close();
+  const [first, earlier] = [await newTab(), await newTab()];
+  await logIn(first, rootToken);
+  const [later, away] = [await newTab(), await newTab()];
+  for (const tab of [first, earlier, later, away]) await loggedIn(tab);
+  expect(JSON.stringify(await context.storageState())).not.toContain(rootToken);
+
+  await away.goto(`${agent.url}/v1/status/leader`); // keeps its sessionStorage, but gets no messages
+  await button(later, 'Log out').click();
+  for (const tab of [first, earlier, later]) await loggedOut(tab);
+  await away.goBack();
+  await loggedOut(away);
+
+  await logIn(first, rootToken);
+  for (const tab of context.pages()) await tab.close();
+  await loggedOut(await newTab());
+});
+
+test('clusters under different prefixes of one proxy do not share a login', async ({ context, page, agent }) => {
+  const proxy = await startProxy(agent.url, { '/a/': '/', '/b/': '/' });
+  try {
+    await page.goto(`${proxy.url}/a/ui/`);
+    await logIn(page, rootToken);
+    for (const tab of [await context.newPage(), page]) {
+      await tab.goto(`${proxy.url}/b/ui/`);
+      await expect(account(tab)).toContainText('Not logged in');
+    }
+  } finally {
+    proxy.stop();
+  }
+});
+
+test('logging in again after the token is deleted keeps an edit', async ({ page, open, agent }) => {
+  async function expiring(path: string, edit: () => Promise<void>) {
+    const json = { Policies: [{ Name: 'global-management' }] };
+    const user = await agent.api<{ AccessorID: string; SecretID: string }>('PUT', '/v1/acl/token', json);
+    await open(`/ui/dc1/${path}`, user.SecretID);
+    await edit();
+    await agent.api('DELETE', `/v1/acl/token/${user.AccessorID}`);
+    await expect(page.getByRole('main')).toContainText('Your token has expired');
+    await logIn(page, rootToken);
+    await expect(page.getByRole('alert')).toHaveCount(0);
+  }
+  await putKeys(agent, { relogin: 'old' });
+  await expiring('kv/relogin/edit', () => editor(page).fill('new'));
+  await save(page);
+  expect(await stored(agent, 'relogin')).toMatchObject({ text: 'new' });
+
+  const entry = { Kind: 'service-defaults', Name: 'relogin', Protocol: 'tcp' };
+  const text = page.getByRole('textbox', { name: 'Config entry' });
+  await agent.api('PUT', '/v1/config', entry);
+  await expiring('config/service-defaults/relogin', () => text.fill(JSON.stringify({ ...entry, Protocol: 'grpc' })));
+  await expect(text).toContainText('grpc');
+});
+
+test('an edit survives a logout in another tab, but not one in its own', async ({ context, page, open, agent }) => {
+  await open('/ui/dc1/intentions/create');
+  await page.getByLabel('Description').fill('unsaved');
+  await logIn(page, await agent.tokenWith('service_prefix "" { policy = "read", intentions = "write" }'));
+  const other = await context.newPage();
+  await other.goto(`${agent.url}/ui/`);
+  await button(other, 'Log out').click();
+  await expect(account(page)).toContainText('Not logged in');
+  await logIn(other, rootToken);
+  await expect(account(page)).toContainText('Initial Management Token');
+  await expect(page.getByLabel('Description')).toHaveValue('unsaved');
+  await Promise.all([page.waitForEvent('dialog').then((dialog) => dialog.accept()), button(page, 'Log out').click()]);
+  await expect(page.getByLabel('Description')).toHaveValue('');
+});
+
+test('an OIDC login uses a temporary tab to keep an edit', async ({ context, page, open, agent }) => {
+  const provider = await startProvider();
+  try {
+    await agent.api('PUT', '/v1/acl/auth-method', {
+      Name: 'login-sso',
+      Type: 'oidc',
+      Config: {
+        OIDCDiscoveryURL: provider.issuer,
+        OIDCClientID: 'ui',
+        OIDCClientSecret: 'client-secret',
+        AllowedRedirectURIs: [`${agent.url}/ui/oidc/callback`],
+      },
+    });
+    await agent.api('PUT', '/v1/acl/binding-rule', {
+      AuthMethod: 'login-sso',
+      BindType: 'policy',
+      BindName: 'global-management',
+    });
+    await open('/ui/dc1/intentions/create');
+    await page.getByLabel('Description').fill('unsaved');
+    await button(page, 'Switch token').click();
+    await button(page, 'Continue with login-sso').click();
+    await expect(account(page)).toContainText('Logged in with login-sso');
+    await expect(page.getByRole('dialog')).toHaveCount(0);
+    await expect(page.getByLabel('Description')).toHaveValue('unsaved');
+    await expect.poll(() => context.pages().length).toBe(1);
+  } finally {
+    await agent.api('DELETE', '/v1/acl/auth-method/login-sso');
+    provider.stop();
+  }
+});

@@ -1,0 +1,160 @@
+import type { Page, Request } from '@playwright/test';
+import { Agent } from './support/agent';
+import { audit, expect, test } from './support/fixtures';
+import { button, editor, link, putKeys } from './support/kv';
+import { startProxy } from './support/proxy';
+
+const cleanups: (() => unknown)[] = [];
+test.afterEach(() => Promise.all(cleanups.splice(0).map((cleanup) => cleanup())));
+
+/** Starts an agent outside the shared cluster. */
+async function start(name: string, config: object) {
+  const agent = await Agent.start(name, config);
+  cleanups.push(() => agent.stop());
+  return agent;
+}
+
+const register = (agent: Agent, name: string, Status = 'passing') =>
+  agent.api('PUT', '/v1/catalog/register', {
+    Node: `${name}-host`,
+    Address: '192.0.2.1',
+    Service: { Service: name },
+    Check: { Name: 'ready', ServiceID: name, Status },
+  });
+
+/** Tracks the streams and blocking queries that a page has open. */
+function heldRequests(page: Page) {
+  const held = new Set<Request>();
+  page.on('request', (request) => /\/v1\/watch|[?&]index=/.test(request.url()) && held.add(request));
+  page.on('requestfinished', (request) => held.delete(request));
+  page.on('requestfailed', (request) => held.delete(request));
+  return held;
+}
+
+test('each page holds one connection, for less than 30 seconds of silence', async ({ context, open, agent }) => {
+  test.slow();
+  await register(agent, 'held');
+  await putKeys(agent, { 'held/a/key': 'value' });
+  await open('/ui/dc1/nothing');
+  for (const path of [
+    'overview',
+    'services',
+    'services/held/topology',
+    'nodes/held-host/lock-sessions',
+    'kv/held/?filter=key',
+    'kv/held/?history',
+    'kv/held/a/key/edit?history',
+    'acls/policies/00000000-0000-0000-0000-000000000001',
+  ]) {
+    const tab = await context.newPage();
+    const held = heldRequests(tab);
+    await tab.goto(`${agent.url}/ui/dc1/${path}`);
+    await expect.poll(() => held.size).toBeGreaterThan(0);
+    await expect(tab.locator('[aria-busy=true]')).toHaveCount(0);
+    // By the second poll of the leader from now, every query has had its turn to block.
+    for (let polls = 0; polls < 2; polls++) await tab.waitForResponse('**/v1/status/leader');
+    await expect.poll(() => [...held].map((request) => request.url()), { message: path }).toHaveLength(1);
+    for (const request of held) expect(request.url()).toMatch(/\/v1\/watch|wait=20s/);
+    await tab.close();
+  }
+});
+
+test('four visible windows stay live', async ({ context, open, agent }) => {
+  await register(agent, 'windows');
+  await open('/ui/dc1/services/windows/routing');
+  while (context.pages().length < 4) await (await context.newPage()).goto(`${agent.url}/ui/dc1/services/windows/routing`);
+  for (const tab of context.pages()) await expect(tab.getByRole('list', { name: 'Discovery chain' })).toBeVisible();
+  await register(agent, 'windows', 'critical');
+  await agent.api('PUT', '/v1/config', { Kind: 'service-defaults', Name: 'windows', Protocol: 'grpc' });
+  for (const tab of context.pages()) await expect(tab.getByRole('main')).toContainText(/1\scritical.*protocol grpc/);
+});
+
+const suffix = (page: Page) => page.getByText('Passing', { exact: true }).evaluate((e) => getComputedStyle(e, '::after').content);
+
+test('a hung agent marks the data as old until it responds', async ({ page, open }) => {
+  const server = await start('hung-1', { server: true, bootstrap_expect: 1 });
+  await server.waitForNodes(1);
+  await open(`${server.url}/ui/dc1/nodes`);
+  expect(await suffix(page)).toBe('none');
+  process.kill(server.pid!, 'SIGSTOP');
+  await expect(page.getByRole('alert')).toContainText(/Agent hung-1 is unreachable.*last updated/, { timeout: 30_000 });
+  expect(await suffix(page)).toContain('last known');
+  await audit(page, 'hung-agent');
+  process.kill(server.pid!, 'SIGCONT');
+  await expect.poll(() => suffix(page), { timeout: 30_000 }).toBe('none');
+});
+
+test('a stream without heartbeats marks the data as old', async ({ page, open, agent }) => {
+  await register(agent, 'silent');
+  const proxy = await startProxy(agent.url, { '/': '/' });
+  cleanups.push(proxy.stop);
+  await open(`${proxy.url}/ui/dc1/services/silent`);
+  expect(await suffix(page)).toBe('none');
+  proxy.stallStreams();
+  await expect(page.getByRole('alert')).toContainText(/Not updated since.*sent nothing/, { timeout: 40_000 });
+  expect(await suffix(page)).toContain('last known');
+});
+
+test('a stream recovers from an error status and from an error event', async ({ page, open }) => {
+  const event = 'retry: 1000\n\nevent: error\ndata: {"Status":500,"Error":"as an event"}\n\n';
+  await page.route('**/v1/watch*', (route) => route.fulfill({ status: 429, contentType: 'text/plain', body: 'as a status' }));
+  await open('/ui/dc1/nodes');
+  await expect(page.getByRole('alert')).toHaveText('as a status');
+  await page.route('**/v1/watch*', (route) => route.fulfill({ contentType: 'text/event-stream', body: event }));
+  await expect(page.getByRole('alert')).toHaveText('as an event');
+  await page.unrouteAll();
+  await expect(link(page, 'client-1')).toBeVisible();
+  await expect(page.getByRole('alert')).toHaveCount(0);
+});
+
+test('without a leader, pages show stale data under a banner', async ({ page, open }) => {
+  const config = { server: true, bootstrap_expect: 2, performance: { raft_multiplier: 2 } };
+  const first = await start('stale-1', config);
+  const second = await start('stale-2', { ...config, retry_join: [first.lan] });
+  const client = await start('stale-client', { retry_join: [first.lan] });
+  await client.waitForNodes(3);
+  await register(first, 'survivor', 'warning');
+  await putKeys(first, { survivor: 'still here' });
+  await expect.poll(() => first.api('GET', '/v1/kv/survivor?stale')).not.toBeNull();
+  await second.stop();
+  await expect.poll(() => first.api('GET', '/v1/status/leader')).toBe('');
+  for (const { url } of [first, client]) {
+    for (const [path, text] of [
+      ['services', /survivor1\swarning/],
+      ['services/survivor', 'survivor-host'],
+      ['nodes', 'survivor-host'],
+      ['overview', 'survivor-host'],
+      ['kv', 'survivor'],
+      ['acls/policies', 'global-management'],
+    ] as const) {
+      await open(`${url}/ui/dc1/${path}`);
+      await expect(page.getByRole('main')).toContainText(text);
+      await expect(page.getByRole('alert')).toContainText(/has no leader.*stale data/);
+    }
+    await open(`${url}/ui/dc1/kv/survivor/edit`);
+    await expect(editor(page)).toHaveText('still here');
+  }
+  await open(`${client.url}/ui/dc1/nodes`);
+  await audit(page, 'stale-nodes');
+});
+
+test("a proxy's HTML is never shown, nor taken for the agent's answer", async ({ page, open }) => {
+  for (const status of [200, 403, 404, 504]) {
+    const body = '<html><body><center>nginx</center></body></html>';
+    await page.route('**/v1/kv/**', (route) => route.fulfill({ status, contentType: 'text/html', body }));
+    await open('/ui/dc1/kv');
+    await expect(page.getByRole('alert')).toContainText(`A proxy answered instead of the agent, with HTTP status ${status}`);
+    await expect(page.getByRole('main')).not.toContainText(/nginx|html|No keys/);
+  }
+});
+
+test('a write through a proxy that rewrites Host over plain HTTP names the fix', async ({ page, open, agent }) => {
+  // Browsers send Sec-Fetch-Site to loopback addresses, but to no other host over plain HTTP.
+  const proxy = await startProxy(agent.url, { '/': '/' }, ['sec-fetch-site']);
+  cleanups.push(proxy.stop);
+  await open(`${proxy.url}/ui/dc1/kv/create`);
+  await page.getByLabel('Key', { exact: true }).fill('proxied');
+  await button(page, 'Create').click();
+  await expect(page.getByRole('alert')).toContainText(/proxy_set_header Host \$http_host.*allowed_hosts/);
+  await expect(button(page, 'Use another token')).toHaveCount(0);
+});
