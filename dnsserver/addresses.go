@@ -16,19 +16,18 @@ type addressSet struct {
 	ipv4, ipv6 string
 }
 
-// newAddressSet collects the LAN or WAN addresses from a registered address and its tagged addresses.
-// A primary IP address takes precedence over the tagged address of the same family.
+// newAddressSet collects the LAN or WAN addresses from a registered address and its tagged addresses. For each family, the
+// "wan" address comes first, then a tagged address of that family, then the registered address. Agents fill "wan_ipv4" with a
+// service's LAN address, so it must not override "wan".
 func newAddressSet(registered string, tagged func(string) string, wan bool) addressSet {
-	var set addressSet
+	set, explicit := addressSet{registered, tagged("lan_ipv4"), tagged("lan_ipv6")}, false
 	if wan {
-		set = addressSet{cmp.Or(tagged("wan"), registered), tagged("wan_ipv4"), tagged("wan_ipv6")}
-	} else {
-		set = addressSet{registered, tagged("lan_ipv4"), tagged("lan_ipv6")}
+		set, explicit = addressSet{cmp.Or(tagged("wan"), registered), tagged("wan_ipv4"), tagged("wan_ipv6")}, tagged("wan") != ""
 	}
 	switch ip := parseIP(set.primary); {
-	case ip.Is4():
+	case ip.Is4() && (explicit || !parseIP(set.ipv4).Is4()):
 		set.ipv4 = set.primary
-	case ip.Is6():
+	case ip.Is6() && (explicit || !parseIP(set.ipv6).Is6()):
 		set.ipv6 = set.primary
 	}
 	return set

@@ -38,9 +38,12 @@ func fits(qtype uint16, addr netip.Addr) bool {
 	return qtype == dns.TypeANY || qtype == dns.TypeTXT
 }
 
-// hexName is the name under which an address without a node can be looked up.
+// hexName is the name under which an address without a node can be looked up. An imported address has no datacenter.
 func hexName(addr netip.Addr, datacenter, domain string) string {
-	return hex.EncodeToString(addr.Unmap().AsSlice()) + ".addr." + escape(datacenter) + "." + domain
+	if datacenter != "" {
+		domain = escape(datacenter) + "." + domain
+	}
+	return hex.EncodeToString(addr.Unmap().AsSlice()) + ".addr." + domain
 }
 
 func nodeName(node, datacenter, domain string) string {

@@ -88,7 +88,7 @@ func (r *reply) message(q *query, s *Settings) *dns.Msg {
 	m.Ns = r.ns
 	opt := r.opt(q)
 	units, short := r.choose(q, s)
-	c := cutter{limit: q.limit(), seen: map[string]bool{}}
+	c := cutter{limit: q.limit(), seen: map[recordSet]bool{}}
 	if opt != nil {
 		c.limit -= dns.Len(opt)
 	}
@@ -183,13 +183,21 @@ func (r *reply) opt(q *query) *dns.OPT {
 // where the settings have left something out.
 type cutter struct {
 	limit, size int
-	seen        map[string]bool // owners of the extra records that are in
+	seen        map[recordSet]bool // the additional records that are in the message
 }
+
+// A recordSet identifies the records of one name and type. A node's TXT records can come without its address.
+type recordSet struct {
+	name   string
+	rrtype uint16
+}
+
+func setOf(rr dns.RR) recordSet { return recordSet{rr.Header().Name, rr.Header().Rrtype} }
 
 // add tells whether something had to be left out.
 func (c *cutter) add(m *dns.Msg, units []unit) bool {
 	for i, u := range units {
-		n, owners := c.cost(&u)
+		n, sets := c.cost(&u)
 		if c.size+n > c.limit {
 			c.squeeze(m, &u, i)
 			return true
@@ -197,12 +205,12 @@ func (c *cutter) add(m *dns.Msg, units []unit) bool {
 		c.size += n
 		m.Answer = append(m.Answer, u.answer...)
 		for _, rr := range u.extra {
-			if owner := rr.Header().Name; !c.seen[owner] {
+			if !c.seen[setOf(rr)] {
 				m.Extra = append(m.Extra, rr)
 			}
 		}
-		for _, owner := range owners {
-			c.seen[owner] = true
+		for _, set := range sets {
+			c.seen[set] = true
 		}
 	}
 	return false
@@ -216,7 +224,7 @@ const leastRecord = 11
 func (c *cutter) shorten(m *dns.Msg, units []unit) bool {
 	fill := func(n int) int {
 		m.Answer, m.Extra = nil, nil
-		all := cutter{limit: math.MaxInt, seen: map[string]bool{}}
+		all := cutter{limit: math.MaxInt, seen: map[recordSet]bool{}}
 		all.add(m, units[:n])
 		return m.Len()
 	}
@@ -230,17 +238,17 @@ func (c *cutter) shorten(m *dns.Msg, units []unit) bool {
 	return n < len(units)
 }
 
-// cost is the size of what the unit adds, and whom its extra records are about.
-func (c *cutter) cost(u *unit) (int, []string) {
+// cost is the size of what the unit adds, and the sets of its additional records.
+func (c *cutter) cost(u *unit) (int, []recordSet) {
 	n := length(u.answer)
-	var owners []string
+	var sets []recordSet
 	for _, rr := range u.extra {
-		if owner := rr.Header().Name; !c.seen[owner] {
+		if set := setOf(rr); !c.seen[set] {
 			n += dns.Len(rr)
-			owners = append(owners, owner)
+			sets = append(sets, set)
 		}
 	}
-	return n, owners
+	return n, sets
 }
 
 // explain adds records for as long as they fit.

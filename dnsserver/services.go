@@ -91,7 +91,7 @@ func (l *instances) addTarget(i *Instance) {
 	dc := cmp.Or(i.Node.Datacenter, l.datacenter())
 	node := nodeName(i.Node.Node, dc, l.name.domain)
 	if i.Node.PeerName != "" {
-		node, dc = nodeName(i.Node.Node, i.Node.PeerName+".peer", l.name.domain), l.Datacenter
+		node, dc = nodeName(i.Node.Node, i.Node.PeerName+".peer", l.name.domain), ""
 	}
 	target := e.host
 	switch {
