@@ -77,17 +77,30 @@ func (c *ChangeIntention) admit(tx *state.Tx, source *Source) error {
 		return err
 	}
 	if c.Verb == UpsertIntention && len(source.LegacyMeta) > 0 {
-		if at < 0 {
-			return refuse("Meta must not be specified")
-		}
-		if !maps.Equal(source.LegacyMeta, stored[at].Meta) {
-			return refuse("Meta must not be specified, or should be unchanged during an update.")
+		if err := admitMeta(e, stored, at, source.LegacyMeta); err != nil {
+			return err
 		}
 	}
 	if at < 0 {
 		at = len(stored)
 	}
 	return source.admit(at)
+}
+
+// admitMeta accepts the Meta of an exact intention, which is not stored, only if it repeats that of the destination's entry or
+// of the intention it replaces, stored[at].
+func admitMeta(e *Entry, stored []*Intention, at int, meta map[string]string) error {
+	if e == nil {
+		return refuse("Meta must not be specified")
+	}
+	c, err := e.Content()
+	if err != nil {
+		return err
+	}
+	if maps.Equal(meta, c.(*Intentions).Meta) || at >= 0 && maps.Equal(meta, stored[at].Meta) {
+		return nil
+	}
+	return refuse("Meta must not be specified, or should be unchanged during an update.")
 }
 
 // admitChange rejects a write or deletion that breaks a discovery chain. If an affected chain is already broken, only the

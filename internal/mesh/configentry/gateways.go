@@ -15,7 +15,7 @@ type Ingress struct {
 
 // A Terminating is the content of terminating-gateway: which services outside of the mesh are reached through a gateway.
 type Terminating struct {
-	Services []LinkedService   `json:",omitempty"`
+	Services []LinkedService   `json:",omitzero"`
 	Meta     map[string]string `json:",omitempty"`
 }
 

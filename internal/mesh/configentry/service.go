@@ -106,7 +106,8 @@ func (s *Service) Delete(ctx context.Context, az acl.Authorizer, d *Delete) (boo
 	if err != nil {
 		return false, err
 	}
-	return answer.(bool), nil
+	// Apply reports a failed check-and-set for a missing entry, which to the client is as good as deleted.
+	return answer.(bool) || Find(s.Log.DB().Read().Unwatched(), d.Kind, d.Name) == nil, nil
 }
 
 func (s *Service) apply(ctx context.Context, kind string, cmd state.Command) (any, error) {

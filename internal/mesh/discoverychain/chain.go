@@ -20,7 +20,7 @@ type Chain struct {
 	Partition         string
 	Datacenter        string                  // datacenter it was compiled for
 	CustomizationHash string                  `json:",omitempty"` // hash of the overrides that had an effect
-	Default           bool                    `json:",omitempty"` // no router, splitter or resolver entry was used
+	Default           bool                    `json:",omitempty"` // no router, splitter or non-empty resolver entry was used
 	Protocol          string                  // shared by all services in the chain
 	ServiceMeta       map[string]string       `json:",omitempty"`
 	EnvoyExtensions   []configentry.Extension `json:",omitempty"`
@@ -55,7 +55,7 @@ type (
 	}
 	// Resolver selects the target that serves requests.
 	Resolver struct {
-		Default        bool                    `json:",omitempty"` // the service has no service-resolver entry
+		Default        bool                    `json:",omitempty"` // the service has no service-resolver entry, or an empty one
 		ConnectTimeout catalog.Duration        `json:",omitzero"`
 		RequestTimeout configentry.Nanoseconds `json:",omitzero"`
 		Target         string

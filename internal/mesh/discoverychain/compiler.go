@@ -237,7 +237,7 @@ func (c *compiler) resolve(at targetKey) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	n := &Node{Type: resolverNode, Name: at.id(), Resolver: &Resolver{Default: r == nil, Target: target}}
+	n := &Node{Type: resolverNode, Name: at.id(), Resolver: &Resolver{Default: isDefault(r), Target: target}}
 	connect, request := c.timeouts(r)
 	n.Resolver.ConnectTimeout, n.Resolver.RequestTimeout = connect, configentry.Nanoseconds(request)
 	if r != nil {
@@ -247,6 +247,12 @@ func (c *compiler) resolve(at targetKey) (string, error) {
 		}
 	}
 	return c.add(n)
+}
+
+// isDefault reports whether a resolver entry is missing or sets nothing but Meta.
+func isDefault(r *configentry.Resolver) bool {
+	return r == nil || r.DefaultSubset == "" && len(r.Subsets) == 0 && r.Redirect == nil && len(r.Failover) == 0 &&
+		r.ConnectTimeout == 0 && r.RequestTimeout == 0 && r.PrioritizeByLocality == nil && r.LoadBalancer == nil
 }
 
 // timeouts returns the resolver's timeouts, falling back to the wildcard resolver.

@@ -70,8 +70,8 @@ func (c *compiler) follow(at targetKey) (targetKey, *configentry.Resolver, error
 			return at, nil, err
 		}
 		r := c.entries.ServiceResolver(at.service)
-		if r == nil {
-			return c.finalize(at, nil)
+		if isDefault(r) {
+			return c.finalize(at, r)
 		}
 		c.chain.Default = false
 		if r.Redirect == nil {
