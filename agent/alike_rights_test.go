@@ -260,15 +260,25 @@ func (r *realm) sights() ([]sight, map[string][]string) {
 		{"see a node", nodes, func(token, name string) bool { return len(r.told([]string{name}, "/v1/catalog/node/"+name)(token)) > 0 }, merged(lists("/v1/catalog/nodes", nodes), map[string]func(string) []string{
 			"deltas": sentAsDeltas(r, catalog.NodesQuery, nodes, catalog.Nodes{}),
 			"places": r.told(nodes, "/v1/coordinate/nodes"), "place": r.one(nodes, "GET", "/v1/coordinate/node/NAME", ""), "stream": sent(r, catalog.NodesQuery, nodes, catalog.Nodes{}),
-			"get in a transaction": r.one(nodes, "PUT", "/v1/txn", `[{"Node": {"Verb": "get", "Node": {"Node": "NAME"}}}]`), "authorize": r.eachAuthorized(nodes, "node", "read")})},
+			"get in a transaction": func(token string) []string {
+				return slices.DeleteFunc(slices.Clone(nodes), func(node string) bool {
+					_, text := r.askAs(token, "PUT", "/v1/txn", `[{"Node": {"Verb": "get", "Node": {"Node": "`+node+`"}}}]`)
+					return !strings.Contains(text, `"Node":"`+node+`"`)
+				})
+			},
+			"authorize": r.eachAuthorized(nodes, "node", "read")})},
 		{"see a check of a node", checks, func(token, name string) bool {
 			return r.authorized("node", "read")(token, strings.TrimPrefix(name, "alive-"))
 		}, map[string]func(string) []string{"health": r.told(checks, onNode...), "state": r.told(checks, "/v1/health/state/any"), "waiting": r.told(checks, waiting("/v1/health/state/passing"))}},
-		{"see a service", services, r.authorized("service", "read"), merged(lists("/v1/catalog/services", services), map[string]func(string) []string{
+		{"list a service", services, func(token, name string) bool {
+			return len(r.told([]string{name}, "/v1/catalog/service/"+name)(token)) > 0
+		}, merged(lists("/v1/catalog/services", services), map[string]func(string) []string{
 			"deltas": sentAsDeltas(r, catalog.ServicesQuery, services, catalog.Services{}),
-			"stream": sent(r, catalog.ServicesQuery, services, catalog.Services{}), "of the agent": r.told(services, "/v1/agent/services"), "one of the agent": r.one(services, "GET", "/v1/agent/service/NAME", ""),
+			"stream": sent(r, catalog.ServicesQuery, services, catalog.Services{})})},
+		{"see a service", services, r.authorized("service", "read"), map[string]func(string) []string{
+			"of the agent": r.told(services, "/v1/agent/services"), "one of the agent": r.one(services, "GET", "/v1/agent/service/NAME", ""),
 			"its health at the agent": r.one(services, "GET", "/v1/agent/health/service/id/NAME", ""), "by name": r.one(services, "GET", "/v1/agent/health/service/name/NAME", ""),
-			"its check at the agent": r.told(services, "/v1/agent/checks"), "its settings": r.one(services, "GET", "/v1/config/service-defaults/NAME", ""), "all settings": r.told(services, "/v1/config/service-defaults")})},
+			"its check at the agent": r.told(services, "/v1/agent/checks"), "its settings": r.one(services, "GET", "/v1/config/service-defaults/NAME", ""), "all settings": r.told(services, "/v1/config/service-defaults")}},
 		{"write a service", services, r.authorized("service", "write"), map[string]func(string) []string{
 			"maintenance": r.one(services, "PUT", "/v1/agent/service/maintenance/NAME?enable=false", ""), "check": r.one(services, "PUT", "/v1/agent/check/pass/check-NAME", ""),
 			"settings": r.one(services, "PUT", "/v1/config?cas=999999999", `{"Kind": "service-defaults", "Name": "NAME"}`)}},

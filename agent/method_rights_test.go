@@ -248,7 +248,7 @@ func (r *realm) demands(t *testing.T) map[string]wired {
 	asked(d, catalog.NodesQuery, catalog.Nodes{}, shown(onNode("read"), onService("write"), "secret-node"))
 	asked(d, catalog.NodeQuery, catalog.OnNode{Node: "secret-node"}, shown(onNode("read"), onService("write"), "secret-node"))
 	asked(d, catalog.NodeServicesQuery, catalog.OnNode{Node: "secret-node"}, shown(onNode("read")+onService("read"), onNode("write"), "secret-service"))
-	asked(d, catalog.ServicesQuery, catalog.Services{}, shown(onService("read"), onNode("write"), "secret-service"))
+	asked(d, catalog.ServicesQuery, catalog.Services{}, shown(onNode("read")+onService("read"), onService("write"), "secret-service"))
 	asked(d, catalog.ServiceNodesQuery, catalog.ServiceNodes{Service: "secret-service"}, ofInstances)
 	asked(d, catalog.ServiceHealthQuery, catalog.ServiceHealth{Service: "secret-service"}, ofInstances)
 	asked(d, catalog.NodeChecksQuery, catalog.NodeChecks{Node: "secret-node"}, shown(onNode("read")+onService("read"), onNode("write"), "secret-check"))

@@ -39,7 +39,7 @@ func rights(session string) []right {
 		{"DELETE /v1/kv/secret/?recurse", "", `key_prefix "secret/" { policy = "write" }`, `key_prefix "secret/" { policy = "write" } key "secret/other" { policy = "read" }`, ""},
 		{"GET /v1/kv/?keys", "", `key_prefix "secret/" { policy = "read" }`, `key "secret" { policy = "write" }`, "secret/key"},
 		{"GET /v1/catalog/nodes", "", node("read"), service("write"), "secret-node"},
-		{"GET /v1/catalog/services", "", service("read"), node("write"), "secret-service"},
+		{"GET /v1/catalog/services", "", node("read") + service("read"), service("write"), "secret-service"},
 		{"GET /v1/health/service/secret-service", "", service("read") + node("read"), service("write"), "secret-service"},
 		{"GET /v1/catalog/connect/secret-service", "", seen + service("read") + node("read"), seen + node("read"), "secret-proxy"},
 		{"GET /v1/health/connect/secret-service", "", service("read"), other + node("write"), ""},

@@ -10,14 +10,14 @@ func (c *Check) key() string { return fold(c.Node, c.CheckID) }
 
 // NodeChecks defines NodeChecksQuery. A node has few checks, so each change rescans them.
 func (s *Service) NodeChecks() ListQuery[NodeChecks, *Check] {
-	return listQuery((*Check).key, func(q *NodeChecks) (*list.Source[*Check], error) {
+	return listQuery((*Check).key, nil, func(az acl.Authorizer, q *NodeChecks) (*list.Source[*Check], error) {
 		if q.Peer != "" {
-			return peerChecks{peer: q.Peer, node: q.Node}.source(q.Filter)
+			return peerChecks{peer: q.Peer, node: q.Node}.source(az, q.Filter)
 		}
 		filter, err := NewFilter[*Check](q.Filter)
 		return &list.Source[*Check]{
 			Scan: func(tx *state.Tx, _ list.Span, yield list.Yield[*Check]) {
-				for c := range checks.Prefix(tx, "id", fold(nodeName(tx, q.Node))) {
+				for c := range checks.Prefix(tx, "id", fold(q.Node)) {
 					if !q.KeepNilTags {
 						c = c.shown()
 					}
@@ -25,45 +25,43 @@ func (s *Service) NodeChecks() ListQuery[NodeChecks, *Check] {
 				}
 			},
 			Index: func(tx *state.Tx, _ []list.Span, _ uint64) uint64 {
-				return changed(tx, nodeChecksIndex, nodeName(tx, q.Node), checks.Name())
+				return changed(tx, nodeChecksIndex, q.Node, checks.Name())
 			},
 			Readable: checkReadable,
 		}, err
 	})
 }
 
-// nodeName resolves a node's name or ID to its name.
-func nodeName(tx *state.Tx, nameOrID string) string {
-	if !HasNode(tx.Unwatched(), nameOrID) {
-		if n := FindNodeByID(tx, nameOrID); n != nil {
-			return n.Node
-		}
-	}
-	return nameOrID
-}
-
 // ServiceChecks defines ServiceChecksQuery.
 func (s *Service) ServiceChecks() ListQuery[ServiceChecks, *Check] {
-	return listQuery((*Check).key, func(q *ServiceChecks) (*list.Source[*Check], error) {
+	perToken := func(az acl.Authorizer, q *ServiceChecks) bool {
+		return selectsHidden(az, "", q.NodeMeta) || nearHidden(az, q.Near, q.NearNamed)
+	}
+	return listQuery((*Check).key, perToken, func(az acl.Authorizer, q *ServiceChecks) (*list.Source[*Check], error) {
 		if q.Peer != "" {
-			return peerChecks{peer: q.Peer, service: q.Service, meta: q.NodeMeta}.source(q.Filter)
+			return peerChecks{peer: q.Peer, service: q.Service, meta: q.NodeMeta}.source(az, q.Filter)
 		}
 		index := func(tx *state.Tx) uint64 { return changed(tx, serviceChecksIndex, q.Service, checks.Name()) }
-		return s.checkSource(checkGroup{"service", fold(q.Service), index}, q.NodeMeta, q.Filter, q.Near)
+		source, err := checkGroup{"service", fold(q.Service), index}.source(az, q.NodeMeta, q.Filter)
+		return nearest(s, origin(az, q.Near, q.NearNamed), checkNode, source), err
 	})
 }
 
 // ChecksInState defines ChecksInStateQuery.
 func (s *Service) ChecksInState() ListQuery[ChecksInState, *Check] {
-	return listQuery((*Check).key, func(q *ChecksInState) (*list.Source[*Check], error) {
+	perToken := func(az acl.Authorizer, q *ChecksInState) bool {
+		return selectsHidden(az, "", q.NodeMeta) || nearHidden(az, q.Near, q.NearNamed)
+	}
+	return listQuery((*Check).key, perToken, func(az acl.Authorizer, q *ChecksInState) (*list.Source[*Check], error) {
 		if q.Peer != "" {
-			return peerChecks{peer: q.Peer, status: q.State, meta: q.NodeMeta}.source(q.Filter)
+			return peerChecks{peer: q.Peer, status: q.State, meta: q.NodeMeta}.source(az, q.Filter)
 		}
 		group := checkGroup{"status", fold(q.State), func(tx *state.Tx) uint64 { return changed(tx, statusIndex, q.State, checks.Name()) }}
 		if q.State == AnyState {
 			group = checkGroup{"id", "", func(tx *state.Tx) uint64 { return tx.Changed(checks.Name()) }}
 		}
-		return s.checkSource(group, q.NodeMeta, q.Filter, q.Near)
+		source, err := group.source(az, q.NodeMeta, q.Filter)
+		return nearest(s, origin(az, q.Near, q.NearNamed), checkNode, source), err
 	})
 }
 
@@ -73,12 +71,14 @@ type checkGroup struct {
 	index   func(*state.Tx) uint64 // watches the group
 }
 
-func (s *Service) checkSource(group checkGroup, meta Pairs, expression, near string) (*list.Source[*Check], error) {
+func checkNode(c *Check) string { return c.Node }
+
+func (group checkGroup) source(az acl.Authorizer, meta Pairs, expression string) (*list.Source[*Check], error) {
 	filter, err := NewFilter[*Check](expression)
-	return nearest(s, near, func(c *Check) string { return c.Node }, &list.Source[*Check]{
+	return &list.Source[*Check]{
 		Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*Check]) {
 			for c := range checks.Prefix(tx, group.by, group.key+span.Prefix) {
-				if meta.empty() || nodeWithMeta(tx, c.Node, meta) != nil {
+				if meta.empty() || nodeHasMeta(tx, c.Node, meta) || !c.Readable(az) {
 					c = c.shown()
 					yield(c.key(), c, list.Verdict(filter.Keep(c)))
 				}
@@ -97,17 +97,13 @@ func (s *Service) checkSource(group checkGroup, meta Pairs, expression, near str
 			return max(group.index(tx), tx.Changed(nodes.Name()))
 		},
 		Readable: checkReadable,
-	}), err
+	}, err
 }
 
-// nodeWithMeta returns the named node if it has the metadata, or nil.
-func nodeWithMeta(tx *state.Tx, name string, meta Pairs) *Node {
-	if n := FindNode(tx, name); n != nil && meta.in(n.Meta) {
-		return n
-	}
-	return nil
+// nodeHasMeta reports whether the named node has the metadata.
+func nodeHasMeta(tx *state.Tx, name string, meta Pairs) bool {
+	n := FindNode(tx, name)
+	return n != nil && meta.in(n.Meta)
 }
 
-func checkReadable(az acl.Authorizer, c *Check) bool {
-	return az.Allow(acl.Node, c.Node, acl.Read) && (c.ServiceName == "" || az.Allow(acl.Service, c.ServiceName, acl.Read))
-}
+func checkReadable(az acl.Authorizer, c *Check) bool { return c.Readable(az) }

@@ -12,7 +12,7 @@ import (
 // ServiceHealth defines ServiceHealthQuery. A connect or ingress query is refused, not filtered, for a token that may not
 // read the service, unless FilterDenied is set.
 func (s *Service) ServiceHealth() ListQuery[ServiceHealth, *Entry] {
-	query := listQuery((*Entry).key, s.openHealth)
+	query := s.healthQuery()
 	query.Authorize = func(az acl.Authorizer, q *ServiceHealth) error {
 		if q.Connect && !q.FilterDenied || q.Ingress {
 			return acl.Require(az, acl.Service, q.Service, acl.Read)
@@ -24,16 +24,23 @@ func (s *Service) ServiceHealth() ListQuery[ServiceHealth, *Entry] {
 
 // Instances evaluates a health query once. It filters what the token may not read and never refuses it.
 func (s *Service) Instances(tx *state.Tx, az acl.Authorizer, q *ServiceHealth) (Listing[*Entry], uint64, error) {
-	return listQuery((*Entry).key, s.openHealth).Evaluate(tx, az, q)
+	return s.healthQuery().Evaluate(tx, az, q)
 }
 
-func (s *Service) openHealth(q *ServiceHealth) (*list.Source[*Entry], error) {
+func (s *Service) healthQuery() ListQuery[ServiceHealth, *Entry] {
+	perToken := func(az acl.Authorizer, q *ServiceHealth) bool {
+		return selectsHidden(az, q.Tags, q.NodeMeta) || nearHidden(az, q.Near, q.NearNamed)
+	}
+	return listQuery((*Entry).key, perToken, s.openHealth)
+}
+
+func (s *Service) openHealth(az acl.Authorizer, q *ServiceHealth) (*list.Source[*Entry], error) {
 	filter, err := NewFilter[*Entry](q.Filter)
-	found := &selection{catalog: s, service: q.Service, imported: q.Imported, tags: q.Tags.Items(), meta: q.NodeMeta, merge: q.MergeCentralConfig, connect: q.Connect, ingress: q.Ingress}
+	found := &selection{catalog: s, az: az, service: q.Service, imported: q.Imported, tags: q.Tags.Items(), meta: q.NodeMeta, merge: q.MergeCentralConfig, connect: q.Connect, ingress: q.Ingress}
 	if q.Peer != "" {
 		return peerHealth(q, found, filter), err
 	}
-	return nearest(s, q.Near, func(e *Entry) string { return e.Node.Node }, &list.Source[*Entry]{
+	return nearest(s, origin(az, q.Near, q.NearNamed), func(e *Entry) string { return e.Node.Node }, &list.Source[*Entry]{
 		Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*Entry]) {
 			found.scan(tx, span, func(key string, n *Node, i *Instance) {
 				if e := entry(tx, n, i); q.Passing && !e.passing() {

@@ -9,6 +9,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
+	"lictor/internal/state"
 	"lictor/internal/view/list"
 	"lictor/internal/view/rowset"
 )
@@ -19,8 +20,21 @@ type Listing[T any] = acl.Listing[T]
 // A ListQuery defines a query with arguments A whose result is a Listing.
 type ListQuery[A any, T rowset.Value] = list.Query[A, T, Listing[T]]
 
-func listQuery[A any, T rowset.Value](key func(T) string, open func(*A) (*list.Source[T], error)) ListQuery[A, T] {
-	return ListQuery[A, T]{Shape: list.Listing(key), Open: open}
+// listQuery defines a query whose rows are shared by all tokens, except those for which perToken is true. For the shared
+// rows, open gets an authorizer that allows everything.
+func listQuery[A any, T rowset.Value](key func(T) string, perToken func(acl.Authorizer, *A) bool, open func(acl.Authorizer, *A) (*list.Source[T], error)) ListQuery[A, T] {
+	return ListQuery[A, T]{
+		Shape: list.Listing(key), PerToken: perToken, OpenFor: open,
+		Open: func(q *A) (*list.Source[T], error) { return open(acl.AllowAll(), q) },
+	}
+}
+
+// noRows is the source of a list that is always empty.
+func noRows[T rowset.Value]() *list.Source[T] {
+	return &list.Source[T]{
+		Scan:  func(*state.Tx, list.Span, list.Yield[T]) {},
+		Index: func(tx *state.Tx, _ []list.Span, _ uint64) uint64 { return tx.Unwatched().Changed(instances.Name()) },
+	}
 }
 
 // Lists are lists of strings by name. Unlike what is generated for such a map, what travels tells nil from empty lists.

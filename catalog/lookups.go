@@ -15,15 +15,18 @@ func (n *Node) key() string { return fold(n.Node) }
 
 // Nodes defines NodesQuery.
 func (s *Service) Nodes() ListQuery[Nodes, *Node] {
-	return listQuery((*Node).key, func(q *Nodes) (*list.Source[*Node], error) {
+	perToken := func(az acl.Authorizer, q *Nodes) bool {
+		return selectsHidden(az, "", q.NodeMeta) || nearHidden(az, q.Near, q.NearNamed)
+	}
+	return listQuery((*Node).key, perToken, func(az acl.Authorizer, q *Nodes) (*list.Source[*Node], error) {
 		filter, err := NewFilter[*Node](q.Filter)
 		if q.Peer != "" {
-			return peerNodeList(q, filter), err
+			return peerNodeList(az, q, filter), err
 		}
-		return nearest(s, q.Near, func(n *Node) string { return n.Node }, &list.Source[*Node]{
+		return nearest(s, origin(az, q.Near, q.NearNamed), func(n *Node) string { return n.Node }, &list.Source[*Node]{
 			Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*Node]) {
 				for n := range nodes.Prefix(tx, "id", span.Prefix) {
-					if q.NodeMeta.in(n.Meta) {
+					if q.NodeMeta.in(n.Meta) || !az.Allow(acl.Node, n.Node, acl.Read) {
 						yield(n.key(), n, list.Verdict(filter.Keep(n)))
 					}
 				}
@@ -92,6 +95,10 @@ func (s *Service) NodeServices(tx *state.Tx, az acl.Authorizer, q *OnNode) (*Nod
 		}
 		answer.Services = append(answer.Services, i)
 	}
+	if len(answer.Services) == 0 && !answer.Filtered && filter == nil {
+		answer.Services = nil // Consul returns [] only if ACLs or a filter may have removed services
+		return answer, index, nil
+	}
 	kept, err := filter.Rows(answer.Services)
 	if kept == nil {
 		kept = []*Instance{}
@@ -113,13 +120,22 @@ func (i *Instance) shown() *Instance {
 // ServiceNodes defines ServiceNodesQuery.
 func (s *Service) ServiceNodes() ListQuery[ServiceNodes, *ServiceNode] {
 	key := func(row *ServiceNode) string { return fold(row.Node, row.ServiceID) }
-	return listQuery(key, func(q *ServiceNodes) (*list.Source[*ServiceNode], error) {
+	denied := func(az acl.Authorizer, q *ServiceNodes) bool {
+		return q.Connect && !az.Allow(acl.Service, q.Service, acl.Read)
+	}
+	perToken := func(az acl.Authorizer, q *ServiceNodes) bool {
+		return selectsHidden(az, q.Tags, q.NodeMeta) || nearHidden(az, q.Near, q.NearNamed) || denied(az, q)
+	}
+	return listQuery(key, perToken, func(az acl.Authorizer, q *ServiceNodes) (*list.Source[*ServiceNode], error) {
 		filter, err := NewFilter[*ServiceNode](q.Filter)
-		found := &selection{catalog: s, service: q.Service, imported: q.Imported, tags: q.Tags.Items(), meta: q.NodeMeta, merge: q.MergeCentralConfig, connect: q.Connect}
+		if denied(az, q) { // the response must not tell whether the service is in the mesh
+			return noRows[*ServiceNode](), err
+		}
+		found := &selection{catalog: s, az: az, service: q.Service, imported: q.Imported, tags: q.Tags.Items(), meta: q.NodeMeta, merge: q.MergeCentralConfig, connect: q.Connect}
 		if q.Peer != "" {
 			return peerServiceNodes(q.Peer, found, filter), err
 		}
-		return nearest(s, q.Near, func(row *ServiceNode) string { return row.Node }, &list.Source[*ServiceNode]{
+		return nearest(s, origin(az, q.Near, q.NearNamed), func(row *ServiceNode) string { return row.Node }, &list.Source[*ServiceNode]{
 			Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*ServiceNode]) {
 				found.scan(tx, span, func(key string, n *Node, i *Instance) {
 					row := serviceNode(n, i)
@@ -147,7 +163,7 @@ func (s *Service) GatewayServices(tx *state.Tx, az acl.Authorizer, q *GatewaySer
 	}
 	behind, at := s.Gateways.Behind(tx, q.Gateway)
 	for _, g := range behind {
-		if az.Allow(acl.Service, g.Service.Name, acl.Read) {
+		if g.Readable(tx, az) {
 			l.Rows = append(l.Rows, g)
 		} else {
 			l.Filtered = true

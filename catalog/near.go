@@ -4,10 +4,19 @@ import (
 	"encoding/binary"
 	"math"
 
+	"lictor/internal/acl"
 	"lictor/internal/state"
 	"lictor/internal/view/list"
 	"lictor/internal/view/rowset"
 )
+
+// origin returns the node to sort by, or "" if it is hidden from the token.
+func origin(az acl.Authorizer, near string, named bool) string {
+	if nearHidden(az, near, named) {
+		return ""
+	}
+	return near
+}
 
 // nearest orders the rows of a source by the round-trip time between their node and near. Nodes without a coordinate come
 // last. Coordinates move all the time, so each change rescans the rows; those that keep their distance are reused.

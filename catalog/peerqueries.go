@@ -26,20 +26,20 @@ func ForPeer[A comparable, R any](q rpc.Query[A, R], peer string) rpc.Query[A, R
 }
 
 // peerSource is a source that rescans after any import.
-func peerSource[T rowset.Value](scan func(*state.Tx, list.Span, list.Yield[T])) *list.Source[T] {
+func peerSource[T rowset.Value](readable func(T, acl.Authorizer) bool, scan func(*state.Tx, list.Span, list.Yield[T])) *list.Source[T] {
 	return &list.Source[T]{
 		Scan:     scan,
 		Index:    func(tx *state.Tx, _ []list.Span, _ uint64) uint64 { return WatchPeers(tx) },
-		Readable: func(az acl.Authorizer, _ T) bool { return PeersReadable(az) },
+		Readable: func(az acl.Authorizer, row T) bool { return readable(row, az) },
 	}
 }
 
 // peerInstances is the incremental source of one imported service. Peers export no proxies or gateways.
-func peerInstances[T rowset.Value](peer string, q *selection, convert func(*Entry) (row T, excluded error)) *list.Source[T] {
+func peerInstances[T rowset.Value](peer string, q *selection, readable func(T, acl.Authorizer) bool, convert func(*Entry) (row T, excluded error)) *list.Source[T] {
 	prefix := fold(peer, q.service)
-	source := peerSource(func(tx *state.Tx, span list.Span, yield list.Yield[T]) {
+	source := peerSource(readable, func(tx *state.Tx, span list.Span, yield list.Yield[T]) {
 		for e := range peerEntries.Prefix(tx, "id", prefix+span.Prefix) {
-			if !q.connect && !q.ingress && q.meta.in(e.Node.Meta) && e.Service.tagged(q.tags) {
+			if !q.connect && !q.ingress && (q.matches(e.Node, e.Service) || !e.Readable(q.az)) {
 				row, excluded := convert(e)
 				yield(e.key(), row, excluded)
 			}
@@ -53,7 +53,7 @@ func peerInstances[T rowset.Value](peer string, q *selection, convert func(*Entr
 }
 
 func peerHealth(q *ServiceHealth, found *selection, filter *Filter[*Entry]) *list.Source[*Entry] {
-	return peerInstances(q.Peer, found, func(stored *Entry) (*Entry, error) {
+	return peerInstances(q.Peer, found, (*Entry).Readable, func(stored *Entry) (*Entry, error) {
 		e := &Entry{Node: stored.Node, Service: stored.Service, Checks: append([]*Check{}, stored.Checks...)}
 		if q.Passing && !e.passing() {
 			return e, rowset.ErrNoMatch
@@ -63,37 +63,36 @@ func peerHealth(q *ServiceHealth, found *selection, filter *Filter[*Entry]) *lis
 }
 
 func peerServiceNodes(peer string, found *selection, filter *Filter[*ServiceNode]) *list.Source[*ServiceNode] {
-	return peerInstances(peer, found, func(e *Entry) (*ServiceNode, error) {
+	readable := func(row *ServiceNode, az acl.Authorizer) bool {
+		return az.Allow(acl.Node, row.Node, acl.ReadImported) && az.Allow(acl.Service, row.ServiceName, acl.ReadImported)
+	}
+	return peerInstances(peer, found, readable, func(e *Entry) (*ServiceNode, error) {
 		row := e.ServiceNode()
 		return row, list.Verdict(filter.Keep(row))
 	})
 }
 
-func peerNodeList(q *Nodes, filter *Filter[*Node]) *list.Source[*Node] {
-	return peerSource(func(tx *state.Tx, _ list.Span, yield list.Yield[*Node]) {
+func peerNodeList(az acl.Authorizer, q *Nodes, filter *Filter[*Node]) *list.Source[*Node] {
+	return peerSource((*Node).Readable, func(tx *state.Tx, _ list.Span, yield list.Yield[*Node]) {
 		for _, group := range PeerNodes(tx, q.Peer, "") {
-			if n := group[0].Node; q.NodeMeta.in(n.Meta) {
+			if n := group[0].Node; q.NodeMeta.in(n.Meta) || !n.Readable(az) {
 				yield(n.key(), n, list.Verdict(filter.Keep(n)))
 			}
 		}
 	})
 }
 
-func peerServiceList(q *Services, filter *Filter[*ServiceNode]) *list.Source[*TaggedService] {
-	return peerSource(func(tx *state.Tx, _ list.Span, yield list.Yield[*TaggedService]) {
-		tags := map[string][]string{}
+func peerServiceList(az acl.Authorizer, q *Services, filter *Filter[*ServiceNode]) *list.Source[*TaggedService] {
+	readable := func(t *TaggedService, az acl.Authorizer) bool {
+		return !t.hidden && az.Allow(acl.Service, t.Name, acl.ReadImported)
+	}
+	return peerSource(readable, func(tx *state.Tx, _ list.Span, yield list.Yield[*TaggedService]) {
+		services := map[string][]Entry{}
 		for e := range PeerEntries(tx, q.Peer) {
-			name := e.Service.Service
-			if keep, err := filter.Keep(e.ServiceNode()); err != nil {
-				yield(state.Key(name), &TaggedService{Name: name}, err)
-				return
-			} else if keep && q.NodeMeta.in(e.Node.Meta) {
-				tags[name] = append(tags[name], e.Service.Tags...)
-			}
+			services[e.Service.Service] = append(services[e.Service.Service], *e)
 		}
-		for name, all := range tags {
-			slices.Sort(all)
-			yield(state.Key(name), &TaggedService{name, append([]string{}, slices.Compact(all)...)}, nil)
+		for name, entries := range services {
+			tagQuery{az, q.NodeMeta, filter}.scan(name, slices.Values(entries), yield)
 		}
 	})
 }
@@ -104,16 +103,16 @@ type peerChecks struct {
 	meta                        Pairs
 }
 
-func (q peerChecks) source(expression string) (*list.Source[*Check], error) {
+func (q peerChecks) source(az acl.Authorizer, expression string) (*list.Source[*Check], error) {
 	filter, err := NewFilter[*Check](expression)
 	index, prefix := "id", fold(q.peer)+optional(q.service)
 	if q.node != "" {
 		index, prefix = "node", fold(q.peer, q.node)
 	}
-	return peerSource(func(tx *state.Tx, _ list.Span, yield list.Yield[*Check]) {
+	return peerSource((*Check).Readable, func(tx *state.Tx, _ list.Span, yield list.Yield[*Check]) {
 		for e := range peerEntries.Prefix(tx, index, prefix) {
 			for _, c := range e.Checks {
-				if q.meta.in(e.Node.Meta) && (q.status == "" || q.status == AnyState || strings.EqualFold(c.Status, q.status)) {
+				if (q.meta.in(e.Node.Meta) || !c.Readable(az)) && (q.status == "" || q.status == AnyState || strings.EqualFold(c.Status, q.status)) {
 					yield(c.key(), c, list.Verdict(filter.Keep(c)))
 				}
 			}
@@ -123,13 +122,18 @@ func (q peerChecks) source(expression string) (*list.Source[*Check], error) {
 
 func peerNodeServices(tx *state.Tx, az acl.Authorizer, q *OnNode, filter *Filter[*Instance]) (*NodeServiceList, uint64, error) {
 	index, groups := WatchPeers(tx), PeerNodes(tx.Unwatched(), q.Peer, q.Node)
-	if found := q.Node != "" && len(groups) > 0; !found || !PeersReadable(az) {
+	if found := q.Node != "" && len(groups) > 0; !found || !groups[0][0].Node.Readable(az) {
 		return &NodeServiceList{Filtered: found}, index, nil
 	}
 	var services []*Instance
+	filtered := false
 	for _, e := range groups[0] {
-		services = append(services, e.Service)
+		if e.Readable(az) {
+			services = append(services, e.Service)
+		} else {
+			filtered = true
+		}
 	}
 	services, err := filter.Rows(services)
-	return &NodeServiceList{Node: groups[0][0].Node, Services: append([]*Instance{}, services...)}, index, err
+	return &NodeServiceList{Node: groups[0][0].Node, Services: append([]*Instance{}, services...), Filtered: filtered}, index, err
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/internal/acl"
 	"lictor/internal/state"
 )
 
@@ -77,6 +76,3 @@ func PeerNodes(tx *state.Tx, peer, node string) (groups [][]*Entry) {
 
 // WatchPeers watches all imported instances, and returns the index of their last change.
 func WatchPeers(tx *state.Tx) uint64 { return tx.Changed(peerEntries.Name()) }
-
-// PeersReadable reports whether a token may read imported nodes and services.
-func PeersReadable(az acl.Authorizer) bool { return az.Allow(acl.Service, "", acl.ReadImported) }

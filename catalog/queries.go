@@ -35,6 +35,8 @@ type Nodes struct {
 	Filter   string
 	Near     string
 
+	NearNamed bool `msg:"NearNamed,omitempty"` // the client named the Near node, which is ignored without node:read; false for the agent's own node
+
 	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
 }
 
@@ -70,7 +72,7 @@ type NodeServiceList struct {
 // FilteredByACLs tells whether services, or the node, were left out that the token may not see.
 func (n *NodeServiceList) FilteredByACLs() bool { return n.Filtered }
 
-// Services asks for the names of all services with their tags, counting the instances on nodes with the metadata.
+// Services asks for the names of all services with their tags, counting the readable instances on nodes with the metadata.
 type Services struct {
 	NodeMeta Pairs
 	Filter   string // of instances, as ServiceNode
@@ -103,6 +105,8 @@ type ServiceNodes struct {
 	Imported bool
 
 	MergeCentralConfig bool `msg:"MergeCentralConfig,omitempty"` // see CentralConfig
+
+	NearNamed bool `msg:"NearNamed,omitempty"` // as in Nodes
 
 	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
 }
@@ -141,6 +145,8 @@ type ServiceHealth struct {
 	MergeCentralConfig bool `msg:"MergeCentralConfig,omitempty"` // see CentralConfig
 	FilterDenied       bool `msg:"FilterDenied,omitempty"`       // without service:read, a connect query is empty instead of refused
 
+	NearNamed bool `msg:"NearNamed,omitempty"` // as in Nodes
+
 	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
 }
 
@@ -151,7 +157,7 @@ type Entry struct {
 	Checks  []*Check `msg:"Checks,allownil"`
 }
 
-// NodeChecks asks for the checks of a node, by its name or identifier, and of the services on it.
+// NodeChecks asks for the checks of a node, by its name, and of the services on it.
 type NodeChecks struct {
 	Node   string
 	Filter string
@@ -168,6 +174,8 @@ type ServiceChecks struct {
 	Filter   string
 	Near     string
 
+	NearNamed bool `msg:"NearNamed,omitempty"` // as in Nodes
+
 	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
 }
 
@@ -177,6 +185,8 @@ type ChecksInState struct {
 	NodeMeta Pairs
 	Filter   string
 	Near     string
+
+	NearNamed bool `msg:"NearNamed,omitempty"` // as in Nodes
 
 	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
 }

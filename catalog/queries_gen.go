@@ -62,12 +62,16 @@ func (z AtAddress) Msgsize() (s int) {
 func (z *ChecksInState) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(5)
-	var zb0001Mask uint8 /* 5 bits */
+	zb0001Len := uint32(6)
+	var zb0001Mask uint8 /* 6 bits */
 	_ = zb0001Mask
-	if z.Peer == "" {
+	if z.NearNamed == false {
 		zb0001Len--
 		zb0001Mask |= 0x10
+	}
+	if z.Peer == "" {
+		zb0001Len--
+		zb0001Mask |= 0x20
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -87,6 +91,11 @@ func (z *ChecksInState) MarshalMsg(b []byte) (o []byte, err error) {
 		o = append(o, 0xa4, 0x4e, 0x65, 0x61, 0x72)
 		o = msgp.AppendString(o, z.Near)
 		if (zb0001Mask & 0x10) == 0 { // if not omitted
+			// string "NearNamed"
+			o = append(o, 0xa9, 0x4e, 0x65, 0x61, 0x72, 0x4e, 0x61, 0x6d, 0x65, 0x64)
+			o = msgp.AppendBool(o, z.NearNamed)
+		}
+		if (zb0001Mask & 0x20) == 0 { // if not omitted
 			// string "Peer"
 			o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
 			o = msgp.AppendString(o, z.Peer)
@@ -141,6 +150,12 @@ func (z *ChecksInState) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Near")
 				return
 			}
+		case "NearNamed":
+			z.NearNamed, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "NearNamed")
+				return
+			}
 		case "Peer":
 			z.Peer, bts, err = msgp.ReadStringBytes(bts)
 			if err != nil {
@@ -161,7 +176,7 @@ func (z *ChecksInState) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *ChecksInState) Msgsize() (s int) {
-	s = 1 + 6 + msgp.StringPrefixSize + len(z.State) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 5 + msgp.StringPrefixSize + len(z.Peer)
+	s = 1 + 6 + msgp.StringPrefixSize + len(z.State) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 10 + msgp.BoolSize + 5 + msgp.StringPrefixSize + len(z.Peer)
 	return
 }
 
@@ -1296,12 +1311,16 @@ func (z *NodeServices) Msgsize() (s int) {
 func (z *Nodes) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(4)
-	var zb0001Mask uint8 /* 4 bits */
+	zb0001Len := uint32(5)
+	var zb0001Mask uint8 /* 5 bits */
 	_ = zb0001Mask
-	if z.Peer == "" {
+	if z.NearNamed == false {
 		zb0001Len--
 		zb0001Mask |= 0x8
+	}
+	if z.Peer == "" {
+		zb0001Len--
+		zb0001Mask |= 0x10
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -1318,6 +1337,11 @@ func (z *Nodes) MarshalMsg(b []byte) (o []byte, err error) {
 		o = append(o, 0xa4, 0x4e, 0x65, 0x61, 0x72)
 		o = msgp.AppendString(o, z.Near)
 		if (zb0001Mask & 0x8) == 0 { // if not omitted
+			// string "NearNamed"
+			o = append(o, 0xa9, 0x4e, 0x65, 0x61, 0x72, 0x4e, 0x61, 0x6d, 0x65, 0x64)
+			o = msgp.AppendBool(o, z.NearNamed)
+		}
+		if (zb0001Mask & 0x10) == 0 { // if not omitted
 			// string "Peer"
 			o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
 			o = msgp.AppendString(o, z.Peer)
@@ -1366,6 +1390,12 @@ func (z *Nodes) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Near")
 				return
 			}
+		case "NearNamed":
+			z.NearNamed, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "NearNamed")
+				return
+			}
 		case "Peer":
 			z.Peer, bts, err = msgp.ReadStringBytes(bts)
 			if err != nil {
@@ -1386,7 +1416,7 @@ func (z *Nodes) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Nodes) Msgsize() (s int) {
-	s = 1 + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 5 + msgp.StringPrefixSize + len(z.Peer)
+	s = 1 + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 10 + msgp.BoolSize + 5 + msgp.StringPrefixSize + len(z.Peer)
 	return
 }
 
@@ -1537,12 +1567,16 @@ func (z Pairs) Msgsize() (s int) {
 func (z *ServiceChecks) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(5)
-	var zb0001Mask uint8 /* 5 bits */
+	zb0001Len := uint32(6)
+	var zb0001Mask uint8 /* 6 bits */
 	_ = zb0001Mask
-	if z.Peer == "" {
+	if z.NearNamed == false {
 		zb0001Len--
 		zb0001Mask |= 0x10
+	}
+	if z.Peer == "" {
+		zb0001Len--
+		zb0001Mask |= 0x20
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -1562,6 +1596,11 @@ func (z *ServiceChecks) MarshalMsg(b []byte) (o []byte, err error) {
 		o = append(o, 0xa4, 0x4e, 0x65, 0x61, 0x72)
 		o = msgp.AppendString(o, z.Near)
 		if (zb0001Mask & 0x10) == 0 { // if not omitted
+			// string "NearNamed"
+			o = append(o, 0xa9, 0x4e, 0x65, 0x61, 0x72, 0x4e, 0x61, 0x6d, 0x65, 0x64)
+			o = msgp.AppendBool(o, z.NearNamed)
+		}
+		if (zb0001Mask & 0x20) == 0 { // if not omitted
 			// string "Peer"
 			o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
 			o = msgp.AppendString(o, z.Peer)
@@ -1616,6 +1655,12 @@ func (z *ServiceChecks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Near")
 				return
 			}
+		case "NearNamed":
+			z.NearNamed, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "NearNamed")
+				return
+			}
 		case "Peer":
 			z.Peer, bts, err = msgp.ReadStringBytes(bts)
 			if err != nil {
@@ -1636,7 +1681,7 @@ func (z *ServiceChecks) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *ServiceChecks) Msgsize() (s int) {
-	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 5 + msgp.StringPrefixSize + len(z.Peer)
+	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 10 + msgp.BoolSize + 5 + msgp.StringPrefixSize + len(z.Peer)
 	return
 }
 
@@ -1644,8 +1689,8 @@ func (z *ServiceChecks) Msgsize() (s int) {
 func (z *ServiceHealth) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(12)
-	var zb0001Mask uint16 /* 12 bits */
+	zb0001Len := uint32(13)
+	var zb0001Mask uint16 /* 13 bits */
 	_ = zb0001Mask
 	if z.MergeCentralConfig == false {
 		zb0001Len--
@@ -1655,9 +1700,13 @@ func (z *ServiceHealth) MarshalMsg(b []byte) (o []byte, err error) {
 		zb0001Len--
 		zb0001Mask |= 0x400
 	}
-	if z.Peer == "" {
+	if z.NearNamed == false {
 		zb0001Len--
 		zb0001Mask |= 0x800
+	}
+	if z.Peer == "" {
+		zb0001Len--
+		zb0001Mask |= 0x1000
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -1702,6 +1751,11 @@ func (z *ServiceHealth) MarshalMsg(b []byte) (o []byte, err error) {
 			o = msgp.AppendBool(o, z.FilterDenied)
 		}
 		if (zb0001Mask & 0x800) == 0 { // if not omitted
+			// string "NearNamed"
+			o = append(o, 0xa9, 0x4e, 0x65, 0x61, 0x72, 0x4e, 0x61, 0x6d, 0x65, 0x64)
+			o = msgp.AppendBool(o, z.NearNamed)
+		}
+		if (zb0001Mask & 0x1000) == 0 { // if not omitted
 			// string "Peer"
 			o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
 			o = msgp.AppendString(o, z.Peer)
@@ -1802,6 +1856,12 @@ func (z *ServiceHealth) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "FilterDenied")
 				return
 			}
+		case "NearNamed":
+			z.NearNamed, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "NearNamed")
+				return
+			}
 		case "Peer":
 			z.Peer, bts, err = msgp.ReadStringBytes(bts)
 			if err != nil {
@@ -1822,7 +1882,7 @@ func (z *ServiceHealth) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *ServiceHealth) Msgsize() (s int) {
-	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 5 + msgp.StringPrefixSize + len(string(z.Tags)) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 8 + msgp.BoolSize + 8 + msgp.BoolSize + 8 + msgp.BoolSize + 9 + msgp.BoolSize + 19 + msgp.BoolSize + 13 + msgp.BoolSize + 5 + msgp.StringPrefixSize + len(z.Peer)
+	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 5 + msgp.StringPrefixSize + len(string(z.Tags)) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 8 + msgp.BoolSize + 8 + msgp.BoolSize + 8 + msgp.BoolSize + 9 + msgp.BoolSize + 19 + msgp.BoolSize + 13 + msgp.BoolSize + 10 + msgp.BoolSize + 5 + msgp.StringPrefixSize + len(z.Peer)
 	return
 }
 
@@ -1830,16 +1890,20 @@ func (z *ServiceHealth) Msgsize() (s int) {
 func (z *ServiceNodes) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(9)
-	var zb0001Mask uint16 /* 9 bits */
+	zb0001Len := uint32(10)
+	var zb0001Mask uint16 /* 10 bits */
 	_ = zb0001Mask
 	if z.MergeCentralConfig == false {
 		zb0001Len--
 		zb0001Mask |= 0x80
 	}
-	if z.Peer == "" {
+	if z.NearNamed == false {
 		zb0001Len--
 		zb0001Mask |= 0x100
+	}
+	if z.Peer == "" {
+		zb0001Len--
+		zb0001Mask |= 0x200
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -1873,6 +1937,11 @@ func (z *ServiceNodes) MarshalMsg(b []byte) (o []byte, err error) {
 			o = msgp.AppendBool(o, z.MergeCentralConfig)
 		}
 		if (zb0001Mask & 0x100) == 0 { // if not omitted
+			// string "NearNamed"
+			o = append(o, 0xa9, 0x4e, 0x65, 0x61, 0x72, 0x4e, 0x61, 0x6d, 0x65, 0x64)
+			o = msgp.AppendBool(o, z.NearNamed)
+		}
+		if (zb0001Mask & 0x200) == 0 { // if not omitted
 			// string "Peer"
 			o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
 			o = msgp.AppendString(o, z.Peer)
@@ -1955,6 +2024,12 @@ func (z *ServiceNodes) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "MergeCentralConfig")
 				return
 			}
+		case "NearNamed":
+			z.NearNamed, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "NearNamed")
+				return
+			}
 		case "Peer":
 			z.Peer, bts, err = msgp.ReadStringBytes(bts)
 			if err != nil {
@@ -1975,7 +2050,7 @@ func (z *ServiceNodes) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *ServiceNodes) Msgsize() (s int) {
-	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 5 + msgp.StringPrefixSize + len(string(z.Tags)) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 8 + msgp.BoolSize + 9 + msgp.BoolSize + 19 + msgp.BoolSize + 5 + msgp.StringPrefixSize + len(z.Peer)
+	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 5 + msgp.StringPrefixSize + len(string(z.Tags)) + 9 + msgp.StringPrefixSize + len(textOfPairs(z.NodeMeta)) + 7 + msgp.StringPrefixSize + len(z.Filter) + 5 + msgp.StringPrefixSize + len(z.Near) + 8 + msgp.BoolSize + 9 + msgp.BoolSize + 19 + msgp.BoolSize + 10 + msgp.BoolSize + 5 + msgp.StringPrefixSize + len(z.Peer)
 	return
 }
 

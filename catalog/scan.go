@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/internal/acl"
 	"lictor/internal/state"
 )
 
@@ -76,12 +75,4 @@ func storedEntries(tx *state.Tx, index, name string) (entries []*Entry) {
 		}
 	}
 	return entries
-}
-
-// Readable reports whether a token may read both the node and the service.
-func (e *Entry) Readable(az acl.Authorizer) bool {
-	if e.Node.PeerName != "" {
-		return PeersReadable(az)
-	}
-	return az.Allow(acl.Node, e.Node.Node, acl.Read) && az.Allow(acl.Service, e.Service.Service, acl.Read)
 }

@@ -14,6 +14,7 @@ import (
 // service, and an ingress query has only its ingress gateways.
 type selection struct {
 	catalog  *Service
+	az       acl.Authorizer // instances hidden from it are selected whatever their tags and node metadata
 	service  string
 	tags     []string
 	meta     Pairs
@@ -54,8 +55,8 @@ func (q *selection) gateways(tx *state.Tx) (kind string, names []string, index u
 func (q *selection) scan(tx *state.Tx, span list.Span, visit func(key string, n *Node, i *Instance)) {
 	merge := q.catalog.central(q.merge).Merger(tx)
 	show := func(group string, i *Instance) {
-		n := nodeWithMeta(tx, i.Node, q.meta)
-		if n == nil || (i.PeerName != "") != q.imported || !i.tagged(q.tags) {
+		n := FindNode(tx, i.Node)
+		if n == nil || (i.PeerName != "") != q.imported || !q.matches(n, i) && q.readable(q.az, n.Node, i) {
 			return
 		}
 		if i.Kind == TerminatingGateway && q.catalog.Gateways != nil {
@@ -80,6 +81,8 @@ func (q *selection) scan(tx *state.Tx, span list.Span, visit func(key string, n 
 		}
 	}
 }
+
+func (q *selection) matches(n *Node, i *Instance) bool { return q.meta.in(n.Meta) && i.tagged(q.tags) }
 
 // changed marks the instances that changed, or whose node did. Gateways also depend on config entries; they are few, so
 // all of them are evaluated again.

@@ -69,7 +69,7 @@ func (i *Instance) tagFamily() {
 		return
 	}
 	family := "_ipv6"
-	if ip.Is4() {
+	if ip.Unmap().Is4() {
 		family = "_ipv4"
 	}
 	if i.TaggedAddresses == nil {

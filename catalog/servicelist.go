@@ -1,13 +1,14 @@
 package catalog
 
 import (
+	"iter"
+	"maps"
 	"slices"
 	"strings"
 
 	"lictor/internal/acl"
 	"lictor/internal/state"
 	"lictor/internal/view/list"
-	"lictor/internal/view/rowset"
 )
 
 //go:generate go tool msgp -o servicelist_gen.go -tests=false -io=false
@@ -16,6 +17,8 @@ import (
 type TaggedService struct {
 	Name string
 	Tags []string `msg:"Tags,allownil"`
+
+	hidden bool // the row stands for the service's instances on nodes that the token may not read
 }
 
 func (t *TaggedService) key() string { return state.Key(t.Name) }
@@ -29,15 +32,19 @@ func (i *Instance) nameAndTags() []string {
 	return keys
 }
 
-// Services defines ServicesQuery. It reads the index of names and tags. Only a filter or node metadata makes it look at
-// instances, and then at those of the services that changed.
+// Services defines ServicesQuery. It reads the index of names and tags. Only a filter, node metadata or a token that may
+// not read all nodes makes it look at instances, and then at those of the services that changed.
 func (s *Service) Services() list.Query[Services, *TaggedService, ServiceTags] {
 	return list.Query[Services, *TaggedService, ServiceTags]{
 		Shape: list.Shape[*TaggedService, ServiceTags]{
 			Join: joinServices, Split: splitServices, Key: (*TaggedService).key,
 			Member: func(t *TaggedService) (string, any) { return t.Name, t.Tags },
 		},
-		Open: openServices,
+		Open:    func(q *Services) (*list.Source[*TaggedService], error) { return openServices(acl.AllowAll(), q) },
+		OpenFor: openServices,
+		PerToken: func(az acl.Authorizer, q *Services) bool {
+			return !readsAllNodes(az) || selectsHidden(az, "", q.NodeMeta) || q.Peer != "" && !readsCatalog(az)
+		},
 	}
 }
 
@@ -51,27 +58,27 @@ func joinServices(rows []*TaggedService, filtered bool) ServiceTags {
 
 func splitServices(all ServiceTags) (rows []*TaggedService, filtered bool) {
 	for name, tags := range all.Tags {
-		rows = append(rows, &TaggedService{name, tags})
+		rows = append(rows, &TaggedService{Name: name, Tags: tags})
 	}
 	return rows, all.Filtered
 }
 
-func openServices(q *Services) (*list.Source[*TaggedService], error) {
+func openServices(az acl.Authorizer, q *Services) (*list.Source[*TaggedService], error) {
 	filter, err := NewFilter[*ServiceNode](q.Filter)
 	if q.Peer != "" {
-		return peerServiceList(q, filter), err
+		return peerServiceList(az, q, filter), err
 	}
-	byInstance, tables := filter != nil || !q.NodeMeta.empty(), []string{instances.Name()}
+	byInstance, tables := filter != nil || !q.NodeMeta.empty() || !readsAllNodes(az), []string{instances.Name()}
 	if byInstance {
 		tables = append(tables, nodes.Name())
 	}
 	return &list.Source[*TaggedService]{
 		Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*TaggedService]) {
 			for _, row := range indexedServices(tx, span.Prefix) {
-				if !byInstance {
+				if byInstance && az.Allow(acl.Service, row.Name, acl.Read) {
+					tagQuery{az, q.NodeMeta, filter}.scan(row.Name, namedEntries(tx, row.Name), yield)
+				} else {
 					yield(row.key(), row, nil)
-				} else if found, excluded := row.restrict(tx, q.NodeMeta, filter); found {
-					yield(row.key(), row, excluded)
 				}
 			}
 		},
@@ -89,8 +96,10 @@ func openServices(q *Services) (*list.Source[*TaggedService], error) {
 				})
 			}
 		},
-		Index:    func(tx *state.Tx, _ []list.Span, _ uint64) uint64 { return tx.Changed(tables...) },
-		Readable: func(az acl.Authorizer, t *TaggedService) bool { return az.Allow(acl.Service, t.Name, acl.Read) },
+		Index: func(tx *state.Tx, _ []list.Span, _ uint64) uint64 { return tx.Changed(tables...) },
+		Readable: func(az acl.Authorizer, t *TaggedService) bool {
+			return !t.hidden && az.Allow(acl.Service, t.Name, acl.Read)
+		},
 	}, err
 }
 
@@ -109,26 +118,53 @@ func indexedServices(tx *state.Tx, prefix string) (rows []*TaggedService) {
 	return rows
 }
 
-// restrict reduces the tags to those of matching instances. found reports whether any instance runs on a node with the
-// metadata, and excluded is nil if one of those matches the filter.
-func (t *TaggedService) restrict(tx *state.Tx, meta Pairs, filter *Filter[*ServiceNode]) (found bool, excluded error) {
-	matched := map[string]bool{}
-	excluded = rowset.ErrNoMatch
-	for i := range instances.Each(tx, "service", fold(t.Name)) {
-		n := nodeWithMeta(tx, i.Node, meta)
-		if n == nil || i.Service != t.Name {
-			continue
-		}
-		found = true
-		if keep, err := filter.Keep(serviceNode(n, i)); err != nil {
-			return true, err
-		} else if keep {
-			excluded = nil
-			for _, tag := range i.Tags {
-				matched[tag] = true
+// namedEntries iterates over the instances whose service name is spelled exactly so, without their checks.
+func namedEntries(tx *state.Tx, service string) iter.Seq[Entry] {
+	return func(yield func(Entry) bool) {
+		for i := range instances.Each(tx, "service", fold(service)) {
+			if n := FindNode(tx, i.Node); n != nil && i.Service == service && !yield(Entry{Node: n, Service: i}) {
+				return
 			}
 		}
 	}
-	t.Tags = slices.DeleteFunc(t.Tags, func(tag string) bool { return !matched[tag] })
-	return found, excluded
+}
+
+// A tagQuery selects the instances whose tags the service list shows.
+type tagQuery struct {
+	az     acl.Authorizer
+	meta   Pairs
+	filter *Filter[*ServiceNode]
+}
+
+// scan yields the row of a service with the tags of its readable, matching instances. If others are hidden, it also yields
+// a row that no token may read, which sets the "filtered by ACLs" flag.
+func (q tagQuery) scan(service string, entries iter.Seq[Entry], yield list.Yield[*TaggedService]) {
+	tags := map[string]bool{}
+	var hidden, matched bool
+	var failure error
+	for e := range entries {
+		if !e.Readable(q.az) {
+			hidden = true
+		} else if keep, err := q.keep(&e); err != nil {
+			failure = err
+		} else if keep {
+			matched = true
+			for _, tag := range e.Service.Tags {
+				tags[tag] = true
+			}
+		}
+	}
+	row := &TaggedService{Name: service, Tags: slices.AppendSeq([]string{}, maps.Keys(tags))}
+	slices.Sort(row.Tags)
+	yield(row.key(), row, list.Verdict(matched, failure))
+	if hidden {
+		yield(row.key()+"hidden", &TaggedService{Name: service, hidden: true}, nil)
+	}
+}
+
+func (q tagQuery) keep(e *Entry) (bool, error) {
+	if found := q.meta.in(e.Node.Meta); !found || q.filter == nil {
+		return found, nil
+	}
+	return q.filter.Keep(e.ServiceNode())
 }

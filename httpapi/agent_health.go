@@ -69,7 +69,7 @@ func (h agentServiceHandler) healthByID(w http.ResponseWriter, r *http.Request) 
 	if err := acl.Require(az, acl.Service, row.Service, acl.Read); err != nil {
 		return nil, err
 	}
-	shown := h.healthOf(row, h.Checks.Checks())
+	shown := h.healthOf(az, row, h.Checks.Checks())
 	return h.writeHealth(w, r, healthAnswer{statusOfHealth[shown.AggregatedStatus], shown.AggregatedStatus, shown})
 }
 
@@ -79,7 +79,11 @@ func (h agentServiceHandler) healthByName(w http.ResponseWriter, r *http.Request
 	if name == "" {
 		return nil, &statusError{http.StatusInternalServerError, "Missing service Name"}
 	}
-	if err := h.require(r, acl.Service, name, acl.Read); err != nil {
+	az, err := h.authorizer(r)
+	if err != nil {
+		return nil, err
+	}
+	if err := acl.Require(az, acl.Service, name, acl.Read); err != nil {
 		return nil, err
 	}
 	all := []*serviceHealth{}
@@ -87,7 +91,7 @@ func (h agentServiceHandler) healthByName(w http.ResponseWriter, r *http.Request
 	checks := h.Checks.Checks()
 	for _, row := range h.Services.Services() {
 		if row.Service == name {
-			shown := h.healthOf(row, checks)
+			shown := h.healthOf(az, row, checks)
 			status = worse(status, shown.AggregatedStatus)
 			all = append(all, shown)
 		}
@@ -138,14 +142,16 @@ func (w *statusWriter) Write(b []byte) (int, error) {
 	return w.ResponseWriter.Write(b)
 }
 
-// healthOf aggregates the checks of a service and its node.
-func (h agentServiceHandler) healthOf(row *catalog.Instance, checks map[string]*catalog.Check) *serviceHealth {
+// healthOf aggregates the checks of a service and its node. Node checks always count, but are listed only with node:read.
+func (h agentServiceHandler) healthOf(az acl.Authorizer, row *catalog.Instance, checks map[string]*catalog.Check) *serviceHealth {
 	shown := &serviceHealth{AggregatedStatus: catalog.Passing, Service: showService(row, h.Datacenter), Checks: []agentCheck{}}
 	for _, c := range checks {
 		if c.ServiceID != "" && c.ServiceID != row.ID {
 			continue
 		}
-		shown.Checks = append(shown.Checks, showCheck(c))
+		if c.ServiceID != "" || az.Allow(acl.Node, h.Node, acl.Read) {
+			shown.Checks = append(shown.Checks, showCheck(c))
+		}
 		status := c.Status
 		if c.CheckID == nodeMaintenance || strings.HasPrefix(c.CheckID, serviceMaintenancePrefix) {
 			status = catalog.Maintenance

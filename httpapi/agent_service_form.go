@@ -136,6 +136,9 @@ func showService(row *catalog.Instance, dc string) *AgentService {
 		Address: row.Address, SocketPath: row.SocketPath, EnableTagOverride: row.EnableTagOverride,
 		Weights: AgentWeights{1, 1}, PeerName: row.PeerName, Datacenter: dc,
 	}
+	if shown.Tags == nil {
+		shown.Tags = []string{}
+	}
 	if shown.Meta == nil {
 		shown.Meta = map[string]string{}
 	}

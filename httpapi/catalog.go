@@ -78,7 +78,7 @@ func (h catalogHandler) datacenters(w http.ResponseWriter, r *http.Request) (any
 // nodes handles GET /v1/catalog/nodes.
 func (h catalogHandler) nodes(w http.ResponseWriter, r *http.Request) (any, error) {
 	p := h.rowParameters(r)
-	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.NodesQuery, p.peer), catalog.Nodes{NodeMeta: p.meta, Peer: p.peer, Filter: p.filter, Near: p.near})
+	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.NodesQuery, p.peer), catalog.Nodes{NodeMeta: p.meta, Peer: p.peer, Filter: p.filter, Near: p.near, NearNamed: p.nearNamed})
 }
 
 // services handles GET /v1/catalog/services.
@@ -105,7 +105,7 @@ func (h catalogHandler) serviceNodes(w http.ResponseWriter, r *http.Request, pat
 		return nil, errMissingServiceName
 	}
 	p := h.rowParameters(r)
-	args := catalog.ServiceNodes{Service: name, Tags: p.tags, NodeMeta: p.meta, Peer: p.peer, Filter: p.filter, Near: p.near,
+	args := catalog.ServiceNodes{Service: name, Tags: p.tags, NodeMeta: p.meta, Peer: p.peer, Filter: p.filter, Near: p.near, NearNamed: p.nearNamed,
 		Connect: connect, Imported: p.peer != "", MergeCentralConfig: parameters(r).Has("merge-central-config")}
 	cacheable(w, r)
 	return serveCatalogQuery(h.Server, w, r, catalog.ServiceNodesQuery, args)
@@ -154,6 +154,8 @@ type rowParameters struct {
 	filter string
 	near   string
 	peer   string
+
+	nearNamed bool // near is not this agent's node
 }
 
 func (s *Server) rowParameters(r *http.Request) (p rowParameters) {
@@ -167,6 +169,7 @@ func (s *Server) rowParameters(r *http.Request) (p rowParameters) {
 	if p.near = q.Get("near"); p.near == "_agent" {
 		p.near = s.Node
 	}
+	p.nearNamed = p.near != "" && p.near != s.Node
 	return p
 }
 

@@ -31,7 +31,7 @@ func (h healthHandler) checks(w http.ResponseWriter, r *http.Request) (any, erro
 	}
 	p := h.rowParameters(r)
 	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.ServiceChecksQuery, p.peer),
-		catalog.ServiceChecks{Service: name, NodeMeta: p.meta, Peer: p.peer, Filter: p.filter, Near: p.near})
+		catalog.ServiceChecks{Service: name, NodeMeta: p.meta, Peer: p.peer, Filter: p.filter, Near: p.near, NearNamed: p.nearNamed})
 }
 
 // state handles GET /v1/health/state/STATE.
@@ -42,7 +42,7 @@ func (h healthHandler) state(w http.ResponseWriter, r *http.Request) (any, error
 	}
 	p := h.rowParameters(r)
 	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.ChecksInStateQuery, p.peer),
-		catalog.ChecksInState{State: status, NodeMeta: p.meta, Peer: p.peer, Filter: p.filter, Near: p.near})
+		catalog.ChecksInState{State: status, NodeMeta: p.meta, Peer: p.peer, Filter: p.filter, Near: p.near, NearNamed: p.nearNamed})
 }
 
 // A way is how a service's instances are reached, and the path that asks for that.
@@ -106,7 +106,7 @@ func (h healthHandler) parseServiceQuery(r *http.Request, by *way) (*healthQuest
 		return nil, &statusError{http.StatusInternalServerError, "sameness groups are not supported in consul CE"}
 	}
 	q.args.Tags, q.args.NodeMeta, q.args.Filter, q.args.Near = p.tags, p.meta, p.filter, p.near
-	q.args.Peer, q.args.Imported = p.peer, p.peer != ""
+	q.args.Peer, q.args.Imported, q.args.NearNamed = p.peer, p.peer != "", p.nearNamed
 	q.args.MergeCentralConfig = query.Has("merge-central-config")
 	q.stream = !by.ingress && !q.args.MergeCentralConfig && p.near == "" && (query.Has("cached") || q.opts.MinIndex > 0)
 	q.args.Passing, err = passing(query)

@@ -2,6 +2,7 @@ package local
 
 import (
 	"fmt"
+	"slices"
 
 	"lictor/catalog"
 )
@@ -47,7 +48,7 @@ func normalCheck(d *catalog.CheckDefinition) *catalog.CheckDefinition {
 // instanceOf is the row of a completed definition.
 func instanceOf(d *catalog.ServiceDefinition, node string) *catalog.Instance {
 	row := d.Instance(node)
-	row.Tags = append([]string{}, row.Tags...)
+	row.Tags = slices.Clone(row.Tags)
 	return row
 }
 

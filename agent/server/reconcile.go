@@ -252,7 +252,7 @@ func serverInstance(m gossip.Member) *catalog.Instance {
 	replica := strconv.FormatBool(m.Meta.ReadReplica)
 	version, _, _ := cutBuild(m.Meta.Build)
 	return &catalog.Instance{
-		ID: consulService, Service: consulService, Port: m.Meta.Ports.Server, Tags: []string{}, Weights: &catalog.Weights{Passing: 1, Warning: 1},
+		ID: consulService, Service: consulService, Port: m.Meta.Ports.Server, Weights: &catalog.Weights{Passing: 1, Warning: 1},
 		Meta: map[string]string{
 			"grpc_port": strconv.Itoa(m.Meta.Ports.GRPC), "grpc_tls_port": strconv.Itoa(m.Meta.Ports.GRPCTLS),
 			"non_voter": replica, "read_replica": replica, "raft_version": "3", "version": version,

@@ -32,7 +32,8 @@ func (k *Keeper) Execute(tx *state.Tx, az acl.Authorizer, e *Execute) (*Response
 	if err != nil {
 		return nil, 0, err
 	}
-	at, err := k.fill(tx, az, r, &search{Service: &q.Service, near: near})
+	named := near != "" && near == e.Near && near != e.Agent
+	at, err := k.fill(tx, az, r, &search{Service: &q.Service, near: near, nearNamed: named})
 	if err != nil {
 		return nil, 0, err
 	}
@@ -56,13 +57,14 @@ func (e *Execute) find(tx *state.Tx) (*Query, error) {
 // A search is what to look for in this datacenter, and which node the nearest come first to; "" is none.
 type search struct {
 	*Service
-	near string
+	near      string
+	nearNamed bool // see catalog.Nodes
 }
 
 // fill adds what a search finds, and gives the index at which that has changed.
 func (k *Keeper) fill(tx *state.Tx, az acl.Authorizer, r *Response, s *search) (uint64, error) {
 	found, at, err := k.Catalog.Instances(tx, az, &catalog.ServiceHealth{Service: s.Service.Service, Connect: s.Connect,
-		NodeMeta: catalog.PairsOf(s.NodeMeta), Near: s.near, Peer: s.Peer})
+		NodeMeta: catalog.PairsOf(s.NodeMeta), Near: s.near, NearNamed: s.nearNamed, Peer: s.Peer})
 	if err != nil {
 		return 0, err
 	}

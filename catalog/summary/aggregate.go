@@ -76,6 +76,7 @@ func (a *aggregate) addChecks(e *catalog.Entry) {
 
 func (a *aggregate) finish() *ListedService {
 	slices.Sort(a.Nodes)
+	a.Nodes = slices.Compact(a.Nodes)
 	return a.ListedService
 }
 

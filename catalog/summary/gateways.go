@@ -18,7 +18,7 @@ func (s Service) GatewayDump(tx *state.Tx, az acl.Authorizer, q *GatewayRequest)
 	}
 	links, index := s.Gateways.Behind(tx, q.Gateway)
 	for _, link := range links {
-		if !az.Allow(acl.Service, link.Service.Name, acl.Read) {
+		if !link.Readable(tx, az) {
 			result.Filtered = true
 			continue
 		}

@@ -29,12 +29,15 @@ func (Service) Nodes(tx *state.Tx, az acl.Authorizer, q *NodesRequest) (result a
 			Services: []*catalog.Instance{}, Checks: []*catalog.Check{}}
 		for i := range catalog.InstancesOn(quiet, n.Node) {
 			if readable(acl.Service, i.Service) {
-				row.Services = append(row.Services, withNilTags(i))
+				row.Services = append(row.Services, i)
 			}
 		}
 		for c := range catalog.ChecksOn(quiet, n.Node) {
 			if c.ServiceName == "" || readable(acl.Service, c.ServiceName) {
-				row.Checks = append(row.Checks, withNilServiceTags(c))
+				if c.ServiceID == "" { // Lictor agents register an empty list
+					c = withNilServiceTags(c)
+				}
+				row.Checks = append(row.Checks, c)
 			}
 		}
 		result.Rows = append(result.Rows, row)
@@ -60,16 +63,7 @@ func selectNodes(tx *state.Tx, q *NodesRequest) (nodes []*catalog.Node, index ui
 	return nodes, catalog.WatchNode(tx, name)
 }
 
-// withNilTags replaces the empty tag list that Lictor agents register. Consul's node dump has null there.
-func withNilTags(i *catalog.Instance) *catalog.Instance {
-	if i.Tags == nil || len(i.Tags) > 0 {
-		return i
-	}
-	copied := *i
-	copied.Tags = nil
-	return &copied
-}
-
+// withNilServiceTags replaces an empty tag list where Consul's node dump has null.
 func withNilServiceTags(c *catalog.Check) *catalog.Check {
 	if c.ServiceTags == nil || len(c.ServiceTags) > 0 {
 		return c

@@ -18,9 +18,14 @@ func (Service) Overview(tx *state.Tx, az acl.Authorizer, _ *struct{}) (Overview,
 	tx = tx.Unwatched()
 	nodes, services, checks := healthCounts{}, healthCounts{}, healthCounts{}
 	for n := range catalog.AllNodes(tx) {
+		if !n.Readable(az) {
+			continue
+		}
 		var nodeChecks []*catalog.Check
 		for c := range catalog.ChecksOn(tx, n.Node) {
-			checks.add(c.Name, c)
+			if c.Readable(az) {
+				checks.add(c.Name, c)
+			}
 			if c.ServiceID == "" {
 				nodeChecks = append(nodeChecks, c)
 			}
@@ -28,7 +33,9 @@ func (Service) Overview(tx *state.Tx, az acl.Authorizer, _ *struct{}) (Overview,
 		nodes.add("", nodeChecks...)
 	}
 	for e := range catalog.AllEntries(tx) {
-		services.add(e.Service.Service, e.Checks...)
+		if e.Readable(az) {
+			services.add(e.Service.Service, e.Checks...)
+		}
 	}
 	return Overview{Nodes: nodes.sorted(), Services: services.sorted(), Checks: checks.sorted()}, index, nil
 }

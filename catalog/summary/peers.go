@@ -12,13 +12,16 @@ import (
 // addPeerNodes appends the imported nodes that a request selects.
 func addPeerNodes(tx *state.Tx, az acl.Authorizer, q *NodesRequest, to *acl.Listing[*Node]) uint64 {
 	for _, group := range catalog.PeerNodes(tx.Unwatched(), q.Peer, q.Node) {
-		if !catalog.PeersReadable(az) {
-			to.Filtered = true
-			break
-		}
 		n := group[0].Node
-		row := &Node{ID: n.ID, Node: n.Node, PeerName: n.PeerName, Address: n.Address, TaggedAddresses: n.TaggedAddresses, Meta: n.Meta, Checks: []*catalog.Check{}}
-		for _, e := range group {
+		if !n.Readable(az) {
+			to.Filtered = true
+			continue
+		}
+		row := &Node{ID: n.ID, Node: n.Node, PeerName: n.PeerName, Address: n.Address, TaggedAddresses: n.TaggedAddresses, Meta: n.Meta,
+			Services: []*catalog.Instance{}, Checks: []*catalog.Check{}}
+		entries, filtered := Readable(az, group)
+		to.Filtered = to.Filtered || filtered
+		for _, e := range entries {
 			row.Services = append(row.Services, withNilTags(e.Service))
 			for _, c := range e.Checks {
 				row.Checks = append(row.Checks, withNilServiceTags(c))
@@ -55,4 +58,14 @@ func addPeerServices(tx *state.Tx, az acl.Authorizer, q *ServicesRequest, to *ac
 		to.Rows = append(to.Rows, all.sorted()...)
 	}
 	return catalog.WatchPeers(tx), nil
+}
+
+// withNilTags replaces an empty tag list, which peering does not tell from none. Consul's node dump has null there.
+func withNilTags(i *catalog.Instance) *catalog.Instance {
+	if i.Tags == nil || len(i.Tags) > 0 {
+		return i
+	}
+	copied := *i
+	copied.Tags = nil
+	return &copied
 }

@@ -18,7 +18,8 @@ var (
 	GatewayDumpQuery     = rpc.Query[GatewayRequest, acl.Listing[*GatewayTarget]]{Name: "Summary.GatewayDump"}
 )
 
-// These queries require operator:read and, as in Consul, are not filtered by node or service rules.
+// These queries require operator:read. The overview counts only the rows that the token may read; as in Consul, the mesh
+// gateways of a federation are not filtered.
 var (
 	OverviewQuery     = rpc.Query[struct{}, Overview]{Name: "Summary.Overview"}
 	MeshGatewaysQuery = rpc.Query[struct{}, []*catalog.Entry]{Name: "Summary.MeshGateways"}
@@ -58,7 +59,7 @@ type Summary struct {
 	PeerName         string   `json:",omitempty" msg:"PeerName,omitempty"`
 	Datacenter       string   // empty if there are no instances
 	Tags             []string `msg:"Tags,allownil"`
-	Nodes            []string `msg:"Nodes,allownil"` // one element per instance
+	Nodes            []string `msg:"Nodes,allownil"` // sorted, each node once
 	ExternalSources  []string `msg:"ExternalSources,allownil"`
 	InstanceCount    int
 	ChecksPassing    int

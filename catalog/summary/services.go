@@ -37,7 +37,7 @@ func (s Service) localServices(tx *state.Tx, az acl.Authorizer, q *ServicesReque
 			continue
 		}
 		gateway.GatewayConfig.AssociatedServiceCount++
-		if service := all[link.Service.Name]; service != nil {
+		if service := all[link.Service.Name]; service != nil && service.InstanceCount > 0 {
 			service.ConnectedWithGateway = true
 		}
 	}
@@ -70,7 +70,7 @@ func (s Service) ServiceDump(tx *state.Tx, az acl.Authorizer, q *DumpRequest) (d
 		links, at := s.Gateways.Behind(tx, gateway)
 		index = max(index, at)
 		for _, link := range links {
-			if az.Allow(acl.Service, link.Gateway.Name, acl.Read) && az.Allow(acl.Service, link.Service.Name, acl.Read) {
+			if az.Allow(acl.Service, link.Gateway.Name, acl.Read) && link.Readable(tx, az) {
 				dump.Gateways = append(dump.Gateways, link)
 			} else {
 				dump.Filtered = true

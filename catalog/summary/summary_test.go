@@ -44,7 +44,7 @@ func TestServicesCountNodeChecksOnce(t *testing.T) {
 	register(t, c, "b", catalog.Instance{ID: "web1", Service: "web"}, catalog.Warning)
 	register(t, c, "a", proxy("direct"), catalog.Critical)
 	register(t, c, "b", proxy("transparent"), catalog.Critical)
-	want := summary.Summary{Name: "web", Datacenter: "dc1", Tags: []string{"x", "y"}, Nodes: []string{"a", "a", "b"}, InstanceCount: 3,
+	want := summary.Summary{Name: "web", Datacenter: "dc1", Tags: []string{"x", "y"}, Nodes: []string{"a", "b"}, InstanceCount: 3,
 		ChecksPassing: 2, ChecksWarning: 3, ChecksCritical: 2}
 
 	tx := c.Log.DB().Read()

@@ -16,9 +16,9 @@ type PolicySet struct {
 	folded *compiled // the rules after Rule.fold; the same pointer if that changes none
 	id     string
 
-	imported struct { // caches allowImported
+	cached struct { // see PolicySet.totals
 		sync.Once
-		allowed bool
+		totals totals
 	}
 }
 
@@ -93,12 +93,21 @@ func (r *PolicySet) Allow(resource Resource, name string, access Access) bool {
 	if access == List && !r.KeyList {
 		return true // the listing is still filtered by read access
 	}
-	if access == ReadImported {
-		return r.allowImported()
-	}
-	if access == WriteAny {
+	switch {
+	case access == ReadImported:
+		return r.allowImported(resource, name)
+	case access == ReadAll:
+		return r.allowReadAll(resource)
+	case access == WriteAny:
 		return r.allowWriteAny(resource, name)
+	case access == Read && resource == Intention && name == "*":
+		return r.allowWildcardIntentions()
 	}
+	return r.allowName(resource, name, access)
+}
+
+// allowName applies the rules that match one name.
+func (r *PolicySet) allowName(resource Resource, name string, access Access) bool {
 	allowed := r.rules.allow(resource, name, access, r.AllowAll)
 	if !allowed || !caseInsensitive[resource] {
 		return allowed

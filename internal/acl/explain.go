@@ -37,6 +37,10 @@ func Explain(policies []PolicySource, defaults Defaults, q *Permission) *Decisio
 		e.Deciding = "acl.enable_key_list_policy = false"
 		return e
 	}
+	if e.Allowed && !policySet.allowName(q.Resource, q.Name, q.Access) && q.Resource == Intention {
+		e.Deciding = `read access to the intentions of any service includes those of "*"`
+		return e
+	}
 	deniedInOtherCase := !e.Allowed && policySet.rules.allow(q.Resource, q.Name, q.Access, policySet.AllowAll)
 	e.search(policies, q, deniedInOtherCase)
 	if e.Allowed {

@@ -17,8 +17,12 @@ func TestReadImported(t *testing.T) {
 		{nodes + `service "" { policy = "read" }`, false, false},
 		{`service "app" { policy = "write" }`, false, true},
 		{`service_prefix "app" { policy = "write" } service "app" { policy = "deny" }`, false, true},
+		{`service "web" { policy = "deny" }`, true, false},
+		{`service "WEB" { policy = "deny" }`, true, false},
+		{`service "db" { policy = "deny" }`, true, true},
+		{`service "app" { policy = "write" } service_prefix "w" { policy = "deny" }`, false, false},
 	} {
-		if got := NewPolicySet([]PolicySource{{Rules: c.rules}}, Defaults{AllowAll: c.allowAll}).Allow(Service, "", ReadImported); got != c.want {
+		if got := NewPolicySet([]PolicySource{{Rules: c.rules}}, Defaults{AllowAll: c.allowAll}).Allow(Service, "web", ReadImported); got != c.want {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}

@@ -3,6 +3,7 @@ package peering
 import (
 	"encoding/json"
 
+	"lictor/catalog"
 	"lictor/catalog/summary"
 	"lictor/internal/acl"
 	"lictor/internal/mesh/configentry"
@@ -44,8 +45,11 @@ func (s *Service) Exported(tx *state.Tx, az acl.Authorizer, peer *string) (resul
 		return result, index, nil
 	}
 	names, at, err := configentry.ExportedTo(tx, *peer)
+	if !all {
+		at = max(at, catalog.Changed(tx)) // visibility depends on the nodes of each service
+	}
 	for _, name := range names {
-		if all || az.Allow(acl.Service, name, acl.Read) {
+		if all || az.Allow(acl.Service, name, acl.Read) && !catalog.OnlyOnHiddenNodes(tx, az, name) {
 			result.Rows = append(result.Rows, &summary.ListedService{Summary: summary.Summary{Name: name, Datacenter: s.Datacenter}})
 		} else {
 			result.Filtered = true

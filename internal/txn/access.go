@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"strings"
 
 	"lictor/catalog"
@@ -239,7 +240,7 @@ func (s *Service) mayService(az acl.Authorizer, op *ServiceOp) error {
 	case Get:
 		old := catalog.FindInstance(s.Log.DB().Read().Unwatched(), op.Node, op.Service.ID)
 		if old == nil {
-			return acl.Require(az, acl.Node, op.Node, acl.Read)
+			return mayFindMissing(az, op.Node, cmp.Or(op.Service.Service, op.Service.ID))
 		}
 		return acl.Require(az, acl.Service, old.Service, acl.Read)
 	case Set, CAS:
@@ -248,12 +249,23 @@ func (s *Service) mayService(az acl.Authorizer, op *ServiceOp) error {
 	return s.Catalog.MayDeregister(az, &catalog.Deregister{Node: op.Node, ServiceID: op.Service.ID})
 }
 
+// mayFindMissing allows a token that reads the node, or the service that the operation names, to learn that a row is missing.
+func mayFindMissing(az acl.Authorizer, node, service string) error {
+	if service != "" && az.Allow(acl.Service, service, acl.Read) {
+		return nil
+	}
+	return acl.Require(az, acl.Node, node, acl.Read)
+}
+
 func (s *Service) mayCheck(az acl.Authorizer, op *CheckOp, set map[instanceName]*catalog.Instance) error {
 	c := &op.Check
 	switch op.Verb {
 	case Get:
 		old := catalog.FindCheck(s.Log.DB().Read().Unwatched(), c.Node, c.CheckID)
-		if old == nil || old.ServiceName == "" {
+		if old == nil {
+			return mayFindMissing(az, c.Node, c.ServiceName)
+		}
+		if old.ServiceName == "" {
 			return acl.Require(az, acl.Node, c.Node, acl.Read)
 		}
 		return acl.Require(az, acl.Service, old.ServiceName, acl.Read)

@@ -51,6 +51,7 @@ func (s *Service) onNode(node string, i *catalog.Instance) *catalog.Register {
 
 // Write carries out a transaction. Its error is about the whole; what is wrong with operations is in the Response.
 func (s *Service) Write(ctx context.Context, az acl.Authorizer, ops *Ops) (Response, error) {
+	s.skipFinishedDeletes(az, *ops)
 	if refused := s.inspect(az, *ops); refused != nil {
 		return Response{Errors: refused}, nil
 	}
@@ -126,7 +127,7 @@ func (s *Service) Read(ctx context.Context, az acl.Authorizer, q *Read) (ReadRes
 		if err := acl.Current(az); err != nil {
 			return err
 		}
-		ops, filtered := skipUnreadable(az, q.Ops)
+		ops, filtered := s.skipUnreadable(az, q.Ops)
 		if refused = s.inspect(az, ops); refused != nil {
 			return nil
 		}
@@ -146,18 +147,6 @@ func (s *Service) Read(ctx context.Context, az acl.Authorizer, q *Read) (ReadRes
 		answer.Results = r.results
 	}
 	return answer, nil
-}
-
-// skipUnreadable replaces each get of an unreadable key with an empty operation, because Consul omits its result. The key
-// is not looked up, so the response does not reveal whether it exists. In a write, a get is a guard and cannot be skipped.
-func skipUnreadable(az acl.Authorizer, ops Ops) (_ Ops, skipped bool) {
-	ops = slices.Clone(ops)
-	for i := range ops {
-		if op := ops[i].KV; op != nil && op.Verb == Get && op.Key != "" && !az.Allow(acl.Key, op.Key, acl.Read) {
-			ops[i], skipped = Op{}, true
-		}
-	}
-	return ops, skipped
 }
 
 // index is the log index at which anything that a transaction can read has last changed.

@@ -231,7 +231,8 @@ func TestAccess(t *testing.T) {
 			}
 			s := newService(t)
 			before := snapshot(t, s)
-			errors, _ := do(t, s, some, parse(t, `[{},`+x.op+`]`))
+			const write = `{"Session":{"Verb":"delete","Session":{"ID":"none"}}}` // a read-only transaction would omit a denied get
+			errors, _ := do(t, s, some, parse(t, `[`+write+`,`+x.op+`]`))
 			if !strings.HasPrefix(errors, "1: Permission denied: token with AccessorID 'me' lacks permission") || snapshot(t, s) != before {
 				t.Errorf("%s without %s: %q", x.op, n, errors)
 			}
@@ -256,8 +257,8 @@ func TestNodeByID(t *testing.T) {
 		if w, err := s.Write(context.Background(), acl.AllowAll(), &ops); err != nil || len(w.Results) != 2 || w.Results[1].Node.Node != "m" {
 			t.Errorf("%s beside a write: %+v, %v", node, w, err)
 		}
-		if errors, _ := do(t, s, only{"node:read:n": true}, parse(t, "["+get+"]")); !strings.Contains(errors, "lacks permission 'node:read'") {
-			t.Errorf("%s without the right to read it: %q", node, errors)
+		if errors, results := do(t, s, only{"node:read:n": true}, parse(t, "["+get+"]")); errors != "" || results != 0 {
+			t.Errorf("%s without node:read: %d results, %q", node, results, errors)
 		}
 	}
 	if errors, _ := do(t, s, acl.AllowAll(), parse(t, `[{"Node":{"Verb":"get","Node":{"ID":"`+strings.Replace(id, "6", "7", 1)+`"}}}]`)); !strings.Contains(errors, "doesn't exist") {

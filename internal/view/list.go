@@ -15,7 +15,8 @@ import (
 type listQuery struct {
 	empty     *rowset.Set
 	authorize func(az acl.Authorizer, args any) error
-	open      func(args any) (rowSource, error)
+	shared    func(az acl.Authorizer, args any) bool
+	open      func(az acl.Authorizer, args any) (rowSource, error)
 	join      func(rows *rowset.Set, filtered bool) any
 	split     func(result any) *rowset.Set
 	length    func(result any) int
@@ -38,9 +39,10 @@ func HandleList[A comparable, T rowset.Value, R any](v *Views, q rpc.Query[A, R]
 			}
 			return definition.Authorize(az, new(args.(A)))
 		},
-		open:  func(args any) (rowSource, error) { return definition.Open(new(args.(A))) },
-		join:  func(rows *rowset.Set, filtered bool) any { return definition.Result(rows, filtered) },
-		split: func(result any) *rowset.Set { return definition.Rows(result.(R)) },
+		shared: func(az acl.Authorizer, args any) bool { return definition.Shared(az, new(args.(A))) },
+		open:   func(az acl.Authorizer, args any) (rowSource, error) { return definition.Source(az, new(args.(A))) },
+		join:   func(rows *rowset.Set, filtered bool) any { return definition.Result(rows, filtered) },
+		split:  func(result any) *rowset.Set { return definition.Rows(result.(R)) },
 		length: func(result any) int {
 			rows, _ := definition.Split(result.(R))
 			return len(rows)
@@ -63,8 +65,10 @@ type sharedList struct {
 }
 
 // acquireList returns the shared list for an entry's key. The caller must call its unref.
-func (v *Views) acquireList(q *listQuery, k key) *sharedList {
-	k.az = ""
+func (v *Views) acquireList(q *listQuery, az acl.Authorizer, k key) *sharedList {
+	if q.shared(az, k.args) {
+		k.az = ""
+	}
 	v.listsMu.Lock()
 	defer v.listsMu.Unlock()
 	s := v.lists[k]
@@ -86,11 +90,11 @@ func (s *sharedList) unref() {
 }
 
 // refresh applies the commits since the last call. It sets the index, tag and watch of r, and returns the rows.
-func (s *sharedList) refresh(r *Result) (*rowset.Set, error) {
+func (s *sharedList) refresh(r *Result, az acl.Authorizer) (*rowset.Set, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.source == nil {
-		source, err := r.query.list.open(s.key.args)
+		source, err := r.query.list.open(az, s.key.args)
 		if err != nil {
 			return nil, err
 		}
@@ -122,7 +126,7 @@ func (s *sharedList) evaluator(az acl.Authorizer) func(*Result) error {
 		if err := r.query.list.authorize(az, s.key.args); err != nil {
 			return err
 		}
-		all, err := s.refresh(r)
+		all, err := s.refresh(r, az)
 		if err != nil {
 			return err
 		}

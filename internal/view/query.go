@@ -115,7 +115,7 @@ func entryOf[A comparable, R any](v *Views, known *query, az acl.Authorizer, arg
 func newEntry[A comparable, R any](v *Views, known *query, az acl.Authorizer, k key, oneOff bool) *entry {
 	e := &entry{views: v, key: k, query: known, gone: oneOff && known.skipsCache(k)}
 	if known.list != nil {
-		e.shared = v.acquireList(known.list, k)
+		e.shared = v.acquireList(known.list, az, k)
 		e.eval = e.shared.evaluator(az)
 	} else {
 		e.eval = wholeEvaluator(known.eval.(Evaluator[A, R]), az, k.args.(A), !e.gone)

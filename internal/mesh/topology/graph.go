@@ -42,7 +42,7 @@ func (g *graph) upstreams() (found sources, allTransparent bool) {
 	var native, transparent, direct bool
 	for i := range catalog.MeshInstances(g.tx.Unwatched()) {
 		switch {
-		case !strings.EqualFold(i.Destination(), g.name):
+		case !strings.EqualFold(i.Destination(), g.name) || !g.nodeReadable(i):
 			continue
 		case i.Kind != catalog.ConnectProxy:
 			native = true
@@ -59,23 +59,45 @@ func (g *graph) upstreams() (found sources, allTransparent bool) {
 		names, _ := serviceNames(g.tx)
 		for _, name := range names {
 			if _, source := g.decide(g.config, g.name, name); source != "" {
-				found[name] = cmp.Or(found[name], source)
+				g.addByIntention(found, name, source)
 			}
 		}
 	}
 	return found, transparent && !direct
 }
 
-// ingressUpstreams also returns the protocol that all listeners share, or else "tcp".
+// nodeReadable reports whether the token may read an instance's node. If not, the instance adds nothing to the graph.
+func (g *graph) nodeReadable(i *catalog.Instance) bool {
+	readable := g.az.Allow(acl.Node, i.Node, acl.Read)
+	g.filtered = g.filtered || !readable
+	return readable
+}
+
+// addByIntention adds an upstream that only an intention and the catalog name, unless the token cannot see it in the catalog.
+func (g *graph) addByIntention(found sources, name, source string) {
+	switch {
+	case found[name] != "":
+	case catalog.OnlyOnHiddenNodes(g.tx, g.az, name):
+		g.filtered = true
+	default:
+		found[name] = source
+	}
+}
+
+// ingressUpstreams also returns the protocol that all listeners share, "tcp" if they differ, or "" if there are none.
 func (g *graph) ingressUpstreams() (found sources, protocol string) {
 	found = sources{}
 	for _, link := range g.ingressLinks(g.name) {
+		if link.FromWildcard && catalog.OnlyOnHiddenNodes(g.tx, g.az, link.Service.Name) {
+			g.filtered = true
+			continue
+		}
 		found[link.Service.Name] = g.upstreamSource(link.Service.Name)
 		if protocol = cmp.Or(protocol, link.Protocol); protocol != link.Protocol {
 			protocol = "tcp"
 		}
 	}
-	return found, cmp.Or(protocol, "tcp")
+	return found, protocol
 }
 
 func (g *graph) ingressLinks(gateway string) []*catalog.GatewayService {
@@ -89,9 +111,11 @@ func (g *graph) downstreams() sources {
 	for i := range catalog.MeshInstances(g.tx.Unwatched()) {
 		switch name := i.Destination(); {
 		case slices.ContainsFunc(g.registeredUpstreams(i), g.reaches):
-			found[name] = FromRegistration
+			if g.nodeReadable(i) {
+				found[name] = FromRegistration
+			}
 		case found[name] == "" && (i.Connect.Native || g.isTransparent(i)):
-			if _, source := g.decide(g.config, name, g.name); source != "" {
+			if _, source := g.decide(g.config, name, g.name); source != "" && g.registered(name) && g.nodeReadable(i) {
 				found[name] = source
 			}
 		}
@@ -102,6 +126,12 @@ func (g *graph) downstreams() sources {
 		}
 	}
 	return found
+}
+
+// registered reports whether a service has an instance, not only a proxy, on a node that the token may read.
+func (g *graph) registered(service string) bool {
+	entries, _ := catalog.ServiceEntries(g.tx.Unwatched(), service)
+	return slices.ContainsFunc(entries, func(e *catalog.Entry) bool { return g.nodeReadable(e.Service) })
 }
 
 // registeredUpstreams lists the services of this datacenter that a proxy names as upstreams.
@@ -133,7 +163,10 @@ func (g *graph) hasRoutingConfig(service string) bool {
 }
 
 func (g *graph) upstreamSource(upstream string) string {
-	if p, _ := catalog.PresenceOf(g.tx.Unwatched(), upstream); !p.Registered && !p.Mesh && g.hasRoutingConfig(upstream) {
+	if !g.hasRoutingConfig(upstream) {
+		return FromRegistration
+	}
+	if p, _ := catalog.PresenceOf(g.tx.Unwatched(), upstream); !p.Registered && !p.Mesh || catalog.OnlyOnHiddenNodes(g.tx, g.az, upstream) {
 		return FromRoutingConfig
 	}
 	return FromRegistration

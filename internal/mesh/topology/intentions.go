@@ -42,7 +42,7 @@ func (s Service) Upstreams(tx *state.Tx, az acl.Authorizer, q *UpstreamsRequest)
 	for _, name := range names {
 		switch _, source := s.decide(config, q.Service, name); {
 		case source == "" || strings.EqualFold(name, q.Service):
-		case az.Allow(acl.Service, name, acl.Read):
+		case az.Allow(acl.Service, name, acl.Read) && (q.Destinations || !catalog.OnlyOnHiddenNodes(tx, az, name)):
 			result.Rows = append(result.Rows, name)
 		default:
 			result.Filtered = true
@@ -70,24 +70,29 @@ func destinationNames(tx *state.Tx) ([]string, uint64) {
 	}), configentry.WatchKinds(tx, configentry.ServiceDefaults)
 }
 
-// GatewayIntentions serves GatewayIntentionsQuery: the intentions whose destination is behind the gateway. It returns one
-// intention per ID, which matches Consul's recorded responses. Of the intentions without an ID, only the first is listed.
+// GatewayIntentions serves GatewayIntentionsQuery: the intentions whose destination is behind the gateway. Those for the
+// destination "*" are listed once.
 func (Service) GatewayIntentions(tx *state.Tx, az acl.Authorizer, q *summary.GatewayRequest) (result configentry.Document, index uint64, err error) {
 	if err := acl.Require(az, acl.Service, q.Gateway, acl.Read); err != nil {
 		return result, 0, err
 	}
 	links, index := configentry.Gateways{}.Behind(tx, q.Gateway)
-	intentions, seen := []*configentry.Intention{}, map[string]bool{}
+	type pair struct{ peer, source, destination string }
+	intentions, seen := []*configentry.Intention{}, map[pair]bool{}
 	for _, link := range links {
+		if link.FromWildcard && !link.Readable(tx, az) {
+			result.Filtered = true
+			continue
+		}
 		matches, err := configentry.IntentionsTo(tx.Unwatched(), link.Service.Name)
 		if err != nil {
 			return result, 0, err
 		}
 		for _, i := range matches {
-			switch {
-			case seen[i.ID]:
+			switch key := (pair{i.SourcePeer, i.SourceName, i.DestinationName}); {
+			case seen[key]:
 			case i.Readable(az):
-				intentions, seen[i.ID] = append(intentions, i), true
+				intentions, seen[key] = append(intentions, i), true
 			default:
 				result.Filtered = true
 			}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"lictor/catalog"
+	"lictor/catalog/summary"
 	"lictor/internal/acl"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/state"
@@ -106,5 +107,22 @@ func TestIntentionUpstreams(t *testing.T) {
 		if got := fmt.Sprint(list.Rows, list.Filtered); err != nil || got != tt.want {
 			t.Errorf("%+v: got %s, %v, want %s", tt.request, got, err, tt.want)
 		}
+	}
+}
+
+func TestGatewayIntentionsListsEachPairOnce(t *testing.T) {
+	tx := newMesh(t, webToAll, `{"Kind": "terminating-gateway", "Name": "out", "Services": [{"Name": "api"}, {"Name": "db"}]}`,
+		`{"Kind": "service-intentions", "Name": "db", "Sources": [{"Name": "a", "Action": "allow"}, {"Name": "b", "Action": "deny"},
+			{"Name": "b", "Peer": "far", "Action": "allow"}]}`)
+	document, _, err := Service{}.GatewayIntentions(tx, acl.AllowAll(), &summary.GatewayRequest{Gateway: "out"})
+	must(t, err)
+	var intentions []configentry.Intention
+	must(t, json.Unmarshal([]byte(document.Text), &intentions))
+	got := ""
+	for _, i := range intentions {
+		got += fmt.Sprintf("%s %s/%s to %s;", i.Action, i.SourcePeer, i.SourceName, i.DestinationName)
+	}
+	if want := "allow /web to *;allow /a to db;deny /b to db;allow far/b to db;"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -146,7 +146,7 @@ func (f *authzFixture) catalogRows() []authzRow {
 		{methods: "Catalog.Register Catalog.Deregister", args: Map{"Node": "n2", "Address": "10.0.0.2"}, needs: "node:write"},
 		{methods: "Catalog.Register", args: Map{"Node": "n1", "SkipNodeUpdate": true, "Service": Map{"Service": "new"}}, needs: "service:write"},
 		{methods: "Catalog.ListNodes Coordinate.ListNodes Coordinate.Node", args: names, needs: "node:read", shows: "n1"},
-		{methods: "Catalog.ListServices Catalog.ServiceList", needs: "service:read", shows: "billing"},
+		{methods: "Catalog.ListServices Catalog.ServiceList", needs: authzDiscovery, shows: "billing"},
 		{methods: `Catalog.NodeServiceList Catalog.NodeServices Catalog.ServiceNodes Health.ChecksInState Health.NodeChecks Health.ServiceChecks
 			Health.ServiceNodes Internal.NodeDump Internal.NodeInfo`, args: names, needs: authzDiscovery, shows: "billing"},
 		{methods: "Internal.ServiceDump", needs: authzDiscovery, shows: "10.6.6.6"},

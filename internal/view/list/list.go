@@ -19,6 +19,23 @@ type Query[A any, T rowset.Value, R any] struct {
 	Authorize func(az acl.Authorizer, args *A) error
 	// Open validates the arguments and returns the source of the rows.
 	Open func(args *A) (*Source[T], error)
+	// PerToken, if set, reports whether Source.Readable is not enough for a token, because its permissions change the content
+	// or order of rows. OpenFor then replaces Open, and only tokens with equal permissions share the rows.
+	PerToken func(az acl.Authorizer, args *A) bool
+	OpenFor  func(az acl.Authorizer, args *A) (*Source[T], error)
+}
+
+// Shared reports whether a token reads the rows that Open produces for all tokens.
+func (q Query[A, T, R]) Shared(az acl.Authorizer, args *A) bool {
+	return q.PerToken == nil || !q.PerToken(az, args)
+}
+
+// Source returns the source of a token's rows.
+func (q Query[A, T, R]) Source(az acl.Authorizer, args *A) (*Source[T], error) {
+	if q.Shared(az, args) {
+		return q.Open(args)
+	}
+	return q.OpenFor(az, args)
 }
 
 // A Shape converts between rows and the whole result, which Go callers and agents without delta support use.
@@ -77,7 +94,7 @@ func (q Query[A, T, R]) Evaluate(tx *state.Tx, az acl.Authorizer, args *A) (resu
 			return result, 0, err
 		}
 	}
-	source, err := q.Open(args)
+	source, err := q.Source(az, args)
 	if err != nil {
 		return result, 0, err
 	}

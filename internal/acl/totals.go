@@ -1,0 +1,52 @@
+package acl
+
+// ReadAll requests read access to every Node, or to every Service. The name is ignored.
+const ReadAll Access = "read-all"
+
+// totals are the decisions that depend on all rules of a resource.
+type totals struct {
+	readsAllNodes, readsAllServices, writesAnyService, readsAnyIntention bool
+}
+
+func (r *PolicySet) totals() *totals {
+	r.cached.Do(func() {
+		r.cached.totals = totals{
+			readsAllNodes:     !r.decidesAny(Node, Read, false),
+			readsAllServices:  !r.decidesAny(Service, Read, false),
+			writesAnyService:  r.decidesAny(Service, Write, true),
+			readsAnyIntention: r.decidesAny(Intention, Read, true),
+		}
+	})
+	return &r.cached.totals
+}
+
+func (r *PolicySet) allowReadAll(resource Resource) bool {
+	return resource == Node && r.totals().readsAllNodes || resource == Service && r.totals().readsAllServices
+}
+
+// allowWildcardIntentions reports whether the token may read the intentions for "*". They apply to every service, so reading
+// the intentions of one is enough, unless a rule denies "*" itself.
+func (r *PolicySet) allowWildcardIntentions() bool {
+	if rules := r.rules.named[Intention]; rules != nil && rules.exact["*"] == LevelDeny {
+		return false
+	}
+	return r.totals().readsAnyIntention
+}
+
+// decidesAny reports whether some name gets the decision. It tries one name per rule, and one for the default policy.
+func (r *PolicySet) decidesAny(resource Resource, access Access, decision bool) bool {
+	const unmatched = "\x00"
+	if rules := r.rules.named[resource]; rules != nil {
+		for name := range rules.exact {
+			if r.allowName(resource, name, access) == decision {
+				return true
+			}
+		}
+		for prefix := range rules.prefixes {
+			if r.allowName(resource, prefix+unmatched, access) == decision {
+				return true
+			}
+		}
+	}
+	return r.allowName(resource, unmatched, access) == decision
+}
