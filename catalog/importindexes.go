@@ -8,6 +8,19 @@ import (
 	"lictor/internal/state"
 )
 
+// Index rows that record the catalog as it was imported. No command moves them.
+const (
+	importedServiceIndex = "imported-service/"   // exists for each service that had instances
+	importedExtinction   = "imported-extinction" // no service lost its last instance after this index
+)
+
+// AbsentBeforeImport reports whether index is one of the Consul cluster that this state continues, and the service had no
+// instances there from then on.
+func AbsentBeforeImport(tx *state.Tx, service string, index uint64) bool {
+	tx = tx.Unwatched()
+	return tx.PrecedesImport(index) && index >= tx.Changed(importedExtinction) && tx.Changed(importedServiceIndex+strings.ToLower(service)) == 0
+}
+
 // ImportIndexes gives each catalog index the value that Consul reports for the queries that watch it. Call it after the last Import.
 func ImportIndexes(tx *state.Tx, saved consulsnap.Indexes) {
 	set := func(name string, index uint64) {
@@ -27,6 +40,7 @@ func ImportIndexes(tx *state.Tx, saved consulsnap.Indexes) {
 			set(row, saved.Get("checks"))
 		case serviceIndex:
 			set(row, ofService(name))
+			tx.Touch(importedServiceIndex + name)
 		case connectIndex:
 			var index uint64
 			for i := range instances.Each(tx, "connect", fold(name)) {
@@ -35,6 +49,7 @@ func ImportIndexes(tx *state.Tx, saved consulsnap.Indexes) {
 			set(row, index)
 		}
 	}
+	set(importedExtinction, cmp.Or(saved.Get("service_last_extinction"), saved.Get("services"), tx.Index()))
 	set(nodes.Name(), saved.Get("nodes"))
 	set(instances.Name(), saved.Get("services"))
 	set(checks.Name(), saved.Get("checks"))

@@ -116,7 +116,7 @@ func catalogServiceNodes(ctx context.Context, a *Adapter, args *catalogServiceRe
 	if err := args.validate(); err != nil {
 		return catalogServiceNodesReply{}, err
 	}
-	nodes, meta, err := query(ctx, a, &args.queryRequest, catalog.ServiceNodesQuery, catalog.ServiceNodes{
+	nodes, meta, err := queryService(ctx, a, args, catalog.ServiceNodesQuery, catalog.ServiceNodes{
 		Service: args.ServiceName, Tags: args.tags(), NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a),
 		Connect: args.Connect, MergeCentralConfig: args.MergeCentralConfig, Peer: args.PeerName, Imported: args.PeerName != "",
 	})

@@ -57,7 +57,7 @@ func healthServiceNodes(ctx context.Context, a *Adapter, args *catalogServiceReq
 	if err := args.validate(); err != nil {
 		return healthNodesReply{}, err
 	}
-	entries, meta, err := query(ctx, a, &args.queryRequest, catalog.ServiceHealthQuery, catalog.ServiceHealth{
+	entries, meta, err := queryService(ctx, a, args, catalog.ServiceHealthQuery, catalog.ServiceHealth{
 		Service: args.ServiceName, Tags: args.tags(), NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a),
 		Connect: args.Connect, Ingress: args.Ingress, Passing: args.HealthFilterType == healthOnlyPassing,
 		MergeCentralConfig: args.MergeCentralConfig, Peer: args.PeerName, Imported: args.PeerName != "",

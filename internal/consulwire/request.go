@@ -60,12 +60,3 @@ func query[A comparable, R any](ctx context.Context, a *Adapter, r *queryRequest
 		ResultsFilteredByACLs: answer.Filtered() && r.Token != "",
 	}, nil
 }
-
-// ContinueIndex keeps the index of an unchanged result from going back for a client that got the index held from the Consul
-// servers before the cutover.
-func ContinueIndex(v *view.Views, datacenter string, index, held uint64) uint64 {
-	if held <= index || datacenter != "" && datacenter != v.Datacenter {
-		return index
-	}
-	return v.Log.DB().Read().ContinueIndex(index, held)
-}

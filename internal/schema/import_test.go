@@ -237,9 +237,9 @@ func TestImportKeepsConsulIndexes(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	noBlockingQuery := []string{"imported", "acl-begun", "autopilot-config", "connect-ca-authority", "connect-ca-settings", "free-virtual-ips", "server-features"}
+	noBlockingQuery := []string{"acl-begun", "autopilot-config", "connect-ca-authority", "connect-ca-settings", "free-virtual-ips", "server-features"}
 	for name := range tx.Touched() {
-		if tx.Changed(name) >= snapshotIndex && !slices.Contains(noBlockingQuery, name) {
+		if tx.Changed(name) >= snapshotIndex && !slices.Contains(noBlockingQuery, name) && !strings.HasPrefix(name, "imported") {
 			t.Errorf("%s did not get its index from Consul", name)
 		}
 	}

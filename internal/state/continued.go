@@ -22,7 +22,8 @@ func (tx *Tx) MarkImported() { tx.Touch(importedIndex) }
 // TouchAt is Touch for an import, which supplies the index. It must not be below the index of the last change.
 func (tx *Tx) TouchAt(name string, index uint64) { tx.writing().touched[name] = index }
 
-// Touched yields the names of the indexes that a writing Tx has moved. The caller may pass them to TouchAt meanwhile.
+// Touched yields the names of the indexes that a writing Tx has moved. The caller may move indexes meanwhile; a new
+// name may or may not be yielded.
 func (tx *Tx) Touched() iter.Seq[string] { return maps.Keys(tx.writing().touched) }
 
 // StampContinued marks the restore that Stamp has recorded at index as a continued one. It returns the snapshot's new size.
@@ -40,11 +41,7 @@ func StampContinued(snapshot io.WriteSeeker, index uint64) (int64, error) {
 	return snapshot.Seek(0, io.SeekCurrent)
 }
 
-// ContinueIndex returns the index to report for a result to a client that holds the index held. The imported cluster may have
-// given an unchanged result a higher index than this one does; the client then keeps its own.
-func (tx *Tx) ContinueIndex(index, held uint64) uint64 {
-	if held > index && tx.Restored() > tx.Floor() && held <= tx.Unwatched().Changed(importedIndex) {
-		return held
-	}
-	return index
+// PrecedesImport reports whether the last restore was a continued one, and index is one of the imported cluster.
+func (tx *Tx) PrecedesImport(index uint64) bool {
+	return tx.Restored() > tx.Floor() && index <= tx.Unwatched().Changed(importedIndex)
 }

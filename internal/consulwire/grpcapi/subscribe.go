@@ -68,12 +68,17 @@ func subscribe(c *Config, stream grpc.ServerStream, body message) error {
 	w := eventWriter{send: func(m message) error { return stream.SendMsg(m) }, peer: r.peer, resumed: r.index != 0}
 	args := catalog.ServiceHealth{Service: r.service, Connect: r.topic == topicConnect, Peer: r.peer, Imported: r.peer != ""}
 	args.FilterDenied = args.Connect // one unreadable upstream must not fail a sidecar's watch
+	sawNone := !args.Connect && !args.Imported && consulwire.SawNoInstances(c.Views, r.Datacenter, r.service, r.index)
 	var writeErr error
 	err = view.Subscribe(ctx, c.Views, catalog.ServiceHealthQuery, opts, args, func(a view.Answer[catalog.Listing[*catalog.Entry]]) {
 		if writeErr != nil {
 			return
 		}
-		if writeErr = w.write(a.Rows(), consulwire.ContinueIndex(c.Views, r.Datacenter, a.Index(), r.index)); writeErr != nil {
+		index := consulwire.ContinueIndex(c.Views, r.Datacenter, a.Index(), r.index)
+		if sawNone && w.rows == nil && a.Rows().Len() == 0 {
+			index = r.index
+		}
+		if writeErr = w.write(a.Rows(), index); writeErr != nil {
 			cancel()
 		}
 	})

@@ -108,16 +108,52 @@ func TestRestoreOfOwnSnapshotAfterCutoverWakesQueries(t *testing.T) {
 	}
 }
 
+// resume opens a health subscription with an index below 128, and reads the event that announces a new snapshot.
+func (c *grpcClient) resume(service string, index byte) grpc.ClientStream {
+	stream, err := c.conn.NewStream(c.ctx, &grpc.StreamDesc{ServerStreams: true}, "/subscribe.StateChangeSubscription/Subscribe")
+	must(c.t, err)
+	must(c.t, stream.SendMsg(grpcMessage(healthTopic+grpcField(3, ManagementToken)+string([]byte{4 << 3, index})+grpcField(10, grpcField(1, service)))))
+	must(c.t, stream.RecvMsg(new(emptypb.Empty)))
+	return stream
+}
+
 func TestResumedSubscriptionKeepsItsIndexAcrossCutover(t *testing.T) {
 	s, _ := restoreRecording(t)
 	c := dialGRPC(t, s)
 	for held, want := range map[byte]uint64{90: 91, 91: 91, 93: 93} {
-		stream, err := c.conn.NewStream(c.ctx, &grpc.StreamDesc{ServerStreams: true}, "/subscribe.StateChangeSubscription/Subscribe")
-		must(t, err)
-		must(t, stream.SendMsg(grpcMessage(healthTopic+grpcField(3, ManagementToken)+string([]byte{4 << 3, held})+grpcField(10, grpcField(1, "web")))))
-		must(t, stream.RecvMsg(new(emptypb.Empty))) // a new snapshot follows
-		if got := c.expect(stream, "register", 0); got != want {
+		if got := c.expect(c.resume("web", held), "register", 0); got != want {
 			t.Errorf("resumed after index %d: index %d, want %d", held, got, want)
+		}
+	}
+}
+
+func TestMissingServiceKeepsItsIndexAcrossCutover(t *testing.T) {
+	const held = 66 // the index of Consul's services table
+	s, _ := restoreRecording(t)
+	s.HTTP("PUT", "/v1/catalog/deregister", `{"Node":"ext1"}`) // which has the service db
+	methods := []string{"Health.ServiceNodes", "Catalog.ServiceNodes"}
+	for _, method := range methods {
+		if got := blockingIndex(t, s, method, Map{"ServiceName": "none"}, held, time.Millisecond); got != held {
+			t.Errorf("%s of a service that never existed: index %d", method, got)
+		}
+		for service, index := range map[string]uint64{"none": held - 1, "DB": held} { // the client may hold instances
+			if got := blockingIndex(t, s, method, Map{"ServiceName": service}, index, timeout); got <= 94 {
+				t.Errorf("%s of %s after index %d: index %d", method, service, index, got)
+			}
+		}
+	}
+	c := dialGRPC(t, s)
+	stream := c.resume("none", held)
+	if got := c.expect(stream, "end of snapshot", 0); got != held {
+		t.Errorf("subscription: index %d", got)
+	}
+	c.expect(c.resume("db", held), "end of snapshot", 94)
+
+	s.HTTP("PUT", "/v1/catalog/register", `{"Node":"ext","Address":"127.0.0.1","Service":{"Service":"none"}}`)
+	c.expect(stream, "register", 94)
+	for _, method := range methods {
+		if got := blockingIndex(t, s, method, Map{"ServiceName": "none"}, held, timeout); got <= 94 {
+			t.Errorf("%s after a registration: index %d", method, got)
 		}
 	}
 }

@@ -56,11 +56,16 @@ var quietQueries = []string{
 	"config/service-defaults?", "config/service-defaults/db?", "config/service-router?", "connect/ca/roots?",
 	"connect/intentions?",
 	"health/service/db?", "health/service/web?", "catalog/service/db?", "kv/quiet/key?", "kv/quiet/?recurse&", "kv/emptied/?recurse&",
-	"query?", "acl/auth-methods?",
+	"health/service/gone?", "catalog/service/never?", "query?", "acl/auth-methods?",
 }
 
 func writeQuietData(c *cluster, a *agent) {
-	c.ok(a.Catalog().Register(&api.CatalogRegistration{Node: "ext", Address: "192.0.2.1", Service: &api.AgentService{Service: "db"}}, nil))
+	register := func(node, service string) {
+		c.ok(a.Catalog().Register(&api.CatalogRegistration{Node: node, Address: "192.0.2.1", Service: &api.AgentService{Service: service}}, nil))
+	}
+	register("temporary", "gone")
+	c.ok(a.Catalog().Deregister(&api.CatalogDeregistration{Node: "temporary"}, nil))
+	register("ext", "db")
 	for _, key := range []string{"quiet/key", "emptied/key"} {
 		c.ok(a.KV().Put(&api.KVPair{Key: key}, nil))
 	}

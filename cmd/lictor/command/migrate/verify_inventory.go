@@ -13,6 +13,7 @@ import (
 	"github.com/tinylib/msgp/msgp"
 
 	"lictor/cmd/lictor/client"
+	"lictor/internal/acl"
 	"lictor/internal/schema"
 	"lictor/internal/snapshot"
 	"lictor/internal/snapshot/consulsnap"
@@ -75,7 +76,7 @@ func (o *object) describe(table string, row stateRow) {
 		o.scopes = []string{"config-entries/" + row.join("", "Kind")}
 	case "acl-tokens":
 		if at, _ := row["ExpirationTime"].(int64); at != 0 {
-			o.expires = time.Unix(0, at)
+			o.expires = acl.Timestamp(at).Time()
 		}
 	}
 }
