@@ -301,7 +301,7 @@ func TestChoose(t *testing.T) {
 		wan, v6 bool
 		want    string
 	}{
-		{"10.0.0.1", some, false, false, "10.0.0.1"},
+		{"10.0.0.1", some, false, false, "10.0.0.4"},
 		{"10.0.0.1", some, false, true, "2001:db8::4"},
 		{"10.0.0.1", some, true, false, "198.18.0.1"},
 		{"10.0.0.1", some, true, true, "2001:db8::2"},

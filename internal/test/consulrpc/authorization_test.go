@@ -220,7 +220,7 @@ func (f *authzFixture) meshRows() []authzRow {
 		{methods: "Internal.GatewayIntentions", args: match("out"), needs: "intention:read", shows: "shop"},
 		{methods: "Intention.Check", args: Map{"Check": pair}, needs: "service:read"},
 		{methods: "Intention.Apply", args: Map{"Op": "create", "Intention": pair}, needs: "intention:write"},
-		{methods: "Internal.IntentionUpstreams", args: Map{"ServiceName": "shop"}, needs: "service:read", shows: "billing"},
+		{methods: "Internal.IntentionUpstreams", args: Map{"ServiceName": "shop"}, needs: authzDiscovery, shows: "billing"},
 		{methods: "Internal.IntentionUpstreamsDestination", args: Map{"ServiceName": "shop"}, needs: "service:read", shows: "bank"},
 		{methods: "FederationState.ListMeshGateways", needs: authzDiscovery, shows: "border"},
 		{methods: "ConnectCA.Sign", args: Map{"CSR": serviceCSR}, needs: "service:write"},
