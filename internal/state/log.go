@@ -49,6 +49,8 @@ type ReadMeta struct {
 	LastContact time.Duration // since this server last heard of the leader; 0 on the leader
 	KnownLeader bool
 	Refreshed   bool // what a stale read would have seen was older than MaxStale: it has seen as much as a default one
+	// Hit reports that a cached read needed no RPC and no evaluation. The first cached read of a view is never a hit.
+	Hit bool `msg:"-"`
 }
 
 // A Log is the one way to change the state and the way to know that it is fresh enough to read.

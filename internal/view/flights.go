@@ -12,7 +12,6 @@ import (
 type outcome struct {
 	result *Result
 	meta   state.ReadMeta
-	hit    bool // see Answer.Hit
 	err    error
 }
 

@@ -11,19 +11,22 @@ import (
 )
 
 // readRemote is Read on an agent that has no state.
-func (v *Views) readRemote(ctx context.Context, name string, opts *Options, args any) outcome {
+func (v *Views) readRemote(ctx context.Context, name string, opts *Options, args any) (*Result, state.ReadMeta, error) {
 	known, err := v.find(name)
 	if err != nil {
-		return outcome{err: err}
+		return nil, state.ReadMeta{}, err
 	}
 	m, err := v.mirror(known, opts.Header, args)
 	if err != nil {
-		return outcome{err: err}
+		return nil, state.ReadMeta{}, err
 	}
+	var out outcome
 	if opts.MinIndex == 0 {
-		return m.read(ctx, opts)
+		out = m.read(ctx, opts)
+	} else {
+		out = m.wait(ctx, opts, v.limit(opts.Wait))
 	}
-	return m.wait(ctx, opts, v.limit(opts.Wait))
+	return out.result, out.meta, out.err
 }
 
 // read answers at once.
@@ -86,7 +89,7 @@ func (m *mirror) last(ctx context.Context, opts state.ReadOptions) outcome {
 	var late <-chan time.Time
 	for begun := false; ; begun = true {
 		if r := m.current.Load(); r != nil && m.phase.Load() == live {
-			return outcome{result: r, meta: state.ReadMeta{KnownLeader: true}, hit: !begun}
+			return outcome{result: r, meta: state.ReadMeta{KnownLeader: true, Hit: !begun}}
 		}
 		phase, turned, failed := m.state()
 		switch {
@@ -94,7 +97,7 @@ func (m *mirror) last(ctx context.Context, opts state.ReadOptions) outcome {
 			continue
 		case phase == broken:
 			if r, age := m.held(); r != nil && (opts.MaxStale <= 0 || age <= opts.MaxStale) && !m.datacenterLeft(failed, age) {
-				return outcome{result: r, meta: state.ReadMeta{LastContact: age}, hit: true}
+				return outcome{result: r, meta: state.ReadMeta{LastContact: age, Hit: true}}
 			}
 			return m.fetch(ctx, opts)
 		case phase == apart && begun && failed != nil:

@@ -152,8 +152,6 @@ type Options struct {
 type Answer[R any] struct {
 	*Result
 	state.ReadMeta
-	// Hit reports that a cached read needed no RPC and no evaluation. The first cached read of a view is never a hit.
-	Hit bool
 }
 
 // Value is what the query gave. It is shared and must not be changed.
@@ -162,8 +160,8 @@ func (a Answer[R]) Value() R { return a.whole().(R) }
 // Read answers the query. It blocks as opts ask, and then returns what there is, changed or not.
 func Read[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R], opts *Options, args A) (Answer[R], error) {
 	if v.Log == nil || v.mirrors(opts.Header) {
-		out := v.readRemote(ctx, q.Name, opts, args)
-		return Answer[R]{out.result, out.meta, out.hit}, out.err
+		r, meta, err := v.readRemote(ctx, q.Name, opts, args)
+		return Answer[R]{r, meta}, err
 	}
 	known, err := v.find(q.Name)
 	if err != nil {
@@ -195,7 +193,8 @@ func Read[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R],
 		}
 		e.observe(r)
 		v.Counts.Local.Inc()
-		return Answer[R]{r, meta, r != nil && r == held}, err
+		meta.Hit = r != nil && r == held
+		return Answer[R]{r, meta}, err
 	}
 }
 
