@@ -56,6 +56,7 @@ type agentSelf struct {
 	Config      struct{ NodeName, Datacenter string }
 	DebugConfig struct {
 		ServerMode      bool
+		ACLsEnabled     bool
 		BootstrapExpect int
 		DNSAddrs        []string
 		DNSDomain       string

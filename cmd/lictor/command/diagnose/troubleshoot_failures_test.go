@@ -68,3 +68,15 @@ func TestServiceReportsSyncFailures(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingServiceMayBeHiddenByACLs(t *testing.T) {
+	for enabled, hinted := range map[string]bool{"true": true, "false": false} {
+		got := diagnoseAgent(t, (*diagnosis).service, map[string]string{
+			"/v1/agent/self": `{"DebugConfig": {"ACLsEnabled": ` + enabled + `}}`, "/v1/health/service/shop": "[]",
+			"/v1/agent/services": "{}", "/v1/agent/checks": "{}", "/v1/catalog/services": "{}",
+		})
+		if !strings.Contains(got, `no service "shop" is registered`) || strings.Contains(got, "the ACL token cannot read it") != hinted {
+			t.Errorf("with ACLs enabled = %s:\n%s", enabled, got)
+		}
+	}
+}

@@ -54,7 +54,7 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 		if registered {
 			return nil
 		}
-		return d.unregistered(ctx, name)
+		return d.unregistered(ctx, self, name)
 	}
 	served := 0
 	for _, i := range instances {
@@ -77,7 +77,7 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 }
 
 // unregistered explains why a service is not in the catalog.
-func (d *diagnosis) unregistered(ctx context.Context, name string) error {
+func (d *diagnosis) unregistered(ctx context.Context, self agentSelf, name string) error {
 	where := "this datacenter"
 	if d.datacenter != "" {
 		where = "datacenter " + d.datacenter
@@ -94,7 +94,12 @@ func (d *diagnosis) unregistered(ctx context.Context, name string) error {
 	if near := similar(name, known); near != "" {
 		do = "Did you mean: " + near + "?\n" + do
 	}
-	d.report(finding{fmt.Sprintf("no service %q is registered in %s", name, where), do})
+	what := fmt.Sprintf("no service %q is registered in %s", name, where)
+	if self.DebugConfig.ACLsEnabled {
+		what += ", or the ACL token cannot read it"
+		do += "\nTo see an instance, the token needs service:read on the service and node:read on its node."
+	}
+	d.report(finding{what, do})
 	return nil
 }
 
