@@ -94,12 +94,17 @@ func (s *Store) load() error {
 }
 
 // Configure sets the configured tokens at startup and on reload. They apply where the API has set no token or an empty one.
+// Without persistence, a configured token that has changed also replaces the one from the API, as a restart would.
 func (s *Store) Configure(t *config.Tokens) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	previous := s.fromConfig
 	s.fromConfig = map[string]string{Default: t.Default, Agent: t.Agent, Recovery: t.AgentRecovery,
 		Replication: t.Replication, ConfigFile: t.ConfigFile, DNS: t.DNS}
-	maps.DeleteFunc(s.fromAPI, func(_, value string) bool { return value == "" })
+	maps.DeleteFunc(s.fromAPI, func(name, value string) bool {
+		rotated := s.fromConfig[name] != "" && s.fromConfig[name] != previous[name]
+		return value == "" || rotated && s.path == ""
+	})
 	for name, value := range s.fromAPI {
 		if configured := s.fromConfig[name]; configured != "" && configured != value {
 			s.log.Warn("configured token is overridden by one set through the API; change it with lictor acl set-agent-token", "token", name)
