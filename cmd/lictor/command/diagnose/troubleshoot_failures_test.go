@@ -80,3 +80,12 @@ func TestMissingServiceMayBeHiddenByACLs(t *testing.T) {
 		}
 	}
 }
+
+func TestLostQuorumSeenFromClient(t *testing.T) {
+	const tags = `"Tags": {"role": "consul", "expect": "3"}`
+	got := diagnoseAgent(t, (*diagnosis).leader, map[string]string{"/v1/agent/self": "{}", "/v1/agent/members": `[
+		{"Name": "a", "Status": 4, ` + tags + `}, {"Name": "b", "Status": 1, ` + tags + `}, {"Name": "c", "Status": 4, ` + tags + `}]`})
+	if !strings.Contains(got, "no leader: 2 of 3 servers are not alive") || strings.Contains(got, "bootstrap") {
+		t.Errorf("got:\n%s", got)
+	}
+}

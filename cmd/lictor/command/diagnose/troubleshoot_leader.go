@@ -111,15 +111,17 @@ func serversOf(members []client.Member) []client.Member {
 // noServers reports unknown, failed or unbootstrapped servers, and returns whether it found a problem.
 func (d *diagnosis) noServers(self agentSelf, servers []client.Member) bool {
 	alive, expect := 0, self.DebugConfig.BootstrapExpect
-	begun := strings.HasPrefix(self.Stats.Consul.NoLeader, "voters:")
+	var address string // of a live server
 	for _, m := range servers {
 		if m.State() == "alive" {
-			alive++
+			alive, address = alive+1, cmp.Or(address, m.Address())
 		}
 		if n, err := strconv.Atoi(m.Tags["expect"]); err == nil && expect == 0 {
 			expect = n
 		}
 	}
+	// Only a server knows whether the cluster has bootstrapped. A client agent assumes so once enough servers have joined.
+	begun := strings.HasPrefix(self.Stats.Consul.NoLeader, "voters:") || !self.DebugConfig.ServerMode && len(servers) >= expect
 	switch {
 	case len(servers) == 0:
 		d.report(finding{"no leader: this agent has no known servers",
@@ -131,7 +133,7 @@ func (d *diagnosis) noServers(self agentSelf, servers []client.Member) bool {
 	case !begun && expect > 1 && alive < expect:
 		d.report(finding{fmt.Sprintf("no leader: bootstrap_expect is %d, but only %d joined: %s", expect, alive, formatMembers(servers)),
 			fmt.Sprintf("The cluster bootstraps when %d servers have joined. Start the others with retry_join = [\"%s\"], or join them: lictor join %s",
-				expect, servers[0].Address(), servers[0].Address())})
+				expect, address, address)})
 	case !begun && expect == 0 && self.DebugConfig.ServerMode && alive == 1:
 		d.report(finding{"no leader: this server has not joined a cluster and is not configured to bootstrap one",
 			"For a new cluster, set bootstrap_expect to the number of servers. For an existing cluster, set retry_join to a server address."})
@@ -156,7 +158,7 @@ func (d *diagnosis) noQuorum(self agentSelf, servers []client.Member) {
 		}
 	}
 	if len(down) == 0 {
-		d.report(finding{"no leader: the servers are alive but have not elected a leader", "If this lasts more than a few seconds, query a server: lictor troubleshoot leader -http-addr=ADDRESS\n" +
+		d.report(finding{"no leader: gossip lists all servers as alive, but none is known as the leader", "If this lasts more than a few seconds, query a server: lictor troubleshoot leader -http-addr=ADDRESS\n" +
 			"Elections do not depend on clock sync, but the servers must reach each other's RPC port (default 8300): " + formatMembers(servers)})
 		return
 	}
