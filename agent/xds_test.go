@@ -50,7 +50,7 @@ func TestXDSBadUpstreamsDoNotHoldBackIntentions(t *testing.T) {
 	s.put("/v1/config", `{"Kind": "service-intentions", "Name": "web", "Sources": [{"Name": "billing", "Action": "deny"}]}`)
 	s.awaitXDS(c, adsclient.Listeners, "svc/billing", true)
 
-	s.put("/v1/agent/service/register", sidecarJSON("web", `, "Config": {"envoy_public_listener_json": "{"}`))
+	s.put("/v1/agent/service/register", sidecarJSON("web", `, "Config": {"envoy_public_listener_json": "{}"}`))
 	s.awaitXDS(c, adsclient.Listeners, "svc/billing", false)
 	s.put("/v1/agent/service/register", good)
 	s.awaitXDS(c, adsclient.Listeners, "svc/billing", true)

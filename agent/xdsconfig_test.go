@@ -19,6 +19,11 @@ func TestMistypedProxyConfigIsRefused(t *testing.T) {
 	for _, c := range []struct{ path, body, want string }{
 		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"local_idle_timeout_ms": "30s"}}`, "local_idle_timeout_ms"},
 		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"envoy_tracing_json": {"http": {}}}}`, "envoy_tracing_json"},
+		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"bind_address": "0.0.0.0."}}`, "bind_address"},
+		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"bind_address": 7}}`, "bind_address"},
+		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"bind_port": 99999}}`, "bind_port"},
+		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"envoy_public_listener_json": "{x"}}`, "envoy_public_listener_json"},
+		{"/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"envoy_local_cluster_json": "{x"}}`, "envoy_local_cluster_json"},
 		{"/v1/agent/service/register", `{"Name": "web", "Port": 1, "Connect": {"SidecarService": {"Proxy": ` + proxy + `}}}`, "local_idle_timeout_ms"},
 		{"/v1/agent/service/register", upstream(`"LocalBindPort": 1, "Config": {"connect_timeout_ms": "2s"}`), "connect_timeout_ms"},
 		{"/v1/agent/service/register", upstream(`"LocalBindSocketPath": "/db", "LocalBindSocketMode": "0o660"`), "LocalBindSocketMode"},

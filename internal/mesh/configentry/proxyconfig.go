@@ -1,10 +1,16 @@
 package configentry
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
+	"math"
+	"net/netip"
 	"reflect"
 	"slices"
 	"strconv"
+	"strings"
+	"unicode"
 
 	"lictor/catalog"
 	"lictor/internal/rpc"
@@ -122,12 +128,32 @@ func CheckProxy(p *catalog.Proxy) error {
 }
 
 func checkProxyConfig(path string, raw map[string]any) error {
-	_, wrong := DecodeConfig[ProxyConfig](raw)
+	config, wrong := DecodeConfig[ProxyConfig](raw)
 	if len(wrong) == 0 {
 		_, wrong = DecodeConfig[launchConfig](raw)
 	}
 	if len(wrong) > 0 {
 		return rpc.Errorf(rpc.Invalid, "invalid %s: %v", path, wrong[0])
+	}
+	if err := config.checkListener(); err != nil {
+		return rpc.Errorf(rpc.Invalid, "invalid %s: %v", path, err)
+	}
+	return nil
+}
+
+// checkListener refuses values that have the right type but would leave a proxy without its public listener.
+func (c *ProxyConfig) checkListener() error {
+	// The built-in proxy also listens on host names, which have a letter.
+	if _, err := netip.ParseAddr(c.BindAddress); err != nil && c.BindAddress != "" && !strings.ContainsFunc(c.BindAddress, unicode.IsLetter) {
+		return fmt.Errorf("bind_address %.64q is not an IP address", c.BindAddress)
+	}
+	switch {
+	case c.BindPort > math.MaxUint16:
+		return fmt.Errorf("bind_port %d is not a port number", c.BindPort)
+	case c.EnvoyPublicListenerJSON != "" && !json.Valid([]byte(c.EnvoyPublicListenerJSON)):
+		return errors.New("envoy_public_listener_json is not valid JSON")
+	case c.EnvoyLocalClusterJSON != "" && !json.Valid([]byte(c.EnvoyLocalClusterJSON)):
+		return errors.New("envoy_local_cluster_json is not valid JSON")
 	}
 	return nil
 }
