@@ -17,7 +17,7 @@ func (n *Node) Ready(ctx context.Context, voter bool) error {
 		return errors.New("this server cannot write its Raft log")
 	}
 	if _, err := n.Fresh(ctx, state.ReadOptions{}); err != nil {
-		return fmt.Errorf("this server has not caught up with a leader: %w", err)
+		return fmt.Errorf("no leader confirms that this server has caught up: %w", err)
 	}
 	self, ok := n.store.Membership().Find(raft.ServerID(n.ID))
 	switch {

@@ -17,7 +17,7 @@ import (
 
 // ErrNotReplayed is the answer of a server that cannot verify a token yet. Consul's clients retry on the text of state.ErrNoLeader.
 var ErrNotReplayed = rpc.Errorf(rpc.NoLeader, "%s (this server has not caught up since it started and cannot verify ACL tokens; "+
-	"the agent recovery token works)", state.ErrNoLeader)
+	"for agent endpoints, use the agent recovery token)", state.ErrNoLeader)
 
 // aclBarrier applies the committed log before a server authorizes an RPC that it answers itself and that has no read barrier
 // of its own. Without it, a follower would accept a token whose revocation the leader has already acknowledged.

@@ -30,7 +30,7 @@ func TestReadiness(t *testing.T) {
 		if got, err := follower.Value("color", "stale"); got != "new" {
 			t.Errorf("ready server has %q, %v", got, err)
 		}
-		expect(follower, "", http.StatusServiceUnavailable, "not caught up")
+		expect(follower, "", http.StatusServiceUnavailable, "no leader confirms")
 		c.Heal()
 		c.Settled()
 
