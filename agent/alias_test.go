@@ -52,7 +52,7 @@ func TestAliasOfANodeByItsIdentifier(t *testing.T) {
 		register(status)
 		s.eventually("both follow to "+status, func() bool { return strings.Count(s.get("/v1/agent/checks"), `"Status":"`+status+`"`) == 2 })
 	}
-	if byName, byID := s.get("/v1/health/node/other"), s.get("/v1/health/node/"+someID); byName != byID {
-		t.Errorf("by its name a node has %s\nand by its identifier %s", byName, byID)
+	if got := strings.TrimSpace(s.get("/v1/health/node/" + someID)); got != "[]" {
+		t.Errorf("/v1/health/node takes only a name, but for an ID it returns %s", got)
 	}
 }

@@ -17,7 +17,7 @@ func (s *Service) NodeChecks() ListQuery[NodeChecks, *Check] {
 		filter, err := NewFilter[*Check](q.Filter)
 		return &list.Source[*Check]{
 			Scan: func(tx *state.Tx, _ list.Span, yield list.Yield[*Check]) {
-				for c := range checks.Prefix(tx, "id", fold(q.Node)) {
+				for c := range checks.Prefix(tx, "id", fold(q.nodeName(tx))) {
 					if !q.KeepNilTags {
 						c = c.shown()
 					}
@@ -25,11 +25,21 @@ func (s *Service) NodeChecks() ListQuery[NodeChecks, *Check] {
 				}
 			},
 			Index: func(tx *state.Tx, _ []list.Span, _ uint64) uint64 {
-				return changed(tx, nodeChecksIndex, q.Node, checks.Name())
+				return changed(tx, nodeChecksIndex, q.nodeName(tx), checks.Name())
 			},
 			Readable: checkReadable,
 		}, err
 	})
+}
+
+// nodeName returns the name of the queried node, which may be given by its ID.
+func (q *NodeChecks) nodeName(tx *state.Tx) string {
+	if !q.NameOnly && !HasNode(tx.Unwatched(), q.Node) {
+		if n := FindNodeByID(tx, q.Node); n != nil {
+			return n.Node
+		}
+	}
+	return q.Node
 }
 
 // ServiceChecks defines ServiceChecksQuery.

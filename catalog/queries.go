@@ -157,10 +157,13 @@ type Entry struct {
 	Checks  []*Check `msg:"Checks,allownil"`
 }
 
-// NodeChecks asks for the checks of a node, by its name, and of the services on it.
+// NodeChecks asks for the checks of a node, by its name or ID, and of the services on it.
 type NodeChecks struct {
 	Node   string
 	Filter string
+
+	// NameOnly makes an ID match nothing, as in Consul's API. Alias checks, also those of older agents, rely on IDs.
+	NameOnly bool `msg:"NameOnly,omitempty"`
 
 	KeepNilTags bool `msg:"KeepNilTags,omitempty"` // as in OnNode
 
