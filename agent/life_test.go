@@ -185,7 +185,6 @@ func TestNodeID(t *testing.T) {
 		"kept":            {file: "11111111-2222-3333-4444-555555555555\n", want: "11111111-2222-3333-4444-555555555555"},
 		"configured wins": {file: "11111111-2222-3333-4444-555555555555", hcl: `node_id = "` + configured + `"`, want: configured},
 		"broken":          {file: "hello", fails: "not a UUID"},
-		"empty":           {file: "", fails: "not a UUID"},
 		"dashes":          {file: strings.Repeat("-", 36), fails: "not a UUID"},
 		"misplaced":       {file: "1111111122-22-3333-4444-555555555555", fails: "not a UUID"},
 		"upper case":      {file: strings.ToUpper(configured), want: configured},

@@ -131,7 +131,7 @@ func TestSidecar(t *testing.T) {
 		"custom upstream listener": {proxy: withUpstreamConfig("envoy_listener_json", `{"name":"mine"}`),
 			want: []string{"listener{name:mine}"}, absent: []string{"listener{name:db"}},
 		"override with a resolver": {proxy: withUpstreamConfig("envoy_cluster_json", `{"name":"mine"}`),
-			entries: []string{`{"Kind":"service-resolver","Name":"db"}`}, want: []string{"ignoring envoy_cluster_json"}, absent: []string{"mine"}},
+			entries: []string{`{"Kind":"service-resolver","Name":"db","ConnectTimeout":"7s"}`}, want: []string{"ignoring envoy_cluster_json"}, absent: []string{"mine"}},
 		"tracing": {entries: []string{httpDefaults}, want: []string{"tracing:{provider...ZipkinConfig"}, proxy: withProxyConfig("envoy_listener_tracing_json",
 			`{"provider":{"name":"z","typed_config":{"@type":"type.googleapis.com/envoy.config.trace.v3.ZipkinConfig"}}}`)},
 		"rate limits": {entries: []string{`{"Kind":"service-defaults","Name":"web","RateLimits":{"InstanceLevel":{"RequestsPerSecond":1}}}`},
