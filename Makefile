@@ -88,6 +88,13 @@ sim: ## simulate a 1,000-member gossip pool and a WAN of 20 datacenters, in one 
 	$(GO) test -count=1 -tags sim -timeout 60m -run TestScale -v ./gossip
 fleet: build ## stream changes to 5,000 simulated client agents: one minute; Linux only; tune with FLEET_AGENTS, FLEET_RATE and FLEET_SECONDS
 	$(GO) test -v -tags fleet -bench Fleet -benchtime 1x ./internal/test/fleet
+.PHONY: conformance xds-conformance agent-bench
+conformance: build ## compare HTTP, DNS and CLI responses with recordings of Consul; RUN=REGEXP selects scenarios
+	.ci/conformance '$(value RUN)'
+xds-conformance: build ## compare xDS resources with recordings of Consul; RUN=REGEXP selects scenarios; needs python3
+	.ci/xds '$(value RUN)'
+agent-bench: build ## measure the agent over HTTP and DNS; RUN=REGEXP selects workloads, VS=PATH adds a second binary; Linux only
+	$(GO) run ./internal/test/bench -bin $(BIN) -run '$(value RUN)' -vs '$(VS)'
 .PHONY: xds-bench
 xds-bench: build ## time one endpoint change reaching 1,000 xDS streams; Linux only
 	$(GO) test -v -tags fleet,$(TAGS) -run '^$$' -bench XDS -benchtime 20x ./internal/test/fleet
