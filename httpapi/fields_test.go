@@ -1,0 +1,43 @@
+package httpapi
+
+import (
+	"testing"
+
+	"lictor/catalog"
+	"lictor/internal/test/fieldcheck"
+)
+
+func TestEveryFieldOfServiceIsShown(t *testing.T) {
+	fieldcheck.Conversion[catalog.Instance]{
+		Convert: func(i *catalog.Instance) any {
+			shown, err := hashService(i, "dc1", true)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return shown
+		},
+		Values: map[string]any{"Kind": catalog.ConnectProxy},
+		Dropped: map[string]string{
+			"Node":                   "always the agent's node",
+			"CreateIndex":            "local registrations have no Raft index",
+			"ModifyIndex":            "local registrations have no Raft index",
+			"Connect.SidecarService": "the sidecar is a separate service",
+			"Proxy.MutualTLSMode":    "not in the response type of Consul's API",
+			"Proxy.Expose.Port":      "not in the response type of Consul's API",
+			"Proxy.AccessLogs":       "Consul omits it, and it would change ContentHash",
+		},
+	}.Run(t)
+}
+
+func TestEveryFieldOfCheckIsShown(t *testing.T) {
+	const omitted = "Consul omits it from /v1/agent/health"
+	fieldcheck.Conversion[catalog.Check]{
+		Convert: func(c *catalog.Check) any { return showCheck(c) },
+		Dropped: map[string]string{
+			"Type": omitted, "Interval": omitted, "Timeout": omitted, "Definition": omitted,
+			"PeerName":    "local checks are never imported",
+			"CreateIndex": "local checks have no Raft index",
+			"ModifyIndex": "local checks have no Raft index",
+		},
+	}.Run(t)
+}

@@ -1,0 +1,32 @@
+package consulwire
+
+import (
+	"testing"
+
+	"lictor/catalog"
+	"lictor/internal/test/fieldcheck"
+)
+
+func TestEveryFieldOfServiceIsSent(t *testing.T) {
+	fieldcheck.Conversion[catalog.Instance]{
+		Convert: func(i *catalog.Instance) any { return toCatalogService(i) },
+		Dropped: map[string]string{"Node": "sent beside the service", "Connect.SidecarService": "has no effect in the catalog"},
+	}.Run(t)
+}
+
+func TestEveryFieldOfServiceIsReceived(t *testing.T) {
+	fieldcheck.Conversion[catalogService]{
+		Convert: func(s *catalogService) any {
+			i, err := s.instance()
+			if err != nil {
+				t.Fatal(err)
+			}
+			return i
+		},
+		Dropped: map[string]string{"CreateIndex": "set by the servers"},
+	}.Run(t)
+}
+
+func TestEveryFieldOfCheckIsSent(t *testing.T) {
+	fieldcheck.Conversion[catalog.Check]{Convert: func(c *catalog.Check) any { return toCatalogCheck(c) }}.Run(t)
+}
