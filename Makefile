@@ -88,7 +88,9 @@ sim: ## simulate a 1,000-member gossip pool and a WAN of 20 datacenters, in one 
 	$(GO) test -count=1 -tags sim -timeout 60m -run TestScale -v ./gossip
 fleet: build ## stream changes to 5,000 simulated client agents: one minute; Linux only; tune with FLEET_AGENTS, FLEET_RATE and FLEET_SECONDS
 	$(GO) test -v -tags fleet -bench Fleet -benchtime 1x ./internal/test/fleet
-.PHONY: conformance xds-conformance agent-bench
+.PHONY: container-test conformance xds-conformance agent-bench
+container-test: ## build the container image on stand-in bases and run it; needs root and the programs listed in .ci/container
+	.ci/container
 conformance: build ## compare HTTP, DNS and CLI responses with recordings of Consul; RUN=REGEXP selects scenarios
 	.ci/conformance '$(value RUN)'
 xds-conformance: build ## compare xDS resources with recordings of Consul; RUN=REGEXP selects scenarios; needs python3

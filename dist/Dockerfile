@@ -1,7 +1,7 @@
 # docker build -f dist/Dockerfile -t lictor .
 # docker run --rm -p 127.0.0.1:8500:8500 -p 127.0.0.1:8600:8600/udp -p 127.0.0.1:8600:8600/tcp lictor
 # docs/deployment.md lists the variables and paths.
-FROM golang:1.26 AS build
+FROM docker.io/library/golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
@@ -11,7 +11,7 @@ ARG COMMIT
 ARG DATE
 RUN make build COMMIT="$COMMIT" DATE="$DATE"
 
-FROM alpine:3.22
+FROM docker.io/library/alpine:3.22
 # Existing volumes and commands depend on user 65532, /data, /etc/lictor.d and /lictor.
 RUN apk add --no-cache ca-certificates curl iptables jq tini \
  && echo 'lictor:x:65532:65532::/data:/sbin/nologin' >> /etc/passwd \

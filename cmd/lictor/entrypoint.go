@@ -54,18 +54,24 @@ func isThisBinary(path string) bool {
 func newContainerAgentCommand(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	image := container.Image{Root: imageRoot, Getenv: c.Getenv}
 	var once sync.Once // A reload does not move the listeners.
-	return agentCommand(fs, c, func(flags []config.FlagValue) (*config.Loaded, error) {
+	var dataDir string
+	run := agentCommand(fs, c, func(flags []config.FlagValue) (*config.Loaded, error) {
 		loaded, err := image.Load(flags)
 		if err != nil {
 			return nil, err
 		}
 		once.Do(func() {
+			dataDir = loaded.Config.Node.DataDir
 			if err := image.RecordListener(&loaded.Config.Network.Endpoints); err != nil {
 				c.Warnf("Warning: the health check falls back to CONSUL_HTTP_ADDR: %v\n", err)
 			}
 		})
 		return loaded, nil
 	})
+	return func(ctx context.Context, args []string) error {
+		err := run(ctx, args)
+		return container.ExplainDataDir(err, dataDir)
+	}
 }
 
 // runHealthcheck implements the image's HEALTHCHECK.
