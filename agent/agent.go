@@ -46,6 +46,8 @@ type Config struct {
 	Build Build
 	// Network carries the traffic between agents; nil means the operating system's. HTTP and DNS are not part of it.
 	Network gossip.Network
+	// Disk is called before a server's Raft log operations, so that tests can delay or fail them. It may be nil.
+	Disk func(step string) error
 }
 
 // Build is a version of the program.
@@ -111,7 +113,7 @@ func New(c Config) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	env := &agentenv.Env{Cfg: loaded.Config, Log: logs.Slog()}
+	env := &agentenv.Env{Cfg: loaded.Config, Log: logs.Slog(), DiskFault: c.Disk}
 	a := &Agent{Config: c, Env: env, logs: logs, announced: map[string]bool{}, left: make(chan struct{}), failed: make(chan error, 1)}
 	env.Fail = a.reportFatal
 	a.transport = &transport{Env: env, network: c.Network, certs: new(tlsconfig.Store)}
@@ -292,6 +294,11 @@ func (a *Agent) startDNS() error {
 
 // Handler returns the HTTP API for in-process use.
 func (a *Agent) Handler() http.Handler { return a.http }
+
+// ExchangeDNS answers a packed DNS query in process. It returns nil if the query gets no response.
+func (a *Agent) ExchangeDNS(ctx context.Context, query []byte) []byte {
+	return a.dns.Exchange(ctx, query)
+}
 
 // Serves reports whether the agent is configured as a server.
 func (a *Agent) Serves() bool { return a.Cfg.Server.Server }

@@ -242,3 +242,11 @@ func (s *Server) frame(ctx context.Context, packet []byte) []byte {
 	binary.BigEndian.PutUint16(out, uint16(len(out)-2))
 	return out
 }
+
+// Exchange answers a packed query as if it had arrived over TCP. It returns nil if the query gets no response.
+func (s *Server) Exchange(ctx context.Context, packet []byte) []byte {
+	if out := s.frame(ctx, packet); out != nil {
+		return out[2:]
+	}
+	return nil
+}

@@ -21,7 +21,7 @@ func TestDiskHangs(t *testing.T) {
 	release := make(chan struct{})
 	n := open(t, func(c *Config) {
 		c.patience = 50 * time.Millisecond
-		c.reached = func(step string) error {
+		c.DiskFault = func(step string) error {
 			if step == "store" && hang.Load() {
 				<-release
 			}
@@ -75,7 +75,7 @@ func TestLeaderWithAHangingDisk(t *testing.T) {
 		release := make(chan struct{})
 		c := newCluster(t, func(conf *Config) {
 			id := conf.ID
-			conf.reached = func(string) error {
+			conf.DiskFault = func(string) error {
 				if hangs.Load() == id {
 					<-release
 				}
@@ -119,7 +119,7 @@ func TestLeaderWithAFailingDisk(t *testing.T) {
 		fails.Store("")
 		c := newCluster(t, func(conf *Config) {
 			id := conf.ID
-			conf.reached = func(string) error {
+			conf.DiskFault = func(string) error {
 				if fails.Load() == id {
 					return full
 				}
@@ -161,7 +161,7 @@ func TestFailingDiskOfAServerThatIsAlone(t *testing.T) {
 	full := errors.New("no space left on device")
 	n := open(t, func(c *Config) {
 		c.Lead = nil
-		c.reached = func(step string) error {
+		c.DiskFault = func(step string) error {
 			if step == "store" && fails.Load() {
 				return full
 			}
@@ -186,7 +186,7 @@ func TestMembersThatCouldNotBeStored(t *testing.T) {
 		fails.Store("")
 		c := newCluster(t, onDisk(t.TempDir(), func(c *Config) {
 			id := c.ID
-			c.reached = func(step string) error {
+			c.DiskFault = func(step string) error {
 				if step == "store" && fails.Load() == id {
 					return syscall.ENOSPC
 				}
@@ -226,7 +226,7 @@ func TestFullDisksCauseFewElections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var full atomic.Bool
 		c := newCluster(t, func(conf *Config) {
-			conf.reached = func(string) error {
+			conf.DiskFault = func(string) error {
 				if full.Load() {
 					return syscall.ENOSPC
 				}
@@ -257,7 +257,7 @@ func TestLeadershipSkipsFullDisks(t *testing.T) {
 		var full atomic.Bool
 		c := newCluster(t, func(conf *Config) {
 			id := conf.ID
-			conf.reached = func(string) error {
+			conf.DiskFault = func(string) error {
 				if full.Load() && id != "e" {
 					return syscall.ENOSPC
 				}

@@ -86,7 +86,7 @@ func TestSlowDisksCauseNoElection(t *testing.T) {
 				var slow atomic.Bool
 				c := newCluster(t, func(conf *Config) {
 					affected := slowLeader || conf.ID != "a"
-					conf.reached = func(string) error {
+					conf.DiskFault = func(string) error {
 						if affected && slow.Load() {
 							time.Sleep(fsync)
 						}

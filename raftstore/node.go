@@ -63,10 +63,12 @@ type Config struct {
 	// calls Stop and exits. Fail must not block, and may be nil.
 	Fail func(error)
 
-	reached  func(step string) error // of tests: where crashes and hanging disks are played
-	patience time.Duration           // of tests; 0 means diskPatience
-	memory   *storage.Memory         // of tests: outlives a Node without Dir; may be nil
-	asFound  bool                    // the backend is the one that has the log
+	// DiskFault lets tests delay or fail disk operations; see storage.Config.Fault. It may be nil.
+	DiskFault func(step string) error
+
+	patience time.Duration   // of tests; 0 means diskPatience
+	memory   *storage.Memory // of tests: outlives a Node without Dir; may be nil
+	asFound  bool            // the backend is the one that has the log
 
 	// Lead is called on a goroutine of its own when this server has become the leader and has applied all that was
 	// committed before. Its context ends with the leadership; it must return soon after that. Until Ready is called
@@ -301,6 +303,6 @@ func (n *Node) DB() *state.DB { return n.db }
 func (c *Config) storageConfig() *storage.Config {
 	return &storage.Config{
 		Dir: c.Dir, Backend: c.Backend, SegmentSize: c.SegmentSize, NoFreelistSync: c.NoFreelistSync, DisableLogCache: c.DisableLogCache,
-		AtRest: c.AtRest, AsFound: c.asFound, Memory: c.memory, Log: c.Log, RaftLog: c.RaftLog, Fault: c.reached,
+		AtRest: c.AtRest, AsFound: c.asFound, Memory: c.memory, Log: c.Log, RaftLog: c.RaftLog, Fault: c.DiskFault,
 	}
 }

@@ -80,7 +80,7 @@ func TestFullDisksAfterARestore(t *testing.T) {
 		var fails atomic.Bool
 		c := newCluster(t, onDisk(t.TempDir(), func(c *Config) {
 			id := c.ID
-			c.reached = func(step string) error {
+			c.DiskFault = func(step string) error {
 				if step == "store" && fails.Load() && id != leader.Load() {
 					return syscall.ENOSPC
 				}

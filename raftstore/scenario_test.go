@@ -39,7 +39,7 @@ func begin(t *testing.T, seed uint64) *story {
 		id := c.ID
 		s.full.Delete(id) // else it might not start
 		c.Backend, c.TrailingLogs, c.SnapshotThreshold, c.SnapshotInterval = backends[seed%2], 1+seed%19, 30, 2*time.Second
-		c.reached = func(string) error {
+		c.DiskFault = func(string) error {
 			if _, full := s.full.Load(id); full && rand.IntN(100) < 40 {
 				return syscall.ENOSPC
 			}

@@ -32,6 +32,8 @@ type Env struct {
 	Tasks    sync.WaitGroup  // goroutines that shutdown waits for
 	Cleanups cleanups
 	Fail     func(error) // reports a fatal error, which stops the agent
+
+	DiskFault func(step string) error // nil outside tests; see agent.Config
 }
 
 // DataDir returns the data directory, or "" in dev mode, where nothing is persisted.

@@ -74,7 +74,7 @@ func (s *Server) raftConfig() raftstore.Config {
 		SegmentSize: r.LogStore.WAL.SegmentSizeMB << 20, NoFreelistSync: r.LogStore.BoltDB.NoFreelistSync,
 		DisableLogCache: r.LogStore.DisableLogCache, PreVoteDisabled: r.PreVoteDisabled,
 		Log: s.Log.With("module", "agent.server"), RaftLog: logging.Hclog(s.Log, "agent.server.raft"), Metrics: s.Metrics,
-		Schema: schema.New(&s.lockDelays), AtRest: &s.Keyring, Fail: s.Fail,
+		Schema: schema.New(&s.lockDelays), AtRest: &s.Keyring, Fail: s.Fail, DiskFault: s.DiskFault,
 	}
 	if dir := s.DataDir(); dir != "" {
 		c.Dir = filepath.Join(dir, "raft")

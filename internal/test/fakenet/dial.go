@@ -55,7 +55,7 @@ func (h *Host) ask(to netip.AddrPort) (time.Duration, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	peer := h.peer(to)
-	if peer == nil || h.at.paused || !n.reaches(h.at, peer) {
+	if peer == nil || h.at.paused || !n.reaches(h.at, peer) || !n.reaches(peer, h.at) {
 		return 0, false
 	}
 	there, lost := n.travel(h.at, peer)

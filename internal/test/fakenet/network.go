@@ -18,6 +18,7 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -34,6 +35,7 @@ type Network struct {
 	latency  time.Duration
 	machines map[netip.Addr]*machine
 	cuts     map[[2]netip.Addr]bool
+	oneWay   map[[2]netip.Addr]bool // nothing passes from the first to the second
 	walls    map[[2]netip.Addr]bool // between these no packets pass
 	links    map[*link]struct{}
 }
@@ -56,7 +58,7 @@ type machine struct {
 func New(seed uint64) *Network {
 	return &Network{
 		rng: rand.New(rand.NewPCG(seed, seed)), latency: DefaultLatency, machines: map[netip.Addr]*machine{},
-		cuts: map[[2]netip.Addr]bool{}, walls: map[[2]netip.Addr]bool{}, links: map[*link]struct{}{},
+		cuts: map[[2]netip.Addr]bool{}, oneWay: map[[2]netip.Addr]bool{}, walls: map[[2]netip.Addr]bool{}, links: map[*link]struct{}{},
 	}
 }
 
@@ -126,6 +128,23 @@ func (n *Network) Cut(a, b string) {
 	n.change(func(m []*machine) { n.cuts[pair(m[0], m[1])] = true }, a, b)
 }
 
+// CutOneWay blocks packets and connection data from one host to another until HealAll. Neither can open a connection to the other.
+func (n *Network) CutOneWay(from, to string) {
+	n.change(func(m []*machine) { n.oneWay[[2]netip.Addr{m[0].addr, m[1].addr}] = true }, from, to)
+}
+
+// Reset breaks all connections of a host at both ends and drops their data in flight. The process keeps running.
+func (n *Network) Reset(addr string) {
+	n.change(func(m []*machine) {
+		for l := range n.links {
+			if l.near.host.at == m[0] || l.far.host.at == m[0] {
+				l.near.fail(syscall.ECONNRESET)
+				l.far.fail(syscall.ECONNRESET)
+			}
+		}
+	}, addr)
+}
+
 // Heal mends the link between two hosts that Cut has cut.
 func (n *Network) Heal(a, b string) {
 	n.change(func(m []*machine) { delete(n.cuts, pair(m[0], m[1])) }, a, b)
@@ -173,6 +192,7 @@ func (n *Network) Rejoin(addr string) {
 func (n *Network) HealAll() {
 	n.change(func([]*machine) {
 		clear(n.cuts)
+		clear(n.oneWay)
 		for _, m := range n.machines {
 			m.island, m.isolated = 0, false
 		}
@@ -220,7 +240,7 @@ func (n *Network) reaches(a, b *machine) bool {
 	if a.gone || b.gone {
 		return false
 	}
-	return a == b || a.island == b.island && !a.isolated && !b.isolated && !n.cuts[pair(a, b)]
+	return a == b || a.island == b.island && !a.isolated && !b.isolated && !n.cuts[pair(a, b)] && !n.oneWay[[2]netip.Addr{a.addr, b.addr}]
 }
 
 // travel draws how long something takes from one machine to another, and whether it is lost on the way. The caller

@@ -7,7 +7,9 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -21,7 +23,10 @@ import (
 // A Cluster is some agents under test.
 type Cluster struct {
 	testing.TB
-	Net   *fakenet.Network
+	Net *fakenet.Network
+	// LogDir, if set, receives the agents' logs after a failure, instead of the test output.
+	LogDir string
+
 	dir   string
 	all   []*Node
 	extra string   // HCL for every agent
@@ -39,6 +44,11 @@ type Node struct {
 	hcl     []string
 	log     *journal
 	runs    bool
+
+	// Settings is HCL that overrides the rest of the configuration from the next start or reload.
+	Settings string
+	// Disk injects faults into a server's Raft log, also across restarts.
+	Disk Disk
 }
 
 // Run makes a cluster of servers, which are called s1, s2 and so on, and of client agents c1, c2 and so on, waits until it has
@@ -94,8 +104,9 @@ func (n *Node) Start() {
 // try is Start for an agent that may not be able to.
 func (n *Node) try() error {
 	a, err := agent.New(agent.Config{Output: n.log, Build: agent.Build{Version: "1.21.4", Own: "0"}, Network: n.cluster.Net.Host(n.Addr),
+		Disk: n.Disk.fault,
 		Load: func() (*config.Loaded, error) {
-			return config.Load(config.Options{Fragments: append([]string{n.basis(), n.cluster.extra}, n.hcl...)})
+			return config.Load(config.Options{Fragments: slices.Concat([]string{n.basis(), n.cluster.extra}, n.hcl, []string{n.Settings})})
 		}})
 	if err != nil {
 		return err
@@ -279,6 +290,12 @@ func (c *Cluster) journals() string {
 	var out bytes.Buffer
 	for _, n := range c.all {
 		fmt.Fprintf(&out, "--- %s\n%s\n", n.Name, n.log)
+	}
+	if c.LogDir != "" {
+		path := filepath.Join(c.LogDir, fmt.Sprintf("dc%d.log", c.site))
+		if os.MkdirAll(c.LogDir, 0o700) == nil && os.WriteFile(path, out.Bytes(), 0o600) == nil {
+			return "agent logs: " + path
+		}
 	}
 	return out.String()
 }
