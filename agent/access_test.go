@@ -209,6 +209,8 @@ func visits(session, query string) map[string]struct{ path, body string } {
 		"GET /v1/agent/health/service/name/":       {"secret-service", ""},
 		"GET /v1/catalog/gateway-services/":        {"secret-service", ""},
 		"GET /v1/operator/autopilot/health":        {"", ""},
+		"GET /v1/operator/upgrade":                 {"", ""},
+		"POST /v1/operator/upgrade/finalize":       {"", ""},
 		"GET /v1/operator/autopilot/state":         {"", ""},
 		"DELETE /v1/operator/raft/peer":            {"?id=x", ""},
 		"POST /v1/operator/keyring":                {"", `{"Key": "MDEyMzQ1Njc4OWFiY2RlZg=="}`},
@@ -463,6 +465,8 @@ func TestEveryMethodAsks(t *testing.T) {
 	add(method(autopilot.GetConfigMethod, state.ReadOptions{}))
 	add(method(autopilot.SetConfigMethod, autopilot.SetConfig{Config: autopilot.DefaultConfig()}))
 	add(method(autopilot.StateMethod, struct{}{}))
+	add(method(raftstore.UpgradeStatusMethod, struct{}{}))
+	add(method(raftstore.FinalizeUpgradeMethod, struct{}{}))
 	add(method(gossip.KeyringMethod, gossip.KeyringRequest{Operation: gossip.ListKeys}))
 	add(method(session.CreateMethod, session.Create{Session: session.Session{Node: "secret-node"}}))
 	add(method(session.DestroyMethod, session.Destroy{IDs: []string{id}}))

@@ -230,6 +230,8 @@ func (r *realm) demands(t *testing.T) map[string]wired {
 	called(d, raftstore.PeersMethod, struct{}{}, demand{open: "as by Consul"})
 	called(d, raftstore.ConfigurationMethod, struct{}{}, operator("read", ""))
 	called(d, autopilot.StateMethod, struct{}{}, operator("read", ""))
+	called(d, raftstore.UpgradeStatusMethod, struct{}{}, operator("read", ""))
+	called(d, raftstore.FinalizeUpgradeMethod, struct{}{}, operator("write", ""))
 	called(d, autopilot.GetConfigMethod, state.ReadOptions{}, operator("read", ""))
 	called(d, autopilot.SetConfigMethod, autopilot.SetConfig{Config: autopilot.DefaultConfig()}, operator("write", ""))
 	called(d, replication.StatusMethod, struct{}{}, operator("read", ""))

@@ -167,6 +167,8 @@ func routeTable(s *Server) []route {
 		on("/v1/operator/autopilot/health", get, operator.autopilotHealth),
 		on("/v1/operator/autopilot/state", get, operator.autopilotState),
 		on("/v1/operator/kv-replication", get, operator.kvReplication),
+		on("/v1/operator/upgrade", get, operator.upgradeStatus),
+		on("/v1/operator/upgrade/finalize", post, operator.upgradeFinalize),
 		on("/v1/operator/keyring", get, keyring.list, post, keyring.install, put, keyring.use, del, keyring.remove),
 		on("/v1/acl/auth-method", put, acls.ifEnabled(auth.methodCreate)),
 		on("/v1/acl/auth-method/", get, acls.ifEnabled(auth.methodRead), put, acls.ifEnabled(auth.methodUpdate), del, acls.ifEnabled(auth.methodDelete)),

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"lictor/internal/rpc"
@@ -31,6 +32,8 @@ type FeatureGate struct {
 	Node *Node
 	// Advertised returns the features of the server with this ID, or nil if it is unknown.
 	Advertised func(id string) []string
+	// Releases says which release introduced each feature.
+	Releases Releases
 
 	once sync.Once
 	busy chan struct{}
@@ -44,19 +47,23 @@ func (g *FeatureGate) lock() (unlock func()) {
 	return func() { <-g.busy }
 }
 
-// Supported fails unless every Raft peer supports the feature. It writes nothing.
+// Supported returns the error that Require would. It writes nothing.
 func (g *FeatureGate) Supported(name string) error {
-	if RequiredFeatures.Get(g.Node.DB().Read().Unwatched(), name) != nil {
-		return nil
+	if err := g.Releases.allow(g.Node.DB().Read().Unwatched(), name); err != nil {
+		return err
 	}
 	return g.ifSupported([]string{name}, func() error { return nil })
 }
 
-// Require fails unless every Raft peer supports the feature, and then keeps servers without it out of Raft. Call it before
-// writing the feature's first command.
+// Require fails unless every Raft peer supports the feature, and then keeps servers without it out of Raft. An automatic
+// feature also needs a finalized upgrade. Call Require before writing the feature's first command.
 func (g *FeatureGate) Require(ctx context.Context, name string) error {
-	if RequiredFeatures.Get(g.Node.DB().Read().Unwatched(), name) != nil {
+	tx := g.Node.DB().Read().Unwatched()
+	if RequiredFeatures.Get(tx, name) != nil {
 		return nil
+	}
+	if err := g.Releases.allow(tx, name); err != nil {
+		return err
 	}
 	return g.ifSupported([]string{name}, func() error {
 		_, err := g.Node.Apply(ctx, &RequireFeature{name})
@@ -64,9 +71,15 @@ func (g *FeatureGate) Require(ctx context.Context, name string) error {
 	})
 }
 
-// ifSupported runs write if all peers support the features. No peer is added meanwhile. A nil gate checks nothing.
+// ifSupported runs write, which makes the features required, if all peers support them. No peer is added meanwhile.
+// A nil gate checks nothing.
 func (g *FeatureGate) ifSupported(names []string, write func() error) error {
-	if g == nil || len(names) == 0 {
+	if g == nil {
+		return write()
+	}
+	before := g.Node.DB().Read().Unwatched()
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return RequiredFeatures.Get(before, name) != nil })
+	if len(names) == 0 {
 		return write()
 	}
 	defer g.lock()()
@@ -81,7 +94,28 @@ func (g *FeatureGate) ifSupported(names []string, write func() error) error {
 			}
 		}
 	}
-	return write()
+	if err := write(); err != nil {
+		return err
+	}
+	g.logEndOfRollback(before, names)
+	return nil
+}
+
+// logEndOfRollback warns if features that were not required before have raised the oldest release that can read the data.
+func (g *FeatureGate) logEndOfRollback(before *state.Tx, names []string) {
+	was, is := g.Releases.oldest(requiredNames(before)), g.Releases.oldest(requiredNames(g.Node.DB().Read().Unwatched()))
+	if is > was && ClusterID(before) != "" {
+		g.Node.Log.Warn("rollback to older releases is no longer possible", "features", strings.Join(names, ","),
+			"oldest_release", g.Releases[is].Version)
+	}
+}
+
+func requiredNames(tx *state.Tx) []string {
+	var names []string
+	for f := range RequiredFeatures.All(tx) {
+		names = append(names, f.Name)
+	}
+	return names
 }
 
 // Check returns an error if a server lacks a required feature. A nil gate accepts every server.

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/hashicorp/raft"
+	"github.com/tinylib/msgp/msgp"
 
 	"lictor/internal/acl"
 	"lictor/internal/snapshot"
@@ -87,6 +89,9 @@ func (s *Service) Restore(ctx context.Context, az acl.Authorizer, r io.Reader) (
 	if err != nil {
 		return nil, fmt.Errorf("failed to restore snapshot: %w", err)
 	}
+	if err := s.keepFinalized(a, features); err != nil {
+		return nil, fmt.Errorf("failed to restore snapshot: %w", err)
+	}
 	if !s.Node.Leads() {
 		return nil, state.ErrNoLeader
 	}
@@ -135,6 +140,33 @@ func (s *Service) prepare(a *snapshot.Staged, visit func(state.Row)) (*Imported,
 	}
 	_, err = a.State.Seek(0, io.SeekStart)
 	return imported, err
+}
+
+// keepFinalized appends the cluster's finalization records to a staged state that lacks them, so that a restore does not undo
+// the finalization. has lists the features that the staged state requires.
+func (s *Service) keepFinalized(a *snapshot.Staged, has []string) error {
+	var rows []byte
+	for f := range RequiredFeatures.All(s.Node.DB().Read().Unwatched()) {
+		if _, ok := finalizedVersion(f.Name); !ok || slices.Contains(has, f.Name) {
+			continue
+		}
+		var err error
+		if rows, err = f.MarshalMsg(msgp.AppendString(rows, RequiredFeatures.Name())); err != nil {
+			return err
+		}
+	}
+	if rows == nil {
+		return nil
+	}
+	if _, err := a.State.Seek(-1, io.SeekEnd); err != nil { // overwrite the end marker, an empty table name
+		return err
+	}
+	if _, err := a.State.Write(msgp.AppendString(rows, "")); err != nil {
+		return err
+	}
+	a.Meta.Size += int64(len(rows))
+	_, err := a.State.Seek(0, io.SeekStart)
+	return err
 }
 
 // convert replaces the staged state of a Consul snapshot with its equivalent in Lictor's format. It visits only the required features.

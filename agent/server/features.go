@@ -3,14 +3,34 @@ package server
 import (
 	"lictor/catalog"
 	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
+	"lictor/internal/state"
 	"lictor/kv/history"
+	"lictor/raftstore"
 )
 
-// Features lists the server features that this version advertises in gossip: see raftstore.FeatureGate. Names are stored and
-// must not change. Keep them short, since all gossip tags share 512 bytes.
-func Features() []string {
-	return []string{history.Feature, catalog.PortsFeature, ca.Feature, peering.Feature, catalog.SessionChecksFeature}
+// releases lists the releases, oldest first, with the server features that each introduced: see raftstore.FeatureGate.
+// Names are stored and must not change. Keep them short, since all gossip tags share 512 bytes.
+func releases() raftstore.Releases {
+	return raftstore.Releases{
+		{Version: "0.1.0"},
+		{Version: "0.2.0", Explicit: []string{history.Feature, catalog.PortsFeature, peering.Feature}, Automatic: []string{ca.Feature}},
+		{Version: "0.3.0", Automatic: []string{catalog.SessionChecksFeature}, Finalizable: true},
+	}
+}
+
+// Features lists the server features that this version advertises in gossip.
+func Features() []string { return releases().Features() }
+
+// newUpgradeService builds the service behind lictor operator upgrade.
+func (d *Deps) newUpgradeService(gate *raftstore.FeatureGate) *raftstore.UpgradeService {
+	return &raftstore.UpgradeService{Gate: gate, Members: d.servers, Unrecorded: func(tx *state.Tx) []raftstore.UsedFeature {
+		if configentry.UsesVersion1(tx) {
+			return []raftstore.UsedFeature{{Name: "config-entries-v1", Release: "0.2.0"}}
+		}
+		return nil
+	}}
 }
 
 // advertisedFeatures returns the features of a server according to gossip.

@@ -83,6 +83,10 @@ func (l *leaderLoop) establish(ctx context.Context) error {
 		l.Log.Error("failed to initialize the CA root", "error", err)
 		return err
 	}
+	if err := l.services.upgrade.Establish(ctx); err != nil {
+		l.Log.Error("failed to finalize the new cluster", "error", err)
+		return err
+	}
 	if _, err := l.services.raft.EnsureCluster(ctx, uuid.NewString); err != nil {
 		l.Log.Error("failed to initialize the cluster ID", "error", err)
 		return err

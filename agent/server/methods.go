@@ -52,6 +52,7 @@ type services struct {
 	summary       summary.Service
 	topology      topology.Service
 	txn           *txn.Service
+	upgrade       *raftstore.UpgradeService
 }
 
 // registerMethods registers all domain RPC methods. Open registers the bootstrap, auto_config and replication methods.
@@ -114,6 +115,8 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, raftstore.ConfigurationMethod, s.raft.Configuration)
 	rpc.Handle(r, raftstore.RemovePeerMethod, s.raft.RemovePeer)
 	rpc.Handle(r, raftstore.TransferLeaderMethod, s.raft.TransferLeader)
+	rpc.Handle(r, raftstore.UpgradeStatusMethod, s.upgrade.Status)
+	rpc.Handle(r, raftstore.FinalizeUpgradeMethod, s.upgrade.Finalize)
 	rpc.Handle(r, autopilot.GetConfigMethod, s.autopilot.GetConfig)
 	rpc.Handle(r, autopilot.SetConfigMethod, s.autopilot.SetConfig)
 	rpc.Handle(r, autopilot.StateMethod, s.autopilot.State)

@@ -39,7 +39,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 	entries := &catalog.Service{Log: node, Datacenter: s.Cfg.Node.Datacenter, Distance: coordinate.Distance, Gateways: configentry.Gateways{}}
 	entries.Central = serviceconfig.Central{}
 	entries.HasOldServers = func() bool { return s.configEntryVersion(node) == 0 }
-	features := &raftstore.FeatureGate{Node: node, Advertised: s.advertisedFeatures}
+	features := &raftstore.FeatureGate{Node: node, Advertised: s.advertisedFeatures, Releases: releases()}
 	authority := &ca.Service{Log: node, Enabled: s.HasCA(), Primary: s.Primary(), RequireFeature: features.Require}
 	entries.RequireFeature = features.Require
 	pilot := &autopilot.Service{Node: node, Features: features, Members: s.servers, FetchStats: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {
@@ -76,6 +76,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 			Keys: keys, MinTTL: s.Cfg.Queries.SessionTTLMin, Renewed: s.Metrics.Sample("session.renew")},
 		summary:  summary.Service{Gateways: configentry.Gateways{}, Datacenter: s.Cfg.Node.Datacenter, Domain: s.Cfg.DNS.Domain},
 		topology: topology.Service{Datacenter: s.Cfg.Node.Datacenter, DefaultAllow: !s.deniesCalls()},
+		upgrade:  s.newUpgradeService(features),
 		txn:      &txn.Service{Log: log, Catalog: entries, Delays: &s.lockDelays, Keys: keys, Reads: s.Metrics.Sample("txn.read")},
 	}
 }

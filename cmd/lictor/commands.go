@@ -201,6 +201,11 @@ func commands() []cli.Command {
 			Example: "lictor operator raft remove-peer -address=10.0.0.3:8300", New: operator.NewRaftRemovePeer},
 		{Name: "operator raft transfer-leader", Args: "[flags]", About: "Transfer leadership to another server.",
 			Example: "lictor operator raft transfer-leader", New: operator.NewRaftTransferLeader},
+		{Name: "operator upgrade", About: "Inspect and finalize an upgrade of the servers."},
+		{Name: "operator upgrade finalize", Args: "[flags]", About: "Enable the features that wait for the end of an upgrade. " +
+			"This cannot be undone: older releases can no longer run as servers of the datacenter.", Example: "lictor operator upgrade finalize -datacenter=dc2", New: operator.NewUpgradeFinalize},
+		{Name: "operator upgrade status", Args: "[flags]", About: "Show each server's release, the features in use, and the oldest release that the datacenter can roll back to.",
+			Example: "lictor operator upgrade status", New: operator.NewUpgradeStatus},
 		{Name: "operator usage", About: "Report cluster usage."},
 		{Name: "operator usage instances", Args: "[flags]", About: "Count services, their instances and nodes.",
 			Example: "lictor operator usage instances -all-datacenters", New: operator.NewUsageInstances},

@@ -1,0 +1,35 @@
+package configentry
+
+import (
+	"slices"
+
+	"lictor/catalog"
+	"lictor/internal/state"
+)
+
+// UsesVersion1 reports whether a stored entry depends on one of the differences between version 1 and version 0 of the
+// commands: see CommandVersion.
+func UsesVersion1(tx *state.Tx) bool {
+	if d := content[ProxySettings](&sight{tx: tx}, ProxyDefaults, globalName); d != nil && d.protocol(true) != d.protocol(false) {
+		return true
+	}
+	for e := range Entries.All(tx) {
+		switch e.Kind {
+		case TerminatingGateway:
+			if slices.ContainsFunc(e.virtualServices(1), func(service string) bool { return reservedByGateway(tx, service) }) {
+				return true
+			}
+		case ServiceResolver:
+			if (&sight{tx: tx, version0: true}).agree(e) != nil && (&sight{tx: tx}).agree(e) == nil {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// reservedByGateway reports whether a service has a reserved virtual IP that none of its own entries accounts for.
+func reservedByGateway(tx *state.Tx, service string) bool {
+	v, _ := catalog.InMesh(tx, service)
+	return v != nil && v.Reserved && !slices.ContainsFunc(reserving, func(kind string) bool { return Find(tx, kind, service) != nil })
+}

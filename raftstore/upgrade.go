@@ -1,0 +1,170 @@
+package raftstore
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+)
+
+//msgp:ignore UpgradeService
+//go:generate go tool msgp -o upgrade_gen.go -tests=false -io=false
+
+// The methods of lictor operator upgrade. Any server reports the status, because the leader is upgraded last.
+var (
+	UpgradeStatusMethod   = rpc.Method[struct{}, UpgradeStatus]{Name: "Operator.UpgradeStatus", Anywhere: true, Repeatable: true}
+	FinalizeUpgradeMethod = rpc.Method[struct{}, UpgradeStatus]{Name: "Operator.FinalizeUpgrade", Repeatable: true}
+)
+
+// UpgradeStatus describes the upgrade of one datacenter.
+type UpgradeStatus struct {
+	Release       string          // of the server that responds
+	Finalized     bool            // for Release
+	OldestRelease string          // that the datacenter can roll back to
+	Servers       []ServerRelease // the Raft peers, and live servers that are not peers
+	Features      []UsedFeature
+	Pending       []string // features that wait for the finalization
+}
+
+// A ServerRelease is a server's release according to gossip.
+type ServerRelease struct {
+	ID, Name, Address string
+	Status            string // in gossip
+	Release           string
+	Leader            bool
+}
+
+// A UsedFeature is a feature that the datacenter has used, and the oldest release that supports it.
+type UsedFeature struct{ Name, Release string }
+
+const (
+	memberAlive = "alive"
+	notInGossip = "unknown"
+)
+
+// An UpgradeService reports and finalizes upgrades. All fields are required.
+type UpgradeService struct {
+	Gate *FeatureGate
+	// Members lists the servers that gossip knows.
+	Members func() []Member
+	// Unrecorded finds data that an older release would apply differently, although no server feature records it.
+	Unrecorded func(*state.Tx) []UsedFeature
+}
+
+// Status serves UpgradeStatusMethod. It requires operator:read.
+func (s *UpgradeService) Status(ctx context.Context, az acl.Authorizer, _ *struct{}) (UpgradeStatus, error) {
+	if err := acl.Require(az, acl.Operator, "", acl.Read); err != nil {
+		return UpgradeStatus{}, err
+	}
+	if _, err := s.Gate.Node.Fresh(ctx, state.ReadOptions{}); err != nil {
+		return UpgradeStatus{}, err
+	}
+	return s.status()
+}
+
+// Finalize serves FinalizeUpgradeMethod. It requires operator:write, and fails unless every server is alive and upgraded.
+func (s *UpgradeService) Finalize(ctx context.Context, az acl.Authorizer, _ *struct{}) (UpgradeStatus, error) {
+	if err := acl.Require(az, acl.Operator, "", acl.Write); err != nil {
+		return UpgradeStatus{}, err
+	}
+	if _, err := s.Gate.Node.Fresh(ctx, state.ReadOptions{}); err != nil {
+		return UpgradeStatus{}, err
+	}
+	if err := s.finalize(ctx); err != nil {
+		return UpgradeStatus{}, err
+	}
+	return s.status()
+}
+
+// Establish finalizes a new cluster, unless it has an older server. A new leader calls it before it gives the cluster an ID.
+func (s *UpgradeService) Establish(ctx context.Context) error {
+	tx, log := s.Gate.Node.DB().Read().Unwatched(), s.Gate.Node.Log
+	if ClusterID(tx) != "" {
+		if !s.finalized(tx) {
+			log.Info("the upgrade is not finalized; once a rollback is no longer needed, run lictor operator upgrade finalize")
+		}
+		return nil
+	}
+	err := s.finalize(ctx)
+	if err != nil && rpc.CodeOf(err) == rpc.Invalid {
+		log.Warn("the new cluster is not finalized; run lictor operator upgrade finalize later", "error", err)
+		return nil
+	}
+	return err
+}
+
+func (s *UpgradeService) finalized(tx *state.Tx) bool {
+	return RequiredFeatures.Get(tx, s.Gate.Releases.current().finalization()) != nil
+}
+
+func (s *UpgradeService) finalize(ctx context.Context) error {
+	tx, current := s.Gate.Node.DB().Read().Unwatched(), s.Gate.Releases.current()
+	if s.finalized(tx) {
+		return nil
+	}
+	servers, err := s.servers()
+	if err != nil {
+		return err
+	}
+	for _, server := range servers {
+		name := cmp.Or(server.Name, server.ID)
+		// A server that is down may be in the middle of a rollback, which its gossip tags do not show yet.
+		if server.Status != memberAlive && ClusterID(tx) != "" {
+			return rpc.Errorf(rpc.Invalid, "cannot finalize the upgrade: the status of server %s is %s; start or remove it first", name, server.Status)
+		}
+		if !slices.Contains(s.Gate.Advertised(server.ID), current.finalization()) {
+			return rpc.Errorf(rpc.Invalid, "cannot finalize the upgrade to %s: the release of server %s is %s; upgrade or remove it first",
+				current.Version, name, server.Release)
+		}
+	}
+	return s.Gate.Require(ctx, current.finalization())
+}
+
+func (s *UpgradeService) status() (UpgradeStatus, error) {
+	tx, releases := s.Gate.Node.DB().Read().Unwatched(), s.Gate.Releases
+	servers, err := s.servers()
+	if err != nil {
+		return UpgradeStatus{}, err
+	}
+	status := UpgradeStatus{Release: releases.current().Version, Finalized: s.finalized(tx), Servers: servers}
+	required := requiredNames(tx)
+	for _, name := range required {
+		if _, ok := finalizedVersion(name); !ok {
+			status.Features = append(status.Features, UsedFeature{name, releases[releases.introduced(name)].Version})
+		}
+	}
+	oldest := releases.oldest(required)
+	for _, f := range s.Unrecorded(tx) {
+		status.Features = append(status.Features, f)
+		oldest = max(oldest, slices.IndexFunc(releases, func(r Release) bool { return r.Version == f.Release }))
+	}
+	status.OldestRelease = releases[oldest].Version
+	status.Pending = slices.DeleteFunc(releases.Features(), func(name string) bool { return releases.allow(tx, name) == nil })
+	return status, nil
+}
+
+// servers lists the Raft peers and the live servers that have not been added, by name.
+func (s *UpgradeService) servers() ([]ServerRelease, error) {
+	peers, _, err := s.Gate.Node.Servers()
+	if err != nil {
+		return nil, err
+	}
+	var out []ServerRelease
+	for _, p := range peers {
+		out = append(out, ServerRelease{ID: p.ID, Address: p.Address, Leader: p.Leader, Status: notInGossip, Release: notInGossip})
+	}
+	for _, m := range s.Members() {
+		i := slices.IndexFunc(out, func(server ServerRelease) bool { return server.ID == m.ID })
+		if i < 0 && m.Status == memberAlive {
+			i, out = len(out), append(out, ServerRelease{ID: m.ID, Address: m.Address})
+		}
+		if i >= 0 && out[i].Status != memberAlive { // a renamed server is in gossip twice
+			out[i].Name, out[i].Status, out[i].Release = m.Name, m.Status, s.Gate.Releases.versionOf(s.Gate.Advertised(m.ID))
+		}
+	}
+	slices.SortFunc(out, func(a, b ServerRelease) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	return out, nil
+}
