@@ -10,10 +10,11 @@ GO_LDFLAGS = -s -w -X main.lictorVersion=$(VERSION) -X main.buildCommit=$(COMMIT
 TAGS := disable_pgv
 WEB := httpapi/ui/web
 WEB_DEPS := $(WEB)/node_modules/.package-lock.json
-# The release that upgrades are tested from. Set LICTOR_RELEASED to its binary in a checkout without git history.
-RELEASE := ef655cd
-LICTOR_RELEASED ?= bin/lictor-$(RELEASE)
-UPGRADE_TEST = LICTOR_RELEASED='$(abspath $(LICTOR_RELEASED))' $(GO) test -v -count=1 -tags upgrade -timeout 20m ./internal/test/upgrade
+# The releases that upgrades are tested from, 0.1.0 and 0.2.0. Set both variables to their binaries in a checkout without git history.
+LICTOR_RELEASED ?= bin/lictor-ef655cd
+LICTOR_PREVIOUS ?= bin/lictor-8fc11c4e
+UPGRADE_TEST = LICTOR_RELEASED='$(abspath $(LICTOR_RELEASED))' LICTOR_PREVIOUS='$(abspath $(LICTOR_PREVIOUS))' \
+	$(GO) test -v -count=1 -tags upgrade -parallel 4 -timeout 20m ./internal/test/upgrade
 
 .PHONY: install uninstall dist dist-test
 .PHONY: build run cluster federation test race check check-generated ui ui-check ui-test upgrade-test upgrade-fixtures migration-test windows-test bench fuzz crash chaos federation-test soak siege sim fleet clean
@@ -59,12 +60,12 @@ ui-test: build $(WEB_DEPS) ## run the browser tests; needs chromium in PATH, or 
 	cd $(WEB) && npm test
 $(WEB_DEPS): $(WEB)/package.json $(WEB)/package-lock.json
 	cd $(WEB) && npm ci --ignore-scripts --no-audit --no-fund
-upgrade-test: build $(LICTOR_RELEASED) ## open data written by the release, and roll a cluster from the release to this tree
+upgrade-test: build $(LICTOR_RELEASED) $(LICTOR_PREVIOUS) ## open data written by the releases, upgrade clusters from them and roll back
 	$(UPGRADE_TEST)
-upgrade-fixtures: $(LICTOR_RELEASED) ## regenerate the upgrade test's fixtures with the release; Linux only
+upgrade-fixtures: $(LICTOR_RELEASED) $(LICTOR_PREVIOUS) ## regenerate the upgrade test's fixtures with the releases; Linux only
 	$(UPGRADE_TEST) -run TestGenerateFixtures -generate
-bin/lictor-$(RELEASE):
-	GO='$(GO)' .ci/build-release $(RELEASE) $@
+bin/lictor-ef655cd bin/lictor-8fc11c4e:
+	GO='$(GO)' .ci/build-release $(@:bin/lictor-%=%) $@
 migration-test: build ## move a loaded Consul cluster to Lictor and back; needs Consul 1.7.3 in PATH, or CONSUL=/path/to/consul
 	$(GO) test -v -count=1 -tags migration -timeout 20m ./internal/test/migration
 windows-test: build ## smoke-test the Windows build; needs Linux amd64 with wine, wine64 and binutils

@@ -23,7 +23,6 @@ import (
 )
 
 const (
-	release   = "ef655cd"
 	rootToken = "00000000-0000-4000-8000-000000000001"
 	gossipKey = "dXBncmFkZS10ZXN0LWdvc3NpcC1rZXktMDAwMDAwMDE="
 
@@ -54,9 +53,15 @@ func eventually(t *testing.T, condition func() error) {
 
 func headBinary() string { return cmp.Or(os.Getenv("LICTOR"), "../../../bin/lictor") }
 
-func releasedBinary() string {
-	return cmp.Or(os.Getenv("LICTOR_RELEASED"), "../../../bin/lictor-"+release)
-}
+// A release is a version that the tests upgrade from. env is the variable that names its binary.
+type release struct{ version, commit, env string }
+
+var (
+	first    = release{"0.1.0", "ef655cd", "LICTOR_RELEASED"}
+	previous = release{"0.2.0", "8fc11c4e", "LICTOR_PREVIOUS"}
+)
+
+func (r release) binary() string { return cmp.Or(os.Getenv(r.env), "../../../bin/lictor-"+r.commit) }
 
 // An agent is a server or client with ACLs and gossip encryption. It keeps its ports and data directory across restarts.
 type agent struct {
@@ -65,6 +70,7 @@ type agent struct {
 	workDir            string // holds the configuration file and the log
 	config             object // read by start
 	httpPort, serfPort int
+	wanPort            int
 	process            *os.Process
 	exited             chan error
 }
@@ -72,7 +78,7 @@ type agent struct {
 // newAgent configures an agent whose data directory is dir/name.
 func newAgent(t *testing.T, dir, name string, overrides ...object) *agent {
 	p := testport.ReserveN(t, 4)
-	a := &agent{t: t, name: name, workDir: t.TempDir(), httpPort: p[0], serfPort: p[1], config: object{
+	a := &agent{t: t, name: name, workDir: t.TempDir(), httpPort: p[0], serfPort: p[1], wanPort: p[2], config: object{
 		"node_name": name, "data_dir": filepath.Join(dir, name), "bind_addr": "127.0.0.1", "encrypt": gossipKey,
 		"retry_interval": "300ms", "leave_on_terminate": false,
 		"ports": object{"http": p[0], "serf_lan": p[1], "serf_wan": p[2], "server": p[3], "dns": -1, "grpc": -1, "grpc_tls": -1},
@@ -109,6 +115,22 @@ func (a *agent) start(binary string) {
 	exited := make(chan error, 1)
 	a.process, a.exited = cmd.Process, exited
 	go func() { exited <- cmd.Wait(); close(exited) }()
+}
+
+// restart stops the agent, starts another binary on its data and waits until it is ready.
+func (a *agent) restart(binary string) {
+	a.t.Helper()
+	a.stop()
+	a.start(binary)
+	a.waitReady()
+}
+
+// startUpgraded starts a single server whose upgrade from the first release is not finalized, so it admits older servers.
+func (a *agent) startUpgraded() {
+	a.t.Helper()
+	a.start(first.binary())
+	a.waitReady()
+	a.restart(headBinary())
 }
 
 // waitReady waits until the agent reaches a leader and is alive in the catalog.
@@ -197,6 +219,18 @@ func (a *agent) waitFor(path, want string) {
 		r, err := a.try(rootToken, "GET "+path, "")
 		if err == nil && !strings.Contains(r.body, want) {
 			err = fmt.Errorf("%s: GET %s: no %s in %s", a.name, path, want, r.body)
+		}
+		return err
+	})
+}
+
+// waitForLog waits until the agent has logged want.
+func (a *agent) waitForLog(want string) {
+	a.t.Helper()
+	eventually(a.t, func() error {
+		log, err := os.ReadFile(filepath.Join(a.workDir, "log"))
+		if err == nil && !strings.Contains(string(log), want) {
+			err = fmt.Errorf("%s has not logged %q", a.name, want)
 		}
 		return err
 	})

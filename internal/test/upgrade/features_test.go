@@ -3,9 +3,6 @@
 package upgrade
 
 import (
-	"errors"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -14,13 +11,11 @@ func TestKVHistoryNeedsEveryServer(t *testing.T) {
 	dir := t.TempDir()
 	bootstrap := object{"server": true, "bootstrap": true, "performance": object{"raft_multiplier": 1}, "autopilot": object{"server_stabilization_time": "1h"}}
 	enabled, mixed := newAgent(t, dir, "enabled", bootstrap), newAgent(t, dir, "mixed", bootstrap)
-	for _, a := range []*agent{enabled, mixed} {
-		a.start(headBinary())
-		a.waitReady()
-	}
+	enabled.startUpgraded()
+	mixed.startUpgraded()
 	joinOld := func(name string, leader *agent) *agent {
 		a := newAgent(t, dir, name, object{"server": true, "retry_join": []string{leader.serfAddr()}})
-		a.start(releasedBinary())
+		a.start(first.binary())
 		return a
 	}
 	const enable, peers, history = "PUT /v1/kv-history/settings/", "/v1/operator/raft/configuration", "/v1/kv/a?history&stale"
@@ -47,13 +42,7 @@ func TestKVHistoryNeedsEveryServer(t *testing.T) {
 	mixed.must("PUT /v1/kv/a", "replicated")
 	peer.waitFor("/v1/kv/a?raw&stale", "replicated")
 
-	eventually(t, func() error {
-		log, err := os.ReadFile(filepath.Join(enabled.workDir, "log"))
-		if err == nil && !strings.Contains(string(log), "does not support kv-history") {
-			err = errors.New("the leader has not rejected the old server")
-		}
-		return err
-	})
+	enabled.waitForLog("does not support kv-history")
 	if strings.Contains(enabled.must("GET "+peers, ""), `"late"`) {
 		t.Fatal("the old server was added to Raft")
 	}

@@ -19,13 +19,19 @@ const (
 )
 
 type fixture struct {
+	release       release
 	name, backend string
 	encrypted     bool
 }
 
-var fixtures = []fixture{{"wal", "wal", false}, {"boltdb", "boltdb", false}, {"encrypted", "wal", true}}
+var fixtures = []fixture{
+	{first, "wal", "wal", false}, {first, "boltdb", "boltdb", false}, {first, "encrypted", "wal", true},
+	{previous, "wal", "wal", false}, {previous, "encrypted", "boltdb", true},
+}
 
-func (f fixture) path() string { return filepath.Join("testdata", release, f.name+".tar.gz") }
+func (f fixture) String() string { return f.release.commit + "/" + f.name }
+
+func (f fixture) path() string { return filepath.Join("testdata", f.release.commit, f.name+".tar.gz") }
 
 // load returns the fixture's files and the state that they hold.
 func (f fixture) load(t *testing.T) (archive, tables) {
@@ -34,7 +40,7 @@ func (f fixture) load(t *testing.T) (archive, tables) {
 	check(t, err)
 	files := unpack(t, data)
 	state := decodeSnapshot(t, files["state.snap"])
-	check(t, state.complete())
+	check(t, state.complete(f.release))
 	return files, state.stable("server", "client")
 }
 
@@ -58,11 +64,12 @@ func (f fixture) agents(t *testing.T, dir, bindAddr string) (server, client *age
 
 func TestReleasedDataDirectoriesOpen(t *testing.T) {
 	for _, f := range fixtures {
-		t.Run(f.name, func(t *testing.T) {
+		t.Run(f.String(), func(t *testing.T) {
 			files, want := f.load(t)
 			server, client := f.agents(t, files.extract(t), "127.0.0.1")
 			server.start(headBinary())
-			verifyServer(server, want)
+			f.verifyServer(server, want)
+			server.waitFor(upgradeStatus, `"Finalized":false`)
 
 			// The client has to sync its service again, with the token that it persisted.
 			server.must("PUT /v1/catalog/deregister", `{"Node": "client"}`)
@@ -81,18 +88,27 @@ func TestReleasedDataDirectoriesOpen(t *testing.T) {
 }
 
 func TestReleasedSnapshotRestores(t *testing.T) {
-	files, want := fixtures[0].load(t)
-	server, _ := fixtures[0].agents(t, t.TempDir(), "127.0.0.1")
-	server.start(headBinary())
-	server.waitReady()
-	server.must("PUT /v1/snapshot", string(files["state.snap"]))
-	// A restore keeps the target cluster's ID and backup status.
-	delete(want, "cluster")
-	delete(want, "backup")
-	verifyServer(server, want)
+	for _, f := range fixtures {
+		if f.name != "wal" {
+			continue
+		}
+		t.Run(f.String(), func(t *testing.T) {
+			files, want := f.load(t)
+			server, _ := f.agents(t, t.TempDir(), "127.0.0.1")
+			server.start(headBinary())
+			server.waitReady()
+			server.must("PUT /v1/snapshot", string(files["state.snap"]))
+			// A restore keeps the target cluster's ID, backup status and finalization.
+			delete(want, "cluster")
+			delete(want, "backup")
+			delete(want, "server-features")
+			f.verifyServer(server, want)
+			server.waitFor(upgradeStatus, `"Finalized":true`)
+		})
+	}
 }
 
-func verifyServer(server *agent, want tables) {
+func (f fixture) verifyServer(server *agent, want tables) {
 	t := server.t
 	t.Helper()
 	server.waitReady()
@@ -100,6 +116,9 @@ func verifyServer(server *agent, want tables) {
 	for _, d := range []dataset{inSnapshot, inLog} {
 		d.verify(server)
 		server.waitFor(d.expand("/v1/kv/@/?keys"), d.expand("@/a//b"))
+		if f.release != first {
+			d.verifyFeatures(server)
+		}
 	}
 	server.waitFor("/v1/agent/connect/ca/leaf/app", "BEGIN CERTIFICATE")
 }

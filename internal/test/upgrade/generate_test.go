@@ -17,6 +17,7 @@ import (
 	"maps"
 	"net/url"
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -30,7 +31,7 @@ func TestGenerateFixtures(t *testing.T) {
 		t.Skip("run by make upgrade-fixtures")
 	}
 	for _, f := range fixtures {
-		t.Run(f.name, func(t *testing.T) {
+		t.Run(f.String(), func(t *testing.T) {
 			t.Parallel()
 			f.generate(t)
 		})
@@ -41,11 +42,15 @@ func (f fixture) generate(t *testing.T) {
 	dir := t.TempDir()
 	// Agents rejoin the addresses in their data directories, so use one that no other test listens on.
 	server, client := f.agents(t, dir, "127.0.65.5")
-	writeRaftSnapshot(server)
-	server.start(releasedBinary())
+	var peer *agent
+	if f.release != first {
+		peer = startPeer(t, f.release)
+	}
+	f.writeRaftSnapshot(server, peer)
+	server.start(f.release.binary())
 	server.waitReady()
-	writeServerData(server, inLog)
-	writeClientData(server, client)
+	writeServerData(server, peer, inLog)
+	f.writeClientData(server, client)
 	if snapshot, last := server.raftIndexes(); last-snapshot < len(datasetWrites) {
 		t.Fatalf("the log tail is missing: snapshot at %d, log ends at %d", snapshot, last)
 	}
@@ -53,20 +58,21 @@ func (f fixture) generate(t *testing.T) {
 	server.kill()
 	files := readTree(t, dir)
 
-	server.start(releasedBinary())
+	server.start(f.release.binary())
 	inLog.verify(server)
 	files["state.snap"] = server.snapshot()
-	check(t, decodeSnapshot(t, files["state.snap"]).complete())
+	check(t, decodeSnapshot(t, files["state.snap"]).complete(f.release))
 	for name, data := range files {
 		if bytes.Contains(data, []byte(os.TempDir()+"/")) {
 			t.Fatalf("%s contains a temporary path", name)
 		}
 	}
+	check(t, os.MkdirAll(filepath.Dir(f.path()), 0o755))
 	check(t, os.WriteFile(f.path(), files.pack(t), 0o644))
 }
 
 // writeRaftSnapshot runs the server until every table has rows in a Raft snapshot.
-func writeRaftSnapshot(server *agent) {
+func (f fixture) writeRaftSnapshot(server, peer *agent) {
 	normal := maps.Clone(server.config)
 	defer func() { server.config = normal }()
 	maps.Copy(server.config, object{
@@ -74,12 +80,12 @@ func writeRaftSnapshot(server *agent) {
 		// The backup table records this path, so it must not name a directory of the generating machine.
 		"snapshot_agent": object{"local_storage": object{"path": "/proc/self/cwd"}, "snapshot": object{"service": ""}},
 	})
-	server.start(releasedBinary())
+	server.start(f.release.binary())
 	server.waitReady()
 	server.waitFor("/v1/connect/ca/roots", "BEGIN CERTIFICATE")
 	addReapedTombstone(server)
-	writeServerData(server, inSnapshot)
-	eventually(server.t, func() error { return server.tables().complete() })
+	writeServerData(server, peer, inSnapshot)
+	eventually(server.t, func() error { return server.tables().complete(f.release) })
 	_, last := server.raftIndexes()
 	eventually(server.t, func() error {
 		if snapshot, _ := server.raftIndexes(); snapshot < last {
@@ -124,8 +130,12 @@ func addReapedTombstone(server *agent) {
 }
 
 // writeServerData writes a dataset, cluster-wide settings, and input that the release accepts but later versions may refuse.
-func writeServerData(server *agent, d dataset) {
+// With a peer, it also uses the server features of 0.2.0.
+func writeServerData(server, peer *agent, d dataset) {
 	d.write(server)
+	if peer != nil {
+		d.writeFeatures(server, peer)
+	}
 	rotateCA(server)
 	for _, w := range [][2]string{
 		{"PUT /v1/txn", `[{"KV": {"Verb": "set", "Key": "@/a//b", "Value": "eA=="}}]`},
@@ -158,8 +168,8 @@ func rotateCA(server *agent) {
 		pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: keyDER}), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER})))
 }
 
-func writeClientData(server, client *agent) {
-	client.start(releasedBinary())
+func (f fixture) writeClientData(server, client *agent) {
+	client.start(f.release.binary())
 	client.waitReady()
 	client.must("PUT /v1/agent/token/agent", `{"Token": "`+rootToken+`"}`)
 	client.must("PUT /v1/agent/token/default", inSnapshot.expand(`{"Token": "$TOKEN"}`))

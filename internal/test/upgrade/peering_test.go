@@ -17,10 +17,9 @@ func TestPeeringNeedsEveryServer(t *testing.T) {
 	dir := t.TempDir()
 	leader := newAgent(t, dir, "leader", object{"server": true, "bootstrap": true,
 		"performance": object{"raft_multiplier": 1}, "autopilot": object{"server_stabilization_time": "1h"}})
-	leader.start(headBinary())
-	leader.waitReady()
+	leader.startUpgraded()
 	old := newAgent(t, dir, "old", object{"server": true, "retry_join": []string{leader.serfAddr()}})
-	old.start(releasedBinary())
+	old.start(first.binary())
 	leader.waitFor("/v1/operator/raft/configuration", `"old"`)
 
 	authority, err := tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{Valid: time.Hour})

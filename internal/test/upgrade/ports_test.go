@@ -11,12 +11,11 @@ func TestNamedPortsNeedEveryServer(t *testing.T) {
 	dir := t.TempDir()
 	leader := newAgent(t, dir, "leader", object{"server": true, "bootstrap": true, "ae_interval": "1s",
 		"performance": object{"raft_multiplier": 1}, "autopilot": object{"server_stabilization_time": "1h"}})
-	leader.start(headBinary())
-	leader.waitReady()
+	leader.startUpgraded()
 	peer := newAgent(t, dir, "peer", object{"server": true, "retry_join": []string{leader.serfAddr()}})
 	client := newAgent(t, dir, "client", object{"retry_join": []string{leader.serfAddr()}})
-	peer.start(releasedBinary())
-	client.start(releasedBinary())
+	peer.start(first.binary())
+	client.start(first.binary())
 	leader.waitFor("/v1/operator/raft/configuration", `"peer"`)
 
 	const ports = `"Ports":[{"Name":"admin","Port":81,"Default":false},{"Name":"http","Port":80,"Default":true}]`

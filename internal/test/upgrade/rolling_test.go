@@ -9,15 +9,52 @@ import (
 	"testing"
 )
 
-func TestRollingUpgrade(t *testing.T) {
-	c := startReleasedCluster(t)
+func TestRollingUpgradeFromFirstRelease(t *testing.T) {
+	t.Parallel()
+	c := startReleasedCluster(t, first)
+	c.upgradeAll()
+	c.finalize()
+}
+
+func TestRollingUpgradeAndRollback(t *testing.T) {
+	t.Parallel()
+	c := startReleasedCluster(t, previous)
+	c.secondary.waitFor(caRoots, c.servers[0].trustDomain())
+	c.upgradeAll()
+	for _, s := range []*agent{c.servers[0], c.secondary} {
+		s.expectSessionCheck(false)
+		s.waitFor(upgradeStatus, `"Finalized":false,"OldestRelease":"0.2.0"`)
+		s.snapshot() // the rollback opens a Raft snapshot of the new binary on these servers, and only its log on the others
+	}
+
+	for _, a := range []*agent{c.clients[0], c.secondary, c.servers[2]} {
+		c.restart(a, previous.binary())
+	}
+	c.setLeader(c.servers[2])
+	c.verify("rollback: old leader, new followers")
+	c.servers[0].expectFinalizeError("a server runs a release before 0.3.0")
+	for _, a := range []*agent{c.servers[1], c.servers[0], c.clients[1]} {
+		c.restart(a, previous.binary())
+	}
+	c.verify("all agents rolled back")
+
+	for _, s := range append(slices.Clone(c.servers), c.secondary) {
+		c.upgrade(s)
+	}
+	c.finalize()
+}
+
+// upgradeAll upgrades one agent at a time, and checks each mix of versions.
+func (c *cluster) upgradeAll() {
 	c.setLeader(c.servers[2])
 	c.upgrade(c.clients[0])
 	c.verify("new client, old servers")
 	c.upgrade(c.servers[0])
 	c.verify("new follower, old leader")
+	c.servers[0].waitFor(upgradeStatus, fmt.Sprintf(`"Release":%q,"Leader":true`, c.from.version))
 	c.setLeader(c.servers[0])
 	c.verify("new leader, old followers")
+	c.servers[0].expectFinalizeError("upgrade or remove it first")
 	c.upgrade(c.servers[1])
 	c.verify("new leader, one old follower")
 	c.setLeader(c.servers[2])
@@ -25,7 +62,19 @@ func TestRollingUpgrade(t *testing.T) {
 	c.upgrade(c.servers[2])
 	c.verify("old client, new servers")
 	c.upgrade(c.clients[1])
+	c.upgrade(c.secondary)
 	c.verify("all agents upgraded")
+}
+
+// finalize finalizes both datacenters, and checks that no acknowledged write was lost.
+func (c *cluster) finalize() {
+	for _, s := range []*agent{c.servers[0], c.secondary} {
+		s.finalize()
+		s.expectSessionCheck(true)
+	}
+	c.secondary.restart(headBinary()) // ends the backoff of the CA sync
+	c.secondary.waitFor(caRoots, c.servers[0].trustDomain())
+	c.verify("finalized")
 
 	var keys []string
 	for _, w := range c.workloads {
@@ -33,47 +82,57 @@ func TestRollingUpgrade(t *testing.T) {
 		keys = append(keys, w.keys()...)
 	}
 	for _, s := range c.servers {
-		eventually(t, func() error { return hasKeys(s, keys) })
+		eventually(c.t, func() error { return hasKeys(s, keys) })
 	}
+	c.secondaryLoad.stop()
+	check(c.t, hasKeys(c.secondary, c.secondaryLoad.keys()))
 	for _, d := range c.datasets {
 		d.verify(c.clients[0])
 	}
-	t.Logf("%d acknowledged writes are on every server", len(keys))
+	c.t.Logf("%d acknowledged writes are on every server of dc1, and %d in dc2", len(keys), len(c.secondaryLoad.keys()))
 }
 
+// A cluster is a federation with TLS: three servers and two clients in dc1, and one server in dc2.
 type cluster struct {
 	t                *testing.T
+	from             release
 	servers, clients []*agent
-	workloads        []*workload
+	secondary        *agent
+	workloads        []*workload // of dc1
+	secondaryLoad    *workload
 	datasets         []dataset
 	stage            int
 }
 
 var clusterNodes = []string{"s1", "s2", "s3", "c1", "c2"}
 
-func startReleasedCluster(t *testing.T) *cluster {
-	c := &cluster{t: t, datasets: []dataset{load}}
-	dir := t.TempDir()
+func startReleasedCluster(t *testing.T, from release) *cluster {
+	c := &cluster{t: t, from: from, datasets: []dataset{load}}
+	dir, authority := t.TempDir(), newAuthority(t)
 	var join []string
 	for _, name := range clusterNodes[:3] {
-		s := newAgent(t, dir, name, object{
+		s := newAgent(t, dir, name, authority.config("server", "dc1"), object{
 			"server": true, "bootstrap_expect": 3, "raft_logstore": object{"wal": object{"segment_size_mb": 1}},
 			"autopilot": object{"server_stabilization_time": "1s", "last_contact_threshold": "5s"},
 		})
 		c.servers, join = append(c.servers, s), append(join, s.serfAddr())
 	}
 	for _, name := range clusterNodes[3:] {
-		c.clients = append(c.clients, newAgent(t, dir, name))
+		c.clients = append(c.clients, newAgent(t, dir, name, authority.config("client", "dc1")))
 	}
 	agents := slices.Concat(c.servers, c.clients)
 	for _, a := range agents {
 		a.config["retry_join"] = join
-		a.start(releasedBinary())
+		a.start(from.binary())
 	}
 	for _, a := range agents {
 		a.waitReady()
 	}
 	load.write(c.servers[0])
+	c.secondary = newSecondary(dir, authority, c.servers...)
+	c.secondary.start(from.binary())
+	c.secondary.waitReady()
+	c.secondaryLoad = startWorkload(c.secondary)
 	for _, a := range agents {
 		c.workloads = append(c.workloads, startWorkload(a))
 	}
@@ -83,9 +142,14 @@ func startReleasedCluster(t *testing.T) *cluster {
 
 func (c *cluster) upgrade(a *agent) {
 	c.t.Helper()
-	a.stop()
-	a.start(headBinary())
-	a.waitReady()
+	c.restart(a, headBinary())
+}
+
+// restart replaces an agent's binary, and waits until dc1 can lose another server.
+func (c *cluster) restart(a *agent, binary string) {
+	c.t.Helper()
+	a.restart(binary)
+	c.servers[0].waitFor("/v1/operator/autopilot/health", `"FailureTolerance":1`)
 }
 
 // setLeader transfers leadership. A transfer can time out or elect another server, so it is requested until it takes effect.
@@ -112,6 +176,7 @@ func (c *cluster) verify(versions string) {
 	for _, w := range c.workloads {
 		w.waitForWrite()
 	}
+	c.secondaryLoad.waitForWrite()
 	c.verifyBlockingQueries()
 	for i, client := range c.clients {
 		d := dataset(fmt.Sprintf("stage%d-%s", c.stage, client.name))
@@ -119,7 +184,7 @@ func (c *cluster) verify(versions string) {
 		d.verify(c.clients[1-i])
 		c.datasets = append(c.datasets, d)
 	}
-	// The last server is upgraded last, so it never has fields that the others lack.
+	// The last server is upgraded last and rolled back first, so it never has fields that the others lack.
 	for _, s := range c.servers[:2] {
 		eventually(c.t, func() error { return compare(stateWithoutWorkload(s), stateWithoutWorkload(c.servers[2])) })
 	}
@@ -137,6 +202,8 @@ func (c *cluster) verifyBlockingQueries() {
 	for _, w := range c.workloads {
 		w.waitForMarker(marker, len(c.clients))
 	}
+	c.secondary.waitFor("/v1/kv/load/marker?raw&dc=dc1", marker)
+	c.clients[0].waitFor("/v1/catalog/nodes?dc=dc2", c.secondary.name)
 }
 
 func stateWithoutWorkload(server *agent) tables {

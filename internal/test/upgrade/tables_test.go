@@ -14,12 +14,17 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// releasedTables lists every table of the release.
+// releasedTables lists every table of the first release.
 var releasedTables = []string{
 	"acl-auth-methods", "acl-begun", "acl-binding-rules", "acl-policies", "acl-roles", "acl-tokens", "autopilot-config", "backup",
 	"checks", "cluster", "config-entries", "connect-ca-authority", "connect-ca-roots", "connect-ca-settings", "coordinates",
 	"forgotten-tombstones", "free-virtual-ips", "index", "kv-replication", "kvs", "nodes", "prepared-queries", "services",
 	"sessions", "tombstones", "virtual-ips",
+}
+
+// featureTables lists the tables that 0.2.0 added.
+var featureTables = []string{
+	"kv-history", "kv-history-settings", "kv-history-usage", "peer-services", "peering-identity", "peering-secrets", "peerings", "server-features",
 }
 
 // tables holds rows by table name. They are decoded without the product's types, so a renamed field shows as a difference.
@@ -63,8 +68,12 @@ func (a *agent) snapshot() []byte {
 }
 
 // complete checks that every table of the release has a row.
-func (all tables) complete() error {
-	for _, name := range releasedTables {
+func (all tables) complete(r release) error {
+	names := releasedTables
+	if r != first {
+		names = slices.Concat(names, featureTables)
+	}
+	for _, name := range names {
 		if len(all[name]) == 0 {
 			return fmt.Errorf("table %s is empty", name)
 		}
@@ -72,9 +81,11 @@ func (all tables) complete() error {
 	return nil
 }
 
-// stable drops the rows that a running cluster changes by itself: the table indexes, and the catalog entries of the agents.
+// stable drops the rows that a running cluster changes by itself: the table indexes, the connection states of peerings, and
+// the catalog entries of the agents.
 func (all tables) stable(agents ...string) tables {
 	delete(all, "index")
+	delete(all, "peerings")
 	for name, rows := range all {
 		all[name] = slices.DeleteFunc(rows, func(row object) bool {
 			node, _ := row["Node"].(string)

@@ -1,0 +1,96 @@
+//go:build upgrade
+
+package upgrade
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+const (
+	upgradeStatus   = "/v1/operator/upgrade"
+	finalizeUpgrade = "POST /v1/operator/upgrade/finalize"
+)
+
+// finalize retries because gossip takes a moment to spread a restarted server's tags.
+func (a *agent) finalize() {
+	a.t.Helper()
+	eventually(a.t, func() error { _, err := a.try(rootToken, finalizeUpgrade, ""); return err })
+	a.waitFor(upgradeStatus, `"Finalized":true,"OldestRelease":"0.3.0"`)
+}
+
+// expectFinalizeError retries other errors, such as that of an election.
+func (a *agent) expectFinalizeError(want string) {
+	a.t.Helper()
+	eventually(a.t, func() error {
+		r, err := a.try(rootToken, finalizeUpgrade, "")
+		if err == nil {
+			a.t.Fatalf("the upgrade was finalized with an old server: %s", r.body)
+		}
+		if strings.Contains(r.body, want) {
+			return nil
+		}
+		return fmt.Errorf("want %q: %w", want, err)
+	})
+}
+
+// expectSessionCheck registers a check as consul-esm does, and checks whether its session name was stored.
+func (a *agent) expectSessionCheck(stored bool) {
+	a.t.Helper()
+	a.must("PUT /v1/catalog/register", `{"Node": "esm", "Address": "192.0.2.5", "Check": {"Name": "esm", "Type": "session", "Definition": {"SessionName": "esm"}}}`)
+	if body := a.must("GET /v1/health/node/esm", ""); strings.Contains(body, "SessionName") != stored {
+		a.t.Fatalf("%s: want the session name stored: %t, got %s", a.name, stored, body)
+	}
+}
+
+// The new binary binds API gateway routes and tries to move the CA by itself. The first release must still open the data.
+func TestRollbackToFirstRelease(t *testing.T) {
+	t.Parallel()
+	dir, authority := t.TempDir(), newAuthority(t)
+	primary := newAgent(t, dir, "primary", authority.config("server", "dc1"), object{"server": true, "bootstrap": true})
+	secondary := newSecondary(dir, authority, primary)
+	servers := []*agent{primary, secondary}
+	for _, s := range servers {
+		s.start(first.binary())
+		s.waitReady()
+	}
+	load.write(primary)
+	primary.must("PUT /v1/config", `{"Kind": "api-gateway", "Name": "gateway", "Listeners": [{"Name": "tcp", "Port": 89, "Protocol": "tcp"}]}`)
+	primary.must("PUT /v1/config", `{"Kind": "tcp-route", "Name": "route", "Parents": [{"Kind": "api-gateway", "Name": "gateway"}], "Services": [{"Name": "db"}]}`)
+	secondary.waitFor("/v1/config/tcp-route", `"route"`)
+	own := secondary.trustDomain()
+
+	for _, s := range servers {
+		s.restart(headBinary())
+	}
+	secondary.waitForLog("shared-ca is disabled until the upgrade is finalized")
+	for _, s := range servers {
+		s.waitFor("/v1/config/tcp-route", `"Bound"`)
+		s.expectSessionCheck(false)
+		s.waitFor(upgradeStatus, `"Finalized":false,"OldestRelease":"0.1.0"`)
+	}
+	primary.snapshot() // the first release then opens a Raft snapshot here, and the log in dc2
+	for _, s := range servers {
+		s.restart(first.binary())
+		s.must("PUT /v1/kv/after", "rollback")
+		s.waitFor("/v1/config/tcp-route", `"route"`)
+	}
+	load.verify(primary)
+	secondary.waitFor(caRoots, own)
+}
+
+func TestNewClusterWithAnOldServerIsNotFinalized(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	config := object{"server": true, "bootstrap_expect": 2, "performance": object{"raft_multiplier": 1}}
+	current, old := newAgent(t, dir, "a-current", config), newAgent(t, dir, "b-old", config)
+	old.config["retry_join"] = []string{current.serfAddr()}
+	current.start(headBinary())
+	old.start(previous.binary())
+	current.waitReady()
+	old.waitReady()
+	current.waitFor(upgradeStatus, `"Finalized":false,"OldestRelease":"0.1.0"`)
+	old.restart(headBinary())
+	current.finalize()
+}
