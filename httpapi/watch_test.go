@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -41,6 +42,18 @@ func TestWatchRejectsRequest(t *testing.T) {
 		s.ServeHTTP(w, httptest.NewRequest("GET", "/v1/watch?"+query, nil))
 		if got := fmt.Sprint(w.Code, " ", w.Body); !strings.HasPrefix(got, want) {
 			t.Errorf("?%s: got %s, want %s", query, got, want)
+		}
+	}
+}
+
+func TestWatchRejectsOversizedRegexp(t *testing.T) {
+	s := New(Config{Log: slog.New(slog.DiscardHandler)})
+	for selector, field := range map[string]string{"service=a": "Service.ID", "services": "ServiceID", "nodes": "Node", "node=a": "ID", "checks": "Name"} {
+		filter := url.QueryEscape(field + ` matches "` + strings.Repeat("(a{1,1000})", 11) + `"`)
+		w := httptest.NewRecorder()
+		s.ServeHTTP(w, httptest.NewRequest("GET", "/v1/watch?"+selector+"&filter="+filter, nil))
+		if w.Code != 400 || !strings.Contains(w.Body.String(), "too large") {
+			t.Errorf("?%s: got %d %s", selector, w.Code, w.Body)
 		}
 	}
 }

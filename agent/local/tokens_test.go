@@ -159,3 +159,16 @@ func TestInvalidAgentTokenDoesNotBlockChecks(t *testing.T) {
 		b.wantInCatalog(catalog.Warning, "service:shop")
 	})
 }
+
+// An HTTP client without a token must not borrow the permissions of the config file token.
+func TestConfigFileTokenAppliesOnlyToFiles(t *testing.T) {
+	tokens := Tokens{ConfigFile: "config"}
+	for _, c := range []struct {
+		source    Source
+		own, want string
+	}{{File, "", "config"}, {File, "own", "own"}, {API, "", ""}, {API, "own", "own"}} {
+		if got := tokens.forEntry(&entry{source: c.source, token: c.own}); got != c.want {
+			t.Errorf("a %s registration with token %q syncs with %q, want %q", c.source, c.own, got, c.want)
+		}
+	}
+}
