@@ -40,6 +40,7 @@ import (
 	"lictor/kv/revision"
 	"lictor/raftstore"
 	"lictor/raftstore/autopilot"
+	"lictor/raftstore/verify"
 )
 
 // A stranger may do nothing. It counts what it was asked for.
@@ -365,6 +366,7 @@ func foreignServiceCSR() ca.CSRRequest {
 
 // publicMethods answer everybody.
 var publicMethods = []string{"Topology.PeeredServices", "Status.Leader", "Status.Peers", "Coordinate.Datacenters", "Catalog.Datacenters", "ConnectCA.Roots", "Servers.Invite", "Operator.LogStats", "Raft.ReadIndex",
+	"Raft.Digest", "Raft.PublishVerifyReport", // only servers can call them
 	"AutoConfig.InitialConfiguration", "AutoConfig.AgentToken", // which asks the token that introduces
 	"ACL.Bootstrap", "ACL.Login", "ACL.OIDCMethodList", "ACL.OIDCAuthURL", "ACL.OIDCCallback", "ACL.Logout", "ACL.TokenSelf", "ACL.TokenLinks", "ACL.Resolve", "ACL.ResolveGlobal", "ACL.ReplicationStatus"} // whoever comes first; to each its own
 
@@ -468,6 +470,10 @@ func TestEveryMethodAsks(t *testing.T) {
 	add(method(raftstore.UpgradeStatusMethod, struct{}{}))
 	add(method(raftstore.FinalizeUpgradeMethod, struct{}{}))
 	add(method(gossip.KeyringMethod, gossip.KeyringRequest{Operation: gossip.ListKeys}))
+	add(method(verify.RunMethod, struct{}{}))
+	add(method(verify.LastMethod, struct{}{}))
+	add(method(verify.DigestMethod, verify.DigestRequest{}))
+	add(method(verify.PublishMethod, verify.Report{}))
 	add(method(session.CreateMethod, session.Create{Session: session.Session{Node: "secret-node"}}))
 	add(method(session.DestroyMethod, session.Destroy{IDs: []string{id}}))
 	add(method(session.RenewMethod, session.Renew{ID: id}))

@@ -36,6 +36,7 @@ import (
 	"lictor/kv/revision"
 	"lictor/raftstore"
 	"lictor/raftstore/autopilot"
+	"lictor/raftstore/verify"
 )
 
 // A demand is what a method or query needs: it is carried out for who has exactly that, and for nobody else.
@@ -223,6 +224,10 @@ func (r *realm) demands(t *testing.T) map[string]wired {
 	called(d, ca.SignCSRMethod, foreignServiceCSR(), demand{rules: onService("write"), narrow: onService("read"), fails: "CSR must be"})
 	asked(d, aclstore.LinksQuery, aclstore.Self{}, demand{open: "returns only the caller's token"})
 	asked(d, ca.RootsQuery, struct{}{}, demand{open: "root certificates are public"})
+	called(d, verify.RunMethod, struct{}{}, operator("write", ""))
+	called(d, verify.LastMethod, struct{}{}, operator("read", ""))
+	called(d, verify.DigestMethod, verify.DigestRequest{}, amongServers)
+	called(d, verify.PublishMethod, verify.Report{}, amongServers)
 	called(d, server.InviteMethod, nil, amongServers)
 	called(d, raftstore.LogStatsMethod, struct{}{}, amongServers)
 	called(d, raftstore.ReadIndexMethod, raftstore.ReadIndex{}, amongServers)

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"lictor/agent/client"
 	"lictor/agent/server"
 	"lictor/internal/acl"
@@ -24,6 +25,7 @@ func (a *Agent) openMode() error {
 	s := server.New(&server.Deps{
 		Env: a.Env, LAN: a.pools.lan, WAN: a.pools.wan, Mux: a.transport.mux, TLS: a.transport.certs, Dial: a.transport.dialServer, DialRaft: a.transport.dialRaft,
 		DialPeer: a.transport.wan().Dial, CatalogNode: a.node, Tags: a.pools.tags, ResolveInTx: a.acls.inTx(), TriggerSync: triggerSync, OnBootstrapReset: a.audit.auditBootstrapReset,
+		Build: a.Build.id(),
 		NewResolver: func(node *raftstore.Node) server.ResolveFunc {
 			return a.acls.open(a.caller, func() *view.Views { return a.server.Views }, node)
 		},
@@ -33,3 +35,6 @@ func (a *Agent) openMode() error {
 	a.views = s.Views
 	return err
 }
+
+// id identifies the source of a build. The date stands in for an unknown revision.
+func (b Build) id() string { return b.Own + ":" + cmp.Or(b.Revision, b.Date) }

@@ -101,7 +101,7 @@ func (n *Node) SharesLog(heard *LogStats) bool {
 // committed before. Raft's own first entry, and its barrier, never reach the state machine, so that nobody could wait
 // until a follower has come that far.
 type Begin struct {
-	Leader string // its id, for who reads the log
+	Leader string // its id, for who reads the log; or checkpointMarker
 }
 
 // Apply changes nothing.

@@ -3,6 +3,7 @@ package raftstore
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"log/slog"
 	"sync/atomic"
@@ -27,6 +28,9 @@ type fsm struct {
 	members  *storage.LogObserver
 	restores atomic.Int64 // how often the state was replaced
 
+	checkpoints *checkpoints // may be nil
+	panics      int          // recovered so far
+
 	// failed is set at the first entry that cannot be decoded. Skipping it would make this server diverge, so nothing is applied
 	// and no snapshot is taken from then on.
 	failed error
@@ -49,10 +53,14 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 	for at := 0; at < len(entries); {
 		n, ok := f.together(entries[at:], answers[at:])
 		if !ok { // one of them panicked: find it, and keep the others
+			before := f.panics
 			for i := range n {
 				if entry := entries[at+i]; entry.Type == raft.LogCommand {
 					answers[at+i] = f.alone(entry)
 				}
+			}
+			if f.panics == before { // it panicked only as part of the batch
+				f.countPanic()
 			}
 		}
 		at += n
@@ -61,6 +69,11 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 		f.reached.Set(entries[len(entries)-1].Index)
 	}
 	return answers
+}
+
+func (f *fsm) countPanic() {
+	f.panics++
+	f.times.panics.Inc()
 }
 
 // together applies entries up to the first one that has to be alone, and tells how many that were. If one panics
@@ -84,7 +97,7 @@ func (f *fsm) together(entries []*raft.Log, answers []any) (n int, ok bool) {
 		}
 		var origin state.Origin
 		kind, cmd, err := f.decode(entry, &origin)
-		if _, isolated := cmd.(state.Isolated); isolated || err != nil {
+		if _, isolated := cmd.(state.Isolated); isolated || err != nil || isCheckpoint(cmd) {
 			if i == 0 {
 				answers[0] = f.alone(entry)
 				return 1, true
@@ -147,6 +160,7 @@ func (f *fsm) alone(entry *raft.Log) (answer applied) {
 	defer func() {
 		if p := recover(); p != nil {
 			tx.Abort()
+			f.countPanic()
 			f.log.Error("command panicked and was rolled back", "index", entry.Index, "command", fmt.Sprintf("%T", cmd), "panic", p)
 			answer = applied{err: fmt.Errorf("internal error in %T", cmd)}
 		}
@@ -158,6 +172,10 @@ func (f *fsm) alone(entry *raft.Log) (answer applied) {
 	}
 	f.schema.Applied(tx)
 	tx.Commit()
+	if isCheckpoint(cmd) {
+		f.checkpoints.capture(entry.Index, f.db)
+		answer.value = entry.Index
+	}
 	return answer
 }
 
@@ -167,7 +185,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, f.failed
 	}
 	restores := f.restores.Load()
-	return fsmSnapshot{f.db.Snapshot(), f.times, func() bool { return f.restores.Load() != restores }}, nil
+	return fsmSnapshot{f.db.Snapshot(), f.times, func() bool { return f.restores.Load() != restores }, f.checkpoints.lineageRecorder()}, nil
 }
 
 // Restore replaces the state by that of a snapshot from a described store.
@@ -178,7 +196,8 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		done := gctune.Spare()
 		defer func() { go done() }() // writes need not wait until the old state is freed
 	}
-	if err := f.db.Restore(r); err != nil {
+	checksum := crc32.NewIEEE()
+	if err := f.db.Restore(io.TeeReader(r, checksum)); err != nil {
 		return err
 	}
 	if f.reached == nil {
@@ -187,6 +206,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	for {
 		if d, ok := r.(storage.SnapshotReader); ok {
 			f.members.Replace(d.Meta.ConfigurationIndex, d.Meta.Configuration)
+			f.checkpoints.restored(d.Meta, checksum.Sum32())
 			f.reached.Set(d.Meta.Index)
 			return nil
 		}
@@ -200,8 +220,9 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 
 type fsmSnapshot struct {
 	*state.Snapshot
-	times     *durations
-	overtaken func() bool
+	times         *durations
+	overtaken     func() bool
+	recordLineage func(snapshotID string)
 }
 
 // errOvertaken is why a snapshot does not count that was written while a newer one was restored. Raft would go by the older one, find nothing in the log
@@ -218,10 +239,14 @@ func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 		sink.Cancel()
 		return fmt.Errorf("write the snapshot: %w", err)
 	}
-	if err := sink.Close(); err != nil || !s.overtaken() {
+	if err := sink.Close(); err != nil {
 		return err
 	}
-	return errOvertaken
+	if s.overtaken() {
+		return errOvertaken
+	}
+	s.recordLineage(sink.ID())
+	return nil
 }
 
 // Release does nothing: what is no longer referred to is collected.

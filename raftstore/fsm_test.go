@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"log/slog"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -39,11 +40,42 @@ func TestPanicInBatchWithConfigurationEntry(t *testing.T) {
 	if results[0].(applied).err != nil || results[1] != nil || results[2].(applied).err == nil || results[3].(applied).err != nil {
 		t.Errorf("results: %v", results)
 	}
+	if f.panics != 1 {
+		t.Errorf("counted %d panics, want 1", f.panics)
+	}
 	var keys string
 	for e := range kv.Entries.All(db.Read()) {
 		keys += e.Key + " "
 	}
 	if keys != "after before " {
 		t.Errorf("stored keys: %s", keys)
+	}
+}
+
+func TestCheckpointSplitsItsBatch(t *testing.T) {
+	schema := NewSchema(nil)
+	db, err := state.Open(schema.Tables...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := &fsm{db: db, schema: schema, codec: NewCodec(schema.Commands), times: newDurations(schema, nil), checkpoints: new(checkpoints)}
+	var batch []*raft.Log
+	for i, cmd := range []state.Command{&kv.Put{Key: "before"}, &Begin{Leader: checkpointMarker}, &kv.Put{Key: "after"}} {
+		data, err := f.codec.Encode(cmd)
+		if err != nil {
+			t.Fatal(err)
+		}
+		batch = append(batch, &raft.Log{Index: uint64(i + 1), Data: data})
+	}
+	f.ApplyBatch(batch)
+	var captured strings.Builder
+	if _, err := f.checkpoints.claim(2).State.WriteTo(&captured); err != nil {
+		t.Fatal(err)
+	}
+	if got := captured.String(); !strings.Contains(got, "before") || strings.Contains(got, "after") {
+		t.Errorf("the checkpoint holds %q", got)
+	}
+	if f.checkpoints.claim(2) != nil {
+		t.Error("the checkpoint was retained after it was claimed")
 	}
 }

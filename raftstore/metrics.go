@@ -22,11 +22,13 @@ type durations struct {
 	barrier  *telemetry.Sample  // until a new leader has applied what was committed before
 	begun    *telemetry.Counter // such waits
 	verified *telemetry.Counter // leadership checks for consistent reads
+	panics   *telemetry.Counter // recovered while applying a command
 }
 
 func newDurations(schema *Schema, r *telemetry.Registry) *durations {
 	d := &durations{operation: schema.Operation, persist: r.Sample("fsm.persist"), entry: r.Sample("raft.fsm.apply"), fresh: r.Sample("rpc.consistentRead"),
-		barrier: r.Sample("leader.barrier"), begun: r.Counter("raft.barrier"), verified: r.Counter("raft.verify_leader"), byOp: map[string]*telemetry.Sample{}}
+		barrier: r.Sample("leader.barrier"), begun: r.Counter("raft.barrier"), verified: r.Counter("raft.verify_leader"), byOp: map[string]*telemetry.Sample{},
+		panics: r.Counter("fsm.panics")}
 	for _, c := range schema.Commands {
 		for _, op := range c.Operations {
 			d.byOp[op] = r.Sample("fsm."+c.Name, telemetry.Label{Name: "op", Value: op})

@@ -58,6 +58,7 @@ type Config struct {
 	Metrics *telemetry.Registry // may be nil
 
 	Schema *Schema
+	Build  string // identifies the program: servers with one Build apply the log identically
 
 	// Fail is called once if the server cannot continue without a restart. The Node has stopped taking part by then; the owner
 	// calls Stop and exits. Fail must not block, and may be nil.
@@ -100,6 +101,8 @@ type Node struct {
 	disk      diskGuard
 	snapshots snapshotter
 	batcher   *batcher
+
+	checkpoints *checkpoints
 
 	ctx  context.Context
 	stop context.CancelFunc
@@ -171,7 +174,9 @@ func (n *Node) start() error {
 	n.store.Observer.Stored.Set(last)
 	led := make(chan bool, 8)
 	conf.NotifyCh = led
-	machine := &fsm{db: n.db, codec: n.codec, log: n.Log, schema: n.Schema, times: n.times, reached: &n.applied, members: n.store.Observer, halt: n.halt}
+	n.checkpoints = &checkpoints{stable: n.store.Stable, build: n.Build, log: n.Log, lineage: logLineage}
+	machine := &fsm{db: n.db, codec: n.codec, log: n.Log, schema: n.Schema, times: n.times, reached: &n.applied, members: n.store.Observer, halt: n.halt,
+		checkpoints: n.checkpoints}
 	n.store.Logs.Halt = n.halt
 	stable := selfVoteGuard{n.store.Stable, n.store, n.trans.EncodePeer(conf.LocalID, n.trans.LocalAddr())}
 	r, err := raft.NewRaft(conf, machine, n.store.Logs, haltingStore{stable, n}, n.store.Snapshots, n.trans)

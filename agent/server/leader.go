@@ -39,6 +39,7 @@ func (l *leaderLoop) tasks() []leaderTask {
 		{"reconcile members", l.members.run},
 		{"announce the leader", l.announce},
 		{"run autopilot", l.runAutopilot},
+		{"verify replicas", l.services.verify.Schedule},
 		{"reap tombstones", l.reapTombstones},
 		{"write network coordinates", l.services.coordinate.Batcher.Run},
 		{"expire sessions", l.services.session.Expiry.Run},

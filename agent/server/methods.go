@@ -26,6 +26,7 @@ import (
 	"lictor/kv/replication"
 	"lictor/raftstore"
 	"lictor/raftstore/autopilot"
+	"lictor/raftstore/verify"
 )
 
 // services holds the RPC service of each data domain.
@@ -48,6 +49,7 @@ type services struct {
 	query         *preparedquery.Keeper
 	raft          *raftstore.Service
 	autopilot     *autopilot.Service
+	verify        *verify.Service
 	session       *session.Service
 	summary       summary.Service
 	topology      topology.Service
@@ -128,6 +130,10 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, session.LockMethod, s.session.Lock)
 	rpc.Handle(r, txn.WriteMethod, s.txn.Write)
 	rpc.Handle(r, txn.ReadMethod, s.txn.Read)
+	rpc.Handle(r, verify.RunMethod, s.verify.Run)
+	rpc.Handle(r, verify.LastMethod, s.verify.Last)
+	rpc.Handle(r, verify.DigestMethod, s.verify.Digest)
+	rpc.Handle(r, verify.PublishMethod, s.verify.Receive)
 }
 
 // registerQueries registers all queries.

@@ -56,6 +56,7 @@ type ResolveFunc = func(ctx context.Context, token string) (acl.Authorizer, erro
 type Deps struct {
 	*agentenv.Env
 	LAN, WAN *gossip.Pool // WAN is nil if WAN gossip is disabled
+	Build    string       // see raftstore.Config
 	Mux      *rpc.Mux
 	TLS      *tlsconfig.Store
 	Dial     router.DialFunc
@@ -90,7 +91,7 @@ func (s *Server) Open() error {
 	}
 	conf := s.raftConfig()
 	conf.Listener = CountAccepts(mux.Protocol(rpc.ProtocolRaft), s.Metrics.Counter("rpc.raft_handoff"))
-	conf.AskLeader = s.readIndex
+	conf.AskLeader, conf.Build = s.readIndex, s.Build
 	calls := rpc.NewServer(rpc.ServerConfig{Calls: mux.Protocol(rpc.ProtocolCalls), Bulk: mux.Protocol(rpc.ProtocolBulk), Handler: &meteredHandler{s.Handler},
 		Log: s.Log.With("module", "agent.rpc"), Handshake: l.RPCHandshake, MaxArgs: maxArgs(l)})
 	conf.Lead = func(ctx context.Context, ready func()) {
@@ -110,6 +111,7 @@ func (s *Server) Open() error {
 		s.Log.Warn("await_restore is set: in a new cluster, requests fail until a snapshot is restored; with ACLs, the restore needs acl.tokens.initial_management")
 	}
 	s.services = s.newServices(s.Raft)
+	s.services.verify = s.newVerifier()
 	s.openPeering()
 	autoConfig.Signer, autoConfig.ACLs = s.services.signer, s.services.acl
 	s.Quorum = &quorumStatus{Deps: s.Deps, node: s.Raft, route: s.Router, services: s.services, turn: make(chan struct{}, 1)}
@@ -127,6 +129,7 @@ func (s *Server) Open() error {
 	s.services.registerQueries(s.Views)
 	s.startMetrics()
 	s.startBackupMetrics(s.Metrics)
+	s.Metrics.Collect(s.services.verify.Gauges)
 	s.Metrics.Collect(s.services.kvReplicationGauges)
 	s.Tasks.Go(func() { s.Raft.WatchLeader(s.Ctx, s.Router.Servers.LeaderChanged) })
 	if s.Cfg.Queries.RPC.EnableConsulProtocol {

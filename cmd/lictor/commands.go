@@ -209,6 +209,8 @@ func commands() []cli.Command {
 		{Name: "operator usage", About: "Report cluster usage."},
 		{Name: "operator usage instances", Args: "[flags]", About: "Count services, their instances and nodes.",
 			Example: "lictor operator usage instances -all-datacenters", New: operator.NewUsageInstances},
+		{Name: "operator verify", Args: "[flags]", About: "Compare the servers' replicated state at one log index. The exit code is 1 if a server differs. " +
+			"A server that differs from a majority of the voters stops, and resyncs at its next start.", Example: "lictor operator verify", New: operator.NewVerify},
 
 		{Name: "peering", About: "Manage peerings with other Lictor clusters."},
 		{Name: "peering delete", Args: "[flags] -name=PEER", About: "Delete a peering.", Example: "lictor peering delete -name=east", New: mesh.NewPeeringDelete},

@@ -137,6 +137,21 @@ groups:
         annotations:
           summary: "KV replication on {{ $labels.instance }} is over 15 minutes behind"
           description: Run lictor operator kv-replication.
+      - alert: LictorReplicasDiffer
+        expr: max by (dc) (consul_raft_verify_mismatches{job="lictor"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The servers of {{ $labels.dc }} hold different data"
+          description: Run lictor operator verify -last to see the server and the table.
+      # The second clause covers a panic before the first scrape, such as during log replay.
+      - alert: LictorCommandPanicked
+        expr: >-
+          increase(consul_fsm_panics{job="lictor"}[1h]) > 0
+          or (consul_fsm_panics{job="lictor"} > 0 unless consul_fsm_panics{job="lictor"} offset 1h)
+        labels: {severity: critical}
+        annotations:
+          summary: "A replicated command panicked on {{ $labels.instance }}"
+          description: Search its log for "command panicked" and run lictor operator verify.
       - alert: LictorAuditRecordsLost
         expr: increase(consul_audit_lost{job="lictor"}[15m]) > 0
         labels: {severity: critical}

@@ -278,6 +278,40 @@ tests:
             exp_annotations:
               summary: KV replication on a is over 15 minutes behind
               description: Run lictor operator kv-replication.
+  - name: ReplicasDiffer
+    interval: 1m
+    input_series:
+      - {series: 'consul_raft_verify_mismatches{job="lictor", dc="bad", instance="a"}', values: 0x25 1x35}
+      - {series: 'consul_raft_verify_mismatches{job="lictor", dc="bad", instance="b"}', values: 0x60}
+      - {series: 'consul_raft_verify_mismatches{job="lictor", dc="good", instance="a"}', values: 0x60}
+    alert_rule_test:
+      - {alertname: LictorReplicasDiffer, eval_time: 20m}
+      - alertname: LictorReplicasDiffer
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, dc: bad}
+            exp_annotations:
+              summary: The servers of bad hold different data
+              description: Run lictor operator verify -last to see the server and the table.
+  - name: CommandPanicked
+    interval: 1m
+    input_series:
+      - {series: 'consul_fsm_panics{job="lictor", dc="bad", instance="a"}', values: 0x100 1x30}
+      - {series: 'consul_fsm_panics{job="lictor", dc="bad", instance="b"}', values: _x100 1x30}
+      - {series: 'consul_fsm_panics{job="lictor", dc="good", instance="a"}', values: 5x130}
+    alert_rule_test:
+      - {alertname: LictorCommandPanicked, eval_time: 90m}
+      - alertname: LictorCommandPanicked
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: {severity: critical, dc: bad, job: lictor, instance: a}
+            exp_annotations:
+              summary: A replicated command panicked on a
+              description: Search its log for "command panicked" and run lictor operator verify.
+          - exp_labels: {severity: critical, dc: bad, job: lictor, instance: b}
+            exp_annotations:
+              summary: A replicated command panicked on b
+              description: Search its log for "command panicked" and run lictor operator verify.
   - name: AuditRecordsLost
     interval: 1m
     input_series:

@@ -19,7 +19,7 @@ var layers = [][]string{
 	{"internal/auth/*", "internal/view/list", "cmd/lictor/cli", "cmd/lictor/lock", "cmd/lictor/proxy"},
 	{"raftstore/storage", "internal/auth"},
 	{"raftstore", "internal/view"}, // below all data domains
-	{"kv/revision"},
+	{"kv/revision", "raftstore/verify"},
 	{"kv", "catalog", "catalog/coordinate", "gossip/userevent", "internal/acl/store", "internal/mesh/ca", "internal/snapshot/backup"},
 	{"kv/replication", "kv/history", "catalog/summary", "internal/session", "internal/mesh/configentry", "internal/mesh/xds/validation"},
 	{"catalog/preparedquery", "internal/peering", "internal/mesh/routebinding", "raftstore/autopilot", "internal/txn", "internal/mesh/serviceconfig", "internal/mesh/discoverychain", "internal/mesh/xds/authz", "internal/mesh/xds/accesslog"},

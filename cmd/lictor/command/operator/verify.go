@@ -1,0 +1,88 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"net/http"
+	"strings"
+	"time"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/cmd/lictor/client"
+)
+
+// verifyReport is the response of /v1/operator/verify.
+type verifyReport struct {
+	Status  string
+	Index   uint64
+	Time    *time.Time
+	Servers []struct {
+		ID, Name            string
+		Voter               bool
+		Build, Status, Hash string
+		Tables              []string `json:",omitempty"`
+		Stopped             bool
+		Detail              string `json:",omitempty"`
+	}
+}
+
+// statusDifferent is the status of a server whose state differs, and of a report with such a server.
+const statusDifferent = "different"
+
+// NewVerify implements "lictor operator verify".
+func NewVerify(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	r := c.ReportFlags(fs)
+	last := fs.Bool("last", false, "Show the latest result instead of verifying now. Needs only operator:read.")
+	return func(ctx context.Context, args []string) error {
+		cl, err := r.Open(args)
+		if err != nil {
+			return err
+		}
+		request := client.Request{Method: http.MethodPost, Path: "/v1/operator/verify"}
+		if *last {
+			request.Method = http.MethodGet
+		}
+		var report verifyReport
+		if err := cl.Call(ctx, request, &report); err != nil {
+			return cli.Failf("Error verifying replicas: %w", err)
+		}
+		if err := r.Print(report, func() { printVerifyReport(c, &report) }); err != nil || report.Status != statusDifferent {
+			return err
+		}
+		return cli.Failf("The servers' states differ. See \"Replica verification\" in docs/operations.md.")
+	}
+}
+
+func printVerifyReport(c *cli.Console, report *verifyReport) {
+	if report.Time == nil {
+		c.Printf("No verification has run since the leader started.\n")
+		return
+	}
+	table, compared := [][]string{{"Node", "Build", "Hash", "Status"}}, 0
+	for _, s := range report.Servers {
+		status := s.Status
+		if len(s.Tables) > 0 {
+			status += ": " + strings.Join(s.Tables, ", ")
+		}
+		if s.Hash != "" {
+			compared++
+		}
+		table = append(table, []string{s.Name, cmp.Or(s.Build, "-"), cmp.Or(s.Hash, "-"), status})
+	}
+	c.Columns(table)
+	c.Printf("\n")
+	for _, s := range report.Servers {
+		switch {
+		case s.Stopped:
+			c.Printf("%s was told to stop. Its next start resyncs it from the leader.\n", s.Name)
+		case s.Status == statusDifferent:
+			c.Printf("%s keeps running: %s.\n", s.Name, s.Detail)
+		case s.Detail != "":
+			c.Printf("%s was not compared: %s.\n", s.Name, s.Detail)
+		}
+	}
+	if compared > 0 {
+		c.Printf("Compared %d of %d servers at index %d, at %s.\n", compared, len(report.Servers), report.Index, report.Time.Format(time.RFC3339))
+	}
+}
