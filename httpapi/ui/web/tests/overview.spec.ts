@@ -43,3 +43,20 @@ test('each card is denied on its own', async ({ page, open, agent }) => {
   await expect(card('Failing checks')).toContainText('visible to your token');
   await audit(page, 'overview-denied');
 });
+
+test('a replica difference is shown', async ({ page, open, agent }) => {
+  const report = await agent.api<{ Status: string; Servers: object[] }>('POST', '/v1/operator/verify');
+  expect(report.Status).toBe('equal');
+  const loaded = page.waitForResponse('**/v1/operator/verify*');
+  await open('/ui/dc1/overview');
+  await loaded;
+  await expect(page.getByRole('alert')).toHaveCount(0);
+
+  const diverged = { ...report.Servers[0], Name: markup, Status: 'different', Tables: ['kvs', 'nodes'], Stopped: true };
+  await page.route('**/v1/operator/verify*', (route) =>
+    route.fulfill({ json: { ...report, Status: 'different', Servers: [diverged, ...report.Servers.slice(1)] } }),
+  );
+  await page.reload();
+  await expect(page.getByRole('alert')).toContainText(`${markup} differs in kvs, nodes. It was told to stop`);
+  await audit(page, 'overview-replicas');
+});

@@ -7,6 +7,7 @@ import { Charts } from './Charts';
 import type { Check } from './check';
 import { FailingChecks } from './FailingChecks';
 import './overview.css';
+import { Replicas } from './Replicas';
 import { Security } from './Security';
 import { Servers } from './Servers';
 import { Summary } from './Summary';
@@ -20,6 +21,7 @@ export default function Overview() {
   return (
     <Page title="Overview">
       <div class="stack overview">
+        <Replicas />
         <FailingChecks query={checks} />
         <Summary autopilot={autopilot} />
         <Charts autopilot={autopilot} />

@@ -1,2 +1,0 @@
-const __vite__mapDeps=(i,m=__vite__mapDeps,d=(m.f||(m.f=["./CodeMirror-BZCMrLwm.js","./index-DEWHBiFX.js","./index-BsH-EgvQ.css"])))=>i.map(i=>d[i]);
-import{O as e,Y as t,l as n,p as r}from"./index-DEWHBiFX.js";var i=()=>t(()=>import(`./CodeMirror-BZCMrLwm.js`),__vite__mapDeps([0,1,2]),import.meta.url);function a(t){return e(r,{query:n(i),children:({CodeMirror:n})=>e(n,{...t})})}export{a as t};
