@@ -224,15 +224,21 @@ func (a *agent) waitFor(path, want string) {
 	})
 }
 
+func (a *agent) log() string {
+	a.t.Helper()
+	text, err := os.ReadFile(filepath.Join(a.workDir, "log"))
+	check(a.t, err)
+	return string(text)
+}
+
 // waitForLog waits until the agent has logged want.
 func (a *agent) waitForLog(want string) {
 	a.t.Helper()
 	eventually(a.t, func() error {
-		log, err := os.ReadFile(filepath.Join(a.workDir, "log"))
-		if err == nil && !strings.Contains(string(log), want) {
-			err = fmt.Errorf("%s has not logged %q", a.name, want)
+		if !strings.Contains(a.log(), want) {
+			return fmt.Errorf("%s has not logged %q", a.name, want)
 		}
-		return err
+		return nil
 	})
 }
 

@@ -3,6 +3,7 @@
 package upgrade
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -20,9 +21,10 @@ func (a *agent) finalize() {
 	a.waitFor(upgradeStatus, `"Finalized":true,"OldestRelease":"0.3.0"`)
 }
 
-// expectFinalizeError retries other errors, such as that of an election.
-func (a *agent) expectFinalizeError(want string) {
+// expectFinalizeToFail checks that an old server blocks the finalization. It retries other errors, such as that of an election.
+func (a *agent) expectFinalizeToFail() {
 	a.t.Helper()
+	const want = "upgrade or remove it first"
 	eventually(a.t, func() error {
 		r, err := a.try(rootToken, finalizeUpgrade, "")
 		if err == nil {
@@ -93,4 +95,16 @@ func TestNewClusterWithAnOldServerIsNotFinalized(t *testing.T) {
 	current.waitFor(upgradeStatus, `"Finalized":false,"OldestRelease":"0.1.0"`)
 	old.restart(headBinary())
 	current.finalize()
+
+	late := newAgent(t, dir, "c-late", object{"server": true, "retry_join": []string{current.serfAddr()}})
+	late.start(previous.binary())
+	eventually(t, func() error {
+		if !strings.Contains(current.log()+old.log(), "does not support v0.3.0") {
+			return errors.New("the leader has not refused the old server")
+		}
+		return nil
+	})
+	if peers := current.must("GET /v1/operator/raft/configuration", ""); strings.Contains(peers, late.name) {
+		t.Fatalf("an old server was added to the finalized cluster: %s", peers)
+	}
 }

@@ -32,7 +32,7 @@ func TestRollingUpgradeAndRollback(t *testing.T) {
 	}
 	c.setLeader(c.servers[2])
 	c.verify("rollback: old leader, new followers")
-	c.servers[0].expectFinalizeError("a server runs a release before 0.3.0")
+	c.servers[0].expectFinalizeToFail()
 	for _, a := range []*agent{c.servers[1], c.servers[0], c.clients[1]} {
 		c.restart(a, previous.binary())
 	}
@@ -51,10 +51,10 @@ func (c *cluster) upgradeAll() {
 	c.verify("new client, old servers")
 	c.upgrade(c.servers[0])
 	c.verify("new follower, old leader")
-	c.servers[0].waitFor(upgradeStatus, fmt.Sprintf(`"Release":%q,"Leader":true`, c.from.version))
+	c.servers[0].waitFor(upgradeStatus, fmt.Sprintf(`"Status":"alive","Release":%q`, c.from.version))
 	c.setLeader(c.servers[0])
 	c.verify("new leader, old followers")
-	c.servers[0].expectFinalizeError("upgrade or remove it first")
+	c.servers[0].expectFinalizeToFail()
 	c.upgrade(c.servers[1])
 	c.verify("new leader, one old follower")
 	c.setLeader(c.servers[2])
