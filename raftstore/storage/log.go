@@ -25,9 +25,11 @@ type Log struct {
 	Halt      func(error)           // nil unless Raft runs on this log
 	fatal     atomic.Pointer[error] // why writes are refused; see Fence
 
-	writes sync.Mutex // serializes writes; guards final and stale
-	final  bool       // the last truncation cannot be undone
-	stale  bool       // a snapshot has replaced the log, but deleting it failed
+	// writes is a semaphore that serializes writes and guards final and stale. It is held while the disk is slow, and waiting
+	// for a mutex would stop the fake time of testing/synctest.
+	writes chan struct{}
+	final  bool // the last truncation cannot be undone
+	stale  bool // a snapshot has replaced the log, but deleting it failed
 
 	mu     sync.RWMutex // guards the fields below
 	tail   []raft.Log   // the last truncated entries, until the next append
@@ -72,8 +74,8 @@ func (r *Log) hide(from uint64) {
 
 // DeleteRange deletes entries.
 func (r *Log) DeleteRange(from, to uint64) error {
-	r.writes.Lock()
-	defer r.writes.Unlock()
+	r.writes <- struct{}{}
+	defer func() { <-r.writes }()
 	if err := r.Fenced(); err != nil {
 		return err
 	}
@@ -170,8 +172,8 @@ func (r *Log) StoreLog(entry *raft.Log) error { return r.StoreLogs([]*raft.Log{e
 
 // StoreLogs stores entries.
 func (r *Log) StoreLogs(entries []*raft.Log) error {
-	r.writes.Lock()
-	defer r.writes.Unlock()
+	r.writes <- struct{}{}
+	defer func() { <-r.writes }()
 	if err := r.Fenced(); err != nil {
 		return err
 	}

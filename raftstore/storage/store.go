@@ -171,7 +171,7 @@ func (s *Store) open(c *Config) error {
 func (s *Store) watch(logs raft.LogStore, c *Config) {
 	s.Disk = &DiskMonitor{LogStore: logs, fault: c.Fault, made: time.Now()}
 	s.Observer = newLogObserver(s.Disk)
-	s.Logs = &Log{LogStore: s.Observer, snapshots: s.Snapshots}
+	s.Logs = &Log{LogStore: s.Observer, snapshots: s.Snapshots, writes: make(chan struct{}, 1)}
 }
 
 // Healthy reports whether the log is readable and its last write succeeded. It does not block.
