@@ -1,0 +1,131 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// convergence lists what must become true after the last fault and the last write, in this order.
+var convergence = []struct {
+	name  string
+	check func(s *simulation) error
+}{
+	{"the cluster is healthy", (*simulation).healthy},
+	{"the catalog matches the agents", (*simulation).catalogMatchesAgents},
+	{"replicas are equal", (*simulation).replicasAreEqual},
+	{"every watcher has the final state", (*simulation).watchersAreCurrent},
+}
+
+func (s *simulation) awaitConvergence(seed uint64) {
+	s.await("the cluster is healthy", s.healthy)
+	s.rotateToken(pick(s.rng, s.nodes)) // after the last restart, which would hide a stale token
+	for _, n := range s.nodes {         // a change that each agent must still be able to sync
+		s.mustRequest(n, "PUT", "/v1/agent/check/fail/web", "")
+	}
+	s.await("the catalog matches the agents", s.catalogMatchesAgents)
+	for _, n := range s.nodes {
+		s.mustRequest(n, "PUT", "/v1/agent/check/pass/web", "")
+		s.readLocalService(n.process.Load())
+	}
+	for _, c := range convergence {
+		s.await(c.name, func() error { return c.check(s) })
+	}
+	s.stopWatching()
+	s.watching.Wait()
+	// A stream stays open for up to six minutes after its last use, and then so does the one that relays it. Waiting for that
+	// costs more CPU than the rest of a seed.
+	if seed%8 == 0 {
+		s.awaitWithin(30*time.Minute, "subscriptions and goroutines return to their idle level", s.isIdle)
+	}
+}
+
+// healthy requires three voters in each datacenter, and that each agent sees its peers and can read from both datacenters.
+func (s *simulation) healthy() error {
+	s.restartExited()
+	for _, n := range s.nodes {
+		for _, dc := range datacenters {
+			var raft struct{ Servers []struct{ Voter bool } }
+			r := n.request("GET", "/v1/operator/raft/configuration?dc="+dc, "")
+			if !r.decode(&raft) || len(raft.Servers) != 3 || slices.Contains(raft.Servers, struct{ Voter bool }{false}) {
+				return fmt.Errorf("peers of %s at %s: %d %s", dc, n.Name, r.status, r.body)
+			}
+		}
+		if err := n.seesAlive("/v1/agent/members", len(n.cluster.Running())); err != nil {
+			return err
+		}
+		if err := n.seesAlive("/v1/agent/members?wan=1", 3*len(datacenters)); n.Server && err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (n *node) seesAlive(path string, count int) error {
+	type member struct {
+		Name   string
+		Status int
+	}
+	const alive = 1
+	var members []member
+	r := n.request("GET", path, "")
+	if !r.decode(&members) || len(members) != count || slices.ContainsFunc(members, func(m member) bool { return m.Status != alive }) {
+		return fmt.Errorf("%s at %s: %d %v", path, n.Name, r.status, members)
+	}
+	return nil
+}
+
+func (s *simulation) catalogMatchesAgents() error {
+	type services map[string]struct{ Port int }
+	type check struct{ CheckID, Status string }
+	for _, n := range s.nodes {
+		var local services
+		var localChecks map[string]check
+		var catalog struct{ Services services }
+		var checks []check
+		if !n.request("GET", "/v1/agent/services", "").decode(&local) || !n.request("GET", "/v1/agent/checks", "").decode(&localChecks) ||
+			!n.request("GET", "/v1/catalog/node/"+n.Name, "").decode(&catalog) || !n.request("GET", "/v1/health/node/"+n.Name, "").decode(&checks) {
+			return fmt.Errorf("a read at %s fails", n.Name)
+		}
+		delete(catalog.Services, "consul") // the leader registers this service and serfHealth
+		localChecks["serfHealth"] = check{"serfHealth", "passing"}
+		catalogChecks := map[string]check{}
+		for _, c := range checks {
+			catalogChecks[c.CheckID] = c
+		}
+		if !maps.Equal(local, catalog.Services) || !maps.Equal(localChecks, catalogChecks) {
+			return fmt.Errorf("%s has %v %v, the catalog has %v %v", n.Name, local, localChecks, catalog.Services, catalogChecks)
+		}
+	}
+	return nil
+}
+
+func (s *simulation) replicasAreEqual() error {
+	for _, path := range []string{"/v1/kv/?recurse&", "/v1/session/list?", "/v1/catalog/nodes?", "/v1/health/state/any?", "/v1/health/service/api?",
+		"/v1/health/service/web?", "/v1/health/service/stable?", "/v1/acl/tokens?", "/v1/acl/policies?"} {
+		for _, dc := range datacenters {
+			servers := s.servers(dc)
+			want := servers[0].request("GET", path+"consistent", "")
+			for _, n := range servers {
+				if got := n.request("GET", path+"stale", ""); got.status == 0 || got.status >= 500 || got.body != want.body {
+					return fmt.Errorf("%s at %s: %d %.1000s\nconsistent: %d %.1000s", path, n.Name, got.status, got.body, want.status, want.body)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (s *simulation) watchersAreCurrent() error {
+	for _, w := range s.watchers {
+		ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+		want, _, ok := s.readSubject(ctx, &watcher{node: s.servers(w.dc)[0], dc: w.dc, mode: "consistent", subject: w.subject}, "")
+		cancel()
+		if got := w.get(); !ok || got == nil || !maps.Equal(got, want) {
+			return fmt.Errorf("%q watcher of %s in %s at %s has %v, want %v", w.mode, w.subject, w.dc, w.node.Name, got, want)
+		}
+	}
+	return nil
+}
