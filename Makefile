@@ -87,6 +87,10 @@ siege: build ## measure client impact while each port is overloaded; tune with S
 	$(GO) test -v -count=1 -tags siege -timeout 2h ./internal/test/overload
 sim: ## simulate a 1,000-member gossip pool and a WAN of 20 datacenters, in one process: about ten minutes
 	$(GO) test -count=1 -tags sim -timeout 60m -run TestScale -v ./gossip
+.PHONY: simulate
+SIMULATE_TIME ?= 5m
+simulate: ## run the fixed seeds of the whole-system simulation, then new ones for SIMULATE_TIME; SEED=N repeats one seed
+	$(GO) test -v -count=1 -tags $(TAGS) -timeout 0 -run Seeds ./internal/test/simulation -duration $(SIMULATE_TIME) -seed $(or $(SEED),0)
 fleet: build ## stream changes to 5,000 simulated client agents: one minute; Linux only; tune with FLEET_AGENTS, FLEET_RATE and FLEET_SECONDS
 	$(GO) test -v -tags fleet -bench Fleet -benchtime 1x ./internal/test/fleet
 .PHONY: container-test conformance xds-conformance agent-bench
