@@ -24,9 +24,9 @@ type UpgradeStatus struct {
 	Release       string          // of the server that responds
 	Finalized     bool            // for Release
 	OldestRelease string          // that the datacenter can roll back to
-	Servers       []ServerRelease // the Raft peers, and live servers that are not peers
-	Features      []UsedFeature
-	Pending       []string // features that wait for the finalization
+	Servers       []ServerRelease `msg:"Servers,allownil"` // the Raft peers, and live servers that are not peers
+	Features      []UsedFeature   `msg:"Features,allownil"`
+	Pending       []string        `msg:"Pending,allownil"` // features that wait for the finalization
 }
 
 // A ServerRelease is a server's release according to gossip.

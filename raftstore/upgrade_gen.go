@@ -118,31 +118,43 @@ func (z *UpgradeStatus) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendString(o, z.OldestRelease)
 	// string "Servers"
 	o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
-	for za0001 := range z.Servers {
-		o, err = z.Servers[za0001].MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "Servers", za0001)
-			return
+	if z.Servers == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
+		for za0001 := range z.Servers {
+			o, err = z.Servers[za0001].MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "Servers", za0001)
+				return
+			}
 		}
 	}
 	// string "Features"
 	o = append(o, 0xa8, 0x46, 0x65, 0x61, 0x74, 0x75, 0x72, 0x65, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Features)))
-	for za0002 := range z.Features {
-		// map header, size 2
-		// string "Name"
-		o = append(o, 0x82, 0xa4, 0x4e, 0x61, 0x6d, 0x65)
-		o = msgp.AppendString(o, z.Features[za0002].Name)
-		// string "Release"
-		o = append(o, 0xa7, 0x52, 0x65, 0x6c, 0x65, 0x61, 0x73, 0x65)
-		o = msgp.AppendString(o, z.Features[za0002].Release)
+	if z.Features == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Features)))
+		for za0002 := range z.Features {
+			// map header, size 2
+			// string "Name"
+			o = append(o, 0x82, 0xa4, 0x4e, 0x61, 0x6d, 0x65)
+			o = msgp.AppendString(o, z.Features[za0002].Name)
+			// string "Release"
+			o = append(o, 0xa7, 0x52, 0x65, 0x6c, 0x65, 0x61, 0x73, 0x65)
+			o = msgp.AppendString(o, z.Features[za0002].Release)
+		}
 	}
 	// string "Pending"
 	o = append(o, 0xa7, 0x50, 0x65, 0x6e, 0x64, 0x69, 0x6e, 0x67)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Pending)))
-	for za0003 := range z.Pending {
-		o = msgp.AppendString(o, z.Pending[za0003])
+	if z.Pending == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Pending)))
+		for za0003 := range z.Pending {
+			o = msgp.AppendString(o, z.Pending[za0003])
+		}
 	}
 	return
 }
@@ -184,89 +196,104 @@ func (z *UpgradeStatus) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "Servers":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Servers")
-				return
-			}
-			if cap(z.Servers) >= int(zb0002) {
-				z.Servers = (z.Servers)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Servers = nil
 			} else {
-				z.Servers = make([]ServerRelease, zb0002)
-			}
-			for za0001 := range z.Servers {
-				bts, err = z.Servers[za0001].UnmarshalMsg(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Servers", za0001)
+					err = msgp.WrapError(err, "Servers")
 					return
+				}
+				if z.Servers != nil && cap(z.Servers) >= int(zb0002) {
+					z.Servers = (z.Servers)[:zb0002]
+				} else {
+					z.Servers = make([]ServerRelease, zb0002)
+				}
+				for za0001 := range z.Servers {
+					bts, err = z.Servers[za0001].UnmarshalMsg(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Servers", za0001)
+						return
+					}
 				}
 			}
 		case "Features":
-			var zb0003 uint32
-			zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Features")
-				return
-			}
-			if cap(z.Features) >= int(zb0003) {
-				z.Features = (z.Features)[:zb0003]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Features = nil
 			} else {
-				z.Features = make([]UsedFeature, zb0003)
-			}
-			for za0002 := range z.Features {
-				var zb0004 uint32
-				zb0004, bts, err = msgp.ReadMapHeaderBytes(bts)
+				var zb0003 uint32
+				zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Features", za0002)
+					err = msgp.WrapError(err, "Features")
 					return
 				}
-				for zb0004 > 0 {
-					zb0004--
-					field, bts, err = msgp.ReadMapKeyZC(bts)
+				if z.Features != nil && cap(z.Features) >= int(zb0003) {
+					z.Features = (z.Features)[:zb0003]
+				} else {
+					z.Features = make([]UsedFeature, zb0003)
+				}
+				for za0002 := range z.Features {
+					var zb0004 uint32
+					zb0004, bts, err = msgp.ReadMapHeaderBytes(bts)
 					if err != nil {
 						err = msgp.WrapError(err, "Features", za0002)
 						return
 					}
-					switch msgp.UnsafeString(field) {
-					case "Name":
-						z.Features[za0002].Name, bts, err = msgp.ReadStringBytes(bts)
-						if err != nil {
-							err = msgp.WrapError(err, "Features", za0002, "Name")
-							return
-						}
-					case "Release":
-						z.Features[za0002].Release, bts, err = msgp.ReadStringBytes(bts)
-						if err != nil {
-							err = msgp.WrapError(err, "Features", za0002, "Release")
-							return
-						}
-					default:
-						bts, err = msgp.Skip(bts)
+					for zb0004 > 0 {
+						zb0004--
+						field, bts, err = msgp.ReadMapKeyZC(bts)
 						if err != nil {
 							err = msgp.WrapError(err, "Features", za0002)
 							return
+						}
+						switch msgp.UnsafeString(field) {
+						case "Name":
+							z.Features[za0002].Name, bts, err = msgp.ReadStringBytes(bts)
+							if err != nil {
+								err = msgp.WrapError(err, "Features", za0002, "Name")
+								return
+							}
+						case "Release":
+							z.Features[za0002].Release, bts, err = msgp.ReadStringBytes(bts)
+							if err != nil {
+								err = msgp.WrapError(err, "Features", za0002, "Release")
+								return
+							}
+						default:
+							bts, err = msgp.Skip(bts)
+							if err != nil {
+								err = msgp.WrapError(err, "Features", za0002)
+								return
+							}
 						}
 					}
 				}
 			}
 		case "Pending":
-			var zb0005 uint32
-			zb0005, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Pending")
-				return
-			}
-			if cap(z.Pending) >= int(zb0005) {
-				z.Pending = (z.Pending)[:zb0005]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Pending = nil
 			} else {
-				z.Pending = make([]string, zb0005)
-			}
-			for za0003 := range z.Pending {
-				z.Pending[za0003], bts, err = msgp.ReadStringBytes(bts)
+				var zb0005 uint32
+				zb0005, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Pending", za0003)
+					err = msgp.WrapError(err, "Pending")
 					return
+				}
+				if z.Pending != nil && cap(z.Pending) >= int(zb0005) {
+					z.Pending = (z.Pending)[:zb0005]
+				} else {
+					z.Pending = make([]string, zb0005)
+				}
+				for za0003 := range z.Pending {
+					z.Pending[za0003], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Pending", za0003)
+						return
+					}
 				}
 			}
 		default:

@@ -6,6 +6,7 @@ import (
 	"lictor/internal/rpc"
 )
 
+//msgp:timezone utc
 //go:generate go tool msgp -o report_gen.go -tests=false -io=false
 
 // RPC methods. The last two are sent by the leader to each server.
@@ -28,8 +29,8 @@ type Report struct {
 	Status  string // Different if any server differs, Equal if at least two were compared, or else NotCompared
 	Index   uint64 // the log index of the compared states
 	Time    *time.Time
-	Servers []Replica
-	Lineage string `json:"-"` // for the equal servers to adopt; empty unless they are a majority
+	Servers []Replica `msg:"Servers,allownil"`
+	Lineage string    `json:"-"` // for the equal servers to adopt; empty unless they are a majority
 }
 
 // A Replica is one server's part of a Report.
@@ -40,7 +41,7 @@ type Replica struct {
 	Build   string // empty if the server did not answer
 	Status  string
 	Hash    string   // of all tables; empty if the state was not hashed
-	Tables  []string `json:",omitempty"` // that differ
+	Tables  []string `json:",omitempty" msg:"Tables,allownil"` // that differ
 	Stopped bool     // the server was told to stop and resync
 	Detail  string   `json:",omitempty"` // why it was not compared, or not stopped
 }
@@ -52,5 +53,5 @@ type DigestRequest struct{ Index uint64 }
 type Digest struct {
 	Build   string
 	Lineage string            // see raftstore.Checkpoint
-	Tables  map[string]string // hashes by table name, without empty tables
+	Tables  map[string]string `msg:"Tables,allownil"` // hashes by table name, without empty tables
 }

@@ -20,10 +20,14 @@ func (z *Digest) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendString(o, z.Lineage)
 	// string "Tables"
 	o = append(o, 0xa6, 0x54, 0x61, 0x62, 0x6c, 0x65, 0x73)
-	o = msgp.AppendMapHeader(o, uint32(len(z.Tables)))
-	for za0001, za0002 := range z.Tables {
-		o = msgp.AppendString(o, za0001)
-		o = msgp.AppendString(o, za0002)
+	if z.Tables == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendMapHeader(o, uint32(len(z.Tables)))
+		for za0001, za0002 := range z.Tables {
+			o = msgp.AppendString(o, za0001)
+			o = msgp.AppendString(o, za0002)
+		}
 	}
 	return
 }
@@ -59,32 +63,37 @@ func (z *Digest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "Tables":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadMapHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Tables")
-				return
-			}
-			if z.Tables == nil {
-				z.Tables = make(map[string]string, zb0002)
-			} else if len(z.Tables) > 0 {
-				clear(z.Tables)
-			}
-			for zb0002 > 0 {
-				var za0002 string
-				zb0002--
-				var za0001 string
-				za0001, bts, err = msgp.ReadStringBytes(bts)
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Tables = nil
+			} else {
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadMapHeaderBytes(bts)
 				if err != nil {
 					err = msgp.WrapError(err, "Tables")
 					return
 				}
-				za0002, bts, err = msgp.ReadStringBytes(bts)
-				if err != nil {
-					err = msgp.WrapError(err, "Tables", za0001)
-					return
+				if z.Tables == nil {
+					z.Tables = make(map[string]string, zb0002)
+				} else if len(z.Tables) > 0 {
+					clear(z.Tables)
 				}
-				z.Tables[za0001] = za0002
+				for zb0002 > 0 {
+					var za0002 string
+					zb0002--
+					var za0001 string
+					za0001, bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Tables")
+						return
+					}
+					za0002, bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Tables", za0001)
+						return
+					}
+					z.Tables[za0001] = za0002
+				}
 			}
 		default:
 			bts, err = msgp.Skip(bts)
@@ -186,9 +195,13 @@ func (z *Replica) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendString(o, z.Hash)
 	// string "Tables"
 	o = append(o, 0xa6, 0x54, 0x61, 0x62, 0x6c, 0x65, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Tables)))
-	for za0001 := range z.Tables {
-		o = msgp.AppendString(o, z.Tables[za0001])
+	if z.Tables == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Tables)))
+		for za0001 := range z.Tables {
+			o = msgp.AppendString(o, z.Tables[za0001])
+		}
 	}
 	// string "Stopped"
 	o = append(o, 0xa7, 0x53, 0x74, 0x6f, 0x70, 0x70, 0x65, 0x64)
@@ -254,22 +267,27 @@ func (z *Replica) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "Tables":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Tables")
-				return
-			}
-			if cap(z.Tables) >= int(zb0002) {
-				z.Tables = (z.Tables)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Tables = nil
 			} else {
-				z.Tables = make([]string, zb0002)
-			}
-			for za0001 := range z.Tables {
-				z.Tables[za0001], bts, err = msgp.ReadStringBytes(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Tables", za0001)
+					err = msgp.WrapError(err, "Tables")
 					return
+				}
+				if z.Tables != nil && cap(z.Tables) >= int(zb0002) {
+					z.Tables = (z.Tables)[:zb0002]
+				} else {
+					z.Tables = make([]string, zb0002)
+				}
+				for za0001 := range z.Tables {
+					z.Tables[za0001], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Tables", za0001)
+						return
+					}
 				}
 			}
 		case "Stopped":
@@ -325,12 +343,16 @@ func (z *Report) MarshalMsg(b []byte) (o []byte, err error) {
 	}
 	// string "Servers"
 	o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
-	for za0001 := range z.Servers {
-		o, err = z.Servers[za0001].MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "Servers", za0001)
-			return
+	if z.Servers == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
+		for za0001 := range z.Servers {
+			o, err = z.Servers[za0001].MarshalMsg(o)
+			if err != nil {
+				err = msgp.WrapError(err, "Servers", za0001)
+				return
+			}
 		}
 	}
 	// string "Lineage"
@@ -380,29 +402,34 @@ func (z *Report) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				if z.Time == nil {
 					z.Time = new(time.Time)
 				}
-				*z.Time, bts, err = msgp.ReadTimeBytes(bts)
+				*z.Time, bts, err = msgp.ReadTimeUTCBytes(bts)
 				if err != nil {
 					err = msgp.WrapError(err, "Time")
 					return
 				}
 			}
 		case "Servers":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Servers")
-				return
-			}
-			if cap(z.Servers) >= int(zb0002) {
-				z.Servers = (z.Servers)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Servers = nil
 			} else {
-				z.Servers = make([]Replica, zb0002)
-			}
-			for za0001 := range z.Servers {
-				bts, err = z.Servers[za0001].UnmarshalMsg(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Servers", za0001)
+					err = msgp.WrapError(err, "Servers")
 					return
+				}
+				if z.Servers != nil && cap(z.Servers) >= int(zb0002) {
+					z.Servers = (z.Servers)[:zb0002]
+				} else {
+					z.Servers = make([]Replica, zb0002)
+				}
+				for za0001 := range z.Servers {
+					bts, err = z.Servers[za0001].UnmarshalMsg(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Servers", za0001)
+						return
+					}
 				}
 			}
 		case "Lineage":
