@@ -3,8 +3,8 @@ package simulation
 import (
 	"errors"
 	"fmt"
-	"regexp"
-	"runtime"
+	"runtime/pprof"
+	"strconv"
 	"strings"
 )
 
@@ -23,16 +23,23 @@ func (s *simulation) isIdle() error {
 	return errors.Join(errs...)
 }
 
-var goroutineEntry = regexp.MustCompile(`(?m)^(\S+)\(.*\n\t.*\n(?:sync\.\(\*WaitGroup\)\.Go.*\n.*\n)?created by `)
-
 // goroutines counts the goroutines of the process by their entry function, without the pool of idle RPC workers.
 func goroutines() map[string]int {
-	stacks := make([]byte, 16<<20)
+	var profile strings.Builder
+	_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // a Builder never fails
+	_, groups, _ := strings.Cut(profile.String(), "\n")
 	counts := map[string]int{}
-	for stack := range strings.SplitSeq(string(stacks[:runtime.Stack(stacks, true)]), "\n\n") {
-		m := goroutineEntry.FindStringSubmatch(stack)
-		if m != nil && (m[1] != "lictor/internal/rpc.(*workers).work" || strings.Contains(stack, "(*call).serve")) {
-			counts[m[1]]++
+	// Each group is a line "COUNT @ ADDRESSES", then a line "# ADDRESS FUNCTION+OFFSET FILE" for each frame.
+	for group := range strings.SplitSeq(strings.TrimSpace(groups), "\n\n") {
+		var entry string
+		for line := range strings.Lines(group) {
+			if f := strings.Fields(line); len(f) > 3 && f[0] == "#" && !strings.HasPrefix(f[2], "sync.(*WaitGroup).Go") {
+				entry, _, _ = strings.Cut(f[2], "+0x")
+			}
+		}
+		if entry != "lictor/internal/rpc.(*workers).work" || strings.Contains(group, "(*call).serve") {
+			count, _ := strconv.Atoi(strings.Fields(group)[0])
+			counts[entry] += count
 		}
 	}
 	return counts
