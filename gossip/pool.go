@@ -135,6 +135,7 @@ func (p *Pool) Start() error {
 	var ctx context.Context
 	ctx, p.cancel = context.WithCancel(context.Background())
 	p.calls.Go(func() { p.insist(ctx, s) })
+	p.calls.Go(func() { p.repairStaleLeaves(ctx, s) })
 	if p.roster.path != "" {
 		p.calls.Go(func() {
 			p.roster.keep(ctx, s.Members, func(err error) { p.log.Error("failed to persist rejoin list", "error", err) })

@@ -1,0 +1,62 @@
+package gossip
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/hashicorp/go-msgpack/v2/codec"
+	"github.com/hashicorp/memberlist"
+	"github.com/hashicorp/serf/serf"
+)
+
+// staleLeaveInterval is the time between checks for stale leave intents. A graceful leave normally takes less.
+const staleLeaveInterval = 10 * time.Second
+
+// repairStaleLeaves sends a leave intent to each member that is leaving in two consecutive checks. A live member refutes it by
+// broadcasting a newer join intent. Serf never tells a member about a leave intent that it derived from a push/pull, so the
+// member would otherwise stay leaving; see DESIGN.md. It runs until the context ends.
+func (p *Pool) repairStaleLeaves(ctx context.Context, s *serf.Serf) {
+	var previous map[string]bool
+	for {
+		select {
+		case <-time.After(staleLeaveInterval):
+		case <-ctx.Done():
+			return
+		}
+		leaving := map[string]bool{}
+		for _, m := range s.Members() {
+			if m.Status != serf.StatusLeaving || m.Name == p.cfg.memberName() {
+				continue
+			}
+			leaving[m.Name] = true
+			if previous[m.Name] && ctx.Err() == nil {
+				if err := sendLeaveIntent(s, m); err != nil {
+					p.log.Debug("failed to ask leaving member to refute", "member", m.Name, "error", err)
+				}
+			}
+		}
+		previous = leaving
+	}
+}
+
+// sendLeaveIntent sends a member a leave intent for itself at the current Lamport time. It does not broadcast, because all
+// agents would then record an unreachable member as left instead of failed, and never reconnect to it.
+func sendLeaveIntent(s *serf.Serf, m serf.Member) error {
+	const leaveIntentType = 0 // in serf's protocol
+	clock, err := strconv.ParseUint(s.Stats()["member_time"], 10, 64)
+	if err != nil {
+		return fmt.Errorf("read Lamport clock: %w", err)
+	}
+	intent := struct {
+		LTime uint64
+		Node  string
+	}{clock, m.Name}
+	msg := bytes.NewBuffer([]byte{leaveIntentType})
+	if err := codec.NewEncoder(msg, &codec.MsgpackHandle{}).Encode(intent); err != nil {
+		return fmt.Errorf("encode leave intent: %w", err)
+	}
+	return s.Memberlist().SendReliable(&memberlist.Node{Name: m.Name, Addr: m.Addr, Port: m.Port}, msg.Bytes())
+}
