@@ -1,7 +1,10 @@
 package server
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,16 +15,23 @@ import (
 	"lictor/gossip"
 	"lictor/internal/retry"
 	"lictor/internal/state"
+	"lictor/internal/txn"
 	"lictor/raftstore"
 )
 
 // reconciler keeps the catalog consistent with LAN gossip membership.
 type reconciler struct {
 	*Deps
-	node       *raftstore.Node
+	node       raftNode
 	federation *federation.Federation
 	events     chan gossip.Event
 	grace      rejoinGrace // used only by run
+}
+
+// raftNode is the part of raftstore.Node that the reconciler uses.
+type raftNode interface {
+	state.Log
+	Servers() ([]raftstore.Server, uint64, error)
 }
 
 // The check and service texts match Consul.
@@ -184,8 +194,7 @@ func (rc *reconciler) register(ctx context.Context, m gossip.Member, status, out
 	if status == catalog.Passing && m.Meta.Server {
 		r.Service = serverInstance(m)
 	}
-	if node != nil { // preserve the fields set by the agent
-		r.TaggedAddresses, r.NodeMeta, r.Locality = node.TaggedAddresses, node.Meta, node.Locality
+	if node != nil {
 		have := catalog.FindCheck(tx, m.Name, serfCheckID)
 		same := node.Address == r.Address && node.ID == r.ID && have != nil && have.Status == status
 		if same && (r.Service == nil || sameServer(tx, m, r.Service)) {
@@ -198,7 +207,7 @@ func (rc *reconciler) register(ctx context.Context, m gossip.Member, status, out
 	if status == catalog.Passing {
 		return rc.writeMember(ctx, r)
 	}
-	return rc.write(ctx, r)
+	return rc.writeNode(ctx, r)
 }
 
 // writeMember registers a live member. Gossip decides who owns a name, so a catalog node with that name and another ID is stale
@@ -212,7 +221,46 @@ func (rc *reconciler) writeMember(ctx context.Context, r *catalog.Register) erro
 			return err
 		}
 	}
+	return rc.writeNode(ctx, r)
+}
+
+// writeNode applies a registration without undoing a concurrent anti-entropy sync of the node's tagged addresses, metadata or
+// locality. The registration only creates a missing node; updateNode changes an existing one.
+func (rc *reconciler) writeNode(ctx context.Context, r *catalog.Register) error {
+	if err := rc.updateNode(ctx, r); err != nil {
+		return err
+	}
+	r.SkipNodeUpdate = true
 	return rc.write(ctx, r)
+}
+
+// updateNode sets an existing node's name, ID, address and datacenter with check-and-set. For this server's own node it also
+// sets the fields that belong to the agent.
+func (rc *reconciler) updateNode(ctx context.Context, r *catalog.Register) error {
+	find := func() *catalog.Node { return catalog.FindNode(rc.node.DB().Read().Unwatched(), r.Node) }
+	for {
+		old := find()
+		if old == nil {
+			return nil
+		}
+		n := *old
+		n.Node, n.ID, n.Address, n.Datacenter = r.Node, r.ID, r.Address, cmp.Or(r.Datacenter, rc.Cfg.Node.Datacenter)
+		if r.Node == rc.Cfg.Node.Name {
+			own := rc.CatalogNode() // read after old, so that it is at least as recent
+			n.TaggedAddresses, n.Meta, n.Locality = own.TaggedAddresses, own.Meta, own.Locality
+		}
+		if reflect.DeepEqual(&n, old) {
+			return nil
+		}
+		_, err := rc.node.Apply(ctx, &txn.Apply{Ops: txn.Ops{{Node: &txn.NodeOp{Verb: txn.CAS, Node: n}}}})
+		var failure *txn.Failure
+		if !errors.As(err, &failure) {
+			return err
+		}
+		if now := find(); now != nil && now.ModifyIndex == old.ModifyIndex { // not a lost race
+			return errors.New(failure.Errors[0].What)
+		}
+	}
 }
 
 // markFailed sets a node's serfHealth check to critical.
