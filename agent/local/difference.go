@@ -22,6 +22,9 @@ type Remote struct {
 // compare notes all differences to the catalog, also those that a denied write has left.
 func (t *table) compare(r *Remote) {
 	t.nodeSynced = sameNode(t.node, r.Node)
+	if t.nodeSynced {
+		delete(t.denied, key{kind: theNode})
+	}
 	theirs := make(map[string]*catalog.Instance, len(r.Services))
 	for _, row := range r.Services {
 		theirs[row.ID] = row

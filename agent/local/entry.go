@@ -61,6 +61,7 @@ type kind uint8
 const (
 	aService kind = iota
 	aCheck
+	theNode // has no entry; used only in table.denied
 )
 
 // A key names an entry.

@@ -173,7 +173,8 @@ func (t *table) singly(w *write) []*write {
 	return all
 }
 
-// shelve notes that the catalog has not taken a write, which is not to be repeated before the next comparison.
+// shelve notes that the catalog has not taken a write, which is not repeated before the next comparison unless deny
+// schedules a retry.
 func (t *table) shelve(w *write, cause error) {
 	if w.node && w.as == t.node {
 		t.nodeSynced = true // what stands on a node that others have registered may still be taken
@@ -199,6 +200,7 @@ func (t *table) retryRefused() {
 func (t *table) done(w *write) {
 	if w.node && w.as == t.node {
 		t.nodeSynced = true
+		delete(t.denied, key{kind: theNode})
 	}
 	for _, c := range w.covers {
 		t.settle(c.key, c.revision)

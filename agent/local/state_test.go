@@ -494,6 +494,11 @@ func TestDenialDoesNotSpin(t *testing.T) {
 		if tries != 1 || b.mem.service("web") == nil {
 			t.Errorf("tried %d times at once; other service %v", tries, b.mem.service("web"))
 		}
+		time.Sleep(2 * deniedRetryWindow) // see TestPermanentDenialIsRetriedOnlyBriefly
+		synctest.Wait()
+		b.mem.mu.Lock()
+		tries = 0
+		b.mem.mu.Unlock()
 		time.Sleep(10 * time.Minute)
 		synctest.Wait()
 		if tries < 5 || tries > 11 {

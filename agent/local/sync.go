@@ -3,6 +3,7 @@ package local
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"math"
 	"math/rand/v2"
 	"sync"
@@ -119,7 +120,7 @@ func (s *syncer) loop(ctx context.Context) {
 			}
 			known = true
 		}
-		if s.pause(ctx, time.Until(due), transient(err)) {
+		if s.pause(ctx, time.Until(due), err) {
 			due = time.Now()
 		}
 	}
@@ -136,6 +137,7 @@ func (s *syncer) run(ctx context.Context, full bool) error {
 	for {
 		tokens := s.Tokens()
 		s.mu.Lock()
+		s.table.retryDenied(time.Now())
 		steps := s.table.writes(tokens)
 		s.mu.Unlock()
 		wrote := false
@@ -168,17 +170,25 @@ func (s *syncer) compareAll(ctx context.Context) error {
 }
 
 // pause waits until there is something to do, for d at most, and tells whether that is everything. While nothing can be
-// written, changes have to wait as well.
-func (s *syncer) pause(ctx context.Context, d time.Duration, stuck bool) (full bool) {
+// written, changes have to wait as well. After a failed round, denied writes wait for the full sync that follows it.
+func (s *syncer) pause(ctx context.Context, d time.Duration, failure error) (full bool) {
 	wake := s.wake
-	if stuck {
+	if transient(failure) {
 		wake = nil
+	}
+	s.mu.Lock()
+	retryAt := s.table.nextRetry()
+	s.mu.Unlock()
+	var retry <-chan time.Time
+	if failure == nil && !retryAt.IsZero() {
+		retry = time.After(time.Until(retryAt))
 	}
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-ctx.Done():
 	case <-wake:
+	case <-retry:
 	case <-timer.C:
 		return true
 	case <-s.resync:
@@ -261,10 +271,11 @@ func (s *syncer) makeAll(ctx context.Context, writes []*write) error {
 	return fails
 }
 
-// make makes one write. One that fails for its own sake is shelved until the next full comparison, so that it does not
-// hold up others and is not repeated over and over.
+// make makes one write. One that fails for its own sake is shelved, so that it does not hold up others. It is repeated
+// at the next full comparison, or sooner if ACLs denied it.
 func (s *syncer) make(ctx context.Context, w *write) error {
-	err := s.send(ctx, w)
+	token := s.tokenFor(w)
+	err := s.send(ctx, w, token)
 	if transient(err) || ctx.Err() != nil {
 		return err
 	}
@@ -279,23 +290,23 @@ func (s *syncer) make(ctx context.Context, w *write) error {
 		return nil
 	}
 	s.table.shelve(w, err)
-	s.Log.Warn("catalog rejected a local registration", "registrations", w.names(), "error", err)
+	level := slog.LevelWarn
+	if rpc.CodeOf(err) == rpc.PermissionDenied && !s.table.deny(w, token, time.Now()) {
+		level = slog.LevelDebug
+	}
+	s.Log.Log(ctx, level, "catalog rejected a local registration", "registrations", w.names(), "error", err)
 	if refused(err) {
 		return nil
 	}
 	return err
 }
 
-func (s *syncer) send(ctx context.Context, w *write) error {
+func (s *syncer) send(ctx context.Context, w *write, token string) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	token := firstOf(w.token, s.Tokens().Default)
-	if w.byAgent {
-		token = s.agentToken()
-	}
 	if w.register != nil {
 		return s.Catalog.Register(ctx, token, w.register)
 	}
@@ -307,6 +318,14 @@ func (s *syncer) send(ctx context.Context, w *write) error {
 		return nil // it is gone as it should be
 	}
 	return err
+}
+
+// tokenFor returns the secret that a write is sent with.
+func (s *syncer) tokenFor(w *write) string {
+	if w.byAgent {
+		return s.agentToken()
+	}
+	return firstOf(w.token, s.Tokens().Default)
 }
 
 // agentToken is the secret for the agent's own business.

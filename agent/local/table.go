@@ -19,6 +19,7 @@ type table struct {
 	nodeChecks map[string]*check        // those of no service, without what is gone
 	watches    map[string]chan struct{} // closed when checks of a service change, by its id; "" is the node
 	dirty      map[key]struct{}         // entries that the catalog may not have as they are
+	denied     map[key]denial           // entries that ACLs denied, until they are in sync
 	revision   uint64
 	registered chan struct{} // closed and replaced at each service registration
 }
@@ -27,7 +28,7 @@ func newTable(node *catalog.Node, server bool) *table {
 	return &table{
 		node: node, server: server,
 		services: map[string]*service{}, checks: map[string]*check{}, nodeChecks: map[string]*check{}, dirty: map[key]struct{}{},
-		watches: map[string]chan struct{}{}, registered: make(chan struct{}),
+		watches: map[string]chan struct{}{}, denied: map[key]denial{}, registered: make(chan struct{}),
 	}
 }
 
@@ -182,6 +183,7 @@ func (t *table) settle(k key, revision uint64) {
 		return
 	}
 	delete(t.dirty, k)
+	delete(t.denied, k)
 	e.refused, e.failure = false, nil
 	if !e.gone {
 		return

@@ -1,0 +1,79 @@
+package local
+
+import "time"
+
+// The servers may deny a write only because its token, or a role or policy of that token, has not replicated to this
+// datacenter yet. A denied write is therefore retried with exponential backoff for a limited time, and afterwards only by
+// full syncs.
+const (
+	deniedRetryFirst  = time.Second
+	deniedRetryWindow = time.Minute // no retry is scheduled later than this after the first denial
+)
+
+// A denial is the retry state of a service, a check or the node after ACLs denied its write.
+type denial struct {
+	token   string    // another token restarts the backoff
+	since   time.Time // first denial of this token
+	retryAt time.Time // zero if no retry is scheduled
+}
+
+// deny schedules the retry of a write that ACLs denied. It reports whether the denial is worth a warning, which it is not
+// while a backoff that began earlier continues.
+func (t *table) deny(w *write, token string, now time.Time) (warn bool) {
+	var keys []key
+	if w.node {
+		keys = append(keys, key{kind: theNode})
+	}
+	for _, c := range w.covers {
+		if e := t.entryOf(c.key); e != nil && e.revision == c.revision {
+			keys = append(keys, c.key)
+		}
+	}
+	warn = len(keys) == 0
+	for _, k := range keys {
+		d, known := t.denied[k]
+		if !known || d.token != token {
+			d, warn = denial{token: token, since: now}, true
+		}
+		if elapsed := now.Sub(d.since); elapsed < deniedRetryWindow {
+			d.retryAt = now.Add(max(deniedRetryFirst, elapsed))
+		} else {
+			d.retryAt, warn = time.Time{}, true
+		}
+		t.denied[k] = d
+	}
+	return warn
+}
+
+// nextRetry returns the time of the earliest scheduled retry, or zero if there is none.
+func (t *table) nextRetry() (next time.Time) {
+	for _, d := range t.denied {
+		if !d.retryAt.IsZero() && (next.IsZero() || d.retryAt.Before(next)) {
+			next = d.retryAt
+		}
+	}
+	return next
+}
+
+// retryDenied marks the entries whose retry is due as dirty.
+func (t *table) retryDenied(now time.Time) {
+	for k, d := range t.denied {
+		if d.retryAt.IsZero() || d.retryAt.After(now) {
+			continue
+		}
+		d.retryAt = time.Time{}
+		t.denied[k] = d
+		if k.kind == theNode {
+			t.nodeSynced = false
+			continue
+		}
+		t.dirty[k] = struct{}{}
+		if s := t.service(k.id); k.kind == aService && s != nil {
+			for id, c := range s.checks {
+				if c.refused { // possibly because the catalog lacks the service
+					t.dirty[key{aCheck, id}] = struct{}{}
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,100 @@
+package local
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"lictor/catalog"
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+)
+
+// noFullSync keeps periodic full syncs out of a test.
+func noFullSync(c *Config) { c.SyncInterval = 24 * time.Hour }
+
+// attempts counts the writes that were sent with a token.
+func (m *memory) attempts(token string) (n int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, used := range m.tokens {
+		if used == token {
+			n++
+		}
+	}
+	return n
+}
+
+func TestDeniedRegistrationIsRetriedSoon(t *testing.T) {
+	for name, denial := range map[string]error{"token": acl.ErrNotFound, "policy": rpc.Errorf(rpc.PermissionDenied, "Permission denied")} {
+		for _, lag := range []time.Duration{100 * time.Millisecond, 5 * time.Second, 50 * time.Second} {
+			t.Run(fmt.Sprintf("%s replicates after %s", name, lag), func(t *testing.T) {
+				running(t, noFullSync, func(b *bench) {
+					b.mem.refuse(func(string, *catalog.Register, *catalog.Deregister) error { return denial })
+					b.register(&catalog.ServiceDefinition{Name: "shop", Token: "new", Check: httpCheck()})
+					time.Sleep(lag)
+					b.hand.report("service:shop", catalog.Passing, "")
+					b.wantSyncFailures(2, denial.Error())
+					b.mem.refuse(nil)
+					time.Sleep(max(time.Second, lag))
+					b.wantInCatalog(catalog.Passing, "service:shop")
+					b.wantSyncFailures(0, "")
+					if len(b.table.denied) != 0 {
+						b.t.Errorf("denials are retained after a successful write: %v", b.table.denied)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestDeniedNodeIsRetriedSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := open(t, noFullSync)
+		defer b.Stop()
+		b.revoke("")
+		b.Start()
+		synctest.Wait()
+		b.mem.refuse(nil)
+		time.Sleep(2 * time.Second)
+		if b.mem.count() != 1 {
+			t.Errorf("%d writes, want the node's registration", b.mem.count())
+		}
+	})
+}
+
+func TestPermanentDenialIsRetriedOnlyBriefly(t *testing.T) {
+	var log bytes.Buffer
+	running(t, func(c *Config) {
+		noFullSync(c)
+		c.Log = slog.New(slog.NewTextHandler(&log, nil))
+	}, func(b *bench) {
+		b.revoke("revoked")
+		shop := func(token string) {
+			b.register(&catalog.ServiceDefinition{Name: "shop", Token: token, Check: httpCheck()})
+		}
+		shop("revoked")
+		time.Sleep(time.Hour)
+		synctest.Wait()
+		if writes, warnings := b.mem.attempts("revoked"), strings.Count(log.String(), "level=WARN"); writes != 8 || warnings != 2 {
+			b.t.Errorf("%d writes and %d warnings, want 8 and 2", writes, warnings)
+		}
+
+		before := b.mem.attempts("revoked")
+		shop("revoked")
+		time.Sleep(time.Hour)
+		if got := b.mem.attempts("revoked") - before; got != 1 {
+			b.t.Errorf("%d writes after registering with the same token, want 1", got)
+		}
+
+		b.revoke("new")
+		shop("new")
+		b.mem.refuse(nil)
+		time.Sleep(2 * time.Second)
+		b.wantSyncFailures(0, "")
+	})
+}
