@@ -1,0 +1,73 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+)
+
+func (r *run) action(s *Step) error {
+	a := r.agent(s)
+	switch s.Action {
+	case "sleep":
+		d, err := time.ParseDuration(s.Arg)
+		if err != nil {
+			return err
+		}
+		time.Sleep(d)
+	case "write": // arg: file name under the scenario's directory
+		p := filepath.Join(r.dir, r.expand(s.Arg))
+		if err := os.MkdirAll(filepath.Dir(p), 0o755); err != nil {
+			return err
+		}
+		text := r.expand(s.Text)
+		if s.Merge != nil {
+			text = encodeJSON(r.expandMap(s.Merge))
+		}
+		return os.WriteFile(p, []byte(text), 0o644)
+	case "start":
+		if err := a.start(); err != nil {
+			return err
+		}
+		if s.Arg != "no-wait" {
+			return a.waitReady(40 * time.Second)
+		}
+	case "wait-ready":
+		return a.waitReady(40 * time.Second)
+	case "stop":
+		a.stop(syscall.SIGTERM)
+	case "kill":
+		a.stop(syscall.SIGKILL)
+	case "interrupt":
+		a.stop(syscall.SIGINT)
+	case "hup":
+		return a.cmd.Process.Signal(syscall.SIGHUP)
+	case "restart":
+		a.stop(syscall.SIGINT)
+		if err := a.start(); err != nil {
+			return err
+		}
+		return a.waitReady(40 * time.Second)
+	case "reconfigure": // merge into the agent's configuration file
+		merge(a.conf, r.expandMap(s.Merge))
+		_, err := a.writeConfig()
+		return err
+	case "helper": // arg "status N": what the helper's /switch answers from now on
+		setSwitch(s.Arg)
+	case "verify": // arg "CHAIN ROOT": names of saved certificates
+		chain, root, _ := strings.Cut(s.Arg, " ")
+		return verifyChain(r.vars[chain], r.vars[root])
+	case "exited":
+		select {
+		case <-a.exited:
+		case <-time.After(20 * time.Second):
+			return fmt.Errorf("agent %s still runs", a.Name)
+		}
+	default:
+		return fmt.Errorf("unknown action %q", s.Action)
+	}
+	return nil
+}
