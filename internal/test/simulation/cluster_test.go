@@ -236,8 +236,6 @@ func (s *simulation) configureNewToken(n *node) (secret string, ok bool) {
 	if !n.request("PUT", "/v1/acl/token?dc="+primary, managementTokenBody).decode(&created) {
 		return "", false
 	}
-	// A secondary refuses a token until it is replicated, and a refused registration waits for the next full sync.
-	s.mustRequest(n, "GET", "/v1/acl/token/self?token="+created.SecretID, "")
 	n.tokenAccessor = created.AccessorID
 	n.Settings = fmt.Sprintf(`acl { tokens { config_file_service_registration = %q } }
 		service { name = "web" port = 80 check { id = "web" name = "web" ttl = "24h" status = "passing" } }`, created.SecretID)

@@ -32,10 +32,9 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// TestFixedSeeds belongs in make test once a server that leaves and rejoins is always alive in the WAN pool (see CONTRIBUTING.md).
 func TestFixedSeeds(t *testing.T) {
-	if *duration == 0 || *givenSeed != 0 {
-		t.Skip("run with make simulate")
+	if *givenSeed != 0 {
+		t.Skip("repeating one seed")
 	}
 	for i := range uint64(groupSize) {
 		runSeed(t, firstFixedSeed+i)
