@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"lictor/kv"
+	"lictor/raftstore/storage"
 )
 
 func TestUnknownCommandHalts(t *testing.T) {
@@ -67,4 +68,18 @@ func TestHaltedFollowerAcknowledgesNothing(t *testing.T) {
 		c.start(follower.ID)
 		c.equal()
 	})
+}
+
+func TestLogStatsReportResyncUntilLogReachesDiscardedPosition(t *testing.T) {
+	n := open(t, nil)
+	put(t, n, "a", "v")
+	last := n.LogStats()
+	n.store.Discarded = storage.Position{Term: last.LastTerm, Index: last.LastIndex + 1}
+	if !n.LogStats().Resyncing {
+		t.Error("the resync is not reported")
+	}
+	put(t, n, "b", "v")
+	if n.LogStats().Resyncing {
+		t.Error("the resync is still reported after catching up")
+	}
 }

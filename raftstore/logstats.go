@@ -6,6 +6,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
+	"lictor/raftstore/storage"
 )
 
 //go:generate go tool msgp -o logstats_gen.go -tests=false -io=false
@@ -17,6 +18,7 @@ type LogStats struct {
 	LastIndex   uint64
 	Cluster     string // of which the log is; "" while that is not known
 	LastDigest  string // of the entry at LastIndex, set only while Cluster is ""
+	Resyncing   bool   // the server has discarded its log and has not caught up
 }
 
 // A Member is what gossip knows of a server.
@@ -40,7 +42,7 @@ func (s *Service) LogStats(context.Context, acl.Authorizer, *struct{}) (LogStats
 // LogStats tells where this server is in the log.
 func (n *Node) LogStats() LogStats {
 	index, term := n.lastEntry()
-	stats := LogStats{LastTerm: term, LastIndex: index}
+	stats := LogStats{LastTerm: term, LastIndex: index, Resyncing: n.store.Behind(storage.Position{Term: term, Index: index})}
 	if id := n.cluster.Load(); id != nil {
 		stats.Cluster = *id
 	} else {

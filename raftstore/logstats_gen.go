@@ -9,9 +9,9 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *LogStats) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 5
+	// map header, size 6
 	// string "LastContact"
-	o = append(o, 0x85, 0xab, 0x4c, 0x61, 0x73, 0x74, 0x43, 0x6f, 0x6e, 0x74, 0x61, 0x63, 0x74)
+	o = append(o, 0x86, 0xab, 0x4c, 0x61, 0x73, 0x74, 0x43, 0x6f, 0x6e, 0x74, 0x61, 0x63, 0x74)
 	o = msgp.AppendDuration(o, z.LastContact)
 	// string "LastTerm"
 	o = append(o, 0xa8, 0x4c, 0x61, 0x73, 0x74, 0x54, 0x65, 0x72, 0x6d)
@@ -25,6 +25,9 @@ func (z *LogStats) MarshalMsg(b []byte) (o []byte, err error) {
 	// string "LastDigest"
 	o = append(o, 0xaa, 0x4c, 0x61, 0x73, 0x74, 0x44, 0x69, 0x67, 0x65, 0x73, 0x74)
 	o = msgp.AppendString(o, z.LastDigest)
+	// string "Resyncing"
+	o = append(o, 0xa9, 0x52, 0x65, 0x73, 0x79, 0x6e, 0x63, 0x69, 0x6e, 0x67)
+	o = msgp.AppendBool(o, z.Resyncing)
 	return
 }
 
@@ -76,6 +79,12 @@ func (z *LogStats) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "LastDigest")
 				return
 			}
+		case "Resyncing":
+			z.Resyncing, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Resyncing")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -90,7 +99,7 @@ func (z *LogStats) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *LogStats) Msgsize() (s int) {
-	s = 1 + 12 + msgp.DurationSize + 9 + msgp.Uint64Size + 10 + msgp.Uint64Size + 8 + msgp.StringPrefixSize + len(z.Cluster) + 11 + msgp.StringPrefixSize + len(z.LastDigest)
+	s = 1 + 12 + msgp.DurationSize + 9 + msgp.Uint64Size + 10 + msgp.Uint64Size + 8 + msgp.StringPrefixSize + len(z.Cluster) + 11 + msgp.StringPrefixSize + len(z.LastDigest) + 10 + msgp.BoolSize
 	return
 }
 

@@ -101,10 +101,18 @@ func (q *quorumStatus) describeVoter(ctx context.Context, v raftstore.Server) st
 		name = v.ID
 	}
 	if v.ID == q.NodeID {
-		return fmt.Sprintf("%s at %s is this server", name, t.Address)
+		return fmt.Sprintf("%s at %s is this server%s", name, t.Address, resyncNote(q.node.LogStats()))
 	}
-	if _, err := logStats(ctx, q.route, t); err != nil {
+	stats, err := logStats(ctx, q.route, t)
+	if err != nil {
 		return fmt.Sprintf("%s at %s is unreachable", name, t.Address)
 	}
-	return fmt.Sprintf("%s at %s is reachable", name, t.Address)
+	return fmt.Sprintf("%s at %s is reachable%s", name, t.Address, resyncNote(stats))
+}
+
+func resyncNote(stats raftstore.LogStats) string {
+	if !stats.Resyncing {
+		return ""
+	}
+	return " (resyncing: it votes only for a server that has the log it discarded)"
 }
