@@ -14,7 +14,7 @@ func (h operatorHandler) upgradeStatus(_ http.ResponseWriter, r *http.Request) (
 
 // upgradeFinalize handles POST /v1/operator/upgrade/finalize.
 func (h operatorHandler) upgradeFinalize(_ http.ResponseWriter, r *http.Request) (any, error) {
-	return h.callUpgrade(r, raftstore.FinalizeUpgradeMethod, "cannot finalize the upgrade: a server runs a release before 0.3.0; upgrade or remove it first")
+	return h.callUpgrade(r, raftstore.FinalizeUpgradeMethod, "cannot finalize the upgrade: a server runs a release before 0.3.0 (see lictor operator upgrade status); upgrade or remove it first")
 }
 
 // callUpgrade calls an upgrade method. tooOld is the error for a server that lacks the method.

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"net/http"
 
+	"lictor/internal/rpc"
 	"lictor/raftstore/verify"
 )
 
@@ -12,10 +13,19 @@ func (h operatorHandler) verifyReport(_ http.ResponseWriter, r *http.Request) (a
 	if report.Servers == nil {
 		report.Servers = []verify.Replica{}
 	}
-	return report, err
+	return report, explainOldLeader(err)
 }
 
 // verify compares the servers' states now. A difference is a result, not an error.
 func (h operatorHandler) verify(_ http.ResponseWriter, r *http.Request) (any, error) {
-	return call(h.Server, r, verify.RunMethod, &struct{}{})
+	report, err := call(h.Server, r, verify.RunMethod, &struct{}{})
+	return report, explainOldLeader(err)
+}
+
+// explainOldLeader replaces the "unknown method" error of a rolling upgrade, in which the leader is upgraded last.
+func explainOldLeader(err error) error {
+	if err != nil && rpc.CodeOf(err) == rpc.NotImplemented {
+		return rpc.Errorf(rpc.NotImplemented, "the leader runs a release before 0.3.0, which cannot verify replicas: finish the upgrade first")
+	}
+	return err
 }

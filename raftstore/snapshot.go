@@ -146,12 +146,15 @@ func (s *Service) prepare(a *snapshot.Staged, visit func(state.Row)) (*Imported,
 // the finalization. has lists the features that the staged state requires.
 func (s *Service) keepFinalized(a *snapshot.Staged, has []string) error {
 	var rows []byte
-	for f := range RequiredFeatures.All(s.Node.DB().Read().Unwatched()) {
-		if _, ok := finalizedVersion(f.Name); !ok || slices.Contains(has, f.Name) {
+	for f := range FinalizedReleases.All(s.Node.DB().Read().Unwatched()) {
+		if slices.Contains(has, f.requirement().Name) {
 			continue
 		}
 		var err error
-		if rows, err = f.MarshalMsg(msgp.AppendString(rows, RequiredFeatures.Name())); err != nil {
+		if rows, err = f.MarshalMsg(msgp.AppendString(rows, FinalizedReleases.Name())); err != nil {
+			return err
+		}
+		if rows, err = f.requirement().MarshalMsg(msgp.AppendString(rows, RequiredFeatures.Name())); err != nil {
 			return err
 		}
 	}

@@ -3,7 +3,9 @@ package raftstore
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
+	"time"
 
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
@@ -18,6 +20,23 @@ var (
 	UpgradeStatusMethod   = rpc.Method[struct{}, UpgradeStatus]{Name: "Operator.UpgradeStatus", Anywhere: true, Repeatable: true}
 	FinalizeUpgradeMethod = rpc.Method[struct{}, UpgradeStatus]{Name: "Operator.FinalizeUpgrade", Repeatable: true}
 )
+
+// FinalizeUpgrade finalizes the upgrade to a release. It is both the command and the stored row. Releases before 0.3.0 know
+// neither, so a downgraded server stops instead of silently dropping the fields that it cannot store.
+type FinalizeUpgrade struct{ Version string }
+
+// FinalizedReleases holds the releases to which an upgrade was finalized.
+var FinalizedReleases = state.NewTable("finalized-releases", func(f *FinalizeUpgrade) string { return f.Version })
+
+// Apply stores the finalization and requires its server feature.
+func (f *FinalizeUpgrade) Apply(tx *state.Tx) (any, error) {
+	FinalizedReleases.Insert(tx, f)
+	return f.requirement().Apply(tx)
+}
+
+func (f *FinalizeUpgrade) requirement() *RequireFeature {
+	return &RequireFeature{Release{Version: f.Version}.finalization()}
+}
 
 // UpgradeStatus describes the upgrade of one datacenter.
 type UpgradeStatus struct {
@@ -35,6 +54,7 @@ type ServerRelease struct {
 	Status            string // in gossip
 	Release           string
 	Leader            bool
+	Peer              bool // false for a live server that the leader has not added to Raft
 }
 
 // A UsedFeature is a feature that the datacenter has used, and the oldest release that supports it.
@@ -43,6 +63,8 @@ type UsedFeature struct{ Name, Release string }
 const (
 	memberAlive = "alive"
 	notInGossip = "unknown"
+
+	finalizeProbeTimeout = 2 * time.Second
 )
 
 // An UpgradeService reports and finalizes upgrades. All fields are required.
@@ -50,6 +72,8 @@ type UpgradeService struct {
 	Gate *FeatureGate
 	// Members lists the servers that gossip knows.
 	Members func() []Member
+	// Probe fails unless a server responds to an RPC.
+	Probe func(context.Context, rpc.Target) error
 	// Unrecorded finds data that an older release would apply differently, although no server feature records it.
 	Unrecorded func(*state.Tx) []UsedFeature
 }
@@ -97,7 +121,7 @@ func (s *UpgradeService) Establish(ctx context.Context) error {
 }
 
 func (s *UpgradeService) finalized(tx *state.Tx) bool {
-	return RequiredFeatures.Get(tx, s.Gate.Releases.current().finalization()) != nil
+	return FinalizedReleases.Get(tx, s.Gate.Releases.current().Version) != nil
 }
 
 func (s *UpgradeService) finalize(ctx context.Context) error {
@@ -111,16 +135,38 @@ func (s *UpgradeService) finalize(ctx context.Context) error {
 	}
 	for _, server := range servers {
 		name := cmp.Or(server.Name, server.ID)
-		// A server that is down may be in the middle of a rollback, which its gossip tags do not show yet.
-		if server.Status != memberAlive && ClusterID(tx) != "" {
-			return rpc.Errorf(rpc.Invalid, "cannot finalize the upgrade: the status of server %s is %s; start or remove it first", name, server.Status)
+		if ClusterID(tx) != "" {
+			if err := s.checkRunning(ctx, server); err != nil {
+				return rpc.Errorf(rpc.Invalid, "cannot finalize the upgrade: %s; start or remove it first", err)
+			}
 		}
 		if !slices.Contains(s.Gate.Advertised(server.ID), current.finalization()) {
 			return rpc.Errorf(rpc.Invalid, "cannot finalize the upgrade to %s: the release of server %s is %s; upgrade or remove it first",
 				current.Version, name, server.Release)
 		}
 	}
-	return s.Gate.Require(ctx, current.finalization())
+	return s.Gate.ifSupported([]string{current.finalization()}, func() error {
+		_, err := s.Gate.Node.Apply(ctx, &FinalizeUpgrade{current.Version})
+		return err
+	})
+}
+
+// checkRunning fails for a server that is down. It may be in the middle of a rollback, which its gossip tags do not show yet.
+// Gossip takes seconds to notice a failure, so the server must also respond.
+func (s *UpgradeService) checkRunning(ctx context.Context, server ServerRelease) error {
+	name := cmp.Or(server.Name, server.ID)
+	if server.Status != memberAlive {
+		return fmt.Errorf("the status of server %s is %s", name, server.Status)
+	}
+	if server.Leader {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, finalizeProbeTimeout)
+	defer cancel()
+	if err := s.Probe(ctx, rpc.Target{ID: server.ID, Address: server.Address}); err != nil {
+		return fmt.Errorf("server %s does not respond (%w)", name, err)
+	}
+	return nil
 }
 
 func (s *UpgradeService) status() (UpgradeStatus, error) {
@@ -154,7 +200,7 @@ func (s *UpgradeService) servers() ([]ServerRelease, error) {
 	}
 	var out []ServerRelease
 	for _, p := range peers {
-		out = append(out, ServerRelease{ID: p.ID, Address: p.Address, Leader: p.Leader, Status: notInGossip, Release: notInGossip})
+		out = append(out, ServerRelease{ID: p.ID, Address: p.Address, Leader: p.Leader, Peer: true, Status: notInGossip, Release: notInGossip})
 	}
 	for _, m := range s.Members() {
 		i := slices.IndexFunc(out, func(server ServerRelease) bool { return server.ID == m.ID })

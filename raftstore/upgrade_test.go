@@ -2,6 +2,8 @@ package raftstore
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +11,7 @@ import (
 	"testing/synctest"
 
 	"lictor/internal/acl"
+	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
 
@@ -25,7 +28,8 @@ type upgradeTest struct {
 	t       *testing.T
 	leader  *testServer
 	release map[string]int // number of testReleases that each server has
-	failed  string
+	failed  string         // in gossip
+	killed  string         // but still alive in gossip
 }
 
 // runUpgrade runs a test on a cluster of release 3. If upgraded is set, the cluster has existed before.
@@ -35,7 +39,7 @@ func runUpgrade(t *testing.T, upgraded bool, test func(u *upgradeTest)) {
 		gate := &FeatureGate{Node: u.leader.Node, Releases: testReleases[:3],
 			Advertised: func(id string) []string { return testReleases[:u.release[id]].Features() }}
 		u.leader.service.Features = gate
-		u.UpgradeService = &UpgradeService{Gate: gate, Members: u.members, Unrecorded: func(*state.Tx) []UsedFeature { return nil }}
+		u.UpgradeService = &UpgradeService{Gate: gate, Members: u.members, Probe: u.probe, Unrecorded: func(*state.Tx) []UsedFeature { return nil }}
 		if upgraded {
 			_, err := u.leader.Apply(t.Context(), &NameCluster{ID: "id"})
 			u.expectError(err, "")
@@ -49,6 +53,13 @@ func (u *upgradeTest) members() (all []Member) {
 		all = append(all, Member{ID: id, Name: id, Status: map[bool]string{false: "alive", true: "failed"}[id == u.failed]})
 	}
 	return all
+}
+
+func (u *upgradeTest) probe(_ context.Context, t rpc.Target) error {
+	if t.ID == u.killed {
+		return errors.New("connection refused")
+	}
+	return nil
 }
 
 // expectError checks that err contains want, or is nil if want is empty.
@@ -134,7 +145,9 @@ func TestFinalizationNeedsEveryServer(t *testing.T) {
 		u.failed = "b"
 		u.expectFinalize("status of server b is failed")
 		u.expectStatus("finalized=false oldest=1 used=[] pending=[auto2 auto3]")
-		u.failed = "joining"
+		u.failed, u.killed = "joining", map[bool]string{false: "a", true: "b"}[u.leader.ID == "a"]
+		u.expectFinalize("server " + u.killed + " does not respond (connection refused)")
+		u.killed = ""
 		u.expectFinalize("")
 	})
 }

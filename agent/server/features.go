@@ -1,10 +1,13 @@
 package server
 
 import (
+	"context"
+
 	"lictor/catalog"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
+	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/kv/history"
 	"lictor/raftstore"
@@ -24,8 +27,12 @@ func releases() raftstore.Releases {
 func Features() []string { return releases().Features() }
 
 // newUpgradeService builds the service behind lictor operator upgrade.
-func (d *Deps) newUpgradeService(gate *raftstore.FeatureGate) *raftstore.UpgradeService {
-	return &raftstore.UpgradeService{Gate: gate, Members: d.servers, Unrecorded: func(tx *state.Tx) []raftstore.UsedFeature {
+func (s *Server) newUpgradeService(gate *raftstore.FeatureGate) *raftstore.UpgradeService {
+	probe := func(ctx context.Context, t rpc.Target) error {
+		_, err := logStats(ctx, s.Router, t)
+		return err
+	}
+	return &raftstore.UpgradeService{Gate: gate, Members: s.servers, Probe: probe, Unrecorded: func(tx *state.Tx) []raftstore.UsedFeature {
 		if configentry.UsesVersion1(tx) {
 			return []raftstore.UsedFeature{{Name: "config-entries-v1", Release: "0.2.0"}}
 		}

@@ -79,6 +79,7 @@ var commands = []raftstore.Command{
 	command[history.Purge](73, "kv-history"),
 	command[history.Rollback](74, "kv-history"),
 	command[history.Prune](75, "kv-history"),
+	command[raftstore.FinalizeUpgrade](76, "cluster"),
 }
 
 func command[T any, P interface {

@@ -63,5 +63,6 @@ func Tables() []state.AnyTable {
 		raftstore.Tables(),
 		[]state.AnyTable{raftstore.RequiredFeatures},
 		peering.Tables(),
+		[]state.AnyTable{raftstore.FinalizedReleases},
 	)
 }

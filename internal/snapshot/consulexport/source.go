@@ -87,6 +87,7 @@ func (s *source) handlers(out *encoder) map[string]rowHandler {
 		"peering-identity":     internal,
 		"kv-history-usage":     internal,
 		"server-features":      internal,
+		"finalized-releases":   internal,
 		"forgotten-tombstones": internal,
 		"backup":               internal,
 		"cluster":              internal,

@@ -32,7 +32,8 @@ func (n *Node) restartAsUpgraded(hcl string) {
 	old := schema.New(nil)
 	old.Commands = slices.Clone(old.Commands)
 	for i, command := range old.Commands {
-		if _, ok := command.New().(*raftstore.RequireFeature); ok {
+		switch command.New().(type) {
+		case *raftstore.RequireFeature, *raftstore.FinalizeUpgrade:
 			old.Commands[i].New = func() state.Command { return new(raftstore.Begin) }
 		}
 	}

@@ -5,6 +5,7 @@ package upgrade
 import (
 	"errors"
 	"fmt"
+	"os/exec"
 	"strings"
 	"testing"
 )
@@ -106,5 +107,49 @@ func TestNewClusterWithAnOldServerIsNotFinalized(t *testing.T) {
 	})
 	if peers := current.must("GET /v1/operator/raft/configuration", ""); strings.Contains(peers, late.name) {
 		t.Fatalf("an old server was added to the finalized cluster: %s", peers)
+	}
+}
+
+// The previous release would drop fields that it does not know, and diverge without an error.
+func TestPreviousReleaseStopsOnFinalizedData(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		prepare func(a *agent, oldSnapshot []byte)
+		want    string
+	}{
+		"log":                     {func(*agent, []byte) {}, "run the same version as the other servers"},
+		"snapshot":                {func(a *agent, _ []byte) { a.snapshot() }, "finalized-releases"},
+		"restored older snapshot": {func(a *agent, old []byte) { a.must("PUT /v1/snapshot", string(old)) }, "finalized-releases"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := newAgent(t, t.TempDir(), "server", object{"server": true, "bootstrap": true})
+			a.start(previous.binary())
+			a.waitReady()
+			old := a.snapshot()
+			a.restart(headBinary())
+			a.finalize()
+			tc.prepare(a, old)
+			a.stop()
+			a.start(previous.binary())
+			a.waitForLog(tc.want)
+			if err := <-a.exited; err == nil {
+				t.Errorf("the previous release exited without an error:\n%s", a.log())
+			}
+			a.start(headBinary())
+			a.waitFor(upgradeStatus, `"Finalized":true`)
+		})
+	}
+}
+
+func TestCLIWarnsWhenRollbackEnds(t *testing.T) {
+	t.Parallel()
+	a := newAgent(t, t.TempDir(), "server", object{"server": true, "bootstrap": true})
+	a.startUpgraded()
+	for _, warns := range []bool{true, false} {
+		out, err := exec.Command(headBinary(), "kv", "history-config", "enable", "-token="+rootToken,
+			fmt.Sprint("-http-addr=127.0.0.1:", a.httpPort), "app/").CombinedOutput()
+		if err != nil || strings.Contains(string(out), "can no longer be rolled back to 0.1.0") != warns {
+			t.Errorf("want a warning: %t, got %s (%v)", warns, out, err)
+		}
 	}
 }

@@ -42,10 +42,12 @@ func NewHistoryEnable(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		s.Prefix = prefix
+		warn := c.WatchRollback(ctx, cl)
 		if err := cl.Put(ctx, settingsPath+"/"+prefix, nil, s); err != nil {
 			return historyError("enabling KV history", err)
 		}
 		c.Printf("Success! Enabled KV history for prefix: %s\n", args[0])
+		warn()
 		return nil
 	}
 }

@@ -176,9 +176,11 @@ func NewPeeringToken(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			form["ServerExternalAddresses"] = strings.Split(*addresses, ",")
 		}
 		var answer struct{ PeeringToken string }
+		warn := c.WatchRollback(ctx, cl)
 		if err := cli.Send(ctx, cl, http.MethodPost, "/v1/peering/token", form, &answer); err != nil {
 			return cli.Failf("Error generating peering token for %s: %w", *name, err)
 		}
+		warn()
 		return r.Print(answer, func() { c.Printf("%s\n", answer.PeeringToken) })
 	}
 }
@@ -201,10 +203,12 @@ func NewPeeringEstablish(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
+		warn := c.WatchRollback(ctx, cl)
 		if err := cli.Send(ctx, cl, http.MethodPost, "/v1/peering/establish", map[string]any{"PeerName": *name, "PeeringToken": *token, "Meta": meta}, nil); err != nil {
 			return cli.Failf("Error establishing peering for %s: %w", *name, err)
 		}
 		c.Printf("Successfully established peering connection with %s\n", *name)
+		warn()
 		return nil
 	}
 }

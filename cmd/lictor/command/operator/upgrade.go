@@ -50,6 +50,9 @@ func NewUpgradeFinalize(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 func printUpgrade(c *cli.Console, status *raftstore.UpgradeStatus) {
 	servers := [][]string{{"Node", "Address", "Status", "Leader", "Release"}}
 	for _, s := range status.Servers {
+		if !s.Peer {
+			s.Status += ", not a Raft peer"
+		}
 		servers = append(servers, []string{cmp.Or(s.Name, s.ID), s.Address, s.Status, strconv.FormatBool(s.Leader), s.Release})
 	}
 	c.Columns(servers)

@@ -3,6 +3,7 @@ package operator
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"net/http"
 	"strings"
@@ -27,8 +28,11 @@ type verifyReport struct {
 	}
 }
 
-// statusDifferent is the status of a server whose state differs, and of a report with such a server.
-const statusDifferent = "different"
+// Statuses of a server and of a report.
+const (
+	statusDifferent   = "different"
+	statusNotCompared = "not-compared"
+)
 
 // NewVerify implements "lictor operator verify".
 func NewVerify(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
@@ -47,10 +51,16 @@ func NewVerify(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := cl.Call(ctx, request, &report); err != nil {
 			return cli.Failf("Error verifying replicas: %w", err)
 		}
-		if err := r.Print(report, func() { printVerifyReport(c, &report) }); err != nil || report.Status != statusDifferent {
+		if err := r.Print(report, func() { printVerifyReport(c, &report) }); err != nil {
 			return err
 		}
-		return cli.Failf("The servers' states differ. See \"Replica verification\" in docs/operations.md.")
+		switch {
+		case report.Status == statusDifferent:
+			return cli.Failf("The servers' states differ. See \"Replica verification\" in docs/operations.md.")
+		case report.Status == statusNotCompared && len(report.Servers) != 1:
+			return &cli.ExitError{Code: cli.ExitNoMatch, Err: errors.New("no two servers were compared")}
+		}
+		return nil
 	}
 }
 

@@ -47,7 +47,8 @@ var kinds = map[string]string{"kvs": "KVS", "index": "Index", "nodes": "Register
 	"autopilot-config": "Autopilot", "connect-ca-roots": "ConnectCA", "connect-ca-authority": "ConnectCAProviderState",
 	"virtual-ips": "ServiceVirtualIP", "free-virtual-ips": "FreeVirtualIP",
 	"peerings": "Peering", "peering-secrets": "PeeringSecrets", "peering-identity": "PeeringIdentity", "peer-services": "PeerService",
-	"kv-history": "KVHistory", "kv-history-settings": "KVHistorySetting", "kv-history-usage": "KVHistoryUsage", "server-features": "ServerFeature"}
+	"kv-history": "KVHistory", "kv-history-settings": "KVHistorySetting", "kv-history-usage": "KVHistoryUsage", "server-features": "ServerFeature",
+	"finalized-releases": "FinalizedRelease"}
 
 // readRecords visits each record of a Lictor or Consul state file.
 func readRecords(from io.Reader, visit func(record) error) error {

@@ -156,6 +156,7 @@ func NewRestore(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
+		warn := c.WatchRollback(ctx, cl)
 		upload := cli.Phase{Label: "Uploading snapshot", Unit: cli.Bytes}
 		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
 			upload.Total = info.Size()
@@ -172,6 +173,7 @@ func NewRestore(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		defer res.Body.Close()
 		c.Printf("Restored snapshot\n")
+		warn()
 		return cli.PrintImport(c, res.Body)
 	}
 }
