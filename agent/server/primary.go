@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -65,6 +66,9 @@ func (s *Server) toPrimary(ctx context.Context, h *rpc.Header, method string, ar
 func WrapPrimaryError(primary string, err error) error {
 	if code := rpc.CodeOf(err); code != rpc.NoDatacenter && code != rpc.CodeOf(acl.ErrDisabled) {
 		return err
+	}
+	if errors.Is(err, rpc.ErrNoDatacenter) { // DNS and caches would take it to mean that the queried datacenter does not exist
+		return rpc.Errorf(rpc.NoDatacenter, "primary datacenter %q: %s", primary, err)
 	}
 	return fmt.Errorf("primary datacenter %q: %w", primary, err)
 }
