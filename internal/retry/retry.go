@@ -1,4 +1,4 @@
-// Package retry provides the cancellable waits of retry loops.
+// Package retry provides the backoff and the cancellable waits of retry loops.
 package retry
 
 import (
