@@ -79,11 +79,11 @@ func LockDir(dir string) (unlock func() error, err error) {
 func refuseConsulServer(dir string) error {
 	consul, err := storage.WrittenByConsul(filepath.Join(dir, "raft"))
 	if err != nil {
-		return fmt.Errorf("data_dir: %w; if this directory belongs to a Consul server, see docs/migrating.md", err)
+		return fmt.Errorf("data_dir: %w; if this directory belongs to a Consul server, see docs/operations/migrating.md", err)
 	}
 	if consul {
 		return fmt.Errorf("data_dir: %s belongs to a Consul server, whose Raft data Lictor cannot use. Nothing was changed. "+
-			"Keep it for a rollback, give Lictor an empty data_dir and move the data as described in docs/migrating.md", dir)
+			"Keep it for a rollback, give Lictor an empty data_dir and move the data as described in docs/operations/migrating.md", dir)
 	}
 	return nil
 }

@@ -18,10 +18,10 @@ import (
 )
 
 // ErrConsulServer is returned when a Lictor server tries to join a pool in which a Consul server is running.
-var ErrConsulServer = errors.New("a Lictor server cannot join a gossip pool with running Consul servers; stop them first (see docs/migrating.md)")
+var ErrConsulServer = errors.New("a Lictor server cannot join a gossip pool with running Consul servers; stop them first (see docs/operations/migrating.md)")
 
 // ErrAwaitingRestore is returned when a server that awaits a restore would share a pool with a client agent.
-var ErrAwaitingRestore = errors.New("this server admits no client agents until a snapshot is restored, because await_restore is set (see docs/migrating.md)")
+var ErrAwaitingRestore = errors.New("this server admits no client agents until a snapshot is restored, because await_restore is set (see docs/operations/migrating.md)")
 
 var errListOnly = errors.New("only listing members")
 

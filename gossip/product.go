@@ -118,7 +118,7 @@ func (s *serverProducts) confirm(c *candidate) bool {
 }
 
 func (s *serverProducts) logIgnored(m Member) {
-	s.log.Warn("ignoring Consul server: Lictor does not use it for Raft or RPC; stop it if it is still running (see docs/migrating.md)",
+	s.log.Warn("ignoring Consul server: Lictor does not use it for Raft or RPC; stop it if it is still running (see docs/operations/migrating.md)",
 		"server", m.Name, "address", m.AddrPort().String(), "build", m.Meta.Build)
 }
 

@@ -1,5 +1,5 @@
 // Package raftstore replicates the state over a quorum of servers: the log, its storage, snapshots, peers and
-// leadership. A Schema supplies the commands and tables. docs/raft.md lists how it changes the behaviour of hashicorp/raft.
+// leadership. A Schema supplies the commands and tables. docs/internals/raft.md lists how it changes the behaviour of hashicorp/raft.
 package raftstore
 
 import (

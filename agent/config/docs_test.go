@@ -18,9 +18,9 @@ import (
 	"lictor/catalog"
 )
 
-var update = flag.Bool("update", false, "regenerate docs/config.md")
+var update = flag.Bool("update", false, "regenerate docs/reference/config.md")
 
-const docsFile = "../../docs/config.md"
+const docsFile = "../../docs/reference/config.md"
 
 const docsIntro = `# Configuration
 
@@ -49,7 +49,7 @@ its private IPv4 address. If there are several, advertise_addr or bind_addr must
 In the last column, **R** marks keys that may change on reload, and **-** those that have no effect yet.
 `
 
-// TestDocs keeps docs/config.md equal to what the schema says, and every key explained.
+// TestDocs keeps docs/reference/config.md equal to what the schema says, and every key explained.
 func TestDocs(t *testing.T) {
 	b := &docsBuilder{comments: map[string]string{}, t: t}
 	b.parse(".")
@@ -64,7 +64,7 @@ func TestDocs(t *testing.T) {
 	}
 	have, err := os.ReadFile(docsFile)
 	if err != nil || string(have) != got {
-		t.Errorf("docs/config.md is not what the schema says (%v); run: go test ./agent/config -run TestDocs -update", err)
+		t.Errorf("docs/reference/config.md is not what the schema says (%v); run: go test ./agent/config -run TestDocs -update", err)
 	}
 }
 

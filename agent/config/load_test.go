@@ -223,7 +223,7 @@ func TestProblemsSayWhere(t *testing.T) {
 	}
 	explained := strings.ReplaceAll(ps.Explain(), dir+"/", "")
 	for _, want := range []string{
-		"a.json:2: nonsense: unknown key; see docs/config.md for all keys",
+		"a.json:2: nonsense: unknown key; see docs/reference/config.md for all keys",
 		"a.json:4: ports.htp: unknown key; did you mean http?",
 		"a.json:4: ports.dns: expected a number, not the string \"x\"",
 		"b.hcl:1: datacenter: expected a string, not the number 5",

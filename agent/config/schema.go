@@ -93,7 +93,7 @@ func (s *shape) hint(name string) string {
 		return "did you mean " + strings.Join(parts, ", or ") + "?"
 	}
 	if len(s.keys) > 20 {
-		return "see docs/config.md for all keys"
+		return "see docs/reference/config.md for all keys"
 	}
 	names := make([]string, len(s.keys))
 	for i, k := range s.keys {

@@ -19,7 +19,7 @@ const referenceIntro = "# CLI reference\n\n" +
 	"command exits with 127. Every command accepts `-help`. For shell completion, see `lictor completion --help`.\n"
 
 func TestCLIReference(t *testing.T) {
-	const path = "../../docs/cli.md"
+	const path = "../../docs/reference/cli.md"
 	want := bytes.NewBufferString(referenceIntro)
 	cli.WriteMarkdown(want, commands())
 	if *update {
@@ -32,7 +32,7 @@ func TestCLIReference(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(want.String(), string(got)); diff != "" {
-		t.Errorf("docs/cli.md is out of date; run %s (-want +got):\n%s", updateReference, diff)
+		t.Errorf("docs/reference/cli.md is out of date; run %s (-want +got):\n%s", updateReference, diff)
 	}
 	if n := bytes.Count(got, []byte("| `-http-addr=")); n != 1 {
 		t.Errorf("-http-addr is listed %d times, want once", n)

@@ -1,4 +1,4 @@
-# A single server on loopback. `lictor validate dist/example` checks this directory; docs/config.md has all keys.
+# A single server on loopback. `lictor validate dist/example` checks this directory; docs/reference/config.md has all keys.
 server           = true
 bootstrap_expect = 1
 datacenter       = "dc1"

@@ -1,5 +1,5 @@
 // Package storage persists a server's Raft log, term, vote and snapshots. It adds crash repair, recovery from disk errors
-// and encryption at rest to raft-wal and BoltDB. See docs/raft.md.
+// and encryption at rest to raft-wal and BoltDB. See docs/internals/raft.md.
 package storage
 
 import (

@@ -1,4 +1,4 @@
-// Package verify compares the replicated state of the servers in a datacenter. docs/raft.md explains the design.
+// Package verify compares the replicated state of the servers in a datacenter. docs/internals/raft.md explains the design.
 //
 //  1. The leader asks each server for its build, and leaves out those that run another one.
 //  2. It writes a checkpoint entry. Each server captures its state when it applies that entry.

@@ -214,7 +214,7 @@ func checkEventAndExec(c *cluster, program string, from, to *agent) {
 	})
 }
 
-// goBack follows "Going back to Consul" in docs/migrating.md.
+// goBack follows "Going back to Consul" in docs/operations/migrating.md.
 func goBack(c *cluster, servers, clients []*agent) {
 	c.run(c.lictor, "snapshot", "save", "-http-addr="+servers[0].addr("http"), "-format=consul", "back.snap")
 	for _, a := range slices.Concat(clients, servers) {

@@ -1,3 +1,3 @@
 // Package proxybench compares a pair of built-in proxies with a pair of HAProxy processes. Run it on Linux with
-// `make proxy-bench`; docs/mesh.md describes the method.
+// `make proxy-bench`; docs/mesh/overview.md describes the method.
 package proxybench

@@ -218,7 +218,7 @@ func (c *client) lookUpDNS(p *process, dc string) bool {
 	if err != nil || ctx.Err() != nil || reply.Unpack(p.agent.ExchangeDNS(ctx, query)) != nil || ctx.Err() != nil {
 		return false
 	}
-	// A restarted server may not know the other datacenter yet (docs/limitations.md).
+	// A restarted server may not know the other datacenter yet (docs/reference/limitations.md).
 	if reply.Rcode == dns.RcodeServerFailure || reply.Rcode == dns.RcodeNameError && dc != p.node.dc {
 		return false
 	}

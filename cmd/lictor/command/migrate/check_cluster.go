@@ -98,7 +98,7 @@ func (k *clusterCheck) checkFederation(ctx context.Context) error {
 	if len(datacenters) > 1 {
 		reportNames(k.block, datacenters, "Datacenters are WAN federated",
 			"Lictor servers do not federate with Consul servers, so migrate cutover does not apply. "+
-				"Move all datacenters together, as \"Migrate with an outage\" in docs/migrating.md describes.")
+				"Move all datacenters together, as \"Migrate with an outage\" in docs/operations/migrating.md describes.")
 	}
 	return err
 }

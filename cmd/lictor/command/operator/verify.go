@@ -56,7 +56,7 @@ func NewVerify(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		switch {
 		case report.Status == statusDifferent:
-			return cli.Failf("The servers' states differ. See \"Replica verification\" in docs/operations.md.")
+			return cli.Failf("The servers' states differ. See \"Replica verification\" in docs/operations/runbook.md.")
 		case report.Status == statusNotCompared && len(report.Servers) != 1:
 			return &cli.ExitError{Code: cli.ExitNoMatch, Err: errors.New("no two servers were compared")}
 		}
