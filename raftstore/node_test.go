@@ -200,33 +200,6 @@ func TestConsistentReadsShareRounds(t *testing.T) {
 	}
 }
 
-func TestRoundBeginsAfterTheCall(t *testing.T) {
-	var r rounds[int]
-	begun, release := make(chan struct{}), make(chan struct{})
-	go r.join(t.Context(), func() (int, error) {
-		begun <- struct{}{}
-		<-release
-		return 1, nil
-	})
-	<-begun
-	joined := make(chan error)
-	go func() {
-		_, err := r.join(t.Context(), func() (int, error) { return 2, nil })
-		joined <- err
-	}()
-	select {
-	case <-joined:
-		t.Fatal("joined a round that had begun already")
-	case <-time.After(10 * time.Millisecond):
-	}
-	release <- struct{}{}
-	<-begun // the second round, by the function of the first
-	release <- struct{}{}
-	if err := <-joined; err != nil {
-		t.Error(err)
-	}
-}
-
 func TestSaveAndRestore(t *testing.T) {
 	n := open(t, nil)
 	defer n.Stop()

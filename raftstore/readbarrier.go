@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"lictor/internal/acl"
+	"lictor/internal/coalesce"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -71,8 +72,8 @@ func (n *Node) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMet
 // A readBarrier makes reads linearizable, on the leader and on followers.
 type readBarrier struct {
 	node                         *Node
-	proofs                       rounds[bool]      // leadership checks
-	requests, consistentRequests rounds[ReadPoint] // to the leader
+	proofs                       coalesce.Group[bool]      // leadership checks
+	requests, consistentRequests coalesce.Group[ReadPoint] // to the leader
 	canvass                      canvass
 	replayed                     atomic.Bool // see Node.Replayed
 }
@@ -98,7 +99,7 @@ func (b *readBarrier) readIndex(ctx context.Context, r ReadIndex) (ReadPoint, er
 	case !r.Consistent && n.lease.holds(term):
 	case b.vouched(r, term):
 	default:
-		if _, err := b.proofs.join(ctx, func() (bool, error) { return true, b.verifyLeader(term) }); err != nil {
+		if _, err := b.proofs.Do(ctx, func(context.Context) (bool, error) { return true, b.verifyLeader(term) }); err != nil {
 			return ReadPoint{}, err
 		}
 	}
@@ -189,7 +190,7 @@ func (b *readBarrier) queryLeader(ctx context.Context, r ReadIndex) (ReadPoint, 
 	if r.Consistent {
 		questions = &b.consistentRequests
 	}
-	from, err := questions.join(ctx, func() (ReadPoint, error) {
+	from, err := questions.Do(ctx, func(context.Context) (ReadPoint, error) {
 		ctx, cancel := context.WithTimeout(n.ctx, n.HeartbeatTimeout)
 		defer cancel()
 		from, err := n.AskLeader(ctx, ReadIndex{Consistent: r.Consistent, Asker: n.ID, Term: n.raft.CurrentTerm(), Address: n.Advertise.String()})

@@ -194,7 +194,7 @@ func (e *entry) rewatch() {
 		return
 	}
 	ctx, cancel := context.WithCancel(e.views.ctx)
-	if !e.views.spawn(func() { e.watch(ctx) }) {
+	if e.views.spawn(func() { e.watch(ctx) }) != nil {
 		cancel()
 		return
 	}

@@ -133,7 +133,7 @@ func (m *mirror) leave() {
 // start starts the goroutine that follows. The caller holds m.mu.
 func (m *mirror) start() bool {
 	ctx, cancel := context.WithCancel(m.views.ctx)
-	if !m.views.spawn(func() { m.follow(ctx) }) {
+	if m.views.spawn(func() { m.follow(ctx) }) != nil {
 		cancel()
 		return false
 	}

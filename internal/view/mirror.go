@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"lictor/internal/coalesce"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -26,7 +27,7 @@ type mirror struct {
 	good    atomic.Int64                 // when current was last known to be what servers have; see Views.clock
 	expires atomic.Int64                 // of the reader's token; see Views.clock. 0: it has none
 	touched atomic.Bool                  // by a reader of what was followed already, since its idleness was last looked at
-	fetches [3]flights                   // by consistency
+	fetches [3]coalesce.Group[outcome]   // by consistency
 	stream  atomic.Pointer[subscription] // nil unless one is open
 
 	refusal   atomic.Pointer[refusal] // set only while current is nil; changed under mu
@@ -71,6 +72,9 @@ func (v *Views) mirror(known *query, h rpc.Header, args any) (*mirror, error) {
 	}
 	m := &mirror{views: v, key: k, query: known, turned: make(chan struct{})}
 	m.ask = Ask{Header: h, Query: known.name, Args: b, Deltas: known.list != nil}
+	for i := range m.fetches {
+		m.fetches[i].Overlap, m.fetches[i].Spawn = true, v.spawn
+	}
 	m.keySize = k.size() + int64(len(k.az)+len(k.datacenter)+len(b))
 	return v.add(k, m, m.keySize).(*mirror), nil
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // relayOnce answers a query of another agent that is about another datacenter. Those who ask the same at the same moment,
-// whichever agents they are, may share a question (see flights).
+// whichever agents they are, may share a question (see fetch).
 func (v *Views) relayOnce(ctx context.Context, h rpc.Header, q *Ask) (*Packed, error) {
 	m, err := v.relayed(h, q)
 	if err != nil {

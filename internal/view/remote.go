@@ -40,13 +40,31 @@ func (m *mirror) read(ctx context.Context, opts *Options) outcome {
 	return m.fetch(ctx, opts.ReadOptions)
 }
 
-// fetch asks the servers. Those who ask the same at the same moment may share what they ask (see flights).
+// An outcome is the return value of a read from the servers.
+type outcome struct {
+	result *Result
+	meta   state.ReadMeta
+	err    error
+}
+
+// fetch reads from a server. Concurrent fetches with the same consistency mode and no MaxStale are coalesced.
 func (m *mirror) fetch(ctx context.Context, opts state.ReadOptions) outcome {
-	ask := func(ctx context.Context) outcome { return m.fetchOnce(ctx, opts) }
-	if opts.MaxStale != 0 || int(opts.Consistency) >= len(m.fetches) {
-		return alone(ctx, m.views, ask)
+	request := func(ctx context.Context) (outcome, error) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(m.views.ctx, cancel)()
+		out := m.fetchOnce(ctx, opts)
+		return out, out.err
 	}
-	return m.fetches[opts.Consistency].join(ctx, m.views, ask)
+	var out outcome
+	var err error
+	if opts.MaxStale != 0 || int(opts.Consistency) >= len(m.fetches) {
+		out, err = request(ctx)
+	} else {
+		out, err = m.fetches[opts.Consistency].Do(ctx, request)
+	}
+	out.err = err
+	return out
 }
 
 func (m *mirror) fetchOnce(ctx context.Context, opts state.ReadOptions) outcome {

@@ -127,14 +127,14 @@ func (v *Views) Stop() {
 }
 
 // spawn starts a goroutine that Stop waits for, unless Stop has been called.
-func (v *Views) spawn(do func()) bool {
+func (v *Views) spawn(do func()) error {
 	v.life.RLock()
 	defer v.life.RUnlock()
 	if v.ctx.Err() != nil {
-		return false
+		return state.ErrStopped
 	}
 	v.running.Go(do)
-	return true
+	return nil
 }
 
 // Options say whose read it is, how fresh it must be and whether it waits for a change.
