@@ -102,6 +102,10 @@ xds-conformance: build ## compare xDS resources with recordings of Consul; RUN=R
 	.ci/xds '$(value RUN)'
 agent-bench: build ## measure the agent over HTTP and DNS; RUN=REGEXP selects workloads, VS=PATH adds a second binary; Linux only
 	$(GO) run ./internal/test/bench -bin $(BIN) -run '$(value RUN)' -vs '$(VS)'
+.PHONY: examples-test
+examples-test: build ## run the programs in docs/examples against each other; needs Debian's python3-consul2
+	$(GO) build -o bin/hello-go ./docs/examples/go
+	$(GO) test -v -count=1 -tags examples ./internal/test/examples
 .PHONY: xds-bench
 xds-bench: build ## time one endpoint change reaching 1,000 xDS streams; Linux only
 	$(GO) test -v -tags fleet,$(TAGS) -run '^$$' -bench XDS -benchtime 20x ./internal/test/fleet

@@ -13,6 +13,7 @@ import (
 
 // layers lists the packages from the bottom up. A package may import only those of earlier layers.
 var layers = [][]string{
+	{"docs/examples/go"}, // first, so that it can import nothing from this module
 	{"internal/textfile", "internal/retry", "internal/coalesce", "internal/keypath", "internal/inputlimit", "internal/view/gzipchunk"},
 	{"internal/state", "internal/rpc", "internal/expiry", "internal/telemetry", "internal/logging", "internal/tlsconfig", "internal/ratelimit", "internal/hclparse", "internal/snapshot/consulsnap", "internal/sys/*"},
 	{"internal/acl", "internal/atrest", "internal/filter", "internal/replicator", "internal/snapshot", "internal/view/rowset", "gossip/validate", "agent/watch", "cmd/lictor/client"},
@@ -62,7 +63,7 @@ var owners = map[string]struct {
 	"github.com/golang-jwt/jwt":        {[]string{"internal/auth/jwt", "internal/test/fakeoidc"}, "other packages use claims"},
 	"golang.org/x/oauth2":              {[]string{"internal/auth/jwt"}, "other packages use claims"},
 	"github.com/spf13/cobra":           {[]string{"cmd/lictor/cli"}, "only the command line has commands"},
-	"github.com/hashicorp/consul":      {nil, "its modules are for tests only"},
+	"github.com/hashicorp/consul":      {[]string{"docs/examples/go"}, "its modules are for tests and examples only"},
 }
 
 type listed struct {

@@ -1,0 +1,2 @@
+// Package examples runs the programs in docs/examples against the built agent. Run it with `make examples-test`.
+package examples
