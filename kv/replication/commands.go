@@ -10,13 +10,13 @@ import (
 
 //go:generate go tool msgp -o commands_gen.go -tests=false -io=false
 
-// A Configure puts rules in force in the place of all others. A rule that was in force already keeps its progress.
+// Configure is the command that replaces the active rules. An unchanged rule retains its progress.
 type Configure struct {
 	Rules []Rule `msg:"Rules,allownil"`
 }
 
-// inForce tells whether the rules, and no others, are in force.
-func (c *Configure) inForce(tx *state.Tx) bool {
+// applied reports whether the active rules are exactly c.Rules.
+func (c *Configure) applied(tx *state.Tx) bool {
 	n := 0
 	for range rules.All(tx) {
 		n++
@@ -28,7 +28,7 @@ func (c *Configure) inForce(tx *state.Tx) bool {
 	return n == len(c.Rules) && !slices.ContainsFunc(c.Rules, differs)
 }
 
-// Apply answers nothing.
+// Apply returns no result.
 func (c *Configure) Apply(tx *state.Tx) (any, error) {
 	old := map[string]*Progress{}
 	for p := range rules.All(tx) {
@@ -54,25 +54,25 @@ type Op struct {
 	Delete bool
 }
 
-// needed tells whether the operation would change something. What is copied is a key's value and flags: locks stay as they
-// are, and a key that is copied has no TTL.
+// needed reports whether the operation would change the local key. Only the value and flags are replicated: local locks are
+// unaffected, and a replicated key has no TTL.
 func (o *Op) needed(tx *state.Tx) bool {
-	have := kv.Entries.Get(tx, o.Key)
-	if o.Delete || have == nil {
-		return o.Delete == (have != nil)
+	local := kv.Entries.Get(tx, o.Key)
+	if o.Delete || local == nil {
+		return o.Delete == (local != nil)
 	}
-	return have.Flags != o.Flags || have.TTL != "" || !bytes.Equal(have.Value, o.Value)
+	return local.Flags != o.Flags || local.TTL != "" || !bytes.Equal(local.Value, o.Value)
 }
 
-// A Batch changes keys and, in the same moment, how far a rule has come. It does nothing if the rule's row is not the one
-// that was written at the index Seen: somebody else has gone on from there, or the rule is no longer in force.
+// Batch is the command that atomically writes keys and a rule's progress. It is rejected unless the ModifyIndex of the rule's row
+// equals Seen, that is, if another leader has advanced the rule or the rule was changed or removed.
 type Batch struct {
 	Seen uint64
 	Next Progress
 	Ops  []Op `msg:"Ops,allownil"`
 }
 
-// Apply answers the index at which the rule's row was last written; 0 if the batch was refused.
+// Apply returns the ModifyIndex of the rule's row as a uint64, or 0 if the batch was rejected.
 func (b *Batch) Apply(tx *state.Tx) (any, error) {
 	row := rules.Get(tx, b.Next.key())
 	if row == nil || row.ModifyIndex != b.Seen {

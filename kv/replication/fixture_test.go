@@ -18,100 +18,99 @@ import (
 	"lictor/kv"
 )
 
-// A world is some datacenters that reach each other, in fake time.
-type world struct {
+// A federation is a set of connected datacenters.
+type federation struct {
 	testing.TB
-	sites map[string]*site
+	datacenters map[string]*datacenter
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the following fields
 	cuts    map[string]bool
 	streams map[string]context.CancelFunc
-	opened  int // streams
-	keys    int // that were sent
-	full    int // answers of all keys from the first on
+	opened  int // number of streams opened
+	keys    int // number of keys sent
+	full    int // number of full syncs started
 
-	forge func(page []byte) []byte // what becomes of a page under way; nil leaves all as they are; guarded by mu
+	tamper func(page []byte) []byte // if not nil, modifies each page in transit; guarded by mu
 }
 
-// A site is one datacenter.
-type site struct {
-	*world
+type datacenter struct {
+	*federation
 	name    string
 	log     *state.Local
 	manager *Manager
-	end     func()
-	cluster string                        // id; guarded by world.mu
-	may     func(acl.Access, string) bool // what every token may do; guarded by world.mu
+	stop    func()
+	cluster string                        // cluster ID; guarded by federation.mu
+	permits func(acl.Access, string) bool // permissions of every token; guarded by federation.mu
 }
 
-// allowed is an Authorizer of a site.
-type allowed struct {
+// fakeAuthorizer applies the permissions of a datacenter.
+type fakeAuthorizer struct {
 	acl.Authorizer
-	site *site
+	dc *datacenter
 }
 
-func (a allowed) Allow(_ acl.Resource, name string, access acl.Access) bool {
-	a.site.mu.Lock()
-	defer a.site.mu.Unlock()
-	return a.site.may(access, name)
+func (a fakeAuthorizer) Allow(_ acl.Resource, name string, access acl.Access) bool {
+	a.dc.mu.Lock()
+	defer a.dc.mu.Unlock()
+	return a.dc.permits(access, name)
 }
 
-// allow says what every token may do at a site.
-func (s *site) allow(may func(acl.Access, string) bool) {
+// allow sets the permissions of every token in the datacenter.
+func (s *datacenter) allow(permits func(acl.Access, string) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.may = may
+	s.permits = permits
 }
 
-// rename makes a site's state that of another cluster.
-func (s *site) rename(cluster string) {
+// setClusterID changes the datacenter's cluster ID, and so its epoch.
+func (s *datacenter) setClusterID(cluster string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.cluster = cluster
 }
 
-// in runs a test among datacenters with these names.
-func in(t *testing.T, names string, test func(w *world)) {
+// withFederation runs a test in fake time with the named datacenters.
+func withFederation(t *testing.T, names string, test func(w *federation)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, names)
+		w := newFederation(t, names)
 		defer func() {
-			for _, s := range w.sites {
-				s.end()
+			for _, s := range w.datacenters {
+				s.stop()
 			}
 		}()
 		test(w)
 	})
 }
 
-func newWorld(t testing.TB, names string) *world {
-	w := &world{TB: t, sites: map[string]*site{}, cuts: map[string]bool{}, streams: map[string]context.CancelFunc{}}
+func newFederation(t testing.TB, names string) *federation {
+	w := &federation{TB: t, datacenters: map[string]*datacenter{}, cuts: map[string]bool{}, streams: map[string]context.CancelFunc{}}
 	for _, name := range strings.Fields(names) {
-		s := &site{world: w, name: name, cluster: "of-" + name, may: everything, end: func() {}}
+		s := &datacenter{federation: w, name: name, cluster: "of-" + name, permits: allowAll, stop: func() {}}
 		log, err := state.NewLocal(1, slices.Concat(kv.Tables(), Tables())...)
 		if err != nil {
 			t.Fatal(err)
 		}
 		s.log = log
-		w.sites[name] = s
+		w.datacenters[name] = s
 	}
 	return w
 }
 
-// copies lets a site copy from now on, in the place of what it did. The caller ends it by end.
-func (s *site) copies(feeds ...Feed) {
-	s.end()
+// replicate starts a new Manager with these feeds, as a new leader would. The caller must call stop.
+func (s *datacenter) replicate(feeds ...Feed) {
+	s.stop()
 	m := NewManager(Config{Log: s.log, Datacenter: s.name, Logger: slog.New(slog.DiscardHandler), Stream: s.stream,
-		Resolve: func(context.Context, string) (acl.Authorizer, error) { return allowed{acl.AllowAll(), s}, nil }})
+		Resolve: func(context.Context, string) (acl.Authorizer, error) { return fakeAuthorizer{acl.AllowAll(), s}, nil }})
 	m.Configure(feeds)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() { defer close(done); m.Run(ctx) }()
 	s.manager = m
-	s.end = func() { cancel(); <-done; s.end = func() {} }
+	s.stop = func() { cancel(); <-done; s.stop = func() {} }
 }
 
-// from is a feed of rules, each as "source>destination -excluded".
-func from(datacenter string, texts ...string) Feed {
+// feedFrom builds a feed from rules of the form "source>destination -excluded".
+func feedFrom(datacenter string, texts ...string) Feed {
 	f := Feed{Compare: 2 * time.Hour}
 	for _, text := range texts {
 		words := strings.Split(text, " -")
@@ -121,11 +120,11 @@ func from(datacenter string, texts ...string) Feed {
 	return f
 }
 
-// stream is Config.Stream, with everything encoded as it would be.
-func (s *site) stream(ctx context.Context, h rpc.Header, args []byte, deliver func([]byte) error) error {
+// stream implements Config.Stream, encoding the request and pages as RPC does.
+func (s *datacenter) stream(ctx context.Context, h rpc.Header, args []byte, deliver func([]byte) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	there, link := s.sites[h.Datacenter], s.name+h.Datacenter
+	remote, link := s.datacenters[h.Datacenter], s.name+h.Datacenter
 	s.mu.Lock()
 	cut := s.cuts[link]
 	s.streams[link] = cancel
@@ -138,13 +137,13 @@ func (s *site) stream(ctx context.Context, h rpc.Header, args []byte, deliver fu
 	if _, err := q.UnmarshalMsg(args); err != nil {
 		return err
 	}
-	source := &Source{Log: there.log, Cluster: func(*state.Tx) string {
+	source := &Source{Log: remote.log, Cluster: func(*state.Tx) string {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		return there.cluster
+		return remote.cluster
 	}}
-	rights := func(context.Context) (acl.Authorizer, error) { return allowed{acl.AllowAll(), there}, nil }
-	return source.Follow(ctx, rights, q, func(p *Page) error {
+	resolve := func(context.Context) (acl.Authorizer, error) { return fakeAuthorizer{acl.AllowAll(), remote}, nil }
+	return source.Follow(ctx, resolve, q, func(p *Page) error {
 		body, err := p.MarshalMsg(nil)
 		if err != nil {
 			return err
@@ -154,10 +153,10 @@ func (s *site) stream(ctx context.Context, h rpc.Header, args []byte, deliver fu
 		if p.First {
 			s.full++
 		}
-		forge := s.forge
+		tamper := s.tamper
 		s.mu.Unlock()
-		if forge != nil {
-			body = forge(body)
+		if tamper != nil {
+			body = tamper(body)
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -166,8 +165,8 @@ func (s *site) stream(ctx context.Context, h rpc.Header, args []byte, deliver fu
 	})
 }
 
-// cut cuts the way from a site to a source, or mends it.
-func (w *world) cut(link string, cut bool) {
+// cut breaks or repairs the link from a datacenter to its source.
+func (w *federation) cut(link string, cut bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.cuts[link] = cut
@@ -176,15 +175,15 @@ func (w *world) cut(link string, cut bool) {
 	}
 }
 
-// forges says what becomes of pages under way.
-func (w *world) forges(forge func(page []byte) []byte) {
+// setTamper sets the function that modifies pages in transit.
+func (w *federation) setTamper(tamper func(page []byte) []byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.forge = forge
+	w.tamper = tamper
 }
 
-// counted takes how many keys and full answers were sent since it was last called.
-func (w *world) counted() (keys, full int) {
+// takeCounts returns the number of keys and full syncs sent since the last call.
+func (w *federation) takeCounts() (keys, full int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	keys, full = w.keys, w.full
@@ -192,7 +191,7 @@ func (w *world) counted() (keys, full int) {
 	return keys, full
 }
 
-func (s *site) apply(c state.Command) {
+func (s *datacenter) apply(c state.Command) {
 	s.Helper()
 	if _, err := s.log.Apply(context.Background(), c); err != nil {
 		s.Fatal(err)
@@ -200,7 +199,7 @@ func (s *site) apply(c state.Command) {
 }
 
 // put writes keys, each as "key=value".
-func (s *site) put(texts ...string) {
+func (s *datacenter) put(texts ...string) {
 	s.Helper()
 	for _, text := range texts {
 		key, value, _ := strings.Cut(text, "=")
@@ -208,10 +207,10 @@ func (s *site) put(texts ...string) {
 	}
 }
 
-func (s *site) remove(key string, tree bool) { s.apply(&kv.Delete{Key: key, Recurse: tree}) }
+func (s *datacenter) remove(key string, tree bool) { s.apply(&kv.Delete{Key: key, Recurse: tree}) }
 
-// all are the keys of a site, each as "key=value".
-func (s *site) all() string {
+// dump returns all keys of the datacenter as "key=value".
+func (s *datacenter) dump() string {
 	var out []string
 	for e := range kv.Entries.All(s.log.DB().Read()) {
 		out = append(out, e.Key+"="+string(e.Value))
@@ -219,50 +218,49 @@ func (s *site) all() string {
 	return strings.Join(out, " ")
 }
 
-// keysIndex is the index at which a key has last changed.
-func (s *site) keysIndex() uint64 { return s.log.DB().Read().Changed(kv.Entries.Name()) }
+// keysIndex returns the index of the last KV change.
+func (s *datacenter) keysIndex() uint64 { return s.log.DB().Read().Changed(kv.Entries.Name()) }
 
-// wants waits until a site has these keys and no others.
-func (s *site) wants(texts ...string) {
+// waitForKeys waits until the datacenter has exactly these keys.
+func (s *datacenter) waitForKeys(texts ...string) {
 	s.Helper()
 	want := strings.Join(texts, " ")
-	s.until(fmt.Sprintf("%s has %s", s.name, want), func() bool { return s.all() == want })
+	s.waitFor(fmt.Sprintf("%s has %s", s.name, want), func() bool { return s.dump() == want })
 }
 
-// until waits until something holds, in fake time.
-func (w *world) until(what string, holds func() bool) {
+// waitFor polls a condition for up to ten minutes of fake time.
+func (w *federation) waitFor(description string, condition func() bool) {
 	w.Helper()
-	for end := time.Now().Add(10 * time.Minute); !holds(); time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(10 * time.Minute); !condition(); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(end) {
-			for _, s := range w.sites {
-				w.Logf("%s: %.500s", s.name, s.all())
+			for _, s := range w.datacenters {
+				w.Logf("%s: %.500s", s.name, s.dump())
 				if s.manager != nil {
 					w.Logf("%s: %+v", s.name, s.manager.Statuses())
 				}
 			}
-			w.Fatalf("never: %s", what)
+			w.Fatalf("timed out waiting until %s", description)
 		}
 	}
 }
 
-// status is that of the only rule of a site.
-func (s *site) status() Status {
+// status returns the status of the datacenter's only rule.
+func (s *datacenter) status() Status {
 	s.Helper()
 	synctest.Wait()
 	all := s.manager.Statuses()
 	if len(all) != 1 {
-		s.Fatalf("%s has %d rules at work", s.name, len(all))
+		s.Fatalf("%s has %d running rules", s.name, len(all))
 	}
 	return all[0]
 }
 
-func (s *site) follows() {
+func (s *datacenter) waitForSync() {
 	s.Helper()
-	s.until(s.name+" follows", func() bool { all := s.manager.Statuses(); return len(all) > 0 && all[0].State == Following })
+	s.waitFor(s.name+" is in sync", func() bool { all := s.manager.Statuses(); return len(all) > 0 && all[0].State == Following })
 }
 
-// saved is the whole state of a site; restored brings one back.
-func (s *site) saved() []byte {
+func (s *datacenter) snapshot() []byte {
 	s.Helper()
 	var out bytes.Buffer
 	if _, err := s.log.DB().Snapshot().WriteTo(&out); err != nil {
@@ -271,12 +269,11 @@ func (s *site) saved() []byte {
 	return out.Bytes()
 }
 
-func (s *site) restored(snapshot []byte) {
+func (s *datacenter) restore(snapshot []byte) {
 	s.Helper()
 	if err := s.log.DB().Restore(bytes.NewReader(snapshot)); err != nil {
 		s.Fatal(err)
 	}
 }
 
-// everything is what a token may do that may do all.
-func everything(acl.Access, string) bool { return true }
+func allowAll(acl.Access, string) bool { return true }

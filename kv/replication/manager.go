@@ -13,44 +13,45 @@ import (
 	"lictor/internal/telemetry"
 )
 
-// A Feed is a datacenter to copy from.
+// A Feed configures replication from one source datacenter.
 type Feed struct {
-	Token      string // for reading there
-	WriteToken string // for writing here
+	Token      string // reads keys in the source datacenter
+	WriteToken string // writes keys in this datacenter
 	Rules      []Rule
-	MaxKeys    int           // keys written in a second; 0 is no limit
-	MaxBytes   int           // bytes written in a second; 0 is no limit
-	Compare    time.Duration // from one comparison of all keys to the next; 0 compares only when it must
+	MaxKeys    int           // keys written per second; 0 means unlimited
+	MaxBytes   int           // bytes written per second; 0 means unlimited
+	Compare    time.Duration // interval between full syncs; 0 means only when needed
 }
 
-// Counts count what is copied.
+// Counts holds the replication metrics.
 type Counts struct{ Written, Deleted, Failures *telemetry.Counter }
 
-// Config is what a Manager is made of.
+// Config holds the dependencies of a Manager.
 type Config struct {
 	Log        state.Log
-	Datacenter string // this one
-	// Stream brings a Follow to a server of the header's datacenter and delivers the Pages, all encoded, until that ends.
+	Datacenter string // name of the local datacenter
+	// Stream sends an encoded Follow request to a server in h.Datacenter and calls deliver with each encoded Page, until the stream
+	// fails.
 	Stream  func(ctx context.Context, h rpc.Header, args []byte, deliver func([]byte) error) error
 	Resolve func(ctx context.Context, token string) (acl.Authorizer, error)
 	Logger  *slog.Logger
 	Counts  Counts
 }
 
-// A Manager keeps all copies that this datacenter has. It works where Run is called: on the leader.
+// A Manager runs all KV replication rules of this datacenter. Only the leader calls Run.
 type Manager struct {
 	Config
-	renewed chan struct{} // has room for one; told when feeds change
+	reconfigured chan struct{} // capacity 1; signals that feeds changed
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards feeds and workers
 	feeds   []Feed
-	copiers []*copier // at work
+	workers []*worker // currently running
 }
 
-// NewManager makes a Manager that does nothing until Run.
-func NewManager(c Config) *Manager { return &Manager{Config: c, renewed: make(chan struct{}, 1)} }
+// NewManager returns a Manager that is idle until Run is called.
+func NewManager(c Config) *Manager { return &Manager{Config: c, reconfigured: make(chan struct{}, 1)} }
 
-// Configure says what is to be copied from now on, in the place of what was.
+// Configure replaces the feeds. If they differ from the current ones, Run restarts all workers.
 func (m *Manager) Configure(feeds []Feed) {
 	m.mu.Lock()
 	same := reflect.DeepEqual(m.feeds, feeds)
@@ -60,23 +61,23 @@ func (m *Manager) Configure(feeds []Feed) {
 		return
 	}
 	select {
-	case m.renewed <- struct{}{}:
+	case m.reconfigured <- struct{}{}:
 	default:
 	}
 }
 
-// Run copies until ctx ends, and returns when nothing is under way any more.
+// Run replicates until ctx is done, and returns once all workers have stopped.
 func (m *Manager) Run(ctx context.Context) {
 	for ctx.Err() == nil {
-		select { // what was told before is seen below
-		case <-m.renewed:
+		select { // discard a pending signal: the latest feeds are read below
+		case <-m.reconfigured:
 		default:
 		}
 		m.mu.Lock()
 		feeds := m.feeds
 		m.mu.Unlock()
-		base := m.Log.DB().Read().Watch() // fires when a restore replaces the state: neither the rules nor the copies need be in the new one
-		if err := m.putInForce(ctx, feeds); err != nil {
+		restored := m.Log.DB().Read().Watch() // fires on a snapshot restore, which may remove both rules and replicated keys
+		if err := m.storeRules(ctx, feeds); err != nil {
 			m.Logger.Warn("failed to apply kv_replication rules", "error", err)
 			select {
 			case <-time.After(retryMin):
@@ -84,73 +85,73 @@ func (m *Manager) Run(ctx context.Context) {
 			}
 			continue
 		}
-		m.work(ctx, feeds, base)
+		m.runWorkers(ctx, feeds, restored)
 	}
 }
 
-// putInForce writes the rules to the state if they are not there. That comes before anything is copied, so that of two
-// datacenters that are to copy from each other at least one finds out.
-func (m *Manager) putInForce(ctx context.Context, feeds []Feed) error {
+// storeRules commits the rules unless they are already active. This precedes any replication, so that if two datacenters replicate
+// from each other, at least one of them detects the cycle.
+func (m *Manager) storeRules(ctx context.Context, feeds []Feed) error {
 	c := &Configure{}
 	for _, f := range feeds {
 		c.Rules = append(c.Rules, f.Rules...)
 	}
-	if c.inForce(m.Log.DB().Read().Unwatched()) {
+	if c.applied(m.Log.DB().Read().Unwatched()) {
 		return nil
 	}
 	_, err := m.Log.Apply(ctx, c)
 	return err
 }
 
-// work copies until the feeds change, base fires or ctx ends.
-func (m *Manager) work(ctx context.Context, feeds []Feed, base *state.WatchSet) {
+// runWorkers runs one worker per rule until the feeds change, restored fires or ctx is done.
+func (m *Manager) runWorkers(ctx context.Context, feeds []Feed, restored *state.WatchSet) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	var copiers []*copier
+	var workers []*worker
 	for i := range feeds {
 		f := &feeds[i]
-		pace := newPace(f)
+		limiter := newWriteLimiter(f)
 		for k := range f.Rules {
 			r := &f.Rules[k]
-			copiers = append(copiers, &copier{Manager: m, feed: f, rule: r, pace: pace, account: newAccount(r), compare: time.Now().Add(f.Compare),
+			workers = append(workers, &worker{Manager: m, feed: f, rule: r, limiter: limiter, status: newStatusTracker(r), nextFullSync: time.Now().Add(f.Compare),
 				logger: m.Logger.With("datacenter", r.Datacenter, "source", r.Source, "destination", r.Destination)})
 		}
 	}
-	m.show(copiers)
-	for _, c := range copiers {
-		running.Go(func() { c.run(ctx) })
+	m.setWorkers(workers)
+	for _, w := range workers {
+		running.Go(func() { w.run(ctx) })
 	}
 	running.Go(func() {
-		_ = base.Wait(ctx)
+		_ = restored.Wait(ctx)
 		cancel()
 	})
 	select {
-	case <-m.renewed:
+	case <-m.reconfigured:
 	case <-ctx.Done():
 	}
 	cancel()
 	running.Wait()
-	m.show(nil)
+	m.setWorkers(nil)
 }
 
-func (m *Manager) show(copiers []*copier) {
+func (m *Manager) setWorkers(workers []*worker) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.copiers = copiers
+	m.workers = workers
 }
 
-// Statuses are how the rules are doing that this server works on: none, if it does not lead.
+// Statuses returns the status of each running rule. It is empty on a follower.
 func (m *Manager) Statuses() []Status {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	all := []Status{}
-	for _, c := range m.copiers {
-		all = append(all, c.account.get())
+	for _, w := range m.workers {
+		all = append(all, w.status.get())
 	}
 	return all
 }
 
-// Status answers StatusMethod.
+// Status serves StatusMethod. It requires operator:read.
 func (m *Manager) Status(_ context.Context, az acl.Authorizer, _ *struct{}) (Statuses, error) {
 	if err := acl.Require(az, acl.Operator, "", acl.Read); err != nil {
 		return Statuses{}, err

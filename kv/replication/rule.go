@@ -9,11 +9,11 @@ import (
 	"lictor/internal/state"
 )
 
-//msgp:ignore region
+//msgp:ignore keyRange
 //go:generate go tool msgp -o rule_gen.go -tests=false -io=false
 
-// A Rule says what is copied: the keys below Source in Datacenter, to keys here that have Destination in the place of Source.
-// What begins with one of Exclude, whole keys of the source, is not copied, and its counterpart here is left alone.
+// A Rule replicates the keys under the prefix Source in Datacenter to the local prefix Destination. Exclude lists prefixes of full
+// source keys; matching keys are not replicated, and their local counterparts are left alone.
 type Rule struct {
 	Datacenter  string
 	Source      string
@@ -21,39 +21,39 @@ type Rule struct {
 	Exclude     []string `msg:"Exclude,allownil"`
 }
 
-// key is the key of the rule's row.
+// key returns the rule's primary key in the rules table.
 func (r *Rule) key() string { return state.Key(r.Datacenter, r.Source, r.Destination) }
 
-// same tells whether two rules copy the same keys.
+// same reports whether two rules replicate the same keys.
 func (r *Rule) same(o *Rule) bool {
 	return r.key() == o.key() && slices.Equal(r.Exclude, o.Exclude)
 }
 
-// excludes tells whether what follows the rule's prefix in a key is left out.
-func (r *Rule) excludes(rest string) bool {
-	return slices.ContainsFunc(r.Exclude, func(e string) bool { return strings.HasPrefix(rest, e[len(r.Source):]) })
+// excludes reports whether a key, given without the rule's prefix, is excluded.
+func (r *Rule) excludes(suffix string) bool {
+	return slices.ContainsFunc(r.Exclude, func(e string) bool { return strings.HasPrefix(suffix, e[len(r.Source):]) })
 }
 
-// target is where the rule writes.
-func (r *Rule) target() region {
-	t := region{prefix: r.Destination}
+// target returns the local keys that the rule writes.
+func (r *Rule) target() keyRange {
+	t := keyRange{prefix: r.Destination}
 	for _, e := range r.Exclude {
-		t.without = append(t.without, r.Destination+e[len(r.Source):])
+		t.excluded = append(t.excluded, r.Destination+e[len(r.Source):])
 	}
 	return t
 }
 
-// Collide tells whether two rules would write the same keys.
+// Collide reports whether two rules could write the same key.
 func Collide(a, b *Rule) bool { return a.target().overlaps(b.target()) }
 
-// A region is the keys of one datacenter below a prefix, without those below others.
-type region struct {
-	prefix  string
-	without []string
+// A keyRange is the keys under a prefix, except those under the excluded prefixes.
+type keyRange struct {
+	prefix   string
+	excluded []string
 }
 
-// overlaps tells whether a key can be in both regions.
-func (a region) overlaps(b region) bool {
+// overlaps reports whether any key belongs to both ranges.
+func (a keyRange) overlaps(b keyRange) bool {
 	common := a.prefix
 	if len(b.prefix) > len(common) {
 		common = b.prefix
@@ -61,57 +61,57 @@ func (a region) overlaps(b region) bool {
 	if !strings.HasPrefix(common, a.prefix) || !strings.HasPrefix(common, b.prefix) {
 		return false
 	}
-	empty := func(without string) bool { return strings.HasPrefix(common, without) }
-	return !slices.ContainsFunc(a.without, empty) && !slices.ContainsFunc(b.without, empty)
+	coversCommon := func(excluded string) bool { return strings.HasPrefix(common, excluded) }
+	return !slices.ContainsFunc(a.excluded, coversCommon) && !slices.ContainsFunc(b.excluded, coversCommon)
 }
 
-// A Hop is a place that keys come from.
+// A Hop is a prefix in another datacenter from which keys are replicated.
 type Hop struct {
 	Datacenter string
 	Prefix     string
 }
 
-// A Progress is a rule of this datacenter and how far its copy has come. It is in the replicated state, so that who leads
-// next goes on from there, and others can be told where the keys come from.
+// A Progress is an active rule and its replication position. It is stored in Raft, so that a new leader can resume and downstream
+// datacenters can learn where the keys originate.
 type Progress struct {
 	Rule
-	Epoch       string // of the source's state that the indexes are of: a restored state has another one
-	Index       uint64 // of the source, up to which its changes are here; 0 until a full comparison has ended
-	Floor       uint64 // of the source's state when the full comparison began that is under way; 0 if none is
-	Cursor      string // how far that one has come: keys up to this one are compared, without Source in front
-	Upstream    []Hop  `msg:"Upstream,allownil"` // where the source has the keys from
+	Epoch       string // identifies the source state to which the indexes refer; a restore changes it
+	Index       uint64 // source index up to which changes are applied; 0 until the first full sync ends
+	Floor       uint64 // source index at which the current full sync started; 0 if none is in progress
+	Cursor      string // last key that the current full sync has covered, without the Source prefix
+	Upstream    []Hop  `msg:"Upstream,allownil"` // where the source's keys are replicated from
 	ModifyIndex uint64
 }
 
-// same tells whether two rows say the same, whenever they were written.
+// same reports whether two rows are equal, ignoring ModifyIndex.
 func (p *Progress) same(o *Progress) bool {
 	return p.Rule.same(&o.Rule) && p.Epoch == o.Epoch && p.Index == o.Index && p.Floor == o.Floor && p.Cursor == o.Cursor && slices.Equal(p.Upstream, o.Upstream)
 }
 
-// rules is the table of the rules in force.
+// rules is the table of active rules.
 var rules = state.NewTable("kv-replication", func(p *Progress) string { return p.key() })
 
 // Tables lists the package's tables.
 func Tables() []state.AnyTable { return []state.AnyTable{rules} }
 
-// hopsMost bounds how many places keys are said to come from.
-const hopsMost = 64
+// maxHops limits the length of an upstream list.
+const maxHops = 64
 
-// upstream lists where the keys of a region here are copied from, directly or by way of others. It watches the rules.
-func upstream(tx *state.Tx, of region) []Hop {
+// upstream lists the prefixes from which a local key range is replicated, directly or indirectly. It watches the rules.
+func upstream(tx *state.Tx, keys keyRange) []Hop {
 	var hops []Hop
 	add := func(h Hop) {
-		if len(hops) < hopsMost && !slices.Contains(hops, h) {
+		if len(hops) < maxHops && !slices.Contains(hops, h) {
 			hops = append(hops, h)
 		}
 	}
 	for p := range rules.All(tx) {
-		if !p.target().overlaps(of) {
+		if !p.target().overlaps(keys) {
 			continue
 		}
 		from := Hop{p.Datacenter, p.Source}
-		if rest, narrower := strings.CutPrefix(of.prefix, p.Destination); narrower {
-			from.Prefix += rest
+		if suffix, narrower := strings.CutPrefix(keys.prefix, p.Destination); narrower {
+			from.Prefix += suffix
 		}
 		add(from)
 		for _, h := range p.Upstream {

@@ -8,121 +8,118 @@ import (
 )
 
 //msgp:timezone utc
-//msgp:ignore account
+//msgp:ignore statusTracker
 //go:generate go tool msgp -o status_gen.go -tests=false -io=false
 
-// StatusMethod tells how the rules in force are doing. The leader answers it.
+// StatusMethod returns the status of the active rules from the leader.
 var StatusMethod = rpc.Method[struct{}, Statuses]{Name: "KVReplication.Status", Repeatable: true}
 
-// Statuses are how the rules are doing, in the order of the configuration.
+// Statuses holds the status of each rule, in configuration order.
 type Statuses struct {
 	Rules []Status `msg:"Rules,allownil"`
 }
 
-// What a rule is doing.
+// The values of Status.State.
 const (
-	Waiting   = "waiting"   // it has not heard of its source yet
-	Copying   = "copying"   // all keys are compared
-	Following = "following" // changes are brought over
-	Failing   = "failing"   // the last attempt failed, and another one will be made
+	Waiting   = "waiting"   // no response from the source yet
+	Copying   = "copying"   // a full sync is in progress
+	Following = "following" // in sync and streaming changes
+	Failing   = "failing"   // the last attempt failed and will be retried
 )
 
-// A Status is how a rule is doing. Counts begin with the leadership of the server that answers.
+// A Status describes the replication of one rule. Counters restart when the leader changes.
 type Status struct {
 	Datacenter  string // source
 	Source      string
 	Destination string
 	Exclude     []string `msg:"Exclude,allownil"`
 	State       string
-	Cursor      string     // how far a comparison of all keys has come
-	SourceIndex uint64     // the newest index that the source has told of
-	Index       uint64     // of the source, up to which its changes are here
-	Synced      *time.Time // when the copy was last known to be like its source; null if not under this leader
-	Behind      string     // how long ago that was; "" if not under this leader
+	Cursor      string     // position of the full sync in progress
+	SourceIndex uint64     // latest index reported by the source
+	Index       uint64     // source index up to which changes are applied
+	Synced      *time.Time // when the replica was last in sync; null if never under this leader
+	Behind      string     // time since Synced, or ""
 	Written     uint64     // keys
 	Deleted     uint64     // keys
 	Batches     uint64
 	Failures    uint64     // attempts
-	LastError   string     // of the newest attempt that failed, even if one has succeeded since
-	LastFailure *time.Time // when that was
-	Upstream    []Hop      `msg:"Upstream,allownil"` // where the source has the keys from
+	LastError   string     // most recent failure, even if a later attempt succeeded
+	LastFailure *time.Time // time of LastError
+	Upstream    []Hop      `msg:"Upstream,allownil"` // where the source's keys are replicated from
 }
 
-// An account keeps the status of a rule.
-type account struct {
+// A statusTracker holds the status of a rule. It is safe for concurrent use.
+type statusTracker struct {
 	mu     sync.Mutex // guards status
 	status Status
 }
 
-func newAccount(r *Rule) account {
-	return account{status: Status{Datacenter: r.Datacenter, Source: r.Source, Destination: r.Destination, Exclude: r.Exclude, State: Waiting}}
+func newStatusTracker(r *Rule) statusTracker {
+	return statusTracker{status: Status{Datacenter: r.Datacenter, Source: r.Source, Destination: r.Destination, Exclude: r.Exclude, State: Waiting}}
 }
 
-// get is the status of this moment.
-func (a *account) get() Status {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	s := a.status
+// get returns a copy of the current status.
+func (t *statusTracker) get() Status {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s := t.status
 	if s.Synced != nil {
 		s.Behind = time.Since(*s.Synced).Round(time.Millisecond).String()
 	}
 	return s
 }
 
-// come notes how far the copy has come.
-func (a *account) come(p *Progress) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.progress(p)
+func (t *statusTracker) setProgress(p *Progress) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.setProgressLocked(p)
 }
 
-func (a *account) progress(p *Progress) {
-	a.status.Index, a.status.Cursor, a.status.Upstream = p.Index, p.Cursor, p.Upstream
+func (t *statusTracker) setProgressLocked(p *Progress) {
+	t.status.Index, t.status.Cursor, t.status.Upstream = p.Index, p.Cursor, p.Upstream
 }
 
-// heard notes an index that the source has told of.
-func (a *account) heard(index uint64) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.status.SourceIndex = index
+func (t *statusTracker) setSourceIndex(index uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.status.SourceIndex = index
 }
 
-// copying notes that all keys are compared.
-func (a *account) copying() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.status.State = Copying
+func (t *statusTracker) startFullSync() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.status.State = Copying
 }
 
-// wrote notes a batch.
-func (a *account) wrote(p *Progress, written, deleted int) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.progress(p)
+// recordBatch counts a committed batch and records its progress.
+func (t *statusTracker) recordBatch(p *Progress, written, deleted int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.setProgressLocked(p)
 	if written+deleted > 0 {
-		a.status.Batches++
+		t.status.Batches++
 	}
-	a.status.Written += uint64(written)
-	a.status.Deleted += uint64(deleted)
+	t.status.Written += uint64(written)
+	t.status.Deleted += uint64(deleted)
 }
 
-// synced notes that the copy is like its source, and tells whether that is news.
-func (a *account) synced() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	news := a.status.State != Following
+// recordSynced marks the rule as in sync and reports whether its state changed.
+func (t *statusTracker) recordSynced() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	changed := t.status.State != Following
 	now := time.Now()
-	a.status.State, a.status.Synced = Following, &now
-	return news
+	t.status.State, t.status.Synced = Following, &now
+	return changed
 }
 
-// fail notes that an attempt failed, and tells whether that is news.
-func (a *account) fail(err error) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	news := a.status.State != Failing || a.status.LastError != err.Error()
+// recordFailure counts a failed attempt and reports whether the state or the error changed.
+func (t *statusTracker) recordFailure(err error) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	changed := t.status.State != Failing || t.status.LastError != err.Error()
 	now := time.Now()
-	a.status.State, a.status.LastError, a.status.LastFailure = Failing, err.Error(), &now
-	a.status.Failures++
-	return news
+	t.status.State, t.status.LastError, t.status.LastFailure = Failing, err.Error(), &now
+	t.status.Failures++
+	return changed
 }
