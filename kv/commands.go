@@ -4,7 +4,7 @@ import "lictor/internal/state"
 
 //go:generate go tool msgp -o commands_gen.go -tests=false -io=false
 
-// A Put writes a key. It answers whether it did: with CAS, only if the key's ModifyIndex is Index, where 0 means that
+// Put is the command that writes a key. With CAS, it writes only if the key's ModifyIndex equals Index; an Index of 0 requires that
 // the key does not exist.
 type Put struct {
 	Key   string
@@ -12,27 +12,27 @@ type Put struct {
 	Value []byte `msg:"Value,allownil"`
 	CAS   bool
 	Index uint64
-	TTL   string `msg:"TTL,omitempty"` // how long the key lives unless it is written again; "" for ever
+	TTL   string `msg:"TTL,omitempty"` // the key expires this long after its last write; "" means never
 }
 
-// Apply answers a bool.
+// Apply returns a bool that reports whether the key was written.
 func (p *Put) Apply(tx *state.Tx) (any, error) {
-	if p.CAS && !matches(Entries.Get(tx, p.Key), p.Index) {
+	if p.CAS && !casMatches(Entries.Get(tx, p.Key), p.Index) {
 		return false, nil
 	}
 	Set(tx, &Entry{Key: p.Key, Flags: p.Flags, Value: p.Value, TTL: p.TTL})
 	return true, nil
 }
 
-func matches(old *Entry, index uint64) bool {
+func casMatches(old *Entry, index uint64) bool {
 	if old == nil {
 		return index == 0
 	}
 	return old.ModifyIndex == index
 }
 
-// Set writes a key. A lock on it stays with its session, but a plain write resets how often it was acquired, as Consul
-// does. Writing what is there already changes nothing. It returns the entry as it is then.
+// Set writes e and returns the stored entry. An existing lock stays with its session, but LockIndex is reset, as in Consul. Writing
+// an identical entry is a no-op.
 func Set(tx *state.Tx, e *Entry) *Entry {
 	old := Entries.Get(tx, e.Key)
 	if old != nil {
@@ -41,7 +41,7 @@ func Set(tx *state.Tx, e *Entry) *Entry {
 	return store(tx, old, e)
 }
 
-// store writes an entry as it stands over the old one, which is nil if there is none, and fills in its indexes.
+// store sets the indexes of e, writes it over old (nil for a new key) and returns it. If nothing would change, it returns old.
 func store(tx *state.Tx, old, e *Entry) *Entry {
 	if len(e.Value) == 0 {
 		e.Value = nil
@@ -58,8 +58,8 @@ func store(tx *state.Tx, old, e *Entry) *Entry {
 	return e
 }
 
-// A Delete removes a key, or with Recurse all keys that begin with Key. It answers whether it did: with CAS, only if
-// the key's ModifyIndex is Index or the key does not exist.
+// Delete is the command that removes a key or, with Recurse, all keys with the prefix Key. With CAS, it succeeds only if the key's
+// ModifyIndex equals Index or the key does not exist.
 type Delete struct {
 	Key     string
 	Recurse bool
@@ -67,7 +67,7 @@ type Delete struct {
 	Index   uint64
 }
 
-// Apply answers a bool.
+// Apply returns a bool that is false if the check-and-set failed.
 func (d *Delete) Apply(tx *state.Tx) (any, error) {
 	if d.Recurse {
 		RemoveTree(tx, d.Key)
@@ -81,7 +81,7 @@ func (d *Delete) Apply(tx *state.Tx) (any, error) {
 	return true, nil
 }
 
-// Remove deletes a key, if it is there.
+// Remove deletes a key, if it exists, and leaves a tombstone.
 func Remove(tx *state.Tx, key string) {
 	e := Entries.Get(tx, key)
 	if e == nil {
@@ -94,33 +94,33 @@ func Remove(tx *state.Tx, key string) {
 
 // RemoveTree deletes all keys that begin with prefix.
 func RemoveTree(tx *state.Tx, prefix string) {
-	var gone []*Entry
+	var entries []*Entry
 	for e := range Entries.Prefix(tx, "id", prefix) {
-		gone = append(gone, e)
+		entries = append(entries, e)
 	}
-	for _, e := range gone {
+	for _, e := range entries {
 		Remove(tx, e.Key)
 	}
 }
 
-// A ReapTombstones forgets the deletions up to a log index, for which nobody waits any more.
+// ReapTombstones is the command that removes the tombstones up to a Raft index, once no blocking query needs them.
 type ReapTombstones struct {
 	UpTo uint64
 }
 
-// Apply answers nothing.
+// Apply returns no result.
 func (r *ReapTombstones) Apply(tx *state.Tx) (any, error) {
-	var gone []*Tombstone
+	var reaped []*Tombstone
 	for t := range Tombstones.All(tx) {
 		if t.Index <= r.UpTo {
-			gone = append(gone, t)
+			reaped = append(reaped, t)
 		}
 	}
-	for _, t := range gone {
+	for _, t := range reaped {
 		Tombstones.Delete(tx, t)
 	}
-	if len(gone) > 0 {
-		forgotten.Insert(tx, &Forgotten{r.UpTo})
+	if len(reaped) > 0 {
+		reapMarks.Insert(tx, &Forgotten{r.UpTo})
 	}
 	return nil, nil
 }

@@ -14,21 +14,21 @@ import (
 //msgp:ignore Expiry
 //go:generate go tool msgp -o expiry_gen.go -tests=false -io=false
 
-// MinTTL and MaxTTL bound the TTL of a key.
+// MinTTL and MaxTTL are the limits for the TTL of a key.
 const (
 	MinTTL = time.Second
 	MaxTTL = 24 * time.Hour
 )
 
-// mortal is the key in the index "ttl" of the entries that have a TTL.
-const mortal = "ttl\x00"
+// hasTTLKey is the key under which the "ttl" index lists all entries that have a TTL.
+const hasTTLKey = "ttl\x00"
 
-// ErrTTL tells that a TTL is none.
+// ErrTTL returns the error for an invalid TTL.
 func ErrTTL(text string) error {
 	return rpc.Errorf(rpc.Invalid, "Invalid ttl %q: it must be a duration from %s to %s, such as \"30s\"", text, "1s", "24h")
 }
 
-// CheckTTL refuses what cannot be the TTL of a key. "" is none.
+// CheckTTL validates the TTL of a key. The empty string is valid and means no TTL.
 func CheckTTL(text string) error {
 	if text == "" {
 		return nil
@@ -39,24 +39,24 @@ func CheckTTL(text string) error {
 	return nil
 }
 
-// ttl is how long the entry lives after it was written; 0 is for ever.
+// ttl returns the entry's TTL, or 0 if it has none.
 func (e *Entry) ttl() time.Duration {
-	d, _ := time.ParseDuration(e.TTL) // checked before it was stored
+	d, _ := time.ParseDuration(e.TTL) // validated before it was stored
 	return d
 }
 
-// An Expired names an entry whose TTL is over: one that was not changed since Index.
+// Expired identifies an expired entry by its key and the ModifyIndex that it had when its TTL ran out.
 type Expired struct {
 	Key   string
 	Index uint64
 }
 
-// An Expire removes entries whose TTL is over. One that has been written since then stays.
+// Expire is the command that removes expired entries. It skips entries that have been written again in the meantime.
 type Expire struct {
 	Keys []Expired `msg:"Keys,allownil"`
 }
 
-// Apply answers nothing.
+// Apply returns no result.
 func (x *Expire) Apply(tx *state.Tx) (any, error) {
 	for _, k := range x.Keys {
 		if e := Entries.Get(tx, k.Key); e != nil && e.TTL != "" && e.ModifyIndex == k.Index {
@@ -67,33 +67,33 @@ func (x *Expire) Apply(tx *state.Tx) (any, error) {
 	return nil, nil
 }
 
-// Expiry removes keys whose TTL is over. It works on the leader, in memory alone: a new leader lets every key live for
-// its whole TTL again, so that none goes early. NewExpiry makes one; nil knows of no TTLs.
+// Expiry deletes keys whose TTL has run out. Deadlines exist only in the leader's memory: a new leader restarts every TTL, so a key
+// may expire late but never early. A nil *Expiry ignores TTLs.
 type Expiry struct {
 	log    state.Log
 	logger *slog.Logger
 	queue  *expiry.Queue
 }
 
-// NewExpiry makes an Expiry that does nothing until Run.
+// NewExpiry returns an Expiry that is idle until Run is called.
 func NewExpiry(log state.Log, logger *slog.Logger) *Expiry {
 	e := &Expiry{log: log, logger: logger}
-	e.queue = expiry.New(expiry.Work{Load: e.load, Due: e.due, End: e.end})
+	e.queue = expiry.New(expiry.Work{Load: e.load, Due: e.due, End: e.expire})
 	return e
 }
 
-// Run removes keys from now on until ctx is done, which it blocks for. The leader runs it.
+// Run expires keys until ctx is done. Only the leader calls it.
 func (e *Expiry) Run(ctx context.Context) { e.queue.Run(ctx) }
 
-// load sets deadlines for the entries that have none as they are now.
+// load schedules the entries that have no deadline for their current ModifyIndex.
 func (e *Expiry) load() {
 	now := time.Now()
-	for row := range Entries.Each(e.log.DB().Read().Unwatched(), "ttl", mortal) {
+	for row := range Entries.Each(e.log.DB().Read().Unwatched(), "ttl", hasTTLKey) {
 		e.queue.Add(expiry.Item{Name: row.Key, Version: row.ModifyIndex}, now.Add(row.ttl()))
 	}
 }
 
-// Written gives a key that was just written its whole TTL, if it has one.
+// Reset restarts the TTL of a key, if it has one. Call it after writing the key.
 func (e *Expiry) Written(key string) {
 	if e == nil {
 		return
@@ -103,7 +103,7 @@ func (e *Expiry) Written(key string) {
 	}
 }
 
-// due tells whether a key is as it was when it got its deadline. One that was changed gets another one.
+// due reports whether a key is unchanged since its deadline was set. It reschedules a key that has changed.
 func (e *Expiry) due(i expiry.Item) bool {
 	row := Entries.Get(e.log.DB().Read().Unwatched(), i.Name)
 	if row == nil || row.TTL == "" {
@@ -116,13 +116,13 @@ func (e *Expiry) due(i expiry.Item) bool {
 	return true
 }
 
-// end removes keys.
-func (e *Expiry) end(ctx context.Context, items []expiry.Item) error {
-	x := &Expire{}
+// expire deletes the keys through Raft.
+func (e *Expiry) expire(ctx context.Context, items []expiry.Item) error {
+	cmd := &Expire{}
 	for _, i := range items {
-		x.Keys = append(x.Keys, Expired{i.Name, i.Version})
+		cmd.Keys = append(cmd.Keys, Expired{i.Name, i.Version})
 	}
-	_, err := e.log.Apply(ctx, x)
+	_, err := e.log.Apply(ctx, cmd)
 	if err != nil && ctx.Err() == nil {
 		e.logger.Warn("failed to delete expired keys", "keys", len(items), "error", err)
 	}

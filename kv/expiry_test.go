@@ -14,24 +14,24 @@ import (
 	"lictor/kv"
 )
 
-// A keeper is a service on a log, on the server that leads.
-type keeper struct {
+// A leader is a KV service whose Expiry is running.
+type leader struct {
 	*kv.Service
-	t   *testing.T
-	log *state.Local
-	end func()
+	t    *testing.T
+	log  *state.Local
+	stop func()
 }
 
-func lead(t *testing.T, log *state.Local) *keeper {
+func startLeader(t *testing.T, log *state.Local) *leader {
 	e := kv.NewExpiry(log, slog.New(slog.DiscardHandler))
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() { defer close(done); e.Run(ctx) }()
 	synctest.Wait()
-	return &keeper{&kv.Service{Log: log, Expiry: e}, t, log, func() { cancel(); <-done }}
+	return &leader{&kv.Service{Log: log, Expiry: e}, t, log, func() { cancel(); <-done }}
 }
 
-func (k *keeper) put(p kv.Put) bool {
+func (k *leader) put(p kv.Put) bool {
 	k.t.Helper()
 	done, err := k.Put(k.t.Context(), acl.AllowAll(), &p)
 	if err != nil {
@@ -40,8 +40,8 @@ func (k *keeper) put(p kv.Put) bool {
 	return done
 }
 
-// after tells which keys are there when some time has passed.
-func (k *keeper) after(d time.Duration) string {
+// keysAfter sleeps for d and returns the remaining keys.
+func (k *leader) keysAfter(d time.Duration) string {
 	time.Sleep(d)
 	synctest.Wait()
 	var keys []string
@@ -51,11 +51,11 @@ func (k *keeper) after(d time.Duration) string {
 	return strings.Join(keys, " ")
 }
 
-func TestKeysEndInTime(t *testing.T) {
+func TestKeysExpireOnTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := newLog(t)
-		k := lead(t, log)
-		defer k.end()
+		k := startLeader(t, log)
+		defer k.stop()
 		k.put(kv.Put{Key: "ever"})
 		k.put(kv.Put{Key: "freed", TTL: "10s"})
 		k.put(kv.Put{Key: "kept", TTL: "10s"})
@@ -65,63 +65,63 @@ func TestKeysEndInTime(t *testing.T) {
 			t.Fatalf("%+v, %v", found, err)
 		}
 		time.Sleep(8 * time.Second)
-		k.put(kv.Put{Key: "freed"})            // without a TTL it stays
-		k.put(kv.Put{Key: "kept", TTL: "10s"}) // the same again begins anew
+		k.put(kv.Put{Key: "freed"})            // removes the TTL
+		k.put(kv.Put{Key: "kept", TTL: "10s"}) // an identical write restarts the TTL
 		if k.put(kv.Put{Key: "lost", TTL: "10s", CAS: true, Index: 1}) {
-			t.Fatal("written at another index")
+			t.Fatal("check-and-set succeeded with a wrong index")
 		}
-		if got := k.after(2*time.Second - 1); got != "ever freed kept lost" || tx.Watch().Fired() {
-			t.Errorf("before the time: %s", got)
+		if got := k.keysAfter(2*time.Second - 1); got != "ever freed kept lost" || tx.Watch().Fired() {
+			t.Errorf("before the deadline: %s", got)
 		}
-		if got := k.after(1); got != "ever freed kept" {
-			t.Errorf("after it: %s", got)
+		if got := k.keysAfter(1); got != "ever freed kept" {
+			t.Errorf("after the deadline: %s", got)
 		}
 		if !tx.Watch().Fired() || kv.Tombstones.Get(log.DB().Read(), "lost") == nil {
-			t.Error("nobody was told")
+			t.Error("expiry fired no watch or left no tombstone")
 		}
-		if got := k.after(8*time.Second - 1); got != "ever freed kept" {
-			t.Errorf("before its second time: %s", got)
+		if got := k.keysAfter(8*time.Second - 1); got != "ever freed kept" {
+			t.Errorf("before the restarted deadline: %s", got)
 		}
-		if got := k.after(time.Hour); got != "ever freed" {
+		if got := k.keysAfter(time.Hour); got != "ever freed" {
 			t.Errorf("at the end: %s", got)
 		}
 	})
 }
 
-// A new leader, and a state that was restored, give each key its whole time again.
-func TestKeysOutliveLeaders(t *testing.T) {
+// A new leader and a snapshot restore both restart every TTL.
+func TestNewLeaderRestartsTTLs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := newLog(t)
-		k := lead(t, log)
+		k := startLeader(t, log)
 		k.put(kv.Put{Key: "a", TTL: "30s"})
 		time.Sleep(29 * time.Second)
-		k.end()
-		k = lead(t, log)
-		if got := k.after(30*time.Second - 1); got != "a" {
+		k.stop()
+		k = startLeader(t, log)
+		if got := k.keysAfter(30*time.Second - 1); got != "a" {
 			t.Errorf("too early: %q", got)
 		}
 		var snapshot bytes.Buffer
 		if _, err := log.DB().Snapshot().WriteTo(&snapshot); err != nil {
 			t.Fatal(err)
 		}
-		if got := k.after(1); got != "" {
+		if got := k.keysAfter(1); got != "" {
 			t.Errorf("too late: %q", got)
 		}
 		if err := log.DB().Restore(&snapshot); err != nil {
 			t.Fatal(err)
 		}
-		if got := k.after(29 * time.Second); got != "a" {
+		if got := k.keysAfter(29 * time.Second); got != "a" {
 			t.Errorf("too early after a restore: %q", got)
 		}
-		if got := k.after(15 * time.Second); got != "" {
+		if got := k.keysAfter(15 * time.Second); got != "" {
 			t.Errorf("too late after a restore: %q", got)
 		}
-		k.end()
+		k.stop()
 	})
 }
 
-// What was written after its time was over, but before the command came, stays.
-func TestExpireSparesWhatHasChanged(t *testing.T) {
+// A key that is written between its deadline and the Expire command is not deleted.
+func TestExpireSkipsModifiedKeys(t *testing.T) {
 	log := newLog(t)
 	apply(t, log, &kv.Put{Key: "a", TTL: "1s"})
 	apply(t, log, &kv.Put{Key: "a", TTL: "1s"})
@@ -138,9 +138,9 @@ func TestExpireSparesWhatHasChanged(t *testing.T) {
 }
 
 func TestCheckTTL(t *testing.T) {
-	for text, good := range map[string]bool{"": true, "1s": true, "24h": true, "999ms": false, "24h1ns": false, "-5s": false, "5": false, "x": false} {
+	for text, valid := range map[string]bool{"": true, "1s": true, "24h": true, "999ms": false, "24h1ns": false, "-5s": false, "5": false, "x": false} {
 		err := kv.CheckTTL(text)
-		if (err == nil) != good || err != nil && !strings.Contains(err.Error(), "ttl") {
+		if (err == nil) != valid || err != nil && !strings.Contains(err.Error(), "ttl") {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

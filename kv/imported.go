@@ -7,7 +7,7 @@ import (
 	"lictor/internal/state"
 )
 
-// Import takes over a key with its value as Consul has saved it.
+// Import stores a KV entry from a Consul snapshot.
 func Import(tx *state.Tx, f consulsnap.Fields) error {
 	e := &Entry{Key: f.String("Key"), Flags: f.Uint("Flags"), Session: f.String("Session"), LockIndex: f.Uint("LockIndex"),
 		CreateIndex: f.Uint("CreateIndex"), ModifyIndex: f.Uint("ModifyIndex")}
@@ -21,7 +21,7 @@ func Import(tx *state.Tx, f consulsnap.Fields) error {
 	return nil
 }
 
-// ImportTombstone takes over the deletion of a key as Consul has saved it.
+// ImportTombstone stores a tombstone from a Consul snapshot.
 func ImportTombstone(tx *state.Tx, f consulsnap.Fields) error {
 	t := &Tombstone{Key: f.String("Key"), Index: f.Uint("ModifyIndex")}
 	if t.Key == "" {

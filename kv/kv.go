@@ -11,32 +11,32 @@ import (
 
 //go:generate go tool msgp -o kv_gen.go -tests=false -io=false
 
-// An Entry is a key with its value, as clients see it and as it is stored. Value is nil if it is empty.
+// An Entry is a key and its value, in both the API and the state store. An empty Value is nil.
 type Entry struct {
-	LockIndex   uint64 // how often the lock has been acquired
+	LockIndex   uint64 // number of times the lock has been acquired
 	Key         string
-	Flags       uint64 // the client's own
+	Flags       uint64 // opaque to the server
 	Value       []byte `msg:"Value,allownil"`
-	Session     string `json:",omitempty"`                     // holder of the lock
-	TTL         string `json:",omitempty" msg:"TTL,omitempty"` // how long the key lives after a write; "" for ever
+	Session     string `json:",omitempty"`                     // ID of the session that holds the lock
+	TTL         string `json:",omitempty" msg:"TTL,omitempty"` // the key expires this long after its last write; "" means never
 	CreateIndex uint64
 	ModifyIndex uint64
 }
 
-// same tells whether writing e over old would change nothing. A write with a TTL always counts: it begins anew.
+// same reports whether writing e over old would be a no-op. A write with a TTL never is, because it restarts the TTL.
 func (e *Entry) same(old *Entry) bool {
 	return old != nil && e.TTL == "" && old.TTL == "" && old.Key == e.Key && old.Flags == e.Flags && old.Session == e.Session &&
 		old.LockIndex == e.LockIndex && bytes.Equal(old.Value, e.Value)
 }
 
-// A Tombstone remembers that a key, or what was below a prefix, was deleted at Index, so that the index of a query that
-// saw it moves.
+// A Tombstone records that a key was deleted at Index, so that the deletion advances the index of blocking queries on the key's
+// prefixes.
 type Tombstone struct {
 	Key   string
 	Index uint64
 }
 
-// The tables.
+// The KV tables.
 var (
 	Entries = state.NewTable("kvs", func(e *Entry) string { return e.Key },
 		state.Index[Entry]{Name: "session", Keys: state.One(func(e *Entry) string {
@@ -49,25 +49,26 @@ var (
 			if e.TTL == "" {
 				return ""
 			}
-			return mortal
+			return hasTTLKey
 		})},
 	).Track("id")
 	Tombstones = state.NewTable("tombstones", func(t *Tombstone) string { return t.Key })
-	forgotten  = state.NewTable("forgotten-tombstones", func(*Forgotten) string { return state.Key("kv") })
+	reapMarks  = state.NewTable("forgotten-tombstones", func(*Forgotten) string { return state.Key("kv") })
 )
 
 // Tables lists the tables that KV commands write.
 func Tables() []state.AnyTable {
-	return append([]state.AnyTable{Entries, Tombstones, forgotten}, revision.Tables()...)
+	return append([]state.AnyTable{Entries, Tombstones, reapMarks}, revision.Tables()...)
 }
 
-// A Forgotten says up to which log index deletions have no tombstones any more.
+// A ReapMark records the Raft index up to which tombstones have been reaped.
 type Forgotten struct{ Index uint64 }
 
-// ForgottenUpTo is the log index after which all deletions have tombstones; 0 if none was forgotten. It is not watched.
+// ReapedUpTo returns the Raft index after which every deletion still has its tombstone, or 0 if none has been reaped. It adds no
+// watch.
 func ForgottenUpTo(tx *state.Tx) uint64 {
-	if f := forgotten.Get(tx.Unwatched(), state.Key("kv")); f != nil {
-		return f.Index
+	if mark := reapMarks.Get(tx.Unwatched(), state.Key("kv")); mark != nil {
+		return mark.Index
 	}
 	return 0
 }

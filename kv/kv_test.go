@@ -27,11 +27,11 @@ func newLog(t testing.TB) *state.Local {
 
 func apply(t testing.TB, log state.Log, cmd state.Command) bool {
 	t.Helper()
-	answer, err := log.Apply(context.Background(), cmd)
+	result, err := log.Apply(context.Background(), cmd)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return answer.(bool)
+	return result.(bool)
 }
 
 func get(t testing.TB, log state.Log, key string) (*kv.Entry, uint64) {
@@ -51,7 +51,7 @@ func TestCheckAndSet(t *testing.T) {
 		name  string
 		cmd   state.Command
 		want  bool
-		value string // afterwards; "-" is no key
+		value string // expected value afterwards; "-" if the key must not exist
 	}{
 		{"put over any", &kv.Put{Key: "a", Value: []byte("new")}, true, "new"},
 		{"put at its index", &kv.Put{Key: "a", Value: []byte("new"), CAS: true, Index: 10}, true, "new"},
@@ -67,7 +67,7 @@ func TestCheckAndSet(t *testing.T) {
 			log := newLog(t)
 			apply(t, log, &kv.Put{Key: "a", Value: []byte("old")})
 			if got := apply(t, log, c.cmd); got != c.want {
-				t.Errorf("answered %v", got)
+				t.Errorf("returned %v", got)
 			}
 			value := "-"
 			if e, _ := get(t, log, "a"); e != nil {
@@ -80,7 +80,7 @@ func TestCheckAndSet(t *testing.T) {
 	}
 }
 
-func TestWritingTheSameChangesNothing(t *testing.T) {
+func TestIdenticalWriteIsNoOp(t *testing.T) {
 	log := newLog(t)
 	apply(t, log, &kv.Put{Key: "a", Value: []byte("v"), Flags: 3})
 	tx := log.DB().Read()
@@ -96,7 +96,7 @@ func TestWritingTheSameChangesNothing(t *testing.T) {
 	}
 	apply(t, log, &kv.Put{Key: "a", Value: []byte("v"), Flags: 4})
 	if !tx.Watch().Fired() {
-		t.Error("nobody was told of new flags")
+		t.Error("new flags did not fire the watch")
 	}
 }
 
@@ -122,8 +122,8 @@ func TestKeysAreCutAtTheSeparator(t *testing.T) {
 	}
 }
 
-// A watch of a prefix fires on a deletion below it, and its index moves; it does neither for keys beside it.
-func TestDeletionMovesThePrefix(t *testing.T) {
+// A deletion under a prefix fires the prefix's watch and advances its index. A deletion elsewhere does not.
+func TestDeletionAdvancesPrefixIndex(t *testing.T) {
 	log := newLog(t)
 	for _, k := range []string{"dir/a", "dir/b", "other"} {
 		apply(t, log, &kv.Put{Key: k})
@@ -162,11 +162,11 @@ func TestReapTombstones(t *testing.T) {
 		t.Fatal(err)
 	}
 	for e := range kv.Tombstones.All(log.DB().Read()) {
-		t.Errorf("%q is still remembered", e.Key)
+		t.Errorf("%q still has a tombstone", e.Key)
 	}
 }
 
-func TestServiceAsksFirst(t *testing.T) {
+func TestServiceEnforcesACLs(t *testing.T) {
 	log := newLog(t)
 	s := &kv.Service{Log: log}
 	ctx, none := context.Background(), acl.DenyAll()
@@ -195,8 +195,8 @@ func (lister) Allow(_ acl.Resource, _ string, a acl.Access) bool { return a == a
 func (lister) ID() string                                        { return "lister" }
 func (lister) Accessor() string                                  { return "lister" }
 
-// Who may read no key below a prefix does not learn whether there are any.
-func TestKeysThatMayNotBeRead(t *testing.T) {
+// A token that cannot read any key under a prefix does not learn their names.
+func TestUnreadableKeysAreFiltered(t *testing.T) {
 	log := newLog(t)
 	apply(t, log, &kv.Put{Key: "a/b"})
 	if found, _, err := (&kv.Service{Log: log}).Keys(log.DB().Read(), lister{}, &kv.Keys{Prefix: "a/"}); found.Keys != nil || !found.Filtered || err != nil {
@@ -206,7 +206,8 @@ func TestKeysThatMayNotBeRead(t *testing.T) {
 
 func denied(err error) bool { return err != nil && strings.HasPrefix(err.Error(), "Permission denied") }
 
-// Random histories: two replicas agree, a snapshot holds all, and a watch of a prefix fires if what it saw has changed.
+// Under random commands, two replicas stay identical, a snapshot restores the whole state, and a prefix watch fires whenever its
+// result changes.
 func TestReplicasSnapshotsAndWatches(t *testing.T) {
 	for seed := range uint64(20) {
 		random := rand.New(rand.NewPCG(seed, 1))
@@ -220,10 +221,10 @@ func TestReplicasSnapshotsAndWatches(t *testing.T) {
 			apply(t, two, cmd)
 			after := list(t, one.DB().Read(), prefix)
 			if changed := !cmp.Equal(before, after); changed && !tx.Watch().Fired() {
-				t.Fatalf("seed %d: %#v changed %q and woke nobody", seed, cmd, prefix)
+				t.Fatalf("seed %d: %#v changed %q without firing the watch", seed, cmd, prefix)
 			}
 		}
-		a, b := content(t, one.DB()), content(t, two.DB())
+		a, b := snapshotOf(t, one.DB()), snapshotOf(t, two.DB())
 		if !bytes.Equal(a, b) {
 			t.Fatalf("seed %d: the replicas differ", seed)
 		}
@@ -231,7 +232,7 @@ func TestReplicasSnapshotsAndWatches(t *testing.T) {
 		if err := restored.DB().Restore(bytes.NewReader(a)); err != nil {
 			t.Fatal(err)
 		}
-		if !bytes.Equal(a, content(t, restored.DB())) {
+		if !bytes.Equal(a, snapshotOf(t, restored.DB())) {
 			t.Fatalf("seed %d: the restored state differs", seed)
 		}
 	}
@@ -250,7 +251,7 @@ func list(t *testing.T, tx *state.Tx, prefix string) []kv.Entry {
 	return out
 }
 
-func content(t *testing.T, db *state.DB) []byte {
+func snapshotOf(t *testing.T, db *state.DB) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	if _, err := db.Snapshot().WriteTo(&b); err != nil {

@@ -2,9 +2,8 @@ package kv
 
 import "lictor/internal/state"
 
-// Acquire writes e, whose Session is the one that wants the lock on its key. It tells whether that session holds the
-// lock now; if another one does, nothing has changed. LockIndex counts how often the lock changed hands: the holder may
-// acquire it again and stays at the same count.
+// Acquire locks e.Key for e.Session, writes e and updates it to the stored entry. It returns false and changes nothing if another
+// session holds the lock. LockIndex is incremented unless the session already held the lock.
 func Acquire(tx *state.Tx, e *Entry) bool {
 	old := Entries.Get(tx, e.Key)
 	switch {
@@ -21,7 +20,8 @@ func Acquire(tx *state.Tx, e *Entry) bool {
 	return true
 }
 
-// Release writes e without a lock if its Session is the one that holds the lock on its key, and tells whether it is.
+// Release unlocks e.Key, writes e and updates it to the stored entry. It returns false and changes nothing unless e.Session holds
+// the lock.
 func Release(tx *state.Tx, e *Entry) bool {
 	old := Entries.Get(tx, e.Key)
 	if old == nil || old.Session == "" || old.Session != e.Session {
@@ -32,7 +32,7 @@ func Release(tx *state.Tx, e *Entry) bool {
 	return true
 }
 
-// HeldBy lists the keys whose locks a session holds, in their order.
+// HeldBy returns the keys that a session has locked, sorted.
 func HeldBy(tx *state.Tx, session string) []string {
 	var keys []string
 	for e := range Entries.Each(tx, "session", state.Key(session)) {
@@ -41,16 +41,17 @@ func HeldBy(tx *state.Tx, session string) []string {
 	return keys
 }
 
-// Unlock takes the lock off a key, whoever holds it. Its value stays.
+// Unlock releases the lock on a key, whichever session holds it, and leaves the value unchanged.
 func Unlock(tx *state.Tx, key string) {
 	if old := Entries.Get(tx, key); old != nil && old.Session != "" {
-		free := *old
-		free.Session = ""
-		store(tx, old, &free)
+		unlocked := *old
+		unlocked.Session = ""
+		store(tx, old, &unlocked)
 	}
 }
 
-// ChangedAt is the log index at which a key was last written, locked, unlocked or deleted; 0 if nothing is known of it.
+// ChangedAt returns the Raft index at which a key was last written, locked, unlocked or deleted, or 0 if it has neither an entry
+// nor a tombstone.
 func ChangedAt(tx *state.Tx, key string) uint64 {
 	if e := Entries.Get(tx, key); e != nil {
 		return e.ModifyIndex

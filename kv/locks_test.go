@@ -12,7 +12,7 @@ func TestLocks(t *testing.T) {
 	step := func(name, session string, do func(e *kv.Entry) bool, want bool, holder string, lockIndex uint64) {
 		t.Helper()
 		if got := do(&kv.Entry{Key: "k", Session: session, Value: []byte(name)}); got != want {
-			t.Errorf("%s: answered %v", name, got)
+			t.Errorf("%s: returned %v", name, got)
 		}
 		if e, _ := get(t, log, "k"); e != nil && (e.Session != holder || e.LockIndex != lockIndex) {
 			t.Errorf("%s: held by %q at %d, want %q at %d", name, e.Session, e.LockIndex, holder, lockIndex)

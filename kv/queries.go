@@ -12,49 +12,50 @@ import (
 
 //go:generate go tool msgp -o queries_gen.go -tests=false -io=false
 
-// The queries. Their answers hold what the token may read, in the order of the keys.
+// The KV queries. Results are sorted by key and contain only keys that the token may read.
 var (
 	GetQuery  = rpc.Query[Get, []*Entry]{Name: "KV.Get"}
 	ListQuery = rpc.Query[List, Tree]{Name: "KV.List"}
 	KeysQuery = rpc.Query[Keys, KeyList]{Name: "KV.Keys"}
 )
 
-// Get asks for one key; the answer has one entry or none.
+// Get requests one key. The result has at most one entry.
 type Get struct{ Key string }
 
-// List asks for all entries whose key begins with Prefix.
+// List requests all entries under Prefix.
 type List struct{ Prefix string }
 
-// Keys asks for all keys that begin with Prefix, cut after the first Separator behind it, if there is one.
+// Keys requests all keys under Prefix. With a Separator, each key is truncated after the first separator that follows the prefix,
+// and duplicates are removed.
 type Keys struct{ Prefix, Separator string }
 
-// A Tree is entries below a prefix. Its JSON is the entries alone.
+// A Tree is the result of ListQuery.
 type Tree struct {
 	Entries  []*Entry `msg:"Entries,allownil"`
-	Filtered bool     // there are others that the token may not read
+	Filtered bool     // ACLs removed at least one entry
 }
 
-// MarshalJSON writes the entries.
+// MarshalJSON encodes only the entries.
 func (t Tree) MarshalJSON() ([]byte, error) { return json.Marshal(t.Entries) }
 
 // FilteredByACLs reports whether ACLs hid an entry.
 func (t Tree) FilteredByACLs() bool { return t.Filtered }
 
-// A KeyList is keys below a prefix: nil if there are none that may be read. Its JSON is the keys alone.
+// A KeyList is the result of KeysQuery. Keys is nil if there are no readable keys.
 type KeyList struct {
 	Keys     []string `msg:"Keys,allownil"`
-	Filtered bool     // there are others that the token may not read
+	Filtered bool     // ACLs removed at least one key
 }
 
-// MarshalJSON writes the keys.
+// MarshalJSON encodes only the keys.
 func (l KeyList) MarshalJSON() ([]byte, error) { return json.Marshal(l.Keys) }
 
-// mayList tells whether a token may read recursively at all.
-func mayList(az acl.Authorizer, prefix string) error {
+// authorizeList checks the permission for recursive reads of a prefix.
+func authorizeList(az acl.Authorizer, prefix string) error {
 	return acl.Require(az, acl.Key, prefix, acl.List)
 }
 
-// Get answers GetQuery.
+// Get serves GetQuery.
 func (s *Service) Get(tx *state.Tx, az acl.Authorizer, q *Get) ([]*Entry, uint64, error) {
 	if err := acl.Require(az, acl.Key, q.Key, acl.Read); err != nil {
 		return nil, 0, err
@@ -73,7 +74,7 @@ func (s *Service) List() list.Query[List, *Entry, Tree] {
 			Split: func(t Tree) ([]*Entry, bool) { return t.Entries, t.Filtered },
 			Key:   func(e *Entry) string { return e.Key },
 		},
-		Authorize: func(az acl.Authorizer, q *List) error { return mayList(az, q.Prefix) },
+		Authorize: func(az acl.Authorizer, q *List) error { return authorizeList(az, q.Prefix) },
 		Open: func(q *List) (*list.Source[*Entry], error) {
 			readable := func(az acl.Authorizer, e *Entry) bool { return az.Allow(acl.Key, e.Key, acl.Read) }
 			return &list.Source[*Entry]{Scan: q.scan, Changed: q.changed, Index: q.index, Readable: readable}, nil
@@ -100,10 +101,11 @@ func (q *List) changed(c *list.Changes) {
 	})
 }
 
-// index raises the prefix's index to that of the changed keys.
+// index watches the prefix and returns its query index. Given the previous index, it reads only the changed keys; given 0, it scans
+// the whole prefix.
 func (q *List) index(tx *state.Tx, changed []list.Span, index uint64) uint64 {
 	if index == 0 {
-		return tree(tx, q.Prefix, func(*Entry) {})
+		return walkPrefix(tx, q.Prefix, func(*Entry) {})
 	}
 	Entries.Prefix(tx, "id", q.Prefix) // watches the prefix without reading it
 	tx = tx.Unwatched()
@@ -119,14 +121,14 @@ func (q *List) index(tx *state.Tx, changed []list.Span, index uint64) uint64 {
 	return index
 }
 
-// Keys answers KeysQuery.
+// Keys serves KeysQuery.
 func (s *Service) Keys(tx *state.Tx, az acl.Authorizer, q *Keys) (KeyList, uint64, error) {
-	if err := mayList(az, q.Prefix); err != nil {
+	if err := authorizeList(az, q.Prefix); err != nil {
 		return KeyList{}, 0, err
 	}
 	var keys []string
 	filtered := false
-	index := tree(tx, q.Prefix, func(e *Entry) {
+	index := walkPrefix(tx, q.Prefix, func(e *Entry) {
 		if !az.Allow(acl.Key, e.Key, acl.Read) {
 			filtered = true
 			return
@@ -142,19 +144,19 @@ func (s *Service) Keys(tx *state.Tx, az acl.Authorizer, q *Keys) (KeyList, uint6
 	return KeyList{keys, filtered}, index, nil
 }
 
-// tree visits the entries below a prefix and returns the index at which anything there has last changed.
-func tree(tx *state.Tx, prefix string, visit func(*Entry)) uint64 {
+// walkPrefix calls visit for each entry under a prefix and returns the index of the last write or deletion there.
+func walkPrefix(tx *state.Tx, prefix string, visit func(*Entry)) uint64 {
 	var index uint64
 	for e := range Entries.Prefix(tx, "id", prefix) {
 		index = max(index, e.ModifyIndex)
 		visit(e)
 	}
-	quiet := tx.Unwatched() // a deletion shows in the entries, too
-	for t := range Tombstones.Prefix(quiet, "id", prefix) {
+	unwatched := tx.Unwatched() // the watch on the entries already covers deletions
+	for t := range Tombstones.Prefix(unwatched, "id", prefix) {
 		index = max(index, t.Index)
 	}
 	if index == 0 {
-		index = quiet.Changed(Entries.Name(), Tombstones.Name())
+		index = unwatched.Changed(Entries.Name(), Tombstones.Name())
 	}
 	return index
 }

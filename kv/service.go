@@ -8,19 +8,19 @@ import (
 	"lictor/internal/state"
 )
 
-// The methods. Both answer whether they changed what they were asked to.
+// The KV write RPCs. Both return false if a check-and-set failed.
 var (
 	PutMethod    = rpc.Method[Put, bool]{Name: "KV.Put"}
 	DeleteMethod = rpc.Method[Delete, bool]{Name: "KV.Delete"}
 )
 
-// A Service answers the package's methods and queries on a server.
+// A Service serves the KV RPCs and queries on a server.
 type Service struct {
 	Log    state.Log
-	Expiry *Expiry // nil knows of no TTLs
+	Expiry *Expiry // nil ignores TTLs
 }
 
-// Put writes a key.
+// Put serves PutMethod. It requires key:write.
 func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, error) {
 	if err := acl.Require(az, acl.Key, p.Key, acl.Write); err != nil {
 		return false, err
@@ -31,14 +31,14 @@ func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, err
 	if err := CheckTTL(p.TTL); err != nil {
 		return false, err
 	}
-	done, err := s.apply(ctx, p)
-	if done && p.TTL != "" {
+	written, err := s.apply(ctx, p)
+	if written && p.TTL != "" {
 		s.Expiry.Written(p.Key)
 	}
-	return done, err
+	return written, err
 }
 
-// Delete removes a key or a tree of keys.
+// Delete serves DeleteMethod. A recursive delete requires write permission on every key under the prefix.
 func (s *Service) Delete(ctx context.Context, az acl.Authorizer, d *Delete) (bool, error) {
 	access := acl.Write
 	if d.Recurse {
@@ -54,12 +54,12 @@ func (s *Service) Delete(ctx context.Context, az acl.Authorizer, d *Delete) (boo
 }
 
 func (s *Service) apply(ctx context.Context, cmd state.Command) (bool, error) {
-	answer, err := s.Log.Apply(ctx, cmd)
+	result, err := s.Log.Apply(ctx, cmd)
 	if err != nil {
 		return false, err
 	}
-	return answer.(bool), nil
+	return result.(bool), nil
 }
 
-// ErrMissingKey tells that a write names no key.
+// ErrMissingKey is returned for a write without a key.
 var ErrMissingKey = rpc.Errorf(rpc.Invalid, "Missing key name")

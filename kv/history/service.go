@@ -51,9 +51,9 @@ type Service struct {
 	// RequireFeature fails unless every server supports a feature.
 	RequireFeature func(ctx context.Context, name string) error
 
-	// turn serializes Enable's read and write of a setting. It is not a mutex, because it is held across a Raft commit.
-	turn     chan struct{}
-	makeTurn sync.Once
+	// enableLock serializes Enable's read and write of a setting. It is not a mutex, because it is held across a Raft commit.
+	enableLock chan struct{}
+	initLock   sync.Once
 }
 
 // authorizeSetting checks both permissions: a setting spends server memory, and retains or destroys the prefix's old values.
@@ -66,10 +66,10 @@ func (s *Service) Enable(ctx context.Context, az acl.Authorizer, in *revision.Se
 	if err := authorizeSetting(az, in.Prefix); err != nil {
 		return false, err
 	}
-	s.makeTurn.Do(func() { s.turn = make(chan struct{}, 1) })
+	s.initLock.Do(func() { s.enableLock = make(chan struct{}, 1) })
 	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
+	case s.enableLock <- struct{}{}:
+		defer func() { <-s.enableLock }()
 	case <-ctx.Done():
 		return false, ctx.Err()
 	}
@@ -89,8 +89,8 @@ func (s *Service) Enable(ctx context.Context, az acl.Authorizer, in *revision.Se
 	return s.apply(ctx, &Enable{setting, time.Now().UnixNano()})
 }
 
-// currentLimits returns the limits of a prefix's setting. A new prefix gets the defaults, raised to the limits of the
-// enclosing prefix, because it takes over that prefix's revisions and must not evict them unasked.
+// currentLimits returns the limits of a prefix's setting. A new prefix gets the defaults, raised to the limits of the enclosing
+// prefix, because it inherits that prefix's revisions and must not evict them implicitly.
 func currentLimits(tx *state.Tx, prefix string) revision.Setting {
 	if own := revision.SettingAt(tx, prefix); own != nil {
 		return *own
