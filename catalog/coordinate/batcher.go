@@ -12,55 +12,55 @@ import (
 	"lictor/internal/state"
 )
 
-// Batching says how places are collected before they are written. A zero field means its default.
+// Batching configures a Batcher. Zero fields use their defaults.
 type Batching struct {
-	Period     time.Duration // 5 s
-	Size       int           // places in one write: 128
-	MaxBatches int           // writes in one period: 5; what is beyond is dropped, for it comes again
+	Period     time.Duration // default 5s
+	Size       int           // coordinates per Raft entry; default 128
+	MaxBatches int           // Raft entries per period; default 5. Excess updates are dropped, and agents resend them.
 }
 
-func (b Batching) filled() Batching {
+func (b Batching) withDefaults() Batching {
 	b.Period = cmp.Or(b.Period, 5*time.Second)
 	b.Size = cmp.Or(b.Size, 128)
 	b.MaxBatches = cmp.Or(b.MaxBatches, 5)
 	return b
 }
 
-// A Batcher writes the places that agents report in batches, so that what costs the cluster does not grow with each of
-// them. It belongs to the leader. Places are lost when it stops; agents report them again.
+// A Batcher runs on the leader and writes coordinate updates in batches, so that the Raft write rate does not grow with the
+// cluster. Pending updates are lost when it stops; agents resend them.
 type Batcher struct {
-	cfg    Batching
-	log    state.Log
-	known  func(tx *state.Tx, node string) bool
-	report func(error)
+	cfg     Batching
+	log     state.Log
+	hasNode func(tx *state.Tx, node string) bool
+	onError func(error)
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards pending and dropped
 	pending map[string]*Entry
 	dropped int
 }
 
-// NewBatcher makes a Batcher. Known tells whether a node is in the catalog; nil knows all. Report is told, at most once a
-// period, that places were dropped or not written; nil does not hear it.
-func NewBatcher(log state.Log, cfg Batching, known func(tx *state.Tx, node string) bool, report func(error)) *Batcher {
-	if report == nil {
-		report = func(error) {}
+// NewBatcher returns a Batcher. hasNode reports whether a node is in the catalog; nil accepts all nodes. onError, which may be nil,
+// is called at most once per period if updates were dropped or could not be written.
+func NewBatcher(log state.Log, cfg Batching, hasNode func(tx *state.Tx, node string) bool, onError func(error)) *Batcher {
+	if onError == nil {
+		onError = func(error) {}
 	}
-	return &Batcher{cfg: cfg.filled(), log: log, known: known, report: report, pending: map[string]*Entry{}}
+	return &Batcher{cfg: cfg.withDefaults(), log: log, hasNode: hasNode, onError: onError, pending: map[string]*Entry{}}
 }
 
-// Update takes a place to write within the period, in the place of an earlier one of the same node. It does not block.
+// Update queues a coordinate for the next flush, replacing a pending one for the same node and segment. It does not block.
 func (b *Batcher) Update(e *Entry) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	id := key(e.Node) + e.Segment
-	if _, known := b.pending[id]; !known && len(b.pending) >= b.cfg.Size*b.cfg.MaxBatches {
+	if _, queued := b.pending[id]; !queued && len(b.pending) >= b.cfg.Size*b.cfg.MaxBatches {
 		b.dropped++
 		return
 	}
 	b.pending[id] = e
 }
 
-// Run writes what has come at the end of each period, until the context ends.
+// Run flushes the queue once per period until ctx is done.
 func (b *Batcher) Run(ctx context.Context) {
 	ticker := time.NewTicker(b.cfg.Period)
 	defer ticker.Stop()
@@ -68,7 +68,7 @@ func (b *Batcher) Run(ctx context.Context) {
 		select {
 		case <-ticker.C:
 			if err := b.flush(ctx); err != nil && ctx.Err() == nil {
-				b.report(err)
+				b.onError(err)
 			}
 		case <-ctx.Done():
 			return
@@ -76,12 +76,12 @@ func (b *Batcher) Run(ctx context.Context) {
 	}
 }
 
-// flush writes what is pending. After the first write that fails the others are not tried.
+// flush writes the pending updates. It stops at the first failed write.
 func (b *Batcher) flush(ctx context.Context) error {
-	news, dropped := b.take()
-	for batch := range slices.Chunk(news, b.cfg.Size) {
+	updates, dropped := b.drain()
+	for batch := range slices.Chunk(updates, b.cfg.Size) {
 		if _, err := b.log.Apply(ctx, &BatchUpdate{Entries: batch}); err != nil {
-			return fmt.Errorf("write the coordinates of %d nodes: %w", len(news), err)
+			return fmt.Errorf("write the coordinates of %d nodes: %w", len(updates), err)
 		}
 	}
 	if dropped > 0 {
@@ -90,8 +90,9 @@ func (b *Batcher) flush(ctx context.Context) error {
 	return nil
 }
 
-// take empties the queue and returns, in the order of their keys, the places that are news of nodes in the catalog.
-func (b *Batcher) take() (news []*Entry, dropped int) {
+// drain empties the queue. It returns the changed coordinates of nodes in the catalog, sorted by key, and the number of dropped
+// updates.
+func (b *Batcher) drain() (updates []*Entry, dropped int) {
 	b.mu.Lock()
 	pending := b.pending
 	dropped, b.dropped, b.pending = b.dropped, 0, map[string]*Entry{}
@@ -101,12 +102,12 @@ func (b *Batcher) take() (news []*Entry, dropped int) {
 	}
 	tx := b.log.DB().Read()
 	for _, e := range pending {
-		if (b.known == nil || b.known(tx, e.Node)) && !stored(tx, e) {
-			news = append(news, e)
+		if (b.hasNode == nil || b.hasNode(tx, e.Node)) && !isStored(tx, e) {
+			updates = append(updates, e)
 		}
 	}
-	slices.SortFunc(news, func(x, y *Entry) int {
+	slices.SortFunc(updates, func(x, y *Entry) int {
 		return cmp.Or(strings.Compare(key(x.Node), key(y.Node)), strings.Compare(x.Segment, y.Segment))
 	})
-	return news, dropped
+	return updates, dropped
 }

@@ -15,15 +15,15 @@ import (
 	"lictor/internal/state"
 )
 
-// counted is a log that counts the entries of each write, and refuses them while it has an error.
-type counted struct {
+// A countingLog records the size of each batch, and fails writes while err is set.
+type countingLog struct {
 	*state.Local
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards writes and err
 	writes []int
 	err    error
 }
 
-func (c *counted) Apply(ctx context.Context, cmd state.Command) (any, error) {
+func (c *countingLog) Apply(ctx context.Context, cmd state.Command) (any, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err != nil {
@@ -33,44 +33,44 @@ func (c *counted) Apply(ctx context.Context, cmd state.Command) (any, error) {
 	return c.Local.Apply(ctx, cmd)
 }
 
-// written is how many places each write had.
-func (c *counted) written() []int {
+// written returns the number of coordinates in each write.
+func (c *countingLog) written() []int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.writes)
 }
 
-func (c *counted) fail(err error) {
+func (c *countingLog) fail(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.err = err
 }
 
-// batching runs a story with a Batcher of small batches: 4 places a write, 3 writes a period of 5 seconds.
-func batching(t *testing.T, story func(s *Service, log *counted, errs chan error)) {
+// withBatcher runs a test with a Batcher that writes at most 3 batches of 4 coordinates every 5 seconds.
+func withBatcher(t *testing.T, test func(s *Service, log *countingLog, errs chan error)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		_, local := newStore(t)
-		log, errs := &counted{Local: local}, make(chan error, 100)
-		known := func(_ *state.Tx, node string) bool { return node != "unknown" }
-		b := NewBatcher(log, Batching{Size: 4, MaxBatches: 3}, known, func(err error) { errs <- err })
+		log, errs := &countingLog{Local: local}, make(chan error, 100)
+		hasNode := func(_ *state.Tx, node string) bool { return node != "unknown" }
+		b := NewBatcher(log, Batching{Size: 4, MaxBatches: 3}, hasNode, func(err error) { errs <- err })
 		ctx, cancel := context.WithCancel(context.Background())
 		var running sync.WaitGroup
 		running.Go(func() { b.Run(ctx) })
-		story(&Service{Log: log, Batcher: b}, log, errs)
+		test(&Service{Log: log, Batcher: b}, log, errs)
 		cancel()
 		running.Wait()
 	})
 }
 
-func report(t *testing.T, s *Service, node string, height float64) {
+func sendUpdate(t *testing.T, s *Service, node string, height float64) {
 	t.Helper()
-	if _, err := s.Update(context.Background(), acl.AllowAll(), &Update{Node: node, Coord: at(height, 0)}); err != nil {
+	if _, err := s.Update(context.Background(), acl.AllowAll(), &Update{Node: node, Coord: newCoordinate(height, 0)}); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func heights(log *counted) map[string]float64 {
+func heights(log *countingLog) map[string]float64 {
 	found := map[string]float64{}
 	for e := range entries.All(log.DB().Read()) {
 		found[e.Node] = e.Coord.Height
@@ -79,12 +79,12 @@ func heights(log *counted) map[string]float64 {
 }
 
 func TestUpdatesAreWrittenTogether(t *testing.T) {
-	batching(t, func(s *Service, log *counted, errs chan error) {
+	withBatcher(t, func(s *Service, log *countingLog, errs chan error) {
 		for i := range 6 {
-			report(t, s, fmt.Sprint("n", i), 1)
+			sendUpdate(t, s, fmt.Sprint("n", i), 1)
 		}
-		report(t, s, "n2", 2)
-		report(t, s, "unknown", 1)
+		sendUpdate(t, s, "n2", 2)
+		sendUpdate(t, s, "unknown", 1)
 		time.Sleep(4900 * time.Millisecond)
 		if len(log.written()) != 0 {
 			t.Errorf("written before the period was over: %v", log.written())
@@ -93,7 +93,7 @@ func TestUpdatesAreWrittenTogether(t *testing.T) {
 		if got := heights(log); len(got) != 6 || got["n2"] != 2 || fmt.Sprint(log.written()) != "[4 2]" {
 			t.Errorf("%v in writes of %v", got, log.written())
 		}
-		report(t, s, "n1", 1) // nothing new
+		sendUpdate(t, s, "n1", 1) // unchanged
 		time.Sleep(time.Minute)
 		if len(log.written()) != 2 || len(errs) != 0 {
 			t.Errorf("%v, %d errors", log.written(), len(errs))
@@ -102,11 +102,11 @@ func TestUpdatesAreWrittenTogether(t *testing.T) {
 }
 
 func TestTooManyUpdatesAreDropped(t *testing.T) {
-	batching(t, func(s *Service, log *counted, errs chan error) {
+	withBatcher(t, func(s *Service, log *countingLog, errs chan error) {
 		for i := range 20 {
-			report(t, s, fmt.Sprint("n", i), 1)
+			sendUpdate(t, s, fmt.Sprint("n", i), 1)
 		}
-		report(t, s, "n0", 2) // has its place already
+		sendUpdate(t, s, "n0", 2) // replaces a queued update
 		time.Sleep(6 * time.Second)
 		if got := heights(log); len(got) != 12 || got["n0"] != 2 || fmt.Sprint(log.written()) != "[4 4 4]" {
 			t.Errorf("%v in writes of %v", got, log.written())
@@ -115,26 +115,26 @@ func TestTooManyUpdatesAreDropped(t *testing.T) {
 			t.Error(err)
 		}
 		for i := range 20 {
-			report(t, s, fmt.Sprint("n", 19-i), 1)
+			sendUpdate(t, s, fmt.Sprint("n", 19-i), 1)
 		}
 		time.Sleep(6 * time.Second)
 		if got := heights(log); len(got) != 20 {
-			t.Errorf("%d places", len(got))
+			t.Errorf("%d coordinates", len(got))
 		}
 	})
 }
 
 func TestFailingWritesAreReported(t *testing.T) {
-	batching(t, func(s *Service, log *counted, errs chan error) {
+	withBatcher(t, func(s *Service, log *countingLog, errs chan error) {
 		log.fail(state.ErrNoLeader)
 		for i := range 9 {
-			report(t, s, fmt.Sprint("n", i), 1)
+			sendUpdate(t, s, fmt.Sprint("n", i), 1)
 		}
 		if err := <-errs; !errors.Is(err, state.ErrNoLeader) || err.Error() != "write the coordinates of 9 nodes: No cluster leader" {
 			t.Error(err)
 		}
 		log.fail(nil)
-		report(t, s, "n1", 1)
+		sendUpdate(t, s, "n1", 1)
 		time.Sleep(6 * time.Second)
 		if got := heights(log); len(got) != 1 || len(errs) != 0 {
 			t.Errorf("%v, %d errors", got, len(errs))

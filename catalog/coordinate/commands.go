@@ -9,22 +9,22 @@ import (
 
 //go:generate go tool msgp -o commands_gen.go -tests=false -io=false
 
-// Placed states that the place of a node was written. Whoever knows the nodes has to Remove it if there is none of that
-// name, in the same transaction.
+// Updated is the event for a written coordinate. This package does not know the catalog, so the event's handler must call Remove in
+// the same transaction if the node does not exist.
 type Placed struct{ Node string }
 
-// A BatchUpdate writes the places of nodes, and states Placed for each that has changed.
+// BatchUpdate is the command that writes coordinates. It skips invalid and unchanged ones, and emits Updated for the rest.
 type BatchUpdate struct {
 	Entries []*Entry
 }
 
-// Apply answers nothing.
+// Apply returns no result.
 func (b *BatchUpdate) Apply(tx *state.Tx) (any, error) {
 	for _, e := range b.Entries {
 		if e == nil || e.Node == "" || !e.Coord.Valid() {
 			continue
 		}
-		if stored(tx, e) {
+		if isStored(tx, e) {
 			continue
 		}
 		entries.Insert(tx, e)
@@ -34,8 +34,8 @@ func (b *BatchUpdate) Apply(tx *state.Tx) (any, error) {
 	return nil, nil
 }
 
-// stored tells whether the place is the one that is stored.
-func stored(tx *state.Tx, e *Entry) bool {
+// isStored reports whether the table already holds an identical entry.
+func isStored(tx *state.Tx, e *Entry) bool {
 	old := entries.Get(tx, key(e.Node)+e.Segment)
 	return old != nil && old.Node == e.Node && old.Coord.same(e.Coord)
 }

@@ -15,8 +15,8 @@ import (
 // Dimensions is the length of every Vec.
 const Dimensions = 8
 
-// A Coordinate is a place: a point in a space in which distances are seconds, a height above it for the way from the
-// node to the network, an adjustment that this node's measurements ask for, and how far off the whole may be.
+// A Coordinate is a Vivaldi network coordinate, in seconds. Vec is a point in Euclidean space, Height models the node's access
+// link, Adjustment corrects for measurements that the model does not fit, and Error estimates its inaccuracy.
 type Coordinate struct {
 	Vec        []float64 `msg:"Vec,allownil"`
 	Error      float64
@@ -24,7 +24,7 @@ type Coordinate struct {
 	Height     float64
 }
 
-// Valid tells whether the coordinate is of this space and all of its numbers are finite.
+// Valid reports whether the coordinate has the right number of dimensions and only finite values.
 func (c *Coordinate) Valid() bool {
 	if c == nil || len(c.Vec) != Dimensions {
 		return false
@@ -37,8 +37,8 @@ func (c *Coordinate) Valid() bool {
 	return true
 }
 
-// Distance estimates the round trip between two places, both of which are valid: the way through the space and both
-// heights, corrected by both adjustments as long as that leaves more than nothing.
+// Distance estimates the round-trip time between two valid coordinates: the Euclidean distance plus both heights, plus both
+// adjustments if the result stays positive.
 func (c *Coordinate) Distance(to *Coordinate) time.Duration {
 	var squares float64
 	for i, x := range c.Vec {
@@ -54,7 +54,7 @@ func (c *Coordinate) Distance(to *Coordinate) time.Duration {
 	return time.Duration(seconds * float64(time.Second))
 }
 
-// An Entry is the place of a node, as clients see it and as it is stored.
+// An Entry is the coordinate of a node, in both the API and the state store.
 type Entry struct {
 	Node    string
 	Segment string
@@ -63,14 +63,14 @@ type Entry struct {
 
 var entries = state.NewTable("coordinates", func(e *Entry) string { return key(e.Node) + e.Segment })
 
-// key is where the entries of a node begin.
+// key returns the key prefix of a node's entries.
 func key(node string) string { return state.Key(strings.ToLower(node)) }
 
 // Tables lists the package's tables.
 func Tables() []state.AnyTable { return []state.AnyTable{entries} }
 
-// Distance estimates the round trip between two nodes; ok is false if the place of one is not known. Nothing is nearer
-// to a node than itself, which the estimate alone would not say.
+// Distance estimates the round-trip time between two nodes; ok is false if either has no coordinate. A node's distance to itself is
+// 0, although the formula would add its height twice.
 func Distance(tx *state.Tx, a, b string) (rtt time.Duration, ok bool) {
 	from, to := find(tx, a), find(tx, b)
 	if from == nil || to == nil {
@@ -89,7 +89,7 @@ func find(tx *state.Tx, node string) *Entry {
 	return nil
 }
 
-// Remove forgets the places of a node, for one that is gone.
+// Remove deletes the coordinates of a node.
 func Remove(tx *state.Tx, node string) {
 	for e := range entries.Prefix(tx, "id", key(node)) {
 		entries.Delete(tx, e)
@@ -97,5 +97,5 @@ func Remove(tx *state.Tx, node string) {
 	tx.Forget(nodeIndex + strings.ToLower(node))
 }
 
-// nodeIndex with a node's name is the index that moves when the node's place does.
+// nodeIndex is the name prefix of the query index that covers one node's coordinates.
 const nodeIndex = "coordinate/"

@@ -13,7 +13,7 @@ import (
 	"lictor/internal/state"
 )
 
-func at(height, adjustment float64, vec ...float64) *Coordinate {
+func newCoordinate(height, adjustment float64, vec ...float64) *Coordinate {
 	return &Coordinate{Vec: append(vec, make([]float64, Dimensions-len(vec))...), Error: 1.5, Height: height, Adjustment: adjustment}
 }
 
@@ -22,26 +22,26 @@ func TestDistance(t *testing.T) {
 		a, b *Coordinate
 		want time.Duration
 	}{
-		{at(0, 0), at(0, 0), 0},
-		{at(0, 0, 3, 4), at(0, 0), 5 * time.Second},
-		{at(0.1, 0, 3, 4), at(0.2, 0), 5300 * time.Millisecond},
-		{at(0, -1, 3, 4), at(0, 0.5), 4500 * time.Millisecond},
-		{at(0.1, -10, 3, 4), at(0.2, 0), 5300 * time.Millisecond}, // an adjustment that leaves nothing is ignored
-		{at(0, 0, 1e300), at(0, 0, -1e300), math.MaxInt64},
+		{newCoordinate(0, 0), newCoordinate(0, 0), 0},
+		{newCoordinate(0, 0, 3, 4), newCoordinate(0, 0), 5 * time.Second},
+		{newCoordinate(0.1, 0, 3, 4), newCoordinate(0.2, 0), 5300 * time.Millisecond},
+		{newCoordinate(0, -1, 3, 4), newCoordinate(0, 0.5), 4500 * time.Millisecond},
+		{newCoordinate(0.1, -10, 3, 4), newCoordinate(0.2, 0), 5300 * time.Millisecond}, // adjustments that make the distance negative are ignored
+		{newCoordinate(0, 0, 1e300), newCoordinate(0, 0, -1e300), math.MaxInt64},
 	} {
 		if got := c.a.Distance(c.b); (got - c.want).Abs() > time.Microsecond {
 			t.Errorf("%v to %v: got %s, want %s", c.a, c.b, got, c.want)
 		}
 		if c.a.Distance(c.b) != c.b.Distance(c.a) {
-			t.Errorf("%v to %v is not as far as back", c.a, c.b)
+			t.Errorf("%v to %v is not symmetric", c.a, c.b)
 		}
 	}
 }
 
-func TestANodeIsNearestToItself(t *testing.T) {
+func TestDistanceToSelfIsZero(t *testing.T) {
 	_, log := newStore(t)
-	places := []*Entry{{Node: "a", Coord: at(0.1, 0)}, {Node: "b", Coord: at(0, 0)}}
-	if _, err := log.Apply(context.Background(), &BatchUpdate{Entries: places}); err != nil {
+	coordinates := []*Entry{{Node: "a", Coord: newCoordinate(0.1, 0)}, {Node: "b", Coord: newCoordinate(0, 0)}}
+	if _, err := log.Apply(context.Background(), &BatchUpdate{Entries: coordinates}); err != nil {
 		t.Fatal(err)
 	}
 	if rtt, ok := Distance(log.DB().Read(), "a", "A"); rtt != 0 || !ok {
@@ -57,12 +57,12 @@ func TestValid(t *testing.T) {
 		c    *Coordinate
 		want bool
 	}{
-		{at(0, 0), true},
+		{newCoordinate(0, 0), true},
 		{nil, false},
 		{&Coordinate{Vec: []float64{1, 2}}, false},
-		{at(math.NaN(), 0), false},
-		{at(0, math.Inf(1)), false},
-		{at(0, 0, math.Inf(-1)), false},
+		{newCoordinate(math.NaN(), 0), false},
+		{newCoordinate(0, math.Inf(1)), false},
+		{newCoordinate(0, 0, math.Inf(-1)), false},
 	} {
 		if c.c.Valid() != c.want {
 			t.Errorf("%v: got %v", c.c, !c.want)
@@ -87,7 +87,7 @@ func TestUpdate(t *testing.T) {
 		return err
 	}
 	for _, node := range []string{"a", "b", "unknown", ""} {
-		if err := update(node, at(0.5, 0)); err != nil {
+		if err := update(node, newCoordinate(0.5, 0)); err != nil {
 			t.Errorf("%q: %v", node, err)
 		}
 	}
@@ -108,18 +108,18 @@ func TestUpdate(t *testing.T) {
 	if _, ok := Distance(tx, "a", "unknown"); ok {
 		t.Error("the distance to an unknown node is known")
 	}
-	// The same again changes nothing.
-	if err := update("a", at(0.5, 0)); err != nil {
+	// An identical update is a no-op.
+	if err := update("a", newCoordinate(0.5, 0)); err != nil {
 		t.Fatal(err)
 	}
 	if _, again, _ := s.Nodes(log.DB().Read(), all, &Nodes{}); again != index || tx.Watch().Fired() {
-		t.Errorf("the same place moved the index from %d to %d", index, again)
+		t.Errorf("an identical coordinate moved the index from %d to %d", index, again)
 	}
-	if err := update("a", at(0.6, 0)); err != nil {
+	if err := update("a", newCoordinate(0.6, 0)); err != nil {
 		t.Fatal(err)
 	}
 	if _, again, _ := s.Nodes(log.DB().Read(), all, &Nodes{}); again <= index || !tx.Watch().Fired() {
-		t.Errorf("another place left the index at %d", again)
+		t.Errorf("a new coordinate left the index at %d", again)
 	}
 	if found, _, _ := s.Nodes(log.DB().Read(), all, &Nodes{Segment: "x"}); len(found.Rows) != 0 {
 		t.Errorf("got %v", found)
@@ -131,7 +131,7 @@ func TestOneNode(t *testing.T) {
 	all := acl.AllowAll()
 	put := func(node string, height float64) {
 		t.Helper()
-		if _, err := log.Apply(context.Background(), &BatchUpdate{Entries: []*Entry{{Node: node, Coord: at(height, 0)}, nil}}); err != nil {
+		if _, err := log.Apply(context.Background(), &BatchUpdate{Entries: []*Entry{{Node: node, Coord: newCoordinate(height, 0)}, nil}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -149,18 +149,18 @@ func TestOneNode(t *testing.T) {
 	if _, again, _ := s.Node(log.DB().Read(), all, &OneNode{Node: "a"}); again <= index || !tx.Watch().Fired() {
 		t.Errorf("index %d, then %d", index, again)
 	}
-	gone := log.DB().Write(99)
-	Remove(gone, "a")
-	gone.Commit()
+	removal := log.DB().Write(99)
+	Remove(removal, "a")
+	removal.Commit()
 	if found, again, _ := s.Node(log.DB().Read(), all, &OneNode{Node: "a"}); len(found) != 0 || again != 99 {
 		t.Errorf("got %v at %d", found, again)
 	}
 }
 
-func TestSnapshotKeepsPlaces(t *testing.T) {
+func TestSnapshotRestoresCoordinates(t *testing.T) {
 	s, log := newStore(t)
 	other, copied := newStore(t)
-	if _, err := s.Update(context.Background(), acl.AllowAll(), &Update{Node: "a", Segment: "s", Coord: at(1, 2, 3, 4)}); err != nil {
+	if _, err := s.Update(context.Background(), acl.AllowAll(), &Update{Node: "a", Segment: "s", Coord: newCoordinate(1, 2, 3, 4)}); err != nil {
 		t.Fatal(err)
 	}
 	var b bytes.Buffer
@@ -178,9 +178,9 @@ func TestSnapshotKeepsPlaces(t *testing.T) {
 	}
 }
 
-func TestNothingIsDoneWithoutPermission(t *testing.T) {
+func TestServiceEnforcesACLs(t *testing.T) {
 	s, log := newStore(t)
-	if _, err := s.Update(context.Background(), acl.AllowAll(), &Update{Node: "a", Coord: at(1, 0)}); err != nil {
+	if _, err := s.Update(context.Background(), acl.AllowAll(), &Update{Node: "a", Coord: newCoordinate(1, 0)}); err != nil {
 		t.Fatal(err)
 	}
 	denied := new(acl.Denial)

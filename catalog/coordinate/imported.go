@@ -7,8 +7,7 @@ import (
 	"lictor/internal/state"
 )
 
-// Import takes over the place of a node as Consul has saved it. Places that are none are left out, as they are when an
-// agent sends them.
+// Import stores a coordinate from a Consul snapshot. Like BatchUpdate, it skips invalid ones.
 func Import(tx *state.Tx, f consulsnap.Fields) error {
 	e := &Entry{}
 	if err := f.Into(e); err != nil {

@@ -10,22 +10,22 @@ import (
 
 //go:generate go tool msgp -o queries_gen.go -tests=false -io=false
 
-// The queries. Their answers hold the nodes that the token may read, in the order of their names.
+// The coordinate queries. Results are sorted by node name and contain only nodes that the token may read.
 var (
 	NodesQuery = rpc.Query[Nodes, acl.Listing[*Entry]]{Name: "Coordinate.Nodes"}
 	NodeQuery  = rpc.Query[OneNode, []*Entry]{Name: "Coordinate.Node"}
 )
 
-// Nodes asks for the places of all nodes, or with Segment only for those in that segment.
+// Nodes requests the coordinates of all nodes, or of those in Segment if it is set.
 type Nodes struct{ Segment string }
 
-// OneNode asks for the places of one node: one for each segment that it is in, or with Segment only the one there.
+// OneNode requests a node's coordinate in each of its segments, or only in Segment if it is set.
 type OneNode struct {
 	Node    string
 	Segment string
 }
 
-// Nodes answers NodesQuery.
+// Nodes serves NodesQuery.
 func (s *Service) Nodes(tx *state.Tx, az acl.Authorizer, q *Nodes) (acl.Listing[*Entry], uint64, error) {
 	index := tx.Changed(entries.Name())
 	var found acl.Listing[*Entry]
@@ -41,18 +41,18 @@ func (s *Service) Nodes(tx *state.Tx, az acl.Authorizer, q *Nodes) (acl.Listing[
 	return found, index, nil
 }
 
-// Node answers NodeQuery.
+// Node serves NodeQuery.
 func (s *Service) Node(tx *state.Tx, az acl.Authorizer, q *OneNode) ([]*Entry, uint64, error) {
 	if err := acl.Require(az, acl.Node, q.Node, acl.Read); err != nil {
 		return nil, 0, err
 	}
 	index := tx.Changed(nodeIndex + strings.ToLower(q.Node))
-	quiet := tx.Unwatched()
+	unwatched := tx.Unwatched()
 	if index == 0 {
-		index = quiet.Changed(entries.Name())
+		index = unwatched.Changed(entries.Name())
 	}
 	found := []*Entry{}
-	for e := range entries.Prefix(quiet, "id", key(q.Node)) {
+	for e := range entries.Prefix(unwatched, "id", key(q.Node)) {
 		if q.Segment == "" || q.Segment == e.Segment {
 			found = append(found, e)
 		}

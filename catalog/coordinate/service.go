@@ -12,14 +12,14 @@ import (
 //msgp:ignore Service
 //go:generate go tool msgp -o service_gen.go -tests=false -io=false
 
-// The methods.
+// The coordinate RPCs.
 var (
 	UpdateMethod      = rpc.Method[Update, struct{}]{Name: "Coordinate.Update", Repeatable: true}
 	NamesMethod       = rpc.Method[struct{}, []string]{Name: "Catalog.Datacenters", Anywhere: true, Repeatable: true}
 	DatacentersMethod = rpc.Method[struct{}, []Datacenter]{Name: "Coordinate.Datacenters", Anywhere: true, Repeatable: true}
 )
 
-// An Update tells the place of one node: the body of /v1/coordinate/update.
+// An Update sets the coordinate of one node. It is the body of /v1/coordinate/update.
 type Update struct {
 	Datacenter string
 	Node       string
@@ -27,28 +27,28 @@ type Update struct {
 	Coord      *Coordinate
 }
 
-// A Datacenter tells the places of a datacenter's servers in the space of the WAN.
+// A Datacenter holds the WAN coordinates of a datacenter's servers.
 type Datacenter struct {
 	Datacenter  string
 	AreaID      string  // "wan"
 	Coordinates []Entry `msg:"Coordinates,allownil"`
 }
 
-// A Service answers the package's methods and queries on a server.
+// A Service serves the coordinate RPCs and queries on a server.
 type Service struct {
 	Log state.Log
-	// Batcher writes the places that agents report; nil writes each at once.
+	// Batcher batches the updates. If it is nil, each update is written immediately.
 	Batcher *Batcher
-	// Known tells whether a node is in the catalog; nil knows all.
+	// HasNode reports whether a node is in the catalog. Nil accepts all nodes.
 	Known func(tx *state.Tx, node string) bool
-	// Datacenters tells what the WAN pool knows; nil knows of no datacenter.
+	// Datacenters returns the coordinates from the WAN gossip pool. It may be nil.
 	Datacenters func() []Datacenter
-	// Names lists the datacenters, the nearest first; nil knows none.
+	// Names lists the datacenters, nearest first. It may be nil.
 	Names func() []string
 }
 
-// Update writes the place of a node, at once or by the Batcher. That of a node that is not in the catalog is dropped in
-// silence, because it may have left while its update was under way.
+// Update serves UpdateMethod. It ignores an update for a node that is not in the catalog, because the node may have left while the
+// request was in flight.
 func (s *Service) Update(ctx context.Context, az acl.Authorizer, u *Update) (struct{}, error) {
 	if err := acl.Require(az, acl.Node, u.Node, acl.Write); err != nil {
 		return struct{}{}, err
@@ -71,10 +71,10 @@ func (s *Service) Update(ctx context.Context, az acl.Authorizer, u *Update) (str
 	return struct{}{}, err
 }
 
-// ErrIncompatible tells that a coordinate is not one of this space.
+// ErrIncompatible is returned for an invalid coordinate.
 var ErrIncompatible = rpc.Errorf(rpc.Internal, "incompatible coordinate")
 
-// ListDatacenters tells the places of all datacenters' servers, to anybody: which datacenters there are is no secret.
+// ListDatacenters serves DatacentersMethod. It requires no permission, because the list of datacenters is public.
 func (s *Service) ListDatacenters(context.Context, acl.Authorizer, *struct{}) ([]Datacenter, error) {
 	if s.Datacenters == nil {
 		return []Datacenter{}, nil
@@ -82,7 +82,7 @@ func (s *Service) ListDatacenters(context.Context, acl.Authorizer, *struct{}) ([
 	return s.Datacenters(), nil
 }
 
-// ListNames tells which datacenters there are, the nearest first, to anybody.
+// ListNames serves NamesMethod. It requires no permission.
 func (s *Service) ListNames(context.Context, acl.Authorizer, *struct{}) ([]string, error) {
 	if s.Names == nil {
 		return []string{}, nil
