@@ -9,7 +9,7 @@ import (
 )
 
 func BenchmarkExecute(b *testing.B) {
-	k := newKeeper(b)
+	k := newManager(b)
 	for i := range 100 {
 		r := &catalog.Register{Node: fmt.Sprint("node", i), Address: "10.0.0.1", Service: &catalog.Instance{ID: "many", Service: "many", Tags: []string{"v1", "prod"}},
 			Check: &catalog.Check{CheckID: "c", ServiceID: "many", Status: catalog.Passing}}

@@ -7,15 +7,14 @@ import (
 
 //go:generate go tool msgp -o commands_gen.go -tests=false -io=false
 
-// A Set writes a query over the one with the same ID, if there is one. The ID is settled before.
+// Set is the command that creates or replaces a query. The leader assigns the ID beforehand.
 type Set struct{ Query Query }
 
-// Apply answers nothing. It fails, and has changed nothing, if the name is taken, the session is not there or the
-// template cannot be used.
+// Apply returns no result. It fails without changes if the name is taken, the session does not exist or the template is invalid.
 func (s *Set) Apply(tx *state.Tx) (any, error) {
 	q := s.Query
 	old := Queries.Get(tx, q.ID)
-	if err := q.admissible(tx); err != nil {
+	if err := q.checkPreconditions(tx); err != nil {
 		return nil, err
 	}
 	q.CreateIndex, q.ModifyIndex = tx.Index(), tx.Index()
@@ -26,34 +25,34 @@ func (s *Set) Apply(tx *state.Tx) (any, error) {
 	return nil, nil
 }
 
-func (q *Query) admissible(tx *state.Tx) error {
+func (q *Query) checkPreconditions(tx *state.Tx) error {
 	if q.Name != "" {
-		if other := Queries.First(tx, "name", fold(q.Name)); other != nil && other.ID != q.ID {
-			return refuse("name '%s' aliases an existing query name", q.Name)
+		if other := Queries.First(tx, "name", foldKey(q.Name)); other != nil && other.ID != q.ID {
+			return commandErrorf("name '%s' aliases an existing query name", q.Name)
 		}
-		if validID(q.Name) == nil && Queries.Get(tx, q.Name) != nil {
-			return refuse("Name: %q is the ID of another query; choose a different name", q.Name)
+		if validateID(q.Name) == nil && Queries.Get(tx, q.Name) != nil {
+			return commandErrorf("Name: %q is the ID of another query; choose a different name", q.Name)
 		}
 	} else if q.isTemplate() {
-		if other := Queries.First(tx, "template", fold("")); other != nil && other.ID != q.ID {
-			return refuse("Name: a template with an empty name already exists; only one is allowed")
+		if other := Queries.First(tx, "template", foldKey("")); other != nil && other.ID != q.ID {
+			return commandErrorf("Name: a template with an empty name already exists; only one is allowed")
 		}
 	}
 	if q.Session != "" && session.Find(tx, q.Session) == nil {
-		return refuse("invalid session %q", q.Session)
+		return commandErrorf("invalid session %q", q.Session)
 	}
 	if q.isTemplate() {
 		if err := q.compile(); err != nil {
-			return refuse("failed compiling template: %v", err)
+			return commandErrorf("failed compiling template: %v", err)
 		}
 	}
 	return nil
 }
 
-// A Delete removes a query, if it is there.
+// Delete is the command that removes a query, if it exists.
 type Delete struct{ ID string }
 
-// Apply answers nothing.
+// Apply returns no result.
 func (d *Delete) Apply(tx *state.Tx) (any, error) {
 	if q := Queries.Get(tx, d.ID); q != nil {
 		Queries.Delete(tx, q)

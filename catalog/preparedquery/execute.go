@@ -11,39 +11,39 @@ import (
 	"lictor/internal/state"
 )
 
-// nearest is among how many of the nearest an agent's own instance goes first.
-const nearest = 10
+// localWindow is how many of the nearest instances are searched for one on the requesting agent's node.
+const localWindow = 10
 
-// Execute answers ExecuteQuery.
-func (k *Keeper) Execute(tx *state.Tx, az acl.Authorizer, e *Execute) (*Response, uint64, error) {
-	defer k.Times.Execute.Since(time.Now())
+// Execute serves ExecuteQuery in the local datacenter. It returns nil if there is no such query.
+func (m *Keeper) Execute(tx *state.Tx, az acl.Authorizer, e *Execute) (*Response, uint64, error) {
+	defer m.Times.Execute.Since(time.Now())
 	index := tx.Changed(Queries.Name())
 	q, err := e.find(tx)
 	if err != nil || q == nil {
 		return nil, index, err
 	}
-	if q.Token != "" && k.Resolve != nil {
-		if az, err = k.Resolve(tx, q.Token); err != nil {
+	if q.Token != "" && m.Resolve != nil {
+		if az, err = m.Resolve(tx, q.Token); err != nil {
 			return nil, 0, err
 		}
 	}
-	r := &Response{DNS: q.DNS, FailsOver: q.Service.Failover.any()}
-	near, err := k.near(tx, az, r, e, q.Service.Near)
+	r := &Response{DNS: q.DNS, FailsOver: q.Service.Failover.enabled()}
+	near, err := m.resolveNear(tx, az, r, e, q.Service.Near)
 	if err != nil {
 		return nil, 0, err
 	}
 	named := near != "" && near == e.Near && near != e.Agent
-	at, err := k.fill(tx, az, r, &search{Service: &q.Service, near: near, nearNamed: named})
+	at, err := m.searchCatalog(tx, az, r, &search{Service: &q.Service, near: near, nearNamed: named})
 	if err != nil {
 		return nil, 0, err
 	}
 	if near == e.Agent {
-		r.ownFirst(near)
+		r.moveLocalFirst(near)
 	}
 	return r, max(index, at), nil
 }
 
-// find finds the query that is to be executed, with its template filled in; nil if there is none.
+// find returns the requested query with its template rendered, or nil.
 func (e *Execute) find(tx *state.Tx) (*Query, error) {
 	q, err := resolve(tx.Unwatched(), e.Name, e.Segment)
 	if err != nil || q == nil || !e.Connect {
@@ -54,26 +54,26 @@ func (e *Execute) find(tx *state.Tx) (*Query, error) {
 	return &r, nil
 }
 
-// A search is what to look for in this datacenter, and which node the nearest come first to; "" is none.
+// A search selects instances in the local catalog. If near names a node, they are sorted by distance from it.
 type search struct {
 	*Service
 	near      string
 	nearNamed bool // see catalog.Nodes
 }
 
-// fill adds what a search finds, and gives the index at which that has changed.
-func (k *Keeper) fill(tx *state.Tx, az acl.Authorizer, r *Response, s *search) (uint64, error) {
-	found, at, err := k.Catalog.Instances(tx, az, &catalog.ServiceHealth{Service: s.Service.Service, Connect: s.Connect,
+// searchCatalog stores the result of a search in r and returns its query index.
+func (m *Keeper) searchCatalog(tx *state.Tx, az acl.Authorizer, r *Response, s *search) (uint64, error) {
+	found, at, err := m.Catalog.Instances(tx, az, &catalog.ServiceHealth{Service: s.Service.Service, Connect: s.Connect,
 		NodeMeta: catalog.PairsOf(s.NodeMeta), Near: s.near, NearNamed: s.nearNamed, Peer: s.Peer})
 	if err != nil {
 		return 0, err
 	}
-	r.Service, r.Datacenter = s.Service.Service, k.Datacenter
+	r.Service, r.Datacenter = s.Service.Service, m.Datacenter
 	r.Filtered, r.Sorted = found.Filtered, s.near != ""
 	if s.Peer != "" { // a peer's nodes have no coordinates
 		r.Datacenter, r.PeerName, r.Sorted = "", s.Peer, false
 	}
-	r.Nodes = slices.DeleteFunc(found.Rows, func(i *catalog.Entry) bool { return !s.takes(i) })
+	r.Nodes = slices.DeleteFunc(found.Rows, func(i *catalog.Entry) bool { return !s.matches(i) })
 	for _, i := range r.Nodes {
 		nullEmptyLists(i)
 	}
@@ -97,8 +97,8 @@ func nullEmptyLists(e *catalog.Entry) {
 	}
 }
 
-// near is the node that the nearest come first to; "" if there is none.
-func (k *Keeper) near(tx *state.Tx, az acl.Authorizer, r *Response, e *Execute, near string) (string, error) {
+// resolveNear returns the node to sort by, or "". The request's Near overrides near, which is the query's.
+func (m *Keeper) resolveNear(tx *state.Tx, az acl.Authorizer, r *Response, e *Execute, near string) (string, error) {
 	if e.Near != "" {
 		near = e.Near
 	}
@@ -110,18 +110,19 @@ func (k *Keeper) near(tx *state.Tx, az acl.Authorizer, r *Response, e *Execute, 
 		if e.IP == "" {
 			return "", nil
 		}
-		holders, _, err := k.Catalog.AtAddress(tx, az, &catalog.AtAddress{Address: e.IP})
-		if err != nil || holders == nil || len(holders.Nodes) == 0 {
+		owners, _, err := m.Catalog.AtAddress(tx, az, &catalog.AtAddress{Address: e.IP})
+		if err != nil || owners == nil || len(owners.Nodes) == 0 {
 			return "", err
 		}
-		return holders.Nodes[0].Node, nil
+		return owners.Nodes[0].Node, nil
 	}
 	return near, nil
 }
 
-// ownFirst puts the instance on a node before others that are about as near.
-func (r *Response) ownFirst(node string) {
-	for i, e := range r.Nodes[:min(nearest, len(r.Nodes))] {
+// moveLocalFirst moves an instance on the node to the front if it is among the nearest, whose estimated distances may be too close
+// to rank.
+func (r *Response) moveLocalFirst(node string) {
+	for i, e := range r.Nodes[:min(localWindow, len(r.Nodes))] {
 		if strings.EqualFold(e.Node.Node, node) {
 			r.Nodes[0], r.Nodes[i] = r.Nodes[i], r.Nodes[0]
 			return
@@ -129,9 +130,9 @@ func (r *Response) ownFirst(node string) {
 	}
 }
 
-// takes tells whether the query gives an instance.
-func (s *Service) takes(e *catalog.Entry) bool {
-	return s.healthy(e.Checks) && s.tagged(e.Service.Tags) && has(e.Service.Meta, s.ServiceMeta)
+// matches reports whether an instance meets the query's health, tag and metadata conditions.
+func (s *Service) matches(e *catalog.Entry) bool {
+	return s.healthy(e.Checks) && s.matchesTags(e.Service.Tags) && containsMeta(e.Service.Meta, s.ServiceMeta)
 }
 
 func (s *Service) healthy(checks []*catalog.Check) bool {
@@ -146,18 +147,18 @@ func (s *Service) healthy(checks []*catalog.Check) bool {
 	return true
 }
 
-// tagged tells whether an instance has the tags that it must have and none that it must not.
-func (s *Service) tagged(have []string) bool {
+// matchesTags reports whether tags includes every required tag and no negated one, ignoring case.
+func (s *Service) matchesTags(tags []string) bool {
 	for _, want := range s.Tags {
-		tag, without := strings.CutPrefix(want, "!")
-		if slices.ContainsFunc(have, func(t string) bool { return strings.EqualFold(t, tag) }) == without {
+		tag, negated := strings.CutPrefix(want, "!")
+		if slices.ContainsFunc(tags, func(t string) bool { return strings.EqualFold(t, tag) }) == negated {
 			return false
 		}
 	}
 	return true
 }
 
-func has(meta, want map[string]string) bool {
+func containsMeta(meta, want map[string]string) bool {
 	for k, v := range want {
 		if got, ok := meta[k]; !ok || got != v {
 			return false
@@ -166,8 +167,8 @@ func has(meta, want map[string]string) bool {
 	return true
 }
 
-// Choose gives at most limit instances, in random order unless they are sorted; 0 or less is all. The Response is
-// shared and stays as it is.
+// Choose returns up to limit instances, or all if limit is 0 or less. It shuffles them unless they are sorted by distance. It does
+// not modify the Response, which is shared.
 func (r *Response) Choose(limit int) []*catalog.Entry {
 	nodes := slices.Clone(r.Nodes)
 	if !r.Sorted {

@@ -8,7 +8,7 @@ import (
 )
 
 func TestEmptyTagsAreNull(t *testing.T) {
-	k := newKeeper(t)
+	k := newManager(t)
 	r := &catalog.Register{Node: "n3", Address: "10.0.0.3", Service: &catalog.Instance{Service: "db", Tags: []string{}},
 		Check: &catalog.Check{Name: "c", Status: catalog.Passing}}
 	if _, err := k.Catalog.Register(t.Context(), acl.AllowAll(), r); err != nil {
@@ -24,7 +24,7 @@ func TestEmptyTagsAreNull(t *testing.T) {
 }
 
 func TestPeerQueryFindsNoLocalInstances(t *testing.T) {
-	k := newKeeper(t)
+	k := newManager(t)
 	k.add(t, Query{Name: "web", Service: Service{Service: "web", Peer: "west",
 		Failover: Failover{Targets: []Target{{}, {Peer: "east", Datacenter: "dc2"}}}}})
 	if r := k.run(t, "web"); len(r.Nodes) != 0 || !r.FailsOver {

@@ -14,48 +14,48 @@ import (
 //go:generate go tool msgp -o failover_gen.go -tests=false -io=false
 //msgp:ignore Remotes
 
-// The methods of failover. ElsewhereMethod executes a query that finds nothing in its own datacenter where else it says;
-// its answer is nil if there is no such query. SearchMethod is what one datacenter asks the other.
+// The failover RPCs. FailoverMethod executes a query and tries its failover targets if there are no local instances; it returns nil
+// if there is no such query. SearchMethod is the request that it sends to each remote datacenter.
 var (
 	ElsewhereMethod = rpc.Method[Elsewhere, *Response]{Name: "PreparedQuery.Elsewhere", Anywhere: true, Repeatable: true}
 	SearchMethod    = rpc.Method[Search, *Response]{Name: "PreparedQuery.Search", Anywhere: true, Repeatable: true}
 )
 
-// Elsewhere asks what a query finds if this datacenter has nothing. Token is the asker's, with which other datacenters are
-// asked unless the query has one of its own.
+// A FailoverRequest executes a query with failover. Token is the caller's token, which is sent to other datacenters unless the
+// query has its own.
 type Elsewhere struct {
 	Execute Execute
 	Token   string
-	Limit   int // instances at most; 0 or less is all
+	Limit   int // maximum number of instances; 0 or less means all
 }
 
-// A Search asks a datacenter for what a query of another one finds there. Its template is filled in.
+// A Search requests the matching instances from a remote datacenter. Its template is already rendered.
 type Search struct {
 	Service Service
 	DNS     DNS
 	Limit   int
 }
 
-// Remotes are the other datacenters.
+// Remotes provides access to other datacenters.
 type Remotes interface {
-	// Nearest lists those that are known, the nearest first.
+	// Nearest lists the known datacenters, nearest first.
 	Nearest() []string
-	// Search blocks for what one of them finds with the rights of a token. It does not fail over.
+	// Search runs a search in one datacenter with a token, without further failover.
 	Search(ctx context.Context, datacenter, token string, s *Search) (*Response, error)
 }
 
-// any tells whether there is anywhere else to look.
-func (f *Failover) any() bool {
+// enabled reports whether any failover target is configured.
+func (f *Failover) enabled() bool {
 	return f.NearestN > 0 || len(f.Datacenters) > 0 || len(f.Targets) > 0
 }
 
-// Elsewhere answers ElsewhereMethod: with what this datacenter has, if by now that is anything, or else with what the
-// first one has that has something. Those that are not known are passed over, as are those that fail. Only servers make
-// calls to other datacenters, so that the token of a query stays among them.
-func (k *Keeper) Elsewhere(ctx context.Context, az acl.Authorizer, e *Elsewhere) (*Response, error) {
-	tx := k.Log.DB().Read().Unwatched()
-	r, _, err := k.Execute(tx, az, &e.Execute)
-	if err != nil || r == nil || len(r.Nodes) > 0 || k.Remotes == nil {
+// ExecuteFailover serves FailoverMethod. It returns the local instances if there are any by now, and otherwise the first non-empty
+// result from a failover target. Unknown and failing targets are skipped. Failover runs on servers, so that a query's token never
+// reaches a client agent.
+func (m *Keeper) Elsewhere(ctx context.Context, az acl.Authorizer, e *Elsewhere) (*Response, error) {
+	tx := m.Log.DB().Read().Unwatched()
+	r, _, err := m.Execute(tx, az, &e.Execute)
+	if err != nil || r == nil || len(r.Nodes) > 0 || m.Remotes == nil {
 		return r, err
 	}
 	q, err := e.Execute.find(tx)
@@ -66,15 +66,15 @@ func (k *Keeper) Elsewhere(ctx context.Context, az acl.Authorizer, e *Elsewhere)
 	if q.Token != "" {
 		token = q.Token
 	}
-	others := slices.DeleteFunc(q.Service.Failover.order(k.Remotes.Nearest()), func(t Target) bool { return t.Datacenter == k.Datacenter })
+	targets := slices.DeleteFunc(q.Service.Failover.order(m.Remotes.Nearest()), func(t Target) bool { return t.Datacenter == m.Datacenter })
 	service := q.Service
 	service.Peer, service.Failover = "", Failover{} // a failover datacenter searches only its own catalog
-	found, tried := searchEach(ctx, others, func(ctx context.Context, t Target) (*Response, error) {
+	found, tried := searchEach(ctx, targets, func(ctx context.Context, t Target) (*Response, error) {
 		s := &Search{service, q.DNS, e.Limit}
 		if s.Service.Peer = t.Peer; t.Peer != "" {
-			return k.searchPeer(az, q.Token, s)
+			return m.searchPeer(az, q.Token, s)
 		}
-		return k.Remotes.Search(ctx, t.Datacenter, token, s)
+		return m.Remotes.Search(ctx, t.Datacenter, token, s)
 	})
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -87,61 +87,61 @@ func (k *Keeper) Elsewhere(ctx context.Context, az acl.Authorizer, e *Elsewhere)
 }
 
 // searchPeer searches the instances imported from a peer, with the query's own token if it has one.
-func (k *Keeper) searchPeer(az acl.Authorizer, token string, s *Search) (r *Response, err error) {
-	tx := k.Log.DB().Read().Unwatched()
-	if token != "" && k.Resolve != nil {
-		if az, err = k.Resolve(tx, token); err != nil {
+func (m *Keeper) searchPeer(az acl.Authorizer, token string, s *Search) (r *Response, err error) {
+	tx := m.Log.DB().Read().Unwatched()
+	if token != "" && m.Resolve != nil {
+		if az, err = m.Resolve(tx, token); err != nil {
 			return nil, err
 		}
 	}
 	r = &Response{DNS: s.DNS}
-	_, err = k.fill(tx, az, r, &search{Service: &s.Service})
+	_, err = m.searchCatalog(tx, az, r, &search{Service: &s.Service})
 	return r, err
 }
 
-// patience is how long a datacenter may take until the next one is asked, too. Those who ask by DNS often give up after five seconds, which
-// is about what it takes to notice that all machines of a datacenter have lost power.
-const patience = time.Second
+// hedgeDelay is how long a target may take before the next one is tried in parallel. DNS clients often time out after five seconds,
+// which is about how long it takes to detect that a whole datacenter is down.
+const hedgeDelay = time.Second
 
-// searchEach searches one target after the other until one has something, and tells how many that were. If none has, it returns the
-// answer of the last one that gave any, which may be nil.
+// searchEach tries the targets in order and returns the first non-empty response and the number of targets tried. If none has
+// instances, it returns the response of the last target that did not fail, or nil.
 func searchEach[T any](ctx context.Context, targets []T, search func(context.Context, T) (*Response, error)) (found *Response, tried int) {
-	type answer struct {
-		*Response // nil if there was none
-		from      int
+	type result struct {
+		*Response // nil if the search failed
+		target    int
 	}
 	var searching sync.WaitGroup
 	defer searching.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answers, last := make(chan answer, len(targets)), -1
+	results, last := make(chan result, len(targets)), -1
 	next := time.NewTimer(0)
 	defer next.Stop()
-	for answered := 0; answered < len(targets); {
+	for finished := 0; finished < len(targets); {
 		select {
 		case <-next.C:
 			if tried == len(targets) {
 				continue
 			}
-			from := tried
+			target := tried
 			searching.Go(func() {
-				r, err := search(ctx, targets[from])
+				r, err := search(ctx, targets[target])
 				if err != nil {
 					r = nil
 				}
-				answers <- answer{r, from}
+				results <- result{r, target}
 			})
 			tried++
-			next.Reset(patience)
-		case a := <-answers:
-			answered++
+			next.Reset(hedgeDelay)
+		case a := <-results:
+			finished++
 			if a.Response != nil && len(a.Nodes) > 0 {
 				return a.Response, tried
 			}
-			if a.Response != nil && a.from > last {
-				found, last = a.Response, a.from
+			if a.Response != nil && a.target > last {
+				found, last = a.Response, a.target
 			}
-			if a.from == tried-1 {
+			if a.target == tried-1 {
 				next.Reset(0)
 			}
 		case <-ctx.Done():
@@ -151,20 +151,20 @@ func searchEach[T any](ctx context.Context, targets []T, search func(context.Con
 	return found, tried
 }
 
-// Search answers SearchMethod.
-func (k *Keeper) Search(ctx context.Context, az acl.Authorizer, s *Search) (*Response, error) {
-	defer k.Times.Remote.Since(time.Now())
+// Search serves SearchMethod.
+func (m *Keeper) Search(ctx context.Context, az acl.Authorizer, s *Search) (*Response, error) {
+	defer m.Times.Remote.Since(time.Now())
 	if err := s.Service.validate(); err != nil {
 		return nil, rpc.Errorf(rpc.Invalid, "Invalid prepared query: %v", err)
 	}
-	if _, err := k.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
+	if _, err := m.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
 		return nil, err
 	}
 	if err := acl.Current(az); err != nil {
 		return nil, err
 	}
 	r := &Response{DNS: s.DNS}
-	if _, err := k.fill(k.Log.DB().Read().Unwatched(), az, r, &search{Service: &s.Service}); err != nil {
+	if _, err := m.searchCatalog(m.Log.DB().Read().Unwatched(), az, r, &search{Service: &s.Service}); err != nil {
 		return nil, err
 	}
 	r.Nodes = r.Choose(s.Limit)

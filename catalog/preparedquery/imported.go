@@ -8,13 +8,13 @@ import (
 	"lictor/internal/state"
 )
 
-// Import takes over a query as Consul has saved it. The session of a query must be there.
+// Import stores a prepared query from a Consul snapshot. Its session must already be imported.
 func Import(tx *state.Tx, f consulsnap.Fields) error {
 	q := &Query{}
 	if err := f.Into(q); err != nil {
 		return err
 	}
-	if validID(q.ID) != nil || q.Service.Service == "" || q.Session != "" && session.Find(tx, q.Session) == nil {
+	if validateID(q.ID) != nil || q.Service.Service == "" || q.Session != "" && session.Find(tx, q.Session) == nil {
 		return fmt.Errorf("%w: invalid prepared query %q (service %q, session %q)", consulsnap.ErrDamaged, q.ID, q.Service.Service, q.Session)
 	}
 	var err error

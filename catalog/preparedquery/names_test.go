@@ -17,7 +17,7 @@ import (
 )
 
 func TestNamesAreUnique(t *testing.T) {
-	k := newKeeper(t)
+	k := newManager(t)
 	web := Service{Service: "web"}
 	prefix := Template{Type: PrefixMatch}
 	first := k.add(t, Query{Name: "first", Service: web})
@@ -26,7 +26,7 @@ func TestNamesAreUnique(t *testing.T) {
 	if _, err := k.Log.Apply(t.Context(), &session.Create{Session: session.Session{ID: "s", Node: "n1"}}); err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // queries without names do not get in each other's way
+	for range 2 { // unnamed queries do not conflict
 		k.add(t, Query{Session: "s", Service: web})
 	}
 	before := k.Log.DB().Read().Changed(Queries.Name())
@@ -53,9 +53,9 @@ func TestNamesAreUnique(t *testing.T) {
 		}
 	}
 	if after := k.Log.DB().Read().Changed(Queries.Name()); after != before {
-		t.Error("what was refused has changed something")
+		t.Error("a rejected query changed the table")
 	}
-	for id, q := range map[string]Query{first: {Name: "First", Service: web}, catchAll: {Template: prefix, Service: Service{Service: "db"}}} { // its own name is free
+	for id, q := range map[string]Query{first: {Name: "First", Service: web}, catchAll: {Template: prefix, Service: Service{Service: "db"}}} { // a query does not conflict with itself
 		q.ID = id
 		if _, err := k.Update(t.Context(), acl.AllowAll(), &Set{q}); err != nil {
 			t.Error(err)
@@ -71,19 +71,18 @@ func TestNamesAreUnique(t *testing.T) {
 	}
 }
 
-// Of all names that queries and templates may have, an exact one wins, and then the template with the longest name:
-// also after a restore.
-func TestNoTemplateTakesAnExactName(t *testing.T) {
+// For random names, an exact match beats the template with the longest prefix, also after a snapshot restore.
+func TestNameResolutionWithRandomNames(t *testing.T) {
 	random := rand.New(rand.NewPCG(7, 7))
-	name := func(most int) string {
-		b := make([]byte, random.IntN(most+1))
+	name := func(maxLen int) string {
+		b := make([]byte, random.IntN(maxLen+1))
 		for i := range b {
 			b[i] = "abAB-"[random.IntN(5)]
 		}
 		return string(b)
 	}
 	for range 50 {
-		k := newKeeper(t)
+		k := newManager(t)
 		exact, templates := map[string]bool{}, map[string]bool{}
 		for range 12 {
 			q := Query{Name: name(3)}
@@ -101,49 +100,49 @@ func TestNoTemplateTakesAnExactName(t *testing.T) {
 		}
 		restored := restoredFrom(t, k.Log.DB())
 		for range 50 {
-			asked := name(5)
-			key, want := strings.ToLower(asked), ""
+			requested := name(5)
+			key, want := strings.ToLower(requested), ""
 			if exact[key] {
 				want = "exact " + key
 			} else {
 				for n := 0; n <= len(key); n++ {
 					if templates[key[:n]] {
-						want = "template " + key[:n] + "|" + asked[n:]
+						want = "template " + key[:n] + "|" + requested[n:]
 					}
 				}
 			}
-			if asked == "" {
+			if requested == "" {
 				want = ""
 			}
 			for _, db := range []*state.DB{k.Log.DB(), restored} {
-				r, _, err := k.Execute(db.Read(), acl.AllowAll(), &Execute{Name: asked})
+				r, _, err := k.Execute(db.Read(), acl.AllowAll(), &Execute{Name: requested})
 				if err != nil || (r == nil) != (want == "") || r != nil && r.Service != want {
-					t.Fatalf("%q of %v and %v: got %+v, %v, want %q", asked, exact, templates, r, err, want)
+					t.Fatalf("%q of %v and %v: got %+v, %v, want %q", requested, exact, templates, r, err, want)
 				}
 			}
 		}
 	}
 }
 
-// restoredFrom is a state from a snapshot of another.
+// restoredFrom returns a new state restored from a snapshot of db.
 func restoredFrom(t *testing.T, db *state.DB) *state.DB {
 	t.Helper()
-	var archive bytes.Buffer
-	if _, err := db.Snapshot().WriteTo(&archive); err != nil {
+	var snapshot bytes.Buffer
+	if _, err := db.Snapshot().WriteTo(&snapshot); err != nil {
 		t.Fatal(err)
 	}
 	fresh, err := state.Open(slices.Concat(kv.Tables(), coordinate.Tables(), catalog.Tables(), session.Tables(), Tables())...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := fresh.Restore(&archive); err != nil {
+	if err := fresh.Restore(&snapshot); err != nil {
 		t.Fatal(err)
 	}
 	return fresh
 }
 
 func TestSnapshotHasWholeQueries(t *testing.T) {
-	k := newKeeper(t)
+	k := newManager(t)
 	if _, err := k.Log.Apply(t.Context(), &session.Create{Session: session.Session{ID: "s", Node: "n1"}}); err != nil {
 		t.Fatal(err)
 	}
@@ -157,9 +156,9 @@ func TestSnapshotHasWholeQueries(t *testing.T) {
 	}
 }
 
-// A name of any length costs little, and a template makes no more of it than there is room for.
+// An overlong name matches nothing, and template expansion is limited.
 func TestLongNames(t *testing.T) {
-	k := newKeeper(t)
+	k := newManager(t)
 	k.add(t, Query{Template: Template{Type: PrefixMatch}, Service: Service{Service: "web", Tags: slices.Repeat([]string{"${name.full}"}, 300)}})
 	if r := k.run(t, strings.Repeat("x", 1<<20)); r != nil {
 		t.Errorf("got %+v", r)

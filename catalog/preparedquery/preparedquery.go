@@ -12,12 +12,12 @@ import (
 
 //go:generate go tool msgp -o preparedquery_gen.go -tests=false -io=false
 
-// A Query is a prepared query, as clients see it and as it is stored.
+// A Query is a prepared query, in both the API and the state store.
 type Query struct {
 	ID          string
 	Name        string
-	Session     string // with which the query ends; "" is none
-	Token       string // with whose rights the query is executed; "" is the asker's
+	Session     string // if set, the query is deleted when this session is invalidated
+	Token       string // if set, the query runs with this token instead of the caller's
 	Template    Template
 	Service     Service
 	DNS         DNS
@@ -25,23 +25,23 @@ type Query struct {
 	ModifyIndex uint64
 }
 
-// A Template makes a query of many names.
+// A Template makes a query match all names with its Name as a prefix, and enables ${...} interpolation.
 type Template struct {
 	Type            string // PrefixMatch, or "" for a plain query
 	Regexp          string
 	RemoveEmptyTags bool
 }
 
-// maxName is how many bytes a name has at most: longer ones are those of no query.
+// maxName is the maximum length of a name in bytes. A longer name matches no query.
 const maxName = 1024
 
-// maxRegexp is how many bytes the expression of a template has at most, as it is matched with each name.
+// maxRegexp is the maximum length of Template.Regexp in bytes. The expression is evaluated on every execution.
 const maxRegexp = 1024
 
-// PrefixMatch is the type of templates that take all names which begin with their own.
+// PrefixMatch is the only supported Template.Type.
 const PrefixMatch = "name_prefix_match"
 
-// A Service says which instances a query finds.
+// A Service selects the instances that a query returns.
 type Service struct {
 	Service        string
 	SamenessGroup  string
@@ -49,88 +49,88 @@ type Service struct {
 	Failover       Failover
 	OnlyPassing    bool
 	IgnoreCheckIDs []string          `msg:"IgnoreCheckIDs,allownil"`
-	Near           string            // a node, NearAgent or NearIP; "" is in random order
-	Tags           []string          `msg:"Tags,allownil"` // each must be there, or with ! before it must not
+	Near           string            // a node name, NearAgent or NearIP; "" means random order
+	Tags           []string          `msg:"Tags,allownil"` // required tags; a leading ! excludes the tag
 	NodeMeta       map[string]string `msg:"NodeMeta,allownil"`
 	ServiceMeta    map[string]string `msg:"ServiceMeta,allownil"`
 	Connect        bool
 }
 
-// What Near may say in place of a node.
+// The special values of Near: the requesting agent's node, and the node with the client's IP address.
 const (
 	NearAgent = "_agent"
 	NearIP    = "_ip"
 )
 
-// A Failover says where to look if there is nothing in this datacenter.
+// A Failover lists the targets to try if the local datacenter has no healthy instances.
 type Failover struct {
 	NearestN    int
 	Datacenters []string `msg:"Datacenters,allownil"`
 	Targets     []Target `msg:"Targets,allownil"`
 }
 
-// A Target is one place to look.
+// A Target is a failover datacenter or cluster peer.
 type Target struct {
 	Peer       string
 	Datacenter string
 }
 
-// DNS says how answers over DNS are given.
+// DNS holds the options for DNS responses.
 type DNS struct {
-	TTL string // "" is that of the service
+	TTL string // "" means the service's TTL
 }
 
-// Queries is the table.
+// Queries is the table of prepared queries.
 var Queries = state.NewTable("prepared-queries", func(q *Query) string { return q.ID },
 	state.Index[Query]{Name: "name", Keys: (*Query).nameKeys},
 	state.Index[Query]{Name: "template", Keys: (*Query).templateKeys},
-	state.Index[Query]{Name: "session", Keys: state.One(func(q *Query) string { return keyOf(q.Session) })})
+	state.Index[Query]{Name: "session", Keys: state.One(func(q *Query) string { return optionalKey(q.Session) })})
 
 // Tables lists the package's tables.
 func Tables() []state.AnyTable { return []state.AnyTable{Queries} }
 
-func keyOf(s string) string {
+func optionalKey(s string) string {
 	if s == "" {
 		return ""
 	}
 	return state.Key(s)
 }
 
-func fold(name string) string { return state.Key(strings.ToLower(name)) }
+func foldKey(name string) string { return state.Key(strings.ToLower(name)) }
 
 func (q *Query) nameKeys() []string {
 	if q.Name == "" {
 		return nil
 	}
-	return []string{fold(q.Name)}
+	return []string{foldKey(q.Name)}
 }
 
 func (q *Query) templateKeys() []string {
 	if !q.isTemplate() {
 		return nil
 	}
-	return []string{fold(q.Name)}
+	return []string{foldKey(q.Name)}
 }
 
 func (q *Query) isTemplate() bool { return q.Template.Type != "" }
 
-// guarded tells whether access to the query is asked for by its name. Others are known to who has their ID.
-func (q *Query) guarded() bool { return q.Name != "" || q.isTemplate() }
+// needsACL reports whether query ACL rules apply. An unnamed query is protected only by the secrecy of its ID.
+func (q *Query) needsACL() bool { return q.Name != "" || q.isTemplate() }
 
-// Cascade removes the queries of sessions that have ended. It is called in the transaction of each command, after
-// session.Cascade, whose facts it leaves in their place.
+// Cascade deletes the queries of invalidated sessions. Call it in each command's transaction, after session.Cascade. It emits all
+// events again for later handlers.
 func Cascade(tx *state.Tx) {
-	for _, fact := range tx.Events() {
-		if ended, ok := fact.(session.Ended); ok {
+	for _, event := range tx.Events() {
+		if ended, ok := event.(session.Ended); ok {
 			for q := range Queries.Each(tx, "session", state.Key(ended.ID)) {
 				Queries.Delete(tx, q)
 			}
 		}
-		tx.Emit(fact)
+		tx.Emit(event)
 	}
 }
 
-// A Response is what the execution of a query finds.
+// A Response is the result of executing a query.
 type Response struct {
 	Service    string
 	Nodes      []*catalog.Entry `msg:"Nodes,allownil"`
@@ -138,10 +138,10 @@ type Response struct {
 	Datacenter string
 	Failovers  int
 
-	Filtered  bool `json:"-"` // instances were left out that the token may not see
-	Sorted    bool `json:"-"` // the nearest come first; else the order says nothing
-	ByIP      bool `json:"-"` // the order depends on the asker's address
-	FailsOver bool `json:"-"` // the query says where else to look if there are no Nodes: see ElsewhereMethod
+	Filtered  bool `json:"-"` // ACLs removed at least one instance
+	Sorted    bool `json:"-"` // Nodes is sorted by distance; otherwise its order is meaningless
+	ByIP      bool `json:"-"` // the order depends on the client's address
+	FailsOver bool `json:"-"` // the query has failover targets: call FailoverMethod if Nodes is empty
 
 	PeerName string `msg:"PeerName,omitempty"` // replaces Datacenter for imported instances
 }

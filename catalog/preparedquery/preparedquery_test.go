@@ -17,24 +17,24 @@ import (
 	"lictor/kv"
 )
 
-// log is a Log whose commands are followed by the cascades, as on a server.
+// log runs the cascades after each command, as a server does.
 type log struct{ *state.Local }
 
 type cascading struct{ state.Command }
 
 func (c cascading) Apply(tx *state.Tx) (any, error) {
-	answer, err := c.Command.Apply(tx)
+	result, err := c.Command.Apply(tx)
 	session.Cascade(tx)
 	Cascade(tx)
 	tx.Events()
-	return answer, err
+	return result, err
 }
 
 func (l log) Apply(ctx context.Context, c state.Command) (any, error) {
 	return l.Local.Apply(ctx, cascading{c})
 }
 
-func newKeeper(t testing.TB) *Keeper {
+func newManager(t testing.TB) *Keeper {
 	t.Helper()
 	tables := slices.Concat(kv.Tables(), coordinate.Tables(), catalog.Tables(), session.Tables(), Tables())
 	local, err := state.NewLocal(1, tables...)
@@ -70,7 +70,7 @@ func (k *Keeper) run(t *testing.T, name string) *Response {
 }
 
 func TestTheLongestTemplateWinsAfterTheExactName(t *testing.T) {
-	k := newKeeper(t)
+	k := newManager(t)
 	template := func(name, service string) Query {
 		return Query{Name: name, Template: Template{Type: PrefixMatch}, Service: Service{Service: service}}
 	}
@@ -87,16 +87,16 @@ func TestTheLongestTemplateWinsAfterTheExactName(t *testing.T) {
 	}
 }
 
-func TestTagsMustBeThereOrMustNot(t *testing.T) {
-	k := newKeeper(t)
+func TestRequiredAndNegatedTags(t *testing.T) {
+	k := newManager(t)
 	k.add(t, Query{Name: "q", Service: Service{Service: "web", Tags: []string{"ALL", "!n1"}}})
 	if r := k.run(t, "q"); len(r.Nodes) != 1 || r.Nodes[0].Node.Node != "n2" {
 		t.Errorf("got %d nodes", len(r.Nodes))
 	}
 }
 
-func TestAQueryEndsWithItsSession(t *testing.T) {
-	k := newKeeper(t)
+func TestQueryIsDeletedWithItsSession(t *testing.T) {
+	k := newManager(t)
 	ctx := t.Context()
 	if _, err := k.Log.Apply(ctx, &session.Create{Session: session.Session{ID: "s", Node: "n1"}}); err != nil {
 		t.Fatal(err)
@@ -110,13 +110,13 @@ func TestAQueryEndsWithItsSession(t *testing.T) {
 	}
 }
 
-func TestWhatIsRefused(t *testing.T) {
-	k := newKeeper(t)
+func TestInvalidQueries(t *testing.T) {
+	k := newManager(t)
 	for want, q := range map[string]Query{
 		"NearestN: -1 is invalid":                       {Name: "x", Service: Service{Service: "x", Failover: Failover{NearestN: -1}}},
 		`DNS.TTL: "-1s"`:                                {Name: "x", Service: Service{Service: "x"}, DNS: DNS{TTL: "-1s"}},
 		`DNS.TTL: "abc"`:                                {Name: "x", Service: Service{Service: "x"}, DNS: DNS{TTL: "abc"}},
-		`Token: "<hidden>"`:                             {Name: "x", Token: hidden, Service: Service{Service: "x"}},
+		`Token: "<hidden>"`:                             {Name: "x", Token: redactedToken, Service: Service{Service: "x"}},
 		"Name: 1025 bytes exceeds the limit of 1024":    {Name: strings.Repeat("x", 1025), Service: Service{Service: "x"}},
 		"Template.Regexp: 1025 bytes exceeds the limit": {Name: "x", Template: Template{PrefixMatch, strings.Repeat("x", 1025), false}, Service: Service{Service: "x"}},
 		"parse error at 1:3":                            {Name: "x", Template: Template{Type: PrefixMatch}, Service: Service{Service: "${foo}"}},
@@ -130,17 +130,17 @@ func TestWhatIsRefused(t *testing.T) {
 	}
 }
 
-// world is Remotes of two datacenters, one of which has instances.
-type world struct {
-	asked  []string
-	tokens []string
-	limits []int
+// fakeRemotes has two datacenters, of which only dc3 has instances.
+type fakeRemotes struct {
+	searched []string
+	tokens   []string
+	limits   []int
 }
 
-func (*world) Nearest() []string { return []string{"dc2", "dc3"} }
+func (*fakeRemotes) Nearest() []string { return []string{"dc2", "dc3"} }
 
-func (w *world) Search(_ context.Context, dc, token string, s *Search) (*Response, error) {
-	w.asked, w.tokens, w.limits = append(w.asked, dc), append(w.tokens, token), append(w.limits, s.Limit)
+func (w *fakeRemotes) Search(_ context.Context, dc, token string, s *Search) (*Response, error) {
+	w.searched, w.tokens, w.limits = append(w.searched, dc), append(w.tokens, token), append(w.limits, s.Limit)
 	r := &Response{Service: s.Service.Service, Datacenter: dc, DNS: s.DNS}
 	if dc == "dc3" {
 		r.Nodes = []*catalog.Entry{{}}
@@ -149,49 +149,49 @@ func (w *world) Search(_ context.Context, dc, token string, s *Search) (*Respons
 }
 
 func TestFailover(t *testing.T) {
-	k, w := newKeeper(t), &world{}
+	k, w := newManager(t), &fakeRemotes{}
 	k.Remotes = w
-	over := Failover{NearestN: 1, Datacenters: []string{"dc9", "dc1", "dc2", "dc3"}}
-	k.add(t, Query{Name: "none", Token: "its own", DNS: DNS{TTL: "7s"}, Service: Service{Service: "none", Failover: over}})
-	k.add(t, Query{Name: "here", Service: Service{Service: "web", Failover: over}})
+	failover := Failover{NearestN: 1, Datacenters: []string{"dc9", "dc1", "dc2", "dc3"}}
+	k.add(t, Query{Name: "none", Token: "its own", DNS: DNS{TTL: "7s"}, Service: Service{Service: "none", Failover: failover}})
+	k.add(t, Query{Name: "here", Service: Service{Service: "web", Failover: failover}})
 	k.add(t, Query{Name: "plain", Service: Service{Service: "none"}})
 	k.add(t, Query{Name: "to ${name.suffix}", Template: Template{Type: PrefixMatch}, Service: Service{Service: "none",
 		Failover: Failover{Targets: []Target{{Datacenter: "dc2"}}}}})
-	elsewhere := func(name string) *Response {
+	execute := func(name string) *Response {
 		t.Helper()
-		*w = world{}
-		r, err := k.Elsewhere(t.Context(), acl.AllowAll(), &Elsewhere{Execute: Execute{Name: name}, Token: "the asker's", Limit: 3})
+		*w = fakeRemotes{}
+		r, err := k.Elsewhere(t.Context(), acl.AllowAll(), &Elsewhere{Execute: Execute{Name: name}, Token: "the caller's", Limit: 3})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return r
 	}
 	if r := k.run(t, "none"); !r.FailsOver || k.run(t, "plain").FailsOver {
-		t.Error("what fails over does not say so, or what does not says so")
+		t.Error("FailsOver does not match the query's failover settings")
 	}
-	if r := elsewhere("none"); r.Datacenter != "dc3" || r.Failovers != 2 || r.DNS.TTL != "7s" || !slices.Equal(w.asked, []string{"dc2", "dc3"}) ||
+	if r := execute("none"); r.Datacenter != "dc3" || r.Failovers != 2 || r.DNS.TTL != "7s" || !slices.Equal(w.searched, []string{"dc2", "dc3"}) ||
 		w.tokens[0] != "its own" || w.limits[1] != 3 {
-		t.Errorf("got %+v, asked %+v", r, w)
+		t.Errorf("got %+v, searched %+v", r, w)
 	}
-	if r := elsewhere("here"); r.Datacenter != "dc1" || len(r.Nodes) != 2 || w.asked != nil {
-		t.Errorf("got %+v, asked %v", r, w.asked)
+	if r := execute("here"); r.Datacenter != "dc1" || len(r.Nodes) != 2 || w.searched != nil {
+		t.Errorf("got %+v, searched %v", r, w.searched)
 	}
-	if r := elsewhere("plain"); r.Datacenter != "dc1" || len(r.Nodes) != 0 || w.asked != nil {
-		t.Errorf("got %+v, asked %v", r, w.asked)
+	if r := execute("plain"); r.Datacenter != "dc1" || len(r.Nodes) != 0 || w.searched != nil {
+		t.Errorf("got %+v, searched %v", r, w.searched)
 	}
-	if r := elsewhere("to ${name.suffix}x"); r.Datacenter != "dc2" || r.Failovers != 1 || w.tokens[0] != "the asker's" {
-		t.Errorf("got %+v, asked %+v", r, w)
+	if r := execute("to ${name.suffix}x"); r.Datacenter != "dc2" || r.Failovers != 1 || w.tokens[0] != "the caller's" {
+		t.Errorf("got %+v, searched %+v", r, w)
 	}
-	if r := elsewhere("nobody knows"); r != nil {
+	if r := execute("nobody knows"); r != nil {
 		t.Errorf("got %+v", r)
 	}
 }
 
-// A datacenter that does not answer holds up the next one for a second, and what it says later is not waited for.
-func TestSilentDatacenters(t *testing.T) {
+// An unresponsive datacenter delays the next one by a second, and does not delay a later result.
+func TestUnresponsiveDatacenters(t *testing.T) {
 	for name, c := range map[string]struct {
-		nodes map[string]int           // that datacenters have; -1 is an error
-		after map[string]time.Duration // how long they take
+		nodes map[string]int           // instances per datacenter; -1 means an error
+		after map[string]time.Duration // response time per datacenter
 		found string
 		tried int
 		took  time.Duration
@@ -206,7 +206,7 @@ func TestSilentDatacenters(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				begun := time.Now()
+				start := time.Now()
 				r, tried := searchEach(t.Context(), []string{"a", "b", "c"}, func(ctx context.Context, dc string) (*Response, error) {
 					select {
 					case <-time.After(c.after[dc]):
@@ -214,7 +214,7 @@ func TestSilentDatacenters(t *testing.T) {
 						return nil, ctx.Err()
 					}
 					if c.nodes[dc] < 0 {
-						return nil, errors.New("no way")
+						return nil, errors.New("unreachable")
 					}
 					return &Response{Datacenter: dc, Nodes: make([]*catalog.Entry, c.nodes[dc])}, nil
 				})
@@ -222,7 +222,7 @@ func TestSilentDatacenters(t *testing.T) {
 				if r != nil {
 					found = r.Datacenter
 				}
-				if took := time.Since(begun); found != c.found || tried != c.tried || took != c.took {
+				if took := time.Since(start); found != c.found || tried != c.tried || took != c.took {
 					t.Errorf("%q, %d tried, after %s", found, tried, took)
 				}
 			})
@@ -231,13 +231,13 @@ func TestSilentDatacenters(t *testing.T) {
 }
 
 func TestSearchForAnotherDatacenter(t *testing.T) {
-	k := newKeeper(t)
+	k := newManager(t)
 	r, err := k.Search(t.Context(), acl.AllowAll(), &Search{Service: Service{Service: "web"}, DNS: DNS{TTL: "5s"}, Limit: 1})
 	if err != nil || len(r.Nodes) != 1 || r.Datacenter != "dc1" || r.Service != "web" || r.DNS.TTL != "5s" {
 		t.Errorf("got %+v, %v", r, err)
 	}
 	if r, err := k.Search(t.Context(), acl.DenyAll(), &Search{Service: Service{Service: "web"}}); err != nil || len(r.Nodes) > 0 || !r.Filtered {
-		t.Errorf("a stranger gets %+v, %v", r, err)
+		t.Errorf("a token without permissions gets %+v, %v", r, err)
 	}
 	if _, err := k.Search(t.Context(), acl.AllowAll(), &Search{}); err == nil {
 		t.Error("no service was found")
@@ -248,7 +248,7 @@ func FuzzTemplate(f *testing.F) {
 	f.Add("${match(1)}-${name.full}", "a-b")
 	f.Add("$${x} ${bad(}", "")
 	f.Fuzz(func(t *testing.T, text, name string) {
-		s := scope{full: name, matches: []string{name}, room: maxRendered}
+		s := scope{full: name, matches: []string{name}, remaining: maxRendered}
 		out, err := s.interpolate(text)
 		if err == nil && !strings.Contains(text, "${") && out != text || len(out) > len(text)+maxRendered {
 			t.Errorf("%q became %q", text, out)

@@ -8,7 +8,7 @@ import (
 )
 
 func TestLargeRegexpIsRefusedButStillAppliesFromTheLog(t *testing.T) {
-	k := newKeeper(t)
+	k := newManager(t)
 	q := Query{Name: "geo-", Service: Service{Service: "web"}}
 	q.Template.Type, q.Template.Regexp = PrefixMatch, strings.Repeat("a{1,1000}", 11)
 	if _, err := k.Create(t.Context(), acl.AllowAll(), &Set{q}); err == nil || !strings.Contains(err.Error(), "too large") {

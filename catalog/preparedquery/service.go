@@ -15,105 +15,104 @@ import (
 	"lictor/internal/telemetry"
 )
 
-// The methods. Create answers the new query's ID, the others true.
+// The write RPCs. CreateMethod returns the new query's ID, and the others return true.
 var (
 	CreateMethod = rpc.Method[Set, string]{Name: "PreparedQuery.Create"}
 	UpdateMethod = rpc.Method[Set, bool]{Name: "PreparedQuery.Update"}
 	DeleteMethod = rpc.Method[Delete, bool]{Name: "PreparedQuery.Delete"}
 )
 
-// A Keeper answers the package's methods and queries on a server.
+// A Manager serves the prepared query RPCs on a server.
 type Keeper struct {
 	Log        state.Log
 	Catalog    *catalog.Service
 	Datacenter string
-	// Remotes are where queries fail over to; nil if there is nowhere.
+	// Remotes is used for failover. Nil disables failover.
 	Remotes Remotes
-	// Resolve finds what a token may do that a query has captured. What it looks at, it reads through tx, so that answers
-	// are found anew when that changes. Nil is for where there are no ACLs: queries run with the asker's rights, which are
-	// all rights.
+	// Resolve returns the authorizer for a query's stored token. It reads through tx, so that a change to the token invalidates
+	// cached results. It is nil if ACLs are disabled.
 	Resolve func(tx *state.Tx, token string) (acl.Authorizer, error)
 	Times   Times
 }
 
-// Times are how long things take.
+// Timers holds the latency metrics.
 type Times struct{ Apply, Execute, Explain, Remote *telemetry.Sample }
 
-// NewTimes registers the times.
+// NewTimers registers the latency metrics.
 func NewTimes(r *telemetry.Registry) Times {
 	return Times{r.Sample("prepared-query.apply"), r.Sample("prepared-query.execute"), r.Sample("prepared-query.explain"), r.Sample("prepared-query.execute_remote")}
 }
 
-// Create makes a query.
-func (k *Keeper) Create(ctx context.Context, az acl.Authorizer, s *Set) (string, error) {
-	defer k.Times.Apply.Since(time.Now())
+// Create serves CreateMethod.
+func (m *Keeper) Create(ctx context.Context, az acl.Authorizer, s *Set) (string, error) {
+	defer m.Times.Apply.Since(time.Now())
 	if s.Query.ID != "" {
 		return "", errHasID
 	}
 	s.Query.ID = uuid.NewString()
-	if err := mayWrite(az, &s.Query); err != nil {
+	if err := authorizeWrite(az, &s.Query); err != nil {
 		return "", err
 	}
-	return s.Query.ID, k.write(ctx, s)
+	return s.Query.ID, m.write(ctx, s)
 }
 
-// Update writes a query that is there.
-func (k *Keeper) Update(ctx context.Context, az acl.Authorizer, s *Set) (bool, error) {
-	defer k.Times.Apply.Since(time.Now())
-	if err := mayWrite(az, &s.Query); err != nil {
+// Update serves UpdateMethod. The query must exist.
+func (m *Keeper) Update(ctx context.Context, az acl.Authorizer, s *Set) (bool, error) {
+	defer m.Times.Apply.Since(time.Now())
+	if err := authorizeWrite(az, &s.Query); err != nil {
 		return false, err
 	}
-	if err := k.mayChange(ctx, az, s.Query.ID); err != nil {
+	if err := m.authorizeChange(ctx, az, s.Query.ID); err != nil {
 		return false, err
 	}
-	err := k.write(ctx, s)
+	err := m.write(ctx, s)
 	return err == nil, err
 }
 
-// Delete removes a query that is there.
-func (k *Keeper) Delete(ctx context.Context, az acl.Authorizer, d *Delete) (bool, error) {
-	defer k.Times.Apply.Since(time.Now())
-	if err := k.mayChange(ctx, az, d.ID); err != nil {
+// Delete serves DeleteMethod. The query must exist.
+func (m *Keeper) Delete(ctx context.Context, az acl.Authorizer, d *Delete) (bool, error) {
+	defer m.Times.Apply.Since(time.Now())
+	if err := m.authorizeChange(ctx, az, d.ID); err != nil {
 		return false, err
 	}
-	_, err := k.Log.Apply(ctx, d)
+	_, err := m.Log.Apply(ctx, d)
 	return err == nil, err
 }
 
-func (k *Keeper) write(ctx context.Context, s *Set) error {
+func (m *Keeper) write(ctx context.Context, s *Set) error {
 	if err := s.Query.validate(); err != nil {
 		return rpc.Errorf(rpc.Internal, "Invalid prepared query: %v", err)
 	}
 	if err := inputlimit.CheckRegexp(s.Query.Template.Regexp); err != nil { // not in validate, which imports also use
 		return rpc.Errorf(rpc.Internal, "Invalid prepared query: Template.Regexp: %v", err)
 	}
-	_, err := k.Log.Apply(ctx, s)
-	return said(err)
+	_, err := m.Log.Apply(ctx, s)
+	return wrapCommandError(err)
 }
 
-func mayWrite(az acl.Authorizer, q *Query) error {
-	if !q.guarded() {
+func authorizeWrite(az acl.Authorizer, q *Query) error {
+	if !q.needsACL() {
 		return nil
 	}
 	return acl.Require(az, acl.Query, q.Name, acl.Write)
 }
 
-// mayChange refuses a query that is not there, or that the token may not write.
-func (k *Keeper) mayChange(ctx context.Context, az acl.Authorizer, id string) error {
-	if _, err := k.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
+// authorizeChange checks that a query exists and that the token may write it.
+func (m *Keeper) authorizeChange(ctx context.Context, az acl.Authorizer, id string) error {
+	if _, err := m.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
 		return err
 	}
 	if err := checkID(id); err != nil {
 		return rpc.Errorf(rpc.Internal, "Prepared Query lookup failed: %v", err)
 	}
-	old := Queries.Get(k.Log.DB().Read().Unwatched(), id)
+	old := Queries.Get(m.Log.DB().Read().Unwatched(), id)
 	if old == nil {
 		return errMissing(id)
 	}
-	return mayWrite(az, old)
+	return authorizeWrite(az, old)
 }
 
-// validate refuses what no query may be.
+// validate runs the checks that do not depend on stored state.
 func (q *Query) validate() error {
 	if len(q.Name) > maxName {
 		return fmt.Errorf("Name: %d bytes exceeds the limit of %d", len(q.Name), maxName)
@@ -121,11 +120,11 @@ func (q *Query) validate() error {
 	if n := len(q.Template.Regexp); n > maxRegexp {
 		return fmt.Errorf("Template.Regexp: %d bytes exceeds the limit of %d", n, maxRegexp)
 	}
-	if !q.guarded() && q.Session == "" {
+	if !q.needsACL() && q.Session == "" {
 		return errNoSession
 	}
-	if q.Token == hidden {
-		return errHidden
+	if q.Token == redactedToken {
+		return errRedactedToken
 	}
 	if err := q.Service.validate(); err != nil {
 		return err

@@ -8,18 +8,18 @@ import (
 	"strings"
 )
 
-// compile refuses a template that could not be rendered.
+// compile checks that a template can be rendered.
 func (q *Query) compile() error {
 	_, err := q.render(q.Name, "")
 	return err
 }
 
-// render makes the query that a template stands for, when it is asked for by a name from an agent in a segment.
+// render returns a copy of a template with its variables replaced, for a requested name and agent segment.
 func (q *Query) render(name, segment string) (*Query, error) {
 	if q.Template.Type != PrefixMatch {
 		return nil, fmt.Errorf("Bad Template.Type '%s'", q.Template.Type)
 	}
-	s := scope{full: name, prefix: q.Name, segment: segment, room: maxRendered}
+	s := scope{full: name, prefix: q.Name, segment: segment, remaining: maxRendered}
 	if len(name) >= len(q.Name) {
 		s.suffix = name[len(q.Name):]
 	}
@@ -40,9 +40,9 @@ func (q *Query) render(name, segment string) (*Query, error) {
 	return &r, nil
 }
 
-// expand replaces in all texts of a service; what is shared is copied first.
-func (s *Service) expand(with *scope) error {
-	e := expander{scope: with}
+// expand interpolates every string field. It copies slices and maps first, because the stored query shares them.
+func (s *Service) expand(vars *scope) error {
+	e := expander{scope: vars}
 	e.text("Service.Service", &s.Service)
 	e.text("Service.SamenessGroup", &s.SamenessGroup)
 	e.text("Service.Peer", &s.Peer)
@@ -56,12 +56,12 @@ func (s *Service) expand(with *scope) error {
 		e.text(fmt.Sprintf("Service.Failover.Targets[%d].Peer", i), &t.Peer)
 		e.text(fmt.Sprintf("Service.Failover.Targets[%d].Datacenter", i), &t.Datacenter)
 	}
-	e.table("Service.NodeMeta", &s.NodeMeta)
-	e.table("Service.ServiceMeta", &s.ServiceMeta)
+	e.stringMap("Service.NodeMeta", &s.NodeMeta)
+	e.stringMap("Service.ServiceMeta", &s.ServiceMeta)
 	return e.err
 }
 
-// An expander replaces in one text after the other, and keeps the first error.
+// An expander interpolates a series of fields and retains the first error.
 type expander struct {
 	*scope
 	err error
@@ -86,7 +86,7 @@ func (e *expander) list(path string, l *[]string) {
 	}
 }
 
-func (e *expander) table(path string, m *map[string]string) {
+func (e *expander) stringMap(path string, m *map[string]string) {
 	*m = maps.Clone(*m)
 	for _, k := range slices.Sorted(maps.Keys(*m)) {
 		v := (*m)[k]
@@ -95,43 +95,43 @@ func (e *expander) table(path string, m *map[string]string) {
 	}
 }
 
-// A scope is what expressions in a template may name.
+// A scope holds the variables of a template.
 type scope struct {
 	full, prefix, suffix string
 	segment              string
 	matches              []string
-	room                 int // bytes that may still be made
+	remaining            int // bytes that expressions may still produce
 }
 
-// maxRendered is how many bytes all texts of a template may become, with the names that it is asked for by.
+// maxRendered limits the total bytes that a template's expressions produce in one execution.
 const maxRendered = 256 << 10
 
-// interpolate replaces each ${expression} of a text; $${ stands for ${ itself.
+// interpolate replaces each ${expression} in text. $${ is the escape for a literal ${.
 func (s *scope) interpolate(text string) (string, error) {
 	if !strings.Contains(text, "${") {
 		return text, nil
 	}
 	var b strings.Builder
 	p := parser{scope: s, text: text}
-	for p.at < len(text) {
-		rest := text[p.at:]
+	for p.pos < len(text) {
+		rest := text[p.pos:]
 		switch {
 		case strings.HasPrefix(rest, "$${"):
 			b.WriteString("${")
-			p.at += 3
+			p.pos += 3
 		case strings.HasPrefix(rest, "${"):
-			p.at += 2
+			p.pos += 2
 			value, err := p.braced()
 			if err != nil {
 				return "", err
 			}
-			if s.room -= len(value); s.room < 0 {
+			if s.remaining -= len(value); s.remaining < 0 {
 				return "", fmt.Errorf("template expands to more than %d bytes", maxRendered)
 			}
 			b.WriteString(value)
 		default:
 			b.WriteByte(rest[0])
-			p.at++
+			p.pos++
 		}
 	}
 	return b.String(), nil
@@ -141,7 +141,7 @@ func (s *scope) interpolate(text string) (string, error) {
 type parser struct {
 	*scope
 	text string
-	at   int
+	pos  int
 }
 
 func (p *parser) braced() (string, error) {
@@ -153,8 +153,8 @@ func (p *parser) braced() (string, error) {
 }
 
 func (p *parser) expression() (string, error) {
-	p.space()
-	begin := p.at
+	p.skipSpaces()
+	begin := p.pos
 	word := p.word()
 	switch word {
 	case "name.full":
@@ -168,12 +168,12 @@ func (p *parser) expression() (string, error) {
 	case "":
 		return "", p.fail("expected expression but found %s", p.found())
 	}
-	p.space()
-	if p.at >= len(p.text) || p.text[p.at] != '(' {
-		p.at = begin
+	p.skipSpaces()
+	if p.pos >= len(p.text) || p.text[p.pos] != '(' {
+		p.pos = begin
 		return "", p.fail("unknown variable accessed: %s; use name.full, name.prefix, name.suffix, agent.segment or match(N)", word)
 	}
-	p.at++
+	p.pos++
 	n, err := p.number()
 	if err != nil {
 		return "", err
@@ -182,7 +182,7 @@ func (p *parser) expression() (string, error) {
 		return "", err
 	}
 	if word != "match" {
-		p.at = begin
+		p.pos = begin
 		return "", p.fail("unknown function called: %s; only match(N) is supported", word)
 	}
 	if n < len(p.matches) {
@@ -191,52 +191,52 @@ func (p *parser) expression() (string, error) {
 	return "", nil
 }
 
-// number reads the argument of match, of which only so many digits matter as a regular expression can have groups.
+// number parses the argument of match. To avoid overflow, it saturates at a value above any possible group count.
 func (p *parser) number() (int, error) {
-	p.space()
-	begin, n := p.at, 0
-	for ; p.at < len(p.text) && '0' <= p.text[p.at] && p.text[p.at] <= '9'; p.at++ {
-		n = min(n*10+int(p.text[p.at]-'0'), 1<<20)
+	p.skipSpaces()
+	begin, n := p.pos, 0
+	for ; p.pos < len(p.text) && '0' <= p.text[p.pos] && p.text[p.pos] <= '9'; p.pos++ {
+		n = min(n*10+int(p.text[p.pos]-'0'), 1<<20)
 	}
-	if begin == p.at {
+	if begin == p.pos {
 		return 0, p.fail("expected expression but found %s", p.found())
 	}
 	return n, nil
 }
 
 func (p *parser) word() string {
-	begin := p.at
-	for ; p.at < len(p.text); p.at++ {
-		c := p.text[p.at]
-		if c != '.' && c != '_' && (c < '0' || c > '9' || p.at == begin) && (c|0x20 < 'a' || c|0x20 > 'z') {
+	begin := p.pos
+	for ; p.pos < len(p.text); p.pos++ {
+		c := p.text[p.pos]
+		if c != '.' && c != '_' && (c < '0' || c > '9' || p.pos == begin) && (c|0x20 < 'a' || c|0x20 > 'z') {
 			break
 		}
 	}
-	return p.text[begin:p.at]
+	return p.text[begin:p.pos]
 }
 
-func (p *parser) space() {
-	for p.at < len(p.text) && p.text[p.at] == ' ' {
-		p.at++
+func (p *parser) skipSpaces() {
+	for p.pos < len(p.text) && p.text[p.pos] == ' ' {
+		p.pos++
 	}
 }
 
 func (p *parser) expect(c byte) error {
-	p.space()
-	if p.at >= len(p.text) || p.text[p.at] != c {
+	p.skipSpaces()
+	if p.pos >= len(p.text) || p.text[p.pos] != c {
 		return p.fail("expected %q but found %s", string(c), p.found())
 	}
-	p.at++
+	p.pos++
 	return nil
 }
 
 func (p *parser) found() string {
-	if p.at >= len(p.text) {
+	if p.pos >= len(p.text) {
 		return "end of string"
 	}
-	return fmt.Sprintf("%q", p.text[p.at:p.at+1])
+	return fmt.Sprintf("%q", p.text[p.pos:p.pos+1])
 }
 
 func (p *parser) fail(format string, args ...any) error {
-	return fmt.Errorf("parse error at 1:%d: "+format, append([]any{p.at + 1}, args...)...)
+	return fmt.Errorf("parse error at 1:%d: "+format, append([]any{p.pos + 1}, args...)...)
 }

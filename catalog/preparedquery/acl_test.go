@@ -10,28 +10,28 @@ import (
 	"lictor/internal/state"
 )
 
-// A reader may do what is in its list, with names that are the same.
-type reader map[string]bool
+// A fakeAuthorizer allows exactly the listed "resource name access" entries.
+type fakeAuthorizer map[string]bool
 
-func (r reader) Allow(resource acl.Resource, name string, access acl.Access) bool {
+func (r fakeAuthorizer) Allow(resource acl.Resource, name string, access acl.Access) bool {
 	return r[string(resource)+" "+name+" "+string(access)]
 }
-func (reader) ID() string       { return "reader" }
-func (reader) Accessor() string { return "reader" }
+func (fakeAuthorizer) ID() string       { return "reader" }
+func (fakeAuthorizer) Accessor() string { return "reader" }
 
-func TestQueriesAreShownToWhoMayReadThem(t *testing.T) {
-	k := newKeeper(t)
+func TestQueryACLs(t *testing.T) {
+	k := newManager(t)
 	if _, err := k.Log.Apply(t.Context(), &session.Create{Session: session.Session{ID: "s", Node: "n1"}}); err != nil {
 		t.Fatal(err)
 	}
 	web := Service{Service: "web"}
-	mine := k.add(t, Query{Name: "mine", Token: "secret", Service: web})
-	bare := k.add(t, Query{Name: "bare", Service: web})
-	theirs := k.add(t, Query{Name: "theirs", Service: web})
+	writable := k.add(t, Query{Name: "mine", Token: "secret", Service: web})
+	readOnly := k.add(t, Query{Name: "bare", Service: web})
+	denied := k.add(t, Query{Name: "theirs", Service: web})
 	nameless := k.add(t, Query{Session: "s", Token: "secret", Service: web})
-	everything := k.add(t, Query{Template: Template{Type: PrefixMatch}, Service: web})
-	some := reader{"query mine read": true, "query bare read": true, "query mine write": true}
-	manager := reader{"acl  write": true}
+	catchAll := k.add(t, Query{Template: Template{Type: PrefixMatch}, Service: web})
+	limited := fakeAuthorizer{"query mine read": true, "query bare read": true, "query mine write": true}
+	manager := fakeAuthorizer{"acl  write": true}
 
 	list := func(az acl.Authorizer) (map[string]string, bool) {
 		t.Helper()
@@ -45,17 +45,17 @@ func TestQueriesAreShownToWhoMayReadThem(t *testing.T) {
 		}
 		return tokens, l.Filtered
 	}
-	if got, filtered := list(some); len(got) != 2 || got[mine] != hidden || !filtered {
+	if got, filtered := list(limited); len(got) != 2 || got[writable] != redactedToken || !filtered {
 		t.Errorf("a reader sees %v, filtered %v", got, filtered)
 	}
-	if got, filtered := list(manager); len(got) != 5 || got[mine] != "secret" || got[nameless] != "secret" || filtered {
+	if got, filtered := list(manager); len(got) != 5 || got[writable] != "secret" || got[nameless] != "secret" || filtered {
 		t.Errorf("a manager sees %v, filtered %v", got, filtered)
 	}
 	if got, filtered := list(acl.DenyAll()); len(got) != 0 || !filtered {
-		t.Errorf("a stranger sees %v, filtered %v", got, filtered)
+		t.Errorf("a token without permissions sees %v, filtered %v", got, filtered)
 	}
-	for id, want := range map[string]string{mine: hidden, bare: "", nameless: hidden, theirs: "denied", everything: "denied"} {
-		l, _, err := k.Get(k.Log.DB().Read(), some, &Get{id})
+	for id, want := range map[string]string{writable: redactedToken, readOnly: "", nameless: redactedToken, denied: "denied", catchAll: "denied"} {
+		l, _, err := k.Get(k.Log.DB().Read(), limited, &Get{id})
 		switch {
 		case want == "denied":
 			if !errors.As(err, new(*acl.Denial)) {
@@ -65,41 +65,41 @@ func TestQueriesAreShownToWhoMayReadThem(t *testing.T) {
 			t.Errorf("%s: got %v, %v, want token %q", id, l.Rows, err, want)
 		}
 	}
-	if q, _, err := k.Explain(k.Log.DB().Read(), some, &Explain{Name: "mine"}); err != nil || q.Token != hidden {
+	if q, _, err := k.Explain(k.Log.DB().Read(), limited, &Explain{Name: "mine"}); err != nil || q.Token != redactedToken {
 		t.Errorf("explained: %+v, %v", q, err)
 	}
 	if q, _, err := k.Explain(k.Log.DB().Read(), manager, &Explain{Name: "mine"}); err != nil || q.Token != "secret" {
 		t.Errorf("explained to a manager: %+v, %v", q, err)
 	}
 	for _, name := range []string{"theirs", "anything", nameless} {
-		if _, _, err := k.Explain(k.Log.DB().Read(), some, &Explain{Name: name}); !errors.As(err, new(*acl.Denial)) {
+		if _, _, err := k.Explain(k.Log.DB().Read(), limited, &Explain{Name: name}); !errors.As(err, new(*acl.Denial)) {
 			t.Errorf("%s explained: %v", name, err)
 		}
 	}
-	// Neither may it take what is not its own, nor give what is its own another's name.
-	for _, q := range []Query{{ID: theirs, Name: "mine", Service: web}, {ID: mine, Name: "theirs 2", Service: web}, {ID: bare, Name: "bare", Service: web}} {
-		if _, err := k.Update(t.Context(), some, &Set{q}); !errors.As(err, new(*acl.Denial)) {
+	// An update requires write permission on both the old and the new name.
+	for _, q := range []Query{{ID: denied, Name: "mine", Service: web}, {ID: writable, Name: "theirs 2", Service: web}, {ID: readOnly, Name: "bare", Service: web}} {
+		if _, err := k.Update(t.Context(), limited, &Set{q}); !errors.As(err, new(*acl.Denial)) {
 			t.Errorf("%+v: got %v", q, err)
 		}
 	}
-	if _, err := k.Delete(t.Context(), some, &Delete{theirs}); !errors.As(err, new(*acl.Denial)) {
+	if _, err := k.Delete(t.Context(), limited, &Delete{denied}); !errors.As(err, new(*acl.Denial)) {
 		t.Errorf("got %v", err)
 	}
-	if _, err := k.Update(t.Context(), some, &Set{Query{ID: mine, Name: "mine", Service: web}}); err != nil {
+	if _, err := k.Update(t.Context(), limited, &Set{Query{ID: writable, Name: "mine", Service: web}}); err != nil {
 		t.Error(err)
 	}
 }
 
-// A query runs with the rights of the token that it has, and with the asker's if it has none.
-func TestExecutionHasTheRightsOfTheQuerysToken(t *testing.T) {
-	k := newKeeper(t)
+// A query runs with its stored token, or with the caller's if it has none.
+func TestExecuteUsesStoredToken(t *testing.T) {
+	k := newManager(t)
 	k.add(t, Query{Name: "own", Token: "captured", Service: Service{Service: "web"}})
 	k.add(t, Query{Name: "plain", Service: Service{Service: "web"}})
-	k.add(t, Query{Name: "ways", Service: Service{Service: "web", Connect: true}})
+	k.add(t, Query{Name: "connect", Service: Service{Service: "web", Connect: true}})
 	k.add(t, Query{Name: "lost", Token: "deleted", Service: Service{Service: "web"}})
 	k.Resolve = func(_ *state.Tx, token string) (acl.Authorizer, error) {
 		if token == "captured" {
-			return reader{"service web read": true, "node n2 read": true}, nil
+			return fakeAuthorizer{"service web read": true, "node n2 read": true}, nil
 		}
 		return nil, acl.ErrNotFound
 	}
@@ -118,7 +118,7 @@ func TestExecutionHasTheRightsOfTheQuerysToken(t *testing.T) {
 	if r, err := run(acl.DenyAll(), "plain"); err != nil || len(r.Nodes) != 0 || !r.Filtered {
 		t.Errorf("got %+v, %v", r, err)
 	}
-	if r, err := run(acl.DenyAll(), "ways"); err != nil || len(r.Nodes) != 0 {
+	if r, err := run(acl.DenyAll(), "connect"); err != nil || len(r.Nodes) != 0 {
 		t.Errorf("got %+v, %v", r, err)
 	}
 	if r, err := run(acl.AllowAll(), "plain"); err != nil || len(r.Nodes) != 2 || r.Filtered {
@@ -130,15 +130,15 @@ func alive(status string) []*catalog.Check {
 	return []*catalog.Check{{Node: "n1", CheckID: "alive", Status: status}}
 }
 
-// A query goes in the commit in which its session ends, whatever ends that.
-func TestQueriesGoWithTheirSessionsAtOnce(t *testing.T) {
-	for what, end := range map[string]state.Command{
+// A query is deleted in the transaction that invalidates its session, whatever the cause.
+func TestSessionInvalidationDeletesQueriesAtomically(t *testing.T) {
+	for cause, end := range map[string]state.Command{
 		"destroyed":   &session.Destroy{IDs: []string{"s"}},
 		"node gone":   &catalog.Deregister{Node: "n1"},
 		"node failed": &catalog.Register{Node: "n1", Address: "10.0.0.1", Checks: alive(catalog.Critical)},
 	} {
-		t.Run(what, func(t *testing.T) {
-			k, ctx := newKeeper(t), t.Context()
+		t.Run(cause, func(t *testing.T) {
+			k, ctx := newManager(t), t.Context()
 			for _, c := range []state.Command{&catalog.Register{Node: "n1", Address: "10.0.0.1", Checks: alive(catalog.Passing)},
 				&session.Create{Session: session.Session{ID: "s", Node: "n1", NodeChecks: []string{"alive"}}},
 				&session.Create{Session: session.Session{ID: "other", Node: "n2"}}} {
@@ -164,7 +164,7 @@ func TestQueriesGoWithTheirSessionsAtOnce(t *testing.T) {
 				t.Errorf("the session ended at %d, its query at %d", tx.Changed("sessions"), at)
 			}
 			if !watched.Watch().Fired() {
-				t.Error("who waits for the list sleeps on")
+				t.Error("the watch on the list did not fire")
 			}
 		})
 	}
