@@ -2,11 +2,12 @@ package catalog
 
 import "lictor/internal/acl"
 
-// MayRegister asks for the access that Register asks for, of registrations that come another way. It changes r only by
-// what its node leaves out.
-func (s *Service) MayRegister(az acl.Authorizer, r *Register) error { return s.mayRegister(az, r) }
+// AuthorizeRegister applies the ACL checks of Register without writing anything. Transactions use it.
+func (s *Service) MayRegister(az acl.Authorizer, r *Register) error {
+	return s.authorizeRegister(az, r)
+}
 
-// MayDeregister asks for the access that Deregister asks for, of removals that come another way.
+// AuthorizeDeregister applies the ACL checks of Deregister without writing anything. Transactions use it.
 func (s *Service) MayDeregister(az acl.Authorizer, d *Deregister) error {
-	return s.mayDeregister(az, d)
+	return s.authorizeDeregister(az, d)
 }

@@ -8,19 +8,19 @@ import (
 	"lictor/internal/acl"
 )
 
-func hundred(b *testing.B) *store {
+func storeWithHundredInstances(b *testing.B) *store {
 	s := newStore(b)
 	for i := range 100 {
 		node := fmt.Sprintf("node-%d", i)
 		s.register(Register{Node: node, Address: "10.0.0.1", Check: check(SerfHealth, Passing, "")})
-		s.register(on(node, "web", "web", check("web", Passing, "web")))
+		s.register(registration(node, "web", "web", check("web", Passing, "web")))
 	}
 	return s
 }
 
-// A registration that changes something: one check of one of a hundred instances.
+// BenchmarkRegister changes one check of one of a hundred instances.
 func BenchmarkRegister(b *testing.B) {
-	s := hundred(b)
+	s := storeWithHundredInstances(b)
 	ctx := context.Background()
 	b.ReportAllocs()
 	for i := range b.N {
@@ -32,11 +32,11 @@ func BenchmarkRegister(b *testing.B) {
 	}
 }
 
-// A registration of what is there already, as agents repeat it.
+// BenchmarkRegisterAgain repeats an unchanged registration, as agents do.
 func BenchmarkRegisterAgain(b *testing.B) {
-	s := hundred(b)
+	s := storeWithHundredInstances(b)
 	ctx := context.Background()
-	r := on("node-7", "web", "web", check("web", Passing, "web"))
+	r := registration("node-7", "web", "web", check("web", Passing, "web"))
 	b.ReportAllocs()
 	for range b.N {
 		if _, err := s.Register(ctx, acl.AllowAll(), &r); err != nil {
@@ -46,7 +46,7 @@ func BenchmarkRegisterAgain(b *testing.B) {
 }
 
 func BenchmarkServiceHealth(b *testing.B) {
-	s := hundred(b)
+	s := storeWithHundredInstances(b)
 	tx := s.log.DB().Read()
 	b.ReportAllocs()
 	for range b.N {
@@ -56,12 +56,12 @@ func BenchmarkServiceHealth(b *testing.B) {
 	}
 }
 
-// A node's own check changes on a node with two thousand services, each of which has an index to move.
+// BenchmarkNodeCheckOfManyServices changes a node check, which advances the query indexes of 2,000 services.
 func BenchmarkNodeCheckOfManyServices(b *testing.B) {
 	s := newStore(b)
 	for i := range 2000 {
 		name := fmt.Sprintf("service-%d", i)
-		s.register(on("node", name, name))
+		s.register(registration("node", name, name))
 	}
 	b.ReportAllocs()
 	for i := range b.N {

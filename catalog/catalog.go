@@ -11,9 +11,9 @@ import (
 //msgp:shim Duration as:int64 using:int64/Duration
 //go:generate go tool msgp -o catalog_gen.go -tests=false -io=false
 
-// The bexpr tags below leave out of filters what Consul does not let a filter name.
+// The bexpr:"-" tags in this file hide the fields that Consul does not allow in filter expressions.
 
-// A Node is a host that services run on, as clients see it and as it is stored.
+// A Node is a host that runs services, in both the API and the state store.
 type Node struct {
 	ID              string
 	Node            string
@@ -27,8 +27,7 @@ type Node struct {
 	ModifyIndex     uint64            `bexpr:"-"`
 }
 
-// An Instance is one service on one node, as clients see it and as it is stored. Tags may be nil where it is stored and
-// are not nil in the answer to a query.
+// An Instance is one service on one node, in both the API and the state store. Queries return nil Tags as an empty list.
 type Instance struct {
 	Kind              string `json:",omitempty"`
 	ID                string
@@ -46,15 +45,16 @@ type Instance struct {
 	Connect           Connect
 	PeerName          string
 	Locality          *Locality `json:",omitempty" bexpr:"-"`
-	Node              string    `json:"-" bexpr:"-"` // where it runs
+	Node              string    `json:"-" bexpr:"-"` // name of the node that runs the instance
 	CreateIndex       uint64    `bexpr:"-"`
 	ModifyIndex       uint64    `bexpr:"-"`
 }
 
-// DutyMeta is the key of metadata that marks a service which the leader keeps on its own node. Its value names the duty.
+// LeaderTaskMeta is the metadata key that marks a service which the leader registers on its own node. Its value names the leader
+// task.
 const DutyMeta = "lictor-duty"
 
-// The kinds of instances that take part in the mesh. Any other kind is a plain service.
+// The service mesh values of Instance.Kind. Any other kind is a plain service.
 const (
 	ConnectProxy       = "connect-proxy"
 	MeshGatewayKind    = "mesh-gateway"
@@ -63,7 +63,7 @@ const (
 	APIGateway         = "api-gateway"
 )
 
-// The states of a check, from best to worst, and the one in which a node or service is kept out on purpose.
+// The statuses of a check, from best to worst. Maintenance describes a node or service in maintenance mode.
 const (
 	Passing     = "passing"
 	Warning     = "warning"
@@ -71,7 +71,7 @@ const (
 	Maintenance = "maintenance"
 )
 
-// A Check is the health of a node, or of one service on it, as clients see it and as it is stored.
+// A Check is the health of a node or of one instance on it, in both the API and the state store.
 type Check struct {
 	Node        string
 	CheckID     string
@@ -92,7 +92,8 @@ type Check struct {
 	ModifyIndex uint64      `bexpr:"-"`
 }
 
-// A CheckTarget is what a Check tells of how it is made, for who runs checks of nodes without an agent.
+// A CheckTarget is the part of a check's definition that the catalog stores, so that external monitors can check nodes without an
+// agent.
 type CheckTarget struct {
 	HTTP                           string   `json:",omitempty"`
 	TLSServerName                  string   `json:",omitempty"`
@@ -121,42 +122,42 @@ type CheckTarget struct {
 	SessionName                    string   `json:",omitempty" msg:"SessionName,omitempty"` // see SessionChecksFeature
 }
 
-// UnmarshalJSON reads what is known and passes over the rest, as Consul does: a registration does not fail for it.
+// UnmarshalJSON ignores unknown fields, as Consul does, so that they do not fail a registration.
 func (t *CheckTarget) UnmarshalJSON(b []byte) error {
 	type checkTarget CheckTarget
 	return json.Unmarshal(b, (*checkTarget)(t))
 }
 
-// The tables. Names of nodes and services, and identifiers, differ only if they differ in more than case.
+// The catalog tables. Node names, service names and IDs are case-insensitive.
 var (
 	nodes = state.NewTable("nodes", (*Node).key,
-		state.Index[Node]{Name: "uuid", Keys: state.One(func(n *Node) string { return optional(n.ID) })},
-		state.Index[Node]{Name: "address", Keys: state.One(func(n *Node) string { return optional(n.Address) })},
+		state.Index[Node]{Name: "uuid", Keys: state.One(func(n *Node) string { return optionalKey(n.ID) })},
+		state.Index[Node]{Name: "address", Keys: state.One(func(n *Node) string { return optionalKey(n.Address) })},
 	).Track("id")
 	instances = state.NewTable("services", (*Instance).key,
-		state.Index[Instance]{Name: "service", Keys: state.One(func(i *Instance) string { return fold(i.Service) })},
-		state.Index[Instance]{Name: "kind", Keys: state.One(func(i *Instance) string { return optional(i.Kind) })},
-		state.Index[Instance]{Name: "connect", Keys: state.One(func(i *Instance) string { return optional(i.Destination()) })},
-		state.Index[Instance]{Name: "address", Keys: state.One(func(i *Instance) string { return optional(i.Address) })},
+		state.Index[Instance]{Name: "service", Keys: state.One(func(i *Instance) string { return foldKey(i.Service) })},
+		state.Index[Instance]{Name: "kind", Keys: state.One(func(i *Instance) string { return optionalKey(i.Kind) })},
+		state.Index[Instance]{Name: "connect", Keys: state.One(func(i *Instance) string { return optionalKey(i.Destination()) })},
+		state.Index[Instance]{Name: "address", Keys: state.One(func(i *Instance) string { return optionalKey(i.Address) })},
 		state.Index[Instance]{Name: "names", Keys: (*Instance).nameAndTags, Distinct: true},
 	).Track("service", "connect", "names")
 	checks = state.NewTable("checks", (*Check).key,
-		state.Index[Check]{Name: "status", Keys: state.One(func(c *Check) string { return optional(c.Status) })},
-		state.Index[Check]{Name: "service", Keys: state.One(func(c *Check) string { return optional(c.ServiceName) })},
-		state.Index[Check]{Name: "owner", Keys: state.One(func(c *Check) string { return fold(c.Node, c.ServiceID) })},
+		state.Index[Check]{Name: "status", Keys: state.One(func(c *Check) string { return optionalKey(c.Status) })},
+		state.Index[Check]{Name: "service", Keys: state.One(func(c *Check) string { return optionalKey(c.ServiceName) })},
+		state.Index[Check]{Name: "owner", Keys: state.One(func(c *Check) string { return foldKey(c.Node, c.ServiceID) })},
 		state.Index[Check]{Name: "session", Keys: state.One((*Check).sessionKey)},
 	).Track("id", "status", "service", "owner")
 )
 
 // Tables lists the package's tables.
 func Tables() []state.AnyTable {
-	return []state.AnyTable{nodes, instances, checks, virtuals, spares, peerEntries}
+	return []state.AnyTable{nodes, instances, checks, virtualIPs, freeVirtualIPs, peerEntries}
 }
 
-// optional is the key of a name that may be empty; those rows are not in the index.
-func optional(name string) string {
+// optionalKey returns the index key for a name, or "" for an empty name, which leaves the row out of the index.
+func optionalKey(name string) string {
 	if name == "" {
 		return ""
 	}
-	return fold(name)
+	return foldKey(name)
 }

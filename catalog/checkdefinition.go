@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// The types of checks, as Check.Type tells them.
+// The values of Check.Type.
 const (
 	TypeTTL       = "ttl"
 	TypeHTTP      = "http"
@@ -20,8 +20,8 @@ const (
 	TypeOSService = "os_service"
 )
 
-// Type is the kind of check that the definition chooses; "" if none. Where it chooses several the first in this order
-// counts: alias, docker, script, HTTP, TCP, UDP, TTL, gRPC, H2PING, OS service.
+// Type returns the check type that the definition selects, or "". If it selects several, the order of precedence is alias, Docker,
+// script, HTTP, TCP, UDP, TTL, gRPC, H2PING, OS service.
 func (d *CheckDefinition) Type() string {
 	switch {
 	case d.AliasNode != "" || d.AliasService != "":
@@ -48,13 +48,13 @@ func (d *CheckDefinition) Type() string {
 	return ""
 }
 
-// periodic tells whether the definition chooses a kind of check that is run at intervals.
+// periodic reports whether the definition selects a check type that runs at an interval.
 func (d *CheckDefinition) periodic() bool {
 	return len(d.ScriptArgs) > 0 || d.HTTP != "" || d.TCP != "" || d.UDP != "" || d.GRPC != "" || d.H2PING != "" || d.OSService != ""
 }
 
-// Validate tells what makes the definition unfit to be run, in Consul's words. Callers say before it where the
-// definition is: "Invalid check: ".
+// Validate checks that the definition can be run. Its errors use Consul's texts, and callers add a prefix such as "Invalid check:
+// ".
 func (d *CheckDefinition) Validate() error {
 	switch {
 	case d.Interval > 0 && d.TTL > 0:
@@ -71,12 +71,12 @@ func (d *CheckDefinition) Validate() error {
 	return nil
 }
 
-// ValidStatus tells whether a check may be registered in this state: passing, warning, critical, or none given.
+// ValidStatus reports whether status is a valid initial status: passing, warning, critical or empty.
 func ValidStatus(status string) bool {
 	return status == "" || status == Passing || status == Warning || status == Critical
 }
 
-// Identity is the check's identifier: its ID or CheckID, else its name.
+// Identity returns the check's ID: the first of ID, CheckID and Name that is set.
 func (d *CheckDefinition) Identity() string {
 	for _, id := range []string{d.ID, d.CheckID, d.Name} {
 		if id != "" {
@@ -86,18 +86,17 @@ func (d *CheckDefinition) Identity() string {
 	return ""
 }
 
-// empty tells whether the definition says nothing at all.
+// empty reports whether no field is set.
 func (d *CheckDefinition) empty() bool {
-	said := *d
-	if len(said.ScriptArgs) == 0 {
-		said.ScriptArgs = nil
+	copied := *d
+	if len(copied.ScriptArgs) == 0 {
+		copied.ScriptArgs = nil
 	}
-	return reflect.ValueOf(said).IsZero()
+	return reflect.ValueOf(copied).IsZero()
 }
 
-// Check is the row of the catalog for the definition, of a check of the node itself or of an instance (nil for the
-// node): critical unless the definition gives another state to begin with.
-func (d *CheckDefinition) Check(node string, of *Instance) *Check {
+// Check returns the catalog row for the definition. instance is nil for a node check. The status defaults to critical.
+func (d *CheckDefinition) Check(node string, instance *Instance) *Check {
 	c := &Check{
 		Node:     node,
 		CheckID:  d.Identity(),
@@ -111,8 +110,8 @@ func (d *CheckDefinition) Check(node string, of *Instance) *Check {
 	if c.Status == "" {
 		c.Status = Critical
 	}
-	if of != nil {
-		c.ServiceID, c.ServiceName, c.ServiceTags = of.ID, of.Service, of.Tags
+	if instance != nil {
+		c.ServiceID, c.ServiceName, c.ServiceTags = instance.ID, instance.Service, instance.Tags
 	}
 	return c
 }

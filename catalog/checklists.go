@@ -6,7 +6,7 @@ import (
 	"lictor/internal/view/list"
 )
 
-func (c *Check) key() string { return fold(c.Node, c.CheckID) }
+func (c *Check) key() string { return foldKey(c.Node, c.CheckID) }
 
 // NodeChecks defines NodeChecksQuery. A node has few checks, so each change rescans them.
 func (s *Service) NodeChecks() ListQuery[NodeChecks, *Check] {
@@ -17,15 +17,15 @@ func (s *Service) NodeChecks() ListQuery[NodeChecks, *Check] {
 		filter, err := NewFilter[*Check](q.Filter)
 		return &list.Source[*Check]{
 			Scan: func(tx *state.Tx, _ list.Span, yield list.Yield[*Check]) {
-				for c := range checks.Prefix(tx, "id", fold(q.nodeName(tx))) {
+				for c := range checks.Prefix(tx, "id", foldKey(q.nodeName(tx))) {
 					if !q.KeepNilTags {
-						c = c.shown()
+						c = c.withNonNilTags()
 					}
 					yield(c.key(), c, list.Verdict(filter.Keep(c)))
 				}
 			},
 			Index: func(tx *state.Tx, _ []list.Span, _ uint64) uint64 {
-				return changed(tx, nodeChecksIndex, q.nodeName(tx), checks.Name())
+				return watchIndex(tx, nodeChecksIndex, q.nodeName(tx), checks.Name())
 			},
 			Readable: checkReadable,
 		}, err
@@ -51,9 +51,9 @@ func (s *Service) ServiceChecks() ListQuery[ServiceChecks, *Check] {
 		if q.Peer != "" {
 			return peerChecks{peer: q.Peer, service: q.Service, meta: q.NodeMeta}.source(az, q.Filter)
 		}
-		index := func(tx *state.Tx) uint64 { return changed(tx, serviceChecksIndex, q.Service, checks.Name()) }
-		source, err := checkGroup{"service", fold(q.Service), index}.source(az, q.NodeMeta, q.Filter)
-		return nearest(s, origin(az, q.Near, q.NearNamed), checkNode, source), err
+		index := func(tx *state.Tx) uint64 { return watchIndex(tx, serviceChecksIndex, q.Service, checks.Name()) }
+		source, err := checkGroup{"service", foldKey(q.Service), index}.source(az, q.NodeMeta, q.Filter)
+		return sortByDistance(s, sortOrigin(az, q.Near, q.NearNamed), checkNode, source), err
 	})
 }
 
@@ -66,12 +66,12 @@ func (s *Service) ChecksInState() ListQuery[ChecksInState, *Check] {
 		if q.Peer != "" {
 			return peerChecks{peer: q.Peer, status: q.State, meta: q.NodeMeta}.source(az, q.Filter)
 		}
-		group := checkGroup{"status", fold(q.State), func(tx *state.Tx) uint64 { return changed(tx, statusIndex, q.State, checks.Name()) }}
+		group := checkGroup{"status", foldKey(q.State), func(tx *state.Tx) uint64 { return watchIndex(tx, statusIndex, q.State, checks.Name()) }}
 		if q.State == AnyState {
 			group = checkGroup{"id", "", func(tx *state.Tx) uint64 { return tx.Changed(checks.Name()) }}
 		}
 		source, err := group.source(az, q.NodeMeta, q.Filter)
-		return nearest(s, origin(az, q.Near, q.NearNamed), checkNode, source), err
+		return sortByDistance(s, sortOrigin(az, q.Near, q.NearNamed), checkNode, source), err
 	})
 }
 
@@ -89,7 +89,7 @@ func (group checkGroup) source(az acl.Authorizer, meta Pairs, expression string)
 		Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*Check]) {
 			for c := range checks.Prefix(tx, group.by, group.key+span.Prefix) {
 				if meta.empty() || nodeHasMeta(tx, c.Node, meta) || !c.Readable(az) {
-					c = c.shown()
+					c = c.withNonNilTags()
 					yield(c.key(), c, list.Verdict(filter.Keep(c)))
 				}
 			}
@@ -113,7 +113,7 @@ func (group checkGroup) source(az acl.Authorizer, meta Pairs, expression string)
 // nodeHasMeta reports whether the named node has the metadata.
 func nodeHasMeta(tx *state.Tx, name string, meta Pairs) bool {
 	n := FindNode(tx, name)
-	return n != nil && meta.in(n.Meta)
+	return n != nil && meta.subsetOf(n.Meta)
 }
 
 func checkReadable(az acl.Authorizer, c *Check) bool { return c.Readable(az) }

@@ -7,10 +7,10 @@ import (
 	"lictor/internal/state"
 )
 
-// FindCheck finds a check by its node and identifier, or nil.
-func FindCheck(tx *state.Tx, node, id string) *Check { return checks.Get(tx, fold(node, id)) }
+// FindCheck returns the check with this ID on a node, or nil.
+func FindCheck(tx *state.Tx, node, id string) *Check { return checks.Get(tx, foldKey(node, id)) }
 
-// same tells whether writing c over old would change nothing.
+// same reports whether writing c over old would be a no-op.
 func (c *Check) same(old *Check) bool {
 	if old == nil {
 		return false
@@ -18,13 +18,13 @@ func (c *Check) same(old *Check) bool {
 	a, b := *c, *old
 	a.CreateIndex, a.ModifyIndex = 0, 0
 	b.CreateIndex, b.ModifyIndex = 0, 0
-	a.settle()
-	b.settle()
+	a.nilEmptyFields()
+	b.nilEmptyFields()
 	return reflect.DeepEqual(&a, &b)
 }
 
-// settle makes nil of what is empty, so that checks can be compared.
-func (c *Check) settle() {
+// nilEmptyFields sets empty slices and maps to nil, for comparison.
+func (c *Check) nilEmptyFields() {
 	if len(c.ServiceTags) == 0 {
 		c.ServiceTags = nil
 	}
@@ -36,7 +36,7 @@ func (c *Check) settle() {
 	}
 }
 
-// RequireService tells why the check may not be written: the service that it is of is not on the node.
+// RequireService returns an error if the check refers to an instance that is not registered on the node.
 func (c *Check) RequireService(tx *state.Tx, node string) error {
 	if c.ServiceID == "" || FindInstance(tx, node, c.ServiceID) != nil {
 		return nil
@@ -44,16 +44,16 @@ func (c *Check) RequireService(tx *state.Tx, node string) error {
 	return fmt.Errorf("Unknown service ID '%s' for check ID '%s'", c.ServiceID, c.CheckID)
 }
 
-// PutCheck writes a check of a node, or of an instance on it, which must be there, and gives the row as it is then.
-// What the check tells of its service is taken from the instance.
+// PutCheck writes a check and returns the stored row. The node and the check's instance, if any, must exist. ServiceName and
+// ServiceTags are copied from the instance. It emits CheckCritical if the check becomes critical.
 func PutCheck(tx *state.Tx, node string, c *Check) *Check {
 	row := *c
 	row.Node = node
 	if row.Status == "" {
 		row.Status = Critical
 	}
-	if of := FindInstance(tx, node, row.ServiceID); of != nil && row.ServiceID != "" {
-		row.ServiceName, row.ServiceTags = of.Service, of.Tags
+	if instance := FindInstance(tx, node, row.ServiceID); instance != nil && row.ServiceID != "" {
+		row.ServiceName, row.ServiceTags = instance.Service, instance.Tags
 	}
 	old := FindCheck(tx, node, row.CheckID)
 	if row.same(old) {
@@ -76,7 +76,7 @@ func PutCheck(tx *state.Tx, node string, c *Check) *Check {
 	return &row
 }
 
-// RemoveCheck removes a check, if it is there.
+// RemoveCheck removes a check, if it exists, and emits CheckRemoved.
 func RemoveCheck(tx *state.Tx, node, id string) {
 	if c := FindCheck(tx, node, id); c != nil {
 		removeCheck(tx, c)
@@ -89,24 +89,26 @@ func removeCheck(tx *state.Tx, c *Check) {
 	tx.Emit(CheckGone{Node: c.Node, CheckID: c.CheckID})
 }
 
-// touch moves the indexes of what the check tells of.
+// touch advances the query indexes that depend on the check. A node check affects every service on the node.
 func (c *Check) touch(tx *state.Tx) {
 	touch(tx, nodeChecksIndex, c.Node)
 	c.touchStatus(tx)
 	if c.ServiceID == "" {
-		touchAllOn(tx, c.Node)
+		touchServicesOn(tx, c.Node)
 		return
 	}
-	touchOrForget(tx, serviceChecksIndex, c.ServiceName, checks.First(tx, "service", fold(c.ServiceName)) != nil)
-	if of := FindInstance(tx, c.Node, c.ServiceID); of != nil {
-		of.touch(tx)
+	touchOrDrop(tx, serviceChecksIndex, c.ServiceName, checks.First(tx, "service", foldKey(c.ServiceName)) != nil)
+	if instance := FindInstance(tx, c.Node, c.ServiceID); instance != nil {
+		instance.touch(tx)
 	}
 }
 
-// touchStatus moves the index of the check's state.
+// touchStatus advances the query index of the check's status.
 func (c *Check) touchStatus(tx *state.Tx) {
-	touchOrForget(tx, statusIndex, c.Status, usual(c.Status) || checks.First(tx, "status", fold(c.Status)) != nil)
+	touchOrDrop(tx, statusIndex, c.Status, isStandardStatus(c.Status) || checks.First(tx, "status", foldKey(c.Status)) != nil)
 }
 
-// usual tells whether a state is one of the few that there always are.
-func usual(status string) bool { return status == Passing || status == Warning || status == Critical }
+// isStandardStatus reports whether status is one of the three whose query index is retained even without checks.
+func isStandardStatus(status string) bool {
+	return status == Passing || status == Warning || status == Critical
+}

@@ -8,8 +8,8 @@ import (
 
 //go:generate go tool msgp -o commands_gen.go -tests=false -io=false
 
-// A Register writes a node and, on it, a service and checks, all in one: the body of /v1/catalog/register. With
-// SkipNodeUpdate a node that is there already stays as it is.
+// Register is the command that atomically writes a node and, optionally, an instance and checks. It is also the body of
+// /v1/catalog/register. With SkipNodeUpdate, an existing node is left unchanged.
 type Register struct {
 	Datacenter      string
 	ID              string
@@ -25,16 +25,16 @@ type Register struct {
 	Locality        *Locality
 }
 
-// node is the row that the command asks for.
+// node returns the node row that the command describes.
 func (r *Register) node() *Node {
 	return &Node{ID: r.ID, Node: r.Node, Address: r.Address, Datacenter: r.Datacenter,
 		TaggedAddresses: r.TaggedAddresses, Meta: r.NodeMeta, PeerName: r.PeerName, Locality: r.Locality}
 }
 
-// Apply answers nothing. It fails, and has changed nothing, if the node's name is taken or a check's service is
-// neither there nor in the command.
+// Apply returns no result. It fails without changes if the node's name is taken, or if a check refers to an instance that is
+// neither stored nor in the command.
 func (r *Register) Apply(tx *state.Tx) (any, error) {
-	if err := r.check(tx); err != nil {
+	if err := r.checkPreconditions(tx); err != nil {
 		return nil, err
 	}
 	node := FindNode(tx, r.Node)
@@ -53,15 +53,15 @@ func (r *Register) Apply(tx *state.Tx) (any, error) {
 	return nil, nil
 }
 
-// check tells why the command cannot be carried out.
-func (r *Register) check(tx *state.Tx) error {
+// checkPreconditions finds the errors of Apply before anything is written.
+func (r *Register) checkPreconditions(tx *state.Tx) error {
 	if !r.SkipNodeUpdate {
-		if err := r.node().claim(tx); err != nil {
+		if err := r.node().checkNameConflict(tx); err != nil {
 			return fmt.Errorf("failed inserting node: %w", err)
 		}
 	}
 	for _, c := range r.Checks {
-		if c.ServiceID == "" || r.Service != nil && fold(r.Service.ID) == fold(c.ServiceID) {
+		if c.ServiceID == "" || r.Service != nil && foldKey(r.Service.ID) == foldKey(c.ServiceID) {
 			continue
 		}
 		if err := c.RequireService(tx, r.Node); err != nil {
@@ -71,17 +71,17 @@ func (r *Register) check(tx *state.Tx) error {
 	return nil
 }
 
-// A Deregister removes one instance, or one check, or a whole node: the body of /v1/catalog/deregister.
+// Deregister is the command that removes an instance, a check or a whole node. It is also the body of /v1/catalog/deregister.
 type Deregister struct {
 	Datacenter string
 	Node       string
-	Address    string // accepted and not used
+	Address    string // accepted but ignored
 	ServiceID  string
 	CheckID    string
 	PeerName   string
 }
 
-// Apply answers nothing. What is not there is gone already.
+// Apply returns no result. Removing a missing row is not an error.
 func (d *Deregister) Apply(tx *state.Tx) (any, error) {
 	switch {
 	case d.ServiceID != "":

@@ -18,92 +18,92 @@ const (
 	id2 = "aaaaaaaa-0000-4000-8000-000000000002"
 )
 
-// An observed command hands on the facts that it states.
-type observed struct {
+// An eventRecorder collects the events that a command emits.
+type eventRecorder struct {
 	state.Command
-	facts *[]any
+	events *[]any
 }
 
-func (o observed) Apply(tx *state.Tx) (any, error) {
+func (o eventRecorder) Apply(tx *state.Tx) (any, error) {
 	v, err := o.Command.Apply(tx)
-	*o.facts = append(*o.facts, tx.Events()...)
+	*o.events = append(*o.events, tx.Events()...)
 	return v, err
 }
 
-func (s *store) facts(cmd state.Command) []any {
+func (s *store) applyForEvents(cmd state.Command) []any {
 	s.t.Helper()
-	var facts []any
-	if _, err := s.log.Apply(context.Background(), observed{cmd, &facts}); err != nil {
+	var events []any
+	if _, err := s.log.Apply(context.Background(), eventRecorder{cmd, &events}); err != nil {
 		s.t.Fatal(err)
 	}
-	return facts
+	return events
 }
 
-func TestFacts(t *testing.T) {
+func TestEvents(t *testing.T) {
 	s := newStore(t)
 	for _, c := range []struct {
-		about string
-		cmd   state.Command
-		want  []any
+		desc string
+		cmd  state.Command
+		want []any
 	}{
-		{"healthy", ptr(on("n", "w1", "web", check("c", Passing, "w1"), check("n", Passing, ""))), nil},
+		{"healthy", ptr(registration("n", "w1", "web", check("c", Passing, "w1"), check("n", Passing, ""))), nil},
 		{"check turns critical", ptr(Register{Node: "n", SkipNodeUpdate: true, Checks: []*Check{check("c", Critical, "w1")}}), []any{CheckCritical{"n", "c"}}},
 		{"stays critical", ptr(Register{Node: "n", SkipNodeUpdate: true, Checks: []*Check{{CheckID: "c", Status: Critical, ServiceID: "w1", Output: "more"}}}), nil},
 		{"born critical", ptr(Register{Node: "n", SkipNodeUpdate: true, Checks: []*Check{check("d", Critical, "")}}), []any{CheckCritical{"n", "d"}}},
 		{"check goes", &Deregister{Node: "n", CheckID: "d"}, []any{CheckGone{"n", "d"}}},
 		{"check goes again", &Deregister{Node: "n", CheckID: "d"}, nil},
-		{"service renamed", ptr(on("n", "w1", "site")), []any{ServiceGone{"n", "w1", "web"}}},
+		{"service renamed", ptr(registration("n", "w1", "site")), []any{ServiceGone{"n", "w1", "web"}}},
 		{"service goes", &Deregister{Node: "N", ServiceID: "W1"}, []any{CheckGone{"n", "c"}, ServiceGone{"n", "w1", "site"}}},
-		{"service again", ptr(on("n", "w2", "web")), nil},
+		{"service again", ptr(registration("n", "w2", "web")), nil},
 		{"node goes", &Deregister{Node: "n"}, []any{ServiceGone{"n", "w2", "web"}, CheckGone{"n", "n"}, NodeGone{"n"}}},
-		{"node with an identifier", ptr(Register{Node: "n", ID: id1, Address: "a"}), nil},
+		{"node with an ID", ptr(Register{Node: "n", ID: id1, Address: "a"}), nil},
 		{"node renamed", ptr(Register{Node: "m", ID: id1, Address: "a"}), []any{NodeGone{"n"}}},
 	} {
-		if got := s.facts(c.cmd); !reflect.DeepEqual(got, c.want) {
-			t.Errorf("%s: got %v, want %v", c.about, got, c.want)
+		if got := s.applyForEvents(c.cmd); !reflect.DeepEqual(got, c.want) {
+			t.Errorf("%s: got %v, want %v", c.desc, got, c.want)
 		}
 	}
 }
 
 func ptr[T any](v T) *T { return &v }
 
-// What does not concern a query does not wake it.
+// A write wakes only the blocking queries that it affects.
 func TestIndexesAreNarrow(t *testing.T) {
 	web := "health of x"
 	for _, c := range []struct {
-		about, name string
-		cmd         state.Command
-		wakes       bool
+		desc, name string
+		cmd        state.Command
+		wakes      bool
 	}{
-		{"another service on the node", web, ptr(on("a", "9", "other")), false},
+		{"another service on the node", web, ptr(registration("a", "9", "other")), false},
 		{"another service's check", web, ptr(Register{Node: "a", SkipNodeUpdate: true, Checks: []*Check{check("s", Critical, "2")}}), false},
-		{"another node", web, ptr(on("c", "3", "z")), false},
+		{"another node", web, ptr(registration("c", "3", "z")), false},
 		{"another node's check", web, ptr(Register{Node: "b", SkipNodeUpdate: true, Checks: []*Check{check("n", Critical, "")}}), false},
 		{"its own check", web, ptr(Register{Node: "a", SkipNodeUpdate: true, Checks: []*Check{check("x", Critical, "1")}}), true},
 		{"its node's check", web, ptr(Register{Node: "a", SkipNodeUpdate: true, Checks: []*Check{check("n", Critical, "")}}), true},
 		{"its node's address", web, ptr(Register{Node: "a", Address: "10.9.9.9"}), true},
-		{"another instance", web, ptr(on("c", "1", "x")), true},
+		{"another instance", web, ptr(registration("c", "1", "x")), true},
 		{"the end of one", web, &Deregister{Node: "a", ServiceID: "1"}, true},
 		{"the end of another", web, &Deregister{Node: "a", ServiceID: "2"}, false},
 		{"a check", "services", ptr(Register{Node: "a", SkipNodeUpdate: true, Checks: []*Check{check("x", Critical, "1")}}), false},
 		{"a node", "services", ptr(Register{Node: "q", Address: "10.9.9.9"}), false},
-		{"a service", "nodes", ptr(on("a", "9", "other")), false},
+		{"a service", "nodes", ptr(registration("a", "9", "other")), false},
 		{"a check on another node", "checks of a", ptr(Register{Node: "b", SkipNodeUpdate: true, Checks: []*Check{check("n", Critical, "")}}), false},
 		{"a check that becomes a warning", "critical checks", ptr(Register{Node: "b", SkipNodeUpdate: true, Checks: []*Check{check("n", Warning, "")}}), false},
 	} {
 		s := newStore(t)
-		s.register(on("a", "1", "x", check("x", Passing, "1")))
-		s.register(on("a", "2", "y"))
-		s.register(on("b", "2", "y"))
+		s.register(registration("a", "1", "x", check("x", Passing, "1")))
+		s.register(registration("a", "2", "y"))
+		s.register(registration("b", "2", "y"))
 		s.register(Register{Node: "b", SkipNodeUpdate: true, Checks: []*Check{check("other", Critical, "")}})
-		was := s.answer(named(c.name))
+		before := s.runQuery(queryNamed(c.name))
 		if r, ok := c.cmd.(*Register); ok {
 			r.Datacenter = "dc1"
 		}
-		s.facts(c.cmd)
-		is := s.answer(named(c.name))
-		if was.watch.Fired() != c.wakes || (is.index > was.index) != c.wakes {
-			t.Errorf("%s of %s: woken %v, index %d then %d", c.name, c.about, was.watch.Fired(), was.index, is.index)
+		s.applyForEvents(c.cmd)
+		after := s.runQuery(queryNamed(c.name))
+		if before.watch.Fired() != c.wakes || (after.index > before.index) != c.wakes {
+			t.Errorf("%s of %s: woken %v, index %d then %d", c.name, c.desc, before.watch.Fired(), before.index, after.index)
 		}
 	}
 }
@@ -111,7 +111,7 @@ func TestIndexesAreNarrow(t *testing.T) {
 func TestNodeNames(t *testing.T) {
 	alive := []*Check{check(SerfHealth, Passing, "")}
 	for _, c := range []struct {
-		about string
+		desc  string
 		first Register
 		then  Register
 		fails string
@@ -124,32 +124,32 @@ func TestNodeNames(t *testing.T) {
 		{"node without checks replaced", Register{Node: "a", ID: id1, Address: "1"}, Register{Node: "a", ID: id2, Address: "1"}, "", "a"},
 		{"live node kept", Register{Node: "a", ID: id1, Address: "1", Checks: alive}, Register{Node: "a", ID: id2, Address: "2"},
 			`failed inserting node: Error while renaming Node ID: "` + id2 + `": Node name a is reserved by node ` + id1 + " with name a (1)", "a"},
-		{"same identifier in other case", Register{Node: "a", ID: id1, Address: "1", Checks: alive}, Register{Node: "a", ID: strings.ToUpper(id1), Address: "1"}, "", "a"},
+		{"same ID in other case", Register{Node: "a", ID: id1, Address: "1", Checks: alive}, Register{Node: "a", ID: strings.ToUpper(id1), Address: "1"}, "", "a"},
 	} {
 		s := newStore(t)
 		s.register(c.first)
 		_, err := s.log.Apply(context.Background(), &c.then)
 		if fmt.Sprint(err) != c.fails && (err != nil || c.fails != "") {
-			t.Errorf("%s: got %v", c.about, err)
+			t.Errorf("%s: got %v", c.desc, err)
 		}
 		var names []string
 		for n := range nodes.All(s.log.DB().Read()) {
 			names = append(names, n.Node)
 			if n.CreateIndex != 10 {
-				t.Errorf("%s: created at %d", c.about, n.CreateIndex)
+				t.Errorf("%s: created at %d", c.desc, n.CreateIndex)
 			}
 		}
 		if got := strings.Join(names, " "); got != c.names {
-			t.Errorf("%s: nodes are %s", c.about, got)
+			t.Errorf("%s: nodes are %s", c.desc, got)
 		}
 	}
 }
 
 func TestVirtualAddresses(t *testing.T) {
 	s := newStore(t)
-	proxy := func(id, of string) Register {
-		r := on("n", id, id)
-		r.Service.Kind, r.Service.Proxy.DestinationServiceName = ConnectProxy, of
+	proxy := func(id, destination string) Register {
+		r := registration("n", id, id)
+		r.Service.Kind, r.Service.Proxy.DestinationServiceName = ConnectProxy, destination
 		return r
 	}
 	expect := func(want map[string]string) {
@@ -161,7 +161,7 @@ func TestVirtualAddresses(t *testing.T) {
 			}
 		}
 	}
-	s.register(on("n", "web", "web"))
+	s.register(registration("n", "web", "web"))
 	expect(map[string]string{"web": ""})
 	s.register(proxy("p1", "web"))
 	s.register(proxy("p2", "db"))
@@ -173,7 +173,7 @@ func TestVirtualAddresses(t *testing.T) {
 	}
 	s.deregister(Deregister{Node: "n", ServiceID: "p1"})
 	s.deregister(Deregister{Node: "n", ServiceID: "p3"})
-	expect(map[string]string{"web": "240.0.0.1"}) // the service itself is still there
+	expect(map[string]string{"web": "240.0.0.1"}) // the service still has an instance
 	s.deregister(Deregister{Node: "n", ServiceID: "web"})
 	expect(map[string]string{"web": "", "db": "240.0.0.2"})
 	s.register(proxy("p4", "cache"))
@@ -185,11 +185,11 @@ func TestVirtualAddresses(t *testing.T) {
 	expect(map[string]string{"again": "240.0.0.1"})
 }
 
-// Addresses that a service is given are its own: another one that is given them takes them away.
+// A manual virtual IP belongs to one service: assigning it to another one moves it.
 func TestManualAddresses(t *testing.T) {
 	s := newStore(t)
 	for _, service := range []string{"one", "two"} {
-		r := on("n", service, service)
+		r := registration("n", service, service)
 		r.Service.Connect = Connect{Native: true}
 		s.register(r)
 	}
@@ -215,7 +215,7 @@ func TestManualAddresses(t *testing.T) {
 			}
 		}
 	}
-	// What another service was given since losers were looked at stays, but for entries of old logs.
+	// An address that another service received after the ACL check is not moved, except by old log entries without Checked.
 	s.log.Apply(t.Context(), &SetManual{Service: "two", Addresses: []string{"1.1.1.2", "5.5.5.5"}})
 	for _, c := range []struct {
 		m    SetManual
@@ -229,22 +229,22 @@ func TestManualAddresses(t *testing.T) {
 	if _, err := s.SetManual(t.Context(), allow, &SetManual{Service: "one", Addresses: []string{"239.255.255.255", "1.1.1.1"}}); err != nil {
 		t.Error(err)
 	}
-	// 240.0.0.2 is what the other service has by itself.
+	// 240.0.0.2 is the automatic address of the other service.
 	for _, bad := range []string{"", "x", "fe80::1%eth0", "240.0.0.2", "::ffff:240.0.0.2", "::ffff:f000:2", "240.0.0.0", "255.255.255.255"} {
 		m := &SetManual{Service: "one", Addresses: []string{"3.3.3.3", bad}}
 		if _, err := s.log.Apply(t.Context(), m); err == nil {
-			t.Errorf("%q is taken from the log", bad)
+			t.Errorf("%q is accepted by Apply", bad)
 		}
 		if _, err := s.SetManual(t.Context(), allow, m); rpc.CodeOf(err) != rpc.Invalid {
 			t.Errorf("%q: %v", bad, err)
 		}
 	}
 	if v, _ := InMesh(s.log.DB().Read(), "one"); strings.Join(v.Manual, " ") != "1.1.1.1 239.255.255.255" {
-		t.Errorf("what was refused has changed the addresses to %v", v.Manual)
+		t.Errorf("a rejected request changed the addresses to %v", v.Manual)
 	}
 }
 
-// Addresses that services were given in Consul are kept as those that they are given here, and what is none is left out.
+// Manual virtual IPs from a Consul snapshot are normalized, and invalid ones are dropped.
 func TestImportedManualAddresses(t *testing.T) {
 	s := newStore(t)
 	given := []any{"::ffff:2.2.2.2", "1.1.1.1", "2.2.2.2", "FD00::0:1", "", "x", "fe80::1%eth0", int64(7), "240.0.0.2"}
@@ -260,7 +260,7 @@ func TestImportedManualAddresses(t *testing.T) {
 	}
 }
 
-// Clients see whether a map or a list is null or empty, so the one takes the place of the other.
+// Clients can distinguish null from empty maps and lists, so replacing one with the other is a change.
 func TestNullAndEmpty(t *testing.T) {
 	s := newStore(t)
 	null := Register{Node: "n", Address: "a", Service: &Instance{ID: "w", Service: "web"}}

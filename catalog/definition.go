@@ -1,11 +1,11 @@
 package catalog
 
-// A CheckDefinition says how an agent checks the health of its node or of a service: the body of
-// /v1/agent/check/register and of a check in a configuration file. Exactly one kind of check may be chosen.
-// The config tags are the keys of configuration files; json names are read without regard to case.
+// A CheckDefinition configures a health check that an agent runs. It is the body of /v1/agent/check/register and a check block in a
+// configuration file. It should select one check type; see Type. The config tags name the configuration keys, and JSON names are
+// case-insensitive.
 type CheckDefinition struct {
 	ID        string `json:"ID,omitempty" config:"id"`
-	CheckID   string `json:"CheckID,omitempty" config:"-"` // an older name of ID, read over HTTP
+	CheckID   string `json:"CheckID,omitempty" config:"-"` // legacy alias of ID, accepted over HTTP
 	Name      string `json:"Name,omitempty" config:"name"`
 	Notes     string `json:"Notes,omitempty" config:"notes"`
 	ServiceID string `json:"ServiceID,omitempty" config:"service_id"`
@@ -44,8 +44,8 @@ type CheckDefinition struct {
 	DeregisterCriticalServiceAfter Duration `json:"DeregisterCriticalServiceAfter,omitempty" config:"deregister_critical_service_after"`
 }
 
-// A ServiceDefinition registers a service with its agent: the body of /v1/agent/service/register and of a service
-// in a configuration file.
+// A ServiceDefinition registers a service with an agent. It is the body of /v1/agent/service/register and a service block in a
+// configuration file.
 type ServiceDefinition struct {
 	Kind              string                    `json:"Kind,omitempty" config:"kind"`
 	ID                string                    `json:"ID,omitempty" config:"id"` // default: Name
@@ -67,7 +67,7 @@ type ServiceDefinition struct {
 	Locality          *Locality                 `json:"Locality,omitempty" config:"locality"`
 }
 
-// A ConnectDefinition says how a service takes part in the mesh.
+// A ConnectDefinition configures how a service joins the service mesh.
 type ConnectDefinition struct {
 	Native         bool               `json:"Native,omitempty" config:"native"`
 	SidecarService *ServiceDefinition `json:"SidecarService,omitempty" config:"sidecar_service"`

@@ -7,19 +7,19 @@ import (
 	"time"
 )
 
-// Duration is a time.Duration in the forms that Consul's clients send and expect: JSON strings such as "10s" or
-// numbers of nanoseconds are read, strings are written.
+// Duration is a time.Duration with Consul's JSON encoding: it decodes from a string such as "10s" or a number of nanoseconds, and
+// encodes as a string.
 type Duration time.Duration
 
-// String is the duration in Go's notation, such as "1m30s".
+// String formats the duration like time.Duration, such as "1m30s".
 func (d Duration) String() string { return time.Duration(d).String() }
 
-// MarshalJSON writes the duration as a string in Go's notation.
+// MarshalJSON encodes the duration as a string.
 func (d Duration) MarshalJSON() ([]byte, error) {
 	return strconv.AppendQuote(nil, time.Duration(d).String()), nil
 }
 
-// UnmarshalJSON reads a string in Go's notation, an empty string (zero) or a number of nanoseconds.
+// UnmarshalJSON accepts a duration string, an empty string (zero) or a number of nanoseconds.
 func (d *Duration) UnmarshalJSON(b []byte) error {
 	if n, err := strconv.ParseInt(string(b), 10, 64); err == nil { // a float64 would overflow for the longest durations
 		*d = Duration(n)
@@ -41,7 +41,7 @@ func (d *Duration) UnmarshalJSON(b []byte) error {
 	return fmt.Errorf("duration must be a string such as \"10s\" or a number of nanoseconds, not %s", b)
 }
 
-// UnmarshalText reads Go's notation; the empty text is zero.
+// UnmarshalText parses the format of time.ParseDuration. Empty text means zero.
 func (d *Duration) UnmarshalText(text []byte) error {
 	if len(text) == 0 {
 		*d = 0

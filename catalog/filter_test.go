@@ -11,7 +11,7 @@ func TestFilter(t *testing.T) {
 	n1 := &Node{Node: "n1", Address: "10.0.0.1", Meta: map[string]string{"rack": "a", "or": "and"}}
 	for _, c := range []struct {
 		expression string
-		keeps      bool
+		matches    bool
 		fails      string
 	}{
 		{"Node == n1", true, ""},
@@ -58,14 +58,14 @@ func TestFilter(t *testing.T) {
 			t.Errorf("%q: %v", c.expression, err)
 			continue
 		}
-		if keeps, err := f.Keep(n1); keeps != c.keeps || err != nil {
+		if keeps, err := f.Keep(n1); keeps != c.matches || err != nil {
 			t.Errorf("%q: got %v, %v", c.expression, keeps, err)
 		}
 	}
 }
 
-// What a row does not have equals nothing, is in nothing and is empty: as with a key that a map does not have.
-func TestFilterOfWhatIsNotThere(t *testing.T) {
+// A field behind a nil pointer equals no value, like a missing map key.
+func TestFilterOnMissingField(t *testing.T) {
 	with := &Entry{Service: &Instance{Proxy: Proxy{TransparentProxy: &TransparentProxy{OutboundListenerPort: 22500}}}}
 	without := &Entry{Service: &Instance{}}
 	for _, c := range []struct {
@@ -89,8 +89,8 @@ func TestFilterOfWhatIsNotThere(t *testing.T) {
 	}
 }
 
-// cpu is what this process has used.
-func cpu(t *testing.T) time.Duration {
+// cpuTime returns the CPU time that this process has used.
+func cpuTime(t *testing.T) time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
 		t.Fatal(err)
@@ -98,7 +98,7 @@ func cpu(t *testing.T) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// Every row of an answer can be filtered, whatever it leaves empty, and no expression takes long.
+// Filters do not panic on rows with empty fields, and no expression is slow to parse.
 func FuzzFilter(f *testing.F) {
 	for _, s := range []string{
 		"Service.Meta.i == 1 or not (Checks.Status != passing and Node.Meta is empty)",
@@ -117,9 +117,9 @@ func FuzzFilter(f *testing.F) {
 			Proxy: Proxy{Upstreams: []Upstream{{DestinationName: "x"}}}}, Checks: []*Check{{Status: Passing}}},
 	}
 	f.Fuzz(func(t *testing.T, expression string) {
-		begin := cpu(t)
+		begin := cpuTime(t)
 		filter, err := NewFilter[*Entry](expression)
-		if took := cpu(t) - begin; took > 3*time.Second {
+		if took := cpuTime(t) - begin; took > 3*time.Second {
 			t.Fatalf("parsing took %s of CPU", took)
 		}
 		if err != nil {

@@ -2,13 +2,13 @@ package catalog
 
 import "lictor/internal/filter"
 
-// A Filter decides by an expression that a client wrote which rows it gets.
+// A Filter selects rows by a client's ?filter expression.
 type Filter[T any] = filter.Filter[T]
 
-// NewFilter parses an expression; the empty one gives nil. The texts of its errors are those of Consul.
+// NewFilter parses an expression. It returns nil for an empty one. Errors use Consul's texts.
 func NewFilter[T any](expression string) (*Filter[T], error) { return filter.New[T](expression) }
 
-// CheckEntryFilter tells why an expression is no filter of instances with their checks.
+// CheckEntryFilter validates an expression for filtering Entry rows.
 func CheckEntryFilter(expression string) error {
 	if expression == "" {
 		return nil

@@ -21,10 +21,10 @@ type Gateways interface {
 // each of its services. The addresses are not stored, so anti-entropy sync never sees them.
 func (s *Service) withLinkedVirtualIPs(tx *state.Tx, gateway *Instance) (*Instance, uint64) {
 	const prefix = virtualTag + ":"
-	shown := *gateway
-	shown.TaggedAddresses = maps.Clone(gateway.TaggedAddresses)
+	result := *gateway
+	result.TaggedAddresses = maps.Clone(gateway.TaggedAddresses)
 	// An instance restored from a Consul snapshot has stored addresses, which may be outdated.
-	maps.DeleteFunc(shown.TaggedAddresses, func(tag string, _ ServiceAddress) bool { return strings.HasPrefix(tag, prefix) })
+	maps.DeleteFunc(result.TaggedAddresses, func(tag string, _ ServiceAddress) bool { return strings.HasPrefix(tag, prefix) })
 	services, index := s.Gateways.Linked(tx, gateway.Service)
 	for _, service := range services {
 		v, at := InMesh(tx, service)
@@ -32,15 +32,15 @@ func (s *Service) withLinkedVirtualIPs(tx *state.Tx, gateway *Instance) (*Instan
 		if v == nil {
 			continue
 		}
-		if shown.TaggedAddresses == nil {
-			shown.TaggedAddresses = map[string]ServiceAddress{}
+		if result.TaggedAddresses == nil {
+			result.TaggedAddresses = map[string]ServiceAddress{}
 		}
-		shown.TaggedAddresses[prefix+service] = ServiceAddress{Address: v.Address()}
+		result.TaggedAddresses[prefix+service] = ServiceAddress{Address: v.Address()}
 	}
-	if len(services) > 0 && shown.Meta == nil { // Consul returns {} for a gateway with linked services
-		shown.Meta = map[string]string{}
+	if len(services) > 0 && result.Meta == nil { // Consul returns {} for a gateway with linked services
+		result.Meta = map[string]string{}
 	}
-	return &shown, index
+	return &result, index
 }
 
 // Presence describes which instances a service has.
@@ -52,15 +52,15 @@ type Presence struct {
 
 // PresenceOf returns the Presence of a service and the index of its instances and proxies, which it watches.
 func PresenceOf(tx *state.Tx, service string) (Presence, uint64) {
-	quiet := tx.Unwatched()
-	p := Presence{Mesh: instances.First(quiet, "connect", fold(service)) != nil}
-	for i := range instances.Each(quiet, "service", fold(service)) {
+	unwatched := tx.Unwatched()
+	p := Presence{Mesh: instances.First(unwatched, "connect", foldKey(service)) != nil}
+	for i := range instances.Each(unwatched, "service", foldKey(service)) {
 		p.Registered = true
 		if p.Plain = i.Kind == "" && !i.Connect.Native && !strings.EqualFold(service, "consul"); p.Plain {
 			break
 		}
 	}
-	return p, max(changed(tx, serviceIndex, service, instances.Name()), changed(tx, connectIndex, service, instances.Name()))
+	return p, max(watchIndex(tx, serviceIndex, service, instances.Name()), watchIndex(tx, connectIndex, service, instances.Name()))
 }
 
 // MeshServiceNames lists the services that have a sidecar proxy or a mesh-native instance, in order, and returns the

@@ -40,10 +40,10 @@ func (s *Service) openHealth(az acl.Authorizer, q *ServiceHealth) (*list.Source[
 	if q.Peer != "" {
 		return peerHealth(q, found, filter), err
 	}
-	return nearest(s, origin(az, q.Near, q.NearNamed), func(e *Entry) string { return e.Node.Node }, &list.Source[*Entry]{
+	return sortByDistance(s, sortOrigin(az, q.Near, q.NearNamed), func(e *Entry) string { return e.Node.Node }, &list.Source[*Entry]{
 		Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*Entry]) {
 			found.scan(tx, span, func(key string, n *Node, i *Instance) {
-				if e := entry(tx, n, i); q.Passing && !e.passing() {
+				if e := newEntry(tx, n, i); q.Passing && !e.passing() {
 					yield(key, e, rowset.ErrNoMatch)
 				} else {
 					yield(key, e, list.Verdict(filter.Keep(e)))
@@ -71,20 +71,20 @@ func ownerPrefix(key string) string {
 
 func (e *Entry) key() string { return e.Service.key() }
 
-// entry collects what tells an instance's health.
-func entry(tx *state.Tx, n *Node, i *Instance) *Entry {
-	e := &Entry{Node: n, Service: i.shown(), Checks: make([]*Check, 0, 2)}
-	for c := range checks.Each(tx, "owner", fold(n.Node, "")) {
-		e.Checks = append(e.Checks, c.shown())
+// newEntry joins an instance with its node, the node's checks and its own checks.
+func newEntry(tx *state.Tx, n *Node, i *Instance) *Entry {
+	e := &Entry{Node: n, Service: i.withNonNilTags(), Checks: make([]*Check, 0, 2)}
+	for c := range checks.Each(tx, "owner", foldKey(n.Node, "")) {
+		e.Checks = append(e.Checks, c.withNonNilTags())
 	}
-	for c := range checks.Each(tx, "owner", fold(n.Node, i.ID)) {
-		e.Checks = append(e.Checks, c.shown())
+	for c := range checks.Each(tx, "owner", foldKey(n.Node, i.ID)) {
+		e.Checks = append(e.Checks, c.withNonNilTags())
 	}
 	return e
 }
 
-// shown is the check as queries give it.
-func (c *Check) shown() *Check {
+// withNonNilTags returns the check, or a copy with empty ServiceTags if they are nil.
+func (c *Check) withNonNilTags() *Check {
 	if c.ServiceTags != nil {
 		return c
 	}

@@ -11,8 +11,8 @@ import (
 	"lictor/internal/state"
 )
 
-// Import takes over a node, an instance or a check as Consul has saved it: the request that would register it. Services
-// of other clusters are left out.
+// Import stores a node, instance or check from a Consul snapshot, which saves each as a register request. Rows from cluster peers
+// are not supported.
 func Import(tx *state.Tx, f consulsnap.Fields) error {
 	if f.String("PeerName") != "" {
 		return fmt.Errorf("%w node %q of peer %q with its services and checks: Consul's peerings cannot be imported",
@@ -45,10 +45,10 @@ func Import(tx *state.Tx, f consulsnap.Fields) error {
 
 func importInstance(tx *state.Tx, node string, f consulsnap.Fields) error {
 	if connect := f.Struct("Connect"); connect != nil {
-		delete(connect, "SidecarService") // which nothing comes of in the catalog
+		delete(connect, "SidecarService") // has no effect in the catalog
 	}
 	if proxy := f.Struct("Proxy"); proxy != nil {
-		if own := proxy.Struct("TransparentProxy"); own.Uint("OutboundListenerPort") == 0 && !own.Bool("DialedDirectly") {
+		if transparent := proxy.Struct("TransparentProxy"); transparent.Uint("OutboundListenerPort") == 0 && !transparent.Bool("DialedDirectly") {
 			delete(proxy, "TransparentProxy")
 		}
 	}
@@ -84,23 +84,23 @@ func importCheck(tx *state.Tx, node string, f consulsnap.Fields) error {
 	return nil
 }
 
-// ImportVirtual takes over the address of a service in the mesh, and of those that it was given what SetManual would take.
+// ImportVirtualIP stores a service's virtual IP from a Consul snapshot, with those of its manual IPs that SetManual would accept.
 func ImportVirtual(tx *state.Tx, f consulsnap.Fields) error {
-	of := f.Struct("Service")
-	number, err := offset(f)
+	service := f.Struct("Service")
+	number, err := virtualIPOffset(f)
 	if err != nil {
 		return err
 	}
-	if of.String("Peer") != "" {
+	if service.String("Peer") != "" {
 		return fmt.Errorf("%w virtual IP of service %q of peer %q: Consul's peerings cannot be imported",
-			consulsnap.ErrNotSupported, of.Struct("ServiceName").String("Name"), of.String("Peer"))
+			consulsnap.ErrNotSupported, service.Struct("ServiceName").String("Name"), service.String("Peer"))
 	}
-	v := &Virtual{Service: of.Struct("ServiceName").String("Name"), Number: number}
+	v := &Virtual{Service: service.Struct("ServiceName").String("Name"), Number: number}
 	manual, _ := f["ManualIPs"].([]any)
 	var dropped []string
-	for _, given := range manual {
-		text, _ := given.(string)
-		if a, err := manualAddress(text); err == nil {
+	for _, value := range manual {
+		text, _ := value.(string)
+		if a, err := parseManualIP(text); err == nil {
 			v.Manual = append(v.Manual, a)
 		} else {
 			dropped = append(dropped, text)
@@ -111,32 +111,32 @@ func ImportVirtual(tx *state.Tx, f consulsnap.Fields) error {
 	if v.Service == "" {
 		return fmt.Errorf("%w: virtual IP has no service", consulsnap.ErrDamaged)
 	}
-	virtuals.Insert(tx, v)
+	virtualIPs.Insert(tx, v)
 	if len(dropped) > 0 {
 		return fmt.Errorf("%w service %q: dropped invalid or reserved manual virtual IPs %q", consulsnap.ErrChanged, v.Service, dropped)
 	}
 	return nil
 }
 
-// ImportSpare takes over an address that no service has any more. The highest one ever given is another row, which
-// tells us nothing.
+// ImportFreeVirtualIP stores a released virtual IP from a Consul snapshot. It ignores Consul's counter row, because the next number
+// is derived from the tables.
 func ImportSpare(tx *state.Tx, f consulsnap.Fields) error {
-	number, err := offset(f)
+	number, err := virtualIPOffset(f)
 	if err == nil && !f.Bool("IsCounter") {
-		spares.Insert(tx, &Spare{number})
+		freeVirtualIPs.Insert(tx, &Spare{number})
 	}
 	return err
 }
 
-// offset is how far a virtual address is from the first one, as rows have it.
-func offset(f consulsnap.Fields) (uint32, error) {
+// virtualIPOffset returns a snapshot row's IP as an offset from 240.0.0.0, which is how Consul stores it.
+func virtualIPOffset(f consulsnap.Fields) (uint32, error) {
 	ip, ok := netip.AddrFromSlice([]byte(f.String("IP")))
 	if ip = ip.Unmap(); !ok || !ip.Is4() {
 		return 0, fmt.Errorf("%w: virtual IP has an invalid length of %d bytes", consulsnap.ErrDamaged, len(f.String("IP")))
 	}
 	b := ip.As4()
 	n := binary.BigEndian.Uint32(b[:])
-	if n == 0 || n > lastVirtual {
+	if n == 0 || n > maxVirtualIPNumber {
 		return 0, fmt.Errorf("%w: virtual IP %s is out of range", consulsnap.ErrDamaged, ip)
 	}
 	return n, nil

@@ -8,14 +8,14 @@ import (
 	"lictor/internal/state"
 )
 
-// Index rows that record the catalog as it was imported. No command moves them.
+// Query indexes that record the catalog as it was imported. No command changes them.
 const (
 	importedServiceIndex = "imported-service/"   // exists for each service that had instances
 	importedExtinction   = "imported-extinction" // no service lost its last instance after this index
 )
 
-// AbsentBeforeImport reports whether index is one of the Consul cluster that this state continues, and the service had no
-// instances there from then on.
+// AbsentBeforeImport reports whether index was issued by the Consul cluster from which this state was imported, and the service had
+// no instances between that index and the import.
 func AbsentBeforeImport(tx *state.Tx, service string, index uint64) bool {
 	tx = tx.Unwatched()
 	return tx.PrecedesImport(index) && index >= tx.Changed(importedExtinction) && tx.Changed(importedServiceIndex+strings.ToLower(service)) == 0
@@ -43,7 +43,7 @@ func ImportIndexes(tx *state.Tx, saved consulsnap.Indexes) {
 			tx.Touch(importedServiceIndex + name)
 		case connectIndex:
 			var index uint64
-			for i := range instances.Each(tx, "connect", fold(name)) {
+			for i := range instances.Each(tx, "connect", foldKey(name)) {
 				index = max(index, ofService(i.Service))
 			}
 			set(row, index)
@@ -53,5 +53,5 @@ func ImportIndexes(tx *state.Tx, saved consulsnap.Indexes) {
 	set(nodes.Name(), saved.Get("nodes"))
 	set(instances.Name(), saved.Get("services"))
 	set(checks.Name(), saved.Get("checks"))
-	set(virtuals.Name(), saved.Get("service-virtual-ips"))
+	set(virtualIPs.Name(), saved.Get("service-virtual-ips"))
 }

@@ -8,19 +8,19 @@ type ServiceAddress struct {
 	Port    int    `json:"Port" config:"port"`
 }
 
-// Weights are a service's DNS SRV weights, by its health.
+// Weights holds the DNS SRV weights of an instance for each health status.
 type Weights struct {
 	Passing int `json:"Passing" config:"passing"`
 	Warning int `json:"Warning" config:"warning"`
 }
 
-// A Locality says where an instance or a node runs.
+// A Locality is the region and zone in which an instance or node runs.
 type Locality struct {
 	Region string `json:"Region" config:"region"`
 	Zone   string `json:"Zone" config:"zone"`
 }
 
-// Connect says how an instance takes part in the mesh.
+// Connect holds the service mesh settings of an instance.
 type Connect struct {
 	Native         bool    `json:"Native,omitempty"`
 	SidecarService Sidecar `json:"SidecarService,omitempty" bexpr:"-"`

@@ -7,10 +7,12 @@ import (
 	"lictor/internal/state"
 )
 
-// FindInstance finds an instance by its node and identifier, or nil.
-func FindInstance(tx *state.Tx, node, id string) *Instance { return instances.Get(tx, fold(node, id)) }
+// FindInstance returns the instance with this ID on a node, or nil.
+func FindInstance(tx *state.Tx, node, id string) *Instance {
+	return instances.Get(tx, foldKey(node, id))
+}
 
-// same tells whether writing i over old would change nothing.
+// same reports whether writing i over old would be a no-op.
 func (i *Instance) same(old *Instance) bool {
 	if old == nil {
 		return false
@@ -18,13 +20,14 @@ func (i *Instance) same(old *Instance) bool {
 	a, b := *i, *old
 	a.CreateIndex, a.ModifyIndex = 0, 0
 	b.CreateIndex, b.ModifyIndex = 0, 0
-	a.settle()
-	b.settle()
+	a.nilEmptyFields()
+	b.nilEmptyFields()
 	return reflect.DeepEqual(&a, &b)
 }
 
-// settle makes nil of what is empty and left out of answers, so that instances can be compared.
-func (i *Instance) settle() {
+// nilEmptyFields prepares an instance for comparison. It sets empty slices and maps to nil where the API omits them, so that
+// clients cannot see the difference.
+func (i *Instance) nilEmptyFields() {
 	if len(i.TaggedAddresses) == 0 {
 		i.TaggedAddresses = nil
 	}
@@ -39,14 +42,15 @@ func (i *Instance) settle() {
 	}
 }
 
-// PutInstance writes an instance on a node, which must be there, and gives the row as it is then.
+// PutInstance writes an instance and returns the stored row. The node must exist. It emits ServiceRemoved if the instance had
+// another service name.
 func PutInstance(tx *state.Tx, node string, i *Instance) *Instance {
 	row := *i
 	row.Node = node
 	if row.Weights == nil {
 		row.Weights = &Weights{Passing: 1, Warning: 1}
 	}
-	withVirtual(tx, &row)
+	addVirtualIP(tx, &row)
 	old := FindInstance(tx, node, row.ID)
 	if row.same(old) {
 		return old
@@ -67,26 +71,27 @@ func PutInstance(tx *state.Tx, node string, i *Instance) *Instance {
 	return &row
 }
 
-// touch moves the indexes of what the instance belongs to.
+// touch advances the query indexes of the instance's service and of its mesh destination.
 func (i *Instance) touch(tx *state.Tx) {
 	touch(tx, serviceIndex, i.Service)
-	if to := i.Destination(); to != "" {
-		touch(tx, connectIndex, to)
+	if destination := i.Destination(); destination != "" {
+		touch(tx, connectIndex, destination)
 	}
 }
 
-// detach moves the indexes of what an instance belonged to, forgets those of what has no instance left, and takes the
-// address of such a service back.
+// detach cleans up after the row i was replaced or removed. It advances the query indexes of its service and mesh destination, and
+// drops the indexes and virtual IPs that are no longer in use.
 func (i *Instance) detach(tx *state.Tx) {
-	touchOrForget(tx, serviceIndex, i.Service, instances.First(tx, "service", fold(i.Service)) != nil)
-	unassign(tx, i.Service)
-	if to := i.Destination(); to != "" {
-		touchOrForget(tx, connectIndex, to, instances.First(tx, "connect", fold(to)) != nil)
-		unassign(tx, to)
+	touchOrDrop(tx, serviceIndex, i.Service, instances.First(tx, "service", foldKey(i.Service)) != nil)
+	freeUnusedVirtualIP(tx, i.Service)
+	if destination := i.Destination(); destination != "" {
+		touchOrDrop(tx, connectIndex, destination, instances.First(tx, "connect", foldKey(destination)) != nil)
+		freeUnusedVirtualIP(tx, destination)
 	}
 }
 
-func touchOrForget(tx *state.Tx, kind, name string, exists bool) {
+// touchOrDrop advances a query index if it still covers any rows, and otherwise removes it.
+func touchOrDrop(tx *state.Tx, kind, name string, exists bool) {
 	if exists {
 		touch(tx, kind, name)
 	} else {
@@ -94,7 +99,7 @@ func touchOrForget(tx *state.Tx, kind, name string, exists bool) {
 	}
 }
 
-// RemoveInstance removes an instance with its checks, if it is there.
+// RemoveInstance removes an instance and its checks, if it exists, and emits ServiceRemoved.
 func RemoveInstance(tx *state.Tx, node, id string) {
 	if i := FindInstance(tx, node, id); i != nil {
 		removeInstance(tx, i)
@@ -102,7 +107,7 @@ func RemoveInstance(tx *state.Tx, node, id string) {
 }
 
 func removeInstance(tx *state.Tx, i *Instance) {
-	for c := range checks.Each(tx, "owner", fold(i.Node, i.ID)) {
+	for c := range checks.Each(tx, "owner", foldKey(i.Node, i.ID)) {
 		removeCheck(tx, c)
 	}
 	instances.Delete(tx, i)

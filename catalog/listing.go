@@ -14,7 +14,7 @@ import (
 	"lictor/internal/view/rowset"
 )
 
-// A Listing is the answer to a query that gives rows. The rows are shared and must not be changed.
+// A Listing is the result of a query that returns rows. The rows are shared and must not be modified.
 type Listing[T any] = acl.Listing[T]
 
 // A ListQuery defines a query with arguments A whose result is a Listing.
@@ -37,7 +37,8 @@ func noRows[T rowset.Value]() *list.Source[T] {
 	}
 }
 
-// Lists are lists of strings by name. Unlike what is generated for such a map, what travels tells nil from empty lists.
+// Lists maps names to lists of strings. Unlike msgp's generated code for such a map, its encoding distinguishes nil from empty
+// lists.
 type Lists map[string][]string
 
 // MarshalMsg implements msgp.Marshaler.
@@ -58,11 +59,10 @@ func (l Lists) Msgsize() int {
 	return n
 }
 
-// A List is several strings in a form that can be compared with ==, as arguments of queries must be. ListOf makes one;
-// the zero value is the empty list.
+// A List is a list of strings that is comparable with ==, as query arguments must be. The zero value is empty.
 type List string
 
-// ListOf makes a List.
+// ListOf returns a List of the items, which must not contain NUL.
 func ListOf(items ...string) List {
 	var b strings.Builder
 	for _, s := range items {
@@ -72,7 +72,7 @@ func ListOf(items ...string) List {
 	return List(b.String())
 }
 
-// Items are the strings of the list.
+// Items returns the strings in the list.
 func (l List) Items() []string {
 	if l == "" {
 		return nil
@@ -80,10 +80,10 @@ func (l List) Items() []string {
 	return strings.Split(strings.TrimSuffix(string(l), "\x00"), "\x00")
 }
 
-// Pairs is a map of strings in a form that can be compared with ==. PairsOf makes one; the zero value is the empty map.
+// Pairs is a string map that is comparable with ==. The zero value is empty.
 type Pairs struct{ list List }
 
-// PairsOf makes Pairs.
+// PairsOf converts a map to Pairs.
 func PairsOf(m map[string]string) Pairs {
 	items := make([]string, 0, 2*len(m))
 	for _, k := range slices.Sorted(maps.Keys(m)) {
@@ -92,8 +92,8 @@ func PairsOf(m map[string]string) Pairs {
 	return Pairs{ListOf(items...)}
 }
 
-// in tells whether all pairs are in m.
-func (p Pairs) in(m map[string]string) bool {
+// subsetOf reports whether m contains all of the pairs.
+func (p Pairs) subsetOf(m map[string]string) bool {
 	items := p.list.Items()
 	for i := 0; i+1 < len(items); i += 2 {
 		if v, ok := m[items[i]]; !ok || v != items[i+1] {
@@ -105,6 +105,6 @@ func (p Pairs) in(m map[string]string) bool {
 
 func (p Pairs) empty() bool { return p.list == "" }
 
-// The arguments of queries travel as the texts that they are made of.
+// textOfPairs and pairsOfText are the msgp shims that encode Pairs as a string.
 func textOfPairs(p Pairs) string    { return string(p.list) }
 func pairsOfText(text string) Pairs { return Pairs{List(text)} }

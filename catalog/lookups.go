@@ -11,7 +11,7 @@ import (
 	"lictor/internal/view/list"
 )
 
-func (n *Node) key() string { return fold(n.Node) }
+func (n *Node) key() string { return foldKey(n.Node) }
 
 // Nodes defines NodesQuery.
 func (s *Service) Nodes() ListQuery[Nodes, *Node] {
@@ -23,10 +23,10 @@ func (s *Service) Nodes() ListQuery[Nodes, *Node] {
 		if q.Peer != "" {
 			return peerNodeList(az, q, filter), err
 		}
-		return nearest(s, origin(az, q.Near, q.NearNamed), func(n *Node) string { return n.Node }, &list.Source[*Node]{
+		return sortByDistance(s, sortOrigin(az, q.Near, q.NearNamed), func(n *Node) string { return n.Node }, &list.Source[*Node]{
 			Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*Node]) {
 				for n := range nodes.Prefix(tx, "id", span.Prefix) {
-					if q.NodeMeta.in(n.Meta) || !az.Allow(acl.Node, n.Node, acl.Read) {
+					if q.NodeMeta.subsetOf(n.Meta) || !az.Allow(acl.Node, n.Node, acl.Read) {
 						yield(n.key(), n, list.Verdict(filter.Keep(n)))
 					}
 				}
@@ -38,20 +38,20 @@ func (s *Service) Nodes() ListQuery[Nodes, *Node] {
 	})
 }
 
-// Node answers NodeQuery.
+// Node serves NodeQuery.
 func (s *Service) Node(tx *state.Tx, az acl.Authorizer, q *OnNode) (*NodeServices, uint64, error) {
 	list, index, err := s.NodeServices(tx, az, q)
 	if err != nil || list.Node == nil && !list.Filtered {
 		return nil, index, err
 	}
-	answer := &NodeServices{Node: list.Node, Services: map[string]*Instance{}, Filtered: list.Filtered}
+	result := &NodeServices{Node: list.Node, Services: map[string]*Instance{}, Filtered: list.Filtered}
 	for _, i := range list.Services {
-		answer.Services[i.ID] = i
+		result.Services[i.ID] = i
 	}
-	return answer, index, nil
+	return result, index, nil
 }
 
-// MarshalJSON writes null for a node that may not be seen.
+// MarshalJSON encodes null if the node is missing or hidden by ACLs.
 func (n *NodeServices) MarshalJSON() ([]byte, error) {
 	if n == nil || n.Node == nil {
 		return []byte("null"), nil
@@ -60,7 +60,7 @@ func (n *NodeServices) MarshalJSON() ([]byte, error) {
 	return json.Marshal((*plain)(n))
 }
 
-// NodeServices answers NodeServicesQuery.
+// NodeServices serves NodeServicesQuery.
 func (s *Service) NodeServices(tx *state.Tx, az acl.Authorizer, q *OnNode) (*NodeServiceList, uint64, error) {
 	filter, err := NewFilter[*Instance](q.Filter)
 	if err != nil {
@@ -69,46 +69,46 @@ func (s *Service) NodeServices(tx *state.Tx, az acl.Authorizer, q *OnNode) (*Nod
 	if q.Peer != "" {
 		return peerNodeServices(tx, az, q, filter)
 	}
-	answer := &NodeServiceList{}
+	result := &NodeServiceList{}
 	n := FindNode(tx.Unwatched(), q.Node)
 	if n == nil {
 		if n = FindNodeByID(tx, q.Node); n == nil {
-			return answer, changed(tx, nodeIndex, q.Node, nodes.Name()), nil
+			return result, watchIndex(tx, nodeIndex, q.Node, nodes.Name()), nil
 		}
 	}
 	index := max(tx.Changed(nodeIndex+strings.ToLower(n.Node)), tx.Changed(onNodeIndex+strings.ToLower(n.Node)))
 	if !az.Allow(acl.Node, n.Node, acl.Read) {
-		answer.Filtered = true
-		return answer, index, nil
+		result.Filtered = true
+		return result, index, nil
 	}
-	answer.Node, answer.Services = n, []*Instance{}
+	result.Node, result.Services = n, []*Instance{}
 	central := s.central(q.MergeCentralConfig)
 	index = max(index, central.Watch(tx))
 	merge := central.Merger(tx)
-	for i := range instances.Prefix(tx.Unwatched(), "id", fold(n.Node)) {
+	for i := range instances.Prefix(tx.Unwatched(), "id", foldKey(n.Node)) {
 		if !az.Allow(acl.Service, i.Service, acl.Read) {
-			answer.Filtered = true
+			result.Filtered = true
 			continue
 		}
 		if i = merge(i); !q.KeepNilTags {
-			i = i.shown()
+			i = i.withNonNilTags()
 		}
-		answer.Services = append(answer.Services, i)
+		result.Services = append(result.Services, i)
 	}
-	if len(answer.Services) == 0 && !answer.Filtered && filter == nil {
-		answer.Services = nil // Consul returns [] only if ACLs or a filter may have removed services
-		return answer, index, nil
+	if len(result.Services) == 0 && !result.Filtered && filter == nil {
+		result.Services = nil // Consul returns [] only if ACLs or a filter may have removed services
+		return result, index, nil
 	}
-	kept, err := filter.Rows(answer.Services)
-	if kept == nil {
-		kept = []*Instance{}
+	matching, err := filter.Rows(result.Services)
+	if matching == nil {
+		matching = []*Instance{}
 	}
-	answer.Services = kept
-	return answer, index, err
+	result.Services = matching
+	return result, index, err
 }
 
-// shown is the instance as queries give it.
-func (i *Instance) shown() *Instance {
+// withNonNilTags returns the instance, or a copy with empty Tags if they are nil.
+func (i *Instance) withNonNilTags() *Instance {
 	if i.Tags != nil {
 		return i
 	}
@@ -119,7 +119,7 @@ func (i *Instance) shown() *Instance {
 
 // ServiceNodes defines ServiceNodesQuery.
 func (s *Service) ServiceNodes() ListQuery[ServiceNodes, *ServiceNode] {
-	key := func(row *ServiceNode) string { return fold(row.Node, row.ServiceID) }
+	key := func(row *ServiceNode) string { return foldKey(row.Node, row.ServiceID) }
 	denied := func(az acl.Authorizer, q *ServiceNodes) bool {
 		return q.Connect && !az.Allow(acl.Service, q.Service, acl.Read)
 	}
@@ -128,14 +128,14 @@ func (s *Service) ServiceNodes() ListQuery[ServiceNodes, *ServiceNode] {
 	}
 	return listQuery(key, perToken, func(az acl.Authorizer, q *ServiceNodes) (*list.Source[*ServiceNode], error) {
 		filter, err := NewFilter[*ServiceNode](q.Filter)
-		if denied(az, q) { // the response must not tell whether the service is in the mesh
+		if denied(az, q) { // the response must not reveal whether the service is in the mesh
 			return noRows[*ServiceNode](), err
 		}
 		found := &selection{catalog: s, az: az, service: q.Service, imported: q.Imported, tags: q.Tags.Items(), meta: q.NodeMeta, merge: q.MergeCentralConfig, connect: q.Connect}
 		if q.Peer != "" {
 			return peerServiceNodes(q.Peer, found, filter), err
 		}
-		return nearest(s, origin(az, q.Near, q.NearNamed), func(row *ServiceNode) string { return row.Node }, &list.Source[*ServiceNode]{
+		return sortByDistance(s, sortOrigin(az, q.Near, q.NearNamed), func(row *ServiceNode) string { return row.Node }, &list.Source[*ServiceNode]{
 			Scan: func(tx *state.Tx, span list.Span, yield list.Yield[*ServiceNode]) {
 				found.scan(tx, span, func(key string, n *Node, i *Instance) {
 					row := serviceNode(n, i)
@@ -151,13 +151,13 @@ func (s *Service) ServiceNodes() ListQuery[ServiceNodes, *ServiceNode] {
 	})
 }
 
-// GatewayServices answers GatewayQuery.
+// GatewayServices serves GatewayQuery.
 func (s *Service) GatewayServices(tx *state.Tx, az acl.Authorizer, q *GatewayServices) (Listing[*GatewayService], uint64, error) {
 	var l Listing[*GatewayService]
 	if err := acl.Require(az, acl.Service, q.Gateway, acl.Read); err != nil {
 		return l, 0, err
 	}
-	index := changed(tx, serviceIndex, q.Gateway, instances.Name())
+	index := watchIndex(tx, serviceIndex, q.Gateway, instances.Name())
 	if s.Gateways == nil {
 		return l, index, nil
 	}
@@ -172,24 +172,24 @@ func (s *Service) GatewayServices(tx *state.Tx, az acl.Authorizer, q *GatewaySer
 	return l, max(index, at), nil
 }
 
-// AtAddress answers AddressQuery.
+// AtAddress serves AddressQuery.
 func (s *Service) AtAddress(tx *state.Tx, az acl.Authorizer, q *AtAddress) (*Holders, uint64, error) {
-	h := &Holders{}
-	for n := range nodes.Each(tx, "address", fold(q.Address)) {
+	owners := &Holders{}
+	for n := range nodes.Each(tx, "address", foldKey(q.Address)) {
 		if az.Allow(acl.Node, n.Node, acl.Read) {
-			h.Nodes = append(h.Nodes, n)
+			owners.Nodes = append(owners.Nodes, n)
 		}
 	}
-	for i := range instances.Each(tx, "address", fold(q.Address)) {
+	for i := range instances.Each(tx, "address", foldKey(q.Address)) {
 		n := FindNode(tx, i.Node)
 		if n != nil && az.Allow(acl.Node, n.Node, acl.Read) && az.Allow(acl.Service, i.Service, acl.Read) {
-			h.Instances = append(h.Instances, &Entry{Node: n, Service: i.shown()})
+			owners.Instances = append(owners.Instances, &Entry{Node: n, Service: i.withNonNilTags()})
 		}
 	}
-	return h, tx.Unwatched().Changed(nodes.Name(), instances.Name()), nil
+	return owners, tx.Unwatched().Changed(nodes.Name(), instances.Name()), nil
 }
 
-// VirtualAddress answers VirtualAddressQuery.
+// VirtualAddress serves VirtualAddressQuery.
 func (s *Service) VirtualAddress(tx *state.Tx, az acl.Authorizer, q *VirtualAddress) (string, uint64, error) {
 	v, index := InMesh(tx, q.Service)
 	if v == nil || !az.Allow(acl.Service, q.Service, acl.Read) {
@@ -198,7 +198,7 @@ func (s *Service) VirtualAddress(tx *state.Tx, az acl.Authorizer, q *VirtualAddr
 	return v.Address(), index, nil
 }
 
-// Usage answers UsageQuery.
+// Usage serves UsageQuery.
 func (s *Service) Usage(tx *state.Tx, az acl.Authorizer, _ *Count) (Usage, uint64, error) {
 	u := Usage{ConnectServiceInstances: map[string]int{}}
 	if err := acl.Require(az, acl.Operator, "", acl.Read); err != nil {
@@ -208,12 +208,12 @@ func (s *Service) Usage(tx *state.Tx, az acl.Authorizer, _ *Count) (Usage, uint6
 		u.ConnectServiceInstances[kind] = 0
 	}
 	index := tx.Changed(nodes.Name(), instances.Name())
-	quiet := tx.Unwatched()
-	for range nodes.All(quiet) {
+	unwatched := tx.Unwatched()
+	for range nodes.All(unwatched) {
 		u.Nodes++
 	}
 	names := map[string]bool{}
-	for i := range instances.All(quiet) {
+	for i := range instances.All(unwatched) {
 		u.count(i)
 		names[strings.ToLower(i.Service)] = true
 	}
@@ -221,7 +221,7 @@ func (s *Service) Usage(tx *state.Tx, az acl.Authorizer, _ *Count) (Usage, uint6
 	return u, index, nil
 }
 
-// connectNative is how instances that take part in the mesh by themselves are counted.
+// connectNative is the key under which Usage counts mesh-native instances.
 const connectNative = "connect-native"
 
 func (u *Usage) count(i *Instance) {

@@ -10,17 +10,17 @@ import (
 	"lictor/internal/view/rowset"
 )
 
-// origin returns the node to sort by, or "" if it is hidden from the token.
-func origin(az acl.Authorizer, near string, named bool) string {
+// sortOrigin returns the node to sort by, or "" if it is hidden from the token.
+func sortOrigin(az acl.Authorizer, near string, named bool) string {
 	if nearHidden(az, near, named) {
 		return ""
 	}
 	return near
 }
 
-// nearest orders the rows of a source by the round-trip time between their node and near. Nodes without a coordinate come
-// last. Coordinates move all the time, so each change rescans the rows; those that keep their distance are reused.
-func nearest[T rowset.Value](s *Service, near string, node func(T) string, source *list.Source[T]) *list.Source[T] {
+// sortByDistance orders the rows of a source by the round-trip time between their node and near. Nodes without a coordinate come
+// last. Coordinates change constantly, so each change rescans the rows; those whose distance is unchanged are reused.
+func sortByDistance[T rowset.Value](s *Service, near string, node func(T) string, source *list.Source[T]) *list.Source[T] {
 	if near == "" || s.Distance == nil {
 		return source
 	}

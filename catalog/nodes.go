@@ -9,64 +9,65 @@ import (
 	"lictor/internal/state"
 )
 
-// SerfHealth is the identifier of the check by which the leader tells whether a node's agent is alive.
+// SerfHealth is the ID of the check in which the leader records whether a node's agent is alive.
 const SerfHealth = "serfHealth"
 
-// FindNode finds a node by its name, or nil.
-func FindNode(tx *state.Tx, name string) *Node { return nodes.Get(tx, fold(name)) }
+// FindNode returns the node with this name, or nil.
+func FindNode(tx *state.Tx, name string) *Node { return nodes.Get(tx, foldKey(name)) }
 
-// HasNode tells whether there is a node with this name.
+// HasNode reports whether a node with this name exists.
 func HasNode(tx *state.Tx, name string) bool { return FindNode(tx, name) != nil }
 
-// FindNodeByID finds a node by its identifier, or nil.
+// FindNodeByID returns the node with this ID, or nil.
 func FindNodeByID(tx *state.Tx, id string) *Node {
 	if id == "" {
 		return nil
 	}
-	return nodes.First(tx, "uuid", fold(id))
+	return nodes.First(tx, "uuid", foldKey(id))
 }
 
-// same tells whether writing n over old would change nothing. Clients see whether a map is null or empty.
+// same reports whether writing n over old would be a no-op. Nil and empty maps differ, because clients can see the difference.
 func (n *Node) same(old *Node) bool {
 	return old != nil && old.ID == n.ID && old.Node == n.Node && old.Address == n.Address &&
 		old.Datacenter == n.Datacenter && old.PeerName == n.PeerName &&
-		equal(old.Locality, n.Locality) && reflect.DeepEqual(old.TaggedAddresses, n.TaggedAddresses) && reflect.DeepEqual(old.Meta, n.Meta)
+		equalPointees(old.Locality, n.Locality) && reflect.DeepEqual(old.TaggedAddresses, n.TaggedAddresses) && reflect.DeepEqual(old.Meta, n.Meta)
 }
 
-// equal tells whether both point to the same values, or to nothing.
-func equal[T comparable](a, b *T) bool { return a == b || a != nil && b != nil && *a == *b }
+// equalPointees reports whether a and b are both nil or point to equal values.
+func equalPointees[T comparable](a, b *T) bool { return a == b || a != nil && b != nil && *a == *b }
 
-// claim tells why a node may not have its name: somebody else who is alive has it.
-func (n *Node) claim(tx *state.Tx) error {
+// checkNameConflict returns an error if a live node with a different ID has n's name.
+func (n *Node) checkNameConflict(tx *state.Tx) error {
 	holder := FindNode(tx, n.Node)
-	if n.ID == "" || holder == nil || holder.ID == "" || strings.EqualFold(holder.ID, n.ID) || !alive(tx, holder) {
+	if n.ID == "" || holder == nil || holder.ID == "" || strings.EqualFold(holder.ID, n.ID) || !agentAlive(tx, holder) {
 		return nil
 	}
 	return fmt.Errorf("Error while renaming Node ID: %q: Node name %s is reserved by node %s with name %s (%s)",
 		n.ID, n.Node, holder.ID, holder.Node, holder.Address)
 }
 
-func alive(tx *state.Tx, n *Node) bool {
+// agentAlive reports whether the node has a serfHealth check that is not critical.
+func agentAlive(tx *state.Tx, n *Node) bool {
 	c := FindCheck(tx, n.Node, SerfHealth)
 	return c != nil && c.Status != Critical
 }
 
-// failed tells whether a node is that of an agent that is no longer there.
-func failed(tx *state.Tx, n *Node) bool {
+// agentFailed reports whether the node has a critical serfHealth check. A node without an agent is neither alive nor failed.
+func agentFailed(tx *state.Tx, n *Node) bool {
 	c := FindCheck(tx, n.Node, SerfHealth)
 	return c != nil && c.Status == Critical
 }
 
-// PutNode writes a node and gives the row as it is then. A node whose identifier is known by another name is renamed,
-// and loses its services and checks. It fails, and has changed nothing, if the name belongs to a node that is alive.
+// PutNode writes a node and returns the stored row. If its ID is stored under another name, that node is renamed and loses its
+// instances and checks. PutNode fails without changes if the name belongs to another live node.
 func PutNode(tx *state.Tx, n *Node) (*Node, error) {
-	if err := n.claim(tx); err != nil {
+	if err := n.checkNameConflict(tx); err != nil {
 		return nil, err
 	}
 	old := FindNode(tx, n.Node)
-	if was := FindNodeByID(tx, n.ID); was != nil && !strings.EqualFold(was.Node, n.Node) {
-		RemoveNode(tx, was.Node)
-		old = was
+	if renamed := FindNodeByID(tx, n.ID); renamed != nil && !strings.EqualFold(renamed.Node, n.Node) {
+		RemoveNode(tx, renamed.Node)
+		old = renamed
 	}
 	if n.same(old) {
 		return old, nil
@@ -78,20 +79,20 @@ func PutNode(tx *state.Tx, n *Node) (*Node, error) {
 	}
 	nodes.Insert(tx, &row)
 	touch(tx, nodeIndex, row.Node)
-	touchAllOn(tx, row.Node)
+	touchServicesOn(tx, row.Node)
 	return &row, nil
 }
 
-// RemoveNode removes a node with its services and checks, if it is there.
+// RemoveNode removes a node with its instances and checks, if it exists, and emits NodeRemoved.
 func RemoveNode(tx *state.Tx, name string) {
 	n := FindNode(tx, name)
 	if n == nil {
 		return
 	}
-	for i := range instances.Prefix(tx, "id", fold(name)) {
+	for i := range instances.Prefix(tx, "id", foldKey(name)) {
 		removeInstance(tx, i)
 	}
-	for c := range checks.Prefix(tx, "id", fold(name)) {
+	for c := range checks.Prefix(tx, "id", foldKey(name)) {
 		removeCheck(tx, c)
 	}
 	nodes.Delete(tx, n)
@@ -101,12 +102,12 @@ func RemoveNode(tx *state.Tx, name string) {
 	tx.Emit(NodeGone{Node: n.Node})
 }
 
-// touchAllOn moves the indexes of all services on a node, for a change that concerns every one of them.
-func touchAllOn(tx *state.Tx, node string) {
-	for i := range instances.Prefix(tx, "id", fold(node)) {
+// touchServicesOn advances the query indexes of every service on a node.
+func touchServicesOn(tx *state.Tx, node string) {
+	for i := range instances.Prefix(tx, "id", foldKey(node)) {
 		i.touch(tx)
 	}
 }
 
-// AllNodes runs over all nodes in the order of their names.
+// AllNodes iterates over all nodes, sorted by name.
 func AllNodes(tx *state.Tx) iter.Seq[*Node] { return nodes.All(tx) }

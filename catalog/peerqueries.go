@@ -36,7 +36,7 @@ func peerSource[T rowset.Value](readable func(T, acl.Authorizer) bool, scan func
 
 // peerInstances is the incremental source of one imported service. Peers export no proxies or gateways.
 func peerInstances[T rowset.Value](peer string, q *selection, readable func(T, acl.Authorizer) bool, convert func(*Entry) (row T, excluded error)) *list.Source[T] {
-	prefix := fold(peer, q.service)
+	prefix := foldKey(peer, q.service)
 	source := peerSource(readable, func(tx *state.Tx, span list.Span, yield list.Yield[T]) {
 		for e := range peerEntries.Prefix(tx, "id", prefix+span.Prefix) {
 			if !q.connect && !q.ingress && (q.matches(e.Node, e.Service) || !e.Readable(q.az)) {
@@ -47,7 +47,7 @@ func peerInstances[T rowset.Value](peer string, q *selection, readable func(T, a
 	})
 	source.Changed = func(c *list.Changes) { markWithin(c, peerEntries, "id", prefix) }
 	source.Index = func(tx *state.Tx, _ []list.Span, _ uint64) uint64 {
-		return changed(tx, peerIndex(peer), q.service, peerEntries.Name())
+		return watchIndex(tx, peerIndex(peer), q.service, peerEntries.Name())
 	}
 	return source
 }
@@ -75,7 +75,7 @@ func peerServiceNodes(peer string, found *selection, filter *Filter[*ServiceNode
 func peerNodeList(az acl.Authorizer, q *Nodes, filter *Filter[*Node]) *list.Source[*Node] {
 	return peerSource((*Node).Readable, func(tx *state.Tx, _ list.Span, yield list.Yield[*Node]) {
 		for _, group := range PeerNodes(tx, q.Peer, "") {
-			if n := group[0].Node; q.NodeMeta.in(n.Meta) || !n.Readable(az) {
+			if n := group[0].Node; q.NodeMeta.subsetOf(n.Meta) || !n.Readable(az) {
 				yield(n.key(), n, list.Verdict(filter.Keep(n)))
 			}
 		}
@@ -105,14 +105,14 @@ type peerChecks struct {
 
 func (q peerChecks) source(az acl.Authorizer, expression string) (*list.Source[*Check], error) {
 	filter, err := NewFilter[*Check](expression)
-	index, prefix := "id", fold(q.peer)+optional(q.service)
+	index, prefix := "id", foldKey(q.peer)+optionalKey(q.service)
 	if q.node != "" {
-		index, prefix = "node", fold(q.peer, q.node)
+		index, prefix = "node", foldKey(q.peer, q.node)
 	}
 	return peerSource((*Check).Readable, func(tx *state.Tx, _ list.Span, yield list.Yield[*Check]) {
 		for e := range peerEntries.Prefix(tx, index, prefix) {
 			for _, c := range e.Checks {
-				if (q.meta.in(e.Node.Meta) || !c.Readable(az)) && (q.status == "" || q.status == AnyState || strings.EqualFold(c.Status, q.status)) {
+				if (q.meta.subsetOf(e.Node.Meta) || !c.Readable(az)) && (q.status == "" || q.status == AnyState || strings.EqualFold(c.Status, q.status)) {
 					yield(c.key(), c, list.Verdict(filter.Keep(c)))
 				}
 			}

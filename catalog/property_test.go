@@ -10,14 +10,14 @@ import (
 	"lictor/internal/state"
 )
 
-// A dice makes commands about few names, so that they meet often.
-type dice struct{ *rand.Rand }
+// A generator produces random commands on few names, so that they often conflict.
+type generator struct{ *rand.Rand }
 
-func newDice(seed uint64) dice { return dice{rand.New(rand.NewPCG(seed, 7))} }
+func newGenerator(seed uint64) generator { return generator{rand.New(rand.NewPCG(seed, 7))} }
 
-func pick[T any](d dice, from ...T) T { return from[d.IntN(len(from))] }
+func pick[T any](d generator, from ...T) T { return from[d.IntN(len(from))] }
 
-func (d dice) command() state.Command {
+func (d generator) command() state.Command {
 	node := pick(d, "a", "b", "c", "A")
 	if d.IntN(4) == 0 {
 		return pick[state.Command](d,
@@ -42,7 +42,7 @@ func (d dice) command() state.Command {
 	return r
 }
 
-func (d dice) instance() *Instance {
+func (d generator) instance() *Instance {
 	i := &Instance{ID: pick(d, "1", "2"), Service: pick(d, "x", "y", "z"), Port: d.IntN(2), Weights: &Weights{1, 1}}
 	i.Tags = pick(d, nil, []string{"t1"}, []string{"t1", "t2"})
 	switch d.IntN(4) {
@@ -54,26 +54,25 @@ func (d dice) instance() *Instance {
 	return i
 }
 
-// After each of many commands, every query whose answer has changed has been woken and has a higher index, and none
-// has gone back. What was not woken gives the same answer and index as before.
-func TestWatchesFireWhenTheAnswerChanges(t *testing.T) {
+// Every query whose result changes is woken and gets a higher index, and no index decreases.
+func TestWatchesFireWhenResultChanges(t *testing.T) {
 	for seed := range uint64(5) {
-		s, d := newStore(t), newDice(seed)
-		before := s.answers()
+		s, d := newStore(t), newGenerator(seed)
+		before := s.runAllQueries()
 		for step := range 150 {
 			cmd := d.command()
 			s.log.Apply(context.Background(), cmd)
-			after := s.answers()
-			for name, was := range before {
-				is := after[name]
+			after := s.runAllQueries()
+			for name, prev := range before {
+				cur := after[name]
 				at := fmt.Sprintf("seed %d, step %d (%T %+v), %s", seed, step, cmd, cmd, name)
 				switch {
-				case is.json != was.json && !was.watch.Fired():
-					t.Fatalf("%s: changed and nobody was woken\n%s\n%s", at, was.json, is.json)
-				case is.json != was.json && is.index <= was.index:
-					t.Fatalf("%s: changed with index %d, then %d\n%s\n%s", at, was.index, is.index, was.json, is.json)
-				case is.index < was.index:
-					t.Fatalf("%s: index went back from %d to %d", at, was.index, is.index)
+				case cur.json != prev.json && !prev.watch.Fired():
+					t.Fatalf("%s: changed without firing the watch\n%s\n%s", at, prev.json, cur.json)
+				case cur.json != prev.json && cur.index <= prev.index:
+					t.Fatalf("%s: changed with index %d, then %d\n%s\n%s", at, prev.index, cur.index, prev.json, cur.json)
+				case cur.index < prev.index:
+					t.Fatalf("%s: index went back from %d to %d", at, prev.index, cur.index)
 				}
 			}
 			before = after
@@ -81,29 +80,29 @@ func TestWatchesFireWhenTheAnswerChanges(t *testing.T) {
 	}
 }
 
-// A command that is repeated changes no index and wakes nobody.
-func TestRepeatedCommandsAreSilent(t *testing.T) {
+// Repeating a command changes no index and wakes no blocking query.
+func TestRepeatedCommandsAreNoOps(t *testing.T) {
 	for seed := range uint64(4) {
-		s, d := newStore(t), newDice(seed+100)
+		s, d := newStore(t), newGenerator(seed+100)
 		for step := range 150 {
 			cmd := d.command()
 			s.log.Apply(context.Background(), cmd)
-			before, dumped := s.answers(), s.dump()
+			before, dumped := s.runAllQueries(), s.dump()
 			s.log.Apply(context.Background(), cmd)
 			if got := s.dump(); got != dumped {
 				t.Fatalf("seed %d, step %d: %+v again changed\n%s\nto\n%s", seed, step, cmd, dumped, got)
 			}
-			for name, was := range before {
-				if is := s.answer(named(name)); is.index != was.index || was.watch.Fired() {
-					t.Fatalf("seed %d, step %d: %+v again moved %s from %d to %d", seed, step, cmd, name, was.index, is.index)
+			for name, prev := range before {
+				if cur := s.runQuery(queryNamed(name)); cur.index != prev.index || prev.watch.Fired() {
+					t.Fatalf("seed %d, step %d: %+v again moved %s from %d to %d", seed, step, cmd, name, prev.index, cur.index)
 				}
 			}
 		}
 	}
 }
 
-func named(name string) question {
-	for _, q := range questions() {
+func queryNamed(name string) testQuery {
+	for _, q := range allQueries() {
 		if q.name == name {
 			return q
 		}
@@ -111,11 +110,11 @@ func named(name string) question {
 	panic(name)
 }
 
-// The same log gives the same state in two stores, facts included, and a snapshot gives it in a third one.
+// Two stores that apply the same log are identical, and so is a third one restored from a snapshot.
 func TestReplicasAgree(t *testing.T) {
 	for seed := range uint64(4) {
 		one, two, third := newStore(t), newStore(t), newStore(t)
-		d1, d2 := newDice(seed+200), newDice(seed+200)
+		d1, d2 := newGenerator(seed+200), newGenerator(seed+200)
 		for range 200 {
 			_, err1 := one.log.Apply(context.Background(), d1.command())
 			_, err2 := two.log.Apply(context.Background(), d2.command())
@@ -136,19 +135,18 @@ func TestReplicasAgree(t *testing.T) {
 		if a, b := one.dump(), third.dump(); a != b {
 			t.Fatalf("seed %d: a restored snapshot differs\n%s\n%s", seed, a, b)
 		}
-		for name, a := range one.answers() {
-			if b := third.answer(named(name)); a.json != b.json || a.index != b.index {
+		for name, a := range one.runAllQueries() {
+			if b := third.runQuery(queryNamed(name)); a.json != b.json || a.index != b.index {
 				t.Fatalf("seed %d: %s differs after a restore: %d %s\n%d %s", seed, name, a.index, a.json, b.index, b.json)
 			}
 		}
 	}
 }
 
-// A command that fails has changed nothing.
 func TestFailedCommandsChangeNothing(t *testing.T) {
 	failed := 0
 	for seed := range uint64(4) {
-		s, d := newStore(t), newDice(seed+300)
+		s, d := newStore(t), newGenerator(seed+300)
 		for range 200 {
 			dumped := s.dump()
 			if _, err := s.log.Apply(context.Background(), d.command()); err != nil {

@@ -2,7 +2,7 @@ package catalog
 
 //go:generate go tool msgp -o proxy_gen.go -tests=false -io=false
 
-// A Proxy describes what a service of kind connect-proxy, or a gateway, stands before.
+// A Proxy holds the configuration of a sidecar proxy or gateway.
 type Proxy struct {
 	DestinationServiceName string            `json:"DestinationServiceName,omitempty" config:"destination_service_name"`
 	DestinationServiceID   string            `json:"DestinationServiceID,omitempty" config:"destination_service_id"`
@@ -44,7 +44,7 @@ type EnvoyExtension struct {
 	EnvoyVersion  string         `config:"envoy_version"`
 }
 
-// An Upstream is a service that a proxy reaches on behalf of the service it stands before.
+// An Upstream is a service to which a proxy connects on behalf of its local service.
 type Upstream struct {
 	DestinationType      string         `json:"DestinationType" config:"destination_type"`
 	DestinationNamespace string         `json:"DestinationNamespace,omitempty" config:"destination_namespace"`
@@ -63,19 +63,19 @@ type Upstream struct {
 	CentrallyConfigured bool `json:"CentrallyConfigured,omitempty" bexpr:"-" msg:"CentrallyConfigured,omitempty"`
 }
 
-// MeshGateway says which gateway traffic takes to another datacenter.
+// MeshGateway selects the mesh gateway for traffic to another datacenter.
 type MeshGateway struct {
 	Mode string `json:"Mode,omitempty" config:"mode"`
 }
 
-// Expose lists the paths that a proxy lets through without the mesh.
+// Expose lists the HTTP paths that a proxy serves to clients outside the mesh.
 type Expose struct {
 	Checks bool         `json:"Checks,omitempty" config:"checks"`
 	Port   int          `json:"Port,omitempty" config:"port"`
 	Paths  []ExposePath `json:"Paths,omitempty" config:"paths" msg:"Paths,allownil"`
 }
 
-// An ExposePath is one path that a proxy lets through without the mesh.
+// An ExposePath is one HTTP path that a proxy serves to clients outside the mesh.
 type ExposePath struct {
 	ListenerPort  int    `json:"ListenerPort,omitempty" config:"listener_port"`
 	Path          string `json:"Path,omitempty" config:"path"`
@@ -83,7 +83,7 @@ type ExposePath struct {
 	Protocol      string `json:"Protocol,omitempty" config:"protocol"`
 }
 
-// TransparentProxy tunes a proxy through which all traffic is redirected.
+// TransparentProxy configures a proxy to which all traffic is redirected.
 type TransparentProxy struct {
 	OutboundListenerPort int  `json:"OutboundListenerPort,omitempty" config:"outbound_listener_port"`
 	DialedDirectly       bool `json:"DialedDirectly,omitempty" config:"dialed_directly"`

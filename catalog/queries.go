@@ -11,8 +11,8 @@ import (
 //msgp:shim Pairs as:string using:textOfPairs/pairsOfText
 //go:generate go tool msgp -o queries_gen.go -tests=false -io=false
 
-// The queries. Rows that the token may not see are left out; filters are applied to what remains. Rows come in the
-// order of node and identifier unless Near says otherwise.
+// The catalog and health queries. ACL filtering comes first, and filter expressions apply to the remaining rows. Rows are sorted by
+// node and ID unless Near is set.
 var (
 	NodesQuery          = rpc.Query[Nodes, Listing[*Node]]{Name: "Catalog.Nodes"}
 	NodeQuery           = rpc.Query[OnNode, *NodeServices]{Name: "Catalog.Node"}
@@ -29,7 +29,7 @@ var (
 	UsageQuery          = rpc.Query[Count, Usage]{Name: "Catalog.Usage"}
 )
 
-// Nodes asks for all nodes that have the metadata. Near is the name of the node that the nearest come first to.
+// Nodes requests all nodes that match NodeMeta. If Near names a node, they are sorted by round-trip time from it.
 type Nodes struct {
 	NodeMeta Pairs
 	Filter   string
@@ -40,11 +40,11 @@ type Nodes struct {
 	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
 }
 
-// OnNode asks for a node, by name or identifier, with its services. The answer to NodeQuery is nil if there is no such
-// node; that to NodeServicesQuery has nil in its fields.
+// OnNode requests a node, by name or ID, with its instances. For a missing node, NodeQuery returns nil and NodeServicesQuery
+// returns a result with nil fields.
 type OnNode struct {
 	Node   string
-	Filter string // of the services
+	Filter string // applied to each instance
 
 	KeepNilTags        bool `msg:"KeepNilTags,omitempty"`        // do not turn nil tags into an empty list
 	MergeCentralConfig bool `msg:"MergeCentralConfig,omitempty"` // see CentralConfig
@@ -52,49 +52,49 @@ type OnNode struct {
 	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
 }
 
-// NodeServices is a node with its services by their identifiers.
+// NodeServices is a node with its instances, keyed by ID.
 type NodeServices struct {
 	Node     *Node
 	Services map[string]*Instance `msg:"Services,allownil"`
-	Filtered bool                 `json:"-"` // services, or the node, were left out that the token may not see
+	Filtered bool                 `json:"-"` // ACLs removed the node or an instance
 }
 
-// FilteredByACLs tells whether services, or the node, were left out that the token may not see.
+// FilteredByACLs reports whether ACLs removed the node or an instance.
 func (n *NodeServices) FilteredByACLs() bool { return n != nil && n.Filtered }
 
-// NodeServiceList is a node with its services.
+// NodeServiceList is a node with a list of its instances.
 type NodeServiceList struct {
 	Node     *Node
 	Services []*Instance `msg:"Services,allownil"`
-	Filtered bool        `json:"-"` // services, or the node, were left out that the token may not see
+	Filtered bool        `json:"-"` // ACLs removed the node or an instance
 }
 
-// FilteredByACLs tells whether services, or the node, were left out that the token may not see.
+// FilteredByACLs reports whether ACLs removed the node or an instance.
 func (n *NodeServiceList) FilteredByACLs() bool { return n.Filtered }
 
-// Services asks for the names of all services with their tags, counting the readable instances on nodes with the metadata.
+// Services requests the names and tags of all services. It considers only readable instances on nodes that match NodeMeta.
 type Services struct {
 	NodeMeta Pairs
-	Filter   string // of instances, as ServiceNode
+	Filter   string // applied to each instance as a ServiceNode
 
 	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
 }
 
-// ServiceTags are the tags that a service's instances have, each once and sorted, by the service's name.
+// ServiceTags maps each service name to the sorted, distinct tags of its instances.
 type ServiceTags struct {
 	Tags     Lists `msg:"Tags,allownil"`
 	Filtered bool
 }
 
-// MarshalJSON writes the tags.
+// MarshalJSON encodes only the map of tags.
 func (s ServiceTags) MarshalJSON() ([]byte, error) { return json.Marshal(s.Tags) }
 
-// FilteredByACLs tells whether services were left out that the token may not see.
+// FilteredByACLs reports whether ACLs removed a service or an instance.
 func (s ServiceTags) FilteredByACLs() bool { return s.Filtered }
 
-// ServiceNodes asks for the instances of a service that have all of the tags (in any case), on nodes that have the
-// metadata. With Connect it asks for the instances that the service is reached through in the mesh, with Imported for those
-// that other clusters have exported to this one.
+// ServiceNodes requests the instances of a service that have all Tags, ignoring case, and whose node matches NodeMeta. Connect
+// selects the instances that accept mesh connections for the service instead. Imported selects instances imported from cluster
+// peers.
 type ServiceNodes struct {
 	Service  string
 	Tags     List
@@ -111,7 +111,7 @@ type ServiceNodes struct {
 	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
 }
 
-// GatewayServices asks for the services that a gateway stands before.
+// GatewayServices requests the services behind a gateway.
 type GatewayServices struct{ Gateway string }
 
 // A GatewayService is one service behind a gateway.
@@ -128,9 +128,8 @@ type GatewayService struct {
 	CreateIndex, ModifyIndex       uint64
 }
 
-// ServiceHealth asks for the instances of a service with their checks. With Connect it asks for the instances that the
-// service is reached through in the mesh, with Ingress for the gateways that let it be reached from outside. With
-// Passing every check must be. Imported asks for the instances that other clusters have exported to this one.
+// ServiceHealth requests the instances of a service with their checks. Ingress selects the service's ingress gateways instead, and
+// Passing omits instances with any check that is not passing. The other fields are as in ServiceNodes.
 type ServiceHealth struct {
 	Service  string
 	Tags     List
@@ -150,14 +149,14 @@ type ServiceHealth struct {
 	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
 }
 
-// An Entry is an instance with its node and all checks that tell its health: the node's own, then those of the instance.
+// An Entry is an instance with its node and the checks that determine its health: node checks first, then its own.
 type Entry struct {
 	Node    *Node
 	Service *Instance
 	Checks  []*Check `msg:"Checks,allownil"`
 }
 
-// NodeChecks asks for the checks of a node, by its name or ID, and of the services on it.
+// NodeChecks requests the node checks and service checks of a node, by name or ID.
 type NodeChecks struct {
 	Node   string
 	Filter string
@@ -170,7 +169,7 @@ type NodeChecks struct {
 	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
 }
 
-// ServiceChecks asks for the checks of a service's instances, on nodes that have the metadata.
+// ServiceChecks requests the checks of a service's instances on nodes that match NodeMeta.
 type ServiceChecks struct {
 	Service  string
 	NodeMeta Pairs
@@ -182,7 +181,7 @@ type ServiceChecks struct {
 	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
 }
 
-// ChecksInState asks for all checks in a state, or in AnyState, on nodes that have the metadata.
+// ChecksInState requests the checks with the status State on nodes that match NodeMeta.
 type ChecksInState struct {
 	State    string
 	NodeMeta Pairs
@@ -194,26 +193,25 @@ type ChecksInState struct {
 	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
 }
 
-// AnyState stands for all states of checks.
+// AnyState is the value of ChecksInState.State that matches every status.
 const AnyState = "any"
 
-// AtAddress asks who has an IP address, which is compared as text.
+// AtAddress requests the nodes and instances with an IP address, which is compared as a string.
 type AtAddress struct{ Address string }
 
-// Holders are the nodes and the instances that have an address of their own.
+// AddressOwners holds the nodes and instances whose own Address field matches.
 type Holders struct {
 	Nodes     []*Node  `msg:"Nodes,allownil"`
 	Instances []*Entry `msg:"Instances,allownil"` // without checks
 }
 
-// VirtualAddress asks for the address that stands for a service in the mesh; "" if it has none.
+// VirtualAddress requests the virtual IP of a service. The result is "" if it has none.
 type VirtualAddress struct{ Service string }
 
-// Count asks for a Usage.
+// Count is the argument of UsageQuery.
 type Count struct{}
 
-// Usage counts what is in the catalog. The server's own service is not billable, and neither is what takes part in the
-// mesh only on behalf of others.
+// Usage counts the rows in the catalog. The "consul" service, proxies and gateways are not billable.
 type Usage struct {
 	Nodes                    int
 	Services                 int

@@ -17,16 +17,18 @@ func WatchAll(tx *state.Tx) uint64 { return tx.Changed(nodes.Name(), instances.N
 // WatchNode watches a node with its instances and checks, and returns the index of their last change.
 func WatchNode(tx *state.Tx, node string) uint64 {
 	node = strings.ToLower(node)
-	return max(changed(tx, nodeIndex, node, nodes.Name()), tx.Changed(onNodeIndex+node, nodeChecksIndex+node))
+	return max(watchIndex(tx, nodeIndex, node, nodes.Name()), tx.Changed(onNodeIndex+node, nodeChecksIndex+node))
 }
 
 // InstancesOn iterates over the instances on a node, in order of ID.
 func InstancesOn(tx *state.Tx, node string) iter.Seq[*Instance] {
-	return instances.Prefix(tx, "id", fold(node))
+	return instances.Prefix(tx, "id", foldKey(node))
 }
 
 // ChecksOn iterates over the node checks and service checks on a node, in order of ID.
-func ChecksOn(tx *state.Tx, node string) iter.Seq[*Check] { return checks.Prefix(tx, "id", fold(node)) }
+func ChecksOn(tx *state.Tx, node string) iter.Seq[*Check] {
+	return checks.Prefix(tx, "id", foldKey(node))
+}
 
 // MeshInstances iterates over all sidecar proxies and mesh-native instances.
 func MeshInstances(tx *state.Tx) iter.Seq[*Instance] { return instances.Prefix(tx, "connect", "") }
@@ -36,7 +38,7 @@ func AllEntries(tx *state.Tx) iter.Seq[*Entry] {
 	tx = tx.Unwatched()
 	return func(yield func(*Entry) bool) {
 		for n := range nodes.All(tx) {
-			nodeChecks := slices.Clip(slices.Collect(checks.Each(tx, "owner", fold(n.Node, ""))))
+			nodeChecks := slices.Clip(slices.Collect(checks.Each(tx, "owner", foldKey(n.Node, ""))))
 			for i := range InstancesOn(tx, n.Node) {
 				if !yield(&Entry{Node: n, Service: i, Checks: slices.AppendSeq(nodeChecks, checks.Each(tx, "owner", i.key()))}) {
 					return
@@ -48,29 +50,29 @@ func AllEntries(tx *state.Tx) iter.Seq[*Entry] {
 
 // ServiceEntries watches and returns the instances of a service, with the index of their last change.
 func ServiceEntries(tx *state.Tx, service string) ([]*Entry, uint64) {
-	return storedEntries(tx, "service", service), changed(tx, serviceIndex, service, instances.Name())
+	return storedEntries(tx, "service", service), watchIndex(tx, serviceIndex, service, instances.Name())
 }
 
 // ProxyEntries is ServiceEntries for the sidecar proxies of a service.
 func ProxyEntries(tx *state.Tx, service string) ([]*Entry, uint64) {
 	proxies := slices.DeleteFunc(storedEntries(tx, "connect", service), func(e *Entry) bool { return e.Service.Kind != ConnectProxy })
-	return proxies, changed(tx, connectIndex, service, instances.Name())
+	return proxies, watchIndex(tx, connectIndex, service, instances.Name())
 }
 
 // KindEntries is ServiceEntries for the instances of a non-empty kind.
 func KindEntries(tx *state.Tx, kind string) ([]*Entry, uint64) {
 	entries, index := storedEntries(tx, "kind", kind), tx.Changed(instances.Name())
 	for _, e := range entries {
-		index = max(index, changed(tx, serviceIndex, e.Service.Service))
+		index = max(index, watchIndex(tx, serviceIndex, e.Service.Service))
 	}
 	return entries, index
 }
 
 func storedEntries(tx *state.Tx, index, name string) (entries []*Entry) {
 	tx = tx.Unwatched()
-	for i := range instances.Each(tx, index, fold(name)) {
+	for i := range instances.Each(tx, index, foldKey(name)) {
 		if n := FindNode(tx, i.Node); n != nil {
-			nodeChecks := slices.Collect(checks.Each(tx, "owner", fold(n.Node, "")))
+			nodeChecks := slices.Collect(checks.Each(tx, "owner", foldKey(n.Node, "")))
 			entries = append(entries, &Entry{Node: n, Service: i, Checks: slices.AppendSeq(nodeChecks, checks.Each(tx, "owner", i.key()))})
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"lictor/internal/view/list"
 )
 
-// A selection is the instances that a service query asks for. A connect query includes the terminating gateways of the
-// service, and an ingress query has only its ingress gateways.
+// A selection is the instances that a service query requests. A connect query includes the terminating gateways of the service, and
+// an ingress query has only its ingress gateways.
 type selection struct {
 	catalog  *Service
 	az       acl.Authorizer // instances hidden from it are selected whatever their tags and node metadata
@@ -28,10 +28,10 @@ type selection struct {
 // never start with it.
 const gatewayRows = "\xff"
 
-func (i *Instance) key() string { return fold(i.Node, i.ID) }
+func (i *Instance) key() string { return foldKey(i.Node, i.ID) }
 
-// by returns the table index and the kind of index row for the selected instances.
-func (q *selection) by() (tableIndex, indexRow string) {
+// indexNames returns the table index and the query index prefix for the selected instances.
+func (q *selection) indexNames() (tableIndex, queryIndex string) {
 	if q.connect {
 		return "connect", connectIndex
 	}
@@ -54,7 +54,7 @@ func (q *selection) gateways(tx *state.Tx) (kind string, names []string, index u
 // scan visits the instances of a span with their nodes.
 func (q *selection) scan(tx *state.Tx, span list.Span, visit func(key string, n *Node, i *Instance)) {
 	merge := q.catalog.central(q.merge).Merger(tx)
-	show := func(group string, i *Instance) {
+	emit := func(group string, i *Instance) {
 		n := FindNode(tx, i.Node)
 		if n == nil || (i.PeerName != "") != q.imported || !q.matches(n, i) && q.readable(q.az, n.Node, i) {
 			return
@@ -64,9 +64,9 @@ func (q *selection) scan(tx *state.Tx, span list.Span, visit func(key string, n 
 		}
 		visit(group+i.key(), n, merge(i))
 	}
-	if by, _ := q.by(); !q.ingress {
-		for i := range instances.Prefix(tx, by, fold(q.service)+span.Prefix) {
-			show("", i)
+	if by, _ := q.indexNames(); !q.ingress {
+		for i := range instances.Prefix(tx, by, foldKey(q.service)+span.Prefix) {
+			emit("", i)
 		}
 	}
 	if span.Prefix != "" && span.Prefix != gatewayRows {
@@ -74,15 +74,17 @@ func (q *selection) scan(tx *state.Tx, span list.Span, visit func(key string, n 
 	}
 	kind, names, _ := q.gateways(tx)
 	for _, name := range names {
-		for i := range instances.Each(tx, "service", fold(name)) {
+		for i := range instances.Each(tx, "service", foldKey(name)) {
 			if i.Kind == kind {
-				show(gatewayRows+fold(name), i)
+				emit(gatewayRows+foldKey(name), i)
 			}
 		}
 	}
 }
 
-func (q *selection) matches(n *Node, i *Instance) bool { return q.meta.in(n.Meta) && i.tagged(q.tags) }
+func (q *selection) matches(n *Node, i *Instance) bool {
+	return q.meta.subsetOf(n.Meta) && i.hasTags(q.tags)
+}
 
 // changed marks the instances that changed, or whose node did. Gateways also depend on config entries; they are few, so
 // all of them are evaluated again.
@@ -91,11 +93,11 @@ func (q *selection) changed(c *list.Changes) {
 		c.MarkPrefix("")
 		return
 	}
-	by, _ := q.by()
-	markWithin(c, instances, by, fold(q.service))
+	by, _ := q.indexNames()
+	markWithin(c, instances, by, foldKey(q.service))
 	c.Each(nodes, "id", c.MarkPrefix)
 	c.MarkPrefix(gatewayRows)
-	for i := range instances.Each(c.Tx, "kind", fold(TerminatingGateway)) {
+	for i := range instances.Each(c.Tx, "kind", foldKey(TerminatingGateway)) {
 		if strings.EqualFold(i.Service, q.service) {
 			c.MarkPrefix(i.key())
 		}
@@ -113,16 +115,16 @@ func markWithin(c *list.Changes, table list.Table, index, key string) {
 
 // index watches the selection and returns the index at which it last changed.
 func (q *selection) index(tx *state.Tx, _ []list.Span, _ uint64) uint64 {
-	_, indexRow := q.by()
+	_, queryIndex := q.indexNames()
 	_, names, index := q.gateways(tx)
-	index = max(index, changed(tx, indexRow, q.service, instances.Name()), q.catalog.central(q.merge).Watch(tx))
+	index = max(index, watchIndex(tx, queryIndex, q.service, instances.Name()), q.catalog.central(q.merge).Watch(tx))
 	for _, name := range names {
-		index = max(index, changed(tx, serviceIndex, name, instances.Name()))
+		index = max(index, watchIndex(tx, serviceIndex, name, instances.Name()))
 	}
 	if q.catalog.Gateways == nil {
 		return index
 	}
-	for i := range instances.Each(tx.Unwatched(), "kind", fold(TerminatingGateway)) {
+	for i := range instances.Each(tx.Unwatched(), "kind", foldKey(TerminatingGateway)) {
 		if strings.EqualFold(i.Service, q.service) || slices.Contains(names, strings.ToLower(i.Service)) {
 			_, at := q.catalog.withLinkedVirtualIPs(tx, i)
 			index = max(index, at)
@@ -139,9 +141,9 @@ func (q *selection) readable(az acl.Authorizer, node string, i *Instance) bool {
 	return az.Allow(acl.Node, node, acl.Read) && az.Allow(acl.Service, i.Service, acl.Read)
 }
 
-// tagged reports whether the instance has all of the tags, ignoring case.
-func (i *Instance) tagged(all []string) bool {
-	for _, want := range all {
+// hasTags reports whether the instance has all of the tags, ignoring case.
+func (i *Instance) hasTags(tags []string) bool {
+	for _, want := range tags {
 		if !slices.ContainsFunc(i.Tags, func(t string) bool { return strings.EqualFold(t, want) }) {
 			return false
 		}

@@ -12,19 +12,19 @@ import (
 	"lictor/internal/state"
 )
 
-// The methods. Both answer true.
+// The catalog write RPCs. Both return true on success.
 var (
 	RegisterMethod   = rpc.Method[Register, bool]{Name: "Catalog.Register"}
 	DeregisterMethod = rpc.Method[Deregister, bool]{Name: "Catalog.Deregister"}
 )
 
-// A Service answers the package's methods and queries on a server.
+// A Service serves the catalog RPCs and queries on a server.
 type Service struct {
 	Log        state.Log
-	Datacenter string // of the nodes that are registered without one
-	// Distance estimates the round trip between two nodes; ok is false if it is not known. Nil knows of none.
+	Datacenter string // default for nodes that are registered without one
+	// Distance estimates the round-trip time between two nodes; ok is false if it is unknown. Nil disables sorting by distance.
 	Distance func(tx *state.Tx, a, b string) (rtt time.Duration, ok bool)
-	Gateways Gateways      // nil knows of none
+	Gateways Gateways      // may be nil
 	Central  CentralConfig // may be nil
 	// HasOldServers reports whether a Raft peer may run version 0.1.0. Nil means that none does.
 	HasOldServers func() bool
@@ -32,9 +32,9 @@ type Service struct {
 	RequireFeature func(ctx context.Context, name string) error
 }
 
-// Register writes a node with a service and checks. Who may not write the node may repeat it as it stands.
+// Register serves RegisterMethod. It needs no node:write to repeat a node unchanged.
 func (s *Service) Register(ctx context.Context, az acl.Authorizer, r *Register) (bool, error) {
-	if err := s.mayRegister(az, r); err != nil {
+	if err := s.authorizeRegister(az, r); err != nil {
 		return false, err
 	}
 	if err := s.prepare(r); err != nil {
@@ -69,28 +69,32 @@ func (s *Service) keepNodeSpelling(r *Register) {
 	}
 }
 
-// mayRegister asks for write access to the node, unless it stays as it is, and to all services and nodes that are
-// concerned. Who takes a check from a service or the node has to be allowed to remove it there, and who renames a node to
-// write it under both names, unless it is an agent that has failed: that one may be back under the new name. What is not complete enough to ask about is refused by prepare.
-func (s *Service) mayRegister(az acl.Authorizer, r *Register) error {
+// authorizeRegister checks the permissions for a registration:
+//   - node:write, unless the node is unchanged;
+//   - node:write on the node's previous name or spelling, unless its agent has failed and may be rejoining under the new one;
+//   - write permission for the instance and each check;
+//   - permission to deregister a check that moves to another instance, or between an instance and the node.
+//
+// It does not validate the request; prepare does.
+func (s *Service) authorizeRegister(az acl.Authorizer, r *Register) error {
 	tx := s.Log.DB().Read()
 	old := FindNode(tx, r.Node)
-	keeps := old != nil && (r.SkipNodeUpdate || s.complete(r.node()).same(old))
-	if !keeps {
+	unchanged := old != nil && (r.SkipNodeUpdate || s.withDefaultDatacenter(r.node()).same(old))
+	if !unchanged {
 		if err := acl.Require(az, acl.Node, r.Node, acl.Write); err != nil {
 			return err
 		}
-		for _, was := range []*Node{old, FindNodeByID(tx, r.ID)} { // which may be spelled otherwise, or have another name
-			if was == nil || was.Node == r.Node || failed(tx, was) {
+		for _, previous := range []*Node{old, FindNodeByID(tx, r.ID)} { // the stored name may differ in case, or entirely
+			if previous == nil || previous.Node == r.Node || agentFailed(tx, previous) {
 				continue
 			}
-			if err := acl.Require(az, acl.Node, was.Node, acl.Write); err != nil {
+			if err := acl.Require(az, acl.Node, previous.Node, acl.Write); err != nil {
 				return err
 			}
 		}
 	}
 	if r.Service != nil {
-		if err := mayWriteService(tx, az, r.Node, r.Service); err != nil {
+		if err := authorizeInstance(tx, az, r.Node, r.Service); err != nil {
 			return err
 		}
 	}
@@ -98,11 +102,11 @@ func (s *Service) mayRegister(az acl.Authorizer, r *Register) error {
 		if c == nil {
 			continue
 		}
-		if err := mayWriteCheck(tx, az, r, c); err != nil {
+		if err := authorizeCheck(tx, az, r, c); err != nil {
 			return err
 		}
 		if old := FindCheck(tx, r.Node, cmp.Or(c.CheckID, c.Name)); old != nil && !strings.EqualFold(old.ServiceID, c.ServiceID) {
-			if err := s.mayDeregister(az, &Deregister{Node: r.Node, CheckID: old.CheckID}); err != nil {
+			if err := s.authorizeDeregister(az, &Deregister{Node: r.Node, CheckID: old.CheckID}); err != nil {
 				return err
 			}
 		}
@@ -110,13 +114,14 @@ func (s *Service) mayRegister(az acl.Authorizer, r *Register) error {
 	return nil
 }
 
-// mayWriteService asks for write access to the service, to the one that it is a way into, and to the one whose instance is replaced.
-func mayWriteService(tx *state.Tx, az acl.Authorizer, node string, i *Instance) error {
+// authorizeInstance requires service:write on the instance's service, its mesh destination, and the service of the instance that it
+// replaces.
+func authorizeInstance(tx *state.Tx, az acl.Authorizer, node string, i *Instance) error {
 	if err := acl.Require(az, acl.Service, i.Service, acl.Write); err != nil {
 		return err
 	}
-	if to := i.Destination(); to != "" {
-		if err := acl.Require(az, acl.Service, to, acl.Write); err != nil {
+	if destination := i.Destination(); destination != "" {
+		if err := acl.Require(az, acl.Service, destination, acl.Write); err != nil {
 			return err
 		}
 	}
@@ -126,31 +131,30 @@ func mayWriteService(tx *state.Tx, az acl.Authorizer, node string, i *Instance) 
 	return nil
 }
 
-// mayWriteCheck asks for write access to the service that the check is of, else to the node.
-func mayWriteCheck(tx *state.Tx, az acl.Authorizer, r *Register, c *Check) error {
+// authorizeCheck requires service:write on the check's service, or node:write if it has no known service.
+func authorizeCheck(tx *state.Tx, az acl.Authorizer, r *Register, c *Check) error {
 	if c.ServiceID == "" {
 		return acl.Require(az, acl.Node, r.Node, acl.Write)
 	}
 	if r.Service != nil && c.ServiceID == cmp.Or(r.Service.ID, r.Service.Service) {
-		return nil // asked already
+		return nil // already checked by authorizeInstance
 	}
-	if of := FindInstance(tx, r.Node, c.ServiceID); of != nil {
-		return acl.Require(az, acl.Service, of.Service, acl.Write)
+	if instance := FindInstance(tx, r.Node, c.ServiceID); instance != nil {
+		return acl.Require(az, acl.Service, instance.Service, acl.Write)
 	}
 	return acl.Require(az, acl.Node, r.Node, acl.Write)
 }
 
-func (s *Service) complete(n *Node) *Node {
+func (s *Service) withDefaultDatacenter(n *Node) *Node {
 	if n.Datacenter == "" {
 		n.Datacenter = s.Datacenter
 	}
 	return n
 }
 
-// Deregister removes a node, an instance or a check. Write access to the node allows it; so does that to the service
-// for its instance and their checks.
+// Deregister serves DeregisterMethod. It requires node:write, or service:write to remove an instance or service check.
 func (s *Service) Deregister(ctx context.Context, az acl.Authorizer, d *Deregister) (bool, error) {
-	if err := s.mayDeregister(az, d); err != nil {
+	if err := s.authorizeDeregister(az, d); err != nil {
 		return false, err
 	}
 	switch {
@@ -163,11 +167,11 @@ func (s *Service) Deregister(ctx context.Context, az acl.Authorizer, d *Deregist
 	return err == nil, err
 }
 
-func (s *Service) mayDeregister(az acl.Authorizer, d *Deregister) error {
+func (s *Service) authorizeDeregister(az acl.Authorizer, d *Deregister) error {
 	tx := s.Log.DB().Read()
 	node := d.Node
 	if n := FindNode(tx, node); n != nil {
-		node = n.Node // rules are for names as they are spelled
+		node = n.Node // ACL rules are case-sensitive, so use the stored name
 	}
 	if az.Allow(acl.Node, node, acl.Write) {
 		return nil
@@ -188,7 +192,7 @@ func (s *Service) mayDeregister(az acl.Authorizer, d *Deregister) error {
 	return acl.Require(az, acl.Node, node, acl.Write)
 }
 
-// Texts of what a registration is refused for.
+// Validation errors. Their texts match Consul's.
 var (
 	errMissingNode    = rpc.Errorf(rpc.Internal, "Must provide node")
 	errMissingAddress = rpc.Errorf(rpc.Internal, "Must provide address if SkipNodeUpdate is not set")
@@ -198,11 +202,11 @@ var (
 	errServiceAddress = rpc.Errorf(rpc.Internal, "Invalid service address")
 	errPeerDeregister = rpc.Errorf(rpc.Internal, "cannot deregister requests with PeerName in them")
 
-	// ErrPeerName refuses what is registered in the name of another cluster: it would take the place of what is here.
+	// ErrPeerName rejects a registration on behalf of a cluster peer, which would overwrite local rows.
 	ErrPeerName = rpc.Errorf(rpc.Internal, "cannot register requests with PeerName in them")
 )
 
-// prepare validates a registration and fills in what it leaves out.
+// prepare validates a registration and sets its defaults.
 func (s *Service) prepare(r *Register) error {
 	switch {
 	case r.PeerName != "":
@@ -231,10 +235,10 @@ func (s *Service) prepare(r *Register) error {
 			return err
 		}
 	}
-	return printable(r.Node, r.ID)
+	return rejectNUL(r.Node, r.ID)
 }
 
-// Prepare validates an instance that is to be registered on a node and fills in what it leaves out.
+// Prepare validates an instance for registration on a node and sets its defaults.
 func (i *Instance) Prepare(node string) error {
 	switch {
 	case i.PeerName != "":
@@ -243,7 +247,7 @@ func (i *Instance) Prepare(node string) error {
 		return errMissingService
 	case i.Service == "":
 		return errOnlyServiceID
-	case unspecified(i.Address):
+	case isUnspecifiedAddress(i.Address):
 		return errServiceAddress
 	case i.ID == "":
 		i.ID = i.Service
@@ -258,14 +262,14 @@ func (i *Instance) Prepare(node string) error {
 	if err := i.validate(); err != nil {
 		return rpc.Errorf(rpc.Internal, "%v", err)
 	}
-	if i.Weights == nil || i.Weights.validate() != nil { // Consul's client sends zeros for what it does not set
+	if i.Weights == nil || i.Weights.validate() != nil { // Consul's client sends zeros for unset weights
 		i.Weights = &Weights{Passing: 1, Warning: 1}
 	}
 	i.Proxy.dropEmptyFields()
-	return printable(i.ID, i.Service, i.Kind, i.Address, i.Proxy.DestinationServiceName)
+	return rejectNUL(i.ID, i.Service, i.Kind, i.Address, i.Proxy.DestinationServiceName)
 }
 
-// Prepare validates a check that is to be registered on a node and fills in what it leaves out.
+// Prepare validates a check for registration on a node and sets its defaults.
 func (c *Check) Prepare(node string) error {
 	if c == nil {
 		return rpc.Errorf(rpc.Invalid, "A check may not be null")
@@ -274,7 +278,7 @@ func (c *Check) Prepare(node string) error {
 		c.CheckID = c.Name
 	}
 	if c.CheckID == "" {
-		return errNoCheckID // nothing could remove it
+		return errNoCheckID // a check without an ID could not be deregistered
 	}
 	if c.PeerName != "" {
 		return ErrPeerName
@@ -289,20 +293,20 @@ func (c *Check) Prepare(node string) error {
 		c.Status = Critical
 	}
 	if c.Type == "" {
-		c.Type = c.Definition.kind()
+		c.Type = c.Definition.checkType()
 	}
-	return printable(c.CheckID, c.ServiceID, c.Status)
+	return rejectNUL(c.CheckID, c.ServiceID, c.Status)
 }
 
-// kind is the type of check that the target tells of.
-func (t *CheckTarget) kind() string {
+// checkType returns the check type that the target's fields select.
+func (t *CheckTarget) checkType() string {
 	d := CheckDefinition{HTTP: t.HTTP, TCP: t.TCP, UDP: t.UDP, H2PING: t.H2PING, OSService: t.OSService, ScriptArgs: t.ScriptArgs,
 		DockerContainerID: t.DockerContainerID, GRPC: t.GRPC, AliasNode: t.AliasNode, AliasService: t.AliasService, TTL: t.TTL}
 	return d.Type()
 }
 
-// printable refuses names that no key can be made of.
-func printable(names ...string) error {
+// rejectNUL returns an error if a name contains NUL, which separates the parts of table keys.
+func rejectNUL(names ...string) error {
 	for _, n := range names {
 		if strings.Contains(n, "\x00") {
 			return rpc.Errorf(rpc.Invalid, "A name may not contain a NUL character: %q", n)
@@ -311,7 +315,7 @@ func printable(names ...string) error {
 	return nil
 }
 
-// ValidateNodeID tells what is wrong with a node's identifier. It is a UUID, or "".
+// ValidateNodeID checks that a node ID is a UUID or empty.
 func ValidateNodeID(id string) error {
 	if id == "" {
 		return nil

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 )
 
-// Identity is the identifier of the service on its agent: its ID, else its name.
+// Identity returns the service's ID, which defaults to its name.
 func (d *ServiceDefinition) Identity() string {
 	if d.ID != "" {
 		return d.ID
@@ -13,8 +13,7 @@ func (d *ServiceDefinition) Identity() string {
 	return d.Name
 }
 
-// Instance is the row of the catalog for the definition on a node. Addresses that are IP addresses are given under
-// their family's name, too.
+// Instance returns the catalog row for the definition on a node, with defaults applied.
 func (d *ServiceDefinition) Instance(node string) *Instance {
 	i := &Instance{
 		Node:              node,
@@ -42,11 +41,11 @@ func (d *ServiceDefinition) Instance(node string) *Instance {
 		i.Connect.Native = d.Connect.Native
 	}
 	i.NormalizePorts()
-	i.tagFamily()
+	i.addTaggedIPs()
 	return i
 }
 
-// withDefaults fills in what upstreams leave out.
+// withDefaults returns a copy whose upstreams have a destination type and inherit the proxy's mesh gateway mode.
 func (p *Proxy) withDefaults() Proxy {
 	full := *p
 	full.Upstreams = nil
@@ -62,8 +61,9 @@ func (p *Proxy) withDefaults() Proxy {
 	return full
 }
 
-// tagFamily adds an address to the tagged addresses under the names of its family.
-func (i *Instance) tagFamily() {
+// addTaggedIPs sets the tagged addresses lan_ipv4 and wan_ipv4, or their IPv6 counterparts, if Address is an IP address and they
+// are unset.
+func (i *Instance) addTaggedIPs() {
 	ip, err := netip.ParseAddr(i.Address)
 	if err != nil {
 		return

@@ -18,7 +18,7 @@ type TaggedService struct {
 	Name string
 	Tags []string `msg:"Tags,allownil"`
 
-	hidden bool // the row stands for the service's instances on nodes that the token may not read
+	hidden bool // the row represents the service's instances on nodes that the token may not read
 }
 
 func (t *TaggedService) key() string { return state.Key(t.Name) }
@@ -118,10 +118,10 @@ func indexedServices(tx *state.Tx, prefix string) (rows []*TaggedService) {
 	return rows
 }
 
-// namedEntries iterates over the instances whose service name is spelled exactly so, without their checks.
+// namedEntries iterates over the instances with exactly this service name, including case, without their checks.
 func namedEntries(tx *state.Tx, service string) iter.Seq[Entry] {
 	return func(yield func(Entry) bool) {
-		for i := range instances.Each(tx, "service", fold(service)) {
+		for i := range instances.Each(tx, "service", foldKey(service)) {
 			if n := FindNode(tx, i.Node); n != nil && i.Service == service && !yield(Entry{Node: n, Service: i}) {
 				return
 			}
@@ -163,7 +163,7 @@ func (q tagQuery) scan(service string, entries iter.Seq[Entry], yield list.Yield
 }
 
 func (q tagQuery) keep(e *Entry) (bool, error) {
-	if found := q.meta.in(e.Node.Meta); !found || q.filter == nil {
+	if found := q.meta.subsetOf(e.Node.Meta); !found || q.filter == nil {
 		return found, nil
 	}
 	return q.filter.Keep(e.ServiceNode())

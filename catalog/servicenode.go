@@ -2,7 +2,7 @@ package catalog
 
 //go:generate go tool msgp -o servicenode_gen.go -tests=false -io=false
 
-// A ServiceNode is an instance with its node in one flat row, as /v1/catalog/service shows it.
+// A ServiceNode is an instance and its node in one flat row, as /v1/catalog/service returns it.
 type ServiceNode struct {
 	ID                       string
 	Node                     string

@@ -9,11 +9,12 @@ import (
 
 //go:generate go tool msgp -o sidecar_gen.go -tests=false -io=false
 
-// A Sidecar is a sidecar's definition as it came with an instance that was registered in the catalog, where nothing
-// comes of it: only agents make sidecars. It is the JSON that Consul shows for it, with every field; "" is none.
+// A Sidecar is the SidecarService definition of an instance that was registered directly in the catalog. It has no effect there,
+// because only agents create sidecars, but queries return it. The value is the JSON that Consul returns, with every field, or "" if
+// there is no definition.
 type Sidecar string
 
-// UnmarshalJSON reads a definition.
+// UnmarshalJSON decodes a service definition and expands it to Consul's output format.
 func (s *Sidecar) UnmarshalJSON(b []byte) error {
 	if string(b) == "null" {
 		return nil
@@ -29,14 +30,14 @@ func (s *Sidecar) UnmarshalJSON(b []byte) error {
 	if n := d.countChecks(); n > 1024+len(b)/256 {
 		return fmt.Errorf("SidecarService has too many checks (%d)", n)
 	}
-	shown := everyField(reflect.ValueOf(d)).(map[string]any)
+	fields := expandFields(reflect.ValueOf(d)).(map[string]any)
 	if d.Kind == "" {
-		delete(shown, "Kind")
+		delete(fields, "Kind")
 	}
-	if shown["Check"] == nil {
-		shown["Check"] = everyField(reflect.ValueOf(CheckDefinition{}))
+	if fields["Check"] == nil {
+		fields["Check"] = expandFields(reflect.ValueOf(CheckDefinition{}))
 	}
-	text, err := json.Marshal(shown)
+	text, err := json.Marshal(fields)
 	*s = Sidecar(text)
 	return err
 }
@@ -49,7 +50,7 @@ func (d *ServiceDefinition) countChecks() int {
 	return len(d.Checks) + d.Connect.SidecarService.countChecks()
 }
 
-// MarshalJSON writes the definition as it is shown.
+// MarshalJSON returns the stored JSON.
 func (s Sidecar) MarshalJSON() ([]byte, error) {
 	if s == "" {
 		return []byte("null"), nil
@@ -60,8 +61,8 @@ func (s Sidecar) MarshalJSON() ([]byte, error) {
 	return []byte(s), nil
 }
 
-// everyField makes what is shown of a definition's part: all fields by their names, durations as numbers.
-func everyField(v reflect.Value) any {
+// expandFields converts part of a definition to Consul's output format: every field under its Go name, and durations as numbers.
+func expandFields(v reflect.Value) any {
 	switch value := v.Interface().(type) {
 	case Duration:
 		return int64(value)
@@ -73,23 +74,23 @@ func everyField(v reflect.Value) any {
 		if v.IsNil() {
 			return nil
 		}
-		return everyField(v.Elem())
+		return expandFields(v.Elem())
 	case reflect.Slice:
 		if v.IsNil() || v.Type().Elem().Kind() == reflect.String {
 			return v.Interface()
 		}
 		list := make([]any, v.Len())
 		for i := range list {
-			list[i] = everyField(v.Index(i))
+			list[i] = expandFields(v.Index(i))
 		}
 		return list
 	case reflect.Struct:
 		fields := map[string]any{}
 		for i := range v.NumField() {
-			fields[v.Type().Field(i).Name] = everyField(v.Field(i))
+			fields[v.Type().Field(i).Name] = expandFields(v.Field(i))
 		}
 		if d, ok := v.Interface().(CheckDefinition); ok {
-			d.showAs(fields)
+			d.adaptFields(fields)
 		}
 		if d, ok := v.Interface().(ServiceDefinition); ok && len(d.Ports) == 0 {
 			delete(fields, "Ports") // Consul 1.21 has no such field
@@ -99,8 +100,8 @@ func everyField(v reflect.Value) any {
 	return v.Interface()
 }
 
-// showAs corrects what is shown of a check where Consul has other fields.
-func (d *CheckDefinition) showAs(fields map[string]any) {
+// adaptFields adjusts an expanded check where Consul's fields differ from those of CheckDefinition.
+func (d *CheckDefinition) adaptFields(fields map[string]any) {
 	delete(fields, "ID")
 	delete(fields, "ServiceID")
 	delete(fields, "Token")

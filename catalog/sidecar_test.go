@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestSidecarsAreShownAsTheyCame(t *testing.T) {
+func TestSidecarJSON(t *testing.T) {
 	var c Connect
 	if err := json.Unmarshal([]byte(`{"SidecarService": {"Port": 7, "Check": {"ID": "c", "TTL": "1s"}, "Proxy": {"Upstreams": [{"DestinationName": "db"}]}}}`), &c); err != nil {
 		t.Fatal(err)

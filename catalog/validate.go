@@ -10,7 +10,7 @@ import (
 	"lictor/internal/rpc"
 )
 
-// Limits of metadata, as Consul documents them.
+// The limits that Consul documents for metadata and weights.
 const (
 	maxMetaPairs = 64
 	maxMetaKey   = 128
@@ -18,7 +18,8 @@ const (
 	maxWeight    = 65535
 )
 
-// Keys of metadata that begin with reservedMeta are not for services, but for one by which a mesh gateway says that it stands between datacenters.
+// Metadata keys with the prefix reservedMeta are rejected, except for federationMeta on a mesh gateway, which marks it for WAN
+// federation.
 const (
 	reservedMeta   = "consul-"
 	federationMeta = "consul-wan-federation"
@@ -26,8 +27,7 @@ const (
 
 func invalid(format string, args ...any) error { return rpc.Errorf(rpc.Invalid, format, args...) }
 
-// Validate tells what makes the definition unfit to be registered, in Consul's words: the service itself, its checks
-// and a sidecar defined with it.
+// Validate checks the service, its checks and its sidecar definition. Its errors use Consul's texts.
 func (d *ServiceDefinition) Validate() error {
 	if d.Name == "" {
 		return invalid("Missing service name")
@@ -35,7 +35,7 @@ func (d *ServiceDefinition) Validate() error {
 	if err := validateMeta(d.Kind, d.Meta); err != nil {
 		return invalid("Invalid Service Meta: %v", err)
 	}
-	if unspecified(d.Address) {
+	if isUnspecifiedAddress(d.Address) {
 		return invalid("Invalid service address")
 	}
 	if err := d.Weights.validate(); err != nil {
@@ -58,7 +58,7 @@ func (d *ServiceDefinition) Validate() error {
 	return nil
 }
 
-// validateSidecar refuses what makes a sidecar's definition unfit by itself. What it leaves out is filled in later.
+// validateSidecar checks a sidecar definition before the agent sets its defaults.
 func (d *ServiceDefinition) validateSidecar(s *ServiceDefinition) error {
 	if s.ID != "" {
 		return invalid("Invalid SidecarService: sidecar service ID can not be specified")
@@ -74,7 +74,7 @@ func (d *ServiceDefinition) validateSidecar(s *ServiceDefinition) error {
 	return nil
 }
 
-// AllChecks lists the checks of the definition. Check is one of them unless it says nothing at all.
+// AllChecks returns Check, unless it is empty, followed by the non-nil entries of Checks.
 func (d *ServiceDefinition) AllChecks() []*CheckDefinition {
 	var all []*CheckDefinition
 	if d.Check != nil && !d.Check.empty() {
@@ -102,12 +102,12 @@ func (w *Weights) validate() error {
 	return nil
 }
 
-// unspecified tells whether an address is one at which a service can listen, but not be found.
-func unspecified(address string) bool {
+// isUnspecifiedAddress reports whether address is a wildcard, on which a service can listen but cannot be reached.
+func isUnspecifiedAddress(address string) bool {
 	return address == "0.0.0.0" || address == "::" || address == "[::]"
 }
 
-// validateMeta tells what is wrong with the metadata of a service of some kind, in Consul's words.
+// validateMeta checks the metadata of a service of the given kind. Its errors use Consul's texts.
 func validateMeta(kind string, meta map[string]string) error {
 	if len(meta) > maxMetaPairs {
 		return fmt.Errorf("Node metadata cannot contain more than %d key/value pairs", maxMetaPairs)
@@ -127,7 +127,7 @@ func validatePair(key, value string) error {
 	switch {
 	case key == "":
 		return fmt.Errorf("Key cannot be blank")
-	case strings.ContainsFunc(key, func(c rune) bool { return !metaRune(c) }):
+	case strings.ContainsFunc(key, func(c rune) bool { return !isMetaKeyRune(c) }):
 		return fmt.Errorf("Key contains invalid characters")
 	case len(key) > maxMetaKey:
 		return fmt.Errorf("Key is too long (limit: %d characters)", maxMetaKey)
@@ -139,74 +139,74 @@ func validatePair(key, value string) error {
 	return nil
 }
 
-func metaRune(c rune) bool {
+func isMetaKeyRune(c rune) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '_' || c == '-'
 }
 
 func (d *ServiceDefinition) validateKind() error {
 	if d.Connect != nil && d.Connect.SidecarService != nil && d.Kind != "" {
-		return several{fmt.Sprintf("A %s cannot have a sidecar service defined", d.Kind)}
+		return errorList{fmt.Sprintf("A %s cannot have a sidecar service defined", d.Kind)}
 	}
 	return d.Instance("").validate()
 }
 
-// validate tells what makes the instance unfit for its kind.
+// validate checks the fields that the instance's kind requires.
 func (i *Instance) validate() error {
-	nowhere := i.Port == 0 && i.SocketPath == ""
+	noListener := i.Port == 0 && i.SocketPath == ""
 	switch i.Kind {
 	case ConnectProxy:
 	case MeshGatewayKind, TerminatingGateway:
 		if i.Port == 0 {
-			return several{fmt.Sprintf("Port must be non-zero for a %s", i.Kind)}
+			return errorList{fmt.Sprintf("Port must be non-zero for a %s", i.Kind)}
 		}
 		return nil
 	default:
-		if i.Connect.Native && nowhere {
-			return several{"Port or SocketPath must be set for a Connect native service."}
+		if i.Connect.Native && noListener {
+			return errorList{"Port or SocketPath must be set for a Connect native service."}
 		}
 		return nil
 	}
-	var wrong several
-	if nowhere {
-		wrong = append(wrong, "Port or SocketPath must be set for a connect-proxy")
+	var errs errorList
+	if noListener {
+		errs = append(errs, "Port or SocketPath must be set for a connect-proxy")
 	}
 	switch i.Proxy.DestinationServiceName {
 	case "":
-		wrong = append(wrong, "Proxy.DestinationServiceName must be non-empty for Connect proxy services")
+		errs = append(errs, "Proxy.DestinationServiceName must be non-empty for Connect proxy services")
 	case "*":
-		wrong = append(wrong, "Proxy.DestinationServiceName must not be a wildcard for Connect proxy services")
+		errs = append(errs, "Proxy.DestinationServiceName must not be a wildcard for Connect proxy services")
 	}
 	if i.Connect.Native {
-		wrong = append(wrong, "A Proxy cannot also be Connect Native, only typical services")
+		errs = append(errs, "A Proxy cannot also be Connect Native, only typical services")
 	}
-	wrong = append(wrong, validateUpstreams(i.Proxy.Upstreams)...)
-	if len(wrong) == 0 {
+	errs = append(errs, validateUpstreams(i.Proxy.Upstreams)...)
+	if len(errs) == 0 {
 		return nil
 	}
-	return wrong
+	return errs
 }
 
-func validateUpstreams(upstreams []Upstream) several {
-	var wrong several
+func validateUpstreams(upstreams []Upstream) errorList {
+	var errs errorList
 	seen := map[string]bool{}
 	for _, u := range upstreams {
-		if len(wrong) > inputlimit.MaxErrors {
+		if len(errs) > inputlimit.MaxErrors {
 			break
 		}
 		if err := u.validate(); err != "" {
-			wrong = append(wrong, err)
+			errs = append(errs, err)
 			continue
 		}
 		if u.CentrallyConfigured {
 			continue
 		}
-		if at := u.listener(); seen[at] {
-			wrong = append(wrong, fmt.Sprintf("upstreams cannot contain duplicates by local bind address and port or unix path; %q is specified twice", at))
+		if address := u.listener(); seen[address] {
+			errs = append(errs, fmt.Sprintf("upstreams cannot contain duplicates by local bind address and port or unix path; %q is specified twice", address))
 		} else {
-			seen[at] = true
+			seen[address] = true
 		}
 	}
-	return wrong
+	return errs
 }
 
 func (u *Upstream) validate() string {
@@ -223,7 +223,7 @@ func (u *Upstream) validate() string {
 	return ""
 }
 
-// listener is where the proxy listens for the upstream.
+// listener returns the socket path or host:port on which the proxy listens for the upstream.
 func (u *Upstream) listener() string {
 	if u.LocalBindSocketPath != "" {
 		return u.LocalBindSocketPath
@@ -235,10 +235,10 @@ func (u *Upstream) listener() string {
 	return fmt.Sprintf("%s:%d", address, u.LocalBindPort)
 }
 
-// several are errors that are told together.
-type several []string
+// An errorList reports several validation errors as one.
+type errorList []string
 
-func (s several) Error() string { return inputlimit.FormatErrors(s) }
+func (s errorList) Error() string { return inputlimit.FormatErrors(s) }
 
 // ValidateMeta checks metadata against the limits for nodes and services.
 func ValidateMeta(meta map[string]string) error { return validateMeta("", meta) }

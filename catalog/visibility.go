@@ -5,9 +5,9 @@ import (
 	"lictor/internal/state"
 )
 
-// Tags and node metadata select rows before Source.Readable sees them, which keeps the shared lists small. The "filtered by
-// ACLs" flag would then tell a token whether a hidden row matches. A token from which rows can be hidden therefore gets its
-// own list, which skips only the readable rows that do not match.
+// Tags and node metadata select rows before Source.Readable sees them, which keeps the shared lists small. The "filtered by ACLs"
+// flag would then reveal whether a hidden row matches. A token from which rows can be hidden therefore gets its own list, which
+// skips only the readable rows that do not match.
 
 func readsAllNodes(az acl.Authorizer) bool { return az.Allow(acl.Node, "", acl.ReadAll) }
 
@@ -64,7 +64,7 @@ func OnlyOnHiddenNodes(tx *state.Tx, az acl.Authorizer, service string) bool {
 	}
 	found := false
 	for _, index := range []string{"service", "connect"} {
-		for i := range instances.Each(tx.Unwatched(), index, fold(service)) {
+		for i := range instances.Each(tx.Unwatched(), index, foldKey(service)) {
 			if az.Allow(acl.Node, i.Node, acl.Read) {
 				return false
 			}

@@ -20,19 +20,19 @@ func (Service) Nodes(tx *state.Tx, az acl.Authorizer, q *NodesRequest) (result a
 		return allowed
 	}
 	nodes, index := selectNodes(tx, q)
-	quiet := tx.Unwatched()
+	unwatched := tx.Unwatched()
 	for _, n := range nodes {
 		if !readable(acl.Node, n.Node) {
 			continue
 		}
 		row := &Node{ID: n.ID, Node: n.Node, PeerName: n.PeerName, Address: n.Address, TaggedAddresses: n.TaggedAddresses, Meta: n.Meta,
 			Services: []*catalog.Instance{}, Checks: []*catalog.Check{}}
-		for i := range catalog.InstancesOn(quiet, n.Node) {
+		for i := range catalog.InstancesOn(unwatched, n.Node) {
 			if readable(acl.Service, i.Service) {
 				row.Services = append(row.Services, i)
 			}
 		}
-		for c := range catalog.ChecksOn(quiet, n.Node) {
+		for c := range catalog.ChecksOn(unwatched, n.Node) {
 			if c.ServiceName == "" || readable(acl.Service, c.ServiceName) {
 				if c.ServiceID == "" { // Lictor agents register an empty list
 					c = withNilServiceTags(c)

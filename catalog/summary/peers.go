@@ -60,7 +60,7 @@ func addPeerServices(tx *state.Tx, az acl.Authorizer, q *ServicesRequest, to *ac
 	return catalog.WatchPeers(tx), nil
 }
 
-// withNilTags replaces an empty tag list, which peering does not tell from none. Consul's node dump has null there.
+// withNilTags replaces an empty tag list, which peering does not distinguish from nil. Consul's node dump has null there.
 func withNilTags(i *catalog.Instance) *catalog.Instance {
 	if i.Tags == nil || len(i.Tags) > 0 {
 		return i

@@ -10,31 +10,32 @@ import (
 	"lictor/internal/state"
 )
 
-//go:generate go tool msgp -o manual_gen.go -tests=false -io=false
+//go:generate go tool msgp -o manualip_gen.go -tests=false -io=false
 
-// SetManualMethod gives a service addresses in the mesh beside the one that it has by itself.
+// SetManualMethod assigns manual virtual IPs to a service, in addition to its automatic one.
 var SetManualMethod = rpc.Method[SetManual, Moved]{Name: "Catalog.SetManualAddresses"}
 
-// A SetManual makes Addresses all that a service has been given, and takes them from others. Of a service that has no address
-// in the mesh by itself it changes nothing.
+// SetManual is the command that replaces the manual virtual IPs of a service and removes them from any other service. It is a no-op
+// for a service without an automatic virtual IP.
 type SetManual struct {
 	Service   string
 	Addresses []string `msg:"Addresses,allownil"`
-	// With Checked no others may lose an address than From, as who asks was allowed to write these.
+	// If Checked is set, only the services in From, for which the caller was authorized, may lose an address. Old log entries do
+	// not set it.
 	Checked bool
 	From    []string `msg:"From,allownil"`
 }
 
-// Moved is what has come of it.
+// SetManualResult is the result of SetManual.
 type Moved struct {
-	Found bool     // the service is in the mesh
-	From  []string `msg:"From,allownil"` // services that had some of the addresses, in order
+	Found bool     // the service has an automatic virtual IP
+	From  []string `msg:"From,allownil"` // services that lost an address, sorted
 }
 
-// maxManual bounds how many addresses a service can be given.
+// maxManual limits the number of manual virtual IPs per service.
 const maxManual = 64
 
-// SetManual answers SetManualMethod. Who asks must be allowed to write the service, and those that lose an address.
+// SetManual serves SetManualMethod. It requires service:write on the service and on each service that loses an address.
 func (s *Service) SetManual(ctx context.Context, az acl.Authorizer, m *SetManual) (Moved, error) {
 	if err := acl.Require(az, acl.Service, m.Service, acl.Write); err != nil {
 		return Moved{}, err
@@ -43,7 +44,7 @@ func (s *Service) SetManual(ctx context.Context, az acl.Authorizer, m *SetManual
 		return Moved{}, rpc.Errorf(rpc.Invalid, "ManualVIPs: %d addresses exceed the limit of %d", len(m.Addresses), maxManual)
 	}
 	for i, text := range m.Addresses {
-		a, err := manualAddress(text)
+		a, err := parseManualIP(text)
 		if err != nil {
 			return Moved{}, err
 		}
@@ -52,37 +53,37 @@ func (s *Service) SetManual(ctx context.Context, az acl.Authorizer, m *SetManual
 	slices.Sort(m.Addresses)
 	m.Addresses = slices.Compact(m.Addresses)
 	m.Checked, m.From = true, nil
-	for _, v := range m.losers(s.Log.DB().Read().Unwatched()) {
+	for _, v := range m.previousOwners(s.Log.DB().Read().Unwatched()) {
 		if err := acl.Require(az, acl.Service, v.Service, acl.Write); err != nil {
 			return Moved{}, err
 		}
 		m.From = append(m.From, v.Service)
 	}
-	answer, err := s.Log.Apply(ctx, m)
+	result, err := s.Log.Apply(ctx, m)
 	if err != nil {
 		return Moved{}, err
 	}
-	return answer.(Moved), nil
+	return result.(Moved), nil
 }
 
-// manualAddress reads an address that a service can be given, and writes it as it is kept.
-func manualAddress(text string) (string, error) {
+// parseManualIP validates a manual virtual IP and returns its canonical form.
+func parseManualIP(text string) (string, error) {
 	a, err := netip.ParseAddr(text)
 	if err != nil || a.Zone() != "" {
 		return "", rpc.Errorf(rpc.Invalid, "ManualVIPs: %q is not an IP address", text)
 	}
-	if a = a.Unmap(); assigned(a) {
+	if a = a.Unmap(); inAutomaticRange(a) {
 		return "", rpc.Errorf(rpc.Invalid, "ManualVIPs: %s is in 240.0.0.0/4, which is reserved for automatically assigned virtual IPs", a)
 	}
 	return a.String(), nil
 }
 
-// losers are the other services that have some of the addresses.
-func (m *SetManual) losers(tx *state.Tx) []*Virtual {
+// previousOwners returns the other services that currently have any of the addresses.
+func (m *SetManual) previousOwners(tx *state.Tx) []*Virtual {
 	var all []*Virtual
 	for _, a := range m.Addresses {
-		for v := range virtuals.Each(tx, "manual", state.Key(a)) {
-			if fold(v.Service) != fold(m.Service) && !slices.Contains(all, v) {
+		for v := range virtualIPs.Each(tx, "manual", state.Key(a)) {
+			if foldKey(v.Service) != foldKey(m.Service) && !slices.Contains(all, v) {
 				all = append(all, v)
 			}
 		}
@@ -90,35 +91,35 @@ func (m *SetManual) losers(tx *state.Tx) []*Virtual {
 	return all
 }
 
-// Apply answers a Moved. It changes nothing if some of the addresses cannot be given.
+// Apply returns a SetManualResult. It fails without changes if any address cannot be assigned.
 func (m *SetManual) Apply(tx *state.Tx) (any, error) {
 	for _, text := range m.Addresses {
-		if _, err := manualAddress(text); err != nil {
+		if _, err := parseManualIP(text); err != nil {
 			return nil, err
 		}
 	}
-	v := virtuals.Get(tx, fold(m.Service))
+	v := virtualIPs.Get(tx, foldKey(m.Service))
 	if v == nil {
 		return Moved{}, nil
 	}
-	losers := m.losers(tx)
-	for _, other := range losers {
+	owners := m.previousOwners(tx)
+	for _, other := range owners {
 		if m.Checked && !slices.Contains(m.From, other.Service) {
 			return nil, rpc.Errorf(rpc.Conflict, "ManualVIPs: some of the addresses were concurrently assigned to service %q: try again", other.Service)
 		}
 	}
 	moved := Moved{Found: true}
-	for _, other := range losers {
+	for _, other := range owners {
 		row := *other
 		row.Manual = slices.DeleteFunc(slices.Clone(row.Manual), func(a string) bool { return slices.Contains(m.Addresses, a) })
-		virtuals.Insert(tx, &row)
+		virtualIPs.Insert(tx, &row)
 		moved.From = append(moved.From, other.Service)
 	}
 	slices.Sort(moved.From)
 	if !slices.Equal(v.Manual, m.Addresses) {
 		row := *v
 		row.Manual = m.Addresses
-		virtuals.Insert(tx, &row)
+		virtualIPs.Insert(tx, &row)
 	}
 	return moved, nil
 }

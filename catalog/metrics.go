@@ -1,0 +1,77 @@
+package catalog
+
+import (
+	"strings"
+
+	"lictor/internal/state"
+	"lictor/internal/telemetry"
+)
+
+// LookupCounters counts service lookups by service name. Clients choose the names, so the registry limits the number of series.
+type Lookups struct{ service, connect, health, healthConnect, healthIngress endpointCounters }
+
+type endpointCounters struct{ all, tag, tags, missing *telemetry.Counters }
+
+// NewLookupCounters registers the counters.
+func NewLookups(r *telemetry.Registry) *Lookups {
+	return &Lookups{newEndpointCounters(r, "catalog.service"), newEndpointCounters(r, "catalog.connect"),
+		newEndpointCounters(r, "health.service"), newEndpointCounters(r, "health.connect"), newEndpointCounters(r, "health.ingress")}
+}
+
+func newEndpointCounters(r *telemetry.Registry, prefix string) endpointCounters {
+	return endpointCounters{all: r.Counters(prefix+".query", "service"), tag: r.Counters(prefix+".query-tag", "service", "tag"),
+		tags: r.Counters(prefix+".query-tags", "service", "tags"), missing: r.Counters(prefix+".not-found", "service")}
+}
+
+// Count counts one response to ServiceNodesQuery.
+func (c *Lookups) Count(q ServiceNodes, rows int) {
+	l := &c.service
+	if q.Connect {
+		l = &c.connect
+	}
+	l.count(q.Service, q.Tags, rows)
+}
+
+// CountHealth counts one response to ServiceHealthQuery.
+func (c *Lookups) CountHealth(q ServiceHealth, rows int) {
+	l := &c.health
+	if q.Connect {
+		l = &c.healthConnect
+	} else if q.Ingress {
+		l = &c.healthIngress
+	}
+	l.count(q.Service, q.Tags, rows)
+}
+
+func (l *endpointCounters) count(service string, tagList List, rows int) {
+	name := strings.ToValidUTF8(service, "\ufffd") // label values must be valid UTF-8
+	l.all.With(name).Inc()
+	if tagList != "" {
+		tags := List(strings.ToValidUTF8(string(tagList), "\ufffd")).Items()
+		l.tags.With(name, strings.Join(tags, ",")).Inc()
+		if len(tags) == 1 {
+			l.tag.With(name, tags[0]).Inc()
+		}
+	}
+	if rows == 0 {
+		l.missing.With(name).Inc()
+	}
+}
+
+// Changed watches all nodes and instances, and returns the index of their last change.
+func Changed(tx *state.Tx) uint64 { return tx.Changed(nodes.Name(), instances.Name()) }
+
+// ServiceNames returns the sorted names of all services except gateways, proxies and "consul", and the index at which any instance
+// last changed.
+func ServiceNames(tx *state.Tx) ([]string, uint64) {
+	index := tx.Changed(instances.Name())
+	var names []string
+	last := ""
+	for i := range instances.Prefix(tx.Unwatched(), "service", "") {
+		folded := strings.ToLower(i.Service)
+		if i.Kind == "" && folded != last && folded != "consul" {
+			names, last = append(names, i.Service), folded
+		}
+	}
+	return names, index
+}
