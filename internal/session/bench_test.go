@@ -9,7 +9,7 @@ import (
 	"lictor/internal/session"
 )
 
-// BenchmarkRenew renews one of ten thousand sessions whose clocks run.
+// BenchmarkRenew renews one of ten thousand sessions with a TTL.
 func BenchmarkRenew(b *testing.B) {
 	c := newCluster(b)
 	ctx, stop := context.WithCancel(context.Background())
@@ -20,12 +20,12 @@ func BenchmarkRenew(b *testing.B) {
 	for i := range ids {
 		ids[i] = c.create(b, session.Session{TTL: "1h"})
 	}
-	var turn atomic.Int64
+	var next atomic.Int64
 	b.ReportAllocs()
 	b.ResetTimer()
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
-			r := session.Renew{ID: ids[int(turn.Add(1))%len(ids)]}
+			r := session.Renew{ID: ids[int(next.Add(1))%len(ids)]}
 			if _, err := c.Renew(ctx, acl.AllowAll(), &r); err != nil {
 				b.Fatal(err)
 			}
@@ -33,8 +33,7 @@ func BenchmarkRenew(b *testing.B) {
 	})
 }
 
-// BenchmarkTakeTurns acquires a lock and gives it up.
-func BenchmarkTakeTurns(b *testing.B) {
+func BenchmarkAcquireRelease(b *testing.B) {
 	c := newCluster(b)
 	id := c.create(b, session.Session{})
 	for b.Loop() {

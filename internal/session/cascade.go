@@ -6,12 +6,11 @@ import (
 	"lictor/internal/state"
 )
 
-// Cascade ends the sessions that depend on what has ended: nodes, and checks that are gone or critical. A node's place in
-// the space of round trips goes with it. Cascade takes the facts that the command has stated and leaves those of what ended
-// in their place, for Delays.Note. It is called in the transaction of each command, after it, and may be called more
-// than once.
+// Cascade invalidates the sessions whose node was removed or whose check was removed or became critical, and deletes the
+// coordinates of missing nodes. It consumes the transaction's events and leaves only the Invalidated ones, for Delays.Record. Call
+// it after each command, in the same transaction; repeated calls are safe.
 func Cascade(tx *state.Tx) {
-	var ended []Ended
+	var invalidated []Ended
 	for events := tx.Events(); len(events) > 0; events = tx.Events() {
 		for _, e := range events {
 			switch e := e.(type) {
@@ -21,22 +20,22 @@ func Cascade(tx *state.Tx) {
 				}
 			case catalog.NodeGone:
 				coordinate.Remove(tx, e.Node)
-				end(tx, "node", fold(e.Node))
+				invalidateAll(tx, "node", foldKey(e.Node))
 			case catalog.CheckGone:
-				end(tx, "check", fold(e.Node, e.CheckID))
+				invalidateAll(tx, "check", foldKey(e.Node, e.CheckID))
 			case catalog.CheckCritical:
-				end(tx, "check", fold(e.Node, e.CheckID))
+				invalidateAll(tx, "check", foldKey(e.Node, e.CheckID))
 			case Ended:
-				ended = append(ended, e)
+				invalidated = append(invalidated, e)
 			}
 		}
 	}
-	for _, e := range ended {
+	for _, e := range invalidated {
 		tx.Emit(e)
 	}
 }
 
-func end(tx *state.Tx, index, key string) {
+func invalidateAll(tx *state.Tx, index, key string) {
 	for s := range Sessions.Each(tx, index, key) {
 		Remove(tx, s.ID)
 	}

@@ -8,13 +8,13 @@ import (
 
 //go:generate go tool msgp -o commands_gen.go -tests=false -io=false
 
-// A Create makes a session, whose ID and other fields are settled before.
+// Create is the command that stores a session. The leader assigns its ID and defaults beforehand.
 type Create struct {
 	Session Session
 }
 
-// Apply answers nothing. It fails, and has changed nothing, if the session's node or one of its checks does not exist,
-// or a check is critical. A check that follows this session may be critical, and becomes passing.
+// Apply returns no result. It fails without changes if the session's node or one of its checks does not exist, or a check is
+// critical. A check that follows this session may be critical, and becomes passing.
 func (c *Create) Apply(tx *state.Tx) (any, error) {
 	s := c.Session
 	if !catalog.HasNode(tx, s.Node) {
@@ -23,9 +23,9 @@ func (c *Create) Apply(tx *state.Tx) (any, error) {
 	for id := range s.allChecks() {
 		switch check := catalog.FindCheck(tx, s.Node, id); {
 		case check == nil:
-			return nil, refuse("Missing check '%s' registration", id)
+			return nil, commandErrorf("Missing check '%s' registration", id)
 		case check.Status == catalog.Critical && !check.FollowsSession(s.Name):
-			return nil, refuse("Check '%s' is in %s state", id, check.Status)
+			return nil, commandErrorf("Check '%s' is in %s state", id, check.Status)
 		}
 	}
 	s.CreateIndex, s.ModifyIndex = tx.Index(), tx.Index()
@@ -34,12 +34,12 @@ func (c *Create) Apply(tx *state.Tx) (any, error) {
 	return nil, nil
 }
 
-// A Destroy ends sessions. Those that are not there have ended already.
+// Destroy is the command that invalidates sessions. It ignores unknown IDs.
 type Destroy struct {
 	IDs []string `msg:"IDs,allownil"`
 }
 
-// Apply answers nothing.
+// Apply returns no result.
 func (d *Destroy) Apply(tx *state.Tx) (any, error) {
 	for _, id := range d.IDs {
 		Remove(tx, id)
@@ -47,18 +47,18 @@ func (d *Destroy) Apply(tx *state.Tx) (any, error) {
 	return nil, nil
 }
 
-// A Lock acquires the lock on a key for a session, or with Release gives it up; both write the key as well.
+// Lock is the command that acquires or, with Release, releases the lock on a key. On success it also writes the key.
 type Lock struct {
 	Key     string
 	Flags   uint64
 	Value   []byte `msg:"Value,allownil"`
 	Session string
 	Release bool
-	TTL     string `msg:"TTL,omitempty"` // of the key; "" for ever
-	Seen    uint64 // the log index up to which lock delays have been looked at; see Acquire
+	TTL     string `msg:"TTL,omitempty"` // TTL of the key; "" means none
+	Seen    uint64 // index at which the leader checked the lock delay; see Acquire
 }
 
-// Apply answers an Outcome. It fails, and has changed nothing, if there is no such session.
+// Apply returns an Outcome. It fails without changes if Session is empty or, when acquiring, does not exist.
 func (l *Lock) Apply(tx *state.Tx) (any, error) {
 	e := &kv.Entry{Key: l.Key, Flags: l.Flags, Value: l.Value, Session: l.Session, TTL: l.TTL}
 	if !l.Release {
@@ -73,26 +73,27 @@ func (l *Lock) Apply(tx *state.Tx) (any, error) {
 	return Refused, nil
 }
 
-// An Outcome is how an attempt to lock or unlock a key went.
+// An Outcome is the result of acquiring or releasing a lock.
 type Outcome uint8
 
-// The outcomes.
+// The values of Outcome.
 const (
-	Refused Outcome = iota // another session holds the lock, or for a release: this one does not
+	Refused Outcome = iota // another session holds the lock or, for a release, this one does not
 	Done
-	Again // the key has changed since lock delays were looked at: look again
+	Again // the key changed after the lock delay was checked: check it again
 )
 
-// Acquire locks the key of e for e.Session and writes it. Lock delays are known to the leader alone, which looks at
-// them before the command is in the log. Seen is the log index of the state at that moment: if the key is free but has
-// changed since then, a delay may have begun, and nothing is done but to answer Again. It fails if there is no such
-// session.
+// Acquire locks e.Key for e.Session and writes e. It fails if the session does not exist.
+//
+// Lock delays depend on the clock, so the leader checks them before it logs the command, and passes the DelayIndex of that check as
+// seen. If the key is unlocked but has changed since then, a lock delay may have started, and Acquire returns Retry without
+// writing.
 func Acquire(tx *state.Tx, e *kv.Entry, seen uint64) (Outcome, error) {
 	if e.Session == "" {
 		return Refused, ErrMissing
 	}
 	if Find(tx, e.Session) == nil {
-		return Refused, refuse("invalid session %q", e.Session)
+		return Refused, commandErrorf("invalid session %q", e.Session)
 	}
 	if at := kv.ChangedAt(tx, e.Key); at > seen && at < tx.Index() && Holder(tx, e.Key) == "" {
 		return Again, nil
@@ -103,7 +104,7 @@ func Acquire(tx *state.Tx, e *kv.Entry, seen uint64) (Outcome, error) {
 	return Refused, nil
 }
 
-// Holder is the session that has locked a key; "" if none has.
+// Holder returns the ID of the session that holds the lock on a key, or "".
 func Holder(tx *state.Tx, key string) string {
 	if e := kv.Entries.Get(tx, key); e != nil {
 		return e.Session

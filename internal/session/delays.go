@@ -8,29 +8,29 @@ import (
 	"lictor/kv"
 )
 
-// Delays remembers which keys lost their lock with its session, and until when nobody else may acquire them. Every
-// server notes them as it applies the log, in memory alone; the leader refuses by them before it writes to the log, so
-// that clocks have no part in what is replicated. The zero value and nil are ready for use; nil remembers nothing.
+// Delays tracks lock delays: the time for which a key cannot be locked after its holder's session was invalidated. Every server
+// records them in memory as it applies the log. Only the leader enforces them, before it logs a command, so replicated state never
+// depends on a clock. The zero value is ready for use, and a nil *Delays records nothing.
 type Delays struct {
-	mu    sync.Mutex // guards what follows
-	until map[string]time.Time
-	sweep int // the size at which those that are over are dropped
+	mu      sync.Mutex // guards until and sweepAt
+	until   map[string]time.Time
+	sweepAt int // size of until above which expired entries are removed
 }
 
-// MaxLockDelay is the longest time for which a key stays locked to nobody, whatever its session was made with.
+// MaxLockDelay caps the LockDelay of every session.
 const MaxLockDelay = time.Minute
 
-// Note takes the facts that Cascade left in the transaction of a command and begins the delays of the keys that sessions
-// have lost. It is called before the transaction is committed: who sees the key free finds its delay.
+// Record consumes the events that Cascade left in tx and starts the lock delays of the released keys. Call it before tx commits, so
+// that any reader that sees a key unlocked also finds its delay.
 func (d *Delays) Note(tx *state.Tx) {
-	for _, fact := range tx.Events() {
-		if e, ok := fact.(Ended); ok && d != nil && e.LockDelay > 0 && len(e.Keys) > 0 {
-			d.begin(e)
+	for _, event := range tx.Events() {
+		if e, ok := event.(Ended); ok && d != nil && e.LockDelay > 0 && len(e.Keys) > 0 {
+			d.start(e)
 		}
 	}
 }
 
-func (d *Delays) begin(e Ended) {
+func (d *Delays) start(e Ended) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.until == nil {
@@ -42,17 +42,17 @@ func (d *Delays) begin(e Ended) {
 			d.until[k] = end
 		}
 	}
-	if len(d.until) > d.sweep {
+	if len(d.until) > d.sweepAt {
 		for k, end := range d.until {
 			if !end.After(now) {
 				delete(d.until, k)
 			}
 		}
-		d.sweep = max(1024, 2*len(d.until))
+		d.sweepAt = max(1024, 2*len(d.until))
 	}
 }
 
-// Active tells whether a key may not be acquired yet.
+// Active reports whether a key is in its lock delay.
 func (d *Delays) Active(key string) bool {
 	if d == nil {
 		return false
@@ -62,8 +62,7 @@ func (d *Delays) Active(key string) bool {
 	return d.until[key].After(time.Now())
 }
 
-// Seen is the log index up to which all lock delays have begun: Delays are to be looked at after it was read. See
-// Acquire.
+// DelayIndex returns a Raft index up to which all lock delays have been recorded. Call it before Delays.Active; see Acquire.
 func Seen(db *state.DB) uint64 {
 	return db.Read().Unwatched().Changed(kv.Entries.Name(), kv.Tombstones.Name())
 }

@@ -8,7 +8,7 @@ import (
 	"lictor/internal/state"
 )
 
-// Import takes over a session as Consul has saved it. Its node must be there.
+// Import stores a session from a Consul snapshot. Its node must already be imported.
 func Import(tx *state.Tx, f consulsnap.Fields) error {
 	s := &Session{}
 	if err := f.Into(s); err != nil {

@@ -17,8 +17,8 @@ import (
 //msgp:ignore Service
 //go:generate go tool msgp -o service_gen.go -tests=false -io=false
 
-// The methods. Create answers the new session's ID; Destroy answers true; Lock answers whether the lock was acquired or
-// given up.
+// The session RPCs. CreateMethod returns the new session's ID, DestroyMethod returns true, and LockMethod reports whether the lock
+// was acquired or released.
 var (
 	CreateMethod  = rpc.Method[Create, string]{Name: "Session.Create"}
 	DestroyMethod = rpc.Method[Destroy, bool]{Name: "Session.Destroy"}
@@ -26,33 +26,33 @@ var (
 	LockMethod    = rpc.Method[Lock, bool]{Name: "KV.Lock"}
 )
 
-// Renew asks that a session live for another TTL.
+// Renew requests a restart of a session's TTL.
 type Renew struct{ ID string }
 
-// MaxTTL is the longest TTL of a session, MinTTL the shortest unless the configuration says otherwise.
+// MinTTL and MaxTTL are the limits for a session's TTL. Service.MinTTL overrides the minimum.
 const (
 	MinTTL = 10 * time.Second
 	MaxTTL = 24 * time.Hour
 )
 
-// A Service answers the package's methods and queries on a server.
+// A Service serves the session RPCs and queries on a server.
 type Service struct {
 	Log    state.Log
 	Delays *Delays
 	Expiry *Expiry
-	Keys   *kv.Expiry    // of keys with a TTL
+	Keys   *kv.Expiry    // expires keys that are written with a TTL
 	MinTTL time.Duration // 0 means MinTTL
-	// Renewed takes how long it takes to renew a session; nil takes nothing.
+	// RenewTime measures the duration of Renew. It may be nil.
 	Renewed *telemetry.Sample
 }
 
-// Create makes a session.
+// Create serves CreateMethod. It requires session:write on the node.
 func (s *Service) Create(ctx context.Context, az acl.Authorizer, c *Create) (string, error) {
 	if c.Session.Node == "" {
 		return "", errNoNode
 	}
 	if n := catalog.FindNode(s.Log.DB().Read(), c.Session.Node); n != nil {
-		c.Session.Node = n.Node // rules are for names as they are spelled
+		c.Session.Node = n.Node // ACL rules are case-sensitive, so use the stored name
 	}
 	if err := acl.Require(az, acl.Session, c.Session.Node, acl.Write); err != nil {
 		return "", err
@@ -62,48 +62,48 @@ func (s *Service) Create(ctx context.Context, az acl.Authorizer, c *Create) (str
 	}
 	c.Session.ID = uuid.NewString()
 	if _, err := s.Log.Apply(ctx, c); err != nil {
-		return "", said("apply failed", err)
+		return "", wrapCommandError("apply failed", err)
 	}
 	s.Expiry.Reset(&c.Session)
 	return c.Session.ID, nil
 }
 
-// prepare validates a new session and fills in what it leaves out.
-func (s *Service) prepare(n *Session) error {
-	switch n.Behavior {
+// prepare validates a new session and sets its defaults.
+func (s *Service) prepare(session *Session) error {
+	switch session.Behavior {
 	case "":
-		n.Behavior = KeysRelease
+		session.Behavior = KeysRelease
 	case KeysRelease, KeysDelete:
 	default:
-		return errBehavior(n.Behavior)
+		return errBehavior(session.Behavior)
 	}
-	if len(n.ServiceChecks) == 0 {
-		n.ServiceChecks = nil // as it is shown
+	if len(session.ServiceChecks) == 0 {
+		session.ServiceChecks = nil // the API returns null for an empty list
 	}
-	if n.TTL == "" {
+	if session.TTL == "" {
 		return nil
 	}
-	ttl, err := time.ParseDuration(n.TTL)
+	ttl, err := time.ParseDuration(session.TTL)
 	if err != nil {
-		return errNoTTL(n.TTL, err)
+		return errTTLSyntax(session.TTL, err)
 	}
-	shortest := s.MinTTL
-	if shortest == 0 {
-		shortest = MinTTL
+	minTTL := s.MinTTL
+	if minTTL == 0 {
+		minTTL = MinTTL
 	}
-	if ttl != 0 && (ttl < shortest || ttl > MaxTTL) {
-		return errTTL(ttl, shortest)
+	if ttl != 0 && (ttl < minTTL || ttl > MaxTTL) {
+		return errTTLRange(ttl, minTTL)
 	}
 	return nil
 }
 
-// Destroy ends sessions.
+// Destroy serves DestroyMethod. It writes nothing if none of the sessions exists.
 func (s *Service) Destroy(ctx context.Context, az acl.Authorizer, d *Destroy) (bool, error) {
 	if _, err := s.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
 		return false, err
 	}
 	tx := s.Log.DB().Read().Unwatched()
-	there := false
+	anyExists := false
 	for _, id := range d.IDs {
 		old := Find(tx, id)
 		if old == nil {
@@ -112,16 +112,16 @@ func (s *Service) Destroy(ctx context.Context, az acl.Authorizer, d *Destroy) (b
 		if err := acl.Require(az, acl.Session, old.Node, acl.Write); err != nil {
 			return false, err
 		}
-		there = true
+		anyExists = true
 	}
-	if !there {
+	if !anyExists {
 		return true, nil
 	}
 	_, err := s.Log.Apply(ctx, d)
 	return err == nil, err
 }
 
-// Renew lets a session live for another TTL and answers it. Nothing is written to the log.
+// Renew restarts a session's TTL and returns the session. It writes nothing to Raft.
 func (s *Service) Renew(ctx context.Context, az acl.Authorizer, r *Renew) (*Session, error) {
 	defer s.Renewed.Since(time.Now())
 	if _, err := s.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
@@ -140,7 +140,7 @@ func (s *Service) Renew(ctx context.Context, az acl.Authorizer, r *Renew) (*Sess
 	return found, nil
 }
 
-// Lock acquires or gives up the lock on a key. During its lock delay nobody acquires it.
+// Lock serves LockMethod. Acquiring a key returns false during its lock delay.
 func (s *Service) Lock(ctx context.Context, az acl.Authorizer, l *Lock) (bool, error) {
 	if err := acl.Require(az, acl.Key, l.Key, acl.Write); err != nil {
 		return false, err
@@ -156,11 +156,11 @@ func (s *Service) Lock(ctx context.Context, az acl.Authorizer, l *Lock) (bool, e
 		if attempt.Seen = Seen(s.Log.DB()); !l.Release && s.Delays.Active(l.Key) {
 			return false, nil
 		}
-		answer, err := s.Log.Apply(ctx, &attempt)
+		result, err := s.Log.Apply(ctx, &attempt)
 		if err != nil {
-			return false, said("raft apply failed", err)
+			return false, wrapCommandError("raft apply failed", err)
 		}
-		if outcome := answer.(Outcome); outcome != Again {
+		if outcome := result.(Outcome); outcome != Again {
 			if outcome == Done && l.TTL != "" {
 				s.Keys.Written(l.Key)
 			}

@@ -14,17 +14,17 @@ import (
 
 //go:generate go tool msgp -o session_gen.go -tests=false -io=false
 
-// A Session ties locks to the life of a node and of checks on it, as clients see it and as it is stored.
+// A Session ties locks to the health of a node and its checks. The API and the state store use the same type.
 type Session struct {
 	ID            string
 	Name          string
 	Node          string
 	NodeChecks    CheckIDs
 	ServiceChecks []ServiceCheck `msg:"ServiceChecks,allownil"`
-	Checks        []string       `json:",omitempty" msg:"Checks,allownil"` // as older clients send them: of the node or of services on it
+	Checks        []string       `json:",omitempty" msg:"Checks,allownil"` // legacy field for both node checks and service checks
 	LockDelay     time.Duration
 	Behavior      string
-	TTL           string // as the client sent it; "" is none
+	TTL           string // as the client sent it; "" means none
 	CreateIndex   uint64
 	ModifyIndex   uint64
 
@@ -45,10 +45,10 @@ func (s *Session) MarshalJSON() ([]byte, error) {
 	}{fields: (*fields)(s)})
 }
 
-// CheckIDs are identifiers of checks. Their JSON is [] if there are none.
+// CheckIDs is a list of check IDs.
 type CheckIDs []string
 
-// MarshalJSON writes a list.
+// MarshalJSON encodes nil as [].
 func (c CheckIDs) MarshalJSON() ([]byte, error) {
 	if c == nil {
 		return []byte("[]"), nil
@@ -62,29 +62,29 @@ type ServiceCheck struct {
 	Namespace string
 }
 
-// What happens to a session's keys when it ends.
+// The values of Session.Behavior, which decides whether invalidation unlocks or deletes the session's keys.
 const (
-	KeysRelease = "release" // they are unlocked
+	KeysRelease = "release"
 	KeysDelete  = "delete"
 )
 
-// Sessions is the table.
+// Sessions is the table of sessions.
 var Sessions = state.NewTable("sessions", func(s *Session) string { return s.ID },
-	state.Index[Session]{Name: "node", Keys: state.One(func(s *Session) string { return fold(s.Node) })},
+	state.Index[Session]{Name: "node", Keys: state.One(func(s *Session) string { return foldKey(s.Node) })},
 	state.Index[Session]{Name: "check", Keys: (*Session).checkKeys})
 
 // Tables lists the package's tables.
 func Tables() []state.AnyTable { return []state.AnyTable{Sessions} }
 
-// fold makes a key of names whose case does not matter.
-func fold(names ...string) string {
+// foldKey builds a case-insensitive table key. It lowercases names in place.
+func foldKey(names ...string) string {
 	for i, n := range names {
 		names[i] = strings.ToLower(n)
 	}
 	return state.Key(names...)
 }
 
-// allChecks runs over the identifiers of all checks that the session depends on. One may come more than once.
+// allChecks iterates over the IDs of all checks that the session depends on. It may yield duplicates.
 func (s *Session) allChecks() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for _, list := range [][]string{s.NodeChecks, s.Checks} {
@@ -106,7 +106,7 @@ func (s *Session) checkKeys() []string {
 	var keys []string
 	seen := map[string]bool{}
 	for id := range s.allChecks() {
-		if k := fold(s.Node, id); !seen[k] {
+		if k := foldKey(s.Node, id); !seen[k] {
 			seen[k] = true
 			keys = append(keys, k)
 		}
@@ -114,16 +114,16 @@ func (s *Session) checkKeys() []string {
 	return keys
 }
 
-// ttl is how long the session lives without being renewed; 0 is for ever.
+// ttl returns the session's TTL, or 0 if it has none.
 func (s *Session) ttl() time.Duration {
 	d, err := time.ParseDuration(s.TTL)
-	if err != nil { // none: Service.Create has looked at it
+	if err != nil { // TTL is empty; Service.Create rejects other invalid values
 		return 0
 	}
 	return d
 }
 
-// Find finds a session, or nil.
+// Find returns the session with this ID, or nil.
 func Find(tx *state.Tx, id string) *Session {
 	if id == "" {
 		return nil
@@ -131,7 +131,7 @@ func Find(tx *state.Tx, id string) *Session {
 	return Sessions.Get(tx, id)
 }
 
-// Remove ends a session, if it is there: its keys are unlocked or deleted. It states an Ended.
+// Remove invalidates a session, if it exists. It unlocks or deletes the session's keys and emits Invalidated.
 func Remove(tx *state.Tx, id string) {
 	s := Find(tx, id)
 	if s == nil {
@@ -150,7 +150,7 @@ func Remove(tx *state.Tx, id string) {
 	tx.Emit(Ended{ID: s.ID, Keys: keys, LockDelay: s.LockDelay})
 }
 
-// Ended is the fact that a session is over. Keys are those that it had locked.
+// Invalidated is the event for a removed session. Keys lists the keys that it had locked.
 type Ended struct {
 	ID        string
 	Keys      []string

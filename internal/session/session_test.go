@@ -26,25 +26,25 @@ import (
 	"lictor/kv"
 )
 
-// A cluster is a log whose commands are followed by the cascade, as on a server, with a session.Service on it.
+// A cluster is a session.Service on a log that runs the cascade after each command, as a server does.
 type cluster struct {
 	*session.Service
 	log    *state.Local
 	delays *session.Delays
-	down   atomic.Bool // nothing can be written
+	down   atomic.Bool // makes all writes fail
 }
 
-// cascading is a command with what follows each command on a server.
+// cascading wraps a command with the handlers that a server runs after it.
 type cascading struct {
 	state.Command
 	delays *session.Delays
 }
 
 func (c cascading) Apply(tx *state.Tx) (any, error) {
-	answer, err := c.Command.Apply(tx)
+	result, err := c.Command.Apply(tx)
 	session.Cascade(tx)
 	c.delays.Note(tx)
-	return answer, err
+	return result, err
 }
 
 func (c *cluster) Apply(ctx context.Context, cmd state.Command) (any, error) {
@@ -78,11 +78,11 @@ func newCluster(t testing.TB) *cluster {
 
 func (c *cluster) do(t testing.TB, cmd state.Command) any {
 	t.Helper()
-	answer, err := c.Apply(context.Background(), cmd)
+	result, err := c.Apply(context.Background(), cmd)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return answer
+	return result
 }
 
 func (c *cluster) create(t testing.TB, s session.Session) string {
@@ -110,7 +110,7 @@ func (c *cluster) exists(id string) bool { return session.Find(c.DB().Read(), id
 
 func (c *cluster) holder(key string) string { return session.Holder(c.DB().Read(), key) }
 
-func TestCreateRefuses(t *testing.T) {
+func TestCreateRejectsInvalidSessions(t *testing.T) {
 	for _, x := range []struct {
 		name string
 		s    session.Session
@@ -159,7 +159,7 @@ func TestDenied(t *testing.T) {
 	}
 }
 
-// What a session depends on takes it along in the same commit, and with it its locks.
+// Losing a node or check invalidates its sessions and releases their locks in the same transaction.
 func TestCascade(t *testing.T) {
 	critical := func(id, service string) state.Command {
 		return &catalog.Register{Node: "n1", SkipNodeUpdate: true, Checks: []*catalog.Check{{Node: "n1", CheckID: id, ServiceID: service, Status: "critical"}}}
@@ -203,24 +203,24 @@ func TestCascade(t *testing.T) {
 	}
 }
 
-func TestPlacesGoWithTheirNodes(t *testing.T) {
+func TestCoordinatesAreDeletedWithTheirNode(t *testing.T) {
 	c := newCluster(t)
-	place := func(node string) *coordinate.Entry {
+	entry := func(node string) *coordinate.Entry {
 		return &coordinate.Entry{Node: node, Coord: &coordinate.Coordinate{Vec: make([]float64, coordinate.Dimensions)}}
 	}
-	update := &coordinate.BatchUpdate{Entries: []*coordinate.Entry{place("n1"), place("gone")}}
-	known := func(node string) bool {
+	update := &coordinate.BatchUpdate{Entries: []*coordinate.Entry{entry("n1"), entry("gone")}}
+	hasCoordinate := func(node string) bool {
 		_, ok := coordinate.Distance(c.DB().Read(), node, node)
 		return ok
 	}
 	c.do(t, update)
-	if !known("n1") || known("gone") {
-		t.Errorf("after an update: n1 %v, gone %v", known("n1"), known("gone"))
+	if !hasCoordinate("n1") || hasCoordinate("gone") {
+		t.Errorf("after an update: n1 %v, gone %v", hasCoordinate("n1"), hasCoordinate("gone"))
 	}
 	c.do(t, &catalog.Deregister{Node: "N1"})
 	c.do(t, update)
-	if known("n1") {
-		t.Error("a node is gone, its place is not")
+	if hasCoordinate("n1") {
+		t.Error("the coordinate of a removed node remains")
 	}
 }
 
@@ -256,7 +256,7 @@ func TestLockDelay(t *testing.T) {
 	})
 }
 
-// A delay of more than a minute, which Consul's documentation rules out, ends after a minute.
+// A lock delay is capped at one minute, the maximum that Consul documents.
 func TestLockDelayIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
@@ -274,8 +274,8 @@ func TestLockDelayIsBounded(t *testing.T) {
 	})
 }
 
-// A delay that begins between the leader's look at the delays and the command is respected, too.
-func TestLockDelayBeginsMeanwhile(t *testing.T) {
+// A lock delay that starts between the leader's check and the command is still enforced.
+func TestLockDelayStartsAfterCheck(t *testing.T) {
 	c := newCluster(t)
 	a, b := c.create(t, session.Session{LockDelay: time.Hour}), c.create(t, session.Session{})
 	c.lock(t, "k", a)
@@ -318,7 +318,7 @@ func TestExpiry(t *testing.T) {
 			t.Error("ended though it was renewed")
 		}
 		if _, err := c.Renew(ctx, acl.AllowAll(), &session.Renew{ID: short}); err == nil || err.Error() != "Session id '"+short+"' not found" {
-			t.Errorf("renewed what has ended: %v", err)
+			t.Errorf("renewing an expired session: %v", err)
 		}
 		stop() // another server leads for a while
 		<-done
@@ -329,7 +329,7 @@ func TestExpiry(t *testing.T) {
 		time.Sleep(20*time.Second - 1)
 		synctest.Wait()
 		if !c.exists(renewed) {
-			t.Error("a new leader ended a session before its whole time was over")
+			t.Error("a new leader expired a session early")
 		}
 		time.Sleep(time.Nanosecond)
 		synctest.Wait()
@@ -341,8 +341,8 @@ func TestExpiry(t *testing.T) {
 	})
 }
 
-// Sessions that are due at the same moment, as after a change of the leader, end at that moment, by commands of bounded size.
-func TestManyAreDueAtOnce(t *testing.T) {
+// More sessions than fit in one command all expire on time, as they must after a leader change.
+func TestManySessionsExpireTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		for range 2500 {
@@ -364,8 +364,8 @@ func TestManyAreDueAtOnce(t *testing.T) {
 	})
 }
 
-// A session that could not be ended is ended as soon as that is possible. Nobody can renew it meanwhile.
-func TestExpiryTriesAgain(t *testing.T) {
+// A failed invalidation is retried until it succeeds.
+func TestExpiryIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		id := c.create(t, session.Session{TTL: "10s"})
@@ -389,7 +389,7 @@ func TestExpiryTriesAgain(t *testing.T) {
 	})
 }
 
-// Many clients take turns: never two at once, and each gets its turn.
+// Contending clients never hold the lock at the same time, and each of them acquires it.
 func TestContention(t *testing.T) {
 	c := newCluster(t)
 	var inside atomic.Int32
@@ -439,8 +439,7 @@ func TestJSON(t *testing.T) {
 	}
 }
 
-// Whatever happens, each key has at most one holder, which is alive and knows of it; its count of locks only grows
-// unless a plain write resets it; and two servers that apply the same log agree byte for byte.
+// Under random commands, no session takes another's lock, every holder exists, and two replicas stay identical.
 func TestPropertyOfLocks(t *testing.T) {
 	for seed := range uint64(20) {
 		a, b := newCluster(t), newCluster(t)
@@ -459,7 +458,7 @@ func TestPropertyOfLocks(t *testing.T) {
 			}
 			for e := range kv.Entries.All(a.DB().Read()) {
 				if e.Session != "" && !a.exists(e.Session) {
-					t.Fatalf("seed %d, step %d: %s is held by %s, which is over", seed, i, e.Key, e.Session)
+					t.Fatalf("seed %d, step %d: %s is held by %s, which no longer exists", seed, i, e.Key, e.Session)
 				}
 			}
 		}
