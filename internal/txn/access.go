@@ -11,31 +11,31 @@ import (
 	"lictor/kv"
 )
 
-// inspect validates every operation, fills in what it leaves out and asks for the access that the same operation needs
-// when it comes alone. It tells of each that is refused.
-func (s *Service) inspect(az acl.Authorizer, ops Ops) []OpError {
-	var refused []OpError
-	set := registered(ops)
+// validateAndAuthorize validates each operation, sets its defaults and checks the permissions that it would need outside a
+// transaction. It returns an error for each rejected operation.
+func (s *Service) validateAndAuthorize(az acl.Authorizer, ops Ops) []OpError {
+	var errs []OpError
+	written := writtenInstances(ops)
 	for i := range ops {
 		err := s.prepare(&ops[i], ops[:i])
 		if err == nil {
-			err = s.mayDo(az, &ops[i], set)
+			err = s.authorize(az, &ops[i], written)
 		}
 		if err != nil {
-			refused = append(refused, OpError{i, err.Error()})
+			errs = append(errs, OpError{i, err.Error()})
 		}
 	}
-	return refused
+	return errs
 }
 
-// What operations are refused for.
+// Validation errors.
 var (
 	errMissingKey     = rpc.Errorf(rpc.Invalid, "Must provide key")
 	errNodeNotGiven   = rpc.Errorf(rpc.Invalid, "Must provide node")
 	errSessionMissing = rpc.Errorf(rpc.Invalid, "Must provide session")
 )
 
-// prepare validates an operation and fills in what it leaves out.
+// prepare validates an operation and sets its defaults. earlier holds the operations before it.
 func (s *Service) prepare(op *Op, earlier Ops) error {
 	switch {
 	case op.KV != nil:
@@ -53,7 +53,7 @@ func (s *Service) prepare(op *Op, earlier Ops) error {
 }
 
 func (op *KVOp) prepare() error {
-	if op.Key == "" && op.Verb != DeleteTree { // which deletes all keys then
+	if op.Key == "" && op.Verb != DeleteTree { // an empty prefix deletes all keys
 		return errMissingKey
 	}
 	if err := kv.CheckTTL(op.TTL); err != nil {
@@ -66,8 +66,8 @@ func (op *KVOp) prepare() error {
 	return rpc.Errorf(rpc.Invalid, "unknown KV operation: %s", op.Verb)
 }
 
-// catalogVerb refuses verbs that nodes, services and checks do not have.
-func catalogVerb(kind, verb string) error {
+// validateCatalogVerb checks the verb of a node, service or check operation.
+func validateCatalogVerb(kind, verb string) error {
 	switch verb {
 	case Set, CAS, Get, Delete, DeleteCAS:
 		return nil
@@ -95,7 +95,7 @@ func (s *Service) nodeNameAfter(ops Ops, id string) (name string) {
 
 func (s *Service) prepareNode(op *NodeOp, earlier Ops) error {
 	n := &op.Node
-	if op.Verb == Get && n.ID != "" { // an ID wins over a name
+	if op.Verb == Get && n.ID != "" { // the ID takes precedence over the name
 		if name := s.nodeNameAfter(earlier, n.ID); name != "" {
 			n.Node = name
 		} else if n.Node == "" {
@@ -114,14 +114,14 @@ func (s *Service) prepareNode(op *NodeOp, earlier Ops) error {
 	if n.Datacenter == "" {
 		n.Datacenter = s.Catalog.Datacenter
 	}
-	if err := printable(n.Node, n.ID); err != nil {
+	if err := rejectNUL(n.Node, n.ID); err != nil {
 		return err
 	}
-	return catalogVerb("node", op.Verb)
+	return validateCatalogVerb("node", op.Verb)
 }
 
 func (op *ServiceOp) prepare() error {
-	if err := catalogVerb("service", op.Verb); err != nil {
+	if err := validateCatalogVerb("service", op.Verb); err != nil {
 		return err
 	}
 	if op.Verb != Get {
@@ -129,11 +129,11 @@ func (op *ServiceOp) prepare() error {
 			return err
 		}
 	}
-	return printable(op.Node, op.Service.ID)
+	return rejectNUL(op.Node, op.Service.ID)
 }
 
 func (op *CheckOp) prepare() error {
-	if err := catalogVerb("check", op.Verb); err != nil {
+	if err := validateCatalogVerb("check", op.Verb); err != nil {
 		return err
 	}
 	if op.Verb == Set || op.Verb == CAS {
@@ -141,7 +141,7 @@ func (op *CheckOp) prepare() error {
 			return err
 		}
 	}
-	return printable(op.Check.Node, op.Check.CheckID)
+	return rejectNUL(op.Check.Node, op.Check.CheckID)
 }
 
 func (op *SessionOp) prepare() error {
@@ -154,8 +154,8 @@ func (op *SessionOp) prepare() error {
 	return nil
 }
 
-// printable refuses names that no key can be made of.
-func printable(names ...string) error {
+// rejectNUL returns an error if a name contains NUL, which separates the parts of table keys.
+func rejectNUL(names ...string) error {
 	for _, n := range names {
 		if strings.Contains(n, "\x00") {
 			return rpc.Errorf(rpc.Invalid, "A name may not contain a NUL character: %q", n)
@@ -164,42 +164,42 @@ func printable(names ...string) error {
 	return nil
 }
 
-// An instanceName names an instance without regard to case.
+// An instanceName is the case-insensitive key of an instance or check.
 type instanceName struct{ node, id string }
 
 func nameOf(node, id string) instanceName {
 	return instanceName{strings.ToLower(node), strings.ToLower(id)}
 }
 
-// registered finds the instances that a transaction writes, for checks of them in the same transaction. It is nil if
-// there are no checks.
-func registered(ops Ops) map[instanceName]*catalog.Instance {
-	var set map[instanceName]*catalog.Instance
+// writtenInstances returns the instances that a transaction writes, to authorize checks that refer to them. It returns nil if there
+// are no check operations.
+func writtenInstances(ops Ops) map[instanceName]*catalog.Instance {
+	var written map[instanceName]*catalog.Instance
 	for i := range ops {
 		if ops[i].Check != nil {
-			set = map[instanceName]*catalog.Instance{}
+			written = map[instanceName]*catalog.Instance{}
 			break
 		}
 	}
 	for i := range ops {
-		if op := ops[i].Service; set != nil && op != nil && (op.Verb == Set || op.Verb == CAS) {
-			set[nameOf(op.Node, op.Service.ID)] = &op.Service
+		if op := ops[i].Service; written != nil && op != nil && (op.Verb == Set || op.Verb == CAS) {
+			written[nameOf(op.Node, op.Service.ID)] = &op.Service
 		}
 	}
-	return set
+	return written
 }
 
-// mayDo asks for the access that an operation needs.
-func (s *Service) mayDo(az acl.Authorizer, op *Op, set map[instanceName]*catalog.Instance) error {
+// authorize checks the permissions for one operation. written is the result of writtenInstances.
+func (s *Service) authorize(az acl.Authorizer, op *Op, written map[instanceName]*catalog.Instance) error {
 	switch {
 	case op.KV != nil:
-		return op.KV.may(az)
+		return op.KV.authorize(az)
 	case op.Node != nil:
-		return s.mayNode(az, op.Node)
+		return s.authorizeNode(az, op.Node)
 	case op.Service != nil:
-		return s.mayService(az, op.Service)
+		return s.authorizeService(az, op.Service)
 	case op.Check != nil:
-		return s.mayCheck(az, op.Check, set)
+		return s.authorizeCheck(az, op.Check, written)
 	case op.Session != nil:
 		if old := session.Find(s.Log.DB().Read().Unwatched(), op.Session.Session.ID); old != nil {
 			return acl.Require(az, acl.Session, old.Node, acl.Write)
@@ -208,9 +208,9 @@ func (s *Service) mayDo(az acl.Authorizer, op *Op, set map[instanceName]*catalog
 	return nil
 }
 
-func (op *KVOp) may(az acl.Authorizer) error {
+func (op *KVOp) authorize(az acl.Authorizer) error {
 	switch op.Verb {
-	case GetTree: // what may not be seen is left out
+	case GetTree: // the results are filtered instead
 		return nil
 	case Get, GetOrEmpty, CheckIndex, CheckSession, CheckNotExists:
 		return acl.Require(az, acl.Key, op.Key, acl.Read)
@@ -220,13 +220,13 @@ func (op *KVOp) may(az acl.Authorizer) error {
 	return acl.Require(az, acl.Key, op.Key, acl.Write)
 }
 
-func (s *Service) mayNode(az acl.Authorizer, op *NodeOp) error {
+func (s *Service) authorizeNode(az acl.Authorizer, op *NodeOp) error {
 	n := &op.Node
 	switch op.Verb {
 	case Get:
 		return acl.Require(az, acl.Node, n.Node, acl.Read)
 	case Set, CAS:
-		if err := acl.Require(az, acl.Node, n.Node, acl.Write); err != nil { // also if the node would not change
+		if err := acl.Require(az, acl.Node, n.Node, acl.Write); err != nil { // required even if the node would not change
 			return err
 		}
 		return s.Catalog.MayRegister(az, &catalog.Register{ID: n.ID, Node: n.Node, Address: n.Address, Datacenter: n.Datacenter,
@@ -235,44 +235,44 @@ func (s *Service) mayNode(az acl.Authorizer, op *NodeOp) error {
 	return s.Catalog.MayDeregister(az, &catalog.Deregister{Node: n.Node})
 }
 
-func (s *Service) mayService(az acl.Authorizer, op *ServiceOp) error {
+func (s *Service) authorizeService(az acl.Authorizer, op *ServiceOp) error {
 	switch op.Verb {
 	case Get:
 		old := catalog.FindInstance(s.Log.DB().Read().Unwatched(), op.Node, op.Service.ID)
 		if old == nil {
-			return mayFindMissing(az, op.Node, cmp.Or(op.Service.Service, op.Service.ID))
+			return authorizeMissingRow(az, op.Node, cmp.Or(op.Service.Service, op.Service.ID))
 		}
 		return acl.Require(az, acl.Service, old.Service, acl.Read)
 	case Set, CAS:
-		return s.Catalog.MayRegister(az, s.onNode(op.Node, &op.Service))
+		return s.Catalog.MayRegister(az, s.registration(op.Node, &op.Service))
 	}
 	return s.Catalog.MayDeregister(az, &catalog.Deregister{Node: op.Node, ServiceID: op.Service.ID})
 }
 
-// mayFindMissing allows a token that reads the node, or the service that the operation names, to learn that a row is missing.
-func mayFindMissing(az acl.Authorizer, node, service string) error {
+// authorizeMissingRow allows a token to learn that a row is missing if it can read the node or the named service.
+func authorizeMissingRow(az acl.Authorizer, node, service string) error {
 	if service != "" && az.Allow(acl.Service, service, acl.Read) {
 		return nil
 	}
 	return acl.Require(az, acl.Node, node, acl.Read)
 }
 
-func (s *Service) mayCheck(az acl.Authorizer, op *CheckOp, set map[instanceName]*catalog.Instance) error {
+func (s *Service) authorizeCheck(az acl.Authorizer, op *CheckOp, written map[instanceName]*catalog.Instance) error {
 	c := &op.Check
 	switch op.Verb {
 	case Get:
 		old := catalog.FindCheck(s.Log.DB().Read().Unwatched(), c.Node, c.CheckID)
 		if old == nil {
-			return mayFindMissing(az, c.Node, c.ServiceName)
+			return authorizeMissingRow(az, c.Node, c.ServiceName)
 		}
 		if old.ServiceName == "" {
 			return acl.Require(az, acl.Node, c.Node, acl.Read)
 		}
 		return acl.Require(az, acl.Service, old.ServiceName, acl.Read)
 	case Set, CAS:
-		r := s.onNode(c.Node, nil)
+		r := s.registration(c.Node, nil)
 		if c.ServiceID != "" {
-			r.Service = set[nameOf(c.Node, c.ServiceID)]
+			r.Service = written[nameOf(c.Node, c.ServiceID)]
 		}
 		r.Checks = []*catalog.Check{c}
 		return s.Catalog.MayRegister(az, r)

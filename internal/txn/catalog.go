@@ -7,27 +7,27 @@ import (
 	"lictor/catalog"
 )
 
-// What is refused because of what is not there.
+// Errors for a write that refers to a missing row.
 var (
 	errMissingNode    = errors.New("Missing node registration")
 	errMissingService = errors.New("Missing service registration")
 )
 
-// stale tells whether a verb that compares may not go on: what is there was not last changed at index.
-func stale(exists bool, at, index uint64) bool {
+// casFails reports whether a check-and-set fails. An expected index of 0 requires that the row does not exist.
+func casFails(exists bool, current, expected uint64) bool {
 	if !exists {
-		return index != 0
+		return expected != 0
 	}
-	return at != index
+	return current != expected
 }
 
-// node carries out an operation on a node, whose verb is known.
-func (r *run) node(op *NodeOp) error {
+// applyNode applies a validated node operation.
+func (r *runner) applyNode(op *NodeOp) error {
 	name, want := op.Node.Node, op.Node.ModifyIndex
 	old := catalog.FindNode(r.tx, name)
-	var at uint64
+	var current uint64
 	if old != nil {
-		at = old.ModifyIndex
+		current = old.ModifyIndex
 	}
 	switch op.Verb {
 	case Get:
@@ -37,11 +37,11 @@ func (r *run) node(op *NodeOp) error {
 		r.results = append(r.results, Result{Node: old})
 		return nil
 	case CAS:
-		if stale(old != nil, at, want) {
+		if casFails(old != nil, current, want) {
 			return fmt.Errorf("failed to set node %q, index is stale", name)
 		}
 	case DeleteCAS:
-		if old == nil || at != want {
+		if old == nil || current != want {
 			return fmt.Errorf("failed to delete node %q, index is stale", name)
 		}
 	}
@@ -56,13 +56,13 @@ func (r *run) node(op *NodeOp) error {
 	return err
 }
 
-// service carries out an operation on an instance, whose verb is known.
-func (r *run) service(op *ServiceOp) error {
+// applyService applies a validated service operation.
+func (r *runner) applyService(op *ServiceOp) error {
 	id, want := op.Service.ID, op.Service.ModifyIndex
 	old := catalog.FindInstance(r.tx, op.Node, id)
-	var at uint64
+	var current uint64
 	if old != nil {
-		at = old.ModifyIndex
+		current = old.ModifyIndex
 	}
 	switch op.Verb {
 	case Get:
@@ -72,11 +72,11 @@ func (r *run) service(op *ServiceOp) error {
 		r.results = append(r.results, Result{Service: old})
 		return nil
 	case CAS:
-		if stale(old != nil, at, want) {
+		if casFails(old != nil, current, want) {
 			return fmt.Errorf("failed to set service %q on node %q, index is stale", id, op.Node)
 		}
 	case DeleteCAS:
-		if old == nil || at != want {
+		if old == nil || current != want {
 			return fmt.Errorf("failed to delete service %q on node %q, index is stale", id, op.Node)
 		}
 	}
@@ -92,13 +92,13 @@ func (r *run) service(op *ServiceOp) error {
 	return nil
 }
 
-// check carries out an operation on a check, whose verb is known.
-func (r *run) check(op *CheckOp) error {
+// applyCheck applies a validated check operation.
+func (r *runner) applyCheck(op *CheckOp) error {
 	c := &op.Check
 	old := catalog.FindCheck(r.tx, c.Node, c.CheckID)
-	var at uint64
+	var current uint64
 	if old != nil {
-		at = old.ModifyIndex
+		current = old.ModifyIndex
 	}
 	switch op.Verb {
 	case Get:
@@ -108,11 +108,11 @@ func (r *run) check(op *CheckOp) error {
 		r.results = append(r.results, Result{Check: old})
 		return nil
 	case CAS:
-		if stale(old != nil, at, c.ModifyIndex) {
+		if casFails(old != nil, current, c.ModifyIndex) {
 			return fmt.Errorf("failed to set check %q on node %q, index is stale", c.CheckID, c.Node)
 		}
 	case DeleteCAS:
-		if old == nil || at != c.ModifyIndex {
+		if old == nil || current != c.ModifyIndex {
 			return fmt.Errorf("failed to delete check %q on node %q, index is stale", c.CheckID, c.Node)
 		}
 	}
@@ -123,7 +123,7 @@ func (r *run) check(op *CheckOp) error {
 	return r.putCheck(c)
 }
 
-func (r *run) putCheck(c *catalog.Check) error {
+func (r *runner) putCheck(c *catalog.Check) error {
 	node := catalog.FindNode(r.tx, c.Node)
 	if node == nil {
 		return errMissingNode

@@ -10,22 +10,22 @@ import (
 
 //go:generate go tool msgp -o commands_gen.go -tests=false -io=false
 
-// Apply carries out a transaction that writes.
+// Apply is the command for a transaction that writes.
 type Apply struct {
 	Ops  Ops
 	Seen uint64 // see session.Acquire
 }
 
-// Isolated says that what was done is undone if an operation fails.
+// Isolated marks the command as one whose writes are rolled back if it fails.
 func (*Apply) Isolated() {}
 
-// Apply answers the Results. It fails with a *Failure that tells of every operation that could not be carried out.
-// Operations see what those before them did.
+// Apply runs the operations in order, each seeing the writes of earlier ones, and returns a []Result. If any operation fails, it
+// returns a *Failure that lists all failures.
 func (a *Apply) Apply(tx *state.Tx) (any, error) {
-	r := run{tx: tx, seen: a.Seen, az: acl.AllowAll()}
-	r.all(a.Ops)
-	if r.again {
-		return nil, errAgain
+	r := runner{tx: tx, seen: a.Seen, az: acl.AllowAll()}
+	r.applyAll(a.Ops)
+	if r.retry {
+		return nil, errRetry
 	}
 	if len(r.errors) > 0 {
 		return nil, &Failure{r.errors}
@@ -33,71 +33,71 @@ func (a *Apply) Apply(tx *state.Tx) (any, error) {
 	return r.results, nil
 }
 
-// errAgain tells that a lock delay may have begun since delays were looked at.
-var errAgain = errors.New("key changed during lock acquisition")
+// errRetry means that a lock delay may have started after the leader checked for one.
+var errRetry = errors.New("key changed during lock acquisition")
 
-// A Failure tells that nothing was done because these operations cannot be carried out.
+// A Failure lists the failed operations of a transaction that was rolled back.
 type Failure struct {
 	Errors []OpError
 }
 
 func (*Failure) Error() string { return "the transaction failed" }
 
-// A run carries out operations one after the other.
-type run struct {
-	tx       *state.Tx
-	az       acl.Authorizer // what may be seen of a tree of keys
-	seen     uint64
-	results  []Result
-	errors   []OpError
-	again    bool
-	lost     map[string]bool // keys whose lock delay begins with this transaction
-	filtered bool            // something was left out that may not be seen
+// A runner executes the operations of one transaction.
+type runner struct {
+	tx          *state.Tx
+	az          acl.Authorizer // filters the results of get-tree
+	seen        uint64
+	results     []Result
+	errors      []OpError
+	retry       bool
+	delayedKeys map[string]bool // keys whose lock delay starts in this transaction
+	filtered    bool            // ACLs removed at least one result
 }
 
-func (r *run) all(ops Ops) {
+func (r *runner) applyAll(ops Ops) {
 	r.results = make([]Result, 0, len(ops))
 	for i := range ops {
-		if err := r.one(&ops[i]); err != nil {
+		if err := r.apply(&ops[i]); err != nil {
 			r.errors = append(r.errors, OpError{i, err.Error()})
 		}
 	}
 }
 
-func (r *run) one(op *Op) error {
+func (r *runner) apply(op *Op) error {
 	switch {
 	case op.KV != nil:
-		return r.kv(op.KV)
+		return r.applyKV(op.KV)
 	case op.Node != nil:
-		return r.ended(r.node(op.Node))
+		return r.cascade(r.applyNode(op.Node))
 	case op.Service != nil:
-		return r.ended(r.service(op.Service))
+		return r.cascade(r.applyService(op.Service))
 	case op.Check != nil:
-		return r.ended(r.check(op.Check))
+		return r.cascade(r.applyCheck(op.Check))
 	case op.Session != nil:
 		session.Remove(r.tx, op.Session.Session.ID)
-		return r.ended(nil)
+		return r.cascade(nil)
 	}
 	return nil
 }
 
-// ended ends the sessions that cannot outlive what an operation did, before the next operation.
-func (r *run) ended(err error) error {
+// cascade invalidates the sessions affected by an operation, before the next one runs. It returns err unchanged.
+func (r *runner) cascade(err error) error {
 	session.Cascade(r.tx)
-	for _, fact := range r.tx.Events() {
-		if e, ok := fact.(session.Ended); ok && e.LockDelay > 0 {
+	for _, event := range r.tx.Events() {
+		if e, ok := event.(session.Ended); ok && e.LockDelay > 0 {
 			for _, key := range e.Keys {
-				r.lose(key)
+				r.markDelayed(key)
 			}
 		}
-		r.tx.Emit(fact) // for who looks at them after the command
+		r.tx.Emit(event) // for the handlers that run after the command
 	}
 	return err
 }
 
-func (r *run) lose(key string) {
-	if r.lost == nil {
-		r.lost = map[string]bool{}
+func (r *runner) markDelayed(key string) {
+	if r.delayedKeys == nil {
+		r.delayedKeys = map[string]bool{}
 	}
-	r.lost[key] = true
+	r.delayedKeys[key] = true
 }

@@ -18,30 +18,30 @@ import (
 //msgp:ignore Service
 //go:generate go tool msgp -o service_gen.go -tests=false -io=false
 
-// The methods. A transaction that only reads comes by ReadMethod, any other by WriteMethod.
+// The transaction RPCs. Read-only transactions use ReadMethod, and all others WriteMethod.
 var (
 	WriteMethod = rpc.Method[Ops, Response]{Name: "Txn.Write"}
 	ReadMethod  = rpc.Method[Read, ReadResponse]{Name: "Txn.Read", Anywhere: true, Repeatable: true}
 )
 
-// Read asks for a transaction that only reads.
+// Read requests a read-only transaction.
 type Read struct {
 	Ops Ops
 	state.ReadOptions
 }
 
-// A Service answers the package's methods on a server.
+// A Service serves the transaction RPCs on a server.
 type Service struct {
 	Log     state.Log
-	Catalog *catalog.Service // knows who may write to the catalog
+	Catalog *catalog.Service // authorizes and prepares catalog writes
 	Delays  *session.Delays
-	Keys    *kv.Expiry // of keys with a TTL
-	// Reads takes how long a transaction takes that only reads; nil takes nothing.
+	Keys    *kv.Expiry // expires keys that are written with a TTL
+	// Reads measures the duration of read-only transactions. It may be nil.
 	Reads *telemetry.Sample
 }
 
-// onNode is the registration of an instance alone, on a node that stays as it is.
-func (s *Service) onNode(node string, i *catalog.Instance) *catalog.Register {
+// registration returns a request that registers an instance without changing its node.
+func (s *Service) registration(node string, i *catalog.Instance) *catalog.Register {
 	r := &catalog.Register{Node: node, SkipNodeUpdate: true, Service: i}
 	if n := catalog.FindNode(s.Log.DB().Read().Unwatched(), node); n != nil {
 		r.Node = n.Node
@@ -49,11 +49,11 @@ func (s *Service) onNode(node string, i *catalog.Instance) *catalog.Register {
 	return r
 }
 
-// Write carries out a transaction. Its error is about the whole; what is wrong with operations is in the Response.
+// Write serves WriteMethod. Failed operations are reported in the Response; the error is for failures of the whole request.
 func (s *Service) Write(ctx context.Context, az acl.Authorizer, ops *Ops) (Response, error) {
 	s.skipFinishedDeletes(az, *ops)
-	if refused := s.inspect(az, *ops); refused != nil {
-		return Response{Errors: refused}, nil
+	if errs := s.validateAndAuthorize(az, *ops); errs != nil {
+		return Response{Errors: errs}, nil
 	}
 	for _, op := range *ops {
 		if op.Service != nil && (op.Service.Verb == Set || op.Service.Verb == CAS) {
@@ -69,12 +69,12 @@ func (s *Service) Write(ctx context.Context, az acl.Authorizer, ops *Ops) (Respo
 		}
 	}
 	for {
-		seen, refused := s.delayed(*ops)
-		if refused != nil {
-			return Response{Errors: refused}, nil
+		seen, errs := s.checkLockDelays(*ops)
+		if errs != nil {
+			return Response{Errors: errs}, nil
 		}
-		answer, err := s.Log.Apply(ctx, &Apply{Ops: *ops, Seen: seen})
-		if errors.Is(err, errAgain) {
+		result, err := s.Log.Apply(ctx, &Apply{Ops: *ops, Seen: seen})
+		if errors.Is(err, errRetry) {
 			continue
 		}
 		var failure *Failure
@@ -89,17 +89,17 @@ func (s *Service) Write(ctx context.Context, az acl.Authorizer, ops *Ops) (Respo
 				s.Keys.Written(op.Key)
 			}
 		}
-		return Response{Results: visible(az, answer.([]Result))}, nil
+		return Response{Results: filterReadable(az, result.([]Result))}, nil
 	}
 }
 
-// visible leaves out keys of trees that may not be seen: the log, which carries out what writes, does not know who asks.
-func visible(az acl.Authorizer, results []Result) []Result {
+// filterReadable removes the KV results that the token may not read. Apply cannot do that, because the log entry carries no token.
+func filterReadable(az acl.Authorizer, results []Result) []Result {
 	return slices.DeleteFunc(results, func(r Result) bool { return r.KV != nil && !az.Allow(acl.Key, r.KV.Key, acl.Read) })
 }
 
-// delayed refuses to lock keys during a lock delay, and tells the log index up to which it knows of delays.
-func (s *Service) delayed(ops Ops) (seen uint64, refused []OpError) {
+// checkLockDelays returns an error for each lock operation on a key in its lock delay, and the index to pass as Apply.Seen.
+func (s *Service) checkLockDelays(ops Ops) (seen uint64, errs []OpError) {
 	for i := range ops {
 		op := ops[i].KV
 		if op == nil || op.Verb != Lock {
@@ -109,48 +109,48 @@ func (s *Service) delayed(ops Ops) (seen uint64, refused []OpError) {
 			seen = session.Seen(s.Log.DB())
 		}
 		if s.Delays.Active(op.Key) {
-			refused = append(refused, OpError{i, errDelayed(op.Key).Error()})
+			errs = append(errs, OpError{i, errDelayed(op.Key).Error()})
 		}
 	}
-	return seen, refused
+	return seen, errs
 }
 
-// Read carries out a transaction that only reads.
+// Read serves ReadMethod.
 func (s *Service) Read(ctx context.Context, az acl.Authorizer, q *Read) (ReadResponse, error) {
 	defer s.Reads.Since(time.Now())
 	if !q.Ops.ReadOnly() {
 		return ReadResponse{}, rpc.Errorf(rpc.Invalid, "a read-only transaction cannot contain write operations")
 	}
-	var r run
-	var refused []OpError
+	var r runner
+	var errs []OpError
 	meta, err := state.Read(ctx, s.Log, q.ReadOptions, func(tx *state.Tx) error {
 		if err := acl.Current(az); err != nil {
 			return err
 		}
 		ops, filtered := s.skipUnreadable(az, q.Ops)
-		if refused = s.inspect(az, ops); refused != nil {
+		if errs = s.validateAndAuthorize(az, ops); errs != nil {
 			return nil
 		}
-		r = run{tx: tx.Unwatched(), az: az, filtered: filtered}
-		r.all(ops)
+		r = runner{tx: tx.Unwatched(), az: az, filtered: filtered}
+		r.applyAll(ops)
 		return nil
 	})
 	if err != nil {
 		return ReadResponse{}, err
 	}
-	if refused != nil {
-		return ReadResponse{Errors: refused}, nil
+	if errs != nil {
+		return ReadResponse{Errors: errs}, nil
 	}
-	answer := ReadResponse{Errors: r.errors, Index: r.index(), KnownLeader: meta.KnownLeader, LastContact: meta.LastContact,
+	response := ReadResponse{Errors: r.errors, Index: r.index(), KnownLeader: meta.KnownLeader, LastContact: meta.LastContact,
 		ResultsFilteredByACLs: r.filtered}
 	if r.errors == nil {
-		answer.Results = r.results
+		response.Results = r.results
 	}
-	return answer, nil
+	return response, nil
 }
 
-// index is the log index at which anything that a transaction can read has last changed.
-func (r *run) index() uint64 {
+// index returns the Raft index of the last change to any table that a transaction can read.
+func (r *runner) index() uint64 {
 	index := uint64(1)
 	for _, tables := range [][]state.AnyTable{{kv.Entries, kv.Tombstones}, catalog.Tables()} {
 		for _, t := range tables {

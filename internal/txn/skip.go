@@ -13,7 +13,7 @@ import (
 func (s *Service) skipUnreadable(az acl.Authorizer, ops Ops) (_ Ops, skipped bool) {
 	ops = slices.Clone(ops)
 	for i := range ops {
-		if op := &ops[i]; op.gets() && s.prepare(op, ops[:i]) == nil && s.mayDo(az, op, nil) != nil {
+		if op := &ops[i]; op.gets() && s.prepare(op, ops[:i]) == nil && s.authorize(az, op, nil) != nil {
 			ops[i], skipped = Op{}, true
 		}
 	}
@@ -35,7 +35,7 @@ func (s *Service) skipFinishedDeletes(az acl.Authorizer, ops Ops) {
 	for i := range ops {
 		op := &ops[i]
 		service, missing := s.deletesMissing(op, ops[:i])
-		if missing && service != "" && az.Allow(acl.Service, service, acl.Write) && s.prepare(op, ops[:i]) == nil && s.mayDo(az, op, nil) != nil {
+		if missing && service != "" && az.Allow(acl.Service, service, acl.Write) && s.prepare(op, ops[:i]) == nil && s.authorize(az, op, nil) != nil {
 			ops[i] = Op{}
 		}
 	}

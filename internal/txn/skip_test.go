@@ -20,7 +20,7 @@ func TestReadOmitsUnreadableRows(t *testing.T) {
 		`{"Check":{"Verb":"get","Check":{"Node":"n","CheckID":"wc"}}}`,
 		`{"Check":{"Verb":"get","Check":{"Node":"n","CheckID":"missing"}}}`,
 	} {
-		r, err := newService(t).Read(t.Context(), only{"key:read:k": true}, &txn.Read{Ops: parse(t, `[{"KV":{"Verb":"get","Key":"k"}},`+op+`]`)})
+		r, err := newService(t).Read(t.Context(), fakeAuthorizer{"key:read:k": true}, &txn.Read{Ops: parse(t, `[{"KV":{"Verb":"get","Key":"k"}},`+op+`]`)})
 		if err != nil || r.Errors != nil || len(r.Results) != 1 || !r.ResultsFilteredByACLs {
 			t.Errorf("%s: got %+v, %v", op, r, err)
 		}
@@ -38,7 +38,7 @@ func TestMissingRowsWithOnlyServiceRules(t *testing.T) {
 		deleteCheck + `"gone"}}}`: "",
 		deleteCheck + `"wc"}}}`:   "Permission denied",
 	} {
-		errors, _ := do(t, newService(t), only{"service:read:api": true, "service:write:api": true}, parse(t, "["+op+"]"))
+		errors, _ := do(t, newService(t), fakeAuthorizer{"service:read:api": true, "service:write:api": true}, parse(t, "["+op+"]"))
 		if !strings.Contains(errors, want) || want == "" && errors != "" {
 			t.Errorf("%s: got %q, want %q", op, errors, want)
 		}

@@ -12,13 +12,13 @@ import (
 
 //go:generate go tool msgp -o txn_gen.go -tests=false -io=false
 
-// MaxOps is how many operations a transaction may have.
+// MaxOps is the maximum number of operations in a transaction.
 const MaxOps = 128
 
-// Ops are the operations of a transaction, in their order: the body of /v1/txn.
+// Ops lists the operations of a transaction in order. It is the body of /v1/txn.
 type Ops []Op
 
-// An Op is one operation: the first field that is there counts. An Op without any does nothing.
+// An Op is one operation. Only its first non-nil field is used, and an empty Op does nothing.
 type Op struct {
 	KV      *KVOp      `msg:"KV,omitempty"`
 	Node    *NodeOp    `msg:"Node,omitempty"`
@@ -27,7 +27,7 @@ type Op struct {
 	Session *SessionOp `msg:"Session,omitempty"`
 }
 
-// A KVOp is an operation on a key, or with a verb that ends in -tree on all keys that begin with Key.
+// A KVOp is an operation on a key or, for the -tree verbs, on all keys with the prefix Key.
 type KVOp struct {
 	Verb    string
 	Key     string
@@ -35,10 +35,10 @@ type KVOp struct {
 	Flags   uint64 `msg:"Flags,omitempty"`
 	Index   uint64 `msg:"Index,omitempty"`
 	Session string `msg:"Session,omitempty"`
-	TTL     string `msg:"TTL,omitempty"` // of a write; "" for ever
+	TTL     string `msg:"TTL,omitempty"` // TTL of a written key; "" means none
 }
 
-// A NodeOp is an operation on a node. Verbs that end in -cas or are cas compare its ModifyIndex.
+// A NodeOp is an operation on a node. The check-and-set verbs compare Node.ModifyIndex.
 type NodeOp struct {
 	Verb string
 	Node catalog.Node
@@ -57,13 +57,13 @@ type CheckOp struct {
 	Check catalog.Check
 }
 
-// A SessionOp ends the session with the ID of Session.
+// A SessionOp invalidates the session with the ID Session.ID.
 type SessionOp struct {
 	Verb    string
 	Session session.Session
 }
 
-// The verbs. Not every kind of operation has each.
+// The values of Verb. Each kind of operation supports a subset.
 const (
 	Set            = "set"
 	CAS            = "cas"
@@ -80,7 +80,7 @@ const (
 	DeleteCAS      = "delete-cas"
 )
 
-// A Result is what one operation has to tell; deletions tell nothing. Writes of a key leave out its value.
+// A Result is one row that an operation returns. Deletions return none, and KV writes omit the value.
 type Result struct {
 	KV      *kv.Entry         `json:",omitempty"`
 	Node    *catalog.Node     `json:",omitempty"`
@@ -88,20 +88,20 @@ type Result struct {
 	Check   *catalog.Check    `json:",omitempty"`
 }
 
-// An OpError tells why the operation at OpIndex could not be carried out.
+// An OpError describes why the operation at OpIndex failed.
 type OpError struct {
 	OpIndex int
 	What    string
 }
 
-// A Response is the outcome of a transaction that may write: errors, or the results of what was done.
+// A Response is the outcome of a write transaction: either results or errors.
 type Response struct {
 	Results []Result  `msg:"Results,allownil"`
 	Errors  []OpError `msg:"Errors,allownil"`
 }
 
-// A ReadResponse is the outcome of a transaction that only reads, as it is shown, with the freshness of the read. If the
-// transaction was refused before anything was read, Index is 0 and KnownLeader false.
+// A ReadResponse is the outcome of a read-only transaction, with query metadata, in the format of the HTTP API. If validation or
+// ACLs rejected the transaction, Index is 0 and KnownLeader is false.
 type ReadResponse struct {
 	Backend               int
 	ConsistencyLevel      string
@@ -114,7 +114,7 @@ type ReadResponse struct {
 	ResultsFilteredByACLs bool
 }
 
-// ReadOnly tells whether a transaction changes nothing, whatever comes of it.
+// ReadOnly reports whether the transaction has no write operations.
 func (ops Ops) ReadOnly() bool {
 	for i := range ops {
 		if !ops[i].readOnly() {

@@ -49,7 +49,7 @@ func parse(t testing.TB, body string) txn.Ops {
 	return ops
 }
 
-// do carries out a transaction as the HTTP API does, and gives its errors and how many results it has.
+// do runs a transaction as the HTTP API does, and returns its errors and its number of results.
 func do(t testing.TB, s *txn.Service, az acl.Authorizer, ops txn.Ops) (errors string, results int) {
 	t.Helper()
 	var failed []txn.OpError
@@ -168,7 +168,7 @@ func snapshot(t testing.TB, s *txn.Service) string {
 	return b.String()
 }
 
-// All operations that fail are told of, whatever comes before and after them.
+// Every failed operation is reported, and the successful ones are rolled back.
 func TestAllOrNothing(t *testing.T) {
 	s := newService(t)
 	before := snapshot(t, s)
@@ -182,16 +182,16 @@ func TestAllOrNothing(t *testing.T) {
 	}
 }
 
-// only gives access to what is named, as "resource:access:name".
-type only map[string]bool
+// A fakeAuthorizer allows exactly the listed "resource:access:name" entries.
+type fakeAuthorizer map[string]bool
 
-func (o only) Allow(r acl.Resource, name string, a acl.Access) bool {
+func (o fakeAuthorizer) Allow(r acl.Resource, name string, a acl.Access) bool {
 	return o[fmt.Sprintf("%s:%s:%s", r, a, name)]
 }
-func (o only) ID() string       { return fmt.Sprint(map[string]bool(o)) }
-func (o only) Accessor() string { return "me" }
+func (o fakeAuthorizer) ID() string       { return fmt.Sprint(map[string]bool(o)) }
+func (o fakeAuthorizer) Accessor() string { return "me" }
 
-// Each operation needs the access that it needs when it comes alone.
+// Each operation needs the same permissions as outside a transaction.
 func TestAccess(t *testing.T) {
 	for _, x := range []struct {
 		op    string
@@ -217,7 +217,7 @@ func TestAccess(t *testing.T) {
 		{`{"Check":{"Verb":"delete","Check":{"Node":"n","CheckID":"wc"}}}`, []string{"service:write:web"}},
 		{`{"Session":{"Verb":"delete","Session":{"ID":"s1"}}}`, []string{"session:write:n"}},
 	} {
-		all := only{}
+		all := fakeAuthorizer{}
 		for _, n := range x.needs {
 			all[n] = true
 		}
@@ -225,7 +225,7 @@ func TestAccess(t *testing.T) {
 			t.Errorf("%s with %v: %s", x.op, x.needs, errors)
 		}
 		for _, n := range x.needs {
-			some := only{}
+			some := fakeAuthorizer{}
 			for _, other := range x.needs {
 				some[other] = other != n
 			}
@@ -240,7 +240,7 @@ func TestAccess(t *testing.T) {
 	}
 }
 
-// Who reads a node may name it by its ID, which wins over a name.
+// A get can select a node by ID, which takes precedence over the name.
 func TestNodeByID(t *testing.T) {
 	const id = "67539c9d-b948-ba67-edd4-d07a676d6673"
 	s := newService(t)
@@ -249,7 +249,7 @@ func TestNodeByID(t *testing.T) {
 	}
 	for _, node := range []string{`{"ID":"` + id + `"}`, `{"ID":"` + strings.ToUpper(id) + `","Node":"n"}`} {
 		get := `{"Node":{"Verb":"get","Node":` + node + `}}`
-		r, err := s.Read(context.Background(), only{"node:read:m": true}, &txn.Read{Ops: parse(t, "["+get+"]")})
+		r, err := s.Read(context.Background(), fakeAuthorizer{"node:read:m": true}, &txn.Read{Ops: parse(t, "["+get+"]")})
 		if err != nil || len(r.Results) != 1 || r.Results[0].Node.Node != "m" {
 			t.Errorf("%s: %+v, %v", node, r, err)
 		}
@@ -257,23 +257,23 @@ func TestNodeByID(t *testing.T) {
 		if w, err := s.Write(context.Background(), acl.AllowAll(), &ops); err != nil || len(w.Results) != 2 || w.Results[1].Node.Node != "m" {
 			t.Errorf("%s beside a write: %+v, %v", node, w, err)
 		}
-		if errors, results := do(t, s, only{"node:read:n": true}, parse(t, "["+get+"]")); errors != "" || results != 0 {
+		if errors, results := do(t, s, fakeAuthorizer{"node:read:n": true}, parse(t, "["+get+"]")); errors != "" || results != 0 {
 			t.Errorf("%s without node:read: %d results, %q", node, results, errors)
 		}
 	}
 	if errors, _ := do(t, s, acl.AllowAll(), parse(t, `[{"Node":{"Verb":"get","Node":{"ID":"`+strings.Replace(id, "6", "7", 1)+`"}}}]`)); !strings.Contains(errors, "doesn't exist") {
-		t.Errorf("an ID that nobody has: %q", errors)
+		t.Errorf("an unknown ID: %q", errors)
 	}
 }
 
 func TestTreeIsFiltered(t *testing.T) {
 	s := newService(t)
-	r, err := s.Read(context.Background(), only{"key:read:k": true}, &txn.Read{Ops: parse(t, `[{"KV":{"Verb":"get-tree","Key":"k"}},{"KV":{"Verb":"get-tree","Key":"l"}}]`)})
+	r, err := s.Read(context.Background(), fakeAuthorizer{"key:read:k": true}, &txn.Read{Ops: parse(t, `[{"KV":{"Verb":"get-tree","Key":"k"}},{"KV":{"Verb":"get-tree","Key":"l"}}]`)})
 	if err != nil || r.Errors != nil || len(r.Results) != 1 || !r.ResultsFilteredByACLs {
 		t.Errorf("%+v, %v", r, err)
 	}
 	ops := parse(t, `[{"KV":{"Verb":"set","Key":"a"}},{"KV":{"Verb":"get-tree","Key":"k"}},{"KV":{"Verb":"get-tree","Key":"l"}}]`)
-	w, err := s.Write(context.Background(), only{"key:write:a": true, "key:read:a": true, "key:read:k": true}, &ops)
+	w, err := s.Write(context.Background(), fakeAuthorizer{"key:write:a": true, "key:read:a": true, "key:read:k": true}, &ops)
 	if err != nil || w.Errors != nil || len(w.Results) != 2 || w.Results[1].KV.Key != "k" {
 		t.Errorf("beside a write: %+v, %v", w, err)
 	}
@@ -288,7 +288,7 @@ func body(from, n int) []byte {
 	return []byte("[" + b.String()[1:] + "]")
 }
 
-// BenchmarkTxn64 is a transaction of 64 writes from its JSON to its answer, and its way through the log.
+// BenchmarkTxn64 measures 64 writes from request JSON to response JSON, including the encoding of the log entry.
 func BenchmarkTxn64(b *testing.B) {
 	s := newService(b)
 	for i := 0; b.Loop(); i++ {

@@ -8,13 +8,13 @@ import (
 	"lictor/kv"
 )
 
-// kv carries out an operation on keys, whose verb is known.
-func (r *run) kv(op *KVOp) error {
+// applyKV applies a validated KV operation.
+func (r *runner) applyKV(op *KVOp) error {
 	switch op.Verb {
 	case Set:
-		return r.wrote(kv.Set(r.tx, op.entry()))
+		return r.addMetadata(kv.Set(r.tx, op.entry()))
 	case CAS:
-		return r.swap(op)
+		return r.checkAndSet(op)
 	case Lock:
 		return r.lock(op)
 	case Unlock:
@@ -29,9 +29,9 @@ func (r *run) kv(op *KVOp) error {
 		}
 		kv.Remove(r.tx, op.Key)
 	case GetTree:
-		r.tree(op.Key)
+		r.getTree(op.Key)
 	default:
-		return r.look(op, kv.Entries.Get(r.tx, op.Key))
+		return r.readKey(op, kv.Entries.Get(r.tx, op.Key))
 	}
 	return nil
 }
@@ -40,31 +40,31 @@ func (op *KVOp) entry() *kv.Entry {
 	return &kv.Entry{Key: op.Key, Flags: op.Flags, Value: op.Value, TTL: op.TTL}
 }
 
-// wrote tells of an entry that was written or compared, without its value.
-func (r *run) wrote(e *kv.Entry) error {
-	told := *e
-	told.Value = nil
-	return r.tell(&told)
+// addMetadata appends an entry to the results without its value.
+func (r *runner) addMetadata(e *kv.Entry) error {
+	copied := *e
+	copied.Value = nil
+	return r.addEntry(&copied)
 }
 
-func (r *run) tell(e *kv.Entry) error {
+func (r *runner) addEntry(e *kv.Entry) error {
 	r.results = append(r.results, Result{KV: e})
 	return nil
 }
 
-func (r *run) swap(op *KVOp) error {
-	var at uint64
+func (r *runner) checkAndSet(op *KVOp) error {
+	var current uint64
 	if old := kv.Entries.Get(r.tx, op.Key); old != nil {
-		at = old.ModifyIndex
+		current = old.ModifyIndex
 	}
-	if at != op.Index {
+	if current != op.Index {
 		return fmt.Errorf("failed to set key %q, index is stale", op.Key)
 	}
-	return r.wrote(kv.Set(r.tx, op.entry()))
+	return r.addMetadata(kv.Set(r.tx, op.entry()))
 }
 
-func (r *run) lock(op *KVOp) error {
-	if r.lost[op.Key] {
+func (r *runner) lock(op *KVOp) error {
+	if r.delayedKeys[op.Key] {
 		return errDelayed(op.Key)
 	}
 	e := op.entry()
@@ -74,20 +74,20 @@ func (r *run) lock(op *KVOp) error {
 	case err != nil:
 		return err
 	case outcome == session.Again:
-		r.again = true
+		r.retry = true
 		return nil
 	case outcome == session.Refused:
 		return fmt.Errorf("failed to lock key %q, lock is already held", op.Key)
 	}
-	return r.wrote(e)
+	return r.addMetadata(e)
 }
 
-// errDelayed tells that a key may not be locked yet.
+// errDelayed returns the error for a key that is in its lock delay.
 func errDelayed(key string) error {
 	return fmt.Errorf("failed to lock key %q, its lock-delay has not expired", key)
 }
 
-func (r *run) unlock(op *KVOp) error {
+func (r *runner) unlock(op *KVOp) error {
 	if op.Session == "" {
 		return session.ErrMissing
 	}
@@ -96,11 +96,11 @@ func (r *run) unlock(op *KVOp) error {
 	if !kv.Release(r.tx, e) {
 		return fmt.Errorf("failed to unlock key %q, lock isn't held, or is held by another session", op.Key)
 	}
-	return r.wrote(e)
+	return r.addMetadata(e)
 }
 
-// tree tells of all keys below a prefix that may be seen.
-func (r *run) tree(prefix string) {
+// getTree appends the readable entries under a prefix to the results.
+func (r *runner) getTree(prefix string) {
 	for e := range kv.Entries.Prefix(r.tx, "id", prefix) {
 		if !r.az.Allow(acl.Key, e.Key, acl.Read) {
 			r.filtered = true
@@ -110,14 +110,14 @@ func (r *run) tree(prefix string) {
 	}
 }
 
-// look carries out what only looks at the entry of one key, which is nil if there is none.
-func (r *run) look(op *KVOp, e *kv.Entry) error {
+// readKey applies a read-only operation on one key. e is nil if the key does not exist.
+func (r *runner) readKey(op *KVOp, e *kv.Entry) error {
 	switch op.Verb {
 	case GetOrEmpty:
 		if e == nil {
 			e = &kv.Entry{Key: op.Key}
 		}
-		return r.tell(e)
+		return r.addEntry(e)
 	case CheckNotExists:
 		if e != nil {
 			return fmt.Errorf("key %q exists", op.Key)
@@ -127,7 +127,7 @@ func (r *run) look(op *KVOp, e *kv.Entry) error {
 		if e == nil {
 			return fmt.Errorf("key %q doesn't exist", op.Key)
 		}
-		return r.tell(e)
+		return r.addEntry(e)
 	case CheckIndex:
 		if e == nil {
 			return fmt.Errorf("failed to check index, key %q doesn't exist", op.Key)
@@ -143,5 +143,5 @@ func (r *run) look(op *KVOp, e *kv.Entry) error {
 			return fmt.Errorf("failed session check for key %q, current session %q != %q", op.Key, e.Session, op.Session)
 		}
 	}
-	return r.wrote(e)
+	return r.addMetadata(e)
 }
