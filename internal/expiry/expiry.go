@@ -8,70 +8,71 @@ import (
 	"time"
 )
 
-// A Queue holds the deadlines of things that have names. New makes one.
+// A Queue holds the deadlines of named items. It is safe for concurrent use.
 type Queue struct {
-	work Work
-	wake chan struct{} // holds one token if the first deadline is nearer than it was
+	hooks Work
+	wake  chan struct{} // capacity 1; signals that the earliest deadline changed
 
-	mu     sync.Mutex // guards what follows
-	timers map[string]*timer
-	order  deadlines
+	mu sync.Mutex // guards timers and pending
+	// timers is nil unless Run is active.
+	timers  map[string]*timer
+	pending timerHeap
 }
 
-// Work is what a queue is for.
+// Hooks connects a Queue to the items that it expires. Run calls the hooks without holding the queue's lock.
 type Work struct {
-	// Load sets deadlines for what has none yet. It is called when the queue begins to run, and now and then.
+	// Load schedules the items that have no deadline yet. It is called at the start of Run and every rescanInterval.
 	Load func()
-	// Due tells whether something whose deadline is over is to end. It may set another deadline for it.
+	// Due reports whether an item whose deadline has passed should expire. It may set a new deadline instead.
 	Due func(Item) bool
-	// End ends things, at most MaxBatch at once, and returns an error if they have to be tried again.
+	// Expire removes up to MaxBatch items. If it fails, they are retried after retryDelay.
 	End func(context.Context, []Item) error
 }
 
-// An Item is something that has a deadline. Version tells one life of a name from another.
+// An Item identifies something with a deadline. Version distinguishes successive uses of one name.
 type Item struct {
 	Name    string
 	Version uint64
 }
 
-// A timer is the deadline of one item. One that is out of the order is being acted on.
+// A timer is the deadline of one item.
 type timer struct {
 	Item
-	at    time.Time
-	place int // in the order; -1 if it is not there
+	deadline  time.Time
+	heapIndex int // -1 while the item is being expired
 }
 
 const (
-	retryEnd = time.Second      // after an attempt to end something has failed
-	rescan   = 10 * time.Second // after which is found what came otherwise than through Set
-	// MaxBatch is how many items end at once.
+	retryDelay     = time.Second      // before a failed Expire is retried
+	rescanInterval = 10 * time.Second // finds items that were not passed to Set, such as restored ones
+	// MaxBatch is the maximum number of items in one call of Hooks.Expire.
 	MaxBatch = 1024
 )
 
-// New makes a Queue that does nothing until Run.
-func New(w Work) *Queue { return &Queue{work: w, wake: make(chan struct{}, 1)} }
+// New returns a Queue that is idle until Run is called.
+func New(hooks Work) *Queue { return &Queue{hooks: hooks, wake: make(chan struct{}, 1)} }
 
-// Run ends things from now on until ctx is done, which it blocks for. It begins without deadlines.
+// Run expires items until ctx is done. Each call starts with an empty queue and fills it with Hooks.Load.
 func (q *Queue) Run(ctx context.Context) {
 	q.mu.Lock()
-	q.timers, q.order = map[string]*timer{}, nil
+	q.timers, q.pending = map[string]*timer{}, nil
 	q.mu.Unlock()
 	defer q.stop()
-	q.work.Load()
-	look := time.NewTicker(rescan)
-	defer look.Stop()
+	q.hooks.Load()
+	rescan := time.NewTicker(rescanInterval)
+	defer rescan.Stop()
 	alarm := time.NewTimer(0)
 	defer alarm.Stop()
 	for {
-		alarm.Reset(q.next())
+		alarm.Reset(q.untilNext())
 		select {
 		case <-ctx.Done():
 			return
 		case <-q.wake:
-		case <-look.C:
-			q.work.Load()
+		case <-rescan.C:
+			q.hooks.Load()
 		case <-alarm.C:
-			q.end(ctx, q.due(time.Now()))
+			q.expire(ctx, q.popDue(time.Now()))
 		}
 	}
 }
@@ -79,11 +80,10 @@ func (q *Queue) Run(ctx context.Context) {
 func (q *Queue) stop() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.timers, q.order = nil, nil
+	q.timers, q.pending = nil, nil
 }
 
-// Set gives an item a deadline, in place of the one that it had. While the queue does not run, nothing is done: Load
-// will.
+// Set sets or replaces an item's deadline. It is a no-op unless Run is active, because Run starts with Hooks.Load.
 func (q *Queue) Set(i Item, at time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -92,21 +92,21 @@ func (q *Queue) Set(i Item, at time.Time) {
 	}
 }
 
-// Extend is Set, but not for an item that is being ended, which it tells by false.
+// Extend is like Set, but returns false and changes nothing if the item is already being expired.
 func (q *Queue) Extend(i Item, at time.Time) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.timers == nil {
 		return true
 	}
-	if t := q.timers[i.Name]; t != nil && t.place < 0 {
+	if t := q.timers[i.Name]; t != nil && t.heapIndex < 0 {
 		return false
 	}
 	q.set(i, at)
 	return true
 }
 
-// Add is Set for an item that has no deadline yet, or has one of another version.
+// Add is like Set, but does not replace an existing deadline for the same version.
 func (q *Queue) Add(i Item, at time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -115,27 +115,27 @@ func (q *Queue) Add(i Item, at time.Time) {
 	}
 }
 
-// Len is how many items have a deadline: none while the queue does not run.
+// Len returns the number of scheduled items. It is 0 unless Run is active.
 func (q *Queue) Len() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.timers)
 }
 
-// set puts the deadline of an item into the order, or moves it there. The caller holds mu.
+// set inserts or moves an item in the heap. The caller holds mu.
 func (q *Queue) set(i Item, at time.Time) {
 	t := q.timers[i.Name]
 	if t == nil {
-		t = &timer{place: -1}
+		t = &timer{heapIndex: -1}
 		q.timers[i.Name] = t
 	}
-	t.Item, t.at = i, at
-	if t.place < 0 {
-		heap.Push(&q.order, t)
+	t.Item, t.deadline = i, at
+	if t.heapIndex < 0 {
+		heap.Push(&q.pending, t)
 	} else {
-		heap.Fix(&q.order, t.place)
+		heap.Fix(&q.pending, t.heapIndex)
 	}
-	if t.place == 0 {
+	if t.heapIndex == 0 {
 		select {
 		case q.wake <- struct{}{}:
 		default:
@@ -143,25 +143,25 @@ func (q *Queue) set(i Item, at time.Time) {
 	}
 }
 
-// next is how long it is until the first deadline.
-func (q *Queue) next() time.Duration {
+// untilNext returns the time until the earliest deadline, or rescanInterval if there is none.
+func (q *Queue) untilNext() time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.order) == 0 {
-		return rescan
+	if len(q.pending) == 0 {
+		return rescanInterval
 	}
-	return max(0, time.Until(q.order[0].at))
+	return max(0, time.Until(q.pending[0].deadline))
 }
 
-// due takes out of the order what is over.
-func (q *Queue) due(now time.Time) []Item {
+// popDue removes and returns up to MaxBatch items that should expire now.
+func (q *Queue) popDue(now time.Time) []Item {
 	var items []Item
 	for len(items) < MaxBatch {
 		i, ok := q.pop(now)
 		if !ok {
 			break
 		}
-		if q.work.Due(i) {
+		if q.hooks.Due(i) {
 			items = append(items, i)
 		} else {
 			q.drop(i)
@@ -173,62 +173,62 @@ func (q *Queue) due(now time.Time) []Item {
 func (q *Queue) pop(now time.Time) (Item, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.order) == 0 || q.order[0].at.After(now) {
+	if len(q.pending) == 0 || q.pending[0].deadline.After(now) {
 		return Item{}, false
 	}
-	return heap.Pop(&q.order).(*timer).Item, true
+	return heap.Pop(&q.pending).(*timer).Item, true
 }
 
-// drop forgets an item, unless it has a new deadline.
+// drop removes a popped item, unless it has been rescheduled.
 func (q *Queue) drop(i Item) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if t := q.timers[i.Name]; t != nil && t.place < 0 {
+	if t := q.timers[i.Name]; t != nil && t.heapIndex < 0 {
 		delete(q.timers, i.Name)
 	}
 }
 
-// end ends items, or tries again later.
-func (q *Queue) end(ctx context.Context, items []Item) {
+// expire calls Hooks.Expire, and reschedules the items if it fails.
+func (q *Queue) expire(ctx context.Context, items []Item) {
 	if len(items) == 0 {
 		return
 	}
-	err := q.work.End(ctx, items)
+	err := q.hooks.End(ctx, items)
 	for _, i := range items {
 		if err == nil {
 			q.drop(i)
 			continue
 		}
 		q.mu.Lock()
-		if t := q.timers[i.Name]; t != nil && t.place < 0 {
-			q.set(i, time.Now().Add(retryEnd))
+		if t := q.timers[i.Name]; t != nil && t.heapIndex < 0 {
+			q.set(i, time.Now().Add(retryDelay))
 		}
 		q.mu.Unlock()
 	}
 }
 
-// deadlines is a heap of timers, the nearest first.
-type deadlines []*timer
+// timerHeap is a min-heap of timers by deadline.
+type timerHeap []*timer
 
-func (d deadlines) Len() int           { return len(d) }
-func (d deadlines) Less(i, j int) bool { return d[i].at.Before(d[j].at) }
-func (d deadlines) Swap(i, j int) {
+func (d timerHeap) Len() int           { return len(d) }
+func (d timerHeap) Less(i, j int) bool { return d[i].deadline.Before(d[j].deadline) }
+func (d timerHeap) Swap(i, j int) {
 	d[i], d[j] = d[j], d[i]
-	d[i].place, d[j].place = i, j
+	d[i].heapIndex, d[j].heapIndex = i, j
 }
 
 // Push implements heap.Interface.
-func (d *deadlines) Push(x any) {
+func (d *timerHeap) Push(x any) {
 	t := x.(*timer)
-	t.place = len(*d)
+	t.heapIndex = len(*d)
 	*d = append(*d, t)
 }
 
 // Pop implements heap.Interface.
-func (d *deadlines) Pop() any {
+func (d *timerHeap) Pop() any {
 	old := *d
 	t := old[len(old)-1]
-	t.place = -1
+	t.heapIndex = -1
 	*d = old[:len(old)-1]
 	return t
 }

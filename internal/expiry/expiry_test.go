@@ -12,35 +12,35 @@ import (
 	"lictor/internal/expiry"
 )
 
-// run starts a queue and returns what ends, with when it did.
-func run(t *testing.T, w expiry.Work) (*expiry.Queue, *[]string) {
-	var ended []string
+// run starts a queue and returns it with a log of the expired items and their times.
+func run(t *testing.T, hooks expiry.Work) (*expiry.Queue, *[]string) {
+	var expired []string
 	begin := time.Now()
-	end := w.End
-	w.End = func(ctx context.Context, items []expiry.Item) error {
-		if end != nil {
-			if err := end(ctx, items); err != nil {
+	expire := hooks.End
+	hooks.End = func(ctx context.Context, items []expiry.Item) error {
+		if expire != nil {
+			if err := expire(ctx, items); err != nil {
 				return err
 			}
 		}
 		for _, i := range items {
-			ended = append(ended, fmt.Sprintf("%s/%d at %v", i.Name, i.Version, time.Since(begin)))
+			expired = append(expired, fmt.Sprintf("%s/%d at %v", i.Name, i.Version, time.Since(begin)))
 		}
 		return nil
 	}
-	if w.Load == nil {
-		w.Load = func() {}
+	if hooks.Load == nil {
+		hooks.Load = func() {}
 	}
-	if w.Due == nil {
-		w.Due = func(expiry.Item) bool { return true }
+	if hooks.Due == nil {
+		hooks.Due = func(expiry.Item) bool { return true }
 	}
-	q := expiry.New(w)
+	q := expiry.New(hooks)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() { defer close(done); q.Run(ctx) }()
 	t.Cleanup(func() { cancel(); <-done })
 	synctest.Wait()
-	return q, &ended
+	return q, &expired
 }
 
 func item(name string) expiry.Item { return expiry.Item{Name: name} }
@@ -51,56 +51,56 @@ func check(t *testing.T, got *[]string, want ...string) {
 	t.Helper()
 	synctest.Wait()
 	if !reflect.DeepEqual(*got, want) {
-		t.Errorf("ended %q, not %q", *got, want)
+		t.Errorf("expired %q, want %q", *got, want)
 	}
 }
 
 func TestDeadlinesInAnyOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, ended := run(t, expiry.Work{})
+		q, expired := run(t, expiry.Work{})
 		q.Set(item("b"), in(2*time.Second))
 		q.Set(item("a"), in(time.Second))
 		q.Set(item("c"), in(3*time.Second))
-		q.Set(item("c"), in(30*time.Second))                     // later
-		q.Set(expiry.Item{Name: "b", Version: 2}, in(time.Hour)) // another life
+		q.Set(item("c"), in(30*time.Second))                     // postponed
+		q.Set(expiry.Item{Name: "b", Version: 2}, in(time.Hour)) // new version
 		q.Set(expiry.Item{Name: "b", Version: 2}, in(5*time.Second))
-		q.Add(item("a"), in(time.Hour))                            // has one already
-		q.Add(expiry.Item{Name: "c", Version: 1}, in(time.Minute)) // has one of another life
+		q.Add(item("a"), in(time.Hour))                            // ignored: already scheduled
+		q.Add(expiry.Item{Name: "c", Version: 1}, in(time.Minute)) // replaces another version
 		time.Sleep(2 * time.Minute)
-		check(t, ended, "a/0 at 1s", "b/2 at 5s", "c/1 at 1m0s")
+		check(t, expired, "a/0 at 1s", "b/2 at 5s", "c/1 at 1m0s")
 	})
 }
 
-// What is not due after all keeps the deadline that it is given meanwhile, or is forgotten.
+// An item that is not due is dropped, unless Due reschedules it.
 func TestNotDue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var q *expiry.Queue
-		asked := 0
-		q, ended := run(t, expiry.Work{Due: func(i expiry.Item) bool {
-			asked++
-			if asked == 1 {
+		calls := 0
+		q, expired := run(t, expiry.Work{Due: func(i expiry.Item) bool {
+			calls++
+			if calls == 1 {
 				q.Set(i, in(time.Second))
 			}
-			return i.Name == "b" || asked == 2
+			return i.Name == "b" || calls == 2
 		}})
 		q.Set(item("a"), in(time.Second))
 		time.Sleep(10 * time.Second)
-		check(t, ended, "a/0 at 2s")
+		check(t, expired, "a/0 at 2s")
 		q.Set(item("c"), in(time.Second))
 		time.Sleep(10 * time.Second)
-		check(t, ended, "a/0 at 2s")
+		check(t, expired, "a/0 at 2s")
 	})
 }
 
-// While something is being ended nobody can give it more time, and what could not be ended is tried again.
-func TestAttemptsThatFail(t *testing.T) {
+// An item cannot be extended while it is being expired, and a failed expiry is retried.
+func TestFailedExpiryIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var q *expiry.Queue
 		attempts := 0
-		q, ended := run(t, expiry.Work{End: func(context.Context, []expiry.Item) error {
+		q, expired := run(t, expiry.Work{End: func(context.Context, []expiry.Item) error {
 			attempts++
 			if q.Extend(item("a"), in(time.Hour)) {
-				t.Error("an item that is being ended was given more time")
+				t.Error("an item that is being expired was extended")
 			}
 			if attempts < 3 {
 				return errors.New("no leader")
@@ -109,45 +109,45 @@ func TestAttemptsThatFail(t *testing.T) {
 		}})
 		q.Set(item("a"), in(time.Second))
 		if !q.Extend(item("a"), in(2*time.Second)) {
-			t.Error("an item could not be given more time")
+			t.Error("an item could not be extended")
 		}
 		time.Sleep(time.Minute)
-		check(t, ended, "a/0 at 4s")
+		check(t, expired, "a/0 at 4s")
 	})
 }
 
-func TestManyAtOnceAndLaterLoads(t *testing.T) {
+func TestBatchLimitAndRescan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var q *expiry.Queue
-		loads, most := 0, 0
+		loads, largest := 0, 0
 		w := expiry.Work{
 			Load: func() { loads++ },
-			End:  func(_ context.Context, items []expiry.Item) error { most = max(most, len(items)); return nil },
+			End:  func(_ context.Context, items []expiry.Item) error { largest = max(largest, len(items)); return nil },
 		}
-		q, ended := run(t, w)
+		q, expired := run(t, w)
 		for i := range 2 * expiry.MaxBatch {
 			q.Set(item(fmt.Sprint(i)), in(time.Second))
 		}
 		time.Sleep(35 * time.Second)
 		synctest.Wait()
-		if len(*ended) != 2*expiry.MaxBatch || most != expiry.MaxBatch {
-			t.Errorf("%d ended, at most %d at once", len(*ended), most)
+		if len(*expired) != 2*expiry.MaxBatch || largest != expiry.MaxBatch {
+			t.Errorf("%d expired, at most %d at once", len(*expired), largest)
 		}
 		if loads != 4 {
-			t.Errorf("looked for new ones %d times in 35 seconds", loads)
+			t.Errorf("Load was called %d times in 35 seconds", loads)
 		}
 	})
 }
 
-// A queue that does not run takes nothing, and begins anew without what it held.
-func TestBeginsEmpty(t *testing.T) {
+// A stopped queue ignores deadlines, and Run starts empty.
+func TestRunStartsEmpty(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ended := 0
+		expired := 0
 		q := expiry.New(expiry.Work{Load: func() {}, Due: func(expiry.Item) bool { return true },
-			End: func(context.Context, []expiry.Item) error { ended++; return nil }})
+			End: func(context.Context, []expiry.Item) error { expired++; return nil }})
 		q.Set(item("early"), in(time.Second))
 		if !q.Extend(item("early"), in(time.Second)) {
-			t.Error("a queue that does not run says that an item is being ended")
+			t.Error("Extend returned false on a stopped queue")
 		}
 		for range 2 {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -155,8 +155,8 @@ func TestBeginsEmpty(t *testing.T) {
 			cancel()
 			q.Set(item("late"), in(time.Second))
 		}
-		if ended != 0 {
-			t.Errorf("%d ended", ended)
+		if expired != 0 {
+			t.Errorf("%d expired", expired)
 		}
 	})
 }
