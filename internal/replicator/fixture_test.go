@@ -58,8 +58,8 @@ func authorize(token string, r *record, whole bool) error {
 type pair struct {
 	*testing.T
 	primary, secondary *state.Local
-	owner              *Owner[string]
-	copier             *Copier[string]
+	server             *Owner[string]
+	replicator         *Copier[string]
 
 	mu         sync.Mutex // guards the following fields
 	token      string
@@ -73,8 +73,8 @@ func withPair(t *testing.T, test func(p *pair)) {
 		p := &pair{T: t, token: "root", beforeCall: func(string) error { return nil }}
 		p.primary, p.secondary = p.newLog(), p.newLog()
 		kinds := []Kind[string]{p.kind(policies), p.kind(tokens)}
-		p.owner = &Owner[string]{Log: p.primary, Kinds: kinds, Current: func(string) error { return nil }}
-		p.copier = &Copier[string]{Log: p.secondary, Kinds: kinds, Caller: p, Journal: slog.New(slog.DiscardHandler),
+		p.server = &Owner[string]{Log: p.primary, Kinds: kinds, Current: func(string) error { return nil }}
+		p.replicator = &Copier[string]{Log: p.secondary, Kinds: kinds, Caller: p, Journal: slog.New(slog.DiscardHandler),
 			Header: func() (h rpc.Header) { p.locked(func() { h.Token = p.token }); return h }}
 		test(p)
 	})
@@ -118,16 +118,16 @@ func (p *pair) Call(ctx context.Context, h rpc.Header, method string, args, repl
 		return err
 	}
 	if method == ListMethod.Name {
-		*reply.(**Listing), err = p.owner.List(ctx, h.Token, args.(*Question))
+		*reply.(**Listing), err = p.server.List(ctx, h.Token, args.(*Question))
 	} else {
-		*reply.(**Rows), err = p.owner.Fetch(ctx, h.Token, args.(*Selection))
+		*reply.(**Rows), err = p.server.Fetch(ctx, h.Token, args.(*Selection))
 	}
 	return err
 }
 
 // start replicates until the test ends.
 func (p *pair) start() {
-	go p.copier.Run(p.Context())
+	go p.replicator.Run(p.Context())
 	advance(5 * time.Second)
 }
 

@@ -1,9 +1,7 @@
-// Package replicator replicates rows from the primary datacenter. The caller supplies the row types, ACL checks and
-// transport.
+// Package replicator replicates rows from the primary datacenter. The caller supplies the row types, ACL checks and transport.
 //
-// Each round starts with a blocking query for a consistent list of keys and digests (owner.go). The replicator then
-// fetches the rows whose digests differ and applies updates and deletions in batches (copier.go). A round without
-// differences writes nothing.
+// Each round starts with a blocking query for a consistent list of keys and digests (primary.go). The replicator then fetches the
+// rows whose digests differ and applies updates and deletions in batches (round.go). A round without differences writes nothing.
 package replicator
 
 import (
@@ -16,141 +14,140 @@ import (
 	"lictor/internal/state"
 )
 
-//msgp:ignore Kind Table encoded
+//msgp:ignore Kind Table marshaler
 //go:generate go tool msgp -o replicator_gen.go -tests=false -io=false
 
-// The methods of the owner.
+// The RPCs that the primary datacenter serves.
 var (
 	ListMethod  = rpc.Method[Question, *Listing]{Name: "Replica.List", Anywhere: true, Repeatable: true}
 	FetchMethod = rpc.Method[Selection, *Rows]{Name: "Replica.Fetch", Anywhere: true, Repeatable: true}
 )
 
-// A Question asks which rows there are, once at least one of the kinds has another index than was last seen, or after Wait.
+// A ListRequest is a blocking query for the keys and digests of some kinds. It returns when the index of any kind differs from the
+// given one, or after Wait.
 type Question struct {
 	Kinds []Seen `msg:"Kinds,allownil"`
 	Wait  time.Duration
 }
 
-// Seen is the index of a kind as it was last answered; 0 if it has not been.
+// A KindIndex is the last index that the caller has received for a kind, or 0.
 type Seen struct {
 	Kind  string
 	Index uint64
 }
 
-// A Listing answers a Question, kind by kind, all of one moment.
+// A Listing is the response to a ListRequest: one entry per requested kind, all from the same state.
 type Listing struct {
 	Kinds []Stubs `msg:"Kinds,allownil"`
 }
 
-// Stubs are the rows of a kind without what they say. Same tells that the index is the one that was seen, and the rows are
-// left out.
+// Stubs lists the keys and digests of one kind. If Same is set, the index equals the caller's and the list is omitted.
 type Stubs struct {
 	Index uint64
 	Same  bool
 	Stubs []Stub `msg:"Stubs,allownil"`
 }
 
-// A Stub is a key and the digest of what the row says.
+// A Stub is the key and content digest of a row.
 type Stub struct {
 	Key    string
 	Digest []byte
 }
 
-// A Selection asks for some rows of a kind.
+// A FetchRequest requests rows of one kind by key.
 type Selection struct {
 	Kind string
 	Keys []string `msg:"Keys,allownil"`
 }
 
-// Rows answers a Selection with those rows that are still there.
+// Rows is the response to a FetchRequest.
 type Rows struct {
 	Rows []Row `msg:"Rows,allownil"`
 }
 
-// A Row is a row with all that it says, in MessagePack.
+// A Row is a replicated row. Body is its MessagePack encoding.
 type Row struct {
 	Key    string
 	Digest []byte
 	Body   []byte
 }
 
-// digestSize is how many bytes of a hash tell rows apart.
+// digestSize is the length to which SHA-256 digests are truncated.
 const digestSize = 16
 
-// digest is what changes when what a row says does.
 func digest(body []byte) []byte {
 	sum := sha256.Sum256(body)
 	return sum[:digestSize]
 }
 
-// A Kind is a Table, of rows of any type. Z is who asks, as in rpc.Registry.
+// A Kind is a Table with its row type erased. Z is the authorizer type, as in rpc.Registry.
 type Kind[Z any] interface {
 	name() string
 	index(tx *state.Tx) uint64
-	may(tx *state.Tx, az Z) error
+	authorizeList(tx *state.Tx, az Z) error
 	stubs(tx *state.Tx) []Stub
 	fetch(tx *state.Tx, az Z, keys []string) ([]Row, error)
 	digests(tx *state.Tx) map[string]string
 	changed(tx *state.Tx, rows []Row) ([]Row, error)
-	command(rows []Row, gone []string) (state.Command, error)
+	command(rows []Row, deleted []string) (state.Command, error)
 }
 
-// A Table says how the rows of a table are copied, at the owner as well as where the copies are.
+// A Table describes how to replicate a state table. The primary and the secondaries use the same description.
 type Table[Z, T any] struct {
-	Name string // of the kind, which both sides know it by
+	Name string // name of the kind in RPCs and metrics
 	Rows *state.Table[T]
 	Key  func(row *T) string // primary key in the table
-	// Takes tells whether a row is copied, or is a copy; nil takes all.
+	// Replicates reports whether a row is subject to replication. Nil selects all rows.
 	Takes func(row *T) bool
-	// Over tells whether a row has ended by this server's clock, which may be hours from the owner's; nil is that none ever does.
-	// Such rows are neither listed nor written.
+	// Expired reports whether a row has expired by this server's clock, which may be hours off the primary's. Expired rows are
+	// neither listed nor written. Nil means that rows never expire.
 	Over func(row *T) bool
-	// Bare is the row without what differs between datacenters, such as indexes.
+	// Normalize clears the fields that differ between datacenters, such as Raft indexes.
 	Bare func(row T) T
-	// May refuses who must not know that there is such a row, or with whole what it says. With nil it is asked about all rows.
+	// Authorize checks that az may list a row or, if whole is set, read its contents. A nil row stands for the table as a whole.
 	May func(az Z, row *T, whole bool) error
-	// Command writes rows as they are at the owner and removes others. It refuses what must not be written.
-	Command func(rows []*T, gone []string) (state.Command, error)
+	// Command builds the Raft command that writes rows and deletes keys. It returns an error for rows that must not be written.
+	Command func(rows []*T, deleted []string) (state.Command, error)
 }
 
-// encoded is what generated code gives each row.
-type encoded interface {
+// marshaler is the generated msgp method that every row type has.
+type marshaler interface {
 	MarshalMsg(b []byte) ([]byte, error)
 }
 
 func (t *Table[Z, T]) name() string { return t.Name }
 
-// index is that of the last change, which a reading tx watches.
+// index watches the table and returns the index of its last change.
 func (t *Table[Z, T]) index(tx *state.Tx) uint64 {
 	return max(tx.Changed(t.Rows.Name()), tx.Floor(), 1)
 }
 
-// all runs over the rows that are copied, or are copies.
+// all iterates over the unexpired rows that are subject to replication.
 func (t *Table[Z, T]) all(tx *state.Tx) iter.Seq[*T] {
 	return func(yield func(*T) bool) {
 		for r := range t.Rows.All(tx) {
-			if t.takes(r) && !t.over(r) && !yield(r) {
+			if t.replicates(r) && !t.expired(r) && !yield(r) {
 				return
 			}
 		}
 	}
 }
 
-func (t *Table[Z, T]) takes(r *T) bool { return t.Takes == nil || t.Takes(r) }
+func (t *Table[Z, T]) replicates(r *T) bool { return t.Takes == nil || t.Takes(r) }
 
-func (t *Table[Z, T]) over(r *T) bool { return t.Over != nil && t.Over(r) }
+func (t *Table[Z, T]) expired(r *T) bool { return t.Over != nil && t.Over(r) }
 
 func (t *Table[Z, T]) encode(r *T) []byte {
-	bare := t.Bare(*r)
-	body, err := any(&bare).(encoded).MarshalMsg(nil)
+	normalized := t.Bare(*r)
+	body, err := any(&normalized).(marshaler).MarshalMsg(nil)
 	if err != nil {
 		panic("replica: " + t.Name + ": " + err.Error()) // rows are plain data
 	}
 	return body
 }
 
-// may refuses who must not know of one of the rows: what was left out of a list would be taken for removed.
-func (t *Table[Z, T]) may(tx *state.Tx, az Z) error {
+// authorizeList fails unless az may list every row. Filtering the list instead would make the secondary delete the hidden rows.
+func (t *Table[Z, T]) authorizeList(tx *state.Tx, az Z) error {
 	if err := t.May(az, nil, false); err != nil {
 		return err
 	}
@@ -170,7 +167,7 @@ func (t *Table[Z, T]) stubs(tx *state.Tx) []Stub {
 	return all
 }
 
-// fetch gives whole rows to who asks for them.
+// fetch returns the rows with these keys. It fails if az may not read one of them.
 func (t *Table[Z, T]) fetch(tx *state.Tx, az Z, keys []string) ([]Row, error) {
 	if err := t.May(az, nil, true); err != nil {
 		return nil, err
@@ -178,7 +175,7 @@ func (t *Table[Z, T]) fetch(tx *state.Tx, az Z, keys []string) ([]Row, error) {
 	var found []Row
 	for _, key := range keys {
 		r := t.Rows.Get(tx, key)
-		if r == nil || !t.takes(r) || t.over(r) {
+		if r == nil || !t.replicates(r) || t.expired(r) {
 			continue
 		}
 		if err := t.May(az, r, true); err != nil {
@@ -190,32 +187,32 @@ func (t *Table[Z, T]) fetch(tx *state.Tx, az Z, keys []string) ([]Row, error) {
 	return found, nil
 }
 
-// digests are those of the copies that are here, by key.
+// digests returns the digests of the local rows by key.
 func (t *Table[Z, T]) digests(tx *state.Tx) map[string]string {
-	here := map[string]string{}
+	digests := map[string]string{}
 	for r := range t.all(tx) {
-		here[t.Key(r)] = string(digest(t.encode(r)))
+		digests[t.Key(r)] = string(digest(t.encode(r)))
 	}
-	return here
+	return digests
 }
 
-// changed leaves out the rows that are over here, and those that say what is here already, although the owner, of another version,
-// encodes them otherwise.
+// changed returns the fetched rows that must be written. It omits rows that have expired locally, and rows that equal the local
+// ones although their digests differ because the primary runs another version.
 func (t *Table[Z, T]) changed(tx *state.Tx, rows []Row) ([]Row, error) {
-	var left []Row
+	var changed []Row
 	for _, row := range rows {
-		theirs, err := t.decode(row)
+		remote, err := t.decode(row)
 		if err != nil {
 			return nil, err
 		}
-		if t.over(theirs) {
+		if t.expired(remote) {
 			continue
 		}
-		if ours := t.Rows.Get(tx, row.Key); ours == nil || !bytes.Equal(t.encode(ours), t.encode(theirs)) {
-			left = append(left, row)
+		if local := t.Rows.Get(tx, row.Key); local == nil || !bytes.Equal(t.encode(local), t.encode(remote)) {
+			changed = append(changed, row)
 		}
 	}
-	return left, nil
+	return changed, nil
 }
 
 func (t *Table[Z, T]) decode(row Row) (*T, error) {
@@ -223,14 +220,14 @@ func (t *Table[Z, T]) decode(row Row) (*T, error) {
 	if err := rpc.Decode(row.Body, r); err != nil {
 		return nil, rpc.Errorf(rpc.Internal, "%s: failed to decode replicated row: %s", t.Name, err)
 	}
-	if t.Key(r) != row.Key || !t.takes(r) {
+	if t.Key(r) != row.Key || !t.replicates(r) {
 		return nil, rpc.Errorf(rpc.Internal, "%s: received a row that was not requested or is excluded from replication", t.Name)
 	}
 	return r, nil
 }
 
-// command makes what writes rows and removes others.
-func (t *Table[Z, T]) command(rows []Row, gone []string) (state.Command, error) {
+// command decodes rows and passes them to Command.
+func (t *Table[Z, T]) command(rows []Row, deleted []string) (state.Command, error) {
 	set := make([]*T, len(rows))
 	for i, row := range rows {
 		var err error
@@ -238,5 +235,5 @@ func (t *Table[Z, T]) command(rows []Row, gone []string) (state.Command, error) 
 			return nil, err
 		}
 	}
-	return t.Command(set, gone)
+	return t.Command(set, deleted)
 }

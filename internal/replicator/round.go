@@ -10,73 +10,73 @@ import (
 	"lictor/internal/state"
 )
 
-// A difference is what has to be done for one kind.
-type difference[Z any] struct {
+// A diff holds the pending changes for one kind in one round.
+type diff[Z any] struct {
 	kind Kind[Z]
-	*following
-	index   uint64            // of the listing
-	next    map[string]string // what known is to be, as far as it has been written
-	changed []Row
-	digests map[string]string // of changed, in the listing
-	gone    []string
-	held    bool // the owner has changed a row since it was listed
+	*cursor
+	index    uint64            // index of the listing
+	next     map[string]string // the value of synced once changed and deleted are applied
+	changed  []Row
+	digests  map[string]string // listed digests of the rows to fetch
+	deleted  []string
+	outdated bool // a row changed on the primary between listing and fetching
 }
 
-// copy writes what differs from a listing. Rows are written after those that they may name, and removed before them; those of
-// the last kind, which nothing names, are removed first of all, as that takes rights away. If a kind cannot be had, those before
-// it are copied all the same.
-func (c *Copier[Z]) copy(ctx context.Context, list *Listing) error {
-	all, failed := c.compare(ctx, list)
-	err := c.write(ctx, all, failed == nil)
+// sync applies the differences between a listing and the local rows. Rows are written after the rows that they may refer to, and
+// deleted before them. Deletions of the last kind come first of all, because they revoke access and nothing refers to those rows.
+// If one kind fails, the kinds before it are still replicated.
+func (r *Copier[Z]) sync(ctx context.Context, list *Listing) error {
+	diffs, compareErr := r.compare(ctx, list)
+	err := r.write(ctx, diffs, compareErr == nil)
 	if err != nil {
-		c.forget()
+		r.invalidate()
 		return err
 	}
-	return failed
+	return compareErr
 }
 
-// compare finds the differences, kind by kind, up to the first kind that cannot be had.
-func (c *Copier[Z]) compare(ctx context.Context, list *Listing) ([]*difference[Z], error) {
-	tx := c.Log.DB().Read().Unwatched()
-	var all []*difference[Z]
-	for i, k := range c.Kinds {
-		d := &difference[Z]{kind: k, following: c.following[i], index: list.Kinds[i].Index, digests: map[string]string{}}
-		all = append(all, d)
+// compare returns the diff of each kind, up to the first kind that fails.
+func (r *Copier[Z]) compare(ctx context.Context, list *Listing) ([]*diff[Z], error) {
+	tx := r.Log.DB().Read().Unwatched()
+	var diffs []*diff[Z]
+	for i, k := range r.Kinds {
+		d := &diff[Z]{kind: k, cursor: r.cursors[i], index: list.Kinds[i].Index, digests: map[string]string{}}
+		diffs = append(diffs, d)
 		if list.Kinds[i].Same {
-			d.next = d.known
+			d.next = d.synced
 			continue
 		}
-		if d.next = maps.Clone(d.known); d.next == nil {
+		if d.next = maps.Clone(d.synced); d.next == nil {
 			d.next = k.digests(tx)
 		}
-		if err := c.difference(ctx, tx, d, list.Kinds[i].Stubs); err != nil {
-			d.known = nil
-			return all[:i], fmt.Errorf("%s: %w", k.name(), err)
+		if err := r.computeDiff(ctx, tx, d, list.Kinds[i].Stubs); err != nil {
+			d.synced = nil
+			return diffs[:i], fmt.Errorf("%s: %w", k.name(), err)
 		}
 	}
-	return all, nil
+	return diffs, nil
 }
 
-// difference finds what differs from the stubs, and has the rows sent.
-func (c *Copier[Z]) difference(ctx context.Context, tx *state.Tx, d *difference[Z], stubs []Stub) error {
-	there := make(map[string]bool, len(stubs))
+// computeDiff compares the stubs with the local digests and fetches the rows that differ.
+func (r *Copier[Z]) computeDiff(ctx context.Context, tx *state.Tx, d *diff[Z], stubs []Stub) error {
+	listed := make(map[string]bool, len(stubs))
 	var wanted []string
 	for _, s := range stubs {
-		there[s.Key] = true
+		listed[s.Key] = true
 		if d.next[s.Key] != string(s.Digest) {
 			wanted = append(wanted, s.Key)
 			d.digests[s.Key] = string(s.Digest)
 		}
 	}
 	for key := range d.next {
-		if !there[key] {
-			d.gone = append(d.gone, key)
+		if !listed[key] {
+			d.deleted = append(d.deleted, key)
 		}
 	}
-	slices.Sort(d.gone)
+	slices.Sort(d.deleted)
 	for len(wanted) > 0 {
 		n := min(len(wanted), batchRows)
-		if err := c.fetch(ctx, tx, d, wanted[:n]); err != nil {
+		if err := r.fetch(ctx, tx, d, wanted[:n]); err != nil {
 			return err
 		}
 		wanted = wanted[n:]
@@ -84,69 +84,70 @@ func (c *Copier[Z]) difference(ctx context.Context, tx *state.Tx, d *difference[
 	return nil
 }
 
-// fetch has some rows sent. Those that are not as they were listed are held back, and with them what may name them.
-func (c *Copier[Z]) fetch(ctx context.Context, tx *state.Tx, d *difference[Z], keys []string) error {
-	if err := c.batches.Wait(ctx); err != nil {
+// fetch adds one batch of rows to d. A row that changed since the listing is skipped and marks d as outdated.
+func (r *Copier[Z]) fetch(ctx context.Context, tx *state.Tx, d *diff[Z], keys []string) error {
+	if err := r.batches.Wait(ctx); err != nil {
 		return err
 	}
-	sent, err := FetchMethod.Call(ctx, c.Caller, c.Header(), &Selection{d.kind.name(), keys})
+	fetched, err := FetchMethod.Call(ctx, r.Caller, r.Header(), &Selection{d.kind.name(), keys})
 	if err != nil {
 		return err
 	}
-	var fit []Row
-	for _, row := range sent.Rows {
+	var current []Row
+	for _, row := range fetched.Rows {
 		if d.digests[row.Key] == string(row.Digest) {
-			fit = append(fit, row)
+			current = append(current, row)
 		}
 	}
-	d.held = d.held || len(fit) < len(keys)
-	left, err := d.kind.changed(tx, fit)
+	d.outdated = d.outdated || len(current) < len(keys)
+	changed, err := d.kind.changed(tx, current)
 	if err != nil {
 		return err
 	}
-	for _, row := range fit {
-		d.next[row.Key] = d.digests[row.Key] // once left is written
+	for _, row := range current {
+		d.next[row.Key] = d.digests[row.Key] // true once changed is written
 	}
-	d.changed = append(d.changed, left...)
+	d.changed = append(d.changed, changed...)
 	return nil
 }
 
-// write writes the differences. What is held back stops it, without an error, until the next round.
-func (c *Copier[Z]) write(ctx context.Context, all []*difference[Z], complete bool) error {
+// write applies the diffs; complete means that there is one for every kind. After an outdated diff it stops without an error,
+// because later kinds may refer to the skipped rows. The next round continues.
+func (r *Copier[Z]) write(ctx context.Context, diffs []*diff[Z], complete bool) error {
 	if complete {
-		if err := c.remove(ctx, all[len(all)-1]); err != nil {
+		if err := r.remove(ctx, diffs[len(diffs)-1]); err != nil {
 			return err
 		}
 	}
-	for _, d := range all {
-		if err := c.put(ctx, d); err != nil {
+	for _, d := range diffs {
+		if err := r.put(ctx, d); err != nil {
 			return err
 		}
-		if d.known != nil || d.held { // record the writes now: a later kind may end the round early
-			d.known = d.next
+		if d.synced != nil || d.outdated { // record the writes now: a later kind may end the round early
+			d.synced = d.next
 		}
-		if d.held {
+		if d.outdated {
 			return nil
 		}
 	}
-	for i := len(all) - 1; i >= 0; i-- {
-		if err := c.remove(ctx, all[i]); err != nil {
+	for i := len(diffs) - 1; i >= 0; i-- {
+		if err := r.remove(ctx, diffs[i]); err != nil {
 			return err
 		}
-		all[i].at, all[i].known = all[i].index, all[i].next
+		diffs[i].syncedIndex, diffs[i].synced = diffs[i].index, diffs[i].next
 	}
 	return nil
 }
 
-// put writes the rows that have changed.
-func (c *Copier[Z]) put(ctx context.Context, d *difference[Z]) error {
+// put writes the changed rows in batches.
+func (r *Copier[Z]) put(ctx context.Context, d *diff[Z]) error {
 	for rows := d.changed; len(rows) > 0; {
 		n, size := 0, 0
 		for n < len(rows) && n < batchRows && (n == 0 || size+len(rows[n].Body) <= batchBytes) {
 			size += len(rows[n].Body)
 			n++
 		}
-		if err := c.apply(ctx, d.kind, rows[:n], nil); err != nil {
+		if err := r.apply(ctx, d.kind, rows[:n], nil); err != nil {
 			return err
 		}
 		rows = rows[n:]
@@ -155,36 +156,36 @@ func (c *Copier[Z]) put(ctx context.Context, d *difference[Z]) error {
 	return nil
 }
 
-// remove removes the rows that are gone.
-func (c *Copier[Z]) remove(ctx context.Context, d *difference[Z]) error {
-	for len(d.gone) > 0 {
-		n := min(len(d.gone), batchRows)
-		if err := c.apply(ctx, d.kind, nil, d.gone[:n]); err != nil {
+// remove deletes the removed rows in batches.
+func (r *Copier[Z]) remove(ctx context.Context, d *diff[Z]) error {
+	for len(d.deleted) > 0 {
+		n := min(len(d.deleted), batchRows)
+		if err := r.apply(ctx, d.kind, nil, d.deleted[:n]); err != nil {
 			return err
 		}
-		for _, key := range d.gone[:n] {
+		for _, key := range d.deleted[:n] {
 			delete(d.next, key)
-			delete(d.known, key) // the round may end before next replaces known
+			delete(d.synced, key) // the round may end before next replaces synced
 		}
-		d.gone = d.gone[n:]
+		d.deleted = d.deleted[n:]
 	}
 	return nil
 }
 
-// apply writes one batch. Commands answer the names of what they could not write.
-func (c *Copier[Z]) apply(ctx context.Context, k Kind[Z], rows []Row, gone []string) error {
-	if err := c.batches.Wait(ctx); err != nil {
+// apply commits one rate-limited batch. The command's result lists the rows that it could not write.
+func (r *Copier[Z]) apply(ctx context.Context, k Kind[Z], rows []Row, deleted []string) error {
+	if err := r.batches.Wait(ctx); err != nil {
 		return err
 	}
-	cmd, err := k.command(rows, gone)
+	cmd, err := k.command(rows, deleted)
 	if err != nil {
 		return fmt.Errorf("%s: %w", k.name(), err)
 	}
-	answer, err := c.Log.Apply(ctx, cmd)
+	result, err := r.Log.Apply(ctx, cmd)
 	if err != nil {
 		return err
 	}
-	if refused, _ := answer.([]string); len(refused) > 0 {
+	if refused, _ := result.([]string); len(refused) > 0 {
 		return fmt.Errorf("%s: cannot replicate %s: conflict with entries local to this datacenter", k.name(), strings.Join(refused, ", "))
 	}
 	return nil

@@ -25,10 +25,10 @@ func TestWritesOnlyDifferencesInDependencyOrder(t *testing.T) {
 			p.set(p.secondary, table, "deleted", "1")
 		}
 		p.start()
-		advance(2 * compareEvery)
+		advance(2 * fullSyncInterval)
 		p.wantConverged()
 		p.wantCommands("tokens+0-1 policies+1-0 tokens+1-0 policies+0-1")
-		if s := p.copier.Status(); !s.Running || !slices.Equal(s.Indexes, []uint64{11, 13}) || s.LastErrorMessage != "" {
+		if s := p.replicator.Status(); !s.Running || !slices.Equal(s.Indexes, []uint64{11, 13}) || s.LastErrorMessage != "" {
 			p.Errorf("status: %+v", s)
 		}
 	})
@@ -44,7 +44,7 @@ func TestLocalAndExpiredRowsAreNotReplicated(t *testing.T) {
 		if got := contents(p.secondary, tokens); !maps.Equal(got, map[string]string{"global": "1", "local-secondary": "2"}) {
 			p.Errorf("secondary has %v", got)
 		}
-		rows, err := p.owner.Fetch(p.Context(), "root", &Selection{"tokens", []string{"local-primary", "expired", "missing"}})
+		rows, err := p.server.Fetch(p.Context(), "root", &Selection{"tokens", []string{"local-primary", "expired", "missing"}})
 		if err != nil || len(rows.Rows) != 0 {
 			p.Errorf("fetch by key: got %v, %v, want no rows", rows, err)
 		}
@@ -90,11 +90,11 @@ func TestInsufficientTokenDeletesNothing(t *testing.T) {
 			p.start()
 			advance(5 * time.Minute)
 			p.wantCommands("")
-			if s := p.copier.Status(); !strings.Contains(s.LastErrorMessage, "Permission denied") || !s.LastSuccess.IsZero() {
+			if s := p.replicator.Status(); !strings.Contains(s.LastErrorMessage, "Permission denied") || !s.LastSuccess.IsZero() {
 				p.Errorf("%s: status: %+v", token, s)
 			}
 			p.locked(func() { p.token = "root" })
-			advance(roundPause) // a new token ends the backoff
+			advance(roundInterval) // a new token ends the backoff
 			p.wantConverged()
 		})
 	}
@@ -134,7 +134,7 @@ func TestConvergesAfterConcurrentWritesAndRPCFailures(t *testing.T) {
 				return nil
 			}
 			p.start()
-			advance(compareEvery / 2) // before the full comparison could repair a difference
+			advance(fullSyncInterval / 2) // before the full comparison could repair a difference
 			p.wantConverged()
 		})
 	}
@@ -144,10 +144,10 @@ func TestGaugesAreReportedOnlyWhileLeading(t *testing.T) {
 	withPair(t, func(p *pair) {
 		metrics, err := telemetry.New(telemetry.Config{FilterDefault: true})
 		p.check(err)
-		p.copier.Metrics = metrics
+		p.replicator.Metrics = metrics
 		expect := func(series string, want bool) {
 			p.Helper()
-			advance(2 * waitDefault)
+			advance(2 * defaultWait)
 			var text strings.Builder
 			p.check(metrics.WritePrometheus(&text))
 			if got := strings.Contains(text.String(), "consul_leader_replication_"+series); got != want {
@@ -158,7 +158,7 @@ func TestGaugesAreReportedOnlyWhileLeading(t *testing.T) {
 		for range 2 {
 			ctx, stepDown := context.WithCancel(p.Context())
 			p.locked(func() { p.token = "root" })
-			go p.copier.Run(ctx)
+			go p.replicator.Run(ctx)
 			expect("tokens_status 1\n", true)
 			expect("tokens_index 10\n", true)
 			p.locked(func() { p.token = "revoked" })
