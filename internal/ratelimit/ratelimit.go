@@ -9,90 +9,91 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// Rates are bounds, a second; 0 or less is none.
+// Rates holds limits in requests per second. Zero or less means unlimited.
 type Rates struct {
-	Read, Write             float64 // altogether
-	SourceRead, SourceWrite float64 // of each source
+	Read, Write             float64 // for all sources together
+	SourceRead, SourceWrite float64 // for each source
 }
 
-// A Pace keeps to its rates. It may be used by several goroutines. Its bounds let a second's worth come at once.
+// A Limiter enforces Rates, with bursts of one second's allowance. It is safe for concurrent use.
 type Pace struct {
 	rates        Rates
-	read, write  *rate.Limiter // nil is no bound
-	mu           sync.Mutex    // guards what follows
+	read, write  *rate.Limiter // nil means unlimited
+	mu           sync.Mutex    // guards the following fields
 	reads        map[string]*source
 	writes       map[string]*source
-	lastForgiven time.Time
+	lastEviction time.Time
 }
 
-// A source is what one has used of its bounds.
+// A source holds the token bucket of one client.
 type source struct {
-	limiter *rate.Limiter
-	seen    time.Time
+	limiter  *rate.Limiter
+	lastSeen time.Time
 }
 
-// most bounds the sources that are remembered. Those that come when there are so many share one.
+// At most maxSources clients are tracked for reads and as many for writes. Further clients share one token bucket.
 const (
-	most    = 10_000
-	forget  = time.Minute // how long a source is remembered
-	crowded = ""          // the source that all others share
+	maxSources     = 10_000
+	idleTimeout    = time.Minute // after which a source may be evicted
+	overflowSource = ""          // key of the shared bucket
 )
 
-// New makes a Pace.
+// New returns a Limiter with full buckets.
 func New(r Rates) *Pace {
-	return &Pace{rates: r, read: limiter(r.Read), write: limiter(r.Write), reads: map[string]*source{}, writes: map[string]*source{}}
+	return &Pace{rates: r, read: newBucket(r.Read), write: newBucket(r.Write), reads: map[string]*source{}, writes: map[string]*source{}}
 }
 
-func limiter(perSecond float64) *rate.Limiter {
+func newBucket(perSecond float64) *rate.Limiter {
 	if perSecond <= 0 {
 		return nil
 	}
 	return rate.NewLimiter(rate.Limit(perSecond), max(int(perSecond), 1))
 }
 
-// Allow tells whether one more is within the bounds. What a source is refused does not count for the others.
-func (p *Pace) Allow(read bool, from string) bool {
-	all, each, known := p.write, p.rates.SourceWrite, p.writes
+// Allow reports whether a request is within the limits, and counts it. A request that exceeds its source's limit does not count
+// against the global one.
+func (l *Pace) Allow(read bool, from string) bool {
+	global, perSource, sources := l.write, l.rates.SourceWrite, l.writes
 	if read {
-		all, each, known = p.read, p.rates.SourceRead, p.reads
+		global, perSource, sources = l.read, l.rates.SourceRead, l.reads
 	}
-	if each > 0 && !p.of(known, from, each).Allow() {
+	if perSource > 0 && !l.bucketFor(sources, from, perSource).Allow() {
 		return false
 	}
-	return all == nil || all.Allow()
+	return global == nil || global.Allow()
 }
 
-// of is the bound of one source.
-func (p *Pace) of(known map[string]*source, from string, each float64) *rate.Limiter {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+// bucketFor returns the token bucket of a source, creating it if needed.
+func (l *Pace) bucketFor(sources map[string]*source, from string, perSecond float64) *rate.Limiter {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	now := time.Now()
-	s := known[from]
-	if s == nil && len(known) >= most {
-		p.forgive(now)
-		if len(known) >= most {
-			from = crowded
-			s = known[from]
+	s := sources[from]
+	if s == nil && len(sources) >= maxSources {
+		l.evictIdle(now)
+		if len(sources) >= maxSources {
+			from = overflowSource
+			s = sources[from]
 		}
 	}
 	if s == nil {
-		s = &source{limiter: limiter(each)}
-		known[from] = s
+		s = &source{limiter: newBucket(perSecond)}
+		sources[from] = s
 	}
-	s.seen = now
+	s.lastSeen = now
 	return s.limiter
 }
 
-// forgive forgets sources that have not been seen for a while, now and then. The caller holds mu.
-func (p *Pace) forgive(now time.Time) {
-	if now.Sub(p.lastForgiven) < time.Second {
+// evictIdle removes idle sources, at most once per second. The caller holds mu.
+func (l *Pace) evictIdle(now time.Time) {
+	if now.Sub(l.lastEviction) < time.Second {
 		return
 	}
-	p.lastForgiven = now
-	for _, known := range []map[string]*source{p.reads, p.writes} {
-		for from, s := range known {
-			if now.Sub(s.seen) > forget {
-				delete(known, from)
+	l.lastEviction = now
+	for _, sources := range []map[string]*source{l.reads, l.writes} {
+		for from, s := range sources {
+			if now.Sub(s.lastSeen) > idleTimeout {
+				delete(sources, from)
 			}
 		}
 	}

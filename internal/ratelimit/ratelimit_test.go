@@ -16,10 +16,10 @@ func count(p *Pace, n int, read bool, from string) (allowed int) {
 	return allowed
 }
 
-func TestBounds(t *testing.T) {
+func TestLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		if n := count(New(Rates{}), 100, true, "a"); n != 100 {
-			t.Errorf("without bounds %d of 100", n)
+			t.Errorf("without limits %d of 100", n)
 		}
 		p := New(Rates{Read: 50, Write: 5, SourceRead: 20})
 		for _, step := range []struct {
@@ -38,20 +38,20 @@ func TestBounds(t *testing.T) {
 	})
 }
 
-// However many sources there are, what is remembered of them is bounded, and those who came before keep their own.
+// The number of tracked sources is limited, the rest share one bucket, and idle sources are evicted.
 func TestManySources(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := New(Rates{SourceWrite: 1})
-		for i := range 3 * most {
+		for i := range 3 * maxSources {
 			p.Allow(false, fmt.Sprint(i))
 		}
-		if len(p.writes) > most+1 {
+		if len(p.writes) > maxSources+1 {
 			t.Errorf("%d sources", len(p.writes))
 		}
 		if p.Allow(false, "new") {
-			t.Error("who shares a bound has one of its own")
+			t.Error("a source beyond maxSources got its own bucket")
 		}
-		time.Sleep(2 * forget)
+		time.Sleep(2 * idleTimeout)
 		if !p.Allow(false, "new") || len(p.writes) > 1 {
 			t.Errorf("%d sources are left", len(p.writes))
 		}
