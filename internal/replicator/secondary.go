@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -66,8 +65,8 @@ type cursor struct {
 const (
 	roundInterval    = time.Second
 	roundBurst       = 10
-	retryMin         = time.Second
-	retryMax         = 30 * time.Second
+	retryMin         = 1500 * time.Millisecond
+	retryMax         = 45 * time.Second
 	batchRows        = 128
 	batchBytes       = 256 << 10
 	batchesPerSecond = 10
@@ -97,7 +96,8 @@ func (r *Copier[Z]) Run(ctx context.Context) {
 		r.healthy = nil
 		*s = Status{LastSuccess: s.LastSuccess, LastError: s.LastError, LastErrorMessage: s.LastErrorMessage}
 	})
-	for retry := retryMin; ctx.Err() == nil; {
+	backoff := retry.Backoff{Min: retryMin, Max: retryMax, Jitter: true}
+	for ctx.Err() == nil {
 		token := r.Header().Token
 		err := r.round(ctx)
 		if ctx.Err() != nil {
@@ -106,9 +106,9 @@ func (r *Copier[Z]) Run(ctx context.Context) {
 		pause := r.rounds.Reserve().Delay()
 		if err != nil {
 			r.Journal.Warn("failed to replicate from the primary datacenter", "datacenter", r.Header().Datacenter, "type", r.name(), "error", err)
-			pause, retry = retry/2+rand.N(retry), min(2*retry, retryMax)
+			pause = backoff.Next()
 		} else {
-			retry = retryMin
+			backoff.Reset()
 		}
 		r.recordRound(err)
 		r.sleep(ctx, token, pause)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/telemetry"
@@ -79,10 +80,7 @@ func (m *Manager) Run(ctx context.Context) {
 		restored := m.Log.DB().Read().Watch() // fires on a snapshot restore, which may remove both rules and replicated keys
 		if err := m.storeRules(ctx, feeds); err != nil {
 			m.Logger.Warn("failed to apply kv_replication rules", "error", err)
-			select {
-			case <-time.After(retryMin):
-			case <-ctx.Done():
-			}
+			_ = retry.Sleep(ctx, time.Second) // the loop condition checks ctx
 			continue
 		}
 		m.runWorkers(ctx, feeds, restored)

@@ -293,7 +293,7 @@ func TestUnreachableSource(t *testing.T) {
 		w.cut("dc2dc1", false)
 		back := time.Now()
 		b.waitForKeys("g/a=2")
-		if took := time.Since(back); took > 2*retryUnreachable {
+		if took := time.Since(back); took > retryUnreachable+time.Second {
 			t.Errorf("replication resumed after %s", took)
 		}
 		if keys, full := w.takeCounts(); keys != 1 || full != 0 {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"iter"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"lictor/internal/acl"
+	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/kv"
@@ -25,12 +25,12 @@ const (
 	batchOps   = 1024
 )
 
-// The retry delays, before up to 50% of jitter is added. An attempt on a datacenter that is known to be unreachable fails without
+// The retry delays, which jitter shortens by up to half. An attempt on a datacenter that is known to be unreachable fails without
 // network traffic, so its delay has a lower cap.
 const (
-	retryMin         = time.Second
-	retryMax         = time.Minute
-	retryUnreachable = 4 * time.Second
+	retryMin         = 1500 * time.Millisecond
+	retryMax         = 90 * time.Second
+	retryUnreachable = 6 * time.Second
 )
 
 // streamTimeout is how long a stream may be silent before it is reopened on another source server.
@@ -78,30 +78,30 @@ func (l writeLimiter) wait(ctx context.Context, keys, bytes int) error {
 
 // run replicates until ctx is done. It logs failures and retries with backoff.
 func (w *worker) run(ctx context.Context) {
-	for pause := retryMin; ; pause = min(2*pause, retryMax) {
+	backoff := retry.Backoff{Min: retryMin, Jitter: true}
+	for {
 		w.caughtUp = false
 		err := w.follow(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		if errors.Is(err, errFullSyncDue) {
-			pause = retryMin / 2
+			backoff.Reset()
 			continue
 		}
 		if w.caughtUp {
-			pause = retryMin
+			backoff.Reset()
 		}
+		backoff.Max = retryMax
 		if rpc.CodeOf(err) == rpc.NoDatacenter {
-			pause = min(pause, retryUnreachable)
+			backoff.Max = retryUnreachable
 		}
-		wait := pause + rand.N(pause/2)
+		wait := backoff.Next()
 		if w.status.recordFailure(err) {
 			w.logger.Warn("KV replication failed", "error", err, "retry_in", wait)
 		}
 		w.Counts.Failures.Inc()
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if retry.Sleep(ctx, wait) != nil {
 			return
 		}
 	}
