@@ -143,7 +143,7 @@ func TestFailingWritesAreReported(t *testing.T) {
 }
 
 func TestInterval(t *testing.T) {
-	p := DefaultPacing()
+	p := Pacing{Rate: 64, Min: 15 * time.Second}
 	for _, c := range []struct {
 		p       Pacing
 		members int

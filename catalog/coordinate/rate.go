@@ -11,9 +11,6 @@ type Pacing struct {
 	Min  time.Duration // minimum interval between one agent's updates
 }
 
-// DefaultPacing is 64 reports a second, and one of each agent in 15 seconds at most.
-func DefaultPacing() Pacing { return Pacing{Rate: 64, Min: 15 * time.Second} }
-
 // Interval returns the time between one agent's updates in a cluster of this size. Callers add up to 100% of jitter, so that agents
 // do not send at the same time.
 func (r Pacing) Interval(members int) time.Duration {
