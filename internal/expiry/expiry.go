@@ -13,8 +13,7 @@ type Queue struct {
 	hooks Work
 	wake  chan struct{} // capacity 1; signals that the earliest deadline changed
 
-	mu sync.Mutex // guards timers and pending
-	// timers is nil unless Run is active.
+	mu      sync.Mutex // guards timers and pending, which are nil unless Run is active
 	timers  map[string]*timer
 	pending timerHeap
 }
