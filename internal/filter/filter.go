@@ -1,33 +1,37 @@
-// Package filter parses and evaluates the filter expressions of the HTTP API, in go-bexpr syntax, for any row type.
+// Package filter parses and evaluates the filter expressions of the HTTP API for any row type.
+//
+// Results and error texts are those of Consul, which behaves like go-bexpr 0.1.2. The work has three steps:
+//
+//   - parser.go parses "and", "or", "not" and parentheses. The parse time of go-bexpr grows tenfold with each level of
+//     parentheses, so it gets one match at a time.
+//   - syntax.go parses a match, such as "Node == n1", with go-bexpr's grammar.
+//   - match.go checks the match against the row type and compiles it. The current go-bexpr evaluator cannot do this: it
+//     finds invalid selectors only when there is a row, and it does not select through slices.
 package filter
 
 import (
 	"fmt"
-	"strings"
-	"sync"
+	"reflect"
 	"unicode/utf8"
-
-	"github.com/hashicorp/go-bexpr"
 
 	"lictor/internal/inputlimit"
 	"lictor/internal/rpc"
 )
 
-// A Filter decides by an expression that a client wrote which rows it gets. The fields of T that it may name are those
-// that T's bexpr tags leave in. The nil Filter keeps all.
-//
-// Go-bexpr, in the version whose messages Consul's clients know, takes time that grows tenfold with each parenthesis,
-// and its recursion is not bounded. So what stands around the matches ("and", "or", "not" and parentheses) is parsed
-// here, and go-bexpr sees one match at a time.
-type Filter[T any] struct{ holds predicate[T] }
+// A Filter is a compiled expression over the exported fields of T. A bexpr tag renames a field, or hides it with "-".
+// A Filter is safe for concurrent use. A nil Filter keeps every row.
+type Filter[T any] struct {
+	rowType reflect.Type
+	matches predicate
+}
 
-// A predicate tells whether a row fulfils a part of an expression.
-type predicate[T any] func(row T) (bool, error)
+// A predicate reports whether a row, or a value inside it, satisfies part of an expression.
+type predicate func(reflect.Value) bool
 
-// maxFilter bounds the length of an expression, in bytes.
-const maxFilter = 16 << 10
+// maxLength limits the length of an expression, in bytes.
+const maxLength = 16 << 10
 
-// New parses what a client asks with; the empty expression gives nil. The texts of its errors are those of Consul.
+// New parses the expression of a request. It returns nil for an empty expression. Its errors have Consul's texts.
 func New[T any](expression string) (*Filter[T], error) { return NewFor(expression, *new(T)) }
 
 // NewFor is New for rows that have the dynamic type of sample.
@@ -35,11 +39,11 @@ func NewFor[T any](expression string, sample T) (*Filter[T], error) {
 	if expression == "" {
 		return nil, nil
 	}
-	holds, err := parse(expression, sample, true)
+	f, err := parse(expression, sample, true)
 	if err != nil {
 		return nil, rpc.Errorf(rpc.Internal, "Failed to create boolean expression evaluator: %v", err)
 	}
-	return &Filter[T]{holds}, nil
+	return f, nil
 }
 
 // Check validates an expression that a request wants to store. It applies the limits of New.
@@ -50,104 +54,59 @@ func Check[T any](expression string) error {
 
 // Parse parses an expression that is stored or configured. It does not limit the size of regular expressions, because
 // the expression may be older than that limit.
-func Parse[T any](expression string) (*Filter[T], error) {
-	holds, err := parse(expression, *new(T), false)
-	if err != nil {
-		return nil, err
-	}
-	return &Filter[T]{holds}, nil
-}
+func Parse[T any](expression string) (*Filter[T], error) { return parse(expression, *new(T), false) }
 
-func parse[T any](expression string, sample T, limitRegexps bool) (predicate[T], error) {
-	if len(expression) > maxFilter {
-		return nil, fmt.Errorf("the expression is longer than %d bytes", maxFilter)
+func parse[T any](expression string, sample T, limitRegexps bool) (*Filter[T], error) {
+	if len(expression) > maxLength {
+		return nil, fmt.Errorf("the expression is longer than %d bytes", maxLength)
 	}
 	column := 1
 	for i := 0; i < len(expression); column++ {
 		r, size := utf8.DecodeRuneInString(expression[i:])
-		if r == utf8.RuneError && size == 1 { // go-bexpr would tell of each such byte, again and again, which takes seconds
+		if r == utf8.RuneError && size == 1 { // go-bexpr would report every invalid byte repeatedly, which takes seconds
 			return nil, fmt.Errorf("1:%d (%d): invalid encoding", column, i)
 		}
 		i += size
 	}
-	p := &filterParser[T]{text: expression, words: split(expression), sample: sample}
+	p := &parser{text: expression, tokens: tokenize(expression), rowType: reflect.TypeOf(sample)}
 	if limitRegexps {
 		p.regexps = &inputlimit.RegexpBudget{Limit: inputlimit.MaxRegexp}
 	}
-	holds, err := p.or()
-	if err == nil && p.at < len(p.words) {
-		err = p.unexpected()
+	matches, err := p.or()
+	if err != nil {
+		return nil, err
 	}
-	return holds, err
+	if p.pos < len(p.tokens) {
+		return nil, p.unexpected()
+	}
+	return &Filter[T]{p.rowType, matches}, nil
 }
 
-// Keep tells whether the expression holds for a row.
+// Keep reports whether row matches. It fails only if row has a different type than the sample given to NewFor.
 func (f *Filter[T]) Keep(row T) (bool, error) {
 	if f == nil {
 		return true, nil
 	}
-	return f.holds(row)
+	if reflect.TypeOf(row) != f.rowType {
+		return false, fmt.Errorf("cannot apply a filter for %v to %T", f.rowType, row)
+	}
+	return f.matches(reflect.ValueOf(row)), nil
 }
 
-// Rows keeps the rows for which the expression holds.
+// Rows returns the rows that match. It does not modify rows.
 func (f *Filter[T]) Rows(rows []T) ([]T, error) {
 	if f == nil {
 		return rows, nil
 	}
-	var kept []T
-	for _, r := range rows {
-		ok, err := f.holds(r)
+	var matched []T
+	for _, row := range rows {
+		ok, err := f.Keep(row)
 		if err != nil {
 			return nil, err
 		}
 		if ok {
-			kept = append(kept, r)
+			matched = append(matched, row)
 		}
 	}
-	return kept, nil
-}
-
-// match makes a predicate of one match, such as "Node == n1".
-func match[T any](text string, sample T) (predicate[T], error) {
-	eval, err := bexpr.CreateEvaluatorForType(text, nil, sample)
-	if err != nil {
-		return nil, err
-	}
-	withoutValue := sync.OnceValue(func() bool { return holdsWithoutValue(text) })
-	return func(row T) (holds bool, err error) {
-		defer func() { // go-bexpr panics where a selector leads through a nil pointer
-			if recover() != nil {
-				holds, err = withoutValue(), nil
-			}
-		}()
-		return eval.Evaluate(row)
-	}, nil
-}
-
-// regexpOf returns the regular expression of a match, or "" if it has none or is invalid.
-func regexpOf(match string) string {
-	if !strings.Contains(match, "matches") { // parsing is slow
-		return ""
-	}
-	parsed, err := bexpr.Parse("", []byte(match))
-	m, ok := parsed.(*bexpr.MatchExpression)
-	if err != nil || !ok || m.Operator != bexpr.MatchMatches && m.Operator != bexpr.MatchNotMatches {
-		return ""
-	}
-	return m.Value.Raw
-}
-
-// holdsWithoutValue tells whether a match holds for a row that does not have what it selects. It does as go-bexpr for keys that a
-// map does not have, but for "matches": nothing matches no expression.
-func holdsWithoutValue(match string) bool {
-	parsed, err := bexpr.Parse("", []byte(match))
-	m, ok := parsed.(*bexpr.MatchExpression)
-	if err != nil || !ok {
-		return false
-	}
-	switch m.Operator {
-	case bexpr.MatchNotEqual, bexpr.MatchNotIn, bexpr.MatchNotMatches, bexpr.MatchIsEmpty:
-		return true
-	}
-	return false
+	return matched, nil
 }

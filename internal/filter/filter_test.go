@@ -77,9 +77,9 @@ func TestInvalidExpressions(t *testing.T) {
 		{`Port == 1 and Name ==`, "1:22 (21): no match found"},
 		{`()`, "1:2 (1): no match found"},
 		{"Name == \"é\xff\"", "1:11 (11): invalid encoding"},
-		{strings.Repeat("not ", maxFilterDepth) + "Port == 1", "nested more than"},
-		{strings.Repeat("(", maxFilter), "nested more than"},
-		{"Name == " + strings.Repeat("a", maxFilter), "longer than"},
+		{strings.Repeat("not ", maxDepth) + "Port == 1", "nested more than"},
+		{strings.Repeat("(", maxLength), "nested more than"},
+		{"Name == " + strings.Repeat("a", maxLength), "longer than"},
 	} {
 		_, err := New[service](c[0])
 		if err == nil || rpc.CodeOf(err) != rpc.Internal || !strings.Contains(err.Error(), c[1]) ||
@@ -91,7 +91,7 @@ func TestInvalidExpressions(t *testing.T) {
 
 // go-bexpr's own parser is exponential in the nesting depth and would not finish.
 func TestDeepestNesting(t *testing.T) {
-	checkKeep(t, strings.Repeat("(", maxFilterDepth-1)+"Port == 80"+strings.Repeat(")", maxFilterDepth-1), true)
+	checkKeep(t, strings.Repeat("(", maxDepth-1)+"Port == 80"+strings.Repeat(")", maxDepth-1), true)
 }
 
 func TestNilFilterKeepsEveryRow(t *testing.T) { checkKeep(t, "", true) }
@@ -138,4 +138,32 @@ func randomExpression(random *rand.Rand, depth, parent int) (text string, value 
 		text = "(" + text + ")"
 	}
 	return text, value
+}
+
+func TestNilPointerDoesNotHideLaterElements(t *testing.T) {
+	type node struct{ Services []service }
+	f, err := New[node](`Services.Proxy.Destination == web`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if keep, err := f.Keep(node{[]service{{}, {Proxy: &proxy{"web"}}}}); !keep || err != nil {
+		t.Errorf("got %v, %v, want true", keep, err)
+	}
+}
+
+func TestOperatorNameAsValue(t *testing.T) {
+	checkKeep(t, `Port == 1 and Name == in or Port == 80`, true)
+	if _, err := New[service](`Name == in or Name matches "` + strings.Repeat("(a{1,1000})", 11) + `"`); err == nil {
+		t.Error("the limit on regular expressions was not applied")
+	}
+}
+
+func TestRowOfAnotherType(t *testing.T) {
+	f, err := NewFor[any](`Port == 80`, service{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.Keep(proxy{}); err == nil {
+		t.Error("got no error")
+	}
 }

@@ -2,59 +2,60 @@ package filter
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 
 	"lictor/internal/inputlimit"
 )
 
-// A filterParser parses what stands around the matches of a filter's expression:
+// A parser parses the Boolean structure of an expression by recursive descent:
 //
 //	or    = and { "or" and }
 //	and   = not { "and" not }
 //	not   = "not" not | "(" or ")" | match
-type filterParser[T any] struct {
-	text  string
-	words []filterWord
-	at    int // the next word
-	depth int
+type parser struct {
+	text   string
+	tokens []token
+	pos    int // index of the next token
+	depth  int
 
-	sample  T                        // gives go-bexpr the type of the rows
+	rowType reflect.Type
 	regexps *inputlimit.RegexpBudget // shared by all matches; nil is no limit
 }
 
-// A filterWord is a parenthesis, or what stands between blanks and parentheses, with quoted strings in one piece.
-type filterWord struct{ from, to int }
+// A token is the byte range of a parenthesis, or of the text between spaces and parentheses. Quoted strings are not split.
+type token struct{ start, end int }
 
-// maxFilterDepth bounds how deep "not" and parentheses are nested.
-const maxFilterDepth = 100
+// maxDepth limits the nesting of "not" and parentheses.
+const maxDepth = 100
 
-func split(text string) []filterWord {
-	var words []filterWord
+func tokenize(text string) []token {
+	var tokens []token
 	for i := 0; i < len(text); {
 		switch c := text[i]; {
 		case strings.IndexByte(" \t\r\n", c) >= 0:
 			i++
 		case c == '(' || c == ')':
-			words = append(words, filterWord{i, i + 1})
+			tokens = append(tokens, token{i, i + 1})
 			i++
 		default:
-			end := wordEnd(text, i)
-			words = append(words, filterWord{i, end})
+			end := tokenEnd(text, i)
+			tokens = append(tokens, token{i, end})
 			i = end
 		}
 	}
-	return words
+	return tokens
 }
 
-func wordEnd(text string, i int) int {
+func tokenEnd(text string, i int) int {
 	for i < len(text) {
 		switch c := text[i]; {
 		case c == '"' || c == '`':
-			close := strings.IndexByte(text[i+1:], c)
-			if close < 0 {
+			length := strings.IndexByte(text[i+1:], c)
+			if length < 0 {
 				return len(text)
 			}
-			i += close + 2
+			i += length + 2
 		case strings.IndexByte(" \t\r\n()", c) >= 0:
 			return i
 		default:
@@ -64,128 +65,115 @@ func wordEnd(text string, i int) int {
 	return i
 }
 
-// word is the next word; "" at the end.
-func (p *filterParser[T]) word() string {
-	if p.at == len(p.words) {
+// peek returns the text of the next token, or "" at the end.
+func (p *parser) peek() string {
+	if p.pos == len(p.tokens) {
 		return ""
 	}
-	w := p.words[p.at]
-	return p.text[w.from:w.to]
+	t := p.tokens[p.pos]
+	return p.text[t.start:t.end]
 }
 
-func (p *filterParser[T]) or() (predicate[T], error) {
-	left, err := p.and()
-	for err == nil && p.word() == "or" {
-		p.at++
-		var right predicate[T]
-		a := left
+func (p *parser) or() (predicate, error) {
+	result, err := p.and()
+	for err == nil && p.peek() == "or" {
+		p.pos++
+		var right predicate
+		left := result
 		right, err = p.and()
-		left = func(row T) (bool, error) {
-			if ok, err := a(row); ok || err != nil {
-				return ok, err
-			}
-			return right(row)
-		}
+		result = func(row reflect.Value) bool { return left(row) || right(row) }
 	}
-	return left, err
+	return result, err
 }
 
-func (p *filterParser[T]) and() (predicate[T], error) {
-	left, err := p.not()
-	for err == nil && p.word() == "and" {
-		p.at++
-		var right predicate[T]
-		a := left
+func (p *parser) and() (predicate, error) {
+	result, err := p.not()
+	for err == nil && p.peek() == "and" {
+		p.pos++
+		var right predicate
+		left := result
 		right, err = p.not()
-		left = func(row T) (bool, error) {
-			if ok, err := a(row); !ok || err != nil {
-				return ok, err
-			}
-			return right(row)
-		}
+		result = func(row reflect.Value) bool { return left(row) && right(row) }
 	}
-	return left, err
+	return result, err
 }
 
-func (p *filterParser[T]) not() (predicate[T], error) {
-	if p.depth++; p.depth > maxFilterDepth {
-		return nil, fmt.Errorf("the expression is nested more than %d deep", maxFilterDepth)
+func (p *parser) not() (predicate, error) {
+	if p.depth++; p.depth > maxDepth {
+		return nil, fmt.Errorf("the expression is nested more than %d deep", maxDepth)
 	}
 	defer func() { p.depth-- }()
-	switch p.word() {
+	switch p.peek() {
 	case "not":
-		p.at++
+		p.pos++
 		operand, err := p.not()
-		return func(row T) (bool, error) {
-			ok, err := operand(row)
-			return !ok && err == nil, err
-		}, err
+		return func(row reflect.Value) bool { return !operand(row) }, err
 	case "(":
 		return p.group()
 	}
 	return p.match()
 }
 
-func (p *filterParser[T]) group() (predicate[T], error) {
-	p.at++
+func (p *parser) group() (predicate, error) {
+	p.pos++
 	inner, err := p.or()
 	if err != nil {
 		return nil, err
 	}
-	if p.at == len(p.words) {
+	if p.pos == len(p.tokens) {
 		return nil, fmt.Errorf(`1:%d (%d): rule "grouping": Unmatched parentheses`, len(p.text)+1, len(p.text))
 	}
-	if p.word() != ")" {
+	if p.peek() != ")" {
 		return nil, p.unexpected()
 	}
-	p.at++
+	p.pos++
 	return inner, nil
 }
 
-// match takes the words up to the end of a match: a parenthesis, or "and" or "or" where no value is due.
-func (p *filterParser[T]) match() (predicate[T], error) {
-	begin := p.at
-	for due := false; p.at < len(p.words); p.at++ {
-		w := p.word()
-		if w == "(" || w == ")" || !due && p.at > begin && (w == "and" || w == "or") {
+// match compiles the tokens up to the next parenthesis, "and" or "or". Directly after an operator, any keyword is an operand.
+func (p *parser) match() (predicate, error) {
+	first := p.pos
+	for isOperand := false; p.pos < len(p.tokens); p.pos++ {
+		t := p.peek()
+		if t == "(" || t == ")" || !isOperand && p.pos > first && (t == "and" || t == "or") {
 			break
 		}
-		due = w == "contains" || w == "matches" || w == "in" || strings.HasSuffix(w, "==") || strings.HasSuffix(w, "!=")
+		isOperand = !isOperand && (t == "contains" || t == "matches" || t == "in") || strings.HasSuffix(t, "==") || strings.HasSuffix(t, "!=")
 	}
-	if p.at == begin {
+	if p.pos == first {
 		return nil, p.unexpected()
 	}
-	from, to := p.words[begin].from, p.words[p.at-1].to
-	if begin == 0 && p.at == len(p.words) {
-		from, to = 0, len(p.text)
+	start, end := p.tokens[first].start, p.tokens[p.pos-1].end
+	if first == 0 && p.pos == len(p.tokens) { // surrounding spaces affect the text of a syntax error
+		start, end = 0, len(p.text)
 	}
-	if p.regexps != nil {
-		if err := p.regexps.Add(regexpOf(p.text[from:to])); err != nil {
+	m, err := parseMatch(p.text[start:end])
+	if err != nil {
+		return nil, shiftPosition(err, start)
+	}
+	if p.regexps != nil && m.isRegexp() {
+		if err := p.regexps.Add(m.Value.Raw); err != nil {
 			return nil, err
 		}
 	}
-	holds, err := match(p.text[from:to], p.sample)
-	return holds, shift(err, from)
+	return m.compile(p.rowType, 0)
 }
 
-// shift adds to the position in the text of a parser's error, "LINE:COLUMN (OFFSET): ...", for a text that begins later.
-func shift(err error, by int) error {
-	if err == nil || by == 0 {
-		return err
-	}
+// shiftPosition adds the offset of a match to the position in its syntax error, "LINE:COLUMN (OFFSET): ...".
+func shiftPosition(err error, by int) error {
 	var column, offset int
-	where, what, _ := strings.Cut(err.Error(), ": ")
-	if n, _ := fmt.Sscanf(where, "1:%d (%d)", &column, &offset); n != 2 {
+	position, message, _ := strings.Cut(err.Error(), ": ")
+	if n, _ := fmt.Sscanf(position, "1:%d (%d)", &column, &offset); n != 2 {
 		return err
 	}
-	return fmt.Errorf("1:%d (%d): %s", column+by, offset+by, what)
+	return fmt.Errorf("1:%d (%d): %s", column+by, offset+by, message)
 }
 
-// unexpected tells that the next word does not belong where it is.
-func (p *filterParser[T]) unexpected() error {
-	at := len(p.text)
-	if p.at < len(p.words) {
-		at = p.words[p.at].from
+// unexpected returns the syntax error for the next token.
+func (p *parser) unexpected() error {
+	offset := len(p.text)
+	if p.pos < len(p.tokens) {
+		offset = p.tokens[p.pos].start
 	}
-	return fmt.Errorf(`1:%d (%d): no match found, expected: "(", "and", "not", "or" or a match`, at+1, at)
+	return fmt.Errorf(`1:%d (%d): no match found, expected: "(", "and", "not", "or" or a match`, offset+1, offset)
 }
