@@ -27,8 +27,8 @@ func (h aclHandler) ifEnabled(next handler) handler {
 	}
 }
 
-// decodeACL decodes a JSON body and rejects unknown fields. Errors start with what, and wrap io.EOF if the body is empty.
-func decodeACL(r *http.Request, what string, into any) error {
+// decodeACL decodes a JSON body and rejects unknown fields. Errors start with errPrefix, and wrap io.EOF if the body is empty.
+func decodeACL(r *http.Request, errPrefix string, into any) error {
 	if r.ContentLength > maxBody {
 		return bodyTooLarge()
 	}
@@ -42,58 +42,58 @@ func decodeACL(r *http.Request, what string, into any) error {
 	case limited.N <= 0:
 		return bodyTooLarge()
 	case errors.Is(err, io.EOF):
-		return fmt.Errorf("%w: %w", badRequest(what), err)
+		return fmt.Errorf("%w: %w", badRequest(errPrefix), err)
 	}
-	return badRequest(what + ": " + wordDecodeError(err, nil))
+	return badRequest(errPrefix + ": " + decodeErrorText(err, nil))
 }
 
-// rest is what follows the route's path; it must not be empty.
-func rest(r *http.Request, path, missing string) (string, error) {
-	if name := strings.TrimPrefix(r.URL.Path, path); name != "" {
+// pathSuffix returns the URL path after prefix. If that is empty, it returns a 400 error with missingText.
+func pathSuffix(r *http.Request, prefix, missingText string) (string, error) {
+	if name := strings.TrimPrefix(r.URL.Path, prefix); name != "" {
 		return name, nil
 	}
-	return "", badRequest(missing)
+	return "", badRequest(missingText)
 }
 
-// readRow answers a query for one row, or 404 with a text if it is not there.
-func readRow[A comparable, R comparable](s *Server, w http.ResponseWriter, r *http.Request, q query[A, R], args A, missing string) (R, error) {
+// readRow runs a query for one object. If the object does not exist, it returns a 404 error with missingText.
+func readRow[A comparable, R comparable](s *Server, w http.ResponseWriter, r *http.Request, q query[A, R], args A, missingText string) (R, error) {
 	opts, err := readOptions(r)
 	if err != nil {
 		var none R
 		return none, err
 	}
-	return readRowWith(s, w, r, q, opts, args, missing)
+	return readRowWith(s, w, r, q, opts, args, missingText)
 }
 
-// readRowWith is readRow with options that may not be those of the request.
-func readRowWith[A comparable, R comparable](s *Server, w http.ResponseWriter, r *http.Request, q query[A, R], opts *view.Options, args A, missing string) (R, error) {
+// readRowWith is readRow with explicit query options.
+func readRowWith[A comparable, R comparable](s *Server, w http.ResponseWriter, r *http.Request, q query[A, R], opts *view.Options, args A, missingText string) (R, error) {
 	var none R
-	answer, err := view.Read(r.Context(), s.Views, q, opts, args)
+	result, err := view.Read(r.Context(), s.Views, q, opts, args)
 	switch {
 	case err != nil:
-		writeMeta(w.Header(), 1, state.ReadMeta{}) // nothing was read
+		writeMeta(w.Header(), 1, state.ReadMeta{})
 		return none, err
-	case answer.Value() == none:
-		return none, &statusError{http.StatusNotFound, missing}
+	case result.Value() == none:
+		return none, &statusError{http.StatusNotFound, missingText}
 	}
-	writeMeta(w.Header(), answer.Index(), answer.ReadMeta)
-	return answer.Value(), nil
+	writeMeta(w.Header(), result.Index(), result.ReadMeta)
+	return result.Value(), nil
 }
 
-// readList answers a query for rows.
-func readList[A comparable, R any](s *Server, w http.ResponseWriter, r *http.Request, q query[A, R], args A) (any, error) {
-	answer, err := read(s, w, r, q, args)
+// serveList runs a list query and writes the response. An error response also gets query metadata headers.
+func serveList[A comparable, R any](s *Server, w http.ResponseWriter, r *http.Request, q query[A, R], args A) (any, error) {
+	result, err := read(s, w, r, q, args)
 	if err != nil {
-		writeMeta(w.Header(), 1, state.ReadMeta{}) // nothing was read
+		writeMeta(w.Header(), 1, state.ReadMeta{})
 		return nil, err
 	}
-	return writeAnswer(s, w, r, answer)
+	return writeResult(s, w, r, result)
 }
 
-// removed answers a deletion.
-func removed(was bool, err error, what string) (any, error) {
-	if err == nil && !was {
-		return nil, &statusError{http.StatusNotFound, "Cannot find " + what + " to delete"}
+// deleteResponse returns the response to the deletion of an object of the given kind: true, or 404 if it did not exist.
+func deleteResponse(existed bool, err error, kind string) (any, error) {
+	if err == nil && !existed {
+		return nil, &statusError{http.StatusNotFound, "Cannot find " + kind + " to delete"}
 	}
 	return true, err
 }
@@ -107,7 +107,7 @@ func (h aclHandler) bootstrap(_ http.ResponseWriter, r *http.Request) (any, erro
 		}
 	}
 	// Ignore any request token: the caller is not logged in yet.
-	t, err := aclstore.BootstrapMethod.Call(r.Context(), h.Caller, rpc.Header{Datacenter: header(r).Datacenter}, &aclstore.Bootstrap{Secret: body.BootstrapSecret})
+	t, err := aclstore.BootstrapMethod.Call(r.Context(), h.Caller, rpc.Header{Datacenter: rpcHeader(r).Datacenter}, &aclstore.Bootstrap{Secret: body.BootstrapSecret})
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +136,7 @@ func (h aclHandler) policyCreate(_ http.ResponseWriter, r *http.Request) (any, e
 
 // policyRead handles GET /v1/acl/policy/ID.
 func (h aclHandler) policyRead(w http.ResponseWriter, r *http.Request) (any, error) {
-	id, err := rest(r, "/v1/acl/policy/", "Missing policy ID")
+	id, err := pathSuffix(r, "/v1/acl/policy/", "Missing policy ID")
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +145,7 @@ func (h aclHandler) policyRead(w http.ResponseWriter, r *http.Request) (any, err
 
 // policyReadByName handles GET /v1/acl/policy/name/NAME.
 func (h aclHandler) policyReadByName(w http.ResponseWriter, r *http.Request) (any, error) {
-	name, err := rest(r, "/v1/acl/policy/name/", "Missing policy Name")
+	name, err := pathSuffix(r, "/v1/acl/policy/name/", "Missing policy Name")
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +154,7 @@ func (h aclHandler) policyReadByName(w http.ResponseWriter, r *http.Request) (an
 
 // policyUpdate handles PUT /v1/acl/policy/ID.
 func (h aclHandler) policyUpdate(_ http.ResponseWriter, r *http.Request) (any, error) {
-	id, err := rest(r, "/v1/acl/policy/", "Missing policy ID")
+	id, err := pathSuffix(r, "/v1/acl/policy/", "Missing policy ID")
 	if err != nil {
 		return nil, err
 	}
@@ -171,17 +171,17 @@ func (h aclHandler) policyUpdate(_ http.ResponseWriter, r *http.Request) (any, e
 
 // policyDelete handles DELETE /v1/acl/policy/ID.
 func (h aclHandler) policyDelete(_ http.ResponseWriter, r *http.Request) (any, error) {
-	id, err := rest(r, "/v1/acl/policy/", "Missing policy ID")
+	id, err := pathSuffix(r, "/v1/acl/policy/", "Missing policy ID")
 	if err != nil {
 		return nil, err
 	}
-	was, err := call(h.Server, r, aclstore.DeletePolicyMethod, &aclstore.ByID{ID: id})
-	return removed(was, err, "policy")
+	existed, err := call(h.Server, r, aclstore.DeletePolicyMethod, &aclstore.ByID{ID: id})
+	return deleteResponse(existed, err, "policy")
 }
 
 // policyList handles GET /v1/acl/policies.
 func (h aclHandler) policyList(w http.ResponseWriter, r *http.Request) (any, error) {
-	return readList(h.Server, w, r, aclstore.PoliciesQuery, aclstore.ListPolicies{})
+	return serveList(h.Server, w, r, aclstore.PoliciesQuery, aclstore.ListPolicies{})
 }
 
 // roleCreate handles PUT /v1/acl/role.
@@ -198,7 +198,7 @@ func (h aclHandler) roleCreate(_ http.ResponseWriter, r *http.Request) (any, err
 
 // roleRead handles GET /v1/acl/role/ID.
 func (h aclHandler) roleRead(w http.ResponseWriter, r *http.Request) (any, error) {
-	id, err := rest(r, "/v1/acl/role/", "Missing role ID")
+	id, err := pathSuffix(r, "/v1/acl/role/", "Missing role ID")
 	if err != nil {
 		return nil, err
 	}
@@ -207,7 +207,7 @@ func (h aclHandler) roleRead(w http.ResponseWriter, r *http.Request) (any, error
 
 // roleReadByName handles GET /v1/acl/role/name/NAME.
 func (h aclHandler) roleReadByName(w http.ResponseWriter, r *http.Request) (any, error) {
-	name, err := rest(r, "/v1/acl/role/name/", "Missing role Name")
+	name, err := pathSuffix(r, "/v1/acl/role/name/", "Missing role Name")
 	if err != nil {
 		return nil, err
 	}
@@ -216,7 +216,7 @@ func (h aclHandler) roleReadByName(w http.ResponseWriter, r *http.Request) (any,
 
 // roleUpdate handles PUT /v1/acl/role/ID.
 func (h aclHandler) roleUpdate(_ http.ResponseWriter, r *http.Request) (any, error) {
-	id, err := rest(r, "/v1/acl/role/", "Missing role ID")
+	id, err := pathSuffix(r, "/v1/acl/role/", "Missing role ID")
 	if err != nil {
 		return nil, err
 	}
@@ -233,15 +233,15 @@ func (h aclHandler) roleUpdate(_ http.ResponseWriter, r *http.Request) (any, err
 
 // roleDelete handles DELETE /v1/acl/role/ID.
 func (h aclHandler) roleDelete(_ http.ResponseWriter, r *http.Request) (any, error) {
-	id, err := rest(r, "/v1/acl/role/", "Missing role ID")
+	id, err := pathSuffix(r, "/v1/acl/role/", "Missing role ID")
 	if err != nil {
 		return nil, err
 	}
-	was, err := call(h.Server, r, aclstore.DeleteRoleMethod, &aclstore.ByID{ID: id})
-	return removed(was, err, "role")
+	existed, err := call(h.Server, r, aclstore.DeleteRoleMethod, &aclstore.ByID{ID: id})
+	return deleteResponse(existed, err, "role")
 }
 
 // roleList handles GET /v1/acl/roles.
 func (h aclHandler) roleList(w http.ResponseWriter, r *http.Request) (any, error) {
-	return readList(h.Server, w, r, aclstore.RolesQuery, aclstore.ListRoles{Policy: parameters(r).Get("policy")})
+	return serveList(h.Server, w, r, aclstore.RolesQuery, aclstore.ListRoles{Policy: parameters(r).Get("policy")})
 }

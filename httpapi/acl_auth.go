@@ -8,16 +8,16 @@ import (
 	"lictor/internal/rpc"
 )
 
-// decodeMethod reads an auth method as clients send it.
-func decodeMethod(r *http.Request) (aclstore.AuthMethod, error) {
+// decodeAuthMethod decodes an auth method from the request body.
+func decodeAuthMethod(r *http.Request) (aclstore.AuthMethod, error) {
 	type plain aclstore.AuthMethod
-	var form struct {
-		MaxTokenTTL span
+	var body struct {
+		MaxTokenTTL jsonDuration
 		plain
 	}
-	err := decodeACL(r, "Auth Method decoding failed", &form)
-	m := aclstore.AuthMethod(form.plain)
-	m.MaxTokenTTL = time.Duration(form.MaxTokenTTL)
+	err := decodeACL(r, "Auth Method decoding failed", &body)
+	m := aclstore.AuthMethod(body.plain)
+	m.MaxTokenTTL = time.Duration(body.MaxTokenTTL)
 	return m, err
 }
 
@@ -26,7 +26,7 @@ type authHandler struct{ *Server }
 
 // methodCreate handles PUT /v1/acl/auth-method.
 func (h authHandler) methodCreate(_ http.ResponseWriter, r *http.Request) (any, error) {
-	m, err := decodeMethod(r)
+	m, err := decodeAuthMethod(r)
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func (h authHandler) methodCreate(_ http.ResponseWriter, r *http.Request) (any, 
 
 // methodRead handles GET /v1/acl/auth-method/NAME.
 func (h authHandler) methodRead(w http.ResponseWriter, r *http.Request) (any, error) {
-	name, err := rest(r, "/v1/acl/auth-method/", "Missing auth method name")
+	name, err := pathSuffix(r, "/v1/acl/auth-method/", "Missing auth method name")
 	if err != nil {
 		return nil, err
 	}
@@ -44,11 +44,11 @@ func (h authHandler) methodRead(w http.ResponseWriter, r *http.Request) (any, er
 
 // methodUpdate handles PUT /v1/acl/auth-method/NAME.
 func (h authHandler) methodUpdate(_ http.ResponseWriter, r *http.Request) (any, error) {
-	name, err := rest(r, "/v1/acl/auth-method/", "Missing auth method name")
+	name, err := pathSuffix(r, "/v1/acl/auth-method/", "Missing auth method name")
 	if err != nil {
 		return nil, err
 	}
-	m, err := decodeMethod(r)
+	m, err := decodeAuthMethod(r)
 	if err != nil {
 		return nil, err
 	}
@@ -61,17 +61,17 @@ func (h authHandler) methodUpdate(_ http.ResponseWriter, r *http.Request) (any, 
 
 // methodDelete handles DELETE /v1/acl/auth-method/NAME.
 func (h authHandler) methodDelete(_ http.ResponseWriter, r *http.Request) (any, error) {
-	name, err := rest(r, "/v1/acl/auth-method/", "Missing auth method name")
+	name, err := pathSuffix(r, "/v1/acl/auth-method/", "Missing auth method name")
 	if err != nil {
 		return nil, err
 	}
-	was, err := call(h.Server, r, aclstore.DeleteAuthMethodMethod, &aclstore.ByName{Name: name})
-	return removed(was, err, "auth method")
+	existed, err := call(h.Server, r, aclstore.DeleteAuthMethodMethod, &aclstore.ByName{Name: name})
+	return deleteResponse(existed, err, "auth method")
 }
 
 // methodList handles GET /v1/acl/auth-methods.
 func (h authHandler) methodList(w http.ResponseWriter, r *http.Request) (any, error) {
-	return readList(h.Server, w, r, aclstore.AuthMethodsQuery, aclstore.ListAuthMethods{})
+	return serveList(h.Server, w, r, aclstore.AuthMethodsQuery, aclstore.ListAuthMethods{})
 }
 
 // ruleCreate handles PUT /v1/acl/binding-rule.
@@ -88,7 +88,7 @@ func (h authHandler) ruleCreate(_ http.ResponseWriter, r *http.Request) (any, er
 
 // ruleRead handles GET /v1/acl/binding-rule/ID.
 func (h authHandler) ruleRead(w http.ResponseWriter, r *http.Request) (any, error) {
-	id, err := rest(r, "/v1/acl/binding-rule/", "Missing binding rule ID")
+	id, err := pathSuffix(r, "/v1/acl/binding-rule/", "Missing binding rule ID")
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +97,7 @@ func (h authHandler) ruleRead(w http.ResponseWriter, r *http.Request) (any, erro
 
 // ruleUpdate handles PUT /v1/acl/binding-rule/ID.
 func (h authHandler) ruleUpdate(_ http.ResponseWriter, r *http.Request) (any, error) {
-	id, err := rest(r, "/v1/acl/binding-rule/", "Missing binding rule ID")
+	id, err := pathSuffix(r, "/v1/acl/binding-rule/", "Missing binding rule ID")
 	if err != nil {
 		return nil, err
 	}
@@ -114,17 +114,17 @@ func (h authHandler) ruleUpdate(_ http.ResponseWriter, r *http.Request) (any, er
 
 // ruleDelete handles DELETE /v1/acl/binding-rule/ID.
 func (h authHandler) ruleDelete(_ http.ResponseWriter, r *http.Request) (any, error) {
-	id, err := rest(r, "/v1/acl/binding-rule/", "Missing binding rule ID")
+	id, err := pathSuffix(r, "/v1/acl/binding-rule/", "Missing binding rule ID")
 	if err != nil {
 		return nil, err
 	}
-	was, err := call(h.Server, r, aclstore.DeleteBindingRuleMethod, &aclstore.ByID{ID: id})
-	return removed(was, err, "binding rule")
+	existed, err := call(h.Server, r, aclstore.DeleteBindingRuleMethod, &aclstore.ByID{ID: id})
+	return deleteResponse(existed, err, "binding rule")
 }
 
 // ruleList handles GET /v1/acl/binding-rules.
 func (h authHandler) ruleList(w http.ResponseWriter, r *http.Request) (any, error) {
-	return readList(h.Server, w, r, aclstore.BindingRulesQuery, aclstore.ListBindingRules{AuthMethod: parameters(r).Get("authmethod")})
+	return serveList(h.Server, w, r, aclstore.BindingRulesQuery, aclstore.ListBindingRules{AuthMethod: parameters(r).Get("authmethod")})
 }
 
 // login handles POST /v1/acl/login.
@@ -134,7 +134,7 @@ func (h authHandler) login(_ http.ResponseWriter, r *http.Request) (any, error) 
 
 // oidcMethods handles GET /v1/internal/ui/oidc-auth-methods. It ignores the request's token, which may have expired.
 func (h authHandler) oidcMethods(_ http.ResponseWriter, r *http.Request) (any, error) {
-	return aclstore.ListOIDCMethod.Call(r.Context(), h.Caller, rpc.Header{Datacenter: header(r).Datacenter}, &struct{}{})
+	return aclstore.ListOIDCMethod.Call(r.Context(), h.Caller, rpc.Header{Datacenter: rpcHeader(r).Datacenter}, &struct{}{})
 }
 
 // oidcAuthURL handles POST /v1/acl/oidc/auth-url.
@@ -147,18 +147,18 @@ func (h authHandler) oidcCallback(_ http.ResponseWriter, r *http.Request) (any, 
 	return callUnauthenticated(h.Server, r, aclstore.FinishOIDCMethod)
 }
 
-// callUnauthenticated calls a method of a login with the body. The token of the request, if there is one, plays no part.
+// callUnauthenticated calls a login RPC with the decoded request body. It ignores the request's token.
 func callUnauthenticated[In, Out any](s *Server, r *http.Request, method rpc.Method[In, Out]) (any, error) {
 	var in In
 	if err := newBodyDecoder(http.MaxBytesReader(nil, r.Body, maxBody)).Decode(&in); err != nil {
-		return nil, badRequest("Failed to decode request body: " + wordDecodeError(err, nil))
+		return nil, badRequest("Failed to decode request body: " + decodeErrorText(err, nil))
 	}
-	return method.Call(r.Context(), s.Caller, rpc.Header{Datacenter: header(r).Datacenter}, &in)
+	return method.Call(r.Context(), s.Caller, rpc.Header{Datacenter: rpcHeader(r).Datacenter}, &in)
 }
 
 // logout handles POST /v1/acl/logout.
 func (h authHandler) logout(_ http.ResponseWriter, r *http.Request) (any, error) {
-	if token(r) == "" {
+	if requestToken(r) == "" {
 		return nil, &statusError{http.StatusUnauthorized, "Supplied token does not exist"}
 	}
 	return call(h.Server, r, aclstore.LogoutMethod, &struct{}{})

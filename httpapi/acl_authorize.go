@@ -25,7 +25,7 @@ func (h aclHandler) authorize(_ http.ResponseWriter, r *http.Request) (any, erro
 	}
 	var requested []authorization
 	if err := newBodyDecoder(http.MaxBytesReader(nil, r.Body, maxBody)).Decode(&requested); err != nil {
-		return nil, badRequest("Failed to decode request body: " + wordDecodeError(err, nil))
+		return nil, badRequest("Failed to decode request body: " + decodeErrorText(err, nil))
 	}
 	if len(requested) > maxAuthorizations {
 		return nil, rpc.Errorf(rpc.Invalid, "Refusing to process more than %d authorizations at once", maxAuthorizations)
@@ -49,7 +49,7 @@ func (h aclHandler) authorize(_ http.ResponseWriter, r *http.Request) (any, erro
 
 // datacenterAuthorizer resolves the request's token in the datacenter that ?dc names, where other policies may apply.
 func (h aclHandler) datacenterAuthorizer(r *http.Request) (acl.Authorizer, error) {
-	if dc := header(r).Datacenter; dc == "" || dc == h.Datacenter {
+	if dc := rpcHeader(r).Datacenter; dc == "" || dc == h.Datacenter {
 		return h.authorizer(r)
 	}
 	resolution, err := call(h.Server, r, aclstore.ResolveMethod, &struct{}{})

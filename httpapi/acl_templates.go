@@ -15,11 +15,11 @@ func (h aclHandler) templateList(_ http.ResponseWriter, r *http.Request) (any, e
 	if err := h.requireACLRead(r); err != nil {
 		return nil, err
 	}
-	all := map[string]*aclstore.Template{}
+	templates := map[string]*aclstore.Template{}
 	for _, t := range aclstore.Templates() {
-		all[t.TemplateName] = t
+		templates[t.TemplateName] = t
 	}
-	return all, nil
+	return templates, nil
 }
 
 // templateRead handles GET /v1/acl/templated-policy/name/NAME.
@@ -31,7 +31,7 @@ func (h aclHandler) templateRead(_ http.ResponseWriter, r *http.Request) (any, e
 }
 
 func findTemplate(r *http.Request, path string) (*aclstore.Template, error) {
-	name, err := rest(r, path, "Missing templated policy Name")
+	name, err := pathSuffix(r, path, "Missing templated policy Name")
 	if err != nil {
 		return nil, err
 	}
@@ -52,17 +52,17 @@ func (h aclHandler) templatePreview(_ http.ResponseWriter, r *http.Request) (any
 	}
 	var v aclstore.TemplateVariables
 	if r.ContentLength != 0 {
-		if err := decodeLoose(r, &v); err != nil {
+		if err := decodeLenient(r, &v); err != nil {
 			return nil, err
 		}
 	}
 	return t.Preview(&v, nil)
 }
 
-// decodeLoose reads a body whose fields need not be known.
-func decodeLoose(r *http.Request, into any) error {
+// decodeLenient decodes a JSON body and ignores unknown fields.
+func decodeLenient(r *http.Request, into any) error {
 	if err := newBodyDecoder(http.MaxBytesReader(nil, r.Body, maxBody)).Decode(into); err != nil {
-		return badRequest("Request decode failed: " + wordDecodeError(err, nil))
+		return badRequest("Request decode failed: " + decodeErrorText(err, nil))
 	}
 	return nil
 }

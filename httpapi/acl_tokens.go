@@ -12,35 +12,35 @@ import (
 	"lictor/internal/rpc"
 )
 
-// A span is a duration that is read from a text or from a number of nanoseconds.
-type span time.Duration
+// A jsonDuration is decoded from a duration string or a number of nanoseconds.
+type jsonDuration time.Duration
 
-// UnmarshalJSON reads it.
-func (d *span) UnmarshalJSON(b []byte) error {
+// UnmarshalJSON implements json.Unmarshaler. An empty string leaves d unchanged.
+func (d *jsonDuration) UnmarshalJSON(b []byte) error {
 	var text string
 	if json.Unmarshal(b, &text) != nil {
 		var n int64
 		err := json.Unmarshal(b, &n)
-		*d = span(n)
+		*d = jsonDuration(n)
 		return err
 	}
 	if text == "" {
 		return nil
 	}
 	v, err := time.ParseDuration(text)
-	*d = span(v)
+	*d = jsonDuration(v)
 	return err
 }
 
-// decodeToken reads a token as clients send it.
+// decodeToken decodes an ACL token from the request body.
 func decodeToken(r *http.Request) (aclstore.Token, error) {
-	var form struct {
-		ExpirationTTL span
+	var body struct {
+		ExpirationTTL jsonDuration
 		aclstore.Token
 	}
-	err := decodeACL(r, "Token decoding failed", &form)
-	form.Token.ExpirationTTL = time.Duration(form.ExpirationTTL)
-	return form.Token, err
+	err := decodeACL(r, "Token decoding failed", &body)
+	body.Token.ExpirationTTL = time.Duration(body.ExpirationTTL)
+	return body.Token, err
 }
 
 // tokenHandler serves ACL tokens and agent tokens.
@@ -57,7 +57,7 @@ func (h tokenHandler) create(_ http.ResponseWriter, r *http.Request) (any, error
 
 // read handles GET /v1/acl/token/ACCESSOR.
 func (h tokenHandler) read(w http.ResponseWriter, r *http.Request) (any, error) {
-	id, err := rest(r, "/v1/acl/token/", "Missing token AccessorID")
+	id, err := pathSuffix(r, "/v1/acl/token/", "Missing token AccessorID")
 	if err != nil {
 		return nil, err
 	}
@@ -87,18 +87,18 @@ func (h tokenHandler) read(w http.ResponseWriter, r *http.Request) (any, error) 
 // self handles GET /v1/acl/token/self. A valid token that is missing from this datacenter is read from the primary datacenter,
 // because token replication may be disabled or lagging.
 func (h tokenHandler) self(w http.ResponseWriter, r *http.Request) (any, error) {
-	missing := acl.ErrNoToken.Error()
+	missingText := acl.ErrNoToken.Error()
 	opts, err := readOptions(r)
 	if err != nil {
 		return nil, err
 	}
-	t, err := readRowWith(h.Server, w, r, aclstore.SelfQuery, opts, aclstore.Self{}, missing)
+	t, err := readRowWith(h.Server, w, r, aclstore.SelfQuery, opts, aclstore.Self{}, missingText)
 	if h.Primary != "" && opts.Datacenter == "" && errors.Is(err, acl.ErrNoToken) && !h.tokenRejected(r) {
 		opts.Datacenter = h.Primary
-		t, err = readRowWith(h.Server, w, r, aclstore.SelfQuery, opts, aclstore.Self{}, missing)
+		t, err = readRowWith(h.Server, w, r, aclstore.SelfQuery, opts, aclstore.Self{}, missingText)
 	}
 	if errors.Is(err, acl.ErrNotFound) {
-		err = &statusError{http.StatusForbidden, missing}
+		err = &statusError{http.StatusForbidden, missingText}
 	}
 	return t, err
 }
@@ -111,7 +111,7 @@ func (h tokenHandler) tokenRejected(r *http.Request) bool {
 
 // update handles PUT /v1/acl/token/ACCESSOR and PUT /v1/acl/token/ACCESSOR/clone.
 func (h tokenHandler) update(_ http.ResponseWriter, r *http.Request) (any, error) {
-	id, err := rest(r, "/v1/acl/token/", "Missing token AccessorID")
+	id, err := pathSuffix(r, "/v1/acl/token/", "Missing token AccessorID")
 	if err != nil {
 		return nil, err
 	}
@@ -119,8 +119,8 @@ func (h tokenHandler) update(_ http.ResponseWriter, r *http.Request) (any, error
 	if err != nil {
 		return nil, err
 	}
-	if of, clone := strings.CutSuffix(id, "/clone"); clone {
-		return call(h.Server, r, aclstore.CloneTokenMethod, &aclstore.Clone{AccessorID: of, Description: t.Description})
+	if sourceID, clone := strings.CutSuffix(id, "/clone"); clone {
+		return call(h.Server, r, aclstore.CloneTokenMethod, &aclstore.Clone{AccessorID: sourceID, Description: t.Description})
 	}
 	if t.AccessorID != "" && t.AccessorID != id {
 		return nil, badRequest("Token Accessor ID in URL and payload do not match")
@@ -131,18 +131,18 @@ func (h tokenHandler) update(_ http.ResponseWriter, r *http.Request) (any, error
 
 // delete handles DELETE /v1/acl/token/ACCESSOR.
 func (h tokenHandler) delete(_ http.ResponseWriter, r *http.Request) (any, error) {
-	id, err := rest(r, "/v1/acl/token/", "Missing token AccessorID")
+	id, err := pathSuffix(r, "/v1/acl/token/", "Missing token AccessorID")
 	if err != nil {
 		return nil, err
 	}
-	was, err := call(h.Server, r, aclstore.DeleteTokenMethod, &aclstore.ByID{ID: id})
-	return removed(was, err, "token")
+	existed, err := call(h.Server, r, aclstore.DeleteTokenMethod, &aclstore.ByID{ID: id})
+	return deleteResponse(existed, err, "token")
 }
 
 // list handles GET /v1/acl/tokens.
 func (h tokenHandler) list(w http.ResponseWriter, r *http.Request) (any, error) {
 	q := parameters(r)
-	return readList(h.Server, w, r, aclstore.TokensQuery, aclstore.ListTokens{Policy: q.Get("policy"), Role: q.Get("role"),
+	return serveList(h.Server, w, r, aclstore.TokensQuery, aclstore.ListTokens{Policy: q.Get("policy"), Role: q.Get("role"),
 		AuthMethod: q.Get("authmethod"), ServiceName: q.Get("servicename")})
 }
 
@@ -155,5 +155,5 @@ func (h tokenHandler) setAgentToken(w http.ResponseWriter, r *http.Request) (any
 	if err := decode(r, &body, nil); err != nil {
 		return nil, err
 	}
-	return done(w, h.SetToken(strings.TrimPrefix(r.URL.Path, "/v1/agent/token/"), body.Token))
+	return emptyResponse(w, h.SetToken(strings.TrimPrefix(r.URL.Path, "/v1/agent/token/"), body.Token))
 }

@@ -7,23 +7,23 @@ import (
 	"lictor/internal/acl"
 )
 
-// Process is the running agent as a whole.
+// Process gives access to the status and lifecycle of the running agent.
 type Process interface {
-	// Self is what /v1/agent/self shows.
+	// Self returns the response of /v1/agent/self.
 	Self(ctx context.Context) (any, error)
-	// Host is what /v1/agent/host shows.
+	// Host returns the response of /v1/agent/host.
 	Host() (any, error)
-	// Version is what /v1/agent/version shows.
+	// Version returns the response of /v1/agent/version.
 	Version() any
-	// Ready returns why the agent cannot serve current data, or nil. With voter, it must be a server with a vote.
+	// Ready returns an error if the agent cannot serve current data. With voter, the agent must also be a voting server.
 	Ready(ctx context.Context, voter bool) error
-	// Reload reads the configuration again.
+	// Reload reloads the configuration.
 	Reload() error
-	// AtRest tells what is kept under which key.
+	// AtRest reports which encryption keys protect the stored data.
 	AtRest() (any, error)
-	// RotateAtRest brings all that is kept under the key that writes, and tells what AtRest does.
+	// RotateAtRest re-encrypts all stored data with the active key, and returns the same report as AtRest.
 	RotateAtRest(ctx context.Context) (any, error)
-	// Leave leaves the cluster, after which the agent ends.
+	// Leave leaves the cluster gracefully. The agent then shuts down.
 	Leave(ctx context.Context) error
 }
 
@@ -72,7 +72,7 @@ func (h agentHandler) reload(w http.ResponseWriter, r *http.Request) (any, error
 	if err := h.require(r, acl.Agent, h.Node, acl.Write); err != nil {
 		return nil, err
 	}
-	return done(w, h.Process.Reload())
+	return emptyResponse(w, h.Process.Reload())
 }
 
 // atRest handles GET /v1/agent/at-rest.
@@ -96,11 +96,11 @@ func (h agentHandler) leave(w http.ResponseWriter, r *http.Request) (any, error)
 	if err := h.require(r, acl.Agent, h.Node, acl.Write); err != nil {
 		return nil, err
 	}
-	return done(w, h.Process.Leave(r.Context()))
+	return emptyResponse(w, h.Process.Leave(r.Context()))
 }
 
-// done is the empty answer of what has nothing to say but that it worked.
-func done(w http.ResponseWriter, err error) (any, error) {
+// emptyResponse returns err if it is not nil, and otherwise writes status 200 with no body.
+func emptyResponse(w http.ResponseWriter, err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}

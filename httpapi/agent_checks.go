@@ -10,18 +10,17 @@ import (
 	"lictor/internal/rpc"
 )
 
-// Checks are the checks that are registered on this agent. Rows are shared and are not changed.
+// Checks is the registry of this agent's health checks. Returned checks are shared and must not be modified.
 type Checks interface {
-	// Checks lists them by id.
+	// Checks returns all checks by ID.
 	Checks() map[string]*catalog.Check
-	// CheckRow finds one; nil if there is none.
+	// CheckRow returns a check, or nil if it is not registered.
 	CheckRow(id string) *catalog.Check
-	// RegisterCheck adds one or replaces the one with its id. The definition is valid. Token is the secret of the
-	// request.
+	// RegisterCheck adds or replaces a check. The definition must be valid, and token is the request's secret.
 	RegisterCheck(ctx context.Context, d *catalog.CheckDefinition, token string) error
-	// DeregisterCheck removes one.
+	// DeregisterCheck removes a check.
 	DeregisterCheck(ctx context.Context, id string) error
-	// UpdateCheck sets the state of a TTL check.
+	// UpdateCheck sets the status and output of a TTL check.
 	UpdateCheck(ctx context.Context, id, status, output string) error
 }
 
@@ -38,25 +37,25 @@ func (h agentCheckHandler) list(w http.ResponseWriter, r *http.Request) (any, er
 	if err != nil {
 		return nil, err
 	}
-	all := map[string]*catalog.Check{}
-	for id, row := range h.Checks.Checks() {
-		if onCheck(az, h.Node, row.ServiceName, acl.Read) != nil {
+	checks := map[string]*catalog.Check{}
+	for id, check := range h.Checks.Checks() {
+		if requireCheckAccess(az, h.Node, check.ServiceName, acl.Read) != nil {
 			markFiltered(w, r)
 			continue
 		}
-		keep, err := filter.Keep(row)
+		keep, err := filter.Keep(check)
 		if err != nil {
 			return nil, err
 		}
 		if keep {
-			all[id] = row
+			checks[id] = check
 		}
 	}
-	return all, nil
+	return checks, nil
 }
 
-// onCheck asks for access to a check: to the service that it is of, else to the node.
-func onCheck(az acl.Authorizer, node, service string, access acl.Access) error {
+// requireCheckAccess requires access to a check's service, or to the node if service is empty.
+func requireCheckAccess(az acl.Authorizer, node, service string, access acl.Access) error {
 	if service != "" {
 		return acl.Require(az, acl.Service, service, access)
 	}
@@ -85,24 +84,24 @@ func (h agentCheckHandler) register(w http.ResponseWriter, r *http.Request) (any
 	if err := d.Validate(); err != nil {
 		return nil, badRequest("Invalid check: " + err.Error())
 	}
-	return done(w, h.Checks.RegisterCheck(r.Context(), d, token(r)))
+	return emptyResponse(w, h.Checks.RegisterCheck(r.Context(), d, requestToken(r)))
 }
 
 // authorizeRegister requires write access to the check's service or node, and to that of any check it replaces.
 func (h agentCheckHandler) authorizeRegister(az acl.Authorizer, d *catalog.CheckDefinition) error {
 	service := ""
 	if d.ServiceID != "" {
-		row, _ := h.Services.Service(d.ServiceID)
-		if row == nil {
+		instance, _ := h.Services.Service(d.ServiceID)
+		if instance == nil {
 			return rpc.Errorf(rpc.NotFound, "ServiceID %q does not exist", d.ServiceID)
 		}
-		service = row.Service
+		service = instance.Service
 	}
-	if err := onCheck(az, h.Node, service, acl.Write); err != nil {
+	if err := requireCheckAccess(az, h.Node, service, acl.Write); err != nil {
 		return err
 	}
 	if old := h.Checks.CheckRow(d.Identity()); old != nil {
-		return onCheck(az, h.Node, old.ServiceName, acl.Write)
+		return requireCheckAccess(az, h.Node, old.ServiceName, acl.Write)
 	}
 	return nil
 }
@@ -113,11 +112,11 @@ func (h agentCheckHandler) authorizeWrite(r *http.Request, id string) error {
 	if err != nil {
 		return err
 	}
-	row := h.Checks.CheckRow(id)
-	if row == nil {
+	check := h.Checks.CheckRow(id)
+	if check == nil {
 		return rpc.Errorf(rpc.NotFound, "Unknown check ID %q. Ensure that the check ID is passed, not the check name.", id)
 	}
-	return onCheck(az, h.Node, row.ServiceName, acl.Write)
+	return requireCheckAccess(az, h.Node, check.ServiceName, acl.Write)
 }
 
 // deregister handles PUT /v1/agent/check/deregister/ID.
@@ -126,7 +125,7 @@ func (h agentCheckHandler) deregister(w http.ResponseWriter, r *http.Request) (a
 	if err := h.authorizeWrite(r, id); err != nil {
 		return nil, err
 	}
-	return done(w, h.Checks.DeregisterCheck(r.Context(), id))
+	return emptyResponse(w, h.Checks.DeregisterCheck(r.Context(), id))
 }
 
 // markPassing handles PUT /v1/agent/check/pass/ID, with ?note.
@@ -149,7 +148,7 @@ func (h agentCheckHandler) setStatus(w http.ResponseWriter, r *http.Request, pat
 	if err := h.authorizeWrite(r, id); err != nil {
 		return nil, err
 	}
-	return done(w, h.Checks.UpdateCheck(r.Context(), id, status, parameters(r).Get("note")))
+	return emptyResponse(w, h.Checks.UpdateCheck(r.Context(), id, status, parameters(r).Get("note")))
 }
 
 // update handles PUT /v1/agent/check/update/ID.
@@ -165,5 +164,5 @@ func (h agentCheckHandler) update(w http.ResponseWriter, r *http.Request) (any, 
 	if err := h.authorizeWrite(r, id); err != nil {
 		return nil, err
 	}
-	return done(w, h.Checks.UpdateCheck(r.Context(), id, update.Status, update.Output))
+	return emptyResponse(w, h.Checks.UpdateCheck(r.Context(), id, update.Status, update.Output))
 }

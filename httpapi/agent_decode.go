@@ -10,9 +10,9 @@ import (
 	"lictor/catalog"
 )
 
-// decodeService reads the body of /v1/agent/service/register.
+// decodeService decodes the body of /v1/agent/service/register.
 func decodeService(r *http.Request) (*catalog.ServiceDefinition, error) {
-	type Alias catalog.ServiceDefinition // messages name it so
+	type Alias catalog.ServiceDefinition // Consul's error texts contain this type name
 	body := struct{ *Alias }{&Alias{}}
 	if err := decodeDefinition(r, &body, reflect.TypeFor[Alias]()); err != nil {
 		return nil, err
@@ -20,9 +20,9 @@ func decodeService(r *http.Request) (*catalog.ServiceDefinition, error) {
 	return (*catalog.ServiceDefinition)(body.Alias), nil
 }
 
-// decodeCheck reads the body of /v1/agent/check/register.
+// decodeCheck decodes the body of /v1/agent/check/register.
 func decodeCheck(r *http.Request) (*catalog.CheckDefinition, error) {
-	type Alias catalog.CheckDefinition // messages name it so
+	type Alias catalog.CheckDefinition // Consul's error texts contain this type name
 	body := struct{ *Alias }{&Alias{}}
 	if err := decodeDefinition(r, &body, reflect.TypeFor[Alias]()); err != nil {
 		return nil, err
@@ -30,9 +30,8 @@ func decodeCheck(r *http.Request) (*catalog.CheckDefinition, error) {
 	return (*catalog.CheckDefinition)(body.Alias), nil
 }
 
-// decodeDefinition reads a definition of type t into body. Its keys are read without regard to case, and also as they
-// stand in configuration files; keys that Consul does not know are refused, those of features without a part here are
-// not kept.
+// decodeDefinition decodes a service or check definition of type t into body. Keys are case-insensitive and may be in snake_case,
+// as in configuration files. Keys that Consul does not know are rejected; those of unsupported features are dropped.
 func decodeDefinition(r *http.Request, body any, t reflect.Type) error {
 	var raw json.RawMessage
 	if err := decode(r, &raw, nil); err != nil {
@@ -59,15 +58,15 @@ func decodeDefinition(r *http.Request, body any, t reflect.Type) error {
 	return nil
 }
 
-// otherKeys are keys that stand for others, by the type they occur in, written small; "" are those that say nothing here.
-var otherKeys = map[reflect.Type]map[string]string{
+// keyAliases maps lower-case JSON keys to field names, by type. An empty name means that the key is ignored.
+var keyAliases = map[reflect.Type]map[string]string{
 	reflect.TypeFor[catalog.CheckDefinition]():   {"args": "ScriptArgs"},
 	reflect.TypeFor[catalog.Upstream]():          {"ingresshosts": ""},
 	reflect.TypeFor[catalog.ExposePath]():        {"parsedfromcheck": ""},
 	reflect.TypeFor[catalog.ConnectDefinition](): {"proxy": ""},
 }
 
-// renameKeys gives the keys of a value the names that the fields of its type have. What is in maps keeps its keys.
+// renameKeys renames the keys of decoded JSON to the field names of type t. It does not change the keys of Go maps.
 func renameKeys(value any, t reflect.Type) any {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
@@ -95,15 +94,15 @@ func renameKeys(value any, t reflect.Type) any {
 func renameFields(object map[string]any, t reflect.Type) map[string]any {
 	renamed := make(map[string]any, len(object))
 	for k, item := range object {
-		plain := strings.ToLower(strings.ReplaceAll(k, "_", ""))
-		name, other := otherName(plain, t)
-		if other && name == "" {
+		normalized := strings.ToLower(strings.ReplaceAll(k, "_", ""))
+		name, isAlias := lookupKeyAlias(normalized, t)
+		if isAlias && name == "" {
 			continue
 		}
-		if !other {
+		if !isAlias {
 			name = k
 		}
-		if f, ok := t.FieldByNameFunc(func(n string) bool { return strings.EqualFold(n, plain) }); ok {
+		if f, ok := t.FieldByNameFunc(func(n string) bool { return strings.EqualFold(n, normalized) }); ok {
 			name, item = f.Name, renameKeys(item, f.Type)
 		}
 		renamed[name] = item
@@ -111,10 +110,10 @@ func renameFields(object map[string]any, t reflect.Type) map[string]any {
 	return renamed
 }
 
-// otherName looks a key up in otherKeys, where definitions may go by the names of their aliases.
-func otherName(key string, t reflect.Type) (name string, ok bool) {
-	for known, names := range otherKeys {
-		if t == known || t.ConvertibleTo(known) {
+// lookupKeyAlias looks key up in keyAliases. Type t may be an Alias type of a definition.
+func lookupKeyAlias(key string, t reflect.Type) (name string, ok bool) {
+	for aliasedType, names := range keyAliases {
+		if t == aliasedType || t.ConvertibleTo(aliasedType) {
 			name, ok = names[key]
 			return name, ok
 		}

@@ -10,15 +10,14 @@ import (
 	"lictor/internal/acl"
 )
 
-// A serviceHealth is what /v1/agent/health/service shows of one service.
+// A serviceHealth is one service instance in a response of /v1/agent/health/service.
 type serviceHealth struct {
 	AggregatedStatus string
 	Service          *AgentService
 	Checks           []agentCheck
 }
 
-// An agentCheck is a check as /v1/agent/health shows it: without its type and times, and with a definition that is
-// written out though it is empty.
+// An agentCheck is a check in a response of /v1/agent/health. Its type, indexes and definition are encoded but always empty.
 type agentCheck struct {
 	Node        string
 	CheckID     string
@@ -31,20 +30,20 @@ type agentCheck struct {
 	ServiceTags []string
 	Type        string
 	ExposedPort int
-	Definition  checkTarget
+	Definition  agentCheckDefinition
 	CreateIndex uint64
 	ModifyIndex uint64
 }
 
-type checkTarget struct {
+type agentCheckDefinition struct {
 	HTTP, Method, Body, TLSServerName, TCP, UDP, GRPC, OSService string
 	TLSSkipVerify, TCPUseTLS, GRPCUseTLS                         bool
 	Header                                                       map[string][]string
 	Interval, Timeout, DeregisterCriticalServiceAfter            catalog.Duration
 }
 
-// statusOfHealth is how an aggregated status is told to who looks at the HTTP status alone.
-var statusOfHealth = map[string]int{
+// healthStatusCodes maps an aggregated health status to the HTTP status, for clients that ignore the body.
+var healthStatusCodes = map[string]int{
 	catalog.Passing:     http.StatusOK,
 	catalog.Warning:     http.StatusTooManyRequests,
 	catalog.Critical:    http.StatusServiceUnavailable,
@@ -61,16 +60,16 @@ func (h agentServiceHandler) healthByID(w http.ResponseWriter, r *http.Request) 
 	if id == "" {
 		return nil, &statusError{http.StatusInternalServerError, "Missing serviceID"}
 	}
-	row, _ := h.Services.Service(id)
-	if row == nil {
-		nothing := &serviceHealth{AggregatedStatus: catalog.Critical}
-		return h.writeHealth(w, r, healthAnswer{http.StatusNotFound, "ServiceId " + id + " not found", nothing})
+	instance, _ := h.Services.Service(id)
+	if instance == nil {
+		missing := &serviceHealth{AggregatedStatus: catalog.Critical}
+		return h.writeHealth(w, r, healthResponse{http.StatusNotFound, "ServiceId " + id + " not found", missing})
 	}
-	if err := acl.Require(az, acl.Service, row.Service, acl.Read); err != nil {
+	if err := acl.Require(az, acl.Service, instance.Service, acl.Read); err != nil {
 		return nil, err
 	}
-	shown := h.healthOf(az, row, h.Checks.Checks())
-	return h.writeHealth(w, r, healthAnswer{statusOfHealth[shown.AggregatedStatus], shown.AggregatedStatus, shown})
+	health := h.aggregateHealth(az, instance, h.Checks.Checks())
+	return h.writeHealth(w, r, healthResponse{healthStatusCodes[health.AggregatedStatus], health.AggregatedStatus, health})
 }
 
 // healthByName handles GET /v1/agent/health/service/name/NAME, with ?format=text.
@@ -86,101 +85,101 @@ func (h agentServiceHandler) healthByName(w http.ResponseWriter, r *http.Request
 	if err := acl.Require(az, acl.Service, name, acl.Read); err != nil {
 		return nil, err
 	}
-	all := []*serviceHealth{}
+	instances := []*serviceHealth{}
 	status := catalog.Passing
 	checks := h.Checks.Checks()
-	for _, row := range h.Services.Services() {
-		if row.Service == name {
-			shown := h.healthOf(az, row, checks)
-			status = worse(status, shown.AggregatedStatus)
-			all = append(all, shown)
+	for _, instance := range h.Services.Services() {
+		if instance.Service == name {
+			health := h.aggregateHealth(az, instance, checks)
+			status = worseStatus(status, health.AggregatedStatus)
+			instances = append(instances, health)
 		}
 	}
-	if len(all) == 0 {
-		return h.writeHealth(w, r, healthAnswer{http.StatusNotFound, "ServiceName " + name + " Not Found", all})
+	if len(instances) == 0 {
+		return h.writeHealth(w, r, healthResponse{http.StatusNotFound, "ServiceName " + name + " Not Found", instances})
 	}
-	slices.SortFunc(all, func(a, b *serviceHealth) int { return cmp.Compare(a.Service.ID, b.Service.ID) })
-	return h.writeHealth(w, r, healthAnswer{statusOfHealth[status], status, all})
+	slices.SortFunc(instances, func(a, b *serviceHealth) int { return cmp.Compare(a.Service.ID, b.Service.ID) })
+	return h.writeHealth(w, r, healthResponse{healthStatusCodes[status], status, instances})
 }
 
-// A healthAnswer is the health of something, for people and for programs.
-type healthAnswer struct {
+// A healthResponse holds the HTTP status, the plain-text reason and the JSON body of a health response.
+type healthResponse struct {
 	status int
 	reason string
 	body   any
 }
 
 // writeHealth writes the response as JSON, or only the reason if the client requested text.
-func (h agentServiceHandler) writeHealth(w http.ResponseWriter, r *http.Request, a healthAnswer) (any, error) {
+func (h agentServiceHandler) writeHealth(w http.ResponseWriter, r *http.Request, resp healthResponse) (any, error) {
 	hdr := w.Header()
-	hdr["X-Consul-Reason"] = []string{a.reason}
+	hdr["X-Consul-Reason"] = []string{resp.reason}
 	if parameters(r).Get("format") == "text" || strings.HasPrefix(r.Header.Get("Accept"), "text/plain") {
 		hdr["Content-Type"] = []string{"text/plain"}
 		hdr["X-Content-Type-Options"] = []string{"nosniff"}
-		w.WriteHeader(a.status)
-		w.Write([]byte(a.reason))
+		w.WriteHeader(resp.status)
+		w.Write([]byte(resp.reason))
 		return written, nil
 	}
 	hdr["Content-Type"] = jsonType
-	h.writeJSON(&statusWriter{ResponseWriter: w, status: a.status}, r, a.body)
+	h.writeJSON(&statusWriter{ResponseWriter: w, status: resp.status}, r, resp.body)
 	return written, nil
 }
 
-// A statusWriter writes the header with a status of its own before the body.
+// A statusWriter delays its status until the first Write, so that headers can still be set.
 type statusWriter struct {
 	http.ResponseWriter
-	status int
-	begun  bool
+	status      int
+	wroteHeader bool
 }
 
-// Write begins with the status.
+// Write sends the status before the first bytes.
 func (w *statusWriter) Write(b []byte) (int, error) {
-	if !w.begun {
-		w.begun = true
+	if !w.wroteHeader {
+		w.wroteHeader = true
 		w.ResponseWriter.WriteHeader(w.status)
 	}
 	return w.ResponseWriter.Write(b)
 }
 
-// healthOf aggregates the checks of a service and its node. Node checks always count, but are listed only with node:read.
-func (h agentServiceHandler) healthOf(az acl.Authorizer, row *catalog.Instance, checks map[string]*catalog.Check) *serviceHealth {
-	shown := &serviceHealth{AggregatedStatus: catalog.Passing, Service: showService(row, h.Datacenter), Checks: []agentCheck{}}
+// aggregateHealth aggregates the checks of a service and its node. Node checks always count, but are listed only with node:read.
+func (h agentServiceHandler) aggregateHealth(az acl.Authorizer, instance *catalog.Instance, checks map[string]*catalog.Check) *serviceHealth {
+	health := &serviceHealth{AggregatedStatus: catalog.Passing, Service: toAgentService(instance, h.Datacenter), Checks: []agentCheck{}}
 	for _, c := range checks {
-		if c.ServiceID != "" && c.ServiceID != row.ID {
+		if c.ServiceID != "" && c.ServiceID != instance.ID {
 			continue
 		}
 		if c.ServiceID != "" || az.Allow(acl.Node, h.Node, acl.Read) {
-			shown.Checks = append(shown.Checks, showCheck(c))
+			health.Checks = append(health.Checks, toAgentCheck(c))
 		}
 		status := c.Status
 		if c.CheckID == nodeMaintenance || strings.HasPrefix(c.CheckID, serviceMaintenancePrefix) {
 			status = catalog.Maintenance
 		}
-		shown.AggregatedStatus = worse(shown.AggregatedStatus, status)
+		health.AggregatedStatus = worseStatus(health.AggregatedStatus, status)
 	}
-	slices.SortFunc(shown.Checks, func(a, b agentCheck) int { return cmp.Compare(a.CheckID, b.CheckID) })
-	return shown
+	slices.SortFunc(health.Checks, func(a, b agentCheck) int { return cmp.Compare(a.CheckID, b.CheckID) })
+	return health
 }
 
-// The ids of the checks that stand for maintenance.
+// The IDs of maintenance mode checks.
 const (
 	nodeMaintenance          = "_node_maintenance"
 	serviceMaintenancePrefix = "_service_maintenance:"
 )
 
-func showCheck(c *catalog.Check) agentCheck {
-	shown := agentCheck{
+func toAgentCheck(c *catalog.Check) agentCheck {
+	check := agentCheck{
 		Node: c.Node, CheckID: c.CheckID, Name: c.Name, Status: c.Status, Notes: c.Notes, Output: c.Output,
 		ServiceID: c.ServiceID, ServiceName: c.ServiceName, ExposedPort: c.ExposedPort,
 	}
-	if len(c.ServiceTags) > 0 { // none are null
-		shown.ServiceTags = c.ServiceTags
+	if len(c.ServiceTags) > 0 { // an empty list is encoded as null
+		check.ServiceTags = c.ServiceTags
 	}
-	return shown
+	return check
 }
 
-// worse is the worse of two states.
-func worse(a, b string) string {
+// worseStatus returns the more severe of two health statuses.
+func worseStatus(a, b string) string {
 	order := []string{catalog.Passing, catalog.Warning, catalog.Critical, catalog.Maintenance}
 	if slices.Index(order, b) > slices.Index(order, a) {
 		return b

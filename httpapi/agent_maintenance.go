@@ -9,22 +9,22 @@ import (
 	"lictor/internal/acl"
 )
 
-// Maintenance takes this node out of service or back; the reason "" stands for a default text.
-type Maintenance func(ctx context.Context, on bool, reason, token string) error
+// Maintenance enables or disables maintenance mode for this node. An empty reason selects the default text.
+type Maintenance func(ctx context.Context, enable bool, reason, token string) error
 
 // nodeMaintenance handles PUT /v1/agent/maintenance, with ?enable and ?reason.
 func (h agentServiceHandler) nodeMaintenance(w http.ResponseWriter, r *http.Request) (any, error) {
 	if err := h.require(r, acl.Node, h.Node, acl.Write); err != nil {
 		return nil, err
 	}
-	on, err := enable(r)
+	enable, err := parseEnable(r)
 	if err != nil {
 		return nil, err
 	}
 	if err := h.checkTargetNode(r); err != nil {
 		return nil, err
 	}
-	return done(w, h.Maintain(r.Context(), on, parameters(r).Get("reason"), token(r)))
+	return emptyResponse(w, h.Maintain(r.Context(), enable, parameters(r).Get("reason"), requestToken(r)))
 }
 
 // serviceMaintenance handles PUT /v1/agent/service/maintenance/ID, with ?enable and ?reason.
@@ -33,7 +33,7 @@ func (h agentServiceHandler) serviceMaintenance(w http.ResponseWriter, r *http.R
 	if id == "" {
 		return nil, badRequest("Missing service ID")
 	}
-	on, err := enable(r)
+	enable, err := parseEnable(r)
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +43,7 @@ func (h agentServiceHandler) serviceMaintenance(w http.ResponseWriter, r *http.R
 	if err := h.checkTargetNode(r); err != nil {
 		return nil, err
 	}
-	return done(w, h.Services.SetServiceMaintenance(r.Context(), id, on, parameters(r).Get("reason"), token(r)))
+	return emptyResponse(w, h.Services.SetServiceMaintenance(r.Context(), id, enable, parameters(r).Get("reason"), requestToken(r)))
 }
 
 // checkTargetNode rejects a request whose ?expect-node names another node, as can happen behind a load balancer.
@@ -54,15 +54,15 @@ func (h agentServiceHandler) checkTargetNode(r *http.Request) error {
 	return nil
 }
 
-// enable reads ?enable, which must be there.
-func enable(r *http.Request) (bool, error) {
+// parseEnable parses the required ?enable parameter.
+func parseEnable(r *http.Request) (bool, error) {
 	q := parameters(r)
 	if !q.Has("enable") {
 		return false, badRequest("Missing value for enable")
 	}
-	on, err := strconv.ParseBool(q.Get("enable"))
+	enabled, err := strconv.ParseBool(q.Get("enable"))
 	if err != nil {
 		return false, badRequest("Invalid value for enable: " + strconv.Quote(q.Get("enable")))
 	}
-	return on, nil
+	return enabled, nil
 }

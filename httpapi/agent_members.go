@@ -10,7 +10,7 @@ import (
 	"lictor/internal/acl"
 )
 
-// A Member is an agent in a gossip pool, as clients see it.
+// A Member is a gossip pool member in a response of /v1/agent/members.
 type Member struct {
 	Name        string
 	Addr        string
@@ -27,13 +27,13 @@ type Member struct {
 
 // Pools are the gossip pools of this agent.
 type Pools interface {
-	// Members lists the LAN pool or the WAN pool, which only servers have.
+	// Members lists the members of the LAN or WAN pool. Only servers are in the WAN pool.
 	Members(wan bool) []Member
-	// Join contacts a member at an address.
+	// Join joins the pool through the member at address.
 	Join(ctx context.Context, address string, wan bool) error
-	// ForceLeave declares a failed member to have left, and with prune forgets it.
+	// ForceLeave marks a failed member as left. With prune, it also removes the member from the list.
 	ForceLeave(ctx context.Context, node string, wan, prune bool) error
-	// AnnounceLeft tells the LAN pool that a node has left, whether or not this agent knows it.
+	// AnnounceLeft broadcasts to the LAN pool that a node has left, even if this agent does not know the node.
 	AnnounceLeft(ctx context.Context, node string) error
 }
 
@@ -48,7 +48,7 @@ func (h agentHandler) members(w http.ResponseWriter, r *http.Request) (any, erro
 		return nil, err
 	}
 	filtered := false
-	all := slices.DeleteFunc(h.Pools.Members(q.Get("wan") != ""), func(m Member) bool {
+	visible := slices.DeleteFunc(h.Pools.Members(q.Get("wan") != ""), func(m Member) bool {
 		hidden := !az.Allow(acl.Node, m.Name, acl.Read)
 		filtered = filtered || hidden
 		return hidden
@@ -60,17 +60,17 @@ func (h agentHandler) members(w http.ResponseWriter, r *http.Request) (any, erro
 	if err != nil {
 		return nil, err
 	}
-	kept := []Member{}
-	for _, m := range all {
+	members := []Member{}
+	for _, m := range visible {
 		match, err := filter.Keep(m)
 		if err != nil {
 			return nil, err
 		}
 		if match {
-			kept = append(kept, m)
+			members = append(members, m)
 		}
 	}
-	return kept, nil
+	return members, nil
 }
 
 // join handles PUT /v1/agent/join/ADDRESS, with ?wan.
@@ -82,7 +82,7 @@ func (h agentHandler) join(w http.ResponseWriter, r *http.Request) (any, error) 
 	if address == "" {
 		return nil, badRequest("Missing address to join")
 	}
-	return done(w, h.Pools.Join(r.Context(), address, parameters(r).Get("wan") != ""))
+	return emptyResponse(w, h.Pools.Join(r.Context(), address, parameters(r).Get("wan") != ""))
 }
 
 // forceLeave handles PUT /v1/agent/force-leave/NODE, with ?prune and ?wan, or with ?announce.
@@ -96,7 +96,7 @@ func (h agentHandler) forceLeave(w http.ResponseWriter, r *http.Request) (any, e
 		if node == "" || q.Has("wan") || q.Has("prune") {
 			return nil, badRequest("?announce requires a node name and cannot be combined with ?wan or ?prune")
 		}
-		return done(w, h.Pools.AnnounceLeft(r.Context(), node))
+		return emptyResponse(w, h.Pools.AnnounceLeft(r.Context(), node))
 	}
-	return done(w, h.Pools.ForceLeave(r.Context(), node, q.Has("wan"), q.Has("prune")))
+	return emptyResponse(w, h.Pools.ForceLeave(r.Context(), node, q.Has("wan"), q.Has("prune")))
 }

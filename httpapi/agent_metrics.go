@@ -21,7 +21,7 @@ func (h agentHandler) metrics(w http.ResponseWriter, r *http.Request) (any, erro
 	return h.Metrics.Summary(), nil
 }
 
-// acceptsOpenMetrics tells whether a request names the format of metrics that Prometheus has asked for since its version 2.5.
+// acceptsOpenMetrics reports whether the Accept header lists OpenMetrics, which Prometheus requests since version 2.5.
 func acceptsOpenMetrics(r *http.Request) bool {
 	for accepted := range strings.SplitSeq(r.Header.Get("Accept"), ",") {
 		if name, _, _ := strings.Cut(accepted, ";"); strings.TrimSpace(name) == "application/openmetrics-text" {
@@ -33,19 +33,19 @@ func acceptsOpenMetrics(r *http.Request) bool {
 
 // metricsStream handles GET /v1/agent/metrics/stream. It sends one JSON object every ten seconds until the client disconnects.
 func (h agentHandler) metricsStream(w http.ResponseWriter, r *http.Request) (any, error) {
-	ctx, end, err := h.entitled(r, acl.Agent, h.Node, acl.Read)
+	ctx, cancel, err := h.authorizeStream(r, acl.Agent, h.Node, acl.Read)
 	if err != nil {
 		return nil, err
 	}
-	defer end()
+	defer cancel()
 	w.Header()["Content-Type"] = jsonType
-	out := http.NewResponseController(w)
+	controller := http.NewResponseController(w)
 	encoder := json.NewEncoder(w)
 	err = h.Metrics.Stream(ctx, func(summary telemetry.Summary) error {
 		if err := encoder.Encode(summary); err != nil {
 			return err
 		}
-		return out.Flush()
+		return controller.Flush()
 	})
 	if err != nil {
 		h.Log.Debug("metrics stream closed", "error", err)

@@ -8,18 +8,18 @@ import (
 	"lictor/internal/acl"
 )
 
-// Monitor delivers log messages as they are written, one a line, until cancel is called.
+// Monitor subscribes to the agent's log. It delivers one message per line until cancel is called.
 type Monitor func(level string, json bool) (lines <-chan []byte, cancel func(), err error)
 
 var logLevels = []string{"trace", "debug", "info", "warn", "err", "error"}
 
 // monitor handles GET /v1/agent/monitor, with ?loglevel and ?logjson.
 func (h agentHandler) monitor(w http.ResponseWriter, r *http.Request) (any, error) {
-	ctx, end, err := h.entitled(r, acl.Agent, h.Node, acl.Read)
+	ctx, release, err := h.authorizeStream(r, acl.Agent, h.Node, acl.Read)
 	if err != nil {
 		return nil, err
 	}
-	defer end()
+	defer release()
 	q := parameters(r)
 	level := strings.ToLower(q.Get("loglevel"))
 	if level == "" {
@@ -35,8 +35,8 @@ func (h agentHandler) monitor(w http.ResponseWriter, r *http.Request) (any, erro
 	defer cancel()
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.WriteHeader(http.StatusOK)
-	out := http.NewResponseController(w)
-	out.Flush()
+	controller := http.NewResponseController(w)
+	controller.Flush()
 	for {
 		select {
 		case line, ok := <-lines:
@@ -46,7 +46,7 @@ func (h agentHandler) monitor(w http.ResponseWriter, r *http.Request) (any, erro
 			if _, err := w.Write(line); err != nil {
 				return written, nil
 			}
-			if err := out.Flush(); err != nil {
+			if err := controller.Flush(); err != nil {
 				return written, nil
 			}
 		case <-ctx.Done():

@@ -8,8 +8,8 @@ import (
 	"lictor/catalog"
 )
 
-// AgentService is a service as its agent shows it. Clients compute ContentHash from the names and values of this type
-// and of those in it as they stand in Consul's API module, so both must stay as they are.
+// AgentService is a service in responses of /v1/agent. Clients compute ContentHash from the type names, field names and values in
+// Consul's api module, so the names in this file must match those.
 type AgentService struct {
 	Kind              string `json:",omitempty"`
 	ID                string
@@ -57,19 +57,19 @@ type ServiceAddress struct {
 	Port    int
 }
 
-// Locality says where a service runs.
+// Locality is the region and zone of a service.
 type Locality struct {
 	Region string
 	Zone   string
 }
 
-// AgentServiceConnect says how a service takes part in the mesh.
+// AgentServiceConnect holds a service's mesh settings.
 type AgentServiceConnect struct {
 	Native         bool      `json:",omitempty"`
-	SidecarService *struct{} `json:",omitempty" bexpr:"-"` // never shown
+	SidecarService *struct{} `json:",omitempty" bexpr:"-"` // always nil
 }
 
-// AgentServiceConnectProxyConfig is what a proxy or a gateway stands before.
+// AgentServiceConnectProxyConfig is the configuration of a sidecar proxy or gateway.
 type AgentServiceConnectProxyConfig struct {
 	EnvoyExtensions        []catalog.EnvoyExtension `json:",omitempty" bexpr:"-"` // only with ?envoy-extensions
 	DestinationServiceName string                   `json:",omitempty"`
@@ -83,16 +83,16 @@ type AgentServiceConnectProxyConfig struct {
 	Upstreams              []Upstream               `json:",omitempty"`
 	MeshGateway            MeshGatewayConfig
 	Expose                 ExposeConfig
-	AccessLogs             *struct{} `json:",omitempty" bexpr:"-"` // never shown
+	AccessLogs             *struct{} `json:",omitempty" bexpr:"-"` // always nil
 }
 
-// TransparentProxyConfig tunes a proxy through which all traffic is redirected.
+// TransparentProxyConfig configures transparent proxy mode.
 type TransparentProxyConfig struct {
 	OutboundListenerPort int  `json:",omitempty"`
 	DialedDirectly       bool `json:",omitempty"`
 }
 
-// Upstream is a service that a proxy reaches.
+// Upstream is a destination that a proxy connects to.
 type Upstream struct {
 	DestinationType      string `json:",omitempty"`
 	DestinationPartition string `json:",omitempty"`
@@ -109,18 +109,18 @@ type Upstream struct {
 	CentrallyConfigured  bool `json:",omitempty" bexpr:"-"`
 }
 
-// MeshGatewayConfig says which gateway traffic takes to another datacenter.
+// MeshGatewayConfig selects the mesh gateway mode for traffic to other datacenters.
 type MeshGatewayConfig struct {
 	Mode string `json:",omitempty"`
 }
 
-// ExposeConfig lists the paths that a proxy lets through without the mesh.
+// ExposeConfig lists the HTTP paths that a proxy exposes without mTLS.
 type ExposeConfig struct {
 	Checks bool         `json:",omitempty"`
 	Paths  []ExposePath `json:",omitempty"`
 }
 
-// ExposePath is one path that a proxy lets through without the mesh.
+// ExposePath is one HTTP path that a proxy exposes without mTLS.
 type ExposePath struct {
 	ListenerPort    int    `json:",omitempty"`
 	Path            string `json:",omitempty"`
@@ -129,46 +129,46 @@ type ExposePath struct {
 	ParsedFromCheck bool
 }
 
-// showService gives a row the form in which its agent shows it, without the hash.
-func showService(row *catalog.Instance, dc string) *AgentService {
-	shown := &AgentService{
-		Kind: row.Kind, ID: row.ID, Service: row.Service, Tags: row.Tags, Meta: row.Meta, Port: row.Port,
-		Address: row.Address, SocketPath: row.SocketPath, EnableTagOverride: row.EnableTagOverride,
-		Weights: AgentWeights{1, 1}, PeerName: row.PeerName, Datacenter: dc,
+// toAgentService converts an instance to its API representation, without ContentHash.
+func toAgentService(instance *catalog.Instance, dc string) *AgentService {
+	service := &AgentService{
+		Kind: instance.Kind, ID: instance.ID, Service: instance.Service, Tags: instance.Tags, Meta: instance.Meta, Port: instance.Port,
+		Address: instance.Address, SocketPath: instance.SocketPath, EnableTagOverride: instance.EnableTagOverride,
+		Weights: AgentWeights{1, 1}, PeerName: instance.PeerName, Datacenter: dc,
 	}
-	if shown.Tags == nil {
-		shown.Tags = []string{}
+	if service.Tags == nil {
+		service.Tags = []string{}
 	}
-	if shown.Meta == nil {
-		shown.Meta = map[string]string{}
+	if service.Meta == nil {
+		service.Meta = map[string]string{}
 	}
-	for _, p := range row.Ports {
-		shown.Ports = append(shown.Ports, ServicePort(p))
+	for _, p := range instance.Ports {
+		service.Ports = append(service.Ports, ServicePort(p))
 	}
-	if row.Weights != nil {
-		shown.Weights = AgentWeights(*row.Weights)
+	if instance.Weights != nil {
+		service.Weights = AgentWeights(*instance.Weights)
 	}
-	if len(row.TaggedAddresses) > 0 {
-		shown.TaggedAddresses = map[string]ServiceAddress{}
-		for name, a := range row.TaggedAddresses {
-			shown.TaggedAddresses[name] = ServiceAddress(a)
+	if len(instance.TaggedAddresses) > 0 {
+		service.TaggedAddresses = map[string]ServiceAddress{}
+		for name, a := range instance.TaggedAddresses {
+			service.TaggedAddresses[name] = ServiceAddress(a)
 		}
 	}
-	if row.Connect.Native {
-		shown.Connect = &AgentServiceConnect{Native: true}
+	if instance.Connect.Native {
+		service.Connect = &AgentServiceConnect{Native: true}
 	}
-	if row.Locality != nil {
-		shown.Locality = (*Locality)(row.Locality)
+	if instance.Locality != nil {
+		service.Locality = (*Locality)(instance.Locality)
 	}
-	switch row.Kind {
+	switch instance.Kind {
 	case catalog.ConnectProxy, catalog.MeshGatewayKind, catalog.TerminatingGateway, catalog.IngressGateway, catalog.APIGateway:
-		shown.Proxy = showProxy(&row.Proxy)
+		service.Proxy = toProxyConfig(&instance.Proxy)
 	}
-	return shown
+	return service
 }
 
-func showProxy(p *catalog.Proxy) *AgentServiceConnectProxyConfig {
-	shown := &AgentServiceConnectProxyConfig{
+func toProxyConfig(p *catalog.Proxy) *AgentServiceConnectProxyConfig {
+	config := &AgentServiceConnectProxyConfig{
 		DestinationServiceName: p.DestinationServiceName, DestinationServiceID: p.DestinationServiceID,
 		LocalServiceAddress: p.LocalServiceAddress, LocalServicePort: p.LocalServicePort,
 		LocalServiceSocketPath: p.LocalServiceSocketPath, Mode: p.Mode, Config: p.Config,
@@ -176,12 +176,12 @@ func showProxy(p *catalog.Proxy) *AgentServiceConnectProxyConfig {
 		Expose: ExposeConfig{Checks: p.Expose.Checks},
 	}
 	for _, e := range p.Expose.Paths {
-		shown.Expose.Paths = append(shown.Expose.Paths, ExposePath{
+		config.Expose.Paths = append(config.Expose.Paths, ExposePath{
 			ListenerPort: e.ListenerPort, Path: e.Path, LocalPathPort: e.LocalPathPort, Protocol: e.Protocol,
 		})
 	}
 	for _, u := range p.Upstreams {
-		shown.Upstreams = append(shown.Upstreams, Upstream{
+		config.Upstreams = append(config.Upstreams, Upstream{
 			DestinationType: u.DestinationType, DestinationPartition: u.DestinationPartition,
 			DestinationNamespace: u.DestinationNamespace, DestinationPeer: u.DestinationPeer,
 			DestinationName: u.DestinationName, Datacenter: u.Datacenter, LocalBindAddress: u.LocalBindAddress,
@@ -190,19 +190,19 @@ func showProxy(p *catalog.Proxy) *AgentServiceConnectProxyConfig {
 			CentrallyConfigured: u.CentrallyConfigured,
 		})
 	}
-	return shown
+	return config
 }
 
-// hashService is showService with ContentHash. Consul omits Envoy extensions, but the built-in proxy needs them to fail closed.
-func hashService(row *catalog.Instance, dc string, withExtensions bool) (*AgentService, error) {
-	shown := showService(row, dc)
-	if withExtensions && shown.Proxy != nil {
-		shown.Proxy.EnvoyExtensions = row.Proxy.EnvoyExtensions
+// hashService is toAgentService with ContentHash. Consul omits Envoy extensions, but the built-in proxy needs them to fail closed.
+func hashService(instance *catalog.Instance, dc string, withExtensions bool) (*AgentService, error) {
+	service := toAgentService(instance, dc)
+	if withExtensions && service.Proxy != nil {
+		service.Proxy.EnvoyExtensions = instance.Proxy.EnvoyExtensions
 	}
-	hash, err := hashstructure.Hash(shown, nil)
+	hash, err := hashstructure.Hash(service, nil)
 	if err != nil {
-		return nil, fmt.Errorf("hash service %q: %w", row.ID, err)
+		return nil, fmt.Errorf("hash service %q: %w", instance.ID, err)
 	}
-	shown.ContentHash = fmt.Sprintf("%x", hash)
-	return shown, nil
+	service.ContentHash = fmt.Sprintf("%x", hash)
+	return service, nil
 }

@@ -14,22 +14,22 @@ import (
 	"lictor/internal/rpc"
 )
 
-// Services are the services that are registered on this agent. Rows are shared and are not changed.
+// Services is the registry of this agent's services. Returned instances are shared and must not be modified.
 type Services interface {
-	// Services lists them by id.
+	// Services returns all instances by ID.
 	Services() map[string]*catalog.Instance
-	// Service finds one, with a channel that is closed when it changes or goes; nil if there is none.
-	Service(id string) (row *catalog.Instance, changed <-chan struct{})
-	// Concerned names the services that a registration adds or is a way into, replaces or takes checks from, each of which one has to be
-	// allowed to write; "" is the node.
+	// Service returns an instance, or nil if it is not registered. The channel is closed when the instance changes or is removed.
+	Service(id string) (instance *catalog.Instance, changed <-chan struct{})
+	// AffectedServices returns the services on which a registration needs write access: those that it adds, proxies, replaces or
+	// takes checks from. An empty name stands for the node.
 	Concerned(d *catalog.ServiceDefinition) ([]string, error)
-	// RegisterService adds one with its checks, or replaces the one with its id; its other checks stay unless
-	// replaceChecks. The definition is valid. Token is the secret of the request.
+	// RegisterService adds or replaces a service and its checks. Existing checks remain unless replaceChecks is set. The definition
+	// must be valid, and token is the request's secret.
 	RegisterService(ctx context.Context, d *catalog.ServiceDefinition, token string, replaceChecks bool) error
-	// DeregisterService removes one with its checks.
+	// DeregisterService removes a service and its checks.
 	DeregisterService(ctx context.Context, id string) error
-	// SetServiceMaintenance takes one out of service or back; the reason "" stands for a default text.
-	SetServiceMaintenance(ctx context.Context, id string, on bool, reason, token string) error
+	// SetServiceMaintenance enables or disables maintenance mode for a service. An empty reason selects the default text.
+	SetServiceMaintenance(ctx context.Context, id string, enable bool, reason, token string) error
 }
 
 // agentServiceHandler serves the services registered with this agent, their health and maintenance mode.
@@ -45,22 +45,22 @@ func (h agentServiceHandler) list(w http.ResponseWriter, r *http.Request) (any, 
 	if err != nil {
 		return nil, err
 	}
-	all := map[string]*AgentService{}
-	for id, row := range h.Services.Services() {
-		if !az.Allow(acl.Service, row.Service, acl.Read) {
+	services := map[string]*AgentService{}
+	for id, instance := range h.Services.Services() {
+		if !az.Allow(acl.Service, instance.Service, acl.Read) {
 			markFiltered(w, r)
 			continue
 		}
-		shown := showService(row, h.Datacenter)
-		keep, err := filter.Keep(shown)
+		service := toAgentService(instance, h.Datacenter)
+		keep, err := filter.Keep(service)
 		if err != nil {
 			return nil, err
 		}
 		if keep {
-			all[id] = shown
+			services[id] = service
 		}
 	}
-	return all, nil
+	return services, nil
 }
 
 // read handles GET /v1/agent/service/ID. With ?hash and ?wait it is a blocking query.
@@ -70,51 +70,51 @@ func (h agentServiceHandler) read(w http.ResponseWriter, r *http.Request) (any, 
 	if err != nil {
 		return nil, err
 	}
-	known := ""
+	clientHash := ""
 	if r.URL.RawQuery != "" {
-		known = parameters(r).Get("hash")
+		clientHash = parameters(r).Get("hash")
 	}
 	var deadline <-chan time.Time
 	for {
-		az, err := h.authorizer(r) // again after each wait
+		az, err := h.authorizer(r) // the token may have changed during the wait
 		if err != nil {
 			return nil, err
 		}
-		row, changed := h.Services.Service(id)
-		if row == nil {
+		instance, changed := h.Services.Service(id)
+		if instance == nil {
 			return nil, rpc.Errorf(rpc.NotFound, "unknown service ID: %s", id)
 		}
-		if err := acl.Require(az, acl.Service, row.Service, acl.Read); err != nil {
+		if err := acl.Require(az, acl.Service, instance.Service, acl.Read); err != nil {
 			return nil, err
 		}
-		shown, err := hashService(row, h.Datacenter, parameters(r).Has("envoy-extensions"))
+		service, err := hashService(instance, h.Datacenter, parameters(r).Has("envoy-extensions"))
 		if err != nil {
 			return nil, err
 		}
-		if deadline == nil && known != "" {
-			timer := time.NewTimer(h.waitLimit(opts.Wait))
+		if deadline == nil && clientHash != "" {
+			timer := time.NewTimer(h.clampWait(opts.Wait))
 			defer timer.Stop()
 			deadline = timer.C
 		}
-		if shown.ContentHash != known || !waitFor(r.Context(), az, changed, deadline) {
-			w.Header()["X-Consul-Contenthash"] = []string{shown.ContentHash}
-			return shown, nil
+		if service.ContentHash != clientHash || !waitForChange(r.Context(), az, changed, deadline) {
+			w.Header()["X-Consul-Contenthash"] = []string{service.ContentHash}
+			return service, nil
 		}
 	}
 }
 
-// waitLimit bounds a wait as queries bound theirs.
-func (s *Server) waitLimit(wait time.Duration) time.Duration {
-	const usual, most = 5 * time.Minute, 10 * time.Minute
+// clampWait applies the default and the maximum wait time of blocking queries.
+func (s *Server) clampWait(wait time.Duration) time.Duration {
+	const defaultWait, maxWait = 5 * time.Minute, 10 * time.Minute
 	if wait <= 0 {
-		return usual
+		return defaultWait
 	}
-	return min(wait, most)
+	return min(wait, maxWait)
 }
 
-// waitFor tells whether there was a change, of what is waited for or of the rights of who waits, before the deadline and
-// before the client went away.
-func waitFor(ctx context.Context, az acl.Authorizer, changed <-chan struct{}, deadline <-chan time.Time) bool {
+// waitForChange blocks until the data or the caller's permissions change, and returns true. It returns false if the deadline passes
+// or ctx ends first.
+func waitForChange(ctx context.Context, az acl.Authorizer, changed <-chan struct{}, deadline <-chan time.Time) bool {
 	select {
 	case <-changed:
 		return true
@@ -147,19 +147,20 @@ func (h agentServiceHandler) register(w http.ResponseWriter, r *http.Request) (a
 	if err := checkProxies(d); err != nil {
 		return nil, err
 	}
-	concerned, err := h.Services.Concerned(d)
+	affected, err := h.Services.Concerned(d)
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range concerned {
-		if err := onCheck(az, h.Node, name, acl.Write); err != nil {
+	for _, name := range affected {
+		if err := requireCheckAccess(az, h.Node, name, acl.Write); err != nil {
 			return nil, err
 		}
 	}
-	return done(w, h.Services.RegisterService(r.Context(), d, token(r), replaces(parameters(r))))
+	return emptyResponse(w, h.Services.RegisterService(r.Context(), d, requestToken(r), parseReplaceChecks(parameters(r))))
 }
 
-// checkProxies refuses mistyped proxy settings of a service or its sidecar. Validate cannot, since it also sees stored services.
+// checkProxies rejects mistyped proxy settings of a service or its sidecar. Validate cannot do this, because it also runs on stored
+// services.
 func checkProxies(d *catalog.ServiceDefinition) error {
 	if d.Connect != nil && d.Connect.SidecarService != nil {
 		if err := configentry.CheckProxy(d.Connect.SidecarService.Proxy); err != nil {
@@ -169,14 +170,14 @@ func checkProxies(d *catalog.ServiceDefinition) error {
 	return configentry.CheckProxy(d.Proxy)
 }
 
-// replaces reads ?replace-existing-checks, which may stand alone or have a value.
-func replaces(q url.Values) bool {
+// parseReplaceChecks parses ?replace-existing-checks, whose value is optional.
+func parseReplaceChecks(q url.Values) bool {
 	if !q.Has("replace-existing-checks") {
 		return false
 	}
 	value := q.Get("replace-existing-checks")
-	yes, err := strconv.ParseBool(value)
-	return value == "" || err == nil && yes
+	replace, err := strconv.ParseBool(value)
+	return value == "" || err == nil && replace
 }
 
 // deregister handles PUT /v1/agent/service/deregister/ID.
@@ -185,14 +186,14 @@ func (h agentServiceHandler) deregister(w http.ResponseWriter, r *http.Request) 
 	if err := h.authorizeWrite(r, id); err != nil {
 		return nil, err
 	}
-	return done(w, h.Services.DeregisterService(r.Context(), id))
+	return emptyResponse(w, h.Services.DeregisterService(r.Context(), id))
 }
 
 // authorizeWrite requires write access to the service with the given ID.
 func (h agentServiceHandler) authorizeWrite(r *http.Request, id string) error {
-	row, _ := h.Services.Service(id)
-	if row == nil {
+	instance, _ := h.Services.Service(id)
+	if instance == nil {
 		return rpc.Errorf(rpc.NotFound, "Unknown service ID %q. Ensure that the service ID is passed, not the service name.", id)
 	}
-	return h.require(r, acl.Service, row.Service, acl.Write)
+	return h.require(r, acl.Service, instance.Service, acl.Write)
 }

@@ -22,32 +22,32 @@ import (
 	"lictor/internal/telemetry"
 )
 
-// A register is Services and Checks in memory. It notes what it is told.
-type register struct {
-	mu       sync.Mutex // guards services and changed, which a test changes while a request waits
-	services map[string]*catalog.Instance
-	checks   map[string]*catalog.Check
-	changed  chan struct{}
-	told     []string
-	last     *catalog.ServiceDefinition
-	check    *catalog.CheckDefinition
+// A fakeRegistry implements Services and Checks in memory and records the calls.
+type fakeRegistry struct {
+	mu          sync.Mutex // guards services and changed, which a test changes while a request waits
+	services    map[string]*catalog.Instance
+	checks      map[string]*catalog.Check
+	changed     chan struct{}
+	calls       []string
+	lastService *catalog.ServiceDefinition
+	lastCheck   *catalog.CheckDefinition
 }
 
-func newRegister() *register {
-	return &register{services: map[string]*catalog.Instance{}, checks: map[string]*catalog.Check{}, changed: make(chan struct{})}
+func newFakeRegistry() *fakeRegistry {
+	return &fakeRegistry{services: map[string]*catalog.Instance{}, checks: map[string]*catalog.Check{}, changed: make(chan struct{})}
 }
 
-func (r *register) Services() map[string]*catalog.Instance { return r.services }
-func (r *register) Checks() map[string]*catalog.Check      { return r.checks }
-func (r *register) CheckRow(id string) *catalog.Check      { return r.checks[id] }
+func (r *fakeRegistry) Services() map[string]*catalog.Instance { return r.services }
+func (r *fakeRegistry) Checks() map[string]*catalog.Check      { return r.checks }
+func (r *fakeRegistry) CheckRow(id string) *catalog.Check      { return r.checks[id] }
 
-func (r *register) Service(id string) (*catalog.Instance, <-chan struct{}) {
+func (r *fakeRegistry) Service(id string) (*catalog.Instance, <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.services[id], r.changed
 }
 
-func (r *register) Concerned(d *catalog.ServiceDefinition) ([]string, error) {
+func (r *fakeRegistry) Concerned(d *catalog.ServiceDefinition) ([]string, error) {
 	names := []string{d.Name}
 	if old := r.services[d.Identity()]; old != nil {
 		names = append(names, old.Service)
@@ -55,58 +55,57 @@ func (r *register) Concerned(d *catalog.ServiceDefinition) ([]string, error) {
 	return names, nil
 }
 
-func (r *register) put(row *catalog.Instance) {
+func (r *fakeRegistry) put(instance *catalog.Instance) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.services[row.ID] = row
+	r.services[instance.ID] = instance
 	close(r.changed)
 	r.changed = make(chan struct{})
 }
 
-func (r *register) RegisterService(_ context.Context, d *catalog.ServiceDefinition, token string, replace bool) error {
-	r.last = d
-	r.told = append(r.told, "register "+d.Identity()+" "+token)
+func (r *fakeRegistry) RegisterService(_ context.Context, d *catalog.ServiceDefinition, token string, replace bool) error {
+	r.lastService = d
+	r.calls = append(r.calls, "register "+d.Identity()+" "+token)
 	if replace {
-		r.told = append(r.told, "replace")
+		r.calls = append(r.calls, "replace")
 	}
 	r.put(d.Instance("node1"))
 	return nil
 }
 
-func (r *register) DeregisterService(_ context.Context, id string) error {
-	r.told = append(r.told, "deregister "+id)
+func (r *fakeRegistry) DeregisterService(_ context.Context, id string) error {
+	r.calls = append(r.calls, "deregister "+id)
 	return nil
 }
 
-func (r *register) SetServiceMaintenance(_ context.Context, id string, on bool, reason, _ string) error {
-	r.told = append(r.told, "maintain "+id+" "+reason)
+func (r *fakeRegistry) SetServiceMaintenance(_ context.Context, id string, on bool, reason, _ string) error {
+	r.calls = append(r.calls, "maintain "+id+" "+reason)
 	return nil
 }
 
-func (r *register) SetNodeMaintenance(_ context.Context, _ bool, reason, _ string) error {
-	r.told = append(r.told, "maintain node "+reason)
+func (r *fakeRegistry) SetNodeMaintenance(_ context.Context, _ bool, reason, _ string) error {
+	r.calls = append(r.calls, "maintain node "+reason)
 	return nil
 }
 
-func (r *register) RegisterCheck(_ context.Context, d *catalog.CheckDefinition, token string) error {
-	r.check = d
-	r.told = append(r.told, "check "+d.Identity()+" "+token)
+func (r *fakeRegistry) RegisterCheck(_ context.Context, d *catalog.CheckDefinition, token string) error {
+	r.lastCheck = d
+	r.calls = append(r.calls, "check "+d.Identity()+" "+token)
 	return nil
 }
 
-func (r *register) DeregisterCheck(_ context.Context, id string) error {
-	r.told = append(r.told, "uncheck "+id)
+func (r *fakeRegistry) DeregisterCheck(_ context.Context, id string) error {
+	r.calls = append(r.calls, "uncheck "+id)
 	return nil
 }
 
-func (r *register) UpdateCheck(_ context.Context, id, status, output string) error {
-	r.told = append(r.told, strings.Join([]string{"update", id, status, output}, " "))
+func (r *fakeRegistry) UpdateCheck(_ context.Context, id, status, output string) error {
+	r.calls = append(r.calls, strings.Join([]string{"update", id, status, output}, " "))
 	return nil
 }
 
-// serveAgent makes a Server with what is registered on its agent, where tokens may do everything, or nothing if they
-// are "none".
-func serveAgent(r *register) *Server {
+// newAgentServer returns a Server for r. The token "none" is denied everything, and any other is allowed everything.
+func newAgentServer(r *fakeRegistry) *Server {
 	return New(Config{
 		Services: r, Checks: r, Datacenter: "dc1", Node: "node1", Log: slog.New(slog.DiscardHandler),
 		Maintain: r.SetNodeMaintenance,
@@ -119,14 +118,14 @@ func serveAgent(r *register) *Server {
 	})
 }
 
-func ask(s *Server, method, path, body string) *httptest.ResponseRecorder {
+func doRequest(s *Server, method, path, body string) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader(body)))
 	return w
 }
 
-// TestContentHash pins the hash that the API module's own tests expect of a service, and that it is made of that
-// module's type.
+// TestContentHash pins a hash that the api module's tests expect, and checks that hashing the api module's type gives the same
+// value.
 func TestContentHash(t *testing.T) {
 	for want, d := range map[string]*catalog.ServiceDefinition{
 		"3e352f348d44f7eb": {Name: "foo", Tags: []string{"bar", "baz"}, Port: 8000},
@@ -148,12 +147,12 @@ func TestContentHash(t *testing.T) {
 			t.Errorf("%s: hash %s, want %s", d.Name, got.ContentHash, want)
 		}
 		body, _ := json.Marshal(got)
-		var theirs api.AgentService
-		if err := json.Unmarshal(body, &theirs); err != nil {
+		var clientService api.AgentService
+		if err := json.Unmarshal(body, &clientService); err != nil {
 			t.Fatal(err)
 		}
-		theirs.ContentHash = ""
-		hash, err := hashstructure.Hash(&theirs, nil)
+		clientService.ContentHash = ""
+		hash, err := hashstructure.Hash(&clientService, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -174,24 +173,24 @@ func hexOf(n uint64) string {
 
 func TestServiceHashBlocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRegister()
-		s := serveAgent(r)
+		r := newFakeRegistry()
+		s := newAgentServer(r)
 		r.put((&catalog.ServiceDefinition{Name: "web"}).Instance("node1"))
-		hash := ask(s, get, "/v1/agent/service/web", "").Header().Get("X-Consul-ContentHash")
-		begun := time.Now()
-		if w := ask(s, get, "/v1/agent/service/web?wait=10s&hash="+hash, ""); w.Code != 200 || time.Since(begun) != 10*time.Second {
-			t.Errorf("answered %d after %s", w.Code, time.Since(begun))
+		hash := doRequest(s, get, "/v1/agent/service/web", "").Header().Get("X-Consul-ContentHash")
+		start := time.Now()
+		if w := doRequest(s, get, "/v1/agent/service/web?wait=10s&hash="+hash, ""); w.Code != 200 || time.Since(start) != 10*time.Second {
+			t.Errorf("returned %d after %s", w.Code, time.Since(start))
 		}
-		begun = time.Now()
+		start = time.Now()
 		go func() {
 			time.Sleep(time.Second)
-			r.put((&catalog.ServiceDefinition{Name: "web"}).Instance("node1")) // nothing new
+			r.put((&catalog.ServiceDefinition{Name: "web"}).Instance("node1")) // no change
 			time.Sleep(time.Second)
 			r.put((&catalog.ServiceDefinition{Name: "web", Port: 1}).Instance("node1"))
 		}()
-		w := ask(s, get, "/v1/agent/service/web?hash="+hash, "")
-		if w.Header().Get("X-Consul-ContentHash") == hash || time.Since(begun) != 2*time.Second {
-			t.Errorf("answered after %s", time.Since(begun))
+		w := doRequest(s, get, "/v1/agent/service/web?hash="+hash, "")
+		if w.Header().Get("X-Consul-ContentHash") == hash || time.Since(start) != 2*time.Second {
+			t.Errorf("returned after %s", time.Since(start))
 		}
 	})
 }
@@ -223,8 +222,8 @@ func TestServiceBodies(t *testing.T) {
 	}
 }
 
-func TestServiceBodiesRefused(t *testing.T) {
-	s := serveAgent(newRegister())
+func TestInvalidServiceBodies(t *testing.T) {
+	s := newAgentServer(newFakeRegistry())
 	for body, want := range map[string]string{
 		"":                                   "Request decode failed: EOF",
 		"null":                               "Missing service name",
@@ -238,18 +237,18 @@ func TestServiceBodiesRefused(t *testing.T) {
 		`{"Name":"x","Connect":{"SidecarService":{"ID":"y"}}}`:                   "Invalid SidecarService: sidecar service ID can not be specified",
 		`{"Name":"x","Connect":{"SidecarService":{"Check":{"HTTP":"http://"}}}}`: "Invalid check: Interval must be > 0 for Script, HTTP, H2PING, TCP, UDP or OSService checks",
 	} {
-		w := ask(s, put, "/v1/agent/service/register", body)
+		w := doRequest(s, put, "/v1/agent/service/register", body)
 		if w.Code != http.StatusBadRequest || w.Body.String() != want {
 			t.Errorf("%s: %d %s, want %s", body, w.Code, w.Body, want)
 		}
 	}
-	if w := ask(s, put, "/v1/agent/service/register", `"`+strings.Repeat("x", maxBody)+`"`); w.Code != http.StatusRequestEntityTooLarge {
-		t.Errorf("a huge body is answered with %d", w.Code)
+	if w := doRequest(s, put, "/v1/agent/service/register", `"`+strings.Repeat("x", maxBody)+`"`); w.Code != http.StatusRequestEntityTooLarge {
+		t.Errorf("an oversized body returned %d", w.Code)
 	}
 }
 
 func TestAgentRequests(t *testing.T) {
-	for _, test := range []struct{ method, path, body, told string }{
+	for _, test := range []struct{ method, path, body, wantCalls string }{
 		{put, "/v1/agent/service/register?token=t", `{"Name":"new"}`, "register new t"},
 		{put, "/v1/agent/service/register?replace-existing-checks", `{"Name":"a"}`, "register a ,replace"},
 		{put, "/v1/agent/service/register?replace-existing-checks=true", `{"Name":"a"}`, "register a ,replace"},
@@ -264,52 +263,52 @@ func TestAgentRequests(t *testing.T) {
 		{put, "/v1/agent/check/fail/c1", "", "update c1 critical "},
 		{put, "/v1/agent/check/update/c1", `{"status":"passing","Output":"o"}`, "update c1 passing o"},
 	} {
-		r := newRegister()
+		r := newFakeRegistry()
 		r.put(&catalog.Instance{ID: "web", Service: "web"})
 		r.put(&catalog.Instance{ID: "a/b c", Service: "web"})
 		r.checks["c1"] = &catalog.Check{CheckID: "c1", ServiceID: "web", ServiceName: "web"}
-		s := serveAgent(r)
-		w := ask(s, test.method, test.path, test.body)
-		if got := strings.Join(r.told, ","); w.Code != 200 || w.Body.Len() != 0 || got != test.told || w.Header().Get("Content-Type") != "application/json" {
-			t.Errorf("%s: %d %s, told %q, want %q", test.path, w.Code, w.Body, got, test.told)
+		s := newAgentServer(r)
+		w := doRequest(s, test.method, test.path, test.body)
+		if got := strings.Join(r.calls, ","); w.Code != 200 || w.Body.Len() != 0 || got != test.wantCalls || w.Header().Get("Content-Type") != "application/json" {
+			t.Errorf("%s: %d %s, calls %q, want %q", test.path, w.Code, w.Body, got, test.wantCalls)
 		}
-		r.told = nil
+		r.calls = nil
 		separator := "?"
 		if strings.Contains(test.path, "?") {
 			separator = "&"
 		}
 		path := strings.Replace(test.path, "token=t", "", 1) + separator + "token=none"
-		if w := ask(s, test.method, path, test.body); w.Code != http.StatusForbidden || len(r.told) != 0 {
+		if w := doRequest(s, test.method, path, test.body); w.Code != http.StatusForbidden || len(r.calls) != 0 {
 			t.Errorf("%s without access: %d %s", test.path, w.Code, w.Body)
 		}
-		if w := ask(s, get, test.path, test.body); w.Code != http.StatusMethodNotAllowed || len(r.told) != 0 {
+		if w := doRequest(s, get, test.path, test.body); w.Code != http.StatusMethodNotAllowed || len(r.calls) != 0 {
 			t.Errorf("GET %s: %d", test.path, w.Code)
 		}
 	}
 }
 
 func TestAgentReadsAreFiltered(t *testing.T) {
-	r := newRegister()
+	r := newFakeRegistry()
 	r.put(&catalog.Instance{ID: "web", Service: "web"})
 	r.checks["c1"] = &catalog.Check{CheckID: "c1", ServiceID: "web", ServiceName: "web"}
 	r.checks["n1"] = &catalog.Check{CheckID: "n1"}
-	s := serveAgent(r)
+	s := newAgentServer(r)
 	for _, path := range []string{"/v1/agent/services", "/v1/agent/checks"} {
-		if w := ask(s, get, path+"?token=none", ""); w.Code != 200 || w.Body.String() != "{}" || w.Header().Get("X-Consul-Results-Filtered-By-ACLs") != "true" {
+		if w := doRequest(s, get, path+"?token=none", ""); w.Code != 200 || w.Body.String() != "{}" || w.Header().Get("X-Consul-Results-Filtered-By-ACLs") != "true" {
 			t.Errorf("%s: %d %s", path, w.Code, w.Body)
 		}
 	}
 	for _, path := range []string{"/v1/agent/service/web", "/v1/agent/health/service/id/web", "/v1/agent/health/service/name/web"} {
-		if w := ask(s, get, path+"?token=none", ""); w.Code != http.StatusForbidden {
+		if w := doRequest(s, get, path+"?token=none", ""); w.Code != http.StatusForbidden {
 			t.Errorf("%s: %d %s", path, w.Code, w.Body)
 		}
 	}
 }
 
-func TestAgentRefusals(t *testing.T) {
-	r := newRegister()
+func TestAgentErrors(t *testing.T) {
+	r := newFakeRegistry()
 	r.put(&catalog.Instance{ID: "web", Service: "web"})
-	s := serveAgent(r)
+	s := newAgentServer(r)
 	s.ACLs, s.SetToken = true, func(name, secret string) error { return fmt.Errorf("the token %s becomes %q", name, secret) }
 	for _, test := range []struct {
 		method, path, body string
@@ -334,24 +333,24 @@ func TestAgentRefusals(t *testing.T) {
 		{get, "/v1/agent/service/web?hash=x&wait=y", "", 400, "Invalid wait time"},
 		{put, "/v1/agent/token/default", `{"Secret":"x"}`, 400, `Request decode failed: json: unknown field "Secret"`},
 	} {
-		if w := ask(s, test.method, test.path, test.body); w.Code != test.status || w.Body.String() != test.text {
+		if w := doRequest(s, test.method, test.path, test.body); w.Code != test.status || w.Body.String() != test.text {
 			t.Errorf("%s: %d %s, want %d %s", test.path, w.Code, w.Body, test.status, test.text)
 		}
 	}
 }
 
 func TestAgentHealth(t *testing.T) {
-	r := newRegister()
-	s := serveAgent(r)
+	r := newFakeRegistry()
+	s := newAgentServer(r)
 	r.put(&catalog.Instance{ID: "w1", Service: "web", Weights: &catalog.Weights{Passing: 1, Warning: 1}})
 	r.put(&catalog.Instance{ID: "w2", Service: "web"})
 	set := func(id, service, status string) {
 		r.checks[id] = &catalog.Check{CheckID: id, ServiceID: service, Status: status}
 	}
 	for _, step := range []struct {
-		change       func()
-		status       int
-		reason, both string
+		change             func()
+		status             int
+		reason, nameStatus string
 	}{
 		{func() {}, 200, "passing", "passing"},
 		{func() { set("c1", "w1", "warning") }, 429, "warning", "warning"},
@@ -361,25 +360,25 @@ func TestAgentHealth(t *testing.T) {
 		{func() { set("_node_maintenance", "", "critical") }, 503, "maintenance", "maintenance"},
 	} {
 		step.change()
-		w := ask(s, get, "/v1/agent/health/service/id/w1", "")
+		w := doRequest(s, get, "/v1/agent/health/service/id/w1", "")
 		if w.Code != step.status || w.Header().Get("X-Consul-Reason") != step.reason || !json.Valid(w.Body.Bytes()) {
 			t.Errorf("%d %s, want %d %s", w.Code, w.Header().Get("X-Consul-Reason"), step.status, step.reason)
 		}
-		w = ask(s, get, "/v1/agent/health/service/name/web?format=text", "")
-		if w.Body.String() != step.both || w.Header().Get("Content-Type") != "text/plain" {
-			t.Errorf("both are %s, want %s", w.Body, step.both)
+		w = doRequest(s, get, "/v1/agent/health/service/name/web?format=text", "")
+		if w.Body.String() != step.nameStatus || w.Header().Get("Content-Type") != "text/plain" {
+			t.Errorf("status by name is %s, want %s", w.Body, step.nameStatus)
 		}
 	}
 	r.put(&catalog.Instance{ID: "w3", Service: "db"})
 	r.checks["t"] = &catalog.Check{CheckID: "t", ServiceID: "w3", Status: "passing", ServiceTags: []string{"a"}}
 	r.checks["u"] = &catalog.Check{CheckID: "u", ServiceID: "w3", Status: "passing", ServiceTags: []string{}}
-	if w := ask(s, get, "/v1/agent/health/service/id/w3", ""); !strings.Contains(w.Body.String(), `"ServiceTags":["a"]`) || !strings.Contains(w.Body.String(), `"ServiceTags":null`) {
+	if w := doRequest(s, get, "/v1/agent/health/service/id/w3", ""); !strings.Contains(w.Body.String(), `"ServiceTags":["a"]`) || !strings.Contains(w.Body.String(), `"ServiceTags":null`) {
 		t.Errorf("tags: %s", w.Body)
 	}
-	if w := ask(s, get, "/v1/agent/health/service/id/none", ""); w.Code != 404 || w.Body.String() != `{"AggregatedStatus":"critical","Service":null,"Checks":null}` {
+	if w := doRequest(s, get, "/v1/agent/health/service/id/none", ""); w.Code != 404 || w.Body.String() != `{"AggregatedStatus":"critical","Service":null,"Checks":null}` {
 		t.Errorf("unknown: %d %s", w.Code, w.Body)
 	}
-	if w := ask(s, get, "/v1/agent/health/service/name/none", ""); w.Code != 404 || w.Body.String() != `[]` {
+	if w := doRequest(s, get, "/v1/agent/health/service/name/none", ""); w.Code != 404 || w.Body.String() != `[]` {
 		t.Errorf("unknown: %d %s", w.Code, w.Body)
 	}
 }
@@ -389,20 +388,20 @@ func FuzzAgentBodies(f *testing.F) {
 	f.Add(`{"name":"x","checks":[null,{"ttl":1e99}],"meta":{"a":null}}`)
 	f.Add(`[[[[{"_":{}}]]]]`)
 	f.Fuzz(func(t *testing.T, body string) {
-		s := serveAgent(newRegister())
+		s := newAgentServer(newFakeRegistry())
 		for _, path := range []string{"/v1/agent/service/register", "/v1/agent/check/register", "/v1/agent/check/update/x"} {
-			if w := ask(s, put, path, body); w.Code >= 500 {
+			if w := doRequest(s, put, path, body); w.Code >= 500 {
 				t.Errorf("%s %s: %d %s", path, body, w.Code, w.Body)
 			}
 		}
 	})
 }
 
-// Clients can say in a header, too, which form of an answer they read.
+// The Accept header also selects the response format.
 func TestAccept(t *testing.T) {
-	r := newRegister()
+	r := newFakeRegistry()
 	r.put(&catalog.Instance{ID: "web", Service: "web"})
-	s := serveAgent(r)
+	s := newAgentServer(r)
 	var err error
 	if s.Metrics, err = telemetry.New(telemetry.Config{}); err != nil {
 		t.Fatal(err)

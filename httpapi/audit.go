@@ -16,121 +16,121 @@ import (
 	"lictor/internal/rpc"
 )
 
-// An Operation is a request as an audit log tells it: nothing of it is secret.
+// An Operation describes a request for the audit log. Secrets are redacted.
 type Operation struct {
 	Method     string
-	Path       string     // decoded, without dots and double slashes: what it means, however it was written
-	Query      url.Values // without tokens
-	Datacenter string     // that was asked for; "" is the agent's own
+	Path       string     // decoded and cleaned, so that equivalent paths are logged alike
+	Query      url.Values // with secret values redacted
+	Datacenter string     // as requested; "" is the local datacenter
 	RemoteAddr string
 	UserAgent  string
 	Host       string
-	Who        acl.Authorizer // of the token; nil if WhoErr
+	Who        acl.Authorizer // of the request's token; nil if it could not be resolved
 	WhoErr     error
 }
 
-// An Outcome is what came of an Operation.
+// An Outcome is the result of an Operation.
 type Outcome struct {
 	Status int
-	Error  string // the class of the failure; "" is none
+	Error  string // the error class; "" on success
 }
 
-// An Auditor notes that a request is about to be answered. What it returns is told the outcome, and may be nil.
+// An Auditor records the start of a request. It returns a function that records the outcome, or nil.
 type Auditor func(*Operation) func(Outcome)
 
-// What is kept of a request in an audit log.
+// Limits on the text in an audit record, in bytes.
 const (
 	maxAuditPath  = 8 << 10
-	maxAuditOther = 1 << 10 // of each parameter, and of each header
+	maxAuditField = 1 << 10 // for each parameter and header
 )
 
-// resolveWait bounds the wait for who has a token, for the audit log alone.
-const resolveWait = 2 * time.Second
+// auditResolveTimeout limits token resolution for an audit record. It does not affect the request.
+const auditResolveTimeout = 2 * time.Second
 
-// audited answers a request with a record of its start and its end.
-func (s *Server) audited(audit Auditor, w http.ResponseWriter, r *http.Request) {
-	s.lendToken(r)
-	o := operation(r)
-	ctx, cancel := context.WithTimeout(r.Context(), resolveWait)
-	o.Who, o.WhoErr = s.Resolve(ctx, token(r))
-	o.Path = s.hideMistaken(ctx, o.Path)
+// serveAudited serves a request and records its start and outcome in the audit log.
+func (s *Server) serveAudited(audit Auditor, w http.ResponseWriter, r *http.Request) {
+	s.applyDefaultToken(r)
+	o := newOperation(r)
+	ctx, cancel := context.WithTimeout(r.Context(), auditResolveTimeout)
+	o.Who, o.WhoErr = s.Resolve(ctx, requestToken(r))
+	o.Path = s.redactTokenPath(ctx, o.Path)
 	cancel()
-	n := &noted{ResponseWriter: w}
-	if end := audit(o); end != nil {
-		defer func() { // a handler that panics, as one does to cut an answer short, has a record, too
-			end(n.outcome())
+	recorder := &auditWriter{ResponseWriter: w}
+	if finish := audit(o); finish != nil {
+		defer func() { // also runs if the handler panics, for example to abort a response
+			finish(recorder.outcome())
 		}()
 	}
-	s.ServeHTTP(n, r)
-	n.whole = true
+	s.ServeHTTP(recorder, r)
+	recorder.completed = true
 }
 
-func operation(r *http.Request) *Operation {
+func newOperation(r *http.Request) *Operation {
 	q := auditQuery(r.URL.RawQuery)
-	return &Operation{Method: cut(r.Method, maxAuditOther), Path: auditPath(r.URL.Path), Query: q, Datacenter: cmp.Or(q.Get("dc"), q.Get("datacenter")), RemoteAddr: r.RemoteAddr,
-		UserAgent: cut(r.UserAgent(), maxAuditOther), Host: cut(r.Host, maxAuditOther)}
+	return &Operation{Method: truncate(r.Method, maxAuditField), Path: auditPath(r.URL.Path), Query: q, Datacenter: cmp.Or(q.Get("dc"), q.Get("datacenter")), RemoteAddr: r.RemoteAddr,
+		UserAgent: truncate(r.UserAgent(), maxAuditField), Host: truncate(r.Host, maxAuditField)}
 }
 
-// legacySecrets are paths of Consul before 1.11, behind which a client that still asks for them puts the secret of a
-// token.
-var legacySecrets = []string{"/v1/acl/info/", "/v1/acl/clone/", "/v1/acl/destroy/"}
+// legacySecretPaths are ACL endpoints of Consul before 1.11. Old clients append a token's secret to them.
+var legacySecretPaths = []string{"/v1/acl/info/", "/v1/acl/clone/", "/v1/acl/destroy/"}
 
-// hideMistaken takes the secret of a token out of a path in which its accessor belongs. It stays only if nobody has that secret.
-func (s *Server) hideMistaken(ctx context.Context, path string) string {
-	const tokens = "/v1/acl/token/"
-	id, ok := strings.CutPrefix(path, tokens)
-	id, more, below := strings.Cut(id, "/")
+// redactTokenPath hides a secret ID that a client sent in place of an accessor ID. The ID stays visible only if it is known not to
+// be a secret.
+func (s *Server) redactTokenPath(ctx context.Context, path string) string {
+	const prefix = "/v1/acl/token/"
+	id, ok := strings.CutPrefix(path, prefix)
+	id, suffix, hasSuffix := strings.Cut(id, "/")
 	if !ok || !s.ACLs || id == "" || id == "self" {
 		return path
 	}
 	if _, err := s.Resolve(ctx, id); errors.Is(err, acl.ErrNotFound) || errors.Is(err, acl.ErrNotBootstrapped) {
 		return path
 	}
-	path = tokens + "<hidden>"
-	if below {
-		path += "/" + more
+	path = prefix + "<hidden>"
+	if hasSuffix {
+		path += "/" + suffix
 	}
 	return path
 }
 
-// auditPath is the one way to write a path.
+// auditPath returns the canonical form of a path, redacted and truncated.
 func auditPath(p string) string {
 	clean := path.Clean("/" + p)
 	if strings.HasSuffix(p, "/") && clean != "/" {
 		clean += "/"
 	}
-	for _, prefix := range legacySecrets {
+	for _, prefix := range legacySecretPaths {
 		if len(clean) > len(prefix) && strings.EqualFold(clean[:len(prefix)], prefix) {
 			return prefix + "<hidden>"
 		}
 	}
-	return cut(clean, maxAuditPath)
+	return truncate(clean, maxAuditPath)
 }
 
-// auditQuery are the parameters of a request without those that are secret.
+// auditQuery parses a query string, redacts secret values and limits the number and length of parameters.
 func auditQuery(raw string) url.Values {
 	if raw == "" {
 		return nil
 	}
-	q, _ := url.ParseQuery(raw) // what cannot be read is no parameter
-	shown := url.Values{}
+	q, _ := url.ParseQuery(raw) // malformed parameters are skipped
+	redacted := url.Values{}
 	for name, values := range q {
-		name = cut(name, maxAuditOther)
+		name = truncate(name, maxAuditField)
 		for _, v := range values[:min(len(values), 16)] {
-			if hides(name) && v != "" {
+			if isSecretParameter(name) && v != "" {
 				v = "<hidden>"
 			}
-			shown.Add(name, cut(v, maxAuditOther))
+			redacted.Add(name, truncate(v, maxAuditField))
 		}
-		if len(shown) == 64 {
+		if len(redacted) == 64 {
 			break
 		}
 	}
-	return shown
+	return redacted
 }
 
-// hides tells whether the value of a parameter may be a secret.
-func hides(name string) bool {
+// isSecretParameter reports whether the value of a parameter may be a secret.
+func isSecretParameter(name string) bool {
 	name = strings.ToLower(name)
 	for _, word := range []string{"token", "secret", "passw", "bearer", "jwt"} {
 		if strings.Contains(name, word) {
@@ -140,10 +140,10 @@ func hides(name string) bool {
 	return false
 }
 
-// cut bounds a text, and writes out what is not UTF-8.
-func cut(text string, most int) string {
-	if len(text) > most {
-		text = text[:most] + "..."
+// truncate shortens text to limit bytes and escapes invalid UTF-8.
+func truncate(text string, limit int) string {
+	if len(text) > limit {
+		text = text[:limit] + "..."
 	}
 	if utf8.ValidString(text) {
 		return text
@@ -159,35 +159,35 @@ func cut(text string, most int) string {
 	return b.String()
 }
 
-// noted is the writer of a request that has a record.
-type noted struct {
+// An auditWriter captures the status and error class of a response for the audit log.
+type auditWriter struct {
 	http.ResponseWriter
-	status int
-	class  string
-	whole  bool // the handler has returned
+	status    int
+	class     string
+	completed bool // the handler returned without a panic
 }
 
-func (n *noted) WriteHeader(status int) {
-	if n.status == 0 && status >= 200 {
-		n.status = status
+func (w *auditWriter) WriteHeader(status int) {
+	if w.status == 0 && status >= 200 {
+		w.status = status
 	}
-	n.ResponseWriter.WriteHeader(status)
+	w.ResponseWriter.WriteHeader(status)
 }
 
-func (n *noted) Write(b []byte) (int, error) {
-	if n.status == 0 {
-		n.status = http.StatusOK
+func (w *auditWriter) Write(b []byte) (int, error) {
+	if w.status == 0 {
+		w.status = http.StatusOK
 	}
-	return n.ResponseWriter.Write(b)
+	return w.ResponseWriter.Write(b)
 }
 
-// Unwrap lets an http.ResponseController find the writer below.
-func (n *noted) Unwrap() http.ResponseWriter { return n.ResponseWriter }
+// Unwrap returns the underlying writer, for http.ResponseController.
+func (w *auditWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-func (n *noted) outcome() Outcome {
-	o := Outcome{n.status, n.class}
+func (w *auditWriter) outcome() Outcome {
+	o := Outcome{w.status, w.class}
 	switch {
-	case !n.whole:
+	case !w.completed:
 		o.Error = "aborted"
 		if o.Status == 0 {
 			o.Status = http.StatusInternalServerError
@@ -196,31 +196,31 @@ func (n *noted) outcome() Outcome {
 		o.Status = http.StatusOK
 	}
 	if o.Error == "" && o.Status >= http.StatusBadRequest {
-		o.Error = classOf(o.Status)
+		o.Error = errorClassOf(o.Status)
 	}
 	return o
 }
 
-// failed notes of what class the error of a request is.
-func failed(w http.ResponseWriter, err error) {
+// recordErrorClass stores the class of err in the request's auditWriter, if it has one.
+func recordErrorClass(w http.ResponseWriter, err error) {
 	for {
-		switch at := w.(type) {
-		case *noted:
-			var direct *statusError
-			if !errors.As(err, &direct) { // whose status says it
-				at.class = string(rpc.CodeOf(err))
+		switch writer := w.(type) {
+		case *auditWriter:
+			var statusErr *statusError
+			if !errors.As(err, &statusErr) { // the class of a statusError follows from its status
+				writer.class = string(rpc.CodeOf(err))
 			}
 			return
 		case interface{ Unwrap() http.ResponseWriter }:
-			w = at.Unwrap()
+			w = writer.Unwrap()
 		default:
 			return
 		}
 	}
 }
 
-// classOf names the class of a status.
-func classOf(status int) string {
+// errorClassOf returns the audit error class for an HTTP status.
+func errorClassOf(status int) string {
 	for code, s := range statusOf {
 		if s == status && s != http.StatusInternalServerError {
 			return string(code)

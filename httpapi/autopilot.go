@@ -22,21 +22,21 @@ func (h operatorHandler) autopilotConfiguration(_ http.ResponseWriter, r *http.R
 
 // autopilotConfigure handles PUT /v1/operator/autopilot/configuration, with ?cas.
 func (h operatorHandler) autopilotConfigure(_ http.ResponseWriter, r *http.Request) (any, error) {
-	set := autopilot.SetConfig{Config: autopilot.DefaultConfig()}
-	if err := readAutopilot(r, &set.Config); err != nil {
+	args := autopilot.SetConfig{Config: autopilot.DefaultConfig()}
+	if err := decodeAutopilotConfig(r, &args.Config); err != nil {
 		return nil, err
 	}
 	if q := parameters(r); q.Has("cas") {
 		var err error
-		if set.Index, err = strconv.ParseUint(q.Get("cas"), 10, 64); err != nil {
+		if args.Index, err = strconv.ParseUint(q.Get("cas"), 10, 64); err != nil {
 			return nil, badRequest("Error parsing cas value: " + err.Error())
 		}
-		set.CAS = true
+		args.CAS = true
 	}
-	return call(h.Server, r, autopilot.SetConfigMethod, &set)
+	return call(h.Server, r, autopilot.SetConfigMethod, &args)
 }
 
-func readAutopilot(r *http.Request, into *autopilot.Config) error {
+func decodeAutopilotConfig(r *http.Request, into *autopilot.Config) error {
 	limited := &io.LimitedReader{R: r.Body, N: maxBody + 1}
 	d := newBodyDecoder(limited)
 	d.DisallowUnknownFields()
@@ -45,12 +45,12 @@ func readAutopilot(r *http.Request, into *autopilot.Config) error {
 	case err != nil && limited.N <= 0:
 		return bodyTooLarge()
 	case err != nil:
-		return badRequest("Error parsing autopilot config: " + wordDecodeError(err, map[string]string{"AutopilotConfig": "AutopilotConfiguration"}))
+		return badRequest("Error parsing autopilot config: " + decodeErrorText(err, map[string]string{"AutopilotConfig": "AutopilotConfiguration"}))
 	}
 	return nil
 }
 
-// A serverHealth is a server as /v1/operator/autopilot/health lists it.
+// A serverHealth is one server in the response of /v1/operator/autopilot/health.
 type serverHealth struct {
 	ID          string
 	Name        string
@@ -68,17 +68,17 @@ type serverHealth struct {
 
 // autopilotHealth handles GET /v1/operator/autopilot/health. The status code shows whether all servers are healthy.
 func (h operatorHandler) autopilotHealth(w http.ResponseWriter, r *http.Request) (any, error) {
-	f, err := call(h.Server, r, autopilot.StateMethod, &struct{}{})
+	cluster, err := call(h.Server, r, autopilot.StateMethod, &struct{}{})
 	if err != nil {
 		return nil, err
 	}
 	servers := []serverHealth{}
-	for _, x := range f.Servers {
-		servers = append(servers, serverHealth{ID: x.ID, Name: x.Name, Address: x.Address, SerfStatus: x.Status, Version: x.Version,
-			Leader: x.Role == autopilot.RoleLeader, LastContact: contact(x.LastContact), LastTerm: x.LastTerm, LastIndex: x.LastIndex,
-			Healthy: x.Healthy, Voter: x.Votes(), StableSince: x.StableSince.UTC()})
+	for _, server := range cluster.Servers {
+		servers = append(servers, serverHealth{ID: server.ID, Name: server.Name, Address: server.Address, SerfStatus: server.Status, Version: server.Version,
+			Leader: server.Role == autopilot.RoleLeader, LastContact: lastContact(server.LastContact), LastTerm: server.LastTerm, LastIndex: server.LastIndex,
+			Healthy: server.Healthy, Voter: server.Votes(), StableSince: server.StableSince.UTC()})
 	}
-	if !f.Healthy {
+	if !cluster.Healthy {
 		w.Header()["Content-Type"] = jsonType
 		w.WriteHeader(http.StatusTooManyRequests)
 	}
@@ -86,13 +86,13 @@ func (h operatorHandler) autopilotHealth(w http.ResponseWriter, r *http.Request)
 		Healthy          bool
 		FailureTolerance int
 		Servers          []serverHealth
-	}{f.Healthy, f.FailureTolerance, servers}, nil
+	}{cluster.Healthy, cluster.FailureTolerance, servers}, nil
 }
 
-// contact is how clients are told of the last contact; there may have been none.
-func contact(d time.Duration) catalog.Duration { return catalog.Duration(max(0, d)) }
+// lastContact converts a last-contact time for a response. A negative value, which means no contact, becomes zero.
+func lastContact(d time.Duration) catalog.Duration { return catalog.Duration(max(0, d)) }
 
-// An AutopilotServer is a server as /v1/operator/autopilot/state lists it.
+// An AutopilotServer is one server in the response of /v1/operator/autopilot/state.
 type AutopilotServer struct {
 	ID          string
 	Name        string
@@ -113,7 +113,7 @@ type AutopilotServer struct {
 	NodeType       string
 }
 
-// An AutopilotState is what /v1/operator/autopilot/state answers.
+// An AutopilotState is the response of /v1/operator/autopilot/state.
 type AutopilotState struct {
 	Healthy                    bool
 	FailureTolerance           int
@@ -128,7 +128,7 @@ type AutopilotState struct {
 
 // autopilotState handles GET /v1/operator/autopilot/state.
 func (h operatorHandler) autopilotState(_ http.ResponseWriter, r *http.Request) (any, error) {
-	f, err := call(h.Server, r, autopilot.StateMethod, &struct{}{})
+	cluster, err := call(h.Server, r, autopilot.StateMethod, &struct{}{})
 	if err != nil {
 		return nil, err
 	}
@@ -136,21 +136,21 @@ func (h operatorHandler) autopilotState(_ http.ResponseWriter, r *http.Request) 
 	if err != nil {
 		return nil, err
 	}
-	out := AutopilotState{Healthy: f.Healthy, FailureTolerance: f.FailureTolerance, OptimisticFailureTolerance: f.OptimisticFailureTolerance(&config),
-		Servers: map[string]AutopilotServer{}, Leader: f.Leader, Voters: []string{}, RedundancyZones: f.Zones(&config), Upgrade: f.Upgrade(&config, time.Now())}
-	types := f.Types(&config)
-	for i := range f.Servers {
-		x := &f.Servers[i]
-		if x.ReadReplica {
-			out.ReadReplicas = append(out.ReadReplicas, x.ID)
+	resp := AutopilotState{Healthy: cluster.Healthy, FailureTolerance: cluster.FailureTolerance, OptimisticFailureTolerance: cluster.OptimisticFailureTolerance(&config),
+		Servers: map[string]AutopilotServer{}, Leader: cluster.Leader, Voters: []string{}, RedundancyZones: cluster.Zones(&config), Upgrade: cluster.Upgrade(&config, time.Now())}
+	types := cluster.Types(&config)
+	for i := range cluster.Servers {
+		server := &cluster.Servers[i]
+		if server.ReadReplica {
+			resp.ReadReplicas = append(resp.ReadReplicas, server.ID)
 		}
-		if x.Votes() {
-			out.Voters = append(out.Voters, x.ID)
+		if server.Votes() {
+			resp.Voters = append(resp.Voters, server.ID)
 		}
-		out.Servers[x.ID] = AutopilotServer{ID: x.ID, Name: x.Name, Address: x.Address, NodeStatus: x.Status, Version: x.Version,
-			LastContact: contact(x.LastContact), LastTerm: x.LastTerm, LastIndex: x.LastIndex, Healthy: x.Healthy, StableSince: x.StableSince.UTC(),
-			RedundancyZone: config.ZoneOf(x), UpgradeVersion: x.Meta[config.UpgradeVersionTag],
-			ReadReplica: x.ReadReplica, Status: x.Role, Meta: x.Meta, NodeType: types[x.ID]}
+		resp.Servers[server.ID] = AutopilotServer{ID: server.ID, Name: server.Name, Address: server.Address, NodeStatus: server.Status, Version: server.Version,
+			LastContact: lastContact(server.LastContact), LastTerm: server.LastTerm, LastIndex: server.LastIndex, Healthy: server.Healthy, StableSince: server.StableSince.UTC(),
+			RedundancyZone: config.ZoneOf(server), UpgradeVersion: server.Meta[config.UpgradeVersionTag],
+			ReadReplica: server.ReadReplica, Status: server.Role, Meta: server.Meta, NodeType: types[server.ID]}
 	}
-	return out, nil
+	return resp, nil
 }

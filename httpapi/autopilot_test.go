@@ -21,10 +21,10 @@ import (
 	"lictor/raftstore/autopilot"
 )
 
-// An operator answers the methods of operators from what it holds, and remembers what it was asked.
-type operator struct {
+// A fakeOperator serves the operator RPCs from its fields and records the requests.
+type fakeOperator struct {
 	registry rpc.Registry[acl.Authorizer]
-	fitness  autopilot.State
+	state    autopilot.State
 	config   autopilot.Config
 	set      autopilot.SetConfig
 	keyring  gossip.KeyringRequest
@@ -32,14 +32,14 @@ type operator struct {
 }
 
 // Call implements rpc.Caller.
-func (o *operator) Call(ctx context.Context, _ rpc.Header, method string, args, reply any) error {
+func (o *fakeOperator) Call(ctx context.Context, _ rpc.Header, method string, args, reply any) error {
 	return o.registry.Dispatch(ctx, acl.AllowAll(), method, args, reply)
 }
 
-func serveOperator() (*Server, *operator) {
-	o := &operator{}
+func newOperatorServer() (*Server, *fakeOperator) {
+	o := &fakeOperator{}
 	rpc.Handle(&o.registry, autopilot.StateMethod, func(context.Context, acl.Authorizer, *struct{}) (autopilot.State, error) {
-		return o.fitness, nil
+		return o.state, nil
 	})
 	rpc.Handle(&o.registry, autopilot.GetConfigMethod, func(context.Context, acl.Authorizer, *state.ReadOptions) (autopilot.Config, error) {
 		return o.config, nil
@@ -72,21 +72,21 @@ func TestAutopilotBodies(t *testing.T) {
 			c.ServerStabilizationTime, c.MinQuorum, c.ModifyIndex = catalog.Duration(5*time.Second), 3, 7
 		},
 	} {
-		s, o := serveOperator()
+		s, o := newOperatorServer()
 		expected := autopilot.DefaultConfig()
 		want(&expected)
-		if w := ask(s, "PUT", "/v1/operator/autopilot/configuration", body); w.Body.String() != "true" || o.set.Config != expected || o.set.CAS {
+		if w := doRequest(s, "PUT", "/v1/operator/autopilot/configuration", body); w.Body.String() != "true" || o.set.Config != expected || o.set.CAS {
 			t.Errorf("%s: %s, %+v", body, w.Body, o.set)
 		}
 	}
-	s, o := serveOperator()
-	if w := ask(s, "PUT", "/v1/operator/autopilot/configuration?cas=5", "{}"); w.Body.String() != "false" || !o.set.CAS || o.set.Index != 5 {
+	s, o := newOperatorServer()
+	if w := doRequest(s, "PUT", "/v1/operator/autopilot/configuration?cas=5", "{}"); w.Body.String() != "false" || !o.set.CAS || o.set.Index != 5 {
 		t.Errorf("%s, %+v", w.Body, o.set)
 	}
 }
 
-func TestOperatorRefusals(t *testing.T) {
-	s, o := serveOperator()
+func TestOperatorErrors(t *testing.T) {
+	s, o := newOperatorServer()
 	const configPath, keyring = "/v1/operator/autopilot/configuration", "/v1/operator/keyring"
 	for _, x := range []struct{ method, path, body, text string }{
 		{"PUT", configPath, "{bad", "Error parsing autopilot config: invalid character 'b' looking for beginning of object key string"},
@@ -101,17 +101,17 @@ func TestOperatorRefusals(t *testing.T) {
 		{"DELETE", "/v1/operator/raft/peer", "", "Must specify either ?id with the server's ID or ?address with IP:port of peer to remove"},
 		{"DELETE", "/v1/operator/raft/peer?id=a&address=b", "", "Must specify only one of ?id or ?address"},
 	} {
-		if w := ask(s, x.method, x.path, x.body); w.Code != 400 || w.Body.String() != x.text {
+		if w := doRequest(s, x.method, x.path, x.body); w.Code != 400 || w.Body.String() != x.text {
 			t.Errorf("%s %s %s: %d %s", x.method, x.path, x.body, w.Code, w.Body)
 		}
 	}
 	if o.keyring != (gossip.KeyringRequest{}) || o.peer != (raftstore.Peer{}) || o.set != (autopilot.SetConfig{}) {
-		t.Error("a refused request was carried out")
+		t.Error("a rejected request was executed")
 	}
 }
 
 func TestOperatorRequests(t *testing.T) {
-	s, o := serveOperator()
+	s, o := newOperatorServer()
 	for _, x := range []struct {
 		method, path, body, text string
 		keyring                  gossip.KeyringRequest
@@ -128,7 +128,7 @@ func TestOperatorRequests(t *testing.T) {
 		{"POST", "/v1/operator/raft/transfer-leader?id=a", "", `{"Success":true}`, gossip.KeyringRequest{}, raftstore.Peer{ID: "a"}},
 	} {
 		o.keyring, o.peer = gossip.KeyringRequest{}, raftstore.Peer{}
-		w := ask(s, x.method, x.path, x.body)
+		w := doRequest(s, x.method, x.path, x.body)
 		if w.Code != 200 || w.Body.String() != x.text || w.Header().Get("Content-Type") != "application/json" {
 			t.Errorf("%s %s: %d %s", x.method, x.path, w.Code, w.Body)
 		}
@@ -138,11 +138,11 @@ func TestOperatorRequests(t *testing.T) {
 	}
 }
 
-func TestHealthOfServers(t *testing.T) {
-	s, o := serveOperator()
+func TestAutopilotHealth(t *testing.T) {
+	s, o := newOperatorServer()
 	get := func(path string, into any) *httptest.ResponseRecorder {
 		t.Helper()
-		w := ask(s, "GET", path, "")
+		w := doRequest(s, "GET", path, "")
 		if err := json.Unmarshal(w.Body.Bytes(), into); err != nil || w.Header().Get("Content-Type") != "application/json" {
 			t.Fatal(w.Code, w.Header(), w.Body)
 		}
@@ -152,7 +152,7 @@ func TestHealthOfServers(t *testing.T) {
 	two := autopilot.ServerState{Member: raftstore.Member{ID: "2", Status: "failed"}, Role: autopilot.RoleVoter, LogStats: raftstore.LogStats{LastContact: -1}}
 	three := autopilot.ServerState{Member: raftstore.Member{ID: "3", ReadReplica: true}, Role: autopilot.RoleNonVoter, Healthy: true}
 	for _, healthy := range []bool{true, false} {
-		o.fitness = autopilot.State{Healthy: healthy, Leader: "1", Servers: []autopilot.ServerState{one, two, three}}
+		o.state = autopilot.State{Healthy: healthy, Leader: "1", Servers: []autopilot.ServerState{one, two, three}}
 		var health struct{ Servers []serverHealth }
 		if w := get("/v1/operator/autopilot/health", &health); (w.Code == 200) != healthy || !healthy && w.Code != 429 {
 			t.Errorf("healthy %v: status %d", healthy, w.Code)
@@ -160,26 +160,26 @@ func TestHealthOfServers(t *testing.T) {
 		if x := health.Servers; len(x) != 3 || !x[0].Leader || !x[0].Voter || x[1].Healthy || x[1].LastContact != 0 || x[2].Voter {
 			t.Errorf("%+v", x)
 		}
-		var sum AutopilotState
-		if w := get("/v1/operator/autopilot/state", &sum); w.Code != 200 || sum.Healthy != healthy {
+		var resp AutopilotState
+		if w := get("/v1/operator/autopilot/state", &resp); w.Code != 200 || resp.Healthy != healthy {
 			t.Errorf("%d %s", w.Code, w.Body)
 		}
-		if strings.Join(sum.Voters, " ") != "1 2" || strings.Join(sum.ReadReplicas, " ") != "3" || sum.Servers["3"].NodeType != "read-replica" || sum.Servers["1"].Status != "leader" {
-			t.Errorf("%+v", sum)
+		if strings.Join(resp.Voters, " ") != "1 2" || strings.Join(resp.ReadReplicas, " ") != "3" || resp.Servers["3"].NodeType != "read-replica" || resp.Servers["1"].Status != "leader" {
+			t.Errorf("%+v", resp)
 		}
 	}
 }
 
-// The official client reads what is told of zones and versions.
-func TestStateOfZones(t *testing.T) {
-	s, o := serveOperator()
+// The official client can decode redundancy zones and upgrade versions.
+func TestAutopilotStateZones(t *testing.T) {
+	s, o := newOperatorServer()
 	server := func(id, role, zone string) autopilot.ServerState {
 		return autopilot.ServerState{Member: raftstore.Member{ID: id, Status: "alive"}, Role: role, Healthy: true, Meta: map[string]string{"zone": zone, "v": "2"}}
 	}
-	o.fitness = autopilot.State{Servers: []autopilot.ServerState{server("1", autopilot.RoleLeader, "a"), server("2", autopilot.RoleNonVoter, "a")}}
+	o.state = autopilot.State{Servers: []autopilot.ServerState{server("1", autopilot.RoleLeader, "a"), server("2", autopilot.RoleNonVoter, "a")}}
 	o.config.RedundancyZoneTag, o.config.UpgradeVersionTag = "zone", "v"
 	var got api.AutopilotState
-	if err := json.Unmarshal(ask(s, "GET", "/v1/operator/autopilot/state", "").Body.Bytes(), &got); err != nil {
+	if err := json.Unmarshal(doRequest(s, "GET", "/v1/operator/autopilot/state", "").Body.Bytes(), &got); err != nil {
 		t.Fatal(err)
 	}
 	standby := got.Servers["2"]
@@ -199,8 +199,8 @@ func FuzzAutopilotBody(f *testing.F) {
 	f.Add(`{"CleanupDeadServers": true, "LastContactThreshold": "1s", "MaxTrailingLogs": 2}`)
 	f.Add(`{"ServerStabilizationTime": 1e300, "MinQuorum": -1}`)
 	f.Fuzz(func(t *testing.T, body string) {
-		s, _ := serveOperator()
-		if w := ask(s, "PUT", "/v1/operator/autopilot/configuration", body); w.Code != 200 && w.Code != 400 {
+		s, _ := newOperatorServer()
+		if w := doRequest(s, "PUT", "/v1/operator/autopilot/configuration", body); w.Code != 200 && w.Code != 400 {
 			t.Errorf("%d %s", w.Code, w.Body)
 		}
 	})

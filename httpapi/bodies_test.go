@@ -33,7 +33,7 @@ func TestMalformedGuardAbortsTransaction(t *testing.T) {
 		{`[{` + set + `}][{"KV":` + guard + `}]`, "after the end of the array"},
 	} {
 		s := newLockServer(t)
-		if w := s.ask("PUT", "/v1/txn", c.body); w.Code != 400 || !strings.Contains(w.Body.String(), c.want) {
+		if w := s.do("PUT", "/v1/txn", c.body); w.Code != 400 || !strings.Contains(w.Body.String(), c.want) {
 			t.Errorf("%s: %d %s", c.body, w.Code, w.Body)
 		}
 		if kv.Entries.Get(s.log.DB().Read(), "a") != nil {
@@ -47,7 +47,7 @@ func TestIgnoredFieldIsLoggedOnce(t *testing.T) {
 	var log strings.Builder
 	s.Log = slog.New(slog.NewTextHandler(&log, nil))
 	for range 2 {
-		w := s.ask("PUT", "/v1/txn", `[{"KV":{"Verb":"set","Key":"a","Flags":18446744073709551615,"namespace":"x"},"Node":null}]`)
+		w := s.do("PUT", "/v1/txn", `[{"KV":{"Verb":"set","Key":"a","Flags":18446744073709551615,"namespace":"x"},"Node":null}]`)
 		if !strings.Contains(w.Body.String(), `"Flags":18446744073709551615`) {
 			t.Errorf("%d %s", w.Code, w.Body)
 		}
@@ -109,7 +109,7 @@ func TestEveryClientFieldIsAccepted(t *testing.T) {
 		"register":   s.decodeRequest(request(new(api.CatalogRegistration)), new(catalog.Register), nil),
 		"deregister": s.decodeRequest(request(new(api.CatalogDeregistration)), new(catalog.Deregister), nil),
 		"query":      decode(request(new(api.PreparedQueryDefinition)), new(preparedquery.Query), nil),
-		"autopilot":  readAutopilot(request(new(api.AutopilotConfiguration)), new(autopilot.Config)),
+		"autopilot":  decodeAutopilotConfig(request(new(api.AutopilotConfiguration)), new(autopilot.Config)),
 		"txn":        s.unmarshalIgnoring([]byte(full(new(api.TxnOps))), new(txn.Ops), ignoredInTxn),
 		"service":    serviceErr,
 		"check":      checkErr,
@@ -151,7 +151,7 @@ func TestSessionNullChecks(t *testing.T) {
 		`{"Checks":null,"NodeChecks":null}`:           `[]`,
 		`{"Checks":null,"NodeChecks":["serfHealth"]}`: `["serfHealth"]`,
 	} {
-		got, err := json.Marshal(travel(s.create(t, body)))
+		got, err := json.Marshal(roundTrip(s.create(t, body)))
 		if err != nil || !strings.Contains(string(got), `"NodeChecks":`+want) {
 			t.Errorf("%s: got %s, %v", body, got, err)
 		}

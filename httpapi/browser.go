@@ -9,22 +9,21 @@ import (
 	"strings"
 )
 
-// A web page that somebody has open can make its browser send requests to the API, which trusts whoever reaches it. Two
-// things stop that, and neither meets programs: what they send does not look like a browser's.
+// Any web page can make a browser send requests to the API, which trusts every client that can reach it. Two checks prevent abuse.
+// They apply only to requests that look like a browser's, so other clients are not affected.
 //
-//   - A page of another site changes nothing: browsers tell where a request comes from (Sec-Fetch-Site, Origin).
-//   - A page whose own name was made to lead to this agent (DNS rebinding) reads nothing either: browsers are answered at
-//     names that are this agent's only. Over TLS the certificate sees to that.
+//   - Cross-site request forgery: writes from another site are rejected, based on Sec-Fetch-Site and Origin.
+//   - DNS rebinding: the Host header must be a name of this agent. Over TLS, the certificate already ensures that.
 
-// Hosts are the names at which browsers are answered, besides addresses, loopback names and names without a dot, which
-// nobody else can have.
+// Hosts lists the host names that browsers may use. IP addresses, localhost names and names without a dot are always allowed,
+// because an attacker cannot register them.
 type Hosts struct {
-	Own     []string // of this agent
-	Domains []string // all names below them, too
-	Allowed []string // as configured; a * at the beginning stands for one label or more
+	Own     []string // this agent's names
+	Domains []string // any subdomain of these is allowed
+	Allowed []string // from allowed_hosts; a leading "*." matches one or more labels
 }
 
-// What browsers are told.
+// Error texts for rejected browser requests.
 const (
 	crossSiteText = "Cross-origin write requests are not allowed; to allow an origin, set Access-Control-Allow-Origin in http_config.response_headers"
 	hostText      = "Host header is not allowed for browser requests; if the host name belongs to this agent, add it to http_config.allowed_hosts"
@@ -33,15 +32,15 @@ const (
 		"To allow another site, set Access-Control-Allow-Origin in http_config.response_headers"
 )
 
-// checkBrowser tells why a request of a web page is not let in.
+// checkBrowser returns an error for a browser request with an unknown host name, or for a cross-site write.
 func (s *Server) checkBrowser(r *http.Request) error {
 	if !s.fromBrowser(r) {
 		return nil
 	}
-	if r.TLS == nil && !s.Hosts.include(r.Host) {
+	if r.TLS == nil && !s.Hosts.allows(r.Host) {
 		return &statusError{http.StatusForbidden, hostText}
 	}
-	if reads(r) || s.sameSite(r) {
+	if isRead(r) || s.sameSite(r) {
 		return nil
 	}
 	// Over plain HTTP browsers omit Sec-Fetch-Site, so the UI behind a proxy that rewrites Host looks like another site.
@@ -51,8 +50,8 @@ func (s *Server) checkBrowser(r *http.Request) error {
 	return &statusError{http.StatusForbidden, crossSiteText}
 }
 
-// fromBrowser tells whether a request may be a browser's. Each of these a page may avoid to send in some browsers, but
-// not all of them.
+// fromBrowser reports whether a request may come from a browser. A page can suppress some of these headers in some browsers, but
+// never all of them.
 func (s *Server) fromBrowser(r *http.Request) bool {
 	h := r.Header
 	return len(h["Sec-Fetch-Site"]) > 0 || len(h["Origin"]) > 0 || len(h["Referer"]) > 0 && !s.followsRedirect(r) || browserUserAgent(r.UserAgent())
@@ -68,23 +67,23 @@ func browserUserAgent(agent string) bool {
 // followsRedirect reports whether the Referer is an API path that redirects to the requested one. Go's HTTP client
 // sends such a Referer. A web page gains nothing by forging it, since it could also omit the header.
 func (s *Server) followsRedirect(r *http.Request) bool {
-	from, err := url.Parse(r.Referer())
+	referer, err := url.Parse(r.Referer())
 	if err != nil {
 		return false
 	}
-	to := s.moved(from.EscapedPath())
-	return strings.HasPrefix(to, "/v1/") && to == r.URL.EscapedPath()
+	target := s.redirectTarget(referer.EscapedPath())
+	return strings.HasPrefix(target, "/v1/") && target == r.URL.EscapedPath()
 }
 
-// sameSite tells whether a request comes from a page of this agent, from no page at all, or from one that the configured
-// headers let in.
+// sameSite reports whether a request comes from this agent's own page, from no page, or from an origin that the configured CORS
+// header allows.
 func (s *Server) sameSite(r *http.Request) bool {
 	if r.Header.Get("Sec-Fetch-Site") == "same-origin" { // holds even if a reverse proxy rewrote Host
 		return true
 	}
 	origin := r.Header.Get("Origin")
 	if origin != "" {
-		return s.ownOrigin(r, origin)
+		return s.allowsOrigin(r, origin)
 	}
 	switch r.Header.Get("Sec-Fetch-Site") {
 	case "", "none":
@@ -93,7 +92,7 @@ func (s *Server) sameSite(r *http.Request) bool {
 	return false
 }
 
-func (s *Server) ownOrigin(r *http.Request, origin string) bool {
+func (s *Server) allowsOrigin(r *http.Request, origin string) bool {
 	if u, err := url.Parse(origin); err == nil && u.Host != "" && strings.EqualFold(u.Host, r.Host) {
 		return true
 	}
@@ -104,11 +103,11 @@ func (s *Server) ownOrigin(r *http.Request, origin string) bool {
 	}
 	// Browsers omit Sec-Fetch-Site over plain HTTP. Without CORS, another site's page cannot set X-Forwarded-Host.
 	host, _, _ := strings.Cut(r.Header.Get("X-Forwarded-Host"), ",")
-	return host != "" && strings.EqualFold(origin, "http://"+host) && s.Hosts.include(host)
+	return host != "" && strings.EqualFold(origin, "http://"+host) && s.Hosts.allows(host)
 }
 
-// include tells whether a name, perhaps with a port, is one at which browsers are answered.
-func (h *Hosts) include(host string) bool {
+// allows reports whether browsers may use host, which may include a port.
+func (h *Hosts) allows(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	}
@@ -117,18 +116,18 @@ func (h *Hosts) include(host string) bool {
 		return true
 	}
 	return slices.ContainsFunc(h.Own, func(own string) bool { return strings.EqualFold(own, host) }) ||
-		slices.ContainsFunc(h.Domains, func(d string) bool { return below(host, d) }) ||
-		slices.ContainsFunc(h.Allowed, func(a string) bool { return matches(host, strings.ToLower(a)) })
+		slices.ContainsFunc(h.Domains, func(d string) bool { return isSubdomain(host, d) }) ||
+		slices.ContainsFunc(h.Allowed, func(a string) bool { return matchesHostPattern(host, strings.ToLower(a)) })
 }
 
-func below(host, domain string) bool {
+func isSubdomain(host, domain string) bool {
 	domain = strings.ToLower(strings.Trim(domain, "."))
 	return domain != "" && strings.HasSuffix(host, "."+domain)
 }
 
-func matches(host, pattern string) bool {
+func matchesHostPattern(host, pattern string) bool {
 	if domain, ok := strings.CutPrefix(pattern, "*."); ok {
-		return below(host, domain)
+		return isSubdomain(host, domain)
 	}
 	return host == pattern
 }

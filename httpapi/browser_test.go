@@ -11,7 +11,7 @@ func TestBrowsers(t *testing.T) {
 	for name, c := range map[string]struct {
 		method, host string
 		header       map[string]string
-		text         string // "" is let in
+		text         string // the expected error; "" if allowed
 	}{
 		"curl":                             {"PUT", "consul.mycorp.com:8500", map[string]string{"User-Agent": "curl/8.5.0", "Accept": "*/*"}, ""},
 		"Go":                               {"PUT", "consul.mycorp.com:8500", map[string]string{"User-Agent": "Go-http-client/1.1"}, ""},
@@ -21,20 +21,20 @@ func TestBrowsers(t *testing.T) {
 		"PowerShell 7":                     {"GET", "consul.mycorp.com:8500", map[string]string{"User-Agent": "Mozilla/5.0 (Linux; Debian; en-US) PowerShell/7.4.1"}, ""},
 		"WinHTTP":                          {"GET", "consul.mycorp.com:8500", map[string]string{"User-Agent": "Mozilla/4.0 (compatible; Win32; WinHttp.WinHttpRequest.5)"}, ""},
 		"Chrome":                           {"GET", "consul.mycorp.com:8500", map[string]string{"User-Agent": "Mozilla/5.0 (X11) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/126.0"}, hostText},
-		"nothing at all":                   {"DELETE", "consul.mycorp.com:8500", nil, ""},
+		"no headers":                       {"DELETE", "consul.mycorp.com:8500", nil, ""},
 		"a browser at loopback":            {"GET", "localhost:8500", map[string]string{"User-Agent": firefox}, ""},
 		"at an address":                    {"GET", "10.0.0.1:8500", map[string]string{"User-Agent": firefox}, ""},
 		"at an IPv6 address":               {"GET", "[::1]:8500", map[string]string{"User-Agent": firefox}, ""},
 		"without a dot":                    {"GET", "consul:8500", map[string]string{"User-Agent": firefox}, ""},
-		"at a name of its own":             {"GET", "N1.example.com:8500", map[string]string{"User-Agent": firefox}, ""},
-		"at a name of DNS":                 {"GET", "web.service.consul", map[string]string{"User-Agent": firefox}, ""},
+		"at the agent's name":              {"GET", "N1.example.com:8500", map[string]string{"User-Agent": firefox}, ""},
+		"in the DNS domain":                {"GET", "web.service.consul", map[string]string{"User-Agent": firefox}, ""},
 		"at an allowed name":               {"GET", "api.example.org", map[string]string{"User-Agent": firefox}, ""},
 		"below an allowed domain":          {"GET", "a.b.corp.example.:8500", map[string]string{"User-Agent": firefox}, ""},
-		"not below it":                     {"GET", "evilcorp.example", map[string]string{"User-Agent": firefox}, hostText},
-		"rebound":                          {"GET", "evil.example:8500", map[string]string{"User-Agent": firefox}, hostText},
-		"rebound, by its referrer":         {"GET", "evil.example:8500", map[string]string{"User-Agent": "x", "Referer": evil + "/"}, hostText},
-		"rebound, writing":                 {"PUT", "evil.example:8500", map[string]string{"Origin": "http://evil.example:8500"}, hostText},
-		"the page":                         {"PUT", "localhost:8500", map[string]string{"Origin": "http://localhost:8500", "Sec-Fetch-Site": "same-origin"}, ""},
+		"not a subdomain":                  {"GET", "evilcorp.example", map[string]string{"User-Agent": firefox}, hostText},
+		"DNS rebinding":                    {"GET", "evil.example:8500", map[string]string{"User-Agent": firefox}, hostText},
+		"DNS rebinding, Referer only":      {"GET", "evil.example:8500", map[string]string{"User-Agent": "x", "Referer": evil + "/"}, hostText},
+		"DNS rebinding, write":             {"PUT", "evil.example:8500", map[string]string{"Origin": "http://evil.example:8500"}, hostText},
+		"the web UI":                       {"PUT", "localhost:8500", map[string]string{"Origin": "http://localhost:8500", "Sec-Fetch-Site": "same-origin"}, ""},
 		"typed by the user":                {"PUT", "localhost:8500", map[string]string{"Sec-Fetch-Site": "none"}, ""},
 		"another site":                     {"PUT", "localhost:8500", map[string]string{"Origin": evil, "Sec-Fetch-Site": "cross-site"}, crossSiteText},
 		"another site, without its origin": {"POST", "localhost:8500", map[string]string{"Sec-Fetch-Site": "cross-site"}, crossSiteText},
@@ -42,8 +42,8 @@ func TestBrowsers(t *testing.T) {
 		"a proxy that rewrites Host":       {"PUT", "127.0.0.1:8500", map[string]string{"Origin": "http://api.example.org:8080"}, proxyText},
 		"a proxy that drops the port":      {"PUT", "api.example.org", map[string]string{"Origin": "http://api.example.org:8080"}, proxyText},
 		"a proxy that forwards Host":       {"PUT", "api.example.org:8080", map[string]string{"Origin": "http://api.example.org:8080"}, ""},
-		"a page of nowhere":                {"PUT", "localhost:8500", map[string]string{"Origin": "null"}, crossSiteText},
-		"reading from elsewhere":           {"GET", "localhost:8500", map[string]string{"Origin": evil, "Sec-Fetch-Site": "cross-site"}, ""},
+		"null origin":                      {"PUT", "localhost:8500", map[string]string{"Origin": "null"}, crossSiteText},
+		"cross-site read":                  {"GET", "localhost:8500", map[string]string{"Origin": evil, "Sec-Fetch-Site": "cross-site"}, ""},
 	} {
 		r := &http.Request{Method: c.method, Host: c.host, Header: http.Header{}}
 		for k, v := range c.header {
@@ -56,7 +56,7 @@ func TestBrowsers(t *testing.T) {
 	}
 }
 
-// Whoever has configured that another site may read lets it write, if it says who it is.
+// An origin that CORS allows by name may write. With a wildcard, the request must also have a token.
 func TestConfiguredOrigins(t *testing.T) {
 	request := func(token string) *http.Request {
 		r := &http.Request{Method: "PUT", Host: "localhost", Header: http.Header{"Origin": {"http://dash.example"}, "Sec-Fetch-Site": {"cross-site"}}}
@@ -69,7 +69,7 @@ func TestConfiguredOrigins(t *testing.T) {
 		s := &Server{Config: Config{ResponseHeaders: map[string]string{"access-control-allow-origin": allowed}}}
 		for i, token := range []string{"", "secret"} {
 			if got := s.checkBrowser(request(token)) == nil; got != want[i] {
-				t.Errorf("%s, token %q: let in %v", allowed, token, got)
+				t.Errorf("%s, token %q: allowed %v", allowed, token, got)
 			}
 		}
 	}

@@ -15,8 +15,8 @@ import (
 	"lictor/internal/view"
 )
 
-// catalogNames are Consul's names for the types of package catalog, for messages.
-var catalogNames = map[string]string{
+// catalogTypeNames maps catalog types to their names in Consul's decoding errors.
+var catalogTypeNames = map[string]string{
 	"Register":    "RegisterRequest",
 	"Deregister":  "DeregisterRequest",
 	"Instance":    "NodeService",
@@ -32,7 +32,7 @@ type catalogHandler struct{ *Server }
 // register handles PUT /v1/catalog/register. The datacenter is taken from the body only.
 func (h catalogHandler) register(_ http.ResponseWriter, r *http.Request) (any, error) {
 	var reg catalog.Register
-	if err := h.decodeRequest(r, &reg, catalogNames); err != nil {
+	if err := h.decodeRequest(r, &reg, catalogTypeNames); err != nil {
 		return nil, err
 	}
 	if reg.Service != nil {
@@ -48,30 +48,30 @@ func (h catalogHandler) register(_ http.ResponseWriter, r *http.Request) (any, e
 // deregister handles PUT /v1/catalog/deregister.
 func (h catalogHandler) deregister(_ http.ResponseWriter, r *http.Request) (any, error) {
 	var d catalog.Deregister
-	if err := h.decodeRequest(r, &d, catalogNames); err != nil {
+	if err := h.decodeRequest(r, &d, catalogTypeNames); err != nil {
 		return nil, err
 	}
 	return countedCall(h.Server, r, catalog.DeregisterMethod, d.Datacenter, &d)
 }
 
-// countedCall makes a method call of the catalog, for which the body has said which datacenter is meant.
+// countedCall calls a catalog RPC in the given datacenter and counts it in the client.api metrics.
 func countedCall[A, R any](s *Server, r *http.Request, m rpc.Method[A, R], datacenter string, args *A) (R, error) {
-	count := s.counts[m.Name]
-	count.ask()
-	answer, err := m.Call(r.Context(), s.Caller, rpc.Header{Token: token(r), Datacenter: datacenter}, args)
-	count.done(r, err)
-	return answer, err
+	count := s.counters[m.Name]
+	count.countRequest()
+	result, err := m.Call(r.Context(), s.Caller, rpc.Header{Token: requestToken(r), Datacenter: datacenter}, args)
+	count.countResult(r, err)
+	return result, err
 }
 
 // datacenters handles GET /v1/catalog/datacenters, sorted by round-trip time.
 func (h catalogHandler) datacenters(w http.ResponseWriter, r *http.Request) (any, error) {
-	names, err := coordinate.NamesMethod.Call(r.Context(), h.Caller, rpc.Header{Token: token(r)}, &struct{}{})
+	names, err := coordinate.NamesMethod.Call(r.Context(), h.Caller, rpc.Header{Token: requestToken(r)}, &struct{}{})
 	if err != nil {
 		return nil, err
 	}
-	cacheable(w, r)
-	h.counts[datacentersRead].ask()
-	h.counts[datacentersRead].done(r, nil)
+	markCacheable(w, r)
+	h.counters[datacentersCounterKey].countRequest()
+	h.counters[datacentersCounterKey].countResult(r, nil)
 	return names, nil
 }
 
@@ -85,7 +85,7 @@ func (h catalogHandler) nodes(w http.ResponseWriter, r *http.Request) (any, erro
 func (h catalogHandler) services(w http.ResponseWriter, r *http.Request) (any, error) {
 	p := h.rowParameters(r)
 	args := catalog.Services{NodeMeta: p.meta, Peer: p.peer, Filter: p.filter}
-	cacheable(w, r)
+	markCacheable(w, r)
 	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.ServicesQuery, p.peer), args)
 }
 
@@ -107,7 +107,7 @@ func (h catalogHandler) serviceNodes(w http.ResponseWriter, r *http.Request, pat
 	p := h.rowParameters(r)
 	args := catalog.ServiceNodes{Service: name, Tags: p.tags, NodeMeta: p.meta, Peer: p.peer, Filter: p.filter, Near: p.near, NearNamed: p.nearNamed,
 		Connect: connect, Imported: p.peer != "", MergeCentralConfig: parameters(r).Has("merge-central-config")}
-	cacheable(w, r)
+	markCacheable(w, r)
 	return serveCatalogQuery(h.Server, w, r, catalog.ServiceNodesQuery, args)
 }
 
@@ -129,7 +129,7 @@ func (h catalogHandler) nodeServices(w http.ResponseWriter, r *http.Request) (an
 	}
 	p := h.rowParameters(r)
 	args := catalog.OnNode{Node: name, Peer: p.peer, Filter: p.filter, MergeCentralConfig: parameters(r).Has("merge-central-config")}
-	cacheable(w, r)
+	markCacheable(w, r)
 	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.NodeServicesQuery, p.peer), args)
 }
 
@@ -147,7 +147,7 @@ var (
 	errMissingNodeName    = badRequest("Missing node name")
 )
 
-// rowParameters are the parameters by which clients choose and sort rows.
+// rowParameters holds the query parameters that filter and sort catalog results.
 type rowParameters struct {
 	tags   catalog.List
 	meta   catalog.Pairs
@@ -164,7 +164,7 @@ func (s *Server) rowParameters(r *http.Request) (p rowParameters) {
 	}
 	q := parameters(r)
 	p.tags = catalog.ListOf(q["tag"]...)
-	p.meta = nodeMeta(q)
+	p.meta = parseNodeMeta(q)
 	p.filter, p.peer = q.Get("filter"), q.Get("peer")
 	if p.near = q.Get("near"); p.near == "_agent" {
 		p.near = s.Node
@@ -173,8 +173,8 @@ func (s *Server) rowParameters(r *http.Request) (p rowParameters) {
 	return p
 }
 
-// nodeMeta reads ?node-meta=KEY:VALUE. Of several values for one key the last counts.
-func nodeMeta(q url.Values) catalog.Pairs {
+// parseNodeMeta parses ?node-meta=KEY:VALUE. If a key repeats, the last value wins.
+func parseNodeMeta(q url.Values) catalog.Pairs {
 	if !q.Has("node-meta") {
 		return catalog.Pairs{}
 	}
@@ -186,44 +186,44 @@ func nodeMeta(q url.Values) catalog.Pairs {
 	return catalog.PairsOf(m)
 }
 
-// serveCatalogQuery answers a query of the catalog, whose headers come with errors, too.
+// serveCatalogQuery runs a service discovery query and writes the response. An error response also gets query metadata headers.
 func serveCatalogQuery[A comparable, R any](s *Server, w http.ResponseWriter, r *http.Request, q rpc.Query[A, R], args A) (any, error) {
 	opts, err := s.discoveryOptions(r)
 	if err != nil {
 		return nil, err
 	}
-	s.counts[q.Name].ask()
-	answer, err := view.Read(r.Context(), s.Views, q, opts, args)
-	s.counts[q.Name].done(r, err)
+	s.counters[q.Name].countRequest()
+	result, err := view.Read(r.Context(), s.Views, q, opts, args)
+	s.counters[q.Name].countResult(r, err)
 	if err != nil {
 		writeMeta(w.Header(), 0, state.ReadMeta{})
 		return nil, err
 	}
-	writeCatalogMeta(w.Header(), answer, opts)
-	return writeAnswer(s, w, r, answer)
+	writeCatalogMeta(w.Header(), result, opts)
+	return writeResult(s, w, r, result)
 }
 
-// Values of headers that are shared by all answers and never changed.
+// X-Consul-Effective-Consistency values that all responses share. They must not be modified.
 var (
-	fromLeader     = []string{"leader"}
-	fromAny        = []string{"stale"}
-	fromConsistent = []string{"consistent"}
+	consistencyLeader     = []string{"leader"}
+	consistencyStale      = []string{"stale"}
+	consistencyConsistent = []string{"consistent"}
 )
 
-// writeCatalogMeta writes the headers of an answer, with those that only the catalog and what is made of it have.
-func writeCatalogMeta[R any](h http.Header, answer view.Answer[R], opts *view.Options) {
-	reportCache(h, answer.Hit)
-	writeMeta(h, answer.Index(), answer.ReadMeta)
+// writeCatalogMeta is writeMeta plus the cache, consistency and ACL filtering headers of service discovery.
+func writeCatalogMeta[R any](h http.Header, result view.Answer[R], opts *view.Options) {
+	reportCache(h, result.Hit)
+	writeMeta(h, result.Index(), result.ReadMeta)
 	switch {
 	case opts.Consistency == state.Consistent:
-		h["X-Consul-Effective-Consistency"] = fromConsistent
-	case opts.Consistency == state.Stale && !answer.Refreshed:
-		h["X-Consul-Effective-Consistency"] = fromAny
+		h["X-Consul-Effective-Consistency"] = consistencyConsistent
+	case opts.Consistency == state.Stale && !result.Refreshed:
+		h["X-Consul-Effective-Consistency"] = consistencyStale
 	default:
-		h["X-Consul-Effective-Consistency"] = fromLeader
+		h["X-Consul-Effective-Consistency"] = consistencyLeader
 	}
-	if answer.Filtered() && opts.Token != "" { // not disclosed to anonymous requests
-		h["X-Consul-Results-Filtered-By-Acls"] = isTrue
+	if result.Filtered() && opts.Token != "" { // not disclosed to anonymous requests
+		h["X-Consul-Results-Filtered-By-Acls"] = headerTrue
 	}
 }
 
@@ -233,23 +233,23 @@ func (h catalogHandler) usage(w http.ResponseWriter, r *http.Request) (any, erro
 	if err != nil {
 		return nil, err
 	}
-	answer, err := view.Read(r.Context(), h.Views, catalog.UsageQuery, opts, catalog.Count{})
+	result, err := view.Read(r.Context(), h.Views, catalog.UsageQuery, opts, catalog.Count{})
 	if err != nil {
 		return nil, err
 	}
-	usage := map[string]catalog.Usage{cmp.Or(opts.Datacenter, h.Datacenter): answer.Value()}
+	usage := map[string]catalog.Usage{cmp.Or(opts.Datacenter, h.Datacenter): result.Value()}
 	var failures map[string]string
 	if parameters(r).Has("global") {
 		if failures, err = h.addUsage(r.Context(), usage, *opts); err != nil {
 			return nil, err
 		}
 	}
-	writeCatalogMeta(w.Header(), answer, opts)
-	return usageAnswer{
+	writeCatalogMeta(w.Header(), result, opts)
+	return usageResponse{
 		ConsistencyLevel:  w.Header()["X-Consul-Effective-Consistency"][0],
-		Index:             answer.Index(),
-		KnownLeader:       answer.KnownLeader,
-		LastContact:       answer.LastContact.Milliseconds(),
+		Index:             result.Index(),
+		KnownLeader:       result.KnownLeader,
+		LastContact:       result.LastContact.Milliseconds(),
 		Usage:             usage,
 		FailedDatacenters: failures,
 	}, nil
@@ -268,7 +268,7 @@ func (h catalogHandler) addUsage(ctx context.Context, usage map[string]catalog.U
 			continue
 		}
 		opts.Datacenter = name
-		answer, err := view.Read(ctx, h.Views, catalog.UsageQuery, &opts, catalog.Count{})
+		result, err := view.Read(ctx, h.Views, catalog.UsageQuery, &opts, catalog.Count{})
 		switch {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
@@ -276,14 +276,14 @@ func (h catalogHandler) addUsage(ctx context.Context, usage map[string]catalog.U
 			h.Log.Warn("omitting datacenter from usage report", "datacenter", name, "error", err)
 			failures[name] = err.Error()
 		default:
-			usage[name] = answer.Value()
+			usage[name] = result.Value()
 		}
 	}
 	return failures, nil
 }
 
-// A usageAnswer is what /v1/operator/usage shows.
-type usageAnswer struct {
+// A usageResponse is the response of /v1/operator/usage.
+type usageResponse struct {
 	Backend               int
 	ConsistencyLevel      string
 	Index                 uint64

@@ -23,7 +23,7 @@ import (
 	"lictor/internal/view"
 )
 
-// A catalogServer answers from a log without Raft. Its methods go to the services in this process.
+// A catalogServer serves the catalog from an in-memory log, and dispatches RPCs in process.
 type catalogServer struct {
 	t        testing.TB
 	http     *httptest.Server
@@ -57,7 +57,7 @@ func newCatalogServer(t testing.TB, az acl.Authorizer) *catalogServer {
 	views := view.New(view.Config{Log: log, Datacenter: "dc1",
 		Resolve: func(context.Context, string) (acl.Authorizer, error) { return az, nil }})
 	t.Cleanup(views.Stop)
-	catalogQueries(views, c, o)
+	registerCatalogQueries(views, c, o)
 	s.views = views
 	s.http = httptest.NewServer(New(Config{Caller: s, Views: views, Datacenter: "dc1", Node: "n1", Log: slog.New(slog.DiscardHandler)}))
 	t.Cleanup(s.http.Close)
@@ -68,7 +68,7 @@ func newCatalogServer(t testing.TB, az acl.Authorizer) *catalogServer {
 	return s
 }
 
-func catalogQueries(views *view.Views, c *catalog.Service, o *coordinate.Service) {
+func registerCatalogQueries(views *view.Views, c *catalog.Service, o *coordinate.Service) {
 	view.HandleList(views, catalog.NodesQuery, c.Nodes())
 	view.Handle(views, catalog.NodeQuery, c.Node)
 	view.Handle(views, catalog.NodeServicesQuery, c.NodeServices)
@@ -84,23 +84,23 @@ func catalogQueries(views *view.Views, c *catalog.Service, o *coordinate.Service
 	view.Handle(views, coordinate.NodeQuery, o.Node)
 }
 
-// do sends a request and gives the answer's status, headers and body.
+// do sends a request and returns the response status, headers and body.
 func (s *catalogServer) do(method, path, body string) (int, http.Header, string) {
 	s.t.Helper()
 	r, err := http.NewRequest(method, s.http.URL+path, strings.NewReader(body))
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	answer, err := http.DefaultTransport.RoundTrip(r)
+	resp, err := http.DefaultTransport.RoundTrip(r)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	b, err := io.ReadAll(answer.Body)
+	defer resp.Body.Close()
+	b, err := io.ReadAll(resp.Body)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return answer.StatusCode, answer.Header, string(b)
+	return resp.StatusCode, resp.Header, string(b)
 }
 
 func (s *catalogServer) register(node, service string, port int, status string) {
@@ -115,7 +115,7 @@ func (s *catalogServer) register(node, service string, port int, status string) 
 	}
 }
 
-// The public client of Consul registers and finds services.
+// Consul's Go client can register and discover services.
 func TestCatalogThroughTheClient(t *testing.T) {
 	s := newCatalogServer(t, acl.AllowAll())
 	s.register("n1", "web", 80, "passing")
@@ -153,7 +153,7 @@ func TestCatalogThroughTheClient(t *testing.T) {
 	}
 }
 
-// A blocking query is answered when its service changes.
+// A blocking query returns when its service changes.
 func TestBlockingHealth(t *testing.T) {
 	s := newCatalogServer(t, acl.AllowAll())
 	s.register("n1", "web", 80, "passing")
@@ -161,24 +161,24 @@ func TestBlockingHealth(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	answered := make(chan int)
+	results := make(chan int)
 	go func() {
 		entries, _, _ := s.client.Health().Service("web", "", false, &api.QueryOptions{WaitIndex: meta.LastIndex, WaitTime: time.Minute})
-		answered <- len(entries)
+		results <- len(entries)
 	}()
 	s.register("n1", "other", 80, "passing")
 	s.register("n2", "web", 80, "passing")
-	if n := <-answered; n != 2 {
+	if n := <-results; n != 2 {
 		t.Errorf("got %d instances", n)
 	}
 }
 
-func TestNearTheAgent(t *testing.T) {
+func TestNearAgent(t *testing.T) {
 	s := newCatalogServer(t, acl.AllowAll())
 	for i, node := range []string{"n0", "n1", "n2"} {
 		s.register(node, "web", 80, "passing")
-		place := fmt.Sprintf(`{"Node": %q, "Coord": {"Vec": [%d, 0, 0, 0, 0, 0, 0, 0], "Error": 1.5, "Height": 0.001}}`, node, i*i)
-		if status, _, text := s.do("PUT", "/v1/coordinate/update", place); status != 200 || text != "" {
+		update := fmt.Sprintf(`{"Node": %q, "Coord": {"Vec": [%d, 0, 0, 0, 0, 0, 0, 0], "Error": 1.5, "Height": 0.001}}`, node, i*i)
+		if status, _, text := s.do("PUT", "/v1/coordinate/update", update); status != 200 || text != "" {
 			t.Fatalf("got %d %s", status, text)
 		}
 	}
@@ -192,7 +192,7 @@ func TestNearTheAgent(t *testing.T) {
 	}
 }
 
-func TestCatalogRefusals(t *testing.T) {
+func TestCatalogErrors(t *testing.T) {
 	s := newCatalogServer(t, acl.AllowAll())
 	for _, c := range []struct {
 		method, path, body string
@@ -236,31 +236,31 @@ func TestCatalogRefusals(t *testing.T) {
 	}
 }
 
-// Peers export nothing to a cluster that has none, and a place is only in the segment where it was taken.
+// An unknown peer has no services, and a coordinate exists only in its own segment.
 func TestPeersAndSegments(t *testing.T) {
 	s := newCatalogServer(t, acl.AllowAll())
 	s.register("n1", "web", 80, "passing")
-	place := `{"Node": "n1", "Coord": {"Vec": [0, 0, 0, 0, 0, 0, 0, 0], "Error": 1.5, "Adjustment": 0, "Height": 0.01}}`
-	if status, _, text := s.do("PUT", "/v1/coordinate/update", place); status != 200 {
+	update := `{"Node": "n1", "Coord": {"Vec": [0, 0, 0, 0, 0, 0, 0, 0], "Error": 1.5, "Adjustment": 0, "Height": 0.01}}`
+	if status, _, text := s.do("PUT", "/v1/coordinate/update", update); status != 200 {
 		t.Fatal(status, text)
 	}
-	for path, there := range map[string]bool{
+	for path, wantFound := range map[string]bool{
 		"/v1/catalog/service/web": true, "/v1/catalog/service/web?peer=": true, "/v1/catalog/service/web?peer=far": false,
 		"/v1/health/service/web": true, "/v1/health/service/web?peer=": true, "/v1/health/service/web?peer=far": false,
 		"/v1/coordinate/node/n1": true, "/v1/coordinate/node/n1?segment=": true, "/v1/coordinate/node/n1?segment=east": false,
 	} {
 		status, _, text := s.do("GET", path, "")
-		if got := strings.Contains(text, "n1"); got != there {
+		if got := strings.Contains(text, "n1"); got != wantFound {
 			t.Errorf("%s: got %d %s", path, status, text)
 		}
-		if want := strings.HasPrefix(path, "/v1/coordinate/") && !there; (status == 404) != want {
+		if want := strings.HasPrefix(path, "/v1/coordinate/") && !wantFound; (status == 404) != want {
 			t.Errorf("%s: got %d", path, status)
 		}
 	}
 }
 
-// Who asks for a namespace or a partition is not given what is in the only one, however that was asked.
-func TestPaidEdition(t *testing.T) {
+// Namespaces and partitions are rejected in parameters and headers, even the default ones.
+func TestEnterpriseParametersAreRejected(t *testing.T) {
 	s := newCatalogServer(t, acl.AllowAll())
 	for _, c := range []struct{ query, header, want string }{
 		{"?ns=default", "", `Invalid query parameter: "ns" - Namespaces are a Consul Enterprise feature`},
@@ -283,8 +283,8 @@ func TestPaidEdition(t *testing.T) {
 	}
 }
 
-// A datacenter may be named by the whole word, too.
-func TestDatacenterInFull(t *testing.T) {
+// The datacenter parameter is an alias of dc.
+func TestDatacenterParameterAlias(t *testing.T) {
 	s := newCatalogServer(t, acl.AllowAll())
 	for query, want := range map[string]int{"": 200, "?datacenter=": 200, "?datacenter=dc9": 500, "?dc=dc9": 500, "?dc=dc9&datacenter=": 500} {
 		if status, _, text := s.do("GET", "/v1/catalog/nodes"+query, ""); status != want {
@@ -293,8 +293,8 @@ func TestDatacenterInFull(t *testing.T) {
 	}
 }
 
-// Errors of the catalog come with the headers of an answer, those of the health of a service without.
-func TestHeadersOfErrors(t *testing.T) {
+// Catalog errors have query metadata headers; service health errors do not.
+func TestErrorHeaders(t *testing.T) {
 	s := newCatalogServer(t, acl.AllowAll())
 	for path, want := range map[string]string{
 		"/v1/catalog/nodes?filter=a": "false", "/v1/catalog/service/web?dc=dc9": "false",
@@ -319,7 +319,7 @@ func TestConflictingConsistency(t *testing.T) {
 	}
 }
 
-func TestHeadersOfAnswers(t *testing.T) {
+func TestResponseHeaders(t *testing.T) {
 	s := newCatalogServer(t, acl.AllowAll())
 	s.register("n1", "web", 80, "passing")
 	for _, c := range []struct{ path, header, want string }{
@@ -365,7 +365,7 @@ func TestDiscoveryMaxStale(t *testing.T) {
 	}
 }
 
-// nodesOnly may do everything with nodes and nothing with services.
+// nodesOnly allows all access to nodes and none to services.
 type nodesOnly struct{ acl.Authorizer }
 
 func (nodesOnly) Allow(r acl.Resource, _ string, _ acl.Access) bool { return r == acl.Node }
@@ -396,7 +396,7 @@ func FuzzRegister(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body string) {
 		var r catalog.Register
-		if err := decode(httptest.NewRequest(http.MethodPut, "/", strings.NewReader(body)), &r, catalogNames); err != nil {
+		if err := decode(httptest.NewRequest(http.MethodPut, "/", strings.NewReader(body)), &r, catalogTypeNames); err != nil {
 			return
 		}
 		log, err := state.NewLocal(1, catalog.Tables()...)

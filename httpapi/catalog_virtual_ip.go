@@ -6,8 +6,8 @@ import (
 	"lictor/catalog"
 )
 
-// namedService is a service by the names that clients know.
-type namedService struct {
+// A peeredServiceName is a service name in the format of Consul's virtual IP response.
+type peeredServiceName struct {
 	ServiceName struct{ Name string }
 	Peer        string `json:",omitempty"`
 }
@@ -24,18 +24,18 @@ func (h catalogHandler) setVirtualIPs(_ http.ResponseWriter, r *http.Request) (a
 	if body.Service == "" {
 		return nil, badRequest("Missing service name")
 	}
-	moved, err := catalog.SetManualMethod.Call(r.Context(), h.Caller, header(r), &catalog.SetManual{Service: body.Service, Addresses: body.ManualVIPs})
+	assigned, err := catalog.SetManualMethod.Call(r.Context(), h.Caller, rpcHeader(r), &catalog.SetManual{Service: body.Service, Addresses: body.ManualVIPs})
 	if err != nil {
 		return nil, err
 	}
-	answer := struct {
+	resp := struct {
 		Found          bool
-		UnassignedFrom []namedService
-	}{Found: moved.Found}
-	for _, name := range moved.From {
-		one := namedService{}
-		one.ServiceName.Name = name
-		answer.UnassignedFrom = append(answer.UnassignedFrom, one)
+		UnassignedFrom []peeredServiceName
+	}{Found: assigned.Found}
+	for _, name := range assigned.From {
+		service := peeredServiceName{}
+		service.ServiceName.Name = name
+		resp.UnassignedFrom = append(resp.UnassignedFrom, service)
 	}
-	return answer, nil
+	return resp, nil
 }

@@ -18,8 +18,7 @@ import (
 	"lictor/internal/view"
 )
 
-// A path with a slash at its end asks for the entry without a name, of which there is none; bodies that are no objects
-// are refused in words that clients know.
+// A trailing slash requests the entry with an empty name, which never exists. Bodies that are not objects get Consul's error texts.
 func TestConfigEntries(t *testing.T) {
 	log, err := state.NewLocal(10, slices.Concat(configentry.Tables(), catalog.Tables(), ca.Tables())...)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"lictor/internal/txn"
 )
 
-// A refusal of a transaction that is large enough to be compressed says so in its headers.
+// A 409 response that is large enough to be compressed has a Content-Encoding header.
 func TestLargeConflictIsReadable(t *testing.T) {
 	s := &Server{Config: Config{Log: slog.New(slog.DiscardHandler)}}
 	rec := httptest.NewRecorder()

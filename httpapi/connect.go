@@ -14,10 +14,10 @@ import (
 	"lictor/internal/view"
 )
 
-// Leaves are the certificates of services whose keys this agent has made.
+// Leaves provides the leaf certificates whose private keys this agent generated.
 type Leaves interface {
-	// Leaf gives that of a service to who may register the service. Where opts have an index it blocks until there is one with
-	// another index, for as long as they say.
+	// Leaf returns a service's certificate, and requires service:write. If opts has an index, it blocks until the certificate's
+	// index differs or the wait time ends.
 	Leaf(ctx context.Context, opts *view.Options, service string) (*ca.Leaf, error)
 	// Cached returns the certificate that the agent holds for a service, or nil. It checks no permission.
 	Cached(datacenter, service string) *ca.Leaf
@@ -33,24 +33,24 @@ func (h connectHandler) caRoots(w http.ResponseWriter, r *http.Request) (any, er
 		return nil, err
 	}
 	opts.Cached = strings.HasPrefix(r.URL.Path, "/v1/agent/")
-	answer, err := view.Read(r.Context(), h.Views, ca.RootsQuery, opts, struct{}{})
+	result, err := view.Read(r.Context(), h.Views, ca.RootsQuery, opts, struct{}{})
 	if err != nil {
-		writeMeta(w.Header(), 1, answer.ReadMeta)
+		writeMeta(w.Header(), 1, result.ReadMeta)
 		return nil, err
 	}
 	if parameters(r).Get("pem") != "true" {
-		writeMeta(w.Header(), answer.Index(), answer.ReadMeta)
-		return writeAnswer(h.Server, w, r, answer)
+		writeMeta(w.Header(), result.Index(), result.ReadMeta)
+		return writeResult(h.Server, w, r, result)
 	}
 	var chain strings.Builder
-	for _, root := range answer.Value().Roots {
+	for _, root := range result.Value().Roots {
 		chain.WriteString(root.RootCert)
 		for _, cert := range root.IntermediateCerts {
 			chain.WriteString(cert)
 		}
 	}
 	w.Header().Set("Content-Type", "application/pem-certificate-chain")
-	send(w, r, []byte(chain.String()))
+	sendBody(w, r, []byte(chain.String()))
 	return written, nil
 }
 
@@ -61,17 +61,17 @@ func (h connectHandler) caConfiguration(_ http.ResponseWriter, r *http.Request) 
 
 // caConfigure handles PUT /v1/connect/ca/configuration.
 func (h connectHandler) caConfigure(w http.ResponseWriter, r *http.Request) (any, error) {
-	var form struct {
+	var body struct {
 		Provider                 string
 		Config                   json.RawMessage
 		State                    json.RawMessage
 		ForceWithoutCrossSigning bool
 		CreateIndex, ModifyIndex uint64
 	}
-	if err := decode(r, &form, nil); err != nil {
+	if err := decode(r, &body, nil); err != nil {
 		return nil, err
 	}
-	_, err := call(h.Server, r, ca.SetSettingsMethod, &ca.Change{Provider: form.Provider, Config: string(form.Config)})
+	_, err := call(h.Server, r, ca.SetSettingsMethod, &ca.Change{Provider: body.Provider, Config: string(body.Config)})
 	return nothing(w, err)
 }
 
@@ -85,12 +85,12 @@ func (h connectHandler) caLeaf(w http.ResponseWriter, r *http.Request) (any, err
 	if err != nil {
 		return nil, err
 	}
-	held := h.Leaves.Cached(opts.Datacenter, service)
+	cached := h.Leaves.Cached(opts.Datacenter, service)
 	leaf, err := h.Leaves.Leaf(r.Context(), opts, service)
 	if err != nil {
 		return nil, err
 	}
-	writeCache(w.Header(), leaf == held)
+	setCacheHeaders(w.Header(), leaf == cached)
 	w.Header()["X-Consul-Index"] = []string{strconv.FormatUint(leaf.ModifyIndex, 10)}
 	return leaf, nil
 }
@@ -100,15 +100,15 @@ var nonServiceID = regexp.MustCompile(`^spiffe://[^/.]+\.[^/]+(/agent/server/dc/
 
 // authorize handles POST /v1/agent/connect/authorize. It is called for every connection, so it uses cached intentions.
 func (h connectHandler) authorize(w http.ResponseWriter, r *http.Request) (any, error) {
-	var form struct{ Target, ClientCertURI, ClientCertSerial string }
-	if err := decode(r, &form, nil); err != nil {
+	var body struct{ Target, ClientCertURI, ClientCertSerial string }
+	if err := decode(r, &body, nil); err != nil {
 		return nil, err
 	}
-	if form.Target == "" {
+	if body.Target == "" {
 		return nil, badRequest("Target service must be specified")
 	}
-	source := ca.ServiceOf(form.ClientCertURI)
-	if source == "" && nonServiceID.MatchString(form.ClientCertURI) {
+	source := ca.ServiceOf(body.ClientCertURI)
+	if source == "" && nonServiceID.MatchString(body.ClientCertURI) {
 		return nil, badRequest("ClientCertURI not a valid Service identifier")
 	}
 	if source == "" {
@@ -119,11 +119,11 @@ func (h connectHandler) authorize(w http.ResponseWriter, r *http.Request) (any, 
 		return nil, err
 	}
 	opts.MinIndex, opts.Cached = 0, true
-	verdict, hit, err := h.evaluateIntentions(r.Context(), opts, source, form.Target)
+	verdict, hit, err := h.evaluateIntentions(r.Context(), opts, source, body.Target)
 	if err != nil {
 		return nil, err
 	}
-	writeCache(w.Header(), hit)
+	setCacheHeaders(w.Header(), hit)
 	return struct {
 		Authorized bool
 		Reason     string
@@ -139,9 +139,9 @@ func (h connectHandler) evaluateIntentions(ctx context.Context, opts *view.Optio
 	if len(rules.Value()) > 0 {
 		return rules.Value().Decide(source), rules.Hit, nil
 	}
-	answer, err := view.Read(ctx, h.Views, configentry.CheckQuery, opts, configentry.CheckCall{Source: source, Destination: target, Own: true})
+	result, err := view.Read(ctx, h.Views, configentry.CheckQuery, opts, configentry.CheckCall{Source: source, Destination: target, Own: true})
 	if err != nil {
 		return verdict, false, err
 	}
-	return answer.Value(), rules.Hit && answer.Hit, nil
+	return result.Value(), rules.Hit && result.Hit, nil
 }

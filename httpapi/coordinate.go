@@ -20,7 +20,7 @@ func (h coordinateHandler) update(w http.ResponseWriter, r *http.Request) (any, 
 	if err := h.decodeRequest(r, &u, map[string]string{"Update": "CoordinateUpdateRequest"}); err != nil {
 		return nil, err
 	}
-	hdr := header(r)
+	hdr := rpcHeader(r)
 	hdr.Datacenter = cmp.Or(hdr.Datacenter, u.Datacenter)
 	if _, err := coordinate.UpdateMethod.Call(r.Context(), h.Caller, hdr, &u); err != nil {
 		return nil, err
@@ -31,7 +31,7 @@ func (h coordinateHandler) update(w http.ResponseWriter, r *http.Request) (any, 
 
 // datacenters handles GET /v1/coordinate/datacenters. It always queries the local datacenter's servers.
 func (h coordinateHandler) datacenters(_ http.ResponseWriter, r *http.Request) (any, error) {
-	return coordinate.DatacentersMethod.Call(r.Context(), h.Caller, rpc.Header{Token: token(r)}, &struct{}{})
+	return coordinate.DatacentersMethod.Call(r.Context(), h.Caller, rpc.Header{Token: requestToken(r)}, &struct{}{})
 }
 
 // nodes handles GET /v1/coordinate/nodes.
@@ -40,16 +40,16 @@ func (h coordinateHandler) nodes(w http.ResponseWriter, r *http.Request) (any, e
 	if err != nil {
 		return nil, err
 	}
-	answer, err := view.Read(r.Context(), h.Views, coordinate.NodesQuery, opts, coordinate.Nodes{Segment: parameters(r).Get("segment")})
+	result, err := view.Read(r.Context(), h.Views, coordinate.NodesQuery, opts, coordinate.Nodes{Segment: parameters(r).Get("segment")})
 	if err != nil {
 		writeMeta(w.Header(), 0, state.ReadMeta{})
 		return nil, err
 	}
-	writeMeta(w.Header(), answer.Index(), answer.ReadMeta)
-	if answer.Value().Filtered {
+	writeMeta(w.Header(), result.Index(), result.ReadMeta)
+	if result.Value().Filtered {
 		markFiltered(w, r)
 	}
-	return writeAnswer(h.Server, w, r, answer)
+	return writeResult(h.Server, w, r, result)
 }
 
 // node handles GET /v1/coordinate/node/NAME.
@@ -62,13 +62,13 @@ func (h coordinateHandler) node(w http.ResponseWriter, r *http.Request) (any, er
 	if err != nil {
 		return nil, err
 	}
-	answer, err := view.Read(r.Context(), h.Views, coordinate.NodeQuery, opts, coordinate.OneNode{Node: name, Segment: parameters(r).Get("segment")})
+	result, err := view.Read(r.Context(), h.Views, coordinate.NodeQuery, opts, coordinate.OneNode{Node: name, Segment: parameters(r).Get("segment")})
 	if err != nil {
 		return nil, err
 	}
-	if len(answer.Value()) == 0 {
+	if len(result.Value()) == 0 {
 		return notFound(w)
 	}
-	writeMeta(w.Header(), answer.Index(), answer.ReadMeta)
-	return writeAnswer(h.Server, w, r, answer)
+	writeMeta(w.Header(), result.Index(), result.ReadMeta)
+	return writeResult(h.Server, w, r, result)
 }

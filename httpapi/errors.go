@@ -8,7 +8,7 @@ import (
 	"lictor/internal/rpc"
 )
 
-// A statusError is an error that belongs to HTTP alone.
+// A statusError is an error with an explicit HTTP status.
 type statusError struct {
 	status int
 	text   string
@@ -18,7 +18,7 @@ func (e *statusError) Error() string { return e.text }
 
 func badRequest(text string) error { return &statusError{http.StatusBadRequest, text} }
 
-// statusOf maps the codes of errors to HTTP. It is the one place that does.
+// statusOf is the only mapping from RPC error codes to HTTP statuses.
 var statusOf = map[rpc.Code]int{
 	rpc.Invalid:          http.StatusBadRequest,
 	rpc.NotFound:         http.StatusNotFound,
@@ -32,23 +32,23 @@ var statusOf = map[rpc.Code]int{
 	rpc.Internal:         http.StatusInternalServerError,
 }
 
-// fail writes an error as Consul does: its text alone.
+// fail writes an error response. As in Consul, the body is the plain error text.
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	status := http.StatusInternalServerError
-	var direct *statusError
-	if errors.As(err, &direct) {
-		status = direct.status
+	var statusErr *statusError
+	if errors.As(err, &statusErr) {
+		status = statusErr.status
 	} else if mapped, ok := statusOf[rpc.CodeOf(err)]; ok {
 		status = mapped
 	}
-	failed(w, err)
+	recordErrorClass(w, err)
 	if status == http.StatusTooManyRequests {
 		w.Header().Set("Retry-After", "1")
 	}
 	s.Log.Debug("request failed", "method", r.Method, "path", r.URL.Path, "status", status, "error", err)
-	if reconnects(r, status) {
+	if shouldReconnect(r, status) {
 		eventstream.Retry(w, r, status, err)
 		return
 	}
-	plain(w, status, err.Error())
+	writeText(w, status, err.Error())
 }

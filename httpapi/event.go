@@ -12,14 +12,15 @@ import (
 	"lictor/internal/acl"
 )
 
-// Events are the users' events that this agent has received.
+// Events holds the user events that this agent has received.
 type Events interface {
-	// Events lists the newest, oldest first, and gives a channel that is closed when another one comes.
+	// Events returns the most recent events, oldest first, and a channel that is closed when another arrives.
 	Events() ([]*userevent.Event, <-chan struct{})
 }
 
-// payloadKept is more than the payload of an event may have, which gossip refuses then. What follows is counted and not kept.
-const payloadKept = 4 << 10
+// maxBufferedPayload exceeds the gossip limit for an event, so a truncated payload is still rejected. Further bytes are only
+// counted.
+const maxBufferedPayload = 4 << 10
 
 // eventHandler serves /v1/event.
 type eventHandler struct{ *Server }
@@ -32,15 +33,15 @@ func (h eventHandler) fire(_ http.ResponseWriter, r *http.Request) (any, error) 
 	}
 	q := parameters(r)
 	e.NodeFilter, e.ServiceFilter, e.TagFilter = q.Get("node"), q.Get("service"), q.Get("tag")
-	body, err := io.ReadAll(io.LimitReader(r.Body, payloadKept))
+	body, err := io.ReadAll(io.LimitReader(r.Body, maxBufferedPayload))
 	if err != nil {
 		return nil, err
 	}
-	rest, err := io.Copy(io.Discard, io.LimitReader(r.Body, maxBody))
+	discarded, err := io.Copy(io.Discard, io.LimitReader(r.Body, maxBody))
 	if err != nil {
 		return nil, err
 	}
-	if int64(len(body))+rest > maxBody {
+	if int64(len(body))+discarded > maxBody {
 		return nil, bodyTooLarge()
 	}
 	if len(body) > 0 {
@@ -58,32 +59,32 @@ func (h eventHandler) list(w http.ResponseWriter, r *http.Request) (any, error) 
 	name := parameters(r).Get("name")
 	var deadline <-chan time.Time
 	for {
-		az, err := h.authorizer(r) // again after each wait
+		az, err := h.authorizer(r) // the token may have changed during the wait
 		if err != nil {
 			return nil, err
 		}
-		all, changed := h.Events.Events()
+		events, changed := h.Events.Events()
 		filtered := false
-		found := slices.DeleteFunc(slices.Clone(all), func(e *userevent.Event) bool {
+		visible := slices.DeleteFunc(slices.Clone(events), func(e *userevent.Event) bool {
 			hidden := (name == "" || e.Name == name) && e.Name != userevent.Exec && !az.Allow(acl.Event, e.Name, acl.Read)
 			filtered = filtered || hidden
 			return e.Name == userevent.Exec || name != "" && e.Name != name || hidden
 		})
 		index := uint64(1)
-		if n := len(found); n > 0 {
-			index = found[n-1].Index()
+		if n := len(visible); n > 0 {
+			index = visible[n-1].Index()
 		}
 		if deadline == nil && opts.MinIndex > 0 {
-			timer := time.NewTimer(h.waitLimit(opts.Wait))
+			timer := time.NewTimer(h.clampWait(opts.Wait))
 			defer timer.Stop()
 			deadline = timer.C
 		}
-		if index != opts.MinIndex || !waitFor(r.Context(), az, changed, deadline) {
+		if index != opts.MinIndex || !waitForChange(r.Context(), az, changed, deadline) {
 			w.Header()["X-Consul-Index"] = []string{strconv.FormatUint(index, 10)}
 			if filtered {
 				markFiltered(w, r)
 			}
-			return append([]*userevent.Event{}, found...), nil
+			return append([]*userevent.Event{}, visible...), nil
 		}
 	}
 }

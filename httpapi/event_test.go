@@ -16,7 +16,7 @@ import (
 	"lictor/internal/rpc"
 )
 
-// An eventServer delivers what is fired to its own inbox.
+// An eventServer delivers fired events to its own inbox.
 type eventServer struct {
 	registry rpc.Registry[acl.Authorizer]
 	inbox    *userevent.Inbox
@@ -35,7 +35,7 @@ func (onlyDeploy) Allow(r acl.Resource, name string, access acl.Access) bool {
 	return r == acl.Event && name == "deploy" && access == acl.Read
 }
 
-func serveEvents() *Server {
+func newEventServer() *Server {
 	s := &eventServer{inbox: userevent.NewInbox(userevent.Target{Node: "node1", Services: func(func(string, []string) bool) {}})}
 	rpc.Handle(&s.registry, userevent.FireMethod, (&userevent.Service{Broadcast: func(name string, payload []byte) error {
 		s.fired++
@@ -51,7 +51,7 @@ func serveEvents() *Server {
 		}})
 }
 
-func listed(t *testing.T, w *httptest.ResponseRecorder) (names []string, index string) {
+func decodeEventList(t *testing.T, w *httptest.ResponseRecorder) (names []string, index string) {
 	t.Helper()
 	var events []userevent.Event
 	if err := json.Unmarshal(w.Body.Bytes(), &events); err != nil || w.Code != http.StatusOK {
@@ -63,64 +63,64 @@ func listed(t *testing.T, w *httptest.ResponseRecorder) (names []string, index s
 	return names, w.Header().Get("X-Consul-Index")
 }
 
-// Of a body that is too long for an event little is kept, so that those who send many harm nobody; it is still too long for gossip.
-func TestGiantEvents(t *testing.T) {
-	s, body := serveEvents(), strings.Repeat("x", maxBody+1)
+// Only the start of an oversized payload is buffered, and that part is still too large for gossip.
+func TestOversizedEvents(t *testing.T) {
+	s, body := newEventServer(), strings.Repeat("x", maxBody+1)
 	for length, want := range map[int]int{maxBody: http.StatusOK, maxBody + 1: http.StatusRequestEntityTooLarge} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		w := ask(s, "PUT", "/v1/event/fire/giant", body[:length])
+		w := doRequest(s, "PUT", "/v1/event/fire/giant", body[:length])
 		runtime.ReadMemStats(&after)
-		if took := after.TotalAlloc - before.TotalAlloc; w.Code != want || took > maxBody/4 {
-			t.Errorf("%d bytes: %d, and %d bytes of memory", length, w.Code, took)
+		if allocated := after.TotalAlloc - before.TotalAlloc; w.Code != want || allocated > maxBody/4 {
+			t.Errorf("%d bytes: %d, and %d bytes of memory", length, w.Code, allocated)
 		}
 	}
 	var events []userevent.Event
-	if err := json.Unmarshal(ask(s, "GET", "/v1/event/list", "").Body.Bytes(), &events); err != nil || len(events) != 1 || len(events[0].Payload) <= 512 {
-		t.Errorf("what was cut would pass for a short one: %v", err)
+	if err := json.Unmarshal(doRequest(s, "GET", "/v1/event/list", "").Body.Bytes(), &events); err != nil || len(events) != 1 || len(events[0].Payload) <= 512 {
+		t.Errorf("the truncated payload fits the gossip limit: %v", err)
 	}
 }
 
 func TestEventsAreFiredAndListed(t *testing.T) {
-	s := serveEvents()
-	if w := ask(s, "GET", "/v1/event/list", ""); w.Body.String() != "[]" || w.Header().Get("X-Consul-Index") != "1" {
+	s := newEventServer()
+	if w := doRequest(s, "GET", "/v1/event/list", ""); w.Body.String() != "[]" || w.Header().Get("X-Consul-Index") != "1" {
 		t.Error(w.Body, w.Header())
 	}
-	w := ask(s, "PUT", "/v1/event/fire/deploy", "payload")
+	w := doRequest(s, "PUT", "/v1/event/fire/deploy", "payload")
 	var fired userevent.Event
 	if err := json.Unmarshal(w.Body.Bytes(), &fired); err != nil || string(fired.Payload) != "payload" || fired.Version != 1 || fired.LTime != 0 {
 		t.Fatal(w.Body, err)
 	}
-	ask(s, "PUT", "/v1/event/fire/a%2Fb?node=^node", "")
-	ask(s, "PUT", "/v1/event/fire/elsewhere?node=^other", "")
+	doRequest(s, "PUT", "/v1/event/fire/a%2Fb?node=^node", "")
+	doRequest(s, "PUT", "/v1/event/fire/elsewhere?node=^other", "")
 	for path, want := range map[string]int{"": 2, "?name=deploy": 1, "?name=none": 0, "?token=deploy": 1} {
-		if names, _ := listed(t, ask(s, "GET", "/v1/event/list"+path, "")); len(names) != want {
+		if names, _ := decodeEventList(t, doRequest(s, "GET", "/v1/event/list"+path, "")); len(names) != want {
 			t.Errorf("%s: %v", path, names)
 		}
 	}
-	if _, index := listed(t, ask(s, "GET", "/v1/event/list?name=deploy", "")); index != strconv.FormatUint(fired.Index(), 10) {
+	if _, index := decodeEventList(t, doRequest(s, "GET", "/v1/event/list?name=deploy", "")); index != strconv.FormatUint(fired.Index(), 10) {
 		t.Errorf("index %s", index)
 	}
 }
 
 func TestEventListBlocks(t *testing.T) {
-	s := serveEvents()
-	ask(s, "PUT", "/v1/event/fire/deploy", "")
-	_, index := listed(t, ask(s, "GET", "/v1/event/list", ""))
-	if _, again := listed(t, ask(s, "GET", "/v1/event/list?wait=1ms&index="+index, "")); again != index {
-		t.Errorf("index moved from %s to %s by itself", index, again)
+	s := newEventServer()
+	doRequest(s, "PUT", "/v1/event/fire/deploy", "")
+	_, index := decodeEventList(t, doRequest(s, "GET", "/v1/event/list", ""))
+	if _, again := decodeEventList(t, doRequest(s, "GET", "/v1/event/list?wait=1ms&index="+index, "")); again != index {
+		t.Errorf("index changed from %s to %s without an event", index, again)
 	}
-	answer := make(chan *httptest.ResponseRecorder, 1)
-	go func() { answer <- ask(s, "GET", "/v1/event/list?name=deploy&index="+index, "") }()
-	ask(s, "PUT", "/v1/event/fire/other", "")
-	ask(s, "PUT", "/v1/event/fire/deploy", "")
-	if names, after := listed(t, <-answer); len(names) != 2 || after == index {
+	responses := make(chan *httptest.ResponseRecorder, 1)
+	go func() { responses <- doRequest(s, "GET", "/v1/event/list?name=deploy&index="+index, "") }()
+	doRequest(s, "PUT", "/v1/event/fire/other", "")
+	doRequest(s, "PUT", "/v1/event/fire/deploy", "")
+	if names, after := decodeEventList(t, <-responses); len(names) != 2 || after == index {
 		t.Errorf("woken with %v at %s", names, after)
 	}
 }
 
-func TestEventRefusals(t *testing.T) {
-	s := serveEvents()
+func TestEventErrors(t *testing.T) {
+	s := newEventServer()
 	for _, x := range []struct {
 		method, path string
 		status       int
@@ -131,7 +131,7 @@ func TestEventRefusals(t *testing.T) {
 		{"PUT", "/v1/event/fire/x?tag=a", 500, "Cannot provide tag filter without service filter"},
 		{"GET", "/v1/event/list?index=x", 400, "Invalid index"},
 	} {
-		if w := ask(s, x.method, x.path, ""); w.Code != x.status || w.Body.String() != x.text {
+		if w := doRequest(s, x.method, x.path, ""); w.Code != x.status || w.Body.String() != x.text {
 			t.Errorf("%s %s: %d %s", x.method, x.path, w.Code, w.Body)
 		}
 	}

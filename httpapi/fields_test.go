@@ -10,11 +10,11 @@ import (
 func TestEveryFieldOfServiceIsShown(t *testing.T) {
 	fieldcheck.Conversion[catalog.Instance]{
 		Convert: func(i *catalog.Instance) any {
-			shown, err := hashService(i, "dc1", true)
+			service, err := hashService(i, "dc1", true)
 			if err != nil {
 				t.Fatal(err)
 			}
-			return shown
+			return service
 		},
 		Values: map[string]any{"Kind": catalog.ConnectProxy},
 		Dropped: map[string]string{
@@ -32,7 +32,7 @@ func TestEveryFieldOfServiceIsShown(t *testing.T) {
 func TestEveryFieldOfCheckIsShown(t *testing.T) {
 	const omitted = "Consul omits it from /v1/agent/health"
 	fieldcheck.Conversion[catalog.Check]{
-		Convert: func(c *catalog.Check) any { return showCheck(c) },
+		Convert: func(c *catalog.Check) any { return toAgentCheck(c) },
 		Dropped: map[string]string{
 			"Type": omitted, "Interval": omitted, "Timeout": omitted, "Definition": omitted,
 			"PeerName":    "local checks are never imported",

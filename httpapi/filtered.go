@@ -2,10 +2,9 @@ package httpapi
 
 import "net/http"
 
-// markFiltered tells that something was left out of the answer that the token may not see. Who brings no token is not
-// told, as by Consul.
+// markFiltered sets the header that reports results hidden by ACLs. As in Consul, anonymous requests do not get it.
 func markFiltered(w http.ResponseWriter, r *http.Request) {
-	if token(r) != "" {
-		w.Header()["X-Consul-Results-Filtered-By-Acls"] = isTrue
+	if requestToken(r) != "" {
+		w.Header()["X-Consul-Results-Filtered-By-Acls"] = headerTrue
 	}
 }

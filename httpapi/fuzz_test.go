@@ -19,7 +19,7 @@ func fuzzRequest(method, target, body string) *http.Request {
 	return r
 }
 
-// No body makes a decoder panic, and what is decoded and valid can be made a row.
+// No body makes a decoder panic, and a valid service definition converts to an instance.
 func FuzzBodies(f *testing.F) {
 	for _, seed := range []string{
 		``, `null`, `{}`, `[]`, `[{"KV":{"Verb":"set","Key":"a","Value":"eA=="}}]`, `{"Name":"web","Tags":["a",null],"Check":{"TTL":"5s","Header":{"A":["b"]}}}`,
@@ -46,7 +46,7 @@ func FuzzBodies(f *testing.F) {
 	})
 }
 
-// No query string makes the API panic, whatever path it is behind, and each gets an answer with a type.
+// No query string causes a panic, and every response with a body has a Content-Type.
 func FuzzQueries(f *testing.F) {
 	for _, seed := range []string{
 		"", "index=1&wait=5s", "stale&consistent", "filter=Service==%22web%22", "max_stale=1h", "ns=a", "%zz", "a;b", "near=_agent&node-meta=a:b", "pretty&cached", "passing=0&tag=a&tag=b", "cas=0&flags=1", "recurse&keys&separator=%2f", "enable=true&reason=x",
@@ -63,7 +63,7 @@ func FuzzQueries(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, query string, path uint16) {
-		if strings.Contains(query, "index") { // it may wait
+		if strings.Contains(query, "index") { // a blocking query would wait
 			return
 		}
 		r := fuzzRequest("GET", paths[int(path)%len(paths)], "")

@@ -45,88 +45,89 @@ func (h healthHandler) state(w http.ResponseWriter, r *http.Request) (any, error
 		catalog.ChecksInState{State: status, NodeMeta: p.meta, Peer: p.peer, Filter: p.filter, Near: p.near, NearNamed: p.nearNamed})
 }
 
-// A way is how a service's instances are reached, and the path that asks for that.
-type way struct {
+// A healthEndpoint selects the instances that a health query returns: the service's own, its mesh-capable ones or its ingress
+// gateways.
+type healthEndpoint struct {
 	path             string
 	connect, ingress bool
 }
 
 var (
-	plainly        = &way{path: "/v1/health/service/"}
-	throughProxies = &way{path: "/v1/health/connect/", connect: true}
-	throughIngress = &way{path: "/v1/health/ingress/", ingress: true}
+	serviceEndpoint = &healthEndpoint{path: "/v1/health/service/"}
+	connectEndpoint = &healthEndpoint{path: "/v1/health/connect/", connect: true}
+	ingressEndpoint = &healthEndpoint{path: "/v1/health/ingress/", ingress: true}
 )
 
 // service handles GET /v1/health/service/NAME.
 func (h healthHandler) service(w http.ResponseWriter, r *http.Request) (any, error) {
-	return h.serviceHealth(w, r, plainly)
+	return h.serviceHealth(w, r, serviceEndpoint)
 }
 
 // connect handles GET /v1/health/connect/NAME.
 func (h healthHandler) connect(w http.ResponseWriter, r *http.Request) (any, error) {
-	return h.serviceHealth(w, r, throughProxies)
+	return h.serviceHealth(w, r, connectEndpoint)
 }
 
 // ingress handles GET /v1/health/ingress/NAME.
 func (h healthHandler) ingress(w http.ResponseWriter, r *http.Request) (any, error) {
-	return h.serviceHealth(w, r, throughIngress)
+	return h.serviceHealth(w, r, ingressEndpoint)
 }
 
 // serviceHealth keeps its stack frame small, because thousands of blocking queries may wait in it.
-func (h healthHandler) serviceHealth(w http.ResponseWriter, r *http.Request, by *way) (any, error) {
-	q, err := h.parseServiceQuery(r, by)
+func (h healthHandler) serviceHealth(w http.ResponseWriter, r *http.Request, endpoint *healthEndpoint) (any, error) {
+	q, err := h.parseServiceQuery(r, endpoint)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := view.Read(r.Context(), h.Views, catalog.ServiceHealthQuery, q.opts, q.args)
+	result, err := view.Read(r.Context(), h.Views, catalog.ServiceHealthQuery, q.opts, q.args)
 	if err != nil {
 		return nil, err
 	}
-	return h.writeServiceHealth(w, r, q, answer)
+	return h.writeServiceHealth(w, r, q, result)
 }
 
-// A healthQuestion is what a request asks of a service's health.
-type healthQuestion struct {
+// A healthQuery is a parsed service health request.
+type healthQuery struct {
 	args   catalog.ServiceHealth
 	opts   *view.Options
-	stream bool // whether Consul would answer from a stream
+	stream bool // Consul would use its streaming backend
 }
 
-func (h healthHandler) parseServiceQuery(r *http.Request, by *way) (*healthQuestion, error) {
-	q := &healthQuestion{args: catalog.ServiceHealth{Connect: by.connect, Ingress: by.ingress}}
-	if q.args.Service = strings.TrimPrefix(r.URL.Path, by.path); q.args.Service == "" {
+func (h healthHandler) parseServiceQuery(r *http.Request, endpoint *healthEndpoint) (*healthQuery, error) {
+	q := &healthQuery{args: catalog.ServiceHealth{Connect: endpoint.connect, Ingress: endpoint.ingress}}
+	if q.args.Service = strings.TrimPrefix(r.URL.Path, endpoint.path); q.args.Service == "" {
 		return nil, errMissingServiceName
 	}
 	var err error
 	if q.opts, err = h.discoveryOptions(r); err != nil || r.URL.RawQuery == "" {
 		return q, err
 	}
-	p, query := h.rowParameters(r), parameters(r)
-	if query.Get("sg") != "" || query.Get("sameness-group") != "" {
+	p, values := h.rowParameters(r), parameters(r)
+	if values.Get("sg") != "" || values.Get("sameness-group") != "" {
 		return nil, &statusError{http.StatusInternalServerError, "sameness groups are not supported in consul CE"}
 	}
 	q.args.Tags, q.args.NodeMeta, q.args.Filter, q.args.Near = p.tags, p.meta, p.filter, p.near
 	q.args.Peer, q.args.Imported, q.args.NearNamed = p.peer, p.peer != "", p.nearNamed
-	q.args.MergeCentralConfig = query.Has("merge-central-config")
-	q.stream = !by.ingress && !q.args.MergeCentralConfig && p.near == "" && (query.Has("cached") || q.opts.MinIndex > 0)
-	q.args.Passing, err = passing(query)
+	q.args.MergeCentralConfig = values.Has("merge-central-config")
+	q.stream = !endpoint.ingress && !q.args.MergeCentralConfig && p.near == "" && (values.Has("cached") || q.opts.MinIndex > 0)
+	q.args.Passing, err = parsePassing(values)
 	return q, err
 }
 
-func (h healthHandler) writeServiceHealth(w http.ResponseWriter, r *http.Request, q *healthQuestion, answer view.Answer[catalog.Listing[*catalog.Entry]]) (any, error) {
-	cacheable(w, r)
-	writeCatalogMeta(w.Header(), answer, q.opts)
+func (h healthHandler) writeServiceHealth(w http.ResponseWriter, r *http.Request, q *healthQuery, result view.Answer[catalog.Listing[*catalog.Entry]]) (any, error) {
+	markCacheable(w, r)
+	writeCatalogMeta(w.Header(), result, q.opts)
 	if q.stream {
-		w.Header()["X-Consul-Query-Backend"] = streaming
+		w.Header()["X-Consul-Query-Backend"] = backendStreaming
 	}
-	return writeAnswer(h.Server, w, r, answer)
+	return writeResult(h.Server, w, r, result)
 }
 
-// streaming is the header of answers that Consul keeps up to date by streams.
-var streaming = []string{"streaming"}
+// backendStreaming is the X-Consul-Query-Backend value for queries that Consul serves by streaming.
+var backendStreaming = []string{"streaming"}
 
-// passing reads ?passing, which may stand alone or have a value.
-func passing(q url.Values) (bool, error) {
+// parsePassing parses ?passing, whose value is optional.
+func parsePassing(q url.Values) (bool, error) {
 	if !q.Has("passing") {
 		return false, nil
 	}
@@ -134,9 +135,9 @@ func passing(q url.Values) (bool, error) {
 	if value == "" {
 		return true, nil
 	}
-	only, err := strconv.ParseBool(value)
+	passingOnly, err := strconv.ParseBool(value)
 	if err != nil {
 		return false, badRequest("Invalid value for ?passing")
 	}
-	return only, nil
+	return passingOnly, nil
 }

@@ -6,20 +6,20 @@ import (
 	"strings"
 )
 
-// home answers what is not below /v1/: the web page where there is one, and GET / with where to go from here.
+// home serves paths outside /v1/: the web UI if it is enabled, and otherwise a short help text at /.
 func (s *Server) home(w http.ResponseWriter, r *http.Request) {
-	const off = "The web UI is disabled. To enable it, set ui_config.enabled = true in the agent configuration.\n"
-	s.offerHeaders(w.Header())
+	const uiDisabledText = "The web UI is disabled. To enable it, set ui_config.enabled = true in the agent configuration.\n"
+	s.setConfiguredHeaders(w.Header())
 	switch {
 	case s.UI != nil && strings.HasPrefix(r.URL.Path, s.UIPath):
 		s.UI.ServeHTTP(w, r)
 	case s.UI != nil && (r.URL.Path == "/" || r.URL.Path+"/" == s.UIPath):
-		w.Header().Set("Cache-Control", "no-store") // the page may be switched off again
+		w.Header().Set("Cache-Control", "no-store") // the UI may be disabled later
 		s.redirectToUI(w, r)
 	case r.URL.Path == "/":
-		plain(w, http.StatusOK, "Lictor agent: the HTTP API is at /v1/ and Prometheus metrics are at /v1/agent/metrics?format=prometheus.\n"+off)
+		writeText(w, http.StatusOK, "Lictor agent: the HTTP API is at /v1/ and Prometheus metrics are at /v1/agent/metrics?format=prometheus.\n"+uiDisabledText)
 	case s.UI == nil && strings.HasPrefix(r.URL.Path+"/", "/ui/"):
-		plain(w, http.StatusNotFound, off)
+		writeText(w, http.StatusNotFound, uiDisabledText)
 	default:
 		unknownPath(w, r)
 	}
@@ -37,8 +37,8 @@ func (s *Server) redirectToUI(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusMovedPermanently)
 }
 
-// offerHeaders sets what the configuration adds to each answer.
-func (s *Server) offerHeaders(h http.Header) {
+// setConfiguredHeaders sets the headers from http_config.response_headers.
+func (s *Server) setConfiguredHeaders(h http.Header) {
 	for k, v := range s.ResponseHeaders {
 		h.Set(k, v)
 	}

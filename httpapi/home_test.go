@@ -52,8 +52,8 @@ func TestHome(t *testing.T) {
 	}
 }
 
-// Requests are sent from a path that is not written as a route is to the one that was meant, as by Consul.
-func TestMoved(t *testing.T) {
+// As in Consul, a non-canonical path redirects to the canonical one.
+func TestRedirectToCanonicalPath(t *testing.T) {
 	metrics, err := telemetry.New(telemetry.Config{})
 	if err != nil {
 		t.Fatal(err)

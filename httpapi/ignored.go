@@ -42,7 +42,7 @@ var (
 )
 
 // decodeRequest is decode for the types in ignoredInRequest. The value that into points to must be zero.
-func (s *Server) decodeRequest(r *http.Request, into any, names map[string]string) error {
+func (s *Server) decodeRequest(r *http.Request, into any, typeNames map[string]string) error {
 	if r.ContentLength > maxBody {
 		return bodyTooLarge()
 	}
@@ -54,7 +54,7 @@ func (s *Server) decodeRequest(r *http.Request, into any, names map[string]strin
 		err = s.unmarshalIgnoring(b, into, ignoredInRequest)
 	}
 	if err != nil {
-		return badRequest("Request decode failed: " + wordDecodeError(err, names))
+		return badRequest("Request decode failed: " + decodeErrorText(err, typeNames))
 	}
 	return nil
 }

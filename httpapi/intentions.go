@@ -15,8 +15,8 @@ import (
 	"lictor/internal/view"
 )
 
-// readIntention reads an intention. Fields that are not known are left out.
-func readIntention(r *http.Request) (*configentry.Intention, error) {
+// decodeIntention decodes an intention from the request body. It ignores unknown fields.
+func decodeIntention(r *http.Request) (*configentry.Intention, error) {
 	if r.ContentLength > maxBody {
 		return nil, bodyTooLarge()
 	}
@@ -27,7 +27,7 @@ func readIntention(r *http.Request) (*configentry.Intention, error) {
 	case err != nil && limited.N <= 0:
 		return nil, bodyTooLarge()
 	case err != nil:
-		return nil, fmt.Errorf("Failed to decode request body: %s", wordDecodeError(err, nil))
+		return nil, fmt.Errorf("Failed to decode request body: %s", decodeErrorText(err, nil))
 	}
 	return i, nil
 }
@@ -37,7 +37,7 @@ type intentionHandler struct{ *Server }
 
 // apply writes an intention change. Like all config entries, it applies to every datacenter.
 func (h intentionHandler) apply(r *http.Request, c *configentry.ChangeIntention) error {
-	hdr := header(r)
+	hdr := rpcHeader(r)
 	hdr.Datacenter = ""
 	_, err := configentry.ChangeIntentionMethod.Call(r.Context(), h.Caller, hdr, c)
 	return err
@@ -45,7 +45,7 @@ func (h intentionHandler) apply(r *http.Request, c *configentry.ChangeIntention)
 
 // create handles POST /v1/connect/intentions.
 func (h intentionHandler) create(_ http.ResponseWriter, r *http.Request) (any, error) {
-	i, err := readIntention(r)
+	i, err := decodeIntention(r)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func intentionID(r *http.Request) string {
 
 // update handles PUT /v1/connect/intentions/ID.
 func (h intentionHandler) update(_ http.ResponseWriter, r *http.Request) (any, error) {
-	i, err := readIntention(r)
+	i, err := decodeIntention(r)
 	if err != nil {
 		return nil, err
 	}
@@ -89,15 +89,15 @@ func (h intentionHandler) delete(_ http.ResponseWriter, r *http.Request) (any, e
 
 // list handles GET /v1/connect/intentions.
 func (h intentionHandler) list(w http.ResponseWriter, r *http.Request) (any, error) {
-	answer, err := read(h.Server, w, r, configentry.ListIntentionsQuery, configentry.ListIntentions{Filter: parameters(r).Get("filter")})
+	result, err := read(h.Server, w, r, configentry.ListIntentionsQuery, configentry.ListIntentions{Filter: parameters(r).Get("filter")})
 	if err != nil {
 		writeMeta(w.Header(), 0, state.ReadMeta{})
 		return nil, err
 	}
-	if answer.Value().Filtered {
+	if result.Value().Filtered {
 		markFiltered(w, r)
 	}
-	return writeAnswer(h.Server, w, r, answer)
+	return writeResult(h.Server, w, r, result)
 }
 
 // read handles GET /v1/connect/intentions/ID.
@@ -107,18 +107,18 @@ func (h intentionHandler) read(w http.ResponseWriter, r *http.Request) (any, err
 
 // readOne returns one intention without query metadata headers, as Consul does.
 func (h intentionHandler) readOne(w http.ResponseWriter, r *http.Request, q configentry.OneIntention) (any, error) {
-	answer, err := readPlainly(h.Server, r, configentry.OneIntentionQuery, q)
+	result, err := readWithoutMeta(h.Server, r, configentry.OneIntentionQuery, q)
 	if err != nil {
 		return nil, err
 	}
-	if answer.Value().Text == "" {
+	if result.Value().Text == "" {
 		return nil, &statusError{http.StatusNotFound, "Intention not found"}
 	}
-	return writeAnswer(h.Server, w, r, answer)
+	return writeResult(h.Server, w, r, result)
 }
 
-// readPlainly answers a query without headers that tell how fresh the answer is.
-func readPlainly[A comparable, R any](s *Server, r *http.Request, q query[A, R], args A) (view.Answer[R], error) {
+// readWithoutMeta runs a query without setting query metadata headers.
+func readWithoutMeta[A comparable, R any](s *Server, r *http.Request, q query[A, R], args A) (view.Answer[R], error) {
 	opts, err := readOptions(r)
 	if err != nil {
 		return view.Answer[R]{}, err
@@ -126,31 +126,31 @@ func readPlainly[A comparable, R any](s *Server, r *http.Request, q query[A, R],
 	return view.Read(r.Context(), s.Views, q, opts, args)
 }
 
-// ends reads the services between which an intention is, or a call.
-func ends(r *http.Request) (source, peer, destination string, err error) {
+// parseSourceDestination parses ?source and ?destination. The source may have the form peer:PEER/SERVICE.
+func parseSourceDestination(r *http.Request) (source, peer, destination string, err error) {
 	q := parameters(r)
-	for _, end := range []struct {
+	for _, param := range []struct {
 		name string
 		into *string
 	}{{"source", &source}, {"destination", &destination}} {
-		text := q.Get(end.name)
+		text := q.Get(param.name)
 		if text == "" {
-			return "", "", "", rpc.Errorf(rpc.Internal, "required query parameter '%s' not set", end.name)
+			return "", "", "", rpc.Errorf(rpc.Internal, "required query parameter '%s' not set", param.name)
 		}
-		if rest, ok := strings.CutPrefix(text, "peer:"); ok && end.name == "source" {
+		if rest, ok := strings.CutPrefix(text, "peer:"); ok && param.name == "source" {
 			if peer, text, ok = strings.Cut(rest, "/"); !ok {
-				return "", "", "", rpc.Errorf(rpc.Internal, "source %q must be peer:PEER/SERVICE", q.Get(end.name))
+				return "", "", "", rpc.Errorf(rpc.Internal, "source %q must be peer:PEER/SERVICE", q.Get(param.name))
 			}
 		}
-		if *end.into, err = inDefault(text); err != nil {
-			return "", "", "", rpc.Errorf(rpc.Internal, "%s: %v", end.name, err)
+		if *param.into, err = parseServiceName(text); err != nil {
+			return "", "", "", rpc.Errorf(rpc.Internal, "%s: %v", param.name, err)
 		}
 	}
 	return source, peer, destination, nil
 }
 
-// inDefault reads the name of a service, before which there may be the partition and namespace that there are.
-func inDefault(text string) (string, error) {
+// parseServiceName parses [[PARTITION/]NAMESPACE/]NAME. The partition and namespace must be "default".
+func parseServiceName(text string) (string, error) {
 	parts := strings.Split(text, "/")
 	for _, p := range parts[:len(parts)-1] {
 		if p != "default" {
@@ -165,7 +165,7 @@ func inDefault(text string) (string, error) {
 
 // readExact handles GET /v1/connect/intentions/exact.
 func (h intentionHandler) readExact(w http.ResponseWriter, r *http.Request) (any, error) {
-	source, peer, destination, err := ends(r)
+	source, peer, destination, err := parseSourceDestination(r)
 	if err != nil {
 		return nil, err
 	}
@@ -174,11 +174,11 @@ func (h intentionHandler) readExact(w http.ResponseWriter, r *http.Request) (any
 
 // upsert handles PUT /v1/connect/intentions/exact.
 func (h intentionHandler) upsert(_ http.ResponseWriter, r *http.Request) (any, error) {
-	source, peer, destination, err := ends(r)
+	source, peer, destination, err := parseSourceDestination(r)
 	if err != nil {
 		return nil, err
 	}
-	i, err := readIntention(r)
+	i, err := decodeIntention(r)
 	if err != nil {
 		return nil, err
 	}
@@ -188,7 +188,7 @@ func (h intentionHandler) upsert(_ http.ResponseWriter, r *http.Request) (any, e
 
 // deleteExact handles DELETE /v1/connect/intentions/exact.
 func (h intentionHandler) deleteExact(_ http.ResponseWriter, r *http.Request) (any, error) {
-	source, peer, destination, err := ends(r)
+	source, peer, destination, err := parseSourceDestination(r)
 	if err != nil {
 		return nil, err
 	}
@@ -219,29 +219,29 @@ func (h intentionHandler) match(w http.ResponseWriter, r *http.Request) (any, er
 		return nil, badRequest(fmt.Sprintf("parameter 'name' is given %d times: at most %d are allowed", len(names), configentry.MaxMatchNames))
 	}
 	match := configentry.Match{Source: by == "source"}
-	plain := make([]string, len(names))
+	services := make([]string, len(names))
 	for i, name := range names {
 		var err error
-		if plain[i], err = inDefault(name); err != nil {
+		if services[i], err = parseServiceName(name); err != nil {
 			return nil, rpc.Errorf(rpc.Internal, "name: %v", err)
 		}
 	}
-	match.Names = catalog.ListOf(plain...)
+	match.Names = catalog.ListOf(services...)
 	return serveCatalogQuery(h.Server, w, r, configentry.MatchQuery, match)
 }
 
 // check handles GET /v1/connect/intentions/check.
 func (h intentionHandler) check(_ http.ResponseWriter, r *http.Request) (any, error) {
-	source, _, destination, err := ends(r)
+	source, _, destination, err := parseSourceDestination(r)
 	if err != nil {
 		return nil, err
 	}
 	if kind := parameters(r).Get("source-type"); kind != "" && kind != "consul" {
 		return nil, rpc.Errorf(rpc.Internal, "unsupported SourceType: %q", kind)
 	}
-	answer, err := readPlainly(h.Server, r, configentry.CheckQuery, configentry.CheckCall{Source: source, Destination: destination})
+	result, err := readWithoutMeta(h.Server, r, configentry.CheckQuery, configentry.CheckCall{Source: source, Destination: destination})
 	if err != nil {
 		return nil, err
 	}
-	return struct{ Allowed bool }{answer.Value().Allowed}, nil
+	return struct{ Allowed bool }{result.Value().Allowed}, nil
 }

@@ -15,14 +15,14 @@ type keyringHandler struct{ *Server }
 // list handles GET /v1/operator/keyring, with ?relay-factor and ?local-only.
 func (h keyringHandler) list(w http.ResponseWriter, r *http.Request) (any, error) {
 	args := gossip.KeyringRequest{Operation: gossip.ListKeys}
-	if err := readKeyringOptions(&args, parameters(r)); err != nil {
+	if err := parseKeyringOptions(&args, parameters(r)); err != nil {
 		return nil, err
 	}
 	return h.broadcast(r, &args)
 }
 
 func (h keyringHandler) broadcast(r *http.Request, args *gossip.KeyringRequest) ([]gossip.KeyringAnswer, error) {
-	hdr := header(r)
+	hdr := rpcHeader(r)
 	hdr.Datacenter = cmp.Or(hdr.Datacenter, h.Datacenter)
 	return gossip.BroadcastKeyring(r.Context(), h.Caller, hdr, args)
 }
@@ -51,7 +51,7 @@ func (h keyringHandler) modify(w http.ResponseWriter, r *http.Request, op gossip
 		return nil, err
 	}
 	args := gossip.KeyringRequest{Operation: op, Key: body.Key}
-	if err := readKeyringOptions(&args, parameters(r)); err != nil {
+	if err := parseKeyringOptions(&args, parameters(r)); err != nil {
 		return nil, err
 	}
 	if _, err := h.broadcast(r, &args); err != nil {
@@ -61,7 +61,7 @@ func (h keyringHandler) modify(w http.ResponseWriter, r *http.Request, op gossip
 	return written, nil
 }
 
-func readKeyringOptions(args *gossip.KeyringRequest, q url.Values) error {
+func parseKeyringOptions(args *gossip.KeyringRequest, q url.Values) error {
 	if text := q.Get("relay-factor"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil {

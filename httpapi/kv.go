@@ -28,55 +28,56 @@ func (h kvHandler) get(w http.ResponseWriter, r *http.Request) (any, error) {
 		return kvHistoryHandler(h).get(w, r, key)
 	case q.Has("keys"):
 		separator := cmp.Or(q.Get("separator"), q.Get("seperator")) // Consul accepts the misspelling
-		answer, err := read(h.Server, w, r, kv.KeysQuery, kv.Keys{Prefix: key, Separator: separator})
+		result, err := read(h.Server, w, r, kv.KeysQuery, kv.Keys{Prefix: key, Separator: separator})
 		if err != nil {
 			return nil, err
 		}
-		if answer.Value().Filtered {
+		if result.Value().Filtered {
 			markFiltered(w, r)
 		}
-		if answer.Value().Keys == nil && key != "" {
+		if result.Value().Keys == nil && key != "" {
 			return notFound(w)
 		}
-		if answer.Value().Keys == nil {
+		if result.Value().Keys == nil {
 			return []string{}, nil
 		}
-		return writeAnswer(h.Server, w, r, answer)
+		return writeResult(h.Server, w, r, result)
 	case q.Has("recurse"):
-		answer, err := read(h.Server, w, r, kv.ListQuery, kv.List{Prefix: key})
+		result, err := read(h.Server, w, r, kv.ListQuery, kv.List{Prefix: key})
 		if err != nil {
 			return nil, err
 		}
-		if answer.Filtered() {
+		if result.Filtered() {
 			markFiltered(w, r)
 		}
-		if answer.Len() == 0 {
+		if result.Len() == 0 {
 			return notFound(w)
 		}
-		return writeAnswer(h.Server, w, r, answer)
+		return writeResult(h.Server, w, r, result)
 	case key == "":
 		return nil, kv.ErrMissingKey
 	}
-	answer, err := read(h.Server, w, r, kv.GetQuery, kv.Get{Key: key})
+	result, err := read(h.Server, w, r, kv.GetQuery, kv.Get{Key: key})
 	if err != nil {
 		return nil, err
 	}
-	if len(answer.Value()) == 0 {
+	if len(result.Value()) == 0 {
 		return notFound(w)
 	}
 	if q.Has("raw") {
-		return writeRaw(w, r, answer.Value()[0].Value)
+		return writeRaw(w, r, result.Value()[0].Value)
 	}
-	return writeAnswer(h.Server, w, r, answer)
+	return writeResult(h.Server, w, r, result)
 }
 
-// writeRaw writes a value as it is. It is anybody's bytes, so no browser may take it for a page of this server.
+// writeRaw writes a value unencoded. The value is untrusted, so the headers stop browsers from rendering it as a page of this
+// origin.
 func writeRaw(w http.ResponseWriter, r *http.Request, value []byte) (any, error) {
 	h := w.Header()
 	h["Content-Type"] = []string{"text/plain"}
 	h["Content-Security-Policy"] = []string{"sandbox"}
 	h["X-Content-Type-Options"] = []string{"nosniff"}
-	send(w, r, value)
+	sendBody(w, r, value)
 	return written, nil
 }
 
@@ -97,13 +98,13 @@ func (h kvHandler) put(w http.ResponseWriter, r *http.Request) (any, error) {
 		if err := rejectHistoryParameters(q); err != nil {
 			return nil, err
 		}
-		if err := conflicting(q, "cas", "acquire", "release"); err != nil {
+		if err := checkExclusive(q, "cas", "acquire", "release"); err != nil {
 			return nil, err
 		}
-		if err := number(q, "flags", &p.Flags); err != nil {
+		if err := parseUintParameter(q, "flags", &p.Flags); err != nil {
 			return nil, err
 		}
-		if err := number(q, "cas", &p.Index); err != nil {
+		if err := parseUintParameter(q, "cas", &p.Index); err != nil {
 			return nil, err
 		}
 		p.CAS = q.Has("cas")
@@ -112,7 +113,7 @@ func (h kvHandler) put(w http.ResponseWriter, r *http.Request) (any, error) {
 		}
 	}
 	var err error
-	if p.Value, err = body(r, h.MaxValueSize, kvTooLarge); err != nil {
+	if p.Value, err = readBody(r, h.MaxValueSize, kvSizeSetting); err != nil {
 		return nil, err
 	}
 	switch {
@@ -124,8 +125,8 @@ func (h kvHandler) put(w http.ResponseWriter, r *http.Request) (any, error) {
 	return call(h.Server, r, kv.PutMethod, p)
 }
 
-// conflicting refuses more than one of these parameters.
-func conflicting(q url.Values, names ...string) error {
+// checkExclusive returns an error if more than one of the named parameters is present.
+func checkExclusive(q url.Values, names ...string) error {
 	n := 0
 	for _, name := range names {
 		if q.Has(name) {
@@ -138,11 +139,11 @@ func conflicting(q url.Values, names ...string) error {
 	return nil
 }
 
-const kvTooLarge = "kv_max_value_size"
+const kvSizeSetting = "kv_max_value_size"
 
-// body reads a request's body of at most limit bytes, whatever length it claims. Setting names the key of the
-// configuration that sets the limit.
-func body(r *http.Request, limit int64, setting string) ([]byte, error) {
+// readBody reads a request body of at most limit bytes, whatever its Content-Length. setting is the configuration key that the
+// error names.
+func readBody(r *http.Request, limit int64, setting string) ([]byte, error) {
 	tooLarge := func(n string) error {
 		return &statusError{http.StatusRequestEntityTooLarge, "Request body(" + n + " bytes) too large, max size: " +
 			strconv.FormatInt(limit, 10) + " bytes. See https://developer.hashicorp.com/docs/agent/config/config-files#" + setting + "."}
@@ -156,16 +157,16 @@ func body(r *http.Request, limit int64, setting string) ([]byte, error) {
 	if n := r.ContentLength; n > 0 {
 		b := make([]byte, n)
 		_, err := io.ReadFull(r.Body, b)
-		return b, shortBody(err)
+		return b, bodyReadError(err)
 	}
 	b, err := io.ReadAll(io.LimitReader(r.Body, limit+1))
 	if int64(len(b)) > limit {
 		return nil, tooLarge("more than " + strconv.FormatInt(limit, 10))
 	}
-	return b, shortBody(err)
+	return b, bodyReadError(err)
 }
 
-func shortBody(err error) error {
+func bodyReadError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -175,8 +176,8 @@ func shortBody(err error) error {
 	return badRequest("Failed to read request body: " + err.Error())
 }
 
-// number reads a parameter, if it is there, whose refusal Consul words as its library does.
-func number(q url.Values, name string, into *uint64) error {
+// parseUintParameter parses an optional parameter. Like Consul, it returns the strconv error unchanged.
+func parseUintParameter(q url.Values, name string, into *uint64) error {
 	if !q.Has(name) {
 		return nil
 	}
@@ -195,13 +196,13 @@ func (h kvHandler) delete(w http.ResponseWriter, r *http.Request) (any, error) {
 	if err := rejectHistoryParameters(q); err != nil {
 		return nil, err
 	}
-	if err := conflicting(q, "recurse", "cas"); err != nil {
+	if err := checkExclusive(q, "recurse", "cas"); err != nil {
 		return nil, err
 	}
 	if d.Key == "" && !d.Recurse {
 		return nil, kv.ErrMissingKey
 	}
-	if err := number(q, "cas", &d.Index); err != nil {
+	if err := parseUintParameter(q, "cas", &d.Index); err != nil {
 		return nil, err
 	}
 	return call(h.Server, r, kv.DeleteMethod, d)

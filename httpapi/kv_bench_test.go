@@ -15,17 +15,17 @@ import (
 	"lictor/internal/view/gzipchunk"
 )
 
-// yes answers every call with true.
-type yes struct{}
+// trueCaller replies true to every RPC.
+type trueCaller struct{}
 
-func (yes) Call(_ context.Context, _ rpc.Header, _ string, _, reply any) error {
+func (trueCaller) Call(_ context.Context, _ rpc.Header, _ string, _, reply any) error {
 	*reply.(*bool) = true
 	return nil
 }
 
-// BenchmarkPut is what a write costs without the log: the client is as cheap as can be.
+// BenchmarkPut measures the HTTP cost of a KV write, without Raft and with a minimal client.
 func BenchmarkPut(b *testing.B) {
-	srv := httptest.NewServer(New(Config{Caller: yes{}, Datacenter: "dc1", Log: slog.New(slog.DiscardHandler)}))
+	srv := httptest.NewServer(New(Config{Caller: trueCaller{}, Datacenter: "dc1", Log: slog.New(slog.DiscardHandler)}))
 	defer srv.Close()
 	conn, err := net.Dial("tcp", srv.Listener.Addr().String())
 	if err != nil {
@@ -34,24 +34,24 @@ func BenchmarkPut(b *testing.B) {
 	defer conn.Close()
 	request := []byte("PUT /v1/kv/bench/1/2 HTTP/1.1\r\nHost: x\r\nContent-Length: 128\r\n\r\n" + strings.Repeat("v", 128))
 	in := bufio.NewReader(conn)
-	answer := make([]byte, 4096)
+	response := make([]byte, 4096)
 	b.ReportAllocs()
 	for range b.N {
 		if _, err := conn.Write(request); err != nil {
 			b.Fatal(err)
 		}
-		n, err := in.Read(answer) // one answer is one write
-		if err != nil || !strings.HasSuffix(string(answer[:n]), "\r\n\r\ntrue") {
-			b.Fatalf("%q, %v", answer[:n], err)
+		n, err := in.Read(response) // the server sends each response in one write
+		if err != nil || !strings.HasSuffix(string(response[:n]), "\r\n\r\ntrue") {
+			b.Fatalf("%q, %v", response[:n], err)
 		}
 	}
 }
 
-// An answer tells its length, for HEAD as well, and however large it is.
-func TestLengthOfAnswers(t *testing.T) {
+// Responses of any size have a Content-Length, also for HEAD.
+func TestContentLength(t *testing.T) {
 	for _, size := range []int{0, 1, gzipchunk.Threshold - 1, gzipchunk.Threshold, 100_000} {
 		body := make([]byte, size)
-		srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { send(w, r, body) }))
+		srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { sendBody(w, r, body) }))
 		for _, method := range []string{"GET", "HEAD"} {
 			req, err := http.NewRequest(method, srv.URL, nil)
 			if err != nil {

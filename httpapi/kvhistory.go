@@ -19,7 +19,7 @@ type kvHistoryHandler struct{ *Server }
 // get handles GET /v1/kv/KEY with ?history or ?revision.
 func (h kvHistoryHandler) get(w http.ResponseWriter, r *http.Request, key string) (any, error) {
 	q := parameters(r)
-	err := conflicting(q, "history", "revision", "keys", "recurse")
+	err := checkExclusive(q, "history", "revision", "keys", "recurse")
 	if err != nil {
 		return nil, err
 	}
@@ -32,14 +32,14 @@ func (h kvHistoryHandler) get(w http.ResponseWriter, r *http.Request, key string
 			return nil, err
 		}
 	}
-	answer, err := read(h.Server, w, r, history.GetQuery, args)
+	result, err := read(h.Server, w, r, history.GetQuery, args)
 	if err != nil {
 		return nil, err
 	}
 	if q.Has("history") {
-		return writeAnswer(h.Server, w, r, answer)
+		return writeResult(h.Server, w, r, result)
 	}
-	found := answer.Value().Find(args.Revision)
+	found := result.Value().Find(args.Revision)
 	switch {
 	case found == nil || q.Has("raw") && found.Deleted():
 		return notFound(w)
@@ -67,11 +67,11 @@ func requiredIndex(q url.Values, name string) (uint64, error) {
 
 // deleted handles GET /v1/kv-history/deleted/PREFIX.
 func (h kvHistoryHandler) deleted(w http.ResponseWriter, r *http.Request) (any, error) {
-	answer, err := read(h.Server, w, r, history.DeletedQuery, kv.List{Prefix: strings.TrimPrefix(r.URL.Path, "/v1/kv-history/deleted/")})
+	result, err := read(h.Server, w, r, history.DeletedQuery, kv.List{Prefix: strings.TrimPrefix(r.URL.Path, "/v1/kv-history/deleted/")})
 	if err != nil {
 		return nil, err
 	}
-	return writeAnswer(h.Server, w, r, answer)
+	return writeResult(h.Server, w, r, result)
 }
 
 // rollback handles PUT /v1/kv-history/rollback/KEY?revision&cas.
@@ -99,11 +99,11 @@ func (h kvHistoryHandler) purge(_ http.ResponseWriter, r *http.Request) (any, er
 
 // settings handles GET /v1/kv-history/settings.
 func (h kvHistoryHandler) settings(w http.ResponseWriter, r *http.Request) (any, error) {
-	answer, err := read(h.Server, w, r, history.SettingsQuery, struct{}{})
+	result, err := read(h.Server, w, r, history.SettingsQuery, struct{}{})
 	if err != nil {
 		return nil, err
 	}
-	return writeAnswer(h.Server, w, r, answer)
+	return writeResult(h.Server, w, r, result)
 }
 
 // enable handles PUT /v1/kv-history/settings/PREFIX.

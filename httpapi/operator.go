@@ -8,7 +8,7 @@ import (
 	"lictor/raftstore"
 )
 
-// A raftServer is a server as /v1/operator/raft/configuration lists it.
+// A raftServer is one server in the response of /v1/operator/raft/configuration.
 type raftServer struct {
 	ID              string
 	Node            string
@@ -24,7 +24,7 @@ type operatorHandler struct{ *Server }
 
 // raftConfiguration handles GET /v1/operator/raft/configuration. With ?stale any server responds, even without a leader.
 func (h operatorHandler) raftConfiguration(w http.ResponseWriter, r *http.Request) (any, error) {
-	hdr := header(r)
+	hdr := rpcHeader(r)
 	hdr.Direct = parameters(r).Has("stale")
 	c, err := raftstore.ConfigurationMethod.Call(r.Context(), h.Caller, hdr, &struct{}{})
 	if err != nil {

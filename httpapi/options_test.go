@@ -19,7 +19,7 @@ func TestAcceptEncoding(t *testing.T) {
 		"": false, "gzip;q=0": false, "gzip; Q=0.000, br": false, "notgzip": false,
 	} {
 		w := httptest.NewRecorder()
-		send(w, &http.Request{Header: http.Header{"Accept-Encoding": strings.Split(lines, "\n")}}, make([]byte, gzipchunk.Threshold))
+		sendBody(w, &http.Request{Header: http.Header{"Accept-Encoding": strings.Split(lines, "\n")}}, make([]byte, gzipchunk.Threshold))
 		if got := w.Header().Get("Content-Encoding") == "gzip"; got != want {
 			t.Errorf("%q: compressed is %v", lines, got)
 		}
@@ -34,8 +34,8 @@ func TestCacheControl(t *testing.T) {
 	} {
 		r := httptest.NewRequest("GET", "/", nil)
 		r.Header.Set("Cache-Control", value)
-		if _, err := readOptions(r); (err != nil) != want.invalid || asksFresh(r) != want.fresh {
-			t.Errorf("%q: error %v, fresh %v", value, err, asksFresh(r))
+		if _, err := readOptions(r); (err != nil) != want.invalid || mustRevalidate(r) != want.fresh {
+			t.Errorf("%q: error %v, fresh %v", value, err, mustRevalidate(r))
 		}
 	}
 }

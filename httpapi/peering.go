@@ -19,11 +19,11 @@ type peeringHandler struct{ *Server }
 
 // list handles GET /v1/peerings.
 func (h peeringHandler) list(w http.ResponseWriter, r *http.Request) (any, error) {
-	answer, err := read(h.Server, w, r, peering.ListQuery, struct{}{})
+	result, err := read(h.Server, w, r, peering.ListQuery, struct{}{})
 	if err != nil {
 		return nil, err
 	}
-	return writeAnswer(h.Server, w, r, answer)
+	return writeResult(h.Server, w, r, result)
 }
 
 // read handles GET /v1/peering/NAME. It shares the result of the list query.
@@ -36,17 +36,17 @@ func (h peeringHandler) read(w http.ResponseWriter, r *http.Request) (any, error
 	if err != nil {
 		return nil, err
 	}
-	answer, err := view.Read(r.Context(), h.Views, peering.ListQuery, opts, struct{}{})
+	result, err := view.Read(r.Context(), h.Views, peering.ListQuery, opts, struct{}{})
 	if err != nil {
 		return nil, err
 	}
-	var all []peering.Peering
-	if err := json.Unmarshal([]byte(answer.Value().Text), &all); err != nil {
+	var peerings []peering.Peering
+	if err := json.Unmarshal([]byte(result.Value().Text), &peerings); err != nil {
 		return nil, err
 	}
-	for _, p := range all {
+	for _, p := range peerings {
 		if p.Name == strings.ToLower(name) {
-			writeMeta(w.Header(), answer.Index(), answer.ReadMeta)
+			writeMeta(w.Header(), result.Index(), result.ReadMeta)
 			return p, nil
 		}
 	}

@@ -15,8 +15,8 @@ import (
 	"lictor/internal/view"
 )
 
-// queryNames are Consul's names for the types of package query, for messages.
-var queryNames = map[string]string{
+// queryTypeNames maps prepared query types to their names in Consul's decoding errors.
+var queryTypeNames = map[string]string{
 	"Query":    "PreparedQuery",
 	"Template": "QueryTemplateOptions",
 	"Service":  "ServiceQuery",
@@ -31,7 +31,7 @@ type preparedQueryHandler struct{ *Server }
 // create handles POST /v1/query.
 func (h preparedQueryHandler) create(_ http.ResponseWriter, r *http.Request) (any, error) {
 	var set preparedquery.Set
-	if err := decode(r, &set.Query, queryNames); err != nil {
+	if err := decode(r, &set.Query, queryTypeNames); err != nil {
 		return nil, err
 	}
 	id, err := call(h.Server, r, preparedquery.CreateMethod, &set)
@@ -45,7 +45,7 @@ func (h preparedQueryHandler) create(_ http.ResponseWriter, r *http.Request) (an
 // update handles PUT /v1/query/ID.
 func (h preparedQueryHandler) update(w http.ResponseWriter, r *http.Request) (any, error) {
 	var set preparedquery.Set
-	if err := decode(r, &set.Query, queryNames); err != nil {
+	if err := decode(r, &set.Query, queryTypeNames); err != nil {
 		return nil, err
 	}
 	set.Query.ID = strings.TrimPrefix(r.URL.Path, "/v1/query/")
@@ -69,7 +69,7 @@ func (h preparedQueryHandler) delete(w http.ResponseWriter, r *http.Request) (an
 	return nothing(w, err)
 }
 
-// nothing is the answer to what succeeded and has nothing to say.
+// nothing returns err or an empty response.
 func nothing(w http.ResponseWriter, err error) (any, error) {
 	if err == nil {
 		w.Header()["Content-Type"] = jsonType
@@ -94,8 +94,8 @@ func (h preparedQueryHandler) read(w http.ResponseWriter, r *http.Request) (any,
 	return serveCatalogQuery(h.Server, w, r, preparedquery.GetQuery, preparedquery.Get{ID: id})
 }
 
-// A readMeta is how fresh an answer is, for those that say so in their body.
-type readMeta struct {
+// A queryMeta is the query metadata that prepared query responses include in their body.
+type queryMeta struct {
 	Index                 uint64
 	LastContact           int64 // milliseconds
 	KnownLeader           bool
@@ -105,13 +105,13 @@ type readMeta struct {
 	ResultsFilteredByACLs bool
 }
 
-// A queryExplanation is what explain shows.
+// A queryExplanation is the response of /v1/query/NAME/explain.
 type queryExplanation struct {
 	Query *preparedquery.Query
-	readMeta
+	queryMeta
 }
 
-// A queryResult is what execute shows.
+// A queryResult is the response of /v1/query/NAME/execute.
 type queryResult struct {
 	Service    string
 	Nodes      []*catalog.Entry
@@ -119,7 +119,7 @@ type queryResult struct {
 	Datacenter string
 	PeerName   string
 	Failovers  int
-	readMeta
+	queryMeta
 }
 
 func (h preparedQueryHandler) explain(w http.ResponseWriter, r *http.Request, name string) (any, error) {
@@ -127,11 +127,11 @@ func (h preparedQueryHandler) explain(w http.ResponseWriter, r *http.Request, na
 	if err != nil {
 		return nil, err
 	}
-	answer, err := readOnce(h.Server, w, r, opts, preparedquery.ExplainQuery, preparedquery.Explain{Name: name})
+	result, err := readPreparedQuery(h.Server, w, r, opts, preparedquery.ExplainQuery, preparedquery.Explain{Name: name})
 	if err != nil {
 		return nil, err
 	}
-	return queryExplanation{answer.Value(), metaOf(w, answer, false)}, nil
+	return queryExplanation{result.Value(), newQueryMeta(w, result, false)}, nil
 }
 
 // execute handles GET /v1/query/NAME/execute.
@@ -152,19 +152,19 @@ func (h preparedQueryHandler) execute(w http.ResponseWriter, r *http.Request, na
 			return nil, &statusError{http.StatusInternalServerError, "Bad connect: " + err.Error()}
 		}
 	}
-	cacheable(w, r)
-	answer, err := readOnce(h.Server, w, r, opts, preparedquery.ExecuteQuery, args)
-	if err == nil && answer.Value().ByIP {
-		args.IP = askerIP(r)
-		answer, err = readOnce(h.Server, w, r, opts, preparedquery.ExecuteQuery, args)
+	markCacheable(w, r)
+	result, err := readPreparedQuery(h.Server, w, r, opts, preparedquery.ExecuteQuery, args)
+	if err == nil && result.Value().ByIP {
+		args.IP = clientIP(r)
+		result, err = readPreparedQuery(h.Server, w, r, opts, preparedquery.ExecuteQuery, args)
 	}
 	if err != nil {
 		return nil, err
 	}
-	found := answer.Value()
+	found := result.Value()
 	if found.FailsOver && len(found.Nodes) == 0 {
 		reportCache(w.Header(), false)
-		found, err = call(h.Server, r, preparedquery.ElsewhereMethod, &preparedquery.Elsewhere{Execute: args, Token: token(r), Limit: limit})
+		found, err = call(h.Server, r, preparedquery.ElsewhereMethod, &preparedquery.Elsewhere{Execute: args, Token: requestToken(r), Limit: limit})
 		if err == nil && found == nil {
 			err = preparedquery.ErrNotFound
 		}
@@ -183,31 +183,31 @@ func (h preparedQueryHandler) execute(w http.ResponseWriter, r *http.Request, na
 		nodes = editCopies(nodes, setEntryWAN)
 	}
 	return queryResult{Service: found.Service, Nodes: nodes, DNS: found.DNS, Datacenter: found.Datacenter, PeerName: found.PeerName,
-		Failovers: found.Failovers, readMeta: metaOf(w, answer, found.Filtered && token(r) != "")}, nil
+		Failovers: found.Failovers, queryMeta: newQueryMeta(w, result, found.Filtered && requestToken(r) != "")}, nil
 }
 
-// readOnce is a read that never waits for a change. An answer that is nil becomes an error.
-func readOnce[A comparable, R any](s *Server, w http.ResponseWriter, r *http.Request, opts *view.Options, q rpc.Query[A, *R], args A) (view.Answer[*R], error) {
+// readPreparedQuery runs a non-blocking query and sets the response headers. A nil result becomes ErrNotFound.
+func readPreparedQuery[A comparable, R any](s *Server, w http.ResponseWriter, r *http.Request, opts *view.Options, q rpc.Query[A, *R], args A) (view.Answer[*R], error) {
 	opts.MinIndex = 0
-	answer, err := view.Read(r.Context(), s.Views, q, opts, args)
-	if err == nil && answer.Value() == nil {
+	result, err := view.Read(r.Context(), s.Views, q, opts, args)
+	if err == nil && result.Value() == nil {
 		err = preparedquery.ErrNotFound
 	}
 	if err != nil {
 		writeMeta(w.Header(), 0, state.ReadMeta{})
-		return answer, err
+		return result, err
 	}
-	writeCatalogMeta(w.Header(), answer, opts)
-	return answer, nil
+	writeCatalogMeta(w.Header(), result, opts)
+	return result, nil
 }
 
-func metaOf[R any](w http.ResponseWriter, answer view.Answer[R], filtered bool) readMeta {
-	return readMeta{Index: answer.Index(), LastContact: answer.LastContact.Milliseconds(), KnownLeader: answer.KnownLeader,
+func newQueryMeta[R any](w http.ResponseWriter, result view.Answer[R], filtered bool) queryMeta {
+	return queryMeta{Index: result.Index(), LastContact: result.LastContact.Milliseconds(), KnownLeader: result.KnownLeader,
 		ConsistencyLevel: w.Header()["X-Consul-Effective-Consistency"][0], ResultsFilteredByACLs: filtered}
 }
 
-// askerIP is where a request comes from: what a proxy in front of this agent says, or else the connection.
-func askerIP(r *http.Request) string {
+// clientIP returns the first address in X-Forwarded-For, or else the remote address. It returns "" if that is not an IP address.
+func clientIP(r *http.Request) string {
 	host, _, _ := strings.Cut(r.Header.Get("X-Forwarded-For"), ",")
 	if host = strings.TrimSpace(host); host == "" {
 		var err error

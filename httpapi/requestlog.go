@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// finished logs a request that was answered, at level debug.
-func (s *Server) finished(r *http.Request, begun time.Time) {
+// logRequest logs a finished request at debug level.
+func (s *Server) logRequest(r *http.Request, start time.Time) {
 	if s.Log.Enabled(r.Context(), slog.LevelDebug) {
-		s.Log.Debug("Request finished", "method", r.Method, "url", shown(r.URL), "from", r.RemoteAddr, "latency", time.Since(begun).String())
+		s.Log.Debug("Request finished", "method", r.Method, "url", redactedURL(r.URL), "from", r.RemoteAddr, "latency", time.Since(start).String())
 	}
 }
 
-// shown is the path and query of a request, without the secret that it may come with.
-func shown(u *url.URL) string {
+// redactedURL returns the path and query of u with the token hidden.
+func redactedURL(u *url.URL) string {
 	query := u.Query()
 	if !query.Has("token") && !strings.Contains(u.RawQuery, "token") {
 		return u.RequestURI()

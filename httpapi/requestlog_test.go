@@ -28,14 +28,14 @@ func TestRequestsAreLogged(t *testing.T) {
 	}
 }
 
-func TestSecretsAreNotShown(t *testing.T) {
+func TestLoggedURLHidesToken(t *testing.T) {
 	for target, want := range map[string]string{
 		"/v1/kv/a%2Fb?keys&separator=/": "/v1/kv/a%2Fb?keys&separator=/",
 		"/v1/kv/a?token=secret":         "/v1/kv/a?token=%3Chidden%3E",
 		"/v1/kv/a?a=b&token=%zzsecret":  "/v1/kv/a?a=b",
 		"/v1/kv/a?%74oken=secret":       "/v1/kv/a?token=%3Chidden%3E",
 	} {
-		if got := shown(httptest.NewRequest("GET", target, nil).URL); got != want {
+		if got := redactedURL(httptest.NewRequest("GET", target, nil).URL); got != want {
 			t.Errorf("%s: got %s, want %s", target, got, want)
 		}
 	}

@@ -1,5 +1,5 @@
-// Package httpapi answers HTTP: it parses requests into typed calls and queries, and writes answers with Consul's
-// headers and error texts. It knows every route (see routes.go) and nothing of how an answer comes about.
+// Package httpapi serves the HTTP API. It parses requests into typed RPCs and queries, and writes responses with Consul's headers
+// and error texts. The domain packages hold the logic; routes.go lists every endpoint.
 package httpapi
 
 import (
@@ -21,67 +21,67 @@ import (
 
 // Config configures a Server. Caller, Views and Log are required.
 type Config struct {
-	Caller rpc.Caller  // delivers methods to a server
-	Views  *view.Views // answers queries
+	Caller rpc.Caller  // sends RPCs to a server
+	Views  *view.Views // runs queries, including blocking queries
 	// ACLBarrier, if set, waits for committed ACL changes before this agent authorizes a request itself.
 	ACLBarrier func(ctx context.Context, token string, write bool) error
-	// Resolve finds what a token may do on this agent.
+	// Resolve returns the authorizer for a token.
 	Resolve func(ctx context.Context, token string) (acl.Authorizer, error)
-	// DefaultToken is the secret of requests that bring none; nil is none. SetToken changes one of the agent's own.
+	// DefaultToken, if set, returns the token for requests that have none. SetToken sets an agent token.
 	DefaultToken func() string
 	SetToken     func(name, secret string) error
-	ACLs         bool // there are ACLs
+	ACLs         bool // ACLs are enabled
 	ACLDefaults  acl.Defaults
 	Snapshots    Snapshots
 	ScratchDir   string // for the temporary file of a snapshot export; "" is the system default
 	Process      Process
-	Security     func() any // what of the agent is open, and what closes it
+	Security     func() any // returns the insecure settings and how to fix them
 	Pools        Pools
 	Metrics      *telemetry.Registry
 	Monitor      Monitor
-	Services     Services // of this agent
+	Services     Services
 	Checks       Checks
 	Leaves       Leaves
-	Maintain     Maintenance // of this agent's node
-	Events       Events      // of users, that this agent has received
+	Maintain     Maintenance
+	Events       Events
 	Datacenter   string
-	Primary      string // the datacenter that may have a token which is not here; "" means that there is none
-	TranslateWAN bool   // show WAN addresses of what is in other datacenters
-	Node         string // this agent's node
+	Primary      string // the primary datacenter, which may hold tokens that are missing here; "" if there is none
+	TranslateWAN bool   // return WAN addresses for other datacenters
+	Node         string // this agent's node name
 	Log          *slog.Logger
-	Ends         <-chan struct{} // closed when the agent stops: streams end then; nil never does
+	Ends         <-chan struct{} // closed when the agent stops, which ends streaming responses; may be nil
 
-	MaxValueSize int64 // of a key's value, in bytes; 0 means 512 KiB
-	MaxTxnSize   int64 // of a transaction's body, in bytes; 0 means 512 KiB
+	MaxValueSize int64 // limit for a KV value, in bytes; 0 means 512 KiB
+	MaxTxnSize   int64 // limit for a transaction body, in bytes; 0 means 512 KiB
 
-	DiscoveryMaxStale time.Duration // how stale answers of service discovery may be unless a request says otherwise; 0 asks the leader
+	DiscoveryMaxStale time.Duration // default max_stale for service discovery; 0 reads from the leader
 
 	ResponseHeaders  map[string]string
-	DefaultPolicy    string // of ACLs, as told in each answer; "" means allow
-	DownPolicy       string // of ACLs
-	AllowUnprintable bool   // in paths
-	Rules            Rules  // at the start; see Reload
+	DefaultPolicy    string // ACL default policy, reported in each response; "" means allow
+	DownPolicy       string // ACL down policy
+	AllowUnprintable bool   // accept unprintable characters in paths
+	Rules            Rules  // initial rules; see Reload
 
-	Hosts Hosts // names at which browsers are answered
+	Hosts Hosts // host names that browsers may use
 
-	UI     http.Handler // the web page; nil means that there is none
-	UIPath string       // below which it is, clean and with a slash at both ends
+	UI     http.Handler // nil if the web UI is disabled
+	UIPath string       // path prefix of the UI, with a slash at both ends
 }
 
 // A Server is the http.Handler for the HTTP API. It holds the middleware and helpers that all endpoints share.
 // Each API family has a handler type that embeds it; see routeTable. The caller owns the listeners.
 type Server struct {
 	Config
-	mux      *http.ServeMux
-	folders  map[string]bool // routes that take more behind them, without the slash at their end
-	guard    atomic.Pointer[guard]
-	counts   map[string]*apiCounts // of the catalog
-	exceeded [4]*telemetry.Counter // requests beyond the rates; see Server.beyond
+	mux          *http.ServeMux
+	prefixRoutes map[string]bool // paths of prefix routes, without the trailing slash
+	rules        atomic.Pointer[ruleSet]
+	counters     map[string]*apiCounters // by query or RPC method name
+	rateLimited  [4]*telemetry.Counter   // see newRateLimitCounters
 
 	warnedFields sync.Map // ignored body fields that have been logged
 }
 
-// New makes a Server of all routes.
+// New returns a Server with all routes registered.
 func New(c Config) *Server {
 	if c.MaxValueSize == 0 {
 		c.MaxValueSize = 512 << 10
@@ -92,83 +92,83 @@ func New(c Config) *Server {
 	if c.DefaultPolicy == "" {
 		c.DefaultPolicy = "allow"
 	}
-	s := &Server{Config: c, mux: http.NewServeMux(), folders: map[string]bool{}}
-	s.counts = s.catalogCounts()
-	s.exceeded = s.exceededCounts()
+	s := &Server{Config: c, mux: http.NewServeMux(), prefixRoutes: map[string]bool{}}
+	s.counters = s.newCatalogCounters()
+	s.rateLimited = s.newRateLimitCounters()
 	s.Reload(c.Rules)
 	routes := routeTable(s)
 	for _, rt := range routes {
 		s.mux.HandleFunc(rt.path, s.wrap(&rt))
-		s.folders[strings.TrimSuffix(rt.path, "/")] = true
+		s.prefixRoutes[strings.TrimSuffix(rt.path, "/")] = true
 	}
 	for _, rt := range routes {
-		delete(s.folders, rt.path)
+		delete(s.prefixRoutes, rt.path)
 	}
 	s.mux.HandleFunc("/v1/", s.unknownEndpoint)
 	s.mux.HandleFunc("/v1", s.home)
 	s.mux.HandleFunc("/", s.home)
-	s.profiles()
+	s.registerPprof()
 	return s
 }
 
-// Reload puts new rules in force, for all requests from now on.
-func (s *Server) Reload(rules Rules) { s.guard.Store(newGuard(rules)) }
+// Reload applies rules to all later requests.
+func (s *Server) Reload(rules Rules) { s.rules.Store(newRuleSet(rules)) }
 
-// ServeHTTP answers one request.
+// ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if audit := s.guard.Load().audit; audit != nil {
-		if _, ok := w.(*noted); !ok {
-			s.audited(audit, w, r)
+	if audit := s.rules.Load().audit; audit != nil {
+		if _, ok := w.(*auditWriter); !ok {
+			s.serveAudited(audit, w, r)
 			return
 		}
 	}
-	if s.refused(w, r) || s.redirected(w, r) {
+	if s.reject(w, r) || s.redirect(w, r) {
 		return
 	}
 	s.mux.ServeHTTP(w, r)
 }
 
-// refused answers a request that no handler is to see.
+// reject writes an error response if the request must not reach a handler, and reports whether it did.
 //
-//go:noinline // requests wait on top of its caller's frame
-func (s *Server) refused(w http.ResponseWriter, r *http.Request) bool {
-	if !s.AllowUnprintable && unprintable(r.URL.Path) {
-		s.offerHeaders(w.Header())
+//go:noinline // keeps the caller's stack frame small, which every blocking query holds
+func (s *Server) reject(w http.ResponseWriter, r *http.Request) bool {
+	if !s.AllowUnprintable && hasUnprintable(r.URL.Path) {
+		s.setConfiguredHeaders(w.Header())
 		w.WriteHeader(http.StatusBadRequest)
 		return true
 	}
 	err := s.admit(w, r)
 	if err != nil {
-		s.offerHeaders(w.Header())
+		s.setConfiguredHeaders(w.Header())
 		s.fail(w, r, err)
 	}
 	return err != nil
 }
 
-// redirected answers a request whose path is not written as that of a route.
+// redirect redirects a request whose path is not canonical, and reports whether it did.
 //
-//go:noinline // requests wait on top of its caller's frame
-func (s *Server) redirected(w http.ResponseWriter, r *http.Request) bool {
-	to := s.moved(r.URL.EscapedPath())
-	if to == "" {
+//go:noinline // keeps the caller's stack frame small, which every blocking query holds
+func (s *Server) redirect(w http.ResponseWriter, r *http.Request) bool {
+	target := s.redirectTarget(r.URL.EscapedPath())
+	if target == "" {
 		return false
 	}
 	if r.URL.RawQuery != "" {
-		to += "?" + r.URL.RawQuery
+		target += "?" + r.URL.RawQuery
 	}
-	s.offerHeaders(w.Header())
-	http.Redirect(w, r, to, http.StatusTemporaryRedirect) // clients follow a 301 with GET, which loses a write
+	s.setConfiguredHeaders(w.Header())
+	http.Redirect(w, r, target, http.StatusTemporaryRedirect) // clients follow a 301 with GET, which loses a write
 	return true
 }
 
-// moved gives the path that is meant by one with slashes or dots too many, or without the slash at the end of a route. The mux
-// sends such requests there by itself, but without the configured response headers.
-func (s *Server) moved(from string) string {
+// redirectTarget returns the canonical form of a path that has extra slashes or dots, or lacks the trailing slash of a prefix
+// route. It returns "" if the path is canonical. ServeMux would redirect too, but without the configured response headers.
+func (s *Server) redirectTarget(from string) string {
 	if !strings.HasPrefix(from, "/") {
 		return ""
 	}
 	to := path.Clean(from)
-	if s.folders[to] || strings.HasSuffix(from, "/") && to != "/" {
+	if s.prefixRoutes[to] || strings.HasSuffix(from, "/") && to != "/" {
 		to += "/"
 	}
 	if to == from {
@@ -177,27 +177,27 @@ func (s *Server) moved(from string) string {
 	return to
 }
 
-// admit refuses what the rules in force do not let pass.
+// admit applies the browser checks, access rules and rate limits.
 func (s *Server) admit(w http.ResponseWriter, r *http.Request) error {
 	if err := s.checkBrowser(r); err != nil {
 		return err
 	}
-	g := s.guard.Load()
-	if err := g.check(r); err != nil {
-		s.common()(w.Header())
+	rules := s.rules.Load()
+	if err := rules.checkAccess(r); err != nil {
+		s.commonHeaders()(w.Header())
 		return err
 	}
-	err := g.pace(r)
+	err := rules.checkRate(r)
 	if err != nil {
-		s.beyond(g, r)
+		s.recordRateLimited(rules, r)
 	}
-	if err != nil && !g.enforce {
+	if err != nil && !rules.enforce {
 		return nil
 	}
 	return err
 }
 
-func unprintable(path string) bool {
+func hasUnprintable(path string) bool {
 	for i := range len(path) {
 		if path[i] < ' ' || path[i] >= 0x7f { // most paths are plain ASCII
 			return strings.ContainsFunc(path, func(c rune) bool { return !unicode.IsPrint(c) })
@@ -210,31 +210,32 @@ func unprintable(path string) bool {
 // the response itself.
 type handler = func(w http.ResponseWriter, r *http.Request) (any, error)
 
-// written is what a handler returns that has written its answer.
+// written is the value that a handler returns after writing the response itself.
 var written any = &struct{}{}
 
-// wrap adds to a route what all routes share. Thousands of requests may wait in a handler, so its frame is kept small.
+// wrap adds the common headers, validation, error handling, metrics and logging to a route. Thousands of blocking queries may wait
+// in a handler, so its stack frame must stay small.
 func (s *Server) wrap(rt *route) http.HandlerFunc {
 	allow := "OPTIONS," + strings.Join(rt.methods, ",")
-	common := s.common()
+	setCommon := s.commonHeaders()
 	timers := s.timers(rt)
 	return func(w http.ResponseWriter, r *http.Request) {
-		begun := time.Now()
+		start := time.Now()
 		if r.Method == http.MethodGet && strings.Contains(r.URL.RawQuery, "index=") {
-			w = &late{ResponseWriter: w, common: common}
+			w = &lazyHeaderWriter{ResponseWriter: w, setCommon: setCommon}
 		} else {
-			common(w.Header())
+			setCommon(w.Header())
 		}
 		if s.ACLs {
-			s.lendToken(r)
+			s.applyDefaultToken(r)
 		}
 		handle := rt.handlerOf(r.Method)
 		if handle == nil {
 			s.noHandler(w, r, rt, allow)
-			s.finished(r, begun)
+			s.logRequest(r, start)
 			return
 		}
-		err := rt.check(r)
+		err := rt.validate(r)
 		if err == nil {
 			var value any
 			if value, err = handle(w, r); err == nil && value != written {
@@ -244,24 +245,24 @@ func (s *Server) wrap(rt *route) http.HandlerFunc {
 		if err != nil {
 			s.fail(w, r, err)
 		}
-		timers[r.Method].Since(begun)
-		s.finished(r, begun)
+		timers[r.Method].Since(start)
+		s.logRequest(r, start)
 	}
 }
 
-// common sets the headers that all answers share.
-func (s *Server) common() func(http.Header) {
+// commonHeaders returns a function that sets the headers of every API response.
+func (s *Server) commonHeaders() func(http.Header) {
 	policy := []string{s.DefaultPolicy}
 	return func(h http.Header) {
 		h["X-Consul-Default-Acl-Policy"] = policy
 		if s.TranslateWAN {
-			h["X-Consul-Translate-Addresses"] = isTrue
+			h["X-Consul-Translate-Addresses"] = headerTrue
 		}
-		s.offerHeaders(h)
+		s.setConfiguredHeaders(h)
 	}
 }
 
-// timers are the handles of consul.api.http for each method of a route.
+// timers returns the consul.api.http timer for each method of a route.
 func (s *Server) timers(rt *route) map[string]*telemetry.Sample {
 	path := strings.ReplaceAll(strings.TrimPrefix(rt.path, "/"), "/", "_")
 	timers := map[string]*telemetry.Sample{}
@@ -271,8 +272,8 @@ func (s *Server) timers(rt *route) map[string]*telemetry.Sample {
 	return timers
 }
 
-// check refuses what no route accepts.
-func (rt *route) check(r *http.Request) error {
+// validate rejects headers and parameters that no endpoint accepts.
+func (rt *route) validate(r *http.Request) error {
 	if err := checkHeaders(r.Header); err != nil {
 		return err
 	}
@@ -282,6 +283,7 @@ func (rt *route) check(r *http.Request) error {
 	return checkParameters(r)
 }
 
+// noHandler responds to OPTIONS, or with 405 to any other method that the route lacks.
 func (s *Server) noHandler(w http.ResponseWriter, r *http.Request, rt *route, allow string) {
 	w.Header().Set("Allow", allow)
 	if r.Method == http.MethodOptions {
@@ -292,19 +294,19 @@ func (s *Server) noHandler(w http.ResponseWriter, r *http.Request, rt *route, al
 }
 
 func (s *Server) unknownEndpoint(w http.ResponseWriter, r *http.Request) {
-	if s.UI != nil && len(s.UIPath) > len("/v1/") && strings.HasPrefix(r.URL.Path, s.UIPath) { // the page's path may be below /v1/
+	if s.UI != nil && len(s.UIPath) > len("/v1/") && strings.HasPrefix(r.URL.Path, s.UIPath) { // the UI may be mounted under /v1/
 		s.home(w, r)
 		return
 	}
-	s.offerHeaders(w.Header())
-	plain(w, http.StatusNotFound, "Invalid URL path: not a recognized HTTP API endpoint\n")
+	s.setConfiguredHeaders(w.Header())
+	writeText(w, http.StatusNotFound, "Invalid URL path: not a recognized HTTP API endpoint\n")
 }
 
 func unknownPath(w http.ResponseWriter, _ *http.Request) {
-	plain(w, http.StatusNotFound, "Invalid URL path: if attempting to use the HTTP API, ensure the path starts with '/v1/'\n")
+	writeText(w, http.StatusNotFound, "Invalid URL path: if attempting to use the HTTP API, ensure the path starts with '/v1/'\n")
 }
 
-func plain(w http.ResponseWriter, status int, text string) {
+func writeText(w http.ResponseWriter, status int, text string) {
 	h := w.Header()
 	h["Content-Type"] = []string{"text/plain; charset=utf-8"}
 	h["X-Content-Type-Options"] = []string{"nosniff"}
@@ -312,22 +314,22 @@ func plain(w http.ResponseWriter, status int, text string) {
 	w.Write([]byte(text))
 }
 
-// call makes a method call on behalf of a request.
+// call sends an RPC with the request's token and datacenter.
 func call[A, R any](s *Server, r *http.Request, m rpc.Method[A, R], args *A) (R, error) {
-	return m.Call(r.Context(), s.Caller, header(r), args)
+	return m.Call(r.Context(), s.Caller, rpcHeader(r), args)
 }
 
-// header is what a request tells besides its arguments.
-func header(r *http.Request) rpc.Header {
-	h := rpc.Header{Token: token(r)}
+// rpcHeader returns the token and datacenter of a request.
+func rpcHeader(r *http.Request) rpc.Header {
+	h := rpc.Header{Token: requestToken(r)}
 	if r.URL.RawQuery != "" {
 		h.Datacenter = parameters(r).Get("dc")
 	}
 	return h
 }
 
-// token is the secret that a request comes with: the first that is not empty of the places in which Consul looks, in its order.
-func token(r *http.Request) string {
+// requestToken returns the request's ACL token. In Consul's order, it tries ?token, X-Consul-Token and a bearer token.
+func requestToken(r *http.Request) string {
 	if strings.Contains(r.URL.RawQuery, "token=") {
 		if t := parameters(r).Get("token"); t != "" {
 			return t
@@ -344,30 +346,30 @@ func token(r *http.Request) string {
 	return ""
 }
 
-// lendToken gives a request that brings no token the one that the configuration has for such.
+// applyDefaultToken sets the agent's default token on a request that has no token.
 //
-//go:noinline // requests wait on top of its caller's frame
-func (s *Server) lendToken(r *http.Request) {
+//go:noinline // keeps the caller's stack frame small, which every blocking query holds
+func (s *Server) applyDefaultToken(r *http.Request) {
 	if s.DefaultToken == nil {
 		return
 	}
-	if t := s.DefaultToken(); t != "" && token(r) == "" {
+	if t := s.DefaultToken(); t != "" && requestToken(r) == "" {
 		r.Header["X-Consul-Token"] = []string{t}
 	}
 }
 
-// authorizer is what a request may do on this agent.
+// authorizer resolves the request's token on this agent.
 func (s *Server) authorizer(r *http.Request) (acl.Authorizer, error) {
 	if s.ACLBarrier != nil {
 		// The POST endpoints that an agent authorizes itself change nothing.
-		if err := s.ACLBarrier(r.Context(), token(r), r.Method == http.MethodPut || r.Method == http.MethodDelete); err != nil {
+		if err := s.ACLBarrier(r.Context(), requestToken(r), r.Method == http.MethodPut || r.Method == http.MethodDelete); err != nil {
 			return nil, err
 		}
 	}
-	return s.Resolve(r.Context(), token(r))
+	return s.Resolve(r.Context(), requestToken(r))
 }
 
-// require refuses a request that does not have access to something of this agent's own.
+// require returns an error unless the request's token has the given access. This agent checks it, not a server.
 func (s *Server) require(r *http.Request, resource acl.Resource, name string, access acl.Access) error {
 	az, err := s.authorizer(r)
 	if err != nil {
@@ -376,12 +378,12 @@ func (s *Server) require(r *http.Request, resource acl.Resource, name string, ac
 	return acl.Require(az, resource, name, access)
 }
 
-// recheck is how often the token of a stream is looked at on agents that are not told when it changes.
-const recheck = 10 * time.Second
+// tokenRecheckInterval is how often a streaming response resolves its token again, for agents that are not notified of ACL changes.
+const tokenRecheckInterval = 10 * time.Second
 
-// entitled is require for an answer that takes long: the context ends with the request, once its token no longer has the
-// access, or when end is called, which the caller must do.
-func (s *Server) entitled(r *http.Request, resource acl.Resource, name string, access acl.Access) (ctx context.Context, end func(), err error) {
+// authorizeStream is require for a streaming response. The returned context ends with the request or when the token loses the
+// access. The caller must call cancel.
+func (s *Server) authorizeStream(r *http.Request, resource acl.Resource, name string, access acl.Access) (ctx context.Context, cancel func(), err error) {
 	az, err := s.authorizer(r)
 	if err == nil {
 		err = acl.Require(az, resource, name, access)
@@ -389,29 +391,29 @@ func (s *Server) entitled(r *http.Request, resource acl.Resource, name string, a
 	if err != nil {
 		return nil, nil, err
 	}
-	ctx, end = context.WithCancel(r.Context())
+	ctx, cancel = context.WithCancel(r.Context())
 	go func() {
-		defer end()
-		again := time.NewTicker(recheck)
-		defer again.Stop()
+		defer cancel()
+		ticker := time.NewTicker(tokenRecheckInterval)
+		defer ticker.Stop()
 		for changed := acl.Ended(az); ; {
 			select {
 			case <-changed:
-			case <-again.C:
+			case <-ticker.C:
 			case <-ctx.Done():
 				return
 			}
-			az, err := s.Resolve(ctx, token(r))
+			az, err := s.Resolve(ctx, requestToken(r))
 			if err == nil {
 				err = acl.Require(az, resource, name, access)
 			}
 			if rpc.CodeOf(err) == rpc.PermissionDenied {
 				return
 			}
-			if changed = nil; err == nil { // else nobody could be asked: the next round tells
+			if changed = nil; err == nil { // after another error, the next tick retries
 				changed = acl.Ended(az)
 			}
 		}
 	}()
-	return ctx, end, nil
+	return ctx, cancel, nil
 }

@@ -15,11 +15,11 @@ import (
 	"lictor/internal/view"
 )
 
-// What a session is made with if the request does not say.
+// defaultLockDelay applies if the request sets no LockDelay.
 const defaultLockDelay = 15 * time.Second
 
-// shortestLockDelay is the duration below which a lock delay is taken as a number of seconds, as older clients send it.
-const shortestLockDelay = time.Microsecond
+// lockDelaySecondsThreshold is the value below which a lock delay counts as seconds, as older clients send it.
+const lockDelaySecondsThreshold = time.Microsecond
 
 var errMissingSession = badRequest("Missing session")
 
@@ -39,13 +39,13 @@ func (h sessionHandler) create(_ http.ResponseWriter, r *http.Request) (any, err
 	return struct{ ID string }{id}, nil
 }
 
-// decodeSession reads what a new session is to be over its defaults. Fields that are not known are left out.
+// decodeSession decodes the request body over the defaults in into. It ignores unknown fields.
 func decodeSession(r *http.Request, into *session.Session) error {
 	if r.ContentLength > maxBody {
 		return bodyTooLarge()
 	}
-	type Alias session.Session // without its methods; messages name it
-	form := struct {
+	type Alias session.Session // drops the methods; Consul's error texts contain this type name
+	fields := struct {
 		Checks    []string
 		LockDelay *lockDelay
 		*Alias
@@ -54,7 +54,7 @@ func decodeSession(r *http.Request, into *session.Session) error {
 	limited := &io.LimitedReader{R: r.Body, N: maxBody + 1}
 	err := newBodyDecoder(limited).Decode(&body)
 	if err == nil {
-		err = json.Unmarshal(body, &form)
+		err = json.Unmarshal(body, &fields)
 	}
 	switch {
 	case err != nil && limited.N <= 0:
@@ -62,20 +62,20 @@ func decodeSession(r *http.Request, into *session.Session) error {
 	case errors.Is(err, io.EOF): // no body
 		return nil
 	case err != nil:
-		return badRequest("Request decode failed: " + wordDecodeError(err, nil))
+		return badRequest("Request decode failed: " + decodeErrorText(err, nil))
 	}
-	if form.LockDelay != nil {
-		into.LockDelay = time.Duration(*form.LockDelay)
+	if fields.LockDelay != nil {
+		into.LockDelay = time.Duration(*fields.LockDelay)
 	}
 	var present struct{ Checks, NodeChecks json.RawMessage } // distinguishes null from absent
 	if err := json.Unmarshal(body, &present); err != nil {
 		return badRequest("Request decode failed: " + err.Error())
 	}
-	into.Checks = form.Checks
+	into.Checks = fields.Checks
 	switch {
 	case present.Checks == nil:
 		into.NullNodeChecks = into.NodeChecks == nil
-	case form.Checks == nil && present.NodeChecks != nil: // null removes the default check, not explicit ones
+	case fields.Checks == nil && present.NodeChecks != nil: // null removes the default check, not explicit ones
 	case len(into.Checks) == 0:
 		into.NodeChecks = nil
 	case slices.Equal(into.Checks, []string{catalog.SerfHealth}) && slices.Equal(into.NodeChecks, into.Checks): // a duplicate
@@ -84,16 +84,16 @@ func decodeSession(r *http.Request, into *session.Session) error {
 	return nil
 }
 
-// A lockDelay is read from a string in Go's notation or a number. What is less than a microsecond, negative ones
-// included, is taken as that many seconds; negative ones end no earlier for it.
+// A lockDelay is decoded from a duration string or a number. Values below one microsecond, including negative ones, count as
+// seconds. The conversion is clamped so that it cannot overflow.
 type lockDelay time.Duration
 
-// UnmarshalJSON reads a lock delay.
+// UnmarshalJSON implements json.Unmarshaler.
 func (d *lockDelay) UnmarshalJSON(b []byte) error {
 	if err := (*catalog.Duration)(d).UnmarshalJSON(b); err != nil {
 		return err
 	}
-	if *d < lockDelay(shortestLockDelay) {
+	if *d < lockDelay(lockDelaySecondsThreshold) {
 		*d = max(*d, math.MinInt64/lockDelay(time.Second)) * lockDelay(time.Second)
 	}
 	return nil
@@ -135,14 +135,14 @@ func (h sessionHandler) info(w http.ResponseWriter, r *http.Request) (any, error
 	if err != nil {
 		return nil, err
 	}
-	answer, err := readAlways(h.Server, w, r, session.InfoQuery, session.Info{ID: id})
-	return h.sessions(w, r, answer, err)
+	result, err := readWithErrorMeta(h.Server, w, r, session.InfoQuery, session.Info{ID: id})
+	return h.writeSessions(w, r, result, err)
 }
 
 // list handles GET /v1/session/list.
 func (h sessionHandler) list(w http.ResponseWriter, r *http.Request) (any, error) {
-	answer, err := readAlways(h.Server, w, r, session.ListQuery, session.List{})
-	return h.sessions(w, r, answer, err)
+	result, err := readWithErrorMeta(h.Server, w, r, session.ListQuery, session.List{})
+	return h.writeSessions(w, r, result, err)
 }
 
 // node handles GET /v1/session/node/NAME.
@@ -151,16 +151,16 @@ func (h sessionHandler) node(w http.ResponseWriter, r *http.Request) (any, error
 	if name == "" {
 		return nil, errMissingNodeName
 	}
-	answer, err := readAlways(h.Server, w, r, session.NodeQuery, session.OnNode{Node: name})
-	return h.sessions(w, r, answer, err)
+	result, err := readWithErrorMeta(h.Server, w, r, session.NodeQuery, session.OnNode{Node: name})
+	return h.writeSessions(w, r, result, err)
 }
 
-func (h sessionHandler) sessions(w http.ResponseWriter, r *http.Request, answer view.Answer[session.Listing], err error) (any, error) {
+func (h sessionHandler) writeSessions(w http.ResponseWriter, r *http.Request, result view.Answer[session.Listing], err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if answer.Value().Filtered {
+	if result.Value().Filtered {
 		markFiltered(w, r)
 	}
-	return writeAnswer(h.Server, w, r, answer)
+	return writeResult(h.Server, w, r, result)
 }

@@ -21,7 +21,7 @@ import (
 	"lictor/kv"
 )
 
-// A lockServer answers what locks are made of from a log without Raft.
+// A lockServer serves sessions, locks and transactions from an in-memory log.
 type lockServer struct {
 	*Server
 	registry rpc.Registry[acl.Authorizer]
@@ -61,7 +61,7 @@ func newLockServer(t testing.TB) *lockServer {
 	return s
 }
 
-func (s *lockServer) ask(method, path, body string) *httptest.ResponseRecorder {
+func (s *lockServer) do(method, path, body string) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader(body)))
 	return w
@@ -69,15 +69,15 @@ func (s *lockServer) ask(method, path, body string) *httptest.ResponseRecorder {
 
 func (s *lockServer) create(t testing.TB, body string) *session.Session {
 	t.Helper()
-	w := s.ask("PUT", "/v1/session/create", body)
-	var made struct{ ID string }
-	if err := json.Unmarshal(w.Body.Bytes(), &made); err != nil || w.Code != 200 {
+	w := s.do("PUT", "/v1/session/create", body)
+	var created struct{ ID string }
+	if err := json.Unmarshal(w.Body.Bytes(), &created); err != nil || w.Code != 200 {
 		t.Fatalf("%s: %d %s", body, w.Code, w.Body)
 	}
-	return session.Find(s.log.DB().Read(), made.ID)
+	return session.Find(s.log.DB().Read(), created.ID)
 }
 
-func TestSessionForms(t *testing.T) {
+func TestSessionBodies(t *testing.T) {
 	s := newLockServer(t)
 	for body, want := range map[string]session.Session{
 		``:                                {LockDelay: 15 * time.Second, NodeChecks: session.CheckIDs{"serfHealth"}},
@@ -99,7 +99,7 @@ func TestSessionForms(t *testing.T) {
 	}
 }
 
-func TestSessionAnswers(t *testing.T) {
+func TestSessionResponses(t *testing.T) {
 	s := newLockServer(t)
 	id := s.create(t, `{"TTL": "30s"}`).ID
 	for _, x := range []struct {
@@ -126,13 +126,13 @@ func TestSessionAnswers(t *testing.T) {
 		{"PUT", "/v1/session/destroy/" + id, ``, 200, "true"},
 		{"GET", "/v1/session/list", ``, 200, "[]"},
 	} {
-		if w := s.ask(x.method, x.path, x.body); w.Code != x.status || w.Body.String() != x.want {
+		if w := s.do(x.method, x.path, x.body); w.Code != x.status || w.Body.String() != x.want {
 			t.Errorf("%s %s %s: %d %q, want %d %q", x.method, x.path, x.body, w.Code, w.Body, x.status, x.want)
 		}
 	}
 }
 
-func TestTransactionAnswers(t *testing.T) {
+func TestTransactionResponses(t *testing.T) {
 	s := newLockServer(t)
 	many := strings.Repeat(`,{"KV":{"Verb":"get","Key":"k"}}`, txn.MaxOps+1)[1:]
 	for _, x := range []struct {
@@ -154,7 +154,7 @@ func TestTransactionAnswers(t *testing.T) {
 		{`[{"KV":{}}]`, 409, `{"Backend":0,"ConsistencyLevel":"","Errors":[{"OpIndex":0,"What":"Must provide key"}],"Index":0,"KnownLeader":false,"LastContact":0,` +
 			`"NotModified":false,"Results":null,"ResultsFilteredByACLs":false}`},
 	} {
-		if w := s.ask("PUT", "/v1/txn", x.body); w.Code != x.status || w.Body.String() != x.want {
+		if w := s.do("PUT", "/v1/txn", x.body); w.Code != x.status || w.Body.String() != x.want {
 			t.Errorf("%.80s: %d %s\nwant %d %s", x.body, w.Code, w.Body, x.status, x.want)
 		}
 	}
@@ -164,7 +164,7 @@ func FuzzSessionCreate(f *testing.F) {
 	s := newLockServer(f)
 	f.Add(`{"TTL":"10s","LockDelay":"-20s","Checks":["serfHealth"],"ServiceChecks":[{"ID":"x"}]}`)
 	f.Fuzz(func(t *testing.T, body string) {
-		if w := s.ask("PUT", "/v1/session/create", body); w.Code != 200 && w.Code != 400 && w.Code != 500 {
+		if w := s.do("PUT", "/v1/session/create", body); w.Code != 200 && w.Code != 400 && w.Code != 500 {
 			t.Errorf("%d %s", w.Code, w.Body)
 		}
 	})
@@ -176,7 +176,7 @@ func FuzzTransaction(f *testing.F) {
 	f.Add(`[{"Service":{"Verb":"set","Node":"m","Service":{"Service":"x"}}},{"Check":{"Verb":"cas","Check":{"Node":"m","CheckID":"c"}}}]`)
 	f.Add(`[{"Session":{"Verb":"delete","Session":{"ID":"s"}}},{"KV":{"Verb":"lock","Key":"k","Session":"s"}},{}]`)
 	f.Fuzz(func(t *testing.T, body string) {
-		switch w := s.ask("PUT", "/v1/txn", body); w.Code {
+		switch w := s.do("PUT", "/v1/txn", body); w.Code {
 		case 200, 400, 409, 413:
 		default:
 			t.Errorf("%d %s", w.Code, w.Body)

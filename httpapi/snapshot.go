@@ -12,13 +12,13 @@ import (
 	"lictor/internal/state"
 )
 
-// Snapshots saves and restores the whole state.
+// Snapshots saves and restores the cluster state.
 type Snapshots interface {
-	// Save streams an archive to w. It calls before once, with the index that the archive is of, ahead of the first
-	// byte and only if there will be one.
-	Save(ctx context.Context, h rpc.Header, opts state.ReadOptions, w io.Writer, before func(index uint64, meta state.ReadMeta)) error
-	// Restore reads an archive to its end, checks it, and then replaces the state. If Consul has saved the archive it
-	// writes to report, as JSON, what was taken over.
+	// Save streams a snapshot to w. It calls onStart once with the snapshot's index before the first byte, and not at all if it
+	// fails earlier.
+	Save(ctx context.Context, h rpc.Header, opts state.ReadOptions, w io.Writer, onStart func(index uint64, meta state.ReadMeta)) error
+	// Restore reads and verifies a whole snapshot, then replaces the state. For a Consul snapshot, it writes a JSON summary of the
+	// imported data to report.
 	Restore(ctx context.Context, h rpc.Header, r io.Reader, report io.Writer) error
 }
 
@@ -45,13 +45,13 @@ func (h snapshotHandler) save(w http.ResponseWriter, r *http.Request) (any, erro
 	if err != nil {
 		return nil, err
 	}
-	begun := false
+	started := false
 	err = h.Snapshots.Save(r.Context(), opts.Header, opts.ReadOptions, w, func(index uint64, meta state.ReadMeta) {
-		begun = true
+		started = true
 		writeMeta(w.Header(), index, meta)
 		w.Header().Set("Content-Type", "application/x-gzip")
 	})
-	if err != nil && begun {
+	if err != nil && started {
 		h.Log.Error("failed to send a snapshot", "error", err)
 		panic(http.ErrAbortHandler) // the client must not mistake a partial snapshot for a complete one
 	}
@@ -74,11 +74,11 @@ func (h snapshotHandler) restore(w http.ResponseWriter, r *http.Request) (any, e
 func (h snapshotHandler) restoreBody(r *http.Request, report io.Writer) error {
 	query := r.URL.Query()
 	if !query.Has("initial") {
-		return h.Snapshots.Restore(r.Context(), header(r), r.Body, report)
+		return h.Snapshots.Restore(r.Context(), rpcHeader(r), r.Body, report)
 	}
 	server, ok := h.Snapshots.(InitialRestorer)
 	if !ok || query.Has("dc") || query.Has("datacenter") {
 		return badRequest("An initial restore is not forwarded: send it to the leader, without the dc parameter")
 	}
-	return server.RestoreInitial(r.Context(), header(r).Token, r.Body, report)
+	return server.RestoreInitial(r.Context(), rpcHeader(r).Token, r.Body, report)
 }

@@ -34,16 +34,16 @@ func (h summaryHandler) node(w http.ResponseWriter, r *http.Request) (any, error
 		return nil, errMissingNodeName
 	}
 	peer := peerParameter(r)
-	answer, err := readSummary(h.Server, w, r, catalog.ForPeer(summary.NodesQuery, peer), summary.NodesRequest{Peer: peer, Node: name})
+	result, err := readSummary(h.Server, w, r, catalog.ForPeer(summary.NodesQuery, peer), summary.NodesRequest{Peer: peer, Node: name})
 	if err != nil {
 		return nil, err
 	}
-	nodes := answer.Value().Rows
+	nodes := result.Value().Rows
 	if len(nodes) == 0 {
 		w.WriteHeader(http.StatusNotFound)
 		return written, nil
 	}
-	writeSummaryMeta(w, r, answer)
+	writeSummaryMeta(w, r, result)
 	return nodes[0], nil
 }
 
@@ -53,11 +53,11 @@ func (h summaryHandler) overview(w http.ResponseWriter, r *http.Request) (any, e
 	if err != nil {
 		return nil, err
 	}
-	answer, err := view.Read(r.Context(), h.Views, summary.OverviewQuery, &view.Options{Header: opts.Header, ReadOptions: opts.ReadOptions}, struct{}{})
+	result, err := view.Read(r.Context(), h.Views, summary.OverviewQuery, &view.Options{Header: opts.Header, ReadOptions: opts.ReadOptions}, struct{}{})
 	if err != nil {
 		return nil, err
 	}
-	return writeAnswer(h.Server, w, r, answer)
+	return writeResult(h.Server, w, r, result)
 }
 
 // topology handles GET /v1/internal/ui/service-topology/NAME.
@@ -101,12 +101,12 @@ func (h summaryHandler) metricsProxy(w http.ResponseWriter, r *http.Request) (an
 }
 
 func serveSummary[A comparable, R any](s *Server, w http.ResponseWriter, r *http.Request, q query[A, R], args A) (any, error) {
-	answer, err := readSummary(s, w, r, q, args)
+	result, err := readSummary(s, w, r, q, args)
 	if err != nil {
 		return nil, err
 	}
-	writeSummaryMeta(w, r, answer)
-	return writeAnswer(s, w, r, answer)
+	writeSummaryMeta(w, r, result)
+	return writeResult(s, w, r, result)
 }
 
 // readSummary runs a possibly blocking query. If the query fails, it writes empty query headers, as Consul does.
@@ -115,16 +115,16 @@ func readSummary[A comparable, R any](s *Server, w http.ResponseWriter, r *http.
 	if err != nil {
 		return view.Answer[R]{}, err
 	}
-	answer, err := view.Read(r.Context(), s.Views, q, opts, args)
+	result, err := view.Read(r.Context(), s.Views, q, opts, args)
 	if err != nil {
 		writeMeta(w.Header(), 0, state.ReadMeta{})
 	}
-	return answer, err
+	return result, err
 }
 
-func writeSummaryMeta[R any](w http.ResponseWriter, r *http.Request, answer view.Answer[R]) {
-	writeMeta(w.Header(), answer.Index(), answer.ReadMeta)
-	if answer.Filtered() {
+func writeSummaryMeta[R any](w http.ResponseWriter, r *http.Request, result view.Answer[R]) {
+	writeMeta(w.Header(), result.Index(), result.ReadMeta)
+	if result.Filtered() {
 		markFiltered(w, r)
 	}
 }

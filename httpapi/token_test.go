@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// A token is found where Consul finds it, also by who sends an empty header along.
-func TestWhereTokensAre(t *testing.T) {
+// Token sources have Consul's precedence, and empty ones are skipped.
+func TestRequestToken(t *testing.T) {
 	for _, c := range []struct{ path, header, authorization, want string }{
 		{"/", "", "", ""},
 		{"/", "h", "Bearer b", "h"},
@@ -20,7 +20,7 @@ func TestWhereTokensAre(t *testing.T) {
 		r := httptest.NewRequest("GET", c.path, nil)
 		r.Header.Set("X-Consul-Token", c.header)
 		r.Header.Set("Authorization", c.authorization)
-		if got := token(r); got != c.want {
+		if got := requestToken(r); got != c.want {
 			t.Errorf("%+v: got %q", c, got)
 		}
 	}

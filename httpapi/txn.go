@@ -13,8 +13,8 @@ import (
 	"lictor/internal/txn"
 )
 
-// txnNames are Consul's names for the types of package txn, for messages.
-var txnNames = map[string]string{
+// txnTypeNames maps transaction types to their names in Consul's decoding errors.
+var txnTypeNames = map[string]string{
 	"Ops":         "TxnOps",
 	"Op":          "TxnOp",
 	"KVOp":        "KVTxnOp",
@@ -39,11 +39,11 @@ func (h txnHandler) apply(w http.ResponseWriter, r *http.Request) (any, error) {
 	if ops.ReadOnly() {
 		return h.read(w, r, ops)
 	}
-	answer, err := call(h.Server, r, txn.WriteMethod, &ops)
+	resp, err := call(h.Server, r, txn.WriteMethod, &ops)
 	if err != nil {
 		return nil, err
 	}
-	return h.respond(w, r, answer, answer.Errors)
+	return h.respond(w, r, resp, resp.Errors)
 }
 
 // read runs a read-only transaction in the consistency mode set by ?stale or ?consistent.
@@ -52,23 +52,23 @@ func (h txnHandler) read(w http.ResponseWriter, r *http.Request, ops txn.Ops) (a
 	if err != nil {
 		return nil, err
 	}
-	answer, err := call(h.Server, r, txn.ReadMethod, &txn.Read{Ops: ops, ReadOptions: opts.ReadOptions})
+	resp, err := call(h.Server, r, txn.ReadMethod, &txn.Read{Ops: ops, ReadOptions: opts.ReadOptions})
 	if err != nil {
 		return nil, err
 	}
 	hdr := w.Header()
-	writeMeta(hdr, answer.Index, state.ReadMeta{KnownLeader: answer.KnownLeader, LastContact: answer.LastContact})
+	writeMeta(hdr, resp.Index, state.ReadMeta{KnownLeader: resp.KnownLeader, LastContact: resp.LastContact})
 	delete(hdr, "X-Consul-Index")
 	delete(hdr, "X-Consul-Query-Backend")
-	answer.ResultsFilteredByACLs = answer.ResultsFilteredByACLs && token(r) != ""
-	return h.respond(w, r, answer, answer.Errors)
+	resp.ResultsFilteredByACLs = resp.ResultsFilteredByACLs && requestToken(r) != ""
+	return h.respond(w, r, resp, resp.Errors)
 }
 
-func (h txnHandler) respond(w http.ResponseWriter, r *http.Request, answer any, failed []txn.OpError) (any, error) {
-	if len(failed) == 0 {
-		return answer, nil
+func (h txnHandler) respond(w http.ResponseWriter, r *http.Request, resp any, opErrors []txn.OpError) (any, error) {
+	if len(opErrors) == 0 {
+		return resp, nil
 	}
-	body, err := json.Marshal(answer)
+	body, err := json.Marshal(resp)
 	if err != nil {
 		return nil, err
 	}
@@ -78,13 +78,13 @@ func (h txnHandler) respond(w http.ResponseWriter, r *http.Request, answer any, 
 
 // decodeOps decodes a transaction's operations and enforces the size limits.
 func (h txnHandler) decodeOps(r *http.Request) (txn.Ops, error) {
-	b, err := body(r, h.MaxTxnSize, "txn_max_req_len")
+	b, err := readBody(r, h.MaxTxnSize, "txn_max_req_len")
 	if err != nil {
 		return nil, err
 	}
 	var ops txn.Ops
 	if err := h.unmarshalIgnoring(b, &ops, ignoredInTxn); err != nil {
-		text := strings.Replace(wordDecodeError(err, txnNames), "of type structs.", "of type api.", 1)
+		text := strings.Replace(decodeErrorText(err, txnTypeNames), "of type structs.", "of type api.", 1)
 		return nil, badRequest("Failed to parse body: " + text)
 	}
 	if len(ops) > txn.MaxOps {

@@ -49,14 +49,14 @@ func (h watchHandler) stream(w http.ResponseWriter, r *http.Request) (any, error
 	}
 	err = stream.Serve(w)
 	if r.Context().Err() == nil { // a client that disconnects is no failure in the audit log
-		failed(w, err)
+		recordErrorClass(w, err)
 	}
 	h.Log.Debug("watch stream ended", "from", r.RemoteAddr, "reason", err)
 	return written, nil
 }
 
-// reconnects reports whether a failed request is an EventSource's watch, and may succeed later.
-func reconnects(r *http.Request, status int) bool {
+// shouldReconnect reports whether a failed request is an EventSource's watch, and may succeed later.
+func shouldReconnect(r *http.Request, status int) bool {
 	temporary := status == http.StatusTooManyRequests || status == http.StatusInternalServerError
 	return temporary && r.Method == http.MethodGet && r.URL.Path == "/v1/watch" && eventstream.Accepted(r.Header)
 }
@@ -72,7 +72,7 @@ func (h watchHandler) parse(r *http.Request) (request eventstream.Request, err e
 		return request, err
 	}
 	shared := watchOptions{views: h.Views, read: *opts, filter: q.Get("filter"), tags: catalog.ListOf(q["tag"]...)}
-	if shared.passing, err = passing(q); err != nil {
+	if shared.passing, err = parsePassing(q); err != nil {
 		return request, err
 	}
 	wan := h.useWAN(opts.Datacenter)
@@ -87,7 +87,7 @@ func (h watchHandler) parse(r *http.Request) (request eventstream.Request, err e
 		if err != nil {
 			return request, badRequest(fmt.Sprintf("Invalid selector %q: %v", s, err))
 		}
-		if slices.ContainsFunc(h.guard.Load().blocked, func(prefix string) bool { return strings.HasPrefix(s.endpoint(), prefix) }) {
+		if slices.ContainsFunc(h.rules.Load().blockedPaths, func(prefix string) bool { return strings.HasPrefix(s.endpoint(), prefix) }) {
 			return request, &statusError{http.StatusForbidden, fmt.Sprintf("selector %q: %s", s, blockedText)}
 		}
 		if source.Name = s.String(); wan {

@@ -74,7 +74,7 @@ func TestWatchLetsEventSourceReconnect(t *testing.T) {
 		accept, want string
 	}{
 		{state.ErrNoLeader, "text/event-stream", event + `{"Status":500,"Error":"selector \"key=a\": No cluster leader"}` + "\n\n"},
-		{errRate, "application/json, Text/Event-Stream;q=0.5", event + `{"Status":429,`},
+		{errRateLimited, "application/json, Text/Event-Stream;q=0.5", event + `{"Status":429,`},
 		{state.ErrNoLeader, "*/*", `500 selector "key=a": No cluster leader`},
 		{acl.ErrNotFound, "text/event-stream", `403 selector "key=a": ACL not found`},
 	} {

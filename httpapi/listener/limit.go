@@ -17,8 +17,8 @@ type ConnLimiter struct {
 	count map[string]int // guarded by mu
 }
 
-// limited is a listener that rejects excess connections with status 429.
-type limited struct {
+// A limitListener rejects excess connections with status 429.
+type limitListener struct {
 	net.Listener
 	limiter *ConnLimiter
 }
@@ -27,7 +27,7 @@ type limited struct {
 const tooManyResponse = "HTTP/1.1 429 Too Many Requests\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: 0\r\nRetry-After: 1\r\nConnection: close\r\n\r\n"
 
 // Accept returns the next connection within the limit.
-func (l *limited) Accept() (net.Conn, error) {
+func (l *limitListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.Listener.Accept()
 		if err != nil || l.limiter.acquire(conn) {
@@ -46,7 +46,7 @@ func (c *ConnLimiter) acquire(conn net.Conn) bool {
 	host := hostOf(conn)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if most := c.max.Load(); most > 0 && int64(c.count[host]) >= most {
+	if limit := c.max.Load(); limit > 0 && int64(c.count[host]) >= limit {
 		return false
 	}
 	c.count[host]++
@@ -85,7 +85,7 @@ func NewConnLimiter(n int) *ConnLimiter {
 }
 
 // Wrap applies the limit to a plaintext listener.
-func (c *ConnLimiter) Wrap(l net.Listener) net.Listener { return &limited{l, c} }
+func (c *ConnLimiter) Wrap(l net.Listener) net.Listener { return &limitListener{l, c} }
 
 // Counts returns the number of open connections by client address.
 func (c *ConnLimiter) Counts() map[string]int {

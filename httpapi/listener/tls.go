@@ -47,8 +47,8 @@ func (s *tlsListener) acceptLoop() {
 		if err != nil {
 			select {
 			case s.failed <- err:
-				var again interface{ Temporary() bool }
-				if errors.As(err, &again) && again.Temporary() {
+				var netErr interface{ Temporary() bool }
+				if errors.As(err, &netErr) && netErr.Temporary() {
 					continue
 				}
 			case <-s.closed:
@@ -83,19 +83,19 @@ func (s *tlsListener) handshake(conn net.Conn) {
 		case <-stop:
 		}
 	}()
-	secure := tls.Server(conn, s.config)
-	err := secure.HandshakeContext(ctx)
+	tlsConn := tls.Server(conn, s.config)
+	err := tlsConn.HandshakeContext(ctx)
 	switch {
 	case err != nil:
 		s.log.Debug("TLS handshake failed, closing connection", "from", conn.RemoteAddr(), "error", err)
 		rejectPlaintext(err)
 	case !admitted:
-		secure.SetWriteDeadline(time.Now().Add(time.Second))
-		io.WriteString(secure, tooManyResponse)
-		secure.Close()
+		tlsConn.SetWriteDeadline(time.Now().Add(time.Second))
+		io.WriteString(tlsConn, tooManyResponse)
+		tlsConn.Close()
 	default:
 		select {
-		case s.ready <- secure:
+		case s.ready <- tlsConn:
 			return
 		case <-s.closed:
 		}

@@ -9,19 +9,19 @@ import (
 	"time"
 )
 
-// index is the file that stands for all paths that are no files.
+// index is served for every path that is not a file.
 const index = "index.html"
 
-// noTime leaves out when a file changed: its tag alone tells.
-func noTime() time.Time { return time.Time{} }
+// noModTime makes http.ServeContent omit Last-Modified, so that only the ETag validates a cached file.
+func noModTime() time.Time { return time.Time{} }
 
-// directory serves the files of a directory, and its index for all that is no file there. Nothing outside of it is
-// reachable, by dots or by links. There are no listings.
-func directory(dir string) http.Handler {
+// directoryHandler serves the files in dir, and its index for any other path. It lists no directories, and neither ".." nor a
+// symbolic link can escape dir.
+func directoryHandler(dir string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		root, err := os.OpenRoot(dir)
 		if err != nil {
-			plain(w, http.StatusNotFound, errMissing)
+			writeText(w, http.StatusNotFound, errMissing)
 			return
 		}
 		defer root.Close()
@@ -29,14 +29,14 @@ func directory(dir string) http.Handler {
 		if serveFile(w, r, root, name) || serveFile(w, r, root, index) {
 			return
 		}
-		plain(w, http.StatusNotFound, errMissing)
+		writeText(w, http.StatusNotFound, errMissing)
 	})
 }
 
-// serveFile answers with a regular file of the root, and tells whether there is one.
+// serveFile serves a regular file under root, and reports whether it could be opened.
 func serveFile(w http.ResponseWriter, r *http.Request, root *os.Root, name string) bool {
 	info, err := root.Stat(name)
-	if err != nil || !info.Mode().IsRegular() { // opening a pipe would wait for its other end
+	if err != nil || !info.Mode().IsRegular() { // opening a named pipe would block
 		return false
 	}
 	f, err := root.Open(name)
@@ -44,12 +44,12 @@ func serveFile(w http.ResponseWriter, r *http.Request, root *os.Root, name strin
 		return false
 	}
 	defer f.Close()
-	cacheable(w, name, fmt.Sprintf(`"%x-%x"`, info.ModTime().UnixNano(), info.Size()))
-	http.ServeContent(w, r, name, noTime(), f)
+	setFileHeaders(w, name, fmt.Sprintf(`"%x-%x"`, info.ModTime().UnixNano(), info.Size()))
+	http.ServeContent(w, r, name, noModTime(), f)
 	return true
 }
 
-// contentType is the type of a file by its name: the same on every host, unlike package mime's.
+// contentType returns the media type for a file name. Unlike package mime, it does not depend on the host.
 func contentType(name string) string {
 	switch strings.ToLower(path.Ext(name)) {
 	case ".html", ".htm":

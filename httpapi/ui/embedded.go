@@ -35,8 +35,8 @@ var (
 // licenses is the only asset without a content hash in its name.
 const licenses = "/_static/licenses.txt"
 
-// embedded serves the built UI.
-func embedded(base string, settings Settings) http.Handler {
+// embeddedHandler serves the built-in UI.
+func embeddedHandler(base string, settings Settings) http.Handler {
 	encoded, _ := json.Marshal(struct { // strings and booleans always encode
 		Settings
 		ContentPath string
@@ -61,11 +61,11 @@ func serveIndex(w http.ResponseWriter, r *http.Request, page string) {
 func serveAsset(w http.ResponseWriter, r *http.Request) {
 	body, err := assets.ReadFile("assets" + r.URL.Path)
 	if err != nil {
-		plain(w, http.StatusNotFound, errMissing)
+		writeText(w, http.StatusNotFound, errMissing)
 		return
 	}
 	if r.URL.Path != licenses {
-		offer(w, "Cache-Control", "max-age=31536000, immutable")
+		setDefaultHeader(w, "Cache-Control", "max-age=31536000, immutable")
 	}
 	w.Header().Add("Vary", "Accept-Encoding")
 	if len(body) >= gzipchunk.Threshold && gzipchunk.Accepted(r.Header) {
@@ -76,6 +76,6 @@ func serveAsset(w http.ResponseWriter, r *http.Request) {
 }
 
 func serveContent(w http.ResponseWriter, r *http.Request, name string, body []byte) {
-	cacheable(w, name, fmt.Sprintf(`"%x"`, sha256.Sum256(body)))
-	http.ServeContent(w, r, name, noTime(), bytes.NewReader(body))
+	setFileHeaders(w, name, fmt.Sprintf(`"%x"`, sha256.Sum256(body)))
+	http.ServeContent(w, r, name, noModTime(), bytes.NewReader(body))
 }

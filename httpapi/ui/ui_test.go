@@ -18,7 +18,7 @@ func get(t *testing.T, h http.Handler, method, target string) *httptest.Response
 
 func TestPageFiles(t *testing.T) {
 	const html = "text/html; charset=utf-8"
-	for _, c := range []struct{ path, target, contentType, holds string }{
+	for _, c := range []struct{ path, target, contentType, contains string }{
 		{"", "/ui/", html, `src="./_static/`},
 		{"", "/ui/index.html", html, `href="./_static/`},
 		{"", "/ui/dc1/services/web", html, `src="./../../_static/`},
@@ -29,8 +29,8 @@ func TestPageFiles(t *testing.T) {
 		{"/a//b/", "/a/b/nodes", html, `src="./_static/`},
 	} {
 		w := get(t, Handler(Config{Path: c.path}), http.MethodGet, c.target)
-		if w.Code != http.StatusOK || w.Header().Get("Content-Type") != c.contentType || !strings.Contains(w.Body.String(), c.holds) {
-			t.Errorf("%s below %q: %d %q, want %q with %q", c.target, c.path, w.Code, w.Header().Get("Content-Type"), c.contentType, c.holds)
+		if w.Code != http.StatusOK || w.Header().Get("Content-Type") != c.contentType || !strings.Contains(w.Body.String(), c.contains) {
+			t.Errorf("%s below %q: %d %q, want %q with %q", c.target, c.path, w.Code, w.Header().Get("Content-Type"), c.contentType, c.contains)
 		}
 	}
 	if w := get(t, Handler(Config{}), http.MethodGet, "/v1/x"); w.Code != http.StatusNotFound {
@@ -39,13 +39,13 @@ func TestPageFiles(t *testing.T) {
 }
 
 func TestHeaders(t *testing.T) {
-	dir := site(t)
+	dir := customUIDir(t)
 	for _, c := range []struct {
 		config Config
 		policy string
 	}{
-		{Config{}, policy},
-		{Config{Dir: dir}, dirPolicy},
+		{Config{}, embeddedCSP},
+		{Config{Dir: dir}, directoryCSP},
 	} {
 		for _, target := range []string{"/ui/", "/ui/page.js", "/ui/x/y"} {
 			h := get(t, Handler(c.config), http.MethodHead, target).Header()
@@ -60,20 +60,20 @@ func TestHeaders(t *testing.T) {
 		}
 	}
 	for _, word := range []string{"default-src 'self'", "frame-ancestors 'none'", "require-trusted-types-for 'script'"} {
-		if !strings.Contains(policy, word) || strings.Contains(policy, "unsafe") {
-			t.Errorf("the policy is %q", policy)
+		if !strings.Contains(embeddedCSP, word) || strings.Contains(embeddedCSP, "unsafe") {
+			t.Errorf("the policy is %q", embeddedCSP)
 		}
 	}
 	w := httptest.NewRecorder()
 	w.Header().Set("X-Frame-Options", "SAMEORIGIN")
 	Handler(Config{}).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/ui/", nil))
 	if got := w.Header().Get("X-Frame-Options"); got != "SAMEORIGIN" {
-		t.Errorf("a header of the configuration became %q", got)
+		t.Errorf("a configured header was changed to %q", got)
 	}
 }
 
-func TestUnchangedFilesAreNotSentAgain(t *testing.T) {
-	for _, c := range []Config{{}, {Dir: site(t)}} {
+func TestNotModified(t *testing.T) {
+	for _, c := range []Config{{}, {Dir: customUIDir(t)}} {
 		h := Handler(c)
 		for _, target := range []string{"/ui/", "/ui/page.js"} {
 			first := get(t, h, http.MethodGet, target)
@@ -89,7 +89,7 @@ func TestUnchangedFilesAreNotSentAgain(t *testing.T) {
 }
 
 func TestMethods(t *testing.T) {
-	for _, c := range []Config{{}, {Dir: site(t)}} {
+	for _, c := range []Config{{}, {Dir: customUIDir(t)}} {
 		h := Handler(c)
 		for _, method := range []string{"POST", "PUT", "DELETE", "PATCH", "OPTIONS", "TRACE", "BREW"} {
 			w := get(t, h, method, "/ui/")
@@ -103,8 +103,8 @@ func TestMethods(t *testing.T) {
 	}
 }
 
-// site is a directory with a page of one's own, beside a secret that links lead to.
-func site(t *testing.T) string {
+// customUIDir returns the directory of a custom UI. It contains symbolic links to a secret file outside it.
+func customUIDir(t *testing.T) string {
 	t.Helper()
 	parent := t.TempDir()
 	dir := filepath.Join(parent, "site")
@@ -127,7 +127,7 @@ func site(t *testing.T) string {
 }
 
 func TestDirectory(t *testing.T) {
-	h := Handler(Config{Dir: site(t)})
+	h := Handler(Config{Dir: customUIDir(t)})
 	for _, c := range []struct{ target, contentType, body string }{
 		{"/ui/", "text/html; charset=utf-8", "own index"},
 		{"/ui/page.js", "text/javascript; charset=utf-8", "own script"},

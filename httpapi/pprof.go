@@ -7,8 +7,9 @@ import (
 	"lictor/internal/acl"
 )
 
-// profiles serves /debug/pprof/ to those who may read what operators may, and without ACLs only if the rules in force say so.
-func (s *Server) profiles() {
+// registerPprof adds the /debug/pprof/ routes. They require operator:read. With ACLs disabled, they are served only if
+// Rules.Profiles is set.
+func (s *Server) registerPprof() {
 	for path, handler := range map[string]http.HandlerFunc{
 		"/debug/pprof/":        pprof.Index,
 		"/debug/pprof/cmdline": pprof.Cmdline,
@@ -17,7 +18,7 @@ func (s *Server) profiles() {
 		"/debug/pprof/trace":   pprof.Trace,
 	} {
 		s.mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
-			if !s.ACLs && !s.guard.Load().profiles {
+			if !s.ACLs && !s.rules.Load().profiles {
 				s.home(w, r)
 				return
 			}

@@ -19,41 +19,41 @@ import (
 	"lictor/internal/view"
 )
 
-// distant is the Source of an agent without the state. What it delivers has travelled.
-type distant struct {
+// A remoteSource is the view.Source of a client agent. It encodes and decodes every message, as RPC would.
+type remoteSource struct {
 	*view.Views
 	fetches atomic.Int64
 	streams atomic.Int64
 }
 
-func (d *distant) Fetch(ctx context.Context, q *view.Ask) (*view.Packed, error) {
-	d.fetches.Add(1)
-	p, err := d.Views.Answer(ctx, q.Header, travel(q))
+func (s *remoteSource) Fetch(ctx context.Context, q *view.Ask) (*view.Packed, error) {
+	s.fetches.Add(1)
+	p, err := s.Views.Answer(ctx, q.Header, roundTrip(q))
 	if err != nil {
 		return nil, err
 	}
-	return travel(p), nil
+	return roundTrip(p), nil
 }
 
-func (d *distant) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Packed) error) error {
-	d.streams.Add(1)
-	return d.Views.Stream(ctx, q.Header, travel(q), func(p *view.Packed) error { return deliver(travel(p)) })
+func (s *remoteSource) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Packed) error) error {
+	s.streams.Add(1)
+	return s.Views.Stream(ctx, q.Header, roundTrip(q), func(p *view.Packed) error { return deliver(roundTrip(p)) })
 }
 
-func travel[T any](sent *T) *T {
+func roundTrip[T any](sent *T) *T {
 	b, err := rpc.Append(nil, sent)
-	arrived := new(T)
+	received := new(T)
 	if err == nil {
-		err = rpc.Decode(b, arrived)
+		err = rpc.Decode(b, received)
 	}
 	if err != nil {
 		panic(err)
 	}
-	return arrived
+	return received
 }
 
-// An agent without the state answers as a server does: to the letter, and with the same headers.
-func TestAgentWithoutState(t *testing.T) {
+// A client agent returns the same body and headers as a server.
+func TestClientAgentMatchesServer(t *testing.T) {
 	s := newCatalogServer(t, nodesOnly{acl.DenyAll()})
 	s.az = acl.AllowAll()
 	s.register("n1", "web", 80, "passing")
@@ -61,10 +61,10 @@ func TestAgentWithoutState(t *testing.T) {
 	for name, az := range map[string]acl.Authorizer{"all": acl.AllowAll(), "nodes": nodesOnly{acl.DenyAll()}} {
 		t.Run(name, func(t *testing.T) {
 			s.views.Resolve = func(context.Context, string) (acl.Authorizer, error) { return az, nil }
-			far := &distant{Views: s.views}
-			views := view.New(view.Config{Source: far, Datacenter: "dc1"})
+			source := &remoteSource{Views: s.views}
+			views := view.New(view.Config{Source: source, Datacenter: "dc1"})
 			t.Cleanup(views.Stop)
-			catalogQueries(views, &catalog.Service{}, &coordinate.Service{})
+			registerCatalogQueries(views, &catalog.Service{}, &coordinate.Service{})
 			agent := &catalogServer{t: t, http: httptest.NewServer(New(Config{Caller: s, Views: views, Datacenter: "dc1", Node: "n1", Log: slog.New(slog.DiscardHandler)}))}
 			t.Cleanup(agent.http.Close)
 			for _, path := range []string{
@@ -83,26 +83,26 @@ func TestAgentWithoutState(t *testing.T) {
 					h2.Del(changing)
 				}
 				if status != status2 || body != body2 || !cmp.Equal(h, h2) {
-					t.Errorf("%s: %d %s\nbut an agent says\n%d %s\n%s", path, status, body, status2, body2, cmp.Diff(h, h2))
+					t.Errorf("%s: %d %s\nbut the client agent returned\n%d %s\n%s", path, status, body, status2, body2, cmp.Diff(h, h2))
 				}
 			}
-			asked := far.fetches.Load()
+			before := source.fetches.Load()
 			for range 10 {
 				agent.do("GET", "/v1/health/service/web?cached", "")
 			}
-			if n := far.fetches.Load() - asked; n != 0 {
-				t.Errorf("servers were asked %d times for what is cached", n)
+			if n := source.fetches.Load() - before; n != 0 {
+				t.Errorf("cached reads sent %d queries to the servers", n)
 			}
 			if _, h, _ := agent.do("GET", "/v1/health/service/web?cached", ""); h.Get("X-Cache") != "HIT" || h.Get("Age") != "0" {
-				t.Errorf("headers of what is cached: %v", h)
+				t.Errorf("headers of a cache hit: %v", h)
 			}
 		})
 	}
 }
 
-// Whether a service may take a call is decided by what the agent knows of the service already, whoever calls. Who may not read who
-// else may call learns the verdict alone.
-func TestCallsAreDecidedHere(t *testing.T) {
+// A client agent authorizes connections from any source with one cached set of intentions. A token that cannot read intentions
+// needs one more query per source.
+func TestConnectAuthorizeUsesCache(t *testing.T) {
 	log, err := state.NewLocal(1, append(configentry.Tables(), catalog.Tables()...)...)
 	if err != nil {
 		t.Fatal(err)
@@ -113,13 +113,13 @@ func TestCallsAreDecidedHere(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct {
-		az        acl.Authorizer
-		questions int64
+		az      acl.Authorizer
+		queries int64
 	}{"all": {acl.AllowAll(), 1}, "services": {servicesOnly{acl.DenyAll()}, 4}} {
 		servers := view.New(view.Config{Log: log, Datacenter: "dc1", Resolve: func(context.Context, string) (acl.Authorizer, error) { return c.az, nil }})
 		t.Cleanup(servers.Stop)
-		far := &distant{Views: servers}
-		views := view.New(view.Config{Source: far, Datacenter: "dc1"})
+		source := &remoteSource{Views: servers}
+		views := view.New(view.Config{Source: source, Datacenter: "dc1"})
 		t.Cleanup(views.Stop)
 		for _, v := range []*view.Views{servers, views} {
 			view.Handle(v, configentry.RulesQuery, entries.Rules)
@@ -135,13 +135,13 @@ func TestCallsAreDecidedHere(t *testing.T) {
 				}
 			}
 		}
-		if n := far.streams.Load() + far.fetches.Load(); n != c.questions {
-			t.Errorf("%s: the servers are asked %d times, not %d", name, n, c.questions)
+		if n := source.streams.Load() + source.fetches.Load(); n != c.queries {
+			t.Errorf("%s: %d queries reached the servers, want %d", name, n, c.queries)
 		}
 	}
 }
 
-// servicesOnly has every access to services, and none to their intentions.
+// servicesOnly allows all access to services and none to intentions.
 type servicesOnly struct{ acl.Authorizer }
 
 func (servicesOnly) Allow(r acl.Resource, _ string, _ acl.Access) bool { return r == acl.Service }

@@ -17,24 +17,24 @@ import (
 
 type query[A comparable, R any] = rpc.Query[A, R]
 
-// Values of headers that are shared by all answers and never changed.
+// Header values that all responses share. They must not be modified.
 var (
-	jsonType      = []string{"application/json"}
-	isTrue        = []string{"true"}
-	isFalse       = []string{"false"}
-	zero          = []string{"0"}
-	blockingQuery = []string{"blocking-query"}
+	jsonType             = []string{"application/json"}
+	headerTrue           = []string{"true"}
+	headerFalse          = []string{"false"}
+	headerZero           = []string{"0"}
+	backendBlockingQuery = []string{"blocking-query"}
 )
 
-// writeMeta writes the headers that tell how fresh an answer is.
+// writeMeta sets the query metadata headers: index, known leader and last contact.
 func writeMeta(h http.Header, index uint64, meta state.ReadMeta) {
 	h["X-Consul-Index"] = []string{strconv.FormatUint(max(index, 1), 10)}
-	h["X-Consul-Query-Backend"] = blockingQuery
-	h["X-Consul-Knownleader"] = isTrue
+	h["X-Consul-Query-Backend"] = backendBlockingQuery
+	h["X-Consul-Knownleader"] = headerTrue
 	if !meta.KnownLeader {
-		h["X-Consul-Knownleader"] = isFalse
+		h["X-Consul-Knownleader"] = headerFalse
 	}
-	h["X-Consul-Lastcontact"] = zero
+	h["X-Consul-Lastcontact"] = headerZero
 	if meta.LastContact > 0 {
 		h["X-Consul-Lastcontact"] = []string{strconv.FormatInt(meta.LastContact.Milliseconds(), 10)}
 		if h["Age"] != nil { // a cache hit
@@ -43,18 +43,18 @@ func writeMeta(h http.Header, index uint64, meta state.ReadMeta) {
 	}
 }
 
-// writeAnswer writes the encoding that all who ask the same share.
-func writeAnswer[R any](s *Server, w http.ResponseWriter, r *http.Request, answer view.Answer[R]) (any, error) {
+// writeResult writes a query result as JSON. Identical queries share one encoding.
+func writeResult[R any](s *Server, w http.ResponseWriter, r *http.Request, result view.Answer[R]) (any, error) {
 	if s.TranslateWAN && s.useWAN(parameters(r).Get("dc")) { // parse the query string only if needed
-		if value := withWANAddresses(answer.Value()); value != nil {
+		if value := withWANAddresses(result.Value()); value != nil {
 			s.writeJSON(w, r, value)
 			return written, nil
 		}
 	}
 	if !wantsPretty(r) {
-		return written, streamResult(w, r, answer.Result)
+		return written, streamResult(w, r, result.Result)
 	}
-	body, err := answer.JSON()
+	body, err := result.JSON()
 	if err != nil {
 		return nil, err
 	}
@@ -62,14 +62,15 @@ func writeAnswer[R any](s *Server, w http.ResponseWriter, r *http.Request, answe
 	return written, nil
 }
 
-// streamResult writes a result from its cached encodings, a large one in parts. It returns an error only before the first.
+// streamResult writes a result from its cached encodings, in several parts if it is large. It returns an error only if nothing was
+// written.
 func streamResult(w http.ResponseWriter, r *http.Request, result *view.Result) error {
 	started := false
 	err := result.WriteJSON(gzipchunk.Accepted(r.Header), func(part rowset.Part) error {
 		if !started {
 			started = true
 			w.Header()["Content-Type"] = jsonType
-			describeBody(w.Header(), part)
+			setBodyHeaders(w.Header(), part)
 		}
 		_, err := w.Write(part.Data)
 		return err
@@ -80,8 +81,8 @@ func streamResult(w http.ResponseWriter, r *http.Request, result *view.Result) e
 	return err
 }
 
-// describeBody sets the headers that depend on the first part of a body.
-func describeBody(h http.Header, first rowset.Part) {
+// setBodyHeaders sets the headers that depend on the first part of a body.
+func setBodyHeaders(h http.Header, first rowset.Part) {
 	if first.Last {
 		h["Content-Length"] = []string{strconv.Itoa(len(first.Data))}
 	}
@@ -95,10 +96,10 @@ func wantsPretty(r *http.Request) bool {
 	return strings.Contains(r.URL.RawQuery, "pretty") && parameters(r).Has("pretty")
 }
 
-// writeJSON encodes a value and writes it.
+// writeJSON writes value as the JSON response.
 func (s *Server) writeJSON(w http.ResponseWriter, r *http.Request, value any) {
-	if yes, ok := value.(bool); ok { // what most writes answer
-		s.writeBody(w, r, strconv.AppendBool(nil, yes))
+	if b, ok := value.(bool); ok { // the result of most writes; avoids reflection
+		s.writeBody(w, r, strconv.AppendBool(nil, b))
 		return
 	}
 	body, err := json.Marshal(value)
@@ -109,21 +110,21 @@ func (s *Server) writeJSON(w http.ResponseWriter, r *http.Request, value any) {
 	s.writeBody(w, r, body)
 }
 
-// writeBody writes an encoded JSON body, indented if the request asks for it.
+// writeBody writes an encoded JSON body, indented if the request has ?pretty.
 func (s *Server) writeBody(w http.ResponseWriter, r *http.Request, body []byte) {
 	if wantsPretty(r) {
 		body = append(slices.Clip(inputlimit.Indent(body)), '\n') // body may be shared
 	}
 	w.Header()["Content-Type"] = jsonType
-	send(w, r, body)
+	sendBody(w, r, body)
 }
 
-// send writes a body, compressed if it is large and the client accepts gzip.
-func send(w http.ResponseWriter, r *http.Request, body []byte) {
+// sendBody writes a body, compressed if it is large and the client accepts gzip.
+func sendBody(w http.ResponseWriter, r *http.Request, body []byte) {
 	part := rowset.Part{Data: body, Last: true, Gzip: len(body) >= gzipchunk.Threshold && gzipchunk.Accepted(r.Header)}
 	if part.Gzip {
 		part.Data = gzipchunk.Encode(body)
 	}
-	describeBody(w.Header(), part)
+	setBodyHeaders(w.Header(), part)
 	w.Write(part.Data)
 }

@@ -6,39 +6,40 @@ import (
 	"strings"
 )
 
-// Values of X-Cache, shared by all responses and never changed.
+// X-Cache values that all responses share. They must not be modified.
 var cacheHit, cacheMiss = []string{"HIT"}, []string{"MISS"}
 
-// cacheable marks the response of an endpoint that reports X-Cache under ?cached. It is a miss until reportCache says otherwise.
-func cacheable(w http.ResponseWriter, r *http.Request) {
-	if asksCached(r) {
+// markCacheable sets X-Cache to MISS if the request has ?cached. A later call of reportCache may change it to HIT.
+func markCacheable(w http.ResponseWriter, r *http.Request) {
+	if wantsCached(r) {
 		w.Header()["X-Cache"] = cacheMiss
 	}
 }
 
-// reportCache updates the headers of a response that cacheable has marked. Call it before writeMeta, which sets the age.
+// reportCache updates the headers that markCacheable set. Call it before writeMeta, which sets the age.
 func reportCache(h http.Header, hit bool) {
 	if h["X-Cache"] != nil {
-		writeCache(h, hit)
+		setCacheHeaders(h, hit)
 	}
 }
 
-// writeCache sets X-Cache, and Age for a hit.
-func writeCache(h http.Header, hit bool) {
+// setCacheHeaders sets X-Cache, and Age for a hit.
+func setCacheHeaders(h http.Header, hit bool) {
 	if hit {
-		h["X-Cache"], h["Age"] = cacheHit, zero
+		h["X-Cache"], h["Age"] = cacheHit, headerZero
 		return
 	}
 	h["X-Cache"] = cacheMiss
 	delete(h, "Age")
 }
 
-// asksCached tells whether a request takes an answer from a cache, and asksFresh whether it wants a new one all the same.
-func asksCached(r *http.Request) bool {
+// wantsCached reports whether the request has ?cached.
+func wantsCached(r *http.Request) bool {
 	return strings.Contains(r.URL.RawQuery, "cached") && parameters(r).Has("cached")
 }
 
-func asksFresh(r *http.Request) bool {
+// mustRevalidate reports whether the Cache-Control header forbids a cached response.
+func mustRevalidate(r *http.Request) bool {
 	revalidate, _ := parseCacheControl(r.Header) // readOptions rejects an invalid header
 	return revalidate
 }
