@@ -72,7 +72,7 @@ func (h connectHandler) caConfigure(w http.ResponseWriter, r *http.Request) (any
 		return nil, err
 	}
 	_, err := call(h.Server, r, ca.SetSettingsMethod, &ca.Change{Provider: body.Provider, Config: string(body.Config)})
-	return nothing(w, err)
+	return emptyResponse(w, err)
 }
 
 // caLeaf handles GET /v1/agent/connect/ca/leaf/SERVICE.

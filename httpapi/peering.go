@@ -62,7 +62,7 @@ func (h peeringHandler) delete(w http.ResponseWriter, r *http.Request) (any, err
 	if _, err = call(h.Server, r, peering.DeleteMethod, new(strings.ToLower(name))); rpc.CodeOf(err) == rpc.NotImplemented {
 		err = h.require(r, acl.Peering, "", acl.Write) // a cluster with a 0.1.0 server has no peerings
 	}
-	return nothing(w, err)
+	return emptyResponse(w, err)
 }
 
 // token handles POST /v1/peering/token.

@@ -53,7 +53,7 @@ func (h preparedQueryHandler) update(w http.ResponseWriter, r *http.Request) (an
 	if err == nil {
 		h.warnUnsupported(&set.Query)
 	}
-	return nothing(w, err)
+	return emptyResponse(w, err)
 }
 
 // warnUnsupported logs the parts of a stored prepared query that cannot return instances.
@@ -66,15 +66,7 @@ func (h preparedQueryHandler) warnUnsupported(q *preparedquery.Query) {
 // delete handles DELETE /v1/query/ID.
 func (h preparedQueryHandler) delete(w http.ResponseWriter, r *http.Request) (any, error) {
 	_, err := call(h.Server, r, preparedquery.DeleteMethod, &preparedquery.Delete{ID: strings.TrimPrefix(r.URL.Path, "/v1/query/")})
-	return nothing(w, err)
-}
-
-// nothing returns err or an empty response.
-func nothing(w http.ResponseWriter, err error) (any, error) {
-	if err == nil {
-		w.Header()["Content-Type"] = jsonType
-	}
-	return written, err
+	return emptyResponse(w, err)
 }
 
 // list handles GET /v1/query.
