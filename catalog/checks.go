@@ -103,7 +103,6 @@ func (c *Check) touch(tx *state.Tx) {
 	}
 }
 
-// touchStatus advances the query index of the check's status.
 func (c *Check) touchStatus(tx *state.Tx) {
 	touchOrDrop(tx, statusIndex, c.Status, isStandardStatus(c.Status) || checks.First(tx, "status", foldKey(c.Status)) != nil)
 }

@@ -25,7 +25,6 @@ type Register struct {
 	Locality        *Locality
 }
 
-// node returns the node row that the command describes.
 func (r *Register) node() *Node {
 	return &Node{ID: r.ID, Node: r.Node, Address: r.Address, Datacenter: r.Datacenter,
 		TaggedAddresses: r.TaggedAddresses, Meta: r.NodeMeta, PeerName: r.PeerName, Locality: r.Locality}

@@ -299,7 +299,6 @@ func (c *Check) Prepare(node string) error {
 	return rejectNUL(c.CheckID, c.ServiceID, c.Status)
 }
 
-// checkType returns the check type that the target's fields select.
 func (t *CheckTarget) checkType() string {
 	d := CheckDefinition{HTTP: t.HTTP, TCP: t.TCP, UDP: t.UDP, H2PING: t.H2PING, OSService: t.OSService, ScriptArgs: t.ScriptArgs,
 		DockerContainerID: t.DockerContainerID, GRPC: t.GRPC, AliasNode: t.AliasNode, AliasService: t.AliasService, TTL: t.TTL}

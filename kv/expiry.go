@@ -116,7 +116,6 @@ func (e *Expiry) due(i expiry.Item) bool {
 	return true
 }
 
-// expire deletes the keys through Raft.
 func (e *Expiry) expire(ctx context.Context, items []expiry.Item) error {
 	cmd := &Expire{}
 	for _, i := range items {

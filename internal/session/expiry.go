@@ -57,7 +57,6 @@ func (e *Expiry) due(i expiry.Item) bool {
 	return Find(e.log.DB().Read().Unwatched(), i.Name) != nil
 }
 
-// expire invalidates the sessions through Raft.
 func (e *Expiry) expire(ctx context.Context, items []expiry.Item) error {
 	d := &Destroy{}
 	for _, i := range items {

@@ -28,7 +28,6 @@ func (s *Service) validateAndAuthorize(az acl.Authorizer, ops Ops) []OpError {
 	return errs
 }
 
-// Validation errors.
 var (
 	errMissingKey     = rpc.Errorf(rpc.Invalid, "Must provide key")
 	errNodeNotGiven   = rpc.Errorf(rpc.Invalid, "Must provide node")

@@ -82,7 +82,6 @@ func (r *runner) lock(op *KVOp) error {
 	return r.addMetadata(e)
 }
 
-// errDelayed returns the error for a key that is in its lock delay.
 func errDelayed(key string) error {
 	return fmt.Errorf("failed to lock key %q, its lock-delay has not expired", key)
 }

@@ -21,7 +21,6 @@ type Rule struct {
 	Exclude     []string `msg:"Exclude,allownil"`
 }
 
-// key returns the rule's primary key in the rules table.
 func (r *Rule) key() string { return state.Key(r.Datacenter, r.Source, r.Destination) }
 
 // same reports whether two rules replicate the same keys.

@@ -58,7 +58,6 @@ func newStatusTracker(r *Rule) statusTracker {
 	return statusTracker{status: Status{Datacenter: r.Datacenter, Source: r.Source, Destination: r.Destination, Exclude: r.Exclude, State: Waiting}}
 }
 
-// get returns a copy of the current status.
 func (t *statusTracker) get() Status {
 	t.mu.Lock()
 	defer t.mu.Unlock()
