@@ -3,20 +3,21 @@ import { ConfirmHost } from '../components/Dialog';
 import { NotFound, QueryState } from '../components/States';
 import { ToastHost } from '../components/Toast';
 import { useModule } from '../components/useModule';
+import { pageLoaders } from '../pages';
 import { ClusterStatus } from './ClusterStatus';
 import { ErrorBoundary } from './ErrorBoundary';
 import { pageKey } from './pageKey';
 import { route } from './router';
-import { sections, type Section } from './sections';
+import { sections, type SectionName } from './sections';
 import { Sidebar } from './Sidebar';
 
-function SectionPage({ section, path }: { section: Section; path: string[] }) {
-  return <QueryState query={useModule(section.load)}>{({ default: Page }) => <Page path={path} />}</QueryState>;
+function SectionPage({ section, path }: { section: SectionName; path: string[] }) {
+  return <QueryState query={useModule(pageLoaders[section])}>{({ default: Page }) => <Page path={path} />}</QueryState>;
 }
 
 export function App() {
   const { dc, section: name, path } = route.value;
-  const section = sections.find((s) => s.name === name);
+  const section = sections.find((s) => s.name === name)?.name;
   const datacenters = useQuery<string[]>('/v1/catalog/datacenters', { poll: 15_000 }).data;
   return (
     <>

@@ -1,25 +1,19 @@
-import type { ComponentType } from 'preact';
-import type { IconName } from './Icon';
-
 export interface SectionProps {
   /** The URL's segments below the section. */
   path: string[];
 }
 
-export interface Section {
-  name: IconName;
-  title: string;
-  load: () => Promise<{ default: ComponentType<SectionProps> }>;
-}
+/** The sidebar's entries. The router reads them, so this module must not import pages: those are in pages/index.ts. */
+export const sections = [
+  { name: 'overview', title: 'Overview' },
+  { name: 'services', title: 'Services' },
+  { name: 'nodes', title: 'Nodes' },
+  { name: 'kv', title: 'Key/Value' },
+  { name: 'intentions', title: 'Intentions' },
+  { name: 'config', title: 'Config entries' },
+  { name: 'queries', title: 'Prepared queries' },
+  { name: 'peers', title: 'Peers' },
+  { name: 'acls', title: 'Access control' },
+] as const;
 
-export const sections: Section[] = [
-  { name: 'overview', title: 'Overview', load: () => import('../pages/overview') },
-  { name: 'services', title: 'Services', load: () => import('../pages/services') },
-  { name: 'nodes', title: 'Nodes', load: () => import('../pages/nodes') },
-  { name: 'kv', title: 'Key/Value', load: () => import('../pages/kv') },
-  { name: 'intentions', title: 'Intentions', load: () => import('../pages/intentions') },
-  { name: 'config', title: 'Config entries', load: () => import('../pages/config') },
-  { name: 'queries', title: 'Prepared queries', load: () => import('../pages/queries') },
-  { name: 'peers', title: 'Peers', load: () => import('../pages/peers') },
-  { name: 'acls', title: 'Access control', load: () => import('../pages/acls') },
-];
+export type SectionName = (typeof sections)[number]['name'];

@@ -2,7 +2,7 @@ import { setDiagnostics } from '@codemirror/lint';
 import { Compartment, EditorState } from '@codemirror/state';
 import { EditorView } from '@codemirror/view';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { EditorProps } from './Editor';
+import type { EditorProps } from './props';
 import { baseExtensions, extensionsFor } from './extensions';
 import { Source } from './Source';
 import { validate } from './validate';

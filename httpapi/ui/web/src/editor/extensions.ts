@@ -7,7 +7,7 @@ import { searchKeymap } from '@codemirror/search';
 import { EditorState } from '@codemirror/state';
 import { EditorView, highlightSpecialChars, keymap, lineNumbers } from '@codemirror/view';
 import { hcl } from 'codemirror-lang-hcl';
-import type { EditorProps } from './Editor';
+import type { EditorProps } from './props';
 import { theme } from './theme';
 
 const languages = { json: json(), yaml: yaml(), hcl: hcl(), properties: StreamLanguage.define(properties), text: [] };

@@ -1,1 +1,0 @@
-import{O as e,S as t}from"./index-DdPQPhOU.js";function n({label:n,text:r}){async function i(){try{await navigator.clipboard.writeText(r),t(`Copied ${n}`)}catch{prompt(`Copy ${n}`,r)}}return e(`button`,{type:`button`,class:`small`,"aria-label":`Copy ${n}`,onClick:()=>void i(),children:`Copy`})}export{n as t};

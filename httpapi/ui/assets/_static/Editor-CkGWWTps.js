@@ -1,2 +1,0 @@
-const __vite__mapDeps=(i,m=__vite__mapDeps,d=(m.f||(m.f=["./CodeMirror-CF44gKRX.js","./index-DdPQPhOU.js","./index-BsH-EgvQ.css"])))=>i.map(i=>d[i]);
-import{O as e,Y as t,l as n,p as r}from"./index-DdPQPhOU.js";var i=()=>t(()=>import(`./CodeMirror-CF44gKRX.js`),__vite__mapDeps([0,1,2]),import.meta.url);function a(t){return e(r,{query:n(i),children:({CodeMirror:n})=>e(n,{...t})})}export{a as t};

@@ -1,1 +1,0 @@
-import{H as e,O as t}from"./index-DdPQPhOU.js";function n({node:n,tab:r}){return t(`a`,{class:`node-name`,title:n,href:r?e(`nodes`,n,r):e(`nodes`,n),children:n})}export{n as t};
