@@ -5,26 +5,26 @@ import (
 	"sync"
 )
 
-// Kept is how many of the newest events an agent remembers.
-const Kept = 256
+// InboxSize is the number of recent events that an agent retains.
+const InboxSize = 256
 
-// An Inbox holds the newest events that were meant for this agent. It may be used from any goroutine.
+// An Inbox holds the most recent events whose filters match this agent. It is safe for concurrent use.
 type Inbox struct {
 	target Target
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	events  []*Event   // oldest first
-	known   map[string]bool
-	changed chan struct{} // closed when an event comes
+	ids     map[string]bool
+	changed chan struct{} // closed and replaced when an event is added
 }
 
-// NewInbox makes an empty Inbox of a target.
+// NewInbox returns an empty Inbox for t.
 func NewInbox(t Target) *Inbox {
-	return &Inbox{target: t, known: map[string]bool{}, changed: make(chan struct{})}
+	return &Inbox{target: t, ids: map[string]bool{}, changed: make(chan struct{})}
 }
 
-// Receive takes what the pool delivers and returns the event if it is for this agent and new, else nil. What is not a
-// user's event at all, going by its name, is left alone; one that cannot be read is an error.
+// Receive decodes a gossip event and stores and returns it if it is new and matches the target. It returns nil for duplicates,
+// filtered events and names without a user event prefix, and an error for a malformed event.
 func (b *Inbox) Receive(name string, payload []byte, ltime uint64) (*Event, error) {
 	e, err := decodeGossip(name, payload)
 	if err != nil {
@@ -44,32 +44,32 @@ func (b *Inbox) Receive(name string, payload []byte, ltime uint64) (*Event, erro
 		e.Payload = nil
 	}
 	e.LTime = ltime
-	if !f.meant(b.target) || !b.add(e) {
+	if !f.match(b.target) || !b.add(e) {
 		return nil, nil
 	}
 	return e, nil
 }
 
-// add keeps an event, unless it is there already, and tells whether it did.
+// add stores e, evicting the oldest event if the inbox is full. It reports false for a duplicate.
 func (b *Inbox) add(e *Event) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.known[e.ID] {
+	if b.ids[e.ID] {
 		return false
 	}
-	if len(b.events) == Kept {
-		delete(b.known, b.events[0].ID)
+	if len(b.events) == InboxSize {
+		delete(b.ids, b.events[0].ID)
 		b.events = append(b.events[:0:0], b.events[1:]...)
 	}
-	b.known[e.ID] = true
+	b.ids[e.ID] = true
 	b.events = append(b.events, e)
 	close(b.changed)
 	b.changed = make(chan struct{})
 	return true
 }
 
-// Events lists the events, oldest first, and gives a channel that is closed when another one comes. The events are
-// shared and must not be changed.
+// Events returns the events, oldest first, and a channel that is closed when the next one arrives. The caller must not modify the
+// events.
 func (b *Inbox) Events() ([]*Event, <-chan struct{}) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -51,6 +51,6 @@ func (r *Relay) markSent(id string) bool {
 	if slices.Contains(r.sent, id) {
 		return false
 	}
-	r.sent = append(r.sent[max(0, len(r.sent)-Kept):], id)
+	r.sent = append(r.sent[max(0, len(r.sent)-InboxSize):], id)
 	return true
 }

@@ -10,13 +10,13 @@ import (
 	"lictor/internal/rpc"
 )
 
-// FireMethod broadcasts an event to all agents of a datacenter, those included that it is not meant for. It answers the
-// event with its ID.
+// FireMethod broadcasts an event to all agents of a datacenter, which apply its filters themselves. It returns the event with its
+// ID.
 var FireMethod = rpc.Method[Event, Event]{Name: "Event.Fire", Anywhere: true}
 
-// A Service answers the package's methods on a server.
+// A Service handles FireMethod on a server.
 type Service struct {
-	// Broadcast sends an event to all members of the pool, this one included.
+	// Broadcast sends an event to all members of the pool, including this agent.
 	Broadcast func(name string, payload []byte) error
 	// NeedsLegacy reports whether a member may run Lictor 0.1.0. Nil means that none does.
 	NeedsLegacy func() bool
@@ -28,7 +28,7 @@ func (s *Service) Fire(_ context.Context, az acl.Authorizer, e *Event) (Event, e
 		return Event{}, errDenied
 	}
 	if e.TagFilter != "" && e.ServiceFilter == "" {
-		return Event{}, rpc.Errorf(rpc.Internal, textTagAlone)
+		return Event{}, rpc.Errorf(rpc.Internal, textTagWithoutService)
 	}
 	if _, err := e.filters(); err != nil {
 		return Event{}, err
@@ -59,5 +59,5 @@ func (s *Service) broadcast(e *Event) error {
 	return s.Broadcast(legacyPrefix, payload)
 }
 
-// errDenied is what Consul answers: it does not say which permission is lacking.
+// errDenied matches Consul's error, which does not name the missing permission.
 var errDenied = rpc.Errorf(rpc.PermissionDenied, "Permission denied")

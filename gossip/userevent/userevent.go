@@ -19,24 +19,24 @@ type Event struct {
 	ID            string `msg:"i"` // a UUID
 	Name          string `msg:"n"`
 	Payload       []byte `msg:"p,omitempty"`
-	NodeFilter    string `msg:"f,omitempty"` // a regular expression of nodes; "" means all
-	ServiceFilter string `msg:"s,omitempty"` // a regular expression of services
-	TagFilter     string `msg:"t,omitempty"` // a regular expression of tags of these services
+	NodeFilter    string `msg:"f,omitempty"` // regular expression for node names; "" matches all
+	ServiceFilter string `msg:"s,omitempty"` // regular expression for service names
+	TagFilter     string `msg:"t,omitempty"` // regular expression for the tags of matching services
 	Version       int    `msg:"v"`
-	LTime         uint64 `msg:"-"` // Lamport time, given by the pool on arrival
+	LTime         uint64 `msg:"-"` // Lamport time, set on receipt
 }
 
-// version is that of the form of events.
+// version is the event format version.
 const version = 1
 
-// Texts that API clients see.
+// Consul-compatible error texts.
 const (
-	textTagAlone  = "Cannot provide tag filter without service filter"
-	textFilter    = "Invalid %s filter: %w"
-	textBroadcast = "error broadcasting event: %w"
+	textTagWithoutService = "Cannot provide tag filter without service filter"
+	textFilter            = "Invalid %s filter: %w"
+	textBroadcast         = "error broadcasting event: %w"
 )
 
-// Exec is the name of the events of lictor exec. They are no users' events, and lists do not show them.
+// Exec is the name of the internal events of `lictor exec`. Event lists omit them.
 const Exec = "_rexec"
 
 // A gossip event's name is a prefix and the user event's name. The prefix selects the format: Consul's, or that of Lictor 0.1.0.
@@ -59,7 +59,7 @@ func decodeGossip(name string, payload []byte) (*Event, error) {
 	return nil, nil
 }
 
-// Index is what a blocking list of events waits for after this one: Consul's clients derive it from the ID.
+// Index returns the blocking query index of an event list that ends with e. Consul's clients derive the same value from the ID.
 func (e *Event) Index() uint64 {
 	id, err := parseID(e.ID)
 	if err != nil {
@@ -77,7 +77,7 @@ func parseID(id string) ([16]byte, error) {
 	return b, err
 }
 
-// filters are an event's filters, ready for use; nil lets everything pass.
+// filters holds an event's compiled filters. A nil filter matches everything.
 type filters struct{ node, service, tag *regexp.Regexp }
 
 func (e *Event) filters() (filters, error) {
@@ -101,14 +101,14 @@ func (e *Event) filters() (filters, error) {
 	return f, nil
 }
 
-// A Target is an agent that receives events. Services runs over the names and tags of what is registered there.
+// A Target is an agent that receives events. Services iterates over the names and tags of its local services.
 type Target struct {
 	Node     string
 	Services func(yield func(name string, tags []string) bool)
 }
 
-// meant tells whether an event with these filters is for the target.
-func (f filters) meant(t Target) bool {
+// match reports whether the filters select t.
+func (f filters) match(t Target) bool {
 	if f.node != nil && !f.node.MatchString(t.Node) {
 		return false
 	}
@@ -116,14 +116,14 @@ func (f filters) meant(t Target) bool {
 		return true
 	}
 	for name, tags := range t.Services {
-		if f.service.MatchString(name) && f.tagged(tags) {
+		if f.service.MatchString(name) && f.matchTags(tags) {
 			return true
 		}
 	}
 	return false
 }
 
-func (f filters) tagged(tags []string) bool {
+func (f filters) matchTags(tags []string) bool {
 	if f.tag == nil {
 		return true
 	}

@@ -18,8 +18,8 @@ func target() Target {
 	}}
 }
 
-// A loop delivers what is fired to an inbox.
-func loop(b *Inbox) *Service {
+// loopback returns a Service that delivers fired events to b.
+func loopback(b *Inbox) *Service {
 	ltime := uint64(0)
 	return &Service{Broadcast: func(name string, payload []byte) error {
 		ltime++
@@ -39,8 +39,8 @@ func fire(t *testing.T, s *Service, e Event) Event {
 
 func TestDelivery(t *testing.T) {
 	for name, c := range map[string]struct {
-		event Event
-		meant bool
+		event     Event
+		delivered bool
 	}{
 		"all":             {Event{}, true},
 		"this node":       {Event{NodeFilter: "^web"}, true},
@@ -54,17 +54,17 @@ func TestDelivery(t *testing.T) {
 	} {
 		b := NewInbox(target())
 		c.event.Name, c.event.Payload = "deploy", []byte("x")
-		fired := fire(t, loop(b), c.event)
+		fired := fire(t, loopback(b), c.event)
 		events, _ := b.Events()
-		if got := len(events) == 1; got != c.meant {
+		if got := len(events) == 1; got != c.delivered {
 			t.Errorf("%s: delivered %v", name, got)
 		} else if got && (events[0].ID != fired.ID || events[0].LTime != 1 || fired.LTime != 0 || string(events[0].Payload) != "x") {
-			t.Errorf("%s: fired %+v, came as %+v", name, fired, events[0])
+			t.Errorf("%s: fired %+v, received %+v", name, fired, events[0])
 		}
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestFireErrors(t *testing.T) {
 	s := &Service{Broadcast: func(string, []byte) error { return errors.New("too large") }}
 	for _, c := range []struct {
 		event Event
@@ -86,7 +86,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-func TestInboxKeepsTheNewestOnce(t *testing.T) {
+func TestInboxDeduplicatesAndEvicts(t *testing.T) {
 	b := NewInbox(target())
 	var names []string
 	var payloads [][]byte
@@ -94,26 +94,26 @@ func TestInboxKeepsTheNewestOnce(t *testing.T) {
 		names, payloads = append(names, name), append(payloads, payload)
 		return nil
 	}}
-	for i := range Kept + 10 {
+	for i := range InboxSize + 10 {
 		fire(t, s, Event{Name: fmt.Sprint(i)})
 	}
 	_, changed := b.Events()
 	for i, name := range names {
-		for again := range 2 {
+		for attempt := range 2 {
 			e, err := b.Receive(name, payloads[i], uint64(i))
-			if err != nil || (e != nil) != (again == 0) {
-				t.Fatalf("%s, try %d: %v, %v", name, again, e, err)
+			if err != nil || (e != nil) != (attempt == 0) {
+				t.Fatalf("%s, try %d: %v, %v", name, attempt, e, err)
 			}
 		}
 	}
 	select {
 	case <-changed:
 	default:
-		t.Error("who waits is not woken")
+		t.Error("the change channel was not closed")
 	}
 	events, _ := b.Events()
-	if len(events) != Kept || events[0].Name != "10" || events[Kept-1].Name != fmt.Sprint(Kept+9) || len(b.known) != Kept {
-		t.Errorf("%d events from %s to %s, %d ids", len(events), events[0].Name, events[len(events)-1].Name, len(b.known))
+	if len(events) != InboxSize || events[0].Name != "10" || events[InboxSize-1].Name != fmt.Sprint(InboxSize+9) || len(b.ids) != InboxSize {
+		t.Errorf("%d events from %s to %s, %d ids", len(events), events[0].Name, events[len(events)-1].Name, len(b.ids))
 	}
 }
 
@@ -132,7 +132,7 @@ func TestForeignEventsAreTolerated(t *testing.T) {
 		}
 	}
 	if events, _ := b.Events(); len(events) != 0 {
-		t.Errorf("kept %v", events)
+		t.Errorf("stored %v", events)
 	}
 }
 
@@ -154,13 +154,13 @@ func FuzzReceive(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Fuzz(func(t *testing.T, name string, payload []byte) {
-		kept := bytes.Clone(payload)
+		original := bytes.Clone(payload)
 		b := NewInbox(target())
 		e, err := b.Receive(name, payload, 1)
 		if e != nil && (err != nil || e.Index() == 0) {
 			t.Errorf("%+v, %v", e, err)
 		}
-		if !bytes.Equal(kept, payload) {
+		if !bytes.Equal(original, payload) {
 			t.Error("the packet was changed")
 		}
 	})
