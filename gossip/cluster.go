@@ -6,80 +6,78 @@ import (
 	"slices"
 )
 
-// A cluster has an id, which its servers carry in their tags. An agent that was not told the id of its own, as a client
-// or a server that joins, goes by the id that most living servers of the LAN pool carry, and by none while none does. So it
-// needs no memory that could outlive its cluster, and once it has joined it refuses agents of any other.
+// Servers advertise their cluster ID in a tag. An agent without that tag (a client, or a server that is still joining) adopts the
+// ID of most live LAN servers, and then rejects agents of other clusters. It does not persist the ID, so the ID cannot outlive the
+// cluster.
 //
-// In the WAN pool each datacenter is one cluster: the one whose living members were there first, and this agent's own
-// datacenter is its own cluster. Others that call their datacenter the same are refused, or calls to it would end in
-// one of them by chance. A datacenter that was made anew comes in once the old members are dead, or have turned into new ones.
+// In the WAN pool, a datacenter name belongs to the cluster whose live members were seen first; the local name belongs to the local
+// cluster. Other clusters with that name are rejected, or RPCs would reach either at random. A rebuilt datacenter is admitted once
+// its old members have failed or been replaced.
 
-// ClusterID returns the id of the cluster that this agent is part of: that of its tags, or else the one that most of
-// the living servers in the LAN pool carry (of equals the one it went by before, then the first in order). It is empty while
-// no server carries one, and in the WAN pool, which joins clusters.
+// ClusterID returns the cluster ID in this agent's tags, or else the one that most live LAN servers advertise. A tie keeps the
+// current ID, or else picks the lowest. The result is empty if no server has an ID, and in the WAN pool.
 func (p *Pool) ClusterID() string {
-	p.guard.mu.Lock()
-	defer p.guard.mu.Unlock()
-	return p.guard.cluster
+	p.admission.mu.Lock()
+	defer p.admission.mu.Unlock()
+	return p.admission.cluster
 }
 
-// clusterOf is the id of the cluster that a datacenter is here, or "" if none is known.
-func (g *guard) clusterOf(datacenter string) string {
-	if g.kind == LAN {
-		return g.cluster
+// clusterOf returns the cluster ID of a datacenter, or "" if it is unknown.
+func (a *admission) clusterOf(datacenter string) string {
+	if a.kind == LAN {
+		return a.cluster
 	}
-	return g.clusters[datacenter]
+	return a.clusters[datacenter]
 }
 
-// foreign reports whether an id is that of another cluster than the datacenter of who carries it is here.
-func (g *guard) foreign(datacenter, id string) bool {
-	known := g.clusterOf(datacenter)
+// isForeign reports whether id conflicts with the known cluster ID of the datacenter.
+func (a *admission) isForeign(datacenter, id string) bool {
+	known := a.clusterOf(datacenter)
 	return id != "" && known != "" && id != known
 }
 
-// elect settles which cluster this agent is part of, or in the WAN pool which one each datacenter is, and so who is a
-// stranger.
-func (g *guard) elect() {
-	if g.kind == LAN {
-		g.cluster = g.elected()
+// updateClusters recomputes the cluster IDs and the set of isolated members. The caller holds mu.
+func (a *admission) updateClusters() {
+	if a.kind == LAN {
+		a.cluster = a.lanCluster()
 	} else {
-		g.clusters = g.incumbents()
+		a.clusters = a.wanClusters()
 	}
-	var strangers map[netip.AddrPort]bool
-	for name, p := range g.alive {
-		if name != g.name && g.foreign(p.datacenter, p.cluster) {
-			if strangers == nil {
-				strangers = map[netip.AddrPort]bool{}
+	var isolated map[netip.AddrPort]bool
+	for name, p := range a.alive {
+		if name != a.name && a.isForeign(p.datacenter, p.cluster) {
+			if isolated == nil {
+				isolated = map[netip.AddrPort]bool{}
 			}
-			strangers[p.addr] = true
-			if !g.strange(p.addr) {
-				g.log.Error("isolating member that belongs to another cluster", "name", name, "holder", p.String(),
-					"datacenter", p.datacenter, "cluster", p.cluster, "known_cluster", g.clusterOf(p.datacenter))
+			isolated[p.addr] = true
+			if !a.isIsolated(p.addr) {
+				a.log.Error("isolating member that belongs to another cluster", "name", name, "holder", p.String(),
+					"datacenter", p.datacenter, "cluster", p.cluster, "known_cluster", a.clusterOf(p.datacenter))
 			}
 		}
 	}
-	g.strangers.Store(&strangers)
+	a.isolated.Store(&isolated)
 }
 
-func (g *guard) elected() string {
-	if g.tags.ClusterID != "" {
-		return g.tags.ClusterID
+func (a *admission) lanCluster() string {
+	if a.tags.ClusterID != "" {
+		return a.tags.ClusterID
 	}
 	votes := map[string]int{}
-	for _, p := range g.alive {
+	for _, p := range a.alive {
 		if p.server && p.cluster != "" {
 			votes[p.cluster]++
 		}
 	}
-	return most(votes, g.cluster)
+	return plurality(votes, a.cluster)
 }
 
-// incumbents tells which cluster each datacenter of a WAN is. It stays the same one while a member of it lives, however
-// many others come.
-func (g *guard) incumbents() map[string]string {
+// wanClusters returns the cluster ID of each datacenter. An ID stays in effect while any of its members is alive, even in a
+// minority.
+func (a *admission) wanClusters() map[string]string {
 	votes := map[string]map[string]int{}
-	for name, p := range g.alive {
-		if p.cluster == "" || name == g.name {
+	for name, p := range a.alive {
+		if p.cluster == "" || name == a.name {
 			continue
 		}
 		if votes[p.datacenter] == nil {
@@ -89,42 +87,42 @@ func (g *guard) incumbents() map[string]string {
 	}
 	clusters := map[string]string{}
 	for datacenter, ids := range votes {
-		clusters[datacenter] = g.clusters[datacenter]
+		clusters[datacenter] = a.clusters[datacenter]
 		if ids[clusters[datacenter]] == 0 {
-			clusters[datacenter] = most(ids, "")
+			clusters[datacenter] = plurality(ids, "")
 		}
 	}
-	if g.tags.ClusterID != "" {
-		clusters[g.tags.Datacenter] = g.tags.ClusterID
+	if a.tags.ClusterID != "" {
+		clusters[a.tags.Datacenter] = a.tags.ClusterID
 	}
 	return clusters
 }
 
-// most returns the id with the most votes: of equals the one that was chosen before, then the first in order.
-func most(votes map[string]int, before string) string {
+// plurality returns the ID with the most votes. A tie goes to current, or else to the lowest ID.
+func plurality(votes map[string]int, current string) string {
 	best := ""
 	for _, id := range slices.Sorted(maps.Keys(votes)) {
-		if n := votes[id]; n > votes[best] || n == votes[best] && id == before {
+		if n := votes[id]; n > votes[best] || n == votes[best] && id == current {
 			best = id
 		}
 	}
 	return best
 }
 
-// estrange notes that a member of this pool says now that it is of another cluster. Nothing is sent to it any more, so
-// that it soon counts as failed, as this agent does there.
-func (g *guard) estrange(name string, claim peer) {
-	held, ok := g.alive[name]
-	if !ok || name == g.name || held.addr != claim.addr || held.cluster == claim.cluster || !g.foreign(claim.datacenter, claim.cluster) {
+// isolateIfForeign isolates a live member that now advertises another cluster's ID. It receives no more traffic, so each side soon
+// marks the other as failed.
+func (a *admission) isolateIfForeign(name string, claim peer) {
+	current, ok := a.alive[name]
+	if !ok || name == a.name || current.addr != claim.addr || current.cluster == claim.cluster || !a.isForeign(claim.datacenter, claim.cluster) {
 		return
 	}
-	held.cluster = claim.cluster
-	g.alive[name] = held
-	g.elect()
+	current.cluster = claim.cluster
+	a.alive[name] = current
+	a.updateClusters()
 }
 
-// strange reports whether nothing may be sent to an address. It is asked for each packet and takes no lock.
-func (g *guard) strange(addr netip.AddrPort) bool {
-	strangers := g.strangers.Load()
-	return strangers != nil && len(*strangers) > 0 && (*strangers)[addr]
+// isIsolated reports whether traffic to addr is blocked. It runs for every packet and takes no lock.
+func (a *admission) isIsolated(addr netip.AddrPort) bool {
+	isolated := a.isolated.Load()
+	return isolated != nil && len(*isolated) > 0 && (*isolated)[addr]
 }

@@ -17,7 +17,7 @@ import (
 	"lictor/internal/test/gossipmsg"
 )
 
-// lockedBuffer is a log that several goroutines write.
+// lockedBuffer is a buffer that is safe for concurrent use.
 type lockedBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -49,59 +49,59 @@ func (s *sim) cluster(n int, change func(*Config)) {
 			s.join(s.pools[i], 0)
 		}
 	}
-	s.until(time.Minute, "all know all", all(s.pools, func(p *Pool) bool { return alive(p) == n }))
+	s.until(time.Minute, "the pool has converged", all(s.pools, func(p *Pool) bool { return alive(p) == n }))
 }
 
-// names expects a text to name all of these.
-func names(t *testing.T, text string, want ...string) {
+// assertContains checks that text contains each string in want.
+func assertContains(t *testing.T, text string, want ...string) {
 	t.Helper()
 	for _, w := range want {
 		if !strings.Contains(text, w) {
-			t.Errorf("does not name %s:\n%s", w, text)
+			t.Errorf("missing %s in:\n%s", w, text)
 		}
 	}
 }
 
-func TestTakenNameStaysWithTheLiving(t *testing.T) {
+func TestLiveMemberKeepsName(t *testing.T) {
 	for n := 1; n < 5; n += 3 {
 		simulate(t, func(s *sim) {
 			var out lockedBuffer
 			s.cluster(n, logged(&out))
-			twin := s.start(9, func(c *Config) { c.NodeName = "node0" })
+			duplicate := s.start(9, func(c *Config) { c.NodeName = "node0" })
 			var err error
 			for i := range n {
 				var joined int
-				if joined, err = twin.Join(context.Background(), []string{simAddr(i).String()}); joined != 0 || err == nil {
+				if joined, err = duplicate.Join(context.Background(), []string{simAddr(i).String()}); joined != 0 || err == nil {
 					t.Fatalf("joined %d: %v", joined, err)
 				}
-				names(t, err.Error(), "node0", "10.0.0.0:8301", "id-0", "10.0.0.9:8301", "id-9")
+				assertContains(t, err.Error(), "node0", "10.0.0.0:8301", "id-0", "10.0.0.9:8301", "id-9")
 			}
-			names(t, out.String(), "node0", "10.0.0.0:8301", "id-0", "10.0.0.9:8301", "id-9")
+			assertContains(t, out.String(), "node0", "10.0.0.0:8301", "id-0", "10.0.0.9:8301", "id-9")
 			time.Sleep(5 * time.Minute)
 			for i, p := range s.pools[:n] {
 				if alive(p) != n || s.address(p, "node0") != simAddr(0) {
 					t.Errorf("member %d sees %v", i, p.Members())
 				}
 			}
-			if alive(twin) != 1 {
-				t.Errorf("the newcomer sees %v", twin.Members())
+			if alive(duplicate) != 1 {
+				t.Errorf("the newcomer sees %v", duplicate.Members())
 			}
 			if n == 1 {
 				return
 			}
 			s.pools[0].Stop()
-			s.until(time.Minute, "the newcomer gets the name of the dead", func() bool {
-				n, _ := twin.Join(context.Background(), []string{simAddr(1).String()})
+			s.until(time.Minute, "the duplicate takes over the failed member's name", func() bool {
+				n, _ := duplicate.Join(context.Background(), []string{simAddr(1).String()})
 				return n == 1
 			})
-			s.until(time.Minute, "all see it", all(s.pools[1:], func(p *Pool) bool {
+			s.until(time.Minute, "all list the new address", all(s.pools[1:], func(p *Pool) bool {
 				return alive(p) == n && s.address(p, "node0") == simAddr(9)
 			}))
 		})
 	}
 }
 
-// address returns where p finds a member.
+// address returns the address that p lists for a member.
 func (s *sim) address(p *Pool, name string) netip.AddrPort {
 	for _, m := range p.Members() {
 		if m.Name == name {
@@ -111,7 +111,7 @@ func (s *sim) address(p *Pool, name string) netip.AddrPort {
 	return netip.AddrPort{}
 }
 
-func TestTakenIDStaysWithTheLiving(t *testing.T) {
+func TestLiveMemberKeepsNodeID(t *testing.T) {
 	simulate(t, func(s *sim) {
 		s.cluster(3, nil)
 		copied := s.start(9, func(c *Config) { c.Tags.ID = "id-1" })
@@ -119,29 +119,29 @@ func TestTakenIDStaysWithTheLiving(t *testing.T) {
 		if n != 0 || err == nil {
 			t.Fatalf("joined %d: %v", n, err)
 		}
-		names(t, err.Error(), "node1", "10.0.0.1:8301", "id-1", "node9", "10.0.0.9:8301")
+		assertContains(t, err.Error(), "node1", "10.0.0.1:8301", "id-1", "node9", "10.0.0.9:8301")
 		s.pools[1].Stop()
-		s.until(time.Minute, "the other is dead", func() bool { return statusOf(s.pools[0], "node1") == StatusFailed })
+		s.until(time.Minute, "the original has failed", func() bool { return statusOf(s.pools[0], "node1") == StatusFailed })
 		s.join(copied, 0)
-		s.until(time.Minute, "it is in", all(s.pools[2:3], func(p *Pool) bool { return statusOf(p, "node9") == StatusAlive }))
+		s.until(time.Minute, "the member has joined", all(s.pools[2:3], func(p *Pool) bool { return statusOf(p, "node9") == StatusAlive }))
 	})
 }
 
-// A machine was copied, with the agent's name, node id and memory of the others.
-func TestCopyIsRefusedWhileTheFirstLives(t *testing.T) {
+// The clone has the original's name and node ID.
+func TestCloneIsRejectedWhileOriginalIsAlive(t *testing.T) {
 	simulate(t, func(s *sim) {
 		s.cluster(3, nil)
 		var out lockedBuffer
-		twin := s.start(9, func(c *Config) {
+		clone := s.start(9, func(c *Config) {
 			logged(&out)(c)
 			c.NodeName, c.Tags.ID = "node0", "id-0"
 		})
 		for i := range 3 {
-			n, err := twin.Join(context.Background(), []string{simAddr(i).String()})
+			n, err := clone.Join(context.Background(), []string{simAddr(i).String()})
 			if n != 0 || err == nil {
 				t.Fatalf("joined %d: %v", n, err)
 			}
-			names(t, err.Error(), "node0", "id-0", "10.0.0.9:8301", "10.0.0.0:8301")
+			assertContains(t, err.Error(), "node0", "id-0", "10.0.0.9:8301", "10.0.0.0:8301")
 		}
 		time.Sleep(5 * time.Minute)
 		for i, p := range s.pools[:3] {
@@ -149,34 +149,34 @@ func TestCopyIsRefusedWhileTheFirstLives(t *testing.T) {
 				t.Errorf("member %d sees %v", i, p.Members())
 			}
 		}
-		if lines := strings.Count(out.String(), "level=ERROR"); alive(twin) != 1 || lines > 10 {
-			t.Errorf("the copy sees %v and has logged %d errors", twin.Members(), lines)
+		if lines := strings.Count(out.String(), "level=ERROR"); alive(clone) != 1 || lines > 10 {
+			t.Errorf("the clone sees %v and has logged %d errors", clone.Members(), lines)
 		}
 		s.pools[0].Stop()
-		s.join(twin, 1)
-		s.until(time.Minute, "it gets the name of the dead", all(s.pools[1:3], func(p *Pool) bool { return s.address(p, "node0") == simAddr(9) }))
+		s.join(clone, 1)
+		s.until(time.Minute, "the clone takes over the failed member's name", all(s.pools[1:3], func(p *Pool) bool { return s.address(p, "node0") == simAddr(9) }))
 	})
 }
 
-// Whoever makes this agent ask at addresses where nobody answers holds up nobody else.
-func TestQuestionsDoNotQueue(t *testing.T) {
+// A clone check of an unresponsive address does not delay other joins.
+func TestCloneChecksDoNotQueue(t *testing.T) {
 	simulate(t, func(s *sim) {
 		p := s.start(1, nil)
 		claim := func() error {
-			return p.guard.NotifyMerge([]*memberlist.Node{{Name: "node1", Addr: []byte{10, 0, 0, 99}, Port: 8301, Meta: meta(p.cfg.Tags)}})
+			return p.admission.NotifyMerge([]*memberlist.Node{{Name: "node1", Addr: []byte{10, 0, 0, 99}, Port: 8301, Meta: meta(p.cfg.Tags)}})
 		}
 		first := make(chan error, 1)
 		go func() { first <- claim() }()
 		synctest.Wait()
-		begun := time.Now()
+		start := time.Now()
 		for range 100 {
-			if err := claim(); !errors.Is(err, errAsking) {
+			if err := claim(); !errors.Is(err, errCloneCheckBusy) {
 				t.Fatal(err)
 			}
 		}
 		s.join(s.start(2, nil), 1)
-		if took := time.Since(begun); took > 100*time.Millisecond {
-			t.Errorf("others were held up for %s", took)
+		if took := time.Since(start); took > 100*time.Millisecond {
+			t.Errorf("other joins were delayed by %s", took)
 		}
 		if err := <-first; err != nil {
 			t.Error(err)
@@ -184,46 +184,46 @@ func TestQuestionsDoNotQueue(t *testing.T) {
 	})
 }
 
-// Who hears its own question is no copy of itself: its host has the old address, too.
-func TestEcho(t *testing.T) {
+// An agent that receives its own ping is not a clone: its host also has the old address.
+func TestEchoDetector(t *testing.T) {
 	for from, want := range map[string]bool{"10.0.0.1:8301": true, "10.0.0.2:8301": false} {
-		e := &echo{to: netip.MustParseAddrPort("10.0.0.1:8301")}
-		e.send(netip.MustParseAddrPort(from), []byte("ping"))
-		e.receive([]byte("pong"))
-		if e.own() {
-			t.Error("it takes another packet for its own")
+		e := &echoDetector{to: netip.MustParseAddrPort("10.0.0.1:8301")}
+		e.recordSent(netip.MustParseAddrPort(from), []byte("ping"))
+		e.recordReceived([]byte("pong"))
+		if e.detected() {
+			t.Error("unrelated packet detected as an echo")
 		}
-		if e.receive([]byte("ping")); e.own() != want {
-			t.Errorf("sent to %s: %v", from, e.own())
+		if e.recordReceived([]byte("ping")); e.detected() != want {
+			t.Errorf("sent to %s: %v", from, e.detected())
 		}
 	}
 }
 
-// A cluster was cut in two; in each half somebody has the same name.
-func TestHalvesWithOneNameTwiceComeTogether(t *testing.T) {
+// Each side of a partition has a different member with the same name.
+func TestPartitionHealsDespiteNameConflict(t *testing.T) {
 	simulate(t, func(s *sim) {
 		s.cluster(6, nil)
 		half := []string{simHost(3), simHost(4), simHost(5), simHost(9)}
 		s.net.Partition(half)
-		s.until(time.Minute, "they are apart", all(s.pools, func(p *Pool) bool { return alive(p) == 3 }))
-		twin := s.start(9, func(c *Config) { c.NodeName = "node1" })
-		s.join(twin, 3)
-		s.until(time.Minute, "it is in", all(s.pools[3:6], func(p *Pool) bool { return alive(p) == 4 }))
+		s.until(time.Minute, "the pool is partitioned", all(s.pools, func(p *Pool) bool { return alive(p) == 3 }))
+		duplicate := s.start(9, func(c *Config) { c.NodeName = "node1" })
+		s.join(duplicate, 3)
+		s.until(time.Minute, "the member has joined", all(s.pools[3:6], func(p *Pool) bool { return alive(p) == 4 }))
 		s.net.HealAll()
-		s.until(10*time.Minute, "they are together", all(s.pools[:6], func(p *Pool) bool { return alive(p) == 6 }))
+		s.until(10*time.Minute, "the pool has merged", all(s.pools[:6], func(p *Pool) bool { return alive(p) == 6 }))
 		for i, p := range s.pools[:6] {
 			if want := simAddr(1 + 8*(i/3)); s.address(p, "node1") != want {
 				t.Errorf("member %d finds node1 at %v, not %v", i, s.address(p, "node1"), want)
 			}
 		}
-		twin.Stop()
-		s.until(5*time.Minute, "the one that lives has it", all(s.pools[:6], func(p *Pool) bool {
+		duplicate.Stop()
+		s.until(5*time.Minute, "the surviving member has the name", all(s.pools[:6], func(p *Pool) bool {
 			return alive(p) == 6 && s.address(p, "node1") == simAddr(1)
 		}))
 	})
 }
 
-func TestReturnWithNewAddressAtOnce(t *testing.T) {
+func TestImmediateRestartWithNewAddress(t *testing.T) {
 	simulate(t, func(s *sim) {
 		s.cluster(5, nil)
 		s.pools[2].Stop()
@@ -231,7 +231,7 @@ func TestReturnWithNewAddressAtOnce(t *testing.T) {
 		moved := s.start(9, func(c *Config) { c.NodeName, c.Tags.ID = "node2", "id-2" })
 		s.join(moved, 1)
 		others := append(append([]*Pool{}, s.pools[:2]...), s.pools[3:]...)
-		s.until(time.Minute, "all find it", all(others, func(p *Pool) bool {
+		s.until(time.Minute, "all list the new address", all(others, func(p *Pool) bool {
 			return alive(p) == 5 && s.address(p, "node2") == simAddr(9)
 		}))
 		if d := time.Since(start); d > 15*time.Second {
@@ -246,7 +246,7 @@ func TestReturnWithNewIDAtTheSameAddress(t *testing.T) {
 		s.pools[2].Stop()
 		wiped := s.start(2, func(c *Config) { c.Tags.ID = "id-new" })
 		s.join(wiped, 0)
-		s.until(time.Minute, "all see its new id", all(s.pools[:2], func(p *Pool) bool {
+		s.until(time.Minute, "all list the new node ID", all(s.pools[:2], func(p *Pool) bool {
 			for _, m := range p.Members() {
 				if m.Name == "node2" {
 					return m.Meta.ID == "id-new" && m.Status == StatusAlive
@@ -257,8 +257,8 @@ func TestReturnWithNewIDAtTheSameAddress(t *testing.T) {
 	})
 }
 
-func TestRefusals(t *testing.T) {
-	g := newGuard(&Config{NodeName: "a", Tags: Tags{Datacenter: "dc1", ClusterID: "one"}}, slog.New(slog.DiscardHandler))
+func TestAdmissionErrors(t *testing.T) {
+	g := newAdmission(&Config{NodeName: "a", Tags: Tags{Datacenter: "dc1", ClusterID: "one"}}, slog.New(slog.DiscardHandler))
 	node := func(change func(*memberlist.Node)) *memberlist.Node {
 		n := &memberlist.Node{Name: "b", Addr: []byte{10, 0, 0, 2}, Port: 8301, State: memberlist.StateAlive,
 			Meta: meta(Tags{Datacenter: "dc1", ID: "id-b"})}
@@ -286,10 +286,10 @@ func TestRefusals(t *testing.T) {
 		}
 		c.node.State = memberlist.StateDead
 		if err := g.NotifyMerge([]*memberlist.Node{c.node}); err != nil {
-			t.Errorf("a dead member keeps others out: %v", err)
+			t.Errorf("a dead member failed the merge: %v", err)
 		}
 	}
 }
 
-// meta writes tags as serf does.
+// meta encodes tags as serf does.
 func meta(t Tags) []byte { return gossipmsg.Encode(255, t.Encode()) }

@@ -7,10 +7,10 @@ import (
 	"github.com/hashicorp/serf/coordinate"
 )
 
-// ErrNoCoordinates is returned where network coordinates are disabled.
+// ErrNoCoordinates is returned when network coordinates are disabled.
 var ErrNoCoordinates = errors.New("network coordinates are disabled")
 
-// Coordinate is a place in the space of round-trip times, in seconds.
+// Coordinate is a network coordinate. Distances between coordinates estimate round-trip times in seconds.
 type Coordinate struct {
 	Vec        []float64
 	Error      float64
@@ -18,7 +18,7 @@ type Coordinate struct {
 	Height     float64
 }
 
-// Coordinate returns the place of this agent.
+// Coordinate returns this agent's network coordinate.
 func (p *Pool) Coordinate() (Coordinate, error) {
 	s, err := p.running()
 	if err != nil {
@@ -34,8 +34,8 @@ func (p *Pool) Coordinate() (Coordinate, error) {
 	return coordinateOf(c), nil
 }
 
-// CachedCoordinate returns the place that the named member last reported to this one. It reports false for a member
-// that this agent has not probed yet.
+// CachedCoordinate returns the coordinate that the named member last reported. It reports false if this agent has not probed the
+// member yet.
 func (p *Pool) CachedCoordinate(name string) (Coordinate, bool) {
 	s, err := p.running()
 	if err != nil {

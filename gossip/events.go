@@ -6,22 +6,22 @@ import (
 	"github.com/hashicorp/serf/serf"
 )
 
-// EventType says what happened to a member.
+// EventType is the kind of a membership change.
 type EventType int
 
 // The kinds of member event.
 const (
-	// MemberJoin: the member is alive, for the first time or again.
+	// MemberJoin means that the member joined or recovered.
 	MemberJoin EventType = iota
-	// MemberUpdate: its tags or its address changed.
+	// MemberUpdate means that the member's tags or address changed.
 	MemberUpdate
-	// MemberFail: it died without saying good-bye.
+	// MemberFail means that the member failed without leaving.
 	MemberFail
-	// MemberLeave: it left gracefully, or was made to leave.
+	// MemberLeave means that the member left gracefully or by force-leave.
 	MemberLeave
-	// MemberReap: it is forgotten.
+	// MemberReap means that the member was removed from the member list.
 	MemberReap
-	// EventsLost: the reader was too slow and events were dropped; it must read Members. Member is empty.
+	// EventsLost means that events were dropped for a slow reader, which must call Members. Event.Member is empty.
 	EventsLost
 )
 
@@ -33,13 +33,13 @@ func (t EventType) String() string {
 	return [...]string{"join", "update", "fail", "leave", "reap", "lost"}[t]
 }
 
-// Event is one change of the membership. Member is as it was at the event.
+// Event is a membership change. Member is the member's state at the time of the event.
 type Event struct {
 	Type   EventType
 	Member Member
 }
 
-// UserEvent is a custom event as it was broadcast by some member.
+// UserEvent is a custom event that a member broadcast.
 type UserEvent struct {
 	Name    string
 	Payload []byte
@@ -48,22 +48,21 @@ type UserEvent struct {
 }
 
 const (
-	// serfBacklog is how many events serf can hand over at once before the pump runs.
+	// serfBacklog is the capacity of serf's event channel.
 	serfBacklog = 1024
-	// memberBacklog and userBacklog bound what waits for a slow reader.
+	// memberBacklog and userBacklog limit the events queued for a slow reader.
 	memberBacklog = 4096
 	userBacklog   = 512
 )
 
-// pump carries events from serf to the pool's channels. It reads always and at once, so that serf, which holds locks
-// while it hands over an event, never waits; what the readers do not take is queued up to a bound. It is the owner of
-// both channels and closes them when serf has shut down.
-type pump struct {
+// eventPump forwards serf's events to the pool's channels through bounded queues. It never waits for a reader, because serf holds
+// locks while it delivers an event. It closes both channels when serf shuts down.
+type eventPump struct {
 	in      <-chan serf.Event
 	stopped <-chan struct{}
 	members chan Event
 	users   chan UserEvent
-	seen    func(Event)
+	observe func(Event)
 	log     *slog.Logger
 
 	// These connect the pump to serverProducts.
@@ -75,73 +74,74 @@ type pump struct {
 	userQueue []UserEvent
 }
 
-func (q *pump) run() {
-	defer close(q.members)
-	defer close(q.users)
+func (p *eventPump) run() {
+	defer close(p.members)
+	defer close(p.users)
 	for {
-		memberOut, member := offer(q.members, q.queue)
-		userOut, user := offer(q.users, q.userQueue)
+		memberOut, member := nextSend(p.members, p.queue)
+		userOut, user := nextSend(p.users, p.userQueue)
 		select {
-		case e := <-q.in:
-			q.take(e)
-		case c := <-q.confirmed:
-			if q.confirm(c) {
-				q.takeMember(Event{Type: MemberJoin, Member: c.member})
+		case e := <-p.in:
+			p.enqueue(e)
+		case c := <-p.confirmed:
+			if p.confirm(c) {
+				p.enqueueMember(Event{Type: MemberJoin, Member: c.member})
 			}
 		case memberOut <- member:
-			q.queue = pop(q.queue)
+			p.queue = pop(p.queue)
 		case userOut <- user:
-			q.userQueue = pop(q.userQueue)
-		case <-q.stopped:
+			p.userQueue = pop(p.userQueue)
+		case <-p.stopped:
 			return
 		}
 	}
 }
 
-// offer returns the channel and the first of the queue, or a nil channel, on which nothing is ever sent.
-func offer[T any](ch chan T, queue []T) (chan<- T, T) {
+// nextSend returns the operands of a select case that sends the head of queue. For an empty queue the channel is nil, which
+// disables the case.
+func nextSend[T any](ch chan T, queue []T) (chan<- T, T) {
 	if len(queue) == 0 {
-		var none T
-		return nil, none
+		var zero T
+		return nil, zero
 	}
 	return ch, queue[0]
 }
 
-// pop drops the first and lets go of the memory once the queue is empty.
+// pop removes the head of queue, and releases the backing array once the queue is empty.
 func pop[T any](queue []T) []T {
-	var none T
-	queue[0] = none
+	var zero T
+	queue[0] = zero
 	if len(queue) == 1 {
 		return nil
 	}
 	return queue[1:]
 }
 
-func (q *pump) take(e serf.Event) {
+func (p *eventPump) enqueue(e serf.Event) {
 	switch e := e.(type) {
 	case serf.MemberEvent:
 		for _, m := range e.Members {
-			if e.Type == serf.EventMemberJoin || e.Type == serf.EventMemberUpdate { // serf has it leave while word of how it left before is still about, and never says when that is over
+			if e.Type == serf.EventMemberJoin || e.Type == serf.EventMemberUpdate { // serf may report "leaving" because of an old leave intent, and sends no event when that ends
 				m.Status = serf.StatusAlive
 			}
-			q.takeMember(q.classify(Event{Type: eventTypeOf(e.Type), Member: memberOf(m)}))
+			p.enqueueMember(p.classify(Event{Type: eventTypeOf(e.Type), Member: memberOf(m)}))
 		}
 	case serf.UserEvent:
-		if len(q.userQueue) >= userBacklog {
-			q.log.Warn("dropped user event: consumer is too slow", "event", q.userQueue[0].Name)
-			q.userQueue = pop(q.userQueue)
+		if len(p.userQueue) >= userBacklog {
+			p.log.Warn("dropped user event: consumer is too slow", "event", p.userQueue[0].Name)
+			p.userQueue = pop(p.userQueue)
 		}
-		q.userQueue = append(q.userQueue, UserEvent{Name: e.Name, Payload: e.Payload, LTime: uint64(e.LTime)})
+		p.userQueue = append(p.userQueue, UserEvent{Name: e.Name, Payload: e.Payload, LTime: uint64(e.LTime)})
 	}
 }
 
-func (q *pump) takeMember(e Event) {
-	q.seen(e)
-	if len(q.queue) >= memberBacklog {
-		q.log.Warn("dropped member events: consumer is too slow", "events", len(q.queue))
-		q.queue = append(q.queue[:0:0], Event{Type: EventsLost})
+func (p *eventPump) enqueueMember(e Event) {
+	p.observe(e)
+	if len(p.queue) >= memberBacklog {
+		p.log.Warn("dropped member events: consumer is too slow", "events", len(p.queue))
+		p.queue = append(p.queue[:0:0], Event{Type: EventsLost})
 	}
-	q.queue = append(q.queue, e)
+	p.queue = append(p.queue, e)
 }
 
 func eventTypeOf(t serf.EventType) EventType {

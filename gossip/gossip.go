@@ -15,10 +15,10 @@ import (
 	"time"
 )
 
-// Kind says which of the two pools of an agent a Pool is.
+// Kind identifies a pool as LAN or WAN.
 type Kind int
 
-// The two kinds of pool: LAN holds every agent of one datacenter, WAN the servers of all of them.
+// The LAN pool holds all agents of one datacenter. The WAN pool holds the servers of all datacenters.
 const (
 	LAN Kind = iota
 	WAN
@@ -40,49 +40,49 @@ func (k Kind) fileName() string {
 	return "local"
 }
 
-// Errors that callers tell apart.
+// Errors that callers can test with errors.Is.
 var (
 	// ErrNotRunning is returned by operations on a pool that was not started, or was stopped.
 	ErrNotRunning = errors.New("gossip pool is not running")
-	// ErrNoMember is returned by ForceLeave for a name that the pool does not hold.
+	// ErrNoMember is returned by ForceLeave for an unknown member.
 	ErrNoMember = errors.New("no member with that name")
 )
 
 // DefaultReconnectTimeout is how long a failed member is retried before it is reaped.
 const DefaultReconnectTimeout = 72 * time.Hour
 
-// MaxNodeName is the longest node name, in bytes, that a pool accepts of itself or of others.
+// MaxNodeName is the maximum length in bytes of a local or remote member name.
 const MaxNodeName = 128
 
-// Config is what a Pool needs. NodeName is required; the zero value of every other field has a meaning.
+// Config configures a Pool. Only NodeName is required.
 type Config struct {
 	Kind Kind
 	// NodeName is the agent's name. In the WAN pool the member is called NodeName.Datacenter.
 	NodeName string
-	// Tags are what the other members learn of this one.
+	// Tags are advertised to the other members.
 	Tags Tags
 
-	// BindAddr is the IP address to listen on, TCP and UDP; empty means all of IPv4. BindPort 0 takes a free port.
+	// BindAddr is the IP address for TCP and UDP; empty means 0.0.0.0. BindPort 0 selects a free port.
 	BindAddr string
 	BindPort int
-	// AdvertiseAddr is the IP address that others are told; empty means BindAddr, or a private address of this host if
-	// that is unspecified. AdvertisePort 0 means the bound port.
+	// AdvertiseAddr is the IP address advertised to other members. It defaults to BindAddr, or to a private address of this host if
+	// BindAddr is a wildcard. AdvertisePort defaults to the bound port.
 	AdvertiseAddr string
 	AdvertisePort int
-	// Transport is how gossip travels. Only a WAN pool may have another one than OverUDP.
+	// Transport must be OverUDP in a LAN pool.
 	Transport Transport
-	// Secure is the way over TLS, to and from members whose transport that is. OverTLS needs it; BindAddr and BindPort are then
-	// of no use, and AdvertisePort is the port of calls. Nil: there is none.
+	// TLS connects to members that use OverTLS, and may be nil otherwise. OverTLS requires it, ignores BindAddr and BindPort, and
+	// expects the server RPC port in AdvertisePort.
 	Secure *Secure
-	// AllowedCIDRs are the networks whose members are accepted; none means all.
+	// AllowedCIDRs restricts members to these networks. Empty allows all.
 	AllowedCIDRs []netip.Prefix
 
-	// DataDir keeps the snapshot and the keyring, in its directory serf; empty keeps nothing.
+	// DataDir holds the serf snapshot, rejoin list and keyring in its "serf" subdirectory. Empty disables persistence.
 	DataDir string
 	// RejoinAfterLeave rejoins from the snapshot even after a graceful leave.
 	RejoinAfterLeave bool
-	// ReconnectTimeout is when a failed member is reaped; 0 means DefaultReconnectTimeout. A member that advertises one
-	// of its own (Tags.ReconnectTimeout) is reaped by that. ReconnectTimeoutServers is that of servers, if it is not 0.
+	// ReconnectTimeout is how long a failed member is retried before it is reaped; 0 means DefaultReconnectTimeout. A nonzero
+	// ReconnectTimeoutServers overrides it for servers. A member's own Tags.ReconnectTimeout overrides both.
 	ReconnectTimeout        time.Duration
 	ReconnectTimeoutServers time.Duration
 
@@ -97,25 +97,24 @@ type Config struct {
 	// requires ProbeServer. It may be nil.
 	AwaitingRestore func() bool
 
-	// Logger receives the pool's messages and those of the libraries under it; nil discards them.
+	// Logger receives the logs of the pool, serf and memberlist. Nil discards them.
 	Logger *slog.Logger
-	// Network opens the pool's sockets; nil means those of this host.
+	// Network opens the pool's sockets. Nil means Sockets().
 	Network Network
 }
 
-// Encryption is the secrecy of a pool.
+// Encryption configures gossip encryption.
 type Encryption struct {
-	// Key is the base64 form of a key of 16, 24 or 32 bytes. It is used where no keyring file exists yet; a keyring
-	// file wins over it. With neither, the pool is not encrypted.
+	// Key is a base64 key of 16, 24 or 32 bytes. An existing keyring file takes precedence. With neither, gossip is not encrypted.
 	Key string
-	// DisableFile keeps the keyring in memory alone.
+	// DisableFile keeps the keyring only in memory.
 	DisableFile bool
-	// AcceptPlaintext and SendPlaintext relax the pool while encryption is being switched on or off, agent by agent.
+	// AcceptPlaintext and SendPlaintext allow encryption to be enabled or disabled in a rolling restart.
 	AcceptPlaintext bool
 	SendPlaintext   bool
 }
 
-// Tuning holds the timing of gossip; a zero field means the default of the pool's kind.
+// Tuning holds the gossip protocol parameters. Zero fields default to DefaultTuning.
 type Tuning struct {
 	GossipNodes    int
 	GossipInterval time.Duration
@@ -125,37 +124,37 @@ type Tuning struct {
 	RetransmitMult int
 }
 
-// lanRetransmit is three times what memberlist has: with that, a member of a small pool that loses three packets of ten
-// is now and then declared dead because all copies of its answer to a suspicion were lost. See DESIGN.md.
-const lanRetransmit = 12
+// lanRetransmitMult is three times memberlist's default. With the default, a member of a small pool with 30% packet loss is
+// sometimes declared dead because every copy of its refutation is lost. See DESIGN.md.
+const lanRetransmitMult = 12
 
-// DefaultTuning returns the timing that a pool of this kind has when nothing else is configured.
+// DefaultTuning returns the default protocol parameters for a kind of pool.
 func DefaultTuning(k Kind) Tuning {
 	if k == WAN {
 		return Tuning{4, 500 * time.Millisecond, 5 * time.Second, 3 * time.Second, 6, 4}
 	}
-	return Tuning{3, 200 * time.Millisecond, time.Second, 500 * time.Millisecond, 4, lanRetransmit}
+	return Tuning{3, 200 * time.Millisecond, time.Second, 500 * time.Millisecond, 4, lanRetransmitMult}
 }
 
-// filled returns t with the zero fields replaced by the defaults d.
-func (t Tuning) filled(d Tuning) Tuning {
-	pick(&t.GossipNodes, d.GossipNodes)
-	pick(&t.GossipInterval, d.GossipInterval)
-	pick(&t.ProbeInterval, d.ProbeInterval)
-	pick(&t.ProbeTimeout, d.ProbeTimeout)
-	pick(&t.SuspicionMult, d.SuspicionMult)
-	pick(&t.RetransmitMult, d.RetransmitMult)
+// withDefaults returns t with its zero fields taken from d.
+func (t Tuning) withDefaults(d Tuning) Tuning {
+	setDefault(&t.GossipNodes, d.GossipNodes)
+	setDefault(&t.GossipInterval, d.GossipInterval)
+	setDefault(&t.ProbeInterval, d.ProbeInterval)
+	setDefault(&t.ProbeTimeout, d.ProbeTimeout)
+	setDefault(&t.SuspicionMult, d.SuspicionMult)
+	setDefault(&t.RetransmitMult, d.RetransmitMult)
 	return t
 }
 
-func pick[T comparable](v *T, def T) {
+func setDefault[T comparable](v *T, def T) {
 	var zero T
 	if *v == zero {
 		*v = def
 	}
 }
 
-// memberName is the name under which this agent is a member of the pool.
+// memberName returns this agent's name in the pool.
 func (c *Config) memberName() string {
 	if c.Kind == WAN && c.Tags.Datacenter != "" {
 		return c.NodeName + "." + c.Tags.Datacenter
@@ -163,7 +162,7 @@ func (c *Config) memberName() string {
 	return c.NodeName
 }
 
-// snapshotPath is where serf remembers the members it knew, or "".
+// snapshotPath returns the path of serf's snapshot, or "" if there is no data directory.
 func (c *Config) snapshotPath() string {
 	if c.DataDir == "" {
 		return ""
@@ -171,15 +170,15 @@ func (c *Config) snapshotPath() string {
 	return filepath.Join(c.DataDir, "serf", c.Kind.fileName()+".snapshot")
 }
 
-// rosterPath is where the members are kept whom the next start is to seek, or "".
-func (c *Config) rosterPath() string {
+// rejoinListPath returns the path of the rejoin list, or "" if there is no data directory.
+func (c *Config) rejoinListPath() string {
 	if c.DataDir == "" {
 		return ""
 	}
 	return filepath.Join(c.DataDir, "serf", c.Kind.fileName()+".members")
 }
 
-// keyringPath is where the keyring is kept, or "".
+// keyringPath returns the path of the keyring file, or "" if the keyring is not persisted.
 func (c *Config) keyringPath() string {
 	if c.DataDir == "" || c.Encryption.DisableFile {
 		return ""
@@ -187,7 +186,7 @@ func (c *Config) keyringPath() string {
 	return filepath.Join(c.DataDir, "serf", c.Kind.fileName()+".keyring")
 }
 
-// shortestReconnect is when the first failed members are reaped, as far as is configured here.
+// shortestReconnect returns the shortest locally configured reconnect timeout.
 func (c *Config) shortestReconnect() time.Duration {
 	if c.ReconnectTimeoutServers > 0 {
 		return min(c.ReconnectTimeout, c.ReconnectTimeoutServers)

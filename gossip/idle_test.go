@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// BenchmarkIdle reports the CPU, in microseconds per second, of the LAN and WAN pools of a server that is alone. Run it
-// with -benchtime 1x: one iteration is ten seconds.
+// BenchmarkIdle reports the CPU use, in microseconds per second, of a lone server's LAN and WAN pools. Run it with -benchtime 1x:
+// an iteration takes ten seconds.
 func BenchmarkIdle(b *testing.B) {
 	for _, kind := range []Kind{LAN, WAN} {
 		cfg := simConfig(1)
@@ -22,12 +22,12 @@ func BenchmarkIdle(b *testing.B) {
 		}
 		defer p.Stop()
 	}
-	const span = 10 * time.Second
+	const duration = 10 * time.Second
 	start := cpu()
 	for b.Loop() {
-		time.Sleep(span)
+		time.Sleep(duration)
 	}
-	b.ReportMetric(float64((cpu()-start).Microseconds())/float64(b.N)/span.Seconds(), "us-cpu/s")
+	b.ReportMetric(float64((cpu()-start).Microseconds())/float64(b.N)/duration.Seconds(), "us-cpu/s")
 }
 
 func cpu() time.Duration {

@@ -50,7 +50,7 @@ func (j *joinCheck) NotifyMerge(nodes []*memberlist.Node) error {
 		j.refusals.Add(1)
 		return err
 	}
-	if err := j.pool.guard.NotifyMerge(nodes); err != nil {
+	if err := j.pool.admission.NotifyMerge(nodes); err != nil {
 		return err
 	}
 	if j.hasLictorCluster(members) && slices.ContainsFunc(members, isClient) {
@@ -64,7 +64,7 @@ func (j *joinCheck) NotifyAlive(n *memberlist.Node) error {
 	if j.refusesClients() && decodeTags(n.Meta)[tagRole] != roleServer {
 		return ErrAwaitingRestore
 	}
-	return j.pool.guard.NotifyAlive(n)
+	return j.pool.admission.NotifyAlive(n)
 }
 
 func (j *joinCheck) refusesClients() bool {
@@ -103,7 +103,7 @@ const consulClientLine = "consul: "
 
 // checkRejoin fails if the clients from the last run have gone back to Consul servers. Serf rejoins them as soon as it starts.
 func (j *joinCheck) checkRejoin() error {
-	text, _ := os.ReadFile(j.pool.cfg.rosterPath()) // Start has already reported any error except a missing file
+	text, _ := os.ReadFile(j.pool.cfg.rejoinListPath()) // Start has already reported any error except a missing file
 	var clients []string
 	for line := range strings.Lines(string(text)) {
 		if address, ok := strings.CutPrefix(line, consulClientLine); ok && len(clients) < rejoinSample {

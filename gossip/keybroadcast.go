@@ -30,18 +30,18 @@ func BroadcastKeyring(ctx context.Context, c rpc.Caller, h rpc.Header, args *Key
 	if err != nil {
 		return nil, err
 	}
-	first, failed := h.Datacenter, []error(nil)
+	origin, errs := h.Datacenter, []error(nil)
 	for _, h.Datacenter = range names {
-		if h.Datacenter == first {
+		if h.Datacenter == origin {
 			continue
 		}
 		other := *args
 		other.LocalOnly = true
 		more, err := KeyringMethod.Call(ctx, c, h, &other)
 		if err != nil {
-			failed = append(failed, fmt.Errorf("datacenter %q: %w", h.Datacenter, err))
+			errs = append(errs, fmt.Errorf("datacenter %q: %w", h.Datacenter, err))
 		}
 		all = append(all, more...)
 	}
-	return all, errors.Join(failed...)
+	return all, errors.Join(errs...)
 }

@@ -32,23 +32,23 @@ func ParseKey(text string) ([]byte, error) {
 	return key, nil
 }
 
-// keys is the keyring of a pool and its file. A key that came from the configuration is not written before it has been
-// proved by another member that uses it, or the agent vouches for it: a mistyped key must not outlive its correction.
-type keys struct {
-	ring *memberlist.Keyring // nil: not encrypted
+// keyStore holds a pool's keyring and persists it. A configured key is written only after another member is seen to use it or
+// SaveKeyring is called, so that a mistyped key does not outlive the corrected configuration.
+type keyStore struct {
+	ring *memberlist.Keyring // nil if gossip is not encrypted
 	path string
 
-	mu     sync.Mutex
+	mu     sync.Mutex // guards the fields below and the file
 	saved  bool
-	onDisk os.FileInfo // of the file as settle has left it
+	onDisk os.FileInfo // the file's state after the last syncFile
 }
 
-// settleInterval is how often the keyring's file is looked at.
-const settleInterval = time.Second
+// keySyncInterval is the time between checks of the keyring file.
+const keySyncInterval = time.Second
 
-// openKeys reads the keyring file or, where there is none, takes the configured key.
-func openKeys(cfg *Config, log *slog.Logger) (*keys, error) {
-	k := &keys{path: cfg.keyringPath()}
+// openKeyStore loads the keyring file, or uses the configured key if there is no file.
+func openKeyStore(cfg *Config, log *slog.Logger) (*keyStore, error) {
+	k := &keyStore{path: cfg.keyringPath()}
 	var configured []byte
 	if cfg.Encryption.Key != "" {
 		key, err := ParseKey(cfg.Encryption.Key)
@@ -65,7 +65,7 @@ func openKeys(cfg *Config, log *slog.Logger) (*keys, error) {
 	case len(stored) > 0:
 		k.saved = true
 		k.ring, err = memberlist.NewKeyring(stored, stored[0])
-		if configured != nil && !holds(stored, configured) {
+		if configured != nil && !containsKey(stored, configured) {
 			log.Warn("configured gossip key is not in the keyring file and is ignored", "file", k.path)
 		}
 	case configured != nil:
@@ -77,7 +77,7 @@ func openKeys(cfg *Config, log *slog.Logger) (*keys, error) {
 	return k, nil
 }
 
-func holds(ring [][]byte, key []byte) bool {
+func containsKey(ring [][]byte, key []byte) bool {
 	for _, k := range ring {
 		if string(k) == string(key) {
 			return true
@@ -86,7 +86,7 @@ func holds(ring [][]byte, key []byte) bool {
 	return false
 }
 
-// readKeyring reads a JSON list of base64 keys, the primary first. A path that is empty or does not exist has none.
+// readKeyring reads a JSON list of base64 keys, primary key first. It returns nil if path is empty or does not exist.
 func readKeyring(path string) ([][]byte, error) {
 	if path == "" {
 		return nil, nil
@@ -114,15 +114,15 @@ func readKeyring(path string) ([][]byte, error) {
 	return ring, nil
 }
 
-// save writes the keyring unless it is on disk already.
-func (k *keys) save() error {
+// save writes the keyring unless the file already exists.
+func (k *keyStore) save() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.saved || k.ring == nil || k.path == "" {
 		return nil
 	}
 	if _, err := os.Stat(k.path); err == nil {
-		k.saved = true // an operation on the keyring made serf write it
+		k.saved = true // serf wrote the file during a keyring operation
 		return nil
 	}
 	if err := writeKeyring(k.path, k.ring.GetKeys()); err != nil {
@@ -132,14 +132,14 @@ func (k *keys) save() error {
 	return nil
 }
 
-// keep settles the file until the context ends.
-func (k *keys) keep(ctx context.Context, log *slog.Logger) {
-	tick := time.NewTicker(settleInterval)
+// runSync calls syncFile periodically until ctx ends.
+func (k *keyStore) runSync(ctx context.Context, log *slog.Logger) {
+	tick := time.NewTicker(keySyncInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-			if err := k.settle(); err != nil {
+			if err := k.syncFile(); err != nil {
 				log.Error("failed to save gossip keyring", "error", err)
 			}
 		case <-ctx.Done():
@@ -148,15 +148,15 @@ func (k *keys) keep(ctx context.Context, log *slog.Logger) {
 	}
 }
 
-// settle writes a file that has changed once more, as a whole and onto the disk. After an operation on the keyring serf
-// writes it in place and leaves it to the kernel when: a loss of power then would leave an agent that cannot start.
-func (k *keys) settle() error {
+// syncFile rewrites the keyring file atomically and durably if it has changed. Serf writes the file in place without fsync, so a
+// power loss could leave it corrupt and the agent unable to start.
+func (k *keyStore) syncFile() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for {
 		info, err := os.Stat(k.path)
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil // the key is not proved yet
+			return nil // the key is not verified yet
 		}
 		if err != nil {
 			return err
@@ -171,14 +171,14 @@ func (k *keys) settle() error {
 		if info, err = os.Stat(k.path); err != nil {
 			return err
 		}
-		// Serf changes the ring before the file. What it has written meanwhile may have been replaced with less.
+		// Serf updates the keyring before the file. If it did so meanwhile, the write above was stale and is repeated.
 		if slices.EqualFunc(ring, k.ring.GetKeys(), bytes.Equal) {
 			k.onDisk = info
 		}
 	}
 }
 
-// writeKeyring replaces the file in one step.
+// writeKeyring replaces the file atomically.
 func writeKeyring(path string, ring [][]byte) error {
 	texts := make([]string, len(ring))
 	for i, key := range ring {

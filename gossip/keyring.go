@@ -8,21 +8,21 @@ import (
 	"github.com/hashicorp/serf/serf"
 )
 
-// MaxRelayFactor is the most copies of an answer that a keyring operation may ask for.
+// MaxRelayFactor is the highest relay factor of a keyring operation.
 const MaxRelayFactor = 5
 
-// Complaints of members that API clients see.
+// Consul-compatible error texts for keyring operations.
 const (
 	TextPrimaryKey = "Removing the primary key is not allowed"
 	TextUnknownKey = "Requested key is not in the keyring"
 )
 
-// KeyringReport is what the members of a pool answered to a keyring operation.
+// KeyringReport summarizes the members' responses to a keyring operation.
 type KeyringReport struct {
-	// Keys and PrimaryKeys count, by the base64 form of a key, the members that hold it, and hold it as primary.
+	// Keys and PrimaryKeys count the members that have each base64 key installed, and as their primary key.
 	Keys        map[string]int
 	PrimaryKeys map[string]int
-	// Messages holds, by member name, what a member complained of.
+	// Messages holds error messages by member name.
 	Messages map[string]string
 	NumNodes int
 	NumResp  int
@@ -33,7 +33,7 @@ type KeyringReport struct {
 
 // KeyOptions are the options of a keyring operation.
 type KeyOptions struct {
-	// RelayFactor is how many other members relay each answer, 0 to MaxRelayFactor.
+	// RelayFactor is the number of other members that relay each response, from 0 to MaxRelayFactor.
 	RelayFactor uint8
 }
 
@@ -43,7 +43,7 @@ type keyOperation func(*serf.KeyManager, *serf.KeyRequestOptions) (*serf.KeyResp
 // Encrypted reports whether the pool has a keyring.
 func (p *Pool) Encrypted() bool { return p.keys.ring != nil }
 
-// PrimaryKey is the key that the pool encrypts with, in base64; "" if it does not encrypt.
+// PrimaryKey returns the base64 key that the pool encrypts with, or "" if encryption is off.
 func (p *Pool) PrimaryKey() string {
 	if p.keys.ring == nil {
 		return ""
@@ -51,59 +51,58 @@ func (p *Pool) PrimaryKey() string {
 	return base64.StdEncoding.EncodeToString(p.keys.ring.GetPrimaryKey())
 }
 
-// SaveKeyring writes the keyring to its file now, instead of when another member has proved it. An agent that founds a
-// cluster calls it, having nobody to prove it.
+// SaveKeyring persists the keyring without waiting for another member to verify the key. An agent that bootstraps a cluster calls
+// it.
 func (p *Pool) SaveKeyring() error { return p.keys.save() }
 
-// ListKeys asks all members for their keys.
+// ListKeys queries all members for their keys.
 func (p *Pool) ListKeys(ctx context.Context, opts KeyOptions) (KeyringReport, error) {
-	return p.operate(ctx, opts, func(m *serf.KeyManager, o *serf.KeyRequestOptions) (*serf.KeyResponse, error) {
+	return p.runKeyOperation(ctx, opts, func(m *serf.KeyManager, o *serf.KeyRequestOptions) (*serf.KeyResponse, error) {
 		return m.ListKeysWithOptions(o)
 	})
 }
 
-// InstallKey gives all members one more key. The error, as those of the other operations, has the text that operators
-// see and the report what each member said; both are returned.
+// InstallKey adds a key to all members' keyrings. Like the other keyring operations, it returns the report even with an error.
 func (p *Pool) InstallKey(ctx context.Context, key string, opts KeyOptions) (KeyringReport, error) {
-	return p.operate(ctx, opts, func(m *serf.KeyManager, o *serf.KeyRequestOptions) (*serf.KeyResponse, error) {
+	return p.runKeyOperation(ctx, opts, func(m *serf.KeyManager, o *serf.KeyRequestOptions) (*serf.KeyResponse, error) {
 		return m.InstallKeyWithOptions(key, o)
 	})
 }
 
-// UseKey makes a key the one that all members encrypt with. It is refused while some members do not hold the key, or do
-// not answer: the others would shut them out.
+// UseKey makes key the primary key of all members. It fails without changes if only some members confirm having the key, because
+// the rest would be cut off.
 func (p *Pool) UseKey(ctx context.Context, key string, opts KeyOptions) (KeyringReport, error) {
-	if held, err := p.ListKeys(ctx, opts); held.some(held.Keys[key]) {
-		return held, held.refusal("key is not installed on all members: install it first", held.Keys[key], err)
+	if report, err := p.ListKeys(ctx, opts); report.isPartial(report.Keys[key]) {
+		return report, report.partialError("key is not installed on all members: install it first", report.Keys[key], err)
 	}
-	return p.operate(ctx, opts, func(m *serf.KeyManager, o *serf.KeyRequestOptions) (*serf.KeyResponse, error) {
+	return p.runKeyOperation(ctx, opts, func(m *serf.KeyManager, o *serf.KeyRequestOptions) (*serf.KeyResponse, error) {
 		return m.UseKeyWithOptions(key, o)
 	})
 }
 
-// RemoveKey takes a key, which must not be the primary one, from all members. It is refused while some members, but not
-// all, encrypt with it or do not answer: the others would shut them out.
+// RemoveKey removes a non-primary key from all members. It fails without changes if only some members report it as their primary
+// key, because they would be cut off.
 func (p *Pool) RemoveKey(ctx context.Context, key string, opts KeyOptions) (KeyringReport, error) {
-	if used, err := p.ListKeys(ctx, opts); used.some(used.PrimaryKeys[key]) {
-		return used, used.refusal("key is still the primary key of some members: switch to another key first", used.PrimaryKeys[key], err)
+	if report, err := p.ListKeys(ctx, opts); report.isPartial(report.PrimaryKeys[key]) {
+		return report, report.partialError("key is still the primary key of some members: switch to another key first", report.PrimaryKeys[key], err)
 	}
-	return p.operate(ctx, opts, func(m *serf.KeyManager, o *serf.KeyRequestOptions) (*serf.KeyResponse, error) {
+	return p.runKeyOperation(ctx, opts, func(m *serf.KeyManager, o *serf.KeyRequestOptions) (*serf.KeyResponse, error) {
 		return m.RemoveKeyWithOptions(key, o)
 	})
 }
 
-// some reports whether n is not none of the members, and not all.
-func (r *KeyringReport) some(n int) bool { return n > 0 && n < r.NumNodes }
+// isPartial reports whether n is some, but not all, of the members.
+func (r *KeyringReport) isPartial(n int) bool { return n > 0 && n < r.NumNodes }
 
-// refusal words why an operation is not carried out; n members have the key in question.
-func (r *KeyringReport) refusal(why string, n int, err error) error {
+// partialError returns the error for an operation that was refused because only n members have the key.
+func (r *KeyringReport) partialError(reason string, n int, err error) error {
 	if err != nil {
-		return fmt.Errorf("%s (%d of %d members have it; %w)", why, n, r.NumNodes, err)
+		return fmt.Errorf("%s (%d of %d members have it; %w)", reason, n, r.NumNodes, err)
 	}
-	return fmt.Errorf("%s (%d of %d members have it)", why, n, r.NumNodes)
+	return fmt.Errorf("%s (%d of %d members have it)", reason, n, r.NumNodes)
 }
 
-func (p *Pool) operate(ctx context.Context, opts KeyOptions, op keyOperation) (KeyringReport, error) {
+func (p *Pool) runKeyOperation(ctx context.Context, opts KeyOptions, op keyOperation) (KeyringReport, error) {
 	s, err := p.running()
 	if err != nil {
 		return KeyringReport{}, err
@@ -127,16 +126,15 @@ func (p *Pool) operate(ctx context.Context, opts KeyOptions, op keyOperation) (K
 	return report, err
 }
 
-// clientText returns what operators see for a member's complaint: the library below words these two with a small
-// letter, API clients know them with a capital.
-func clientText(complaint string) string {
-	switch complaint {
+// consulMessage capitalizes two of serf's error messages as Consul's API does.
+func consulMessage(message string) string {
+	switch message {
 	case "removing the primary key is not allowed":
 		return TextPrimaryKey
 	case "requested key is not in the keyring":
 		return TextUnknownKey
 	}
-	return complaint
+	return message
 }
 
 func reportOf(r *serf.KeyResponse) KeyringReport {
@@ -144,7 +142,7 @@ func reportOf(r *serf.KeyResponse) KeyringReport {
 		return KeyringReport{}
 	}
 	for name, text := range r.Messages {
-		r.Messages[name] = clientText(text)
+		r.Messages[name] = consulMessage(text)
 	}
 	return KeyringReport{
 		Keys: r.Keys, PrimaryKeys: r.PrimaryKeys, Messages: r.Messages,

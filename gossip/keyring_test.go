@@ -88,7 +88,7 @@ func TestWrongKeyIsRefusedAndNotWritten(t *testing.T) {
 			}
 			b.Stop()
 			if _, err := os.Stat(file); err == nil {
-				t.Error("an unproved key is on disk")
+				t.Error("an unverified key was persisted")
 			}
 		}
 		right := s.start(9, encrypted(keyA, dir))
@@ -98,43 +98,42 @@ func TestWrongKeyIsRefusedAndNotWritten(t *testing.T) {
 	})
 	info, err := os.Stat(file)
 	if err != nil || info.Mode().Perm() != 0o600 {
-		t.Fatal("the proved key is not on disk:", info, err)
+		t.Fatal("the verified key was not persisted:", info, err)
 	}
 	cfg := simConfig(9)
 	encrypted("", dir)(&cfg)
 	if p, err := New(cfg); err != nil || !p.Encrypted() {
-		t.Error("the file alone does not encrypt:", err)
+		t.Error("the keyring file did not enable encryption:", err)
 	}
 }
 
-// A loss of power after an operation may leave anything of a file that was written in place. Whoever still runs makes it
-// whole.
-func TestKeyringFileIsMadeWhole(t *testing.T) {
+// A keyring file that serf left truncated is rewritten while the agent runs.
+func TestTruncatedKeyringFileIsRepaired(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "serf", "local.keyring")
 	simulate(t, func(s *sim) {
 		s.start(1, encrypted(keyA, dir))
 		b := s.start(2, encrypted(keyA, ""))
-		time.Sleep(2 * settleInterval)
+		time.Sleep(2 * keySyncInterval)
 		if _, err := os.Stat(file); err == nil {
-			t.Error("an unproved key is on disk")
+			t.Error("an unverified key was persisted")
 		}
 		s.join(b, 1)
-		time.Sleep(2 * settleInterval)
+		time.Sleep(2 * keySyncInterval)
 		if _, err := b.InstallKey(context.Background(), keyB, KeyOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.Truncate(file, 10); err != nil {
 			t.Fatal(err)
 		}
-		s.until(time.Minute, "the file is whole", func() bool {
+		s.until(time.Minute, "the file is repaired", func() bool {
 			ring, err := readKeyring(file)
 			return err == nil && len(ring) == 2
 		})
 	})
 }
 
-func TestFounderSavesItsKey(t *testing.T) {
+func TestSaveKeyring(t *testing.T) {
 	dir := t.TempDir()
 	simulate(t, func(s *sim) {
 		p := s.start(1, encrypted(keyA, dir))
@@ -156,7 +155,7 @@ func TestFounderSavesItsKey(t *testing.T) {
 	}
 }
 
-func TestBrokenKeyringFileIsNamed(t *testing.T) {
+func TestCorruptKeyringErrorNamesFile(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "serf", "local.keyring")
 	os.MkdirAll(filepath.Dir(file), 0o755)

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/serf/serf"
 )
 
-// Leave says good-bye to all members and waits until the word has had time to spread, or the context ends. The pool
-// still answers until Stop. Alone it returns at once.
+// Leave broadcasts a graceful leave and blocks until it has had time to propagate or ctx ends. It returns immediately if no other
+// member is alive. The pool keeps running until Stop.
 func (p *Pool) Leave(ctx context.Context) error {
 	s, err := p.running()
 	if err != nil {
@@ -21,29 +21,28 @@ func (p *Pool) Leave(ctx context.Context) error {
 	alone := p.alone(s, "")
 	return p.await(ctx, func() error {
 		if alone {
-			p.conf.LeavePropagateDelay = 0 // serf reads it in Leave and nowhere else while members are few
+			p.conf.LeavePropagateDelay = 0 // in a small pool, only serf's Leave reads this field
 		}
 		err := s.Leave()
-		if p.roster.path != "" && !p.cfg.RejoinAfterLeave {
-			err = errors.Join(err, p.roster.forget())
+		if p.rejoinList.path != "" && !p.cfg.RejoinAfterLeave {
+			err = errors.Join(err, p.rejoinList.remove())
 		}
 		return err
 	})
 }
 
-// alone reports whether no member is alive but this one and the named one.
-func (p *Pool) alone(s *serf.Serf, but string) bool {
+// alone reports whether no member is alive besides this agent and except.
+func (p *Pool) alone(s *serf.Serf, except string) bool {
 	for _, m := range s.Members() {
-		if m.Name != p.cfg.memberName() && m.Name != but && m.Status == serf.StatusAlive {
+		if m.Name != p.cfg.memberName() && m.Name != except && m.Status == serf.StatusAlive {
 			return false
 		}
 	}
 	return true
 }
 
-// ForceLeave makes a failed member count as left, so that nobody tries to reach it any more; with prune it is
-// forgotten altogether, which is done for members that have failed or left only. A member that is alive after all
-// objects and stays. It returns ErrNoMember for an unknown name.
+// ForceLeave marks a failed member as left, which stops reconnect attempts. With prune, a failed or left member is also removed
+// from the member list. A live member refutes the leave. ForceLeave returns ErrNoMember for an unknown name.
 func (p *Pool) ForceLeave(ctx context.Context, name string, prune bool) error {
 	s, err := p.running()
 	if err != nil {
@@ -59,9 +58,9 @@ func (p *Pool) ForceLeave(ctx context.Context, name string, prune bool) error {
 		return fmt.Errorf("force leave %q: %w", name, ErrNoMember)
 	}
 	if status == StatusAlive && p.alone(s, name) {
-		return nil // serf would not send word to it, so that it could not object
+		return nil // serf would not send the intent, so the member could not refute it
 	}
-	// serf stops all its members for seconds when it prunes one that lives.
+	// Pruning a live member blocks serf for several seconds.
 	gone := status == StatusFailed || status == StatusLeft
 	return p.await(ctx, func() error {
 		if prune && gone {
@@ -71,8 +70,8 @@ func (p *Pool) ForceLeave(ctx context.Context, name string, prune bool) error {
 	})
 }
 
-// AnnounceLeft tells the other members that a node has left, even if this pool does not know it. A joining agent learns only
-// of live members, so it cannot ForceLeave those that had already failed. A node that is alive objects and stays.
+// AnnounceLeft broadcasts that a node has left, even if this pool does not know it. A joining agent learns only of live members, so
+// it cannot ForceLeave those that had already failed. A live node refutes the leave.
 func (p *Pool) AnnounceLeft(ctx context.Context, name string) error {
 	if err := p.ForceLeave(ctx, name, false); !errors.Is(err, ErrNoMember) {
 		return err

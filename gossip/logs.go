@@ -12,69 +12,68 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// The libraries below complain of each malformed packet, so what strangers send must not fill a disk: warnings and
-// errors beyond this rate are counted, and the count is logged with the next one that passes. So are those that repeat one of
-// the last minute word for word, as a conflict does with each message.
+// serf and memberlist log every malformed packet, so unauthenticated traffic could fill the disk. Warnings and errors are therefore
+// rate limited and deduplicated. The number suppressed is logged with the next message that passes.
 const (
-	complaintsPerSecond = 2
-	complaintBurst      = 50
-	complaintQuiet      = time.Minute
-	complaintsKept      = 256 // texts that are remembered
+	warningsPerSecond = 2
+	warningBurst      = 50
+	dedupWindow       = time.Minute
+	dedupSize         = 256 // limit on the messages tracked for deduplication
 )
 
-// bridge turns the lines of a *log.Logger, as "[WARN] serf: text", into records of slog.
-type bridge struct {
-	to *slog.Logger
+// logBridge converts log lines such as "[WARN] serf: text" to slog records.
+type logBridge struct {
+	logger *slog.Logger
 
-	// mu guards the rest.
+	// mu guards the fields below.
 	mu         sync.Mutex
 	limit      *rate.Limiter
 	suppressed int
-	said       map[string]time.Time // when a text last passed
+	lastLogged map[string]time.Time // by message text
 }
 
-func newBridge(to *slog.Logger) *log.Logger {
-	return log.New(&bridge{to: to, limit: rate.NewLimiter(complaintsPerSecond, complaintBurst), said: map[string]time.Time{}}, "", 0)
+func newLogBridge(logger *slog.Logger) *log.Logger {
+	return log.New(&logBridge{logger: logger, limit: rate.NewLimiter(warningsPerSecond, warningBurst), lastLogged: map[string]time.Time{}}, "", 0)
 }
 
-// Write takes one line.
-func (b *bridge) Write(line []byte) (int, error) {
+// Write logs one line.
+func (b *logBridge) Write(line []byte) (int, error) {
 	level, text := splitLevel(line)
-	if !b.to.Enabled(context.Background(), level) {
+	if !b.logger.Enabled(context.Background(), level) {
 		return len(line), nil
 	}
 	if level < slog.LevelWarn {
-		b.to.Log(context.Background(), level, string(text))
+		b.logger.Log(context.Background(), level, string(text))
 		return len(line), nil
 	}
-	suppressed, ok := b.pass(string(text))
+	suppressed, ok := b.allow(string(text))
 	if !ok {
 		return len(line), nil
 	}
 	if suppressed > 0 {
-		b.to.Warn("suppressed gossip log messages", "messages", suppressed)
+		b.logger.Warn("suppressed gossip log messages", "messages", suppressed)
 	}
-	b.to.Log(context.Background(), level, string(text))
+	b.logger.Log(context.Background(), level, string(text))
 	return len(line), nil
 }
 
-func (b *bridge) pass(text string) (suppressed int, ok bool) {
+func (b *logBridge) allow(text string) (suppressed int, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := time.Now()
-	if at, before := b.said[text]; before && now.Sub(at) < complaintQuiet || !b.limit.AllowN(now, 1) {
+	if at, seen := b.lastLogged[text]; seen && now.Sub(at) < dedupWindow || !b.limit.AllowN(now, 1) {
 		b.suppressed++
 		return 0, false
 	}
-	if len(b.said) >= complaintsKept {
-		clear(b.said)
+	if len(b.lastLogged) >= dedupSize {
+		clear(b.lastLogged)
 	}
-	b.said[text] = now
+	b.lastLogged[text] = now
 	suppressed, b.suppressed = b.suppressed, 0
 	return suppressed, true
 }
 
-// splitLevel takes the level in brackets off a line; without one it is information.
+// splitLevel splits a line into its bracketed level, which defaults to info, and its text.
 func splitLevel(line []byte) (slog.Level, []byte) {
 	line = bytes.TrimSpace(line)
 	if len(line) == 0 || line[0] != '[' {

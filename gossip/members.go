@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/serf/serf"
 )
 
-// Status is the state of a member, with the numbers of /v1/agent/members.
+// Status is the state of a member. The values match /v1/agent/members.
 type Status int
 
 // The states of a member.
@@ -30,7 +30,7 @@ func (s Status) String() string {
 	return [...]string{"none", "alive", "leaving", "left", "failed"}[s]
 }
 
-// Member is one member of a pool at one moment.
+// Member is a point-in-time copy of a pool member.
 type Member struct {
 	Name   string
 	Addr   netip.Addr
@@ -38,26 +38,26 @@ type Member struct {
 	Status Status
 	// Tags are the tags that API clients may see.
 	Tags map[string]string
-	// Meta is Tags (and what is hidden of them) read as fields; Ours is false where the member has none of our tags.
+	// Meta is the parsed form of all tags, including hidden ones. Recognized is false if the member lacks valid agent tags.
 	Meta Tags
 	Ours bool
-	// ConsulServer marks a server that is not known to run Lictor. Ours is false for it, but true for Consul client agents.
+	// ConsulServer marks a server that is not known to run Lictor. Recognized is false for it, but true for Consul client agents.
 	ConsulServer bool
 
 	Versions MemberVersions
 }
 
-// MemberVersions are the versions of memberlist's protocol and of serf's, called the delegate's, that a member speaks.
+// MemberVersions are a member's memberlist (Protocol) and serf (Delegate) protocol versions.
 type MemberVersions struct {
 	ProtocolMin, ProtocolMax, ProtocolCur uint8
 	DelegateMin, DelegateMax, DelegateCur uint8
 }
 
-// AddrPort returns where the member gossips.
+// AddrPort returns the member's gossip address.
 func (m Member) AddrPort() netip.AddrPort { return netip.AddrPortFrom(m.Addr, m.Port) }
 
 func memberOf(m serf.Member) Member {
-	meta, ours := ParseTags(m.Tags)
+	meta, recognized := ParseTags(m.Tags)
 	return Member{
 		Name:   m.Name,
 		Addr:   addrOf(m.Addr),
@@ -65,7 +65,7 @@ func memberOf(m serf.Member) Member {
 		Status: Status(m.Status),
 		Tags:   publicTags(m.Tags),
 		Meta:   meta,
-		Ours:   ours,
+		Ours:   recognized,
 		Versions: MemberVersions{
 			ProtocolMin: m.ProtocolMin, ProtocolMax: m.ProtocolMax, ProtocolCur: m.ProtocolCur,
 			DelegateMin: m.DelegateMin, DelegateMax: m.DelegateMax, DelegateCur: m.DelegateCur,
@@ -78,7 +78,7 @@ func addrOf(ip net.IP) netip.Addr {
 	return a.Unmap()
 }
 
-// features lists the server features of a tag map, sorted; nil when there are none.
+// features returns the sorted Consul server features in a tag map, or nil if there are none.
 func features(m map[string]string) []string {
 	var out []string
 	for k, v := range m {

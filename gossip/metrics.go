@@ -2,7 +2,7 @@ package gossip
 
 import metrics "github.com/hashicorp/go-metrics/compat"
 
-// metricLabels tell the metrics of the LAN pool from those of the WAN pool.
+// metricLabels returns the label that distinguishes LAN from WAN metrics.
 func (p *Pool) metricLabels() []metrics.Label {
 	if p.cfg.Kind == WAN {
 		return []metrics.Label{{Name: "network", Value: "wan"}}

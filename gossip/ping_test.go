@@ -14,7 +14,7 @@ func TestKeyringErrorNamesUnresponsiveMember(t *testing.T) {
 		s.join(crashed, 1)
 		time.Sleep(5 * time.Second)
 		crashed.Stop()
-		_, text := operate(s, service, KeyringRequest{Operation: InstallKey, Key: keyB})
+		_, text := callKeyring(s, service, KeyringRequest{Operation: InstallKey, Key: keyB})
 		if !strings.HasSuffix(text, "2/3 nodes reported success\n\t* node3: no response\n\n") {
 			t.Errorf("got %q", text)
 		}

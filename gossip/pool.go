@@ -19,35 +19,35 @@ import (
 	"github.com/hashicorp/serf/serf"
 )
 
-// Pool is one membership of this agent. New makes it, Start makes it a member of a pool of one, Join merges that with
-// others, Stop ends it for good. Its methods may be called from any goroutine.
+// Pool is this agent's membership in a gossip pool. Start forms a pool of one, Join merges it with others, and Stop shuts it down
+// permanently. Its methods are safe for concurrent use.
 type Pool struct {
-	cfg       Config
-	log       *slog.Logger
-	keys      *keys
-	guard     *guard
-	products  *serverProducts
-	joinCheck *joinCheck // nil on client agents; set by Start
-	roster    *roster
-	pace      *pace // belongs to the pump
-	events    chan Event
-	users     chan UserEvent
-	done      chan struct{}
-	started   chan struct{} // closed once serf runs
-	// joining holds a token while serf joins others.
+	cfg        Config
+	log        *slog.Logger
+	keys       *keyStore
+	admission  *admission
+	products   *serverProducts
+	joinCheck  *joinCheck // nil on client agents; set by Start
+	rejoinList *rejoinList
+	pace       *pace // belongs to the pump
+	events     chan Event
+	users      chan UserEvent
+	done       chan struct{}
+	started    chan struct{} // closed once serf runs
+	// joining is a semaphore that is held during an outbound join.
 	joining chan struct{}
-	// cancel ends what runs beside serf.
-	cancel context.CancelFunc
-	begun  time.Time // when Start was called
+	// cancel stops the background goroutines.
+	cancel    context.CancelFunc
+	startTime time.Time
 
 	serf atomic.Pointer[serf.Serf]
 
-	// mu guards the life cycle: state, conf and addr. No call into serf that waits is made under it.
+	// mu guards state, conf and addr. It is never held across a blocking serf call.
 	mu    sync.Mutex
 	state int
 	conf  *serf.Config
 	addr  netip.AddrPort
-	// calls counts the goroutines that wait in serf, for a caller or for insist; Stop waits for them.
+	// calls tracks the background goroutines and blocking serf calls. Stop waits for them.
 	calls sync.WaitGroup
 }
 
@@ -58,7 +58,7 @@ const (
 	stateStopped
 )
 
-// New checks the configuration and reads the keyring. It opens no socket and starts nothing.
+// New validates the configuration and loads the keyring. It opens no sockets and starts no goroutines.
 func New(cfg Config) (*Pool, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, fmt.Errorf("%s gossip: %w", cfg.Kind, err)
@@ -66,43 +66,43 @@ func New(cfg Config) (*Pool, error) {
 	if cfg.ReconnectTimeout == 0 {
 		cfg.ReconnectTimeout = DefaultReconnectTimeout
 	}
-	cfg.Tuning = cfg.Tuning.filled(DefaultTuning(cfg.Kind))
+	cfg.Tuning = cfg.Tuning.withDefaults(DefaultTuning(cfg.Kind))
 	log := cfg.Logger
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
 	log = log.With("pool", cfg.Kind.String())
-	k, err := openKeys(&cfg, log)
+	k, err := openKeyStore(&cfg, log)
 	if err != nil {
 		return nil, err
 	}
 	return &Pool{
-		cfg: cfg, log: log, keys: k, guard: newGuard(&cfg, log), roster: newRoster(cfg.rosterPath()),
+		cfg: cfg, log: log, keys: k, admission: newAdmission(&cfg, log), rejoinList: newRejoinList(cfg.rejoinListPath()),
 		products: &serverProducts{probe: cfg.ProbeServer, log: log, confirmed: make(chan *candidate), candidates: map[string]*candidate{}},
 		events:   make(chan Event), users: make(chan UserEvent), done: make(chan struct{}), started: make(chan struct{}), joining: make(chan struct{}, 1),
 	}, nil
 }
 
-// Start binds the pool's port and makes this agent its first member. Members that the snapshot remembers are rejoined
-// in the background. A pool starts once.
+// Start binds the pool's port and forms a pool of one. Previously known members are rejoined in the background. A pool can be
+// started only once.
 func (p *Pool) Start() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.state != stateNew {
 		return errors.New("gossip pool is already started")
 	}
-	p.state = stateStopped // unless all goes well
-	p.begun = time.Now()
+	p.state = stateStopped // until startup succeeds
+	p.startTime = time.Now()
 	if path := p.cfg.snapshotPath(); path != "" {
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			return fmt.Errorf("%s gossip: %w", p.cfg.Kind, err)
 		}
 	}
-	before, err := p.cfg.before()
+	previous, err := p.cfg.previousMembers()
 	if err != nil {
 		return fmt.Errorf("%s gossip: read rejoin list: %w", p.cfg.Kind, err)
 	}
-	p.roster.sought = maps.Clone(before)
+	p.rejoinList.pending = maps.Clone(previous)
 	transport, err := p.openTransport()
 	if err != nil {
 		return fmt.Errorf("%s gossip: %w", p.cfg.Kind, err)
@@ -111,7 +111,7 @@ func (p *Pool) Start() error {
 		return errors.Join(fmt.Errorf("%s gossip: %w", p.cfg.Kind, err), transport.Shutdown())
 	}
 	if p.cfg.Kind == LAN {
-		p.guard.double = func(at netip.AddrPort) (bool, error) { return p.double(transport, at) }
+		p.admission.hasClone = func(at netip.AddrPort) (bool, error) { return p.hasClone(transport, at) }
 	}
 	if p.joinCheck = transport.joinCheck; p.joinCheck != nil {
 		if err := p.joinCheck.checkRejoin(); err != nil {
@@ -126,32 +126,32 @@ func (p *Pool) Start() error {
 	}
 	local := s.LocalMember()
 	p.addr = netip.AddrPortFrom(addrOf(local.Addr), local.Port)
-	p.guard.seen(Event{Type: MemberJoin, Member: memberOf(local)})
+	p.admission.observe(Event{Type: MemberJoin, Member: memberOf(local)})
 	p.serf.Store(s)
 	close(p.started)
 	p.state = stateRunning
-	steady(s.Memberlist(), p.conf.MemberlistConfig.UDPBufferSize)
+	queueSentinel(s.Memberlist(), p.conf.MemberlistConfig.UDPBufferSize)
 	p.pace = newPace(s.Memberlist(), p.cfg.memberName(), p.cfg.Tuning)
 	var ctx context.Context
 	ctx, p.cancel = context.WithCancel(context.Background())
-	p.calls.Go(func() { p.insist(ctx, s) })
+	p.calls.Go(func() { p.announceAddress(ctx, s) })
 	p.calls.Go(func() { p.repairStaleLeaves(ctx, s) })
-	if p.roster.path != "" {
+	if p.rejoinList.path != "" {
 		p.calls.Go(func() {
-			p.roster.keep(ctx, s.Members, func(err error) { p.log.Error("failed to persist rejoin list", "error", err) })
+			p.rejoinList.run(ctx, s.Members, func(err error) { p.log.Error("failed to persist rejoin list", "error", err) })
 		})
 	}
-	if len(before) > 0 {
+	if len(previous) > 0 {
 		p.calls.Go(func() { p.rejoin(ctx, s) })
 	}
 	if p.keys.ring != nil && p.keys.path != "" {
-		p.calls.Go(func() { p.keys.keep(ctx, p.log) })
+		p.calls.Go(func() { p.keys.runSync(ctx, p.log) })
 	}
-	go p.pump(ctx, in, s.ShutdownCh())
+	go p.runEventPump(ctx, in, s.ShutdownCh())
 	return nil
 }
 
-// checkOwnAddress refuses an address that this agent would not accept of others; serf ends the process over it.
+// checkOwnAddress rejects an advertise address outside AllowedCIDRs, on which serf would crash.
 func (p *Pool) checkOwnAddress(t *netTransport) error {
 	ip, _, err := t.FinalAdvertiseAddr(p.cfg.AdvertiseAddr, p.cfg.AdvertisePort)
 	if err != nil || len(p.cfg.AllowedCIDRs) == 0 {
@@ -166,33 +166,32 @@ func (p *Pool) checkOwnAddress(t *netTransport) error {
 	return fmt.Errorf("this agent's address %s is outside the allowed networks %v", own, p.cfg.AllowedCIDRs)
 }
 
-// pump runs until serf has shut down, which Stop does.
-func (p *Pool) pump(ctx context.Context, in <-chan serf.Event, stopped <-chan struct{}) {
+// runEventPump runs until Stop shuts serf down.
+func (p *Pool) runEventPump(ctx context.Context, in <-chan serf.Event, stopped <-chan struct{}) {
 	defer close(p.done)
-	q := &pump{in: in, stopped: stopped, members: p.events, users: p.users, seen: p.seen, log: p.log}
+	q := &eventPump{in: in, stopped: stopped, members: p.events, users: p.users, observe: p.observe, log: p.log}
 	q.confirmed, q.confirm = p.products.confirmed, p.products.confirm
 	q.classify = func(e Event) Event { return p.products.observe(ctx, e) }
 	q.run()
 }
 
-// seen watches the member events on their way.
-func (p *Pool) seen(e Event) {
-	p.guard.seen(e)
+// observe updates the pool's own state before a member event is delivered.
+func (p *Pool) observe(e Event) {
+	p.admission.observe(e)
 	p.pace.seen(e)
-	p.roster.note()
-	// Who hears plaintext as well may have met anybody.
-	proved := e.Type == MemberJoin && e.Member.Name != p.cfg.memberName() && !p.cfg.Encryption.AcceptPlaintext
-	if proved {
+	p.rejoinList.notify()
+	// A join verifies the gossip key only if plaintext is rejected.
+	keyVerified := e.Type == MemberJoin && e.Member.Name != p.cfg.memberName() && !p.cfg.Encryption.AcceptPlaintext
+	if keyVerified {
 		if err := p.keys.save(); err != nil {
 			p.log.Error("failed to save gossip keyring", "error", err)
 		}
 	}
 }
 
-// Stop leaves the network without a word; others will find this agent dead unless Leave came first. It returns when
-// the sockets are closed, the snapshot is written and the goroutines of this package have ended; of memberlist's, one
-// that waits for the answer to a probe ends by itself when the probe's time is over. Stop may be called at any time and
-// more than once.
+// Stop shuts the pool down. Other members see a failure unless Leave was called first. Stop returns once the sockets are closed,
+// the snapshot is written and this package's goroutines have exited; a memberlist probe in flight ends at its own timeout. Stop may
+// be called at any time, and repeatedly.
 func (p *Pool) Stop() error {
 	p.mu.Lock()
 	s := p.serf.Load()
@@ -209,22 +208,21 @@ func (p *Pool) Stop() error {
 	return err
 }
 
-// Done is closed when a started pool has ended.
+// Done returns a channel that is closed when a started pool has stopped.
 func (p *Pool) Done() <-chan struct{} { return p.done }
 
-// Addr returns the address and port that the others are told. It is valid after Start.
+// Addr returns the advertised address. It is valid after Start.
 func (p *Pool) Addr() netip.AddrPort {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.addr
 }
 
-// Events returns the channel of member events. It is closed when the pool ends. A reader that falls far behind gets
-// EventsLost in the place of what it missed.
+// Events returns the channel of member events, which is closed when the pool stops. A slow reader receives EventsLost in place of
+// dropped events.
 func (p *Pool) Events() <-chan Event { return p.events }
 
-// UserEvents returns the channel of user events. It is closed when the pool ends. The oldest are dropped for a reader
-// that falls far behind.
+// UserEvents returns the channel of user events, which is closed when the pool stops. A slow reader loses the oldest events.
 func (p *Pool) UserEvents() <-chan UserEvent { return p.users }
 
 func (p *Pool) running() (*serf.Serf, error) {
@@ -235,8 +233,8 @@ func (p *Pool) running() (*serf.Serf, error) {
 	return s, nil
 }
 
-// await runs a call that waits in serf and returns its error, or the context's when that ends first. The call then goes
-// on by itself; Stop cuts it short and waits for it.
+// await runs a blocking serf call and returns its error, or ctx.Err() if ctx ends first. An abandoned call keeps running until it
+// completes or Stop interrupts it.
 func (p *Pool) await(ctx context.Context, call func() error) error {
 	p.mu.Lock()
 	if p.state != stateRunning {
@@ -258,22 +256,22 @@ func (p *Pool) await(ctx context.Context, call func() error) error {
 	}
 }
 
-// Members returns all that the pool knows, dead and left ones too, sorted by name.
+// Members returns all members, including failed and left ones, sorted by name.
 func (p *Pool) Members() []Member {
 	s, err := p.running()
 	if err != nil {
 		return nil
 	}
-	known := s.Members()
-	out := make([]Member, len(known))
-	for i, m := range known {
+	members := s.Members()
+	out := make([]Member, len(members))
+	for i, m := range members {
 		out[i] = p.products.classify(memberOf(m))
 	}
 	sortMembers(out)
 	return out
 }
 
-// NumMembers returns how many members the pool knows, without building them.
+// NumMembers returns len(Members()) without building the list.
 func (p *Pool) NumMembers() int {
 	s, err := p.running()
 	if err != nil {
@@ -300,18 +298,17 @@ func (p *Pool) Stats() map[string]string {
 	return s.Stats()
 }
 
-// SetTags tells the others new tags of this agent. It returns when the news is out, or nobody is there to hear it.
+// SetTags broadcasts new tags for this agent. It blocks until the broadcast is sent, unless there are no other members.
 func (p *Pool) SetTags(ctx context.Context, tags Tags) error {
 	s, err := p.running()
 	if err != nil {
 		return err
 	}
-	p.guard.setTags(tags)
+	p.admission.setTags(tags)
 	return p.await(ctx, func() error { return s.SetTags(tags.Encode()) })
 }
 
-// UserEvent broadcasts an event to all members, this one too. Name and payload together are limited to
-// MaxUserEvent bytes.
+// UserEvent broadcasts an event to all members, including this agent. Name and payload together are limited to MaxUserEvent bytes.
 func (p *Pool) UserEvent(name string, payload []byte) error {
 	s, err := p.running()
 	if err != nil {
@@ -323,8 +320,8 @@ func (p *Pool) UserEvent(name string, payload []byte) error {
 	return s.UserEvent(name, payload, false)
 }
 
-// Join contacts the addresses, of the form host, host:port or name/host:port, and merges pools with those that answer.
-// It returns how many did; the error is nil if at least one did.
+// Join merges this pool with the pools at addrs, each of the form host, host:port or name/host:port. It returns the number of
+// addresses joined, and an error only if that is zero.
 func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 	s, err := p.running()
 	if err != nil {
@@ -342,7 +339,7 @@ func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 				return refused
 			}
 		}
-		select { // one at a time, as serf would see to for longer than the caller has
+		select { // serialize joins here, because serf's own join lock ignores ctx
 		case p.joining <- struct{}{}:
 		case <-ctx.Done():
 			return ctx.Err()
@@ -366,7 +363,7 @@ func (p *Pool) Join(ctx context.Context, addrs []string) (int, error) {
 	return 0, errors.Join(err, resolveErr)
 }
 
-// resolve turns names into addresses, within the caller's time.
+// resolve resolves the host names in addrs. It returns the addresses it found even with an error.
 func (p *Pool) resolve(ctx context.Context, addrs []string) ([]string, error) {
 	var targets []string
 	var errs []error
@@ -403,7 +400,7 @@ func (p *Pool) resolveOne(ctx context.Context, addr string) ([]string, error) {
 	return out, nil
 }
 
-// defaultPort is that of an address without one: the port that this agent is bound to.
+// defaultPort returns the port for join addresses without one: this agent's own gossip port.
 func (p *Pool) defaultPort() string {
 	if p.cfg.BindPort != 0 {
 		return strconv.Itoa(p.cfg.BindPort)
@@ -411,7 +408,7 @@ func (p *Pool) defaultPort() string {
 	return strconv.Itoa(int(p.Addr().Port()))
 }
 
-// splitHostPort takes host, host:port, an IPv6 address and [IPv6]:port.
+// splitHostPort parses host, host:port, IPv6 or [IPv6]:port. The port argument is the default.
 func splitHostPort(addr, port string) (string, string, error) {
 	if addr == "" {
 		return "", "", errors.New("empty address")

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-func TestTwentyMembersSeeADeath(t *testing.T) {
+func TestTwentyMembersDetectFailure(t *testing.T) {
 	simulate(t, func(s *sim) {
 		for i := range 20 {
 			s.start(i, nil)
@@ -19,18 +19,18 @@ func TestTwentyMembersSeeADeath(t *testing.T) {
 				s.join(s.pools[i], 0)
 			}
 		}
-		s.until(10*time.Second, "all know all", all(s.pools, func(p *Pool) bool { return alive(p) == 20 }))
+		s.until(10*time.Second, "the pool has converged", all(s.pools, func(p *Pool) bool { return alive(p) == 20 }))
 		s.net.Isolate(simHost(7))
 		others := append(append([]*Pool{}, s.pools[:7]...), s.pools[8:]...)
-		s.until(40*time.Second, "all see the death", all(others, func(p *Pool) bool {
+		s.until(40*time.Second, "all detect the failure", all(others, func(p *Pool) bool {
 			return statusOf(p, "node7") == StatusFailed && alive(p) == 19
 		}))
 		s.net.Rejoin(simHost(7))
-		s.until(2*time.Minute, "all see it back", all(s.pools, func(p *Pool) bool { return alive(p) == 20 }))
+		s.until(2*time.Minute, "all see the recovery", all(s.pools, func(p *Pool) bool { return alive(p) == 20 }))
 	})
 }
 
-func TestEventsTellTheStory(t *testing.T) {
+func TestMemberEventSequence(t *testing.T) {
 	simulate(t, func(s *sim) {
 		a := s.start(1, func(c *Config) { c.ReconnectTimeout = 10 * time.Second })
 		b := s.start(2, nil)
@@ -76,7 +76,7 @@ func TestGracefulLeave(t *testing.T) {
 				s.join(s.pools[i], 0)
 			}
 		}
-		s.until(10*time.Second, "all know all", all(s.pools, func(p *Pool) bool { return alive(p) == 3 }))
+		s.until(10*time.Second, "the pool has converged", all(s.pools, func(p *Pool) bool { return alive(p) == 3 }))
 		start := time.Now()
 		if err := s.pools[2].Leave(context.Background()); err != nil {
 			t.Fatal(err)
@@ -126,21 +126,21 @@ func TestForceLeave(t *testing.T) {
 		a, b, third := s.start(1, nil), s.start(2, nil), s.start(3, nil)
 		s.join(b, 1)
 		ctx := context.Background()
-		s.until(10*time.Second, "it is in", func() bool { return alive(a) == 2 })
+		s.until(10*time.Second, "the member has joined", func() bool { return alive(a) == 2 })
 		if err := a.ForceLeave(ctx, "node2", false); err != nil || statusOf(a, "node2") != StatusAlive {
-			t.Errorf("the only other one: %v, %v", err, statusOf(a, "node2"))
+			t.Errorf("sole other member: %v, %v", err, statusOf(a, "node2"))
 		}
 		s.join(third, 1)
-		time.Sleep(2 * time.Second) // intents to join have to arrive, or they take the force-leave for an old one
+		time.Sleep(2 * time.Second) // let the join intents arrive, or the leave intent would look stale
 		if err := a.ForceLeave(ctx, "nobody", false); !errors.Is(err, ErrNoMember) {
 			t.Errorf("unknown member: %v", err)
 		}
 		if err := a.ForceLeave(ctx, "node2", true); err != nil {
-			t.Errorf("living member: %v", err)
+			t.Errorf("live member: %v", err)
 		}
-		s.until(10*time.Second, "it objects", func() bool { return statusOf(a, "node2") == StatusAlive })
+		s.until(10*time.Second, "the member refutes the leave", func() bool { return statusOf(a, "node2") == StatusAlive })
 		b.Stop()
-		s.until(time.Minute, "it fails", func() bool { return statusOf(a, "node2") == StatusFailed })
+		s.until(time.Minute, "the member has failed", func() bool { return statusOf(a, "node2") == StatusFailed })
 		if err := a.ForceLeave(ctx, "node2", false); err != nil {
 			t.Fatal(err)
 		}
@@ -169,8 +169,8 @@ func TestRejoinFromSnapshot(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
 			simulate(t, func(s *sim) {
-				keep := func(cfg *Config) { cfg.DataDir, cfg.RejoinAfterLeave = dir, c.rejoin }
-				a, b := s.start(1, nil), s.start(2, keep)
+				persist := func(cfg *Config) { cfg.DataDir, cfg.RejoinAfterLeave = dir, c.rejoin }
+				a, b := s.start(1, nil), s.start(2, persist)
 				s.join(b, 1)
 				time.Sleep(2 * time.Second)
 				if c.leave {
@@ -179,9 +179,9 @@ func TestRejoinFromSnapshot(t *testing.T) {
 					}
 				}
 				b.Stop()
-				again := s.start(2, keep)
+				restarted := s.start(2, persist)
 				time.Sleep(10 * time.Second)
-				if n := alive(again); n != c.want {
+				if n := alive(restarted); n != c.want {
 					t.Errorf("%d members after the restart, want %d", n, c.want)
 				}
 				if n := alive(a); n != c.want {
@@ -200,7 +200,7 @@ func TestUserEventReachesAll(t *testing.T) {
 				s.join(s.pools[i], 0)
 			}
 		}
-		s.until(10*time.Second, "all know all", all(s.pools, func(p *Pool) bool { return alive(p) == 5 }))
+		s.until(10*time.Second, "the pool has converged", all(s.pools, func(p *Pool) bool { return alive(p) == 5 }))
 		if err := s.pools[3].UserEvent("deploy", []byte("v2")); err != nil {
 			t.Fatal(err)
 		}
@@ -211,7 +211,7 @@ func TestUserEventReachesAll(t *testing.T) {
 					t.Errorf("pool %d: %+v", i, e)
 				}
 			case <-time.After(time.Minute):
-				t.Fatalf("pool %d heard nothing", i)
+				t.Fatalf("pool %d received no event", i)
 			}
 		}
 		if err := s.pools[0].UserEvent("big", make([]byte, MaxUserEvent)); err == nil {
@@ -229,7 +229,7 @@ func TestCoordinatesSpread(t *testing.T) {
 			t.Errorf("own coordinate: %+v, %v", c, err)
 		}
 		if _, ok := a.CachedCoordinate("nobody"); ok {
-			t.Error("a stranger has a coordinate")
+			t.Error("an unknown member has a coordinate")
 		}
 		off := s.start(3, func(c *Config) { c.DisableCoordinates = true })
 		if _, err := off.Coordinate(); !errors.Is(err, ErrNoCoordinates) {
@@ -238,7 +238,7 @@ func TestCoordinatesSpread(t *testing.T) {
 	})
 }
 
-func TestStrangersAreRefused(t *testing.T) {
+func TestIneligibleMembersAreRejected(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(*Config)
@@ -262,10 +262,10 @@ func TestStrangersAreRefused(t *testing.T) {
 				b.Join(context.Background(), []string{simAddr(1).String()})
 				time.Sleep(10 * time.Second)
 				if n := alive(a); n != 1 {
-					t.Errorf("%d members at the one that was asked", n)
+					t.Errorf("the join target has %d members", n)
 				}
 				claim := &memberlist.Node{Name: "node2", Addr: net.IPv4(10, 0, 0, 2).To4(), Port: 8301, Meta: meta(b.cfg.Tags)}
-				err := a.guard.NotifyAlive(claim)
+				err := a.admission.NotifyAlive(claim)
 				if err == nil || !strings.Contains(err.Error(), c.reason) {
 					t.Errorf("reason %v, want %q", err, c.reason)
 				}
@@ -274,7 +274,7 @@ func TestStrangersAreRefused(t *testing.T) {
 	}
 }
 
-func TestMemberWithoutOurTagsIsTolerated(t *testing.T) {
+func TestMemberWithoutAgentTagsIsTolerated(t *testing.T) {
 	simulate(t, func(s *sim) {
 		a := s.start(1, nil)
 		b := s.start(2, nil)
@@ -283,7 +283,7 @@ func TestMemberWithoutOurTagsIsTolerated(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.join(b, 1)
-		s.until(10*time.Second, "it is in", func() bool { return alive(a) == 2 })
+		s.until(10*time.Second, "the member has joined", func() bool { return alive(a) == 2 })
 		for _, m := range a.Members() {
 			if m.Name == "node2" && (m.Ours || m.Tags["colour"] != "red") {
 				t.Errorf("member %+v", m)
@@ -297,11 +297,11 @@ func TestReturnWithNewAddress(t *testing.T) {
 		a, b := s.start(1, nil), s.start(2, nil)
 		s.join(b, 1)
 		b.Stop()
-		s.until(time.Minute, "it fails", func() bool { return statusOf(a, "node2") == StatusFailed })
+		s.until(time.Minute, "the member has failed", func() bool { return statusOf(a, "node2") == StatusFailed })
 		time.Sleep(2 * time.Second)
 		moved := s.start(9, func(c *Config) { c.NodeName, c.Tags.ID = "node2", "id-2" })
 		s.join(moved, 1)
-		s.until(time.Minute, "it is back", func() bool { return alive(a) == 2 })
+		s.until(time.Minute, "the member is alive again", func() bool { return alive(a) == 2 })
 		for _, m := range a.Members() {
 			if m.Name == "node2" && m.AddrPort() != simAddr(9) {
 				t.Errorf("address %v", m.AddrPort())

@@ -19,34 +19,36 @@ import (
 	"lictor/internal/sys/atomicfile"
 )
 
-// A roster keeps on the disk whom the next start is to seek: the members that have not left, and those of before that this agent
-// still seeks itself. Serf's snapshot knows those alone that are alive, and what it learns in half a second it leaves in a buffer
-// until it learns more: an agent that joined a quiet cluster and was killed after an hour remembered nobody.
-type roster struct {
-	path    string // "" keeps nothing
+// A rejoinList persists the members to rejoin after a restart: live and failed members, and those of the previous run that are
+// still missing. Serf's snapshot is not enough: it omits failed members, and may leave its last 500 ms of changes unflushed until
+// the next change, so a killed agent in a quiet cluster would forget its peers.
+type rejoinList struct {
+	path    string // empty disables persistence
 	changed chan struct{}
 
-	mu     sync.Mutex        // guards what follows, and the file
-	sought map[string]string // addresses of members of before that were not heard of since the start, by name
-	text   string            // that is in the file
-	left   bool
+	mu      sync.Mutex        // guards the fields below and the file
+	pending map[string]string // addresses of previous members not seen since startup, by name
+	text    string            // current file content
+	left    bool
 }
 
-// rosterDelay is how long changes are waited for that come together.
-const rosterDelay = time.Second
+// rejoinWriteDelay batches member changes into one write.
+const rejoinWriteDelay = time.Second
 
-func newRoster(path string) *roster { return &roster{path: path, changed: make(chan struct{}, 1)} }
+func newRejoinList(path string) *rejoinList {
+	return &rejoinList{path: path, changed: make(chan struct{}, 1)}
+}
 
-// note tells that a member has changed. It does not block.
-func (r *roster) note() {
+// notify schedules a write. It does not block.
+func (r *rejoinList) notify() {
 	select {
 	case r.changed <- struct{}{}:
 	default:
 	}
 }
 
-// keep writes the file after changes, until the context ends. What cannot be written is told, and tried again after the next.
-func (r *roster) keep(ctx context.Context, members func() []serf.Member, failed func(error)) {
+// run writes the file after member changes until ctx ends. A failed write goes to onError and is retried at the next change.
+func (r *rejoinList) run(ctx context.Context, members func() []serf.Member, onError func(error)) {
 	for {
 		select {
 		case <-r.changed:
@@ -54,57 +56,57 @@ func (r *roster) keep(ctx context.Context, members func() []serf.Member, failed 
 			return
 		}
 		select {
-		case <-time.After(rosterDelay):
+		case <-time.After(rejoinWriteDelay):
 		case <-ctx.Done():
 			return
 		}
 		if err := r.write(members()); err != nil {
-			failed(err)
+			onError(err)
 		}
 	}
 }
 
-// missing is who of the members of before was not heard of yet.
-func (r *roster) missing(members []serf.Member) map[string]string {
+// missing returns the addresses of previous members that have not been seen since startup, by name.
+func (r *rejoinList) missing(members []serf.Member) map[string]string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.heard(members)
-	return maps.Clone(r.sought)
+	r.markSeen(members)
+	return maps.Clone(r.pending)
 }
 
-// Missing are the members of before, of which this agent has not heard since it started, and which it still seeks. Like others that
-// have failed they count as members until the reconnect timeout is over, from the start on; who is alone seeks them for longer.
+// Missing returns the names of previous members that this agent has not seen since startup and still tries to rejoin. Like failed
+// members, they count only until the reconnect timeout, measured from startup, although a lone agent keeps trying after that.
 func (p *Pool) Missing() map[string]bool {
 	s, err := p.running()
-	if err != nil || time.Since(p.begun) >= max(p.cfg.ReconnectTimeout, p.cfg.ReconnectTimeoutServers) {
+	if err != nil || time.Since(p.startTime) >= max(p.cfg.ReconnectTimeout, p.cfg.ReconnectTimeoutServers) {
 		return nil
 	}
 	missing := map[string]bool{}
-	for name := range p.roster.missing(s.Members()) {
+	for name := range p.rejoinList.missing(s.Members()) {
 		missing[name] = true
 	}
 	return missing
 }
 
-// heard notes whom this agent knows now. It needs mu.
-func (r *roster) heard(members []serf.Member) {
+// markSeen removes members from pending. The caller holds mu.
+func (r *rejoinList) markSeen(members []serf.Member) {
 	for _, m := range members {
-		delete(r.sought, m.Name)
+		delete(r.pending, m.Name)
 	}
 }
 
-// giveUp seeks nobody any more.
-func (r *roster) giveUp() {
+// giveUp drops the missing members from the list.
+func (r *rejoinList) giveUp() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	clear(r.sought)
-	r.note()
+	clear(r.pending)
+	r.notify()
 }
 
-func (r *roster) write(members []serf.Member) error {
+func (r *rejoinList) write(members []serf.Member) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.heard(members)
+	r.markSeen(members)
 	var lines []string
 	add := func(name, address string) { lines = append(lines, fmt.Sprintf("alive: %s %s\n", name, address)) }
 	for _, m := range members {
@@ -116,7 +118,7 @@ func (r *roster) write(members []serf.Member) error {
 			}
 		}
 	}
-	for name, address := range r.sought {
+	for name, address := range r.pending {
 		add(name, address)
 	}
 	slices.Sort(lines)
@@ -131,8 +133,8 @@ func (r *roster) write(members []serf.Member) error {
 	return nil
 }
 
-// forget removes the file for good: who has left does not come back by itself.
-func (r *roster) forget() error {
+// remove deletes the file and disables further writes, so that an agent that left does not rejoin after a restart.
+func (r *rejoinList) remove() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.left = true
@@ -142,13 +144,13 @@ func (r *roster) forget() error {
 	return nil
 }
 
-// before is who was a member when this agent ran last, as serf's snapshot and the roster tell, but for itself.
-func (c *Config) before() (map[string]string, error) {
-	members, err := remembered(c.snapshotPath(), c.RejoinAfterLeave)
+// previousMembers returns the addresses of the other members in serf's snapshot and the rejoin list, by name.
+func (c *Config) previousMembers() (map[string]string, error) {
+	members, err := readMembers(c.snapshotPath(), c.RejoinAfterLeave)
 	if err != nil {
 		return nil, err
 	}
-	more, err := remembered(c.rosterPath(), c.RejoinAfterLeave)
+	more, err := readMembers(c.rejoinListPath(), c.RejoinAfterLeave)
 	if err != nil {
 		return nil, err
 	}
@@ -157,17 +159,17 @@ func (c *Config) before() (map[string]string, error) {
 	return members, nil
 }
 
-// rejoinSample is how many of the members of before are tried at a time: enough that islands find each other however many
-// members they have, and few enough that a thousand dead ones cost nothing.
+// rejoinSample is the number of previous members tried per round: enough to merge split groups of any size, and cheap even if a
+// thousand members are gone.
 const rejoinSample = 10
 
-// rejoinAfter are the pauses before each try, the last of them for as long as this agent is alone. The longest are for hosts that
-// take their time to come up again.
-var rejoinAfter = []time.Duration{2 * time.Second, 5 * time.Second, 15 * time.Second, 30 * time.Second, time.Minute, 2 * time.Minute, 5 * time.Minute}
+// rejoinDelays are the delays before each round. The last repeats while this agent is alone. The long delays allow for hosts that
+// boot slowly.
+var rejoinDelays = []time.Duration{2 * time.Second, 5 * time.Second, 15 * time.Second, 30 * time.Second, time.Minute, 2 * time.Minute, 5 * time.Minute}
 
-// remembered reads from serf's snapshot, or from a roster, whose lines are of the same form, the addresses of the members that it
-// names, by name. A file that is not there has none.
-func remembered(path string, rejoinAfterLeave bool) (map[string]string, error) {
+// readMembers reads member addresses by name from serf's snapshot or from a rejoin list, which has the same format. A missing file
+// counts as empty.
+func readMembers(path string, rejoinAfterLeave bool) (map[string]string, error) {
 	members := map[string]string{}
 	if path == "" {
 		return members, nil
@@ -184,7 +186,7 @@ func remembered(path string, rejoinAfterLeave bool) (map[string]string, error) {
 	for {
 		line, err := in.ReadString('\n')
 		if errors.Is(err, io.EOF) {
-			return members, nil // half a line is not yet one
+			return members, nil // ignore an incomplete last line
 		}
 		if err != nil {
 			return nil, err
@@ -201,29 +203,28 @@ func remembered(path string, rejoinAfterLeave bool) (map[string]string, error) {
 	}
 }
 
-// rejoin seeks members of before that this agent has not heard of since it started. Serf tries one after the other until
-// the first answers, once: when all come back at the same time, as after a loss of power, that leaves islands of those that
-// found each other, and who was the first of all is alone. It runs until all are known, it has tried for long and is not alone, or
-// the context ends.
+// rejoin contacts previous members that have not been seen since startup. Serf stops at the first member that responds, so a
+// simultaneous restart, as after a power loss, can leave separate groups. It returns when no member is missing, when rejoinDelays
+// is exhausted and this agent is not alone, or when ctx ends.
 func (p *Pool) rejoin(ctx context.Context, s *serf.Serf) {
 	announced := false
-	for try := 0; ; try++ {
-		if try >= len(rejoinAfter) && s.Memberlist().NumMembers() > 1 {
-			p.roster.giveUp()
+	for attempt := 0; ; attempt++ {
+		if attempt >= len(rejoinDelays) && s.Memberlist().NumMembers() > 1 {
+			p.rejoinList.giveUp()
 			return
 		}
 		select {
-		case <-time.After(rejoinAfter[min(try, len(rejoinAfter)-1)]):
+		case <-time.After(rejoinDelays[min(attempt, len(rejoinDelays)-1)]):
 		case <-ctx.Done():
 			return
 		}
-		announced = announced || p.announce(ctx, s)
-		missing := p.roster.missing(s.Members()) // the failed ones serf tries by itself, and who has left has left
+		announced = announced || p.announceJoin(ctx, s)
+		missing := p.rejoinList.missing(s.Members()) // excludes failed members, which serf retries, and left ones
 		if len(missing) == 0 && announced {
 			return
 		}
 		tried := 0
-		for name, addr := range missing { // in the order of chance
+		for name, addr := range missing { // map order gives a random sample
 			if tried++; tried > rejoinSample || ctx.Err() != nil {
 				break
 			}
@@ -234,12 +235,12 @@ func (p *Pool) rejoin(ctx context.Context, s *serf.Serf) {
 	}
 }
 
-// announce tells the others that this agent has joined, and reports whether anybody has heard it. Serf does not when it comes back by itself: who was made to
-// leave after a death, and pruned, would count as leaving for as long as it lives, and its next death for a leave.
-func (p *Pool) announce(ctx context.Context, s *serf.Serf) bool {
+// announceJoin broadcasts a join intent and reports whether it reached a member. Serf's automatic rejoin sends none, so an agent
+// that was force-left and pruned would stay "leaving", and its next failure would count as a leave.
+func (p *Pool) announceJoin(ctx context.Context, s *serf.Serf) bool {
 	for _, m := range s.Members() {
 		if m.Status == serf.StatusAlive && m.Name != p.cfg.memberName() {
-			n, _ := p.Join(ctx, []string{m.Name + "/" + memberOf(m).AddrPort().String()}) // what fails is tried again
+			n, _ := p.Join(ctx, []string{m.Name + "/" + memberOf(m).AddrPort().String()}) // rejoin retries on failure
 			return n > 0
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// Two pairs remember all four, but have found each other only, as chance has it when all come back at once.
-func TestIslandsFindEachOther(t *testing.T) {
+// After a simultaneous restart, four members first rejoin as two separate pairs.
+func TestRejoinMergesSplitGroups(t *testing.T) {
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir(), t.TempDir()}
 	simulate(t, func(s *sim) {
 		start := func(i int) *Pool { return s.start(i, func(c *Config) { c.DataDir = dirs[i] }) }
@@ -20,7 +20,7 @@ func TestIslandsFindEachOther(t *testing.T) {
 				s.join(p, 0)
 			}
 		}
-		s.until(time.Minute, "all know all", all(s.pools, func(p *Pool) bool { return alive(p) == 4 }))
+		s.until(time.Minute, "the pool has converged", all(s.pools, func(p *Pool) bool { return alive(p) == 4 }))
 		time.Sleep(time.Second)
 		for i, p := range s.pools {
 			s.net.Vanish(simHost(i))
@@ -31,16 +31,16 @@ func TestIslandsFindEachOther(t *testing.T) {
 		for i := range dirs {
 			start(i)
 		}
-		s.until(time.Minute, "pairs know each other", all(s.pools, func(p *Pool) bool { return alive(p) == 2 }))
-		time.Sleep(30 * time.Second) // serf has tried all by then
+		s.until(time.Minute, "the pairs have formed", all(s.pools, func(p *Pool) bool { return alive(p) == 2 }))
+		time.Sleep(30 * time.Second) // until serf's own rejoin has given up
 		s.net.HealAll()
-		s.until(5*time.Minute, "all know all again", all(s.pools, func(p *Pool) bool { return alive(p) == 4 }))
+		s.until(5*time.Minute, "the pool has converged again", all(s.pools, func(p *Pool) bool { return alive(p) == 4 }))
 	})
 }
 
-func TestRemembered(t *testing.T) {
+func TestReadMembers(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "local.snapshot")
-	if got, err := remembered(path, false); err != nil || len(got) != 0 {
+	if got, err := readMembers(path, false); err != nil || len(got) != 0 {
 		t.Error(got, err)
 	}
 	text := "alive: gone 10.0.0.9:8301\nleave\nalive: a 10.0.0.1:8301\nclock: 5\nalive: b c [fd00::1]:8301\nalive: a 10.0.0.2:8301\nalive: d 10.0.0.3:8301\n" +
@@ -49,65 +49,64 @@ func TestRemembered(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := map[string]string{"a": "10.0.0.2:8301", "b c": "[fd00::1]:8301"}
-	got, err := remembered(path, false)
+	got, err := readMembers(path, false)
 	if diff := cmp.Diff(want, got); diff != "" || err != nil {
 		t.Error(diff, err)
 	}
 	want["gone"] = "10.0.0.9:8301"
-	got, err = remembered(path, true)
+	got, err = readMembers(path, true)
 	if diff := cmp.Diff(want, got); diff != "" || err != nil {
 		t.Error(diff, err)
 	}
-	if _, err := remembered(t.TempDir(), false); err == nil {
+	if _, err := readMembers(t.TempDir(), false); err == nil {
 		t.Error("a directory was read")
 	}
 }
 
-// Who joined a quiet cluster and was killed long after remembers it, though serf has not written it down yet; who has left
-// does not.
-func TestQuietMembersAreRemembered(t *testing.T) {
+// An agent killed in a quiet cluster rejoins even if serf never flushed its snapshot. An agent that left does not.
+func TestRejoinWithoutSerfSnapshot(t *testing.T) {
 	dir := t.TempDir()
 	simulate(t, func(s *sim) {
 		s.start(1, nil)
 		start := func() *Pool { return s.start(2, func(c *Config) { c.DataDir = dir }) }
 		s.join(start(), 1)
-		time.Sleep(2 * rosterDelay)
-		before, err := remembered(filepath.Join(dir, "serf", "local.members"), false)
+		time.Sleep(2 * rejoinWriteDelay)
+		before, err := readMembers(filepath.Join(dir, "serf", "local.members"), false)
 		if diff := cmp.Diff(map[string]string{"node1": simAddr(1).String(), "node2": simAddr(2).String()}, before); diff != "" || err != nil {
 			t.Error(diff, err)
 		}
 		p := s.pools[len(s.pools)-1]
 		s.net.Vanish(simHost(2))
 		p.Stop()
-		if err := os.Remove(filepath.Join(dir, "serf", "local.snapshot")); err != nil { // Stop has written it after all
+		if err := os.Remove(filepath.Join(dir, "serf", "local.snapshot")); err != nil { // undo the flush by Stop
 			t.Fatal(err)
 		}
 		p = start()
-		s.until(time.Minute, "it has found the other", func() bool { return alive(p) == 2 })
+		s.until(time.Minute, "the agent has rejoined", func() bool { return alive(p) == 2 })
 		if err := p.Leave(context.Background()); err != nil {
 			t.Error(err)
 		}
-		time.Sleep(2 * rosterDelay)
-		if before, err := p.cfg.before(); err != nil || len(before) != 0 {
-			t.Error("who has left remembers", before, err)
+		time.Sleep(2 * rejoinWriteDelay)
+		if before, err := p.cfg.previousMembers(); err != nil || len(before) != 0 {
+			t.Error("previous members after a leave:", before, err)
 		}
 	})
 }
 
-// Whom an agent has lost, or not found again, it still seeks after another start: here the other one remembers nobody.
-func TestLostMembersAreRemembered(t *testing.T) {
-	for name, before := range map[string]func(s *sim, start func() *Pool){
-		"it came back while nobody else was there": func(s *sim, start func() *Pool) {
-			s.end(1)
-			s.end(2)
+// Failed and missing members stay in the rejoin list across restarts. The other member has no data directory.
+func TestRejoinListKeepsUnreachableMembers(t *testing.T) {
+	for name, setup := range map[string]func(s *sim, start func() *Pool){
+		"restarted while the peer was down": func(s *sim, start func() *Pool) {
+			s.kill(1)
+			s.kill(2)
 			start()
-			time.Sleep(2 * rosterDelay)
+			time.Sleep(2 * rejoinWriteDelay)
 		},
-		"it took the other one for dead": func(s *sim, start func() *Pool) {
+		"peer had failed": func(s *sim, start func() *Pool) {
 			p := s.pools[1]
-			s.end(1)
-			s.until(time.Minute, "the death is seen", func() bool { return statusOf(p, "node1") == StatusFailed })
-			time.Sleep(2 * rosterDelay)
+			s.kill(1)
+			s.until(time.Minute, "the failure is detected", func() bool { return statusOf(p, "node1") == StatusFailed })
+			time.Sleep(2 * rejoinWriteDelay)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -118,36 +117,36 @@ func TestLostMembersAreRemembered(t *testing.T) {
 					return s.start(2, func(c *Config) { c.DataDir, c.ReconnectTimeout = dir, 2*time.Hour })
 				}
 				s.join(start(), 1)
-				time.Sleep(2 * rosterDelay)
-				before(s, start)
-				s.end(2)
+				time.Sleep(2 * rejoinWriteDelay)
+				setup(s, start)
+				s.kill(2)
 				p := start()
 				time.Sleep(time.Hour)
 				if !p.Missing()["node1"] {
-					t.Error("the other one is not missing")
+					t.Error("the peer is not reported missing")
 				}
 				time.Sleep(time.Hour)
-				if missing := p.Missing(); len(missing) > 0 { // it is alone, and does not give up
+				if missing := p.Missing(); len(missing) > 0 { // although the lone agent keeps trying
 					t.Errorf("still missing after the reconnect timeout: %v", missing)
 				}
 				other := s.start(1, nil)
-				s.until(10*time.Minute, "they have found each other", func() bool { return alive(p) == 2 && alive(other) == 2 })
+				s.until(10*time.Minute, "the members have rejoined", func() bool { return alive(p) == 2 && alive(other) == 2 })
 			})
 		})
 	}
 }
 
-// Who was made to leave after a death, and pruned, is a member like others when it comes back by itself: its next death is one, too.
-func TestBackAfterAPrune(t *testing.T) {
+// An agent that was force-left and pruned is alive after it rejoins, and its next failure counts as a failure.
+func TestRejoinAfterPrune(t *testing.T) {
 	dir := t.TempDir()
 	simulate(t, func(s *sim) {
 		a, b := s.start(1, nil), s.start(2, nil)
 		start := func() *Pool { return s.start(3, func(c *Config) { c.DataDir = dir }) }
 		s.join(b, 1)
 		s.join(start(), 1)
-		time.Sleep(2 * rosterDelay)
-		s.end(3)
-		s.until(time.Minute, "both see the death", func() bool { // serf holds a lock for long where it prunes who was alive
+		time.Sleep(2 * rejoinWriteDelay)
+		s.kill(3)
+		s.until(time.Minute, "both detect the failure", func() bool { // pruning a live member would block serf
 			return statusOf(a, "node3") == StatusFailed && statusOf(b, "node3") == StatusFailed
 		})
 		if err := a.ForceLeave(context.Background(), "node3", true); err != nil {
@@ -158,10 +157,10 @@ func TestBackAfterAPrune(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		for _, p := range []*Pool{a, b} {
 			if got := statusOf(p, "node3"); got != StatusAlive {
-				t.Errorf("it is back and counts as %v", got)
+				t.Errorf("status after the rejoin = %v", got)
 			}
 		}
-		s.end(3)
-		s.until(time.Minute, "it is dead", func() bool { return statusOf(a, "node3") == StatusFailed })
+		s.kill(3)
+		s.until(time.Minute, "the member has failed", func() bool { return statusOf(a, "node3") == StatusFailed })
 	})
 }

@@ -10,41 +10,41 @@ import (
 )
 
 const (
-	// MaxUserEvent bounds the name and payload of a user event, in bytes.
+	// MaxUserEvent is the maximum combined size of a user event's name and payload, in bytes.
 	MaxUserEvent = 512
 	// userEventEnvelope exempts serf's framing from the limit, so that every event that Lictor 0.1.0 accepts fits in Consul's format.
 	userEventEnvelope = 64
 
-	// Queues of more than minQueue messages are cut down to twice the number of members.
+	// serf prunes its broadcast queues to twice the member count, but never below minQueue messages.
 	minQueue      = 4096
 	queueWarning  = 100_000
 	queueInterval = 30 * time.Second
 
-	// reclaimAfter is how long a dead member's name keeps its address.
+	// reclaimAfter is the time after which a dead member's name may move to a new address.
 	reclaimAfter = time.Second
 
 	reapIntervalMin = time.Second
 	reapIntervalMax = 15 * time.Second
-	// tombstoneMin is how long a member that left is remembered at least: long enough that no late gossip revives it.
+	// tombstoneMin is the minimum time that a left member stays listed, so that late gossip cannot revive it.
 	tombstoneMin = time.Hour
 
 	lanLeaveDelay = time.Second
 	wanLeaveDelay = 3 * time.Second
 )
 
-// serfConfig translates the pool's configuration.
+// serfConfig builds serf's configuration from the pool's.
 func (p *Pool) serfConfig(transport *netTransport, events chan<- serf.Event) *serf.Config {
 	c := serf.DefaultConfig()
 	c.NodeName = p.cfg.memberName()
 	c.Tags = p.cfg.Tags.Encode()
 	c.EventCh = events
-	c.Logger = newBridge(p.log)
-	c.ReconnectTimeoutOverride = p.guard
+	c.Logger = newLogBridge(p.log)
+	c.ReconnectTimeoutOverride = p.admission
 	c.SnapshotPath = p.cfg.snapshotPath()
 	c.RejoinAfterLeave = p.cfg.RejoinAfterLeave
 	c.KeyringFile = p.cfg.keyringPath()
 	c.DisableCoordinates = p.cfg.DisableCoordinates
-	c.EnableNameConflictResolution = false // a vote ends both when only the two are there; see guard
+	c.EnableNameConflictResolution = false // in a pool of two, the vote shuts down both agents; see admission
 	c.UserEventSizeLimit = MaxUserEvent + userEventEnvelope
 	c.EventBuffer *= 2 // an event may be sent in two formats
 	c.ReconnectTimeout = p.cfg.ReconnectTimeout
@@ -75,7 +75,7 @@ func (p *Pool) memberlistConfig(transport *netTransport) *memberlist.Config {
 	m.GossipNodes, m.GossipInterval = t.GossipNodes, t.GossipInterval
 	m.ProbeInterval, m.ProbeTimeout = t.ProbeInterval, t.ProbeTimeout
 	m.SuspicionMult, m.RetransmitMult = t.SuspicionMult, t.RetransmitMult
-	m.Merge, m.Alive = p.guard, p.guard
+	m.Merge, m.Alive = p.admission, p.admission
 	if transport.joinCheck != nil {
 		m.Merge, m.Alive = transport.joinCheck, transport.joinCheck
 	}
@@ -83,7 +83,7 @@ func (p *Pool) memberlistConfig(transport *netTransport) *memberlist.Config {
 	m.MetricLabels = p.metricLabels()
 	m.DeadNodeReclaimTime = reclaimAfter
 	m.LogOutput = nil
-	// Compression makes most of an idle agent's garbage, and saves what a local network does not lack.
+	// Compression causes most of an idle agent's allocations, and LAN bandwidth is plentiful.
 	m.EnableCompression = p.cfg.Kind == WAN
 	m.Keyring = p.keys.ring
 	m.GossipVerifyIncoming = !p.cfg.Encryption.AcceptPlaintext

@@ -14,13 +14,13 @@ import (
 //msgp:ignore Service
 //go:generate go tool msgp -o service_gen.go -tests=false -io=false
 
-// KeyringMethod lists or changes the keys of the pools of a datacenter's servers and agents.
+// KeyringMethod lists or changes the gossip keys of a datacenter's LAN pool and of the WAN pool.
 var KeyringMethod = rpc.Method[KeyringRequest, []KeyringAnswer]{Name: "Operator.Keyring", Anywhere: true, Repeatable: true}
 
-// KeyringOperation is what a KeyringRequest asks for.
+// KeyringOperation selects the action of a KeyringRequest.
 type KeyringOperation string
 
-// The operations.
+// The keyring operations.
 const (
 	ListKeys   KeyringOperation = "list"
 	InstallKey KeyringOperation = "install"
@@ -28,7 +28,7 @@ const (
 	RemoveKey  KeyringOperation = "remove"
 )
 
-// A KeyringRequest asks for an operation on the keyring of all members.
+// A KeyringRequest is an operation on the keyrings of all members.
 type KeyringRequest struct {
 	Operation   KeyringOperation
 	Key         string // in base64; "" when listing
@@ -36,25 +36,25 @@ type KeyringRequest struct {
 	LocalOnly   bool   // only the LAN pool of this datacenter
 }
 
-// A KeyringAnswer is the keyring of one pool, as clients see it.
+// A KeyringResponse describes the keyring of one pool in the format of the HTTP API.
 type KeyringAnswer struct {
 	WAN         bool
 	Datacenter  string
 	Segment     string
-	Messages    map[string]string `json:",omitempty" msg:"Messages,allownil"` // by the name of a member
-	Keys        map[string]int    `msg:"Keys,allownil"`                       // how many members have a key
-	PrimaryKeys map[string]int    `msg:"PrimaryKeys,allownil"`                // how many members encrypt with a key
+	Messages    map[string]string `json:",omitempty" msg:"Messages,allownil"` // errors by member name
+	Keys        map[string]int    `msg:"Keys,allownil"`                       // member count by installed key
+	PrimaryKeys map[string]int    `msg:"PrimaryKeys,allownil"`                // member count by primary key
 	NumNodes    int
 }
 
-// A Service answers the package's methods on a server.
+// A Service handles KeyringMethod on a server.
 type Service struct {
 	LAN, WAN   *Pool // WAN may be nil
 	Datacenter string
 }
 
-// Keyring carries out an operation on one pool after the other, and answers what the pools have. The error holds what
-// went wrong anywhere.
+// Keyring applies an operation to the WAN pool and then the LAN pool. If either fails, it returns one error that lists every
+// failure.
 func (s *Service) Keyring(ctx context.Context, az acl.Authorizer, r *KeyringRequest) ([]KeyringAnswer, error) {
 	access := acl.Write
 	if r.Operation == ListKeys {
@@ -63,27 +63,27 @@ func (s *Service) Keyring(ctx context.Context, az acl.Authorizer, r *KeyringRequ
 	if err := acl.Require(az, acl.Keyring, "", access); err != nil {
 		return nil, err
 	}
-	var answers []KeyringAnswer
-	var faults []string
+	var responses []KeyringAnswer
+	var failures []string
 	for _, p := range []*Pool{s.WAN, s.LAN} {
 		if p == nil || r.LocalOnly && p.cfg.Kind == WAN {
 			continue
 		}
-		report, err := p.change(ctx, r)
+		report, err := p.applyKeyring(ctx, r)
 		if err != nil {
-			faults = append(faults, s.faults(p, report, err)...)
+			failures = append(failures, s.describeFailures(p, report, err)...)
 		}
-		answers = append(answers, KeyringAnswer{WAN: p.cfg.Kind == WAN, Datacenter: s.Datacenter, Messages: report.Messages,
+		responses = append(responses, KeyringAnswer{WAN: p.cfg.Kind == WAN, Datacenter: s.Datacenter, Messages: report.Messages,
 			Keys: report.Keys, PrimaryKeys: report.PrimaryKeys, NumNodes: report.NumNodes})
 	}
-	if len(faults) > 0 {
-		return nil, rpc.Errorf(rpc.Internal, "%s", list(faults))
+	if len(failures) > 0 {
+		return nil, rpc.Errorf(rpc.Internal, "%s", formatErrors(failures))
 	}
-	return answers, nil
+	return responses, nil
 }
 
-// change carries out the operation in this pool.
-func (p *Pool) change(ctx context.Context, r *KeyringRequest) (KeyringReport, error) {
+// applyKeyring runs the requested operation in this pool.
+func (p *Pool) applyKeyring(ctx context.Context, r *KeyringRequest) (KeyringReport, error) {
 	opts := KeyOptions{RelayFactor: r.RelayFactor}
 	switch r.Operation {
 	case ListKeys:
@@ -98,13 +98,13 @@ func (p *Pool) change(ctx context.Context, r *KeyringRequest) (KeyringReport, er
 	return KeyringReport{}, rpc.Errorf(rpc.Invalid, "unknown keyring operation %q", r.Operation)
 }
 
-// faults words what went wrong in a pool: the whole first, then each member's complaint.
-func (s *Service) faults(p *Pool, report KeyringReport, err error) []string {
-	where := "WAN"
+// describeFailures returns the pool's error message, followed by one message per failed member.
+func (s *Service) describeFailures(p *Pool, report KeyringReport, err error) []string {
+	pool := "WAN"
 	if p.cfg.Kind == LAN {
-		where = s.Datacenter + " (LAN)"
+		pool = s.Datacenter + " (LAN)"
 	}
-	out := []string{fmt.Sprintf("%s error: %s", where, err)}
+	out := []string{fmt.Sprintf("%s error: %s", pool, err)}
 	for _, name := range slices.Sorted(maps.Keys(report.Messages)) {
 		out = append(out, name+": "+report.Messages[name])
 	}
@@ -114,11 +114,11 @@ func (s *Service) faults(p *Pool, report KeyringReport, err error) []string {
 	return out
 }
 
-// list words several faults as one error, in the form that Consul's clients know.
-func list(faults []string) string {
+// formatErrors joins messages in Consul's multi-error format.
+func formatErrors(messages []string) string {
 	title := "1 error occurred"
-	if len(faults) > 1 {
-		title = fmt.Sprintf("%d errors occurred", len(faults))
+	if len(messages) > 1 {
+		title = fmt.Sprintf("%d errors occurred", len(messages))
 	}
-	return title + ":\n\t* " + strings.Join(faults, "\n\t* ") + "\n\n"
+	return title + ":\n\t* " + strings.Join(messages, "\n\t* ") + "\n\n"
 }

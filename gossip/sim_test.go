@@ -17,15 +17,15 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// sim is pools in fake network and time.
+// sim runs pools on a fake network in fake time.
 type sim struct {
 	t     *testing.T
 	net   *fakenet.Network
 	pools []*Pool
 }
 
-// simulate runs a story in a bubble of fake time and stops what it started.
-func simulate(t *testing.T, story func(*sim)) {
+// simulate runs test in a synctest bubble and then stops its pools.
+func simulate(t *testing.T, test func(*sim)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		s := &sim{t: t, net: fakenet.New(1)}
@@ -35,9 +35,9 @@ func simulate(t *testing.T, story func(*sim)) {
 					t.Errorf("stop: %v", err)
 				}
 			}
-			time.Sleep(2 * time.Minute) // time stands still after this; probes in flight end before
+			time.Sleep(2 * time.Minute) // let probes in flight time out before the fake clock stops
 		}()
-		story(s)
+		test(s)
 	})
 }
 
@@ -55,7 +55,7 @@ func simConfig(i int) Config {
 	}
 }
 
-// start makes the pool of host i run.
+// start starts a pool on host i.
 func (s *sim) start(i int, change func(*Config)) *Pool {
 	s.t.Helper()
 	cfg := simConfig(i)
@@ -75,8 +75,8 @@ func (s *sim) start(i int, change func(*Config)) *Pool {
 	return p
 }
 
-// end takes the pool of host i away without a word.
-func (s *sim) end(i int) {
+// kill disconnects host i and stops its pool without a leave.
+func (s *sim) kill(i int) {
 	s.t.Helper()
 	s.net.Vanish(simHost(i))
 	for at, p := range s.pools {
@@ -100,17 +100,17 @@ func (s *sim) join(p *Pool, i int) {
 }
 
 // until waits in fake time for a condition.
-func (s *sim) until(limit time.Duration, what string, cond func() bool) {
+func (s *sim) until(limit time.Duration, desc string, cond func() bool) {
 	s.t.Helper()
 	for start := time.Now(); !cond(); {
 		if time.Since(start) > limit {
-			s.t.Fatalf("%s: not within %v", what, limit)
+			s.t.Fatalf("%s: not within %v", desc, limit)
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
 }
 
-// statusOf returns how p sees a member.
+// statusOf returns the status that p lists for a member.
 func statusOf(p *Pool, name string) Status {
 	for _, m := range p.Members() {
 		if m.Name == name {

@@ -6,8 +6,7 @@ import (
 	"net/netip"
 )
 
-// Network opens sockets: those of this host, or in tests those of a host in memory. Addresses to listen on may have port 0,
-// for any free one.
+// Network opens sockets. Tests substitute an in-memory implementation. Listening on port 0 selects a free port.
 type Network interface {
 	Listen(addr netip.AddrPort) (net.Listener, error)
 	ListenPacket(addr netip.AddrPort) (net.PacketConn, error)
@@ -15,13 +14,12 @@ type Network interface {
 	Dial(ctx context.Context, addr string) (net.Conn, error)
 }
 
-// udpBuffer is the receive buffer asked of the kernel; less is taken where it is refused.
+// udpBuffer is the requested UDP receive buffer size. It is halved until the kernel accepts it.
 const udpBuffer = 2 << 20
 
-// Sockets is the Network of this host.
+// Sockets returns the Network that uses operating system sockets.
 func Sockets() Network { return sockets{} }
 
-// sockets is the Network of this host.
 type sockets struct{}
 
 // Listen listens for TCP. 0.0.0.0 and :: both cover every address family that the host has.
@@ -46,12 +44,12 @@ func (sockets) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return d.DialContext(ctx, "tcp", addr)
 }
 
-// addrPortOf returns the address of a socket; IPv4 in the form of IPv6 is IPv4.
+// addrPortOf converts a socket address, unmapping IPv4-mapped IPv6 addresses.
 func addrPortOf(a net.Addr) netip.AddrPort {
 	withPort, ok := a.(interface{ AddrPort() netip.AddrPort })
 	if !ok {
 		return netip.AddrPort{}
 	}
-	at := withPort.AddrPort()
-	return netip.AddrPortFrom(at.Addr().Unmap(), at.Port())
+	addr := withPort.AddrPort()
+	return netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
 }

@@ -17,16 +17,16 @@ func TestStaleLeaveIsRefuted(t *testing.T) {
 		if err := s.pools[2].Leave(context.Background()); err != nil {
 			s.t.Fatal(err)
 		}
-		s.end(3)
+		s.kill(3)
 	}
 	forceLeave := func(s *sim, name string) {
-		s.end(3)
+		s.kill(3)
 		s.until(5*time.Minute, "the node has failed", all(s.pools, func(p *Pool) bool { return statusOf(p, name) == StatusFailed }))
 		if err := s.pools[0].ForceLeave(context.Background(), name, false); err != nil {
 			s.t.Fatal(err)
 		}
 	}
-	for kind, configure := range map[Kind]func(*Config){LAN: server(""), WAN: far("dc1", "")} {
+	for kind, configure := range map[Kind]func(*Config){LAN: server(""), WAN: wanServer("dc1", "")} {
 		for _, c := range []struct {
 			name   string
 			remove func(s *sim, name string)
@@ -67,7 +67,7 @@ func TestStaleLeaveIsRefuted(t *testing.T) {
 					}
 
 					s.until(5*time.Minute, "the node is alive", everywhere(StatusAlive))
-					s.end(3)
+					s.kill(3)
 					s.until(5*time.Minute, "the node has failed", everywhere(StatusFailed))
 				})
 			})

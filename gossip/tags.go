@@ -36,7 +36,7 @@ const (
 	tagYes     = "1"
 )
 
-// Tags of this software's own, which travel in gossip but are kept out of Member.Tags.
+// Lictor-only tags. They are gossiped but hidden from Member.Tags.
 const (
 	tagClusterID          = "cid"
 	tagLegacyReconnect    = "rto" // like rc_tm, which Lictor 0.1.0 and 0.2.0 do not read
@@ -54,28 +54,26 @@ const (
 	raftVersion        = 3
 )
 
-// Tags is what an agent says of itself in gossip. A field that holds its zero value is not sent, but for Segment and
-// the protocol versions.
+// Tags is the metadata that an agent advertises in gossip. Optional fields are omitted when zero.
 type Tags struct {
-	// Server tells servers from clients. The fields from Ports down to Features are sent by servers alone.
+	// Server distinguishes servers from clients. Only servers send the fields from Ports to Features.
 	Server     bool
 	Datacenter string
-	// ID is the node id, a UUID.
+	// ID is the node ID, a UUID.
 	ID string
 	// Build is the release and its revision, as "1.21.4:abcdef12".
 	Build   string
 	Segment string
 	// Lictor is the product tag. Consul and Lictor 0.1.0 do not send it.
 	Lictor bool
-	// ClusterID is minted when a cluster is bootstrapped; agents of two clusters refuse each other. Empty, as on an agent
-	// that has not joined yet, matches every cluster.
+	// ClusterID is generated at bootstrap. Agents with different IDs reject each other. An empty ID matches every cluster.
 	ClusterID string
-	// ReconnectTimeout is how long others wait for this agent when it failed; 0 leaves it to them.
+	// ReconnectTimeout is how long other members retry this agent after it fails. Zero defers to their configuration.
 	ReconnectTimeout time.Duration
 	Versions         Versions
 
 	Ports Ports
-	// Transport is how this agent wants WAN gossip to travel.
+	// Transport is this server's WAN gossip transport.
 	Transport Transport
 	Bootstrap bool
 	// Expect is bootstrap_expect.
@@ -93,10 +91,10 @@ type Tags struct {
 	Features []string
 }
 
-// Versions are the protocol versions of an agent. On encoding, zero fields become those of this release.
+// Versions are an agent's protocol versions. Encode replaces zero fields with this release's versions.
 type Versions struct{ Current, Min, Max, Raft int }
 
-// Ports are the ports of a server; 0 is a port that is not served.
+// Ports are a server's ports. Zero means disabled.
 type Ports struct{ Server, WAN, GRPC, GRPCTLS int }
 
 // Encode returns the tag map that is gossiped.
@@ -153,8 +151,8 @@ func (t Tags) encodeServer(m map[string]string) {
 	}
 }
 
-// ParseTags reads a tag map. It reports false for a member that is not of this kind of software at all: a role or a
-// datacenter is missing or unknown. Malformed values of other tags read as zero.
+// ParseTags parses a tag map. It reports false if the datacenter is missing or the role is not that of a Consul or Lictor agent.
+// Other malformed values parse as zero.
 func ParseTags(m map[string]string) (Tags, bool) {
 	t := Tags{
 		Server:     m[tagRole] == roleServer,
@@ -187,11 +185,11 @@ func ParseTags(m map[string]string) (Tags, bool) {
 	if d, err := time.ParseDuration(cmp.Or(m[tagReconnectTimeout], m[tagLegacyReconnect])); err == nil && d > 0 {
 		t.ReconnectTimeout = d
 	}
-	ours := t.Datacenter != "" && (t.Server || m[tagRole] == roleClient)
-	return t, ours
+	recognized := t.Datacenter != "" && (t.Server || m[tagRole] == roleClient)
+	return t, recognized
 }
 
-// publicTags returns m without the tags that API clients do not know. It copies, as serf shares its maps.
+// publicTags returns a copy of m without the Lictor-only tags. Serf shares m, so it must not be modified.
 func publicTags(m map[string]string) map[string]string {
 	out := make(map[string]string, len(m))
 	for k, v := range m {
@@ -224,7 +222,7 @@ func orInt(v, def int) int {
 func getInt(m map[string]string, key string) int {
 	text := m[key]
 	if text == "" {
-		return 0 // most members have few tags, and an error costs more than the rest
+		return 0 // avoid allocating an error for the common case
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 0 {

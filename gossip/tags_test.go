@@ -16,7 +16,7 @@ func serverTags() Tags {
 	}
 }
 
-func TestTagsAreThoseOfTheApi(t *testing.T) {
+func TestTagsMatchConsul(t *testing.T) {
 	server := map[string]string{
 		"acls": "0", "bootstrap": "1", "build": "1.21.4:deadbeef", "dc": "dc1", "ft_fs": "1", "ft_si": "1",
 		"grpc_port": "8502", "grpc_tls_port": "8503", "id": "9a2b6e8e-3d5c-4b52-9d0b-0f7a0b7c1d2e", "port": "8300",
@@ -40,32 +40,32 @@ func TestTagsRoundTrip(t *testing.T) {
 	want.ClusterID, want.ReconnectTimeout = "c1", 90*time.Second
 	want.Expect, want.ReadReplica, want.TLS, want.Segment = 3, true, true, "s"
 	want.Versions = Versions{Current: 2, Min: 2, Max: 3, Raft: 3}
-	got, ours := ParseTags(want.Encode())
-	if diff := cmp.Diff(want, got); diff != "" || !ours {
-		t.Error(ours, diff)
+	got, recognized := ParseTags(want.Encode())
+	if diff := cmp.Diff(want, got); diff != "" || !recognized {
+		t.Error(recognized, diff)
 	}
 	if hidden := publicTags(want.Encode()); hidden["cid"]+hidden["rto"] != "" {
 		t.Errorf("API clients see %v", hidden)
 	}
 }
 
-func TestParseTagsTolerates(t *testing.T) {
+func TestParseMalformedTags(t *testing.T) {
 	for _, m := range []map[string]string{
 		nil, {"role": "web"}, {"role": "consul"}, {"dc": "dc1"}, {"role": "node", "dc": ""},
 	} {
-		if _, ours := ParseTags(m); ours {
-			t.Errorf("%v taken for ours", m)
+		if _, recognized := ParseTags(m); recognized {
+			t.Errorf("%v recognized as agent tags", m)
 		}
 	}
-	got, ours := ParseTags(map[string]string{
+	got, recognized := ParseTags(map[string]string{
 		"role": "consul", "dc": "d", "port": "many", "wan_join_port": "70000", "expect": "-1", "rto": "x",
 	})
-	if want := (Tags{Server: true, Datacenter: "d"}); !ours || !cmp.Equal(got, want) {
+	if want := (Tags{Server: true, Datacenter: "d"}); !recognized || !cmp.Equal(got, want) {
 		t.Errorf("got %+v", got)
 	}
 }
 
-func TestConfigIsChecked(t *testing.T) {
+func TestConfigValidation(t *testing.T) {
 	for _, c := range []struct {
 		want   string
 		change func(*Config)
@@ -103,7 +103,7 @@ func TestSplitHostPort(t *testing.T) {
 	}
 	for _, bad := range []string{"", "a:b:c", "host:99999", "host:"} {
 		if _, _, err := splitHostPort(bad, "1"); err == nil {
-			t.Errorf("%q was taken", bad)
+			t.Errorf("%q was accepted", bad)
 		}
 	}
 }

@@ -20,35 +20,35 @@ import (
 )
 
 const (
-	// maxStreams bounds the inbound connections that are served at once; more are closed on arrival.
+	// maxStreams limits concurrent inbound streams. Excess connections are closed immediately.
 	maxStreams = 256
-	// streamTimeout bounds the time in which a stranger has to say what he wants.
+	// streamTimeout is how long a peer may take to send its first message or to finish a packet.
 	streamTimeout = 10 * time.Second
-	// packetBacklog is how many packets wait for memberlist; the kernel's buffer holds the rest.
+	// packetBacklog is the number of packets queued for memberlist. The kernel buffers the rest.
 	packetBacklog = 32
-	// packetMax is the largest packet read, that of UDP.
+	// packetMax is the maximum UDP packet size.
 	packetMax = 65536
-	// bindAttempts is how often a free port is sought that TCP and UDP both have.
+	// bindAttempts limits the search for a port that is free for both TCP and UDP.
 	bindAttempts = 10
-	acceptPause  = 50 * time.Millisecond
+	errorPause   = 50 * time.Millisecond
 )
 
-var errStranger = errors.New("member of another cluster")
+var errForeignCluster = errors.New("member of another cluster")
 
-// netTransport is memberlist's transport over the sockets that Config.Transport wants. Unlike memberlist's own it bounds the
-// connections, copies packets at their size, has what comes from the network validated before memberlist sees it, and on
-// Shutdown ends its connections, dials in flight included, and waits for its goroutines.
+// netTransport implements memberlist.NodeAwareTransport over UDP, TCP and TLS. Unlike memberlist's own transport, it limits inbound
+// connections, allocates packets at their actual size, validates input before memberlist decodes it, and cancels dials and closes
+// connections on Shutdown.
 type netTransport struct {
 	bind      netip.AddrPort
 	net       Network
 	listeners []net.Listener
-	udp       net.PacketConn // nil: no packets over UDP
-	secure    *Secure        // nil: nothing over TLS
+	udp       net.PacketConn // nil unless the transport is OverUDP
+	tls       *Secure        // nil if TLS is not configured
 	validator *validate.Validator
-	guard     *guard
+	admission *admission
 	joinCheck *joinCheck // nil on client agents
-	carriers  *carriers
-	carried   *arrivals // nil in a LAN, where packets come over UDP alone
+	senders   *packetSenders
+	inbound   *connLimiter // nil in a LAN pool, which receives packets only over UDP
 	log       *slog.Logger
 	countUDP  func(bytes int)
 
@@ -60,11 +60,11 @@ type netTransport struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	// asking is of capacity one: full while echo is set (a mutex is not held over a wait).
-	asking chan struct{}
-	echo   atomic.Pointer[echo]
+	// cloneCheck is a semaphore that is held during a clone check, while echo is set.
+	cloneCheck chan struct{}
+	echo       atomic.Pointer[echoDetector]
 
-	// mu guards conns, the open connections of both directions, nil after Shutdown.
+	// mu guards conns, the open inbound and outbound connections. Shutdown sets conns to nil.
 	mu    sync.Mutex
 	conns map[*trackedConn]struct{}
 }
@@ -80,13 +80,13 @@ func (p *Pool) openTransport() (*netTransport, error) {
 		addr = a
 	}
 	t := &netTransport{
-		net: p.cfg.Network, secure: p.cfg.Secure, guard: p.guard, log: p.log, countUDP: p.udpCounter(),
-		validator: validate.New(p.keys.ring, p.cfg.Encryption.AcceptPlaintext),
-		packets:   make(chan *memberlist.Packet, packetBacklog),
-		streams:   make(chan net.Conn),
-		asking:    make(chan struct{}, 1),
-		slots:     make(chan struct{}, maxStreams),
-		conns:     map[*trackedConn]struct{}{},
+		net: p.cfg.Network, tls: p.cfg.Secure, admission: p.admission, log: p.log, countUDP: p.udpCounter(),
+		validator:  validate.New(p.keys.ring, p.cfg.Encryption.AcceptPlaintext),
+		packets:    make(chan *memberlist.Packet, packetBacklog),
+		streams:    make(chan net.Conn),
+		cloneCheck: make(chan struct{}, 1),
+		slots:      make(chan struct{}, maxStreams),
+		conns:      map[*trackedConn]struct{}{},
 	}
 	if p.cfg.Tags.Server && p.cfg.ProbeServer != nil {
 		t.joinCheck = &joinCheck{pool: p, transport: t}
@@ -95,13 +95,13 @@ func (p *Pool) openTransport() (*netTransport, error) {
 		t.net = sockets{}
 	}
 	if p.cfg.Kind == WAN {
-		t.carried = &arrivals{from: map[netip.Addr]int{}}
+		t.inbound = &connLimiter{perIP: map[netip.Addr]int{}}
 	}
 	if err := t.bindAll(p.cfg.Transport, netip.AddrPortFrom(addr, uint16(p.cfg.BindPort))); err != nil {
 		return nil, err
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	t.carriers = newCarriers(t.ctx, &t.wg, t.dial, p.log)
+	t.senders = newPacketSenders(t.ctx, &t.wg, t.dial, p.log)
 	for _, l := range t.listeners {
 		t.wg.Add(1)
 		go t.accept(l)
@@ -113,7 +113,7 @@ func (p *Pool) openTransport() (*netTransport, error) {
 	return t, nil
 }
 
-// bindAll opens what the transport listens on.
+// bindAll opens the sockets that transport requires.
 func (t *netTransport) bindAll(transport Transport, bind netip.AddrPort) error {
 	var tcp net.Listener
 	var err error
@@ -129,8 +129,8 @@ func (t *netTransport) bindAll(transport Transport, bind netip.AddrPort) error {
 	if tcp != nil {
 		t.listeners = append(t.listeners, tcp)
 	}
-	if t.secure != nil {
-		t.listeners = append(t.listeners, t.secure.Listener)
+	if t.tls != nil {
+		t.listeners = append(t.listeners, t.tls.Listener)
 	}
 	t.bind = addrPortOf(t.listeners[0].Addr())
 	return nil
@@ -155,7 +155,8 @@ func bindBoth(network Network, bind netip.AddrPort) (net.Listener, net.PacketCon
 	return nil, nil, failure
 }
 
-// FinalAdvertiseAddr returns the configured address, or else the bound one, or else a private one of this host.
+// FinalAdvertiseAddr returns the configured address, the bound address or a private address of this host, in that order of
+// preference.
 func (t *netTransport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
 	if port == 0 {
 		port = int(t.bind.Port())
@@ -192,20 +193,20 @@ func (t *netTransport) WriteTo(b []byte, addr string) (time.Time, error) {
 	return t.WriteToAddress(b, memberlist.Address{Addr: addr})
 }
 
-// WriteToAddress sends one packet, the way on which the member is reached.
+// WriteToAddress sends one packet over the member's route. Packets to isolated members are dropped.
 func (t *netTransport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
 	to, err := netip.ParseAddrPort(a.Addr)
 	if err != nil {
 		return time.Time{}, err
 	}
 	now := time.Now()
-	if t.guard.strange(to) {
+	if t.admission.isIsolated(to) {
 		return now, nil
 	}
-	if w := t.guard.route(to, a.Name); w.transport != OverUDP {
-		return now, t.carriers.send(w, b)
+	if r := t.admission.routeTo(to, a.Name); r.transport != OverUDP {
+		return now, t.senders.send(r, b)
 	}
-	t.echo.Load().send(to, b)
+	t.echo.Load().recordSent(to, b)
 	_, err = t.udp.WriteTo(b, net.UDPAddrFromAddrPort(to))
 	return now, err
 }
@@ -215,18 +216,18 @@ func (t *netTransport) DialTimeout(addr string, timeout time.Duration) (net.Conn
 	return t.DialAddressTimeout(memberlist.Address{Addr: addr}, timeout)
 }
 
-// DialAddressTimeout opens a connection, the way on which the member is reached.
+// DialAddressTimeout opens a stream over the member's route.
 func (t *netTransport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	to, err := netip.ParseAddrPort(a.Addr)
 	if err != nil {
 		return nil, err
 	}
-	if t.guard.strange(to) {
-		return nil, fmt.Errorf("dial %s: %w", a.Addr, errStranger)
+	if t.admission.isIsolated(to) {
+		return nil, fmt.Errorf("dial %s: %w", a.Addr, errForeignCluster)
 	}
 	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()
-	conn, err := t.dial(ctx, t.guard.route(to, a.Name))
+	conn, err := t.dial(ctx, t.admission.routeTo(to, a.Name))
 	if err != nil {
 		return nil, err
 	}
@@ -234,11 +235,11 @@ func (t *netTransport) DialAddressTimeout(a memberlist.Address, timeout time.Dur
 	if !ok {
 		return nil, errors.Join(net.ErrClosed, conn.Close())
 	}
-	c.answer = t.validator
+	c.validator = t.validator
 	return c, nil
 }
 
-// Shutdown closes the sockets and every connection, and returns when nothing runs any more.
+// Shutdown closes the sockets and all connections, and waits for the transport's goroutines.
 func (t *netTransport) Shutdown() error {
 	t.cancel()
 	var err error
@@ -282,7 +283,7 @@ func (t *netTransport) receive() {
 			continue
 		}
 		t.countUDP(n)
-		t.echo.Load().receive(buf[:n])
+		t.echo.Load().recordReceived(buf[:n])
 		if !t.validator.Packet(buf[:n]) {
 			continue
 		}
@@ -299,7 +300,7 @@ func (t *netTransport) receive() {
 	}
 }
 
-// accept takes connections until the listener is closed.
+// accept accepts connections until the listener is closed.
 func (t *netTransport) accept(l net.Listener) {
 	defer t.wg.Done()
 	for {
@@ -321,12 +322,12 @@ func (t *netTransport) accept(l net.Listener) {
 
 func (t *netTransport) pause() {
 	select {
-	case <-time.After(acceptPause):
+	case <-time.After(errorPause):
 	case <-t.ctx.Done():
 	}
 }
 
-// admit takes a connection if there is room.
+// admit starts serving conn, or closes it if no stream slot is free.
 func (t *netTransport) admit(conn net.Conn) {
 	select {
 	case t.slots <- struct{}{}:
@@ -340,15 +341,16 @@ func (t *netTransport) admit(conn net.Conn) {
 		return
 	}
 	t.wg.Add(1)
-	go t.introduce(c)
+	go t.serveConn(c)
 }
 
-// introduce validates a connection and hands it to memberlist, which closes it when done, or takes the packets on it.
-func (t *netTransport) introduce(c *trackedConn) {
+// serveConn receives the packets of a packet connection. It validates any other connection and passes it to memberlist, which
+// closes it.
+func (t *netTransport) serveConn(c *trackedConn) {
 	defer t.wg.Done()
-	carries, err := t.look(c)
-	if err == nil && carries {
-		err = t.collect(c)
+	isPackets, err := t.classify(c)
+	if err == nil && isPackets {
+		err = t.receivePackets(c)
 	}
 	if err != nil {
 		t.log.Debug("gossip connection closed", "from", c.RemoteAddr().String(), "reason", err)
@@ -366,12 +368,13 @@ func (t *netTransport) introduce(c *trackedConn) {
 	}
 }
 
-// look reads as much of a connection as it takes to know what it is for, and lets that be read again.
-func (t *netTransport) look(c *trackedConn) (carries bool, err error) {
+// classify reports whether c is a packet connection. Otherwise it validates the stream's first message and saves the consumed bytes
+// for replay.
+func (t *netTransport) classify(c *trackedConn) (isPackets bool, err error) {
 	if err := c.SetDeadline(time.Now().Add(streamTimeout)); err != nil {
 		return false, err
 	}
-	if t.carried != nil {
+	if t.inbound != nil {
 		var first [1]byte
 		if _, err := io.ReadFull(c.Conn, first[:]); err != nil {
 			return false, err
@@ -381,14 +384,14 @@ func (t *netTransport) look(c *trackedConn) (carries bool, err error) {
 		}
 		c.head = first[:]
 	}
-	seen, err := t.validator.Stream(c)
-	if seen != nil {
-		c.head = seen
+	head, err := t.validator.Stream(c)
+	if head != nil {
+		c.head = head
 	}
 	return false, err
 }
 
-// track makes a connection one that Shutdown closes. It reports false after Shutdown.
+// track registers conn so that Shutdown closes it. It reports false after Shutdown.
 func (t *netTransport) track(conn net.Conn, release func()) (*trackedConn, bool) {
 	c := &trackedConn{Conn: conn, owner: t, release: release}
 	t.mu.Lock()
@@ -400,20 +403,20 @@ func (t *netTransport) track(conn net.Conn, release func()) (*trackedConn, bool)
 	return c, true
 }
 
-// trackedConn is a connection that its transport knows. What the validator has read of it is read again first.
+// trackedConn is a connection registered with its transport. It replays the bytes in head, which the validator consumed.
 type trackedConn struct {
 	net.Conn
-	owner   *netTransport
-	release func()
-	once    sync.Once
-	head    []byte
-	answer  *validate.Validator // for what comes first, if it has not been validated
+	owner     *netTransport
+	release   func()
+	once      sync.Once
+	head      []byte
+	validator *validate.Validator // outbound only: validates the response on the first Read
 }
 
-// Read returns what was validated, then what comes.
+// Read returns the validated bytes first, then reads from the connection.
 func (c *trackedConn) Read(b []byte) (int, error) {
-	if s := c.answer; s != nil {
-		c.answer = nil
+	if s := c.validator; s != nil {
+		c.validator = nil
 		head, err := s.Stream(c.Conn)
 		if err != nil {
 			return 0, fmt.Errorf("read member response: %w", err)
@@ -428,18 +431,18 @@ func (c *trackedConn) Read(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
-// free gives up the connection's place.
-func (c *trackedConn) free() {
+// releaseSlot releases the connection's stream slot, at most once.
+func (c *trackedConn) releaseSlot() {
 	if c.release != nil {
 		c.once.Do(c.release)
 	}
 }
 
-// Close closes the connection and frees its place. It may be called more than once.
+// Close closes the connection and releases its stream slot. It may be called repeatedly.
 func (c *trackedConn) Close() error {
 	c.owner.mu.Lock()
 	delete(c.owner.conns, c)
 	c.owner.mu.Unlock()
-	c.free()
+	c.releaseSlot()
 	return c.Conn.Close()
 }

@@ -38,11 +38,11 @@ func realPool(t *testing.T, i int, change func(*Config)) *Pool {
 }
 
 // eventually waits for a condition in real time.
-func eventually(t *testing.T, what string, cond func() bool) {
+func eventually(t *testing.T, desc string, cond func() bool) {
 	t.Helper()
 	for end := time.Now().Add(20 * time.Second); !cond(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatal(what + ": not in time")
+			t.Fatal(desc + ": timed out")
 		}
 	}
 }
@@ -115,13 +115,13 @@ func TestAllowedNetworks(t *testing.T) {
 	if _, err := c.Join(context.Background(), []string{a.Addr().String()}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the allowed one is in", func() bool { return statusOf(a, "node3") == StatusAlive })
+	eventually(t, "the allowed member has joined", func() bool { return statusOf(a, "node3") == StatusAlive })
 	if got := statusOf(a, "node2"); got != StatusNone {
-		t.Errorf("the forbidden one is %v", got)
+		t.Errorf("the disallowed member is %v", got)
 	}
 }
 
-func TestNonsenseFromTheNetwork(t *testing.T) {
+func TestMalformedTraffic(t *testing.T) {
 	for name, change := range map[string]func(*Config){
 		"plain":     nil,
 		"encrypted": encrypted(keyA, ""),
@@ -140,15 +140,15 @@ func TestNonsenseFromTheNetwork(t *testing.T) {
 				udp.Write(b)
 			}
 			for range 20_000 {
-				udp.Write(nonsense(1 + rand.IntN(1400)))
+				udp.Write(randomMessage(1 + rand.IntN(1400)))
 			}
 			for _, b := range streams {
-				throw(t, addr, b)
+				sendAndClose(t, addr, b)
 			}
 			for range 200 {
-				throw(t, addr, nonsense(1+rand.IntN(5000)))
+				sendAndClose(t, addr, randomMessage(1+rand.IntN(5000)))
 			}
-			idle := silence(t, addr, 2*maxStreams)
+			idle := openIdleConns(t, addr, 2*maxStreams)
 			other := realPool(t, 2, change)
 			for _, c := range idle {
 				c.Close()
@@ -161,14 +161,14 @@ func TestNonsenseFromTheNetwork(t *testing.T) {
 				t.Errorf("%d members", n)
 			}
 			other.Stop()
-			eventually(t, "nothing is left running", func() bool { return runtime.NumGoroutine() <= goroutines+5 })
+			eventually(t, "goroutines have exited", func() bool { return runtime.NumGoroutine() <= goroutines+5 })
 			eventually(t, "the heap is as small as before", func() bool { return heap() < before+4<<20 })
 		})
 	}
 }
 
-// nonsense is random bytes that often begin as a message would.
-func nonsense(n int) []byte {
+// randomMessage returns n random bytes, the first of which is usually a valid message type.
+func randomMessage(n int) []byte {
 	b := make([]byte, n)
 	for i := range b {
 		b[i] = byte(rand.Uint32())
@@ -177,8 +177,8 @@ func nonsense(n int) []byte {
 	return b
 }
 
-// throw sends bytes over a connection and goes.
-func throw(t *testing.T, addr string, b []byte) {
+// sendAndClose writes b to a new connection and closes it.
+func sendAndClose(t *testing.T, addr string, b []byte) {
 	t.Helper()
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -189,8 +189,8 @@ func throw(t *testing.T, addr string, b []byte) {
 	c.Close()
 }
 
-// silence opens connections that say nothing.
-func silence(t *testing.T, addr string, n int) []net.Conn {
+// openIdleConns opens n connections and sends nothing.
+func openIdleConns(t *testing.T, addr string, n int) []net.Conn {
 	t.Helper()
 	var out []net.Conn
 	for range n {

@@ -9,7 +9,7 @@ import (
 	"lictor/internal/acl"
 )
 
-// inbox is the events that have come to a pool for a target that has the service web.
+// inbox collects p's user events for a node that runs the service "web".
 func inbox(t *testing.T, p *Pool) *userevent.Inbox {
 	b := userevent.NewInbox(userevent.Target{Node: p.cfg.NodeName, Services: func(yield func(string, []string) bool) {
 		yield("web", []string{p.cfg.NodeName + "-tag"})
@@ -24,7 +24,7 @@ func inbox(t *testing.T, p *Pool) *userevent.Inbox {
 	return b
 }
 
-func TestUserEventsFindTheirTargetsOnce(t *testing.T) {
+func TestUserEventsAreFilteredAndDeliveredOnce(t *testing.T) {
 	dir := t.TempDir()
 	simulate(t, func(s *sim) {
 		i := 0
@@ -54,7 +54,7 @@ func TestUserEventsFindTheirTargetsOnce(t *testing.T) {
 				t.Errorf("node%d received %q, want %q", i, got, want)
 			}
 		}
-		// What it has received before it ended it does not receive again; what was fired meanwhile it does.
+		// After a restart, a node receives the events fired while it was down, but no duplicates.
 		s.net.Kill(simHost(3))
 		s.pools[3].Stop()
 		fire(userevent.Event{Name: "meanwhile"})
@@ -82,8 +82,8 @@ func received(b *userevent.Inbox) string {
 	return text[1:]
 }
 
-// A process that was stopped and goes on has missed its own death.
-func TestPausedMemberComesBack(t *testing.T) {
+// A short pause is not a failure. A member that was declared failed during a long pause recovers.
+func TestPausedMemberRecovers(t *testing.T) {
 	simulate(t, func(s *sim) {
 		s.cluster(5, nil)
 		s.net.Pause(simHost(2))
@@ -91,12 +91,12 @@ func TestPausedMemberComesBack(t *testing.T) {
 		s.net.Resume(simHost(2))
 		time.Sleep(30 * time.Second)
 		if !all(s.pools, func(p *Pool) bool { return alive(p) == 5 })() {
-			t.Error("two seconds of silence were its death")
+			t.Error("a two-second pause caused a failure")
 		}
 		s.net.Pause(simHost(2))
 		others := append(append([]*Pool{}, s.pools[:2]...), s.pools[3:]...)
-		s.until(time.Minute, "it is dead", all(others, func(p *Pool) bool { return statusOf(p, "node2") == StatusFailed }))
+		s.until(time.Minute, "the member has failed", all(others, func(p *Pool) bool { return statusOf(p, "node2") == StatusFailed }))
 		s.net.Resume(simHost(2))
-		s.until(2*time.Minute, "it is back", all(s.pools, func(p *Pool) bool { return alive(p) == 5 }))
+		s.until(2*time.Minute, "the member is alive again", all(s.pools, func(p *Pool) bool { return alive(p) == 5 }))
 	})
 }

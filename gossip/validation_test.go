@@ -40,10 +40,10 @@ func TestJoinResponsesAreValidated(t *testing.T) {
 				p := s.start(1, nil)
 				before := allocated()
 				if _, err := p.Join(context.Background(), []string{simAddr(9).String()}); err == nil {
-					t.Error("the answer was believed")
+					t.Error("a malformed response was accepted")
 				}
 				if grown := allocated() - before; grown > 100<<20 {
-					t.Errorf("it took %d MiB", grown>>20)
+					t.Errorf("allocated %d MiB", grown>>20)
 				}
 			})
 		})

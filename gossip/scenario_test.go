@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestKeysOfAWholeCluster(t *testing.T) {
+func TestKeyRotation(t *testing.T) {
 	dirs := make([]string, 5)
 	for i := range dirs {
 		dirs[i] = t.TempDir()
@@ -29,10 +29,10 @@ func TestKeysOfAWholeCluster(t *testing.T) {
 		s.net.Isolate(simHost(4))
 		report, err := p.InstallKey(ctx, keyB, none)
 		if err == nil || err.Error() != "4/5 nodes reported success" || report.NumResp != 4 {
-			t.Errorf("with one away: %v, %+v", err, report)
+			t.Errorf("with one member unreachable: %v, %+v", err, report)
 		}
 		s.net.HealAll()
-		s.until(10*time.Minute, "it is back", all(s.pools, func(p *Pool) bool { return alive(p) == 5 }))
+		s.until(10*time.Minute, "the member is alive again", all(s.pools, func(p *Pool) bool { return alive(p) == 5 }))
 		if report, err = p.ListKeys(ctx, none); err != nil {
 			t.Error(err)
 		}
@@ -41,15 +41,15 @@ func TestKeysOfAWholeCluster(t *testing.T) {
 		}
 		const notAll = "key is not installed on all members: install it first (4 of 5 members have it)"
 		if report, err = p.UseKey(ctx, keyB, none); err == nil || err.Error() != notAll {
-			t.Errorf("one does not have the key: %v, %+v", err, report)
+			t.Errorf("one member lacks the key: %v, %+v", err, report)
 		}
 		ring := s.pools[4].keys.ring
-		if err := errors.Join(ring.AddKey(raw(keyB)), ring.UseKey(raw(keyB))); err != nil {
+		if err := errors.Join(ring.AddKey(mustParseKey(keyB)), ring.UseKey(mustParseKey(keyB))); err != nil {
 			t.Fatal(err)
 		}
 		const used = "key is still the primary key of some members: switch to another key first (1 of 5 members have it)"
 		if report, err = p.RemoveKey(ctx, keyB, none); err == nil || err.Error() != used {
-			t.Errorf("one uses the key: %v, %+v", err, report)
+			t.Errorf("one member uses the key: %v, %+v", err, report)
 		}
 		for _, op := range []func(context.Context, string, KeyOptions) (KeyringReport, error){p.InstallKey, p.UseKey} {
 			if report, err = op(ctx, keyB, none); err != nil {
@@ -61,19 +61,19 @@ func TestKeysOfAWholeCluster(t *testing.T) {
 		}
 		time.Sleep(5 * time.Minute)
 		if !all(s.pools, func(p *Pool) bool { return alive(p) == 5 })() {
-			t.Error("not all are together with the new key")
+			t.Error("the pool split after the key rotation")
 		}
 	})
 	for _, dir := range dirs {
 		ring, err := readKeyring(filepath.Join(dir, "serf", "local.keyring"))
 		if want, _ := ParseKey(keyB); err != nil || len(ring) != 1 || string(ring[0]) != string(want) {
-			t.Error("the file does not hold the new key alone:", len(ring), err)
+			t.Error("the file does not hold only the new key:", len(ring), err)
 		}
 	}
 }
 
-// raw decodes a key.
-func raw(key string) []byte {
+// mustParseKey decodes a key or panics.
+func mustParseKey(key string) []byte {
 	b, err := ParseKey(key)
 	if err != nil {
 		panic(err)
@@ -81,8 +81,8 @@ func raw(key string) []byte {
 	return b
 }
 
-// Who may hear plaintext joins with any key, which proves nothing.
-func TestPlaintextProvesNoKey(t *testing.T) {
+// An agent that accepts plaintext can join with any key, so a join does not verify it.
+func TestPlaintextJoinDoesNotPersistKey(t *testing.T) {
 	dir := t.TempDir()
 	simulate(t, func(s *sim) {
 		s.start(1, nil)
@@ -94,11 +94,11 @@ func TestPlaintextProvesNoKey(t *testing.T) {
 		time.Sleep(5 * time.Second)
 	})
 	if _, err := os.Stat(filepath.Join(dir, "serf", "local.keyring")); err == nil {
-		t.Error("an unproved key is on disk")
+		t.Error("an unverified key was persisted")
 	}
 }
 
-func TestNetworksThatAreNotAllowed(t *testing.T) {
+func TestAllowedCIDRs(t *testing.T) {
 	allow := func(cidrs ...string) func(*Config) {
 		return func(c *Config) {
 			for _, text := range cidrs {
@@ -110,9 +110,9 @@ func TestNetworksThatAreNotAllowed(t *testing.T) {
 		a := s.start(1, allow("10.0.0.0/30", "fd00::/8"))
 		b, c := s.start(2, nil), s.start(7, nil)
 		s.join(b, 1)
-		s.until(10*time.Second, "the allowed one is in", func() bool { return alive(a) == 2 })
+		s.until(10*time.Second, "the allowed member has joined", func() bool { return alive(a) == 2 })
 		if n, _ := c.Join(context.Background(), []string{simAddr(2).String()}); n != 1 {
-			t.Error("b allows all")
+			t.Error("join through an unrestricted member failed")
 		}
 		time.Sleep(5 * time.Minute)
 		if alive(a) != 2 || alive(b) != 3 {
@@ -127,7 +127,7 @@ func TestNetworksThatAreNotAllowed(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := p.Start(); err == nil || !strings.Contains(err.Error(), "127.0.0.1") || !strings.Contains(err.Error(), "192.168.0.0/16") {
-		t.Errorf("its own address is not allowed, yet it starts: %v", err)
+		t.Errorf("start with a disallowed address: %v", err)
 	}
 	if err := p.Stop(); err != nil {
 		t.Error(err)
@@ -149,16 +149,16 @@ func TestIPv6(t *testing.T) {
 			}
 			pools = append(pools, p)
 		}
-		s.until(time.Minute, "all know all", all(pools, func(p *Pool) bool { return alive(p) == 3 }))
+		s.until(time.Minute, "the pool has converged", all(pools, func(p *Pool) bool { return alive(p) == 3 }))
 		if got := s.address(pools[0], "node1"); got != netip.MustParseAddrPort("[fd00::2]:8301") {
 			t.Errorf("address %v", got)
 		}
 		s.net.Vanish("fd00::3")
-		s.until(time.Minute, "one is dead", all(pools[:2], func(p *Pool) bool { return statusOf(p, "node2") == StatusFailed }))
+		s.until(time.Minute, "the member has failed", all(pools[:2], func(p *Pool) bool { return statusOf(p, "node2") == StatusFailed }))
 	})
 }
 
-// A loss of power: all come back at once, from their snapshots alone.
+// After a power loss, all members rejoin from their data directories.
 func TestAllRestartAtOnce(t *testing.T) {
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir(), t.TempDir()}
 	simulate(t, func(s *sim) {
@@ -168,7 +168,7 @@ func TestAllRestartAtOnce(t *testing.T) {
 				s.join(p, 0)
 			}
 		}
-		s.until(time.Minute, "all know all", all(s.pools, func(p *Pool) bool { return alive(p) == 4 }))
+		s.until(time.Minute, "the pool has converged", all(s.pools, func(p *Pool) bool { return alive(p) == 4 }))
 		time.Sleep(time.Second)
 		for i, p := range s.pools {
 			s.net.Vanish(simHost(i))
@@ -178,33 +178,33 @@ func TestAllRestartAtOnce(t *testing.T) {
 		for i := range dirs {
 			start(i)
 		}
-		s.until(time.Minute, "all know all again", all(s.pools, func(p *Pool) bool { return alive(p) == 4 }))
+		s.until(time.Minute, "the pool has converged again", all(s.pools, func(p *Pool) bool { return alive(p) == 4 }))
 	})
 }
 
-// One node loses three of ten packets each way, for ten minutes, and nobody takes it for dead.
-func TestSlowNodeIsNotTakenForDead(t *testing.T) {
+// A member with 30% packet loss in each direction for ten minutes is never declared failed.
+func TestLossyMemberIsNotDeclaredFailed(t *testing.T) {
 	for _, n := range []int{3, 10} {
 		simulate(t, func(s *sim) {
 			s.cluster(n, nil)
-			deaths := make(chan string, 100)
+			failures := make(chan string, 100)
 			for _, p := range s.pools {
 				go func() {
 					for e := range p.Events() {
 						if e.Type == MemberFail {
-							deaths <- p.cfg.NodeName + " takes " + e.Member.Name + " for dead"
+							failures <- p.cfg.NodeName + " declared " + e.Member.Name + " failed"
 						}
 					}
 				}()
 			}
 			s.net.Loss(simHost(1), 0.3)
 			time.Sleep(10 * time.Minute)
-			close(deaths)
-			for d := range deaths {
-				t.Errorf("of %d: %s", n, d)
+			close(failures)
+			for d := range failures {
+				t.Errorf("pool of %d: %s", n, d)
 			}
 			if !all(s.pools, func(p *Pool) bool { return alive(p) == n })() {
-				t.Error("not all know all")
+				t.Error("the pool has not converged")
 			}
 		})
 	}

@@ -1,0 +1,88 @@
+package gossip
+
+import (
+	"bytes"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+
+	"github.com/hashicorp/serf/serf"
+)
+
+// An agent on a cloned machine has the name and node ID of the original. To other members it looks like an agent that changed its
+// address. So an agent that is listed at another address pings that address before it merges, and refuses the merge if another
+// agent responds. On a host with several addresses the ping may reach the agent itself, which echoDetector recognizes.
+
+// clonePings is the number of pings sent to a possible clone, to allow for packet loss.
+const clonePings = 2
+
+// An echoDetector detects that packets sent to an address arrive at this agent.
+type echoDetector struct {
+	to netip.AddrPort
+
+	mu     sync.Mutex // guards the fields below
+	sent   [][]byte
+	echoed bool
+}
+
+func (e *echoDetector) recordSent(to netip.AddrPort, b []byte) {
+	if e == nil || e.to != to {
+		return
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.sent = append(e.sent, bytes.Clone(b))
+}
+
+func (e *echoDetector) recordReceived(b []byte) {
+	if e == nil {
+		return
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.echoed = e.echoed || slices.ContainsFunc(e.sent, func(s []byte) bool { return bytes.Equal(s, b) })
+}
+
+func (e *echoDetector) detected() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.echoed
+}
+
+// errCloneCheckBusy rejects an inbound join that would have to wait for another clone check. Unauthenticated peers can trigger many
+// checks, and queuing them would block other joins.
+var errCloneCheckBusy = errors.New("a check for a duplicate of this agent's node name and ID is in progress; try again")
+
+// hasClone reports whether another agent with this agent's name responds at addr. It blocks until the pool has started.
+func (p *Pool) hasClone(t *netTransport, addr netip.AddrPort) (bool, error) {
+	select {
+	case <-p.started:
+	case <-t.ctx.Done():
+		return false, t.ctx.Err()
+	}
+	return t.pingClone(p.serf.Load(), p.cfg.memberName(), addr, len(p.joining) > 0)
+}
+
+func (t *netTransport) pingClone(s *serf.Serf, name string, addr netip.AddrPort, outbound bool) (bool, error) {
+	if outbound { // an outbound join waits for its turn
+		t.cloneCheck <- struct{}{}
+	} else {
+		select {
+		case t.cloneCheck <- struct{}{}:
+		default:
+			return false, errCloneCheckBusy
+		}
+	}
+	defer func() { <-t.cloneCheck }()
+	e := &echoDetector{to: addr}
+	t.echo.Store(e)
+	defer t.echo.Store(nil)
+	for range clonePings {
+		if _, err := s.Memberlist().Ping(name, net.UDPAddrFromAddrPort(addr)); err == nil {
+			return !e.detected(), nil
+		}
+	}
+	return false, nil
+}

@@ -1,0 +1,53 @@
+package gossip
+
+import (
+	"testing"
+
+	"github.com/hashicorp/memberlist"
+)
+
+// namedBroadcast is a broadcast about one member.
+type namedBroadcast struct{ name, text string }
+
+func (n *namedBroadcast) Name() string                          { return n.name }
+func (n *namedBroadcast) Message() []byte                       { return []byte(n.text) }
+func (n *namedBroadcast) Invalidates(memberlist.Broadcast) bool { return false }
+func (n *namedBroadcast) Finished()                             {}
+
+// transmitted queues a suspicion, its refutation and another broadcast of equal length, and returns the messages sent afterwards.
+func transmitted(q *memberlist.TransmitLimitedQueue) map[string]bool {
+	q.QueueBroadcast(&namedBroadcast{"b", "b is suspected"})
+	q.GetBroadcasts(2, 1400)
+	q.QueueBroadcast(&namedBroadcast{"b", "b lives"})
+	q.QueueBroadcast(&namedBroadcast{"c", "c lives"})
+	got := map[string]bool{}
+	for range 20 {
+		for _, b := range q.GetBroadcasts(2, 1400) {
+			got[string(b)] = true
+		}
+	}
+	return got
+}
+
+func TestSentinelPreventsLostRefutation(t *testing.T) {
+	queue := func() *memberlist.TransmitLimitedQueue {
+		return &memberlist.TransmitLimitedQueue{RetransmitMult: 4, NumNodes: func() int { return 3 }}
+	}
+	if got := transmitted(queue()); got["b lives"] {
+		t.Error("memberlist no longer drops the refutation: remove sentinel.go")
+	}
+	q := queue()
+	q.QueueBroadcast(make(sentinelBroadcast, 1401))
+	if got := transmitted(q); !got["b lives"] || !got["c lives"] || len(got) != 2 {
+		t.Errorf("with the sentinel, sent %v", got)
+	}
+	q.Prune(1)
+	if q.NumQueued() != 1 {
+		t.Errorf("%d broadcasts left after pruning, want 1", q.NumQueued())
+	}
+	simulate(t, func(s *sim) {
+		if queue := broadcastQueue(s.start(1, nil).serf.Load().Memberlist()); queue == nil || queue.NumQueued() == 0 {
+			t.Error("a started pool has no sentinel broadcast: see sentinel.go")
+		}
+	})
+}
