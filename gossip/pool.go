@@ -29,7 +29,6 @@ type Pool struct {
 	products   *serverProducts
 	joinCheck  *joinCheck // nil on client agents; set by Start
 	rejoinList *rejoinList
-	pace       *pace // belongs to the pump
 	events     chan Event
 	users      chan UserEvent
 	done       chan struct{}
@@ -131,7 +130,6 @@ func (p *Pool) Start() error {
 	close(p.started)
 	p.state = stateRunning
 	queueSentinel(s.Memberlist(), p.conf.MemberlistConfig.UDPBufferSize)
-	p.pace = newPace(s.Memberlist(), p.cfg.memberName(), p.cfg.Tuning)
 	var ctx context.Context
 	ctx, p.cancel = context.WithCancel(context.Background())
 	p.calls.Go(func() { p.announceAddress(ctx, s) })
@@ -178,7 +176,6 @@ func (p *Pool) runEventPump(ctx context.Context, in <-chan serf.Event, stopped <
 // observe updates the pool's own state before a member event is delivered.
 func (p *Pool) observe(e Event) {
 	p.admission.observe(e)
-	p.pace.seen(e)
 	p.rejoinList.notify()
 	// A join verifies the gossip key only if plaintext is rejected.
 	keyVerified := e.Type == MemberJoin && e.Member.Name != p.cfg.memberName() && !p.cfg.Encryption.AcceptPlaintext
