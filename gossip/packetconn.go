@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"lictor/internal/retry"
 )
 
 // Packet-over-TCP framing. The sender dials one connection per destination and starts with a byte that starts no memberlist
@@ -149,7 +151,8 @@ func (c *packetSenders) run(s *packetSender) {
 	defer c.wg.Done()
 	log := c.log.With("to", s.route.to.String(), "over", s.route.transport.String())
 	level := slog.LevelWarn // only the first of consecutive failures is a warning
-	for pause := redialMin; ; {
+	backoff := retry.Backoff{Min: redialMin, Max: redialMax}
+	for {
 		packet, err := s.next(c.ctx, nil)
 		if err != nil {
 			if c.remove(s) {
@@ -162,7 +165,8 @@ func (c *packetSenders) run(s *packetSender) {
 			var acked bool
 			acked, err = s.serve(c.ctx, conn, packet)
 			if acked {
-				pause, level = redialMin, slog.LevelWarn
+				backoff.Reset()
+				level = slog.LevelWarn
 				log.Debug("gossip packet connection closed", "reason", err)
 				continue
 			}
@@ -171,11 +175,7 @@ func (c *packetSenders) run(s *packetSender) {
 			log.Log(c.ctx, level, "dropping gossip packets: no working connection to member", "error", err)
 			level = slog.LevelDebug
 		}
-		select {
-		case <-time.After(pause):
-		case <-c.ctx.Done():
-		}
-		pause = min(2*pause, redialMax)
+		_ = backoff.Sleep(c.ctx) // the next iteration handles cancellation
 		s.dropQueued()
 	}
 }

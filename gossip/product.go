@@ -95,7 +95,9 @@ func (s *serverProducts) observe(ctx context.Context, e Event) Event {
 
 // identify probes c until it responds as a Lictor server or its context ends.
 func (s *serverProducts) identify(c *candidate) {
-	for delay := minIdentifyDelay; !s.probe(c.ctx, c.member); delay = min(2*delay, maxIdentifyDelay) {
+	backoff := retry.Backoff{Min: minIdentifyDelay, Max: maxIdentifyDelay}
+	for !s.probe(c.ctx, c.member) {
+		delay := backoff.Next()
 		if retry.Sleep(c.ctx, delay) != nil {
 			return
 		}
