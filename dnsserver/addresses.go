@@ -71,12 +71,12 @@ func parseIP(address string) netip.Addr {
 }
 
 // useWAN reports whether translate_wan_addrs applies: it is enabled and the result is from a remote datacenter.
-func (t *task) useWAN() bool {
-	return t.settings.TranslateWANAddrs && t.place.Datacenter != ""
+func (t *resolution) useWAN() bool {
+	return t.settings.TranslateWANAddrs && t.scope.Datacenter != ""
 }
 
 // nodeEndpoint selects a node's address for this query.
-func (t *task) nodeEndpoint(n *catalog.Node) endpoint {
+func (t *resolution) nodeEndpoint(n *catalog.Node) endpoint {
 	set := newAddressSet(n.Address, func(tag string) string { return n.TaggedAddresses[tag] }, t.useWAN())
 	address := set.forType(t.qtype)
 	e := parseEndpoint(address)
@@ -86,7 +86,7 @@ func (t *task) nodeEndpoint(n *catalog.Node) endpoint {
 
 // instanceEndpoint selects an instance's address and port for this query. It falls back to the node's address
 // if the service has none, or if the service's address is the queried name, which would be a CNAME loop.
-func (t *task) instanceEndpoint(i *Instance) endpoint {
+func (t *resolution) instanceEndpoint(i *Instance) endpoint {
 	tagged := i.Service.TaggedAddresses
 	set := newAddressSet(i.Service.Address, func(tag string) string { return tagged[tag].Address }, t.useWAN())
 	address := set.forType(t.qtype)

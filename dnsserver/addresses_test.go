@@ -43,9 +43,9 @@ func TestTaggedAddressPrecedence(t *testing.T) {
 // Every instance on a node brings the node's TXT records, but only one brings its address.
 func TestSRVHasTheAddressOfEveryTarget(t *testing.T) {
 	const node = "n1.node.dc1.consul."
-	txt, address := notes(node, map[string]string{"rack": "a"}, 0), addressRecord(node, netip.MustParseAddr("10.0.0.1"), 0)
+	txt, address := metaRecords(node, map[string]string{"rack": "a"}, 0), addressRecord(node, netip.MustParseAddr("10.0.0.1"), 0)
 	srv := []dns.RR{&dns.SRV{Hdr: header("web.service.consul.", dns.TypeSRV, 0), Target: node}}
-	r := &reply{sorted: true, units: []unit{{srv, txt}, {srv, append([]dns.RR{address}, txt...)}}}
+	r := &reply{sorted: true, groups: []recordGroup{{srv, txt}, {srv, append([]dns.RR{address}, txt...)}}}
 	m := r.message(&query{name: "web.service.consul.", qtype: dns.TypeSRV, tcp: true}, &Settings{})
 	if !slices.Equal(m.Extra, append(txt, address)) {
 		t.Errorf("additional records: %v", m.Extra)
@@ -53,16 +53,16 @@ func TestSRVHasTheAddressOfEveryTarget(t *testing.T) {
 }
 
 func TestSRVTargetOfImportedAddressHasNoDatacenter(t *testing.T) {
-	l := instances{seen: map[string]bool{}, task: &task{Server: &Server{}, settings: &Settings{}, qtype: dns.TypeSRV,
+	l := instanceList{seen: map[string]bool{}, resolution: &resolution{Server: &Server{}, settings: &Settings{}, qtype: dns.TypeSRV,
 		owner: "web.service.west.peer.consul.", name: name{domain: "consul."}}}
 	l.Datacenter = "dc1"
 	l.add(&Instance{Node: &catalog.Node{Node: "n1", Datacenter: "dc2", PeerName: "west"}, Service: &catalog.Instance{Address: "10.0.0.2"}})
-	target := l.units[0].answer[0].(*dns.SRV).Target
+	target := l.groups[0].answer[0].(*dns.SRV).Target
 	if target != "0a000002.addr.consul." {
 		t.Errorf("got target %s", target)
 	}
 	for _, full := range []string{target, "0a000002.addr.dc1.consul."} {
-		if n := parse(full, []string{"consul."}); n.form != addressForm || n.addr.String() != "10.0.0.2" {
+		if n := parse(full, []string{"consul."}); n.kind != kindAddress || n.addr.String() != "10.0.0.2" {
 			t.Errorf("%s: got %+v", full, n)
 		}
 	}

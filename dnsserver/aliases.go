@@ -20,55 +20,55 @@ const (
 	maxTargetAddresses = 5           // per target
 )
 
-// alias responds with a CNAME record for an address that is a host name, followed by the records of that name.
-func (t *task) alias(target string, ttl uint32) {
-	t.reply.units, t.reply.cnames = []unit{{answer: []dns.RR{cname(t.owner, target, ttl)}}}, 1
+// addAlias responds with a CNAME record for an address that is a host name, followed by the records of that name.
+func (t *resolution) addAlias(target string, ttl uint32) {
+	t.reply.groups, t.reply.cnames = []recordGroup{{answer: []dns.RR{cname(t.owner, target, ttl)}}}, 1
 	if t.qtype != dns.TypeA && t.qtype != dns.TypeAAAA && t.qtype != dns.TypeANY {
 		return
 	}
 	r := t.chase(target, t.qtype)
 	t.reply.dependOn(r)
-	t.reply.units = append(t.reply.units, r.units...)
+	t.reply.groups = append(t.reply.groups, r.groups...)
 	t.reply.cnames += r.cnames
-	t.reply.sorted = r.sorted || r.ordered
+	t.reply.sorted = r.sorted || r.verbatim
 }
 
 // chase resolves a host name in the catalog or through the recursors. It does not modify t.
-func (t *task) chase(target string, qtype uint16) *reply {
+func (t *resolution) chase(target string, qtype uint16) *reply {
 	next := *t
 	next.owner, next.qtype, next.reply = target, qtype, &reply{}
 	next.chain = append(slices.Clip(t.chain), strings.ToLower(t.owner))
 	next.name = parse(target, t.domains)
-	next.place.Datacenter, next.place.Peer = "", ""
+	next.scope.Datacenter, next.scope.Peer = "", ""
 	switch {
 	case len(next.chain) > maxChase, slices.Contains(next.chain, strings.ToLower(target)):
-	case next.name.form != outside:
+	case next.name.kind != kindOutside:
 		next.run()
 	case len(t.settings.Recursors) > 0:
-		next.external()
+		next.resolveExternal()
 	}
 	return next.reply
 }
 
-// external fills the reply from the recursors.
-func (t *task) external() {
-	t.reply.volatile = true
+// resolveExternal fills the reply from the recursors.
+func (t *resolution) resolveExternal() {
+	t.reply.noCache = true
 	m := t.recurseInFull(t.recursorCtx, t.settings, new(dns.Msg).SetQuestion(t.owner, t.qtype))
 	if m == nil {
 		return
 	}
 	for _, rr := range m.Answer {
-		at := len(t.reply.units)
+		index := len(t.reply.groups)
 		if rrtype := rr.Header().Rrtype; rrtype == dns.TypeCNAME || rrtype == dns.TypeDNAME {
-			at = t.reply.cnames
+			index = t.reply.cnames
 			t.reply.cnames++
 		}
-		t.reply.units = slices.Insert(t.reply.units, at, unit{answer: []dns.RR{rr}})
+		t.reply.groups = slices.Insert(t.reply.groups, index, recordGroup{answer: []dns.RR{rr}})
 	}
 }
 
 // addTargetAddresses adds the addresses of SRV targets that are host names to the additional section.
-func (l *instances) addTargetAddresses() {
+func (l *instanceList) addTargetAddresses() {
 	if l.qtype != dns.TypeSRV || len(l.hosts) == 0 {
 		return
 	}
@@ -80,17 +80,17 @@ func (l *instances) addTargetAddresses() {
 	extra := make(map[string][]dns.RR, len(hosts))
 	for i, r := range l.resolveTargets(hosts) {
 		l.reply.dependOn(r)
-		units, _ := r.choose(&query{qtype: dns.TypeA, tcp: true}, l.settings)
-		extra[hosts[i]] = records(units[:min(len(units), r.cnames+perTarget)])
+		groups, _ := r.selectGroups(&query{qtype: dns.TypeA, tcp: true}, l.settings)
+		extra[hosts[i]] = records(groups[:min(len(groups), r.cnames+perTarget)])
 		setTTL(extra[hosts[i]], l.ttl)
 	}
-	for i, u := range l.units {
-		l.units[i].extra = slices.Concat(extra[u.answer[0].(*dns.SRV).Target], u.extra)
+	for i, g := range l.groups {
+		l.groups[i].extra = slices.Concat(extra[g.answer[0].(*dns.SRV).Target], g.extra)
 	}
 }
 
 // resolveTargets returns one reply per host. Those not resolved within targetTimeout are empty.
-func (t *task) resolveTargets(hosts []string) []*reply {
+func (t *resolution) resolveTargets(hosts []string) []*reply {
 	limited := *t
 	var cancelLookups, cancelRecursors context.CancelFunc
 	limited.ctx, cancelLookups = context.WithTimeout(t.ctx, targetTimeout)
@@ -113,9 +113,9 @@ func (t *task) resolveTargets(hosts []string) []*reply {
 }
 
 // resolveTarget returns the A records of a host, or the AAAA records of a catalog name that has no A record.
-func (t *task) resolveTarget(host string) *reply {
+func (t *resolution) resolveTarget(host string) *reply {
 	v4 := t.chase(host, dns.TypeA)
-	if len(v4.units) > v4.cnames || v4.rcode != dns.RcodeSuccess || parse(host, t.domains).form == outside {
+	if len(v4.groups) > v4.cnames || v4.rcode != dns.RcodeSuccess || parse(host, t.domains).kind == kindOutside {
 		return v4
 	}
 	v6 := t.chase(host, dns.TypeAAAA)
@@ -125,15 +125,15 @@ func (t *task) resolveTarget(host string) *reply {
 
 // dependOn makes r cacheable only as long as other is.
 func (r *reply) dependOn(other *reply) {
-	r.live = append(r.live, other.live...)
-	r.volatile = r.volatile || other.volatile
+	r.sources = append(r.sources, other.sources...)
+	r.noCache = r.noCache || other.noCache
 	r.scoped = r.scoped || other.scoped
 }
 
-func records(units []unit) []dns.RR {
+func records(groups []recordGroup) []dns.RR {
 	var out []dns.RR
-	for _, u := range units {
-		out = append(out, u.answer...)
+	for _, g := range groups {
+		out = append(out, g.answer...)
 	}
 	return out
 }

@@ -21,13 +21,13 @@ func (m *memory) alias(service, address string) {
 
 func expectRecords(t *testing.T, s *Server, name, qtype string, want ...string) {
 	t.Helper()
-	if diff := cmp.Diff(want, text(ask(t, s, question(name, qtype), false))[1:]); diff != "" {
+	if diff := cmp.Diff(want, responseLines(ask(t, s, question(name, qtype), false))[1:]); diff != "" {
 		t.Errorf("%s %s: %s", name, qtype, diff)
 	}
 }
 
 func TestHostNameAddresses(t *testing.T) {
-	m := town()
+	m := sampleCatalog()
 	m.alias("chain", "inner.node.consul")
 	m.alias("v6", "n6.node.consul")
 	m.alias("ping", "pong.service.consul")
@@ -46,7 +46,7 @@ func TestHostNameAddresses(t *testing.T) {
 }
 
 func TestAliasIsTruncatedAmongAddresses(t *testing.T) {
-	m := crowd(120, 0, false) // 60 IPv4 addresses
+	m := largeService(120, 0, false) // 60 IPv4 addresses
 	m.alias("one", "big.service.consul")
 	m.alias("two", "one.service.consul")
 	m.node(&catalog.Node{Node: "one", Address: "big.service.consul"})
@@ -105,7 +105,7 @@ func TestSRVWithSilentRecursor(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	r := s.resolve(ctx, s.settings.Load(), &query{name: "db.service.consul.", qtype: dns.TypeSRV}, "")
-	if len(r.units) != 100 || ctx.Err() != nil {
-		t.Errorf("%d SRV records, %v", len(r.units), ctx.Err())
+	if len(r.groups) != 100 || ctx.Err() != nil {
+		t.Errorf("%d SRV records, %v", len(r.groups), ctx.Err())
 	}
 }

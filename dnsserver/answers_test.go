@@ -17,8 +17,8 @@ import (
 	"lictor/internal/rpc"
 )
 
-// town is a small catalog with something of everything.
-func town() *memory {
+// sampleCatalog returns a small catalog with each kind of address, health status and service.
+func sampleCatalog() *memory {
 	m := newMemory()
 	server := m.node(&catalog.Node{Node: "node1", Address: "127.0.0.1", Meta: map[string]string{"v": `1\2`, "rfc1035-note": "plain"}})
 	n1 := m.node(&catalog.Node{Node: "n1", Address: "10.0.0.1", TaggedAddresses: map[string]string{"wan": "198.18.0.1", "lan_ipv6": "2001:db8::11"}})
@@ -43,8 +43,8 @@ func town() *memory {
 
 var serial = regexp.MustCompile(`hostmaster.consul. \d+`)
 
-// text is an answer in the form in which the tests write it down: its code and flags, then its records by section.
-func text(m *dns.Msg) []string {
+// responseLines formats a response for comparison: rcode and flags, then sorted records prefixed by section (A, N or X).
+func responseLines(m *dns.Msg) []string {
 	out := []string{dns.RcodeToString[m.Rcode]}
 	for _, f := range []struct {
 		name string
@@ -69,8 +69,7 @@ func text(m *dns.Msg) []string {
 	return out
 }
 
-// ask has a question answered twice, by the library's path and, where that is kept, from what is packed. Both must say
-// the same.
+// ask resolves a query and, if the response was cached, checks that the cached response matches.
 func ask(t *testing.T, s *Server, m *dns.Msg, tcp bool) *dns.Msg {
 	t.Helper()
 	packet, err := m.Pack()
@@ -78,21 +77,21 @@ func ask(t *testing.T, s *Server, m *dns.Msg, tcp bool) *dns.Msg {
 		t.Fatal(err)
 	}
 	var first dns.Msg
-	if err := first.Unpack(s.answer(context.Background(), packet, tcp)); err != nil {
+	if err := first.Unpack(s.respond(context.Background(), packet, tcp)); err != nil {
 		t.Fatalf("%v: %v", m.Question, err)
 	}
-	b, ok := s.fast(packet, tcp, nil)
+	b, ok := s.respondCached(packet, tcp, nil)
 	if !ok {
 		return &first
 	}
 	var second dns.Msg
 	if err := second.Unpack(b); err != nil {
-		t.Fatalf("%v: packed: %v", m.Question, err)
+		t.Fatalf("%v: cached: %v", m.Question, err)
 	}
 	if len(first.Answer) == 0 || !first.Truncated && len(first.Answer) == len(second.Answer) {
-		a, b := text(&first), text(&second)
+		a, b := responseLines(&first), responseLines(&second)
 		if s.settings.Load().UDPAnswerLimit == 0 && !cmp.Equal(a, b) {
-			t.Errorf("%v: what is packed differs: %s", m.Question, cmp.Diff(a, b))
+			t.Errorf("%v: the cached response differs: %s", m.Question, cmp.Diff(a, b))
 		}
 	}
 	if second.Id != m.Id || second.Question[0] != m.Question[0] || second.RecursionDesired != m.RecursionDesired || second.CheckingDisabled != m.CheckingDisabled {
@@ -120,7 +119,7 @@ func testServer(t *testing.T, m Lookup, change func(*Settings)) *Server {
 func TestAnswers(t *testing.T) {
 	const soa = "N consul. 0 IN SOA ns.consul. hostmaster.consul. 1 3600 600 86400 0"
 	missing := []string{"NXDOMAIN aa", soa}
-	s := testServer(t, town(), nil)
+	s := testServer(t, sampleCatalog(), nil)
 	for _, c := range []struct {
 		name, types string
 		want        []string
@@ -200,19 +199,19 @@ func TestAnswers(t *testing.T) {
 	} {
 		for _, qtype := range strings.Fields(c.types) {
 			for _, tcp := range []bool{false, true} {
-				if got := text(ask(t, s, question(c.name, qtype), tcp)); !cmp.Equal(got, c.want) {
+				if got := responseLines(ask(t, s, question(c.name, qtype), tcp)); !cmp.Equal(got, c.want) {
 					t.Errorf("%s %s: %s", c.name, qtype, cmp.Diff(c.want, got))
 				}
 			}
 		}
 	}
 	if got := ask(t, s, question("loop.node.consul", "A"), false); len(got.Answer) > 2*maxChase {
-		t.Errorf("a circle of names: %v", got.Answer)
+		t.Errorf("CNAME loop: %v", got.Answer)
 	}
 }
 
 func TestSettings(t *testing.T) {
-	m := town()
+	m := sampleCatalog()
 	for name, c := range map[string]struct {
 		change      func(*Settings)
 		name, qtype string
@@ -231,9 +230,9 @@ func TestSettings(t *testing.T) {
 		"SOA": {func(s *Settings) { s.NodeTTL, s.SOA = 7*time.Second, SOA{100, 50, 5000, 60} }, "consul", "SOA",
 			[]string{"NOERROR aa", "A consul. 60 IN SOA ns.consul. hostmaster.consul. 1 100 50 5000 60",
 				"N consul. 7 IN NS node1.node.dc1.consul.", "X node1.node.dc1.consul. 7 IN A 127.0.0.1"}},
-		"no notes": {func(s *Settings) { s.NodeMetaTXT = false }, "node1.node.consul", "A",
+		"no meta TXT": {func(s *Settings) { s.NodeMetaTXT = false }, "node1.node.consul", "A",
 			[]string{"NOERROR aa", "A node1.node.consul. 0 IN A 127.0.0.1"}},
-		"no notes, but asked for": {func(s *Settings) { s.NodeMetaTXT = false }, "node1.node.consul", "TXT",
+		"no meta TXT, TXT query": {func(s *Settings) { s.NodeMetaTXT = false }, "node1.node.consul", "TXT",
 			[]string{"NOERROR aa", `A node1.node.consul. 0 IN TXT "plain"`, `A node1.node.consul. 0 IN TXT "v=1\\2"`}},
 		"no compression": {func(s *Settings) { s.DisableCompression = true }, "Web-Proxy.service.consul", "A",
 			[]string{"NOERROR aa", "A Web-Proxy.service.consul. 0 IN A 10.0.0.1"}},
@@ -242,7 +241,7 @@ func TestSettings(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := testServer(t, m, c.change)
-			if got := text(ask(t, s, question(c.name, c.qtype), false)); !cmp.Equal(got, c.want) {
+			if got := responseLines(ask(t, s, question(c.name, c.qtype), false)); !cmp.Equal(got, c.want) {
 				t.Error(cmp.Diff(c.want, got))
 			}
 		})
@@ -250,7 +249,7 @@ func TestSettings(t *testing.T) {
 }
 
 func TestFailures(t *testing.T) {
-	m := town()
+	m := sampleCatalog()
 	s := testServer(t, m, nil)
 	for _, c := range []struct {
 		err  error
@@ -274,7 +273,7 @@ func TestFailures(t *testing.T) {
 }
 
 func TestEDNS(t *testing.T) {
-	s := testServer(t, town(), nil)
+	s := testServer(t, sampleCatalog(), nil)
 	m := question("web.service.consul", "A")
 	m.SetEdns0(1232, true)
 	for range 2 {
@@ -295,28 +294,28 @@ func TestEDNS(t *testing.T) {
 	}
 }
 
-func TestChangesShowAtOnce(t *testing.T) {
-	m := town()
+func TestCacheInvalidation(t *testing.T) {
+	m := sampleCatalog()
 	token := "a"
 	s := New(Config{Lookup: m, Datacenter: "dc1", Settings: Defaults(), Token: func() string { return token }})
 	q := question("n1.node.consul", "A")
 	first := func() string { return ask(t, s, q, false).Answer[0].String() }
 	before := first()
-	asked := m.asked.Load()
+	lookups := m.lookups.Load()
 	packet, _ := q.Pack()
-	if _, ok := s.fast(packet, false, nil); !ok || m.asked.Load() != asked {
-		t.Error("the answer was not kept")
+	if _, ok := s.respondCached(packet, false, nil); !ok || m.lookups.Load() != lookups {
+		t.Error("the response was not cached")
 	}
 	m.node(&catalog.Node{Node: "n1", Address: "10.9.9.9"})
-	if _, ok := s.fast(packet, false, nil); ok {
-		t.Error("the answer was kept after a change")
+	if _, ok := s.respondCached(packet, false, nil); ok {
+		t.Error("the cached response survived a change")
 	}
 	if after := first(); after == before {
 		t.Errorf("still %s", after)
 	}
 	token = "b"
-	if _, ok := s.fast(packet, false, nil); ok {
-		t.Error("the answer was kept for another token")
+	if _, ok := s.respondCached(packet, false, nil); ok {
+		t.Error("the cached response was served for another token")
 	}
 	first()
 	settings := Defaults()
@@ -327,7 +326,7 @@ func TestChangesShowAtOnce(t *testing.T) {
 	}
 }
 
-// What Consul answers about instances with addresses of several kinds.
+// The expected records match Consul's.
 func TestAddressesOfInstances(t *testing.T) {
 	m := newMemory()
 	n1 := m.node(&catalog.Node{Node: "n1", Address: "10.0.0.1"})
@@ -361,15 +360,15 @@ func TestAddressesOfInstances(t *testing.T) {
 		for _, qtype := range strings.Fields(c.types) {
 			want := append([]string{"NOERROR aa"}, c.want...)
 			slices.Sort(want[1:])
-			if got := text(ask(t, s, question(c.name, qtype), false)); !cmp.Equal(got, want) {
+			if got := responseLines(ask(t, s, question(c.name, qtype), false)); !cmp.Equal(got, want) {
 				t.Errorf("%s %s: %s", c.name, qtype, cmp.Diff(want, got))
 			}
 		}
 	}
 }
 
-// A name can stand only alone in an answer: each of several instances has its turn all the same.
-func TestInstancesWithNames(t *testing.T) {
+// A response has only one CNAME record, but every instance is returned eventually.
+func TestHostNameInstancesRotate(t *testing.T) {
 	m := newMemory()
 	n1 := m.node(&catalog.Node{Node: "n1", Address: "10.0.0.1"})
 	for _, host := range []string{"a.example.com", "b.example.com", "c.example.com"} {
@@ -377,15 +376,15 @@ func TestInstancesWithNames(t *testing.T) {
 	}
 	s := testServer(t, m, nil)
 	packet, _ := question("named.service.consul", "A").Pack()
-	given := map[string]bool{}
+	returned := map[string]bool{}
 	for range 200 {
 		var got dns.Msg
-		if err := got.Unpack(s.answer(context.Background(), packet, false)); err != nil || len(got.Answer) != 1 {
+		if err := got.Unpack(s.respond(context.Background(), packet, false)); err != nil || len(got.Answer) != 1 {
 			t.Fatalf("%v: %v", err, got.Answer)
 		}
-		given[got.Answer[0].(*dns.CNAME).Target] = true
+		returned[got.Answer[0].(*dns.CNAME).Target] = true
 	}
-	if len(given) != 3 {
-		t.Errorf("only %v were given", given)
+	if len(returned) != 3 {
+		t.Errorf("only %v were returned", returned)
 	}
 }

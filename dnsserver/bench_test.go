@@ -8,23 +8,23 @@ import (
 
 func benchPacket(b *testing.B, qtype string) (*Server, []byte) {
 	b.Helper()
-	s := New(Config{Lookup: crowd(5, 0, false), Datacenter: "dc1", Settings: Defaults()})
+	s := New(Config{Lookup: largeService(5, 0, false), Datacenter: "dc1", Settings: Defaults()})
 	packet, err := question("big.service.consul", qtype).Pack()
 	if err != nil {
 		b.Fatal(err)
 	}
-	s.answer(context.Background(), packet, false)
+	s.respond(context.Background(), packet, false)
 	return s, packet
 }
 
-func BenchmarkPacked(b *testing.B) {
+func BenchmarkCached(b *testing.B) {
 	for _, qtype := range []string{"A", "SRV"} {
 		b.Run(qtype, func(b *testing.B) {
 			s, packet := benchPacket(b, qtype)
 			out := make([]byte, 0, 4096)
 			for b.Loop() {
-				if _, ok := s.fast(packet, false, out[:0]); !ok {
-					s.answer(context.Background(), packet, false)
+				if _, ok := s.respondCached(packet, false, out[:0]); !ok {
+					s.respond(context.Background(), packet, false)
 				}
 			}
 		})
@@ -36,7 +36,7 @@ func BenchmarkResolved(b *testing.B) {
 		b.Run(qtype, func(b *testing.B) {
 			s, packet := benchPacket(b, qtype)
 			for b.Loop() {
-				s.answer(context.Background(), packet, false)
+				s.respond(context.Background(), packet, false)
 			}
 		})
 	}

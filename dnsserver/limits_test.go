@@ -13,8 +13,9 @@ import (
 	"lictor/catalog"
 )
 
-// crowd is a catalog with one service of n instances, with names of the given length and something noted of each node.
-func crowd(n, nameLen int, own bool) *memory {
+// largeService returns a catalog with n instances of the service "big". Node names are padded by nameLen, and every fifth node has
+// metadata.
+func largeService(n, nameLen int, serviceAddresses bool) *memory {
 	m := newMemory()
 	for i := range n {
 		name := fmt.Sprintf("b%03d", i) + strings.Repeat("x", nameLen)
@@ -26,7 +27,7 @@ func crowd(n, nameLen int, own bool) *memory {
 			node.Meta = map[string]string{"rack": strings.Repeat("r", i)}
 		}
 		s := &catalog.Instance{Service: "big", Port: 9000 + i}
-		if own && i%3 == 0 {
+		if serviceAddresses && i%3 == 0 {
 			s.Address = fmt.Sprintf("10.2.%d.%d", i/250, i%250+1)
 		}
 		m.nodes[name] = node
@@ -35,13 +36,13 @@ func crowd(n, nameLen int, own bool) *memory {
 	return m
 }
 
-// TestLimits holds for every type, transport, EDNS size and number of instances: an answer is never too long, TC is
-// set exactly if something was left out, and at least one answer is given if one fits.
+// TestLimits checks across types, transports, EDNS sizes and instance counts that a response is within the size limit, has TC set
+// exactly if records were dropped, and has at least one answer.
 func TestLimits(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for _, n := range []int{0, 1, 2, 3, 4, 5, 7, 8, 9, 15, 16, 40, 100, 400, 1500} {
 		for _, nameLen := range []int{0, 20, 58} {
-			m := crowd(n, nameLen, n%2 == 0)
+			m := largeService(n, nameLen, n%2 == 0)
 			s := testServer(t, m, func(s *Settings) {
 				s.EnableTruncate = true
 				s.ARecordLimit = rnd.IntN(2) * 50
@@ -74,35 +75,35 @@ func checkLimits(t *testing.T, s *Server, q *dns.Msg, tcp bool) {
 	}
 	settings := s.settings.Load()
 	full := s.resolve(context.Background(), settings, readQuery(q, tcp, settings), "")
-	whole := len(full.units)
+	want := len(full.groups)
 	if n := settings.ARecordLimit; n > 0 && q.Question[0].Qtype != dns.TypeSRV {
-		whole = min(whole, n)
+		want = min(want, n)
 	}
 	for try := range 10 {
-		b, ok := s.fast(packet, tcp, nil)
+		b, ok := s.respondCached(packet, tcp, nil)
 		if !ok {
-			b = s.answer(context.Background(), packet, tcp)
+			b = s.respond(context.Background(), packet, tcp)
 		}
 		var m dns.Msg
 		if err := m.Unpack(b); err != nil {
 			t.Fatal(err)
 		}
-		where := fmt.Sprintf("%s of %d, tcp %v, limit %d, try %d", dns.TypeToString[q.Question[0].Qtype], len(full.units), tcp, limit, try)
+		where := fmt.Sprintf("%s of %d, tcp %v, limit %d, try %d", dns.TypeToString[q.Question[0].Qtype], len(full.groups), tcp, limit, try)
 		if len(b) > limit {
 			t.Fatalf("%s: %d bytes", where, len(b))
 		}
-		got := given(&m)
-		if m.Truncated != (got < whole) {
-			t.Fatalf("%s: %d of %d given, TC %v", where, got, whole, m.Truncated)
+		got := countInstances(&m)
+		if m.Truncated != (got < want) {
+			t.Fatalf("%s: %d of %d returned, TC %v", where, got, want, m.Truncated)
 		}
-		if got == 0 && whole > 0 {
-			t.Fatalf("%s: nothing given", where)
+		if got == 0 && want > 0 {
+			t.Fatalf("%s: no answers", where)
 		}
 	}
 }
 
-// given counts the instances in an answer.
-func given(m *dns.Msg) int {
+// countInstances counts the answer records other than TXT.
+func countInstances(m *dns.Msg) int {
 	n := 0
 	for _, rr := range m.Answer {
 		if t := rr.Header().Rrtype; t != dns.TypeTXT {
@@ -112,7 +113,7 @@ func given(m *dns.Msg) int {
 	return n
 }
 
-// TestMoreThan512Bytes pins how many of 40 instances Consul gives to who can take more: as many as fit with names shortened.
+// Above 512 bytes, Consul returns as many instances as fit with compression.
 func TestMoreThan512Bytes(t *testing.T) {
 	m := newMemory()
 	for i := range 40 {
@@ -121,9 +122,9 @@ func TestMoreThan512Bytes(t *testing.T) {
 	}
 	s := testServer(t, m, func(s *Settings) { s.EnableTruncate = true })
 	for _, c := range []struct {
-		qtype       string
-		size        uint16
-		least, most int
+		qtype           string
+		size            uint16
+		atLeast, atMost int
 	}{{"A", 513, 29, 29}, {"A", 600, 34, 34}, {"A", 1232, 40, 40}, {"SRV", 513, 8, 8}, {"SRV", 1232, 21, 22}, {"SRV", 4096, 40, 40}} {
 		q := question("big.service.consul", c.qtype)
 		q.SetEdns0(c.size, false)
@@ -134,14 +135,14 @@ func TestMoreThan512Bytes(t *testing.T) {
 				extra++
 			}
 		}
-		if n := len(got.Answer); n < c.least || n > c.most || c.qtype == "SRV" && extra != n {
-			t.Errorf("%s %d: %d answers and %d addresses, want %d to %d", c.qtype, c.size, n, extra, c.least, c.most)
+		if n := len(got.Answer); n < c.atLeast || n > c.atMost || c.qtype == "SRV" && extra != n {
+			t.Errorf("%s %d: %d answers and %d addresses, want %d to %d", c.qtype, c.size, n, extra, c.atLeast, c.atMost)
 		}
 	}
 }
 
-// TestIn512Bytes pins how many instances Consul gives to who takes 512 bytes: all of at most eight if they fit with names
-// shortened, else what fits with names written out.
+// In 512 bytes, Consul returns up to eight instances with compression if no limit drops any, and otherwise as many as fit without
+// it.
 func TestIn512Bytes(t *testing.T) {
 	m := newMemory()
 	for i := range 25 {
@@ -165,7 +166,7 @@ func TestIn512Bytes(t *testing.T) {
 	}
 }
 
-// TestLongNames asks with names so long that an answer fits only if they are shortened.
+// The answer fits only with name compression.
 func TestLongNames(t *testing.T) {
 	m := newMemory()
 	tag := strings.Repeat("t", 60) + "." + strings.Repeat("t", 60) + "." + strings.Repeat("t", 60)
@@ -178,21 +179,21 @@ func TestLongNames(t *testing.T) {
 	}
 	got = ask(t, s, question("n.node.consul", "A"), false)
 	if len(got.Answer) != 1 || len(got.Extra) != 0 {
-		t.Errorf("an explanation that does not fit: %v", got)
+		t.Errorf("oversized additional record: %v", got)
 	}
 }
 
-// TestEveryInstanceGetsItsTurn asks for few of many instances, mostly from what is packed.
-func TestEveryInstanceGetsItsTurn(t *testing.T) {
-	s := testServer(t, crowd(40, 0, false), func(s *Settings) { s.UDPAnswerLimit, s.NodeMetaTXT = 3, false })
+// Truncated responses, mostly from the cache, spread evenly over all instances.
+func TestLoadIsSpreadOverInstances(t *testing.T) {
+	s := testServer(t, largeService(40, 0, false), func(s *Settings) { s.UDPAnswerLimit, s.NodeMetaTXT = 3, false })
 	packet, _ := question("big.service.consul", "SRV").Pack()
 	counts := map[string]int{}
 	orders := map[string]int{}
 	const rounds = 40000
 	for range rounds {
-		b, ok := s.fast(packet, false, nil)
+		b, ok := s.respondCached(packet, false, nil)
 		if !ok {
-			b = s.answer(context.Background(), packet, false)
+			b = s.respond(context.Background(), packet, false)
 		}
 		var m dns.Msg
 		if err := m.Unpack(b); err != nil || len(m.Answer) != 3 || len(b) > 512 {
@@ -207,7 +208,7 @@ func TestEveryInstanceGetsItsTurn(t *testing.T) {
 	}
 	for target, n := range counts {
 		if share := float64(n) / (rounds * 3 / 40); share < 0.5 || share > 1.6 {
-			t.Errorf("%s was given %.2f times its share", target, share)
+			t.Errorf("%s was returned %.2f times its share", target, share)
 		}
 	}
 	if len(counts) != 40 || len(orders) < rounds/variantUses/2 {
@@ -215,12 +216,11 @@ func TestEveryInstanceGetsItsTurn(t *testing.T) {
 	}
 }
 
-// TestMadeUpNames floods the server with a million names that do not exist: what it keeps is bounded, and what exists
-// is still there.
-func TestMadeUpNames(t *testing.T) {
-	s := testServer(t, crowd(5, 0, false), nil)
+// A million nonexistent names neither exceed the cache limits nor evict a positive entry.
+func TestNegativeCacheIsBounded(t *testing.T) {
+	s := testServer(t, largeService(5, 0, false), nil)
 	known, _ := question("big.service.consul", "A").Pack()
-	s.answer(context.Background(), known, false)
+	s.respond(context.Background(), known, false)
 	names := 1_000_000
 	if testing.Short() {
 		names = 50_000
@@ -229,69 +229,66 @@ func TestMadeUpNames(t *testing.T) {
 	for i := range names {
 		copy(packet[13:21], fmt.Sprintf("%08x", i))
 		w, _ := inspect(packet)
-		r := &reply{rcode: dns.RcodeNameError, live: []Freshness{&moment{}}}
+		r := &reply{rcode: dns.RcodeNameError, sources: []Freshness{&generation{}}}
 		if i%100 == 0 {
-			s.answer(context.Background(), packet, false)
+			s.respond(context.Background(), packet, false)
 			continue
 		}
-		s.keep(&w, false, &packed{reply: r, settings: s.settings.Load()}, packet)
+		s.cacheResponse(&w, false, &cacheEntry{reply: r, settings: s.settings.Load()}, packet)
 	}
-	n, negative, bytes := s.answers.size()
-	if n != 1 || negative == 0 || negative > s.MaxAnswers/4 || bytes > s.MaxBytes {
+	n, negative, bytes := s.cache.size()
+	if n != 1 || negative == 0 || negative > s.MaxCacheEntries/4 || bytes > s.MaxCacheBytes {
 		t.Errorf("%d answers, %d negative ones, %d bytes", n, negative, bytes)
 	}
 }
 
-// TestManyAnswers asks for more that exists than can be kept.
-func TestManyAnswers(t *testing.T) {
-	s := New(Config{Lookup: crowd(200, 0, false), Datacenter: "dc1", Settings: Defaults(), MaxAnswers: 256, MaxBytes: 1 << 20})
+func TestPositiveCacheIsBounded(t *testing.T) {
+	s := New(Config{Lookup: largeService(200, 0, false), Datacenter: "dc1", Settings: Defaults(), MaxCacheEntries: 256, MaxCacheBytes: 1 << 20})
 	for size := range uint16(2000) {
 		q := question("big.service.consul", "A")
 		q.SetEdns0(512+size, false)
 		packet, _ := q.Pack()
-		s.answer(context.Background(), packet, false)
+		s.respond(context.Background(), packet, false)
 	}
-	n, _, bytes := s.answers.size()
+	n, _, bytes := s.cache.size()
 	if n == 0 || n > 256 || bytes > 1<<20 {
 		t.Errorf("%d answers, %d bytes", n, bytes)
 	}
 }
 
-// TestPackedAnswersAge looks again after a while although nothing has changed.
-func TestPackedAnswersAge(t *testing.T) {
-	m := crowd(2, 0, false)
+func TestCacheEntryExpires(t *testing.T) {
+	m := largeService(2, 0, false)
 	s := testServer(t, m, nil)
 	packet, _ := question("big.service.consul", "A").Pack()
-	s.answer(context.Background(), packet, false)
+	s.respond(context.Background(), packet, false)
 	w, _ := inspect(packet)
-	p := s.answers.find(w.key(nil, false))
-	if !p.holds(s.settings.Load(), "", time.Now()) || p.holds(s.settings.Load(), "", time.Now().Add(packedFor+time.Second)) {
-		t.Error("the answer is not kept for as long as it should be")
+	p := s.cache.get(w.key(nil, false))
+	if !p.valid(s.settings.Load(), "", time.Now()) || p.valid(s.settings.Load(), "", time.Now().Add(cacheTTL+time.Second)) {
+		t.Error("the entry does not expire after cacheTTL")
 	}
 }
 
-// TestShortAnswersWithoutTC pins what Consul does unless told to set TC, down to the EDNS record that a shortened SRV
-// answer loses.
-func TestShortAnswersWithoutTC(t *testing.T) {
-	s := testServer(t, crowd(40, 0, false), func(s *Settings) { s.UDPAnswerLimit, s.NodeMetaTXT = 3, false })
+// As in Consul, TC stays clear without enable_truncate, and a truncated SRV response loses its OPT record.
+func TestTruncationWithoutTC(t *testing.T) {
+	s := testServer(t, largeService(40, 0, false), func(s *Settings) { s.UDPAnswerLimit, s.NodeMetaTXT = 3, false })
 	for _, c := range []struct {
-		qtype  string
-		size   uint16
-		given  int
-		answer bool // to the EDNS record
+		qtype   string
+		size    uint16
+		answers int
+		hasOPT  bool
 	}{{"A", 0, 3, false}, {"A", 512, 3, true}, {"A", 4096, 20, true}, {"SRV", 0, 3, false}, {"SRV", 512, 3, false}, {"SRV", 4096, 40, true}} {
 		q := question("big.service.consul", c.qtype)
 		if c.size > 0 {
 			q.SetEdns0(c.size, false)
 		}
 		got := ask(t, s, q, false)
-		if len(got.Answer) != c.given || got.Truncated || (got.IsEdns0() != nil) != c.answer {
+		if len(got.Answer) != c.answers || got.Truncated || (got.IsEdns0() != nil) != c.hasOPT {
 			t.Errorf("%s %d: %d answers, TC %v, EDNS %v", c.qtype, c.size, len(got.Answer), got.Truncated, got.IsEdns0() != nil)
 		}
 	}
 }
 
-func TestChoose(t *testing.T) {
+func TestAddressSelection(t *testing.T) {
 	tags := map[string]string{"wan": "198.18.0.1", "wan_ipv6": "2001:db8::2", "lan_ipv4": "10.0.0.4", "lan_ipv6": "2001:db8::4"}
 	some := func(tag string) string { return tags[tag] }
 	none := func(string) string { return "" }
@@ -320,7 +317,7 @@ func TestChoose(t *testing.T) {
 	}
 }
 
-// The port that an instance has on the WAN goes with its address there, also if it has none of its own at home.
+// WAN translation uses the instance's tagged WAN address and port, even if it has no LAN address of its own.
 func TestInstanceOnTheWAN(t *testing.T) {
 	i := &Instance{Node: &catalog.Node{Node: "n", Datacenter: "dc2", Address: "10.0.0.1", TaggedAddresses: map[string]string{"wan": "198.18.0.1"}},
 		Service: &catalog.Instance{Service: "web", Port: 80, TaggedAddresses: map[string]catalog.ServiceAddress{"wan": {Address: "198.18.0.9", Port: 8080}}}}
@@ -328,11 +325,11 @@ func TestInstanceOnTheWAN(t *testing.T) {
 		true:  {"SRV 1 1 8080 c6120009.addr.dc2.consul.", "A 198.18.0.9"},
 		false: {"SRV 1 1 80 n.node.dc2.consul.", "A 10.0.0.1"},
 	} {
-		asked := &task{qtype: dns.TypeSRV, owner: "web.service.dc2.consul.", settings: &Settings{TranslateWANAddrs: wan}, name: name{domain: "consul.", datacenter: "dc2"}}
-		asked.place.Datacenter = "dc2"
-		list := instances{task: asked, seen: map[string]bool{}}
+		res := &resolution{qtype: dns.TypeSRV, owner: "web.service.dc2.consul.", settings: &Settings{TranslateWANAddrs: wan}, name: name{domain: "consul.", datacenter: "dc2"}}
+		res.scope.Datacenter = "dc2"
+		list := instanceList{resolution: res, seen: map[string]bool{}}
 		list.add(i)
-		got := fmt.Sprint(append(list.units[0].answer, list.units[0].extra...))
+		got := fmt.Sprint(append(list.groups[0].answer, list.groups[0].extra...))
 		for _, w := range want {
 			if !strings.Contains(strings.ReplaceAll(got, "\t", " "), w) {
 				t.Errorf("translated %v: %s lacks %s", wan, got, w)

@@ -8,58 +8,58 @@ import (
 	"lictor/catalog"
 )
 
-// A Lookup finds what names stand for. It may be asked from any goroutine. Errors carry the codes of package rpc; of
-// what the token may not read, it finds nothing.
+// A Lookup is the server's source of catalog data. It must be safe for concurrent use, omit results that the token may not read,
+// and return errors with rpc codes.
 type Lookup interface {
-	// Service finds the instances of a service, healthy or not.
-	Service(ctx context.Context, from *Place, q ServiceQuestion) (Found[[]Instance], error)
-	// Node finds a node by its name in lower case; nil if there is none.
-	Node(ctx context.Context, from *Place, name string) (Found[*catalog.Node], error)
-	// Address finds who has an address.
-	Address(ctx context.Context, from *Place, addr netip.Addr) (Found[Owner], error)
-	// Query executes a prepared query; nil if there is none.
-	Query(ctx context.Context, from *Place, q QueryQuestion) (Found[*QueryAnswer], error)
-	// Virtual finds the virtual address of a service in the mesh; the zero Addr if it has none.
-	Virtual(ctx context.Context, from *Place, service string) (Found[netip.Addr], error)
+	// Service returns the instances of a service, regardless of health.
+	Service(ctx context.Context, scope *Scope, q ServiceRequest) (Result[[]Instance], error)
+	// Node returns the node with the given lowercase name, or nil.
+	Node(ctx context.Context, scope *Scope, name string) (Result[*catalog.Node], error)
+	// Address returns the nodes and services that have an IP address.
+	Address(ctx context.Context, scope *Scope, addr netip.Addr) (Result[Owner], error)
+	// Query executes a prepared query. It returns nil if the query does not exist.
+	Query(ctx context.Context, scope *Scope, q QueryRequest) (Result[*QueryResult], error)
+	// Virtual returns the mesh virtual IP of a service, or the zero Addr.
+	Virtual(ctx context.Context, scope *Scope, service string) (Result[netip.Addr], error)
 }
 
-// A Place says where and on whose behalf to look, and how fresh the answer must be.
-type Place struct {
+// A Scope holds the token, location and consistency options of a lookup.
+type Scope struct {
 	Token      string
-	Datacenter string // "" is our own
+	Datacenter string // "" is the local datacenter
 	Peer       string // for nodes and services imported from a cluster peer
 	AllowStale bool
 	MaxStale   time.Duration
 }
 
-// A ServiceQuestion asks for the instances of a service, for the proxies in front of them or for the gateways that let
-// in traffic to them. An empty Tag fits all.
-type ServiceQuestion struct {
+// A ServiceRequest selects the instances of a service, its mesh proxies (Connect) or its ingress gateways (Ingress). An empty Tag
+// matches all instances.
+type ServiceRequest struct {
 	Name, Tag        string
 	Connect, Ingress bool
 }
 
-// A QueryQuestion asks what a prepared query finds. IP is where the asker is; it is needed only where an answer says so.
-type QueryQuestion struct{ Name, IP string }
+// A QueryRequest names a prepared query. IP is the client's address, which is needed only if the result has ByIP set.
+type QueryRequest struct{ Name, IP string }
 
-// A QueryAnswer is what a prepared query finds.
-type QueryAnswer struct {
+// A QueryResult is the result of a prepared query.
+type QueryResult struct {
 	Service    string
 	Datacenter string
-	TTL        string // "" is that of the service
+	TTL        string // "" means the service's TTL
 	Instances  []Instance
-	Sorted     bool // the nearest come first
-	ByIP       bool // depends on where the asker is
+	Sorted     bool // Instances are ordered nearest first
+	ByIP       bool // the result depends on the client's address
 }
 
-// A Freshness tells whether an answer still is what a lookup would give.
+// A Freshness reports whether a lookup result is still current.
 type Freshness interface{ Fresh() bool }
 
-// Found is an answer, how long it holds and how long ago the server that gave it last heard of the leader. Its Value
-// is shared and must not be changed.
-type Found[T any] struct {
+// Result is the result of a lookup. Value is shared and must not be modified. LastContact is the time since the responding server
+// last heard from the leader.
+type Result[T any] struct {
 	Value       T
-	Live        Freshness // nil if that is not known
+	Freshness   Freshness // nil if changes are not tracked, which prevents caching
 	LastContact time.Duration
 }
 
@@ -67,8 +67,8 @@ type Found[T any] struct {
 type Instance struct {
 	Node    *catalog.Node
 	Service *catalog.Instance
-	Status  string // the worst of its checks and its node's
+	Status  string // the worst status of the service and node checks
 }
 
-// An Owner is who has an address: nodes, or else services with addresses of their own. Names are unique.
+// An Owner lists the nodes that have an address and the services that registered it as their own. Names are unique.
 type Owner struct{ Nodes, Services []string }

@@ -13,32 +13,32 @@ import (
 	"lictor/internal/rpc"
 )
 
-// memory is a Lookup in plain maps, in datacenter dc1. A change makes all earlier answers stale.
+// memory is an in-memory Lookup for datacenter dc1. Any change makes all earlier results stale.
 type memory struct {
 	mu       sync.Mutex
-	now      *moment
+	current  *generation
 	nodes    map[string]*catalog.Node
 	services map[string][]Instance
 	virtual  map[string]netip.Addr
-	asked    atomic.Int64
+	lookups  atomic.Int64
 	fail     error
 }
 
-type moment struct{ over atomic.Bool }
+type generation struct{ stale atomic.Bool }
 
-func (m *moment) Fresh() bool { return !m.over.Load() }
+func (m *generation) Fresh() bool { return !m.stale.Load() }
 
 func newMemory() *memory {
-	return &memory{now: &moment{}, nodes: map[string]*catalog.Node{}, services: map[string][]Instance{}, virtual: map[string]netip.Addr{}}
+	return &memory{current: &generation{}, nodes: map[string]*catalog.Node{}, services: map[string][]Instance{}, virtual: map[string]netip.Addr{}}
 }
 
-// change makes a change.
+// change runs do under the lock and invalidates earlier results.
 func (m *memory) change(do func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	do()
-	m.now.over.Store(true)
-	m.now = &moment{}
+	m.current.stale.Store(true)
+	m.current = &generation{}
 }
 
 func (m *memory) node(n *catalog.Node) *catalog.Node {
@@ -53,21 +53,21 @@ func (m *memory) service(n *catalog.Node, s *catalog.Instance, status string) {
 	})
 }
 
-func answerOf[T any](m *memory, from *Place, find func() T) (Found[T], error) {
-	m.asked.Add(1)
+func lookupResult[T any](m *memory, scope *Scope, find func() T) (Result[T], error) {
+	m.lookups.Add(1)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if from.Datacenter != "" && from.Datacenter != "dc1" {
-		return Found[T]{}, rpc.ErrNoDatacenter
+	if scope.Datacenter != "" && scope.Datacenter != "dc1" {
+		return Result[T]{}, rpc.ErrNoDatacenter
 	}
 	if m.fail != nil {
-		return Found[T]{}, m.fail
+		return Result[T]{}, m.fail
 	}
-	return Found[T]{Value: find(), Live: m.now}, nil
+	return Result[T]{Value: find(), Freshness: m.current}, nil
 }
 
-func (m *memory) Service(_ context.Context, from *Place, q ServiceQuestion) (Found[[]Instance], error) {
-	return answerOf(m, from, func() (out []Instance) {
+func (m *memory) Service(_ context.Context, scope *Scope, q ServiceRequest) (Result[[]Instance], error) {
+	return lookupResult(m, scope, func() (out []Instance) {
 		if q.Ingress {
 			return nil
 		}
@@ -99,17 +99,17 @@ func tagged(tags []string, tag string) bool {
 	return false
 }
 
-func (m *memory) Node(_ context.Context, from *Place, name string) (Found[*catalog.Node], error) {
-	return answerOf(m, from, func() *catalog.Node {
-		if from.Peer != "" {
+func (m *memory) Node(_ context.Context, scope *Scope, name string) (Result[*catalog.Node], error) {
+	return lookupResult(m, scope, func() *catalog.Node {
+		if scope.Peer != "" {
 			return nil
 		}
 		return m.nodes[name]
 	})
 }
 
-func (m *memory) Address(_ context.Context, from *Place, addr netip.Addr) (Found[Owner], error) {
-	return answerOf(m, from, func() (o Owner) {
+func (m *memory) Address(_ context.Context, scope *Scope, addr netip.Addr) (Result[Owner], error) {
+	return lookupResult(m, scope, func() (o Owner) {
 		for _, n := range m.nodes {
 			if n.Address == addr.String() {
 				o.Nodes = append(o.Nodes, n.Node)
@@ -126,10 +126,10 @@ func (m *memory) Address(_ context.Context, from *Place, addr netip.Addr) (Found
 	})
 }
 
-func (m *memory) Virtual(_ context.Context, from *Place, service string) (Found[netip.Addr], error) {
-	return answerOf(m, from, func() netip.Addr { return m.virtual[service] })
+func (m *memory) Virtual(_ context.Context, scope *Scope, service string) (Result[netip.Addr], error) {
+	return lookupResult(m, scope, func() netip.Addr { return m.virtual[service] })
 }
 
-func (m *memory) Query(context.Context, *Place, QueryQuestion) (Found[*QueryAnswer], error) {
-	return Found[*QueryAnswer]{Live: m.now}, nil
+func (m *memory) Query(context.Context, *Scope, QueryRequest) (Result[*QueryResult], error) {
+	return Result[*QueryResult]{Freshness: m.current}, nil
 }

@@ -9,132 +9,131 @@ import (
 	"github.com/miekg/dns"
 )
 
-// A form is what kind of thing a name asks for.
-type form uint8
+// A nameKind is the kind of lookup that a query name selects.
+type nameKind uint8
 
 const (
-	outside form = iota // not in our domains
-	unknown             // in our domains, and nothing
-	nodeForm
-	serviceForm
-	connectForm
-	ingressForm
-	virtualForm
-	queryForm
-	addressForm
-	reverseForm
+	kindOutside nameKind = iota // outside the served domains
+	kindInvalid                 // in a served domain, but not a valid lookup
+	kindNode
+	kindService
+	kindConnect
+	kindIngress
+	kindVirtual
+	kindQuery
+	kindAddress
+	kindReverse
 )
 
-// keywords are the labels that say what the labels before them name.
-func keyword(label string) (form, bool) {
+// keywordKind returns the kind that a label such as "service" selects.
+func keywordKind(label string) (nameKind, bool) {
 	switch label {
 	case "node":
-		return nodeForm, true
+		return kindNode, true
 	case "service":
-		return serviceForm, true
+		return kindService, true
 	case "connect":
-		return connectForm, true
+		return kindConnect, true
 	case "ingress":
-		return ingressForm, true
+		return kindIngress, true
 	case "virtual":
-		return virtualForm, true
+		return kindVirtual, true
 	case "query":
-		return queryForm, true
+		return kindQuery, true
 	case "addr":
-		return addressForm, true
+		return kindAddress, true
 	}
-	return unknown, false
+	return kindInvalid, false
 }
 
-// A name is a parsed question name, in lower case.
+// A name is a parsed, lowercase query name.
 type name struct {
-	form       form
+	kind       nameKind
 	domain     string // the zone, such as "consul."
 	target     string // of a node, service or prepared query
 	tag        string
 	port       string // a named port; "" is the default port
-	datacenter string // "" is our own
+	datacenter string // "" is the local datacenter
 	peer       string
 	addr       netip.Addr
 }
 
-// parse reads a fully qualified name in presentation form. Domains are fully qualified and in lower case; the longest
-// that fits counts.
-func parse(full string, domains []string) name {
-	full = strings.ToLower(full)
-	if addr, ok := reverse(full); ok {
-		return name{form: reverseForm, domain: domains[0], addr: addr}
+// parse parses a fully qualified name in presentation format. The domains must be fully qualified and lowercase.
+func parse(fqdn string, domains []string) name {
+	fqdn = strings.ToLower(fqdn)
+	if addr, ok := parseReverse(fqdn); ok {
+		return name{kind: kindReverse, domain: domains[0], addr: addr}
 	}
-	domain := zone(full, domains)
+	domain := matchDomain(fqdn, domains)
 	if domain == "" {
-		return name{form: outside}
+		return name{kind: kindOutside}
 	}
-	labels := dns.SplitDomainName(full)
+	labels := dns.SplitDomainName(fqdn)
 	labels = labels[:len(labels)-dns.CountLabel(domain)]
 	for i, l := range labels {
 		labels[i] = unescape(l)
 	}
-	n := within(labels)
+	n := parseLabels(labels)
 	n.domain = domain
 	return n
 }
 
-// zone finds the domain that a name in lower case is in; "" if there is none.
-func zone(full string, domains []string) string {
+// matchDomain returns the longest domain that contains the lowercase name, or "".
+func matchDomain(fqdn string, domains []string) string {
 	best := ""
 	for _, d := range domains {
-		if len(d) > len(best) && dns.IsSubDomain(d, full) {
+		if len(d) > len(best) && dns.IsSubDomain(d, fqdn) {
 			best = d
 		}
 	}
 	return best
 }
 
-// within parses the labels in front of the domain: the last keyword parts the name from where it is looked up.
-func within(labels []string) name {
+// parseLabels parses the labels before the domain. The last keyword separates the target from the scope.
+func parseLabels(labels []string) name {
 	for i := len(labels) - 1; i >= 0; i-- {
 		if i > 1 && i+1 < len(labels) && labels[i+1] == "port" && slices.Contains(labels[1:i], "service") {
 			continue // a port name may be a keyword, such as "query"
 		}
-		if f, ok := keyword(labels[i]); ok {
-			return place(what(f, labels[:i]), labels[i+1:])
+		if kind, ok := keywordKind(labels[i]); ok {
+			return parseScope(parseTarget(kind, labels[:i]), labels[i+1:])
 		}
 		if i > 0 && strings.HasPrefix(labels[i], "_") { // _service._tag without a keyword
-			return place(what(serviceForm, labels[:i+1]), labels[i+1:])
+			return parseScope(parseTarget(kindService, labels[:i+1]), labels[i+1:])
 		}
 	}
-	return name{form: unknown}
+	return name{kind: kindInvalid}
 }
 
-// what parses the labels in front of a keyword.
-func what(f form, labels []string) name {
+// parseTarget parses the labels before a keyword.
+func parseTarget(kind nameKind, labels []string) name {
 	if len(labels) == 0 {
-		return name{form: unknown}
+		return name{kind: kindInvalid}
 	}
 	last := labels[len(labels)-1]
-	switch f {
-	case nodeForm, queryForm:
-		if service, _, ok := rfc2782(labels); ok && f == queryForm {
-			return name{form: f, target: service}
+	switch kind {
+	case kindNode, kindQuery:
+		if service, _, ok := parseRFC2782(labels); ok && kind == kindQuery {
+			return name{kind: kind, target: service}
 		}
-		return name{form: f, target: strings.Join(labels, ".")}
-	case virtualForm, addressForm:
+		return name{kind: kind, target: strings.Join(labels, ".")}
+	case kindVirtual, kindAddress:
 		if len(labels) > 1 {
-			return name{form: unknown}
+			return name{kind: kindInvalid}
 		}
-		if f == addressForm {
-			return address(last)
+		if kind == kindAddress {
+			return parseHexAddress(last)
 		}
-		return name{form: f, target: last}
+		return name{kind: kind, target: last}
 	}
-	if service, tag, ok := rfc2782(labels); ok {
-		return name{form: f, target: service, tag: tag}
+	if service, tag, ok := parseRFC2782(labels); ok {
+		return name{kind: kind, target: service, tag: tag}
 	}
-	return name{form: f, target: last, tag: strings.Join(labels[:len(labels)-1], ".")}
+	return name{kind: kind, target: last, tag: strings.Join(labels[:len(labels)-1], ".")}
 }
 
-// rfc2782 reads _service._tag, where the tag tcp stands for none.
-func rfc2782(labels []string) (service, tag string, ok bool) {
+// parseRFC2782 parses _service._tag. The tag "tcp" means no tag.
+func parseRFC2782(labels []string) (service, tag string, ok bool) {
 	if len(labels) != 2 || !strings.HasPrefix(labels[0], "_") || !strings.HasPrefix(labels[1], "_") {
 		return "", "", false
 	}
@@ -145,27 +144,27 @@ func rfc2782(labels []string) (service, tag string, ok bool) {
 	return service, tag, service != ""
 }
 
-// address reads the hexadecimal form of an address, as the targets of SRV records have it.
-func address(label string) name {
+// parseHexAddress parses a hex-encoded IP address, as used in SRV targets.
+func parseHexAddress(label string) name {
 	b, err := hex.DecodeString(label)
 	if err != nil {
-		return name{form: unknown}
+		return name{kind: kindInvalid}
 	}
 	addr, ok := netip.AddrFromSlice(b)
 	if !ok {
-		return name{form: unknown}
+		return name{kind: kindInvalid}
 	}
-	return name{form: addressForm, addr: addr}
+	return name{kind: kindAddress, addr: addr}
 }
 
-// place adds where to look: a lone datacenter (or peer, of virtual addresses), or pairs of a name and what it is.
-// As in Consul CE, a name with a namespace, partition or sameness group does not exist, even if that is "default".
-func place(n name, labels []string) name {
-	if n.form == unknown {
+// parseScope parses the labels after a keyword into n: a single datacenter (a peer, for virtual IPs), or pairs such as "dc1.dc". As
+// in Consul CE, a name with a namespace, partition or sameness group does not exist, even if that is "default".
+func parseScope(n name, labels []string) name {
+	if n.kind == kindInvalid {
 		return n
 	}
 	if len(labels) == 1 {
-		if n.form == virtualForm {
+		if n.kind == kindVirtual {
 			n.peer = labels[0]
 		} else {
 			n.datacenter = labels[0]
@@ -173,7 +172,7 @@ func place(n name, labels []string) name {
 		return n
 	}
 	if len(labels)%2 != 0 {
-		return name{form: unknown}
+		return name{kind: kindInvalid}
 	}
 	for ; len(labels) > 0; labels = labels[2:] {
 		switch value := labels[0]; labels[1] {
@@ -182,20 +181,20 @@ func place(n name, labels []string) name {
 		case "peer":
 			n.peer = value
 		case "port":
-			if n.form != serviceForm {
-				return name{form: unknown}
+			if n.kind != kindService {
+				return name{kind: kindInvalid}
 			}
 			n.port = value
 		default:
-			return name{form: unknown}
+			return name{kind: kindInvalid}
 		}
 	}
 	return n
 }
 
-// reverse reads the name of an address below in-addr.arpa or ip6.arpa.
-func reverse(full string) (netip.Addr, bool) {
-	if front, ok := strings.CutSuffix(full, ".in-addr.arpa."); ok {
+// parseReverse parses a name under in-addr.arpa or ip6.arpa.
+func parseReverse(fqdn string) (netip.Addr, bool) {
+	if front, ok := strings.CutSuffix(fqdn, ".in-addr.arpa."); ok {
 		parts := strings.Split(front, ".")
 		if len(parts) != 4 {
 			return netip.Addr{}, false
@@ -203,7 +202,7 @@ func reverse(full string) (netip.Addr, bool) {
 		addr, err := netip.ParseAddr(parts[3] + "." + parts[2] + "." + parts[1] + "." + parts[0])
 		return addr, err == nil
 	}
-	front, ok := strings.CutSuffix(full, ".ip6.arpa.")
+	front, ok := strings.CutSuffix(fqdn, ".ip6.arpa.")
 	if !ok || len(front) != 63 {
 		return netip.Addr{}, false
 	}
@@ -221,7 +220,7 @@ func reverse(full string) (netip.Addr, bool) {
 	return netip.AddrFrom16(b), true
 }
 
-// unescape turns a label from presentation form into what it says.
+// unescape decodes the backslash escapes of a label in presentation format.
 func unescape(label string) string {
 	if !strings.Contains(label, `\`) {
 		return label
@@ -229,7 +228,7 @@ func unescape(label string) string {
 	var b strings.Builder
 	for i := 0; i < len(label); i++ {
 		c := label[i]
-		if c == '\\' && i+3 < len(label) && digit(label[i+1]) && digit(label[i+2]) && digit(label[i+3]) {
+		if c == '\\' && i+3 < len(label) && isDigit(label[i+1]) && isDigit(label[i+2]) && isDigit(label[i+3]) {
 			c = (label[i+1]-'0')*100 + (label[i+2]-'0')*10 + label[i+3] - '0'
 			i += 3
 		} else if c == '\\' && i+1 < len(label) {
@@ -241,12 +240,12 @@ func unescape(label string) string {
 	return b.String()
 }
 
-func digit(c byte) bool { return '0' <= c && c <= '9' }
+func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
-// escape is the presentation form of a name that may hold any bytes; its dots stay what they are.
+// escape converts arbitrary bytes to presentation format. Dots remain label separators.
 func escape(s string) string {
 	plain := func(c byte) bool {
-		return c == '-' || c == '_' || c == '.' || digit(c) || 'a' <= c|0x20 && c|0x20 <= 'z'
+		return c == '-' || c == '_' || c == '.' || isDigit(c) || 'a' <= c|0x20 && c|0x20 <= 'z'
 	}
 	i := 0
 	for i < len(s) && plain(s[i]) {

@@ -7,83 +7,83 @@ import (
 	"github.com/miekg/dns"
 )
 
-// node answers with a node's address and what is noted of it. Questions for anything else find nothing, as with Consul.
-func (t *task) node() {
+// resolveNode answers with a node's address and metadata. As in Consul, other query types get an empty response.
+func (t *resolution) resolveNode() {
 	if t.qtype != dns.TypeA && t.qtype != dns.TypeAAAA && t.qtype != dns.TypeANY && t.qtype != dns.TypeTXT {
 		return
 	}
-	found, err := t.Lookup.Node(t.ctx, &t.place, t.name.target)
-	n, ok := look(t, found, err)
+	result, err := t.Lookup.Node(t.ctx, &t.scope, t.name.target)
+	n, ok := useResult(t, result, err)
 	if !ok {
 		return
 	}
 	if n == nil {
-		t.missing()
+		t.nameError()
 		return
 	}
 	ttl := t.settings.nodeTTL()
-	t.reply.ordered = true
+	t.reply.verbatim = true
 	switch e := t.nodeEndpoint(n); {
 	case e.host != "" && t.qtype != dns.TypeTXT:
-		t.alias(e.host, ttl)
-		t.reply.ordered = t.qtype == dns.TypeANY // TXT records follow
-	case e.ip.IsValid() && fits(t.qtype, e.ip) && t.qtype != dns.TypeTXT:
-		t.reply.units = []unit{{answer: []dns.RR{addressRecord(t.owner, e.ip, ttl)}}}
+		t.addAlias(e.host, ttl)
+		t.reply.verbatim = t.qtype == dns.TypeANY // TXT records follow
+	case e.ip.IsValid() && matchesType(t.qtype, e.ip) && t.qtype != dns.TypeTXT:
+		t.reply.groups = []recordGroup{{answer: []dns.RR{addressRecord(t.owner, e.ip, ttl)}}}
 	}
-	switch texts := notes(t.owner, n.Meta, ttl); {
+	switch texts := metaRecords(t.owner, n.Meta, ttl); {
 	case t.qtype == dns.TypeTXT || t.qtype == dns.TypeANY:
 		for _, rr := range texts {
-			t.reply.units = append(t.reply.units, unit{answer: []dns.RR{rr}})
+			t.reply.groups = append(t.reply.groups, recordGroup{answer: []dns.RR{rr}})
 		}
 	case t.settings.NodeMetaTXT:
 		t.reply.extra = texts
 	}
 }
 
-// zone answers with the start of the zone's authority and the servers that have it.
-func (t *task) zone() {
-	t.servers()
+// resolveSOA answers with the SOA record, and lists the servers in the authority section.
+func (t *resolution) resolveSOA() {
+	t.resolveNS()
 	if t.reply.rcode != dns.RcodeSuccess {
 		return
 	}
-	for _, u := range t.reply.units {
-		t.reply.ns = append(t.reply.ns, u.answer...)
-		t.reply.extra = append(t.reply.extra, u.extra...)
+	for _, g := range t.reply.groups {
+		t.reply.ns = append(t.reply.ns, g.answer...)
+		t.reply.extra = append(t.reply.extra, g.extra...)
 	}
-	t.reply.units = []unit{{answer: []dns.RR{t.soa()}}}
+	t.reply.groups = []recordGroup{{answer: []dns.RR{t.soa()}}}
 }
 
-// maxServers bounds how many servers are named.
+// maxServers limits the number of NS records.
 const maxServers = 3
 
-// servers answers with the names and addresses of the servers.
-func (t *task) servers() {
-	t.place.Datacenter = ""
-	found, err := t.Lookup.Service(t.ctx, &t.place, ServiceQuestion{Name: serverService})
-	all, ok := look(t, found, err)
+// resolveNS answers with an NS record and glue for each healthy server, up to maxServers.
+func (t *resolution) resolveNS() {
+	t.scope.Datacenter = ""
+	result, err := t.Lookup.Service(t.ctx, &t.scope, ServiceRequest{Name: serverService})
+	servers, ok := useResult(t, result, err)
 	if !ok {
 		return
 	}
 	ttl := t.settings.nodeTTL()
-	for i := range all {
-		owner := nodeName(all[i].Node.Node, cmp.Or(all[i].Node.Datacenter, t.Datacenter), t.name.domain)
-		if _, ok := dns.IsDomainName(owner); !ok || !t.healthy(&all[i]) || len(t.reply.units) == maxServers {
+	for i := range servers {
+		owner := nodeName(servers[i].Node.Node, cmp.Or(servers[i].Node.Datacenter, t.Datacenter), t.name.domain)
+		if _, ok := dns.IsDomainName(owner); !ok || !t.healthy(&servers[i]) || len(t.reply.groups) == maxServers {
 			continue
 		}
 		ns := &dns.NS{Hdr: header(t.name.domain, dns.TypeNS, ttl), Ns: owner}
-		u := unit{answer: []dns.RR{ns}}
-		if addr := t.instanceEndpoint(&all[i]).ip; addr.IsValid() {
-			u.extra = []dns.RR{addressRecord(owner, addr, ttl)}
+		g := recordGroup{answer: []dns.RR{ns}}
+		if addr := t.instanceEndpoint(&servers[i]).ip; addr.IsValid() {
+			g.extra = []dns.RR{addressRecord(owner, addr, ttl)}
 		}
-		t.reply.units = append(t.reply.units, u)
+		t.reply.groups = append(t.reply.groups, g)
 	}
 }
 
-// serverService is the service that all servers are instances of.
+// serverService is the service under which servers are registered.
 const serverService = "consul"
 
-// soa is the start of the zone's authority.
-func (t *task) soa() dns.RR {
+// soa returns the zone's SOA record.
+func (t *resolution) soa() dns.RR {
 	domain, s := t.name.domain, t.settings.SOA
 	return &dns.SOA{
 		Hdr: header(domain, dns.TypeSOA, s.MinTTL), Ns: "ns." + domain, Mbox: "hostmaster." + domain,

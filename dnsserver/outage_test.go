@@ -22,23 +22,23 @@ type slowLookup struct {
 	delay time.Duration
 }
 
-func (l slowLookup) Service(ctx context.Context, from *Place, q ServiceQuestion) (Found[[]Instance], error) {
+func (l slowLookup) Service(ctx context.Context, scope *Scope, q ServiceRequest) (Result[[]Instance], error) {
 	select {
 	case <-time.After(l.delay):
-		return l.Lookup.Service(ctx, from, q)
+		return l.Lookup.Service(ctx, scope, q)
 	case <-ctx.Done():
-		return Found[[]Instance]{}, ctx.Err()
+		return Result[[]Instance]{}, ctx.Err()
 	}
 }
 
 func TestTCPIdleTimeExcludesLookup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := testServer(t, slowLookup{town(), 2 * time.Second}, nil)
+		s := testServer(t, slowLookup{sampleCatalog(), 2 * time.Second}, nil)
 		client, server := net.Pipe()
 		defer client.Close()
 		s.running.Add(1)
 		go s.serveTCP(t.Context(), server)
-		time.Sleep(idle - time.Second)
+		time.Sleep(tcpTimeout - time.Second)
 		conn := dns.Conn{Conn: client}
 		if err := conn.WriteMsg(question("web.service.consul", "A")); err != nil {
 			t.Fatal(err)
@@ -51,7 +51,7 @@ func TestTCPIdleTimeExcludesLookup(t *testing.T) {
 
 func TestRecursorsWorkWithoutCatalog(t *testing.T) {
 	recursor, _ := upstream(t, dns.RcodeSuccess)
-	m := town()
+	m := sampleCatalog()
 	s := testServer(t, m, func(s *Settings) { s.Recursors = []string{recursor} })
 	for _, err := range []error{state.ErrNoLeader, rpc.Errorf(rpc.PermissionDenied, "ACL not found")} {
 		m.change(func() { m.fail = err })
@@ -68,7 +68,7 @@ func TestRecursorsWorkWithoutCatalog(t *testing.T) {
 
 func TestQueryIsNotHeldWithoutServers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := testServer(t, slowLookup{town(), 7 * time.Second}, nil)
+		s := testServer(t, slowLookup{sampleCatalog(), 7 * time.Second}, nil)
 		s.HasServers = func() bool { return false }
 		start := time.Now()
 		if r := ask(t, s, question("web.service.consul", "A"), false); r.Rcode != dns.RcodeServerFailure || time.Since(start) > 0 {

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 )
 
-// A query as nearly all resolvers send it, read without the library:
+// Layout of a plain query, which nearly all resolvers send and inspect parses without the DNS library:
 //
 //	 0  id                2 bytes
 //	 2  QR Opcode AA TC RD, RA Z AD CD Rcode
@@ -17,19 +17,19 @@ const (
 	maxName   = 255
 )
 
-// A wire is what a packet says, as far as that can be seen without the library.
-type wire struct {
+// A wireQuery is a query packet and the fields that inspect parsed from it.
+type wireQuery struct {
 	packet []byte
-	end    int  // of the question
-	plain  bool // there is nothing in it but the question and perhaps an EDNS record without options
+	end    int  // offset of the end of the question
+	plain  bool // the packet has only the question and at most an OPT record without options
 	edns   bool
 	do     bool
 	size   uint16
 }
 
-// inspect reads a packet. It fails unless it has a header and one question with a name that is written out.
-func inspect(packet []byte) (wire, bool) {
-	w := wire{packet: packet}
+// inspect parses the header and question. It reports false unless there is exactly one question with an uncompressed name.
+func inspect(packet []byte) (wireQuery, bool) {
+	w := wireQuery{packet: packet}
 	if len(packet) < headerLen || binary.BigEndian.Uint16(packet[4:]) != 1 {
 		return w, false
 	}
@@ -46,12 +46,12 @@ func inspect(packet []byte) (wire, bool) {
 	if w.end = i + 5; w.end > len(packet) {
 		return w, false
 	}
-	w.plain = packet[2]&^1 == 0 && binary.BigEndian.Uint32(packet[6:]) == 0 && w.additional()
+	w.plain = packet[2]&^1 == 0 && binary.BigEndian.Uint32(packet[6:]) == 0 && w.parseAdditional()
 	return w, true
 }
 
-// additional reads what follows the question. It tells whether that is nothing or a plain EDNS record.
-func (w *wire) additional() bool {
+// parseAdditional reports whether the question is followed by nothing, or by only an OPT record without options.
+func (w *wireQuery) parseAdditional() bool {
 	rest := w.packet[w.end:]
 	switch binary.BigEndian.Uint16(w.packet[10:]) {
 	case 0:
@@ -66,11 +66,11 @@ func (w *wire) additional() bool {
 	return false
 }
 
-// keyLen is the most that a key can take.
+// keyLen is the maximum length of a cache key.
 const keyLen = 4 + maxName + 4
 
-// key names all queries that have the same answers: transport, EDNS, and the question in lower case.
-func (w *wire) key(k []byte, tcp bool) []byte {
+// key appends the query's cache key to k: the transport, EDNS parameters and lowercase question.
+func (w *wireQuery) key(k []byte, tcp bool) []byte {
 	flags := byte(0)
 	for i, set := range [...]bool{tcp, w.edns, w.do} {
 		if set {
@@ -87,22 +87,21 @@ func (w *wire) key(k []byte, tcp bool) []byte {
 	return append(k, w.packet[w.end-4:w.end]...)
 }
 
-// address makes a packed answer the answer to this query: its id, the flags that are handed back and the letters of
-// its question.
-func (w *wire) address(answer []byte) {
-	copy(answer, w.packet[:2])
-	answer[2] = answer[2]&^0x79 | w.packet[2]&0x79 // opcode and RD
-	answer[3] = answer[3]&^0x10 | w.packet[3]&0x10 // CD
-	if len(answer) >= w.end {
-		copy(answer[headerLen:w.end], w.packet[headerLen:w.end])
+// patch copies this query's ID, echoed flags and name spelling into an encoded response.
+func (w *wireQuery) patch(response []byte) {
+	copy(response, w.packet[:2])
+	response[2] = response[2]&^0x79 | w.packet[2]&0x79 // opcode and RD
+	response[3] = response[3]&^0x10 | w.packet[3]&0x10 // CD
+	if len(response) >= w.end {
+		copy(response[headerLen:w.end], w.packet[headerLen:w.end])
 	}
 }
 
-// refusal is an answer without any records.
-func refusal(packet []byte, rcode byte) []byte {
-	answer := make([]byte, headerLen)
-	copy(answer, packet[:2])
-	answer[2] = 0x80 | packet[2]&0x79
-	answer[3] = packet[3]&0x10 | rcode
-	return answer
+// errorResponse returns a header-only response to packet.
+func errorResponse(packet []byte, rcode byte) []byte {
+	response := make([]byte, headerLen)
+	copy(response, packet[:2])
+	response[2] = 0x80 | packet[2]&0x79
+	response[3] = packet[3]&0x10 | rcode
+	return response
 }

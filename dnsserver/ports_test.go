@@ -36,7 +36,7 @@ func TestNamedPorts(t *testing.T) {
 		}
 		slices.Sort(got)
 		if !slices.Equal(got, want) || (response.Rcode == dns.RcodeNameError) != (want == nil) {
-			t.Errorf("%s: got %v, want ports %v", name, text(response), want)
+			t.Errorf("%s: got %v, want ports %v", name, responseLines(response), want)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// forward answers a question outside our domains with what a recursor says.
+// forward sends a query to the recursors and returns their encoded response, or SERVFAIL if none responds.
 func (s *Server) forward(ctx context.Context, settings *Settings, m *dns.Msg, q *query) []byte {
 	r := s.recurse(ctx, settings, m, q.tcp)
 	if r == nil {
@@ -35,8 +35,8 @@ func (s *Server) forward(ctx context.Context, settings *Settings, m *dns.Msg, q 
 	return out
 }
 
-// recurse asks the recursors in turn until one has an answer; nil if none has. It blocks for at most the timeout for
-// each of them, and does not ask at all while too many others wait.
+// recurse tries each recursor, for up to RecursorTimeout, until one returns NOERROR or NXDOMAIN. It returns nil if none does, or if
+// maxRecursing queries are already in flight.
 func (s *Server) recurse(ctx context.Context, settings *Settings, m *dns.Msg, tcp bool) *dns.Msg {
 	select {
 	case s.recursing <- struct{}{}:
@@ -49,9 +49,9 @@ func (s *Server) recurse(ctx context.Context, settings *Settings, m *dns.Msg, tc
 		client.Net = "tcp"
 	}
 	m = m.Copy()
-	m.Id = dns.Id() // not the asker's choice
-	for _, server := range order(settings) {
-		if s.own(server) || ctx.Err() != nil {
+	m.Id = dns.Id() // do not let the client choose the ID
+	for _, server := range recursorOrder(settings) {
+		if s.isSelf(server) || ctx.Err() != nil {
 			continue
 		}
 		r, err := exchange(ctx, &client, m, server)
@@ -76,7 +76,7 @@ func (s *Server) recurseInFull(ctx context.Context, settings *Settings, m *dns.M
 	return r
 }
 
-// exchange asks one recursor. It blocks until that answers, the client's timeout is over or ctx is done.
+// exchange queries one recursor. It blocks until the response, the client's timeout or the end of ctx.
 func exchange(ctx context.Context, client *dns.Client, m *dns.Msg, server string) (*dns.Msg, error) {
 	conn, err := client.DialContext(ctx, server)
 	if err != nil {
@@ -88,8 +88,8 @@ func exchange(ctx context.Context, client *dns.Client, m *dns.Msg, server string
 	if r != nil && r.Response && r.Id == m.Id && headerOnly(r, err) {
 		return &dns.Msg{MsgHdr: r.MsgHdr, Question: m.Question}, nil
 	}
-	if err == nil && !answers(r, m) {
-		err = errOtherQuestion
+	if err == nil && !isResponseTo(r, m) {
+		err = errQuestionMismatch
 	}
 	return r, err
 }
@@ -103,19 +103,19 @@ func headerOnly(r *dns.Msg, parseErr error) bool {
 	return parseErr == nil && r.Rcode != dns.RcodeSuccess && len(r.Question)+len(r.Answer)+len(r.Ns)+len(r.Extra) == 0
 }
 
-var errOtherQuestion = errors.New("recursor response does not match the query")
+var errQuestionMismatch = errors.New("recursor response does not match the query")
 
-// answers tells whether r is an answer to m.
-func answers(r, m *dns.Msg) bool {
+// isResponseTo reports whether r is a response to m's question.
+func isResponseTo(r, m *dns.Msg) bool {
 	return r.Response && len(r.Question) == 1 && strings.EqualFold(r.Question[0].Name, m.Question[0].Name) &&
 		r.Question[0].Qtype == m.Question[0].Qtype
 }
 
-// order is the order in which to ask the recursors.
-func order(settings *Settings) []string {
+// recursorOrder returns the recursors' addresses in the order in which to try them.
+func recursorOrder(settings *Settings) []string {
 	out := make([]string, len(settings.Recursors))
 	for i, r := range settings.Recursors {
-		out[i] = port53(r)
+		out[i] = withDefaultPort(r)
 	}
 	if settings.RandomRecursor {
 		rand.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
@@ -123,13 +123,13 @@ func order(settings *Settings) []string {
 	return out
 }
 
-// own tells whether a recursor is this server, which would ask itself.
-func (s *Server) own(server string) bool {
+// isSelf reports whether a recursor address is this server's own, which would cause a loop.
+func (s *Server) isSelf(server string) bool {
 	return slices.ContainsFunc(s.Addrs(), func(a net.Addr) bool { return a.String() == server })
 }
 
-// port53 adds the port that DNS servers have unless said otherwise.
-func port53(server string) string {
+// withDefaultPort adds port 53 to an address without a port.
+func withDefaultPort(server string) string {
 	if _, _, err := net.SplitHostPort(server); err == nil {
 		return server
 	}

@@ -56,7 +56,7 @@ func TestRecursorResponsesWithoutBody(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			settings := Defaults()
 			settings.Recursors = []string{faultyRecursor(t, tt.mangle)}
-			s := New(Config{Lookup: town(), Datacenter: "dc1", Settings: settings})
+			s := New(Config{Lookup: sampleCatalog(), Datacenter: "dc1", Settings: settings})
 			defer s.Stop()
 			for _, edns := range []bool{false, true} {
 				m := new(dns.Msg).SetQuestion("example.test.", dns.TypeA)

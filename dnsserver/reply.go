@@ -11,32 +11,32 @@ import (
 	"lictor/internal/acl"
 )
 
-// A unit is what is left out together when an answer is too long: an instance's records and what explains them.
-type unit struct {
+// A recordGroup holds the answer and additional records of one instance. Truncation keeps or drops a group as a whole.
+type recordGroup struct {
 	answer []dns.RR
 	extra  []dns.RR
 }
 
-// A reply is everything that could be said to a question, before it is cut to what the asker can take. It is not
-// changed once it has been made, so that it can be packed many times.
+// A reply is the complete result of a query, before shuffling and truncation. It is immutable once built, so it can be encoded
+// repeatedly.
 type reply struct {
-	rcode    int
-	foreign  bool // about a name that is not ours
-	units    []unit
-	cnames   int  // number of leading units that form a CNAME chain; they are never shuffled
-	sorted   bool // the units keep their order
-	ordered  bool // the units keep their order and are not counted
-	ns       []dns.RR
-	extra    []dns.RR // said if there is room
-	live     []Freshness
-	rights   acl.Authorizer // permissions of the token; nil if unknown
-	volatile bool           // not to be kept
-	scoped   bool           // depends on the client subnet of the question
+	rcode      int
+	external   bool // the server is not authoritative for the name
+	groups     []recordGroup
+	cnames     int  // number of leading groups that form a CNAME chain; they are never shuffled
+	sorted     bool // do not shuffle the groups
+	verbatim   bool // neither shuffle the groups nor apply record limits
+	ns         []dns.RR
+	extra      []dns.RR // additional records, sent if they fit
+	sources    []Freshness
+	authorizer acl.Authorizer // permissions of the token; nil if unknown
+	noCache    bool           // must not be cached
+	scoped     bool           // depends on the EDNS client subnet
 }
 
-// fresh tells whether all that the reply was made of is as it was.
+// fresh reports whether all lookup results behind the reply are still current.
 func (r *reply) fresh() bool {
-	for _, l := range r.live {
+	for _, l := range r.sources {
 		if !l.Fresh() {
 			return false
 		}
@@ -44,30 +44,30 @@ func (r *reply) fresh() bool {
 	return true
 }
 
-// kept tells whether the reply may be given again for as long as it is fresh.
-func (r *reply) kept() bool { return !r.volatile && !r.foreign }
+// cacheable reports whether the reply may be reused while it is fresh.
+func (r *reply) cacheable() bool { return !r.noCache && !r.external }
 
-// A query is what of a message matters for its answer.
+// A query holds the fields of a request that affect its response.
 type query struct {
-	name   string // as it is written in the answer
+	name   string // as spelled in the response
 	qtype  uint16
 	qclass uint16
 	tcp    bool
 	edns   bool
 	do     bool
-	size   int // what the asker can take, as announced with EDNS
+	size   int // the client's EDNS UDP payload size
 	subnet *dns.EDNS0_SUBNET
 }
 
 const (
 	minSize = 512
-	maxUDP  = 65507 // what fits in a datagram over IPv4
+	maxUDP  = 65507 // largest UDP payload over IPv4
 	maxTCP  = 65535
 
-	mostIn512 = 8 // instances that Consul gives to who takes minSize bytes, unless udp_answer_limit is 0
+	maxInstancesIn512 = 8 // Consul's cap on instances in a minSize response, unless udp_answer_limit is 0
 )
 
-// limit is the longest answer that the asker can take.
+// limit returns the largest response, in bytes, that the client accepts.
 func (q *query) limit() int {
 	switch {
 	case q.tcp:
@@ -78,39 +78,39 @@ func (q *query) limit() int {
 	return minSize
 }
 
-// message is the reply in random order, cut to what the asker can take and to what the settings allow. The caller adds
-// the header's id and flags.
+// message shuffles the reply and truncates it to the configured record limits and the client's size limit. The caller sets the ID
+// and the echoed flags.
 func (r *reply) message(q *query, s *Settings) *dns.Msg {
 	m := &dns.Msg{Question: []dns.Question{{Name: q.name, Qtype: q.qtype, Qclass: q.qclass}}}
-	m.Response, m.Authoritative, m.Rcode = true, !r.foreign, r.rcode
+	m.Response, m.Authoritative, m.Rcode = true, !r.external, r.rcode
 	m.RecursionAvailable = len(s.Recursors) > 0
 	m.Compress = !s.DisableCompression
 	m.Ns = r.ns
 	opt := r.opt(q)
-	units, short := r.choose(q, s)
-	c := cutter{limit: q.limit(), seen: map[recordSet]bool{}}
+	groups, truncated := r.selectGroups(q, s)
+	c := truncator{limit: q.limit(), seen: map[recordSet]bool{}}
 	if opt != nil {
 		c.limit -= dns.Len(opt)
 	}
-	c.size = uncompressed(m)
-	left := c.add(m, units)
-	if left && m.Compress && (!short || r.cnames > 0) {
-		left = c.shorten(m, units)
+	c.size = uncompressedLen(m)
+	overflow := c.add(m, groups)
+	if overflow && m.Compress && (!truncated || r.cnames > 0) {
+		overflow = c.refillCompressed(m, groups)
 	}
-	short = short || left
-	c.explain(m, r.extra)
-	if short && q.qtype == dns.TypeSRV {
-		opt = nil // as Consul does: only what explains the targets is left
+	truncated = truncated || overflow
+	c.addExtra(m, r.extra)
+	if truncated && q.qtype == dns.TypeSRV {
+		opt = nil // as in Consul, a truncated SRV response keeps only the targets' additional records
 	}
 	if opt != nil {
 		m.Extra = append(m.Extra, opt)
 	}
 	// Stub resolvers do not follow a bare CNAME, so they must retry over TCP if no address fits (RFC 2181, section 9).
-	m.Truncated = short && (s.EnableTruncate || r.cnames > 0 && len(m.Answer) <= r.cnames)
+	m.Truncated = truncated && (s.EnableTruncate || r.cnames > 0 && len(m.Answer) <= r.cnames)
 	return m
 }
 
-// pack is the message in the form in which it travels, which is never longer than the asker can take.
+// pack builds and encodes a message. The result never exceeds the client's size limit.
 func (r *reply) pack(q *query, s *Settings) ([]byte, error) {
 	m := r.message(q, s)
 	for {
@@ -118,7 +118,7 @@ func (r *reply) pack(q *query, s *Settings) ([]byte, error) {
 		if err != nil || len(b) <= q.limit() {
 			return b, err
 		}
-		switch { // names of uncommon length
+		switch { // only very long names get here
 		case len(m.Extra) > 0:
 			m.Extra = nil
 		case len(m.Ns) > 0:
@@ -132,33 +132,32 @@ func (r *reply) pack(q *query, s *Settings) ([]byte, error) {
 	}
 }
 
-// choose shuffles the units and cuts them to the configured numbers. It tells whether a longer answer could be had
-// over TCP.
-func (r *reply) choose(q *query, s *Settings) ([]unit, bool) {
-	if r.ordered {
-		return r.units, false
+// selectGroups shuffles the groups and applies the configured record limits. It reports whether TCP would return more.
+func (r *reply) selectGroups(q *query, s *Settings) ([]recordGroup, bool) {
+	if r.verbatim {
+		return r.groups, false
 	}
-	units := slices.Clone(r.units)
+	groups := slices.Clone(r.groups)
 	if !r.sorted {
-		rest := units[r.cnames:]
+		rest := groups[r.cnames:]
 		rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
 	}
-	if n := s.ARecordLimit; n > 0 && len(units)-r.cnames > n && counted(q.qtype) {
-		units = units[:r.cnames+n]
+	if n := s.ARecordLimit; n > 0 && len(groups)-r.cnames > n && returnsAddresses(q.qtype) {
+		groups = groups[:r.cnames+n]
 	}
-	if n := min(s.UDPAnswerLimit, mostIn512); n > 0 && !q.tcp && q.limit() <= minSize {
+	if n := min(s.UDPAnswerLimit, maxInstancesIn512); n > 0 && !q.tcp && q.limit() <= minSize {
 		n = max(n, r.cnames+1) // CNAME records count, but never displace the last address
-		return units[:min(n, len(units))], len(units) > n
+		return groups[:min(n, len(groups))], len(groups) > n
 	}
-	return units, false
+	return groups, false
 }
 
-// counted tells whether the answers to a type are addresses.
-func counted(qtype uint16) bool {
+// returnsAddresses reports whether a_record_limit applies to a query type.
+func returnsAddresses(qtype uint16) bool {
 	return qtype == dns.TypeA || qtype == dns.TypeAAAA || qtype == dns.TypeANY || qtype == dns.TypeTXT
 }
 
-// opt is the answer to the question's EDNS record.
+// opt returns the response's OPT record, or nil if the query did not use EDNS.
 func (r *reply) opt(q *query) *dns.OPT {
 	if !q.edns {
 		return nil
@@ -179,9 +178,9 @@ func (r *reply) opt(q *query) *dns.OPT {
 	return opt
 }
 
-// A cutter adds units to a message for as long as they fit. It counts as if names were not compressed, as Consul does
-// where the settings have left something out.
-type cutter struct {
+// A truncator adds groups to a message while they fit. It measures without name compression, as Consul does after a record limit
+// has dropped records.
+type truncator struct {
 	limit, size int
 	seen        map[recordSet]bool // the additional records that are in the message
 }
@@ -194,17 +193,17 @@ type recordSet struct {
 
 func setOf(rr dns.RR) recordSet { return recordSet{rr.Header().Name, rr.Header().Rrtype} }
 
-// add tells whether something had to be left out.
-func (c *cutter) add(m *dns.Msg, units []unit) bool {
-	for i, u := range units {
-		n, sets := c.cost(&u)
+// add adds groups until one does not fit, and reports whether any were dropped.
+func (c *truncator) add(m *dns.Msg, groups []recordGroup) bool {
+	for i, g := range groups {
+		n, sets := c.cost(&g)
 		if c.size+n > c.limit {
-			c.squeeze(m, &u, i)
+			c.addFirstRecord(m, &g, i)
 			return true
 		}
 		c.size += n
-		m.Answer = append(m.Answer, u.answer...)
-		for _, rr := range u.extra {
+		m.Answer = append(m.Answer, g.answer...)
+		for _, rr := range g.extra {
 			if !c.seen[setOf(rr)] {
 				m.Extra = append(m.Extra, rr)
 			}
@@ -216,33 +215,32 @@ func (c *cutter) add(m *dns.Msg, units []unit) bool {
 	return false
 }
 
-// leastRecord is the size of the shortest record: that of the root, with no data.
-const leastRecord = 11
+// minRecordSize is the size of a record with the root name and no data.
+const minRecordSize = 11
 
-// shorten adds as many units as fit with names compressed, in place of those that fit without. It tells whether something
-// had to be left out.
-func (c *cutter) shorten(m *dns.Msg, units []unit) bool {
+// refillCompressed replaces the message's groups with as many as fit with name compression. It reports whether any were dropped.
+func (c *truncator) refillCompressed(m *dns.Msg, groups []recordGroup) bool {
 	fill := func(n int) int {
 		m.Answer, m.Extra = nil, nil
-		all := cutter{limit: math.MaxInt, seen: map[recordSet]bool{}}
-		all.add(m, units[:n])
+		unlimited := truncator{limit: math.MaxInt, seen: map[recordSet]bool{}}
+		unlimited.add(m, groups[:n])
 		return m.Len()
 	}
 	before := *m
-	n := sort.Search(min(len(units), c.limit/leastRecord), func(i int) bool { return fill(i+1) > c.limit })
+	n := sort.Search(min(len(groups), c.limit/minRecordSize), func(i int) bool { return fill(i+1) > c.limit })
 	if n == 0 {
 		*m = before
 		return true
 	}
 	c.size = fill(n)
-	return n < len(units)
+	return n < len(groups)
 }
 
-// cost is the size of what the unit adds, and the sets of its additional records.
-func (c *cutter) cost(u *unit) (int, []recordSet) {
-	n := length(u.answer)
+// cost returns the bytes that a group would add, and its additional record sets that are not yet in the message.
+func (c *truncator) cost(g *recordGroup) (int, []recordSet) {
+	n := recordsLen(g.answer)
 	var sets []recordSet
-	for _, rr := range u.extra {
+	for _, rr := range g.extra {
 		if set := setOf(rr); !c.seen[set] {
 			n += dns.Len(rr)
 			sets = append(sets, set)
@@ -251,8 +249,8 @@ func (c *cutter) cost(u *unit) (int, []recordSet) {
 	return n, sets
 }
 
-// explain adds records for as long as they fit.
-func (c *cutter) explain(m *dns.Msg, extra []dns.RR) {
+// addExtra adds each additional record that fits.
+func (c *truncator) addExtra(m *dns.Msg, extra []dns.RR) {
 	for _, rr := range extra {
 		if n := dns.Len(rr); c.size+n <= c.limit {
 			c.size += n
@@ -261,27 +259,27 @@ func (c *cutter) explain(m *dns.Msg, extra []dns.RR) {
 	}
 }
 
-// squeeze puts in the first unit's first record alone if nothing fits in another way.
-func (c *cutter) squeeze(m *dns.Msg, u *unit, at int) {
-	if at > 0 {
+// addFirstRecord handles a first group that does not fit: it adds only that group's first record, if that fits with compression.
+func (c *truncator) addFirstRecord(m *dns.Msg, g *recordGroup, index int) {
+	if index > 0 {
 		return
 	}
 	bare := *m
-	bare.Answer = u.answer[:1]
-	if n := c.size - uncompressed(m) + bare.Len(); n <= c.limit {
+	bare.Answer = g.answer[:1]
+	if n := c.size - uncompressedLen(m) + bare.Len(); n <= c.limit {
 		m.Answer = bare.Answer
 		c.size = c.limit
 	}
 }
 
-// uncompressed is the size of a message whose names are written out.
-func uncompressed(m *dns.Msg) int {
+// uncompressedLen returns the size of m without name compression.
+func uncompressedLen(m *dns.Msg) int {
 	plain := *m
 	plain.Compress = false
 	return plain.Len()
 }
 
-func length(rrs []dns.RR) int {
+func recordsLen(rrs []dns.RR) int {
 	n := 0
 	for _, rr := range rrs {
 		n += dns.Len(rr)

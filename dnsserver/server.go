@@ -1,6 +1,5 @@
-// Package dnsserver answers DNS questions about nodes and services. It knows names, records, how much an asker can
-// take and how to answer fast; it knows nothing of where nodes and services are kept, which it asks a Lookup, nor of
-// who may see them, beyond the token that it hands on.
+// Package dnsserver implements the agent's DNS interface: node, service, prepared query and reverse lookups, forwarding to
+// recursors, truncation and a response cache. It reads the catalog through a Lookup, which also enforces ACLs. See DESIGN.md.
 package dnsserver
 
 import (
@@ -22,62 +21,62 @@ import (
 // Config configures a Server. Lookup is required.
 type Config struct {
 	Lookup     Lookup
-	Datacenter string // our own
+	Datacenter string // the local datacenter
 	Domain     string // "" means "consul."
-	AltDomain  string // a second name of the domain, or ""
+	AltDomain  string // alt_domain; may be empty
 	Settings   Settings
-	Token      func() string // on whose behalf to look; nil is the anonymous token. Asked for each question.
-	// Resolve finds what a token may do, so that no answer outlives its rights; nil is a house without ACLs.
+	Token      func() string // returns the ACL token for each query; nil means anonymous
+	// Resolve returns a token's permissions, so that cached responses expire when they change. It is nil if ACLs are disabled.
 	Resolve func(ctx context.Context, token string) (acl.Authorizer, error)
 	// HasServers reports whether the agent knows a server. Without one, lookups that are not cached fail immediately.
 	// Nil means that it always does.
 	HasServers func() bool
 	Log        *slog.Logger
 	Metrics    Metrics
-	// MaxAnswers and MaxBytes bound the packed answers that are kept; 0 means 16,384 and 32 MiB.
-	MaxAnswers, MaxBytes int
+	// MaxCacheEntries and MaxCacheBytes limit the response cache. They default to 16,384 and 32 MiB.
+	MaxCacheEntries, MaxCacheBytes int
 }
 
-// Metrics are the handles of what is measured. Those that are nil measure nothing.
+// Metrics holds the server's metrics. Nil fields are ignored.
 type Metrics struct {
-	DomainQuery *telemetry.Sample  // dns.domain_query: how long an answer took
-	PTRQuery    *telemetry.Sample  // dns.ptr_query: how long the answer to a reverse lookup took
-	StaleQuery  *telemetry.Counter // dns.stale_queries: answers by a server that had not heard of the leader for a while
+	DomainQuery *telemetry.Sample  // dns.domain_query: response time of forward lookups
+	PTRQuery    *telemetry.Sample  // dns.ptr_query: response time of reverse lookups
+	StaleQuery  *telemetry.Counter // dns.stale_queries: lookups served with a LastContact above staleAfter
 	Query       *telemetry.Sample  // dns.query: response time of any query
 }
 
-// NewMetrics takes the handles from a registry, which may be nil.
+// NewMetrics returns the DNS metrics of r, which may be nil.
 func NewMetrics(r *telemetry.Registry, nodeName string) Metrics {
 	node := telemetry.Label{Name: "node", Value: nodeName}
 	return Metrics{r.Sample("dns.domain_query", node), r.Sample("dns.ptr_query", node), r.Counter("dns.stale_queries"), r.Sample("dns.query", node)}
 }
 
-// A Server answers over UDP and TCP between Start and Stop.
+// A Server serves DNS over UDP and TCP between Start and Stop.
 type Server struct {
 	Config
 	domains   []string
 	settings  atomic.Pointer[Settings]
-	answers   *answerCache
-	slots     chan struct{} // one for each question that is answered aside from the readers
-	recursing chan struct{} // one for each question that is with a recursor
+	cache     *responseCache
+	inFlight  chan struct{} // semaphore for uncached UDP queries
+	recursing chan struct{} // semaphore for recursor queries
 
 	ctx     context.Context
 	stop    context.CancelFunc
 	running sync.WaitGroup
-	mu      sync.Mutex // guards the sockets
+	mu      sync.Mutex // guards udp, tcp and conns
 	udp     []*net.UDPConn
 	tcp     []net.Listener
 	conns   map[net.Conn]bool
 }
 
 const (
-	// maxAside bounds the questions that are answered at the same time aside from the readers; more are dropped.
-	maxAside = 1024
-	// maxRecursing bounds how many of them may wait for recursors, so that those of our domains always find room.
+	// maxInFlight limits concurrent uncached UDP queries. Excess queries are dropped.
+	maxInFlight = 1024
+	// maxRecursing limits concurrent recursor queries. It is below maxInFlight, so slow recursors cannot starve catalog lookups.
 	maxRecursing = 512
 )
 
-// New makes a Server that listens nowhere yet.
+// New returns a Server that is not yet listening.
 func New(c Config) *Server {
 	if c.Token == nil {
 		c.Token = func() string { return "" }
@@ -85,38 +84,38 @@ func New(c Config) *Server {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
-	if c.MaxAnswers == 0 {
-		c.MaxAnswers = 16384
+	if c.MaxCacheEntries == 0 {
+		c.MaxCacheEntries = 16384
 	}
-	if c.MaxBytes == 0 {
-		c.MaxBytes = 32 << 20
+	if c.MaxCacheBytes == 0 {
+		c.MaxCacheBytes = 32 << 20
 	}
 	c.Datacenter = strings.ToLower(c.Datacenter)
 	s := &Server{
-		Config: c, answers: newAnswerCache(c.MaxAnswers, c.MaxBytes), conns: map[net.Conn]bool{},
-		slots: make(chan struct{}, maxAside), recursing: make(chan struct{}, maxRecursing),
+		Config: c, cache: newResponseCache(c.MaxCacheEntries, c.MaxCacheBytes), conns: map[net.Conn]bool{},
+		inFlight: make(chan struct{}, maxInFlight), recursing: make(chan struct{}, maxRecursing),
 	}
-	s.domains = []string{domain(c.Domain, "consul.")}
+	s.domains = []string{normalizeDomain(c.Domain, "consul.")}
 	if c.AltDomain != "" {
-		s.domains = append(s.domains, domain(c.AltDomain, ""))
+		s.domains = append(s.domains, normalizeDomain(c.AltDomain, ""))
 	}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.Reload(c.Settings)
 	return s
 }
 
-func domain(name, otherwise string) string {
+func normalizeDomain(name, fallback string) string {
 	if name = strings.Trim(name, "."); name == "" {
-		return otherwise
+		return fallback
 	}
 	return strings.ToLower(name) + "."
 }
 
-// Reload puts new settings in force, for all questions from now on.
+// Reload applies settings to all later queries.
 func (s *Server) Reload(settings Settings) { s.settings.Store(&settings) }
 
-// Start listens at each of the addresses, host:port, over UDP and TCP, and answers until Stop. If one of them cannot be
-// had it listens nowhere and returns the error.
+// Start serves UDP and TCP on each host:port address until Stop. If any address cannot be bound, it stops the server and returns
+// the error.
 func (s *Server) Start(addresses ...string) error {
 	for _, a := range addresses {
 		if err := s.listen(a); err != nil {
@@ -135,7 +134,7 @@ func (s *Server) Start(addresses ...string) error {
 	return nil
 }
 
-// Addrs are the TCP addresses that the Server listens at, in the order of Start; the UDP ones are equal.
+// Addrs returns the bound TCP addresses, in the order given to Start. UDP uses the same addresses.
 func (s *Server) Addrs() []net.Addr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,7 +145,7 @@ func (s *Server) Addrs() []net.Addr {
 	return out
 }
 
-// Stop closes the sockets and blocks until all goroutines are gone. It may be called more than once.
+// Stop closes the sockets and waits for all goroutines. It may be called repeatedly.
 func (s *Server) Stop() {
 	s.stop()
 	s.mu.Lock()
@@ -163,96 +162,97 @@ func (s *Server) Stop() {
 	s.running.Wait()
 }
 
-// fast answers a query from what is packed, appending to out. It neither blocks nor fails: what it cannot answer is
-// for answer.
-func (s *Server) fast(packet []byte, tcp bool, out []byte) ([]byte, bool) {
+// respondCached appends the cached response for packet to out, without blocking. On a cache miss it reports false, and the caller
+// must use respond.
+func (s *Server) respondCached(packet []byte, tcp bool, out []byte) ([]byte, bool) {
 	w, ok := inspect(packet)
 	if !ok || !w.plain {
 		return out, false
 	}
 	var buf [keyLen]byte
-	p := s.answers.find(w.key(buf[:0], tcp))
+	p := s.cache.get(w.key(buf[:0], tcp))
 	if p == nil {
 		return out, false
 	}
-	begin := time.Now()
-	if !p.holds(s.settings.Load(), s.Token(), begin) {
+	start := time.Now()
+	if !p.valid(s.settings.Load(), s.Token(), start) {
 		return out, false
 	}
-	at := len(out)
-	out = append(out, p.take()...)
-	w.address(out[at:])
-	s.count(p.query.qtype, begin)
+	offset := len(out)
+	out = append(out, p.next()...)
+	w.patch(out[offset:])
+	s.recordLatency(p.query.qtype, start)
 	return out, true
 }
 
-// answer answers any packet; nil means that there is nothing to say.
-func (s *Server) answer(ctx context.Context, packet []byte, tcp bool) []byte {
+// respond resolves a query and returns the encoded response, or nil if the packet is to be ignored.
+func (s *Server) respond(ctx context.Context, packet []byte, tcp bool) []byte {
+	// Ignore short packets and responses (QR set).
 	if len(packet) < headerLen || packet[2]&0x80 != 0 {
 		return nil
 	}
+	// Only the QUERY opcode is supported.
 	if packet[2]&0x78 != 0 {
-		return refusal(packet, dns.RcodeNotImplemented)
+		return errorResponse(packet, dns.RcodeNotImplemented)
 	}
 	w, ok := inspect(packet)
 	var m dns.Msg
 	if !ok || m.Unpack(packet) != nil || len(m.Question) != 1 {
-		return refusal(packet, dns.RcodeFormatError)
+		return errorResponse(packet, dns.RcodeFormatError)
 	}
-	begin := time.Now()
+	start := time.Now()
 	settings := s.settings.Load()
 	q := readQuery(&m, tcp, settings)
 	if opt := m.IsEdns0(); opt != nil && opt.Version() != 0 {
-		return s.finish(&w, q, settings, &reply{rcode: dns.RcodeBadVers})
+		return s.encode(&w, q, settings, &reply{rcode: dns.RcodeBadVers})
 	}
 	token := s.Token()
 	r := s.resolve(ctx, settings, q, token)
-	if r.foreign && len(settings.Recursors) > 0 {
+	if r.external && len(settings.Recursors) > 0 {
 		return s.forward(ctx, settings, &m, q)
 	}
-	out := s.finish(&w, q, settings, r)
-	if w.plain && out != nil && r.kept() && settings.packable() {
-		s.keep(&w, tcp, &packed{reply: r, query: *q, settings: settings, token: token}, out)
+	out := s.encode(&w, q, settings, r)
+	if w.plain && out != nil && r.cacheable() && settings.cacheEnabled() {
+		s.cacheResponse(&w, tcp, &cacheEntry{reply: r, query: *q, settings: settings, token: token}, out)
 	}
-	s.count(q.qtype, begin)
+	s.recordLatency(q.qtype, start)
 	return out
 }
 
-// rights are those of a token; nil if there are none.
-func (s *Server) rights(ctx context.Context, token string) acl.Authorizer {
+// authorizer returns the token's permissions, or nil if ACLs are disabled or the token cannot be resolved.
+func (s *Server) authorizer(ctx context.Context, token string) acl.Authorizer {
 	if s.Resolve == nil {
 		return nil
 	}
 	az, err := s.Resolve(ctx, token)
 	if err != nil {
-		return nil // the look-up meets the same error
+		return nil // the lookup reports the same error
 	}
 	return az
 }
 
-// finish packs a reply for the query.
-func (s *Server) finish(w *wire, q *query, settings *Settings, r *reply) []byte {
+// encode encodes a reply as the response to w, or returns SERVFAIL if that fails.
+func (s *Server) encode(w *wireQuery, q *query, settings *Settings, r *reply) []byte {
 	out, err := r.pack(q, settings)
 	if err != nil {
 		s.Log.Warn("failed to encode DNS response", "name", q.name, "error", err)
-		return refusal(w.packet, dns.RcodeServerFailure)
+		return errorResponse(w.packet, dns.RcodeServerFailure)
 	}
-	w.address(out)
+	w.patch(out)
 	return out
 }
 
-// keep remembers an answer.
-func (s *Server) keep(w *wire, tcp bool, p *packed, out []byte) {
+// cacheResponse stores p, with out as its first ordering.
+func (s *Server) cacheResponse(w *wireQuery, tcp bool, p *cacheEntry, out []byte) {
 	first := append([]byte(nil), out...)
 	p.orders[0].Store(&first)
-	p.until = time.Now().Add(packedFor)
-	p.negative = len(p.reply.units) == 0
-	s.answers.put(w.key(make([]byte, 0, keyLen), tcp), p)
+	p.expires = time.Now().Add(cacheTTL)
+	p.negative = len(p.reply.groups) == 0
+	s.cache.put(w.key(make([]byte, 0, keyLen), tcp), p)
 }
 
-// readQuery takes from a message what matters for its answer. Where names are compressed the question is put in
-// capitals, so that no other name in the answer is shortened to a part of it: then it can be overwritten with the
-// letters of any asker.
+// readQuery extracts the fields of m that affect the response. With compression enabled it uppercases the name, so that no other
+// name is compressed against it and patch can overwrite it with any client's spelling.
 func readQuery(m *dns.Msg, tcp bool, settings *Settings) *query {
 	q := &query{name: m.Question[0].Name, qtype: m.Question[0].Qtype, qclass: m.Question[0].Qclass, tcp: tcp}
 	if !settings.DisableCompression {
@@ -271,11 +271,11 @@ func readQuery(m *dns.Msg, tcp bool, settings *Settings) *query {
 	return q
 }
 
-func (s *Server) count(qtype uint16, begin time.Time) {
-	s.Metrics.Query.Since(begin)
+func (s *Server) recordLatency(qtype uint16, start time.Time) {
+	s.Metrics.Query.Since(start)
 	if qtype == dns.TypePTR {
-		s.Metrics.PTRQuery.Since(begin)
+		s.Metrics.PTRQuery.Since(start)
 	} else {
-		s.Metrics.DomainQuery.Since(begin)
+		s.Metrics.DomainQuery.Since(start)
 	}
 }

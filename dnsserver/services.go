@@ -9,66 +9,66 @@ import (
 	"lictor/catalog"
 )
 
-// service answers with the healthy instances of a service.
-func (t *task) service(q ServiceQuestion) {
-	found, err := t.Lookup.Service(t.ctx, &t.place, q)
-	all, ok := look(t, found, err)
+// resolveService answers with the healthy instances of a service.
+func (t *resolution) resolveService(q ServiceRequest) {
+	result, err := t.Lookup.Service(t.ctx, &t.scope, q)
+	instances, ok := useResult(t, result, err)
 	if !ok {
 		return
 	}
 	healthy := 0
-	list := instances{task: t, ttl: t.settings.serviceTTL(q.Name), seen: map[string]bool{}}
-	for i := range all {
-		if t.healthy(&all[i]) && t.hasPort(&all[i]) {
+	list := instanceList{resolution: t, ttl: t.settings.serviceTTL(q.Name), seen: map[string]bool{}}
+	for i := range instances {
+		if t.healthy(&instances[i]) && t.hasPort(&instances[i]) {
 			healthy++
-			list.add(&all[i])
+			list.add(&instances[i])
 		}
 	}
 	if healthy == 0 {
-		t.missing()
+		t.nameError()
 		return
 	}
-	list.answer()
+	list.finish()
 }
 
-// healthy tells whether an instance may be named.
-func (t *task) healthy(i *Instance) bool {
+// healthy reports whether an instance may appear in responses.
+func (t *resolution) healthy(i *Instance) bool {
 	return i.Status == catalog.Passing || i.Status == catalog.Warning && !t.settings.OnlyPassing
 }
 
 // hasPort reports whether an instance has the port that the query names, if any.
-func (t *task) hasPort(i *Instance) bool {
+func (t *resolution) hasPort(i *Instance) bool {
 	_, ok := i.Service.FindPort(t.name.port)
 	return ok || t.name.port == ""
 }
 
-// instances collects the records of a service's instances. Equal ones are kept once.
-type instances struct {
-	*task
-	ttl   uint32
-	units []unit
-	seen  map[string]bool
-	hosts []string // of instances that are known by their names, not their addresses
+// instanceList collects and deduplicates the records of a service's instances.
+type instanceList struct {
+	*resolution
+	ttl    uint32
+	groups []recordGroup
+	seen   map[string]bool
+	hosts  []string // instance addresses that are host names
 }
 
-// answer makes the reply of what was collected. A name can stand only alone, so one of several is drawn.
-func (l *instances) answer() {
+// finish fills the reply. If all instances have host names it picks one, because a name can have only one CNAME record.
+func (l *instanceList) finish() {
 	switch hosts := l.hosts; {
-	case len(l.units) > 0:
+	case len(l.groups) > 0:
 		l.addTargetAddresses()
-		l.reply.units = l.units
+		l.reply.groups = l.groups
 	case len(hosts) > 0:
 		if !l.reply.sorted {
 			hosts = hosts[rand.IntN(len(hosts)):]
 		}
-		l.alias(hosts[0], l.ttl)
-		setTTL(records(l.reply.units), l.ttl)
+		l.addAlias(hosts[0], l.ttl)
+		setTTL(records(l.reply.groups), l.ttl)
 	default:
 		l.reply.ns = []dns.RR{l.soa()}
 	}
 }
 
-func (l *instances) add(i *Instance) {
+func (l *instanceList) add(i *Instance) {
 	if l.qtype == dns.TypeSRV {
 		l.addTarget(i)
 		return
@@ -78,15 +78,15 @@ func (l *instances) add(i *Instance) {
 		l.hosts = append(l.hosts, e.host)
 		return
 	}
-	if !e.ip.IsValid() || !fits(l.qtype, e.ip) || l.seen[e.ip.String()] {
+	if !e.ip.IsValid() || !matchesType(l.qtype, e.ip) || l.seen[e.ip.String()] {
 		return
 	}
 	l.seen[e.ip.String()] = true
-	l.units = append(l.units, unit{answer: []dns.RR{addressRecord(l.owner, e.ip, l.ttl)}})
+	l.groups = append(l.groups, recordGroup{answer: []dns.RR{addressRecord(l.owner, e.ip, l.ttl)}})
 }
 
-// addTarget adds an SRV record and what its target stands for.
-func (l *instances) addTarget(i *Instance) {
+// addTarget adds an SRV record and its target's additional records.
+func (l *instanceList) addTarget(i *Instance) {
 	e := l.instanceEndpoint(i)
 	dc := cmp.Or(i.Node.Datacenter, l.datacenter())
 	node := nodeName(i.Node.Node, dc, l.name.domain)
@@ -108,19 +108,19 @@ func (l *instances) addTarget(i *Instance) {
 		return
 	}
 	l.seen[srv.String()] = true
-	u := unit{answer: []dns.RR{srv}}
+	g := recordGroup{answer: []dns.RR{srv}}
 	if e.host == "" {
-		u.extra = append(u.extra, addressRecord(target, e.ip, l.ttl))
+		g.extra = append(g.extra, addressRecord(target, e.ip, l.ttl))
 	} else {
 		l.hosts = append(l.hosts, e.host)
 	}
 	if _, ok := dns.IsDomainName(node); ok && l.settings.NodeMetaTXT {
-		u.extra = append(u.extra, notes(node, i.Node.Meta, l.ttl)...)
+		g.extra = append(g.extra, metaRecords(node, i.Node.Meta, l.ttl)...)
 	}
-	l.units = append(l.units, u)
+	l.groups = append(l.groups, g)
 }
 
-// weight is an instance's share in SRV records, by its health.
+// weight returns an instance's SRV weight for its current health status.
 func weight(i *Instance) uint16 {
 	w := i.Service.Weights
 	if w == nil {
@@ -133,15 +133,15 @@ func weight(i *Instance) uint16 {
 	return uint16(min(max(n, 0), 65535))
 }
 
-// virtual answers with the address that stands for a service in the mesh, whatever the type.
-func (t *task) virtual() {
+// resolveVirtual answers with a service's mesh virtual IP, regardless of the query type.
+func (t *resolution) resolveVirtual() {
 	if t.name.peer != "" {
 		return // mesh traffic between peers is not supported
 	}
-	found, err := t.Lookup.Virtual(t.ctx, &t.place, t.name.target)
-	addr, ok := look(t, found, err)
+	result, err := t.Lookup.Virtual(t.ctx, &t.scope, t.name.target)
+	addr, ok := useResult(t, result, err)
 	if ok && addr.IsValid() {
 		rr := addressRecord(t.owner, addr, t.settings.serviceTTL(t.name.target))
-		t.reply.units = []unit{{answer: []dns.RR{rr}}}
+		t.reply.groups = []recordGroup{{answer: []dns.RR{rr}}}
 	}
 }

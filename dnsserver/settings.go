@@ -5,45 +5,45 @@ import (
 	"time"
 )
 
-// Settings are what a reload may change. Start from Defaults. Consul's use_cache and cache_max_age have no part here:
-// what is looked up is live, so a cache could only make it older.
+// Settings are the reloadable options. Start from Defaults. Consul's use_cache and cache_max_age have no equivalent, because
+// lookups read views that are updated on every change.
 type Settings struct {
-	AllowStale bool          // answer from any server's state
-	MaxStale   time.Duration // how old such an answer may be
+	AllowStale bool          // any server may respond, not only the leader
+	MaxStale   time.Duration // maximum age of a stale result
 
 	NodeTTL     time.Duration
 	ServiceTTL  map[string]time.Duration // by name, "prefix*" or "*"
-	OnlyPassing bool                     // leave out instances with warnings, too
+	OnlyPassing bool                     // also omit instances with warning status
 
-	ARecordLimit       int  // most addresses in one answer; 0 is no limit
-	UDPAnswerLimit     int  // most answers for who takes 512 bytes, up to 8; 0 is no limit
-	EnableTruncate     bool // set TC where answers had to be left out
+	ARecordLimit       int  // maximum addresses per response; 0 is unlimited
+	UDPAnswerLimit     int  // maximum answers in a 512-byte response, capped at 8; 0 is unlimited
+	EnableTruncate     bool // set TC when records were dropped
 	DisableCompression bool
-	NodeMetaTXT        bool // add what is noted of nodes as TXT records
-	TranslateWANAddrs  bool // give WAN addresses for other datacenters
+	NodeMetaTXT        bool // add node metadata as additional TXT records
+	TranslateWANAddrs  bool // return WAN addresses for remote datacenters
 
 	SOA SOA
 
-	Recursors       []string // host, host:port or [v6]:port, asked for names outside the domain
-	RandomRecursor  bool     // in random order; else in the order given
+	Recursors       []string // host, host:port or [v6]:port, for names outside the domain
+	RandomRecursor  bool     // try the recursors in random order
 	RecursorTimeout time.Duration
 
-	Audit func(*Asked) // notes each question that was asked with a token; nil notes none
+	Audit func(*Asked) // called for each query that used an ACL token; may be nil
 }
 
-// Asked is a question that has been answered.
+// AuditEvent describes an answered query.
 type Asked struct {
-	Token string // on whose behalf
+	Token string
 	Name  string
 	Type  string
-	Rcode string // of the answer
-	From  string // the asker's address
+	Rcode string // "none" if there was no response
+	From  string // the client's address
 }
 
-// SOA are the zone's times, in seconds.
+// SOA holds the timers of the SOA record, in seconds.
 type SOA struct{ Refresh, Retry, Expire, MinTTL uint32 }
 
-// Defaults are Consul's.
+// Defaults returns Consul's default settings.
 func Defaults() Settings {
 	return Settings{
 		AllowStale:      true,
@@ -55,27 +55,27 @@ func Defaults() Settings {
 	}
 }
 
-// serviceTTL finds the most specific TTL for a service: its own, that of the longest prefix, or that of all.
+// serviceTTL returns the TTL for an exact match of name, or else for the longest matching prefix pattern.
 func (s *Settings) serviceTTL(name string) uint32 {
 	if ttl, ok := s.ServiceTTL[name]; ok {
 		return seconds(ttl)
 	}
-	best, found := -1, time.Duration(0)
+	best, bestTTL := -1, time.Duration(0)
 	for pattern, ttl := range s.ServiceTTL {
 		prefix, ok := strings.CutSuffix(pattern, "*")
 		if ok && len(prefix) > best && strings.HasPrefix(name, prefix) {
-			best, found = len(prefix), ttl
+			best, bestTTL = len(prefix), ttl
 		}
 	}
-	return seconds(found)
+	return seconds(bestTTL)
 }
 
 func (s *Settings) nodeTTL() uint32 { return seconds(s.NodeTTL) }
 
 func seconds(d time.Duration) uint32 { return uint32(max(d, 0) / time.Second) }
 
-// packable tells whether answers may be kept in packed form: not if each read has to be as fresh as a bound asks, nor
-// where names are written out in the case of the question.
-func (s *Settings) packable() bool {
+// cacheEnabled reports whether responses may be cached. Caching needs stale reads without a tight max_stale, and name compression
+// (see readQuery).
+func (s *Settings) cacheEnabled() bool {
 	return s.AllowStale && s.MaxStale >= time.Hour && !s.DisableCompression
 }

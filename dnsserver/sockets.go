@@ -16,23 +16,23 @@ import (
 )
 
 const (
-	// maxPacket bounds a question over UDP.
+	// maxPacket is the maximum query size in bytes.
 	maxPacket = 4096
-	// maxConns bounds the TCP connections.
+	// maxConns limits concurrent TCP connections.
 	maxConns = 4096
-	// idle is how long a TCP connection may wait for its next query, and how long writing a response may take.
-	idle = 8 * time.Second
-	// socketBuffer is how much the system may hold for a slow reader or receiver.
+	// tcpTimeout limits the wait for a connection's next query, and the write of a response.
+	tcpTimeout = 8 * time.Second
+	// socketBuffer is the kernel send and receive buffer size of each UDP socket.
 	socketBuffer = 1 << 20
-	// portTries is how often a free port is looked for that UDP and TCP can share.
-	portTries = 16
+	// bindAttempts limits the search for a port that is free for both TCP and UDP.
+	bindAttempts = 16
 )
 
-// listen opens the sockets for one address: TCP, which no other process can share, and as many of UDP as there are
-// cores.
+// listen opens one TCP listener and one UDP socket per core for an address. The TCP listener is exclusive, which detects another
+// process on the port.
 func (s *Server) listen(address string) error {
 	var err error
-	for range portTries {
+	for range bindAttempts {
 		if err = s.open(address); err == nil || !anyPort(address) {
 			return err
 		}
@@ -51,8 +51,8 @@ func (s *Server) open(address string) error {
 		return err
 	}
 	var opened []*net.UDPConn
-	lc := net.ListenConfig{Control: sharePort}
-	for range sockets() {
+	lc := net.ListenConfig{Control: reusePort}
+	for range udpSocketCount() {
 		p, err := lc.ListenPacket(s.ctx, "udp", l.Addr().String())
 		if err != nil {
 			l.Close()
@@ -72,18 +72,18 @@ func (s *Server) open(address string) error {
 	return nil
 }
 
-func sockets() int {
-	if !canShare {
+func udpSocketCount() int {
+	if !canReusePort {
 		return 1
 	}
 	return min(runtime.GOMAXPROCS(0), 16)
 }
 
-// readUDP answers what it can from what is packed and has the rest answered aside. Stop ends it.
+// readUDP serves cache hits inline and other queries on new goroutines, until Stop.
 func (s *Server) readUDP(c *net.UDPConn) {
 	defer s.running.Done()
 	if c.LocalAddr().(*net.UDPAddr).IP.IsUnspecified() {
-		s.readAny(c)
+		s.readWildcardUDP(c)
 		return
 	}
 	packet, out := make([]byte, maxPacket), make([]byte, 0, maxTCP)
@@ -95,17 +95,17 @@ func (s *Server) readUDP(c *net.UDPConn) {
 			}
 			continue
 		}
-		if b, ok := s.fast(packet[:n], false, out[:0]); ok {
+		if b, ok := s.respondCached(packet[:n], false, out[:0]); ok {
 			c.WriteToUDPAddrPort(b, from)
-			s.noteUDP(packet[:n], b, from)
+			s.auditUDP(packet[:n], b, from)
 			continue
 		}
-		s.aside(packet[:n], from, func(b []byte) { c.WriteToUDPAddrPort(b, from) })
+		s.respondAsync(packet[:n], from, func(b []byte) { c.WriteToUDPAddrPort(b, from) })
 	}
 }
 
-// readAny is readUDP for a socket that is bound to no address: answers must come from the one that was asked.
-func (s *Server) readAny(c *net.UDPConn) {
+// readWildcardUDP is readUDP for a wildcard socket, which must send each response from the address that was queried.
+func (s *Server) readWildcardUDP(c *net.UDPConn) {
 	ipv4.NewPacketConn(c).SetControlMessage(ipv4.FlagDst|ipv4.FlagInterface, true)
 	ipv6.NewPacketConn(c).SetControlMessage(ipv6.FlagDst|ipv6.FlagInterface, true)
 	packet, out, oob := make([]byte, maxPacket), make([]byte, 0, maxTCP), make([]byte, 256)
@@ -117,36 +117,36 @@ func (s *Server) readAny(c *net.UDPConn) {
 			}
 			continue
 		}
-		source := askedAt(oob[:m])
-		if b, ok := s.fast(packet[:n], false, out[:0]); ok {
+		source := sourceControlMessage(oob[:m])
+		if b, ok := s.respondCached(packet[:n], false, out[:0]); ok {
 			c.WriteMsgUDPAddrPort(b, source, from)
-			s.noteUDP(packet[:n], b, from)
+			s.auditUDP(packet[:n], b, from)
 			continue
 		}
-		s.aside(packet[:n], from, func(b []byte) { c.WriteMsgUDPAddrPort(b, source, from) })
+		s.respondAsync(packet[:n], from, func(b []byte) { c.WriteMsgUDPAddrPort(b, source, from) })
 	}
 }
 
-// askedAt makes the control message that sends from the address that a packet came to.
-func askedAt(oob []byte) []byte {
-	six := new(ipv6.ControlMessage)
-	if six.Parse(oob) == nil && six.Dst != nil {
-		if six.Dst.To4() != nil {
-			return (&ipv4.ControlMessage{Src: six.Dst}).Marshal()
+// sourceControlMessage returns a control message that sets the source address to the received packet's destination.
+func sourceControlMessage(oob []byte) []byte {
+	v6 := new(ipv6.ControlMessage)
+	if v6.Parse(oob) == nil && v6.Dst != nil {
+		if v6.Dst.To4() != nil {
+			return (&ipv4.ControlMessage{Src: v6.Dst}).Marshal()
 		}
-		return (&ipv6.ControlMessage{Src: six.Dst, IfIndex: six.IfIndex}).Marshal()
+		return (&ipv6.ControlMessage{Src: v6.Dst, IfIndex: v6.IfIndex}).Marshal()
 	}
-	four := new(ipv4.ControlMessage)
-	if four.Parse(oob) == nil && four.Dst != nil {
-		return (&ipv4.ControlMessage{Src: four.Dst}).Marshal()
+	v4 := new(ipv4.ControlMessage)
+	if v4.Parse(oob) == nil && v4.Dst != nil {
+		return (&ipv4.ControlMessage{Src: v4.Dst}).Marshal()
 	}
 	return nil
 }
 
-// aside answers in a goroutine of its own, which Stop waits for. If too many are at it the question is dropped.
-func (s *Server) aside(packet []byte, from netip.AddrPort, send func([]byte)) {
+// respondAsync responds on a new goroutine, which Stop waits for. It drops the query if maxInFlight is reached.
+func (s *Server) respondAsync(packet []byte, from netip.AddrPort, send func([]byte)) {
 	select {
-	case s.slots <- struct{}{}:
+	case s.inFlight <- struct{}{}:
 	default:
 		return
 	}
@@ -154,15 +154,15 @@ func (s *Server) aside(packet []byte, from netip.AddrPort, send func([]byte)) {
 	s.running.Add(1)
 	go func() {
 		defer s.running.Done()
-		defer func() { <-s.slots }()
-		if b := s.answer(asking(s.ctx, net.UDPAddrFromAddrPort(from)), packet, false); b != nil {
+		defer func() { <-s.inFlight }()
+		if b := s.respond(withClient(s.ctx, net.UDPAddrFromAddrPort(from)), packet, false); b != nil {
 			send(b)
-			s.noteUDP(packet, b, from)
+			s.auditUDP(packet, b, from)
 		}
 	}()
 }
 
-// accept takes TCP connections. Stop ends it.
+// accept accepts TCP connections until Stop.
 func (s *Server) accept(l net.Listener) {
 	defer s.running.Done()
 	for {
@@ -193,8 +193,7 @@ func (s *Server) accept(l net.Listener) {
 	}
 }
 
-// serveTCP answers the questions of one connection, one after the other. The connection ends when the asker leaves,
-// says nothing for a while or sends what is no question.
+// serveTCP serves a connection's queries in order, until the client closes it, times out or sends an invalid message.
 func (s *Server) serveTCP(ctx context.Context, c net.Conn) {
 	defer s.running.Done()
 	defer func() {
@@ -206,7 +205,7 @@ func (s *Server) serveTCP(ctx context.Context, c net.Conn) {
 	var size [2]byte
 	packet := make([]byte, maxPacket)
 	for {
-		c.SetReadDeadline(time.Now().Add(idle))
+		c.SetReadDeadline(time.Now().Add(tcpTimeout))
 		if _, err := io.ReadFull(c, size[:]); err != nil {
 			return
 		}
@@ -217,23 +216,23 @@ func (s *Server) serveTCP(ctx context.Context, c net.Conn) {
 		if _, err := io.ReadFull(c, packet[:n]); err != nil {
 			return
 		}
-		out := s.frame(asking(ctx, c.RemoteAddr()), packet[:n])
+		out := s.respondTCP(withClient(ctx, c.RemoteAddr()), packet[:n])
 		if out == nil {
 			return
 		}
-		s.note(packet[:n], out[2:], c.RemoteAddr())
-		c.SetWriteDeadline(time.Now().Add(idle))
+		s.audit(packet[:n], out[2:], c.RemoteAddr())
+		c.SetWriteDeadline(time.Now().Add(tcpTimeout))
 		if _, err := c.Write(out); err != nil {
 			return
 		}
 	}
 }
 
-// frame answers a question that came over TCP, with the length in front; nil means that there is nothing to say.
-func (s *Server) frame(ctx context.Context, packet []byte) []byte {
-	out, ok := s.fast(packet, true, make([]byte, 2, minSize))
+// respondTCP returns the length-prefixed response to a query, or nil if there is none.
+func (s *Server) respondTCP(ctx context.Context, packet []byte) []byte {
+	out, ok := s.respondCached(packet, true, make([]byte, 2, minSize))
 	if !ok {
-		b := s.answer(ctx, packet, true)
+		b := s.respond(ctx, packet, true)
 		if b == nil {
 			return nil
 		}
@@ -245,7 +244,7 @@ func (s *Server) frame(ctx context.Context, packet []byte) []byte {
 
 // Exchange answers a packed query as if it had arrived over TCP. It returns nil if the query gets no response.
 func (s *Server) Exchange(ctx context.Context, packet []byte) []byte {
-	if out := s.frame(ctx, packet); out != nil {
+	if out := s.respondTCP(ctx, packet); out != nil {
 		return out[2:]
 	}
 	return nil

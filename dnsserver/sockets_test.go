@@ -15,8 +15,8 @@ import (
 	"go.uber.org/goleak"
 )
 
-// started is a Server on loopback, stopped at the test's end with nothing left behind.
-func started(t *testing.T, c Config, address string) (*Server, string) {
+// startServer starts a Server and returns its loopback address. Cleanup stops it and checks for leaked goroutines.
+func startServer(t *testing.T, c Config, address string) (*Server, string) {
 	t.Helper()
 	ignore := goleak.IgnoreCurrent()
 	t.Cleanup(func() { goleak.VerifyNone(t, ignore) })
@@ -42,7 +42,7 @@ func request(t *testing.T, network, address string, m *dns.Msg) *dns.Msg {
 func TestSockets(t *testing.T) {
 	for _, listen := range []string{"127.0.0.1:0", "0.0.0.0:0", "[::]:0"} {
 		t.Run(listen, func(t *testing.T) {
-			s, address := started(t, Config{Lookup: town(), Datacenter: "dc1", Settings: Defaults()}, listen)
+			s, address := startServer(t, Config{Lookup: sampleCatalog(), Datacenter: "dc1", Settings: Defaults()}, listen)
 			for range 3 {
 				for _, network := range []string{"udp", "tcp"} {
 					if r := request(t, network, address, question("Web.service.consul", "A")); len(r.Answer) != 2 {
@@ -51,13 +51,13 @@ func TestSockets(t *testing.T) {
 				}
 			}
 			if _, port, _ := net.SplitHostPort(address); listen != "127.0.0.1:0" && runtime.GOOS == "linux" {
-				for range 2 { // answers come from the address that was asked
+				for range 2 { // the response must come from the queried address
 					if r := request(t, "udp", net.JoinHostPort("127.0.0.2", port), question("n1.node.consul", "A")); len(r.Answer) != 1 {
 						t.Errorf("at another address: %v", r)
 					}
 				}
 			}
-			if err := New(Config{Lookup: town()}).Start(s.Addrs()[0].String()); err == nil {
+			if err := New(Config{Lookup: sampleCatalog()}).Start(s.Addrs()[0].String()); err == nil {
 				t.Error("two servers share an address")
 			}
 		})
@@ -65,7 +65,7 @@ func TestSockets(t *testing.T) {
 }
 
 func TestReloadUnderLoad(t *testing.T) {
-	s, address := started(t, Config{Lookup: town(), Datacenter: "dc1", Settings: Defaults()}, "127.0.0.1:0")
+	s, address := startServer(t, Config{Lookup: sampleCatalog(), Datacenter: "dc1", Settings: Defaults()}, "127.0.0.1:0")
 	var running sync.WaitGroup
 	for range 4 {
 		running.Go(func() {
@@ -84,9 +84,9 @@ func TestReloadUnderLoad(t *testing.T) {
 	running.Wait()
 }
 
-// TestBadPackets sends what is no question: it is answered or dropped, and the server goes on.
+// Malformed packets get an error response or are dropped, and the server keeps serving.
 func TestBadPackets(t *testing.T) {
-	_, address := started(t, Config{Lookup: town(), Datacenter: "dc1", Settings: Defaults()}, "127.0.0.1:0")
+	_, address := startServer(t, Config{Lookup: sampleCatalog(), Datacenter: "dc1", Settings: Defaults()}, "127.0.0.1:0")
 	good, _ := question("n1.node.consul", "A").Pack()
 	answerTo := func(packet []byte, dropped bool) []byte {
 		c, err := net.Dial("udp", address)
@@ -95,7 +95,7 @@ func TestBadPackets(t *testing.T) {
 		}
 		defer c.Close()
 		c.Write(packet)
-		if dropped { // then the next one is answered
+		if dropped { // a valid query follows, to show that the first was dropped
 			c.Write(good)
 		}
 		c.SetReadDeadline(time.Now().Add(5 * time.Second))
@@ -121,7 +121,7 @@ func TestBadPackets(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		packet []byte
-		rcode  int // -1 is none
+		rcode  int // -1 means no response
 	}{
 		"nothing":         {[]byte{}, -1},
 		"short":           {[]byte{1, 2, 3}, -1},
@@ -150,21 +150,21 @@ func TestBadPackets(t *testing.T) {
 	conn.Write([]byte{0xff, 0xff, 1, 2, 3})
 	conn.SetReadDeadline(time.Now().Add(5 * time.Second))
 	if _, err := conn.Read(make([]byte, 1)); err == nil {
-		t.Errorf("an overlong question over TCP: %v", err)
+		t.Errorf("oversized TCP query: %v", err)
 	}
 }
 
-// upstream is a recursor that knows one address, and how often it was asked.
+// upstream starts a recursor that responds with rcode, and returns its address and query count.
 func upstream(t *testing.T, rcode int) (string, *atomic.Int64) {
 	t.Helper()
-	var asked atomic.Int64
+	var queries atomic.Int64
 	p, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	up := make(chan struct{})
 	d := &dns.Server{PacketConn: p, NotifyStartedFunc: func() { close(up) }, Handler: dns.HandlerFunc(func(w dns.ResponseWriter, m *dns.Msg) {
-		asked.Add(1)
+		queries.Add(1)
 		r := new(dns.Msg).SetRcode(m, rcode)
 		if rcode == dns.RcodeSuccess {
 			rr, _ := dns.NewRR(m.Question[0].Name + " 60 IN A 192.0.2.1")
@@ -176,21 +176,21 @@ func upstream(t *testing.T, rcode int) (string, *atomic.Int64) {
 	go func() { defer close(done); d.ActivateAndServe() }()
 	<-up
 	t.Cleanup(func() { d.Shutdown(); <-done })
-	return p.LocalAddr().String(), &asked
+	return p.LocalAddr().String(), &queries
 }
 
 func TestRecursors(t *testing.T) {
-	good, asked := upstream(t, dns.RcodeSuccess)
+	good, queries := upstream(t, dns.RcodeSuccess)
 	bad, refused := upstream(t, dns.RcodeServerFailure)
 	settings := func(recursors ...string) Settings {
 		s := Defaults()
 		s.Recursors, s.RecursorTimeout = recursors, 2*time.Second
 		return s
 	}
-	s := New(Config{Lookup: town(), Datacenter: "dc1", Settings: settings(bad, good)})
+	s := New(Config{Lookup: sampleCatalog(), Datacenter: "dc1", Settings: settings(bad, good)})
 	defer s.Stop()
 	get := func(m *dns.Msg) *dns.Msg { return ask(t, s, m, false) }
-	if r := get(question("example.com", "A")); r.Rcode != 0 || len(r.Answer) != 1 || !r.RecursionAvailable || refused.Load() != 1 || asked.Load() != 1 {
+	if r := get(question("example.com", "A")); r.Rcode != 0 || len(r.Answer) != 1 || !r.RecursionAvailable || refused.Load() != 1 || queries.Load() != 1 {
 		t.Errorf("got %v", r)
 	}
 	if r := get(question("4.3.2.1.in-addr.arpa", "PTR")); len(r.Answer) != 1 {
@@ -202,9 +202,9 @@ func TestRecursors(t *testing.T) {
 	if r := get(question("named.service.consul", "A")); len(r.Answer) != 2 {
 		t.Errorf("host name as service address: %v", r)
 	}
-	before := asked.Load()
-	if r := get(question("none.node.consul", "A")); r.Rcode != dns.RcodeNameError || asked.Load() != before {
-		t.Errorf("a name of ours: %v", r)
+	before := queries.Load()
+	if r := get(question("none.node.consul", "A")); r.Rcode != dns.RcodeNameError || queries.Load() != before {
+		t.Errorf("name in the served domain: %v", r)
 	}
 	s.Reload(settings(bad))
 	if r := get(question("example.com", "A")); r.Rcode != dns.RcodeServerFailure {
@@ -223,7 +223,7 @@ func TestRecursors(t *testing.T) {
 	}
 }
 
-// TestSilentRecursor has a recursor that never answers, and many who wait for it: our own names are answered all the same.
+// Catalog lookups succeed while maxRecursing queries wait for an unresponsive recursor.
 func TestSilentRecursor(t *testing.T) {
 	p, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
@@ -232,7 +232,7 @@ func TestSilentRecursor(t *testing.T) {
 	defer p.Close()
 	settings := Defaults()
 	settings.Recursors, settings.RecursorTimeout = []string{p.LocalAddr().String()}, time.Minute
-	s, address := started(t, Config{Lookup: town(), Datacenter: "dc1", Settings: settings}, "127.0.0.1:0")
+	s, address := startServer(t, Config{Lookup: sampleCatalog(), Datacenter: "dc1", Settings: settings}, "127.0.0.1:0")
 	c, err := net.Dial("udp", address)
 	if err != nil {
 		t.Fatal(err)
@@ -249,13 +249,13 @@ func TestSilentRecursor(t *testing.T) {
 		t.Errorf("got %v", r)
 	}
 	if r := request(t, "udp", address, question("example.com", "A")); r.Rcode != dns.RcodeServerFailure {
-		t.Errorf("one too many: %v", r)
+		t.Errorf("query over the recursor limit: %v", r)
 	}
 }
 
-// TestRecursorIsItself has a server that is its own recursor: it does not ask itself.
+// A server does not forward queries to itself.
 func TestRecursorIsItself(t *testing.T) {
-	s, address := started(t, Config{Lookup: town(), Datacenter: "dc1", Settings: Defaults()}, "127.0.0.1:0")
+	s, address := startServer(t, Config{Lookup: sampleCatalog(), Datacenter: "dc1", Settings: Defaults()}, "127.0.0.1:0")
 	settings := Defaults()
 	settings.Recursors = []string{address}
 	s.Reload(settings)
@@ -276,12 +276,12 @@ func FuzzPacket(f *testing.F) {
 		}
 	}
 	settings := Defaults()
-	s := New(Config{Lookup: town(), Datacenter: "dc1", AltDomain: "alt.example", Settings: settings, MaxAnswers: 64, MaxBytes: 1 << 20})
+	s := New(Config{Lookup: sampleCatalog(), Datacenter: "dc1", AltDomain: "alt.example", Settings: settings, MaxCacheEntries: 64, MaxCacheBytes: 1 << 20})
 	f.Fuzz(func(t *testing.T, packet []byte, tcp bool) {
-		slow := s.answer(context.Background(), packet, tcp)
-		fast, ok := s.fast(packet, tcp, nil)
+		slow := s.respond(context.Background(), packet, tcp)
+		fast, ok := s.respondCached(packet, tcp, nil)
 		if ok && slow == nil {
-			t.Fatal("answered only from what is packed")
+			t.Fatal("only the cache responded")
 		}
 		for _, b := range [][]byte{slow, fast} {
 			if len(b) == 0 {
@@ -292,7 +292,7 @@ func FuzzPacket(f *testing.F) {
 				t.Fatalf("% x: %v", b, err)
 			}
 			if !bytes.Equal(b[:2], packet[:2]) || !m.Response {
-				t.Fatalf("% x is no answer to % x", b, packet)
+				t.Fatalf("% x is not a response to % x", b, packet)
 			}
 		}
 	})

@@ -13,20 +13,19 @@ import (
 	"lictor/internal/view"
 )
 
-// FromViews is a Lookup in the catalog for the agent on a node. The servers are called only for prepared queries that find
-// nothing here and say where else to look.
+// FromViews returns a Lookup that reads the views of the agent on node. It calls servers only for prepared query failover.
 func FromViews(v *view.Views, node string, servers rpc.Caller) Lookup {
-	return &views{v, node, servers}
+	return &viewLookup{v, node, servers}
 }
 
-type views struct {
-	all     *view.Views
+type viewLookup struct {
+	views   *view.Views
 	node    string
 	servers rpc.Caller
 }
 
-// options say how a read is made for a place.
-func (p *Place) options() *view.Options {
+// options returns the view options for a lookup in this scope.
+func (p *Scope) options() *view.Options {
 	o := &view.Options{Header: rpc.Header{Token: p.Token, Datacenter: p.Datacenter}}
 	if p.AllowStale {
 		o.Consistency, o.MaxStale, o.Cached = state.Stale, p.MaxStale, true
@@ -34,33 +33,33 @@ func (p *Place) options() *view.Options {
 	return o
 }
 
-// found makes what a lookup gives of what a view answered.
-func found[R, T any](a view.Answer[R], err error, value func(R) T) (Found[T], error) {
+// toResult converts a view's response to a Result.
+func toResult[R, T any](a view.Answer[R], err error, value func(R) T) (Result[T], error) {
 	if err != nil {
-		return Found[T]{}, err
+		return Result[T]{}, err
 	}
-	return Found[T]{Value: value(a.Value()), Live: a.Result, LastContact: a.LastContact}, nil
+	return Result[T]{Value: value(a.Value()), Freshness: a.Result, LastContact: a.LastContact}, nil
 }
 
-func (v *views) Service(ctx context.Context, from *Place, q ServiceQuestion) (Found[[]Instance], error) {
-	args := catalog.ServiceHealth{Service: q.Name, Connect: q.Connect, Ingress: q.Ingress, Peer: from.Peer, Imported: from.Peer != ""}
+func (v *viewLookup) Service(ctx context.Context, scope *Scope, q ServiceRequest) (Result[[]Instance], error) {
+	args := catalog.ServiceHealth{Service: q.Name, Connect: q.Connect, Ingress: q.Ingress, Peer: scope.Peer, Imported: scope.Peer != ""}
 	if q.Tag != "" {
 		args.Tags = catalog.ListOf(q.Tag)
 	}
-	a, err := view.Read(ctx, v.all, catalog.ServiceHealthQuery, from.options(), args)
-	return found(a, err, instancesOf)
+	a, err := view.Read(ctx, v.views, catalog.ServiceHealthQuery, scope.options(), args)
+	return toResult(a, err, instancesOf)
 }
 
 func instancesOf(l catalog.Listing[*catalog.Entry]) []Instance {
 	out := make([]Instance, len(l.Rows))
 	for i, e := range l.Rows {
-		out[i] = Instance{Node: e.Node, Service: e.Service, Status: worst(e.Checks)}
+		out[i] = Instance{Node: e.Node, Service: e.Service, Status: worstStatus(e.Checks)}
 	}
 	return out
 }
 
-// worst is the state that stands for several checks.
-func worst(checks []*catalog.Check) string {
+// worstStatus returns the aggregate status of checks.
+func worstStatus(checks []*catalog.Check) string {
 	status := catalog.Passing
 	for _, c := range checks {
 		switch c.Status {
@@ -74,12 +73,12 @@ func worst(checks []*catalog.Check) string {
 	return status
 }
 
-func (v *views) Node(ctx context.Context, from *Place, name string) (Found[*catalog.Node], error) {
-	a, err := view.Read(ctx, v.all, catalog.ForPeer(catalog.NodeQuery, from.Peer), from.options(), catalog.OnNode{Node: name, Peer: from.Peer})
-	if from.Peer != "" && rpc.CodeOf(err) == rpc.NotImplemented { // a cluster with a 0.1.0 server has no peerings
-		return Found[*catalog.Node]{}, nil
+func (v *viewLookup) Node(ctx context.Context, scope *Scope, name string) (Result[*catalog.Node], error) {
+	a, err := view.Read(ctx, v.views, catalog.ForPeer(catalog.NodeQuery, scope.Peer), scope.options(), catalog.OnNode{Node: name, Peer: scope.Peer})
+	if scope.Peer != "" && rpc.CodeOf(err) == rpc.NotImplemented { // a cluster with a 0.1.0 server has no peerings
+		return Result[*catalog.Node]{}, nil
 	}
-	return found(a, err, func(n *catalog.NodeServices) *catalog.Node {
+	return toResult(a, err, func(n *catalog.NodeServices) *catalog.Node {
 		if n == nil {
 			return nil
 		}
@@ -87,9 +86,9 @@ func (v *views) Node(ctx context.Context, from *Place, name string) (Found[*cata
 	})
 }
 
-func (v *views) Address(ctx context.Context, from *Place, addr netip.Addr) (Found[Owner], error) {
-	a, err := view.Read(ctx, v.all, catalog.AddressQuery, from.options(), catalog.AtAddress{Address: addr.Unmap().String()})
-	return found(a, err, ownersOf)
+func (v *viewLookup) Address(ctx context.Context, scope *Scope, addr netip.Addr) (Result[Owner], error) {
+	a, err := view.Read(ctx, v.views, catalog.AddressQuery, scope.options(), catalog.AtAddress{Address: addr.Unmap().String()})
+	return toResult(a, err, ownersOf)
 }
 
 func ownersOf(h *catalog.Holders) Owner {
@@ -108,33 +107,33 @@ func ownersOf(h *catalog.Holders) Owner {
 	return o
 }
 
-func (v *views) Query(ctx context.Context, from *Place, q QueryQuestion) (Found[*QueryAnswer], error) {
-	opts, args := from.options(), preparedquery.Execute{Name: q.Name, Agent: v.node, IP: q.IP}
-	a, err := view.Read(ctx, v.all, preparedquery.ExecuteQuery, opts, args)
+func (v *viewLookup) Query(ctx context.Context, scope *Scope, q QueryRequest) (Result[*QueryResult], error) {
+	opts, args := scope.options(), preparedquery.Execute{Name: q.Name, Agent: v.node, IP: q.IP}
+	a, err := view.Read(ctx, v.views, preparedquery.ExecuteQuery, opts, args)
 	if err != nil {
-		return Found[*QueryAnswer]{}, err
+		return Result[*QueryResult]{}, err
 	}
 	if r := a.Value(); r == nil || len(r.Nodes) > 0 || !r.FailsOver {
-		return found(a, nil, queryAnswerOf)
+		return toResult(a, nil, queryResultOf)
 	}
-	r, err := preparedquery.ElsewhereMethod.Call(ctx, v.servers, opts.Header, &preparedquery.Elsewhere{Execute: args, Token: from.Token})
+	r, err := preparedquery.ElsewhereMethod.Call(ctx, v.servers, opts.Header, &preparedquery.Elsewhere{Execute: args, Token: scope.Token})
 	if err != nil {
-		return Found[*QueryAnswer]{}, err
+		return Result[*QueryResult]{}, err
 	}
-	return Found[*QueryAnswer]{Value: queryAnswerOf(r)}, nil // nobody tells how long that holds
+	return Result[*QueryResult]{Value: queryResultOf(r)}, nil // no Freshness: remote changes are not tracked
 }
 
-func queryAnswerOf(r *preparedquery.Response) *QueryAnswer {
+func queryResultOf(r *preparedquery.Response) *QueryResult {
 	if r == nil {
 		return nil
 	}
-	return &QueryAnswer{Service: r.Service, Datacenter: r.Datacenter, TTL: r.DNS.TTL, Sorted: r.Sorted, ByIP: r.ByIP,
+	return &QueryResult{Service: r.Service, Datacenter: r.Datacenter, TTL: r.DNS.TTL, Sorted: r.Sorted, ByIP: r.ByIP,
 		Instances: instancesOf(catalog.Listing[*catalog.Entry]{Rows: r.Nodes})}
 }
 
-func (v *views) Virtual(ctx context.Context, from *Place, service string) (Found[netip.Addr], error) {
-	a, err := view.Read(ctx, v.all, catalog.VirtualAddressQuery, from.options(), catalog.VirtualAddress{Service: service})
-	return found(a, err, func(address string) netip.Addr {
+func (v *viewLookup) Virtual(ctx context.Context, scope *Scope, service string) (Result[netip.Addr], error) {
+	a, err := view.Read(ctx, v.views, catalog.VirtualAddressQuery, scope.options(), catalog.VirtualAddress{Service: service})
+	return toResult(a, err, func(address string) netip.Addr {
 		addr, _ := netip.ParseAddr(address)
 		return addr
 	})

@@ -12,7 +12,7 @@ import (
 	"lictor/internal/view"
 )
 
-// TestCatalog asks a real catalog through its views.
+// TestCatalog queries a real catalog through its views.
 func TestCatalog(t *testing.T) {
 	log, err := state.NewLocal(10, catalog.Tables()...)
 	if err != nil {
@@ -43,7 +43,7 @@ func TestCatalog(t *testing.T) {
 	expect := func(name, qtype string, want ...string) {
 		t.Helper()
 		for range 2 {
-			if got := text(ask(t, s, question(name, qtype), false)); !cmp.Equal(got, want) {
+			if got := responseLines(ask(t, s, question(name, qtype), false)); !cmp.Equal(got, want) {
 				t.Errorf("%s %s: %s", name, qtype, cmp.Diff(want, got))
 			}
 		}

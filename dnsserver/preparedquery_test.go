@@ -24,8 +24,8 @@ import (
 	"lictor/kv"
 )
 
-// A bureau answers prepared queries from a catalog of its own. Its other datacenter, dc2, has the service abroad.
-type bureau struct {
+// A queryFixture serves prepared queries from a local catalog. It also fakes datacenter dc2, which has the service "remote".
+type queryFixture struct {
 	*testing.T
 	*preparedquery.Keeper
 	views *view.Views
@@ -33,12 +33,12 @@ type bureau struct {
 	calls int // to other datacenters
 }
 
-// open runs a test on an agent with the state and on one without.
-func open(t *testing.T, settings Settings, story func(b *bureau)) {
-	for _, holds := range []bool{true, false} {
-		t.Run(map[bool]string{true: "server", false: "client"}[holds], func(t *testing.T) {
+// runQueryTest runs test on a server and on a client agent.
+func runQueryTest(t *testing.T, settings Settings, test func(b *queryFixture)) {
+	for _, isServer := range []bool{true, false} {
+		t.Run(map[bool]string{true: "server", false: "client"}[isServer], func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := &bureau{T: t}
+				b := &queryFixture{T: t}
 				log, err := state.NewLocal(10, slices.Concat(kv.Tables(), coordinate.Tables(), catalog.Tables(), session.Tables(), preparedquery.Tables())...)
 				if err != nil {
 					t.Fatal(err)
@@ -48,41 +48,41 @@ func open(t *testing.T, settings Settings, story func(b *bureau)) {
 				b.views = view.New(view.Config{Log: log, Datacenter: "dc1"})
 				defer b.views.Stop()
 				view.Handle(b.views, preparedquery.ExecuteQuery, b.Execute)
-				if !holds {
-					source := &servers{Views: b.views}
-					source.come()
+				if !isServer {
+					source := &fakeServers{Views: b.views}
+					source.connect()
 					b.views = view.New(view.Config{Source: source, Datacenter: "dc1"})
 					defer b.views.Stop()
 					view.Handle(b.views, preparedquery.ExecuteQuery, b.Execute)
 				}
 				b.dns = New(Config{Lookup: FromViews(b.views, "n2", b), Datacenter: "dc1", Settings: settings})
 				defer b.dns.Stop()
-				story(b)
+				test(b)
 			})
 		})
 	}
 }
 
-func (*bureau) Nearest() []string { return []string{"dc2"} }
+func (*queryFixture) Nearest() []string { return []string{"dc2"} }
 
-func (b *bureau) Search(_ context.Context, dc, _ string, s *preparedquery.Search) (*preparedquery.Response, error) {
+func (b *queryFixture) Search(_ context.Context, dc, _ string, s *preparedquery.Search) (*preparedquery.Response, error) {
 	b.calls++
 	r := &preparedquery.Response{Service: s.Service.Service, Datacenter: dc, DNS: s.DNS}
-	if s.Service.Service == "abroad" {
-		r.Nodes = []*catalog.Entry{{Node: &catalog.Node{Node: "far", Address: "10.8.8.8", Datacenter: dc}, Service: &catalog.Instance{Service: "abroad", Port: 88}}}
+	if s.Service.Service == "remote" {
+		r.Nodes = []*catalog.Entry{{Node: &catalog.Node{Node: "far", Address: "10.8.8.8", Datacenter: dc}, Service: &catalog.Instance{Service: "remote", Port: 88}}}
 	}
 	return r, nil
 }
 
-// Call implements rpc.Caller for the one method that is asked for.
-func (b *bureau) Call(ctx context.Context, _ rpc.Header, _ string, args, reply any) error {
+// Call implements rpc.Caller for the failover RPC.
+func (b *queryFixture) Call(ctx context.Context, _ rpc.Header, _ string, args, reply any) error {
 	found, err := b.Elsewhere(ctx, acl.AllowAll(), args.(*preparedquery.Elsewhere))
 	*reply.(**preparedquery.Response) = found
 	return err
 }
 
-// register puts an instance of a service on a node, with a check of the node.
-func (b *bureau) register(service, node, address, status string) {
+// register registers a service instance and a node check.
+func (b *queryFixture) register(service, node, address, status string) {
 	b.Helper()
 	port := 8000 + int(node[1]-'0')
 	for _, r := range []catalog.Register{
@@ -96,7 +96,7 @@ func (b *bureau) register(service, node, address, status string) {
 	synctest.Wait()
 }
 
-func (b *bureau) define(q preparedquery.Query) {
+func (b *queryFixture) define(q preparedquery.Query) {
 	b.Helper()
 	if _, err := b.Create(b.Context(), acl.AllowAll(), &preparedquery.Set{Query: q}); err != nil {
 		b.Fatal(err)
@@ -104,10 +104,10 @@ func (b *bureau) define(q preparedquery.Query) {
 	synctest.Wait()
 }
 
-func (b *bureau) expect(name, qtype string, want ...string) {
+func (b *queryFixture) expect(name, qtype string, want ...string) {
 	b.Helper()
 	for range 2 {
-		if got := text(ask(b.T, b.dns, question(name, qtype), false)); !cmp.Equal(got, want) {
+		if got := responseLines(ask(b.T, b.dns, question(name, qtype), false)); !cmp.Equal(got, want) {
 			b.Errorf("%s %s: %s", name, qtype, cmp.Diff(want, got))
 		}
 	}
@@ -118,7 +118,7 @@ var missing = []string{"NXDOMAIN aa", "N consul. 0 IN SOA ns.consul. hostmaster.
 func TestPreparedQueries(t *testing.T) {
 	settings := Defaults()
 	settings.ServiceTTL = map[string]time.Duration{"web": 3 * time.Second, "*": 2 * time.Second}
-	open(t, settings, func(b *bureau) {
+	runQueryTest(t, settings, func(b *queryFixture) {
 		b.register("web", "n1", "10.0.0.1", catalog.Passing)
 		b.register("web", "n2", "10.0.0.2", catalog.Warning)
 		b.register("db", "n3", "10.0.0.3", catalog.Critical)
@@ -157,16 +157,16 @@ func TestPreparedQueries(t *testing.T) {
 	})
 }
 
-func TestNearTheAsker(t *testing.T) {
+func TestQuerySortsByDistance(t *testing.T) {
 	settings := Defaults()
-	open(t, settings, func(b *bureau) {
-		var places []*coordinate.Entry
+	runQueryTest(t, settings, func(b *queryFixture) {
+		var coordinates []*coordinate.Entry
 		for i := range 9 {
 			node := fmt.Sprintf("n%d", i+1)
 			b.register("web", node, "10.0.0."+node[1:], catalog.Passing)
-			places = append(places, &coordinate.Entry{Node: node, Coord: &coordinate.Coordinate{Vec: []float64{float64(i) / 10, 0, 0, 0, 0, 0, 0, 0}, Error: 1}})
+			coordinates = append(coordinates, &coordinate.Entry{Node: node, Coord: &coordinate.Coordinate{Vec: []float64{float64(i) / 10, 0, 0, 0, 0, 0, 0, 0}, Error: 1}})
 		}
-		if _, err := b.Log.Apply(b.Context(), &coordinate.BatchUpdate{Entries: places}); err != nil {
+		if _, err := b.Log.Apply(b.Context(), &coordinate.BatchUpdate{Entries: coordinates}); err != nil {
 			b.Fatal(err)
 		}
 		for name, near := range map[string]string{"named": "n9", "agent": preparedquery.NearAgent, "ip": preparedquery.NearIP} {
@@ -184,7 +184,7 @@ func TestNearTheAsker(t *testing.T) {
 				b.Fatal(err)
 			}
 			var got dns.Msg
-			if err := got.Unpack(b.dns.answer(asking(b.Context(), from), packet, false)); err != nil {
+			if err := got.Unpack(b.dns.respond(withClient(b.Context(), from), packet, false)); err != nil {
 				b.Fatal(err)
 			}
 			var all strings.Builder
@@ -198,7 +198,7 @@ func TestNearTheAsker(t *testing.T) {
 		for range 3 {
 			for _, c := range []struct{ name, subnet, from, want string }{
 				{"named", "", "10.0.0.1", "987654321"},
-				{"agent", "10.0.0.9", "10.0.0.9", "213456789"}, // the agent is on n2; n1 and n3 are as near to it
+				{"agent", "10.0.0.9", "10.0.0.9", "213456789"}, // the agent is on n2, which is equally far from n1 and n3
 				{"ip", "", "10.0.0.1", "123456789"},
 				{"ip", "", "10.0.0.9", "987654321"},
 				{"ip", "10.0.0.1", "10.0.0.9", "123456789"},
@@ -221,7 +221,7 @@ func TestNearTheAsker(t *testing.T) {
 func TestLongAnswersToPreparedQueries(t *testing.T) {
 	settings := Defaults()
 	settings.UDPAnswerLimit, settings.EnableTruncate = 0, true
-	open(t, settings, func(b *bureau) {
+	runQueryTest(t, settings, func(b *queryFixture) {
 		for i := range 100 {
 			b.register("many", fmt.Sprintf("n%03d", i), fmt.Sprintf("10.1.0.%d", i), catalog.Passing)
 		}
@@ -239,34 +239,34 @@ func TestLongAnswersToPreparedQueries(t *testing.T) {
 	})
 }
 
-// What another datacenter has answered is not kept: nobody tells when it changes there.
+// Failover results are not cached, because remote changes are not tracked.
 func TestFailoverOverDNS(t *testing.T) {
-	open(t, Defaults(), func(b *bureau) {
-		over := preparedquery.Failover{Datacenters: []string{"dc2"}}
-		b.define(preparedquery.Query{Name: "abroad", Service: preparedquery.Service{Service: "abroad", Failover: over}, DNS: preparedquery.DNS{TTL: "5s"}})
-		b.define(preparedquery.Query{Name: "nowhere", Service: preparedquery.Service{Service: "nowhere", Failover: over}})
-		b.expect("abroad.query.consul", "A", "NOERROR aa", "A abroad.query.consul. 5 IN A 10.8.8.8")
-		b.expect("abroad.query.consul", "SRV", "NOERROR aa", "A abroad.query.consul. 5 IN SRV 1 1 88 far.node.dc2.consul.", "X far.node.dc2.consul. 5 IN A 10.8.8.8")
+	runQueryTest(t, Defaults(), func(b *queryFixture) {
+		failover := preparedquery.Failover{Datacenters: []string{"dc2"}}
+		b.define(preparedquery.Query{Name: "remote", Service: preparedquery.Service{Service: "remote", Failover: failover}, DNS: preparedquery.DNS{TTL: "5s"}})
+		b.define(preparedquery.Query{Name: "nowhere", Service: preparedquery.Service{Service: "nowhere", Failover: failover}})
+		b.expect("remote.query.consul", "A", "NOERROR aa", "A remote.query.consul. 5 IN A 10.8.8.8")
+		b.expect("remote.query.consul", "SRV", "NOERROR aa", "A remote.query.consul. 5 IN SRV 1 1 88 far.node.dc2.consul.", "X far.node.dc2.consul. 5 IN A 10.8.8.8")
 		b.expect("nowhere.query.consul", "A", missing...)
 		if b.calls != 6 {
-			b.Errorf("6 questions made %d calls", b.calls)
+			b.Errorf("6 queries made %d failover calls", b.calls)
 		}
-		b.register("abroad", "n1", "10.0.0.1", catalog.Passing)
-		b.expect("abroad.query.consul", "A", "NOERROR aa", "A abroad.query.consul. 5 IN A 10.0.0.1")
+		b.register("remote", "n1", "10.0.0.1", catalog.Passing)
+		b.expect("remote.query.consul", "A", "NOERROR aa", "A remote.query.consul. 5 IN A 10.0.0.1")
 		if b.calls != 6 {
-			b.Error("called abroad for what is at home")
+			b.Error("failed over despite a local instance")
 		}
 	})
 }
 
-// A query of another datacenter may fail over to this one: what it has found here has the addresses of home.
-func TestFailoverToHome(t *testing.T) {
-	asked := &task{Server: New(Config{Datacenter: "dc1"}), qtype: dns.TypeSRV, owner: "web.query.dc2.consul.", settings: &Settings{TranslateWANAddrs: true},
-		name: name{domain: "consul.", datacenter: "dc2"}, place: Place{Datacenter: "dc2"}, reply: &reply{}}
-	defer asked.Stop()
-	asked.list(&QueryAnswer{Datacenter: "dc1", Instances: []Instance{{Node: &catalog.Node{Node: "n", Datacenter: "dc1", Address: "10.0.0.1"},
+// A remote query that fails over to the local datacenter returns LAN addresses.
+func TestFailoverToLocalDatacenter(t *testing.T) {
+	res := &resolution{Server: New(Config{Datacenter: "dc1"}), qtype: dns.TypeSRV, owner: "web.query.dc2.consul.", settings: &Settings{TranslateWANAddrs: true},
+		name: name{domain: "consul.", datacenter: "dc2"}, scope: Scope{Datacenter: "dc2"}, reply: &reply{}}
+	defer res.Stop()
+	res.addQueryResult(&QueryResult{Datacenter: "dc1", Instances: []Instance{{Node: &catalog.Node{Node: "n", Datacenter: "dc1", Address: "10.0.0.1"},
 		Service: &catalog.Instance{Service: "web", Port: 80, TaggedAddresses: map[string]catalog.ServiceAddress{"wan": {Address: "198.18.0.9", Port: 8080}}}}}})
-	got := strings.ReplaceAll(fmt.Sprint(append(asked.reply.units[0].answer, asked.reply.units[0].extra...)), "\t", " ")
+	got := strings.ReplaceAll(fmt.Sprint(append(res.reply.groups[0].answer, res.reply.groups[0].extra...)), "\t", " ")
 	if !strings.Contains(got, "SRV 1 1 80 n.node.dc1.consul.") || !strings.Contains(got, "A 10.0.0.1") {
 		t.Error(got)
 	}

@@ -1,0 +1,186 @@
+package dnsserver
+
+import (
+	"hash/maphash"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"lictor/internal/acl"
+)
+
+const (
+	// variants is the number of record orderings cached per response.
+	variants = 8
+	// variantUses is the number of cache hits after which one ordering is reshuffled.
+	variantUses = 32
+	// cacheTTL limits the age of an entry even if nothing changed. It advances the SOA serial, and makes a client agent, which is
+	// not notified when a token's permissions end, check them again.
+	cacheTTL = time.Second
+)
+
+// A cacheEntry holds the encoded response for one cache key, in several record orderings.
+type cacheEntry struct {
+	reply    *reply
+	query    query
+	settings *Settings
+	token    string
+	expires  time.Time
+	cost     int
+	negative bool
+	used     atomic.Bool
+	uses     atomic.Uint32
+	orders   [variants]atomic.Pointer[[]byte]
+}
+
+// valid reports whether the entry may still be served.
+func (p *cacheEntry) valid(settings *Settings, token string, now time.Time) bool {
+	return p.settings == settings && now.Before(p.expires) && p.token == token && acl.Fresh(p.reply.authorizer) && p.reply.fresh()
+}
+
+// next returns one of the encoded orderings, and periodically reshuffles one. The caller must not modify the result.
+func (p *cacheEntry) next() []byte {
+	if !p.used.Load() {
+		p.used.Store(true)
+	}
+	if len(p.reply.groups) < 2 {
+		return *p.orders[0].Load()
+	}
+	n := p.uses.Add(1)
+	if n < variants {
+		return p.reorder(int(n))
+	}
+	if n%variantUses == 0 {
+		return p.reorder(int(n / variantUses % variants))
+	}
+	if b := p.orders[rand.Uint32N(variants)].Load(); b != nil {
+		return *b
+	}
+	return *p.orders[0].Load()
+}
+
+// reorder encodes a new ordering into slot i and returns it.
+func (p *cacheEntry) reorder(i int) []byte {
+	b, err := p.reply.pack(&p.query, p.settings)
+	if err != nil { // unexpected: the same reply was encoded before
+		return *p.orders[0].Load()
+	}
+	p.orders[i].Store(&b)
+	return b
+}
+
+const shards = 16
+
+// A responseCache holds encoded responses, limited in number and bytes. Negative responses have a separate quota, so queries for
+// nonexistent names cannot evict positive ones.
+type responseCache struct {
+	seed   maphash.Seed
+	shards [shards]shard
+}
+
+type shard struct {
+	mu       sync.Mutex // guards both partitions
+	positive partition
+	negative partition
+	_        [32]byte // padding against false sharing between the locks
+}
+
+// A partition is the positive or negative part of a shard, with its own limits.
+type partition struct {
+	entries         map[string]*cacheEntry
+	bytes           int
+	limit, maxBytes int
+}
+
+// newResponseCache returns a cache of at most limit entries and maxBytes bytes. Negative responses get a quarter of each.
+func newResponseCache(limit, maxBytes int) *responseCache {
+	c := &responseCache{seed: maphash.MakeSeed()}
+	for i := range c.shards {
+		s := &c.shards[i]
+		s.positive = partition{map[string]*cacheEntry{}, 0, limit * 3 / 4 / shards, maxBytes * 3 / 4 / shards}
+		s.negative = partition{map[string]*cacheEntry{}, 0, limit / 4 / shards, maxBytes / 4 / shards}
+	}
+	return c
+}
+
+func (c *responseCache) shard(key []byte) *shard {
+	return &c.shards[maphash.Bytes(c.seed, key)%shards]
+}
+
+// get returns the entry for key, or nil.
+func (c *responseCache) get(key []byte) *cacheEntry {
+	s := c.shard(key)
+	s.mu.Lock()
+	p := s.positive.entries[string(key)]
+	if p == nil {
+		p = s.negative.entries[string(key)]
+	}
+	s.mu.Unlock()
+	return p
+}
+
+// put stores p, replacing any entry with the same key.
+func (c *responseCache) put(key []byte, p *cacheEntry) {
+	first := *p.orders[0].Load()
+	p.cost = 512 + 2*len(key) + min(len(p.reply.groups), variants)*len(first) + 384*len(p.reply.groups)
+	s := c.shard(key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.positive.drop(string(key))
+	s.negative.drop(string(key))
+	if p.negative {
+		s.negative.add(string(key), p)
+	} else {
+		s.positive.add(string(key), p)
+	}
+}
+
+func (l *partition) drop(key string) {
+	if old := l.entries[key]; old != nil {
+		l.bytes -= old.cost
+		delete(l.entries, key)
+	}
+}
+
+func (l *partition) add(key string, p *cacheEntry) {
+	if p.cost > l.maxBytes {
+		return
+	}
+	for len(l.entries) >= l.limit || l.bytes+p.cost > l.maxBytes {
+		l.evict()
+	}
+	l.entries[key] = p
+	l.bytes += p.cost
+}
+
+// evict removes one entry by second chance. It scans up to 16 entries in random map order for one that was not used since the last
+// scan, and otherwise removes the first.
+func (l *partition) evict() {
+	victim, scanned := "", 0
+	for key, p := range l.entries {
+		if victim == "" || !p.used.Load() {
+			victim = key
+		}
+		if !p.used.Swap(false) {
+			break
+		}
+		if scanned++; scanned == 16 {
+			break
+		}
+	}
+	l.drop(victim)
+}
+
+// size returns the number of positive and negative entries and their total cost in bytes.
+func (c *responseCache) size() (n, negative, bytes int) {
+	for i := range c.shards {
+		s := &c.shards[i]
+		s.mu.Lock()
+		n += len(s.positive.entries)
+		negative += len(s.negative.entries)
+		bytes += s.positive.bytes + s.negative.bytes
+		s.mu.Unlock()
+	}
+	return n, negative, bytes
+}
