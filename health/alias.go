@@ -11,10 +11,10 @@ import (
 	"lictor/internal/retry"
 )
 
-// What alias checks say, and how long they wait before they ask again after an error.
+// Output texts of alias checks, and their retry backoff.
 const (
 	aliasPassing  = "All checks passing."
-	aliasNone     = "No checks found."
+	aliasNoChecks = "No checks found."
 	aliasFailing  = "Aliased check %q failing: %s"
 	aliasNotFound = "Service %s could not be found on node %s"
 
@@ -22,40 +22,41 @@ const (
 	aliasRetryMax = time.Minute
 )
 
-// An AliasQuery asks for the checks that an alias check follows.
+// An AliasQuery selects the checks that an alias check mirrors.
 type AliasQuery struct {
 	Node    string // "" means this agent's node
-	Service string // an instance's id; "" means the node itself
-	Token   string // of the alias check; "" means the agent's default
-	Check   string // the alias check itself, which must not be in the answer if the node is this agent's
+	Service string // a service ID; "" means the node itself
+	Token   string // the alias check's ACL token; "" means the agent's default
+	Check   string // the alias check's own ID, which is excluded on the local node
 }
 
-// An AliasState answers an AliasQuery.
+// An AliasState is the result of an AliasQuery.
 type AliasState struct {
-	Checks  []*catalog.Check // of the node; those of other services are disregarded
-	Node    string           // its name; "" means the one in the query
-	Found   bool             // whether the node has the service; true if none is asked for and the node is there
-	Changed <-chan struct{}  // closed when another answer is to be had
+	Checks  []*catalog.Check // the node's checks; those of other services are ignored
+	Node    string           // the node's name; "" means the name in the query
+	Found   bool             // the service exists, or the node if the query names no service
+	Changed <-chan struct{}  // closed when the state changes
 }
 
-// An AliasSource knows the checks of this node and of others.
+// An AliasSource looks up the checks of local and remote nodes.
 type AliasSource interface {
-	// Aliased answers with the present state. It may wait for the network, until ctx is done.
+	// Aliased returns the current state. It may block on the network until ctx ends.
 	Aliased(ctx context.Context, q AliasQuery) (AliasState, error)
 }
 
 var errNoAliases = errors.New("alias checks are not available on this agent")
 
-// startAlias follows the checks of something else. An alias is driven by changes, so it has a goroutine and no timer.
+// startAlias starts an alias check. It is driven by changes, so it has a goroutine instead of a timer. The goroutine ends when the
+// check is removed.
 func startAlias(s *Scheduler, e *entry) error {
 	if s.conf.Alias == nil {
 		return errNoAliases
 	}
-	s.running.Go(func() { s.follow(e) })
+	s.running.Go(func() { s.runAlias(e) })
 	return nil
 }
 
-func (s *Scheduler) follow(e *entry) {
+func (s *Scheduler) runAlias(e *entry) {
 	q := AliasQuery{Node: e.Definition.AliasNode, Service: e.Definition.AliasService, Token: e.Definition.Token, Check: e.ID}
 	delay := aliasRetryMin
 	for e.ctx.Err() == nil {
@@ -67,7 +68,7 @@ func (s *Scheduler) follow(e *entry) {
 			continue
 		}
 		delay = aliasRetryMin
-		s.reportAlias(e, q.judge(state))
+		s.reportAlias(e, q.aggregate(state))
 		select {
 		case <-state.Changed:
 		case <-e.ctx.Done():
@@ -75,21 +76,21 @@ func (s *Scheduler) follow(e *entry) {
 	}
 }
 
-// reportAlias reports what differs from before.
+// reportAlias reports r if it differs from the last report.
 func (s *Scheduler) reportAlias(e *entry, r result) {
-	e.reporting.Lock()
-	defer e.reporting.Unlock()
+	e.reportMu.Lock()
+	defer e.reportMu.Unlock()
 	if r.status != e.status || r.output != e.output {
 		s.report(e, r.status, r.output)
 	}
 }
 
-// judge is the worst of the checks that the query is about.
-func (q AliasQuery) judge(state AliasState) result {
+// aggregate returns the worst status of the aliased checks.
+func (q AliasQuery) aggregate(state AliasState) result {
 	if !state.Found {
 		return critical(fmt.Sprintf(aliasNotFound, q.Service, cmp.Or(state.Node, q.Node)))
 	}
-	r := passing(aliasNone)
+	r := passing(aliasNoChecks)
 	for _, c := range state.Checks {
 		if c.ServiceID != "" && c.ServiceID != q.Service {
 			continue

@@ -10,7 +10,7 @@ import (
 	"lictor/catalog"
 )
 
-func TestJudge(t *testing.T) {
+func TestAliasAggregation(t *testing.T) {
 	row := func(service, status, name, output string) *catalog.Check {
 		return &catalog.Check{ServiceID: service, Status: status, Name: name, Output: output}
 	}
@@ -32,75 +32,75 @@ func TestJudge(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			expect(t, tt.query.judge(AliasState{Checks: tt.checks, Found: true}), tt.status, tt.output)
+			expect(t, tt.query.aggregate(AliasState{Checks: tt.checks, Found: true}), tt.status, tt.output)
 		})
 	}
-	expect(t, web.judge(AliasState{}), "critical", "Service web could not be found on node n1")
-	expect(t, AliasQuery{Service: "web"}.judge(AliasState{Node: "n1"}), "critical", "Service web could not be found on node n1")
+	expect(t, web.aggregate(AliasState{}), "critical", "Service web could not be found on node n1")
+	expect(t, AliasQuery{Service: "web"}.aggregate(AliasState{Node: "n1"}), "critical", "Service web could not be found on node n1")
 }
 
-// A source answers from a channel: each answer stands until the next one is there.
-type source struct {
-	queries chan AliasQuery
-	answers chan func() (AliasState, error)
+// fakeSource is an AliasSource that records queries and takes each response from a channel.
+type fakeSource struct {
+	queries   chan AliasQuery
+	responses chan func() (AliasState, error)
 }
 
-func (s source) Aliased(ctx context.Context, q AliasQuery) (AliasState, error) {
+func (s fakeSource) Aliased(ctx context.Context, q AliasQuery) (AliasState, error) {
 	s.queries <- q
 	select {
-	case a := <-s.answers:
+	case a := <-s.responses:
 		return a()
 	case <-ctx.Done():
 		return AliasState{}, ctx.Err()
 	}
 }
 
-func TestAliasFollows(t *testing.T) {
+func TestAliasReportsChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		src := source{make(chan AliasQuery, 100), make(chan func() (AliasState, error), 1)}
+		src := fakeSource{make(chan AliasQuery, 100), make(chan func() (AliasState, error), 1)}
 		s := New(Config{Alias: src})
 		defer s.Stop()
-		var j journal
+		var j recorder
 		changed := make(chan struct{})
-		answer := func(status string) {
-			old, now := changed, make(chan struct{})
-			changed = now
-			src.answers <- func() (AliasState, error) {
-				return AliasState{Checks: []*catalog.Check{{Name: "a", Status: status}}, Found: true, Changed: now}, nil
+		respond := func(status string) {
+			old, next := changed, make(chan struct{})
+			changed = next
+			src.responses <- func() (AliasState, error) {
+				return AliasState{Checks: []*catalog.Check{{Name: "a", Status: status}}, Found: true, Changed: next}, nil
 			}
 			close(old)
 		}
 		d := &catalog.CheckDefinition{AliasNode: "n2", AliasService: "web", Token: "secret"}
 		add(t, s, Check{ID: "al", Definition: d, Report: j.report})
-		answer("passing")
+		respond("passing")
 		j.expect(t, "passing: All checks passing.")
 		if q := <-src.queries; q != (AliasQuery{"n2", "web", "secret", "al"}) {
-			t.Errorf("asked for %+v", q)
+			t.Errorf("query = %+v", q)
 		}
-		answer("passing") // nothing new
+		respond("passing") // unchanged
 		j.expect(t)
-		answer("critical")
+		respond("critical")
 		j.expect(t, `critical: Aliased check "a" failing: `)
 		s.Remove("al")
-		answer("passing")
+		respond("passing")
 		j.expect(t)
 	})
 }
 
 func TestAliasRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		src := source{make(chan AliasQuery, 1000), make(chan func() (AliasState, error), 1000)}
+		src := fakeSource{make(chan AliasQuery, 1000), make(chan func() (AliasState, error), 1000)}
 		s := New(Config{Alias: src})
 		defer s.Stop()
-		var j journal
+		var j recorder
 		for range 1000 {
-			src.answers <- func() (AliasState, error) { return AliasState{}, errors.New("no server") }
+			src.responses <- func() (AliasState, error) { return AliasState{}, errors.New("no server") }
 		}
 		add(t, s, Check{ID: "al", Definition: &catalog.CheckDefinition{AliasNode: "n2"}, Report: j.report})
 		time.Sleep(time.Hour)
 		j.expect(t, "critical: no server")
 		if n := len(src.queries); n < 60 || n > 70 {
-			t.Errorf("asked %d times in an hour, want about once a minute", n)
+			t.Errorf("%d queries in an hour, want about once a minute", n)
 		}
 	})
 }

@@ -21,11 +21,11 @@ import (
 
 const (
 	defaultDockerHost = "unix:///var/run/docker.sock"
-	maxDockerAnswer   = 1 << 20 // of JSON, in bytes
+	maxDockerResponse = 1 << 20 // bytes of JSON
 )
 
-// A dockerProber runs a command in a container by the HTTP API of the Docker daemon. The exit code counts as a script's.
-// Args are sent unchanged, even if the definition sets Shell, as in Consul.
+// A dockerProber runs a command in a container through the Docker API and interprets its exit code like a script's. Args are sent
+// unchanged, even if the definition sets Shell, as in Consul.
 type dockerProber struct {
 	client    http.Client
 	base      string // URL of the daemon
@@ -36,7 +36,7 @@ type dockerProber struct {
 }
 
 func newDocker(env environment, d *catalog.CheckDefinition) (prober, error) {
-	p := &dockerProber{container: d.DockerContainerID, args: d.ScriptArgs, timeout: timeout(d, DefaultScriptTimeout), limit: env.limit(d)}
+	p := &dockerProber{container: d.DockerContainerID, args: d.ScriptArgs, timeout: timeout(d, DefaultScriptTimeout), limit: env.outputLimit(d)}
 	t := newTransport(tlsDialer{})
 	var err error
 	p.base, err = dockerEndpoint(env.conf.DockerHost, t)
@@ -44,7 +44,7 @@ func newDocker(env environment, d *catalog.CheckDefinition) (prober, error) {
 	return p, err
 }
 
-// dockerEndpoint finds the URL of the daemon, and has the transport dial its socket if it listens on one.
+// dockerEndpoint returns the daemon's base URL. For a Unix socket it also sets t's dialer.
 func dockerEndpoint(host string, t *http.Transport) (base string, err error) {
 	if host == "" && runtime.GOOS == "windows" {
 		return "", errors.New("on Windows, Docker checks need DOCKER_HOST=tcp://host:port; named pipes are not supported")
@@ -79,32 +79,32 @@ func (p *dockerProber) probe(ctx context.Context) result {
 	return exited(code, out)
 }
 
-// exec runs the command to its end and tells its exit code.
+// exec runs the command to completion and returns its exit code.
 func (p *dockerProber) exec(ctx context.Context, out io.Writer) (code int, err error) {
-	var made struct{ Id string }
-	what := map[string]any{"AttachStdout": true, "AttachStderr": true, "Cmd": p.args}
-	if err := p.call(ctx, "/containers/"+url.PathEscape(p.container)+"/exec", what, decode(&made)); err != nil {
+	var created struct{ Id string }
+	createOptions := map[string]any{"AttachStdout": true, "AttachStderr": true, "Cmd": p.args}
+	if err := p.call(ctx, "/containers/"+url.PathEscape(p.container)+"/exec", createOptions, decodeJSON(&created)); err != nil {
 		return -1, err
 	}
-	path := "/exec/" + url.PathEscape(made.Id)
-	how := map[string]any{"Detach": false, "Tty": false}
-	if err := p.call(ctx, path+"/start", how, func(r io.Reader) error { return demultiplex(out, r) }); err != nil {
+	path := "/exec/" + url.PathEscape(created.Id)
+	startOptions := map[string]any{"Detach": false, "Tty": false}
+	if err := p.call(ctx, path+"/start", startOptions, func(r io.Reader) error { return demultiplex(out, r) }); err != nil {
 		return -1, err
 	}
-	var end struct {
+	var state struct {
 		Running  bool
 		ExitCode *int
 	}
-	if err := p.call(ctx, path+"/json", nil, decode(&end)); err != nil {
+	if err := p.call(ctx, path+"/json", nil, decodeJSON(&state)); err != nil {
 		return -1, err
 	}
-	if end.Running || end.ExitCode == nil {
+	if state.Running || state.ExitCode == nil {
 		return -1, errors.New("docker: command returned no exit code")
 	}
-	return *end.ExitCode, nil
+	return *state.ExitCode, nil
 }
 
-// call posts a body, or gets if there is none, and hands the answer to read.
+// call sends a POST, or a GET if body is nil, and passes a successful response's body to read.
 func (p *dockerProber) call(ctx context.Context, path string, body any, read func(io.Reader) error) error {
 	method, content := http.MethodGet, []byte(nil)
 	if body != nil {
@@ -114,24 +114,24 @@ func (p *dockerProber) call(ctx context.Context, path string, body any, read fun
 			return err
 		}
 	}
-	q, err := http.NewRequestWithContext(ctx, method, p.base+path, bytes.NewReader(content))
+	req, err := http.NewRequestWithContext(ctx, method, p.base+path, bytes.NewReader(content))
 	if err != nil {
 		return err
 	}
-	q.Header.Set("Content-Type", "application/json")
-	a, err := p.client.Do(q)
+	req.Header.Set("Content-Type", "application/json")
+	resp, err := p.client.Do(req)
 	if err != nil {
 		return fmt.Errorf("docker: %w", err)
 	}
-	defer a.Body.Close()
-	if a.StatusCode < 200 || a.StatusCode > 299 {
-		return fmt.Errorf("docker: %s: %s", a.Status, refusal(a.Body))
+	defer resp.Body.Close()
+	if resp.StatusCode < 200 || resp.StatusCode > 299 {
+		return fmt.Errorf("docker: %s: %s", resp.Status, daemonError(resp.Body))
 	}
-	return read(a.Body)
+	return read(resp.Body)
 }
 
-// refusal is the daemon's reason for an error.
-func refusal(body io.Reader) string {
+// daemonError extracts the message from an error response.
+func daemonError(body io.Reader) string {
 	text := tail(body, DefaultOutputMaxSize)
 	var reason struct{ Message string }
 	if json.Unmarshal([]byte(text), &reason) == nil && reason.Message != "" {
@@ -140,16 +140,16 @@ func refusal(body io.Reader) string {
 	return strings.TrimSpace(text)
 }
 
-func decode(v any) func(io.Reader) error {
+func decodeJSON(v any) func(io.Reader) error {
 	return func(r io.Reader) error {
-		if err := json.NewDecoder(io.LimitReader(r, maxDockerAnswer)).Decode(v); err != nil {
+		if err := json.NewDecoder(io.LimitReader(r, maxDockerResponse)).Decode(v); err != nil {
 			return fmt.Errorf("docker: read response: %w", err)
 		}
 		return nil
 	}
 }
 
-// demultiplex writes what a command printed to either of its outputs. The daemon sends frames:
+// demultiplex copies a command's stdout and stderr to out. The daemon frames them as follows:
 //
 //	+--------+-------+------------------+---------+
 //	| stream | 0 0 0 | length (4, big)  | payload |

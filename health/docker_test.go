@@ -24,8 +24,8 @@ func frame(stream byte, payload string) []byte {
 	return append(b, payload...)
 }
 
-// daemon is a small Docker daemon with one container, "box", whose commands are an exit code and words to print.
-func daemon() http.Handler {
+// fakeDaemon is a Docker API with one container, "box". A command consists of an exit code and the words to print.
+func fakeDaemon() http.Handler {
 	var commands [][]string
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /containers/{id}/exec", func(w http.ResponseWriter, q *http.Request) {
@@ -47,7 +47,7 @@ func daemon() http.Handler {
 	}
 	mux.HandleFunc("POST /exec/{id}/start", func(w http.ResponseWriter, q *http.Request) {
 		if slices.Equal(command(q), []string{"hang"}) {
-			io.Copy(io.Discard, q.Body) // else the server does not notice that the client goes
+			io.Copy(io.Discard, q.Body) // otherwise the server does not notice the disconnect
 			w.(http.Flusher).Flush()
 			<-q.Context().Done()
 			return
@@ -73,7 +73,7 @@ func TestDocker(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &httptest.Server{Listener: l, Config: &http.Server{Handler: daemon()}}
+	s := &httptest.Server{Listener: l, Config: &http.Server{Handler: fakeDaemon()}}
 	s.Start()
 	defer s.Close()
 	conf := Config{DockerHost: "unix://" + socket}
@@ -96,7 +96,7 @@ func TestDocker(t *testing.T) {
 }
 
 func TestDockerOverTCP(t *testing.T) {
-	s := httptest.NewServer(daemon())
+	s := httptest.NewServer(fakeDaemon())
 	defer s.Close()
 	d := catalog.CheckDefinition{DockerContainerID: "box", ScriptArgs: []string{"0", "fine"}}
 	expect(t, check(t, Config{DockerHost: "tcp://" + s.Listener.Addr().String()}, d), "passing", "fine\n")
@@ -123,7 +123,7 @@ func FuzzDemultiplex(f *testing.F) {
 			t.Errorf("%d bytes came out of %d", out.Total(), len(in))
 		}
 		if err == nil && len(in) < 8 && len(in) > 0 {
-			t.Error("a cut header is accepted")
+			t.Error("a truncated header was accepted")
 		}
 	})
 }

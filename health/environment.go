@@ -11,12 +11,12 @@ import (
 	"lictor/internal/sys/subprocess"
 )
 
-// An environment is what all checks have in common.
+// An environment holds the configuration and resources that all checks share.
 type environment struct {
 	conf      Config
-	transport *http.Transport     // of the HTTP checks that ask for no TLS of their own
-	systemctl string              // the command that asks about services of the system
-	drainer   *subprocess.Drainer // for the background jobs of scripts
+	transport *http.Transport     // for HTTP checks without their own TLS options
+	systemctl string              // the systemctl command; tests replace it
+	drainer   *subprocess.Drainer // discards the output of scripts' background jobs
 }
 
 func newEnvironment(conf Config) environment {
@@ -25,8 +25,8 @@ func newEnvironment(conf Config) environment {
 	return e
 }
 
-// httpTransport is that of HTTP checks, which go through the proxy that the environment of the agent names, as Consul's do. Through a proxy
-// they trust the authorities that the agent knows now, and otherwise those of the moment.
+// httpTransport returns a transport for HTTP checks. As in Consul, it honors the proxy environment variables. Proxied connections
+// use the TLS configuration as of this call; direct ones reload it on every dial.
 func (e environment) httpTransport(d *catalog.CheckDefinition) *http.Transport {
 	dialer := e.dialer(d, "h2", "http/1.1")
 	t := newTransport(dialer)
@@ -38,8 +38,7 @@ func (e environment) httpTransport(d *catalog.CheckDefinition) *http.Transport {
 // maxResponseHeaders limits the headers of a response, in bytes. It is net/http's default, which ordinary clients accept.
 const maxResponseHeaders = 10 << 20
 
-// newTransport makes a transport that leaves nothing behind: a check should find out whether a connection can be made,
-// and one that is not checked any more should not hold connections.
+// newTransport returns a transport without keep-alives, so that each run tests a new connection and a removed check holds none.
 func newTransport(d tlsDialer) *http.Transport {
 	t := &http.Transport{
 		DisableKeepAlives:      true,
@@ -51,8 +50,8 @@ func newTransport(d tlsDialer) *http.Transport {
 	return t
 }
 
-// tls is the configuration of a check that speaks TLS.
-func (e environment) tls(d *catalog.CheckDefinition) *tls.Config {
+// tlsConfig returns a new TLS configuration for a check.
+func (e environment) tlsConfig(d *catalog.CheckDefinition) *tls.Config {
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
 	if e.conf.AgentTLS != nil {
 		c = e.conf.AgentTLS().Clone()
@@ -64,27 +63,27 @@ func (e environment) tls(d *catalog.CheckDefinition) *tls.Config {
 	return c
 }
 
-// A tlsDialer makes TLS connections, each with the certificates of its moment.
+// A tlsDialer dials with a fresh TLS configuration each time, which picks up rotated certificates.
 type tlsDialer struct {
 	config func() *tls.Config
 }
 
-// dialer makes the connections of a check that speaks TLS, which may offer protocols inside.
-func (e environment) dialer(d *catalog.CheckDefinition, offers ...string) tlsDialer {
+// dialer returns a check's TLS dialer, which offers the given ALPN protocols.
+func (e environment) dialer(d *catalog.CheckDefinition, protocols ...string) tlsDialer {
 	return tlsDialer{func() *tls.Config {
-		c := e.tls(d)
-		c.NextProtos = offers
+		c := e.tlsConfig(d)
+		c.NextProtos = protocols
 		return c
 	}}
 }
 
-// DialContext makes a connection and its handshake.
+// DialContext connects and completes the TLS handshake.
 func (d tlsDialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	return (&tls.Dialer{Config: d.config()}).DialContext(ctx, network, address)
 }
 
-// limit is how many bytes of output a check may keep.
-func (e environment) limit(d *catalog.CheckDefinition) int {
+// outputLimit returns the maximum size of a check's output in bytes.
+func (e environment) outputLimit(d *catalog.CheckDefinition) int {
 	n := e.conf.OutputMaxSize
 	if d.OutputMaxSize > 0 {
 		n = min(n, d.OutputMaxSize)
@@ -92,15 +91,15 @@ func (e environment) limit(d *catalog.CheckDefinition) int {
 	return n
 }
 
-// timeout is how long one run may take.
-func timeout(d *catalog.CheckDefinition, otherwise time.Duration) time.Duration {
+// timeout returns the time limit for one run of a check.
+func timeout(d *catalog.CheckDefinition, fallback time.Duration) time.Duration {
 	if d.Timeout > 0 {
 		return time.Duration(d.Timeout)
 	}
-	return otherwise
+	return fallback
 }
 
-// interval is the time between two runs.
+// interval returns the time between runs, at least MinInterval.
 func interval(d *catalog.CheckDefinition) time.Duration {
 	return max(time.Duration(d.Interval), MinInterval)
 }

@@ -15,10 +15,10 @@ import (
 
 const (
 	h2PingSuccess = "HTTP2 ping was successful"
-	maxH2Frame    = 16 << 10 // bytes, the least that the protocol allows for
+	maxH2Frame    = 16 << 10 // bytes; the lowest limit that HTTP/2 allows
 )
 
-// An h2pingProber makes an HTTP/2 connection and sends a ping: an answer in time is passing.
+// An h2pingProber passes if an HTTP/2 ping is acknowledged within the timeout.
 type h2pingProber struct {
 	address string
 	timeout time.Duration
@@ -49,7 +49,7 @@ func (p *h2pingProber) probe(ctx context.Context) result {
 	return passing(h2PingSuccess)
 }
 
-// ping begins to speak HTTP/2 and waits for the answer to one ping.
+// ping sends the HTTP/2 preface and one ping, and waits for the acknowledgement.
 func ping(conn io.ReadWriter) error {
 	data := [8]byte([]byte("consul\x00\x01"))
 	if _, err := io.WriteString(conn, http2.ClientPreface); err != nil {

@@ -44,7 +44,7 @@ func TestHTTPLargeResponseHeaders(t *testing.T) {
 	})
 	plain := httptest.NewServer(h)
 	defer plain.Close()
-	h2, _ := secure(t, h)
+	h2, _ := tlsServer(t, h)
 	for _, url := range []string{plain.URL, h2.URL} {
 		contains(t, check(t, Config{}, catalog.CheckDefinition{HTTP: url, TLSSkipVerify: true}), "passing", "200 OK")
 	}

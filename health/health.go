@@ -15,14 +15,14 @@ import (
 // Defaults and limits of checks.
 const (
 	MinInterval          = time.Second      // shorter intervals are raised to it
-	MinReap              = time.Second      // shorter times before deregistration are raised to it
-	DefaultTimeout       = 10 * time.Second // of checks that reach over the network
-	DefaultScriptTimeout = 30 * time.Second // of checks that run a command
-	DefaultOutputMaxSize = 4096             // bytes of output that are kept of one run
-	DefaultMaxConcurrent = 1024             // checks that run at the same moment
+	MinReap              = time.Second      // shortest deregister_critical_service_after
+	DefaultTimeout       = 10 * time.Second // for network checks
+	DefaultScriptTimeout = 30 * time.Second // for script and Docker checks
+	DefaultOutputMaxSize = 4096             // bytes of output retained per run
+	DefaultMaxConcurrent = 1024             // checks running at once
 )
 
-// Texts that users see when a script check is refused.
+// Consul-compatible errors for disabled script checks.
 const (
 	scriptsDisabled = "Scripts are disabled on this agent; to enable, configure 'enable_script_checks' or " +
 		"'enable_local_script_checks' to true"
@@ -30,49 +30,47 @@ const (
 		"'enable_script_checks' to true"
 )
 
-// Config configures a Scheduler. Its zero value works, without script checks and without aliases of other nodes.
+// Config configures a Scheduler. The zero value is valid and rejects script and alias checks.
 type Config struct {
-	// Log takes notes of changes of status; nil discards them.
+	// Log receives status changes. Nil discards them.
 	Log *slog.Logger
-	// Alias tells of the checks that alias checks follow. Without it alias checks are refused.
+	// Alias looks up the targets of alias checks. If it is nil, alias checks are rejected.
 	Alias AliasSource
-	// AgentTLS is the agent's own certificate and its authorities, for enable_agent_tls_for_checks, as they are at the
-	// moment. Each connection that speaks TLS begins with a copy. Nil means the system's authorities and no certificate.
+	// AgentTLS returns the agent's current certificate and CAs, for enable_agent_tls_for_checks. The result is cloned for each
+	// connection. Nil means the system roots and no client certificate.
 	AgentTLS func() *tls.Config
-	// EnableScriptChecks allows checks that run commands wherever they come from, EnableLocalScriptChecks only those
-	// that do not come over HTTP.
+	// EnableScriptChecks allows script checks from any source. EnableLocalScriptChecks allows only those that are not registered
+	// through the HTTP API.
 	EnableScriptChecks, EnableLocalScriptChecks bool
-	// OutputMaxSize bounds the output of one run in bytes; a definition may ask for less. 0 means DefaultOutputMaxSize.
+	// OutputMaxSize limits the output of one run in bytes; a definition may lower it. 0 means DefaultOutputMaxSize.
 	OutputMaxSize int
-	// MaxConcurrent bounds the checks that run at the same moment; more have to wait. 0 means DefaultMaxConcurrent.
+	// MaxConcurrent limits the checks that run at once; the rest queue. 0 means DefaultMaxConcurrent.
 	MaxConcurrent int
-	// DockerHost is where the Docker daemon listens, as in the environment variable DOCKER_HOST:
-	// unix:///path or tcp://host:port. "" means unix:///var/run/docker.sock.
+	// DockerHost is the Docker daemon's address, as in DOCKER_HOST: unix:///path or tcp://host:port. "" means
+	// unix:///var/run/docker.sock.
 	DockerHost string
 	// DeregisterMin is the shortest deregister_critical_service_after; values below MinReap mean MinReap.
 	DeregisterMin time.Duration
-	// Reap is called, from a goroutine of its own, when a check of a service has been critical for the time that its
-	// definition sets for deregistration, see CriticalSince, and again each time that has passed while the check stays. It may call any
-	// method of the Scheduler but Stop. Nil leaves services alone.
+	// Reap is called on its own goroutine when a service check has been critical for its deregister_critical_service_after (see
+	// CriticalSince), and again after each further period. It may call any Scheduler method except Stop. Nil disables
+	// deregistration.
 	Reap func(serviceID, checkID string)
 }
 
-// A Check is one check to run.
+// A Check describes a check to run.
 type Check struct {
 	ID         string
-	ServiceID  string                   // "" for a check of the node
-	Definition *catalog.CheckDefinition // validated and allowed; must not be changed any more
-	Status     string                   // the present one; "" means critical
-	Output     string                   // the present one, of a TTL check: repeated when it expires
-	// Remaining is how long the present state of a TTL check is good for; 0 means its whole TTL. It serves to take up a
-	// state from before a restart.
+	ServiceID  string                   // "" for a node check
+	Definition *catalog.CheckDefinition // validated and allowed; must not be modified after Add
+	Status     string                   // initial status; "" means critical
+	Output     string                   // initial output, which a TTL check quotes when it expires
+	// Remaining is the time until a TTL check first expires, for restoring its state after a restart. 0 means the full TTL.
 	Remaining time.Duration
-	// Report takes each result, on goroutines of the Scheduler, never two at a time for one check. It must not call
-	// the Scheduler's Stop, nor SetTTL for this check.
+	// Report receives each result. Calls for one check never overlap. It must not call Stop, or SetTTL for this check.
 	Report func(status, output string)
 }
 
-// A result is what one run of a check found.
+// A result is the outcome of one run of a check.
 type result struct {
 	status, output string
 }
@@ -82,16 +80,16 @@ func warning(output string) result  { return result{catalog.Warning, output} }
 func critical(output string) result { return result{catalog.Critical, output} }
 func failed(err error) result       { return critical(err.Error()) }
 
-// A prober runs a check once. It ends in its own time, and soon after ctx is done.
+// A prober runs a check once. It enforces its own timeout and returns promptly when ctx ends.
 type prober interface {
 	probe(ctx context.Context) result
 }
 
-// Validate tells why a definition cannot be run, in Consul's words. Callers put "Invalid check: " before it.
+// Validate returns Consul's error for an invalid definition.
 func Validate(d *catalog.CheckDefinition) error { return d.Validate() }
 
-// Allowed tells why a check that runs commands, on the host or in a container, must not be registered. Remote says that
-// it came over HTTP.
+// Allowed returns an error if d is a script or Docker check that the configuration forbids. Set remote for registrations through
+// the HTTP API.
 func (c *Config) Allowed(d *catalog.CheckDefinition, remote bool) error {
 	switch {
 	case len(d.ScriptArgs) == 0 || c.EnableScriptChecks:

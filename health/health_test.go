@@ -10,7 +10,7 @@ import (
 	"lictor/catalog"
 )
 
-// Every type of check that needs no more than loopback runs by itself once it is added.
+// The scheduler runs each check type that needs only loopback.
 func TestChecksRun(t *testing.T) {
 	s := New(Config{EnableScriptChecks: true, DockerHost: "unix:///no/such/socket"})
 	defer s.Stop()

@@ -12,19 +12,19 @@ import (
 	"lictor/internal/sys/httpheader"
 )
 
-// What an HTTP check says of itself unless its definition has headers of these names.
+// Default User-Agent and Accept headers of HTTP checks.
 const (
 	userAgent     = "Consul Health Check"
 	acceptedTypes = "text/plain, text/*, */*"
 )
 
-// What registrars write and Consul takes, but net/url does not: http://[127.0.0.1]:80/ and http://::1:80/.
+// Some registration tools produce URLs that Consul accepts but net/url rejects: http://[127.0.0.1]:80/ and http://::1:80/.
 var (
 	bracketedIPv4 = regexp.MustCompile(`^(https?://)\[(\d+\.\d+\.\d+\.\d+)\]`)
 	bareIPv6      = regexp.MustCompile(`^(https?://)([[:xdigit:]]*:[[:xdigit:]:.]*):(\d+)`)
 )
 
-// An httpProber makes a request: 2xx is passing, 429 is a warning, all else is critical.
+// An httpProber sends a request. 2xx is passing, 429 is warning, and anything else is critical.
 type httpProber struct {
 	def    *catalog.CheckDefinition
 	client http.Client
@@ -32,7 +32,7 @@ type httpProber struct {
 }
 
 func newHTTP(env environment, d *catalog.CheckDefinition) (prober, error) {
-	p := &httpProber{def: d, limit: env.limit(d)}
+	p := &httpProber{def: d, limit: env.outputLimit(d)}
 	p.client.Timeout = timeout(d, DefaultTimeout)
 	p.client.Transport = env.transport
 	if d.TLSServerName != "" || d.TLSSkipVerify {
@@ -45,32 +45,32 @@ func newHTTP(env environment, d *catalog.CheckDefinition) (prober, error) {
 }
 
 func (p *httpProber) probe(ctx context.Context) result {
-	q, err := p.request(ctx)
+	req, err := p.request(ctx)
 	if err != nil {
 		return failed(err)
 	}
-	a, err := p.client.Do(q)
+	resp, err := p.client.Do(req)
 	if err != nil {
 		return failed(err)
 	}
-	defer a.Body.Close()
-	text := fmt.Sprintf("HTTP %s %s: %s Output: %s", q.Method, p.def.HTTP, a.Status, p.output(a))
+	defer resp.Body.Close()
+	text := fmt.Sprintf("HTTP %s %s: %s Output: %s", req.Method, p.def.HTTP, resp.Status, p.output(resp))
 	switch {
-	case a.StatusCode >= 200 && a.StatusCode < 300:
+	case resp.StatusCode >= 200 && resp.StatusCode < 300:
 		return passing(text)
-	case a.StatusCode == http.StatusTooManyRequests:
+	case resp.StatusCode == http.StatusTooManyRequests:
 		return warning(text)
 	}
 	return critical(text)
 }
 
 // output returns the end of the decompressed response body.
-func (p *httpProber) output(a *http.Response) string {
+func (p *httpProber) output(resp *http.Response) string {
 	// The transport has already decompressed the body, unless the check sets Accept-Encoding or Range.
-	if !strings.EqualFold(a.Header.Get("Content-Encoding"), "gzip") {
-		return tail(a.Body, p.limit)
+	if !strings.EqualFold(resp.Header.Get("Content-Encoding"), "gzip") {
+		return tail(resp.Body, p.limit)
 	}
-	body, err := gzip.NewReader(a.Body)
+	body, err := gzip.NewReader(resp.Body)
 	if err != nil {
 		return ""
 	}
@@ -84,16 +84,16 @@ func (p *httpProber) request(ctx context.Context) (*http.Request, error) {
 	}
 	address := bracketedIPv4.ReplaceAllString(p.def.HTTP, "$1$2")
 	address = bareIPv6.ReplaceAllString(address, "$1[$2]:$3")
-	q, err := http.NewRequestWithContext(ctx, method, address, strings.NewReader(p.def.Body))
+	req, err := http.NewRequestWithContext(ctx, method, address, strings.NewReader(p.def.Body))
 	if err != nil {
 		return nil, err
 	}
-	httpheader.Set(q, p.def.Header)
-	if _, set := q.Header["User-Agent"]; !set {
-		q.Header.Set("User-Agent", userAgent)
+	httpheader.Set(req, p.def.Header)
+	if _, set := req.Header["User-Agent"]; !set {
+		req.Header.Set("User-Agent", userAgent)
 	}
-	if !httpheader.Has(q.Header, "Accept") {
-		q.Header.Set("Accept", acceptedTypes)
+	if !httpheader.Has(req.Header, "Accept") {
+		req.Header.Set("Accept", acceptedTypes)
 	}
-	return q, nil
+	return req, nil
 }

@@ -21,7 +21,7 @@ import (
 	"lictor/internal/test/testport"
 )
 
-// check makes a prober of a definition and probes once.
+// check builds the prober for a definition and runs it once.
 func check(t *testing.T, conf Config, d catalog.CheckDefinition) result {
 	t.Helper()
 	s := New(conf)
@@ -49,7 +49,7 @@ func expect(t *testing.T, got result, status, output string) {
 	}
 }
 
-// contains is expect for an output that is not known to the letter.
+// contains is like expect, but matches a substring of the output.
 func contains(t *testing.T, got result, status, output string) {
 	t.Helper()
 	if got.status != status || !strings.Contains(got.output, output) {
@@ -57,8 +57,8 @@ func contains(t *testing.T, got result, status, output string) {
 	}
 }
 
-// closed is an address where nobody listens.
-func closed(t *testing.T) string { return testport.Addr(t) }
+// closedAddr returns an address that nothing listens on.
+func closedAddr(t *testing.T) string { return testport.Addr(t) }
 
 func website(t *testing.T) *httptest.Server {
 	mux := http.NewServeMux()
@@ -124,7 +124,7 @@ func TestHTTP(t *testing.T) {
 	}
 }
 
-// Registrars that join address and port with a colon leave out the brackets of an IPv6 address. Consul finds it all the same.
+// Like Consul, accept the unbracketed IPv6 addresses that some registration tools produce.
 func TestHTTPBareIPv6(t *testing.T) {
 	l, err := net.Listen("tcp", "[::1]:0")
 	if err != nil {
@@ -152,27 +152,27 @@ func TestOutputSize(t *testing.T) {
 }
 
 func TestHTTPRedirectToAnotherHost(t *testing.T) {
-	var asked []string
+	var requests []string
 	inner := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
-		asked = append(asked, "authorization="+q.Header.Get("Authorization"))
+		requests = append(requests, "authorization="+q.Header.Get("Authorization"))
 	}))
 	defer inner.Close()
 	outer := httptest.NewServer(http.RedirectHandler(strings.Replace(inner.URL, "127.0.0.1", "localhost", 1), http.StatusFound))
 	defer outer.Close()
 	d := catalog.CheckDefinition{HTTP: outer.URL, DisableRedirects: true, Header: map[string][]string{"Authorization": {"secret"}}}
 	contains(t, check(t, Config{}, d), "critical", ": 302 Found Output: ")
-	if len(asked) != 0 {
-		t.Error("the other host was asked")
+	if len(requests) != 0 {
+		t.Error("the redirect was followed")
 	}
 	d.DisableRedirects = false
 	contains(t, check(t, Config{}, d), "passing", ": 200 OK Output: ")
-	if len(asked) != 1 || asked[0] != "authorization=" {
-		t.Errorf("the other host was asked %q", asked)
+	if len(requests) != 1 || requests[0] != "authorization=" {
+		t.Errorf("the redirect target received %q", requests)
 	}
 }
 
 func TestHTTPRefused(t *testing.T) {
-	addr := closed(t)
+	addr := closedAddr(t)
 	expect(t, check(t, Config{}, catalog.CheckDefinition{HTTP: "http://" + addr + "/"}), "critical",
 		`Get "http://`+addr+`/": dial tcp `+addr+`: connect: connection refused`)
 }
@@ -190,8 +190,8 @@ func TestHTTPEndsWithItsContext(t *testing.T) {
 	contains(t, p.probe(ctx), "critical", "context canceled")
 }
 
-// secure serves TLS for the name example.com, and gives the authority that vouches for it.
-func secure(t *testing.T, h http.Handler) (s *httptest.Server, agent *tls.Config) {
+// tlsServer starts a TLS server for example.com and returns a client configuration that trusts it.
+func tlsServer(t *testing.T, h http.Handler) (s *httptest.Server, agent *tls.Config) {
 	s = httptest.NewUnstartedServer(h)
 	s.EnableHTTP2 = true
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
@@ -203,7 +203,7 @@ func secure(t *testing.T, h http.Handler) (s *httptest.Server, agent *tls.Config
 }
 
 func TestHTTPOverTLS(t *testing.T) {
-	s, agent := secure(t, http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) { io.WriteString(w, q.TLS.ServerName) }))
+	s, agent := tlsServer(t, http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) { io.WriteString(w, q.TLS.ServerName) }))
 	ok := "HTTP GET " + s.URL + ": 200 OK Output: "
 	contains(t, check(t, Config{}, catalog.CheckDefinition{HTTP: s.URL}), "critical", "certificate")
 	expect(t, check(t, Config{}, catalog.CheckDefinition{HTTP: s.URL, TLSSkipVerify: true}), "passing", ok)
@@ -215,7 +215,7 @@ func TestHTTPOverTLS(t *testing.T) {
 	}
 }
 
-// HTTP and gRPC checks go through the proxy that the environment names, also with TLS, and its settings hold.
+// HTTP and gRPC checks honor the proxy environment variables and still apply their TLS options.
 func TestThroughAProxy(t *testing.T) {
 	const inner = "LICTOR_TEST_THROUGH_A_PROXY"
 	if os.Getenv(inner) != "" {
@@ -226,35 +226,35 @@ func TestThroughAProxy(t *testing.T) {
 		return
 	}
 	echo := func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.URL) }
-	far := httptest.NewUnstartedServer(http.HandlerFunc(echo))
-	far.EnableHTTP2, far.Config.ErrorLog = true, log.New(io.Discard, "", 0)
-	far.StartTLS()
-	defer far.Close()
+	origin := httptest.NewUnstartedServer(http.HandlerFunc(echo))
+	origin.EnableHTTP2, origin.Config.ErrorLog = true, log.New(io.Discard, "", 0)
+	origin.StartTLS()
+	defer origin.Close()
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodConnect {
 			echo(w, r)
 			return
 		}
-		near, _, err := http.NewResponseController(w).Hijack()
+		client, _, err := http.NewResponseController(w).Hijack()
 		if err != nil {
 			t.Error(err)
 			return
 		}
-		defer near.Close()
-		distant, err := net.Dial("tcp", far.Listener.Addr().String())
+		defer client.Close()
+		upstream, err := net.Dial("tcp", origin.Listener.Addr().String())
 		if err != nil {
 			t.Error(err)
 			return
 		}
-		defer distant.Close()
-		io.WriteString(near, "HTTP/1.1 200 OK\r\n\r\n")
-		go io.Copy(distant, near)
-		io.Copy(near, distant)
+		defer upstream.Close()
+		io.WriteString(client, "HTTP/1.1 200 OK\r\n\r\n")
+		go io.Copy(upstream, client)
+		io.Copy(client, upstream)
 	}))
 	defer proxy.Close()
-	again := exec.Command(os.Args[0], "-test.run=^TestThroughAProxy$") // a process reads its environment for proxies once
-	again.Env = append(os.Environ(), inner+"=yes", "HTTP_PROXY="+proxy.URL, "HTTPS_PROXY="+proxy.URL, "NO_PROXY=")
-	if out, err := again.CombinedOutput(); err != nil {
+	child := exec.Command(os.Args[0], "-test.run=^TestThroughAProxy$") // a process reads the proxy variables only once
+	child.Env = append(os.Environ(), inner+"=yes", "HTTP_PROXY="+proxy.URL, "HTTPS_PROXY="+proxy.URL, "NO_PROXY=")
+	if out, err := child.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

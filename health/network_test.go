@@ -28,13 +28,13 @@ func TestTCP(t *testing.T) {
 	s := website(t)
 	addr := s.Listener.Addr().String()
 	expect(t, check(t, Config{}, catalog.CheckDefinition{TCP: addr}), "passing", "TCP connect "+addr+": Success")
-	addr = closed(t)
+	addr = closedAddr(t)
 	expect(t, check(t, Config{}, catalog.CheckDefinition{TCP: addr}), "critical", "dial tcp "+addr+": connect: connection refused")
 	contains(t, check(t, Config{}, catalog.CheckDefinition{TCP: "no-port"}), "critical", "missing port in address")
 }
 
 func TestTCPOverTLS(t *testing.T) {
-	s, agent := secure(t, http.NotFoundHandler())
+	s, agent := tlsServer(t, http.NotFoundHandler())
 	addr := s.Listener.Addr().String()
 	ok := "TCP connect " + addr + ": Success"
 	contains(t, check(t, Config{}, catalog.CheckDefinition{TCP: addr, TCPUseTLS: true}), "critical", "certificate")
@@ -64,7 +64,7 @@ func TestUDP(t *testing.T) {
 	expect(t, check(t, Config{}, catalog.CheckDefinition{UDP: addr}), "passing", "UDP connect "+addr+": Success")
 }
 
-func TestUDPWithoutAnswer(t *testing.T) {
+func TestUDPWithoutResponse(t *testing.T) {
 	l, err := net.ListenPacket("udp", testport.Addr(t))
 	if err != nil {
 		t.Fatal(err)
@@ -102,12 +102,12 @@ func TestGRPC(t *testing.T) {
 	expect(t, check(t, Config{}, catalog.CheckDefinition{GRPC: addr + "/a/b"}), "passing", "gRPC check "+addr+"/a/b: success")
 	expect(t, check(t, Config{}, catalog.CheckDefinition{GRPC: addr + "/down"}), "critical", "gRPC "+addr+"/down serving status: NOT_SERVING")
 	expect(t, check(t, Config{}, catalog.CheckDefinition{GRPC: addr + "/none"}), "critical", "rpc error: code = NotFound desc = unknown service")
-	addr = closed(t)
+	addr = closedAddr(t)
 	contains(t, check(t, Config{}, catalog.CheckDefinition{GRPC: addr}), "critical", "dial tcp "+addr+": connect: connection refused")
 }
 
 func TestGRPCOverTLS(t *testing.T) {
-	cert, agent := secure(t, http.NotFoundHandler())
+	cert, agent := tlsServer(t, http.NotFoundHandler())
 	addr := grpcServer(t, grpc.Creds(credentials.NewServerTLSFromCert(&cert.TLS.Certificates[0])))
 	ok := "gRPC check " + addr + ": success"
 	expect(t, check(t, Config{AgentTLS: func() *tls.Config { return agent }}, catalog.CheckDefinition{GRPC: addr, GRPCUseTLS: true}), "passing", ok)
@@ -118,7 +118,7 @@ func TestGRPCOverTLS(t *testing.T) {
 
 // A TLS terminator in front of a gRPC server may not support ALPN.
 func TestGRPCWithoutALPN(t *testing.T) {
-	cert, _ := secure(t, http.NotFoundHandler())
+	cert, _ := tlsServer(t, http.NotFoundHandler())
 	l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: cert.TLS.Certificates})
 	if err != nil {
 		t.Fatal(err)
@@ -129,8 +129,8 @@ func TestGRPCWithoutALPN(t *testing.T) {
 	expect(t, check(t, Config{}, d), "passing", "gRPC check "+d.GRPC+": success")
 }
 
-// mute accepts connections and says nothing.
-func mute(t *testing.T) string {
+// unresponsiveServer accepts connections and never writes.
+func unresponsiveServer(t *testing.T) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -148,8 +148,8 @@ func mute(t *testing.T) string {
 	return l.Addr().String()
 }
 
-func TestMuteServers(t *testing.T) {
-	addr, short := mute(t), catalog.Duration(30*time.Millisecond)
+func TestUnresponsiveServers(t *testing.T) {
+	addr, short := unresponsiveServer(t), catalog.Duration(30*time.Millisecond)
 	contains(t, check(t, Config{}, catalog.CheckDefinition{GRPC: addr, Timeout: short}), "critical", "DeadlineExceeded")
 	contains(t, check(t, Config{}, catalog.CheckDefinition{H2PING: addr, H2PingUseTLS: off(), Timeout: short}), "critical", "ping "+addr)
 	contains(t, check(t, Config{}, catalog.CheckDefinition{H2PING: addr, Timeout: short}), "critical", "deadline exceeded")
@@ -164,15 +164,15 @@ func TestH2Ping(t *testing.T) {
 	defer plain.Close()
 	addr := plain.Listener.Addr().String()
 	expect(t, check(t, Config{}, catalog.CheckDefinition{H2PING: addr, H2PingUseTLS: off()}), "passing", h2PingSuccess)
-	contains(t, check(t, Config{}, catalog.CheckDefinition{H2PING: addr}), "critical", "") // no TLS there
+	contains(t, check(t, Config{}, catalog.CheckDefinition{H2PING: addr}), "critical", "") // the server has no TLS
 
-	s, agent := secure(t, http.NotFoundHandler())
+	s, agent := tlsServer(t, http.NotFoundHandler())
 	addr = s.Listener.Addr().String()
 	expect(t, check(t, Config{AgentTLS: func() *tls.Config { return agent }}, catalog.CheckDefinition{H2PING: addr}), "passing", h2PingSuccess)
 	expect(t, check(t, Config{}, catalog.CheckDefinition{H2PING: addr, TLSSkipVerify: true}), "passing", h2PingSuccess)
 	contains(t, check(t, Config{}, catalog.CheckDefinition{H2PING: addr}), "critical", "certificate")
 
-	addr = closed(t)
+	addr = closedAddr(t)
 	expect(t, check(t, Config{}, catalog.CheckDefinition{H2PING: addr}), "critical", "dial tcp "+addr+": connect: connection refused")
 	old := strings.TrimPrefix(website(t).URL, "http://") // HTTP/1 only
 	contains(t, check(t, Config{}, catalog.CheckDefinition{H2PING: old, H2PingUseTLS: off()}), "critical", "ping "+old)
@@ -185,10 +185,10 @@ func FuzzPing(f *testing.F) {
 	fr.WritePing(true, [8]byte{})
 	f.Add(ack.Bytes())
 	f.Add([]byte("HTTP/1.1 400 Bad Request\r\n\r\n"))
-	f.Fuzz(func(t *testing.T, answer []byte) {
+	f.Fuzz(func(t *testing.T, response []byte) {
 		ping(struct {
 			io.Reader
 			io.Writer
-		}{bytes.NewReader(answer), io.Discard}) // ends
+		}{bytes.NewReader(response), io.Discard}) // must return
 	})
 }

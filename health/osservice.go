@@ -43,9 +43,9 @@ func (p *osServiceProber) probe(ctx context.Context) result {
 	case err != nil:
 		return failed(err)
 	case code == 0:
-		return passing(fmt.Sprintf("Service %q is %s", p.service, state(out, "active")))
+		return passing(fmt.Sprintf("Service %q is %s", p.service, unitState(out, "active")))
 	}
-	return critical(fmt.Sprintf("Service %q is not active: %s", p.service, state(out, "unknown")))
+	return critical(fmt.Sprintf("Service %q is not active: %s", p.service, unitState(out, "unknown")))
 }
 
 func (p *osServiceProber) probeWindows() result {
@@ -59,10 +59,10 @@ func (p *osServiceProber) probeWindows() result {
 	return critical(fmt.Sprintf("Service %q is not running: %s", p.service, state))
 }
 
-// state is what systemctl printed.
-func state(out *subprocess.Tail, otherwise string) string {
+// unitState returns systemctl's output, or fallback if that is empty.
+func unitState(out *subprocess.Tail, fallback string) string {
 	if text := strings.TrimSpace(out.Text()); text != "" {
 		return text
 	}
-	return otherwise
+	return fallback
 }

@@ -7,17 +7,16 @@ import (
 	"lictor/catalog"
 )
 
-// A reaper knows since when a check is critical, and wakes when that has been so for too long.
+// A reaper tracks how long a check has been critical, for deregister_critical_service_after.
 type reaper struct {
-	mu    sync.Mutex // guards what follows; nothing is called while it is held
-	since time.Time  // zero unless critical
-	timer *time.Timer
-	ended bool
+	mu      sync.Mutex // guards the fields below; never held during a callback
+	since   time.Time  // zero unless critical
+	timer   *time.Timer
+	stopped bool
 }
 
-// CriticalSince tells since when the reports of a check have been critical without a break; ok is false if the last was
-// not, or if there is none. The state that a check begins with does not count: it is no evidence against a service that
-// has just been registered, and a check that waits for its first run must not cost it its place.
+// CriticalSince returns the start of a check's current run of critical results. It reports false if the last result was not
+// critical or there is none. The initial status does not count, so a new service is not deregistered before its check has run.
 func (s *Scheduler) CriticalSince(id string) (since time.Time, ok bool) {
 	s.mu.Lock()
 	e := s.checks[id]
@@ -30,8 +29,8 @@ func (s *Scheduler) CriticalSince(id string) (since time.Time, ok bool) {
 	return e.reaper.since, !e.reaper.since.IsZero()
 }
 
-// watch notes a status of an entry, and starts or ends the time after which its service is to go.
-func (s *Scheduler) watch(e *entry, status string) {
+// updateReaper starts the deregistration timer at the first critical result, and cancels it at any other result.
+func (s *Scheduler) updateReaper(e *entry, status string) {
 	r := &e.reaper
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -40,7 +39,7 @@ func (s *Scheduler) watch(e *entry, status string) {
 		r.disarm()
 		return
 	}
-	if !r.since.IsZero() || r.ended {
+	if !r.since.IsZero() || r.stopped {
 		return
 	}
 	r.since = time.Now()
@@ -50,9 +49,9 @@ func (s *Scheduler) watch(e *entry, status string) {
 	}
 }
 
-// reap says that a service is to go, if its check is still critical, and keeps saying so until the check is removed.
+// reap calls Config.Reap if the check is still critical, and schedules the next call.
 func (s *Scheduler) reap(e *entry, after time.Duration) {
-	if !s.begin(e) {
+	if !s.track(e) {
 		return
 	}
 	defer s.running.Done()
@@ -63,25 +62,25 @@ func (s *Scheduler) reap(e *entry, after time.Duration) {
 	e.reaper.rearm(after)
 }
 
-// due tells whether the check has been critical that long; a timer may fire while the status changes.
+// due reports whether the check has been critical for at least after. The timer can race with a status change.
 func (r *reaper) due(after time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return !r.ended && !r.since.IsZero() && time.Since(r.since) >= after
+	return !r.stopped && !r.since.IsZero() && time.Since(r.since) >= after
 }
 
 func (r *reaper) rearm(after time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.timer != nil && !r.ended {
+	if r.timer != nil && !r.stopped {
 		r.timer.Reset(after)
 	}
 }
 
-func (r *reaper) end() {
+func (r *reaper) stop() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.ended = true
+	r.stopped = true
 	r.disarm()
 }
 

@@ -9,29 +9,29 @@ import (
 	"lictor/catalog"
 )
 
-func reaped(j *journal) Config {
+func recordReaps(j *recorder) Config {
 	return Config{Reap: func(service, check string) { j.report(service, check) }}
 }
 
-// dying is a TTL check whose service goes when it has been critical for a minute.
-func dying(j *journal) Check {
+// reapableCheck returns a TTL check whose service is deregistered after one critical minute.
+func reapableCheck(j *recorder) Check {
 	return Check{ID: "c", ServiceID: "web", Report: j.report, Definition: &catalog.CheckDefinition{
 		TTL: catalog.Duration(time.Hour), DeregisterCriticalServiceAfter: catalog.Duration(time.Minute)}}
 }
 
 func TestReap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var reports, reaps journal
-		s := New(reaped(&reaps))
+		var reports, reaps recorder
+		s := New(recordReaps(&reaps))
 		defer s.Stop()
-		add(t, s, dying(&reports))
-		time.Sleep(time.Hour) // until the TTL is over nothing is known
+		add(t, s, reapableCheck(&reports))
+		time.Sleep(time.Hour) // the initial critical status does not count
 		reaps.expect(t)
 		time.Sleep(time.Minute - time.Nanosecond)
 		reaps.expect(t)
 		time.Sleep(time.Nanosecond)
 		reaps.expect(t, "web: c")
-		time.Sleep(time.Minute) // the service is still there
+		time.Sleep(time.Minute) // Reap repeats while the check exists
 		reaps.expect(t, "web: c")
 		s.Remove("c")
 		time.Sleep(time.Hour)
@@ -41,12 +41,12 @@ func TestReap(t *testing.T) {
 
 func TestDeregisterMin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var reports, reaps journal
-		conf := reaped(&reaps)
+		var reports, reaps recorder
+		conf := recordReaps(&reaps)
 		conf.DeregisterMin = 5 * time.Minute
 		s := New(conf)
 		defer s.Stop()
-		add(t, s, dying(&reports))
+		add(t, s, reapableCheck(&reports))
 		time.Sleep(time.Hour + 4*time.Minute)
 		reaps.expect(t)
 		time.Sleep(time.Minute)
@@ -54,12 +54,12 @@ func TestDeregisterMin(t *testing.T) {
 	})
 }
 
-func TestReapStartsAgain(t *testing.T) {
+func TestRecoveryResetsReapTimer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var reports, reaps journal
-		s := New(reaped(&reaps))
+		var reports, reaps recorder
+		s := New(recordReaps(&reaps))
 		defer s.Stop()
-		add(t, s, dying(&reports))
+		add(t, s, reapableCheck(&reports))
 		s.SetTTL("c", "passing", "")
 		time.Sleep(2 * time.Minute)
 		if _, ok := s.CriticalSince("c"); ok {
@@ -83,12 +83,12 @@ func TestReapStartsAgain(t *testing.T) {
 
 func TestReapMayRemove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var reports journal
+		var reports recorder
 		var s *Scheduler
 		n := 0
 		s = New(Config{Reap: func(_, check string) { n++; s.Remove(check) }})
 		defer s.Stop()
-		add(t, s, dying(&reports))
+		add(t, s, reapableCheck(&reports))
 		time.Sleep(24 * time.Hour)
 		synctest.Wait()
 		if n != 1 {
@@ -97,10 +97,10 @@ func TestReapMayRemove(t *testing.T) {
 	})
 }
 
-func TestReapOfRuns(t *testing.T) {
+func TestReapPeriodicCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var reaps journal
-		s := New(reaped(&reaps))
+		var reaps recorder
+		s := New(recordReaps(&reaps))
 		defer s.Stop()
 		d := &catalog.CheckDefinition{Interval: catalog.Duration(time.Minute), DeregisterCriticalServiceAfter: 1}
 		run(t, s, Check{ID: "c", ServiceID: "web", Definition: d}, func(context.Context) result { return critical("down") })
@@ -118,19 +118,19 @@ func TestReapOfRuns(t *testing.T) {
 
 func TestNoReap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var reports, reaps journal
-		s := New(reaped(&reaps))
+		var reports, reaps recorder
+		s := New(recordReaps(&reaps))
 		defer s.Stop()
-		ofNode := dying(&reports)
-		ofNode.ServiceID = ""
-		add(t, s, ofNode)
-		unset := dying(&reports)
+		nodeCheck := reapableCheck(&reports)
+		nodeCheck.ServiceID = ""
+		add(t, s, nodeCheck)
+		unset := reapableCheck(&reports)
 		unset.ID, unset.Definition = "unset", &catalog.CheckDefinition{TTL: catalog.Duration(time.Hour)}
 		add(t, s, unset)
 		time.Sleep(24 * time.Hour)
 		reaps.expect(t)
 		if _, ok := s.CriticalSince("none"); ok {
-			t.Error("a check that is not there is critical")
+			t.Error("an unknown check is critical")
 		}
 	})
 }

@@ -11,45 +11,42 @@ import (
 	"lictor/catalog"
 )
 
-// A Scheduler runs checks until it is stopped. It may be used from any goroutine.
+// A Scheduler runs checks until it is stopped. It is safe for concurrent use.
 //
-// A check that waits for its next run is one timer of the Go runtime and nothing else. The runtime keeps timers in heaps
-// per processor and starts a goroutine when one is due, so ten thousand idle checks have no stacks, no tickers that fire
-// for nothing and no heap of our own with a goroutine to guard it. A run takes one of MaxConcurrent places, on the
-// goroutine that its timer started; what finds no place free waits in a queue, without a goroutine. The timer is set
-// again when the run is over, so that a check never overlaps itself and slow checks do not pile up.
+// An idle check holds only a runtime timer, not a goroutine. A run uses its timer's goroutine and one of MaxConcurrent worker
+// slots, or queues if none is free. The timer is reset after the run, so a check never overlaps itself. See DESIGN.md.
 type Scheduler struct {
 	environment
-	ctx    context.Context // of all that runs; done when the Scheduler is stopped
+	ctx    context.Context // parent of all checks' contexts; ends at Stop
 	cancel context.CancelFunc
 
-	mu      sync.Mutex // guards what follows, and the timers of the entries; never held while a check runs or reports
+	mu      sync.Mutex // guards the fields below and the entries' timers; never held during a run or report
 	checks  map[string]*entry
-	queue   []*entry // due, and waiting for a place
-	workers int      // places taken
+	queue   []*entry // due checks waiting for a worker slot
+	workers int      // worker slots in use
 	stopped bool
 
-	running sync.WaitGroup // what Stop waits for
+	running sync.WaitGroup // goroutines that Stop waits for
 }
 
-// An entry is a check that is being run.
+// An entry is the runtime state of a scheduled check.
 type entry struct {
 	Check
 	ctx    context.Context // done when the check is removed
 	cancel context.CancelFunc
-	prober prober      // of a check that runs at intervals
-	timer  *time.Timer // guarded by Scheduler.mu: the next run, or when a TTL runs out; nil for an alias
+	prober prober      // nil for TTL and alias checks
+	timer  *time.Timer // next run or TTL expiry; nil for an alias; guarded by Scheduler.mu
 
-	reporting sync.Mutex // serialises results; guards what follows
-	handler   StatusHandler
-	status    string    // last reported
-	output    string    // of a TTL check: last reported
-	deadline  time.Time // of a TTL check: when it runs out
+	reportMu sync.Mutex // serializes reports and guards the fields up to deadline
+	handler  StatusHandler
+	status   string    // last reported
+	output   string    // last reported
+	deadline time.Time // when a TTL check expires
 
 	reaper reaper
 }
 
-// New makes a Scheduler without checks. Stop ends it.
+// New returns a Scheduler without checks. The caller must call Stop.
 func New(conf Config) *Scheduler {
 	if conf.Log == nil {
 		conf.Log = slog.New(slog.DiscardHandler)
@@ -65,41 +62,40 @@ func New(conf Config) *Scheduler {
 	return s
 }
 
-// Allowed tells why a check must not be registered, as Config.Allowed does.
+// Allowed calls Config.Allowed with the Scheduler's configuration.
 func (s *Scheduler) Allowed(d *catalog.CheckDefinition, remote bool) error {
 	return s.conf.Allowed(d, remote)
 }
 
 // Supports returns the error with which Add would reject a definition. It starts nothing.
 func (s *Scheduler) Supports(d *catalog.CheckDefinition) error {
-	k, ok := kindOf(d)
+	typ, ok := typeOf(d)
 	switch {
 	case !ok:
 		return errNoType
-	case k.name == catalog.TypeAlias && s.conf.Alias == nil:
+	case typ.name == catalog.TypeAlias && s.conf.Alias == nil:
 		return errNoAliases
-	case k.build != nil:
-		_, err := k.build(s.environment, d)
+	case typ.build != nil:
+		_, err := typ.build(s.environment, d)
 		return err
 	}
 	return nil
 }
 
-// Add runs a check from now on, in the place of the one with its id if there is one. The first run comes at a random
-// moment within the first interval. Add fails if the definition chooses no type of check, or one that this agent cannot
-// run; then nothing has changed. After Stop it does nothing.
+// Add schedules a check, replacing any check with the same ID. The first run is at a random time within the first interval. Add
+// fails without changes if the check's type is missing or unsupported. After Stop it does nothing.
 func (s *Scheduler) Add(c Check) error {
-	k, ok := kindOf(c.Definition)
+	typ, ok := typeOf(c.Definition)
 	if !ok {
 		return fmt.Errorf("check %q: %w", c.ID, errNoType)
 	}
-	if k.build != nil {
-		return s.add(c, every(k.build))
+	if typ.build != nil {
+		return s.add(c, periodic(typ.build))
 	}
-	return s.add(c, k.start)
+	return s.add(c, typ.start)
 }
 
-// add runs a check from now on, as start drives it.
+// add registers a check. It calls start with mu held.
 func (s *Scheduler) add(c Check, start func(*Scheduler, *entry) error) error {
 	if c.Status == "" {
 		c.Status = catalog.Critical
@@ -115,42 +111,42 @@ func (s *Scheduler) add(c Check, start func(*Scheduler, *entry) error) error {
 		e.cancel()
 		return fmt.Errorf("check %q: %w", c.ID, err)
 	}
-	s.drop(c.ID)
+	s.removeLocked(c.ID)
 	s.checks[c.ID] = e
 	return nil
 }
 
-// Remove ends a check, and the run that it may be in; it does not wait for that. A report that is under way may still
-// come. Removing a check that is not there does nothing.
+// Remove cancels a check and any run in progress, without waiting. A report that is already in flight may still arrive. An unknown
+// ID is ignored.
 func (s *Scheduler) Remove(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.drop(id)
+	s.removeLocked(id)
 }
 
-// drop ends a check. The caller holds mu.
-func (s *Scheduler) drop(id string) {
+// removeLocked removes and stops a check. The caller holds mu.
+func (s *Scheduler) removeLocked(id string) {
 	if e := s.checks[id]; e != nil {
 		delete(s.checks, id)
-		e.end()
+		e.stop()
 	}
 }
 
-// end stops what drives an entry. The caller holds Scheduler.mu.
-func (e *entry) end() {
+// stop cancels the entry's context and timers. The caller holds Scheduler.mu.
+func (e *entry) stop() {
 	e.cancel()
 	if e.timer != nil {
 		e.timer.Stop()
 	}
-	e.reaper.end()
+	e.reaper.stop()
 }
 
-// Stop ends all checks and waits until nothing runs and nothing is reported any more. It may be called twice.
+// Stop cancels all checks and waits for runs and reports in flight. It may be called repeatedly.
 func (s *Scheduler) Stop() {
 	s.mu.Lock()
 	s.stopped = true
 	for id := range s.checks {
-		s.drop(id)
+		s.removeLocked(id)
 	}
 	s.queue = nil
 	s.cancel()
@@ -159,13 +155,13 @@ func (s *Scheduler) Stop() {
 	s.drainer.Close()
 }
 
-// arm sets an entry's first run. The caller holds mu.
-func (s *Scheduler) arm(e *entry) {
-	e.timer = time.AfterFunc(rand.N(interval(e.Definition)), func() { s.due(e) })
+// scheduleFirst schedules an entry's first run. The caller holds mu.
+func (s *Scheduler) scheduleFirst(e *entry) {
+	e.timer = time.AfterFunc(rand.N(interval(e.Definition)), func() { s.runOrQueue(e) })
 }
 
-// again sets an entry's timer anew, unless the entry is gone.
-func (s *Scheduler) again(e *entry, after time.Duration) {
+// reschedule resets an entry's timer, unless the check was removed.
+func (s *Scheduler) reschedule(e *entry, after time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if e.ctx.Err() == nil {
@@ -173,8 +169,8 @@ func (s *Scheduler) again(e *entry, after time.Duration) {
 	}
 }
 
-// due runs an entry, and then what waits in the queue; or puts it into the queue if all places are taken.
-func (s *Scheduler) due(e *entry) {
+// runOrQueue runs a due check and then drains the queue. If all worker slots are in use, it queues the check instead.
+func (s *Scheduler) runOrQueue(e *entry) {
 	s.mu.Lock()
 	if e.ctx.Err() != nil {
 		s.mu.Unlock()
@@ -189,13 +185,13 @@ func (s *Scheduler) due(e *entry) {
 	s.running.Add(1)
 	s.mu.Unlock()
 	defer s.running.Done()
-	for ; e != nil; e = s.next() {
+	for ; e != nil; e = s.dequeue() {
 		s.run(e)
 	}
 }
 
-// next takes the first of the queue, or gives the place back.
-func (s *Scheduler) next() *entry {
+// dequeue returns the next queued check. If there is none, it releases the worker slot and returns nil.
+func (s *Scheduler) dequeue() *entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for len(s.queue) > 0 {
@@ -210,18 +206,18 @@ func (s *Scheduler) next() *entry {
 	return nil
 }
 
-// run probes an entry once.
+// run probes a check, applies its thresholds and schedules its next run.
 func (s *Scheduler) run(e *entry) {
 	r := e.prober.probe(e.ctx)
-	e.reporting.Lock()
+	e.reportMu.Lock()
 	if status, ok := e.handler.Next(e.status, r.status); ok {
 		s.report(e, status, r.output)
 	}
-	e.reporting.Unlock()
-	s.again(e, interval(e.Definition))
+	e.reportMu.Unlock()
+	s.reschedule(e, interval(e.Definition))
 }
 
-// report hands a result on, unless the check is gone. The caller holds e.reporting.
+// report records a result and calls Report, unless the check was removed. The caller holds e.reportMu.
 func (s *Scheduler) report(e *entry, status, output string) {
 	if e.ctx.Err() != nil {
 		return
@@ -230,14 +226,14 @@ func (s *Scheduler) report(e *entry, status, output string) {
 		s.conf.Log.Info("check status changed", "check", e.ID, "service", e.ServiceID, "from", e.status, "to", status)
 	}
 	e.status, e.output = status, output
-	s.watch(e, status)
+	s.updateReaper(e, status)
 	if e.Report != nil {
 		e.Report(status, output)
 	}
 }
 
-// begin joins what Stop waits for; false if it is too late.
-func (s *Scheduler) begin(e *entry) bool {
+// track adds the calling goroutine to s.running. It reports false, and adds nothing, if the check was removed.
+func (s *Scheduler) track(e *entry) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if e.ctx.Err() != nil {

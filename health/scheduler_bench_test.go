@@ -13,18 +13,18 @@ import (
 	"lictor/catalog"
 )
 
-const many = 10_000
+const idleChecks = 10_000
 
-// idle has ten thousand checks that cost nothing, of the interval.
-func idle(tb testing.TB, interval time.Duration) *Scheduler {
+// idleScheduler returns a Scheduler with idleChecks no-op checks at the given interval.
+func idleScheduler(tb testing.TB, interval time.Duration) *Scheduler {
 	s := New(Config{})
 	tb.Cleanup(s.Stop)
 	d := &catalog.CheckDefinition{Interval: catalog.Duration(interval)}
-	free := every(func(environment, *catalog.CheckDefinition) (prober, error) {
-		return probe(func(context.Context) result { return passing("") }), nil
+	noop := periodic(func(environment, *catalog.CheckDefinition) (prober, error) {
+		return probeFunc(func(context.Context) result { return passing("") }), nil
 	})
-	for i := range many {
-		if err := s.add(Check{ID: fmt.Sprint(i), Definition: d, Report: func(string, string) {}}, free); err != nil {
+	for i := range idleChecks {
+		if err := s.add(Check{ID: fmt.Sprint(i), Definition: d, Report: func(string, string) {}}, noop); err != nil {
 			tb.Fatal(err)
 		}
 	}
@@ -33,9 +33,9 @@ func idle(tb testing.TB, interval time.Duration) *Scheduler {
 
 func TestIdleChecksHaveNoGoroutines(t *testing.T) {
 	before := runtime.NumGoroutine()
-	idle(t, time.Hour)
+	idleScheduler(t, time.Hour)
 	if more := runtime.NumGoroutine() - before; more > 10 {
-		t.Errorf("%d checks have %d goroutines", many, more)
+		t.Errorf("%d checks have %d goroutines", idleChecks, more)
 	}
 }
 
@@ -46,11 +46,11 @@ func cpu() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// BenchmarkIdle tells what part of a core ten thousand checks take whose runs cost nothing: an iteration is a second.
+// BenchmarkIdle reports the share of a core that 10,000 no-op checks use. An iteration takes one second.
 func BenchmarkIdle(b *testing.B) {
 	for _, interval := range []time.Duration{10 * time.Second, time.Second} {
 		b.Run(interval.String(), func(b *testing.B) {
-			idle(b, interval)
+			idleScheduler(b, interval)
 			runtime.GC()
 			b.ResetTimer()
 			used := cpu()
@@ -62,7 +62,7 @@ func BenchmarkIdle(b *testing.B) {
 	}
 }
 
-// BenchmarkAdd tells what it takes to register a check, and to hold it.
+// BenchmarkAdd measures the time and memory to register a check.
 func BenchmarkAdd(b *testing.B) {
 	s := New(Config{})
 	defer s.Stop()

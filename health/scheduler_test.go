@@ -14,37 +14,37 @@ import (
 	"lictor/internal/retry"
 )
 
-// A probe is a prober of a test.
-type probe func(ctx context.Context) result
+// probeFunc adapts a function to the prober interface.
+type probeFunc func(ctx context.Context) result
 
-func (p probe) probe(ctx context.Context) result { return p(ctx) }
+func (p probeFunc) probe(ctx context.Context) result { return p(ctx) }
 
-// run has a Scheduler probe at intervals of one second.
-func run(t *testing.T, s *Scheduler, c Check, p probe) {
+// run adds a periodic check that calls p, by default every second.
+func run(t *testing.T, s *Scheduler, c Check, p probeFunc) {
 	t.Helper()
 	if c.Definition == nil {
 		c.Definition = &catalog.CheckDefinition{Interval: catalog.Duration(time.Second)}
 	}
-	err := s.add(c, every(func(environment, *catalog.CheckDefinition) (prober, error) { return p, nil }))
+	err := s.add(c, periodic(func(environment, *catalog.CheckDefinition) (prober, error) { return p, nil }))
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-// A journal keeps what is reported.
-type journal struct {
+// A recorder collects reports.
+type recorder struct {
 	mu    sync.Mutex
 	lines []string
 }
 
-func (j *journal) report(status, output string) {
+func (j *recorder) report(status, output string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.lines = append(j.lines, status+": "+output)
 }
 
-// take returns what has been reported and forgets it.
-func (j *journal) take() []string {
+// take returns and clears the collected reports.
+func (j *recorder) take() []string {
 	synctest.Wait()
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -53,7 +53,7 @@ func (j *journal) take() []string {
 	return lines
 }
 
-func (j *journal) expect(t *testing.T, want ...string) {
+func (j *recorder) expect(t *testing.T, want ...string) {
 	t.Helper()
 	if got := j.take(); !slices.Equal(got, want) {
 		t.Errorf("reported %q, want %q", got, want)
@@ -64,7 +64,7 @@ func TestRunsAtIntervals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(Config{})
 		defer s.Stop()
-		var j journal
+		var j recorder
 		n := 0
 		run(t, s, Check{ID: "c", Report: j.report}, func(context.Context) result { n++; return passing(fmt.Sprint(n)) })
 		time.Sleep(time.Second)
@@ -144,13 +144,13 @@ func TestConcurrentRunsAreBounded(t *testing.T) {
 		s := New(Config{MaxConcurrent: 3})
 		defer s.Stop()
 		var mu sync.Mutex
-		running, most, runs := 0, 0, map[int]int{}
+		running, peak, runs := 0, 0, map[int]int{}
 		for i := range 10 {
 			run(t, s, Check{ID: fmt.Sprint(i)}, func(ctx context.Context) result {
 				mu.Lock()
 				running++
 				runs[i]++
-				most = max(most, running)
+				peak = max(peak, running)
 				mu.Unlock()
 				_ = retry.Sleep(ctx, time.Second)
 				mu.Lock()
@@ -163,8 +163,8 @@ func TestConcurrentRunsAreBounded(t *testing.T) {
 		synctest.Wait()
 		mu.Lock()
 		defer mu.Unlock()
-		if most != 3 {
-			t.Errorf("%d checks ran at once, want 3", most)
+		if peak != 3 {
+			t.Errorf("%d checks ran at once, want 3", peak)
 		}
 		for i := range 10 {
 			if runs[i] < 14 {
@@ -178,7 +178,7 @@ func TestRemoveEndsARun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(Config{})
 		defer s.Stop()
-		var j journal
+		var j recorder
 		ended := false
 		run(t, s, Check{ID: "c", Report: j.report}, func(ctx context.Context) result {
 			<-ctx.Done()
@@ -189,7 +189,7 @@ func TestRemoveEndsARun(t *testing.T) {
 		s.Remove("c")
 		synctest.Wait()
 		if !ended {
-			t.Error("the run goes on")
+			t.Error("the run was not canceled")
 		}
 		j.expect(t)
 	})
@@ -202,7 +202,7 @@ func TestRemovedWhileQueued(t *testing.T) {
 		free := make(chan struct{})
 		run(t, s, Check{ID: "first"}, func(context.Context) result { <-free; return passing("") })
 		time.Sleep(time.Second)
-		var j journal
+		var j recorder
 		run(t, s, Check{ID: "gone", Report: j.report}, func(context.Context) result { return passing("gone") })
 		run(t, s, Check{ID: "stays", Report: j.report}, func(context.Context) result { return passing("stays") })
 		time.Sleep(time.Second)
@@ -217,7 +217,7 @@ func TestAddReplaces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(Config{})
 		defer s.Stop()
-		var j journal
+		var j recorder
 		run(t, s, Check{ID: "c", Report: j.report}, func(context.Context) result { return passing("old") })
 		time.Sleep(time.Second)
 		j.expect(t, "passing: old")
@@ -227,11 +227,11 @@ func TestAddReplaces(t *testing.T) {
 	})
 }
 
-func TestThresholdsHoldReportsBack(t *testing.T) {
+func TestThresholdsDelayReports(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(Config{})
 		defer s.Stop()
-		var j journal
+		var j recorder
 		d := &catalog.CheckDefinition{Interval: catalog.Duration(time.Second), SuccessBeforePassing: 2, FailuresBeforeWarning: 2, FailuresBeforeCritical: 3}
 		results := []result{passing("1"), passing("2"), critical("3"), critical("4"), critical("5"), passing("6"), passing("7")}
 		n := 0
@@ -247,20 +247,20 @@ func TestThresholdsHoldReportsBack(t *testing.T) {
 func TestStopWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(Config{MaxConcurrent: 1})
-		var j journal
-		over := 0
+		var j recorder
+		finished := 0
 		for i := range 3 {
 			run(t, s, Check{ID: fmt.Sprint(i), Report: j.report}, func(ctx context.Context) result {
 				<-ctx.Done()
 				time.Sleep(time.Minute)
-				over++
+				finished++
 				return passing("late")
 			})
 		}
 		time.Sleep(time.Second)
 		s.Stop()
-		if over != 1 {
-			t.Errorf("%d runs had ended when Stop returned, want the one that ran", over)
+		if finished != 1 {
+			t.Errorf("%d runs had ended when Stop returned, want 1", finished)
 		}
 		s.Stop()
 		run(t, s, Check{ID: "late", Report: j.report}, func(context.Context) result { return passing("late") })

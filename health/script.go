@@ -10,7 +10,7 @@ import (
 	"lictor/internal/sys/subprocess"
 )
 
-// A scriptProber runs a command: exit code 0 is passing, 1 is a warning, all else is critical.
+// A scriptProber runs a command. Exit code 0 is passing, 1 is warning, and anything else is critical.
 type scriptProber struct {
 	args    []string
 	timeout time.Duration
@@ -19,7 +19,7 @@ type scriptProber struct {
 }
 
 func newScript(env environment, d *catalog.CheckDefinition) (prober, error) {
-	return &scriptProber{d.ScriptArgs, timeout(d, DefaultScriptTimeout), env.limit(d), env.drainer}, nil
+	return &scriptProber{d.ScriptArgs, timeout(d, DefaultScriptTimeout), env.outputLimit(d), env.drainer}, nil
 }
 
 func (p *scriptProber) probe(ctx context.Context) result {
@@ -36,7 +36,7 @@ func (p *scriptProber) probe(ctx context.Context) result {
 	return exited(code, out)
 }
 
-// timedOut is the result of a command that took too long.
+// timedOut returns the result of a command that exceeded its timeout.
 func timedOut(after time.Duration, out *subprocess.Tail) result {
 	text := fmt.Sprintf("Timed out (%s) running check", after)
 	if out.Total() > 0 {
@@ -45,7 +45,7 @@ func timedOut(after time.Duration, out *subprocess.Tail) result {
 	return critical(text)
 }
 
-// exited is the result of a command that ended by itself.
+// exited returns the result for a command's exit code.
 func exited(code int, out *subprocess.Tail) result {
 	switch code {
 	case 0:

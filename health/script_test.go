@@ -46,7 +46,6 @@ func TestScriptTimeout(t *testing.T) {
 	expect(t, check(t, Config{}, d), "critical", "Timed out (500ms) running check\n\nso far\n")
 }
 
-// What a script has started dies with it.
 func TestScriptTimeoutKillsTheGroup(t *testing.T) {
 	pidFile := filepath.Join(t.TempDir(), "pid")
 	p, err := newScript(newEnvironment(Config{}), ptr(shell("sleep 1000 & echo $! >"+pidFile+"; wait")))
@@ -67,7 +66,7 @@ func TestScriptTimeoutKillsTheGroup(t *testing.T) {
 	await(t, "the child is dead", func() bool { return !alive(t, child) })
 }
 
-// A background job neither delays the check nor dies when it prints later.
+// A background job neither delays the check nor dies when it writes output later.
 func TestScriptLeavesAProcessBehind(t *testing.T) {
 	dir, env := t.TempDir(), newEnvironment(Config{OutputMaxSize: 100})
 	defer env.drainer.Close()
@@ -87,16 +86,16 @@ func TestScriptLeavesAProcessBehind(t *testing.T) {
 
 func ptr[T any](v T) *T { return &v }
 
-func await(t *testing.T, what string, cond func() bool) {
+func await(t *testing.T, desc string, cond func() bool) {
 	t.Helper()
 	for end := time.Now().Add(20 * time.Second); !cond(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("not in time: %s", what)
+			t.Fatalf("timed out waiting until %s", desc)
 		}
 	}
 }
 
-// alive tells whether a process is there and no zombie.
+// alive reports whether a process exists and is not a zombie.
 func alive(t *testing.T, pid string) bool {
 	if _, err := strconv.Atoi(pid); err != nil {
 		t.Fatal(err)

@@ -9,12 +9,12 @@ import (
 	"lictor/catalog"
 )
 
-// A dialer makes TCP connections, with TLS or without.
+// A dialer opens plain or TLS connections.
 type dialer interface {
 	DialContext(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// A tcpProber makes a connection: that it can be made is passing.
+// A tcpProber passes if it can connect.
 type tcpProber struct {
 	address string
 	timeout time.Duration

@@ -2,22 +2,20 @@ package health
 
 import "lictor/catalog"
 
-// Thresholds say how many results of a kind must follow one another before a check takes a status. 0 and 1 both mean
-// the first result.
+// Thresholds are the numbers of consecutive results needed to change a check's status. 0 and 1 both mean the first result.
 type Thresholds struct {
 	SuccessBeforePassing   int // passing or warning results before either becomes the status
 	FailuresBeforeWarning  int // critical results before the status becomes warning; 0 means FailuresBeforeCritical
 	FailuresBeforeCritical int // critical results before the status becomes critical
 }
 
-// A StatusHandler turns the results of a check into its status. It is a pure state machine; the zero value takes each
-// result as the status.
+// A StatusHandler applies Thresholds to a check's results. The zero value reports every result unchanged.
 type StatusHandler struct {
 	Thresholds
 	successes, failures int
 }
 
-// thresholds are those of a definition.
+// thresholds returns the thresholds of a definition.
 func thresholds(d *catalog.CheckDefinition) Thresholds {
 	return Thresholds{
 		SuccessBeforePassing:   d.SuccessBeforePassing,

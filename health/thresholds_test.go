@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Results and statuses are written by their first letters: p, w, c; a dot is a status that stays.
+// Results and statuses are abbreviated p, w and c. A dot means that nothing is reported.
 func TestStatusHandler(t *testing.T) {
 	tests := []struct {
 		name          string
@@ -13,14 +13,14 @@ func TestStatusHandler(t *testing.T) {
 		results, want string
 	}{
 		{"no thresholds", Thresholds{}, "pwcpcw", "pwcpcw"},
-		{"one is none", Thresholds{1, 1, 1}, "pwcpcw", "pwcpcw"},
+		{"1 equals no threshold", Thresholds{1, 1, 1}, "pwcpcw", "pwcpcw"},
 		{"successes", Thresholds{SuccessBeforePassing: 3}, "cpppp", "c..pp"},
-		{"a failure starts the successes again", Thresholds{SuccessBeforePassing: 3}, "ppcppp", "..c..p"},
+		{"a failure resets the success count", Thresholds{SuccessBeforePassing: 3}, "ppcppp", "..c..p"},
 		{"a warning counts as a success", Thresholds{SuccessBeforePassing: 3}, "cpwww", "c..ww"},
 		{"failures", Thresholds{FailuresBeforeCritical: 3}, "pcccc", "p..cc"},
-		{"a success starts the failures again", Thresholds{FailuresBeforeCritical: 3}, "pccpccc", "p..p..c"},
-		{"a warning starts the failures again", Thresholds{FailuresBeforeCritical: 2}, "pcwcc", "p.w.c"},
-		{"no warning before critical unless asked for", Thresholds{FailuresBeforeCritical: 2}, "pccc", "p.cc"},
+		{"a success resets the failure count", Thresholds{FailuresBeforeCritical: 3}, "pccpccc", "p..p..c"},
+		{"a warning resets the failure count", Thresholds{FailuresBeforeCritical: 2}, "pcwcc", "p.w.c"},
+		{"no warning before critical unless configured", Thresholds{FailuresBeforeCritical: 2}, "pccc", "p.cc"},
 		{"warning before critical", Thresholds{FailuresBeforeWarning: 2, FailuresBeforeCritical: 4}, "pccccc", "p.wwcc"},
 		{"a new check stays critical and reports each failure", Thresholds{FailuresBeforeWarning: 1, FailuresBeforeCritical: 10}, "ccpc", "ccpw"},
 		{"a new check reports its first failure", Thresholds{FailuresBeforeCritical: 30}, "cc", "cc"},

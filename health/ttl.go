@@ -7,25 +7,25 @@ import (
 	"lictor/catalog"
 )
 
-// What a TTL check says when nobody has told of it in time.
+// Output texts of an expired TTL check.
 const (
 	ttlExpired     = "TTL expired"
 	ttlExpiredLast = "TTL expired (last output before timeout follows): %s"
 )
 
-// startTTL sets the time after which a check is critical unless it is told of.
+// startTTL starts the expiry timer of a TTL check.
 func startTTL(s *Scheduler, e *entry) error {
-	left := time.Duration(e.Definition.TTL)
+	remaining := time.Duration(e.Definition.TTL)
 	if e.Remaining > 0 {
-		left = min(left, e.Remaining)
+		remaining = min(remaining, e.Remaining)
 	}
-	e.deadline = time.Now().Add(left)
-	e.timer = time.AfterFunc(left, func() { s.expire(e) })
+	e.deadline = time.Now().Add(remaining)
+	e.timer = time.AfterFunc(remaining, func() { s.expire(e) })
 	return nil
 }
 
-// SetTTL reports a new status and output of a TTL check, which are good for its TTL from now on. It fails if there is no
-// TTL check of that id. The caller must not hold a lock that the check's Report takes.
+// SetTTL reports a TTL check's status and output and restarts its TTL. It fails if id is not a TTL check. The caller must not hold
+// a lock that the check's Report takes.
 func (s *Scheduler) SetTTL(id, status, output string) error {
 	s.mu.Lock()
 	e := s.checks[id]
@@ -33,24 +33,24 @@ func (s *Scheduler) SetTTL(id, status, output string) error {
 	if e == nil || e.Definition.Type() != catalog.TypeTTL {
 		return fmt.Errorf("CheckID %q does not have associated TTL", id)
 	}
-	e.reporting.Lock()
-	defer e.reporting.Unlock()
+	e.reportMu.Lock()
+	defer e.reportMu.Unlock()
 	ttl := time.Duration(e.Definition.TTL)
 	e.deadline = time.Now().Add(ttl)
-	s.again(e, ttl)
+	s.reschedule(e, ttl)
 	s.report(e, status, output)
 	return nil
 }
 
-// expire makes a check critical that nobody has told of in time.
+// expire marks a TTL check critical if its deadline has passed.
 func (s *Scheduler) expire(e *entry) {
-	if !s.begin(e) {
+	if !s.track(e) {
 		return
 	}
 	defer s.running.Done()
-	e.reporting.Lock()
-	defer e.reporting.Unlock()
-	if time.Now().Before(e.deadline) { // it was told of while the timer fired
+	e.reportMu.Lock()
+	defer e.reportMu.Unlock()
+	if time.Now().Before(e.deadline) { // SetTTL raced with the timer
 		return
 	}
 	text := ttlExpired

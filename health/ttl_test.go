@@ -8,8 +8,8 @@ import (
 	"lictor/catalog"
 )
 
-// ttl is a TTL check of ten seconds.
-func ttl(id string, j *journal) Check {
+// ttl returns a check with a ten-second TTL.
+func ttl(id string, j *recorder) Check {
 	return Check{ID: id, Definition: &catalog.CheckDefinition{TTL: catalog.Duration(10 * time.Second)}, Report: j.report}
 }
 
@@ -24,7 +24,7 @@ func TestTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(Config{})
 		defer s.Stop()
-		var j journal
+		var j recorder
 		add(t, s, ttl("c", &j))
 		time.Sleep(9 * time.Second)
 		j.expect(t)
@@ -44,22 +44,22 @@ func TestTTL(t *testing.T) {
 	})
 }
 
-func TestTTLExpiresUntold(t *testing.T) {
+func TestTTLExpiresWithoutUpdate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(Config{})
 		defer s.Stop()
-		var j journal
+		var j recorder
 		add(t, s, ttl("c", &j))
 		time.Sleep(10 * time.Second)
 		j.expect(t, "critical: TTL expired")
 	})
 }
 
-func TestTTLTakenUpAfterRestart(t *testing.T) {
+func TestTTLRestoredAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(Config{})
 		defer s.Stop()
-		var j journal
+		var j recorder
 		c := ttl("c", &j)
 		c.Status, c.Output, c.Remaining = "passing", "before", 3*time.Second
 		add(t, s, c)
@@ -70,11 +70,11 @@ func TestTTLTakenUpAfterRestart(t *testing.T) {
 	})
 }
 
-func TestTTLIsToldJustInTime(t *testing.T) {
+func TestTTLUpdatedJustInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(Config{})
 		defer s.Stop()
-		var j journal
+		var j recorder
 		add(t, s, ttl("c", &j))
 		for range 100 {
 			time.Sleep(10*time.Second - time.Nanosecond)
@@ -87,7 +87,7 @@ func TestTTLIsToldJustInTime(t *testing.T) {
 	})
 }
 
-func TestSetTTLOfAnother(t *testing.T) {
+func TestSetTTLRejectsOtherChecks(t *testing.T) {
 	s := New(Config{})
 	defer s.Stop()
 	tcp := &catalog.CheckDefinition{TCP: "127.0.0.1:1", Interval: catalog.Duration(time.Hour)}

@@ -8,17 +8,17 @@ import (
 
 var errNoType = errors.New("missing check type")
 
-// A kind is one type of check. Catalog's CheckDefinition.Type says which definition is of which.
-type kind struct {
-	name  string                                   // as Check.Type tells it
-	start func(s *Scheduler, e *entry) (err error) // begins to run a check; must not block
+// A checkType describes how to run one type of check.
+type checkType struct {
+	name  string                                   // as returned by catalog.CheckDefinition.Type
+	start func(s *Scheduler, e *entry) (err error) // must not block
 	// build replaces start for checks that run at intervals. It has no side effects.
 	build func(environment, *catalog.CheckDefinition) (prober, error)
 }
 
-// kinds lists the types of checks.
-func kinds() []kind {
-	return []kind{
+// checkTypes lists the supported check types.
+func checkTypes() []checkType {
+	return []checkType{
 		{name: catalog.TypeTTL, start: startTTL},
 		{name: catalog.TypeAlias, start: startAlias},
 		{name: catalog.TypeHTTP, build: newHTTP},
@@ -32,26 +32,26 @@ func kinds() []kind {
 	}
 }
 
-// kindOf finds the type of a definition.
-func kindOf(d *catalog.CheckDefinition) (kind, bool) {
+// typeOf returns the check type of a definition.
+func typeOf(d *catalog.CheckDefinition) (checkType, bool) {
 	name := d.Type()
-	for _, k := range kinds() {
-		if k.name == name {
-			return k, true
+	for _, typ := range checkTypes() {
+		if typ.name == name {
+			return typ, true
 		}
 	}
-	return kind{}, false
+	return checkType{}, false
 }
 
-// every makes a kind of check that is probed at intervals.
-func every(build func(environment, *catalog.CheckDefinition) (prober, error)) func(*Scheduler, *entry) error {
+// periodic returns the start function for a check that runs build's prober at intervals.
+func periodic(build func(environment, *catalog.CheckDefinition) (prober, error)) func(*Scheduler, *entry) error {
 	return func(s *Scheduler, e *entry) error {
 		p, err := build(s.environment, e.Definition)
 		if err != nil {
 			return err
 		}
 		e.prober = p
-		s.arm(e)
+		s.scheduleFirst(e)
 		return nil
 	}
 }

@@ -8,28 +8,28 @@ import (
 	"lictor/catalog"
 )
 
-func TestKinds(t *testing.T) {
-	every := catalog.Duration(time.Second)
+func TestCheckTypes(t *testing.T) {
+	second := catalog.Duration(time.Second)
 	tests := []struct {
 		def  catalog.CheckDefinition
 		want string
 	}{
-		{catalog.CheckDefinition{TTL: every}, "ttl"},
-		{catalog.CheckDefinition{HTTP: "http://x/", Interval: every}, "http"},
-		{catalog.CheckDefinition{HTTP: "http://x/", TCP: "x:1", Interval: every}, "http"},
-		{catalog.CheckDefinition{TCP: "x:1", Interval: every}, "tcp"},
-		{catalog.CheckDefinition{UDP: "x:1", Interval: every}, "udp"},
-		{catalog.CheckDefinition{GRPC: "x:1", Interval: every}, "grpc"},
-		{catalog.CheckDefinition{H2PING: "x:1", Interval: every}, "h2ping"},
-		{catalog.CheckDefinition{ScriptArgs: []string{"true"}, Interval: every}, "script"},
-		{catalog.CheckDefinition{ScriptArgs: []string{"true"}, DockerContainerID: "x", Interval: every}, "docker"},
+		{catalog.CheckDefinition{TTL: second}, "ttl"},
+		{catalog.CheckDefinition{HTTP: "http://x/", Interval: second}, "http"},
+		{catalog.CheckDefinition{HTTP: "http://x/", TCP: "x:1", Interval: second}, "http"},
+		{catalog.CheckDefinition{TCP: "x:1", Interval: second}, "tcp"},
+		{catalog.CheckDefinition{UDP: "x:1", Interval: second}, "udp"},
+		{catalog.CheckDefinition{GRPC: "x:1", Interval: second}, "grpc"},
+		{catalog.CheckDefinition{H2PING: "x:1", Interval: second}, "h2ping"},
+		{catalog.CheckDefinition{ScriptArgs: []string{"true"}, Interval: second}, "script"},
+		{catalog.CheckDefinition{ScriptArgs: []string{"true"}, DockerContainerID: "x", Interval: second}, "docker"},
 		{catalog.CheckDefinition{AliasService: "x"}, "alias"},
 		{catalog.CheckDefinition{AliasNode: "x"}, "alias"},
-		{catalog.CheckDefinition{OSService: "x", Interval: every}, "os_service"},
+		{catalog.CheckDefinition{OSService: "x", Interval: second}, "os_service"},
 	}
 	seen := map[string]bool{}
 	for _, tt := range tests {
-		k, ok := kindOf(&tt.def)
+		k, ok := typeOf(&tt.def)
 		if !ok || k.name != tt.want || tt.def.Type() != tt.want {
 			t.Errorf("%+v is of type %q, want %q", tt.def, k.name, tt.want)
 		}
@@ -38,7 +38,7 @@ func TestKinds(t *testing.T) {
 		}
 		seen[k.name] = true
 	}
-	for _, k := range kinds() {
+	for _, k := range checkTypes() {
 		if !seen[k.name] {
 			t.Errorf("no test for type %q", k.name)
 		}

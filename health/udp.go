@@ -13,11 +13,11 @@ import (
 	"lictor/internal/sys/socket"
 )
 
-// udpQuestion is what a UDP check sends. Servers need not understand it: any answer will do.
-const udpQuestion = "health"
+// udpPayload is the datagram that a UDP check sends. The server need not understand it.
+const udpPayload = "health"
 
-// A udpProber sends a datagram. Passing is any answer, and silence: many servers do not answer what they do not understand, and a host
-// tells of a port that nobody has.
+// A udpProber sends a datagram. Any response passes, and so does a timeout, because many servers ignore unknown input. A closed
+// port fails through the host's ICMP error.
 type udpProber struct {
 	address string
 	timeout time.Duration
@@ -40,7 +40,7 @@ func (p *udpProber) probe(ctx context.Context) result {
 	}
 	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
-	if _, err := conn.Write([]byte(udpQuestion)); err != nil {
+	if _, err := conn.Write([]byte(udpPayload)); err != nil {
 		return failed(err)
 	}
 	// On Windows, a read fails if the response does not fit.
