@@ -58,16 +58,15 @@ func startAlias(s *Scheduler, e *entry) error {
 
 func (s *Scheduler) runAlias(e *entry) {
 	q := AliasQuery{Node: e.Definition.AliasNode, Service: e.Definition.AliasService, Token: e.Definition.Token, Check: e.ID}
-	delay := aliasRetryMin
+	backoff := retry.Backoff{Min: aliasRetryMin, Max: aliasRetryMax}
 	for e.ctx.Err() == nil {
 		state, err := s.conf.Alias.Aliased(e.ctx, q)
 		if err != nil {
 			s.reportAlias(e, failed(err))
-			_ = retry.Sleep(e.ctx, delay) // its end is seen above
-			delay = min(2*delay, aliasRetryMax)
+			_ = backoff.Sleep(e.ctx) // the loop condition handles cancellation
 			continue
 		}
-		delay = aliasRetryMin
+		backoff.Reset()
 		s.reportAlias(e, q.aggregate(state))
 		select {
 		case <-state.Changed:
