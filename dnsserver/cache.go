@@ -171,16 +171,3 @@ func (l *partition) evict() {
 	}
 	l.drop(victim)
 }
-
-// size returns the number of positive and negative entries and their total cost in bytes.
-func (c *responseCache) size() (n, negative, bytes int) {
-	for i := range c.shards {
-		s := &c.shards[i]
-		s.mu.Lock()
-		n += len(s.positive.entries)
-		negative += len(s.negative.entries)
-		bytes += s.positive.bytes + s.negative.bytes
-		s.mu.Unlock()
-	}
-	return n, negative, bytes
-}

@@ -85,9 +85,6 @@ type prober interface {
 	probe(ctx context.Context) result
 }
 
-// Validate returns Consul's error for an invalid definition.
-func Validate(d *catalog.CheckDefinition) error { return d.Validate() }
-
 // Allowed returns an error if d is a script or Docker check that the configuration forbids. Set remote for registrations through
 // the HTTP API.
 func (c *Config) Allowed(d *catalog.CheckDefinition, remote bool) error {

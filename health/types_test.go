@@ -33,7 +33,7 @@ func TestCheckTypes(t *testing.T) {
 		if !ok || k.name != tt.want || tt.def.Type() != tt.want {
 			t.Errorf("%+v is of type %q, want %q", tt.def, k.name, tt.want)
 		}
-		if err := Validate(&tt.def); err != nil {
+		if err := tt.def.Validate(); err != nil {
 			t.Errorf("a check of type %s is refused: %v", tt.want, err)
 		}
 		seen[k.name] = true
@@ -65,7 +65,7 @@ func TestValidate(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			if err := Validate(&tt.def); err == nil || err.Error() != tt.want {
+			if err := tt.def.Validate(); err == nil || err.Error() != tt.want {
 				t.Errorf("got %v, want %s", err, tt.want)
 			}
 		})
