@@ -51,8 +51,8 @@ type Config struct {
 	DockerHost string
 	// DeregisterMin is the shortest deregister_critical_service_after; values below MinReap mean MinReap.
 	DeregisterMin time.Duration
-	// Reap is called on its own goroutine when a service check has been critical for its deregister_critical_service_after (see
-	// CriticalSince), and again after each further period. It may call any Scheduler method except Stop. Nil disables
+	// Reap is called on its own goroutine when a service check has been critical for its deregister_critical_service_after,
+	// and again after each further period. It may call any Scheduler method except Stop. Nil disables
 	// deregistration.
 	Reap func(serviceID, checkID string)
 }

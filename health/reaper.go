@@ -15,21 +15,8 @@ type reaper struct {
 	stopped bool
 }
 
-// CriticalSince returns the start of a check's current run of critical results. It reports false if the last result was not
-// critical or there is none. The initial status does not count, so a new service is not deregistered before its check has run.
-func (s *Scheduler) CriticalSince(id string) (since time.Time, ok bool) {
-	s.mu.Lock()
-	e := s.checks[id]
-	s.mu.Unlock()
-	if e == nil {
-		return time.Time{}, false
-	}
-	e.reaper.mu.Lock()
-	defer e.reaper.mu.Unlock()
-	return e.reaper.since, !e.reaper.since.IsZero()
-}
-
-// updateReaper starts the deregistration timer at the first critical result, and cancels it at any other result.
+// updateReaper starts the deregistration timer at the first critical result, and cancels it at any other result. The initial status
+// does not count, so a new service is not deregistered before its check has run.
 func (s *Scheduler) updateReaper(e *entry, status string) {
 	r := &e.reaper
 	r.mu.Lock()

@@ -62,14 +62,14 @@ func TestRecoveryResetsReapTimer(t *testing.T) {
 		add(t, s, reapableCheck(&reports))
 		s.SetTTL("c", "passing", "")
 		time.Sleep(2 * time.Minute)
-		if _, ok := s.CriticalSince("c"); ok {
+		if _, ok := s.criticalSince("c"); ok {
 			t.Error("a passing check is critical")
 		}
 		s.SetTTL("c", "critical", "")
 		since := time.Now()
 		time.Sleep(50 * time.Second)
 		s.SetTTL("c", "critical", "still")
-		if got, ok := s.CriticalSince("c"); !ok || !got.Equal(since) {
+		if got, ok := s.criticalSince("c"); !ok || !got.Equal(since) {
 			t.Errorf("critical since %v, want %v", got, since)
 		}
 		s.SetTTL("c", "warning", "")
@@ -105,7 +105,7 @@ func TestReapPeriodicCheck(t *testing.T) {
 		d := &catalog.CheckDefinition{Interval: catalog.Duration(time.Minute), DeregisterCriticalServiceAfter: 1}
 		run(t, s, Check{ID: "c", ServiceID: "web", Definition: d}, func(context.Context) result { return critical("down") })
 		var since time.Time
-		for ok := false; !ok; since, ok = s.CriticalSince("c") {
+		for ok := false; !ok; since, ok = s.criticalSince("c") {
 			reaps.expect(t)
 			time.Sleep(time.Millisecond)
 		}
@@ -129,8 +129,21 @@ func TestNoReap(t *testing.T) {
 		add(t, s, unset)
 		time.Sleep(24 * time.Hour)
 		reaps.expect(t)
-		if _, ok := s.CriticalSince("none"); ok {
+		if _, ok := s.criticalSince("none"); ok {
 			t.Error("an unknown check is critical")
 		}
 	})
+}
+
+// criticalSince returns the start of a check's current run of critical results.
+func (s *Scheduler) criticalSince(id string) (since time.Time, ok bool) {
+	s.mu.Lock()
+	e := s.checks[id]
+	s.mu.Unlock()
+	if e == nil {
+		return time.Time{}, false
+	}
+	e.reaper.mu.Lock()
+	defer e.reaper.mu.Unlock()
+	return e.reaper.since, !e.reaper.since.IsZero()
 }
