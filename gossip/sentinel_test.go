@@ -46,8 +46,14 @@ func TestSentinelPreventsLostRefutation(t *testing.T) {
 		t.Errorf("%d broadcasts left after pruning, want 1", q.NumQueued())
 	}
 	simulate(t, func(s *sim) {
-		if queue := broadcastQueue(s.start(1, nil).serf.Load().Memberlist()); queue == nil || queue.NumQueued() == 0 {
-			t.Error("a started pool has no sentinel broadcast: see sentinel.go")
+		q := broadcastQueue(s.start(1, nil).serf.Load().Memberlist())
+		if q == nil {
+			t.Fatal("memberlist's broadcast queue has moved: see sentinel.go")
+		}
+		for len(q.GetBroadcasts(2, 1400)) > 0 { // drain the pool's own alive message
+		}
+		if got := transmitted(q); !got["b lives"] {
+			t.Errorf("a started pool dropped the refutation and sent %v", got)
 		}
 	})
 }
