@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"lictor/agent/agentenv"
 	"lictor/agent/server"
 	"lictor/agent/token"
 	"lictor/catalog"
@@ -21,7 +20,7 @@ import (
 
 // aclResolver resolves ACL tokens to authorizers, in both modes.
 type aclResolver struct {
-	*agentenv.Env
+	*env
 	caller  rpc.Caller
 	views   func() *view.Views // a server creates its views after its resolver
 	resolve server.ResolveFunc // tests may set it before Start
@@ -36,7 +35,7 @@ func (ar *aclResolver) resolver(node *raftstore.Node) func(ctx context.Context, 
 	took := ar.Metrics.Sample("acl.ResolveToken")
 	if node != nil {
 		r := ar.newResolver()
-		r.DB, r.Context, r.Hit, r.Miss = node.DB, ar.Ctx, func() { hit.Add(1) }, func() { miss.Add(1) }
+		r.DB, r.Context, r.Hit, r.Miss = node.DB, ar.ctx, func() { hit.Add(1) }, func() { miss.Add(1) }
 		primary, replicationPending := ar.primaryResolver(func() { miss.Add(1) }), ar.awaitsReplication(node)
 		return func(ctx context.Context, token string) (acl.Authorizer, error) {
 			defer took.Since(time.Now())
@@ -50,7 +49,7 @@ func (ar *aclResolver) resolver(node *raftstore.Node) func(ctx context.Context, 
 			if !unknownToken(err) {
 				return az, err
 			}
-			if primary != nil && !ar.ReplicatesTokens() {
+			if primary != nil && !ar.Cfg.ACL.TokenReplication {
 				if known, ok := primary.Cached(token); ok {
 					return known, nil
 				}
@@ -60,7 +59,7 @@ func (ar *aclResolver) resolver(node *raftstore.Node) func(ctx context.Context, 
 			if current { // another server may just have created the token
 				az, err = r.Resolve(token)
 			}
-			if primary != nil && unknownToken(err) && (!ar.ReplicatesTokens() || current && replicationPending()) {
+			if primary != nil && unknownToken(err) && (!ar.Cfg.ACL.TokenReplication || current && replicationPending()) {
 				az, err = primary.Resolve(ctx, token)
 			}
 			if err != nil && ar.isRecoveryToken(token) { // last, as a stored token may have the same secret
@@ -95,8 +94,8 @@ func (ar *aclResolver) inTx() func(*state.Tx, string) (acl.Authorizer, error) {
 
 // newResolver returns a resolver that reads a server's state store.
 func (ar *aclResolver) newResolver() *aclstore.Resolver {
-	secondary := ar.Primary() != ""
-	return &aclstore.Resolver{Datacenter: ar.Cfg.Node.Datacenter, Defaults: ar.ACLDefaults(), Secondary: secondary, LocalOnly: secondary && !ar.ReplicatesTokens()}
+	secondary := ar.Cfg.Primary() != ""
+	return &aclstore.Resolver{Datacenter: ar.Cfg.Node.Datacenter, Defaults: ar.Cfg.ACLDefaults(), Secondary: secondary, LocalOnly: secondary && !ar.Cfg.ACL.TokenReplication}
 }
 
 // forDNS returns the token resolver for DNS queries, or nil if ACLs are disabled.
@@ -125,14 +124,14 @@ func allowAll(context.Context, string) (acl.Authorizer, error) { return acl.Allo
 
 // primaryResolver returns a resolver that queries the primary datacenter, or nil in the primary itself.
 func (ar *aclResolver) primaryResolver(count func()) *aclstore.RemoteResolver {
-	primary := ar.Primary()
+	primary := ar.Cfg.Primary()
 	if primary == "" {
 		return nil
 	}
 	return ar.newRemote(primary, func(ctx context.Context, token string) (*aclstore.Resolution, error) {
 		count()
 		resolution, err := aclstore.ResolveGlobalMethod.Call(ctx, ar.caller, rpc.Header{Token: token, Datacenter: primary}, &aclstore.ResolveGlobalRequest{Datacenter: ar.Cfg.Node.Datacenter})
-		return resolution, server.WrapPrimaryError(ar.Primary(), err)
+		return resolution, server.WrapPrimaryError(ar.Cfg.Primary(), err)
 	})
 }
 
@@ -141,16 +140,16 @@ func (ar *aclResolver) primaryResolver(count func()) *aclstore.RemoteResolver {
 func (ar *aclResolver) awaitsReplication(node *raftstore.Node) func() bool {
 	var replicated atomic.Bool
 	return func() bool {
-		if ar.ReplicatesTokens() && !replicated.Load() && aclstore.HasReplicatedTokens(node.DB().Read().Unwatched()) {
+		if ar.Cfg.ACL.TokenReplication && !replicated.Load() && aclstore.HasReplicatedTokens(node.DB().Read().Unwatched()) {
 			replicated.Store(true)
 		}
-		return ar.ReplicatesTokens() && !replicated.Load()
+		return ar.Cfg.ACL.TokenReplication && !replicated.Load()
 	}
 }
 
 // newRemote returns a resolver that fetches tokens from a datacenter ("" is the local one) and caches them for the configured TTL.
 func (ar *aclResolver) newRemote(datacenter string, fetch func(ctx context.Context, token string) (*aclstore.Resolution, error)) *aclstore.RemoteResolver {
-	r := &aclstore.RemoteResolver{Defaults: ar.ACLDefaults(), TTL: ar.Cfg.ACL.TokenTTL, Down: ar.Cfg.ACL.DownPolicy, Context: ar.Ctx, Fetch: fetch}
+	r := &aclstore.RemoteResolver{Defaults: ar.Cfg.ACLDefaults(), TTL: ar.Cfg.ACL.TokenTTL, Down: ar.Cfg.ACL.DownPolicy, Context: ar.ctx, Fetch: fetch}
 	r.Barrier = func(ctx context.Context, token string) error { // a node lookup is cheap and needs no permission
 		return view.Barrier(ctx, ar.views(), catalog.NodeQuery, rpc.Header{Token: token, Datacenter: datacenter}, catalog.OnNode{Node: ar.Cfg.Node.Name})
 	}

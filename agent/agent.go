@@ -14,7 +14,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"lictor/agent/agentenv"
 	"lictor/agent/autoconfig"
 	"lictor/agent/config"
 	"lictor/agent/local"
@@ -61,7 +60,8 @@ type Build struct {
 // An Agent is a server or client agent. It cannot be restarted after Stop.
 type Agent struct {
 	Config
-	*agentenv.Env
+	*env
+	started   time.Time
 	sources   config.Sources
 	logs      *logging.Logger
 	described atomic.Pointer[config.Node] // replaced by Reload
@@ -98,7 +98,6 @@ type Agent struct {
 	leaving  sync.Once
 	leaveErr error
 	left     chan struct{} // closed when the agent has left the cluster
-	failed   chan error    // receives the first fatal error
 }
 
 // New loads the configuration and returns an agent that is ready to Start.
@@ -113,23 +112,21 @@ func New(c Config) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	env := &agentenv.Env{Cfg: loaded.Config, Log: logs.Slog(), DiskFault: c.Disk}
-	a := &Agent{Config: c, Env: env, logs: logs, announced: map[string]bool{}, left: make(chan struct{}), failed: make(chan error, 1)}
-	env.Fail = a.reportFatal
-	a.transport = &transport{Env: env, network: c.Network, certs: new(tlsconfig.Store)}
-	a.pools = &gossipPools{Env: env, transport: a.transport, grpc: &a.grpc, build: c.Build, probe: a.probeServer, awaiting: a.awaitingRestore, named: make(chan struct{})}
-	a.acls = &aclResolver{Env: env}
-	a.auto = autoconfig.NewClient(env, a.transport.certs, a.transport.dialUnauthenticated)
-	a.audit = &auditTrail{Env: env, acls: a.acls}
-	a.readiness = &readiness{Env: env, pools: a.pools}
-	a.watches = &watches{Env: env}
+	e := &env{Cfg: loaded.Config, lifecycle: lifecycle{Log: logs.Slog(), failed: make(chan error, 1)}}
+	a := &Agent{Config: c, env: e, logs: logs, announced: map[string]bool{}, left: make(chan struct{})}
+	a.transport = &transport{env: e, network: c.Network, certs: new(tlsconfig.Store)}
+	a.pools = &gossipPools{env: e, transport: a.transport, grpc: &a.grpc, build: c.Build, probe: a.probeServer, awaiting: a.awaitingRestore, named: make(chan struct{})}
+	a.acls = &aclResolver{env: e}
+	a.audit = &auditTrail{env: e, acls: a.acls}
+	a.readiness = &readiness{lifecycle: &e.lifecycle, pools: a.pools}
+	a.watches = &watches{lifecycle: &e.lifecycle}
 	if a.transport.network == nil {
 		a.transport.network = gossip.Sockets()
 	}
-	a.Cleanups.Add(logs.Close)
-	a.Ctx, a.cancel = context.WithCancel(context.Background())
+	a.onStop(logs.Close)
+	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.sources = loaded.Sources
-	a.Current.Store(loaded.Config)
+	a.current.Store(loaded.Config)
 	a.described.Store(&loaded.Config.Node)
 	a.announce(loaded)
 	return a, nil
@@ -153,13 +150,13 @@ func (a *Agent) announce(loaded *config.Loaded) {
 
 // Start returns once the agent serves requests. If it fails, nothing is left running.
 func (a *Agent) Start() error {
-	a.Started = time.Now()
-	dir := &dataDirectory{a.Env}
+	a.started = time.Now()
+	dir := &dataDirectory{a.env}
 	for _, step := range []func() error{
 		dir.openData, dir.checkRejoinAge, a.autoConfigure, a.openTokens, a.startTelemetry, a.audit.openAudit,
 		a.transport.openTLS, a.transport.openMux, a.openGRPC, a.pools.openPools, a.openMode,
 		a.openLocal, a.startPools, a.startRemote, a.startEvents, a.startDNS, a.startHTTP, a.startGRPC, a.startLocal,
-		func() error { return a.watches.startWatches(a.http) }, dir.trackLastRun,
+		func() error { return a.watches.startWatches(a.http, a.Cfg.Watches.Definitions()) }, dir.trackLastRun,
 	} {
 		if err := step(); err != nil {
 			return errors.Join(err, a.Stop())
@@ -171,15 +168,15 @@ func (a *Agent) Start() error {
 	if a.server != nil {
 		a.server.StartBootstrap()
 	}
-	(&coordinateUpdater{Env: a.Env, pools: a.pools, caller: a.caller}).start()
-	startWatching(a.Env, a.sources, a.ReloadNow)
-	a.readiness.notifyReady()
+	a.startCoordinateUpdates()
+	a.startAutoReload()
+	a.readiness.notifyReady(a.started, len(a.Cfg.Join.RetryJoin) > 0)
 	return nil
 }
 
 // Stop shuts the agent down without leaving the cluster. It is idempotent.
 func (a *Agent) Stop() error {
-	if len(a.Cleanups) == 0 {
+	if len(a.cleanups) == 0 {
 		return nil
 	}
 	notify("STOPPING=1")
@@ -189,8 +186,8 @@ func (a *Agent) Stop() error {
 		a.server.Drain()
 	}
 	a.cancel()
-	err := a.Cleanups.Run()
-	a.Tasks.Wait()
+	err := a.runCleanups()
+	a.tasks.Wait()
 	return err
 }
 
@@ -199,14 +196,6 @@ func (a *Agent) Left() <-chan struct{} { return a.left }
 
 // Failed delivers the first fatal error.
 func (a *Agent) Failed() <-chan error { return a.failed }
-
-// reportFatal delivers an error to Failed, which stops the agent.
-func (a *Agent) reportFatal(err error) {
-	select {
-	case a.failed <- err:
-	default:
-	}
-}
 
 // startTelemetry sets up the metrics and their sinks.
 func (a *Agent) startTelemetry() error {
@@ -227,7 +216,7 @@ func (a *Agent) startTelemetry() error {
 	if err := a.Metrics.Start(); err != nil {
 		return fmt.Errorf("telemetry: %w", err)
 	}
-	a.Cleanups.Add(func() error { a.Metrics.Stop(); return nil })
+	a.onStop(func() error { a.Metrics.Stop(); return nil })
 	declareMetrics(a.Cfg, a.Metrics)
 	a.Metrics.GaugeFunc("version", func() float64 { return 1 }, telemetry.Label{Name: "version", Value: a.Build.Version}, telemetry.Label{Name: "pre_release"})
 	return nil
@@ -242,7 +231,7 @@ func (a *Agent) openLocal() error {
 		central = servers
 	}
 	a.local, err = local.New(local.Config{
-		Node: a.node(), Server: a.Cfg.Server.Server, DataDir: a.DataDir(), AtRest: &a.Keyring,
+		Node: a.node(), Server: a.Cfg.Server.Server, DataDir: a.Cfg.DataDir(), AtRest: &a.keyring,
 		Catalog: servers, Central: central,
 		Health: health.Config{Log: a.Log.With("module", "agent.checks"), OutputMaxSize: a.Cfg.Checks.OutputMaxSize, DeregisterMin: a.Cfg.Internal.DeregisterMin,
 			EnableScriptChecks: a.Cfg.Checks.Scripts, EnableLocalScriptChecks: a.Cfg.Checks.LocalScripts, Alias: &aliases{a}, AgentTLS: a.transport.checkTLS(), DockerHost: os.Getenv("DOCKER_HOST")},
@@ -268,7 +257,7 @@ func (a *Agent) openLocal() error {
 func (a *Agent) startLocal() error {
 	declareSyncMetric(a.local, a.Metrics)
 	a.local.Start()
-	a.Cleanups.Add(func() error { a.local.Stop(); return nil })
+	a.onStop(func() error { a.local.Stop(); return nil })
 	return nil
 }
 
@@ -288,7 +277,7 @@ func (a *Agent) startDNS() error {
 	if err := a.dns.Start(addresses...); err != nil {
 		return portError("ports.dns", err)
 	}
-	a.Cleanups.Add(func() error { a.dns.Stop(); return nil })
+	a.onStop(func() error { a.dns.Stop(); return nil })
 	return nil
 }
 
@@ -328,7 +317,7 @@ func (p process) setToken(name, value string) error {
 }
 
 func (a *Agent) openTokens() (err error) {
-	a.Tokens, err = token.Open(a.Cfg, a.DataDir(), &a.Keyring, a.Log)
+	a.Tokens, err = token.Open(a.Cfg, a.Cfg.DataDir(), &a.keyring, a.Log)
 	return err
 }
 

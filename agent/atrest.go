@@ -10,11 +10,11 @@ import (
 	"strings"
 	"time"
 
-	"lictor/agent/agentenv"
 	"lictor/agent/autoconfig"
 	"lictor/agent/config"
 	"lictor/agent/local"
 	"lictor/agent/server"
+	"lictor/agent/token"
 	"lictor/internal/atrest"
 	"lictor/internal/rpc"
 	"lictor/internal/sys/atomicfile"
@@ -22,10 +22,12 @@ import (
 
 // keyRotator reports and rotates the keys that encrypt the data directory.
 type keyRotator struct {
-	*agentenv.Env
-	local  *local.State
-	auto   *autoconfig.Client
-	server *server.Server // nil on client agents
+	dataDir string // "" in dev mode
+	keyring *atrest.Ring
+	tokens  *token.Store
+	local   *local.State
+	auto    *autoconfig.Client
+	server  *server.Server // nil on client agents
 }
 
 // An atRestReport counts the stored data by encryption key.
@@ -52,7 +54,7 @@ func (d *dataDirectory) openKeys() error {
 	if err != nil {
 		return err
 	}
-	d.Keyring.Use(keys)
+	d.keyring.Use(keys)
 	return nil
 }
 
@@ -69,14 +71,14 @@ func loadKeys(c *config.Config) (*atrest.Keys, error) {
 
 // newKeys rereads the key file. It fails if a key in use is missing.
 func (k *keyRotator) newKeys(c *config.Config) (*atrest.Keys, error) {
-	if k.DataDir() == "" {
+	if k.dataDir == "" {
 		return nil, nil
 	}
 	keys, err := loadKeys(c)
 	if err != nil {
 		return nil, err
 	}
-	lost := slices.DeleteFunc(k.Keyring.Keys().IDs(), func(id atrest.ID) bool { return keys.Has(id) == nil })
+	lost := slices.DeleteFunc(k.keyring.Keys().IDs(), func(id atrest.ID) bool { return keys.Has(id) == nil })
 	if len(lost) == 0 {
 		return keys, nil
 	}
@@ -102,12 +104,12 @@ func (k *keyRotator) encryptedFiles() ([]string, error) {
 		return nil, err
 	}
 	files = slices.DeleteFunc(files, func(path string) bool { return strings.HasSuffix(path, atomicfile.Temporary) })
-	return append(files, filepath.Join(k.DataDir(), "acl-tokens.json"), autoconfig.Path(k.DataDir())), nil
+	return append(files, filepath.Join(k.dataDir, "acl-tokens.json"), autoconfig.Path(k.dataDir)), nil
 }
 
 // atRestNow scans the data directory for key usage.
 func (k *keyRotator) atRestNow() (*atRestReport, error) {
-	keys := k.Keyring.Keys()
+	keys := k.keyring.Keys()
 	r := &atRestReport{File: keys.Path(), Done: true, Unused: []string{}, Under: []atRestUse{}}
 	if id, ok := keys.Writes(); ok {
 		r.Writes = id.String()
@@ -176,7 +178,7 @@ func errNoDataDir() error {
 
 // AtRest reports key usage.
 func (p process) AtRest() (any, error) {
-	if p.DataDir() == "" {
+	if p.Cfg.DataDir() == "" {
 		return nil, errNoDataDir()
 	}
 	return p.keyRotator().atRestNow()
@@ -187,16 +189,16 @@ const rotation = 2 * time.Minute
 
 // RotateAtRest rereads the key file and re-encrypts the data directory.
 func (p process) RotateAtRest(ctx context.Context) (any, error) {
-	if p.DataDir() == "" {
+	if p.Cfg.DataDir() == "" {
 		return nil, errNoDataDir()
 	}
 	p.reload.Lock()
 	defer p.reload.Unlock()
-	keys, err := p.keyRotator().newKeys(p.Current.Load())
+	keys, err := p.keyRotator().newKeys(p.current.Load())
 	if err != nil {
 		return nil, err
 	}
-	p.Keyring.Use(keys)
+	p.keyring.Use(keys)
 	ctx, cancel := context.WithTimeout(ctx, rotation)
 	defer cancel()
 	if err := p.keyRotator().reencrypt(ctx); err != nil {
@@ -214,7 +216,7 @@ func (k *keyRotator) reencrypt(ctx context.Context) error {
 	if err := k.local.Reseal(); err != nil {
 		return err
 	}
-	if err := k.Tokens.Reencrypt(); err != nil {
+	if err := k.tokens.Reencrypt(); err != nil {
 		return err
 	}
 	if err := k.auto.Reencrypt(); err != nil {
@@ -230,5 +232,5 @@ func (k *keyRotator) reencrypt(ctx context.Context) error {
 }
 
 func (a *Agent) keyRotator() *keyRotator {
-	return &keyRotator{Env: a.Env, local: a.local, auto: a.auto, server: a.server}
+	return &keyRotator{dataDir: a.Cfg.DataDir(), keyring: &a.keyring, tokens: a.Tokens, local: a.local, auto: a.auto, server: a.server}
 }

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"time"
 
-	"lictor/agent/agentenv"
 	"lictor/agent/audit"
 	"lictor/agent/config"
 	"lictor/dnsserver"
@@ -19,7 +18,7 @@ import (
 
 // auditTrail writes HTTP requests, DNS queries and local operations to the audit log.
 type auditTrail struct {
-	*agentenv.Env
+	*env
 	acls  *aclResolver
 	sinks *audit.Log
 }
@@ -32,8 +31,8 @@ func (t *auditTrail) openAudit() error {
 		return err
 	}
 	t.sinks = l
-	t.Cleanups.Add(l.Stop)
-	if dir := t.DataDir(); dir != "" {
+	t.onStop(l.Stop)
+	if dir := t.Cfg.DataDir(); dir != "" {
 		if err := l.TakeOver(dir); err != nil {
 			return fmt.Errorf("import audit events of offline commands: %w", err)
 		}
@@ -81,7 +80,7 @@ func (t *auditTrail) dnsAuditor(c *config.Config) func(*dnsserver.Asked) {
 		return nil
 	}
 	return func(q *dnsserver.Asked) {
-		ctx, cancel := context.WithTimeout(t.Ctx, time.Second)
+		ctx, cancel := context.WithTimeout(t.ctx, time.Second)
 		defer cancel()
 		who, err := t.acls.resolve(ctx, q.Token)
 		t.sinks.Note(audit.DNS, t.auditAuth(who, err), audit.Request{Operation: q.Type, Endpoint: q.Name, RemoteAddr: q.From}, audit.Response{Status: q.Rcode})

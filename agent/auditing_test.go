@@ -312,7 +312,7 @@ func TestAuditOfBootstrapReset(t *testing.T) {
 	if !ok {
 		t.Fatalf("a second bootstrap: %s", text)
 	}
-	file := filepath.Join(s.DataDir(), "acl-bootstrap-reset")
+	file := filepath.Join(s.Cfg.DataDir(), "acl-bootstrap-reset")
 	if err := os.WriteFile(file, []byte(strings.TrimRight(index, ")\n")), 0o600); err != nil {
 		t.Fatal(err)
 	}

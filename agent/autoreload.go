@@ -1,41 +1,42 @@
 package agent
 
 import (
+	"context"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/fsnotify/fsnotify"
 
-	"lictor/agent/agentenv"
 	"lictor/agent/config"
 )
 
 // settle is how long the configuration files must be unchanged before a reload, so that a series of writes causes only one.
 const settle = 500 * time.Millisecond
 
-// startWatching implements auto_reload_config.
-func startWatching(env *agentenv.Env, sources config.Sources, reload func()) {
-	if !env.Cfg.Node.AutoReload {
+// startAutoReload implements auto_reload_config.
+func (a *Agent) startAutoReload() {
+	if !a.Cfg.Node.AutoReload {
 		return
 	}
 	events, err := fsnotify.NewWatcher()
 	if err != nil {
-		env.Log.Error("auto_reload_config: failed to watch configuration files", "error", err)
+		a.Log.Error("auto_reload_config: failed to watch configuration files", "error", err)
 		return
 	}
-	w := &sourceWatch{events: events, sources: sources}
+	w := &sourceWatch{events: events, sources: a.sources}
 	if err := w.follow(); err != nil {
-		env.Log.Error("auto_reload_config: failed to watch a configuration directory", "error", err)
+		a.Log.Error("auto_reload_config: failed to watch a configuration directory", "error", err)
 	}
 	w.changed()
-	env.Tasks.Go(func() {
+	a.tasks.Go(func() {
 		defer events.Close()
-		w.run(env, reload)
+		w.run(a.ctx, a.Log, a.ReloadNow)
 	})
 }
 
-func (w *sourceWatch) run(env *agentenv.Env, reload func()) {
+func (w *sourceWatch) run(ctx context.Context, log *slog.Logger, reload func()) {
 	quiet := time.NewTimer(settle)
 	quiet.Stop()
 	for {
@@ -43,16 +44,16 @@ func (w *sourceWatch) run(env *agentenv.Env, reload func()) {
 		case <-w.events.Events:
 			quiet.Reset(settle)
 		case err := <-w.events.Errors:
-			env.Log.Warn("auto_reload_config", "error", err)
+			log.Warn("auto_reload_config", "error", err)
 		case <-quiet.C:
 			if err := w.follow(); err != nil {
-				env.Log.Warn("auto_reload_config", "error", err)
+				log.Warn("auto_reload_config", "error", err)
 			}
 			if w.changed() {
-				env.Log.Info("configuration file changed, reloading")
+				log.Info("configuration file changed, reloading")
 				reload()
 			}
-		case <-env.Ctx.Done():
+		case <-ctx.Done():
 			return
 		}
 	}

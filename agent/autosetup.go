@@ -7,8 +7,17 @@ import (
 	"lictor/agent/config"
 )
 
+// newAutoClient returns an auto_config and auto_encrypt client for the startup configuration.
+func (a *Agent) newAutoClient() *autoconfig.Client {
+	c := a.Cfg
+	return autoconfig.NewClient(autoconfig.ClientConfig{Auto: c.Auto, NodeName: c.Node.Name, Datacenter: c.Node.Datacenter, Domain: c.DNS.Domain,
+		ServerPort: c.Network.Ports.Server, Timeout: c.Limits.RPCClientTimeout, AgentToken: func() string { return a.Tokens.Agent() },
+		DataDir: c.DataDir(), Keyring: &a.keyring, Certs: a.transport.certs, Log: a.Log, Dial: a.transport.dialUnauthenticated})
+}
+
 // autoConfigure loads the auto_config settings from disk or from a server, before other components start.
 func (a *Agent) autoConfigure() error {
+	a.auto = a.newAutoClient()
 	if !a.Cfg.Auto.Config.Enabled {
 		return nil
 	}
@@ -16,7 +25,7 @@ func (a *Agent) autoConfigure() error {
 	if err != nil {
 		return err
 	}
-	if a.given, err = a.auto.Load(); err != nil {
+	if a.given, err = a.auto.Load(a.ctx); err != nil {
 		return err
 	}
 	loaded, err := a.load()
@@ -24,7 +33,8 @@ func (a *Agent) autoConfigure() error {
 		return fmt.Errorf("auto_config: apply settings from the servers: %w", err)
 	}
 	a.Cfg = loaded.Config
-	a.Current.Store(loaded.Config)
+	a.auto = a.newAutoClient() // renewals use the merged configuration
+	a.current.Store(loaded.Config)
 	a.described.Store(&loaded.Config.Node)
 	return nil
 }
@@ -41,14 +51,17 @@ func (a *Agent) load() (*config.Loaded, error) {
 // startCerts starts certificate renewal on client agents, and makes servers trust the agent certificates that they sign.
 func (a *Agent) startCerts() {
 	switch {
-	case a.server != nil && a.SignsAgentCerts():
-		a.Tasks.Go(func() { autoconfig.WatchRoots(a.Env, a.views, a.transport.certs) })
-	case a.AutoCert():
-		a.auto.Start(a.route, func(settings string) {
-			a.reload.Lock()
-			a.given = settings
-			a.reload.Unlock()
-			a.ReloadNow()
-		})
+	case a.server != nil && a.Cfg.SignsAgentCerts():
+		a.tasks.Go(func() { autoconfig.WatchRoots(a.ctx, a.views, a.transport.certs, a.Log) })
+	case a.Cfg.AutoCert():
+		a.tasks.Go(func() { a.auto.Run(a.ctx, a.route, a.applyAutoSettings) })
 	}
+}
+
+// applyAutoSettings reloads the configuration with renewed auto_config settings.
+func (a *Agent) applyAutoSettings(settings string) {
+	a.reload.Lock()
+	a.given = settings
+	a.reload.Unlock()
+	a.ReloadNow()
 }

@@ -11,7 +11,7 @@ import (
 // advertiseClusterID publishes the cluster ID as soon as this server knows it.
 func (a *Agent) advertiseClusterID() {
 	if a.server != nil {
-		a.Tasks.Go(func() { a.server.Raft.FollowCluster(a.Ctx, a.pools.setClusterID) })
+		a.tasks.Go(func() { a.server.Raft.FollowCluster(a.ctx, a.pools.setClusterID) })
 	}
 }
 
@@ -27,7 +27,7 @@ func (gp *gossipPools) awaitClusterID() {
 	select {
 	case <-gp.named:
 	case <-time.After(clusterIDTimeout):
-	case <-gp.Ctx.Done():
+	case <-gp.ctx.Done():
 	}
 }
 
@@ -37,12 +37,12 @@ func (gp *gossipPools) setClusterID(id string) {
 	var told sync.WaitGroup
 	for _, p := range gp.poolsByPort() {
 		told.Go(func() { // blocks until the update is broadcast
-			if err := p.SetTags(gp.Ctx, gp.tags()); err != nil && gp.Ctx.Err() == nil {
+			if err := p.SetTags(gp.ctx, gp.tags()); err != nil && gp.ctx.Err() == nil {
 				gp.Log.Warn("failed to advertise the cluster ID", "error", err)
 			}
 		})
 	}
-	gp.Tasks.Go(func() {
+	gp.tasks.Go(func() {
 		if told.Wait(); first {
 			close(gp.named)
 		}

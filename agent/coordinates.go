@@ -5,52 +5,43 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"lictor/agent/agentenv"
 	"lictor/catalog/coordinate"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
 )
 
-// coordinateUpdater sends the agent's network coordinate to the servers.
-type coordinateUpdater struct {
-	*agentenv.Env
-	pools  *gossipPools
-	caller rpc.Caller
-}
-
-// start sends coordinate updates periodically. The interval grows with the cluster to meet sync_coordinate_rate_target.
-func (u *coordinateUpdater) start() {
-	if u.Cfg.Gossip.NoCoordinates {
+// startCoordinateUpdates periodically sends the agent's network coordinate to the servers.
+func (a *Agent) startCoordinateUpdates() {
+	if a.Cfg.Gossip.NoCoordinates {
 		return
 	}
-	u.Tasks.Go(func() {
+	a.tasks.Go(func() {
 		for {
-			every := u.interval()
-			if !retry.Wait(u.Ctx, nil, every+rand.N(every)) {
+			interval := a.coordinateInterval()
+			if !retry.Wait(a.ctx, nil, interval+rand.N(interval)) {
 				return
 			}
-			u.update()
+			a.updateCoordinate()
 		}
 	})
 }
 
-// interval returns the minimum time between updates.
-func (u *coordinateUpdater) interval() time.Duration {
-	i := &u.Cfg.Internal
-	return max(coordinate.Pacing{Rate: i.CoordinateRate, Min: i.CoordinateMin}.Interval(u.pools.lan.NumMembers()), time.Millisecond)
+// coordinateInterval returns the minimum time between updates. It grows with the cluster to meet sync_coordinate_rate_target.
+func (a *Agent) coordinateInterval() time.Duration {
+	i := &a.Cfg.Internal
+	return max(coordinate.Pacing{Rate: i.CoordinateRate, Min: i.CoordinateMin}.Interval(a.pools.lan.NumMembers()), time.Millisecond)
 }
 
-// update sends one coordinate update.
-func (u *coordinateUpdater) update() {
-	at, err := u.pools.lan.Coordinate()
+func (a *Agent) updateCoordinate() {
+	current, err := a.pools.lan.Coordinate()
 	if err != nil {
 		return
 	}
-	c := coordinate.Coordinate(at)
-	ctx, cancel := context.WithTimeout(u.Ctx, u.interval())
+	c := coordinate.Coordinate(current)
+	ctx, cancel := context.WithTimeout(a.ctx, a.coordinateInterval())
 	defer cancel()
-	update := &coordinate.Update{Datacenter: u.Cfg.Node.Datacenter, Node: u.Cfg.Node.Name, Segment: u.Cfg.Paid.Segment, Coord: &c}
-	if _, err := coordinate.UpdateMethod.Call(ctx, u.caller, rpc.Header{Token: u.Tokens.Agent()}, update); err != nil && u.Ctx.Err() == nil {
-		u.Log.Debug("failed to update network coordinate", "error", err)
+	update := &coordinate.Update{Datacenter: a.Cfg.Node.Datacenter, Node: a.Cfg.Node.Name, Segment: a.Cfg.Paid.Segment, Coord: &c}
+	if _, err := coordinate.UpdateMethod.Call(ctx, a.caller, rpc.Header{Token: a.Tokens.Agent()}, update); err != nil && a.ctx.Err() == nil {
+		a.Log.Debug("failed to update network coordinate", "error", err)
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/google/uuid"
 	"github.com/shirou/gopsutil/v4/host"
 
-	"lictor/agent/agentenv"
 	"lictor/internal/sys/atomicfile"
 	"lictor/internal/sys/filelock"
 	"lictor/internal/textfile"
@@ -22,12 +21,12 @@ import (
 
 // dataDirectory manages the lock, node ID and server metadata in data_dir.
 type dataDirectory struct {
-	*agentenv.Env
+	*env
 }
 
 // openData locks the data directory, loads the node ID and writes the PID file.
 func (d *dataDirectory) openData() error {
-	if dir := d.DataDir(); dir != "" {
+	if dir := d.Cfg.DataDir(); dir != "" {
 		if err := storage.CheckPlatform(); err != nil && d.Cfg.Server.Server {
 			return err
 		}
@@ -38,7 +37,7 @@ func (d *dataDirectory) openData() error {
 		if err != nil {
 			return err
 		}
-		d.Cleanups.Add(unlock)
+		d.onStop(unlock)
 		if err := d.openKeys(); err != nil {
 			return err
 		}
@@ -105,13 +104,13 @@ func lockFile(dir, path string) (unlock func() error, err error) {
 
 // nodeID returns the configured or persisted node ID, or generates and persists one.
 func (d *dataDirectory) nodeID() (string, error) {
-	if d.DataDir() == "" {
+	if d.Cfg.DataDir() == "" {
 		if d.Cfg.Node.ID != "" {
 			return d.Cfg.Node.ID, nil
 		}
 		return d.firstID(), nil
 	}
-	path := filepath.Join(d.DataDir(), "node-id")
+	path := filepath.Join(d.Cfg.DataDir(), "node-id")
 	id := d.Cfg.Node.ID
 	if id == "" {
 		text, err := textfile.Read(path)
@@ -170,7 +169,7 @@ func (d *dataDirectory) writePID() error {
 	if err := atomicfile.ReplaceOrOverwrite(path, []byte(strconv.Itoa(os.Getpid())), 0o644); err != nil {
 		return fmt.Errorf("pid_file: %w", err)
 	}
-	d.Cleanups.Add(func() error {
+	d.onStop(func() error {
 		// In a directory that the agent cannot write, an empty file is the next best thing to none.
 		if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) && os.Truncate(path, 0) != nil {
 			return fmt.Errorf("pid_file: %w", err)

@@ -3,7 +3,6 @@ package agent
 import (
 	"bytes"
 
-	"lictor/agent/agentenv"
 	"lictor/agent/remoteexec"
 	"lictor/agent/server"
 	"lictor/gossip"
@@ -12,12 +11,13 @@ import (
 
 // eventDispatcher dispatches the user events received over gossip.
 type eventDispatcher struct {
-	*agentenv.Env
-	events *userevent.Inbox
-	remote *remoteexec.Runner // nil if remote exec is disabled
-	lan    *gossip.Pool
-	relay  userevent.Relay
-	leader gossip.UserEvent // the last leader announcement that was logged
+	*lifecycle
+	isServer bool
+	events   *userevent.Inbox
+	remote   *remoteexec.Runner // nil if remote exec is disabled
+	lan      *gossip.Pool
+	relay    userevent.Relay
+	leader   gossip.UserEvent // the last leader announcement that was logged
 }
 
 // startEvents starts receiving user events.
@@ -29,8 +29,9 @@ func (a *Agent) startEvents() error {
 			}
 		}
 	}})
-	d := &eventDispatcher{Env: a.Env, events: a.events, remote: a.remote, lan: a.pools.lan, relay: userevent.Relay{Broadcast: a.pools.lan.UserEvent}}
-	a.Tasks.Go(func() { d.followUserEvents(a.pools.lan.UserEvents()) })
+	d := &eventDispatcher{lifecycle: &a.lifecycle, isServer: a.Cfg.Server.Server, events: a.events, remote: a.remote,
+		lan: a.pools.lan, relay: userevent.Relay{Broadcast: a.pools.lan.UserEvent}}
+	a.tasks.Go(func() { d.followUserEvents(a.pools.lan.UserEvents()) })
 	return nil
 }
 
@@ -66,12 +67,12 @@ func (d *eventDispatcher) logLeader(e gossip.UserEvent) {
 
 // relayToConsul passes an event from a Lictor 0.1.0 server on to Consul agents.
 func (d *eventDispatcher) relayToConsul(e gossip.UserEvent) {
-	if !d.Cfg.Server.Server {
+	if !d.isServer {
 		return
 	}
 	if legacy := d.relay.Observe(e.Name, e.Payload); legacy != nil && d.lan.IsEventRelay() {
-		d.Tasks.Go(func() {
-			if err := d.relay.Forward(d.Ctx, legacy); err != nil && d.Ctx.Err() == nil {
+		d.tasks.Go(func() {
+			if err := d.relay.Forward(d.ctx, legacy); err != nil && d.ctx.Err() == nil {
 				d.Log.Warn("failed to relay user event to Consul agents", "event", legacy.Name, "error", err)
 			}
 		})

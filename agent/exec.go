@@ -17,7 +17,7 @@ func (a *Agent) startRemote() error {
 		return nil
 	}
 	a.remote = remoteexec.New(&jobs{a}, a.Cfg.Node.Name, a.Log.With("module", "agent.exec"))
-	a.Cleanups.Add(func() error { a.remote.Wait(); return nil }) // the agent's context has ended by then
+	a.onStop(func() error { a.remote.Wait(); return nil }) // the agent's context has ended by then
 	return nil
 }
 
@@ -32,7 +32,7 @@ func (d *eventDispatcher) handleExecEvent(e *userevent.Event) {
 		d.Log.Warn("failed to decode remote exec event", "id", e.ID, "error", err)
 		return
 	}
-	d.remote.Start(d.Ctx, call)
+	d.remote.Start(d.ctx, call)
 }
 
 // jobs accesses remote exec jobs in the KV store with the agent's token.

@@ -38,7 +38,7 @@ func (a *Agent) openGRPCPort(key string, number int, addresses []config.Listen) 
 			a.Log.Warn("failed to open gRPC listener; proxies and peers cannot connect to it", "error", portError(key, err))
 			continue
 		}
-		a.Cleanups.Add(func() error { l.Close(); return nil }) // in case startup fails before it is served
+		a.onStop(func() error { l.Close(); return nil }) // in case startup fails before it is served
 		port.listeners = append(port.listeners, l)
 		port.number = number
 	}
@@ -78,11 +78,11 @@ func (a *Agent) startGRPC() error {
 }
 
 func (a *Agent) serveGRPC(server *grpcserver.Server, port grpcPort) {
-	a.Cleanups.Add(func() error { server.Stop(); return nil })
+	a.onStop(func() error { server.Stop(); return nil })
 	for _, l := range port.listeners {
-		a.Tasks.Go(func() {
+		a.tasks.Go(func() {
 			if err := server.Serve(l); err != nil {
-				a.Fail(fmt.Errorf("gRPC at %s: %w", l.Addr(), err))
+				a.fail(fmt.Errorf("gRPC at %s: %w", l.Addr(), err))
 			}
 		})
 	}

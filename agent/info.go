@@ -54,7 +54,7 @@ func (p process) Self(context.Context) (any, error) {
 	out := self{
 		Config: selfConfig{Datacenter: c.Node.Datacenter, PrimaryDatacenter: c.Federate.Primary, NodeName: c.Node.Name,
 			NodeID: p.NodeID, Revision: p.Build.Revision, Server: c.Server.Server, Version: p.Build.Version, BuildDate: p.Build.Date},
-		DebugConfig: p.Current.Load().Sanitized(),
+		DebugConfig: p.current.Load().Sanitized(),
 		Stats:       p.stats(),
 		Meta:        p.node().Meta,
 	}
@@ -124,7 +124,7 @@ func (p process) Host() (any, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read host information: %w", err)
 	}
-	path := p.DataDir()
+	path := p.Cfg.DataDir()
 	if path == "" {
 		path = "/"
 	}
@@ -182,16 +182,16 @@ func hostName() string {
 func (a *Agent) httpConfig() httpapi.Config {
 	c := httpapi.Config{
 		Caller: a.caller, Views: a.views, Resolve: a.acls.resolveLocal, ACLBarrier: process{a}.agentACLBarrier, DefaultToken: func() string { return a.Tokens.Get(token.Default) }, SetToken: process{a}.setToken,
-		ACLs: a.Cfg.ACL.Enabled, DefaultPolicy: defaultPolicy(a.Cfg), DownPolicy: a.Cfg.ACL.DownPolicy, Datacenter: a.Cfg.Node.Datacenter, Primary: a.Primary(), Node: a.Cfg.Node.Name, TranslateWAN: a.Cfg.Network.TranslateWAN,
-		Log: a.Log.With("module", "agent.http"), Process: process{a}, Security: func() any { return process{a}.securityFindings() }, Pools: a.pools, Metrics: a.Metrics, Snapshots: a.snapshots, Monitor: process{a}.monitor, Ends: a.Ctx.Done(),
+		ACLs: a.Cfg.ACL.Enabled, DefaultPolicy: defaultPolicy(a.Cfg), DownPolicy: a.Cfg.ACL.DownPolicy, Datacenter: a.Cfg.Node.Datacenter, Primary: a.Cfg.Primary(), Node: a.Cfg.Node.Name, TranslateWAN: a.Cfg.Network.TranslateWAN,
+		Log: a.Log.With("module", "agent.http"), Process: process{a}, Security: func() any { return process{a}.securityFindings() }, Pools: a.pools, Metrics: a.Metrics, Snapshots: a.snapshots, Monitor: process{a}.monitor, Ends: a.ctx.Done(),
 		MaxValueSize: int64(a.Cfg.Limits.KVMaxValueSize), MaxTxnSize: int64(a.Cfg.Limits.TxnMaxReqLen), DiscoveryMaxStale: a.Cfg.Queries.DiscoveryMaxStale,
 		ResponseHeaders: a.Cfg.HTTP.Config.ResponseHeaders, AllowUnprintable: a.Cfg.HTTP.NoFilter,
 		Services: a.local, Checks: a.local, Maintain: a.local.SetNodeMaintenance, Events: a.events, Rules: httpRules(a.audit, a.Cfg),
 		Hosts: httpapi.Hosts{Own: []string{a.Cfg.Node.Name, hostName()}, Domains: []string{a.Cfg.DNS.Domain, a.Cfg.DNS.AltDomain}, Allowed: a.Cfg.HTTP.Config.AllowedHosts},
 	}
 	c.Leaves = leafcert.New(leafcert.Config{Caller: a.caller, Views: a.views, Log: a.Log.With("module", "agent.leaf-certs"), Spread: a.Cfg.Mesh.Connect.TestSpread})
-	c.ScratchDir = a.DataDir()
-	c.ACLDefaults = a.ACLDefaults()
+	c.ScratchDir = a.Cfg.DataDir()
+	c.ACLDefaults = a.Cfg.ACLDefaults()
 	c.UI, c.UIPath = page(a.Cfg)
 	return c
 }

@@ -36,7 +36,7 @@ func (a *Agent) startHTTP() error {
 	a.conns = listener.NewConnLimiter(a.Cfg.Limits.HTTPMaxConns)
 	server.ConnState = a.conns.ConnState
 	server.TLSConfig = a.transport.certs.Incoming(tlsconfig.HTTPS) // enables HTTP/2
-	if len(a.Cfg.Network.Endpoints.HTTPS) > 0 && !a.transport.certs.Serves(tlsconfig.HTTPS) && !a.AutoCert() {
+	if len(a.Cfg.Network.Endpoints.HTTPS) > 0 && !a.transport.certs.Serves(tlsconfig.HTTPS) && !a.Cfg.AutoCert() {
 		a.Log.Warn("ports.https is enabled without a certificate: set cert_file and key_file in tls.https or tls.defaults")
 	}
 	served, err := a.listenHTTP(server.TLSConfig)
@@ -44,13 +44,13 @@ func (a *Agent) startHTTP() error {
 		return err
 	}
 	for _, l := range served {
-		a.Tasks.Go(func() {
+		a.tasks.Go(func() {
 			if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-				a.Fail(fmt.Errorf("HTTP at %s: %w", l.Addr(), err))
+				a.fail(fmt.Errorf("HTTP at %s: %w", l.Addr(), err))
 			}
 		})
 	}
-	a.Cleanups.Add(func() error {
+	a.onStop(func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		a.views.Stop() // ends blocking queries, so that their connections become idle
@@ -71,13 +71,13 @@ func (a *Agent) listenHTTP(secure *tls.Config) ([]net.Listener, error) {
 			if err != nil {
 				return nil, portError([]string{"ports.http", "ports.https"}[i], err)
 			}
-			a.Cleanups.Add(func() error { ln.Close(); return nil }) // in case startup fails before it is served
+			a.onStop(func() error { ln.Close(); return nil }) // in case startup fails before it is served
 			a.listeners = append(a.listeners, ln)
 			outer := a.conns.Wrap(ln)
 			if i == 1 {
 				a.secure = append(a.secure, ln)
 				outer = listener.TLS(ln, a.conns, secure, a.Cfg.Limits.HTTPSHandshake, a.Log.With(logging.Module, "agent.http"))
-				a.Cleanups.Add(outer.Close)
+				a.onStop(outer.Close)
 			}
 			served = append(served, outer)
 		}

@@ -2,8 +2,11 @@ package agent
 
 import (
 	"cmp"
+
 	"lictor/agent/client"
+	"lictor/agent/router"
 	"lictor/agent/server"
+	"lictor/agent/token"
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
 	"lictor/internal/view"
@@ -13,23 +16,30 @@ import (
 // openMode starts server mode or client mode.
 func (a *Agent) openMode() error {
 	triggerSync := func() { a.local.ServersChanged() } // a.local is created later
+	routing := router.Config{Context: a.ctx, NodeID: a.NodeID, Datacenter: a.Cfg.Node.Datacenter, LAN: a.pools.lan, Dial: a.transport.dialServer,
+		HoldTimeout: a.Cfg.Raft.Performance.RPCHoldTimeout, Limits: &a.Cfg.Limits, RateLimited: !a.Cfg.Server.Server, Log: a.Log, Metrics: a.Metrics}
 	if !a.Cfg.Server.Server {
 		registry := new(rpc.Registry[acl.Authorizer])
 		server.DeclareMethods(registry)
-		c := client.New(a.Env, a.pools.lan, a.transport.dialServer, registry, triggerSync)
+		c := client.New(client.Config{Routing: routing, Registry: registry, DefaultWait: a.Cfg.Queries.DefaultTime, MaxWait: a.Cfg.Queries.MaxTime, OnLeader: triggerSync})
+		a.onStop(func() error { c.Stop(); return nil })
+		a.tasks.Go(func() { c.WatchLeader(a.ctx) })
 		server.DeclareQueries(c.Views)
 		a.route, a.views, a.caller, a.snapshots = c.Router, c.Views, c, c
 		a.acls.open(c, func() *view.Views { return c.Views }, nil)
 		return nil
 	}
-	s := server.New(&server.Deps{
-		Env: a.Env, LAN: a.pools.lan, WAN: a.pools.wan, Mux: a.transport.mux, TLS: a.transport.certs, Dial: a.transport.dialServer, DialRaft: a.transport.dialRaft,
-		DialPeer: a.transport.wan().Dial, CatalogNode: a.node, Tags: a.pools.tags, ResolveInTx: a.acls.inTx(), TriggerSync: triggerSync, OnBootstrapReset: a.audit.auditBootstrapReset,
-		Build: a.Build.id(),
+	s := server.New(server.Config{
+		Context: a.ctx, Go: a.tasks.Go, Fail: a.fail, Settings: a.Cfg, Current: a.current.Load, NodeID: a.NodeID, Started: a.started, Build: a.Build.id(),
+		Log: a.Log, Metrics: a.Metrics, Keyring: &a.keyring, DiskFault: a.Disk,
+		LAN: a.pools.lan, WAN: a.pools.wan, Mux: a.transport.mux, TLS: a.transport.certs, Routing: routing, DialRaft: a.transport.dialRaft, DialPeer: a.transport.wan().Dial,
+		CatalogNode: a.node, Tags: a.pools.tags, ResolveInTx: a.acls.inTx(), TriggerSync: triggerSync, OnBootstrapReset: a.audit.auditBootstrapReset,
+		ReplicationToken: func() string { return a.Tokens.Get(token.Replication) },
 		NewResolver: func(node *raftstore.Node) server.ResolveFunc {
 			return a.acls.open(a.caller, func() *view.Views { return a.server.Views }, node)
 		},
 	})
+	a.onStop(s.Stop)
 	a.server, a.route, a.caller, a.snapshots = s, s.Router, s, s
 	err := s.Open()
 	a.views = s.Views

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"lictor/agent/agentenv"
 	"lictor/internal/retry"
 )
 
@@ -20,29 +19,29 @@ const (
 
 // readiness tracks the startup state reported to systemd.
 type readiness struct {
-	*agentenv.Env
+	*lifecycle
 	pools    *gossipPools
 	notified atomic.Bool // READY=1 has been sent
 }
 
 // notifyReady sends READY=1. With retry_join it first waits in the background for a LAN join, so that units ordered after
 // the agent find a cluster.
-func (r *readiness) notifyReady() {
+func (r *readiness) notifyReady(started time.Time, retryJoin bool) {
 	send := func() {
 		notify("READY=1")
 		r.notified.Store(true)
 	}
-	if len(r.Cfg.Join.RetryJoin) == 0 || os.Getenv("NOTIFY_SOCKET") == "" {
+	if !retryJoin || os.Getenv("NOTIFY_SOCKET") == "" {
 		send()
 		return
 	}
-	r.Tasks.Go(func() {
-		ctx, cancel := context.WithDeadline(r.Ctx, r.Started.Add(joinWait))
+	r.tasks.Go(func() {
+		ctx, cancel := context.WithDeadline(r.ctx, started.Add(joinWait))
 		defer cancel()
 		for !r.pools.joined.Load() && r.pools.lan.NumMembers() < 2 && ctx.Err() == nil {
 			retry.Wait(ctx, nil, joinPoll)
 		}
-		if r.Ctx.Err() != nil {
+		if r.ctx.Err() != nil {
 			return
 		}
 		if ctx.Err() != nil {

@@ -9,9 +9,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"lictor/agent/agentenv"
-	"lictor/agent/config"
 )
 
 // listenAsSystemd sets NOTIFY_SOCKET and returns a function that checks the next notification.
@@ -57,16 +54,15 @@ func TestReadyWaitsForJoin(t *testing.T) {
 func TestReadyTimeout(t *testing.T) {
 	alone := start(t, t.TempDir())
 	expect := listenAsSystemd(t)
-	cfg := config.Default()
-	cfg.Join.RetryJoin = []string{"never dialed"}
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		r := &readiness{pools: alone.readiness.pools,
-			Env: &agentenv.Env{Cfg: cfg, Ctx: t.Context(), Started: time.Now(), Log: slog.New(slog.NewTextHandler(&log, nil))}}
+			lifecycle: &lifecycle{ctx: t.Context(), Log: slog.New(slog.NewTextHandler(&log, nil))}}
+		started := time.Now()
 		time.Sleep(20 * time.Second) // a slow start counts toward the limit
-		r.notifyReady()
-		r.Tasks.Wait()
-		if waited := time.Since(r.Started); waited != 50*time.Second || !strings.Contains(log.String(), "retry_join has not succeeded") {
+		r.notifyReady(started, true)
+		r.tasks.Wait()
+		if waited := time.Since(started); waited != 50*time.Second || !strings.Contains(log.String(), "retry_join has not succeeded") {
 			t.Errorf("ready after %s with log %q, want 50s and a warning", waited, log.String())
 		}
 	})

@@ -9,14 +9,13 @@ import (
 	"syscall"
 	"testing"
 
-	"lictor/agent/agentenv"
 	"lictor/agent/config"
 )
 
 // Init scripts create a writable PID file in a directory that only root can write.
 func TestPIDFileInReadOnlyDirectory(t *testing.T) {
 	dir := t.TempDir()
-	d := &dataDirectory{&agentenv.Env{Cfg: config.Default()}}
+	d := &dataDirectory{&env{Cfg: config.Default()}}
 	path := filepath.Join(dir, "agent.pid")
 	d.Cfg.Node.PIDFile = path
 	if err := errors.Join(os.WriteFile(path, nil, 0o666), os.Chmod(path, 0o666), os.Chmod(dir, 0o555), os.Chmod(filepath.Dir(dir), 0o755)); err != nil {

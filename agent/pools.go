@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"lictor/agent/agentenv"
 	"lictor/agent/config"
 	"lictor/agent/federation"
 	"lictor/agent/router"
@@ -24,7 +23,7 @@ import (
 
 // gossipPools manages the agent's membership in the LAN and WAN pools.
 type gossipPools struct {
-	*agentenv.Env
+	*env
 	transport *transport
 	grpc      *grpcPorts
 	build     Build
@@ -48,7 +47,7 @@ func (gp *gossipPools) openPools() error {
 		return nil
 	}
 	bind, advertise := ends.SerfBindWAN, ends.SerfAdvertiseWAN
-	if gp.WANTransport() == gossip.OverTLS {
+	if gp.Cfg.WANTransport() == gossip.OverTLS {
 		bind, advertise = ends.RPCBind, netip.AddrPortFrom(advertise.Addr(), ends.RPCAdvertise.Port())
 	}
 	if gp.wan, err = gossip.New(gp.poolConfig(gossip.WAN, bind, advertise)); err != nil {
@@ -63,7 +62,7 @@ func (gp *gossipPools) poolConfig(kind gossip.Kind, bind, advertise netip.AddrPo
 		Kind: kind, NodeName: gp.Cfg.Node.Name, Tags: gp.tags(), Network: gp.transport.from(bind.Addr()), ProbeServer: gp.probe, AwaitingRestore: gp.awaiting,
 		BindAddr: bind.Addr().String(), BindPort: int(bind.Port()),
 		AdvertiseAddr: advertise.Addr().String(), AdvertisePort: int(advertise.Port()),
-		AllowedCIDRs: prefixes(g.AllowedLAN), DataDir: gp.DataDir(),
+		AllowedCIDRs: prefixes(g.AllowedLAN), DataDir: gp.Cfg.DataDir(),
 		RejoinAfterLeave: gp.Cfg.Join.RejoinAfterLeave, ReconnectTimeout: gp.Cfg.Join.ReconnectTimeout,
 		Encryption: gossip.Encryption{Key: g.EncryptKey, DisableFile: gp.Cfg.Node.DisableKeyring,
 			AcceptPlaintext: !g.VerifyIncoming, SendPlaintext: !g.VerifyOutgoing},
@@ -72,7 +71,7 @@ func (gp *gossipPools) poolConfig(kind gossip.Kind, bind, advertise netip.AddrPo
 	}
 	if kind == gossip.WAN {
 		c.AllowedCIDRs, c.Tuning, c.ReconnectTimeout = prefixes(g.AllowedWAN), tuning(g.WAN.Tuning), gp.Cfg.Federate.ReconnectTimeout
-		c.Transport, c.Secure = gp.WANTransport(), &gossip.Secure{Listener: gp.transport.mux.Protocol(rpc.ProtocolGossip), Dial: gp.transport.dialGossip}
+		c.Transport, c.Secure = gp.Cfg.WANTransport(), &gossip.Secure{Listener: gp.transport.mux.Protocol(rpc.ProtocolGossip), Dial: gp.transport.dialGossip}
 		c.Logger = gp.Log.With("module", "agent.gossip.wan")
 	}
 	return c
@@ -108,7 +107,7 @@ func (gp *gossipPools) tags() gossip.Tags {
 		t.ClusterID = *id
 	}
 	if t.Server {
-		t.Transport = gp.WANTransport()
+		t.Transport = gp.Cfg.WANTransport()
 		t.Ports = gossip.Ports{Server: n.Ports.Server, WAN: n.Ports.SerfWAN, GRPC: max(gp.grpc.plain.number, 0), GRPCTLS: max(gp.grpc.secure.number, 0)}
 		if t.Transport == gossip.OverTLS && n.Ports.SerfWAN > 0 {
 			t.Ports.WAN = n.Ports.Server
@@ -146,16 +145,16 @@ func (a *Agent) startPools() error {
 		if err := p.Start(); err != nil {
 			return portError(key, err)
 		}
-		a.Cleanups.Add(p.Stop)
-		a.Tasks.Go(func() { a.pools.failOnExit(p) })
+		a.onStop(p.Stop)
+		a.tasks.Go(func() { a.pools.failOnExit(p) })
 	}
-	a.Tasks.Go(func() { a.followMembers(a.pools.lan.Events()) })
+	a.tasks.Go(func() { a.followMembers(a.pools.lan.Events()) })
 	if a.server != nil {
 		a.Metrics.Collect(a.pools.countMembers)
 	}
 	if a.pools.wan != nil {
-		a.Tasks.Go(func() { a.server.Federation.WatchWAN(a.pools.wan.Events()) })
-		a.Tasks.Go(func() { drain(a.pools.wan.UserEvents()) })
+		a.tasks.Go(func() { a.server.Federation.WatchWAN(a.pools.wan.Events()) })
+		a.tasks.Go(func() { drain(a.pools.wan.UserEvents()) })
 	}
 	return nil
 }
@@ -186,11 +185,11 @@ func (gp *gossipPools) poolsByPort() iter.Seq2[string, *gossip.Pool] {
 func (gp *gossipPools) failOnExit(p *gossip.Pool) {
 	select {
 	case <-p.Done():
-	case <-gp.Ctx.Done():
+	case <-gp.ctx.Done():
 		return
 	}
-	if !gp.departing.Load() && gp.Ctx.Err() == nil {
-		gp.Fail(errors.New("gossip stopped unexpectedly"))
+	if !gp.departing.Load() && gp.ctx.Err() == nil {
+		gp.fail(errors.New("gossip stopped unexpectedly"))
 	}
 }
 
@@ -242,12 +241,12 @@ func (gp *gossipPools) join(j joining) {
 	if len(j.addresses) == 0 {
 		return
 	}
-	gp.Tasks.Go(func() {
+	gp.tasks.Go(func() {
 		gp.awaitClusterID()
 		begun, pause := time.Now(), min(minJoinBackoff, j.interval)
 		for try := 1; ; try++ {
-			addresses, unknown := discover(gp.Ctx, j.addresses)
-			n, err := j.pool.Join(gp.Ctx, addresses)
+			addresses, unknown := discover(gp.ctx, j.addresses)
+			n, err := j.pool.Join(gp.ctx, addresses)
 			err = errors.Join(unknown, err)
 			if n > 0 {
 				gp.Log.Info("joined the cluster", "by", j.key, "members", n)
@@ -256,17 +255,17 @@ func (gp *gossipPools) join(j joining) {
 				}
 				return
 			}
-			if gp.Ctx.Err() != nil {
+			if gp.ctx.Err() != nil {
 				return
 			}
 			if j.most > 0 && try >= j.most && time.Since(begun) >= time.Duration(j.most-1)*j.interval {
-				gp.Fail(fmt.Errorf("%s: failed to join any of %v after %d attempts: %w", j.key, addresses, try, err))
+				gp.fail(fmt.Errorf("%s: failed to join any of %v after %d attempts: %w", j.key, addresses, try, err))
 				return
 			}
 			gp.Log.Warn("failed to join the cluster, trying again", "by", j.key, "addresses", addresses, "retry_in", pause, "error", err)
 			select {
 			case <-time.After(pause):
-			case <-gp.Ctx.Done():
+			case <-gp.ctx.Done():
 				return
 			}
 			pause = min(2*pause, j.interval)

@@ -22,10 +22,10 @@ const (
 // checkRejoinAge refuses to start a server that was down for longer than server_rejoin_age_max, because it may have been
 // decommissioned. A single-server cluster is exempt.
 func (d *dataDirectory) checkRejoinAge() error {
-	if !d.Cfg.Server.Server || d.DataDir() == "" {
+	if !d.Cfg.Server.Server || d.Cfg.DataDir() == "" {
 		return nil
 	}
-	path, most := filepath.Join(d.DataDir(), metadataFile), d.Cfg.Server.RejoinAgeMax
+	path, most := filepath.Join(d.Cfg.DataDir(), metadataFile), d.Cfg.Server.RejoinAgeMax
 	switch info, err := os.Stat(path); {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("check server_rejoin_age_max: %w", err)
@@ -38,10 +38,10 @@ func (d *dataDirectory) checkRejoinAge() error {
 
 // trackLastRun updates the metadata file now, periodically and at shutdown.
 func (d *dataDirectory) trackLastRun() error {
-	if !d.Cfg.Server.Server || d.DataDir() == "" {
+	if !d.Cfg.Server.Server || d.Cfg.DataDir() == "" {
 		return nil
 	}
-	path := filepath.Join(d.DataDir(), metadataFile)
+	path := filepath.Join(d.Cfg.DataDir(), metadataFile)
 	var writing sync.Mutex // held to replace the file
 	note := func() {
 		writing.Lock()
@@ -51,11 +51,11 @@ func (d *dataDirectory) trackLastRun() error {
 		}
 	}
 	note()
-	d.Cleanups.Add(func() error { note(); return nil })
-	d.Tasks.Go(func() {
+	d.onStop(func() error { note(); return nil })
+	d.tasks.Go(func() {
 		for tick := time.NewTicker(metadataInterval); ; {
 			select {
-			case <-d.Ctx.Done():
+			case <-d.ctx.Done():
 				tick.Stop()
 				return
 			case <-tick.C:

@@ -56,7 +56,7 @@ func (a *Agent) renew() error {
 		return fmt.Errorf("certificates: %w", err)
 	}
 	a.protect(before)
-	a.Keyring.Use(keys)
+	a.keyring.Use(keys)
 	a.transport.reviewCerts()
 	a.Tokens.Configure(&fresh.ACL.Tokens) // before the services, which may need the new tokens
 	if err := a.local.Reload(definitionsOf(fresh), localSettings(fresh)); err != nil {
@@ -65,7 +65,7 @@ func (a *Agent) renew() error {
 	}
 	a.local.ServersChanged() // retries what the old tokens could not sync
 	current := a.Cfg.Reloaded(fresh)
-	a.Current.Store(current)
+	a.current.Store(current)
 	a.described.Store(&current.Node)
 	a.local.Describe(a.node())
 	a.dns.Reload(dnsSettings(a.audit, fresh))
@@ -88,7 +88,7 @@ func (a *Agent) renew() error {
 
 // restoreAuditSinks returns to the audit sinks of the current configuration after a failed reload.
 func (a *Agent) restoreAuditSinks() {
-	if err := a.audit.sinks.Reload(auditSinks(a.Current.Load())); err != nil {
+	if err := a.audit.sinks.Reload(auditSinks(a.current.Load())); err != nil {
 		a.Log.Error("failed to restore the previous audit sinks", "error", err)
 	}
 }

@@ -92,7 +92,7 @@ func when(open bool, text string) string {
 
 // securityFindings runs all security checks.
 func (p process) securityFindings() []securityFinding {
-	c := p.Current.Load()
+	c := p.current.Load()
 	all := []securityFinding{}
 	for _, i := range securityChecks() {
 		if text := i.look(p.Agent, c); text != "" {

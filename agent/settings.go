@@ -73,7 +73,7 @@ func (s *aliases) Aliased(ctx context.Context, q health.AliasQuery) (health.Alia
 	// Whichever changes first ends the wait for both.
 	ctx, cancel := context.WithCancel(ctx)
 	follow := func(index uint64, read func(*view.Options)) {
-		s.agent.Tasks.Go(func() {
+		s.agent.tasks.Go(func() {
 			defer cancel()
 			read(&view.Options{Header: opts.Header, MinIndex: index})
 		})

@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"testing"
 
-	"lictor/agent/agentenv"
 	"lictor/agent/config"
 	"lictor/gossip"
 	"lictor/internal/tlsconfig"
@@ -20,7 +19,7 @@ func TestSourceAddress(t *testing.T) {
 	cfg.Node.Datacenter = "dc1"
 	ends := &cfg.Network.Endpoints
 	ends.Bind, ends.SerfBindWAN = netip.MustParseAddr("127.0.1.1"), netip.MustParseAddrPort("127.0.2.1:8302")
-	tr := &transport{Env: &agentenv.Env{Cfg: cfg}, network: gossip.Sockets(), certs: must(tlsconfig.Open(certsConfig(cfg)))}
+	tr := &transport{env: &env{Cfg: cfg}, network: gossip.Sockets(), certs: must(tlsconfig.Open(certsConfig(cfg)))}
 	server := func(datacenter string) func(context.Context, string) (net.Conn, error) {
 		return func(ctx context.Context, address string) (net.Conn, error) {
 			return tr.dialServer(ctx, datacenter, address)

@@ -8,7 +8,6 @@ import (
 	"net"
 	"time"
 
-	"lictor/agent/agentenv"
 	"lictor/agent/config"
 	"lictor/agent/server"
 	"lictor/gossip"
@@ -19,7 +18,7 @@ import (
 
 // transport opens and accepts connections between agents and manages their certificates.
 type transport struct {
-	*agentenv.Env
+	*env
 	network gossip.Network
 	certs   *tlsconfig.Store
 	mux     *rpc.Mux // nil on client agents
@@ -27,7 +26,7 @@ type transport struct {
 
 // certsConfig extracts the TLS settings.
 func certsConfig(c *config.Config) tlsconfig.Config {
-	out := tlsconfig.Config{Datacenter: c.Node.Datacenter, Domain: c.DNS.Domain, Auto: c.Auto.Encrypt.TLS || c.Auto.Config.Enabled}
+	out := tlsconfig.Config{Datacenter: c.Node.Datacenter, Domain: c.DNS.Domain, Auto: c.AutoCert()}
 	for p, t := range map[tlsconfig.Protocol]*config.TLSProtocol{tlsconfig.RPC: &c.TLS.InternalRPC, tlsconfig.HTTPS: &c.TLS.HTTPS, tlsconfig.GRPC: &c.TLS.GRPC} {
 		out.Protocols[p] = tlsconfig.Settings{CAFile: t.CAFile, CAPath: t.CAPath, CertFile: t.CertFile, KeyFile: t.KeyFile, MinVersion: t.MinVersion,
 			CipherSuites: t.CipherSuites, VerifyIncoming: t.VerifyIncoming, VerifyOutgoing: t.VerifyOutgoing, VerifyName: t.VerifyName, UseAutoCert: t.UseAutoCert}
@@ -52,7 +51,7 @@ func (tr *transport) openTLS() error {
 			emit("agent.tls.cert.expiry", time.Until(at).Seconds())
 		}
 	})
-	tr.Tasks.Go(tr.followCerts)
+	tr.tasks.Go(tr.followCerts)
 	return nil
 }
 
@@ -80,7 +79,7 @@ func (tr *transport) followCerts() {
 			}
 		case <-review.C:
 			tr.reviewCerts()
-		case <-tr.Ctx.Done():
+		case <-tr.ctx.Done():
 			return
 		}
 	}
@@ -118,7 +117,7 @@ func (tr *transport) rpcSecurity() rpc.Security {
 		Server:   tr.certs.VerifyServer,
 		Gossip:   tr.certs.VerifyGossip,
 	}
-	if tr.SignsAgentCerts() {
+	if tr.Cfg.SignsAgentCerts() {
 		s.Unauthenticated = tr.certs.IncomingUnauthenticated()
 	}
 	return s
@@ -211,7 +210,7 @@ func (tr *transport) openMux() error {
 	l := &tr.Cfg.Limits
 	listener = server.CountAccepts(listener, tr.Metrics.Counter("rpc.accept_conn"))
 	tr.mux = rpc.NewMux(listener, tr.NodeID, tr.Log.With("module", "agent.rpc"), rpc.Limits{Handshake: l.RPCHandshake, MaxConnsPerClient: l.RPCMaxConns, Security: tr.rpcSecurity()})
-	tr.Cleanups.Add(tr.mux.Close)
+	tr.onStop(tr.mux.Close)
 	return nil
 }
 

@@ -15,14 +15,13 @@ import (
 	"sync"
 	"time"
 
-	"lictor/agent/agentenv"
 	"lictor/agent/watch"
 	"lictor/internal/sys/subprocess"
 )
 
 // watches holds the running watches. A reload keeps unchanged ones, so that no result is delivered twice.
 type watches struct {
-	*agentenv.Env
+	*lifecycle
 	api http.Handler
 
 	drainer subprocess.Drainer // for the background jobs of handlers
@@ -74,11 +73,11 @@ func (h *handled) ended() bool {
 }
 
 // startWatches starts the configured watches.
-func (w *watches) startWatches(api http.Handler) error {
+func (w *watches) startWatches(api http.Handler, definitions []watch.Definition) error {
 	w.api = api
 	w.active = map[string]*handled{}
-	w.Cleanups.Add(func() error { w.stopWatches(); return nil })
-	w.replaceWatches(w.Cfg.Watches.Definitions())
+	w.onStop(func() error { w.stopWatches(); return nil })
+	w.replaceWatches(definitions)
 	return nil
 }
 
@@ -150,7 +149,7 @@ func identity(d watch.Definition, taken map[string]watch.Definition) string {
 
 // handle runs one watch in a goroutine until it is stopped.
 func (w *watches) handle(d watch.Definition) *handled {
-	ctx, cancel := context.WithCancel(w.Ctx)
+	ctx, cancel := context.WithCancel(w.ctx)
 	queryCtx, endQuery := context.WithCancel(ctx)
 	h := &handled{endQuery: endQuery, kill: cancel, done: make(chan struct{})}
 	if script, ok := d.Handler.(*watch.Script); ok {
@@ -158,7 +157,7 @@ func (w *watches) handle(d watch.Definition) *handled {
 	}
 	log := w.Log.With("module", "agent.watch", "type", d.Type)
 	source := &ownAPI{handler: w.api, token: d.Token, datacenter: d.Datacenter, stale: d.Stale}
-	w.Tasks.Go(func() {
+	w.tasks.Go(func() {
 		defer close(h.done)
 		defer cancel()
 		plan, err := watch.New(source, d.Query)

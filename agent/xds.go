@@ -25,7 +25,7 @@ func (a *Agent) newXDS() *xds.Server {
 		Secondary:    a.Cfg.Federate.Primary != a.Cfg.Node.Datacenter,
 		DefaultAllow: cmp.Or(a.Cfg.Mesh.Intentions, defaultPolicy(a.Cfg)) == "allow",
 	})
-	a.Cleanups.Add(func() error { proxies.Wait(); return nil })
+	a.onStop(func() error { proxies.Wait(); return nil })
 	return xds.NewServer(xds.Config{Proxies: proxies, Resolve: a.acls.resolveLocal, Log: log, Metrics: a.Metrics})
 }
 

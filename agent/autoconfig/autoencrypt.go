@@ -53,25 +53,25 @@ func parseAll(texts []string) ([]*x509.Certificate, error) {
 	return all, nil
 }
 
-// renewCert obtains and renews the certificate until the agent stops.
-func (ac *Client) renewCert(pool *rpc.Pool) {
+// renewCert obtains and renews the certificate until ctx is done.
+func (ac *Client) renewCert(ctx context.Context, pool *rpc.Pool, route *router.Router) {
 	again := minBackoff
-	for ac.Ctx.Err() == nil {
-		changed := ac.route.Servers.Changed()
-		granted, err := ac.requestCert(pool)
+	for ctx.Err() == nil {
+		changed := route.Servers.Changed()
+		granted, err := ac.requestCert(ctx, pool, route)
 		if err != nil {
-			if !errors.Is(err, router.ErrNoServers) && ac.Ctx.Err() == nil {
-				ac.Log.Warn("auto_encrypt: certificate request failed", "error", err)
+			if !errors.Is(err, router.ErrNoServers) && ctx.Err() == nil {
+				ac.cfg.Log.Warn("auto_encrypt: certificate request failed", "error", err)
 			}
-			retry.Wait(ac.Ctx, changed, again/2+rand.N(again/2))
+			retry.Wait(ctx, changed, again/2+rand.N(again/2))
 			again = min(2*again, maxBackoff)
 			continue
 		}
 		again = minBackoff
-		ac.certs.Grant(granted)
+		ac.cfg.Certs.Grant(granted)
 		leaf := granted.Pair.Leaf
-		ac.Log.Info("auto_encrypt: received certificate", "id", leaf.URIs[0].String(), "not_after", leaf.NotAfter.Format(time.RFC3339))
-		retry.Wait(ac.Ctx, nil, renewalDelay(leaf, leaf.NotBefore))
+		ac.cfg.Log.Info("auto_encrypt: received certificate", "id", leaf.URIs[0].String(), "not_after", leaf.NotAfter.Format(time.RFC3339))
+		retry.Wait(ctx, nil, renewalDelay(leaf, leaf.NotBefore))
 	}
 }
 
@@ -88,24 +88,24 @@ func renewalDelay(leaf *x509.Certificate, now time.Time) time.Duration {
 }
 
 // requestCert requests a certificate from the preferred server.
-func (ac *Client) requestCert(pool *rpc.Pool) (*tlsconfig.Granted, error) {
-	t, ok := ac.route.Servers.Best()
+func (ac *Client) requestCert(ctx context.Context, pool *rpc.Pool, route *router.Router) (*tlsconfig.Granted, error) {
+	t, ok := route.Servers.Best()
 	if !ok {
 		return nil, router.ErrNoServers
 	}
-	csr, key, err := ac.certRequest(ac.Cfg.Auto.Encrypt.DNSSAN, ac.Cfg.Auto.Encrypt.IPSAN)
+	csr, key, err := ac.certRequest(ac.cfg.Auto.Encrypt.DNSSAN, ac.cfg.Auto.Encrypt.IPSAN)
 	if err != nil {
 		return nil, err
 	}
-	args, err := rpc.Append(nil, &ca.SignRequest{Node: ac.Cfg.Node.Name, CSR: string(csr)})
+	args, err := rpc.Append(nil, &ca.SignRequest{Node: ac.cfg.NodeName, CSR: string(csr)})
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ac.Ctx, ac.Cfg.Limits.RPCClientTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ac.cfg.Timeout)
 	defer cancel()
-	reply, err := pool.Call(ctx, t, rpc.Header{Token: ac.Tokens.Agent()}, ca.SignMethod.Name, args)
+	reply, err := pool.Call(ctx, t, rpc.Header{Token: ac.cfg.AgentToken()}, ca.SignMethod.Name, args)
 	if err != nil {
-		ac.route.ShouldRetry(err, t, true)
+		route.ShouldRetry(err, t, true)
 		return nil, err
 	}
 	var signed *ca.Signed
@@ -121,8 +121,8 @@ func (ac *Client) certRequest(names, addresses []string) (csr, key []byte, err e
 	for _, text := range addresses {
 		ips = append(ips, net.ParseIP(text))
 	}
-	dc := ac.Cfg.Node.Datacenter
-	return ca.NewRequest(dc, ac.Cfg.Node.Name, append([]string{"localhost", "client." + dc + "." + tlsconfig.Domain(ac.Cfg.DNS.Domain)}, names...), ips)
+	dc := ac.cfg.Datacenter
+	return ca.NewRequest(dc, ac.cfg.NodeName, append([]string{"localhost", "client." + dc + "." + tlsconfig.Domain(ac.cfg.Domain)}, names...), ips)
 }
 
 func parseGrant(signed *ca.Signed, key []byte) (*tlsconfig.Granted, error) {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"net"
 	"os"
 	"strconv"
@@ -15,7 +16,6 @@ import (
 	"sync"
 	"time"
 
-	"lictor/agent/agentenv"
 	"lictor/agent/config"
 	"lictor/agent/router"
 	"lictor/internal/atrest"
@@ -27,30 +27,43 @@ import (
 	"lictor/internal/tlsconfig"
 )
 
+// ClientConfig configures a Client.
+type ClientConfig struct {
+	Auto       config.Auto
+	NodeName   string
+	Datacenter string
+	Domain     string        // DNS domain
+	ServerPort int           // default port of auto_config.server_addresses
+	Timeout    time.Duration // limits an auto_encrypt request
+	AgentToken func() string // authorizes an auto_encrypt request
+	DataDir    string        // "" if nothing is persisted
+	Keyring    *atrest.Ring
+	Certs      *tlsconfig.Store // receives the certificate
+	Log        *slog.Logger
+
+	// Dial must connect without a client certificate.
+	Dial func(context.Context, rpc.Target) (net.Conn, error)
+}
+
 // Client requests and renews a client agent's settings and certificate.
 type Client struct {
-	*agentenv.Env
-	certs  *tlsconfig.Store
-	dial   func(context.Context, rpc.Target) (net.Conn, error)
-	route  *router.Router // set by Start
-	fileMu sync.Mutex     // serializes writes to Path(ac.DataDir())
+	cfg    ClientConfig
+	fileMu sync.Mutex // serializes writes to the persisted response
 }
 
-// NewClient returns a client that installs its certificates in certs. dial must connect without a client certificate.
-func NewClient(env *agentenv.Env, certs *tlsconfig.Store, dial func(context.Context, rpc.Target) (net.Conn, error)) *Client {
-	return &Client{Env: env, certs: certs, dial: dial}
-}
+// NewClient returns a Client. It does nothing until Load or Run is called.
+func NewClient(c ClientConfig) *Client { return &Client{cfg: c} }
 
 // Load reads the persisted auto_config response or requests a new one. It installs the certificate and returns the settings as JSON.
-func (ac *Client) Load() (string, error) {
+func (ac *Client) Load(ctx context.Context) (string, error) {
 	resp, err := ac.readPersisted()
 	var missing *atrest.MissingKey
 	if errors.As(err, &missing) {
 		return "", err
 	}
 	if err != nil {
-		ac.Log.Info("auto_config: requesting configuration from the servers", "reason", err)
-		ctx, cancel := context.WithTimeout(ac.Ctx, startupTimeout)
+		ac.cfg.Log.Info("auto_config: requesting configuration from the servers", "reason", err)
+		ctx, cancel := context.WithTimeout(ctx, startupTimeout)
 		defer cancel()
 		if resp, err = ac.requestWithRetry(ctx); err != nil {
 			return "", fmt.Errorf("auto_config: %w", err)
@@ -60,19 +73,18 @@ func (ac *Client) Load() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("auto_config: %w", err)
 	}
-	ac.certs.Grant(grant)
+	ac.cfg.Certs.Grant(grant)
 	return string(resp.Settings), nil
 }
 
-// Start keeps the certificate current in the background. With auto_config, each renewal passes the new settings to apply.
-func (ac *Client) Start(route *router.Router, apply func(settings string)) {
-	ac.route = route
+// Run keeps the certificate current until ctx is done. With auto_config, each renewal passes the new settings to apply.
+func (ac *Client) Run(ctx context.Context, route *router.Router, apply func(settings string)) {
 	pool := ac.unauthenticatedPool()
-	ac.Cleanups.Add(func() error { pool.Stop(); return nil })
-	if ac.Cfg.Auto.Config.Enabled {
-		ac.Tasks.Go(func() { ac.renewConfig(pool, apply) })
+	defer pool.Stop()
+	if ac.cfg.Auto.Config.Enabled {
+		ac.renewConfig(ctx, pool, apply)
 	} else {
-		ac.Tasks.Go(func() { ac.renewCert(pool) })
+		ac.renewCert(ctx, pool, route)
 	}
 }
 
@@ -96,10 +108,10 @@ func (in *response) granted() (*tlsconfig.Granted, error) {
 
 // readPersisted reads the stored response. It fails if the certificate has expired.
 func (ac *Client) readPersisted() (*response, error) {
-	if ac.DataDir() == "" {
+	if ac.cfg.DataDir == "" {
 		return nil, errors.New("no data directory")
 	}
-	text, err := ac.Keyring.ReadFile(Path(ac.DataDir()))
+	text, err := ac.cfg.Keyring.ReadFile(Path(ac.cfg.DataDir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, errors.New("no persisted configuration")
 	}
@@ -108,7 +120,7 @@ func (ac *Client) readPersisted() (*response, error) {
 	}
 	in := new(response)
 	if err := json.Unmarshal(text, in); err != nil {
-		return nil, fmt.Errorf("parse %s: %w", Path(ac.DataDir()), err)
+		return nil, fmt.Errorf("parse %s: %w", Path(ac.cfg.DataDir), err)
 	}
 	g, err := in.granted()
 	if err == nil && time.Now().After(g.Pair.Leaf.NotAfter) {
@@ -126,7 +138,7 @@ func (ac *Client) requestWithRetry(ctx context.Context) (*response, error) {
 		if err == nil {
 			return in, nil
 		}
-		ac.Log.Warn("auto_config: request failed, retrying", "error", err)
+		ac.cfg.Log.Warn("auto_config: request failed, retrying", "error", err)
 		if !retry.Wait(ctx, nil, again) {
 			return nil, fmt.Errorf("no server provided a configuration within %s: %w", startupTimeout, err)
 		}
@@ -139,19 +151,19 @@ func (ac *Client) request(ctx context.Context, pool *rpc.Pool) (*response, error
 	if err != nil {
 		return nil, err
 	}
-	c := &ac.Cfg.Auto.Config
+	c := &ac.cfg.Auto.Config
 	csr, key, err := ac.certRequest(c.DNSSANs, c.IPSANs)
 	if err != nil {
 		return nil, err
 	}
-	ask := &ca.Introduce{Node: ac.Cfg.Node.Name, Datacenter: ac.Cfg.Node.Datacenter, JWT: token, CSR: string(csr)}
+	ask := &ca.Introduce{Node: ac.cfg.NodeName, Datacenter: ac.cfg.Datacenter, JWT: token, CSR: string(csr)}
 	args, err := rpc.Append(nil, ask)
 	if err != nil {
 		return nil, err
 	}
 	var errs []error
 	for _, server := range c.Servers {
-		in, err := ac.requestFrom(ctx, pool, serverAddress(server, ac.Cfg.Network.Ports.Server), args)
+		in, err := ac.requestFrom(ctx, pool, serverAddress(server, ac.cfg.ServerPort), args)
 		if err == nil {
 			in.Key = string(key)
 			return in, ac.persist(in)
@@ -186,7 +198,7 @@ func (ac *Client) requestFrom(ctx context.Context, pool *rpc.Pool, address strin
 
 // introToken returns the intro token from the environment, the configuration or the token file.
 func (ac *Client) introToken() (string, error) {
-	c := &ac.Cfg.Auto.Config
+	c := &ac.cfg.Auto.Config
 	if token := cmp.Or(os.Getenv(config.IntroVariable), c.IntroToken); token != "" {
 		return token, nil
 	}
@@ -199,48 +211,48 @@ func (ac *Client) introToken() (string, error) {
 
 // persist writes the response to the data directory.
 func (ac *Client) persist(in *response) error {
-	if ac.DataDir() == "" {
+	if ac.cfg.DataDir == "" {
 		return nil
 	}
 	text, err := json.Marshal(in)
 	if err != nil {
 		return fmt.Errorf("encode auto_config response: %w", err)
 	}
-	path := Path(ac.DataDir())
+	path := Path(ac.cfg.DataDir)
 	ac.fileMu.Lock()
 	defer ac.fileMu.Unlock()
-	return atomicfile.Replace(path, ac.Keyring.Seal(path, text), 0o600)
+	return atomicfile.Replace(path, ac.cfg.Keyring.Seal(path, text), 0o600)
 }
 
-// renewConfig repeats the request before each certificate expires, until the agent stops. Only reloadable settings take effect.
-func (ac *Client) renewConfig(pool *rpc.Pool, apply func(settings string)) {
-	for wait := renewalDelay(ac.certs.Granted().Pair.Leaf, time.Now()); retry.Wait(ac.Ctx, nil, wait); {
-		in, err := ac.request(ac.Ctx, pool)
+// renewConfig repeats the request before each certificate expires, until ctx is done. Only reloadable settings take effect.
+func (ac *Client) renewConfig(ctx context.Context, pool *rpc.Pool, apply func(settings string)) {
+	for wait := renewalDelay(ac.cfg.Certs.Granted().Pair.Leaf, time.Now()); retry.Wait(ctx, nil, wait); {
+		in, err := ac.request(ctx, pool)
 		var next *tlsconfig.Granted
 		if err == nil {
 			next, err = in.granted()
 		}
 		if err != nil {
-			ac.Log.Warn("auto_config: renewal failed, retrying", "error", err)
+			ac.cfg.Log.Warn("auto_config: renewal failed, retrying", "error", err)
 			wait = maxBackoff
 			continue
 		}
 		wait = renewalDelay(next.Pair.Leaf, next.Pair.Leaf.NotBefore)
-		ac.certs.Grant(next)
+		ac.cfg.Certs.Grant(next)
 		apply(string(in.Settings))
 	}
 }
 
 // unauthenticatedPool returns a connection pool that presents no client certificate.
 func (ac *Client) unauthenticatedPool() *rpc.Pool {
-	return rpc.NewPool(rpc.PoolConfig{Log: ac.Log.With("module", "agent.rpc"), Sentinels: router.Sentinels, Dial: ac.dial})
+	return rpc.NewPool(rpc.PoolConfig{Log: ac.cfg.Log.With("module", "agent.rpc"), Sentinels: router.Sentinels, Dial: ac.cfg.Dial})
 }
 
 // Reencrypt rewrites the persisted response with the active encryption key.
 func (ac *Client) Reencrypt() error {
 	ac.fileMu.Lock()
 	defer ac.fileMu.Unlock()
-	err := ac.Keyring.Reseal(Path(ac.DataDir()))
+	err := ac.cfg.Keyring.Reseal(Path(ac.cfg.DataDir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

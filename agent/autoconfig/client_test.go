@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"lictor/agent/agentenv"
 	"lictor/agent/config"
 )
 
@@ -28,7 +27,7 @@ func TestIntroToken(t *testing.T) {
 			t.Errorf("%v: %v", row, err)
 			continue
 		}
-		if got, err := (&Client{Env: &agentenv.Env{Cfg: l.Config}}).introToken(); err != nil || got != row.want {
+		if got, err := NewClient(ClientConfig{Auto: l.Config.Auto}).introToken(); err != nil || got != row.want {
 			t.Errorf("%v: got %q, %v", row, got, err)
 		}
 	}
@@ -67,7 +66,7 @@ func TestIntroTokenFileEncodings(t *testing.T) {
 		}
 		cfg := config.Default()
 		cfg.Auto.Config.IntroFile = path
-		if got, err := (&Client{Env: &agentenv.Env{Cfg: cfg}}).introToken(); err != nil || got != "a.b.c" {
+		if got, err := NewClient(ClientConfig{Auto: cfg.Auto}).introToken(); err != nil || got != "a.b.c" {
 			t.Errorf("%s: got %q, %v", name, got, err)
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 
-	"lictor/agent/agentenv"
 	"lictor/agent/config"
 	"lictor/gossip"
 	"lictor/internal/acl"
@@ -19,10 +19,18 @@ import (
 	"lictor/internal/view"
 )
 
+// ServerConfig configures a Server.
+type ServerConfig struct {
+	Authorization config.AutoAuthorization
+	Datacenter    string
+	LAN           *gossip.Pool          // provides the join addresses and the gossip key
+	Current       func() *config.Config // source of the settings that client agents receive
+	Log           *slog.Logger
+}
+
 // Server handles auto_config requests.
 type Server struct {
-	*agentenv.Env
-	lan     *gossip.Pool
+	cfg     ServerConfig
 	Signer  *ca.Signer        // must be set before the first request
 	ACLs    *aclstore.Service // must be set before the first request
 	checker *jwt.Checker      // nil if authorization is disabled
@@ -36,19 +44,18 @@ var staticKeys = map[string]string{
 }
 
 // NewServer builds the intro token validator from the configuration.
-func NewServer(env *agentenv.Env, lan *gossip.Pool) (*Server, error) {
-	c := &env.Cfg.Auto.Config.Authorization
-	if !c.Enabled {
-		return &Server{Env: env, lan: lan}, nil
+func NewServer(cfg ServerConfig) (*Server, error) {
+	if !cfg.Authorization.Enabled {
+		return &Server{cfg: cfg}, nil
 	}
-	s := &c.Static
+	s := &cfg.Authorization.Static
 	accepted := jwt.Config{JWTValidationPubKeys: s.Keys, JWKSURL: s.JWKSURL, JWKSCACert: s.JWKSCA, OIDCDiscoveryURL: s.DiscoveryURL, OIDCDiscoveryCACert: s.DiscoveryCA,
 		BoundIssuer: s.Issuer, BoundAudiences: s.Audiences, JWTSupportedAlgs: s.Algorithms, ClaimMappings: s.Mappings, ListClaimMappings: s.ListMappings, Assertions: s.Assertions,
 		ExpirationLeeway: jwt.Duration(s.Leeways.Expiration), NotBeforeLeeway: jwt.Duration(s.Leeways.NotBefore), ClockSkewLeeway: jwt.Duration(s.Leeways.ClockSkew)}
 	if len(s.Algorithms) == 0 {
 		accepted.JWTSupportedAlgs = []string{"RS256"}
 	}
-	checker, err := jwt.New(accepted, jwt.Keys{}.WithLog(env.Log))
+	checker, err := jwt.New(accepted, jwt.Keys{}.WithLog(cfg.Log))
 	var wrong *jwt.ConfigError
 	if errors.As(err, &wrong) {
 		return nil, fmt.Errorf("auto_config.authorization.static.%s: %w", staticKeys[wrong.Field], err)
@@ -56,7 +63,7 @@ func NewServer(env *agentenv.Env, lan *gossip.Pool) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Server{Env: env, lan: lan, checker: checker}, nil
+	return &Server{cfg: cfg, checker: checker}, nil
 }
 
 // Callers are unauthenticated, so the reason for rejecting a token is only logged.
@@ -78,7 +85,7 @@ func (h *Server) Handle(ctx context.Context, _ acl.Authorizer, q *ca.Introduce) 
 	if err != nil {
 		return nil, err
 	}
-	h.Log.Info("auto_config: issued configuration to agent", "node", q.Node)
+	h.cfg.Log.Info("auto_config: issued configuration to agent", "node", q.Node)
 	return &ca.Introduction{Settings: settings, Signed: signed}, nil
 }
 
@@ -99,14 +106,14 @@ func (h *Server) authenticate(ctx context.Context, q *ca.Introduce) error {
 	if h.checker == nil {
 		return errDisabled
 	}
-	if q.Datacenter != h.Cfg.Node.Datacenter {
-		return rpc.Errorf(rpc.Invalid, "this server is in datacenter %q, not %q", h.Cfg.Node.Datacenter, q.Datacenter)
+	if q.Datacenter != h.cfg.Datacenter {
+		return rpc.Errorf(rpc.Invalid, "this server is in datacenter %q, not %q", h.cfg.Datacenter, q.Datacenter)
 	}
 	if !config.ValidNode(q.Node) || q.Segment != "" || q.Partition != "" && q.Partition != "default" {
 		return rpc.Errorf(rpc.Invalid, "node name may contain only letters, digits, dots, dashes and underscores; segments and partitions are not supported")
 	}
 	if _, err := h.checker.Check(ctx, q.JWT, map[string]string{"node": q.Node, "segment": q.Segment, "partition": q.Partition}); err != nil {
-		h.Log.Warn("auto_config: rejected intro token", "node", q.Node, "error", err)
+		h.cfg.Log.Warn("auto_config: rejected intro token", "node", q.Node, "error", err)
 		return errInvalidToken
 	}
 	return nil
@@ -114,10 +121,10 @@ func (h *Server) authenticate(ctx context.Context, q *ca.Introduce) error {
 
 // settingsFor returns a client agent's configuration as JSON.
 func (h *Server) settingsFor(node string) (string, error) {
-	c := h.Current.Load()
+	c := h.cfg.Current()
 	rpcTLS := &c.TLS.InternalRPC
 	var join []string
-	for _, m := range h.lan.Members() {
+	for _, m := range h.cfg.LAN.Members() {
 		if m.Ours && m.Meta.Server && m.Status == gossip.StatusAlive {
 			join = append(join, m.AddrPort().String())
 		}
@@ -136,7 +143,7 @@ func (h *Server) settingsFor(node string) (string, error) {
 		"acl": map[string]any{"enabled": c.ACL.Enabled, "default_policy": c.ACL.DefaultPolicy, "down_policy": c.ACL.DownPolicy,
 			"policy_ttl": c.ACL.PolicyTTL.String(), "role_ttl": c.ACL.RoleTTL.String(), "token_ttl": c.ACL.TokenTTL.String()},
 	}
-	if key := h.lan.PrimaryKey(); key != "" {
+	if key := h.cfg.LAN.PrimaryKey(); key != "" {
 		settings["encrypt"] = key
 	}
 	if c.Federate.Primary != "" {
@@ -149,29 +156,24 @@ func (h *Server) settingsFor(node string) (string, error) {
 	return string(text), nil
 }
 
-// WatchRoots keeps certs trusting the built-in CA's roots until the agent stops.
-func WatchRoots(env *agentenv.Env, views *view.Views, certs *tlsconfig.Store) {
-	var index uint64
-	for env.Ctx.Err() == nil {
-		answer, err := view.Read(env.Ctx, views, ca.RootsQuery, &view.Options{MinIndex: index}, struct{}{})
-		if rpc.CodeOf(err) == rpc.NoLeader || err == nil && len(answer.Value().Roots) == 0 { // auto_encrypt clients cannot connect until the roots are read
-			retry.Wait(env.Ctx, nil, minBackoff/10)
-			continue
-		}
-		if err != nil {
-			retry.Wait(env.Ctx, nil, minBackoff)
-			continue
-		}
-		index = answer.Index()
+// WatchRoots keeps certs trusting the built-in CA's roots until ctx is done.
+func WatchRoots(ctx context.Context, views *view.Views, certs *tlsconfig.Store, log *slog.Logger) {
+	trust := func(result view.Answer[*ca.Roots]) {
 		var texts []string
-		for _, r := range answer.Value().Roots {
+		for _, r := range result.Value().Roots {
 			texts = append(texts, r.RootCert)
 		}
-		roots, err := parseAll(texts)
-		if err != nil {
-			env.Log.Error("failed to parse CA roots", "error", err)
-			continue
+		if roots, err := parseAll(texts); err != nil {
+			log.Error("failed to parse CA roots", "error", err)
+		} else if len(roots) > 0 {
+			certs.Trust(authorityOf(result.Value().TrustDomain, roots))
 		}
-		certs.Trust(authorityOf(answer.Value().TrustDomain, roots))
+	}
+	for ctx.Err() == nil {
+		delay := minBackoff
+		if err := view.Subscribe(ctx, views, ca.RootsQuery, view.Options{}, struct{}{}, trust); rpc.CodeOf(err) == rpc.NoLeader {
+			delay /= 10 // auto_encrypt clients cannot connect until the roots are read
+		}
+		retry.Wait(ctx, nil, delay)
 	}
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"lictor/agent/agentenv"
 	"lictor/agent/config"
 	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
@@ -40,7 +39,7 @@ func TestIntroTokenAudience(t *testing.T) {
 			Algorithms: []string{"EdDSA"},
 			Audiences:  row.bound,
 		}}
-		server, err := NewServer(&agentenv.Env{Cfg: cfg, Log: slog.New(slog.DiscardHandler)}, nil)
+		server, err := NewServer(ServerConfig{Authorization: cfg.Auto.Config.Authorization, Datacenter: cfg.Node.Datacenter, Log: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}

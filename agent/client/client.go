@@ -7,10 +7,9 @@ import (
 	"io"
 	"math/rand/v2"
 	"sync/atomic"
+	"time"
 
-	"lictor/agent/agentenv"
 	"lictor/agent/router"
-	"lictor/gossip"
 	"lictor/internal/acl"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
@@ -18,35 +17,46 @@ import (
 	"lictor/internal/view"
 )
 
-// Client forwards RPCs to the servers and feeds the agent's views from them.
-type Client struct {
-	*agentenv.Env
-	Router   *router.Router
-	Views    *view.Views
-	onLeader func()
-	registry *rpc.Registry[acl.Authorizer] // used only for method traits
-	leader   atomic.Pointer[rpc.Target]    // nil if unknown
+// Config configures a Client.
+type Config struct {
+	Routing     router.Config
+	Registry    *rpc.Registry[acl.Authorizer] // the servers' RPC methods; only their traits are used
+	DefaultWait time.Duration                 // default_query_time
+	MaxWait     time.Duration                 // max_query_time
+	OnLeader    func()                        // called after each leader change
 }
 
-// New starts a client. registry lists the servers' RPC methods. onLeader is called after each leader change.
-func New(env *agentenv.Env, lan *gossip.Pool, dial router.DialFunc, registry *rpc.Registry[acl.Authorizer], onLeader func()) *Client {
-	c := &Client{Env: env, registry: registry, onLeader: onLeader}
-	c.Router = router.New(env, lan, dial, func() (rpc.Target, bool) {
+// Client forwards RPCs to the servers and feeds the agent's views from them.
+type Client struct {
+	Router *router.Router
+	Views  *view.Views
+	cfg    Config
+	leader atomic.Pointer[rpc.Target] // nil if unknown
+}
+
+// New returns a client. The caller must run WatchLeader and call Stop.
+func New(cfg Config) *Client {
+	c := &Client{cfg: cfg}
+	c.Router = router.New(cfg.Routing, func() (rpc.Target, bool) {
 		if t := c.leader.Load(); t != nil {
 			return *t, true
 		}
 		return rpc.Target{}, false
 	})
-	c.Views = view.New(view.Config{Source: c, Counts: view.NewCounts(c.Metrics, false), Datacenter: c.Cfg.Node.Datacenter, HoldTimeout: c.Cfg.Raft.Performance.RPCHoldTimeout,
-		DefaultWait: c.Cfg.Queries.DefaultTime, MaxWait: c.Cfg.Queries.MaxTime})
-	c.Cleanups.Add(func() error { c.Views.Stop(); return nil })
-	c.Tasks.Go(c.watchLeader)
+	c.Views = view.New(view.Config{Source: c, Counts: view.NewCounts(cfg.Routing.Metrics, false), Datacenter: cfg.Routing.Datacenter,
+		HoldTimeout: cfg.Routing.HoldTimeout, DefaultWait: cfg.DefaultWait, MaxWait: cfg.MaxWait})
 	return c
+}
+
+// Stop ends all queries and closes the connections to the servers.
+func (c *Client) Stop() {
+	c.Views.Stop()
+	c.Router.Stop()
 }
 
 // Call implements rpc.Caller.
 func (c *Client) Call(ctx context.Context, h rpc.Header, method string, args, reply any) error {
-	kind, ok := c.registry.Traits(method)
+	kind, ok := c.cfg.Registry.Traits(method)
 	if !ok {
 		return rpc.Errorf(rpc.NotImplemented, "unknown method %q", method)
 	}
@@ -124,21 +134,21 @@ func (c *Client) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Pac
 	})
 }
 
-// watchLeader subscribes to leader changes until the agent stops, switching servers on failure.
-func (c *Client) watchLeader() {
+// WatchLeader subscribes to leader changes until ctx is done, switching servers on failure.
+func (c *Client) WatchLeader(ctx context.Context) {
 	route := c.Router
-	for c.Ctx.Err() == nil {
+	for ctx.Err() == nil {
 		changed := route.Servers.Changed()
 		t, ok := route.Servers.Best()
 		pause := router.MaxBackoff
 		if ok {
-			err := route.Stream(c.Ctx, t, rpc.Header{}, router.LeaderMethod, nil, c.setLeader)
+			err := route.Stream(ctx, t, rpc.Header{}, router.LeaderMethod, nil, c.setLeader)
 			c.leader.Store(nil)
-			if err != nil && !errors.Is(err, io.EOF) && c.Ctx.Err() == nil {
-				c.Log.Debug("leader subscription failed", "server", t.Address, "error", err)
+			if err != nil && !errors.Is(err, io.EOF) && ctx.Err() == nil {
+				c.cfg.Routing.Log.Debug("leader subscription failed", "server", t.Address, "error", err)
 			}
 		}
-		retry.Wait(c.Ctx, changed, pause/2+rand.N(pause/2))
+		retry.Wait(ctx, changed, pause/2+rand.N(pause/2))
 	}
 }
 
@@ -151,7 +161,7 @@ func (c *Client) setLeader(id []byte) error {
 	}
 	c.leader.Store(&t)
 	c.Router.Servers.LeaderChanged()
-	c.onLeader()
+	c.cfg.OnLeader()
 	return nil
 }
 

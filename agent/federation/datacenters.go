@@ -15,10 +15,10 @@ import (
 func (f *Federation) Datacenters() []coordinate.Datacenter {
 	byName := map[string]*coordinate.Datacenter{}
 	var names []string
-	if f.wan == nil {
+	if f.cfg.WAN == nil {
 		return nil
 	}
-	for _, m := range f.wan.Members() {
+	for _, m := range f.cfg.WAN.Members() {
 		if !m.Ours || m.Status == gossip.StatusLeft {
 			continue
 		}
@@ -27,7 +27,7 @@ func (f *Federation) Datacenters() []coordinate.Datacenter {
 			dc = &coordinate.Datacenter{Datacenter: m.Meta.Datacenter, AreaID: "wan"}
 			byName[m.Meta.Datacenter], names = dc, append(names, m.Meta.Datacenter)
 		}
-		if place, ok := f.wan.CachedCoordinate(m.Name); ok {
+		if place, ok := f.cfg.WAN.CachedCoordinate(m.Name); ok {
 			name := strings.TrimSuffix(m.Name, "."+m.Meta.Datacenter)
 			c := coordinate.Coordinate(place)
 			dc.Coordinates = append(dc.Coordinates, coordinate.Entry{Node: name, Coord: &c})
@@ -48,7 +48,7 @@ func (f *Federation) DatacenterNames() []string {
 		far      bool // distance unknown
 		distance time.Duration
 	}
-	own := f.Cfg.Node.Datacenter
+	own := f.cfg.Datacenter
 	all := []known{{name: own}}
 	for _, dc := range f.Datacenters() {
 		if dc.Datacenter == own {
@@ -56,7 +56,7 @@ func (f *Federation) DatacenterNames() []string {
 		}
 		var times []time.Duration
 		for i := range dc.Coordinates {
-			times = append(times, router.Distance(f.wan)(dc.Coordinates[i].Node+"."+dc.Datacenter))
+			times = append(times, router.Distance(f.cfg.WAN)(dc.Coordinates[i].Node+"."+dc.Datacenter))
 		}
 		slices.Sort(times)
 		k := known{name: dc.Datacenter, far: len(times) == 0}

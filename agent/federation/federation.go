@@ -5,34 +5,47 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
-	"lictor/agent/agentenv"
 	"lictor/agent/router"
 	"lictor/gossip"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/telemetry"
 	"lictor/internal/view"
 )
+
+// Config configures a Federation.
+type Config struct {
+	Context    context.Context // ends background probes and joins
+	Go         func(func())    // starts a goroutine that shutdown waits for
+	NodeID     string
+	NodeName   string
+	Datacenter string
+	Router     *router.Router
+	LAN, WAN   *gossip.Pool     // WAN is nil if WAN gossip is disabled
+	Transport  gossip.Transport // of WAN gossip
+	Log        *slog.Logger
+	Metrics    *telemetry.Registry
+
+	// OutboundToken maps a request's token to the one that may leave the datacenter.
+	OutboundToken func(ctx context.Context, token string) string
+}
 
 // Federation routes a server's cross-datacenter RPCs. It tracks remote servers through WAN gossip, and local servers as
 // possible relays.
 type Federation struct {
-	*agentenv.Env
-	route         *router.Router
-	lan, wan      *gossip.Pool // wan is nil if WAN gossip is disabled
-	outboundToken func(context.Context, string) string
+	cfg Config
 
 	mu      sync.Mutex // guards remotes
 	remotes map[string]*remoteDC
 }
 
-// New returns a Federation. outboundToken maps a request's token to the one that may leave the datacenter.
-func New(env *agentenv.Env, route *router.Router, lan, wan *gossip.Pool, outboundToken func(context.Context, string) string) *Federation {
-	return &Federation{Env: env, route: route, lan: lan, wan: wan, outboundToken: outboundToken, remotes: map[string]*remoteDC{}}
-}
+// New returns a Federation that knows no remote datacenters until WatchWAN runs.
+func New(c Config) *Federation { return &Federation{cfg: c, remotes: map[string]*remoteDC{}} }
 
 // rankInterval is how often servers are sorted again, because coordinates converge slowly.
 const rankInterval = time.Minute
@@ -48,12 +61,12 @@ func (f *Federation) WatchWAN(events <-chan gossip.Event) {
 			case !ok:
 				return
 			case e.Type == gossip.EventsLost:
-				f.set(f.wan.Members())
+				f.set(f.cfg.WAN.Members())
 			default:
 				f.update(e)
 			}
 		case <-tick.C:
-			f.set(f.wan.Members())
+			f.set(f.cfg.WAN.Members())
 		}
 	}
 }
@@ -72,13 +85,13 @@ func (f *Federation) set(members []gossip.Member) {
 	var gone []rpc.Target
 	f.mu.Lock()
 	for name, r := range f.remotes {
-		if byDatacenter[name] == nil && name != f.Cfg.Node.Datacenter {
+		if byDatacenter[name] == nil && name != f.cfg.Datacenter {
 			delete(f.remotes, name)
 			gone = append(gone, r.servers.Set(nil)...)
 		}
 	}
 	f.mu.Unlock()
-	f.route.Disconnect(gone, gossip.EventsLost) // outside the lock: closing connections can take seconds
+	f.cfg.Router.Disconnect(gone, gossip.EventsLost) // outside the lock: closing connections can take seconds
 }
 
 // update applies one WAN event.
@@ -90,10 +103,10 @@ func (f *Federation) update(e gossip.Event) {
 
 // HandleLANEvent tracks the other local servers, which may reach a datacenter that this server cannot.
 func (f *Federation) HandleLANEvent(e gossip.Event) {
-	self := func(m gossip.Member) bool { return m.Meta.ID == f.NodeID }
-	switch own := f.Cfg.Node.Datacenter; {
+	self := func(m gossip.Member) bool { return m.Meta.ID == f.cfg.NodeID }
+	switch own := f.cfg.Datacenter; {
 	case e.Type == gossip.EventsLost:
-		f.updateServers(own, e.Type, func(r *router.ServerList) []rpc.Target { return r.Set(slices.DeleteFunc(f.lan.Members(), self)) })
+		f.updateServers(own, e.Type, func(r *router.ServerList) []rpc.Target { return r.Set(slices.DeleteFunc(f.cfg.LAN.Members(), self)) })
 	case !self(e.Member): // Update ignores client agents
 		f.updateServers(own, e.Type, func(r *router.ServerList) []rpc.Target { return r.Update(e) })
 	}
@@ -103,15 +116,15 @@ func (f *Federation) HandleLANEvent(e gossip.Event) {
 func (f *Federation) updateServers(name string, how gossip.EventType, change func(*router.ServerList) (gone []rpc.Target)) {
 	r := f.remote(name)
 	appears := len(r.servers.All()) == 0
-	f.route.Disconnect(change(r.servers), how)
+	f.cfg.Router.Disconnect(change(r.servers), how)
 	if appears {
-		f.Tasks.Go(r.initialProbe)
+		f.cfg.Go(r.initialProbe)
 	}
 }
 
 // isRemoteServer reports whether m is a server in another datacenter.
 func (f *Federation) isRemoteServer(m gossip.Member) bool {
-	return m.Ours && m.Meta.Server && m.Meta.Datacenter != f.Cfg.Node.Datacenter
+	return m.Ours && m.Meta.Server && m.Meta.Datacenter != f.cfg.Datacenter
 }
 
 // remote returns the state of a datacenter, creating it if needed.
@@ -138,13 +151,13 @@ func (f *Federation) find(ctx context.Context, h *rpc.Header) (*remoteDC, error)
 	if h.Hops != HopPrimary {
 		h.Hops = hopFinal
 	}
-	h.Token = f.outboundToken(ctx, h.Token)
+	h.Token = f.cfg.OutboundToken(ctx, h.Token)
 	return r, nil
 }
 
 // left reports whether all servers of a datacenter have left. Failed servers may still return.
 func (f *Federation) left(name string) bool {
-	return !slices.ContainsFunc(f.wan.Members(), func(m gossip.Member) bool {
+	return !slices.ContainsFunc(f.cfg.WAN.Members(), func(m gossip.Member) bool {
 		return m.Ours && m.Meta.Datacenter == name && m.Status != gossip.StatusLeft
 	})
 }
@@ -185,7 +198,7 @@ func (f *Federation) explainDenial(err error, given string, sent rpc.Header) err
 	if sent.Token == given || rpc.CodeOf(err) != rpc.PermissionDenied {
 		return err
 	}
-	return rpc.Errorf(rpc.PermissionDenied, "%s (the token is local to datacenter %q and was not forwarded)", err, f.Cfg.Node.Datacenter)
+	return rpc.Errorf(rpc.PermissionDenied, "%s (the token is local to datacenter %q and was not forwarded)", err, f.cfg.Datacenter)
 }
 
 // viaRelay tries up to two relays. If neither has a route, it returns the direct error.

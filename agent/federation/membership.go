@@ -18,10 +18,10 @@ const floodTimeout = 10 * time.Second
 
 // FloodJoin joins a local server to the WAN pool, so that joining one server of a datacenter joins all of them.
 func (f *Federation) FloodJoin(m gossip.Member) {
-	if f.wan == nil || !router.IsLiveServer(m) || m.Name == f.Cfg.Node.Name || m.Meta.Ports.WAN <= 0 {
+	if f.cfg.WAN == nil || !router.IsLiveServer(m) || m.Name == f.cfg.NodeName || m.Meta.Ports.WAN <= 0 {
 		return
 	}
-	own := f.WANTransport()
+	own := f.cfg.Transport
 	if own < m.Meta.Transport && m.Meta.Transport == gossip.OverTLS {
 		return // that server will join this one over TLS
 	}
@@ -30,11 +30,11 @@ func (f *Federation) FloodJoin(m gossip.Member) {
 		port = m.Meta.Ports.Server
 	}
 	address := m.Name + "." + m.Meta.Datacenter + "/" + net.JoinHostPort(m.Addr.String(), strconv.Itoa(port))
-	f.Tasks.Go(func() {
-		ctx, cancel := context.WithTimeout(f.Ctx, floodTimeout)
+	f.cfg.Go(func() {
+		ctx, cancel := context.WithTimeout(f.cfg.Context, floodTimeout)
 		defer cancel()
-		if _, err := f.wan.Join(ctx, []string{address}); err != nil && f.Ctx.Err() == nil {
-			f.Log.Debug("failed to join local server to the WAN pool", "server", m.Name, "error", err)
+		if _, err := f.cfg.WAN.Join(ctx, []string{address}); err != nil && f.cfg.Context.Err() == nil {
+			f.cfg.Log.Debug("failed to join local server to the WAN pool", "server", m.Name, "error", err)
 		}
 	})
 }
@@ -42,20 +42,20 @@ func (f *Federation) FloodJoin(m gossip.Member) {
 // RemoveLeftServer force-leaves a server that has left the LAN pool but is failed in the WAN pool, in the background. A
 // force-leave on a client agent reaches only the LAN pool.
 func (f *Federation) RemoveLeftServer(m gossip.Member) {
-	if f.wan == nil || !m.Meta.Server {
+	if f.cfg.WAN == nil || !m.Meta.Server {
 		return
 	}
 	failed := func(far gossip.Member) bool {
-		return far.Status == gossip.StatusFailed && strings.EqualFold(far.Name, m.Name+"."+f.Cfg.Node.Datacenter)
+		return far.Status == gossip.StatusFailed && strings.EqualFold(far.Name, m.Name+"."+f.cfg.Datacenter)
 	}
-	if !slices.ContainsFunc(f.wan.Members(), failed) {
+	if !slices.ContainsFunc(f.cfg.WAN.Members(), failed) {
 		return
 	}
-	f.Tasks.Go(func() {
-		ctx, cancel := context.WithTimeout(f.Ctx, ForceLeaveTimeout)
+	f.cfg.Go(func() {
+		ctx, cancel := context.WithTimeout(f.cfg.Context, ForceLeaveTimeout)
 		defer cancel()
-		if err := ForceLeaveWAN(ctx, f.wan, f.Cfg.Node.Datacenter, m.Name, false); err != nil && f.Ctx.Err() == nil {
-			f.Log.Warn("failed to force-leave server from the WAN pool", "server", m.Name, "error", err)
+		if err := ForceLeaveWAN(ctx, f.cfg.WAN, f.cfg.Datacenter, m.Name, false); err != nil && f.cfg.Context.Err() == nil {
+			f.cfg.Log.Warn("failed to force-leave server from the WAN pool", "server", m.Name, "error", err)
 		}
 	})
 }

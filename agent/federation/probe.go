@@ -43,10 +43,10 @@ func (r *remoteDC) monitorStream(t rpc.Target) (leave func()) {
 	defer r.monitors.mu.Unlock()
 	v := r.monitors.streams[t]
 	if v == nil {
-		ctx, end := context.WithCancel(r.fed.Ctx)
+		ctx, end := context.WithCancel(r.fed.cfg.Context)
 		v = &streamMonitor{end: end}
 		r.monitors.streams[t] = v
-		r.fed.Tasks.Go(func() { // ends with the last stream, or when a failed probe closes all streams
+		r.fed.cfg.Go(func() { // ends with the last stream, or when a failed probe closes all streams
 			if retry.Sleep(ctx, router.ProbeAfter) == nil {
 				r.probeWhilePending(ctx, t)
 			}
@@ -116,7 +116,7 @@ func (r *remoteDC) initialProbe() {
 	}
 	answer := make(chan bool, 1)
 	go func() { answer <- r.pingAny(list, nil) }()
-	for relayed := false; !relayed; relayed = r.findRelay().wait(r.fed.Ctx) != nil {
+	for relayed := false; !relayed; relayed = r.findRelay().wait(r.fed.cfg.Context) != nil {
 		select {
 		case alive := <-answer:
 			if !alive {

@@ -76,7 +76,7 @@ func (r *remoteDC) dropRelay(relay *remoteDC) {
 
 // searchRelay returns the first candidate that can reach this datacenter.
 func (r *remoteDC) searchRelay() *remoteDC {
-	ctx, cancel := context.WithTimeout(r.fed.Ctx, router.ProbeTimeout+router.SuspectAfter)
+	ctx, cancel := context.WithTimeout(r.fed.cfg.Context, router.ProbeTimeout+router.SuspectAfter)
 	defer cancel()
 	relays := r.fed.relayCandidates(r)
 	found := make(chan *remoteDC, len(relays))

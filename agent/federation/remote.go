@@ -71,8 +71,8 @@ func newRemoteDC(f *Federation, name string) *remoteDC {
 	r.monitors.streams = map[rpc.Target]*streamMonitor{}
 	r.calls.max, r.streams.max, r.transfers.max = maxCalls, maxStreams, maxTransfers
 	label := telemetry.Label{Name: "datacenter", Value: name}
-	r.requests, r.shedCount = f.Metrics.Counter("rpc.cross-dc", label), f.Metrics.Counter("rpc.cross-dc.shed", label)
-	r.route = f.route.ForDatacenter(name, f.wan, func(t rpc.Target) bool { return r.aliveWithin(t, 0) })
+	r.requests, r.shedCount = f.cfg.Metrics.Counter("rpc.cross-dc", label), f.cfg.Metrics.Counter("rpc.cross-dc.shed", label)
+	r.route = f.cfg.Router.ForDatacenter(name, f.cfg.WAN, func(t rpc.Target) bool { return r.aliveWithin(t, 0) })
 	r.servers = r.route.Servers
 	return r
 }
@@ -134,7 +134,7 @@ func (r *remoteDC) recordResult(t rpc.Target, err error) (another bool) {
 	} else {
 		r.servers.MarkHealthy(t.ID)
 	}
-	if err == nil || !router.IsNoLeader(err) && !(isNoRoute(err) && r.name == r.fed.Cfg.Node.Datacenter) {
+	if err == nil || !router.IsNoLeader(err) && !(isNoRoute(err) && r.name == r.fed.cfg.Datacenter) {
 		return false
 	}
 	r.servers.MarkLeaderless(t.ID)
@@ -170,7 +170,7 @@ func (r *remoteDC) openCircuit() {
 	defer r.mu.Unlock()
 	if !r.circuitOpen.Swap(true) {
 		r.circuitClosed = make(chan struct{})
-		r.fed.Tasks.Go(r.awaitRecovery)
+		r.fed.cfg.Go(r.awaitRecovery)
 	}
 }
 
@@ -191,10 +191,10 @@ func (r *remoteDC) awaitRecovery() {
 		r.circuitOpen.Store(false)
 		close(r.circuitClosed)
 	}()
-	for pause := minRecoveryBackoff; r.fed.Ctx.Err() == nil; pause = min(2*pause, maxRecoveryBackoff) {
+	for pause := minRecoveryBackoff; r.fed.cfg.Context.Err() == nil; pause = min(2*pause, maxRecoveryBackoff) {
 		changed := r.servers.Changed()
 		list := r.servers.All()
-		if len(list) == 0 || r.pingAny(list, changed) || !retry.Wait(r.fed.Ctx, changed, pause) {
+		if len(list) == 0 || r.pingAny(list, changed) || !retry.Wait(r.fed.cfg.Context, changed, pause) {
 			return
 		}
 	}
@@ -202,7 +202,7 @@ func (r *remoteDC) awaitRecovery() {
 
 // pingAny pings all servers in parallel. It returns at the first response or when changed is closed.
 func (r *remoteDC) pingAny(list []rpc.Target, changed <-chan struct{}) bool {
-	ctx, cancel := context.WithTimeout(r.fed.Ctx, pingTimeout)
+	ctx, cancel := context.WithTimeout(r.fed.cfg.Context, pingTimeout)
 	defer cancel()
 	answers := make(chan bool, len(list))
 	for _, t := range list {

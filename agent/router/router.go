@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"net"
 	"sync/atomic"
@@ -12,7 +13,6 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"lictor/agent/agentenv"
 	"lictor/agent/config"
 	"lictor/gossip"
 	"lictor/internal/retry"
@@ -168,23 +168,39 @@ func (r *Router) LeaderOrBest() (rpc.Target, bool) {
 // DialFunc connects to a server. An empty datacenter means the local one.
 type DialFunc func(ctx context.Context, datacenter, address string) (net.Conn, error)
 
-// New returns a router for the local datacenter. Its connections close when the agent stops.
-func New(env *agentenv.Env, lan *gossip.Pool, dial DialFunc, leader func() (rpc.Target, bool)) *Router {
-	l := &env.Cfg.Limits
-	r := &Router{ctx: env.Ctx, Servers: newServerList(env.NodeID, Distance(lan)), leader: leader, hold: env.Cfg.Raft.Performance.RPCHoldTimeout, timeout: l.RPCClientTimeout, datacenter: env.Cfg.Node.Datacenter, Removed: new(atomic.Bool)}
+// Config configures a Router.
+type Config struct {
+	Context     context.Context // ends background probes
+	NodeID      string
+	Datacenter  string
+	LAN         *gossip.Pool // provides round-trip estimates
+	Dial        DialFunc
+	HoldTimeout time.Duration // rpc_hold_timeout
+	Limits      *config.Limits
+	RateLimited bool // limits.rpc_rate applies, which it does only on client agents
+	Log         *slog.Logger
+	Metrics     *telemetry.Registry
+}
+
+// New returns a router for the local datacenter. leader returns the last known leader. The caller must call Stop.
+func New(c Config, leader func() (rpc.Target, bool)) *Router {
+	r := &Router{ctx: c.Context, Servers: newServerList(c.NodeID, Distance(c.LAN)), leader: leader, hold: c.HoldTimeout,
+		timeout: c.Limits.RPCClientTimeout, datacenter: c.Datacenter, Removed: new(atomic.Bool)}
 	r.Servers.probeAlive = func(t rpc.Target) bool { return r.alive(t, 0) }
 	r.Servers.probeLeader = r.KnowsLeader
-	r.count = routeCounts{env.Metrics.Counter("client.rpc"), env.Metrics.Counter("client.rpc.exceeded"), env.Metrics.Counter("client.rpc.failed")}
-	if !env.Cfg.Server.Server {
-		r.limit = rate.NewLimiter(callRate(l), l.RPCMaxBurst)
+	r.count = routeCounts{c.Metrics.Counter("client.rpc"), c.Metrics.Counter("client.rpc.exceeded"), c.Metrics.Counter("client.rpc.failed")}
+	if c.RateLimited {
+		r.limit = rate.NewLimiter(callRate(c.Limits), c.Limits.RPCMaxBurst)
 	}
-	r.Pool = rpc.NewPool(rpc.PoolConfig{Log: env.Log.With("module", "agent.rpc"), Sentinels: Sentinels,
+	r.Pool = rpc.NewPool(rpc.PoolConfig{Log: c.Log.With("module", "agent.rpc"), Sentinels: Sentinels,
 		Dial: func(ctx context.Context, t rpc.Target) (net.Conn, error) {
-			return dial(ctx, t.Datacenter, t.Address)
+			return c.Dial(ctx, t.Datacenter, t.Address)
 		}})
-	env.Cleanups.Add(func() error { r.Pool.Stop(); return nil })
 	return r
 }
+
+// Stop closes all connections, including those of routers from ForDatacenter.
+func (r *Router) Stop() { r.Pool.Stop() }
 
 // callRate converts limits.rpc_rate. A negative rate means no limit.
 func callRate(l *config.Limits) rate.Limit {

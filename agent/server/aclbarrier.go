@@ -22,7 +22,7 @@ var ErrNotReplayed = rpc.Errorf(rpc.NoLeader, "%s (this server has not caught up
 // aclBarrier applies the committed log before a server authorizes an RPC that it answers itself and that has no read barrier
 // of its own. Without it, a follower would accept a token whose revocation the leader has already acknowledged.
 func (s *Server) aclBarrier(ctx context.Context, method, token string) error {
-	if !s.Cfg.ACL.Enabled {
+	if !s.Settings.ACL.Enabled {
 		return nil
 	}
 	switch method {
@@ -57,7 +57,7 @@ func (s *Server) SyncACLs(ctx context.Context, write bool) error {
 	}
 	meta := s.Raft.Contact()
 	lagging := !s.Raft.Leads() && meta.KnownLeader && meta.LastContact < time.Since(start)
-	if lagging || s.Cfg.ACL.DownPolicy == acl.DownDeny {
+	if lagging || s.Settings.ACL.DownPolicy == acl.DownDeny {
 		return state.ErrNoLeader
 	}
 	return nil

@@ -16,7 +16,7 @@ import (
 
 // autopilot returns the initial autopilot configuration of a new cluster.
 func (l *leaderLoop) autopilot() autopilot.Config {
-	c := &l.Cfg.Autopilot
+	c := &l.settings.Autopilot
 	return autopilot.Config{
 		CleanupDeadServers: c.CleanupDeadServers, LastContactThreshold: catalog.Duration(c.LastContact), MaxTrailingLogs: uint64(c.MaxTrailingLogs),
 		MinQuorum: c.MinQuorum, ServerStabilizationTime: catalog.Duration(c.Stabilization), RedundancyZoneTag: c.ZoneTag,
@@ -26,12 +26,12 @@ func (l *leaderLoop) autopilot() autopilot.Config {
 
 // runAutopilot runs the autopilot reconcile loop.
 func (l *leaderLoop) runAutopilot(ctx context.Context) {
-	l.services.autopilot.Run(ctx, l.Cfg.Internal.Consul.HealthInterval, l.reportHealth)
+	l.services.autopilot.Run(ctx, l.settings.Internal.Consul.HealthInterval, l.reportHealth)
 }
 
 func (l *leaderLoop) reportHealth(f autopilot.State) {
-	l.Metrics.Gauge("autopilot.healthy").Set(map[bool]float64{true: 1}[f.Healthy])
-	l.Metrics.Gauge("autopilot.failure_tolerance").Set(float64(f.FailureTolerance))
+	l.metrics.Gauge("autopilot.healthy").Set(map[bool]float64{true: 1}[f.Healthy])
+	l.metrics.Gauge("autopilot.failure_tolerance").Set(float64(f.FailureTolerance))
 }
 
 // followerHealthInterval is how often a follower refreshes the autopilot gauges, at the cost of one RPC to each server.
@@ -55,20 +55,20 @@ func (l *leaderLoop) reportHealthAsFollower(ctx context.Context) {
 }
 
 // forceLeaveServer force-leaves a failed server from both pools in the background.
-func (d *Deps) forceLeaveServer(m raftstore.Member) {
-	d.Tasks.Go(func() {
-		ctx, cancel := context.WithTimeout(d.Ctx, federation.ForceLeaveTimeout)
+func (s *Server) forceLeaveServer(m raftstore.Member) {
+	s.Go(func() {
+		ctx, cancel := context.WithTimeout(s.Context, federation.ForceLeaveTimeout)
 		defer cancel()
-		if err := errors.Join(d.LAN.ForceLeave(ctx, m.Name, false), federation.ForceLeaveWAN(ctx, d.WAN, d.Cfg.Node.Datacenter, m.Name, false)); err != nil && d.Ctx.Err() == nil {
-			d.Log.Warn("failed to force-leave dead server", "server", m.Name, "error", err)
+		if err := errors.Join(s.LAN.ForceLeave(ctx, m.Name, false), federation.ForceLeaveWAN(ctx, s.WAN, s.Settings.Node.Datacenter, m.Name, false)); err != nil && s.Context.Err() == nil {
+			s.Log.Warn("failed to force-leave dead server", "server", m.Name, "error", err)
 		}
 	})
 }
 
 // servers lists the servers that the LAN pool knows.
-func (d *Deps) servers() []raftstore.Member {
+func (s *Server) servers() []raftstore.Member {
 	var out []raftstore.Member
-	for _, m := range d.LAN.Members() {
+	for _, m := range s.LAN.Members() {
 		if m.Ours && m.Meta.Server {
 			out = append(out, serverOf(m))
 		}

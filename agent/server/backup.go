@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"reflect"
 	"time"
 
@@ -28,10 +29,14 @@ const (
 // backupScheduler takes scheduled snapshots on the leader and reports their status as a health check. It is not safe for
 // concurrent use.
 type backupScheduler struct {
-	*Deps
-	node       *raftstore.Node
-	services   *services
-	members    *reconciler
+	nodeName string
+	current  func() *config.Config
+	log      *slog.Logger
+	metrics  *telemetry.Registry
+	node     *raftstore.Node
+	raft     *raftstore.Service
+	members  *reconciler
+
 	conf       config.Backup
 	since      time.Time // start of leadership or last configuration change
 	job        *backup.Job
@@ -52,7 +57,8 @@ type backupResult struct {
 
 // runBackups is the leader task for scheduled snapshots.
 func (l *leaderLoop) runBackups(ctx context.Context) {
-	k := &backupScheduler{Deps: l.Deps, node: l.node, services: l.services, members: l.members, since: time.Now(), close: func() {}}
+	k := &backupScheduler{nodeName: l.settings.Node.Name, current: l.current, log: l.log, metrics: l.metrics,
+		node: l.node, raft: l.services.raft, members: l.members, since: time.Now(), close: func() {}}
 	defer func() {
 		if k.running != nil {
 			<-k.running // canceled by ctx
@@ -76,8 +82,8 @@ func (l *leaderLoop) runBackups(ctx context.Context) {
 // poll applies configuration changes, starts a due backup and updates the health check.
 func (k *backupScheduler) poll(ctx context.Context) {
 	now := time.Now()
-	if conf := k.Current.Load().Backup; k.running == nil && !reflect.DeepEqual(conf, k.conf) {
-		k.configure(conf, now)
+	if conf := k.current().Backup; k.running == nil && !reflect.DeepEqual(conf, k.conf) {
+		k.configure(ctx, conf, now)
 	}
 	if k.conf.On() && k.running == nil && !now.Before(k.due(now)) {
 		k.begin(ctx, now)
@@ -86,14 +92,14 @@ func (k *backupScheduler) poll(ctx context.Context) {
 }
 
 // configure applies new settings. A backup is due immediately if the destination changed or lacks the last snapshot.
-func (k *backupScheduler) configure(conf config.Backup, now time.Time) {
+func (k *backupScheduler) configure(ctx context.Context, conf config.Backup, now time.Time) {
 	k.close()
 	k.forced = k.conf.On() && (k.conf.Local != conf.Local || k.conf.S3 != conf.S3)
 	old := k.conf.Snapshot.Service
 	k.conf, k.since, k.retry, k.failed, k.tidied, k.unverified = conf, now, time.Time{}, 0, false, true
 	k.job, k.close = nil, func() {}
 	if old != "" && old != conf.Snapshot.Service {
-		k.deregister(k.Ctx, old)
+		k.deregister(ctx, old)
 	}
 }
 
@@ -148,7 +154,7 @@ func (k *backupScheduler) begin(ctx context.Context, now time.Time) {
 	ended := k.running
 	last := k.known()
 	settled := k.upToDate(&last, now)
-	k.Tasks.Go(func() {
+	go func() { // runBackups waits for the result
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
 		if settled && backupExists(ctx, job, &last) {
@@ -156,9 +162,9 @@ func (k *backupScheduler) begin(ctx context.Context, now time.Time) {
 			return
 		}
 		last, err := job.Run(ctx)
-		k.Metrics.Sample("snapshot_agent.save").Since(now)
+		k.metrics.Sample("snapshot_agent.save").Since(now)
 		ended <- backupResult{last, err}
-	})
+	}()
 }
 
 // open returns the job for the current configuration.
@@ -166,11 +172,10 @@ func (k *backupScheduler) open() (*backup.Job, error) {
 	if k.job != nil {
 		return k.job, nil
 	}
-	raft := k.services.raft
 	job := &backup.Job{Retain: k.conf.Snapshot.Retain, Store: backup.Directory(k.conf.Local.Path), Place: k.conf.Place(), Verify: schema.VerifySnapshot,
 		Cluster: raftstore.ClusterID(k.node.DB().Read().Unwatched()),
 		Save: func(ctx context.Context, w io.Writer) (index uint64, err error) {
-			err = raft.Save(ctx, acl.AllowAll(), state.ReadOptions{}, w, func(at uint64, _ state.ReadMeta) { index = at })
+			err = k.raft.Save(ctx, acl.AllowAll(), state.ReadOptions{}, w, func(at uint64, _ state.ReadMeta) { index = at })
 			return index, err
 		}}
 	if c := &k.conf.S3; c.Bucket != "" {
@@ -197,7 +202,7 @@ func (k *backupScheduler) finish(ctx context.Context, r backupResult) {
 		k.forced = true
 		r.err = errors.Join(r.err, fmt.Errorf("record backup result: %w", err))
 	} else if r.last != nil {
-		k.Log.Info("backup saved and verified", "name", r.last.Name, "destination", r.last.Place, "index", r.last.Index, "bytes", r.last.Size)
+		k.log.Info("backup saved and verified", "name", r.last.Name, "destination", r.last.Place, "index", r.last.Index, "bytes", r.last.Size)
 	}
 	if r.err == nil {
 		k.failed = 0
@@ -206,10 +211,10 @@ func (k *backupScheduler) finish(ctx context.Context, r backupResult) {
 	k.close() // reread credentials and CA files on the next attempt
 	k.job, k.close = nil, func() {}
 	k.failed++
-	k.Metrics.Counter("snapshot_agent.failures").Inc()
+	k.metrics.Counter("snapshot_agent.failures").Inc()
 	wait := min(backupRetry<<min(k.failed-1, 10), backupRetryMax, max(k.conf.Snapshot.Interval, backupPoll))
 	k.retry = time.Now().Add(wait)
-	k.Log.Error("backup failed", "failures", k.failed, "retry_in", wait, "error", r.err)
+	k.log.Error("backup failed", "failures", k.failed, "retry_in", wait, "error", r.err)
 }
 
 // record stores the result in Raft for later leaders.
@@ -269,7 +274,7 @@ func (k *backupScheduler) updateCatalog(ctx context.Context, now time.Time) {
 	if !k.conf.On() || name == "" {
 		return
 	}
-	node, tx := k.Cfg.Node.Name, k.node.DB().Read().Unwatched()
+	node, tx := k.nodeName, k.node.DB().Read().Unwatched()
 	have := catalog.FindInstance(tx, node, name)
 	if have != nil && have.Meta[catalog.DutyMeta] != backupDuty {
 		return // a user's service has this name
@@ -279,13 +284,13 @@ func (k *backupScheduler) updateCatalog(ctx context.Context, now time.Time) {
 	if c := catalog.FindCheck(tx, node, id); have != nil && c != nil && c.Status == status && c.Output == output {
 		return
 	}
-	r := k.selfRegistration()
+	r := k.members.selfRegistration()
 	r.SkipNodeUpdate = true
 	r.Service = &catalog.Instance{ID: name, Service: name, Tags: []string{}, Weights: &catalog.Weights{Passing: 1, Warning: 1},
 		Meta: map[string]string{catalog.DutyMeta: backupDuty}}
 	r.Checks = []*catalog.Check{{Node: node, CheckID: id, Name: "Automatic backups", Status: status, Output: output, ServiceID: name, ServiceName: name}}
 	if err := k.members.write(ctx, r); err != nil && ctx.Err() == nil {
-		k.Log.Warn("failed to update the backup health check", "error", err)
+		k.log.Warn("failed to update the backup health check", "error", err)
 	}
 }
 
@@ -295,7 +300,7 @@ func (k *backupScheduler) deregister(ctx context.Context, service string) bool {
 	tx := k.node.DB().Read().Unwatched()
 	for n := range catalog.AllNodes(tx) {
 		i := catalog.FindInstance(tx, n.Node, service)
-		stays := n.Node == k.Cfg.Node.Name && k.conf.On() && k.conf.Snapshot.Service == service
+		stays := n.Node == k.nodeName && k.conf.On() && k.conf.Snapshot.Service == service
 		if i == nil || stays || i.Meta[catalog.DutyMeta] != backupDuty {
 			continue
 		}
@@ -308,7 +313,7 @@ func (k *backupScheduler) deregister(ctx context.Context, service string) bool {
 // startBackupMetrics reports backup metrics on every server, from replicated state.
 func (s *Server) startBackupMetrics(r *telemetry.Registry) {
 	r.Collect(func(emit telemetry.Emit) {
-		if !s.Current.Load().Backup.On() {
+		if !s.Current().Backup.On() {
 			return
 		}
 		last := backup.Newest(s.Raft.DB().Read().Unwatched())

@@ -3,12 +3,14 @@ package server
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
 	"lictor/agent/router"
+	"lictor/gossip"
 	"lictor/internal/acl"
 	"lictor/internal/retry"
 	"lictor/internal/rpc"
@@ -17,11 +19,15 @@ import (
 
 // bootstrapper implements bootstrap_expect.
 type bootstrapper struct {
-	*Deps
-	node     *raftstore.Node
-	route    *router.Router
-	promise  promise
-	gathered time.Time // when all expected servers were first known
+	nodeID      string
+	expect      int // bootstrap_expect
+	readReplica bool
+	lan         *gossip.Pool
+	log         *slog.Logger
+	node        *raftstore.Node
+	route       *router.Router
+	promise     promise
+	gathered    time.Time // when all expected servers were first known
 }
 
 // With bootstrap_expect = n, exactly one of the first n servers must bootstrap Raft, or the logs would diverge. The initiator
@@ -73,72 +79,69 @@ func (b *bootstrapper) handleInvite(_ context.Context, _ acl.Authorizer, ids *[]
 	switch {
 	case has:
 		return "already belongs to a cluster", nil
-	case len(*ids) < b.Cfg.Server.BootstrapExpect || !slices.Contains(*ids, b.NodeID):
-		return fmt.Sprintf("expects %d servers", b.Cfg.Server.BootstrapExpect), nil
+	case len(*ids) < b.expect || !slices.Contains(*ids, b.nodeID):
+		return fmt.Sprintf("expects %d servers", b.expect), nil
 	case !b.promise.give((*ids)[0]):
 		return "is bootstrapping with another server", nil
 	}
 	return "", nil
 }
 
-// start retries bootstrap in the background until this server has Raft state.
-func (b *bootstrapper) start() {
-	if b.Cfg.Server.BootstrapExpect < 2 || b.Cfg.Server.ReadReplica {
+// run retries bootstrap until this server has Raft state or ctx is done.
+func (b *bootstrapper) run(ctx context.Context) {
+	if b.expect < 2 || b.readReplica {
 		return
 	}
-	b.Tasks.Go(func() {
-		said := ""
-		for {
-			if has, err := b.node.HasState(); err != nil || has {
-				if err != nil {
-					b.Log.Error("cannot bootstrap: failed to read Raft state", "error", err)
-				}
-				return
+	said := ""
+	for {
+		if has, err := b.node.HasState(); err != nil || has {
+			if err != nil {
+				b.log.Error("cannot bootstrap: failed to read Raft state", "error", err)
 			}
-			changed := b.route.Servers.Changed()
-			if why := b.bootstrap(b.Ctx); why != "" && why != said {
-				b.Log.Warn("cannot bootstrap the cluster yet", "reason", why)
-				said = why
-			}
-			if !retry.Wait(b.Ctx, changed, bootstrapPoll/2+rand.N(bootstrapPoll)) {
-				return
-			}
+			return
 		}
-	})
+		changed := b.route.Servers.Changed()
+		if why := b.bootstrap(ctx); why != "" && why != said {
+			b.log.Warn("cannot bootstrap the cluster yet", "reason", why)
+			said = why
+		}
+		if !retry.Wait(ctx, changed, bootstrapPoll/2+rand.N(bootstrapPoll)) {
+			return
+		}
+	}
 }
 
 // bootstrap bootstraps Raft if all expected servers are known and agree. It returns a failure reason to log, or "".
 func (b *bootstrapper) bootstrap(ctx context.Context) string {
-	expect := b.Cfg.Server.BootstrapExpect
 	var ids []string
 	var first []raftstore.Server
-	for _, m := range b.founders() {
+	for _, m := range founders(b.lan) {
 		switch {
 		case m.Meta.Bootstrap:
 			return fmt.Sprintf("server %s is in bootstrap mode; waiting to join its cluster", m.Name)
-		case m.Meta.Expect != 0 && m.Meta.Expect != expect:
-			return fmt.Sprintf("server %s has bootstrap_expect = %d, but this server has %d; set the same value on all servers", m.Name, m.Meta.Expect, expect)
+		case m.Meta.Expect != 0 && m.Meta.Expect != b.expect:
+			return fmt.Sprintf("server %s has bootstrap_expect = %d, but this server has %d; set the same value on all servers", m.Name, m.Meta.Expect, b.expect)
 		}
 		ids = append(ids, m.Meta.ID)
 		first = append(first, raftstore.Server{ID: m.Meta.ID, Name: m.Name, Address: router.TargetOf(m).Address, Voter: true})
 	}
-	if len(ids) < expect || !b.isOwnTurn(ids) {
+	if len(ids) < b.expect || !b.isOwnTurn(ids) {
 		return ""
 	}
-	own := slices.Index(ids, b.NodeID)
+	own := slices.Index(ids, b.nodeID)
 	ids[0], ids[own] = ids[own], ids[0]
 	start := time.Now()
-	if !b.promise.give(b.NodeID) {
+	if !b.promise.give(b.nodeID) {
 		return ""
 	}
 	if why := b.invite(ctx, ids); why != "" {
-		b.promise.withdraw(b.NodeID)
+		b.promise.withdraw(b.nodeID)
 		return why
 	}
 	if time.Since(start) > promiseTime/2 {
 		return "" // the process was paused, so the promises may have expired
 	}
-	b.Log.Info("found the expected servers, bootstrapping the cluster", "servers", len(ids))
+	b.log.Info("found the expected servers, bootstrapping the cluster", "servers", len(ids))
 	if err := b.node.Bootstrap(first); err != nil {
 		return err.Error()
 	}
@@ -152,7 +155,7 @@ func (b *bootstrapper) isOwnTurn(ids []string) bool {
 	}
 	rank := 0
 	for _, id := range ids {
-		if id < b.NodeID {
+		if id < b.nodeID {
 			rank++
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"lictor/agent/token"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
 	"lictor/internal/view"
@@ -12,7 +11,7 @@ import (
 
 // newCARenewer returns the leader task that maintains the intermediate CA certificate.
 func (s *Server) newCARenewer() *ca.Renewer {
-	bootstrap, _ := ca.ParseBootstrap(s.Cfg.Mesh.Connect.CAConfig) // loading the configuration has reported the error
+	bootstrap, _ := ca.ParseBootstrap(s.Settings.Mesh.Connect.CAConfig) // loading the configuration has reported the error
 	return &ca.Renewer{CA: s.services.ca, Bootstrap: bootstrap, Primary: primaryCA{s}, Supported: s.services.raft.Features.Supported,
 		Logger: s.Log.With("module", "agent.server.connect")}
 }
@@ -20,14 +19,14 @@ func (s *Server) newCARenewer() *ca.Renewer {
 // ensureCA creates the first root in a primary datacenter. In a secondary, renewCA does, so that leadership does not depend on
 // the primary.
 func (l *leaderLoop) ensureCA(ctx context.Context) error {
-	if !l.HasCA() || l.Primary() != "" {
+	if !l.settings.HasCA() || l.settings.Primary() != "" {
 		return nil
 	}
 	return l.caRenewer.Bootstrap.Ensure(ctx, l.node, time.Now())
 }
 
 func (l *leaderLoop) renewCA(ctx context.Context) {
-	if l.HasCA() {
+	if l.settings.HasCA() {
 		l.caRenewer.Run(ctx)
 	}
 }
@@ -36,7 +35,7 @@ func (l *leaderLoop) renewCA(ctx context.Context) {
 type primaryCA struct{ server *Server }
 
 func (p primaryCA) header() rpc.Header {
-	return rpc.Header{Datacenter: p.server.Primary(), Token: p.server.Tokens.Get(token.Replication)}
+	return rpc.Header{Datacenter: p.server.Settings.Primary(), Token: p.server.ReplicationToken()}
 }
 
 func (p primaryCA) Roots(ctx context.Context, minIndex uint64) (*ca.Roots, uint64, error) {

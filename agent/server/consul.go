@@ -15,23 +15,21 @@ import (
 func (s *Server) serveConsul() {
 	adapter := &consulwire.Adapter{
 		Caller:     s,
-		ACL:        consulwire.ACLSettings{Node: s.Cfg.Node.Name, Primary: s.Primary(), DefaultPolicy: s.Cfg.ACL.DefaultPolicy, DownPolicy: s.Cfg.ACL.DownPolicy},
+		ACL:        consulwire.ACLSettings{Node: s.Settings.Node.Name, Primary: s.Settings.Primary(), DefaultPolicy: s.Settings.ACL.DefaultPolicy, DownPolicy: s.Settings.ACL.DownPolicy},
 		TLS:        s.TLS,
 		Views:      s.Views,
-		Datacenter: s.Cfg.Node.Datacenter,
+		Datacenter: s.Settings.Node.Datacenter,
 	}
-	limits := &s.Cfg.Limits
+	limits := &s.Settings.Limits
 	adapter.MaxValueSize, adapter.MaxTxnSize = int64(limits.KVMaxValueSize), int64(limits.TxnMaxReqLen)
 	s.consul = transport.New(s.Mux, transport.Config{
 		Adapter: adapter, Methods: consulwire.Methods, Snapshots: s, Log: s.Log.With("module", "agent.rpc"),
 		RateLimit: s.rateLimitConsul, Observe: s.observeConsul,
 		Handshake: limits.RPCHandshake, MaxArgs: maxArgs(limits), MaxPending: max(rpc.DefaultMaxPending, maxArgs(limits)), MaxCalls: rpc.DefaultMaxCalls,
 	})
-	s.Cleanups.Add(func() error { s.consul.Stop(); return nil })
-	streaming := grpcapi.Start(s.consul.Track(s.Mux.Protocol(rpc.ProtocolConsulGRPC)), grpcapi.Config{
+	s.consulGRPC = grpcapi.Start(s.consul.Track(s.Mux.Protocol(rpc.ProtocolConsulGRPC)), grpcapi.Config{
 		Caller: adapter.Caller, Views: s.Views, RateLimit: s.rateLimitConsul, Handshake: limits.RPCHandshake, MaxStreams: rpc.DefaultMaxCalls,
 	})
-	s.Cleanups.Add(func() error { streaming.Stop(); return nil })
 }
 
 // rateLimitConsul applies limits.request_limits to an RPC from a Consul agent.

@@ -7,12 +7,12 @@ import (
 )
 
 // configEntryVersion returns the highest version of config entry commands that every Raft peer can apply.
-func (d *Deps) configEntryVersion(node *raftstore.Node) int {
+func (s *Server) configEntryVersion(node *raftstore.Node) int {
 	peers, _, err := node.Servers()
 	if err != nil {
 		return 0
 	}
-	return lowestEntryVersion(d.NodeID, peers, d.LAN.Members())
+	return lowestEntryVersion(s.NodeID, peers, s.LAN.Members())
 }
 
 // lowestEntryVersion counts a peer that gossip does not know as version 0.

@@ -13,7 +13,7 @@ type queryFailover struct{ server *Server }
 
 // Nearest implements preparedquery.Remotes.
 func (o queryFailover) Nearest() []string {
-	own := o.server.Cfg.Node.Datacenter
+	own := o.server.Settings.Node.Datacenter
 	return slices.DeleteFunc(o.server.Federation.DatacenterNames(), func(dc string) bool { return dc == own })
 }
 

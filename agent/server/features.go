@@ -41,11 +41,11 @@ func (s *Server) newUpgradeService(gate *raftstore.FeatureGate) *raftstore.Upgra
 }
 
 // advertisedFeatures returns the features of a server according to gossip.
-func (d *Deps) advertisedFeatures(id string) []string {
-	if id == d.NodeID {
+func (s *Server) advertisedFeatures(id string) []string {
+	if id == s.NodeID {
 		return Features()
 	}
-	for _, m := range d.LAN.Members() {
+	for _, m := range s.LAN.Members() {
 		if m.Meta.Server && m.Meta.ID == id {
 			return m.Meta.ServerFeatures
 		}

@@ -20,10 +20,10 @@ func (s *Server) attributed(ctx context.Context, az acl.Authorizer) context.Cont
 
 // enableDevHistory enables KV history for all keys when a -dev agent first becomes the leader.
 func (l *leaderLoop) enableDevHistory(ctx context.Context) {
-	if !l.Cfg.Node.DevMode || raftstore.RequiredFeatures.Get(l.node.DB().Read().Unwatched(), history.Feature) != nil {
+	if !l.settings.Node.DevMode || raftstore.RequiredFeatures.Get(l.node.DB().Read().Unwatched(), history.Feature) != nil {
 		return
 	}
 	if _, err := l.services.kvHistory.Enable(ctx, acl.AllowAll(), &revision.Setting{}); err != nil {
-		l.Log.Warn("failed to enable KV history", "error", err)
+		l.log.Warn("failed to enable KV history", "error", err)
 	}
 }

@@ -15,14 +15,14 @@ import (
 // newKVReplication builds the manager that replicates keys from other datacenters.
 func (s *Server) newKVReplication(node *raftstore.Node) *replication.Manager {
 	m := replication.NewManager(replication.Config{
-		Log: node, Datacenter: s.Cfg.Node.Datacenter, Resolve: s.resolve, Logger: s.Log.With("module", "agent.server.kv-replication"),
+		Log: node, Datacenter: s.Settings.Node.Datacenter, Resolve: s.resolve, Logger: s.Log.With("module", "agent.server.kv-replication"),
 		Stream: func(ctx context.Context, h rpc.Header, args []byte, deliver func([]byte) error) error {
 			return s.Federation.Stream(ctx, h, replication.FollowMethod, args, deliver)
 		},
 		Counts: replication.Counts{Written: s.Metrics.Counter("kv_replication.written"), Deleted: s.Metrics.Counter("kv_replication.deleted"),
 			Failures: s.Metrics.Counter("kv_replication.failures")},
 	})
-	m.Configure(s.Cfg.Replicate.Feeds())
+	m.Configure(s.Settings.Replicate.Feeds())
 	return m
 }
 

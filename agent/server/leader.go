@@ -2,22 +2,31 @@ package server
 
 import (
 	"context"
+	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/google/uuid"
 
+	"lictor/agent/config"
 	"lictor/agent/router"
 	"lictor/gossip"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/retry"
+	"lictor/internal/telemetry"
 	"lictor/kv"
 	"lictor/raftstore"
 )
 
 // leaderLoop establishes leadership and runs the leader tasks.
 type leaderLoop struct {
-	*Deps
+	settings    *config.Config        // as loaded at startup
+	current     func() *config.Config // with reloads applied
+	lan, wan    *gossip.Pool          // wan is nil if WAN gossip is disabled
+	triggerSync func()
+	log         *slog.Logger
+	metrics     *telemetry.Registry
+
 	node          *raftstore.Node
 	route         *router.Router
 	services      *services
@@ -25,6 +34,11 @@ type leaderLoop struct {
 	members       *reconciler
 	gate          *restoreGate
 	acls, entries primaryReplicator
+}
+
+func (s *Server) newLeaderLoop() *leaderLoop {
+	return &leaderLoop{settings: s.Settings, current: s.Current, lan: s.LAN, wan: s.WAN, triggerSync: s.TriggerSync, log: s.Log, metrics: s.Metrics,
+		node: s.Raft, route: s.Router, services: s.services, caRenewer: s.newCARenewer(), members: s.newReconciler(), gate: s.gate}
 }
 
 // leaderTask runs for as long as this server is the leader.
@@ -44,7 +58,7 @@ func (l *leaderLoop) tasks() []leaderTask {
 		{"write network coordinates", l.services.coordinate.Batcher.Run},
 		{"expire sessions", l.services.session.Expiry.Run},
 		{"remove expired tokens", l.services.acl.Reap},
-		{"lint ACL policies", func(ctx context.Context) { l.services.acl.LintPolicies(ctx, l.Log) }},
+		{"lint ACL policies", func(ctx context.Context) { l.services.acl.LintPolicies(ctx, l.log) }},
 		{"expire keys", l.services.kv.Expiry.Run},
 		{"prune KV history", l.services.kvHistory.Run},
 		{"take scheduled snapshots", l.gate.whenOpen(l.runBackups)},
@@ -66,8 +80,8 @@ func (l *leaderLoop) run(ctx context.Context, ready func()) {
 	}
 	ready()
 	l.route.Servers.LeaderChanged()
-	l.Log.Info("cluster leadership acquired")
-	l.TriggerSync()
+	l.log.Info("cluster leadership acquired")
+	l.triggerSync()
 	var all sync.WaitGroup
 	for _, d := range l.tasks() {
 		all.Go(func() { d.run(ctx) })
@@ -81,29 +95,29 @@ const establishRetry = time.Second
 // establish creates the state that clients expect once there is a leader, such as the CA root and the leader's catalog node.
 func (l *leaderLoop) establish(ctx context.Context) error {
 	if err := l.ensureCA(ctx); err != nil {
-		l.Log.Error("failed to initialize the CA root", "error", err)
+		l.log.Error("failed to initialize the CA root", "error", err)
 		return err
 	}
 	if err := l.services.upgrade.Establish(ctx); err != nil {
-		l.Log.Error("failed to finalize the new cluster", "error", err)
+		l.log.Error("failed to finalize the new cluster", "error", err)
 		return err
 	}
 	if _, err := l.services.raft.EnsureCluster(ctx, uuid.NewString); err != nil {
-		l.Log.Error("failed to initialize the cluster ID", "error", err)
+		l.log.Error("failed to initialize the cluster ID", "error", err)
 		return err
 	}
-	if l.Cfg.ACL.Enabled {
-		if err := l.services.acl.Initialize(ctx, l.Cfg.ACL.Tokens.InitialManagement); err != nil {
-			l.Log.Error("failed to initialize ACLs", "error", err)
+	if l.settings.ACL.Enabled {
+		if err := l.services.acl.Initialize(ctx, l.settings.ACL.Tokens.InitialManagement); err != nil {
+			l.log.Error("failed to initialize ACLs", "error", err)
 			return err
 		}
 	}
 	if err := l.members.registerSelf(ctx); err != nil {
-		l.Log.Error("failed to register this server in the catalog", "error", err)
+		l.log.Error("failed to register this server in the catalog", "error", err)
 		return err
 	}
 	if err := l.services.autopilot.EnsureConfig(ctx, l.autopilot()); err != nil {
-		l.Log.Error("failed to store the autopilot configuration", "error", err)
+		l.log.Error("failed to store the autopilot configuration", "error", err)
 		return err
 	}
 	l.ensureEntries(ctx)
@@ -113,7 +127,7 @@ func (l *leaderLoop) establish(ctx context.Context) error {
 
 // bindRoutes runs in the primary datacenter only. Secondary datacenters replicate the bindings with the other config entries.
 func (l *leaderLoop) bindRoutes(ctx context.Context) {
-	if l.Primary() == "" {
+	if l.settings.Primary() == "" {
 		l.services.routeBinder.Run(ctx)
 	}
 }
@@ -121,11 +135,11 @@ func (l *leaderLoop) bindRoutes(ctx context.Context) {
 // ensureEntries writes missing config_entries.bootstrap entries. Failures are only logged, so that a conflict cannot leave the
 // cluster without a leader.
 func (l *leaderLoop) ensureEntries(ctx context.Context) {
-	if l.Primary() != "" {
+	if l.settings.Primary() != "" {
 		return
 	}
-	if err := l.services.entry.Ensure(ctx, l.Current.Load().Mesh.ConfigEntries.Bootstrap); err != nil {
-		l.Log.Error("failed to apply config_entries.bootstrap", "error", err)
+	if err := l.services.entry.Ensure(ctx, l.current().Mesh.ConfigEntries.Bootstrap); err != nil {
+		l.log.Error("failed to apply config_entries.bootstrap", "error", err)
 	}
 }
 
@@ -136,7 +150,7 @@ const tombstoneAge = 15 * time.Minute
 func (l *leaderLoop) reapTombstones(ctx context.Context) {
 	tick := time.NewTicker(tombstoneAge / 2)
 	defer tick.Stop()
-	took := l.Metrics.Sample("leader.reapTombstones")
+	took := l.metrics.Sample("leader.reapTombstones")
 	var old uint64 // newest tombstone index two ticks ago
 	last := l.newestTombstone()
 	for {
@@ -148,7 +162,7 @@ func (l *leaderLoop) reapTombstones(ctx context.Context) {
 		if old > 0 {
 			start := time.Now()
 			if _, err := l.node.Apply(ctx, &kv.ReapTombstones{UpTo: old}); err != nil {
-				l.Log.Warn("failed to reap tombstones", "error", err)
+				l.log.Warn("failed to reap tombstones", "error", err)
 				continue
 			}
 			took.Since(start)
@@ -171,15 +185,15 @@ const announcePause = 10 * time.Millisecond
 
 // announce broadcasts LeaderEvent. It retries because the first election can finish before gossip starts.
 func (l *leaderLoop) announce(ctx context.Context) {
-	for l.LAN.UserEvent(LeaderEvent, []byte(l.Cfg.Node.Name)) != nil {
+	for l.lan.UserEvent(LeaderEvent, []byte(l.settings.Node.Name)) != nil {
 		select {
 		case <-time.After(announcePause):
 		case <-ctx.Done():
 			return
 		}
 	}
-	if l.LAN.HasLegacyMembers() {
-		_ = l.LAN.UserEvent(LegacyLeaderEvent, []byte(l.Cfg.Node.Name)) // fails only at shutdown
+	if l.lan.HasLegacyMembers() {
+		_ = l.lan.UserEvent(LegacyLeaderEvent, []byte(l.settings.Node.Name)) // fails only at shutdown
 	}
 }
 
@@ -191,12 +205,12 @@ const (
 
 // saveKeyrings persists the gossip keys, which winning an election has shown to be correct.
 func (l *leaderLoop) saveKeyrings() error {
-	for _, p := range []*gossip.Pool{l.LAN, l.WAN} {
+	for _, p := range []*gossip.Pool{l.lan, l.wan} {
 		if p == nil || !p.Encrypted() {
 			continue
 		}
 		if err := p.SaveKeyring(); err != nil {
-			l.Log.Error("failed to persist the gossip keyring", "error", err)
+			l.log.Error("failed to persist the gossip keyring", "error", err)
 			return err
 		}
 	}

@@ -64,7 +64,7 @@ func hasOtherVoter(servers []raftstore.Server, id string) bool {
 
 // AwaitRemoval waits until the leader has removed this server from Raft, and for at least leave_drain_time.
 func (s *Server) AwaitRemoval(ctx context.Context) {
-	drained := time.NewTimer(s.Cfg.Raft.Performance.LeaveDrainTime)
+	drained := time.NewTimer(s.Settings.Raft.Performance.LeaveDrainTime)
 	defer drained.Stop()
 	waiting, cancel := context.WithTimeout(ctx, removalTimeout)
 	defer cancel()
@@ -93,7 +93,7 @@ func (s *Server) isPeer(ctx context.Context) (member bool, err error) {
 		err = s.Router.CallServer(bounded, t, raftstore.PeersMethod.Name, new(struct{}), &peers)
 		cancel()
 		if err == nil && slices.Contains(peers, t.Address) { // ignore servers that are not peers yet
-			return slices.Contains(peers, s.Cfg.Network.Endpoints.RPCAdvertise.String()), nil
+			return slices.Contains(peers, s.Settings.Network.Endpoints.RPCAdvertise.String()), nil
 		}
 	}
 	return true, err

@@ -25,9 +25,9 @@ func (s *Server) startMetrics() {
 	lookups := catalog.NewLookups(s.Metrics)
 	view.Observe(s.Views, catalog.ServiceNodesQuery, lookups.Count)
 	view.Observe(s.Views, catalog.ServiceHealthQuery, lookups.CountHealth)
-	s.Metrics.Collect((&stateGauges{db: s.Raft.DB(), datacenter: s.Cfg.Node.Datacenter}).collect)
+	s.Metrics.Collect((&stateGauges{db: s.Raft.DB(), datacenter: s.Settings.Node.Datacenter}).collect)
 	s.Metrics.Collect(s.caExpiry)
-	s.Tasks.Go(func() { s.leaderLoop.reportHealthAsFollower(s.Ctx) })
+	s.Go(func() { s.leaderLoop.reportHealthAsFollower(s.Context) })
 }
 
 // caExpiry emits the seconds until the active CA root and the certificate that signs leaves expire.

@@ -15,17 +15,17 @@ import (
 
 // openPeering builds the peering service and the stream manager.
 func (s *Server) openPeering() {
-	dc := s.Cfg.Node.Datacenter
+	dc := s.Settings.Node.Datacenter
 	s.services.peerStreams = &stream.Manager{Log: s.Raft, Logger: s.Log.With("module", "agent.server.peering"), Datacenter: dc,
 		Addresses: s.peeringAddresses, Dial: s.DialPeer}
-	s.services.peering = &peering.Service{Log: s.Raft, Enabled: s.Cfg.Peering.Enabled, Datacenter: dc, Addresses: s.peeringAddresses,
+	s.services.peering = &peering.Service{Log: s.Raft, Enabled: s.Settings.Peering.Enabled, Datacenter: dc, Addresses: s.peeringAddresses,
 		RequireFeature: s.services.raft.Features.Require, Dialer: s.services.peerStreams}
 	s.Metrics.Collect(s.peeringGauges)
 }
 
 // PeeringHandoff returns the handler of peering connections on the gRPC TLS port, or nil if peering is disabled.
 func (s *Server) PeeringHandoff() *grpcserver.Handoff {
-	if !s.Cfg.Peering.Enabled {
+	if !s.Settings.Peering.Enabled {
 		return nil
 	}
 	streams := s.services.peerStreams
@@ -33,14 +33,14 @@ func (s *Server) PeeringHandoff() *grpcserver.Handoff {
 }
 
 func (l *leaderLoop) runPeering(ctx context.Context) {
-	if l.Cfg.Peering.Enabled {
+	if l.settings.Peering.Enabled {
 		l.services.peerStreams.Run(ctx)
 	}
 }
 
 // peeringAddresses lists the servers' gRPC TLS addresses. It includes failed servers, which may lead by the time a peer dials.
-func (d *Deps) peeringAddresses() (addresses []string) {
-	for _, m := range d.LAN.Members() {
+func (s *Server) peeringAddresses() (addresses []string) {
+	for _, m := range s.LAN.Members() {
 		if port := m.Meta.Ports.GRPCTLS; m.Ours && m.Meta.Server && port > 0 && m.Status != gossip.StatusLeft {
 			addresses = append(addresses, netip.AddrPortFrom(m.Addr, uint16(port)).String())
 		}

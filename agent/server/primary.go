@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"lictor/agent/federation"
-	"lictor/agent/token"
 	"lictor/internal/acl"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/replicator"
@@ -32,7 +31,7 @@ func (s *Server) forwardRemote(ctx context.Context, h rpc.Header, method string,
 	}
 	reply, err = s.Federation.Call(ctx, h, method, body, kind)
 	if moved {
-		err = WrapPrimaryError(s.Primary(), err)
+		err = WrapPrimaryError(s.Settings.Primary(), err)
 	}
 	return reply, true, err
 }
@@ -40,7 +39,7 @@ func (s *Server) forwardRemote(ctx context.Context, h rpc.Header, method string,
 // toPrimary retargets h if the primary datacenter owns the RPC, and reports whether it did. It rejects such an RPC if marked
 // Direct: no server sends that, and executing it here would make the replicas diverge.
 func (s *Server) toPrimary(ctx context.Context, h *rpc.Header, method string, args any) (bool, error) {
-	primary := s.Primary()
+	primary := s.Settings.Primary()
 	if primary == "" || s.Router.IsRemote(*h) {
 		return false, nil
 	}
@@ -49,10 +48,10 @@ func (s *Server) toPrimary(ctx context.Context, h *rpc.Header, method string, ar
 		return false, err
 	}
 	if h.Direct {
-		return false, rpc.Errorf(rpc.NoDatacenter, "%s must run in the primary datacenter %q, not in %q", method, primary, s.Cfg.Node.Datacenter)
+		return false, rpc.Errorf(rpc.NoDatacenter, "%s must run in the primary datacenter %q, not in %q", method, primary, s.Settings.Node.Datacenter)
 	}
 	if h.Hops == federation.HopPrimary {
-		return false, rpc.Errorf(rpc.NoDatacenter, "datacenters disagree on the primary: primary_datacenter of %q is %q; set the same value everywhere", s.Cfg.Node.Datacenter, primary)
+		return false, rpc.Errorf(rpc.NoDatacenter, "datacenters disagree on the primary: primary_datacenter of %q is %q; set the same value everywhere", s.Settings.Node.Datacenter, primary)
 	}
 	h.Datacenter = primary
 	if h.Hops > 0 {
@@ -75,7 +74,7 @@ func WrapPrimaryError(primary string, err error) error {
 
 // outboundToken returns the token to send to another datacenter. Local tokens are never sent.
 func (s *Server) outboundToken(ctx context.Context, token string) string {
-	if token != "" && s.Cfg.ACL.Enabled && s.services.acl.LocalSecret(ctx, token) {
+	if token != "" && s.Settings.ACL.Enabled && s.services.acl.LocalSecret(ctx, token) {
 		return ""
 	}
 	return token
@@ -87,9 +86,9 @@ type primaryReplicator = *replicator.Copier[acl.Authorizer]
 // newReplicator returns a replicator for the given kinds of rows.
 func (s *Server) newReplicator(kinds []replicator.Kind[acl.Authorizer]) primaryReplicator {
 	return &replicator.Copier[acl.Authorizer]{Log: s.Raft, Kinds: kinds, Caller: s, Journal: s.Log.With("module", "agent.server.replication"), Metrics: s.Metrics,
-		Wait: min(replicationWait, s.Cfg.Limits.RPCClientTimeout/2),
+		Wait: min(replicationWait, s.Settings.Limits.RPCClientTimeout/2),
 		Header: func() rpc.Header {
-			return rpc.Header{Datacenter: s.Primary(), Token: s.Tokens.Get(token.Replication)}
+			return rpc.Header{Datacenter: s.Settings.Primary(), Token: s.ReplicationToken()}
 		}}
 }
 
@@ -102,14 +101,14 @@ func (s *Server) openReplication() {
 	owner := &replicator.Owner[acl.Authorizer]{Log: s.Raft, Kinds: append(authority.Replicated(true), s.services.entry.Copied()...), Current: acl.Current}
 	rpc.Handle(&s.Registry, replicator.ListMethod, owner.List)
 	rpc.Handle(&s.Registry, replicator.FetchMethod, owner.Fetch)
-	if s.Primary() == "" {
+	if s.Settings.Primary() == "" {
 		return
 	}
 	authority.Own(&s.Registry)
 	configentry.Own(&s.Registry)
 	s.leaderLoop.entries = s.newReplicator(s.services.entry.Copied())
-	if s.Cfg.ACL.Enabled {
-		s.leaderLoop.acls = s.newReplicator(authority.Replicated(s.ReplicatesTokens()))
+	if s.Settings.ACL.Enabled {
+		s.leaderLoop.acls = s.newReplicator(authority.Replicated(s.Settings.ACL.TokenReplication))
 		authority.ReplicationStatus = s.leaderLoop.acls.Status
 	}
 }

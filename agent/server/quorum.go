@@ -20,10 +20,13 @@ const quorumStatusTTL = time.Second
 
 // quorumStatus caches which voters are reachable, to explain why there is no leader.
 type quorumStatus struct {
-	*Deps
-	node     *raftstore.Node
-	route    *router.Router
-	services *services
+	ctx    context.Context // canceled when the agent stops
+	nodeID string
+	expect int // bootstrap_expect
+	lan    *gossip.Pool
+	node   *raftstore.Node
+	route  *router.Router
+	nameOf func(id string) string
 
 	turn chan struct{} // semaphore for the fields below; not a mutex, because it is held across RPCs
 	at   time.Time
@@ -68,15 +71,15 @@ func (q *quorumStatus) pollVoters() string {
 	}
 	voters := slices.DeleteFunc(servers, func(v raftstore.Server) bool { return !v.Voter })
 	if len(voters) == 0 {
-		if expect := q.Cfg.Server.BootstrapExpect; expect > 1 {
-			return fmt.Sprintf("no voters yet: %d of bootstrap_expect = %d servers are known", len(q.founders()), expect)
+		if q.expect > 1 {
+			return fmt.Sprintf("no voters yet: %d of bootstrap_expect = %d servers are known", len(founders(q.lan)), q.expect)
 		}
 		return "no voters yet: this server has not joined a cluster"
 	}
-	if len(voters) == 1 && voters[0].ID == q.NodeID {
+	if len(voters) == 1 && voters[0].ID == q.nodeID {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(q.Ctx, quorumStatusTTL)
+	ctx, cancel := context.WithTimeout(q.ctx, quorumStatusTTL)
 	defer cancel()
 	said := make([]string, len(voters))
 	var all sync.WaitGroup
@@ -88,19 +91,19 @@ func (q *quorumStatus) pollVoters() string {
 }
 
 // founders returns the live servers that count toward bootstrap_expect. Read replicas do not.
-func (d *Deps) founders() []gossip.Member {
-	return slices.DeleteFunc(d.LAN.Members(), func(m gossip.Member) bool { return !router.IsLiveServer(m) || m.Meta.ReadReplica })
+func founders(lan *gossip.Pool) []gossip.Member {
+	return slices.DeleteFunc(lan.Members(), func(m gossip.Member) bool { return !router.IsLiveServer(m) || m.Meta.ReadReplica })
 }
 
 func (q *quorumStatus) describeVoter(ctx context.Context, v raftstore.Server) string {
-	name, t := q.services.raft.NameOf(v.ID), rpc.Target{ID: v.ID, Address: v.Address}
+	name, t := q.nameOf(v.ID), rpc.Target{ID: v.ID, Address: v.Address}
 	if known, ok := q.route.Servers.Find(v.ID); ok {
 		t = known
 	}
 	if name == "" {
 		name = v.ID
 	}
-	if v.ID == q.NodeID {
+	if v.ID == q.nodeID {
 		return fmt.Sprintf("%s at %s is this server%s", name, t.Address, resyncNote(q.node.LogStats()))
 	}
 	stats, err := logStats(ctx, q.route, t)

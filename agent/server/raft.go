@@ -64,19 +64,19 @@ func (h *holdingLog) Fresh(ctx context.Context, opts state.ReadOptions) (state.R
 }
 
 func (s *Server) raftConfig() raftstore.Config {
-	r, pace := &s.Cfg.Raft, &s.Cfg.Internal.Consul
+	r, pace := &s.Settings.Raft, &s.Settings.Internal.Consul
 	scale := time.Duration(r.Performance.Multiplier)
 	c := raftstore.Config{
-		ID: s.NodeID, Backend: r.LogStore.Backend, Advertise: net.TCPAddrFromAddrPort(s.Cfg.Network.Endpoints.RPCAdvertise), Dial: s.DialRaft, AddressOf: s.serverAddress,
-		Bootstrap:        s.Cfg.Server.Bootstrap || s.Cfg.Server.BootstrapExpect == 1,
+		ID: s.NodeID, Backend: r.LogStore.Backend, Advertise: net.TCPAddrFromAddrPort(s.Settings.Network.Endpoints.RPCAdvertise), Dial: s.DialRaft, AddressOf: s.serverAddress,
+		Bootstrap:        s.Settings.Server.Bootstrap || s.Settings.Server.BootstrapExpect == 1,
 		HeartbeatTimeout: scale * pace.HeartbeatTimeout, ElectionTimeout: scale * pace.ElectionTimeout, LeaseTimeout: scale * pace.LeaseTimeout,
 		SnapshotThreshold: uint64(r.SnapshotThreshold), SnapshotInterval: r.SnapshotInterval, TrailingLogs: uint64(r.TrailingLogs),
 		SegmentSize: r.LogStore.WAL.SegmentSizeMB << 20, NoFreelistSync: r.LogStore.BoltDB.NoFreelistSync,
 		DisableLogCache: r.LogStore.DisableLogCache, PreVoteDisabled: r.PreVoteDisabled,
 		Log: s.Log.With("module", "agent.server"), RaftLog: logging.Hclog(s.Log, "agent.server.raft"), Metrics: s.Metrics,
-		Schema: schema.New(&s.lockDelays), AtRest: &s.Keyring, Fail: s.Fail, DiskFault: s.DiskFault,
+		Schema: schema.New(&s.lockDelays), AtRest: s.Keyring, Fail: s.Fail, DiskFault: s.DiskFault,
 	}
-	if dir := s.DataDir(); dir != "" {
+	if dir := s.Settings.DataDir(); dir != "" {
 		c.Dir = filepath.Join(dir, "raft")
 	}
 	return c

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
+	"net/netip"
 	"reflect"
 	"slices"
 	"strconv"
@@ -15,17 +17,32 @@ import (
 	"lictor/gossip"
 	"lictor/internal/retry"
 	"lictor/internal/state"
+	"lictor/internal/telemetry"
 	"lictor/internal/txn"
 	"lictor/raftstore"
 )
 
 // reconciler keeps the catalog consistent with LAN gossip membership.
 type reconciler struct {
-	*Deps
+	nodeName, datacenter string
+	advertise            netip.Addr
+	started              time.Time            // when the agent started
+	catalogNode          func() *catalog.Node // this agent's node
+	tags                 func() gossip.Tags
+	lan                  *gossip.Pool
+	log                  *slog.Logger
+	metrics              *telemetry.Registry
+
 	node       raftNode
 	federation *federation.Federation
 	events     chan gossip.Event
 	grace      rejoinGrace // used only by run
+}
+
+func (s *Server) newReconciler() *reconciler {
+	return &reconciler{nodeName: s.Settings.Node.Name, datacenter: s.Settings.Node.Datacenter, advertise: s.Settings.Network.Endpoints.Advertise,
+		started: s.Started, catalogNode: s.CatalogNode, tags: s.Tags, lan: s.LAN, log: s.Log, metrics: s.Metrics,
+		node: s.Raft, federation: s.Federation, events: make(chan gossip.Event, 1024)}
 }
 
 // raftNode is the part of raftstore.Node that the reconciler uses.
@@ -85,8 +102,8 @@ func (rc *reconciler) drainEvents(e gossip.Event) (names map[string]bool, lost b
 
 // reconcile updates the catalog for the selected members and removes those that gossip has reaped.
 func (rc *reconciler) reconcile(ctx context.Context, selected func(name string) bool) {
-	defer rc.Metrics.Sample("leader.reconcile").Since(time.Now())
-	members := rc.LAN.Members()
+	defer rc.metrics.Sample("leader.reconcile").Since(time.Now())
+	members := rc.lan.Members()
 	if len(members) == 0 { // gossip has not started
 		return
 	}
@@ -108,19 +125,19 @@ func (rc *reconciler) reconcile(ctx context.Context, selected func(name string) 
 			rc.reconcileMember(ctx, m)
 		}
 	}
-	missing := rc.LAN.Missing()
+	missing := rc.lan.Missing()
 	tx := rc.node.DB().Read().Unwatched()
 	if rc.grace.update(tx, func(name string) bool { return known[name] || missing[name] }) {
-		rc.Log.Info("waiting for restored nodes to rejoin", "nodes", len(rc.grace.waiting), "grace_period", rejoinGracePeriod)
+		rc.log.Info("waiting for restored nodes to rejoin", "nodes", len(rc.grace.waiting), "grace_period", rejoinGracePeriod)
 	}
 	for n := range catalog.AllNodes(tx) {
 		switch check := catalog.FindCheck(tx, n.Node, serfCheckID); {
 		case known[n.Node] || check == nil || !selected(n.Node) || rc.grace.waiting[n.Node]:
 		case !missing[n.Node]:
 			rc.deregister(ctx, n.Node)
-		case check.Status != catalog.Critical && time.Since(rc.Started) >= reconcileEvery:
+		case check.Status != catalog.Critical && time.Since(rc.started) >= reconcileEvery:
 			if err := rc.markFailed(ctx, n); err != nil && ctx.Err() == nil {
-				rc.Log.Warn("failed to mark missing node as failed", "node", n.Node, "error", err)
+				rc.log.Warn("failed to mark missing node as failed", "node", n.Node, "error", err)
 			}
 		}
 	}
@@ -134,11 +151,11 @@ func (rc *reconciler) reconcileMember(ctx context.Context, m gossip.Member) {
 	} else if !m.Ours {
 		return
 	}
-	defer rc.Metrics.Sample("leader.reconcileMember").Since(time.Now())
+	defer rc.metrics.Sample("leader.reconcileMember").Since(time.Now())
 	var err error
 	switch m.Status {
 	case gossip.StatusLeft:
-		if m.Name != rc.Cfg.Node.Name {
+		if m.Name != rc.nodeName {
 			rc.deregister(ctx, m.Name)
 			rc.federation.RemoveLeftServer(m)
 		}
@@ -148,7 +165,7 @@ func (rc *reconciler) reconcileMember(ctx context.Context, m gossip.Member) {
 		err = rc.register(ctx, m, catalog.Critical, serfFailed)
 	}
 	if err != nil && ctx.Err() == nil {
-		rc.Log.Warn("failed to register member in the catalog", "node", m.Name, "error", err)
+		rc.log.Warn("failed to register member in the catalog", "node", m.Name, "error", err)
 	}
 }
 
@@ -161,7 +178,7 @@ func (rc *reconciler) deregisterConsulService(ctx context.Context, m gossip.Memb
 		return
 	}
 	if _, err := rc.node.Apply(ctx, &catalog.Deregister{Node: m.Name, ServiceID: consulService}); err != nil && ctx.Err() == nil {
-		rc.Log.Warn("failed to remove Consul server from the consul service", "node", m.Name, "error", err)
+		rc.log.Warn("failed to remove Consul server from the consul service", "node", m.Name, "error", err)
 	}
 }
 
@@ -169,16 +186,16 @@ func (rc *reconciler) deregister(ctx context.Context, node string) {
 	if catalog.FindNode(rc.node.DB().Read().Unwatched(), node) == nil {
 		return
 	}
-	rc.Log.Info("member left, deregistering it from the catalog", "node", node)
+	rc.log.Info("member left, deregistering it from the catalog", "node", node)
 	if _, err := rc.node.Apply(ctx, &catalog.Deregister{Node: node}); err != nil && ctx.Err() == nil {
-		rc.Log.Warn("failed to remove a member from the catalog", "node", node, "error", err)
+		rc.log.Warn("failed to remove a member from the catalog", "node", node, "error", err)
 	}
 }
 
 // registerSelf registers this server's node before its leadership is announced.
 func (rc *reconciler) registerSelf(ctx context.Context) error {
 	r := rc.selfRegistration()
-	m := gossip.Member{Name: rc.Cfg.Node.Name, Addr: rc.Cfg.Network.Endpoints.Advertise, Meta: rc.Tags(), Ours: true,
+	m := gossip.Member{Name: rc.nodeName, Addr: rc.advertise, Meta: rc.tags(), Ours: true,
 		Versions: gossip.MemberVersions{ProtocolMin: 1, ProtocolMax: 5, ProtocolCur: 2}}
 	r.Checks = []*catalog.Check{serfCheck(m.Name, catalog.Passing, serfAlive)}
 	r.Service = serverInstance(m)
@@ -201,7 +218,7 @@ func (rc *reconciler) register(ctx context.Context, m gossip.Member, status, out
 			return nil
 		}
 	}
-	if m.Name == rc.Cfg.Node.Name {
+	if m.Name == rc.nodeName {
 		return rc.registerSelf(ctx)
 	}
 	if status == catalog.Passing {
@@ -216,7 +233,7 @@ func (rc *reconciler) writeMember(ctx context.Context, r *catalog.Register) erro
 	tx := rc.node.DB().Read().Unwatched()
 	n := catalog.FindNode(tx, r.Node)
 	if n != nil && n.ID != "" && !strings.EqualFold(n.ID, r.ID) && catalog.FindCheck(tx, n.Node, serfCheckID) != nil {
-		rc.Log.Warn("replacing stale catalog node: a live member has the same name and a different ID", "node", n.Node, "id", r.ID, "old_id", n.ID)
+		rc.log.Warn("replacing stale catalog node: a live member has the same name and a different ID", "node", n.Node, "id", r.ID, "old_id", n.ID)
 		if err := rc.markFailed(ctx, n); err != nil {
 			return err
 		}
@@ -244,9 +261,9 @@ func (rc *reconciler) updateNode(ctx context.Context, r *catalog.Register) error
 			return nil
 		}
 		n := *old
-		n.Node, n.ID, n.Address, n.Datacenter = r.Node, r.ID, r.Address, cmp.Or(r.Datacenter, rc.Cfg.Node.Datacenter)
-		if r.Node == rc.Cfg.Node.Name {
-			own := rc.CatalogNode() // read after old, so that it is at least as recent
+		n.Node, n.ID, n.Address, n.Datacenter = r.Node, r.ID, r.Address, cmp.Or(r.Datacenter, rc.datacenter)
+		if r.Node == rc.nodeName {
+			own := rc.catalogNode() // read after old, so that it is at least as recent
 			n.TaggedAddresses, n.Meta, n.Locality = own.TaggedAddresses, own.Meta, own.Locality
 		}
 		if reflect.DeepEqual(&n, old) {
@@ -285,7 +302,7 @@ func sameServer(tx *state.Tx, m gossip.Member, want *catalog.Instance) bool {
 // write applies a registration directly to Raft.
 func (rc *reconciler) write(ctx context.Context, r *catalog.Register) error {
 	if r.Datacenter == "" {
-		r.Datacenter = rc.Cfg.Node.Datacenter
+		r.Datacenter = rc.datacenter
 	}
 	_, err := rc.node.Apply(ctx, r)
 	return err
@@ -312,8 +329,8 @@ func serverInstance(m gossip.Member) *catalog.Instance {
 }
 
 // selfRegistration returns the catalog registration of this agent's node.
-func (d *Deps) selfRegistration() *catalog.Register {
-	n := d.CatalogNode()
+func (rc *reconciler) selfRegistration() *catalog.Register {
+	n := rc.catalogNode()
 	return &catalog.Register{Datacenter: n.Datacenter, ID: n.ID, Node: n.Node, Address: n.Address,
 		TaggedAddresses: n.TaggedAddresses, NodeMeta: n.Meta, Locality: n.Locality}
 }

@@ -7,8 +7,6 @@ import (
 	"reflect"
 	"testing"
 
-	"lictor/agent/agentenv"
-	"lictor/agent/config"
 	"lictor/catalog"
 	"lictor/gossip"
 	"lictor/internal/state"
@@ -60,12 +58,10 @@ func TestReconcilePreservesConcurrentAntiEntropySync(t *testing.T) {
 			}
 			own, want := node(id, "::1", "old"), node(id, "::1", "new")
 			log := &racingLog{Local: local}
-			rc := &reconciler{node: log, Deps: &Deps{
-				Env:         &agentenv.Env{Cfg: &config.Config{}, Log: slog.New(slog.DiscardHandler)},
-				CatalogNode: func() *catalog.Node { return own },
-				Tags:        func() gossip.Tags { return gossip.Tags{} },
-			}}
-			rc.Cfg.Node.Name, rc.Cfg.Node.Datacenter = c.leader, "dc1"
+			rc := &reconciler{node: log, nodeName: c.leader, datacenter: "dc1", log: slog.New(slog.DiscardHandler),
+				catalogNode: func() *catalog.Node { return own },
+				tags:        func() gossip.Tags { return gossip.Tags{} },
+			}
 			sync := func(n *catalog.Node) {
 				if _, err := local.Apply(t.Context(), &catalog.Register{ID: n.ID, Node: n.Node, Address: n.Address, Datacenter: n.Datacenter,
 					TaggedAddresses: n.TaggedAddresses, NodeMeta: n.Meta, Locality: n.Locality}); err != nil {

@@ -5,11 +5,11 @@ package server
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"sync"
 	"time"
 
-	"lictor/agent/agentenv"
 	"lictor/agent/autoconfig"
 	"lictor/agent/config"
 	"lictor/agent/federation"
@@ -17,11 +17,14 @@ import (
 	"lictor/catalog"
 	"lictor/gossip"
 	"lictor/internal/acl"
+	"lictor/internal/atrest"
+	"lictor/internal/consulwire/grpcapi"
 	"lictor/internal/consulwire/transport"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
 	"lictor/internal/session"
 	"lictor/internal/state"
+	"lictor/internal/telemetry"
 	"lictor/internal/tlsconfig"
 	"lictor/internal/view"
 	"lictor/raftstore"
@@ -29,7 +32,7 @@ import (
 
 // Server runs an agent's Raft node and the RPC services on top of it.
 type Server struct {
-	*Deps
+	Config
 	Router       *router.Router
 	Views        *view.Views
 	Handler      *handler
@@ -40,6 +43,7 @@ type Server struct {
 	Registry     rpc.Registry[acl.Authorizer]
 	calls        *rpc.Server       // nil until Open succeeds
 	consul       *transport.Server // nil until Open succeeds, or if Consul's protocol is disabled
+	consulGRPC   *grpcapi.Server   // nil if consul is nil
 	opened       chan struct{}     // closed by EnableLeaderLoop
 	count        *callCounts
 	Quorum       *quorumStatus
@@ -52,14 +56,26 @@ type Server struct {
 // ResolveFunc returns the authorizer for a token.
 type ResolveFunc = func(ctx context.Context, token string) (acl.Authorizer, error)
 
-// Deps are the parts of the agent that a server uses.
-type Deps struct {
-	*agentenv.Env
+// Config configures a Server. The server passes each of its parts only the values that the part needs.
+type Config struct {
+	Context  context.Context       // canceled before Stop is called
+	Go       func(func())          // starts a goroutine that shutdown waits for
+	Fail     func(error)           // reports a fatal error, which stops the agent
+	Settings *config.Config        // as loaded at startup
+	Current  func() *config.Config // with reloads applied
+	NodeID   string
+	Started  time.Time
+	Build    string // see raftstore.Config
+	Log      *slog.Logger
+	Metrics  *telemetry.Registry
+
+	Keyring   *atrest.Ring            // keys for encryption at rest
+	DiskFault func(step string) error // nil outside tests; see agent.Config
+
 	LAN, WAN *gossip.Pool // WAN is nil if WAN gossip is disabled
-	Build    string       // see raftstore.Config
 	Mux      *rpc.Mux
 	TLS      *tlsconfig.Store
-	Dial     router.DialFunc
+	Routing  router.Config
 	DialRaft func(ctx context.Context, id, address string) (net.Conn, error)
 	DialPeer func(ctx context.Context, address string) (net.Conn, error)
 
@@ -68,24 +84,28 @@ type Deps struct {
 	NewResolver func(*raftstore.Node) ResolveFunc
 	ResolveInTx func(*state.Tx, string) (acl.Authorizer, error) // nil if ACLs are disabled
 
+	ReplicationToken func() string     // the current acl.tokens.replication
 	TriggerSync      func()            // requests an anti-entropy sync
 	OnBootstrapReset func(path string) // called when an ACL bootstrap reset file is used
 }
 
-// New returns a server that is ready to Open.
-func New(d *Deps) *Server {
-	s := &Server{Deps: d, opened: make(chan struct{}), count: newCallCounts(d.Metrics)}
-	s.Router = router.New(d.Env, d.LAN, d.Dial, s.leader)
-	s.Federation = federation.New(d.Env, s.Router, d.LAN, d.WAN, s.outboundToken)
+// New returns a server that is ready to Open. The caller must call Stop, even if Open fails.
+func New(c Config) *Server {
+	s := &Server{Config: c, opened: make(chan struct{}), count: newCallCounts(c.Metrics)}
+	s.Router = router.New(c.Routing, s.leader)
+	s.Federation = federation.New(federation.Config{Context: c.Context, Go: c.Go, NodeID: c.NodeID, NodeName: c.Settings.Node.Name,
+		Datacenter: c.Settings.Node.Datacenter, Router: s.Router, LAN: c.LAN, WAN: c.WAN, Transport: c.Settings.WANTransport(),
+		Log: c.Log, Metrics: c.Metrics, OutboundToken: s.outboundToken})
 	s.Handler = &handler{server: s}
-	s.Handler.limiter.set(&d.Cfg.Limits.Requests)
+	s.Handler.limiter.set(&c.Settings.Limits.Requests)
 	return s
 }
 
 // Open starts Raft and serves RPCs. The leader loop waits for EnableLeaderLoop.
 func (s *Server) Open() error {
-	mux, l := s.Mux, &s.Cfg.Limits
-	autoConfig, err := autoconfig.NewServer(s.Env, s.LAN)
+	mux, l := s.Mux, &s.Settings.Limits
+	autoConfig, err := autoconfig.NewServer(autoconfig.ServerConfig{Authorization: s.Settings.Auto.Config.Authorization,
+		Datacenter: s.Settings.Node.Datacenter, LAN: s.LAN, Current: s.Current, Log: s.Log})
 	if err != nil {
 		return err
 	}
@@ -104,8 +124,7 @@ func (s *Server) Open() error {
 	if s.Raft, err = raftstore.Open(conf); err != nil {
 		return err
 	}
-	s.Cleanups.Add(s.Raft.Stop)
-	s.gate = &restoreGate{node: s.Raft, enabled: s.Cfg.Server.AwaitRestore, ungated: s.NewResolver(s.Raft)}
+	s.gate = &restoreGate{node: s.Raft, enabled: s.Settings.Server.AwaitRestore, ungated: s.NewResolver(s.Raft)}
 	s.resolve = s.gate.resolve
 	if s.gate.closed() {
 		s.Log.Warn("await_restore is set: in a new cluster, requests fail until a snapshot is restored; with ACLs, the restore needs acl.tokens.initial_management")
@@ -114,33 +133,46 @@ func (s *Server) Open() error {
 	s.services.verify = s.newVerifier()
 	s.openPeering()
 	autoConfig.Signer, autoConfig.ACLs = s.services.signer, s.services.acl
-	s.Quorum = &quorumStatus{Deps: s.Deps, node: s.Raft, route: s.Router, services: s.services, turn: make(chan struct{}, 1)}
-	s.bootstrapper = &bootstrapper{Deps: s.Deps, node: s.Raft, route: s.Router}
-	members := &reconciler{Deps: s.Deps, node: s.Raft, federation: s.Federation, events: make(chan gossip.Event, 1024)}
-	s.leaderLoop = &leaderLoop{Deps: s.Deps, node: s.Raft, route: s.Router, services: s.services, members: members, gate: s.gate}
-	s.leaderLoop.caRenewer = s.newCARenewer()
+	s.Quorum = &quorumStatus{ctx: s.Context, nodeID: s.NodeID, expect: s.Settings.Server.BootstrapExpect, lan: s.LAN, node: s.Raft, route: s.Router,
+		nameOf: s.services.raft.NameOf, turn: make(chan struct{}, 1)}
+	s.bootstrapper = &bootstrapper{nodeID: s.NodeID, expect: s.Settings.Server.BootstrapExpect, readReplica: s.Settings.Server.ReadReplica,
+		lan: s.LAN, node: s.Raft, route: s.Router, log: s.Log}
+	s.leaderLoop = s.newLeaderLoop()
 	s.services.registerMethods(&s.Registry)
 	rpc.Handle(&s.Registry, InviteMethod, s.bootstrapper.handleInvite)
 	rpc.Handle(&s.Registry, ca.IntroduceMethod, autoConfig.Handle)
 	rpc.Handle(&s.Registry, ca.AgentTokenMethod, autoConfig.AgentToken)
 	s.openReplication()
-	s.Views = view.New(view.Config{Log: &holdingLog{s.Raft, s}, Source: s.Federation, Counts: view.NewCounts(s.Metrics, true), Resolve: s.resolve, Datacenter: s.Cfg.Node.Datacenter,
-		DefaultWait: s.Cfg.Queries.DefaultTime, MaxWait: s.Cfg.Queries.MaxTime})
+	s.Views = view.New(view.Config{Log: &holdingLog{s.Raft, s}, Source: s.Federation, Counts: view.NewCounts(s.Metrics, true), Resolve: s.resolve, Datacenter: s.Settings.Node.Datacenter,
+		DefaultWait: s.Settings.Queries.DefaultTime, MaxWait: s.Settings.Queries.MaxTime})
 	s.services.registerQueries(s.Views)
 	s.startMetrics()
 	s.startBackupMetrics(s.Metrics)
 	s.Metrics.Collect(s.services.verify.Gauges)
 	s.Metrics.Collect(s.services.kvReplicationGauges)
-	s.Tasks.Go(func() { s.Raft.WatchLeader(s.Ctx, s.Router.Servers.LeaderChanged) })
-	if s.Cfg.Queries.RPC.EnableConsulProtocol {
+	s.Go(func() { s.Raft.WatchLeader(s.Context, s.Router.Servers.LeaderChanged) })
+	if s.Settings.Queries.RPC.EnableConsulProtocol {
 		s.serveConsul()
 	}
 	mux.Serve()
 	calls.Serve()
 	s.calls = calls
-	s.Cleanups.Add(func() error { calls.Stop(); return nil })
-	s.Cleanups.Add(func() error { s.Views.Stop(); return nil })
 	return nil
+}
+
+// Stop stops everything that New and Open started, in reverse order.
+func (s *Server) Stop() error {
+	defer s.Router.Stop()
+	if s.Raft == nil { // Open failed
+		return nil
+	}
+	s.Views.Stop()
+	s.calls.Stop()
+	if s.consul != nil {
+		s.consulGRPC.Stop()
+		s.consul.Stop()
+	}
+	return s.Raft.Stop()
 }
 
 // maxArgs returns an RPC size limit large enough to forward any request that the HTTP API accepts.
@@ -155,8 +187,8 @@ const expelTime = 5 * time.Second
 func (s *Server) RequireTLS(incoming bool) {
 	s.Raft.Reconnect()
 	if incoming {
-		s.Tasks.Go(func() {
-			ctx, cancel := context.WithTimeout(s.Ctx, expelTime)
+		s.Go(func() {
+			ctx, cancel := context.WithTimeout(s.Context, expelTime)
 			defer cancel()
 			if s.consul != nil {
 				var consul sync.WaitGroup
@@ -179,16 +211,16 @@ func (s *Server) Reload(fresh *config.Config) error {
 		return fmt.Errorf("raft_snapshot_threshold, raft_snapshot_interval, raft_trailing_logs: %w", err)
 	}
 	if s.Raft.Leads() {
-		s.leaderLoop.ensureEntries(s.Ctx)
+		s.leaderLoop.ensureEntries(s.Context)
 	}
 	return nil
 }
 
-// EnableLeaderLoop lets the leader loop run. Call it once, when Deps.TriggerSync is usable.
+// EnableLeaderLoop lets the leader loop run. Call it once, when Config.TriggerSync is usable.
 func (s *Server) EnableLeaderLoop() { close(s.opened) }
 
 // StartBootstrap forms a cluster in the background once bootstrap_expect servers are known.
-func (s *Server) StartBootstrap() { s.bootstrapper.start() }
+func (s *Server) StartBootstrap() { s.Go(func() { s.bootstrapper.run(s.Context) }) }
 
 // HandleLANEvent notifies autopilot, the reconciler and the federation. If the reconciler's queue is full, its next full pass
 // picks up the change.

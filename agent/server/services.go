@@ -36,11 +36,11 @@ import (
 func (s *Server) newServices(node *raftstore.Node) *services {
 	log := &holdingLog{node, s}
 	keys := kv.NewExpiry(node, s.Log.With("module", "agent.server"))
-	entries := &catalog.Service{Log: node, Datacenter: s.Cfg.Node.Datacenter, Distance: coordinate.Distance, Gateways: configentry.Gateways{}}
+	entries := &catalog.Service{Log: node, Datacenter: s.Settings.Node.Datacenter, Distance: coordinate.Distance, Gateways: configentry.Gateways{}}
 	entries.Central = serviceconfig.Central{}
 	entries.HasOldServers = func() bool { return s.configEntryVersion(node) == 0 }
 	features := &raftstore.FeatureGate{Node: node, Advertised: s.advertisedFeatures, Releases: releases()}
-	authority := &ca.Service{Log: node, Enabled: s.HasCA(), Primary: s.Primary(), RequireFeature: features.Require}
+	authority := &ca.Service{Log: node, Enabled: s.Settings.HasCA(), Primary: s.Settings.Primary(), RequireFeature: features.Require}
 	entries.RequireFeature = features.Require
 	pilot := &autopilot.Service{Node: node, Features: features, Members: s.servers, FetchStats: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {
 		return logStats(ctx, s.Router, rpc.Target{ID: m.ID, Address: m.Address})
@@ -50,15 +50,15 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		autopilot:     pilot,
 		acl:           s.newACLService(node),
 		ca:            authority,
-		signer:        ca.NewSigner(authority, s.Cfg.Auto.Encrypt.AllowTLS, s.Cfg.Node.Datacenter, s.Cfg.DNS.Domain, s.Cfg.DNS.AltDomain),
+		signer:        ca.NewSigner(authority, s.Settings.Auto.Encrypt.AllowTLS, s.Settings.Node.Datacenter, s.Settings.DNS.Domain, s.Settings.DNS.AltDomain),
 		catalog:       entries,
 		coordinate:    s.newCoordinates(node),
 		event:         &userevent.Service{Broadcast: s.LAN.UserEvent, NeedsLegacy: s.LAN.HasLegacyMembers},
-		gossip:        &gossip.Service{LAN: s.LAN, WAN: s.WAN, Datacenter: s.Cfg.Node.Datacenter},
+		gossip:        &gossip.Service{LAN: s.LAN, WAN: s.WAN, Datacenter: s.Settings.Node.Datacenter},
 		kv:            &kv.Service{Log: node, Expiry: keys},
 		kvHistory:     &history.Service{Log: node, Logger: s.Log.With("module", "agent.server"), RequireFeature: features.Require},
 		kvReplication: s.newKVReplication(node),
-		query: &preparedquery.Keeper{Log: node, Catalog: entries, Datacenter: s.Cfg.Node.Datacenter, Remotes: queryFailover{s}, Resolve: s.ResolveInTx,
+		query: &preparedquery.Keeper{Log: node, Catalog: entries, Datacenter: s.Settings.Node.Datacenter, Remotes: queryFailover{s}, Resolve: s.ResolveInTx,
 			Times: preparedquery.NewTimes(s.Metrics)},
 		raft: &raftstore.Service{Node: node, Features: features, AwaitingRestore: s.gate.closed, LastIndexOf: pilot.LastIndex, NameOf: func(id string) string {
 			for _, m := range s.LAN.Members() {
@@ -68,59 +68,59 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 			}
 			return ""
 		}},
-		chain: discoverychain.Service{Datacenter: s.Cfg.Node.Datacenter},
-		entry: &configentry.Service{Log: node, Datacenter: s.Cfg.Node.Datacenter, DenyCalls: s.deniesCalls(), AfterWrite: binder.EntryWritten,
+		chain: discoverychain.Service{Datacenter: s.Settings.Node.Datacenter},
+		entry: &configentry.Service{Log: node, Datacenter: s.Settings.Node.Datacenter, DenyCalls: s.deniesCalls(), AfterWrite: binder.EntryWritten,
 			ClusterVersion: func() int { return s.configEntryVersion(node) }, Logger: s.Log.With("module", "agent.server")},
 		routeBinder: binder,
 		session: &session.Service{Log: node, Delays: &s.lockDelays, Expiry: session.NewExpiry(node, s.Log.With("module", "agent.server"), s.Metrics),
-			Keys: keys, MinTTL: s.Cfg.Queries.SessionTTLMin, Renewed: s.Metrics.Sample("session.renew")},
-		summary:  summary.Service{Gateways: configentry.Gateways{}, Datacenter: s.Cfg.Node.Datacenter, Domain: s.Cfg.DNS.Domain},
-		topology: topology.Service{Datacenter: s.Cfg.Node.Datacenter, DefaultAllow: !s.deniesCalls()},
+			Keys: keys, MinTTL: s.Settings.Queries.SessionTTLMin, Renewed: s.Metrics.Sample("session.renew")},
+		summary:  summary.Service{Gateways: configentry.Gateways{}, Datacenter: s.Settings.Node.Datacenter, Domain: s.Settings.DNS.Domain},
+		topology: topology.Service{Datacenter: s.Settings.Node.Datacenter, DefaultAllow: !s.deniesCalls()},
 		upgrade:  s.newUpgradeService(features),
 		txn:      &txn.Service{Log: log, Catalog: entries, Delays: &s.lockDelays, Keys: keys, Reads: s.Metrics.Sample("txn.read")},
 	}
 }
 
 // deniesCalls reports whether mesh traffic that matches no intention is denied. It falls back to the ACL default policy.
-func (d *Deps) deniesCalls() bool {
-	if policy := d.Cfg.Mesh.Intentions; policy != "" {
+func (s *Server) deniesCalls() bool {
+	if policy := s.Settings.Mesh.Intentions; policy != "" {
 		return policy == "deny"
 	}
-	return d.Cfg.ACL.Enabled && d.Cfg.ACL.DefaultPolicy == "deny"
+	return s.Settings.ACL.Enabled && s.Settings.ACL.DefaultPolicy == "deny"
 }
 
 // newCoordinates builds the network coordinate service, which batches writes.
 func (s *Server) newCoordinates(node *raftstore.Node) *coordinate.Service {
 	known := func(tx *state.Tx, name string) bool { return catalog.FindNode(tx, name) != nil }
-	pace := &s.Cfg.Internal.Consul
+	pace := &s.Settings.Internal.Consul
 	batching := coordinate.Batching{Period: pace.UpdatePeriod, Size: pace.BatchSize, MaxBatches: pace.MaxBatches}
 	report := func(err error) { s.Log.Warn("failed to write network coordinates", "error", err) }
 	return &coordinate.Service{Log: node, Known: known, Datacenters: s.Federation.Datacenters, Names: s.Federation.DatacenterNames, Batcher: coordinate.NewBatcher(node, batching, known, report)}
 }
 
 // newACLService builds the ACL service.
-func (d *Deps) newACLService(log state.Log) *aclstore.Service {
-	s := &aclstore.Service{Log: log, Datacenter: d.Cfg.Node.Datacenter, Enabled: d.Cfg.ACL.Enabled, Defaults: d.ACLDefaults(), NoBootstrap: d.Cfg.ACL.MSPDisableBootstrap, Keys: jwt.Remembering().WithLog(d.Log),
-		Primary: d.Primary(), TokenReplication: d.ReplicatesTokens()}
-	if dir := d.DataDir(); dir != "" {
+func (s *Server) newACLService(log state.Log) *aclstore.Service {
+	service := &aclstore.Service{Log: log, Datacenter: s.Settings.Node.Datacenter, Enabled: s.Settings.ACL.Enabled, Defaults: s.Settings.ACLDefaults(), NoBootstrap: s.Settings.ACL.MSPDisableBootstrap, Keys: jwt.Remembering().WithLog(s.Log),
+		Primary: s.Settings.Primary(), TokenReplication: s.Settings.ACL.TokenReplication}
+	if dir := s.Settings.DataDir(); dir != "" {
 		path := filepath.Join(dir, "acl-bootstrap-reset")
-		s.ResetIndex = func() uint64 {
+		service.ResetIndex = func() uint64 {
 			text, err := textfile.Read(path)
 			if err != nil {
 				return 0
 			}
 			index, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
 			if err != nil {
-				d.Log.Warn("invalid ACL bootstrap reset file; it must contain the reset index from the bootstrap error", "file", path)
+				s.Log.Warn("invalid ACL bootstrap reset file; it must contain the reset index from the bootstrap error", "file", path)
 			}
 			return index
 		}
-		s.ClearResetIndex = func() {
-			d.OnBootstrapReset(path)
+		service.ClearResetIndex = func() {
+			s.OnBootstrapReset(path)
 			if err := os.Remove(path); err != nil {
-				d.Log.Warn("failed to remove the ACL bootstrap reset file", "file", path, "error", err)
+				s.Log.Warn("failed to remove the ACL bootstrap reset file", "file", path, "error", err)
 			}
 		}
 	}
-	return s
+	return service
 }

@@ -1,0 +1,43 @@
+package config
+
+import (
+	"lictor/gossip"
+	"lictor/internal/acl"
+)
+
+// DataDir returns the data directory, or "" in dev mode, where nothing is persisted.
+func (c *Config) DataDir() string {
+	if c.Node.DevMode {
+		return ""
+	}
+	return c.Node.DataDir
+}
+
+// Primary returns the primary datacenter, or "" if this datacenter is the primary.
+func (c *Config) Primary() string {
+	if c.Federate.Primary == c.Node.Datacenter {
+		return ""
+	}
+	return c.Federate.Primary
+}
+
+// SignsAgentCerts reports whether this server issues certificates to client agents.
+func (c *Config) SignsAgentCerts() bool {
+	return c.Auto.Encrypt.AllowTLS || c.Auto.Config.Authorization.Enabled
+}
+
+// HasCA reports whether the built-in CA is in use.
+func (c *Config) HasCA() bool { return c.Mesh.Connect.Enabled || c.SignsAgentCerts() }
+
+// AutoCert reports whether this agent gets its certificate from the servers.
+func (c *Config) AutoCert() bool { return c.Auto.Encrypt.TLS || c.Auto.Config.Enabled }
+
+// ACLDefaults returns the policy that applies when no rule matches.
+func (c *Config) ACLDefaults() acl.Defaults {
+	return acl.Defaults{AllowAll: c.ACL.DefaultPolicy == "allow", KeyList: c.ACL.KeyListPolicy}
+}
+
+// WANTransport returns the configured WAN gossip transport.
+func (c *Config) WANTransport() gossip.Transport {
+	return gossip.ParseTransport(c.Gossip.WAN.Transport)
+}
