@@ -16,6 +16,7 @@ import (
 	"lictor/gossip"
 	"lictor/httpapi"
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/telemetry"
 	"lictor/internal/tlsconfig"
@@ -243,7 +244,7 @@ func (gp *gossipPools) join(j joining) {
 	}
 	gp.tasks.Go(func() {
 		gp.awaitClusterID()
-		begun, pause := time.Now(), min(minJoinBackoff, j.interval)
+		start, backoff := time.Now(), retry.Backoff{Min: minJoinBackoff, Max: j.interval}
 		for try := 1; ; try++ {
 			addresses, unknown := discover(gp.ctx, j.addresses)
 			n, err := j.pool.Join(gp.ctx, addresses)
@@ -258,17 +259,15 @@ func (gp *gossipPools) join(j joining) {
 			if gp.ctx.Err() != nil {
 				return
 			}
-			if j.most > 0 && try >= j.most && time.Since(begun) >= time.Duration(j.most-1)*j.interval {
+			if j.most > 0 && try >= j.most && time.Since(start) >= time.Duration(j.most-1)*j.interval {
 				gp.fail(fmt.Errorf("%s: failed to join any of %v after %d attempts: %w", j.key, addresses, try, err))
 				return
 			}
-			gp.Log.Warn("failed to join the cluster, trying again", "by", j.key, "addresses", addresses, "retry_in", pause, "error", err)
-			select {
-			case <-time.After(pause):
-			case <-gp.ctx.Done():
+			delay := backoff.Next()
+			gp.Log.Warn("failed to join the cluster, trying again", "by", j.key, "addresses", addresses, "retry_in", delay, "error", err)
+			if retry.Sleep(gp.ctx, delay) != nil {
 				return
 			}
-			pause = min(2*pause, j.interval)
 		}
 	})
 }

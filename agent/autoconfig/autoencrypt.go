@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"time"
@@ -55,7 +54,7 @@ func parseAll(texts []string) ([]*x509.Certificate, error) {
 
 // renewCert obtains and renews the certificate until ctx is done.
 func (ac *Client) renewCert(ctx context.Context, pool *rpc.Pool, route *router.Router) {
-	again := minBackoff
+	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff, Jitter: true}
 	for ctx.Err() == nil {
 		changed := route.Servers.Changed()
 		granted, err := ac.requestCert(ctx, pool, route)
@@ -63,11 +62,10 @@ func (ac *Client) renewCert(ctx context.Context, pool *rpc.Pool, route *router.R
 			if !errors.Is(err, router.ErrNoServers) && ctx.Err() == nil {
 				ac.cfg.Log.Warn("auto_encrypt: certificate request failed", "error", err)
 			}
-			retry.Wait(ctx, changed, again/2+rand.N(again/2))
-			again = min(2*again, maxBackoff)
+			retry.Wait(ctx, changed, backoff.Next())
 			continue
 		}
-		again = minBackoff
+		backoff.Reset()
 		ac.cfg.Certs.Grant(granted)
 		leaf := granted.Pair.Leaf
 		ac.cfg.Log.Info("auto_encrypt: received certificate", "id", leaf.URIs[0].String(), "not_after", leaf.NotAfter.Format(time.RFC3339))

@@ -133,13 +133,14 @@ func (ac *Client) readPersisted() (*response, error) {
 func (ac *Client) requestWithRetry(ctx context.Context) (*response, error) {
 	pool := ac.unauthenticatedPool()
 	defer pool.Stop()
-	for again := minBackoff; ; again = min(2*again, maxBackoff) {
+	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff}
+	for {
 		in, err := ac.request(ctx, pool)
 		if err == nil {
 			return in, nil
 		}
 		ac.cfg.Log.Warn("auto_config: request failed, retrying", "error", err)
-		if !retry.Wait(ctx, nil, again) {
+		if backoff.Sleep(ctx) != nil {
 			return nil, fmt.Errorf("no server provided a configuration within %s: %w", startupTimeout, err)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -137,10 +136,10 @@ func (c *Client) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Pac
 // WatchLeader subscribes to leader changes until ctx is done, switching servers on failure.
 func (c *Client) WatchLeader(ctx context.Context) {
 	route := c.Router
+	backoff := retry.Backoff{Min: router.MaxBackoff, Max: router.MaxBackoff, Jitter: true}
 	for ctx.Err() == nil {
 		changed := route.Servers.Changed()
 		t, ok := route.Servers.Best()
-		pause := router.MaxBackoff
 		if ok {
 			err := route.Stream(ctx, t, rpc.Header{}, router.LeaderMethod, nil, c.setLeader)
 			c.leader.Store(nil)
@@ -148,7 +147,7 @@ func (c *Client) WatchLeader(ctx context.Context) {
 				c.cfg.Routing.Log.Debug("leader subscription failed", "server", t.Address, "error", err)
 			}
 		}
-		retry.Wait(ctx, changed, pause/2+rand.N(pause/2))
+		retry.Wait(ctx, changed, backoff.Next())
 	}
 }
 

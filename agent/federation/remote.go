@@ -191,10 +191,11 @@ func (r *remoteDC) awaitRecovery() {
 		r.circuitOpen.Store(false)
 		close(r.circuitClosed)
 	}()
-	for pause := minRecoveryBackoff; r.fed.cfg.Context.Err() == nil; pause = min(2*pause, maxRecoveryBackoff) {
+	backoff := retry.Backoff{Min: minRecoveryBackoff, Max: maxRecoveryBackoff}
+	for r.fed.cfg.Context.Err() == nil {
 		changed := r.servers.Changed()
 		list := r.servers.All()
-		if len(list) == 0 || r.pingAny(list, changed) || !retry.Wait(r.fed.cfg.Context, changed, pause) {
+		if len(list) == 0 || r.pingAny(list, changed) || !retry.Wait(r.fed.cfg.Context, changed, backoff.Next()) {
 			return
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"sync/atomic"
 	"time"
@@ -56,7 +55,8 @@ func (r *Router) Do(ctx context.Context, choose func() (rpc.Target, bool), idemp
 		return errRateLimited
 	}
 	var end time.Time
-	for pause := minBackoff; ; pause = min(2*pause, MaxBackoff) {
+	backoff := retry.Backoff{Min: minBackoff, Max: MaxBackoff, Jitter: true}
+	for {
 		changed := r.Servers.Changed()
 		err := ErrNoServers
 		if t, ok := choose(); ok {
@@ -76,7 +76,7 @@ func (r *Router) Do(ctx context.Context, choose func() (rpc.Target, bool), idemp
 		}
 		if left := end.Sub(now); left <= 0 {
 			return r.countFailure(err)
-		} else if !retry.Wait(ctx, changed, min(left, pause/2+rand.N(pause/2))) {
+		} else if !retry.Wait(ctx, changed, min(left, backoff.Next())) {
 			return notExecuted(ctx)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"lictor/catalog/coordinate"
 	"lictor/gossip"
+	"lictor/internal/retry"
 	"lictor/internal/rpc"
 )
 
@@ -48,9 +49,9 @@ const leaderlessDelay = 2 * time.Minute
 
 // failure records a server's latest failure and its probe backoff.
 type failure struct {
-	at    time.Time
-	delay time.Duration
-	retry *time.Timer
+	at      time.Time
+	backoff retry.Backoff
+	timer   *time.Timer
 }
 
 func newServerList(self string, distance func(name string) time.Duration) *ServerList {
@@ -183,8 +184,8 @@ func (r *ServerList) markFailed(all map[string]*failure, id string, delay time.D
 	defer r.mu.Unlock()
 	f := all[id]
 	if f == nil {
-		f = &failure{delay: delay}
-		f.retry = time.AfterFunc(f.delay, func() { r.reprobe(all, id, f, check) })
+		f = &failure{backoff: retry.Backoff{Min: delay, Max: maxReprobeDelay}}
+		f.timer = time.AfterFunc(f.backoff.Next(), func() { r.reprobe(all, id, f, check) })
 		all[id] = f
 	}
 	f.at = time.Now()
@@ -201,8 +202,7 @@ func (r *ServerList) reprobe(all map[string]*failure, id string, f *failure, che
 	case useful:
 		delete(all, id)
 	default:
-		f.delay = min(2*f.delay, maxReprobeDelay)
-		f.retry.Reset(f.delay)
+		f.timer.Reset(f.backoff.Next())
 	}
 }
 
@@ -216,7 +216,7 @@ func (r *ServerList) MarkHealthy(id string) {
 // clearFailure removes a failure and cancels its probe. The caller holds mu.
 func clearFailure(all map[string]*failure, id string) {
 	if f := all[id]; f != nil {
-		f.retry.Stop()
+		f.timer.Stop()
 		delete(all, id)
 	}
 }

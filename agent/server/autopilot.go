@@ -10,6 +10,7 @@ import (
 	"lictor/agent/federation"
 	"lictor/catalog"
 	"lictor/gossip"
+	"lictor/internal/retry"
 	"lictor/raftstore"
 	"lictor/raftstore/autopilot"
 )
@@ -39,12 +40,7 @@ const followerHealthInterval = 5 * time.Second
 
 // reportHealthAsFollower keeps the autopilot gauges current while this server is not the leader, until ctx ends.
 func (l *leaderLoop) reportHealthAsFollower(ctx context.Context) {
-	for {
-		select {
-		case <-time.After(followerHealthInterval):
-		case <-ctx.Done():
-			return
-		}
+	for retry.Sleep(ctx, followerHealthInterval) == nil {
 		if l.node.Leads() {
 			continue
 		}

@@ -12,6 +12,7 @@ import (
 	"lictor/agent/config"
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/retry"
 	"lictor/internal/schema"
 	"lictor/internal/snapshot/backup"
 	"lictor/internal/state"
@@ -46,7 +47,8 @@ type backupScheduler struct {
 	tidied     bool   // the service has been removed from other nodes
 	running    chan backupResult
 	retry      time.Time // earliest next attempt
-	failed     int       // consecutive failures
+	backoff    retry.Backoff
+	failed     int // consecutive failures
 }
 
 // backupResult is the outcome of an attempt. It is empty if no backup was due.
@@ -98,6 +100,7 @@ func (k *backupScheduler) configure(ctx context.Context, conf config.Backup, now
 	old := k.conf.Snapshot.Service
 	k.conf, k.since, k.retry, k.failed, k.tidied, k.unverified = conf, now, time.Time{}, 0, false, true
 	k.job, k.close = nil, func() {}
+	k.backoff = retry.Backoff{Min: backupRetry, Max: min(backupRetryMax, max(conf.Snapshot.Interval, backupPoll))}
 	if old != "" && old != conf.Snapshot.Service {
 		k.deregister(ctx, old)
 	}
@@ -206,13 +209,14 @@ func (k *backupScheduler) finish(ctx context.Context, r backupResult) {
 	}
 	if r.err == nil {
 		k.failed = 0
+		k.backoff.Reset()
 		return
 	}
 	k.close() // reread credentials and CA files on the next attempt
 	k.job, k.close = nil, func() {}
 	k.failed++
 	k.metrics.Counter("snapshot_agent.failures").Inc()
-	wait := min(backupRetry<<min(k.failed-1, 10), backupRetryMax, max(k.conf.Snapshot.Interval, backupPoll))
+	wait := k.backoff.Next()
 	k.retry = time.Now().Add(wait)
 	k.log.Error("backup failed", "failures", k.failed, "retry_in", wait, "error", r.err)
 }

@@ -186,9 +186,7 @@ const announcePause = 10 * time.Millisecond
 // announce broadcasts LeaderEvent. It retries because the first election can finish before gossip starts.
 func (l *leaderLoop) announce(ctx context.Context) {
 	for l.lan.UserEvent(LeaderEvent, []byte(l.settings.Node.Name)) != nil {
-		select {
-		case <-time.After(announcePause):
-		case <-ctx.Done():
+		if retry.Sleep(ctx, announcePause) != nil {
 			return
 		}
 	}
