@@ -50,8 +50,8 @@ func (ar *aclResolver) resolver(node *raftstore.Node) func(ctx context.Context, 
 				return az, err
 			}
 			if primary != nil && !ar.Cfg.ACL.TokenReplication {
-				if known, ok := primary.Cached(token); ok {
-					return known, nil
+				if cached, ok := primary.Cached(token); ok {
+					return cached, nil
 				}
 			}
 			awaiting := ar.Cfg.Server.AwaitRestore && !server.Populated(node)

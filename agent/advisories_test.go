@@ -17,65 +17,64 @@ import (
 	"lictor/httpapi"
 )
 
-// advisories says where the tests are that keep out what has gone wrong in systems of this kind. The number is the row of the
-// list that they were made from; what they are about is the title.
+// advisories maps each class of vulnerability that has affected similar systems to the tests that guard against it.
 var advisories = []struct {
 	row   int
 	title string
 	tests []string // file and name
 }{
-	{1, "TLS that is asked for is used", []string{"tls_test.go TestNothingLeavesInPlaintext"}},
-	{2, "a client's certificate is not a server's", []string{"tls_test.go TestWhoMaySpeak", "../internal/tlsconfig/tlsconfig_test.go TestSignedForClientsIsNoServer"}},
-	{3, "what stands for a hidden secret is no secret", []string{"advisories_test.go TestAdvisories", "../internal/acl/store/replicate_test.go TestWithheldSecrets", "../internal/test/testcluster/replication_test.go TestReplicationTokenWithoutWrite"}},
-	{4, "a recursive deletion asks for every key", []string{"advisories_test.go TestAdvisories"}},
-	{5, "connections are bounded", []string{"siege_test.go TestSilence", "siege_test.go TestFlood", "abuse_test.go TestSlowHeaders", "abuse_test.go TestTooManyConnections"}},
-	{6, "every path asks for the token", []string{"access_test.go TestEveryPathAsks", "access_test.go TestEveryMethodAsks"}},
-	{7, "no configuration entry stops a server", []string{"advisories_test.go TestAdvisory07ConfigEntries"}},
-	{8, "what is revoked in the primary datacenter is denied in all others within the TTL", []string{"../internal/test/testcluster/replication_test.go TestRevocationReachesTheSecondary", "../internal/test/testcluster/replication_test.go TestTokensOfThePrimaryWithoutCopies"}},
-	{9, "a local token is good in its own datacenter alone", []string{"../internal/test/testcluster/replication_test.go TestWritesOfASecondary", "../internal/test/testcluster/replication_test.go TestTokensOfThePrimaryWithoutCopies"}},
-	{10, "names that are not there do not fill the memory", []string{"hardening_test.go TestManyNamesThatAreNotThere"}},
-	{11, "what does not differ is not written", []string{"../internal/acl/store/replicate_test.go TestCopies", "../internal/test/testcluster/replication_test.go TestTheSecondaryHasWhatThePrimaryOwns"}},
-	{12, "a raw value is no page", []string{"advisories_test.go TestAdvisories"}},
-	{13, "no key and no token in what is shown", []string{"advisories_test.go TestAdvisories"}},
-	{14, "every request has a record", []string{"auditing_test.go TestAdvisory14EveryPathHasARecord"}},
-	{15, "a denial more allows nothing", []string{"../internal/mesh/configentry/intention_test.go TestADenialMoreNeverWidens"}},
-	{16, "Raft and calls among servers need a server's certificate", []string{"tls_test.go TestCallsOfServers", "../internal/tlsconfig/tlsconfig_test.go TestIntermediates"}},
-	{17, "a transaction may do what its operations may", []string{"advisories_test.go TestAdvisory17TransactionsAreNoWayAround"}},
-	{18, "nobody gives more than they have", []string{"advisories_test.go TestAdvisory18NobodyGivesThemselvesMore"}},
-	{19, "no gateway stops a server", []string{"advisories_test.go TestAdvisory19Gateways", "../internal/mesh/configentry/configentry_test.go FuzzParse"}},
+	{1, "configured TLS is used", []string{"tls_test.go TestOutboundConnectionsUseTLS"}},
+	{2, "a client certificate cannot act as a server certificate", []string{"tls_test.go TestServerPortAuthentication", "../internal/tlsconfig/tlsconfig_test.go TestSignedForClientsIsNoServer"}},
+	{3, "the placeholder of a redacted secret is not a valid secret", []string{"advisories_test.go TestAdvisories", "../internal/acl/store/replicate_test.go TestWithheldSecrets", "../internal/test/testcluster/replication_test.go TestReplicationTokenWithoutWrite"}},
+	{4, "a recursive delete checks every key", []string{"advisories_test.go TestAdvisories"}},
+	{5, "connections are limited", []string{"overload_test.go TestStalledConnections", "overload_test.go TestFlood", "badinput_test.go TestSlowHeaders", "badinput_test.go TestTooManyConnections"}},
+	{6, "every endpoint checks the token", []string{"authorization_test.go TestEveryPathChecksACLs", "authorization_test.go TestEveryMethodChecksACLs"}},
+	{7, "no config entry crashes a server", []string{"advisories_test.go TestAdvisory07ConfigEntries"}},
+	{8, "a revocation in the primary datacenter reaches the others within the TTL", []string{"../internal/test/testcluster/replication_test.go TestRevocationReachesTheSecondary", "../internal/test/testcluster/replication_test.go TestTokensOfThePrimaryWithoutCopies"}},
+	{9, "a local token is valid only in its own datacenter", []string{"../internal/test/testcluster/replication_test.go TestWritesOfASecondary", "../internal/test/testcluster/replication_test.go TestTokensOfThePrimaryWithoutCopies"}},
+	{10, "lookups of missing names do not exhaust memory", []string{"hardening_test.go TestMissingNamesUseBoundedMemory"}},
+	{11, "replication does not rewrite unchanged rows", []string{"../internal/acl/store/replicate_test.go TestCopies", "../internal/test/testcluster/replication_test.go TestTheSecondaryHasWhatThePrimaryOwns"}},
+	{12, "a raw value is not served as HTML", []string{"advisories_test.go TestAdvisories"}},
+	{13, "responses contain no keys or tokens", []string{"advisories_test.go TestAdvisories"}},
+	{14, "every request is audited", []string{"auditing_test.go TestAdvisory14EveryPathHasARecord"}},
+	{15, "adding a deny intention never allows more", []string{"../internal/mesh/configentry/intention_test.go TestADenialMoreNeverWidens"}},
+	{16, "Raft and server RPCs require a server certificate", []string{"tls_test.go TestServerOnlyRPCs", "../internal/tlsconfig/tlsconfig_test.go TestIntermediates"}},
+	{17, "a transaction needs the permissions of its operations", []string{"advisories_test.go TestAdvisory17TransactionsCheckACLs"}},
+	{18, "no privilege escalation", []string{"advisories_test.go TestAdvisory18NoPrivilegeEscalation"}},
+	{19, "no gateway entry crashes a server", []string{"advisories_test.go TestAdvisory19Gateways", "../internal/mesh/configentry/configentry_test.go FuzzParse"}},
 	{20, "a check follows no redirect to another host", []string{"../health/http_test.go TestHTTPRedirectToAnotherHost"}},
-	{21, "a claim is no part of an expression", []string{"../internal/acl/store/service_test.go FuzzSelector", "../internal/auth/jwt/claims_test.go FuzzParameters"}},
+	{21, "claims are not interpolated into expressions", []string{"../internal/acl/store/service_test.go FuzzSelector", "../internal/auth/jwt/claims_test.go FuzzParameters"}},
 	{22, "a certificate has one name", []string{"../internal/mesh/ca/sign_test.go TestWhatIsNotSigned"}},
-	{23, "pages and what comes from elsewhere are filtered as all else", []string{"advisories_test.go TestAdvisory23PagesAreFiltered"}},
-	{24, "peers cannot stop a server", []string{"advisories_test.go TestAdvisory24Peers"}},
-	{25, "extensions of proxies are for one's own service", []string{"advisories_test.go TestAdvisory25Extensions"}},
-	{26, "every answer says what it is", []string{"advisories_test.go TestAdvisory26EveryAnswerHasAType"}},
-	{27, "lengths are not believed", []string{"abuse_test.go TestLyingLengths", "abuse_test.go TestEndlessBodies", "abuse_test.go TestLyingMessages"}},
-	{28, "an event's payload is bounded", []string{"abuse_test.go TestTooLargeBodies", "abuse_test.go TestEndlessBodies"}},
-	{29, "a key's name leads nowhere else", []string{"abuse_test.go TestAbsurdPaths", "advisories_test.go TestAdvisories"}},
-	{30, "no file is read that the API names", []string{"advisories_test.go TestAdvisories"}},
-	{31, "nobody registers scripts from elsewhere", []string{"hardening_test.go TestRemoteScripts"}},
-	{32, "a page of another site does not reach the API", []string{"advisories_test.go TestAdvisories", "../httpapi/browser_test.go TestBrowsers"}},
-	{33, "filters come after the token, denials win, nothing is said twice", []string{"hardening_test.go TestFiltersSeeNoSecrets", "advisories_test.go TestAdvisories", "advisories_test.go TestAdvisory33DenialsWin"}},
+	{23, "UI and peer endpoints are filtered by ACLs", []string{"advisories_test.go TestAdvisory23UIEndpointsAreFiltered"}},
+	{24, "peers cannot crash a server", []string{"advisories_test.go TestAdvisory24Peers"}},
+	{25, "proxy extensions need write permission on the service", []string{"advisories_test.go TestAdvisory25Extensions"}},
+	{26, "every response has a Content-Type", []string{"advisories_test.go TestAdvisory26ContentTypes"}},
+	{27, "declared lengths are not trusted", []string{"badinput_test.go TestWrongContentLengths", "badinput_test.go TestEndlessBodies", "badinput_test.go TestWrongRPCLengths"}},
+	{28, "event payloads are limited", []string{"badinput_test.go TestTooLargeBodies", "badinput_test.go TestEndlessBodies"}},
+	{29, "key names allow no path traversal", []string{"badinput_test.go TestMalformedPaths", "advisories_test.go TestAdvisories"}},
+	{30, "the API cannot make the agent read a file", []string{"advisories_test.go TestAdvisories"}},
+	{31, "remote script checks are disabled by default", []string{"hardening_test.go TestRemoteScripts"}},
+	{32, "cross-site requests are rejected", []string{"advisories_test.go TestAdvisories", "../httpapi/browser_test.go TestBrowsers"}},
+	{33, "filters apply after ACLs, deny rules win, duplicate keys are rejected", []string{"hardening_test.go TestFiltersSeeNoSecrets", "advisories_test.go TestAdvisories", "advisories_test.go TestAdvisory33DenialsWin"}},
 }
 
-// rows is how many rows the list has; replicated are those about access control in several datacenters.
+// rows is the number of advisories.
 const rows = 33
 
 var replicated = []int{8, 9, 11}
 
-// The list above is true, and whole.
+// Every advisory has a test, and every listed test exists.
 func TestAdvisoriesHaveTests(t *testing.T) {
 	has := map[int]bool{}
 	for _, a := range advisories {
 		if has[a.row] = true; len(a.tests) == 0 {
-			t.Errorf("%d, %s: there is no test", a.row, a.title)
+			t.Errorf("%d, %s: no test is listed", a.row, a.title)
 		}
 		for _, where := range a.tests {
 			file, name, _ := strings.Cut(where, " ")
 			text, err := os.ReadFile(file)
 			if err != nil || !strings.Contains(string(text), "\nfunc "+name+"(") {
-				t.Errorf("%d, %s: %s is not there: %v", a.row, a.title, where, err)
+				t.Errorf("%d, %s: %s not found: %v", a.row, a.title, where, err)
 			}
 		}
 	}
@@ -86,63 +85,63 @@ func TestAdvisoriesHaveTests(t *testing.T) {
 	}
 }
 
-// policies numbers the policies of the tests.
+// policies makes the names of test policies unique.
 var policies atomic.Int64
 
-// token makes a token with rules of its own and gives accessor and secret.
-func (s *subject) token(rules string) (accessor, secret string) {
+// token creates a token with the given rules.
+func (s *testAgent) token(rules string) (accessor, secret string) {
 	s.t.Helper()
 	name := fmt.Sprintf("p%d", policies.Add(1))
 	body, _ := json.Marshal(map[string]string{"Name": name, "Rules": rules})
-	if status, text := s.askAs(management, "PUT", "/v1/acl/policy", string(body)); status != http.StatusOK {
+	if status, text := s.callAs(management, "PUT", "/v1/acl/policy", string(body)); status != http.StatusOK {
 		s.t.Fatalf("%s: %d %s", rules, status, text)
 	}
-	_, text := s.askAs(management, "PUT", "/v1/acl/token", `{"Policies": [{"Name": "`+name+`"}]}`)
-	made := s.fields(text)
-	return made["AccessorID"].(string), made["SecretID"].(string)
+	_, text := s.callAs(management, "PUT", "/v1/acl/token", `{"Policies": [{"Name": "`+name+`"}]}`)
+	created := s.fields(text)
+	return created["AccessorID"].(string), created["SecretID"].(string)
 }
 
-// may puts a key as whoever may do everything.
-func (s *subject) may(key string) {
+// putKey writes a key with the management token.
+func (s *testAgent) putKey(key string) {
 	s.t.Helper()
-	if status, text := s.askAs(management, "PUT", "/v1/kv/"+key, "value of "+key); status != http.StatusOK {
+	if status, text := s.callAs(management, "PUT", "/v1/kv/"+key, "value of "+key); status != http.StatusOK {
 		s.t.Fatalf("%d %s", status, text)
 	}
 }
 
-func (s *subject) value(key string) string {
+func (s *testAgent) value(key string) string {
 	s.t.Helper()
-	status, text := s.askAs(management, "GET", "/v1/kv/"+key+"?raw", "")
+	status, text := s.callAs(management, "GET", "/v1/kv/"+key+"?raw", "")
 	return fmt.Sprint(status, " ", text)
 }
 
 func TestAdvisories(t *testing.T) {
 	s := startManaged(t, t.TempDir(), `enable_debug = true encrypt = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="`)
-	t.Run("03 what stands for a hidden secret is no secret", func(t *testing.T) {
+	t.Run("03 placeholder is not a valid secret", func(t *testing.T) {
 		_, reader := s.token(`acl = "read"`)
-		_, text := s.askAs(reader, "GET", "/v1/acl/tokens", "")
+		_, text := s.callAs(reader, "GET", "/v1/acl/tokens", "")
 		if strings.Contains(text, management) {
-			t.Errorf("who may read sees secrets: %s", text)
+			t.Errorf("acl:read exposes secrets: %s", text)
 		}
 		for _, placeholder := range []string{"<hidden>", "redacted", "REDACTED", "hidden", ""} {
-			if status, text := s.askAs(placeholder, "GET", "/v1/acl/tokens", ""); status != http.StatusForbidden {
+			if status, text := s.callAs(placeholder, "GET", "/v1/acl/tokens", ""); status != http.StatusForbidden {
 				t.Errorf("%q: %d %s", placeholder, status, text)
 			}
 			if placeholder == "" {
 				continue
 			}
-			if status, _ := s.askAs(management, "PUT", "/v1/acl/token", `{"SecretID": "`+placeholder+`"}`); status == http.StatusOK {
-				t.Errorf("there is a token with the secret %q", placeholder)
+			if status, _ := s.callAs(management, "PUT", "/v1/acl/token", `{"SecretID": "`+placeholder+`"}`); status == http.StatusOK {
+				t.Errorf("a token was created with the secret %q", placeholder)
 			}
 		}
 	})
-	t.Run("04 a recursive deletion asks for every key", func(t *testing.T) {
+	t.Run("04 recursive delete checks every key", func(t *testing.T) {
 		for _, key := range []string{"a/1", "a/secret", "ab", "b/1"} {
-			s.may(key)
+			s.putKey(key)
 		}
 		_, token := s.token(`key_prefix "a" { policy = "write" } key "a/secret" { policy = "deny" }`)
 		for _, path := range []string{"/v1/kv/?recurse", "/v1/kv/b?recurse", "/v1/kv/b/?recurse", "/v1/kv/a?recurse", "/v1/kv/a/?recurse", "/v1/kv/b/1", "/v1/kv/a/secret"} {
-			if status, text := s.askAs(token, "DELETE", path, ""); status != http.StatusForbidden {
+			if status, text := s.callAs(token, "DELETE", path, ""); status != http.StatusForbidden {
 				t.Errorf("DELETE %s: %d %s", path, status, text)
 			}
 		}
@@ -151,48 +150,48 @@ func TestAdvisories(t *testing.T) {
 				t.Errorf("%s is %s", key, got)
 			}
 		}
-		if status, text := s.askAs(token, "DELETE", "/v1/kv/ab?recurse", ""); status != http.StatusOK {
-			t.Errorf("what may be deleted: %d %s", status, text)
+		if status, text := s.callAs(token, "DELETE", "/v1/kv/ab?recurse", ""); status != http.StatusOK {
+			t.Errorf("permitted delete: %d %s", status, text)
 		}
 	})
-	t.Run("12 a raw value is no page", func(t *testing.T) {
+	t.Run("12 raw value is not served as HTML", func(t *testing.T) {
 		const page = "<html><script>alert(1)</script></html>"
-		s.askAs(management, "PUT", "/v1/kv/page", page)
+		s.callAs(management, "PUT", "/v1/kv/page", page)
 		r, _ := http.NewRequest("GET", s.url("/v1/kv/page?raw"), nil)
 		r.Header.Set("X-Consul-Token", management)
 		r.Header.Set("Accept", "text/html")
-		answer, err := s.http.Do(r)
+		resp, err := s.http.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer answer.Body.Close()
-		body, _ := io.ReadAll(answer.Body)
-		h := answer.Header
+		defer resp.Body.Close()
+		body, _ := io.ReadAll(resp.Body)
+		h := resp.Header
 		if string(body) != page || !strings.HasPrefix(h.Get("Content-Type"), "text/plain") || h.Get("X-Content-Type-Options") != "nosniff" || !strings.Contains(h.Get("Content-Security-Policy"), "sandbox") {
 			t.Errorf("%s %v", body, h)
 		}
 	})
-	t.Run("13 no key and no token in what is shown", func(t *testing.T) {
+	t.Run("13 responses contain no keys or tokens", func(t *testing.T) {
 		_, reader := s.token(`operator = "read" agent_prefix "" { policy = "read" } node_prefix "" { policy = "read" } keyring = "deny"`)
 		for _, e := range httpapi.Endpoints() {
 			if !strings.HasPrefix(e.Path, "/v1/operator/") && !strings.HasPrefix(e.Path, "/v1/agent/") && !strings.HasPrefix(e.Path, "/v1/connect/") ||
 				strings.Contains(e.Path, "stream") || strings.Contains(e.Path, "monitor") {
 				continue
 			}
-			_, text := s.askAs(reader, "GET", e.Path, "")
+			_, text := s.callAs(reader, "GET", e.Path, "")
 			for _, secret := range []string{management, "PRIVATE KEY", "pUqJrVyVRj5jsiYEkM"} {
 				if strings.Contains(text, secret) {
-					t.Errorf("%s shows %s: %.300s", e.Path, secret, text)
+					t.Errorf("%s leaks %s: %.300s", e.Path, secret, text)
 				}
 			}
 		}
 	})
-	t.Run("29 a key's name leads nowhere else", func(t *testing.T) {
-		s.may("private/key")
+	t.Run("29 no path traversal in key names", func(t *testing.T) {
+		s.putKey("private/key")
 		_, token := s.token(`key_prefix "public/" { policy = "write" }`)
 		for _, path := range []string{"public/../private/key", "public/..%2fprivate/key", "public/%2e%2e/private/key", "public/%2e%2e%2fprivate%2fkey", "public//../private/key", "%2e%2e/agent/self", "public\\..\\private/key"} {
 			for _, method := range []string{"GET", "PUT", "DELETE"} {
-				if _, text := s.askAs(token, method, "/v1/kv/"+path, "changed"); strings.Contains(text, "value of") || strings.Contains(text, "DebugConfig") {
+				if _, text := s.callAs(token, method, "/v1/kv/"+path, "changed"); strings.Contains(text, "value of") || strings.Contains(text, "DebugConfig") {
 					t.Errorf("%s %s: %s", method, path, text)
 				}
 			}
@@ -201,7 +200,7 @@ func TestAdvisories(t *testing.T) {
 			t.Errorf("the key is %s", got)
 		}
 	})
-	t.Run("30 no file is read that the API names", func(t *testing.T) {
+	t.Run("30 the API cannot read files", func(t *testing.T) {
 		secret := filepath.Join(t.TempDir(), "secret.pem")
 		if err := os.WriteFile(secret, []byte("the content of the file"), 0o600); err != nil {
 			t.Fatal(err)
@@ -214,13 +213,13 @@ func TestAdvisories(t *testing.T) {
 			`"Type": "jwt", "Config": {"OIDCDiscoveryURL": "file://%s"}`,
 			`"Type": "jwt", "Config": {"JWKSURL": "https://127.0.0.1:1", "JWKSCACert": %q}`,
 		} {
-			status, text := s.askAs(management, "PUT", "/v1/acl/auth-method", `{"Name": "files", `+fmt.Sprintf(config, secret)+`}`)
+			status, text := s.callAs(management, "PUT", "/v1/acl/auth-method", `{"Name": "files", `+fmt.Sprintf(config, secret)+`}`)
 			if status == http.StatusOK || strings.Contains(text, "the content") {
 				t.Errorf("%s: %d %s", config, status, text)
 			}
 		}
 	})
-	t.Run("32 a page of another site does not reach the API", func(t *testing.T) {
+	t.Run("32 cross-site requests are rejected", func(t *testing.T) {
 		for name, header := range map[string]map[string]string{
 			"rebound":     {"Host": "evil.example:8500", "User-Agent": "Mozilla/5.0 (X11; Linux x86_64) Firefox/128.0"},
 			"cross-site":  {"Origin": "http://evil.example", "Sec-Fetch-Site": "cross-site"},
@@ -238,27 +237,27 @@ func TestAdvisories(t *testing.T) {
 		}
 		r, _ := http.NewRequest("GET", s.url("/v1/status/leader"), nil)
 		r.Header.Set("Origin", "http://evil.example")
-		answer, err := s.http.Do(r)
+		resp, err := s.http.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
-		answer.Body.Close()
-		if got := answer.Header.Get("Access-Control-Allow-Origin"); got != "" {
-			t.Errorf("other sites may read: %s", got)
+		resp.Body.Close()
+		if got := resp.Header.Get("Access-Control-Allow-Origin"); got != "" {
+			t.Errorf("Access-Control-Allow-Origin = %s, want none", got)
 		}
 	})
-	t.Run("33 nothing is said twice", func(t *testing.T) {
+	t.Run("33 duplicate keys are rejected", func(t *testing.T) {
 		for _, rules := range []string{`operator = "read" operator = "write"`, `{"operator": "read", "operator": "write"}`, `key "a" { policy = "read" policy = "write" }`,
 			`{"key": {"a": {"policy": "read", "policy": "write"}}}`} {
 			body, _ := json.Marshal(map[string]string{"Name": "twice", "Rules": rules})
-			if status, text := s.askAs(management, "PUT", "/v1/acl/policy", string(body)); status == http.StatusOK {
+			if status, text := s.callAs(management, "PUT", "/v1/acl/policy", string(body)); status == http.StatusOK {
 				t.Errorf("%s: %d %s", rules, status, text)
 			}
 		}
 	})
 }
 
-// What a configuration entry must not hold is refused, or harmless: no server stops at it, nor one that reads the log again.
+// Malformed config entries are rejected or harmless: they crash no server, either when applied or when the log is replayed.
 func TestAdvisory07ConfigEntries(t *testing.T) {
 	dir := t.TempDir()
 	s := start(t, dir)
@@ -276,27 +275,27 @@ func TestAdvisory07ConfigEntries(t *testing.T) {
 	for _, kind := range kinds {
 		for _, body := range bodies {
 			text := fmt.Sprintf(`{"Kind": %q, "Name": "x", %s}`, kind, body)
-			s.ask("PUT", "/v1/config", text) // any answer is good
-			s.ask("PUT", "/v1/config?cas=0", strings.Replace(text, `"Name": "x"`, `"Name": "global"`, 1))
+			s.call("PUT", "/v1/config", text) // any response is acceptable
+			s.call("PUT", "/v1/config?cas=0", strings.Replace(text, `"Name": "x"`, `"Name": "global"`, 1))
 		}
 		s.get("/v1/config/" + kind)
 	}
-	s.serves()
+	s.checkHealthy()
 	if err := s.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	start(t, dir).serves()
+	start(t, dir).checkHealthy()
 }
 
-// Whatever a token may do: a transaction lets it do that, and nothing else.
-func TestAdvisory17TransactionsAreNoWayAround(t *testing.T) {
+// A transaction allows exactly the operations that the token may perform directly.
+func TestAdvisory17TransactionsCheckACLs(t *testing.T) {
 	s := startManaged(t, t.TempDir())
-	s.may("a/1")
+	s.putKey("a/1")
 	register := func(node, body string) {
-		s.askAs(management, "PUT", "/v1/catalog/register", `{"Node": "`+node+`", "Address": "10.0.0.1"`+body+`}`)
+		s.callAs(management, "PUT", "/v1/catalog/register", `{"Node": "`+node+`", "Address": "10.0.0.1"`+body+`}`)
 	}
 	reset := func() {
-		s.may("a/1")
+		s.putKey("a/1")
 		register("m", `, "Service": {"ID": "web", "Service": "web"}, "Checks": [{"CheckID": "c", "Name": "c"}, {"CheckID": "w", "Name": "w", "ServiceID": "web"}]`)
 	}
 	pairs := []struct{ name, method, path, body, op string }{
@@ -328,23 +327,23 @@ func TestAdvisory17TransactionsAreNoWayAround(t *testing.T) {
 		_, token := s.token(rules)
 		for _, p := range pairs {
 			reset()
-			direct, text := s.askAs(token, p.method, p.path, p.body)
+			direct, text := s.callAs(token, p.method, p.path, p.body)
 			reset()
-			together, answer := s.askAs(token, "PUT", "/v1/txn", "["+p.op+"]")
-			allowed := together == http.StatusOK && !(p.method == "GET" && strings.Contains(answer, `"Results":[]`))
+			txnStatus, resp := s.callAs(token, "PUT", "/v1/txn", "["+p.op+"]")
+			allowed := txnStatus == http.StatusOK && !(p.method == "GET" && strings.Contains(resp, `"Results":[]`))
 			if wanted := direct == http.StatusOK; wanted != allowed {
-				t.Errorf("%s with %q: directly %d %.200s, in a transaction %d %.200s", p.name, rules, direct, text, together, answer)
+				t.Errorf("%s with %q: directly %d %.200s, in a transaction %d %.200s", p.name, rules, direct, text, txnStatus, resp)
 			}
 		}
 	}
 }
 
-// A namespace with default policies was a way around the rights of who made it. Here there is none, and whoever may not write
-// tokens, roles and policies makes none, not even out of their own.
-func TestAdvisory18NobodyGivesThemselvesMore(t *testing.T) {
+// Namespaces with default policies have allowed privilege escalation. Lictor has none, and a token without acl:write cannot create
+// or change tokens, roles or policies, including its own.
+func TestAdvisory18NoPrivilegeEscalation(t *testing.T) {
 	s := startManaged(t, t.TempDir())
 	accessor, token := s.token(`acl = "read" operator = "write" namespace_prefix "" { acl = "write" key_prefix "" { policy = "write" } } partition "default" { acl = "write" }`)
-	_, text := s.askAs(management, "GET", "/v1/acl/token/"+accessor, "")
+	_, text := s.callAs(management, "GET", "/v1/acl/token/"+accessor, "")
 	policy := s.fields(text)["Policies"].([]any)[0].(map[string]any)["ID"].(string)
 	const all = `{"Name": "all", "ACLs": {"PolicyDefaults": [{"Name": "global-management"}]}, "Policies": [{"Name": "global-management"}]}`
 	for _, r := range [][3]string{
@@ -355,28 +354,28 @@ func TestAdvisory18NobodyGivesThemselvesMore(t *testing.T) {
 		{"PUT", "/v1/acl/auth-method", `{"Name": "all", "Type": "jwt", "NamespaceRules": [{"BindNamespace": "all"}]}`},
 		{"PUT", "/v1/acl/binding-rule", `{"AuthMethod": "all", "BindType": "policy", "BindName": "global-management"}`},
 	} {
-		if status, text := s.askAs(token, r[0], r[1], r[2]); status < 400 || status == http.StatusInternalServerError && strings.Contains(text, "internal error") {
+		if status, text := s.callAs(token, r[0], r[1], r[2]); status < 400 || status == http.StatusInternalServerError && strings.Contains(text, "internal error") {
 			t.Errorf("%s %s: %d %s", r[0], r[1], status, text)
 		}
 	}
 	for _, path := range []string{"/v1/kv/a", "/v1/kv/a?ns=all", "/v1/kv/a?partition=default"} {
-		if status, text := s.askAs(token, "PUT", path, "x"); status == http.StatusOK {
-			t.Errorf("what the rules say of namespaces gives more: PUT %s: %s", path, text)
+		if status, text := s.callAs(token, "PUT", path, "x"); status == http.StatusOK {
+			t.Errorf("namespace rules granted access: PUT %s: %s", path, text)
 		}
 	}
-	if _, text := s.askAs(management, "GET", "/v1/acl/policies", ""); strings.Contains(text, `"all"`) {
-		t.Errorf("there is more than before: %s", text)
+	if _, text := s.callAs(management, "GET", "/v1/acl/policies", ""); strings.Contains(text, `"all"`) {
+		t.Errorf("a policy was created: %s", text)
 	}
 }
 
-// No entry of a gateway stops a server, nor who asks what is behind it.
+// No gateway entry crashes a server, either when written or when its services are queried.
 func TestAdvisory19Gateways(t *testing.T) {
 	dir := t.TempDir()
 	s := start(t, dir)
 	s.put("/v1/catalog/register", `{"Node": "m", "Address": "10.0.0.1", "Service": {"Kind": "ingress-gateway", "Service": "gate", "Port": 1}}`)
 	s.put("/v1/catalog/register", `{"Node": "m", "Address": "10.0.0.1", "Service": {"Service": "web", "Port": 2, "Connect": {"Native": true}}}`)
 	s.put("/v1/config", `{"Kind": "service-defaults", "Name": "web", "Protocol": "http"}`)
-	taken := 0
+	accepted := 0
 	for _, kind := range []string{"ingress-gateway", "terminating-gateway", "api-gateway", "http-route", "tcp-route"} {
 		for _, body := range []string{`"Listeners": [{"Port": 8080, "Protocol": "http", "Services": [{"Name": "*"}]}]`, `"Listeners": [{"Port": 8080, "Protocol": "http", "Services": [{"Name": "*", "Hosts": [""]}]}]`,
 			`"Listeners": [{"Port": 8080, "Protocol": "tcp", "Services": [{"Name": "web"}, {"Name": "web"}]}]`, `"Listeners": [{"Port": 8080, "Services": []}]`, `"Listeners": [{"Port": -1}, {"Port": -1}]`,
@@ -384,42 +383,42 @@ func TestAdvisory19Gateways(t *testing.T) {
 			`"Listeners": [{"Port": 8080, "TLS": {"Certificates": [null, {"Kind": "inline-certificate", "Name": "none"}]}}]`, `"Services": [{"Name": "*"}, {"Name": "gate"}]`,
 			`"Services": [{"Name": "web", "CAFile": "/etc/passwd"}]`, `"Parents": [{"Kind": "api-gateway", "Name": "gate"}], "Rules": [{"Services": [{"Name": "web", "Weight": -1}]}]`,
 			`"Parents": [{"Name": "gate", "SectionName": "none"}], "Services": [{"Name": "web"}, {"Name": "none"}]`} {
-			if status, _ := s.ask("PUT", "/v1/config", fmt.Sprintf(`{"Kind": %q, "Name": "gate", %s}`, kind, body)); status == http.StatusOK {
-				taken++
+			if status, _ := s.call("PUT", "/v1/config", fmt.Sprintf(`{"Kind": %q, "Name": "gate", %s}`, kind, body)); status == http.StatusOK {
+				accepted++
 			}
 			for _, path := range []string{"/v1/catalog/gateway-services/gate", "/v1/health/ingress/web", "/v1/health/connect/web", "/v1/config/" + kind + "/gate"} {
-				if status, text := s.ask("GET", path, ""); status == http.StatusInternalServerError {
+				if status, text := s.call("GET", path, ""); status == http.StatusInternalServerError {
 					t.Errorf("%s, %s: %s: %s", kind, body, path, text)
 				}
 			}
 			s.dig("web.ingress.consul.", dns.TypeA)
 		}
 	}
-	if taken == 0 {
-		t.Error("nothing was taken")
+	if accepted == 0 {
+		t.Error("no entry was accepted")
 	}
-	s.serves()
+	s.checkHealthy()
 	if err := s.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	start(t, dir).serves()
+	start(t, dir).checkHealthy()
 }
 
-// What is made for pages, and what is said to come from other clusters, shows no more than all else does.
-func TestAdvisory23PagesAreFiltered(t *testing.T) {
+// UI endpoints and queries for peers are filtered by ACLs like all others.
+func TestAdvisory23UIEndpointsAreFiltered(t *testing.T) {
 	s := startManaged(t, t.TempDir())
-	for _, of := range []string{"", `, "PeerName": "far"`} {
+	for _, peerField := range []string{"", `, "PeerName": "far"`} {
 		for _, name := range []string{"web", "secret"} {
-			body := fmt.Sprintf(`{"Node": "%s-node", "Address": "10.0.0.1"%s, "Service": {"Service": %[1]q%[2]s}, "Check": {"CheckID": "%[1]s-check", "Name": "x", "ServiceID": %[1]q%[2]s}}`, name, of)
-			s.askAs(management, "PUT", "/v1/catalog/register", body) // any answer is good to the second kind
+			body := fmt.Sprintf(`{"Node": "%s-node", "Address": "10.0.0.1"%s, "Service": {"Service": %[1]q%[2]s}, "Check": {"CheckID": "%[1]s-check", "Name": "x", "ServiceID": %[1]q%[2]s}}`, name, peerField)
+			s.callAs(management, "PUT", "/v1/catalog/register", body) // the registration with a peer name may fail
 		}
 	}
-	if _, text := s.askAs(management, "GET", "/v1/health/service/secret", ""); !strings.Contains(text, "secret-check") {
-		t.Fatalf("nothing is there to be hidden: %s", text)
+	if _, text := s.callAs(management, "GET", "/v1/health/service/secret", ""); !strings.Contains(text, "secret-check") {
+		t.Fatalf("the hidden service was not registered: %s", text)
 	}
 	_, token := s.token(`service "web" { policy = "read" } node "web-node" { policy = "read" }`)
-	if _, text := s.askAs(token, "GET", "/v1/health/service/web", ""); !strings.Contains(text, "web-check") {
-		t.Errorf("what may be read is not shown: %s", text)
+	if _, text := s.callAs(token, "GET", "/v1/health/service/web", ""); !strings.Contains(text, "web-check") {
+		t.Errorf("the readable service is missing: %s", text)
 	}
 	for _, e := range httpapi.Endpoints() {
 		if !slices.Contains(e.Methods, "GET") || strings.Contains(e.Path, "stream") || strings.Contains(e.Path, "monitor") || e.Path == "/v1/snapshot" {
@@ -430,9 +429,9 @@ func TestAdvisory23PagesAreFiltered(t *testing.T) {
 				continue
 			}
 			for _, query := range []string{"", "?peer=far", "?peer=*", "?with-peers", "?merge-central-config"} {
-				status, text := s.askAs(token, "GET", e.Path+end+query, "")
+				status, text := s.callAs(token, "GET", e.Path+end+query, "")
 				if strings.Contains(strings.ReplaceAll(text, end, ""), "secret") || strings.Contains(text, "secret-check") {
-					t.Errorf("%s shows: %d %s", e.Path+end+query, status, text)
+					t.Errorf("%s leaks: %d %s", e.Path+end+query, status, text)
 				}
 			}
 		}
@@ -452,7 +451,7 @@ func TestAdvisory24Peers(t *testing.T) {
 			}
 			for _, method := range e.Methods {
 				for _, body := range []string{"", "null", `{"PeerName": null}`, `{"PeerName": "far", "PeeringToken": "` + large + `"}`, `{"PeerName": "` + large + `", "Meta": {"a": null}}`} {
-					if status, text := s.ask(method, e.Path, body); (status == http.StatusOK) != (e.Path == "/v1/peerings") || len(text) > 200 {
+					if status, text := s.call(method, e.Path, body); (status == http.StatusOK) != (e.Path == "/v1/peerings") || len(text) > 200 {
 						t.Fatalf("%s %s: %d %s", method, e.Path, status, text)
 					}
 				}
@@ -468,14 +467,13 @@ func TestAdvisory24Peers(t *testing.T) {
 		t.Errorf("the heap was %d MiB and is %d MiB", before>>20, after>>20)
 	}
 	for _, exports := range []string{`[{"Name": "web", "Consumers": [{"Peer": "far"}, {"Peer": ""}, {}]}]`, `[{"Name": "*", "Consumers": null}]`, `[{}]`, `[{"Name": "web", "Consumers": [{"Peer": "*"}]}]`} {
-		s.ask("PUT", "/v1/config", `{"Kind": "exported-services", "Name": "default", "Services": `+exports+`}`) // any answer is good
-		s.ask("GET", "/v1/exported-services", "")
+		s.call("PUT", "/v1/config", `{"Kind": "exported-services", "Name": "default", "Services": `+exports+`}`) // any response is acceptable
+		s.call("GET", "/v1/exported-services", "")
 	}
-	s.serves()
+	s.checkHealthy()
 }
 
-// Extensions of proxies come with the settings of a service, which are written by who may write that service, and with those
-// of all, which takes more. A requirement of tokens needs an issuer that is known by name.
+// Proxy extensions need service:write in service-defaults, and more in proxy-defaults. A JWT requirement needs a named provider.
 func TestAdvisory25Extensions(t *testing.T) {
 	s := startManaged(t, t.TempDir())
 	_, token := s.token(`service "db" { policy = "write" intentions = "write" }`)
@@ -487,25 +485,25 @@ func TestAdvisory25Extensions(t *testing.T) {
 		`{"Kind": "jwt-provider", "Name": "mine", "Issuer": "me", "JSONWebKeySet": {"Local": {"JWKS": "e30="}}}`: http.StatusForbidden,
 		`{"Kind": "service-intentions", "Name": "web", "Sources": [{"Name": "*", "Action": "allow"}]}`:           http.StatusForbidden,
 	} {
-		if status, text := s.askAs(token, "PUT", "/v1/config", body); status != wanted {
+		if status, text := s.callAs(token, "PUT", "/v1/config", body); status != wanted {
 			t.Errorf("%s: %d %s", body, status, text)
 		}
 	}
-	if status, text := s.askAs(token, "PUT", "/v1/config", `{"Kind": "service-defaults", "Name": "db", "Protocol": "http", "EnvoyExtensions": [{}]}`); status == http.StatusOK {
+	if status, text := s.callAs(token, "PUT", "/v1/config", `{"Kind": "service-defaults", "Name": "db", "Protocol": "http", "EnvoyExtensions": [{}]}`); status == http.StatusOK {
 		t.Errorf("an extension without a name: %s", text)
 	}
 	const calls = `{"Kind": "service-intentions", "Name": "db", "Sources": [{"Name": "web", "Permissions": [{"Action": "allow", "JWT": {"Providers": [{"Name": %q}]}}]}]}`
-	if status, text := s.askAs(management, "PUT", "/v1/config", fmt.Sprintf(calls, "")); status == http.StatusOK {
+	if status, text := s.callAs(management, "PUT", "/v1/config", fmt.Sprintf(calls, "")); status == http.StatusOK {
 		t.Errorf("an issuer without a name: %s", text)
 	}
-	s.askAs(management, "PUT", "/v1/config", fmt.Sprintf(calls, "none")) // any answer is good
-	if _, text := s.askAs(management, "GET", "/v1/connect/intentions/check?source=web&destination=db", ""); strings.Contains(text, `"Allowed":true`) {
-		t.Errorf("a call that needs a token is allowed without one: %s", text)
+	s.callAs(management, "PUT", "/v1/config", fmt.Sprintf(calls, "none")) // any response is acceptable
+	if _, text := s.callAs(management, "GET", "/v1/connect/intentions/check?source=web&destination=db", ""); strings.Contains(text, `"Allowed":true`) {
+		t.Errorf("a connection that requires a JWT is allowed without one: %s", text)
 	}
 }
 
-// Every answer with a body says what it is, and none is a page but those that are meant to be.
-func TestAdvisory26EveryAnswerHasAType(t *testing.T) {
+// Every response with a body has a Content-Type, and no API response is HTML.
+func TestAdvisory26ContentTypes(t *testing.T) {
 	s := startManaged(t, t.TempDir())
 	for _, e := range httpapi.Endpoints() {
 		if strings.Contains(e.Path, "stream") || strings.Contains(e.Path, "monitor") || e.Path == "/v1/agent/leave" || e.Path == "/v1/snapshot" {
@@ -518,25 +516,25 @@ func TestAdvisory26EveryAnswerHasAType(t *testing.T) {
 				}
 				r, _ := http.NewRequest(method, s.url(e.Path+"%3Cscript%3E?x=%3Cscript%3E"), strings.NewReader("<script>"))
 				r.Header.Set("X-Consul-Token", token)
-				answer, err := s.http.Do(r)
+				resp, err := s.http.Do(r)
 				if err != nil {
 					t.Fatal(err)
 				}
-				body, _ := io.ReadAll(answer.Body)
-				answer.Body.Close()
-				kind := answer.Header.Get("Content-Type")
+				body, _ := io.ReadAll(resp.Body)
+				resp.Body.Close()
+				kind := resp.Header.Get("Content-Type")
 				if len(body) > 0 && (kind == "" || strings.Contains(kind, "html")) {
-					t.Errorf("%s %s: %d is of type %q: %.100s", method, e.Path, answer.StatusCode, kind, body)
+					t.Errorf("%s %s: %d has Content-Type %q: %.100s", method, e.Path, resp.StatusCode, kind, body)
 				}
-				if len(body) > 0 && strings.HasPrefix(kind, "text/plain") && answer.Header.Get("X-Content-Type-Options") != "nosniff" {
-					t.Errorf("%s %s: %d may be taken for something else: %.100s", method, e.Path, answer.StatusCode, body)
+				if len(body) > 0 && strings.HasPrefix(kind, "text/plain") && resp.Header.Get("X-Content-Type-Options") != "nosniff" {
+					t.Errorf("%s %s: %d lacks nosniff: %.100s", method, e.Path, resp.StatusCode, body)
 				}
 			}
 		}
 	}
 }
 
-// Where everything is allowed that no rule speaks of, a rule that denies does.
+// Deny rules apply under a default policy of allow.
 func TestAdvisory33DenialsWin(t *testing.T) {
 	s := startManaged(t, t.TempDir(), `acl { default_policy = "allow" }`)
 	_, token := s.token(`keyring = "deny" operator = "deny" acl = "deny" key_prefix "" { policy = "deny" } event_prefix "" { policy = "deny" } session_prefix "" { policy = "deny" }
@@ -547,8 +545,8 @@ func TestAdvisory33DenialsWin(t *testing.T) {
 		{"PUT", "/v1/event/fire/x", ""}, {"PUT", "/v1/session/create", `{}`}, {"PUT", "/v1/catalog/register", `{"Node": "x", "Address": "1.1.1.1"}`}, {"GET", "/v1/agent/self", ""},
 		{"PUT", "/v1/agent/service/register", `{"Name": "x"}`}, {"POST", "/v1/query", `{"Name": "x", "Service": {"Service": "x"}}`}, {"PUT", "/v1/config", `{"Kind": "mesh"}`}, {"PUT", "/v1/txn", `[{"KV": {"Verb": "set", "Key": "x"}}]`},
 	} {
-		status, text := s.askAs(token, c.method, c.path, c.body)
-		if status != http.StatusForbidden && !(status == http.StatusConflict && strings.Contains(text, "Permission denied")) { // a transaction tells it of its operation
+		status, text := s.callAs(token, c.method, c.path, c.body)
+		if status != http.StatusForbidden && !(status == http.StatusConflict && strings.Contains(text, "Permission denied")) { // a transaction reports the denial per operation
 			t.Errorf("%s %s: %d %.200s", c.method, c.path, status, text)
 		}
 	}

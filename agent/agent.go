@@ -61,10 +61,10 @@ type Build struct {
 type Agent struct {
 	Config
 	*env
-	started   time.Time
-	sources   config.Sources
-	logs      *logging.Logger
-	described atomic.Pointer[config.Node] // replaced by Reload
+	started    time.Time
+	sources    config.Sources
+	logs       *logging.Logger
+	nodeConfig atomic.Pointer[config.Node] // replaced by Reload
 
 	transport *transport
 	pools     *gossipPools
@@ -90,9 +90,9 @@ type Agent struct {
 	conns     *listener.ConnLimiter
 	grpc      grpcPorts
 
-	reload    sync.Mutex      // serializes reloads and guards the next two fields
-	given     string          // settings from auto_config, as JSON
-	announced map[string]bool // configuration warnings already logged
+	reload       sync.Mutex      // serializes reloads and guards the next two fields
+	autoSettings string          // settings from auto_config, as JSON
+	warned       map[string]bool // configuration warnings already logged
 
 	cancel   context.CancelFunc
 	leaving  sync.Once
@@ -113,9 +113,9 @@ func New(c Config) (*Agent, error) {
 		return nil, err
 	}
 	e := &env{Cfg: loaded.Config, lifecycle: lifecycle{Log: logs.Slog(), failed: make(chan error, 1)}}
-	a := &Agent{Config: c, env: e, logs: logs, announced: map[string]bool{}, left: make(chan struct{})}
+	a := &Agent{Config: c, env: e, logs: logs, warned: map[string]bool{}, left: make(chan struct{})}
 	a.transport = &transport{env: e, network: c.Network, certs: new(tlsconfig.Store)}
-	a.pools = &gossipPools{env: e, transport: a.transport, grpc: &a.grpc, build: c.Build, probe: a.probeServer, awaiting: a.awaitingRestore, named: make(chan struct{})}
+	a.pools = &gossipPools{env: e, transport: a.transport, grpc: &a.grpc, build: c.Build, probe: a.probeServer, awaiting: a.awaitingRestore, clusterIDSet: make(chan struct{})}
 	a.acls = &aclResolver{env: e}
 	a.audit = &auditTrail{env: e, acls: a.acls}
 	a.readiness = &readiness{lifecycle: &e.lifecycle, pools: a.pools}
@@ -127,24 +127,24 @@ func New(c Config) (*Agent, error) {
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.sources = loaded.Sources
 	a.current.Store(loaded.Config)
-	a.described.Store(&loaded.Config.Node)
-	a.announce(loaded)
+	a.nodeConfig.Store(&loaded.Config.Node)
+	a.logWarnings(loaded)
 	return a, nil
 }
 
-// announce logs each configuration warning once.
-func (a *Agent) announce(loaded *config.Loaded) {
+// logWarnings logs each configuration warning once.
+func (a *Agent) logWarnings(loaded *config.Loaded) {
 	for _, w := range loaded.Warnings {
-		if !a.announced[w] {
+		if !a.warned[w] {
 			a.Log.Warn(w)
 		}
-		a.announced[w] = true
+		a.warned[w] = true
 	}
 	for _, n := range loaded.NoEffect {
-		if !a.announced[n.Key] {
+		if !a.warned[n.Key] {
 			a.Log.Warn("configuration key has no effect in this version", "key", n.Key, "capability", n.Feature)
 		}
-		a.announced[n.Key] = true
+		a.warned[n.Key] = true
 	}
 }
 
@@ -155,7 +155,7 @@ func (a *Agent) Start() error {
 	for _, step := range []func() error{
 		dir.openData, dir.checkRejoinAge, a.autoConfigure, a.openTokens, a.startTelemetry, a.audit.openAudit,
 		a.transport.openTLS, a.transport.openMux, a.openGRPC, a.pools.openPools, a.openMode,
-		a.openLocal, a.startPools, a.startRemote, a.startEvents, a.startDNS, a.startHTTP, a.startGRPC, a.startLocal,
+		a.openLocal, a.startPools, a.startRemoteExec, a.startEvents, a.startDNS, a.startHTTP, a.startGRPC, a.startLocal,
 		func() error { return a.watches.startWatches(a.http, a.Cfg.Watches.Definitions()) }, dir.trackLastRun,
 	} {
 		if err := step(); err != nil {
@@ -289,10 +289,10 @@ func (a *Agent) ExchangeDNS(ctx context.Context, query []byte) []byte {
 	return a.dns.Exchange(ctx, query)
 }
 
-// Serves reports whether the agent is configured as a server.
+// IsServer reports whether the agent is configured as a server.
 func (a *Agent) Serves() bool { return a.Cfg.Server.Server }
 
-// Leads reports whether the agent is the Raft leader.
+// IsLeader reports whether the agent is the Raft leader.
 func (a *Agent) Leads() bool { return a.server != nil && a.server.Raft.Leads() }
 
 // HTTPAddrs returns the addresses of the HTTP listeners.
@@ -324,11 +324,11 @@ func (a *Agent) openTokens() (err error) {
 // node returns the agent's catalog node.
 func (a *Agent) node() *catalog.Node {
 	meta := map[string]string{"consul-network-segment": a.Cfg.Paid.Segment, "consul-version": a.Build.Version}
-	said := a.described.Load()
-	for k, v := range said.Meta {
+	nodeConfig := a.nodeConfig.Load()
+	for k, v := range nodeConfig.Meta {
 		meta[k] = v
 	}
-	ends := &a.Cfg.Network.Endpoints
-	return &catalog.Node{ID: a.NodeID, Node: a.Cfg.Node.Name, Address: ends.Advertise.String(), Datacenter: a.Cfg.Node.Datacenter,
-		TaggedAddresses: ends.Tagged, Meta: meta, Locality: said.Locality}
+	endpoints := &a.Cfg.Network.Endpoints
+	return &catalog.Node{ID: a.NodeID, Node: a.Cfg.Node.Name, Address: endpoints.Advertise.String(), Datacenter: a.Cfg.Node.Datacenter,
+		TaggedAddresses: endpoints.Tagged, Meta: meta, Locality: nodeConfig.Locality}
 }

@@ -78,16 +78,16 @@ func (k *keyRotator) newKeys(c *config.Config) (*atrest.Keys, error) {
 	if err != nil {
 		return nil, err
 	}
-	lost := slices.DeleteFunc(k.keyring.Keys().IDs(), func(id atrest.ID) bool { return keys.Has(id) == nil })
-	if len(lost) == 0 {
+	missing := slices.DeleteFunc(k.keyring.Keys().IDs(), func(id atrest.ID) bool { return keys.Has(id) == nil })
+	if len(missing) == 0 {
 		return keys, nil
 	}
-	now, err := k.atRestNow()
+	usage, err := k.keyUsage()
 	if err != nil {
 		return nil, err
 	}
-	for _, id := range lost {
-		for _, u := range now.Under {
+	for _, id := range missing {
+		for _, u := range usage.Under {
 			if u.Key == id.String() {
 				return nil, fmt.Errorf("encryption_at_rest.key_file: key %s is still in use but missing from %q: add it back "+
 					"after the first key and run lictor operator at-rest rotate", id, c.AtRest.KeyFile)
@@ -107,21 +107,21 @@ func (k *keyRotator) encryptedFiles() ([]string, error) {
 	return append(files, filepath.Join(k.dataDir, "acl-tokens.json"), autoconfig.Path(k.dataDir)), nil
 }
 
-// atRestNow scans the data directory for key usage.
-func (k *keyRotator) atRestNow() (*atRestReport, error) {
+// keyUsage scans the data directory for key usage.
+func (k *keyRotator) keyUsage() (*atRestReport, error) {
 	keys := k.keyring.Keys()
 	r := &atRestReport{File: keys.Path(), Done: true, Unused: []string{}, Under: []atRestUse{}}
 	if id, ok := keys.Writes(); ok {
 		r.Writes = id.String()
 	}
 	use := map[string]*atRestUse{}
-	of := func(key string) *atRestUse {
+	entryFor := func(key string) *atRestUse {
 		if use[key] == nil {
 			use[key] = &atRestUse{Key: key}
 		}
 		return use[key]
 	}
-	if err := k.countFiles(func(key string) { of(key).Files++ }); err != nil {
+	if err := k.countFiles(func(key string) { entryFor(key).Files++ }); err != nil {
 		return nil, err
 	}
 	if k.server != nil {
@@ -130,10 +130,10 @@ func (k *keyRotator) atRestNow() (*atRestReport, error) {
 			return nil, err
 		}
 		for key, n := range sealed.Entries {
-			of(key).Entries = n
+			entryFor(key).Entries = n
 		}
 		for key, n := range sealed.Snapshots {
-			of(key).Snapshots = n
+			entryFor(key).Snapshots = n
 		}
 		r.Restart = sealed.Remains
 	}
@@ -151,7 +151,7 @@ func (k *keyRotator) atRestNow() (*atRestReport, error) {
 }
 
 // countFiles reports the key ID of each file, "" for plaintext.
-func (k *keyRotator) countFiles(tell func(key string)) error {
+func (k *keyRotator) countFiles(count func(key string)) error {
 	files, err := k.encryptedFiles()
 	if err != nil {
 		return err
@@ -163,9 +163,9 @@ func (k *keyRotator) countFiles(tell func(key string)) error {
 		case err != nil:
 			return err
 		case sealed:
-			tell(id.String())
+			count(id.String())
 		default:
-			tell("")
+			count("")
 		}
 	}
 	return nil
@@ -181,11 +181,11 @@ func (p process) AtRest() (any, error) {
 	if p.Cfg.DataDir() == "" {
 		return nil, errNoDataDir()
 	}
-	return p.keyRotator().atRestNow()
+	return p.keyRotator().keyUsage()
 }
 
-// rotation limits the wait for a snapshot that covers all earlier writes.
-const rotation = 2 * time.Minute
+// rotationTimeout limits the wait for a snapshot that covers all earlier writes.
+const rotationTimeout = 2 * time.Minute
 
 // RotateAtRest rereads the key file and re-encrypts the data directory.
 func (p process) RotateAtRest(ctx context.Context) (any, error) {
@@ -199,16 +199,16 @@ func (p process) RotateAtRest(ctx context.Context) (any, error) {
 		return nil, err
 	}
 	p.keyring.Use(keys)
-	ctx, cancel := context.WithTimeout(ctx, rotation)
+	ctx, cancel := context.WithTimeout(ctx, rotationTimeout)
 	defer cancel()
 	if err := p.keyRotator().reencrypt(ctx); err != nil {
 		return nil, err
 	}
-	now, err := p.keyRotator().atRestNow()
+	usage, err := p.keyRotator().keyUsage()
 	if err == nil {
-		p.Log.Info("re-encrypted stored data with the active key", "key", now.Writes, "done", now.Done, "restart", now.Restart)
+		p.Log.Info("re-encrypted stored data with the active key", "key", usage.Writes, "done", usage.Done, "restart", usage.Restart)
 	}
-	return now, err
+	return usage, err
 }
 
 // reencrypt rewrites all stored data with the active key.

@@ -17,8 +17,8 @@ import (
 	"lictor/internal/atrest"
 )
 
-// keysFile writes a file of keys of these lines.
-func keysFile(t *testing.T, path string, lines ...string) {
+// writeKeyFile writes a key file with the given lines.
+func writeKeyFile(t *testing.T, path string, lines ...string) {
 	t.Helper()
 	if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o600); err != nil {
 		t.Fatal(err)
@@ -31,8 +31,8 @@ func newKey() string {
 	return base64.StdEncoding.EncodeToString(key)
 }
 
-// lying finds the files of a directory that hold a text.
-func lying(t *testing.T, dir, text string) (files []string) {
+// filesContaining returns the files under dir that contain text.
+func filesContaining(t *testing.T, dir, text string) (files []string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -53,9 +53,9 @@ func lying(t *testing.T, dir, text string) (files []string) {
 	return files
 }
 
-func (s *subject) rotate() (r atRestReport) {
+func (s *testAgent) rotate() (r atRestReport) {
 	s.t.Helper()
-	status, text := s.ask("PUT", "/v1/agent/at-rest/rotate", "")
+	status, text := s.call("PUT", "/v1/agent/at-rest/rotate", "")
 	if err := json.Unmarshal([]byte(text), &r); status != http.StatusOK || err != nil {
 		s.t.Fatalf("rotate: %d %s", status, text)
 	}
@@ -69,23 +69,23 @@ func TestEncryptionAtRest(t *testing.T) {
 	s := start(t, dir, acls)
 	write := func() {
 		for _, w := range []struct{ path, body string }{
-			{"/v1/kv/key", "nobody is to see"},
-			{"/v1/agent/service/register", `{"Name":"web","Meta":{"m":"nobody is to see"},"Check":{"CheckID":"ttl","TTL":"1h"}}`},
-			{"/v1/agent/check/update/ttl", `{"Status":"passing","Output":"nobody is to see"}`},
-			{"/v1/agent/token/replication", `{"Token":"nobody is to see"}`},
+			{"/v1/kv/key", "confidential"},
+			{"/v1/agent/service/register", `{"Name":"web","Meta":{"m":"confidential"},"Check":{"CheckID":"ttl","TTL":"1h"}}`},
+			{"/v1/agent/check/update/ttl", `{"Status":"passing","Output":"confidential"}`},
+			{"/v1/agent/token/replication", `{"Token":"confidential"}`},
 		} {
-			if status, text := s.ask("PUT", w.path, w.body); status != http.StatusOK {
+			if status, text := s.call("PUT", w.path, w.body); status != http.StatusOK {
 				t.Fatalf("%s: %d %s", w.path, status, text)
 			}
 		}
 	}
 	write()
-	if lying(t, s.Cfg.Node.DataDir, "nobody is to see") == nil {
-		t.Fatal("the test finds nothing")
+	if filesContaining(t, s.Cfg.Node.DataDir, "confidential") == nil {
+		t.Fatal("plaintext not found before encryption was enabled")
 	}
 
 	old, next := newKey(), newKey()
-	keysFile(t, file, old)
+	writeKeyFile(t, file, old)
 	s.configure(acls, section)
 	if err := s.Reload(); err != nil {
 		t.Fatal(err)
@@ -94,22 +94,22 @@ func TestEncryptionAtRest(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	write()
-	if found := lying(t, s.Cfg.Node.DataDir, "nobody is to see"); found != nil {
-		t.Errorf("it is in %v", found)
+	if found := filesContaining(t, s.Cfg.Node.DataDir, "confidential"); found != nil {
+		t.Errorf("plaintext found in %v", found)
 	}
 
-	keysFile(t, file, next)
+	writeKeyFile(t, file, next)
 	if err := s.Reload(); err == nil || !strings.Contains(err.Error(), "is still in use") {
-		t.Errorf("the key that is needed was taken away: %v", err)
+		t.Errorf("reload without a key that is in use: %v", err)
 	}
-	if status, text := s.ask("PUT", "/v1/agent/at-rest/rotate", ""); status == http.StatusOK || !strings.Contains(text, "is still in use") {
-		t.Errorf("the key that is needed was taken away: %d %s", status, text)
+	if status, text := s.call("PUT", "/v1/agent/at-rest/rotate", ""); status == http.StatusOK || !strings.Contains(text, "is still in use") {
+		t.Errorf("rotation without a key that is in use: %d %s", status, text)
 	}
-	keysFile(t, file, next, old)
+	writeKeyFile(t, file, next, old)
 	if r := s.rotate(); !r.Done || len(r.Unused) != 1 {
 		t.Errorf("%+v", r)
 	}
-	keysFile(t, file, next)
+	writeKeyFile(t, file, next)
 	if err := s.Reload(); err != nil {
 		t.Error(err)
 	}
@@ -118,20 +118,20 @@ func TestEncryptionAtRest(t *testing.T) {
 	}
 
 	for _, hcl := range []string{"", fmt.Sprintf("encryption_at_rest { key_file = %q }", file+"2")} {
-		keysFile(t, file+"2", old)
-		wrong, err := newSubject(t, basis(t, dir), acls, hcl)
+		writeKeyFile(t, file+"2", old)
+		wrong, err := newTestAgent(t, serverHCL(t, dir), acls, hcl)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if err := wrong.Start(); err == nil || !strings.Contains(err.Error(), "data is encrypted with the key") {
-			t.Errorf("it starts without the key: %v", err)
+			t.Errorf("start without the key: %v", err)
 		}
 	}
 	s = start(t, dir, acls, section)
-	if got := s.get("/v1/kv/key?raw"); got != "nobody is to see" {
+	if got := s.get("/v1/kv/key?raw"); got != "confidential" {
 		t.Errorf("%q", got)
 	}
-	if got := s.get("/v1/agent/services"); !strings.Contains(got, "nobody is to see") {
+	if got := s.get("/v1/agent/services"); !strings.Contains(got, "confidential") {
 		t.Errorf("%q", got)
 	}
 	s.configure(acls, fmt.Sprintf("encryption_at_rest { key_file = %q enabled = false }", file))

@@ -18,8 +18,8 @@ import (
 	"lictor/agent/audit"
 )
 
-// audited runs an agent with ACLs and an audit log, and gives the file of the log.
-func audited(t *testing.T, hcl ...string) (*subject, string) {
+// startAudited starts an agent with ACLs and audit logging, and returns the path of the audit log.
+func startAudited(t *testing.T, hcl ...string) (*testAgent, string) {
 	t.Helper()
 	dir := t.TempDir()
 	path := filepath.Join(dir, "audit", "audit.json")
@@ -27,17 +27,17 @@ func audited(t *testing.T, hcl ...string) (*subject, string) {
 	return s, path
 }
 
-// withACLs are ACLs that deny.
+// withACLs enables ACLs with a default policy of deny.
 const withACLs = `acl { enabled = true default_policy = "deny" tokens { initial_management = "` + management + `" agent = "` + management + `" } } `
 
 func auditHCL(path string) string {
 	return fmt.Sprintf(`audit { enabled = true sink "all" { type = "file" format = "json" path = %q delivery_guarantee = "best-effort" mode = "0600" rotate_bytes = 25165824 rotate_duration = "24h" rotate_max_files = 15 } }`, path)
 }
 
-// startManaged runs an agent with ACLs that deny, until the test ends.
-func startManaged(t *testing.T, dir string, hcl ...string) *subject {
+// startManaged runs an agent with withACLs until the test ends.
+func startManaged(t *testing.T, dir string, hcl ...string) *testAgent {
 	t.Helper()
-	s, err := newSubject(t, append([]string{basis(t, dir), withACLs}, hcl...)...)
+	s, err := newTestAgent(t, append([]string{serverHCL(t, dir), withACLs}, hcl...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,13 +50,13 @@ func startManaged(t *testing.T, dir string, hcl ...string) *subject {
 		}
 	})
 	s.eventually("the node is in the catalog", func() bool {
-		_, text := s.askAs(management, "GET", "/v1/catalog/nodes", "")
+		_, text := s.callAs(management, "GET", "/v1/catalog/nodes", "")
 		return strings.Contains(text, `"Node":"n1"`)
 	})
 	return s
 }
 
-// records reads an audit log, of which every line must be whole.
+// records parses an audit log. It fails the test on an invalid line.
 func records(t testing.TB, path string) (all []audit.Event) {
 	t.Helper()
 	text, err := os.ReadFile(path)
@@ -70,7 +70,7 @@ func records(t testing.TB, path string) (all []audit.Event) {
 			Payload   audit.Event `json:"payload"`
 		}
 		if line[len(line)-1] != '\n' {
-			break // is being written
+			break // the last line is still being written
 		}
 		if err := json.Unmarshal(line, &r); err != nil || r.EventType != "audit" || r.CreatedAt == "" {
 			t.Fatalf("%v in %s", err, line)
@@ -80,7 +80,7 @@ func records(t testing.TB, path string) (all []audit.Event) {
 	return all
 }
 
-// completed finds the record of the end of what has a user agent.
+// completed returns the completion records of requests with the given User-Agent.
 func completed(t testing.TB, path, agent string) (found []audit.Event) {
 	t.Helper()
 	for _, e := range records(t, path) {
@@ -91,8 +91,8 @@ func completed(t testing.TB, path, agent string) (found []audit.Event) {
 	return found
 }
 
-// send writes a request as it stands and gives the status line; "" if none came.
-func send(t testing.TB, s *subject, request string) string {
+// send writes a raw request and returns the status line, or "" if there is no response.
+func send(t testing.TB, s *testAgent, request string) string {
 	t.Helper()
 	conn, err := net.Dial("tcp", s.HTTPAddrs()[0].String())
 	if err != nil {
@@ -106,9 +106,9 @@ func send(t testing.TB, s *subject, request string) string {
 	return strings.TrimSpace(line)
 }
 
-func TestAuditTellsWhoDidWhat(t *testing.T) {
-	s, path := audited(t)
-	_, text := s.askAs(management, "PUT", "/v1/acl/token", `{"Description": "the reader"}`)
+func TestAuditRecordsRequests(t *testing.T) {
+	s, path := startAudited(t)
+	_, text := s.callAs(management, "PUT", "/v1/acl/token", `{"Description": "the reader"}`)
 	reader := s.fields(text)
 	secret := reader["SecretID"].(string)
 	r, _ := http.NewRequest("PUT", s.url("/v1/kv/a%2Fb?flags=7&token="+secret), strings.NewReader("hidden body"))
@@ -124,11 +124,11 @@ func TestAuditTellsWhoDidWhat(t *testing.T) {
 		e.Datacenter != "dc1" || e.Node != "n1" || *e.Response != (audit.Response{Status: "403", Error: "permission_denied"}) {
 		t.Errorf("%+v", e)
 	}
-	begun := false
+	started := false
 	for _, other := range records(t, path) {
-		begun = begun || other.ID == e.ID && other.Stage == audit.Start && other.Response == nil
+		started = started || other.ID == e.ID && other.Stage == audit.Start && other.Response == nil
 	}
-	if !begun {
+	if !started {
 		t.Error("the start of the request has no record")
 	}
 	ofToken := func(id string) string { return "/v1/acl/token/" + id }
@@ -139,22 +139,22 @@ func TestAuditTellsWhoDidWhat(t *testing.T) {
 		s.do(r)
 	}
 	for i, want := range []string{"<hidden>", "<hidden>/clone", "<hidden>", reader["AccessorID"].(string)} {
-		s.eventually("a secret in the place of an accessor is hidden, an accessor is not", func() bool {
+		s.eventually("secret IDs in paths are redacted and accessor IDs are not", func() bool {
 			found := completed(t, path, fmt.Sprint("mistaken-", i))
 			return len(found) == 1 && found[0].Request.Endpoint == ofToken(want)
 		})
 	}
 	whole, _ := os.ReadFile(path)
-	for _, never := range []string{secret, management, "hidden body"} {
-		if strings.Contains(string(whole), never) {
-			t.Errorf("the log holds %s", never)
+	for _, sensitive := range []string{secret, management, "hidden body"} {
+		if strings.Contains(string(whole), sensitive) {
+			t.Errorf("the audit log contains %s", sensitive)
 		}
 	}
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v %v", info, err)
 	}
-	s.askAs("99999999-0000-4000-8000-000000000000", "GET", "/v1/agent/self?who=unknown", "")
-	s.eventually("a token that nobody knows has a record", func() bool {
+	s.callAs("99999999-0000-4000-8000-000000000000", "GET", "/v1/agent/self?who=unknown", "")
+	s.eventually("the request with an unknown token has a record", func() bool {
 		for _, e := range records(t, path) {
 			if e.Request.Query["who"] != nil && e.Auth.Error != "" && e.Auth.Accessor == "" {
 				return true
@@ -164,9 +164,9 @@ func TestAuditTellsWhoDidWhat(t *testing.T) {
 	})
 }
 
-// Row 14: each request that is served has a record, under the path that it means.
+// Every served request is recorded under its canonical path.
 func TestAdvisory14EveryPathHasARecord(t *testing.T) {
-	s, path := audited(t)
+	s, path := startAudited(t)
 	odd := []string{"//v1//agent//self", "/v1/%61gent/self", "/v1/agent/../agent/self", "/v1/kv/%2e%2e/%2e%2e/x", "/v1/kv/a%00b", "/v1/kv/%ff%fe", "/v1/kv/a%2f%2fb",
 		"/", "//", "/v1", "/ui/../v1/agent/self", "/v1/agent/self/", "/V1/AGENT/SELF", "/v1/kv/%250a", "/v1/agent/self?;", "/v1/agent/self?%zz", "/v1/agent/self#x", "http://other/v1/agent/self",
 		"/v1/kv/" + strings.Repeat("x", 20000), "/./v1/./agent/./self", "/v1/agent\\self", "/debug/pprof/", "/v1/kv/a;b=c"}
@@ -183,15 +183,15 @@ func TestAdvisory14EveryPathHasARecord(t *testing.T) {
 	for i, p := range odd {
 		agent := fmt.Sprintf("fuzz-%d", i)
 		method := []string{"GET", "PUT", "DELETE", "HEAD", "OPTIONS", "POST", "PATCH", "BREW"}[i%8]
-		answer := send(t, s, method+" "+p+" HTTP/1.1\r\nHost: localhost\r\nUser-Agent: "+agent+"\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
-		if !strings.HasSuffix(answer, "400 Bad Request") { // most of those did not get as far as a handler
+		statusLine := send(t, s, method+" "+p+" HTTP/1.1\r\nHost: localhost\r\nUser-Agent: "+agent+"\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
+		if !strings.HasSuffix(statusLine, "400 Bad Request") { // most of those never reached a handler
 			served[agent] = p
 		}
 	}
 	if len(served) < 200 {
-		t.Errorf("%d requests were served", len(served))
+		t.Errorf("only %d requests were served", len(served))
 	}
-	s.eventually("all have records", func() bool {
+	s.eventually("all requests have records", func() bool {
 		seen := map[string]audit.Event{}
 		for _, e := range records(t, path) {
 			if e.Stage == audit.Complete {
@@ -217,7 +217,7 @@ func TestAdvisory14EveryPathHasARecord(t *testing.T) {
 	})
 }
 
-// A request that waits while the log is turned off, on and elsewhere is recorded to its end.
+// A blocking query is recorded to completion even if a reload disables or moves the audit log.
 func TestAuditReload(t *testing.T) {
 	noLeaks(t)
 	dir := t.TempDir()
@@ -237,9 +237,9 @@ func TestAuditReload(t *testing.T) {
 		go func() { defer close(answered); s.do(r) }()
 		return answered
 	}
-	s.askAs(management, "PUT", "/v1/kv/wait", "0")
+	s.callAs(management, "PUT", "/v1/kv/wait", "0")
 	reload(auditHCL(first))
-	_, head := s.askAs(management, "GET", "/v1/kv/wait", "")
+	_, head := s.callAs(management, "GET", "/v1/kv/wait", "")
 	var pairs []map[string]any
 	if err := json.Unmarshal([]byte(head), &pairs); err != nil {
 		t.Fatal(err)
@@ -248,28 +248,28 @@ func TestAuditReload(t *testing.T) {
 	r.Header.Set("User-Agent", "waits")
 	answered := make(chan struct{})
 	go func() { defer close(answered); s.do(r) }()
-	s.eventually("the waiting request has begun", func() bool { return strings.Contains(read(t, first), `"waits"`) })
+	s.eventually("the blocking query has started", func() bool { return strings.Contains(read(t, first), `"waits"`) })
 	reload(`audit { enabled = false }`)
-	s.askAs(management, "PUT", "/v1/kv/wait", "1")
+	s.callAs(management, "PUT", "/v1/kv/wait", "1")
 	<-answered
-	s.eventually("its end has a record", func() bool { return len(completed(t, first, "waits")) == 1 })
+	s.eventually("the blocking query has a completion record", func() bool { return len(completed(t, first, "waits")) == 1 })
 	reload(auditHCL(second))
 	<-wait("again")
 	s.eventually("there is a record in the second file", func() bool { return len(completed(t, second, "again")) == 1 })
 	s.configure(withACLs, auditHCL("/proc/none/audit.json"))
 	if err := s.Reload(); err == nil || !strings.Contains(err.Error(), `audit.sink "all"`) {
-		t.Errorf("a file that cannot be written: %v", err)
+		t.Errorf("reload with an unwritable file: %v", err)
 	}
 	<-wait("after")
-	s.eventually("the log before it goes on", func() bool { return len(completed(t, second, "after")) == 1 })
+	s.eventually("the previous sink is still in use", func() bool { return len(completed(t, second, "after")) == 1 })
 }
 
 func TestAuditOfDNS(t *testing.T) {
-	s, path := audited(t, `acl { tokens { dns = "`+management+`" } }`)
-	for range 2 { // the second is answered from memory
+	s, path := startAudited(t, `acl { tokens { dns = "`+management+`" } }`)
+	for range 2 { // the second response comes from the cache
 		s.dig("n1.node.consul.", dns.TypeA)
 	}
-	s.eventually("both questions have records", func() bool {
+	s.eventually("both queries have records", func() bool {
 		n := 0
 		for _, e := range records(t, path) {
 			if e.Type == audit.DNS && e.Request.Endpoint == "n1.node.consul." && e.Request.Operation == "A" && e.Response.Status == "NOERROR" && e.Auth.Accessor != "" && e.Request.RemoteAddr != "" {
@@ -280,7 +280,7 @@ func TestAuditOfDNS(t *testing.T) {
 	})
 }
 
-// What was done by hand while the agent was stopped is in its log when it starts again.
+// Offline commands appear in the audit log after the next start.
 func TestAuditOfRecovery(t *testing.T) {
 	dir := t.TempDir()
 	data, path := filepath.Join(dir, "data"), filepath.Join(dir, "audit.json")
@@ -291,7 +291,7 @@ func TestAuditOfRecovery(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := startManaged(t, data, auditHCL(path))
-	s.eventually("it has a record", func() bool {
+	s.eventually("the recovery has a record", func() bool {
 		for _, e := range records(t, path) {
 			if e.Type == audit.Local && e.Request.Operation == "operator raft recover" && e.Auth.Description != "" {
 				return true
@@ -300,14 +300,14 @@ func TestAuditOfRecovery(t *testing.T) {
 		return false
 	})
 	if _, err := os.Stat(filepath.Join(data, "audit-pending.json")); !os.IsNotExist(err) {
-		t.Errorf("the file is still there: %v", err)
+		t.Errorf("audit-pending.json still exists: %v", err)
 	}
 }
 
-// Who has the host may allow one more bootstrap of ACLs; that it was used has a record.
+// The use of an ACL bootstrap reset file is audited.
 func TestAuditOfBootstrapReset(t *testing.T) {
-	s, path := audited(t)
-	_, text := s.askAs("", "PUT", "/v1/acl/bootstrap", "")
+	s, path := startAudited(t)
+	_, text := s.callAs("", "PUT", "/v1/acl/bootstrap", "")
 	_, index, ok := strings.Cut(text, "reset index: ")
 	if !ok {
 		t.Fatalf("a second bootstrap: %s", text)
@@ -316,10 +316,10 @@ func TestAuditOfBootstrapReset(t *testing.T) {
 	if err := os.WriteFile(file, []byte(strings.TrimRight(index, ")\n")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if status, text := s.askAs("", "PUT", "/v1/acl/bootstrap", ""); status != http.StatusOK {
+	if status, text := s.callAs("", "PUT", "/v1/acl/bootstrap", ""); status != http.StatusOK {
 		t.Fatalf("%d %s", status, text)
 	}
-	s.eventually("it has a record", func() bool {
+	s.eventually("the reset has a record", func() bool {
 		for _, e := range records(t, path) {
 			if e.Type == audit.Local && e.Request.Operation == "acl bootstrap reset" && e.Request.Endpoint == file {
 				return true

@@ -12,8 +12,8 @@ import (
 	"lictor/agent/config"
 )
 
-// settle is how long the configuration files must be unchanged before a reload, so that a series of writes causes only one.
-const settle = 500 * time.Millisecond
+// reloadDebounce is how long the configuration files must be unchanged before a reload, so that a series of writes causes only one.
+const reloadDebounce = 500 * time.Millisecond
 
 // startAutoReload implements auto_reload_config.
 func (a *Agent) startAutoReload() {
@@ -26,7 +26,7 @@ func (a *Agent) startAutoReload() {
 		return
 	}
 	w := &sourceWatch{events: events, sources: a.sources}
-	if err := w.follow(); err != nil {
+	if err := w.watchDirs(); err != nil {
 		a.Log.Error("auto_reload_config: failed to watch a configuration directory", "error", err)
 	}
 	w.changed()
@@ -37,16 +37,16 @@ func (a *Agent) startAutoReload() {
 }
 
 func (w *sourceWatch) run(ctx context.Context, log *slog.Logger, reload func()) {
-	quiet := time.NewTimer(settle)
-	quiet.Stop()
+	debounce := time.NewTimer(reloadDebounce)
+	debounce.Stop()
 	for {
 		select {
 		case <-w.events.Events:
-			quiet.Reset(settle)
+			debounce.Reset(reloadDebounce)
 		case err := <-w.events.Errors:
 			log.Warn("auto_reload_config", "error", err)
-		case <-quiet.C:
-			if err := w.follow(); err != nil {
+		case <-debounce.C:
+			if err := w.watchDirs(); err != nil {
 				log.Warn("auto_reload_config", "error", err)
 			}
 			if w.changed() {
@@ -67,9 +67,9 @@ type sourceWatch struct {
 	seen    map[string]os.FileInfo // by path; symbolic links are followed
 }
 
-// follow watches the configuration directories, the files' parent directories and those of symbolic link targets. Kubernetes
+// watchDirs watches the configuration directories, the files' parent directories and those of symbolic link targets. Kubernetes
 // updates mounted configuration by swapping links.
-func (w *sourceWatch) follow() error {
+func (w *sourceWatch) watchDirs() error {
 	dirs := map[string]bool{}
 	for _, path := range append(w.sources.Files(), w.sources.Paths...) {
 		for _, p := range []string{path, resolved(path)} {
@@ -106,8 +106,8 @@ func (w *sourceWatch) changed() bool {
 			continue
 		}
 		w.seen[file] = info
-		was := before[file]
-		same = same && was != nil && os.SameFile(was, info) && was.Size() == info.Size() && was.ModTime().Equal(info.ModTime())
+		old := before[file]
+		same = same && old != nil && os.SameFile(old, info) && old.Size() == info.Size() && old.ModTime().Equal(info.ModTime())
 	}
 	return !same || len(w.seen) != len(before)
 }

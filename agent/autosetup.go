@@ -25,7 +25,7 @@ func (a *Agent) autoConfigure() error {
 	if err != nil {
 		return err
 	}
-	if a.given, err = a.auto.Load(a.ctx); err != nil {
+	if a.autoSettings, err = a.auto.Load(a.ctx); err != nil {
 		return err
 	}
 	loaded, err := a.load()
@@ -35,17 +35,17 @@ func (a *Agent) autoConfigure() error {
 	a.Cfg = loaded.Config
 	a.auto = a.newAutoClient() // renewals use the merged configuration
 	a.current.Store(loaded.Config)
-	a.described.Store(&loaded.Config.Node)
+	a.nodeConfig.Store(&loaded.Config.Node)
 	return nil
 }
 
 // load reads the configuration. Settings from auto_config have the lowest precedence.
 func (a *Agent) load() (*config.Loaded, error) {
 	loaded, err := a.Load()
-	if err != nil || a.given == "" {
+	if err != nil || a.autoSettings == "" {
 		return loaded, err
 	}
-	return loaded.Under(a.given)
+	return loaded.Under(a.autoSettings)
 }
 
 // startCerts starts certificate renewal on client agents, and makes servers trust the agent certificates that they sign.
@@ -61,7 +61,7 @@ func (a *Agent) startCerts() {
 // applyAutoSettings reloads the configuration with renewed auto_config settings.
 func (a *Agent) applyAutoSettings(settings string) {
 	a.reload.Lock()
-	a.given = settings
+	a.autoSettings = settings
 	a.reload.Unlock()
 	a.ReloadNow()
 }

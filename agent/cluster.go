@@ -25,7 +25,7 @@ func (gp *gossipPools) awaitClusterID() {
 		return
 	}
 	select {
-	case <-gp.named:
+	case <-gp.clusterIDSet:
 	case <-time.After(clusterIDTimeout):
 	case <-gp.ctx.Done():
 	}
@@ -34,17 +34,17 @@ func (gp *gossipPools) awaitClusterID() {
 // setClusterID stores the cluster ID and advertises it in the gossip tags.
 func (gp *gossipPools) setClusterID(id string) {
 	first := gp.cluster.Swap(&id) == nil
-	var told sync.WaitGroup
+	var broadcasts sync.WaitGroup
 	for _, p := range gp.poolsByPort() {
-		told.Go(func() { // blocks until the update is broadcast
+		broadcasts.Go(func() { // blocks until the update is broadcast
 			if err := p.SetTags(gp.ctx, gp.tags()); err != nil && gp.ctx.Err() == nil {
 				gp.Log.Warn("failed to advertise the cluster ID", "error", err)
 			}
 		})
 	}
 	gp.tasks.Go(func() {
-		if told.Wait(); first {
-			close(gp.named)
+		if broadcasts.Wait(); first {
+			close(gp.clusterIDSet)
 		}
 	})
 }

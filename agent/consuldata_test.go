@@ -65,7 +65,7 @@ func TestConsulServerDirIsRefused(t *testing.T) {
 			}
 			wantUnchanged(t, dir)
 			for _, mode := range []string{"bootstrap = false", "server = false bootstrap = false"} {
-				s, err := newSubject(t, basis(t, dir), mode)
+				s, err := newTestAgent(t, serverHCL(t, dir), mode)
 				if err != nil {
 					t.Fatal(err)
 				}

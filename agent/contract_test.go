@@ -11,22 +11,22 @@ import (
 	"lictor/httpapi"
 )
 
-// answer is an answer as a whole.
-type answer struct {
+// response is a complete HTTP response.
+type response struct {
 	status int
 	header http.Header
 	body   string
 }
 
-func (s *subject) request(method, path, body string) answer {
+func (s *testAgent) request(method, path, body string) response {
 	s.t.Helper()
 	return s.requestAs("", method, path, body)
 }
 
-// requestAs is request with a token.
-func (s *subject) requestAs(token, method, path, body string) answer {
+// requestAs is like request but sends a token.
+func (s *testAgent) requestAs(token, method, path, body string) response {
 	s.t.Helper()
-	request, err := http.NewRequestWithContext(within(s.t), method, s.url(path), strings.NewReader(body))
+	request, err := http.NewRequestWithContext(timeoutCtx(s.t), method, s.url(path), strings.NewReader(body))
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -42,25 +42,25 @@ func (s *subject) requestAs(token, method, path, body string) answer {
 	if err != nil {
 		s.t.Fatalf("%s %s: %v", method, path, err)
 	}
-	return answer{got.StatusCode, got.Header, string(text)}
+	return response{got.StatusCode, got.Header, string(text)}
 }
 
-// streamPaths answer until the client goes away.
+// streamPaths respond until the client disconnects.
 var streamPaths = []string{"/v1/agent/monitor", "/v1/agent/metrics/stream"}
 
-// ends are paths after which the agent is another, or gone.
-var ends = []string{"/v1/agent/leave", "/v1/snapshot"}
+// disruptivePaths stop the agent or replace its state.
+var disruptivePaths = []string{"/v1/agent/leave", "/v1/snapshot"}
 
-// Every path of the reference is there: with its methods, or with a plain word on what a later version will have.
-func TestEveryPathOfTheReference(t *testing.T) {
+// Every endpoint in Consul's API reference exists with its methods, or returns a clear "not implemented" error.
+func TestEveryPathInAPIReferenceExists(t *testing.T) {
 	s := start(t, t.TempDir())
-	later := regexp.MustCompile(`^[a-zA-Z ]+: not in this version of Lictor yet$`)
+	notImplemented := regexp.MustCompile(`^[a-zA-Z ]+: not in this version of Lictor yet$`)
 	for _, line := range strings.Split(strings.TrimSpace(read(t, "testdata/endpoints.tsv")), "\n") {
 		path, methods, _ := strings.Cut(line, "\t")
 		if strings.HasSuffix(path, "/") {
 			path += "x"
 		}
-		if slices.Contains(streamPaths, path) || slices.Contains(ends, path) {
+		if slices.Contains(streamPaths, path) || slices.Contains(disruptivePaths, path) {
 			continue
 		}
 		for _, method := range strings.Split(methods, ",") {
@@ -68,16 +68,16 @@ func TestEveryPathOfTheReference(t *testing.T) {
 			switch {
 			case got.status == http.StatusMethodNotAllowed, strings.Contains(got.body, "not a recognized HTTP API endpoint"):
 				t.Errorf("%s %s: %d %s", method, path, got.status, got.body)
-			case got.status == http.StatusNotImplemented && !later.MatchString(got.body):
+			case got.status == http.StatusNotImplemented && !notImplemented.MatchString(got.body):
 				t.Errorf("%s %s does not say what is missing: %s", method, path, got.body)
 			}
 		}
 	}
 }
 
-// What all paths have in common: methods that are not there, OPTIONS, and a Content-Type for whatever has a body, so that
-// no browser guesses one.
-func TestEveryPathAlike(t *testing.T) {
+// Every endpoint rejects unsupported methods, supports OPTIONS and sets a Content-Type on any body, so that browsers do not guess
+// one.
+func TestEveryPathHasCommonBehavior(t *testing.T) {
 	s := start(t, t.TempDir())
 	s.put("/v1/kv/x", "<script>alert(1)</script>")
 	raw := s.request("GET", "/v1/kv/x?raw", "")
@@ -94,14 +94,14 @@ func TestEveryPathAlike(t *testing.T) {
 		allow := "OPTIONS," + strings.Join(e.Methods, ",")
 		for _, method := range []string{"GET", "PUT", "POST", "DELETE", "PATCH", "HEAD", "FOO"} {
 			if slices.Contains(e.Methods, method) {
-				if !slices.Contains(streamPaths, path) && !slices.Contains(ends, path) {
-					typed(t, method+" "+path, s.request(method, path, "{"))
-					typed(t, method+" "+path, s.request(method, path+"?raw&pretty&filter=<b>&index=<b>&wait=<b>&dc=<b>", `{"<b>": 1}`))
+				if !slices.Contains(streamPaths, path) && !slices.Contains(disruptivePaths, path) {
+					checkContentType(t, method+" "+path, s.request(method, path, "{"))
+					checkContentType(t, method+" "+path, s.request(method, path+"?raw&pretty&filter=<b>&index=<b>&wait=<b>&dc=<b>", `{"<b>": 1}`))
 				}
 				continue
 			}
 			got := s.request(method, path, "")
-			typed(t, method+" "+path, got)
+			checkContentType(t, method+" "+path, got)
 			if got.status != http.StatusMethodNotAllowed || got.header.Get("Allow") != allow {
 				t.Errorf("%s %s: %d, Allow: %s", method, path, got.status, got.header.Get("Allow"))
 			}
@@ -112,20 +112,20 @@ func TestEveryPathAlike(t *testing.T) {
 		}
 	}
 	for _, path := range []string{"/", "/x", "/v1", "/v1/x", "/debug/pprof/", "/v1/kv//x", "/v1/kv/%01"} {
-		typed(t, path, s.request("GET", path, ""))
+		checkContentType(t, path, s.request("GET", path, ""))
 	}
 }
 
-func typed(t *testing.T, what string, got answer) {
+func checkContentType(t *testing.T, name string, got response) {
 	t.Helper()
 	kind := got.header.Get("Content-Type")
 	if got.body != "" && kind == "" {
-		t.Errorf("%s: %d %.80s without a Content-Type", what, got.status, got.body)
+		t.Errorf("%s: %d %.80s without a Content-Type", name, got.status, got.body)
 	}
-	if strings.Contains(kind, "html") && got.status/100 != 3 && !strings.HasPrefix(what, "/") {
-		t.Errorf("%s: is %s", what, kind)
+	if strings.Contains(kind, "html") && got.status/100 != 3 && !strings.HasPrefix(name, "/") {
+		t.Errorf("%s: Content-Type is %s", name, kind)
 	}
 	if strings.HasPrefix(kind, "text/plain") && got.body != "" && got.header.Get("X-Content-Type-Options") != "nosniff" {
-		t.Errorf("%s: %d is plain text that a browser may take for something else", what, got.status)
+		t.Errorf("%s: %d is plain text without nosniff", name, got.status)
 	}
 }

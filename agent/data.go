@@ -108,7 +108,7 @@ func (d *dataDirectory) nodeID() (string, error) {
 		if d.Cfg.Node.ID != "" {
 			return d.Cfg.Node.ID, nil
 		}
-		return d.firstID(), nil
+		return d.generateNodeID(), nil
 	}
 	path := filepath.Join(d.Cfg.DataDir(), "node-id")
 	id := d.Cfg.Node.ID
@@ -123,13 +123,13 @@ func (d *dataDirectory) nodeID() (string, error) {
 		if err == nil {
 			d.Log.Warn("node ID file is empty; generating a new ID. To keep the identity of a server that has Raft data, set node_id to its old ID", "file", path)
 		}
-		id = d.firstID()
+		id = d.generateNodeID()
 	}
 	return id, atomicfile.Replace(path, []byte(id), 0o600)
 }
 
-// firstID generates a node ID: from the host ID if disable_host_node_id is false and there is one, and otherwise at random.
-func (d *dataDirectory) firstID() string {
+// generateNodeID generates a node ID: from the host ID if disable_host_node_id is false and there is one, and otherwise at random.
+func (d *dataDirectory) generateNodeID() string {
 	if d.Cfg.Node.DisableHostID {
 		return uuid.NewString()
 	}

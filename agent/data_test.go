@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestLockOfOneJustKilled starts where the agent before has been killed, but has not ended altogether yet.
-func TestLockOfOneJustKilled(t *testing.T) {
+// LockDir waits for a killed agent that has not released the lock yet.
+func TestLockWaitsForKilledAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		unlockFirst, err := LockDir(dir)
@@ -22,7 +22,7 @@ func TestLockOfOneJustKilled(t *testing.T) {
 		}
 		defer unlock()
 		if _, err := LockDir(dir); err == nil || !strings.Contains(err.Error(), "is in use by another agent") {
-			t.Errorf("while another runs: %v", err)
+			t.Errorf("second lock: %v", err)
 		}
 	})
 }

@@ -24,24 +24,24 @@ const (
 // discover replaces cloud auto-join entries with addresses. On error it also returns the partial result.
 func discover(ctx context.Context, addresses []string) ([]string, error) {
 	var found []string
-	var failed error
+	var errs error
 	for _, address := range addresses {
 		if !config.AsksCloud(address) {
 			found = append(found, address)
 			continue
 		}
 		more, err := runDiscover(ctx, address)
-		found, failed = append(found, more...), errors.Join(failed, err)
+		found, errs = append(found, more...), errors.Join(errs, err)
 	}
-	return found, failed
+	return found, errs
 }
 
 // runDiscover returns the addresses for one cloud auto-join entry.
-func runDiscover(ctx context.Context, question string) ([]string, error) {
+func runDiscover(ctx context.Context, entry string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, discoverTimeout)
 	defer cancel()
 	stdout, stderr := subprocess.NewTail(maxDiscoverOutput), subprocess.NewTail(maxDiscoverOutput)
-	code, err := subprocess.Run(ctx, subprocess.Command{Args: []string{config.Discoverer, "addrs", question}, Output: stdout, Stderr: stderr})
+	code, err := subprocess.Run(ctx, subprocess.Command{Args: []string{config.Discoverer, "addrs", entry}, Output: stdout, Stderr: stderr})
 	if err != nil {
 		return nil, fmt.Errorf("cloud auto-join: %w", err)
 	}

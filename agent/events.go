@@ -31,12 +31,12 @@ func (a *Agent) startEvents() error {
 	}})
 	d := &eventDispatcher{lifecycle: &a.lifecycle, isServer: a.Cfg.Server.Server, events: a.events, remote: a.remote,
 		lan: a.pools.lan, relay: userevent.Relay{Broadcast: a.pools.lan.UserEvent}}
-	a.tasks.Go(func() { d.followUserEvents(a.pools.lan.UserEvents()) })
+	a.tasks.Go(func() { d.run(a.pools.lan.UserEvents()) })
 	return nil
 }
 
-// followUserEvents handles user events until the pool stops.
-func (d *eventDispatcher) followUserEvents(events <-chan gossip.UserEvent) {
+// run handles user events until the pool stops.
+func (d *eventDispatcher) run(events <-chan gossip.UserEvent) {
 	for e := range events {
 		if e.Name == server.LeaderEvent || e.Name == server.LegacyLeaderEvent {
 			d.logLeader(e)

@@ -7,12 +7,12 @@ import (
 	"testing"
 )
 
-// An event reaches the agents that it is meant for, and those alone, by node and by what is registered on them.
-func TestEventsReachTheirAgents(t *testing.T) {
+// An event reaches only the agents that match its node, service and tag filters.
+func TestEventFilters(t *testing.T) {
 	noLeaks(t)
 	s := start(t, t.TempDir())
 	lan := s.pools.lan.Addr()
-	c, err := newSubject(t, ports(t)+fmt.Sprintf(`node_name = "c1" bind_addr = "127.0.0.1" data_dir = %q retry_join = [%q]`, t.TempDir(), lan))
+	c, err := newTestAgent(t, ports(t)+fmt.Sprintf(`node_name = "c1" bind_addr = "127.0.0.1" data_dir = %q retry_join = [%q]`, t.TempDir(), lan))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -21,33 +21,33 @@ func TestEventsReachTheirAgents(t *testing.T) {
 	}
 	t.Cleanup(func() { c.Stop() })
 	c.put("/v1/agent/service/register", `{"Name": "web", "Tags": ["blue"]}`)
-	s.eventually("both are members", func() bool { return len(s.pools.lan.Members()) == 2 && len(c.pools.lan.Members()) == 2 })
+	s.eventually("both agents are members", func() bool { return len(s.pools.lan.Members()) == 2 && len(c.pools.lan.Members()) == 2 })
 	for _, path := range []string{"one?node=^n1$", "two?service=^web$&tag=blue", "none?service=web&tag=red", "consul?service=consul", "all"} {
 		s.put("/v1/event/fire/"+path, "x")
 	}
 	for _, x := range []struct {
-		who  *subject
-		want string
+		agent *testAgent
+		want  string
 	}{{s, "all one"}, {c, "all two"}} {
-		x.who.eventually("the events are there", func() bool {
-			events, _ := x.who.events.Events()
+		x.agent.eventually("the events are delivered", func() bool {
+			events, _ := x.agent.events.Events()
 			var names []string
 			for _, e := range events {
 				names = append(names, e.Name)
 			}
-			slices.Sort(names) // gossip keeps no order
+			slices.Sort(names) // gossip does not preserve order
 			return strings.Join(names, " ") == x.want
 		})
 	}
 	s.Welcome()
-	// What starts agents in containers waits for one of these.
+	// Container tooling waits for these lines.
 	for _, line := range []string{"agent: Consul agent running!", "agent: Synced node info", "New leader elected: payload=n1"} {
 		s.eventually("the log has "+line, func() bool { return strings.Contains(s.log.String(), line) })
 	}
 }
 
-// A server's autopilot begins with what the configuration says, and keeps what it was told since.
-func TestAutopilotAtTheStart(t *testing.T) {
+// The configuration sets the initial autopilot settings. Later changes through the API survive a restart.
+func TestInitialAutopilotConfig(t *testing.T) {
 	dir := t.TempDir()
 	const path, hcl = "/v1/operator/autopilot/configuration", `autopilot { max_trailing_logs = 77 last_contact_threshold = "1s" }`
 	t.Run("first", func(t *testing.T) {
@@ -56,7 +56,7 @@ func TestAutopilotAtTheStart(t *testing.T) {
 			t.Errorf("%v", c)
 		}
 		s.eventually("the server is healthy", func() bool {
-			status, _ := s.ask("GET", "/v1/operator/autopilot/health", "")
+			status, _ := s.call("GET", "/v1/operator/autopilot/health", "")
 			return status == 200
 		})
 		s.put(path, `{"MaxTrailingLogs": 78}`)

@@ -11,12 +11,12 @@ import (
 	"lictor/kv"
 )
 
-// startRemote enables remote exec unless disable_remote_exec is set.
-func (a *Agent) startRemote() error {
+// startRemoteExec enables remote exec unless disable_remote_exec is set.
+func (a *Agent) startRemoteExec() error {
 	if a.Cfg.Node.DisableRemoteExec {
 		return nil
 	}
-	a.remote = remoteexec.New(&jobs{a}, a.Cfg.Node.Name, a.Log.With("module", "agent.exec"))
+	a.remote = remoteexec.New(&execStore{a}, a.Cfg.Node.Name, a.Log.With("module", "agent.exec"))
 	a.onStop(func() error { a.remote.Wait(); return nil }) // the agent's context has ended by then
 	return nil
 }
@@ -35,15 +35,15 @@ func (d *eventDispatcher) handleExecEvent(e *userevent.Event) {
 	d.remote.Start(d.ctx, call)
 }
 
-// jobs accesses remote exec jobs in the KV store with the agent's token.
-type jobs struct{ agent *Agent }
+// execStore accesses remote exec jobs in the KV store with the agent's token.
+type execStore struct{ agent *Agent }
 
-func (j *jobs) header() rpc.Header {
+func (j *execStore) header() rpc.Header {
 	return rpc.Header{Token: j.agent.Tokens.Agent()}
 }
 
 // Get implements remoteexec.Store.
-func (j *jobs) Get(ctx context.Context, key string) ([]byte, error) {
+func (j *execStore) Get(ctx context.Context, key string) ([]byte, error) {
 	found, err := view.Read(ctx, j.agent.views, kv.GetQuery, &view.Options{Header: j.header()}, kv.Get{Key: key})
 	if err != nil || len(found.Value()) == 0 {
 		return nil, err
@@ -52,10 +52,10 @@ func (j *jobs) Get(ctx context.Context, key string) ([]byte, error) {
 }
 
 // Put implements remoteexec.Store.
-func (j *jobs) Put(ctx context.Context, key string, value []byte, id string) (bool, error) {
+func (j *execStore) Put(ctx context.Context, key string, value []byte, id string) (bool, error) {
 	done, err := session.LockMethod.Call(ctx, j.agent.caller, j.header(), &session.Lock{Key: key, Value: value, Session: id})
 	if err != nil {
-		if lives, asked := j.Lives(ctx, id); asked == nil && !lives {
+		if alive, lookupErr := j.Lives(ctx, id); lookupErr == nil && !alive {
 			return false, nil
 		}
 	}
@@ -63,7 +63,7 @@ func (j *jobs) Put(ctx context.Context, key string, value []byte, id string) (bo
 }
 
 // Lives implements remoteexec.Store.
-func (j *jobs) Lives(ctx context.Context, id string) (bool, error) {
+func (j *execStore) Lives(ctx context.Context, id string) (bool, error) {
 	found, err := view.Read(ctx, j.agent.views, session.InfoQuery, &view.Options{Header: j.header()}, session.Info{ID: id})
 	if err != nil {
 		return false, err

@@ -21,33 +21,33 @@ import (
 	"lictor/internal/test/testport"
 )
 
-// patience bounds all waits of the tests: it is reached only by what never comes.
-const patience = 20 * time.Second
+// waitTimeout limits every wait in the tests. Only a failing test reaches it.
+const waitTimeout = 20 * time.Second
 
-// A subject is an agent under test, on loopback, with a configuration that can be changed between loads.
-type subject struct {
+// testAgent is an agent on loopback whose configuration can change between loads.
+type testAgent struct {
 	*Agent
 	t    testing.TB
 	dir  string
-	log  *record
+	log  *logBuffer
 	mu   sync.Mutex
 	hcl  []string // guarded by mu
 	http *http.Client
 }
 
-// record keeps a log.
-type record struct {
+// logBuffer collects log output. It is safe for concurrent use.
+type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (r *record) Write(p []byte) (int, error) {
+func (r *logBuffer) Write(p []byte) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.text.Write(p)
 }
 
-func (r *record) String() string {
+func (r *logBuffer) String() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.text.String()
@@ -55,7 +55,7 @@ func (r *record) String() string {
 
 func freePort(t testing.TB) int { return testport.Reserve(t) }
 
-// ports are HCL for free ports of loopback.
+// ports returns HCL that assigns free loopback ports.
 func ports(t testing.TB) string {
 	t.Helper()
 	var text strings.Builder
@@ -65,16 +65,16 @@ func ports(t testing.TB) string {
 	return "ports { " + text.String() + "grpc_tls = -1 }"
 }
 
-// basis is the configuration of a server of its own in a directory.
-func basis(t testing.TB, dir string) string {
+// serverHCL returns the configuration of a single-server cluster in dir.
+func serverHCL(t testing.TB, dir string) string {
 	return ports(t) + fmt.Sprintf(`
 		node_name = "n1" server = true bootstrap = true bind_addr = "127.0.0.1" data_dir = %q
 		performance { raft_multiplier = 1 }`, dir)
 }
 
-// newSubject makes an agent of pieces of HCL, without starting it.
-func newSubject(t testing.TB, hcl ...string) (*subject, error) {
-	s := &subject{t: t, log: &record{}, hcl: hcl, http: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: patience}}
+// newTestAgent creates an agent from HCL fragments without starting it.
+func newTestAgent(t testing.TB, hcl ...string) (*testAgent, error) {
+	s := &testAgent{t: t, log: &logBuffer{}, hcl: hcl, http: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitTimeout}}
 	var err error
 	s.Agent, err = New(Config{Output: s.log, Build: Build{Version: "1.21.4", Own: "0"}, Load: func() (*config.Loaded, error) {
 		s.mu.Lock()
@@ -84,10 +84,10 @@ func newSubject(t testing.TB, hcl ...string) (*subject, error) {
 	return s, err
 }
 
-// start runs a server of its own, with further HCL, until the test ends, and waits until it leads.
-func start(t testing.TB, dir string, hcl ...string) *subject {
+// start runs a single server with additional HCL until the test ends. It waits for leadership.
+func start(t testing.TB, dir string, hcl ...string) *testAgent {
 	t.Helper()
-	s, err := newSubject(t, append([]string{basis(t, dir)}, hcl...)...)
+	s, err := newTestAgent(t, append([]string{serverHCL(t, dir)}, hcl...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +101,7 @@ func start(t testing.TB, dir string, hcl ...string) *subject {
 			t.Errorf("stop: %v", err)
 		}
 		if t.Failed() {
-			t.Logf("the log of the agent:\n%s", s.log)
+			t.Logf("agent log:\n%s", s.log)
 		}
 	})
 	s.eventually("the node is in the catalog", func() bool {
@@ -110,27 +110,27 @@ func start(t testing.TB, dir string, hcl ...string) *subject {
 	return s
 }
 
-// configure replaces what was given besides the basis.
-func (s *subject) configure(hcl ...string) {
+// configure replaces all HCL fragments but the first.
+func (s *testAgent) configure(hcl ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.hcl = append(s.hcl[:1:1], hcl...)
 }
 
 // eventually waits for a condition.
-func (s *subject) eventually(what string, holds func() bool) {
+func (s *testAgent) eventually(description string, cond func() bool) {
 	s.t.Helper()
-	for end := time.Now().Add(patience); !holds(); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); !cond(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
-			s.t.Fatalf("never: %s\n%s", what, s.log)
+			s.t.Fatalf("timed out waiting until %s\n%s", description, s.log)
 		}
 	}
 }
 
-func (s *subject) url(path string) string { return "http://" + s.HTTPAddrs()[0].String() + path }
+func (s *testAgent) url(path string) string { return "http://" + s.HTTPAddrs()[0].String() + path }
 
-// ask makes a request and gives status and body.
-func (s *subject) ask(method, path, body string) (int, string) {
+// call sends an HTTP request and returns the status and body.
+func (s *testAgent) call(method, path, body string) (int, string) {
 	s.t.Helper()
 	request, err := http.NewRequest(method, s.url(path), strings.NewReader(body))
 	if err != nil {
@@ -139,46 +139,46 @@ func (s *subject) ask(method, path, body string) (int, string) {
 	return s.do(request)
 }
 
-func (s *subject) do(request *http.Request) (int, string) {
+func (s *testAgent) do(request *http.Request) (int, string) {
 	s.t.Helper()
-	answer, err := s.http.Do(request)
+	resp, err := s.http.Do(request)
 	if err != nil {
 		s.t.Fatalf("%s %s: %v", request.Method, request.URL, err)
 	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(answer.Body)
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
 	if err != nil {
 		s.t.Fatalf("%s %s: %v", request.Method, request.URL, err)
 	}
-	return answer.StatusCode, string(text)
+	return resp.StatusCode, string(text)
 }
 
-func (s *subject) get(path string) string {
+func (s *testAgent) get(path string) string {
 	s.t.Helper()
-	_, body := s.ask("GET", path, "")
+	_, body := s.call("GET", path, "")
 	return body
 }
 
-func (s *subject) put(path, body string) {
+func (s *testAgent) put(path, body string) {
 	s.t.Helper()
-	if status, text := s.ask("PUT", path, body); status != http.StatusOK {
+	if status, text := s.call("PUT", path, body); status != http.StatusOK {
 		s.t.Fatalf("PUT %s: %d %s", path, status, text)
 	}
 }
 
-// dig asks over UDP.
-func (s *subject) dig(name string, kind uint16) *dns.Msg {
+// dig sends a DNS query over UDP.
+func (s *testAgent) dig(name string, kind uint16) *dns.Msg {
 	s.t.Helper()
 	m := new(dns.Msg).SetQuestion(name, kind)
-	answer, _, err := (&dns.Client{Timeout: patience}).Exchange(m, s.DNSAddrs()[0].String())
+	resp, _, err := (&dns.Client{Timeout: waitTimeout}).Exchange(m, s.DNSAddrs()[0].String())
 	if err != nil {
 		s.t.Fatalf("dig %s: %v", name, err)
 	}
-	return answer
+	return resp
 }
 
 // fields decodes a JSON object.
-func (s *subject) fields(body string) map[string]any {
+func (s *testAgent) fields(body string) map[string]any {
 	s.t.Helper()
 	var out map[string]any
 	if err := json.Unmarshal([]byte(body), &out); err != nil {
@@ -187,7 +187,7 @@ func (s *subject) fields(body string) map[string]any {
 	return out
 }
 
-// noLeaks fails the test if goroutines are left at its end that were not there when it began.
+// noLeaks fails the test if goroutines that it started are still running at its end.
 func noLeaks(t *testing.T) {
 	before := goleak.IgnoreCurrent()
 	t.Cleanup(func() { goleak.VerifyNone(t, before) })
@@ -202,8 +202,8 @@ func read(t testing.TB, elem ...string) string {
 	return string(text)
 }
 
-func within(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func timeoutCtx(t testing.TB) context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }

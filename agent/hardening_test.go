@@ -12,8 +12,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Nobody who reaches the API can have the agent run a program, unless the configuration says so (script checks by
-// remote registration are how agents were taken over).
+// The API cannot make the agent run a program unless enable_script_checks is set. Remotely registered script checks are a known way
+// to take over agents.
 func TestRemoteScripts(t *testing.T) {
 	touched := filepath.Join(t.TempDir(), "touched")
 	check := fmt.Sprintf(`{"CheckID": "s", "Name": "s", "Args": ["touch", %q], "Interval": "10ms"}`, touched)
@@ -32,12 +32,12 @@ func TestRemoteScripts(t *testing.T) {
 				"/v1/agent/service/register": `{"Name": "web", "Check": ` + check + `}`,
 			}
 			for path, body := range paths {
-				status, text := s.ask("PUT", path, body)
-				if taken := status == http.StatusOK; taken != c.runs {
-					t.Errorf("%s answers %d %s", path, status, text)
+				status, text := s.call("PUT", path, body)
+				if accepted := status == http.StatusOK; accepted != c.runs {
+					t.Errorf("%s returned %d %s", path, status, text)
 				}
 			}
-			// The catalog is no way around it: what is registered there is run by nobody.
+			// No agent runs a check that is registered in the catalog.
 			s.put("/v1/catalog/register", `{"Node": "n1", "Address": "127.0.0.1", "SkipNodeUpdate": true, "Check": {"CheckID": "c", "Name": "c", "Definition": {"HTTP": "http://127.0.0.1:1"}}}`)
 			if c.runs {
 				s.eventually("the script has run", func() bool { _, err := os.Stat(touched); return err == nil })
@@ -45,20 +45,20 @@ func TestRemoteScripts(t *testing.T) {
 				return
 			}
 			if _, err := os.Stat(touched); err == nil {
-				t.Error("the script has run")
+				t.Error("the script ran although script checks are disabled")
 			}
 			if got := s.get("/v1/agent/checks"); got != "{}" && !strings.Contains(got, `"c"`) {
-				t.Errorf("the agent has %s", got)
+				t.Errorf("checks = %s", got)
 			}
 		})
 	}
 }
 
-// Asking for many names that are not there must not fill the memory.
-func TestManyNamesThatAreNotThere(t *testing.T) {
+// Lookups of many missing names must not exhaust memory.
+func TestMissingNamesUseBoundedMemory(t *testing.T) {
 	s := start(t, t.TempDir())
 	s.http.Transport = &http.Transport{MaxIdleConnsPerHost: 1}
-	ask := func(n, from int) {
+	lookUp := func(n, from int) {
 		for i := range n {
 			name := fmt.Sprintf("%d-%s", from+i, strings.Repeat("x", 1000))
 			s.get("/v1/kv/" + name)
@@ -74,19 +74,19 @@ func TestManyNamesThatAreNotThere(t *testing.T) {
 		return m.HeapAlloc
 	}
 	before := heap()
-	ask(4000, 0)
+	lookUp(4000, 0)
 	if results, _ := s.views.Size(); results > 20_000 {
-		t.Errorf("%d results are kept", results)
+		t.Errorf("%d results are cached", results)
 	}
 	if grown := int64(heap()) - int64(before); grown > 64<<20 {
-		t.Errorf("12,000 questions have left %d bytes", grown)
+		t.Errorf("12,000 queries retained %d bytes", grown)
 	}
-	s.serves()
+	s.checkHealthy()
 }
 
-// The filter is applied to what a token may see, and to nothing else: it is no oracle for the rest.
+// Filters apply only to rows that the token may read, so they reveal nothing about the others.
 func TestFiltersSeeNoSecrets(t *testing.T) {
-	s, p, _ := guarded(t)
+	s, p, _ := startWithSecrets(t)
 	for path, filter := range map[string]string{
 		"/v1/catalog/nodes":                     `Meta.m=="secret"`,
 		"/v1/catalog/node-services/secret-node": `Service=="secret-service"`,
@@ -97,13 +97,13 @@ func TestFiltersSeeNoSecrets(t *testing.T) {
 		"/v1/agent/checks":                      `CheckID=="secret-check"`,
 		"/v1/agent/members":                     `Name=="secret-node"`,
 	} {
-		answers := map[string]bool{}
+		responses := map[string]bool{}
 		for _, f := range []string{filter, strings.Replace(filter, "==", "!=", 1)} {
-			status, text := s.askAs(p.next().id, "GET", path+"?filter="+strings.NewReplacer(`"`, "%22", " ", "%20").Replace(f), "")
-			answers[fmt.Sprint(status, text)] = true
+			status, text := s.callAs(p.next().id, "GET", path+"?filter="+strings.NewReplacer(`"`, "%22", " ", "%20").Replace(f), "")
+			responses[fmt.Sprint(status, text)] = true
 		}
-		if len(answers) != 1 {
-			t.Errorf("%s tells a stranger whether %s: %v", path, filter, answers)
+		if len(responses) != 1 {
+			t.Errorf("%s reveals whether %s: %v", path, filter, responses)
 		}
 	}
 }

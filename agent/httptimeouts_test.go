@@ -19,7 +19,7 @@ func TestHTTPTimeoutsCloseConnections(t *testing.T) {
 		"idle_timeout":        "GET /v1/agent/services HTTP/1.1\r\nHost: localhost\r\n\r\n",
 	} {
 		t.Run(key, func(t *testing.T) {
-			s := startWithoutWait(t, basis(t, t.TempDir()), `http_config { `+key+` = "50ms" }`)
+			s := startWithoutWait(t, serverHCL(t, t.TempDir()), `http_config { `+key+` = "50ms" }`)
 			conn, err := net.Dial("tcp", s.HTTPAddrs()[0].String())
 			if err != nil {
 				t.Fatal(err)

@@ -192,6 +192,6 @@ func (a *Agent) httpConfig() httpapi.Config {
 	c.Leaves = leafcert.New(leafcert.Config{Caller: a.caller, Views: a.views, Log: a.Log.With("module", "agent.leaf-certs"), Spread: a.Cfg.Mesh.Connect.TestSpread})
 	c.ScratchDir = a.Cfg.DataDir()
 	c.ACLDefaults = a.Cfg.ACLDefaults()
-	c.UI, c.UIPath = page(a.Cfg)
+	c.UI, c.UIPath = uiHandler(a.Cfg)
 	return c
 }

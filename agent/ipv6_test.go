@@ -10,9 +10,9 @@ import (
 )
 
 // startWithoutWait runs an agent until the test ends. It does not wait for a leader.
-func startWithoutWait(t *testing.T, hcl ...string) *subject {
+func startWithoutWait(t *testing.T, hcl ...string) *testAgent {
 	t.Helper()
-	s, err := newSubject(t, hcl...)
+	s, err := newTestAgent(t, hcl...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,14 +33,14 @@ func TestIPv6OnlyCluster(t *testing.T) {
 		t.Skipf("no IPv6 loopback: %v", err)
 	}
 	probe.Close()
-	run := func(name, hcl string) *subject {
+	run := func(name, hcl string) *testAgent {
 		return startWithoutWait(t, ports(t), hcl, fmt.Sprintf(`node_name = %q data_dir = %q bind_addr = "::1" client_addr = "::1"
 			performance { raft_multiplier = 1 }`, name, t.TempDir()))
 	}
 	const server = "server = true bootstrap_expect = 3 "
 	first := run("s1", server)
 	join := fmt.Sprintf(`retry_join = ["[::1]:%d"]`, first.Cfg.Network.Ports.SerfLAN)
-	servers := []*subject{first, run("s2", server+join), run("s3", server+join)}
+	servers := []*testAgent{first, run("s2", server+join), run("s3", server+join)}
 	client := run("c1", join)
 	remote := run("r1", fmt.Sprintf(`server = true bootstrap = true datacenter = "dc2" retry_join_wan = ["[::1]:%d"]`, first.Cfg.Network.Ports.SerfWAN))
 	for _, s := range servers {
@@ -67,7 +67,7 @@ func TestIPv6OnlyCluster(t *testing.T) {
 		client.eventually(q.name+" resolves", func() bool { return strings.Contains(client.dig(q.name, q.kind).String(), q.want) })
 	}
 
-	var leader *subject
+	var leader *testAgent
 	client.eventually("a server is the leader", func() bool {
 		for _, s := range servers {
 			if s.get("/v1/status/leader") == fmt.Sprintf(`"[::1]:%d"`, s.Cfg.Network.Ports.Server) {
@@ -80,7 +80,7 @@ func TestIPv6OnlyCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	client.eventually("a write succeeds after failover", func() bool {
-		status, _ := client.ask("PUT", "/v1/kv/a", "after failover")
+		status, _ := client.call("PUT", "/v1/kv/a", "after failover")
 		return status == 200
 	})
 	remote.awaitBody("/v1/kv/a?raw&dc=dc1", "after failover")

@@ -12,10 +12,10 @@ import (
 	"lictor/internal/mesh/ca"
 )
 
-// leafOf asks for the certificate of a service and checks that it fits its key and the roots.
-func (s *subject) leafOf(service string) (l ca.Leaf) {
+// leafOf requests a service's leaf certificate and verifies it against its key and the CA roots.
+func (s *testAgent) leafOf(service string) (l ca.Leaf) {
 	s.t.Helper()
-	status, text := s.ask("GET", "/v1/agent/connect/ca/leaf/"+service, "")
+	status, text := s.call("GET", "/v1/agent/connect/ca/leaf/"+service, "")
 	if status != http.StatusOK {
 		s.t.Fatalf("%d %s", status, text)
 	}
@@ -34,19 +34,19 @@ func (s *subject) leafOf(service string) (l ca.Leaf) {
 	return l
 }
 
-// Each agent makes keys of its own, keeps them, and has the servers sign. A watch sees the certificate after a new root.
-func TestLeaves(t *testing.T) {
+// Each agent generates and caches its own keys, and the servers sign them. A blocking query returns after a root rotation.
+func TestLeafCertificates(t *testing.T) {
 	const soon = `connect { test_ca_leaf_root_change_spread = "1ms" }`
 	s := start(t, t.TempDir(), soon)
 	c := startClient(t, s)
-	here, there := s.leafOf("web"), c.leafOf("web")
-	if here.PrivateKeyPEM == there.PrivateKeyPEM || here.ServiceURI != there.ServiceURI || here.ModifyIndex >= there.ModifyIndex {
-		t.Errorf("%+v\n%+v", here, there)
+	serverLeaf, clientLeaf := s.leafOf("web"), c.leafOf("web")
+	if serverLeaf.PrivateKeyPEM == clientLeaf.PrivateKeyPEM || serverLeaf.ServiceURI != clientLeaf.ServiceURI || serverLeaf.ModifyIndex >= clientLeaf.ModifyIndex {
+		t.Errorf("%+v\n%+v", serverLeaf, clientLeaf)
 	}
-	if again := s.leafOf("web"); again.SerialNumber != here.SerialNumber || again.PrivateKeyPEM != here.PrivateKeyPEM {
-		t.Errorf("it is another one: %+v", again)
+	if again := s.leafOf("web"); again.SerialNumber != serverLeaf.SerialNumber || again.PrivateKeyPEM != serverLeaf.PrivateKeyPEM {
+		t.Errorf("the certificate was not cached: %+v", again)
 	}
-	if status, text := s.ask("GET", "/v1/agent/connect/ca/leaf/web?dc=nowhere", ""); status != http.StatusInternalServerError || text != "No path to datacenter" {
+	if status, text := s.call("GET", "/v1/agent/connect/ca/leaf/web?dc=nowhere", ""); status != http.StatusInternalServerError || text != "No path to datacenter" {
 		t.Errorf("%d %s", status, text)
 	}
 	for _, want := range []string{"MISS", "HIT"} {
@@ -55,9 +55,9 @@ func TestLeaves(t *testing.T) {
 		}
 	}
 	next := make(chan string, 1)
-	answer := s.request("GET", "/v1/agent/connect/ca/leaf/web", "")
+	resp := s.request("GET", "/v1/agent/connect/ca/leaf/web", "")
 	go func() {
-		_, text := s.ask("GET", "/v1/agent/connect/ca/leaf/web?wait=1m&index="+answer.header.Get("X-Consul-Index"), "")
+		_, text := s.call("GET", "/v1/agent/connect/ca/leaf/web?wait=1m&index="+resp.header.Get("X-Consul-Index"), "")
 		next <- text
 	}()
 	domain := strings.TrimSuffix(s.fields(s.get("/v1/connect/ca/roots"))["TrustDomain"].(string), ".consul")
@@ -69,28 +69,28 @@ func TestLeaves(t *testing.T) {
 	s.put("/v1/connect/ca/configuration", string(change))
 	select {
 	case text := <-next:
-		if strings.Contains(text, `"`+here.SerialNumber+`"`) || !strings.Contains(text, "PRIVATE KEY") {
+		if strings.Contains(text, `"`+serverLeaf.SerialNumber+`"`) || !strings.Contains(text, "PRIVATE KEY") {
 			t.Errorf("after a new root: %s", text)
 		}
-	case <-time.After(patience):
-		t.Error("the watch sleeps on")
+	case <-time.After(waitTimeout):
+		t.Error("the blocking query did not return")
 	}
 }
 
-// Who may register a service asks whether it may take a call, and intentions decide.
+// /v1/agent/connect/authorize needs service:write on the target and evaluates intentions.
 func TestAuthorize(t *testing.T) {
 	s := startManaged(t, t.TempDir(), `default_intention_policy = "allow"`)
-	s.askAs(management, "PUT", "/v1/config", `{"Kind": "service-defaults", "Name": "http", "Protocol": "http"}`)
+	s.callAs(management, "PUT", "/v1/config", `{"Kind": "service-defaults", "Name": "http", "Protocol": "http"}`)
 	for path, body := range map[string]string{
 		"source=bad&destination=db":   `{"Action": "deny"}`,
 		"source=web&destination=http": `{"Permissions": [{"Action": "allow", "HTTP": {"PathPrefix": "/"}}]}`,
 	} {
-		if status, text := s.askAs(management, "PUT", "/v1/connect/intentions/exact?"+path, body); status != http.StatusOK {
+		if status, text := s.callAs(management, "PUT", "/v1/connect/intentions/exact?"+path, body); status != http.StatusOK {
 			t.Fatalf("%d %s", status, text)
 		}
 	}
-	ask := func(token, target, source string) string {
-		_, text := s.askAs(token, "POST", "/v1/agent/connect/authorize", `{"Target": "`+target+`", "ClientCertURI": "spiffe://x.consul/ns/default/dc/dc1/svc/`+source+`"}`)
+	authorize := func(token, target, source string) string {
+		_, text := s.callAs(token, "POST", "/v1/agent/connect/authorize", `{"Target": "`+target+`", "ClientCertURI": "spiffe://x.consul/ns/default/dc/dc1/svc/`+source+`"}`)
 		return text
 	}
 	_, owner := s.token(`service "db" { policy = "write" }`)
@@ -103,12 +103,12 @@ func TestAuthorize(t *testing.T) {
 		{reader, "db", "web", "Permission denied"},
 		{owner, "http", "web", "Permission denied"},
 	} {
-		if got := ask(c.token, c.target, c.source); !strings.HasPrefix(got, c.want) {
+		if got := authorize(c.token, c.target, c.source); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s to %s: %s", c.source, c.target, got)
 		}
 	}
 	for token, want := range map[string]string{owner: "BEGIN CERTIFICATE", reader: "Permission denied"} {
-		if _, text := s.askAs(token, "GET", "/v1/agent/connect/ca/leaf/db", ""); !strings.Contains(text, want) {
+		if _, text := s.callAs(token, "GET", "/v1/agent/connect/ca/leaf/db", ""); !strings.Contains(text, want) {
 			t.Errorf("want %s, got %s", want, text)
 		}
 	}

@@ -19,14 +19,14 @@ const (
 // waits for its removal from Raft and serves requests for leave_drain_time.
 func (a *Agent) Leave(ctx context.Context) error {
 	a.leaving.Do(func() {
-		a.pools.departing.Store(true)
+		a.pools.leaving.Store(true)
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
 		defer cancel()
 		a.Log.Info("leaving the cluster")
-		others := a.server != nil && a.server.TransferLeadership(ctx)
+		hasOtherVoters := a.server != nil && a.server.TransferLeadership(ctx)
 		a.local.StopSync()
 		a.leaveErr = a.pools.leavePools(ctx)
-		if others {
+		if hasOtherVoters {
 			a.server.AwaitRemoval(ctx)
 		}
 		close(a.left)
@@ -38,12 +38,12 @@ func (a *Agent) Leave(ctx context.Context) error {
 func (gp *gossipPools) leavePools(ctx context.Context) error {
 	pools := []*gossip.Pool{gp.wan, gp.lan}
 	errs := make([]error, len(pools))
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, p := range pools {
 		if p != nil {
-			all.Go(func() { errs[i] = p.Leave(ctx) })
+			wg.Go(func() { errs[i] = p.Leave(ctx) })
 		}
 	}
-	all.Wait()
+	wg.Wait()
 	return errors.Join(errs...)
 }

@@ -165,14 +165,14 @@ func setSocketOwner(path string, s *config.Sockets) error {
 }
 
 // idOf resolves a user or group name or numeric ID. It returns -1 for "".
-func idOf(name string, look func(string) (string, error)) (int, error) {
+func idOf(name string, lookup func(string) (string, error)) (int, error) {
 	if name == "" {
 		return -1, nil
 	}
 	if id, err := strconv.Atoi(name); err == nil {
 		return id, nil
 	}
-	text, err := look(name)
+	text, err := lookup(name)
 	if err != nil {
 		return 0, err
 	}

@@ -11,8 +11,8 @@ import (
 	"lictor/agent/config"
 )
 
-// TestUnixSocketOfAnother leaves a socket alone on which somebody listens.
-func TestUnixSocketOfAnother(t *testing.T) {
+// listen does not remove a socket that another process is listening on.
+func TestUnixSocketInUse(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "http.sock")
 	other, err := net.Listen("unix", path)
 	if err != nil {
@@ -21,11 +21,11 @@ func TestUnixSocketOfAnother(t *testing.T) {
 	defer other.Close()
 	if l, err := listen(config.Listen{Network: "unix", Address: path}, &config.Default().Network.Sockets); !errors.Is(err, unix.EADDRINUSE) {
 		l.Close()
-		t.Fatalf("got %v, want that the address is in use", err)
+		t.Fatalf("got %v, want EADDRINUSE", err)
 	}
 	conn, err := net.Dial("unix", path)
 	if err != nil {
-		t.Fatal("the other's socket is gone:", err)
+		t.Fatal("the other listener's socket was removed:", err)
 	}
 	conn.Close()
 }

@@ -22,9 +22,9 @@ func TestConfigFileTokenRotation(t *testing.T) {
 		return fmt.Sprintf(`acl { enabled = true default_policy = "deny"
 			tokens { initial_management = %q default = %[1]q config_file_service_registration = %q } }`, management, token)
 	}
-	for name, rotate := range map[string]func(*subject){
-		"reload": func(s *subject) { s.reloads(acls(rotated), shop) },
-		"API": func(s *subject) {
+	for name, rotate := range map[string]func(*testAgent){
+		"reload": func(s *testAgent) { s.mustReload(acls(rotated), shop) },
+		"API": func(s *testAgent) {
 			s.put("/v1/agent/token/config_file_service_registration", `{"Token": "`+rotated+`"}`)
 		},
 	} {
@@ -36,11 +36,11 @@ func TestConfigFileTokenRotation(t *testing.T) {
 				t.Helper()
 				s.eventually(path+" has "+text, func() bool { return strings.Contains(s.get(path), text) })
 			}
-			s.reloads(acls(old), shop)
+			s.mustReload(acls(old), shop)
 			s.put("/v1/agent/check/pass/shop-ttl", "")
 			has("/v1/health/checks/shop", `"Status":"passing"`)
 
-			s.ask("DELETE", "/v1/acl/token/"+accessor, "")
+			s.call("DELETE", "/v1/acl/token/"+accessor, "")
 			s.put("/v1/agent/check/fail/shop-ttl", "")
 			has("/v1/agent/metrics?format=prometheus", "\nconsul_agent_sync_failures 1\n")
 			has("/v1/agent/self", `"sync_error":"check \"shop-ttl\": ACL not found`)
@@ -102,7 +102,7 @@ func TestSessionCheck(t *testing.T) {
 				t.Fatalf("%s: want %s, got %s", path, status, got)
 			}
 		}
-		_, created := s.ask("PUT", "/v1/session/create", `{"Name": "monitor", "Node": "n2", "NodeChecks": ["alive"]}`)
+		_, created := s.call("PUT", "/v1/session/create", `{"Name": "monitor", "Node": "n2", "NodeChecks": ["alive"]}`)
 		want("passing")
 		s.put("/v1/session/destroy/"+s.fields(created)["ID"].(string), "")
 		want("critical")

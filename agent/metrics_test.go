@@ -15,26 +15,25 @@ import (
 	"github.com/prometheus/common/model"
 )
 
-// TestMetricNames keeps the list of what agents report: a name of testdata/metrics.tsv that does not appear after a small
-// load, or with another type, is one that somebody's dashboard misses.
+// Every metric in testdata/metrics.tsv appears with its type after a small workload. Dashboards depend on them.
 func TestMetricNames(t *testing.T) {
 	server := start(t, t.TempDir())
-	load(server)
-	server.reports("all", "server", "wal")
+	runWorkload(server)
+	server.checkMetrics("all", "server", "wal")
 	bolt := start(t, t.TempDir(), `raft_logstore { backend = "boltdb" }`)
-	load(bolt)
-	bolt.reports("all", "server", "boltdb")
+	runWorkload(bolt)
+	bolt.checkMetrics("all", "server", "boltdb")
 	client := startClient(t, bolt)
-	load(client)
+	runWorkload(client)
 	client.get("/v1/catalog/services?cached")
-	client.reports("all", "client")
+	client.checkMetrics("all", "client")
 }
 
 // startClient runs a client agent in a server's cluster until the test ends.
-func startClient(t *testing.T, of *subject) *subject {
+func startClient(t *testing.T, server *testAgent) *testAgent {
 	t.Helper()
-	c, err := newSubject(t, ports(t)+fmt.Sprintf(`node_name = "c1" server = false bind_addr = "127.0.0.1" data_dir = %q
-		retry_join = ["127.0.0.1:%d"]`, t.TempDir(), of.Cfg.Network.Ports.SerfLAN))
+	c, err := newTestAgent(t, ports(t)+fmt.Sprintf(`node_name = "c1" server = false bind_addr = "127.0.0.1" data_dir = %q
+		retry_join = ["127.0.0.1:%d"]`, t.TempDir(), server.Cfg.Network.Ports.SerfLAN))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,13 +49,13 @@ func startClient(t *testing.T, of *subject) *subject {
 	return c
 }
 
-// load asks for a little of everything.
-func load(s *subject) {
+// runWorkload sends a few requests of each kind.
+func runWorkload(s *testAgent) {
 	s.t.Helper()
 	s.put("/v1/kv/a", "x")
 	s.get("/v1/kv/a?consistent")
 	s.get("/v1/kv/a?index=1&wait=1ms")
-	s.ask("DELETE", "/v1/kv/a", "")
+	s.call("DELETE", "/v1/kv/a", "")
 	s.put("/v1/catalog/register", `{"Node": "ext", "Address": "192.0.2.1", "Service": {"Service": "web", "Tags": ["t"]}}`)
 	s.put("/v1/catalog/register", `{"Node": "more", "Address": "192.0.2.2"}`)
 	s.put("/v1/catalog/deregister", `{"Node": "more"}`)
@@ -64,11 +63,11 @@ func load(s *subject) {
 		s.get("/v1/catalog/" + path)
 	}
 	for _, kind := range []string{"service", "connect"} {
-		for _, what := range []string{"web", "web?tag=t", "web?tag=t&tag=u", "none", "%ff?tag=%fe"} {
-			s.get("/v1/catalog/" + kind + "/" + what)
+		for _, target := range []string{"web", "web?tag=t", "web?tag=t&tag=u", "none", "%ff?tag=%fe"} {
+			s.get("/v1/catalog/" + kind + "/" + target)
 		}
 	}
-	_, body := s.ask("PUT", "/v1/session/create", `{"TTL": "10s"}`)
+	_, body := s.call("PUT", "/v1/session/create", `{"TTL": "10s"}`)
 	id, _ := s.fields(body)["ID"].(string)
 	s.put("/v1/session/renew/"+id, "")
 	s.put("/v1/session/destroy/"+id, "")
@@ -77,38 +76,38 @@ func load(s *subject) {
 	s.put("/v1/event/fire/deploy", "x")
 	s.dig("web.service.consul.", dns.TypeA)
 	s.dig("1.2.0.192.in-addr.arpa.", dns.TypePTR)
-	if status, _ := s.ask("GET", "/v1/snapshot", ""); status != http.StatusOK {
+	if status, _ := s.call("GET", "/v1/snapshot", ""); status != http.StatusOK {
 		s.t.Fatalf("no snapshot: %d", status)
 	}
 }
 
-var unfit = regexp.MustCompile(`[^a-zA-Z0-9_:]`)
+var invalidMetricChars = regexp.MustCompile(`[^a-zA-Z0-9_:]`)
 
-// reports checks that an agent reports the names of the table that are of such agents, with the type that is given there.
-func (s *subject) reports(kinds ...string) {
+// checkMetrics checks that the agent reports the metrics listed for the given kinds of agent, with the listed types.
+func (s *testAgent) checkMetrics(kinds ...string) {
 	s.t.Helper()
 	wanted := map[string]string{}
 	for line := range strings.Lines(read(s.t, "testdata", "metrics.tsv")) {
 		f := strings.Split(strings.TrimSpace(line), "\t")
 		if len(f) == 3 && strings.Contains(" "+strings.Join(kinds, " ")+" ", " "+f[0]+" ") {
-			wanted["consul_"+unfit.ReplaceAllString(f[1], "_")] = f[2]
+			wanted["consul_"+invalidMetricChars.ReplaceAllString(f[1], "_")] = f[2]
 		}
 	}
 	if len(wanted) < 10 {
 		s.t.Fatalf("the table has only %d names of %v", len(wanted), kinds)
 	}
-	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); ; time.Sleep(50 * time.Millisecond) {
 		missing := s.missing(wanted)
 		if missing == "" {
 			return
 		}
 		if time.Now().After(end) {
-			s.t.Fatalf("an agent of %v does not report: %s", kinds, missing)
+			s.t.Fatalf("agent of kinds %v does not report: %s", kinds, missing)
 		}
 	}
 }
 
-func (s *subject) missing(wanted map[string]string) string {
+func (s *testAgent) missing(wanted map[string]string) string {
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := parser.TextToMetricFamilies(strings.NewReader(s.get("/v1/agent/metrics?format=prometheus")))
 	if err != nil {
@@ -123,9 +122,9 @@ func (s *subject) missing(wanted map[string]string) string {
 	return strings.Join(missing, " ")
 }
 
-// A request that no server answers has failed, also if there was none to send it to.
+// An RPC counts as failed even if no server was known.
 func TestFailedCallsAreCounted(t *testing.T) {
-	s, err := newSubject(t, ports(t)+fmt.Sprintf(`node_name = "c1" server = false bind_addr = "127.0.0.1" data_dir = %q performance { rpc_hold_timeout = "10ms" }`, t.TempDir()))
+	s, err := newTestAgent(t, ports(t)+fmt.Sprintf(`node_name = "c1" server = false bind_addr = "127.0.0.1" data_dir = %q performance { rpc_hold_timeout = "10ms" }`, t.TempDir()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,17 +132,17 @@ func TestFailedCallsAreCounted(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { s.Stop() })
-	if status, text := s.ask("GET", "/v1/catalog/nodes", ""); status != http.StatusInternalServerError {
+	if status, text := s.call("GET", "/v1/catalog/nodes", ""); status != http.StatusInternalServerError {
 		t.Fatal(status, text)
 	}
 	failed, made := s.metric("consul_client_rpc_failed"), s.metric("consul_client_rpc")
 	if failed == 0 || failed > made {
-		t.Errorf("%v of %v calls have failed", failed, made)
+		t.Errorf("%v of %v RPCs failed", failed, made)
 	}
 }
 
-// metric is the value of a counter or gauge without labels.
-func (s *subject) metric(name string) float64 {
+// metric returns the value of a counter or gauge.
+func (s *testAgent) metric(name string) float64 {
 	s.t.Helper()
 	for line := range strings.Lines(s.get("/v1/agent/metrics?format=prometheus")) {
 		if value, ok := strings.CutPrefix(line, name+" "); ok {
@@ -154,7 +153,7 @@ func (s *subject) metric(name string) float64 {
 			return n
 		}
 	}
-	s.t.Fatalf("there is no %s", name)
+	s.t.Fatalf("metric %s not found", name)
 	return 0
 }
 
@@ -168,7 +167,7 @@ func TestMetricsHaveConsulLabels(t *testing.T) {
 	if n := s.metric("consul_client_rpc") - before; n < 20 {
 		t.Errorf("the leader counts %v of 20 RPCs", n)
 	}
-	load(s)
+	runWorkload(s)
 	s.get("/v1/health/service/web")
 	conn, err := net.Dial("udp", fmt.Sprint("127.0.0.1:", s.Cfg.Network.Ports.SerfLAN))
 	if err != nil {

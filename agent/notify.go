@@ -58,7 +58,7 @@ func (r *readiness) notifyReload(state string) {
 	}
 }
 
-// notify tells systemd of a change of state, if systemd has started this process and asks for it (sd_notify(3)).
+// notify sends a state change to systemd if NOTIFY_SOCKET is set (sd_notify(3)).
 func notify(state string) {
 	path := os.Getenv("NOTIFY_SOCKET")
 	if path == "" {

@@ -22,7 +22,7 @@ func listenAsSystemd(t *testing.T) func(want string) {
 	t.Setenv("NOTIFY_SOCKET", path)
 	return func(want string) {
 		t.Helper()
-		l.SetReadDeadline(time.Now().Add(patience))
+		l.SetReadDeadline(time.Now().Add(waitTimeout))
 		b := make([]byte, 100)
 		if n, err := l.Read(b); err != nil || string(b[:n]) != want {
 			t.Fatalf("got %q, %v, want %q", b[:max(n, 0)], err, want)
@@ -33,7 +33,7 @@ func listenAsSystemd(t *testing.T) func(want string) {
 func TestReadyWaitsForJoin(t *testing.T) {
 	server := start(t, t.TempDir())
 	expect := listenAsSystemd(t)
-	client, err := newSubject(t, ports(t), fmt.Sprintf(`node_name = "c1" bind_addr = "127.0.0.1" data_dir = %q retry_join = ["127.0.0.1:%d"]`, t.TempDir(), freePort(t)))
+	client, err := newTestAgent(t, ports(t), fmt.Sprintf(`node_name = "c1" bind_addr = "127.0.0.1" data_dir = %q retry_join = ["127.0.0.1:%d"]`, t.TempDir(), freePort(t)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,23 +28,23 @@ func importSecretService(t testing.TB, log state.Log) {
 	}
 }
 
-func (r *realm) peeringDemands(d *desk) {
+func (r *aclAgent) addPeeringRequirements(d *callTable) {
 	importSecretService(d.t, r.server.Raft)
 	r.must("PUT", "/v1/config", `{"Kind": "exported-services", "Name": "default", "Services": [{"Name": "secret-export", "Consumers": [{"Peer": "far"}]}]}`)
 	const read, write = `peering = "read"`, `peering = "write"`
-	asked(d, peering.ListQuery, struct{}{}, demand{rules: read, narrow: `peering = "deny" operator = "write"`})
-	asked(d, peering.ExportedQuery, "far", demand{rules: `service "secret-export" { policy = "read" }`, narrow: write, shows: "secret-export"})
-	called(d, peering.TokenMethod, peering.Request{PeerName: "-"}, demand{rules: write, narrow: read, fails: "not a valid peer name"})
-	called(d, peering.EstablishMethod, peering.Request{PeerName: "a", PeeringToken: "!"}, demand{rules: write, narrow: read, fails: "failed to decode"})
-	called(d, peering.DeleteMethod, "missing", demand{rules: write, narrow: read})
+	addQuery(d, peering.ListQuery, struct{}{}, requirement{rules: read, insufficient: `peering = "deny" operator = "write"`})
+	addQuery(d, peering.ExportedQuery, "far", requirement{rules: `service "secret-export" { policy = "read" }`, insufficient: write, shows: "secret-export"})
+	addMethod(d, peering.TokenMethod, peering.Request{PeerName: "-"}, requirement{rules: write, insufficient: read, fails: "not a valid peer name"})
+	addMethod(d, peering.EstablishMethod, peering.Request{PeerName: "a", PeeringToken: "!"}, requirement{rules: write, insufficient: read, fails: "failed to decode"})
+	addMethod(d, peering.DeleteMethod, "missing", requirement{rules: write, insufficient: read})
 	const all = `service_prefix "" { policy = "read" } node_prefix "" { policy = "read" } `
-	imported := demand{rules: all, narrow: all + `service "db" { policy = "deny" }`, shows: "secret-far"}
-	asked(d, catalog.PeerQuery(catalog.NodesQuery), catalog.Nodes{Peer: "far"}, imported)
-	asked(d, catalog.PeerQuery(catalog.NodeQuery), catalog.OnNode{Node: "secret-far", Peer: "far"}, imported)
-	asked(d, catalog.PeerQuery(catalog.NodeServicesQuery), catalog.OnNode{Node: "secret-far", Peer: "far"}, imported)
-	asked(d, catalog.PeerQuery(catalog.ServicesQuery), catalog.Services{Peer: "far"}, imported)
-	asked(d, catalog.PeerQuery(catalog.NodeChecksQuery), catalog.NodeChecks{Node: "secret-far", Peer: "far"}, imported)
-	asked(d, catalog.PeerQuery(catalog.ServiceChecksQuery), catalog.ServiceChecks{Service: "secret-far", Peer: "far"}, imported)
-	asked(d, catalog.PeerQuery(catalog.ChecksInStateQuery), catalog.ChecksInState{State: "any", Peer: "far"}, imported)
-	asked(d, catalog.PeerQuery(summary.NodesQuery), summary.NodesRequest{Peer: "far"}, imported)
+	imported := requirement{rules: all, insufficient: all + `service "db" { policy = "deny" }`, shows: "secret-far"}
+	addQuery(d, catalog.PeerQuery(catalog.NodesQuery), catalog.Nodes{Peer: "far"}, imported)
+	addQuery(d, catalog.PeerQuery(catalog.NodeQuery), catalog.OnNode{Node: "secret-far", Peer: "far"}, imported)
+	addQuery(d, catalog.PeerQuery(catalog.NodeServicesQuery), catalog.OnNode{Node: "secret-far", Peer: "far"}, imported)
+	addQuery(d, catalog.PeerQuery(catalog.ServicesQuery), catalog.Services{Peer: "far"}, imported)
+	addQuery(d, catalog.PeerQuery(catalog.NodeChecksQuery), catalog.NodeChecks{Node: "secret-far", Peer: "far"}, imported)
+	addQuery(d, catalog.PeerQuery(catalog.ServiceChecksQuery), catalog.ServiceChecks{Service: "secret-far", Peer: "far"}, imported)
+	addQuery(d, catalog.PeerQuery(catalog.ChecksInStateQuery), catalog.ChecksInState{State: "any", Peer: "far"}, imported)
+	addQuery(d, catalog.PeerQuery(summary.NodesQuery), summary.NodesRequest{Peer: "far"}, imported)
 }

@@ -25,31 +25,31 @@ import (
 // gossipPools manages the agent's membership in the LAN and WAN pools.
 type gossipPools struct {
 	*env
-	transport *transport
-	grpc      *grpcPorts
-	build     Build
-	probe     func(context.Context, gossip.Member) bool
-	awaiting  func() bool            // reports whether await_restore still applies
-	lan, wan  *gossip.Pool           // wan is nil on client agents
-	cluster   atomic.Pointer[string] // cluster ID, nil until known
-	named     chan struct{}          // closed once the cluster ID has been advertised
-	joined    atomic.Bool            // retry_join has succeeded, possibly with this agent as the only member
-	departing atomic.Bool            // a graceful leave has started
+	transport    *transport
+	grpc         *grpcPorts
+	build        Build
+	probe        func(context.Context, gossip.Member) bool
+	awaiting     func() bool            // reports whether await_restore still applies
+	lan, wan     *gossip.Pool           // wan is nil on client agents
+	cluster      atomic.Pointer[string] // cluster ID, nil until known
+	clusterIDSet chan struct{}          // closed once the cluster ID has been advertised
+	joined       atomic.Bool            // retry_join has succeeded, possibly with this agent as the only member
+	leaving      atomic.Bool            // a graceful leave has started
 }
 
 // openPools creates the LAN pool, and on servers the WAN pool, without starting them.
 func (gp *gossipPools) openPools() error {
-	ends := &gp.Cfg.Network.Endpoints
+	endpoints := &gp.Cfg.Network.Endpoints
 	var err error
-	if gp.lan, err = gossip.New(gp.poolConfig(gossip.LAN, ends.SerfBindLAN, ends.SerfAdvertiseLAN)); err != nil {
+	if gp.lan, err = gossip.New(gp.poolConfig(gossip.LAN, endpoints.SerfBindLAN, endpoints.SerfAdvertiseLAN)); err != nil {
 		return fmt.Errorf("LAN gossip: %w", err)
 	}
-	if !gp.Cfg.Server.Server || !ends.SerfBindWAN.IsValid() {
+	if !gp.Cfg.Server.Server || !endpoints.SerfBindWAN.IsValid() {
 		return nil
 	}
-	bind, advertise := ends.SerfBindWAN, ends.SerfAdvertiseWAN
+	bind, advertise := endpoints.SerfBindWAN, endpoints.SerfAdvertiseWAN
 	if gp.Cfg.WANTransport() == gossip.OverTLS {
-		bind, advertise = ends.RPCBind, netip.AddrPortFrom(advertise.Addr(), ends.RPCAdvertise.Port())
+		bind, advertise = endpoints.RPCBind, netip.AddrPortFrom(advertise.Addr(), endpoints.RPCAdvertise.Port())
 	}
 	if gp.wan, err = gossip.New(gp.poolConfig(gossip.WAN, bind, advertise)); err != nil {
 		return fmt.Errorf("WAN gossip: %w", err)
@@ -149,7 +149,7 @@ func (a *Agent) startPools() error {
 		a.onStop(p.Stop)
 		a.tasks.Go(func() { a.pools.failOnExit(p) })
 	}
-	a.tasks.Go(func() { a.followMembers(a.pools.lan.Events()) })
+	a.tasks.Go(func() { a.watchMembers(a.pools.lan.Events()) })
 	if a.server != nil {
 		a.Metrics.Collect(a.pools.countMembers)
 	}
@@ -189,7 +189,7 @@ func (gp *gossipPools) failOnExit(p *gossip.Pool) {
 	case <-gp.ctx.Done():
 		return
 	}
-	if !gp.departing.Load() && gp.ctx.Err() == nil {
+	if !gp.leaving.Load() && gp.ctx.Err() == nil {
 		gp.fail(errors.New("gossip stopped unexpectedly"))
 	}
 }
@@ -200,8 +200,8 @@ func drain[T any](events <-chan T) {
 	}
 }
 
-// followMembers passes LAN member events to the server list and the leader tasks until the pool stops.
-func (a *Agent) followMembers(events <-chan gossip.Event) {
+// watchMembers passes LAN member events to the server list and the leader tasks until the pool stops.
+func (a *Agent) watchMembers(events <-chan gossip.Event) {
 	for e := range events {
 		var gone []rpc.Target
 		if e.Type == gossip.EventsLost {
@@ -219,36 +219,36 @@ func (a *Agent) followMembers(events <-chan gossip.Event) {
 // startJoining starts retry_join and retry_join_wan.
 func (gp *gossipPools) startJoining() {
 	j, f := &gp.Cfg.Join, &gp.Cfg.Federate
-	gp.join(joining{"retry_join", gp.lan, j.RetryJoin, j.RetryInterval, j.RetryMax})
+	gp.join(retryJoin{"retry_join", gp.lan, j.RetryJoin, j.RetryInterval, j.RetryMax})
 	if gp.wan != nil {
-		gp.join(joining{"retry_join_wan", gp.wan, f.RetryJoin, f.RetryInterval, f.RetryMax})
+		gp.join(retryJoin{"retry_join_wan", gp.wan, f.RetryJoin, f.RetryInterval, f.RetryMax})
 	}
 }
 
-// joining holds the retry join settings of one pool.
-type joining struct {
-	key       string
-	pool      *gossip.Pool
-	addresses []string
-	interval  time.Duration
-	most      int // counted in full intervals; 0 means unlimited
+// retryJoin holds the retry join settings of one pool.
+type retryJoin struct {
+	key         string
+	pool        *gossip.Pool
+	addresses   []string
+	interval    time.Duration
+	maxAttempts int // counted in full intervals; 0 means unlimited
 }
 
 // minJoinBackoff is the first retry delay. It doubles up to the retry interval, because agents often start together.
 const minJoinBackoff = time.Second
 
 // join retries a join in the background until it succeeds.
-func (gp *gossipPools) join(j joining) {
+func (gp *gossipPools) join(j retryJoin) {
 	if len(j.addresses) == 0 {
 		return
 	}
 	gp.tasks.Go(func() {
 		gp.awaitClusterID()
 		start, backoff := time.Now(), retry.Backoff{Min: minJoinBackoff, Max: j.interval}
-		for try := 1; ; try++ {
-			addresses, unknown := discover(gp.ctx, j.addresses)
+		for attempt := 1; ; attempt++ {
+			addresses, discoverErr := discover(gp.ctx, j.addresses)
 			n, err := j.pool.Join(gp.ctx, addresses)
-			err = errors.Join(unknown, err)
+			err = errors.Join(discoverErr, err)
 			if n > 0 {
 				gp.Log.Info("joined the cluster", "by", j.key, "members", n)
 				if j.pool == gp.lan {
@@ -259,8 +259,8 @@ func (gp *gossipPools) join(j joining) {
 			if gp.ctx.Err() != nil {
 				return
 			}
-			if j.most > 0 && try >= j.most && time.Since(start) >= time.Duration(j.most-1)*j.interval {
-				gp.fail(fmt.Errorf("%s: failed to join any of %v after %d attempts: %w", j.key, addresses, try, err))
+			if j.maxAttempts > 0 && attempt >= j.maxAttempts && time.Since(start) >= time.Duration(j.maxAttempts-1)*j.interval {
+				gp.fail(fmt.Errorf("%s: failed to join any of %v after %d attempts: %w", j.key, addresses, attempt, err))
 				return
 			}
 			delay := backoff.Next()

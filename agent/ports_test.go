@@ -7,7 +7,7 @@ import (
 )
 
 // awaitBody waits until the response to a GET contains want.
-func (s *subject) awaitBody(path, want string) {
+func (s *testAgent) awaitBody(path, want string) {
 	s.t.Helper()
 	s.eventually(path+" contains "+want, func() bool { return strings.Contains(s.get(path), want) })
 }
@@ -39,7 +39,7 @@ func TestNamedPorts(t *testing.T) {
 	s.awaitBody("/v1/agent/service/agent", stored)
 	for path, field := range map[string]string{"agent/services": "Ports", "health/service/txn": "Service.Ports", "catalog/service/txn": "ServicePorts"} {
 		for filter, want := range map[string]bool{`.Name == "admin"`: true, `.Port == 21000`: true, `.Name == "other"`: false, ` is empty`: false} {
-			status, body := s.ask("GET", "/v1/"+path+"?filter="+url.QueryEscape(field+filter), "")
+			status, body := s.call("GET", "/v1/"+path+"?filter="+url.QueryEscape(field+filter), "")
 			if status != 200 || strings.Contains(body, ports) != want {
 				t.Errorf("%s with %s%s: %d %s", path, field, filter, status, body)
 			}

@@ -9,28 +9,28 @@ import (
 	"lictor/internal/rpc"
 )
 
-// Who asks a secondary datacenter for something names no other one. An error for want of the primary one says whose it is.
+// A request to a secondary datacenter does not name the primary, so an error that the primary is unreachable must.
 func TestErrorsNameThePrimaryDatacenter(t *testing.T) {
 	s := start(t, t.TempDir(), `primary_datacenter = "dc9" acl { enabled = true default_policy = "allow" enable_token_replication = true }`)
 	const want = `primary datacenter "dc9": No path to datacenter`
-	for name, ask := range map[string][3]string{
-		"an entry is written":           {"PUT", "/v1/config", `{"Kind": "proxy-defaults", "Name": "global"}`},
-		"an intention is written":       {"PUT", "/v1/connect/intentions/exact?source=a&destination=b", `{"Action": "allow"}`},
-		"a read with a token of there":  {"GET", "/v1/catalog/services?token=11111111-1111-4111-8111-111111111111", ""},
-		"a write with a token of there": {"PUT", "/v1/kv/a?token=11111111-1111-4111-8111-111111111111", ""},
+	for name, req := range map[string][3]string{
+		"config entry write":        {"PUT", "/v1/config", `{"Kind": "proxy-defaults", "Name": "global"}`},
+		"intention write":           {"PUT", "/v1/connect/intentions/exact?source=a&destination=b", `{"Action": "allow"}`},
+		"read with a global token":  {"GET", "/v1/catalog/services?token=11111111-1111-4111-8111-111111111111", ""},
+		"write with a global token": {"PUT", "/v1/kv/a?token=11111111-1111-4111-8111-111111111111", ""},
 	} {
-		if status, text := s.ask(ask[0], ask[1], ask[2]); status != 500 || text != want {
+		if status, text := s.call(req[0], req[1], req[2]); status != 500 || text != want {
 			t.Errorf("%s: %d %s", name, status, text)
 		}
 	}
-	if status, text := s.ask("GET", "/v1/catalog/services?dc=dc9", ""); status != 500 || text != "No path to datacenter" {
-		t.Errorf("a datacenter that is named: %d %s", status, text)
+	if status, text := s.call("GET", "/v1/catalog/services?dc=dc9", ""); status != 500 || text != "No path to datacenter" {
+		t.Errorf("explicit datacenter: %d %s", status, text)
 	}
 }
 
-// What the primary datacenter owns is not carried out elsewhere, even if it is asked for as servers among themselves ask: the copies
-// would differ from then on.
-func TestASecondaryCarriesOutNothingThatIsOwned(t *testing.T) {
+// A secondary datacenter does not execute writes that belong to the primary, even if marked Direct, because its replicas would
+// diverge.
+func TestSecondaryRejectsDirectPrimaryWrites(t *testing.T) {
 	s := start(t, t.TempDir(), `primary_datacenter = "dc9" acl { enabled = true default_policy = "allow" enable_token_replication = true }`)
 	const id = "11111111-1111-4111-8111-111111111111"
 	for method, args := range map[string]any{
@@ -51,7 +51,7 @@ func TestASecondaryCarriesOutNothingThatIsOwned(t *testing.T) {
 		}
 		for _, server := range []bool{false, true} {
 			r := &rpc.Request{Header: rpc.Header{Direct: true}, Method: method, Args: body, Peer: rpc.Peer{Server: server}}
-			if _, err := s.server.Handler.Answer(within(t), r); rpc.CodeOf(err) != rpc.NoDatacenter || !strings.Contains(err.Error(), "dc9") {
+			if _, err := s.server.Handler.Answer(timeoutCtx(t), r); rpc.CodeOf(err) != rpc.NoDatacenter || !strings.Contains(err.Error(), "dc9") {
 				t.Errorf("%s, from a server %t: %v", method, server, err)
 			}
 		}
@@ -62,7 +62,7 @@ func TestASecondaryCarriesOutNothingThatIsOwned(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := &rpc.Request{Header: rpc.Header{Direct: true}, Method: method, Args: body, Peer: rpc.Peer{Server: true}}
-		if _, err := s.server.Handler.Answer(within(t), r); rpc.CodeOf(err) != rpc.PermissionDenied {
+		if _, err := s.server.Handler.Answer(timeoutCtx(t), r); rpc.CodeOf(err) != rpc.PermissionDenied {
 			t.Errorf("%s of a local token: %v", method, err)
 		}
 	}

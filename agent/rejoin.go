@@ -25,13 +25,13 @@ func (d *dataDirectory) checkRejoinAge() error {
 	if !d.Cfg.Server.Server || d.Cfg.DataDir() == "" {
 		return nil
 	}
-	path, most := filepath.Join(d.Cfg.DataDir(), metadataFile), d.Cfg.Server.RejoinAgeMax
+	path, maxAge := filepath.Join(d.Cfg.DataDir(), metadataFile), d.Cfg.Server.RejoinAgeMax
 	switch info, err := os.Stat(path); {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("check server_rejoin_age_max: %w", err)
-	case err == nil && !d.Cfg.Server.Bootstrap && time.Since(info.ModTime()) > most:
+	case err == nil && !d.Cfg.Server.Bootstrap && time.Since(info.ModTime()) > maxAge:
 		return fmt.Errorf("this server last ran at %s, more than %s ago (server_rejoin_age_max): remove %s if it still belongs to the cluster, otherwise clear data_dir",
-			info.ModTime().Format(time.RFC3339), most, path)
+			info.ModTime().Format(time.RFC3339), maxAge, path)
 	}
 	return nil
 }
@@ -42,16 +42,16 @@ func (d *dataDirectory) trackLastRun() error {
 		return nil
 	}
 	path := filepath.Join(d.Cfg.DataDir(), metadataFile)
-	var writing sync.Mutex // held to replace the file
-	note := func() {
-		writing.Lock()
-		defer writing.Unlock()
+	var mu sync.Mutex // held to replace the file
+	touch := func() {
+		mu.Lock()
+		defer mu.Unlock()
 		if err := atomicfile.Replace(path, []byte("{}\n"), 0o600); err != nil {
 			d.Log.Warn("failed to update server_metadata.json", "error", err)
 		}
 	}
-	note()
-	d.onStop(func() error { note(); return nil })
+	touch()
+	d.onStop(func() error { touch(); return nil })
 	d.tasks.Go(func() {
 		for tick := time.NewTicker(metadataInterval); ; {
 			select {
@@ -59,7 +59,7 @@ func (d *dataDirectory) trackLastRun() error {
 				tick.Stop()
 				return
 			case <-tick.C:
-				note()
+				touch()
 			}
 		}
 	})

@@ -12,15 +12,15 @@ import (
 func (a *Agent) Reload() error {
 	a.reload.Lock()
 	defer a.reload.Unlock()
-	err := a.renew()
+	err := a.applyReload()
 	if err != nil {
 		a.Log.Error("failed to reload configuration", "error", err)
 	}
 	return err
 }
 
-// renew performs a reload. Reload serializes calls and logs errors.
-func (a *Agent) renew() error {
+// applyReload performs a reload. Reload serializes calls and logs errors.
+func (a *Agent) applyReload() error {
 	a.readiness.notifyReload("RELOADING=1")
 	defer a.readiness.notifyReload("READY=1")
 	loaded, err := a.load()
@@ -31,7 +31,7 @@ func (a *Agent) renew() error {
 		}
 		return fmt.Errorf("reload the configuration: %w", err)
 	}
-	a.announce(loaded)
+	a.logWarnings(loaded)
 	fresh := loaded.Config
 	for _, key := range config.Diff(a.Cfg, fresh) {
 		a.Log.Warn("configuration change requires a restart", "key", key)
@@ -50,23 +50,23 @@ func (a *Agent) renew() error {
 	if err := a.audit.sinks.Reload(auditSinks(fresh)); err != nil { // before there are requests to audit
 		return err
 	}
-	before := a.transport.protection()
+	before := a.transport.tlsRequirements()
 	if err := a.transport.certs.Load(certsConfig(fresh)); err != nil {
 		a.restoreAuditSinks()
 		return fmt.Errorf("certificates: %w", err)
 	}
-	a.protect(before)
+	a.enforceTLS(before)
 	a.keyring.Use(keys)
-	a.transport.reviewCerts()
+	a.transport.logCertProblems()
 	a.Tokens.Configure(&fresh.ACL.Tokens) // before the services, which may need the new tokens
 	if err := a.local.Reload(definitionsOf(fresh), localSettings(fresh)); err != nil {
 		a.restoreAuditSinks()
 		return fmt.Errorf("reload services and checks: %w", err)
 	}
-	a.local.ServersChanged() // retries what the old tokens could not sync
+	a.local.ServersChanged() // retries registrations that the old tokens could not sync
 	current := a.Cfg.Reloaded(fresh)
 	a.current.Store(current)
-	a.described.Store(&current.Node)
+	a.nodeConfig.Store(&current.Node)
 	a.local.Describe(a.node())
 	a.dns.Reload(dnsSettings(a.audit, fresh))
 	a.logs.SetLevel(level)

@@ -13,7 +13,7 @@ import (
 	"lictor/internal/rpc"
 )
 
-func (s *subject) reloads(hcl ...string) {
+func (s *testAgent) mustReload(hcl ...string) {
 	s.t.Helper()
 	s.configure(hcl...)
 	if err := s.Reload(); err != nil {
@@ -28,7 +28,7 @@ func TestReloadServicesAndChecks(t *testing.T) {
 		check { id = "mem", name = "mem", ttl = "1h" }`)
 	s.put("/v1/agent/service/register", `{"Name": "api"}`)
 	s.put("/v1/agent/check/pass/c1", "")
-	s.reloads(`services = [{ name = "web", port = 80, check = { id = "c1", ttl = "1h" } }, { name = "new" }] check { id = "cpu", name = "cpu", ttl = "1h" }`)
+	s.mustReload(`services = [{ name = "web", port = 80, check = { id = "c1", ttl = "1h" } }, { name = "new" }] check { id = "cpu", name = "cpu", ttl = "1h" }`)
 	got := s.fields(s.get("/v1/agent/services"))
 	if len(got) != 3 || got["web"] == nil || got["new"] == nil || got["api"] == nil {
 		t.Errorf("the services are %v", got)
@@ -38,9 +38,9 @@ func TestReloadServicesAndChecks(t *testing.T) {
 		t.Errorf("the checks are %v", checks)
 	}
 	if c := checks["c1"].(map[string]any); c["Status"] != "passing" {
-		t.Errorf("a check that has not changed has become %v", c["Status"])
+		t.Errorf("the status of an unchanged check became %v", c["Status"])
 	}
-	s.eventually("the catalog follows", func() bool {
+	s.eventually("the catalog is updated", func() bool {
 		names := s.get("/v1/catalog/services")
 		return strings.Contains(names, `"new"`) && !strings.Contains(names, `"old"`)
 	})
@@ -50,13 +50,13 @@ func TestReloadNodeMeta(t *testing.T) {
 	noLeaks(t)
 	s := start(t, t.TempDir(), `node_meta { rack = "1" }`)
 	s.eventually("the catalog has the meta", func() bool { return strings.Contains(s.get("/v1/catalog/node/n1"), `"rack":"1"`) })
-	s.reloads(`node_meta { row = "2" } locality { region = "r1" zone = "z1" }`)
+	s.mustReload(`node_meta { row = "2" } locality { region = "r1" zone = "z1" }`)
 	s.eventually("the catalog has the new meta and locality", func() bool {
 		got := s.get("/v1/catalog/node/n1")
 		return strings.Contains(got, `"row":"2"`) && !strings.Contains(got, "rack") && strings.Contains(got, `"Region":"r1"`)
 	})
 	if got := s.get("/v1/agent/self"); !strings.Contains(got, `"row":"2"`) {
-		t.Errorf("the agent shows %s", got)
+		t.Errorf("/v1/agent/self = %s", got)
 	}
 }
 
@@ -65,7 +65,7 @@ func TestReloadSettings(t *testing.T) {
 	s := start(t, t.TempDir())
 	s.put("/v1/agent/service/register", `{"Name": "web", "Address": "10.0.0.7"}`)
 	s.eventually("web is found", func() bool { return len(s.dig("web.service.consul.", dns.TypeA).Answer) == 1 })
-	s.reloads(`
+	s.mustReload(`
 		log_level = "debug"
 		dns_config { service_ttl { "*" = "17s" } }
 		http_config { block_endpoints = ["/v1/kv/secret"] }
@@ -73,12 +73,12 @@ func TestReloadSettings(t *testing.T) {
 	if got := s.dig("web.service.consul.", dns.TypeA).Answer[0].Header().Ttl; got != 17 {
 		t.Errorf("the TTL is %d", got)
 	}
-	if status, text := s.ask("GET", "/v1/kv/secret", ""); status != http.StatusForbidden {
-		t.Errorf("the blocked endpoint answers %d %s", status, text)
+	if status, text := s.call("GET", "/v1/kv/secret", ""); status != http.StatusForbidden {
+		t.Errorf("the blocked endpoint returned %d %s", status, text)
 	}
 	s.eventually("debug is logged", func() bool { s.get("/v1/kv/x"); return strings.Contains(s.log.String(), "[DEBUG]") })
 	address := s.HTTPAddrs()[0].String()
-	s.eventually("all connections of before are closed", func() bool {
+	s.eventually("all earlier connections are closed", func() bool {
 		return len(s.conns.Counts()) == 0
 	})
 	for i := range 4 {
@@ -93,7 +93,7 @@ func TestReloadSettings(t *testing.T) {
 		buffer := make([]byte, 1024)
 		n, _ := conn.Read(buffer)
 		if got := string(buffer[:n]); !strings.HasPrefix(got, "HTTP/1.1 429 ") || !strings.Contains(got, "Retry-After: ") {
-			t.Errorf("one connection too many gets %q", got)
+			t.Errorf("connection over the limit: got %q", got)
 		}
 	}
 }
@@ -101,29 +101,29 @@ func TestReloadSettings(t *testing.T) {
 func TestReloadWritesConfigurationEntries(t *testing.T) {
 	noLeaks(t)
 	s := start(t, t.TempDir())
-	s.reloads(`config_entries { bootstrap = [{ kind = "service-defaults" name = "web" protocol = "http" }] }`)
+	s.mustReload(`config_entries { bootstrap = [{ kind = "service-defaults" name = "web" protocol = "http" }] }`)
 	if got := s.get("/v1/config/service-defaults/web"); !strings.Contains(got, `"http"`) {
 		t.Errorf("got %s", got)
 	}
 }
 
-func TestReloadOfTheRateOfCalls(t *testing.T) {
+func TestReloadRPCRate(t *testing.T) {
 	noLeaks(t)
 	server := start(t, t.TempDir())
 	join := fmt.Sprintf("server = false bootstrap = false retry_join = [%q]", server.Cfg.Network.Endpoints.SerfBindLAN.String())
 	s := start(t, t.TempDir(), `node_name = "c1"`, join)
-	s.eventually("the client agent has a server", func() bool { status, _ := s.ask("GET", "/v1/kv/a?keys", ""); return status == http.StatusNotFound })
-	s.reloads(`node_name = "c1"`, join, "limits { rpc_rate = 0 rpc_max_burst = 0 }")
-	if status, text := s.ask("PUT", "/v1/kv/a", "1"); status == http.StatusOK {
-		t.Errorf("a call beyond the limit is carried out: %s", text)
+	s.eventually("the client agent has a server", func() bool { status, _ := s.call("GET", "/v1/kv/a?keys", ""); return status == http.StatusNotFound })
+	s.mustReload(`node_name = "c1"`, join, "limits { rpc_rate = 0 rpc_max_burst = 0 }")
+	if status, text := s.call("PUT", "/v1/kv/a", "1"); status == http.StatusOK {
+		t.Errorf("an RPC over the rate limit succeeded: %s", text)
 	}
-	s.reloads(`node_name = "c1"`, join)
+	s.mustReload(`node_name = "c1"`, join)
 	s.put("/v1/kv/a", "1")
 }
 
-func TestReloadOfTheConnectionsToServers(t *testing.T) {
+func TestReloadRPCConnectionLimit(t *testing.T) {
 	s := start(t, t.TempDir())
-	admitted := func() bool { // one more connection, which stays
+	admitted := func() bool { // opens a connection and keeps it open
 		p := rpc.NewPool(rpc.PoolConfig{Dial: func(ctx context.Context, t rpc.Target) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", t.Address)
 		}})
@@ -133,33 +133,33 @@ func TestReloadOfTheConnectionsToServers(t *testing.T) {
 	if !admitted() {
 		t.Fatal("the first connection is refused")
 	}
-	s.reloads("limits { rpc_max_conns_per_client = 1 }")
+	s.mustReload("limits { rpc_max_conns_per_client = 1 }")
 	if admitted() {
-		t.Error("a second connection is there, where one is allowed")
+		t.Error("a second connection was accepted with a limit of 1")
 	}
-	s.reloads("limits { rpc_max_conns_per_client = 0 }")
+	s.mustReload("limits { rpc_max_conns_per_client = 0 }")
 	if !admitted() {
-		t.Error("a connection is refused where there is no limit")
+		t.Error("a connection was refused without a limit")
 	}
 }
 
-func TestReloadOfWhatIsBad(t *testing.T) {
+func TestReloadInvalidConfig(t *testing.T) {
 	for name, bad := range map[string]string{
-		"an unknown key":          `services = [{ name = "new" }] datacentre = "x"`,
-		"a broken text":           `services = [{`,
-		"a service without name":  `services = [{ name = "new" }, { id = "x" }] log_level = "debug"`,
-		"a check without a type":  `services = [{ name = "new" }] check { name = "x" } log_level = "debug"`,
-		"a level that is unknown": `services = [{ name = "new" }] log_level = "loud"`,
+		"an unknown key":         `services = [{ name = "new" }] datacentre = "x"`,
+		"a syntax error":         `services = [{`,
+		"a service without name": `services = [{ name = "new" }, { id = "x" }] log_level = "debug"`,
+		"a check without a type": `services = [{ name = "new" }] check { name = "x" } log_level = "debug"`,
+		"an unknown log level":   `services = [{ name = "new" }] log_level = "loud"`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			noLeaks(t)
 			s := start(t, t.TempDir(), `services = [{ name = "web" }]`)
 			s.configure(bad, `node_meta { a = "b" } dns_config { service_ttl { "*" = "9s" } }`)
-			if status, text := s.ask("PUT", "/v1/agent/reload", ""); status != http.StatusInternalServerError || text == "" {
-				t.Errorf("reload answers %d %q", status, text)
+			if status, text := s.call("PUT", "/v1/agent/reload", ""); status != http.StatusInternalServerError || text == "" {
+				t.Errorf("reload returned %d %q", status, text)
 			}
 			if !strings.Contains(s.log.String(), "failed to reload configuration") {
-				t.Error("the log does not tell")
+				t.Error("the failure was not logged")
 			}
 			if got := s.fields(s.get("/v1/agent/services")); len(got) != 1 || got["web"] == nil {
 				t.Errorf("the services are %v", got)
@@ -168,31 +168,31 @@ func TestReloadOfWhatIsBad(t *testing.T) {
 				t.Error("the node's meta has changed")
 			}
 			s.put("/v1/kv/a", "the agent still works")
-			s.reloads(`services = [{ name = "web" }, { name = "new" }]`)
+			s.mustReload(`services = [{ name = "web" }, { name = "new" }]`)
 			if got := s.fields(s.get("/v1/agent/services")); len(got) != 2 {
-				t.Errorf("after the repair the services are %v", got)
+				t.Errorf("services after a valid reload = %v", got)
 			}
 		})
 	}
 }
 
-func TestReloadSaysWhatNeedsARestart(t *testing.T) {
+func TestReloadLogsKeysThatNeedRestart(t *testing.T) {
 	s := start(t, t.TempDir())
-	s.reloads(`domain = "elsewhere."`)
+	s.mustReload(`domain = "elsewhere."`)
 	if got := s.log.String(); !strings.Contains(got, "key=domain") {
 		t.Errorf("the log does not name the key:\n%s", got)
 	}
 }
 
-func TestReloadIsShown(t *testing.T) {
+func TestReloadUpdatesAgentSelf(t *testing.T) {
 	s := start(t, t.TempDir())
-	s.reloads(`node_meta { a = "b" } domain = "elsewhere."`)
+	s.mustReload(`node_meta { a = "b" } domain = "elsewhere."`)
 	shown := s.get("/v1/agent/self")
 	if !strings.Contains(shown, `"NodeMeta":{"a":"b"}`) {
-		t.Error("what was reloaded is not shown")
+		t.Error("/v1/agent/self lacks a reloaded setting")
 	}
 	if strings.Contains(shown, "elsewhere") {
-		t.Error("what needs a restart is shown")
+		t.Error("/v1/agent/self shows a setting that needs a restart")
 	}
 }
 
@@ -202,22 +202,22 @@ func TestReloadProfiles(t *testing.T) {
 		settings string
 		want     int
 	}{{"", http.StatusNotFound}, {"enable_debug = true", http.StatusOK}, {"", http.StatusNotFound}} {
-		s.reloads(c.settings)
-		if status, _ := s.ask("GET", "/debug/pprof/cmdline", ""); status != c.want {
+		s.mustReload(c.settings)
+		if status, _ := s.call("GET", "/debug/pprof/cmdline", ""); status != c.want {
 			t.Errorf("with %q: %d", c.settings, status)
 		}
 	}
 }
 
-func TestReloadWhoMayWrite(t *testing.T) {
+func TestReloadAllowWriteHTTPFrom(t *testing.T) {
 	s := start(t, t.TempDir())
-	s.reloads(`http_config { allow_write_http_from = ["10.0.0.0/8"] }`)
-	if status, text := s.ask("PUT", "/v1/kv/a", "1"); status != http.StatusForbidden {
-		t.Errorf("a write from elsewhere: %d %s", status, text)
+	s.mustReload(`http_config { allow_write_http_from = ["10.0.0.0/8"] }`)
+	if status, text := s.call("PUT", "/v1/kv/a", "1"); status != http.StatusForbidden {
+		t.Errorf("write from a disallowed address: %d %s", status, text)
 	}
 	if strings.Contains(s.log.String(), "requires a restart") {
-		t.Error("the log says that nothing has changed")
+		t.Error("the log claims that a restart is required")
 	}
-	s.reloads()
+	s.mustReload()
 	s.put("/v1/kv/a", "1")
 }

@@ -25,15 +25,15 @@ type securityFinding struct {
 
 // securityCheck detects one kind of insecure setting.
 type securityCheck struct {
-	key   string
-	look  func(a *Agent, c *config.Config) (text string)
-	close string
+	key    string
+	detect func(a *Agent, c *config.Config) (text string)
+	fix    string
 }
 
 // securityChecks lists the checks of lictor check-security.
 func securityChecks() []securityCheck {
 	return []securityCheck{
-		{"addresses.http", openHTTP, "ports { http = -1 https = 8501 }, or client_addr = \"127.0.0.1\""},
+		{"addresses.http", plaintextHTTP, "ports { http = -1 https = 8501 }, or client_addr = \"127.0.0.1\""},
 		{"addresses.grpc", func(_ *Agent, c *config.Config) string {
 			address := reachableAddress(c.Network.Endpoints.GRPC)
 			return when(address != "", fmt.Sprintf("xDS is served in plaintext at %s, tokens and private keys included", address))
@@ -47,7 +47,7 @@ func securityChecks() []securityCheck {
 		{"acl.down_policy", func(_ *Agent, c *config.Config) string {
 			return when(c.ACL.Enabled && c.ACL.DownPolicy == acl.DownAllow, "all requests are allowed while the servers are unreachable, so isolating this agent bypasses ACLs")
 		}, "acl { down_policy = \"extend-cache\" }"},
-		{"encrypt", openGossip, "encrypt = \"...\", with a key from lictor keygen"},
+		{"encrypt", plaintextGossip, "encrypt = \"...\", with a key from lictor keygen"},
 		{"encrypt_verify_incoming", func(a *Agent, c *config.Config) string {
 			return when(a.pools.lan.Encrypted() && !c.Gossip.VerifyIncoming, "unencrypted gossip is accepted")
 		}, "encrypt_verify_incoming = true"},
@@ -83,8 +83,8 @@ func securityChecks() []securityCheck {
 	}
 }
 
-func when(open bool, text string) string {
-	if open {
+func when(insecure bool, text string) string {
+	if insecure {
 		return text
 	}
 	return ""
@@ -95,15 +95,15 @@ func (p process) securityFindings() []securityFinding {
 	c := p.current.Load()
 	all := []securityFinding{}
 	for _, i := range securityChecks() {
-		if text := i.look(p.Agent, c); text != "" {
-			all = append(all, securityFinding{i.key, text, i.close})
+		if text := i.detect(p.Agent, c); text != "" {
+			all = append(all, securityFinding{i.key, text, i.fix})
 		}
 	}
 	return all
 }
 
-// openHTTP reports plaintext HTTP listeners that other hosts can reach.
-func openHTTP(_ *Agent, c *config.Config) string {
+// plaintextHTTP reports plaintext HTTP listeners that other hosts can reach.
+func plaintextHTTP(_ *Agent, c *config.Config) string {
 	address := reachableAddress(c.Network.Endpoints.HTTP)
 	return when(address != "", fmt.Sprintf("the API is served in plaintext at %s, tokens included", address))
 }
@@ -122,7 +122,7 @@ func reachableAddress(listeners []config.Listen) string {
 	return ""
 }
 
-func openGossip(a *Agent, c *config.Config) string {
+func plaintextGossip(a *Agent, c *config.Config) string {
 	return when(!a.pools.lan.Encrypted(), fmt.Sprintf("gossip is not encrypted: anyone who can reach port %d can read it, join and send events", c.Network.Ports.SerfLAN))
 }
 
@@ -137,16 +137,16 @@ func oldTLS(a *Agent, c *config.Config) string {
 
 // readableKeys reports key files that other users can read.
 func readableKeys(_ *Agent, c *config.Config) string {
-	var open []string
+	var insecure []string
 	for _, f := range []string{c.TLS.InternalRPC.KeyFile, c.TLS.HTTPS.KeyFile, c.AtRest.KeyFile} {
-		if f != "" && !slices.Contains(open, f) && readable(f, 0o077) {
-			open = append(open, f)
+		if f != "" && !slices.Contains(insecure, f) && readable(f, 0o077) {
+			insecure = append(insecure, f)
 		}
 	}
-	if len(open) == 0 {
+	if len(insecure) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("TLS or at-rest key files are accessible to other users: %v", open)
+	return fmt.Sprintf("TLS or at-rest key files are accessible to other users: %v", insecure)
 }
 
 // readableData reports a data directory that other users can list. Its files have their own permissions.
@@ -175,13 +175,13 @@ func readableSources(a *Agent, c *config.Config) string {
 // holdsSecrets reports whether the configuration contains a key, token or password.
 func holdsSecrets(c *config.Config) bool {
 	t := &c.ACL.Tokens
-	ofCheck := func(d *catalog.CheckDefinition) bool { return d != nil && d.Token != "" }
-	ofService := func(d *catalog.ServiceDefinition) bool {
-		return d.Token != "" || ofCheck(d.Check) || slices.ContainsFunc(d.Checks, ofCheck)
+	checkHasToken := func(d *catalog.CheckDefinition) bool { return d != nil && d.Token != "" }
+	serviceHasToken := func(d *catalog.ServiceDefinition) bool {
+		return d.Token != "" || checkHasToken(d.Check) || slices.ContainsFunc(d.Checks, checkHasToken)
 	}
 	return cmp.Or(c.Gossip.EncryptKey, t.Agent, t.Default, t.InitialManagement, t.AgentRecovery, t.Replication, t.ConfigFile, t.DNS,
 		c.Auto.Config.IntroToken, c.Backup.S3.SecretKey) != "" || c.Replicate.Secret() ||
-		slices.ContainsFunc(c.Checks.Services, ofService) || slices.ContainsFunc(c.Checks.Checks, ofCheck) ||
+		slices.ContainsFunc(c.Checks.Services, serviceHasToken) || slices.ContainsFunc(c.Checks.Checks, checkHasToken) ||
 		slices.ContainsFunc(c.Watches.List, func(w map[string]any) bool { return w["token"] != nil })
 }
 

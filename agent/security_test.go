@@ -11,7 +11,7 @@ import (
 	"lictor/catalog"
 )
 
-func (s *subject) opened() []string {
+func (s *testAgent) findingKeys() []string {
 	s.t.Helper()
 	var all []securityFinding
 	if err := json.Unmarshal([]byte(s.get("/v1/agent/security")), &all); err != nil {
@@ -27,39 +27,39 @@ func (s *subject) opened() []string {
 	return keys
 }
 
-// What is open is told with its key, and nothing is told where all is closed.
-func TestSecurityOfAnOpenAgent(t *testing.T) {
+// Each insecure setting is reported with its key.
+func TestSecurityFindingsOfInsecureAgent(t *testing.T) {
 	s := start(t, t.TempDir(), `client_addr = "0.0.0.0" enable_debug = true enable_script_checks = true limits { http_max_conns_per_client = 0 rpc_max_conns_per_client = 0 }
 		tls { https { tls_min_version = "TLSv1_0" } }`)
 	want := []string{"addresses.http", "acl.enabled", "encrypt", "tls.internal_rpc.verify_incoming", "tls.internal_rpc.verify_outgoing", "tls.internal_rpc.verify_server_hostname",
 		"tls.https.tls_min_version", "enable_script_checks", "enable_debug", "limits.http_max_conns_per_client", "limits.rpc_max_conns_per_client"}
-	if got := s.opened(); !slices.Equal(got, want) {
-		t.Errorf("open are %q, and should be %q", got, want)
+	if got := s.findingKeys(); !slices.Equal(got, want) {
+		t.Errorf("findings = %q, want %q", got, want)
 	}
 }
 
-func TestSecurityOfAClosedAgent(t *testing.T) {
-	v := newVault(t)
+func TestSecurityFindingsOfHardenedAgent(t *testing.T) {
+	v := newTestCerts(t)
 	s, _ := startSecure(t, v, `encrypt = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=" acl { enabled = true default_policy = "deny" tokens { initial_management = "`+management+`" default = "`+management+`" } }`)
-	if open := s.opened(); len(open) != 0 {
-		t.Errorf("open are %q", open)
+	if open := s.findingKeys(); len(open) != 0 {
+		t.Errorf("findings = %q, want none", open)
 	}
 	if m := s.pools.lan.Members(); len(m) != 1 || m[0].Tags["acls"] != "1" {
-		t.Errorf("others see %v", m)
+		t.Errorf("members = %v", m)
 	}
 	if err := os.Chmod(filepath.Join(v.dir, "key.pem"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if open := s.opened(); !slices.Contains(open, "tls.internal_rpc.key_file") {
-		t.Errorf("a key that everybody can read: open are %q", open)
+	if open := s.findingKeys(); !slices.Contains(open, "tls.internal_rpc.key_file") {
+		t.Errorf("findings with a world-readable key = %q", open)
 	}
 }
 
-// What an attacker gets by cutting an agent off from its servers is open, too.
-func TestSecurityWhileServersAreAway(t *testing.T) {
+// down_policy = "allow" is a finding, because isolating the agent bypasses ACLs.
+func TestSecurityFindingForDownPolicy(t *testing.T) {
 	s := start(t, t.TempDir(), `acl { enabled = true default_policy = "deny" down_policy = "allow" tokens { initial_management = "`+management+`" default = "`+management+`" } }`)
-	if open := s.opened(); !slices.Contains(open, "acl.down_policy") {
-		t.Errorf("open are %q", open)
+	if open := s.findingKeys(); !slices.Contains(open, "acl.down_policy") {
+		t.Errorf("findings = %q", open)
 	}
 }
 
@@ -78,10 +78,10 @@ func TestConfigurationWithSecrets(t *testing.T) {
 	} {
 		c := config.Config{}
 		if holdsSecrets(&c) {
-			t.Fatal("an empty one holds none")
+			t.Fatal("an empty configuration counts as holding secrets")
 		}
 		if set(&c); !holdsSecrets(&c) {
-			t.Errorf("%s is a secret", name)
+			t.Errorf("%s was not detected as a secret", name)
 		}
 	}
 }

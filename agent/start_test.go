@@ -32,7 +32,7 @@ ports { server = %d  serf_lan = %d  serf_wan = %d  http = %d  dns = %d grpc = -1
 	}}, p
 }
 
-// Run with -race: the leader's duties begin while the agent still starts.
+// Run with -race: the leader tasks begin while the agent is still starting.
 func TestStartStop(t *testing.T) {
 	c, _ := startConfig(t, "")
 	a, err := New(c)
@@ -50,7 +50,7 @@ func TestStartStop(t *testing.T) {
 	}
 }
 
-// A start that fails leaves no listener behind.
+// A failed start closes all listeners.
 func TestFailedStartLeavesNoListener(t *testing.T) {
 	c, p := startConfig(t, `addresses { http = "127.0.0.1 127.0.0.2" }`)
 	taken, err := net.Listen("tcp", fmt.Sprintf("127.0.0.2:%d", p[3]))

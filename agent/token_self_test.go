@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// Each reads its own token, though others may do the same; who waits hears of changes of it alone, and of its end.
-func TestOwnTokenIsWaitedFor(t *testing.T) {
-	r := newRealm(t)
+// Tokens with the same permissions each read their own token. A blocking query returns when that token is changed or deleted.
+func TestTokenSelfBlockingQuery(t *testing.T) {
+	r := newACLAgent(t)
 	const path = "/v1/acl/token/self"
 	first, accessor := r.token(`key "a" { policy = "read" }`, 0)
 	second := r.fields(r.must("PUT", "/v1/acl/token", `{"Policies": [{"Name": "p1"}]}`))["SecretID"].(string)
@@ -21,25 +21,25 @@ func TestOwnTokenIsWaitedFor(t *testing.T) {
 		}
 		index[token] = a.header.Get("X-Consul-Index")
 	}
-	wait := func(token string) chan answer {
-		c := make(chan answer, 1)
+	wait := func(token string) chan response {
+		c := make(chan response, 1)
 		go func() { c <- r.requestAs(token, "GET", path+"?wait=1m&index="+index[token], "") }()
 		return c
 	}
-	here, there := wait(first), wait(second)
+	firstResult, secondResult := wait(first), wait(second)
 	r.must("PUT", "/v1/acl/token/"+accessor, `{"Description": "changed", "Policies": [{"Name": "p1"}]}`)
-	if a := <-here; a.status != http.StatusOK || r.fields(a.body)["Description"] != "changed" || a.header.Get("X-Consul-Index") == index[first] {
+	if a := <-firstResult; a.status != http.StatusOK || r.fields(a.body)["Description"] != "changed" || a.header.Get("X-Consul-Index") == index[first] {
 		t.Errorf("%d %s", a.status, a.body)
 	}
 	r.must("DELETE", "/v1/acl/token/"+r.fields(r.requestAs(second, "GET", path, "").body)["AccessorID"].(string), "")
-	if a := <-there; a.status != http.StatusForbidden || !strings.Contains(a.body, "ACL not found") {
+	if a := <-secondResult; a.status != http.StatusForbidden || !strings.Contains(a.body, "ACL not found") {
 		t.Errorf("%d %s", a.status, a.body)
 	}
 }
 
-// All that lists or reads ACLs tells the index of the answer, and waits for the next one.
-func TestIndexesOfACLs(t *testing.T) {
-	r := newRealm(t)
+// Every ACL read endpoint returns an index and supports blocking queries.
+func TestACLBlockingQueries(t *testing.T) {
+	r := newACLAgent(t)
 	token, accessor := r.token(`key "a" { policy = "read" }`, 0)
 	policy := r.fields(r.must("GET", "/v1/acl/policy/name/p1", ""))["ID"].(string)
 	role := r.fields(r.must("PUT", "/v1/acl/role", `{"Name": "r", "Policies": [{"Name": "p1"}]}`))["ID"].(string)
@@ -59,17 +59,17 @@ func TestIndexesOfACLs(t *testing.T) {
 		"/v1/acl/binding-rules":        {"/v1/acl/binding-rule", `{"AuthMethod": "m", "BindType": "role", "BindName": "r2"}`},
 		"/v1/acl/binding-rule/" + rule: {"/v1/acl/binding-rule/" + rule, `{"AuthMethod": "m", "BindType": "role", "BindName": "r3"}`},
 	} {
-		was := r.requestAs(management, "GET", path, "")
-		index := was.header.Get("X-Consul-Index")
-		if was.status != http.StatusOK || index == "" || was.header.Get("X-Consul-KnownLeader") != "true" {
-			t.Errorf("%s: %d, index %q", path, was.status, index)
+		before := r.requestAs(management, "GET", path, "")
+		index := before.header.Get("X-Consul-Index")
+		if before.status != http.StatusOK || index == "" || before.header.Get("X-Consul-KnownLeader") != "true" {
+			t.Errorf("%s: %d, index %q", path, before.status, index)
 			continue
 		}
-		c := make(chan answer, 1)
+		c := make(chan response, 1)
 		go func() { c <- r.requestAs(management, "GET", path+"?wait=1m&index="+index, "") }()
 		r.must("PUT", change.path, change.body)
-		if is := <-c; is.status != http.StatusOK || is.body == was.body || is.header.Get("X-Consul-Index") == index {
-			t.Errorf("%s: %d %s, index %s after %s", path, is.status, is.body, is.header.Get("X-Consul-Index"), index)
+		if after := <-c; after.status != http.StatusOK || after.body == before.body || after.header.Get("X-Consul-Index") == index {
+			t.Errorf("%s: %d %s, index %s after %s", path, after.status, after.body, after.header.Get("X-Consul-Index"), index)
 		}
 	}
 	if a := r.requestAs(token, "GET", "/v1/acl/tokens", ""); a.status != http.StatusForbidden {
@@ -77,12 +77,12 @@ func TestIndexesOfACLs(t *testing.T) {
 	}
 }
 
-// What an agent tells of its own for long ends with the rights of who asked.
-func TestLongAnswersEndWithTheRights(t *testing.T) {
-	r := newRealm(t)
+// Blocking queries and streams on agent endpoints end when their token is deleted.
+func TestLongRequestsEndOnTokenDeletion(t *testing.T) {
+	r := newACLAgent(t)
 	r.must("PUT", "/v1/agent/service/register", `{"Name": "secret-service"}`)
 	r.must("PUT", "/v1/event/fire/secret-event", "")
-	r.eventually("the event is there", func() bool { return strings.Contains(r.must("GET", "/v1/event/list", ""), "secret-event") })
+	r.eventually("the event is listed", func() bool { return strings.Contains(r.must("GET", "/v1/event/list", ""), "secret-event") })
 	token, accessor := r.token(`agent "secret-node" { policy = "read" } event "secret-event" { policy = "read" } `+onService("read"), 0)
 	index := r.requestAs(token, "GET", "/v1/event/list", "").header.Get("X-Consul-Index")
 	hash := r.requestAs(token, "GET", "/v1/agent/service/secret-service", "").header.Get("X-Consul-Contenthash")
@@ -97,7 +97,7 @@ func TestLongAnswersEndWithTheRights(t *testing.T) {
 		}()
 	}
 	for _, path := range streamPaths {
-		request, err := http.NewRequestWithContext(within(t), "GET", r.url(path), nil)
+		request, err := http.NewRequestWithContext(timeoutCtx(t), "GET", r.url(path), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -114,7 +114,7 @@ func TestLongAnswersEndWithTheRights(t *testing.T) {
 			ended <- path
 		}()
 	}
-	other, _ := r.token(onService("read"), 0) // a change that takes nothing from the first
+	other, _ := r.token(onService("read"), 0) // an ACL change that does not affect the first token
 	if a := r.requestAs(other, "GET", "/v1/agent/service/secret-service", ""); a.status != http.StatusOK || len(ended) > 0 {
 		t.Errorf("%d %s, %d have ended", a.status, a.body, len(ended))
 	}
@@ -122,8 +122,8 @@ func TestLongAnswersEndWithTheRights(t *testing.T) {
 	for range cap(ended) {
 		select {
 		case <-ended:
-		case <-within(t).Done():
-			t.Fatal("something goes on for a token that is gone")
+		case <-timeoutCtx(t).Done():
+			t.Fatal("a request is still open after its token was deleted")
 		}
 	}
 }

@@ -45,49 +45,49 @@ func (tr *transport) openTLS() error {
 	if err := tr.certs.Load(certsConfig(tr.Cfg)); err != nil {
 		return err
 	}
-	tr.reviewCerts()
+	tr.logCertProblems()
 	tr.Metrics.Collect(func(emit telemetry.Emit) {
 		if at, ok := tr.certs.Expires(); ok {
 			emit("agent.tls.cert.expiry", time.Until(at).Seconds())
 		}
 	})
-	tr.tasks.Go(tr.followCerts)
+	tr.tasks.Go(tr.watchCerts)
 	return nil
 }
 
 const (
-	lookAtCerts   = 5 * time.Second // poll interval for certificate files
-	reviewOfCerts = 12 * time.Hour  // interval between expiry checks
+	certPollInterval   = 5 * time.Second // poll interval for certificate files
+	certExpiryInterval = 12 * time.Hour  // interval between expiry checks
 )
 
-// followCerts reloads changed certificates and checks their expiry until the agent stops. It polls, because file notifications
+// watchCerts reloads changed certificates and checks their expiry until the agent stops. It polls, because file notifications
 // miss swapped symbolic links and network file systems.
-func (tr *transport) followCerts() {
-	look, review := time.NewTicker(lookAtCerts), time.NewTicker(reviewOfCerts)
-	defer look.Stop()
-	defer review.Stop()
+func (tr *transport) watchCerts() {
+	poll, expiry := time.NewTicker(certPollInterval), time.NewTicker(certExpiryInterval)
+	defer poll.Stop()
+	defer expiry.Stop()
 	for {
 		select {
-		case <-look.C:
+		case <-poll.C:
 			changed, err := tr.certs.Refresh()
 			switch {
 			case err != nil:
 				tr.Log.Error("failed to reload TLS certificates; keeping the previous ones", "error", err)
 			case changed:
 				tr.Log.Info("reloaded TLS certificates")
-				tr.reviewCerts()
+				tr.logCertProblems()
 			}
-		case <-review.C:
-			tr.reviewCerts()
+		case <-expiry.C:
+			tr.logCertProblems()
 		case <-tr.ctx.Done():
 			return
 		}
 	}
 }
 
-// reviewCerts warns about certificates with less than a fifth of their lifetime left, and about a server certificate without
+// logCertProblems warns about certificates with less than a fifth of their lifetime left, and about a server certificate without
 // the server name.
-func (tr *transport) reviewCerts() {
+func (tr *transport) logCertProblems() {
 	if tr.Cfg.Server.Server {
 		if err := tr.certs.Unfit(); err != nil {
 			tr.Log.Error("certificate is not valid for a server; other servers will reject it", "key", "tls.internal_rpc.cert_file", "error", err)
@@ -123,34 +123,34 @@ func (tr *transport) rpcSecurity() rpc.Security {
 	return s
 }
 
-// A protection records which RPC connections require TLS.
-type protection struct {
-	opened   bool // outbound connections
-	accepted bool // inbound connections
+// A tlsRequirements records which RPC connections require TLS.
+type tlsRequirements struct {
+	outbound bool // outbound connections
+	inbound  bool // inbound connections
 }
 
-func (tr *transport) protection() protection {
-	return protection{tr.certs.Outgoing("") != nil, tr.certs.Requires(tlsconfig.RPC)}
+func (tr *transport) tlsRequirements() tlsRequirements {
+	return tlsRequirements{tr.certs.Outgoing("") != nil, tr.certs.Requires(tlsconfig.RPC)}
 }
 
-// protect replaces plaintext connections that the new TLS settings forbid.
-func (a *Agent) protect(before protection) {
-	now := a.transport.protection()
-	opened, accepted := now.opened && !before.opened, now.accepted && !before.accepted
-	if opened {
+// enforceTLS replaces plaintext connections that the new TLS settings forbid.
+func (a *Agent) enforceTLS(before tlsRequirements) {
+	now := a.transport.tlsRequirements()
+	outbound, inbound := now.outbound && !before.outbound, now.inbound && !before.inbound
+	if outbound {
 		a.route.Pool.Renew()
 	}
-	if a.server != nil && (opened || accepted) {
-		a.server.RequireTLS(accepted)
+	if a.server != nil && (outbound || inbound) {
+		a.server.RequireTLS(inbound)
 	}
 }
 
-var errWaits = errors.New("this agent has no certificate yet: waiting for the servers to issue one")
+var errNoCertificateYet = errors.New("this agent has no certificate yet: waiting for the servers to issue one")
 
 // dialServer connects to a server, over TLS if configured. An empty datacenter means the local one.
 func (tr *transport) dialServer(ctx context.Context, datacenter, address string) (net.Conn, error) {
 	if tr.certs.Waits() {
-		return nil, errWaits
+		return nil, errNoCertificateYet
 	}
 	network := tr.lan()
 	if datacenter != "" && datacenter != tr.Cfg.Node.Datacenter {
@@ -173,16 +173,16 @@ func (tr *transport) dialGossip(ctx context.Context, datacenter, address string)
 }
 
 // dialSecure connects over TLS; c is nil for plaintext.
-func dialSecure(ctx context.Context, network gossip.Network, address string, c *tls.Config, stranger bool) (net.Conn, error) {
+func dialSecure(ctx context.Context, network gossip.Network, address string, c *tls.Config, unauthenticated bool) (net.Conn, error) {
 	conn, err := network.Dial(ctx, address)
 	if err != nil || c == nil {
 		return conn, err
 	}
-	secure, err := rpc.Encrypt(ctx, conn, c, stranger)
+	secure, err := rpc.Encrypt(ctx, conn, c, unauthenticated)
 	if err != nil {
 		conn.Close()
-		var broken *net.OpError
-		if errors.As(err, &broken) && broken.Op != "remote error" || ctx.Err() != nil { // a TLS alert from the server
+		var netErr *net.OpError
+		if errors.As(err, &netErr) && netErr.Op != "remote error" || ctx.Err() != nil { // a TLS alert from the server
 			return nil, err
 		}
 		return nil, fmt.Errorf("%w (check tls.internal_rpc: the server may have no certificate or may have rejected this agent's)", err)
@@ -225,8 +225,8 @@ func (tr *transport) dialRaft(ctx context.Context, id, address string) (net.Conn
 
 // sendPreamble writes the connection preamble within the deadline of ctx. It closes the connection on failure.
 func sendPreamble(ctx context.Context, conn net.Conn, address string, protocol byte, id string) (net.Conn, error) {
-	end, _ := ctx.Deadline()
-	err := conn.SetDeadline(end)
+	deadline, _ := ctx.Deadline()
+	err := conn.SetDeadline(deadline)
 	if err == nil {
 		err = rpc.Greet(conn, protocol, id)
 	}

@@ -9,8 +9,8 @@ import (
 	"lictor/httpapi/ui"
 )
 
-// page returns the web UI's handler and path, or nil and "" if the UI is disabled.
-func page(cfg *config.Config) (http.Handler, string) {
+// uiHandler returns the web UI's handler and path, or nil and "" if the UI is disabled.
+func uiHandler(cfg *config.Config) (http.Handler, string) {
 	base := uiPath(cfg)
 	if base == "" {
 		return nil, ""

@@ -8,25 +8,26 @@ import (
 	"time"
 )
 
-// overTLS is the configuration of a server whose WAN gossip travels over TLS.
-func (v *vault) overTLS(hcl ...string) []string {
+// overTLS returns the configuration of a server whose WAN gossip uses TLS.
+func (v *testCerts) overTLS(hcl ...string) []string {
 	return append([]string{v.hcl(), fmt.Sprintf(`datacenter = %q gossip_wan { transport = "tls" probe_interval = "500ms" probe_timeout = "200ms" }
 		retry_interval_wan = "200ms"`, v.dc)}, hcl...)
 }
 
-// seen counts the members of the WAN that are alive.
-func (s *subject) seen() int { return strings.Count(s.get("/v1/agent/members?wan=1"), `"Status":1`) }
+// liveWANMembers counts the live members of the WAN pool.
+func (s *testAgent) liveWANMembers() int {
+	return strings.Count(s.get("/v1/agent/members?wan=1"), `"Status":1`)
+}
 
-// One port joins two datacenters. Who has no certificate of a server does not become a member, though it has one of the
-// authority.
+// The server port alone connects two datacenters. Joining needs a server certificate, not just one from the same CA.
 func TestWANOverTLS(t *testing.T) {
-	v := newVault(t)
-	other := newBranch(t, "dc2", v.ca)
+	v := newTestCerts(t)
+	other := newDatacenterCerts(t, "dc2", v.ca)
 	a := start(t, t.TempDir(), v.overTLS()...)
 	join := fmt.Sprintf("retry_join_wan = [%q]", a.rpcAddr())
 	b := start(t, t.TempDir(), other.overTLS(join)...)
-	for _, s := range []*subject{a, b} {
-		s.eventually("both see both", func() bool { return s.seen() == 2 })
+	for _, s := range []*testAgent{a, b} {
+		s.eventually("both servers are WAN members", func() bool { return s.liveWANMembers() == 2 })
 		closed := fmt.Sprintf("127.0.0.1:%d", s.Cfg.Network.Ports.SerfWAN)
 		if conn, err := net.Dial("tcp", closed); err == nil {
 			conn.Close()
@@ -39,19 +40,19 @@ func TestWANOverTLS(t *testing.T) {
 		}
 	}
 	if port := fmt.Sprintf(`"Port":%d`, b.Cfg.Network.Ports.Server); !strings.Contains(a.get("/v1/agent/members?wan=1"), port) {
-		t.Errorf("members are not shown with the port at which they are reached: %s", a.get("/v1/agent/members?wan=1"))
+		t.Errorf("members are not listed with their server port: %s", a.get("/v1/agent/members?wan=1"))
 	}
 	b.put("/v1/kv/k", "v")
-	a.eventually("requests pass", func() bool { return a.get("/v1/kv/k?raw&dc=dc2") == "v" })
+	a.eventually("requests are forwarded", func() bool { return a.get("/v1/kv/k?raw&dc=dc2") == "v" })
 
-	impostor := newBranch(t, "dc3", v.ca)
-	impostor.place("client")
-	stranger := newBranch(t, "dc4", newVault(t).ca)
-	for _, x := range []*vault{impostor, stranger} {
+	impostor := newDatacenterCerts(t, "dc3", v.ca)
+	impostor.install("client")
+	foreign := newDatacenterCerts(t, "dc4", newTestCerts(t).ca)
+	for _, x := range []*testCerts{impostor, foreign} {
 		s := start(t, t.TempDir(), x.overTLS(join)...)
-		s.eventually("it is refused and says so", func() bool { return strings.Contains(s.log.String(), "failed to join the cluster") })
-		if a.seen() != 2 || s.seen() != 1 {
-			t.Errorf("%s: it has become a member", x.dc)
+		s.eventually("the failed join is logged", func() bool { return strings.Contains(s.log.String(), "failed to join the cluster") })
+		if a.liveWANMembers() != 2 || s.liveWANMembers() != 1 {
+			t.Errorf("%s joined the WAN pool", x.dc)
 		}
 	}
 	if !strings.Contains(a.log.String(), "gossip on the RPC port requires TLS with a server certificate: certificate does not identify a server") {
@@ -61,15 +62,15 @@ func TestWANOverTLS(t *testing.T) {
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	a.eventually("a death is noticed", func() bool { return strings.Contains(a.get("/v1/agent/members?wan=1"), `"Status":4`) })
+	a.eventually("the stopped server is marked failed", func() bool { return strings.Contains(a.get("/v1/agent/members?wan=1"), `"Status":4`) })
 }
 
-// While the setting is changed, server by server, those that have it and those that do not yet are members of one WAN.
+// Servers with different WAN transports share one pool, so the setting can be changed one server at a time.
 func TestWANTransportsMix(t *testing.T) {
-	v := newVault(t)
-	var all []*subject
+	v := newTestCerts(t)
+	var all []*testAgent
 	for i, transport := range []string{"udp", "tcp", "tls"} {
-		site := newBranch(t, fmt.Sprintf("dc%d", i+1), v.ca)
+		site := newDatacenterCerts(t, fmt.Sprintf("dc%d", i+1), v.ca)
 		hcl := []string{site.hcl(), fmt.Sprintf(`datacenter = %q gossip_wan { transport = %q probe_interval = "500ms" } retry_interval_wan = "200ms"`, site.dc, transport)}
 		if i == 1 {
 			hcl = append(hcl, fmt.Sprintf("retry_join_wan = [%q]", all[0].Cfg.Network.Endpoints.SerfBindWAN.String()))
@@ -80,12 +81,12 @@ func TestWANTransportsMix(t *testing.T) {
 		all = append(all, start(t, t.TempDir(), hcl...))
 	}
 	for _, s := range all {
-		s.eventually("all see all", func() bool { return s.seen() == 3 })
-		s.eventually("everybody has answered a probe of everybody", func() bool { return strings.Count(s.get("/v1/coordinate/datacenters"), `"Coord"`) == 3 })
+		s.eventually("all servers see each other", func() bool { return s.liveWANMembers() == 3 })
+		s.eventually("all servers have coordinates", func() bool { return strings.Count(s.get("/v1/coordinate/datacenters"), `"Coord"`) == 3 })
 	}
-	// A loaded machine may miss a probe, a way that does not work misses them all.
+	// A loaded machine may miss one probe, but a broken transport misses all of them.
 	suspicions, since := 0, time.Now()
-	all[0].eventually("some rounds of probes go by without a suspicion", func() bool {
+	all[0].eventually("several probe rounds pass without a suspicion", func() bool {
 		n := 0
 		for _, s := range all {
 			n += strings.Count(s.log.String(), "Suspect")
@@ -96,6 +97,6 @@ func TestWANTransportsMix(t *testing.T) {
 		return time.Since(since) > 2*time.Second
 	})
 	for _, s := range all {
-		s.eventually("all see all", func() bool { return s.seen() == 3 })
+		s.eventually("all servers see each other", func() bool { return s.liveWANMembers() == 3 })
 	}
 }

@@ -28,15 +28,15 @@ type watches struct {
 
 	mu      sync.Mutex // guards the fields below
 	stopped bool
-	active  map[string]*handled // by definition
-	retired []*handled          // removed by a reload, oldest first; their handlers may still be running
+	active  map[string]*runningWatch // by definition
+	retired []*runningWatch          // removed by a reload, oldest first; their handlers may still be running
 }
 
 // maxRetired limits the handlers of removed watches that may still run. Beyond it, the oldest is killed.
 const maxRetired = 64
 
-// A handled watch runs until stop or kill is called, and has ended when done is closed.
-type handled struct {
+// A runningWatch watch runs until stop or kill is called, and has ended when done is closed.
+type runningWatch struct {
 	endQuery context.CancelFunc
 	kill     context.CancelFunc // ends the query and the handler
 	done     chan struct{}
@@ -47,7 +47,7 @@ type handled struct {
 }
 
 // stop ends the query and reports whether the handler is still running. It will not be started again.
-func (h *handled) stop() (busy bool) {
+func (h *runningWatch) stop() (busy bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.stopped = true
@@ -56,14 +56,14 @@ func (h *handled) stop() (busy bool) {
 }
 
 // setBusy records whether the handler runs, and returns false if the watch has been stopped.
-func (h *handled) setBusy(busy bool) bool {
+func (h *runningWatch) setBusy(busy bool) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.busy = busy && !h.stopped
 	return !h.stopped
 }
 
-func (h *handled) ended() bool {
+func (h *runningWatch) ended() bool {
 	select {
 	case <-h.done:
 		return true
@@ -75,7 +75,7 @@ func (h *handled) ended() bool {
 // startWatches starts the configured watches.
 func (w *watches) startWatches(api http.Handler, definitions []watch.Definition) error {
 	w.api = api
-	w.active = map[string]*handled{}
+	w.active = map[string]*runningWatch{}
 	w.onStop(func() error { w.stopWatches(); return nil })
 	w.replaceWatches(definitions)
 	return nil
@@ -113,18 +113,18 @@ func (w *watches) replaceWatches(definitions []watch.Definition) {
 	}
 	for id, d := range wanted {
 		if w.active[id] == nil {
-			w.active[id] = w.handle(d)
+			w.active[id] = w.start(d)
 		}
 	}
 }
 
 // retire stops a watch and tracks it until its handler has finished. The caller holds mu.
-func (w *watches) retire(h *handled) {
+func (w *watches) retire(h *runningWatch) {
 	if busy := h.stop(); !busy {
 		<-h.done
 		return
 	}
-	w.retired = append(slices.DeleteFunc(w.retired, (*handled).ended), h)
+	w.retired = append(slices.DeleteFunc(w.retired, (*runningWatch).ended), h)
 	if len(w.retired) > maxRetired {
 		w.Log.Warn("killing the oldest handler of a removed watch: too many are still running", "limit", maxRetired)
 		w.retired[0].kill()
@@ -147,16 +147,16 @@ func identity(d watch.Definition, taken map[string]watch.Definition) string {
 	}
 }
 
-// handle runs one watch in a goroutine until it is stopped.
-func (w *watches) handle(d watch.Definition) *handled {
+// start runs one watch in a goroutine until it is stopped.
+func (w *watches) start(d watch.Definition) *runningWatch {
 	ctx, cancel := context.WithCancel(w.ctx)
 	queryCtx, endQuery := context.WithCancel(ctx)
-	h := &handled{endQuery: endQuery, kill: cancel, done: make(chan struct{})}
+	h := &runningWatch{endQuery: endQuery, kill: cancel, done: make(chan struct{})}
 	if script, ok := d.Handler.(*watch.Script); ok {
 		d.Handler = &watch.Script{Args: script.Args, Line: script.Line, Drainer: &w.drainer}
 	}
 	log := w.Log.With("module", "agent.watch", "type", d.Type)
-	source := &ownAPI{handler: w.api, token: d.Token, datacenter: d.Datacenter, stale: d.Stale}
+	source := &localAPI{handler: w.api, token: d.Token, datacenter: d.Datacenter, stale: d.Stale}
 	w.tasks.Go(func() {
 		defer close(h.done)
 		defer cancel()
@@ -186,15 +186,15 @@ func (w *watches) handle(d watch.Definition) *handled {
 	return h
 }
 
-// ownAPI calls the agent's HTTP API in process.
-type ownAPI struct {
+// localAPI calls the agent's HTTP API in process.
+type localAPI struct {
 	handler           http.Handler
 	token, datacenter string
 	stale             bool
 }
 
 // Ask implements watch.Source.
-func (o *ownAPI) Ask(ctx context.Context, q watch.Question) (watch.Answer, error) {
+func (o *localAPI) Ask(ctx context.Context, q watch.Question) (watch.Answer, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://127.0.0.1"+q.Path, nil)
 	if err != nil {
 		return watch.Answer{}, err
@@ -215,20 +215,20 @@ func (o *ownAPI) Ask(ctx context.Context, q watch.Question) (watch.Answer, error
 	case got.full:
 		return watch.Answer{}, errors.New("watch response exceeds the size limit")
 	}
-	answer := watch.Answer{Hash: got.header.Get("X-Consul-ContentHash")}
-	answer.Index, _ = strconv.ParseUint(got.header.Get("X-Consul-Index"), 10, 64)
+	result := watch.Answer{Hash: got.header.Get("X-Consul-ContentHash")}
+	result.Index, _ = strconv.ParseUint(got.header.Get("X-Consul-Index"), 10, 64)
 	switch got.status {
 	case 0, http.StatusOK:
-		answer.Body = got.body.Bytes()
+		result.Body = got.body.Bytes()
 	case http.StatusNotFound:
-		answer.Missing = true
+		result.Missing = true
 	default:
 		return watch.Answer{}, fmt.Errorf("Unexpected response code: %d (%s)", got.status, bytes.TrimSpace(got.body.Bytes()))
 	}
-	return answer, nil
+	return result, nil
 }
 
-func (o *ownAPI) parameters(q watch.Question) url.Values {
+func (o *localAPI) parameters(q watch.Question) url.Values {
 	out := url.Values{}
 	for name, values := range q.Query {
 		out[name] = values

@@ -13,48 +13,48 @@ import (
 	"testing"
 )
 
-// noted is a handler that adds what it is told to a file.
-func noted(file string) string {
+// appendHandler returns the HCL of a handler that appends its input to a file.
+func appendHandler(file string) string {
 	return fmt.Sprintf(`args = ["sh", "-c", "echo $CONSUL_INDEX $(cat) >> %s"]`, file)
 }
 
-func (s *subject) lines(file string) []string {
+func (s *testAgent) lines(file string) []string {
 	text, _ := os.ReadFile(file)
 	return strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' })
 }
 
-// Handlers run for what is there, and for each change; a reload runs again only what has changed.
+// Handlers run for the initial result and for each change. A reload restarts only changed watches.
 func TestWatches(t *testing.T) {
 	noLeaks(t)
 	dir := t.TempDir()
-	kept, other, late := filepath.Join(dir, "kept"), filepath.Join(dir, "other"), filepath.Join(dir, "late")
-	first := fmt.Sprintf(`{ type = "key" key = "a/../b//c" %s }`, noted(kept))
-	twice := strings.Replace(noted(other), "args =", "args =", 1)
+	unchanged, other, late := filepath.Join(dir, "kept"), filepath.Join(dir, "other"), filepath.Join(dir, "late")
+	first := fmt.Sprintf(`{ type = "key" key = "a/../b//c" %s }`, appendHandler(unchanged))
+	twice := strings.Replace(appendHandler(other), "args =", "args =", 1)
 	s := start(t, t.TempDir(), fmt.Sprintf(`watches = [%s, { type = "event" name = "deploy" %s }]`, first, twice))
-	s.eventually("both have run", func() bool { return len(s.lines(kept)) == 1 && len(s.lines(other)) == 1 })
-	if got := s.lines(kept)[0]; !strings.HasSuffix(got, " null") {
-		t.Errorf("a key that is not there: %s", got)
+	s.eventually("both handlers have run", func() bool { return len(s.lines(unchanged)) == 1 && len(s.lines(other)) == 1 })
+	if got := s.lines(unchanged)[0]; !strings.HasSuffix(got, " null") {
+		t.Errorf("missing key: %s", got)
 	}
 	s.put("/v1/kv/a%2F%2E%2E%2Fb%2F%2Fc", "x")
-	s.eventually("the change is told", func() bool { return len(s.lines(kept)) == 2 })
-	if got := s.lines(kept)[1]; !strings.Contains(got, `"Value":"eA=="`) || strings.HasPrefix(got, "0 ") {
+	s.eventually("the handler has seen the change", func() bool { return len(s.lines(unchanged)) == 2 })
+	if got := s.lines(unchanged)[1]; !strings.Contains(got, `"Value":"eA=="`) || strings.HasPrefix(got, "0 ") {
 		t.Errorf("a key that was written: %s", got)
 	}
 	s.put("/v1/event/fire/other", "")
 	s.put("/v1/event/fire/deploy", "1")
-	s.eventually("the event is told", func() bool { return len(s.lines(other)) == 2 })
+	s.eventually("the handler has seen the event", func() bool { return len(s.lines(other)) == 2 })
 
-	s.reloads(fmt.Sprintf(`watches = [%s, { type = "services" %s }]`, first, noted(late)))
-	s.eventually("the new one has run", func() bool { return len(s.lines(late)) == 1 })
+	s.mustReload(fmt.Sprintf(`watches = [%s, { type = "services" %s }]`, first, appendHandler(late)))
+	s.eventually("the new watch has run", func() bool { return len(s.lines(late)) == 1 })
 	s.put("/v1/event/fire/deploy", "2")
 	s.put("/v1/kv/a%2F%2E%2E%2Fb%2F%2Fc", "y")
-	s.eventually("the old one goes on", func() bool { return len(s.lines(kept)) == 3 })
+	s.eventually("the unchanged watch is still running", func() bool { return len(s.lines(unchanged)) == 3 })
 	if n := len(s.lines(other)); n != 2 {
-		t.Errorf("a watch that is gone has run %d times", n)
+		t.Errorf("a removed watch ran %d times, want 2", n)
 	}
-	s.reloads()
+	s.mustReload()
 	if n := len(s.watches.active); n != 0 {
-		t.Errorf("%d watches run", n)
+		t.Errorf("%d watches are active, want 0", n)
 	}
 }
 
@@ -81,12 +81,12 @@ func TestWatchesByHTTP(t *testing.T) {
 			return len(got) == n
 		}
 	}
-	s.eventually("the first is told", seen(1))
+	s.eventually("the first result is delivered", seen(1))
 	s.eventually("its failure is logged", func() bool {
 		return strings.Contains(s.log.String(), "418 I'm a teapot") && strings.Contains(s.log.String(), "not today")
 	})
 	s.put("/v1/kv/x/1", "v")
-	s.eventually("the second is told", seen(2))
+	s.eventually("the second result is delivered", seen(2))
 	if want := `PUT yes application/json true [{"Key":"x/1"`; !strings.HasPrefix(got[1], want) {
 		t.Errorf("%s, want %s", got[1], want)
 	}
@@ -104,7 +104,7 @@ func TestWatchesEnd(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "pids")
 	s := start(t, t.TempDir())
 	for i := range maxRetired + 2 {
-		s.reloads(fmt.Sprintf(`watches { type = "nodes" handler = "sleep %d & echo $! >> %s; wait" }`, 1000+i, file))
+		s.mustReload(fmt.Sprintf(`watches { type = "nodes" handler = "sleep %d & echo $! >> %s; wait" }`, 1000+i, file))
 		s.eventually("the handler runs", func() bool { return len(s.lines(file)) > i })
 	}
 	pids := s.lines(file)
@@ -132,7 +132,7 @@ func TestWatchHandlerFinishes(t *testing.T) {
 			if script != job {
 				s.eventually("the handler has returned", func() bool { return strings.Contains(s.log.String(), "watch handler finished") })
 			}
-			s.reloads()
+			s.mustReload()
 			if err := os.WriteFile(filepath.Join(dir, "proceed"), nil, 0o600); err != nil {
 				t.Fatal(err)
 			}

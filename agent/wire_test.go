@@ -18,7 +18,7 @@ import (
 	"lictor/internal/view"
 )
 
-// protocol is what servers are asked for: the types of all methods and queries, by name.
+// protocol returns the argument and reply types of all RPC methods and queries, by name.
 func protocol() (methods, queries map[string]rpc.Types) {
 	var registry rpc.Registry[acl.Authorizer]
 	views := view.New(view.Config{})
@@ -27,8 +27,8 @@ func protocol() (methods, queries map[string]rpc.Types) {
 	return registry.Types(), views.Types()
 }
 
-// Every argument and reply is the same after it has travelled: as JSON shows it, and in what JSON leaves out.
-func TestEverythingTravels(t *testing.T) {
+// Every argument and reply survives an encoding round trip, including fields that JSON omits.
+func TestRPCTypesRoundTrip(t *testing.T) {
 	methods, queries := protocol()
 	all := maps.Clone(methods)
 	maps.Copy(all, queries)
@@ -37,26 +37,26 @@ func TestEverythingTravels(t *testing.T) {
 			for seed := range uint64(200) {
 				f := filler{rand.New(rand.NewPCG(seed, 1))}
 				for _, typ := range []reflect.Type{types.Args, types.Reply} {
-					f.travel(t, typ)
+					f.roundTrip(t, typ)
 				}
 			}
 		})
 	}
 	for name, types := range queries {
 		f := filler{rand.New(rand.NewPCG(7, 7))}
-		args, back := reflect.New(types.Args), reflect.New(types.Args)
+		args, decoded := reflect.New(types.Args), reflect.New(types.Args)
 		f.fill(args.Elem(), 0)
 		b, err := rpc.Append(nil, args.Interface())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := rpc.Decode(b, back.Interface()); err != nil || !args.Elem().Equal(back.Elem()) {
-			t.Errorf("arguments of %s are not equal to themselves after they have travelled: %v", name, err)
+		if err := rpc.Decode(b, decoded.Interface()); err != nil || !args.Elem().Equal(decoded.Elem()) {
+			t.Errorf("arguments of %s changed in a round trip: %v", name, err)
 		}
 	}
 }
 
-// FuzzWire feeds whatever comes to the decoder of any type: what it takes can be sent again.
+// FuzzWire checks that any input that decodes as an RPC type can be encoded again.
 func FuzzWire(f *testing.F) {
 	methods, queries := protocol()
 	maps.Copy(methods, queries)
@@ -88,29 +88,29 @@ func FuzzWire(f *testing.F) {
 	})
 }
 
-// A filler fills values at random.
+// A filler sets values to random contents.
 type filler struct{ *rand.Rand }
 
-func (f filler) travel(t *testing.T, typ reflect.Type) {
+func (f filler) roundTrip(t *testing.T, typ reflect.Type) {
 	t.Helper()
-	was, is := reflect.New(typ), reflect.New(typ)
-	f.fill(was.Elem(), 0)
-	b, err := rpc.Append([]byte("before"), was.Interface())
+	sent, received := reflect.New(typ), reflect.New(typ)
+	f.fill(sent.Elem(), 0)
+	b, err := rpc.Append([]byte("before"), sent.Interface())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := rpc.Decode(b[len("before"):], is.Interface()); err != nil {
+	if err := rpc.Decode(b[len("before"):], received.Interface()); err != nil {
 		t.Fatalf("%s: %v", typ, err)
 	}
-	a, err := json.Marshal(was.Interface())
+	a, err := json.Marshal(sent.Interface())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b, err := json.Marshal(is.Interface()); err != nil || string(a) != string(b) {
-		t.Fatalf("%s was\n%s\nand is, after it has travelled,\n%s %v", typ, a, b, err)
+	if b, err := json.Marshal(received.Interface()); err != nil || string(a) != string(b) {
+		t.Fatalf("%s changed in a round trip from\n%s\nto\n%s %v", typ, a, b, err)
 	}
-	if !reflect.DeepEqual(was.Interface(), is.Interface()) {
-		t.Fatalf("%s differs from what was sent in what JSON does not show:\n%+v\n%+v", typ, was.Elem(), is.Elem())
+	if !reflect.DeepEqual(sent.Interface(), received.Interface()) {
+		t.Fatalf("%s changed in fields that JSON omits:\n%+v\n%+v", typ, sent.Elem(), received.Elem())
 	}
 }
 
@@ -142,7 +142,7 @@ func (f filler) fill(v reflect.Value, depth int) {
 	case reflect.Float64:
 		v.SetFloat(f.NormFloat64())
 	case reflect.Interface:
-		if x := f.loose(depth); x != nil {
+		if x := f.anyJSON(depth); x != nil {
 			v.Set(reflect.ValueOf(x))
 		}
 	case reflect.Pointer:
@@ -159,8 +159,7 @@ func (f filler) fill(v reflect.Value, depth int) {
 	}
 }
 
-// fillSlice leaves named slices nil rather than empty: their generated code does not tell these apart, and neither does
-// their JSON, where clients see it.
+// fillSlice leaves named slices nil rather than empty, because neither their generated code nor their JSON distinguishes the two.
 func (f filler) fillSlice(v reflect.Value, depth int) {
 	n := f.IntN(4) - 1
 	if n < 0 || n == 0 && v.Type().Name() != "" {
@@ -186,7 +185,7 @@ func (f filler) fillMap(v reflect.Value, depth int) {
 	}
 }
 
-// fillStruct fills the fields that travel. Lists that are left out where they are empty come back as nil.
+// fillStruct fills the encoded fields. Empty omitempty slices decode as nil.
 func (f filler) fillStruct(v reflect.Value, depth int) {
 	for i := range v.NumField() {
 		field := v.Type().Field(i)
@@ -201,8 +200,8 @@ func (f filler) fillStruct(v reflect.Value, depth int) {
 	}
 }
 
-// loose is any JSON.
-func (f filler) loose(depth int) any {
+// anyJSON returns a random JSON value.
+func (f filler) anyJSON(depth int) any {
 	switch n := f.IntN(7); {
 	case n == 0:
 		return nil
@@ -213,13 +212,13 @@ func (f filler) loose(depth int) any {
 	case n == 3 && depth < 8:
 		list := make([]any, f.IntN(3))
 		for i := range list {
-			list[i] = f.loose(depth + 1)
+			list[i] = f.anyJSON(depth + 1)
 		}
 		return list
 	case n == 4 && depth < 8:
 		m := map[string]any{}
 		for range f.IntN(3) {
-			m[f.text()] = f.loose(depth + 1)
+			m[f.text()] = f.anyJSON(depth + 1)
 		}
 		return m
 	}

@@ -24,11 +24,11 @@ func sidecarJSON(service, proxyFields string) string {
 		"Proxy": {"DestinationServiceName": %[1]q, "LocalServicePort": 80 %s}}`, service, proxyFields)
 }
 
-func (s *subject) dialXDS(token string) *adsclient.Client {
-	return adsclient.Dial(within(s.t), s.t, adsclient.Options{Target: s.grpc.plain.listeners[0].Addr().String(), ID: "web-proxy", Token: token})
+func (s *testAgent) dialXDS(token string) *adsclient.Client {
+	return adsclient.Dial(timeoutCtx(s.t), s.t, adsclient.Options{Target: s.grpc.plain.listeners[0].Addr().String(), ID: "web-proxy", Token: token})
 }
 
-func (s *subject) awaitXDS(c *adsclient.Client, typeURL, text string, present bool) {
+func (s *testAgent) awaitXDS(c *adsclient.Client, typeURL, text string, present bool) {
 	s.t.Helper()
 	if err := c.Until(func() bool { return c.Contains(typeURL, text) == present }); err != nil {
 		s.t.Fatalf("waiting for %q to be present=%t: %v", text, present, err)
@@ -59,7 +59,7 @@ func TestXDSBadUpstreamsDoNotHoldBackIntentions(t *testing.T) {
 func TestXDSWithACLs(t *testing.T) {
 	s := start(t, t.TempDir(), fmt.Sprintf(`ports { grpc = %d }
 		acl { enabled = true default_policy = "deny" tokens { initial_management = %q default = %[2]q } }`, freePort(t), xdsRootToken))
-	_, body := s.ask("PUT", "/v1/acl/policy", `{"Name": "web", "Rules": "service_prefix \"web\" { policy = \"write\" }"}`)
+	_, body := s.call("PUT", "/v1/acl/policy", `{"Name": "web", "Rules": "service_prefix \"web\" { policy = \"write\" }"}`)
 	policy := fmt.Sprint("/v1/acl/policy/", s.fields(body)["ID"])
 	s.put("/v1/acl/token", fmt.Sprintf(`{"SecretID": %q, "Policies": [{"Name": "web"}]}`, xdsWebToken))
 	s.put("/v1/config", `{"Kind": "service-defaults", "Name": "web", "Protocol": "http"}`)
@@ -104,19 +104,19 @@ func TestXDSOverTLSReloadsCertificate(t *testing.T) {
 	options := adsclient.Options{Target: fmt.Sprint("127.0.0.1:", port), ID: "web-proxy", TLS: issue()}
 	s := start(t, t.TempDir(), fmt.Sprintf(`ports { grpc_tls = %d } tls { grpc { cert_file = %q key_file = %[2]q } }`, port, filepath.Join(dir, "pair.pem")))
 	s.put("/v1/agent/service/register", sidecarJSON("web", ""))
-	s.awaitXDS(adsclient.Dial(within(t), t, options), adsclient.Listeners, "public_listener", true)
+	s.awaitXDS(adsclient.Dial(timeoutCtx(t), t, options), adsclient.Listeners, "public_listener", true)
 	options.TLS = issue()
 	if err := s.Reload(); err != nil {
 		t.Fatal(err)
 	}
-	s.awaitXDS(adsclient.Dial(within(t), t, options), adsclient.Listeners, "public_listener", true)
+	s.awaitXDS(adsclient.Dial(timeoutCtx(t), t, options), adsclient.Listeners, "public_listener", true)
 }
 
 func TestUnavailableGRPCPortsAreNotAdvertised(t *testing.T) {
 	port := freePort(t)
 	first := start(t, t.TempDir(), fmt.Sprintf("ports { grpc = %d }", port))
 	second := start(t, t.TempDir(), fmt.Sprintf("ports { grpc = %d http = %d grpc_tls = %[2]d }", port, freePort(t)))
-	for s, want := range map[*subject]int{first: port, second: -1} {
+	for s, want := range map[*testAgent]int{first: port, second: -1} {
 		if self := s.get("/v1/agent/self"); !strings.Contains(self, fmt.Sprintf(`"Ports":{"Plaintext":%d,"TLS":-1}`, want)) {
 			t.Errorf("want port %d in %s", want, self)
 		}

@@ -10,16 +10,16 @@ import (
 const xdsAsRoot = "?token=" + xdsRootToken
 
 // startXDSDefaultDeny starts an agent without a default token, so that a proxy has only its own permissions.
-func startXDSDefaultDeny(t *testing.T) *subject {
+func startXDSDefaultDeny(t *testing.T) *testAgent {
 	s := start(t, t.TempDir(), fmt.Sprintf(`ports { grpc = %d }
 		acl { enabled = true default_policy = "deny" tokens { initial_management = %q agent = %[2]q default = %[2]q } }`, freePort(t), xdsRootToken))
 	s.put("/v1/agent/token/default", `{"Token": ""}`) // start needs it to read the catalog
 	return s
 }
 
-func (s *subject) createProxyToken(name, rules string) (accessor, secret string) {
+func (s *testAgent) createProxyToken(name, rules string) (accessor, secret string) {
 	s.put("/v1/acl/policy"+xdsAsRoot, fmt.Sprintf(`{"Name": %q, "Rules": %q}`, name, rules))
-	_, body := s.ask("PUT", "/v1/acl/token"+xdsAsRoot, fmt.Sprintf(`{"Policies": [{"Name": %q}]}`, name))
+	_, body := s.call("PUT", "/v1/acl/token"+xdsAsRoot, fmt.Sprintf(`{"Policies": [{"Name": %q}]}`, name))
 	token := s.fields(body)
 	return fmt.Sprint(token["AccessorID"]), fmt.Sprint(token["SecretID"])
 }
@@ -28,8 +28,8 @@ func TestXDSReconnectAfterRegistrationTokenWasDeleted(t *testing.T) {
 	s := startXDSDefaultDeny(t)
 	accessor, secret := s.createProxyToken("web", `service_prefix "web" { policy = "write" }`)
 	s.put("/v1/agent/service/register?token="+secret, sidecarJSON("web", ""))
-	s.ask("DELETE", "/v1/acl/token/"+accessor+xdsAsRoot, "")
-	c := adsclient.Dial(within(t), t, adsclient.Options{Target: s.grpc.plain.listeners[0].Addr().String(), ID: "web-proxy", Token: xdsRootToken,
+	s.call("DELETE", "/v1/acl/token/"+accessor+xdsAsRoot, "")
+	c := adsclient.Dial(timeoutCtx(t), t, adsclient.Options{Target: s.grpc.plain.listeners[0].Addr().String(), ID: "web-proxy", Token: xdsRootToken,
 		Listeners: map[string]string{"public_listener:192.0.2.7:21000": "old intentions"}})
 	s.awaitXDS(c, adsclient.Listeners, "old intentions", false)
 
@@ -61,7 +61,7 @@ func TestXDSGatewaysWithLeastPrivilegeTokens(t *testing.T) {
 	} {
 		_, secret := s.createProxyToken(g.kind, fmt.Sprintf(`service %q { policy = "write" } node_prefix "" { policy = "read" } %s`, g.kind, g.rules))
 		s.put("/v1/agent/service/register?token="+secret, fmt.Sprintf(`{"Kind": %q, "Name": %[1]q, "Address": "192.0.2.9", "Port": 8443}`, g.kind))
-		c := adsclient.Dial(within(t), t, adsclient.Options{Target: s.grpc.plain.listeners[0].Addr().String(), ID: g.kind, Token: secret})
+		c := adsclient.Dial(timeoutCtx(t), t, adsclient.Options{Target: s.grpc.plain.listeners[0].Addr().String(), ID: g.kind, Token: secret})
 		for typeURL, text := range map[string]string{adsclient.Listeners: g.listener, adsclient.Endpoints: g.endpoint} {
 			if err := c.Await(typeURL, text); err != nil {
 				t.Errorf("%s: waiting for %q: %v", g.kind, text, err)

@@ -30,7 +30,7 @@ func TestMistypedProxyConfigIsRefused(t *testing.T) {
 		{"/v1/catalog/register", `{"Node": "n", "Address": "192.0.2.1", "Service": ` + instance + `}`, "local_idle_timeout_ms"},
 		{"/v1/txn", `[{"Service": {"Verb": "set", "Node": "n", "Service": ` + instance + `}}]`, "local_idle_timeout_ms"},
 	} {
-		if response, body := s.ask("PUT", c.path, c.body); response != http.StatusBadRequest || !strings.Contains(body, c.want) {
+		if response, body := s.call("PUT", c.path, c.body); response != http.StatusBadRequest || !strings.Contains(body, c.want) {
 			t.Errorf("%s %s: got %v %s, want 400 that names %s", c.path, c.body, response, body, c.want)
 		}
 	}

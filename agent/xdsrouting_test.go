@@ -14,7 +14,7 @@ import (
 )
 
 // registerExternal adds a service to the catalog, on a node without an agent that is named after its address.
-func (s *subject) registerExternal(address, service string) {
+func (s *testAgent) registerExternal(address, service string) {
 	s.t.Helper()
 	s.put("/v1/catalog/register", fmt.Sprintf(`{"Node": "node-%s", "Address": %[1]q, "Service": %s}`, address, service))
 }
@@ -25,7 +25,7 @@ func externalSidecar(service, fields, proxyFields string) string {
 }
 
 // awaitEndpoints waits until the cluster whose name contains a string has exactly the given sorted addresses.
-func (s *subject) awaitEndpoints(c *adsclient.Client, cluster string, want ...string) {
+func (s *testAgent) awaitEndpoints(c *adsclient.Client, cluster string, want ...string) {
 	s.t.Helper()
 	var got []string
 	err := c.Until(func() bool {

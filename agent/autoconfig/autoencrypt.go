@@ -43,11 +43,11 @@ func authorityOf(domain string, roots []*x509.Certificate) tlsconfig.Authority {
 func parseAll(texts []string) ([]*x509.Certificate, error) {
 	var all []*x509.Certificate
 	for _, text := range texts {
-		some, err := tlsconfig.Parse([]byte(text))
+		certs, err := tlsconfig.Parse([]byte(text))
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, some...)
+		all = append(all, certs...)
 	}
 	return all, nil
 }

@@ -102,8 +102,8 @@ type response struct {
 // startupTimeout limits the wait for auto_config at startup.
 const startupTimeout = time.Minute
 
-func (in *response) granted() (*tlsconfig.Granted, error) {
-	return parseGrant(&ca.Signed{Cert: in.Cert, Roots: in.Roots}, []byte(in.Key))
+func (resp *response) granted() (*tlsconfig.Granted, error) {
+	return parseGrant(&ca.Signed{Cert: resp.Cert, Roots: resp.Roots}, []byte(resp.Key))
 }
 
 // readPersisted reads the stored response. It fails if the certificate has expired.
@@ -118,15 +118,15 @@ func (ac *Client) readPersisted() (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	in := new(response)
-	if err := json.Unmarshal(text, in); err != nil {
+	resp := new(response)
+	if err := json.Unmarshal(text, resp); err != nil {
 		return nil, fmt.Errorf("parse %s: %w", Path(ac.cfg.DataDir), err)
 	}
-	g, err := in.granted()
+	g, err := resp.granted()
 	if err == nil && time.Now().After(g.Pair.Leaf.NotAfter) {
 		err = errors.New("persisted certificate has expired")
 	}
-	return in, err
+	return resp, err
 }
 
 // requestWithRetry repeats request until it succeeds or ctx is done.
@@ -135,9 +135,9 @@ func (ac *Client) requestWithRetry(ctx context.Context) (*response, error) {
 	defer pool.Stop()
 	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff}
 	for {
-		in, err := ac.request(ctx, pool)
+		resp, err := ac.request(ctx, pool)
 		if err == nil {
-			return in, nil
+			return resp, nil
 		}
 		ac.cfg.Log.Warn("auto_config: request failed, retrying", "error", err)
 		if backoff.Sleep(ctx) != nil {
@@ -157,17 +157,17 @@ func (ac *Client) request(ctx context.Context, pool *rpc.Pool) (*response, error
 	if err != nil {
 		return nil, err
 	}
-	ask := &ca.Introduce{Node: ac.cfg.NodeName, Datacenter: ac.cfg.Datacenter, JWT: token, CSR: string(csr)}
-	args, err := rpc.Append(nil, ask)
+	request := &ca.Introduce{Node: ac.cfg.NodeName, Datacenter: ac.cfg.Datacenter, JWT: token, CSR: string(csr)}
+	args, err := rpc.Append(nil, request)
 	if err != nil {
 		return nil, err
 	}
 	var errs []error
 	for _, server := range c.Servers {
-		in, err := ac.requestFrom(ctx, pool, serverAddress(server, ac.cfg.ServerPort), args)
+		resp, err := ac.requestFrom(ctx, pool, serverAddress(server, ac.cfg.ServerPort), args)
 		if err == nil {
-			in.Key = string(key)
-			return in, ac.persist(in)
+			resp.Key = string(key)
+			return resp, ac.persist(resp)
 		}
 		errs = append(errs, fmt.Errorf("%s: %w", server, err))
 	}
@@ -187,14 +187,14 @@ func (ac *Client) requestFrom(ctx context.Context, pool *rpc.Pool, address strin
 	if err != nil {
 		return nil, err
 	}
-	var answer *ca.Introduction
-	if err := rpc.Decode(reply, &answer); err != nil {
+	var resp *ca.Introduction
+	if err := rpc.Decode(reply, &resp); err != nil {
 		return nil, err
 	}
-	if answer == nil || answer.Signed == nil {
+	if resp == nil || resp.Signed == nil {
 		return nil, errors.New("response contains no certificate")
 	}
-	return &response{Settings: json.RawMessage(answer.Settings), Cert: answer.Signed.Cert, Roots: answer.Signed.Roots}, nil
+	return &response{Settings: json.RawMessage(resp.Settings), Cert: resp.Signed.Cert, Roots: resp.Signed.Roots}, nil
 }
 
 // introToken returns the intro token from the environment, the configuration or the token file.
@@ -211,11 +211,11 @@ func (ac *Client) introToken() (string, error) {
 }
 
 // persist writes the response to the data directory.
-func (ac *Client) persist(in *response) error {
+func (ac *Client) persist(resp *response) error {
 	if ac.cfg.DataDir == "" {
 		return nil
 	}
-	text, err := json.Marshal(in)
+	text, err := json.Marshal(resp)
 	if err != nil {
 		return fmt.Errorf("encode auto_config response: %w", err)
 	}
@@ -228,10 +228,10 @@ func (ac *Client) persist(in *response) error {
 // renewConfig repeats the request before each certificate expires, until ctx is done. Only reloadable settings take effect.
 func (ac *Client) renewConfig(ctx context.Context, pool *rpc.Pool, apply func(settings string)) {
 	for wait := renewalDelay(ac.cfg.Certs.Granted().Pair.Leaf, time.Now()); retry.Wait(ctx, nil, wait); {
-		in, err := ac.request(ctx, pool)
+		resp, err := ac.request(ctx, pool)
 		var next *tlsconfig.Granted
 		if err == nil {
-			next, err = in.granted()
+			next, err = resp.granted()
 		}
 		if err != nil {
 			ac.cfg.Log.Warn("auto_config: renewal failed, retrying", "error", err)
@@ -240,7 +240,7 @@ func (ac *Client) renewConfig(ctx context.Context, pool *rpc.Pool, apply func(se
 		}
 		wait = renewalDelay(next.Pair.Leaf, next.Pair.Leaf.NotBefore)
 		ac.cfg.Certs.Grant(next)
-		apply(string(in.Settings))
+		apply(string(resp.Settings))
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"lictor/agent/config"
 )
 
-// The environment wins over the configuration, and a token in that over a file.
+// The environment overrides intro_token, which overrides intro_token_file.
 func TestIntroToken(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(file, []byte("of-file\n"), 0o600); err != nil {
@@ -46,10 +46,10 @@ func TestRenewal(t *testing.T) {
 		t.Errorf("an hour before the end: %s", d)
 	}
 	if d := renewalDelay(leaf, begin.Add(-time.Hour)); d != minBackoff {
-		t.Errorf("of a certificate that begins in the future: %s", d)
+		t.Errorf("certificate that is not valid yet: %s", d)
 	}
 	if d := renewalDelay(&x509.Certificate{NotBefore: begin, NotAfter: begin}, begin); d != minBackoff {
-		t.Errorf("of a certificate without any time: %s", d)
+		t.Errorf("certificate with no lifetime: %s", d)
 	}
 }
 

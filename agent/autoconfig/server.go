@@ -49,16 +49,16 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 		return &Server{cfg: cfg}, nil
 	}
 	s := &cfg.Authorization.Static
-	accepted := jwt.Config{JWTValidationPubKeys: s.Keys, JWKSURL: s.JWKSURL, JWKSCACert: s.JWKSCA, OIDCDiscoveryURL: s.DiscoveryURL, OIDCDiscoveryCACert: s.DiscoveryCA,
+	jwtConfig := jwt.Config{JWTValidationPubKeys: s.Keys, JWKSURL: s.JWKSURL, JWKSCACert: s.JWKSCA, OIDCDiscoveryURL: s.DiscoveryURL, OIDCDiscoveryCACert: s.DiscoveryCA,
 		BoundIssuer: s.Issuer, BoundAudiences: s.Audiences, JWTSupportedAlgs: s.Algorithms, ClaimMappings: s.Mappings, ListClaimMappings: s.ListMappings, Assertions: s.Assertions,
 		ExpirationLeeway: jwt.Duration(s.Leeways.Expiration), NotBeforeLeeway: jwt.Duration(s.Leeways.NotBefore), ClockSkewLeeway: jwt.Duration(s.Leeways.ClockSkew)}
 	if len(s.Algorithms) == 0 {
-		accepted.JWTSupportedAlgs = []string{"RS256"}
+		jwtConfig.JWTSupportedAlgs = []string{"RS256"}
 	}
-	checker, err := jwt.New(accepted, jwt.Keys{}.WithLog(cfg.Log))
-	var wrong *jwt.ConfigError
-	if errors.As(err, &wrong) {
-		return nil, fmt.Errorf("auto_config.authorization.static.%s: %w", staticKeys[wrong.Field], err)
+	checker, err := jwt.New(jwtConfig, jwt.Keys{}.WithLog(cfg.Log))
+	var configErr *jwt.ConfigError
+	if errors.As(err, &configErr) {
+		return nil, fmt.Errorf("auto_config.authorization.static.%s: %w", staticKeys[configErr.Field], err)
 	}
 	if err != nil {
 		return nil, err

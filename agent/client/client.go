@@ -55,7 +55,7 @@ func (c *Client) Stop() {
 
 // Call implements rpc.Caller.
 func (c *Client) Call(ctx context.Context, h rpc.Header, method string, args, reply any) error {
-	kind, ok := c.cfg.Registry.Traits(method)
+	traits, ok := c.cfg.Registry.Traits(method)
 	if !ok {
 		return rpc.Errorf(rpc.NotImplemented, "unknown method %q", method)
 	}
@@ -63,11 +63,11 @@ func (c *Client) Call(ctx context.Context, h rpc.Header, method string, args, re
 	if err != nil {
 		return err
 	}
-	answer, err := c.Router.Call(ctx, h, method, body, kind)
+	encoded, err := c.Router.Call(ctx, h, method, body, traits)
 	if err != nil {
 		return err
 	}
-	return rpc.Decode(answer, reply)
+	return rpc.Decode(encoded, reply)
 }
 
 // choose selects the server for a read. Stale and cross-datacenter reads go to any server. Others prefer the leader, which

@@ -27,9 +27,9 @@ func (f *Federation) Datacenters() []coordinate.Datacenter {
 			dc = &coordinate.Datacenter{Datacenter: m.Meta.Datacenter, AreaID: "wan"}
 			byName[m.Meta.Datacenter], names = dc, append(names, m.Meta.Datacenter)
 		}
-		if place, ok := f.cfg.WAN.CachedCoordinate(m.Name); ok {
+		if coord, ok := f.cfg.WAN.CachedCoordinate(m.Name); ok {
 			name := strings.TrimSuffix(m.Name, "."+m.Meta.Datacenter)
-			c := coordinate.Coordinate(place)
+			c := coordinate.Coordinate(coord)
 			dc.Coordinates = append(dc.Coordinates, coordinate.Entry{Node: name, Coord: &c})
 		}
 	}
@@ -43,13 +43,13 @@ func (f *Federation) Datacenters() []coordinate.Datacenter {
 
 // DatacenterNames lists the local datacenter, then the others by median round-trip time and name.
 func (f *Federation) DatacenterNames() []string {
-	type known struct {
+	type ranked struct {
 		name     string
-		far      bool // distance unknown
+		unknown  bool // no coordinates yet
 		distance time.Duration
 	}
 	own := f.cfg.Datacenter
-	all := []known{{name: own}}
+	all := []ranked{{name: own}}
 	for _, dc := range f.Datacenters() {
 		if dc.Datacenter == own {
 			continue
@@ -59,15 +59,15 @@ func (f *Federation) DatacenterNames() []string {
 			times = append(times, router.Distance(f.cfg.WAN)(dc.Coordinates[i].Node+"."+dc.Datacenter))
 		}
 		slices.Sort(times)
-		k := known{name: dc.Datacenter, far: len(times) == 0}
-		if !k.far {
+		k := ranked{name: dc.Datacenter, unknown: len(times) == 0}
+		if !k.unknown {
 			k.distance = max(times[len(times)/2], 1)
 		}
 		all = append(all, k)
 	}
-	slices.SortFunc(all, func(x, y known) int {
-		if x.far != y.far {
-			return map[bool]int{true: 1, false: -1}[x.far]
+	slices.SortFunc(all, func(x, y ranked) int {
+		if x.unknown != y.unknown {
+			return map[bool]int{true: 1, false: -1}[x.unknown]
 		}
 		return cmp.Or(cmp.Compare(x.distance, y.distance), strings.Compare(x.name, y.name))
 	})

@@ -82,16 +82,16 @@ func (f *Federation) set(members []gossip.Member) {
 	for name, members := range byDatacenter {
 		f.updateServers(name, gossip.EventsLost, func(r *router.ServerList) []rpc.Target { return r.Set(members) })
 	}
-	var gone []rpc.Target
+	var removed []rpc.Target
 	f.mu.Lock()
 	for name, r := range f.remotes {
 		if byDatacenter[name] == nil && name != f.cfg.Datacenter {
 			delete(f.remotes, name)
-			gone = append(gone, r.servers.Set(nil)...)
+			removed = append(removed, r.servers.Set(nil)...)
 		}
 	}
 	f.mu.Unlock()
-	f.cfg.Router.Disconnect(gone, gossip.EventsLost) // outside the lock: closing connections can take seconds
+	f.cfg.Router.Disconnect(removed, gossip.EventsLost) // outside the lock: closing connections can take seconds
 }
 
 // update applies one WAN event.
@@ -113,11 +113,11 @@ func (f *Federation) HandleLANEvent(e gossip.Event) {
 }
 
 // updateServers changes a datacenter's server list and probes the datacenter if the list was empty.
-func (f *Federation) updateServers(name string, how gossip.EventType, change func(*router.ServerList) (gone []rpc.Target)) {
+func (f *Federation) updateServers(name string, eventType gossip.EventType, change func(*router.ServerList) (removed []rpc.Target)) {
 	r := f.remote(name)
-	appears := len(r.servers.All()) == 0
-	f.cfg.Router.Disconnect(change(r.servers), how)
-	if appears {
+	wasEmpty := len(r.servers.All()) == 0
+	f.cfg.Router.Disconnect(change(r.servers), eventType)
+	if wasEmpty {
 		f.cfg.Go(r.initialProbe)
 	}
 }
@@ -170,7 +170,7 @@ const (
 )
 
 // Call forwards an encoded RPC to another datacenter, through a relay if there is no direct route.
-func (f *Federation) Call(ctx context.Context, h rpc.Header, method string, args []byte, kind rpc.Traits) ([]byte, error) {
+func (f *Federation) Call(ctx context.Context, h rpc.Header, method string, args []byte, traits rpc.Traits) ([]byte, error) {
 	from, token := h.Hops, h.Token
 	r, err := f.find(ctx, &h)
 	if err != nil {
@@ -179,14 +179,14 @@ func (f *Federation) Call(ctx context.Context, h rpc.Header, method string, args
 	if from == hopRelay { // the sender has no direct route
 		r.probeAll()
 	}
-	reply, err := r.call(ctx, h, method, args, kind)
-	var lost *unreachableError
-	if from == 0 && errors.As(err, &lost) {
+	reply, err := r.call(ctx, h, method, args, traits)
+	var unreachable *unreachableError
+	if from == 0 && errors.As(err, &unreachable) {
 		err = f.viaRelay(ctx, r, err, func(relay *remoteDC) error {
 			relayed := h
 			relayed.Hops = hopRelay
 			var err error
-			reply, err = relay.call(ctx, relayed, method, args, kind)
+			reply, err = relay.call(ctx, relayed, method, args, traits)
 			return err
 		})
 	}
@@ -194,8 +194,8 @@ func (f *Federation) Call(ctx context.Context, h rpc.Header, method string, args
 }
 
 // explainDenial annotates a permission error if the request's local token was not forwarded.
-func (f *Federation) explainDenial(err error, given string, sent rpc.Header) error {
-	if sent.Token == given || rpc.CodeOf(err) != rpc.PermissionDenied {
+func (f *Federation) explainDenial(err error, original string, sent rpc.Header) error {
+	if sent.Token == original || rpc.CodeOf(err) != rpc.PermissionDenied {
 		return err
 	}
 	return rpc.Errorf(rpc.PermissionDenied, "%s (the token is local to datacenter %q and was not forwarded)", err, f.cfg.Datacenter)
@@ -274,8 +274,8 @@ func (f *Federation) Stream(ctx context.Context, h rpc.Header, method string, ar
 		r.probeAll()
 	}
 	err = r.stream(ctx, h, method, args, deliver)
-	var lost *unreachableError
-	if from == 0 && errors.As(err, &lost) {
+	var unreachable *unreachableError
+	if from == 0 && errors.As(err, &unreachable) {
 		recovered := r.recovered()
 		err = f.viaRelay(ctx, r, err, func(relay *remoteDC) error {
 			ctx, end := context.WithCancelCause(ctx)
@@ -307,9 +307,9 @@ func (f *Federation) SaveSnapshot(ctx context.Context, h rpc.Header, opts state.
 }
 
 // RestoreSnapshot restores a snapshot in another datacenter.
-func (f *Federation) RestoreSnapshot(ctx context.Context, h rpc.Header, archive io.Reader, report io.Writer) error {
+func (f *Federation) RestoreSnapshot(ctx context.Context, h rpc.Header, snapshot io.Reader, report io.Writer) error {
 	return f.transfer(ctx, h, func(r *router.Router, choose func() (rpc.Target, bool), h rpc.Header) error {
-		return r.RestoreSnapshot(ctx, choose, h, archive, report)
+		return r.RestoreSnapshot(ctx, choose, h, snapshot, report)
 	})
 }
 
@@ -320,12 +320,12 @@ func (f *Federation) transfer(ctx context.Context, h rpc.Header, do func(r *rout
 	if err != nil {
 		return err
 	}
-	by := func(relay *remoteDC, h rpc.Header) error {
+	via := func(relay *remoteDC, h rpc.Header) error {
 		return relay.transfer(func(choose func() (rpc.Target, bool)) error { return do(relay.route, choose, h) })
 	}
-	err = by(r, h)
-	var lost *unreachableError
-	if from != 0 || !errors.As(err, &lost) {
+	err = via(r, h)
+	var unreachable *unreachableError
+	if from != 0 || !errors.As(err, &unreachable) {
 		return f.explainDenial(err, token, h)
 	}
 	relay := r.findRelay().wait(ctx)
@@ -333,7 +333,7 @@ func (f *Federation) transfer(ctx context.Context, h rpc.Header, do func(r *rout
 		return err
 	}
 	h.Hops = hopRelay
-	err = by(relay, h)
+	err = via(relay, h)
 	if isNoRoute(err) {
 		r.dropRelay(relay) // the stream cannot be replayed, so do not try another relay
 	}

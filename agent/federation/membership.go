@@ -45,8 +45,8 @@ func (f *Federation) RemoveLeftServer(m gossip.Member) {
 	if f.cfg.WAN == nil || !m.Meta.Server {
 		return
 	}
-	failed := func(far gossip.Member) bool {
-		return far.Status == gossip.StatusFailed && strings.EqualFold(far.Name, m.Name+"."+f.cfg.Datacenter)
+	failed := func(member gossip.Member) bool {
+		return member.Status == gossip.StatusFailed && strings.EqualFold(member.Name, m.Name+"."+f.cfg.Datacenter)
 	}
 	if !slices.ContainsFunc(f.cfg.WAN.Members(), failed) {
 		return

@@ -114,11 +114,11 @@ func (r *remoteDC) initialProbe() {
 	if len(list) == 0 || r.circuitOpen.Load() {
 		return
 	}
-	answer := make(chan bool, 1)
-	go func() { answer <- r.pingAny(list, nil) }()
+	result := make(chan bool, 1)
+	go func() { result <- r.pingAny(list, nil) }()
 	for relayed := false; !relayed; relayed = r.findRelay().wait(r.fed.cfg.Context) != nil {
 		select {
-		case alive := <-answer:
+		case alive := <-result:
 			if !alive {
 				r.openCircuit()
 			}
@@ -127,7 +127,7 @@ func (r *remoteDC) initialProbe() {
 		}
 	}
 	select {
-	case alive := <-answer:
+	case alive := <-result:
 		if alive {
 			return
 		}

@@ -59,11 +59,11 @@ func (r *limiter) release() { r.n.Add(-1) }
 
 // acquire takes a limiter slot and counts the request.
 func (r *remoteDC) acquire(in *limiter) bool {
-	entered := in.acquire()
-	if entered {
+	ok := in.acquire()
+	if ok {
 		r.requests.Inc()
 	}
-	return entered
+	return ok
 }
 
 func newRemoteDC(f *Federation, name string) *remoteDC {
@@ -104,15 +104,15 @@ func (r *remoteDC) transfer(do func(choose func() (rpc.Target, bool)) error) err
 
 // tryServers is the retry loop of do and transfer. The caller holds a limiter slot.
 func (r *remoteDC) tryServers(idempotent bool, try func(t rpc.Target) error) error {
-	lost := &unreachableError{r.name, nil}
+	unreachable := &unreachableError{r.name, nil}
 	for left := len(r.servers.All()); left > 0; left-- {
 		t, ok := r.servers.Best()
 		if !ok || r.circuitOpen.Load() {
 			break
 		}
 		err := decodeError(try(t))
-		var broken *rpc.ConnError
-		if !errors.As(err, &broken) {
+		var connErr *rpc.ConnError
+		if !errors.As(err, &connErr) {
 			if r.recordResult(t, err) && left > 1 && idempotent {
 				continue
 			}
@@ -121,10 +121,10 @@ func (r *remoteDC) tryServers(idempotent bool, try func(t rpc.Target) error) err
 		if !r.route.ShouldRetry(err, t, idempotent) {
 			return router.OutcomeUnknown(err, idempotent)
 		}
-		lost.cause = err
+		unreachable.cause = err
 	}
 	r.openCircuit()
-	return lost
+	return unreachable
 }
 
 // recordResult updates a server's health. It reports whether the server has no leader and another is worth trying.
@@ -144,9 +144,9 @@ func (r *remoteDC) recordResult(t rpc.Target, err error) (another bool) {
 
 // finalError converts a retryable error into a final one, because the remote datacenter has already retried.
 func (r *remoteDC) finalError(err error) error {
-	var broken *rpc.ConnError
+	var connErr *rpc.ConnError
 	switch {
-	case errors.As(err, &broken):
+	case errors.As(err, &connErr):
 		return &unreachableError{r.name, err}
 	case err != nil && router.IsNoLeader(err):
 		return rpc.Errorf(rpc.NoDatacenter, "datacenter %q: %s", r.name, err)
@@ -205,13 +205,13 @@ func (r *remoteDC) awaitRecovery() {
 func (r *remoteDC) pingAny(list []rpc.Target, changed <-chan struct{}) bool {
 	ctx, cancel := context.WithTimeout(r.fed.cfg.Context, pingTimeout)
 	defer cancel()
-	answers := make(chan bool, len(list))
+	results := make(chan bool, len(list))
 	for _, t := range list {
-		go func() { answers <- r.ping(ctx, t) }()
+		go func() { results <- r.ping(ctx, t) }()
 	}
 	for range list {
 		select {
-		case alive := <-answers:
+		case alive := <-results:
 			if alive {
 				return true
 			}
@@ -225,8 +225,8 @@ func (r *remoteDC) pingAny(list []rpc.Target, changed <-chan struct{}) bool {
 // ping reports whether a server responds before ctx is done.
 func (r *remoteDC) ping(ctx context.Context, t rpc.Target) bool {
 	_, err := r.route.Pool.Call(ctx, t, rpc.Header{Datacenter: r.name, Hops: hopFinal}, coordinate.NamesMethod.Name, nil)
-	var broken *rpc.ConnError
-	if errors.As(err, &broken) || ctx.Err() != nil {
+	var connErr *rpc.ConnError
+	if errors.As(err, &connErr) || ctx.Err() != nil {
 		return false
 	}
 	r.servers.MarkHealthy(t.ID)
@@ -234,9 +234,9 @@ func (r *remoteDC) ping(ctx context.Context, t rpc.Target) bool {
 }
 
 // call sends an encoded RPC to the datacenter.
-func (r *remoteDC) call(ctx context.Context, h rpc.Header, method string, args []byte, kind rpc.Traits) ([]byte, error) {
+func (r *remoteDC) call(ctx context.Context, h rpc.Header, method string, args []byte, traits rpc.Traits) ([]byte, error) {
 	var reply []byte
-	err := r.do(ctx, kind.Repeatable, func(ctx context.Context, t rpc.Target) error {
+	err := r.do(ctx, traits.Repeatable, func(ctx context.Context, t rpc.Target) error {
 		var err error
 		reply, err = r.route.Pool.Call(ctx, t, h, method, args)
 		return err

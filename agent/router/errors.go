@@ -36,11 +36,11 @@ func IsCanceled(err error) bool {
 
 // OutcomeUnknown converts a connection failure during a non-idempotent RPC into an "outcome unknown" error.
 func OutcomeUnknown(err error, idempotent bool) error {
-	var broken *rpc.ConnError
-	if idempotent || !errors.As(err, &broken) || !broken.Sent {
+	var connErr *rpc.ConnError
+	if idempotent || !errors.As(err, &connErr) || !connErr.Sent {
 		return err
 	}
-	return rpc.Errorf(rpc.CodeOf(state.ErrUncertain), "lost connection to server %s before it responded; the request may or may not have been applied: %s", broken.Target.Address, broken.Err)
+	return rpc.Errorf(rpc.CodeOf(state.ErrUncertain), "lost connection to server %s before it responded; the request may or may not have been applied: %s", connErr.Target.Address, connErr.Err)
 }
 
 // IsNoLeader reports whether err means that no leader was available.

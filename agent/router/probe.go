@@ -67,7 +67,7 @@ func (p *probeCache) find(t rpc.Target, age time.Duration, check func(rpc.Target
 
 // AnyAlive reports whether any server may be alive. Unless one is known to be, it waits for pending probes.
 func (r *ServerList) AnyAlive() bool {
-	var known, open []*probe
+	var known, pending []*probe
 	r.probes.mu.Lock()
 	for _, t := range r.All() {
 		switch p := r.probes.servers[t.ID]; {
@@ -75,7 +75,7 @@ func (r *ServerList) AnyAlive() bool {
 		case p.ended():
 			known = append(known, p)
 		default:
-			open = append(open, p)
+			pending = append(pending, p)
 		}
 	}
 	r.probes.mu.Unlock()
@@ -84,7 +84,7 @@ func (r *ServerList) AnyAlive() bool {
 			return true
 		}
 	}
-	for _, p := range open {
+	for _, p := range pending {
 		if <-p.done; p.alive {
 			return true
 		}
@@ -117,8 +117,8 @@ func (r *Router) alive(t rpc.Target, age time.Duration) bool {
 func (r *Router) Ping(t rpc.Target) bool {
 	ctx, cancel := context.WithTimeout(r.ctx, ProbeTimeout)
 	defer cancel()
-	late := time.AfterFunc(SuspectAfter, func() { r.Servers.markUnreachable(t.ID) })
-	defer late.Stop()
+	slow := time.AfterFunc(SuspectAfter, func() { r.Servers.markUnreachable(t.ID) })
+	defer slow.Stop()
 	switch {
 	case r.Pool.Reach(ctx, t) == nil:
 		r.Servers.MarkHealthy(t.ID)

@@ -84,11 +84,11 @@ func (r *Router) Do(ctx context.Context, choose func() (rpc.Target, bool), idemp
 
 // Try makes one attempt with the per-attempt timeout.
 func (r *Router) Try(ctx context.Context, t rpc.Target, try Attempt) error {
-	bounded, free := rpc.Within(ctx, r.timeout)
+	attemptCtx, free := rpc.Within(ctx, r.timeout)
 	defer free()
-	err := try(bounded, t)
-	var broken *rpc.ConnError // dialing has its own, shorter timeout
-	if errors.Is(err, context.DeadlineExceeded) && !expired(ctx) && !errors.As(err, &broken) {
+	err := try(attemptCtx, t)
+	var connErr *rpc.ConnError // dialing has its own, shorter timeout
+	if errors.Is(err, context.DeadlineExceeded) && !expired(ctx) && !errors.As(err, &connErr) {
 		return fmt.Errorf("RPC to server %s timed out after %s", t.Address, r.timeout) // uncoded, so views retain their results
 	}
 	return err
@@ -102,13 +102,13 @@ func expired(ctx context.Context) bool {
 
 // ShouldRetry records a failure of server t and reports whether a retry is safe and may succeed.
 func (r *Router) ShouldRetry(err error, t rpc.Target, idempotent bool) bool {
-	var broken *rpc.ConnError
+	var connErr *rpc.ConnError
 	switch {
 	case err == nil:
 		return false
-	case errors.As(err, &broken):
+	case errors.As(err, &connErr):
 		r.Servers.markUnreachable(t.ID)
-		return !broken.Sent || idempotent
+		return !connErr.Sent || idempotent
 	case rpc.CodeOf(err) == rpc.NoLeader:
 		r.Servers.MarkLeaderless(t.ID)
 		return true
@@ -118,32 +118,32 @@ func (r *Router) ShouldRetry(err error, t rpc.Target, idempotent bool) bool {
 
 // countFailure counts connection and no-leader errors, and returns err.
 func (r *Router) countFailure(err error) error {
-	var broken *rpc.ConnError
-	if errors.As(err, &broken) || rpc.CodeOf(err) == rpc.NoLeader {
+	var connErr *rpc.ConnError
+	if errors.As(err, &connErr) || rpc.CodeOf(err) == rpc.NoLeader {
 		r.count.failed.Add(1)
 	}
 	return err
 }
 
 // Disconnect closes connections to removed servers. After a graceful leave, in-flight RPCs may finish.
-func (r *Router) Disconnect(gone []rpc.Target, how gossip.EventType) {
+func (r *Router) Disconnect(removed []rpc.Target, eventType gossip.EventType) {
 	end := r.Pool.Forget
-	if how == gossip.MemberLeave {
+	if eventType == gossip.MemberLeave {
 		end = r.Pool.Retire
 	}
-	for _, t := range gone {
+	for _, t := range removed {
 		end(t)
 	}
 }
 
 // Call sends an encoded RPC to the leader, or to the preferred server if any server can handle it.
-func (r *Router) Call(ctx context.Context, h rpc.Header, method string, args []byte, kind rpc.Traits) ([]byte, error) {
+func (r *Router) Call(ctx context.Context, h rpc.Header, method string, args []byte, traits rpc.Traits) ([]byte, error) {
 	var reply []byte
 	choose := r.LeaderOrBest
-	if kind.Anywhere || h.Direct || r.IsRemote(h) {
+	if traits.Anywhere || h.Direct || r.IsRemote(h) {
 		choose = r.Servers.Best
 	}
-	err := r.Do(ctx, choose, kind.Repeatable, func(ctx context.Context, t rpc.Target) error {
+	err := r.Do(ctx, choose, traits.Repeatable, func(ctx context.Context, t rpc.Target) error {
 		var err error
 		reply, err = r.Pool.Call(ctx, t, h, method, args)
 		return err
@@ -236,11 +236,11 @@ func (r *Router) CallServer(ctx context.Context, t rpc.Target, method string, ar
 	if err != nil {
 		return err
 	}
-	answer, err := r.Pool.Call(ctx, t, rpc.Header{Direct: true}, method, body)
+	encoded, err := r.Pool.Call(ctx, t, rpc.Header{Direct: true}, method, body)
 	if err != nil {
 		return err
 	}
-	return rpc.Decode(answer, reply)
+	return rpc.Decode(encoded, reply)
 }
 
 // ForDatacenter returns a router that shares r's connections and has its own server list.

@@ -19,14 +19,14 @@ import (
 
 const holdTime = 7 * time.Second
 
-// newTestRouter is a router with two servers of which the first leads.
+// newTestRouter returns a router with two servers, of which the first is the leader.
 func newTestRouter(t *testing.T) *Router {
 	t.Helper()
 	metrics, err := telemetry.New(telemetry.Config{Prefix: "consul"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &Router{ctx: t.Context(), Servers: newServerList("me", nowhere), Removed: new(atomic.Bool), hold: holdTime, timeout: time.Minute,
+	r := &Router{ctx: t.Context(), Servers: newServerList("me", noDistance), Removed: new(atomic.Bool), hold: holdTime, timeout: time.Minute,
 		count: routeCounts{metrics.Counter("a"), metrics.Counter("b"), metrics.Counter("c")}}
 	r.Servers.probeAlive = func(rpc.Target) bool { return true }
 	r.Servers.probeLeader = func(rpc.Target) bool { return true }
@@ -55,13 +55,13 @@ func TestCallsWaitForALeader(t *testing.T) {
 		start = time.Now()
 		want := rpc.Errorf(rpc.Invalid, "no")
 		if err := r.Do(t.Context(), r.LeaderOrBest, true, func(context.Context, rpc.Target) error { return want }); !errors.Is(err, want) || time.Since(start) > 0 {
-			t.Errorf("an error of the call itself: %v after %s", err, time.Since(start))
+			t.Errorf("non-retryable error: %v after %s", err, time.Since(start))
 		}
 	})
 }
 
 // A leader that has stepped down is skipped even if other servers still report it.
-func TestADeposedLeaderIsLeft(t *testing.T) {
+func TestFormerLeaderIsSkipped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, start := newTestRouter(t), time.Now()
 		err := r.Do(t.Context(), r.LeaderOrBest, false, func(_ context.Context, s rpc.Target) error {
@@ -78,21 +78,21 @@ func TestADeposedLeaderIsLeft(t *testing.T) {
 }
 
 // After an election, RPCs go directly to the new leader.
-func TestANewLeaderIsAsked(t *testing.T) {
+func TestNewLeaderIsPreferred(t *testing.T) {
 	r := newTestRouter(t)
 	r.Servers.MarkLeaderless("id-2")
 	r.Servers.MarkLeaderless("id-1")
 	if got, _ := r.LeaderOrBest(); got.ID != "id-2" {
-		t.Errorf("%s is asked, which had no leader a moment ago", got.ID)
+		t.Errorf("chose %s, which recently had no leader", got.ID)
 	}
 	r.Servers.LeaderChanged()
 	if got, _ := r.LeaderOrBest(); got.ID != "id-1" {
-		t.Errorf("%s is asked, and not the new leader", got.ID)
+		t.Errorf("chose %s, want the new leader", got.ID)
 	}
 }
 
 // After a hold timeout without servers, RPCs fail immediately.
-func TestDeadServersAreNotWaitedForAgainAndAgain(t *testing.T) {
+func TestNoServersFailsFastAfterHoldTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestRouter(t)
 		call := func() (time.Duration, error) {
@@ -103,14 +103,14 @@ func TestDeadServersAreNotWaitedForAgainAndAgain(t *testing.T) {
 		r.Servers.Set(nil)
 		time.Sleep(holdTime / 2)
 		if took, err := call(); !errors.Is(err, ErrNoServers) || took < holdTime/2 || took > holdTime/2+MaxBackoff {
-			t.Errorf("soon after they died: %v after %s", err, took)
+			t.Errorf("soon after the last server failed: %v after %s", err, took)
 		}
 		if took, err := call(); !errors.Is(err, ErrNoServers) || took != 0 {
-			t.Errorf("long after they died: %v after %s", err, took)
+			t.Errorf("after the hold timeout: %v after %s", err, took)
 		}
 		r.Servers.Set([]gossip.Member{serverMember(1)})
 		if _, err := call(); err != nil {
-			t.Errorf("when one is back: %v", err)
+			t.Errorf("after a server returned: %v", err)
 		}
 	})
 }
@@ -130,34 +130,34 @@ func TestChangesWakeWaitingCalls(t *testing.T) {
 
 // After a connection breaks mid-request, only idempotent RPCs are retried.
 func TestBrokenConnections(t *testing.T) {
-	for name, c := range map[string]struct{ sent, idempotent, again bool }{
+	for name, c := range map[string]struct{ sent, idempotent, retried bool }{
 		"not sent":             {false, false, true},
 		"sent":                 {true, false, false},
-		"sent, but repeatable": {true, true, true},
+		"sent, but idempotent": {true, true, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newTestRouter(t)
-				var asked []string
+				var tried []string
 				err := r.Do(t.Context(), r.LeaderOrBest, c.idempotent, func(_ context.Context, to rpc.Target) error {
-					if asked = append(asked, to.ID); len(asked) == 1 {
+					if tried = append(tried, to.ID); len(tried) == 1 {
 						return &rpc.ConnError{Target: to, Sent: c.sent, Err: io.EOF}
 					}
 					return nil
 				})
-				if !c.again {
-					if len(asked) != 1 || rpc.CodeOf(err) != rpc.CodeOf(state.ErrUncertain) {
-						t.Errorf("asked %v, then %v", asked, err)
+				if !c.retried {
+					if len(tried) != 1 || rpc.CodeOf(err) != rpc.CodeOf(state.ErrUncertain) {
+						t.Errorf("tried %v, got %v", tried, err)
 					}
-				} else if err != nil || len(asked) != 2 || asked[0] != "id-1" || asked[1] != "id-2" {
-					t.Errorf("asked %v, then %v", asked, err)
+				} else if err != nil || len(tried) != 2 || tried[0] != "id-1" || tried[1] != "id-2" {
+					t.Errorf("tried %v, got %v", tried, err)
 				}
 			})
 		})
 	}
 }
 
-func TestCallsEnd(t *testing.T) {
+func TestTimeoutsAndRateLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestRouter(t)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -168,7 +168,7 @@ func TestCallsEnd(t *testing.T) {
 		start := time.Now()
 		err := r.Do(t.Context(), r.LeaderOrBest, true, func(ctx context.Context, _ rpc.Target) error { <-ctx.Done(); return ctx.Err() })
 		if rpc.CodeOf(err) != rpc.Internal || time.Since(start) != r.timeout {
-			t.Errorf("a server that does not answer: %v after %s", err, time.Since(start))
+			t.Errorf("unresponsive server: %v after %s", err, time.Since(start))
 		}
 		r.limit = rate.NewLimiter(1, 1)
 		do := func() error {
@@ -178,7 +178,7 @@ func TestCallsEnd(t *testing.T) {
 			t.Error(err)
 		}
 		if err := do(); rpc.CodeOf(err) != rpc.Limited {
-			t.Errorf("beyond the rate: %v", err)
+			t.Errorf("over the rate limit: %v", err)
 		}
 	})
 }
@@ -187,11 +187,11 @@ func TestCallsEnd(t *testing.T) {
 func TestCallersDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTestRouter(t)
-		ctx := late{t.Context(), time.Now().Add(time.Second)}
+		ctx := lateContext{t.Context(), time.Now().Add(time.Second)}
 		err := r.Try(ctx, rpc.Target{}, func(ctx context.Context, _ rpc.Target) error {
 			end, _ := ctx.Deadline()
 			time.Sleep(time.Until(end))
-			return context.DeadlineExceeded // as a connection says that watches over the deadlines of all calls
+			return context.DeadlineExceeded // as returned by a connection that enforces the deadlines of its RPCs
 		})
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Error(err)
@@ -199,10 +199,10 @@ func TestCallersDeadline(t *testing.T) {
 	})
 }
 
-// A late context notices its end after others do.
-type late struct {
+// lateContext has a deadline but does not report that it has passed.
+type lateContext struct {
 	context.Context
 	end time.Time
 }
 
-func (c late) Deadline() (time.Time, bool) { return c.end, true }
+func (c lateContext) Deadline() (time.Time, bool) { return c.end, true }

@@ -62,13 +62,13 @@ func newServerList(self string, distance func(name string) time.Duration) *Serve
 }
 
 // Set replaces the list from a pool's members and returns the removed servers.
-func (r *ServerList) Set(members []gossip.Member) (gone []rpc.Target) {
+func (r *ServerList) Set(members []gossip.Member) (removed []rpc.Target) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	before := maps.Clone(r.alive)
 	clear(r.alive)
 	for _, m := range members {
-		if _, was := before[m.Name]; IsLiveServer(m) || was && m.Status == gossip.StatusLeaving { // Update will get the leave event
+		if _, listed := before[m.Name]; IsLiveServer(m) || listed && m.Status == gossip.StatusLeaving { // Update will get the leave event
 			r.alive[m.Name] = m
 		}
 	}
@@ -76,15 +76,15 @@ func (r *ServerList) Set(members []gossip.Member) (gone []rpc.Target) {
 }
 
 // Update applies a gossip event and returns the removed servers.
-func (r *ServerList) Update(e gossip.Event) (gone []rpc.Target) {
-	m, here := e.Member, e.Type == gossip.MemberJoin || e.Type == gossip.MemberUpdate
+func (r *ServerList) Update(e gossip.Event) (removed []rpc.Target) {
+	m, present := e.Member, e.Type == gossip.MemberJoin || e.Type == gossip.MemberUpdate
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if _, was := r.alive[m.Name]; !was && !IsLiveServer(m) {
+	if _, listed := r.alive[m.Name]; !listed && !IsLiveServer(m) {
 		return nil
 	}
 	delete(r.alive, m.Name)
-	if here && IsLiveServer(m) {
+	if present && IsLiveServer(m) {
 		r.alive[m.Name] = m
 	}
 	return r.rank()
@@ -96,7 +96,7 @@ func IsLiveServer(m gossip.Member) bool {
 }
 
 // rank orders the servers. The caller holds mu.
-func (r *ServerList) rank() (gone []rpc.Target) {
+func (r *ServerList) rank() (removed []rpc.Target) {
 	type ranked struct {
 		rpc.Target
 		distance time.Duration
@@ -124,13 +124,13 @@ func (r *ServerList) rank() (gone []rpc.Target) {
 	}
 	for _, t := range old {
 		if !slices.Contains(now, t) {
-			gone = append(gone, t)
+			removed = append(removed, t)
 			clearFailure(r.unreachable, t.ID)
 			clearFailure(r.leaderless, t.ID)
 		}
 	}
-	r.wake()
-	return gone
+	r.notifyWaiters()
+	return removed
 }
 
 // target returns the RPC target of m in this list's datacenter.
@@ -145,8 +145,8 @@ func TargetOf(m gossip.Member) rpc.Target {
 	return rpc.Target{ID: m.Meta.ID, Address: net.JoinHostPort(m.Addr.String(), strconv.Itoa(m.Meta.Ports.Server))}
 }
 
-// wake notifies waiters. The caller holds mu.
-func (r *ServerList) wake() {
+// notifyWaiters notifies waiters. The caller holds mu.
+func (r *ServerList) notifyWaiters() {
 	close(r.changed)
 	r.changed = make(chan struct{})
 }
@@ -165,7 +165,7 @@ func (r *ServerList) LeaderChanged() {
 	for id := range r.leaderless {
 		clearFailure(r.leaderless, id)
 	}
-	r.wake()
+	r.notifyWaiters()
 }
 
 // markUnreachable deprioritizes a server until a background probe succeeds.
@@ -194,12 +194,12 @@ func (r *ServerList) markFailed(all map[string]*failure, id string, delay time.D
 // reprobe clears the failure if the server has recovered, and otherwise backs off.
 func (r *ServerList) reprobe(all map[string]*failure, id string, f *failure, check func(rpc.Target) bool) {
 	t, ok := r.Find(id)
-	useful := !ok || check(t)
+	recovered := !ok || check(t)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
 	case all[id] != f:
-	case useful:
+	case recovered:
 		delete(all, id)
 	default:
 		f.timer.Reset(f.backoff.Next())

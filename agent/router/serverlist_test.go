@@ -18,10 +18,10 @@ func serverMember(i int) gossip.Member {
 		Meta: gossip.Tags{Server: true, ID: fmt.Sprintf("id-%d", i), Ports: gossip.Ports{Server: 8300}}}
 }
 
-func nowhere(string) time.Duration { return 0 }
+func noDistance(string) time.Duration { return 0 }
 
 func TestServerListFollowsServers(t *testing.T) {
-	r := newServerList("me", nowhere)
+	r := newServerList("me", noDistance)
 	client := serverMember(9)
 	client.Meta.Server = false
 	foreign := serverMember(8)
@@ -35,30 +35,30 @@ func TestServerListFollowsServers(t *testing.T) {
 	select {
 	case <-changed:
 	default:
-		t.Error("a new server wakes nobody")
+		t.Error("a new server did not notify waiters")
 	}
 	moved := serverMember(1)
 	moved.Addr = netip.AddrFrom4([4]byte{10, 0, 1, 1})
 	if gone := r.Update(gossip.Event{Type: gossip.MemberUpdate, Member: moved}); len(gone) != 1 || gone[0].Address != "10.0.0.1:8300" {
-		t.Errorf("the old address is not given up: %v", gone)
+		t.Errorf("the old address was not removed: %v", gone)
 	}
 	if gone := r.Update(gossip.Event{Type: gossip.MemberFail, Member: moved}); len(gone) != 1 || gone[0].Address != "10.0.1.1:8300" {
 		t.Errorf("%v", gone)
 	}
 	if _, ok := r.Find("id-1"); ok {
-		t.Error("a server that failed is still asked")
+		t.Error("a failed server is still listed")
 	}
 	if _, ok := r.Find("id-2"); !ok {
 		t.Error("the other server is not found")
 	}
 }
 
-// Many agents spread over the servers, and few move when a server comes.
+// Agents spread evenly over the servers, and few move when a server joins.
 func TestServerListSpreads(t *testing.T) {
 	const agents = 3000
 	count, moved := map[string]int{}, 0
 	for i := range agents {
-		r := newServerList(fmt.Sprintf("agent-%d", i), nowhere)
+		r := newServerList(fmt.Sprintf("agent-%d", i), noDistance)
 		r.Set([]gossip.Member{serverMember(1), serverMember(2), serverMember(3)})
 		before, _ := r.Best()
 		count[before.ID]++
@@ -77,7 +77,7 @@ func TestServerListSpreads(t *testing.T) {
 	}
 }
 
-func TestServerListPrefersTheNear(t *testing.T) {
+func TestServerListPrefersNearest(t *testing.T) {
 	r := newServerList("me", func(name string) time.Duration {
 		if name == "s2" {
 			return time.Millisecond
@@ -93,35 +93,35 @@ func TestServerListPrefersTheNear(t *testing.T) {
 // An unreachable server is deprioritized and probed with backoff until it recovers.
 func TestServerListReprobes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newServerList("me", nowhere)
-		var asked atomic.Int64
+		r := newServerList("me", noDistance)
+		var probes atomic.Int64
 		var alive atomic.Bool
-		r.probeAlive = func(rpc.Target) bool { asked.Add(1); return alive.Load() }
+		r.probeAlive = func(rpc.Target) bool { probes.Add(1); return alive.Load() }
 		r.Set([]gossip.Member{serverMember(1), serverMember(2)})
 		first, _ := r.Best()
 		r.markUnreachable(first.ID)
 		second, _ := r.Best()
 		if second == first || !r.isUnreachable(first.ID) {
-			t.Errorf("%v is asked again at once", first)
+			t.Errorf("unreachable server %v is still preferred", first)
 		}
 		for i, delay := range []time.Duration{minReprobeDelay, 2 * minReprobeDelay, 4 * minReprobeDelay} {
 			time.Sleep(delay - time.Millisecond)
-			r.markUnreachable(first.ID) // by a call that began before
-			if synctest.Wait(); asked.Load() != int64(i) {
-				t.Errorf("asked %d times, the last time after less than %s", asked.Load(), delay)
+			r.markUnreachable(first.ID) // by an RPC that started earlier
+			if synctest.Wait(); probes.Load() != int64(i) {
+				t.Errorf("probed %d times before the delay of %s had passed", probes.Load(), delay)
 			}
 			time.Sleep(time.Millisecond)
-			if synctest.Wait(); asked.Load() != int64(i+1) {
-				t.Errorf("not asked after %s", delay)
+			if synctest.Wait(); probes.Load() != int64(i+1) {
+				t.Errorf("not probed after %s", delay)
 			}
 			if best, _ := r.Best(); best != second {
-				t.Errorf("%v is preferred, which is not there", best)
+				t.Errorf("unreachable server %v is preferred", best)
 			}
 		}
 		time.Sleep(time.Second)
 		r.markUnreachable(second.ID)
 		if best, ok := r.Best(); !ok || best != first {
-			t.Errorf("of two that failed, %v is asked, and not the one that failed first", best)
+			t.Errorf("chose %v, want the server with the oldest failure", best)
 		}
 		alive.Store(true)
 		time.Sleep(8 * minReprobeDelay)
@@ -130,12 +130,12 @@ func TestServerListReprobes(t *testing.T) {
 			t.Errorf("%v is preferred after both have come back", best)
 		}
 		alive.Store(false)
-		asked.Store(0)
+		probes.Store(0)
 		r.markUnreachable(first.ID)
 		r.Set([]gossip.Member{serverMember(2)})
 		time.Sleep(maxReprobeDelay)
-		if synctest.Wait(); asked.Load() > 0 || r.isUnreachable(first.ID) {
-			t.Errorf("a server that is gone is asked %d times", asked.Load())
+		if synctest.Wait(); probes.Load() > 0 || r.isUnreachable(first.ID) {
+			t.Errorf("a removed server was probed %d times", probes.Load())
 		}
 	})
 }

@@ -33,9 +33,9 @@ func (r *Router) SaveSnapshot(ctx context.Context, choose func() (rpc.Target, bo
 	}
 	out := &snapshotWriter{to: w, before: before}
 	err = r.Pool.Transfer(ctx, t, h, SaveMethod, args, nil, out)
-	var broken *rpc.ConnError
-	if errors.As(err, &broken) && broken.Sent {
-		return rpc.Errorf(rpc.Internal, "lost connection to server %s before the snapshot was complete: %s", t.Address, broken.Err)
+	var connErr *rpc.ConnError
+	if errors.As(err, &connErr) && connErr.Sent {
+		return rpc.Errorf(rpc.Internal, "lost connection to server %s before the snapshot was complete: %s", t.Address, connErr.Err)
 	}
 	if err != nil {
 		return err
@@ -71,10 +71,10 @@ func (a *snapshotWriter) Write(p []byte) (int, error) {
 
 // RestoreSnapshot sends a snapshot to the leader and writes the response to report. If the connection breaks, the outcome is
 // unknown.
-func (r *Router) RestoreSnapshot(ctx context.Context, choose func() (rpc.Target, bool), h rpc.Header, archive io.Reader, report io.Writer) error {
+func (r *Router) RestoreSnapshot(ctx context.Context, choose func() (rpc.Target, bool), h rpc.Header, snapshot io.Reader, report io.Writer) error {
 	t, ok := choose()
 	if !ok {
 		return ErrNoServers
 	}
-	return OutcomeUnknown(r.Pool.Transfer(ctx, t, h, RestoreMethod, nil, archive, report), false)
+	return OutcomeUnknown(r.Pool.Transfer(ctx, t, h, RestoreMethod, nil, snapshot, report), false)
 }

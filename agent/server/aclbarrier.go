@@ -15,7 +15,7 @@ import (
 	"lictor/raftstore/autopilot"
 )
 
-// ErrNotReplayed is the answer of a server that cannot verify a token yet. Consul's clients retry on the text of state.ErrNoLeader.
+// ErrNotReplayed is returned by a server that cannot verify a token yet. Consul's clients retry on the text of state.ErrNoLeader.
 var ErrNotReplayed = rpc.Errorf(rpc.NoLeader, "%s (this server has not caught up since it started and cannot verify ACL tokens; "+
 	"for agent endpoints, use the agent recovery token)", state.ErrNoLeader)
 

@@ -13,7 +13,7 @@ import (
 	"lictor/raftstore"
 )
 
-// ErrAwaitingRestore is the answer of a server with await_restore. Consul's clients retry on the text of state.ErrNoLeader.
+// ErrAwaitingRestore is returned by a server with await_restore. Consul's clients retry on the text of state.ErrNoLeader.
 var ErrAwaitingRestore = rpc.Errorf(rpc.NoLeader, "%s (await_restore is set and no snapshot has been restored yet)", state.ErrNoLeader)
 
 // Populated reports whether the state descends from a restored snapshot, or has keys or services. A cluster that awaits a

@@ -44,7 +44,7 @@ type backupScheduler struct {
 	close      func() // closes the job's store
 	forced     bool   // back up now, regardless of the schedule
 	unverified bool   // the last snapshot has not been looked up at the destination
-	tidied     bool   // the service has been removed from other nodes
+	cleanedUp  bool   // the service has been removed from other nodes
 	running    chan backupResult
 	retry      time.Time // earliest next attempt
 	backoff    retry.Backoff
@@ -98,7 +98,7 @@ func (k *backupScheduler) configure(ctx context.Context, conf config.Backup, now
 	k.close()
 	k.forced = k.conf.On() && (k.conf.Local != conf.Local || k.conf.S3 != conf.S3)
 	old := k.conf.Snapshot.Service
-	k.conf, k.since, k.retry, k.failed, k.tidied, k.unverified = conf, now, time.Time{}, 0, false, true
+	k.conf, k.since, k.retry, k.failed, k.cleanedUp, k.unverified = conf, now, time.Time{}, 0, false, true
 	k.job, k.close = nil, func() {}
 	k.backoff = retry.Backoff{Min: backupRetry, Max: min(backupRetryMax, max(conf.Snapshot.Interval, backupPoll))}
 	if old != "" && old != conf.Snapshot.Service {
@@ -122,7 +122,9 @@ func (k *backupScheduler) next(now time.Time) time.Time {
 	return backup.Due(backup.Newest(k.node.DB().Read().Unwatched()), k.conf.Snapshot.Interval, now)
 }
 
-func (k *backupScheduler) known() backup.Last { return backup.Known(k.node.DB().Read().Unwatched()) }
+func (k *backupScheduler) lastBackup() backup.Last {
+	return backup.Known(k.node.DB().Read().Unwatched())
+}
 
 // upToDate reports whether no backup is needed, provided that the last snapshot still exists.
 func (k *backupScheduler) upToDate(last *backup.Last, now time.Time) bool {
@@ -154,19 +156,19 @@ func (k *backupScheduler) begin(ctx context.Context, now time.Time) {
 		return
 	}
 	limit := max(k.conf.Snapshot.Interval, time.Hour)
-	ended := k.running
-	last := k.known()
-	settled := k.upToDate(&last, now)
+	done := k.running
+	last := k.lastBackup()
+	upToDate := k.upToDate(&last, now)
 	go func() { // runBackups waits for the result
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		if settled && backupExists(ctx, job, &last) {
-			ended <- backupResult{}
+		if upToDate && backupExists(ctx, job, &last) {
+			done <- backupResult{}
 			return
 		}
 		last, err := job.Run(ctx)
 		k.metrics.Sample("snapshot_agent.save").Since(now)
-		ended <- backupResult{last, err}
+		done <- backupResult{last, err}
 	}()
 }
 
@@ -239,7 +241,7 @@ func (k *backupScheduler) record(ctx context.Context, r backupResult) error {
 
 // checkStatus returns the health check's status and output, which stay stable between events.
 func (k *backupScheduler) checkStatus(now time.Time) (status, output string) {
-	last := k.known()
+	last := k.lastBackup()
 	since, limit := k.since, k.conf.Snapshot.MaxAge
 	if limit == 0 {
 		limit = 3 * k.conf.Snapshot.Interval
@@ -253,8 +255,8 @@ func (k *backupScheduler) checkStatus(now time.Time) (status, output string) {
 	if late {
 		output += fmt.Sprintf(" It is older than %s.", limit)
 	}
-	kept := k.atDestination(&last)
-	if last.Name != "" && !kept {
+	atDestination := k.atDestination(&last)
+	if last.Name != "" && !atDestination {
 		output += fmt.Sprintf(" No snapshot exists yet in %s, the current destination.", k.conf.Place())
 	}
 	if last.Failures > 0 {
@@ -263,7 +265,7 @@ func (k *backupScheduler) checkStatus(now time.Time) (status, output string) {
 	switch {
 	case late || last.Failures >= k.conf.Snapshot.MaxFailures:
 		return catalog.Critical, output
-	case last.Failures > 0 || !kept:
+	case last.Failures > 0 || !atDestination:
 		return catalog.Warning, output
 	}
 	return catalog.Passing, output
@@ -272,20 +274,20 @@ func (k *backupScheduler) checkStatus(now time.Time) (status, output string) {
 // updateCatalog registers the backup service and updates its health check.
 func (k *backupScheduler) updateCatalog(ctx context.Context, now time.Time) {
 	name := k.conf.Snapshot.Service
-	if !k.tidied && name != "" {
-		k.tidied = k.deregister(ctx, name)
+	if !k.cleanedUp && name != "" {
+		k.cleanedUp = k.deregister(ctx, name)
 	}
 	if !k.conf.On() || name == "" {
 		return
 	}
 	node, tx := k.nodeName, k.node.DB().Read().Unwatched()
-	have := catalog.FindInstance(tx, node, name)
-	if have != nil && have.Meta[catalog.DutyMeta] != backupDuty {
+	existing := catalog.FindInstance(tx, node, name)
+	if existing != nil && existing.Meta[catalog.DutyMeta] != backupDuty {
 		return // a user's service has this name
 	}
 	id := "service:" + name
 	status, output := k.checkStatus(now)
-	if c := catalog.FindCheck(tx, node, id); have != nil && c != nil && c.Status == status && c.Output == output {
+	if c := catalog.FindCheck(tx, node, id); existing != nil && c != nil && c.Status == status && c.Output == output {
 		return
 	}
 	r := k.members.selfRegistration()

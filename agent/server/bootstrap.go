@@ -27,7 +27,7 @@ type bootstrapper struct {
 	node        *raftstore.Node
 	route       *router.Router
 	promise     promise
-	gathered    time.Time // when all expected servers were first known
+	allKnownAt  time.Time // when all expected servers were first known
 }
 
 // With bootstrap_expect = n, exactly one of the first n servers must bootstrap Raft, or the logs would diverge. The initiator
@@ -38,7 +38,7 @@ type bootstrapper struct {
 var InviteMethod = rpc.Method[[]string, string]{Name: "Servers.Invite", Anywhere: true, Repeatable: true, Servers: true}
 
 const (
-	promiseTime   = 10 * time.Second // lifetime of a promise
+	promiseTTL    = 10 * time.Second // lifetime of a promise
 	inviteTimeout = 2 * time.Second
 	bootstrapPoll = 500 * time.Millisecond
 )
@@ -57,7 +57,7 @@ func (p *promise) give(to string) bool {
 	if p.to != to && time.Now().Before(p.until) {
 		return false
 	}
-	p.to, p.until = to, time.Now().Add(promiseTime)
+	p.to, p.until = to, time.Now().Add(promiseTTL)
 	return true
 }
 
@@ -92,7 +92,7 @@ func (b *bootstrapper) run(ctx context.Context) {
 	if b.expect < 2 || b.readReplica {
 		return
 	}
-	said := ""
+	logged := ""
 	for {
 		if has, err := b.node.HasState(); err != nil || has {
 			if err != nil {
@@ -101,9 +101,9 @@ func (b *bootstrapper) run(ctx context.Context) {
 			return
 		}
 		changed := b.route.Servers.Changed()
-		if why := b.bootstrap(ctx); why != "" && why != said {
-			b.log.Warn("cannot bootstrap the cluster yet", "reason", why)
-			said = why
+		if reason := b.bootstrap(ctx); reason != "" && reason != logged {
+			b.log.Warn("cannot bootstrap the cluster yet", "reason", reason)
+			logged = reason
 		}
 		if !retry.Wait(ctx, changed, bootstrapPoll/2+rand.N(bootstrapPoll)) {
 			return
@@ -115,7 +115,7 @@ func (b *bootstrapper) run(ctx context.Context) {
 func (b *bootstrapper) bootstrap(ctx context.Context) string {
 	var ids []string
 	var first []raftstore.Server
-	for _, m := range founders(b.lan) {
+	for _, m := range bootstrapServers(b.lan) {
 		switch {
 		case m.Meta.Bootstrap:
 			return fmt.Sprintf("server %s is in bootstrap mode; waiting to join its cluster", m.Name)
@@ -134,11 +134,11 @@ func (b *bootstrapper) bootstrap(ctx context.Context) string {
 	if !b.promise.give(b.nodeID) {
 		return ""
 	}
-	if why := b.invite(ctx, ids); why != "" {
+	if reason := b.invite(ctx, ids); reason != "" {
 		b.promise.withdraw(b.nodeID)
-		return why
+		return reason
 	}
-	if time.Since(start) > promiseTime/2 {
+	if time.Since(start) > promiseTTL/2 {
 		return "" // the process was paused, so the promises may have expired
 	}
 	b.log.Info("found the expected servers, bootstrapping the cluster", "servers", len(ids))
@@ -148,10 +148,10 @@ func (b *bootstrapper) bootstrap(ctx context.Context) string {
 	return ""
 }
 
-// isOwnTurn staggers initiators by node ID, one promiseTime apart.
+// isOwnTurn staggers initiators by node ID, one promiseTTL apart.
 func (b *bootstrapper) isOwnTurn(ids []string) bool {
-	if b.gathered.IsZero() {
-		b.gathered = time.Now()
+	if b.allKnownAt.IsZero() {
+		b.allKnownAt = time.Now()
 	}
 	rank := 0
 	for _, id := range ids {
@@ -159,22 +159,22 @@ func (b *bootstrapper) isOwnTurn(ids []string) bool {
 			rank++
 		}
 	}
-	return time.Since(b.gathered) >= time.Duration(rank)*promiseTime
+	return time.Since(b.allKnownAt) >= time.Duration(rank)*promiseTTL
 }
 
 // invite asks the other servers for their promise.
 func (b *bootstrapper) invite(ctx context.Context, ids []string) string {
 	ctx, cancel := context.WithTimeout(ctx, inviteTimeout)
 	defer cancel()
-	answers := make([]string, len(ids))
-	var all sync.WaitGroup
+	reasons := make([]string, len(ids))
+	var wg sync.WaitGroup
 	for i, id := range ids[1:] {
-		all.Go(func() { answers[i] = b.inviteOne(ctx, id, ids) })
+		wg.Go(func() { reasons[i] = b.inviteOne(ctx, id, ids) })
 	}
-	all.Wait()
-	for _, why := range answers {
-		if why != "" {
-			return why
+	wg.Wait()
+	for _, reason := range reasons {
+		if reason != "" {
+			return reason
 		}
 	}
 	return ""
@@ -185,12 +185,12 @@ func (b *bootstrapper) inviteOne(ctx context.Context, id string, ids []string) s
 	if !ok {
 		return fmt.Sprintf("server %s is no longer alive", id)
 	}
-	var why string
-	if err := b.route.CallServer(ctx, t, InviteMethod.Name, &ids, &why); err != nil {
+	var reason string
+	if err := b.route.CallServer(ctx, t, InviteMethod.Name, &ids, &reason); err != nil {
 		return fmt.Sprintf("server at %s: %s", t.Address, err)
 	}
-	if why != "" {
-		return fmt.Sprintf("server at %s %s", t.Address, why)
+	if reason != "" {
+		return fmt.Sprintf("server at %s %s", t.Address, reason)
 	}
 	return ""
 }

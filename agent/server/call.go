@@ -15,22 +15,22 @@ import (
 	"lictor/raftstore"
 )
 
-// Call implements rpc.Caller: in this process where this server can answer, else at the leader.
+// Call implements rpc.Caller. It executes the RPC locally if this server can, and otherwise forwards it.
 func (s *Server) Call(ctx context.Context, h rpc.Header, method string, args, reply any) error {
-	kind, _ := s.Registry.Traits(method)
-	if answer, forwarded, err := s.forwardRemote(ctx, h, method, args, kind); err != nil {
+	traits, _ := s.Registry.Traits(method)
+	if encoded, forwarded, err := s.forwardRemote(ctx, h, method, args, traits); err != nil {
 		return err
 	} else if forwarded {
-		return rpc.Decode(answer, reply)
+		return rpc.Decode(encoded, reply)
 	}
-	if here := kind.Anywhere || h.Direct; here || s.Raft.Leads() {
-		if err := s.dispatch(ctx, h, method, args, reply); here || !router.IsNoLeader(err) {
+	if local := traits.Anywhere || h.Direct; local || s.Raft.Leads() {
+		if err := s.dispatch(ctx, h, method, args, reply); local || !router.IsNoLeader(err) {
 			s.Router.CountLocalCall()
 			return err
 		}
 	}
 	var body []byte
-	return s.toLeader(ctx, kind, func(ctx context.Context, t rpc.Target) error {
+	return s.toLeader(ctx, traits, func(ctx context.Context, t rpc.Target) error {
 		if t.ID == s.NodeID {
 			return s.dispatch(ctx, h, method, args, reply)
 		}
@@ -42,11 +42,11 @@ func (s *Server) Call(ctx context.Context, h rpc.Header, method string, args, re
 		}
 		forward := h
 		forward.Direct = true
-		answer, err := s.Router.Pool.Call(ctx, t, forward, method, body)
+		encoded, err := s.Router.Pool.Call(ctx, t, forward, method, body)
 		if err != nil {
 			return err
 		}
-		return rpc.Decode(answer, reply)
+		return rpc.Decode(encoded, reply)
 	})
 }
 
@@ -79,8 +79,8 @@ func (s *Server) withAuthorizer(ctx context.Context, method, token string, do fu
 }
 
 // toLeader runs try against the leader, which may be this server, with retries.
-func (s *Server) toLeader(ctx context.Context, kind rpc.Traits, try router.Attempt) error {
-	return s.explainNoLeader(ctx, s.Router.Do(ctx, s.leader, kind.Repeatable, try))
+func (s *Server) toLeader(ctx context.Context, traits rpc.Traits, try router.Attempt) error {
+	return s.explainNoLeader(ctx, s.Router.Do(ctx, s.leader, traits.Repeatable, try))
 }
 
 // leader returns the Raft leader, preferring its gossip address.

@@ -24,7 +24,7 @@ type handler struct {
 	limiter rateLimiter
 }
 
-// Answer implements rpc.Handler: calls of other agents.
+// Answer implements rpc.Handler.
 func (rh *handler) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
 	remote := rh.server.Router.IsRemote(r.Header)
 	if r.Peer.Unauthenticated && !slices.Contains(UnauthenticatedMethods, r.Method) {
@@ -39,33 +39,33 @@ func (rh *handler) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
 		}
 		return rh.fetch(ctx, r)
 	}
-	kind, ok := rh.server.Registry.Traits(r.Method)
+	traits, ok := rh.server.Registry.Traits(r.Method)
 	if !ok {
 		return nil, rpc.Errorf(rpc.NotImplemented, "unknown method %q", r.Method)
 	}
-	if kind.Servers && !r.Peer.Server {
+	if traits.Servers && !r.Peer.Server {
 		return nil, ErrNotServer
 	}
-	if !r.Peer.Server || !kind.Servers && !r.Direct { // internal server traffic is not rate limited
-		if err := rh.rateLimit(r, kind.Repeatable); err != nil {
+	if !r.Peer.Server || !traits.Servers && !r.Direct { // internal server traffic is not rate limited
+		if err := rh.rateLimit(r, traits.Repeatable); err != nil {
 			return nil, err
 		}
 	}
-	reply, forwarded, err := rh.server.forwardRemote(ctx, r.Header, r.Method, r.Args, kind)
+	reply, forwarded, err := rh.server.forwardRemote(ctx, r.Header, r.Method, r.Args, traits)
 	if err != nil || forwarded {
 		return reply, err
 	}
-	if r.Direct && !kind.Anywhere { // followers forward to a new leader before its state is current
+	if r.Direct && !traits.Anywhere { // followers forward to a new leader before its state is current
 		if err := rh.server.Raft.AwaitCatchUp(ctx); err != nil {
 			return nil, err
 		}
 	}
-	if here := kind.Anywhere || r.Direct; here || rh.server.Raft.Leads() {
-		if reply, err = rh.execute(ctx, r.Header, r.Method, r.Args); here || !router.IsNoLeader(err) { // leadership may just have been lost
+	if local := traits.Anywhere || r.Direct; local || rh.server.Raft.Leads() {
+		if reply, err = rh.execute(ctx, r.Header, r.Method, r.Args); local || !router.IsNoLeader(err) { // leadership may just have been lost
 			return reply, err
 		}
 	}
-	err = rh.server.toLeader(ctx, kind, func(ctx context.Context, t rpc.Target) (err error) {
+	err = rh.server.toLeader(ctx, traits, func(ctx context.Context, t rpc.Target) (err error) {
 		if t.ID == rh.server.NodeID {
 			reply, err = rh.execute(ctx, r.Header, r.Method, r.Args)
 			return err
@@ -150,24 +150,24 @@ const leaderlessTimeout = 5 * time.Second
 
 // streamLeader sends the leader ID now and on each change, until leaderlessTimeout passes without a leader.
 func (rh *handler) streamLeader(ctx context.Context, send func([]byte) error) error {
-	var over <-chan time.Time
-	for told, first := "", true; ; first = false {
+	var timeout <-chan time.Time
+	for lastID, first := "", true; ; first = false {
 		changed := rh.server.Router.Servers.Changed()
 		_, id := rh.server.Raft.Leader()
-		if first || id != told {
+		if first || id != lastID {
 			if err := send([]byte(id)); err != nil {
 				return err
 			}
-			told = id
+			lastID = id
 		}
 		if id != "" {
-			over = nil
-		} else if over == nil {
-			over = time.After(leaderlessTimeout)
+			timeout = nil
+		} else if timeout == nil {
+			timeout = time.After(leaderlessTimeout)
 		}
 		select {
 		case <-changed:
-		case <-over:
+		case <-timeout:
 			return state.ErrNoLeader
 		case <-ctx.Done():
 			return ctx.Err()
@@ -192,7 +192,7 @@ func (rh *handler) serveSave(ctx context.Context, r *rpc.Request, reply io.Write
 	if err := rpc.Decode(r.Args, &opts); err != nil {
 		return err
 	}
-	var failed error
+	var writeErr error
 	err := rh.server.Save(ctx, r.Header, opts, reply, func(index uint64, meta state.ReadMeta) {
 		var b [router.SnapshotHeaderSize]byte
 		binary.BigEndian.PutUint64(b[:], index)
@@ -200,10 +200,10 @@ func (rh *handler) serveSave(ctx context.Context, r *rpc.Request, reply io.Write
 		if meta.KnownLeader {
 			b[16] = 1
 		}
-		_, failed = reply.Write(b[:])
+		_, writeErr = reply.Write(b[:])
 	})
 	if err == nil {
-		err = failed
+		err = writeErr
 	}
 	return err
 }

@@ -82,11 +82,11 @@ func (l *leaderLoop) run(ctx context.Context, ready func()) {
 	l.route.Servers.LeaderChanged()
 	l.log.Info("cluster leadership acquired")
 	l.triggerSync()
-	var all sync.WaitGroup
-	for _, d := range l.tasks() {
-		all.Go(func() { d.run(ctx) })
+	var wg sync.WaitGroup
+	for _, task := range l.tasks() {
+		wg.Go(func() { task.run(ctx) })
 	}
-	all.Wait()
+	wg.Wait()
 }
 
 // establishRetry is the delay between attempts to establish leadership.

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// handoverTimeout limits the leadership transfer before shutdown.
-	handoverTimeout = 2 * time.Second
+	// transferTimeout limits the leadership transfer before shutdown.
+	transferTimeout = 2 * time.Second
 	// finishTimeout limits the wait for in-flight RPCs at shutdown.
 	finishTimeout = 500 * time.Millisecond
 	// removalTimeout limits a leaving server's wait for its removal from Raft.
@@ -30,7 +30,7 @@ func (s *Server) TransferLeadership(ctx context.Context) (others bool) {
 	if !s.Raft.Leads() {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
 	if err := s.Raft.Handover(ctx); err != nil {
 		s.Log.Warn("failed to transfer leadership", "error", err)
@@ -66,9 +66,9 @@ func hasOtherVoter(servers []raftstore.Server, id string) bool {
 func (s *Server) AwaitRemoval(ctx context.Context) {
 	drained := time.NewTimer(s.Settings.Raft.Performance.LeaveDrainTime)
 	defer drained.Stop()
-	waiting, cancel := context.WithTimeout(ctx, removalTimeout)
+	waitCtx, cancel := context.WithTimeout(ctx, removalTimeout)
 	defer cancel()
-	err := s.Raft.Removed(waiting, s.isPeer)
+	err := s.Raft.Removed(waitCtx, s.isPeer)
 	s.Router.Removed.Store(true)
 	if err != nil {
 		s.Log.Warn("this server has not been removed from the Raft configuration; check lictor operator raft list-peers", "error", err)
@@ -89,8 +89,8 @@ func (s *Server) isPeer(ctx context.Context) (member bool, err error) {
 			continue
 		}
 		var peers []string
-		bounded, cancel := context.WithTimeout(ctx, peerQueryTimeout)
-		err = s.Router.CallServer(bounded, t, raftstore.PeersMethod.Name, new(struct{}), &peers)
+		callCtx, cancel := context.WithTimeout(ctx, peerQueryTimeout)
+		err = s.Router.CallServer(callCtx, t, raftstore.PeersMethod.Name, new(struct{}), &peers)
 		cancel()
 		if err == nil && slices.Contains(peers, t.Address) { // ignore servers that are not peers yet
 			return slices.Contains(peers, s.Settings.Network.Endpoints.RPCAdvertise.String()), nil

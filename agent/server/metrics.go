@@ -76,11 +76,11 @@ func newCallCounts(r *telemetry.Registry) *callCounts {
 
 // observeCall records an RPC's duration. kind is the rpc_type label.
 func (s *Server) observeCall(method, kind string, start time.Time, err *error) {
-	what := s.requestType(method)
-	if what == "unreported" {
-		method = what // unknown methods must not create label values
+	requestType := s.requestType(method)
+	if requestType == "unreported" {
+		method = requestType // unknown methods must not create label values
 	}
-	s.count.took.With(method, strconv.FormatBool(*err != nil), what, kind, strconv.FormatBool(s.Raft.Leads())).Since(start)
+	s.count.took.With(method, strconv.FormatBool(*err != nil), requestType, kind, strconv.FormatBool(s.Raft.Leads())).Since(start)
 }
 
 // requestType returns the request_type label of a method.
@@ -134,12 +134,12 @@ type stateGauges struct {
 	db         *state.DB
 	datacenter string
 
-	mu      sync.Mutex // guards the fields below
-	usage   catalog.Usage
-	keys    int
-	entries map[string]int // by kind
-	index   uint64         // state index of the counts, or 0
-	again   time.Time      // earliest next count
+	mu        sync.Mutex // guards the fields below
+	usage     catalog.Usage
+	keys      int
+	entries   map[string]int // by kind
+	index     uint64         // state index of the counts, or 0
+	nextCount time.Time      // earliest next count
 }
 
 func (g *stateGauges) collect(emit telemetry.Emit) {
@@ -164,7 +164,7 @@ func (g *stateGauges) collect(emit telemetry.Emit) {
 func (g *stateGauges) count(now time.Time) {
 	tx := g.db.Read().Unwatched()
 	index := max(tx.Changed(kv.Entries.Name(), configentry.Entries.Name()), catalog.Changed(tx), 1)
-	if index == g.index || now.Before(g.again) {
+	if index == g.index || now.Before(g.nextCount) {
 		return
 	}
 	usage, _, err := new(catalog.Service).Usage(tx, acl.AllowAll(), new(catalog.Count))
@@ -179,5 +179,5 @@ func (g *stateGauges) count(now time.Time) {
 		g.entries[e.Kind]++
 	}
 	end := time.Now()
-	g.again = end.Add(100 * end.Sub(now))
+	g.nextCount = end.Add(100 * end.Sub(now))
 }

@@ -18,7 +18,7 @@ import (
 
 // forwardRemote forwards an RPC that targets another datacenter or belongs to the primary, and reports whether it did. args is
 // a pointer or its encoding.
-func (s *Server) forwardRemote(ctx context.Context, h rpc.Header, method string, args any, kind rpc.Traits) (reply []byte, forwarded bool, err error) {
+func (s *Server) forwardRemote(ctx context.Context, h rpc.Header, method string, args any, traits rpc.Traits) (reply []byte, forwarded bool, err error) {
 	moved, err := s.toPrimary(ctx, &h, method, args)
 	if err != nil || !s.Router.IsRemote(h) {
 		return nil, false, err
@@ -29,7 +29,7 @@ func (s *Server) forwardRemote(ctx context.Context, h rpc.Header, method string,
 			return nil, false, err
 		}
 	}
-	reply, err = s.Federation.Call(ctx, h, method, body, kind)
+	reply, err = s.Federation.Call(ctx, h, method, body, traits)
 	if moved {
 		err = WrapPrimaryError(s.Settings.Primary(), err)
 	}
@@ -97,18 +97,18 @@ const replicationWait = 30 * time.Second
 
 // openReplication registers the replication RPCs and, in a secondary datacenter, creates the replicators.
 func (s *Server) openReplication() {
-	authority := s.services.acl
-	owner := &replicator.Owner[acl.Authorizer]{Log: s.Raft, Kinds: append(authority.Replicated(true), s.services.entry.Copied()...), Current: acl.Current}
+	acls := s.services.acl
+	owner := &replicator.Owner[acl.Authorizer]{Log: s.Raft, Kinds: append(acls.Replicated(true), s.services.entry.Copied()...), Current: acl.Current}
 	rpc.Handle(&s.Registry, replicator.ListMethod, owner.List)
 	rpc.Handle(&s.Registry, replicator.FetchMethod, owner.Fetch)
 	if s.Settings.Primary() == "" {
 		return
 	}
-	authority.Own(&s.Registry)
+	acls.Own(&s.Registry)
 	configentry.Own(&s.Registry)
 	s.leaderLoop.entries = s.newReplicator(s.services.entry.Copied())
 	if s.Settings.ACL.Enabled {
-		s.leaderLoop.acls = s.newReplicator(authority.Replicated(s.Settings.ACL.TokenReplication))
-		authority.ReplicationStatus = s.leaderLoop.acls.Status
+		s.leaderLoop.acls = s.newReplicator(acls.Replicated(s.Settings.ACL.TokenReplication))
+		acls.ReplicationStatus = s.leaderLoop.acls.Status
 	}
 }

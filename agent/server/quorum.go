@@ -28,7 +28,7 @@ type quorumStatus struct {
 	route  *router.Router
 	nameOf func(id string) string
 
-	turn chan struct{} // semaphore for the fields below; not a mutex, because it is held across RPCs
+	sem  chan struct{} // semaphore for the fields below; not a mutex, because it is held across RPCs
 	at   time.Time
 	text string
 }
@@ -55,8 +55,8 @@ func (q *quorumStatus) noLeaderError() error {
 
 // Describe lists the voters with address and reachability. It returns "" if this server is the only voter.
 func (q *quorumStatus) Describe() string {
-	q.turn <- struct{}{}
-	defer func() { <-q.turn }()
+	q.sem <- struct{}{}
+	defer func() { <-q.sem }()
 	if time.Since(q.at) > quorumStatusTTL {
 		q.text, q.at = q.pollVoters(), time.Now()
 	}
@@ -72,7 +72,7 @@ func (q *quorumStatus) pollVoters() string {
 	voters := slices.DeleteFunc(servers, func(v raftstore.Server) bool { return !v.Voter })
 	if len(voters) == 0 {
 		if q.expect > 1 {
-			return fmt.Sprintf("no voters yet: %d of bootstrap_expect = %d servers are known", len(founders(q.lan)), q.expect)
+			return fmt.Sprintf("no voters yet: %d of bootstrap_expect = %d servers are known", len(bootstrapServers(q.lan)), q.expect)
 		}
 		return "no voters yet: this server has not joined a cluster"
 	}
@@ -81,24 +81,24 @@ func (q *quorumStatus) pollVoters() string {
 	}
 	ctx, cancel := context.WithTimeout(q.ctx, quorumStatusTTL)
 	defer cancel()
-	said := make([]string, len(voters))
-	var all sync.WaitGroup
+	statuses := make([]string, len(voters))
+	var wg sync.WaitGroup
 	for i, v := range voters {
-		all.Go(func() { said[i] = q.describeVoter(ctx, v) })
+		wg.Go(func() { statuses[i] = q.describeVoter(ctx, v) })
 	}
-	all.Wait()
-	return "voters: " + strings.Join(said, ", ")
+	wg.Wait()
+	return "voters: " + strings.Join(statuses, ", ")
 }
 
-// founders returns the live servers that count toward bootstrap_expect. Read replicas do not.
-func founders(lan *gossip.Pool) []gossip.Member {
+// bootstrapServers returns the live servers that count toward bootstrap_expect. Read replicas do not.
+func bootstrapServers(lan *gossip.Pool) []gossip.Member {
 	return slices.DeleteFunc(lan.Members(), func(m gossip.Member) bool { return !router.IsLiveServer(m) || m.Meta.ReadReplica })
 }
 
 func (q *quorumStatus) describeVoter(ctx context.Context, v raftstore.Server) string {
 	name, t := q.nameOf(v.ID), rpc.Target{ID: v.ID, Address: v.Address}
-	if known, ok := q.route.Servers.Find(v.ID); ok {
-		t = known
+	if listed, ok := q.route.Servers.Find(v.ID); ok {
+		t = listed
 	}
 	if name == "" {
 		name = v.ID

@@ -22,9 +22,9 @@ func (s *Server) readIndex(ctx context.Context, q raftstore.ReadIndex) (raftstor
 	}
 	ctx, cancel := context.WithTimeout(ctx, readIndexTimeout)
 	defer cancel()
-	var from raftstore.ReadPoint
-	err := s.Router.CallServer(ctx, t, raftstore.ReadIndexMethod.Name, &q, &from)
-	return from, err
+	var point raftstore.ReadPoint
+	err := s.Router.CallServer(ctx, t, raftstore.ReadIndexMethod.Name, &q, &point)
+	return point, err
 }
 
 // readIndexTimeout limits the wait for a leader that may have failed.
@@ -64,12 +64,12 @@ func (h *holdingLog) Fresh(ctx context.Context, opts state.ReadOptions) (state.R
 }
 
 func (s *Server) raftConfig() raftstore.Config {
-	r, pace := &s.Settings.Raft, &s.Settings.Internal.Consul
+	r, timing := &s.Settings.Raft, &s.Settings.Internal.Consul
 	scale := time.Duration(r.Performance.Multiplier)
 	c := raftstore.Config{
 		ID: s.NodeID, Backend: r.LogStore.Backend, Advertise: net.TCPAddrFromAddrPort(s.Settings.Network.Endpoints.RPCAdvertise), Dial: s.DialRaft, AddressOf: s.serverAddress,
 		Bootstrap:        s.Settings.Server.Bootstrap || s.Settings.Server.BootstrapExpect == 1,
-		HeartbeatTimeout: scale * pace.HeartbeatTimeout, ElectionTimeout: scale * pace.ElectionTimeout, LeaseTimeout: scale * pace.LeaseTimeout,
+		HeartbeatTimeout: scale * timing.HeartbeatTimeout, ElectionTimeout: scale * timing.ElectionTimeout, LeaseTimeout: scale * timing.LeaseTimeout,
 		SnapshotThreshold: uint64(r.SnapshotThreshold), SnapshotInterval: r.SnapshotInterval, TrailingLogs: uint64(r.TrailingLogs),
 		SegmentSize: r.LogStore.WAL.SegmentSizeMB << 20, NoFreelistSync: r.LogStore.BoltDB.NoFreelistSync,
 		DisableLogCache: r.LogStore.DisableLogCache, PreVoteDisabled: r.PreVoteDisabled,

@@ -212,8 +212,8 @@ func (rc *reconciler) register(ctx context.Context, m gossip.Member, status, out
 		r.Service = serverInstance(m)
 	}
 	if node != nil {
-		have := catalog.FindCheck(tx, m.Name, serfCheckID)
-		same := node.Address == r.Address && node.ID == r.ID && have != nil && have.Status == status
+		existing := catalog.FindCheck(tx, m.Name, serfCheckID)
+		same := node.Address == r.Address && node.ID == r.ID && existing != nil && existing.Status == status
 		if same && (r.Service == nil || sameServer(tx, m, r.Service)) {
 			return nil
 		}
@@ -287,12 +287,12 @@ func (rc *reconciler) markFailed(ctx context.Context, n *catalog.Node) error {
 }
 
 func sameServer(tx *state.Tx, m gossip.Member, want *catalog.Instance) bool {
-	have := catalog.FindInstance(tx, m.Name, consulService)
-	if have == nil || have.Port != want.Port || len(have.Meta) != len(want.Meta) {
+	existing := catalog.FindInstance(tx, m.Name, consulService)
+	if existing == nil || existing.Port != want.Port || len(existing.Meta) != len(want.Meta) {
 		return false
 	}
 	for k, v := range want.Meta {
-		if have.Meta[k] != v {
+		if existing.Meta[k] != v {
 			return false
 		}
 	}

@@ -134,7 +134,7 @@ func (s *Server) Open() error {
 	s.openPeering()
 	autoConfig.Signer, autoConfig.ACLs = s.services.signer, s.services.acl
 	s.Quorum = &quorumStatus{ctx: s.Context, nodeID: s.NodeID, expect: s.Settings.Server.BootstrapExpect, lan: s.LAN, node: s.Raft, route: s.Router,
-		nameOf: s.services.raft.NameOf, turn: make(chan struct{}, 1)}
+		nameOf: s.services.raft.NameOf, sem: make(chan struct{}, 1)}
 	s.bootstrapper = &bootstrapper{nodeID: s.NodeID, expect: s.Settings.Server.BootstrapExpect, readReplica: s.Settings.Server.ReadReplica,
 		lan: s.LAN, node: s.Raft, route: s.Router, log: s.Log}
 	s.leaderLoop = s.newLeaderLoop()
@@ -180,15 +180,15 @@ func maxArgs(l *config.Limits) int {
 	return int(min(max(16<<20, 2*max(l.KVMaxValueSize, l.TxnMaxReqLen)), 1<<30))
 }
 
-// expelTime is the grace period for RPCs on plaintext connections once TLS is required.
-const expelTime = 5 * time.Second
+// plaintextGrace is the grace period for RPCs on plaintext connections once TLS is required.
+const plaintextGrace = 5 * time.Second
 
 // RequireTLS reconnects Raft after a reload has enabled TLS. If incoming is set, it also closes inbound plaintext RPC connections.
 func (s *Server) RequireTLS(incoming bool) {
 	s.Raft.Reconnect()
 	if incoming {
 		s.Go(func() {
-			ctx, cancel := context.WithTimeout(s.Context, expelTime)
+			ctx, cancel := context.WithTimeout(s.Context, plaintextGrace)
 			defer cancel()
 			if s.consul != nil {
 				var consul sync.WaitGroup

@@ -40,7 +40,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 	entries.Central = serviceconfig.Central{}
 	entries.HasOldServers = func() bool { return s.configEntryVersion(node) == 0 }
 	features := &raftstore.FeatureGate{Node: node, Advertised: s.advertisedFeatures, Releases: releases()}
-	authority := &ca.Service{Log: node, Enabled: s.Settings.HasCA(), Primary: s.Settings.Primary(), RequireFeature: features.Require}
+	caService := &ca.Service{Log: node, Enabled: s.Settings.HasCA(), Primary: s.Settings.Primary(), RequireFeature: features.Require}
 	entries.RequireFeature = features.Require
 	pilot := &autopilot.Service{Node: node, Features: features, Members: s.servers, FetchStats: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {
 		return logStats(ctx, s.Router, rpc.Target{ID: m.ID, Address: m.Address})
@@ -49,8 +49,8 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 	return &services{
 		autopilot:     pilot,
 		acl:           s.newACLService(node),
-		ca:            authority,
-		signer:        ca.NewSigner(authority, s.Settings.Auto.Encrypt.AllowTLS, s.Settings.Node.Datacenter, s.Settings.DNS.Domain, s.Settings.DNS.AltDomain),
+		ca:            caService,
+		signer:        ca.NewSigner(caService, s.Settings.Auto.Encrypt.AllowTLS, s.Settings.Node.Datacenter, s.Settings.DNS.Domain, s.Settings.DNS.AltDomain),
 		catalog:       entries,
 		coordinate:    s.newCoordinates(node),
 		event:         &userevent.Service{Broadcast: s.LAN.UserEvent, NeedsLegacy: s.LAN.HasLegacyMembers},
@@ -69,20 +69,20 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 			return ""
 		}},
 		chain: discoverychain.Service{Datacenter: s.Settings.Node.Datacenter},
-		entry: &configentry.Service{Log: node, Datacenter: s.Settings.Node.Datacenter, DenyCalls: s.deniesCalls(), AfterWrite: binder.EntryWritten,
+		entry: &configentry.Service{Log: node, Datacenter: s.Settings.Node.Datacenter, DenyCalls: s.defaultDeny(), AfterWrite: binder.EntryWritten,
 			ClusterVersion: func() int { return s.configEntryVersion(node) }, Logger: s.Log.With("module", "agent.server")},
 		routeBinder: binder,
 		session: &session.Service{Log: node, Delays: &s.lockDelays, Expiry: session.NewExpiry(node, s.Log.With("module", "agent.server"), s.Metrics),
 			Keys: keys, MinTTL: s.Settings.Queries.SessionTTLMin, Renewed: s.Metrics.Sample("session.renew")},
 		summary:  summary.Service{Gateways: configentry.Gateways{}, Datacenter: s.Settings.Node.Datacenter, Domain: s.Settings.DNS.Domain},
-		topology: topology.Service{Datacenter: s.Settings.Node.Datacenter, DefaultAllow: !s.deniesCalls()},
+		topology: topology.Service{Datacenter: s.Settings.Node.Datacenter, DefaultAllow: !s.defaultDeny()},
 		upgrade:  s.newUpgradeService(features),
 		txn:      &txn.Service{Log: log, Catalog: entries, Delays: &s.lockDelays, Keys: keys, Reads: s.Metrics.Sample("txn.read")},
 	}
 }
 
-// deniesCalls reports whether mesh traffic that matches no intention is denied. It falls back to the ACL default policy.
-func (s *Server) deniesCalls() bool {
+// defaultDeny reports whether mesh traffic that matches no intention is denied. It falls back to the ACL default policy.
+func (s *Server) defaultDeny() bool {
 	if policy := s.Settings.Mesh.Intentions; policy != "" {
 		return policy == "deny"
 	}
@@ -92,8 +92,8 @@ func (s *Server) deniesCalls() bool {
 // newCoordinates builds the network coordinate service, which batches writes.
 func (s *Server) newCoordinates(node *raftstore.Node) *coordinate.Service {
 	known := func(tx *state.Tx, name string) bool { return catalog.FindNode(tx, name) != nil }
-	pace := &s.Settings.Internal.Consul
-	batching := coordinate.Batching{Period: pace.UpdatePeriod, Size: pace.BatchSize, MaxBatches: pace.MaxBatches}
+	timing := &s.Settings.Internal.Consul
+	batching := coordinate.Batching{Period: timing.UpdatePeriod, Size: timing.BatchSize, MaxBatches: timing.MaxBatches}
 	report := func(err error) { s.Log.Warn("failed to write network coordinates", "error", err) }
 	return &coordinate.Service{Log: node, Known: known, Datacenters: s.Federation.Datacenters, Names: s.Federation.DatacenterNames, Batcher: coordinate.NewBatcher(node, batching, known, report)}
 }

@@ -13,32 +13,32 @@ import (
 	"lictor/agent/config"
 )
 
-func TestReloadByItself(t *testing.T) {
+func TestAutoReload(t *testing.T) {
 	noLeaks(t)
 	files := t.TempDir()
-	write(t, files, "base.hcl", basis(t, t.TempDir())+"\nauto_reload_config = true")
+	write(t, files, "base.hcl", serverHCL(t, t.TempDir())+"\nauto_reload_config = true")
 	write(t, files, "web.hcl", `service { name = "web" }`)
-	s := watching(t, config.Options{Paths: []string{files}})
-	s.eventually("web is there", s.has("web"))
+	s := startFromFiles(t, config.Options{Paths: []string{files}})
+	s.eventually("web is registered", s.has("web"))
 	write(t, files, "web.tmp", `service { name = "api" }`)
 	if err := os.Rename(filepath.Join(files, "web.tmp"), filepath.Join(files, "web.hcl")); err != nil {
 		t.Fatal(err)
 	}
-	s.eventually("a replaced file is taken over", s.has("api"))
+	s.eventually("the replaced file is loaded", s.has("api"))
 	write(t, files, "more.hcl", `service { name = "more" }`)
-	s.eventually("a new file is taken over", s.has("more"))
+	s.eventually("the new file is loaded", s.has("more"))
 	write(t, files, "more.hcl", `service { nme = "more" }`)
 	s.eventually("a bad file is reported", func() bool { return strings.Contains(s.log.String(), "nme") })
 	if !s.has("more")() {
-		t.Error("a bad file has changed something")
+		t.Error("an invalid file changed the services")
 	}
 }
 
-// TestReloadByItselfOfAllFiles changes files that are reached in other ways than by their name in a directory.
-func TestReloadByItselfOfAllFiles(t *testing.T) {
+// Auto-reload also detects changes through unusual file names, empty directories and symbolic links.
+func TestAutoReloadFileLayouts(t *testing.T) {
 	const before, after = `service { name = "before" }`, `service { name = "after" }`
-	for name, lay := range map[string]func(t *testing.T, dir string) (config.Options, func()){
-		"a name without an end that is known": func(t *testing.T, dir string) (config.Options, func()) {
+	for name, setup := range map[string]func(t *testing.T, dir string) (config.Options, func()){
+		"an unknown extension": func(t *testing.T, dir string) (config.Options, func()) {
 			write(t, dir, "web.conf", before)
 			return config.Options{Paths: []string{filepath.Join(dir, "web.conf")}, Format: "hcl"}, func() { write(t, dir, "web.conf", after) }
 		},
@@ -72,17 +72,17 @@ func TestReloadByItselfOfAllFiles(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			noLeaks(t)
-			o, change := lay(t, t.TempDir())
-			o.Fragments = []string{basis(t, t.TempDir()), "auto_reload_config = true"}
-			s := watching(t, o)
-			s.eventually("the service is there", s.has("before"))
+			o, change := setup(t, t.TempDir())
+			o.Fragments = []string{serverHCL(t, t.TempDir()), "auto_reload_config = true"}
+			s := startFromFiles(t, o)
+			s.eventually("the service is registered", s.has("before"))
 			change()
-			s.eventually("the change is taken over", s.has("after"))
+			s.eventually("the change is loaded", s.has("after"))
 		})
 	}
 }
 
-// TestOnlyConfigurationReloads writes files beside those of the configuration, as a log or a data directory does.
+// Other files in a configuration directory, such as logs, do not trigger a reload.
 func TestOnlyConfigurationReloads(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "a.hcl", "")
@@ -99,20 +99,20 @@ func TestOnlyConfigurationReloads(t *testing.T) {
 	}
 	write(t, dir, "b.json", "{}")
 	if !w.changed() {
-		t.Error("a new file counts for nothing")
+		t.Error("a new file was not detected")
 	}
 	if err := os.Remove(filepath.Join(dir, "a.hcl")); err != nil {
 		t.Fatal(err)
 	}
 	if !w.changed() {
-		t.Error("a removed file counts for nothing")
+		t.Error("a removed file was not detected")
 	}
 }
 
-// watching starts an agent of a configuration that is read from files.
-func watching(t *testing.T, o config.Options) *subject {
+// startFromFiles starts an agent whose configuration is read from files.
+func startFromFiles(t *testing.T, o config.Options) *testAgent {
 	t.Helper()
-	s := &subject{t: t, log: &record{}, http: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
+	s := &testAgent{t: t, log: &logBuffer{}, http: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
 	var err error
 	s.Agent, err = New(Config{Output: s.log, Load: func() (*config.Loaded, error) { return config.Load(o) }})
 	if err != nil {
@@ -125,8 +125,8 @@ func watching(t *testing.T, o config.Options) *subject {
 	return s
 }
 
-// has asks whether the agent has a service.
-func (s *subject) has(name string) func() bool {
+// has returns a condition that holds if the agent has the service.
+func (s *testAgent) has(name string) func() bool {
 	return func() bool { return strings.Contains(s.get("/v1/agent/services"), fmt.Sprintf("%q", name)) }
 }
 

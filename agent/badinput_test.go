@@ -25,20 +25,20 @@ import (
 	"lictor/kv/replication"
 )
 
-// serves fails the test unless the agent still does its work: this is asked after each abuse.
-func (s *subject) serves() {
+// checkHealthy fails the test unless the agent still serves requests and has logged no panic.
+func (s *testAgent) checkHealthy() {
 	s.t.Helper()
 	s.put("/v1/kv/well", "yes")
 	if got := s.get("/v1/kv/well?raw"); got != "yes" {
-		s.t.Fatalf("the agent does not work any more: %s", got)
+		s.t.Fatalf("the agent no longer serves requests: %s", got)
 	}
 	if strings.Contains(s.log.String(), "panic") {
-		s.t.Fatalf("something panicked:\n%s", s.log)
+		s.t.Fatalf("the log contains a panic:\n%s", s.log)
 	}
 }
 
-// bad are bodies that nobody should send.
-func bad() map[string]string {
+// badBodies returns malformed request bodies by name.
+func badBodies() map[string]string {
 	garbage := make([]byte, 4096)
 	rand.Read(garbage)
 	deep := strings.Repeat(`{"Service":[`, 15_000)
@@ -58,12 +58,12 @@ func bad() map[string]string {
 	}
 }
 
-// Whatever is sent, each path answers, in time, and goes on doing so.
+// Every endpoint responds to a malformed body in time, and the agent stays healthy.
 func TestBadBodies(t *testing.T) {
 	noLeaks(t)
 	s := start(t, t.TempDir())
-	s.http.Transport = &http.Transport{} // which keeps connections, so that the agent reads bodies that it has no use for
-	bodies := bad()
+	s.http.Transport = &http.Transport{} // With keep-alive, the agent must also drain bodies that it does not use.
+	bodies := badBodies()
 	bodies["cut short"] = `{"Name": "web", "Tags": ["a", "b"], "Check": {"TTL": "1`
 	for _, e := range httpapi.Endpoints() {
 		path := e.Path
@@ -80,19 +80,19 @@ func TestBadBodies(t *testing.T) {
 					t.Errorf("%s %s, %s: %s", method, path, name, got.body)
 				}
 				if got.status != http.StatusOK && got.body == "" {
-					t.Errorf("%s %s, %s: %d without a word", method, path, name, got.status)
+					t.Errorf("%s %s, %s: status %d with an empty body", method, path, name, got.status)
 				}
 			}
 		}
 	}
-	s.serves()
+	s.checkHealthy()
 }
 
-// An endless body is refused at its limit, whatever length it claims: what is read of it stays in bounds.
+// An endless body is rejected at the size limit, with bounded allocation.
 func TestEndlessBodies(t *testing.T) {
 	noLeaks(t)
 	s := start(t, t.TempDir())
-	const enough = 64 << 20
+	const maxSent = 64 << 20
 	for _, path := range []string{"/v1/kv/a", "/v1/txn", "/v1/agent/service/register", "/v1/agent/check/register", "/v1/agent/check/update/x", "/v1/catalog/register",
 		"/v1/catalog/deregister", "/v1/coordinate/update", "/v1/session/create", "/v1/event/fire/x"} {
 		var before, after runtime.MemStats
@@ -102,34 +102,34 @@ func TestEndlessBodies(t *testing.T) {
 		chunk := []byte("10000\r\n" + strings.Repeat(" ", 0x10000) + "\r\n")
 		sent := 0
 		var err error
-		for err == nil && sent < enough {
+		for err == nil && sent < maxSent {
 			var n int
 			n, err = conn.Write(chunk)
 			sent += n
 		}
-		answer, _ := http.ReadResponse(bufio.NewReader(conn), nil)
+		resp, _ := http.ReadResponse(bufio.NewReader(conn), nil)
 		conn.Close()
 		runtime.ReadMemStats(&after)
-		if sent >= enough {
-			t.Errorf("%s takes %d bytes and more", path, sent)
+		if sent >= maxSent {
+			t.Errorf("%s accepted %d bytes or more", path, sent)
 		}
-		if answer != nil && answer.StatusCode != http.StatusRequestEntityTooLarge && answer.StatusCode != http.StatusBadRequest {
-			t.Errorf("%s answers %s", path, answer.Status)
+		if resp != nil && resp.StatusCode != http.StatusRequestEntityTooLarge && resp.StatusCode != http.StatusBadRequest {
+			t.Errorf("%s returned %s", path, resp.Status)
 		}
 		if grown := after.TotalAlloc - before.TotalAlloc; grown > 48<<20 {
-			t.Errorf("%s has allocated %d bytes", path, grown)
+			t.Errorf("%s allocated %d bytes", path, grown)
 		}
 	}
-	s.serves()
+	s.checkHealthy()
 }
 
-func (s *subject) dial() net.Conn {
+func (s *testAgent) dial() net.Conn {
 	s.t.Helper()
 	conn, err := net.Dial("tcp", s.HTTPAddrs()[0].String())
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	conn.SetDeadline(time.Now().Add(patience))
+	conn.SetDeadline(time.Now().Add(waitTimeout))
 	return conn
 }
 
@@ -153,24 +153,24 @@ func TestTooLargeBodies(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			answer, err := s.http.Do(request)
-			if err != nil { // the agent hangs up on who goes on sending
+			resp, err := s.http.Do(request)
+			if err != nil { // the agent closes the connection of a client that keeps sending
 				continue
 			}
-			answer.Body.Close()
-			if answer.StatusCode != http.StatusRequestEntityTooLarge {
-				t.Errorf("%s, chunked %v: %s", path, chunked, answer.Status)
+			resp.Body.Close()
+			if resp.StatusCode != http.StatusRequestEntityTooLarge {
+				t.Errorf("%s, chunked %v: %s", path, chunked, resp.Status)
 			}
 		}
 	}
 	if got := s.get("/v1/kv/a?raw"); got != value {
-		t.Error("a value that is too large has replaced one")
+		t.Error("an oversized value replaced the stored one")
 	}
-	s.serves()
+	s.checkHealthy()
 }
 
-// A length that is not the truth harms nobody but who claims it.
-func TestLyingLengths(t *testing.T) {
+// A wrong Content-Length or chunk size affects only the request that carries it.
+func TestWrongContentLengths(t *testing.T) {
 	s := start(t, t.TempDir())
 	for name, c := range map[string]struct{ head, body string }{
 		"too long":   {"Content-Length: 1000", "short"},
@@ -186,21 +186,21 @@ func TestLyingLengths(t *testing.T) {
 		conn := s.dial().(*net.TCPConn)
 		fmt.Fprintf(conn, "PUT /v1/kv/liar HTTP/1.1\r\nHost: a\r\n%s\r\n\r\n%s", c.head, c.body)
 		conn.CloseWrite()
-		if answer, err := http.ReadResponse(bufio.NewReader(conn), nil); err == nil && answer.StatusCode == http.StatusOK && name != "both" {
-			t.Errorf("%s: is taken", name)
+		if resp, err := http.ReadResponse(bufio.NewReader(conn), nil); err == nil && resp.StatusCode == http.StatusOK && name != "both" {
+			t.Errorf("%s: request was accepted", name)
 		}
 		conn.Close()
 	}
-	if status, _ := s.ask("GET", "/v1/kv/liar", ""); status != http.StatusNotFound {
+	if status, _ := s.call("GET", "/v1/kv/liar", ""); status != http.StatusNotFound {
 		if got := s.get("/v1/kv/liar?raw"); got != "x" {
-			t.Errorf("half a value was stored: %q", got)
+			t.Errorf("a partial value was stored: %q", got)
 		}
 	}
-	s.serves()
+	s.checkHealthy()
 }
 
-// Nor do lengths that are claimed on the port of servers, by whoever speaks there: nothing is made room for that is not sent.
-func TestLyingMessages(t *testing.T) {
+// Lengths declared in an RPC message do not cause allocations for data that was never sent.
+func TestWrongRPCLengths(t *testing.T) {
 	s := start(t, t.TempDir())
 	lists := map[string][]string{router.FetchMethod: {"q"}, router.FollowMethod: {"q", "o"}, replication.FollowMethod: {"Exclude"}, replicator.ListMethod.Name: {"Kinds"}, replicator.FetchMethod.Name: {"Keys"}}
 	const claimed = 1 << 24
@@ -210,24 +210,24 @@ func TestLyingMessages(t *testing.T) {
 		for _, field := range fields {
 			for _, claim := range [][]byte{msgp.AppendArrayHeader(nil, claimed), msgp.AppendMapHeader(nil, claimed), {0xdb, 1, 0, 0, 0}, {0xc6, 1, 0, 0, 0}} {
 				r := &rpc.Request{Method: method, Args: append(msgp.AppendString([]byte{0x81}, field), claim...), Peer: rpc.Peer{Server: true}}
-				if _, err := s.server.Handler.Answer(within(t), r); err == nil {
-					t.Errorf("%s, %s: %x is answered", method, field, claim)
+				if _, err := s.server.Handler.Answer(timeoutCtx(t), r); err == nil {
+					t.Errorf("%s, %s: RPC with %x succeeded", method, field, claim)
 				}
-				if err := s.server.Handler.Stream(within(t), r, func([]byte) error { return nil }); err == nil {
-					t.Errorf("%s, %s: %x is followed", method, field, claim)
+				if err := s.server.Handler.Stream(timeoutCtx(t), r, func([]byte) error { return nil }); err == nil {
+					t.Errorf("%s, %s: stream with %x succeeded", method, field, claim)
 				}
 			}
 		}
 	}
 	runtime.ReadMemStats(&after)
 	if took := after.TotalAlloc - before.TotalAlloc; took > claimed {
-		t.Errorf("%d MiB were made room for", took>>20)
+		t.Errorf("allocated %d MiB", took>>20)
 	}
-	s.serves()
+	s.checkHealthy()
 }
 
-// Names are opaque: none leads to another path than the one it stands in, whatever it is made of.
-func TestAbsurdPaths(t *testing.T) {
+// Names in a path are opaque: no encoding of them reaches another endpoint.
+func TestMalformedPaths(t *testing.T) {
 	s := start(t, t.TempDir(), `http_config { block_endpoints = ["/v1/agent/self"] }`)
 	for _, path := range []string{
 		"/v1/kv/../agent/self", "/v1/kv/%2e%2e/agent/self", "/v1/kv/..%2fagent/self", "/v1/kv/%2e%2e%2fagent%2fself", "//v1/agent/self", "/v1//agent/self",
@@ -240,25 +240,25 @@ func TestAbsurdPaths(t *testing.T) {
 			conn := s.dial().(*net.TCPConn)
 			fmt.Fprintf(conn, "%s %s HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\nConnection: close\r\n\r\nx", method, path)
 			conn.CloseWrite()
-			answer, err := http.ReadResponse(bufio.NewReader(conn), nil)
+			resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 			if err != nil {
 				t.Errorf("%s %.80q: %v", method, path, err)
 				continue
 			}
-			body, _ := io.ReadAll(answer.Body)
+			body, _ := io.ReadAll(resp.Body)
 			conn.Close()
-			if answer.Header.Get("X-Injected") != "" || strings.Contains(string(body), "DebugConfig") {
-				t.Errorf("%s %.80q gets through: %.200s", method, path, body)
+			if resp.Header.Get("X-Injected") != "" || strings.Contains(string(body), "DebugConfig") {
+				t.Errorf("%s %.80q bypassed the block list or injected a header: %.200s", method, path, body)
 			}
-			if answer.StatusCode == http.StatusInternalServerError && !strings.Contains(path, "%zz") {
+			if resp.StatusCode == http.StatusInternalServerError && !strings.Contains(path, "%zz") {
 				t.Errorf("%s %.80q: 500 %.200s", method, path, body)
 			}
 		}
 	}
-	s.serves()
+	s.checkHealthy()
 }
 
-func TestAbsurdParameters(t *testing.T) {
+func TestMalformedParameters(t *testing.T) {
 	s := start(t, t.TempDir())
 	s.put("/v1/agent/service/register", `{"Name": "web"}`)
 	s.put("/v1/kv/a", "1")
@@ -275,23 +275,23 @@ func TestAbsurdParameters(t *testing.T) {
 			"filter=" + strings.Repeat("Node==a%20or%20", 1000) + "Node==a", "filter=Node%20matches%20%22(a*)*(a*)*b%22", "filter=Node%20matches%20%22((((a{100}){100}){100}){100})%22",
 			"node-meta=" + long, "node-meta=:", "node-meta=a:b&node-meta=c:d", "tag=" + long, "tag=", "passing=maybe", "separator=" + long + "&keys", "hash=" + long, "ns=x", "partition=x", "%zz", "a=%", "a;b=c", "pretty=" + long, "segment=" + long,
 		} {
-			began := time.Now()
+			start := time.Now()
 			got := s.request("GET", path+mark+q, "")
-			if took := time.Since(began); took > 5*time.Second {
-				t.Errorf("%s?%.60s takes %s", path, q, took)
+			if took := time.Since(start); took > 5*time.Second {
+				t.Errorf("%s?%.60s took %s", path, q, took)
 			}
 			if strings.Contains(got.body, "internal error") || strings.Contains(got.body, "goroutine") {
 				t.Errorf("%s?%.60s: %d %.200s", path, q, got.status, got.body)
 			}
 		}
 	}
-	s.serves()
+	s.checkHealthy()
 }
 
-// Who sends its header byte by byte is cut off in time, and holds up nobody.
+// Clients that send headers slowly time out and do not delay others.
 func TestSlowHeaders(t *testing.T) {
 	if testing.Short() {
-		t.Skip("waits for the timeout of headers")
+		t.Skip("waits for the header timeout")
 	}
 	t.Parallel()
 	s := start(t, t.TempDir())
@@ -301,11 +301,11 @@ func TestSlowHeaders(t *testing.T) {
 		defer conns[i].Close()
 		io.WriteString(conns[i], "GET / HTTP/1.1\r\nX-A: ")
 	}
-	s.serves()
+	s.checkHealthy()
 	for _, conn := range conns {
-		conn.SetDeadline(time.Now().Add(listener.HeaderTimeout + patience))
-		if answer, err := io.ReadAll(conn); err != nil && !errors.Is(err, io.EOF) && !isReset(err) {
-			t.Fatalf("the connection is still open: %q %v", answer, err)
+		conn.SetDeadline(time.Now().Add(listener.HeaderTimeout + waitTimeout))
+		if resp, err := io.ReadAll(conn); err != nil && !errors.Is(err, io.EOF) && !isReset(err) {
+			t.Fatalf("the connection is still open: %q %v", resp, err)
 		}
 	}
 }
@@ -325,16 +325,16 @@ func TestHugeHeaders(t *testing.T) {
 		_, err = fmt.Fprintf(conn, "X-%d: %s\r\n", i, strings.Repeat("x", 1000))
 	}
 	if err == nil {
-		t.Error("16 MiB of headers are taken")
+		t.Error("16 MiB of headers were accepted")
 	}
-	s.serves()
+	s.checkHealthy()
 }
 
-// Too many connections of one client are told so, and those of others, and of before, go on.
+// Connections over the per-client limit get 429, and existing connections keep working.
 func TestTooManyConnections(t *testing.T) {
 	noLeaks(t)
 	s := start(t, t.TempDir(), "limits { http_max_conns_per_client = 10 }")
-	s.eventually("no connection is left", func() bool { return len(s.conns.Counts()) == 0 })
+	s.eventually("all connections are closed", func() bool { return len(s.conns.Counts()) == 0 })
 	held := s.dial()
 	defer held.Close()
 	for range 9 {
@@ -343,19 +343,19 @@ func TestTooManyConnections(t *testing.T) {
 	}
 	for range 50 {
 		conn := s.dial()
-		answer, err := http.ReadResponse(bufio.NewReader(conn), nil)
-		if err != nil || answer.StatusCode != http.StatusTooManyRequests || answer.Header.Get("Retry-After") == "" {
-			t.Fatalf("one too many gets %v, %v", answer, err)
+		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		if err != nil || resp.StatusCode != http.StatusTooManyRequests || resp.Header.Get("Retry-After") == "" {
+			t.Fatalf("connection over the limit: got %v, %v", resp, err)
 		}
 		conn.Close()
 	}
 	io.WriteString(held, "GET /v1/status/leader HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n")
-	if answer, err := http.ReadResponse(bufio.NewReader(held), nil); err != nil || answer.StatusCode != http.StatusOK {
-		t.Errorf("a connection of before gets %v, %v", answer, err)
+	if resp, err := http.ReadResponse(bufio.NewReader(held), nil); err != nil || resp.StatusCode != http.StatusOK {
+		t.Errorf("existing connection: got %v, %v", resp, err)
 	}
 }
 
-// Random bytes at each port change nothing.
+// Random bytes on any port do not affect the agent.
 func TestRandomBytes(t *testing.T) {
 	noLeaks(t)
 	s := start(t, t.TempDir())
@@ -367,7 +367,7 @@ func TestRandomBytes(t *testing.T) {
 		for _, address := range streams {
 			conn, err := net.Dial("tcp", address)
 			if err != nil {
-				t.Fatalf("%s is gone: %v", address, err)
+				t.Fatalf("dial %s: %v", address, err)
 			}
 			conn.Write(noise(round))
 			conn.Close()
@@ -383,17 +383,17 @@ func TestRandomBytes(t *testing.T) {
 			conn.Close()
 		}
 	}
-	s.eventually("all is as before", func() bool { return runtime.NumGoroutine() <= before+5 })
-	s.serves()
+	s.eventually("the goroutine count is back to normal", func() bool { return runtime.NumGoroutine() <= before+5 })
+	s.checkHealthy()
 	if got := s.dig("consul.service.consul.", 1); len(got.Answer) != 1 {
-		t.Errorf("DNS answers %v", got)
+		t.Errorf("DNS response = %v", got)
 	}
 	if got := s.get("/v1/agent/members"); strings.Count(got, `"Name":`) != 1 {
-		t.Errorf("the members are %s", got)
+		t.Errorf("members = %s", got)
 	}
 }
 
-// noise is random, often after a byte that means something to one of the protocols.
+// noise returns random bytes, often with a first byte that selects one of the protocols.
 func noise(round int) []byte {
 	b := make([]byte, 1+round*round)
 	rand.Read(b)

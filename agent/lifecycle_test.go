@@ -15,17 +15,17 @@ import (
 	"github.com/shirou/gopsutil/v4/host"
 )
 
-func TestServesWhatIsRegistered(t *testing.T) {
+func TestServesKVAndDNS(t *testing.T) {
 	noLeaks(t)
 	s := start(t, t.TempDir())
 	s.put("/v1/kv/a", "1")
 	if got := s.get("/v1/kv/a?raw"); got != "1" {
-		t.Errorf("the key holds %q", got)
+		t.Errorf("value = %q", got)
 	}
 	s.put("/v1/agent/service/register", `{"Name": "web", "Port": 80, "Address": "10.0.0.7"}`)
 	s.eventually("web is found by DNS", func() bool { return len(s.dig("web.service.consul.", dns.TypeA).Answer) == 1 })
 	if got := s.dig("web.service.consul.", dns.TypeSRV).Answer[0].(*dns.SRV).Port; got != 80 {
-		t.Errorf("SRV says port %d", got)
+		t.Errorf("SRV port = %d", got)
 	}
 	if got := s.dig("consul.service.consul.", dns.TypeA).Answer; len(got) != 1 {
 		t.Errorf("consul.service.consul is %v", got)
@@ -44,7 +44,7 @@ func TestStopTwice(t *testing.T) {
 
 func TestStopWithoutStart(t *testing.T) {
 	noLeaks(t)
-	s, err := newSubject(t, basis(t, t.TempDir()))
+	s, err := newTestAgent(t, serverHCL(t, t.TempDir()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,8 +53,8 @@ func TestStopWithoutStart(t *testing.T) {
 	}
 }
 
-// Blocking reads, streams and connections that say nothing must not hold up the end.
-func TestStopEndsWhatIsOpen(t *testing.T) {
+// Blocking queries, streams and idle connections must not delay shutdown.
+func TestStopClosesOpenRequests(t *testing.T) {
 	noLeaks(t)
 	s := start(t, t.TempDir())
 	ended := make(chan struct{}, 4)
@@ -75,7 +75,7 @@ func TestStopEndsWhatIsOpen(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer idle.Close()
-	s.eventually("all are connected", func() bool {
+	s.eventually("all clients are connected", func() bool {
 		return s.conns.Counts()["127.0.0.1"] >= 5
 	})
 	if err := s.Stop(); err != nil {
@@ -99,23 +99,23 @@ func TestRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	if id != first.NodeID || index == "" {
-		t.Errorf("the file holds the id %q, the agent has %q", id, first.NodeID)
+		t.Errorf("node-id contains %q, but the agent has %q", id, first.NodeID)
 	}
 	second := start(t, dir)
 	if second.NodeID != id {
-		t.Errorf("the id was %s and is %s", id, second.NodeID)
+		t.Errorf("node ID changed from %s to %s", id, second.NodeID)
 	}
 	if got := second.get("/v1/kv/a?raw"); got != "1" {
-		t.Errorf("the key holds %q", got)
+		t.Errorf("value = %q", got)
 	}
 	if got := second.get("/v1/agent/services"); !strings.Contains(got, `"web"`) {
-		t.Errorf("the agent has %s", got)
+		t.Errorf("services = %s", got)
 	}
 	second.eventually("the check is passing in the catalog again", func() bool {
 		return strings.Contains(second.get("/v1/health/service/web?passing"), `"Output":"well"`)
 	})
 	if got := second.get("/v1/catalog/nodes"); strings.Count(got, `"Node":`) != 1 {
-		t.Errorf("the catalog has %s", got)
+		t.Errorf("nodes = %s", got)
 	}
 }
 
@@ -138,44 +138,44 @@ func TestFailedStartLeavesNothing(t *testing.T) {
 			noLeaks(t)
 			dir := t.TempDir()
 			pid := filepath.Join(dir, "pid")
-			base := basis(t, dir) + fmt.Sprintf("\npid_file = %q", pid)
-			s, err := newSubject(t, base, fmt.Sprintf("ports { %s = %d }", strings.TrimPrefix(key, "ports."), port))
+			base := serverHCL(t, dir) + fmt.Sprintf("\npid_file = %q", pid)
+			s, err := newTestAgent(t, base, fmt.Sprintf("ports { %s = %d }", strings.TrimPrefix(key, "ports."), port))
 			if err != nil {
 				t.Fatal(err)
 			}
 			err = s.Start()
 			if err == nil {
 				s.Stop()
-				t.Fatal("it started")
+				t.Fatal("Start succeeded on a port that is in use")
 			}
 			if !strings.Contains(err.Error(), key) || !strings.Contains(err.Error(), fmt.Sprint(port)) {
 				t.Errorf("the error does not name the key and the port: %v", err)
 			}
 			if _, err := os.Stat(pid); err == nil {
-				t.Error("the pid file is left")
+				t.Error("the PID file was not removed")
 			}
-			again, err := newSubject(t, base)
+			again, err := newTestAgent(t, base)
 			if err != nil {
 				t.Fatal(err)
 			}
 			if err := again.Start(); err != nil {
-				t.Errorf("nothing may be left in the way: %v", err)
+				t.Errorf("start after a failed start: %v", err)
 			}
 			again.Stop()
 		})
 	}
 }
 
-func TestDataDirectoryOfAnother(t *testing.T) {
+func TestDataDirectoryInUse(t *testing.T) {
 	noLeaks(t)
 	dir := t.TempDir()
 	start(t, dir)
-	second, err := newSubject(t, basis(t, dir))
+	second, err := newTestAgent(t, serverHCL(t, dir))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err = second.Start(); err == nil || !strings.Contains(err.Error(), dir) || !strings.Contains(err.Error(), "in use by another agent") {
-		t.Errorf("the second agent in one data_dir says %v", err)
+		t.Errorf("second agent in the same data_dir: %v", err)
 	}
 }
 
@@ -195,7 +195,7 @@ func TestNodeID(t *testing.T) {
 			if err := os.WriteFile(filepath.Join(dir, "node-id"), []byte(c.file), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			s, err := newSubject(t, basis(t, dir), c.hcl)
+			s, err := newTestAgent(t, serverHCL(t, dir), c.hcl)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -203,7 +203,7 @@ func TestNodeID(t *testing.T) {
 			defer s.Stop()
 			if c.fails != "" {
 				if err == nil || !strings.Contains(err.Error(), c.fails) || !strings.Contains(err.Error(), filepath.Join(dir, "node-id")) {
-					t.Errorf("it says %v", err)
+					t.Errorf("got error %v", err)
 				}
 				return
 			}
@@ -214,14 +214,14 @@ func TestNodeID(t *testing.T) {
 	}
 }
 
-// A node that may go by its host has the id that Consul gave it there.
+// A node ID derived from the host ID matches the one that Consul derives.
 func TestNodeIDOfHost(t *testing.T) {
 	if got := idOfHost("3d1219c7-c4c5-404a-aa1f-6d2a48adfda4"); got != "333a158e-0d38-e425-ad6a-b7db4732c648" {
 		t.Errorf("got %s", got)
 	}
 	var ids []string
 	for range 2 {
-		s, err := newSubject(t, basis(t, t.TempDir()), "disable_host_node_id = false")
+		s, err := newTestAgent(t, serverHCL(t, t.TempDir()), "disable_host_node_id = false")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -232,7 +232,7 @@ func TestNodeIDOfHost(t *testing.T) {
 		s.Stop()
 	}
 	if id, err := host.HostID(); err == nil && id != "" && (ids[0] != ids[1] || ids[0] != idOfHost(id)) {
-		t.Errorf("the host is %s, and its nodes %v", id, ids)
+		t.Errorf("host ID %s produced the node IDs %v", id, ids)
 	}
 }
 
@@ -240,15 +240,15 @@ func TestPIDFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "pid")
 	s := start(t, t.TempDir(), fmt.Sprintf("pid_file = %q", path))
 	if got := read(t, path); got != fmt.Sprint(os.Getpid()) {
-		t.Errorf("the file holds %q", got)
+		t.Errorf("the PID file contains %q", got)
 	}
 	s.Stop()
 	if _, err := os.Stat(path); !os.IsNotExist(err) {
-		t.Errorf("after the end: %v", err)
+		t.Errorf("after Stop: %v", err)
 	}
 }
 
-func TestTellsSystemd(t *testing.T) {
+func TestNotifiesSystemd(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "notify")
 	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
@@ -276,13 +276,13 @@ func TestTellsSystemd(t *testing.T) {
 func TestUnixSocket(t *testing.T) {
 	noLeaks(t)
 	path := filepath.Join(t.TempDir(), "http.sock")
-	left, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
+	stale, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	left.SetUnlinkOnClose(false)
-	left.Close() // as an agent leaves it that was killed
-	s, err := newSubject(t, basis(t, t.TempDir()), fmt.Sprintf(`addresses { http = "unix://%s" } unix_sockets { mode = "0620" }`, path))
+	stale.SetUnlinkOnClose(false)
+	stale.Close() // as left behind by a killed agent
+	s, err := newTestAgent(t, serverHCL(t, t.TempDir()), fmt.Sprintf(`addresses { http = "unix://%s" } unix_sockets { mode = "0620" }`, path))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -295,19 +295,19 @@ func TestUnixSocket(t *testing.T) {
 	}
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true,
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", path) }}}
-	answer, err := client.Get("http://agent/v1/status/leader")
+	resp, err := client.Get("http://agent/v1/status/leader")
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		t.Errorf("status %d", answer.StatusCode)
+	resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		t.Errorf("status %d", resp.StatusCode)
 	}
 	if err := s.Stop(); err != nil {
 		t.Error(err)
 	}
 	if _, err := os.Stat(path); !os.IsNotExist(err) {
-		t.Errorf("after the end: %v", err)
+		t.Errorf("after Stop: %v", err)
 	}
 }
 
@@ -323,7 +323,7 @@ func TestLeavesOn(t *testing.T) {
 		{"server = false bootstrap = false", true, true},
 		{"server = false bootstrap = false skip_leave_on_interrupt = true leave_on_terminate = false", false, false},
 	} {
-		s, err := newSubject(t, basis(t, t.TempDir()), c.hcl)
+		s, err := newTestAgent(t, serverHCL(t, t.TempDir()), c.hcl)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -343,10 +343,10 @@ func TestLeaveOverHTTP(t *testing.T) {
 	s.put("/v1/agent/leave", "")
 	select {
 	case <-s.Left():
-	case <-within(t).Done():
-		t.Fatal("it never left")
+	case <-timeoutCtx(t).Done():
+		t.Fatal("the agent did not leave")
 	}
-	if err := s.Leave(within(t)); err != nil {
+	if err := s.Leave(timeoutCtx(t)); err != nil {
 		t.Errorf("leaving twice: %v", err)
 	}
 }

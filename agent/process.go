@@ -22,7 +22,7 @@ func (a *Agent) ReloadNow() { _ = a.Reload() }
 // DumpMetrics writes the metrics of the last interval as text.
 func (a *Agent) DumpMetrics(w io.Writer) error { return a.Metrics.Summary().Dump(w) }
 
-// Welcome prints the startup banner and logs the agent's listeners.
+// LogStartup prints the startup banner and logs the agent's listeners.
 func (a *Agent) Welcome() {
 	a.printBanner()
 	for _, l := range a.listeners {

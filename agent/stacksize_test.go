@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-// A goroutine's stack doubles when it is full. The frames from net/http to view fit into 4 KiB by little: one that grows by
-// a hundred bytes costs every request that waits another 4 KiB, which this test notices.
-func TestWaitingRequestsHaveSmallStacks(t *testing.T) {
+// A goroutine's stack doubles when it is full. The frames from net/http to package view barely fit in 4 KiB, so another hundred
+// bytes would cost every blocking query another 4 KiB.
+func TestBlockingQueriesHaveSmallStacks(t *testing.T) {
 	const waiters = 400
 	s := start(t, t.TempDir(), `limits { http_max_conns_per_client = 1000 }`)
 	s.put("/v1/agent/service/register", `{"Name":"web"}`)
@@ -31,34 +31,34 @@ func TestWaitingRequestsHaveSmallStacks(t *testing.T) {
 		defer conn.Close()
 		fmt.Fprintf(conn, "GET /v1/health/service/web?index=%s HTTP/1.1\r\nHost: %s\r\n\r\n", response.Header.Get("X-Consul-Index"), conn.RemoteAddr())
 	}
-	s.eventually("all wait for a change", func() bool { return running("lictor/internal/view.(*entry).wait") >= waiters })
+	s.eventually("all queries are blocking", func() bool { return running("lictor/internal/view.(*entry).wait") >= waiters })
 	each := 0
-	for range 10 { // each collection halves the stacks of goroutines that need less by now
+	for range 10 { // each collection halves oversized stacks
 		if each = (stacks() - before) / waiters; each <= 8<<10 {
 			return
 		}
 	}
-	t.Errorf("a request that waits has %d bytes of stacks", each)
+	t.Errorf("a blocking query uses %d bytes of stack", each)
 }
 
-// running counts the goroutines that are within a function.
+// running counts the goroutines that have a function on their stack.
 func running(function string) int {
 	records := make([]runtime.StackRecord, 10_000)
 	n, ok := runtime.GoroutineProfile(records)
 	if !ok {
 		return 0
 	}
-	within := 0
+	count := 0
 	for _, r := range records[:n] {
 		for frames, more := runtime.CallersFrames(r.Stack()), true; more; {
 			var f runtime.Frame
 			if f, more = frames.Next(); f.Function == function {
-				within++
+				count++
 				break
 			}
 		}
 	}
-	return within
+	return count
 }
 
 func stacks() int {

@@ -43,37 +43,37 @@ import (
 	"lictor/raftstore/verify"
 )
 
-// A stranger may do nothing. It counts what it was asked for.
-type stranger struct {
-	id    string
-	asked atomic.Int64
+// denyAll is an authorizer that denies everything and counts its checks.
+type denyAll struct {
+	id     string
+	checks atomic.Int64
 }
 
-func (s *stranger) Allow(acl.Resource, string, acl.Access) bool { s.asked.Add(1); return false }
-func (s *stranger) ID() string                                  { return s.id }
-func (s *stranger) Accessor() string                            { return s.id }
+func (s *denyAll) Allow(acl.Resource, string, acl.Access) bool { s.checks.Add(1); return false }
+func (s *denyAll) ID() string                                  { return s.id }
+func (s *denyAll) Accessor() string                            { return s.id }
 
-// A porter resolves tokens: "" may do everything, any other is a stranger of its own.
-type porter struct{ strangers map[string]*stranger }
+// fakeResolver allows everything for the empty token and resolves any other to its own denyAll.
+type fakeResolver struct{ authorizers map[string]*denyAll }
 
-func (p *porter) resolve(_ context.Context, token string) (acl.Authorizer, error) {
+func (p *fakeResolver) resolve(_ context.Context, token string) (acl.Authorizer, error) {
 	if token == "" {
 		return acl.AllowAll(), nil
 	}
-	return p.strangers[token], nil
+	return p.authorizers[token], nil
 }
 
-func (p *porter) next() *stranger {
-	s := &stranger{id: fmt.Sprintf("stranger-%d", len(p.strangers))}
-	p.strangers[s.id] = s
+func (p *fakeResolver) next() *denyAll {
+	s := &denyAll{id: fmt.Sprintf("denied-%d", len(p.authorizers))}
+	p.authorizers[s.id] = s
 	return s
 }
 
-// guarded runs an agent full of secrets and gives who resolves its tokens.
-func guarded(t *testing.T) (*subject, *porter, string) {
+// startWithSecrets starts an agent whose data all contains "secret". It also returns the token resolver and a session ID.
+func startWithSecrets(t *testing.T) (*testAgent, *fakeResolver, string) {
 	t.Helper()
-	p := &porter{strangers: map[string]*stranger{}}
-	s, err := newSubject(t, basis(t, t.TempDir()), `acl { enabled = true default_policy = "deny" tokens { initial_management = "00000000-aaaa-4aaa-8aaa-000000000001" } }
+	p := &fakeResolver{authorizers: map[string]*denyAll{}}
+	s, err := newTestAgent(t, serverHCL(t, t.TempDir()), `acl { enabled = true default_policy = "deny" tokens { initial_management = "00000000-aaaa-4aaa-8aaa-000000000001" } }
 		enable_debug = true node_name = "secret-node" node_meta { m = "secret" }
 		consul { coordinate { update_period = "10ms" } }`)
 	if err != nil {
@@ -84,38 +84,38 @@ func guarded(t *testing.T) (*subject, *porter, string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { s.Stop() })
-	s.eventually("the node is there", func() bool { return strings.Contains(s.get("/v1/catalog/nodes"), "secret-node") })
+	s.eventually("the node is registered", func() bool { return strings.Contains(s.get("/v1/catalog/nodes"), "secret-node") })
 	s.put("/v1/kv/secret/key", "secret value")
 	s.put("/v1/agent/service/register", `{"ID": "secret-id", "Name": "secret-service", "Address": "10.6.6.6", "Port": 1, "Connect": {"Native": true}, "Check": {"CheckID": "secret-check", "TTL": "1h", "Status": "passing"}}`)
-	s.eventually("the service is there", func() bool {
+	s.eventually("the service is registered", func() bool {
 		return strings.Contains(s.get("/v1/health/service/secret-service"), "secret-check")
 	})
 	s.put("/v1/config", `{"Kind": "service-defaults", "Name": "secret-service"}`)
 	s.put("/v1/connect/intentions/exact?source=secret-caller&destination=secret-service", `{"Action": "allow"}`)
 	s.put("/v1/coordinate/update", `{"Node": "secret-node", "Coord": {"Vec": [0,0,0,0,0,0,0,0], "Error": 1.5, "Height": 0.1, "Adjustment": 0}}`)
-	s.eventually("the place is there", func() bool { return strings.Contains(s.get("/v1/coordinate/nodes"), "secret-node") })
+	s.eventually("the coordinate is stored", func() bool { return strings.Contains(s.get("/v1/coordinate/nodes"), "secret-node") })
 	s.put("/v1/event/fire/secret-event", "")
-	s.eventually("the event is there", func() bool { return strings.Contains(s.get("/v1/event/list"), "secret-event") })
-	s.ask("POST", "/v1/query", `{"Name": "secret-query", "Service": {"Service": "secret-service"}}`)
-	status, text := s.ask("PUT", "/v1/session/create", `{"Name": "secret-session"}`)
+	s.eventually("the event is listed", func() bool { return strings.Contains(s.get("/v1/event/list"), "secret-event") })
+	s.call("POST", "/v1/query", `{"Name": "secret-query", "Service": {"Service": "secret-service"}}`)
+	status, text := s.call("PUT", "/v1/session/create", `{"Name": "secret-session"}`)
 	if status != http.StatusOK {
 		t.Fatalf("%d %s", status, text)
 	}
 	return s, p, s.fields(text)["ID"].(string)
 }
 
-// someID is an identifier of nothing.
-const someID = "12345678-0000-4000-8000-000000000000"
+// unknownID is a valid UUID that identifies nothing.
+const unknownID = "12345678-0000-4000-8000-000000000000"
 
-// secretQuery is the ID of the prepared query.
-func (s *subject) secretQuery() string {
+// secretQuery returns the ID of the prepared query.
+func (s *testAgent) secretQuery() string {
 	id, _, _ := strings.Cut(strings.TrimPrefix(s.get("/v1/query"), `[{"ID":"`), `"`)
 	return id
 }
 
-// visits are the requests that are good apart from the token, by method and path. What is not here is asked for as it
-// stands, and with "secret" behind a slash at the end.
-func visits(session, query string) map[string]struct{ path, body string } {
+// validRequests returns requests that are valid apart from the token, by method and path. Other endpoints are requested without a
+// body, with "secret" appended if the path ends in a slash.
+func validRequests(session, query string) map[string]struct{ path, body string } {
 	return map[string]struct{ path, body string }{
 		"POST /v1/discovery-chain/":                {"secret-service", `{}`},
 		"PUT /v1/internal/service-virtual-ip":      {"", `{"Service": "secret-service", "ManualVIPs": ["10.6.6.7"]}`},
@@ -126,24 +126,24 @@ func visits(session, query string) map[string]struct{ path, body string } {
 		"PUT /v1/query/":                           {query, `{"Name": "secret-query", "Service": {"Service": "secret-service"}}`},
 		"DELETE /v1/query/":                        {query, ""},
 		"PUT /v1/acl/policy":                       {"", `{"Name": "mine"}`},
-		"PUT /v1/acl/policy/":                      {someID, `{"Name": "mine"}`},
-		"GET /v1/acl/policy/":                      {someID, ""},
-		"DELETE /v1/acl/policy/":                   {someID, ""},
+		"PUT /v1/acl/policy/":                      {unknownID, `{"Name": "mine"}`},
+		"GET /v1/acl/policy/":                      {unknownID, ""},
+		"DELETE /v1/acl/policy/":                   {unknownID, ""},
 		"PUT /v1/acl/role":                         {"", `{"Name": "mine"}`},
-		"PUT /v1/acl/role/":                        {someID, `{"Name": "mine"}`},
-		"GET /v1/acl/role/":                        {someID, ""},
-		"DELETE /v1/acl/role/":                     {someID, ""},
+		"PUT /v1/acl/role/":                        {unknownID, `{"Name": "mine"}`},
+		"GET /v1/acl/role/":                        {unknownID, ""},
+		"DELETE /v1/acl/role/":                     {unknownID, ""},
 		"PUT /v1/acl/token":                        {"", `{}`},
-		"PUT /v1/acl/token/":                       {someID, `{}`},
-		"GET /v1/acl/token/":                       {someID, ""},
-		"DELETE /v1/acl/token/":                    {someID, ""},
+		"PUT /v1/acl/token/":                       {unknownID, `{}`},
+		"GET /v1/acl/token/":                       {unknownID, ""},
+		"DELETE /v1/acl/token/":                    {unknownID, ""},
 		"POST /v1/acl/templated-policy/preview/":   {"builtin/service", `{"Name": "secret"}`},
 		"PUT /v1/acl/auth-method":                  {"", `{"Name": "mine", "Type": "jwt"}`},
 		"PUT /v1/acl/auth-method/":                 {"mine", `{"Type": "jwt"}`},
 		"PUT /v1/acl/binding-rule":                 {"", `{"AuthMethod": "mine"}`},
-		"PUT /v1/acl/binding-rule/":                {someID, `{"AuthMethod": "mine"}`},
-		"GET /v1/acl/binding-rule/":                {someID, ""},
-		"DELETE /v1/acl/binding-rule/":             {someID, ""},
+		"PUT /v1/acl/binding-rule/":                {unknownID, `{"AuthMethod": "mine"}`},
+		"GET /v1/acl/binding-rule/":                {unknownID, ""},
+		"DELETE /v1/acl/binding-rule/":             {unknownID, ""},
 		"POST /v1/acl/explain":                     {"", `{"Resource": "key", "Access": "read"}`},
 		"POST /v1/acl/login":                       {"", `{"AuthMethod": "none"}`},
 		"POST /v1/acl/oidc/auth-url":               {"", `{"AuthMethod": "none"}`},
@@ -156,9 +156,9 @@ func visits(session, query string) map[string]struct{ path, body string } {
 		"GET /v1/config/":                          {"service-defaults/secret-service", ""},
 		"DELETE /v1/config/":                       {"service-defaults/secret-service", ""},
 		"POST /v1/connect/intentions":              {"", `{"SourceName": "x", "DestinationName": "secret-service", "Action": "allow"}`},
-		"GET /v1/connect/intentions/":              {someID, ""},
-		"PUT /v1/connect/intentions/":              {someID, `{"SourceName": "x", "DestinationName": "secret-service", "Action": "allow"}`},
-		"DELETE /v1/connect/intentions/":           {someID, ""},
+		"GET /v1/connect/intentions/":              {unknownID, ""},
+		"PUT /v1/connect/intentions/":              {unknownID, `{"SourceName": "x", "DestinationName": "secret-service", "Action": "allow"}`},
+		"DELETE /v1/connect/intentions/":           {unknownID, ""},
 		"GET /v1/connect/intentions/check":         {"?source=x&destination=secret-service", ""},
 		"GET /v1/connect/intentions/exact":         {"?source=secret-caller&destination=secret-service", ""},
 		"PUT /v1/connect/intentions/exact":         {"?source=x&destination=secret-service", `{"Action": "deny"}`},
@@ -222,111 +222,111 @@ func visits(session, query string) map[string]struct{ path, body string } {
 	}
 }
 
-// public are the paths that answer everybody, and why.
-var public = map[string]string{
+// publicPaths lists the endpoints that need no permission, with the reason.
+var publicPaths = map[string]string{
 	"GET /v1/internal/ui/oidc-auth-methods": "the login form needs the names",
 
-	"GET /v1/status/leader":           "which server leads is told to everybody, as by Consul",
+	"GET /v1/status/leader":           "the leader is public, as in Consul",
 	"GET /v1/agent/ready":             "readiness probes have no token",
-	"GET /v1/status/peers":            "which servers there are is told to everybody, as by Consul",
-	"GET /v1/catalog/datacenters":     "which datacenters there are is no secret",
-	"GET /v1/coordinate/datacenters":  "which datacenters there are is no secret",
-	"GET /v1/acl/replication":         "it tells nothing but that there is one datacenter",
-	"POST /v1/internal/acl/authorize": "to each its own",
-	"POST /v1/acl/login":              "whoever can prove something",
-	"POST /v1/acl/oidc/auth-url":      "whoever wants to prove something",
-	"POST /v1/acl/oidc/callback":      "whoever can prove something",
-	"POST /v1/acl/logout":             "to each its own",
-	"PUT /v1/acl/bootstrap":           "whoever comes first, once",
-	"GET /v1/acl/token/self":          "to each its own",
+	"GET /v1/status/peers":            "the peer list is public, as in Consul",
+	"GET /v1/catalog/datacenters":     "datacenter names are public",
+	"GET /v1/coordinate/datacenters":  "datacenter names are public",
+	"GET /v1/acl/replication":         "replication status is public",
+	"POST /v1/internal/acl/authorize": "concerns only the caller's token",
+	"POST /v1/acl/login":              "the login credential authorizes it",
+	"POST /v1/acl/oidc/auth-url":      "starts a login",
+	"POST /v1/acl/oidc/callback":      "the login credential authorizes it",
+	"POST /v1/acl/logout":             "concerns only the caller's token",
+	"PUT /v1/acl/bootstrap":           "succeeds only once",
+	"GET /v1/acl/token/self":          "concerns only the caller's token",
 	"GET /v1/connect/ca/roots":        "root certificates are public",
 	"GET /v1/agent/connect/ca/roots":  "root certificates are public",
-	"GET /v1/agent/version":           "which version this is is told to everybody, as Consul documents it",
+	"GET /v1/agent/version":           "the version is public, as Consul documents",
 
 	"GET /v1/internal/ui/metrics-proxy/": "it only returns an error",
 }
 
 var secrets = regexp.MustCompile(`secret|10\.6\.6\.6`)
 
-// Each path asks whether the token may do what it is about to do, and refuses it or leaves out what may not be seen. A
-// new path is in this test by itself: if it fails, the path does not ask, or its row is missing in visits.
-func TestEveryPathAsks(t *testing.T) {
-	s, p, session := guarded(t)
-	good := visits(session, s.secretQuery())
+// Every endpoint checks the token's permissions, and denies the request or filters the response. New endpoints are included
+// automatically: one that fails either has no ACL check or needs a row in validRequests.
+func TestEveryPathChecksACLs(t *testing.T) {
+	s, p, session := startWithSecrets(t)
+	good := validRequests(session, s.secretQuery())
 	before := s.server.Raft.Stats()["last_log_index"]
 	for _, e := range httpapi.Endpoints() {
 		for _, method := range e.Methods {
 			name := method + " " + e.Path
-			visit := good[name]
+			request := good[name]
 			if _, known := good[name]; !known && strings.HasSuffix(e.Path, "/") {
-				visit.path = "secret"
+				request.path = "secret"
 			}
-			for _, more := range []string{"", "recurse", "keys", "raw", "history", "revision=1", "stale", "cached", `filter=Node=="secret-node"`} {
-				if more != "" && (method != "GET" || more != "stale" && more != "cached" && more[0] != 'f' && e.Path != "/v1/kv/") {
+			for _, param := range []string{"", "recurse", "keys", "raw", "history", "revision=1", "stale", "cached", `filter=Node=="secret-node"`} {
+				if param != "" && (method != "GET" || param != "stale" && param != "cached" && param[0] != 'f' && e.Path != "/v1/kv/") {
 					continue
 				}
-				path := e.Path + visit.path
+				path := e.Path + request.path
 				switch {
-				case more != "" && strings.Contains(path, "?"):
-					path += "&" + more
-				case more != "":
-					path += "?" + more
+				case param != "" && strings.Contains(path, "?"):
+					path += "&" + param
+				case param != "":
+					path += "?" + param
 				}
-				who := p.next()
-				status, text := s.askAs(who.id, method, path, visit.body)
-				judge(t, name, verdict{path: path, status: status, text: text, asked: who.asked.Load() > 0})
+				az := p.next()
+				status, text := s.callAs(az.id, method, path, request.body)
+				checkPathResult(t, name, pathResult{path: path, status: status, text: text, checked: az.checks.Load() > 0})
 			}
 		}
 	}
 	for _, path := range []string{"/debug/pprof/", "/debug/pprof/heap", "/debug/pprof/cmdline", "/debug/pprof/symbol", "/debug/pprof/profile", "/debug/pprof/trace"} {
-		if status, text := s.askAs(p.next().id, "GET", path, ""); status != http.StatusForbidden {
-			t.Errorf("GET %s answers a stranger %d %s", path, status, text)
+		if status, text := s.callAs(p.next().id, "GET", path, ""); status != http.StatusForbidden {
+			t.Errorf("GET %s without permission: %d %s", path, status, text)
 		}
 	}
 	if after := s.server.Raft.Stats()["last_log_index"]; before != after {
-		t.Errorf("a stranger has caused writes: the log was at %s and is at %s", before, after)
+		t.Errorf("requests without permission caused writes: last log index went from %s to %s", before, after)
 	}
 }
 
-// A verdict is how a path has met a stranger.
-type verdict struct {
-	path   string
-	status int
-	text   string
-	asked  bool
+// pathResult is an endpoint's response to a token without permissions.
+type pathResult struct {
+	path    string
+	status  int
+	text    string
+	checked bool
 }
 
-func judge(t *testing.T, name string, v verdict) {
+func checkPathResult(t *testing.T, name string, v pathResult) {
 	t.Helper()
 	switch {
-	case public[name] != "" && strings.Contains(v.text, "lacks permission"):
-		t.Errorf("%s is for everybody, and a stranger gets %s", name, v.text)
-	case public[name] != "", v.status == http.StatusNotImplemented, v.status == http.StatusUnauthorized && v.text == "ACL support disabled":
+	case publicPaths[name] != "" && strings.Contains(v.text, "lacks permission"):
+		t.Errorf("%s is public, but returned %s", name, v.text)
+	case publicPaths[name] != "", v.status == http.StatusNotImplemented, v.status == http.StatusUnauthorized && v.text == "ACL support disabled":
 		return
-	case strings.HasPrefix(v.text, "Failed to create boolean expression evaluator"): // nothing was looked at yet
-	case !v.asked:
-		t.Errorf("%s: nobody was asked, and the answer is %d %.200s", name, v.status, v.text)
+	case strings.HasPrefix(v.text, "Failed to create boolean expression evaluator"): // no data has been read yet
+	case !v.checked:
+		t.Errorf("%s: no ACL check; response is %d %.200s", name, v.status, v.text)
 	case v.status == http.StatusForbidden:
 		if !strings.Contains(v.text, "Permission denied") {
 			t.Errorf("%s: %s", name, v.text)
 		}
 	case name == "PUT /v1/txn":
 		if v.status != http.StatusConflict || !strings.Contains(v.text, "Permission denied") {
-			t.Errorf("%s answers a stranger %d %s", name, v.status, v.text)
+			t.Errorf("%s without permission: %d %s", name, v.status, v.text)
 		}
 	case !strings.HasPrefix(name, "GET "):
-		t.Errorf("%s: a stranger gets %d %.200s", name, v.status, v.text)
+		t.Errorf("%s without permission: %d %.200s", name, v.status, v.text)
 	case secrets.MatchString(v.text):
-		t.Errorf("%s (%s): a stranger sees %.300s", name, v.path, v.text)
+		t.Errorf("%s (%s) leaks %.300s", name, v.path, v.text)
 	case v.status != http.StatusOK && v.status != http.StatusNotFound:
-		t.Errorf("%s (%s): a stranger gets %d %.200s; its row in visits may be missing", name, v.path, v.status, v.text)
+		t.Errorf("%s (%s) without permission: %d %.200s; its row in validRequests may be missing", name, v.path, v.status, v.text)
 	}
 }
 
-// askAs is ask with a token.
-func (s *subject) askAs(token, method, path, body string) (int, string) {
+// callAs is like call but sends a token.
+func (s *testAgent) callAs(token, method, path, body string) (int, string) {
 	s.t.Helper()
-	request, err := http.NewRequestWithContext(within(s.t), method, s.url(path), strings.NewReader(body))
+	request, err := http.NewRequestWithContext(timeoutCtx(s.t), method, s.url(path), strings.NewReader(body))
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -334,24 +334,24 @@ func (s *subject) askAs(token, method, path, body string) (int, string) {
 	return s.do(request)
 }
 
-// A trial is a method or a query, called by somebody.
-type trial func(t *testing.T, s *subject, az *stranger) (reply any, err error)
+// An rpcCase runs one RPC method or query with the given authorizer.
+type rpcCase func(t *testing.T, s *testAgent, az *denyAll) (reply any, err error)
 
-func method[A, R any](m rpc.Method[A, R], args A) (string, trial) {
-	return m.Name, func(t *testing.T, s *subject, az *stranger) (any, error) {
+func method[A, R any](m rpc.Method[A, R], args A) (string, rpcCase) {
+	return m.Name, func(t *testing.T, s *testAgent, az *denyAll) (any, error) {
 		var reply R
-		err := s.server.Registry.Dispatch(within(t), az, m.Name, &args, &reply)
+		err := s.server.Registry.Dispatch(timeoutCtx(t), az, m.Name, &args, &reply)
 		return reply, err
 	}
 }
 
-func query[A comparable, R any](q rpc.Query[A, R], args A) (string, trial) {
-	return q.Name, func(t *testing.T, s *subject, az *stranger) (any, error) {
-		answer, err := view.Read(within(t), s.views, q, &view.Options{Header: rpc.Header{Token: az.id}}, args)
+func query[A comparable, R any](q rpc.Query[A, R], args A) (string, rpcCase) {
+	return q.Name, func(t *testing.T, s *testAgent, az *denyAll) (any, error) {
+		resp, err := view.Read(timeoutCtx(t), s.views, q, &view.Options{Header: rpc.Header{Token: az.id}}, args)
 		if err != nil {
 			return nil, err
 		}
-		return answer.Value(), nil
+		return resp.Value(), nil
 	}
 }
 
@@ -364,30 +364,30 @@ func foreignServiceCSR() ca.CSRRequest {
 	return ca.CSRRequest{CSR: csr}
 }
 
-// publicMethods answer everybody.
+// publicMethods need no permission.
 var publicMethods = []string{"Topology.PeeredServices", "Status.Leader", "Status.Peers", "Coordinate.Datacenters", "Catalog.Datacenters", "ConnectCA.Roots", "Servers.Invite", "Operator.LogStats", "Raft.ReadIndex",
 	"Raft.Digest", "Raft.PublishVerifyReport", // only servers can call them
-	"AutoConfig.InitialConfiguration", "AutoConfig.AgentToken", // which asks the token that introduces
-	"ACL.Bootstrap", "ACL.Login", "ACL.OIDCMethodList", "ACL.OIDCAuthURL", "ACL.OIDCCallback", "ACL.Logout", "ACL.TokenSelf", "ACL.TokenLinks", "ACL.Resolve", "ACL.ResolveGlobal", "ACL.ReplicationStatus"} // whoever comes first; to each its own
+	"AutoConfig.InitialConfiguration", "AutoConfig.AgentToken", // the intro token authorizes them
+	"ACL.Bootstrap", "ACL.Login", "ACL.OIDCMethodList", "ACL.OIDCAuthURL", "ACL.OIDCCallback", "ACL.Logout", "ACL.TokenSelf", "ACL.TokenLinks", "ACL.Resolve", "ACL.ResolveGlobal", "ACL.ReplicationStatus"} // bootstrap, login, or only the caller's own token
 
-// Each method and query asks, in its own service and not only in the HTTP API. If this fails for a new one, its row is
-// missing below, or it does not ask.
-func TestEveryMethodAsks(t *testing.T) {
-	s, p, id := guarded(t)
-	trials := map[string]trial{}
-	add := func(name string, do trial) { trials[name] = do }
+// Every RPC method and query checks permissions in its service, not only in the HTTP API. A new one that fails either has no ACL
+// check or needs a row below.
+func TestEveryMethodChecksACLs(t *testing.T) {
+	s, p, id := startWithSecrets(t)
+	cases := map[string]rpcCase{}
+	add := func(name string, do rpcCase) { cases[name] = do }
 	add(method(aclstore.BootstrapMethod, aclstore.Bootstrap{}))
 	add(method(aclstore.SetPolicyMethod, aclstore.PolicyChange{Policy: aclstore.Policy{Name: "mine"}}))
-	add(method(aclstore.DeletePolicyMethod, aclstore.ByID{ID: someID}))
+	add(method(aclstore.DeletePolicyMethod, aclstore.ByID{ID: unknownID}))
 	add(method(aclstore.SetRoleMethod, aclstore.RoleChange{Role: aclstore.Role{Name: "mine"}}))
-	add(method(aclstore.DeleteRoleMethod, aclstore.ByID{ID: someID}))
+	add(method(aclstore.DeleteRoleMethod, aclstore.ByID{ID: unknownID}))
 	add(method(aclstore.SetTokenMethod, aclstore.TokenChange{Create: true}))
 	add(method(aclstore.CloneTokenMethod, aclstore.Clone{AccessorID: aclstore.AnonymousID}))
-	add(method(aclstore.DeleteTokenMethod, aclstore.ByID{ID: someID}))
+	add(method(aclstore.DeleteTokenMethod, aclstore.ByID{ID: unknownID}))
 	add(method(aclstore.SetAuthMethodMethod, aclstore.AuthMethodChange{Method: aclstore.AuthMethod{Name: "mine"}}))
 	add(method(aclstore.DeleteAuthMethodMethod, aclstore.ByName{Name: "mine"}))
 	add(method(aclstore.SetBindingRuleMethod, aclstore.BindingRuleChange{}))
-	add(method(aclstore.DeleteBindingRuleMethod, aclstore.ByID{ID: someID}))
+	add(method(aclstore.DeleteBindingRuleMethod, aclstore.ByID{ID: unknownID}))
 	add(method(aclstore.LoginMethod, aclstore.Login{}))
 	add(method(aclstore.StartOIDCMethod, aclstore.OIDCStart{}))
 	add(method(aclstore.ListOIDCMethod, struct{}{}))
@@ -402,13 +402,13 @@ func TestEveryMethodAsks(t *testing.T) {
 	add(method(replicator.FetchMethod, replicator.Selection{Kind: "acl-tokens", Keys: []string{aclstore.AnonymousID}}))
 	add(query(aclstore.TokenQuery, aclstore.OneToken{AccessorID: aclstore.AnonymousID}))
 	add(query(aclstore.TokensQuery, aclstore.ListTokens{}))
-	add(query(aclstore.PolicyQuery, aclstore.Named{ID: someID}))
+	add(query(aclstore.PolicyQuery, aclstore.Named{ID: unknownID}))
 	add(query(aclstore.PoliciesQuery, aclstore.ListPolicies{}))
-	add(query(aclstore.RoleQuery, aclstore.Named{ID: someID}))
+	add(query(aclstore.RoleQuery, aclstore.Named{ID: unknownID}))
 	add(query(aclstore.RolesQuery, aclstore.ListRoles{}))
 	add(query(aclstore.AuthMethodQuery, aclstore.Named{Name: "x"}))
 	add(query(aclstore.AuthMethodsQuery, aclstore.ListAuthMethods{}))
-	add(query(aclstore.BindingRuleQuery, aclstore.Named{ID: someID}))
+	add(query(aclstore.BindingRuleQuery, aclstore.Named{ID: unknownID}))
 	add(query(aclstore.BindingRulesQuery, aclstore.ListBindingRules{}))
 	add(method(ca.SettingsMethod, struct{}{}))
 	add(method(ca.SetSettingsMethod, ca.Change{Provider: "consul"}))
@@ -486,15 +486,15 @@ func TestEveryMethodAsks(t *testing.T) {
 	add(query(preparedquery.ListQuery, preparedquery.List{}))
 	add(query(preparedquery.GetQuery, preparedquery.Get{ID: s.secretQuery()}))
 	add(query(preparedquery.ExplainQuery, preparedquery.Explain{Name: "secret-query"}))
-	found := func(name string, run trial) { // the name of its service is told, as by Consul
-		add(name, func(t *testing.T, s *subject, az *stranger) (any, error) {
+	addNodesOnly := func(name string, run rpcCase) { // the service name is not filtered, as in Consul
+		add(name, func(t *testing.T, s *testAgent, az *denyAll) (any, error) {
 			r, err := run(t, s, az)
 			return r.(*preparedquery.Response).Nodes, err
 		})
 	}
-	found(query(preparedquery.ExecuteQuery, preparedquery.Execute{Name: "secret-query"}))
-	found(method(preparedquery.ElsewhereMethod, preparedquery.Elsewhere{Execute: preparedquery.Execute{Name: "secret-query"}}))
-	found(method(preparedquery.SearchMethod, preparedquery.Search{Service: preparedquery.Service{Service: "secret-service"}}))
+	addNodesOnly(query(preparedquery.ExecuteQuery, preparedquery.Execute{Name: "secret-query"}))
+	addNodesOnly(method(preparedquery.ElsewhereMethod, preparedquery.Elsewhere{Execute: preparedquery.Execute{Name: "secret-query"}}))
+	addNodesOnly(method(preparedquery.SearchMethod, preparedquery.Search{Service: preparedquery.Service{Service: "secret-service"}}))
 	add(query(ca.RootsQuery, struct{}{}))
 	add(query(catalog.NodesQuery, catalog.Nodes{}))
 	add(query(catalog.NodeQuery, catalog.OnNode{Node: "secret-node"}))
@@ -544,7 +544,7 @@ func TestEveryMethodAsks(t *testing.T) {
 	}
 	before := s.server.Raft.Stats()["last_log_index"]
 	for _, name := range names {
-		do := trials[name]
+		do := cases[name]
 		if do == nil {
 			t.Errorf("%s has no row in this test", name)
 			continue
@@ -556,15 +556,15 @@ func TestEveryMethodAsks(t *testing.T) {
 		reply, err := do(t, s, az)
 		text, _ := json.Marshal(reply)
 		switch {
-		case az.asked.Load() == 0:
-			t.Errorf("%s did not ask, and answers %s, %v", name, text, err)
+		case az.checks.Load() == 0:
+			t.Errorf("%s has no ACL check and returned %s, %v", name, text, err)
 		case err != nil && rpc.CodeOf(err) != rpc.PermissionDenied:
-			t.Errorf("%s fails with %v", name, err)
+			t.Errorf("%s: unexpected error %v", name, err)
 		case err == nil && secrets.Match(text) && !strings.Contains(string(text), "Permission denied"):
-			t.Errorf("%s shows a stranger %s", name, text)
+			t.Errorf("%s leaks %s", name, text)
 		}
 	}
 	if after := s.server.Raft.Stats()["last_log_index"]; before != after {
-		t.Errorf("a stranger has caused writes: the log was at %s and is at %s", before, after)
+		t.Errorf("requests without permission caused writes: last log index went from %s to %s", before, after)
 	}
 }

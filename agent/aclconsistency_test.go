@@ -24,17 +24,16 @@ import (
 	"lictor/kv"
 )
 
-// A sight is one kind of thing that tokens may see or do: as the request for a single one of them tells, and on each other
-// path. All have to agree.
-type sight struct {
+// An accessCase is one kind of access. Every path must agree with the request for a single name.
+type accessCase struct {
 	kind   string
 	names  []string
 	single func(token, name string) bool
-	paths  map[string]func(token string) []string // which of the names a token may see, or act on
+	paths  map[string]func(token string) []string // returns the names that a token may read or change
 }
 
-// grants makes random rules, exact ones and prefixes, for a few of the names of each resource.
-func grants(r *rand.Rand, names map[string][]string) string {
+// randomRules returns random exact and prefix rules for some names of each resource.
+func randomRules(r *rand.Rand, names map[string][]string) string {
 	var rules strings.Builder
 	level := func() string { return []string{"deny", "read", "write"}[r.IntN(3)] }
 	done := map[string]bool{}
@@ -61,15 +60,15 @@ func grants(r *rand.Rand, names map[string][]string) string {
 	return rules.String()
 }
 
-// allowed makes a request and tells whether it is not refused.
-func (r *realm) allowed(token, method, path, body string) bool {
+// allowed reports whether a request passes the ACL check.
+func (r *aclAgent) allowed(token, method, path, body string) bool {
 	r.t.Helper()
-	status, text := r.askAs(token, method, path, body)
+	status, text := r.callAs(token, method, path, body)
 	return status != http.StatusForbidden && !strings.Contains(text, "Permission denied")
 }
 
-// one tells of each name whether a request for it is not refused.
-func (r *realm) one(names []string, method, path, body string) func(token string) []string {
+// allowedNames returns the names whose request passes the ACL check. NAME in path and body is replaced.
+func (r *aclAgent) allowedNames(names []string, method, path, body string) func(token string) []string {
 	return func(token string) []string {
 		return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 			return !r.allowed(token, method, strings.ReplaceAll(path, "NAME", name), strings.ReplaceAll(body, "NAME", name))
@@ -77,47 +76,47 @@ func (r *realm) one(names []string, method, path, body string) func(token string
 	}
 }
 
-// told lists the names that stand in what these paths answer, in quotes as JSON has them.
-func (r *realm) told(names []string, paths ...string) func(token string) []string {
+// visibleNames returns the names that occur as JSON strings in the responses of the paths.
+func (r *aclAgent) visibleNames(names []string, paths ...string) func(token string) []string {
 	return func(token string) []string {
 		var all strings.Builder
 		for _, path := range paths {
-			_, text := r.askAs(token, "GET", path, "")
+			_, text := r.callAs(token, "GET", path, "")
 			all.WriteString(text)
 		}
-		return standing(names, all.String())
+		return namesIn(names, all.String())
 	}
 }
 
-func standing(names []string, text string) []string {
+func namesIn(names []string, text string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !strings.Contains(text, `"`+name+`"`) })
 }
 
-// sent lists the names that stand in what the servers send other agents, once and as a stream.
-func sent[A comparable, R any](r *realm, q rpc.Query[A, R], names []string, all ...A) func(token string) []string {
+// sent returns the names that occur in a query's RPC response, both fetched and streamed.
+func sent[A comparable, R any](r *aclAgent, q rpc.Query[A, R], names []string, all ...A) func(token string) []string {
 	return func(token string) []string {
 		var text strings.Builder
 		for _, args := range all {
-			w := wire[A, R](r.t, args, demand{})
+			w := encodeCall[A, R](r.t, args, requirement{})
 			w.query = true
-			said, err := r.incoming(token, q.Name, &w, rpc.Peer{})
+			reply, err := r.incoming(token, q.Name, &w, rpc.Peer{})
 			if err != nil && rpc.CodeOf(err) != rpc.PermissionDenied {
 				r.t.Fatal(err)
 			}
-			text.WriteString(said)
+			text.WriteString(reply)
 		}
-		return standing(names, text.String())
+		return namesIn(names, text.String())
 	}
 }
 
 // sentAsDeltas lists the names that occur anywhere in the patches of a list query, row keys included. It subscribes both
 // without a result and with a summary that matches nothing.
-func sentAsDeltas[A comparable, R any](r *realm, q rpc.Query[A, R], names []string, all ...A) func(token string) []string {
+func sentAsDeltas[A comparable, R any](r *aclAgent, q rpc.Query[A, R], names []string, all ...A) func(token string) []string {
 	return func(token string) []string {
 		var records []byte
 		for _, args := range all {
 			for _, summary := range []*rowset.Summary{nil, {Digests: []uint64{0}}} {
-				ask := &view.Ask{Query: q.Name, Args: wire[A, R](r.t, args, demand{}).args, Deltas: true, Summary: summary}
+				ask := &view.Ask{Query: q.Name, Args: encodeCall[A, R](r.t, args, requirement{}).args, Deltas: true, Summary: summary}
 				records = append(records, r.firstPatch(token, ask)...)
 			}
 		}
@@ -128,14 +127,14 @@ func sentAsDeltas[A comparable, R any](r *realm, q rpc.Query[A, R], names []stri
 }
 
 // firstPatch returns the decompressed first patch of a stream, or nil if the token is refused.
-func (r *realm) firstPatch(token string, ask *view.Ask) (records []byte) {
+func (r *aclAgent) firstPatch(token string, ask *view.Ask) (records []byte) {
 	args, err := ask.MarshalMsg(nil)
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	var p view.Packed
 	request := &rpc.Request{Header: rpc.Header{Token: token}, Method: router.FollowMethod, Args: args}
-	err = r.server.Handler.Stream(within(r.t), request, func(message []byte) error { return cmp.Or(rpc.Decode(message, &p), io.EOF) })
+	err = r.server.Handler.Stream(timeoutCtx(r.t), request, func(message []byte) error { return cmp.Or(rpc.Decode(message, &p), io.EOF) })
 	if rpc.CodeOf(err) == rpc.PermissionDenied {
 		return nil
 	}
@@ -152,29 +151,29 @@ func (r *realm) firstPatch(token string, ask *view.Ask) (records []byte) {
 	return records
 }
 
-// authorized asks for each name whether an access is allowed.
-func (r *realm) authorized(resource, access string) func(token, name string) bool {
+// authorized returns a function that checks an access through /v1/internal/acl/authorize.
+func (r *aclAgent) authorized(resource, access string) func(token, name string) bool {
 	return func(token, name string) bool {
-		_, text := r.askAs(token, "POST", "/v1/internal/acl/authorize", fmt.Sprintf(`[{"Resource": %q, "Segment": %q, "Access": %q}]`, resource, name, access))
+		_, text := r.callAs(token, "POST", "/v1/internal/acl/authorize", fmt.Sprintf(`[{"Resource": %q, "Segment": %q, "Access": %q}]`, resource, name, access))
 		return strings.Contains(text, `"Allow":true`)
 	}
 }
 
-func (r *realm) eachAuthorized(names []string, resource, access string) func(token string) []string {
-	ask := r.authorized(resource, access)
+func (r *aclAgent) eachAuthorized(names []string, resource, access string) func(token string) []string {
+	isAuthorized := r.authorized(resource, access)
 	return func(token string) []string {
-		return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !ask(token, name) })
+		return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isAuthorized(token, name) })
 	}
 }
 
-func (r *realm) single(method, path string) func(token, name string) bool {
+func (r *aclAgent) single(method, path string) func(token, name string) bool {
 	return func(token, name string) bool {
 		return r.allowed(token, method, strings.ReplaceAll(path, "NAME", name), "")
 	}
 }
 
-// sights fills the realm and lists what there is, and the names that rules may have by resource.
-func (r *realm) sights() ([]sight, map[string][]string) {
+// accessCases creates test data. It returns the cases and, by resource, the names for rules.
+func (r *aclAgent) accessCases() ([]accessCase, map[string][]string) {
 	r.t.Helper()
 	keys := []string{"key/a", "key/ab", "key/a/b", "key/b", "other"}
 	nodes := []string{"node-a", "node-ab", "node-b"}
@@ -216,7 +215,7 @@ func (r *realm) sights() ([]sight, map[string][]string) {
 	}
 	nodeServices := func(token, id string) bool {
 		_, node, _ := strings.Cut(strings.TrimPrefix(id, "inst-"), "-")
-		return len(r.told([]string{id}, "/v1/catalog/node-services/"+node)(token)) > 0
+		return len(r.visibleNames([]string{id}, "/v1/catalog/node-services/"+node)(token)) > 0
 	}
 	waiting := func(path string) string { return path + "?index=1&wait=10ms" }
 	each := func(paths []string, form func(string) string) []string {
@@ -228,82 +227,86 @@ func (r *realm) sights() ([]sight, map[string][]string) {
 	}
 	lists := func(base string, names []string) map[string]func(string) []string {
 		all := map[string]func(string) []string{}
-		for _, how := range []string{"", "?stale", "?consistent", "?cached", "?index=1&wait=10ms"} {
-			all[base+how] = r.told(names, base+how)
+		for _, params := range []string{"", "?stale", "?consistent", "?cached", "?index=1&wait=10ms"} {
+			all[base+params] = r.visibleNames(names, base+params)
 		}
 		return all
 	}
-	seen := []sight{
+	seen := []accessCase{
 		{"see a key", keys, r.single("GET", "/v1/kv/NAME"), map[string]func(string) []string{
-			"recurse": r.told(keys, "/v1/kv/?recurse"), "keys": r.told(keys, "/v1/kv/?keys"), "waiting": r.told(keys, "/v1/kv/?recurse&index=1&wait=10ms"), "cached": r.told(keys, "/v1/kv/?keys&cached"),
+			"recurse": r.visibleNames(keys, "/v1/kv/?recurse"), "keys": r.visibleNames(keys, "/v1/kv/?keys"), "blocking": r.visibleNames(keys, "/v1/kv/?recurse&index=1&wait=10ms"), "cached": r.visibleNames(keys, "/v1/kv/?keys&cached"),
 			"get in a transaction": func(token string) []string {
 				var all strings.Builder
 				for _, key := range keys {
-					_, text := r.askAs(token, "PUT", "/v1/txn", `[{"KV": {"Verb": "get", "Key": "`+key+`"}}]`)
+					_, text := r.callAs(token, "PUT", "/v1/txn", `[{"KV": {"Verb": "get", "Key": "`+key+`"}}]`)
 					all.WriteString(text)
 				}
-				return standing(keys, all.String())
+				return namesIn(keys, all.String())
 			},
 			"tree in a transaction": func(token string) []string {
-				_, text := r.askAs(token, "PUT", "/v1/txn", `[{"KV": {"Verb": "get-tree", "Key": "key"}}, {"KV": {"Verb": "get-tree", "Key": "o"}}]`)
-				return standing(keys, text)
+				_, text := r.callAs(token, "PUT", "/v1/txn", `[{"KV": {"Verb": "get-tree", "Key": "key"}}, {"KV": {"Verb": "get-tree", "Key": "o"}}]`)
+				return namesIn(keys, text)
 			},
 			"deltas":         sentAsDeltas(r, kv.ListQuery, keys, kv.List{}),
 			"stream of rows": sent(r, kv.ListQuery, keys, kv.List{}), "stream of names": sent(r, kv.KeysQuery, keys, kv.Keys{}), "stream of one": sent(r, kv.GetQuery, keys, gets(keys)...),
 			"authorize": r.eachAuthorized(keys, "key", "read")}},
 		{"write a key", keys, r.single("PUT", "/v1/kv/NAME?cas=999999999"), map[string]func(string) []string{
-			"delete": r.one(keys, "DELETE", "/v1/kv/NAME?cas=999999999", ""), "acquire": r.one(keys, "PUT", "/v1/kv/NAME?acquire="+someID, ""),
-			"cas in a transaction":    r.one(keys, "PUT", "/v1/txn", `[{"KV": {"Verb": "cas", "Key": "NAME", "Index": 999999999}}]`),
-			"delete in a transaction": r.one(keys, "PUT", "/v1/txn", `[{"KV": {"Verb": "delete-cas", "Key": "NAME", "Index": 999999999}}]`),
-			"lock in a transaction":   r.one(keys, "PUT", "/v1/txn", `[{"KV": {"Verb": "lock", "Key": "NAME", "Session": "`+someID+`"}}]`),
+			"delete": r.allowedNames(keys, "DELETE", "/v1/kv/NAME?cas=999999999", ""), "acquire": r.allowedNames(keys, "PUT", "/v1/kv/NAME?acquire="+unknownID, ""),
+			"cas in a transaction":    r.allowedNames(keys, "PUT", "/v1/txn", `[{"KV": {"Verb": "cas", "Key": "NAME", "Index": 999999999}}]`),
+			"delete in a transaction": r.allowedNames(keys, "PUT", "/v1/txn", `[{"KV": {"Verb": "delete-cas", "Key": "NAME", "Index": 999999999}}]`),
+			"lock in a transaction":   r.allowedNames(keys, "PUT", "/v1/txn", `[{"KV": {"Verb": "lock", "Key": "NAME", "Session": "`+unknownID+`"}}]`),
 			"authorize":               r.eachAuthorized(keys, "key", "write")}},
-		{"see a node", nodes, func(token, name string) bool { return len(r.told([]string{name}, "/v1/catalog/node/"+name)(token)) > 0 }, merged(lists("/v1/catalog/nodes", nodes), map[string]func(string) []string{
-			"deltas": sentAsDeltas(r, catalog.NodesQuery, nodes, catalog.Nodes{}),
-			"places": r.told(nodes, "/v1/coordinate/nodes"), "place": r.one(nodes, "GET", "/v1/coordinate/node/NAME", ""), "stream": sent(r, catalog.NodesQuery, nodes, catalog.Nodes{}),
+		{"see a node", nodes, func(token, name string) bool {
+			return len(r.visibleNames([]string{name}, "/v1/catalog/node/"+name)(token)) > 0
+		}, merged(lists("/v1/catalog/nodes", nodes), map[string]func(string) []string{
+			"deltas":      sentAsDeltas(r, catalog.NodesQuery, nodes, catalog.Nodes{}),
+			"coordinates": r.visibleNames(nodes, "/v1/coordinate/nodes"), "coordinate": r.allowedNames(nodes, "GET", "/v1/coordinate/node/NAME", ""), "stream": sent(r, catalog.NodesQuery, nodes, catalog.Nodes{}),
 			"get in a transaction": func(token string) []string {
 				return slices.DeleteFunc(slices.Clone(nodes), func(node string) bool {
-					_, text := r.askAs(token, "PUT", "/v1/txn", `[{"Node": {"Verb": "get", "Node": {"Node": "`+node+`"}}}]`)
+					_, text := r.callAs(token, "PUT", "/v1/txn", `[{"Node": {"Verb": "get", "Node": {"Node": "`+node+`"}}}]`)
 					return !strings.Contains(text, `"Node":"`+node+`"`)
 				})
 			},
 			"authorize": r.eachAuthorized(nodes, "node", "read")})},
 		{"see a check of a node", checks, func(token, name string) bool {
 			return r.authorized("node", "read")(token, strings.TrimPrefix(name, "alive-"))
-		}, map[string]func(string) []string{"health": r.told(checks, onNode...), "state": r.told(checks, "/v1/health/state/any"), "waiting": r.told(checks, waiting("/v1/health/state/passing"))}},
+		}, map[string]func(string) []string{"health": r.visibleNames(checks, onNode...), "state": r.visibleNames(checks, "/v1/health/state/any"), "blocking": r.visibleNames(checks, waiting("/v1/health/state/passing"))}},
 		{"list a service", services, func(token, name string) bool {
-			return len(r.told([]string{name}, "/v1/catalog/service/"+name)(token)) > 0
+			return len(r.visibleNames([]string{name}, "/v1/catalog/service/"+name)(token)) > 0
 		}, merged(lists("/v1/catalog/services", services), map[string]func(string) []string{
 			"deltas": sentAsDeltas(r, catalog.ServicesQuery, services, catalog.Services{}),
 			"stream": sent(r, catalog.ServicesQuery, services, catalog.Services{})})},
 		{"see a service", services, r.authorized("service", "read"), map[string]func(string) []string{
-			"of the agent": r.told(services, "/v1/agent/services"), "one of the agent": r.one(services, "GET", "/v1/agent/service/NAME", ""),
-			"its health at the agent": r.one(services, "GET", "/v1/agent/health/service/id/NAME", ""), "by name": r.one(services, "GET", "/v1/agent/health/service/name/NAME", ""),
-			"its check at the agent": r.told(services, "/v1/agent/checks"), "its settings": r.one(services, "GET", "/v1/config/service-defaults/NAME", ""), "all settings": r.told(services, "/v1/config/service-defaults")}},
+			"of the agent": r.visibleNames(services, "/v1/agent/services"), "one of the agent": r.allowedNames(services, "GET", "/v1/agent/service/NAME", ""),
+			"its health at the agent": r.allowedNames(services, "GET", "/v1/agent/health/service/id/NAME", ""), "by name": r.allowedNames(services, "GET", "/v1/agent/health/service/name/NAME", ""),
+			"its check at the agent": r.visibleNames(services, "/v1/agent/checks"), "its settings": r.allowedNames(services, "GET", "/v1/config/service-defaults/NAME", ""), "all settings": r.visibleNames(services, "/v1/config/service-defaults")}},
 		{"write a service", services, r.authorized("service", "write"), map[string]func(string) []string{
-			"maintenance": r.one(services, "PUT", "/v1/agent/service/maintenance/NAME?enable=false", ""), "check": r.one(services, "PUT", "/v1/agent/check/pass/check-NAME", ""),
-			"settings": r.one(services, "PUT", "/v1/config?cas=999999999", `{"Kind": "service-defaults", "Name": "NAME"}`)}},
+			"maintenance": r.allowedNames(services, "PUT", "/v1/agent/service/maintenance/NAME?enable=false", ""), "check": r.allowedNames(services, "PUT", "/v1/agent/check/pass/check-NAME", ""),
+			"settings": r.allowedNames(services, "PUT", "/v1/config?cas=999999999", `{"Kind": "service-defaults", "Name": "NAME"}`)}},
 		{"see an instance", instances, nodeServices, map[string]func(string) []string{
-			"node": r.told(instances, ofNode...), "service": r.told(instances, ofService...), "health": r.told(instances, healths...), "waiting": r.told(instances, each(healths, waiting)...),
-			"query": r.told(instances, executions...), "checks": r.told(instances, checked...), "checks of nodes": r.told(instances, onNode...), "state": r.told(instances, "/v1/health/state/any"),
+			"node": r.visibleNames(instances, ofNode...), "service": r.visibleNames(instances, ofService...), "health": r.visibleNames(instances, healths...), "blocking": r.visibleNames(instances, each(healths, waiting)...),
+			"query": r.visibleNames(instances, executions...), "checks": r.visibleNames(instances, checked...), "checks of nodes": r.visibleNames(instances, onNode...), "state": r.visibleNames(instances, "/v1/health/state/any"),
 			"check deltas": sentAsDeltas(r, catalog.ChecksInStateQuery, instances, catalog.ChecksInState{State: "any"}),
 			"deltas":       sentAsDeltas(r, catalog.ServiceHealthQuery, instances, catalog.ServiceHealth{Service: "svc-a"}, catalog.ServiceHealth{Service: "svc-ab"}, catalog.ServiceHealth{Service: "svc-b"}),
 			"stream":       sent(r, catalog.ServiceHealthQuery, instances, catalog.ServiceHealth{Service: "svc-a"}, catalog.ServiceHealth{Service: "svc-ab"}, catalog.ServiceHealth{Service: "svc-b"})}},
-		{"see a session", sessions, func(token, id string) bool { return len(r.told([]string{id}, "/v1/session/info/"+id)(token)) > 0 }, merged(lists("/v1/session/list", sessions), map[string]func(string) []string{
-			"of nodes": r.told(sessions, sessionsOn...), "stream": sent(r, session.ListQuery, sessions, session.List{})})},
+		{"see a session", sessions, func(token, id string) bool {
+			return len(r.visibleNames([]string{id}, "/v1/session/info/"+id)(token)) > 0
+		}, merged(lists("/v1/session/list", sessions), map[string]func(string) []string{
+			"of nodes": r.visibleNames(sessions, sessionsOn...), "stream": sent(r, session.ListQuery, sessions, session.List{})})},
 		{"see a query", names, func(token, name string) bool {
 			return r.allowed(token, "GET", "/v1/query/"+queries[slices.Index(names, name)], "")
 		}, map[string]func(string) []string{
-			"list": r.told(names, "/v1/query"), "waiting": r.told(names, waiting("/v1/query")), "explain": r.one(names, "GET", "/v1/query/NAME/explain", "")}},
+			"list": r.visibleNames(names, "/v1/query"), "blocking": r.visibleNames(names, waiting("/v1/query")), "explain": r.allowedNames(names, "GET", "/v1/query/NAME/explain", "")}},
 		{"see an event", events, r.authorized("event", "read"), lists("/v1/event/list", events)},
 		{"see intentions", services, r.single("GET", "/v1/config/service-intentions/NAME"), map[string]func(string) []string{
-			"all": r.told(services, "/v1/config/service-intentions"), "match": r.one(services, "GET", "/v1/connect/intentions/match?by=destination&name=NAME", ""),
-			"check": r.one(services, "GET", "/v1/connect/intentions/check?source=caller&destination=NAME", ""), "exact": r.one(services, "GET", "/v1/connect/intentions/exact?source=caller&destination=NAME", "")}},
-		{"take everything", []string{""}, r.authorized("acl", "write"), map[string]func(string) []string{"snapshot": r.one([]string{""}, "GET", "/v1/snapshot", "")}},
+			"all": r.visibleNames(services, "/v1/config/service-intentions"), "match": r.allowedNames(services, "GET", "/v1/connect/intentions/match?by=destination&name=NAME", ""),
+			"check": r.allowedNames(services, "GET", "/v1/connect/intentions/check?source=caller&destination=NAME", ""), "exact": r.allowedNames(services, "GET", "/v1/connect/intentions/exact?source=caller&destination=NAME", "")}},
+		{"take everything", []string{""}, r.authorized("acl", "write"), map[string]func(string) []string{"snapshot": r.allowedNames([]string{""}, "GET", "/v1/snapshot", "")}},
 	}
 	return seen, map[string][]string{"key": keys, "node": nodes, "service": services, "session": nodes, "query": names, "event": events}
 }
 
-// gets ask for each key.
+// gets returns a query for each key.
 func gets(keys []string) []kv.Get {
 	var all []kv.Get
 	for _, k := range keys {
@@ -317,26 +320,26 @@ func merged(a, b map[string]func(string) []string) map[string]func(string) []str
 	return a
 }
 
-// What a token may see and do is the same on every path, whatever its rules are.
+// A token has the same permissions on every path, whatever its rules.
 func TestAllPathsAllowTheSame(t *testing.T) {
-	r := newRealm(t)
-	sights, names := r.sights()
-	mixed := map[string]bool{} // kinds of which some token had some
+	r := newACLAgent(t)
+	cases, names := r.accessCases()
+	covered := map[string]bool{} // kinds for which some token was allowed a name
 	for seed := range uint64(8) {
-		rules := grants(rand.New(rand.NewPCG(seed, 4)), names)
+		rules := randomRules(rand.New(rand.NewPCG(seed, 4)), names)
 		token, _ := r.token(rules, 0)
-		for _, s := range sights {
+		for _, s := range cases {
 			want := slices.DeleteFunc(slices.Clone(s.names), func(name string) bool { return !s.single(token, name) })
-			mixed[s.kind] = mixed[s.kind] || len(want) > 0
+			covered[s.kind] = covered[s.kind] || len(want) > 0
 			for path, find := range s.paths {
 				if got := find(token); !slices.Equal(got, want) {
-					t.Errorf("seed %d: to %s: alone %q, by %s %q, with the rules\n%s", seed, s.kind, want, path, got, rules)
+					t.Errorf("seed %d: %s: single requests allow %q, but %s allows %q, with the rules\n%s", seed, s.kind, want, path, got, rules)
 				}
 			}
 		}
 	}
-	for _, s := range sights {
-		if !mixed[s.kind] {
+	for _, s := range cases {
+		if !covered[s.kind] {
 			t.Errorf("no token was allowed to %s: the test compares nothing", s.kind)
 		}
 	}
