@@ -31,7 +31,6 @@ var layers = [][]string{
 	{"httpapi", "internal/mesh/xds", "dnsserver", "internal/consulwire/*"},
 	{"agent/config", "agent/remoteexec"},
 	{"agent/local", "agent/audit", "agent/leafcert", "agent/token"},
-	{"agent/agentenv"},
 	{"agent/router"},
 	{"agent/autoconfig", "agent/client", "agent/federation"},
 	{"agent/server"},
