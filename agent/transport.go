@@ -123,7 +123,7 @@ func (tr *transport) rpcSecurity() rpc.Security {
 	return s
 }
 
-// A tlsRequirements records which RPC connections require TLS.
+// tlsRequirements records which RPC connections require TLS.
 type tlsRequirements struct {
 	outbound bool // outbound connections
 	inbound  bool // inbound connections

@@ -35,7 +35,7 @@ type watches struct {
 // maxRetired limits the handlers of removed watches that may still run. Beyond it, the oldest is killed.
 const maxRetired = 64
 
-// A runningWatch watch runs until stop or kill is called, and has ended when done is closed.
+// A runningWatch runs until stop or kill is called, and has ended when done is closed.
 type runningWatch struct {
 	endQuery context.CancelFunc
 	kill     context.CancelFunc // ends the query and the handler
