@@ -48,15 +48,15 @@ type queryMeta struct {
 
 // query runs a possibly blocking query. The result is shared and must not be modified.
 func query[A comparable, R any](ctx context.Context, a *Adapter, r *queryRequest, q rpc.Query[A, R], args A) (result R, meta queryMeta, err error) {
-	answer, err := view.Read(ctx, a.Views, q, r.options(), args)
+	read, err := view.Read(ctx, a.Views, q, r.options(), args)
 	if err != nil {
 		return result, meta, err
 	}
-	return answer.Value(), queryMeta{
-		Index:       ContinueIndex(a.Views, r.Datacenter, max(answer.Index(), 1), r.MinQueryIndex),
-		KnownLeader: answer.KnownLeader,
-		LastContact: answer.LastContact,
+	return read.Value(), queryMeta{
+		Index:       ContinueIndex(a.Views, r.Datacenter, max(read.Index(), 1), r.MinQueryIndex),
+		KnownLeader: read.KnownLeader,
+		LastContact: read.LastContact,
 		// Anonymous callers must not learn that hidden results exist.
-		ResultsFilteredByACLs: answer.Filtered() && r.Token != "",
+		ResultsFilteredByACLs: read.Filtered() && r.Token != "",
 	}, nil
 }

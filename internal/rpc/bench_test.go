@@ -14,7 +14,7 @@ import (
 	"lictor/internal/rpc"
 )
 
-// echo answers with the arguments.
+// echo is a handler that returns its input.
 type echo struct{}
 
 func (echo) Answer(_ context.Context, r *rpc.Request) ([]byte, error) {
@@ -30,7 +30,7 @@ func (echo) Transfer(_ context.Context, _ *rpc.Request, body io.Reader, reply io
 	return err
 }
 
-// loopback starts a server on a port of its own and a pool that calls it.
+// loopback starts a server on a free loopback port and returns a pool and the server's target.
 func loopback(tb testing.TB, h rpc.Handler) (*rpc.Pool, rpc.Target) {
 	tb.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -59,7 +59,7 @@ func cpu() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// deep is an echo that needs some stack, as handlers do.
+// deep is an echo handler that uses about 10 KiB of stack, like a real handler.
 type deep struct{ echo }
 
 func (d deep) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
@@ -91,12 +91,12 @@ func benchmarkCall(b *testing.B, h rpc.Handler, callers, size int) {
 	b.ReportAllocs()
 	b.ResetTimer()
 	before := cpu()
-	var left atomic.Int64
-	left.Store(int64(b.N))
+	var remaining atomic.Int64
+	remaining.Store(int64(b.N))
 	var running sync.WaitGroup
 	for range callers {
 		running.Go(func() {
-			for left.Add(-1) >= 0 {
+			for remaining.Add(-1) >= 0 {
 				call()
 			}
 		})

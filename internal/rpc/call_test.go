@@ -15,27 +15,27 @@ import (
 	"lictor/internal/rpc"
 )
 
-func TestAnswers(t *testing.T) {
+func TestCallDeliversRequestAndResponse(t *testing.T) {
 	var got rpc.Request
-	inPair(t, handler{answer: func(_ context.Context, r *rpc.Request) ([]byte, error) {
+	withPair(t, handler{call: func(_ context.Context, r *rpc.Request) ([]byte, error) {
 		got = *r
 		got.Args = bytes.Clone(r.Args)
-		return []byte("answer"), nil
+		return []byte("response"), nil
 	}}, setup{}, func(p *pair) {
 		header := rpc.Header{Token: strings.Repeat("t", 700), Datacenter: "dc2"}
 		reply, err := p.pool.Call(p.Context(), p.target, header, "KV.Get", []byte("arguments"))
-		if err != nil || string(reply) != "answer" {
+		if err != nil || string(reply) != "response" {
 			p.Errorf("%q, %v", reply, err)
 		}
 		if got.Header != header || got.Method != "KV.Get" || string(got.Args) != "arguments" {
-			p.Errorf("the handler got %+v", got)
+			p.Errorf("handler received %+v", got)
 		}
 	})
 }
 
-// Arguments and answers arrive whole, whatever their length.
-func TestLengths(t *testing.T) {
-	inPair(t, echoes(nil), setup{}, func(p *pair) {
+// Arguments and responses of any size arrive intact.
+func TestMessageSizes(t *testing.T) {
+	withPair(t, echoHandler(nil), setup{}, func(p *pair) {
 		for _, n := range []int{0, 1, 60_000, 65_400, 65_523, 65_524, 65_525, 65_536, 131_048, 131_049, 1 << 20, 9 << 20} {
 			args := make([]byte, n)
 			for i := range args {
@@ -49,8 +49,8 @@ func TestLengths(t *testing.T) {
 	})
 }
 
-func TestCallsAtOnce(t *testing.T) {
-	inPair(t, echoes(nil), setup{}, func(p *pair) {
+func TestConcurrentCallsShareConnection(t *testing.T) {
+	withPair(t, echoHandler(nil), setup{}, func(p *pair) {
 		var running sync.WaitGroup
 		for i := range 2000 {
 			running.Go(func() {
@@ -67,7 +67,7 @@ func TestCallsAtOnce(t *testing.T) {
 	})
 }
 
-// same tells whether an error is this very value, not one that wraps it.
+// same reports whether err is value itself rather than a wrapper.
 func same(err, value error) bool { return any(err) == any(value) }
 
 type coded struct{ code, text string }
@@ -76,14 +76,14 @@ func (e *coded) Error() string { return e.text }
 
 func (e *coded) ErrorCode() string { return e.code }
 
-func TestErrorsTravel(t *testing.T) {
+func TestErrorsCrossTheNetwork(t *testing.T) {
 	sentinel := &coded{"no_leader", "No cluster leader"}
 	cases := []struct {
-		name   string
-		thrown error
-		same   error // what errors.Is finds
-		code   rpc.Code
-		text   string
+		name     string
+		returned error
+		same     error // the target for errors.Is
+		code     rpc.Code
+		text     string
 	}{
 		{"with a code", &rpc.Error{Code: rpc.NotFound, Text: "no such thing"}, nil, rpc.NotFound, "no such thing"},
 		{"wrapped", fmt.Errorf("find: %w", &rpc.Error{Code: rpc.NotFound, Text: "nothing"}), nil, rpc.NotFound, "find: nothing"},
@@ -92,54 +92,54 @@ func TestErrorsTravel(t *testing.T) {
 		{"a wrapped sentinel", fmt.Errorf("write: %w", sentinel), sentinel, rpc.NoLeader, "write: No cluster leader"},
 		{"the text of a sentinel", errors.New("No cluster leader"), nil, rpc.Internal, "No cluster leader"},
 		{"the code of a sentinel", &coded{"no_leader", "Other"}, nil, rpc.NoLeader, "Other"},
-		{"of this package", rpc.ErrNoDatacenter, rpc.ErrNoDatacenter, rpc.NoDatacenter, "No path to datacenter"},
-		{"of a context", fmt.Errorf("wait: %w", context.Canceled), context.Canceled, rpc.Internal, "context canceled"},
-		{"of a deadline", context.DeadlineExceeded, context.DeadlineExceeded, rpc.Internal, "context deadline exceeded"},
-		{"endless", errors.New(strings.Repeat("ä", 1<<20)), nil, rpc.Internal, strings.Repeat("ä", 16<<10)},
-		{"endless within", fmt.Errorf("%w, yes", &coded{"x", strings.Repeat("ä", 1<<20)}), nil, "x", strings.Repeat("ä", 16<<10)},
-		{"with an endless code", &coded{strings.Repeat("x", 300), "odd"}, nil, rpc.Internal, "odd"},
+		{"ErrNoDatacenter", rpc.ErrNoDatacenter, rpc.ErrNoDatacenter, rpc.NoDatacenter, "No path to datacenter"},
+		{"canceled", fmt.Errorf("wait: %w", context.Canceled), context.Canceled, rpc.Internal, "context canceled"},
+		{"deadline", context.DeadlineExceeded, context.DeadlineExceeded, rpc.Internal, "context deadline exceeded"},
+		{"oversized", errors.New(strings.Repeat("ä", 1<<20)), nil, rpc.Internal, strings.Repeat("ä", 16<<10)},
+		{"oversized and wrapped", fmt.Errorf("%w, yes", &coded{"x", strings.Repeat("ä", 1<<20)}), nil, "x", strings.Repeat("ä", 16<<10)},
+		{"oversized code", &coded{strings.Repeat("x", 300), "odd"}, nil, rpc.Internal, "odd"},
 		{"empty", &coded{"", ""}, nil, rpc.Internal, ""},
 	}
-	var thrown error
+	var returned error
 	fail := handler{
-		answer: func(context.Context, *rpc.Request) ([]byte, error) { return []byte("unused"), thrown },
-		stream: func(context.Context, *rpc.Request, func([]byte) error) error { return thrown },
+		call:   func(context.Context, *rpc.Request) ([]byte, error) { return []byte("unused"), returned },
+		stream: func(context.Context, *rpc.Request, func([]byte) error) error { return returned },
 		transfer: func(context.Context, *rpc.Request, io.Reader, io.Writer) error {
-			return thrown
+			return returned
 		},
 	}
-	inPair(t, fail, setup{pool: rpc.PoolConfig{Sentinels: []error{sentinel, rpc.ErrNoDatacenter}}}, func(p *pair) {
+	withPair(t, fail, setup{pool: rpc.PoolConfig{Sentinels: []error{sentinel, rpc.ErrNoDatacenter}}}, func(p *pair) {
 		for _, c := range cases {
-			thrown = c.thrown
-			_, called := p.call(p.Context(), "Fail", nil)
+			returned = c.returned
+			_, callErr := p.call(p.Context(), "Fail", nil)
 			stream, err := p.pool.Stream(p.Context(), p.target, rpc.Header{}, "Fail", nil)
 			if err != nil {
 				p.Fatal(err)
 			}
-			_, streamed := stream.Next(p.Context())
-			transferred := p.pool.Transfer(p.Context(), p.target, rpc.Header{}, "Fail", nil, nil, nil)
-			for _, err := range []error{called, streamed, transferred} {
+			_, streamErr := stream.Next(p.Context())
+			transferErr := p.pool.Transfer(p.Context(), p.target, rpc.Header{}, "Fail", nil, nil, nil)
+			for _, err := range []error{callErr, streamErr, transferErr} {
 				if err == nil || err.Error() != c.text || rpc.CodeOf(err) != c.code || c.same != nil && !errors.Is(err, c.same) {
 					p.Errorf("%s: %#v", c.name, err)
 				}
 			}
-			if c.name == "a sentinel" && !same(called, sentinel) {
-				p.Errorf("%s is %#v", c.name, called)
+			if c.name == "a sentinel" && !same(callErr, sentinel) {
+				p.Errorf("%s is %#v", c.name, callErr)
 			}
 		}
 	})
 }
 
-func TestPanicIsAnswered(t *testing.T) {
+func TestPanicReturnsInternalError(t *testing.T) {
 	fail := func() error { panic("oh") }
-	inPair(t, handler{
-		answer:   func(context.Context, *rpc.Request) ([]byte, error) { return nil, fail() },
+	withPair(t, handler{
+		call:     func(context.Context, *rpc.Request) ([]byte, error) { return nil, fail() },
 		transfer: func(context.Context, *rpc.Request, io.Reader, io.Writer) error { return fail() },
 	}, setup{}, func(p *pair) {
 		for range 2 {
 			_, err := p.call(p.Context(), "Fail", nil)
-			transferred := p.pool.Transfer(p.Context(), p.target, rpc.Header{}, "Fail", nil, nil, nil)
-			for _, err := range []error{err, transferred} {
+			transferErr := p.pool.Transfer(p.Context(), p.target, rpc.Header{}, "Fail", nil, nil, nil)
+			for _, err := range []error{err, transferErr} {
 				if rpc.CodeOf(err) != rpc.Internal || err.Error() != "internal error" {
 					p.Errorf("%#v", err)
 				}
@@ -148,37 +148,37 @@ func TestPanicIsAnswered(t *testing.T) {
 	})
 }
 
-func TestCancelFreesTheHandler(t *testing.T) {
-	inWaiting(t, setup{}, func(p *pair, ended chan error) {
+func TestCancelReachesHandler(t *testing.T) {
+	withBlockingHandler(t, setup{}, func(p *pair, ended chan error) {
 		for _, length := range []int{10, 100_000} {
 			ctx, cancel := context.WithCancel(p.Context())
 			time.AfterFunc(time.Minute, cancel)
-			within(p, time.Minute, func() {
+			assertWithin(p, time.Minute, func() {
 				if _, err := p.call(ctx, "Wait", make([]byte, length)); !errors.Is(err, context.Canceled) {
-					p.Errorf("the caller gets %v", err)
+					p.Errorf("caller error = %v", err)
 				}
 				synctest.Wait()
 				select {
 				case err := <-ended:
 					if !errors.Is(err, context.Canceled) {
-						p.Errorf("the handler gets %v", err)
+						p.Errorf("handler error = %v", err)
 					}
 				default:
-					p.Error("the handler goes on")
+					p.Error("handler was not canceled")
 				}
 			})
-			p.answers()
+			p.assertServing()
 		}
 	})
 }
 
-func TestDeadlineTravels(t *testing.T) {
-	var left time.Duration
+func TestDeadlineReachesHandler(t *testing.T) {
+	var remaining time.Duration
 	ended := make(chan error, 1)
-	inPair(t, echoes(func(ctx context.Context, r *rpc.Request) ([]byte, error) {
+	withPair(t, echoHandler(func(ctx context.Context, r *rpc.Request) ([]byte, error) {
 		deadline, _ := ctx.Deadline()
-		left = time.Until(deadline)
-		if r.Method == "Timer" { // a context made from that of the call
+		remaining = time.Until(deadline)
+		if r.Method == "Timer" { // Wait on a derived context.
 			derived, cancel := context.WithTimeout(ctx, time.Hour)
 			defer cancel()
 			ctx = derived
@@ -189,41 +189,41 @@ func TestDeadlineTravels(t *testing.T) {
 	}), setup{}, func(p *pair) {
 		for _, method := range []string{"Wait", "Timer"} {
 			ctx, cancel := context.WithTimeout(p.Context(), time.Minute)
-			within(p, time.Minute, func() {
+			assertWithin(p, time.Minute, func() {
 				if _, err := p.call(ctx, method, nil); !errors.Is(err, context.DeadlineExceeded) {
-					p.Errorf("the caller gets %v", err)
+					p.Errorf("caller error = %v", err)
 				}
 				if err := <-ended; !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled) {
-					p.Errorf("the handler gets %v", err)
+					p.Errorf("handler error = %v", err)
 				}
 			})
-			if left != time.Minute {
-				p.Errorf("the handler has %v", left)
+			if remaining != time.Minute {
+				p.Errorf("handler timeout = %v", remaining)
 			}
 			if _, err := p.call(ctx, "Echo", nil); !errors.Is(err, context.DeadlineExceeded) {
-				p.Errorf("a call that is too late: %v", err)
+				p.Errorf("call after the deadline: %v", err)
 			}
 			cancel()
 		}
 	})
 }
 
-// A large answer, or large arguments, do not hold up short calls.
-func TestLargeAndShort(t *testing.T) {
+// Large requests and responses do not delay small calls.
+func TestLargeMessagesDoNotBlockSmallOnes(t *testing.T) {
 	large := make([]byte, 8<<20)
-	inPair(t, echoes(func(_ context.Context, r *rpc.Request) ([]byte, error) {
+	withPair(t, echoHandler(func(_ context.Context, r *rpc.Request) ([]byte, error) {
 		if r.Method == "Large" {
 			return large, nil
 		}
 		return nil, nil
 	}), setup{rate: 1 << 20}, func(p *pair) {
-		for _, method := range []string{"Large", "Take"} {
+		for _, method := range []string{"Large", "Upload"} {
 			var args []byte
-			if method == "Take" {
+			if method == "Upload" {
 				args = large
 			}
 			var running sync.WaitGroup
-			for range 2 { // two take turns
+			for range 2 { // The two large messages interleave.
 				running.Go(func() {
 					start := time.Now()
 					if reply, err := p.call(p.Context(), method, args); err != nil || len(reply)+len(args) != len(large) {
@@ -236,47 +236,47 @@ func TestLargeAndShort(t *testing.T) {
 			}
 			for range 10 {
 				time.Sleep(time.Second)
-				within(p, time.Second, p.answers)
+				assertWithin(p, time.Second, p.assertServing)
 			}
 			running.Wait()
 		}
 	})
 }
 
-// A large answer that nobody waits for any more is not sent to its end.
-func TestCanceledAnswerIsDropped(t *testing.T) {
-	inPair(t, echoes(func(context.Context, *rpc.Request) ([]byte, error) { return make([]byte, 100<<20), nil }), setup{rate: 1 << 20}, func(p *pair) {
+// The rest of a large response is dropped when the call is canceled.
+func TestCanceledResponseIsDropped(t *testing.T) {
+	withPair(t, echoHandler(func(context.Context, *rpc.Request) ([]byte, error) { return make([]byte, 100<<20), nil }), setup{rate: 1 << 20}, func(p *pair) {
 		ctx, cancel := context.WithTimeout(p.Context(), time.Second)
 		defer cancel()
 		if _, err := p.call(ctx, "Large", nil); !errors.Is(err, context.DeadlineExceeded) {
 			p.Error(err)
 		}
-		within(p, time.Second, p.answers)
+		assertWithin(p, time.Second, p.assertServing)
 		before := p.network.written()
-		p.answers()
+		p.assertServing()
 		if n := p.network.written() - before; n > 1000 {
-			p.Errorf("%d bytes for a short call", n)
+			p.Errorf("%d bytes for a small call", n)
 		}
 	})
 }
 
-func TestTooMuch(t *testing.T) {
+func TestSizeAndConcurrencyLimits(t *testing.T) {
 	limits := rpc.ServerConfig{MaxCalls: 3, MaxArgs: 200_000, MaxPending: 300_000}
-	inWaiting(t, setup{server: limits, pool: rpc.PoolConfig{MaxReply: 150_000}}, func(p *pair, ended chan error) {
-		limited := func(what string, err error) {
+	withBlockingHandler(t, setup{server: limits, pool: rpc.PoolConfig{MaxReply: 150_000}}, func(p *pair, ended chan error) {
+		limited := func(label string, err error) {
 			p.Helper()
 			if rpc.CodeOf(err) != rpc.Limited {
-				p.Errorf("%s: %v", what, err)
+				p.Errorf("%s: %v", label, err)
 			}
-			p.answers()
+			p.assertServing()
 		}
 		_, err := p.call(p.Context(), "Echo", make([]byte, 200_001))
-		limited("long arguments", err)
+		limited("large arguments", err)
 		_, err = p.call(p.Context(), "Echo", make([]byte, 5_000_000))
-		limited("very long arguments", err)
+		limited("very large arguments", err)
 		_, err = p.call(p.Context(), "Echo", make([]byte, 150_001))
-		limited("a long answer", err)
-		synctest.Wait() // until the server is done with it, too
+		limited("large response", err)
+		synctest.Wait() // Let the server release the call.
 		if reply, err := p.call(p.Context(), "Echo", make([]byte, 150_000)); err != nil || len(reply) != 150_000 {
 			p.Errorf("%d bytes, %v", len(reply), err)
 		}
@@ -299,13 +299,13 @@ func TestTooMuch(t *testing.T) {
 		cancel()
 		running.Wait()
 		synctest.Wait()
-		p.answers()
+		p.assertServing()
 		if len(ended) != 3 {
-			p.Errorf("%d calls have waited", len(ended))
+			p.Errorf("%d handlers were canceled, want 3", len(ended))
 		}
 		for _, h := range []rpc.Header{{Token: strings.Repeat("x", 17<<10)}, {Datacenter: strings.Repeat("x", 256)}} {
 			if _, err := p.pool.Call(p.Context(), p.target, h, "Echo", nil); rpc.CodeOf(err) != rpc.Invalid {
-				p.Errorf("an endless head: %v", err)
+				p.Errorf("oversized header: %v", err)
 			}
 		}
 	})

@@ -92,36 +92,36 @@ func TestCallContextIsCheap(t *testing.T) {
 	}
 }
 
-func TestWatch(t *testing.T) {
-	const fine, ping, dead, stalled = verdictFine, verdictPing, verdictDead, verdictStalled
+func TestKeepalive(t *testing.T) {
+	const alive, ping, dead, stalled = verdictAlive, verdictPing, verdictDead, verdictStalled
 	type tick struct {
-		heard, busy bool
-		writes      uint32
+		received, busy bool
+		writes         uint32
 	}
-	quiet, idle, heard := tick{busy: true}, tick{}, tick{heard: true, busy: true}
+	silent, idle, received := tick{busy: true}, tick{}, tick{received: true, busy: true}
 	var silence []tick
-	var patience []verdict
+	var noAction []verdict
 	for range idleTicks - 1 {
-		silence, patience = append(silence, idle), append(patience, fine)
+		silence, noAction = append(silence, idle), append(noAction, alive)
 	}
 	cases := map[string]struct {
 		ticks    []tick
 		verdicts []verdict
 	}{
-		"answers":      {[]tick{quiet, heard, quiet, heard, quiet, quiet, heard}, []verdict{ping, fine, ping, fine, ping, ping, fine}},
-		"dies":         {[]tick{heard, quiet, quiet, quiet}, []verdict{fine, ping, ping, dead}},
-		"dies idle":    {append(silence, idle, idle, idle), append(patience, ping, ping, dead)},
-		"idle, a call": {append(silence, quiet, quiet, quiet), append(patience, ping, ping, dead)},
+		"responds":     {[]tick{silent, received, silent, received, silent, silent, received}, []verdict{ping, alive, ping, alive, ping, ping, alive}},
+		"dies":         {[]tick{received, silent, silent, silent}, []verdict{alive, ping, ping, dead}},
+		"dies idle":    {append(silence, idle, idle, idle), append(noAction, ping, ping, dead)},
+		"idle, a call": {append(silence, silent, silent, silent), append(noAction, ping, ping, dead)},
 		"stalled": {[]tick{{true, true, 3}, {true, true, 3}, {true, true, 3}, {true, true, 3}, {true, true, 3}, {true, true, 3}},
-			[]verdict{fine, fine, fine, fine, fine, stalled}},
+			[]verdict{alive, alive, alive, alive, alive, stalled}},
 		"slow": {[]tick{{true, true, 3}, {true, true, 3}, {true, true, 3}, {true, true, 3}, {true, true, 5}, {true, true, 5}, {true, true, 6}, {true, true, 6}},
-			[]verdict{fine, fine, fine, fine, fine, fine, fine, fine}},
+			[]verdict{alive, alive, alive, alive, alive, alive, alive, alive}},
 	}
 	for name, c := range cases {
-		var w watch
+		var w keepalive
 		for i, k := range c.ticks {
-			if got := w.tick(k.heard, k.busy, k.writes); got != c.verdicts[i] {
-				t.Errorf("%s: tick %d is judged %v, not %v", name, i, got, c.verdicts[i])
+			if got := w.tick(k.received, k.busy, k.writes); got != c.verdicts[i] {
+				t.Errorf("%s: tick %d: got %v, want %v", name, i, got, c.verdicts[i])
 			}
 		}
 	}

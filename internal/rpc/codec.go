@@ -8,11 +8,10 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// Arguments and answers travel as MessagePack. Structs have generated code, which is found through msgp's interfaces;
-// what stands around them (slices, pointers, maps, plain types) is put together here, once for each type. Nil and empty
-// slices and maps differ, as they do in JSON.
+// Arguments and replies are encoded as MessagePack. Structs use generated msgp code. Codecs for slices, pointers, maps and scalars
+// are built by reflection, once per type. As in JSON, nil and empty slices and maps are distinct.
 
-// Append encodes v, a pointer to an argument or reply of a method or query, behind b.
+// Append appends the encoding of v, a pointer to an argument or reply, to b.
 func Append(b []byte, v any) ([]byte, error) {
 	if m, ok := v.(msgp.Marshaler); ok {
 		return m.MarshalMsg(b)
@@ -25,8 +24,8 @@ func Append(b []byte, v any) ([]byte, error) {
 	return c.append(b, p.Elem())
 }
 
-// Decode decodes what Append has encoded into v, a pointer of the same type. What is malformed is an error with the code
-// Invalid, and then v may be filled in part. Nothing is made room for that the bytes do not hold.
+// Decode decodes the output of Append into v, a pointer of the same type. It checks all declared lengths before allocating.
+// Malformed input returns an error with the code Invalid and may leave v partly filled.
 func Decode(b []byte, v any) error {
 	if err := screen(b); err != nil {
 		return err
@@ -38,8 +37,8 @@ func Decode(b []byte, v any) error {
 	return err
 }
 
-// Next decodes the first of several values behind one another, and returns what follows it. It is for the methods of
-// types with an encoding of their own: lengths are trusted, as Decode has looked at all of them.
+// DecodeNext decodes the first value in b and returns the remaining bytes. It trusts declared lengths, so it is only for
+// UnmarshalMsg methods, whose input Decode has checked.
 func Next(b []byte, v any) ([]byte, error) {
 	var rest []byte
 	var err error
@@ -59,23 +58,23 @@ func Next(b []byte, v any) ([]byte, error) {
 	return rest, nil
 }
 
-// A codec encodes and decodes the values of one type. Those given to it can be addressed.
+// A codec encodes and decodes values of one type. The values must be addressable.
 type codec interface {
 	append(b []byte, v reflect.Value) ([]byte, error)
 	decode(b []byte, v reflect.Value) (rest []byte, err error)
 }
 
-var known sync.Map // reflect.Type -> codec; each follows from its type alone
+var codecCache sync.Map // reflect.Type -> codec
 
 func codecOf(t reflect.Type) (codec, error) {
-	if c, ok := known.Load(t); ok {
+	if c, ok := codecCache.Load(t); ok {
 		return c.(codec), nil
 	}
 	c, err := newCodec(t)
 	if err != nil {
 		return nil, err
 	}
-	known.Store(t, c)
+	codecCache.Store(t, c)
 	return c, nil
 }
 
@@ -86,66 +85,66 @@ var (
 
 func newCodec(t reflect.Type) (codec, error) {
 	if p := reflect.PointerTo(t); p.Implements(marshaler) && p.Implements(unmarshaler) {
-		return generated{}, nil
+		return generatedCodec{}, nil
 	}
 	switch t.Kind() {
 	case reflect.Bool, reflect.String, reflect.Float64,
 		reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64,
 		reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
-		return plain{}, nil
+		return scalarCodec{}, nil
 	case reflect.Struct:
 		if t.NumField() == 0 {
-			return nothing{}, nil
+			return emptyStructCodec{}, nil
 		}
 	case reflect.Slice, reflect.Pointer, reflect.Map:
-		return composed(t)
+		return newContainerCodec(t)
 	}
 	return nil, fmt.Errorf("cannot encode type %s for RPC: it has no generated code", t)
 }
 
-// composed is the codec of a type that is made of another.
-func composed(t reflect.Type) (codec, error) {
+// newContainerCodec returns the codec of a slice, pointer or map type.
+func newContainerCodec(t reflect.Type) (codec, error) {
 	if t.Kind() == reflect.Map && t.Key().Kind() != reflect.String {
 		return nil, fmt.Errorf("cannot encode type %s for RPC: keys must be strings", t)
 	}
-	of, err := codecOf(t.Elem())
+	elem, err := codecOf(t.Elem())
 	if err != nil {
 		return nil, err
 	}
 	switch {
 	case t.Kind() == reflect.Pointer:
-		return pointer{of}, nil
+		return pointerCodec{elem}, nil
 	case t.Kind() == reflect.Map:
-		return table{of}, nil
+		return mapCodec{elem}, nil
 	case t.Elem().Kind() == reflect.Uint8:
-		return octets{}, nil
+		return bytesCodec{}, nil
 	}
-	return slice{of}, nil
+	return sliceCodec{elem}, nil
 }
 
-// generated is the codec of types that have generated code.
-type generated struct{}
+// generatedCodec handles types that implement the msgp interfaces.
+type generatedCodec struct{}
 
-func (generated) append(b []byte, v reflect.Value) ([]byte, error) {
+func (generatedCodec) append(b []byte, v reflect.Value) ([]byte, error) {
 	return v.Addr().Interface().(msgp.Marshaler).MarshalMsg(b)
 }
 
-func (generated) decode(b []byte, v reflect.Value) ([]byte, error) {
+func (generatedCodec) decode(b []byte, v reflect.Value) ([]byte, error) {
 	return v.Addr().Interface().(msgp.Unmarshaler).UnmarshalMsg(b)
 }
 
-// nothing is the codec of structs without fields. What has been sent with fields is skipped.
-type nothing struct{}
+// emptyStructCodec handles structs without fields. Decoding skips any fields that were sent.
+type emptyStructCodec struct{}
 
-func (nothing) append(b []byte, _ reflect.Value) ([]byte, error) {
+func (emptyStructCodec) append(b []byte, _ reflect.Value) ([]byte, error) {
 	return msgp.AppendMapHeader(b, 0), nil
 }
-func (nothing) decode(b []byte, _ reflect.Value) ([]byte, error) { return msgp.Skip(b) }
+func (emptyStructCodec) decode(b []byte, _ reflect.Value) ([]byte, error) { return msgp.Skip(b) }
 
-// plain is the codec of types that are one word or text.
-type plain struct{}
+// scalarCodec handles booleans, numbers and strings.
+type scalarCodec struct{}
 
-func (plain) append(b []byte, v reflect.Value) ([]byte, error) {
+func (scalarCodec) append(b []byte, v reflect.Value) ([]byte, error) {
 	switch v.Kind() {
 	case reflect.Bool:
 		return msgp.AppendBool(b, v.Bool()), nil
@@ -160,7 +159,7 @@ func (plain) append(b []byte, v reflect.Value) ([]byte, error) {
 	}
 }
 
-func (plain) decode(b []byte, v reflect.Value) (rest []byte, err error) {
+func (scalarCodec) decode(b []byte, v reflect.Value) (rest []byte, err error) {
 	switch v.Kind() {
 	case reflect.Bool:
 		var x bool

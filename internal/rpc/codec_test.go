@@ -32,48 +32,48 @@ func TestCodecs(t *testing.T) {
 			t.Errorf("%T: %v", v, err)
 			continue
 		}
-		back := reflect.New(reflect.TypeOf(v).Elem())
-		if err := rpc.Decode(bytes.TrimPrefix(b, []byte("before")), back.Interface()); err != nil {
+		decoded := reflect.New(reflect.TypeOf(v).Elem())
+		if err := rpc.Decode(bytes.TrimPrefix(b, []byte("before")), decoded.Interface()); err != nil {
 			t.Errorf("%T: %v", v, err)
 		}
-		if !reflect.DeepEqual(v, back.Interface()) {
-			t.Errorf("%T %#v became %#v", v, reflect.ValueOf(v).Elem(), back.Elem())
+		if !reflect.DeepEqual(v, decoded.Interface()) {
+			t.Errorf("%T %#v became %#v", v, reflect.ValueOf(v).Elem(), decoded.Elem())
 		}
 	}
 }
 
 func ptr[T any](v T) *T { return &v }
 
-func TestWhatCannotTravel(t *testing.T) {
+func TestUnsupportedTypes(t *testing.T) {
 	for _, v := range []any{new(any), new(struct{ X int }), new(map[int]string), new([]chan int), new(func()), new([2]int), new(float32)} {
 		if b, err := rpc.Append(nil, v); err == nil {
-			t.Errorf("%T travels as %x", v, b)
+			t.Errorf("%T was encoded as %x, want an error", v, b)
 		}
 	}
 	var r rpc.Registry[bool]
 	defer func() {
-		if said := recover(); said == nil || !strings.Contains(said.(string), "Test.Method") {
-			t.Errorf("a method whose arguments cannot travel was registered: %v", said)
+		if recovered := recover(); recovered == nil || !strings.Contains(recovered.(string), "Test.Method") {
+			t.Errorf("registering unsupported arguments: panic = %v", recovered)
 		}
 	}()
 	rpc.Handle(&r, rpc.Method[struct{ X int }, bool]{Name: "Test.Method"}, nil)
 }
 
 func TestMalformed(t *testing.T) {
-	for what, c := range map[string]struct {
+	for label, c := range map[string]struct {
 		in   string
 		into any
 	}{
-		"nothing":            {"", new(string)},
-		"another type":       {"\xc3", new(string)},
+		"empty":              {"", new(string)},
+		"wrong type":         {"\xc3", new(string)},
 		"an unused byte":     {"\xc1", new(string)},
-		"a short string":     {"\xa5abc", new(string)},
+		"truncated string":   {"\xa5abc", new(string)},
 		"a huge string":      {"\xdb\xff\xff\xff\xff", new(string)},
 		"a huge list":        {"\xdd\xff\xff\xff\xff", new([]string)},
 		"a huge map":         {"\xdf\xff\xff\xff\xff", new(map[string]int)},
-		"a short map":        {"\x82\xa1a\x01", new(map[string]int)},
-		"a header cut off":   {"\xdd\xff", new([]string)},
-		"more than one":      {"\xc0\xc0", new([]string)},
+		"truncated map":      {"\x82\xa1a\x01", new(map[string]int)},
+		"truncated header":   {"\xdd\xff", new([]string)},
+		"trailing value":     {"\xc0\xc0", new([]string)},
 		"too large a number": {"\xcd\x01\x00", new(uint8)},
 		"numbers as keys":    {"\x81\x01\x01", new(map[string]int)},
 		"nil for a number":   {"\xc0", new(int)},
@@ -81,13 +81,13 @@ func TestMalformed(t *testing.T) {
 	} {
 		err := rpc.Decode([]byte(c.in), c.into)
 		if rpc.CodeOf(err) != rpc.Invalid {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: %v", label, err)
 		}
 	}
 }
 
-// Lengths that only claim allocate nothing.
-func TestClaimsAllocateNothing(t *testing.T) {
+// Declared lengths without data allocate nothing.
+func TestDeclaredLengthsDoNotAllocate(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	for range 100 {
@@ -100,12 +100,12 @@ func TestClaimsAllocateNothing(t *testing.T) {
 	}
 }
 
-func TestAnswer(t *testing.T) {
+func TestDispatchEncoded(t *testing.T) {
 	var r rpc.Registry[bool]
 	twice := rpc.Method[string, []string]{Name: "Test.Twice"}
 	refused := errors.New("refused")
-	rpc.Handle(&r, twice, func(_ context.Context, may bool, s *string) ([]string, error) {
-		if !may {
+	rpc.Handle(&r, twice, func(_ context.Context, allowed bool, s *string) ([]string, error) {
+		if !allowed {
 			return nil, refused
 		}
 		return []string{*s, *s}, nil
@@ -139,10 +139,10 @@ func FuzzDecode(f *testing.F) {
 		if rpc.Decode(b, &v) != nil {
 			return
 		}
-		again, err := rpc.Append(nil, &v)
-		var back deep
-		if err != nil || rpc.Decode(again, &back) != nil || !reflect.DeepEqual(v, back) {
-			t.Errorf("%#v became %#v: %v", v, back, err)
+		encoded, err := rpc.Append(nil, &v)
+		var decoded deep
+		if err != nil || rpc.Decode(encoded, &decoded) != nil || !reflect.DeepEqual(v, decoded) {
+			t.Errorf("%#v became %#v: %v", v, decoded, err)
 		}
 	})
 }

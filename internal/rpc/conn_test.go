@@ -16,8 +16,8 @@ import (
 	"lictor/internal/rpc"
 )
 
-// pending makes a call that waits and returns how it ends.
-func (p *pair) pending(ctx context.Context) <-chan error {
+// startWait starts a Wait call and returns a channel for its error.
+func (p *pair) startWait(ctx context.Context) <-chan error {
 	p.Helper()
 	ended := make(chan error, 1)
 	go func() {
@@ -28,113 +28,113 @@ func (p *pair) pending(ctx context.Context) <-chan error {
 	return ended
 }
 
-// inWaiting is inPair with a handler whose calls wait. The test gets how they end.
-func inWaiting(t *testing.T, s setup, test func(p *pair, ended chan error)) {
+// withBlockingHandler is withPair with a handler that blocks until its context ends and then sends the context's error to ended.
+func withBlockingHandler(t *testing.T, s setup, test func(p *pair, ended chan error)) {
 	t.Helper()
 	var h handler
 	var ended chan error
-	h = echoes(func(ctx context.Context, _ *rpc.Request) ([]byte, error) {
+	h = echoHandler(func(ctx context.Context, _ *rpc.Request) ([]byte, error) {
 		<-ctx.Done()
 		ended <- ctx.Err()
 		return nil, ctx.Err()
 	})
-	inPair(t, h, s, func(p *pair) {
+	withPair(t, h, s, func(p *pair) {
 		ended = make(chan error, 100)
 		test(p, ended)
 	})
 }
 
 func TestBrokenConnection(t *testing.T) {
-	inWaiting(t, setup{}, func(p *pair, ended chan error) {
+	withBlockingHandler(t, setup{}, func(p *pair, ended chan error) {
 		for range 3 {
-			caller := p.pending(p.Context())
-			within(p, 0, func() {
-				p.network.hangUp()
-				lost(p, <-caller, true)
+			caller := p.startWait(p.Context())
+			assertWithin(p, 0, func() {
+				p.network.closeAll()
+				assertConnError(p, <-caller, true)
 				if err := <-ended; !errors.Is(err, context.Canceled) {
-					p.Errorf("the handler gets %v", err)
+					p.Errorf("handler error = %v", err)
 				}
-				p.answers()
+				p.assertServing()
 			})
 		}
 	})
 }
 
-// A peer that vanishes without a word is noticed on both sides.
-func TestSilence(t *testing.T) {
-	inWaiting(t, setup{}, func(p *pair, ended chan error) {
-		caller := p.pending(p.Context())
-		time.Sleep(time.Hour) // probes are answered
-		p.network.cut()
-		within(p, 8*time.Second, func() {
-			lost(p, <-caller, true)
+// Both sides detect a silent partition.
+func TestKeepaliveDetectsPartition(t *testing.T) {
+	withBlockingHandler(t, setup{}, func(p *pair, ended chan error) {
+		caller := p.startWait(p.Context())
+		time.Sleep(time.Hour) // Pings keep the connection open.
+		p.network.partition()
+		assertWithin(p, 8*time.Second, func() {
+			assertConnError(p, <-caller, true)
 			<-ended
 		})
-		p.answers()
+		p.assertServing()
 
-		time.Sleep(time.Minute) // nothing is under way
-		p.network.cut()
-		within(p, 6*time.Second, func() {
+		time.Sleep(time.Minute) // No call is in flight.
+		p.network.partition()
+		assertWithin(p, 6*time.Second, func() {
 			_, err := p.call(p.Context(), "Echo", nil)
-			lost(p, err, true)
+			assertConnError(p, err, true)
 		})
-		p.answers()
+		p.assertServing()
 	})
 }
 
-// Who is there is reached, whatever becomes of its calls; who is not is waited for as long as the caller likes.
-func TestReach(t *testing.T) {
-	inWaiting(t, setup{pool: rpc.PoolConfig{Idle: time.Hour}}, func(p *pair, _ chan error) {
-		for range 3 { // a new connection, and one that is there
-			within(p, 0, func() {
+// Ping succeeds while calls are blocked, and waits until its context ends if the peer is unreachable.
+func TestPing(t *testing.T) {
+	withBlockingHandler(t, setup{pool: rpc.PoolConfig{Idle: time.Hour}}, func(p *pair, _ chan error) {
+		for range 3 { // first a new connection, then the existing one
+			assertWithin(p, 0, func() {
 				if err := p.pool.Reach(p.Context(), p.target); err != nil {
 					p.Error(err)
 				}
 			})
 		}
-		caller := p.pending(p.Context())
-		p.network.cut()
-		var asking sync.WaitGroup
+		caller := p.startWait(p.Context())
+		p.network.partition()
+		var pings sync.WaitGroup
 		for range 3 {
-			asking.Go(func() {
+			pings.Go(func() {
 				ctx, cancel := context.WithTimeout(p.Context(), time.Second)
 				defer cancel()
 				if err := p.pool.Reach(ctx, p.target); !errors.Is(err, context.DeadlineExceeded) {
-					p.Errorf("over a connection that is cut: %v", err)
+					p.Errorf("ping during a partition: %v", err)
 				}
 			})
 		}
-		asking.Wait()
-		asking.Go(func() {
+		pings.Wait()
+		pings.Go(func() {
 			if err := p.pool.Reach(p.Context(), p.target); err != nil {
-				p.Errorf("after a new connection was made: %v", err)
+				p.Errorf("ping after reconnecting: %v", err)
 			}
 		})
 		synctest.Wait()
 		p.pool.Forget(p.target)
-		lost(p, <-caller, true)
-		asking.Wait()
-		lost(p, p.pool.Reach(p.Context(), rpc.Target{Address: "nobody:1"}), false)
+		assertConnError(p, <-caller, true)
+		pings.Wait()
+		assertConnError(p, p.pool.Reach(p.Context(), rpc.Target{Address: "unknown:1"}), false)
 	})
 }
 
-// A server does not keep connections whose other side is gone, though they have no calls.
-func TestSilentCallerIsDropped(t *testing.T) {
-	inPair(t, echoes(nil), setup{pool: rpc.PoolConfig{Idle: time.Hour}, limits: rpc.Limits{MaxConnsPerClient: 1}}, func(p *pair) {
-		p.answers()
-		p.network.cut()
+// A server closes the connection of an unreachable client even if it has no calls.
+func TestUnreachableClientIsDropped(t *testing.T) {
+	withPair(t, echoHandler(nil), setup{pool: rpc.PoolConfig{Idle: time.Hour}, limits: rpc.Limits{MaxConnsPerClient: 1}}, func(p *pair) {
+		p.assertServing()
+		p.network.partition()
 		p.pool.Forget(p.target)
 		_, err := p.call(p.Context(), "Echo", nil)
-		lost(p, err, false) // the first still counts
+		assertConnError(p, err, false) // The first connection still counts toward the limit.
 		time.Sleep(time.Minute)
-		p.answers()
+		p.assertServing()
 	})
 }
 
 func TestIdleConnectionIsClosed(t *testing.T) {
-	inPair(t, echoes(nil), setup{limits: rpc.Limits{MaxConnsPerClient: 1}}, func(p *pair) {
+	withPair(t, echoHandler(nil), setup{limits: rpc.Limits{MaxConnsPerClient: 1}}, func(p *pair) {
 		for i := range 20 {
-			p.answers()
+			p.assertServing()
 			time.Sleep(110 * time.Second)
 			if p.network.dials != 1 {
 				p.Fatalf("call %d needed connection %d", i, p.network.dials)
@@ -144,33 +144,33 @@ func TestIdleConnectionIsClosed(t *testing.T) {
 		if n := p.network.open(); n != 0 {
 			p.Errorf("%d connections are open", n)
 		}
-		p.answers()
+		p.assertServing()
 		if p.network.dials != 2 {
 			p.Errorf("%d dials", p.network.dials)
 		}
 	})
 }
 
-func TestForget(t *testing.T) {
-	inWaiting(t, setup{}, func(p *pair, _ chan error) {
-		caller := p.pending(p.Context())
+func TestPoolDisconnect(t *testing.T) {
+	withBlockingHandler(t, setup{}, func(p *pair, _ chan error) {
+		caller := p.startWait(p.Context())
 		p.pool.Forget(p.target)
-		lost(p, <-caller, true)
-		p.answers()
-		p.pool.Forget(rpc.Target{Address: "nobody:1"})
+		assertConnError(p, <-caller, true)
+		p.assertServing()
+		p.pool.Forget(rpc.Target{Address: "unknown:1"})
 	})
 }
 
 func TestServerStops(t *testing.T) {
-	inPair(t, handler{answer: func(ctx context.Context, r *rpc.Request) ([]byte, error) {
+	withPair(t, handler{call: func(ctx context.Context, r *rpc.Request) ([]byte, error) {
 		<-ctx.Done()
 		switch r.Method {
-		case "Finish": // the answer is there all the same
+		case "Finish": // The handler responds despite the cancellation.
 			time.Sleep(time.Second)
 			return make([]byte, 1<<20), nil
-		case "Tell":
+		case "Fail":
 			return nil, &rpc.Error{Code: rpc.NotFound, Text: "gone"}
-		case "Not begun":
+		case "NotExecuted":
 			return nil, rpc.Unbegun(ctx.Err())
 		default:
 			return nil, ctx.Err()
@@ -183,7 +183,7 @@ func TestServerStops(t *testing.T) {
 		var mu sync.Mutex // guards results
 		results := map[string]result{}
 		var running sync.WaitGroup
-		for _, method := range []string{"Finish", "Tell", "Give up", "Not begun"} {
+		for _, method := range []string{"Finish", "Fail", "Abort", "NotExecuted"} {
 			running.Go(func() {
 				reply, err := p.call(p.Context(), method, nil)
 				mu.Lock()
@@ -195,26 +195,26 @@ func TestServerStops(t *testing.T) {
 		running.Go(p.stop)
 		time.Sleep(time.Millisecond)
 		_, err := p.call(p.Context(), "Echo", nil)
-		lost(p, err, false) // refused
+		assertConnError(p, err, false) // refused
 		running.Wait()
 		if r := results["Finish"]; r.err != nil || len(r.reply) != 1<<20 {
-			p.Errorf("a call that could be answered: %d bytes, %v", len(r.reply), r.err)
+			p.Errorf("completed call: %d bytes, %v", len(r.reply), r.err)
 		}
-		if err := results["Tell"].err; rpc.CodeOf(err) != rpc.NotFound {
-			p.Errorf("a call that failed: %v", err)
+		if err := results["Fail"].err; rpc.CodeOf(err) != rpc.NotFound {
+			p.Errorf("failed call: %v", err)
 		}
-		lost(p, results["Give up"].err, true)
-		lost(p, results["Not begun"].err, false)
+		assertConnError(p, results["Abort"].err, true)
+		assertConnError(p, results["NotExecuted"].err, false)
 		_, err = p.call(p.Context(), "Echo", nil)
-		lost(p, err, false)
-		p.start(setup{server: rpc.ServerConfig{Handler: echoes(nil)}})
+		assertConnError(p, err, false)
+		p.start(setup{server: rpc.ServerConfig{Handler: echoHandler(nil)}})
 		time.Sleep(100 * time.Millisecond)
-		p.answers()
+		p.assertServing()
 	})
 }
 
-// late is a handler that answers after a second; its streams bring nothing.
-var late = handler{answer: func(ctx context.Context, r *rpc.Request) ([]byte, error) {
+// slowHandler responds after one second. Its streams send nothing.
+var slowHandler = handler{call: func(ctx context.Context, r *rpc.Request) ([]byte, error) {
 	select {
 	case <-time.After(time.Second):
 		return r.Args, nil
@@ -226,17 +226,17 @@ var late = handler{answer: func(ctx context.Context, r *rpc.Request) ([]byte, er
 	return ctx.Err()
 }}
 
-// Who is about to go answers what it was asked, and is asked nothing more over the same connection.
+// A retired connection completes its calls in flight and takes no new ones.
 func TestRetire(t *testing.T) {
-	inPair(t, late, setup{}, func(p *pair) {
-		p.pool.Retire(p.target) // nobody
-		s := p.stream(p.Context(), "Follow", nil)
-		first := p.pending(p.Context())
+	withPair(t, slowHandler, setup{}, func(p *pair) {
+		p.pool.Retire(p.target) // no connection yet
+		s := p.stream(p.Context(), "Subscribe", nil)
+		first := p.startWait(p.Context())
 		p.pool.Retire(p.target)
 		p.pool.Retire(p.target)
 		_, err := s.Next(p.Context())
-		lost(p, err, true)
-		second := p.pending(p.Context())
+		assertConnError(p, err, true)
+		second := p.startWait(p.Context())
 		if p.network.dials != 2 {
 			p.Errorf("%d dials", p.network.dials)
 		}
@@ -248,37 +248,37 @@ func TestRetire(t *testing.T) {
 			p.Errorf("%d connections are open", n)
 		}
 		for _, end := range []func(){func() { p.pool.GiveUp(p.target) }, p.pool.Stop} {
-			caller := p.pending(p.Context())
+			caller := p.startWait(p.Context())
 			p.pool.Retire(p.target)
-			within(p, 0, func() {
+			assertWithin(p, 0, func() {
 				end()
-				lost(p, <-caller, true)
+				assertConnError(p, <-caller, true)
 			})
 		}
 	})
 }
 
-// A server that is about to stop answers what it has taken, and takes no more.
+// A draining server completes its calls in flight and refuses new ones.
 func TestDrain(t *testing.T) {
-	inPair(t, late, setup{}, func(p *pair) {
-		s, err := p.pool.Stream(p.Context(), p.target, rpc.Header{}, "Follow", nil)
+	withPair(t, slowHandler, setup{}, func(p *pair) {
+		s, err := p.pool.Stream(p.Context(), p.target, rpc.Header{}, "Subscribe", nil)
 		if err != nil {
 			p.Fatal(err)
 		}
 		defer s.Close()
 		results := make(chan error, 2)
 		for range cap(results) {
-			go func() { _, err := p.call(p.Context(), "Take your time", nil); results <- err }()
+			go func() { _, err := p.call(p.Context(), "Slow", nil); results <- err }()
 		}
 		synctest.Wait()
 		drained := make(chan time.Duration, 1)
 		begin := time.Now()
 		go func() { p.server.Drain(p.Context()); drained <- time.Since(begin) }()
 		synctest.Wait()
-		_, err = p.call(p.Context(), "Too late", nil)
-		lost(p, err, false)
+		_, err = p.call(p.Context(), "Refused", nil)
+		assertConnError(p, err, false)
 		if took := <-drained; took != time.Second {
-			p.Errorf("it took %s", took)
+			p.Errorf("took %s, want 1s", took)
 		}
 		for range cap(results) {
 			if err := <-results; err != nil {
@@ -286,25 +286,25 @@ func TestDrain(t *testing.T) {
 			}
 		}
 	})
-	inWaiting(t, setup{}, func(p *pair, _ chan error) {
-		caller := p.pending(p.Context())
+	withBlockingHandler(t, setup{}, func(p *pair, _ chan error) {
+		caller := p.startWait(p.Context())
 		ctx, cancel := context.WithTimeout(p.Context(), time.Second)
 		defer cancel()
 		p.server.Drain(ctx)
 		p.server.Stop()
-		lost(p, <-caller, true)
+		assertConnError(p, <-caller, true)
 	})
 }
 
-// Connections that are to be of another kind are replaced: calls under way are answered, streams end.
-func TestRenew(t *testing.T) {
-	inPair(t, late, setup{}, func(p *pair) {
-		s := p.stream(p.Context(), "Follow", nil)
-		caller := p.pending(p.Context())
+// RetireAll replaces connections: calls in flight complete and streams end.
+func TestRetireAll(t *testing.T) {
+	withPair(t, slowHandler, setup{}, func(p *pair) {
+		s := p.stream(p.Context(), "Subscribe", nil)
+		caller := p.startWait(p.Context())
 		p.pool.Renew()
 		_, err := s.Next(p.Context())
-		lost(p, err, true)
-		next := p.pending(p.Context())
+		assertConnError(p, err, true)
+		next := p.startWait(p.Context())
 		if err := errors.Join(<-caller, <-next); err != nil {
 			p.Error(err)
 		}
@@ -314,49 +314,49 @@ func TestRenew(t *testing.T) {
 	})
 }
 
-// Peers that are not served any more lose their connection, when their calls are answered or have had their time.
-func TestExpel(t *testing.T) {
-	inPair(t, late, setup{}, func(p *pair) {
-		p.server.Expel(p.Context(), func(peer rpc.Peer) bool { return peer.Encrypted }) // nobody
-		s := p.stream(p.Context(), "Follow", nil)
-		caller := p.pending(p.Context())
+// Matching peers are disconnected once their calls are complete or the context ends.
+func TestServerDisconnect(t *testing.T) {
+	withPair(t, slowHandler, setup{}, func(p *pair) {
+		p.server.Expel(p.Context(), func(peer rpc.Peer) bool { return peer.Encrypted }) // matches no peer
+		s := p.stream(p.Context(), "Subscribe", nil)
+		caller := p.startWait(p.Context())
 		begin := time.Now()
 		p.server.Expel(p.Context(), func(peer rpc.Peer) bool { return !peer.Encrypted })
 		if took := time.Since(begin); took != time.Second {
-			p.Errorf("it took %s", took)
+			p.Errorf("took %s, want 1s", took)
 		}
 		if err := <-caller; err != nil {
 			p.Error(err)
 		}
 		_, err := s.Next(p.Context())
-		lost(p, err, true)
-		p.answers()
+		assertConnError(p, err, true)
+		p.assertServing()
 		if p.network.dials != 2 {
 			p.Errorf("%d dials", p.network.dials)
 		}
 	})
-	inWaiting(t, setup{}, func(p *pair, _ chan error) {
-		caller := p.pending(p.Context())
+	withBlockingHandler(t, setup{}, func(p *pair, _ chan error) {
+		caller := p.startWait(p.Context())
 		ctx, cancel := context.WithTimeout(p.Context(), time.Second)
 		defer cancel()
 		p.server.Expel(ctx, func(rpc.Peer) bool { return true })
-		lost(p, <-caller, true)
+		assertConnError(p, <-caller, true)
 	})
 }
 
-// goroutines counts them while all stand still, as runtime.NumGoroutine now and then counts some that have ended.
+// goroutines counts goroutines with the world stopped, because runtime.NumGoroutine sometimes includes exited ones.
 func goroutines(t *testing.T) int {
 	n, ok := runtime.GoroutineProfile(make([]runtime.StackRecord, 20_000))
 	if !ok {
-		t.Fatalf("%d goroutines are too many to be counted", n)
+		t.Fatalf("too many goroutines to count: %d", n)
 	}
 	return n
 }
 
-// Thousands of calls that wait do not leave thousands of goroutines.
+// Thousands of blocked calls do not leave thousands of idle workers.
 func TestIdleWorkersAreBounded(t *testing.T) {
-	inWaiting(t, setup{}, func(p *pair, ended chan error) {
-		p.answers()
+	withBlockingHandler(t, setup{}, func(p *pair, ended chan error) {
+		p.assertServing()
 		synctest.Wait()
 		before := goroutines(t)
 		for range 3 {
@@ -375,25 +375,25 @@ func TestIdleWorkersAreBounded(t *testing.T) {
 			if more := goroutines(t) - before; more > 64 {
 				p.Errorf("%d goroutines more than before", more)
 			}
-			p.answers()
+			p.assertServing()
 		}
 	})
 }
 
 func TestPoolStops(t *testing.T) {
-	inWaiting(t, setup{}, func(p *pair, ended chan error) {
-		caller := p.pending(p.Context())
+	withBlockingHandler(t, setup{}, func(p *pair, ended chan error) {
+		caller := p.startWait(p.Context())
 		p.pool.Stop()
-		lost(p, <-caller, true)
+		assertConnError(p, <-caller, true)
 		<-ended
 		_, err := p.call(p.Context(), "Echo", nil)
-		lost(p, err, false)
-		lost(p, p.pool.Transfer(p.Context(), p.target, rpc.Header{}, "Echo", nil, nil, nil), false)
+		assertConnError(p, err, false)
+		assertConnError(p, p.pool.Transfer(p.Context(), p.target, rpc.Header{}, "Echo", nil, nil, nil), false)
 	})
 }
 
-// Who waits for the same connection shares one attempt; a failure is forgotten soon.
-func TestDials(t *testing.T) {
+// Concurrent callers share one dial, and a dial error is cached only briefly.
+func TestDialIsShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dials := 0
 		pool := rpc.NewPool(rpc.PoolConfig{Dial: func(ctx context.Context, _ rpc.Target) (net.Conn, error) {
@@ -406,12 +406,12 @@ func TestDials(t *testing.T) {
 			}
 		}})
 		defer pool.Stop()
-		target := rpc.Target{Address: "nobody:8300"}
+		target := rpc.Target{Address: "unknown:8300"}
 		var running sync.WaitGroup
 		for range 10 {
 			running.Go(func() {
 				_, err := pool.Call(t.Context(), target, rpc.Header{}, "Echo", nil)
-				lost(t, err, false)
+				assertConnError(t, err, false)
 				if !errors.Is(err, io.ErrNoProgress) {
 					t.Error(err)
 				}
@@ -420,12 +420,12 @@ func TestDials(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
 		if _, err := pool.Call(ctx, target, rpc.Header{}, "Echo", nil); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("who cannot wait gets %v", err)
+			t.Errorf("caller with a short deadline: %v", err)
 		}
 		running.Wait()
-		within(t, 0, func() {
+		assertWithin(t, 0, func() {
 			_, err := pool.Call(t.Context(), target, rpc.Header{}, "Echo", nil)
-			lost(t, err, false)
+			assertConnError(t, err, false)
 		})
 		if dials != 1 {
 			t.Errorf("%d dials", dials)
@@ -433,10 +433,10 @@ func TestDials(t *testing.T) {
 		time.Sleep(100 * time.Millisecond)
 		running.Go(func() {
 			_, err := pool.Call(t.Context(), target, rpc.Header{}, "Echo", nil)
-			lost(t, err, false)
+			assertConnError(t, err, false)
 		})
 		synctest.Wait()
-		within(t, 0, func() { // ends an attempt
+		assertWithin(t, 0, func() { // cancels the dial
 			pool.Forget(target)
 			running.Wait()
 		})
@@ -446,32 +446,32 @@ func TestDials(t *testing.T) {
 	})
 }
 
-// A listener that does not answer costs the time of a dial, and no more.
-func TestDeafListener(t *testing.T) {
-	inPair(t, echoes(nil), setup{}, func(p *pair) {
-		deaf := p.network.listen("deaf:8300")
-		defer deaf.Close()
+// A listener that never completes the handshake costs only the dial timeout.
+func TestHandshakeTimeout(t *testing.T) {
+	withPair(t, echoHandler(nil), setup{}, func(p *pair) {
+		mute := p.network.listen("unresponsive:8300")
+		defer mute.Close()
 		go func() {
-			if conn, err := deaf.Accept(); err == nil {
+			if conn, err := mute.Accept(); err == nil {
 				p.Cleanup(func() { conn.Close() })
 			}
 		}()
-		within(p, 3*time.Second, func() {
-			_, err := p.pool.Call(p.Context(), rpc.Target{Address: "deaf:8300"}, rpc.Header{}, "Echo", nil)
-			lost(p, err, false)
+		assertWithin(p, 3*time.Second, func() {
+			_, err := p.pool.Call(p.Context(), rpc.Target{Address: "unresponsive:8300"}, rpc.Header{}, "Echo", nil)
+			assertConnError(p, err, false)
 		})
 	})
 }
 
-func TestAnotherNode(t *testing.T) {
-	inPair(t, echoes(nil), setup{}, func(p *pair) {
-		for id, right := range map[string]bool{"": true, "server": true, "another": false, "serve": false, "server2": false} {
+func TestNodeIDMismatch(t *testing.T) {
+	withPair(t, echoHandler(nil), setup{}, func(p *pair) {
+		for id, wantOK := range map[string]bool{"": true, "server": true, "another": false, "serve": false, "server2": false} {
 			target := rpc.Target{ID: id, Address: p.target.Address}
 			_, err := p.pool.Call(p.Context(), target, rpc.Header{}, "Echo", nil)
-			transferred := p.pool.Transfer(p.Context(), target, rpc.Header{}, "Echo", nil, nil, nil)
-			if !right {
-				lost(p, err, false)
-				lost(p, transferred, false)
+			transferErr := p.pool.Transfer(p.Context(), target, rpc.Header{}, "Echo", nil, nil, nil)
+			if !wantOK {
+				assertConnError(p, err, false)
+				assertConnError(p, transferErr, false)
 			} else if err != nil {
 				p.Errorf("%q: %v", id, err)
 			}
@@ -480,7 +480,7 @@ func TestAnotherNode(t *testing.T) {
 }
 
 func TestConnsPerClient(t *testing.T) {
-	inPair(t, echoes(nil), setup{limits: rpc.Limits{MaxConnsPerClient: 3}}, func(p *pair) {
+	withPair(t, echoHandler(nil), setup{limits: rpc.Limits{MaxConnsPerClient: 3}}, func(p *pair) {
 		call := func(id string) error {
 			_, err := p.pool.Call(p.Context(), rpc.Target{ID: id, Address: p.target.Address}, rpc.Header{}, "Echo", nil)
 			return err
@@ -494,7 +494,7 @@ func TestConnsPerClient(t *testing.T) {
 			p.Fatal(err)
 		}
 		_, err := other.Call(p.Context(), rpc.Target{Address: p.target.Address}, rpc.Header{}, "Echo", nil)
-		lost(p, err, false)
+		assertConnError(p, err, false)
 		p.pool.Forget(p.target)
 		time.Sleep(100 * time.Millisecond)
 		if _, err := other.Call(p.Context(), rpc.Target{Address: p.target.Address}, rpc.Header{}, "Echo", nil); err != nil {
@@ -503,25 +503,25 @@ func TestConnsPerClient(t *testing.T) {
 	})
 }
 
-// Requests that could not be written are told apart from those that may have arrived.
-func TestUnsent(t *testing.T) {
-	inPair(t, echoes(nil), setup{}, func(p *pair) {
-		p.network.listen("deaf:8300")
-		conns := p.deaf("deaf:8300")
-		target := rpc.Target{Address: "deaf:8300"}
+// ConnError.Sent distinguishes requests that were not fully written from those that may have arrived.
+func TestSentIsFalseForUnwrittenRequests(t *testing.T) {
+	withPair(t, echoHandler(nil), setup{}, func(p *pair) {
+		p.network.listen("unresponsive:8300")
+		conns := p.listenWithoutReading("unresponsive:8300")
+		target := rpc.Target{Address: "unresponsive:8300"}
 		var running sync.WaitGroup
 		call := func(length int, sent bool) {
 			running.Go(func() {
 				_, err := p.pool.Call(p.Context(), target, rpc.Header{}, "Echo", make([]byte, length))
-				lost(p, err, sent)
+				assertConnError(p, err, sent)
 			})
 			synctest.Wait()
 		}
 		call(10, true)
-		call(1<<20, false) // gets stuck
-		call(10, false)    // has to wait behind it
+		call(1<<20, false) // blocks the writer
+		call(10, false)    // queued behind it
 		for range 10 {
-			call(60_000, false) // have to wait until there is room in the outbox
+			call(60_000, false) // These fill the send queue and then wait for space.
 		}
 		ctx, cancel := context.WithTimeout(p.Context(), time.Second)
 		defer cancel()
@@ -535,13 +535,13 @@ func TestUnsent(t *testing.T) {
 	})
 }
 
-// A peer that is there and does not read is as good as gone.
-func TestStalled(t *testing.T) {
-	inPair(t, echoes(nil), setup{}, func(p *pair) {
-		conns := p.deaf("deaf:8300")
+// A connection to a peer that does not read is closed.
+func TestStalledWriteClosesConnection(t *testing.T) {
+	withPair(t, echoHandler(nil), setup{}, func(p *pair) {
+		conns := p.listenWithoutReading("unresponsive:8300")
 		start := time.Now()
-		_, err := p.pool.Call(p.Context(), rpc.Target{Address: "deaf:8300"}, rpc.Header{}, "Echo", make([]byte, 1<<20))
-		lost(p, err, false)
+		_, err := p.pool.Call(p.Context(), rpc.Target{Address: "unresponsive:8300"}, rpc.Header{}, "Echo", make([]byte, 1<<20))
+		assertConnError(p, err, false)
 		if took := time.Since(start); took < 4*time.Second || took > 12*time.Second {
 			p.Errorf("noticed after %v", took)
 		}
@@ -551,8 +551,8 @@ func TestStalled(t *testing.T) {
 	})
 }
 
-// deaf listens at an address, says hello to who comes and reads no more.
-func (p *pair) deaf(address string) *[]net.Conn {
+// listenWithoutReading starts a server that completes the handshake and then stops reading.
+func (p *pair) listenWithoutReading(address string) *[]net.Conn {
 	l := p.network.listen(address)
 	var conns []net.Conn
 	go func() {
@@ -570,9 +570,9 @@ func (p *pair) deaf(address string) *[]net.Conn {
 	return &conns
 }
 
-// Connections that say nothing make room for others, the oldest first, and end in time.
-func TestSilentConnectionsMakeRoom(t *testing.T) {
-	inPair(t, echoes(nil), setup{limits: rpc.Limits{MaxGreeting: 3, Handshake: time.Minute}}, func(p *pair) {
+// Connections that send no preamble are evicted oldest first, and time out.
+func TestPendingHandshakeLimit(t *testing.T) {
+	withPair(t, echoHandler(nil), setup{limits: rpc.Limits{MaxPendingHandshakes: 3, Handshake: time.Minute}}, func(p *pair) {
 		var silent []net.Conn
 		for range 10 {
 			conn, err := p.network.dial(p.Context(), p.target.Address)
@@ -583,7 +583,7 @@ func TestSilentConnectionsMakeRoom(t *testing.T) {
 			silent = append(silent, conn)
 			synctest.Wait()
 		}
-		p.answers()
+		p.assertServing()
 		closed := func() (n int) {
 			for _, conn := range silent {
 				conn.SetReadDeadline(time.Now().Add(time.Millisecond))
@@ -593,31 +593,31 @@ func TestSilentConnectionsMakeRoom(t *testing.T) {
 			}
 			return n
 		}
-		if n := closed(); n != 8 { // one more for the connection of the call
+		if n := closed(); n != 8 { // The call's own connection evicted one more.
 			p.Errorf("%d of 10 are closed", n)
 		}
 		time.Sleep(2 * time.Minute)
 		if n := closed(); n != 10 {
-			p.Errorf("%d of 10 are closed in the end", n)
+			p.Errorf("%d of 10 are closed after the timeout", n)
 		}
 	})
 }
 
-// In plaintext nothing is answered where TLS is required, and Raft and calls tell servers from others.
+// Plaintext is refused if TLS is required, and a peer that fails the server check is not marked as a server.
 func TestPlaintextIsRefused(t *testing.T) {
 	security := rpc.Security{Required: func() bool { return true }}
-	inPair(t, echoes(nil), setup{limits: rpc.Limits{Security: security}}, func(p *pair) {
+	withPair(t, echoHandler(nil), setup{limits: rpc.Limits{Security: security}}, func(p *pair) {
 		_, err := p.call(p.Context(), "Echo", nil)
-		lost(p, err, false)
+		assertConnError(p, err, false)
 	})
-	refuses := rpc.Security{Server: func(*tls.ConnectionState) error { return errors.New("no server") }}
-	peers := handler{answer: func(_ context.Context, r *rpc.Request) ([]byte, error) {
+	noServers := rpc.Security{Server: func(*tls.ConnectionState) error { return errors.New("no server") }}
+	peers := handler{call: func(_ context.Context, r *rpc.Request) ([]byte, error) {
 		if r.Peer.Server || r.Peer.Unauthenticated {
 			t.Errorf("%+v", r.Peer)
 		}
 		return nil, nil
 	}}
-	inPair(t, peers, setup{limits: rpc.Limits{Security: refuses}}, func(p *pair) {
+	withPair(t, peers, setup{limits: rpc.Limits{Security: noServers}}, func(p *pair) {
 		if _, err := p.call(p.Context(), "Echo", nil); err != nil {
 			p.Error(err)
 		}

@@ -52,16 +52,16 @@ func isConsul(first byte, conn *peekedConn) (bool, error) {
 // isSmallMap reports whether b starts a MessagePack map of at most 15 entries.
 func isSmallMap(b byte) bool { return b&0xf0 == 0x80 }
 
-// arriveConsul applies the TLS policy to a connection from a Consul agent. The peer never counts as a server.
-func (m *Mux) arriveConsul(first byte, conn net.Conn) (*arrival, error) {
+// negotiateConsul applies the TLS policy to a connection from a Consul agent. The peer never counts as a server.
+func (m *Mux) negotiateConsul(first byte, conn net.Conn) (*acceptedConn, error) {
 	s := &m.limits.Security
-	if m.branches[ProtocolConsulRPC] == nil {
+	if m.listeners[ProtocolConsulRPC] == nil {
 		return nil, errConsulDisabled
 	}
-	a := &arrival{conn: conn, protocol: first, peer: Peer{Address: hostOf(conn.RemoteAddr())}}
+	a := &acceptedConn{conn: conn, protocol: first, peer: Peer{Address: hostOf(conn.RemoteAddr())}}
 	switch {
 	case first == consulBootstrap:
-		if s.Unauthenticated == nil || m.branches[ProtocolConsulBootstrap] == nil {
+		if s.Unauthenticated == nil || m.listeners[ProtocolConsulBootstrap] == nil {
 			return nil, errConsulBootstrap
 		}
 		secure := tls.Server(conn, s.Unauthenticated)
@@ -81,7 +81,7 @@ func (m *Mux) arriveConsul(first byte, conn net.Conn) (*arrival, error) {
 	if a.protocol == consulRaft {
 		return nil, errConsulRaft
 	}
-	if a.protocol = consulProtocols[a.protocol]; m.branches[a.protocol] == nil {
+	if a.protocol = consulProtocols[a.protocol]; m.listeners[a.protocol] == nil {
 		return nil, errProtocol
 	}
 	return a, nil
@@ -89,7 +89,7 @@ func (m *Mux) arriveConsul(first byte, conn net.Conn) (*arrival, error) {
 
 // refuseConsulRaft detects plaintext Raft traffic from Consul: an RPC type, which was read as the length of a node ID, and then
 // a MessagePack map. After type 0 the map is still unread, so the first read checks for it.
-func (m *Mux) refuseConsulRaft(a *arrival) error {
+func (m *Mux) refuseConsulRaft(a *acceptedConn) error {
 	if a.id == "" {
 		a.conn = &unaddressedRaftConn{Conn: a.conn, mux: m}
 	} else if isSmallMap(a.id[0]) {
@@ -110,7 +110,7 @@ func (c *unaddressedRaftConn) Read(p []byte) (int, error) {
 	if n > 0 && !c.checked {
 		c.checked = true
 		if isSmallMap(p[0]) {
-			c.mux.complain(c.RemoteAddr(), errConsulRaft)
+			c.mux.warnRefused(c.RemoteAddr(), errConsulRaft)
 			c.Close()
 			return 0, errConsulRaft
 		}

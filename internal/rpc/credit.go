@@ -6,54 +6,54 @@ import (
 	"sync"
 )
 
-// Credit counts bytes of messages. A message may be sent as long as any is left, and may then overdraw it, so that one of
-// any length can pass; who receives has at most its window and one message to hold.
+// Streams use credit-based flow control, counted in bytes. A message may be sent while any credit is left and may overdraw it, so a
+// message of any size can pass. The receiver buffers at most its window plus one message.
 
-// messageCost is what a message costs beside its length: empty ones take memory, too.
-const messageCost = 64
+// messageOverhead is charged for each message on top of its length, because empty messages use memory too.
+const messageOverhead = 64
 
-// maxCredit bounds what a caller can grant.
+// maxCredit limits the credit that a client can grant.
 const maxCredit = math.MaxInt32
 
-func cost(message []byte) int64 { return int64(len(message)) + messageCost }
+func cost(message []byte) int64 { return int64(len(message)) + messageOverhead }
 
-// An outflow is the credit of a stream that is sent here.
-type outflow struct {
-	mu   sync.Mutex // guards what follows
-	left int64
-	more chan struct{} // closed when credit comes; nil if nobody waits for it
+// A sendWindow is the server's remaining credit for one stream.
+type sendWindow struct {
+	mu      sync.Mutex // guards the fields below
+	credit  int64
+	granted chan struct{} // closed when credit is granted; nil if no sender is waiting
 }
 
-// take blocks until there is credit, or ctx ends.
-func (o *outflow) take(ctx context.Context, cost int64) error {
+// acquire blocks until there is credit or ctx is done, and deducts cost.
+func (w *sendWindow) acquire(ctx context.Context, cost int64) error {
 	for {
-		o.mu.Lock()
-		if o.left > 0 {
-			o.left -= cost
-			o.mu.Unlock()
+		w.mu.Lock()
+		if w.credit > 0 {
+			w.credit -= cost
+			w.mu.Unlock()
 			return nil
 		}
-		if o.more == nil {
-			o.more = make(chan struct{})
+		if w.granted == nil {
+			w.granted = make(chan struct{})
 		}
-		more := o.more
-		o.mu.Unlock()
+		granted := w.granted
+		w.mu.Unlock()
 		select {
-		case <-more:
+		case <-granted:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// grant adds credit. It reports whether that is a sane amount.
-func (o *outflow) grant(n uint32) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.left += int64(n)
-	if o.more != nil {
-		close(o.more)
-		o.more = nil
+// grant adds credit and reports whether the total is within maxCredit.
+func (w *sendWindow) grant(n uint32) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.credit += int64(n)
+	if w.granted != nil {
+		close(w.granted)
+		w.granted = nil
 	}
-	return o.left <= maxCredit
+	return w.credit <= maxCredit
 }

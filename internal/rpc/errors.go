@@ -8,17 +8,17 @@ import (
 	"strings"
 )
 
-// Codes of errors that this package makes or carries besides those that methods use.
+// Error codes of the transport.
 const (
-	Unreachable Code = "unreachable"       // there was no connection, or it broke: see ConnError
+	Unreachable Code = "unreachable"       // the connection failed or broke; see ConnError
 	Canceled    Code = "canceled"          // context.Canceled
 	Deadline    Code = "deadline_exceeded" // context.DeadlineExceeded
 )
 
-// A ConnError tells that a call got no answer because there was no connection, or because it broke.
+// A ConnError means that a call got no response because the connection could not be opened or broke.
 type ConnError struct {
 	Target Target
-	Sent   bool // false: the request certainly was not delivered, so trying again or elsewhere is safe
+	Sent   bool // if false, the request was certainly not executed and is safe to retry; if true, the outcome is unknown
 	Err    error
 }
 
@@ -26,62 +26,61 @@ func (e *ConnError) Error() string { return fmt.Sprintf("rpc to %s: %v", e.Targe
 
 func (e *ConnError) Unwrap() error { return e.Err }
 
-// ErrorCode is the error's code.
+// ErrorCode returns Unreachable.
 func (e *ConnError) ErrorCode() string { return string(Unreachable) }
 
-// Why a connection ends that did nothing wrong.
+// Reasons for closing a connection, other than I/O and protocol errors.
 var (
-	errStopped   = errors.New("this node is shutting down")
-	errRefused   = errors.New("remote node is shutting down")
-	errForgotten = errors.New("remote node has left")
-	errIdle      = errors.New("idle connection closed")
-	errDead      = errors.New("remote node is not responding")
-	errStalled   = errors.New("write timed out: remote node is not reading")
-	errClosed    = errors.New("connection closed")
+	errStopped  = errors.New("this node is shutting down")
+	errRefused  = errors.New("remote node is shutting down")
+	errNodeLeft = errors.New("remote node has left")
+	errIdle     = errors.New("idle connection closed")
+	errDead     = errors.New("remote node is not responding")
+	errStalled  = errors.New("write timed out: remote node is not reading")
+	errClosed   = errors.New("connection closed")
 )
 
-// A fault is an error on its way.
+// A wireError is an error as encoded in an error frame.
 //
 //	0        1             +2
-//	+--------+--- ... ---+------+--- ... ---+--- ... ---+
-//	| length | code      | l.   | core      | text      |
-//	+--------+--- ... ---+------+--- ... ---+--- ... ---+
+//	+--------+--- ... ---+--------+--- ... ---+--- ... ---+
+//	| length | code      | length | cause     | text      |
+//	+--------+--- ... ---+--------+--- ... ---+--- ... ---+
 //
-// The core is the text of the error that has the code, if others are wrapped around it; else it is empty.
-type fault struct {
-	code       Code
-	core, text string
+// cause is the text of the wrapped error that carries the code. It is empty if it equals text.
+type wireError struct {
+	code        Code
+	cause, text string
 }
 
-// Longer texts are cut.
+// A longer cause is omitted, and a longer text is truncated.
 const (
-	maxCore = 8 << 10
-	maxText = 32 << 10
+	maxCause = 8 << 10
+	maxText  = 32 << 10
 )
 
-// faultOf is what there is to tell about err.
-func faultOf(err error) fault {
+func newWireError(err error) wireError {
 	var coded interface {
 		error
 		ErrorCode() string
 	}
-	f := fault{code: Internal, text: err.Error()}
+	e := wireError{code: Internal, text: err.Error()}
 	switch {
 	case errors.As(err, &coded):
-		f.code, f.core = Code(coded.ErrorCode()), coded.Error()
+		e.code, e.cause = Code(coded.ErrorCode()), coded.Error()
 	case errors.Is(err, context.DeadlineExceeded):
-		f.code = Deadline
+		e.code = Deadline
 	case errors.Is(err, context.Canceled):
-		f.code = Canceled
+		e.code = Canceled
 	}
-	if f.core == f.text || len(f.core) > maxCore {
-		f.core = ""
+	if e.cause == e.text || len(e.cause) > maxCause {
+		e.cause = ""
 	}
-	return f
+	return e
 }
 
-func (f *fault) append(b []byte) []byte {
-	code, text := f.code, f.text
+func (e *wireError) append(b []byte) []byte {
+	code, text := e.code, e.text
 	if len(code) > 255 {
 		code = Internal
 	}
@@ -89,62 +88,62 @@ func (f *fault) append(b []byte) []byte {
 		text = strings.ToValidUTF8(text[:maxText], "")
 	}
 	b = append(append(b, byte(len(code))), code...)
-	b = binary.BigEndian.AppendUint16(b, uint16(len(f.core)))
-	return append(append(b, f.core...), text...)
+	b = binary.BigEndian.AppendUint16(b, uint16(len(e.cause)))
+	return append(append(b, e.cause...), text...)
 }
 
-func parseFault(b []byte) (f fault, err error) {
-	var n names
-	code, b, err := n.cut(b, 1)
+func parseWireError(b []byte) (e wireError, err error) {
+	var n interner
+	code, b, err := n.cutString(b, 1)
 	if err != nil {
-		return f, err
+		return e, err
 	}
-	if f.code = Code(code); code == "" {
-		f.code = Internal
+	if e.code = Code(code); code == "" {
+		e.code = Internal
 	}
-	f.core, b, err = n.cut(b, 2)
-	f.text = string(b)
-	return f, err
+	e.cause, b, err = n.cutString(b, 2)
+	e.text = string(b)
+	return e, err
 }
 
-// error is the error that the caller gets: one of the sentinels if it is one, or wraps one; else an *Error.
-func (f *fault) error(sentinels []error) error {
-	switch f.code {
+// toError returns the error for the caller: a context error, a sentinel, a wrapped sentinel or an *Error.
+func (e *wireError) toError(sentinels []error) error {
+	switch e.code {
 	case Canceled:
 		return context.Canceled
 	case Deadline:
 		return context.DeadlineExceeded
 	}
-	core := f.core
-	if core == "" {
-		core = f.text
+	cause := e.cause
+	if cause == "" {
+		cause = e.text
 	}
 	for _, s := range sentinels {
-		if s.Error() != core || CodeOf(s) != f.code {
+		if s.Error() != cause || CodeOf(s) != e.code {
 			continue
 		}
-		if core == f.text {
+		if cause == e.text {
 			return s
 		}
-		return &relayed{f.text, s}
+		return &wrappedSentinel{e.text, s}
 	}
-	return &Error{f.code, f.text}
+	return &Error{e.code, e.text}
 }
 
-// A relayed error is what was wrapped around a sentinel elsewhere.
-type relayed struct {
+// A wrappedSentinel is a remote error that wrapped a sentinel.
+type wrappedSentinel struct {
 	text     string
 	sentinel error
 }
 
-func (e *relayed) Error() string { return e.text }
+func (e *wrappedSentinel) Error() string { return e.text }
 
-func (e *relayed) Unwrap() error { return e.sentinel }
+func (e *wrappedSentinel) Unwrap() error { return e.sentinel }
 
-// Unbegun marks the error of a handler that has done nothing of its call and never will, as its server stops or is not part of the
-// cluster any more. The caller gets a ConnError, and may try elsewhere whatever the call is.
-func Unbegun(err error) error { return unbegun{err} }
+// NotExecuted marks a handler's error to say that the request had no effect and never will, for example because the server is
+// stopping or has left the cluster. The caller gets a ConnError with Sent false and can safely retry on another server.
+func Unbegun(err error) error { return notExecutedError{err} }
 
-type unbegun struct{ error }
+type notExecutedError struct{ error }
 
-func (u unbegun) Unwrap() error { return u.error }
+func (e notExecutedError) Unwrap() error { return e.error }

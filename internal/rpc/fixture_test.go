@@ -18,14 +18,14 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A handler answers with its functions.
+// A handler implements rpc.Handler with functions.
 type handler struct {
-	answer   func(ctx context.Context, r *rpc.Request) ([]byte, error)
+	call     func(ctx context.Context, r *rpc.Request) ([]byte, error)
 	stream   func(ctx context.Context, r *rpc.Request, send func([]byte) error) error
 	transfer func(ctx context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error
 }
 
-func (h handler) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) { return h.answer(ctx, r) }
+func (h handler) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) { return h.call(ctx, r) }
 
 func (h handler) Stream(ctx context.Context, r *rpc.Request, send func([]byte) error) error {
 	return h.stream(ctx, r, send)
@@ -35,7 +35,7 @@ func (h handler) Transfer(ctx context.Context, r *rpc.Request, body io.Reader, r
 	return h.transfer(ctx, r, body, reply)
 }
 
-// A pair is a server and a pool that calls it over a network in memory.
+// A pair is a server and a client pool on an in-memory network.
 type pair struct {
 	*testing.T
 	network *network
@@ -45,7 +45,7 @@ type pair struct {
 	target  rpc.Target
 }
 
-// A setup says what a pair is made of.
+// A setup configures a pair.
 type setup struct {
 	limits rpc.Limits
 	server rpc.ServerConfig
@@ -53,8 +53,8 @@ type setup struct {
 	rate   int
 }
 
-// inPair runs a test in fake time with a pair whose server answers with h.
-func inPair(t *testing.T, h handler, s setup, test func(p *pair)) {
+// withPair runs test in fake time with a pair whose server uses h.
+func withPair(t *testing.T, h handler, s setup, test func(p *pair)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		p := &pair{T: t, network: newNetwork(), target: rpc.Target{ID: "server", Address: "server:8300"}}
@@ -72,7 +72,6 @@ func inPair(t *testing.T, h handler, s setup, test func(p *pair)) {
 	})
 }
 
-// start starts the server.
 func (p *pair) start(s setup) {
 	log := slog.New(slog.DiscardHandler)
 	p.mux = rpc.NewMux(p.network.listen("server:8300"), "server", log, s.limits)
@@ -93,17 +92,17 @@ func (p *pair) call(ctx context.Context, method string, args []byte) ([]byte, er
 	return p.pool.Call(ctx, p.target, rpc.Header{}, method, args)
 }
 
-// answers checks that calls are answered.
-func (p *pair) answers() {
+// assertServing checks that an Echo call succeeds.
+func (p *pair) assertServing() {
 	p.Helper()
 	if _, err := p.call(p.Context(), "Echo", []byte("x")); err != nil {
-		p.Errorf("a call is not answered: %v", err)
+		p.Errorf("Echo call failed: %v", err)
 	}
 }
 
-// echoes answers with the arguments, to calls of Echo; other methods go to what is given.
-func echoes(other func(ctx context.Context, r *rpc.Request) ([]byte, error)) handler {
-	return handler{answer: func(ctx context.Context, r *rpc.Request) ([]byte, error) {
+// echoHandler returns a handler that echoes the arguments of Echo and passes other methods to other.
+func echoHandler(other func(ctx context.Context, r *rpc.Request) ([]byte, error)) handler {
+	return handler{call: func(ctx context.Context, r *rpc.Request) ([]byte, error) {
 		if r.Method == "Echo" {
 			return bytes.Clone(r.Args), nil
 		}
@@ -111,21 +110,21 @@ func echoes(other func(ctx context.Context, r *rpc.Request) ([]byte, error)) han
 	}}
 }
 
-// lost checks that the call failed because of its connection.
-func lost(t testing.TB, err error, sent bool) {
+// assertConnError checks that err is a ConnError with the given value of Sent.
+func assertConnError(t testing.TB, err error, sent bool) {
 	t.Helper()
 	var conn *rpc.ConnError
 	if !errors.As(err, &conn) || conn.Sent != sent || rpc.CodeOf(err) != rpc.Unreachable {
-		t.Errorf("the error is %#v, not a ConnError with Sent = %v", err, sent)
+		t.Errorf("got %#v, want a ConnError with Sent = %v", err, sent)
 	}
 }
 
-// within checks that something takes no longer than it may.
-func within(t testing.TB, most time.Duration, do func()) {
+// assertWithin checks that fn returns within limit.
+func assertWithin(t testing.TB, limit time.Duration, fn func()) {
 	t.Helper()
 	start := time.Now()
-	do()
-	if took := time.Since(start); took > most {
-		t.Errorf("took %v, and %v are allowed", took, most)
+	fn()
+	if took := time.Since(start); took > limit {
+		t.Errorf("took %v, want at most %v", took, limit)
 	}
 }

@@ -6,47 +6,46 @@ import (
 	"io"
 )
 
-// After its greeting a connection of calls or of a transfer consists of frames in both directions. Numbers are
-// big-endian.
+// After the preamble, RPC and transfer connections carry frames in both directions. Numbers are big-endian.
 //
 //	0        2      3       4                12
 //	+--------+------+-------+----------------+----- ... -----+
 //	| length | kind | flags | call           | payload       |
 //	+--------+------+-------+----------------+----- ... -----+
 //
-// length is that of the payload: a whole frame has at most 64 KiB. call is the number that the caller gave its call, 0
-// for what concerns the connection.
+// length is the payload's length; a whole frame is at most 64 KiB. call is the ID that the client assigned, or 0 for frames about
+// the connection.
 const (
-	frameHeader  = 12
-	frameMost    = 64 << 10
-	payloadMost  = frameMost - frameHeader
-	flagMore     = 1 // the message goes on in another frame of the same call
-	readerSmall  = 4 << 10
-	readerSpread = 4 // how much larger a buffer gets when a read has filled it
+	frameHeaderSize   = 12
+	maxFrameSize      = 64 << 10
+	maxPayload        = maxFrameSize - frameHeaderSize
+	flagMore          = 1 // the message continues in another frame of the same call
+	initialReadBuffer = 4 << 10
+	readBufferGrowth  = 4 // factor by which the read buffer grows
 )
 
-// A kind says what a frame is.
+// A kind is a frame type.
 type kind byte
 
 const (
-	kindHello    kind = iota + 1 // both: versions; the first frame in each direction
-	kindCall                     // caller: head and arguments of a call
-	kindStream                   // caller: head and arguments of a call that is answered with many messages
-	kindTransfer                 // caller: head and arguments of a transfer
-	kindArgs                     // caller: more arguments
-	kindCancel                   // caller: nobody waits for the answer any more
-	kindCredit                   // caller: that many more bytes of messages are welcome
-	kindPing                     // both: is anybody there?
-	kindPong                     // both: yes
-	kindReply                    // callee: the answer
-	kindItem                     // callee: a message of a stream; both: a piece of a transfer
-	kindEnd                      // callee: the stream is complete; both: the transfer is complete
-	kindError                    // callee: the call has failed
-	kindRefuse                   // callee: the call was not begun and never will be
-	kindPart                     // callee: make no more calls here; caller: there are none after this
+	kindHello    kind = iota + 1 // both: protocol versions; the first frame in each direction
+	kindCall                     // client: header and arguments of a unary call
+	kindStream                   // client: header and arguments of a stream
+	kindTransfer                 // client: header and arguments of a transfer
+	kindArgs                     // client: more arguments
+	kindCancel                   // client: cancel the call
+	kindCredit                   // client: extend a stream's window
+	kindPing                     // both: keepalive probe
+	kindPong                     // both: response to a ping
+	kindReply                    // server: the response
+	kindItem                     // server: a stream message; both: transfer data
+	kindEnd                      // server: the stream is complete; both: the transfer is complete
+	kindError                    // server: the call failed
+	kindRefuse                   // server: the call was not executed and never will be
+	kindGoAway                   // server: send no more requests; client: no more requests follow
 )
 
-// A frame is read in place: its payload holds until the next one is read.
+// A frame is a decoded frame. Its payload points into the read buffer and is valid until the next frame is read.
 type frame struct {
 	kind    kind
 	more    bool
@@ -54,7 +53,7 @@ type frame struct {
 	payload []byte
 }
 
-// appendFrame appends a frame whose payload fits in it.
+// appendFrame appends a frame. The payload must be at most maxPayload bytes.
 func appendFrame(b []byte, k kind, more bool, call uint64, payload []byte) []byte {
 	return append(appendFrameHeader(b, k, more, call, len(payload)), payload...)
 }
@@ -69,54 +68,54 @@ func appendFrameHeader(b []byte, k kind, more bool, call uint64, length int) []b
 }
 
 var (
-	errFrame = errors.New("invalid RPC frame")
-	errHuge  = errors.New("RPC frame exceeds 64 KiB")
+	errFrame         = errors.New("invalid RPC frame")
+	errFrameTooLarge = errors.New("RPC frame exceeds 64 KiB")
 )
 
-// A frameReader reads frames. Its buffer grows with what comes.
+// A frameReader reads frames through a buffer that grows on demand, up to maxFrameSize.
 type frameReader struct {
-	from       io.Reader
+	src        io.Reader
 	buffer     []byte
-	start, end int  // the bytes that have been read and not yet used
+	start, end int  // bounds of the unconsumed bytes in buffer
 	filled     bool // the last read filled the buffer
-	heard      func()
+	onRead     func()
 }
 
-func newFrameReader(from io.Reader) *frameReader {
-	return &frameReader{from: from, buffer: make([]byte, readerSmall), heard: func() {}}
+func newFrameReader(src io.Reader) *frameReader {
+	return &frameReader{src: src, buffer: make([]byte, initialReadBuffer), onRead: func() {}}
 }
 
-// next blocks for the next frame. At the end it returns io.EOF, or io.ErrUnexpectedEOF within a frame.
+// next blocks until a frame arrives. It returns io.EOF between frames and io.ErrUnexpectedEOF inside one.
 func (r *frameReader) next() (frame, error) {
-	if err := r.need(frameHeader); err != nil {
+	if err := r.fill(frameHeaderSize); err != nil {
 		return frame{}, err
 	}
 	b := r.buffer[r.start:]
 	length := int(binary.BigEndian.Uint16(b))
-	if length > payloadMost {
-		return frame{}, errHuge
+	if length > maxPayload {
+		return frame{}, errFrameTooLarge
 	}
 	f := frame{kind: kind(b[2]), more: b[3]&flagMore != 0, call: binary.BigEndian.Uint64(b[4:])}
 	if b[3]&^flagMore != 0 {
 		return frame{}, errFrame
 	}
-	if err := r.need(frameHeader + length); err != nil {
+	if err := r.fill(frameHeaderSize + length); err != nil {
 		return frame{}, err
 	}
-	f.payload = r.buffer[r.start+frameHeader : r.start+frameHeader+length : r.start+frameHeader+length]
-	r.start += frameHeader + length
+	f.payload = r.buffer[r.start+frameHeaderSize : r.start+frameHeaderSize+length : r.start+frameHeaderSize+length]
+	r.start += frameHeaderSize + length
 	return f, nil
 }
 
-// need reads until n bytes are there.
-func (r *frameReader) need(n int) error {
+// fill reads until n bytes are buffered.
+func (r *frameReader) fill(n int) error {
 	for r.end-r.start < n {
 		r.makeRoom(n)
-		got, err := r.from.Read(r.buffer[r.end:])
+		got, err := r.src.Read(r.buffer[r.end:])
 		r.end += got
 		r.filled = r.end == len(r.buffer)
 		if got > 0 {
-			r.heard()
+			r.onRead()
 		}
 		if err != nil && r.end-r.start < n {
 			if errors.Is(err, io.EOF) && r.end > r.start {
@@ -128,15 +127,15 @@ func (r *frameReader) need(n int) error {
 	return nil
 }
 
-// makeRoom sees to it that a frame of n bytes fits, and that there is room to read.
+// makeRoom grows or compacts the buffer so that n bytes fit. It also grows a buffer that the last read filled.
 func (r *frameReader) makeRoom(n int) {
 	size := len(r.buffer)
 	if r.filled {
-		size = min(size*readerSpread, frameMost)
+		size = min(size*readBufferGrowth, maxFrameSize)
 		r.filled = false
 	}
 	for size < n {
-		size = min(size*readerSpread, frameMost)
+		size = min(size*readBufferGrowth, maxFrameSize)
 	}
 	switch {
 	case size > len(r.buffer):

@@ -10,8 +10,8 @@ import (
 	"lictor/internal/rpc"
 )
 
-// FuzzFrames feeds what nobody should send to servers, to callers and to both sides of transfers. All of them end, nothing
-// is left, and a server goes on answering others.
+// FuzzFrames sends arbitrary bytes to servers, clients and both ends of a transfer. Nothing may hang or leak, and the server must
+// continue to serve other clients.
 func FuzzFrames(f *testing.F) {
 	long := make([]byte, 300)
 	for _, seed := range [][]byte{
@@ -21,7 +21,7 @@ func FuzzFrames(f *testing.F) {
 		join(frame(call, 0, 2, request(0, "Wait", "")...), frame(cancel, 0, 2), frame(ping, 0, 0), frame(pong, 0, 0)),
 		join(frame(transfer, 1, 0, request(0, "T", "x")...), frame(args, 0, 0, 'y'), frame(item, 0, 0, long...), frame(end, 0, 0)),
 		join(frame(reply, 1, 1, long...), frame(reply, 0, 1, 'z'), frame(item, 0, 2, 'a'), frame(item, 1, 2, 'b'), frame(end, 0, 2)),
-		join(frame(fault, 0, 1, []byte("\x09not_found\x00\x07nothingnothing here")...), frame(refuse, 0, 2)),
+		join(frame(failure, 0, 1, []byte("\x09not_found\x00\x07nothingnothing here")...), frame(refuse, 0, 2)),
 		join(frame(item, 0, 0, 'a'), frame(ping, 0, 0), frame(end, 0, 0)),
 		{0xff, 0xff, 1, 0},
 		[]byte("GET / HTTP/1.1\r\n\r\n"),
@@ -29,7 +29,7 @@ func FuzzFrames(f *testing.F) {
 		f.Add(seed)
 	}
 	h := handler{
-		answer: func(ctx context.Context, r *rpc.Request) ([]byte, error) {
+		call: func(ctx context.Context, r *rpc.Request) ([]byte, error) {
 			if r.Method == "Wait" {
 				<-ctx.Done()
 			}
@@ -43,28 +43,28 @@ func FuzzFrames(f *testing.F) {
 			}
 			return nil
 		},
-		transfer: copies,
+		transfer: echoTransfer,
 	}
-	f.Fuzz(func(t *testing.T, text []byte) {
+	f.Fuzz(func(t *testing.T, data []byte) {
 		synctest.Test(t, func(t *testing.T) {
-			fuzzServer(t, h, text)
-			fuzzCaller(t, text)
+			fuzzServer(t, h, data)
+			fuzzClient(t, data)
 		})
 	})
 }
 
-func fuzzServer(t *testing.T, h handler, text []byte) {
+func fuzzServer(t *testing.T, h handler, data []byte) {
 	p := &pair{T: t, network: newNetwork()}
 	limits := rpc.ServerConfig{Handler: h, MaxArgs: 200_000, MaxPending: 300_000, MaxCalls: 10}
 	p.start(setup{server: limits})
 	defer p.stop()
-	for _, before := range [][]byte{nil, greeting, join(greeting, welcome), {rpc.ProtocolBulk, 0}, join([]byte{rpc.ProtocolBulk, 0}, welcome)} {
+	for _, prefix := range [][]byte{nil, preamble, join(preamble, helloFrame), {rpc.ProtocolBulk, 0}, join([]byte{rpc.ProtocolBulk, 0}, helloFrame)} {
 		conn, err := p.network.dial(t.Context(), "server:8300")
 		if err != nil {
 			t.Fatal(err)
 		}
 		go func() { _, _ = io.Copy(io.Discard, conn) }()
-		_, _ = conn.Write(join(before, text))
+		_, _ = conn.Write(join(prefix, data))
 		synctest.Wait()
 		conn.Close()
 	}
@@ -73,17 +73,17 @@ func fuzzServer(t *testing.T, h handler, text []byte) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if _, err := conn.Write(join(greeting, welcome, frame(call, 0, 1, request(0, "Echo", "x")...))); err != nil {
+	if _, err := conn.Write(join(preamble, helloFrame, frame(call, 0, 1, request(0, "Echo", "x")...))); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := io.ReadFull(conn, make([]byte, 16+13)); err != nil {
-		t.Fatalf("the server does not answer any more: %v", err)
+		t.Fatalf("server stopped responding: %v", err)
 	}
 }
 
-func fuzzCaller(t *testing.T, text []byte) {
-	speak := make(chan struct{})
-	pool, target := stranger(t, welcome, text, speak)
+func fuzzClient(t *testing.T, data []byte) {
+	release := make(chan struct{})
+	pool, target := fakeServer(t, helloFrame, data, release)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	go func() { _, _ = pool.Call(ctx, target, rpc.Header{}, "Wait", nil) }()
@@ -92,7 +92,7 @@ func fuzzCaller(t *testing.T, text []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	close(speak)
+	close(release)
 	for err == nil {
 		_, err = s.Next(ctx)
 	}

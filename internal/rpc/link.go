@@ -9,50 +9,50 @@ import (
 	"time"
 )
 
-// A side is what a link does for: the caller's or the callee's end of a connection.
-type side interface {
-	// receive is called with one frame after another. An error ends the link. It must not block.
+// An endpoint is the client or server logic on top of a link.
+type endpoint interface {
+	// receive handles one frame on the reader goroutine and must not block. An error closes the link.
 	receive(f frame) error
-	// tick is called at regular intervals. It tells whether calls are under way, or why the link should end.
+	// tick runs at each keepalive interval and reports whether calls are in flight. An error closes the link.
 	tick() (busy bool, err error)
-	// broken is called once, when the link has ended.
-	broken(err error)
+	// onClose is called once, after the send queue is closed and before the connection is.
+	onClose(err error)
 }
 
-// A link is one end of a connection of calls. It has one goroutine that reads, one that writes and a timer that
-// notices when the other side is gone.
+// A link is one end of a multiplexed RPC connection. It runs a reader goroutine, a writer goroutine and a keepalive timer, all of
+// which fail stops.
 type link struct {
-	conn    net.Conn
-	frames  *frameReader
-	out     *outbox
-	side    side
-	every   time.Duration                 // of the timer
-	written chan struct{}                 // closed when the writer has ended
-	heard   atomic.Bool                   // something has been read since the last tick
-	ear     atomic.Pointer[chan struct{}] // closed, and replaced by nil, when something is read; nil if nobody listens
-	watch   watch
-	yield   bool // the reader, which alone uses it, has woken a goroutine for a call that comes alone
+	conn       net.Conn
+	frames     *frameReader
+	queue      *outbox
+	endpoint   endpoint
+	interval   time.Duration                 // keepalive interval
+	writerDone chan struct{}                 // closed when the writer goroutine has exited
+	received   atomic.Bool                   // whether data was read since the last tick
+	readSignal atomic.Pointer[chan struct{}] // closed and reset by the next read; nil if no ping is waiting
+	keepalive  keepalive
+	yield      bool // set by the reader when it has woken the goroutine of a sequential call
 
-	mu    sync.Mutex  // guards what follows
-	err   error       // why the link has ended
+	mu    sync.Mutex  // guards the fields below
+	err   error       // why the link was closed
 	timer *time.Timer // nil until run
 }
 
-func newLink(conn net.Conn, frames *frameReader, out *outbox, every time.Duration, s side) *link {
-	l := &link{conn: conn, frames: frames, out: out, side: s, every: every, written: make(chan struct{})}
-	frames.heard = func() {
-		out.hear()
-		if !l.heard.Load() {
-			l.heard.Store(true)
+func newLink(conn net.Conn, frames *frameReader, queue *outbox, interval time.Duration, e endpoint) *link {
+	l := &link{conn: conn, frames: frames, queue: queue, endpoint: e, interval: interval, writerDone: make(chan struct{})}
+	frames.onRead = func() {
+		queue.hear()
+		if !l.received.Load() {
+			l.received.Store(true)
 		}
-		if ear := l.ear.Load(); ear != nil && l.ear.CompareAndSwap(ear, nil) {
-			close(*ear)
+		if signal := l.readSignal.Load(); signal != nil && l.readSignal.CompareAndSwap(signal, nil) {
+			close(*signal)
 		}
 	}
 	return l
 }
 
-// run serves the link until it ends.
+// run reads frames until the link is closed, then waits for the writer goroutine.
 func (l *link) run() {
 	if !l.start() {
 		return
@@ -68,23 +68,23 @@ func (l *link) run() {
 		}
 		if l.yield {
 			l.yield = false
-			runtime.Gosched() // whom it has woken goes first here, as another processor would take a while to wake
+			runtime.Gosched() // Run the woken goroutine here: waking another processor takes longer.
 		}
 	}
-	<-l.written
+	<-l.writerDone
 }
 
-// start reports whether the link has begun, and not ended before.
+// start starts the writer goroutine and the keepalive timer. It returns false if the link is already closed.
 func (l *link) start() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err != nil {
 		return false
 	}
-	l.timer = time.AfterFunc(l.every, l.tick)
+	l.timer = time.AfterFunc(l.interval, l.tick)
 	go func() {
-		defer close(l.written)
-		if err := l.out.write(); err != nil {
+		defer close(l.writerDone)
+		if err := l.queue.write(); err != nil {
 			l.fail(err)
 		}
 	}()
@@ -94,44 +94,44 @@ func (l *link) start() bool {
 func (l *link) receive(f frame) error {
 	switch f.kind {
 	case kindPing:
-		return l.out.control(kindPong, 0, nil)
+		return l.queue.control(kindPong, 0, nil)
 	case kindPong:
 		return nil
 	default:
-		return l.side.receive(f)
+		return l.endpoint.receive(f)
 	}
 }
 
-// listen returns what is closed when something is read.
-func (l *link) listen() <-chan struct{} {
-	fresh := make(chan struct{})
+// nextRead returns a channel that is closed the next time data is read.
+func (l *link) nextRead() <-chan struct{} {
+	created := make(chan struct{})
 	for {
-		if ear := l.ear.Load(); ear != nil {
-			return *ear
+		if signal := l.readSignal.Load(); signal != nil {
+			return *signal
 		}
-		if l.ear.CompareAndSwap(nil, &fresh) {
-			return fresh
+		if l.readSignal.CompareAndSwap(nil, &created) {
+			return created
 		}
 	}
 }
 
-// reach blocks until the other side has shown that it is there, asked by a ping, or returns errGone.
-func (l *link) reach(ctx context.Context) error {
-	heard := l.listen()
-	if l.out.control(kindPing, 0, nil) != nil {
-		return errGone
+// ping sends a ping and blocks until any data arrives. It returns errConnUnusable if the link closes first.
+func (l *link) ping(ctx context.Context) error {
+	received := l.nextRead()
+	if l.queue.control(kindPing, 0, nil) != nil {
+		return errConnUnusable
 	}
 	select {
-	case <-heard:
+	case <-received:
 		return nil
-	case <-l.written:
-		return errGone
+	case <-l.writerDone:
+		return errConnUnusable
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// fail ends the link. The first error is the one that counts.
+// fail closes the link at once and discards queued frames. Only the first call has an effect.
 func (l *link) fail(err error) {
 	l.mu.Lock()
 	first := l.err == nil
@@ -143,38 +143,38 @@ func (l *link) fail(err error) {
 	}
 	l.mu.Unlock()
 	if first {
-		l.out.close()
-		l.side.broken(err) // first, as closing may take a while
+		l.queue.close()
+		l.endpoint.onClose(err) // Notify callers first, because closing a TLS connection can block.
 		l.conn.Close()
 	}
 }
 
-// finishTime bounds how long a link may take to write what is left.
-const finishTime = time.Second
+// flushTimeout limits how long shutdown waits for queued frames to be written.
+const flushTimeout = time.Second
 
-// finish ends the link when all that is in the outbox has been written.
-func (l *link) finish(err error) {
+// shutdown writes the queued frames and then closes the link with err.
+func (l *link) shutdown(err error) {
 	l.mu.Lock()
 	started := l.timer != nil
 	l.mu.Unlock()
 	if started {
-		l.conn.SetWriteDeadline(time.Now().Add(finishTime))
-		l.out.finish()
-		<-l.written
+		l.conn.SetWriteDeadline(time.Now().Add(flushTimeout))
+		l.queue.finish()
+		<-l.writerDone
 	}
 	l.fail(err)
 }
 
-// tick looks whether the other side is still there.
+// tick runs one keepalive check and schedules the next.
 func (l *link) tick() {
-	busy, err := l.side.tick()
+	busy, err := l.endpoint.tick()
 	if err != nil {
 		l.fail(err)
 		return
 	}
-	switch l.watch.tick(l.heard.Swap(false), busy || l.out.busy(), l.out.writes.Load()) {
+	switch l.keepalive.tick(l.received.Swap(false), busy || l.queue.busy(), l.queue.writes.Load()) {
 	case verdictPing:
-		err = l.out.control(kindPing, 0, nil)
+		err = l.queue.control(kindPing, 0, nil)
 	case verdictDead:
 		err = errDead
 	case verdictStalled:
@@ -187,55 +187,56 @@ func (l *link) tick() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err == nil {
-		l.timer.Reset(l.every)
+		l.timer.Reset(l.interval)
 	}
 }
 
-// A watch judges by what it sees at each tick.
-type watch struct {
-	quiet  int    // ticks without a byte from the other side
-	probes int    // pings without a byte since
-	writes uint32 // as counted at the last tick
-	stuck  int    // ticks with the same write under way
+// A keepalive detects a dead or stalled peer from the observations made at each tick.
+type keepalive struct {
+	silentTicks  int    // ticks since data was last read
+	pings        int    // pings sent since data was last read
+	writeSeq     uint32 // the write sequence number at the last tick
+	blockedTicks int    // ticks for which the same write has been in progress
 }
 
 type verdict int
 
 const (
-	verdictFine verdict = iota
+	verdictAlive verdict = iota
 	verdictPing
 	verdictDead
 	verdictStalled
 )
 
 const (
-	probesMost = 2  // pings that may go unanswered
-	idleTicks  = 15 // ticks of silence before the first ping, if no calls are under way
-	stuckMost  = 5  // ticks that one write may take
+	maxPings        = 2  // unanswered pings after which the peer is dead
+	idleTicks       = 15 // silent ticks before the first ping when no calls are in flight
+	maxBlockedTicks = 5  // ticks for which one write may block
 )
 
-func (w *watch) tick(heard, busy bool, writes uint32) verdict {
-	if writes%2 == 1 && writes == w.writes {
-		w.stuck++
+// tick returns the action to take. writeSeq is odd while a write is in progress.
+func (k *keepalive) tick(received, busy bool, writeSeq uint32) verdict {
+	if writeSeq%2 == 1 && writeSeq == k.writeSeq {
+		k.blockedTicks++
 	} else {
-		w.stuck, w.writes = 0, writes
+		k.blockedTicks, k.writeSeq = 0, writeSeq
 	}
-	if heard {
-		w.quiet, w.probes = 0, 0
+	if received {
+		k.silentTicks, k.pings = 0, 0
 	} else {
-		w.quiet++
+		k.silentTicks++
 	}
 	switch {
-	case w.stuck >= stuckMost:
+	case k.blockedTicks >= maxBlockedTicks:
 		return verdictStalled
-	case heard:
-		return verdictFine
-	case w.probes >= probesMost:
+	case received:
+		return verdictAlive
+	case k.pings >= maxPings:
 		return verdictDead
-	case w.probes > 0 || busy || w.quiet >= idleTicks:
-		w.probes++
+	case k.pings > 0 || busy || k.silentTicks >= idleTicks:
+		k.pings++
 		return verdictPing
 	default:
-		return verdictFine
+		return verdictAlive
 	}
 }

@@ -14,10 +14,10 @@ import (
 	"lictor/internal/rpc"
 )
 
-// storm is a handler that echoes, sometimes slowly, and counts its calls under way.
-type storm struct{ running atomic.Int64 }
+// stressHandler echoes its input, blocks in Wait, and counts running handlers.
+type stressHandler struct{ running atomic.Int64 }
 
-func (s *storm) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
+func (s *stressHandler) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
 	s.running.Add(1)
 	defer s.running.Add(-1)
 	if r.Method == "Wait" {
@@ -27,7 +27,7 @@ func (s *storm) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
 	return bytes.Clone(r.Args), nil
 }
 
-func (s *storm) Stream(_ context.Context, r *rpc.Request, send func([]byte) error) error {
+func (s *stressHandler) Stream(_ context.Context, r *rpc.Request, send func([]byte) error) error {
 	s.running.Add(1)
 	defer s.running.Add(-1)
 	for range 20 {
@@ -38,17 +38,17 @@ func (s *storm) Stream(_ context.Context, r *rpc.Request, send func([]byte) erro
 	return nil
 }
 
-func (s *storm) Transfer(_ context.Context, _ *rpc.Request, body io.Reader, reply io.Writer) error {
+func (s *stressHandler) Transfer(_ context.Context, _ *rpc.Request, body io.Reader, reply io.Writer) error {
 	s.running.Add(1)
 	defer s.running.Add(-1)
 	_, err := io.Copy(reply, body)
 	return err
 }
 
-// Many callers call, cancel, stream and lose their connection over real sockets. Each answer that comes is right, and no
-// handler is left.
-func TestStorm(t *testing.T) {
-	h := &storm{}
+// Concurrent clients call, cancel, stream and disconnect over real sockets. Every response must be correct, and no handler may
+// leak.
+func TestConcurrentStress(t *testing.T) {
+	h := &stressHandler{}
 	pool, target := loopback(t, h)
 	var running sync.WaitGroup
 	for i := range 16 {
@@ -57,7 +57,7 @@ func TestStorm(t *testing.T) {
 			for range 200 {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Duration(1+random.IntN(20))*time.Millisecond)
 				text := bytes.Repeat([]byte{byte(random.Uint32())}, random.IntN(1<<(1+random.IntN(18))))
-				gust(t, ctx, pool, target, random.IntN(8), text)
+				runOperation(t, ctx, pool, target, random.IntN(8), text)
 				cancel()
 			}
 		})
@@ -65,22 +65,22 @@ func TestStorm(t *testing.T) {
 	running.Wait()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	gust(t, ctx, pool, target, 0, []byte("still there"))
+	runOperation(t, ctx, pool, target, 0, []byte("still there"))
 	if ctx.Err() != nil {
-		t.Error("the server does not answer any more")
+		t.Error("server stopped responding")
 	}
 	for h.running.Load() > 0 && ctx.Err() == nil {
 		time.Sleep(time.Millisecond)
 	}
 	if n := h.running.Load(); n > 0 {
-		t.Errorf("%d handlers are left", n)
+		t.Errorf("%d handlers leaked", n)
 	}
 }
 
-// gust does one of many things.
-func gust(t *testing.T, ctx context.Context, pool *rpc.Pool, target rpc.Target, what int, text []byte) {
+// runOperation runs the operation that op selects and checks its result.
+func runOperation(t *testing.T, ctx context.Context, pool *rpc.Pool, target rpc.Target, op int, text []byte) {
 	var err error
-	switch what {
+	switch op {
 	case 0, 1, 2:
 		var reply []byte
 		if reply, err = pool.Call(ctx, target, rpc.Header{}, "Echo", text); err == nil && !bytes.Equal(reply, text) {
@@ -88,10 +88,10 @@ func gust(t *testing.T, ctx context.Context, pool *rpc.Pool, target rpc.Target, 
 		}
 	case 3:
 		if _, err = pool.Call(ctx, target, rpc.Header{}, "Wait", text); err == nil {
-			t.Error("answered too early")
+			t.Error("Wait returned without an error")
 		}
 	case 4, 5:
-		err = gustOfMessages(ctx, t, pool, target, text)
+		err = readStream(ctx, t, pool, target, text)
 	case 6:
 		var reply bytes.Buffer
 		if err = pool.Transfer(ctx, target, rpc.Header{}, "Echo", nil, bytes.NewReader(text), &reply); err == nil && !bytes.Equal(reply.Bytes(), text) {
@@ -107,7 +107,7 @@ func gust(t *testing.T, ctx context.Context, pool *rpc.Pool, target rpc.Target, 
 	}
 }
 
-func gustOfMessages(ctx context.Context, t *testing.T, pool *rpc.Pool, target rpc.Target, text []byte) error {
+func readStream(ctx context.Context, t *testing.T, pool *rpc.Pool, target rpc.Target, text []byte) error {
 	s, err := pool.Stream(ctx, target, rpc.Header{}, "Echo", text)
 	if err != nil {
 		return err
@@ -141,7 +141,7 @@ func TestTransferOverLoopback(t *testing.T) {
 	}
 }
 
-// The error arrives although there is much of the body that the server has not read.
+// The handler's error arrives even though the server has not read most of the body.
 func TestEarlyErrorOverLoopback(t *testing.T) {
 	pool, target := loopback(t, handler{transfer: func(context.Context, *rpc.Request, io.Reader, io.Writer) error {
 		return &rpc.Error{Code: rpc.PermissionDenied, Text: "no"}

@@ -8,56 +8,55 @@ import (
 	"time"
 )
 
-// Limits bound what strangers can hold of a Mux. What is zero gets the default.
+// Limits restricts the resources that unauthenticated clients can hold in a Mux. Zero values select the defaults.
 type Limits struct {
-	Handshake         time.Duration // how long a new connection may take for its greeting; 5 s
-	MaxConnsPerClient int           // connections of calls and transfers from one address; 0 means no limit
-	MaxGreeting       int           // connections from one address that have not said yet what they speak; 256. The oldest make room.
-	Security          Security
+	Handshake            time.Duration // timeout for the preamble, including the TLS handshake; default 5 s
+	MaxConnsPerClient    int           // RPC and transfer connections per host; 0 means no limit
+	MaxPendingHandshakes int           // connections per host without a complete preamble, beyond which the oldest is closed; default 256
+	Security             Security
 }
 
-const defaultGreeting = 256
+const defaultMaxPendingHandshakes = 256
 
-// defaultHandshake bounds how long a new connection may take before it is of use.
+// defaultHandshake is the default timeout for the preamble and for the hello exchange.
 const defaultHandshake = 5 * time.Second
 
-// A Mux shares one listener between several protocols. Connections that do not name one of them, or that mean another
-// node, are closed.
+// A Mux shares one listener between several protocols. It closes connections that request an unknown protocol or another node ID.
 type Mux struct {
-	listener   net.Listener
-	id         string
-	log        *slog.Logger
-	limits     Limits
-	branches   map[byte]*branch
-	clients    census
-	mu         sync.Mutex // guards pending and complained
-	pending    arrivals
-	complained time.Time
-	running    sync.WaitGroup
-	closed     chan struct{}
-	once       sync.Once
+	listener    net.Listener
+	id          string
+	log         *slog.Logger
+	limits      Limits
+	listeners   map[byte]*protocolListener
+	clients     connCounter
+	mu          sync.Mutex // guards pending and lastWarning
+	pending     pendingConns
+	lastWarning time.Time
+	running     sync.WaitGroup
+	closed      chan struct{}
+	once        sync.Once
 }
 
-// NewMux takes over the listener of the node with this id. Serve starts it, once all protocols are known.
+// NewMux returns a Mux that owns l and accepts connections for the given node ID. Register all protocols, then call Serve.
 func NewMux(l net.Listener, id string, log *slog.Logger, limits Limits) *Mux {
 	if limits.Handshake <= 0 {
 		limits.Handshake = defaultHandshake
 	}
-	fill(&limits.MaxGreeting, defaultGreeting)
+	setDefault(&limits.MaxPendingHandshakes, defaultMaxPendingHandshakes)
 	return &Mux{
-		listener: l, id: id, log: log, limits: limits, branches: map[byte]*branch{}, pending: arrivals{most: limits.MaxGreeting},
-		clients: census{most: limits.MaxConnsPerClient}, closed: make(chan struct{}),
+		listener: l, id: id, log: log, limits: limits, listeners: map[byte]*protocolListener{}, pending: pendingConns{limit: limits.MaxPendingHandshakes},
+		clients: connCounter{maxConns: limits.MaxConnsPerClient}, closed: make(chan struct{}),
 	}
 }
 
-// Limit changes Limits.MaxConnsPerClient. Connections that are open stay.
-func (m *Mux) Limit(connsPerClient int) { m.clients.limit(connsPerClient) }
+// SetMaxConnsPerClient changes Limits.MaxConnsPerClient. It does not close open connections.
+func (m *Mux) Limit(connsPerClient int) { m.clients.setLimit(connsPerClient) }
 
-// Protocol is a listener of the connections that speak b. Their greeting has been read when Accept returns them.
+// Protocol returns a listener for protocol b. Its Accept returns connections whose preamble has been read.
 func (m *Mux) Protocol(b byte) net.Listener {
-	br := &branch{mux: m, conns: make(chan net.Conn), closed: make(chan struct{})}
-	m.branches[b] = br
-	return br
+	l := &protocolListener{mux: m, conns: make(chan net.Conn), closed: make(chan struct{})}
+	m.listeners[b] = l
+	return l
 }
 
 // Serve accepts connections in the background until Close.
@@ -72,13 +71,13 @@ func (m *Mux) Serve() {
 	}()
 }
 
-// accept takes connections until the listener is closed. When it cannot, for want of descriptors for example, it
-// tries again a little later, unless stop is closed.
-func accept(l net.Listener, log *slog.Logger, stop <-chan struct{}, take func(net.Conn)) {
+// accept passes connections to handle until l is closed. After an error, such as running out of file descriptors, it pauses and
+// tries again unless stop is closed.
+func accept(l net.Listener, log *slog.Logger, stop <-chan struct{}, handle func(net.Conn)) {
 	for {
 		conn, err := l.Accept()
 		if err == nil {
-			take(conn)
+			handle(conn)
 			continue
 		}
 		if errors.Is(err, net.ErrClosed) {
@@ -93,18 +92,18 @@ func accept(l net.Listener, log *slog.Logger, stop <-chan struct{}, take func(ne
 	}
 }
 
-// route reads the greeting and hands the connection over.
+// route reads the preamble and passes the connection to its protocol's listener.
 func (m *Mux) route(conn net.Conn) {
 	defer m.running.Done()
 	if !m.track(conn) {
 		return
 	}
 	conn.SetDeadline(time.Now().Add(m.limits.Handshake))
-	a, err := m.arrive(conn)
+	a, err := m.negotiate(conn)
 	m.untrack(conn)
 	if err != nil {
-		if errors.Is(err, errPlaintext) || errors.Is(err, errPeer) || errors.Is(err, errGossip) || errors.Is(err, errConsul) {
-			m.complain(conn.RemoteAddr(), err)
+		if errors.Is(err, errPlaintext) || errors.Is(err, errNotServer) || errors.Is(err, errGossip) || errors.Is(err, errConsul) {
+			m.warnRefused(conn.RemoteAddr(), err)
 		} else {
 			m.log.Debug("failed to read RPC connection preamble", "from", conn.RemoteAddr(), "error", err)
 		}
@@ -121,27 +120,27 @@ func (m *Mux) route(conn net.Conn) {
 	if a.protocol == ProtocolCalls || a.protocol == ProtocolBulk || a.protocol >= ProtocolConsulRPC {
 		admitted := m.clients.admit(conn)
 		if admitted == nil {
-			m.complain(conn.RemoteAddr(), errCrowd)
+			m.warnRefused(conn.RemoteAddr(), errTooManyConns)
 			return
 		}
-		conn = &vouched{Conn: admitted, peer: a.peer}
+		conn = &peerConn{Conn: admitted, peer: a.peer}
 	}
-	m.branches[a.protocol].offer(conn)
+	m.listeners[a.protocol].deliver(conn)
 }
 
-var errCrowd = errors.New("client exceeds limits.rpc_max_conns_per_client")
+var errTooManyConns = errors.New("client exceeds limits.rpc_max_conns_per_client")
 
-// complain tells the operator of a connection that was refused, once a second at most.
-func (m *Mux) complain(from net.Addr, why error) {
+// warnRefused logs a refused connection, at most once a second.
+func (m *Mux) warnRefused(from net.Addr, reason error) {
 	m.mu.Lock()
 	now := time.Now()
-	due := now.Sub(m.complained) >= time.Second
+	due := now.Sub(m.lastWarning) >= time.Second
 	if due {
-		m.complained = now
+		m.lastWarning = now
 	}
 	m.mu.Unlock()
 	if due {
-		m.log.Warn("refused RPC connection", "from", from, "reason", why)
+		m.log.Warn("refused RPC connection", "from", from, "reason", reason)
 	}
 }
 
@@ -164,7 +163,7 @@ func (m *Mux) untrack(conn net.Conn) {
 	m.pending.remove(conn)
 }
 
-// Close closes the listener and the connections that have not named a protocol, and waits for the Mux's goroutines.
+// Close closes the listener and the connections without a complete preamble, and waits for the Mux's goroutines.
 func (m *Mux) Close() error {
 	var err error
 	m.once.Do(func() {
@@ -178,44 +177,44 @@ func (m *Mux) Close() error {
 	return err
 }
 
-// A branch is the listener of one protocol.
-type branch struct {
+// A protocolListener is the net.Listener of one protocol.
+type protocolListener struct {
 	mux    *Mux
 	conns  chan net.Conn
 	closed chan struct{}
 	once   sync.Once
 }
 
-// offer hands the connection to whoever accepts, or closes it when nobody will.
-func (b *branch) offer(conn net.Conn) {
+// deliver passes conn to Accept, or closes it if the listener or the Mux is closed.
+func (l *protocolListener) deliver(conn net.Conn) {
 	select {
-	case b.conns <- conn:
-	case <-b.closed:
+	case l.conns <- conn:
+	case <-l.closed:
 		conn.Close()
-	case <-b.mux.closed:
+	case <-l.mux.closed:
 		conn.Close()
 	}
 }
 
-func (b *branch) Accept() (net.Conn, error) {
+func (l *protocolListener) Accept() (net.Conn, error) {
 	select {
-	case <-b.closed:
+	case <-l.closed:
 		return nil, net.ErrClosed
 	default:
 	}
 	select {
-	case conn := <-b.conns:
+	case conn := <-l.conns:
 		return conn, nil
-	case <-b.closed:
-	case <-b.mux.closed:
+	case <-l.closed:
+	case <-l.mux.closed:
 	}
 	return nil, net.ErrClosed
 }
 
-// Close ends Accept; connections of the protocol are then refused. The Mux goes on.
-func (b *branch) Close() error {
-	b.once.Do(func() { close(b.closed) })
+// Close unblocks Accept and refuses further connections for this protocol only.
+func (l *protocolListener) Close() error {
+	l.once.Do(func() { close(l.closed) })
 	return nil
 }
 
-func (b *branch) Addr() net.Addr { return b.mux.listener.Addr() }
+func (l *protocolListener) Addr() net.Addr { return l.mux.listener.Addr() }

@@ -13,7 +13,7 @@ import (
 	"lictor/internal/rpc"
 )
 
-// serveMux starts a Mux with one protocol, whose connections are answered with what they send.
+// serveMux starts a Mux with one protocol, served by an echo server.
 func serveMux(t testing.TB, protocol byte) (address string, mux *rpc.Mux) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -21,12 +21,12 @@ func serveMux(t testing.TB, protocol byte) (address string, mux *rpc.Mux) {
 		t.Fatal(err)
 	}
 	mux = rpc.NewMux(l, "us", slog.New(slog.DiscardHandler), rpc.Limits{})
-	known := mux.Protocol(protocol)
+	listener := mux.Protocol(protocol)
 	ended := make(chan struct{})
 	go func() { // ends when the Mux is closed
 		defer close(ended)
 		for {
-			conn, err := known.Accept()
+			conn, err := listener.Accept()
 			if err != nil {
 				return
 			}
@@ -59,80 +59,80 @@ func dial(t testing.TB, address string) net.Conn {
 	return conn
 }
 
-// closed checks that the other side hangs up.
-func closed(t testing.TB, conn net.Conn) {
+// assertClosed checks that the peer closes the connection.
+func assertClosed(t testing.TB, conn net.Conn) {
 	t.Helper()
 	if n, err := conn.Read(make([]byte, 1)); n != 0 || err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatalf("the connection stays open: %d bytes, %v", n, err)
 	}
 }
 
-func TestFirstByteChooses(t *testing.T) {
-	const ours = 20
-	address, _ := serveMux(t, ours)
+func TestFirstByteSelectsProtocol(t *testing.T) {
+	const registered = 20
+	address, _ := serveMux(t, registered)
 	for first := range 256 {
 		conn := dial(t, address)
 		if err := rpc.Greet(conn, byte(first), ""); err != nil {
 			t.Fatal(err)
 		}
-		if first != ours {
-			closed(t, conn)
+		if first != registered {
+			assertClosed(t, conn)
 			continue
 		}
 		if _, err := conn.Write([]byte("hello")); err != nil {
 			t.Fatal(err)
 		}
-		answer := make([]byte, 5)
-		if _, err := io.ReadFull(conn, answer); err != nil || string(answer) != "hello" {
-			t.Errorf("%q, %v", answer, err)
+		echoed := make([]byte, 5)
+		if _, err := io.ReadFull(conn, echoed); err != nil || string(echoed) != "hello" {
+			t.Errorf("%q, %v", echoed, err)
 		}
 	}
 }
 
-func TestCloseHangsUp(t *testing.T) {
+func TestMuxCloseClosesPendingConnections(t *testing.T) {
 	address, mux := serveMux(t, 20)
 	silent := dial(t, address)
 	other := dial(t, address) // accepted after the silent one
 	if err := rpc.Greet(other, 9, ""); err != nil {
 		t.Fatal(err)
 	}
-	closed(t, other)
+	assertClosed(t, other)
 	if err := mux.Close(); err != nil {
 		t.Fatal(err)
 	}
-	closed(t, silent)
+	assertClosed(t, silent)
 	if conn, err := net.Dial("tcp", address); err == nil {
 		conn.Close()
-		t.Error("still listens")
+		t.Error("listener is still open")
 	}
 	if _, err := mux.Protocol(8).Accept(); !errors.Is(err, net.ErrClosed) {
-		t.Errorf("Accept after the end: %v", err)
+		t.Errorf("Accept after Close: %v", err)
 	}
 }
 
-// Strangers who come, say something wrong and go leave nothing behind.
-func TestStrangersLeaveNothing(t *testing.T) {
+// Clients that send nothing or an invalid preamble leak no goroutines.
+func TestInvalidClientsLeakNothing(t *testing.T) {
 	address, _ := serveMux(t, 20)
-	knock := func(n int) {
+	connect := func(n int) {
 		for i := range n {
 			conn := dial(t, address)
-			if i%3 == 0 { // says nothing
+			if i%3 == 0 { // Send nothing.
 				conn.Close()
 				continue
 			}
 			if _, err := conn.Write([]byte("GET / HTTP/1.1\r\n\r\n")); err != nil {
-				continue // hung up meanwhile
+				continue // The server has already closed the connection.
 			}
-			closed(t, conn)
+			assertClosed(t, conn)
 			conn.Close()
 		}
 	}
-	knock(10)
+	connect(10)
 	before := runtime.NumGoroutine()
-	knock(300)
-	end := time.Now().Add(5 * time.Second)
+	connect(300)
+	deadline := time.Now().Add(5 * time.Second)
 	for runtime.NumGoroutine() > before+5 {
-		if time.Now().After(end) {
+		if time.Now().After(deadline) {
 			t.Fatalf("%d goroutines, and %d before", runtime.NumGoroutine(), before)
 		}
 		runtime.Gosched()
@@ -140,19 +140,19 @@ func TestStrangersLeaveNothing(t *testing.T) {
 }
 
 func FuzzMux(f *testing.F) {
-	const ours = 20
+	const registered = 20
 	f.Add([]byte("GET / HTTP/1.1\r\n\r\n"))
-	f.Add([]byte{ours})
+	f.Add([]byte{registered})
 	f.Add([]byte{0x16, 3, 1, 0, 5})
-	address, _ := serveMux(f, ours)
+	address, _ := serveMux(f, registered)
 	f.Fuzz(func(t *testing.T, bytes []byte) {
 		conn := dial(t, address)
 		_, _ = conn.Write(bytes)
-		if len(bytes) == 0 || bytes[0] == ours {
+		if len(bytes) == 0 || bytes[0] == registered {
 			conn.Close()
 			return
 		}
-		closed(t, conn)
+		assertClosed(t, conn)
 		conn.Close()
 	})
 }

@@ -13,7 +13,7 @@ const (
 	outboxFull = 256 << 10 // bytes of frames that wait before whoever has more to write has to wait, too
 	outboxMost = 4 << 20   // bytes of frames at which the other side must have stopped reading
 	directMost = 4 << 10   // bytes that may be given to the connection by who has them, since the other side was last heard
-	bufferKept = 2*frameMost + outboxFull
+	bufferKept = 2*maxFrameSize + outboxFull
 )
 
 // An outbox collects what is to be written to a connection. One goroutine, the writer, writes all that has come together in one
@@ -73,17 +73,17 @@ type mark struct {
 // request puts a call into the outbox. It blocks while that is full, until what done gives is closed. The arguments must not
 // change until the call has been answered or dropped. Alone says that nobody else is about to use the connection. It returns
 // errGone after part.
-func (o *outbox) request(k kind, call uint64, h *head, args []byte, alone bool, done func() <-chan struct{}) (mark, error) {
+func (o *outbox) request(k kind, call uint64, h *requestHeader, args []byte, alone bool, done func() <-chan struct{}) (mark, error) {
 	if err := o.lock(done); err != nil {
 		return mark{end: math.MaxUint64}, err
 	}
 	defer o.unlock()
 	if o.parted {
-		return mark{end: math.MaxUint64}, errGone
+		return mark{end: math.MaxUint64}, errConnUnusable
 	}
 	b := o.open()
 	size := h.size()
-	if size+len(args) <= payloadMost {
+	if size+len(args) <= maxPayload {
 		b.bytes = append(h.append(appendFrameHeader(b.bytes, k, false, call, size+len(args))), args...)
 		m := mark{end: o.handed + uint64(len(b.bytes))}
 		o.hurry(alone)
@@ -101,7 +101,7 @@ func (o *outbox) message(k kind, call uint64, text []byte, alone bool, done func
 		return nil, err
 	}
 	defer o.unlock()
-	if len(text) > payloadMost {
+	if len(text) > maxPayload {
 		return o.add(k, call, text), nil
 	}
 	b := o.open()
@@ -130,7 +130,7 @@ func (o *outbox) part() error {
 	o.mu.Lock()
 	o.parted = true
 	o.mu.Unlock()
-	return o.control(kindPart, 0, nil)
+	return o.control(kindGoAway, 0, nil)
 }
 
 // never is the done function of a caller that waits indefinitely.
@@ -319,7 +319,7 @@ func (o *outbox) turn(b *buffer) {
 		return
 	}
 	m := o.long[0]
-	piece := m.rest[:min(len(m.rest), payloadMost)]
+	piece := m.rest[:min(len(m.rest), maxPayload)]
 	m.rest = m.rest[len(piece):]
 	b.bytes = appendFrame(b.bytes, m.kind, len(m.rest) > 0, m.call, piece)
 	o.long = append(o.long[:0], o.long[1:]...)

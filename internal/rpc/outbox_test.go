@@ -48,7 +48,7 @@ func (o *outboxTest) put(alone bool, size int) (direct bool, done chan struct{})
 	id := o.calls
 	go func() {
 		defer close(done)
-		if _, err := o.request(kindCall, id, &head{method: "M"}, make([]byte, size), alone, context.Background().Done); err != nil {
+		if _, err := o.request(kindCall, id, &requestHeader{method: "M"}, make([]byte, size), alone, context.Background().Done); err != nil {
 			o.Error(err)
 		}
 	}()
@@ -68,7 +68,7 @@ func (o *outboxTest) written() (n int) {
 	select {
 	case b := <-o.gate.written:
 		for ; len(b) > 0; n++ {
-			b = b[frameHeader+(int(b[0])<<8|int(b[1])):]
+			b = b[frameHeaderSize+(int(b[0])<<8|int(b[1])):]
 		}
 	default:
 	}

@@ -13,23 +13,23 @@ import (
 	"time"
 )
 
-// A Target is a node that can be called.
+// A Target identifies a node to call.
 type Target struct {
-	ID         string // "" is whoever answers at the address
+	ID         string // "" matches any node at the address
 	Address    string // host:port
-	Datacenter string // in which it is; "" is the caller's own
+	Datacenter string // "" is the caller's datacenter
 }
 
-// PoolConfig says how a Pool reaches other nodes. What is zero gets the default.
+// PoolConfig configures a Pool. Zero values select the defaults.
 type PoolConfig struct {
-	Dial        func(ctx context.Context, t Target) (net.Conn, error) // opens a connection; the pool greets
+	Dial        func(ctx context.Context, t Target) (net.Conn, error) // opens a connection; the pool writes the preamble
 	Log         *slog.Logger
-	Sentinels   []error       // errors that arrive as these very values if they have the same code and text
-	DialTimeout time.Duration // until a connection is open and greeted; 3 s
-	Keepalive   time.Duration // silence after which a connection with calls is probed; two more and it is dead; 2 s
-	Idle        time.Duration // how long a connection stays without calls; 2 min
-	Window      int           // bytes of messages of a stream that may wait here before the sender has to; 256 KiB
-	MaxReply    int           // bytes of the longest answer and of the longest message of a stream; 256 MiB
+	Sentinels   []error       // a remote error with the same code and text matches these with errors.Is
+	DialTimeout time.Duration // includes the handshake; default 3 s
+	Keepalive   time.Duration // interval between pings on a silent connection with calls in flight; default 2 s
+	Idle        time.Duration // a connection without calls is closed after this time; default 2 min
+	Window      int           // bytes of stream messages buffered before the server must wait; default 256 KiB
+	MaxReply    int           // size limit in bytes for a response or stream message; default 256 MiB
 }
 
 const (
@@ -37,200 +37,199 @@ const (
 	defaultIdle        = 2 * time.Minute
 	defaultWindow      = 256 << 10
 	defaultMaxReply    = 256 << 20
-	failureTime        = 50 * time.Millisecond // how long a failure to dial answers for
+	dialErrorTTL       = 50 * time.Millisecond // how long a dial error is returned without dialing again
 )
 
-// A Pool makes calls to other nodes, over one connection to each.
+// A Pool calls other nodes, over one shared connection per Target.
 type Pool struct {
-	config   PoolConfig
-	buffers  *sync.Pool
-	waitings sync.Pool // of *waiting
-	ctx      context.Context
-	cancel   context.CancelFunc // ends dials and transfers
+	config    PoolConfig
+	buffers   *sync.Pool
+	freeCalls sync.Pool // of *pendingCall
+	ctx       context.Context
+	cancel    context.CancelFunc // cancels dials and transfers
 
-	mu      sync.RWMutex // guards what follows
-	peers   map[Target]*peer
-	retired map[*peer]bool // those that get no more calls, while the ones under way are answered
+	mu      sync.RWMutex // guards the fields below
+	entries map[Target]*poolEntry
+	retired map[*poolEntry]bool // connections that take no new calls and are finishing those in flight
 	stopped bool
 	running sync.WaitGroup // connections and transfers; none is added once stopped
 }
 
-// A peer is a target with one attempt to connect to it and what has come of it. One goroutine dials and then reads.
-type peer struct {
+// A poolEntry is one attempt to connect to a target, and its result. One goroutine dials and then becomes the connection's reader.
+type poolEntry struct {
 	target Target
-	cancel context.CancelFunc // of the dial
-	ready  chan struct{}      // closed when conn or err is set, which then never change
-	conn   *outbound
+	cancel context.CancelFunc // cancels the dial
+	ready  chan struct{}      // closed once conn and err are final
+	conn   *clientConn
 	err    error
 }
 
-// NewPool opens no connection yet. Stop ends it.
+// NewPool returns a Pool that connects on demand. The caller must call Stop.
 func NewPool(c PoolConfig) *Pool {
 	c.Log = orDiscard(c.Log)
-	fill(&c.DialTimeout, defaultDialTimeout)
-	fill(&c.Keepalive, defaultKeepalive)
-	fill(&c.Idle, defaultIdle)
-	fill(&c.Window, defaultWindow)
-	fill(&c.MaxReply, defaultMaxReply)
+	setDefault(&c.DialTimeout, defaultDialTimeout)
+	setDefault(&c.Keepalive, defaultKeepalive)
+	setDefault(&c.Idle, defaultIdle)
+	setDefault(&c.Window, defaultWindow)
+	setDefault(&c.MaxReply, defaultMaxReply)
 	c.Window, c.MaxReply = min(c.Window, maxCredit/2), min(c.MaxReply, maxCredit/2)
-	p := &Pool{config: c, buffers: newBuffers(), peers: map[Target]*peer{}, retired: map[*peer]bool{}}
-	p.waitings.New = func() any { return &waiting{done: make(chan struct{}, 1)} }
+	p := &Pool{config: c, buffers: newBuffers(), entries: map[Target]*poolEntry{}, retired: map[*poolEntry]bool{}}
+	p.freeCalls.New = func() any { return &pendingCall{done: make(chan struct{}, 1)} }
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
 
-// Call makes a call and blocks until it is answered. It returns the error of ctx when ctx ends first; the callee is told.
-// The answer belongs to the caller. Arguments must not change until Call returns.
+// Call sends a request and blocks until the response arrives. If ctx is done first, Call cancels the request on the server and
+// returns ctx.Err(). The caller owns the response and must not modify args until Call returns.
 func (p *Pool) Call(ctx context.Context, t Target, h Header, method string, args []byte) ([]byte, error) {
-	head := head{Header: h, method: method}
-	if err := head.prepare(ctx); err != nil {
+	header := requestHeader{Header: h, method: method}
+	if err := header.prepare(ctx); err != nil {
 		return nil, err
 	}
 	for {
-		pe, err := p.peer(ctx, t)
+		entry, err := p.get(ctx, t)
 		if err != nil {
 			return nil, err
 		}
-		reply, err := pe.conn.call(ctx, &head, args)
-		if errors.Is(err, errGone) {
-			p.retire(pe)
+		reply, err := entry.conn.call(ctx, &header, args)
+		if errors.Is(err, errConnUnusable) {
+			p.retire(entry)
 			continue
 		}
 		return reply, err
 	}
 }
 
-// Stream makes a call that is answered with many messages. It does not wait for the first. The stream ends when ctx does.
+// Stream opens a server stream without waiting for its first message. The stream ends when ctx is done.
 func (p *Pool) Stream(ctx context.Context, t Target, h Header, method string, args []byte) (*Stream, error) {
-	head := head{Header: h, method: method, window: uint32(p.config.Window)}
-	if err := head.prepare(ctx); err != nil {
+	header := requestHeader{Header: h, method: method, window: uint32(p.config.Window)}
+	if err := header.prepare(ctx); err != nil {
 		return nil, err
 	}
 	for {
-		pe, err := p.peer(ctx, t)
+		entry, err := p.get(ctx, t)
 		if err != nil {
 			return nil, err
 		}
-		s, err := pe.conn.stream(ctx, &head, args)
-		if errors.Is(err, errGone) {
-			p.retire(pe)
+		s, err := entry.conn.stream(ctx, &header, args)
+		if errors.Is(err, errConnUnusable) {
+			p.retire(entry)
 			continue
 		}
 		return s, err
 	}
 }
 
-// Reach blocks until t shows that it is there: by anything that comes on the connection that there is, or by its hello on a new
-// one. It returns a ConnError if there is no way to connect, and the error of ctx when ctx ends first. It says nothing about
-// calls: who is in reach may take as long as it likes to answer them.
+// Ping blocks until t proves to be alive, by any data on the existing connection or by the handshake of a new one. It returns a
+// ConnError if connecting fails, and ctx.Err() if ctx is done first. A live node may still be slow to respond to calls.
 func (p *Pool) Reach(ctx context.Context, t Target) error {
 	for {
-		pe, err := p.peer(ctx, t)
+		entry, err := p.get(ctx, t)
 		if err != nil {
 			return err
 		}
-		err = pe.conn.link.reach(ctx)
-		if errors.Is(err, errGone) {
-			p.retire(pe)
+		err = entry.conn.link.ping(ctx)
+		if errors.Is(err, errConnUnusable) {
+			p.retire(entry)
 			continue
 		}
 		return err
 	}
 }
 
-// peer returns the peer of t when its connection is there.
-func (p *Pool) peer(ctx context.Context, t Target) (*peer, error) {
+// get returns the connected entry for t, dialing if necessary.
+func (p *Pool) get(ctx context.Context, t Target) (*poolEntry, error) {
 	p.mu.RLock()
-	pe := p.peers[t]
+	entry := p.entries[t]
 	p.mu.RUnlock()
-	if pe == nil {
+	if entry == nil {
 		var err error
-		if pe, err = p.open(t); err != nil {
+		if entry, err = p.getOrDial(t); err != nil {
 			return nil, err
 		}
 	}
 	select {
-	case <-pe.ready:
+	case <-entry.ready:
 	default:
 		select {
-		case <-pe.ready:
+		case <-entry.ready:
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
 	}
-	if pe.err != nil {
-		return nil, &ConnError{Target: t, Err: pe.err}
+	if entry.err != nil {
+		return nil, &ConnError{Target: t, Err: entry.err}
 	}
-	return pe, nil
+	return entry, nil
 }
 
-// open returns the peer of t, and begins to connect if there is none.
-func (p *Pool) open(t Target) (*peer, error) {
+// getOrDial returns the entry for t. If there is none, it adds one and dials in the background.
+func (p *Pool) getOrDial(t Target) (*poolEntry, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.stopped {
 		return nil, &ConnError{Target: t, Err: errStopped}
 	}
-	if pe := p.peers[t]; pe != nil {
-		return pe, nil
+	if entry := p.entries[t]; entry != nil {
+		return entry, nil
 	}
 	ctx, cancel := context.WithTimeout(p.ctx, p.config.DialTimeout)
-	pe := &peer{target: t, cancel: cancel, ready: make(chan struct{})}
-	p.peers[t] = pe
+	entry := &poolEntry{target: t, cancel: cancel, ready: make(chan struct{})}
+	p.entries[t] = entry
 	p.running.Add(1)
 	go func() {
 		defer p.running.Done()
-		p.connect(ctx, pe)
+		p.connect(ctx, entry)
 	}()
-	return pe, nil
+	return entry, nil
 }
 
-// connect connects to the peer and serves the connection until it ends.
-func (p *Pool) connect(ctx context.Context, pe *peer) {
-	defer pe.cancel()
-	conn, frames, err := p.dial(ctx, pe.target, ProtocolCalls)
+// connect dials the entry's target and serves the connection until it is closed.
+func (p *Pool) connect(ctx context.Context, entry *poolEntry) {
+	defer entry.cancel()
+	conn, frames, err := p.dial(ctx, entry.target, ProtocolCalls)
 	if err == nil {
 		discardOnClose(conn)
-		pe.conn = newOutbound(p, pe, conn, frames)
+		entry.conn = newClientConn(p, entry, conn, frames)
 	}
-	if pe.err = err; !p.settle(pe) {
+	if entry.err = err; !p.publish(entry) {
 		if err == nil {
 			conn.Close()
 		}
 		return
 	}
 	if err == nil {
-		pe.conn.link.run()
+		entry.conn.link.run()
 		return
 	}
 	select {
-	case <-time.After(failureTime):
+	case <-time.After(dialErrorTTL):
 	case <-p.ctx.Done():
 	}
-	p.remove(pe)
+	p.remove(entry)
 }
 
-// discardOnClose lets the operating system forget what it has not sent yet when the connection is closed. Otherwise a call
-// that was given up because the network was cut would arrive, and be carried out, when the network is back.
+// discardOnClose makes the kernel discard unsent data when conn is closed. Otherwise a request abandoned during a partition could
+// be delivered and executed when the partition heals.
 func discardOnClose(conn net.Conn) {
 	if c, ok := conn.(*tls.Conn); ok {
 		conn = c.NetConn()
 	}
 	if c, ok := conn.(interface{ SetLinger(seconds int) error }); ok {
-		_ = c.SetLinger(0) // at worst it is sent after all
+		_ = c.SetLinger(0) // best effort
 	}
 }
 
-// settle tells what has come of the attempt to connect. It reports false if that is no longer wanted.
-func (p *Pool) settle(pe *peer) bool {
+// publish wakes the callers that wait for the dial. It returns false if the entry was removed in the meantime.
+func (p *Pool) publish(entry *poolEntry) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	defer close(pe.ready)
-	wanted := p.peers[pe.target] == pe
-	if !wanted {
-		pe.conn, pe.err = nil, errForgotten
+	defer close(entry.ready)
+	current := p.entries[entry.target] == entry
+	if !current {
+		entry.conn, entry.err = nil, errNodeLeft
 	}
-	return wanted
+	return current
 }
 
 // dial opens a connection and exchanges hellos.
@@ -240,7 +239,7 @@ func (p *Pool) dial(ctx context.Context, t Target, protocol byte) (net.Conn, *fr
 		return nil, nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	frames, err := introduce(ctx, conn, protocol, t.ID)
+	frames, err := clientHandshake(ctx, conn, protocol, t.ID)
 	if !stop() {
 		err = ctx.Err()
 	}
@@ -251,8 +250,8 @@ func (p *Pool) dial(ctx context.Context, t Target, protocol byte) (net.Conn, *fr
 	return conn, frames, nil
 }
 
-// introduce greets who has been dialled and exchanges hellos.
-func introduce(ctx context.Context, conn net.Conn, protocol byte, id string) (*frameReader, error) {
+// clientHandshake writes the preamble and exchanges hello frames.
+func clientHandshake(ctx context.Context, conn net.Conn, protocol byte, id string) (*frameReader, error) {
 	if deadline, ok := ctx.Deadline(); ok {
 		if err := conn.SetDeadline(deadline); err != nil {
 			return nil, err
@@ -267,7 +266,7 @@ func introduce(ctx context.Context, conn net.Conn, protocol byte, id string) (*f
 	frames := newFrameReader(conn)
 	f, err := frames.next()
 	if err != nil {
-		return nil, fmt.Errorf("RPC handshake refused: %w", eof(err))
+		return nil, fmt.Errorf("RPC handshake refused: %w", unexpectedEOF(err))
 	}
 	if err := checkHello(f); err != nil {
 		return nil, err
@@ -275,108 +274,107 @@ func introduce(ctx context.Context, conn net.Conn, protocol byte, id string) (*f
 	return frames, conn.SetDeadline(time.Time{})
 }
 
-// remove forgets a peer that has ended, so that the next call connects anew.
-func (p *Pool) remove(pe *peer) {
+// remove removes a closed or failed entry, so that the next call dials again.
+func (p *Pool) remove(entry *poolEntry) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.peers[pe.target] == pe {
-		delete(p.peers, pe.target)
+	if p.entries[entry.target] == entry {
+		delete(p.entries, entry.target)
 	}
-	delete(p.retired, pe)
+	delete(p.retired, entry)
 }
 
-// retire makes the next call connect anew, while the peer goes on until its calls are answered.
-func (p *Pool) retire(pe *peer) {
+// retire makes the next call dial again, while the entry finishes its calls in flight.
+func (p *Pool) retire(entry *poolEntry) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.peers[pe.target] == pe {
-		delete(p.peers, pe.target)
-		p.retired[pe] = true
+	if p.entries[entry.target] == entry {
+		delete(p.entries, entry.target)
+		p.retired[entry] = true
 	}
 }
 
-// Retire makes no more calls over the connection to t. Those under way are answered, while streams end with a ConnError. It is for
-// targets that are about to go; the next call connects anew all the same.
+// Retire stops using the connection to t, typically because t is leaving. Calls in flight complete, streams end with a ConnError,
+// and the next call dials again.
 func (p *Pool) Retire(t Target) {
 	p.mu.RLock()
-	pe := p.peers[t]
+	entry := p.entries[t]
 	p.mu.RUnlock()
-	if pe == nil {
+	if entry == nil {
 		return
 	}
 	select {
-	case <-pe.ready:
-		if pe.conn != nil {
-			pe.conn.retire()
+	case <-entry.ready:
+		if entry.conn != nil {
+			entry.conn.retire()
 		}
-	default: // nothing is under way yet
-		p.remove(pe)
-		pe.end(errForgotten)
+	default: // Still dialing, so no call is in flight.
+		p.remove(entry)
+		entry.close(errNodeLeft)
 	}
 }
 
-// Renew is Retire for all targets. It is for when connections are opened in another way from now on.
+// RetireAll retires every connection, so that new dial settings take effect.
 func (p *Pool) Renew() {
 	p.mu.RLock()
-	targets := slices.Collect(maps.Keys(p.peers))
+	targets := slices.Collect(maps.Keys(p.entries))
 	p.mu.RUnlock()
 	for _, t := range targets {
 		p.Retire(t)
 	}
 }
 
-// Forget closes the connections to t, whose calls fail. It is for targets that are known to be gone; the next call
-// connects anew all the same.
-func (p *Pool) Forget(t Target) { p.drop(t, errForgotten) }
+// Disconnect closes the connections to a target that has left, and fails their calls. The next call dials again.
+func (p *Pool) Forget(t Target) { p.disconnect(t, errNodeLeft) }
 
-// GiveUp is Forget for a target that may be there, but has been found silent.
-func (p *Pool) GiveUp(t Target) { p.drop(t, errDead) }
+// DisconnectUnresponsive is like Disconnect, but the calls' error says that the target is not responding.
+func (p *Pool) GiveUp(t Target) { p.disconnect(t, errDead) }
 
-func (p *Pool) drop(t Target, why error) {
-	for _, pe := range p.take(func(pe *peer) bool { return pe.target == t }) {
-		pe.end(why)
+func (p *Pool) disconnect(t Target, reason error) {
+	for _, pe := range p.removeMatching(func(pe *poolEntry) bool { return pe.target == t }) {
+		pe.close(reason)
 	}
 }
 
-// take removes the peers that are wanted, and returns them.
-func (p *Pool) take(wanted func(*peer) bool) (all []*peer) {
+// removeMatching removes and returns the active and retired entries that match.
+func (p *Pool) removeMatching(match func(*poolEntry) bool) (removed []*poolEntry) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for t, pe := range p.peers {
-		if wanted(pe) {
-			all = append(all, pe)
-			delete(p.peers, t)
+	for t, entry := range p.entries {
+		if match(entry) {
+			removed = append(removed, entry)
+			delete(p.entries, t)
 		}
 	}
-	for pe := range p.retired {
-		if wanted(pe) {
-			all = append(all, pe)
-			delete(p.retired, pe)
+	for entry := range p.retired {
+		if match(entry) {
+			removed = append(removed, entry)
+			delete(p.retired, entry)
 		}
 	}
-	return all
+	return removed
 }
 
-// end ends the connection, or the attempt to get one.
-func (pe *peer) end(err error) {
-	pe.cancel()
+// close closes the connection or cancels the dial. The entry must already be removed from the pool.
+func (e *poolEntry) close(err error) {
+	e.cancel()
 	select {
-	case <-pe.ready:
-		if pe.conn != nil {
-			pe.conn.link.fail(err)
+	case <-e.ready:
+		if e.conn != nil {
+			e.conn.link.fail(err)
 		}
-	default: // will find that it is not wanted
+	default: // publish will see that the entry was removed.
 	}
 }
 
-// Stop ends all calls, streams and transfers and waits for the pool's goroutines.
+// Stop fails all calls, streams and transfers, and waits for the pool's goroutines.
 func (p *Pool) Stop() {
 	p.mu.Lock()
 	p.stopped = true
 	p.mu.Unlock()
 	p.cancel()
-	for _, pe := range p.take(func(*peer) bool { return true }) {
-		pe.end(errStopped)
+	for _, entry := range p.removeMatching(func(*poolEntry) bool { return true }) {
+		entry.close(errStopped)
 	}
 	p.running.Wait()
 }

@@ -8,70 +8,71 @@ import (
 	"fmt"
 )
 
-// A Header is what travels with every call.
+// A Header is sent with every request.
 type Header struct {
-	Token      string // secret; "" is the anonymous token
-	Datacenter string // "" is the caller's own
-	// Direct asks whoever receives the call, in the datacenter it is for, to answer it or refuse, not to send it on: who sends it knows better.
+	Token      string // ACL token secret; "" is the anonymous token
+	Datacenter string // "" is the caller's datacenter
+	// Direct tells the receiving server in the target datacenter to execute or reject the request instead of forwarding it, because
+	// the sender does the routing.
 	Direct bool
-	// Hops is 0 until a server sends the call on to another datacenter, which then says how far it may still go; MaxHops at
-	// most.
+	// Hops is 0 until a server forwards the request to another datacenter. It then limits further forwarding, and is at most
+	// MaxHops.
 	Hops uint8
 }
 
-// MaxHops bounds Header.Hops.
+// MaxHops is the largest value of Header.Hops.
 const MaxHops = 3
 
-// A Method is a call that changes something, or that asks for something outside the replicated state. A is its
-// argument and R its answer; both are passed by pointer and belong to the callee and the caller respectively.
+// A Method is an RPC that writes, or that reads something outside the replicated state. A is its argument type and R its reply
+// type. Both are passed by pointer; the handler owns the argument and the caller owns the reply.
 type Method[A, R any] struct {
 	// Name is "Group.Verb"; it is unique and part of the protocol.
 	Name string
-	// Anywhere tells that any server answers the call from what it has itself. All other calls are for the leader.
+	// AnyServer means that any server executes the method from its local state. Other methods are forwarded to the leader.
 	Anywhere bool
-	// Repeatable tells that the call may be made again when nobody knows whether it was carried out.
+	// Idempotent means that a request may be retried when its outcome is unknown.
 	Repeatable bool
-	// Servers tells that only servers make the call.
+	// ServersOnly means that only servers may call the method.
 	Servers bool
 }
 
-// A Query is a read of the replicated state, with an answer that can be shared and watched. A is comparable because
-// equal arguments share one answer.
+// A Query is a read of the replicated state whose result can be shared and watched. A is comparable because queries with equal
+// arguments share one result.
 type Query[A comparable, R any] struct {
 	// Name is "Group.Verb"; it is unique and part of the protocol.
 	Name string
 }
 
-// A Caller delivers calls to whoever can answer them.
+// A Caller routes RPCs to a server that can execute them.
 type Caller interface {
-	// Call blocks until the call named by method is answered or ctx is done. Args is a *A, reply a *R.
+	// Call blocks until the response arrives or ctx is done. args is a *A and reply is a *R.
 	Call(ctx context.Context, h Header, method string, args, reply any) error
 }
 
-// Call makes the call and blocks for its answer.
+// Call calls the method through c and blocks until the response arrives.
 func (m Method[A, R]) Call(ctx context.Context, c Caller, h Header, args *A) (R, error) {
 	var reply R
 	err := c.Call(ctx, h, m.Name, args, &reply)
 	return reply, err
 }
 
-// Code says what kind an error is, across the wire.
+// A Code classifies an error and is preserved across the network.
 type Code string
 
-// The codes. Errors of other packages that have a method ErrorCode() string keep theirs.
+// Error codes. An error of another package supplies its own code with an ErrorCode() string method.
 const (
-	Invalid          Code = "invalid"           // the request cannot be carried out as it stands
-	NotFound         Code = "not_found"         // what it names does not exist
-	Conflict         Code = "conflict"          // what it names is in the way
+	Invalid          Code = "invalid"           // the request is malformed or not allowed in this form
+	NotFound         Code = "not_found"         // the requested object does not exist
+	Conflict         Code = "conflict"          // the request conflicts with an existing object
 	PermissionDenied Code = "permission_denied" // see package acl
 	NoLeader         Code = "no_leader"         // see state.ErrNoLeader
-	NoDatacenter     Code = "no_datacenter"     // the datacenter is unknown or out of reach
-	NotImplemented   Code = "not_implemented"   // this version does not have it
+	NoDatacenter     Code = "no_datacenter"     // the datacenter is unknown or unreachable
+	NotImplemented   Code = "not_implemented"   // this version does not support the request
 	Limited          Code = "limited"           // too many requests or too large a body
 	Internal         Code = "internal"          // anything else
 )
 
-// An Error is an error with a code. Its text is for who made the request.
+// An Error is an error with a code. Its text is shown to the client.
 type Error struct {
 	Code Code
 	Text string
@@ -79,15 +80,15 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Text }
 
-// ErrorCode is the error's code.
+// ErrorCode returns the error's code.
 func (e *Error) ErrorCode() string { return string(e.Code) }
 
-// Errorf makes an *Error.
+// Errorf returns an *Error with a formatted text.
 func Errorf(code Code, format string, args ...any) error {
 	return &Error{code, fmt.Sprintf(format, args...)}
 }
 
-// CodeOf finds the code of err or of what it wraps; Internal if there is none.
+// CodeOf returns the first code in err's chain, or Internal if there is none.
 func CodeOf(err error) Code {
 	type coded interface {
 		error
@@ -99,5 +100,5 @@ func CodeOf(err error) Code {
 	return Internal
 }
 
-// ErrNoDatacenter tells that a datacenter is unknown, or that whoever was asked has no way to it.
+// ErrNoDatacenter means that a datacenter is unknown or that the server has no route to it.
 var ErrNoDatacenter error = &Error{NoDatacenter, "No path to datacenter"}

@@ -9,48 +9,48 @@ import (
 	"time"
 )
 
-// Security is how connections are encrypted. Its zero value is plaintext, in which everybody is trusted.
+// Security is the TLS policy of a Mux. The zero value accepts plaintext and trusts every peer.
 type Security struct {
-	// Incoming is how connections are accepted that begin with TLS; nil refuses them.
+	// Incoming configures TLS connections. If it is nil, they are refused.
 	Incoming *tls.Config
-	// Unauthenticated is how those are accepted that have no certificate yet; nil refuses them.
+	// Unauthenticated configures TLS connections from agents that have no certificate yet. If it is nil, they are refused.
 	Unauthenticated *tls.Config
-	// Required tells, for each connection, whether plaintext is refused. Nil never does.
+	// Required is called for each connection and reports whether plaintext is refused. Nil allows plaintext.
 	Required func() bool
-	// Server tells why whoever has connected is not to be taken for a server; the state is nil in plaintext. Raft is for
-	// servers only. Nil takes everybody for one.
+	// Server returns an error unless the peer is a server, which Raft requires. The state is nil for plaintext. If Server is nil,
+	// every peer counts as a server.
 	Server func(*tls.ConnectionState) error
-	// Gossip tells why whoever has connected over TLS may not gossip here. Nil lets nobody.
+	// Gossip returns an error unless the TLS peer may gossip on this port. Nil refuses every peer.
 	Gossip func(*tls.ConnectionState) error
 }
 
-// A Peer is what is known of who makes a call.
+// A Peer describes the remote end of an accepted connection.
 type Peer struct {
-	Address string // of its host
-	// Server tells that it has proven to be a server, or that nobody has to prove it.
+	Address string // host, without the port
+	// Server is set if the peer proved to be a server, or if no proof is required.
 	Server bool
-	// Unauthenticated tells that it has no certificate, though one is required.
+	// Unauthenticated is set if the peer connected without a certificate in order to request one.
 	Unauthenticated bool
-	// Encrypted tells that the connection is.
+	// Encrypted is set if the connection uses TLS.
 	Encrypted bool
 }
 
 var (
 	errPlaintext = errors.New("connection is not encrypted, and tls.internal_rpc.verify_incoming is set")
-	errPeer      = errors.New("Raft connections require a server certificate")
+	errNotServer = errors.New("Raft connections require a server certificate")
 	errGossip    = errors.New("gossip on the RPC port requires TLS with a server certificate")
 )
 
-// An arrival is a connection that has said what it speaks.
-type arrival struct {
+// An acceptedConn is a connection with the contents of its preamble.
+type acceptedConn struct {
 	conn     net.Conn
 	protocol byte
 	id       string
 	peer     Peer
 }
 
-// arrive reads what a connection speaks, and begins TLS where it asks for that. The deadline is set by the caller.
-func (m *Mux) arrive(conn net.Conn) (*arrival, error) {
+// negotiate reads the preamble, performs the TLS handshake if requested, and applies the TLS policy. The caller sets the deadline.
+func (m *Mux) negotiate(conn net.Conn) (*acceptedConn, error) {
 	s := &m.limits.Security
 	first, err := readProtocol(conn)
 	if err != nil {
@@ -60,9 +60,9 @@ func (m *Mux) arrive(conn net.Conn) (*arrival, error) {
 	if consul, err := isConsul(first, peeked); err != nil {
 		return nil, err
 	} else if consul {
-		return m.arriveConsul(first, peeked)
+		return m.negotiateConsul(first, peeked)
 	}
-	a := &arrival{conn: peeked, protocol: first}
+	a := &acceptedConn{conn: peeked, protocol: first}
 	var state *tls.ConnectionState
 	switch {
 	case first == protocolTLS && s.Incoming != nil:
@@ -76,17 +76,17 @@ func (m *Mux) arrive(conn net.Conn) (*arrival, error) {
 	if err != nil {
 		return nil, err
 	}
-	if m.branches[a.protocol] == nil || a.protocol >= ProtocolConsulRPC || a.peer.Unauthenticated && a.protocol != ProtocolCalls {
+	if m.listeners[a.protocol] == nil || a.protocol >= ProtocolConsulRPC || a.peer.Unauthenticated && a.protocol != ProtocolCalls {
 		return nil, errProtocol
 	}
-	var refused error
+	var serverErr error
 	if s.Server != nil {
-		refused = s.Server(state)
+		serverErr = s.Server(state)
 	}
 	a.peer.Address, a.peer.Encrypted = hostOf(conn.RemoteAddr()), state != nil
-	a.peer.Server = refused == nil && !a.peer.Unauthenticated
+	a.peer.Server = serverErr == nil && !a.peer.Unauthenticated
 	if a.protocol == ProtocolRaft && !a.peer.Server {
-		return nil, fmt.Errorf("%w: %w", errPeer, refused)
+		return nil, fmt.Errorf("%w: %w", errNotServer, serverErr)
 	}
 	if a.protocol == ProtocolGossip {
 		if state == nil || s.Gossip == nil {
@@ -96,12 +96,12 @@ func (m *Mux) arrive(conn net.Conn) (*arrival, error) {
 			return nil, fmt.Errorf("%w: %w", errGossip, err)
 		}
 	}
-	a.id, err = readName(a.conn)
-	if err == nil && state == nil && s.required() { // since the connection began
+	a.id, err = readNodeID(a.conn)
+	if err == nil && state == nil && s.required() { // A reload may have changed the policy during the read.
 		err = errPlaintext
 	}
 	if state == nil {
-		a.conn = conn // readName has consumed the peeked byte
+		a.conn = conn // readNodeID has consumed the peeked byte
 	}
 	if err == nil && a.protocol == ProtocolRaft {
 		err = m.refuseConsulRaft(a)
@@ -111,8 +111,8 @@ func (m *Mux) arrive(conn net.Conn) (*arrival, error) {
 
 func (s *Security) required() bool { return s.Required != nil && s.Required() }
 
-// encrypt goes on inside TLS.
-func (a *arrival) encrypt(c *tls.Config) (*tls.ConnectionState, error) {
+// encrypt performs the server's TLS handshake and reads the protocol byte inside TLS.
+func (a *acceptedConn) encrypt(c *tls.Config) (*tls.ConnectionState, error) {
 	conn := tls.Server(a.conn, c)
 	if err := conn.Handshake(); err != nil {
 		return nil, err
@@ -126,15 +126,15 @@ func (a *arrival) encrypt(c *tls.Config) (*tls.ConnectionState, error) {
 	return &state, nil
 }
 
-// Encrypt begins TLS on a connection that was dialled, before it is greeted. It closes nothing. An unauthenticated
+// Encrypt starts TLS on a dialed connection, before the preamble is written. It does not close conn on error. An unauthenticated
 // agent has no certificate yet and may only request one.
 func Encrypt(ctx context.Context, conn net.Conn, c *tls.Config, unauthenticated bool) (net.Conn, error) {
 	first := protocolTLS
 	if unauthenticated {
 		first = protocolUnauthenticated
 	}
-	end, _ := ctx.Deadline()
-	if err := conn.SetWriteDeadline(end); err != nil {
+	deadline, _ := ctx.Deadline()
+	if err := conn.SetWriteDeadline(deadline); err != nil {
 		return nil, err
 	}
 	if _, err := conn.Write([]byte{first}); err != nil {
@@ -147,16 +147,16 @@ func Encrypt(ctx context.Context, conn net.Conn, c *tls.Config, unauthenticated 
 	return secure, conn.SetWriteDeadline(time.Time{})
 }
 
-// A vouched connection is one whose peer is known.
-type vouched struct {
+// A peerConn is a connection with the Peer that the Mux determined.
+type peerConn struct {
 	net.Conn
 	peer Peer
 }
 
-// PeerOf is who is at the other end. A connection that did not come through a Mux is trusted.
+// PeerOf returns the remote end of conn. A connection that did not come through a Mux is trusted as a server.
 func PeerOf(conn net.Conn) Peer {
-	if k, ok := conn.(*vouched); ok {
-		return k.peer
+	if c, ok := conn.(*peerConn); ok {
+		return c.peer
 	}
 	return Peer{Server: true}
 }

@@ -9,36 +9,36 @@ import (
 	"time"
 )
 
-// A Request is a call as it arrives.
+// A Request is an incoming RPC.
 type Request struct {
 	Header
 	Method string
 	Args   []byte // valid until the handler returns
-	Peer   Peer   // who makes the call
+	Peer   Peer   // the caller
 }
 
-// A Handler answers calls, each on a goroutine of its own. A ctx ends at the caller's deadline, when the caller cancels
-// and when its connection breaks; handlers have to return then. Errors travel as their code and text.
+// A Handler serves RPCs concurrently. The context ends at the caller's deadline, on cancellation and when the connection breaks,
+// and the handler must then return. The caller receives an error's code and text.
 type Handler interface {
-	// Answer gives away what it returns: it must never change. It may be shared by many answers.
+	// Call serves a unary RPC. The returned slice must never be modified afterwards, and may be shared between responses.
 	Answer(ctx context.Context, r *Request) ([]byte, error)
-	// Stream answers with many messages. Send blocks while the caller has no credit, and fails when ctx has ended. A
-	// message may be reused when send has returned; send is called by one goroutine at a time.
+	// Stream serves a server stream. send blocks while the stream has no credit and fails once ctx is done. It must not be called
+	// concurrently. A message may be reused after send returns.
 	Stream(ctx context.Context, r *Request, send func(message []byte) error) error
-	// Transfer answers on a connection of its own. Body ends with io.EOF only if it was complete.
+	// Transfer serves a bulk transfer on its own connection. body returns io.EOF only if it is complete.
 	Transfer(ctx context.Context, r *Request, body io.Reader, reply io.Writer) error
 }
 
-// ServerConfig says what a Server answers. What is zero gets the default.
+// ServerConfig configures a Server. Zero values select the defaults.
 type ServerConfig struct {
-	Calls, Bulk net.Listener // of Mux.Protocol(ProtocolCalls) and (ProtocolBulk); the server closes them. May be nil.
+	Calls, Bulk net.Listener // from Mux.Protocol for ProtocolCalls and ProtocolBulk; optional; Stop closes them
 	Handler     Handler
 	Log         *slog.Logger
-	Handshake   time.Duration // how long a new connection may take until it is of use; 5 s
-	Keepalive   time.Duration // silence after which a connection with calls is probed; two more and it is dead; 2 s
-	MaxCalls    int           // concurrent calls on one connection, and separately streams; 16384
-	MaxArgs     int           // bytes of the arguments of one call; 16 MiB
-	MaxPending  int           // bytes of the arguments of all calls that are under way on one connection; 64 MiB
+	Handshake   time.Duration // timeout for the hello exchange; default 5 s
+	Keepalive   time.Duration // interval between pings on a silent connection with calls in flight; default 2 s
+	MaxCalls    int           // concurrent calls per connection, and separately streams; default 16384
+	MaxArgs     int           // argument bytes per call; default 16 MiB
+	MaxPending  int           // argument bytes of all calls in flight per connection; default 64 MiB
 }
 
 // Defaults of ServerConfig.
@@ -49,50 +49,49 @@ const (
 	DefaultMaxPending = 64 << 20
 )
 
-// A Server answers calls.
+// A Server serves RPCs, streams and transfers.
 type Server struct {
 	config  ServerConfig
 	buffers *sync.Pool
 	stopped chan struct{}
 	running sync.WaitGroup // listeners, connections and workers
-	workers workers
+	workers workerPool
 
-	mu       sync.Mutex // guards what follows, and stopped against conns
-	conns    map[served]bool
-	draining bool // calls are refused
+	mu       sync.Mutex // guards the fields below and the closing of stopped
+	conns    map[servedConn]bool
+	draining bool // new connections are closed
 }
 
-// A served connection is one that a Server has to end.
-type served interface {
+// A servedConn is a serverConn or a serverTransfer.
+type servedConn interface {
 	run()
-	// from is who is at the other end.
-	from() Peer
-	// drain refuses calls from now on and asks for no more. What it returns is closed when none come any more, and those under way
-	// have been answered, but for streams and transfers.
+	remotePeer() Peer
+	// drain refuses new calls and asks the client to send no more. The returned channel is closed once the client has confirmed and
+	// all unary calls are complete.
 	drain() <-chan struct{}
-	// cancel ends the calls that are under way and refuses others.
+	// cancel cancels the calls in flight and refuses new ones.
 	cancel()
-	// finish waits for the calls and ends the connection.
-	finish()
+	// shutdown waits for the handlers and closes the connection.
+	shutdown()
 }
 
-// NewServer answers nothing yet: see Serve.
+// NewServer returns a Server that accepts no connections until Serve is called.
 func NewServer(c ServerConfig) *Server {
 	c.Log = orDiscard(c.Log)
-	fill(&c.Handshake, defaultHandshake)
-	fill(&c.Keepalive, defaultKeepalive)
-	fill(&c.MaxCalls, DefaultMaxCalls)
-	fill(&c.MaxArgs, defaultMaxArgs)
-	fill(&c.MaxPending, max(DefaultMaxPending, c.MaxArgs))
-	s := &Server{config: c, buffers: newBuffers(), stopped: make(chan struct{}), conns: map[served]bool{}}
-	s.workers = workers{calls: make(chan *call), stopped: s.stopped, running: &s.running}
+	setDefault(&c.Handshake, defaultHandshake)
+	setDefault(&c.Keepalive, defaultKeepalive)
+	setDefault(&c.MaxCalls, DefaultMaxCalls)
+	setDefault(&c.MaxArgs, defaultMaxArgs)
+	setDefault(&c.MaxPending, max(DefaultMaxPending, c.MaxArgs))
+	s := &Server{config: c, buffers: newBuffers(), stopped: make(chan struct{}), conns: map[servedConn]bool{}}
+	s.workers = workerPool{calls: make(chan *serverCall), stopped: s.stopped, running: &s.running}
 	return s
 }
 
-// fill sets what is not set.
-func fill[T int | time.Duration](value *T, otherwise T) {
+// setDefault sets *value to fallback unless it is positive.
+func setDefault[T int | time.Duration](value *T, fallback T) {
 	if *value <= 0 {
-		*value = otherwise
+		*value = fallback
 	}
 }
 
@@ -105,24 +104,24 @@ func orDiscard(log *slog.Logger) *slog.Logger {
 
 // Serve accepts connections in the background until Stop.
 func (s *Server) Serve() {
-	s.listen(s.config.Calls, func(conn net.Conn) served { return newInbound(s, conn) })
-	s.listen(s.config.Bulk, func(conn net.Conn) served { return newBulkInbound(s, conn) })
+	s.listen(s.config.Calls, func(conn net.Conn) servedConn { return newServerConn(s, conn) })
+	s.listen(s.config.Bulk, func(conn net.Conn) servedConn { return newServerTransfer(s, conn) })
 }
 
-func (s *Server) listen(l net.Listener, serve func(net.Conn) served) {
+func (s *Server) listen(l net.Listener, newConn func(net.Conn) servedConn) {
 	if l == nil {
 		return
 	}
 	s.running.Add(1)
 	go func() {
 		defer s.running.Done()
-		accept(l, s.config.Log, s.stopped, func(conn net.Conn) { s.take(conn, serve) })
+		accept(l, s.config.Log, s.stopped, func(conn net.Conn) { s.serveConn(conn, newConn) })
 	}()
 }
 
-// take serves a new connection. A draining or stopped server closes it before the handshake instead: a request sent on it
+// serveConn serves a new connection. A draining or stopped server closes it before the handshake instead: a request sent on it
 // could cross the shutdown, and its caller could not tell that it is safe to retry.
-func (s *Server) take(conn net.Conn, serve func(net.Conn) served) {
+func (s *Server) serveConn(conn net.Conn, newConn func(net.Conn) servedConn) {
 	s.mu.Lock()
 	if s.draining {
 		s.mu.Unlock()
@@ -130,7 +129,7 @@ func (s *Server) take(conn net.Conn, serve func(net.Conn) served) {
 		return
 	}
 	defer s.mu.Unlock()
-	c := serve(conn)
+	c := newConn(conn)
 	s.conns[c] = true
 	s.running.Add(1)
 	go func() {
@@ -142,8 +141,8 @@ func (s *Server) take(conn net.Conn, serve func(net.Conn) served) {
 	}()
 }
 
-// Drain refuses calls from now on, so that their callers know that they were not begun, and blocks until those under way have been
-// answered or ctx is done. Streams and transfers go on. It is for who is about to stop, and may be called once.
+// Drain refuses new calls, so that their callers can safely retry, and blocks until the calls in flight are complete or ctx is
+// done. Streams and transfers continue. It may be called once, before Stop.
 func (s *Server) Drain(ctx context.Context) {
 	s.mu.Lock()
 	s.draining = true
@@ -151,19 +150,19 @@ func (s *Server) Drain(ctx context.Context) {
 	s.drain(ctx, func(Peer) bool { return true })
 }
 
-// drain drains the connections of some peers, and returns them.
-func (s *Server) drain(ctx context.Context, which func(Peer) bool) (drained []served) {
-	var open []<-chan struct{}
+// drain drains and returns the connections whose peer matches.
+func (s *Server) drain(ctx context.Context, match func(Peer) bool) (drained []servedConn) {
+	var pending []<-chan struct{}
 	s.mu.Lock()
 	for c := range s.conns {
-		if which(c.from()) {
-			drained, open = append(drained, c), append(open, c.drain())
+		if match(c.remotePeer()) {
+			drained, pending = append(drained, c), append(pending, c.drain())
 		}
 	}
 	s.mu.Unlock()
-	for _, answered := range open {
+	for _, done := range pending {
 		select {
-		case <-answered:
+		case <-done:
 		case <-ctx.Done():
 			return drained
 		}
@@ -171,20 +170,20 @@ func (s *Server) drain(ctx context.Context, which func(Peer) bool) (drained []se
 	return drained
 }
 
-// Expel ends the connections of peers that are not served any more. Calls under way are answered, unless ctx ends first; streams and
-// transfers end. It blocks until all is done.
-func (s *Server) Expel(ctx context.Context, which func(Peer) bool) {
-	gone := s.drain(ctx, which)
-	for _, c := range gone {
+// Disconnect closes the connections whose peer matches, and blocks until they are closed. Calls in flight complete unless ctx is
+// done first. Streams and transfers are canceled.
+func (s *Server) Expel(ctx context.Context, match func(Peer) bool) {
+	conns := s.drain(ctx, match)
+	for _, c := range conns {
 		c.cancel()
 	}
-	for _, c := range gone {
-		c.finish()
+	for _, c := range conns {
+		c.shutdown()
 	}
 }
 
-// Stop cancels all calls, waits until their handlers have returned, sends what they have answered and closes the
-// connections. Calls that come meanwhile are refused, so that their callers know that they were not begun.
+// Stop cancels all calls, waits for their handlers, flushes their responses and closes the connections. Calls that arrive in the
+// meantime are refused, so that their callers can safely retry.
 func (s *Server) Stop() {
 	s.mu.Lock()
 	s.draining = true
@@ -193,9 +192,9 @@ func (s *Server) Stop() {
 	default:
 		close(s.stopped)
 	}
-	var open []served
+	var conns []servedConn
 	for c := range s.conns {
-		open = append(open, c)
+		conns = append(conns, c)
 	}
 	s.mu.Unlock()
 	for _, l := range []net.Listener{s.config.Calls, s.config.Bulk} {
@@ -203,11 +202,11 @@ func (s *Server) Stop() {
 			l.Close()
 		}
 	}
-	for _, c := range open {
+	for _, c := range conns {
 		c.cancel()
 	}
-	for _, c := range open {
-		c.finish()
+	for _, c := range conns {
+		c.shutdown()
 	}
 	s.running.Wait()
 }

@@ -10,50 +10,50 @@ import (
 	"sync"
 )
 
-// A Stream is a call that is answered with many messages. What has come and not been asked for waits here; when that is
-// as much as PoolConfig.Window, the sender waits as well. Who does not read a stream to its end has to close it.
+// A Stream is the client end of a server stream. It buffers unread messages up to PoolConfig.Window, and then the server blocks.
+// The caller must read it to the end or close it.
 type Stream struct {
-	conn    *outbound
+	conn    *clientConn
 	id      uint64
-	mark    mark
-	stop    func() bool   // of what ends the stream with its context
-	arrived chan struct{} // has room for one; told when there is something new
+	receipt mark
+	stop    func() bool   // detaches the stream from its context
+	arrived chan struct{} // capacity 1; signaled when a message or the end arrives
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	queue    [][]byte
-	parts    assembly // what has come of the next message
-	within   bool     // something has
-	left     int64    // the sender's credit
-	consumed int64    // what has been asked for and not been credited
-	err      error    // how the stream ends, after queue
-	lost     error    // why the connection broke; err is made from it
+	parts    reassembly // fragments of the next message
+	partial  bool       // a message is partly received
+	credit   int64      // the server's remaining credit
+	consumed int64      // bytes read by the caller and not yet returned as credit
+	err      error      // returned by Next once queue is empty
+	connErr  error      // the connection's error, from which pop derives err
 }
 
-// stream begins a stream, or returns errGone.
-func (c *outbound) stream(ctx context.Context, h *head, args []byte) (*Stream, error) {
-	if err := h.depart(ctx); err != nil {
+// stream opens a stream. It returns errConnUnusable if the request must go over another connection.
+func (c *clientConn) stream(ctx context.Context, h *requestHeader, args []byte) (*Stream, error) {
+	if err := h.setTimeout(ctx); err != nil {
 		return nil, err
 	}
-	s := &Stream{conn: c, arrived: make(chan struct{}, 1), left: int64(h.window)}
+	s := &Stream{conn: c, arrived: make(chan struct{}, 1), credit: int64(h.window)}
 	var err error
-	if s.id, _, err = c.register(&waiting{stream: s}); err != nil {
+	if s.id, _, err = c.register(&pendingCall{stream: s}); err != nil {
 		return nil, err
 	}
-	s.mark, err = c.link.out.request(kindStream, s.id, h, args, false, ctx.Done)
-	if errors.Is(err, errGone) && c.retract(s.id) {
-		return nil, errGone
+	s.receipt, err = c.link.queue.request(kindStream, s.id, h, args, false, ctx.Done)
+	if errors.Is(err, errConnUnusable) && c.unregister(s.id) {
+		return nil, errConnUnusable
 	}
 	if err != nil && ctx.Err() != nil {
-		c.withdraw(s.id)
+		c.cancel(s.id)
 		return nil, ctx.Err()
 	}
 	s.stop = context.AfterFunc(ctx, func() { s.abandon(ctx.Err()) })
 	return s, nil
 }
 
-// Next blocks for the next message, which belongs to the caller. After the last one it returns io.EOF if the stream is
-// complete, the callee's error, a *ConnError if the connection has broken, or the error of the stream's context. When ctx
-// ends first, its error is returned and the stream goes on. It is called by one goroutine at a time.
+// Next blocks until the next message arrives. The caller owns the message. After the last one, Next returns io.EOF if the stream is
+// complete, and otherwise the handler's error, a *ConnError or the error of the stream's context. If ctx is done first, Next
+// returns ctx.Err() and the stream continues. It must not be called concurrently.
 func (s *Stream) Next(ctx context.Context) ([]byte, error) {
 	for {
 		message, ok, err := s.pop()
@@ -72,122 +72,123 @@ func (s *Stream) Next(ctx context.Context) ([]byte, error) {
 	}
 }
 
-// pop takes a message, if there is one, and gives credit for it.
+// pop removes the next buffered message, if any, and returns credit to the server after every half window.
 func (s *Stream) pop() (message []byte, ok bool, err error) {
 	s.mu.Lock()
 	if len(s.queue) == 0 {
 		defer s.mu.Unlock()
-		if s.err == nil && s.lost != nil {
-			s.err = &ConnError{Target: s.conn.peer.target, Sent: s.conn.link.out.sent(s.mark), Err: s.lost}
+		if s.err == nil && s.connErr != nil {
+			s.err = &ConnError{Target: s.conn.entry.target, Sent: s.conn.link.queue.sent(s.receipt), Err: s.connErr}
 		}
 		return nil, false, s.err
 	}
 	message, s.queue[0], s.queue = s.queue[0], nil, s.queue[1:]
 	s.consumed += cost(message)
 	var credit int64
-	if s.consumed >= int64(s.conn.pool.config.Window)/2 && s.err == nil && s.lost == nil {
+	if s.consumed >= int64(s.conn.pool.config.Window)/2 && s.err == nil && s.connErr == nil {
 		credit, s.consumed = s.consumed, 0
-		s.left += credit
+		s.credit += credit
 	}
 	s.mu.Unlock()
 	if credit > 0 {
-		if err := s.conn.link.out.control(kindCredit, s.id, binary.BigEndian.AppendUint32(nil, uint32(credit))); err != nil {
+		if err := s.conn.link.queue.control(kindCredit, s.id, binary.BigEndian.AppendUint32(nil, uint32(credit))); err != nil {
 			s.conn.link.fail(err)
 		}
 	}
 	return message, true, nil
 }
 
-// Close ends the stream and tells the other side. What has not been asked for is dropped.
+// Close cancels the stream on the server and discards unread messages.
 func (s *Stream) Close() {
 	s.stop()
 	s.abandon(fmt.Errorf("the stream is closed: %w", net.ErrClosed))
 }
 
-// abandon ends the stream from this side. Whatever its end was to be, what has been dropped is not passed over.
+// abandon ends the stream from the client side. If it discards messages, err replaces the server's result, so that a truncated
+// stream never looks complete.
 func (s *Stream) abandon(err error) {
 	s.mu.Lock()
-	ended := s.err != nil || s.lost != nil
+	ended := s.err != nil || s.connErr != nil
 	if !ended || len(s.queue) > 0 {
 		s.err = err
 	}
-	s.queue, s.parts = nil, assembly{}
-	s.tell()
+	s.queue, s.parts = nil, reassembly{}
+	s.notify()
 	s.mu.Unlock()
 	if !ended {
-		s.conn.withdraw(s.id)
+		s.conn.cancel(s.id)
 	}
 }
 
-// end notes how the other side has ended the stream, unless this side has.
+// end records the server's result, unless the stream has already ended.
 func (s *Stream) end(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err == nil {
 		s.err = err
 	}
-	s.parts = assembly{}
-	s.tell()
+	s.parts = reassembly{}
+	s.notify()
 }
 
-func (s *Stream) lose(err error) {
+func (s *Stream) connLost(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err == nil {
-		s.lost = err
+		s.connErr = err
 	}
-	s.tell()
+	s.notify()
 }
 
-func (s *Stream) tell() {
+func (s *Stream) notify() {
 	select {
 	case s.arrived <- struct{}{}:
 	default:
 	}
 }
 
-// receive takes a frame of the stream. It runs on the reader's goroutine.
+// receive handles a frame of the stream on the reader goroutine.
 func (s *Stream) receive(f frame) error {
 	switch f.kind {
 	case kindItem:
-		return s.item(f)
+		return s.receiveItem(f)
 	case kindEnd:
 		s.end(io.EOF)
 		return nil
 	case kindError, kindRefuse:
-		err, broken := s.conn.failure(f)
-		if broken == nil {
+		err, protocolErr := s.conn.decodeFailure(f)
+		if protocolErr == nil {
 			s.end(err)
 		}
-		return broken
+		return protocolErr
 	default:
 		return errFrame
 	}
 }
 
-// item takes a message or a part of one.
-func (s *Stream) item(f frame) error {
+// receiveItem handles a message or a fragment of one.
+func (s *Stream) receiveItem(f frame) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err != nil {
 		return nil
 	}
-	if !s.within && s.left <= 0 {
+	if !s.partial && s.credit <= 0 {
 		return errFrame // sent without credit
 	}
 	if s.parts.length+len(f.payload) > s.conn.pool.config.MaxReply {
-		s.err, s.parts = &Error{Limited, textReply}, assembly{}
-		s.tell()
-		s.conn.withdraw(s.id)
+		s.err, s.parts = &Error{Limited, msgReplyTooLarge}, reassembly{}
+		s.notify()
+		s.conn.cancel(s.id)
 		return nil
 	}
-	if s.within = f.more; f.more {
+	if s.partial = f.more; f.more {
 		s.parts.add(f.payload)
 		return nil
 	}
 	message := s.parts.complete(f.payload)
-	s.left -= cost(message)
+	s.credit -= cost(message)
 	s.queue = append(s.queue, message)
-	s.tell()
+	s.notify()
 	return nil
 }

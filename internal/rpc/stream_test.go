@@ -24,7 +24,7 @@ func (p *pair) stream(ctx context.Context, method string, args []byte) *rpc.Stre
 	return s
 }
 
-// endless sends messages of a length for as long as it is let, and counts them.
+// endless is a handler that sends messages of the requested size until send fails, and counts them.
 type endless struct {
 	sent  int
 	ended chan error
@@ -32,7 +32,7 @@ type endless struct {
 
 func (e *endless) handler() handler {
 	return handler{
-		answer: func(_ context.Context, r *rpc.Request) ([]byte, error) { return r.Args, nil },
+		call: func(_ context.Context, r *rpc.Request) ([]byte, error) { return r.Args, nil },
 		stream: func(ctx context.Context, r *rpc.Request, send func([]byte) error) error {
 			message := make([]byte, binary.BigEndian.Uint32(r.Args))
 			for {
@@ -46,11 +46,11 @@ func (e *endless) handler() handler {
 	}
 }
 
-// inEndless runs a test with an endless stream.
-func inEndless(t *testing.T, s setup, test func(p *pair, e *endless)) {
+// withEndlessStream runs test against an endless handler.
+func withEndlessStream(t *testing.T, s setup, test func(p *pair, e *endless)) {
 	t.Helper()
 	e := &endless{}
-	inPair(t, e.handler(), s, func(p *pair) {
+	withPair(t, e.handler(), s, func(p *pair) {
 		e.ended = make(chan error, 10)
 		test(p, e)
 	})
@@ -60,7 +60,7 @@ func length(n uint32) []byte { return binary.BigEndian.AppendUint32(nil, n) }
 
 func TestStream(t *testing.T) {
 	lengths := []int{0, 1, 100, 65_524, 65_525, 300_000, 5_000_000, 0, 7}
-	inPair(t, handler{stream: func(_ context.Context, r *rpc.Request, send func([]byte) error) error {
+	withPair(t, handler{stream: func(_ context.Context, r *rpc.Request, send func([]byte) error) error {
 		if r.Token != "t" || len(r.Args) != 100_000 {
 			return fmt.Errorf("token %q and %d bytes", r.Token, len(r.Args))
 		}
@@ -84,34 +84,34 @@ func TestStream(t *testing.T) {
 		}
 		for range 2 {
 			if _, err := s.Next(p.Context()); !errors.Is(err, io.EOF) {
-				p.Errorf("the end: %v", err)
+				p.Errorf("got %v, want EOF", err)
 			}
 		}
 		s.Close()
 	})
 }
 
-// Who does not read holds back who sends, and nobody else.
+// A client that does not read blocks only that stream's sender.
 func TestCredit(t *testing.T) {
 	const window = 64 << 10
-	inEndless(t, setup{pool: rpc.PoolConfig{Window: window}}, func(p *pair, e *endless) {
+	withEndlessStream(t, setup{pool: rpc.PoolConfig{Window: window}}, func(p *pair, e *endless) {
 		for size, count := range map[int]int{0: 1000, 1000: 1000, 1 << 20: 30} {
 			e.sent = 0
 			s := p.stream(p.Context(), "Endless", length(uint32(size)))
 			synctest.Wait()
-			most := (window-1)/(size+64) + 1
-			if e.sent != most {
-				p.Errorf("%d messages of %d bytes without being asked for one, not %d", e.sent, size, most)
+			limit := (window-1)/(size+64) + 1
+			if e.sent != limit {
+				p.Errorf("sent %d messages of %d bytes before any read, want %d", e.sent, size, limit)
 			}
-			p.answers()
+			p.assertServing()
 			for i := range count {
 				if message, err := s.Next(p.Context()); err != nil || len(message) != size {
 					p.Fatalf("message %d: %d bytes, %v", i, len(message), err)
 				}
 			}
 			synctest.Wait()
-			if e.sent < count || e.sent > count+most {
-				p.Errorf("%d messages after being asked for %d", e.sent, count)
+			if e.sent < count || e.sent > count+limit {
+				p.Errorf("sent %d messages after %d reads", e.sent, count)
 			}
 			s.Close()
 			<-e.ended
@@ -127,13 +127,13 @@ func TestStreamEnds(t *testing.T) {
 	}{
 		{"closed", func(_ *pair, s *rpc.Stream, _ func()) { s.Close() }, func(err error) bool { return errors.Is(err, net.ErrClosed) }},
 		{"canceled", func(_ *pair, _ *rpc.Stream, cancel func()) { cancel() }, func(err error) bool { return errors.Is(err, context.Canceled) }},
-		{"cut", func(p *pair, _ *rpc.Stream, _ func()) { p.network.hangUp() }, isConnError},
-		{"forgotten", func(p *pair, _ *rpc.Stream, _ func()) { p.pool.Forget(p.target) }, isConnError},
+		{"connection closed", func(p *pair, _ *rpc.Stream, _ func()) { p.network.closeAll() }, isConnError},
+		{"disconnected", func(p *pair, _ *rpc.Stream, _ func()) { p.pool.Forget(p.target) }, isConnError},
 		{"stopped", func(p *pair, _ *rpc.Stream, _ func()) { p.pool.Stop() }, isConnError},
 	}
 	for _, c := range ends {
 		t.Run(c.name, func(t *testing.T) {
-			inEndless(t, setup{}, func(p *pair, e *endless) {
+			withEndlessStream(t, setup{}, func(p *pair, e *endless) {
 				ctx, cancel := context.WithCancel(p.Context())
 				defer cancel()
 				s := p.stream(ctx, "Endless", length(100_000))
@@ -143,7 +143,7 @@ func TestStreamEnds(t *testing.T) {
 				synctest.Wait()
 				c.end(p, s, cancel)
 				if err := <-e.ended; !errors.Is(err, context.Canceled) {
-					p.Errorf("the handler gets %v", err)
+					p.Errorf("handler error = %v", err)
 				}
 				synctest.Wait()
 				var err error
@@ -151,7 +151,7 @@ func TestStreamEnds(t *testing.T) {
 					_, err = s.Next(p.Context())
 				}
 				if !c.check(err) {
-					p.Errorf("the caller gets %v", err)
+					p.Errorf("caller error = %v", err)
 				}
 				s.Close()
 			})
@@ -165,11 +165,11 @@ func isConnError(err error) bool {
 }
 
 func TestStreamDeadline(t *testing.T) {
-	inEndless(t, setup{}, func(p *pair, e *endless) {
+	withEndlessStream(t, setup{}, func(p *pair, e *endless) {
 		ctx, cancel := context.WithTimeout(p.Context(), time.Minute)
 		defer cancel()
 		s := p.stream(ctx, "Endless", length(100_000))
-		within(p, time.Minute, func() { <-e.ended })
+		assertWithin(p, time.Minute, func() { <-e.ended })
 		var err error
 		for err == nil {
 			_, err = s.Next(p.Context())
@@ -180,10 +180,10 @@ func TestStreamDeadline(t *testing.T) {
 	})
 }
 
-// The context of Next bounds the wait for one message and leaves the stream alone.
-func TestNextGivesUp(t *testing.T) {
+// The context passed to Next limits one wait and does not end the stream.
+func TestNextTimeoutKeepsStream(t *testing.T) {
 	var more chan struct{}
-	inPair(t, handler{stream: func(_ context.Context, _ *rpc.Request, send func([]byte) error) error {
+	withPair(t, handler{stream: func(_ context.Context, _ *rpc.Request, send func([]byte) error) error {
 		<-more
 		return send([]byte("x"))
 	}}, setup{}, func(p *pair) {
@@ -204,9 +204,9 @@ func TestNextGivesUp(t *testing.T) {
 	})
 }
 
-// What was dropped when the stream's context ended is not passed over, though its end had come.
-func TestDroppedMessagesAreTold(t *testing.T) {
-	inPair(t, handler{stream: func(_ context.Context, _ *rpc.Request, send func([]byte) error) error {
+// If cancellation discards buffered messages, Next reports the cancellation even though the end frame has arrived.
+func TestTruncatedStreamIsNotEOF(t *testing.T) {
+	withPair(t, handler{stream: func(_ context.Context, _ *rpc.Request, send func([]byte) error) error {
 		return errors.Join(send([]byte("one")), send([]byte("two")))
 	}}, setup{}, func(p *pair) {
 		for _, read := range []int{0, 1, 2} {
@@ -228,8 +228,8 @@ func TestDroppedMessagesAreTold(t *testing.T) {
 	})
 }
 
-func TestStreamTooLongMessage(t *testing.T) {
-	inEndless(t, setup{pool: rpc.PoolConfig{MaxReply: 100_000}}, func(p *pair, e *endless) {
+func TestStreamMessageTooLarge(t *testing.T) {
+	withEndlessStream(t, setup{pool: rpc.PoolConfig{MaxReply: 100_000}}, func(p *pair, e *endless) {
 		s := p.stream(p.Context(), "Endless", length(100_001))
 		if _, err := s.Next(p.Context()); rpc.CodeOf(err) != rpc.Limited {
 			p.Error(err)
@@ -239,7 +239,7 @@ func TestStreamTooLongMessage(t *testing.T) {
 }
 
 func TestServerStopsStreams(t *testing.T) {
-	inEndless(t, setup{}, func(p *pair, e *endless) {
+	withEndlessStream(t, setup{}, func(p *pair, e *endless) {
 		s := p.stream(p.Context(), "Endless", length(1000))
 		synctest.Wait()
 		p.server.Stop()
@@ -248,17 +248,17 @@ func TestServerStopsStreams(t *testing.T) {
 		for err == nil {
 			_, err = s.Next(p.Context())
 		}
-		lost(p, err, true)
+		assertConnError(p, err, true)
 	})
 }
 
 func TestStreamsAtTheLimitDoNotBlockCalls(t *testing.T) {
-	h := echoes(nil)
+	h := echoHandler(nil)
 	h.stream = func(ctx context.Context, _ *rpc.Request, _ func([]byte) error) error {
 		<-ctx.Done()
 		return ctx.Err()
 	}
-	inPair(t, h, setup{server: rpc.ServerConfig{MaxCalls: 3}}, func(p *pair) {
+	withPair(t, h, setup{server: rpc.ServerConfig{MaxCalls: 3}}, func(p *pair) {
 		for range 3 {
 			defer p.stream(p.Context(), "Wait", nil).Close()
 		}
@@ -267,6 +267,6 @@ func TestStreamsAtTheLimitDoNotBlockCalls(t *testing.T) {
 		if _, err := surplus.Next(p.Context()); rpc.CodeOf(err) != rpc.Limited {
 			p.Errorf("a fourth stream: %v", err)
 		}
-		p.answers()
+		p.assertServing()
 	})
 }

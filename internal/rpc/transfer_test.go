@@ -20,18 +20,18 @@ func (p *pair) transfer(ctx context.Context, method string, body io.Reader, repl
 	return p.pool.Transfer(ctx, p.target, rpc.Header{Token: "t"}, method, []byte("args"), body, reply)
 }
 
-// copies is a handler that sends back what it gets.
-func copies(_ context.Context, _ *rpc.Request, body io.Reader, reply io.Writer) error {
+// echoTransfer copies the body to the response.
+func echoTransfer(_ context.Context, _ *rpc.Request, body io.Reader, reply io.Writer) error {
 	_, err := io.Copy(reply, body)
 	return err
 }
 
 func TestTransfer(t *testing.T) {
-	inPair(t, handler{transfer: func(ctx context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error {
+	withPair(t, handler{transfer: func(ctx context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error {
 		if r.Token != "t" || r.Method != "Copy" || string(r.Args) != "args" {
 			return fmt.Errorf("%+v", r)
 		}
-		return copies(ctx, r, body, reply)
+		return echoTransfer(ctx, r, body, reply)
 	}}, setup{}, func(p *pair) {
 		for _, n := range []int{0, 1, 65_524, 65_525, 10 << 20} {
 			body := bytes.Repeat([]byte{byte(n)}, n)
@@ -48,29 +48,29 @@ func TestTransfer(t *testing.T) {
 		}
 		synctest.Wait()
 		if n := p.network.open(); n != 0 {
-			p.Errorf("%d connections are left", n)
+			p.Errorf("%d connections leaked", n)
 		}
 	})
 }
 
 func TestTransferWithLongArguments(t *testing.T) {
-	inPair(t, handler{transfer: func(_ context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error {
+	withPair(t, handler{transfer: func(_ context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error {
 		_, err := fmt.Fprint(reply, len(r.Args))
 		return err
 	}}, setup{server: rpc.ServerConfig{MaxArgs: 300_000}}, func(p *pair) {
-		for n, right := range map[int]bool{65_524: true, 300_000: true, 300_001: false, 9 << 20: false} {
+		for n, wantOK := range map[int]bool{65_524: true, 300_000: true, 300_001: false, 9 << 20: false} {
 			var reply bytes.Buffer
 			err := p.pool.Transfer(p.Context(), p.target, rpc.Header{}, "Length", make([]byte, n), nil, &reply)
-			if right && (err != nil || reply.String() != fmt.Sprint(n)) || !right && rpc.CodeOf(err) != rpc.Limited {
+			if wantOK && (err != nil || reply.String() != fmt.Sprint(n)) || !wantOK && rpc.CodeOf(err) != rpc.Limited {
 				p.Errorf("%d bytes: %q, %v", n, &reply, err)
 			}
 		}
 	})
 }
 
-// An answer may come before the body has been read, or all of it sent.
-func TestTransferAnsweredEarly(t *testing.T) {
-	inPair(t, handler{transfer: func(_ context.Context, r *rpc.Request, _ io.Reader, _ io.Writer) error {
+// A handler may respond before the body is read or fully sent.
+func TestTransferEarlyResponse(t *testing.T) {
+	withPair(t, handler{transfer: func(_ context.Context, r *rpc.Request, _ io.Reader, _ io.Writer) error {
 		if r.Method == "Fail" {
 			return &rpc.Error{Code: rpc.PermissionDenied, Text: "no"}
 		}
@@ -92,67 +92,67 @@ func (zeros) Read(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// A body that could not be read to its end does not look complete on the other side.
-func TestBodyBreaksOff(t *testing.T) {
+// A body whose reader fails does not look complete to the handler.
+func TestTruncatedBodyIsNotEOF(t *testing.T) {
 	var got chan error
-	inPair(t, handler{transfer: func(ctx context.Context, _ *rpc.Request, body io.Reader, _ io.Writer) error {
+	withPair(t, handler{transfer: func(ctx context.Context, _ *rpc.Request, body io.Reader, _ io.Writer) error {
 		_, err := io.Copy(io.Discard, body)
 		<-ctx.Done()
 		got <- err
 		return err
 	}}, setup{}, func(p *pair) {
 		got = make(chan error, 1)
-		err := p.transfer(p.Context(), "Take", io.MultiReader(strings.NewReader("half"), iotest.ErrReader(io.ErrNoProgress)), nil)
+		err := p.transfer(p.Context(), "Upload", io.MultiReader(strings.NewReader("half"), iotest.ErrReader(io.ErrNoProgress)), nil)
 		if !errors.Is(err, io.ErrNoProgress) {
-			p.Errorf("the caller gets %v", err)
+			p.Errorf("caller error = %v", err)
 		}
 		if err := <-got; !errors.Is(err, io.ErrUnexpectedEOF) {
-			p.Errorf("the handler gets %v", err)
+			p.Errorf("handler error = %v", err)
 		}
 	})
 }
 
-// failing is a writer that cannot write.
-type failing struct{}
+// failingWriter fails every write.
+type failingWriter struct{}
 
-func (failing) Write([]byte) (int, error) { return 0, io.ErrShortWrite }
+func (failingWriter) Write([]byte) (int, error) { return 0, io.ErrShortWrite }
 
 func TestReplyCannotBeWritten(t *testing.T) {
-	inPair(t, handler{transfer: copies}, setup{}, func(p *pair) {
-		if err := p.transfer(p.Context(), "Copy", zeros{}, failing{}); !errors.Is(err, io.ErrShortWrite) {
+	withPair(t, handler{transfer: echoTransfer}, setup{}, func(p *pair) {
+		if err := p.transfer(p.Context(), "Copy", zeros{}, failingWriter{}); !errors.Is(err, io.ErrShortWrite) {
 			p.Error(err)
 		}
 	})
 }
 
-// slow takes its time for each piece.
-type slow struct{ pieces int }
+// slowWriter takes an hour for each of its first three writes.
+type slowWriter struct{ writes int }
 
-func (s *slow) Write(b []byte) (int, error) {
-	if s.pieces++; s.pieces <= 3 {
+func (s *slowWriter) Write(b []byte) (int, error) {
+	if s.writes++; s.writes <= 3 {
 		time.Sleep(time.Hour)
 	}
 	return len(b), nil
 }
 
-// Slowness is no reason to give up, on neither side.
+// A slow reader or writer on either side does not time out a transfer.
 func TestSlowTransfers(t *testing.T) {
-	inPair(t, handler{transfer: func(_ context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error {
-		if r.Method == "Think" {
+	withPair(t, handler{transfer: func(_ context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error {
+		if r.Method == "Sleep" {
 			time.Sleep(time.Hour)
 		}
 		var to io.Writer = reply
-		if r.Method == "Take" {
-			to = new(slow)
+		if r.Method == "Upload" {
+			to = new(slowWriter)
 		}
 		_, err := io.Copy(to, body)
-		if r.Method == "Think" {
+		if r.Method == "Sleep" {
 			time.Sleep(time.Hour)
 		}
 		return err
 	}}, setup{}, func(p *pair) {
-		for _, method := range []string{"Think", "Take", "Copy"} {
-			if err := p.transfer(p.Context(), method, io.LimitReader(zeros{}, 1<<20), new(slow)); err != nil {
+		for _, method := range []string{"Sleep", "Upload", "Copy"} {
+			if err := p.transfer(p.Context(), method, io.LimitReader(zeros{}, 1<<20), new(slowWriter)); err != nil {
 				p.Errorf("%s: %v", method, err)
 			}
 		}
@@ -161,14 +161,14 @@ func TestSlowTransfers(t *testing.T) {
 
 func TestTransferEnds(t *testing.T) {
 	ends := []struct {
-		name string
-		end  func(p *pair, cancel func())
-		most time.Duration
-		is   error
+		name  string
+		end   func(p *pair, cancel func())
+		limit time.Duration
+		is    error
 	}{
 		{"canceled", func(_ *pair, cancel func()) { cancel() }, 0, context.Canceled},
-		{"hung up", func(p *pair, _ func()) { p.network.hangUp() }, 0, nil},
-		{"cut", func(p *pair, _ func()) { p.network.cut() }, 10 * time.Second, nil},
+		{"connection closed", func(p *pair, _ func()) { p.network.closeAll() }, 0, nil},
+		{"partitioned", func(p *pair, _ func()) { p.network.partition() }, 10 * time.Second, nil},
 		{"server stops", func(p *pair, _ func()) { p.server.Stop() }, 0, nil},
 		{"pool stops", func(p *pair, _ func()) { p.pool.Stop() }, 0, nil},
 	}
@@ -177,7 +177,7 @@ func TestTransferEnds(t *testing.T) {
 		name string
 		body io.Reader
 		do   func(ctx context.Context, body io.Reader, reply io.Writer) error
-		late time.Duration // until the next ping
+		late time.Duration // extra time until the next ping
 	}{
 		{"waits", nil, wait, 0},
 		{"waits and does not read", zeros{}, wait, 2 * time.Second},
@@ -192,12 +192,12 @@ func TestTransferEnds(t *testing.T) {
 	}
 	for _, c := range ends {
 		for _, h := range handlers {
-			if c.name == "cut" && h.name == "waits and does not read" {
-				continue // only the system knows that its pings are not acknowledged
+			if c.name == "partitioned" && h.name == "waits and does not read" {
+				continue // Only the kernel can detect that the pings are unacknowledged.
 			}
-			t.Run(c.name+" while it "+h.name, func(t *testing.T) {
+			t.Run(c.name+" while the handler "+h.name, func(t *testing.T) {
 				var ended chan error
-				inPair(t, handler{transfer: func(ctx context.Context, _ *rpc.Request, body io.Reader, reply io.Writer) error {
+				withPair(t, handler{transfer: func(ctx context.Context, _ *rpc.Request, body io.Reader, reply io.Writer) error {
 					err := h.do(ctx, body, reply)
 					ended <- err
 					return err
@@ -206,13 +206,13 @@ func TestTransferEnds(t *testing.T) {
 					ctx, cancel := context.WithCancel(p.Context())
 					defer cancel()
 					time.AfterFunc(10*time.Second, func() { c.end(p, cancel) })
-					within(p, 11*time.Second+c.most+h.late, func() { // the network needs part of a second
+					assertWithin(p, 11*time.Second+c.limit+h.late, func() { // The rate-limited network adds up to a second.
 						err := p.transfer(ctx, h.name, h.body, io.Discard)
 						if c.is != nil && !errors.Is(err, c.is) || c.is == nil && !isConnError(err) {
-							p.Errorf("the caller gets %v", err)
+							p.Errorf("caller error = %v", err)
 						}
 						if err := <-ended; err == nil {
-							p.Error("the handler has not noticed")
+							p.Error("handler returned no error")
 						}
 					})
 				})
@@ -222,13 +222,13 @@ func TestTransferEnds(t *testing.T) {
 }
 
 func TestTransferDeadline(t *testing.T) {
-	inPair(t, handler{transfer: func(ctx context.Context, _ *rpc.Request, _ io.Reader, _ io.Writer) error {
+	withPair(t, handler{transfer: func(ctx context.Context, _ *rpc.Request, _ io.Reader, _ io.Writer) error {
 		<-ctx.Done()
 		return ctx.Err()
 	}}, setup{}, func(p *pair) {
 		ctx, cancel := context.WithTimeout(p.Context(), time.Minute)
 		defer cancel()
-		within(p, time.Minute, func() {
+		assertWithin(p, time.Minute, func() {
 			if err := p.transfer(ctx, "Wait", nil, nil); !errors.Is(err, context.DeadlineExceeded) {
 				p.Error(err)
 			}

@@ -13,7 +13,7 @@ import (
 
 // Calls end when their times do, each by its own, whichever was made first.
 func TestCallsEndWithin(t *testing.T) {
-	inWaiting(t, setup{}, func(p *pair, ended chan error) {
+	withBlockingHandler(t, setup{}, func(p *pair, ended chan error) {
 		begun := time.Now()
 		var calls sync.WaitGroup
 		for _, length := range []time.Duration{3, 1, 2, 2} {
@@ -21,7 +21,7 @@ func TestCallsEndWithin(t *testing.T) {
 				ctx, free := rpc.Within(p.Context(), length*time.Second)
 				defer free()
 				if _, err := p.call(ctx, "Wait", make([]byte, 100_000)); !errors.Is(err, context.DeadlineExceeded) {
-					p.Errorf("the caller gets %v", err)
+					p.Errorf("caller error = %v", err)
 				}
 				if took := time.Since(begun); took != length*time.Second {
 					p.Errorf("a call within %d s took %v", length, took)
@@ -30,35 +30,35 @@ func TestCallsEndWithin(t *testing.T) {
 		}
 		for range 4 {
 			if err := <-ended; !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded) {
-				p.Errorf("the handler gets %v", err)
+				p.Errorf("handler error = %v", err)
 			}
 		}
 		calls.Wait()
-		p.answers()
+		p.assertServing()
 	})
 }
 
 func TestACallEndsBeforeItsTimeWithItsParent(t *testing.T) {
-	inWaiting(t, setup{}, func(p *pair, ended chan error) {
+	withBlockingHandler(t, setup{}, func(p *pair, ended chan error) {
 		parent, cancel := context.WithCancel(p.Context())
 		time.AfterFunc(time.Second, cancel)
 		ctx, free := rpc.Within(parent, time.Minute)
 		defer free()
-		within(p, time.Second, func() {
+		assertWithin(p, time.Second, func() {
 			if _, err := p.call(ctx, "Wait", nil); !errors.Is(err, context.Canceled) {
-				p.Errorf("the caller gets %v", err)
+				p.Errorf("caller error = %v", err)
 			}
 			if err := <-ended; !errors.Is(err, context.Canceled) {
-				p.Errorf("the handler gets %v", err)
+				p.Errorf("handler error = %v", err)
 			}
 		})
 		sooner, cancel := context.WithTimeout(p.Context(), time.Second)
 		defer cancel()
 		ctx, free = rpc.Within(sooner, time.Minute)
 		defer free()
-		within(p, time.Second, func() {
+		assertWithin(p, time.Second, func() {
 			if _, err := p.call(ctx, "Wait", nil); !errors.Is(err, context.DeadlineExceeded) {
-				p.Errorf("the caller gets %v", err)
+				p.Errorf("caller error = %v", err)
 			}
 			<-ended
 		})

@@ -5,39 +5,39 @@ import (
 	"sync/atomic"
 )
 
-// workersIdle bounds how many workers wait for calls.
-const workersIdle = 64
+// maxIdleWorkers limits the workers that wait for a call.
+const maxIdleWorkers = 64
 
-// Workers are goroutines that serve one call after another. Their stacks have grown to what handlers need, which a new
-// goroutine would have to do anew for each call. There are as many as there are calls at once; few stay when those end.
-type workers struct {
-	calls   chan *call // taken by whoever is idle
+// A workerPool runs handlers on reused goroutines, which saves growing a new stack for every call (DESIGN.md has the cost). The
+// number of busy workers is not limited here.
+type workerPool struct {
+	calls   chan *serverCall // unbuffered; idle workers receive from it
 	idle    atomic.Int64
-	stopped <-chan struct{} // ends those that are idle
+	stopped <-chan struct{} // closed to stop the idle workers
 	running *sync.WaitGroup
 }
 
-// serve serves the call on a worker and does not wait for it.
-func (w *workers) serve(k *call) {
+// serve runs the call on an idle or new worker. It does not block.
+func (w *workerPool) serve(call *serverCall) {
 	select {
-	case w.calls <- k:
+	case w.calls <- call:
 	default:
 		w.running.Add(1)
-		go w.work(k)
+		go w.work(call)
 	}
 }
 
-func (w *workers) work(k *call) {
+func (w *workerPool) work(call *serverCall) {
 	defer w.running.Done()
 	for {
-		k.serve()
-		if w.idle.Add(1) > workersIdle {
+		call.serve()
+		if w.idle.Add(1) > maxIdleWorkers {
 			w.idle.Add(-1)
 			return
 		}
-		k = nil // whose memory is not to be kept
+		call = nil // Do not retain the call while idle.
 		select {
-		case k = <-w.calls:
+		case call = <-w.calls:
 			w.idle.Add(-1)
 		case <-w.stopped:
 			return

@@ -72,11 +72,11 @@ func setQueryMeta(ctx context.Context, index uint64, meta state.ReadMeta) error 
 
 // readPeerings serves PeeringList and PeeringRead. Both replies are empty: peerings are managed through Lictor agents.
 func readPeerings(ctx context.Context, c *Config, opts *view.Options, _ message) (message, error) {
-	answer, err := view.Read(ctx, c.Views, peering.ListQuery, opts, struct{}{})
+	result, err := view.Read(ctx, c.Views, peering.ListQuery, opts, struct{}{})
 	if err != nil {
 		return nil, err
 	}
-	return nil, setQueryMeta(ctx, consulwire.ContinueIndex(c.Views, "", answer.Index(), opts.MinIndex), answer.ReadMeta)
+	return nil, setQueryMeta(ctx, consulwire.ContinueIndex(c.Views, "", result.Index(), opts.MinIndex), result.ReadMeta)
 }
 
 // listTrustBundles serves the blocking query that a client runs for each proxy. Without peerings the list is empty and
@@ -123,15 +123,15 @@ func listTrustBundles(ctx context.Context, c *Config, opts *view.Options, body m
 }
 
 func listExportedServices(ctx context.Context, c *Config, opts *view.Options, _ message) (message, error) {
-	answer, err := view.Read(ctx, c.Views, configentry.ExportedQuery, opts, configentry.Exported{})
+	result, err := view.Read(ctx, c.Views, configentry.ExportedQuery, opts, configentry.Exported{})
 	if err != nil {
 		return nil, err
 	}
 	var reply message
-	for _, e := range answer.Value() {
+	for _, e := range result.Value() {
 		reply = reply.nested(1, message{}.string(1, e.Service).nested(3, message{}.strings(1, e.Consumers.Peers)))
 	}
-	return reply, setQueryMeta(ctx, consulwire.ContinueIndex(c.Views, "", answer.Index(), opts.MinIndex), answer.ReadMeta)
+	return reply, setQueryMeta(ctx, consulwire.ContinueIndex(c.Views, "", result.Index(), opts.MinIndex), result.ReadMeta)
 }
 
 // transferLeader takes the server ID and the success flag, the only values of the HTTP endpoint, to be field 1 of their

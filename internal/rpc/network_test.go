@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// A network is a network in memory. Its connections buffer what is written, as sockets do, and can be cut without either
-// side being told.
+// A network is an in-memory network. Its connections buffer writes like sockets, and can be partitioned without notice to either
+// side.
 type network struct {
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	listeners map[string]*listener
 	conns     []*memoryConn
 	dials     int
-	rate      int // bytes a second of each direction of new connections; 0 means no limit
+	rate      int // bytes per second in each direction of new connections; 0 means no limit
 }
 
 func newNetwork() *network { return &network{listeners: map[string]*listener{}} }
@@ -30,7 +30,7 @@ func (n *network) listen(address string) *listener {
 	return l
 }
 
-// dial connects from the node "caller".
+// dial connects from the host "caller".
 func (n *network) dial(ctx context.Context, address string) (net.Conn, error) {
 	n.mu.Lock()
 	l := n.listeners[address]
@@ -39,14 +39,14 @@ func (n *network) dial(ctx context.Context, address string) (net.Conn, error) {
 	if l == nil {
 		return nil, errors.New("connection refused")
 	}
-	here, there := newPipe(memoryAddr("caller:1"), l.address)
-	here.rate, there.rate = n.rate, n.rate
+	client, server := newPipe(memoryAddr("caller:1"), l.address)
+	client.rate, server.rate = n.rate, n.rate
 	select {
-	case l.conns <- there:
+	case l.conns <- server:
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		n.conns = append(n.conns, here, there)
-		return here, nil
+		n.conns = append(n.conns, client, server)
+		return client, nil
 	case <-l.closed:
 		return nil, errors.New("connection refused")
 	case <-ctx.Done():
@@ -54,8 +54,8 @@ func (n *network) dial(ctx context.Context, address string) (net.Conn, error) {
 	}
 }
 
-// cut makes all connections lose what is written from now on.
-func (n *network) cut() {
+// partition stops delivery on all existing connections.
+func (n *network) partition() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, c := range n.conns {
@@ -63,8 +63,8 @@ func (n *network) cut() {
 	}
 }
 
-// hangUp closes all connections.
-func (n *network) hangUp() {
+// closeAll closes all connections.
+func (n *network) closeAll() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, c := range n.conns {
@@ -109,17 +109,17 @@ func (l *listener) Close() error {
 
 func (l *listener) Addr() net.Addr { return l.address }
 
-// memoryBuffer is how much a connection takes that is not read.
+// memoryBuffer is the number of unread bytes at which a write blocks.
 const memoryBuffer = 256 << 10
 
 // A memoryFlow is one direction of a connection.
 type memoryFlow struct {
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	changed *sync.Cond
 	bytes   []byte
-	closed  bool // by who writes: what is there can be read
-	reset   bool // by who reads: writing fails
-	lost    bool // what is written stays in the buffer of who writes
+	closed  bool // the writer closed; buffered data can still be read
+	reset   bool // the reader closed; writes fail
+	lost    bool // partitioned; written data is never delivered
 	read    int  // bytes that have been read
 }
 
@@ -140,20 +140,20 @@ func (f *memoryFlow) lose() { f.set(&f.lost) }
 
 // A memoryConn is one end of a connection.
 type memoryConn struct {
-	in, out               *memoryFlow
-	local, remote         memoryAddr
-	readLimit, writeLimit *limit
-	rate                  int // of reading
+	in, out                     *memoryFlow
+	local, remote               memoryAddr
+	readDeadline, writeDeadline *connDeadline
+	rate                        int // bytes read per second
 }
 
-func newPipe(a, b memoryAddr) (here, there *memoryConn) {
+func newPipe(a, b memoryAddr) (client, server *memoryConn) {
 	forth, back := newFlow(), newFlow()
-	here = &memoryConn{in: back, out: forth, local: a, remote: b}
-	there = &memoryConn{in: forth, out: back, local: b, remote: a}
-	for _, c := range []*memoryConn{here, there} {
-		c.readLimit, c.writeLimit = &limit{flow: c.in}, &limit{flow: c.out}
+	client = &memoryConn{in: back, out: forth, local: a, remote: b}
+	server = &memoryConn{in: forth, out: back, local: b, remote: a}
+	for _, c := range []*memoryConn{client, server} {
+		c.readDeadline, c.writeDeadline = &connDeadline{flow: c.in}, &connDeadline{flow: c.out}
 	}
-	return here, there
+	return client, server
 }
 
 func (c *memoryConn) Read(b []byte) (n int, err error) {
@@ -167,7 +167,7 @@ func (c *memoryConn) Read(b []byte) (n int, err error) {
 		switch {
 		case f.reset:
 			return 0, net.ErrClosed
-		case c.readLimit.passed:
+		case c.readDeadline.passed:
 			return 0, os.ErrDeadlineExceeded
 		case len(f.bytes) > 0 && !f.lost:
 			n = copy(b, f.bytes)
@@ -189,7 +189,7 @@ func (c *memoryConn) Write(b []byte) (n int, err error) {
 		switch {
 		case f.closed || f.reset && !f.lost:
 			return n, net.ErrClosed
-		case c.writeLimit.passed:
+		case c.writeDeadline.passed:
 			return n, os.ErrDeadlineExceeded
 		case len(b) == 0:
 			return n, nil
@@ -207,8 +207,8 @@ func (c *memoryConn) Write(b []byte) (n int, err error) {
 func (c *memoryConn) Close() error {
 	c.out.set(&c.out.closed)
 	c.in.set(&c.in.reset)
-	c.readLimit.set(time.Time{})
-	c.writeLimit.set(time.Time{})
+	c.readDeadline.set(time.Time{})
+	c.writeDeadline.set(time.Time{})
 	return nil
 }
 
@@ -217,29 +217,29 @@ func (c *memoryConn) LocalAddr() net.Addr { return c.local }
 func (c *memoryConn) RemoteAddr() net.Addr { return c.remote }
 
 func (c *memoryConn) SetDeadline(t time.Time) error {
-	c.readLimit.set(t)
-	c.writeLimit.set(t)
+	c.readDeadline.set(t)
+	c.writeDeadline.set(t)
 	return nil
 }
 
 func (c *memoryConn) SetReadDeadline(t time.Time) error {
-	c.readLimit.set(t)
+	c.readDeadline.set(t)
 	return nil
 }
 
 func (c *memoryConn) SetWriteDeadline(t time.Time) error {
-	c.writeLimit.set(t)
+	c.writeDeadline.set(t)
 	return nil
 }
 
-// A limit is a deadline. The mutex of its flow guards it.
-type limit struct {
+// A connDeadline is a read or write deadline. The mutex of its flow guards it.
+type connDeadline struct {
 	flow   *memoryFlow
 	timer  *time.Timer
 	passed bool
 }
 
-func (l *limit) set(t time.Time) {
+func (l *connDeadline) set(t time.Time) {
 	l.flow.mu.Lock()
 	defer l.flow.mu.Unlock()
 	if l.timer != nil {
@@ -261,7 +261,7 @@ func (l *limit) set(t time.Time) {
 	l.timer = timer
 }
 
-// written counts the bytes that have gone through the connections.
+// written returns the number of bytes delivered on all connections.
 func (n *network) written() (sum int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -6,41 +6,39 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// pointer is the codec of pointers to what of encodes.
-type pointer struct{ of codec }
+type pointerCodec struct{ elem codec }
 
-func (c pointer) append(b []byte, v reflect.Value) ([]byte, error) {
+func (c pointerCodec) append(b []byte, v reflect.Value) ([]byte, error) {
 	if v.IsNil() {
 		return msgp.AppendNil(b), nil
 	}
-	return c.of.append(b, v.Elem())
+	return c.elem.append(b, v.Elem())
 }
 
-func (c pointer) decode(b []byte, v reflect.Value) ([]byte, error) {
+func (c pointerCodec) decode(b []byte, v reflect.Value) ([]byte, error) {
 	if msgp.IsNil(b) {
 		v.SetZero()
 		return b[1:], nil
 	}
 	p := reflect.New(v.Type().Elem())
 	v.Set(p)
-	return c.of.decode(b, p.Elem())
+	return c.elem.decode(b, p.Elem())
 }
 
-// slice is the codec of slices of what of encodes.
-type slice struct{ of codec }
+type sliceCodec struct{ elem codec }
 
-func (c slice) append(b []byte, v reflect.Value) (_ []byte, err error) {
+func (c sliceCodec) append(b []byte, v reflect.Value) (_ []byte, err error) {
 	if v.IsNil() {
 		return msgp.AppendNil(b), nil
 	}
 	b = msgp.AppendArrayHeader(b, uint32(v.Len()))
 	for i := 0; i < v.Len() && err == nil; i++ {
-		b, err = c.of.append(b, v.Index(i))
+		b, err = c.elem.append(b, v.Index(i))
 	}
 	return b, err
 }
 
-func (c slice) decode(b []byte, v reflect.Value) ([]byte, error) {
+func (c sliceCodec) decode(b []byte, v reflect.Value) ([]byte, error) {
 	if msgp.IsNil(b) {
 		v.SetZero()
 		return b[1:], nil
@@ -51,22 +49,21 @@ func (c slice) decode(b []byte, v reflect.Value) ([]byte, error) {
 	}
 	v.Set(reflect.MakeSlice(v.Type(), int(n), int(n)))
 	for i := 0; i < int(n) && err == nil; i++ {
-		b, err = c.of.decode(b, v.Index(i))
+		b, err = c.elem.decode(b, v.Index(i))
 	}
 	return b, err
 }
 
-// octets is the codec of slices of bytes.
-type octets struct{}
+type bytesCodec struct{}
 
-func (octets) append(b []byte, v reflect.Value) ([]byte, error) {
+func (bytesCodec) append(b []byte, v reflect.Value) ([]byte, error) {
 	if v.IsNil() {
 		return msgp.AppendNil(b), nil
 	}
 	return msgp.AppendBytes(b, v.Bytes()), nil
 }
 
-func (octets) decode(b []byte, v reflect.Value) ([]byte, error) {
+func (bytesCodec) decode(b []byte, v reflect.Value) ([]byte, error) {
 	if msgp.IsNil(b) {
 		v.SetZero()
 		return b[1:], nil
@@ -76,10 +73,10 @@ func (octets) decode(b []byte, v reflect.Value) ([]byte, error) {
 	return rest, err
 }
 
-// table is the codec of maps from strings to what of encodes.
-type table struct{ of codec }
+// mapCodec handles maps with string keys.
+type mapCodec struct{ elem codec }
 
-func (c table) append(b []byte, v reflect.Value) (_ []byte, err error) {
+func (c mapCodec) append(b []byte, v reflect.Value) (_ []byte, err error) {
 	if v.IsNil() {
 		return msgp.AppendNil(b), nil
 	}
@@ -87,12 +84,12 @@ func (c table) append(b []byte, v reflect.Value) (_ []byte, err error) {
 	value := reflect.New(v.Type().Elem()).Elem()
 	for i := v.MapRange(); i.Next() && err == nil; {
 		value.SetIterValue(i)
-		b, err = c.of.append(msgp.AppendString(b, i.Key().String()), value)
+		b, err = c.elem.append(msgp.AppendString(b, i.Key().String()), value)
 	}
 	return b, err
 }
 
-func (c table) decode(b []byte, v reflect.Value) ([]byte, error) {
+func (c mapCodec) decode(b []byte, v reflect.Value) ([]byte, error) {
 	if msgp.IsNil(b) {
 		v.SetZero()
 		return b[1:], nil
@@ -109,7 +106,7 @@ func (c table) decode(b []byte, v reflect.Value) ([]byte, error) {
 			return b, err
 		}
 		value := reflect.New(v.Type().Elem()).Elem()
-		if b, err = c.of.decode(b, value); err != nil {
+		if b, err = c.elem.decode(b, value); err != nil {
 			return b, err
 		}
 		m.SetMapIndex(reflect.ValueOf(key).Convert(v.Type().Key()), value)

@@ -1,0 +1,162 @@
+package rpc
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+)
+
+// The range of supported protocol versions. Both sides send theirs and use the newest that they share.
+const (
+	versionNewest uint16 = 1
+	versionOldest uint16 = 1
+)
+
+// hello returns the first frame of each side. Later versions may append to its payload.
+//
+//	0        2        4
+//	+--------+--------+-- ...
+//	| newest | oldest |
+//	+--------+--------+-- ...
+func hello() []byte {
+	b := appendFrameHeader(nil, kindHello, false, 0, 4)
+	b = binary.BigEndian.AppendUint16(b, versionNewest)
+	return binary.BigEndian.AppendUint16(b, versionOldest)
+}
+
+// checkHello returns an error unless f is a hello frame with a compatible version.
+func checkHello(f frame) error {
+	if f.kind != kindHello || f.more || len(f.payload) < 4 {
+		return fmt.Errorf("expected hello frame: %w", errFrame)
+	}
+	newest, oldest := binary.BigEndian.Uint16(f.payload), binary.BigEndian.Uint16(f.payload[2:])
+	if newest < versionOldest || oldest > versionNewest {
+		return fmt.Errorf("incompatible RPC protocol: remote node supports versions %d to %d, this node %d to %d", oldest, newest, versionOldest, versionNewest)
+	}
+	return nil
+}
+
+// A requestHeader precedes the arguments of a call.
+//
+//	0              8        12      13       14                +1                +2
+//	+--------------+--------+-------+--------+-- ... -+--------+--- ... ----+--------+-- ... -+
+//	| timeout (ns) | window | flags | length | method | length | datacenter | length | token  |
+//	+--------------+--------+-------+--------+-- ... -+--------+--- ... ----+--------+-- ... -+
+//
+// A timeout of 0 means no deadline. The window is a stream's initial credit in bytes. Flag bit 0 is Header.Direct, bits 1 and 2 are
+// Header.Hops, and the other bits are 0.
+type requestHeader struct {
+	Header
+	method  string
+	timeout time.Duration
+	window  uint32
+}
+
+const (
+	fixedHeaderSize = 8 + 4 + 1
+	flagDirect      = 1
+	shiftHops       = 1
+	knownFlags      = flagDirect | MaxHops<<shiftHops
+)
+
+// maxToken limits the length of a token, so that a header fits in one frame.
+const maxToken = 16 << 10
+
+var errTruncatedHeader = errors.New("truncated RPC request header")
+
+func (h *requestHeader) check() error {
+	switch {
+	case len(h.method) > math.MaxUint8:
+		return Errorf(Invalid, "RPC method name is too long")
+	case len(h.Datacenter) > math.MaxUint8:
+		return Errorf(Invalid, "datacenter name is too long")
+	case h.Hops > MaxHops:
+		return Errorf(Invalid, "RPC was forwarded too many times")
+	case len(h.Token) > maxToken:
+		return Errorf(Invalid, "ACL token is too long")
+	}
+	return nil
+}
+
+func (h *requestHeader) size() int {
+	return fixedHeaderSize + 1 + len(h.method) + 1 + len(h.Datacenter) + 2 + len(h.Token)
+}
+
+func (h *requestHeader) append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(h.timeout))
+	b = binary.BigEndian.AppendUint32(b, h.window)
+	flags := h.Hops << shiftHops
+	if h.Direct {
+		flags |= flagDirect
+	}
+	b = append(append(b, flags, byte(len(h.method))), h.method...)
+	b = append(append(b, byte(len(h.Datacenter))), h.Datacenter...)
+	b = binary.BigEndian.AppendUint16(b, uint16(len(h.Token)))
+	return append(b, h.Token...)
+}
+
+// parseRequestHeader returns the header and the arguments that follow it.
+func parseRequestHeader(b []byte, n *interner) (h requestHeader, args []byte, err error) {
+	if len(b) < fixedHeaderSize {
+		return h, nil, errTruncatedHeader
+	}
+	timeout := binary.BigEndian.Uint64(b)
+	h.timeout = time.Duration(min(timeout, math.MaxInt64))
+	if h.window = binary.BigEndian.Uint32(b[8:]); h.window > maxCredit {
+		return h, nil, errFrame
+	}
+	if b[12]&^knownFlags != 0 {
+		return h, nil, errFrame
+	}
+	h.Direct, h.Hops = b[12]&flagDirect != 0, b[12]>>shiftHops
+	b = b[fixedHeaderSize:]
+	if h.method, b, err = n.cutString(b, 1); err != nil {
+		return h, nil, err
+	}
+	if h.Datacenter, b, err = n.cutString(b, 1); err != nil {
+		return h, nil, err
+	}
+	h.Token, b, err = n.cutString(b, 2)
+	return h, b, err
+}
+
+// An interner caches the strings of a connection's request headers, which rarely differ, to avoid allocating them for each call.
+type interner struct{ cache map[string]string }
+
+const (
+	maxInterned       = 256 // the cache is cleared at this size
+	maxInternedLength = 256 // longer strings are not cached
+)
+
+// cutString returns the string at the start of b, which has a length prefix of lengthBytes bytes, and the remaining bytes.
+func (n *interner) cutString(b []byte, lengthBytes int) (string, []byte, error) {
+	if len(b) < lengthBytes {
+		return "", nil, errTruncatedHeader
+	}
+	length := int(b[0])
+	if lengthBytes == 2 {
+		length = int(binary.BigEndian.Uint16(b))
+	}
+	b = b[lengthBytes:]
+	if length > len(b) || length > maxToken {
+		return "", nil, errTruncatedHeader
+	}
+	return n.intern(b[:length]), b[length:], nil
+}
+
+func (n *interner) intern(b []byte) string {
+	if len(b) > maxInternedLength {
+		return string(b)
+	}
+	if s, ok := n.cache[string(b)]; ok {
+		return s
+	}
+	if n.cache == nil || len(n.cache) >= maxInterned {
+		n.cache = map[string]string{}
+	}
+	s := string(b)
+	n.cache[s] = s
+	return s
+}

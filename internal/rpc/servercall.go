@@ -1,0 +1,103 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"runtime/debug"
+	"time"
+)
+
+// A serverCall is a unary call or a stream on the server.
+type serverCall struct {
+	callContext
+	request Request
+	conn    *serverConn
+	id      uint64
+	parts   reassembly  // the arguments, until they are complete
+	size    int         // argument bytes received
+	stream  *sendWindow // nil for a unary call
+
+	// conn.mu guards the fields below.
+	started   bool // the arguments are complete and the handler was started
+	abandoned bool // the client canceled or disconnected
+	stopped   bool // the server canceled the call to shut down
+}
+
+func newServerCall(c *serverConn, id uint64, h *requestHeader) *serverCall {
+	call := &serverCall{conn: c, id: id, request: Request{Header: h.Header, Method: h.method, Peer: c.peer}}
+	if h.timeout > 0 {
+		call.deadline = time.Now().Add(h.timeout)
+	}
+	return call
+}
+
+// serve runs the handler and sends its response.
+func (call *serverCall) serve() {
+	defer call.conn.running.Done()
+	reply, err := call.handle()
+	c := call.conn
+	c.mu.Lock()
+	wanted := !call.abandoned && !(call.stopped && errors.Is(err, context.Canceled))
+	sequential := call.stream == nil && len(c.calls)-c.streams == 1 && c.concurrency == 0
+	c.mu.Unlock()
+	call.cancel(context.Canceled)
+	switch {
+	case errors.As(err, new(notExecutedError)):
+		c.refuse(call.id)
+	case wanted:
+		call.respond(reply, err, sequential)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.removeLocked(call.id, call)
+}
+
+// handle runs the handler. A panic fails the call, not the server.
+func (call *serverCall) handle() (reply []byte, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			call.conn.server.config.Log.Error("panic in RPC handler", "method", call.request.Method, "panic", p, "stack", string(debug.Stack()))
+			err = &Error{Internal, "internal error"}
+		}
+	}()
+	handler := call.conn.server.config.Handler
+	if call.stream != nil {
+		return nil, handler.Stream(&call.callContext, &call.request, call.send)
+	}
+	return handler.Answer(&call.callContext, &call.request)
+}
+
+// respond sends the call's final frame. It blocks until the send queue has copied the response or is closed, so the limit on calls
+// also limits unsent responses.
+func (call *serverCall) respond(reply []byte, err error, sequential bool) {
+	frameKind := kindReply
+	switch {
+	case err != nil:
+		f := newWireError(err)
+		frameKind, reply = kindError, f.append(nil)
+	case call.stream != nil:
+		frameKind = kindEnd
+	}
+	if m, _ := call.conn.link.queue.message(frameKind, call.id, reply, sequential, never); m != nil {
+		<-m.done
+	}
+}
+
+// send sends one stream message, blocking for credit and for the send queue.
+func (call *serverCall) send(message []byte) error {
+	if err := call.stream.acquire(&call.callContext, cost(message)); err != nil {
+		return err
+	}
+	m, err := call.conn.link.queue.message(kindItem, call.id, message, false, call.Done)
+	if err == nil && m != nil {
+		select {
+		case <-m.done:
+		case <-call.Done():
+			call.conn.link.queue.drop(call.id)
+		}
+	}
+	if ctxErr := call.Err(); ctxErr != nil {
+		return ctxErr
+	}
+	return err
+}
