@@ -17,12 +17,12 @@ func TestRejectsMalformedMessages(t *testing.T) {
 	packets, streams := gossipmsg.Malformed()
 	for name, b := range packets {
 		if v.Packet(b) {
-			t.Errorf("packet %q passes", name)
+			t.Errorf("packet %q was accepted", name)
 		}
 	}
 	for name, b := range streams {
 		if _, err := v.Stream(gossipmsg.NewConn(b)); err == nil {
-			t.Errorf("stream %q passes", name)
+			t.Errorf("stream %q was accepted", name)
 		}
 	}
 }
@@ -35,13 +35,13 @@ func TestAcceptsValidMessages(t *testing.T) {
 		"deep": append([]byte{msgCRC, 0, 0, 0, 0}, gossipmsg.Compress(gossipmsg.Compound(ping, gossipmsg.Query("_serf_ping", nil)))...),
 	} {
 		if !v.Packet(b) {
-			t.Errorf("packet %q is refused", name)
+			t.Errorf("packet %q was rejected", name)
 		}
 	}
 	vsn := []byte{1, 5, 2, 2, 5, 4}
 	for name, b := range map[string][]byte{
 		"ping": ping, "compressed": gossipmsg.Compress(gossipmsg.PushPull(1, 3, gossipmsg.Member(vsn), []byte("abc"))),
-		"state": gossipmsg.PushPull(1, 3, gossipmsg.Member(vsn), []byte("abc")), "sealed": {msgEncrypt, 1, 2},
+		"state": gossipmsg.PushPull(1, 3, gossipmsg.Member(vsn), []byte("abc")), "encrypted": {msgEncrypt, 1, 2},
 	} {
 		head, err := v.Stream(gossipmsg.NewConn(b))
 		if err != nil || !bytes.HasPrefix(b, head) || len(head) == 0 {
@@ -59,16 +59,16 @@ func TestAcceptsEncryptedPacketsInMixedMode(t *testing.T) {
 	v := New(ring, true)
 	for nonce := range 256 {
 		if b := encryptedPacket(t, key, byte(nonce)); !v.Packet(b) {
-			t.Errorf("an encrypted packet is refused: %x", b)
+			t.Errorf("encrypted packet was rejected: %x", b)
 		}
 	}
 	if v.Packet(encryptedPacket(t, bytes.Repeat([]byte{3}, 32), 0xc1)) {
-		t.Error("a packet passes that is encrypted with another key")
+		t.Error("packet encrypted with another key was accepted")
 	}
 	packets, _ := gossipmsg.Malformed()
 	for name, b := range packets {
 		if v.Packet(b) {
-			t.Errorf("packet %q passes", name)
+			t.Errorf("packet %q was accepted", name)
 		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"sync"
 
 	"github.com/tinylib/msgp/msgp"
+
+	"lictor/internal/msgpackcheck"
 )
 
 // Arguments and replies are encoded as MessagePack. Structs use generated msgp code. Codecs for slices, pointers, maps and scalars
@@ -27,10 +29,13 @@ func Append(b []byte, v any) ([]byte, error) {
 // Decode decodes the output of Append into v, a pointer of the same type. It checks all declared lengths before allocating.
 // Malformed input returns an error with the code Invalid and may leave v partly filled.
 func Decode(b []byte, v any) error {
-	if err := screen(b); err != nil {
-		return err
+	rest, err := msgpackcheck.First(b)
+	if err != nil {
+		return &Error{Invalid, "message is shorter than its declared length"}
 	}
-	rest, err := Next(b, v)
+	if len(rest) == 0 {
+		rest, err = Next(b, v)
+	}
 	if err == nil && len(rest) > 0 {
 		err = Errorf(Invalid, "%d trailing bytes after message", len(rest))
 	}

@@ -7,26 +7,14 @@ import (
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/tinylib/msgp/msgp"
+
+	"lictor/internal/msgpackcheck"
 )
 
 // checkMsgpack verifies that b starts with a complete MessagePack value, so that its length prefixes can be trusted.
 func checkMsgpack(b []byte) error {
-	for left := int64(1); left > 0; left-- {
-		var n uint32
-		var err error
-		switch msgp.NextType(b) {
-		case msgp.MapType:
-			n, b, err = msgp.ReadMapHeaderBytes(b)
-			left += 2 * int64(n)
-		case msgp.ArrayType:
-			n, b, err = msgp.ReadArrayHeaderBytes(b)
-			left += int64(n)
-		default:
-			b, err = msgp.Skip(b)
-		}
-		if err != nil {
-			return fmt.Errorf("%w: %w", errMalformed, err)
-		}
+	if _, err := msgpackcheck.First(b); err != nil {
+		return fmt.Errorf("%w: %w", errMalformed, err)
 	}
 	return nil
 }
