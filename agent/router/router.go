@@ -84,7 +84,7 @@ func (r *Router) Do(ctx context.Context, choose func() (rpc.Target, bool), idemp
 
 // Try makes one attempt with the per-attempt timeout.
 func (r *Router) Try(ctx context.Context, t rpc.Target, try Attempt) error {
-	attemptCtx, free := rpc.Within(ctx, r.timeout)
+	attemptCtx, free := context.WithTimeout(ctx, r.timeout)
 	defer free()
 	err := try(attemptCtx, t)
 	var connErr *rpc.ConnError // dialing has its own, shorter timeout

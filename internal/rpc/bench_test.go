@@ -83,6 +83,8 @@ func benchmarkCall(b *testing.B, h rpc.Handler, callers, size int) {
 	args := make([]byte, size)
 	header := rpc.Header{Token: "9f4f4a54-5f4c-4d2c-8a5e-0c3f3d7c1a11"}
 	call := func() {
+		ctx, cancel := context.WithTimeout(ctx, time.Minute) // as the router does for each attempt
+		defer cancel()
 		if _, err := pool.Call(ctx, target, header, "KV.Get", args); err != nil {
 			b.Error(err)
 		}

@@ -23,8 +23,6 @@ type clientConn struct {
 	calls       map[uint64]*pendingCall
 	streams     int // how many of calls are streams
 	concurrency quiet
-	alarm       *time.Timer   // runs expire at armed; nil until there is a deadline
-	armed       time.Time     // zero: not armed
 	lastID      uint64        // ID of the newest call
 	tickID      uint64        // lastID at the previous tick
 	idle        time.Duration // time without calls
@@ -34,13 +32,12 @@ type clientConn struct {
 // A pendingCall is a call that awaits its response. The goroutine that removes it from clientConn.calls sets the result and signals
 // done.
 type pendingCall struct {
-	done     chan struct{} // capacity 1
-	deadline time.Time     // zero: none, or the caller watches it
-	parts    reassembly
-	reply    []byte
-	err      error
-	connErr  error   // the connection's error, if it broke
-	stream   *Stream // if set, receives the frames and the error instead
+	done    chan struct{} // capacity 1
+	parts   reassembly
+	reply   []byte
+	err     error
+	connErr error   // the connection's error, if it broke
+	stream  *Stream // if set, receives the frames and the error instead
 }
 
 func newClientConn(p *Pool, entry *poolEntry, conn net.Conn, frames *frameReader) *clientConn {
@@ -76,8 +73,6 @@ func (c *clientConn) call(ctx context.Context, h *requestHeader, args []byte) ([
 		return nil, err
 	}
 	pending := c.pool.freeCalls.Get().(*pendingCall)
-	var done <-chan struct{}
-	done, pending.deadline = ending(ctx)
 	id, sequential, err := c.register(pending)
 	if err != nil {
 		return nil, err
@@ -89,7 +84,7 @@ func (c *clientConn) call(ctx context.Context, h *requestHeader, args []byte) ([
 	}
 	select {
 	case <-pending.done:
-	case <-done:
+	case <-ctx.Done():
 		if c.cancel(id) {
 			return nil, ctx.Err()
 		}
@@ -126,9 +121,6 @@ func (c *clientConn) register(pending *pendingCall) (id uint64, sequential bool,
 	}
 	c.lastID++
 	c.calls[c.lastID] = pending
-	if !pending.deadline.IsZero() && (c.armed.IsZero() || pending.deadline.Before(c.armed)) {
-		c.arm(pending.deadline)
-	}
 	if pending.stream != nil {
 		c.streams++
 		return c.lastID, false, nil
@@ -144,42 +136,6 @@ func (c *clientConn) removeLocked(id uint64) *pendingCall {
 		c.streams--
 	}
 	return pending
-}
-
-// arm sets the alarm. The caller has locked mu.
-func (c *clientConn) arm(at time.Time) {
-	c.armed = at
-	if c.alarm == nil {
-		c.alarm = time.AfterFunc(time.Until(at), c.expire)
-	} else {
-		c.alarm.Reset(time.Until(at))
-	}
-}
-
-// expire ends the calls whose deadline is over. As calls have about the same time, and most are answered long before it
-// is over, one alarm for all rings once in that time.
-func (c *clientConn) expire() {
-	expired := map[uint64]*pendingCall{}
-	c.mu.Lock()
-	now, next := time.Now(), time.Time{}
-	for id, w := range c.calls {
-		switch {
-		case w.deadline.IsZero():
-		case !w.deadline.After(now):
-			expired[id] = w
-		case next.IsZero() || w.deadline.Before(next):
-			next = w.deadline
-		}
-	}
-	if c.armed = next; !next.IsZero() {
-		c.arm(next)
-	}
-	c.mu.Unlock()
-	for id, w := range expired {
-		if c.cancel(id) {
-			w.finish(context.DeadlineExceeded)
-		}
-	}
 }
 
 // cancel removes a call and tells the server to cancel it. It returns false if the call is no longer pending.
@@ -220,9 +176,6 @@ func (c *clientConn) onClose(err error) {
 	}
 	calls := c.calls
 	c.calls, c.streams = map[uint64]*pendingCall{}, 0
-	if c.alarm != nil {
-		c.alarm.Stop()
-	}
 	c.mu.Unlock()
 	for _, pending := range calls {
 		pending.connLost(unexpectedEOF(err))

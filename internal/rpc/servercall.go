@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"runtime/debug"
-	"time"
 )
 
 // A serverCall is a unary call or a stream on the server.
 type serverCall struct {
-	callContext
+	ctx     context.Context // the handler's context
+	cancel  context.CancelFunc
 	request Request
 	conn    *serverConn
 	id      uint64
@@ -23,10 +23,13 @@ type serverCall struct {
 	stopped   bool // the server canceled the call to shut down
 }
 
+// newServerCall starts the call's timeout. serverConn.removeLocked releases it.
 func newServerCall(c *serverConn, id uint64, h *requestHeader) *serverCall {
 	call := &serverCall{conn: c, id: id, request: Request{Header: h.Header, Method: h.method, Peer: c.peer}}
 	if h.timeout > 0 {
-		call.deadline = time.Now().Add(h.timeout)
+		call.ctx, call.cancel = context.WithTimeout(context.Background(), h.timeout)
+	} else {
+		call.ctx, call.cancel = context.WithCancel(context.Background())
 	}
 	return call
 }
@@ -40,7 +43,7 @@ func (call *serverCall) serve() {
 	wanted := !call.abandoned && !(call.stopped && errors.Is(err, context.Canceled))
 	sequential := call.stream == nil && len(c.calls)-c.streams == 1 && c.concurrency == 0
 	c.mu.Unlock()
-	call.cancel(context.Canceled)
+	call.cancel()
 	switch {
 	case errors.As(err, new(notExecutedError)):
 		c.refuse(call.id)
@@ -62,9 +65,9 @@ func (call *serverCall) handle() (reply []byte, err error) {
 	}()
 	handler := call.conn.server.config.Handler
 	if call.stream != nil {
-		return nil, handler.Stream(&call.callContext, &call.request, call.send)
+		return nil, handler.Stream(call.ctx, &call.request, call.send)
 	}
-	return handler.Answer(&call.callContext, &call.request)
+	return handler.Answer(call.ctx, &call.request)
 }
 
 // respond sends the call's final frame. It blocks until the send queue has copied the response or is closed, so the limit on calls
@@ -85,18 +88,18 @@ func (call *serverCall) respond(reply []byte, err error, sequential bool) {
 
 // send sends one stream message, blocking for credit and for the send queue.
 func (call *serverCall) send(message []byte) error {
-	if err := call.stream.acquire(&call.callContext, cost(message)); err != nil {
+	if err := call.stream.acquire(call.ctx, cost(message)); err != nil {
 		return err
 	}
-	m, err := call.conn.link.queue.message(kindItem, call.id, message, false, call.Done)
+	m, err := call.conn.link.queue.message(kindItem, call.id, message, false, call.ctx.Done)
 	if err == nil && m != nil {
 		select {
 		case <-m.done:
-		case <-call.Done():
+		case <-call.ctx.Done():
 			call.conn.link.queue.drop(call.id)
 		}
 	}
-	if ctxErr := call.Err(); ctxErr != nil {
+	if ctxErr := call.ctx.Err(); ctxErr != nil {
 		return ctxErr
 	}
 	return err

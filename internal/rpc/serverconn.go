@@ -1,7 +1,6 @@
 package rpc
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -93,14 +92,15 @@ func (c *serverConn) onClose(err error) {
 // abandonLocked cancels a call whose client no longer wants the response.
 func (c *serverConn) abandonLocked(id uint64, call *serverCall) {
 	call.abandoned = true
-	call.cancel(context.Canceled)
+	call.cancel()
 	if !call.started {
 		c.removeLocked(id, call)
 	}
 }
 
-// removeLocked removes a call and releases its share of the limits.
+// removeLocked removes a call and releases its context and its share of the limits.
 func (c *serverConn) removeLocked(id uint64, call *serverCall) {
+	call.cancel()
 	c.pendingBytes -= call.size
 	delete(c.calls, id)
 	if call.stream != nil {
@@ -145,7 +145,7 @@ func (c *serverConn) cancel() {
 	c.stopping = true
 	for id, call := range c.calls {
 		call.stopped = true
-		call.cancel(context.Canceled)
+		call.cancel()
 		if !call.started {
 			c.removeLocked(id, call)
 			c.refuse(id)
@@ -196,10 +196,6 @@ func (c *serverConn) receiveRequest(f frame) error {
 	if err != nil {
 		return err
 	}
-	call := newServerCall(c, f.call, &h)
-	if f.kind == kindStream {
-		call.stream = &sendWindow{credit: int64(h.window)}
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -210,8 +206,10 @@ func (c *serverConn) receiveRequest(f frame) error {
 	case c.inFlight(f.kind == kindStream) >= c.server.config.MaxCalls:
 		return c.reject(f.call, msgTooManyCalls)
 	}
+	call := newServerCall(c, f.call, &h)
 	c.calls[f.call] = call
-	if call.stream != nil {
+	if f.kind == kindStream {
+		call.stream = &sendWindow{credit: int64(h.window)}
 		c.streams++
 	} else {
 		c.link.yield = c.concurrency.alone(len(c.calls) - c.streams)
