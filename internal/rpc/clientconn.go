@@ -22,7 +22,7 @@ type clientConn struct {
 	mu          sync.Mutex // guards the fields below
 	calls       map[uint64]*pendingCall
 	streams     int // how many of calls are streams
-	concurrency quiet
+	concurrency concurrencyTracker
 	lastID      uint64        // ID of the newest call
 	tickID      uint64        // lastID at the previous tick
 	idle        time.Duration // time without calls
@@ -42,7 +42,7 @@ type pendingCall struct {
 
 func newClientConn(p *Pool, entry *poolEntry, conn net.Conn, frames *frameReader) *clientConn {
 	c := &clientConn{pool: p, entry: entry, calls: map[uint64]*pendingCall{}}
-	c.link = newLink(conn, frames, newOutbox(conn, p.buffers), p.config.Keepalive, c)
+	c.link = newLink(conn, frames, newSendQueue(conn, p.buffers), p.config.Keepalive, c)
 	return c
 }
 
@@ -77,11 +77,11 @@ func (c *clientConn) call(ctx context.Context, h *requestHeader, args []byte) ([
 	if err != nil {
 		return nil, err
 	}
-	// Any other error means that ctx is done or the connection is closed, which the select below detects.
-	receipt, err := c.link.queue.request(kindCall, id, h, args, sequential, ctx.Done)
+	receipt, err := c.link.queue.sendRequest(ctx, frame{kind: kindCall, call: id, payload: args}, h, sequential)
 	if errors.Is(err, errConnUnusable) && c.unregister(id) {
 		return nil, errConnUnusable
 	}
+	// Any other error means that ctx is done or the link is closing, so this select does not block forever.
 	select {
 	case <-pending.done:
 	case <-ctx.Done():
@@ -90,11 +90,11 @@ func (c *clientConn) call(ctx context.Context, h *requestHeader, args []byte) ([
 		}
 		<-pending.done // The result is being delivered.
 	}
-	if receipt.long != nil {
+	if receipt.large != nil { // The server may reject a request early, and the caller may then reuse args.
 		c.link.queue.drop(id)
 	}
 	if pending.connErr != nil { // The reader may still be using pending, so it is not reused.
-		return nil, &ConnError{Target: c.entry.target, Sent: c.link.queue.sent(receipt), Err: pending.connErr}
+		return nil, &ConnError{Target: c.entry.target, Sent: c.link.queue.wasSent(receipt), Err: pending.connErr}
 	}
 	reply, err := pending.reply, pending.err
 	*pending = pendingCall{done: pending.done}
@@ -125,7 +125,7 @@ func (c *clientConn) register(pending *pendingCall) (id uint64, sequential bool,
 		c.streams++
 		return c.lastID, false, nil
 	}
-	return c.lastID, c.concurrency.alone(len(c.calls) - c.streams), nil
+	return c.lastID, c.concurrency.observe(len(c.calls) - c.streams), nil
 }
 
 // removeLocked removes a call and returns it, or nil if it is not pending.
@@ -147,7 +147,7 @@ func (c *clientConn) cancel(id uint64) bool {
 		return false
 	}
 	c.link.queue.drop(id)
-	if err := c.link.queue.control(kindCancel, id, nil); err != nil {
+	if err := c.link.queue.sendControl(kindCancel, id, nil); err != nil {
 		c.link.fail(err)
 	}
 	return true
@@ -198,7 +198,7 @@ func (c *clientConn) receive(f frame) error {
 	pending, issued := c.calls[f.call], f.call <= c.lastID
 	if last {
 		c.removeLocked(f.call)
-		c.link.yield = c.concurrency == 0
+		c.link.yield = c.concurrency.sequential()
 	}
 	c.mu.Unlock()
 	if pending == nil {
@@ -226,7 +226,7 @@ func (c *clientConn) goAway() error {
 	c.mu.Lock()
 	c.err = errConnUnusable
 	c.mu.Unlock()
-	return c.link.queue.part()
+	return c.link.queue.goAway()
 }
 
 // retire calls goAway and fails all streams, which could otherwise go stale.

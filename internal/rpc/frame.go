@@ -45,7 +45,7 @@ const (
 	kindGoAway                   // server: send no more requests; client: no more requests follow
 )
 
-// A frame is a decoded frame. Its payload points into the read buffer and is valid until the next frame is read.
+// A frame is the decoded form of a frame. A payload from frameReader points into its buffer and is valid until the next read.
 type frame struct {
 	kind    kind
 	more    bool

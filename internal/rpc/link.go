@@ -24,7 +24,7 @@ type endpoint interface {
 type link struct {
 	conn       net.Conn
 	frames     *frameReader
-	queue      *outbox
+	queue      *sendQueue
 	endpoint   endpoint
 	interval   time.Duration                 // keepalive interval
 	writerDone chan struct{}                 // closed when the writer goroutine has exited
@@ -38,13 +38,11 @@ type link struct {
 	timer *time.Timer // nil until run
 }
 
-func newLink(conn net.Conn, frames *frameReader, queue *outbox, interval time.Duration, e endpoint) *link {
+func newLink(conn net.Conn, frames *frameReader, queue *sendQueue, interval time.Duration, e endpoint) *link {
 	l := &link{conn: conn, frames: frames, queue: queue, endpoint: e, interval: interval, writerDone: make(chan struct{})}
 	frames.onRead = func() {
-		queue.hear()
-		if !l.received.Load() {
-			l.received.Store(true)
-		}
+		queue.noteRead()
+		l.received.Store(true)
 		if signal := l.readSignal.Load(); signal != nil && l.readSignal.CompareAndSwap(signal, nil) {
 			close(*signal)
 		}
@@ -84,7 +82,7 @@ func (l *link) start() bool {
 	l.timer = time.AfterFunc(l.interval, l.tick)
 	go func() {
 		defer close(l.writerDone)
-		if err := l.queue.write(); err != nil {
+		if err := l.queue.run(); err != nil {
 			l.fail(err)
 		}
 	}()
@@ -94,7 +92,7 @@ func (l *link) start() bool {
 func (l *link) receive(f frame) error {
 	switch f.kind {
 	case kindPing:
-		return l.queue.control(kindPong, 0, nil)
+		return l.queue.sendControl(kindPong, 0, nil)
 	case kindPong:
 		return nil
 	default:
@@ -118,7 +116,7 @@ func (l *link) nextRead() <-chan struct{} {
 // ping sends a ping and blocks until any data arrives. It returns errConnUnusable if the link closes first.
 func (l *link) ping(ctx context.Context) error {
 	received := l.nextRead()
-	if l.queue.control(kindPing, 0, nil) != nil {
+	if l.queue.sendControl(kindPing, 0, nil) != nil {
 		return errConnUnusable
 	}
 	select {
@@ -131,7 +129,11 @@ func (l *link) ping(ctx context.Context) error {
 	}
 }
 
-// fail closes the link at once and discards queued frames. Only the first call has an effect.
+// fail is the only place where a link is closed. Only the first call has an effect:
+//
+//  1. It closes the send queue, which makes wasSent final and releases blocked senders.
+//  2. It fails the endpoint's calls. This precedes step 3 because closing a TLS connection can block.
+//  3. It closes the connection, which unblocks the reader and any write in progress.
 func (l *link) fail(err error) {
 	l.mu.Lock()
 	first := l.err == nil
@@ -144,7 +146,7 @@ func (l *link) fail(err error) {
 	l.mu.Unlock()
 	if first {
 		l.queue.close()
-		l.endpoint.onClose(err) // Notify callers first, because closing a TLS connection can block.
+		l.endpoint.onClose(err)
 		l.conn.Close()
 	}
 }
@@ -159,7 +161,7 @@ func (l *link) shutdown(err error) {
 	l.mu.Unlock()
 	if started {
 		l.conn.SetWriteDeadline(time.Now().Add(flushTimeout))
-		l.queue.finish()
+		l.queue.flush()
 		<-l.writerDone
 	}
 	l.fail(err)
@@ -172,9 +174,10 @@ func (l *link) tick() {
 		l.fail(err)
 		return
 	}
-	switch l.keepalive.tick(l.received.Swap(false), busy || l.queue.busy(), l.queue.writes.Load()) {
+	queued, writeSeq := l.queue.progress()
+	switch l.keepalive.tick(l.received.Swap(false), busy || queued, writeSeq) {
 	case verdictPing:
-		err = l.queue.control(kindPing, 0, nil)
+		err = l.queue.sendControl(kindPing, 0, nil)
 	case verdictDead:
 		err = errDead
 	case verdictStalled:

@@ -41,7 +41,7 @@ func (call *serverCall) serve() {
 	c := call.conn
 	c.mu.Lock()
 	wanted := !call.abandoned && !(call.stopped && errors.Is(err, context.Canceled))
-	sequential := call.stream == nil && len(c.calls)-c.streams == 1 && c.concurrency == 0
+	sequential := call.stream == nil && len(c.calls)-c.streams == 1 && c.concurrency.sequential()
 	c.mu.Unlock()
 	call.cancel()
 	switch {
@@ -73,17 +73,16 @@ func (call *serverCall) handle() (reply []byte, err error) {
 // respond sends the call's final frame. It blocks until the send queue has copied the response or is closed, so the limit on calls
 // also limits unsent responses.
 func (call *serverCall) respond(reply []byte, err error, sequential bool) {
-	frameKind := kindReply
+	f := frame{kind: kindReply, call: call.id, payload: reply}
 	switch {
 	case err != nil:
-		f := newWireError(err)
-		frameKind, reply = kindError, f.append(nil)
+		e := newWireError(err)
+		f.kind, f.payload = kindError, e.append(nil)
 	case call.stream != nil:
-		frameKind = kindEnd
+		f.kind = kindEnd
 	}
-	if m, _ := call.conn.link.queue.message(frameKind, call.id, reply, sequential, never); m != nil {
-		<-m.done
-	}
+	// call.ctx is already canceled. The only possible error is a closed connection.
+	_ = call.conn.link.queue.sendMessage(context.Background(), f, sequential)
 }
 
 // send sends one stream message, blocking for credit and for the send queue.
@@ -91,14 +90,7 @@ func (call *serverCall) send(message []byte) error {
 	if err := call.stream.acquire(call.ctx, cost(message)); err != nil {
 		return err
 	}
-	m, err := call.conn.link.queue.message(kindItem, call.id, message, false, call.ctx.Done)
-	if err == nil && m != nil {
-		select {
-		case <-m.done:
-		case <-call.ctx.Done():
-			call.conn.link.queue.drop(call.id)
-		}
-	}
+	err := call.conn.link.queue.sendMessage(call.ctx, frame{kind: kindItem, call: call.id, payload: message}, false)
 	if ctxErr := call.ctx.Err(); ctxErr != nil {
 		return ctxErr
 	}

@@ -27,7 +27,7 @@ type serverConn struct {
 	mu           sync.Mutex // guards the fields below
 	calls        map[uint64]*serverCall
 	streams      int // how many of calls are streams
-	concurrency  quiet
+	concurrency  concurrencyTracker
 	pendingBytes int            // total argument bytes of calls
 	stopping     bool           // new calls are refused
 	clientDone   bool           // the client will send no more requests
@@ -37,7 +37,7 @@ type serverConn struct {
 
 func newServerConn(s *Server, conn net.Conn) *serverConn {
 	c := &serverConn{server: s, conn: conn, peer: PeerOf(conn), calls: map[uint64]*serverCall{}}
-	c.link = newLink(conn, newFrameReader(conn), newOutbox(conn, s.buffers), s.config.Keepalive, c)
+	c.link = newLink(conn, newFrameReader(conn), newSendQueue(conn, s.buffers), s.config.Keepalive, c)
 	return c
 }
 
@@ -135,7 +135,7 @@ func (c *serverConn) drain() <-chan struct{} {
 	drained := make(chan struct{})
 	c.drained = drained
 	c.checkDrainedLocked()
-	_ = c.link.queue.control(kindGoAway, 0, nil) // The link detects a closed or stalled connection by itself.
+	_ = c.link.queue.sendControl(kindGoAway, 0, nil) // The link detects a closed or stalled connection by itself.
 	return drained
 }
 
@@ -154,7 +154,7 @@ func (c *serverConn) cancel() {
 }
 
 // refuse tells the client that a call was not executed. The link detects a closed or stalled connection by itself.
-func (c *serverConn) refuse(id uint64) { _ = c.link.queue.control(kindRefuse, id, nil) }
+func (c *serverConn) refuse(id uint64) { _ = c.link.queue.sendControl(kindRefuse, id, nil) }
 
 func (c *serverConn) shutdown() {
 	c.running.Wait()
@@ -202,7 +202,7 @@ func (c *serverConn) receiveRequest(f frame) error {
 	case c.calls[f.call] != nil:
 		return errFrame
 	case c.stopping:
-		return c.link.queue.control(kindRefuse, f.call, nil)
+		return c.link.queue.sendControl(kindRefuse, f.call, nil)
 	case c.inFlight(f.kind == kindStream) >= c.server.config.MaxCalls:
 		return c.reject(f.call, msgTooManyCalls)
 	}
@@ -212,7 +212,7 @@ func (c *serverConn) receiveRequest(f frame) error {
 		call.stream = &sendWindow{credit: int64(h.window)}
 		c.streams++
 	} else {
-		c.link.yield = c.concurrency.alone(len(c.calls) - c.streams)
+		c.link.yield = c.concurrency.observe(len(c.calls) - c.streams)
 	}
 	return c.addArgsLocked(call, args, f.more)
 }
@@ -266,7 +266,7 @@ func (c *serverConn) addArgsLocked(call *serverCall, args []byte, more bool) err
 // reject fails a call that exceeds a limit, without executing it.
 func (c *serverConn) reject(id uint64, text string) error {
 	f := wireError{code: Limited, text: text}
-	return c.link.queue.control(kindError, id, f.append(nil))
+	return c.link.queue.sendControl(kindError, id, f.append(nil))
 }
 
 func (c *serverConn) receiveCredit(f frame) error {

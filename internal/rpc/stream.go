@@ -15,7 +15,7 @@ import (
 type Stream struct {
 	conn    *clientConn
 	id      uint64
-	receipt mark
+	receipt receipt
 	stop    func() bool   // detaches the stream from its context
 	arrived chan struct{} // capacity 1; signaled when a message or the end arrives
 
@@ -39,7 +39,7 @@ func (c *clientConn) stream(ctx context.Context, h *requestHeader, args []byte) 
 	if s.id, _, err = c.register(&pendingCall{stream: s}); err != nil {
 		return nil, err
 	}
-	s.receipt, err = c.link.queue.request(kindStream, s.id, h, args, false, ctx.Done)
+	s.receipt, err = c.link.queue.sendRequest(ctx, frame{kind: kindStream, call: s.id, payload: args}, h, false)
 	if errors.Is(err, errConnUnusable) && c.unregister(s.id) {
 		return nil, errConnUnusable
 	}
@@ -78,7 +78,7 @@ func (s *Stream) pop() (message []byte, ok bool, err error) {
 	if len(s.queue) == 0 {
 		defer s.mu.Unlock()
 		if s.err == nil && s.connErr != nil {
-			s.err = &ConnError{Target: s.conn.entry.target, Sent: s.conn.link.queue.sent(s.receipt), Err: s.connErr}
+			s.err = &ConnError{Target: s.conn.entry.target, Sent: s.conn.link.queue.wasSent(s.receipt), Err: s.connErr}
 		}
 		return nil, false, s.err
 	}
@@ -91,7 +91,7 @@ func (s *Stream) pop() (message []byte, ok bool, err error) {
 	}
 	s.mu.Unlock()
 	if credit > 0 {
-		if err := s.conn.link.queue.control(kindCredit, s.id, binary.BigEndian.AppendUint32(nil, uint32(credit))); err != nil {
+		if err := s.conn.link.queue.sendControl(kindCredit, s.id, binary.BigEndian.AppendUint32(nil, uint32(credit))); err != nil {
 			s.conn.link.fail(err)
 		}
 	}
@@ -151,7 +151,11 @@ func (s *Stream) notify() {
 func (s *Stream) receive(f frame) error {
 	switch f.kind {
 	case kindItem:
-		return s.receiveItem(f)
+		tooLarge, err := s.receiveItem(f)
+		if tooLarge {
+			s.conn.cancel(s.id) // This can close the connection, so it runs without mu.
+		}
+		return err
 	case kindEnd:
 		s.end(io.EOF)
 		return nil
@@ -166,29 +170,28 @@ func (s *Stream) receive(f frame) error {
 	}
 }
 
-// receiveItem handles a message or a fragment of one.
-func (s *Stream) receiveItem(f frame) error {
+// receiveItem handles a message or a fragment of one. It ends the stream if the message exceeds PoolConfig.MaxReply.
+func (s *Stream) receiveItem(f frame) (tooLarge bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err != nil {
-		return nil
+		return false, nil
 	}
 	if !s.partial && s.credit <= 0 {
-		return errFrame // sent without credit
+		return false, errFrame // sent without credit
 	}
 	if s.parts.length+len(f.payload) > s.conn.pool.config.MaxReply {
 		s.err, s.parts = &Error{Limited, msgReplyTooLarge}, reassembly{}
 		s.notify()
-		s.conn.cancel(s.id)
-		return nil
+		return true, nil
 	}
 	if s.partial = f.more; f.more {
 		s.parts.add(f.payload)
-		return nil
+		return false, nil
 	}
 	message := s.parts.complete(f.payload)
 	s.credit -= cost(message)
 	s.queue = append(s.queue, message)
 	s.notify()
-	return nil
+	return false, nil
 }
