@@ -17,7 +17,7 @@ import (
 
 func TestCallDeliversRequestAndResponse(t *testing.T) {
 	var got rpc.Request
-	withPair(t, handler{call: func(_ context.Context, r *rpc.Request) ([]byte, error) {
+	withPair(t, fakeHandler{call: func(_ context.Context, r *rpc.Request) ([]byte, error) {
 		got = *r
 		got.Args = bytes.Clone(r.Args)
 		return []byte("response"), nil
@@ -101,7 +101,7 @@ func TestErrorsCrossTheNetwork(t *testing.T) {
 		{"empty", &coded{"", ""}, nil, rpc.Internal, ""},
 	}
 	var returned error
-	fail := handler{
+	fail := fakeHandler{
 		call:   func(context.Context, *rpc.Request) ([]byte, error) { return []byte("unused"), returned },
 		stream: func(context.Context, *rpc.Request, func([]byte) error) error { return returned },
 		transfer: func(context.Context, *rpc.Request, io.Reader, io.Writer) error {
@@ -132,7 +132,7 @@ func TestErrorsCrossTheNetwork(t *testing.T) {
 
 func TestPanicReturnsInternalError(t *testing.T) {
 	fail := func() error { panic("oh") }
-	withPair(t, handler{
+	withPair(t, fakeHandler{
 		call:     func(context.Context, *rpc.Request) ([]byte, error) { return nil, fail() },
 		transfer: func(context.Context, *rpc.Request, io.Reader, io.Writer) error { return fail() },
 	}, setup{}, func(p *pair) {

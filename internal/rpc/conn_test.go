@@ -31,7 +31,7 @@ func (p *pair) startWait(ctx context.Context) <-chan error {
 // withBlockingHandler is withPair with a handler that blocks until its context ends and then sends the context's error to ended.
 func withBlockingHandler(t *testing.T, s setup, test func(p *pair, ended chan error)) {
 	t.Helper()
-	var h handler
+	var h fakeHandler
 	var ended chan error
 	h = echoHandler(func(ctx context.Context, _ *rpc.Request) ([]byte, error) {
 		<-ctx.Done()
@@ -162,7 +162,7 @@ func TestPoolDisconnect(t *testing.T) {
 }
 
 func TestServerStops(t *testing.T) {
-	withPair(t, handler{call: func(ctx context.Context, r *rpc.Request) ([]byte, error) {
+	withPair(t, fakeHandler{call: func(ctx context.Context, r *rpc.Request) ([]byte, error) {
 		<-ctx.Done()
 		switch r.Method {
 		case "Finish": // The handler responds despite the cancellation.
@@ -214,7 +214,7 @@ func TestServerStops(t *testing.T) {
 }
 
 // slowHandler responds after one second. Its streams send nothing.
-var slowHandler = handler{call: func(ctx context.Context, r *rpc.Request) ([]byte, error) {
+var slowHandler = fakeHandler{call: func(ctx context.Context, r *rpc.Request) ([]byte, error) {
 	select {
 	case <-time.After(time.Second):
 		return r.Args, nil
@@ -611,7 +611,7 @@ func TestPlaintextIsRefused(t *testing.T) {
 		assertConnError(p, err, false)
 	})
 	noServers := rpc.Security{Server: func(*tls.ConnectionState) error { return errors.New("no server") }}
-	peers := handler{call: func(_ context.Context, r *rpc.Request) ([]byte, error) {
+	peers := fakeHandler{call: func(_ context.Context, r *rpc.Request) ([]byte, error) {
 		if r.Peer.Server || r.Peer.Unauthenticated {
 			t.Errorf("%+v", r.Peer)
 		}

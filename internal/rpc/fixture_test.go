@@ -18,20 +18,22 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A handler implements rpc.Handler with functions.
-type handler struct {
+// A fakeHandler implements rpc.Handler with functions.
+type fakeHandler struct {
 	call     func(ctx context.Context, r *rpc.Request) ([]byte, error)
 	stream   func(ctx context.Context, r *rpc.Request, send func([]byte) error) error
 	transfer func(ctx context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error
 }
 
-func (h handler) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) { return h.call(ctx, r) }
+func (h fakeHandler) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
+	return h.call(ctx, r)
+}
 
-func (h handler) Stream(ctx context.Context, r *rpc.Request, send func([]byte) error) error {
+func (h fakeHandler) Stream(ctx context.Context, r *rpc.Request, send func([]byte) error) error {
 	return h.stream(ctx, r, send)
 }
 
-func (h handler) Transfer(ctx context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error {
+func (h fakeHandler) Transfer(ctx context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error {
 	return h.transfer(ctx, r, body, reply)
 }
 
@@ -54,7 +56,7 @@ type setup struct {
 }
 
 // withPair runs test in fake time with a pair whose server uses h.
-func withPair(t *testing.T, h handler, s setup, test func(p *pair)) {
+func withPair(t *testing.T, h fakeHandler, s setup, test func(p *pair)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		p := &pair{T: t, network: newNetwork(), target: rpc.Target{ID: "server", Address: "server:8300"}}
@@ -101,8 +103,8 @@ func (p *pair) assertServing() {
 }
 
 // echoHandler returns a handler that echoes the arguments of Echo and passes other methods to other.
-func echoHandler(other func(ctx context.Context, r *rpc.Request) ([]byte, error)) handler {
-	return handler{call: func(ctx context.Context, r *rpc.Request) ([]byte, error) {
+func echoHandler(other func(ctx context.Context, r *rpc.Request) ([]byte, error)) fakeHandler {
+	return fakeHandler{call: func(ctx context.Context, r *rpc.Request) ([]byte, error) {
 		if r.Method == "Echo" {
 			return bytes.Clone(r.Args), nil
 		}

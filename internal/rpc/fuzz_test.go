@@ -28,7 +28,7 @@ func FuzzFrames(f *testing.F) {
 	} {
 		f.Add(seed)
 	}
-	h := handler{
+	h := fakeHandler{
 		call: func(ctx context.Context, r *rpc.Request) ([]byte, error) {
 			if r.Method == "Wait" {
 				<-ctx.Done()
@@ -53,7 +53,7 @@ func FuzzFrames(f *testing.F) {
 	})
 }
 
-func fuzzServer(t *testing.T, h handler, data []byte) {
+func fuzzServer(t *testing.T, h fakeHandler, data []byte) {
 	p := &pair{T: t, network: newNetwork()}
 	limits := rpc.ServerConfig{Handler: h, MaxArgs: 200_000, MaxPending: 300_000, MaxCalls: 10}
 	p.start(setup{server: limits})

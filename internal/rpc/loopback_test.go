@@ -143,7 +143,7 @@ func TestTransferOverLoopback(t *testing.T) {
 
 // The handler's error arrives even though the server has not read most of the body.
 func TestEarlyErrorOverLoopback(t *testing.T) {
-	pool, target := loopback(t, handler{transfer: func(context.Context, *rpc.Request, io.Reader, io.Writer) error {
+	pool, target := loopback(t, fakeHandler{transfer: func(context.Context, *rpc.Request, io.Reader, io.Writer) error {
 		return &rpc.Error{Code: rpc.PermissionDenied, Text: "no"}
 	}})
 	for range 20 {

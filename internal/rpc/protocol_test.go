@@ -57,7 +57,7 @@ func join(parts ...[]byte) []byte { return slices.Concat(parts...) }
 
 // These bytes are the wire protocol, which other releases depend on.
 func TestProtocolIsPinned(t *testing.T) {
-	withPair(t, handler{
+	withPair(t, fakeHandler{
 		call: func(ctx context.Context, r *rpc.Request) ([]byte, error) {
 			deadline, _ := ctx.Deadline()
 			switch {
@@ -139,7 +139,7 @@ func TestServerClosesOnInvalidFrames(t *testing.T) {
 		"bulk with oversized frame": join([]byte{rpc.ProtocolBulk, 0}, helloFrame, []byte{0xff, 0xf5, transfer, 0}, make([]byte, 70000)),
 	}
 	wait := func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
-	h := handler{
+	h := fakeHandler{
 		call: func(ctx context.Context, r *rpc.Request) ([]byte, error) {
 			if r.Method == "Echo" {
 				return nil, nil

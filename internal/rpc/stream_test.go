@@ -30,8 +30,8 @@ type endless struct {
 	ended chan error
 }
 
-func (e *endless) handler() handler {
-	return handler{
+func (e *endless) handler() fakeHandler {
+	return fakeHandler{
 		call: func(_ context.Context, r *rpc.Request) ([]byte, error) { return r.Args, nil },
 		stream: func(ctx context.Context, r *rpc.Request, send func([]byte) error) error {
 			message := make([]byte, binary.BigEndian.Uint32(r.Args))
@@ -60,7 +60,7 @@ func length(n uint32) []byte { return binary.BigEndian.AppendUint32(nil, n) }
 
 func TestStream(t *testing.T) {
 	lengths := []int{0, 1, 100, 65_524, 65_525, 300_000, 5_000_000, 0, 7}
-	withPair(t, handler{stream: func(_ context.Context, r *rpc.Request, send func([]byte) error) error {
+	withPair(t, fakeHandler{stream: func(_ context.Context, r *rpc.Request, send func([]byte) error) error {
 		if r.Token != "t" || len(r.Args) != 100_000 {
 			return fmt.Errorf("token %q and %d bytes", r.Token, len(r.Args))
 		}
@@ -183,7 +183,7 @@ func TestStreamDeadline(t *testing.T) {
 // The context passed to Next limits one wait and does not end the stream.
 func TestNextTimeoutKeepsStream(t *testing.T) {
 	var more chan struct{}
-	withPair(t, handler{stream: func(_ context.Context, _ *rpc.Request, send func([]byte) error) error {
+	withPair(t, fakeHandler{stream: func(_ context.Context, _ *rpc.Request, send func([]byte) error) error {
 		<-more
 		return send([]byte("x"))
 	}}, setup{}, func(p *pair) {
@@ -206,7 +206,7 @@ func TestNextTimeoutKeepsStream(t *testing.T) {
 
 // If cancellation discards buffered messages, Next reports the cancellation even though the end frame has arrived.
 func TestTruncatedStreamIsNotEOF(t *testing.T) {
-	withPair(t, handler{stream: func(_ context.Context, _ *rpc.Request, send func([]byte) error) error {
+	withPair(t, fakeHandler{stream: func(_ context.Context, _ *rpc.Request, send func([]byte) error) error {
 		return errors.Join(send([]byte("one")), send([]byte("two")))
 	}}, setup{}, func(p *pair) {
 		for _, read := range []int{0, 1, 2} {

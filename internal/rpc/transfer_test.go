@@ -27,7 +27,7 @@ func echoTransfer(_ context.Context, _ *rpc.Request, body io.Reader, reply io.Wr
 }
 
 func TestTransfer(t *testing.T) {
-	withPair(t, handler{transfer: func(ctx context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error {
+	withPair(t, fakeHandler{transfer: func(ctx context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error {
 		if r.Token != "t" || r.Method != "Copy" || string(r.Args) != "args" {
 			return fmt.Errorf("%+v", r)
 		}
@@ -54,7 +54,7 @@ func TestTransfer(t *testing.T) {
 }
 
 func TestTransferWithLongArguments(t *testing.T) {
-	withPair(t, handler{transfer: func(_ context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error {
+	withPair(t, fakeHandler{transfer: func(_ context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error {
 		_, err := fmt.Fprint(reply, len(r.Args))
 		return err
 	}}, setup{server: rpc.ServerConfig{MaxArgs: 300_000}}, func(p *pair) {
@@ -70,7 +70,7 @@ func TestTransferWithLongArguments(t *testing.T) {
 
 // A handler may respond before the body is read or fully sent.
 func TestTransferEarlyResponse(t *testing.T) {
-	withPair(t, handler{transfer: func(_ context.Context, r *rpc.Request, _ io.Reader, _ io.Writer) error {
+	withPair(t, fakeHandler{transfer: func(_ context.Context, r *rpc.Request, _ io.Reader, _ io.Writer) error {
 		if r.Method == "Fail" {
 			return &rpc.Error{Code: rpc.PermissionDenied, Text: "no"}
 		}
@@ -95,7 +95,7 @@ func (zeros) Read(b []byte) (int, error) {
 // A body whose reader fails does not look complete to the handler.
 func TestTruncatedBodyIsNotEOF(t *testing.T) {
 	var got chan error
-	withPair(t, handler{transfer: func(ctx context.Context, _ *rpc.Request, body io.Reader, _ io.Writer) error {
+	withPair(t, fakeHandler{transfer: func(ctx context.Context, _ *rpc.Request, body io.Reader, _ io.Writer) error {
 		_, err := io.Copy(io.Discard, body)
 		<-ctx.Done()
 		got <- err
@@ -118,7 +118,7 @@ type failingWriter struct{}
 func (failingWriter) Write([]byte) (int, error) { return 0, io.ErrShortWrite }
 
 func TestReplyCannotBeWritten(t *testing.T) {
-	withPair(t, handler{transfer: echoTransfer}, setup{}, func(p *pair) {
+	withPair(t, fakeHandler{transfer: echoTransfer}, setup{}, func(p *pair) {
 		if err := p.transfer(p.Context(), "Copy", zeros{}, failingWriter{}); !errors.Is(err, io.ErrShortWrite) {
 			p.Error(err)
 		}
@@ -137,7 +137,7 @@ func (s *slowWriter) Write(b []byte) (int, error) {
 
 // A slow reader or writer on either side does not time out a transfer.
 func TestSlowTransfers(t *testing.T) {
-	withPair(t, handler{transfer: func(_ context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error {
+	withPair(t, fakeHandler{transfer: func(_ context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error {
 		if r.Method == "Sleep" {
 			time.Sleep(time.Hour)
 		}
@@ -197,7 +197,7 @@ func TestTransferEnds(t *testing.T) {
 			}
 			t.Run(c.name+" while the handler "+h.name, func(t *testing.T) {
 				var ended chan error
-				withPair(t, handler{transfer: func(ctx context.Context, _ *rpc.Request, body io.Reader, reply io.Writer) error {
+				withPair(t, fakeHandler{transfer: func(ctx context.Context, _ *rpc.Request, body io.Reader, reply io.Writer) error {
 					err := h.do(ctx, body, reply)
 					ended <- err
 					return err
@@ -222,7 +222,7 @@ func TestTransferEnds(t *testing.T) {
 }
 
 func TestTransferDeadline(t *testing.T) {
-	withPair(t, handler{transfer: func(ctx context.Context, _ *rpc.Request, _ io.Reader, _ io.Writer) error {
+	withPair(t, fakeHandler{transfer: func(ctx context.Context, _ *rpc.Request, _ io.Reader, _ io.Writer) error {
 		<-ctx.Done()
 		return ctx.Err()
 	}}, setup{}, func(p *pair) {
