@@ -27,3 +27,43 @@ func TestStrictResponseDoesNotSupersedeLaterResult(t *testing.T) {
 		}
 	}
 }
+
+func TestJudge(t *testing.T) {
+	// result returns version seq of a server, with a value as of a Raft index.
+	result := func(server, seq, applied uint64, value string) *Result {
+		r := &Result{version: Version{server, seq}, value: value}
+		r.applied.Store(applied)
+		r.size.Store(released) // it belongs to no cache
+		return r
+	}
+	cached, dropped := result(1, 5, 10, "a"), result(1, 4, 9, "b")
+	cached.published, dropped.published = true, true
+	filled, denied := &snapshot{result: cached}, &snapshot{denial: &denial{}}
+	stale, strict := basis{result: cached, applied: 10}, basis{result: cached, applied: 10, strict: true}
+	overtaken := basis{result: dropped, applied: 9, strict: true}
+	for name, c := range map[string]struct {
+		from     basis
+		response *Result
+		now      *snapshot
+		want     verdict
+	}{
+		"first response":                     {basis{}, result(1, 1, 1, "a"), &snapshot{}, replace},
+		"stale response after a denial":      {basis{denial: denied.denial}, result(2, 1, 99, "a"), denied, undecided},
+		"strict response after a denial":     {basis{denial: denied.denial, strict: true}, result(2, 1, 1, "a"), denied, replace},
+		"denial while in flight":             {strict, result(2, 1, 99, "a"), denied, passThrough},
+		"second denial while in flight":      {basis{denial: &denial{}, strict: true}, result(2, 1, 99, "a"), denied, passThrough},
+		"unchanged, but dropped":             {overtaken, dropped, &snapshot{}, passThrough},
+		"unchanged, but replaced":            {overtaken, dropped, filled, confirm},
+		"same version":                       {stale, result(1, 5, 11, "a"), filled, confirm},
+		"earlier version of the same server": {strict, result(1, 4, 11, "b"), filled, ignore},
+		"higher Raft index":                  {stale, result(2, 1, 11, "b"), filled, replace},
+		"lower Raft index":                   {stale, result(2, 1, 9, "b"), filled, undecided},
+		"lower Raft index, same content":     {stale, result(2, 1, 9, "a"), filled, relabel},
+		"lower Raft index, strict":           {strict, result(2, 1, 9, "b"), filled, replace},
+		"lower Raft index, overtaken":        {overtaken, result(2, 1, 9, "b"), filled, ignore},
+	} {
+		if got := c.from.judge(c.response, c.now); got != c.want {
+			t.Errorf("%s: verdict %d, want %d", name, got, c.want)
+		}
+	}
+}

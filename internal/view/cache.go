@@ -3,19 +3,20 @@ package view
 import (
 	"math"
 	"reflect"
+	"sync"
 	"sync/atomic"
 	"time"
 )
 
-// A key tells what a result is of.
+// A key identifies a cache entry.
 type key struct {
 	query      string
-	az         string // who reads: what it may see where that is known, else its token
-	datacenter string // "" is our own
+	reader     string // the authorizer's ID for a local entry, the token for a remote one
+	datacenter string // "" for the local datacenter
 	args       any
 }
 
-// size is the bytes of the texts in a key: clients choose them.
+// size returns the bytes of the strings in the arguments, whose length clients control.
 func (k key) size() int64 { return sizeOf(reflect.ValueOf(k.args)) }
 
 func sizeOf(args reflect.Value) int64 {
@@ -32,12 +33,12 @@ func sizeOf(args reflect.Value) int64 {
 	return 0
 }
 
-// A cached is an entry or a mirror.
-type cached interface {
-	unused() bool     // reports whether it has not been read since the last call
-	forget() bool     // evicts it unless it is in use, and reports whether it did
-	footprint() int64 // its share of the cache size
+// An evictable is a localEntry or a remoteEntry.
+type evictable interface {
+	unused() bool
 	watchedUntil() time.Duration
+	evict() bool      // removes the entry unless it is locked or in use, and reports whether it did
+	footprint() int64 // its share of the cache size
 }
 
 // watchGrace is how long a result counts as watched after a blocking query returns. The caller usually comes back at once,
@@ -49,18 +50,65 @@ const graceFactor = 8
 
 const forever = time.Duration(math.MaxInt64)
 
-// An interest records whether blocking queries or streams use a result.
-type interest struct{ until atomic.Int64 }
+// A slot is the part of an entry that eviction needs, and the entry's one mutex.
+type slot struct {
+	views   *Views
+	key     key
+	query   *query
+	keySize int64 // bytes counted for the key
+
+	// trim reads these eviction hints without mu.
+	used    atomic.Bool  // looked up since the last trim
+	watched atomic.Int64 // see watchedUntil
+
+	mu      sync.Mutex // guards the fields below and the mutable fields of the entry
+	waiters int        // blocking queries and streams
+	evicted bool       // not in Views.entries; readers that still hold the entry may finish
+}
+
+func (s *slot) markUsed() {
+	if !s.used.Load() { // a store on each read would contend
+		s.used.Store(true)
+	}
+}
+
+// unused reports whether the entry has not been looked up since the last call.
+func (s *slot) unused() bool { return !s.used.Swap(false) }
 
 // watchedUntil is forever while there are waiters, and then the end of the grace period by Views.clock.
-func (i *interest) watchedUntil() time.Duration { return time.Duration(i.until.Load()) }
+func (s *slot) watchedUntil() time.Duration { return time.Duration(s.watched.Load()) }
 
-func (i *interest) setWaiters(v *Views, waiters int) {
-	if waiters > 0 {
-		i.until.Store(int64(forever))
+// addWaiters changes the number of waiters, and starts the grace period if there are none. The caller holds s.mu.
+func (s *slot) addWaiters(n int) {
+	if s.waiters += n; s.waiters > 0 {
+		s.watched.Store(int64(forever))
 	} else {
-		i.until.Store(int64(v.clock() + watchGrace))
+		s.watched.Store(int64(s.views.clock() + watchGrace))
 	}
+}
+
+// remove takes the entry and its result, which may be nil, out of the cache. It reports false if the entry has waiters or
+// was removed before. The caller holds s.mu.
+func (s *slot) remove(r *Result) bool {
+	if s.waiters > 0 || s.evicted {
+		return false
+	}
+	s.evicted = true
+	if r != nil {
+		r.release()
+	}
+	s.views.entries.Delete(s.key)
+	s.views.count.Add(-1)
+	s.views.bytes.Add(-s.keySize)
+	return true
+}
+
+// sizeWith returns the bytes of the key and of r, which may be nil.
+func (s *slot) sizeWith(r *Result) int64 {
+	if r == nil {
+		return s.keySize
+	}
+	return s.keySize + r.bytes()
 }
 
 // A meter counts the bytes of one object in the cache size.
@@ -73,11 +121,11 @@ type meter struct {
 // count adds n bytes, and trims the cache if it is full.
 func (m *meter) count(n int) {
 	for {
-		have := m.size.Load()
-		if n == 0 || have == released {
+		size := m.size.Load()
+		if n == 0 || size == released {
 			return
 		}
-		if m.size.CompareAndSwap(have, have+int64(n)) {
+		if m.size.CompareAndSwap(size, size+int64(n)) {
 			break
 		}
 	}
@@ -100,21 +148,14 @@ func (m *meter) release() {
 func (m *meter) bytes() int64 { return max(0, m.size.Load()) }
 
 // add caches an item, unless another one has the key already, and returns the cached one.
-func (v *Views) add(k key, item cached, size int64) cached {
+func (v *Views) add(k key, item evictable, size int64) evictable {
 	if existing, loaded := v.entries.LoadOrStore(k, item); loaded {
-		return existing.(cached)
+		return existing.(evictable)
 	}
 	v.count.Add(1)
 	v.bytes.Add(size)
 	v.trimIfFull()
 	return item
-}
-
-// drop reverses add.
-func (v *Views) drop(k key, size int64) {
-	v.entries.Delete(k)
-	v.count.Add(-1)
-	v.bytes.Add(-size)
 }
 
 // exceeds reports whether the results that nobody watches take more than a percentage of a limit.
@@ -130,24 +171,24 @@ func (v *Views) trimIfFull() {
 
 // trim evicts unwatched results until they take three quarters of the limits, first those not read since the last trim.
 func (v *Views) trim() {
-	if !v.trimmed.TryLock() {
+	if !v.trimMu.TryLock() {
 		return
 	}
-	defer v.trimmed.Unlock()
+	defer v.trimMu.Unlock()
 	candidates := v.pinWatched()
 	for range 2 { // the first round may only find that all were used
 		for _, item := range candidates {
 			if v.exceeds(75) && item.unused() {
-				item.forget()
+				item.evict()
 			}
 		}
 		if !v.exceeds(100) {
 			break
 		}
 	}
-	if v.pinnedCount.Load() > 0 && v.ctx.Err() == nil && !v.sweeping.Swap(true) {
+	if v.pinnedCount.Load() > 0 && v.ctx.Err() == nil && !v.trimScheduled.Swap(true) {
 		time.AfterFunc(watchGrace, func() { // the watchers may have left by then
-			v.sweeping.Store(false)
+			v.trimScheduled.Store(false)
 			v.trim()
 		})
 	}
@@ -155,15 +196,15 @@ func (v *Views) trim() {
 
 // pinWatched exempts the watched results from the limits and returns the others. It evicts a result that exceeds MaxBytes
 // by itself at once, so that it does not push out all others.
-func (v *Views) pinWatched() (candidates []cached) {
+func (v *Views) pinWatched() (candidates []evictable) {
 	var count, bytes, graceCount, graceBytes int64
 	now := v.clock()
 	for _, value := range v.entries.Range {
-		item := value.(cached)
+		item := value.(evictable)
 		switch size, until := item.footprint(), item.watchedUntil(); {
 		case until > now && until != forever && graceCount < v.MaxEntries && graceBytes+size <= graceFactor*v.MaxBytes:
 			graceCount, graceBytes = graceCount+1, graceBytes+size
-		case until == forever || size > v.MaxBytes && !item.forget():
+		case until == forever || size > v.MaxBytes && !item.evict():
 			count, bytes = count+1, bytes+size
 		default:
 			candidates = append(candidates, item)

@@ -14,13 +14,13 @@ import (
 //
 //	caller                                         response
 //	has this version                               Unchanged
-//	does not set Ask.Deltas (an older agent)       Body, the whole result
+//	does not set Request.Deltas (an older agent)   Body, the whole result
 //	has a version that the server remembers        Delta with the changed rows
 //	sends a Summary                                Delta with the key ranges that differ
 //	has another version of a large result          Resync: the caller repeats the request with a Summary
 //	any other                                      Delta with all rows
 //
-// An older server ignores Ask.Deltas and sends Body.
+// An older server ignores Request.Deltas and sends Body.
 
 const (
 	// historyLength is how many earlier versions a result remembers. A blocking query starts with a fetch, which may
@@ -29,18 +29,18 @@ const (
 	resyncFrom    = 128 << 10 // a smaller result is cheaper to send than to compare
 )
 
-// A version is a result that another agent may hold. list is nil if its rows are unknown.
-type version struct {
-	tag  Tag
-	list *rowList
+// A heldResult is a result that another agent may hold. list is nil if its rows are unknown.
+type heldResult struct {
+	version Version
+	list    *rowList
 }
 
-// remember makes old, and the versions before it, available as the base of a delta if they were sent to another agent.
-func (r *Result) remember(old *Result) {
+// inheritHistory makes old, and the versions before it, available as the base of a delta if they were sent to another agent.
+func (r *Result) inheritHistory(old *Result) {
 	r.history = old.history
 	if old.sent.Load() {
 		sent := &rowList{set: old.list.set, packed: old.list.packed} // without the rows that ACLs hid
-		r.history = append([]version{{old.tag, sent}}, old.history[:min(len(old.history), historyLength-1)]...)
+		r.history = append([]heldResult{{old.version, sent}}, old.history[:min(len(old.history), historyLength-1)]...)
 	}
 }
 
@@ -63,24 +63,24 @@ func (r *Result) historySize() (bytes int) {
 
 // A recipient is the agent at the other end of a fetch or stream.
 type recipient struct {
-	version      // what it holds
+	heldResult
 	deltas  bool // it understands Delta
 	hasRows bool // it holds its result as rows
 	summary *rowset.Summary
 }
 
 func recipientOf(q *Ask) *recipient {
-	return &recipient{version: version{tag: q.Have}, deltas: q.Deltas, hasRows: q.HaveRows, summary: q.Summary}
+	return &recipient{heldResult: heldResult{version: q.Have}, deltas: q.Deltas, hasRows: q.HaveRows, summary: q.Summary}
 }
 
-// update returns the message that brings the recipient to r, and records that. left is the remaining life of its token.
-func (to *recipient) update(r *Result, meta state.ReadMeta, left time.Duration) (p *Packed, err error) {
-	p = &Packed{Index: r.index, Applied: r.appliedIndex(), Tag: r.tag, LastContact: meta.LastContact, KnownLeader: meta.KnownLeader, Refreshed: meta.Refreshed, Left: left}
+// update returns the message that brings the recipient to r, and records that.
+func (to *recipient) update(r *Result, meta state.ReadMeta, tokenTTL time.Duration) (p *Packed, err error) {
+	p = &Packed{Index: r.index, Applied: r.appliedIndex(), Tag: r.version, LastContact: meta.LastContact, KnownLeader: meta.KnownLeader, Refreshed: meta.Refreshed, Left: tokenTTL}
 	switch {
-	case r.tag == to.tag:
+	case r.version == to.version:
 		p.Unchanged = true
 	case r.list == nil || !to.deltas:
-		p.Body, err = r.packed()
+		p.Body, err = r.rpcBody()
 		to.hasRows = false
 	default:
 		p.Delta, err = to.delta(r)
@@ -90,7 +90,7 @@ func (to *recipient) update(r *Result, meta state.ReadMeta, left time.Duration) 
 		r.sent.Store(true)
 		to.hasRows = true
 	}
-	to.version, to.summary = version{r.tag, r.list}, nil
+	to.heldResult, to.summary = heldResult{r.version, r.list}, nil
 	return p, err
 }
 
@@ -119,7 +119,7 @@ func (to *recipient) base(r *Result) *rowList {
 		return nil
 	}
 	for _, earlier := range r.history {
-		if earlier.tag == to.tag {
+		if earlier.version == to.version {
 			return earlier.list
 		}
 	}
@@ -129,22 +129,22 @@ func (to *recipient) base(r *Result) *rowList {
 // errResync ends a request that has to be repeated with a summary.
 var errResync = errors.New("server asked for a result summary")
 
-// withResync makes a request, and repeats it with a summary of had if the server asks for one.
-func withResync(q *Ask, had *Result, request func(*Ask) error) error {
+// withResync makes a request, and repeats it with a summary of base if the server asks for one.
+func withResync(q *Ask, base *Result, request func(*Ask) error) error {
 	err := request(q)
 	if !errors.Is(err, errResync) || !q.HaveRows {
 		return err
 	}
-	again := *q
-	if again.Summary, err = had.list.rows().Summary(); err != nil {
+	withSummary := *q
+	if withSummary.Summary, err = base.list.rows().Summary(); err != nil {
 		return err
 	}
-	return request(&again)
+	return request(&withSummary)
 }
 
 // receiveRows returns the rows that a message leads to from base. They are nil for a message with a Body.
-func (m *mirror) receiveRows(p *Packed, base *rowList) (*rowList, error) {
-	held, d := m.current.Load(), p.Delta
+func (m *remoteEntry) receiveRows(p *Packed, base *rowList) (*rowList, error) {
+	current, d := m.snapshot.Load().result, p.Delta
 	switch {
 	case p.Resync:
 		return nil, errResync
@@ -154,8 +154,8 @@ func (m *mirror) receiveRows(p *Packed, base *rowList) (*rowList, error) {
 		return nil, nil
 	case m.query.list == nil || !d.Full && base == nil:
 		return nil, rpc.Errorf(rpc.Internal, "server sent a delta for %s, but this agent has no rows to apply it to", m.query.name)
-	case held != nil && held.tag == p.Tag && held.list != nil: // a fetch and the stream carried the same version
-		return held.list, nil
+	case current != nil && current.version == p.Tag && current.list != nil: // a fetch and the stream carried the same version
+		return current.list, nil
 	}
 	from := m.query.list.empty
 	if !d.Full {

@@ -11,8 +11,8 @@ import (
 	"lictor/kv"
 )
 
-// FuzzAsk asks a server whatever comes.
-func FuzzAsk(f *testing.F) {
+// FuzzRequest sends a server arbitrary requests.
+func FuzzRequest(f *testing.F) {
 	log, err := state.NewLocal(10, append(kv.Tables(), catalog.Tables()...)...)
 	if err != nil {
 		f.Fatal(err)
@@ -39,17 +39,19 @@ func FuzzAsk(f *testing.F) {
 		}
 		q.Have = p.Tag
 		if p, err = views.Answer(t.Context(), rpc.Header{}, &q); err != nil || p.Unchanged != (p.Tag == q.Have) || p.Unchanged == (p.Body != nil) {
-			t.Errorf("asked again: %+v, %v", p, err)
+			t.Errorf("second request: %+v, %v", p, err)
 		}
 	})
 }
 
-// said is a Source that says the same to everything.
-type said view.Packed
+// fixedSource returns the same response to every request.
+type fixedSource view.Packed
 
-func (s *said) Fetch(context.Context, *view.Ask) (*view.Packed, error) { return (*view.Packed)(s), nil }
+func (s *fixedSource) Fetch(context.Context, *view.Ask) (*view.Packed, error) {
+	return (*view.Packed)(s), nil
+}
 
-func (s *said) Follow(ctx context.Context, _ *view.Ask, deliver func(*view.Packed) error) error {
+func (s *fixedSource) Follow(ctx context.Context, _ *view.Ask, deliver func(*view.Packed) error) error {
 	for range 2 {
 		if err := deliver((*view.Packed)(s)); err != nil {
 			return err
@@ -59,17 +61,17 @@ func (s *said) Follow(ctx context.Context, _ *view.Ask, deliver func(*view.Packe
 	return ctx.Err()
 }
 
-// FuzzPacked answers an agent whatever comes.
-func FuzzPacked(f *testing.F) {
+// FuzzResponse sends an agent arbitrary responses.
+func FuzzResponse(f *testing.F) {
 	entries := []*kv.Entry{{Key: "a", Value: []byte("1")}, nil}
 	for _, p := range []view.Packed{
-		{Index: 1, Tag: view.Tag{Server: 1, Seq: 2}, KnownLeader: true, Body: must(rpc.Append(nil, &entries))},
+		{Index: 1, Tag: view.Version{Server: 1, Seq: 2}, KnownLeader: true, Body: must(rpc.Append(nil, &entries))},
 		{Unchanged: true}, {LastContact: -1, Body: []byte{0xdd, 0xff, 0xff, 0xff, 0xff}},
 	} {
 		f.Add(must(rpc.Append(nil, &p)))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		var s said
+		var s fixedSource
 		if rpc.Decode(b, (*view.Packed)(&s)) != nil {
 			return
 		}
@@ -79,7 +81,7 @@ func FuzzPacked(f *testing.F) {
 		for _, opts := range []view.Options{{}, {Cached: true}, {}, {Cached: true}} {
 			a, err := view.Read(t.Context(), agent, kv.GetQuery, &opts, kv.Get{Key: "a"})
 			if err == nil && a.Index() == 0 {
-				t.Error("an answer without an index")
+				t.Error("the result has no index")
 			}
 		}
 	})

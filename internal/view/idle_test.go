@@ -14,31 +14,31 @@ import (
 )
 
 // finishQueries runs n short blocking queries for distinct keys.
-func (s *site) finishQueries(t *testing.T, n int, prefix string, cached bool) {
+func (s *cluster) finishQueries(t *testing.T, n int, prefix string, cached bool) {
 	for i := range n {
-		must(s.ask(t.Context(), fmt.Sprint(prefix, i), view.Options{MinIndex: 1000, Wait: time.Millisecond, Cached: cached}))
+		must(s.agentRead(t.Context(), fmt.Sprint(prefix, i), view.Options{MinIndex: 1000, Wait: time.Millisecond, Cached: cached}))
 	}
 	synctest.Wait()
 }
 
-func TestFinishedBlockingQueriesGiveWay(t *testing.T) {
+func TestIdleSubscriptionsAreBounded(t *testing.T) {
 	for _, useCache := range []bool{false, true} {
-		inBubble(t, view.Config{MaxFollowed: 20}, func(t *testing.T, s *site) {
+		withCluster(t, view.Config{MaxIdleStreams: 20}, func(t *testing.T, s *cluster) {
 			for range 2 {
-				must(s.ask(t.Context(), "a", cached))
+				must(s.agentRead(t.Context(), "a", cached))
 			}
 			s.finishQueries(t, 2000, "job/", useCache)
 			if n := s.link.streams.Load(); n > 20 {
 				t.Errorf("%d streams remain", n)
 			}
 			time.Sleep(time.Second)
-			follows := s.link.follows.Load()
+			subscribes := s.link.subscribes.Load()
 			for _, key := range []string{"a", "new"} {
-				if a, err := s.ask(t.Context(), key, cached); err != nil || !a.Fresh() {
+				if a, err := s.agentRead(t.Context(), key, cached); err != nil || !a.Fresh() {
 					t.Errorf("%s has no subscription: %v", key, err)
 				}
 			}
-			if n := s.link.follows.Load() - follows; n != 1 {
+			if n := s.link.subscribes.Load() - subscribes; n != 1 {
 				t.Errorf("%d new streams, want one for the new key", n)
 			}
 		})
@@ -46,7 +46,7 @@ func TestFinishedBlockingQueriesGiveWay(t *testing.T) {
 }
 
 func TestFinishedBlockingQueriesWithLongKeys(t *testing.T) {
-	inBubble(t, view.Config{}, func(t *testing.T, s *site) {
+	withCluster(t, view.Config{}, func(t *testing.T, s *cluster) {
 		s.finishQueries(t, 10, strings.Repeat("k", 100<<10), false)
 		if n := s.link.streams.Load(); n != 0 {
 			t.Errorf("%d streams remain", n)
@@ -55,12 +55,12 @@ func TestFinishedBlockingQueriesWithLongKeys(t *testing.T) {
 }
 
 func TestWaitersLeaveRoomForCachedReads(t *testing.T) {
-	inBubble(t, view.Config{MaxFollowed: 5}, func(t *testing.T, s *site) {
+	withCluster(t, view.Config{MaxIdleStreams: 5}, func(t *testing.T, s *cluster) {
 		for i := range 10 {
-			go s.ask(t.Context(), fmt.Sprint(i), blocking(time.Minute))
+			go s.agentRead(t.Context(), fmt.Sprint(i), blocking(time.Minute))
 		}
 		synctest.Wait()
-		if a, err := s.ask(t.Context(), "a", cached); err != nil || !a.Fresh() {
+		if a, err := s.agentRead(t.Context(), "a", cached); err != nil || !a.Fresh() {
 			t.Errorf("no subscription: %v", err)
 		}
 	})
@@ -79,23 +79,23 @@ func (l limitedLink) Follow(ctx context.Context, q *view.Ask, deliver func(*view
 	return l.link.Follow(ctx, q, deliver)
 }
 
-func TestIdleSubscriptionsGiveWayAtTheServersLimit(t *testing.T) {
-	inBubble(t, view.Config{}, func(t *testing.T, s *site) {
+func TestIdleSubscriptionsCloseAtServerLimit(t *testing.T) {
+	withCluster(t, view.Config{}, func(t *testing.T, s *cluster) {
 		s.agent.Source = limitedLink{s.link, 5}
 		s.finishQueries(t, 5, "job/", false)
 		time.Sleep(2 * time.Second)
-		began := time.Now()
+		started := time.Now()
 		later(time.Second, func() { s.put(t, "a", "2") })
-		if a, err := s.ask(t.Context(), "a", blocking(time.Minute)); value(a) != "2" {
+		if a, err := s.agentRead(t.Context(), "a", blocking(time.Minute)); value(a) != "2" {
 			t.Errorf("%q, %v", value(a), err)
 		}
-		took(t, began, time.Second, time.Second)
+		checkElapsed(t, started, time.Second, time.Second)
 	})
 }
 
 func TestFinishedCrossDatacenterQueriesFreeTheRelay(t *testing.T) {
-	inBubble(t, view.Config{}, func(t *testing.T, s *site) {
-		relay := view.New(view.Config{Log: s.log, Source: s.link, Datacenter: "dc2", MaxFollowed: 5})
+	withCluster(t, view.Config{}, func(t *testing.T, s *cluster) {
+		relay := view.New(view.Config{Log: s.log, Source: s.link, Datacenter: "dc2", MaxIdleStreams: 5})
 		defer relay.Stop()
 		agent := view.New(view.Config{Source: newLink(relay), Datacenter: "dc2"})
 		defer agent.Stop()

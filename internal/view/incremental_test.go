@@ -137,11 +137,11 @@ func (d *deployment) disturb() string {
 		return "ACL change"
 	case 1, 2:
 		l := oneOf(d, d.links...)
-		l.sever()
+		l.disconnect()
 		synctest.Wait()
 		d.write(d.random.IntN(10))
 		l.legacy.Store(d.random.IntN(4) == 0)
-		l.mend(d.random.IntN(2))
+		l.reconnect(d.random.IntN(2))
 		return "reconnect"
 	case 3:
 		d.restore()
@@ -268,10 +268,10 @@ func TestChangeCostsOneRow(t *testing.T) {
 			t.Errorf("evaluated %d rows for two tokens, want 5001", n)
 		}
 
-		local.sever()
+		local.disconnect()
 		synctest.Wait()
 		put("web")
-		local.mend(1)
+		local.reconnect(1)
 		time.Sleep(4 * time.Second)
 		if n := local.received.Load(); local.resyncs.Load() != 2 || n > full/10 {
 			t.Errorf("resuming on another server took %d of %d bytes and %d resyncs", n, full, local.resyncs.Load())
@@ -327,7 +327,7 @@ func TestStaleLookupDoesNotGoBack(t *testing.T) {
 	defer agent.Stop()
 	view.HandleLookup(agent, kv.GetQuery, (&kv.Service{}).Get)
 	for server := range 2 {
-		l.turn(server)
+		l.switchTo(server)
 		if got := value(succeed(view.Read(t.Context(), agent, kv.GetQuery, new(stale), kv.Get{Key: "a"}))); got != "1" {
 			t.Errorf("server %d: got %q", server, got)
 		}

@@ -14,73 +14,72 @@ import (
 	"lictor/kv"
 )
 
-// A link is a Source: the way from an agent to servers that hold the same state, through the encoding that travels. It
-// can be cut, and a server can be slow.
+// A link is a Source that connects an agent to servers through the wire encoding. It can be disconnected or slow.
 type link struct {
 	mu      sync.Mutex
 	servers []*view.Views
-	at      int           // the server that is asked
-	cut     chan struct{} // closed while there is no way
-	slow    time.Duration // each way
+	current int           // index of the server that gets new requests
+	down    chan struct{} // closed while disconnected
+	latency time.Duration // in each direction
 
-	legacy                            atomic.Bool  // the server supports no deltas and sends no Raft index
-	received, resyncs                 atomic.Int64 // bytes of results; requests for a summary
-	fetches, follows, bodies, streams atomic.Int64
+	legacy                               atomic.Bool  // the server supports no deltas and sends no Raft index
+	received, resyncs                    atomic.Int64 // bytes of results; requests for a summary
+	fetches, subscribes, bodies, streams atomic.Int64
 }
 
-var errCut = errors.New("connection reset")
+var errDisconnected = errors.New("connection reset")
 
 func newLink(servers ...*view.Views) *link {
-	return &link{servers: servers, cut: make(chan struct{})}
+	return &link{servers: servers, down: make(chan struct{})}
 }
 
-// sever cuts the way, with all that is under way; mend opens it, to the server with this number.
-func (l *link) sever() {
+// disconnect fails the requests in flight, and all new ones until reconnect.
+func (l *link) disconnect() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	close(l.cut)
+	close(l.down)
 }
 
-func (l *link) mend(server int) {
+func (l *link) reconnect(server int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.cut, l.at = make(chan struct{}), server
+	l.down, l.current = make(chan struct{}), server
 }
 
-// turn moves to another server. What is followed on the old one stays there.
-func (l *link) turn(server int) {
+// switchTo sends new requests to another server. Open streams stay on the old one.
+func (l *link) switchTo(server int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.at = server
+	l.current = server
 }
 
-// dial finds the server, and a ctx that ends with the way to it.
+// dial returns the current server, and a context that ends on disconnect.
 func (l *link) dial(ctx context.Context) (*view.Views, context.Context, context.CancelCauseFunc, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	cut := l.cut
+	cut := l.down
 	select {
 	case <-cut:
-		return nil, nil, nil, errCut
+		return nil, nil, nil, errDisconnected
 	default:
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() { // ends with ctx
 		select {
 		case <-cut:
-			cancel(errCut)
+			cancel(errDisconnected)
 		case <-ctx.Done():
 		}
 	}()
-	return l.servers[l.at], ctx, cancel, nil
+	return l.servers[l.current], ctx, cancel, nil
 }
 
 func (l *link) wait(ctx context.Context) error {
-	if l.slow == 0 {
+	if l.latency == 0 {
 		return context.Cause(ctx)
 	}
 	select {
-	case <-time.After(l.slow):
+	case <-time.After(l.latency):
 		return context.Cause(ctx)
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -97,18 +96,18 @@ func (l *link) Fetch(ctx context.Context, q *view.Ask) (*view.Packed, error) {
 	if err := l.wait(ctx); err != nil {
 		return nil, err
 	}
-	p, err := server.Answer(ctx, q.Header, l.depart(q))
+	p, err := server.Answer(ctx, q.Header, l.sendRequest(q))
 	if err == nil {
 		err = l.wait(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return l.arrive(p), nil
+	return l.receiveResponse(p), nil
 }
 
 func (l *link) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Packed) error) error {
-	l.follows.Add(1)
+	l.subscribes.Add(1)
 	server, ctx, cancel, err := l.dial(ctx)
 	if err != nil {
 		return err
@@ -116,11 +115,11 @@ func (l *link) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Packe
 	defer cancel(nil)
 	l.streams.Add(1)
 	defer l.streams.Add(-1)
-	err = server.Stream(ctx, q.Header, l.depart(q), func(p *view.Packed) error {
+	err = server.Stream(ctx, q.Header, l.sendRequest(q), func(p *view.Packed) error {
 		if err := l.wait(ctx); err != nil {
 			return err
 		}
-		return deliver(l.arrive(p))
+		return deliver(l.receiveResponse(p))
 	})
 	if cause := context.Cause(ctx); cause != nil {
 		return cause
@@ -128,15 +127,15 @@ func (l *link) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Packe
 	return err
 }
 
-func (l *link) depart(q *view.Ask) *view.Ask {
-	q = travel(q)
+func (l *link) sendRequest(q *view.Ask) *view.Ask {
+	q = roundTrip(q)
 	if l.legacy.Load() {
 		q.Deltas, q.HaveRows, q.Summary = false, false, nil
 	}
 	return q
 }
 
-func (l *link) arrive(p *view.Packed) *view.Packed {
+func (l *link) receiveResponse(p *view.Packed) *view.Packed {
 	l.received.Add(int64(p.Msgsize()))
 	if p.Resync {
 		l.resyncs.Add(1)
@@ -144,15 +143,15 @@ func (l *link) arrive(p *view.Packed) *view.Packed {
 	if !p.Unchanged {
 		l.bodies.Add(1)
 	}
-	p = travel(p)
+	p = roundTrip(p)
 	if l.legacy.Load() {
 		p.Applied = 0
 	}
 	return p
 }
 
-// travel is what arrives of a message.
-func travel[T any](sent *T) *T {
+// roundTrip encodes and decodes a message.
+func roundTrip[T any](sent *T) *T {
 	b, err := rpc.Append(nil, sent)
 	arrived := new(T)
 	if err == nil {
@@ -164,17 +163,17 @@ func travel[T any](sent *T) *T {
 	return arrived
 }
 
-// A site is an agent without the state, and its servers, which share one state.
-type site struct {
-	*bench // the state, and the first server
-	second *view.Views
-	link   *link
-	agent  *view.Views
+// A cluster is a client agent and two servers that share one state.
+type cluster struct {
+	*testServer // the state, and the first server
+	second      *view.Views
+	link        *link
+	agent       *view.Views
 }
 
-func newSite(t testing.TB, c view.Config) *site {
+func newCluster(t testing.TB, c view.Config) *cluster {
 	t.Helper()
-	s := &site{bench: start(t, view.Config{})}
+	s := &cluster{testServer: start(t, view.Config{})}
 	s.second = view.New(view.Config{Log: s.log, Datacenter: "dc1"})
 	service := &kv.Service{Log: s.log}
 	view.Handle(s.second, kv.GetQuery, service.Get)
@@ -187,14 +186,14 @@ func newSite(t testing.TB, c view.Config) *site {
 	return s
 }
 
-func (s *site) stop() {
+func (s *cluster) stop() {
 	s.agent.Stop()
 	s.views.Stop()
 	s.second.Stop()
 }
 
-// ask reads a key on the agent.
-func (s *site) ask(ctx context.Context, key string, opts view.Options) (view.Answer[[]*kv.Entry], error) {
+// agentRead reads a key on the client agent.
+func (s *cluster) agentRead(ctx context.Context, key string, opts view.Options) (view.Answer[[]*kv.Entry], error) {
 	return view.Read(ctx, s.agent, kv.GetQuery, &opts, kv.Get{Key: key})
 }
 

@@ -56,7 +56,7 @@ type sharedList struct {
 	key  key
 	refs atomic.Int64 // changed under Views.listsMu
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	source rowSource
 	last   list.Evaluation
 	floor  uint64
@@ -67,7 +67,7 @@ type sharedList struct {
 // acquireList returns the shared list for an entry's key. The caller must call its unref.
 func (v *Views) acquireList(q *listQuery, az acl.Authorizer, k key) *sharedList {
 	if q.shared(az, k.args) {
-		k.az = ""
+		k.reader = ""
 	}
 	v.listsMu.Lock()
 	defer v.listsMu.Unlock()
@@ -89,7 +89,7 @@ func (s *sharedList) unref() {
 	}
 }
 
-// refresh applies the commits since the last call. It sets the index, tag and watch of r, and returns the rows.
+// refresh applies the commits since the last call. It sets the index, version and watch of r, and returns the rows.
 func (s *sharedList) refresh(r *Result, az acl.Authorizer) (*rowset.Set, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,13 +100,13 @@ func (s *sharedList) refresh(r *Result, az acl.Authorizer) (*rowset.Set, error) 
 		}
 		s.source = source
 	}
-	tx, tag := s.views.begin() // before the watch is checked, so that the rows are those of tx either way
+	tx, version := s.views.beginEvaluation() // before the watch is checked, so that the rows are those of tx either way
 	if s.watch == nil || s.watch.Fired() {
 		s.last = s.source.Update(tx, s.last)
 		s.floor, s.watch = tx.Floor(), tx.Watch()
 		s.rows.Store(s.last.Rows)
 	}
-	r.index, r.tag, r.watch = max(s.last.Index, s.floor, 1), tag, s.watch
+	r.index, r.version, r.watch = max(s.last.Index, s.floor, 1), version, s.watch
 	r.applied.Store(tx.Applied())
 	return s.last.Rows, nil
 }

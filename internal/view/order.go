@@ -2,96 +2,170 @@ package view
 
 import (
 	"context"
-	"time"
 
 	"lictor/internal/rpc"
-	"lictor/internal/state"
 )
 
 // A cached result never moves back in time because a server lags or has restarted from a snapshot. A response from an
 // earlier Raft index replaces it only if the response passed a leader's read barrier. A restore continues the Raft index,
 // so it counts as newer. A rebuilt cluster starts again at a low index, and becomes visible through the barrier.
 
-// A basis is what a mirror held when a request was sent.
+// A basis is what a remoteEntry held when a request was sent.
 type basis struct {
-	result  *Result  // may be nil
-	applied uint64   // of result, at that time
-	refusal *refusal // may be nil
-	strict  bool     // the response passes a read barrier, so it is no older than the fields above
+	result  *Result // may be nil
+	applied uint64  // of result, at that time
+	denial  *denial // may be nil
+	strict  bool    // the response passes a read barrier, so it is no older than the fields above
 }
 
-// A refusal is the error for which a mirror dropped its result. It stands until a strict response arrives, because a
-// lagging server may still accept a revoked token.
-type refusal struct{ err error }
+// A denial is the error for which an entry dropped its result. It stands until a strict response arrives, because a
+// lagging server may still accept a revoked token. Denials are compared by pointer.
+type denial struct{ err error }
 
-func (m *mirror) basis(strict bool) basis {
-	b := basis{result: m.current.Load(), refusal: m.refusal.Load(), strict: strict}
+func (e *remoteEntry) basis(strict bool) basis {
+	s := e.snapshot.Load()
+	b := basis{result: s.result, denial: s.denial, strict: strict}
 	if b.result != nil {
 		b.applied = b.result.applied.Load()
 	}
 	return b
 }
 
-// supersedes reports whether the response is at least as new as held whatever its index: it is strict, and nothing newer
-// has arrived since the request.
-func (b basis) supersedes(held *Result) bool {
-	return b.strict && b.result != nil && held.applied.Load() == b.applied && (held == b.result || b.applied != 0)
+// A verdict says what a response does to the cache.
+type verdict int
+
+const (
+	replace     verdict = iota // cache the response
+	relabel                    // cache its version, so that its server can send deltas, but keep the position in the log
+	confirm                    // return the cached result, which is known to be current
+	ignore                     // return the cached result, which is newer
+	passThrough                // return the response without caching it: a denial arrived after the request was sent
+	undecided                  // discard the response: only a strict read can order it
+)
+
+// judge orders r, the response to a request sent on this basis, against the cache's current content. It changes nothing.
+func (b basis) judge(r *Result, now *snapshot) verdict {
+	switch cached := now.result; {
+	case now.denial != nil && !b.strict:
+		return undecided
+	case now.denial != nil && now.denial != b.denial, cached == nil && r.published:
+		return passThrough
+	case cached == nil:
+		return replace
+	case r.published || r.version == cached.version:
+		return confirm
+	case r.version.Server == cached.version.Server && r.version.Seq < cached.version.Seq:
+		return ignore
+	case b.supersedes(cached) || !r.precedes(cached):
+		return replace
+	case r.same(cached):
+		return relabel
+	case b.strict:
+		return ignore
+	}
+	return undecided
 }
 
-// precedes reports whether r may come from an earlier state than held.
-func (r *Result) precedes(held *Result) bool {
-	if mine, theirs := r.applied.Load(), held.applied.Load(); mine != 0 && theirs != 0 {
-		return mine < theirs
+// supersedes reports whether the response is at least as new as cached whatever its index: it is strict, and nothing newer
+// has arrived since the request.
+func (b basis) supersedes(cached *Result) bool {
+	return b.strict && b.result != nil && cached.applied.Load() == b.applied && (cached == b.result || b.applied != 0)
+}
+
+// precedes reports whether r may come from an earlier state than other.
+func (r *Result) precedes(other *Result) bool {
+	if a, b := r.applied.Load(), other.applied.Load(); a != 0 && b != 0 {
+		return a < b
 	}
 	// Servers up to 0.2.0 send only the query's index, which an ACL change does not move.
-	return r.served < held.served || r.served == held.served && r.tag.Server != held.tag.Server
+	return r.serverIndex < other.serverIndex || r.serverIndex == other.serverIndex && r.version.Server != other.version.Server
 }
 
-// appliedIndex returns the highest Raft index at which r is known to be the query's result, or 0 if none is known.
-func (r *Result) appliedIndex() uint64 {
-	if r.watch != nil {
-		if now := r.views.Log.DB().Applied(); !r.watch.Fired() {
-			return now
-		}
-	}
-	return r.applied.Load()
-}
-
-// errBehind means that a response was discarded because it may be older than the cached result or refusal.
+// errBehind means that a response was discarded because it may be older than the cached result or denial.
 var errBehind = rpc.Errorf(rpc.NoLeader, "server returned a result older than the cached one")
 
-// fetchBehind completes a stale read whose response was discarded. meta is that response's.
-func (m *mirror) fetchBehind(ctx context.Context, opts state.ReadOptions, meta state.ReadMeta) outcome {
-	if refused := m.refusal.Load(); refused != nil && !meta.KnownLeader {
-		return outcome{err: refused.err}
+// accept applies a response to the cache, and returns the result for the caller, or errBehind.
+func (e *remoteEntry) accept(resp *Packed, rows *rowList, from basis) (*Result, error) {
+	r, err := e.resultOf(resp, rows, from)
+	if err != nil {
+		return nil, err
 	}
-	if meta.KnownLeader && m.current.Load() != nil {
-		m.verify(ctx)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	now := e.snapshot.Load()
+	cached := now.result
+	switch from.judge(r, now) {
+	case undecided:
+		return nil, errBehind
+	case passThrough:
+		return r, nil
+	case ignore:
+		return cached, nil
+	case confirm:
+		if cached.version == resp.Tag && (resp.Applied > cached.applied.Load() || from.supersedes(cached)) {
+			cached.applied.Store(resp.Applied)
+		}
+		r = cached
+	case relabel:
+		r.serverIndex = cached.serverIndex
+		r.applied.Store(cached.applied.Load())
+		fallthrough
+	case replace:
+		e.store(r, cached, len(resp.Body))
 	}
-	if r, age := m.held(); r != nil && (opts.MaxStale <= 0 || age <= opts.MaxStale) {
-		return outcome{result: r, meta: state.ReadMeta{LastContact: age, KnownLeader: meta.KnownLeader}}
-	}
-	out := m.fetch(ctx, state.ReadOptions{})
-	out.meta.Refreshed = true
-	return out
+	e.freshness.confirm(e.views.clock(), resp, from.strict)
+	return r, nil
 }
 
-// verify starts a strict read, unless one is in flight, and waits for it as long as a stale read may. The read continues
-// in the background until it ends or the views stop.
-func (m *mirror) verify(ctx context.Context) {
-	if m.verifying.Swap(true) {
-		return
+// resultOf returns the result that a response names, and decodes it only if it is new. rows is nil for a response with a Body.
+func (e *remoteEntry) resultOf(resp *Packed, rows *rowList, from basis) (r *Result, err error) {
+	switch cached := e.snapshot.Load().result; {
+	case resp.Unchanged && from.result == nil:
+		return nil, rpc.Errorf(rpc.Internal, "server reported %s as unchanged, but no result is cached", e.query.name)
+	case resp.Unchanged:
+		return from.result, nil
+	case cached != nil && cached.version == resp.Tag:
+		return cached, nil
 	}
-	done := make(chan struct{})
-	m.views.spawn(func() {
-		defer close(done)
-		defer m.verifying.Store(false)
-		m.fetch(m.views.ctx, state.ReadOptions{}) // it updates the mirror
-	})
-	select {
-	case <-done:
-	case <-time.After(staleAfter):
-	case <-ctx.Done():
+	index := max(resp.Index, 1)
+	r = &Result{meter: meter{views: e.views}, list: rows, index: index, serverIndex: index, version: resp.Tag,
+		changed: make(chan struct{}), query: e.query, remote: e}
+	r.applied.Store(resp.Applied)
+	if rows == nil {
+		r.value, err = e.query.decode(resp.Body)
+	}
+	return r, err
+}
+
+// store caches r in place of old, which may be nil, and lifts any denial. The caller holds e.mu.
+func (e *remoteEntry) store(r, old *Result, bodySize int) {
+	if old != nil {
+		r.continueRemoteIndex(old, e.waiters > 0)
+		r.inheritHistory(old)
+	}
+	if e.evicted {
+		r.release()
+	}
+	r.published = true
+	e.publish(func(s *snapshot) { s.result, s.denial = r, nil })
+	r.count(bodySize + r.historySize())
+	r.recount()
+}
+
+// deny ends the subscription and drops the result, because the servers reject the request. The caller holds e.mu.
+func (e *remoteEntry) deny(err error) {
+	e.unsubscribe(err)
+	if e.snapshot.Load().result != nil || rpc.CodeOf(err) == rpc.PermissionDenied {
+		e.publish(func(s *snapshot) { s.result, s.denial = nil, &denial{err} })
+	}
+}
+
+// denyFetch is deny for a rejected fetch. It does nothing if the result has changed since the fetch was sent.
+func (e *remoteEntry) denyFetch(from basis, err error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.snapshot.Load().result == from.result && (from.result != nil || rpc.CodeOf(err) == rpc.PermissionDenied) {
+		e.deny(err)
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 	"lictor/kv"
 )
 
-// A restore that changes an answer wakes those who wait for it.
+// A snapshot restore that changes a result wakes its waiters.
 func TestRestoreWakes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := start(t, view.Config{})
@@ -30,13 +30,13 @@ func TestRestoreWakes(t *testing.T) {
 			after time.Duration
 		}
 		got := make(chan woken, 1)
-		begun := time.Now()
+		started := time.Now()
 		go func() {
 			r, err := b.read(context.Background(), "a", now.Index(), time.Minute)
 			if err != nil {
 				panic(err)
 			}
-			got <- woken{string(r.Value()[0].Value), r.Index(), time.Since(begun)}
+			got <- woken{string(r.Value()[0].Value), r.Index(), time.Since(started)}
 		}()
 		synctest.Wait()
 		if err := b.log.DB().Restore(&old); err != nil {
@@ -44,17 +44,17 @@ func TestRestoreWakes(t *testing.T) {
 		}
 		w := <-got
 		if w.after != 0 || w.index <= now.Index() {
-			t.Errorf("woken after %v with %q at index %d, asked for more than %d", w.after, w.value, w.index, now.Index())
+			t.Errorf("woken after %v with %q at index %d, want more than %d", w.after, w.value, w.index, now.Index())
 		}
 	})
 }
 
-// a read through one query never shows less than one through another query has shown before.
+// A read through one query never shows older state than an earlier read through another.
 func TestQueriesAgree(t *testing.T) {
 	b := start(t, view.Config{})
 	defer b.views.Stop()
 	stop := make(chan struct{})
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	var bad atomic.Int64
 	get := func(q int) uint64 {
 		if q == 0 {
@@ -71,7 +71,7 @@ func TestQueriesAgree(t *testing.T) {
 		return r.Value().Entries[0].Flags
 	}
 	for range 4 {
-		all.Go(func() {
+		wg.Go(func() {
 			for {
 				select {
 				case <-stop:
@@ -101,7 +101,7 @@ func TestQueriesAgree(t *testing.T) {
 		tx.Commit()
 	}
 	close(stop)
-	all.Wait()
+	wg.Wait()
 	if n := bad.Load(); n > 0 {
 		t.Errorf("%d reads went back in time", n)
 	}
@@ -111,15 +111,15 @@ func TestStopRacesJoin(t *testing.T) {
 	for range 300 {
 		b := start(t, view.Config{})
 		b.put(t, "a", "1")
-		var all sync.WaitGroup
+		var wg sync.WaitGroup
 		for g := range 4 {
-			all.Go(func() {
+			wg.Go(func() {
 				for i := range 20 {
 					view.Read(context.Background(), b.views, kv.ListQuery, &view.Options{MinIndex: 1 << 40, Wait: time.Millisecond}, kv.List{Prefix: fmt.Sprint(g, i)})
 				}
 			})
 		}
 		b.views.Stop()
-		all.Wait()
+		wg.Wait()
 	}
 }

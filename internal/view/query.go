@@ -6,29 +6,29 @@ import (
 	"lictor/internal/state"
 )
 
-// An Evaluator computes the answer to a query for whoever az stands for, and the log index at which that answer last
-// changed: as narrow as the query allows. Everything that the answer depends on is read through tx.
+// An Evaluator computes a query's result for the permissions az, and the Raft index at which that result last changed, as narrowly
+// as the query allows. It must read all its inputs through tx.
 type Evaluator[A comparable, R any] func(tx *state.Tx, az acl.Authorizer, args *A) (R, uint64, error)
 
-// A Personal is the type A of the arguments of a query whose answer depends on whose token asks, and not only on what that
-// token may do: such answers are shared by those alone who ask with the same token.
+// Personal is implemented by the arguments of a query whose result depends on the token's identity, not only on its permissions.
+// Such results are shared only among requests with the same token.
 type Personal[A any] interface {
-	// By gives the arguments of who asks with the token that has this accessor ID; "" is nobody's.
+	// By returns the arguments for the token with this accessor ID, which is "" if there is no token.
 	By(accessor string) A
 }
 
-// A query is how one is answered.
+// A query is a registered query without its type parameters.
 type query struct {
-	name   string
-	eval   any // an Evaluator
-	types  rpc.Types
-	by     bool                                                                        // its arguments are Personal
-	entry  func(v *Views, az acl.Authorizer, args []byte, oneOff bool) (*entry, error) // finds the live result for encoded arguments
-	ask    func(args any) ([]byte, error)                                              // encodes arguments
-	args   func(body []byte) (any, error)                                              // decodes them
-	encode func(value any) ([]byte, error)
-	decode func(body []byte) (any, error)
-	// observe sees the arguments and answers of those who read the state; nil sees nothing.
+	name       string
+	eval       any // an Evaluator
+	types      rpc.Types
+	isPersonal bool                                                                             // its arguments are Personal
+	entry      func(v *Views, az acl.Authorizer, args []byte, oneOff bool) (*localEntry, error) // returns the entry for encoded arguments
+	encodeArgs func(args any) ([]byte, error)
+	decodeArgs func(body []byte) (any, error)
+	encode     func(value any) ([]byte, error)
+	decode     func(body []byte) (any, error)
+	// observe is set by Observe.
 	observe func(args any, rows int)
 	list    *listQuery  // set by HandleList
 	recent  *recentKeys // set by HandleLookup
@@ -36,95 +36,93 @@ type query struct {
 	throttled bool // set by HandleThrottled
 }
 
-// Handle says how a query is answered. It panics if the name is taken, or if arguments or answers of these types cannot
-// travel. An agent that has no state needs to know its queries, too, for their types; it evaluates none.
+// Handle registers a query. It panics if the name is taken or the types have no RPC encoding. Client agents register their queries
+// too, for the types, and never call eval.
 func Handle[A comparable, R any](v *Views, q rpc.Query[A, R], eval Evaluator[A, R]) {
 	if v.queries[q.Name] != nil {
 		panic("duplicate query name " + q.Name)
 	}
 	var args any = *new(A)
 	_, personal := args.(Personal[A])
-	known := &query{name: q.Name, eval: eval, types: rpc.TypesOf[A, R](q.Name), by: personal}
-	known.entry = func(v *Views, az acl.Authorizer, b []byte, oneOff bool) (*entry, error) {
+	def := &query{name: q.Name, eval: eval, types: rpc.TypesOf[A, R](q.Name), isPersonal: personal}
+	def.entry = func(v *Views, az acl.Authorizer, b []byte, oneOff bool) (*localEntry, error) {
 		var args A
 		if err := rpc.Decode(b, &args); err != nil {
 			return nil, err
 		}
-		return entryOf[A, R](v, known, az, &args, oneOff), nil
+		return entryOf[A, R](v, def, az, &args, oneOff), nil
 	}
-	known.ask = func(args any) ([]byte, error) {
+	def.encodeArgs = func(args any) ([]byte, error) {
 		a := args.(A)
 		return rpc.Append(nil, &a)
 	}
-	known.args = func(body []byte) (any, error) {
+	def.decodeArgs = func(body []byte) (any, error) {
 		var args A
 		err := rpc.Decode(body, &args)
 		return args, err
 	}
-	known.encode = func(value any) ([]byte, error) {
-		answer := value.(R)
-		return rpc.Append(nil, &answer)
+	def.encode = func(value any) ([]byte, error) {
+		result := value.(R)
+		return rpc.Append(nil, &result)
 	}
-	known.decode = func(body []byte) (any, error) {
-		var answer R
-		err := rpc.Decode(body, &answer)
-		return answer, err
+	def.decode = func(body []byte) (any, error) {
+		var result R
+		err := rpc.Decode(body, &result)
+		return result, err
 	}
-	v.queries[q.Name] = known
+	v.queries[q.Name] = def
 }
 
-// Observe reports the arguments and row count of each read of a list query from the state, and of each new stream. Call
-// it before the first read. see must be quick.
-func Observe[A comparable, R any](v *Views, q rpc.Query[A, R], see func(args A, rows int)) {
-	v.queries[q.Name].observe = func(args any, rows int) { see(args.(A), rows) }
+// Observe reports the arguments and row count of each read of a list query from local state, and of each new stream. Call it before
+// the first read. report must be quick.
+func Observe[A comparable, R any](v *Views, q rpc.Query[A, R], report func(args A, rows int)) {
+	v.queries[q.Name].observe = func(args any, rows int) { report(args.(A), rows) }
 }
 
-// observe counts a read of a result, which is nil if there was none.
-func (e *entry) observe(r *Result) {
+// observe counts a read. r is nil if it failed.
+func (e *localEntry) observe(r *Result) {
 	e.views.Counts.Query.Inc()
 	if r != nil && e.query.observe != nil {
 		e.query.observe(e.key.args, r.Len())
 	}
 }
 
-// personal makes arguments those of who asks. In entryOf it would make the stack of each read larger than what the runtime
-// gives to begin with.
+// personalize binds the arguments to the caller's token. Inlined in entryOf, it would grow the stack of each read beyond its
+// initial size.
 //
 //go:noinline
-func personal[A any](args *A, az acl.Authorizer) {
+func personalize[A any](args *A, az acl.Authorizer) {
 	*args = any(*args).(Personal[A]).By(az.Accessor())
 }
 
-// entryOf finds the live result of a query, or makes its entry. oneOff means that the caller will not wait.
-// args is a pointer to keep the stack of a blocking query within 4 KiB.
-func entryOf[A comparable, R any](v *Views, known *query, az acl.Authorizer, args *A, oneOff bool) *entry {
-	if known.by {
-		personal(args, az)
+// entryOf returns the entry of a query, and creates it if needed. oneOff means that the caller will not wait. args is a pointer to
+// keep the stack of a blocking query within 4 KiB.
+func entryOf[A comparable, R any](v *Views, def *query, az acl.Authorizer, args *A, oneOff bool) *localEntry {
+	if def.isPersonal {
+		personalize(args, az)
 	}
-	k := key{known.name, az.ID(), "", *args}
+	k := key{def.name, az.ID(), "", *args}
 	if found, ok := v.entries.Load(k); ok {
-		e := found.(*entry)
-		if !e.used.Load() {
-			e.used.Store(true)
-		}
+		e := found.(*localEntry)
+		e.markUsed()
 		return e
 	}
-	return newEntry[A, R](v, known, az, k, oneOff)
+	return newEntry[A, R](v, def, az, k, oneOff)
 }
 
-func newEntry[A comparable, R any](v *Views, known *query, az acl.Authorizer, k key, oneOff bool) *entry {
-	e := &entry{views: v, key: k, query: known, gone: oneOff && known.skipsCache(k)}
-	if known.list != nil {
-		e.shared = v.acquireList(known.list, az, k)
+func newEntry[A comparable, R any](v *Views, def *query, az acl.Authorizer, k key, oneOff bool) *localEntry {
+	e := &localEntry{slot: slot{views: v, key: k, query: def, evicted: oneOff && def.skipsCache(k)}}
+	if def.list != nil {
+		e.shared = v.acquireList(def.list, az, k)
 		e.eval = e.shared.evaluator(az)
 	} else {
-		e.eval = wholeEvaluator(known.eval.(Evaluator[A, R]), az, k.args.(A), !e.gone)
+		e.eval = wholeEvaluator(def.eval.(Evaluator[A, R]), az, k.args.(A), !e.evicted)
 	}
-	if e.gone {
+	if e.evicted {
 		return e
 	}
 	e.keySize = k.size()
-	winner := v.add(k, e, e.keySize).(*entry)
+	winner := v.add(k, e, e.keySize).(*localEntry)
 	if winner != e && e.shared != nil {
 		e.shared.unref()
 	}
@@ -135,26 +133,26 @@ func newEntry[A comparable, R any](v *Views, known *query, az acl.Authorizer, k 
 // watch channel in the state.
 func wholeEvaluator[A comparable, R any](eval Evaluator[A, R], az acl.Authorizer, args A, watched bool) func(*Result) error {
 	return func(r *Result) error {
-		tx, tag := r.views.begin()
+		tx, version := r.views.beginEvaluation()
 		if !watched {
 			tx = tx.Unwatched()
 		}
 		value, index, err := eval(tx, az, &args)
-		r.value, r.index, r.watch, r.tag = value, max(index, tx.Floor(), 1), tx.Watch(), tag
+		r.value, r.index, r.watch, r.version = value, max(index, tx.Floor(), 1), tx.Watch(), version
 		r.applied.Store(tx.Applied())
 		return err
 	}
 }
 
-// find finds the query with this name.
+// find returns the registered query with this name.
 func (v *Views) find(name string) (*query, error) {
-	if known := v.queries[name]; known != nil {
-		return known, nil
+	if def := v.queries[name]; def != nil {
+		return def, nil
 	}
 	return nil, rpc.Errorf(rpc.NotImplemented, "unknown query %q", name)
 }
 
-// Types are the types of the arguments and replies of all queries, by name: for who looks at the protocol as a whole.
+// Types returns the argument and result types of all queries by name, for protocol checks.
 func (v *Views) Types() map[string]rpc.Types {
 	all := map[string]rpc.Types{}
 	for name, q := range v.queries {

@@ -124,7 +124,7 @@ func TestStreamAppliesACLChangeAfterFetchOvertookIt(t *testing.T) {
 	})
 }
 
-func TestUnchangedResponseAfterRefusal(t *testing.T) {
+func TestUnchangedResponseAfterDenial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		p.apply(&kv.Put{Key: "a"})
@@ -174,15 +174,15 @@ func TestStreamMovesToTheServerThatAnswersFetches(t *testing.T) {
 			p.apply(&kv.Put{Key: fmt.Sprint(i)})
 		}
 		p.keys(p.client, cached)
-		p.turn(1) // the preferred server is back after a restart
+		p.switchTo(1) // the preferred server is back after a restart
 		p.keys(p.client, view.Options{})
 		time.Sleep(time.Minute)
 
 		p.received.Store(0)
 		p.apply(&kv.Put{Key: "a"})
 		p.keys(p.client, view.Options{})
-		if n := p.received.Load(); n > 500 || p.follows.Load() != 2 || p.streams.Load() != 1 {
-			t.Errorf("one change took %d bytes; %d streams were opened and %d are open", n, p.follows.Load(), p.streams.Load())
+		if n := p.received.Load(); n > 500 || p.subscribes.Load() != 2 || p.streams.Load() != 1 {
+			t.Errorf("one change took %d bytes; %d streams were opened and %d are open", n, p.subscribes.Load(), p.streams.Load())
 		}
 	})
 }

@@ -4,40 +4,37 @@ import (
 	"context"
 
 	"lictor/internal/rpc"
-	"lictor/internal/state"
 )
 
-// relayOnce answers a query of another agent that is about another datacenter. Those who ask the same at the same moment,
-// whichever agents they are, may share a question (see fetch).
+// relayOnce serves another agent's fetch for a remote datacenter. Concurrent fetches are coalesced across agents.
 func (v *Views) relayOnce(ctx context.Context, h rpc.Header, q *Ask) (*Packed, error) {
-	m, err := v.relayed(h, q)
+	m, err := v.relayedEntry(h, q)
 	if err != nil {
 		return nil, err
 	}
-	out := m.beyond(ctx, q)
+	out := m.fetchForRelay(ctx, q)
 	if out.err != nil {
 		return nil, out.err
 	}
-	return recipientOf(q).update(out.result, out.meta, m.left())
+	return recipientOf(q).update(out.result, out.meta, m.tokenTTL())
 }
 
-// relay sends another agent the answer to a query about another datacenter, now and after each change. All who follow the
-// same result share one stream from there.
+// relay serves another agent's stream for a remote datacenter. All subscribers of a result share one upstream stream.
 func (v *Views) relay(ctx context.Context, h rpc.Header, q *Ask, send func(*Packed) error) error {
-	m, err := v.relayed(h, q)
+	m, err := v.relayedEntry(h, q)
 	if err != nil {
 		return err
 	}
-	out := m.beyond(ctx, q)
+	out := m.fetchForRelay(ctx, q)
 	if out.err != nil {
 		return out.err
 	}
-	if !m.join() {
-		return state.ErrStopped
+	if err := m.join(); err != nil {
+		return err
 	}
 	defer m.leave()
 	for to := recipientOf(q); ; {
-		p, err := to.update(out.result, out.meta, m.left())
+		p, err := to.update(out.result, out.meta, m.tokenTTL())
 		if err != nil {
 			return err
 		}
@@ -50,30 +47,31 @@ func (v *Views) relay(ctx context.Context, h rpc.Header, q *Ask, send func(*Pack
 	}
 }
 
-// beyond is fetch for who may hold a result that it has through another server. Where that is younger than the one here, both are of one
-// server there, and of other rights: as the asker takes the younger one for the newest, that server has to make one for it.
-func (m *mirror) beyond(ctx context.Context, q *Ask) outcome {
+// fetchForRelay is fetch for a client that may hold a later version, obtained through another relay from the same remote server
+// under the token's previous permissions. The client would prefer that version, so the remote server is made to evaluate a newer
+// one (see localEntry.newerThan).
+func (m *remoteEntry) fetchForRelay(ctx context.Context, q *Ask) outcome {
 	out := m.fetch(ctx, q.ReadOptions)
-	if out.err != nil || out.result.tag.Server != q.Have.Server || out.result.tag.Seq >= q.Have.Seq {
+	if out.err != nil || out.result.version.Server != q.Have.Server || out.result.version.Seq >= q.Have.Seq {
 		return out
 	}
-	again := m.asking(q.ReadOptions, nil)
-	again.Have = q.Have
-	if _, err := m.views.Source.Fetch(ctx, again); err != nil {
+	req := m.newRequest(q.ReadOptions, nil)
+	req.Have = q.Have
+	if _, err := m.views.Source.Fetch(ctx, req); err != nil {
 		return outcome{err: err}
 	}
 	return m.fetch(ctx, q.ReadOptions)
 }
 
-// relayed finds the mirror of what another agent asks for.
-func (v *Views) relayed(h rpc.Header, q *Ask) (*mirror, error) {
-	known, err := v.find(q.Query)
+// relayedEntry returns the entry for another agent's request.
+func (v *Views) relayedEntry(h rpc.Header, q *Ask) (*remoteEntry, error) {
+	def, err := v.find(q.Query)
 	if err != nil {
 		return nil, err
 	}
-	args, err := known.args(q.Args)
+	args, err := def.decodeArgs(q.Args)
 	if err != nil {
 		return nil, err
 	}
-	return v.mirror(known, rpc.Header{Token: h.Token, Datacenter: h.Datacenter}, args)
+	return v.remoteEntryFor(def, rpc.Header{Token: h.Token, Datacenter: h.Datacenter}, args)
 }

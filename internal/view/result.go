@@ -9,12 +9,12 @@ import (
 	"lictor/internal/state"
 )
 
-// A Result is the answer to a query as of one change. It is shared by all who ask.
+// A Result is one version of a query's result. It is shared by all its readers.
 type Result struct {
 	meter
 	index   uint64
-	applied atomic.Uint64 // see appliedIndex; for a result from a server, changed under mirror.mu
-	tag     Tag
+	applied atomic.Uint64 // see appliedIndex; for a result from a server, changed under remoteEntry.mu
+	version Version
 	changed chan struct{} // closed once there is a Result with a higher index
 	query   *query
 
@@ -22,53 +22,84 @@ type Result struct {
 	joined sync.Once // guards value for a list
 	list   *rowList  // nil for other queries, and for a list from a server without delta support
 
-	watch  *state.WatchSet // set if this agent evaluated the result
-	mirror *mirror         // set if it came from a server
-	served uint64          // the index that the server sent
+	watch       *state.WatchSet // set if this agent evaluated the result
+	remote      *remoteEntry    // set if it came from a server
+	serverIndex uint64          // the index that the server sent
 
-	published bool // it is or was the mirror's current result; guarded by mirror.mu
+	published bool // it is or was the cached result; guarded by remoteEntry.mu
 
-	sent    atomic.Bool // another agent has the rows
-	history []version   // newest first
+	sent    atomic.Bool  // another agent has the rows
+	history []heldResult // newest first
 
 	plain, gzipped body
-	wire           body // for Packed.Body
+	wire           body // for Response.Body
 }
 
-// Index is the log index at which the answer last changed; at least 1.
+// Index returns the Raft index at which the result last changed. It is at least 1.
 func (r *Result) Index() uint64 { return r.index }
 
-// Fresh tells whether the result still is what the query would give, as far as this agent can know: one that came from
-// servers is fresh until the next one comes, even if that cannot be because the servers are away.
+// Fresh reports whether the result is still current, as far as this agent knows. A subscribed result from a server is fresh until
+// the next one arrives, even while the servers are unreachable.
 func (r *Result) Fresh() bool {
-	if r.mirror != nil {
-		return r.mirror.shows(r)
+	if r.remote != nil {
+		return r.remote.isCurrent(r)
 	}
 	return r.watch != nil && !r.watch.Fired()
 }
 
-// packed returns the whole result in its RPC encoding, which is made once.
-func (r *Result) packed() ([]byte, error) {
+// rpcBody returns the whole result in its RPC encoding, which is made once.
+func (r *Result) rpcBody() ([]byte, error) {
 	b := &r.wire
 	b.once.Do(func() {
-		b.part.Data, b.err = r.query.encode(r.whole())
+		b.part.Data, b.err = r.query.encode(r.fullValue())
 		r.count(len(b.part.Data))
 	})
 	return b.part.Data, b.err
 }
 
-// follow makes the index of r continue that of the result before it: it never goes back, and where somebody waits and
-// the answer is the same to the letter, it stands still, so that nobody is woken. After a restore of older state all are.
-func (r *Result) follow(old *Result, waited bool) {
+// continueIndex keeps the index of a local result from going back. If there are waiters and the content is identical, the index
+// stays, so that none wakes. A snapshot restore always raises it.
+func (r *Result) continueIndex(old *Result, hasWaiters bool) {
 	if old.watch != nil && old.watch.Abandoned() {
 		r.index = max(r.index, old.index+1)
 		return
 	}
 	r.index = max(r.index, old.index)
-	if r.index > old.index && !(waited && r.same(old)) {
+	if r.index > old.index && !(hasWaiters && r.same(old)) {
 		return
 	}
 	r.index, r.changed = old.index, old.changed
+}
+
+// continueRemoteIndex is continueIndex for a result from a server. If the server's index is not above old's, as after a
+// restore or on a lagging server, the index rises only if the content differs. With waiters the content is compared even
+// at an equal server index, because the token's permissions may have changed.
+func (r *Result) continueRemoteIndex(old *Result, hasWaiters bool) {
+	switch {
+	case !hasWaiters && r.serverIndex == old.serverIndex, (hasWaiters || r.serverIndex <= old.index) && r.same(old):
+		r.index, r.changed = old.index, old.changed
+	case r.serverIndex <= old.index:
+		r.index = old.index + 1
+	}
+}
+
+// retire removes r from the cache size once next, which may be nil, has replaced it. It wakes r's waiters unless next has
+// taken them over.
+func (r *Result) retire(next *Result) {
+	r.release()
+	if next == nil || next.changed != r.changed {
+		close(r.changed)
+	}
+}
+
+// appliedIndex returns the highest Raft index at which r is known to be the query's result, or 0 if none is known.
+func (r *Result) appliedIndex() uint64 {
+	if r.watch != nil {
+		if now := r.views.Log.DB().Applied(); !r.watch.Fired() {
+			return now
+		}
+	}
+	return r.applied.Load()
 }
 
 // same reports whether callers cannot tell the results apart, by body or by headers.
@@ -81,7 +112,7 @@ func (r *Result) same(old *Result) bool {
 	}
 	a, err := old.JSON()
 	b, err2 := r.JSON()
-	return err == nil && err2 == nil && bytes.Equal(a, b) && sameOmitted(r.whole(), old.whole())
+	return err == nil && err2 == nil && bytes.Equal(a, b) && sameOmitted(r.fullValue(), old.fullValue())
 }
 
 // sameOmitted compares the top-level fields that JSON omits, such as whether a prepared query fails over. a and b have the

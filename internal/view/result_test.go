@@ -21,7 +21,7 @@ func (listOnly) Allow(_ acl.Resource, _ string, access acl.Access) bool { return
 func (listOnly) ID() string                                             { return "list only" }
 
 func TestCachedListLearnsOfAHiddenRow(t *testing.T) {
-	inBubble(t, view.Config{}, func(t *testing.T, s *site) {
+	withCluster(t, view.Config{}, func(t *testing.T, s *cluster) {
 		s.views.Resolve = func(context.Context, string) (acl.Authorizer, error) { return listOnly{acl.AllowAll()}, nil }
 		for _, want := range []bool{false, true} {
 			if got := must(view.Read(t.Context(), s.agent, kv.ListQuery, &cached, kv.List{Prefix: "b"})).Filtered(); got != want {
@@ -36,7 +36,7 @@ func TestCachedListLearnsOfAHiddenRow(t *testing.T) {
 func TestCachedResultLearnsOfAFieldThatJSONOmits(t *testing.T) {
 	type result = *preparedquery.Response
 	query := rpc.Query[kv.Get, result]{Name: "Test.Omitted"}
-	inBubble(t, view.Config{}, func(t *testing.T, s *site) {
+	withCluster(t, view.Config{}, func(t *testing.T, s *cluster) {
 		view.Handle(s.views, query, func(tx *state.Tx, _ acl.Authorizer, q *kv.Get) (result, uint64, error) {
 			return &preparedquery.Response{FailsOver: kv.Entries.Get(tx, q.Key) != nil}, tx.Changed(kv.Entries.Name()), nil
 		})
@@ -52,11 +52,11 @@ func TestCachedResultLearnsOfAFieldThatJSONOmits(t *testing.T) {
 }
 
 func TestHit(t *testing.T) {
-	inBubble(t, view.Config{FollowIdle: time.Minute}, func(t *testing.T, s *site) {
+	withCluster(t, view.Config{IdleTimeout: time.Minute}, func(t *testing.T, s *cluster) {
 		check := func(step string, opts view.Options, onServer, onClient bool) {
 			t.Helper()
 			server := must(view.Read(t.Context(), s.second, kv.GetQuery, &opts, kv.Get{Key: "a"}))
-			if client := must(s.ask(t.Context(), "a", opts)); server.Hit != onServer || client.Hit != onClient {
+			if client := must(s.agentRead(t.Context(), "a", opts)); server.Hit != onServer || client.Hit != onClient {
 				t.Errorf("%s: hit is %t on a server and %t on a client agent", step, server.Hit, client.Hit)
 			}
 			synctest.Wait()
@@ -69,7 +69,7 @@ func TestHit(t *testing.T) {
 		check("after a write", cached, false, true)
 		time.Sleep(time.Hour)
 		check("after the subscription has ended", cached, true, false)
-		s.link.sever()
+		s.link.disconnect()
 		check("during an outage", cached, true, true)
 	})
 }

@@ -30,7 +30,7 @@ func (restarted) Fresh(_ context.Context, opts state.ReadOptions) (state.ReadMet
 
 // addServer adds a server with a state of its own, in which key "a" was set to each of values. It returns the server's
 // number for the link.
-func (s *site) addServer(t *testing.T, values ...string) (*bench, int) {
+func (s *cluster) addServer(t *testing.T, values ...string) (*testServer, int) {
 	b := start(t, view.Config{})
 	t.Cleanup(b.views.Stop)
 	for _, v := range values {
@@ -41,7 +41,7 @@ func (s *site) addServer(t *testing.T, values ...string) (*bench, int) {
 }
 
 // restore replaces the state as a snapshot restore at a Raft index does.
-func (b *bench) restore(t *testing.T, snapshot []byte, index uint64) {
+func (b *testServer) restore(t *testing.T, snapshot []byte, index uint64) {
 	file := must(os.Create(filepath.Join(t.TempDir(), "state")))
 	defer file.Close()
 	must(file.Write(snapshot))
@@ -58,11 +58,11 @@ var (
 )
 
 // eachStaleRead runs a test for each kind of stale read, with current servers and with those that send no Raft index.
-func eachStaleRead(t *testing.T, test func(t *testing.T, s *site, opts view.Options)) {
+func eachStaleRead(t *testing.T, test func(t *testing.T, s *cluster, opts view.Options)) {
 	for name, opts := range map[string]view.Options{"plain": stale, "cached": staleCached, "blocking": staleBlocking} {
 		for _, legacy := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s/legacy=%t", name, legacy), func(t *testing.T) {
-				inBubble(t, view.Config{}, func(t *testing.T, s *site) {
+				withCluster(t, view.Config{}, func(t *testing.T, s *cluster) {
 					s.link.legacy.Store(legacy)
 					test(t, s, opts)
 				})
@@ -72,37 +72,37 @@ func eachStaleRead(t *testing.T, test func(t *testing.T, s *site, opts view.Opti
 }
 
 func TestRestartedServerDoesNotRewind(t *testing.T) {
-	eachStaleRead(t, func(t *testing.T, s *site, opts view.Options) {
+	eachStaleRead(t, func(t *testing.T, s *cluster, opts view.Options) {
 		s.put(t, "a", "2")
-		must(s.ask(t.Context(), "a", opts))
+		must(s.agentRead(t.Context(), "a", opts))
 		old, n := s.addServer(t, "1")
 		old.views.Log = restarted{old.log}
-		s.link.sever()
-		s.link.mend(n)
+		s.link.disconnect()
+		s.link.reconnect(n)
 		for range 20 {
 			time.Sleep(time.Minute)
-			if a, err := s.ask(t.Context(), "a", opts); value(a) != "2" || a.Index() != 11 || a.LastContact < 59*time.Second {
+			if a, err := s.agentRead(t.Context(), "a", opts); value(a) != "2" || a.Index() != 11 || a.LastContact < 59*time.Second {
 				t.Fatalf("%q at %d, last contact %v, %v", value(a), a.Index(), a.LastContact, err)
 			}
 		}
 		opts.MaxStale = time.Second
-		if a, err := s.ask(t.Context(), "a", opts); !errors.Is(err, state.ErrNoLeader) {
+		if a, err := s.agentRead(t.Context(), "a", opts); !errors.Is(err, state.ErrNoLeader) {
 			t.Errorf("with max_stale: %q, %v", value(a), err)
 		}
 	})
 }
 
 func TestRebuiltClusterBecomesVisible(t *testing.T) {
-	eachStaleRead(t, func(t *testing.T, s *site, opts view.Options) {
+	eachStaleRead(t, func(t *testing.T, s *cluster, opts view.Options) {
 		s.put(t, "a", "2")
 		s.put(t, "a", "3")
-		must(s.ask(t.Context(), "a", opts))
+		must(s.agentRead(t.Context(), "a", opts))
 		rebuilt, n := s.addServer(t, "new")
-		s.link.sever()
-		s.link.mend(n)
+		s.link.disconnect()
+		s.link.reconnect(n)
 		for i, want := range []string{"new", "newer"} {
 			time.Sleep(time.Second)
-			if a, err := s.ask(t.Context(), "a", opts); value(a) != want || a.Index() != uint64(13+i) {
+			if a, err := s.agentRead(t.Context(), "a", opts); value(a) != want || a.Index() != uint64(13+i) {
 				t.Errorf("%q at %d, %v; want %q", value(a), a.Index(), err, want)
 			}
 			rebuilt.put(t, "a", "newer")
@@ -111,21 +111,21 @@ func TestRebuiltClusterBecomesVisible(t *testing.T) {
 }
 
 func TestRevokedTokenStaysRevoked(t *testing.T) {
-	eachStaleRead(t, func(t *testing.T, s *site, opts view.Options) {
-		must(s.ask(t.Context(), "a", opts))
+	eachStaleRead(t, func(t *testing.T, s *cluster, opts view.Options) {
+		must(s.agentRead(t.Context(), "a", opts))
 		s.second.Resolve = func(context.Context, string) (acl.Authorizer, error) { return nil, acl.ErrNotFound }
 		old, n := s.addServer(t, "1")
 		old.views.Log = restarted{old.log}
 		for _, server := range []int{1, n, n} {
-			s.link.sever()
-			s.link.mend(server)
+			s.link.disconnect()
+			s.link.reconnect(server)
 			time.Sleep(time.Minute)
-			if a, err := s.ask(t.Context(), "a", opts); !errors.Is(err, acl.ErrNotFound) {
+			if a, err := s.agentRead(t.Context(), "a", opts); !errors.Is(err, acl.ErrNotFound) {
 				t.Fatalf("server %d: %q, %v", server, value(a), err)
 			}
 		}
-		s.link.turn(0) // a restore has brought the token back
-		if a, err := s.ask(t.Context(), "a", opts); value(a) != "1" {
+		s.link.switchTo(0) // a restore has brought the token back
+		if a, err := s.agentRead(t.Context(), "a", opts); value(a) != "1" {
 			t.Errorf("with a leader that accepts the token: %v", err)
 		}
 	})
@@ -133,14 +133,14 @@ func TestRevokedTokenStaysRevoked(t *testing.T) {
 
 // A policy change does not move the query's index, so that index cannot order the results before and after it.
 func TestRemovedPermissionStaysRemoved(t *testing.T) {
-	eachStaleRead(t, func(t *testing.T, s *site, opts view.Options) {
+	eachStaleRead(t, func(t *testing.T, s *cluster, opts view.Options) {
 		s.put(t, "policy", "deny")
 		s.views.Resolve = func(context.Context, string) (acl.Authorizer, error) { return listOnly{acl.AllowAll()}, nil }
 		old, n := s.addServer(t, "1")
 		old.views.Log = restarted{old.log}
 		for _, server := range []int{0, n} {
-			s.link.sever()
-			s.link.mend(server)
+			s.link.disconnect()
+			s.link.reconnect(server)
 			time.Sleep(time.Minute)
 			if a, err := view.Read(t.Context(), s.agent, kv.ListQuery, &opts, kv.List{Prefix: "a"}); err != nil || a.Len() != 0 {
 				t.Fatalf("server %d reveals the key, or fails: %v", server, err)
@@ -151,38 +151,38 @@ func TestRemovedPermissionStaysRemoved(t *testing.T) {
 
 // A lagging server first agrees with the cached value, and then applies a write that has long been overwritten.
 func TestLaggingServerReplaysOldWrites(t *testing.T) {
-	inBubble(t, view.Config{}, func(t *testing.T, s *site) {
+	withCluster(t, view.Config{}, func(t *testing.T, s *cluster) {
 		s.put(t, "b", "1")
 		must(s.log.Apply(t.Context(), &kv.Delete{Key: "b"}))
-		must(s.ask(t.Context(), "b", view.Options{}))
+		must(s.agentRead(t.Context(), "b", view.Options{}))
 		old, n := s.addServer(t, "1")
 		old.views.Log = restarted{old.log}
-		s.link.turn(n)
-		must(s.ask(t.Context(), "b", stale))
+		s.link.switchTo(n)
+		must(s.agentRead(t.Context(), "b", stale))
 		old.put(t, "b", "1")
-		if a, err := s.ask(t.Context(), "b", stale); value(a) != "" || err != nil {
+		if a, err := s.agentRead(t.Context(), "b", stale); value(a) != "" || err != nil {
 			t.Errorf("the deleted key is %q, %v", value(a), err)
 		}
 	})
 }
 
 func TestRestoreIsVisibleWithoutALeader(t *testing.T) {
-	inBubble(t, view.Config{}, func(t *testing.T, s *site) {
+	withCluster(t, view.Config{}, func(t *testing.T, s *cluster) {
 		var snapshot bytes.Buffer
 		must(s.log.DB().Snapshot().WriteTo(&snapshot))
 		s.put(t, "a", "2")
-		must(s.ask(t.Context(), "a", stale))
+		must(s.agentRead(t.Context(), "a", stale))
 		s.restore(t, snapshot.Bytes(), 20)
 		s.second.Log = restarted{s.log}
-		s.link.turn(1)
-		if a, err := s.ask(t.Context(), "a", stale); value(a) != "1" || a.Index() != 20 {
+		s.link.switchTo(1)
+		if a, err := s.agentRead(t.Context(), "a", stale); value(a) != "1" || a.Index() != 20 {
 			t.Errorf("%q at %d, %v", value(a), a.Index(), err)
 		}
 	})
 }
 
 func TestRelayDoesNotRewind(t *testing.T) {
-	inBubble(t, view.Config{}, func(t *testing.T, s *site) {
+	withCluster(t, view.Config{}, func(t *testing.T, s *cluster) {
 		relay := view.New(view.Config{Log: s.log, Source: s.link, Datacenter: "dc2"})
 		defer relay.Stop()
 		view.Handle(relay, kv.GetQuery, (&kv.Service{}).Get)
@@ -192,7 +192,7 @@ func TestRelayDoesNotRewind(t *testing.T) {
 		old, n := s.addServer(t, "1")
 		old.views.Log = restarted{old.log}
 		for _, server := range []int{0, n, n} {
-			s.link.turn(server)
+			s.link.switchTo(server)
 			agent := view.New(view.Config{Source: newLink(relay), Datacenter: "dc2"})
 			defer agent.Stop()
 			view.Handle(agent, kv.GetQuery, (&kv.Service{}).Get)

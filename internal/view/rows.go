@@ -77,8 +77,8 @@ func (r *Result) Filtered() bool {
 	return ok && reflect.Indirect(reflect.ValueOf(value)).IsValid() && value.FilteredByACLs()
 }
 
-// whole returns the result as the query's Go type. For a list, the first call costs one step per row.
-func (r *Result) whole() any {
+// fullValue returns the result as the query's Go type. For a list, the first call costs one step per row.
+func (r *Result) fullValue() any {
 	if r.list != nil {
 		r.joined.Do(func() {
 			rows := r.list.rows()

@@ -12,18 +12,18 @@ import (
 	"lictor/internal/state"
 )
 
-// Answer answers a query of another agent, as fresh as it wants it, from the result that local reads share.
+// Answer serves a fetch from another agent, in the request's consistency mode, from the result that local reads share.
 func (v *Views) Answer(ctx context.Context, h rpc.Header, q *Ask) (*Packed, error) {
-	if v.mirrors(h) {
+	if v.isRemoteDatacenter(h) {
 		return v.relayOnce(ctx, h, q)
 	}
-	e, az, meta, err := v.asked(ctx, h, q, true)
+	e, az, meta, err := v.entryForRequest(ctx, h, q, true)
 	if err != nil {
 		return nil, err
 	}
 	r, err := e.fresh()
 	if err == nil {
-		r, err = e.beyond(q.Have, r)
+		r, err = e.newerThan(q.Have, r)
 	}
 	e.observe(r)
 	if err != nil {
@@ -32,53 +32,52 @@ func (v *Views) Answer(ctx context.Context, h rpc.Header, q *Ask) (*Packed, erro
 	return recipientOf(q).update(r, meta, acl.Left(az))
 }
 
-// asked finds what another agent asks for, once the state is as fresh as it wants it.
-func (v *Views) asked(ctx context.Context, h rpc.Header, q *Ask, oneOff bool) (*entry, acl.Authorizer, state.ReadMeta, error) {
-	az, meta, err := v.admit(ctx, h, q.ReadOptions)
+// entryForRequest runs prepareRead for another agent's request and returns its entry.
+func (v *Views) entryForRequest(ctx context.Context, h rpc.Header, q *Ask, oneOff bool) (*localEntry, acl.Authorizer, state.ReadMeta, error) {
+	az, meta, err := v.prepareRead(ctx, h, q.ReadOptions)
 	if err != nil {
 		return nil, az, meta, err
 	}
-	known, err := v.find(q.Query)
+	def, err := v.find(q.Query)
 	if err != nil {
 		return nil, az, meta, err
 	}
-	e, err := known.entry(v, az, q.Args, oneOff)
+	e, err := def.entry(v, az, q.Args, oneOff)
 	return e, az, meta, err
 }
 
-// contact is how long a server may be without a leader before it sends away those who follow a result, and how often it
-// looks: they find a better one.
-const contact = 5 * time.Second
+// leaderCheckInterval is how often a stream checks for a leader, and how long the server may lack one before it ends the stream, so
+// that the subscriber moves to another server.
+const leaderCheckInterval = 5 * time.Second
 
-// Stream sends another agent the answer to a query, as fresh as it wants it, and again each time that a blocking query
-// for it would end. What changes while send blocks is sent as one. It returns when ctx ends or send fails, when the
-// query does, or when this server has lost its leader.
+// Stream sends another agent the result of a query, and again whenever a blocking query for it would return. Changes while send
+// blocks are coalesced. It returns when ctx ends, send or the query fails, or this server has lost its leader.
 func (v *Views) Stream(ctx context.Context, h rpc.Header, q *Ask, send func(*Packed) error) error {
-	if v.mirrors(h) {
+	if v.isRemoteDatacenter(h) {
 		return v.relay(ctx, h, q, send)
 	}
-	look := time.NewTicker(contact - rand.N(contact/5))
-	defer look.Stop()
-	for to := (&follower{recipientOf(q), q.Have, look.C, send}); ; {
-		ended, err := v.stream(ctx, h, q, to)
-		if !ended || err != nil {
+	leaderCheck := time.NewTicker(leaderCheckInterval - rand.N(leaderCheckInterval/5))
+	defer leaderCheck.Stop()
+	for to := (&subscriber{recipientOf(q), q.Have, leaderCheck.C, send}); ; {
+		tokenChanged, err := v.stream(ctx, h, q, to)
+		if !tokenChanged || err != nil {
 			return err
 		}
-		q.Consistency = state.Stale // it has begun fresh
+		q.Consistency = state.Stale // local state only moves forward from the first read
 	}
 }
 
-// A follower is who is sent a result and its changes.
-type follower struct {
+// A subscriber is the agent at the other end of a stream.
+type subscriber struct {
 	*recipient
-	newest Tag // the highest tag that the agent may hold; a fetch can be ahead of the stream
-	look   <-chan time.Time
-	send   func(*Packed) error
+	newest      Version // the highest version that the agent may hold; a fetch can be ahead of the stream
+	leaderCheck <-chan time.Time
+	send        func(*Packed) error
 }
 
-// stream is Stream until what the follower's token may do has to be looked up again.
-func (v *Views) stream(ctx context.Context, h rpc.Header, q *Ask, to *follower) (ended bool, err error) {
-	e, az, meta, err := v.asked(ctx, h, q, false)
+// stream is Stream until the subscriber's token must be resolved again.
+func (v *Views) stream(ctx context.Context, h rpc.Header, q *Ask, to *subscriber) (tokenChanged bool, err error) {
+	e, az, meta, err := v.entryForRequest(ctx, h, q, false)
 	if err != nil {
 		return false, err
 	}
@@ -88,7 +87,7 @@ func (v *Views) stream(ctx context.Context, h rpc.Header, q *Ask, to *follower) 
 		return false, acl.Reworded(err, az)
 	}
 	defer e.leave()
-	if r, err = e.beyond(to.newest, r); err != nil {
+	if r, err = e.newerThan(to.newest, r); err != nil {
 		return false, acl.Reworded(err, az)
 	}
 	for {
@@ -99,8 +98,8 @@ func (v *Views) stream(ctx context.Context, h rpc.Header, q *Ask, to *follower) 
 		if err = to.send(p); err != nil || p.Resync {
 			return false, err
 		}
-		if meta, err = v.await(ctx, r, to.look, acl.Ended(az)); errors.Is(err, errEnded) {
-			to.newest = cmp.Or(e.current.Load(), r).tag
+		if meta, err = v.awaitChange(ctx, r, to.leaderCheck, acl.Ended(az)); errors.Is(err, errTokenChanged) {
+			to.newest = cmp.Or(e.current.Load(), r).version
 			return true, nil
 		} else if err != nil {
 			return false, err
@@ -111,22 +110,22 @@ func (v *Views) stream(ctx context.Context, h rpc.Header, q *Ask, to *follower) 
 	}
 }
 
-// errEnded tells that the reader's token has to be looked at.
-var errEnded = errors.New("ACL token changed")
+// errTokenChanged means that the token must be resolved again before the next result is delivered.
+var errTokenChanged = errors.New("ACL token changed")
 
-// await blocks until the result has changed. At each tick of look it makes sure that there still is a leader.
-func (v *Views) await(ctx context.Context, r *Result, look <-chan time.Time, ended <-chan struct{}) (state.ReadMeta, error) {
+// awaitChange blocks until r is superseded. It fails if a leader check does, or if the token changes.
+func (v *Views) awaitChange(ctx context.Context, r *Result, leaderCheck <-chan time.Time, tokenChanged <-chan struct{}) (state.ReadMeta, error) {
 	for {
 		select {
 		case <-r.changed:
-			if isClosed(ended) { // in the same moment
-				return state.ReadMeta{}, errEnded
+			if isClosed(tokenChanged) { // both were ready
+				return state.ReadMeta{}, errTokenChanged
 			}
-			return v.inContact(ctx)
-		case <-ended:
-			return state.ReadMeta{}, errEnded
-		case <-look:
-			if meta, err := v.inContact(ctx); err != nil {
+			return v.checkLeaderContact(ctx)
+		case <-tokenChanged:
+			return state.ReadMeta{}, errTokenChanged
+		case <-leaderCheck:
+			if meta, err := v.checkLeaderContact(ctx); err != nil {
 				return meta, err
 			}
 		case <-ctx.Done():
@@ -137,26 +136,26 @@ func (v *Views) await(ctx context.Context, r *Result, look <-chan time.Time, end
 	}
 }
 
-// inContact tells how fresh the state is, which is an error if it has been without a leader for too long.
-func (v *Views) inContact(ctx context.Context) (state.ReadMeta, error) {
-	return v.Log.Fresh(ctx, state.ReadOptions{Consistency: state.Stale, MaxStale: contact})
+// checkLeaderContact returns the staleness of local state, or an error if the leader has been gone for too long.
+func (v *Views) checkLeaderContact(ctx context.Context) (state.ReadMeta, error) {
+	return v.Log.Fresh(ctx, state.ReadOptions{Consistency: state.Stale, MaxStale: leaderCheckInterval})
 }
 
-// admit finds what the reader may do, and blocks until the state is as fresh as opts ask.
-func (v *Views) admit(ctx context.Context, h rpc.Header, opts state.ReadOptions) (acl.Authorizer, state.ReadMeta, error) {
+// prepareRead resolves the token and waits until local state satisfies the consistency mode.
+func (v *Views) prepareRead(ctx context.Context, h rpc.Header, opts state.ReadOptions) (acl.Authorizer, state.ReadMeta, error) {
 	if h.Datacenter != "" && h.Datacenter != v.Datacenter {
 		return nil, state.ReadMeta{}, rpc.ErrNoDatacenter
 	}
 	az, err := v.Resolve(ctx, h.Token)
-	unsure := rpc.CodeOf(err) == rpc.NoLeader // nobody knows yet whether there is such a token
-	if err != nil && !unsure {
+	unresolved := rpc.CodeOf(err) == rpc.NoLeader // without a leader it is unknown whether the token exists
+	if err != nil && !unresolved {
 		return nil, state.ReadMeta{}, err
 	}
-	meta, behind := v.Log.Fresh(ctx, opts)
-	if behind != nil {
-		return nil, meta, behind
+	meta, barrierErr := v.Log.Fresh(ctx, opts)
+	if barrierErr != nil {
+		return nil, meta, barrierErr
 	}
-	if unsure || !acl.Fresh(az) { // the state has changed since
+	if unresolved || !acl.Fresh(az) { // ACLs may have changed during the wait
 		az, err = v.Resolve(ctx, h.Token)
 	}
 	return az, meta, err

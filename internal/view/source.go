@@ -9,47 +9,46 @@ import (
 	"lictor/internal/view/rowset"
 )
 
-//msgp:tuple Tag
+//msgp:tuple Version
 //msgp:ignore Source
 //go:generate go tool msgp -o source_gen.go -tests=false -io=false
 
-// A Source is where an agent without the state gets answers from: the servers. It may be asked from any goroutine, and
-// what it is asked must not be changed. Its errors are those that servers answer with, or have the code NoLeader,
-// Unreachable or none at all if no server could be reached: then it is worth while to ask again.
+// A Source reads results from servers. It must be safe for concurrent use and must not change a Request. If no server could be
+// reached, its error has the code NoLeader, Unreachable or none, and is worth a retry.
 type Source interface {
-	// Fetch gives one answer that is as fresh as the Ask wants it.
+	// Fetch returns one response, in the request's consistency mode.
 	Fetch(ctx context.Context, q *Ask) (*Packed, error)
-	// Follow delivers the answer now, and again after each change, until ctx ends, deliver fails or the server goes away.
-	// Deliver is called by one goroutine at a time and may retain the Patch of a Delta.
+	// Subscribe delivers the result now and after each change, until ctx ends, deliver fails or the server goes away. deliver is
+	// called by one goroutine at a time and may retain the Patch of a Delta.
 	Follow(ctx context.Context, q *Ask, deliver func(*Packed) error) error
 }
 
-// An Ask is a query as it travels.
+// A Request is the wire form of a query.
 type Ask struct {
-	Header            rpc.Header `msg:"-"` // travels as that of the call
+	Header            rpc.Header `msg:"-"` // sent as the RPC's header
 	Query             string     `msg:"q"`
 	Args              []byte     `msg:"a"` // as package rpc encodes them
 	state.ReadOptions `msg:"o"`
-	Have              Tag `msg:"h"` // of the result that the asker holds; the zero Tag is none
+	Have              Version `msg:"h"` // of the result that the caller has cached; zero if none
 
-	Deltas   bool            `msg:"d,omitempty"` // the caller understands Packed.Delta and Packed.Resync
-	HaveRows bool            `msg:"r,omitempty"` // the caller can apply a delta to the result that Have names
+	Deltas   bool            `msg:"d,omitempty"` // the caller understands Response.Delta and Response.Resync
+	HaveRows bool            `msg:"r,omitempty"` // the caller can apply a delta to its cached result
 	Summary  *rowset.Summary `msg:"s,omitempty"` // of that result, after a Resync
-	// Subscribed tells the Source that the result is streamed. It should send such requests to one server, which then
-	// recognizes Have, and spread its agents over all servers.
+	// Subscribed tells the Source that the result is streamed. It should send such requests to one server, which then recognizes
+	// the cached version, and spread its agents over all servers.
 	Subscribed bool `msg:"-"`
 }
 
-// A Packed is an answer as it travels.
+// A Response is the wire form of a result.
 type Packed struct {
 	Index       uint64        `msg:"i"`
 	Applied     uint64        `msg:"a,omitempty"` // a Raft index at which this is the result; 0 from servers up to 0.2.0
-	Tag         Tag           `msg:"t"`
+	Tag         Version       `msg:"t"`
 	LastContact time.Duration `msg:"l"`
 	KnownLeader bool          `msg:"k"`
 	Refreshed   bool          `msg:"r,omitempty"`
-	Left        time.Duration `msg:"e,omitempty"` // until the end of the token that asks; 0: it has none
-	Unchanged   bool          `msg:"u"`           // it is what the asker holds, and has no Body
+	Left        time.Duration `msg:"e,omitempty"` // until the caller's token expires; 0 if it never does
+	Unchanged   bool          `msg:"u"`           // the caller's cached result is current; there is no Body
 	Body        []byte        `msg:"b,omitempty"` // the result, as package rpc encodes it; shared, must not be changed
 	Delta       *Delta        `msg:"d,omitempty"` // replaces Body for a list
 	Resync      bool          `msg:"s,omitempty"` // there is no result: repeat the request with a Summary
@@ -66,9 +65,8 @@ func (p *Packed) meta() state.ReadMeta {
 	return state.ReadMeta{LastContact: p.LastContact, KnownLeader: p.KnownLeader, Refreshed: p.Refreshed}
 }
 
-// A Tag names one Result of one server. Of two results of the same query on the same server, the one with the higher Seq
-// is the younger.
-type Tag struct {
+// A Version identifies one Result of one server. Among the results of one query on one server, a higher Seq is newer.
+type Version struct {
 	Server uint64 // chosen at random by each process
 	Seq    uint64
 }

@@ -528,7 +528,7 @@ func (z *Packed) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z Tag) MarshalMsg(b []byte) (o []byte, err error) {
+func (z Version) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// array header, size 2
 	o = append(o, 0x92)
@@ -538,7 +538,7 @@ func (z Tag) MarshalMsg(b []byte) (o []byte, err error) {
 }
 
 // UnmarshalMsg implements msgp.Unmarshaler
-func (z *Tag) UnmarshalMsg(bts []byte) (o []byte, err error) {
+func (z *Version) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var zb0001 uint32
 	zb0001, bts, err = msgp.ReadArrayHeaderBytes(bts)
 	if err != nil {
@@ -564,7 +564,7 @@ func (z *Tag) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z Tag) Msgsize() (s int) {
+func (z Version) Msgsize() (s int) {
 	s = 1 + msgp.Uint64Size + msgp.Uint64Size
 	return
 }

@@ -17,35 +17,35 @@ import (
 // It always returns an error: ctx ended, the query failed, the token was refused, or the result can no longer be kept
 // current because the leader or the servers are unreachable.
 func Subscribe[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R], opts Options, args A, deliver func(Answer[R])) error {
-	known, err := v.find(q.Name)
+	def, err := v.find(q.Name)
 	if err != nil {
 		return err
 	}
 	typed := func(r *Result) { deliver(Answer[R]{Result: r}) }
-	if v.Log == nil || v.mirrors(opts.Header) {
-		m, err := v.mirror(known, opts.Header, args)
+	if v.Log == nil || v.isRemoteDatacenter(opts.Header) {
+		m, err := v.remoteEntryFor(def, opts.Header, args)
 		if err != nil {
 			return err
 		}
 		return m.subscribe(ctx, opts.ReadOptions, typed)
 	}
-	leaderCheck := time.NewTicker(contact)
+	leaderCheck := time.NewTicker(leaderCheckInterval)
 	defer leaderCheck.Stop()
 	for {
-		az, _, err := v.admit(ctx, opts.Header, opts.ReadOptions)
+		az, _, err := v.prepareRead(ctx, opts.Header, opts.ReadOptions)
 		if err != nil {
 			return err
 		}
-		err = entryOf[A, R](v, known, az, &args, false).subscribe(ctx, az, leaderCheck.C, typed)
-		if !errors.Is(err, errEnded) {
+		err = entryOf[A, R](v, def, az, &args, false).subscribe(ctx, az, leaderCheck.C, typed)
+		if !errors.Is(err, errTokenChanged) {
 			return acl.Reworded(err, az)
 		}
 		opts.Consistency = state.Stale // local state only moves forward from the first read
 	}
 }
 
-// subscribe returns errEnded when the token has to be resolved again.
-func (e *entry) subscribe(ctx context.Context, az acl.Authorizer, leaderCheck <-chan time.Time, deliver func(*Result)) error {
+// subscribe returns errTokenChanged when the token must be resolved again.
+func (e *localEntry) subscribe(ctx context.Context, az acl.Authorizer, leaderCheck <-chan time.Time, deliver func(*Result)) error {
 	r, err := e.join()
 	e.observe(r)
 	if err != nil {
@@ -54,48 +54,47 @@ func (e *entry) subscribe(ctx context.Context, az acl.Authorizer, leaderCheck <-
 	defer e.leave()
 	for {
 		deliver(r)
-		if _, err = e.views.await(ctx, r, leaderCheck, acl.Ended(az)); err != nil {
+		if _, err = e.views.awaitChange(ctx, r, leaderCheck, acl.Ended(az)); err != nil {
 			return err
 		}
 		if r, err = e.latest(); err != nil {
 			return err
 		}
 		if !acl.Fresh(az) { // r may be newer than the ACL change
-			return errEnded
+			return errTokenChanged
 		}
 	}
 }
 
 // subscribe fetches once and then delivers what the shared stream brings. It tolerates a lost stream for HoldTimeout.
-func (m *mirror) subscribe(ctx context.Context, opts state.ReadOptions, deliver func(*Result)) error {
+func (m *remoteEntry) subscribe(ctx context.Context, opts state.ReadOptions, deliver func(*Result)) error {
 	m.expectWaiter()
 	if out := m.fetch(ctx, opts); out.err != nil {
 		return out.err
 	}
-	if !m.join() {
-		return state.ErrStopped
+	if err := m.join(); err != nil {
+		return err
 	}
 	defer m.leave()
 	var giveUp <-chan time.Time
 	for {
-		phase, phaseChanged, failed := m.state()
+		s := m.snapshot.Load()
 		switch {
-		case phase == apart:
-			return orStopped(failed)
-		case phase == live:
+		case s.state == inactive:
+			return cmp.Or[error](s.stateErr, state.ErrStopped)
+		case s.state == live:
 			giveUp = nil
 		case giveUp == nil:
 			giveUp = time.After(m.views.HoldTimeout)
 		}
-		r := m.current.Load()
-		if r != nil {
-			deliver(r)
+		if s.result != nil {
+			deliver(s.result)
 		}
 		select {
-		case <-changed(r):
-		case <-phaseChanged:
+		case <-s.resultChanged():
+		case <-s.stateChanged:
 		case <-giveUp:
-			return cmp.Or[error](failed, rpc.Errorf(rpc.Unreachable, "no server accepted the subscription within %s", m.views.HoldTimeout))
+			return cmp.Or[error](s.stateErr, rpc.Errorf(rpc.Unreachable, "no server accepted the subscription within %s", m.views.HoldTimeout))
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-m.views.ctx.Done():

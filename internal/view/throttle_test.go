@@ -30,12 +30,12 @@ func TestThrottledQueryCoalescesChanges(t *testing.T) {
 				b.put(t, "a", time.Now().String())
 			}
 		}()
-		began := time.Now()
+		started := time.Now()
 		last, err := view.Read(t.Context(), b.views, slow, &view.Options{MinIndex: 10 + writes - 1}, key)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(began); last.Index() != 10+writes || took > 11*time.Second {
+		if took := time.Since(started); last.Index() != 10+writes || took > 11*time.Second {
 			t.Errorf("got index %d after %s, want the last write within one pause", last.Index(), took)
 		}
 		if n := b.evals.Load(); n > 12 {

@@ -18,19 +18,19 @@ import (
 	"lictor/kv"
 )
 
-type bench struct {
+type testServer struct {
 	log   *state.Local
 	views *view.Views
 	evals atomic.Int64 // of the query
 }
 
-func start(t testing.TB, c view.Config) *bench {
+func start(t testing.TB, c view.Config) *testServer {
 	t.Helper()
 	log, err := state.NewLocal(10, kv.Tables()...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &bench{log: log}
+	b := &testServer{log: log}
 	c.Log, c.Datacenter = log, "dc1"
 	b.views = view.New(c)
 	s := &kv.Service{Log: log}
@@ -42,14 +42,14 @@ func start(t testing.TB, c view.Config) *bench {
 	return b
 }
 
-func (b *bench) put(t testing.TB, key, value string) {
+func (b *testServer) put(t testing.TB, key, value string) {
 	t.Helper()
 	if _, err := b.log.Apply(context.Background(), &kv.Put{Key: key, Value: []byte(value)}); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func (b *bench) read(ctx context.Context, key string, index uint64, wait time.Duration) (view.Answer[[]*kv.Entry], error) {
+func (b *testServer) read(ctx context.Context, key string, index uint64, wait time.Duration) (view.Answer[[]*kv.Entry], error) {
 	return view.Read(ctx, b.views, kv.GetQuery, &view.Options{MinIndex: index, Wait: wait}, kv.Get{Key: key})
 }
 
@@ -79,9 +79,9 @@ func TestWaitersAreWokenTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := start(t, view.Config{})
 		b.put(t, "a", "1")
-		var all sync.WaitGroup
+		var wg sync.WaitGroup
 		for range 1000 {
-			all.Go(func() {
+			wg.Go(func() {
 				answer, err := b.read(t.Context(), "a", 10, time.Minute)
 				if err != nil || answer.Index() != 11 {
 					t.Errorf("woken with index %d, %v", answer.Index(), err)
@@ -89,10 +89,10 @@ func TestWaitersAreWokenTogether(t *testing.T) {
 			})
 		}
 		synctest.Wait()
-		began := time.Now()
+		started := time.Now()
 		b.put(t, "a", "2")
-		all.Wait()
-		if took := time.Since(began); took != 0 {
+		wg.Wait()
+		if took := time.Since(started); took != 0 {
 			t.Errorf("woken after %s", took)
 		}
 		if n := b.evals.Load(); n != 2 {
@@ -102,32 +102,31 @@ func TestWaitersAreWokenTogether(t *testing.T) {
 	})
 }
 
-func TestWaitEndsWithWhatThereIs(t *testing.T) {
+func TestBlockingQueryTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := start(t, view.Config{})
 		defer b.views.Stop()
 		b.put(t, "a", "1")
-		began := time.Now()
+		started := time.Now()
 		answer, err := b.read(t.Context(), "a", 10, 16*time.Second)
 		if err != nil || answer.Index() != 10 {
 			t.Errorf("index %d, %v", answer.Index(), err)
 		}
-		if took := time.Since(began); took < 16*time.Second || took > 17*time.Second {
+		if took := time.Since(started); took < 16*time.Second || took > 17*time.Second {
 			t.Errorf("waited %s, want 16s and at most a sixteenth more", took)
 		}
-		began = time.Now()
+		started = time.Now()
 		if _, err := b.read(t.Context(), "a", 99, time.Hour); err != nil {
 			t.Error(err)
 		}
-		if took := time.Since(began); took > 10*time.Minute+40*time.Second {
+		if took := time.Since(started); took > 10*time.Minute+40*time.Second {
 			t.Errorf("waited %s, want at most 10m and a sixteenth", took)
 		}
 	})
 }
 
-// A missing key looks at the node above it, which other writes change: its waiters sleep on.
-// Whose token has to be looked at now and then, as where other servers know it, waits no longer than others.
-func TestWaitEndsAlthoughTheTokenIsLookedAtAgain(t *testing.T) {
+// Resolving the token again, as a TTL requires, does not restart the timeout of a blocking query.
+func TestTokenRefreshDoesNotExtendTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tokens := &aclstore.RemoteResolver{TTL: 5 * time.Second, Context: t.Context(), Fetch: func(context.Context, string) (*aclstore.Resolution, error) {
 			return &aclstore.Resolution{Policies: []*aclstore.Policy{{Rules: `key "a" { policy = "read" }`}}}, nil
@@ -137,20 +136,21 @@ func TestWaitEndsAlthoughTheTokenIsLookedAtAgain(t *testing.T) {
 		b.put(t, "a", "1")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		began := time.Now()
+		started := time.Now()
 		answer, err := b.read(ctx, "a", 10, 16*time.Second)
-		if took := time.Since(began); err != nil || answer.Index() != 10 || took < 16*time.Second || took > 17*time.Second {
+		if took := time.Since(started); err != nil || answer.Index() != 10 || took < 16*time.Second || took > 17*time.Second {
 			t.Errorf("waited %s, want 16s and at most a sixteenth more: %v", took, err)
 		}
 	})
 }
 
-func TestUnchangedAnswerWakesNobody(t *testing.T) {
+// A missing key watches its parent node, which other writes change. Its waiters must not wake.
+func TestUnchangedResultWakesNoWaiter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := start(t, view.Config{})
 		defer b.views.Stop()
 		b.put(t, "dir/x", "1")
-		began := time.Now()
+		started := time.Now()
 		go func() {
 			for i := range 5 {
 				time.Sleep(time.Second)
@@ -160,13 +160,13 @@ func TestUnchangedAnswerWakesNobody(t *testing.T) {
 		if _, err := b.read(t.Context(), "dir/missing", 10, time.Minute); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(began); took < time.Minute {
+		if took := time.Since(started); took < time.Minute {
 			t.Errorf("woken after %s by other keys", took)
 		}
 	})
 }
 
-func TestCallerGoesAway(t *testing.T) {
+func TestCallerCancels(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := start(t, view.Config{})
 		b.put(t, "a", "1")
@@ -181,7 +181,7 @@ func TestCallerGoesAway(t *testing.T) {
 		if err := <-done; !errors.Is(err, context.Canceled) {
 			t.Errorf("got %v", err)
 		}
-		b.views.Stop() // would hang, and the bubble fail, if the watching goroutine were left
+		b.views.Stop() // would hang, and the bubble fail, if the watcher were left
 	})
 }
 
@@ -202,7 +202,7 @@ func TestStopEndsWaits(t *testing.T) {
 	})
 }
 
-// What a token may not see any more ends the waits that it began.
+// An evaluation error, such as a lost permission, ends all blocking queries.
 func TestErrorReachesAllWaiters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log, err := state.NewLocal(10, kv.Tables()...)
@@ -220,9 +220,9 @@ func TestErrorReachesAllWaiters(t *testing.T) {
 			}
 			return 1, 5, nil
 		})
-		var all sync.WaitGroup
+		var wg sync.WaitGroup
 		for range 10 {
-			all.Go(func() {
+			wg.Go(func() {
 				_, err := view.Read(t.Context(), views, query, &view.Options{MinIndex: 5}, kv.Get{Key: "a"})
 				if !errors.Is(err, broken) {
 					t.Errorf("got %v", err)
@@ -234,7 +234,7 @@ func TestErrorReachesAllWaiters(t *testing.T) {
 		if _, err := log.Apply(t.Context(), &kv.Put{Key: "a", Value: []byte("x")}); err != nil {
 			t.Fatal(err)
 		}
-		all.Wait()
+		wg.Wait()
 		fail = false
 		if _, err := view.Read(t.Context(), views, query, &view.Options{}, kv.Get{Key: "a"}); err != nil {
 			t.Errorf("after the failure: %v", err)
@@ -256,7 +256,7 @@ func TestViewsAreBounded(t *testing.T) {
 		}
 	}
 	if n, _ := b.views.Size(); n > 101 {
-		t.Errorf("%d results are kept", n)
+		t.Errorf("%d results are cached", n)
 	}
 	large := string(make([]byte, 4<<10))
 	for i := range 20 {
@@ -271,7 +271,7 @@ func TestViewsAreBounded(t *testing.T) {
 		}
 	}
 	if _, bytes := b.views.Size(); bytes > 10<<10 {
-		t.Errorf("%d bytes are kept", bytes)
+		t.Errorf("%d bytes are cached", bytes)
 	}
 }
 
@@ -284,7 +284,7 @@ func TestLongArgumentsCount(t *testing.T) {
 		}
 	}
 	if results, bytes := b.views.Size(); bytes > 66<<10 || results > 70 {
-		t.Errorf("%d results of %d bytes are kept", results, bytes)
+		t.Errorf("%d results of %d bytes are cached", results, bytes)
 	}
 }
 

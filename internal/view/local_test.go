@@ -14,7 +14,7 @@ import (
 	"lictor/kv"
 )
 
-func bare(t *testing.T, eval Evaluator[kv.Get, []*kv.Entry]) (*Views, *state.Local, func(index uint64) (Answer[[]*kv.Entry], error)) {
+func newServer(t *testing.T, eval Evaluator[kv.Get, []*kv.Entry]) (*Views, *state.Local, func(index uint64) (Answer[[]*kv.Entry], error)) {
 	log, err := state.NewLocal(10, kv.Tables()...)
 	if err != nil {
 		t.Fatal(err)
@@ -27,17 +27,17 @@ func bare(t *testing.T, eval Evaluator[kv.Get, []*kv.Entry]) (*Views, *state.Loc
 	}
 }
 
-// A result that is forgotten while somebody is about to evaluate it anew does not count for ever.
-func TestForgottenResultsDoNotCount(t *testing.T) {
+// An entry that is evicted just before an evaluation does not count towards the cache size.
+func TestEvictedResultsDoNotCount(t *testing.T) {
 	s := &kv.Service{}
-	v, log, read := bare(t, s.Get)
+	v, log, read := newServer(t, s.Get)
 	log.Apply(t.Context(), &kv.Put{Key: "a", Value: make([]byte, 1000)})
 	read(0)
 	found, _ := v.entries.Load(key{"Q", "", "", kv.Get{Key: "a"}})
-	e := found.(*entry) // a reader looks it up,
-	e.forget()          // it is trimmed,
+	e := found.(*localEntry) // a reader looks up the entry,
+	e.evict()                // a trim evicts it,
 	log.Apply(t.Context(), &kv.Put{Key: "a", Value: make([]byte, 2000)})
-	r, err := e.fresh() // and the reader goes on
+	r, err := e.fresh() // and the reader continues
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,13 +47,13 @@ func TestForgottenResultsDoNotCount(t *testing.T) {
 	}
 }
 
-// A failure finds those who wait for the newest result, whoever evaluated that.
+// An evaluation error reaches the waiters even if another reader evaluated the current result.
 func TestFailureAfterAnotherReadersEvaluation(t *testing.T) {
 	var fail atomic.Bool
 	var once sync.Once
 	var hook atomic.Pointer[func()]
 	s := &kv.Service{}
-	_, log, read := bare(t, func(tx *state.Tx, az acl.Authorizer, q *kv.Get) ([]*kv.Entry, uint64, error) {
+	_, log, read := newServer(t, func(tx *state.Tx, az acl.Authorizer, q *kv.Get) ([]*kv.Entry, uint64, error) {
 		if h := hook.Load(); h != nil {
 			once.Do(*h)
 		} else if fail.Load() {
@@ -66,8 +66,8 @@ func TestFailureAfterAnotherReadersEvaluation(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { _, err := read(r.Index()); done <- err }()
 	time.Sleep(50 * time.Millisecond)
-	h := func() { // while one evaluates, the state changes again, and from then on evaluations fail
-		time.Sleep(50 * time.Millisecond) // the goroutine that watches comes to the lock
+	h := func() { // the state changes during this evaluation, and later ones fail
+		time.Sleep(50 * time.Millisecond) // the watcher reaches the lock
 		log.Apply(context.Background(), &kv.Put{Key: "a", Value: []byte("3")})
 		fail.Store(true)
 		hook.Store(nil)

@@ -1,0 +1,125 @@
+package view
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+)
+
+// An outcome is the return value of a read from a remoteEntry.
+type outcome struct {
+	result *Result
+	meta   state.ReadMeta
+	err    error
+}
+
+// newRequest returns the request of a caller that holds cached, which may be nil.
+func (e *remoteEntry) newRequest(opts state.ReadOptions, cached *Result) *Ask {
+	req := e.request
+	req.ReadOptions = opts
+	req.Subscribed = e.snapshot.Load().state != inactive || e.watchedUntil() > e.views.clock()
+	if cached != nil {
+		req.Have, req.HaveRows = cached.version, cached.list != nil
+	}
+	return &req
+}
+
+// fetch reads from a server. Concurrent fetches with the same consistency mode and no MaxStale are coalesced.
+func (e *remoteEntry) fetch(ctx context.Context, opts state.ReadOptions) outcome {
+	if opts.MaxStale != 0 || int(opts.Consistency) >= len(e.fetches) {
+		return e.fetchOnce(ctx, opts)
+	}
+	out, err := e.fetches[opts.Consistency].Do(ctx, func(ctx context.Context) (outcome, error) { return e.fetchOnce(ctx, opts), nil })
+	if err != nil {
+		return outcome{err: err}
+	}
+	return out
+}
+
+// fetchOnce makes one request, which Views.Stop cancels, and applies the response or rejection to the cache.
+func (e *remoteEntry) fetchOnce(ctx context.Context, opts state.ReadOptions) outcome {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(e.views.ctx, cancel)()
+	from := e.basis(opts.Consistency != state.Stale)
+	var resp *Packed
+	var rows *rowList
+	err := withResync(e.newRequest(opts, from.result), from.result, func(req *Ask) (err error) {
+		if resp, err = e.views.Source.Fetch(ctx, req); err == nil {
+			rows, err = e.receiveRows(resp, listOf(from.result))
+		}
+		return err
+	})
+	if err != nil {
+		e.views.Counts.Failed.Inc()
+		if e.views.ctx.Err() != nil {
+			err = state.ErrStopped
+		} else if from.strict && !isTransient(err) || errors.Is(err, acl.ErrNotFound) { // a lagging server never reports a token as unknown
+			e.denyFetch(from, err)
+		}
+		return outcome{err: err}
+	}
+	e.views.Counts.Fetched.Inc()
+	e.moveStreamTo(resp.Tag.Server)
+	r, err := e.accept(resp, rows, from)
+	if errors.Is(err, errBehind) {
+		return e.fetchBehind(ctx, opts, resp.KnownLeader)
+	}
+	return outcome{result: r, meta: resp.meta(), err: err}
+}
+
+// fetchBehind completes a stale read whose response was discarded. knownLeader is from that response.
+func (e *remoteEntry) fetchBehind(ctx context.Context, opts state.ReadOptions, knownLeader bool) outcome {
+	switch s := e.snapshot.Load(); {
+	case s.denial != nil && !knownLeader:
+		return outcome{err: s.denial.err}
+	case s.result != nil && knownLeader:
+		e.verify(ctx)
+	}
+	if r, age := e.fallback(opts.MaxStale); r != nil {
+		return outcome{result: r, meta: state.ReadMeta{LastContact: age, KnownLeader: knownLeader}}
+	}
+	out := e.fetch(ctx, state.ReadOptions{})
+	out.meta.Refreshed = true
+	return out
+}
+
+// verify starts a strict read, unless one is in flight, and waits up to maxStaleWait for it. The read continues in the
+// background until it ends or the views stop.
+func (e *remoteEntry) verify(ctx context.Context) {
+	if e.swapVerifying(true) {
+		return
+	}
+	done := make(chan struct{})
+	e.views.spawn(func() {
+		defer close(done)
+		defer e.swapVerifying(false)
+		e.fetch(e.views.ctx, state.ReadOptions{}) // it updates the cache
+	})
+	select {
+	case <-done:
+	case <-time.After(maxStaleWait):
+	case <-ctx.Done():
+	}
+}
+
+func (e *remoteEntry) swapVerifying(verifying bool) (old bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	old, e.verifying = e.verifying, verifying
+	return old
+}
+
+// isTransient reports whether an error concerns the connection or the servers' availability, as opposed to the request.
+func isTransient(err error) bool {
+	var coded interface{ ErrorCode() string }
+	if !errors.As(err, &coded) {
+		return true
+	}
+	code := rpc.Code(coded.ErrorCode())
+	return code == rpc.NoLeader || code == rpc.NoDatacenter || code == rpc.Unreachable || code == rpc.Limited || code == rpc.CodeOf(state.ErrStopped)
+}

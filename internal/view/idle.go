@@ -1,0 +1,125 @@
+package view
+
+import (
+	"context"
+	"time"
+)
+
+// A subscription always runs while it has waiters. Without any it is idle, and this file decides how long it stays.
+
+const (
+	// maxIdleKey limits the arguments of a subscription that outlives its waiters. They count towards the server's limit
+	// on pending bytes per connection.
+	maxIdleKey = 8 << 10
+	// remoteIdleTimeout replaces IdleTimeout after a client agent's blocking query to another datacenter. The relaying
+	// server cannot tell an idle subscription from a used one, and shares its limit among all agents.
+	remoteIdleTimeout = 2 * time.Second
+	idleSweepInterval = time.Second // the least time between runs of closeIdleStreams
+)
+
+// expectWaiter exempts the entry from eviction during the fetch with which a blocking query starts.
+func (e *remoteEntry) expectWaiter() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.addWaiters(0)
+}
+
+// join adds a waiter and subscribes. It fails after Views.Stop; otherwise the caller must call leave.
+func (e *remoteEntry) join() error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if err := e.startSubscription(); err != nil {
+		return err
+	}
+	e.addWaiters(1)
+	e.recountIdle()
+	return nil
+}
+
+// leave removes a waiter. The subscription stays open for the caller's next blocking query if the limits allow.
+func (e *remoteEntry) leave() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.addWaiters(-1)
+	if e.recountIdle(); !e.sub.countedIdle {
+		return
+	}
+	v := e.views
+	if v.idleStreams.Load() > v.MaxIdleStreams {
+		v.closeIdleStreams()
+	}
+	switch {
+	case e.evicted || e.keySize > maxIdleKey || v.idleStreams.Load() > v.MaxIdleStreams:
+		e.unsubscribe(nil)
+	case v.Log == nil && e.key.datacenter != "":
+		e.sub.idleTimer.Reset(remoteIdleTimeout)
+	default:
+		e.sub.idleTimer.Reset(v.IdleTimeout)
+	}
+}
+
+// recountIdle updates Views.idleStreams after a change of the state or the waiters. The caller holds e.mu.
+func (e *remoteEntry) recountIdle() {
+	idle := e.waiters == 0 && e.snapshot.Load().state != inactive
+	if idle && !e.sub.countedIdle {
+		e.views.idleStreams.Add(1)
+	} else if !idle && e.sub.countedIdle {
+		e.views.idleStreams.Add(-1)
+	}
+	e.sub.countedIdle = idle
+}
+
+// trySubscribe subscribes for cached reads if the limits allow, and reports whether a subscription runs.
+func (e *remoteEntry) trySubscribe() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.snapshot.Load().state != inactive || !e.evicted && e.views.admitIdleStream() && e.startSubscription() == nil
+}
+
+// markRead makes the subscription survive the next idle check.
+func (e *remoteEntry) markRead() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.publish(func(s *snapshot) { s.recentlyRead = true })
+}
+
+// checkIdle ends the subscription of ctx unless it has waiters or was read since the last check.
+func (e *remoteEntry) checkIdle(ctx context.Context) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	switch {
+	case ctx.Err() != nil:
+	case e.waiters > 0:
+		e.sub.idleTimer.Reset(e.views.IdleTimeout)
+	case e.snapshot.Load().recentlyRead:
+		e.publish(func(s *snapshot) { s.recentlyRead = false })
+		e.sub.idleTimer.Reset(e.views.IdleTimeout)
+	default:
+		e.unsubscribe(nil)
+	}
+}
+
+// admitIdleStream reports whether the limits allow one more idle subscription.
+func (v *Views) admitIdleStream() bool {
+	if v.idleStreams.Load() >= v.MaxIdleStreams {
+		v.closeIdleStreams()
+	}
+	return v.idleStreams.Load() < v.MaxIdleStreams && v.bytes.Load()-v.pinnedBytes.Load() <= v.MaxBytes
+}
+
+// closeIdleStreams ends the idle subscriptions without a recent cached read besides the one that started them, so that keys
+// that are read once do not displace those that are read repeatedly. The caller may hold an entry's mutex.
+func (v *Views) closeIdleStreams() {
+	last, now := v.lastIdleSweep.Load(), int64(v.clock())
+	if now-last < int64(idleSweepInterval) || !v.lastIdleSweep.CompareAndSwap(last, now) {
+		return
+	}
+	for _, value := range v.entries.Range {
+		if e, ok := value.(*remoteEntry); ok && e.mu.TryLock() {
+			if e.waiters == 0 && !e.snapshot.Load().recentlyRead {
+				e.unsubscribe(nil)
+			}
+			e.mu.Unlock()
+		}
+	}
+}

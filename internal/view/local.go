@@ -1,0 +1,248 @@
+package view
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"lictor/internal/state"
+)
+
+// A localEntry holds the result of one query and arguments, evaluated from local state for one set of permissions. While it has
+// waiters, one watcher goroutine evaluates the query after each change.
+type localEntry struct {
+	slot
+	eval       func(*Result) error // fills in the content, index, version and watch
+	shared     *sharedList         // nil unless the query is a list
+	cachedRead atomic.Bool         // a cached read has used the entry; affects only Answer.Hit
+
+	// slot.mu guards changes of these fields, and is held during an evaluation.
+	current atomic.Pointer[Result] // nil before the first evaluation and after the watcher's has failed
+	err     error                  // of the last evaluation
+	cancel  context.CancelFunc     // stops the watcher; nil unless it runs
+}
+
+// fresh returns the result, and evaluates the query first if its inputs have changed.
+func (e *localEntry) fresh() (*Result, error) {
+	if r := e.current.Load(); r != nil && r.Fresh() {
+		return r, nil
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	r, err := e.refresh()
+	if err == nil && r.watch == nil {
+		// An uncached lookup defers to an entry that appeared meanwhile. Later reads get that entry's index, which may be lower.
+		if other, ok := e.views.entries.Load(e.key); ok {
+			return other.(*localEntry).fresh()
+		}
+	}
+	return r, err
+}
+
+// cachedResult returns the result that the entry holds for cached reads, which is nil for the first of them.
+func (e *localEntry) cachedResult() *Result {
+	if !e.cachedRead.Load() {
+		e.cachedRead.Store(true)
+		return nil
+	}
+	return e.current.Load()
+}
+
+// refresh evaluates the query unless the result is fresh. The caller holds e.mu.
+func (e *localEntry) refresh() (*Result, error) {
+	old := e.current.Load()
+	if old != nil && old.Fresh() {
+		return old, nil
+	}
+	return e.evaluate(old)
+}
+
+// evaluate replaces old, which may be nil, with a new result. It is separate from refresh to keep the stacks of waiters small. The
+// caller holds e.mu.
+func (e *localEntry) evaluate(old *Result) (*Result, error) {
+	r := &Result{meter: meter{views: e.views}, query: e.query, changed: make(chan struct{})}
+	if e.evicted {
+		r.release()
+	}
+	if e.err = e.eval(r); e.err != nil {
+		r.release()
+		return nil, e.err
+	}
+	if old != nil {
+		r.continueIndex(old, e.waiters > 0)
+		r.inheritHistory(old)
+	}
+	e.current.Store(r)
+	e.startWatcher()
+	if old != nil {
+		old.retire(r)
+	}
+	r.count(r.historySize())
+	return r, nil
+}
+
+// newerThan returns r, or a new evaluation if the client holds a later version from this server. That version was made for the
+// token's previous permissions, and the client would prefer it to r.
+func (e *localEntry) newerThan(clientVersion Version, r *Result) (*Result, error) {
+	if clientVersion.Server != r.version.Server || clientVersion.Seq <= r.version.Seq {
+		return r, nil
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	current := e.current.Load()
+	if current != nil && current.version.Seq > clientVersion.Seq && current.Fresh() {
+		return current, nil
+	}
+	return e.evaluate(current)
+}
+
+// wait blocks until the result's index exceeds minIndex or the timeout passes, and returns the result. It returns nil, nil once
+// tokenChanged is closed: the caller must resolve the token again.
+func (e *localEntry) wait(ctx context.Context, minIndex uint64, timeout time.Duration, tokenChanged <-chan struct{}) (*Result, error) {
+	r, err := e.join()
+	if err != nil {
+		return nil, err
+	}
+	defer e.leave()
+	if r.index > minIndex {
+		return r, nil
+	}
+	timer := time.NewTimer(timeout)
+	defer timer.Stop()
+	for r.index <= minIndex {
+		select {
+		case <-r.changed:
+		case <-tokenChanged:
+			return nil, nil
+		case <-timer.C:
+			return e.fresh()
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-e.views.ctx.Done():
+			return nil, state.ErrStopped
+		}
+		if isClosed(tokenChanged) { // both were ready
+			return nil, nil
+		}
+		if r, err = e.latest(); err != nil {
+			return nil, err
+		}
+	}
+	return r, nil
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// latest returns the current result, or the error of the evaluation that dropped it.
+func (e *localEntry) latest() (*Result, error) {
+	if r := e.current.Load(); r != nil {
+		return r, nil
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.err != nil {
+		return nil, e.err
+	}
+	return e.refresh()
+}
+
+// join adds a waiter and returns a fresh result. Unless it fails, the caller must call leave.
+func (e *localEntry) join() (*Result, error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	r, err := e.refresh()
+	if err != nil {
+		return nil, err
+	}
+	e.addWaiters(1)
+	e.views.Counts.Blocking.Add(1)
+	e.startWatcher()
+	return r, nil
+}
+
+func (e *localEntry) leave() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.views.Counts.Blocking.Add(-1)
+	if e.addWaiters(-1); e.waiters == 0 {
+		e.stopWatcher()
+	}
+}
+
+// startWatcher starts the watcher if there are waiters and it is not running. The caller holds e.mu.
+func (e *localEntry) startWatcher() {
+	if e.waiters == 0 || e.cancel != nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(e.views.ctx)
+	if e.views.spawn(func() { e.watch(ctx) }) != nil {
+		cancel()
+		return
+	}
+	e.cancel = cancel
+}
+
+// stopWatcher cancels the watcher. The caller holds e.mu.
+func (e *localEntry) stopWatcher() {
+	if e.cancel != nil {
+		e.cancel()
+		e.cancel = nil
+	}
+}
+
+// watch evaluates the query after each change. The last waiter to leave stops it.
+func (e *localEntry) watch(ctx context.Context) {
+	for {
+		r := e.current.Load()
+		if r == nil || r.watch.Wait(ctx) != nil {
+			return
+		}
+		start := e.views.clock()
+		if !e.advance(ctx) {
+			return
+		}
+		e.query.throttle(ctx, e.views.clock()-start)
+	}
+}
+
+// advance refreshes the result for the watcher, and reports whether that should continue. An error goes to all waiters.
+func (e *localEntry) advance(ctx context.Context) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if ctx.Err() != nil {
+		return false
+	}
+	if _, err := e.refresh(); err == nil {
+		return true
+	}
+	e.stopWatcher()
+	e.current.Swap(nil).retire(nil) // it may be newer than the watched result
+	return false
+}
+
+func (e *localEntry) evict() bool {
+	if !e.mu.TryLock() {
+		return false
+	}
+	defer e.mu.Unlock()
+	removed := e.remove(e.current.Load())
+	if removed && e.shared != nil {
+		e.shared.unref()
+	}
+	return removed
+}
+
+func (e *localEntry) footprint() int64 {
+	size := e.sizeWith(e.current.Load())
+	if e.shared != nil {
+		size += e.shared.bytes() / max(1, e.shared.refs.Load())
+	}
+	return size
+}

@@ -1,0 +1,171 @@
+package view
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+)
+
+const (
+	// maxStaleWait is how long a stale read waits for a strict one, such as a stream's first message. A server without a
+	// leader holds those.
+	maxStaleWait = 250 * time.Millisecond
+	// remoteHoldTimeout is how long a server tolerates an unreachable datacenter. It is short because detecting that took
+	// seconds already, but covers the restart of that datacenter's only server.
+	remoteHoldTimeout = 500 * time.Millisecond
+)
+
+// readRemote is Read from the Source.
+func (v *Views) readRemote(ctx context.Context, name string, opts *Options, args any) (*Result, state.ReadMeta, error) {
+	def, err := v.find(name)
+	if err != nil {
+		return nil, state.ReadMeta{}, err
+	}
+	e, err := v.remoteEntryFor(def, opts.Header, args)
+	if err != nil {
+		return nil, state.ReadMeta{}, err
+	}
+	var out outcome
+	if opts.MinIndex == 0 {
+		out = e.read(ctx, opts)
+	} else {
+		out = e.readBlocking(ctx, opts)
+	}
+	return out.result, out.meta, out.err
+}
+
+// read reads without waiting for a change.
+func (e *remoteEntry) read(ctx context.Context, opts *Options) outcome {
+	if !opts.Cached {
+		return e.fetch(ctx, opts.ReadOptions)
+	}
+	if s := e.snapshot.Load(); !s.recentlyRead && opts.MinIndex == 0 && s.state.established() {
+		e.markRead()
+	}
+	return e.readCached(ctx, opts.ReadOptions)
+}
+
+// readCached returns the subscribed result. The first caller subscribes, and all wait for the first message.
+func (e *remoteEntry) readCached(ctx context.Context, opts state.ReadOptions) outcome {
+	var staleTimeout <-chan time.Time
+	for first := true; ; first = false {
+		s := e.snapshot.Load()
+		switch s.state {
+		case live:
+			return outcome{result: s.result, meta: state.ReadMeta{KnownLeader: true, Hit: first}}
+		case reconnecting:
+			if r, age := e.fallback(opts.MaxStale); r != nil && !e.datacenterLeft(s.stateErr, age) {
+				return outcome{result: r, meta: state.ReadMeta{LastContact: age, Hit: true}}
+			}
+			return e.fetch(ctx, opts)
+		case inactive:
+			if !first && s.stateErr != nil {
+				return outcome{err: s.stateErr}
+			}
+			if !e.trySubscribe() {
+				return e.fetch(ctx, opts)
+			}
+		case connecting:
+			if staleTimeout == nil && opts.Consistency == state.Stale {
+				staleTimeout = time.After(maxStaleWait)
+			}
+			select {
+			case <-s.stateChanged:
+			case <-staleTimeout:
+				return e.fetch(ctx, opts)
+			case <-ctx.Done():
+				return outcome{err: ctx.Err()}
+			case <-e.views.ctx.Done():
+				return outcome{err: state.ErrStopped}
+			}
+		}
+	}
+}
+
+// datacenterLeft reports whether a cached result is from a datacenter that the servers no longer know, as opposed to an
+// unreachable one. HoldTimeout gives a restarted server time to rejoin the WAN pool.
+func (e *remoteEntry) datacenterLeft(err error, age time.Duration) bool {
+	return errors.Is(err, rpc.ErrNoDatacenter) && age > e.views.HoldTimeout
+}
+
+// readBlocking runs a blocking query. It starts with a read, which applies the consistency mode.
+func (e *remoteEntry) readBlocking(ctx context.Context, opts *Options) outcome {
+	timeout := time.NewTimer(e.views.waitTimeout(opts.Wait))
+	defer timeout.Stop()
+	e.expectWaiter()
+	out := e.read(ctx, opts)
+	if out.err != nil || out.result.index > opts.MinIndex {
+		return out
+	}
+	if err := e.join(); err != nil {
+		return outcome{err: err}
+	}
+	defer e.leave()
+	return e.await(ctx, opts, timeout.C)
+}
+
+// await blocks until the result's index exceeds opts.MinIndex. The caller has joined. Without a live stream it polls every
+// HoldTimeout, because the servers may reject only streams, and fails if a poll does.
+func (e *remoteEntry) await(ctx context.Context, opts *Options, timeout <-chan time.Time) outcome {
+	poll := time.NewTimer(e.views.HoldTimeout)
+	defer poll.Stop()
+	polled := false
+	for since := time.Now(); ; { // the loss of the stream or the last poll; zero while live
+		s := e.snapshot.Load()
+		switch {
+		case s.state == inactive:
+			return outcome{err: cmp.Or[error](s.stateErr, state.ErrStopped)}
+		case s.result != nil && s.result.index > opts.MinIndex:
+			return outcome{result: s.result, meta: state.ReadMeta{KnownLeader: true}}
+		case s.state == live:
+			poll.Stop()
+			since, polled = time.Time{}, false
+		default:
+			if since.IsZero() {
+				since = time.Now()
+			}
+			poll.Reset(time.Until(since.Add(e.views.pollDelay(s.stateErr, polled))))
+		}
+		select {
+		case <-s.resultChanged():
+		case <-s.stateChanged:
+		case <-poll.C:
+			since, polled = time.Now(), true
+			if out := e.read(ctx, opts); out.err != nil || out.result.index > opts.MinIndex {
+				return out
+			}
+		case <-timeout:
+			return e.readAtTimeout(ctx, opts, s.result != nil)
+		case <-ctx.Done():
+			return outcome{err: ctx.Err()}
+		case <-e.views.ctx.Done():
+			return outcome{err: state.ErrStopped}
+		}
+	}
+}
+
+// pollDelay returns how long a blocking query whose stream failed with err waits before its first or next poll.
+func (v *Views) pollDelay(err error, polled bool) time.Duration {
+	switch {
+	case polled || rpc.CodeOf(err) != rpc.NoDatacenter:
+		return v.HoldTimeout
+	case v.Log == nil: // the relaying server has already waited
+		return 0
+	}
+	return min(v.HoldTimeout, remoteHoldTimeout)
+}
+
+// readAtTimeout ends a blocking query that saw no change. After a transient error it falls back to the cached result.
+func (e *remoteEntry) readAtTimeout(ctx context.Context, opts *Options, hadResult bool) outcome {
+	out := e.read(ctx, opts)
+	if out.err != nil && hadResult && isTransient(out.err) && ctx.Err() == nil {
+		if r, age := e.fallback(0); r != nil {
+			return outcome{result: r, meta: state.ReadMeta{LastContact: age}}
+		}
+	}
+	return out
+}
