@@ -52,25 +52,17 @@ func Handle[A comparable, R any](v *Views, q rpc.Query[A, R], eval Evaluator[A, 
 		}
 		return entryOf[A, R](v, def, az, &args, oneOff), nil
 	}
-	def.encodeArgs = func(args any) ([]byte, error) {
-		a := args.(A)
-		return rpc.Append(nil, &a)
-	}
-	def.decodeArgs = func(body []byte) (any, error) {
-		var args A
-		err := rpc.Decode(body, &args)
-		return args, err
-	}
-	def.encode = func(value any) ([]byte, error) {
-		result := value.(R)
-		return rpc.Append(nil, &result)
-	}
-	def.decode = func(body []byte) (any, error) {
-		var result R
-		err := rpc.Decode(body, &result)
-		return result, err
-	}
+	def.encodeArgs, def.decodeArgs = encodeAs[A], decodeAs[A]
+	def.encode, def.decode = encodeAs[R], decodeAs[R]
 	v.queries[q.Name] = def
+}
+
+func encodeAs[T any](value any) ([]byte, error) { return rpc.Append(nil, new(value.(T))) }
+
+func decodeAs[T any](body []byte) (any, error) {
+	var value T
+	err := rpc.Decode(body, &value)
+	return value, err
 }
 
 // Observe reports the arguments and row count of each read of a list query from local state, and of each new stream. Call it before

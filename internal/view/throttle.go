@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"lictor/internal/retry"
 	"lictor/internal/rpc"
 )
 
@@ -22,11 +23,7 @@ func HandleThrottled[A comparable, R any](v *Views, q rpc.Query[A, R], eval Eval
 
 // throttle pauses after an evaluation that took cost, or until ctx ends.
 func (q *query) throttle(ctx context.Context, cost time.Duration) {
-	if !q.throttled {
-		return
-	}
-	select {
-	case <-time.After(min(throttleFactor*cost, maxThrottlePause)):
-	case <-ctx.Done():
+	if q.throttled {
+		retry.Sleep(ctx, min(throttleFactor*cost, maxThrottlePause))
 	}
 }
