@@ -10,17 +10,17 @@ import (
 	"lictor/internal/state"
 )
 
-const herd = 20_000
+const benchRows = 20_000
 
-// newHerd opens a store of many pets, each in three indexes.
-func newHerd(b *testing.B) (*state.DB, *state.Table[pet], []*pet) {
+// newBenchDB opens a DB with benchRows pets, each in three secondary indexes.
+func newBenchDB(b *testing.B) (*state.DB, *state.Table[pet], []*pet) {
 	b.Helper()
 	pets := newPets()
 	db, err := state.Open(pets)
 	if err != nil {
 		b.Fatal(err)
 	}
-	all := make([]*pet, herd)
+	all := make([]*pet, benchRows)
 	tx := db.Write(1)
 	for i := range all {
 		name := fmt.Sprintf("herd/%d/%d", i%100, i)
@@ -31,18 +31,18 @@ func newHerd(b *testing.B) (*state.DB, *state.Table[pet], []*pet) {
 	return db, pets, all
 }
 
-// BenchmarkBatch is one command of a batch of so many: it looks for a row, as commands do, and writes another version of it.
+// BenchmarkBatch measures one command in batches of several sizes. Each command reads a row and replaces it.
 func BenchmarkBatch(b *testing.B) {
 	for _, size := range []int{1, 16, 256} {
 		b.Run(strconv.Itoa(size), func(b *testing.B) {
-			db, pets, all := newHerd(b)
+			db, pets, all := newBenchDB(b)
 			b.ReportAllocs()
 			b.ResetTimer()
 			for i := 0; i < b.N; {
 				tx := db.Write(uint64(i + 2))
 				for range size {
 					tx.Advance(uint64(i + 2))
-					row := *pets.Get(tx, state.Key(all[i*7919%herd].Name))
+					row := *pets.Get(tx, state.Key(all[i*7919%benchRows].Name))
 					row.Age = i
 					pets.Insert(tx, &row)
 					i++
@@ -55,11 +55,11 @@ func BenchmarkBatch(b *testing.B) {
 
 // BenchmarkInsertDelete adds a row and removes it in a later transaction.
 func BenchmarkInsertDelete(b *testing.B) {
-	db, pets, all := newHerd(b)
+	db, pets, all := newBenchDB(b)
 	b.ReportAllocs()
 	b.ResetTimer()
 	for i := range b.N {
-		row := *all[i*7919%herd]
+		row := *all[i*7919%benchRows]
 		row.Name += "/more"
 		tx := db.Write(uint64(i + 2))
 		pets.Insert(tx, &row)
@@ -71,7 +71,7 @@ func BenchmarkInsertDelete(b *testing.B) {
 }
 
 func BenchmarkGet(b *testing.B) {
-	db, pets, all := newHerd(b)
+	db, pets, all := newBenchDB(b)
 	keys := make([]string, len(all))
 	for i, p := range all {
 		keys[i] = state.Key(p.Name)
@@ -79,19 +79,19 @@ func BenchmarkGet(b *testing.B) {
 	b.Run("quiet", func(b *testing.B) {
 		b.ReportAllocs()
 		for i := range b.N {
-			pets.Get(db.Read().Unwatched(), keys[i*7919%herd])
+			pets.Get(db.Read().Unwatched(), keys[i*7919%benchRows])
 		}
 	})
 	b.Run("watched", func(b *testing.B) {
 		b.ReportAllocs()
 		for i := range b.N {
-			pets.Get(db.Read(), keys[i*7919%herd])
+			pets.Get(db.Read(), keys[i*7919%benchRows])
 		}
 	})
 }
 
 func BenchmarkAll(b *testing.B) {
-	db, pets, _ := newHerd(b)
+	db, pets, _ := newBenchDB(b)
 	b.ReportAllocs()
 	b.ResetTimer()
 	for range b.N {
@@ -99,15 +99,15 @@ func BenchmarkAll(b *testing.B) {
 		for range pets.All(db.Read()) {
 			n++
 		}
-		if n != herd {
+		if n != benchRows {
 			b.Fatal(n)
 		}
 	}
 }
 
-// BenchmarkRestore reads a snapshot, and tells what a row then takes of memory.
+// BenchmarkRestore restores a snapshot and reports the memory used per row.
 func BenchmarkRestore(b *testing.B) {
-	db, pets, _ := newHerd(b)
+	db, pets, _ := newBenchDB(b)
 	var snapshot bytes.Buffer
 	if _, err := db.Snapshot().WriteTo(&snapshot); err != nil {
 		b.Fatal(err)
@@ -129,6 +129,6 @@ func BenchmarkRestore(b *testing.B) {
 	b.StopTimer()
 	runtime.GC()
 	runtime.ReadMemStats(&after)
-	b.ReportMetric(float64(after.HeapAlloc-before.HeapAlloc)/herd, "B/row")
+	b.ReportMetric(float64(after.HeapAlloc-before.HeapAlloc)/benchRows, "B/row")
 	runtime.KeepAlive(db)
 }

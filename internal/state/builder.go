@@ -20,7 +20,7 @@ func (b Builder) Build(w io.Writer, fill func(*Tx) error) (int64, error) {
 	out, tx := newEncoder(w), db.Write(b.Index)
 	tx.edit.streamed = map[int]rowWriter{}
 	for _, t := range b.Streamed {
-		tx.edit.streamed[t.identity()] = out.table(t)
+		tx.edit.streamed[t.tableID()] = out.table(t)
 	}
 	if err := fill(tx); err != nil {
 		return 0, err

@@ -11,7 +11,7 @@ import (
 )
 
 func TestBuiltSnapshotRestoresTheSameState(t *testing.T) {
-	want := newZoo(t)
+	want := newFixture(t)
 	tables := []state.AnyTable{want.pets}
 	fill := func(tx *state.Tx) {
 		for i := range 100 { // unsorted, and with repeated keys
@@ -31,7 +31,7 @@ func TestBuiltSnapshotRestoresTheSameState(t *testing.T) {
 		if err != nil || size != int64(out.Len()) {
 			t.Fatalf("Build = %d, %v; wrote %d bytes", size, err, out.Len())
 		}
-		got := newZoo(t)
+		got := newFixture(t)
 		if err := got.db.Restore(&out); err != nil {
 			t.Fatal(err)
 		}

@@ -8,10 +8,9 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// Maps are encoded in the order in which Go runs over them, which is another one each time. In snapshots their keys are
-// sorted, so that servers with the same state write the same bytes.
+// Go iterates over maps in random order. Snapshots sort map keys, so that servers with the same state write the same bytes.
 
-// hasMaps tells whether the encoding of a type may depend on the order of a map.
+// hasMaps reports whether the encoding of t may depend on map order.
 func hasMaps(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if seen[t] {
 		return false
@@ -32,56 +31,56 @@ func hasMaps(t reflect.Type, seen map[reflect.Type]bool) bool {
 	return false
 }
 
-// appendSorted appends the value at the begin of b with the keys of all maps in it sorted, and returns what is behind it.
-func appendSorted(to, b []byte) (out, rest []byte, err error) {
+// appendSorted appends the first value in b to dst with all its map keys sorted. It also returns the rest of b.
+func appendSorted(dst, b []byte) (out, rest []byte, err error) {
 	switch msgp.NextType(b) {
 	case msgp.ArrayType:
 		n, b, err := msgp.ReadArrayHeaderBytes(b)
-		to = msgp.AppendArrayHeader(to, n)
+		dst = msgp.AppendArrayHeader(dst, n)
 		for range n {
 			if err == nil {
-				to, b, err = appendSorted(to, b)
+				dst, b, err = appendSorted(dst, b)
 			}
 		}
-		return to, b, err
+		return dst, b, err
 	case msgp.MapType:
-		return appendMap(to, b)
+		return appendMap(dst, b)
 	}
 	rest, err = msgp.Skip(b)
-	return append(to, b[:len(b)-len(rest)]...), rest, err
+	return append(dst, b[:len(b)-len(rest)]...), rest, err
 }
 
-func appendMap(to, b []byte) (out, rest []byte, err error) {
+func appendMap(dst, b []byte) (out, rest []byte, err error) {
 	n, b, err := msgp.ReadMapHeaderBytes(b)
 	if err != nil {
-		return to, b, err
+		return dst, b, err
 	}
 	type pair struct{ key, value []byte }
 	pairs := make([]pair, n)
 	for i := range pairs {
 		value, err := msgp.Skip(b)
 		if err != nil {
-			return to, b, err
+			return dst, b, err
 		}
 		if rest, err = msgp.Skip(value); err != nil {
-			return to, b, err
+			return dst, b, err
 		}
 		pairs[i] = pair{b[:len(b)-len(value)], value[:len(value)-len(rest)]}
 		b = rest
 	}
 	slices.SortFunc(pairs, func(a, b pair) int { return bytes.Compare(a.key, b.key) })
-	to = msgp.AppendMapHeader(to, n)
+	dst = msgp.AppendMapHeader(dst, n)
 	for _, p := range pairs {
-		if to, _, err = appendSorted(append(to, p.key...), p.value); err != nil {
-			return to, b, err
+		if dst, _, err = appendSorted(append(dst, p.key...), p.value); err != nil {
+			return dst, b, err
 		}
 	}
-	return to, b, nil
+	return dst, b, nil
 }
 
 // AppendCanonical appends a MessagePack value with the keys of its maps sorted, so that equal values give equal bytes.
 // The value must come from a local encoder: its lengths are trusted.
-func AppendCanonical(to, value []byte) ([]byte, error) {
-	to, _, err := appendSorted(to, value)
-	return to, err
+func AppendCanonical(dst, value []byte) ([]byte, error) {
+	dst, _, err := appendSorted(dst, value)
+	return dst, err
 }

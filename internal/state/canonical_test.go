@@ -29,8 +29,8 @@ func (g *bag) UnmarshalMsg(b []byte) ([]byte, error) {
 	return b, err
 }
 
-// Two states that are the same are the same to the byte when they are written.
-func TestSnapshotsAreAlike(t *testing.T) {
+// Equal states must produce identical snapshots, regardless of map order.
+func TestSnapshotsAreDeterministic(t *testing.T) {
 	bags := NewTable("bags", func(g *bag) string { return Key(g.Name) })
 	write := func() []byte {
 		db, err := Open(bags)
@@ -54,7 +54,7 @@ func TestSnapshotsAreAlike(t *testing.T) {
 	first := write()
 	for range 20 {
 		if !bytes.Equal(write(), first) {
-			t.Fatal("the same state is written differently")
+			t.Fatal("snapshots of the same state differ")
 		}
 	}
 	if err := Verify(bytes.NewReader(first), bags); err != nil {

@@ -42,9 +42,9 @@ func addCount(tx *Tx, slot int, key string, rows int) {
 
 // Distinct returns the keys of a Distinct index that start with prefix, in order. It is not watched.
 func (t *Table[T]) Distinct(tx *Tx, index, prefix string) iter.Seq[string] {
-	slot, _ := t.find(tx, index)
-	under, _ := tx.still(slot).seek(prefix)
+	slot, _ := t.indexSlot(tx, index)
+	subtree, _ := tx.frozenRoot(slot).seek(prefix)
 	return func(yield func(string) bool) {
-		under.walk(func(row any) bool { return yield(row.(*keyCount).key) })
+		subtree.walk(func(row any) bool { return yield(row.(*keyCount).key) })
 	}
 }

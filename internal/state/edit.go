@@ -5,54 +5,58 @@ import (
 	"sync/atomic"
 )
 
-// An edit is what a writing Tx has made so far. Each tree of it has an owner, a number that no other edit ever has, and so
-// have the inner nodes that were made for it: these are edited in place, so that the commands of a batch share copies. When a
-// run over a tree begins its owner ends, and what the run sees is copied from then on.
+// An edit holds the uncommitted changes of a write transaction. Trees are copied on write.
+//
+// Each modified tree gets a unique owner ID, which also marks the inner nodes created for it. Nodes with the tree's current ID are
+// modified in place, so the commands of a batch share their copies. Starting an iteration retires the ID, so later writes copy the
+// nodes that the iterator can see.
 type edit struct {
-	origin   Origin // of the current command
-	trees    []tree
-	owners   *atomic.Uint64 // the last one that was given out
-	first    uint64         // nodes of lower owners may be seen by readers
-	replaced []*trigger     // of nodes and leaves that readers may see
-	touched  map[string]uint64
-	pending  []pendingKey      // for the journals
-	streamed map[int]rowWriter // by table number: see Builder
+	origin     Origin // of the current command
+	trees      []tree
+	lastOwner  *atomic.Uint64 // last owner ID issued
+	firstOwner uint64         // nodes with a lower owner ID may be visible to readers
+	replaced   []*trigger     // triggers to fire on commit
+	touched    map[string]uint64
+	pending    []pendingKey      // for the journals
+	streamed   map[int]rowWriter // by table number: see Builder
 }
 
-// A tree is one index of a table in the making.
+// A tree is one table index within an edit.
 type tree struct {
 	root  *node
-	owner uint64 // 0: to be given out before the next change
+	owner uint64 // 0 means that the next change assigns a new ID
 }
 
-func newEdit(owners *atomic.Uint64) *edit { return &edit{owners: owners, touched: map[string]uint64{}} }
+func newEdit(lastOwner *atomic.Uint64) *edit {
+	return &edit{lastOwner: lastOwner, touched: map[string]uint64{}}
+}
 
-// start begins to change these trees.
+// start begins an edit of the given trees.
 func (e *edit) start(roots []*node) {
-	e.first = e.owners.Add(1)
+	e.firstOwner = e.lastOwner.Add(1)
 	for _, r := range roots {
 		e.trees = append(e.trees, tree{root: r})
 	}
 }
 
-// reset forgets what was made, so that the edit may start again. It keeps what it has allocated, unless that is a lot.
+// reset clears the edit for reuse. It retains its buffers unless they are large.
 func (e *edit) reset() {
-	const lot = 1 << 12
+	const maxRetained = 1 << 12
 	clear(e.trees)
 	e.trees = e.trees[:0]
-	if len(e.touched) > lot {
+	if len(e.touched) > maxRetained {
 		e.touched = map[string]uint64{}
 	}
 	clear(e.touched)
 	clear(e.pending)
 	e.pending = e.pending[:0]
 	clear(e.replaced)
-	if e.replaced = e.replaced[:0]; cap(e.replaced) > lot {
+	if e.replaced = e.replaced[:0]; cap(e.replaced) > maxRetained {
 		e.replaced = nil
 	}
 }
 
-// roots are the trees as they are now.
+// roots returns the current root of each tree.
 func (e *edit) roots() []*node {
 	roots := make([]*node, len(e.trees))
 	for i := range e.trees {
@@ -61,37 +65,37 @@ func (e *edit) roots() []*node {
 	return roots
 }
 
-// keep makes what a tree is now stay as it is.
-func (e *edit) keep(slot int) *node {
+// freeze returns the root of a tree and makes its current nodes immutable.
+func (e *edit) freeze(slot int) *node {
 	e.trees[slot].owner = 0
 	return e.trees[slot].root
 }
 
-// begin returns a tree that is about to change.
-func (e *edit) begin(slot int) *tree {
+// mutable returns a tree for modification, assigning it an owner ID if it has none.
+func (e *edit) mutable(slot int) *tree {
 	t := &e.trees[slot]
 	if t.owner == 0 {
-		t.owner = e.owners.Add(1)
+		t.owner = e.lastOwner.Add(1)
 	}
 	return t
 }
 
-// own returns n, or a copy of it that may be edited and has room for so many more edges.
-func (e *edit) own(t *tree, n *node, room int) *node {
+// own returns n if t owns it, and otherwise a mutable copy with capacity for extra more edges.
+func (e *edit) own(t *tree, n *node, extra int) *node {
 	if n.owner == t.owner {
 		return n
 	}
 	e.replace(n)
 	c := newInner(t.owner, n.prefix, n.leaf)
-	if len(n.edges)+room > 0 {
-		c.edges = append(make([]edge, 0, len(n.edges)+room), n.edges...)
+	if len(n.edges)+extra > 0 {
+		c.edges = append(make([]edge, 0, len(n.edges)+extra), n.edges...)
 	}
 	return c
 }
 
-// replace notes that n will be seen no more.
+// replace schedules n's trigger to fire on commit if readers may have seen n.
 func (e *edit) replace(n *node) {
-	if n.owner < e.first {
+	if n.owner < e.firstOwner {
 		e.replaced = append(e.replaced, &n.changed)
 	}
 }
@@ -100,46 +104,46 @@ func (e *edit) replaceLeaf(l *leaf) {
 	e.replaced = append(e.replaced, &l.changed)
 }
 
-// insert puts a row under a key and returns the one that was there, or nil.
+// insert stores row under key and returns the previous row, or nil.
 func (e *edit) insert(slot int, key string, row any) (old any) {
-	t := e.begin(slot)
-	at, rest := &t.root, key
+	t := e.mutable(slot)
+	link, rest := &t.root, key
 	for rest != "" {
-		i, found := (*at).edge(rest[0])
+		i, found := (*link).edge(rest[0])
 		if !found {
-			n := e.own(t, *at, 1)
+			n := e.own(t, *link, 1)
 			n.addEdge(i, newTwig(rest, row))
-			*at = n
+			*link = n
 			return nil
 		}
-		n := e.own(t, *at, 0)
-		*at = n
+		n := e.own(t, *link, 0)
+		*link = n
 		child := n.edges[i].node
 		common := commonPrefix(rest, child.prefix)
 		if common < len(child.prefix) {
 			n.edges[i].node = e.split(t, child, common, rest, row)
 			return nil
 		}
-		at, rest = &n.edges[i].node, rest[common:]
+		link, rest = &n.edges[i].node, rest[common:]
 	}
-	n := *at
+	n := *link
 	if n.leaf != nil {
 		old = n.leaf.row
 		e.replaceLeaf(n.leaf)
 	}
-	prefix := key[len(key)-len(n.prefix):] // the key of the old row is not kept for it
+	prefix := key[len(key)-len(n.prefix):] // Slice the new key, so that the old row's key can be freed.
 	if len(n.edges) == 0 && n != t.root {
 		e.replace(n)
-		*at = newTwig(prefix, row)
+		*link = newTwig(prefix, row)
 		return old
 	}
 	n = e.own(t, n, 0)
 	n.leaf, n.prefix = &leaf{row: row}, prefix
-	*at = n
+	*link = n
 	return old
 }
 
-// split puts a node between child and its parent, where the rest of a key leaves the prefix of child.
+// split returns a new parent for child and row. The remaining key, rest, shares its first common bytes with child's prefix.
 func (e *edit) split(t *tree, child *node, common int, rest string, row any) *node {
 	lower := e.trimPrefix(t, child, common)
 	upper := newInner(t.owner, rest[:common], nil)
@@ -168,19 +172,19 @@ func (e *edit) trimPrefix(t *tree, n *node, count int) *node {
 	return n
 }
 
-// delete removes a key, if it is there.
+// delete removes key if it exists.
 func (e *edit) delete(slot int, key string) {
 	if l, _ := e.trees[slot].root.find(key); l == nil {
 		return
 	}
-	t := e.begin(slot)
+	t := e.mutable(slot)
 	n := e.own(t, t.root, 0)
 	t.root = n
 	for rest := key; rest != ""; {
 		i, _ := n.edge(rest[0])
 		child := n.edges[i].node
 		rest = rest[len(child.prefix):]
-		if rest == "" && len(child.edges) == 0 { // the node goes with its leaf
+		if rest == "" && len(child.edges) == 0 { // Remove the node together with its leaf.
 			e.replace(child)
 			e.replaceLeaf(child.leaf)
 			n.edges = slices.Delete(n.edges, i, i+1)
@@ -198,7 +202,7 @@ func (e *edit) delete(slot int, key string) {
 	e.merge(t, n)
 }
 
-// merge joins a node without a leaf, which t owns, with its child, if it has but one.
+// merge collapses n with its child if it has exactly one. n must have no leaf and be owned by t.
 func (e *edit) merge(t *tree, n *node) {
 	if n == t.root || len(n.edges) != 1 {
 		return

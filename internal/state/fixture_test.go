@@ -52,7 +52,7 @@ func (p *pet) UnmarshalMsg(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// newPets declares a table with an index of each sort: chips are unique, kinds are not, friends are many.
+// newPets declares a table with a unique index (chip), a non-unique one (kind) and a multi-value one (friend).
 func newPets() *state.Table[pet] {
 	return state.NewTable("pets", func(p *pet) string { return state.Key(p.Name) },
 		state.Index[pet]{Name: "chip", Unique: true, Keys: state.One(func(p *pet) string { return p.Chip })},
@@ -66,16 +66,16 @@ func newPets() *state.Table[pet] {
 		}})
 }
 
-type zoo struct {
+type fixture struct {
 	*testing.T
 	db    *state.DB
 	pets  *state.Table[pet]
 	index uint64
 }
 
-func newZoo(t *testing.T) *zoo {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	z := &zoo{T: t, pets: newPets()}
+	z := &fixture{T: t, pets: newPets()}
 	db, err := state.Open(z.pets)
 	if err != nil {
 		t.Fatal(err)
@@ -84,8 +84,8 @@ func newZoo(t *testing.T) *zoo {
 	return z
 }
 
-// write makes one change at the next index.
-func (z *zoo) write(do func(tx *state.Tx)) {
+// write commits a transaction at the next log index.
+func (z *fixture) write(do func(tx *state.Tx)) {
 	z.Helper()
 	z.index++
 	tx := z.db.Write(z.index)
@@ -93,7 +93,7 @@ func (z *zoo) write(do func(tx *state.Tx)) {
 	tx.Commit()
 }
 
-func (z *zoo) insert(pets ...*pet) {
+func (z *fixture) insert(pets ...*pet) {
 	z.Helper()
 	z.write(func(tx *state.Tx) {
 		for _, p := range pets {
@@ -102,7 +102,7 @@ func (z *zoo) insert(pets ...*pet) {
 	})
 }
 
-func (z *zoo) snapshot() []byte {
+func (z *fixture) snapshot() []byte {
 	z.Helper()
 	var b bytes.Buffer
 	n, err := z.db.Snapshot().WriteTo(&b)

@@ -2,8 +2,8 @@ package state
 
 //go:generate go tool msgp -o index_gen.go -tests=false -io=false -unexported
 
-// An indexRow remembers the log index at which what Name stands for has last changed: a table, or anything narrower
-// that a domain chooses, such as one service.
+// An indexRow records the log index of the last change to a table, or to a narrower scope that a domain package names, such as one
+// service.
 type indexRow struct {
 	Name  string
 	Index uint64
@@ -11,34 +11,33 @@ type indexRow struct {
 
 var indexes = NewTable("index", func(r *indexRow) string { return r.Name })
 
-// Touch moves the index called name to that of the Tx. Tables are touched by what changes them; domains touch names
-// of their own, such as "service/web", so that a query can watch one row whatever the size of its answer.
+// Touch sets the named index to the transaction's log index. Insert and Delete touch their table's name. Domain packages touch
+// narrower names, such as "service/web", so that a query can watch one row however large its result is.
 func (tx *Tx) Touch(name string) {
 	tx.writing().touched[name] = tx.index
 }
 
-// Forget removes the index called name, for what exists no more. Its watchers wake.
+// RemoveIndex deletes the named index and wakes its watchers. Call it when the object that it tracks is deleted.
 func (tx *Tx) Forget(name string) {
 	delete(tx.writing().touched, name)
 	tx.edit.delete(indexes.slot(tx), name)
 }
 
-// Changed is the highest of the log indexes at which the named things have last changed; 0 if none of them ever did. A
-// reading Tx watches them.
+// Changed returns the highest of the named indexes, or 0 if none exists. A read transaction watches them.
 func (tx *Tx) Changed(names ...string) uint64 {
-	var at uint64
+	var highest uint64
 	for _, n := range names {
 		if tx.edit != nil {
-			at = max(at, tx.edit.touched[n])
+			highest = max(highest, tx.edit.touched[n])
 		}
 		if r := indexes.Get(tx, n); r != nil {
-			at = max(at, r.Index)
+			highest = max(highest, r.Index)
 		}
 	}
-	return at
+	return highest
 }
 
-// restoredIndex is the name of the index at which an older state was restored.
+// restoredIndex names the log index of the last snapshot restore.
 const restoredIndex = "restored"
 
 // Restored returns the log index at which a snapshot was last restored, or 0 if none ever was.
@@ -54,9 +53,9 @@ func (tx *Tx) Floor() uint64 {
 	return restored
 }
 
-// flush writes the indexes that the commands of a batch have moved, each once.
+// flush writes each index that the batch has touched, once.
 func (tx *Tx) flush() {
-	for name, at := range tx.edit.touched {
-		indexes.put(tx, &indexRow{name, at})
+	for name, index := range tx.edit.touched {
+		indexes.put(tx, &indexRow{name, index})
 	}
 }

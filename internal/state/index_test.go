@@ -7,10 +7,10 @@ import (
 )
 
 func TestIndexes(t *testing.T) {
-	z := newZoo(t)
+	z := newFixture(t)
 	changed := func(names ...string) uint64 { return z.db.Read().Changed(names...) }
 	if changed("pets", "dogs") != 0 {
-		t.Error("an index before anything has changed")
+		t.Error("an empty DB has a non-zero index")
 	}
 	z.insert(&pet{Name: "rex"})                                             // 1
 	z.write(func(tx *state.Tx) { tx.Touch("dogs"); tx.Touch("dogs") })      // 2
@@ -25,24 +25,24 @@ func TestIndexes(t *testing.T) {
 	}
 	z.write(func(tx *state.Tx) { tx.Forget("dogs") })
 	if got := changed("dogs"); got != 0 {
-		t.Errorf("a forgotten index is %d", got)
+		t.Errorf("a removed index is %d", got)
 	}
 	z.write(func(tx *state.Tx) {
 		tx.Touch("dogs")
 		tx.Forget("dogs")
 		if tx.Changed("dogs") != 0 {
-			t.Error("touched and then forgotten")
+			t.Error("index exists after its removal")
 		}
 		tx.Touch("dogs")
 	})
 	if got := changed("dogs"); got != z.index {
-		t.Errorf("forgotten and then touched: %d, not %d", got, z.index)
+		t.Errorf("removed and then touched: %d, not %d", got, z.index)
 	}
 }
 
 // The commands of a batch share a transaction, and each has its own index.
 func TestBatch(t *testing.T) {
-	z := newZoo(t)
+	z := newFixture(t)
 	tx := z.db.Write(5)
 	z.pets.Insert(tx, &pet{Name: "rex"})
 	tx.Emit("one")
@@ -67,9 +67,9 @@ func TestBatch(t *testing.T) {
 	}
 }
 
-// What an earlier command of a batch has touched is seen by the later ones, until it is forgotten.
-func TestBatchForgets(t *testing.T) {
-	z := newZoo(t)
+// Later commands of a batch see the indexes that earlier ones touched or removed.
+func TestBatchRemovesIndexes(t *testing.T) {
+	z := newFixture(t)
 	z.write(func(tx *state.Tx) { tx.Touch("cats") })
 	tx := z.db.Write(5)
 	tx.Touch("dogs")
@@ -81,7 +81,7 @@ func TestBatchForgets(t *testing.T) {
 	tx.Forget("dogs")
 	tx.Forget("cats")
 	if got := tx.Changed("dogs", "cats"); got != 0 {
-		t.Errorf("forgotten: %d", got)
+		t.Errorf("removed: %d", got)
 	}
 	tx.Advance(7)
 	tx.Touch("cats")

@@ -65,7 +65,7 @@ func (t *Table[T]) record(tx *Tx, nth int, key string) {
 	}
 }
 
-// publish starts the next version. The caller holds db.showing.
+// publish starts the next version. The caller holds db.publishMu.
 func (db *DB) publish(changed []pendingKey) {
 	if len(changed) == journalKeys { // record has dropped keys
 		db.resetJournals()
@@ -77,7 +77,7 @@ func (db *DB) publish(changed []pendingKey) {
 	}
 }
 
-// resetJournals starts a version in which anything may have changed. The caller holds db.showing.
+// resetJournals starts a version in which anything may have changed. The caller holds db.publishMu.
 func (db *DB) resetJournals() {
 	db.version++
 	for i := range db.journals {
@@ -89,10 +89,10 @@ func (db *DB) resetJournals() {
 // of the reading tx. Keys may repeat, and those of a non-unique index end with the primary key. If complete is false, the
 // journal does not reach back that far and the caller must scan the table.
 func (t *Table[T]) Changes(tx *Tx, index string, since Version) (keys iter.Seq[string], complete bool) {
-	slot, _ := t.find(tx, index)
-	tx.db.showing.RLock()
+	slot, _ := t.indexSlot(tx, index)
+	tx.db.publishMu.RLock()
 	j := tx.db.journals[slot]
-	tx.db.showing.RUnlock()
+	tx.db.publishMu.RUnlock()
 	first := sort.Search(len(j.changes), func(i int) bool { return j.changes[i].version > since })
 	return func(yield func(string) bool) {
 		for _, c := range j.changes[first:] {

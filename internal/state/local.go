@@ -5,15 +5,14 @@ import (
 	"sync"
 )
 
-// Local is a Log without Raft, for tests: every command is applied at once and nothing is durable. Commands travel
-// through their encoding, as they do in a real log.
+// Local is an in-memory Log without Raft, for tests. It applies each command immediately, without encoding it.
 type Local struct {
 	db    *DB
 	mu    sync.Mutex // guards index
 	index uint64
 }
 
-// NewLocal makes a Log of an empty store with these tables. Its first command gets the index first (at least 1).
+// NewLocal returns a Log over an empty DB with the given tables. Its first command gets the index first, or 1 if first is 0.
 func NewLocal(first uint64, tables ...AnyTable) (*Local, error) {
 	db, err := Open(tables...)
 	if err != nil {
@@ -31,7 +30,7 @@ func (l *Local) Apply(ctx context.Context, cmd Command) (any, error) {
 	defer l.mu.Unlock()
 	l.index++
 	tx := l.db.Write(l.index)
-	defer tx.Abort() // of a command that panics
+	defer tx.Abort() // releases the write lock if the command panics
 	result, err := cmd.Apply(tx)
 	if _, ok := cmd.(Isolated); ok && err != nil {
 		return result, err
@@ -40,10 +39,10 @@ func (l *Local) Apply(ctx context.Context, cmd Command) (any, error) {
 	return result, err
 }
 
-// Fresh is satisfied at once.
+// ReadBarrier returns immediately.
 func (l *Local) Fresh(context.Context, ReadOptions) (ReadMeta, error) {
 	return ReadMeta{KnownLeader: true}, nil
 }
 
-// DB is the store.
+// DB returns the state store.
 func (l *Local) DB() *DB { return l.db }

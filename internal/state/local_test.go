@@ -40,14 +40,14 @@ func TestLocal(t *testing.T) {
 	if got, err := log.Apply(t.Context(), &isolatedAdopt{adopt{pet{Name: "kim"}, pets, nil}}); got != uint64(12) || err != nil {
 		t.Errorf("an isolated command: %v, %v", got, err)
 	}
-	ended, cancel := context.WithCancel(t.Context())
+	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := log.Apply(ended, &adopt{pet{Name: "zoe"}, pets, nil}); !errors.Is(err, context.Canceled) {
-		t.Errorf("after the end: %v", err)
+	if _, err := log.Apply(canceled, &adopt{pet{Name: "zoe"}, pets, nil}); !errors.Is(err, context.Canceled) {
+		t.Errorf("canceled context: %v", err)
 	}
 	meta, err := state.Read(t.Context(), log, state.ReadOptions{}, func(tx *state.Tx) error {
 		if got := names(pets.All(tx)); got != "kim rex" {
-			t.Errorf("the log has left %q", got)
+			t.Errorf("got rows %q", got)
 		}
 		return failed
 	})
@@ -59,8 +59,8 @@ func TestLocal(t *testing.T) {
 	}
 }
 
-// A command that panics has changed nothing, and the next one is applied.
-func TestLocalOutlivesACommand(t *testing.T) {
+// A command that panics changes nothing and does not block the next one.
+func TestLocalSurvivesPanickingCommand(t *testing.T) {
 	pets := newPets()
 	log, err := state.NewLocal(1, pets)
 	if err != nil {
@@ -69,12 +69,12 @@ func TestLocalOutlivesACommand(t *testing.T) {
 	func() {
 		defer func() {
 			if recover() == nil {
-				t.Error("a pet without a name is taken")
+				t.Error("inserting a pet without a name did not panic")
 			}
 		}()
 		log.Apply(t.Context(), &adopt{pet{}, pets, nil})
 	}()
 	if _, err := log.Apply(t.Context(), &adopt{pet{Name: "rex"}, pets, nil}); err != nil || names(pets.All(log.DB().Read())) != "rex" {
-		t.Errorf("after it: %v", err)
+		t.Errorf("after the panic: %v", err)
 	}
 }

@@ -10,9 +10,9 @@ import (
 //msgp:ignore Command Isolated Log logError
 //go:generate go tool msgp -o log_gen.go -tests=false -io=false
 
-// A Command is one replicated change. Apply must be deterministic: identifiers, times and random choices are made
-// before and carried in the command. What it returns is handed to who called Log.Apply on this server; its error, too,
-// and then it has changed nothing (see Isolated).
+// A Command is one replicated change. Apply must be deterministic: IDs, timestamps and random values are chosen beforehand and
+// carried in the command. Its result and error go to the caller of Log.Apply on this server. A command that returns an error must
+// not have written anything, unless it is Isolated.
 type Command interface {
 	msgp.Marshaler
 	msgp.Unmarshaler
@@ -26,68 +26,68 @@ type Isolated interface {
 	Isolated()
 }
 
-// Consistency says how fresh a read must be.
+// Consistency is the consistency mode of a read.
 type Consistency uint8
 
 const (
-	// Default reads are answered by the leader under its lease.
+	// Default reads are served by the leader under its lease.
 	Default Consistency = iota
-	// Consistent reads are answered after the leader has made sure that it still leads.
+	// Consistent reads are served after the leader has verified its leadership.
 	Consistent
-	// Stale reads are answered by any server from what it has.
+	// Stale reads are served by any server from its local state.
 	Stale
 )
 
-// ReadOptions say how fresh a read must be.
+// ReadOptions are the consistency requirements of a read.
 type ReadOptions struct {
 	Consistency Consistency
-	MaxStale    time.Duration // of a stale read; 0 is no limit
+	MaxStale    time.Duration // for Stale reads; 0 means no limit
 }
 
-// ReadMeta says how fresh a read is.
+// ReadMeta describes how current the result of a read is.
 type ReadMeta struct {
-	LastContact time.Duration // since this server last heard of the leader; 0 on the leader
+	LastContact time.Duration // time since the last contact with the leader; 0 on the leader
 	KnownLeader bool
-	Refreshed   bool // what a stale read would have seen was older than MaxStale: it has seen as much as a default one
+	Refreshed   bool // a Stale read exceeded MaxStale and was upgraded to Default
 	// Hit reports that a cached read needed no RPC and no evaluation. The first cached read of a view is never a hit.
 	Hit bool `msg:"-"`
 }
 
-// A Log is the one way to change the state and the way to know that it is fresh enough to read.
+// A Log is the replicated log. All writes go through Apply, and reads go through ReadBarrier first.
 type Log interface {
-	// Apply writes the command to the log and blocks until it is durable and applied here. It returns what the
-	// command's Apply returned, ErrNoLeader if this server cannot write, ErrUncertain if it could not find out, or
-	// context.DeadlineExceeded if the deadline of ctx is over before the write has begun.
+	// Apply appends cmd and blocks until it is durable and applied on this server. It returns the command's result, ErrNoLeader if
+	// this server cannot write, ErrOutcomeUnknown if the write may yet commit, or context.DeadlineExceeded if ctx expires before
+	// the write starts.
 	Apply(ctx context.Context, cmd Command) (any, error)
-	// Fresh blocks until a read from DB satisfies the options.
+	// ReadBarrier blocks until a read from DB satisfies opts.
 	Fresh(ctx context.Context, opts ReadOptions) (ReadMeta, error)
-	// DB is where to read after Fresh.
+	// DB returns the local state store.
 	DB() *DB
 }
 
-// Read runs do in a reading Tx that is as fresh as the options ask.
-func Read(ctx context.Context, log Log, opts ReadOptions, do func(tx *Tx) error) (ReadMeta, error) {
+// Read waits for the read barrier and then calls fn in a read transaction.
+func Read(ctx context.Context, log Log, opts ReadOptions, fn func(tx *Tx) error) (ReadMeta, error) {
 	meta, err := log.Fresh(ctx, opts)
 	if err != nil {
 		return meta, err
 	}
-	return meta, do(log.DB().Read())
+	return meta, fn(log.DB().Read())
 }
 
-// logError is an error of the log with the code that package rpc carries between servers.
+// logError is an error with a code that package rpc preserves between servers.
 type logError struct{ text, code string }
 
 func (e *logError) Error() string { return e.text }
 
-// ErrorCode is the code under which package rpc carries the error.
+// ErrorCode returns the RPC error code.
 func (e *logError) ErrorCode() string { return e.code }
 
-// ErrNoLeader tells that there is no server that could answer. Its text is what Consul's clients look for.
+// ErrNoLeader means that no leader is available. Consul clients match its text.
 var ErrNoLeader error = &logError{"No cluster leader", "no_leader"}
 
-// ErrUncertain tells that the leadership was lost while a write was under way: it may be applied later or never, and who
-// tries it again must bear that both happen.
+// ErrOutcomeUnknown means that leadership was lost while a write was in flight. The write may still commit, so a retry may apply it
+// twice.
 var ErrUncertain error = &logError{"leadership lost while committing log", "uncertain"}
 
-// ErrStopped tells that the log has been closed.
+// ErrStopped means that the log is closed.
 var ErrStopped error = &logError{"the server is stopping", "stopped"}

@@ -23,42 +23,42 @@ const (
 	snapshotVersion = 1
 )
 
-// A Snapshot is the state of one moment. It costs nothing to take and holds up nobody.
+// A Snapshot is a point-in-time view of a DB. It copies nothing and does not block writers.
 type Snapshot struct {
 	db    *DB
 	roots []*node
 }
 
-// Snapshot takes the state of this moment.
+// Snapshot returns a view of the current state.
 func (db *DB) Snapshot() *Snapshot {
 	return &Snapshot{db: db, roots: *db.live.Load().roots.Load()}
 }
 
-// WriteTo streams the snapshot, in memory that does not grow with its size.
+// WriteTo streams the snapshot to w. Its memory use does not depend on the number of rows.
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	return newEncoder(w).finish(s)
 }
 
-// ErrDamaged tells that a snapshot is not one, or is not whole.
+// ErrCorrupt means that a snapshot is invalid or truncated.
 var ErrDamaged = errors.New("snapshot is corrupt")
 
-// Restore replaces the whole state by that of the stream and wakes every watcher. If it fails nothing has changed.
+// Restore replaces the whole state with the snapshot in r and wakes every watcher. On error, the state is unchanged.
 func (db *DB) Restore(r io.Reader) error {
-	tx := &Tx{db: db, edit: newEdit(&db.owners)}
-	tx.edit.start(db.empty())
+	tx := &Tx{db: db, edit: newEdit(&db.lastOwner)}
+	tx.edit.start(db.emptyRoots())
 	if err := db.load(tx, msgp.NewReaderSize(r, 256<<10)); err != nil {
 		return err
 	}
 	var applied uint64
-	tx.still(indexes.slot(tx)).walk(func(row any) bool {
+	tx.frozenRoot(indexes.slot(tx)).walk(func(row any) bool {
 		applied = max(applied, row.(*indexRow).Index)
 		return true
 	})
 	g := newGeneration(tx.edit.roots())
-	db.writer.Lock()
-	defer db.writer.Unlock()
-	db.showing.Lock()
-	defer db.showing.Unlock()
+	db.writeMu.Lock()
+	defer db.writeMu.Unlock()
+	db.publishMu.Lock()
+	defer db.publishMu.Unlock()
 	old := db.live.Swap(g)
 	db.applied = applied
 	db.resetJournals()
@@ -66,21 +66,23 @@ func (db *DB) Restore(r io.Reader) error {
 	return nil
 }
 
-// Stamp writes into a snapshot that it is restored at a log index, which Tx.Floor tells from then on. Tables of own, each of
-// one row, which tell of the cluster rather than of what it keeps, are then as now has them: without a row there, the row is
-// an empty one. It returns how long the snapshot is then, in bytes. The snapshot must be one that Verify accepts.
-func Stamp(snapshot io.WriteSeeker, index uint64, now *Tx, own ...AnyTable) (int64, error) {
-	const end = 1 // bytes of the empty name
-	if _, err := snapshot.Seek(-end, io.SeekEnd); err != nil {
+// Stamp records in a snapshot that it is being restored at index, which Tx.Floor returns after the restore. It returns the
+// snapshot's new size in bytes. The snapshot must pass Verify.
+//
+// The preserved tables have a single row that describes the cluster itself. Each gets its row from current, or an empty row if
+// current has none.
+func Stamp(snapshot io.WriteSeeker, index uint64, current *Tx, preserved ...AnyTable) (int64, error) {
+	const endMarkerSize = 1 // size of the end marker in bytes
+	if _, err := snapshot.Seek(-endMarkerSize, io.SeekEnd); err != nil {
 		return 0, err
 	}
 	rows, err := (&indexRow{restoredIndex, index}).MarshalMsg(msgp.AppendString(nil, indexes.Name()))
 	if err != nil {
 		return 0, err
 	}
-	for _, t := range own { // of two rows with the same key the last one counts
+	for _, t := range preserved { // Restore keeps the last row with a given key.
 		row := t.newRow()
-		now.still(now.db.slots[t.identity()]).walk(func(r any) bool { row = r.(Row); return false })
+		current.frozenRoot(current.db.slots[t.tableID()]).walk(func(r any) bool { row = r.(Row); return false })
 		if rows, err = row.MarshalMsg(msgp.AppendString(rows, t.Name())); err != nil {
 			return 0, fmt.Errorf("encode the row of %s: %w", t.Name(), err)
 		}
@@ -91,7 +93,7 @@ func Stamp(snapshot io.WriteSeeker, index uint64, now *Tx, own ...AnyTable) (int
 	return snapshot.Seek(0, io.SeekCurrent)
 }
 
-// Verify reads a snapshot to its end and tells whether Restore would accept it for these tables.
+// Verify reads a whole snapshot and returns an error if Restore would reject it for these tables.
 func Verify(r io.Reader, tables ...AnyTable) error {
 	return VerifyRows(r, func(Row) {}, tables...)
 }
@@ -108,12 +110,12 @@ func (db *DB) load(tx *Tx, in *msgp.Reader) error {
 	return scan(in, db.tables, func(t AnyTable, row Row) error { return t.load(tx, row) })
 }
 
-// maxName bounds the names of tables, in bytes.
-const maxName = 1 << 10
+// maxNameLen is the maximum length of a table name, in bytes.
+const maxNameLen = 1 << 10
 
 // scan reads a snapshot and visits its rows.
 func scan(in *msgp.Reader, known []AnyTable, visit func(AnyTable, Row) error) error {
-	in.SetMaxStringLength(maxName)
+	in.SetMaxStringLength(maxNameLen)
 	if magic, err := in.ReadString(); err != nil || magic != snapshotMagic {
 		return fmt.Errorf("%w: missing Lictor snapshot header", ErrDamaged)
 	}
@@ -131,7 +133,7 @@ func scan(in *msgp.Reader, known []AnyTable, visit func(AnyTable, Row) error) er
 			return fmt.Errorf("%w: %w", ErrDamaged, err)
 		}
 		if name == "" {
-			return atEnd(in)
+			return expectEOF(in)
 		}
 		t := tables[name]
 		if t == nil {
@@ -147,16 +149,16 @@ func scan(in *msgp.Reader, known []AnyTable, visit func(AnyTable, Row) error) er
 	}
 }
 
-// atEnd refuses what comes behind the end.
-func atEnd(in *msgp.Reader) error {
+// expectEOF returns an error if data follows the end marker.
+func expectEOF(in *msgp.Reader) error {
 	if _, err := in.R.Peek(1); !errors.Is(err, io.EOF) {
 		return fmt.Errorf("%w: trailing data after the end marker", ErrDamaged)
 	}
 	return nil
 }
 
-// readRow reads one row. What it takes of memory grows with what has arrived, not with the lengths that the stream
-// claims; after that all lengths are known to be true.
+// readRow reads one row. It buffers the raw bytes before decoding, so that a corrupt length cannot allocate more memory than the
+// stream contains.
 func readRow(in *msgp.Reader, t AnyTable, raw *bytes.Buffer) (Row, error) {
 	raw.Reset()
 	if _, err := in.CopyNext(raw); err != nil {

@@ -16,8 +16,8 @@ import (
 	"lictor/internal/state"
 )
 
-func full(t *testing.T) *zoo {
-	z := newZoo(t)
+func populated(t *testing.T) *fixture {
+	z := newFixture(t)
 	for i := range 50 {
 		z.insert(&pet{Name: fmt.Sprint("pet", i), Chip: fmt.Sprint(i % 40), Kind: "dog", Age: i, Friends: []string{fmt.Sprint("pet", i/2)}})
 	}
@@ -26,21 +26,21 @@ func full(t *testing.T) *zoo {
 }
 
 func TestSnapshotRoundTrip(t *testing.T) {
-	z := full(t)
+	z := populated(t)
 	before := z.snapshot()
 	taken := z.db.Snapshot()
 	z.insert(&pet{Name: "late"})
 	var later bytes.Buffer
 	if _, err := taken.WriteTo(&later); err != nil || !bytes.Equal(later.Bytes(), before) {
-		t.Errorf("a snapshot is not of the moment at which it was taken: %v", err)
+		t.Errorf("the snapshot changed after it was taken: %v", err)
 	}
-	other := newZoo(t)
+	other := newFixture(t)
 	if !other.db.Untouched() {
-		t.Error("a new state has been touched")
+		t.Error("a new DB is not empty")
 	}
 	other.insert(&pet{Name: "gone"})
 	if other.db.Untouched() {
-		t.Error("a state that was written to is untouched")
+		t.Error("the DB is empty after a write")
 	}
 	if err := other.db.Restore(bytes.NewReader(before)); err != nil {
 		t.Fatal(err)
@@ -56,14 +56,14 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	if err := state.Verify(bytes.NewReader(before), newPets()); err != nil {
 		t.Error(err)
 	}
-	empty := newZoo(t)
+	empty := newFixture(t)
 	if err := other.db.Restore(bytes.NewReader(empty.snapshot())); err != nil || names(other.pets.All(other.db.Read())) != "" {
 		t.Errorf("an empty snapshot: %v", err)
 	}
 }
 
-// A snapshot that is restored elsewhere leaves a table of one row as it is there, also where that is empty.
-func TestStampedSnapshotKeepsOwnRows(t *testing.T) {
+// A stamped snapshot keeps the destination's row of a preserved table, even if the destination has none.
+func TestStampPreservesClusterRows(t *testing.T) {
 	own := state.NewTable("own", func(*pet) string { return state.Key("own") })
 	open := func(name string) *state.DB {
 		db, err := state.Open(newPets(), own)
@@ -102,47 +102,47 @@ func TestStampedSnapshotKeepsOwnRows(t *testing.T) {
 	}
 }
 
-// Whatever is wrong with a snapshot, it is refused and nothing changes.
-func TestDamagedSnapshots(t *testing.T) {
-	whole := full(t).snapshot()
-	z := newZoo(t)
+// A corrupt snapshot is rejected and leaves the state unchanged.
+func TestCorruptSnapshots(t *testing.T) {
+	valid := populated(t).snapshot()
+	z := newFixture(t)
 	z.insert(&pet{Name: "rex"})
 	before, watched := z.snapshot(), z.db.Read()
 	z.pets.All(watched)
-	refuse := func(what string, damaged []byte) {
+	expectRejected := func(name string, corrupt []byte) {
 		t.Helper()
-		err := z.db.Restore(bytes.NewReader(damaged))
+		err := z.db.Restore(bytes.NewReader(corrupt))
 		if !errors.Is(err, state.ErrDamaged) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: %v", name, err)
 		}
-		if err := state.Verify(bytes.NewReader(damaged), newPets()); !errors.Is(err, state.ErrDamaged) {
-			t.Errorf("%s is verified: %v", what, err)
+		if err := state.Verify(bytes.NewReader(corrupt), newPets()); !errors.Is(err, state.ErrDamaged) {
+			t.Errorf("%s: Verify = %v", name, err)
 		}
 		if watched.Watch().Fired() || !bytes.Equal(z.snapshot(), before) {
-			t.Fatalf("%s is refused, and yet the state has changed", what)
+			t.Fatalf("%s: the failed restore changed the state", name)
 		}
 	}
-	for cut := 0; cut < len(whole); cut += 1 + cut/20 {
-		refuse(fmt.Sprintf("%d of %d bytes", cut, len(whole)), whole[:cut])
+	for cut := 0; cut < len(valid); cut += 1 + cut/20 {
+		expectRejected(fmt.Sprintf("%d of %d bytes", cut, len(valid)), valid[:cut])
 	}
 	head := msgp.AppendUint(msgp.AppendString(nil, "lictor-state"), 1)
-	refuse("another program's file", msgp.AppendUint(msgp.AppendString(nil, "other-state"), 1))
-	refuse("a later version", msgp.AppendString(msgp.AppendUint(msgp.AppendString(nil, "lictor-state"), 2), ""))
-	refuse("an unknown table", msgp.AppendString(msgp.AppendMapHeader(msgp.AppendString(bytes.Clone(head), "cars"), 0), ""))
-	refuse("a row of another shape", msgp.AppendString(msgp.AppendInt(msgp.AppendString(bytes.Clone(head), "pets"), 1), ""))
+	expectRejected("another program's file", msgp.AppendUint(msgp.AppendString(nil, "other-state"), 1))
+	expectRejected("a later version", msgp.AppendString(msgp.AppendUint(msgp.AppendString(nil, "lictor-state"), 2), ""))
+	expectRejected("an unknown table", msgp.AppendString(msgp.AppendMapHeader(msgp.AppendString(bytes.Clone(head), "cars"), 0), ""))
+	expectRejected("a row of another shape", msgp.AppendString(msgp.AppendInt(msgp.AppendString(bytes.Clone(head), "pets"), 1), ""))
 	var start, after runtime.MemStats
 	runtime.ReadMemStats(&start)
 	for _, kind := range []byte{0xdb, 0xc6, 0xdd, 0xdf} { // a string, bytes, a list, a map
-		refuse("a row of four gigabytes", append(msgp.AppendString(bytes.Clone(head), "pets"), kind, 0xff, 0xff, 0xff, 0xff))
+		expectRejected("a row of four gigabytes", append(msgp.AppendString(bytes.Clone(head), "pets"), kind, 0xff, 0xff, 0xff, 0xff))
 	}
-	refuse("a name of four gigabytes", append(bytes.Clone(head), 0xdb, 0xff, 0xff, 0xff, 0xff))
+	expectRejected("a name of four gigabytes", append(bytes.Clone(head), 0xdb, 0xff, 0xff, 0xff, 0xff))
 	if runtime.ReadMemStats(&after); after.TotalAlloc-start.TotalAlloc > 64<<20 {
-		t.Errorf("lengths that are not true cost %d MiB", (after.TotalAlloc-start.TotalAlloc)>>20)
+		t.Errorf("corrupt lengths allocated %d MiB", (after.TotalAlloc-start.TotalAlloc)>>20)
 	}
 }
 
-func TestSnapshotReportsTheWriter(t *testing.T) {
-	z := full(t)
+func TestSnapshotReturnsWriteError(t *testing.T) {
+	z := populated(t)
 	r, w := io.Pipe()
 	r.CloseWithError(errors.New("the disk is full"))
 	if _, err := z.db.Snapshot().WriteTo(w); err == nil || !strings.Contains(err.Error(), "the disk is full") {
@@ -166,7 +166,7 @@ func FuzzRestore(f *testing.F) {
 	f.Add(whole.Bytes()[:whole.Len()-1])
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, snapshot []byte) {
-		z := newZoo(t)
+		z := newFixture(t)
 		restored := z.db.Restore(bytes.NewReader(snapshot))
 		if verified := state.Verify(bytes.NewReader(snapshot), newPets()); restored == nil && verified != nil {
 			t.Errorf("restored, but not verified: %v", verified)

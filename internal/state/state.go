@@ -1,6 +1,5 @@
-// Package state is a transactional in-memory store of typed tables with watches. It knows how a command is applied, how a
-// reader learns of a change and how the whole is streamed out and in again; it knows nothing of Raft, of what the tables
-// hold or of who may read them.
+// Package state is a transactional in-memory store of typed tables, with watches and snapshots. It defines the Command and Log
+// interfaces, but does not depend on Raft, specific tables or ACLs.
 package state
 
 import (
@@ -10,39 +9,38 @@ import (
 	"sync/atomic"
 )
 
-// A DB holds tables. Any number of readers see the state as it was when their Tx began; one writer at a time makes the
-// next one. Its methods may be called from any goroutine.
+// A DB is a set of tables with snapshot isolation: each reader sees the state as of the start of its Tx, and there is one writer at
+// a time. It is safe for concurrent use.
 type DB struct {
-	tables []AnyTable
-	slots  []int // where the trees of a table begin among the roots, by the table's number; -1 if it is not here
-	trees  int
-	live   atomic.Pointer[generation]
-	owners atomic.Uint64 // see edit
-	writer sync.Mutex    // held by a writing Tx, and while a restore replaces the state
-	edit   *edit         // what writing transactions use, one after the other
-	// showing is held while a change becomes visible and wakes its watchers: who sees any of it finds that all watches
-	// on the rest have fired.
-	showing  sync.RWMutex
-	version  Version   // guarded by showing
-	applied  uint64    // see Applied; guarded by showing
-	journals []journal // by slot; guarded by showing
+	tables    []AnyTable
+	slots     []int // by table ID, the position of the table's first tree among the roots; -1 if absent
+	numTrees  int
+	live      atomic.Pointer[generation]
+	lastOwner atomic.Uint64 // see edit
+	writeMu   sync.Mutex    // held by a write transaction, and while a restore swaps the state
+	edit      *edit         // reused by successive write transactions
+	// publishMu is held while a change becomes visible and fires its watches, so a reader that sees any part of the change finds
+	// that all its watches have fired. It also guards the fields below.
+	publishMu sync.RWMutex
+	version   Version
+	applied   uint64    // see Applied
+	journals  []journal // by slot
 }
 
-// A generation is the store between two restores of a snapshot. Its abandoned channel is closed when a restore
-// replaces it, so that who watches the old tables looks at the new ones.
+// A generation is the state between two snapshot restores. A restore closes abandoned, which wakes all watchers of the old state.
 type generation struct {
-	roots     atomic.Pointer[[]*node] // of all trees; what it points to is never changed
+	roots     atomic.Pointer[[]*node] // root of each tree; a stored slice is immutable
 	abandoned chan struct{}
 }
 
-// Open makes an empty store of these tables. It fails if two tables share a name or two indexes of a table do.
+// Open returns an empty DB with the given tables. It fails on duplicate table names, and on empty or duplicate index names.
 func Open(tables ...AnyTable) (*DB, error) {
 	db := &DB{tables: append([]AnyTable{indexes}, tables...)}
 	for _, t := range db.tables {
-		for t.identity() >= len(db.slots) {
+		for t.tableID() >= len(db.slots) {
 			db.slots = append(db.slots, -1)
 		}
-		if db.slots[t.identity()] >= 0 {
+		if db.slots[t.tableID()] >= 0 {
 			return nil, fmt.Errorf("duplicate table name %q", t.Name())
 		}
 		names := t.indexNames()
@@ -51,19 +49,19 @@ func Open(tables ...AnyTable) (*DB, error) {
 				return nil, fmt.Errorf("table %s: invalid or duplicate index name %q", t.Name(), n)
 			}
 		}
-		db.slots[t.identity()] = db.trees
-		db.trees += len(names)
+		db.slots[t.tableID()] = db.numTrees
+		db.numTrees += len(names)
 	}
-	db.journals = make([]journal, db.trees)
+	db.journals = make([]journal, db.numTrees)
 	db.resetJournals()
-	db.edit = newEdit(&db.owners)
-	db.live.Store(newGeneration(db.empty()))
+	db.edit = newEdit(&db.lastOwner)
+	db.live.Store(newGeneration(db.emptyRoots()))
 	return db, nil
 }
 
-// empty returns trees without any rows.
-func (db *DB) empty() []*node {
-	roots := make([]*node, db.trees)
+// emptyRoots returns an empty tree for each slot.
+func (db *DB) emptyRoots() []*node {
+	roots := make([]*node, db.numTrees)
 	for i := range roots {
 		roots[i] = newRoot()
 	}
@@ -76,7 +74,7 @@ func newGeneration(roots []*node) *generation {
 	return g
 }
 
-// Untouched tells whether nothing has been written or restored yet.
+// IsEmpty reports whether the DB has no rows, not even index rows.
 func (db *DB) Untouched() bool {
 	for _, root := range *db.live.Load().roots.Load() {
 		if root.leaf != nil || len(root.edges) > 0 {
@@ -86,25 +84,25 @@ func (db *DB) Untouched() bool {
 	return true
 }
 
-// Read begins a read-only transaction on the state of this moment. It needs no end and holds up nobody.
+// Read starts a read transaction on the current state. It does not block writers and need not be closed.
 func (db *DB) Read() *Tx {
-	db.showing.RLock()
-	defer db.showing.RUnlock()
+	db.publishMu.RLock()
+	defer db.publishMu.RUnlock()
 	g := db.live.Load()
 	return &Tx{db: db, roots: *g.roots.Load(), version: db.version, applied: db.applied, watch: &WatchSet{abandoned: g.abandoned}}
 }
 
 // Applied returns the log index of the last commit. After Restore it is the highest index that the snapshot records.
 func (db *DB) Applied() uint64 {
-	db.showing.RLock()
-	defer db.showing.RUnlock()
+	db.publishMu.RLock()
+	defer db.publishMu.RUnlock()
 	return db.applied
 }
 
-// Write begins a transaction that makes the state of the given log index. It blocks while another one is open and must
-// end with Commit or Abort.
+// Write starts a write transaction for the given log index. It blocks while another one is open. The caller must call Commit or
+// Abort.
 func (db *DB) Write(index uint64) *Tx {
-	db.writer.Lock()
+	db.writeMu.Lock()
 	g := db.live.Load()
 	db.edit.start(*g.roots.Load())
 	return &Tx{db: db, live: g, index: index, edit: db.edit}

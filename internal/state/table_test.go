@@ -18,14 +18,14 @@ func names(pets iter.Seq[*pet]) string {
 }
 
 func TestLookups(t *testing.T) {
-	z := newZoo(t)
+	z := newFixture(t)
 	z.insert(
 		&pet{Name: "rex", Chip: "7", Kind: "dog", Friends: []string{"tom", "kim"}},
 		&pet{Name: "re", Kind: "dog"},
 		&pet{Name: "tom", Chip: "9", Kind: "cat", Friends: []string{"kim"}},
 	)
 	tx := z.db.Read()
-	for _, c := range []struct{ what, got, want string }{
+	for _, c := range []struct{ name, got, want string }{
 		{"all, in order", names(z.pets.All(tx)), "re rex tom"},
 		{"prefix", names(z.pets.Prefix(tx, "id", "re")), "re rex"},
 		{"whole key", names(z.pets.Prefix(tx, "id", state.Key("re"))), "re"},
@@ -41,16 +41,16 @@ func TestLookups(t *testing.T) {
 		{"last in an index that leaves rows out", z.pets.Last(tx, "chip").Name, "tom"},
 	} {
 		if c.got != c.want {
-			t.Errorf("%s: %q, not %q", c.what, c.got, c.want)
+			t.Errorf("%s: %q, not %q", c.name, c.got, c.want)
 		}
 	}
-	if z.pets.Get(tx, state.Key("nobody")) != nil || z.pets.First(tx, "chip", "8") != nil || z.pets.Last(newZoo(t).db.Read(), "id") != nil {
-		t.Error("found what is not there")
+	if z.pets.Get(tx, state.Key("nobody")) != nil || z.pets.First(tx, "chip", "8") != nil || z.pets.Last(newFixture(t).db.Read(), "id") != nil {
+		t.Error("found a row that does not exist")
 	}
 }
 
 func TestRowsChangeTheirKeys(t *testing.T) {
-	z := newZoo(t)
+	z := newFixture(t)
 	z.insert(&pet{Name: "rex", Chip: "7", Kind: "dog", Friends: []string{"tom"}})
 	z.insert(&pet{Name: "rex", Chip: "8", Kind: "cat"})
 	tx := z.db.Read()
@@ -66,12 +66,12 @@ func TestRowsChangeTheirKeys(t *testing.T) {
 	}
 }
 
-func TestReadersSeeOneMoment(t *testing.T) {
-	z := newZoo(t)
+func TestSnapshotIsolation(t *testing.T) {
+	z := newFixture(t)
 	z.insert(&pet{Name: "rex"})
 	before := z.db.Read()
 	z.write(func(tx *state.Tx) {
-		for p := range z.pets.All(tx) { // the run is not disturbed by what it changes
+		for p := range z.pets.All(tx) { // The iterator does not see these writes.
 			z.pets.Delete(tx, p)
 			z.pets.Insert(tx, &pet{Name: p.Name + "x"})
 		}
@@ -109,7 +109,7 @@ func TestKeysSortByTheirParts(t *testing.T) {
 	}
 }
 
-func TestOpenRefuses(t *testing.T) {
+func TestOpenRejectsInvalidSchema(t *testing.T) {
 	if _, err := state.Open(newPets(), newPets()); err == nil || !strings.Contains(err.Error(), `duplicate table name "pets"`) {
 		t.Errorf("two tables of one name: %v", err)
 	}
@@ -121,39 +121,39 @@ func TestOpenRefuses(t *testing.T) {
 	}
 	defer func() {
 		if recover() == nil {
-			t.Error("a table of what is no row is accepted")
+			t.Error("NewTable accepted a type that is not a Row")
 		}
 	}()
 	state.NewTable("x", func(*struct{}) string { return "" })
 }
 
 func TestMisuse(t *testing.T) {
-	for what, do := range map[string]func(z *zoo){
-		"a write by a reader": func(z *zoo) { z.pets.Insert(z.db.Read(), &pet{Name: "rex"}) },
-		"a write after the commit": func(z *zoo) {
+	for misuse, do := range map[string]func(z *fixture){
+		"a write by a reader": func(z *fixture) { z.pets.Insert(z.db.Read(), &pet{Name: "rex"}) },
+		"a write after the commit": func(z *fixture) {
 			tx := z.db.Write(1)
 			tx.Commit()
 			z.pets.Insert(tx, &pet{Name: "rex"})
 		},
-		"a second commit": func(z *zoo) {
+		"a second commit": func(z *fixture) {
 			tx := z.db.Write(1)
 			tx.Commit()
 			tx.Commit()
 		},
-		"a table of another store": func(z *zoo) {
+		"a table of another store": func(z *fixture) {
 			other := state.NewTable("others", func(p *pet) string { return p.Name })
 			other.Get(z.db.Read(), "rex")
 		},
-		"an unknown index":     func(z *zoo) { z.pets.First(z.db.Read(), "colour", "red") },
-		"a row without a name": func(z *zoo) { z.write(func(tx *state.Tx) { z.pets.Insert(tx, &pet{}) }) },
+		"an unknown index":     func(z *fixture) { z.pets.First(z.db.Read(), "colour", "red") },
+		"a row without a name": func(z *fixture) { z.write(func(tx *state.Tx) { z.pets.Insert(tx, &pet{}) }) },
 	} {
 		func() {
 			defer func() {
 				if recover() == nil {
-					t.Errorf("%s is accepted", what)
+					t.Errorf("%s is accepted", misuse)
 				}
 			}()
-			do(newZoo(t))
+			do(newFixture(t))
 		}()
 	}
 }

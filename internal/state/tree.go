@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// An index of a table is a radix tree: a node stands for the bytes on the way to it, and inner nodes with one child and no
-// row are left out.
+// Each table index is a copy-on-write radix tree. A node's key is the concatenation of the prefixes on the path to it. Every node
+// other than the root has a row or at least two children.
 //
 //	root ""
 //	  "re"            row of the key "re"
@@ -14,25 +14,24 @@ import (
 //	    "x\x00"       row of the key "rex\x00"
 //	  "tom"           row of the key "tom"
 //
-// Who reads has a root and sees a tree that never changes. Who writes (edit.go) copies the nodes that others may see and
-// edits those in place that it has made itself.
+// A reader holds a root and sees an immutable tree. A writer (edit.go) copies nodes that readers may see, and modifies its own
+// copies in place.
 //
-// Triggers tell of changes. That of a leaf fires when its row is replaced or removed; that of a node when anything below
-// it changes, or the node itself: so one who has looked for what is not there, or for all keys with a prefix, watches the
-// deepest node on the way.
+// A leaf's trigger fires when its row is replaced or removed. A node's trigger fires when the node or any descendant changes. A
+// prefix scan or a lookup of a missing key therefore watches the deepest node on its path.
 
-// A node is never changed once a reader may see it, but for its trigger.
+// A node is immutable, except for its trigger, once a reader may see it.
 type node struct {
 	changed trigger
 	leaf    *leaf  // nil if no key ends here
-	prefix  string // the bytes that lead here from the parent; empty for the root alone
+	prefix  string // key bytes between the parent and this node; empty only for the root
 	*branch
 }
 
 // A branch holds the fields that only inner nodes and roots need.
 type branch struct {
-	owner uint64 // may edit the node in place: see edit
-	edges []edge // in the order of their labels
+	owner uint64 // owner ID that may modify the node in place; see edit
+	edges []edge // sorted by label
 }
 
 // childless is the branch that all twigs share. No edit owns it, so a twig is never changed in place.
@@ -58,7 +57,7 @@ type edge struct {
 	node  *node
 }
 
-// A leaf holds the row of a key. It stays the same while nodes around it are split, merged and copied.
+// A leaf holds a row. It keeps its identity while the nodes around it are split, merged and copied.
 type leaf struct {
 	changed trigger
 	row     any
@@ -76,8 +75,8 @@ func newTwig(prefix string, row any) *node {
 	return &t.node
 }
 
-// edge finds the place among the edges where the label is, or would be.
-func (n *node) edge(label byte) (at int, found bool) {
+// edge returns the position of label in n.edges, or where to insert it.
+func (n *node) edge(label byte) (pos int, found bool) {
 	lo, hi := 0, len(n.edges)
 	for lo < hi {
 		if m := int(uint(lo+hi) >> 1); n.edges[m].label < label {
@@ -91,21 +90,21 @@ func (n *node) edge(label byte) (at int, found bool) {
 
 // addEdge inserts a child at a position. It grows the slice by less than append would, because unused capacity stays
 // allocated for as long as the node.
-func (n *node) addEdge(at int, child *node) {
+func (n *node) addEdge(pos int, child *node) {
 	if used := len(n.edges); used == cap(n.edges) {
 		n.edges = append(make([]edge, 0, used+max(2, used/3)), n.edges...)
 	}
-	n.edges = slices.Insert(n.edges, at, edge{child.prefix[0], child})
+	n.edges = slices.Insert(n.edges, pos, edge{child.prefix[0], child})
 }
 
-// find looks for a key below n, which is a root. It returns the leaf, or nil, and the deepest node on the way.
+// find looks up key in the tree rooted at n. It returns the leaf, or nil, and the deepest node on the path.
 func (n *node) find(key string) (*leaf, *node) {
 	for key != "" {
-		at, found := n.edge(key[0])
+		pos, found := n.edge(key[0])
 		if !found {
 			return nil, n
 		}
-		if n = n.edges[at].node; !strings.HasPrefix(key, n.prefix) {
+		if n = n.edges[pos].node; !strings.HasPrefix(key, n.prefix) {
 			return nil, n
 		}
 		key = key[len(n.prefix):]
@@ -113,15 +112,14 @@ func (n *node) find(key string) (*leaf, *node) {
 	return n.leaf, n
 }
 
-// seek looks for the node under which all keys with a prefix are, and these alone. It returns nil if there are none, and
-// the deepest node on the way.
-func (n *node) seek(prefix string) (under, deepest *node) {
+// seek returns the subtree that holds exactly the keys with the given prefix, or nil, and the deepest node on the path.
+func (n *node) seek(prefix string) (subtree, deepest *node) {
 	for prefix != "" {
-		at, found := n.edge(prefix[0])
+		pos, found := n.edge(prefix[0])
 		if !found {
 			return nil, n
 		}
-		n = n.edges[at].node
+		n = n.edges[pos].node
 		if strings.HasPrefix(n.prefix, prefix) {
 			break
 		}
@@ -133,7 +131,7 @@ func (n *node) seek(prefix string) (under, deepest *node) {
 	return n, n
 }
 
-// first is the leaf with the lowest key under n, nil if there is none.
+// first returns the leaf with the lowest key under n, or nil.
 func (n *node) first() *leaf {
 	for n != nil {
 		if n.leaf != nil {
@@ -147,7 +145,7 @@ func (n *node) first() *leaf {
 	return nil
 }
 
-// last is the leaf with the highest key under n, nil if there is none.
+// last returns the leaf with the highest key under n, or nil.
 func (n *node) last() *leaf {
 	for len(n.edges) > 0 {
 		n = n.edges[len(n.edges)-1].node
@@ -171,7 +169,7 @@ func (n *node) walk(visit func(row any) bool) bool {
 	return true
 }
 
-// walkFrom visits the rows under n whose keys are at least key. Both have what leads to n in front.
+// walkFrom visits the rows under n whose keys are at least key. key is relative to n's parent.
 func (n *node) walkFrom(key string, visit func(row any) bool) bool {
 	if !strings.HasPrefix(key, n.prefix) {
 		return n.prefix < key || n.walk(visit)
@@ -180,14 +178,14 @@ func (n *node) walkFrom(key string, visit func(row any) bool) bool {
 	if key == "" {
 		return n.walk(visit)
 	}
-	at, found := n.edge(key[0])
+	pos, found := n.edge(key[0])
 	if found {
-		if !n.edges[at].node.walkFrom(key, visit) {
+		if !n.edges[pos].node.walkFrom(key, visit) {
 			return false
 		}
-		at++
+		pos++
 	}
-	for _, e := range n.edges[at:] {
+	for _, e := range n.edges[pos:] {
 		if !e.node.walk(visit) {
 			return false
 		}

@@ -8,16 +8,16 @@ import (
 	"testing"
 )
 
-// A trial makes changes to a tree that a stream of bytes dictates, and holds the tree to what a sorted list of keys says.
-type trial struct {
+// A modelTest applies operations chosen by a byte script to a tree, and compares the tree with a sorted slice.
+type modelTest struct {
 	*testing.T
-	script []byte
-	edit   *edit
-	root   *node
-	rows   []pair // of root, in the order of the keys
-	clock  int
-	kept   []moment
-	open   []question // what has not been woken yet
+	script  []byte
+	edit    *edit
+	root    *node
+	rows    []pair // of root, in the order of the keys
+	clock   int
+	history []treeVersion
+	open    []watchedQuery // watches that have not fired
 }
 
 type pair struct {
@@ -25,24 +25,24 @@ type pair struct {
 	row int
 }
 
-// A moment is a tree as it was, which must stay so.
-type moment struct {
+// A treeVersion is an earlier version of the tree, which must not change.
+type treeVersion struct {
 	root *node
 	rows []pair
 }
 
-// A question is what somebody has asked a tree, and watches.
-type question struct {
-	what    string
+// A watchedQuery is a key or prefix lookup with its result and watch.
+type watchedQuery struct {
+	key     string
 	prefix  bool
-	answer  []pair
+	result  []pair
 	fired   <-chan struct{}
 	path    string // of the node that is watched
 	parent  string // its parent's path
 	present bool   // the leaf is watched
 }
 
-func (tr *trial) next() int {
+func (tr *modelTest) next() int {
 	if len(tr.script) == 0 {
 		return 0
 	}
@@ -51,8 +51,8 @@ func (tr *trial) next() int {
 	return int(b)
 }
 
-// key is one that is there, or short and of few letters, so that nodes are split and merged all the time.
-func (tr *trial) key() string {
+// key returns an existing key, or a short one from a small alphabet, which causes frequent splits and merges.
+func (tr *modelTest) key() string {
 	if tr.next()%2 == 0 && len(tr.rows) > 0 {
 		return tr.rows[tr.next()%len(tr.rows)].key
 	}
@@ -63,11 +63,11 @@ func (tr *trial) key() string {
 	return string(b)
 }
 
-func at(rows []pair, key string) (int, bool) {
+func search(rows []pair, key string) (int, bool) {
 	return slices.BinarySearchFunc(rows, key, func(p pair, key string) int { return strings.Compare(p.key, key) })
 }
 
-func with(rows []pair, prefix string) []pair {
+func withPrefix(rows []pair, prefix string) []pair {
 	var out []pair
 	for _, p := range rows {
 		if strings.HasPrefix(p.key, prefix) {
@@ -77,31 +77,31 @@ func with(rows []pair, prefix string) []pair {
 	return out
 }
 
-// ask looks for a key or a prefix, checks the answer and watches it.
-func (tr *trial) ask(m moment, what string, prefix bool) question {
+// query looks up a key or prefix, checks the result and watches it.
+func (tr *modelTest) query(m treeVersion, key string, prefix bool) watchedQuery {
 	tr.Helper()
-	q := question{what: what, prefix: prefix}
+	q := watchedQuery{key: key, prefix: prefix}
 	var deepest *node
 	if prefix {
 		var under *node
-		under, deepest = m.root.seek(what)
-		q.answer = with(m.rows, what)
-		tr.same("prefix "+what, all(under), q.answer)
-		if len(q.answer) > 0 {
-			tr.same("the first of "+what, []pair{under.first().row.(pair)}, q.answer[:1])
-			tr.same("the last of "+what, []pair{under.last().row.(pair)}, q.answer[len(q.answer)-1:])
+		under, deepest = m.root.seek(key)
+		q.result = withPrefix(m.rows, key)
+		tr.expectRows("prefix "+key, all(under), q.result)
+		if len(q.result) > 0 {
+			tr.expectRows("the first of "+key, []pair{under.first().row.(pair)}, q.result[:1])
+			tr.expectRows("the last of "+key, []pair{under.last().row.(pair)}, q.result[len(q.result)-1:])
 		} else if under.first() != nil {
-			tr.Fatalf("a first row with prefix %q", what)
+			tr.Fatalf("a first row with prefix %q", key)
 		}
 		q.fired = deepest.changed.channel()
 	} else {
 		var l *leaf
-		l, deepest = m.root.find(what)
-		if i, found := at(m.rows, what); found {
-			q.answer, q.present = m.rows[i:i+1], true
+		l, deepest = m.root.find(key)
+		if i, found := search(m.rows, key); found {
+			q.result, q.present = m.rows[i:i+1], true
 		}
-		if (l != nil) != q.present || l != nil && l.row != q.answer[0] {
-			tr.Fatalf("key %q: %+v, not %v", what, l, q.answer)
+		if (l != nil) != q.present || l != nil && l.row != q.result[0] {
+			tr.Fatalf("key %q: %+v, not %v", key, l, q.result)
 		}
 		if q.present {
 			q.fired = l.changed.channel()
@@ -118,7 +118,7 @@ func all(n *node) (out []pair) {
 	return out
 }
 
-// path tells what leads to a node, and to its parent; the prefix of no node ends in "?".
+// path returns the keys of wanted and of its parent, or "?" if wanted is not under n.
 func path(n, wanted *node, here, parent string) (string, string) {
 	if n == wanted {
 		return here, parent
@@ -131,15 +131,15 @@ func path(n, wanted *node, here, parent string) (string, string) {
 	return "?", "?"
 }
 
-func (tr *trial) same(what string, got, want []pair) {
+func (tr *modelTest) expectRows(label string, got, want []pair) {
 	tr.Helper()
 	if !slices.Equal(got, want) {
-		tr.Fatalf("%q: %v, not %v", what, got, want)
+		tr.Fatalf("%q: %v, not %v", label, got, want)
 	}
 }
 
-// shape checks that the tree has no more nodes than it needs, in order.
-func (tr *trial) shape(n *node, root bool) {
+// checkShape checks that the tree has no redundant nodes and that edges are sorted.
+func (tr *modelTest) checkShape(n *node, root bool) {
 	tr.Helper()
 	if (n.prefix == "") != root || !root && n.leaf == nil && len(n.edges) < 2 {
 		tr.Fatalf("a node with prefix %q, leaf %v and %d children", n.prefix, n.leaf, len(n.edges))
@@ -148,34 +148,34 @@ func (tr *trial) shape(n *node, root bool) {
 		if e.node.prefix == "" || e.node.prefix[0] != e.label || i > 0 && e.label <= n.edges[i-1].label {
 			tr.Fatalf("edge %q of %q", e.label, n.prefix)
 		}
-		tr.shape(e.node, false)
+		tr.checkShape(e.node, false)
 	}
 }
 
-// questions asks for some keys and prefixes.
-func (tr *trial) questions(m moment) (out []question) {
+// queries runs several key and prefix lookups.
+func (tr *modelTest) queries(m treeVersion) (out []watchedQuery) {
 	for range 1 + tr.next()%4 {
-		out = append(out, tr.ask(m, tr.key(), false), tr.ask(m, tr.key(), true))
+		out = append(out, tr.query(m, tr.key(), false), tr.query(m, tr.key(), true))
 	}
-	return append(out, tr.ask(m, "", true))
+	return append(out, tr.query(m, "", true))
 }
 
-// transaction changes the tree and checks who is woken.
-func (tr *trial) transaction() {
-	before := moment{tr.root, slices.Clone(tr.rows)}
-	asked := tr.questions(before)
+// transaction modifies the tree and checks which watches fire.
+func (tr *modelTest) transaction() {
+	before := treeVersion{tr.root, slices.Clone(tr.rows)}
+	watches := tr.queries(before)
 	e := tr.edit
 	defer e.reset()
 	e.start([]*node{tr.root})
 	var put, removed []string
-	type run struct {
-		moment
+	type iterator struct {
+		treeVersion
 		from string
 	}
-	var runs []run
+	var iterators []iterator
 	for range tr.next() % 16 {
 		key := tr.key()
-		i, found := at(tr.rows, key)
+		i, found := search(tr.rows, key)
 		switch tr.next() % 8 {
 		case 0, 1, 2, 3:
 			tr.clock++
@@ -195,56 +195,55 @@ func (tr *trial) transaction() {
 				tr.rows = slices.Delete(tr.rows, i, i+1)
 				removed = append(removed, key)
 			}
-		case 6: // a run that begins here and is read later
-			runs = append(runs, run{moment{e.keep(0), slices.Clone(tr.rows)}, key})
+		case 6: // Start an iterator that is read later.
+			iterators = append(iterators, iterator{treeVersion{e.freeze(0), slices.Clone(tr.rows)}, key})
 		case 7:
 			var got []pair
 			e.trees[0].root.walkFrom(key, func(row any) bool { got = append(got, row.(pair)); return true })
-			tr.same("from "+key, got, tr.rows[i:])
+			tr.expectRows("from "+key, got, tr.rows[i:])
 			if l, _ := e.trees[0].root.find(key); (l != nil) != found {
 				tr.Fatalf("%q while it is written", key)
 			}
 		}
 	}
-	for _, r := range runs {
-		tr.same("a run", all(r.root), r.rows)
+	for _, r := range iterators {
+		tr.expectRows("iterator", all(r.root), r.rows)
 		var got []pair
-		i, _ := at(r.rows, r.from)
+		i, _ := search(r.rows, r.from)
 		r.root.walkFrom(r.from, func(row any) bool { got = append(got, row.(pair)); return true })
-		tr.same("a run from "+r.from, got, r.rows[i:])
+		tr.expectRows("iterator from "+r.from, got, r.rows[i:])
 	}
-	asked = append(asked, tr.questions(before)...) // while it is written
+	watches = append(watches, tr.queries(before)...) // during the transaction
 	if tr.next()%8 == 0 {
-		tr.rows, put, removed = slices.Clone(before.rows), nil, nil // given up
+		tr.rows, put, removed = slices.Clone(before.rows), nil, nil // abort
 	} else {
 		for _, t := range e.replaced {
 			t.fire()
 		}
 		tr.root = e.roots()[0]
 	}
-	asked = append(asked, tr.questions(before)...) // late
-	tr.shape(tr.root, true)
-	tr.same("all", all(tr.root), tr.rows)
-	asked = append(tr.open, asked...)
+	watches = append(watches, tr.queries(before)...) // on the old version, after the transaction
+	tr.checkShape(tr.root, true)
+	tr.expectRows("all", all(tr.root), tr.rows)
+	watches = append(tr.open, watches...)
 	tr.open = nil
-	for _, q := range asked {
+	for _, q := range watches {
 		if !tr.check(q, put, removed) {
 			tr.open = append(tr.open, q)
 		}
 	}
 	tr.open = tr.open[max(0, len(tr.open)-30):]
-	if tr.kept = append(tr.kept, before); len(tr.kept) > 5 {
-		tr.kept = tr.kept[1:]
+	if tr.history = append(tr.history, before); len(tr.history) > 5 {
+		tr.history = tr.history[1:]
 	}
-	for _, m := range tr.kept {
-		tr.same("a moment", all(m.root), m.rows)
+	for _, m := range tr.history {
+		tr.expectRows("old version", all(m.root), m.rows)
 	}
 }
 
-// check holds a watch to what was written: it has fired if the answer is another one. Where it has fired though the answer
-// is the same, something was written near the node that was watched: below the edge that leads to it, or, if its parent
-// may have been joined with it, below that.
-func (tr *trial) check(q question, put, removed []string) (fired bool) {
+// check verifies that a watch has fired if its result changed. A spurious wake-up requires a write near the watched node: an insert
+// below the edge that leads to it, or a delete below its parent, which may merge the two.
+func (tr *modelTest) check(q watchedQuery, put, removed []string) (fired bool) {
 	tr.Helper()
 	select {
 	case <-q.fired:
@@ -252,14 +251,14 @@ func (tr *trial) check(q question, put, removed []string) (fired bool) {
 	default:
 	}
 	var now []pair
-	if i, found := at(tr.rows, q.what); q.prefix {
-		now = with(tr.rows, q.what)
+	if i, found := search(tr.rows, q.key); q.prefix {
+		now = withPrefix(tr.rows, q.key)
 	} else if found {
 		now = tr.rows[i : i+1]
 	}
 	if !fired {
-		if !slices.Equal(now, q.answer) {
-			tr.Fatalf("%+v is not woken, and is %v", q, now)
+		if !slices.Equal(now, q.result) {
+			tr.Fatalf("%+v did not fire, but the result is now %v", q, now)
 		}
 		return false
 	}
@@ -267,8 +266,8 @@ func (tr *trial) check(q question, put, removed []string) (fired bool) {
 		return slices.ContainsFunc(keys, func(k string) bool { return strings.HasPrefix(k, prefix) })
 	}
 	if q.present {
-		if !slices.Contains(put, q.what) && !slices.Contains(removed, q.what) {
-			tr.Fatalf("%+v is woken by %q and the end of %q", q, put, removed)
+		if !slices.Contains(put, q.key) && !slices.Contains(removed, q.key) {
+			tr.Fatalf("%+v fired after inserting %q and deleting %q", q, put, removed)
 		}
 		return true
 	}
@@ -277,13 +276,13 @@ func (tr *trial) check(q question, put, removed []string) (fired bool) {
 		edge = q.path[:len(q.parent)+1]
 	}
 	if !near(put, edge) && !near(removed, q.parent) {
-		tr.Fatalf("%+v is woken by %q and the end of %q", q, put, removed)
+		tr.Fatalf("%+v fired after inserting %q and deleting %q", q, put, removed)
 	}
 	return true
 }
 
-func runTrial(t *testing.T, script []byte) {
-	tr := &trial{T: t, script: script, root: newRoot(), edit: newEdit(&atomic.Uint64{})}
+func runModelTest(t *testing.T, script []byte) {
+	tr := &modelTest{T: t, script: script, root: newRoot(), edit: newEdit(&atomic.Uint64{})}
 	for len(tr.script) > 0 {
 		tr.transaction()
 	}
@@ -296,18 +295,18 @@ func TestTree(t *testing.T) {
 		for i := range script {
 			script[i] = byte(r.Uint32())
 		}
-		runTrial(t, script)
+		runModelTest(t, script)
 	}
 }
 
 func FuzzTree(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte("insert, delete, look and watch: whatever these letters say, and more of it than a transaction takes"))
-	f.Fuzz(func(t *testing.T, script []byte) { runTrial(t, script[:min(len(script), 10_000)]) })
+	f.Fuzz(func(t *testing.T, script []byte) { runModelTest(t, script[:min(len(script), 10_000)]) })
 }
 
-// Many rows, and their end, cost the same for each of them.
-func TestTreeOfMany(t *testing.T) {
+// Inserting and deleting many rows in one edit must not take quadratic time.
+func TestLargeTree(t *testing.T) {
 	var owners atomic.Uint64
 	e := newEdit(&owners)
 	e.start([]*node{newRoot()})
@@ -317,15 +316,15 @@ func TestTreeOfMany(t *testing.T) {
 		e.insert(0, key(i*7919%many), i)
 	}
 	n := 0
-	e.keep(0).walk(func(any) bool { n++; return true })
+	e.freeze(0).walk(func(any) bool { n++; return true })
 	if n != many {
 		t.Errorf("%d rows", n)
 	}
 	for i := range many {
 		e.delete(0, key(i))
 	}
-	if root := e.keep(0); root.leaf != nil || len(root.edges) != 0 {
-		t.Error("something is left")
+	if root := e.freeze(0); root.leaf != nil || len(root.edges) != 0 {
+		t.Error("the tree is not empty")
 	}
 }
 
@@ -337,7 +336,7 @@ func TestTriggers(t *testing.T) {
 	}
 	select {
 	case <-ch:
-		t.Error("fired by nobody")
+		t.Error("the channel is closed before fire")
 	default:
 	}
 	early.fire()

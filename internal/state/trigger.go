@@ -2,32 +2,31 @@ package state
 
 import "sync/atomic"
 
-// A trigger closes a channel once. The channel is made for the first who asks for it: most rows and nodes are never
-// watched, and then a trigger is one word.
-type trigger struct{ made atomic.Pointer[chan struct{}] }
+// A trigger closes a channel once. The channel is allocated on first use, because most rows and nodes are never watched.
+type trigger struct{ ch atomic.Pointer[chan struct{}] }
 
-// spent is the channel of every trigger that has fired.
-var spent = func() *chan struct{} {
+// firedChan is the closed channel that all fired triggers share.
+var firedChan = func() *chan struct{} {
 	ch := make(chan struct{})
 	close(ch)
 	return &ch
 }()
 
-// channel is closed when the trigger fires, or has been if it fired before.
+// channel returns a channel that is closed once the trigger has fired.
 func (t *trigger) channel() <-chan struct{} {
-	if ch := t.made.Load(); ch != nil {
+	if ch := t.ch.Load(); ch != nil {
 		return *ch
 	}
 	ch := make(chan struct{})
-	if t.made.CompareAndSwap(nil, &ch) {
+	if t.ch.CompareAndSwap(nil, &ch) {
 		return ch
 	}
-	return *t.made.Load()
+	return *t.ch.Load()
 }
 
-// fire closes the channel. It may be called again.
+// fire closes the channel. It is idempotent.
 func (t *trigger) fire() {
-	if ch := t.made.Swap(spent); ch != nil && ch != spent {
+	if ch := t.ch.Swap(firedChan); ch != nil && ch != firedChan {
 		close(*ch)
 	}
 }

@@ -1,74 +1,73 @@
 package state
 
-// A Tx is one transaction. A reading Tx remembers what it looked at: Watch tells when any of it has changed. A Tx is
-// used by one goroutine.
+// A Tx is a read or write transaction. A read transaction records everything it reads in a WatchSet. A Tx is not safe for
+// concurrent use.
 type Tx struct {
 	db      *DB
 	index   uint64
-	roots   []*node     // of a reading Tx
-	version Version     // of a reading Tx
-	applied uint64      // of a reading Tx
-	watch   *WatchSet   // of a reading Tx
-	edit    *edit       // of a writing Tx until its end
-	live    *generation // of a writing Tx
-	events  []any       // facts that the command has stated
+	roots   []*node     // read transactions only
+	version Version     // read transactions only
+	applied uint64      // read transactions only
+	watch   *WatchSet   // read transactions only
+	edit    *edit       // write transactions only; nil once finished
+	live    *generation // write transactions only
+	events  []any       // see Emit
 }
 
-// Index is the log index that a writing Tx makes.
+// Index returns the log index of the current command in a write transaction.
 func (tx *Tx) Index() uint64 { return tx.index }
 
 // Applied is DB.Applied for the state that a reading Tx sees.
 func (tx *Tx) Applied() uint64 { return tx.applied }
 
-// Advance lets the same writing Tx carry the next command of a batch.
+// Advance moves a write transaction to the next command of a batch.
 func (tx *Tx) Advance(index uint64) { tx.index = index }
 
-// Emit states a fact, such as the end of a node, to whoever acts on it in the same transaction.
+// Emit queues an event, such as a node's removal, for handlers that run in the same transaction.
 func (tx *Tx) Emit(event any) { tx.events = append(tx.events, event) }
 
-// Events takes the facts that were stated since it was last called.
+// Events returns and clears the queued events.
 func (tx *Tx) Events() []any {
 	events := tx.events
 	tx.events = nil
 	return events
 }
 
-// Commit makes the writes visible and wakes all who watch what was written.
+// Commit makes the writes visible and fires the affected watches.
 func (tx *Tx) Commit() {
 	e := tx.writing()
 	tx.flush()
 	roots := e.roots()
-	tx.db.showing.Lock()
+	tx.db.publishMu.Lock()
 	tx.live.roots.Store(&roots)
 	tx.db.applied = tx.index
 	tx.db.publish(e.pending)
 	for _, t := range e.replaced {
 		t.fire()
 	}
-	tx.db.showing.Unlock()
-	tx.end()
+	tx.db.publishMu.Unlock()
+	tx.finish()
 }
 
-// Abort forgets the writes. It does nothing after Commit or on a reading Tx.
+// Abort discards the writes. It does nothing after Commit or on a read transaction.
 func (tx *Tx) Abort() {
 	if tx.edit != nil {
-		tx.end()
+		tx.finish()
 	}
 }
 
-// end gives the edit back: what is visible by now is changed by nobody.
-func (tx *Tx) end() {
+// finish resets the shared edit and releases the write lock.
+func (tx *Tx) finish() {
 	tx.edit.reset()
 	tx.edit.origin = Origin{}
 	tx.edit = nil
-	tx.db.writer.Unlock()
+	tx.db.writeMu.Unlock()
 }
 
-// Watch is the set of everything that a reading Tx has looked at so far; it is nil for a writing Tx.
+// Watch returns the watches on everything read so far. It is nil for a write transaction.
 func (tx *Tx) Watch() *WatchSet { return tx.watch }
 
-// Unwatched reads the same state without being woken by what it looks at: for a query that has watched one index for
-// all that it goes on to read.
+// Unwatched returns a Tx on the same state that adds no watches. Use it when one watched index covers all further reads.
 func (tx *Tx) Unwatched() *Tx {
 	if tx.edit != nil {
 		return tx
@@ -76,7 +75,7 @@ func (tx *Tx) Unwatched() *Tx {
 	return &Tx{db: tx.db, roots: tx.roots, version: tx.version, applied: tx.applied, index: tx.index}
 }
 
-// writing is the edit of a writing Tx that has not ended.
+// writing returns the transaction's edit. It panics unless tx is an open write transaction.
 func (tx *Tx) writing() *edit {
 	if tx.edit == nil {
 		panic("state: write in a read-only or finished transaction")
@@ -84,7 +83,7 @@ func (tx *Tx) writing() *edit {
 	return tx.edit
 }
 
-// root is an index of a table for a look-up that is over before the next write.
+// root returns the root of a tree. The result is valid only until the next write.
 func (tx *Tx) root(slot int) *node {
 	if tx.edit != nil {
 		return tx.edit.trees[slot].root
@@ -92,10 +91,10 @@ func (tx *Tx) root(slot int) *node {
 	return tx.roots[slot]
 }
 
-// still is an index of a table as it is now, whatever is written later.
-func (tx *Tx) still(slot int) *node {
+// frozenRoot returns the root of a tree that later writes do not affect.
+func (tx *Tx) frozenRoot(slot int) *node {
 	if tx.edit != nil {
-		return tx.edit.keep(slot)
+		return tx.edit.freeze(slot)
 	}
 	return tx.roots[slot]
 }

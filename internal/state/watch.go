@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// A WatchSet is what a reading Tx has looked at. It fires once any of it has changed, never to be quiet again.
+// A WatchSet watches everything that a read transaction has read. Once it has fired, it stays fired.
 type WatchSet struct {
 	channels  []<-chan struct{}
 	abandoned <-chan struct{}
@@ -18,7 +18,7 @@ func (w *WatchSet) add(ch <-chan struct{}) {
 	}
 }
 
-// Fired tells whether something has changed. It does not block.
+// Fired reports whether any watched data has changed. It does not block.
 func (w *WatchSet) Fired() bool {
 	for _, ch := range w.channels {
 		select {
@@ -30,7 +30,7 @@ func (w *WatchSet) Fired() bool {
 	return w.Abandoned()
 }
 
-// Abandoned tells whether a restore has replaced the state that was looked at.
+// Abandoned reports whether a snapshot restore has replaced the watched state.
 func (w *WatchSet) Abandoned() bool {
 	select {
 	case <-w.abandoned:
@@ -40,7 +40,7 @@ func (w *WatchSet) Abandoned() bool {
 	}
 }
 
-// Wait blocks until something has changed or ctx is done, and tells in its error which.
+// Wait blocks until the set fires. It returns ctx.Err() if ctx ends first.
 func (w *WatchSet) Wait(ctx context.Context) error {
 	switch len(w.channels) {
 	case 0:

@@ -12,63 +12,62 @@ import (
 	"lictor/internal/state"
 )
 
-// A watch fires if something that was looked at has changed, and only then, where it is on rows that are there. What is
-// not there is watched together with what is beside it.
+// A watch on existing rows fires exactly when they change. A watch on a missing key also fires for neighboring keys.
 func TestWatch(t *testing.T) {
 	for _, c := range []struct {
-		look  string
-		do    func(z *zoo, tx *state.Tx)
+		name  string
+		read  func(z *fixture, tx *state.Tx)
 		wakes string // of the changes below, in order
 	}{
-		{"a row", func(z *zoo, tx *state.Tx) { z.pets.Get(tx, state.Key("rex")) }, "change rex, delete rex, restore"},
-		{"a row that is not there, and its neighbours", func(z *zoo, tx *state.Tx) { z.pets.Get(tx, state.Key("zoe")) },
+		{"a row", func(z *fixture, tx *state.Tx) { z.pets.Get(tx, state.Key("rex")) }, "change rex, delete rex, restore"},
+		{"a row that is not there, and its neighbours", func(z *fixture, tx *state.Tx) { z.pets.Get(tx, state.Key("zoe")) },
 			"change rex, change tom, add zoe, delete rex, restore"},
-		{"an index", func(z *zoo, tx *state.Tx) { z.pets.First(tx, "chip", "7") }, "change rex, delete rex, restore"},
-		{"a prefix", func(z *zoo, tx *state.Tx) { z.pets.Prefix(tx, "id", "r") }, "change rex, delete rex, restore"},
-		{"all", func(z *zoo, tx *state.Tx) { z.pets.All(tx) }, "change rex, change tom, add zoe, delete rex, restore"},
-		{"the last", func(z *zoo, tx *state.Tx) { z.pets.Last(tx, "id") },
+		{"an index", func(z *fixture, tx *state.Tx) { z.pets.First(tx, "chip", "7") }, "change rex, delete rex, restore"},
+		{"a prefix", func(z *fixture, tx *state.Tx) { z.pets.Prefix(tx, "id", "r") }, "change rex, delete rex, restore"},
+		{"all", func(z *fixture, tx *state.Tx) { z.pets.All(tx) }, "change rex, change tom, add zoe, delete rex, restore"},
+		{"the last", func(z *fixture, tx *state.Tx) { z.pets.Last(tx, "id") },
 			"change rex, change tom, add zoe, delete rex, restore"},
-		{"an index of the log", func(z *zoo, tx *state.Tx) { tx.Changed("tom") }, "touch tom, forget tom, restore"},
-		{"an index that is not there, and its neighbours", func(z *zoo, tx *state.Tx) { tx.Changed("zoe") },
+		{"an index of the log", func(z *fixture, tx *state.Tx) { tx.Changed("tom") }, "touch tom, forget tom, restore"},
+		{"an index that is not there, and its neighbours", func(z *fixture, tx *state.Tx) { tx.Changed("zoe") },
 			"change rex, change tom, add zoe, delete rex, touch tom, forget tom, restore"},
-		{"the table's index", func(z *zoo, tx *state.Tx) { tx.Changed("pets") },
+		{"the table's index", func(z *fixture, tx *state.Tx) { tx.Changed("pets") },
 			"change rex, change tom, add zoe, delete rex, restore"},
-		{"without a watch", func(z *zoo, tx *state.Tx) { z.pets.Get(tx.Unwatched(), state.Key("rex")) }, "restore"},
-		{"from", func(z *zoo, tx *state.Tx) { z.pets.From(tx, "") }, "restore"},
-		{"nothing", func(*zoo, *state.Tx) {}, "restore"},
+		{"without a watch", func(z *fixture, tx *state.Tx) { z.pets.Get(tx.Unwatched(), state.Key("rex")) }, "restore"},
+		{"from", func(z *fixture, tx *state.Tx) { z.pets.From(tx, "") }, "restore"},
+		{"nothing", func(*fixture, *state.Tx) {}, "restore"},
 	} {
 		var woken []string
 		for _, change := range []struct {
 			name string
-			do   func(z *zoo)
+			do   func(z *fixture)
 		}{
-			{"change rex", func(z *zoo) { z.insert(&pet{Name: "rex", Chip: "7", Age: 2}) }},
-			{"change tom", func(z *zoo) { z.insert(&pet{Name: "tom", Age: 2}) }},
-			{"add zoe", func(z *zoo) { z.insert(&pet{Name: "zoe"}) }},
-			{"delete rex", func(z *zoo) { z.write(func(tx *state.Tx) { z.pets.Delete(tx, &pet{Name: "rex"}) }) }},
-			{"delete nobody", func(z *zoo) { z.write(func(tx *state.Tx) { z.pets.Delete(tx, &pet{Name: "nobody"}) }) }},
-			{"touch tom", func(z *zoo) { z.write(func(tx *state.Tx) { tx.Touch("tom") }) }},
-			{"forget tom", func(z *zoo) { z.write(func(tx *state.Tx) { tx.Forget("tom") }) }},
-			{"forget nobody", func(z *zoo) { z.write(func(tx *state.Tx) { tx.Forget("nobody") }) }},
-			{"abort", func(z *zoo) {
+			{"change rex", func(z *fixture) { z.insert(&pet{Name: "rex", Chip: "7", Age: 2}) }},
+			{"change tom", func(z *fixture) { z.insert(&pet{Name: "tom", Age: 2}) }},
+			{"add zoe", func(z *fixture) { z.insert(&pet{Name: "zoe"}) }},
+			{"delete rex", func(z *fixture) { z.write(func(tx *state.Tx) { z.pets.Delete(tx, &pet{Name: "rex"}) }) }},
+			{"delete nobody", func(z *fixture) { z.write(func(tx *state.Tx) { z.pets.Delete(tx, &pet{Name: "nobody"}) }) }},
+			{"touch tom", func(z *fixture) { z.write(func(tx *state.Tx) { tx.Touch("tom") }) }},
+			{"forget tom", func(z *fixture) { z.write(func(tx *state.Tx) { tx.Forget("tom") }) }},
+			{"forget nobody", func(z *fixture) { z.write(func(tx *state.Tx) { tx.Forget("nobody") }) }},
+			{"abort", func(z *fixture) {
 				tx := z.db.Write(99)
 				z.pets.Insert(tx, &pet{Name: "rex", Age: 3})
 				tx.Touch("tom")
 				tx.Abort()
 			}},
-			{"restore", func(z *zoo) {
+			{"restore", func(z *fixture) {
 				if err := z.db.Restore(strings.NewReader(string(z.snapshot()))); err != nil {
 					z.Fatal(err)
 				}
 			}},
 		} {
-			z := newZoo(t)
+			z := newFixture(t)
 			z.insert(&pet{Name: "rex", Chip: "7"}, &pet{Name: "tom"})
 			z.write(func(tx *state.Tx) { tx.Touch("tom"); tx.Touch("other") })
 			tx := z.db.Read()
-			c.do(z, tx)
+			c.read(z, tx)
 			if tx.Watch().Fired() {
-				t.Errorf("%s: fired at once", c.look)
+				t.Errorf("%s: fired at once", c.name)
 			}
 			change.do(z)
 			if tx.Watch().Fired() {
@@ -76,21 +75,21 @@ func TestWatch(t *testing.T) {
 			}
 			z.insert(&pet{Name: "late"})
 			if fired := tx.Watch().Fired(); !fired && len(woken) > 0 && woken[len(woken)-1] == change.name {
-				t.Errorf("%s: %s: has fired and is quiet again", c.look, change.name)
+				t.Errorf("%s: %s: the watch is no longer fired", c.name, change.name)
 			}
 		}
 		if got := strings.Join(woken, ", "); got != c.wakes {
-			t.Errorf("%s: woken by %s\n\tinstead of %s", c.look, got, c.wakes)
+			t.Errorf("%s: woken by %s\n\tinstead of %s", c.name, got, c.wakes)
 		}
 	}
 }
 
-// Wait takes another path for each number of channels up to three, and one for all more.
+// Wait has a separate code path for up to three channels, and a general one for more.
 func TestWait(t *testing.T) {
 	for n := range 7 {
 		for which := range n + 1 {
 			synctest.Test(t, func(t *testing.T) {
-				z := newZoo(t)
+				z := newFixture(t)
 				var all []*pet
 				for i := range n {
 					all = append(all, &pet{Name: fmt.Sprintf("%c-pet", 'a'+i)})
@@ -106,7 +105,7 @@ func TestWait(t *testing.T) {
 				go func() { woken <- tx.Watch().Wait(ctx) }()
 				synctest.Wait()
 				if len(woken) > 0 {
-					t.Fatal("awake before anything has changed")
+					t.Fatal("Wait returned before any change")
 				}
 				if which == n {
 					if err := <-woken; !errors.Is(err, context.DeadlineExceeded) {
@@ -126,7 +125,7 @@ func TestWait(t *testing.T) {
 func TestRestoreWakesWaiters(t *testing.T) {
 	for n := range 6 {
 		synctest.Test(t, func(t *testing.T) {
-			z := newZoo(t)
+			z := newFixture(t)
 			tx := z.db.Read()
 			for i := range n {
 				tx.Changed(fmt.Sprint(i))
@@ -146,11 +145,11 @@ func TestRestoreWakesWaiters(t *testing.T) {
 }
 
 func TestWritersHaveNoWatch(t *testing.T) {
-	z := newZoo(t)
+	z := newFixture(t)
 	z.write(func(tx *state.Tx) {
 		z.pets.Get(tx, state.Key("rex"))
 		if tx.Watch() != nil {
-			t.Error("a writer watches")
+			t.Error("a write transaction has a WatchSet")
 		}
 	})
 }
