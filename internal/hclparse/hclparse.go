@@ -11,8 +11,7 @@ import (
 	"github.com/hashicorp/hcl/hcl/token"
 )
 
-// Parse parses a text, whose tokens all have a value. It makes an error of a panic of the parser, which some malformed
-// texts bring about.
+// Parse parses text and checks that every literal has a valid value. It converts parser panics into errors.
 func Parse(text []byte) (file *ast.File, err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -37,7 +36,7 @@ func Parse(text []byte) (file *ast.File, err error) {
 	return file, nil
 }
 
-// evaluate refuses a token that has no value, such as "\7000", which token.Value would tell by a panic.
+// evaluate returns an error for an invalid literal, such as "\7000", on which token.Value panics.
 func evaluate(t token.Token) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -48,7 +47,7 @@ func evaluate(t token.Token) (err error) {
 	return nil
 }
 
-// Decode parses a text into what into points to, by HCL's rules.
+// Decode parses text and decodes it into the given pointer.
 func Decode(into any, text string) error {
 	file, err := Parse([]byte(text))
 	if err != nil {
