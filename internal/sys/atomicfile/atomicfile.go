@@ -13,13 +13,12 @@ import (
 	"syscall"
 )
 
-// Temporary ends the names of files that Replace has not given their own yet. A process that is killed leaves one beside the
-// file; whoever reads all files of a directory must leave these out, and may remove them.
+// Temporary is the suffix of Replace's temporary files, which a crash may leave behind. Directory readers must skip them and may
+// remove them.
 const Temporary = ".tmp"
 
-// Replace writes a file with this content and mode, or replaces the one that is there, as a whole or not at all. It blocks
-// until both the content and the name are on the disk. After an error the old file is untouched, unless the error is that
-// of the directory's fsync: then either may be found after a loss of power.
+// Replace atomically creates or replaces a file, and blocks until its content and name are durable. On error the old file is
+// unchanged, unless the directory's fsync failed: then either version may survive a power loss.
 func Replace(path string, content []byte, mode os.FileMode) error {
 	dir := filepath.Dir(path)
 	f, err := os.CreateTemp(dir, filepath.Base(path)+".*"+Temporary)

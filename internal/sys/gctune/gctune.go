@@ -60,7 +60,7 @@ func Spare() (done func()) {
 	})
 }
 
-// A pacer sets the pace whenever the runtime has found a small object of its dead, which is after each run.
+// A pacer adjusts the GC percentage after each collection, from a finalizer.
 type pacer struct {
 	sync.Mutex
 	percent int // 0: what the runtime has begun with
@@ -91,7 +91,7 @@ func (p *pacer) adjust() {
 	}
 }
 
-// inUse is how many bytes the last run of the collector has found in use.
+// inUse returns the live bytes found by the last collection.
 func inUse() uint64 {
 	used := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/globals:bytes"}}
 	metrics.Read(used)
@@ -104,11 +104,11 @@ func inUse() uint64 {
 	return sum
 }
 
-// goLeast is what the runtime takes for in use at least: at 100% the collector does not run below 4 MiB, at 600% not below
-// 24. To reckon with less, as at the start, when nothing has been found in use yet, would put the first run off to 100 MiB.
+// goLeast is the runtime's minimum heap goal at GOGC=100; it scales with GOGC. Assuming a smaller live heap at startup would delay
+// the first collection until 100 MiB.
 const goLeast = 4 << 20
 
-// percentFor is the growth that is allowed from a number of bytes in use, in percent: by so many bytes at least.
+// percentFor returns the GC percentage for used live bytes, with at least least bytes of headroom.
 func percentFor(used, least uint64, sparing bool) int {
 	used = max(used, goLeast)
 	room := max(min(smallRoom, used*smallShare/100), min(mediumRoom, used*mediumShare/100), used*largeShare/100)

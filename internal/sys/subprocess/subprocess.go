@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// outputGrace is how long a command's output is awaited once the command itself is gone, in case that something it left
-// behind holds it open.
+// outputGrace is how long to wait for output after a command exits, in case a background job holds the pipe open.
 const outputGrace = time.Second
 
 // A Command is what to run.
@@ -25,8 +24,8 @@ type Command struct {
 	Drainer *Drainer
 }
 
-// Run runs a command and tells its exit code, -1 if a signal ended it. When ctx is done it kills the command with all
-// that it started. It fails if the command could not start.
+// Run runs a command and returns its exit code, or -1 if a signal ended it. When ctx ends, it kills the command and its
+// descendants. It returns an error if the command cannot start.
 func Run(ctx context.Context, c Command) (code int, err error) {
 	cmd := exec.CommandContext(ctx, c.Args[0], c.Args[1:]...)
 	output := c.Output

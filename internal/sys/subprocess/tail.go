@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// A Tail is a writer that keeps the last bytes of what it is given, in bounded memory.
+// A Tail is a writer that retains only the last bytes written to it.
 type Tail struct {
 	limit int
 	kept  []byte // at most twice the limit
@@ -30,7 +30,7 @@ func (t *Tail) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-// Text is the output for users, with a first line that says so if something was dropped.
+// Text returns the retained output, preceded by a notice if it was truncated.
 func (t *Tail) Text() string {
 	if t.total <= int64(t.limit) {
 		return t.Retained()
@@ -55,5 +55,5 @@ func last(b []byte, n int) []byte { return b[max(0, len(b)-n):] }
 // Total is how many bytes were written.
 func (t *Tail) Total() int64 { return t.total }
 
-// printable is b with what is not UTF-8 replaced.
+// printable replaces invalid UTF-8 in b.
 func printable(b []byte) string { return strings.ToValidUTF8(string(b), "\uFFFD") }
