@@ -20,21 +20,21 @@ import (
 	"lictor/internal/textfile"
 )
 
-// KeySize is how many bytes a key has.
+// KeySize is the length of a key in bytes.
 const KeySize = chacha20poly1305.KeySize
 
 const (
-	maxFile = 64 << 10 // bytes of a file of keys
+	maxFile = 64 << 10 // maximum size of a key file, in bytes
 	maxKeys = 64
 )
 
-// An ID names a key. It is derived from the key and tells nothing of it.
+// An ID identifies a key. It is derived from the key and does not reveal it.
 type ID [8]byte
 
-// String is the id as people read it.
+// String returns the ID in hex.
 func (id ID) String() string { return hex.EncodeToString(id[:]) }
 
-// A key of the file is never used itself: each purpose has a key that is derived from it.
+// A key holds the subkeys derived from one secret, one per purpose. The secret itself never encrypts.
 type key struct {
 	id      ID
 	records cipher.AEAD
@@ -66,15 +66,15 @@ func newKey(secret []byte) (*key, error) {
 	return k, nil
 }
 
-// Keys are those of one file. The first writes, all read. They do not change.
+// Keys is the immutable content of a key file. The first key encrypts, and all keys decrypt.
 type Keys struct {
 	path  string
 	list  []*key
 	plain bool
 }
 
-// Load reads a file of keys: one a line in base64, as lictor keygen prints them; empty lines and those that begin with
-// # do not count. With plain set nothing is written with them: they are there to read what is.
+// Load reads a key file: one base64 key per line, as lictor keygen prints them. Blank lines and # comments are ignored. If plain is
+// set, the keys only decrypt, and new data is written as plaintext.
 func Load(path string, plain bool) (*Keys, error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -92,7 +92,7 @@ func Load(path string, plain bool) (*Keys, error) {
 	return &Keys{path: path, list: list, plain: plain}, nil
 }
 
-// parse reads the content of a file of keys. An error never shows any of it.
+// parse parses a key file. Its errors never include key material.
 func parse(text []byte) ([]*key, error) {
 	if len(text) > maxFile {
 		return nil, fmt.Errorf("has more than %d bytes", maxFile)
@@ -130,7 +130,7 @@ func parse(text []byte) ([]*key, error) {
 	return list, nil
 }
 
-// IDs are the ids of the keys, in the order of the file.
+// IDs returns the key IDs in file order.
 func (k *Keys) IDs() []ID {
 	if k == nil {
 		return nil
@@ -142,7 +142,7 @@ func (k *Keys) IDs() []ID {
 	return ids
 }
 
-// Writes is the id of the key that writes; ok is false if plaintext is written.
+// Writes returns the ID of the encryption key; ok is false if data is written as plaintext.
 func (k *Keys) Writes() (id ID, ok bool) {
 	if w := k.writer(); w != nil {
 		return w.id, true
@@ -150,7 +150,7 @@ func (k *Keys) Writes() (id ID, ok bool) {
 	return ID{}, false
 }
 
-// Path is the file that the keys are from; "" if there are none.
+// Path returns the key file's path, or "" for nil Keys.
 func (k *Keys) Path() string {
 	if k == nil {
 		return ""
@@ -158,7 +158,7 @@ func (k *Keys) Path() string {
 	return k.path
 }
 
-// Has is nil if the key with this id is there, else a *MissingKey.
+// Has returns a *MissingKey error unless the key is present.
 func (k *Keys) Has(id ID) error {
 	_, err := k.find(id)
 	return err
@@ -182,10 +182,10 @@ func (k *Keys) find(id ID) (*key, error) {
 	return nil, &MissingKey{id, k.Path()}
 }
 
-// A MissingKey is the error of what is encrypted with a key that is not there.
+// A MissingKey error means that data is encrypted with an unavailable key.
 type MissingKey struct {
 	ID   ID
-	File string // of the keys that are there; "" if there is none
+	File string // key file, or "" if none is configured
 }
 
 // Error names the key and the file.
@@ -196,17 +196,16 @@ func (e *MissingKey) Error() string {
 	return fmt.Sprintf("data is encrypted with the key %s, which is missing from %s (encryption_at_rest.key_file): restore the key to that file", e.ID, e.File)
 }
 
-// ErrDamaged is the error of what a key is there for, and what is not as it was written, or not where it was written.
+// ErrDamaged means that authentication failed: the data is corrupt or was moved.
 var ErrDamaged = errors.New("decryption failed: data is damaged or was moved from another location")
 
-// A Ring is the keys that are in force. Its zero value has none. All its methods may be called at any time; nil is a Ring
-// that never has keys.
+// A Ring is a keyring that holds the current Keys. It is safe for concurrent use. A nil or zero Ring has no keys.
 type Ring struct{ keys atomic.Pointer[Keys] }
 
-// Use puts keys in force; nil are none.
+// Use replaces the current keys; nil removes them.
 func (r *Ring) Use(k *Keys) { r.keys.Store(k) }
 
-// Keys are those in force; nil are none.
+// Keys returns the current keys, or nil.
 func (r *Ring) Keys() *Keys {
 	if r == nil {
 		return nil

@@ -10,15 +10,15 @@ import (
 	"lictor/internal/sys/atomicfile"
 )
 
-// A small file is one record, or plaintext. Its place is its name and that of its directory.
+// A small file is one record, or plaintext. Its location is its name and its directory's name.
 
-func placeOfFile(path string) []byte {
+func fileLocation(path string) []byte {
 	return []byte("file " + filepath.Base(filepath.Dir(path)) + "/" + filepath.Base(path))
 }
 
-// Seal returns what a file with this path is to hold for its content to be text.
+// Seal encrypts text for storage at path.
 func (r *Ring) Seal(path string, text []byte) []byte {
-	return r.Keys().Seal(nil, text, placeOfFile(path))
+	return r.Keys().Seal(nil, text, fileLocation(path))
 }
 
 // ReadFile reads a file, plaintext or not.
@@ -27,14 +27,14 @@ func (r *Ring) ReadFile(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := r.Keys().Open(content, placeOfFile(path))
+	text, err := r.Keys().Open(content, fileLocation(path))
 	if err != nil {
 		return nil, fmt.Errorf("%s cannot be read: %w", path, err)
 	}
 	return text, nil
 }
 
-// KeyOfFile is the id of the key that a file is sealed with; ok is false for plaintext.
+// KeyOfFile returns the ID of a file's encryption key; ok is false for plaintext.
 func KeyOfFile(path string) (id ID, ok bool, err error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -50,7 +50,7 @@ func KeyOfFile(path string) (id ID, ok bool, err error) {
 	return id, ok, nil
 }
 
-// Reseal writes a file anew if it is not under the key that writes. Nobody else may write it at the same time.
+// Reseal rewrites a file unless it already matches the current encryption setting and key. The caller must exclude other writers.
 func (r *Ring) Reseal(path string) error {
 	id, sealed, err := KeyOfFile(path)
 	if err != nil {

@@ -22,10 +22,10 @@ const (
 	Overhead = recordHead + chacha20poly1305.Overhead
 )
 
-// Sealed tells whether bytes are a record rather than plaintext.
+// Sealed reports whether b is an encrypted record.
 func Sealed(b []byte) bool { return len(b) >= len(mark) && string(b[:len(mark)]) == mark }
 
-// KeyOf is the id of the key that a record is sealed with; ok is false for plaintext.
+// KeyOf returns the ID of a record's encryption key; ok is false for plaintext.
 func KeyOf(b []byte) (id ID, ok bool) {
 	if len(b) < recordHead || !Sealed(b) {
 		return id, false
@@ -33,9 +33,8 @@ func KeyOf(b []byte) (id ID, ok bool) {
 	return ID(b[len(mark)+1:]), true
 }
 
-// Seal appends a record of a text to dst. Place says where the record belongs: it can be opened there only. Without a key that
-// writes it appends the text itself.
-func (k *Keys) Seal(dst, text, place []byte) []byte {
+// Seal appends an encrypted record to dst, or text itself if encryption is off. Open requires the same location.
+func (k *Keys) Seal(dst, text, location []byte) []byte {
 	w := k.writer()
 	if w == nil {
 		return append(dst, text...)
@@ -46,11 +45,11 @@ func (k *Keys) Seal(dst, text, place []byte) []byte {
 	var nonce [chacha20poly1305.NonceSizeX]byte
 	rand.Read(nonce[:])
 	dst = append(dst, nonce[:]...)
-	return w.records.Seal(dst, nonce[:], text, bound(dst[from:from+nonceAt], place))
+	return w.records.Seal(dst, nonce[:], text, additionalData(dst[from:from+nonceAt], location))
 }
 
-// Open returns the text of a record, or what is no record as it is. Its error is ErrDamaged or a *MissingKey.
-func (k *Keys) Open(b, place []byte) ([]byte, error) {
+// Open decrypts a record, and returns plaintext input unchanged. Its error is ErrDamaged or a *MissingKey.
+func (k *Keys) Open(b, location []byte) ([]byte, error) {
 	if !Sealed(b) {
 		return b, nil
 	}
@@ -61,14 +60,14 @@ func (k *Keys) Open(b, place []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := with.records.Open(nil, b[nonceAt:recordHead], b[recordHead:], bound(b[:nonceAt], place))
+	text, err := with.records.Open(nil, b[nonceAt:recordHead], b[recordHead:], additionalData(b[:nonceAt], location))
 	if err != nil {
 		return nil, ErrDamaged
 	}
 	return text, nil
 }
 
-// bound is what is authenticated with a ciphertext.
-func bound(head, place []byte) []byte {
-	return append(append(make([]byte, 0, len(head)+len(place)), head...), place...)
+// additionalData returns the AEAD's additional authenticated data.
+func additionalData(head, location []byte) []byte {
+	return append(append(make([]byte, 0, len(head)+len(location)), head...), location...)
 }

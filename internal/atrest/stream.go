@@ -27,7 +27,7 @@ const (
 	maxChunks  = 1 << 56
 )
 
-// StreamKey is the id of the key that a stream is sealed with, by its first 16 bytes; ok is false for plaintext.
+// StreamKey returns the ID of a stream's encryption key from its first 16 bytes; ok is false for plaintext.
 func StreamKey(head []byte) (id ID, ok bool) {
 	if len(head) < len(magic)+len(id) || string(head[:len(magic)]) != magic {
 		return id, false
@@ -35,7 +35,7 @@ func StreamKey(head []byte) (id ID, ok bool) {
 	return ID(head[len(magic):]), true
 }
 
-// PlainSize is how many bytes are in a stream that has this size.
+// PlainSize returns the plaintext size of an encrypted stream of the given size.
 func PlainSize(sealed int64) int64 {
 	body := sealed - int64(streamHead)
 	return max(0, body-(body+sealedSize-1)/sealedSize*chacha20poly1305.Overhead)
@@ -45,7 +45,7 @@ func PlainSize(sealed int64) int64 {
 type chunker struct {
 	aead  cipher.AEAD
 	nonce [chacha20poly1305.NonceSizeX]byte
-	place []byte
+	aad   []byte
 	count uint64
 }
 
@@ -62,7 +62,7 @@ func (c *chunker) next(last bool) ([]byte, error) {
 	return c.nonce[:], nil
 }
 
-// A Writer seals a stream. It is not complete before Close.
+// A Writer encrypts a stream, which is incomplete until Close.
 type Writer struct {
 	chunker
 	to     io.Writer
@@ -71,8 +71,8 @@ type Writer struct {
 	err    error
 }
 
-// NewWriter begins a stream, or returns nil if plaintext is written. Place says where the stream belongs.
-func (k *Keys) NewWriter(to io.Writer, place []byte) (*Writer, error) {
+// NewWriter starts an encrypted stream bound to location. It returns nil if encryption is off.
+func (k *Keys) NewWriter(to io.Writer, location []byte) (*Writer, error) {
 	key := k.writer()
 	if key == nil {
 		return nil, nil
@@ -80,7 +80,7 @@ func (k *Keys) NewWriter(to io.Writer, place []byte) (*Writer, error) {
 	w := &Writer{to: to, chunk: make([]byte, 0, chunkSize), sealed: make([]byte, 0, sealedSize)}
 	rand.Read(w.nonce[:16])
 	head := append(append([]byte(magic), key.id[:]...), w.nonce[:16]...)
-	w.aead, w.place = key.streams, bound(head[:len(magic)], place)
+	w.aead, w.aad = key.streams, additionalData(head[:len(magic)], location)
 	_, err := to.Write(head)
 	return w, err
 }
@@ -98,7 +98,7 @@ func (w *Writer) Write(p []byte) (n int, err error) {
 	return n, w.err
 }
 
-// Close writes the end of the stream. It may be called twice. It leaves what the stream is written to open.
+// Close writes the last chunk. It is idempotent and does not close the underlying writer.
 func (w *Writer) Close() error {
 	if w.err == nil {
 		w.flush(true)
@@ -117,7 +117,7 @@ func (w *Writer) flush(last bool) {
 		w.err = err
 		return
 	}
-	w.sealed = w.aead.Seal(w.sealed[:0], nonce, w.chunk, w.place)
+	w.sealed = w.aead.Seal(w.sealed[:0], nonce, w.chunk, w.aad)
 	clear(w.chunk)
 	w.chunk = w.chunk[:0]
 	_, w.err = w.to.Write(w.sealed)
@@ -126,7 +126,7 @@ func (w *Writer) flush(last bool) {
 	}
 }
 
-// A reader opens a stream.
+// A reader decrypts a stream.
 type reader struct {
 	chunker
 	from   io.Reader
@@ -136,9 +136,8 @@ type reader struct {
 	err    error  // for when chunk is empty
 }
 
-// NewReader opens a stream, of which nothing has been read yet. It gives plaintext as it is. A stream that is cut short or
-// otherwise not what was written ends in ErrDamaged.
-func (k *Keys) NewReader(from io.Reader, place []byte) (io.Reader, error) {
+// NewReader decrypts a stream, and passes plaintext through. A truncated or modified stream fails with ErrDamaged.
+func (k *Keys) NewReader(from io.Reader, location []byte) (io.Reader, error) {
 	head := make([]byte, streamHead)
 	n, err := io.ReadFull(from, head)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
@@ -160,7 +159,7 @@ func (k *Keys) NewReader(from io.Reader, place []byte) (io.Reader, error) {
 	}
 	r := &reader{from: from, sealed: make([]byte, sealedSize+1), chunk: nil}
 	copy(r.nonce[:16], head[len(magic)+8:])
-	r.aead, r.place = key.streams, bound(head[:len(magic)], place)
+	r.aead, r.aad = key.streams, additionalData(head[:len(magic)], location)
 	return r, nil
 }
 
@@ -179,7 +178,7 @@ func (r *reader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// open opens the next chunk. The last one is that behind which nothing comes. Its error is for after the chunk.
+// open decrypts the next chunk. It returns io.EOF together with the last one.
 func (r *reader) open() error {
 	n, err := io.ReadFull(r.from, r.sealed[r.held:])
 	r.held += n
@@ -192,7 +191,7 @@ func (r *reader) open() error {
 	if err != nil {
 		return err
 	}
-	if r.chunk, err = r.aead.Open(make([]byte, 0, chunkSize), nonce, r.sealed[:size], r.place); err != nil {
+	if r.chunk, err = r.aead.Open(make([]byte, 0, chunkSize), nonce, r.sealed[:size], r.aad); err != nil {
 		r.chunk = nil
 		return ErrDamaged
 	}
