@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// link is a connection with both of its ends.
+// link holds both ends of a connection.
 type link struct{ near, far *Conn }
 
 // Conn is one end of a connection.
@@ -21,18 +21,18 @@ type Conn struct {
 	local, remote netip.AddrPort
 	in, out       *stream
 
-	// The network's mu guards all below.
+	// The network's mu guards the fields below.
 	closed      bool
 	failed      error // why the connection broke
 	read, write deadline
 }
 
-// newLink makes a connection. The caller holds mu.
+// newLink creates a connection. The caller holds mu.
 func newLink(a, b *Host, from, to netip.AddrPort) (near, far *Conn) {
 	near = &Conn{host: a, local: from, remote: to}
 	far = &Conn{host: b, local: to, remote: from}
-	there, back := newStream(a.net, near, far), newStream(a.net, far, near)
-	near.in, near.out, far.in, far.out = back, there, there, back
+	forward, back := newStream(a.net, near, far), newStream(a.net, far, near)
+	near.in, near.out, far.in, far.out = back, forward, forward, back
 	l := &link{near, far}
 	for _, c := range []*Conn{near, far} {
 		c.link = l
@@ -43,16 +43,16 @@ func newLink(a, b *Host, from, to netip.AddrPort) (near, far *Conn) {
 	return near, far
 }
 
-// Read reads what has come, and waits for some to come.
+// Read blocks until data is available, the connection ends or the deadline passes.
 func (c *Conn) Read(b []byte) (int, error) {
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()
 	for {
 		switch {
 		case c.closed:
-			return 0, c.fault("read", net.ErrClosed)
+			return 0, c.opError("read", net.ErrClosed)
 		case c.read.passed():
-			return 0, c.fault("read", os.ErrDeadlineExceeded)
+			return 0, c.opError("read", os.ErrDeadlineExceeded)
 		case len(b) == 0:
 			return 0, nil
 		case c.in.inbox.Len() > 0:
@@ -61,7 +61,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 			c.in.writable.Broadcast()
 			return n, err
 		case c.failed != nil:
-			return 0, c.fault("read", c.failed)
+			return 0, c.opError("read", c.failed)
 		case c.in.end != nil:
 			return 0, io.EOF
 		}
@@ -69,7 +69,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 	}
 }
 
-// Write sends, and waits while much is under way or unread.
+// Write sends b. It blocks while the send window is full.
 func (c *Conn) Write(b []byte) (int, error) {
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()
@@ -77,36 +77,36 @@ func (c *Conn) Write(b []byte) (int, error) {
 	for {
 		switch {
 		case c.closed:
-			return sent, c.fault("write", net.ErrClosed)
+			return sent, c.opError("write", net.ErrClosed)
 		case c.failed != nil:
-			return sent, c.fault("write", c.failed)
+			return sent, c.opError("write", c.failed)
 		case c.write.passed():
-			return sent, c.fault("write", os.ErrDeadlineExceeded)
+			return sent, c.opError("write", os.ErrDeadlineExceeded)
 		case sent == len(b):
 			return sent, nil
 		}
-		if room := min(window-c.out.held, len(b)-sent); room > 0 {
-			c.out.send(segment{data: append([]byte(nil), b[sent:sent+room]...)})
-			sent += room
+		if free := min(window-c.out.held, len(b)-sent); free > 0 {
+			c.out.send(segment{data: append([]byte(nil), b[sent:sent+free]...)})
+			sent += free
 			continue
 		}
 		c.out.writable.Wait()
 	}
 }
 
-func (c *Conn) fault(op string, err error) error {
+func (c *Conn) opError(op string, err error) error {
 	if errno := syscall.Errno(0); errors.As(err, &errno) {
 		err = os.NewSyscallError(op, errno)
 	}
 	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
 }
 
-// Close ends the connection; what was written still arrives. Closing twice is an error.
+// Close closes the connection. Data already written is still delivered. Closing twice is an error.
 func (c *Conn) Close() error {
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()
 	if c.closed {
-		return c.fault("close", net.ErrClosed)
+		return c.opError("close", net.ErrClosed)
 	}
 	c.closed = true
 	if c.failed == nil {
@@ -116,7 +116,7 @@ func (c *Conn) Close() error {
 	return nil
 }
 
-// abort ends the connection of a process that has died: the other end is reset, or hears nothing. The caller holds mu.
+// abort closes the connection of a killed process. It resets the peer unless silently is set. The caller holds mu.
 func (c *Conn) abort(silently bool) {
 	if c.closed {
 		return
@@ -130,15 +130,16 @@ func (c *Conn) abort(silently bool) {
 }
 
 // fail breaks the connection at this end. The caller holds mu.
-func (c *Conn) fail(why error) {
+func (c *Conn) fail(err error) {
 	if c.failed == nil {
-		c.failed = why
+		c.failed = err
 	}
 	c.out.drop()
 	c.finish()
 }
 
-// finish wakes who waits at an end that has closed or failed, and forgets the link when both have. The caller holds mu.
+// finish wakes readers and writers after this end has closed or failed, and removes the link once both ends have. The caller holds
+// mu.
 func (c *Conn) finish() {
 	c.in.readable.Broadcast()
 	c.out.writable.Broadcast()
@@ -163,20 +164,20 @@ func (c *Conn) LocalAddr() net.Addr { return net.TCPAddrFromAddrPort(c.local) }
 // RemoteAddr returns the other end's address.
 func (c *Conn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.remote) }
 
-// SetDeadline sets the times at which reads and writes end.
-func (c *Conn) SetDeadline(t time.Time) error { return c.limit(t, &c.read, &c.write) }
+// SetDeadline implements net.Conn.
+func (c *Conn) SetDeadline(t time.Time) error { return c.setDeadlines(t, &c.read, &c.write) }
 
-// SetReadDeadline sets the time at which reads end.
-func (c *Conn) SetReadDeadline(t time.Time) error { return c.limit(t, &c.read) }
+// SetReadDeadline implements net.Conn.
+func (c *Conn) SetReadDeadline(t time.Time) error { return c.setDeadlines(t, &c.read) }
 
-// SetWriteDeadline sets the time at which writes end.
-func (c *Conn) SetWriteDeadline(t time.Time) error { return c.limit(t, &c.write) }
+// SetWriteDeadline implements net.Conn.
+func (c *Conn) SetWriteDeadline(t time.Time) error { return c.setDeadlines(t, &c.write) }
 
-func (c *Conn) limit(t time.Time, deadlines ...*deadline) error {
+func (c *Conn) setDeadlines(t time.Time, deadlines ...*deadline) error {
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()
 	if c.closed {
-		return c.fault("set", net.ErrClosed)
+		return c.opError("set", net.ErrClosed)
 	}
 	for _, d := range deadlines {
 		d.set(t)
@@ -184,7 +185,7 @@ func (c *Conn) limit(t time.Time, deadlines ...*deadline) error {
 	return nil
 }
 
-// deadline is when to stop waiting. The network's mu guards it.
+// deadline wakes blocked calls when its time passes. The network's mu guards it.
 type deadline struct {
 	at    time.Time
 	timer *time.Timer

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// A host that does not answer is asked again after a second, then after twice as long each time.
-	firstAsk = time.Second
-	asks     = 7
+	// An unanswered SYN is retransmitted after synTimeout, which doubles with each attempt.
+	synTimeout  = time.Second
+	synAttempts = 7
 )
 
 // Dial opens a connection to an IP address and port. Names are not resolved.
@@ -29,11 +29,11 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 }
 
 func (h *Host) dial(ctx context.Context, to netip.AddrPort) (*Conn, error) {
-	wait := firstAsk
-	for range asks {
+	wait := synTimeout
+	for range synAttempts {
 		start := time.Now()
-		if trip, ok := h.ask(to); ok {
-			if err := h.sleep(ctx, trip); err != nil {
+		if rtt, ok := h.sendSYN(to); ok {
+			if err := h.sleep(ctx, rtt); err != nil {
 				return nil, err
 			}
 			c, err := h.connect(to)
@@ -49,32 +49,32 @@ func (h *Host) dial(ctx context.Context, to netip.AddrPort) (*Conn, error) {
 	return nil, os.NewSyscallError("connect", syscall.ETIMEDOUT)
 }
 
-// ask draws how long the other host's answer takes, and whether there will be one. A paused host has not asked yet.
-func (h *Host) ask(to netip.AddrPort) (time.Duration, bool) {
+// sendSYN draws the round-trip time of a handshake and reports whether it succeeds. A paused host sends nothing.
+func (h *Host) sendSYN(to netip.AddrPort) (time.Duration, bool) {
 	n := h.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	peer := h.peer(to)
-	if peer == nil || h.at.paused || !n.reaches(h.at, peer) || !n.reaches(peer, h.at) {
+	if peer == nil || h.machine.paused || !n.reaches(h.machine, peer) || !n.reaches(peer, h.machine) {
 		return 0, false
 	}
-	there, lost := n.travel(h.at, peer)
-	back, lostToo := n.travel(peer, h.at)
-	return there + back, !lost && !lostToo
+	forward, lost := n.sampleTransit(h.machine, peer)
+	back, replyLost := n.sampleTransit(peer, h.machine)
+	return forward + back, !lost && !replyLost
 }
 
-// peer returns the machine of an address, nil if there is none. The caller holds mu.
+// peer returns the machine at an address, or nil. The caller holds mu.
 func (h *Host) peer(to netip.AddrPort) *machine {
 	if a := to.Addr(); a.IsLoopback() || a.IsUnspecified() {
-		return h.at
+		return h.machine
 	}
 	return h.net.machines[to.Addr()]
 }
 
-// sleep waits, for less if the process ends or its context, which are errors.
+// sleep waits for d. It returns an error if the process is killed or ctx ends first.
 func (h *Host) sleep(ctx context.Context, d time.Duration) error {
 	select {
-	case <-h.gone:
+	case <-h.done:
 		return net.ErrClosed
 	case <-ctx.Done():
 		return ctx.Err()
@@ -85,14 +85,14 @@ func (h *Host) sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-timer.C:
 		return nil
-	case <-h.gone:
+	case <-h.done:
 		return net.ErrClosed
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// connect makes the connection, is refused, or returns nil if the other host does not answer after all.
+// connect completes a handshake. It returns nil, nil if the peer has become unreachable or its accept queue is full.
 func (h *Host) connect(to netip.AddrPort) (*Conn, error) {
 	n := h.net
 	n.mu.Lock()
@@ -101,7 +101,7 @@ func (h *Host) connect(to netip.AddrPort) (*Conn, error) {
 	if h.dead {
 		return nil, net.ErrClosed
 	}
-	if !n.reaches(h.at, peer) {
+	if !n.reaches(h.machine, peer) {
 		return nil, nil
 	}
 	if peer.host == nil || peer.host.listeners[to.Port()] == nil {
@@ -111,7 +111,7 @@ func (h *Host) connect(to netip.AddrPort) (*Conn, error) {
 	if len(l.queue) >= backlog {
 		return nil, nil
 	}
-	from := netip.AddrPortFrom(h.at.addr, ephemeral(h, h.listeners))
+	from := netip.AddrPortFrom(h.machine.addr, ephemeral(h, h.listeners))
 	near, far := newLink(h, peer.host, from, netip.AddrPortFrom(peer.addr, to.Port()))
 	l.queue = append(l.queue, far)
 	l.ready.Signal()

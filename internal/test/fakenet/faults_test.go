@@ -20,7 +20,7 @@ func readByte(c net.Conn) error {
 }
 
 func TestCutOneWayBlocksOneDirection(t *testing.T) {
-	story(t, func(p *pairing) {
+	withFixture(t, func(p *fixture) {
 		p.net.CutOneWay(ipA, ipB)
 		p.write(p.near, "a")
 		p.write(p.far, "b")
@@ -34,7 +34,7 @@ func TestCutOneWayBlocksOneDirection(t *testing.T) {
 			p.t.Errorf("dial without a return path: %v", err)
 		}
 		p.net.HealAll()
-		time.Sleep(maxAgain)
+		time.Sleep(maxRTO)
 		if err := readByte(p.far); err != nil {
 			p.t.Errorf("read after healing: %v", err)
 		}
@@ -42,7 +42,7 @@ func TestCutOneWayBlocksOneDirection(t *testing.T) {
 }
 
 func TestResetBreaksBothEnds(t *testing.T) {
-	story(t, func(p *pairing) {
+	withFixture(t, func(p *fixture) {
 		p.write(p.near, "a")
 		p.net.Reset(ipB)
 		for _, c := range []net.Conn{p.near, p.far} {

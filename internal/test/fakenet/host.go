@@ -10,18 +10,18 @@ import (
 
 const (
 	firstEphemeral = 32768
-	// backlog is how many connections wait for Accept; to more, the host does not answer.
+	// backlog is the accept queue's length. Further connection attempts get no response.
 	backlog = 256
 )
 
-// Host is a process on a machine of the network. It is done with when it was killed.
+// Host is a process on a machine. It is unusable once killed.
 type Host struct {
-	net *Network
-	at  *machine
+	net     *Network
+	machine *machine
 
-	// The network's mu guards all below.
+	// The network's mu guards the fields below.
 	dead      bool
-	gone      chan struct{} // closed when dead
+	done      chan struct{} // closed when dead
 	listeners map[uint16]*Listener
 	sockets   map[uint16]*PacketConn
 	conns     map[*Conn]struct{}
@@ -29,34 +29,34 @@ type Host struct {
 
 func newHost(n *Network, m *machine) *Host {
 	return &Host{
-		net: n, at: m, gone: make(chan struct{}), listeners: map[uint16]*Listener{}, sockets: map[uint16]*PacketConn{},
+		net: n, machine: m, done: make(chan struct{}), listeners: map[uint16]*Listener{}, sockets: map[uint16]*PacketConn{},
 		conns: map[*Conn]struct{}{},
 	}
 }
 
 // Addr returns the host's IP address.
-func (h *Host) Addr() netip.Addr { return h.at.addr }
+func (h *Host) Addr() netip.Addr { return h.machine.addr }
 
-// die closes all that the process has open. The caller holds mu.
-func (h *Host) die(silently bool) {
+// kill closes all of the process's listeners, sockets and connections. The caller holds mu.
+func (h *Host) kill(silently bool) {
 	if h.dead {
 		return
 	}
 	h.dead = true
-	close(h.gone)
+	close(h.done)
 	for _, l := range h.listeners {
-		l.close()
+		l.closeLocked()
 	}
 	for _, s := range h.sockets {
-		s.close()
+		s.closeLocked()
 	}
 	for c := range h.conns {
 		c.abort(silently)
 	}
 }
 
-// Listen takes connections on a port. The address is the host's own, a loopback address (which stands for the host's
-// own) or unspecified; port 0 takes a free one.
+// Listen opens a TCP listener. The address must be the host's own, loopback (treated as the host's own) or unspecified. Port 0
+// selects a free port.
 func (h *Host) Listen(addr netip.AddrPort) (net.Listener, error) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -69,7 +69,7 @@ func (h *Host) Listen(addr netip.AddrPort) (net.Listener, error) {
 	return l, nil
 }
 
-// ListenPacket takes packets on a port, as Listen does connections.
+// ListenPacket opens a UDP socket. It accepts the same addresses as Listen.
 func (h *Host) ListenPacket(addr netip.AddrPort) (net.PacketConn, error) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -83,13 +83,13 @@ func (h *Host) ListenPacket(addr netip.AddrPort) (net.PacketConn, error) {
 	return s, nil
 }
 
-// bind chooses a port for an address to listen on. The caller holds mu.
+// bind validates a listen address and returns the port to use. The caller holds mu.
 func bind[T any](h *Host, addr netip.AddrPort, taken map[uint16]T) (uint16, error) {
 	a := addr.Addr().Unmap()
 	if h.dead {
 		return 0, net.ErrClosed
 	}
-	if a != h.at.addr && !a.IsUnspecified() && !a.IsLoopback() {
+	if a != h.machine.addr && !a.IsUnspecified() && !a.IsLoopback() {
 		return 0, os.NewSyscallError("bind", syscall.EADDRNOTAVAIL)
 	}
 	port := addr.Port()
@@ -105,9 +105,9 @@ func bind[T any](h *Host, addr netip.AddrPort, taken map[uint16]T) (uint16, erro
 // ephemeral chooses a free port. The caller holds mu.
 func ephemeral[T any](h *Host, taken map[uint16]T) uint16 {
 	for {
-		port := h.at.nextPort
-		if h.at.nextPort++; h.at.nextPort == 0 {
-			h.at.nextPort = firstEphemeral
+		port := h.machine.nextPort
+		if h.machine.nextPort++; h.machine.nextPort == 0 {
+			h.machine.nextPort = firstEphemeral
 		}
 		if _, ok := taken[port]; !ok {
 			return port
@@ -115,12 +115,12 @@ func ephemeral[T any](h *Host, taken map[uint16]T) uint16 {
 	}
 }
 
-// Listener takes the connections to a port.
+// Listener accepts TCP connections on a port.
 type Listener struct {
 	host *Host
 	port uint16
 
-	// The network's mu guards all below.
+	// The network's mu guards the fields below.
 	ready  *sync.Cond
 	queue  []*Conn
 	closed bool
@@ -132,8 +132,8 @@ func (l *Listener) Accept() (net.Conn, error) {
 	defer l.host.net.mu.Unlock()
 	for !l.closed {
 		switch {
-		case l.host.at.paused:
-			l.host.at.resumed.Wait()
+		case l.host.machine.paused:
+			l.host.machine.resumed.Wait()
 		case len(l.queue) == 0:
 			l.ready.Wait()
 		default:
@@ -145,19 +145,19 @@ func (l *Listener) Accept() (net.Conn, error) {
 	return nil, &net.OpError{Op: "accept", Net: "tcp", Addr: l.Addr(), Err: net.ErrClosed}
 }
 
-// Close ends the listener and resets the connections that were not accepted.
+// Close closes the listener and resets the connections that were not accepted.
 func (l *Listener) Close() error {
 	l.host.net.mu.Lock()
 	defer l.host.net.mu.Unlock()
 	if l.closed {
 		return &net.OpError{Op: "close", Net: "tcp", Addr: l.Addr(), Err: net.ErrClosed}
 	}
-	l.close()
+	l.closeLocked()
 	return nil
 }
 
-// close is Close for a caller who holds mu.
-func (l *Listener) close() {
+// closeLocked closes the listener. The caller holds mu.
+func (l *Listener) closeLocked() {
 	l.closed = true
 	delete(l.host.listeners, l.port)
 	for _, c := range l.queue {
@@ -165,10 +165,10 @@ func (l *Listener) close() {
 	}
 	l.queue = nil
 	l.ready.Broadcast()
-	l.host.at.resumed.Broadcast()
+	l.host.machine.resumed.Broadcast()
 }
 
 // Addr returns the host's address and the port.
 func (l *Listener) Addr() net.Addr {
-	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(l.host.at.addr, l.port))
+	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(l.host.machine.addr, l.port))
 }

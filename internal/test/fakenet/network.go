@@ -1,16 +1,16 @@
-// Package fakenet is a network in memory for whole agents in tests: hosts with IP addresses, listeners, connections and
-// packets, and the faults that a real network has. Everything that waits in it waits on channels, conditions and timers,
-// so that it runs in the fake time of a testing/synctest bubble; nothing of it runs by itself, so that there is nothing
-// to close.
+// Package fakenet is an in-memory network with fault injection, for running whole agents in tests. It blocks only on channels,
+// condition variables and timers, so it works in the fake time of a testing/synctest bubble. It starts no long-lived goroutines and
+// needs no cleanup.
 //
-// It knows nothing of what is said over it. A Host has the methods that gossip and rpc ask of a network, and the errors
-// are those of package net.
+// A Host implements the network interfaces of packages gossip and rpc, and returns the same errors as package net.
 //
-// What it imitates of TCP: bytes come in order, after the latency, and wait at the sender while 256 KiB are under way or
-// unread; a lost segment is sent again, later each time; a connection over a cut link hangs, goes on soon after the link
-// is back, and ends after fifteen minutes with ETIMEDOUT; a process that was killed has its connections reset; a dial
-// to a host without a listener is refused, and one to a host that is away takes until its context ends. There are no
-// keepalives: an idle connection to a host that has vanished stays.
+// It models these properties of TCP:
+//   - Bytes arrive in order, after the latency. Write blocks while 256 KiB are in flight or unread.
+//   - Lost segments are retransmitted with exponential backoff.
+//   - A connection over a cut link hangs. It resumes soon after the link heals, or fails with ETIMEDOUT after 15 minutes.
+//   - Killing a process resets its connections.
+//   - A dial to a port without a listener is refused. A dial to an unreachable host blocks until it times out.
+//   - There are no keepalives: an idle connection to a powered-off host stays open.
 package fakenet
 
 import (
@@ -22,61 +22,60 @@ import (
 	"time"
 )
 
-// DefaultLatency is the time from a host to another, one way. Up to a tenth is added by chance.
+// DefaultLatency is the one-way latency between two hosts. Up to 10% of random jitter is added.
 const DefaultLatency = time.Millisecond
 
-// Network is a set of hosts. Its methods may be called from any goroutine; faults take effect at once, for what is under
-// way too. They name a host by its IP address and panic if it is not one.
+// Network is a set of hosts. It is safe for concurrent use. Faults take effect immediately, also for data in flight. Methods
+// identify a host by its IP address and panic if the address is invalid.
 type Network struct {
-	// mu guards all of the network: the fields below and those of machines, hosts, connections and sockets. Who waits
-	// for something waits on a sync.Cond of mu, or without mu.
-	mu       sync.Mutex
-	rng      *rand.Rand
-	latency  time.Duration
-	machines map[netip.Addr]*machine
-	cuts     map[[2]netip.Addr]bool
-	oneWay   map[[2]netip.Addr]bool // nothing passes from the first to the second
-	walls    map[[2]netip.Addr]bool // between these no packets pass
-	links    map[*link]struct{}
+	// mu guards the fields below and those of all machines, hosts, connections and sockets. Blocking calls release it, usually by
+	// waiting on a sync.Cond.
+	mu         sync.Mutex
+	rng        *rand.Rand
+	latency    time.Duration
+	machines   map[netip.Addr]*machine
+	cuts       map[[2]netip.Addr]bool
+	oneWay     map[[2]netip.Addr]bool // links that are blocked from the first address to the second
+	udpBlocked map[[2]netip.Addr]bool // pairs between which UDP is dropped
+	links      map[*link]struct{}
 }
 
-// machine is an address with what befalls it. Processes on it come and go.
+// machine holds the fault state of an IP address. It outlives the processes that run on it.
 type machine struct {
-	addr     netip.Addr
-	host     *Host // the process that has run last; nil: none yet
-	island   int   // machines of different islands do not reach each other
-	isolated bool
-	paused   bool
-	gone     bool
-	loss     float64
-	delay    time.Duration
-	nextPort uint16
-	resumed  *sync.Cond // for what a paused process would do
+	addr       netip.Addr
+	host       *Host // the most recent process, or nil
+	partition  int   // machines in different partitions cannot reach each other
+	isolated   bool
+	paused     bool
+	poweredOff bool
+	loss       float64
+	delay      time.Duration
+	nextPort   uint16
+	resumed    *sync.Cond // signaled when a pause may have ended
 }
 
-// New returns a network without hosts. Its chances are drawn from the seed.
+// New returns an empty network. The seed initializes the random source for jitter and loss.
 func New(seed uint64) *Network {
 	return &Network{
 		rng: rand.New(rand.NewPCG(seed, seed)), latency: DefaultLatency, machines: map[netip.Addr]*machine{},
-		cuts: map[[2]netip.Addr]bool{}, oneWay: map[[2]netip.Addr]bool{}, walls: map[[2]netip.Addr]bool{}, links: map[*link]struct{}{},
+		cuts: map[[2]netip.Addr]bool{}, oneWay: map[[2]netip.Addr]bool{}, udpBlocked: map[[2]netip.Addr]bool{}, links: map[*link]struct{}{},
 	}
 }
 
-// Host returns the process that runs at an IP address. If none does, because there was none or it was killed, a new one
-// starts there; a machine that had vanished comes back.
+// Host returns the process running at an IP address. If there is none, it starts one and powers the machine on.
 func (n *Network) Host(addr string) *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	m := n.machine(addr)
 	if m.host == nil || m.host.dead {
 		m.host = newHost(n, m)
-		m.gone, m.paused = false, false
-		n.mended()
+		m.poweredOff, m.paused = false, false
+		n.retryBlocked()
 	}
 	return m.host
 }
 
-// machine returns the machine of an address, a new one if need be. The caller holds mu.
+// machine returns the machine at addr, creating it if necessary. The caller holds mu.
 func (n *Network) machine(addr string) *machine {
 	a, err := netip.ParseAddr(addr)
 	if err != nil {
@@ -85,26 +84,26 @@ func (n *Network) machine(addr string) *machine {
 	a = a.Unmap()
 	m := n.machines[a]
 	if m == nil {
-		m = &machine{addr: a, gone: true, nextPort: firstEphemeral, resumed: sync.NewCond(&n.mu)}
+		m = &machine{addr: a, poweredOff: true, nextPort: firstEphemeral, resumed: sync.NewCond(&n.mu)}
 		n.machines[a] = m
 	}
 	return m
 }
 
-// change changes something about some machines and looks again at all that waits.
-func (n *Network) change(do func(machines []*machine), addrs ...string) {
+// update calls fn under mu with the machines at addrs, then retries blocked operations.
+func (n *Network) update(fn func(machines []*machine), addrs ...string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	machines := make([]*machine, len(addrs))
 	for i, a := range addrs {
 		machines[i] = n.machine(a)
 	}
-	do(machines)
-	n.mended()
+	fn(machines)
+	n.retryBlocked()
 }
 
-// mended lets all look again that wait for a fault to end. The caller holds mu.
-func (n *Network) mended() {
+// retryBlocked retries stalled streams and wakes paused readers after the faults have changed. The caller holds mu.
+func (n *Network) retryBlocked() {
 	now := time.Now()
 	for l := range n.links {
 		l.near.out.retry(now)
@@ -115,29 +114,29 @@ func (n *Network) mended() {
 	}
 }
 
-// Latency sets the time that everything takes from one host to another, one way.
-func (n *Network) Latency(d time.Duration) { n.change(func([]*machine) { n.latency = d }) }
+// Latency sets the one-way latency between all hosts.
+func (n *Network) Latency(d time.Duration) { n.update(func([]*machine) { n.latency = d }) }
 
-// Delay makes all that a host sends or is sent take longer by d.
+// Delay adds d to the latency of all traffic to and from a host.
 func (n *Network) Delay(addr string, d time.Duration) {
-	n.change(func(m []*machine) { m[0].delay = d }, addr)
+	n.update(func(m []*machine) { m[0].delay = d }, addr)
 }
 
 // Cut cuts the link between two hosts: packets are lost, connections hang.
 func (n *Network) Cut(a, b string) {
-	n.change(func(m []*machine) { n.cuts[pair(m[0], m[1])] = true }, a, b)
+	n.update(func(m []*machine) { n.cuts[pair(m[0], m[1])] = true }, a, b)
 }
 
 // CutOneWay blocks packets and connection data from one host to another until HealAll. Neither can open a connection to the other.
 func (n *Network) CutOneWay(from, to string) {
-	n.change(func(m []*machine) { n.oneWay[[2]netip.Addr{m[0].addr, m[1].addr}] = true }, from, to)
+	n.update(func(m []*machine) { n.oneWay[[2]netip.Addr{m[0].addr, m[1].addr}] = true }, from, to)
 }
 
 // Reset breaks all connections of a host at both ends and drops their data in flight. The process keeps running.
 func (n *Network) Reset(addr string) {
-	n.change(func(m []*machine) {
+	n.update(func(m []*machine) {
 		for l := range n.links {
-			if l.near.host.at == m[0] || l.far.host.at == m[0] {
+			if l.near.host.machine == m[0] || l.far.host.machine == m[0] {
 				l.near.fail(syscall.ECONNRESET)
 				l.far.fail(syscall.ECONNRESET)
 			}
@@ -145,15 +144,14 @@ func (n *Network) Reset(addr string) {
 	}, addr)
 }
 
-// Heal mends the link between two hosts that Cut has cut.
+// Heal undoes Cut for two hosts.
 func (n *Network) Heal(a, b string) {
-	n.change(func(m []*machine) { delete(n.cuts, pair(m[0], m[1])) }, a, b)
+	n.update(func(m []*machine) { delete(n.cuts, pair(m[0], m[1])) }, a, b)
 }
 
-// NoPackets lets no packets pass between two hosts from now on, as a firewall for UDP does. Connections are none of its business.
-// It is no fault: HealAll leaves it.
+// BlockUDP drops all packets between two hosts, like a firewall. It does not affect connections, and HealAll does not undo it.
 func (n *Network) NoPackets(a, b string) {
-	n.change(func(m []*machine) { n.walls[pair(m[0], m[1])] = true }, a, b)
+	n.update(func(m []*machine) { n.udpBlocked[pair(m[0], m[1])] = true }, a, b)
 }
 
 func pair(a, b *machine) [2]netip.Addr {
@@ -163,16 +161,16 @@ func pair(a, b *machine) [2]netip.Addr {
 	return [2]netip.Addr{a.addr, b.addr}
 }
 
-// Partition splits the network into these groups and the group of all other hosts; it takes the place of an earlier
-// partition. Hosts of two groups do not reach each other.
+// Partition splits the network into the given groups plus one group of all other hosts, replacing any earlier partition. Hosts in
+// different groups cannot reach each other.
 func (n *Network) Partition(groups ...[]string) {
-	n.change(func([]*machine) {
+	n.update(func([]*machine) {
 		for _, m := range n.machines {
-			m.island = 0
+			m.partition = 0
 		}
 		for i, group := range groups {
 			for _, addr := range group {
-				n.machine(addr).island = i + 1
+				n.machine(addr).partition = i + 1
 			}
 		}
 	})
@@ -180,72 +178,71 @@ func (n *Network) Partition(groups ...[]string) {
 
 // Isolate cuts a host off from all others.
 func (n *Network) Isolate(addr string) {
-	n.change(func(m []*machine) { m[0].isolated = true }, addr)
+	n.update(func(m []*machine) { m[0].isolated = true }, addr)
 }
 
-// Rejoin ends what Isolate did.
+// Rejoin undoes Isolate.
 func (n *Network) Rejoin(addr string) {
-	n.change(func(m []*machine) { m[0].isolated = false }, addr)
+	n.update(func(m []*machine) { m[0].isolated = false }, addr)
 }
 
-// HealAll ends cuts, partitions and isolations.
+// HealAll removes all cuts, partitions and isolations.
 func (n *Network) HealAll() {
-	n.change(func([]*machine) {
+	n.update(func([]*machine) {
 		clear(n.cuts)
 		clear(n.oneWay)
 		for _, m := range n.machines {
-			m.island, m.isolated = 0, false
+			m.partition, m.isolated = 0, false
 		}
 	})
 }
 
-// Loss makes a host lose this share, 0 to 1, of all that it sends and of all that it is sent. Lost segments of
-// connections are sent again and so come later.
-func (n *Network) Loss(addr string, share float64) {
-	n.change(func(m []*machine) { m[0].loss = share }, addr)
+// Loss drops the given fraction (0 to 1) of the traffic to and from a host. Lost TCP segments are retransmitted, so they arrive
+// late.
+func (n *Network) Loss(addr string, fraction float64) {
+	n.update(func(m []*machine) { m[0].loss = fraction }, addr)
 }
 
-// Pause stops a host as SIGSTOP stops a process: connections stay and can be made, but nothing arrives in the process,
-// and of what it sends packets are lost and all else waits. (Its goroutines do run, unheard.)
+// Pause suspends a host like SIGSTOP. Connections stay open and new ones can be established, but the process receives nothing. Its
+// outgoing packets are dropped and its outgoing connection data is held. Its goroutines keep running.
 func (n *Network) Pause(addr string) {
-	n.change(func(m []*machine) { m[0].paused = true }, addr)
+	n.update(func(m []*machine) { m[0].paused = true }, addr)
 }
 
-// Resume ends a pause; what has come meanwhile arrives.
+// Resume undoes Pause and delivers the data that was held.
 func (n *Network) Resume(addr string) {
-	n.change(func(m []*machine) { m[0].paused = false }, addr)
+	n.update(func(m []*machine) { m[0].paused = false }, addr)
 }
 
-// Kill ends the process at an address as kill -9 does: its listeners are gone, its connections are reset. The Host is of
-// no use any more; a new process is started with Network.Host.
-func (n *Network) Kill(addr string) { n.end(addr, false) }
+// Kill terminates the process at addr like kill -9: it closes the listeners and resets the connections. The Host becomes unusable;
+// Network.Host starts a new one.
+func (n *Network) Kill(addr string) { n.terminate(addr, false) }
 
-// Vanish ends the machine at an address, as a loss of power does: it ends the process, but nobody is told, and nobody is
-// answered until Network.Host starts the machine again.
-func (n *Network) Vanish(addr string) { n.end(addr, true) }
+// PowerOff simulates a power failure: it terminates the process without notifying its peers. The machine does not respond until
+// Network.Host starts it again.
+func (n *Network) Vanish(addr string) { n.terminate(addr, true) }
 
-func (n *Network) end(addr string, silently bool) {
-	n.change(func(ms []*machine) {
+func (n *Network) terminate(addr string, silently bool) {
+	n.update(func(ms []*machine) {
 		m := ms[0]
-		m.gone = silently
+		m.poweredOff = silently
 		m.paused = false
 		if m.host != nil {
-			m.host.die(silently)
+			m.host.kill(silently)
 		}
 	}, addr)
 }
 
-// reaches tells whether what one machine sends arrives at another, leaving pauses aside. The caller holds mu.
+// reaches reports whether traffic from a can reach b, ignoring pauses. The caller holds mu.
 func (n *Network) reaches(a, b *machine) bool {
-	if a.gone || b.gone {
+	if a.poweredOff || b.poweredOff {
 		return false
 	}
-	return a == b || a.island == b.island && !a.isolated && !b.isolated && !n.cuts[pair(a, b)] && !n.oneWay[[2]netip.Addr{a.addr, b.addr}]
+	return a == b || a.partition == b.partition && !a.isolated && !b.isolated && !n.cuts[pair(a, b)] && !n.oneWay[[2]netip.Addr{a.addr, b.addr}]
 }
 
-// travel draws how long something takes from one machine to another, and whether it is lost on the way. The caller
-// holds mu.
-func (n *Network) travel(a, b *machine) (d time.Duration, lost bool) {
+// sampleTransit draws the transit time from a to b and whether the transmission is lost. The caller holds mu.
+func (n *Network) sampleTransit(a, b *machine) (d time.Duration, lost bool) {
 	if a == b {
 		return 0, false
 	}

@@ -24,8 +24,8 @@ const (
 	ipB = "10.0.0.2"
 )
 
-// pairing is two hosts, B listening on port 80 and with packets on port 53, and a connection from A.
-type pairing struct {
+// fixture has two hosts and a connection from A to B. B listens on TCP port 80 and UDP port 53.
+type fixture struct {
 	t         *testing.T
 	net       *Network
 	a, b      *Host
@@ -34,11 +34,11 @@ type pairing struct {
 	pa, pb    net.PacketConn
 }
 
-func story(t *testing.T, tell func(*pairing)) {
+func withFixture(t *testing.T, test func(*fixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		n := New(7)
-		p := &pairing{t: t, net: n, a: n.Host(ipA), b: n.Host(ipB)}
+		p := &fixture{t: t, net: n, a: n.Host(ipA), b: n.Host(ipB)}
 		var err error
 		if p.listener, err = p.b.Listen(netip.MustParseAddrPort("0.0.0.0:80")); err != nil {
 			t.Fatal(err)
@@ -55,26 +55,26 @@ func story(t *testing.T, tell func(*pairing)) {
 		if p.pb, err = p.b.ListenPacket(netip.MustParseAddrPort("0.0.0.0:53")); err != nil {
 			t.Fatal(err)
 		}
-		tell(p)
+		test(p)
 		for _, c := range []io.Closer{p.near, p.far, p.listener, p.pa, p.pb} {
 			c.Close()
 		}
 		if len(n.Host(ipA).conns)+len(n.Host(ipB).conns)+len(n.links) != 0 {
-			t.Errorf("%d links are left", len(n.links))
+			t.Errorf("%d links leaked", len(n.links))
 		}
 	})
 }
 
 // write sends text over the connection.
-func (p *pairing) write(c net.Conn, text string) {
+func (p *fixture) write(c net.Conn, text string) {
 	p.t.Helper()
 	if _, err := c.Write([]byte(text)); err != nil {
 		p.t.Fatal(err)
 	}
 }
 
-// read expects text, and tells how long it took.
-func (p *pairing) read(c net.Conn, want string) time.Duration {
+// read expects to read want and returns the time taken.
+func (p *fixture) read(c net.Conn, want string) time.Duration {
 	p.t.Helper()
 	start, b := time.Now(), make([]byte, len(want))
 	if _, err := io.ReadFull(c, b); err != nil || string(b) != want {
@@ -83,8 +83,8 @@ func (p *pairing) read(c net.Conn, want string) time.Duration {
 	return time.Since(start)
 }
 
-// silent expects that nothing comes for a minute.
-func (p *pairing) silent(c net.Conn) {
+// expectNoData expects that nothing arrives for a minute.
+func (p *fixture) expectNoData(c net.Conn) {
 	p.t.Helper()
 	c.SetReadDeadline(time.Now().Add(time.Minute))
 	if n, err := c.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -93,18 +93,18 @@ func (p *pairing) silent(c net.Conn) {
 	c.SetReadDeadline(time.Time{})
 }
 
-// broken expects that a read fails with this error, and then a write.
-func (p *pairing) broken(c net.Conn, want error) {
+// expectBroken expects a read to fail with want, and a later write to fail too.
+func (p *fixture) expectBroken(c net.Conn, want error) {
 	p.t.Helper()
 	if n, err := c.Read(make([]byte, 1)); !errors.Is(err, want) {
 		p.t.Fatalf("read %d bytes, %v; want %v", n, err, want)
 	}
 	if _, err := c.Write([]byte("x")); err == nil {
-		p.t.Fatal("a broken connection takes bytes")
+		p.t.Fatal("write to a broken connection succeeded")
 	}
 }
 
-func TestConnIsOneOfPackageNet(t *testing.T) {
+func TestConnConformsToNetConn(t *testing.T) {
 	nettest.TestConn(t, func() (a, b net.Conn, stop func(), err error) {
 		n := New(1)
 		n.Latency(50 * time.Microsecond)
@@ -123,31 +123,31 @@ func TestConnIsOneOfPackageNet(t *testing.T) {
 }
 
 func TestStream(t *testing.T) {
-	story(t, func(p *pairing) {
+	withFixture(t, func(p *fixture) {
 		p.write(p.near, "hello ")
 		p.write(p.near, "world")
 		if d := p.read(p.far, "hello world"); d < DefaultLatency || d > 2*DefaultLatency {
-			t.Errorf("it took %v", d)
+			t.Errorf("delivery took %v", d)
 		}
 		if got, want := p.far.RemoteAddr().String(), p.near.LocalAddr().String(); got != want {
-			t.Errorf("from %s, not %s", got, want)
+			t.Errorf("remote address is %s, want %s", got, want)
 		}
 		p.write(p.far, "bye")
 		p.far.Close()
 		p.read(p.near, "bye")
 		if _, err := p.near.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-			t.Errorf("after the end: %v", err)
+			t.Errorf("read after close: %v", err)
 		}
 		p.write(p.near, "who is there")
 		time.Sleep(time.Second)
 		if _, err := p.near.Write([]byte("x")); !errors.Is(err, syscall.ECONNRESET) {
-			t.Errorf("to a closed end: %v", err)
+			t.Errorf("write to a closed peer: %v", err)
 		}
 	})
 }
 
-func TestUnreadBytesHoldUpTheWriter(t *testing.T) {
-	story(t, func(p *pairing) {
+func TestFullWindowBlocksWrite(t *testing.T) {
+	withFixture(t, func(p *fixture) {
 		big := bytes.Repeat([]byte("x"), 3*window)
 		p.near.SetWriteDeadline(time.Now().Add(time.Second))
 		n, err := p.near.Write(big)
@@ -166,7 +166,7 @@ func TestUnreadBytesHoldUpTheWriter(t *testing.T) {
 }
 
 func TestDial(t *testing.T) {
-	story(t, func(p *pairing) {
+	withFixture(t, func(p *fixture) {
 		p.net.Host("10.0.0.9")
 		p.net.Vanish("10.0.0.9")
 		for addr, want := range map[string]error{
@@ -181,7 +181,7 @@ func TestDial(t *testing.T) {
 		}
 		start := time.Now()
 		if _, err := p.a.Dial(context.Background(), "10.0.0.77:80"); !errors.Is(err, syscall.ETIMEDOUT) || time.Since(start) < 2*time.Minute {
-			t.Errorf("to nowhere: %v after %v", err, time.Since(start))
+			t.Errorf("dial to a missing host: %v after %v", err, time.Since(start))
 		}
 		c, err := p.b.Dial(context.Background(), "127.0.0.1:80")
 		if err != nil {
@@ -192,20 +192,20 @@ func TestDial(t *testing.T) {
 			t.Errorf("a second listener: %v", err)
 		}
 		if _, err := p.b.Listen(netip.MustParseAddrPort(ipA + ":80")); !errors.Is(err, syscall.EADDRNOTAVAIL) {
-			t.Errorf("on another's address: %v", err)
+			t.Errorf("listen on another host's address: %v", err)
 		}
 		p.net.Isolate(ipB)
 		time.AfterFunc(2*time.Second, func() { p.net.Rejoin(ipB) })
 		start = time.Now()
 		if c, err = p.a.Dial(context.Background(), ipB+":80"); err != nil || time.Since(start) < 2*time.Second || time.Since(start) > 4*time.Second {
-			t.Fatalf("while the host is away for two seconds: %v after %v", err, time.Since(start))
+			t.Fatalf("dial to a host isolated for 2 s: %v after %v", err, time.Since(start))
 		}
 		c.Close()
 	})
 }
 
-func TestCutLinkHangsAndGoesOn(t *testing.T) {
-	story(t, func(p *pairing) {
+func TestCutLinkHangsAndResumes(t *testing.T) {
+	withFixture(t, func(p *fixture) {
 		for name, fault := range map[string]struct{ cut, heal func() }{
 			"cut":       {func() { p.net.Cut(ipB, ipA) }, func() { p.net.Heal(ipA, ipB) }},
 			"partition": {func() { p.net.Partition([]string{ipA}, []string{ipB}) }, func() { p.net.Partition() }},
@@ -213,49 +213,49 @@ func TestCutLinkHangsAndGoesOn(t *testing.T) {
 		} {
 			fault.cut()
 			p.write(p.near, name)
-			p.silent(p.far)
+			p.expectNoData(p.far)
 			fault.heal()
 			if d := p.read(p.far, name); d > 2*time.Minute {
-				t.Errorf("%s: on again after %v", name, d)
+				t.Errorf("%s: resumed after %v", name, d)
 			}
 		}
 	})
 }
 
-func TestCutLinkIsGivenUp(t *testing.T) {
-	story(t, func(p *pairing) {
+func TestCutLinkTimesOut(t *testing.T) {
+	withFixture(t, func(p *fixture) {
 		p.net.Cut(ipA, ipB)
 		p.write(p.near, "x")
 		start := time.Now()
-		p.broken(p.near, syscall.ETIMEDOUT)
-		if d := time.Since(start); d < giveUp || d > giveUp+time.Second {
-			t.Errorf("after %v", d)
+		p.expectBroken(p.near, syscall.ETIMEDOUT)
+		if d := time.Since(start); d < stallTimeout || d > stallTimeout+time.Second {
+			t.Errorf("timed out after %v", d)
 		}
-		p.silent(p.far)
+		p.expectNoData(p.far)
 		p.net.HealAll()
 		p.near.Close()
 		p.write(p.far, "x")
-		p.broken(p.far, syscall.ECONNRESET)
+		p.expectBroken(p.far, syscall.ECONNRESET)
 	})
 }
 
 func TestKill(t *testing.T) {
-	story(t, func(p *pairing) {
+	withFixture(t, func(p *fixture) {
 		p.write(p.far, "last words")
 		time.Sleep(time.Second)
 		p.net.Kill(ipB)
-		p.broken(p.far, net.ErrClosed)
+		p.expectBroken(p.far, net.ErrClosed)
 		p.read(p.near, "last words")
-		p.broken(p.near, syscall.ECONNRESET)
+		p.expectBroken(p.near, syscall.ECONNRESET)
 		if _, err := p.listener.Accept(); !errors.Is(err, net.ErrClosed) {
 			t.Errorf("accept: %v", err)
 		}
 		if _, _, err := p.pb.ReadFrom(nil); !errors.Is(err, net.ErrClosed) {
 			t.Errorf("read packet: %v", err)
 		}
-		for _, dial := range []error{dial(t, p.b, ipA+":80"), listen(p.b)} {
-			if !errors.Is(dial, net.ErrClosed) {
-				t.Errorf("the dead one goes on: %v", dial)
+		for _, err := range []error{dial(t, p.b, ipA+":80"), listen(p.b)} {
+			if !errors.Is(err, net.ErrClosed) {
+				t.Errorf("dial or listen on a killed host: %v", err)
 			}
 		}
 		if err := dial(t, p.a, ipB+":80"); !errors.Is(err, syscall.ECONNREFUSED) {
@@ -265,7 +265,7 @@ func TestKill(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := dial(t, p.a, ipB+":80"); err != nil {
-			t.Errorf("dial of the new one: %v", err)
+			t.Errorf("dial to the restarted host: %v", err)
 		}
 		p.net.Kill(ipB)
 		p.net.Kill(ipA)
@@ -284,28 +284,28 @@ func dial(t *testing.T, h *Host, addr string) error {
 	return err
 }
 
-func TestVanish(t *testing.T) {
-	story(t, func(p *pairing) {
+func TestPowerOff(t *testing.T) {
+	withFixture(t, func(p *fixture) {
 		p.net.Vanish(ipB)
-		p.broken(p.far, net.ErrClosed)
-		p.silent(p.near)
+		p.expectBroken(p.far, net.ErrClosed)
+		p.expectNoData(p.near)
 		p.write(p.near, "are you there")
-		p.silent(p.near)
+		p.expectNoData(p.near)
 		if err := dial(t, p.a, ipB+":80"); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("dial: %v", err)
 		}
 		p.net.Host(ipB)
-		p.broken(p.near, syscall.ECONNRESET)
+		p.expectBroken(p.near, syscall.ECONNRESET)
 	})
 }
 
 func TestPause(t *testing.T) {
-	story(t, func(p *pairing) {
+	withFixture(t, func(p *fixture) {
 		p.net.Pause(ipB)
 		p.write(p.near, "question")
-		p.silent(p.far)
+		p.expectNoData(p.far)
 		p.write(p.far, "answer")
-		p.silent(p.near)
+		p.expectNoData(p.near)
 		second, err := p.a.Dial(context.Background(), ipB+":80")
 		if err != nil {
 			t.Fatal(err)
@@ -317,19 +317,19 @@ func TestPause(t *testing.T) {
 		}()
 		synctest.Wait()
 		if len(accepted) != 0 {
-			t.Error("a paused host has accepted")
+			t.Error("a paused host accepted a connection")
 		}
 		p.net.Resume(ipB)
 		if d := p.read(p.far, "question") + p.read(p.near, "answer"); d > time.Second {
-			t.Errorf("on again after %v", d)
+			t.Errorf("resumed after %v", d)
 		}
 		(<-accepted).Close()
 		second.Close()
 	})
 }
 
-// packets sends many packets one way and counts what arrives, each with its number.
-func (p *pairing) packets(from, to net.PacketConn) int {
+// countDelivered sends 1000 packets and returns how many arrive.
+func (p *fixture) countDelivered(from, to net.PacketConn) int {
 	p.t.Helper()
 	const sent = 1000
 	dest := to.LocalAddr()
@@ -351,28 +351,28 @@ func (p *pairing) packets(from, to net.PacketConn) int {
 }
 
 func TestPackets(t *testing.T) {
-	story(t, func(p *pairing) {
-		if n := p.packets(p.pa, p.pb); n != 1000 {
+	withFixture(t, func(p *fixture) {
+		if n := p.countDelivered(p.pa, p.pb); n != 1000 {
 			t.Errorf("%d arrive", n)
 		}
 		p.net.Loss(ipA, 0.3)
-		for _, way := range [][2]net.PacketConn{{p.pa, p.pb}, {p.pb, p.pa}} {
-			if n := p.packets(way[0], way[1]); n < 640 || n > 760 {
+		for _, direction := range [][2]net.PacketConn{{p.pa, p.pb}, {p.pb, p.pa}} {
+			if n := p.countDelivered(direction[0], direction[1]); n < 640 || n > 760 {
 				t.Errorf("%d arrive with a loss of 30%%", n)
 			}
 		}
 		p.net.Loss(ipA, 0)
 		p.net.Cut(ipA, ipB)
-		if n := p.packets(p.pa, p.pb); n != 0 {
+		if n := p.countDelivered(p.pa, p.pb); n != 0 {
 			t.Errorf("%d arrive over a cut link", n)
 		}
 		p.net.HealAll()
 		p.net.NoPackets(ipA, "10.0.0.3")
-		if n := p.packets(p.pa, p.pb); n != 1000 {
-			t.Errorf("%d arrive past a wall around another host", n)
+		if n := p.countDelivered(p.pa, p.pb); n != 1000 {
+			t.Errorf("%d arrive with UDP blocked to another host", n)
 		}
 		p.net.Pause(ipA)
-		if n := p.packets(p.pa, p.pb); n != 0 {
+		if n := p.countDelivered(p.pa, p.pb); n != 0 {
 			t.Errorf("%d arrive from a paused host", n)
 		}
 		time.AfterFunc(time.Minute, func() { p.net.Resume(ipA) })
@@ -384,9 +384,9 @@ func TestPackets(t *testing.T) {
 		}
 		p.net.NoPackets(ipB, ipA)
 		p.net.HealAll()
-		for _, way := range [][2]net.PacketConn{{p.pa, p.pb}, {p.pb, p.pa}} {
-			if n := p.packets(way[0], way[1]); n != 0 {
-				t.Errorf("%d arrive through a wall", n)
+		for _, direction := range [][2]net.PacketConn{{p.pa, p.pb}, {p.pb, p.pa}} {
+			if n := p.countDelivered(direction[0], direction[1]); n != 0 {
+				t.Errorf("%d arrive with UDP blocked", n)
 			}
 		}
 		p.write(p.near, "connections pass")
@@ -397,7 +397,7 @@ func TestPackets(t *testing.T) {
 }
 
 func TestLossSlowsStreams(t *testing.T) {
-	story(t, func(p *pairing) {
+	withFixture(t, func(p *fixture) {
 		p.net.Loss(ipB, 0.3)
 		start := time.Now()
 		var want bytes.Buffer
@@ -409,18 +409,18 @@ func TestLossSlowsStreams(t *testing.T) {
 		}
 		p.read(p.far, want.String())
 		if d := time.Since(start); d < 100*time.Second || d > 200*time.Second {
-			t.Errorf("it took %v", d)
+			t.Errorf("delivery took %v", d)
 		}
 	})
 }
 
 func TestLatencyAndDelay(t *testing.T) {
-	story(t, func(p *pairing) {
+	withFixture(t, func(p *fixture) {
 		p.net.Latency(10 * time.Millisecond)
 		p.net.Delay(ipB, 40*time.Millisecond)
 		p.write(p.near, "x")
 		if d := p.read(p.far, "x"); d < 50*time.Millisecond || d > 55*time.Millisecond {
-			t.Errorf("it took %v", d)
+			t.Errorf("delivery took %v", d)
 		}
 	})
 }
@@ -437,16 +437,16 @@ func TestIPv6AndNewAddress(t *testing.T) {
 			t.Error(err)
 		}
 		if n.Host("fd00::1") != h {
-			t.Error("a living process was replaced")
+			t.Error("a running host was replaced")
 		}
 		n.Kill("fd00::1")
 		n.Kill("fd00::2")
 		if n.Host("fd00::1") == h || h.Addr() != netip.MustParseAddr("fd00::1") {
-			t.Error("a dead process lives")
+			t.Error("a killed host was not replaced at the same address")
 		}
 		defer func() {
 			if recover() == nil {
-				t.Error("a name is an address")
+				t.Error("Host accepted a host name")
 			}
 		}()
 		n.Host("localhost")

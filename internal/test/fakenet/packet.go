@@ -10,18 +10,18 @@ import (
 )
 
 const (
-	// packetBacklog is how many packets wait to be read; more are lost.
+	// packetBacklog is the receive queue's length. Further packets are dropped.
 	packetBacklog = 1024
-	// maxPacket is the size of the largest packet, that of UDP.
+	// maxPacket is the maximum UDP payload size.
 	maxPacket = 65507
 )
 
-// PacketConn takes and sends packets on a port.
+// PacketConn is a UDP socket.
 type PacketConn struct {
 	host *Host
 	port uint16
 
-	// The network's mu guards all below.
+	// The network's mu guards the fields below.
 	ready    *sync.Cond
 	queue    []packet
 	closed   bool
@@ -33,18 +33,18 @@ type packet struct {
 	from netip.AddrPort
 }
 
-// ReadFrom returns the next packet, or as much of it as b holds.
+// ReadFrom returns the next packet, truncated to len(b).
 func (s *PacketConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	s.host.net.mu.Lock()
 	defer s.host.net.mu.Unlock()
 	for {
 		switch {
 		case s.closed:
-			return 0, nil, s.fault("read", net.ErrClosed)
+			return 0, nil, s.opError("read", net.ErrClosed)
 		case s.deadline.passed():
-			return 0, nil, s.fault("read", os.ErrDeadlineExceeded)
-		case s.host.at.paused:
-			s.host.at.resumed.Wait()
+			return 0, nil, s.opError("read", os.ErrDeadlineExceeded)
+		case s.host.machine.paused:
+			s.host.machine.resumed.Wait()
 		case len(s.queue) > 0:
 			p := s.queue[0]
 			s.queue = s.queue[1:]
@@ -55,44 +55,44 @@ func (s *PacketConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	}
 }
 
-// WriteTo sends a packet to a *net.UDPAddr. It may be lost, which no error tells.
+// WriteTo sends a packet to a *net.UDPAddr. It does not report packet loss.
 func (s *PacketConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	to, ok := addr.(*net.UDPAddr)
 	if !ok {
-		return 0, s.fault("write", net.InvalidAddrError("not an address of UDP"))
+		return 0, s.opError("write", net.InvalidAddrError("not a UDP address"))
 	}
 	if len(b) > maxPacket {
-		return 0, s.fault("write", os.NewSyscallError("sendto", syscall.EMSGSIZE))
+		return 0, s.opError("write", os.NewSyscallError("sendto", syscall.EMSGSIZE))
 	}
 	n := s.host.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if s.closed {
-		return 0, s.fault("write", net.ErrClosed)
+		return 0, s.opError("write", net.ErrClosed)
 	}
 	target := netip.AddrPortFrom(to.AddrPort().Addr().Unmap(), to.AddrPort().Port())
 	peer := s.host.peer(target)
-	if peer == nil || s.host.at.paused {
+	if peer == nil || s.host.machine.paused {
 		return len(b), nil
 	}
-	d, lost := n.travel(s.host.at, peer)
+	d, lost := n.sampleTransit(s.host.machine, peer)
 	if lost {
 		return len(b), nil
 	}
-	p := packet{append([]byte(nil), b...), netip.AddrPortFrom(s.host.at.addr, s.port)}
-	time.AfterFunc(d, func() { n.arrive(p, peer, target.Port()) })
+	p := packet{append([]byte(nil), b...), netip.AddrPortFrom(s.host.machine.addr, s.port)}
+	time.AfterFunc(d, func() { n.deliverPacket(p, peer, target.Port()) })
 	return len(b), nil
 }
 
-// arrive puts a packet before the process that listens at a port, if it still gets there.
-func (n *Network) arrive(p packet, at *machine, port uint16) {
+// deliverPacket queues a packet at the destination socket, unless a fault or a full queue drops it.
+func (n *Network) deliverPacket(p packet, dst *machine, port uint16) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	from := n.machines[p.from.Addr()]
-	if !n.reaches(from, at) || n.walls[pair(from, at)] || at.host == nil {
+	if !n.reaches(from, dst) || n.udpBlocked[pair(from, dst)] || dst.host == nil {
 		return
 	}
-	s := at.host.sockets[port]
+	s := dst.host.sockets[port]
 	if s == nil || len(s.queue) >= packetBacklog {
 		return
 	}
@@ -100,48 +100,48 @@ func (n *Network) arrive(p packet, at *machine, port uint16) {
 	s.ready.Signal()
 }
 
-func (s *PacketConn) fault(op string, err error) error {
+func (s *PacketConn) opError(op string, err error) error {
 	return &net.OpError{Op: op, Net: "udp", Source: s.LocalAddr(), Err: err}
 }
 
 // LocalAddr returns the host's address and the port.
 func (s *PacketConn) LocalAddr() net.Addr {
-	return net.UDPAddrFromAddrPort(netip.AddrPortFrom(s.host.at.addr, s.port))
+	return net.UDPAddrFromAddrPort(netip.AddrPortFrom(s.host.machine.addr, s.port))
 }
 
-// Close ends the socket. Closing twice is an error.
+// Close closes the socket. Closing twice is an error.
 func (s *PacketConn) Close() error {
 	s.host.net.mu.Lock()
 	defer s.host.net.mu.Unlock()
 	if s.closed {
-		return s.fault("close", net.ErrClosed)
+		return s.opError("close", net.ErrClosed)
 	}
-	s.close()
+	s.closeLocked()
 	return nil
 }
 
-// close is Close for a caller who holds mu.
-func (s *PacketConn) close() {
+// closeLocked closes the socket. The caller holds mu.
+func (s *PacketConn) closeLocked() {
 	s.closed = true
 	s.queue = nil
 	s.deadline.set(time.Time{})
 	delete(s.host.sockets, s.port)
 	s.ready.Broadcast()
-	s.host.at.resumed.Broadcast()
+	s.host.machine.resumed.Broadcast()
 }
 
-// SetDeadline sets the time at which reads end; writes do not wait.
+// SetDeadline sets the read deadline. Writes never block.
 func (s *PacketConn) SetDeadline(t time.Time) error { return s.SetReadDeadline(t) }
 
-// SetWriteDeadline does nothing, as writes do not wait.
+// SetWriteDeadline does nothing, because writes never block.
 func (s *PacketConn) SetWriteDeadline(time.Time) error { return nil }
 
-// SetReadDeadline sets the time at which reads end.
+// SetReadDeadline implements net.PacketConn.
 func (s *PacketConn) SetReadDeadline(t time.Time) error {
 	s.host.net.mu.Lock()
 	defer s.host.net.mu.Unlock()
 	if s.closed {
-		return s.fault("set", net.ErrClosed)
+		return s.opError("set", net.ErrClosed)
 	}
 	s.deadline.set(t)
 	return nil

@@ -10,16 +10,15 @@ import (
 )
 
 const (
-	// window is how many bytes of one direction may be under way or unread.
+	// window is the maximum number of in-flight and unread bytes per direction.
 	window = 256 << 10
-	// A segment that does not get through is sent again after minAgain, then after twice as long each time up to
-	// maxAgain, and given up after giveUp.
-	minAgain = 200 * time.Millisecond
-	maxAgain = 2 * time.Minute
-	giveUp   = 15 * time.Minute
+	// The retransmission timeout starts at minRTO and doubles up to maxRTO. The connection fails after stallTimeout.
+	minRTO       = 200 * time.Millisecond
+	maxRTO       = 2 * time.Minute
+	stallTimeout = 15 * time.Minute
 )
 
-// segment is some bytes under way, or the end of their stream: io.EOF when the sender is done, else why it broke off.
+// segment is data in flight, or the end of the stream: io.EOF after a close, or the error that aborted it.
 type segment struct {
 	due  time.Time
 	data []byte
@@ -30,13 +29,13 @@ type segment struct {
 type stream struct {
 	net      *Network
 	src, dst *Conn
-	timer    *time.Timer // delivers, when the first segment is due or may get through at last
-	flight   []segment
-	inbox    bytes.Buffer // arrived and not read
-	end      error        // arrived after what is in inbox
-	held     int          // bytes under way or unread
-	stalled  time.Time    // since when the first segment does not get through; zero: it does
-	cut      bool         // that is for a fault of the network, not for a pause
+	timer    *time.Timer // calls deliver when the first segment is due or is retried
+	inFlight []segment
+	inbox    bytes.Buffer // received but unread
+	end      error        // reported once inbox is empty
+	held     int          // bytes in flight or unread
+	stalled  time.Time    // when the first segment became undeliverable, or zero
+	cut      bool         // the stall is due to a network fault, not a pause
 
 	readable, writable *sync.Cond
 }
@@ -48,62 +47,63 @@ func newStream(n *Network, src, dst *Conn) *stream {
 	return s
 }
 
-// send puts a segment under way.
+// send queues a segment for delivery.
 func (s *stream) send(seg segment) {
 	now := time.Now()
-	d, lost := s.net.travel(s.src.host.at, s.dst.host.at)
-	for again := minAgain; lost && again < maxAgain; again *= 2 {
-		d += again
-		_, lost = s.net.travel(s.src.host.at, s.dst.host.at)
+	d, lost := s.net.sampleTransit(s.src.host.machine, s.dst.host.machine)
+	for rto := minRTO; lost && rto < maxRTO; rto *= 2 {
+		d += rto
+		_, lost = s.net.sampleTransit(s.src.host.machine, s.dst.host.machine)
 	}
 	seg.due = now.Add(d)
-	if n := len(s.flight); n > 0 && seg.due.Before(s.flight[n-1].due) {
-		seg.due = s.flight[n-1].due
+	if n := len(s.inFlight); n > 0 && seg.due.Before(s.inFlight[n-1].due) {
+		seg.due = s.inFlight[n-1].due
 	}
 	s.held += len(seg.data)
-	s.flight = append(s.flight, seg)
-	if len(s.flight) == 1 {
+	s.inFlight = append(s.inFlight, seg)
+	if len(s.inFlight) == 1 {
 		s.timer.Reset(d)
 	}
 }
 
-// deliver lets arrive what is due. It is the timer's.
+// deliver delivers the segments that are due. It is the timer's callback.
 func (s *stream) deliver() {
 	s.net.mu.Lock()
 	defer s.net.mu.Unlock()
 	now := time.Now()
-	for len(s.flight) > 0 {
-		seg := s.flight[0]
+	for len(s.inFlight) > 0 {
+		seg := s.inFlight[0]
 		if wait := seg.due.Sub(now); wait > 0 {
 			s.timer.Reset(wait)
 			return
 		}
-		if !s.passes() {
+		if !s.deliverable() {
 			s.stall(now)
 			return
 		}
 		s.stalled, s.cut = time.Time{}, false
-		s.flight = s.flight[1:]
-		s.arrive(seg)
+		s.inFlight = s.inFlight[1:]
+		s.receive(seg)
 	}
-	s.flight = nil
+	s.inFlight = nil
 }
 
-func (s *stream) passes() bool {
-	a, b := s.src.host.at, s.dst.host.at
+func (s *stream) deliverable() bool {
+	a, b := s.src.host.machine, s.dst.host.machine
 	return s.net.reaches(a, b) && !a.paused && !b.paused
 }
 
-// stall notes that the first segment does not get through, and gives up in the end.
+// stall records that the first segment is undeliverable. If a network fault is the cause, it fails the connection after
+// stallTimeout.
 func (s *stream) stall(now time.Time) {
 	if s.stalled.IsZero() {
 		s.stalled = now
 	}
-	s.cut = s.cut || !s.net.reaches(s.src.host.at, s.dst.host.at)
+	s.cut = s.cut || !s.net.reaches(s.src.host.machine, s.dst.host.machine)
 	if !s.cut {
 		return
 	}
-	left := giveUp - now.Sub(s.stalled)
+	left := stallTimeout - now.Sub(s.stalled)
 	if left > 0 {
 		s.timer.Reset(left)
 		return
@@ -112,9 +112,9 @@ func (s *stream) stall(now time.Time) {
 	s.src.fail(syscall.ETIMEDOUT)
 }
 
-// retry sends again what did not get through: after a pause at once, after a fault when the sender would try next.
+// retry reschedules a stalled segment: immediately after a pause, or at the next retransmission after a network fault.
 func (s *stream) retry(now time.Time) {
-	if s.stalled.IsZero() || !s.passes() {
+	if s.stalled.IsZero() || !s.deliverable() {
 		return
 	}
 	if !s.cut {
@@ -122,23 +122,23 @@ func (s *stream) retry(now time.Time) {
 		return
 	}
 	at := s.stalled
-	for again := minAgain; !at.After(now); again = min(2*again, maxAgain) {
-		at = at.Add(again)
+	for rto := minRTO; !at.After(now); rto = min(2*rto, maxRTO) {
+		at = at.Add(rto)
 	}
 	s.timer.Reset(at.Sub(now))
 }
 
-// drop forgets what is under way.
+// drop discards the segments in flight.
 func (s *stream) drop() {
-	for _, seg := range s.flight {
+	for _, seg := range s.inFlight {
 		s.held -= len(seg.data)
 	}
-	s.flight, s.stalled, s.cut = nil, time.Time{}, false
+	s.inFlight, s.stalled, s.cut = nil, time.Time{}, false
 	s.timer.Stop()
 }
 
-// arrive takes a segment at the other end. If nobody is there any more the sender is told so.
-func (s *stream) arrive(seg segment) {
+// receive hands a segment to the destination. Data for a closed or failed end resets the sender.
+func (s *stream) receive(seg segment) {
 	switch {
 	case s.dst.closed || s.dst.failed != nil:
 		s.held -= len(seg.data)
