@@ -1,5 +1,5 @@
-// Package fakeaws is STS and IAM for tests. It verifies signatures as AWS does, in code of its own, and tells of those who are
-// known to it.
+// Package fakeaws is a fake AWS STS and IAM server for tests. It verifies SigV4 signatures independently of the code under test and
+// describes the configured principals.
 package fakeaws
 
 import (
@@ -20,29 +20,29 @@ import (
 	"time"
 )
 
-// A Principal is a role or a user with a key.
+// A Principal is a role or user with an access key.
 type Principal struct {
 	Secret, Session string
-	ARN             string // as STS tells it, such as arn:aws:sts::123456789012:assumed-role/web/i-1
-	UserID          string // as STS tells it, such as AROAWEB:i-1
+	ARN             string // as STS reports it, such as arn:aws:sts::123456789012:assumed-role/web/i-1
+	UserID          string // as STS reports it, such as AROAWEB:i-1
 	Path            string // "/" or "/teams/web/"
 	Tags            map[string]string
 }
 
-// Window is how old a signature may be.
+// Window is the maximum age of a signature.
 const Window = 15 * time.Minute
 
-// An AWS answers STS and IAM at one address. What is exported may be changed while nobody asks.
+// An AWS serves STS and IAM at one URL. Exported fields may be changed while no request is in flight.
 type AWS struct {
 	URL        string
-	Principals map[string]*Principal // by the ids of their keys
-	Answer     http.HandlerFunc      // answers instead, if it is set; requests are verified before
+	Principals map[string]*Principal // by access key ID
+	Answer     http.HandlerFunc      // if set, handles requests after their signature is verified
 
-	mu    sync.Mutex // guards asked
-	asked []string
+	mu       sync.Mutex // guards requests
+	requests []string
 }
 
-// Start starts one that runs until the test ends.
+// Start starts a server that runs until the test ends.
 func Start(t testing.TB) *AWS {
 	a := &AWS{Principals: map[string]*Principal{}}
 	server := httptest.NewServer(a)
@@ -51,16 +51,16 @@ func Start(t testing.TB) *AWS {
 	return a
 }
 
-// Asked tells and forgets what was asked for: the host that was meant and the action of each request.
+// TakeRequests returns the host and action of each request since the last call.
 func (a *AWS) Asked() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	asked := a.asked
-	a.asked = nil
-	return asked
+	requests := a.requests
+	a.requests = nil
+	return requests
 }
 
-// ServeHTTP answers as AWS does.
+// ServeHTTP implements http.Handler.
 func (a *AWS) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
@@ -68,19 +68,19 @@ func (a *AWS) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	form, err := url.ParseQuery(string(body))
 	if err != nil {
-		fail(w, http.StatusBadRequest, "MalformedQueryString", "")
+		writeError(w, http.StatusBadRequest, "MalformedQueryString", "")
 		return
 	}
 	a.mu.Lock()
-	a.asked = append(a.asked, r.Host+" "+form.Get("Action"))
+	a.requests = append(a.requests, r.Host+" "+form.Get("Action"))
 	a.mu.Unlock()
 	service := "iam"
 	if form.Get("Action") == "GetCallerIdentity" {
 		service = "sts"
 	}
-	who, err := a.verify(r, body, service)
+	principal, err := a.verify(r, body, service)
 	if err != nil {
-		fail(w, http.StatusForbidden, "SignatureDoesNotMatch", err.Error()+"\n\nThe Canonical String for this request should have been\nsecret")
+		writeError(w, http.StatusForbidden, "SignatureDoesNotMatch", err.Error()+"\n\nThe Canonical String for this request should have been\nsecret")
 		return
 	}
 	if a.Answer != nil {
@@ -89,16 +89,16 @@ func (a *AWS) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	switch action := form.Get("Action"); action {
 	case "GetCallerIdentity":
-		say(w, `<GetCallerIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><GetCallerIdentityResult><Arn>%s</Arn><UserId>%s</UserId><Account>%s</Account></GetCallerIdentityResult><ResponseMetadata><RequestId>1</RequestId></ResponseMetadata></GetCallerIdentityResponse>`,
-			who.ARN, who.UserID, strings.Split(who.ARN, ":")[4])
+		writeXML(w, `<GetCallerIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><GetCallerIdentityResult><Arn>%s</Arn><UserId>%s</UserId><Account>%s</Account></GetCallerIdentityResult><ResponseMetadata><RequestId>1</RequestId></ResponseMetadata></GetCallerIdentityResponse>`,
+			principal.ARN, principal.UserID, strings.Split(principal.ARN, ":")[4])
 	case "GetRole", "GetUser":
 		a.describe(w, strings.TrimPrefix(action, "Get"), form)
 	default:
-		fail(w, http.StatusBadRequest, "InvalidAction", "Could not find operation "+action)
+		writeError(w, http.StatusBadRequest, "InvalidAction", "Could not find operation "+action)
 	}
 }
 
-// describe tells of a role or user by name, whoever asks.
+// describe serves GetRole and GetUser. Any principal may call them.
 func (a *AWS) describe(w http.ResponseWriter, kind string, form url.Values) {
 	for _, p := range a.Principals {
 		parts := strings.Split(p.ARN, "/")
@@ -112,33 +112,33 @@ func (a *AWS) describe(w http.ResponseWriter, kind string, form url.Values) {
 		id, _, _ := strings.Cut(p.UserID, ":")
 		var tags strings.Builder
 		for name, value := range p.Tags {
-			fmt.Fprintf(&tags, "<member><Key>%s</Key><Value>%s</Value></member>", escaped(name), escaped(value))
+			fmt.Fprintf(&tags, "<member><Key>%s</Key><Value>%s</Value></member>", escapeXML(name), escapeXML(value))
 		}
-		say(w, `<Get%[1]sResponse xmlns="https://iam.amazonaws.com/doc/2010-05-08/"><Get%[1]sResult><%[1]s><Path>%[2]s</Path><Arn>arn:aws:iam::%[3]s:%[4]s%[2]s%[5]s</Arn><%[1]sName>%[5]s</%[1]sName><%[1]sId>%[6]s</%[1]sId><Tags>%[7]s</Tags></%[1]s></Get%[1]sResult></Get%[1]sResponse>`,
+		writeXML(w, `<Get%[1]sResponse xmlns="https://iam.amazonaws.com/doc/2010-05-08/"><Get%[1]sResult><%[1]s><Path>%[2]s</Path><Arn>arn:aws:iam::%[3]s:%[4]s%[2]s%[5]s</Arn><%[1]sName>%[5]s</%[1]sName><%[1]sId>%[6]s</%[1]sId><Tags>%[7]s</Tags></%[1]s></Get%[1]sResult></Get%[1]sResponse>`,
 			kind, p.Path, strings.Split(p.ARN, ":")[4], strings.ToLower(kind), name, id, tags.String())
 		return
 	}
-	fail(w, http.StatusNotFound, "NoSuchEntity", "The "+kind+" cannot be found.")
+	writeError(w, http.StatusNotFound, "NoSuchEntity", "The "+kind+" cannot be found.")
 }
 
-func escaped(text string) string {
+func escapeXML(text string) string {
 	var b bytes.Buffer
 	_ = xml.EscapeText(&b, []byte(text))
 	return b.String()
 }
 
-func say(w http.ResponseWriter, format string, args ...any) {
+func writeXML(w http.ResponseWriter, format string, args ...any) {
 	w.Header().Set("Content-Type", "text/xml")
 	fmt.Fprintf(w, format, args...)
 }
 
-func fail(w http.ResponseWriter, status int, code, message string) {
+func writeError(w http.ResponseWriter, status int, code, message string) {
 	w.Header().Set("Content-Type", "text/xml")
 	w.WriteHeader(status)
-	fmt.Fprintf(w, `<ErrorResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><Error><Type>Sender</Type><Code>%s</Code><Message>%s</Message></Error><RequestId>1</RequestId></ErrorResponse>`, code, escaped(message))
+	fmt.Fprintf(w, `<ErrorResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><Error><Type>Sender</Type><Code>%s</Code><Message>%s</Message></Error><RequestId>1</RequestId></ErrorResponse>`, code, escapeXML(message))
 }
 
-// verify tells who has signed a request, by the rules of
+// verify returns the principal that signed a request. See
 // https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_sigv-create-signed-request.html
 func (a *AWS) verify(r *http.Request, body []byte, service string) (*Principal, error) {
 	fields := map[string]string{}
@@ -155,12 +155,12 @@ func (a *AWS) verify(r *http.Request, body []byte, service string) (*Principal, 
 	if age := time.Since(signed); age > Window {
 		return nil, fmt.Errorf("Signature expired: %s is now earlier than the allowed time", date)
 	}
-	who := a.Principals[credential[0]]
-	if who == nil {
+	principal := a.Principals[credential[0]]
+	if principal == nil {
 		return nil, errors.New("The security token included in the request is invalid.")
 	}
 	names := strings.Split(fields["SignedHeaders"], ";")
-	if !slices.IsSorted(names) || !slices.Contains(names, "host") || who.Session != r.Header.Get("X-Amz-Security-Token") {
+	if !slices.IsSorted(names) || !slices.Contains(names, "host") || principal.Session != r.Header.Get("X-Amz-Security-Token") {
 		return nil, errors.New("The security token included in the request is invalid, or the host is not signed.")
 	}
 	canonical := r.Method + "\n" + r.URL.EscapedPath() + "\n" + r.URL.RawQuery + "\n"
@@ -176,11 +176,11 @@ func (a *AWS) verify(r *http.Request, body []byte, service string) (*Principal, 
 	}
 	canonical += "\n" + fields["SignedHeaders"] + "\n" + fmt.Sprintf("%x", sha256.Sum256(body))
 	text := fmt.Sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%x", date, strings.Join(credential[1:], "/"), sha256.Sum256([]byte(canonical)))
-	key := mac(mac(mac(mac([]byte("AWS4"+who.Secret), credential[1]), credential[2]), service), "aws4_request")
+	key := mac(mac(mac(mac([]byte("AWS4"+principal.Secret), credential[1]), credential[2]), service), "aws4_request")
 	if fmt.Sprintf("%x", mac(key, text)) != fields["Signature"] {
 		return nil, errors.New("The request signature we calculated does not match the signature you provided.")
 	}
-	return who, nil
+	return principal, nil
 }
 
 func mac(key []byte, text string) []byte {
