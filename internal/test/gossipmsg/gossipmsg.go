@@ -93,7 +93,7 @@ func intent(kind byte, name string) []byte {
 
 // Malformed returns messages, by name, that crash memberlist or serf or exhaust memory.
 func Malformed() (packets, streams map[string][]byte) {
-	long := []byte{0x81, 0xa1, 'x', 0xc9, 0xf0, 0, 0, 0, 0xff} // {"x": an extension of 4 GB}
+	hugeExt := []byte{0x81, 0xa1, 'x', 0xc9, 0xf0, 0, 0, 0, 0xff} // {"x": an extension of 4 GB}
 	bomb := Compress(make([]byte, 64<<20))
 	packets = map[string][]byte{
 		"empty filter":         Query("x", nil, []byte{}),
@@ -109,10 +109,10 @@ func Malformed() (packets, streams map[string][]byte) {
 		"member with long tags":   Encode(msgAlive, map[string]any{"Node": "x", "Meta": make([]byte, memberlist.MetaMaxSize+1)}),
 	}
 	for name, b := range map[string][]byte{
-		"ping": Encode(Ping, long), "ack": Encode(msgAck, long), "suspicion": Encode(3, long), "tags": Encode(msgAlive, map[string]any{"Meta": append([]byte{255}, long...)}),
-		"place": Encode(msgAck, map[string]any{"Payload": append([]byte{1}, long...)}), "event": Encode(msgUser, append([]byte{3}, long...)),
-		"query": Encode(msgUser, append([]byte{serfQuery}, long...)), "filter": Query("x", nil, append([]byte{0}, long...)),
-		"key": Query("_serf_use-key", append([]byte{7}, long...)), "answer": Encode(msgUser, Encode(serfQueryResponse, map[string]any{"Payload": append([]byte{serfKeyResponse}, long...)})),
+		"ping": Encode(Ping, hugeExt), "ack": Encode(msgAck, hugeExt), "suspicion": Encode(3, hugeExt), "tags": Encode(msgAlive, map[string]any{"Meta": append([]byte{255}, hugeExt...)}),
+		"place": Encode(msgAck, map[string]any{"Payload": append([]byte{1}, hugeExt...)}), "event": Encode(msgUser, append([]byte{3}, hugeExt...)),
+		"query": Encode(msgUser, append([]byte{serfQuery}, hugeExt...)), "filter": Query("x", nil, append([]byte{0}, hugeExt...)),
+		"key": Query("_serf_use-key", append([]byte{7}, hugeExt...)), "answer": Encode(msgUser, Encode(serfQueryResponse, map[string]any{"Payload": append([]byte{serfKeyResponse}, hugeExt...)})),
 	} {
 		packets["endless extension in "+name] = b
 	}
@@ -134,13 +134,13 @@ func Malformed() (packets, streams map[string][]byte) {
 		"a long name":         PushPull(1, 0, map[string]any{"Name": strings.Repeat("x", maxName+1), "Addr": []byte{1, 2, 3, 4}, "Vsn": []byte{1, 5, 2, 2, 5, 4}}),
 		"label":               {244, 1, 'x', Ping},
 		"unknown":             {99, 1, 2, 3},
-		"endless extension":   Encode(msgPushPull, long),
-		"and in a ping":       Encode(Ping, long),
-		"and in an answer":    Encode(msgAck, long),
-		"and in an error":     Encode(msgError, long),
-		"and compressed":      Encode(msgCompress, long),
-		"endless tags":        PushPull(1, 0, map[string]any{"Name": "evil", "Addr": []byte{1, 2, 3, 4}, "Meta": append([]byte{255}, long...), "Vsn": []byte{1, 5, 2, 2, 5, 4}}),
-		"endless serf":        append(PushPull(0, 1+len(long)), append([]byte{2}, long...)...),
+		"endless extension":   Encode(msgPushPull, hugeExt),
+		"and in a ping":       Encode(Ping, hugeExt),
+		"and in an answer":    Encode(msgAck, hugeExt),
+		"and in an error":     Encode(msgError, hugeExt),
+		"and compressed":      Encode(msgCompress, hugeExt),
+		"endless tags":        PushPull(1, 0, map[string]any{"Name": "evil", "Addr": []byte{1, 2, 3, 4}, "Meta": append([]byte{255}, hugeExt...), "Vsn": []byte{1, 5, 2, 2, 5, 4}}),
+		"endless serf":        append(PushPull(0, 1+len(hugeExt)), append([]byte{2}, hugeExt...)...),
 		"deep":                Encode(msgPushPull, bytes.Repeat([]byte{0x91}, 1000), []byte{0xc0}),
 		"members without end": Encode(msgPushPull, []byte{0xdf, 0xff, 0xff, 0xff, 0xff}),
 	}
