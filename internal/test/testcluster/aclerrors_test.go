@@ -12,7 +12,7 @@ import (
 // A client agent recognizes an unknown token in a server's response.
 func TestClientRecognizesUnknownToken(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "audit.json")
-	Run(t, 1, 0, closed, func(c *Cluster) {
+	Run(t, 1, 0, aclDenyConfig, func(c *Cluster) {
 		client := c.Add("c1", false, fmt.Sprintf(`audit { enabled = true sink "all" { type = "file" format = "json" path = %q } }`, path))
 		c.Settled()
 		accessor, secret := c.Leader().newToken("writers", false)

@@ -13,10 +13,10 @@ func TestAwaitRestore(t *testing.T) {
 		"acls": `acl { enabled = true default_policy = "deny" tokens { initial_management = "` + root + `" default = "` + root + `" } }`,
 	} {
 		t.Run(name, func(t *testing.T) {
-			var archive string
+			var snapshot string
 			Run(t, 1, 0, acls, func(c *Cluster) {
 				c.Leader().Put("key", "saved")
-				archive = c.Leader().Get("/v1/snapshot")
+				snapshot = c.Leader().Get("/v1/snapshot")
 			})
 			Run(t, 0, 0, acls, func(c *Cluster) {
 				for _, name := range []string{"s1", "s2", "s3"} {
@@ -64,12 +64,12 @@ func TestAwaitRestore(t *testing.T) {
 				}
 				if acls != "" {
 					for _, path := range []string{"/v1/snapshot?token=" + unknown, "/v1/snapshot?initial&token=" + unknown, "/v1/snapshot?initial&token=anonymous"} {
-						if leader.Ask(http.MethodPut, path, archive).OK() {
+						if leader.Ask(http.MethodPut, path, snapshot).OK() {
 							c.Fatalf("%s was accepted", path)
 						}
 					}
 				}
-				if a := leader.Ask(http.MethodPut, "/v1/snapshot?initial", archive); !a.OK() {
+				if a := leader.Ask(http.MethodPut, "/v1/snapshot?initial", snapshot); !a.OK() {
 					c.Fatalf("restore: %d %s", a.Status, a.Body)
 				}
 				everywhere := func(want string) {
@@ -83,7 +83,7 @@ func TestAwaitRestore(t *testing.T) {
 				c.Add("s4", true, "await_restore = true")
 				everywhere("newer")
 				for _, n := range c.Running() {
-					if a := n.Ask(http.MethodPut, "/v1/snapshot?initial", archive); a.Status/100 != 4 {
+					if a := n.Ask(http.MethodPut, "/v1/snapshot?initial", snapshot); a.Status/100 != 4 {
 						c.Errorf("second initial restore on %s: %d %s", n.Name, a.Status, a.Body)
 					}
 				}

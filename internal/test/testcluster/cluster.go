@@ -1,6 +1,6 @@
-// Package testcluster runs whole agents in one process, in a fake network and in fake time, and gives the tests of clusters
-// their words: who leads, cut, heal, kill, restart. Agents are the real ones, with logs on disk; only their network, and
-// HTTP and DNS, which are called without sockets, are not.
+// Package testcluster runs clusters of real agents in one process, on a fake network and in fake time. Tests can find the leader,
+// partition the network, and kill or restart agents. Raft logs are on disk. The HTTP and DNS handlers are called directly, without
+// sockets.
 package testcluster
 
 import (
@@ -20,7 +20,7 @@ import (
 	"lictor/internal/test/fakenet"
 )
 
-// A Cluster is some agents under test.
+// A Cluster is the agents of one datacenter.
 type Cluster struct {
 	testing.TB
 	Net *fakenet.Network
@@ -30,7 +30,7 @@ type Cluster struct {
 	dir   string
 	all   []*Node
 	extra string   // HCL for every agent
-	site  int      // third number of the agents' addresses
+	site  int      // third octet of the agents' addresses
 	wan   []string // addresses of servers of other datacenters
 }
 
@@ -38,12 +38,12 @@ type Cluster struct {
 type Node struct {
 	*agent.Agent
 	Name    string
-	Addr    string // its host in the network; a restart may change it
+	Addr    string // the agent's IP address; may be changed before a restart
 	Server  bool
 	cluster *Cluster
 	hcl     []string
-	log     *journal
-	runs    bool
+	log     *logTail
+	running bool
 
 	// Settings is HCL that overrides the rest of the configuration from the next start or reload.
 	Settings string
@@ -51,10 +51,10 @@ type Node struct {
 	Disk Disk
 }
 
-// Run makes a cluster of servers, which are called s1, s2 and so on, and of client agents c1, c2 and so on, waits until it has
-// a leader that knows all of them, and plays the story, in fake time. Afterwards it heals the network and checks that all
-// servers have the same state. Extra is HCL for each agent. A cluster of no servers begins with nobody, and nothing is checked.
-func Run(t *testing.T, servers, clients int, extra string, story func(c *Cluster)) {
+// Run starts servers s1, s2, ... and client agents c1, c2, ..., waits until the cluster is stable, and runs scenario in fake time.
+// It then heals the network and checks that all servers have the same state. extra is HCL for every agent. With zero servers, Run
+// neither waits nor checks.
+func Run(t *testing.T, servers, clients int, extra string, scenario func(c *Cluster)) {
 	t.Helper()
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
@@ -67,57 +67,57 @@ func Run(t *testing.T, servers, clients int, extra string, story func(c *Cluster
 			c.Add(fmt.Sprintf("c%d", i+1), false)
 		}
 		if servers == 0 {
-			story(c)
+			scenario(c)
 			return
 		}
 		c.Settled()
-		story(c)
+		scenario(c)
 		c.Net.HealAll()
 		c.Settled()
 		c.checkReplicas()
 	})
 }
 
-// Add starts a further agent, which joins the others.
+// Add starts another agent, which joins the cluster.
 func (c *Cluster) Add(name string, server bool, hcl ...string) *Node {
 	c.Helper()
-	n := c.plan(name, server, hcl...)
+	n := c.newNode(name, server, hcl...)
 	n.Start()
 	return n
 }
 
-// plan makes a further agent that does not run yet.
-func (c *Cluster) plan(name string, server bool, hcl ...string) *Node {
-	n := &Node{Name: name, Addr: fmt.Sprintf("10.0.%d.%d", c.site, len(c.all)+1), Server: server, cluster: c, hcl: hcl, log: new(journal)}
+// newNode adds an agent without starting it.
+func (c *Cluster) newNode(name string, server bool, hcl ...string) *Node {
+	n := &Node{Name: name, Addr: fmt.Sprintf("10.0.%d.%d", c.site, len(c.all)+1), Server: server, cluster: c, hcl: hcl, log: new(logTail)}
 	c.all = append(c.all, n)
 	return n
 }
 
-// Start runs an agent that does not run, with what its data directory holds.
+// Start starts a stopped agent on its existing data directory.
 func (n *Node) Start() {
 	n.cluster.Helper()
-	if err := n.try(); err != nil {
+	if err := n.tryStart(); err != nil {
 		n.cluster.Fatalf("start %s: %v", n.Name, err)
 	}
 }
 
-// try is Start for an agent that may not be able to.
-func (n *Node) try() error {
+// tryStart is like Start but returns the error.
+func (n *Node) tryStart() error {
 	a, err := agent.New(agent.Config{Output: n.log, Build: agent.Build{Version: "1.21.4", Own: "0"}, Network: n.cluster.Net.Host(n.Addr),
 		Disk: n.Disk.fault,
 		Load: func() (*config.Loaded, error) {
-			return config.Load(config.Options{Fragments: slices.Concat([]string{n.basis(), n.cluster.extra}, n.hcl, []string{n.Settings})})
+			return config.Load(config.Options{Fragments: slices.Concat([]string{n.baseConfig(), n.cluster.extra}, n.hcl, []string{n.Settings})})
 		}})
 	if err != nil {
 		return err
 	}
 	n.Agent = a
 	err = a.Start()
-	n.runs = err == nil
+	n.running = err == nil
 	return err
 }
 
-func (n *Node) basis() string {
+func (n *Node) baseConfig() string {
 	text := fmt.Sprintf(`node_name = %q server = %t bind_addr = %q client_addr = %[3]q data_dir = %q log_level = "debug"
 		ports { http = -1 dns = -1 grpc = -1 grpc_tls = -1 } retry_interval = "1s"
 		performance { raft_multiplier = 1 leave_drain_time = "1s" }
@@ -135,46 +135,46 @@ func (n *Node) basis() string {
 	return text
 }
 
-// Kill ends an agent as a power cut does: nobody hears of it, and it says nothing.
+// Kill stops an agent like a power failure: its peers are not notified.
 func (n *Node) Kill() {
 	n.cluster.Helper()
 	n.cluster.Net.Vanish(n.Addr)
-	n.end()
+	n.stop()
 }
 
-// Crash ends an agent as kill -9 does: its host goes on and closes its connections.
+// Crash stops an agent like kill -9: its connections are reset.
 func (n *Node) Crash() {
 	n.cluster.Helper()
 	n.cluster.Net.Kill(n.Addr)
-	n.end()
+	n.stop()
 }
 
-// Shutdown ends an agent that may say goodbye to Raft but does not leave.
+// Shutdown stops an agent gracefully, without leaving the cluster.
 func (n *Node) Shutdown() {
 	n.cluster.Helper()
-	n.end()
+	n.stop()
 }
 
-// Quit lets an agent leave the cluster and ends it.
+// Quit makes an agent leave the cluster, then stops it.
 func (n *Node) Quit() {
 	n.cluster.Helper()
 	if err := n.Leave(context.Background()); err != nil {
-		n.cluster.Errorf("%s leaves: %v", n.Name, err)
+		n.cluster.Errorf("leave %s: %v", n.Name, err)
 	}
-	n.end()
+	n.stop()
 }
 
-func (n *Node) end() {
-	n.runs = false
-	_ = n.Stop() // a host without a network cannot end in order
+func (n *Node) stop() {
+	n.running = false
+	_ = n.Stop() // a graceful stop can fail without a network
 }
 
-// Settled waits until there is a leader and every agent that runs sees exactly those that run as alive.
+// WaitStable waits until there is a leader and every running agent sees exactly the running agents as alive.
 func (c *Cluster) Settled() {
 	c.Helper()
 	c.Eventually("every agent sees the others and the leader", func() bool {
 		for _, n := range c.Running() {
-			if !n.sees(c.Running()) {
+			if !n.seesAlive(c.Running()) {
 				return false
 			}
 		}
@@ -182,18 +182,18 @@ func (c *Cluster) Settled() {
 	})
 }
 
-// Running lists the agents that run.
+// Running returns the running agents.
 func (c *Cluster) Running() []*Node {
 	var out []*Node
 	for _, n := range c.all {
-		if n.runs {
+		if n.running {
 			out = append(out, n)
 		}
 	}
 	return out
 }
 
-// Node finds an agent by its name.
+// Node returns the agent with the given name.
 func (c *Cluster) Node(name string) *Node {
 	c.Helper()
 	for _, n := range c.all {
@@ -201,11 +201,11 @@ func (c *Cluster) Node(name string) *Node {
 			return n
 		}
 	}
-	c.Fatalf("no agent is called %s", name)
+	c.Fatalf("no agent named %s", name)
 	return nil
 }
 
-// Leader waits until one server leads and all that run agree on it.
+// Leader waits until a running server is the leader and returns it.
 func (c *Cluster) Leader() *Node {
 	c.Helper()
 	var leader *Node
@@ -222,7 +222,7 @@ func (c *Cluster) leader() *Node {
 	return nil
 }
 
-// Follower is a server that runs and does not lead.
+// Follower returns a running server that is not the leader.
 func (c *Cluster) Follower() *Node {
 	c.Helper()
 	leader := c.Leader()
@@ -231,15 +231,15 @@ func (c *Cluster) Follower() *Node {
 			return n
 		}
 	}
-	c.Fatal("no follower runs")
+	c.Fatal("no follower is running")
 	return nil
 }
 
-// Cut separates an agent from all others; Heal undoes all cuts.
+// Cut isolates an agent from all others until Heal.
 func (c *Cluster) Cut(n *Node) { c.Net.Isolate(n.Addr) }
 
-// sever cuts a server off from the other servers, and from nobody else.
-func (c *Cluster) sever(n *Node) {
+// cutFromServers cuts a server's links to the other servers only.
+func (c *Cluster) cutFromServers(n *Node) {
 	for _, other := range c.servers() {
 		if other != n {
 			c.Net.Cut(n.Addr, other.Addr)
@@ -250,43 +250,43 @@ func (c *Cluster) sever(n *Node) {
 // Heal undoes all cuts.
 func (c *Cluster) Heal() { c.Net.HealAll() }
 
-// Sleep lets time pass.
+// Sleep advances fake time.
 func (c *Cluster) Sleep(d time.Duration) { time.Sleep(d) }
 
-// patience bounds all waits, in fake time.
-const patience = 2 * time.Minute
+// waitTimeout limits Eventually, in fake time.
+const waitTimeout = 2 * time.Minute
 
-// Eventually waits until something holds.
-func (c *Cluster) Eventually(what string, holds func() bool) {
+// Eventually polls cond until it is true, and fails the test after waitTimeout.
+func (c *Cluster) Eventually(description string, cond func() bool) {
 	c.Helper()
-	for end := time.Now().Add(patience); !holds(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(end) {
-			c.Fatalf("never: %s\n%s", what, c.journals())
+	for deadline := time.Now().Add(waitTimeout); !cond(); time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			c.Fatalf("timed out waiting until %s\n%s", description, c.logs())
 		}
 	}
 }
 
-// lastProbe is when the last of memberlist's goroutines that probe has ended: one takes up to eight seconds where its agent was in doubt
-// about itself, and by chance begins another one after its end has been asked for.
-const lastProbe = 5 * time.Minute
+// probeDrainTime lets memberlist's probe goroutines exit. A probe takes up to 8 s on an agent with a poor health score, and
+// memberlist may start further probes after shutdown.
+const probeDrainTime = 5 * time.Minute
 
 func (c *Cluster) stop() {
-	defer time.Sleep(lastProbe)
-	c.halt()
+	defer time.Sleep(probeDrainTime)
+	c.stopAgents()
 }
 
-func (c *Cluster) halt() {
+func (c *Cluster) stopAgents() {
 	for _, n := range c.Running() {
 		if err := n.Stop(); err != nil {
 			c.Errorf("stop %s: %v", n.Name, err)
 		}
 	}
 	if c.Failed() {
-		c.Log(c.journals())
+		c.Log(c.logs())
 	}
 }
 
-func (c *Cluster) journals() string {
+func (c *Cluster) logs() string {
 	var out bytes.Buffer
 	for _, n := range c.all {
 		fmt.Fprintf(&out, "--- %s\n%s\n", n.Name, n.log)
@@ -300,27 +300,27 @@ func (c *Cluster) journals() string {
 	return out.String()
 }
 
-// A journal keeps the end of a log.
-type journal struct {
+// A logTail retains the last logTailSize bytes of a log.
+type logTail struct {
 	mu   sync.Mutex // guards text
 	text []byte
 }
 
-const journalSize = 64 << 10
+const logTailSize = 64 << 10
 
 // Write implements io.Writer.
-func (j *journal) Write(p []byte) (int, error) {
+func (j *logTail) Write(p []byte) (int, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.text = append(j.text, p...)
-	if over := len(j.text) - journalSize; over > 0 {
+	if over := len(j.text) - logTailSize; over > 0 {
 		j.text = j.text[over:]
 	}
 	return len(p), nil
 }
 
-// String is what has been kept.
-func (j *journal) String() string {
+// String returns the retained text.
+func (j *logTail) String() string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return string(j.text)

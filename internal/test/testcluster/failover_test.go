@@ -10,22 +10,21 @@ import (
 	"time"
 )
 
-// A prepared query looks in other datacenters for what its own does not have, from each kind of agent, and comes home as
-// soon as that is there.
+// A prepared query fails over to other datacenters from any agent, and returns to local instances once there are some.
 func TestPreparedQueriesFailOver(t *testing.T) {
 	Federate(t, 3, 1, 1, "", func(f *Federation) {
-		at := func(dc int, service, node string) {
+		register := func(dc int, service, node string) {
 			t.Helper()
 			body := fmt.Sprintf(`{"Node": %q, "Address": "10.0.0.%d", "Service": {"ID": %q, "Service": %q, "Port": 80}}`, node, dc, service, service)
 			if a := f.DC(dc).Leader().Ask("PUT", "/v1/catalog/register", body); !a.OK() {
 				t.Fatalf("%d %s", a.Status, a.Body)
 			}
 		}
-		at(3, "web", "w1")
-		at(3, "web", "w2")
-		for name, over := range map[string]string{"named": `{"Datacenters": ["dc9", "dc2", "dc3"]}`, "nearest": `{"NearestN": 2}`,
+		register(3, "web", "w1")
+		register(3, "web", "w2")
+		for name, failover := range map[string]string{"named": `{"Datacenters": ["dc9", "dc2", "dc3"]}`, "nearest": `{"NearestN": 2}`,
 			"targets": `{"Targets": [{"Datacenter": "dc3"}]}`, "dc2 alone": `{"Datacenters": ["dc2"]}`} {
-			q := fmt.Sprintf(`{"Name": %q, "Service": {"Service": "web", "Failover": %s}, "DNS": {"TTL": "3s"}}`, name, over)
+			q := fmt.Sprintf(`{"Name": %q, "Service": {"Service": "web", "Failover": %s}, "DNS": {"TTL": "3s"}}`, name, failover)
 			if a := f.DC(1).Leader().Ask("POST", "/v1/query", q); !a.OK() {
 				t.Fatalf("%d %s", a.Status, a.Body)
 			}
@@ -53,7 +52,7 @@ func TestPreparedQueriesFailOver(t *testing.T) {
 					t.Errorf("%s on %s: %+v", name, n.Name, r)
 				}
 				if r := run(n, name, "?limit=1"); len(r.Nodes) != 1 {
-					t.Errorf("%s on %s: %d instances, where one is wanted", name, n.Name, len(r.Nodes))
+					t.Errorf("%s on %s: %d instances, want 1", name, n.Name, len(r.Nodes))
 				}
 			}
 			if r := run(n, "dc2 alone", ""); r.Datacenter != "dc2" || r.Failovers != 1 || len(r.Nodes) != 0 {
@@ -61,11 +60,11 @@ func TestPreparedQueriesFailOver(t *testing.T) {
 			}
 		}
 		if r := run(f.DC(2).Node("dc2-c1"), "named", "?dc=dc1"); r.Datacenter != "dc3" || len(r.Nodes) != 2 {
-			t.Errorf("asked from dc2: %+v", r)
+			t.Errorf("query from dc2: %+v", r)
 		}
-		at(1, "web", "home")
+		register(1, "web", "home")
 		for _, n := range f.DC(1).Running() {
-			f.DC(1).Eventually("the query comes home", func() bool {
+			f.DC(1).Eventually("the query returns the local instance", func() bool {
 				r := run(n, "named", "")
 				return r.Datacenter == "dc1" && r.Failovers == 0 && len(r.Nodes) == 1
 			})
@@ -73,8 +72,8 @@ func TestPreparedQueriesFailOver(t *testing.T) {
 	})
 }
 
-// When all machines of a datacenter lose power, prepared queries are answered from the next one in time for those who ask by DNS, however many
-// servers there were and however many other datacenters might know a way; and it is asked again within two probes of the WAN's gossip.
+// When a whole datacenter loses power, prepared queries fail over before DNS clients time out, regardless of the number of servers
+// and possible relays. They fail back within two WAN gossip probes.
 func TestFailoverWithinTwoProbes(t *testing.T) {
 	const probes = 2 * 5 * time.Second
 	for _, servers := range []int{1, 3} {
@@ -91,39 +90,39 @@ func TestFailoverWithinTwoProbes(t *testing.T) {
 					t.Fatalf("%d %s", a.Status, a.Body)
 				}
 				for _, n := range f.DC(1).Running() {
-					f.DC(1).Eventually("the query gives what is near", func() bool { return strings.Contains(n.Get("/v1/query/q/execute"), `"ext2"`) })
+					f.DC(1).Eventually("the query returns dc2's instance", func() bool { return strings.Contains(n.Get("/v1/query/q/execute"), `"ext2"`) })
 				}
 				for _, n := range f.DC(2).Running() {
 					f.DC(2).Cut(n)
 				}
-				var asking sync.WaitGroup
+				var queries sync.WaitGroup
 				var mu sync.Mutex // guards longest
 				var longest time.Duration
 				for _, n := range f.DC(1).Running() {
-					for i := range 50 { // at all times, not only when it is noticed
-						asking.Go(func() {
+					for i := range 50 { // before, while and after the failure is detected
+						queries.Go(func() {
 							f.DC(1).Sleep(time.Duration(i) * 200 * time.Millisecond)
-							begun := time.Now()
+							start := time.Now()
 							a := n.Ask("GET", "/v1/query/q/execute", "")
-							took := time.Since(begun)
+							took := time.Since(start)
 							mu.Lock()
 							longest = max(longest, took)
 							mu.Unlock()
 							if !strings.Contains(a.Body, `"ext3"`) || took > 3*time.Second {
-								t.Errorf("%s asks %s after the loss: after %s %d %s", n.Name, time.Duration(i)*200*time.Millisecond, took, a.Status, a.Body)
+								t.Errorf("%s, %s after the failure: took %s: %d %s", n.Name, time.Duration(i)*200*time.Millisecond, took, a.Status, a.Body)
 							}
 						})
 					}
 				}
-				asking.Wait()
+				queries.Wait()
 				t.Logf("the longest query took %s", longest)
-				begun := time.Now()
+				start := time.Now()
 				f.Net.HealAll()
 				for _, n := range f.DC(1).Running() {
-					f.DC(1).Eventually("the query comes back", func() bool { return strings.Contains(n.Get("/v1/query/q/execute"), `"ext2"`) })
+					f.DC(1).Eventually("the query fails back", func() bool { return strings.Contains(n.Get("/v1/query/q/execute"), `"ext2"`) })
 				}
-				if took := time.Since(begun); took > probes {
-					t.Errorf("the query is back after %s", took)
+				if took := time.Since(start); took > probes {
+					t.Errorf("failback took %s", took)
 				}
 			})
 		})
@@ -145,42 +144,42 @@ const (
 )
 
 // A cross-datacenter blocking query moves to another server as soon as a probe of its server times out.
-func TestAStreamLeavesASilentServer(t *testing.T) {
+func TestStreamLeavesUnresponsiveServer(t *testing.T) {
 	Federate(t, 2, 3, 1, "", func(f *Federation) {
-		there := f.DC(2)
-		there.Leader().Put("k", "0")
-		for i, silent := range there.Running() {
-			if !silent.Server {
+		remote := f.DC(2)
+		remote.Leader().Put("k", "0")
+		for i, unresponsive := range remote.Running() {
+			if !unresponsive.Server {
 				continue
 			}
-			if silent == there.Leader() {
-				if a := silent.Ask("POST", "/v1/operator/raft/transfer-leader", ""); !a.OK() {
+			if unresponsive == remote.Leader() {
+				if a := unresponsive.Ask("POST", "/v1/operator/raft/transfer-leader", ""); !a.OK() {
 					t.Fatalf("%d %s", a.Status, a.Body)
 				}
-				there.Settled()
+				remote.Settled()
 			}
-			type end struct {
+			type result struct {
 				node *Node
 				body string
 				at   time.Time
 			}
-			ends := make(chan end, 4)
+			results := make(chan result, 4)
 			waiting := 0
 			for _, n := range f.DC(1).Running() {
 				index := n.Ask("GET", "/v1/kv/k?dc=dc2", "").Header.Get("X-Consul-Index")
 				waiting++
 				go func() {
 					body := n.Ask("GET", "/v1/kv/k?raw&dc=dc2&wait=60s&index="+index, "").Body
-					ends <- end{n, body, time.Now()}
+					results <- result{n, body, time.Now()}
 				}()
 			}
-			f.DC(1).Sleep(10 * time.Second) // the streams are silent, too, as nothing changes
-			there.Cut(silent)
-			begun, value := time.Now(), fmt.Sprint("of round ", i)
-			there.Leader().Put("k", value)
+			f.DC(1).Sleep(10 * time.Second) // nothing changes, so the streams are idle
+			remote.Cut(unresponsive)
+			start, value := time.Now(), fmt.Sprint("of round ", i)
+			remote.Leader().Put("k", value)
 			for range waiting {
-				if e := <-ends; e.body != value || e.at.Sub(begun) > nextProbe+probeTimeout+resubscribe {
-					t.Errorf("%s falls silent: %s reads %q after %s", silent.Name, e.node.Name, e.body, e.at.Sub(begun))
+				if e := <-results; e.body != value || e.at.Sub(start) > nextProbe+probeTimeout+resubscribe {
+					t.Errorf("with %s unresponsive, %s read %q after %s", unresponsive.Name, e.node.Name, e.body, e.at.Sub(start))
 				}
 			}
 			f.Net.HealAll()
@@ -190,12 +189,12 @@ func TestAStreamLeavesASilentServer(t *testing.T) {
 }
 
 // A blocking query to a datacenter that has lost power fails once the search for a relay has ended.
-func TestWaitsForALostDatacenterEnd(t *testing.T) {
+func TestBlockingQueryToLostDatacenterFails(t *testing.T) {
 	for _, servers := range []int{1, 3} {
 		Federate(t, 3, servers, 1, "", func(f *Federation) {
-			there := f.DC(2)
-			there.Leader().Put("k", "v")
-			ends := make(chan time.Duration, len(f.DC(1).Running()))
+			remote := f.DC(2)
+			remote.Leader().Put("k", "v")
+			results := make(chan time.Duration, len(f.DC(1).Running()))
 			for round := range 4 {
 				var cut time.Time
 				for _, n := range f.DC(1).Running() {
@@ -204,25 +203,25 @@ func TestWaitsForALostDatacenterEnd(t *testing.T) {
 						if a := n.Ask("GET", "/v1/kv/k?dc=dc2&wait=5m&index="+index, ""); a.Status != 500 {
 							t.Errorf("%s: %d %s", n.Name, a.Status, a.Body)
 						}
-						ends <- time.Since(cut)
+						results <- time.Since(cut)
 					}()
 				}
 				f.DC(1).Sleep(10*time.Second + time.Duration(round)*500*time.Millisecond)
 				cut = time.Now()
-				for _, n := range there.Running() {
-					there.Cut(n)
+				for _, n := range remote.Running() {
+					remote.Cut(n)
 				}
-				for range cap(ends) {
-					if took := <-ends; took > nextProbe+suspectAfter+searchTimeout+remoteHold+resubscribe {
-						t.Errorf("%d servers, round %d: it took %s", servers, round, took)
+				for range cap(results) {
+					if took := <-results; took > nextProbe+suspectAfter+searchTimeout+remoteHold+resubscribe {
+						t.Errorf("%d servers, round %d: the query failed after %s", servers, round, took)
 					}
 				}
 				f.Net.HealAll()
 				f.Settled()
 				for _, n := range f.DC(1).Running() {
-					f.DC(1).Eventually("it is back", func() bool { return n.far(2, "k") == "v" })
+					f.DC(1).Eventually("dc2 is reachable again", func() bool { return n.remoteValue(2, "k") == "v" })
 				}
-				f.DC(1).Sleep(10 * time.Second) // nobody goes round by the third datacenter any more, which would have to notice first
+				f.DC(1).Sleep(10 * time.Second) // lets relaying through dc3 end, which would delay failure detection
 			}
 		})
 	}

@@ -12,30 +12,30 @@ import (
 	"lictor/internal/test/fakenet"
 )
 
-// A Federation is several clusters, each a datacenter: dc1, dc2 and so on.
+// A Federation is a set of WAN-federated datacenters: dc1, dc2 and so on.
 type Federation struct {
 	testing.TB
 	Net *fakenet.Network
 	All []*Cluster
 }
 
-// Federate makes datacenters of so many servers and clients each, which are called as in Run with the name of the datacenter
-// in front (dc2-s1), waits until every server knows all others, and plays the story, in fake time.
-func Federate(t *testing.T, datacenters, servers, clients int, extra string, story func(f *Federation)) {
+// Federate is like Run for several datacenters, each with the given number of servers and clients. Agent names start with the
+// datacenter, as in dc2-s1.
+func Federate(t *testing.T, datacenters, servers, clients int, extra string, scenario func(f *Federation)) {
 	t.Helper()
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		f := &Federation{TB: t, Net: fakenet.New(uint64(len(t.Name())))}
-		var hubs []string
-		defer func() { // all at once, as some wait for the last probes of others
+		var wanSeeds []string
+		defer func() { // stop all datacenters before draining, because probes cross datacenters
 			for _, c := range f.All {
-				c.halt()
+				c.stopAgents()
 			}
-			time.Sleep(lastProbe)
+			time.Sleep(probeDrainTime)
 		}()
 		for i := range datacenters {
 			name := fmt.Sprintf("dc%d", i+1)
-			c := &Cluster{TB: t, Net: f.Net, dir: dir, extra: fmt.Sprintf("datacenter = %q\n%s", name, extra), site: i + 1, wan: slices.Clone(hubs)}
+			c := &Cluster{TB: t, Net: f.Net, dir: dir, extra: fmt.Sprintf("datacenter = %q\n%s", name, extra), site: i + 1, wan: slices.Clone(wanSeeds)}
 			f.All = append(f.All, c)
 			for k := range servers {
 				c.Add(fmt.Sprintf("%s-s%d", name, k+1), true, fmt.Sprintf("bootstrap_expect = %d", servers))
@@ -43,10 +43,10 @@ func Federate(t *testing.T, datacenters, servers, clients int, extra string, sto
 			for k := range clients {
 				c.Add(fmt.Sprintf("%s-c%d", name, k+1), false)
 			}
-			hubs = append(hubs, c.all[0].Addr)
+			wanSeeds = append(wanSeeds, c.all[0].Addr)
 		}
 		f.Settled()
-		story(f)
+		scenario(f)
 		f.Net.HealAll()
 		f.Settled()
 		for _, c := range f.All {
@@ -55,7 +55,7 @@ func Federate(t *testing.T, datacenters, servers, clients int, extra string, sto
 	})
 }
 
-// Settled waits until each datacenter is settled and its servers see those of all others.
+// WaitStable waits until each datacenter is stable and all servers see each other in the WAN pool.
 func (f *Federation) Settled() {
 	f.Helper()
 	want := 0
@@ -66,7 +66,7 @@ func (f *Federation) Settled() {
 	f.All[0].Eventually("the servers of all datacenters see each other", func() bool {
 		for _, c := range f.All {
 			for _, n := range c.servers() {
-				if n.counted("/v1/agent/members?wan=1") != want || len(n.Datacenters()) != len(f.All) {
+				if n.countAlive("/v1/agent/members?wan=1") != want || len(n.Datacenters()) != len(f.All) {
 					return false
 				}
 			}
@@ -75,10 +75,10 @@ func (f *Federation) Settled() {
 	})
 }
 
-// DC finds a datacenter by its number, which begins with 1.
+// DC returns a datacenter by its number, starting at 1.
 func (f *Federation) DC(number int) *Cluster { return f.All[number-1] }
 
-// Part cuts all links between two datacenters. HealAll of the network mends them.
+// Partition cuts all links between two datacenters until Net.HealAll.
 func (f *Federation) Part(a, b int) {
 	for _, x := range f.DC(a).all {
 		for _, y := range f.DC(b).all {
@@ -87,7 +87,7 @@ func (f *Federation) Part(a, b int) {
 	}
 }
 
-// NoPackets lets only connections pass between datacenters from now on.
+// BlockUDP drops all UDP traffic between datacenters.
 func (f *Federation) NoPackets() {
 	for i, a := range f.All {
 		for _, b := range f.All[:i] {
@@ -100,7 +100,7 @@ func (f *Federation) NoPackets() {
 	}
 }
 
-// Datacenters are those that the agent knows.
+// Datacenters returns the datacenters that the agent knows.
 func (n *Node) Datacenters() []string {
 	var names []string
 	if json.Unmarshal([]byte(n.Get("/v1/catalog/datacenters")), &names) != nil {
@@ -109,13 +109,13 @@ func (n *Node) Datacenters() []string {
 	return names
 }
 
-// servers lists the servers that run.
+// servers returns the running servers.
 func (c *Cluster) servers() []*Node {
 	return slices.DeleteFunc(c.Running(), func(n *Node) bool { return !n.Server })
 }
 
-// counted counts the members that a list shows as such.
-func (n *Node) counted(path string) int {
+// countAlive returns the number of live members listed at path, or -1 on error.
+func (n *Node) countAlive(path string) int {
 	var members []peer
 	if json.Unmarshal([]byte(n.Get(path)), &members) != nil {
 		return -1
@@ -123,7 +123,7 @@ func (n *Node) counted(path string) int {
 	return len(slices.DeleteFunc(members, func(m peer) bool { return m.Status != alive }))
 }
 
-// reads a key of a datacenter.
-func (n *Node) far(dc int, key string) string {
+// remoteValue reads a key in another datacenter. On failure it returns the error text.
+func (n *Node) remoteValue(dc int, key string) string {
 	return strings.TrimSpace(n.Get(fmt.Sprintf("/v1/kv/%s?raw&dc=dc%d", key, dc)))
 }

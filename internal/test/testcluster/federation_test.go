@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Every agent reaches every datacenter, for reads, writes, waits and archives.
+// Every agent can send reads, writes, events and snapshot requests to another datacenter.
 func TestAgentsReachOtherDatacenters(t *testing.T) {
 	Federate(t, 2, 2, 1, "", func(f *Federation) {
 		for i, n := range f.DC(1).Running() {
@@ -20,10 +20,10 @@ func TestAgentsReachOtherDatacenters(t *testing.T) {
 				t.Fatalf("%s writes: %d %s", n.Name, a.Status, a.Body)
 			}
 			for _, mode := range []string{"", "&consistent", "&stale", "&cached"} {
-				f.DC(1).Eventually("what was written is read with "+mode, func() bool { return n.Get("/v1/kv/"+key+"?raw&dc=dc2"+mode) == "v" })
+				f.DC(1).Eventually("the write is visible with "+mode, func() bool { return n.Get("/v1/kv/"+key+"?raw&dc=dc2"+mode) == "v" })
 			}
 			if got, _ := n.Value(key, ""); got != "" {
-				t.Errorf("%s: the key is here as well", n.Name)
+				t.Errorf("%s: the key was also written locally", n.Name)
 			}
 			a := n.Ask("GET", "/v1/catalog/nodes?dc=dc2", "")
 			if !a.OK() || strings.Count(a.Body, `"Datacenter":"dc2"`) != 3 || strings.Contains(a.Body, `"dc1-`) {
@@ -35,34 +35,34 @@ func TestAgentsReachOtherDatacenters(t *testing.T) {
 			if a := n.Ask("PUT", "/v1/event/fire/deploy?dc=dc2", ""); !a.OK() {
 				t.Errorf("%s: event: %d %s", n.Name, a.Status, a.Body)
 			}
-			f.DC(2).Eventually("the event comes", func() bool { return strings.Count(f.DC(2).Node("dc2-c1").Get("/v1/event/list"), "deploy") == i+1 })
+			f.DC(2).Eventually("the event arrives", func() bool { return strings.Count(f.DC(2).Node("dc2-c1").Get("/v1/event/list"), "deploy") == i+1 })
 			for _, mode := range []string{"", "&stale"} {
 				if a := n.Ask("GET", "/v1/operator/raft/configuration?dc=dc2"+mode, ""); !a.OK() || strings.Count(a.Body, `"Node":"dc2-`) != 2 {
 					t.Errorf("%s: servers of dc2 with %s: %d %s", n.Name, mode, a.Status, a.Body)
 				}
 			}
 			if got := n.Get("/v1/agent/self"); n.Server && !strings.Contains(got, `"known_datacenters":"2"`) {
-				t.Errorf("%s: how many datacenters there are: %s", n.Name, got)
+				t.Errorf("%s: wrong known_datacenters: %s", n.Name, got)
 			}
 			if got := n.Get("/v1/operator/usage?global"); !strings.Contains(got, `"dc1":{"Nodes":3`) || !strings.Contains(got, `"dc2":{"Nodes":3`) {
-				t.Errorf("%s: usage of all: %s", n.Name, got)
+				t.Errorf("%s: global usage: %s", n.Name, got)
 			}
-			archive := n.Ask("GET", "/v1/snapshot?dc=dc2", "")
-			if !archive.OK() || len(archive.Body) < 100 {
-				t.Errorf("%s: archive: %d", n.Name, archive.Status)
+			snapshot := n.Ask("GET", "/v1/snapshot?dc=dc2", "")
+			if !snapshot.OK() || len(snapshot.Body) < 100 {
+				t.Errorf("%s: snapshot: %d", n.Name, snapshot.Status)
 			}
-			if a := n.Ask("PUT", "/v1/snapshot?dc=dc2", archive.Body); !a.OK() {
+			if a := n.Ask("PUT", "/v1/snapshot?dc=dc2", snapshot.Body); !a.OK() {
 				t.Errorf("%s: restore: %d %s", n.Name, a.Status, a.Body)
 			}
 		}
 	})
 }
 
-// A read that waits for a change in another datacenter ends with that change.
-func TestBlockingReadsOverDatacenters(t *testing.T) {
+// A cross-datacenter blocking query returns when its result changes.
+func TestBlockingQueryAcrossDatacenters(t *testing.T) {
 	Federate(t, 2, 1, 1, "", func(f *Federation) {
-		there := f.DC(2).Leader()
-		there.Put("k", "1")
+		remote := f.DC(2).Leader()
+		remote.Put("k", "1")
 		for _, n := range f.DC(1).Running() {
 			index := n.Ask("GET", "/v1/kv/k?dc=dc2", "").Header.Get("X-Consul-Index")
 			done := make(chan string, 50)
@@ -71,20 +71,20 @@ func TestBlockingReadsOverDatacenters(t *testing.T) {
 			}
 			f.DC(1).Sleep(time.Second)
 			if len(done) > 0 {
-				t.Errorf("%s: a read did not wait: %q", n.Name, <-done)
+				t.Errorf("%s: the query did not block: %q", n.Name, <-done)
 			}
-			there.Put("k", "by "+n.Name)
+			remote.Put("k", "by "+n.Name)
 			for range cap(done) {
 				if got := <-done; got != "by "+n.Name {
-					t.Errorf("%s waited for %q", n.Name, got)
+					t.Errorf("%s: the blocking query returned %q", n.Name, got)
 				}
 			}
 		}
 	})
 }
 
-// The place of a node is written in the datacenter that is named; places in the WAN are told here, whichever is named.
-func TestPlacesOfOtherDatacenters(t *testing.T) {
+// A coordinate update goes to the datacenter in ?dc. WAN coordinates are served locally regardless of ?dc.
+func TestCoordinatesAcrossDatacenters(t *testing.T) {
 	Federate(t, 2, 1, 1, "", func(f *Federation) {
 		if a := f.DC(2).Leader().Ask("PUT", "/v1/catalog/register", `{"Node":"other","Address":"10.9.9.9"}`); !a.OK() {
 			t.Fatal(a.Body)
@@ -94,162 +94,162 @@ func TestPlacesOfOtherDatacenters(t *testing.T) {
 			if a := n.Ask("PUT", "/v1/coordinate/update?dc=dc2", body); !a.OK() {
 				t.Errorf("%s: %d %s", n.Name, a.Status, a.Body)
 			}
-			f.DC(1).Eventually("the place is there", func() bool {
+			f.DC(1).Eventually("the coordinate is stored", func() bool {
 				return strings.Contains(n.Get("/v1/coordinate/node/other?dc=dc2"), fmt.Sprintf(`"Height":%d`, i+7))
 			})
 			if a := n.Ask("PUT", "/v1/coordinate/update?dc=dc9", body); a.Status != http.StatusInternalServerError || a.Body != "No path to datacenter" {
 				t.Errorf("%s: an unknown datacenter: %d %q", n.Name, a.Status, a.Body)
 			}
 			if got := n.Get("/v1/coordinate/datacenters?dc=dc9"); !strings.Contains(got, `"dc1"`) || !strings.Contains(got, `"dc2"`) {
-				t.Errorf("%s: places of all servers: %s", n.Name, got)
+				t.Errorf("%s: WAN coordinates: %s", n.Name, got)
 			}
 		}
 	})
 }
 
-// A forwarded read costs the way there and back, and next to nothing beside, also if it fails there.
-func TestAForwardedReadCostsOneRoundTrip(t *testing.T) {
+// A forwarded read takes little more than one round trip, even if it fails remotely.
+func TestForwardedReadCostsOneRoundTrip(t *testing.T) {
 	Federate(t, 2, 1, 1, "", func(f *Federation) {
 		f.DC(2).Leader().Put("k", "v")
-		f.Net.Delay(f.DC(2).Leader().Addr, 39*time.Millisecond) // the network itself adds a millisecond, and a tenth of all by chance
+		f.Net.Delay(f.DC(2).Leader().Addr, 39*time.Millisecond) // the network adds 1 ms, and up to 10% of jitter
 		for _, n := range f.DC(1).Running() {
-			n.far(2, "k")
+			n.remoteValue(2, "k")
 			for i := range 20 {
-				begun := time.Now()
+				start := time.Now()
 				if i%2 == 0 {
-					if got := n.far(2, "k"); got != "v" {
+					if got := n.remoteValue(2, "k"); got != "v" {
 						t.Fatalf("%s read %q", n.Name, got)
 					}
 				} else if a := n.Ask("GET", "/v1/query/00000000-0000-0000-0000-000000000001?dc=dc2", ""); a.Status != http.StatusNotFound {
-					t.Fatalf("%s: a query that is not there: %d %s", n.Name, a.Status, a.Body)
+					t.Fatalf("%s: missing prepared query: %d %s", n.Name, a.Status, a.Body)
 				}
 				limit := 89 * time.Millisecond
 				if !n.Server {
-					limit += 3 * time.Millisecond // to its server
+					limit += 3 * time.Millisecond // the hop to its server
 				}
-				if took := time.Since(begun); took < 78*time.Millisecond || took > limit {
+				if took := time.Since(start); took < 78*time.Millisecond || took > limit {
 					t.Errorf("%s: a read took %s", n.Name, took)
 				}
 			}
 			if n.Server && !strings.Contains(n.Get("/v1/agent/metrics?format=prometheus"), `consul_rpc_cross_dc{datacenter="dc2"}`) {
-				t.Errorf("%s does not count what it asks the other datacenter", n.Name)
+				t.Errorf("%s lacks the rpc.cross_dc metric", n.Name)
 			}
 		}
 	})
 }
 
-// A cut link is noticed, costs local requests nothing, and is used again once it is mended.
-func TestALinkIsCutAndHealed(t *testing.T) {
+// A cut link is detected, does not slow other requests, and is used again after it heals.
+func TestWANLinkCutAndHealed(t *testing.T) {
 	Federate(t, 3, 1, 1, "", func(f *Federation) {
 		for i := range 3 {
 			f.DC(i+1).Leader().Put("k", "v")
 		}
 		client := f.DC(1).Node("dc1-c1")
-		if client.far(2, "k") != "v" {
+		if client.remoteValue(2, "k") != "v" {
 			t.Fatal("the link does not work")
 		}
 		f.Part(1, 2)
-		f.Part(3, 2)    // or requests would go round
-		for range 200 { // far more than would be waited for one after the other
+		f.Part(3, 2)    // prevents relaying
+		for range 200 { // too many to time out one after another
 			go client.Ask("GET", "/v1/kv/k?dc=dc2", "")
 		}
 		for range 20 {
-			begun := time.Now()
+			start := time.Now()
 			if v, err := client.Value("k", ""); v != "v" || err != nil {
 				t.Fatal(v, err)
 			}
-			if took := time.Since(begun); took > 10*time.Millisecond {
+			if took := time.Since(start); took > 10*time.Millisecond {
 				t.Errorf("a local read took %s", took)
 			}
-			begun = time.Now()
-			if client.far(3, "k") != "v" || time.Since(begun) > 20*time.Millisecond {
-				t.Errorf("a read of another datacenter took %s", time.Since(begun))
+			start = time.Now()
+			if client.remoteValue(3, "k") != "v" || time.Since(start) > 20*time.Millisecond {
+				t.Errorf("a read of another datacenter took %s", time.Since(start))
 			}
 			f.DC(1).Sleep(500 * time.Millisecond)
 		}
-		begun := time.Now()
+		start := time.Now()
 		a := client.Ask("GET", "/v1/kv/k?dc=dc2", "")
-		if a.Status != http.StatusInternalServerError || !strings.HasPrefix(a.Body, "Remote DC has no server currently reachable") || time.Since(begun) > 4*time.Second {
-			t.Errorf("over a cut link: %d %s after %s", a.Status, a.Body, time.Since(begun))
+		if a.Status != http.StatusInternalServerError || !strings.HasPrefix(a.Body, "Remote DC has no server currently reachable") || time.Since(start) > 4*time.Second {
+			t.Errorf("over a cut link: %d %s after %s", a.Status, a.Body, time.Since(start))
 		}
 		f.Net.HealAll()
-		begun = time.Now()
-		f.DC(1).Eventually("the link is used again", func() bool { return client.far(2, "k") == "v" })
-		if took := time.Since(begun); took > 10*time.Second {
+		start = time.Now()
+		f.DC(1).Eventually("the link is used again", func() bool { return client.remoteValue(2, "k") == "v" })
+		if took := time.Since(start); took > 10*time.Second {
 			t.Errorf("the link was used again after %s", took)
 		}
 	})
 }
 
-// A datacenter is lost and comes back, with another server and at another address.
-func TestADatacenterIsLostAndComesBack(t *testing.T) {
+// A lost datacenter is reachable again after its server restarts at another address.
+func TestLostDatacenterReturnsAtNewAddress(t *testing.T) {
 	Federate(t, 2, 1, 0, "", func(f *Federation) {
-		here, there := f.DC(1).Leader(), f.DC(2).Leader()
-		there.Put("k", "v")
-		if here.far(2, "k") != "v" {
+		local, remote := f.DC(1).Leader(), f.DC(2).Leader()
+		remote.Put("k", "v")
+		if local.remoteValue(2, "k") != "v" {
 			t.Fatal("the link does not work")
 		}
 		cached := []string{"/v1/health/service/consul?dc=dc2&cached", "/v1/catalog/services?dc=dc2&cached"}
 		for _, path := range cached {
-			here.Get(path)
+			local.Get(path)
 		}
-		there.Kill()
-		f.DC(1).Eventually("its loss is noticed", func() bool {
-			return here.Get("/v1/kv/k?dc=dc2") == "Remote DC has no server currently reachable (dc2)"
+		remote.Kill()
+		f.DC(1).Eventually("the loss of dc2 is detected", func() bool {
+			return local.Get("/v1/kv/k?dc=dc2") == "Remote DC has no server currently reachable (dc2)"
 		})
 		f.DC(1).Sleep(time.Minute)
-		begun := time.Now()
-		if a := here.Ask("GET", "/v1/kv/k?dc=dc2", ""); a.OK() || time.Since(begun) > 10*time.Millisecond {
-			t.Errorf("a lost datacenter: %d after %s", a.Status, time.Since(begun))
+		start := time.Now()
+		if a := local.Ask("GET", "/v1/kv/k?dc=dc2", ""); a.OK() || time.Since(start) > 10*time.Millisecond {
+			t.Errorf("a lost datacenter: %d after %s", a.Status, time.Since(start))
 		}
 		for _, path := range cached {
-			a := here.Ask("GET", path, "")
+			a := local.Ask("GET", path, "")
 			if age, _ := strconv.Atoi(a.Header.Get("Age")); !a.OK() || age < 60 || age > 70 {
 				t.Errorf("%s, a minute after its datacenter was lost: %d, age %q", path, a.Status, a.Header.Get("Age"))
 			}
 		}
-		if names := here.Datacenters(); len(names) != 2 {
+		if names := local.Datacenters(); len(names) != 2 {
 			t.Errorf("datacenters: %v", names)
 		}
-		there.Addr = "10.0.2.77"
-		there.Start()
-		f.DC(1).Eventually("it is reached again", func() bool { return here.far(2, "k") == "v" })
-		there.Quit()
-		f.DC(1).Eventually("a datacenter that has left is gone", func() bool { return len(here.Datacenters()) == 1 })
-		if got := here.Get("/v1/kv/k?dc=dc2"); got != "No path to datacenter" {
-			t.Errorf("asked of a datacenter that has left: %s", got)
+		remote.Addr = "10.0.2.77"
+		remote.Start()
+		f.DC(1).Eventually("dc2 is reachable again", func() bool { return local.remoteValue(2, "k") == "v" })
+		remote.Quit()
+		f.DC(1).Eventually("a datacenter that has left is gone", func() bool { return len(local.Datacenters()) == 1 })
+		if got := local.Get("/v1/kv/k?dc=dc2"); got != "No path to datacenter" {
+			t.Errorf("request to a datacenter that has left: %s", got)
 		}
-		there.Start()
+		remote.Start()
 	})
 }
 
-// A dead server of another datacenter leaves the WAN pool by its name there, whether or not that pool is named.
-func TestAForcedServerElsewhereLeaves(t *testing.T) {
+// Force-leave removes a failed remote server by its WAN name, with or without ?wan.
+func TestForceLeaveRemoteServer(t *testing.T) {
 	Federate(t, 2, 1, 0, "", func(f *Federation) {
-		here, dead := f.DC(1).Leader(), f.DC(2).Leader()
-		for _, only := range []string{"", "?wan"} {
+		local, dead := f.DC(1).Leader(), f.DC(2).Leader()
+		for _, query := range []string{"", "?wan"} {
 			dead.Crash()
-			f.DC(1).Eventually("its death is noticed", func() bool { return strings.Contains(here.Get("/v1/agent/members?wan=1"), `"Status":4`) })
-			if a := here.Ask("PUT", "/v1/agent/force-leave/"+dead.Name+".dc2"+only, ""); !a.OK() {
-				t.Errorf("with %q: %d %s", only, a.Status, a.Body)
+			f.DC(1).Eventually("the server is marked failed", func() bool { return strings.Contains(local.Get("/v1/agent/members?wan=1"), `"Status":4`) })
+			if a := local.Ask("PUT", "/v1/agent/force-leave/"+dead.Name+".dc2"+query, ""); !a.OK() {
+				t.Errorf("with %q: %d %s", query, a.Status, a.Body)
 			}
-			f.DC(1).Eventually("it has left", func() bool { return strings.Contains(here.Get("/v1/agent/members?wan=1"), `"Status":3`) })
+			f.DC(1).Eventually("the server has left", func() bool { return strings.Contains(local.Get("/v1/agent/members?wan=1"), `"Status":3`) })
 			dead.Start()
 			f.Settled()
 		}
 	})
 }
 
-// While one server of another datacenter is out of reach, the others are asked.
-func TestAServerElsewhereIsReplaced(t *testing.T) {
+// While one remote server is down, requests go to the others.
+func TestRequestsSkipCrashedRemoteServer(t *testing.T) {
 	Federate(t, 2, 3, 0, "", func(f *Federation) {
-		here := f.DC(1).Leader()
+		local := f.DC(1).Leader()
 		f.DC(2).Leader().Put("k", "v")
 		for _, n := range f.DC(2).Running() {
 			n.Crash()
 			f.DC(2).Leader()
 			for range 10 {
-				if a := here.Ask("GET", "/v1/kv/k?raw&dc=dc2", ""); a.Body != "v" {
+				if a := local.Ask("GET", "/v1/kv/k?raw&dc=dc2", ""); a.Body != "v" {
 					t.Errorf("without %s: %d %s", n.Name, a.Status, a.Body)
 				}
 				f.DC(1).Sleep(200 * time.Millisecond)
@@ -260,8 +260,8 @@ func TestAServerElsewhereIsReplaced(t *testing.T) {
 	})
 }
 
-// Where UDP is dropped between datacenters, gossip over TCP keeps them together: nobody is taken for dead, a death is noticed
-// as soon as elsewhere, and a cut is survived.
+// With UDP blocked between datacenters, gossip over TCP recovers from a partition, marks no live server as failed, and still
+// detects a failure promptly.
 func TestFederationWithoutUDP(t *testing.T) {
 	Federate(t, 3, 2, 0, `gossip_wan { transport = "tcp" }`, func(f *Federation) {
 		f.NoPackets()
@@ -273,66 +273,66 @@ func TestFederationWithoutUDP(t *testing.T) {
 			f.DC(1).Sleep(time.Second)
 			for _, c := range f.All {
 				for _, n := range c.servers() {
-					if n.counted("/v1/agent/members?wan=1") != 6 {
-						t.Fatalf("%s takes somebody for dead: %s", n.Name, n.Get("/v1/agent/members?wan=1"))
+					if n.countAlive("/v1/agent/members?wan=1") != 6 {
+						t.Fatalf("%s marked a live server as failed: %s", n.Name, n.Get("/v1/agent/members?wan=1"))
 					}
 				}
 			}
 		}
 		dead := f.DC(2).Follower()
 		dead.Kill()
-		begun := time.Now()
+		start := time.Now()
 		for _, dc := range []int{1, 3} {
-			f.DC(dc).Eventually("a death is noticed", func() bool { return f.DC(dc).Leader().counted("/v1/agent/members?wan=1") == 5 })
+			f.DC(dc).Eventually("the failure is detected", func() bool { return f.DC(dc).Leader().countAlive("/v1/agent/members?wan=1") == 5 })
 		}
-		if took := time.Since(begun); took > time.Minute {
-			t.Errorf("a death was noticed after %s", took)
+		if took := time.Since(start); took > time.Minute {
+			t.Errorf("the failure was detected after %s", took)
 		}
 		dead.Start()
 	})
 }
 
-// A datacenter that is slow harms nobody else: what is too much is turned away at once, and local requests stay quick.
-func TestASlowDatacenterHarmsNobody(t *testing.T) {
+// Excess requests to a slow datacenter are shed immediately, and other requests stay fast.
+func TestSlowDatacenterDoesNotDelayOthers(t *testing.T) {
 	Federate(t, 3, 1, 0, "", func(f *Federation) {
-		here, slow := f.DC(1).Leader(), f.DC(2).Leader()
+		local, slow := f.DC(1).Leader(), f.DC(2).Leader()
 		f.DC(3).Leader().Put("k", "v")
-		here.far(2, "k")
+		local.remoteValue(2, "k")
 		f.Net.Delay(slow.Addr, time.Second)
 		const many = 3000
-		answers := make(chan Answer, many)
+		responses := make(chan Response, many)
 		for i := range many {
-			go func() { answers <- here.Ask("GET", fmt.Sprintf("/v1/kv/k%d?dc=dc2", i), "") }()
+			go func() { responses <- local.Ask("GET", fmt.Sprintf("/v1/kv/k%d?dc=dc2", i), "") }()
 		}
 		f.DC(1).Sleep(10 * time.Millisecond)
-		early := len(answers)
+		early := len(responses)
 		for range 20 {
-			begun := time.Now()
-			if a := here.Ask("PUT", "/v1/kv/local", "v"); !a.OK() || time.Since(begun) > 5*time.Millisecond {
-				t.Errorf("a local write: %d after %s", a.Status, time.Since(begun))
+			start := time.Now()
+			if a := local.Ask("PUT", "/v1/kv/local", "v"); !a.OK() || time.Since(start) > 5*time.Millisecond {
+				t.Errorf("a local write: %d after %s", a.Status, time.Since(start))
 			}
-			begun = time.Now()
-			if here.far(3, "k") != "v" || time.Since(begun) > 10*time.Millisecond {
-				t.Errorf("a read of another datacenter took %s", time.Since(begun))
+			start = time.Now()
+			if local.remoteValue(3, "k") != "v" || time.Since(start) > 10*time.Millisecond {
+				t.Errorf("a read of another datacenter took %s", time.Since(start))
 			}
 		}
 		count := map[int]int{}
 		for range many {
-			count[(<-answers).Status]++
+			count[(<-responses).Status]++
 		}
 		if early < many/2 || count[http.StatusTooManyRequests] != early || count[http.StatusNotFound] != many-early {
-			t.Errorf("%d answers at once; by status %v", early, count)
+			t.Errorf("%d immediate responses; by status %v", early, count)
 		}
 	})
 }
 
-// With translate_wan_addrs what is in another datacenter is shown, and found over HTTP, at its WAN address.
+// With translate_wan_addrs, HTTP responses show the WAN addresses of remote nodes and services.
 func TestWANAddressesOfOtherDatacenters(t *testing.T) {
 	Federate(t, 2, 1, 1, "translate_wan_addrs = true", func(f *Federation) {
-		there := f.DC(2).Leader()
+		remote := f.DC(2).Leader()
 		body := `{"Node": "ext", "Address": "10.9.9.9", "TaggedAddresses": {"wan": "1.2.3.4"}, "Service": {"Service": "web", "Port": 80,
 			"Address": "10.9.9.8", "TaggedAddresses": {"wan": {"Address": "1.2.3.5", "Port": 8080}}}}`
-		if a := there.Ask("PUT", "/v1/catalog/register", body); !a.OK() {
+		if a := remote.Ask("PUT", "/v1/catalog/register", body); !a.OK() {
 			t.Fatal(a.Body)
 		}
 		query := `{"Name": "far", "Service": {"Service": "web", "Failover": {"Datacenters": ["dc2"]}}}`
@@ -354,16 +354,16 @@ func TestWANAddressesOfOtherDatacenters(t *testing.T) {
 						t.Errorf("%s at %s lacks %s: %s", path, n.Name, w, got.Body)
 					}
 				}
-				if got.Header.Get("X-Consul-Translate-Addresses") != "true" || strings.Contains(there.Get(path), `Address":"1.2.3.4",`) {
-					t.Errorf("%s: %v, and at home %s", path, got.Header, there.Get(path))
+				if got.Header.Get("X-Consul-Translate-Addresses") != "true" || strings.Contains(remote.Get(path), `Address":"1.2.3.4",`) {
+					t.Errorf("%s: headers %v, local response %s", path, got.Header, remote.Get(path))
 				}
 			}
 		}
 	})
 }
 
-// A prepared query that finds nothing here finds what there is in another datacenter, through every agent.
-func TestAPreparedQueryFailsOver(t *testing.T) {
+// A prepared query without healthy local instances fails over, on every agent.
+func TestPreparedQueryFailsOverFromCriticalInstances(t *testing.T) {
 	Federate(t, 3, 1, 1, "", func(f *Federation) {
 		for i, n := range []*Node{f.DC(1).Leader(), f.DC(3).Leader()} {
 			status := []string{"critical", "passing"}[i]
@@ -392,65 +392,65 @@ func TestAPreparedQueryFailsOver(t *testing.T) {
 	})
 }
 
-// A datacenter that is reached only through a third one is reached all the same.
-func TestARequestGoesRoundACutLink(t *testing.T) {
+// Requests are relayed through a third datacenter when the direct link is cut.
+func TestRequestIsRelayedAroundCutLink(t *testing.T) {
 	Federate(t, 3, 1, 1, "", func(f *Federation) {
-		there := f.DC(3).Leader()
-		there.Put("k", "v")
+		remote := f.DC(3).Leader()
+		remote.Put("k", "v")
 		f.Part(1, 3)
 		for _, n := range f.DC(1).Running() {
-			f.DC(1).Eventually("the way round is found", func() bool { return n.far(3, "k") == "v" })
-			begun := time.Now()
-			if a := n.Ask("PUT", "/v1/kv/"+n.Name+"?dc=dc3", "v"); !a.OK() || time.Since(begun) > 50*time.Millisecond {
-				t.Errorf("%s writes: %d %s after %s", n.Name, a.Status, a.Body, time.Since(begun))
+			f.DC(1).Eventually("a relay is found", func() bool { return n.remoteValue(3, "k") == "v" })
+			start := time.Now()
+			if a := n.Ask("PUT", "/v1/kv/"+n.Name+"?dc=dc3", "v"); !a.OK() || time.Since(start) > 50*time.Millisecond {
+				t.Errorf("%s writes: %d %s after %s", n.Name, a.Status, a.Body, time.Since(start))
 			}
 			index := n.Ask("GET", "/v1/kv/k?dc=dc3", "").Header.Get("X-Consul-Index")
 			done := make(chan string, 1)
 			go func() { done <- n.Ask("GET", "/v1/kv/k?raw&dc=dc3&wait=20s&index="+index, "").Body }()
 			f.DC(1).Sleep(2 * time.Second)
-			there.Put("k", "by "+n.Name)
-			begun = time.Now()
-			if got := <-done; got != "by "+n.Name || time.Since(begun) > time.Second {
-				t.Errorf("%s waited for %q, for %s", n.Name, got, time.Since(begun))
+			remote.Put("k", "by "+n.Name)
+			start = time.Now()
+			if got := <-done; got != "by "+n.Name || time.Since(start) > time.Second {
+				t.Errorf("%s: the blocking query returned %q after %s", n.Name, got, time.Since(start))
 			}
-			there.Put("k", "v")
+			remote.Put("k", "v")
 		}
-		f.Part(2, 3) // nobody reaches it now, and nobody sends a request in a circle
-		f.DC(1).Eventually("there is no way", func() bool { return strings.HasPrefix(f.DC(1).Leader().far(3, "k"), "Remote DC has no server") })
+		f.Part(2, 3) // dc3 is now unreachable, and requests must not loop
+		f.DC(1).Eventually("dc3 is unreachable", func() bool { return strings.HasPrefix(f.DC(1).Leader().remoteValue(3, "k"), "Remote DC has no server") })
 	})
 }
 
-// Who has just started, or sees a datacenter come back, knows the way round before it is clear that there is no direct one: resolvers
-// give up first.
-func TestTheFirstRequestGoesRoundSoon(t *testing.T) {
+// After a local or remote restart, a server finds a relay before the direct attempt times out. DNS resolvers would not wait that
+// long.
+func TestFirstRequestIsRelayedPromptly(t *testing.T) {
 	Federate(t, 3, 1, 0, "", func(f *Federation) {
-		here, there := f.DC(1).Leader(), f.DC(3).Leader()
-		there.Put("k", "v")
+		local, remote := f.DC(1).Leader(), f.DC(3).Leader()
+		remote.Put("k", "v")
 		f.Part(1, 3)
-		for _, n := range []*Node{here, there} {
+		for _, n := range []*Node{local, remote} {
 			n.Shutdown()
 			f.DC(1).Sleep(2 * time.Minute)
 			n.Start()
-			f.DC(1).Eventually("the datacenter is known", func() bool { return here.counted("/v1/agent/members?wan=1") == 3 })
-			begun := time.Now()
-			f.DC(1).Eventually("it is reached", func() bool { return here.far(3, "k") == "v" })
-			if took := time.Since(begun); took > 2*time.Second {
-				t.Errorf("after a start of %s the first answer takes %s", n.Name, took)
+			f.DC(1).Eventually("the datacenter is known", func() bool { return local.countAlive("/v1/agent/members?wan=1") == 3 })
+			start := time.Now()
+			f.DC(1).Eventually("dc3 is reachable", func() bool { return local.remoteValue(3, "k") == "v" })
+			if took := time.Since(start); took > 2*time.Second {
+				t.Errorf("after restarting %s, the first response took %s", n.Name, took)
 			}
 		}
 	})
 }
 
-// A server that gossip reaches and calls do not is not asked again and again, though who has asked it gave up before that was clear.
-func TestTheImpatientAreServed(t *testing.T) {
+// A server that is alive in gossip but unreachable by RPC is avoided, even if callers cancel before its RPCs time out.
+func TestShortTimeoutsAvoidUnreachableRemoteServer(t *testing.T) {
 	Federate(t, 2, 2, 0, "", func(f *Federation) {
-		here := f.DC(1).Node("dc1-s1")
-		for _, silent := range f.DC(2).Running() {
-			f.Net.Cut(here.Addr, silent.Addr)
+		local := f.DC(1).Node("dc1-s1")
+		for _, unreachable := range f.DC(2).Running() {
+			f.Net.Cut(local.Addr, unreachable.Addr)
 			f.DC(1).Sleep(30 * time.Second)
-			failed := here.impatient(60, "GET", "/v1/kv/none?dc=dc2", http.StatusNotFound)
+			failed := local.countFailures(60, "GET", "/v1/kv/none?dc=dc2", http.StatusNotFound)
 			if failed > 15 {
-				t.Errorf("without %s %d of 60 requests fail", silent.Name, failed)
+				t.Errorf("without %s %d of 60 requests fail", unreachable.Name, failed)
 			}
 			f.Net.HealAll()
 			f.DC(1).Sleep(3 * time.Minute)
@@ -458,40 +458,40 @@ func TestTheImpatientAreServed(t *testing.T) {
 	})
 }
 
-// A datacenter without a leader is asked once through a third one, and said to have none.
-func TestNoLeaderBehindAnother(t *testing.T) {
+// A relayed request to a leaderless datacenter is tried once and fails with "No cluster leader".
+func TestNoLeaderErrorThroughRelay(t *testing.T) {
 	Federate(t, 3, 1, 0, `autopilot { server_stabilization_time = "1s" }`, func(f *Federation) {
-		there := f.DC(3)
-		second := there.Add("dc3-s2", true)
-		there.Eventually("two vote", func() bool { return len(there.Voters()) == 2 })
+		remote := f.DC(3)
+		second := remote.Add("dc3-s2", true)
+		remote.Eventually("there are two voters", func() bool { return len(remote.Voters()) == 2 })
 		f.Part(1, 3)
-		here := f.DC(1).Leader()
-		there.Node("dc3-s1").Put("k", "v")
-		f.DC(1).Eventually("the way round is found", func() bool { return here.far(3, "k") == "v" })
+		local := f.DC(1).Leader()
+		remote.Node("dc3-s1").Put("k", "v")
+		f.DC(1).Eventually("a relay is found", func() bool { return local.remoteValue(3, "k") == "v" })
 		second.Crash()
-		there.Eventually("nobody leads", func() bool { return there.Node("dc3-s1").Get("/v1/status/leader") == `""` })
-		begun := time.Now()
-		got := here.far(3, "k")
-		if took := time.Since(begun); took > 8*time.Second || !strings.Contains(got, "No cluster leader") {
+		remote.Eventually("there is no leader", func() bool { return remote.Node("dc3-s1").Get("/v1/status/leader") == `""` })
+		start := time.Now()
+		got := local.remoteValue(3, "k")
+		if took := time.Since(start); took > 8*time.Second || !strings.Contains(got, "No cluster leader") {
 			t.Errorf("%s after %s", got, took)
 		}
 		second.Start()
 	})
 }
 
-// Who reads through a client agent does not wait longer than others to hear that a datacenter has no leader.
-func TestNoLeaderIsSoonToldToClients(t *testing.T) {
+// A client agent reports a leaderless remote datacenter as promptly as a server does.
+func TestClientReportsRemoteNoLeaderPromptly(t *testing.T) {
 	Federate(t, 2, 2, 1, "", func(f *Federation) {
-		there, here := f.DC(2), f.DC(1).Node("dc1-c1")
-		there.Leader().Put("k", "v")
-		lost := there.Follower()
+		remote, local := f.DC(2), f.DC(1).Node("dc1-c1")
+		remote.Leader().Put("k", "v")
+		lost := remote.Follower()
 		lost.Crash()
-		there.Eventually("nobody leads", func() bool { return there.servers()[0].Get("/v1/status/leader") == `""` })
-		here.far(2, "k") // who asks first may have asked the lost one
+		remote.Eventually("there is no leader", func() bool { return remote.servers()[0].Get("/v1/status/leader") == `""` })
+		local.remoteValue(2, "k") // the first request may go to the crashed server
 		for range 5 {
-			begun := time.Now()
-			got := here.far(2, "k")
-			if took := time.Since(begun); took > 8*time.Second || !strings.Contains(got, "No cluster leader") {
+			start := time.Now()
+			got := local.remoteValue(2, "k")
+			if took := time.Since(start); took > 8*time.Second || !strings.Contains(got, "No cluster leader") {
 				t.Errorf("%s after %s", got, took)
 			}
 		}
@@ -499,49 +499,49 @@ func TestNoLeaderIsSoonToldToClients(t *testing.T) {
 	})
 }
 
-// A read in another datacenter counts once against the bounds of a server, though no connection is open when it comes.
+// A cross-datacenter read counts once against a server's rate limit, even if it has to open a connection.
 func TestForwardedReadCountsOnce(t *testing.T) {
 	Federate(t, 2, 1, 1, `limits { request_limits { mode = "enforcing" read_rate = 3 } }`, func(f *Federation) {
 		f.DC(2).Leader().Put("k", "v")
-		here, refused := f.DC(1).Node("dc1-c1"), 0
+		local, refused := f.DC(1).Node("dc1-c1"), 0
 		for range 10 {
-			f.DC(1).Sleep(10 * time.Minute) // which ends connections that nobody uses
+			f.DC(1).Sleep(10 * time.Minute) // closes idle connections
 			for range 3 {
-				if here.far(2, "k") != "v" {
+				if local.remoteValue(2, "k") != "v" {
 					refused++
 				}
 			}
 		}
-		if refused > 4 { // agents read for themselves, too
+		if refused > 4 { // the agents' own reads count too
 			t.Errorf("%d of 30 reads are refused", refused)
 		}
 	})
 }
 
-// Where one server of a datacenter alone reaches another datacenter, it sends on the requests of all.
-func TestANeighbourKnowsTheWay(t *testing.T) {
+// If only one local server can reach another datacenter, it relays for the others.
+func TestLocalServerRelaysForOthers(t *testing.T) {
 	Federate(t, 2, 3, 1, "", func(f *Federation) {
-		here, there := f.DC(1), f.DC(2)
-		there.Leader().Put("k", "v")
-		for _, open := range here.servers() {
-			for _, one := range here.servers() {
-				for _, other := range there.servers() {
-					if one != open {
-						f.Net.Cut(one.Addr, other.Addr)
+		local, remote := f.DC(1), f.DC(2)
+		remote.Leader().Put("k", "v")
+		for _, relay := range local.servers() {
+			for _, server := range local.servers() {
+				for _, other := range remote.servers() {
+					if server != relay {
+						f.Net.Cut(server.Addr, other.Addr)
 					}
 				}
 			}
-			here.Sleep(30 * time.Second)
-			for _, asked := range here.Running() {
+			local.Sleep(30 * time.Second)
+			for _, caller := range local.Running() {
 				failed := 0
 				for range 30 {
-					if asked.far(2, "k") != "v" {
+					if caller.remoteValue(2, "k") != "v" {
 						failed++
 					}
-					here.Sleep(time.Second)
+					local.Sleep(time.Second)
 				}
 				if failed > 1 {
-					t.Errorf("%s alone reaches the other datacenter, and %d of 30 reads at %s fail", open.Name, failed, asked.Name)
+					t.Errorf("only %s reaches dc2, and %d of 30 reads at %s failed", relay.Name, failed, caller.Name)
 				}
 			}
 			f.Net.HealAll()
@@ -550,19 +550,19 @@ func TestANeighbourKnowsTheWay(t *testing.T) {
 	})
 }
 
-// A server that is cut off from the others of its datacenter does not keep who asks from elsewhere.
-func TestAServerElsewhereWithoutALeaderIsLeft(t *testing.T) {
+// Cross-datacenter requests avoid a server that is partitioned from its peers.
+func TestRequestsAvoidLeaderlessRemoteServer(t *testing.T) {
 	Federate(t, 2, 3, 0, "", func(f *Federation) {
-		here, there := f.DC(1).Leader(), f.DC(2)
-		there.Leader().Put("k", "v")
-		for _, alone := range there.servers() {
-			there.sever(alone)
-			there.Sleep(30 * time.Second)
-			if failed := here.impatient(150, http.MethodGet, "/v1/kv/k?dc=dc2", http.StatusOK); failed > 2 { // who finds out is one of them
-				t.Errorf("%s is alone, and %d of 150 reads fail", alone.Name, failed)
+		local, remote := f.DC(1).Leader(), f.DC(2)
+		remote.Leader().Put("k", "v")
+		for _, isolated := range remote.servers() {
+			remote.cutFromServers(isolated)
+			remote.Sleep(30 * time.Second)
+			if failed := local.countFailures(150, http.MethodGet, "/v1/kv/k?dc=dc2", http.StatusOK); failed > 2 { // the request that detects the partition fails
+				t.Errorf("with %s isolated, %d of 150 reads failed", isolated.Name, failed)
 			}
-			if failed := here.impatient(600, http.MethodPut, "/v1/kv/k?dc=dc2", http.StatusOK); failed > 2 { // however long it is alone
-				t.Errorf("%s is alone, and %d of 600 writes fail", alone.Name, failed)
+			if failed := local.countFailures(600, http.MethodPut, "/v1/kv/k?dc=dc2", http.StatusOK); failed > 2 { // however long the partition lasts
+				t.Errorf("with %s isolated, %d of 600 writes failed", isolated.Name, failed)
 			}
 			f.Net.HealAll()
 			f.Settled()
@@ -570,20 +570,20 @@ func TestAServerElsewhereWithoutALeaderIsLeft(t *testing.T) {
 	})
 }
 
-// A datacenter that is far away is not taken for one that is out of reach when a server has just started, though a third one knows
-// a way there sooner: what others send on to the primary datacenter cannot go round.
-func TestAFarDatacenterIsMet(t *testing.T) {
+// A restarted server does not treat a high-latency datacenter as unreachable just because a relay responds sooner. Requests that
+// were already forwarded to it cannot be relayed on to the primary datacenter.
+func TestHighLatencyDatacenterIsReachableAfterRestart(t *testing.T) {
 	const token = "11111111-2222-3333-4444-555555555555"
 	acl := fmt.Sprintf(`primary_datacenter = "dc3"
 acl { enabled = true default_policy = "allow" enable_token_replication = true tokens { initial_management = %[1]q replication = %[1]q default = %[1]q } }`, token)
 	Federate(t, 3, 1, 0, acl, func(f *Federation) {
-		here, asked := f.DC(1).Leader(), f.DC(2).Leader()
+		local, caller := f.DC(1).Leader(), f.DC(2).Leader()
 		f.Net.Delay(f.DC(3).Leader().Addr, 150*time.Millisecond)
-		here.Shutdown()
+		local.Shutdown()
 		f.DC(1).Sleep(time.Minute)
-		here.Start()
+		local.Start()
 		write := func(i int) string {
-			return asked.Ask("PUT", "/v1/acl/policy?dc=dc1", fmt.Sprintf(`{"Name": "p%d"}`, i)).Body
+			return caller.Ask("PUT", "/v1/acl/policy?dc=dc1", fmt.Sprintf(`{"Name": "p%d"}`, i)).Body
 		}
 		f.DC(1).Eventually("the datacenter is back", func() bool { return !strings.HasPrefix(write(0), "No path") })
 		for i := range 20 {
@@ -594,15 +594,15 @@ acl { enabled = true default_policy = "allow" enable_token_replication = true to
 	})
 }
 
-// The servers of another datacenter are replaced one after the other, and requests go on all the while, from everywhere.
-func TestServersElsewhereAreReplacedOneByOne(t *testing.T) {
+// Requests from all other agents keep succeeding while a datacenter's servers are replaced one at a time.
+func TestRollingReplacementOfRemoteServers(t *testing.T) {
 	Federate(t, 3, 1, 1, `autopilot { server_stabilization_time = "1s" }`, func(f *Federation) {
-		there := f.DC(2)
-		there.Add("dc2-s2", true)
-		there.Add("dc2-s3", true)
-		there.Eventually("three vote", func() bool { return len(there.Voters()) == 3 })
+		remote := f.DC(2)
+		remote.Add("dc2-s2", true)
+		remote.Add("dc2-s3", true)
+		remote.Eventually("there are three voters", func() bool { return len(remote.Voters()) == 3 })
 		f.Settled()
-		f.Net.Latency(10 * time.Millisecond) // so that there is always a call under way
+		f.Net.Latency(10 * time.Millisecond) // so that an RPC is always in flight
 		var running sync.WaitGroup
 		stop := make(chan struct{})
 		for _, n := range slices.Concat(f.DC(1).Running(), f.DC(3).Running()) {
@@ -617,17 +617,17 @@ func TestServersElsewhereAreReplacedOneByOne(t *testing.T) {
 					if a := n.Ask("PUT", "/v1/kv/of-"+n.Name+"?dc=dc2", value); !a.OK() {
 						t.Errorf("%s writes %s: %d %s", n.Name, value, a.Status, a.Body)
 					}
-					if got := n.far(2, "of-"+n.Name); got != value {
+					if got := n.remoteValue(2, "of-"+n.Name); got != value {
 						t.Errorf("%s wrote %s and read %q", n.Name, value, got)
 					}
 				}
 			})
 		}
 		for i := range 3 {
-			fresh := there.Add(fmt.Sprintf("dc2-s%d", i+4), true)
-			there.Eventually("the new server votes", func() bool { return slices.Contains(there.Voters(), fresh.Name) })
-			there.Node(fmt.Sprintf("dc2-s%d", i+1)).Quit()
-			there.Eventually("three vote", func() bool { return len(there.Voters()) == 3 })
+			added := remote.Add(fmt.Sprintf("dc2-s%d", i+4), true)
+			remote.Eventually("the new server votes", func() bool { return slices.Contains(remote.Voters(), added.Name) })
+			remote.Node(fmt.Sprintf("dc2-s%d", i+1)).Quit()
+			remote.Eventually("there are three voters", func() bool { return len(remote.Voters()) == 3 })
 		}
 		f.DC(1).Sleep(5 * time.Second)
 		close(stop)
@@ -635,8 +635,8 @@ func TestServersElsewhereAreReplacedOneByOne(t *testing.T) {
 	})
 }
 
-// A prepared query leaves a datacenter whose machines have all lost power once that is noticed, and comes back.
-func TestAPreparedQueryLeavesALostDatacenter(t *testing.T) {
+// A prepared query fails over from a datacenter that has lost power, and fails back when it returns.
+func TestPreparedQueryFailsOverFromLostDatacenter(t *testing.T) {
 	Federate(t, 3, 1, 1, "", func(f *Federation) {
 		for i := range f.All[1:] {
 			body := fmt.Sprintf(`{"Node": "ext%d", "Address": "10.9.9.9", "Service": {"Service": "web", "Port": 80}}`, i+2)
@@ -648,56 +648,56 @@ func TestAPreparedQueryLeavesALostDatacenter(t *testing.T) {
 		if a := f.DC(1).Leader().Ask("POST", "/v1/query", body); !a.OK() {
 			t.Fatal(a.Body)
 		}
-		const within = 10 * time.Second // two probes of the WAN's gossip
-		answered := func(node string) {
+		const within = 10 * time.Second // two WAN gossip probes
+		expectInstance := func(node string) {
 			t.Helper()
-			begun := time.Now()
+			start := time.Now()
 			for _, n := range f.DC(1).Running() {
 				f.DC(1).Eventually("the query gives "+node, func() bool { return strings.Contains(n.Get("/v1/query/q/execute"), `"`+node+`"`) })
 			}
-			if took := time.Since(begun); took > within {
+			if took := time.Since(start); took > within {
 				t.Errorf("the query gives %s after %s", node, took)
 			}
 		}
-		answered("ext2")
+		expectInstance("ext2")
 		lost := f.DC(2).Running()
 		for _, n := range lost {
 			n.Kill()
 		}
-		answered("ext3")
+		expectInstance("ext3")
 		for _, n := range lost {
 			n.Start()
 		}
 		f.DC(2).Leader()
-		answered("ext2")
+		expectInstance("ext2")
 	})
 }
 
-// A key of gossip is not used while a datacenter cannot be asked whether it has it, and installed wherever it can be.
-func TestKeysWhileADatacenterIsAway(t *testing.T) {
+// While a datacenter is unreachable, a gossip key is installed in the others, but cannot be made primary or removed.
+func TestKeyringWithUnreachableDatacenter(t *testing.T) {
 	const old, fresh = "cg8StVXbQJ0gPvMd9o7yrg==", "4leC33rgtXKIVUr9Nr0snQ=="
 	Federate(t, 3, 1, 0, `encrypt = "`+old+`"`, func(f *Federation) {
-		here := f.DC(1).Leader()
+		local := f.DC(1).Leader()
 		f.Part(1, 2)
 		f.Part(3, 2)
-		f.DC(1).Eventually("its loss is noticed", func() bool {
-			return strings.HasPrefix(here.Get("/v1/operator/keyring"), `datacenter "dc2"`) // the pool of servers does not count on it any more
+		f.DC(1).Eventually("the loss of dc2 is detected", func() bool {
+			return strings.HasPrefix(local.Get("/v1/operator/keyring"), `datacenter "dc2"`) // the WAN pool no longer expects a response from dc2
 		})
 		body := `{"Key": "` + fresh + `"}`
-		if a := here.Ask("POST", "/v1/operator/keyring", body); a.OK() || !strings.Contains(a.Body, `datacenter "dc2"`) || strings.Contains(a.Body, `"dc3"`) {
+		if a := local.Ask("POST", "/v1/operator/keyring", body); a.OK() || !strings.Contains(a.Body, `datacenter "dc2"`) || strings.Contains(a.Body, `"dc3"`) {
 			t.Errorf("install: %d %s", a.Status, a.Body)
 		}
 		last := f.DC(3).Leader()
 		if got := last.Get("/v1/operator/keyring?local-only=true"); !strings.Contains(got, fresh) {
-			t.Errorf("it is not installed in dc3: %s", got)
+			t.Errorf("the key is not installed in dc3: %s", got)
 		}
 		for _, method := range []string{"PUT", "DELETE"} {
-			if a := here.Ask(method, "/v1/operator/keyring", body); a.OK() || !strings.Contains(a.Body, `nothing was changed: datacenter "dc2"`) {
+			if a := local.Ask(method, "/v1/operator/keyring", body); a.OK() || !strings.Contains(a.Body, `nothing was changed: datacenter "dc2"`) {
 				t.Errorf("%s: %d %s", method, a.Status, a.Body)
 			}
 		}
-		if got := here.Get("/v1/operator/keyring?local-only=true"); !strings.Contains(got, `"PrimaryKeys":{"`+old+`":1}`) || !strings.Contains(got, fresh) {
-			t.Errorf("after that: %s", got)
+		if got := local.Get("/v1/operator/keyring?local-only=true"); !strings.Contains(got, `"PrimaryKeys":{"`+old+`":1}`) || !strings.Contains(got, fresh) {
+			t.Errorf("final keyring: %s", got)
 		}
 	})
 }

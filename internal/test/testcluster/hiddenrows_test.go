@@ -56,7 +56,7 @@ func sidecarOf(service, mode, upstream string) string {
 		"Upstreams": [{"DestinationName": %q, "LocalBindPort": 9000}]}`, service, mode, upstream)
 }
 
-func (c *Cluster) placeNode(node string, x float64) {
+func (c *Cluster) setCoordinate(node string, x float64) {
 	c.Helper()
 	c.atLeader("PUT", "/v1/coordinate/update", fmt.Sprintf(`{"Node": %q, "Coord": {"Vec": [%g, 0, 0, 0, 0, 0, 0, 0], "Height": 0.00001}}`, node, x))
 }
@@ -117,9 +117,9 @@ func listPaths() (paths []string) {
 
 // Adding hidden rows changes no body, and changing their content does not even change the "filtered by ACLs" header.
 func TestHiddenRowsDoNotShowInAnyList(t *testing.T) {
-	Run(t, 1, 1, closed+"\nports { grpc_tls = 8503 }", func(c *Cluster) {
+	Run(t, 1, 1, aclDenyConfig+"\nports { grpc_tls = 8503 }", func(c *Cluster) {
 		far := c.otherCluster(1, 1)
-		defer far.halt()
+		defer far.stopAgents()
 		token := c.tokenWith(hidingRules)
 		peerClusters(c, far)
 		far.atLeader("PUT", "/v1/config", `{"Kind": "exported-services", "Name": "default", "Services": [{"Name": "*", "Consumers": [{"Peer": "far"}]}]}`)
@@ -131,8 +131,8 @@ func TestHiddenRowsDoNotShowInAnyList(t *testing.T) {
 		c.registerLabeled("n1", "web-proxy", "open", sidecarOf("web", "transparent", "other"))
 		c.registerLabeled("n2", "db-proxy", "open", sidecarOf("db", "direct", "other"))
 		c.registerLabeled("n2", "out", "open", `, "Kind": "terminating-gateway"`)
-		c.placeNode("n1", 1)
-		c.placeNode("n2", 2)
+		c.setCoordinate("n1", 1)
+		c.setCoordinate("n2", 2)
 		c.atLeader("POST", "/v1/query", `{"Name": "web", "Service": {"Service": "web"}}`)
 		for _, entry := range []string{
 			`{"Kind": "proxy-defaults", "Name": "global", "Config": {"protocol": "http"}}`,
@@ -142,15 +142,15 @@ func TestHiddenRowsDoNotShowInAnyList(t *testing.T) {
 		} {
 			c.atLeader("PUT", "/v1/config", entry)
 		}
-		readAll := func() map[string]Answer {
+		readAll := func() map[string]Response {
 			c.Sleep(time.Minute) // for the peering stream and the coordinate batch
-			answers := map[string]Answer{}
+			responses := map[string]Response{}
 			for _, n := range c.Running() {
 				for _, path := range listPaths() {
-					answers[n.Name+path] = n.Ask("GET", path+"&token="+token, "")
+					responses[n.Name+path] = n.Ask("GET", path+"&token="+token, "")
 				}
 			}
-			return answers
+			return responses
 		}
 		before := readAll()
 		for _, path := range []string{"/v1/catalog/services?", "/v1/catalog/services?&peer=far", "/v1/internal/ui/catalog-overview?"} {
@@ -161,7 +161,7 @@ func TestHiddenRowsDoNotShowInAnyList(t *testing.T) {
 
 		c.registerHidden("other")
 		far.registerHidden("other")
-		c.placeNode("hidden-node", 3)
+		c.setCoordinate("hidden-node", 3)
 		c.atLeader("PUT", "/v1/session/create", `{"Node": "hidden-node", "NodeChecks": []}`)
 		added := readAll()
 		c.registerHidden("secret")
@@ -174,7 +174,7 @@ func TestHiddenRowsDoNotShowInAnyList(t *testing.T) {
 		indexesAndFlags := regexp.MustCompile(`Index":\d+|FilteredByACLs":\w+`)
 		body := func(text string) string { return indexesAndFlags.ReplaceAllString(text, "") }
 		for path, want := range before {
-			for _, got := range []Answer{added[path], changed[path]} {
+			for _, got := range []Response{added[path], changed[path]} {
 				if got.Status != want.Status || body(got.Body) != body(want.Body) {
 					t.Errorf("%s depends on hidden rows:\n got %d %s\nwant %d %s", path, got.Status, got.Body, want.Status, want.Body)
 					break
@@ -188,7 +188,7 @@ func TestHiddenRowsDoNotShowInAnyList(t *testing.T) {
 }
 
 func TestServiceListFollowsNodeRules(t *testing.T) {
-	Run(t, 1, 1, closed, func(c *Cluster) {
+	Run(t, 1, 1, aclDenyConfig, func(c *Cluster) {
 		path := "/v1/catalog/services?token=" + c.tokenWith(`service_prefix "" { policy = "read" } node "n1" { policy = "read" }`)
 		c.registerLabeled("n1", "web", "open", "")
 		c.registerHidden("secret")
@@ -198,7 +198,7 @@ func TestServiceListFollowsNodeRules(t *testing.T) {
 			if strings.TrimSpace(first.Body) != want || first.Header.Get(filteredHeader) != "true" {
 				t.Fatalf("%s: got %s with %v, want %s", n.Name, first.Body, first.Header, want)
 			}
-			woken := make(chan Answer)
+			woken := make(chan Response)
 			go func() { woken <- n.Ask("GET", path+"&wait=20s&index="+first.Header.Get("X-Consul-Index"), "") }()
 			c.Sleep(time.Second)
 			c.registerLabeled("hidden-node", "web", "new-"+n.Name, "")
@@ -214,7 +214,7 @@ func TestServiceListFollowsNodeRules(t *testing.T) {
 }
 
 func TestAgentHealthListsNodeChecksOnlyWithNodeRead(t *testing.T) {
-	Run(t, 1, 0, closed, func(c *Cluster) {
+	Run(t, 1, 0, aclDenyConfig, func(c *Cluster) {
 		token := c.tokenWith(`service "web" { policy = "read" }`)
 		c.atLeader("PUT", "/v1/agent/service/register", `{"Name": "web"}`)
 		c.atLeader("PUT", "/v1/agent/check/register", `{"Name": "disk", "TTL": "1h"}`)

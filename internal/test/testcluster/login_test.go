@@ -12,17 +12,17 @@ import (
 	"lictor/internal/test/fakeoidc"
 )
 
-// Who has begun to log in with a browser ends it at whichever agent is asked, whoever leads by then.
-func TestALoginOutlivesTheLeader(t *testing.T) {
-	const home = "http://localhost:8550/oidc/callback"
-	p := fakeoidc.New(t) // in real time, which is not that of the servers
-	Run(t, 3, 1, closed, func(c *Cluster) {
+// An OIDC login can be completed on any agent, even after a leader change.
+func TestOIDCLoginSurvivesLeaderChange(t *testing.T) {
+	const redirectURI = "http://localhost:8550/oidc/callback"
+	p := fakeoidc.New(t) // the provider runs in real time, the servers in fake time
+	Run(t, 3, 1, aclDenyConfig, func(c *Cluster) {
 		now := time.Now()
-		p.Forge = func(all jwt.MapClaims) { all["iat"], all["exp"] = now.Unix(), now.Add(time.Hour).Unix() }
+		p.Forge = func(claims jwt.MapClaims) { claims["iat"], claims["exp"] = now.Unix(), now.Add(time.Hour).Unix() }
 		leader := c.Leader()
-		c.Eventually("the first token is there", func() bool { return leader.Ask("GET", "/v1/acl/tokens", "").OK() })
+		c.Eventually("ACLs are initialized", func() bool { return leader.Ask("GET", "/v1/acl/tokens", "").OK() })
 		method := fmt.Sprintf(`{"Name": "sso", "Type": "oidc", "Config": {"OIDCDiscoveryURL": %q, "OIDCClientID": %q, "OIDCClientSecret": %q,
-			"AllowedRedirectURIs": [%q], "ClaimMappings": {"sub": "user"}}}`, p.URL, fakeoidc.ClientID, fakeoidc.ClientSecret, home)
+			"AllowedRedirectURIs": [%q], "ClaimMappings": {"sub": "user"}}}`, p.URL, fakeoidc.ClientID, fakeoidc.ClientSecret, redirectURI)
 		if a := leader.Ask("PUT", "/v1/acl/auth-method", method); !a.OK() || strings.Contains(a.Body, "LoginKey") {
 			t.Fatal(a.Body)
 		}
@@ -38,13 +38,13 @@ func TestALoginOutlivesTheLeader(t *testing.T) {
 		}
 		begin := func(n *Node) (state, code string) {
 			t.Helper()
-			a := n.Ask("POST", "/v1/acl/oidc/auth-url", fmt.Sprintf(`{"AuthMethod": "sso", "RedirectURI": %q, "ClientNonce": "mine"}`, home))
-			var there struct{ AuthURL string }
-			if err := json.Unmarshal([]byte(a.Body), &there); err != nil || !a.OK() {
+			a := n.Ask("POST", "/v1/acl/oidc/auth-url", fmt.Sprintf(`{"AuthMethod": "sso", "RedirectURI": %q, "ClientNonce": "mine"}`, redirectURI))
+			var reply struct{ AuthURL string }
+			if err := json.Unmarshal([]byte(a.Body), &reply); err != nil || !a.OK() {
 				t.Fatalf("at %s: %d %s", n.Name, a.Status, a.Body)
 			}
-			back := fakeoidc.Browse(t, there.AuthURL).Query()
-			return back.Get("state"), back.Get("code")
+			params := fakeoidc.Browse(t, reply.AuthURL).Query()
+			return params.Get("state"), params.Get("code")
 		}
 		state, code := begin(leader)
 		leader.Kill()

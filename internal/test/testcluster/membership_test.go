@@ -11,22 +11,22 @@ import (
 	"time"
 )
 
-// A server that makes a cluster of its own never becomes part of another one, whoever of them is told to join whom: their logs
-// would be taken for the same.
-func TestFoundersStayApart(t *testing.T) {
+// Two servers that each bootstrapped a cluster never merge, whichever joins the other. Raft would mistake their logs for the same
+// log.
+func TestBootstrappedServersDoNotMerge(t *testing.T) {
 	Run(t, 0, 0, `autopilot { server_stabilization_time = "1s" }`, func(c *Cluster) {
 		c.Add("s1", true, "bootstrap = true", `retry_join = ["10.0.0.2"]`)
 		c.Add("s2", true, "bootstrap = true", `retry_join = ["10.0.0.1"]`)
 		c.Sleep(time.Minute)
 		for _, name := range []string{"s1", "s2"} {
 			if n := c.Node(name); !n.Leads() || !slices.Equal(n.voters(), []string{name}) {
-				t.Errorf("%s leads: %t, and %q vote", name, n.Leads(), n.voters())
+				t.Errorf("%s: leader %t, voters %q", name, n.Leads(), n.voters())
 			}
 		}
 	})
 }
 
-// A server that has been part of another cluster, and was told to join this one, is refused with the reason.
+// A server with another cluster's Raft log is not added as a voter.
 func TestForeignLogIsRefused(t *testing.T) {
 	Run(t, 3, 0, `autopilot { server_stabilization_time = "1s" }`, func(c *Cluster) {
 		other := c.Add("s9", true, "bootstrap_expect = 1", "retry_join = []")
@@ -36,24 +36,24 @@ func TestForeignLogIsRefused(t *testing.T) {
 		other.Start()
 		c.Sleep(time.Minute)
 		if v := c.Voters(); slices.Contains(v, "s9") || len(v) != 3 {
-			t.Errorf("%q vote", v)
+			t.Errorf("voters: %q", v)
 		}
 		other.Shutdown()
 	})
 }
 
-// A leader goes by who is there now, and not by what it heard while it followed: who has left and come back keeps its node, and
-// with it all that hangs on that.
-func TestNewLeaderKeepsWhoIsThere(t *testing.T) {
+// A new leader reconciles against current membership, not the events it saw as a follower. A node that left and rejoined keeps its
+// catalog entry and sessions.
+func TestNewLeaderKeepsRejoinedNode(t *testing.T) {
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
-		there := func() bool { return strings.Contains(c.Leader().Get("/v1/catalog/nodes"), `"Node":"c1"`) }
+		registered := func() bool { return strings.Contains(c.Leader().Get("/v1/catalog/nodes"), `"Node":"c1"`) }
 		client.Quit()
-		c.Eventually("it has left", func() bool { return !there() })
+		c.Eventually("the client is deregistered", func() bool { return !registered() })
 		client.Start()
-		c.Eventually("it is back", there)
+		c.Eventually("the client is registered again", registered)
 		var session string
-		c.Eventually("it has a session", func() bool {
+		c.Eventually("a session is created", func() bool {
 			a := client.Ask("PUT", "/v1/session/create", "")
 			session = a.Body
 			return a.OK()
@@ -63,12 +63,12 @@ func TestNewLeaderKeepsWhoIsThere(t *testing.T) {
 		c.Leader()
 		c.Sleep(10 * time.Second)
 		if id := strings.Split(session, `"`)[3]; !strings.Contains(c.Leader().Get("/v1/session/info/"+id), id) {
-			t.Error("the new leader has ended the session of a living node")
+			t.Error("the new leader invalidated the session of a live node")
 		}
 	})
 }
 
-// An agent that comes back under another name takes its node along, though gossip still knows the old name as failed.
+// An agent that restarts under a new name keeps its catalog node, although gossip still lists the old name as failed.
 func TestRenamedAgentKeepsItsNode(t *testing.T) {
 	Run(t, 3, 1, "", func(c *Cluster) {
 		old := c.Node("c1")
@@ -82,14 +82,14 @@ func TestRenamedAgentKeepsItsNode(t *testing.T) {
 		c.Eventually("the node has the new name", func() bool { return node("a1") && !node("c1") })
 		for range 180 {
 			if c.Sleep(time.Second); !node("a1") {
-				t.Fatal("the node is away")
+				t.Fatal("the renamed node was deregistered")
 			}
 		}
 	})
 }
 
-// An agent that was replaced at once, without its data, takes the place of the one before.
-func TestReplacedAgentTakesThePlace(t *testing.T) {
+// An agent that restarts immediately without its data replaces its old catalog node.
+func TestAgentWithoutDataReplacesItsNode(t *testing.T) {
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
 		node := func() string { return c.Leader().Get("/v1/catalog/nodes?filter=Node==c1") }
@@ -100,15 +100,15 @@ func TestReplacedAgentTakesThePlace(t *testing.T) {
 			t.Fatal(err)
 		}
 		client.Start()
-		c.Eventually("the node has the new id, and what the agent says of it", func() bool {
+		c.Eventually("the node has the new ID and the agent's metadata", func() bool {
 			now := node()
 			return id.FindString(now) != before && strings.Contains(now, `"consul-version"`)
 		})
 	})
 }
 
-// A server that has lost its disk comes back to its address as a new one, and takes the place and the vote of the one before.
-func TestServerWithoutItsDiskTakesThePlace(t *testing.T) {
+// A server that restarts at the same address without its data replaces its old Raft peer and becomes a voter.
+func TestServerWithoutDataReplacesItsPeer(t *testing.T) {
 	Run(t, 3, 0, "", func(c *Cluster) {
 		lost := c.Follower()
 		name := lost.Name
@@ -117,58 +117,58 @@ func TestServerWithoutItsDiskTakesThePlace(t *testing.T) {
 			t.Fatal(err)
 		}
 		lost.Start()
-		c.Eventually("it votes again", func() bool { return len(c.Voters()) == 3 && slices.Contains(c.Voters(), name) })
+		c.Eventually("the server is a voter again", func() bool { return len(c.Voters()) == 3 && slices.Contains(c.Voters(), name) })
 		if peers := c.Leader().Get("/v1/operator/raft/configuration"); strings.Count(peers, `"ID"`) != 3 {
 			t.Errorf("got %s", peers)
 		}
 	})
 }
 
-// A server that is declared to have left is no failed member of either pool, also where that was said to a client agent, which is in one.
+// Force-leave removes a failed server from both gossip pools, even through a client agent, which is only in the LAN pool.
 func TestForcedServerLeavesBothPools(t *testing.T) {
 	Run(t, 4, 1, `autopilot { cleanup_dead_servers = false }`, func(c *Cluster) {
 		pools := []string{"/v1/agent/members", "/v1/agent/members?wan=1"}
-		c.Eventually("the WAN pool is whole", func() bool { return strings.Count(c.Leader().Get(pools[1]), `"Status":1`) == 4 })
-		for _, asked := range []*Node{c.Leader(), c.Node("c1")} {
+		c.Eventually("all servers are in the WAN pool", func() bool { return strings.Count(c.Leader().Get(pools[1]), `"Status":1`) == 4 })
+		for _, via := range []*Node{c.Leader(), c.Node("c1")} {
 			dead := c.Follower()
 			dead.Crash()
 			failed := func(pool string) bool { return strings.Contains(c.Leader().Get(pool), `"Status":4`) }
 			for _, pool := range pools {
-				c.Eventually("its death is noticed", func() bool { return failed(pool) })
+				c.Eventually("the server is marked failed", func() bool { return failed(pool) })
 			}
-			if got := asked.Ask("PUT", "/v1/agent/force-leave/"+dead.Name, ""); got.Status != 200 {
+			if got := via.Ask("PUT", "/v1/agent/force-leave/"+dead.Name, ""); got.Status != 200 {
 				t.Fatalf("got %v", got)
 			}
 			for _, pool := range pools {
-				c.Eventually("it has left", func() bool { return !failed(pool) })
+				c.Eventually("the server has left", func() bool { return !failed(pool) })
 			}
 		}
 	})
 }
 
-// Who is started a little before the others need not wait for the next interval, and who has attempts left does not give up sooner.
-func TestAgentsStartedTogetherMeet(t *testing.T) {
+// An agent started just before its server joins without waiting a full retry_interval. The early attempts do not use up retry_max.
+func TestAgentsStartedTogetherJoinPromptly(t *testing.T) {
 	Run(t, 0, 0, `retry_interval = "30s" retry_max = 2`, func(c *Cluster) {
 		client := c.Add("c1", false, `retry_join = ["10.0.0.2"]`)
 		c.Sleep(2 * time.Second)
 		c.Add("s1", true, "bootstrap_expect = 1", "retry_join = []")
-		begun := time.Now()
+		start := time.Now()
 		c.Settled()
-		if took := time.Since(begun); took > 10*time.Second {
-			t.Errorf("they met after %s", took)
+		if took := time.Since(start); took > 10*time.Second {
+			t.Errorf("joining took %s", took)
 		}
 		client.Shutdown()
 		c.Node("s1").Shutdown()
-		begun = time.Now()
+		start = time.Now()
 		client.Start()
 		err := <-client.Failed()
-		if took := time.Since(begun); took < 30*time.Second || took > time.Minute {
-			t.Errorf("nobody is there, and the agent gives up after %s: %v", took, err)
+		if took := time.Since(start); took < 30*time.Second || took > time.Minute {
+			t.Errorf("with no server running, the agent gave up after %s: %v", took, err)
 		}
 	})
 }
 
-// A read replica that expects servers like all others waits for them to make a cluster.
+// A read replica with bootstrap_expect waits for the voting servers to bootstrap.
 func TestReplicaWaitsForTheServers(t *testing.T) {
 	Run(t, 0, 0, `autopilot { server_stabilization_time = "1s" } bootstrap_expect = 3`, func(c *Cluster) {
 		c.Add("r", true, "read_replica = true", `node_id = "00000000-0000-4000-8000-000000000001"`)
@@ -176,13 +176,12 @@ func TestReplicaWaitsForTheServers(t *testing.T) {
 			c.Add(fmt.Sprintf("s%d", i+1), true)
 		}
 		c.Settled()
-		c.Eventually("the others vote", func() bool { return len(c.Voters()) == 3 && !slices.Contains(c.Voters(), "r") })
+		c.Eventually("the other servers are the voters", func() bool { return len(c.Voters()) == 3 && !slices.Contains(c.Voters(), "r") })
 	})
 }
 
-// A server that starts again does not yet know who is there. Those who were keep their nodes and sessions; who has died meanwhile is
-// found out.
-func TestRestartedServerKeepsWhoIsThere(t *testing.T) {
+// A restarted server has no gossip state yet. Live nodes keep their sessions, and a node that failed meanwhile is detected.
+func TestRestartedServerKeepsLiveNodes(t *testing.T) {
 	Run(t, 1, 2, "", func(c *Cluster) {
 		server := c.Node("s1")
 		var session string
@@ -197,10 +196,10 @@ func TestRestartedServerKeepsWhoIsThere(t *testing.T) {
 		server.Start()
 		c.Sleep(30 * time.Second)
 		c.Heal()
-		c.Eventually("they have found each other", func() bool { return server.sees(c.Running()) })
+		c.Eventually("the client has rejoined", func() bool { return server.seesAlive(c.Running()) })
 		if id := strings.Split(session, `"`)[3]; !strings.Contains(server.Get("/v1/session/info/"+id), id) {
-			t.Error("the session of a living node has ended")
+			t.Error("the session of a live node was invalidated")
 		}
-		c.Eventually("the death is seen", func() bool { return strings.Contains(server.Get("/v1/health/node/c2"), `"critical"`) })
+		c.Eventually("c2 is marked failed", func() bool { return strings.Contains(server.Get("/v1/health/node/c2"), `"critical"`) })
 	})
 }

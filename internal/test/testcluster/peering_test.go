@@ -19,7 +19,7 @@ import (
 func twoClusters(t *testing.T, servers int, test func(acceptor, dialer *Cluster)) {
 	Run(t, servers, 0, "ports { grpc_tls = 8503 }", func(a *Cluster) {
 		b := a.otherCluster(1, servers)
-		defer b.halt()
+		defer b.stopAgents()
 		test(a, b)
 	})
 }
@@ -187,7 +187,7 @@ func TestPeeringShowsOnlyExportedData(t *testing.T) {
 func TestPeeringTokenWorksOnce(t *testing.T) {
 	twoClusters(t, 1, func(a, b *Cluster) {
 		c := a.otherCluster(2, 1)
-		defer c.halt()
+		defer c.stopAgents()
 		replaced, token := a.peeringToken(), a.peeringToken()
 		if got := b.Leader().Ask("POST", "/v1/peering/establish", establishBody(replaced)); got.Status != http.StatusForbidden {
 			a.Errorf("replaced token: %+v", got)
@@ -217,7 +217,7 @@ func TestPeeringTokenWorksOnce(t *testing.T) {
 			a.Fatal(err)
 		}
 		for _, cluster := range []*Cluster{a, b, c} {
-			text := cluster.journals() + cluster.Leader().Get("/v1/peerings")
+			text := cluster.logs() + cluster.Leader().Get("/v1/peerings")
 			for _, secret := range []string{token, fields.EstablishmentSecret, "StreamSecret", "PRIVATE KEY"} {
 				if strings.Contains(text, secret) {
 					a.Errorf("logs or reads contain %.30s", secret)

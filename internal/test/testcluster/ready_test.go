@@ -8,7 +8,7 @@ import (
 )
 
 func TestReadiness(t *testing.T) {
-	Run(t, 3, 1, closed, func(c *Cluster) {
+	Run(t, 3, 1, aclDenyConfig, func(c *Cluster) {
 		expect := func(n *Node, query string, status int, body string) {
 			t.Helper()
 			if a := n.Ask("GET", "/v1/agent/ready?token=unknown&"+query, ""); a.Status != status || !strings.Contains(a.Body, body) {

@@ -10,37 +10,37 @@ import (
 	"time"
 )
 
-// requestTimeout bounds each request, in fake time.
+// requestTimeout limits each request, in fake time.
 const requestTimeout = 30 * time.Second
 
-// An Answer is what came of a request.
-type Answer struct {
+// A Response is the result of an HTTP request.
+type Response struct {
 	Status int
 	Header http.Header
 	Body   string
 }
 
-// OK tells whether the request succeeded.
-func (a Answer) OK() bool { return a.Status == http.StatusOK }
+// OK reports whether the status is 200.
+func (a Response) OK() bool { return a.Status == http.StatusOK }
 
-// Ask makes a request at the agent's HTTP API.
-func (n *Node) Ask(method, path, body string) Answer {
-	return n.askWithin(requestTimeout, method, path, body)
+// Request calls the agent's HTTP API.
+func (n *Node) Ask(method, path, body string) Response {
+	return n.requestWithin(requestTimeout, method, path, body)
 }
 
-func (n *Node) askWithin(patience time.Duration, method, path, body string) Answer {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func (n *Node) requestWithin(timeout time.Duration, method, path, body string) Response {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	r := httptest.NewRequestWithContext(ctx, method, path, strings.NewReader(body))
 	w := httptest.NewRecorder()
 	n.Handler().ServeHTTP(w, r)
-	return Answer{w.Code, w.Header(), w.Body.String()}
+	return Response{w.Code, w.Header(), w.Body.String()}
 }
 
-// impatient asks once a second, gives up each time after 0.8 s, and counts how often the answer was not what is wanted.
-func (n *Node) impatient(times int, method, path string, want int) (failed int) {
+// countFailures sends requests a second apart, each with a timeout of 800 ms, and counts those whose status is not want.
+func (n *Node) countFailures(times int, method, path string, want int) (failed int) {
 	for range times {
-		if n.askWithin(800*time.Millisecond, method, path, "").Status != want {
+		if n.requestWithin(800*time.Millisecond, method, path, "").Status != want {
 			failed++
 		}
 		n.cluster.Sleep(time.Second)
@@ -48,24 +48,24 @@ func (n *Node) impatient(times int, method, path string, want int) (failed int) 
 	return failed
 }
 
-// Get reads a path, with nothing but its body.
+// Get returns the response body of a GET request.
 func (n *Node) Get(path string) string { return n.Ask("GET", path, "").Body }
 
-// Put writes a key and fails the test if that is refused.
+// Put writes a key and fails the test if the write fails.
 func (n *Node) Put(key, value string) {
 	n.cluster.Helper()
 	if a := n.Ask("PUT", "/v1/kv/"+key, value); !a.OK() || strings.TrimSpace(a.Body) != "true" {
-		n.cluster.Fatalf("put %s at %s: %d %s\n%s", key, n.Name, a.Status, a.Body, n.cluster.journals())
+		n.cluster.Fatalf("put %s at %s: %d %s\n%s", key, n.Name, a.Status, a.Body, n.cluster.logs())
 	}
 }
 
-// PutAgain writes a key until the agent says that it did: an answer may be lost with the server that gave it.
+// PutWithRetry retries a write until it is acknowledged. A response can be lost when a server fails.
 func (n *Node) PutAgain(key, value string) {
 	n.cluster.Helper()
 	n.cluster.Eventually("a write succeeds", func() bool { return n.Ask("PUT", "/v1/kv/"+key, value).OK() })
 }
 
-// Value reads a key; "" if it is not there. Mode is "", "stale" or "consistent".
+// Value reads a key and returns "" if it does not exist. mode is "", "stale" or "consistent".
 func (n *Node) Value(key, mode string) (string, error) {
 	a := n.Ask("GET", "/v1/kv/"+key+"?raw&"+mode, "")
 	switch a.Status {
@@ -86,40 +86,40 @@ type peer struct {
 	Voter  bool
 }
 
-// alive is the state of members that are.
+// alive is the gossip status of a live member.
 const alive = 1
 
-// sees tells whether the agent takes exactly these for alive.
-func (n *Node) sees(others []*Node) bool {
+// seesAlive reports whether the agent's live members are exactly the given agents.
+func (n *Node) seesAlive(others []*Node) bool {
 	var members []peer
 	if json.Unmarshal([]byte(n.Get("/v1/agent/members")), &members) != nil {
 		return false
 	}
-	living := map[string]bool{}
+	live := map[string]bool{}
 	for _, m := range members {
 		if m.Status == alive {
-			living[m.Name] = true
+			live[m.Name] = true
 		}
 	}
 	for _, o := range others {
-		if !living[o.Name] {
+		if !live[o.Name] {
 			return false
 		}
 	}
-	return len(living) == len(others)
+	return len(live) == len(others)
 }
 
-// Voters lists the names of the servers that have a vote, as the leader knows them.
+// Voters returns the names of the voters, according to the leader.
 func (c *Cluster) Voters() []string { return c.Leader().voters() }
 
-// voters are the servers that have a vote in this server's cluster.
+// voters returns the names of the voters in this server's cluster.
 func (n *Node) voters() []string {
-	var answer struct{ Servers []peer }
-	if json.Unmarshal([]byte(n.Get("/v1/operator/raft/configuration")), &answer) != nil {
+	var config struct{ Servers []peer }
+	if json.Unmarshal([]byte(n.Get("/v1/operator/raft/configuration")), &config) != nil {
 		return nil
 	}
 	var out []string
-	for _, s := range answer.Servers {
+	for _, s := range config.Servers {
 		if s.Voter {
 			out = append(out, s.Node)
 		}
@@ -131,7 +131,7 @@ func (n *Node) voters() []string {
 func (c *Cluster) checkReplicas() {
 	c.Helper()
 	for _, path := range []string{"/v1/kv/?recurse&stale", "/v1/catalog/nodes?stale", "/v1/health/state/any?stale", "/v1/session/list?stale"} {
-		c.Eventually("all servers answer "+path+" alike", func() bool {
+		c.Eventually("all servers agree on "+path, func() bool {
 			want := ""
 			for _, n := range c.Running() {
 				if !n.Server {

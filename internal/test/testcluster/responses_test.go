@@ -86,7 +86,7 @@ func TestResponseDetails(t *testing.T) {
 }
 
 func TestWildcardIntentionsAreReadableWithOneService(t *testing.T) {
-	Run(t, 1, 0, closed, func(c *Cluster) {
+	Run(t, 1, 0, aclDenyConfig, func(c *Cluster) {
 		web, none := "token="+c.tokenWith(`service "web" { policy = "read" }`), "token="+c.tokenWith(`node_prefix "" { policy = "read" }`)
 		c.exchange([]exchange{
 			{"PUT /v1/config", `{"Kind": "service-intentions", "Name": "*", "Sources": [{"Name": "*", "Action": "deny"}]}`, ""},
@@ -103,7 +103,7 @@ func TestWildcardIntentionsAreReadableWithOneService(t *testing.T) {
 }
 
 func TestConnectLookupWithoutServiceReadRevealsNothing(t *testing.T) {
-	Run(t, 1, 0, closed, func(c *Cluster) {
+	Run(t, 1, 0, aclDenyConfig, func(c *Cluster) {
 		token := c.tokenWith(`node_prefix "" { policy = "read" }`)
 		c.registerLabeled("n1", "web-proxy", "open", sidecarOf("web", "direct", "db"))
 		if a := c.Leader().Ask("GET", "/v1/catalog/connect/web?token="+token, ""); strings.TrimSpace(a.Body) != "[]" || a.Header.Get(filteredHeader) != "" {

@@ -17,7 +17,7 @@ func (n *Node) snapshotNow() {
 }
 
 func TestRestartedServerDoesNotServeItsSnapshot(t *testing.T) {
-	config := strings.Replace(closed, "tokens {", `tokens { agent_recovery = "rescue"`, 1)
+	config := strings.Replace(aclDenyConfig, "tokens {", `tokens { agent_recovery = "rescue"`, 1)
 	Run(t, 3, 1, config, func(c *Cluster) {
 		leader, first, client := c.Leader(), c.Follower(), c.Node("c1")
 		leader.Put("color", "old")
@@ -121,7 +121,7 @@ func TestStaleReadSkipsRestartedServer(t *testing.T) {
 			restarted := servers[(i+1)%len(servers)]
 			restarted.Start()
 			c.Sleep(30 * time.Second)
-			if a := client.askWithin(time.Second, "GET", "/v1/kv/"+key+"?stale&raw", ""); a.Body != "new" {
+			if a := client.requestWithin(time.Second, "GET", "/v1/kv/"+key+"?stale&raw", ""); a.Body != "new" {
 				t.Errorf("with %s running and %s restarted: %d %s", survivor.Name, restarted.Name, a.Status, a.Body)
 			}
 			for _, n := range servers {

@@ -12,24 +12,24 @@ import (
 // session creates a session through the agent, once its node is in the catalog.
 func (n *Node) session(body string) string {
 	n.cluster.Helper()
-	var made struct{ ID string }
+	var created struct{ ID string }
 	n.cluster.Eventually("a session is created", func() bool {
 		a := n.Ask("PUT", "/v1/session/create", body)
-		return a.OK() && json.Unmarshal([]byte(a.Body), &made) == nil
+		return a.OK() && json.Unmarshal([]byte(a.Body), &created) == nil
 	})
-	return made.ID
+	return created.ID
 }
 
-// acquire tells whether the session got the lock.
+// acquire reports whether the session got the lock.
 func (n *Node) acquire(key, session string) bool {
 	a := n.Ask("PUT", "/v1/kv/"+key+"?acquire="+session, session)
 	return a.OK() && strings.TrimSpace(a.Body) == "true"
 }
 
-// renew tells whether the session was renewed, asking again while nobody leads.
+// renew reports whether the session was renewed. It retries while there is no leader.
 func (n *Node) renew(session string) bool {
 	n.cluster.Helper()
-	var a Answer
+	var a Response
 	n.cluster.Eventually("a renewal is answered", func() bool {
 		a = n.Ask("PUT", "/v1/session/renew/"+session, "")
 		return a.Status < http.StatusInternalServerError
@@ -37,14 +37,14 @@ func (n *Node) renew(session string) bool {
 	return a.OK()
 }
 
-// alive tells whether a session is there, and known whether there was an answer at all.
-func (n *Node) alive(session string) (alive, known bool) {
+// sessionExists reports whether a session exists. ok is false if the request failed.
+func (n *Node) sessionExists(session string) (exists, ok bool) {
 	a := n.Ask("GET", "/v1/session/info/"+session+"?consistent", "")
 	return strings.Contains(a.Body, session), a.OK()
 }
 
-// held is the lock on a key.
-func (n *Node) held(key string) (lock struct {
+// lockState returns the lock on a key.
+func (n *Node) lockState(key string) (lock struct {
 	Session                string
 	LockIndex, CreateIndex uint64
 }) {
@@ -55,24 +55,24 @@ func (n *Node) held(key string) (lock struct {
 	return lock
 }
 
-// ends waits for the end of a session and tells how long it took from begin.
-func (n *Node) ends(session string, begin time.Time) time.Duration {
+// awaitSessionEnd waits until a session is gone and returns the time since start.
+func (n *Node) awaitSessionEnd(session string, start time.Time) time.Duration {
 	n.cluster.Helper()
-	n.cluster.Eventually("the session ends", func() bool { alive, known := n.alive(session); return known && !alive })
-	return time.Since(begin)
+	n.cluster.Eventually("the session ends", func() bool { exists, ok := n.sessionExists(session); return ok && !exists })
+	return time.Since(start)
 }
 
-// A new leader gives every session its whole time again, and ends it at most a second after that.
+// A new leader restarts every session's TTL timer, and expires the session at most a second late.
 func TestTTLAcrossLeaders(t *testing.T) {
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client, ttl := c.Node("c1"), 10*time.Second
 		for _, change := range []struct {
-			name string
-			harm func(leader *Node)
+			name   string
+			inject func(leader *Node)
 		}{
 			{"crashed", func(leader *Node) { leader.Crash() }},
-			{"vanished", func(leader *Node) { leader.Kill() }},
-			{"handed over", func(leader *Node) { leader.Ask("POST", "/v1/operator/raft/transfer-leader", "") }},
+			{"powered off", func(leader *Node) { leader.Kill() }},
+			{"transferred", func(leader *Node) { leader.Ask("POST", "/v1/operator/raft/transfer-leader", "") }},
 			{"cut off", func(leader *Node) { c.Cut(leader) }},
 		} {
 			old, created := c.Leader(), time.Now()
@@ -81,8 +81,8 @@ func TestTTLAcrossLeaders(t *testing.T) {
 				t.Fatalf("%s: not locked", change.name)
 			}
 			c.Sleep(2*ttl - 2*time.Second)
-			harmed := time.Now()
-			change.harm(old)
+			faultTime := time.Now()
+			change.inject(old)
 			c.Eventually("another server leads", func() bool {
 				for _, n := range c.Running() {
 					if n != old && n.Server && n.Leads() {
@@ -91,18 +91,18 @@ func TestTTLAcrossLeaders(t *testing.T) {
 				}
 				return false
 			})
-			led := time.Now()
-			took := client.ends(id, led)
-			t.Logf("%s: %s after its creation, %s after the harm, %s after the new leader was seen", change.name, time.Since(created),
-				time.Since(harmed), took)
-			if time.Since(harmed) < 2*ttl || took > 2*ttl+time.Second {
-				t.Errorf("the leader was %s: ended %s after the harm, %s after the new leader was seen", change.name, time.Since(harmed), took)
+			electedTime := time.Now()
+			took := client.awaitSessionEnd(id, electedTime)
+			t.Logf("%s: %s after its creation, %s after the fault, %s after the new leader was seen", change.name, time.Since(created),
+				time.Since(faultTime), took)
+			if time.Since(faultTime) < 2*ttl || took > 2*ttl+time.Second {
+				t.Errorf("the leader was %s: ended %s after the fault, %s after the new leader was seen", change.name, time.Since(faultTime), took)
 			}
-			if s := client.held("k").Session; s != "" {
+			if s := client.lockState("k").Session; s != "" {
 				t.Errorf("%s: %s holds the lock", change.name, s)
 			}
 			c.Heal()
-			if !old.runs {
+			if !old.running {
 				old.Start()
 			}
 			c.Settled()
@@ -110,16 +110,16 @@ func TestTTLAcrossLeaders(t *testing.T) {
 	})
 }
 
-// Renewals come through any agent, and count whoever leads.
+// Renewals work through any agent and across a leader change.
 func TestRenewalsThroughAnyAgent(t *testing.T) {
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
 		by := map[string]func() *Node{"leader": c.Leader, "follower": c.Follower, "client": func() *Node { return client }}
 		ids := map[string]string{}
-		for who := range by {
-			ids[who] = client.session(`{"TTL": "10s"}`)
+		for role := range by {
+			ids[role] = client.session(`{"TTL": "10s"}`)
 		}
-		forgotten := client.session(`{"TTL": "10s"}`)
+		unrenewed := client.session(`{"TTL": "10s"}`)
 		for round := range 8 {
 			c.Sleep(9 * time.Second)
 			if round == 4 {
@@ -127,20 +127,19 @@ func TestRenewalsThroughAnyAgent(t *testing.T) {
 				leader.Crash()
 				defer leader.Start() // before all replicas are compared
 			}
-			for who, agent := range by {
-				if !agent().renew(ids[who]) {
-					t.Errorf("round %d: the session that is renewed by the %s is gone", round, who)
+			for role, agent := range by {
+				if !agent().renew(ids[role]) {
+					t.Errorf("round %d: the session that is renewed by the %s is gone", round, role)
 				}
 			}
 		}
-		if client.renew(forgotten) {
-			t.Error("what nobody renewed is still there")
+		if client.renew(unrenewed) {
+			t.Error("a session that was never renewed still exists")
 		}
 	})
 }
 
-// A holder that is cut off loses its lock, the next one waits for the lock delay, and what the old one then writes under its
-// lock is refused.
+// A partitioned holder loses its lock, the next holder waits for the lock delay, and the old holder's writes under the lock fail.
 func TestHolderCutOff(t *testing.T) {
 	Run(t, 3, 2, "", func(c *Cluster) {
 		old, next := c.Node("c1"), c.Node("c2")
@@ -148,18 +147,18 @@ func TestHolderCutOff(t *testing.T) {
 		if !old.acquire("k", first) {
 			t.Fatal("not locked")
 		}
-		fence := old.held("k").LockIndex
+		fence := old.lockState("k").LockIndex
 		second := next.session(`{"LockDelay": "5s"}`)
 		c.Cut(old)
 		cut := time.Now()
-		c.Eventually("the lock is free", func() bool { s := next.held("k").Session; return s == "" })
+		c.Eventually("the lock is free", func() bool { s := next.lockState("k").Session; return s == "" })
 		freed := time.Now()
 		c.Eventually("the lock is taken", func() bool { return next.acquire("k", second) })
 		t.Logf("free %s after the cut, taken %s later", freed.Sub(cut), time.Since(freed))
 		if wait := time.Since(freed); wait < 4900*time.Millisecond || wait > 6*time.Second {
 			t.Errorf("taken %s after it was free, with a lock delay of 5s", wait)
 		}
-		if now := next.held("k"); now.LockIndex != fence+1 || now.Session != second {
+		if now := next.lockState("k"); now.LockIndex != fence+1 || now.Session != second {
 			t.Errorf("fence %d, then %+v", fence, now)
 		}
 		c.Heal()
@@ -174,7 +173,7 @@ func TestHolderCutOff(t *testing.T) {
 	})
 }
 
-// The death of a node frees its locks or deletes its keys in one commit, and the lock delay holds though the leader changes.
+// A node failure releases or deletes its locked keys in one commit, and the lock delay survives a leader change.
 func TestNodeDeathWithLockDelay(t *testing.T) {
 	Run(t, 3, 2, "", func(c *Cluster) {
 		dying, other := c.Node("c1"), c.Node("c2")
@@ -185,10 +184,10 @@ func TestNodeDeathWithLockDelay(t *testing.T) {
 				t.Fatal("not locked")
 			}
 		}
-		mine := other.session(`{"LockDelay": "0s"}`)
+		contender := other.session(`{"LockDelay": "0s"}`)
 		dying.Kill()
-		begun := time.Now()
-		other.ends(release, begun)
+		start := time.Now()
+		other.awaitSessionEnd(release, start)
 		ended := time.Now()
 		var all []struct {
 			Session     string
@@ -207,11 +206,11 @@ func TestNodeDeathWithLockDelay(t *testing.T) {
 		}
 		leader := c.Leader()
 		leader.Crash()
-		c.Eventually("the locks are taken", func() bool { return other.acquire("release/0", mine) && other.acquire("delete/0", mine) })
+		c.Eventually("the locks are taken", func() bool { return other.acquire("release/0", contender) && other.acquire("delete/0", contender) })
 		if wait := time.Since(ended); wait < 19*time.Second || wait > 22*time.Second {
 			t.Errorf("taken %s after the session's end, with a lock delay of 20s", wait)
 		}
-		if got := other.held("release/0").LockIndex; got != 2 {
+		if got := other.lockState("release/0").LockIndex; got != 2 {
 			t.Errorf("LockIndex %d", got)
 		}
 		leader.Start()
@@ -219,7 +218,7 @@ func TestNodeDeathWithLockDelay(t *testing.T) {
 	})
 }
 
-// Transactions that only read are as fresh as they are asked to be, at any agent; and none is half carried out.
+// On every agent, read-only transactions honor the consistency mode, and failed transactions write nothing.
 func TestTransactionsEverywhere(t *testing.T) {
 	Run(t, 3, 1, "", func(c *Cluster) {
 		read := `[{"KV": {"Verb": "get", "Key": "a"}}, {"KV": {"Verb": "get-tree", "Key": "a"}}]`
@@ -233,10 +232,10 @@ func TestTransactionsEverywhere(t *testing.T) {
 				t.Errorf("%s: %d %s", n.Name, a.Status, a.Body)
 			}
 			if v, err := n.Value("half", "consistent"); v != "" || err != nil {
-				t.Errorf("half carried out: %q, %v", v, err)
+				t.Errorf("a failed transaction was partly applied: %q, %v", v, err)
 			}
 			for _, reader := range c.Running() {
-				for _, mode := range modes {
+				for _, mode := range freshModes {
 					a := reader.Ask("PUT", "/v1/txn?"+mode, read)
 					if !a.OK() || strings.Count(a.Body, `"Value":`+value) != 2 || !strings.Contains(a.Body, `"KnownLeader":true`) {
 						t.Errorf("written at %s, read at %s with mode %q: %d %s", n.Name, reader.Name, mode, a.Status, a.Body)
@@ -244,20 +243,20 @@ func TestTransactionsEverywhere(t *testing.T) {
 				}
 			}
 		}
-		alone := c.Follower()
-		c.Cut(alone)
+		isolated := c.Follower()
+		c.Cut(isolated)
 		c.Leader().Put("a", "new")
-		c.Eventually("it knows of no leader", func() bool {
-			a := alone.Ask("PUT", "/v1/txn?stale", read)
+		c.Eventually("the isolated server has no leader", func() bool {
+			a := isolated.Ask("PUT", "/v1/txn?stale", read)
 			return a.OK() && strings.Count(a.Body, `"Value":"Mw=="`) == 2 && strings.Contains(a.Body, `"KnownLeader":false`) &&
 				a.Header.Get("X-Consul-Knownleader") == "false"
 		})
-		for _, mode := range modes {
-			if a := alone.Ask("PUT", "/v1/txn?"+mode, read); a.Status != http.StatusInternalServerError || !strings.HasPrefix(a.Body, "No cluster leader") {
+		for _, mode := range freshModes {
+			if a := isolated.Ask("PUT", "/v1/txn?"+mode, read); a.Status != http.StatusInternalServerError || !strings.HasPrefix(a.Body, "No cluster leader") {
 				t.Errorf("cut off, mode %q: %d %s", mode, a.Status, a.Body)
 			}
 		}
-		if a := alone.Ask("PUT", "/v1/txn?stale&consistent", read); a.Status != http.StatusBadRequest {
+		if a := isolated.Ask("PUT", "/v1/txn?stale&consistent", read); a.Status != http.StatusBadRequest {
 			t.Errorf("both modes: %d %s", a.Status, a.Body)
 		}
 	})

@@ -26,7 +26,7 @@ func (n *Node) leafVerifies(service, roots string) bool {
 // Without a replication token the secondary uses its own root. With one, it moves to the primary's.
 func TestSecondaryMovesToThePrimaryCA(t *testing.T) {
 	extra := fmt.Sprintf(`primary_datacenter = "dc1"
-		acl { enabled = true default_policy = "deny" tokens { initial_management = %[1]q agent = %[1]q default = %[1]q } }`, management)
+		acl { enabled = true default_policy = "deny" tokens { initial_management = %[1]q agent = %[1]q default = %[1]q } }`, managementToken)
 	Federate(t, 2, 2, 1, extra, func(f *Federation) {
 		const path = "/v1/connect/ca/roots?pem=true"
 		dc2, client := f.DC(2), f.DC(2).Node("dc2-c1")
@@ -37,7 +37,7 @@ func TestSecondaryMovesToThePrimaryCA(t *testing.T) {
 		}
 		old := decodeJSON[struct{ ServiceURI string }](dc2, client.Get("/v1/agent/connect/ca/leaf/web"))
 		for _, n := range dc2.servers() {
-			n.Ask("PUT", "/v1/agent/token/replication", fmt.Sprintf(`{"Token":%q}`, management))
+			n.Ask("PUT", "/v1/agent/token/replication", fmt.Sprintf(`{"Token":%q}`, managementToken))
 		}
 		client.Ask("PUT", "/v1/connect/intentions/exact?source=web&destination=db", `{"Action":"allow"}`)
 		dc2.Sleep(30 * time.Second)

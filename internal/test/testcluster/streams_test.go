@@ -8,11 +8,11 @@ import (
 )
 
 // watchKey starts a blocking query and waits until its stream is open.
-func (n *Node) watchKey(key string) <-chan Answer {
+func (n *Node) watchKey(key string) <-chan Response {
 	path := "/v1/kv/" + key + "?raw"
 	index := n.Ask("GET", path, "").Header.Get("X-Consul-Index")
-	done := make(chan Answer, 1)
-	go func() { done <- n.askWithin(time.Minute, "GET", path+"&index="+index, "") }()
+	done := make(chan Response, 1)
+	go func() { done <- n.requestWithin(time.Minute, "GET", path+"&index="+index, "") }()
 	n.cluster.Sleep(200 * time.Millisecond)
 	return done
 }
@@ -28,13 +28,13 @@ func (n *Node) streamCount() (count int) {
 
 // runWithStreams starts three servers and nine clients, each with a blocking query for "key". Fixed node IDs and disabled
 // coordinates make the clients' server preferences repeatable.
-func runWithStreams(t *testing.T, scenario func(c *Cluster, queries map[*Node]<-chan Answer)) {
+func runWithStreams(t *testing.T, scenario func(c *Cluster, queries map[*Node]<-chan Response)) {
 	Run(t, 0, 0, "disable_coordinates = true", func(c *Cluster) {
 		id := func(i int) string { return fmt.Sprintf(`node_id = "11111111-1111-1111-1111-%012d"`, i) }
 		for i := range 3 {
 			c.Add(fmt.Sprint("s", i+1), true, "bootstrap_expect = 3", id(i))
 		}
-		queries := map[*Node]<-chan Answer{}
+		queries := map[*Node]<-chan Response{}
 		for i := range 9 {
 			queries[c.Add(fmt.Sprint("c", i+1), false, id(100+i))] = nil
 		}
@@ -57,7 +57,7 @@ func runWithStreams(t *testing.T, scenario func(c *Cluster, queries map[*Node]<-
 }
 
 // expectDelivery writes the key and checks that all blocking queries return it in time.
-func expectDelivery(c *Cluster, queries map[*Node]<-chan Answer, limit time.Duration) {
+func expectDelivery(c *Cluster, queries map[*Node]<-chan Response, limit time.Duration) {
 	start := time.Now()
 	c.Leader().Put("key", "new")
 	for client, done := range queries {
@@ -68,7 +68,7 @@ func expectDelivery(c *Cluster, queries map[*Node]<-chan Answer, limit time.Dura
 }
 
 func TestStreamsSpreadOverServers(t *testing.T) {
-	runWithStreams(t, func(c *Cluster, queries map[*Node]<-chan Answer) { expectDelivery(c, queries, 20*time.Millisecond) })
+	runWithStreams(t, func(c *Cluster, queries map[*Node]<-chan Response) { expectDelivery(c, queries, 20*time.Millisecond) })
 }
 
 func TestStreamsLeaveFailedServer(t *testing.T) {
@@ -76,18 +76,18 @@ func TestStreamsLeaveFailedServer(t *testing.T) {
 		fail         func(*Node)
 		stream, read time.Duration
 	}{
-		"partition": {func(n *Node) { n.cluster.sever(n) }, 8 * time.Second, 3 * time.Second},
+		"partition": {func(n *Node) { n.cluster.cutFromServers(n) }, 8 * time.Second, 3 * time.Second},
 		"crash":     {(*Node).Crash, time.Second, time.Second},
 		"power cut": {(*Node).Kill, 9 * time.Second, 9 * time.Second},
 	} {
 		t.Run(name+"/blocking query", func(t *testing.T) {
-			runWithStreams(t, func(c *Cluster, queries map[*Node]<-chan Answer) {
+			runWithStreams(t, func(c *Cluster, queries map[*Node]<-chan Response) {
 				tc.fail(c.Follower())
 				expectDelivery(c, queries, tc.stream)
 			})
 		})
 		t.Run(name+"/default read", func(t *testing.T) {
-			runWithStreams(t, func(c *Cluster, queries map[*Node]<-chan Answer) {
+			runWithStreams(t, func(c *Cluster, queries map[*Node]<-chan Response) {
 				tc.fail(c.Follower())
 				c.Leader().Put("key", "new")
 				var stalled time.Duration // over all reads, so a client that returns to the failed server is noticed

@@ -18,20 +18,20 @@ import (
 	"lictor/internal/tlsconfig"
 )
 
-// An office hands out certificates in the directory of a cluster.
-type office struct {
+// A certIssuer writes certificates to a cluster's directory.
+type certIssuer struct {
 	*Cluster
 	ca tlsconfig.Pair
 }
 
-func newOffice(c *Cluster) *office {
-	o := &office{Cluster: c}
-	o.authority()
+func newCertIssuer(c *Cluster) *certIssuer {
+	o := &certIssuer{Cluster: c}
+	o.newCA()
 	return o
 }
 
-// authority makes a new authority; what it signs comes with issue.
-func (o *office) authority() {
+// newCA replaces the CA that signs later certificates.
+func (o *certIssuer) newCA() {
 	ca, err := tlsconfig.NewAuthority(tlsconfig.AuthorityOptions{Valid: 1000 * time.Hour})
 	if err != nil {
 		o.Fatal(err)
@@ -39,9 +39,8 @@ func (o *office) authority() {
 	o.ca = ca
 }
 
-// issue writes a certificate for one agent and returns the HCL that names it. Authorities are those whose certificates the
-// agent accepts.
-func (o *office) issue(name, kind, dc string, authorities ...tlsconfig.Pair) string {
+// issue writes an agent's certificate and returns its TLS configuration. The agent trusts the current CA and extraCAs.
+func (o *certIssuer) issue(name, kind, dc string, extraCAs ...tlsconfig.Pair) string {
 	o.Helper()
 	l := tlsconfig.AgentLeaf(kind, dc, "consul")
 	l.Valid = 100 * time.Hour
@@ -50,7 +49,7 @@ func (o *office) issue(name, kind, dc string, authorities ...tlsconfig.Pair) str
 		o.Fatal(err)
 	}
 	var roots []byte
-	for _, ca := range append(authorities, o.ca) {
+	for _, ca := range append(extraCAs, o.ca) {
 		roots = append(roots, ca.Cert...)
 	}
 	for suffix, text := range map[string][]byte{"ca": roots, "cert": pair.Cert, "key": pair.Key} {
@@ -62,7 +61,7 @@ func (o *office) issue(name, kind, dc string, authorities ...tlsconfig.Pair) str
 		verify_incoming = true verify_outgoing = true } internal_rpc { verify_server_hostname = true } }`, filepath.Join(o.dir, name))
 }
 
-func (o *office) open(servers, clients int) {
+func (o *certIssuer) startCluster(servers, clients int) {
 	for i := range servers {
 		name := fmt.Sprintf("s%d", i+1)
 		o.Add(name, true, fmt.Sprintf("bootstrap_expect = %d", servers), o.issue(name, "server", "dc1"))
@@ -74,20 +73,20 @@ func (o *office) open(servers, clients int) {
 	o.Settled()
 }
 
-// A cluster that is encrypted throughout does all that others do, and changes its authority while it works.
+// A cluster with mutual TLS keeps working through a CA rotation.
 func TestEncryptedCluster(t *testing.T) {
 	Run(t, 0, 0, "", func(c *Cluster) {
-		o := newOffice(c)
-		o.open(3, 1)
+		o := newCertIssuer(c)
+		o.startCluster(3, 1)
 		client := c.Node("c1")
 		client.Put("a", "1")
 
 		before := o.ca
-		o.authority()
+		o.newCA()
 		after := o.ca
-		for step, sign := range []tlsconfig.Pair{before, after} { // first all trust both, then the new one signs
+		for step, signer := range []tlsconfig.Pair{before, after} { // first all agents trust both CAs, then the new CA signs
 			for _, n := range c.Running() {
-				o.ca = sign
+				o.ca = signer
 				kind := "client"
 				if n.Server {
 					kind = "server"
@@ -108,23 +107,23 @@ func TestEncryptedCluster(t *testing.T) {
 	})
 }
 
-// Who has no certificate of this datacenter's servers does not become one of them, though gossip lets it in.
+// An agent without a server certificate of this datacenter cannot join Raft, although gossip admits it.
 func TestNoServerWithoutItsCertificate(t *testing.T) {
 	Run(t, 0, 0, "", func(c *Cluster) {
-		o := newOffice(c)
-		o.open(3, 0)
+		o := newCertIssuer(c)
+		o.startCluster(3, 0)
 		c.Leader().Put("a", "1")
-		client, elsewhere := o.issue("x1", "client", "dc1"), o.issue("x2", "server", "dc2")
+		client, otherDC := o.issue("x1", "client", "dc1"), o.issue("x2", "server", "dc2")
 		own := o.ca
-		o.authority()
+		o.newCA()
 		forged := o.issue("x3", "server", "dc1", own)
 		o.ca = own
-		for i, hcl := range []string{client, elsewhere, forged, ""} {
+		for i, hcl := range []string{client, otherDC, forged, ""} {
 			name := fmt.Sprintf("x%d", i+1)
 			x := c.Add(name, true, "bootstrap_expect = 3", hcl)
 			c.Sleep(time.Minute)
 			if a := x.Ask("GET", "/v1/kv/a?raw&stale", ""); a.Body == "1" {
-				t.Errorf("%s has got the state", name)
+				t.Errorf("%s received the replicated state", name)
 			}
 			if x.Leads() {
 				t.Errorf("%s leads", name)
@@ -137,11 +136,10 @@ func TestNoServerWithoutItsCertificate(t *testing.T) {
 	})
 }
 
-// A client agent that has nothing but the authority's certificate gets one of its own from the servers, with which it is
-// a client and no server.
-func TestServersGiveCertificates(t *testing.T) {
+// With auto_encrypt, a client agent that has only the CA certificate gets its own certificate from the servers.
+func TestAutoEncrypt(t *testing.T) {
 	Run(t, 0, 0, "", func(c *Cluster) {
-		o := newOffice(c)
+		o := newCertIssuer(c)
 		for i := range 3 {
 			name := fmt.Sprintf("s%d", i+1)
 			o.Add(name, true, "bootstrap_expect = 3 auto_encrypt { allow_tls = true }", o.issue(name, "server", "dc1"))
@@ -165,11 +163,11 @@ func TestServersGiveCertificates(t *testing.T) {
 	})
 }
 
-// A client agent that has nothing but the authority's certificate, the address of a server and a token that introduces it
-// becomes a member of a cluster whose gossip is encrypted, and comes back with what it has kept.
-func TestServersIntroduceAgents(t *testing.T) {
+// With auto_config, a client agent that has only the CA certificate, a server address and an intro token joins a cluster with
+// gossip encryption. It restarts from the persisted configuration.
+func TestAutoConfig(t *testing.T) {
 	Run(t, 0, 0, "", func(c *Cluster) {
-		o := newOffice(c)
+		o := newCertIssuer(c)
 		secret, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 		if err != nil {
 			t.Fatal(err)
@@ -207,9 +205,9 @@ func TestServersIntroduceAgents(t *testing.T) {
 		client.PutAgain("a", "2")
 		client.Quit()
 
-		err = c.plan("c2", false, hcl(token("c1"))).try()
+		err = c.newNode("c2", false, hcl(token("c1"))).tryStart()
 		if err == nil || !strings.Contains(err.Error(), "the intro token is not valid for this agent") {
-			t.Errorf("with a token for another: %v", err)
+			t.Errorf("with another node's intro token: %v", err)
 		}
 	})
 }

@@ -83,7 +83,7 @@ const watchedInstance = `{"Node": "N", "Address": "10.9.0.1", "TaggedAddresses":
 	"Check": {"CheckID": "c", "Name": "c", "ServiceID": "web/1", "Status": "passing"}}`
 
 func TestWatchStreamACLs(t *testing.T) {
-	Run(t, 2, 1, closed, func(c *Cluster) {
+	Run(t, 2, 1, aclDenyConfig, func(c *Cluster) {
 		leader := c.Leader()
 		leader.PutAgain("a", "1")
 		writeForWatch(leader, "PUT", "/v1/catalog/register", watchedInstance)

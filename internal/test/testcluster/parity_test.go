@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// furnish fills the catalog, the keys and the sessions with something of every kind.
-func furnish(t *testing.T, n *Node) {
+// populate writes sample catalog entries, keys, sessions, coordinates and prepared queries.
+func populate(t *testing.T, n *Node) {
 	t.Helper()
 	for _, w := range []struct{ path, body string }{
 		{"/v1/catalog/register", `{"Node": "ext", "Address": "10.9.9.9", "TaggedAddresses": {"wan": "1.2.3.4"}, "NodeMeta": {"a": "b"},
@@ -38,8 +38,8 @@ func furnish(t *testing.T, n *Node) {
 	}
 }
 
-// reads are one of every kind of read.
-var reads = []string{
+// readPaths covers every kind of read.
+var readPaths = []string{
 	"/v1/catalog/datacenters", "/v1/catalog/nodes", "/v1/catalog/nodes?near=ext", "/v1/catalog/nodes?node-meta=a:b", "/v1/catalog/nodes?filter=Address==%2210.9.9.9%22",
 	"/v1/catalog/nodes?filter=nonsense", "/v1/catalog/services", "/v1/catalog/services?node-meta=a:b", "/v1/catalog/service/web", "/v1/catalog/service/web?tag=v1",
 	"/v1/catalog/service/none", "/v1/catalog/connect/web", "/v1/catalog/node/ext", "/v1/catalog/node/none", "/v1/catalog/node-services/ext",
@@ -54,42 +54,41 @@ var reads = []string{
 	"/v1/query/none/explain", "/v1/query/adf4238a-882b-9ddc-4a9d-5b6758e4159e", "/v1/query/nonsense", "/v1/query/q/execute?dc=elsewhere", "/v1/query/q/execute?near=bare&connect=true",
 }
 
-// differ lists headers that tell who answered, and contact what tells it in a body.
+// These headers and this body field depend on the responding agent.
 var (
-	differ  = []string{"X-Consul-Lastcontact", "Date", "Content-Length"}
-	contact = regexp.MustCompile(`"LastContact":\d+`)
+	volatileHeaders  = []string{"X-Consul-Lastcontact", "Date", "Content-Length"}
+	lastContactField = regexp.MustCompile(`"LastContact":\d+`)
 )
 
-// What an agent answers does not depend on which agent it is.
-func TestAllAgentsAnswerAlike(t *testing.T) {
+func TestAllAgentsReturnSameResponses(t *testing.T) {
 	Run(t, 3, 1, "", func(c *Cluster) {
-		furnish(t, c.Node("s1"))
+		populate(t, c.Node("s1"))
 		leader := c.Leader()
 		for _, mode := range []string{"", "consistent", "stale", "cached"} {
-			for _, path := range reads {
+			for _, path := range readPaths {
 				url := path
 				if mode != "" {
 					url += map[bool]string{true: "&", false: "?"}[strings.Contains(path, "?")] + mode
 				}
 				for _, n := range []*Node{c.Follower(), c.Node("c1")} {
-					c.alike(leader, n, url)
+					c.expectSameResponse(leader, n, url)
 				}
 			}
 		}
 	})
 }
 
-// alike waits until two agents answer the same, which takes a moment where stale answers are allowed.
-func (c *Cluster) alike(a, b *Node, url string) {
+// expectSameResponse retries until two agents return the same response, because stale reads may lag.
+func (c *Cluster) expectSameResponse(a, b *Node, url string) {
 	c.Helper()
-	var want, got Answer
+	var want, got Response
 	for range 40 {
 		want, got = a.Ask("GET", url, ""), b.Ask("GET", url, "")
-		for _, answer := range []*Answer{&want, &got} {
-			for _, h := range differ {
-				answer.Header.Del(h)
+		for _, resp := range []*Response{&want, &got} {
+			for _, h := range volatileHeaders {
+				resp.Header.Del(h)
 			}
-			answer.Body = contact.ReplaceAllString(answer.Body, "")
+			resp.Body = lastContactField.ReplaceAllString(resp.Body, "")
 		}
 		if want.Status == got.Status && want.Body == got.Body && maps.EqualFunc(want.Header, got.Header, slices.Equal) {
 			return

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// modes are the consistency modes that promise the newest state.
-var modes = []string{"", "consistent"}
+// freshModes are the consistency modes that return the latest state.
+var freshModes = []string{"", "consistent"}
 
 func TestWritesAndReadsEverywhere(t *testing.T) {
 	Run(t, 3, 2, "", func(c *Cluster) {
@@ -19,7 +19,7 @@ func TestWritesAndReadsEverywhere(t *testing.T) {
 			key := fmt.Sprintf("k%d", i)
 			n.Put(key, n.Name)
 			for _, reader := range c.Running() {
-				for _, mode := range modes {
+				for _, mode := range freshModes {
 					if v, err := reader.Value(key, mode); v != n.Name || err != nil {
 						t.Errorf("%s wrote, %s reads %q, %v with mode %q", n.Name, reader.Name, v, err, mode)
 					}
@@ -29,8 +29,8 @@ func TestWritesAndReadsEverywhere(t *testing.T) {
 	})
 }
 
-// A stale answer that would be older than the reader bears is as fresh as a default one, and says so.
-func TestWhatIsTooStaleIsRefreshed(t *testing.T) {
+// A stale read that would exceed max_stale is served as a default read, and the response header says so.
+func TestMaxStaleFallsBackToLeader(t *testing.T) {
 	Run(t, 3, 0, "", func(c *Cluster) {
 		f := c.Follower()
 		for limit, want := range map[string]string{"1m": "stale", "1ns": "leader"} {
@@ -47,20 +47,20 @@ func TestLeaderCutOff(t *testing.T) {
 		old := c.Leader()
 		old.Put("a", "1")
 		c.Cut(old)
-		begun := time.Now()
+		start := time.Now()
 		c.Eventually("the others have a leader", func() bool {
 			return slices.ContainsFunc(c.Running(), func(n *Node) bool { return n != old && n.Leads() })
 		})
-		t.Logf("a new leader after %s", time.Since(begun))
+		t.Logf("a new leader after %s", time.Since(start))
 		c.Node("c1").PutAgain("a", "2")
 		c.Eventually("the old leader steps down", func() bool { return !old.Leads() })
-		for _, mode := range modes {
+		for _, mode := range freshModes {
 			if v, err := old.Value("a", mode); err == nil {
 				t.Errorf("the side without a quorum answers %q with mode %q", v, mode)
 			}
 		}
 		if a := old.Ask("PUT", "/v1/kv/b", "x"); a.OK() || !strings.Contains(a.Body, "No cluster leader") {
-			t.Errorf("the side without a quorum takes a write: %d %s", a.Status, a.Body)
+			t.Errorf("the side without a quorum accepted a write: %d %s", a.Status, a.Body)
 		}
 		if a := old.Ask("GET", "/v1/kv/a?raw&stale", ""); a.Body != "1" || a.Header.Get("X-Consul-Knownleader") != "false" {
 			t.Errorf("stale: %q, known leader: %s", a.Body, a.Header.Get("X-Consul-Knownleader"))
@@ -90,19 +90,19 @@ func TestClientFailsOver(t *testing.T) {
 	})
 }
 
-// A client agent that does not reach one server, which others do reach, goes on with the others.
-func TestAServerThatOnlyOthersReach(t *testing.T) {
+// A client agent that cannot reach one healthy server uses the others.
+func TestClientAvoidsUnreachableServer(t *testing.T) {
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
-		for _, silent := range c.Running()[:3] {
-			c.Net.Cut(client.Addr, silent.Addr)
+		for _, unreachable := range c.Running()[:3] {
+			c.Net.Cut(client.Addr, unreachable.Addr)
 			for _, r := range []struct{ method, path string }{{"GET", "/v1/kv/none"}, {"GET", "/v1/kv/none?stale"}, {"PUT", "/v1/kv/a"}} {
 				want := http.StatusOK
 				if r.method == "GET" {
 					want = http.StatusNotFound
 				}
-				if failed := client.impatient(60, r.method, r.path, want); failed > 3 {
-					t.Errorf("without %s %d of 60 fail: %s %s", silent.Name, failed, r.method, r.path)
+				if failed := client.countFailures(60, r.method, r.path, want); failed > 3 {
+					t.Errorf("without %s %d of 60 fail: %s %s", unreachable.Name, failed, r.method, r.path)
 				}
 			}
 			c.Net.HealAll()
@@ -111,16 +111,16 @@ func TestAServerThatOnlyOthersReach(t *testing.T) {
 	})
 }
 
-// A server that the others do not reach has no leader. Who reaches all of them goes on with the others.
-func TestAServerWithoutALeaderIsLeft(t *testing.T) {
+// A client agent avoids a server that is partitioned from its peers.
+func TestClientAvoidsLeaderlessServer(t *testing.T) {
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
-		for _, alone := range c.servers() {
-			c.sever(alone)
+		for _, isolated := range c.servers() {
+			c.cutFromServers(isolated)
 			c.Sleep(30 * time.Second)
 			for _, method := range []string{"PUT", "GET"} {
-				if failed := client.impatient(60, method, "/v1/kv/a", http.StatusOK); failed > 0 {
-					t.Errorf("%s is alone, and %d of 60 requests fail: %s", alone.Name, failed, method)
+				if failed := client.countFailures(60, method, "/v1/kv/a", http.StatusOK); failed > 0 {
+					t.Errorf("with %s isolated, %d of 60 requests failed: %s", isolated.Name, failed, method)
 				}
 			}
 			c.Net.HealAll()
@@ -129,8 +129,8 @@ func TestAServerWithoutALeaderIsLeft(t *testing.T) {
 	})
 }
 
-// Servers of a datacenter that is to be alone do without the WAN pool.
-func TestAClusterWithoutAWANPool(t *testing.T) {
+// A single datacenter works with the WAN pool disabled.
+func TestClusterWithoutWANPool(t *testing.T) {
 	Run(t, 3, 1, `ports { serf_wan = -1 }`, func(c *Cluster) {
 		c.Node("c1").Put("k", "v")
 		if a := c.Node("c1").Ask("GET", "/v1/kv/k?dc=dc2", ""); a.OK() || !strings.Contains(a.Body, "No path to datacenter") {
@@ -155,7 +155,7 @@ func TestRollingRestart(t *testing.T) {
 	})
 }
 
-func TestServersComeBackElsewhere(t *testing.T) {
+func TestServersRestartAtNewAddresses(t *testing.T) {
 	Run(t, 3, 0, "", func(c *Cluster) {
 		c.Leader().Put("a", "1")
 		for _, n := range c.Running() {
@@ -180,7 +180,7 @@ func TestServerReplaced(t *testing.T) {
 		dead := c.Follower()
 		dead.Kill()
 		c.Add("s4", true)
-		c.Eventually("the new server has the vote of the dead one", func() bool {
+		c.Eventually("the new server replaces the dead voter", func() bool {
 			v := c.Voters()
 			return len(v) == 3 && slices.Contains(v, "s4") && !slices.Contains(v, dead.Name)
 		})
@@ -191,12 +191,12 @@ func TestGrowAndShrink(t *testing.T) {
 	Run(t, 3, 1, `autopilot { server_stabilization_time = "1s" }`, func(c *Cluster) {
 		c.Add("s4", true)
 		c.Add("s5", true)
-		c.Eventually("five vote", func() bool { return len(c.Voters()) == 5 })
+		c.Eventually("there are five voters", func() bool { return len(c.Voters()) == 5 })
 		for range 2 {
 			c.Leader().Quit()
 			c.Node("c1").PutAgain("a", "x")
 		}
-		c.Eventually("three vote", func() bool { return len(c.Voters()) == 3 })
+		c.Eventually("there are three voters", func() bool { return len(c.Voters()) == 3 })
 	})
 }
 
@@ -206,7 +206,7 @@ func TestLossyNodeStaysAlive(t *testing.T) {
 		leader := c.Leader()
 		for range 60 {
 			c.Sleep(5 * time.Second)
-			if !leader.sees(c.Running()) {
+			if !leader.seesAlive(c.Running()) {
 				t.Fatal("a node that loses 30% of its packets was declared dead")
 			}
 		}
@@ -227,18 +227,18 @@ func TestOtherClusterIsRefused(t *testing.T) {
 	})
 }
 
-func TestUnequalExpectations(t *testing.T) {
+func TestMismatchedBootstrapExpect(t *testing.T) {
 	Run(t, 0, 0, "", func(c *Cluster) {
 		c.Add("s1", true, "bootstrap_expect = 3")
 		c.Add("s2", true, "bootstrap_expect = 2")
 		c.Add("s3", true, "read_replica = true") // it does not count
 		c.Sleep(time.Minute)
 		if c.leader() != nil {
-			t.Error("servers that expect different numbers have made a cluster")
+			t.Error("servers with different bootstrap_expect values formed a cluster")
 		}
 		for name, want := range map[string]string{"s1": "server s2 has bootstrap_expect = 2, but this server has 3", "s2": "server s1 has bootstrap_expect = 3, but this server has 2"} {
 			if log := c.Node(name).log.String(); strings.Count(log, want) != 1 {
-				t.Errorf("the log of %s does not say once: %s\n%s", name, want, log)
+				t.Errorf("the log of %s should contain exactly once: %s\n%s", name, want, log)
 			}
 		}
 		a := c.Node("s1").Ask("GET", "/v1/kv/a", "")
@@ -248,8 +248,8 @@ func TestUnequalExpectations(t *testing.T) {
 	})
 }
 
-// The server that begins a cluster stands for election at once, and not after a heartbeat time-out, of 5 to 10 s here.
-func TestANewClusterHasALeaderSoon(t *testing.T) {
+// The bootstrapping server starts an election immediately, not after the heartbeat timeout (5 to 10 s here).
+func TestNewClusterElectsLeaderPromptly(t *testing.T) {
 	Run(t, 0, 0, "performance { raft_multiplier = 5 }", func(c *Cluster) {
 		for i := range 3 {
 			c.Add(fmt.Sprintf("s%d", i+1), true, "bootstrap_expect = 3")
@@ -261,25 +261,25 @@ func TestANewClusterHasALeaderSoon(t *testing.T) {
 	})
 }
 
-// Of more servers than are expected exactly one begins a cluster, and all come to it.
+// With more servers than bootstrap_expect, exactly one bootstraps and all become voters.
 func TestMoreServersThanExpected(t *testing.T) {
 	Run(t, 0, 0, `autopilot { server_stabilization_time = "1s" }`, func(c *Cluster) {
 		for i := range 5 {
 			c.Add(fmt.Sprintf("s%d", i+1), true, "bootstrap_expect = 3")
 		}
 		c.Settled()
-		c.Eventually("all have a vote", func() bool { return len(c.Voters()) == 5 })
-		begun := 0
+		c.Eventually("all servers are voters", func() bool { return len(c.Voters()) == 5 })
+		bootstraps := 0
 		for _, n := range c.all {
-			begun += strings.Count(n.log.String(), "found the expected servers, bootstrapping the cluster")
+			bootstraps += strings.Count(n.log.String(), "found the expected servers, bootstrapping the cluster")
 		}
-		if begun != 1 {
-			t.Errorf("%d servers have begun a cluster", begun)
+		if bootstraps != 1 {
+			t.Errorf("%d servers bootstrapped a cluster", bootstraps)
 		}
 	})
 }
 
-func TestEventsReachEverybody(t *testing.T) {
+func TestEventsReachMatchingNodes(t *testing.T) {
 	Run(t, 3, 2, "", func(c *Cluster) {
 		if a := c.Node("c1").Ask("PUT", "/v1/event/fire/deploy?node=^s", "now"); !a.OK() {
 			t.Fatalf("%d %s", a.Status, a.Body)
@@ -293,25 +293,25 @@ func TestEventsReachEverybody(t *testing.T) {
 	})
 }
 
-// Blocking queries bear a change of the leader, and see what is written after it.
-func TestBlockingQueryBearsAFailover(t *testing.T) {
+// A blocking query survives a leader change and returns the next write.
+func TestBlockingQuerySurvivesLeaderChange(t *testing.T) {
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
 		client.Put("a", "1")
 		index := client.Ask("GET", "/v1/kv/a", "").Header.Get("X-Consul-Index")
-		answer := make(chan Answer, 1)
-		go func() { answer <- client.Ask("GET", "/v1/kv/a?raw&wait=25s&index="+index, "") }()
+		done := make(chan Response, 1)
+		go func() { done <- client.Ask("GET", "/v1/kv/a?raw&wait=25s&index="+index, "") }()
 		c.Sleep(time.Second)
 		c.Leader().Crash()
 		c.Sleep(3 * time.Second)
 		client.PutAgain("a", "2")
-		if a := <-answer; a.Body != "2" {
+		if a := <-done; a.Body != "2" {
 			t.Errorf("%d %s", a.Status, a.Body)
 		}
 	})
 }
 
-// A service of a client agent is found, and goes when its agent does.
+// A client agent's service is discoverable only while the agent is alive.
 func TestServicesOfClients(t *testing.T) {
 	Run(t, 3, 2, "", func(c *Cluster) {
 		for _, name := range []string{"c1", "c2"} {
@@ -326,14 +326,14 @@ func TestServicesOfClients(t *testing.T) {
 		c.Node("c2").Kill()
 		c.Eventually("the dead one is not found", func() bool { return found() == 1 })
 		c.Node("c2").Start()
-		c.Eventually("it is back", func() bool { return found() == 2 })
+		c.Eventually("the restarted instance is found", func() bool { return found() == 2 })
 		c.Node("c2").Quit()
-		c.Eventually("it has left the catalog", func() bool { return !strings.Contains(c.Node("s1").Get("/v1/catalog/nodes"), `"Node":"c2"`) })
+		c.Eventually("the node is deregistered", func() bool { return !strings.Contains(c.Node("s1").Get("/v1/catalog/nodes"), `"Node":"c2"`) })
 	})
 }
 
-// What Consul documents an agent to keep is still answered while the servers are away, with its age.
-func TestWhatAgentsKeepOutlivesTheServers(t *testing.T) {
+// The endpoints that Consul documents as agent-cached are served while the servers are down, with an Age header.
+func TestAgentCacheServesDuringServerOutage(t *testing.T) {
 	Run(t, 1, 1, "", func(c *Cluster) {
 		client, server := c.Node("c1"), c.Node("s1")
 		if a := client.Ask("POST", "/v1/query", `{"Name": "q", "Service": {"Service": "consul"}}`); !a.OK() {
@@ -350,9 +350,9 @@ func TestWhatAgentsKeepOutlivesTheServers(t *testing.T) {
 		server.Kill()
 		c.Sleep(time.Minute)
 		for _, path := range paths {
-			begun := time.Now()
+			start := time.Now()
 			a := client.Ask("GET", path, "")
-			if took := time.Since(begun); !a.OK() || took > time.Millisecond || !strings.Contains(path, "/query/") && a.Body != before[path] {
+			if took := time.Since(start); !a.OK() || took > time.Millisecond || !strings.Contains(path, "/query/") && a.Body != before[path] {
 				t.Errorf("%s without servers: %d %.200s after %s", path, a.Status, a.Body, took)
 			}
 			if age, _ := strconv.Atoi(a.Header.Get("Age")); strings.HasSuffix(path, "cached") && (age < 50 || age > 70) {
