@@ -65,7 +65,7 @@ func corrupt(c *testcluster.Cluster, n *testcluster.Node, foreign bool) {
 	awaitLocalValue(c, n, "good")
 	n.Get("/v1/snapshot?stale")
 	n.Shutdown()
-	dirs := must(filepath.Glob(filepath.Join(n.DataDir(), "raft", "snapshots", "*")))
+	dirs := must(filepath.Glob(filepath.Join(n.Cfg.DataDir(), "raft", "snapshots", "*")))
 	for _, dir := range dirs {
 		content := bytes.ReplaceAll(must(os.ReadFile(filepath.Join(dir, "state.bin"))), []byte("good"), []byte("evil"))
 		var meta map[string]any

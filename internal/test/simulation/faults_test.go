@@ -188,7 +188,7 @@ func (s *simulation) leave(n *node) {
 func (s *simulation) replaceServer(n *node) {
 	s.leave(n)
 	wipe := s.history.begin(n.process.Load(), event{action: write, dc: n.Name, key: "api"})
-	if err := os.RemoveAll(n.DataDir()); err != nil {
+	if err := os.RemoveAll(n.Cfg.DataDir()); err != nil {
 		s.Fatal(err)
 	}
 	s.history.end(wipe, succeeded)
