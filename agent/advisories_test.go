@@ -37,7 +37,7 @@ var advisories = []struct {
 	{12, "a raw value is not served as HTML", []string{"advisories_test.go TestAdvisories"}},
 	{13, "responses contain no keys or tokens", []string{"advisories_test.go TestAdvisories"}},
 	{14, "every request is audited", []string{"auditing_test.go TestAdvisory14EveryPathHasARecord"}},
-	{15, "adding a deny intention never allows more", []string{"../internal/mesh/configentry/intention_test.go TestADenialMoreNeverWidens"}},
+	{15, "adding a deny intention never allows more", []string{"../internal/mesh/configentry/intention_test.go TestAddingDenyNeverAllowsMore"}},
 	{16, "Raft and server RPCs require a server certificate", []string{"tls_test.go TestServerOnlyRPCs", "../internal/tlsconfig/tlsconfig_test.go TestIntermediates"}},
 	{17, "a transaction needs the permissions of its operations", []string{"advisories_test.go TestAdvisory17TransactionsCheckACLs"}},
 	{18, "no privilege escalation", []string{"advisories_test.go TestAdvisory18NoPrivilegeEscalation"}},

@@ -36,10 +36,10 @@ func admit(name string, c Content) error {
 	if c, ok := c.(strictContent); ok {
 		return c.normalize(name, true)
 	}
-	return c.settle(name)
+	return c.canonicalize(name)
 }
 
-// admit validates the L7 permissions of the source at index i. Source.settle reports null values.
+// admit validates the L7 permissions of the source at index i. Source.canonicalize reports null values.
 func (s *Source) admit(i int) error {
 	if s == nil {
 		return nil
@@ -49,11 +49,11 @@ func (s *Source) admit(i int) error {
 			return nil
 		}
 		if p.HTTP == nil {
-			return refuse("Sources[%d].Permissions[%d].HTTP is required", i, j)
+			return invalidf("Sources[%d].Permissions[%d].HTTP is required", i, j)
 		}
 		for _, m := range p.HTTP.Methods {
 			if m = strings.ToUpper(m); !isHTTPMethod(m) {
-				return refuse("Sources[%d].Permissions[%d].HTTP.Methods contains an invalid method %q", i, j, m)
+				return invalidf("Sources[%d].Permissions[%d].HTTP.Methods contains an invalid method %q", i, j, m)
 			}
 		}
 	}
@@ -65,7 +65,7 @@ func (c *ChangeIntention) admit(tx *state.Tx, source *Source) error {
 	if err := admitRegexps(&Intentions{Sources: []*Source{source}}); err != nil {
 		return err
 	}
-	if err := (&sight{tx: tx}).issuers(&Intentions{Sources: []*Source{source}}); err != nil {
+	if err := (&entryView{tx: tx}).checkJWTProviders(&Intentions{Sources: []*Source{source}}); err != nil {
 		return err
 	}
 	e, at, err := c.find(tx, source)
@@ -91,7 +91,7 @@ func (c *ChangeIntention) admit(tx *state.Tx, source *Source) error {
 // of the intention it replaces, stored[at].
 func admitMeta(e *Entry, stored []*Intention, at int, meta map[string]string) error {
 	if e == nil {
-		return refuse("Meta must not be specified")
+		return invalidf("Meta must not be specified")
 	}
 	c, err := e.Content()
 	if err != nil {
@@ -100,22 +100,22 @@ func admitMeta(e *Entry, stored []*Intention, at int, meta map[string]string) er
 	if maps.Equal(meta, c.(*Intentions).Meta) || at >= 0 && maps.Equal(meta, stored[at].Meta) {
 		return nil
 	}
-	return refuse("Meta must not be specified, or should be unchanged during an update.")
+	return invalidf("Meta must not be specified, or should be unchanged during an update.")
 }
 
 // admitChange rejects a write or deletion that breaks a discovery chain. If an affected chain is already broken, only the
 // rules of Apply count, so that stored entries never block their own repair.
-func (s *sight) admitChange(changed *Entry) error {
+func (s *entryView) admitChange(changed *Entry) error {
 	s.strict = true
-	err := s.agree(changed)
-	if err != nil && (&sight{tx: s.tx, strict: true}).agree(changed) != nil {
+	err := s.checkConsistency(changed)
+	if err != nil && (&entryView{tx: s.tx, strict: true}).checkConsistency(changed) != nil {
 		return nil
 	}
 	return err
 }
 
 // splitCycle rejects a splitter whose splits lead back to it through other splitters.
-func (s *sight) splitCycle(name string, splitter *Splitter) error {
+func (s *entryView) splitCycle(name string, splitter *Splitter) error {
 	seen := map[string]bool{}
 	for queue := []*Splitter{splitter}; len(queue) > 0; queue = queue[1:] {
 		for _, split := range queue[0].Splits {
@@ -127,7 +127,7 @@ func (s *sight) splitCycle(name string, splitter *Splitter) error {
 					queue = append(queue, next)
 				}
 			case queue[0] != splitter:
-				return refuse("detected circular splits: the splits of %q lead back to it", name)
+				return invalidf("detected circular splits: the splits of %q lead back to it", name)
 			}
 		}
 	}

@@ -108,7 +108,7 @@ func TestProtocolKeyIgnoresCase(t *testing.T) {
 	}
 	s.mustWrite(t, router)
 	l7 := Intention{SourceName: "a", DestinationName: "web", Permissions: []*PermissionToCall{{Action: Allow, HTTP: &HTTPPermission{PathPrefix: "/"}}}}
-	if err := s.intend(t, UpsertIntention, l7); err != "" {
+	if err := s.writeIntention(t, UpsertIntention, l7); err != "" {
 		t.Error(err)
 	}
 }
@@ -131,7 +131,7 @@ func TestUpsertIntentionValidation(t *testing.T) {
 		{UpsertIntention, i, ""},
 		{UpsertIntention, l7, `Sources[1].Permissions[0].HTTP.Methods contains an invalid method "TAKE"`},
 	} {
-		if got := s.intend(t, c.verb, c.i); got != c.want {
+		if got := s.writeIntention(t, c.verb, c.i); got != c.want {
 			t.Errorf("got %q, want %q", got, c.want)
 		}
 	}

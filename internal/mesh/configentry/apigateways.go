@@ -9,21 +9,21 @@ import (
 	"time"
 )
 
-// A Gateway is the content of api-gateway: on which ports a gateway listens. Which routes it serves they say themselves.
+// A Gateway is the content of an api-gateway entry. It defines listeners; routes attach themselves to them.
 type Gateway struct {
 	Listeners []APIListener
 	Status    Status
 	Meta      map[string]string `json:",omitempty"`
 }
 
-// A BoundGateway is the content of bound-api-gateway: what servers make of a gateway and its routes.
+// A BoundGateway is the content of a bound-api-gateway entry, which servers derive from a gateway and its routes.
 type BoundGateway struct {
 	Listeners []BoundListener
 	Services  map[string]any    `json:",omitempty"`
 	Meta      map[string]string `json:",omitempty"`
 }
 
-// HTTPRoutes are the content of http-route.
+// HTTPRoutes is the content of an http-route entry.
 type HTTPRoutes struct {
 	Parents   []Reference
 	Rules     []HTTPRule
@@ -32,7 +32,7 @@ type HTTPRoutes struct {
 	Meta      map[string]string `json:",omitempty"`
 }
 
-// TCPRoutes are the content of tcp-route.
+// TCPRoutes is the content of a tcp-route entry.
 type TCPRoutes struct {
 	Parents  []Reference
 	Services []TCPService
@@ -40,23 +40,23 @@ type TCPRoutes struct {
 	Meta     map[string]string `json:",omitempty"`
 }
 
-// A Certificate is the content of inline-certificate.
+// A Certificate is the content of an inline-certificate entry.
 type Certificate struct {
 	Certificate string
 	PrivateKey  string
 	Meta        map[string]string `json:",omitempty"`
 }
 
-// A CertificateFile is the content of file-system-certificate: where the gateway itself finds it.
+// A CertificateFile is the content of a file-system-certificate entry. Its fields are paths on the gateway's host.
 type CertificateFile struct {
 	Certificate string
 	PrivateKey  string
 	Meta        map[string]string `json:",omitempty"`
 }
 
-// The parts of these entries, by the names that clients know.
+// Nested types of the API gateway entries. Field names are part of the HTTP API.
 type (
-	// APIListener is a port of a gateway.
+	// APIListener is a listener of an API gateway.
 	APIListener struct {
 		Name                string
 		Hostname            string
@@ -67,14 +67,14 @@ type (
 		Override            *APIPolicy `json:",omitempty"`
 		Default             *APIPolicy `json:",omitempty"`
 	}
-	// APITLS says how a listener speaks TLS.
+	// APITLS is a listener's TLS configuration.
 	APITLS struct {
 		Certificates []Reference
 		MaxVersion   string   `alias:"tls_max_version" cli:"omitempty"`
 		MinVersion   string   `alias:"tls_min_version" cli:"omitempty"`
 		CipherSuites []string `cli:"omitempty"`
 	}
-	// APIPolicy says which tokens requests must have.
+	// APIPolicy is a listener's JWT policy.
 	APIPolicy struct {
 		JWT *JWTRequirement `json:",omitempty"`
 	}
@@ -84,11 +84,11 @@ type (
 		Name        string
 		SectionName string
 	}
-	// Status is how a gateway or route was found to be.
+	// Status is the reconciliation status of a gateway or route.
 	Status struct {
 		Conditions []Condition
 	}
-	// Condition is one finding.
+	// Condition is one part of a Status.
 	Condition struct {
 		Type               string
 		Status             string
@@ -97,20 +97,20 @@ type (
 		Resource           *Reference
 		LastTransitionTime *time.Time
 	}
-	// BoundListener is a listener with what was found for it.
+	// BoundListener is a listener with its bound routes and certificates.
 	BoundListener struct {
 		Name         string
 		Routes       []Reference
 		Certificates []Reference
 	}
-	// HTTPRule is where requests go that match.
+	// HTTPRule routes matching requests to services.
 	HTTPRule struct {
 		Filters         HTTPFilters
 		ResponseFilters ResponseFilters
 		Matches         []RuleMatch
 		Services        []HTTPService
 	}
-	// HTTPFilters change requests.
+	// HTTPFilters modify requests.
 	HTTPFilters struct {
 		Headers       []HeaderFilter
 		URLRewrite    *URLRewrite    `json:",omitempty" cli:"always"`
@@ -118,71 +118,71 @@ type (
 		TimeoutFilter *TimeoutFilter `json:",omitempty" cli:"always"`
 		JWT           *APIPolicyJWT  `json:",omitempty" cli:"always"`
 	}
-	// APIPolicyJWT says which tokens requests must have.
+	// APIPolicyJWT is the JWT requirement of a rule or service.
 	APIPolicyJWT = JWTRequirement
-	// ResponseFilters change answers.
+	// ResponseFilters modify responses.
 	ResponseFilters struct {
 		Headers []HeaderFilter
 	}
-	// HeaderFilter changes headers.
+	// HeaderFilter adds, removes and sets headers.
 	HeaderFilter struct {
 		Add    map[string]string
 		Remove []string
 		Set    map[string]string
 	}
-	// URLRewrite changes the path.
+	// URLRewrite rewrites the request path.
 	URLRewrite struct {
 		Path string
 	}
-	// RetryFilter says when a request is sent again.
+	// RetryFilter is a retry policy.
 	RetryFilter struct {
 		NumRetries            uint32
 		RetryOn               []string
 		RetryOnStatusCodes    []uint32
 		RetryOnConnectFailure bool
 	}
-	// TimeoutFilter bounds the time of a request.
+	// TimeoutFilter sets request timeouts.
 	TimeoutFilter struct {
 		RequestTimeout Nanoseconds
 		IdleTimeout    Nanoseconds
 	}
-	// RuleMatch is what a request has to be like.
+	// RuleMatch selects the requests that a rule applies to.
 	RuleMatch struct {
 		Headers []TypedMatch
 		Method  string
 		Path    TypedPath
 		Query   []TypedMatch
 	}
-	// TypedMatch compares what has a name.
+	// TypedMatch matches a header or query parameter.
 	TypedMatch struct {
 		Match string
 		Name  string
 		Value string
 	}
-	// TypedPath compares the path.
+	// TypedPath matches the request path.
 	TypedPath struct {
 		Match string
 		Value string
 	}
-	// HTTPService is a service with its share.
+	// HTTPService is a weighted backend of a rule.
 	HTTPService struct {
 		Name            string
 		Weight          int
 		Filters         HTTPFilters
 		ResponseFilters ResponseFilters
 	}
-	// TCPService is a service.
+	// TCPService is the backend of a TCP route.
 	TCPService struct {
 		Name string
 	}
 )
 
-func (g *Gateway) settle(name string) error {
+func (g *Gateway) canonicalize(name string) error {
 	if name == "" {
 		return errNoName
 	}
 	if len(g.Listeners) == 0 {
-		return refuse("Listeners must not be empty")
+		return invalidf("Listeners must not be empty")
 	}
 	g.Status = Status{}
 	seen := map[string]bool{}
@@ -191,20 +191,20 @@ func (g *Gateway) settle(name string) error {
 		l.Protocol = strings.ToLower(l.Protocol)
 		switch {
 		case seen[l.Name]:
-			return refuse("multiple listeners with the name %q", l.Name)
+			return invalidf("multiple listeners with the name %q", l.Name)
 		case l.Protocol != "http" && l.Protocol != "tcp":
-			return refuse("unsupported listener protocol %q, must be one of 'tcp', or 'http'", l.Protocol)
+			return invalidf("unsupported listener protocol %q, must be one of 'tcp', or 'http'", l.Protocol)
 		case l.Protocol == "tcp" && l.Hostname != "":
-			return refuse("hostname specification is not supported when using TCP")
+			return invalidf("hostname specification is not supported when using TCP")
 		case l.Port < 1 || l.Port > 65535:
-			return refuse("listener port %d not in the range 1-65535", l.Port)
+			return invalidf("listener port %d not in the range 1-65535", l.Port)
 		case strings.Contains(strings.TrimPrefix(l.Hostname, "*."), "*"):
-			return refuse("host %q must be a valid hostname, a wildcard only as its leftmost label", l.Hostname)
+			return invalidf("host %q must be a valid hostname, a wildcard only as its leftmost label", l.Hostname)
 		}
 		seen[l.Name] = true
 		for _, c := range l.TLS.Certificates {
 			if c.Kind != "" && c.Kind != InlineCertificate && c.Kind != FileCertificate {
-				return refuse("unsupported certificate kind: %q, must be 'inline-certificate' or 'file-system-certificate'", c.Kind)
+				return invalidf("unsupported certificate kind: %q, must be 'inline-certificate' or 'file-system-certificate'", c.Kind)
 			}
 		}
 		if err := validateTLS(l.TLS.MinVersion, l.TLS.MaxVersion); err != nil {
@@ -214,11 +214,11 @@ func (g *Gateway) settle(name string) error {
 	return nil
 }
 
-func (*BoundGateway) settle(string) error {
-	return refuse("bound-api-gateway is read-only: write the api-gateway entry and its routes instead")
+func (*BoundGateway) canonicalize(string) error {
+	return invalidf("bound-api-gateway is read-only: write the api-gateway entry and its routes instead")
 }
 
-func parents(all []Reference) error {
+func canonicalizeParents(all []Reference) error {
 	seen := map[Reference]bool{}
 	for i := range all {
 		p := &all[i]
@@ -226,17 +226,17 @@ func parents(all []Reference) error {
 			p.Kind = APIGateway
 		}
 		if p.Kind != APIGateway {
-			return refuse("unsupported parent kind: %q, must be 'api-gateway'", p.Kind)
+			return invalidf("unsupported parent kind: %q, must be 'api-gateway'", p.Kind)
 		}
 		if seen[*p] {
-			return refuse("route parents must be unique")
+			return invalidf("route parents must be unique")
 		}
 		seen[*p] = true
 	}
 	return nil
 }
 
-// Words that a match of an http-route may have.
+// The valid match types and methods of an http-route.
 var (
 	pathMatches  = []string{"", "exact", "prefix", "regex"}
 	valueMatches = []string{"", "exact", "prefix", "regex", "present", "suffix"}
@@ -256,17 +256,17 @@ func (r *HTTPRoutes) ServiceNames() []string {
 	return names
 }
 
-func (r *HTTPRoutes) settle(name string) error {
+func (r *HTTPRoutes) canonicalize(name string) error {
 	if name == "" {
 		return errNoName
 	}
 	r.Status = Status{}
-	if err := parents(r.Parents); err != nil {
+	if err := canonicalizeParents(r.Parents); err != nil {
 		return err
 	}
 	for _, host := range r.Hostnames {
 		if strings.Contains(strings.TrimPrefix(host, "*."), "*") {
-			return refuse("host %q must not be a wildcard", host)
+			return invalidf("host %q must not be a wildcard", host)
 		}
 	}
 	for i := range r.Rules {
@@ -275,7 +275,7 @@ func (r *HTTPRoutes) settle(name string) error {
 			m := &rule.Matches[j]
 			m.Method = strings.ToUpper(m.Method)
 			if err := m.validate(); err != nil {
-				return refuse("Rule[%d], Match[%d], %v", i, j, err)
+				return invalidf("Rule[%d], Match[%d], %v", i, j, err)
 			}
 		}
 		for j := range rule.Services {
@@ -283,7 +283,7 @@ func (r *HTTPRoutes) settle(name string) error {
 				s.Weight = 1
 			}
 			if rule.Services[j].Name == "" {
-				return refuse("Rule[%d], Service[%d], Name is required", i, j)
+				return invalidf("Rule[%d], Service[%d], Name is required", i, j)
 			}
 		}
 	}
@@ -296,15 +296,15 @@ func (m *RuleMatch) validate() error {
 	}
 	switch {
 	case !slices.Contains(httpMethods, m.Method):
-		return refuse("Method contains an invalid method %q", m.Method)
+		return invalidf("Method contains an invalid method %q", m.Method)
 	case !slices.Contains(pathMatches, m.Path.Match):
-		return refuse("Path match type should be one of exact, prefix or regex, not %q", m.Path.Match)
+		return invalidf("Path match type should be one of exact, prefix or regex, not %q", m.Path.Match)
 	case m.Path.Match != "regex" && !strings.HasPrefix(m.Path.Value, "/"):
-		return refuse("Path doesn't start with '/': %q", m.Path.Value)
+		return invalidf("Path doesn't start with '/': %q", m.Path.Value)
 	}
 	for i, h := range slices.Concat(m.Headers, m.Query) {
 		if h.Name == "" || !slices.Contains(valueMatches, h.Match) {
-			return refuse("header or query %d needs a Name and a match type: exact, prefix, suffix, regex or present", i)
+			return invalidf("header or query %d needs a Name and a match type: exact, prefix, suffix, regex or present", i)
 		}
 	}
 	return nil
@@ -321,45 +321,45 @@ func (r *TCPRoutes) ServiceNames() []string {
 	return names
 }
 
-func (r *TCPRoutes) settle(name string) error {
+func (r *TCPRoutes) canonicalize(name string) error {
 	if name == "" {
 		return errNoName
 	}
 	r.Status = Status{}
 	if len(r.Services) > 1 {
-		return refuse("tcp-route currently only supports one service")
+		return invalidf("tcp-route currently only supports one service")
 	}
-	return parents(r.Parents)
+	return canonicalizeParents(r.Parents)
 }
 
-func (c *Certificate) settle(name string) error {
+func (c *Certificate) canonicalize(name string) error {
 	if name == "" {
 		return errNoName
 	}
 	if block, _ := pem.Decode([]byte(c.PrivateKey)); block == nil {
-		return refuse("failed to parse private key PEM")
+		return invalidf("failed to parse private key PEM")
 	}
 	if block, _ := pem.Decode([]byte(c.Certificate)); block == nil {
-		return refuse("failed to parse certificate PEM")
+		return invalidf("failed to parse certificate PEM")
 	}
 	pair, err := tls.X509KeyPair([]byte(c.Certificate), []byte(c.PrivateKey))
 	if err != nil {
-		return refuse("certificate and private key do not match: %v", err)
+		return invalidf("certificate and private key do not match: %v", err)
 	}
 	if k, ok := pair.PrivateKey.(*rsa.PrivateKey); ok && k.N.BitLen() < 2048 {
-		return refuse("PrivateKey is too short: RSA keys need 2048 bits")
+		return invalidf("PrivateKey is too short: RSA keys need 2048 bits")
 	}
 	return nil
 }
 
-func (c *CertificateFile) settle(name string) error {
+func (c *CertificateFile) canonicalize(name string) error {
 	switch {
 	case name == "":
 		return errNoName
 	case c.Certificate == "":
-		return refuse("certificate path must not be empty")
+		return invalidf("certificate path must not be empty")
 	case c.PrivateKey == "":
-		return refuse("private key path must not be empty")
+		return invalidf("private key path must not be empty")
 	}
 	return nil
 }

@@ -9,46 +9,46 @@ import (
 	"lictor/catalog"
 )
 
-// wildcard stands for all names.
+// wildcard matches any name.
 const wildcard = "*"
 
-// A Router is the content of service-router: where requests to a service go, by what they ask for.
+// A Router is the content of a service-router entry, which routes a service's requests by their HTTP attributes.
 type Router struct {
 	Routes []Route           `json:",omitempty"`
 	Meta   map[string]string `json:",omitempty"`
 }
 
-// A Splitter is the content of service-splitter: how requests to a service are shared out.
+// A Splitter is the content of a service-splitter entry, which divides a service's requests by weight.
 type Splitter struct {
 	Splits []Split           `json:",omitempty"`
 	Meta   map[string]string `json:",omitempty"`
 }
 
-// A Resolver is the content of service-resolver: which instances a service is.
+// A Resolver is the content of a service-resolver entry, which selects the instances that serve a service.
 type Resolver struct {
 	DefaultSubset        string              `json:",omitempty"`
 	Subsets              map[string]Subset   `json:",omitempty"`
 	Redirect             *Redirect           `json:",omitempty"`
 	Failover             map[string]Failover `json:",omitempty"`
 	ConnectTimeout       catalog.Duration    `json:",omitzero"`
-	RequestTimeout       catalog.Duration    `json:",omitzero"` // below zero: none
+	RequestTimeout       catalog.Duration    `json:",omitzero"` // negative disables the timeout
 	PrioritizeByLocality *LocalityMode       `json:",omitempty"`
 	LoadBalancer         *LoadBalancer       `json:",omitempty"`
 	Meta                 map[string]string   `json:",omitempty"`
 }
 
-// The parts of these entries, by the names that clients know.
+// Nested types of the discovery chain entries. Field names are part of the HTTP API.
 type (
-	// Route is where requests go that match.
+	// Route sends matching requests to a destination.
 	Route struct {
 		Match       *RouteMatch       `json:",omitempty"`
 		Destination *RouteDestination `json:",omitempty"`
 	}
-	// RouteMatch is what they have to be like.
+	// RouteMatch selects the requests that a route applies to.
 	RouteMatch struct {
 		HTTP *HTTPMatch `json:",omitempty"`
 	}
-	// HTTPMatch is what a request has to be like.
+	// HTTPMatch matches an HTTP request.
 	HTTPMatch struct {
 		PathExact       string        `json:",omitempty"`
 		PathPrefix      string        `json:",omitempty"`
@@ -58,7 +58,7 @@ type (
 		QueryParam      []ParamMatch  `json:",omitempty"`
 		Methods         []string      `json:",omitempty"`
 	}
-	// HeaderMatch is what a header of it has to be like.
+	// HeaderMatch matches a request header.
 	HeaderMatch struct {
 		Name    string
 		Present bool   `json:",omitempty"`
@@ -68,21 +68,21 @@ type (
 		Regex   string `json:",omitempty"`
 		Invert  bool   `json:",omitempty"`
 	}
-	// ParamMatch is what a parameter in its query has to be like.
+	// ParamMatch matches a query parameter.
 	ParamMatch struct {
 		Name    string
 		Present bool   `json:",omitempty"`
 		Exact   string `json:",omitempty"`
 		Regex   string `json:",omitempty"`
 	}
-	// RouteDestination is where it goes, and how.
+	// RouteDestination is a route's target service, with its timeouts and retry policy.
 	RouteDestination struct {
 		Service               string           `json:",omitempty"`
 		ServiceSubset         string           `json:",omitempty"`
-		Namespace             string           `json:",omitempty"` // has no effect, as has Partition
+		Namespace             string           `json:",omitempty"` // ignored, like Partition
 		Partition             string           `json:",omitempty"`
 		PrefixRewrite         string           `json:",omitempty"`
-		RequestTimeout        catalog.Duration `json:",omitzero"` // below zero: none, as with the next one
+		RequestTimeout        catalog.Duration `json:",omitzero"` // negative disables the timeout; likewise IdleTimeout
 		IdleTimeout           catalog.Duration `json:",omitzero"`
 		NumRetries            uint32           `json:",omitempty"`
 		RetryOnConnectFailure bool             `json:",omitempty"`
@@ -91,82 +91,82 @@ type (
 		RequestHeaders        *HeaderChanges   `json:",omitempty"`
 		ResponseHeaders       *HeaderChanges   `json:",omitempty"`
 	}
-	// HeaderChanges change headers under way.
+	// HeaderChanges adds, sets and removes headers.
 	HeaderChanges struct {
 		Add    map[string]string `json:",omitempty"`
 		Set    map[string]string `json:",omitempty"`
 		Remove []string          `json:",omitempty"`
 	}
-	// Split is where a share of requests goes.
+	// Split sends a percentage of requests to a service.
 	Split struct {
 		Weight          float32
 		Service         string         `json:",omitempty"`
 		ServiceSubset   string         `json:",omitempty"`
-		Namespace       string         `json:",omitempty"` // has no effect, as has Partition
+		Namespace       string         `json:",omitempty"` // ignored, like Partition
 		Partition       string         `json:",omitempty"`
 		RequestHeaders  *HeaderChanges `json:",omitempty"`
 		ResponseHeaders *HeaderChanges `json:",omitempty"`
 	}
-	// Subset is a part of a service's instances.
+	// Subset selects some of a service's instances.
 	Subset struct {
 		Filter      string `json:",omitempty"`
 		OnlyPassing bool   `json:",omitempty"`
 	}
-	// Redirect is another service in the place of this one.
+	// Redirect resolves another service instead of this one.
 	Redirect struct {
 		Service       string `json:",omitempty"`
 		ServiceSubset string `json:",omitempty"`
-		Namespace     string `json:",omitempty"` // has no effect, as has Partition
+		Namespace     string `json:",omitempty"` // ignored, like Partition
 		Partition     string `json:",omitempty"`
 		Datacenter    string `json:",omitempty"`
 		Peer          string `json:",omitempty"`
 		SamenessGroup string `json:",omitempty"`
 	}
-	// Failover is where requests go while there is no healthy instance.
+	// Failover defines where requests go while there is no healthy instance.
 	Failover struct {
 		Service       string            `json:",omitempty"`
 		ServiceSubset string            `json:",omitempty"`
-		Namespace     string            `json:",omitempty"` // has no effect
+		Namespace     string            `json:",omitempty"` // ignored
 		Datacenters   []string          `json:",omitempty"`
 		Targets       []*FailoverTarget `json:",omitempty"`
 		Policy        *FailoverPolicy   `json:",omitempty"`
 		SamenessGroup string            `json:",omitempty"`
 	}
-	// FailoverTarget is one of several places.
+	// FailoverTarget is one of several failover destinations.
 	FailoverTarget struct {
 		Service       string `json:",omitempty"`
 		ServiceSubset string `json:",omitempty"`
-		Namespace     string `json:",omitempty"` // has no effect, as has Partition
+		Namespace     string `json:",omitempty"` // ignored, like Partition
 		Partition     string `json:",omitempty"`
 		Datacenter    string `json:",omitempty"`
 		Peer          string `json:",omitempty"`
 	}
-	// FailoverPolicy says in what order places are tried.
+	// FailoverPolicy sets the order of failover targets.
 	FailoverPolicy struct {
 		Mode    string   `json:",omitempty"`
 		Regions []string `json:",omitempty"`
 	}
-	// LocalityMode says whether near instances come first.
+	// LocalityMode sets whether nearby instances are preferred.
 	LocalityMode struct {
 		Mode string `json:",omitempty"`
 	}
-	// LoadBalancer says how instances are chosen.
+	// LoadBalancer is a load balancing policy.
 	LoadBalancer struct {
 		Policy             string        `json:",omitempty"`
 		RingHashConfig     *RingHash     `json:",omitempty"`
 		LeastRequestConfig *LeastRequest `json:",omitempty"`
 		HashPolicies       []HashPolicy  `json:",omitempty"`
 	}
-	// RingHash tunes the policy ring_hash.
+	// RingHash configures the ring_hash policy.
 	RingHash struct {
 		MinimumRingSize uint64 `json:",omitempty"`
 		MaximumRingSize uint64 `json:",omitempty"`
 	}
-	// LeastRequest tunes the policy least_request.
+	// LeastRequest configures the least_request policy.
 	LeastRequest struct {
 		ChoiceCount uint32 `json:",omitempty"`
 	}
-	// HashPolicy is what of a request is hashed.
+	// HashPolicy selects the request attribute to hash.
 	HashPolicy struct {
 		Field        string        `json:",omitempty"`
 		FieldValue   string        `json:",omitempty"`
@@ -174,7 +174,7 @@ type (
 		SourceIP     bool          `json:",omitempty"`
 		Terminal     bool          `json:",omitempty"`
 	}
-	// CookieConfig makes a cookie where there is none.
+	// CookieConfig generates the cookie for requests that lack it.
 	CookieConfig struct {
 		Session bool        `json:",omitempty"`
 		TTL     Nanoseconds `json:",omitempty"`
@@ -192,17 +192,17 @@ func (r *Router) mentions() []string {
 	return names
 }
 
-func (r *Router) settle(name string) error { return r.normalize(name, false) }
+func (r *Router) canonicalize(name string) error { return r.normalize(name, false) }
 
 func (r *Router) normalize(name string, strict bool) error {
 	if name == "" {
 		return errNoName
 	}
 	for i, route := range r.Routes {
-		path := false
+		hasPath := false
 		if route.Match != nil && route.Match.HTTP != nil {
 			m := route.Match.HTTP
-			path = m.PathExact != "" || m.PathPrefix != ""
+			hasPath = m.PathExact != "" || m.PathPrefix != ""
 			for j := range m.Methods {
 				m.Methods[j] = strings.ToUpper(m.Methods[j])
 			}
@@ -211,12 +211,12 @@ func (r *Router) normalize(name string, strict bool) error {
 			}
 		}
 		if d := route.Destination; d != nil {
-			if d.PrefixRewrite != "" && !path {
-				return refuse("Route[%d] cannot make use of PrefixRewrite without configuring either PathExact or PathPrefix", i)
+			if d.PrefixRewrite != "" && !hasPath {
+				return invalidf("Route[%d] cannot make use of PrefixRewrite without configuring either PathExact or PathPrefix", i)
 			}
 			for _, condition := range d.RetryOn {
 				if strict && !slices.Contains(retryConditions, condition) {
-					return refuse("Route[%d] contains an invalid retry condition: %q", i, condition)
+					return invalidf("Route[%d] contains an invalid retry condition: %q", i, condition)
 				}
 			}
 		}
@@ -230,21 +230,21 @@ var retryConditions = []string{"5xx", "cancelled", "connect-failure", "deadline-
 
 func isHTTPMethod(method string) bool { return method != "" && slices.Contains(httpMethods, method) }
 
-func (h *HeaderChanges) any() bool { return h != nil && len(h.Add)+len(h.Set)+len(h.Remove) > 0 }
+func (h *HeaderChanges) hasChanges() bool { return h != nil && len(h.Add)+len(h.Set)+len(h.Remove) > 0 }
 
-// count is how many of the texts are set.
-func count(texts ...string) int {
+// countSet returns the number of non-empty values.
+func countSet(values ...string) int {
 	n := 0
-	for _, t := range texts {
-		if t != "" {
+	for _, v := range values {
+		if v != "" {
 			n++
 		}
 	}
 	return n
 }
 
-// word is a text for count.
-func word(set bool) string {
+// nonEmptyIf converts a condition to an argument of countSet.
+func nonEmptyIf(set bool) string {
 	if set {
 		return "x"
 	}
@@ -253,36 +253,36 @@ func word(set bool) string {
 
 func (m *HTTPMatch) validate(i int, strict bool) error {
 	switch {
-	case count(m.PathExact, m.PathPrefix, m.PathRegex) > 1:
-		return refuse("Route[%d] should only contain at most one of PathExact, PathPrefix, or PathRegex", i)
+	case countSet(m.PathExact, m.PathPrefix, m.PathRegex) > 1:
+		return invalidf("Route[%d] should only contain at most one of PathExact, PathPrefix, or PathRegex", i)
 	case m.PathExact != "" && m.PathExact[0] != '/':
-		return refuse("Route[%d] PathExact doesn't start with '/': %q", i, m.PathExact)
+		return invalidf("Route[%d] PathExact doesn't start with '/': %q", i, m.PathExact)
 	case m.PathPrefix != "" && m.PathPrefix[0] != '/':
-		return refuse("Route[%d] PathPrefix doesn't start with '/': %q", i, m.PathPrefix)
+		return invalidf("Route[%d] PathPrefix doesn't start with '/': %q", i, m.PathPrefix)
 	}
 	for j, h := range m.Header {
 		if h.Name == "" {
-			return refuse("Route[%d] Header[%d] missing required Name field", i, j)
+			return invalidf("Route[%d] Header[%d] missing required Name field", i, j)
 		}
-		if count(word(h.Present), h.Exact, h.Prefix, h.Suffix, h.Regex) != 1 {
-			return refuse("Route[%d] Header[%d] should only contain one of Present, Exact, Prefix, Suffix, or Regex", i, j)
+		if countSet(nonEmptyIf(h.Present), h.Exact, h.Prefix, h.Suffix, h.Regex) != 1 {
+			return invalidf("Route[%d] Header[%d] should only contain one of Present, Exact, Prefix, Suffix, or Regex", i, j)
 		}
 	}
 	for j, q := range m.QueryParam {
 		if q.Name == "" {
-			return refuse("Route[%d] QueryParam[%d] missing required Name field", i, j)
+			return invalidf("Route[%d] QueryParam[%d] missing required Name field", i, j)
 		}
-		if count(word(q.Present), q.Exact, q.Regex) != 1 {
-			return refuse("Route[%d] QueryParam[%d] should only contain one of Present, Exact, or Regex", i, j)
+		if countSet(nonEmptyIf(q.Present), q.Exact, q.Regex) != 1 {
+			return invalidf("Route[%d] QueryParam[%d] should only contain one of Present, Exact, or Regex", i, j)
 		}
 	}
 	seen := map[string]bool{}
 	for _, method := range m.Methods {
 		if method == "" || strict && !isHTTPMethod(method) {
-			return refuse("Route[%d] Methods contains an invalid method %q", i, method)
+			return invalidf("Route[%d] Methods contains an invalid method %q", i, method)
 		}
 		if seen[method] {
-			return refuse("Route[%d] Methods contains %q more than once", i, method)
+			return invalidf("Route[%d] Methods contains %q more than once", i, method)
 		}
 		seen[method] = true
 	}
@@ -297,29 +297,29 @@ func (s *Splitter) mentions() []string {
 	return names
 }
 
-func (s *Splitter) settle(name string) error {
+func (s *Splitter) canonicalize(name string) error {
 	if name == "" {
 		return errNoName
 	}
 	if len(s.Splits) == 0 {
-		return refuse("no splits configured")
+		return invalidf("no splits configured")
 	}
 	seen := map[string]bool{}
-	sum := 0 // in hundredths, which is how fine Consul counts
+	sum := 0 // in hundredths of a percent, Consul's precision
 	for _, split := range s.Splits {
 		if !(split.Weight >= 0 && split.Weight <= 100) {
-			return refuse("split weight %f is not between 0 and 100", split.Weight)
+			return invalidf("split weight %f is not between 0 and 100", split.Weight)
 		}
 		service := cmp.Or(split.Service, name)
-		at := service + "\x00" + split.ServiceSubset
-		if seen[at] {
-			return refuse("split destination occurs more than once: service=%q, subset=%q", service, split.ServiceSubset)
+		id := service + "\x00" + split.ServiceSubset
+		if seen[id] {
+			return invalidf("split destination occurs more than once: service=%q, subset=%q", service, split.ServiceSubset)
 		}
-		seen[at] = true
+		seen[id] = true
 		sum += int(split.Weight*100 + 0.5)
 	}
 	if sum != 100*100 {
-		return refuse("the sum of all split weights must be 100, not %f", float32(sum)/100)
+		return invalidf("the sum of all split weights must be 100, not %f", float32(sum)/100)
 	}
 	return nil
 }
@@ -332,7 +332,7 @@ func (r *Resolver) mentions() []string {
 	for _, f := range r.Failover {
 		names = append(names, f.Service)
 		for _, t := range f.Targets {
-			if t != nil { // else settle refuses it
+			if t != nil { // canonicalize rejects nil
 				names = append(names, t.Service)
 			}
 		}
@@ -341,27 +341,27 @@ func (r *Resolver) mentions() []string {
 	return names
 }
 
-// label is what a subset is named, as its name becomes part of names in DNS.
-var label = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+// subsetName matches valid subset names, which become DNS labels.
+var subsetName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
-func (r *Resolver) settle(name string) error {
+func (r *Resolver) canonicalize(name string) error {
 	if name == "" {
 		return errNoName
 	}
 	for _, subset := range sortedKeys(r.Subsets) {
 		if subset == "" {
-			return refuse("Subset defined with empty name")
+			return invalidf("Subset defined with empty name")
 		}
-		if !label.MatchString(subset) {
-			return refuse("Subset %q is invalid: must be 63 characters or fewer, begin or end with lower case alphanumeric characters, "+
+		if !subsetName.MatchString(subset) {
+			return invalidf("Subset %q is invalid: must be 63 characters or fewer, begin or end with lower case alphanumeric characters, "+
 				"and contain lower case alphanumeric characters or '-' in between", subset)
 		}
 		if err := catalog.CheckEntryFilter(r.Subsets[subset].Filter); err != nil {
-			return refuse("Filter for subset %q is not a valid expression: %v", subset, err)
+			return invalidf("Filter for subset %q is not a valid expression: %v", subset, err)
 		}
 	}
 	if !r.HasSubset(r.DefaultSubset) {
-		return refuse("DefaultSubset %q is not a valid subset", r.DefaultSubset)
+		return invalidf("DefaultSubset %q is not a valid subset", r.DefaultSubset)
 	}
 	if err := r.validateRedirect(); err != nil {
 		return err
@@ -372,10 +372,10 @@ func (r *Resolver) settle(name string) error {
 		}
 	}
 	if r.ConnectTimeout < 0 {
-		return refuse("Bad ConnectTimeout '%s', must be >= 0", r.ConnectTimeout)
+		return invalidf("Bad ConnectTimeout '%s', must be >= 0", r.ConnectTimeout)
 	}
 	if p := r.PrioritizeByLocality; p != nil && !slices.Contains([]string{"", "none", "failover"}, p.Mode) {
-		return refuse("Bad PrioritizeByLocality: %q is not a mode", p.Mode)
+		return invalidf("Bad PrioritizeByLocality: %q is not a mode", p.Mode)
 	}
 	return r.LoadBalancer.validate()
 }
@@ -388,8 +388,8 @@ func (r *Resolver) HasSubset(name string) bool {
 
 const onlyDefault = "namespaces and partitions are an enterprise-only feature"
 
-// elsewhere tells whether one of the namespaces or partitions is another than the only one.
-func elsewhere(names ...string) bool {
+// anyNonDefault reports whether any of the namespaces or partitions is not the default one.
+func anyNonDefault(names ...string) bool {
 	return slices.ContainsFunc(names, func(n string) bool { return n != "" && n != defaultName })
 }
 
@@ -398,28 +398,28 @@ func (r *Resolver) validateRedirect() error {
 	switch {
 	case d == nil:
 	case len(r.Failover) > 0:
-		return refuse("Redirect and Failover cannot both be set")
+		return invalidf("Redirect and Failover cannot both be set")
 	case *d == Redirect{Partition: d.Partition}:
-		return refuse("Redirect is empty")
+		return invalidf("Redirect is empty")
 	case d.SamenessGroup != "":
-		return refuse("Redirect.SamenessGroup: sameness-groups are an enterprise-only feature")
-	case elsewhere(d.Namespace, d.Partition):
-		return refuse("Redirect: " + onlyDefault)
+		return invalidf("Redirect.SamenessGroup: sameness-groups are an enterprise-only feature")
+	case anyNonDefault(d.Namespace, d.Partition):
+		return invalidf("Redirect: " + onlyDefault)
 	case d.Service == "" && d.ServiceSubset != "":
-		return refuse("Redirect.ServiceSubset defined without Redirect.Service")
+		return invalidf("Redirect.ServiceSubset defined without Redirect.Service")
 	case d.Service == "" && d.Namespace != "":
-		return refuse("Redirect.Namespace defined without Redirect.Service")
+		return invalidf("Redirect.Namespace defined without Redirect.Service")
 	case d.Peer != "" && d.Datacenter != "":
-		return refuse("Redirect.Peer cannot be set with Redirect.Datacenter")
+		return invalidf("Redirect.Peer cannot be set with Redirect.Datacenter")
 	case d.Peer != "" && d.ServiceSubset != "":
-		return refuse("Redirect.Peer cannot be set with Redirect.ServiceSubset")
+		return invalidf("Redirect.Peer cannot be set with Redirect.ServiceSubset")
 	}
 	return nil
 }
 
 func (r *Resolver) validateFailover(name, subset string) error {
 	bad := func(format string, args ...any) error {
-		return refuse("Bad Failover[%q]: "+format, append([]any{subset}, args...)...)
+		return invalidf("Bad Failover[%q]: "+format, append([]any{subset}, args...)...)
 	}
 	f := r.Failover[subset]
 	switch {
@@ -427,7 +427,7 @@ func (r *Resolver) validateFailover(name, subset string) error {
 		return bad("not a valid subset")
 	case f.SamenessGroup != "":
 		return bad("sameness-groups are an enterprise-only feature")
-	case elsewhere(f.Namespace):
+	case anyNonDefault(f.Namespace):
 		return bad(onlyDefault)
 	case f.Service == "" && f.ServiceSubset == "" && f.Namespace == "" && len(f.Datacenters) == 0 && len(f.Targets) == 0:
 		return bad("one of Service, ServiceSubset, Namespace, Targets, SamenessGroup, or Datacenters is required")
@@ -442,7 +442,7 @@ func (r *Resolver) validateFailover(name, subset string) error {
 		if t == nil {
 			return bad("Targets[%d] is empty", i)
 		}
-		if elsewhere(t.Namespace, t.Partition) {
+		if anyNonDefault(t.Namespace, t.Partition) {
 			return bad("Targets[%d]: "+onlyDefault, i)
 		}
 		if t.Peer != "" && (t.Datacenter != "" || t.ServiceSubset != "") {
@@ -457,7 +457,7 @@ func (r *Resolver) validateFailover(name, subset string) error {
 
 func (p *FailoverPolicy) validate() error {
 	if p != nil && !slices.Contains([]string{"", "sequential", "order-by-locality"}, p.Mode) {
-		return refuse("Failover policy mode %q is not supported: allowed are sequential and order-by-locality", p.Mode)
+		return invalidf("Failover policy mode %q is not supported: allowed are sequential and order-by-locality", p.Mode)
 	}
 	return nil
 }
@@ -467,31 +467,31 @@ func (l *LoadBalancer) validate() error {
 		return nil
 	}
 	if !slices.Contains([]string{"", "random", "round_robin", "least_request", "ring_hash", "maglev"}, l.Policy) {
-		return refuse("Bad LoadBalancer policy: %q is not supported", l.Policy)
+		return invalidf("Bad LoadBalancer policy: %q is not supported", l.Policy)
 	}
-	hashes := l.Policy == "ring_hash" || l.Policy == "maglev"
+	hashBased := l.Policy == "ring_hash" || l.Policy == "maglev"
 	switch {
 	case l.RingHashConfig != nil && l.Policy != "ring_hash":
-		return refuse("Bad LoadBalancer configuration. RingHashConfig specified for incompatible load balancing policy %q", l.Policy)
+		return invalidf("Bad LoadBalancer configuration. RingHashConfig specified for incompatible load balancing policy %q", l.Policy)
 	case l.LeastRequestConfig != nil && l.Policy != "least_request":
-		return refuse("Bad LoadBalancer configuration. LeastRequestConfig specified for incompatible load balancing policy %q", l.Policy)
-	case len(l.HashPolicies) > 0 && !hashes:
-		return refuse("Bad LoadBalancer configuration: HashPolicies specified for non-hash-based Policy: %q", l.Policy)
+		return invalidf("Bad LoadBalancer configuration. LeastRequestConfig specified for incompatible load balancing policy %q", l.Policy)
+	case len(l.HashPolicies) > 0 && !hashBased:
+		return invalidf("Bad LoadBalancer configuration: HashPolicies specified for non-hash-based Policy: %q", l.Policy)
 	}
 	for i, h := range l.HashPolicies {
 		switch {
 		case !slices.Contains([]string{"", "header", "cookie", "query_parameter"}, h.Field):
-			return refuse("Bad LoadBalancer HashPolicy[%d]: %q is not a supported field", i, h.Field)
+			return invalidf("Bad LoadBalancer HashPolicy[%d]: %q is not a supported field", i, h.Field)
 		case h.SourceIP && h.Field != "":
-			return refuse("Bad LoadBalancer HashPolicy[%d]: A single hash policy cannot hash both a source address and a %q", i, h.Field)
+			return invalidf("Bad LoadBalancer HashPolicy[%d]: A single hash policy cannot hash both a source address and a %q", i, h.Field)
 		case h.Field == "" && h.FieldValue != "":
-			return refuse("Bad LoadBalancer HashPolicy[%d]: Field is required with FieldValue", i)
+			return invalidf("Bad LoadBalancer HashPolicy[%d]: Field is required with FieldValue", i)
 		case h.Field != "" && h.FieldValue == "":
-			return refuse("Bad LoadBalancer HashPolicy[%d]: FieldValue is required with Field %q", i, h.Field)
+			return invalidf("Bad LoadBalancer HashPolicy[%d]: FieldValue is required with Field %q", i, h.Field)
 		case h.CookieConfig != nil && h.Field != "cookie":
-			return refuse("Bad LoadBalancer HashPolicy[%d]: CookieConfig is for the field cookie", i)
+			return invalidf("Bad LoadBalancer HashPolicy[%d]: CookieConfig is for the field cookie", i)
 		case h.CookieConfig != nil && h.CookieConfig.Session && h.CookieConfig.TTL != 0:
-			return refuse("Bad LoadBalancer HashPolicy[%d]: a session cookie has no TTL", i)
+			return invalidf("Bad LoadBalancer HashPolicy[%d]: a session cookie has no TTL", i)
 		}
 	}
 	return nil

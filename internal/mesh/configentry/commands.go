@@ -11,8 +11,8 @@ import "lictor/internal/state"
 // of a terminating gateway get virtual IPs, and a subset's failover policy is checked only if a chain reaches the subset.
 const CommandVersion = 1
 
-// A Put writes an entry. It answers whether it did: with CAS, only if the entry's ModifyIndex is Index, where 0 means
-// that there is none. With Missing it writes only what does not exist.
+// A Put writes an entry. With CAS, it writes only if the stored ModifyIndex is Index; 0 means that the entry must not exist. With
+// Missing, it writes only if the entry does not exist.
 type Put struct {
 	Entry   Entry
 	CAS     bool
@@ -21,12 +21,12 @@ type Put struct {
 	Version int `msg:"Version,omitempty"` // see CommandVersion
 }
 
-// Apply answers a bool. It fails, and has changed nothing, if the entry does not agree with others.
+// Apply returns a bool that reports success. It fails without a change if the entry is inconsistent with others.
 func (p *Put) Apply(tx *state.Tx) (any, error) {
 	e := p.Entry
 	old := Find(tx, e.Kind, e.Name)
 	switch {
-	case old != nil && old.Name == e.Name && old.Text == e.Text: // whatever the index, as Consul does
+	case old != nil && old.Name == e.Name && old.Text == e.Text: // succeeds regardless of the CAS index, as in Consul
 		if e.Kind == TerminatingGateway { // a version 0 command may have stored it without virtual IPs
 			reserveVirtualIPs(tx, old, p.Version)
 		}
@@ -34,7 +34,7 @@ func (p *Put) Apply(tx *state.Tx) (any, error) {
 	case p.conflicts(old), p.Missing && old != nil:
 		return false, nil
 	}
-	if err := (&sight{tx: tx, put: &e, version0: p.Version == 0}).agree(&e); err != nil {
+	if err := (&entryView{tx: tx, put: &e, version0: p.Version == 0}).checkConsistency(&e); err != nil {
 		return nil, err
 	}
 	insert(tx, e, p.Version)
@@ -49,7 +49,7 @@ func (p *Put) conflicts(old *Entry) bool {
 	return p.CAS && p.Index != old.ModifyIndex
 }
 
-// insert writes an entry, whatever was there.
+// insert creates or replaces an entry and sets its indexes.
 func insert(tx *state.Tx, e Entry, version int) {
 	e.CreateIndex, e.ModifyIndex = tx.Index(), tx.Index()
 	old := Find(tx, e.Kind, e.Name)
@@ -62,22 +62,22 @@ func insert(tx *state.Tx, e Entry, version int) {
 	}
 }
 
-// store writes an entry with the indexes that it has.
+// store writes an entry without changing its indexes.
 func store(tx *state.Tx, e *Entry, version int) {
 	Entries.Insert(tx, e)
 	touch(tx, e.Kind)
 	reserveVirtualIPs(tx, e, version)
 }
 
-// remove removes an entry that is there.
+// remove deletes an existing entry.
 func remove(tx *state.Tx, e *Entry, version int) {
 	Entries.Delete(tx, e)
 	touch(tx, e.Kind)
 	releaseVirtualIPs(tx, e, version)
 }
 
-// A Delete removes an entry. It answers whether it did: with CAS, only if the entry's ModifyIndex is Index. An entry that
-// is not there is gone already.
+// A Delete removes an entry. With CAS, it does so only if the stored ModifyIndex is Index. Without CAS, deleting a missing entry
+// succeeds.
 type Delete struct {
 	Kind, Name string
 	CAS        bool
@@ -85,7 +85,7 @@ type Delete struct {
 	Version    int `msg:"Version,omitempty"` // see CommandVersion
 }
 
-// Apply answers a bool. It fails, and has changed nothing, if other entries need this one.
+// Apply returns a bool that reports success. It fails without a change if other entries depend on this one.
 func (d *Delete) Apply(tx *state.Tx) (any, error) {
 	old := Find(tx, d.Kind, d.Name)
 	if d.CAS && (old == nil || old.ModifyIndex != d.Index) {
@@ -94,14 +94,14 @@ func (d *Delete) Apply(tx *state.Tx) (any, error) {
 	if old == nil {
 		return true, nil
 	}
-	if err := (&sight{tx: tx, gone: old, version0: d.Version == 0}).agree(old); err != nil {
+	if err := (&entryView{tx: tx, deleted: old, version0: d.Version == 0}).checkConsistency(old); err != nil {
 		return nil, err
 	}
 	remove(tx, old, d.Version)
 	return true, nil
 }
 
-// kindIndex with a kind is the index that moves when entries of the kind do.
+// kindIndex followed by a kind names the index of the last change to that kind's entries.
 const kindIndex = "config-entries/"
 
 func touch(tx *state.Tx, kind string) { tx.Touch(kindIndex + kind) }

@@ -1,6 +1,5 @@
-// Package configentry keeps configuration entries: what operators say of services, gateways, intentions and the mesh as a
-// whole. It knows every kind, what makes an entry fit to be stored, and how entries must agree; it knows nothing of what
-// proxies make of them.
+// Package configentry stores and validates configuration entries, which configure services, gateways, intentions and the mesh as a
+// whole. Other packages turn them into proxy configuration.
 package configentry
 
 import (
@@ -14,18 +13,18 @@ import (
 
 //go:generate go tool msgp -o configentry_gen.go -tests=false -io=false
 
-// An Entry is a configuration entry as it is stored, whatever its kind.
+// An Entry is a stored configuration entry of any kind.
 type Entry struct {
 	Kind        string
 	Name        string
-	Text        string   // the JSON of its content, which Content reads
-	Mentions    []string `msg:"Mentions,allownil"` // services that it leads to, in lower case
-	Hash        uint64   // of the content: two entries of one Hash say the same
+	Text        string   // the content as JSON: see Content
+	Mentions    []string `msg:"Mentions,allownil"` // referenced services, in lower case
+	Hash        uint64   // of the kind, name and content
 	CreateIndex uint64
 	ModifyIndex uint64
 }
 
-// MarshalJSON writes the entry as clients see it: its content, and what all entries have.
+// MarshalJSON returns the HTTP API's representation: the content's fields together with the common ones.
 func (e *Entry) MarshalJSON() ([]byte, error) {
 	name, err := json.Marshal(e.Name)
 	if err != nil {
@@ -40,7 +39,7 @@ func (e *Entry) MarshalJSON() ([]byte, error) {
 		head += `,"Name":` + string(name)
 	}
 	text := e.Text
-	if !strings.HasPrefix(text, "{") || !json.Valid([]byte(text)) { // which no service has written
+	if !strings.HasPrefix(text, "{") || !json.Valid([]byte(text)) { // Service never writes such an entry
 		quoted, err := json.Marshal(text)
 		if err != nil {
 			return nil, err
@@ -54,7 +53,7 @@ func (e *Entry) MarshalJSON() ([]byte, error) {
 	return fmt.Appendf(nil, `%s%s,"Hash":%d,"CreateIndex":%d,"ModifyIndex":%d}`, head, body, e.Hash, e.CreateIndex, e.ModifyIndex), nil
 }
 
-// Content reads what the entry says, as a pointer to the struct of its kind: see kinds.
+// Content decodes the entry into a pointer to the struct of its kind: see kinds.
 func (e *Entry) Content() (Content, error) {
 	c := newContent(e.Kind)
 	if c == nil {
@@ -69,11 +68,11 @@ func (e *Entry) Content() (Content, error) {
 // NewEntry encodes content as an entry, without validating it.
 func NewEntry(kind, name string, c Content) (*Entry, error) {
 	e := &Entry{Kind: kind, Name: name}
-	return e, e.seal(c)
+	return e, e.setContent(c)
 }
 
-// seal fills in what follows from the content.
-func (e *Entry) seal(c Content) error {
+// setContent sets Text, Hash and Mentions from c.
+func (e *Entry) setContent(c Content) error {
 	text, err := json.Marshal(c)
 	if err != nil {
 		return fmt.Errorf("encode configuration entry %s/%s: %w", e.Kind, e.Name, err)
@@ -84,13 +83,13 @@ func (e *Entry) seal(c Content) error {
 	}
 	e.Text, e.Hash, e.Mentions = string(text), h.Sum64(), nil
 	if m, ok := c.(interface{ mentions() []string }); ok {
-		e.Mentions = lowered(m.mentions())
+		e.Mentions = lowerUnique(m.mentions())
 	}
 	return nil
 }
 
-// lowered are the names in lower case, each once, without empty ones.
-func lowered(names []string) []string {
+// lowerUnique returns the non-empty names in lower case, without duplicates.
+func lowerUnique(names []string) []string {
 	var out []string
 	seen := map[string]bool{"": true}
 	for _, n := range names {
@@ -102,7 +101,7 @@ func lowered(names []string) []string {
 	return out
 }
 
-// Entries is the table. Names differ only if they differ in more than case.
+// Entries is the table of config entries. Names are case-insensitive.
 var Entries = state.NewTable("config-entries", func(e *Entry) string { return key(e.Kind, e.Name) },
 	state.Index[Entry]{Name: "mentions", Keys: func(e *Entry) []string {
 		keys := make([]string, len(e.Mentions))
@@ -122,5 +121,5 @@ func key(kind, name string) string {
 // Tables lists the package's tables.
 func Tables() []state.AnyTable { return []state.AnyTable{Entries} }
 
-// Find finds an entry, or nil.
+// Find returns an entry, or nil.
 func Find(tx *state.Tx, kind, name string) *Entry { return Entries.Get(tx, key(kind, name)) }

@@ -29,7 +29,7 @@ func newService(t testing.TB) *Service {
 	return &Service{Log: log}
 }
 
-// write writes an entry as a client would, and gives the error's text.
+// write writes an entry as a client would and returns the error text.
 func (s *Service) write(t testing.TB, text string) string {
 	t.Helper()
 	var f Form
@@ -69,7 +69,7 @@ func (s *Service) show(t testing.TB, kind, name string) string {
 	return string(text)
 }
 
-func TestShapes(t *testing.T) {
+func TestStoredForm(t *testing.T) {
 	for _, c := range []struct{ in, kind, name, out string }{
 		{`{"kind":"service-defaults","name":"Web","protocol":"HTTP","max_inbound_connections":"3"}`, ServiceDefaults, "web",
 			`{"Expose":{},"Kind":"service-defaults","MaxInboundConnections":3,"MeshGateway":{},"Name":"Web","Protocol":"http","TransparentProxy":{}}`},
@@ -99,8 +99,8 @@ func TestShapes(t *testing.T) {
 	}
 }
 
-// Who compares what is there with what was written, as Terraform does, finds no change where none is.
-func TestNamespacesStay(t *testing.T) {
+// Namespace and Partition are read back as written, so that clients such as Terraform see no difference.
+func TestDefaultNamespacesArePreserved(t *testing.T) {
 	s := newService(t)
 	if err := s.write(t, `{"Kind":"proxy-defaults","Name":"global","Config":{"protocol":"http"}}`); err != "" {
 		t.Fatal(err)
@@ -127,15 +127,15 @@ func TestNamespacesStay(t *testing.T) {
 	}
 }
 
-func TestRefused(t *testing.T) {
+func TestInvalidEntriesAreRejected(t *testing.T) {
 	s := newService(t)
-	for _, fine := range []string{
+	for _, valid := range []string{
 		`{"Kind":"service-defaults","Name":"web","Protocol":"http"}`,
 		`{"Kind":"service-defaults","Name":"api","Protocol":"grpc"}`,
 		`{"Kind":"service-resolver","Name":"web","Subsets":{"v1":{}},"Failover":{"*":{"Datacenters":["dc2"]}}}`,
 	} {
-		if err := s.write(t, fine); err != "" {
-			t.Fatal(fine, err)
+		if err := s.write(t, valid); err != "" {
+			t.Fatal(valid, err)
 		}
 	}
 	for in, want := range map[string]string{
@@ -175,7 +175,7 @@ func TestRefused(t *testing.T) {
 	} {
 		before := s.Log.DB().Read().Changed(Entries.Name())
 		if got := s.write(t, in); !strings.Contains(got, want) {
-			t.Errorf("%s: %q, not %q", in, got, want)
+			t.Errorf("%s: got %q, want %q", in, got, want)
 		}
 		if s.Log.DB().Read().Changed(Entries.Name()) != before {
 			t.Errorf("%s: refused, yet something has changed", in)
@@ -183,8 +183,8 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// Envoy would leave out a certificate with a short key without a word.
-func TestKeysOfCertificates(t *testing.T) {
+// Envoy silently ignores a certificate with a short key.
+func TestCertificateKeyLength(t *testing.T) {
 	s := newService(t)
 	for bits, want := range map[int]string{1024: "2048 bits", 2048: ""} {
 		key, err := rsa.GenerateKey(rand.Reader, bits)
@@ -203,13 +203,13 @@ func TestKeysOfCertificates(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := s.write(t, string(text)); !strings.Contains(got, want) || (got == "") != (want == "") {
-			t.Errorf("%d bits: %q, not %q", bits, got, want)
+			t.Errorf("%d bits: got %q, want %q", bits, got, want)
 		}
 	}
 }
 
-// A timeout below zero is none, which 0 is not: that is the default of the proxies.
-func TestTimeoutsOfNone(t *testing.T) {
+// A negative timeout disables the timeout, whereas 0 selects the proxy's default.
+func TestNegativeTimeouts(t *testing.T) {
 	s := newService(t)
 	for _, in := range []string{
 		`{"Kind":"proxy-defaults","Name":"global","Config":{"protocol":"http"}}`,
@@ -225,18 +225,18 @@ func TestTimeoutsOfNone(t *testing.T) {
 	}
 }
 
-// What others need is neither deleted nor changed into what they cannot use.
-func TestAgreement(t *testing.T) {
+// An entry that others depend on cannot be deleted or changed incompatibly.
+func TestCrossEntryConsistency(t *testing.T) {
 	s := newService(t)
-	for _, fine := range []string{
+	for _, valid := range []string{
 		`{"Kind":"service-defaults","Name":"web","Protocol":"http"}`,
 		`{"Kind":"service-defaults","Name":"admin","Protocol":"http"}`,
 		`{"Kind":"service-resolver","Name":"admin","Subsets":{"v1":{}}}`,
 		`{"Kind":"service-router","Name":"web","Routes":[{"Match":null,"Destination":null},{"Destination":{"Service":"admin","ServiceSubset":"v1"}}]}`,
 		`{"Kind":"ingress-gateway","Name":"g","Listeners":[{"Port":1,"Protocol":"http","Services":[{"Name":"admin"}]}]}`,
 	} {
-		if err := s.write(t, fine); err != "" {
-			t.Fatal(fine, err)
+		if err := s.write(t, valid); err != "" {
+			t.Fatal(valid, err)
 		}
 	}
 	for in, want := range map[string]string{
@@ -245,7 +245,7 @@ func TestAgreement(t *testing.T) {
 		`{"Kind":"service-resolver","Name":"admin"}`:                   `does not have a subset named "v1"`,
 	} {
 		if got := s.write(t, in); !strings.Contains(got, want) {
-			t.Errorf("%s: %q, not %q", in, got, want)
+			t.Errorf("%s: got %q, want %q", in, got, want)
 		}
 	}
 	for _, d := range []Delete{{Kind: ServiceDefaults, Name: "web"}, {Kind: ServiceDefaults, Name: "ADMIN"}, {Kind: ServiceResolver, Name: "admin"}} {
@@ -260,8 +260,8 @@ func TestAgreement(t *testing.T) {
 	}
 }
 
-// Values that the reference of the entries rules out.
-func TestRules(t *testing.T) {
+// The config entry reference forbids these values.
+func TestDocumentedRestrictions(t *testing.T) {
 	s := newService(t)
 	for _, c := range []struct{ in, want string }{
 		{`{"Kind":"service-resolver","Name":"a","Subsets":{"V_1":{}}}`, `Subset "V_1" is invalid`},
@@ -277,13 +277,13 @@ func TestRules(t *testing.T) {
 		{`{"Kind":"jwt-provider","Name":"p","JSONWebKeySet":{"Remote":{"URI":"https://a","JWKSCluster":{"TLSCertificates":{"TrustedCA":{"Filename":"f","InlineString":"s"}}}}}}`, "exactly one of"},
 	} {
 		if got := s.write(t, c.in); !strings.Contains(got, c.want) {
-			t.Errorf("%s: %q, not %q", c.in, got, c.want)
+			t.Errorf("%s: got %q, want %q", c.in, got, c.want)
 		}
 	}
 }
 
-// What an entry asks for has to be there when it is written, and stays for as long as it is asked for.
-func TestWhatEntriesNeed(t *testing.T) {
+// An entry's dependencies must exist when it is written, and cannot be deleted while it references them.
+func TestEntryDependencies(t *testing.T) {
 	s := newService(t)
 	const (
 		provider   = `{"Kind":"jwt-provider","Name":"okta","JSONWebKeySet":{"Local":{"Filename":"f"}}}`
@@ -295,7 +295,7 @@ func TestWhatEntriesNeed(t *testing.T) {
 	write := func(text, want string) {
 		t.Helper()
 		if err := s.write(t, text); !strings.Contains(err, want) || (want == "") != (err == "") {
-			t.Errorf("%s: %q, not %q", text, err, want)
+			t.Errorf("%s: got %q, want %q", text, err, want)
 		}
 	}
 	remove := func(kind, name, want string) {
@@ -331,11 +331,11 @@ func TestWhatEntriesNeed(t *testing.T) {
 	write(`{"Kind":"mesh","AllowEnablingPermissiveMutualTLS":true}`, "")
 	write(fmt.Sprintf(permissive, ""), "")
 	write(`{"Kind":"mesh"}`, "")
-	write(fmt.Sprintf(permissive, `,"Protocol":"http"`), "") // which it was already
+	write(fmt.Sprintf(permissive, `,"Protocol":"http"`), "") // already permissive
 	write(everywhere, "AllowEnablingPermissiveMutualTLS")
 }
 
-// The configuration may name an entry before those that it needs.
+// Bootstrap configuration may list an entry before its dependencies.
 func TestBootstrapInAnyOrder(t *testing.T) {
 	s := newService(t)
 	err := s.Ensure(t.Context(), []map[string]any{
@@ -365,7 +365,7 @@ func TestCheckAndSet(t *testing.T) {
 	}
 	first := at()
 	if !put("http", false, 0) || !put("http", true, 77) || at() != first {
-		t.Error("what is there already is written again")
+		t.Error("an unchanged entry was rewritten")
 	}
 	if !put("grpc", true, first) || at() == first {
 		t.Error("right index")
@@ -375,7 +375,7 @@ func TestCheckAndSet(t *testing.T) {
 	}
 }
 
-// Gateways know what they stand before, and who reads of it is woken by a change.
+// Gateways map to their services, and a change wakes blocking queries.
 func TestGateways(t *testing.T) {
 	s := newService(t)
 	tx := s.Log.DB().Read()
@@ -386,7 +386,7 @@ func TestGateways(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !tx.Watch().Fired() {
-		t.Error("who waits sleeps on")
+		t.Error("the blocking query was not woken")
 	}
 	tx = s.Log.DB().Read()
 	if names, at := (Gateways{}).Before(tx, IngressGateway, "web"); len(names) != 1 || names[0] != "g" || at == 0 {
@@ -397,8 +397,8 @@ func TestGateways(t *testing.T) {
 	}
 }
 
-// A wildcard stands for all services that are there and not named, of an ingress for those that speak the protocol.
-func TestWildcardsOfGateways(t *testing.T) {
+// A wildcard covers all registered services that the entry does not name. An ingress gateway also requires the listener's protocol.
+func TestGatewayWildcards(t *testing.T) {
 	s := newService(t)
 	for _, i := range []*catalog.Instance{{ID: "a", Service: "a"}, {ID: "B", Service: "B"}, {ID: "c", Service: "c"}, {ID: "g", Service: "g", Kind: "mesh-gateway"},
 		{ID: "consul", Service: "consul"}, sidecar("a"), sidecar("c")} {
@@ -433,11 +433,11 @@ func TestWildcardsOfGateways(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !tx.Watch().Fired() {
-		t.Error("who waits is not woken by a new service")
+		t.Error("the blocking query was not woken by a new service")
 	}
 }
 
-// Exported is what is named, and for a wildcard all that is there; who waits is woken by either.
+// Named services are exported, and a wildcard exports the whole catalog. Changes to either wake blocking queries.
 func TestExported(t *testing.T) {
 	s := newService(t)
 	list := func(filter string) (string, *state.Tx) {
@@ -460,7 +460,7 @@ func TestExported(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !tx.Watch().Fired() {
-		t.Error("who waits is not woken by the entry")
+		t.Error("the blocking query was not woken by the entry")
 	}
 	if got, tx = list(""); got != `[{"Service":"web","Consumers":{"Peers":["east","west"]}}]` {
 		t.Error(got)
@@ -471,7 +471,7 @@ func TestExported(t *testing.T) {
 		}
 	}
 	if !tx.Watch().Fired() {
-		t.Error("who waits is not woken by a new service")
+		t.Error("the blocking query was not woken by a new service")
 	}
 	if got, _ = list(""); got != `[{"Service":"db","Consumers":{"Peers":["north"]}},{"Service":"web","Consumers":{"Peers":["east","north","west"]}}]` {
 		t.Error(got)
@@ -488,7 +488,7 @@ func TestExported(t *testing.T) {
 	}
 }
 
-// Durations of these entries are numbers for who reads them, whatever they were written as.
+// Nanoseconds fields are returned as numbers even if they were written as strings.
 func TestDurationsAsNumbers(t *testing.T) {
 	s := newService(t)
 	if err := s.write(t, `{"Kind":"service-resolver","Name":"w","ConnectTimeout":"5s","LoadBalancer":{"Policy":"ring_hash","HashPolicies":[{"Field":"cookie","FieldValue":"c","CookieConfig":{"TTL":"2s"}}]}}`); err != "" {
@@ -500,7 +500,7 @@ func TestDurationsAsNumbers(t *testing.T) {
 	}
 }
 
-// Whatever a client sends is stored as it can be read again, or refused.
+// Any input is either rejected or stored in a form that parses and validates again.
 func FuzzParse(f *testing.F) {
 	for kind := range kinds {
 		f.Add(`{"Kind":"` + kind + `","Name":"default","Routes":[{}],"Splits":[{"Weight":100}],"Sources":[{"Name":"a","Action":"allow"}]}`)

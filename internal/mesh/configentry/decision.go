@@ -39,15 +39,15 @@ func (l *Lookup) DecidingSource(source, destination string) (match *Source, exac
 
 // IntentionsTo lists the intentions that match a destination, in order of precedence.
 func IntentionsTo(tx *state.Tx, destination string) ([]*Intention, error) {
-	return toward(tx, destination)
+	return matchDestination(tx, destination)
 }
 
 // Readable reports whether a token may read the intentions of the source or of the destination.
-func (i *Intention) Readable(az acl.Authorizer) bool { return sees(az, i) }
+func (i *Intention) Readable(az acl.Authorizer) bool { return canRead(az, i) }
 
 // Names lists the ingress and terminating gateways that have a config entry. It watches those entries and returns the
 // index of their last change.
 func (Gateways) Names(tx *state.Tx) ([]string, uint64) {
 	l := NewLookup(tx.Unwatched())
-	return lowered(append(l.Names(IngressGateway), l.Names(TerminatingGateway)...)), WatchKinds(tx, IngressGateway, TerminatingGateway)
+	return lowerUnique(append(l.Names(IngressGateway), l.Names(TerminatingGateway)...)), WatchKinds(tx, IngressGateway, TerminatingGateway)
 }

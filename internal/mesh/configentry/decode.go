@@ -15,26 +15,27 @@ import (
 	"lictor/internal/inputlimit"
 )
 
-// decode copies a form into a struct, as forgiving as Consul: the case of names and underscores in them do not matter,
-// numbers and texts stand for each other, one value stands for a list of one, and null for nothing.
+// decode copies a raw entry into a struct as leniently as Consul does: keys ignore case and underscores, numbers and strings
+// convert to each other, a single value counts as a list of one, and null leaves a field unset. With strict, unknown keys are
+// errors.
 func decode(from map[string]any, into any, strict bool) error {
 	d := &decoder{}
 	d.fields(from, reflect.ValueOf(into).Elem(), "")
-	slices.Sort(d.wrong)
+	slices.Sort(d.typeErrors)
 	slices.Sort(d.unknown)
 	switch {
-	case d.wrong.full():
-		return fmt.Errorf("more than %d errors decoding, including:\n\n* %s", inputlimit.MaxErrors, strings.Join(d.wrong[:inputlimit.MaxErrors], "\n* "))
-	case len(d.wrong) > 0:
-		return fmt.Errorf("%d error(s) decoding:\n\n* %s", len(d.wrong), strings.Join(d.wrong, "\n* "))
+	case d.typeErrors.full():
+		return fmt.Errorf("more than %d errors decoding, including:\n\n* %s", inputlimit.MaxErrors, strings.Join(d.typeErrors[:inputlimit.MaxErrors], "\n* "))
+	case len(d.typeErrors) > 0:
+		return fmt.Errorf("%d error(s) decoding:\n\n* %s", len(d.typeErrors), strings.Join(d.typeErrors, "\n* "))
 	case strict && len(d.unknown) > 0:
 		return errors.New(inputlimit.FormatErrors(d.unknown))
 	}
 	return nil
 }
 
-// A decoder stops once wrong is full. Unknown keys do not stop it, because they may be ignored.
-type decoder struct{ wrong, unknown errorList }
+// A decoder stops once typeErrors is full. Unknown keys do not stop it, because they may be ignored.
+type decoder struct{ typeErrors, unknown errorList }
 
 // pathPart shortens a key for use in the path of a value, which is copied for every value below it.
 func pathPart(key string) string {
@@ -46,7 +47,7 @@ func pathPart(key string) string {
 }
 
 func (d *decoder) mismatch(at, want string, v any) {
-	d.wrong.addf("'%s' expected %s, got '%s'", at, want, typeName(v))
+	d.typeErrors.addf("'%s' expected %s, got '%s'", at, want, typeName(v))
 }
 
 func typeName(v any) string {
@@ -58,7 +59,7 @@ func typeName(v any) string {
 
 func fold(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
 
-// field finds a struct's field by a name that a client wrote.
+// field returns the struct field that a key refers to, or the zero Value.
 func field(s reflect.Value, name string) reflect.Value {
 	t, folded := s.Type(), fold(name)
 	for i := range t.NumField() {
@@ -79,7 +80,7 @@ func (d *decoder) fields(from map[string]any, into reflect.Value, at string) {
 		switch {
 		case f.IsValid():
 			d.value(v, f, path)
-		case fold(name) == "namespace" || fold(name) == "partition": // of the free edition there is one
+		case fold(name) == "namespace" || fold(name) == "partition": // only the default one exists
 		case newerField(into.Type(), name) != nil:
 			if isUnset := newerField(into.Type(), name); !isUnset(v) {
 				d.unknown.addf("invalid config key %q: this setting of newer Consul versions is not supported", path)
@@ -97,7 +98,7 @@ var (
 )
 
 func (d *decoder) value(v any, into reflect.Value, at string) {
-	if v == nil || d.wrong.full() {
+	if v == nil || d.typeErrors.full() {
 		return
 	}
 	switch into.Type() {
@@ -107,7 +108,7 @@ func (d *decoder) value(v any, into reflect.Value, at string) {
 	case timeType:
 		t, err := time.Parse(time.RFC3339Nano, fmt.Sprint(v))
 		if err != nil {
-			d.wrong.addf("error decoding '%s': %v", at, err)
+			d.typeErrors.addf("error decoding '%s': %v", at, err)
 			return
 		}
 		into.Set(reflect.ValueOf(t))
@@ -115,9 +116,9 @@ func (d *decoder) value(v any, into reflect.Value, at string) {
 	}
 	switch into.Kind() {
 	case reflect.Pointer:
-		fresh := reflect.New(into.Type().Elem())
-		d.value(v, fresh.Elem(), at)
-		into.Set(fresh)
+		ptr := reflect.New(into.Type().Elem())
+		d.value(v, ptr.Elem(), at)
+		into.Set(ptr)
 	case reflect.Struct:
 		if m, ok := asMap(v); ok {
 			d.fields(m, into, at)
@@ -129,13 +130,13 @@ func (d *decoder) value(v any, into reflect.Value, at string) {
 	case reflect.Map:
 		d.entries(v, into, at)
 	case reflect.Interface:
-		into.Set(reflect.ValueOf(plain(v)))
+		into.Set(reflect.ValueOf(unwrapBlocks(v)))
 	default:
 		d.scalar(v, into, at)
 	}
 }
 
-// asMap reads a struct, which HCL gives as a list of one.
+// asMap returns v as a map. HCL yields a block as a list of one map.
 func asMap(v any) (map[string]any, bool) {
 	switch m := v.(type) {
 	case map[string]any:
@@ -170,28 +171,28 @@ func mergeBlocks(v any) (map[string]any, bool) {
 	return all, true
 }
 
-// plain is what a client wrote, without the lists that HCL makes of blocks.
-func plain(v any) any {
+// unwrapBlocks recursively replaces HCL's single-element block lists with their maps.
+func unwrapBlocks(v any) any {
 	switch v := v.(type) {
 	case []map[string]any:
 		if len(v) == 1 {
-			return plain(v[0])
+			return unwrapBlocks(v[0])
 		}
 		list := make([]any, len(v))
 		for i := range v {
-			list[i] = plain(v[i])
+			list[i] = unwrapBlocks(v[i])
 		}
 		return list
 	case []any:
 		list := make([]any, len(v))
 		for i := range v {
-			list[i] = plain(v[i])
+			list[i] = unwrapBlocks(v[i])
 		}
 		return list
 	case map[string]any:
 		m := make(map[string]any, len(v))
 		for k := range v {
-			m[k] = plain(v[k])
+			m[k] = unwrapBlocks(v[k])
 		}
 		return m
 	}
@@ -208,7 +209,7 @@ func (d *decoder) list(v any, into reflect.Value, at string) {
 		from = reflect.ValueOf([]any{v})
 	}
 	list := reflect.MakeSlice(into.Type(), from.Len(), from.Len())
-	for i := 0; i < from.Len() && !d.wrong.full(); i++ {
+	for i := 0; i < from.Len() && !d.typeErrors.full(); i++ {
 		d.value(from.Index(i).Interface(), list.Index(i), fmt.Sprintf("%s[%d]", at, i))
 	}
 	into.Set(list)
@@ -237,7 +238,7 @@ func (d *decoder) duration(v any, into reflect.Value, at string) {
 	case string:
 		var t catalog.Duration
 		if err := t.UnmarshalText([]byte(v)); err != nil {
-			d.wrong.addf("error decoding '%s': %v", at, err)
+			d.typeErrors.addf("error decoding '%s': %v", at, err)
 			return
 		}
 		into.SetInt(int64(t))
@@ -248,7 +249,7 @@ func (d *decoder) duration(v any, into reflect.Value, at string) {
 	}
 }
 
-// scalar reads texts, numbers and truth values, each of which may stand for another.
+// scalar decodes a string, number or boolean, converting between them as needed.
 func (d *decoder) scalar(v any, into reflect.Value, at string) {
 	text, ok := "", true
 	switch v := v.(type) {
@@ -276,7 +277,7 @@ func (d *decoder) scalar(v any, into reflect.Value, at string) {
 		into.SetString(text)
 	case reflect.Bool:
 		var b bool
-		if n, numeric := strconv.ParseFloat(text, 64); numeric == nil {
+		if n, parseErr := strconv.ParseFloat(text, 64); parseErr == nil {
 			b = n != 0
 		} else if text != "" {
 			b, err = strconv.ParseBool(text)
@@ -284,12 +285,12 @@ func (d *decoder) scalar(v any, into reflect.Value, at string) {
 		into.SetBool(b)
 	case reflect.Int, reflect.Int64:
 		var n int64
-		if n, err = strconv.ParseInt(whole(text), 10, 64); err == nil {
+		if n, err = strconv.ParseInt(truncateFraction(text), 10, 64); err == nil {
 			into.SetInt(n)
 		}
 	case reflect.Uint32, reflect.Uint64:
 		var n uint64
-		if n, err = strconv.ParseUint(whole(text), 10, into.Type().Bits()); err == nil {
+		if n, err = strconv.ParseUint(truncateFraction(text), 10, into.Type().Bits()); err == nil {
 			into.SetUint(n)
 		}
 	case reflect.Float32, reflect.Float64:
@@ -299,12 +300,12 @@ func (d *decoder) scalar(v any, into reflect.Value, at string) {
 		}
 	}
 	if err != nil {
-		d.wrong.addf("cannot parse '%s' as %s: %v", at, into.Kind(), err)
+		d.typeErrors.addf("cannot parse '%s' as %s: %v", at, into.Kind(), err)
 	}
 }
 
-// whole cuts off what follows the point of a number, as Consul does.
-func whole(text string) string {
+// truncateFraction drops a number's fractional part, as Consul does.
+func truncateFraction(text string) string {
 	if text == "" {
 		return "0"
 	}

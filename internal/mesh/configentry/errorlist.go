@@ -24,5 +24,5 @@ func (l errorList) err() error {
 	if len(l) == 0 {
 		return nil
 	}
-	return refuse("%s", inputlimit.FormatErrors(l))
+	return invalidf("%s", inputlimit.FormatErrors(l))
 }

@@ -12,7 +12,7 @@ func (s *Service) WriteJSON(t testing.TB, text string) string { return s.write(t
 
 // ValidateChange runs the cross-entry validation of Apply and returns the bytes of entries that it read.
 func (s *Service) ValidateChange(e *Entry) (int, error) {
-	entries := &sight{tx: s.Log.DB().Read(), put: e}
-	err := entries.agree(e)
-	return entries.text, err
+	entries := &entryView{tx: s.Log.DB().Read(), put: e}
+	err := entries.checkConsistency(e)
+	return entries.bytesRead, err
 }

@@ -15,25 +15,25 @@ import (
 //msgp:ignore exports
 //go:generate go tool msgp -o exported_gen.go -tests=false -io=false
 
-// ExportedQuery asks which services other clusters may call. Who asks must be allowed to read the mesh.
+// ExportedQuery lists the services exported to peers. It requires mesh:read.
 var ExportedQuery = rpc.Query[Exported, []*Export]{Name: "ConfigEntry.Exported"}
 
-// Exported asks for the services that exported-services names, by name; a wildcard there stands for all of the catalog.
-// Filter may speak of Service and Consumers.Peers.
+// Exported is the request of ExportedQuery. A wildcard in exported-services expands to the whole catalog. Filter may select Service
+// and Consumers.Peers.
 type Exported struct{ Filter string }
 
-// An Export is a service, with the clusters that may call it.
+// An Export is an exported service and its consumers.
 type Export struct {
 	Service   string
 	Consumers Consumers
 }
 
-// Consumers are clusters, in order.
+// Consumers lists peer names in sorted order.
 type Consumers struct {
 	Peers []string `json:",omitempty" msg:"Peers,allownil"`
 }
 
-// Exported answers ExportedQuery. The answer is not nil.
+// Exported serves ExportedQuery. The result is sorted by service name and is never nil.
 func (s *Service) Exported(tx *state.Tx, az acl.Authorizer, q *Exported) ([]*Export, uint64, error) {
 	if err := acl.Require(az, acl.Mesh, "", acl.Read); err != nil {
 		return nil, 0, err
@@ -44,13 +44,13 @@ func (s *Service) Exported(tx *state.Tx, az acl.Authorizer, q *Exported) ([]*Exp
 	}
 	index := tx.Changed(kindIndex + ExportedServices)
 	found := exports{}
-	if e := content[Exports](&sight{tx: tx.Unwatched()}, ExportedServices, defaultName); e != nil {
+	if e := content[Exports](&entryView{tx: tx.Unwatched()}, ExportedServices, defaultName); e != nil {
 		for _, service := range e.Services {
 			names := []string{service.Name}
 			if service.Name == wildcard {
-				var at uint64
-				names, at = catalog.ServiceNames(tx)
-				index = max(index, at)
+				var catalogIndex uint64
+				names, catalogIndex = catalog.ServiceNames(tx)
+				index = max(index, catalogIndex)
 			}
 			found.add(names, service.Consumers)
 		}
@@ -62,7 +62,7 @@ func (s *Service) Exported(tx *state.Tx, az acl.Authorizer, q *Exported) ([]*Exp
 	return rows, index, err
 }
 
-// exports are services by their names in lower case.
+// exports maps lower-case service names to their exports.
 type exports map[string]*Export
 
 func (x exports) add(names []string, consumers []Consumer) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// An Ingress is the content of ingress-gateway: which services can be reached from outside through a gateway.
+// An Ingress is the content of an ingress-gateway entry, which exposes mesh services to outside clients.
 type Ingress struct {
 	TLS       GatewayTLS
 	Listeners []Listener
@@ -13,15 +13,15 @@ type Ingress struct {
 	Meta      map[string]string `json:",omitempty"`
 }
 
-// A Terminating is the content of terminating-gateway: which services outside of the mesh are reached through a gateway.
+// A Terminating is the content of a terminating-gateway entry, which connects the mesh to external services.
 type Terminating struct {
 	Services []LinkedService   `json:",omitzero"`
 	Meta     map[string]string `json:",omitempty"`
 }
 
-// The parts of these entries, by the names that clients know.
+// Nested types of the gateway entries. Field names are part of the HTTP API.
 type (
-	// GatewayTLS says whether and how a gateway speaks TLS.
+	// GatewayTLS is the TLS configuration of a gateway or listener.
 	GatewayTLS struct {
 		Enabled       bool
 		SDS           *SDS     `json:",omitempty"`
@@ -29,19 +29,19 @@ type (
 		TLSMaxVersion string   `json:",omitempty"`
 		CipherSuites  []string `json:",omitempty"`
 	}
-	// SDS is where certificates come from.
+	// SDS selects a certificate from a secret discovery service.
 	SDS struct {
 		ClusterName  string `json:",omitempty"`
 		CertResource string `json:",omitempty"`
 	}
-	// Listener is a port of the gateway.
+	// Listener is a listener of an ingress gateway.
 	Listener struct {
 		Port     int
 		Protocol string
 		Services []IngressService
 		TLS      *GatewayTLS `json:",omitempty"`
 	}
-	// IngressService is a service that is reached through a listener.
+	// IngressService is a service that a listener exposes.
 	IngressService struct {
 		Name                  string
 		Hosts                 []string
@@ -53,18 +53,18 @@ type (
 		MaxConcurrentRequests uint32         `json:",omitempty"`
 		PassiveHealthCheck    *PassiveHealth `json:",omitempty"`
 	}
-	// ServiceTLS is where the certificate of one service comes from.
+	// ServiceTLS selects the certificate for one service.
 	ServiceTLS struct {
 		SDS *SDS `json:",omitempty"`
 	}
-	// IngressDefaults hold for all services of a gateway.
+	// IngressDefaults apply to all services of a gateway.
 	IngressDefaults struct {
 		MaxConnections        uint32
 		MaxPendingRequests    uint32
 		MaxConcurrentRequests uint32
 		PassiveHealthCheck    *PassiveHealth `json:",omitempty"`
 	}
-	// LinkedService is a service outside of the mesh.
+	// LinkedService is an external service behind a terminating gateway.
 	LinkedService struct {
 		Name                   string `json:",omitempty"`
 		CAFile                 string `json:",omitempty"`
@@ -85,7 +85,7 @@ func (g *Ingress) mentions() []string {
 	return names
 }
 
-func (g *Ingress) settle(name string) error {
+func (g *Ingress) canonicalize(name string) error {
 	if name == "" {
 		return errNoName
 	}
@@ -99,15 +99,15 @@ func (g *Ingress) settle(name string) error {
 	for i := range g.Listeners {
 		l := &g.Listeners[i]
 		if ports[l.Port] {
-			return refuse("port %d declared on two listeners", l.Port)
+			return invalidf("port %d declared on two listeners", l.Port)
 		}
 		ports[l.Port] = true
-		if err := l.settle(g.TLS.SDS); err != nil {
+		if err := l.canonicalize(g.TLS.SDS); err != nil {
 			return err
 		}
 		for _, s := range l.Services {
 			if g.TLS.Enabled && slices.Contains(s.Hosts, wildcard) {
-				return refuse("Host %q is not allowed with TLS, where hosts are names in the certificate (listener on port %d)", wildcard, l.Port)
+				return invalidf("Host %q is not allowed with TLS, where hosts are names in the certificate (listener on port %d)", wildcard, l.Port)
 			}
 		}
 	}
@@ -120,22 +120,22 @@ func (s *SDS) validate(inherited *SDS) error {
 		return nil
 	}
 	if s != nil && s.ClusterName == "" && s.CertResource != "" {
-		return refuse("TLS.SDS.ClusterName is required if CertResource is set")
+		return invalidf("TLS.SDS.ClusterName is required if CertResource is set")
 	}
 	return nil
 }
 
-func (l *Listener) settle(gateway *SDS) error {
+func (l *Listener) canonicalize(gateway *SDS) error {
 	if l.Protocol = strings.ToLower(l.Protocol); l.Protocol == "" {
 		l.Protocol = "tcp"
 	}
 	switch {
 	case !slices.Contains(protocols, l.Protocol):
-		return refuse("protocol must be 'tcp', 'http', 'http2', or 'grpc'. '%s' is an unsupported protocol", l.Protocol)
+		return invalidf("protocol must be 'tcp', 'http', 'http2', or 'grpc'. '%s' is an unsupported protocol", l.Protocol)
 	case len(l.Services) == 0:
-		return refuse("No service declared for listener with port %d", l.Port)
+		return invalidf("No service declared for listener with port %d", l.Port)
 	case l.Protocol == "tcp" && len(l.Services) > 1:
-		return refuse("Multiple services per listener are only supported for L7 protocols, 'http', 'grpc' and 'http2' (listener on port %d)", l.Port)
+		return invalidf("Multiple services per listener are only supported for L7 protocols, 'http', 'grpc' and 'http2' (listener on port %d)", l.Port)
 	}
 	if l.TLS != nil {
 		if err := validateTLS(l.TLS.TLSMinVersion, l.TLS.TLSMaxVersion); err != nil {
@@ -151,7 +151,7 @@ func (l *Listener) settle(gateway *SDS) error {
 			return err
 		}
 		if services[s.Name] {
-			return refuse("Service %s cannot be added multiple times (listener on port %d)", s.Name, l.Port)
+			return invalidf("Service %s cannot be added multiple times (listener on port %d)", s.Name, l.Port)
 		}
 		services[s.Name] = true
 	}
@@ -161,22 +161,22 @@ func (l *Listener) settle(gateway *SDS) error {
 func (l *Listener) validateService(s IngressService, hosts map[string]bool) error {
 	switch {
 	case s.Name == "":
-		return refuse("Service name cannot be blank (listener on port %d)", l.Port)
+		return invalidf("Service name cannot be blank (listener on port %d)", l.Port)
 	case s.Name == wildcard && !IsL7(l.Protocol):
-		return refuse("Wildcard service name is only valid for protocol = 'http' (listener on port %d)", l.Port)
+		return invalidf("Wildcard service name is only valid for protocol = 'http' (listener on port %d)", l.Port)
 	case s.Name == wildcard && len(s.Hosts) > 0:
-		return refuse("Associating hosts to a wildcard service is not supported (listener on port %d)", l.Port)
+		return invalidf("Associating hosts to a wildcard service is not supported (listener on port %d)", l.Port)
 	case l.Protocol == "tcp" && len(s.Hosts) > 0:
-		return refuse("Associating hosts to a service is not supported for the %s protocol (listener on port %d)", l.Protocol, l.Port)
-	case l.Protocol == "tcp" && (s.RequestHeaders.any() || s.ResponseHeaders.any()):
-		return refuse("Changing headers is not supported for the %s protocol (listener on port %d)", l.Protocol, l.Port)
+		return invalidf("Associating hosts to a service is not supported for the %s protocol (listener on port %d)", l.Protocol, l.Port)
+	case l.Protocol == "tcp" && (s.RequestHeaders.hasChanges() || s.ResponseHeaders.hasChanges()):
+		return invalidf("Changing headers is not supported for the %s protocol (listener on port %d)", l.Protocol, l.Port)
 	}
 	for _, h := range s.Hosts {
 		switch {
 		case hosts[h]:
-			return refuse("Hosts must be unique within a specific listener (listener on port %d)", l.Port)
+			return invalidf("Hosts must be unique within a specific listener (listener on port %d)", l.Port)
 		case h == "" || strings.Contains(strings.TrimPrefix(h, "*."), "*") && h != "*":
-			return refuse("Host %q is not valid, a wildcard specifier is only allowed as the leftmost label", h)
+			return invalidf("Host %q is not valid, a wildcard specifier is only allowed as the leftmost label", h)
 		}
 		hosts[h] = true
 	}
@@ -191,7 +191,7 @@ func (g *Terminating) mentions() []string {
 	return names
 }
 
-func (g *Terminating) settle(name string) error {
+func (g *Terminating) canonicalize(name string) error {
 	if name == "" {
 		return errNoName
 	}
@@ -199,11 +199,11 @@ func (g *Terminating) settle(name string) error {
 	for _, s := range g.Services {
 		switch {
 		case s.Name == "":
-			return refuse("Service name cannot be blank.")
+			return invalidf("Service name cannot be blank.")
 		case seen[s.Name]:
-			return refuse("Service %q was specified more than once within a namespace", s.Name)
+			return invalidf("Service %q was specified more than once within a namespace", s.Name)
 		case (s.CertFile == "") != (s.KeyFile == "") || s.CertFile != "" && s.CAFile == "":
-			return refuse("Service %q must have a CertFile, CAFile, and KeyFile specified for TLS origination", s.Name)
+			return invalidf("Service %q must have a CertFile, CAFile, and KeyFile specified for TLS origination", s.Name)
 		}
 		seen[s.Name] = true
 	}

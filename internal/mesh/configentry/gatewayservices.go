@@ -31,7 +31,7 @@ func (Gateways) Before(tx *state.Tx, kind, service string) ([]string, uint64) {
 			names = append(names, gateway)
 		}
 	}
-	return slices.Sorted(slices.Values(lowered(names))), q.index
+	return slices.Sorted(slices.Values(lowerUnique(names))), q.index
 }
 
 // Linked implements catalog.Gateways.
@@ -55,13 +55,13 @@ func gatewaysNaming(tx *state.Tx, kind, service string) (names []string) {
 
 // A gatewayQuery maps gateways to services. It watches what it reads and tracks the index for blocking queries.
 type gatewayQuery struct {
-	*sight
+	*entryView
 	watched *state.Tx
 	index   uint64
 }
 
 func newGatewayQuery(tx *state.Tx, kinds ...string) *gatewayQuery {
-	q := &gatewayQuery{sight: &sight{tx: tx.Unwatched()}, watched: tx}
+	q := &gatewayQuery{entryView: &entryView{tx: tx.Unwatched()}, watched: tx}
 	q.watch(kinds...)
 	return q
 }
@@ -86,7 +86,7 @@ func (q *gatewayQuery) names(list func(*state.Tx) ([]string, uint64)) []string {
 
 func (q *gatewayQuery) isDestination(service string) bool {
 	q.watch(ServiceDefaults)
-	d := content[ServiceSettings](q.sight, ServiceDefaults, service)
+	d := content[ServiceSettings](q.entryView, ServiceDefaults, service)
 	return d != nil && d.Destination != nil
 }
 
@@ -97,7 +97,7 @@ func (q *gatewayQuery) hasProtocol(service, protocol string) bool {
 
 // ingressWildcardCovers reports whether the service is in the mesh and has the protocol of a wildcard listener.
 func (q *gatewayQuery) ingressWildcardCovers(gateway, service string) bool {
-	g := content[Ingress](q.sight, IngressGateway, gateway)
+	g := content[Ingress](q.entryView, IngressGateway, gateway)
 	return g != nil && q.presence(service).Mesh && slices.ContainsFunc(g.Listeners, func(l Listener) bool {
 		return l.lists(wildcard) && q.hasProtocol(service, l.Protocol)
 	})

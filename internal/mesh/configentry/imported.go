@@ -121,7 +121,7 @@ func (im *IntentionImporter) Finish(tx *state.Tx) error {
 
 // mergeIntentions builds the entry of one destination. Among intentions with the same source, the highest precedence wins.
 func mergeIntentions(all []*Intention) (*Entry, error) {
-	slices.SortFunc(all, earlier)
+	slices.SortFunc(all, comparePrecedence)
 	e := &Entry{Kind: ServiceIntentions, Name: all[0].DestinationName, CreateIndex: all[0].CreateIndex}
 	content, seen := &Intentions{}, map[string]bool{}
 	for _, i := range all {
@@ -134,8 +134,8 @@ func mergeIntentions(all []*Intention) (*Entry, error) {
 		s.LegacyID, s.LegacyCreateTime, s.LegacyUpdateTime = i.ID, i.CreatedAt, i.UpdatedAt
 		content.Sources = append(content.Sources, s)
 	}
-	if err := content.settle(e.Name); err != nil {
+	if err := content.canonicalize(e.Name); err != nil {
 		return nil, err
 	}
-	return e, e.seal(content)
+	return e, e.setContent(content)
 }

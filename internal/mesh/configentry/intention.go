@@ -12,8 +12,8 @@ import (
 	"lictor/internal/state"
 )
 
-// An Intention is one source of a service-intentions entry with its destination, as clients of intentions see it. One with
-// an ID was made by clients that know intentions but no entries.
+// An Intention is one source of a service-intentions entry together with its destination, as the intentions API returns it. Only
+// intentions created through the legacy API have an ID.
 type Intention struct {
 	ID              string `json:",omitempty"`
 	Description     string `json:",omitempty"`
@@ -35,7 +35,7 @@ type Intention struct {
 	ModifyIndex     uint64
 }
 
-// intention is a source of an entry as an intention.
+// intention converts one of the entry's sources to an Intention.
 func (e *Entry) intention(s *Source) *Intention {
 	i := &Intention{
 		ID: s.LegacyID, Description: s.Description, SourceNS: defaultName, SourceName: s.Name, SourcePeer: s.Peer,
@@ -44,39 +44,39 @@ func (e *Entry) intention(s *Source) *Intention {
 	}
 	if s.LegacyID != "" {
 		i.Meta, i.CreatedAt, i.UpdatedAt = s.LegacyMeta, s.LegacyCreateTime, s.LegacyUpdateTime
-		text, _ := json.Marshal(s) // of text, numbers and maps of text
+		text, _ := json.Marshal(s) // cannot fail for a Source
 		sum := sha256.Sum256(append(text, e.Name...))
 		i.Hash = sum[:]
 	}
 	return i
 }
 
-// source is an intention as a source.
+// source converts the intention to a Source.
 func (i *Intention) source() *Source {
 	return &Source{Name: i.SourceName, Peer: i.SourcePeer, Action: i.Action, Permissions: i.Permissions, Type: i.SourceType, Description: i.Description,
 		LegacyMeta: i.Meta}
 }
 
-// String tells what an intention does, in Consul's words.
+// String describes the intention in Consul's format.
 func (i *Intention) String() string {
-	what := "Action: " + strings.ToUpper(i.Action)
+	effect := "Action: " + strings.ToUpper(i.Action)
 	if len(i.Permissions) > 0 {
-		what = fmt.Sprintf("Permissions: %d", len(i.Permissions))
+		effect = fmt.Sprintf("Permissions: %d", len(i.Permissions))
 	}
 	id := ""
 	if i.ID != "" {
 		id = "ID: " + i.ID + ", "
 	}
-	return fmt.Sprintf("default/%s => default/%s (%sPrecedence: %d, %s)", i.SourceName, i.DestinationName, id, i.Precedence, what)
+	return fmt.Sprintf("default/%s => default/%s (%sPrecedence: %d, %s)", i.SourceName, i.DestinationName, id, i.Precedence, effect)
 }
 
-// earlier orders intentions as they are looked at.
-func earlier(a, b *Intention) int {
+// comparePrecedence sorts intentions in evaluation order.
+func comparePrecedence(a, b *Intention) int {
 	return cmp.Or(cmp.Compare(b.Precedence, a.Precedence), cmp.Compare(a.SourceName, b.SourceName),
 		cmp.Compare(a.SourcePeer, b.SourcePeer), cmp.Compare(a.DestinationName, b.DestinationName))
 }
 
-// intentionsOf lists those of one entry; there need not be one.
+// intentionsOf lists the intentions of an entry, which may be nil.
 func intentionsOf(e *Entry) ([]*Intention, error) {
 	if e == nil {
 		return nil, nil
@@ -95,9 +95,9 @@ func intentionsOf(e *Entry) ([]*Intention, error) {
 	return all, nil
 }
 
-// toward lists the intentions that speak of calls to a service, in the order in which they are looked at.
-func toward(tx *state.Tx, service string) ([]*Intention, error) {
-	named, err := intentionsOf(Find(tx, ServiceIntentions, service))
+// matchDestination lists the intentions that match a destination service, in evaluation order.
+func matchDestination(tx *state.Tx, service string) ([]*Intention, error) {
+	matches, err := intentionsOf(Find(tx, ServiceIntentions, service))
 	if err != nil {
 		return nil, err
 	}
@@ -106,41 +106,41 @@ func toward(tx *state.Tx, service string) ([]*Intention, error) {
 		if err != nil {
 			return nil, err
 		}
-		named = append(named, wild...)
+		matches = append(matches, wild...)
 	}
-	slices.SortFunc(named, earlier)
-	return named, nil
+	slices.SortFunc(matches, comparePrecedence)
+	return matches, nil
 }
 
-// from lists the intentions that speak of calls of a service.
-func from(tx *state.Tx, service string) ([]*Intention, error) {
+// matchSource lists the intentions that match a local source service, in evaluation order.
+func matchSource(tx *state.Tx, service string) ([]*Intention, error) {
 	return collect(tx, func(i *Intention) bool {
 		return i.SourcePeer == "" && (i.SourceName == wildcard || i.SourceName == service)
 	})
 }
 
-// collect lists those of all intentions that keep wants, in order.
+// collect lists the intentions that keep accepts, in evaluation order.
 func collect(tx *state.Tx, keep func(*Intention) bool) ([]*Intention, error) {
 	var all []*Intention
 	for e := range Entries.Prefix(tx, "id", state.Key(ServiceIntentions)) {
-		some, err := intentionsOf(e)
+		intentions, err := intentionsOf(e)
 		if err != nil {
 			return nil, err
 		}
-		for _, i := range some {
+		for _, i := range intentions {
 			if keep(i) {
 				all = append(all, i)
 			}
 		}
 	}
-	slices.SortFunc(all, earlier)
+	slices.SortFunc(all, comparePrecedence)
 	return all, nil
 }
 
-// byID finds the entry with the intention of an id, and its place in it; nil if there is none.
+// byID returns the entry that holds the intention with this ID, or nil, and the intention's position in its sources.
 func byID(tx *state.Tx, id string) (*Entry, int, error) {
 	for e := range Entries.Prefix(tx, "id", state.Key(ServiceIntentions)) {
-		if !strings.Contains(e.Text, id) { // which saves to read it
+		if !strings.Contains(e.Text, id) { // avoids decoding the entry
 			continue
 		}
 		all, err := intentionsOf(e)
@@ -154,8 +154,8 @@ func byID(tx *state.Tx, id string) (*Entry, int, error) {
 	return nil, 0, nil
 }
 
-// exact finds the intention between two services; nil if there is none.
-func exact(tx *state.Tx, source, peer, destination string) (*Intention, error) {
+// findExact returns the intention between two services, or nil.
+func findExact(tx *state.Tx, source, peer, destination string) (*Intention, error) {
 	all, err := intentionsOf(Find(tx, ServiceIntentions, destination))
 	if err != nil {
 		return nil, err
@@ -168,10 +168,10 @@ func exact(tx *state.Tx, source, peer, destination string) (*Intention, error) {
 	return nil, nil
 }
 
-// rulesFor makes rules of the intentions that speak of calls to a service. Permissions are about requests, of which nothing is
-// known here: they allow nothing.
-func rulesFor(tx *state.Tx, destination string, otherwise bool) (Rules, error) {
-	all, err := toward(tx, destination)
+// rulesFor converts the intentions that match a destination to connection rules. L7 intentions deny, because there is no request to
+// evaluate.
+func rulesFor(tx *state.Tx, destination string, defaultAllow bool) (Rules, error) {
+	all, err := matchDestination(tx, destination)
 	if err != nil {
 		return nil, err
 	}
@@ -185,10 +185,10 @@ func rulesFor(tx *state.Tx, destination string, otherwise bool) (Rules, error) {
 			rules = append(rules, Rule{i.SourceName, Verdict{i.Action == Allow, "Matched L4 intention: " + i.String()}})
 		}
 	}
-	return append(rules, Rule{wildcard, Verdict{otherwise, "Default behavior configured by ACLs"}}), nil
+	return append(rules, Rule{wildcard, Verdict{defaultAllow, "Default behavior configured by ACLs"}}), nil
 }
 
-// Decide tells whether a service may call the one that the rules are for. Without rules it may not.
+// Decide returns the verdict for a connection from source. Empty rules deny.
 func (r Rules) Decide(source string) Verdict {
 	for _, rule := range r {
 		if rule.Source == wildcard || rule.Source == source {

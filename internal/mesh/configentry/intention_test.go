@@ -10,14 +10,14 @@ import (
 	"lictor/internal/acl"
 )
 
-// intend changes an intention, and gives the error's text.
-func (s *Service) intend(t *testing.T, verb string, i Intention) string {
+// writeIntention changes an intention and returns the error text.
+func (s *Service) writeIntention(t *testing.T, verb string, i Intention) string {
 	t.Helper()
-	make := Exact
+	newChange := Exact
 	if i.ID != "" {
-		make = Legacy
+		newChange = Legacy
 	}
-	c, err := make(&i, verb)
+	c, err := newChange(&i, verb)
 	if err == nil {
 		_, err = s.ChangeIntention(t.Context(), acl.AllowAll(), c)
 	}
@@ -39,11 +39,11 @@ func (s *Service) verdict(t *testing.T, source, destination string) Verdict {
 func TestIntentionsDecideByPrecedence(t *testing.T) {
 	s := newService(t)
 	if v := s.verdict(t, "web", "db"); !v.Allowed {
-		t.Errorf("nothing is said, and the default is to allow: %+v", v)
+		t.Errorf("no intentions, default allow: %+v", v)
 	}
 	s.DenyCalls = true
 	if v := s.verdict(t, "web", "db"); v.Allowed {
-		t.Errorf("nothing is said, and the default is to deny: %+v", v)
+		t.Errorf("no intentions, default deny: %+v", v)
 	}
 	s.DenyCalls = false
 	for _, i := range []Intention{
@@ -53,7 +53,7 @@ func TestIntentionsDecideByPrecedence(t *testing.T) {
 		{SourceName: "api", DestinationName: "db", Action: Allow},
 		{SourceName: "api", SourcePeer: "far", DestinationName: "db", Action: Deny},
 	} {
-		if err := s.intend(t, UpsertIntention, i); err != "" {
+		if err := s.writeIntention(t, UpsertIntention, i); err != "" {
 			t.Fatal(err)
 		}
 	}
@@ -69,41 +69,41 @@ func TestIntentionsDecideByPrecedence(t *testing.T) {
 
 const idA, idB = "11111111-0000-4000-8000-000000000001", "11111111-0000-4000-8000-000000000002"
 
-// Intentions with ids are changed by these, until the entry is written in another way.
+// The legacy API can change intentions by ID until the entry is written through another API.
 func TestIntentionsWithIDs(t *testing.T) {
 	s := newService(t)
 	web := Intention{ID: idA, SourceName: "web", DestinationName: "db", Action: Allow, Meta: map[string]string{"k": "v"}}
-	if err := s.intend(t, CreateIntention, web); err != "" {
+	if err := s.writeIntention(t, CreateIntention, web); err != "" {
 		t.Fatal(err)
 	}
 	web.ID = idB
-	if err := s.intend(t, CreateIntention, web); err != `Sources[1] defines "web" more than once` {
+	if err := s.writeIntention(t, CreateIntention, web); err != `Sources[1] defines "web" more than once` {
 		t.Error(err)
 	}
 	web.ID, web.Action = idA, Deny
-	if err := s.intend(t, UpdateIntention, web); err != "" || s.verdict(t, "web", "db").Allowed {
+	if err := s.writeIntention(t, UpdateIntention, web); err != "" || s.verdict(t, "web", "db").Allowed {
 		t.Error(err)
 	}
 	moved := web
 	moved.DestinationName = "other"
-	if err := s.intend(t, UpdateIntention, moved); !strings.HasPrefix(err, "Cannot modify Destination") {
+	if err := s.writeIntention(t, UpdateIntention, moved); !strings.HasPrefix(err, "Cannot modify Destination") {
 		t.Error(err)
 	}
 	moved.ID = idB
-	if err := s.intend(t, UpdateIntention, moved); err != "Cannot modify non-existent intention: '"+idB+"'" {
+	if err := s.writeIntention(t, UpdateIntention, moved); err != "Cannot modify non-existent intention: '"+idB+"'" {
 		t.Error(err)
 	}
-	if err := s.intend(t, UpsertIntention, Intention{SourceName: "api", DestinationName: "db", Action: Allow}); err != "" {
+	if err := s.writeIntention(t, UpsertIntention, Intention{SourceName: "api", DestinationName: "db", Action: Allow}); err != "" {
 		t.Fatal(err)
 	}
-	if err := s.intend(t, CreateIntention, Intention{ID: idB, SourceName: "x", DestinationName: "db", Action: Allow}); !strings.HasPrefix(err, "cannot use legacy intention API") {
+	if err := s.writeIntention(t, CreateIntention, Intention{ID: idB, SourceName: "x", DestinationName: "db", Action: Allow}); !strings.HasPrefix(err, "cannot use legacy intention API") {
 		t.Error(err)
 	}
 	if text := Find(s.Log.DB().Read(), ServiceIntentions, "db").Text; strings.Contains(text, "Legacy") {
-		t.Errorf("what came with the id is still there: %s", text)
+		t.Errorf("legacy fields remain: %s", text)
 	}
 	for _, name := range []string{"api", "web", "nobody"} {
-		if err := s.intend(t, DeleteIntention, Intention{SourceName: name, DestinationName: "db"}); err != "" {
+		if err := s.writeIntention(t, DeleteIntention, Intention{SourceName: name, DestinationName: "db"}); err != "" {
 			t.Error(err)
 		}
 	}
@@ -112,8 +112,8 @@ func TestIntentionsWithIDs(t *testing.T) {
 	}
 }
 
-// What is wrong is told, and changes nothing.
-func TestIntentionsThatAreRefused(t *testing.T) {
+// Invalid intentions are rejected with the reason.
+func TestInvalidIntentionsAreRejected(t *testing.T) {
 	s := newService(t)
 	for _, c := range []struct {
 		i    Intention
@@ -122,18 +122,18 @@ func TestIntentionsThatAreRefused(t *testing.T) {
 		{Intention{ID: idA, DestinationName: "db"}, "2 errors occurred:\n\t* SourceName must be set\n\t* Action must be set to 'allow' or 'deny'\n\n"},
 		{Intention{ID: idA, SourceName: "a", DestinationName: "d*", Action: Allow}, "1 error occurred:\n\t* DestinationName: wildcard character '*' cannot be used with partial values\n\n"},
 	} {
-		if err := s.intend(t, CreateIntention, c.i); err != c.want {
+		if err := s.writeIntention(t, CreateIntention, c.i); err != c.want {
 			t.Errorf("got %q, want %q", err, c.want)
 		}
 	}
 	l7 := Intention{SourceName: "a", DestinationName: "x", Permissions: []*PermissionToCall{{Action: Allow, HTTP: &HTTPPermission{PathPrefix: "/"}}}}
-	if err := s.intend(t, UpsertIntention, l7); err != `service "x" has protocol "tcp", which is incompatible with L7 intentions permissions` {
+	if err := s.writeIntention(t, UpsertIntention, l7); err != `service "x" has protocol "tcp", which is incompatible with L7 intentions permissions` {
 		t.Error(err)
 	}
 	if err := s.write(t, `{"Kind":"service-defaults","Name":"x","Protocol":"http"}`); err != "" {
 		t.Fatal(err)
 	}
-	if err := s.intend(t, UpsertIntention, l7); err != "" {
+	if err := s.writeIntention(t, UpsertIntention, l7); err != "" {
 		t.Error(err)
 	}
 	if v := s.verdict(t, "a", "x"); v.Allowed {
@@ -144,7 +144,7 @@ func TestIntentionsThatAreRefused(t *testing.T) {
 	}
 }
 
-// only allows accesses to the intentions of one service.
+// only allows access to the intentions of one service.
 type only struct {
 	acl.Authorizer
 	name string
@@ -154,12 +154,12 @@ func (o only) Allow(r acl.Resource, name string, _ acl.Access) bool {
 	return r == acl.Intention && name == o.name
 }
 
-// A token sees the intentions of its service, on either side, and changes those to it.
-func TestIntentionsAsk(t *testing.T) {
+// A token reads the intentions that name its service on either side, and writes those with it as the destination.
+func TestIntentionACLs(t *testing.T) {
 	s := newService(t)
 	for _, i := range []Intention{{SourceName: "a", DestinationName: "b", Action: Allow}, {SourceName: "c", DestinationName: "a", Action: Allow},
 		{SourceName: "c", DestinationName: "d", Action: Allow}} {
-		if err := s.intend(t, UpsertIntention, i); err != "" {
+		if err := s.writeIntention(t, UpsertIntention, i); err != "" {
 			t.Fatal(err)
 		}
 	}
@@ -172,24 +172,24 @@ func TestIntentionsAsk(t *testing.T) {
 	if _, _, err := s.Match(s.Log.DB().Read(), az, &Match{Names: catalog.ListOf("a", "d")}); err == nil {
 		t.Error("it matches those of another service")
 	}
-	for destination, may := range map[string]bool{"a": true, "d": false, "*": false} {
+	for destination, allowed := range map[string]bool{"a": true, "d": false, "*": false} {
 		c, err := Exact(&Intention{SourceName: "x", DestinationName: destination, Action: Deny}, UpsertIntention)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := s.ChangeIntention(t.Context(), az, c); (err == nil) != may {
+		if _, err := s.ChangeIntention(t.Context(), az, c); (err == nil) != allowed {
 			t.Errorf("%s: %v", destination, err)
 		}
 	}
 }
 
-// An intention without an ID is found by its services alone, for which the token is asked; and an ID names one intention.
-func TestIntentionsAreNamed(t *testing.T) {
+// An empty ID must not select an intention, which would bypass the ACL check of its destination. IDs are unique.
+func TestIntentionIDValidation(t *testing.T) {
 	s := newService(t)
-	if err := s.intend(t, UpsertIntention, Intention{SourceName: "web", DestinationName: "db", Action: Deny}); err != "" {
+	if err := s.writeIntention(t, UpsertIntention, Intention{SourceName: "web", DestinationName: "db", Action: Deny}); err != "" {
 		t.Fatal(err)
 	}
-	if err := s.intend(t, CreateIntention, Intention{ID: idA, SourceName: "web", DestinationName: "api", Action: Deny}); err != "" {
+	if err := s.writeIntention(t, CreateIntention, Intention{ID: idA, SourceName: "web", DestinationName: "api", Action: Deny}); err != "" {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
@@ -207,12 +207,12 @@ func TestIntentionsAreNamed(t *testing.T) {
 		}
 	}
 	if s.verdict(t, "web", "db").Allowed || s.verdict(t, "web", "api").Allowed {
-		t.Error("an intention of somebody else is another one now")
+		t.Error("an intention of another service was modified")
 	}
 }
 
-// Whatever is said already: one denial more allows no call that was not allowed before.
-func TestADenialMoreNeverWidens(t *testing.T) {
+// Adding a deny intention never allows a connection that was denied before.
+func TestAddingDenyNeverAllowsMore(t *testing.T) {
 	names := []string{"a", "b", "c", wildcard}
 	permissions := []*PermissionToCall{{Action: Allow, HTTP: &HTTPPermission{PathPrefix: "/"}}, {Action: Deny, HTTP: &HTTPPermission{PathExact: "/x"}}}
 	denied := 0
@@ -220,7 +220,7 @@ func TestADenialMoreNeverWidens(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		s := newService(t)
 		s.DenyCalls = seed%2 == 0
-		if err := s.write(t, `{"Kind": "service-defaults", "Name": "a", "Protocol": "http"}`); err != "" { // permissions are about requests
+		if err := s.write(t, `{"Kind": "service-defaults", "Name": "a", "Protocol": "http"}`); err != "" { // Permissions require an L7 protocol
 			t.Fatal(err)
 		}
 		intention := func(action string) Intention {
@@ -238,7 +238,7 @@ func TestADenialMoreNeverWidens(t *testing.T) {
 			return i
 		}
 		add := func(i Intention) {
-			if err := s.intend(t, UpsertIntention, i); err != "" {
+			if err := s.writeIntention(t, UpsertIntention, i); err != "" {
 				t.Fatalf("seed %d: %+v: %s", seed, i, err)
 			}
 		}

@@ -11,25 +11,25 @@ import (
 //msgp:timezone utc
 //go:generate go tool msgp -o intentionchange_gen.go -tests=false -io=false
 
-// How an intention is written.
+// The verbs of ChangeIntention.
 const (
-	CreateIntention = "create" // one with an ID, which must be new
-	UpdateIntention = "update" // the one of an ID
-	UpsertIntention = "upsert" // the one between two services, which loses its ID if it has one
-	DeleteIntention = "delete" // the one of an ID, or without an ID that between two services
+	CreateIntention = "create" // requires a new ID
+	UpdateIntention = "update" // by ID
+	UpsertIntention = "upsert" // by source and destination; drops the ID
+	DeleteIntention = "delete" // by ID if one is given, otherwise by source and destination
 )
 
-// A ChangeIntention changes one source of an entry of kind service-intentions, and makes or removes the entry if need be.
+// A ChangeIntention changes one source of a service-intentions entry, and creates or deletes the entry as needed.
 type ChangeIntention struct {
 	Verb        string
 	ID          string
 	Destination string
-	Source      string // JSON of a Source; to delete, only its Name and Peer matter
+	Source      string // a Source as JSON; a deletion uses only Name and Peer
 	Now         time.Time
 	Version     int `msg:"Version,omitempty"` // see CommandVersion
 }
 
-// Apply changes the entry. It fails, and has changed nothing, if the entry would not be fit to be stored.
+// Apply changes the entry. It fails without a change if the result would be invalid.
 func (c *ChangeIntention) Apply(tx *state.Tx) (any, error) {
 	var source Source
 	if err := json.Unmarshal([]byte(c.Source), &source); err != nil {
@@ -59,34 +59,34 @@ func (c *ChangeIntention) Apply(tx *state.Tx) (any, error) {
 		in.Sources = slices.Delete(in.Sources, at, at+1)
 	case c.Verb == UpsertIntention:
 		source.LegacyID, source.LegacyMeta, source.LegacyCreateTime, source.LegacyUpdateTime = "", nil, nil, nil
-		in.place(at, &source)
+		in.setSource(at, &source)
 	default:
 		source.LegacyID, source.LegacyCreateTime, source.LegacyUpdateTime = c.ID, &c.Now, &c.Now
 		if at >= 0 {
 			source.LegacyCreateTime = in.Sources[at].LegacyCreateTime
 		}
-		in.place(at, &source)
+		in.setSource(at, &source)
 	}
 	if c.ID == "" {
-		in.forget()
+		in.clearLegacyFields()
 	}
-	if err := in.settle(e.Name); err != nil {
+	if err := in.canonicalize(e.Name); err != nil {
 		return nil, err
 	}
 	changed := Entry{Kind: e.Kind, Name: e.Name}
-	if err := changed.seal(in); err != nil {
+	if err := changed.setContent(in); err != nil {
 		return nil, err
 	}
 	return (&Put{Entry: changed, Version: c.Version}).Apply(tx)
 }
 
-// What is said where no intention has the ID.
+// Error formats for an unknown intention ID.
 const (
 	noSuchToModify = "Cannot modify non-existent intention: '%s'"
 	noSuchToDelete = "Cannot delete non-existent intention: '%s'"
 )
 
-// find finds the entry to change and the place of the source in it, -1 if it has none.
+// find returns the entry to change, which may be nil, and the position of the source in it, or -1.
 func (c *ChangeIntention) find(tx *state.Tx, source *Source) (*Entry, int, error) {
 	if c.Verb == UpdateIntention || c.Verb == DeleteIntention && c.ID != "" {
 		e, at, err := byID(tx, c.ID)
@@ -94,9 +94,9 @@ func (c *ChangeIntention) find(tx *state.Tx, source *Source) (*Entry, int, error
 		case err != nil:
 			return nil, 0, err
 		case e == nil && c.Verb == DeleteIntention:
-			return nil, 0, refuse(noSuchToDelete, c.ID)
+			return nil, 0, invalidf(noSuchToDelete, c.ID)
 		case e == nil:
-			return nil, 0, refuse(noSuchToModify, c.ID)
+			return nil, 0, invalidf(noSuchToModify, c.ID)
 		}
 		return e, at, nil
 	}
@@ -108,7 +108,7 @@ func (c *ChangeIntention) find(tx *state.Tx, source *Source) (*Entry, int, error
 	if c.Verb == CreateIntention {
 		for _, i := range all {
 			if i.ID == "" {
-				return nil, 0, refuse("cannot use legacy intention API to edit intentions with a destination of %q after editing them via a service-intentions config entry", e.Name)
+				return nil, 0, invalidf("cannot use legacy intention API to edit intentions with a destination of %q after editing them via a service-intentions config entry", e.Name)
 			}
 		}
 		return e, -1, nil
@@ -116,8 +116,8 @@ func (c *ChangeIntention) find(tx *state.Tx, source *Source) (*Entry, int, error
 	return e, slices.IndexFunc(all, func(i *Intention) bool { return i.SourceName == source.Name && i.SourcePeer == source.Peer }), nil
 }
 
-// place puts a source in the place of another, or with -1 behind the others.
-func (t *Intentions) place(at int, s *Source) {
+// setSource replaces the source at a position, or appends s if the position is -1.
+func (t *Intentions) setSource(at int, s *Source) {
 	if at < 0 {
 		t.Sources = append(t.Sources, s)
 		return
@@ -125,8 +125,8 @@ func (t *Intentions) place(at int, s *Source) {
 	t.Sources[at] = s
 }
 
-// forget makes sources as they are where clients know entries: without ids, and what goes with them.
-func (t *Intentions) forget() {
+// clearLegacyFields removes the IDs, metadata and timestamps of the legacy API from all sources.
+func (t *Intentions) clearLegacyFields() {
 	for _, s := range t.Sources {
 		s.LegacyID, s.LegacyMeta, s.LegacyCreateTime, s.LegacyUpdateTime = "", nil, nil, nil
 	}

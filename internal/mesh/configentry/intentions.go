@@ -6,22 +6,22 @@ import (
 	"time"
 )
 
-// Intentions are the content of service-intentions: who may call a service.
+// Intentions is the content of a service-intentions entry, which controls access to a destination service.
 type Intentions struct {
 	Sources []*Source
 	JWT     *JWTRequirement   `json:",omitempty"`
 	Meta    map[string]string `json:",omitempty"`
 }
 
-// What an intention does with a call.
+// The actions of an intention.
 const (
 	Allow = "allow"
 	Deny  = "deny"
 )
 
-// The parts of the entry, by the names that clients know.
+// Nested types of service-intentions. Field names are part of the HTTP API.
 type (
-	// Source is who calls, and whether it may. Sources are in the order in which they are looked at.
+	// Source allows or denies a calling service. Sources are stored in evaluation order.
 	Source struct {
 		Name             string
 		Peer             string              `json:",omitempty"`
@@ -36,13 +36,13 @@ type (
 		LegacyCreateTime *time.Time        `json:",omitempty"`
 		LegacyUpdateTime *time.Time        `json:",omitempty"`
 	}
-	// PermissionToCall decides about requests that match.
+	// PermissionToCall allows or denies matching L7 requests.
 	PermissionToCall struct {
 		Action string
 		HTTP   *HTTPPermission `json:",omitempty"`
 		JWT    *JWTRequirement `json:",omitempty"`
 	}
-	// HTTPPermission is what a request has to be like.
+	// HTTPPermission matches an HTTP request.
 	HTTPPermission struct {
 		PathExact  string             `json:",omitempty"`
 		PathPrefix string             `json:",omitempty"`
@@ -50,7 +50,7 @@ type (
 		Header     []HeaderPermission `json:",omitempty"`
 		Methods    []string           `json:",omitempty"`
 	}
-	// HeaderPermission is what a header of it has to be like.
+	// HeaderPermission matches a request header.
 	HeaderPermission struct {
 		Name       string
 		Present    bool   `json:",omitempty"`
@@ -62,24 +62,24 @@ type (
 		Invert     bool   `json:",omitempty"`
 		IgnoreCase bool   `json:",omitempty"`
 	}
-	// JWTRequirement lists who may have issued the token that a request needs.
+	// JWTRequirement lists the providers whose JWTs are accepted.
 	JWTRequirement struct {
 		Providers []*JWTNeed `json:",omitempty"`
 	}
-	// JWTNeed is one issuer, and what the token must say.
+	// JWTNeed names a JWT provider and the claims to verify.
 	JWTNeed struct {
 		Name         string   `json:",omitempty"`
 		VerifyClaims []*Claim `json:",omitempty"`
 	}
-	// Claim is something that the token must say.
+	// Claim is a required value of a JWT claim.
 	Claim struct {
 		Path  []string `json:",omitempty"`
 		Value string   `json:",omitempty"`
 	}
 )
 
-// Precedence is how early a source is looked at: the higher the earlier. Names count for more than the wildcard, and the
-// destination for more than the source.
+// Precedence ranks an intention; higher values are evaluated first. An exact name outranks the wildcard, and the destination counts
+// for more than the source.
 func Precedence(source, destination string) int {
 	switch {
 	case source != wildcard && destination != wildcard:
@@ -94,15 +94,15 @@ func Precedence(source, destination string) int {
 
 func partialWildcard(name string) bool { return name != wildcard && strings.Contains(name, wildcard) }
 
-var errNoSources = refuse("At least one source is required")
+var errNoSources = invalidf("At least one source is required")
 
-// settle also runs in ChangeIntention.Apply, so its rules are frozen. New rules belong in admit.
-func (t *Intentions) settle(name string) error {
+// canonicalize also runs in ChangeIntention.Apply, so its rules are frozen. New rules belong in admit.
+func (t *Intentions) canonicalize(name string) error {
 	switch {
 	case name == "":
 		return errNoName
 	case partialWildcard(name):
-		return refuse("Name: wildcard character '*' cannot be used with partial values")
+		return invalidf("Name: wildcard character '*' cannot be used with partial values")
 	case len(t.Sources) == 0 && t.JWT == nil:
 		return errNoSources
 	}
@@ -112,91 +112,91 @@ func (t *Intentions) settle(name string) error {
 	seen := map[string]bool{}
 	for i, s := range t.Sources {
 		if s == nil {
-			return refuse("Sources[%d].Name is required", i)
+			return invalidf("Sources[%d].Name is required", i)
 		}
-		if err := s.settle(i, name); err != nil {
+		if err := s.canonicalize(i, name); err != nil {
 			return err
 		}
-		at := s.Name + "\x00" + s.Peer
-		if seen[at] {
-			return refuse("Sources[%d] defines %q more than once", i, s.Name)
+		id := s.Name + "\x00" + s.Peer
+		if seen[id] {
+			return invalidf("Sources[%d] defines %q more than once", i, s.Name)
 		}
-		seen[at] = true
+		seen[id] = true
 	}
 	slices.SortStableFunc(t.Sources, func(a, b *Source) int { return b.Precedence - a.Precedence })
 	return nil
 }
 
-func (s *Source) settle(i int, destination string) error {
+func (s *Source) canonicalize(i int, destination string) error {
 	if s.Type == "" {
 		s.Type = "consul"
 	}
 	s.Precedence = Precedence(s.Name, destination)
-	action := func(a string) bool { return a == Allow || a == Deny }
+	validAction := func(a string) bool { return a == Allow || a == Deny }
 	switch {
 	case s.Name == "":
-		return refuse("Sources[%d].Name is required", i)
+		return invalidf("Sources[%d].Name is required", i)
 	case partialWildcard(s.Name):
-		return refuse("Sources[%d].Name: wildcard character '*' cannot be used with partial values", i)
+		return invalidf("Sources[%d].Name: wildcard character '*' cannot be used with partial values", i)
 	case s.SamenessGroup != "":
-		return refuse("Sources[%d].SamenessGroup: sameness-groups are an enterprise-only feature", i)
+		return invalidf("Sources[%d].SamenessGroup: sameness-groups are an enterprise-only feature", i)
 	case s.Peer == wildcard:
-		return refuse("Sources[%d].Peer: cannot use wildcard '*' in peer", i)
+		return invalidf("Sources[%d].Peer: cannot use wildcard '*' in peer", i)
 	case s.Type != "consul":
-		return refuse("Sources[%d].Type must be set to 'consul'", i)
+		return invalidf("Sources[%d].Type must be set to 'consul'", i)
 	case len(s.Description) > 512:
-		return refuse("Sources[%d].Description exceeds maximum length 512", i)
-	case len(s.Permissions) == 0 && !action(s.Action):
-		return refuse("Sources[%d].Action must be set to 'allow' or 'deny'", i)
+		return invalidf("Sources[%d].Description exceeds maximum length 512", i)
+	case len(s.Permissions) == 0 && !validAction(s.Action):
+		return invalidf("Sources[%d].Action must be set to 'allow' or 'deny'", i)
 	case len(s.Permissions) > 0 && s.Action != "":
-		return refuse("Sources[%d].Action must be omitted if Permissions are specified", i)
+		return invalidf("Sources[%d].Action must be omitted if Permissions are specified", i)
 	case len(s.Permissions) > 0 && destination == wildcard:
-		return refuse("Sources[%d].Permissions cannot be specified on intentions with wildcarded destinations", i)
+		return invalidf("Sources[%d].Permissions cannot be specified on intentions with wildcarded destinations", i)
 	}
 	for j, p := range s.Permissions {
-		if p == nil || !action(p.Action) {
-			return refuse("Sources[%d].Permissions[%d].Action must be set to 'allow' or 'deny'", i, j)
+		if p == nil || !validAction(p.Action) {
+			return invalidf("Sources[%d].Permissions[%d].Action must be set to 'allow' or 'deny'", i, j)
 		}
 		if p.HTTP == nil && p.JWT == nil {
-			return refuse("Sources[%d].Permissions[%d] should specify at least one of HTTP or JWT", i, j)
+			return invalidf("Sources[%d].Permissions[%d] should specify at least one of HTTP or JWT", i, j)
 		}
-		if err := p.HTTP.settle(i, j); err != nil {
+		if err := p.HTTP.canonicalize(i, j); err != nil {
 			return err
 		}
 		if err := p.JWT.validate(); err != nil {
-			return refuse("Sources[%d].Permissions[%d].%v", i, j, err)
+			return invalidf("Sources[%d].Permissions[%d].%v", i, j, err)
 		}
 	}
 	return nil
 }
 
-func (h *HTTPPermission) settle(i, j int) error {
+func (h *HTTPPermission) canonicalize(i, j int) error {
 	if h == nil {
 		return nil
 	}
 	switch {
-	case count(h.PathExact, h.PathPrefix, h.PathRegex) > 1:
-		return refuse("Sources[%d].Permissions[%d].HTTP should only contain at most one of PathExact, PathPrefix, or PathRegex", i, j)
+	case countSet(h.PathExact, h.PathPrefix, h.PathRegex) > 1:
+		return invalidf("Sources[%d].Permissions[%d].HTTP should only contain at most one of PathExact, PathPrefix, or PathRegex", i, j)
 	case h.PathExact != "" && h.PathExact[0] != '/':
-		return refuse("Sources[%d].Permissions[%d].HTTP.PathExact doesn't start with '/': %q", i, j, h.PathExact)
+		return invalidf("Sources[%d].Permissions[%d].HTTP.PathExact doesn't start with '/': %q", i, j, h.PathExact)
 	case h.PathPrefix != "" && h.PathPrefix[0] != '/':
-		return refuse("Sources[%d].Permissions[%d].HTTP.PathPrefix doesn't start with '/': %q", i, j, h.PathPrefix)
-	case count(h.PathExact, h.PathPrefix, h.PathRegex) == 0 && len(h.Header) == 0 && len(h.Methods) == 0:
-		return refuse("Sources[%d].Permissions[%d].HTTP should not be empty", i, j)
+		return invalidf("Sources[%d].Permissions[%d].HTTP.PathPrefix doesn't start with '/': %q", i, j, h.PathPrefix)
+	case countSet(h.PathExact, h.PathPrefix, h.PathRegex) == 0 && len(h.Header) == 0 && len(h.Methods) == 0:
+		return invalidf("Sources[%d].Permissions[%d].HTTP should not be empty", i, j)
 	}
 	for k, header := range h.Header {
 		if header.Name == "" {
-			return refuse("Sources[%d].Permissions[%d].HTTP.Header[%d] missing required Name field", i, j, k)
+			return invalidf("Sources[%d].Permissions[%d].HTTP.Header[%d] missing required Name field", i, j, k)
 		}
-		if count(word(header.Present), header.Exact, header.Prefix, header.Suffix, header.Contains, header.Regex) != 1 {
-			return refuse("Sources[%d].Permissions[%d].HTTP.Header[%d] should only contain one of Present, Exact, Prefix, Suffix, Contains, or Regex", i, j, k)
+		if countSet(nonEmptyIf(header.Present), header.Exact, header.Prefix, header.Suffix, header.Contains, header.Regex) != 1 {
+			return invalidf("Sources[%d].Permissions[%d].HTTP.Header[%d] should only contain one of Present, Exact, Prefix, Suffix, Contains, or Regex", i, j, k)
 		}
 	}
 	seen := map[string]bool{}
 	for k, m := range h.Methods {
 		h.Methods[k] = strings.ToUpper(m)
 		if seen[h.Methods[k]] || m == "" {
-			return refuse("Sources[%d].Permissions[%d].HTTP.Methods contains %q more than once", i, j, h.Methods[k])
+			return invalidf("Sources[%d].Permissions[%d].HTTP.Methods contains %q more than once", i, j, h.Methods[k])
 		}
 		seen[h.Methods[k]] = true
 	}
@@ -209,11 +209,11 @@ func (r *JWTRequirement) validate() error {
 	}
 	for i, p := range r.Providers {
 		if p == nil || p.Name == "" {
-			return refuse("JWT.Providers[%d]: JWT provider name is required", i)
+			return invalidf("JWT.Providers[%d]: JWT provider name is required", i)
 		}
 		for j, c := range p.VerifyClaims {
 			if c == nil || len(c.Path) == 0 {
-				return refuse("JWT.Providers[%d].VerifyClaims[%d].Path is required", i, j)
+				return invalidf("JWT.Providers[%d].VerifyClaims[%d].Path is required", i, j)
 			}
 		}
 	}

@@ -15,7 +15,7 @@ import (
 
 //go:generate go tool msgp -o intentionservice_gen.go -tests=false -io=false
 
-// What is asked about intentions.
+// The RPC methods and queries for intentions.
 var (
 	// ChangeIntentionMethod writes or deletes an intention.
 	ChangeIntentionMethod = rpc.Method[ChangeIntention, bool]{Name: "Intention.Apply"}
@@ -26,13 +26,13 @@ var (
 	RulesQuery            = rpc.Query[RulesFor, Rules]{Name: "Intention.Rules"}
 )
 
-// A Document is an answer that is JSON already; "" is none.
+// A Document is a response that is already encoded as JSON. Empty Text means null.
 type Document struct {
 	Text     string
-	Filtered bool // something was left out that the token may not see
+	Filtered bool // ACLs removed some results
 }
 
-// MarshalJSON writes the text; as a string if it is no JSON, as only a faulty server can have made it.
+// MarshalJSON returns Text. Invalid JSON, which only a faulty server can produce, is encoded as a string.
 func (d Document) MarshalJSON() ([]byte, error) {
 	switch {
 	case d.Text == "":
@@ -43,45 +43,44 @@ func (d Document) MarshalJSON() ([]byte, error) {
 	return []byte(d.Text), nil
 }
 
-// FilteredByACLs tells whether something was left out that the token may not see.
+// FilteredByACLs reports whether ACLs removed some results.
 func (d Document) FilteredByACLs() bool { return d.Filtered }
 
-// ListIntentions asks for all intentions.
+// ListIntentions is the request for all intentions.
 type ListIntentions struct{ Filter string }
 
-// OneIntention asks for one, by its ID or else by the services between which it is.
+// OneIntention is the request for one intention, by ID or else by source and destination.
 type OneIntention struct{ ID, Source, Peer, Destination string }
 
 // MaxMatchNames limits the services in one Match request.
 const MaxMatchNames = 256
 
-// Match asks for the intentions that speak of services, as sources or else as destinations.
+// Match is the request for the intentions that match the named services, as sources if Source is set and otherwise as destinations.
 type Match struct {
 	Source bool
 	Names  catalog.List
 }
 
-// CheckCall asks whether one service may call another. Who registers the destination may ask with Own set, others may who
-// can read it.
+// CheckCall is the request to authorize a connection. It requires service:read on the destination, or service:write if Own is set.
 type CheckCall struct {
 	Source, Destination string
 	Own                 bool
 }
 
-// A Verdict is whether a call is allowed, and why.
+// A Verdict says whether a connection is allowed, and why.
 type Verdict struct {
 	Allowed bool
 	Reason  string
 }
 
-// RulesFor asks for all that decides who may call a service. Who registers it may ask.
+// RulesFor is the request for a destination's Rules. It requires service:write on the destination.
 type RulesFor struct{ Destination string }
 
-// Rules decide who may call a service: the first one for the caller does, and the last is for all. As they name callers, there are
-// none for who may not read the service's intentions, who may ask about each caller still.
+// Rules authorize connections to a service: the first matching rule applies, and the last one matches any source. Because rules
+// name sources, a token without intentions:read gets none and must use CheckQuery for each source.
 type Rules []Rule
 
-// A Rule is the verdict on calls of one service, or of all.
+// A Rule is the verdict for one source service, or for the wildcard.
 type Rule struct {
 	Source  string
 	Verdict Verdict
@@ -89,16 +88,16 @@ type Rule struct {
 
 const uuidLength = 36
 
-// ChangeIntention answers ChangeIntentionMethod.
+// ChangeIntention serves ChangeIntentionMethod.
 func (s *Service) ChangeIntention(ctx context.Context, az acl.Authorizer, c *ChangeIntention) (bool, error) {
-	if c.ID == "" { // which Apply would find in any intention without one
+	if c.ID == "" { // Apply would match an empty ID to any intention without one
 		switch {
 		case c.Verb == CreateIntention:
-			return false, refuse("ID is required to create an intention")
+			return false, invalidf("ID is required to create an intention")
 		case c.Verb == UpdateIntention:
-			return false, refuse(noSuchToModify, "")
+			return false, invalidf(noSuchToModify, "")
 		case c.Verb == DeleteIntention && c.Destination == "":
-			return false, refuse(noSuchToDelete, "")
+			return false, invalidf(noSuchToDelete, "")
 		}
 	} else {
 		e, _, err := byID(s.Log.DB().Read().Unwatched(), c.ID)
@@ -106,22 +105,22 @@ func (s *Service) ChangeIntention(ctx context.Context, az acl.Authorizer, c *Cha
 		case err != nil:
 			return false, err
 		case e != nil && c.Verb == CreateIntention:
-			return false, refuse("An intention with ID '%s' already exists", c.ID)
+			return false, invalidf("An intention with ID '%s' already exists", c.ID)
 		case e != nil:
-			if err := may(az, ServiceIntentions, e.Name, acl.Write); err != nil {
+			if err := authorize(az, ServiceIntentions, e.Name, acl.Write); err != nil {
 				return false, err
 			}
 			if c.Verb == UpdateIntention && c.Destination != e.Name {
-				return false, refuse("Cannot modify DestinationNS or DestinationName for an intention once it exists")
+				return false, invalidf("Cannot modify DestinationNS or DestinationName for an intention once it exists")
 			}
-		case c.Destination == "": // of nothing, whose name nobody knows
-			if err := may(az, ServiceIntentions, wildcard, acl.Write); err != nil {
+		case c.Destination == "": // unknown ID, so there is no destination to authorize
+			if err := authorize(az, ServiceIntentions, wildcard, acl.Write); err != nil {
 				return false, err
 			}
 		}
 	}
 	if c.Destination != "" || c.ID == "" {
-		if err := mayReach(s.Log.DB().Read(), az, ServiceIntentions, c.Destination, acl.Write); err != nil {
+		if err := authorizeStored(s.Log.DB().Read(), az, ServiceIntentions, c.Destination, acl.Write); err != nil {
 			return false, err
 		}
 	}
@@ -142,19 +141,19 @@ func (s *Service) ChangeIntention(ctx context.Context, az acl.Authorizer, c *Cha
 	return err == nil, err
 }
 
-// Legacy makes the change that writes an intention of a client that knows no entries, and tells what is wrong with it.
+// Legacy validates an intention from the legacy API and returns the command that writes it.
 func Legacy(i *Intention, verb string) (*ChangeIntention, error) {
-	var wrong errorList
-	say := wrong.addf
-	for _, end := range []struct{ field, name, space string }{{"Source", i.SourceName, i.SourceNS}, {"Destination", i.DestinationName, i.DestinationNS}} {
+	var errs errorList
+	addf := errs.addf
+	for _, side := range []struct{ field, name, namespace string }{{"Source", i.SourceName, i.SourceNS}, {"Destination", i.DestinationName, i.DestinationNS}} {
 		switch {
-		case end.name == "":
-			say("%sName must be set", end.field)
-		case partialWildcard(end.name):
-			say("%sName: wildcard character '*' cannot be used with partial values", end.field)
+		case side.name == "":
+			addf("%sName must be set", side.field)
+		case partialWildcard(side.name):
+			addf("%sName: wildcard character '*' cannot be used with partial values", side.field)
 		}
-		if end.space != "" && end.space != defaultName {
-			say("%sNS: namespaces are a Consul Enterprise feature", end.field)
+		if side.namespace != "" && side.namespace != defaultName {
+			addf("%sNS: namespaces are a Consul Enterprise feature", side.field)
 		}
 	}
 	if i.SourceType == "" {
@@ -162,32 +161,32 @@ func Legacy(i *Intention, verb string) (*ChangeIntention, error) {
 	}
 	switch {
 	case len(i.Permissions) > 0:
-		say("Permissions can only be set through /v1/connect/intentions/exact or a service-intentions config entry")
+		addf("Permissions can only be set through /v1/connect/intentions/exact or a service-intentions config entry")
 	case i.Action != Allow && i.Action != Deny:
-		say("Action must be set to 'allow' or 'deny'")
+		addf("Action must be set to 'allow' or 'deny'")
 	}
 	if i.SourceType != "consul" {
-		say("SourceType must be set to 'consul'")
+		addf("SourceType must be set to 'consul'")
 	}
 	if len(i.Description) > 512 {
-		say("Description exceeds maximum length 512")
+		addf("Description exceeds maximum length 512")
 	}
 	if len(i.Meta) > 64 {
-		say("Meta exceeds maximum element count 64")
+		addf("Meta exceeds maximum element count 64")
 	}
-	if err := wrong.err(); err != nil {
+	if err := errs.err(); err != nil {
 		return nil, err
 	}
-	return change(verb, i, i.source())
+	return newIntentionChange(verb, i, i.source())
 }
 
-// Exact makes the change that writes or deletes the intention between two services.
+// Exact returns the command that writes or deletes the intention between two services.
 func Exact(i *Intention, verb string) (*ChangeIntention, error) {
 	i.ID = ""
-	return change(verb, i, i.source())
+	return newIntentionChange(verb, i, i.source())
 }
 
-func change(verb string, i *Intention, source *Source) (*ChangeIntention, error) {
+func newIntentionChange(verb string, i *Intention, source *Source) (*ChangeIntention, error) {
 	text, err := json.Marshal(source)
 	if err != nil {
 		return nil, err
@@ -195,8 +194,8 @@ func change(verb string, i *Intention, source *Source) (*ChangeIntention, error)
 	return &ChangeIntention{Verb: verb, ID: i.ID, Destination: i.DestinationName, Source: string(text)}, nil
 }
 
-// sees tells whether an intention may be seen: by who may read those of either side.
-func sees(az acl.Authorizer, i *Intention) bool {
+// canRead reports whether a token may read the intentions of the destination or of the local source.
+func canRead(az acl.Authorizer, i *Intention) bool {
 	return az.Allow(acl.Intention, i.DestinationName, acl.Read) || i.SourcePeer == "" && az.Allow(acl.Intention, i.SourceName, acl.Read)
 }
 
@@ -205,32 +204,33 @@ func document(v any, filtered bool) (Document, error) {
 	return Document{string(text), filtered}, err
 }
 
-// watchIntentions watches the entries, and gives a transaction to read them and the index at which they last changed.
+// watchIntentions watches all service-intentions entries. It returns an unwatched transaction to read them and the index of their
+// last change.
 func watchIntentions(tx *state.Tx) (*state.Tx, uint64) {
 	return tx.Unwatched(), tx.Changed(kindIndex + ServiceIntentions)
 }
 
-// ListIntentions answers ListIntentionsQuery.
+// ListIntentions serves ListIntentionsQuery.
 func (s *Service) ListIntentions(tx *state.Tx, az acl.Authorizer, q *ListIntentions) (Document, uint64, error) {
 	filter, err := catalog.NewFilter[*Intention](q.Filter)
 	if err != nil {
 		return Document{}, 0, err
 	}
-	quiet, index := watchIntentions(tx)
+	unwatched, index := watchIntentions(tx)
 	filtered := false
-	var wrong error
-	all, err := collect(quiet, func(i *Intention) bool {
-		if !sees(az, i) {
+	var filterErr error
+	all, err := collect(unwatched, func(i *Intention) bool {
+		if !canRead(az, i) {
 			filtered = true
 			return false
 		}
 		keep, err := filter.Keep(i)
 		if err != nil {
-			wrong = err
+			filterErr = err
 		}
 		return keep
 	})
-	if err = cmp.Or(err, wrong); err != nil {
+	if err = cmp.Or(err, filterErr); err != nil {
 		return Document{}, 0, err
 	}
 	if all == nil {
@@ -240,9 +240,9 @@ func (s *Service) ListIntentions(tx *state.Tx, az acl.Authorizer, q *ListIntenti
 	return d, index, err
 }
 
-// OneIntention answers OneIntentionQuery.
+// OneIntention serves OneIntentionQuery.
 func (s *Service) OneIntention(tx *state.Tx, az acl.Authorizer, q *OneIntention) (Document, uint64, error) {
-	quiet, index := watchIntentions(tx)
+	unwatched, index := watchIntentions(tx)
 	var found *Intention
 	var err error
 	switch {
@@ -251,24 +251,24 @@ func (s *Service) OneIntention(tx *state.Tx, az acl.Authorizer, q *OneIntention)
 	case q.ID != "":
 		var e *Entry
 		var at int
-		if e, at, err = byID(quiet, q.ID); e != nil {
+		if e, at, err = byID(unwatched, q.ID); e != nil {
 			var all []*Intention
 			if all, err = intentionsOf(e); err == nil {
 				found = all[at]
 			}
 		}
 	default:
-		found, err = exact(quiet, q.Source, q.Peer, q.Destination)
+		found, err = findExact(unwatched, q.Source, q.Peer, q.Destination)
 	}
 	if err != nil {
 		return Document{}, 0, err
 	}
-	asked := &Intention{SourceName: q.Source, SourcePeer: q.Peer, DestinationName: q.Destination}
+	requested := &Intention{SourceName: q.Source, SourcePeer: q.Peer, DestinationName: q.Destination}
 	if found != nil {
-		asked = found
+		requested = found
 	}
-	if !sees(az, asked) {
-		return Document{}, 0, acl.Require(az, acl.Intention, asked.DestinationName, acl.Read)
+	if !canRead(az, requested) {
+		return Document{}, 0, acl.Require(az, acl.Intention, requested.DestinationName, acl.Read)
 	}
 	if found == nil {
 		return Document{}, index, nil
@@ -277,29 +277,29 @@ func (s *Service) OneIntention(tx *state.Tx, az acl.Authorizer, q *OneIntention)
 	return d, index, err
 }
 
-// Match answers MatchQuery.
+// Match serves MatchQuery.
 func (s *Service) Match(tx *state.Tx, az acl.Authorizer, q *Match) (Document, uint64, error) {
-	quiet, index := watchIntentions(tx)
-	answer := map[string][]*Intention{}
+	unwatched, index := watchIntentions(tx)
+	matches := map[string][]*Intention{}
 	for _, name := range q.Names.Items() {
-		if err := may(az, ServiceIntentions, name, acl.Read); err != nil {
+		if err := authorize(az, ServiceIntentions, name, acl.Read); err != nil {
 			return Document{}, 0, err
 		}
-		lookup := toward
+		lookup := matchDestination
 		if q.Source {
-			lookup = from
+			lookup = matchSource
 		}
-		all, err := lookup(quiet, name)
+		all, err := lookup(unwatched, name)
 		if err != nil {
 			return Document{}, 0, err
 		}
-		answer[name] = slices.Concat([]*Intention{}, all)
+		matches[name] = slices.Concat([]*Intention{}, all)
 	}
-	d, err := document(answer, false)
+	d, err := document(matches, false)
 	return d, index, err
 }
 
-// Check answers CheckQuery.
+// Check serves CheckQuery.
 func (s *Service) Check(tx *state.Tx, az acl.Authorizer, q *CheckCall) (Verdict, uint64, error) {
 	access := acl.Read
 	if q.Own {
@@ -308,20 +308,20 @@ func (s *Service) Check(tx *state.Tx, az acl.Authorizer, q *CheckCall) (Verdict,
 	if err := acl.Require(az, acl.Service, q.Destination, access); err != nil {
 		return Verdict{}, 0, err
 	}
-	quiet, index := watchIntentions(tx)
-	rules, err := rulesFor(quiet, q.Destination, !s.DenyCalls)
+	unwatched, index := watchIntentions(tx)
+	rules, err := rulesFor(unwatched, q.Destination, !s.DenyCalls)
 	return rules.Decide(q.Source), index, err
 }
 
-// Rules answers RulesQuery.
+// Rules serves RulesQuery.
 func (s *Service) Rules(tx *state.Tx, az acl.Authorizer, q *RulesFor) (Rules, uint64, error) {
 	if err := acl.Require(az, acl.Service, q.Destination, acl.Write); err != nil {
 		return nil, 0, err
 	}
-	quiet, index := watchIntentions(tx)
+	unwatched, index := watchIntentions(tx)
 	if !az.Allow(acl.Intention, q.Destination, acl.Read) {
 		return nil, index, nil
 	}
-	rules, err := rulesFor(quiet, q.Destination, !s.DenyCalls)
+	rules, err := rulesFor(unwatched, q.Destination, !s.DenyCalls)
 	return rules, index, err
 }

@@ -30,13 +30,13 @@ const (
 	JWTProvider        = "jwt-provider"
 )
 
-// A Content is what an entry says. It is a pointer to the struct of the entry's kind.
+// A Content is a decoded entry: a pointer to the struct of the entry's kind.
 type Content interface {
-	// settle brings it into the form in which it is stored, and tells what makes it unfit.
-	settle(name string) error
+	// canonicalize validates the content and converts it in place to its stored form.
+	canonicalize(name string) error
 }
 
-// kinds is THE list of kinds with the structs of their contents.
+// kinds maps each kind to the constructor of its content.
 var kinds = map[string]func() Content{
 	ProxyDefaults:      func() Content { return new(ProxySettings) },
 	ServiceDefaults:    func() Content { return new(ServiceSettings) },
@@ -59,35 +59,33 @@ var kinds = map[string]func() Content{
 }
 
 func newContent(kind string) Content {
-	if make := kinds[kind]; make != nil {
-		return make()
+	if constructor := kinds[kind]; constructor != nil {
+		return constructor()
 	}
 	return nil
 }
 
-// KnownKind tells whether there is such a kind.
+// KnownKind reports whether kind is a config entry kind.
 func KnownKind(kind string) bool { return kinds[kind] != nil }
 
 func unknownKind(kind string) error {
 	return rpc.Errorf(rpc.Internal, "invalid config entry kind: %s", kind)
 }
 
-// The names of entries of which there is one.
+// The names of singleton entries.
 const (
 	globalName  = "global"
 	meshName    = "mesh"
 	defaultName = "default"
 )
 
-// A Form is an entry as a client sends it: any of the struct's fields by their names, in any case and with or without
-// underscores.
+// A Form is a raw entry as a client sends it. Its keys are field names, ignoring case and underscores.
 type Form map[string]any
 
-// Parse makes an entry of a form. Its errors say what is wrong with the form; whether the entry is fit to be stored is
-// for Service.Put.
+// Parse decodes a raw entry. It reports only decoding errors; Service.Put validates the content.
 func Parse(f Form) (*Entry, error) { return parse(f, true) }
 
-// parse may leave out fields that nobody knows, if it is not strict.
+// parse ignores unknown fields unless strict is set.
 func parse(f Form, strict bool) (*Entry, error) {
 	kind, ok := f["Kind"]
 	if !ok {
@@ -127,10 +125,10 @@ func parse(f Form, strict bool) (*Entry, error) {
 	if err := decode(rest, c, strict); err != nil {
 		return nil, err
 	}
-	return e, e.seal(c)
+	return e, e.setContent(c)
 }
 
-// Kinds are the names of all kinds, sorted.
+// Kinds returns the sorted names of all kinds.
 func Kinds() []string {
 	var all []string
 	for k := range kinds {

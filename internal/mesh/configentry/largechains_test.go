@@ -11,7 +11,7 @@ import (
 	"lictor/internal/mesh/discoverychain"
 )
 
-// list is n things in JSON, made with their numbers.
+// list joins n copies of format with commas, replacing # with each copy's index.
 func list(n int, format string) string {
 	all := make([]string, n)
 	for i := range all {
@@ -20,7 +20,7 @@ func list(n int, format string) string {
 	return strings.Join(all, ",")
 }
 
-// allocated is how many bytes something allocates, whether it keeps them or not.
+// allocated returns the bytes that do allocates, including those that are freed again.
 func allocated(do func()) uint64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -29,17 +29,16 @@ func allocated(do func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// Entries that describe far more than they say cost no server much: neither those that carry out the change, nor the one that
-// is asked for the chain. They keep nobody from changing others.
+// Small entries that expand to huge chains stay cheap to apply and to compile, and do not block changes to other entries.
 func TestEntriesThatWouldMakeLargeChains(t *testing.T) {
 	long := strings.Repeat("x", 200_000)
-	line := func(n int, format string) (all []string) { // of entries, each before the next
+	line := func(n int, format string) (all []string) { // each entry leads to the next
 		for i := range n {
 			all = append(all, strings.NewReplacer("#", fmt.Sprint(i), "+", fmt.Sprint(i+1)).Replace(format))
 		}
 		return all
 	}
-	for about, entries := range map[string][]string{
+	for name, entries := range map[string][]string{
 		"headers for each of many splits": {
 			`{"Kind":"service-splitter","Name":"b","Splits":[{"Weight":100},` + list(1600, `{"Weight":0,"Service":"t#"}`) + `]}`,
 			`{"Kind":"service-splitter","Name":"s0","Splits":[{"Weight":100,"Service":"b","RequestHeaders":{"Set":{` + list(5000, `"h#":""`) + `}}}]}`},
@@ -61,7 +60,7 @@ func TestEntriesThatWouldMakeLargeChains(t *testing.T) {
 		for _, e := range slices.Concat([]string{configentry.AllHTTP}, entries) {
 			total += len(e)
 			if err := s.WriteJSON(t, e); err != "" {
-				t.Fatalf("%s: %.200s: %s", about, e, err)
+				t.Fatalf("%s: %.200s: %s", name, e, err)
 			}
 		}
 		others, err := configentry.Parse(configentry.Form{"Kind": configentry.ProxyDefaults, "Name": "global", "Config": map[string]any{"protocol": "grpc"}})
@@ -70,14 +69,14 @@ func TestEntriesThatWouldMakeLargeChains(t *testing.T) {
 		}
 		var read int
 		if took := allocated(func() { read, err = s.ValidateChange(others) }); err != nil || read > 2*total || took > uint64(20*total+1<<20) {
-			t.Errorf("%s: a change of all that is said in %d bytes reads %d and allocates %d: %v", about, total, read, took, err)
+			t.Errorf("%s: with %d bytes of entries, a proxy-defaults change reads %d and allocates %d: %v", name, total, read, took, err)
 		}
 		lookup := configentry.NewLookup(s.Log.DB().Read())
 		took := allocated(func() {
 			_, err = discoverychain.Compile(lookup, discoverychain.Request{Service: "s0", Datacenter: "dc1"}, "")
 		})
 		if err == nil || !strings.Contains(err.Error(), "is too large") || took > 20*discoverychain.MaxSize {
-			t.Errorf("%s: the chain allocates %d: %v", about, took, err)
+			t.Errorf("%s: the chain allocates %d: %v", name, took, err)
 		}
 	}
 }

@@ -4,10 +4,10 @@ import "lictor/internal/state"
 
 // A Lookup gives read-only access to decoded entries and decodes each one once. Callers must not modify the results, which
 // are nil for missing entries. It is not safe for concurrent use.
-type Lookup struct{ entries sight }
+type Lookup struct{ entries entryView }
 
 // NewLookup returns a Lookup that reads from tx.
-func NewLookup(tx *state.Tx) *Lookup { return &Lookup{sight{tx: tx}} }
+func NewLookup(tx *state.Tx) *Lookup { return &Lookup{entryView{tx: tx}} }
 
 // Has reports whether an entry exists, without decoding it.
 func (l *Lookup) Has(kind, name string) bool { return l.entries.find(kind, name) != nil }
@@ -16,7 +16,7 @@ func (l *Lookup) Has(kind, name string) bool { return l.entries.find(kind, name)
 func (l *Lookup) Protocol(service string) string { return l.entries.protocol(service) }
 
 // BytesRead returns the total size of the entries decoded so far.
-func (l *Lookup) BytesRead() int { return l.entries.text }
+func (l *Lookup) BytesRead() int { return l.entries.bytesRead }
 
 // ProxyDefaults returns the global proxy-defaults entry.
 func (l *Lookup) ProxyDefaults() *ProxySettings {

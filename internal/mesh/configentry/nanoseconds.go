@@ -2,9 +2,9 @@ package configentry
 
 import "lictor/catalog"
 
-// Nanoseconds are a duration that is read from text such as "10s" or from a number, and written as a number: clients read
-// most durations in entries as numbers alone.
+// Nanoseconds is a duration that decodes from a string such as "10s" or a number, and encodes as a number, because clients expect a
+// number for most durations in entries.
 type Nanoseconds int64
 
-// UnmarshalJSON reads text or a number.
+// UnmarshalJSON accepts a duration string or a number.
 func (n *Nanoseconds) UnmarshalJSON(b []byte) error { return (*catalog.Duration)(n).UnmarshalJSON(b) }

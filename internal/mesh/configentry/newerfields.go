@@ -14,7 +14,7 @@ func newerField(t reflect.Type, key string) func(any) bool { return newerFields[
 
 // isEmpty reports whether v is null or an empty list or block.
 func isEmpty(v any) bool {
-	switch v := plain(v).(type) {
+	switch v := unwrapBlocks(v).(type) {
 	case map[string]any:
 		return len(v) == 0
 	case []any:
@@ -23,4 +23,4 @@ func isEmpty(v any) bool {
 	return v == nil
 }
 
-func hasOnlyZeroFields(v any) bool { return pruneZeroFields(plain(v)) }
+func hasOnlyZeroFields(v any) bool { return pruneZeroFields(unwrapBlocks(v)) }

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// A Provider is the content of jwt-provider: who issues tokens, and how they are checked.
+// A Provider is the content of a jwt-provider entry, which defines an issuer and how its JWTs are verified.
 type Provider struct {
 	Issuer           string         `json:",omitempty"`
 	JSONWebKeySet    *KeySet        `json:",omitempty"`
@@ -18,13 +18,13 @@ type Provider struct {
 	Meta             map[string]string `json:",omitempty"`
 }
 
-// Exports are the content of exported-services: which services other clusters may call.
+// Exports is the content of the exported-services entry, which makes services available to peers.
 type Exports struct {
 	Services []ExportedService `json:",omitempty"`
 	Meta     map[string]string `json:",omitempty"`
 }
 
-// A Sameness is the content of sameness-group, which is refused.
+// A Sameness is the content of a sameness-group entry. Writes are rejected.
 type Sameness struct {
 	DefaultForFailover bool              `json:",omitempty"`
 	IncludeLocal       bool              `json:",omitempty"`
@@ -32,19 +32,19 @@ type Sameness struct {
 	Meta               map[string]string `json:",omitempty"`
 }
 
-// The parts of these entries, by the names that clients know.
+// Nested types of these entries. Field names are part of the HTTP API.
 type (
-	// KeySet is where the keys of an issuer are.
+	// KeySet is the source of an issuer's JSON Web Key Set (JWKS).
 	KeySet struct {
 		Local  *LocalKeys  `json:",omitempty"`
 		Remote *RemoteKeys `json:",omitempty"`
 	}
-	// LocalKeys are given, or in a file where the proxy runs.
+	// LocalKeys is a JWKS that is inline or in a file on the proxy's host.
 	LocalKeys struct {
 		JWKS     string `json:",omitempty"`
 		Filename string `json:",omitempty"`
 	}
-	// RemoteKeys are fetched.
+	// RemoteKeys is a JWKS that proxies fetch from a URI.
 	RemoteKeys struct {
 		URI                 string      `json:",omitempty"`
 		RequestTimeoutMs    int         `json:",omitempty"`
@@ -54,75 +54,75 @@ type (
 		RetryPolicy         *KeyRetry   `json:",omitempty"`
 		JWKSCluster         *KeyCluster `json:",omitempty"`
 	}
-	// KeyRetry says how often.
+	// KeyRetry is the retry policy for fetching a JWKS.
 	KeyRetry struct {
 		NumRetries         int      `json:",omitempty"`
 		RetryPolicyBackOff *BackOff `json:",omitempty"`
 	}
-	// BackOff is how long is waited between attempts.
+	// BackOff sets the delay between retries.
 	BackOff struct {
 		BaseInterval Nanoseconds `json:",omitempty"`
 		MaxInterval  Nanoseconds `json:",omitempty"`
 	}
-	// KeyCluster says how the issuer is reached.
+	// KeyCluster configures the Envoy cluster of the JWKS endpoint.
 	KeyCluster struct {
 		DiscoveryType   string      `json:",omitempty"`
 		TLSCertificates *KeyTLS     `json:",omitempty"`
 		ConnectTimeout  Nanoseconds `json:",omitempty"`
 	}
-	// KeyTLS says whom to trust.
+	// KeyTLS selects the CA certificates that verify the JWKS endpoint.
 	KeyTLS struct {
 		CaCertificateProviderInstance *KeyTLSInstance `json:",omitempty"`
 		TrustedCA                     *KeyTLSTrusted  `json:",omitempty"`
 	}
-	// KeyTLSInstance names a provider of certificates.
+	// KeyTLSInstance names a certificate provider instance.
 	KeyTLSInstance struct {
 		InstanceName    string `json:",omitempty"`
 		CertificateName string `json:",omitempty"`
 	}
-	// KeyTLSTrusted is a certificate.
+	// KeyTLSTrusted is the source of a trusted CA certificate.
 	KeyTLSTrusted struct {
 		Filename            string `json:",omitempty"`
 		EnvironmentVariable string `json:",omitempty"`
 		InlineString        string `json:",omitempty"`
 		InlineBytes         []byte `json:",omitempty"`
 	}
-	// JWTLocation is where in a request a token is.
+	// JWTLocation is the part of a request that carries the JWT.
 	JWTLocation struct {
 		Header     *JWTHeader `json:",omitempty"`
 		QueryParam *JWTName   `json:",omitempty"`
 		Cookie     *JWTName   `json:",omitempty"`
 	}
-	// JWTHeader is a header that has it.
+	// JWTHeader is a header that carries the JWT.
 	JWTHeader struct {
 		Name        string `json:",omitempty"`
 		ValuePrefix string `json:",omitempty"`
 		Forward     bool   `json:",omitempty"`
 	}
-	// JWTName is a parameter or cookie that has it.
+	// JWTName is a query parameter or cookie that carries the JWT.
 	JWTName struct {
 		Name string `json:",omitempty"`
 	}
-	// JWTForwarding is the header in which the token is passed on.
+	// JWTForwarding names the header that forwards a verified JWT's payload to the service.
 	JWTForwarding struct {
 		HeaderName              string `json:",omitempty"`
 		PadForwardPayloadHeader bool   `json:",omitempty"`
 	}
-	// JWTCache bounds what proxies remember of tokens.
+	// JWTCache limits a proxy's cache of verified JWTs.
 	JWTCache struct {
 		Size int `json:",omitempty"`
 	}
-	// ExportedService is a service, and who may call it.
+	// ExportedService is a service and the consumers it is exported to.
 	ExportedService struct {
 		Name      string
 		Consumers []Consumer `json:",omitempty"`
 	}
-	// Consumer is another cluster.
+	// Consumer is a peer that may import a service.
 	Consumer struct {
 		Peer          string `json:",omitempty" alias:"peer_name"`
 		SamenessGroup string `json:",omitempty"`
 	}
-	// SamenessMember is a member of a group.
+	// SamenessMember is a member of a sameness group.
 	SamenessMember struct {
 		Peer string `json:",omitempty"`
 	}
@@ -130,7 +130,7 @@ type (
 
 const defaultClockSkew = 30 // seconds
 
-func (p *Provider) settle(name string) error {
+func (p *Provider) canonicalize(name string) error {
 	if name == "" {
 		return errNoName
 	}
@@ -138,55 +138,55 @@ func (p *Provider) settle(name string) error {
 		p.ClockSkewSeconds = defaultClockSkew
 	}
 	if p.JSONWebKeySet == nil {
-		return refuse("JSONWebKeySet is required")
+		return invalidf("JSONWebKeySet is required")
 	}
 	if err := p.JSONWebKeySet.validate(); err != nil {
 		return err
 	}
 	for i, l := range p.Locations {
-		if l == nil || count(word(l.Header != nil), word(l.QueryParam != nil), word(l.Cookie != nil)) != 1 {
-			return refuse("Locations[%d]: must set exactly one of: JWTLocationHeader, JWTLocationQueryParam or JWTLocationCookie", i)
+		if l == nil || countSet(nonEmptyIf(l.Header != nil), nonEmptyIf(l.QueryParam != nil), nonEmptyIf(l.Cookie != nil)) != 1 {
+			return invalidf("Locations[%d]: must set exactly one of: JWTLocationHeader, JWTLocationQueryParam or JWTLocationCookie", i)
 		}
 		if l.Header != nil && l.Header.Name == "" || l.QueryParam != nil && l.QueryParam.Name == "" || l.Cookie != nil && l.Cookie.Name == "" {
-			return refuse("Locations[%d]: Name is required", i)
+			return invalidf("Locations[%d]: Name is required", i)
 		}
 	}
 	switch {
 	case p.Forwarding != nil && p.Forwarding.HeaderName == "":
-		return refuse("Header name required for forwarding config")
+		return invalidf("Header name required for forwarding config")
 	case p.ClockSkewSeconds < 0:
-		return refuse("ClockSkewSeconds must not be negative")
+		return invalidf("ClockSkewSeconds must not be negative")
 	case p.CacheConfig != nil && p.CacheConfig.Size < 0:
-		return refuse("CacheConfig.Size must not be negative")
+		return invalidf("CacheConfig.Size must not be negative")
 	}
 	return nil
 }
 
 func (k *KeySet) validate() error {
 	if (k.Local == nil) == (k.Remote == nil) {
-		return refuse("Must specify exactly one of Local or Remote JSON Web key set")
+		return invalidf("Must specify exactly one of Local or Remote JSON Web key set")
 	}
 	if l := k.Local; l != nil {
 		if (l.JWKS == "") == (l.Filename == "") {
-			return refuse("Must specify exactly one of String or filename for local keyset")
+			return invalidf("Must specify exactly one of String or filename for local keyset")
 		}
 		if l.JWKS != "" {
 			if _, err := base64.StdEncoding.DecodeString(l.JWKS); err != nil {
-				return refuse("JWKS must be valid base64 encoded JSON")
+				return invalidf("JWKS must be valid base64 encoded JSON")
 			}
 		}
 		return nil
 	}
 	r := k.Remote
-	switch at, err := url.Parse(r.URI); {
+	switch uri, err := url.Parse(r.URI); {
 	case r.URI == "":
-		return refuse("Remote JWKS URI is required")
-	case err != nil || at.Host == "":
-		return refuse("Remote JWKS URI is invalid: %q", r.URI)
+		return invalidf("Remote JWKS URI is required")
+	case err != nil || uri.Host == "":
+		return invalidf("Remote JWKS URI is invalid: %q", r.URI)
 	case r.RequestTimeoutMs < 0 || r.CacheDuration < 0:
-		return refuse("Remote JWKS: a duration must not be negative")
+		return invalidf("Remote JWKS: a duration must not be negative")
 	case r.RetryPolicy != nil && r.RetryPolicy.NumRetries < 0:
-		return refuse("Remote JWKS: NumRetries must not be negative")
+		return invalidf("Remote JWKS: NumRetries must not be negative")
 	}
 	return r.JWKSCluster.validate()
 }
@@ -196,7 +196,7 @@ func (c *KeyCluster) validate() error {
 		return nil
 	}
 	if !slices.Contains([]string{"", "STRICT_DNS", "STATIC", "LOGICAL_DNS", "EDS", "ORIGINAL_DST"}, c.DiscoveryType) {
-		return refuse("JWKSCluster: %q is not a DiscoveryType", c.DiscoveryType)
+		return invalidf("JWKSCluster: %q is not a DiscoveryType", c.DiscoveryType)
 	}
 	if c.TLSCertificates == nil || c.TLSCertificates.TrustedCA == nil {
 		return nil
@@ -204,9 +204,9 @@ func (c *KeyCluster) validate() error {
 	ca := c.TLSCertificates.TrustedCA
 	switch {
 	case c.TLSCertificates.CaCertificateProviderInstance != nil:
-		return refuse("JWKSCluster.TLSCertificates: only one of CaCertificateProviderInstance and TrustedCA can be set")
-	case count(ca.Filename, ca.EnvironmentVariable, ca.InlineString, word(len(ca.InlineBytes) > 0)) != 1:
-		return refuse("JWKSCluster.TLSCertificates.TrustedCA: exactly one of Filename, EnvironmentVariable, InlineString and InlineBytes is required")
+		return invalidf("JWKSCluster.TLSCertificates: only one of CaCertificateProviderInstance and TrustedCA can be set")
+	case countSet(ca.Filename, ca.EnvironmentVariable, ca.InlineString, nonEmptyIf(len(ca.InlineBytes) > 0)) != 1:
+		return invalidf("JWKSCluster.TLSCertificates.TrustedCA: exactly one of Filename, EnvironmentVariable, InlineString and InlineBytes is required")
 	}
 	return nil
 }
@@ -219,31 +219,31 @@ func (x *Exports) mentions() []string {
 	return names
 }
 
-func (x *Exports) settle(name string) error {
+func (x *Exports) canonicalize(name string) error {
 	if name != defaultName {
-		return refuse("exported-services Name must be %q", defaultName)
+		return invalidf("exported-services Name must be %q", defaultName)
 	}
 	for i, s := range x.Services {
 		if s.Name == "" {
-			return refuse("Services[%d]: service name cannot be empty", i)
+			return invalidf("Services[%d]: service name cannot be empty", i)
 		}
 		if len(s.Consumers) == 0 {
-			return refuse("Services[%d]: must have at least one consumer", i)
+			return invalidf("Services[%d]: must have at least one consumer", i)
 		}
 		for j, c := range s.Consumers {
 			switch {
 			case c.SamenessGroup != "":
-				return refuse("Services[%d].Consumers[%d]: sameness-groups are an enterprise-only feature", i, j)
+				return invalidf("Services[%d].Consumers[%d]: sameness-groups are an enterprise-only feature", i, j)
 			case c.Peer == "":
-				return refuse("Services[%d].Consumers[%d]: must define at least one of Peer, Partition, or SamenessGroup", i, j)
+				return invalidf("Services[%d].Consumers[%d]: must define at least one of Peer, Partition, or SamenessGroup", i, j)
 			case c.Peer == wildcard:
-				return refuse("Services[%d].Consumers[%d]: exporting to all peers (wildcard) is not supported", i, j)
+				return invalidf("Services[%d].Consumers[%d]: exporting to all peers (wildcard) is not supported", i, j)
 			}
 		}
 	}
 	return nil
 }
 
-func (*Sameness) settle(string) error {
-	return refuse("sameness-groups are an enterprise-only feature")
+func (*Sameness) canonicalize(string) error {
+	return invalidf("sameness-groups are an enterprise-only feature")
 }

@@ -82,20 +82,20 @@ func (e KeyError) IsAny(names ...string) bool {
 
 // DecodeConfig decodes an opaque Config into the struct T, key by key. A field whose value has the wrong type stays zero and is
 // reported. Among several spellings of a key, the lower-case one wins.
-func DecodeConfig[T any](raw map[string]any) (config T, wrong []KeyError) {
+func DecodeConfig[T any](raw map[string]any) (config T, keyErrs []KeyError) {
 	for _, key := range sortedKeys(raw) {
 		into := field(reflect.ValueOf(&config).Elem(), key)
 		if key == "" || raw[key] == nil || !into.IsValid() {
 			continue
 		}
 		d, value := &decoder{}, reflect.New(into.Type()).Elem()
-		if d.value(raw[key], value, key); len(d.wrong) > 0 {
-			wrong = append(wrong, KeyError{key, slices.Min(d.wrong)})
+		if d.value(raw[key], value, key); len(d.typeErrors) > 0 {
+			keyErrs = append(keyErrs, KeyError{key, slices.Min(d.typeErrors)})
 		} else {
 			into.Set(value)
 		}
 	}
-	return config, wrong
+	return config, keyErrs
 }
 
 // SocketMode parses an upstream's LocalBindSocketMode. It returns zero if the mode is not set.
@@ -117,8 +117,8 @@ func CheckProxy(p *catalog.Proxy) error {
 		return err
 	}
 	for i, u := range p.Upstreams {
-		if _, wrong := DecodeConfig[UpstreamConfig](u.Config); len(wrong) > 0 {
-			return rpc.Errorf(rpc.Invalid, "invalid Proxy.Upstreams[%d].Config: %v", i, wrong[0])
+		if _, keyErrs := DecodeConfig[UpstreamConfig](u.Config); len(keyErrs) > 0 {
+			return rpc.Errorf(rpc.Invalid, "invalid Proxy.Upstreams[%d].Config: %v", i, keyErrs[0])
 		}
 		if _, err := SocketMode(u.LocalBindSocketMode); err != nil && u.LocalBindSocketPath != "" {
 			return rpc.Errorf(rpc.Invalid, "invalid Proxy.Upstreams[%d]: %v", i, err)
@@ -128,12 +128,12 @@ func CheckProxy(p *catalog.Proxy) error {
 }
 
 func checkProxyConfig(path string, raw map[string]any) error {
-	config, wrong := DecodeConfig[ProxyConfig](raw)
-	if len(wrong) == 0 {
-		_, wrong = DecodeConfig[launchConfig](raw)
+	config, keyErrs := DecodeConfig[ProxyConfig](raw)
+	if len(keyErrs) == 0 {
+		_, keyErrs = DecodeConfig[launchConfig](raw)
 	}
-	if len(wrong) > 0 {
-		return rpc.Errorf(rpc.Invalid, "invalid %s: %v", path, wrong[0])
+	if len(keyErrs) > 0 {
+		return rpc.Errorf(rpc.Invalid, "invalid %s: %v", path, keyErrs[0])
 	}
 	if err := config.checkListener(); err != nil {
 		return rpc.Errorf(rpc.Invalid, "invalid %s: %v", path, err)

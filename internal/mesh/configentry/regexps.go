@@ -28,7 +28,7 @@ func admitRegexps(c Content) error {
 	budget := inputlimit.RegexpBudget{Limit: maxEntryRegexps}
 	for _, expr := range all {
 		if err := budget.Add(expr); err != nil {
-			return refuse("invalid regular expression %.64q: %v", expr, err)
+			return invalidf("invalid regular expression %.64q: %v", expr, err)
 		}
 	}
 	return nil
@@ -41,7 +41,7 @@ func (r *Resolver) admitFilters() error {
 			continue
 		}
 		if err := filter.Check[*catalog.Entry](expression); err != nil {
-			return refuse("Filter for subset %q is not a valid expression: %v", subset, err)
+			return invalidf("Filter for subset %q is not a valid expression: %v", subset, err)
 		}
 	}
 	return nil

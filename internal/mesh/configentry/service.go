@@ -12,17 +12,17 @@ import (
 
 //msgp:ignore Service
 
-// The methods. Both answer whether something was done.
+// The RPC methods for config entries. Both return false if a check-and-set fails.
 var (
 	PutMethod    = rpc.Method[Put, bool]{Name: "ConfigEntry.Apply"}
 	DeleteMethod = rpc.Method[Delete, bool]{Name: "ConfigEntry.Delete"}
 )
 
-// A Service answers the package's methods and queries on a server.
+// A Service serves the package's RPC methods and queries on a server.
 type Service struct {
 	Log        state.Log
 	Datacenter string
-	// DenyCalls says what holds for calls of which no intention speaks.
+	// DenyCalls denies connections that match no intention.
 	DenyCalls bool
 	// ClusterVersion returns the highest command version that all servers can apply. Nil means CommandVersion.
 	ClusterVersion func() int
@@ -39,49 +39,49 @@ func (s *Service) commandVersion() int {
 	return min(s.ClusterVersion(), CommandVersion)
 }
 
-// Put writes an entry, which Parse has made.
+// Put validates and writes an entry returned by Parse.
 func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, error) {
-	if err := mayReach(s.Log.DB().Read(), az, p.Entry.Kind, p.Entry.Name, acl.Write); err != nil {
+	if err := authorizeStored(s.Log.DB().Read(), az, p.Entry.Kind, p.Entry.Name, acl.Write); err != nil {
 		return false, err
 	}
 	if err := inputlimit.CheckJSON([]byte(p.Entry.Text)); err != nil && !p.Missing { // older agents forward it unchecked
-		return false, refuse("%v", err)
+		return false, invalidf("%v", err)
 	}
 	c, err := p.Entry.Content()
 	if err != nil {
-		return false, refuse("%v", err)
+		return false, invalidf("%v", err)
 	}
 	if p.Missing { // see CheckBootstrap
-		err = c.settle(p.Entry.Name)
+		err = c.canonicalize(p.Entry.Name)
 	} else {
 		err = admit(p.Entry.Name, c)
 	}
 	if err != nil {
 		return false, err
 	}
-	if !p.Missing { // what the configuration has comes in any order
-		if err := (&sight{tx: s.Log.DB().Read().Unwatched()}).needs(&p.Entry, c); err != nil {
+	if !p.Missing { // bootstrap entries may come in any order
+		if err := (&entryView{tx: s.Log.DB().Read().Unwatched()}).checkDependencies(&p.Entry, c); err != nil {
 			return false, err
 		}
 	}
 	inheritStatus(s.Log.DB().Read().Unwatched(), &p.Entry, c)
-	if err := p.Entry.seal(c); err != nil {
+	if err := p.Entry.setContent(c); err != nil {
 		return false, err
 	}
 	if tx := s.Log.DB().Read().Unwatched(); !p.Missing && !p.conflicts(Find(tx, p.Entry.Kind, p.Entry.Name)) {
-		if err := (&sight{tx: tx, put: &p.Entry}).admitChange(&p.Entry); err != nil {
+		if err := (&entryView{tx: tx, put: &p.Entry}).admitChange(&p.Entry); err != nil {
 			return false, err
 		}
 	}
 	p.Version = s.commandVersion()
-	answer, err := s.apply(ctx, p.Entry.Kind, p)
+	result, err := s.apply(ctx, p.Entry.Kind, p)
 	if err != nil {
 		return false, err
 	}
 	if w := warnings(p.Entry.Name, c); len(w) > 0 && s.Logger != nil {
 		s.Logger.Warn("config entry has suspicious settings", "kind", p.Entry.Kind, "name", p.Entry.Name, "first", w[0], "more", len(w) > 1)
 	}
-	return answer.(bool), nil
+	return result.(bool), nil
 }
 
 // Delete removes an entry.
@@ -90,24 +90,24 @@ func (s *Service) Delete(ctx context.Context, az acl.Authorizer, d *Delete) (boo
 		return false, unknownKind(d.Kind)
 	}
 	tx := s.Log.DB().Read()
-	if err := mayReach(tx, az, d.Kind, d.Name, acl.Write); err != nil {
+	if err := authorizeStored(tx, az, d.Kind, d.Name, acl.Write); err != nil {
 		return false, err
 	}
-	if err := (&sight{tx: tx.Unwatched()}).needed(d.Kind, d.Name); err != nil {
+	if err := (&entryView{tx: tx.Unwatched()}).checkDeletable(d.Kind, d.Name); err != nil {
 		return false, err
 	}
 	if old := Find(tx, d.Kind, d.Name); old != nil && (!d.CAS || d.Index == old.ModifyIndex) {
-		if err := (&sight{tx: tx.Unwatched(), gone: old}).admitChange(old); err != nil {
+		if err := (&entryView{tx: tx.Unwatched(), deleted: old}).admitChange(old); err != nil {
 			return false, err
 		}
 	}
 	d.Version = s.commandVersion()
-	answer, err := s.apply(ctx, d.Kind, d)
+	result, err := s.apply(ctx, d.Kind, d)
 	if err != nil {
 		return false, err
 	}
 	// Apply reports a failed check-and-set for a missing entry, which to the client is as good as deleted.
-	return answer.(bool) || Find(s.Log.DB().Read().Unwatched(), d.Kind, d.Name) == nil, nil
+	return result.(bool) || Find(s.Log.DB().Read().Unwatched(), d.Kind, d.Name) == nil, nil
 }
 
 func (s *Service) apply(ctx context.Context, kind string, cmd state.Command) (any, error) {
@@ -118,24 +118,24 @@ func (s *Service) apply(ctx context.Context, kind string, cmd state.Command) (an
 	return result, err
 }
 
-// mayReach asks for access to an entry by a name, and by that of the entry which is found so, as it may be spelled otherwise.
-func mayReach(tx *state.Tx, az acl.Authorizer, kind, name string, access acl.Access) error {
+// authorizeStored requires access under both the requested name and the stored entry's name, which may differ in case.
+func authorizeStored(tx *state.Tx, az acl.Authorizer, kind, name string, access acl.Access) error {
 	if e := Find(tx, kind, name); e != nil && e.Name != name {
-		if err := may(az, kind, e.Name, access); err != nil {
+		if err := authorize(az, kind, e.Name, access); err != nil {
 			return err
 		}
 	}
-	return may(az, kind, name, access)
+	return authorize(az, kind, name, access)
 }
 
-// may asks for access to an entry: to those of a service or gateway by its name, to those of the mesh as a whole by the
-// resource of that name.
-func may(az acl.Authorizer, kind, name string, access acl.Access) error {
+// authorize requires the ACL permission for an entry: on its name for service entries and gateway reads, and otherwise on the mesh
+// resource.
+func authorize(az acl.Authorizer, kind, name string, access acl.Access) error {
 	switch kind {
 	case ServiceDefaults, ServiceRouter, ServiceSplitter, ServiceResolver:
 		return acl.Require(az, acl.Service, name, access)
 	case ServiceIntentions:
-		if name == wildcard && access == acl.Write { // which is about every service
+		if name == wildcard && access == acl.Write { // affects every service
 			if !az.Allow(acl.Intention, "", acl.WritePrefix) {
 				return acl.Deny(az, acl.Intention, name, access)
 			}
@@ -147,14 +147,14 @@ func may(az acl.Authorizer, kind, name string, access acl.Access) error {
 			return acl.Require(az, acl.Service, name, access)
 		}
 	case ProxyDefaults, Mesh:
-		if access == acl.Read { // which every proxy needs
+		if access == acl.Read { // every proxy needs these
 			return nil
 		}
 	}
 	return acl.Require(az, acl.Mesh, "", access)
 }
 
-// Ensure writes the entries of a configuration that do not exist yet: a duty of the leader.
+// Ensure writes the bootstrap entries that do not exist yet. It runs on the leader.
 func (s *Service) Ensure(ctx context.Context, forms []map[string]any) error {
 	for _, f := range forms {
 		e, err := Parse(f)
@@ -187,5 +187,5 @@ func CheckBootstrap(e *Entry) error {
 	if err != nil {
 		return err
 	}
-	return c.settle(e.Name)
+	return c.canonicalize(e.Name)
 }

@@ -9,12 +9,12 @@ import (
 	"lictor/internal/rpc"
 )
 
-// refuse is the error of an entry that is not fit to be stored, in Consul's words.
-func refuse(format string, args ...any) error { return rpc.Errorf(rpc.Internal, format, args...) }
+// invalidf returns a validation error. Its code is Internal, because Consul responds to invalid entries with status 500.
+func invalidf(format string, args ...any) error { return rpc.Errorf(rpc.Internal, format, args...) }
 
-var errNoName = refuse("Name is required")
+var errNoName = invalidf("Name is required")
 
-// ProxySettings are the content of proxy-defaults: what holds for all proxies.
+// ProxySettings is the content of the proxy-defaults entry, which applies to all proxies.
 type ProxySettings struct {
 	Config               map[string]any `json:",omitempty"`
 	Mode                 string         `json:",omitempty"`
@@ -29,7 +29,7 @@ type ProxySettings struct {
 	Meta                 map[string]string `json:",omitempty"`
 }
 
-// ServiceSettings are the content of service-defaults: what holds for all instances of a service.
+// ServiceSettings is the content of a service-defaults entry, which applies to all instances of a service.
 type ServiceSettings struct {
 	Protocol                  string `cli:"omitempty"`
 	Mode                      string `json:",omitempty"`
@@ -50,7 +50,7 @@ type ServiceSettings struct {
 	Meta                      map[string]string `json:",omitempty"`
 }
 
-// MeshSettings are the content of mesh: what holds for the mesh as a whole.
+// MeshSettings is the content of the mesh entry, which applies to the whole mesh.
 type MeshSettings struct {
 	TransparentProxy                 MeshTransparentProxy
 	AllowEnablingPermissiveMutualTLS bool              `json:",omitempty"`
@@ -61,23 +61,23 @@ type MeshSettings struct {
 	Meta                             map[string]string `json:",omitempty"`
 }
 
-// The parts of these entries, by the names that clients know.
+// Nested types of these entries. Field names are part of the HTTP API.
 type (
-	// TransparentProxy tunes a proxy through which all traffic is redirected.
+	// TransparentProxy configures a proxy in transparent mode.
 	TransparentProxy struct {
 		OutboundListenerPort int  `json:",omitempty"`
 		DialedDirectly       bool `json:",omitempty"`
 	}
-	// MeshMode says which gateway traffic takes to another datacenter.
+	// MeshMode selects the mesh gateway for cross-datacenter traffic.
 	MeshMode struct {
 		Mode string `json:",omitempty"`
 	}
-	// Expose lists the paths that proxies let through without the mesh.
+	// Expose lists the HTTP paths that proxies serve without mutual TLS.
 	Expose struct {
 		Checks bool         `json:",omitempty"`
 		Paths  []ExposePath `json:",omitempty"`
 	}
-	// ExposePath is one of those paths.
+	// ExposePath is one exposed path.
 	ExposePath struct {
 		ListenerPort    int    `json:",omitempty"`
 		Path            string `json:",omitempty"`
@@ -85,7 +85,7 @@ type (
 		Protocol        string `json:",omitempty"`
 		ParsedFromCheck bool   `json:",omitempty" cli:"always"`
 	}
-	// AccessLogs say how proxies log requests.
+	// AccessLogs configures the proxies' access logs.
 	AccessLogs struct {
 		Enabled             bool   `json:",omitempty"`
 		DisableListenerLogs bool   `json:",omitempty"`
@@ -94,7 +94,7 @@ type (
 		JSONFormat          string `json:",omitempty"`
 		TextFormat          string `json:",omitempty"`
 	}
-	// Extension is a filter that proxies load.
+	// Extension configures an Envoy extension.
 	Extension struct {
 		Name          string
 		Required      bool
@@ -102,12 +102,12 @@ type (
 		ConsulVersion string
 		EnvoyVersion  string
 	}
-	// Upstreams are what a service says of those that it calls.
+	// Upstreams configures a service's upstreams.
 	Upstreams struct {
 		Overrides []*Upstream `json:",omitempty"`
 		Defaults  *Upstream   `json:",omitempty"`
 	}
-	// Upstream is what it says of one of them, or of all.
+	// Upstream holds the settings of one upstream, or the defaults for all.
 	Upstream struct {
 		Name                       string         `json:",omitempty"`
 		Peer                       string         `cli:"omitempty"`
@@ -120,13 +120,13 @@ type (
 		MeshGateway                MeshMode
 		BalanceOutboundConnections string `json:",omitempty"`
 	}
-	// Limits bound what goes to an upstream at once.
+	// Limits caps the concurrent connections and requests to an upstream.
 	Limits struct {
 		MaxConnections        *int `json:",omitempty" cli:"always"`
 		MaxPendingRequests    *int `json:",omitempty" cli:"always"`
 		MaxConcurrentRequests *int `json:",omitempty" cli:"always"`
 	}
-	// PassiveHealth says when an instance is left out for its failures.
+	// PassiveHealth configures outlier detection, which ejects failing instances.
 	PassiveHealth struct {
 		Interval                Nanoseconds  `json:",omitempty"`
 		MaxFailures             uint32       `json:",omitempty" cli:"always"`
@@ -134,58 +134,58 @@ type (
 		MaxEjectionPercent      *uint32      `json:",omitempty"`
 		BaseEjectionTime        *Nanoseconds `json:",omitempty"`
 	}
-	// Destination is an address outside of the mesh that a service stands for.
+	// Destination defines a service by addresses outside the mesh.
 	Destination struct {
 		Addresses []string `json:",omitempty"`
 		Port      int      `json:",omitempty"`
 	}
-	// RateLimits bound what an instance is asked.
+	// RateLimits limits the requests to a service.
 	RateLimits struct {
 		InstanceLevel InstanceLimits
 	}
-	// InstanceLimits are those of one instance.
+	// InstanceLimits are the rate limits of each instance.
 	InstanceLimits struct {
 		RequestsPerSecond int
 		RequestsMaxBurst  int
 		Routes            []RouteLimits
 	}
-	// RouteLimits are those of one path.
+	// RouteLimits are the rate limits of one path.
 	RouteLimits struct {
 		PathExact, PathPrefix, PathRegex    string
 		RequestsPerSecond, RequestsMaxBurst int
 	}
-	// MeshTransparentProxy says where redirected traffic may go.
+	// MeshTransparentProxy restricts the destinations of transparent proxies.
 	MeshTransparentProxy struct {
 		MeshDestinationsOnly bool `json:",omitempty" cli:"always"`
 	}
-	// MeshTLS says which TLS proxies speak.
+	// MeshTLS configures TLS between proxies.
 	MeshTLS struct {
 		Incoming *TLSRange `json:",omitempty"`
 		Outgoing *TLSRange `json:",omitempty"`
 	}
-	// TLSRange is a range of versions of TLS, and its suites.
+	// TLSRange holds the allowed TLS versions and cipher suites.
 	TLSRange struct {
 		TLSMinVersion string   `json:",omitempty"`
 		TLSMaxVersion string   `json:",omitempty"`
 		CipherSuites  []string `json:",omitempty"`
 	}
-	// MeshHTTP says how proxies read HTTP.
+	// MeshHTTP configures the proxies' HTTP handling.
 	MeshHTTP struct {
 		SanitizeXForwardedClientCert bool          `json:",omitempty" cli:"always"`
 		Incoming                     *HTTPIncoming `json:",omitempty"`
 	}
-	// HTTPIncoming is how they read requests that come in.
+	// HTTPIncoming configures the handling of inbound requests.
 	HTTPIncoming struct {
 		RequestNormalization *Normalization `json:",omitempty"`
 	}
-	// Normalization is what is made of odd paths and headers.
+	// Normalization configures the normalization of request paths and headers.
 	Normalization struct {
 		InsecureDisablePathNormalization bool   `json:",omitempty"`
 		MergeSlashes                     bool   `json:",omitempty"`
 		PathWithEscapedSlashesAction     string `json:",omitempty"`
 		HeadersWithUnderscoresAction     string `json:",omitempty"`
 	}
-	// MeshPeering says how other clusters are reached.
+	// MeshPeering configures how peers are reached.
 	MeshPeering struct {
 		PeerThroughMeshGateways bool `json:",omitempty"`
 	}
@@ -195,16 +195,16 @@ type (
 func (p *ProxySettings) DefaultProtocol() string { return p.protocol(false) }
 
 func errNotGlobal(name string) error {
-	return refuse("invalid name (%q), only %q is supported", name, globalName)
+	return invalidf("invalid name (%q), only %q is supported", name, globalName)
 }
 
-func (p *ProxySettings) settle(name string) error { return p.normalize(name, false) }
+func (p *ProxySettings) canonicalize(name string) error { return p.normalize(name, false) }
 
 func (p *ProxySettings) normalize(name string, strict bool) error {
 	if name != globalName {
 		return errNotGlobal(name)
 	}
-	if err := mutualTLSMode(p.MutualTLSMode); err != nil {
+	if err := validateMutualTLSMode(p.MutualTLSMode); err != nil {
 		return err
 	}
 	if err := checkProxyConfig("Config", p.Config); err != nil && strict {
@@ -222,16 +222,16 @@ func (p *ProxySettings) normalize(name string, strict bool) error {
 func (l *AccessLogs) validate(strict bool) error {
 	switch {
 	case !slices.Contains([]string{"", "stdout", "stderr", "file"}, l.Type):
-		return refuse("invalid access log type: %s", l.Type)
+		return invalidf("invalid access log type: %s", l.Type)
 	case l.Type == "file" && l.Path == "":
-		return refuse("path must be specified when using file type access logs")
+		return invalidf("path must be specified when using file type access logs")
 	case l.Type != "file" && l.Path != "":
-		return refuse("path is only valid for file type access logs")
+		return invalidf("path is only valid for file type access logs")
 	case l.JSONFormat != "" && l.TextFormat != "":
-		return refuse("cannot specify both access log JSONFormat and TextFormat")
+		return invalidf("cannot specify both access log JSONFormat and TextFormat")
 	case strict && l.JSONFormat != "":
 		if err := json.Unmarshal([]byte(l.JSONFormat), new(json.RawMessage)); err != nil {
-			return refuse("invalid access log json for JSON format: %v", err)
+			return invalidf("invalid access log json for JSON format: %v", err)
 		}
 	}
 	return nil
@@ -247,26 +247,26 @@ func (p *ProxySettings) protocol(exactKey bool) string {
 	return strings.ToLower(s)
 }
 
-func mutualTLSMode(mode string) error {
+func validateMutualTLSMode(mode string) error {
 	if !slices.Contains([]string{"", "strict", permissive}, mode) {
-		return refuse(`Invalid MutualTLSMode %q. Must be one of "", "strict", or "permissive".`, mode)
+		return invalidf(`Invalid MutualTLSMode %q. Must be one of "", "strict", or "permissive".`, mode)
 	}
 	return nil
 }
 
-// protocols are those that services may speak.
+// protocols are the valid service protocols.
 var protocols = []string{"", "tcp", "http", "http2", "grpc"}
 
-func (s *ServiceSettings) settle(name string) error { return s.normalize(name, false) }
+func (s *ServiceSettings) canonicalize(name string) error { return s.normalize(name, false) }
 
 func (s *ServiceSettings) normalize(name string, strict bool) error {
 	if name == "" {
 		return errNoName
 	}
 	if name == wildcard {
-		return refuse("service-defaults name must be the name of a service, and not a wildcard")
+		return invalidf("service-defaults name must be the name of a service, and not a wildcard")
 	}
-	if err := mutualTLSMode(s.MutualTLSMode); err != nil {
+	if err := validateMutualTLSMode(s.MutualTLSMode); err != nil {
 		return err
 	}
 	var errs errorList
@@ -276,7 +276,7 @@ func (s *ServiceSettings) normalize(name string, strict bool) error {
 	if !slices.Contains([]string{"", "exact_balance"}, s.BalanceInboundConnections) {
 		errs.addf("invalid value for balance_inbound_connections: %v", s.BalanceInboundConnections)
 	}
-	return slices.Concat(errs, s.UpstreamConfig.settle(strict), s.Destination.validate(strict), validateExtensions(s.EnvoyExtensions, strict)).err()
+	return slices.Concat(errs, s.UpstreamConfig.canonicalize(strict), s.Destination.validate(strict), validateExtensions(s.EnvoyExtensions, strict)).err()
 }
 
 func (d *Destination) validate(strict bool) (errs errorList) {
@@ -315,7 +315,7 @@ func isDomainName(name string) bool {
 	return len(name) <= 253 && !slices.ContainsFunc(strings.Split(name, "."), invalid)
 }
 
-func (u *Upstreams) settle(strict bool) (errs errorList) {
+func (u *Upstreams) canonicalize(strict bool) (errs errorList) {
 	if u == nil {
 		return nil
 	}
@@ -323,7 +323,7 @@ func (u *Upstreams) settle(strict bool) (errs errorList) {
 		if o == nil {
 			o = &Upstream{}
 		}
-		if err := o.settleOverride(strict); err != nil {
+		if err := o.canonicalizeOverride(strict); err != nil {
 			errs.addf("error in upstream override for %s:%s: %v", o.Name, o.Peer, err)
 		}
 	}
@@ -332,25 +332,25 @@ func (u *Upstreams) settle(strict bool) (errs errorList) {
 	}
 	if u.Defaults.Name != "" {
 		errs.addf("error in upstream defaults: Name must be empty")
-	} else if err := u.Defaults.settle(strict); err != nil {
+	} else if err := u.Defaults.canonicalize(strict); err != nil {
 		errs.addf("error in upstream defaults: %v", err)
 	}
 	return errs
 }
 
-func (u *Upstream) settleOverride(strict bool) error {
+func (u *Upstream) canonicalizeOverride(strict bool) error {
 	switch {
 	case u.Name == "":
 		return errNoName
 	case u.Name == wildcard:
-		return refuse("Wildcard name is not supported")
+		return invalidf("Wildcard name is not supported")
 	case u.Peer == wildcard:
-		return refuse("Wildcard peer is not supported")
+		return invalidf("Wildcard peer is not supported")
 	}
-	return u.settle(strict)
+	return u.canonicalize(strict)
 }
 
-func (u *Upstream) settle(strict bool) error {
+func (u *Upstream) canonicalize(strict bool) error {
 	u.Protocol = strings.ToLower(u.Protocol)
 	var errs errorList
 	for _, err := range []error{u.PassiveHealthCheck.validate(), u.Limits.validate(strict)} {
@@ -369,11 +369,11 @@ func (l *Limits) validate(strict bool) error {
 	switch {
 	case l == nil, !strict:
 	case negative(l.MaxConnections):
-		return refuse("max connections cannot be negative")
+		return invalidf("max connections cannot be negative")
 	case negative(l.MaxPendingRequests):
-		return refuse("max pending requests cannot be negative")
+		return invalidf("max pending requests cannot be negative")
 	case negative(l.MaxConcurrentRequests):
-		return refuse("max concurrent requests cannot be negative")
+		return invalidf("max concurrent requests cannot be negative")
 	}
 	return nil
 }
@@ -383,18 +383,18 @@ func (p *PassiveHealth) validate() error {
 	switch {
 	case p == nil:
 	case p.Interval < 0:
-		return refuse("passive health check interval cannot be negative")
+		return invalidf("passive health check interval cannot be negative")
 	case p.EnforcingConsecutive5xx != nil && *p.EnforcingConsecutive5xx > 100:
-		return refuse(notPercentage, "enforcing_consecutive_5xx")
+		return invalidf(notPercentage, "enforcing_consecutive_5xx")
 	case p.MaxEjectionPercent != nil && *p.MaxEjectionPercent > 100:
-		return refuse(notPercentage, "max_ejection_percent")
+		return invalidf(notPercentage, "max_ejection_percent")
 	case p.BaseEjectionTime != nil && *p.BaseEjectionTime < 0:
-		return refuse("passive health check base_ejection_time cannot be negative")
+		return invalidf("passive health check base_ejection_time cannot be negative")
 	}
 	return nil
 }
 
-// tlsVersions are the versions of TLS from the lowest to the highest, behind the word for any.
+// tlsVersions lists TLS_AUTO and then the TLS versions in ascending order.
 var tlsVersions = []string{"TLS_AUTO", "TLSv1_0", "TLSv1_1", "TLSv1_2", "TLSv1_3"}
 
 func (r *TLSRange) validate() error {
@@ -407,26 +407,26 @@ func (r *TLSRange) validate() error {
 func validateTLS(lowest, highest string) error {
 	for _, v := range []string{lowest, highest} {
 		if v != "" && !slices.Contains(tlsVersions, v) {
-			return refuse("no matching TLS version found for %s, please specify one of [%s]", v, strings.Join(tlsVersions, ", "))
+			return invalidf("no matching TLS version found for %s, please specify one of [%s]", v, strings.Join(tlsVersions, ", "))
 		}
 	}
 	from, to := slices.Index(tlsVersions, lowest), slices.Index(tlsVersions, highest)
 	if from > 0 && to > 0 && from > to {
-		return refuse("configuring max version %s less than the configured min version %s is invalid", highest, lowest)
+		return invalidf("configuring max version %s less than the configured min version %s is invalid", highest, lowest)
 	}
 	return nil
 }
 
-func (m *MeshSettings) settle(name string) error {
+func (m *MeshSettings) canonicalize(name string) error {
 	if name != meshName {
-		return refuse("mesh Name must be empty or %q", meshName)
+		return invalidf("mesh Name must be empty or %q", meshName)
 	}
 	if m.TLS != nil {
 		if err := m.TLS.Incoming.validate(); err != nil {
-			return refuse("error in incoming TLS configuration: %v", err)
+			return invalidf("error in incoming TLS configuration: %v", err)
 		}
 		if err := m.TLS.Outgoing.validate(); err != nil {
-			return refuse("error in outgoing TLS configuration: %v", err)
+			return invalidf("error in outgoing TLS configuration: %v", err)
 		}
 	}
 	return m.HTTP.validate()
@@ -439,12 +439,12 @@ func (h *MeshHTTP) validate() error {
 	n := h.Incoming.RequestNormalization
 	slashes := []string{"", "IMPLEMENTATION_SPECIFIC_DEFAULT", "KEEP_UNCHANGED", "REJECT_REQUEST", "UNESCAPE_AND_FORWARD", "UNESCAPE_AND_REDIRECT"}
 	if !slices.Contains(slashes, n.PathWithEscapedSlashesAction) {
-		return refuse("no matching PathWithEscapedSlashesAction value found for %s, please specify one of [%s]",
+		return invalidf("no matching PathWithEscapedSlashesAction value found for %s, please specify one of [%s]",
 			n.PathWithEscapedSlashesAction, strings.Join(slashes[1:], ", "))
 	}
 	headers := []string{"", "ALLOW", "DROP_HEADER", "REJECT_REQUEST"}
 	if !slices.Contains(headers, n.HeadersWithUnderscoresAction) {
-		return refuse("no matching HeadersWithUnderscoresAction value found for %s, please specify one of [%s]",
+		return invalidf("no matching HeadersWithUnderscoresAction value found for %s, please specify one of [%s]",
 			n.HeadersWithUnderscoresAction, strings.Join(headers[1:], ", "))
 	}
 	return nil

@@ -18,7 +18,7 @@ func statusOf(c Content) *Status {
 // inheritStatus copies the stored Status into the new content of e, so that writing an unchanged entry changes nothing.
 func inheritStatus(tx *state.Tx, e *Entry, c Content) {
 	if status := statusOf(c); status != nil {
-		if old := statusOf(new(sight).read(Find(tx, e.Kind, e.Name))); old != nil {
+		if old := statusOf(new(entryView).read(Find(tx, e.Kind, e.Name))); old != nil {
 			*status = *old
 		}
 	}

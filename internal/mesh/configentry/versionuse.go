@@ -10,7 +10,7 @@ import (
 // UsesVersion1 reports whether a stored entry depends on one of the differences between version 1 and version 0 of the
 // commands: see CommandVersion.
 func UsesVersion1(tx *state.Tx) bool {
-	if d := content[ProxySettings](&sight{tx: tx}, ProxyDefaults, globalName); d != nil && d.protocol(true) != d.protocol(false) {
+	if d := content[ProxySettings](&entryView{tx: tx}, ProxyDefaults, globalName); d != nil && d.protocol(true) != d.protocol(false) {
 		return true
 	}
 	for e := range Entries.All(tx) {
@@ -20,7 +20,7 @@ func UsesVersion1(tx *state.Tx) bool {
 				return true
 			}
 		case ServiceResolver:
-			if (&sight{tx: tx, version0: true}).agree(e) != nil && (&sight{tx: tx}).agree(e) == nil {
+			if (&entryView{tx: tx, version0: true}).checkConsistency(e) != nil && (&entryView{tx: tx}).checkConsistency(e) == nil {
 				return true
 			}
 		}
@@ -31,5 +31,5 @@ func UsesVersion1(tx *state.Tx) bool {
 // reservedByGateway reports whether a service has a reserved virtual IP that none of its own entries accounts for.
 func reservedByGateway(tx *state.Tx, service string) bool {
 	v, _ := catalog.InMesh(tx, service)
-	return v != nil && v.Reserved && !slices.ContainsFunc(reserving, func(kind string) bool { return Find(tx, kind, service) != nil })
+	return v != nil && v.Reserved && !slices.ContainsFunc(reservingKinds, func(kind string) bool { return Find(tx, kind, service) != nil })
 }

@@ -7,14 +7,14 @@ import (
 	"lictor/internal/state"
 )
 
-// reserving are the kinds that give the service of their name a virtual IP, even if it has no instances.
-var reserving = []string{ServiceDefaults, ServiceRouter, ServiceSplitter, ServiceResolver, ServiceIntentions}
+// reservingKinds give the service of the entry's name a virtual IP, even if it has no instances.
+var reservingKinds = []string{ServiceDefaults, ServiceRouter, ServiceSplitter, ServiceResolver, ServiceIntentions}
 
 // virtualServices lists the services for which the entry reserves a virtual IP under a command version.
 func (e *Entry) virtualServices(version int) []string {
 	var names []string
 	switch {
-	case slices.Contains(reserving, e.Kind):
+	case slices.Contains(reservingKinds, e.Kind):
 		names = []string{e.Name}
 	case e.Kind == TerminatingGateway && version >= 1:
 		if c, err := e.Content(); err == nil {
@@ -33,7 +33,7 @@ func reserveVirtualIPs(tx *state.Tx, e *Entry, version int) {
 // releaseVirtualIPs releases the reservations of a replaced or deleted entry that no stored entry still needs.
 func releaseVirtualIPs(tx *state.Tx, old *Entry, version int) {
 	for _, service := range old.virtualServices(version) {
-		named := slices.ContainsFunc(reserving, func(kind string) bool { return Find(tx, kind, service) != nil })
+		named := slices.ContainsFunc(reservingKinds, func(kind string) bool { return Find(tx, kind, service) != nil })
 		linked := version >= 1 && len(gatewaysNaming(tx, TerminatingGateway, service)) > 0
 		if !named && !linked {
 			catalog.Release(tx, service)

@@ -7,8 +7,8 @@ import (
 	"lictor/internal/acl"
 )
 
-// Services of which entries speak have an address in the mesh for as long as one does.
-func TestEntriesReserveAddresses(t *testing.T) {
+// A service keeps its virtual IP as long as a config entry is named after it.
+func TestEntriesReserveVirtualIPs(t *testing.T) {
 	s := newService(t)
 	address := func(service string) string {
 		if v, _ := catalog.InMesh(s.Log.DB().Read(), service); v != nil {
@@ -32,7 +32,7 @@ func TestEntriesReserveAddresses(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := address("web"); got != step.want {
-			t.Errorf("without %s: %q, not %q", step.kind, got, step.want)
+			t.Errorf("without %s: got %q, want %q", step.kind, got, step.want)
 		}
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"lictor/internal/state"
 )
 
-//go:generate go tool msgp -o copies_gen.go -tests=false -io=false
+//go:generate go tool msgp -o replication_gen.go -tests=false -io=false
 
-// Copied are the rows of the primary datacenter that others copy: all entries.
+// Copied returns the tables that secondary datacenters replicate from the primary.
 func (s *Service) Copied() []replicator.Kind[acl.Authorizer] {
 	return []replicator.Kind[acl.Authorizer]{&replicator.Table[acl.Authorizer, Entry]{Name: "config-entries", Rows: Entries,
 		Key:  func(e *Entry) string { return key(e.Kind, e.Name) },
@@ -20,23 +20,22 @@ func (s *Service) Copied() []replicator.Kind[acl.Authorizer] {
 			if e == nil {
 				return acl.Require(az, acl.Operator, "", acl.Read)
 			}
-			return may(az, e.Kind, e.Name, acl.Read)
+			return authorize(az, e.Kind, e.Name, acl.Read)
 		},
 		Command: func(rows []*Entry, gone []string) (state.Command, error) {
 			return &Copy{rows, gone, s.commandVersion()}, nil
 		}}}
 }
 
-// A Copy makes entries what they are in the primary datacenter, and removes those that are gone there, named by their keys in
-// the table. They are not asked whether they agree: in the primary datacenter they do, and which of them come together in a
-// Copy is chance.
+// A Copy applies replicated changes: it writes the entries in Set and deletes those whose table keys are in Gone. It skips the
+// consistency checks, because the primary datacenter has run them and a batch may hold any subset of its changes.
 type Copy struct {
 	Set     []*Entry `msg:"Set,allownil"`
 	Gone    []string `msg:"Gone,allownil"`
 	Version int      `msg:"Version,omitempty"` // see CommandVersion
 }
 
-// Apply answers nothing.
+// Apply returns no result.
 func (c *Copy) Apply(tx *state.Tx) (any, error) {
 	for _, k := range c.Gone {
 		if old := Entries.Get(tx, k); old != nil {
@@ -49,7 +48,7 @@ func (c *Copy) Apply(tx *state.Tx) (any, error) {
 	return nil, nil
 }
 
-// Own says that the primary datacenter carries out all that changes entries and intentions, where this is another one.
+// Own makes a secondary datacenter forward all writes of entries and intentions to the primary.
 func Own(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Own(r, PutMethod, func(context.Context, rpc.Header, *Put) bool { return true })
 	rpc.Own(r, DeleteMethod, func(context.Context, rpc.Header, *Delete) bool { return true })
