@@ -44,7 +44,7 @@ var advisories = []struct {
 	{19, "no gateway entry crashes a server", []string{"advisories_test.go TestAdvisory19Gateways", "../internal/mesh/configentry/configentry_test.go FuzzParse"}},
 	{20, "a check follows no redirect to another host", []string{"../health/http_test.go TestHTTPRedirectToAnotherHost"}},
 	{21, "claims are not interpolated into expressions", []string{"../internal/acl/store/service_test.go FuzzSelector", "../internal/auth/jwt/claims_test.go FuzzParameters"}},
-	{22, "a certificate has one name", []string{"../internal/mesh/ca/sign_test.go TestWhatIsNotSigned"}},
+	{22, "a certificate has one name", []string{"../internal/mesh/ca/sign_test.go TestInvalidAgentCSRsAreRejected"}},
 	{23, "UI and peer endpoints are filtered by ACLs", []string{"advisories_test.go TestAdvisory23UIEndpointsAreFiltered"}},
 	{24, "peers cannot crash a server", []string{"advisories_test.go TestAdvisory24Peers"}},
 	{25, "proxy extensions need write permission on the service", []string{"advisories_test.go TestAdvisory25Extensions"}},

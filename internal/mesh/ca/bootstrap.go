@@ -15,7 +15,7 @@ import (
 // A Bootstrap is the parsed connect.ca_config. It applies only to a datacenter that has no CA yet.
 type Bootstrap struct {
 	clusterID string
-	form      *form
+	config    *providerConfig
 }
 
 // bootstrapKeys are the built-in provider's keys. Others are dropped: they may hold another provider's credentials.
@@ -28,8 +28,8 @@ func ParseBootstrap(config map[string]any) (*Bootstrap, error) {
 	if len(id) != 36 {
 		id = ""
 	}
-	defaults := &Bootstrap{cmp.Or(id, uuid.NewString()), defaultForm()}
-	fields := map[string]any{"LeafCertTTL": hours(leafTTL), "IntermediateCertTTL": hours(intermediateTTL), "RootCertTTL": hours(rootTTL)}
+	defaults := &Bootstrap{cmp.Or(id, uuid.NewString()), defaultConfig()}
+	fields := map[string]any{"LeafCertTTL": formatHours(leafTTL), "IntermediateCertTTL": formatHours(intermediateTTL), "RootCertTTL": formatHours(rootTTL)}
 	configured := false
 	for name, value := range config {
 		for _, key := range bootstrapKeys {
@@ -45,7 +45,7 @@ func ParseBootstrap(config map[string]any) (*Bootstrap, error) {
 	if err != nil {
 		return defaults, err
 	}
-	f, err := readConfig(string(text))
+	f, err := parseConfig(string(text))
 	if err != nil {
 		return defaults, err
 	}
@@ -73,14 +73,14 @@ func (b *Bootstrap) Ensure(ctx context.Context, log state.Log, now time.Time) er
 	for range RootTable.All(log.DB().Read()) {
 		return nil
 	}
-	first, err := b.form.root(b.clusterID, now)
+	first, err := b.config.root(b.clusterID, now)
 	if err != nil {
 		return err
 	}
 	stored, err := log.Apply(ctx, first)
-	if err != nil || stored == false || b.form.Written == "" {
+	if err != nil || stored == false || b.config.Written == "" {
 		return err
 	}
-	_, err = log.Apply(ctx, &Reconfigure{Settings: b.form.Settings})
+	_, err = log.Apply(ctx, &Reconfigure{Settings: b.config.Settings})
 	return err
 }

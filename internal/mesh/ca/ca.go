@@ -11,25 +11,25 @@ import (
 //msgp:timezone utc
 //go:generate go tool msgp -o ca_gen.go -tests=false -io=false
 
-// A Root is a root certificate, as clients see it and as it is stored. Its private key is kept apart, in Authority.
+// A Root is a root certificate, as stored and as returned to clients. Its private key is stored separately, in Authority.
 type Root struct {
 	ID                  string // the certificate's SHA-1, in hex with colons
 	Name                string
 	SerialNumber        uint64
-	SigningKeyID        string // of the key that signs leaves: its SHA-256, in hex with colons
-	ExternalTrustDomain string // the cluster's id
+	SigningKeyID        string // SHA-256 of the key that signs leaves, in hex with colons
+	ExternalTrustDomain string // the cluster ID
 	NotBefore           time.Time
 	NotAfter            time.Time
 	RootCert            string   // PEM
 	IntermediateCerts   []string `msg:"IntermediateCerts,allownil"` // PEM
-	Active              bool     // leaves are signed under it
+	Active              bool     // new certificates chain to this root
 	PrivateKeyType      string   // "ec" or "rsa"
 	PrivateKeyBits      int
 	CreateIndex         uint64
 	ModifyIndex         uint64
 }
 
-// An Authority is what the authority must keep to itself. There is one row of it.
+// An Authority is the CA's private state. Its table has one row.
 type Authority struct {
 	ClusterID   string // the trust domain is ClusterID.consul
 	Provider    string // "consul": keys in the replicated state
@@ -38,7 +38,7 @@ type Authority struct {
 	ModifyIndex uint64
 }
 
-// The tables.
+// The CA's tables.
 var (
 	RootTable      = state.NewTable("connect-ca-roots", func(r *Root) string { return state.Key(r.ID) })
 	AuthorityTable = state.NewTable("connect-ca-authority", func(*Authority) string { return state.Key("authority") })
@@ -47,13 +47,13 @@ var (
 // Tables lists the package's tables.
 func Tables() []state.AnyTable { return []state.AnyTable{RootTable, AuthorityTable, SettingsTable} }
 
-// An Initialize stores the first root, unless there is one already.
+// An Initialize stores the first root, unless a root exists.
 type Initialize struct {
 	Root      Root
 	Authority Authority
 }
 
-// Apply answers whether it stored the root.
+// Apply returns whether it stored the root.
 func (i *Initialize) Apply(tx *state.Tx) (any, error) {
 	for range RootTable.All(tx) {
 		return false, nil
@@ -66,9 +66,8 @@ func (i *Initialize) Apply(tx *state.Tx) (any, error) {
 	return true, nil
 }
 
-// Keep copies the roots and the authority from one state to another, for a cluster whose state is replaced by one that
-// was saved without them.
-func Keep(from, to *state.Tx) {
+// copyState copies the CA's rows between states, to preserve the CA when a restored snapshot has none.
+func copyState(from, to *state.Tx) {
 	for r := range RootTable.All(from) {
 		RootTable.Insert(to, r)
 	}

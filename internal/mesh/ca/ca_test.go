@@ -46,7 +46,7 @@ func TestEnsureMakesOneValidRoot(t *testing.T) {
 	}
 }
 
-func TestRootsAreRefusedWhereTheMeshIsOff(t *testing.T) {
+func TestRootsFailWhenConnectIsDisabled(t *testing.T) {
 	log, err := state.NewLocal(1, ca.Tables()...)
 	if err != nil {
 		t.Fatal(err)

@@ -45,7 +45,7 @@ func SubjectOf(id *url.URL) Subject {
 
 // NodeOfCSR returns the name of the client agent that a CSR is for.
 func NodeOfCSR(text string) (string, error) {
-	csr, err := readCSR(text)
+	csr, err := parseCSR(text)
 	if err != nil {
 		return "", err
 	}
@@ -58,7 +58,7 @@ func NodeOfCSR(text string) (string, error) {
 
 // SignCSR serves SignCSRMethod. It requires service:write, node:write or, for a mesh gateway, mesh:write.
 func (s *Signer) SignCSR(ctx context.Context, az acl.Authorizer, r *CSRRequest) (*Certificate, error) {
-	csr, err := readCSR(r.CSR)
+	csr, err := parseCSR(r.CSR)
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +70,7 @@ func (s *Signer) SignCSR(ctx context.Context, az acl.Authorizer, r *CSRRequest) 
 		return nil, ErrDisabled
 	}
 	if node := SubjectOf(csr.URIs[0]).Node; node != "" { // an agent may not know the trust domain yet
-		_, err = s.read(&SignRequest{Node: node, CSR: r.CSR})
+		_, err = s.parseAgentCSR(&SignRequest{Node: node, CSR: r.CSR})
 	} else {
 		err = s.validateWorkloadCSR(csr, id)
 	}
@@ -107,7 +107,7 @@ func (s *Signer) authorizeID(az acl.Authorizer, requested *url.URL) (func(domain
 func (s *Signer) validateWorkloadCSR(csr *x509.CertificateRequest, id func(domain string) *url.URL) error {
 	expected := csrDomain(s.Log.DB().Read().Unwatched(), csr.URIs[0].Host)
 	if expected == "" {
-		return errNoAuthority
+		return errNotInitialized
 	}
 	got, want := csr.URIs[0], id(expected)
 	if got.Scheme != want.Scheme || !strings.EqualFold(got.Host, want.Host) || got.Path != want.Path {
@@ -121,7 +121,7 @@ func (s *Signer) validateWorkloadCSR(csr *x509.CertificateRequest, id func(domai
 		if strings.HasPrefix(name, "*.ingress.") && s.Datacenter != "ingress" {
 			label = "service"
 		}
-		if !s.signs(strings.ReplaceAll(name, "*", label)) {
+		if !s.allowsDNSName(strings.ReplaceAll(name, "*", label)) {
 			return rpc.Errorf(rpc.Invalid, "CSR: a service certificate cannot include the name %q", name)
 		}
 	}

@@ -15,21 +15,21 @@ import (
 	"time"
 )
 
-// rootTTL is how long a root is valid: Consul's default, ten years.
+// rootTTL is the default lifetime of a root: ten years, as in Consul.
 const rootTTL = 87600 * time.Hour
 
-// firstSerial numbers the certificates of an authority; the root is the first.
+// firstSerial is the serial number of a generated root.
 const firstSerial = 7
 
 const caKeyUsage = x509.KeyUsageCertSign | x509.KeyUsageCRLSign | x509.KeyUsageDigitalSignature
 
 // Generate creates a root with the default settings for the cluster with this ID.
 func Generate(clusterID string, now time.Time) (*Initialize, error) {
-	return defaultForm().root(clusterID, now)
+	return defaultConfig().root(clusterID, now)
 }
 
 // root returns the configured root, generating the key and certificate unless they are supplied.
-func (f *form) root(clusterID string, now time.Time) (*Initialize, error) {
+func (f *providerConfig) root(clusterID string, now time.Time) (*Initialize, error) {
 	if f.cert != "" {
 		return suppliedRoot(f.cert, f.key, clusterID, now)
 	}
@@ -45,7 +45,7 @@ func (f *form) root(clusterID string, now time.Time) (*Initialize, error) {
 	t := &x509.Certificate{
 		SerialNumber: big.NewInt(firstSerial), Subject: caName("pri", keyID[:], clusterID),
 		URIs:      []*url.URL{{Scheme: "spiffe", Host: TrustDomain(clusterID)}},
-		NotBefore: now.Add(-backdated), NotAfter: now.Add(f.RootTTL),
+		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(f.RootTTL),
 		KeyUsage: caKeyUsage, BasicConstraintsValid: true, IsCA: true, SubjectKeyId: keyID[:], AuthorityKeyId: keyID[:],
 	}
 	der, err := x509.CreateCertificate(rand.Reader, t, t, key.Public(), key)
@@ -59,7 +59,7 @@ func (f *form) root(clusterID string, now time.Time) (*Initialize, error) {
 	return describeRoot(cert, keyPEM, clusterID)
 }
 
-func (f *form) privateKey() (crypto.Signer, string, error) {
+func (f *providerConfig) privateKey() (crypto.Signer, string, error) {
 	if f.key == "" {
 		return f.spec.generate()
 	}
@@ -75,13 +75,13 @@ func caName(role string, keyID []byte, clusterID string) pkix.Name {
 // describeRoot builds the rows for a root certificate and its key.
 func describeRoot(cert *x509.Certificate, keyPEM, clusterID string) (*Initialize, error) {
 	kind, bits := KeyType(cert.PublicKey)
-	if kind == "" || strong(cert.PublicKey) != nil {
+	if kind == "" || checkKeyStrength(cert.PublicKey) != nil {
 		return nil, fmt.Errorf("PrivateKey must be ECDSA of 256 bits or more, or RSA of %d bits or more", minRSA)
 	}
 	id, keyID := sha1.Sum(cert.Raw), sha256.Sum256(cert.RawSubjectPublicKeyInfo)
 	return &Initialize{
 		Root: Root{
-			ID: colons(id[:]), Name: "Consul CA Primary Cert", SerialNumber: cert.SerialNumber.Uint64(), SigningKeyID: colons(keyID[:]),
+			ID: colonHex(id[:]), Name: "Consul CA Primary Cert", SerialNumber: cert.SerialNumber.Uint64(), SigningKeyID: colonHex(keyID[:]),
 			ExternalTrustDomain: clusterID, NotBefore: cert.NotBefore, NotAfter: cert.NotAfter,
 			RootCert: encodePEM("CERTIFICATE", cert.Raw), Active: true, PrivateKeyType: kind, PrivateKeyBits: bits,
 		},
@@ -89,10 +89,10 @@ func describeRoot(cert *x509.Certificate, keyPEM, clusterID string) (*Initialize
 	}, nil
 }
 
-// TrustDomain is the SPIFFE trust domain of the cluster with this id.
+// TrustDomain returns the SPIFFE trust domain of the cluster with this ID.
 func TrustDomain(clusterID string) string { return clusterID + ".consul" }
 
-func colons(b []byte) string {
+func colonHex(b []byte) string {
 	parts := make([]string, len(b))
 	for i, v := range b {
 		parts[i] = hex.EncodeToString([]byte{v})

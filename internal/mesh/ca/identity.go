@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// ServiceID is the SPIFFE id of a service.
+// ServiceID returns the SPIFFE ID of a service.
 func ServiceID(domain, datacenter, service string) *url.URL {
-	const space = "/ns/default/dc/"
-	return &url.URL{Scheme: "spiffe", Host: domain, Path: space + datacenter + "/svc/" + service,
-		RawPath: space + url.PathEscape(datacenter) + "/svc/" + url.PathEscape(service)}
+	const prefix = "/ns/default/dc/"
+	return &url.URL{Scheme: "spiffe", Host: domain, Path: prefix + datacenter + "/svc/" + service,
+		RawPath: prefix + url.PathEscape(datacenter) + "/svc/" + url.PathEscape(service)}
 }
 
-// ServiceOf is the name of the service whose SPIFFE id this is; "" if it is that of something else, or nothing of the kind.
+// ServiceOf returns the service name in a SPIFFE ID, or "" if id is not a valid service ID.
 func ServiceOf(id string) string {
 	u, err := url.Parse(id)
 	if err != nil || u.Scheme != "spiffe" || u.Host == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" {

@@ -51,7 +51,7 @@ func (im *Importer) AddConfig(_ *state.Tx, f consulsnap.Fields) error {
 func (im *Importer) Finish(tx, current *state.Tx) error {
 	active := activeRoot(tx)
 	if active == nil {
-		Keep(current, tx)
+		copyState(current, tx)
 		return nil
 	}
 	root := *active
@@ -89,7 +89,7 @@ func (im *Importer) storeSettings(tx *state.Tx) error {
 	if err != nil {
 		return err
 	}
-	f, err := readConfig(string(text))
+	f, err := parseConfig(string(text))
 	if err != nil {
 		return err
 	}

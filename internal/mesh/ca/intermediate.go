@@ -37,7 +37,7 @@ func (s *Service) SignIntermediate(ctx context.Context, az acl.Authorizer, r *CS
 	if s.Primary != "" {
 		return nil, rpc.Errorf(rpc.Invalid, "only the primary datacenter %q signs intermediates: set the same primary_datacenter everywhere", s.Primary)
 	}
-	csr, err := readCSR(r.CSR)
+	csr, err := parseCSR(r.CSR)
 	if err != nil {
 		return nil, err
 	}
@@ -105,8 +105,8 @@ func (c *SetIssuer) Apply(tx *state.Tx) (any, error) {
 	}
 	put := func(r Root, active bool) {
 		r.Active, r.CreateIndex, r.ModifyIndex = active, tx.Index(), tx.Index()
-		if known := RootTable.Get(tx, state.Key(r.ID)); known != nil {
-			r.CreateIndex = known.CreateIndex
+		if existing := RootTable.Get(tx, state.Key(r.ID)); existing != nil {
+			r.CreateIndex = existing.CreateIndex
 		}
 		RootTable.Insert(tx, &r)
 	}
@@ -120,8 +120,8 @@ func (c *SetIssuer) Apply(tx *state.Tx) (any, error) {
 	}
 	put(c.Root, true)
 	authority := &Authority{ClusterID: c.Root.ExternalTrustDomain, Provider: "consul", PrivateKey: c.Key, CreateIndex: tx.Index(), ModifyIndex: tx.Index()}
-	if known := AuthorityTable.Get(tx, state.Key("authority")); known != nil {
-		authority.CreateIndex = known.CreateIndex
+	if existing := AuthorityTable.Get(tx, state.Key("authority")); existing != nil {
+		authority.CreateIndex = existing.CreateIndex
 	}
 	AuthorityTable.Insert(tx, authority)
 	if c.Settings != nil {

@@ -57,7 +57,7 @@ func (k keySpec) generate() (crypto.Signer, string, error) {
 
 // keySpec returns the configured key type. Stored settings were validated when they were written.
 func (s *Settings) keySpec() keySpec {
-	if f, err := readConfig(s.Written); err == nil {
+	if f, err := parseConfig(s.Written); err == nil {
 		return f.spec
 	}
 	return keySpec{}
@@ -129,7 +129,7 @@ func (r *Root) Issuer(key string) (*Issuer, error) {
 func ActiveIssuer(tx *state.Tx) (*Issuer, error) {
 	root, authority := activeRoot(tx), AuthorityTable.Get(tx, state.Key("authority"))
 	if root == nil || authority == nil {
-		return nil, errNoAuthority
+		return nil, errNotInitialized
 	}
 	return root.Issuer(authority.PrivateKey)
 }

@@ -16,69 +16,68 @@ import (
 //msgp:timezone utc
 //go:generate go tool msgp -o leaf_gen.go -tests=false -io=false
 
-// What agents ask about the certificates of services, for who may register the service.
+// The RPCs for leaf certificates. Both require service:write.
 var (
-	// TermsQuery asks what a certificate must be like, and when the answer changes a new one is due.
+	// TermsQuery returns a service's Terms. A change of the result means that the certificate must be renewed.
 	TermsQuery = rpc.Query[ForService, *Terms]{Name: "ConnectCA.Terms"}
-	// SignLeafMethod asks for a certificate.
+	// SignLeafMethod signs a service's certificate.
 	SignLeafMethod = rpc.Method[LeafRequest, *Leaf]{Name: "ConnectCA.Sign", Repeatable: true}
 )
 
 // ForService names a service.
 type ForService struct{ Service string }
 
-// Terms are what the certificate of a service must be like.
+// Terms are the identity and root that a service's certificate must have.
 type Terms struct {
-	URI  string // the service's SPIFFE id
-	Root string // the id of the root under which it is signed
+	URI  string // the service's SPIFFE ID
+	Root string // ID of the active root
 	// Retired lists the IDs of inactive roots, whose certificates remain valid.
 	Retired []string `msg:"Retired,allownil"`
 }
 
-// A LeafRequest is for the certificate of a service.
+// A LeafRequest is the request for a service's certificate.
 type LeafRequest struct {
 	Service string
-	CSR     string // PEM. It has the URI that Terms tell, and no other name.
+	CSR     string // PEM; its only SAN must be Terms.URI
 }
 
-// A Leaf is the certificate of a service, as clients see it. Its key is known to the agent that has made it and to the
-// service, and never travels between agents.
+// A Leaf is a service's certificate, as returned to clients. The agent generates the private key, which is never sent over RPC.
 type Leaf struct {
 	SerialNumber  string // in hex with colons
-	CertPEM       string // with the certificates by which who trusts only an older root trusts it
+	CertPEM       string // followed by intermediates and cross-signed roots
 	PrivateKeyPEM string `msg:"-"`
 	Service       string
 	ServiceURI    string
 	ValidAfter    time.Time
 	ValidBefore   time.Time
 	CreateIndex   uint64
-	ModifyIndex   uint64 // higher than that of every certificate that was signed before
-	Root          string `json:"-"` // the id of the root under which it is signed
+	ModifyIndex   uint64 // higher than that of every earlier certificate
+	Root          string `json:"-"` // ID of the root that it chains to
 }
 
-// A NumberLeaf gives a certificate its index, which is that of the entry in the log.
+// A NumberLeaf is an empty log entry whose Raft index becomes a certificate's index.
 type NumberLeaf struct{}
 
-// Apply answers the index.
+// Apply returns the index.
 func (*NumberLeaf) Apply(tx *state.Tx) (any, error) { return tx.Index(), nil }
 
-// RenewAfter is how long after its beginning a certificate with this life is to be replaced: when between half and two thirds
-// of it have passed, so that those which were made together are not replaced together.
-func RenewAfter(life time.Duration) time.Duration {
-	return life/2 + rand.N(life/6+1)
+// RenewAfter returns the age at which to renew a certificate with this lifetime. It is random, between half and two thirds of the
+// lifetime, so that certificates issued together are not renewed together.
+func RenewAfter(lifetime time.Duration) time.Duration {
+	return lifetime/2 + rand.N(lifetime/6+1)
 }
 
-// NewLeafRequest makes a key and the request for a certificate with one URI, both PEM. DNS names require SignCSRMethod.
+// NewLeafRequest generates a private key and a CSR with one URI, both in PEM. DNS names require SignCSRMethod.
 func NewLeafRequest(uri string, dnsNames ...string) (csr, key string, err error) {
 	id, err := url.Parse(uri)
 	if err != nil {
 		return "", "", fmt.Errorf("invalid service URI: %w", err)
 	}
-	request, secret, err := newRequest(&x509.CertificateRequest{URIs: []*url.URL{id}, DNSNames: dnsNames})
-	return string(request), string(secret), err
+	request, keyPEM, err := newRequest(&x509.CertificateRequest{URIs: []*url.URL{id}, DNSNames: dnsNames})
+	return string(request), string(keyPEM), err
 }
 
-// Terms answers TermsQuery.
+// Terms serves TermsQuery.
 func (s *Signer) Terms(tx *state.Tx, az acl.Authorizer, q *ForService) (*Terms, uint64, error) {
 	if err := acl.Require(az, acl.Service, q.Service, acl.Write); err != nil {
 		return nil, 0, err
@@ -89,7 +88,7 @@ func (s *Signer) Terms(tx *state.Tx, az acl.Authorizer, q *ForService) (*Terms, 
 	index := tx.Changed(RootTable.Name())
 	root := activeRoot(tx.Unwatched())
 	if root == nil {
-		return nil, 0, errNoAuthority
+		return nil, 0, errNotInitialized
 	}
 	terms := &Terms{URI: ServiceID(TrustDomain(root.ExternalTrustDomain), s.Datacenter, q.Service).String(), Root: root.ID}
 	for r := range RootTable.All(tx.Unwatched()) {
@@ -100,7 +99,7 @@ func (s *Signer) Terms(tx *state.Tx, az acl.Authorizer, q *ForService) (*Terms, 
 	return terms, index, nil
 }
 
-// SignLeaf answers SignLeafMethod.
+// SignLeaf serves SignLeafMethod.
 func (s *Signer) SignLeaf(ctx context.Context, az acl.Authorizer, r *LeafRequest) (*Leaf, error) {
 	if err := acl.Require(az, acl.Service, r.Service, acl.Write); err != nil {
 		return nil, err
@@ -108,13 +107,13 @@ func (s *Signer) SignLeaf(ctx context.Context, az acl.Authorizer, r *LeafRequest
 	if !s.Enabled {
 		return nil, ErrDisabled
 	}
-	csr, err := readCSR(r.CSR)
+	csr, err := parseCSR(r.CSR)
 	if err != nil {
 		return nil, err
 	}
 	expected := csrDomain(s.Log.DB().Read().Unwatched(), csr.URIs[0].Host)
 	if expected == "" {
-		return nil, errNoAuthority
+		return nil, errNotInitialized
 	}
 	id := func(domain string) *url.URL { return ServiceID(domain, s.Datacenter, r.Service) }
 	switch want := id(expected).String(); {
@@ -130,7 +129,7 @@ func (s *Signer) SignLeaf(ctx context.Context, az acl.Authorizer, r *LeafRequest
 		return nil, err
 	}
 	return &Leaf{
-		SerialNumber: colons(signed.SerialNumber.Bytes()), CertPEM: signed.chain, Service: r.Service, ServiceURI: signed.URIs[0].String(),
+		SerialNumber: colonHex(signed.SerialNumber.Bytes()), CertPEM: signed.chain, Service: r.Service, ServiceURI: signed.URIs[0].String(),
 		ValidAfter: signed.NotBefore, ValidBefore: signed.NotAfter, CreateIndex: index, ModifyIndex: index, Root: signed.root,
 	}, nil
 }

@@ -45,8 +45,8 @@ func TestLeaf(t *testing.T) {
 	}
 }
 
-// Only the service itself gets its certificate, and nothing else is in it.
-func TestWhatIsNoLeaf(t *testing.T) {
+// SignLeaf requires service:write and a CSR whose only SAN is the service's URI.
+func TestInvalidLeafRequestsAreRejected(t *testing.T) {
 	s := newSigner(t)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -67,7 +67,7 @@ func TestWhatIsNoLeaf(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := s.SignLeaf(t.Context(), acl.DenyAll(), good); rpc.CodeOf(err) != rpc.PermissionDenied {
-		t.Errorf("who may not register the service gets %v", err)
+		t.Errorf("without service:write: %v", err)
 	}
 	for name, uris := range map[string][]*url.URL{
 		"no URI": nil, "two": {own, other}, "twice the same": {own, own}, "another service": {other},
@@ -103,7 +103,7 @@ func TestServiceOf(t *testing.T) {
 	}
 }
 
-// Who signs too much refuses, as far as the settings say.
+// Signing is rate limited as configured.
 func TestSignRate(t *testing.T) {
 	s := newSigner(t)
 	csr, _, err := ca.NewLeafRequest(ca.ServiceID(cluster+".consul", "dc1", "web").String())

@@ -120,7 +120,7 @@ func (r *Renewer) sync(ctx context.Context, minIndex uint64) (uint64, error) {
 	}
 	old, spec := r.issuer(), settings(r.CA.Log.DB().Read().Unwatched()).keySpec()
 	if old == nil {
-		spec = r.Bootstrap.form.spec
+		spec = r.Bootstrap.config.spec
 	} else if old.Intermediate != "" && old.root.ID == roots.ActiveRootID && !old.needsRenewal(time.Now()) && !spec.excludes(old.Cert.PublicKey) {
 		return index, nil
 	}
@@ -148,8 +148,8 @@ func (r *Renewer) renew(ctx context.Context, old *Issuer, spec keySpec, domain s
 	if err != nil {
 		return fmt.Errorf("install the intermediate certificate: %w", err)
 	}
-	if old == nil && r.Bootstrap.form.Written != "" {
-		change.Settings = &r.Bootstrap.form.Settings
+	if old == nil && r.Bootstrap.config.Written != "" {
+		change.Settings = &r.Bootstrap.config.Settings
 	}
 	if err := r.CA.setIssuer(ctx, change); err != nil {
 		return err
@@ -189,6 +189,6 @@ func (in *Intermediate) replacing(old *Issuer, key string) (*SetIssuer, error) {
 	if err != nil {
 		return nil, err
 	}
-	change.Root.SigningKeyID = colons(next.Cert.SubjectKeyId)
+	change.Root.SigningKeyID = colonHex(next.Cert.SubjectKeyId)
 	return change, next.Cert.CheckSignatureFrom(root)
 }

@@ -207,7 +207,7 @@ func TestBootstrap(t *testing.T) {
 	noError(t, err)
 	d := newPrimary(t, map[string]any{"private_key": own.Authority.PrivateKey, "root_cert": own.Root.RootCert, "token": "secret", "private_key_bits": 384})
 	const shown = `{"IntermediateCertTTL":"8760h","LeafCertTTL":"72h","PrivateKeyBits":384,"RootCertTTL":"87600h"}`
-	show(t, d.ca, shown)
+	expectConfig(t, d.ca, shown)
 	noError(t, d.configure(shown))
 	if roots := d.roots(); roots.ActiveRootID != own.Root.ID || roots.TrustDomain != ca.TrustDomain(cluster) {
 		t.Errorf("the supplied root is not active: %+v", roots)

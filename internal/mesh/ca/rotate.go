@@ -13,7 +13,7 @@ import (
 )
 
 // nextRoot returns the root and key that a configuration rotates to, or nil if the active root stays.
-func (s *Service) nextRoot(f *form) (*Initialize, error) {
+func (s *Service) nextRoot(f *providerConfig) (*Initialize, error) {
 	supplied := f.key != "" || f.cert != ""
 	tx := s.Log.DB().Read().Unwatched()
 	// The API never returns a supplied key, so writing back an unchanged key type must not replace that root.
@@ -53,7 +53,7 @@ func suppliedRoot(certPEM, keyPEM, clusterID string, now time.Time) (*Initialize
 	switch cert := pair.Leaf; {
 	case !cert.IsCA || cert.CheckSignatureFrom(cert) != nil:
 		return nil, errors.New("RootCert must be a self-signed CA certificate")
-	case now.After(cert.NotAfter) || now.Add(backdated).Before(cert.NotBefore):
+	case now.After(cert.NotAfter) || now.Add(clockSkew).Before(cert.NotBefore):
 		return nil, fmt.Errorf("RootCert must be valid now, but is valid from %s to %s", cert.NotBefore, cert.NotAfter)
 	case len(cert.URIs) != 1 || cert.URIs[0].String() != "spiffe://"+TrustDomain(clusterID):
 		return nil, fmt.Errorf("RootCert must have exactly one URI SAN, spiffe://%s", TrustDomain(clusterID))
@@ -89,7 +89,7 @@ func (i *Issuer) crossSign(next *Root) ([]string, error) {
 // promote gives a former secondary datacenter its own root in the same trust domain, since nobody can renew its intermediate.
 func (s *Service) promote(ctx context.Context, old *Issuer) error {
 	current := settings(s.Log.DB().Read().Unwatched())
-	next, err := (&form{Settings: *current, spec: current.keySpec()}).root(old.root.ExternalTrustDomain, time.Now())
+	next, err := (&providerConfig{Settings: *current, spec: current.keySpec()}).root(old.root.ExternalTrustDomain, time.Now())
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 //msgp:ignore Service
 //go:generate go tool msgp -o service_gen.go -tests=false -io=false
 
-// RootsQuery asks for all roots.
+// RootsQuery lists all CA roots.
 var RootsQuery = rpc.Query[struct{}, *Roots]{Name: "ConnectCA.Roots"}
 
 // Roots are all roots that clients must trust.
@@ -33,7 +33,7 @@ func csrDomain(tx *state.Tx, host string) string {
 	return TrustDomainOf(tx)
 }
 
-// A Service answers the package's queries on a server.
+// A Service serves the CA's RPC methods and queries on a server.
 type Service struct {
 	Log     state.Log
 	Enabled bool   // as configured by connect.enabled
@@ -42,25 +42,25 @@ type Service struct {
 	RequireFeature func(ctx context.Context, name string) error
 }
 
-// ErrDisabled tells that the mesh is switched off.
+// ErrDisabled means that connect.enabled is false.
 var ErrDisabled = rpc.Errorf(rpc.Internal, "Connect must be enabled in order to use this endpoint")
 
-// Roots answers RootsQuery, to anybody: roots are public.
+// Roots serves RootsQuery. Roots are public, so it requires no permission.
 func (s *Service) Roots(tx *state.Tx, _ acl.Authorizer, _ *struct{}) (*Roots, uint64, error) {
 	if !s.Enabled {
 		return nil, 0, ErrDisabled
 	}
-	answer := &Roots{}
+	roots := &Roots{}
 	for r := range RootTable.All(tx) {
-		answer.Roots = append(answer.Roots, r)
+		roots.Roots = append(roots.Roots, r)
 		if r.Active {
-			answer.ActiveRootID, answer.TrustDomain = r.ID, TrustDomain(r.ExternalTrustDomain)
+			roots.ActiveRootID, roots.TrustDomain = r.ID, TrustDomain(r.ExternalTrustDomain)
 		}
 	}
-	return answer, tx.Unwatched().Changed(RootTable.Name()), nil
+	return roots, tx.Unwatched().Changed(RootTable.Name()), nil
 }
 
-// TrustDomainOf is the SPIFFE trust domain of the authority that there is, "" if there is none.
+// TrustDomainOf returns the CA's SPIFFE trust domain, or "" if the CA is not initialized.
 func TrustDomainOf(tx *state.Tx) string {
 	for a := range AuthorityTable.All(tx) {
 		return TrustDomain(a.ClusterID)
@@ -70,5 +70,5 @@ func TrustDomainOf(tx *state.Tx) string {
 
 // Ensure creates a root with the default settings for the cluster with this ID, unless there is one.
 func Ensure(ctx context.Context, log state.Log, clusterID string, now time.Time) error {
-	return (&Bootstrap{clusterID, defaultForm()}).Ensure(ctx, log, now)
+	return (&Bootstrap{clusterID, defaultConfig()}).Ensure(ctx, log, now)
 }

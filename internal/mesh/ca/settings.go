@@ -15,37 +15,37 @@ import (
 )
 
 //msgp:timezone utc
-//msgp:ignore form
+//msgp:ignore providerConfig
 //go:generate go tool msgp -o settings_gen.go -tests=false -io=false
 
-// The methods about the authority's settings, for operators who may write.
+// The RPC methods for the CA configuration. Both require operator:write.
 var (
 	SettingsMethod    = rpc.Method[struct{}, *Settings]{Name: "ConnectCA.ConfigurationGet"}
 	SetSettingsMethod = rpc.Method[Change, bool]{Name: "ConnectCA.ConfigurationSet"}
 )
 
-// Settings are how the authority is configured. They hold no key. There is one row of them, or none where nothing was changed.
+// Settings are the CA configuration, without keys. Their table has one row, or none while the defaults apply.
 type Settings struct {
 	LeafTTL, IntermediateTTL, RootTTL time.Duration
-	SignRate                          float64           // signatures a second; 0 is the default, and less is no limit
-	Signers                           int               // how many signatures are made at once, instead of SignRate; 0 is no limit
-	State                             map[string]string `msg:"State,allownil"` // kept for the clients that give it
-	Written                           string            // what the operator has written of them, JSON; empty for the defaults
+	SignRate                          float64           // signatures per second; 0 is the default, negative is unlimited
+	Signers                           int               // concurrent signatures; if positive, it replaces SignRate
+	State                             map[string]string `msg:"State,allownil"` // stored only to be returned to clients
+	Written                           string            // the Config as the operator wrote it, in JSON; empty for the defaults
 	CreateIndex, ModifyIndex          uint64
 }
 
-// SettingsTable is the table of settings.
+// SettingsTable stores the CA configuration.
 var SettingsTable = state.NewTable("connect-ca-settings", func(*Settings) string { return state.Key("settings") })
 
-// The bounds of settings, Consul's.
+// Defaults and limits of the CA configuration.
 const (
 	intermediateTTL = 8760 * time.Hour
-	shortestLeaf    = time.Hour
-	longestLeaf     = 8760 * time.Hour
+	minLeafTTL      = time.Hour
+	maxLeafTTL      = 8760 * time.Hour
 	maxRoots        = 16
 )
 
-// settings are those in force.
+// settings returns the stored configuration, or the defaults.
 func settings(tx *state.Tx) *Settings {
 	if s := SettingsTable.Get(tx, state.Key("settings")); s != nil {
 		return s
@@ -57,19 +57,19 @@ func settings(tx *state.Tx) *Settings {
 	return s
 }
 
-// hours writes a duration in whole hours as such.
-func hours(d time.Duration) string {
+// formatHours formats whole hours as "72h" rather than "72h0m0s".
+func formatHours(d time.Duration) string {
 	if d%time.Hour == 0 {
 		return fmt.Sprintf("%dh", d/time.Hour)
 	}
 	return d.String()
 }
 
-// MarshalJSON writes the settings as clients see them: as the operator has written them, since Terraform compares the two.
+// MarshalJSON returns the HTTP API's representation. Config is returned as it was written, because Terraform compares the two.
 func (s *Settings) MarshalJSON() ([]byte, error) {
 	var config any = json.RawMessage(s.Written)
-	if !json.Valid([]byte(s.Written)) { // nothing has been written, or by a version that did not keep it
-		all := map[string]any{"LeafCertTTL": hours(s.LeafTTL), "IntermediateCertTTL": hours(s.IntermediateTTL), "RootCertTTL": hours(s.RootTTL)}
+	if !json.Valid([]byte(s.Written)) { // the defaults, or stored by a release without Written
+		all := map[string]any{"LeafCertTTL": formatHours(s.LeafTTL), "IntermediateCertTTL": formatHours(s.IntermediateTTL), "RootCertTTL": formatHours(s.RootTTL)}
 		if s.SignRate != 0 {
 			all["CSRMaxPerSecond"] = max(s.SignRate, 0)
 		}
@@ -87,24 +87,24 @@ func (s *Settings) MarshalJSON() ([]byte, error) {
 	}{"consul", config, s.State, false, s.CreateIndex, s.ModifyIndex})
 }
 
-// A Change is what an operator asks for: all settings, of which those that are left out get their defaults. Config is JSON.
+// A Change replaces the whole CA configuration; omitted settings revert to their defaults. Config is JSON.
 type Change struct {
 	Provider string
 	Config   string
 }
 
-// A Reconfigure stores settings, and with a Root makes that the active one.
+// A Reconfigure stores settings and, if Root is set, rotates to that root.
 type Reconfigure struct {
 	Settings Settings
 	Root     *Root `msg:"Root,allownil"`
 	Key      string
 }
 
-// Apply answers whether it did. It fails, and has changed nothing, if there is no authority yet.
+// Apply returns true. It fails without a change if the CA is not initialized.
 func (c *Reconfigure) Apply(tx *state.Tx) (any, error) {
 	authority := AuthorityTable.Get(tx, state.Key("authority"))
 	if authority == nil {
-		return nil, errNoAuthority
+		return nil, errNotInitialized
 	}
 	s := c.Settings
 	s.CreateIndex, s.ModifyIndex = authority.CreateIndex, tx.Index()
@@ -114,9 +114,9 @@ func (c *Reconfigure) Apply(tx *state.Tx) (any, error) {
 	}
 	for _, old := range slices.Collect(RootTable.All(tx)) {
 		if old.Active && old.ID != c.Root.ID {
-			passive := *old
-			passive.Active, passive.ModifyIndex = false, tx.Index()
-			RootTable.Insert(tx, &passive)
+			retired := *old
+			retired.Active, retired.ModifyIndex = false, tx.Index()
+			RootTable.Insert(tx, &retired)
 		}
 	}
 	root, changed := *c.Root, *authority
@@ -126,9 +126,9 @@ func (c *Reconfigure) Apply(tx *state.Tx) (any, error) {
 	return true, nil
 }
 
-var errNoAuthority = rpc.Errorf(rpc.NoLeader, "the CA is not initialized yet: try again later")
+var errNotInitialized = rpc.Errorf(rpc.NoLeader, "the CA is not initialized yet: try again later")
 
-// Settings answers SettingsMethod.
+// Settings serves SettingsMethod.
 func (s *Service) Settings(ctx context.Context, az acl.Authorizer, _ *struct{}) (*Settings, error) {
 	if err := acl.Require(az, acl.Operator, "", acl.Write); err != nil {
 		return nil, err
@@ -142,7 +142,7 @@ func (s *Service) Settings(ctx context.Context, az acl.Authorizer, _ *struct{}) 
 	return settings(s.Log.DB().Read().Unwatched()), nil
 }
 
-// SetSettings answers SetSettingsMethod.
+// SetSettings serves SetSettingsMethod.
 func (s *Service) SetSettings(ctx context.Context, az acl.Authorizer, c *Change) (bool, error) {
 	if err := acl.Require(az, acl.Operator, "", acl.Write); err != nil {
 		return false, err
@@ -156,12 +156,12 @@ func (s *Service) SetSettings(ctx context.Context, az acl.Authorizer, c *Change)
 	if c.Provider != "consul" {
 		return false, rpc.Errorf(rpc.Internal, "could not initialize provider: unknown CA provider %q", c.Provider)
 	}
-	form, err := readConfig(c.Config)
+	config, err := parseConfig(c.Config)
 	if err != nil {
 		return false, rpc.Errorf(rpc.Internal, "error configuring provider: %v", err)
 	}
-	change := &Reconfigure{Settings: form.Settings}
-	next, err := s.nextRoot(form)
+	change := &Reconfigure{Settings: config.Settings}
+	next, err := s.nextRoot(config)
 	if err != nil {
 		return false, rpc.Errorf(rpc.Internal, "error configuring provider: %v", err)
 	}
@@ -172,19 +172,19 @@ func (s *Service) SetSettings(ctx context.Context, az acl.Authorizer, c *Change)
 	return err == nil, err
 }
 
-// A form is what an operator has sent.
-type form struct {
+// A providerConfig is a parsed Config of the built-in provider.
+type providerConfig struct {
 	Settings
 	key, cert string  // PEM
 	spec      keySpec // of a key to generate
 }
 
-func defaultForm() *form {
-	return &form{Settings: Settings{LeafTTL: leafTTL, IntermediateTTL: intermediateTTL, RootTTL: rootTTL}}
+func defaultConfig() *providerConfig {
+	return &providerConfig{Settings: Settings{LeafTTL: leafTTL, IntermediateTTL: intermediateTTL, RootTTL: rootTTL}}
 }
 
-func readConfig(text string) (*form, error) {
-	f := defaultForm()
+func parseConfig(text string) (*providerConfig, error) {
+	f := defaultConfig()
 	fields := map[string]json.RawMessage{}
 	if text != "" && text != "null" {
 		if err := json.Unmarshal([]byte(text), &fields); err != nil {
@@ -192,17 +192,17 @@ func readConfig(text string) (*form, error) {
 		}
 	}
 	for name, value := range fields {
-		if string(value) == "null" { // it is as if it were left out
+		if string(value) == "null" { // same as omitted
 			continue
 		}
 		var err error
 		switch strings.ToLower(strings.ReplaceAll(name, "_", "")) {
 		case "leafcertttl":
-			f.LeafTTL, err = readTTL(value)
+			f.LeafTTL, err = parseTTL(value)
 		case "intermediatecertttl":
-			f.IntermediateTTL, err = readTTL(value)
+			f.IntermediateTTL, err = parseTTL(value)
 		case "rootcertttl":
-			f.RootTTL, err = readTTL(value)
+			f.RootTTL, err = parseTTL(value)
 		case "csrmaxpersecond":
 			if err = json.Unmarshal(unquoted(value), &f.SignRate); f.SignRate == 0 {
 				f.SignRate = unlimited
@@ -244,10 +244,10 @@ func readConfig(text string) (*form, error) {
 		return nil, fmt.Errorf("Config.CSRMaxPerSecond must not be negative")
 	case f.Signers < 0:
 		return nil, fmt.Errorf("Config.CSRMaxConcurrent must not be negative")
-	case f.LeafTTL < shortestLeaf:
-		return nil, fmt.Errorf("leaf cert TTL must be greater or equal than %s", shortestLeaf)
-	case f.LeafTTL > longestLeaf:
-		return nil, fmt.Errorf("leaf cert TTL must be less than %s", longestLeaf)
+	case f.LeafTTL < minLeafTTL:
+		return nil, fmt.Errorf("leaf cert TTL must be greater or equal than %s", minLeafTTL)
+	case f.LeafTTL > maxLeafTTL:
+		return nil, fmt.Errorf("leaf cert TTL must be less than %s", maxLeafTTL)
 	case f.IntermediateTTL < 3*f.LeafTTL:
 		return nil, fmt.Errorf("Intermediate Cert TTL must be greater or equal than 3 * LeafCertTTL (>=%s).", 3*f.LeafTTL)
 	case f.RootTTL <= f.IntermediateTTL:
@@ -256,11 +256,11 @@ func readConfig(text string) (*form, error) {
 	return f, nil
 }
 
-// unquoted is a number that may have been written as text.
+// unquoted strips the quotes from a number that was written as a string.
 func unquoted(value json.RawMessage) json.RawMessage { return bytes.Trim(value, `"`) }
 
-// readTTL reads text such as 72h, or a number of nanoseconds.
-func readTTL(value json.RawMessage) (time.Duration, error) {
+// parseTTL parses a duration string such as "72h", or a number of nanoseconds.
+func parseTTL(value json.RawMessage) (time.Duration, error) {
 	if !bytes.HasPrefix(value, []byte(`"`)) {
 		var n float64
 		err := json.Unmarshal(value, &n)

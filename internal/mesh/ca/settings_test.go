@@ -19,7 +19,7 @@ import (
 	"lictor/internal/state"
 )
 
-func newAuthority(t *testing.T) (*ca.Service, *state.Local) {
+func newCA(t *testing.T) (*ca.Service, *state.Local) {
 	t.Helper()
 	log, err := state.NewLocal(1, ca.Tables()...)
 	if err != nil {
@@ -32,7 +32,7 @@ func newAuthority(t *testing.T) (*ca.Service, *state.Local) {
 }
 
 func TestSettings(t *testing.T) {
-	s, _ := newAuthority(t)
+	s, _ := newCA(t)
 	for _, c := range []struct{ provider, config, want string }{
 		{"consul", `{"LeafCertTTL": "80h", "root_cert_ttl": 360000000000000000}`, ""},
 		{"odd", `{}`, `could not initialize provider: unknown CA provider "odd"`},
@@ -51,10 +51,10 @@ func TestSettings(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", c.config, got, c.want)
 		}
 	}
-	show(t, s, `{"LeafCertTTL":"80h","root_cert_ttl":360000000000000000}`)
+	expectConfig(t, s, `{"LeafCertTTL":"80h","root_cert_ttl":360000000000000000}`)
 }
 
-func show(t *testing.T, s *ca.Service, want string) {
+func expectConfig(t *testing.T, s *ca.Service, want string) {
 	t.Helper()
 	got, err := s.Settings(t.Context(), acl.AllowAll(), nil)
 	if err != nil {
@@ -65,9 +65,9 @@ func show(t *testing.T, s *ca.Service, want string) {
 	}
 }
 
-// Terraform compares what is there with what it has written, to the letter.
+// Terraform compares the returned configuration with the written one literally.
 func TestSettingsAreShownAsWritten(t *testing.T) {
-	s, _ := newAuthority(t)
+	s, _ := newCA(t)
 	for config, want := range map[string]string{
 		``:   `{"IntermediateCertTTL":"8760h","LeafCertTTL":"72h","RootCertTTL":"87600h"}`,
 		`{}`: `{"IntermediateCertTTL":"8760h","LeafCertTTL":"72h","RootCertTTL":"87600h"}`,
@@ -77,9 +77,9 @@ func TestSettingsAreShownAsWritten(t *testing.T) {
 		if _, err := s.SetSettings(t.Context(), acl.AllowAll(), &ca.Change{Provider: "consul", Config: config}); err != nil {
 			t.Errorf("%s: %v", config, err)
 		}
-		show(t, s, want)
+		expectConfig(t, s, want)
 	}
-	// Who reads settings of an older version, which did not keep what was written, and writes them back loses nothing.
+	// Settings stored without Written are returned in full, so writing them back loses nothing.
 	text, _ := json.Marshal(&ca.Settings{LeafTTL: 72 * time.Hour, IntermediateTTL: 8760 * time.Hour, RootTTL: 87600 * time.Hour, SignRate: 100, Signers: 2})
 	if want := `"Config":{"CSRMaxConcurrent":2,"CSRMaxPerSecond":100,"IntermediateCertTTL":"8760h","LeafCertTTL":"72h","RootCertTTL":"87600h"}`; !strings.Contains(string(text), want) {
 		t.Errorf("%s", text)
@@ -93,9 +93,9 @@ func errText(err error) string {
 	return err.Error()
 }
 
-// Who trusts only the old root trusts what is signed under the new one, and nobody is told its key.
+// After a rotation, clients that trust only the old root accept new certificates, and no response contains the key.
 func TestRotation(t *testing.T) {
-	s, log := newAuthority(t)
+	s, log := newCA(t)
 	tx := log.DB().Read()
 	before, _, _ := s.Roots(tx, acl.AllowAll(), nil)
 	next, err := ca.Generate(cluster, time.Now())
@@ -109,7 +109,7 @@ func TestRotation(t *testing.T) {
 		}
 	}
 	if !tx.Watch().Fired() {
-		t.Error("who waits for roots sleeps on")
+		t.Error("the blocking query for roots was not woken")
 	}
 	after, _, _ := s.Roots(log.DB().Read(), acl.AllowAll(), nil)
 	if len(after.Roots) != 2 || after.ActiveRootID != next.Root.ID {
@@ -134,18 +134,18 @@ func TestRotation(t *testing.T) {
 	other, _ := ca.Generate("22222222-2222-4333-8444-555555555555", time.Now())
 	config, _ = json.Marshal(map[string]string{"PrivateKey": other.Authority.PrivateKey, "RootCert": other.Root.RootCert})
 	if _, err := s.SetSettings(t.Context(), acl.AllowAll(), &ca.Change{Provider: "consul", Config: string(config)}); err == nil {
-		t.Error("a root of another trust domain is taken")
+		t.Error("a root of another trust domain was accepted")
 	}
 	if _, err := s.SetSettings(t.Context(), acl.DenyAll(), &ca.Change{Provider: "consul"}); err == nil {
-		t.Error("a stranger changes settings")
+		t.Error("settings were changed without operator:write")
 	}
 }
 
-// An authority that a company has already often has an RSA key.
-func TestRootOfRSA(t *testing.T) {
-	s, log := newAuthority(t)
+// Existing company CAs often have RSA keys.
+func TestRSARoot(t *testing.T) {
+	s, log := newCA(t)
 	before, _, _ := s.Roots(log.DB().Read(), acl.AllowAll(), nil)
-	take := func(bits int) error {
+	rotate := func(bits int) error {
 		key, err := rsa.GenerateKey(rand.Reader, bits)
 		if err != nil {
 			t.Fatal(err)
@@ -162,10 +162,10 @@ func TestRootOfRSA(t *testing.T) {
 		_, err = s.SetSettings(t.Context(), acl.AllowAll(), &ca.Change{Provider: "consul", Config: string(config)})
 		return err
 	}
-	if err := take(1024); err == nil {
-		t.Error("a key that is easily broken is taken")
+	if err := rotate(1024); err == nil {
+		t.Error("a weak key was accepted")
 	}
-	if err := take(2048); err != nil {
+	if err := rotate(2048); err != nil {
 		t.Fatal(err)
 	}
 	after, _, _ := s.Roots(log.DB().Read(), acl.AllowAll(), nil)
@@ -184,7 +184,7 @@ func TestRootOfRSA(t *testing.T) {
 	checkChain(t, signed.Cert, before.Roots[0].RootCert, after.Roots[i].RootCert)
 }
 
-// checkChain tells whether who trusts any one of these roots trusts a certificate.
+// checkChain checks that a certificate chain verifies against each of the roots on its own.
 func checkChain(t *testing.T, text string, roots ...string) {
 	t.Helper()
 	chain := parseChain(t, text)
@@ -192,10 +192,10 @@ func checkChain(t *testing.T, text string, roots ...string) {
 		t.Fatalf("%d certificates", len(chain))
 	}
 	for _, root := range roots {
-		trusted, between := x509.NewCertPool(), x509.NewCertPool()
+		trusted, intermediates := x509.NewCertPool(), x509.NewCertPool()
 		trusted.AppendCertsFromPEM([]byte(root))
-		between.AddCert(chain[1])
-		if _, err := chain[0].Verify(x509.VerifyOptions{Roots: trusted, Intermediates: between}); err != nil {
+		intermediates.AddCert(chain[1])
+		if _, err := chain[0].Verify(x509.VerifyOptions{Roots: trusted, Intermediates: intermediates}); err != nil {
 			t.Error(err)
 		}
 	}

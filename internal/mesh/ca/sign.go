@@ -28,32 +28,32 @@ import (
 //msgp:ignore Signer issued
 //go:generate go tool msgp -o sign_gen.go -tests=false -io=false
 
-// SignMethod asks for the certificate of a client agent. Who has none yet may ask.
+// SignMethod signs a client agent's certificate for auto_encrypt. The caller needs no certificate yet.
 var SignMethod = rpc.Method[SignRequest, *Signed]{Name: "AutoEncrypt.Sign", Anywhere: true, Repeatable: true}
 
-// A SignRequest is for a client agent's certificate.
+// A SignRequest is the request for a client agent's certificate.
 type SignRequest struct {
 	Node string
-	// CSR is PEM. Its only URI is the agent's SPIFFE id, see AgentID; names and addresses are taken over.
+	// CSR is in PEM. Its only URI is the agent's SPIFFE ID: see AgentID. Its DNS and IP SANs are copied to the certificate.
 	CSR string
 }
 
-// Signed is a certificate with what belongs to it.
+// Signed is a client agent's certificate and the roots to trust.
 type Signed struct {
 	Cert        string    // PEM
 	ValidBefore time.Time // when it expires
-	Roots       []string  `msg:"Roots,allownil"` // PEM: of the authorities whose certificates clients have
+	Roots       []string  `msg:"Roots,allownil"` // PEM; all CA roots
 }
 
 const (
-	leafTTL   = 72 * time.Hour // of leaves: Consul's default
-	backdated = time.Minute    // for clocks that are behind
+	leafTTL   = 72 * time.Hour // default leaf lifetime, as in Consul
+	clockSkew = time.Minute    // subtracted from NotBefore to tolerate clock skew
 	maxCSR    = 16 << 10
 	maxNames  = 64
 	minRSA    = 2048
 )
 
-// AgentID is the SPIFFE id of a client agent. Its domain is that of the cluster, or anything where that is not known.
+// AgentID returns the SPIFFE ID of a client agent. An agent that does not know the trust domain yet may use any.
 func AgentID(domain, datacenter, node string) *url.URL {
 	return &url.URL{Scheme: "spiffe", Host: domain, Path: agentPath + datacenter + "/id/" + node}
 }
@@ -63,8 +63,7 @@ const agentPath = "/agent/client/dc/"
 // placeholderDomain is the trust domain in the CSR of an agent that does not know the real one yet.
 const placeholderDomain = "dummy.trustdomain"
 
-// IsAgent tells whether a certificate of the authority with this trust domain is that of a client agent: an AgentID is all
-// that it names by URI.
+// IsAgent reports whether a certificate's only URI is a client agent's SPIFFE ID in this trust domain.
 func IsAgent(c *x509.Certificate, domain string) bool {
 	if len(c.URIs) != 1 || domain == "" {
 		return false
@@ -78,21 +77,21 @@ func IsAgent(c *x509.Certificate, domain string) bool {
 	return ok && named && datacenter != "" && node != "" && id.String() == AgentID(domain, datacenter, node).String()
 }
 
-// NewRequest makes a key and the request for a certificate of it, both PEM.
+// NewRequest generates a client agent's private key and CSR, both in PEM.
 func NewRequest(datacenter, node string, names []string, addresses []net.IP) (csr, key []byte, err error) {
 	return newRequest(&x509.CertificateRequest{URIs: []*url.URL{AgentID(placeholderDomain, datacenter, node)}, DNSNames: names, IPAddresses: addresses})
 }
 
 func newRequest(t *x509.CertificateRequest) (csr, key []byte, err error) {
-	secret, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	privateKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, nil, fmt.Errorf("generate a key: %w", err)
 	}
-	der, err := x509.CreateCertificateRequest(rand.Reader, t, secret)
+	der, err := x509.CreateCertificateRequest(rand.Reader, t, privateKey)
 	if err != nil {
 		return nil, nil, fmt.Errorf("create CSR: %w", err)
 	}
-	encoded, err := x509.MarshalECPrivateKey(secret)
+	encoded, err := x509.MarshalECPrivateKey(privateKey)
 	if err != nil {
 		return nil, nil, fmt.Errorf("encode a key: %w", err)
 	}
@@ -100,27 +99,27 @@ func newRequest(t *x509.CertificateRequest) (csr, key []byte, err error) {
 	return csr, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: encoded}), nil
 }
 
-// A Signer signs for client agents and for services.
+// A Signer signs certificates for client agents and services.
 type Signer struct {
 	*Service
 	Datacenter string
 	Allowed    bool     // as configured by auto_encrypt.allow_tls
-	Domains    []string // DNS domains of the cluster, in which names of servers are nobody else's
-	pace       pace
+	Domains    []string // the cluster's DNS domains, in which server names are reserved
+	limiter    signLimiter
 }
 
-// NewSigner makes a Signer that signs only so much at a time.
+// NewSigner returns a rate-limited Signer.
 func NewSigner(s *Service, allowed bool, datacenter string, domains ...string) *Signer {
 	return &Signer{Service: s, Datacenter: datacenter, Allowed: allowed, Domains: domains}
 }
 
-// What clients are told that get no certificate.
+// Errors for refused signing requests.
 var (
 	errSignRate   = rpc.Errorf(rpc.Limited, "certificate signing rate limit exceeded: try again later")
 	errNotAllowed = rpc.Errorf(rpc.NotImplemented, "this server does not issue client certificates: auto_encrypt.allow_tls is not set")
 )
 
-// Sign answers SignMethod, to who may register the node.
+// Sign serves SignMethod. It requires node:write.
 func (s *Signer) Sign(ctx context.Context, az acl.Authorizer, r *SignRequest) (*Signed, error) {
 	if err := acl.Require(az, acl.Node, r.Node, acl.Write); err != nil {
 		return nil, err
@@ -128,20 +127,20 @@ func (s *Signer) Sign(ctx context.Context, az acl.Authorizer, r *SignRequest) (*
 	if !s.Allowed {
 		return nil, errNotAllowed
 	}
-	leave, err := s.admit(ctx)
+	release, err := s.admit(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer leave()
+	defer release()
 	return s.SignFor(r)
 }
 
-// SignFor is Sign for who has made sure in another way that the node is who it says.
+// SignFor is Sign without the ACL check, allow_tls and rate limit, for callers that have authenticated the node themselves.
 func (s *Signer) SignFor(r *SignRequest) (*Signed, error) {
 	if !s.Enabled {
 		return nil, ErrDisabled
 	}
-	csr, err := s.read(r)
+	csr, err := s.parseAgentCSR(r)
 	if err != nil {
 		return nil, err
 	}
@@ -152,8 +151,8 @@ func (s *Signer) SignFor(r *SignRequest) (*Signed, error) {
 	return &Signed{Cert: signed.chain, ValidBefore: signed.NotAfter, Roots: signed.roots}, nil
 }
 
-// readCSR reads a request for a certificate, and refuses one that nobody's certificate could be made of.
-func readCSR(text string) (*x509.CertificateRequest, error) {
+// parseCSR parses a CSR and checks the rules for all certificates: its size, its signature, a single URI and the key strength.
+func parseCSR(text string) (*x509.CertificateRequest, error) {
 	block, _ := pem.Decode([]byte(text))
 	if len(text) > maxCSR || block == nil || block.Type != "CERTIFICATE REQUEST" {
 		return nil, rpc.Errorf(rpc.Invalid, "CSR must be a certificate request in PEM of at most %d bytes", maxCSR)
@@ -168,12 +167,12 @@ func readCSR(text string) (*x509.CertificateRequest, error) {
 	if len(csr.URIs) != 1 {
 		return nil, rpc.Errorf(rpc.Invalid, "CSR must have exactly one URI, but has %d", len(csr.URIs))
 	}
-	return csr, strong(csr.PublicKey)
+	return csr, checkKeyStrength(csr.PublicKey)
 }
 
-// read reads a request for an agent's certificate and refuses what must not be signed.
-func (s *Signer) read(r *SignRequest) (*x509.CertificateRequest, error) {
-	csr, err := readCSR(r.CSR)
+// parseAgentCSR parses and validates the CSR of a client agent.
+func (s *Signer) parseAgentCSR(r *SignRequest) (*x509.CertificateRequest, error) {
+	csr, err := parseCSR(r.CSR)
 	if err != nil {
 		return nil, err
 	}
@@ -184,15 +183,15 @@ func (s *Signer) read(r *SignRequest) (*x509.CertificateRequest, error) {
 		return nil, rpc.Errorf(rpc.Invalid, "CSR may have at most %d DNS and IP SANs, and no email SANs", maxNames)
 	}
 	for _, name := range csr.DNSNames {
-		if !s.signs(name) {
+		if !s.allowsDNSName(name) {
 			return nil, rpc.Errorf(rpc.Invalid, "CSR: a client certificate cannot include the name %q", name)
 		}
 	}
 	return csr, nil
 }
 
-// signs tells whether a client may have a name: none with wildcards, and none that a server may have.
-func (s *Signer) signs(name string) bool {
+// allowsDNSName reports whether a client certificate may include a DNS name. Wildcards and server names are forbidden.
+func (s *Signer) allowsDNSName(name string) bool {
 	name = strings.ToLower(strings.TrimSuffix(name, "."))
 	labels := strings.Split(name, ".")
 	if name == "" || strings.ContainsAny(name, "*/ \x00") || slices.Contains(labels, "") {
@@ -207,8 +206,8 @@ func (s *Signer) signs(name string) bool {
 	return true
 }
 
-// strong refuses keys that are easily broken.
-func strong(key crypto.PublicKey) error {
+// checkKeyStrength rejects weak keys and unknown key types.
+func checkKeyStrength(key crypto.PublicKey) error {
 	switch k := key.(type) {
 	case *ecdsa.PublicKey:
 		if k.Curve != elliptic.P224() {
@@ -224,12 +223,12 @@ func strong(key crypto.PublicKey) error {
 	return rpc.Errorf(rpc.Invalid, "CSR: the key must be ECDSA of 256 bits or more, Ed25519, or RSA of %d bits or more", minRSA)
 }
 
-// issued is a certificate that was signed.
+// issued is a signed certificate.
 type issued struct {
 	*x509.Certificate
-	chain string   // PEM: the certificate, and those by which who trusts only the root before trusts it
-	root  string   // the id of the root under which it is signed
-	roots []string // PEM: all
+	chain string   // PEM; the certificate, followed by intermediates and cross-signed roots
+	root  string   // ID of the root that it chains to
+	roots []string // PEM; all CA roots
 }
 
 func activeRoot(tx *state.Tx) *Root {
@@ -241,7 +240,7 @@ func activeRoot(tx *state.Tx) *Root {
 	return nil
 }
 
-// issue signs what has been read, for the id that is given the trust domain.
+// issue signs a validated CSR. id builds the certificate's SPIFFE ID from the current trust domain.
 func (s *Signer) issue(csr *x509.CertificateRequest, id func(domain string) *url.URL) (*issued, error) {
 	tx := s.Log.DB().Read().Unwatched()
 	issuer, err := ActiveIssuer(tx)
@@ -252,21 +251,21 @@ func (s *Signer) issue(csr *x509.CertificateRequest, id func(domain string) *url
 	if err != nil {
 		return nil, err
 	}
-	answer := &issued{Certificate: t, root: issuer.root.ID}
-	if answer.chain, err = issuer.sign(t, csr.PublicKey); err != nil {
+	signed := &issued{Certificate: t, root: issuer.root.ID}
+	if signed.chain, err = issuer.sign(t, csr.PublicKey); err != nil {
 		return nil, err
 	}
 	for _, cert := range slices.Backward(issuer.root.IntermediateCerts) { // the leaf's issuer comes first
-		answer.chain += cert
+		signed.chain += cert
 	}
 	for r := range RootTable.All(tx) {
-		answer.roots = append(answer.roots, r.RootCert)
+		signed.roots = append(signed.roots, r.RootCert)
 	}
-	return answer, nil
+	return signed, nil
 }
 
-// template is the certificate to sign: of the request only the key, names and addresses are taken over. Serial numbers
-// are random, so that servers need not agree on them.
+// template builds the certificate to sign, copying only the key and the DNS and IP SANs from the CSR. Serial numbers are random, so
+// that servers need not coordinate them.
 func template(csr *x509.CertificateRequest, id *url.URL, parent *x509.Certificate, ttl time.Duration) (*x509.Certificate, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {
@@ -287,7 +286,7 @@ func template(csr *x509.CertificateRequest, id *url.URL, parent *x509.Certificat
 	}
 	return &x509.Certificate{
 		SerialNumber: serial, URIs: []*url.URL{id}, DNSNames: csr.DNSNames, IPAddresses: csr.IPAddresses,
-		NotBefore: now.Add(-backdated), NotAfter: end, BasicConstraintsValid: true,
+		NotBefore: now.Add(-clockSkew), NotAfter: end, BasicConstraintsValid: true,
 		KeyUsage:    x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment | x509.KeyUsageKeyAgreement | x509.KeyUsageDataEncipherment,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth}, SubjectKeyId: keyID[:], AuthorityKeyId: parent.SubjectKeyId,
 	}, nil

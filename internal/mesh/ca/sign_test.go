@@ -65,7 +65,7 @@ func TestSign(t *testing.T) {
 		t.Errorf("CA %v, until %s, told %s", leaf.IsCA, leaf.NotAfter, signed.ValidBefore)
 	}
 	if _, err := s.Sign(t.Context(), acl.DenyAll(), &ca.SignRequest{Node: "n1", CSR: string(csr)}); rpc.CodeOf(err) != rpc.PermissionDenied {
-		t.Errorf("who may not write the node gets %v", err)
+		t.Errorf("without node:write: %v", err)
 	}
 	s.Allowed = false
 	if _, err := s.Sign(t.Context(), acl.AllowAll(), &ca.SignRequest{Node: "n1", CSR: string(csr)}); rpc.CodeOf(err) != rpc.NotImplemented {
@@ -106,8 +106,8 @@ func TestIsAgent(t *testing.T) {
 	}
 }
 
-// What is not for the node alone, or could be taken for a server, is not signed.
-func TestWhatIsNotSigned(t *testing.T) {
+// A CSR is rejected unless it identifies only the node and cannot be mistaken for a server.
+func TestInvalidAgentCSRsAreRejected(t *testing.T) {
 	s := newSigner(t)
 	own, other := ca.AgentID("x", "dc1", "n1"), ca.AgentID("x", "dc1", "n2")
 	service := &url.URL{Scheme: "spiffe", Host: cluster + ".consul", Path: "/ns/default/dc/dc1/svc/web"}
@@ -189,14 +189,14 @@ func FuzzSign(f *testing.F) {
 	})
 }
 
-// Whatever names a request asks for: what is signed is for the node alone, and for no name that a server may have.
+// Whatever SANs a CSR requests, the certificate identifies only the node and matches no server name.
 func FuzzNames(f *testing.F) {
 	s := newSigner(f)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		f.Fatal(err)
 	}
-	alternatives := asn1.ObjectIdentifier{2, 5, 29, 17}
+	subjectAltName := asn1.ObjectIdentifier{2, 5, 29, 17}
 	request := func(c *x509.CertificateRequest) []byte {
 		der, err := x509.CreateCertificateRequest(rand.Reader, c, key)
 		if err != nil {
@@ -219,7 +219,7 @@ func FuzzNames(f *testing.F) {
 		f.Add(csr.Extensions[0].Value)
 	}
 	f.Fuzz(func(t *testing.T, names []byte) {
-		der := request(&x509.CertificateRequest{ExtraExtensions: []pkix.Extension{{Id: alternatives, Value: names}}})
+		der := request(&x509.CertificateRequest{ExtraExtensions: []pkix.Extension{{Id: subjectAltName, Value: names}}})
 		signed, err := s.SignFor(&ca.SignRequest{Node: "n1", CSR: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}))})
 		if err != nil {
 			return
