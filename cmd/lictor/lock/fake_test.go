@@ -18,17 +18,17 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// fakeAgent is the part of an agent that locks need, in memory: it lives in the time of the test that calls it.
+// fakeAgent implements the KV and session endpoints in memory, so that tests can use fake time.
 type fakeAgent struct {
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	index    uint64
 	changed  chan struct{} // closed by each write
 	keys     map[string]pair
 	sessions map[string]newSession
-	delays   map[string]time.Time // until when keys cannot be acquired
+	delays   map[string]time.Time // end of each key's lock delay
 	renewals int
 	writes   []string
-	failing  error // what all requests get if it is set
+	failing  error // if set, all requests fail with it
 }
 
 func newFakeAgent() *fakeAgent {
@@ -56,13 +56,13 @@ func (a *fakeAgent) Do(ctx context.Context, r client.Request) (*http.Response, e
 	return a.session(r)
 }
 
-func (a *fakeAgent) answer(v any) (*http.Response, error) {
+func (a *fakeAgent) respond(v any) (*http.Response, error) {
 	body, err := json.Marshal(v)
 	header := http.Header{"X-Consul-Index": {fmt.Sprint(a.index)}}
 	return &http.Response{StatusCode: http.StatusOK, Header: header, Body: io.NopCloser(strings.NewReader(string(body)))}, err
 }
 
-// read blocks on the index of the whole state: that is coarse, and allowed.
+// read blocks on the global index. Spurious wakeups are allowed for blocking queries.
 func (a *fakeAgent) read(ctx context.Context, key string, q url.Values) (*http.Response, error) {
 	for index := q.Get("index"); index == fmt.Sprint(a.index); {
 		changed := a.changed
@@ -82,21 +82,21 @@ func (a *fakeAgent) read(ctx context.Context, key string, q url.Values) (*http.R
 			found = append(found, a.keys[k])
 		}
 	}
-	return a.answer(found)
+	return a.respond(found)
 }
 
 func (a *fakeAgent) write(r client.Request, key string) (*http.Response, error) {
-	old, there := a.keys[key]
+	old, exists := a.keys[key]
 	ok := true
 	if cas := r.Query.Get("cas"); cas != "" {
 		ok = cas == fmt.Sprint(old.ModifyIndex)
 	}
 	if r.Method == http.MethodDelete {
-		if ok && there {
+		if ok && exists {
 			delete(a.keys, key)
 			a.touch()
 		}
-		return a.answer(ok)
+		return a.respond(ok)
 	}
 	p := pair{Key: key, Session: old.Session}
 	p.Value, _ = io.ReadAll(r.Body)
@@ -115,7 +115,7 @@ func (a *fakeAgent) write(r client.Request, key string) (*http.Response, error) 
 		p.ModifyIndex = a.index
 		a.keys[key] = p
 	}
-	return a.answer(ok)
+	return a.respond(ok)
 }
 
 func (a *fakeAgent) session(r client.Request) (*http.Response, error) {
@@ -130,18 +130,18 @@ func (a *fakeAgent) session(r client.Request) (*http.Response, error) {
 		id = fmt.Sprintf("session%d", a.index)
 		a.touch()
 		a.sessions[id] = s
-		return a.answer(map[string]string{"ID": id})
+		return a.respond(map[string]string{"ID": id})
 	case verb == "destroy":
 		a.kill(id)
-		return a.answer(true)
+		return a.respond(true)
 	case !alive:
 		return nil, &client.Status{Code: http.StatusNotFound}
 	}
 	a.renewals++
-	return a.answer([]newSession{})
+	return a.respond([]newSession{})
 }
 
-// kill ends a session and what it holds.
+// kill invalidates a session and releases or deletes its keys.
 func (a *fakeAgent) kill(id string) {
 	s := a.sessions[id]
 	delete(a.sessions, id)
@@ -166,7 +166,7 @@ func (a *fakeAgent) touch() {
 	a.changed = make(chan struct{})
 }
 
-// do calls f while the agent does nothing else, and wakes all who wait.
+// do calls f under the mutex and wakes all blocking queries.
 func (a *fakeAgent) do(f func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -9,18 +9,18 @@ import (
 	"time"
 )
 
-// Contenders take and release a lock at random for some minutes; there are never more holders than allowed, and each has its
-// turn. Sessions of mutexes also die at random: their lock delay keeps the next holder away until the last one knows.
-// Semaphores have no such delay.
+// Contenders acquire and release a lock at random. The limit on holders is never exceeded, and the lock keeps changing hands. Mutex
+// sessions are also invalidated at random: the lock delay holds off the next holder until the previous one notices. Semaphores have
+// no lock delay.
 func TestNeverTooManyHolders(t *testing.T) {
 	for seed := range uint64(3) {
-		both(t, func(t *testing.T, c Config) {
+		forEachScheme(t, func(t *testing.T, c Config) {
 			a := c.Agent.(*fakeAgent)
 			var holders, turns atomic.Int64
 			var running sync.WaitGroup
 			end := time.Now().Add(10 * time.Minute)
 			for i := range uint64(5) {
-				dice := rand.New(rand.NewPCG(seed, i))
+				random := rand.New(rand.NewPCG(seed, i))
 				running.Go(func() {
 					for time.Now().Before(end) {
 						h, err := Acquire(t.Context(), c)
@@ -33,11 +33,11 @@ func TestNeverTooManyHolders(t *testing.T) {
 						turns.Add(1)
 						select {
 						case <-h.Lost():
-						case <-time.After(time.Duration(dice.IntN(5000)) * time.Millisecond):
+						case <-time.After(time.Duration(random.IntN(5000)) * time.Millisecond):
 						}
 						holders.Add(-1)
 						_ = h.Release(t.Context())
-						time.Sleep(time.Duration(dice.IntN(1000)) * time.Millisecond)
+						time.Sleep(time.Duration(random.IntN(1000)) * time.Millisecond)
 					}
 				})
 			}
@@ -56,7 +56,7 @@ func TestNeverTooManyHolders(t *testing.T) {
 	}
 }
 
-// killOne ends any one session.
+// killOne invalidates an arbitrary session.
 func (a *fakeAgent) killOne() {
 	for id := range a.sessions {
 		a.kill(id)

@@ -1,6 +1,5 @@
-// Package lock takes locks that are shared with all clients of a datacenter: a mutex on one key, or a semaphore below a
-// prefix. It knows how Consul's clients write them to the key/value store, so that all of them exclude each other, and
-// how a session is kept alive. It knows nothing of what a lock is for.
+// Package lock implements distributed locks on the KV store: a mutex on one key, or a semaphore under a prefix. It uses the same
+// key layout as Consul's clients, so that they exclude each other, and renews the lock's session.
 package lock
 
 import (
@@ -14,31 +13,30 @@ import (
 	"lictor/cmd/lictor/client"
 )
 
-// The errors of Acquire that callers may tell apart. All holders of a lock must agree on what it is.
+// Errors returned by Acquire.
 var (
-	// ErrConflict means that the key is there and is not a lock of this kind.
+	// ErrConflict means that the key exists and is not a lock of this kind.
 	ErrConflict = errors.New("Existing key does not match")
-	// ErrLimit means that the others let in another number of holders.
+	// ErrLimit means that the existing semaphore has a different limit.
 	ErrLimit = errors.New("semaphore limit conflict")
-	// ErrNoSession means that the agent has made no session, so that nobody knows whether the lock was free.
+	// ErrNoSession means that the session could not be created, so the lock was never tried.
 	ErrNoSession = errors.New("failed to create session")
-	// ErrSession means that the session has ended while the lock was waited for.
+	// ErrSession means that the session was invalidated while waiting for the lock.
 	ErrSession = errors.New("the session was invalidated")
 )
 
-// Config says which lock to take.
+// Config describes the lock to acquire.
 type Config struct {
 	Agent client.Doer
-	// Prefix is the folder that the lock's keys are in.
+	// Prefix is the KV prefix of the lock's keys.
 	Prefix string
-	// Limit is how many may hold the lock at once: a mutex for 1, else a semaphore.
+	// Limit is the maximum number of holders. A limit above 1 selects a semaphore instead of a mutex.
 	Limit int
-	// Session is the name that the session is listed by.
+	// Session is the session's name.
 	Session string
-	// Node is what the session is bound to; "" is the agent's own.
+	// Node is the session's node; "" means the agent's node.
 	Node string
-	// Retries is how many failures in a row of the agent to answer are borne, a second apart each, by what waits
-	// for the lock or looks after it.
+	// Retries is how often a failed read is retried, one second apart, while acquiring or monitoring the lock.
 	Retries int
 }
 
@@ -48,73 +46,73 @@ type Held struct {
 	session string
 	scheme  scheme
 
-	life    context.Context // until the lock is lost or released
-	end     context.CancelFunc
-	running sync.WaitGroup // what renews the session and looks after the lock
+	ctx     context.Context // ends when the lock is lost or released
+	cancel  context.CancelFunc
+	running sync.WaitGroup // the renewal and monitor goroutines; close stops them
 }
 
-// A scheme is a way to write locks into the store.
+// A scheme is a lock's representation in the KV store: a mutex or a semaphore.
 type scheme interface {
 	// acquire blocks until the session holds the lock.
 	acquire(ctx context.Context, session string) error
-	// guard blocks until the session does not hold the lock, or the context ends.
-	guard(ctx context.Context, session string)
-	// release gives up the lock, and removes from the store what nobody needs then.
+	// monitor blocks until the session loses the lock, a read fails or ctx ends.
+	monitor(ctx context.Context, session string)
+	// release releases the lock and deletes the keys that are no longer needed.
 	release(ctx context.Context, session string) error
 }
 
-// Acquire opens a session and blocks until it holds the lock, the context ends, or something fails. In the latter cases
-// the session is destroyed.
+// Acquire creates a session and blocks until it holds the lock. If ctx ends or a request fails first, it destroys the session and
+// returns an error.
 func Acquire(ctx context.Context, c Config) (*Held, error) {
 	h := &Held{config: c}
 	s := store{agent: c.Agent, retries: c.Retries}
 	key := path.Join(c.Prefix, lockName)
-	behaviour := "release"
+	behavior := "release"
 	if h.scheme = (mutex{s, key}); c.Limit > 1 {
 		h.scheme = semaphore{store: s, prefix: c.Prefix, key: key, limit: c.Limit}
-		behaviour = "delete" // of the contender's key
+		behavior = "delete" // removes the contender key with the session
 	}
-	begun := time.Now()
-	id, err := client.CreateSession(ctx, c.Agent, newSession{Name: c.Session, Node: c.Node, TTL: sessionTTL.String(), Behavior: behaviour})
+	start := time.Now()
+	id, err := client.CreateSession(ctx, c.Agent, newSession{Name: c.Session, Node: c.Node, TTL: sessionTTL.String(), Behavior: behavior})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoSession, err)
 	}
 	h.session = id
-	h.life, h.end = context.WithCancel(context.WithoutCancel(ctx))
+	h.ctx, h.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	h.running.Go(func() {
-		defer h.end()
-		keep(h.life, c.Agent, id, begun)
+		defer h.cancel()
+		keepAlive(h.ctx, c.Agent, id, start)
 	})
-	if err := h.take(ctx); err != nil {
+	if err := h.acquire(ctx); err != nil {
 		return nil, errors.Join(err, h.close(ctx))
 	}
 	h.running.Go(func() {
-		defer h.end()
-		h.scheme.guard(h.life, id)
+		defer h.cancel()
+		h.scheme.monitor(h.ctx, id)
 	})
 	return h, nil
 }
 
-// take waits for the lock as long as the caller wants to and the session lives.
-func (h *Held) take(ctx context.Context) error {
+// acquire waits for the lock until ctx ends or the session is invalidated.
+func (h *Held) acquire(ctx context.Context) error {
 	attempt, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(h.life, cancel)()
+	defer context.AfterFunc(h.ctx, cancel)()
 	err := h.scheme.acquire(attempt, h.session)
-	if err != nil && ctx.Err() == nil && h.life.Err() != nil {
+	if err != nil && ctx.Err() == nil && h.ctx.Err() != nil {
 		return ErrSession
 	}
 	return err
 }
 
-// Lost is closed when the lock may have been lost, because the session has ended, the key was taken away or the agent
-// does not answer, and when Release is called.
-func (h *Held) Lost() <-chan struct{} { return h.life.Done() }
+// Lost returns a channel that is closed on Release, or when the lock may have been lost: the session ended, the key changed hands
+// or the agent stopped responding.
+func (h *Held) Lost() <-chan struct{} { return h.ctx.Done() }
 
-// IsLost tells whether Lost is closed.
-func (h *Held) IsLost() bool { return h.life.Err() != nil }
+// IsLost reports whether the Lost channel is closed.
+func (h *Held) IsLost() bool { return h.ctx.Err() != nil }
 
-// Release gives the lock up and ends the session. It must be called once, for a lost lock as well.
+// Release releases the lock and destroys the session. It must be called once, even if the lock was lost.
 func (h *Held) Release(ctx context.Context) error {
 	err := h.scheme.release(ctx, h.session)
 	if err != nil {
@@ -123,14 +121,14 @@ func (h *Held) Release(ctx context.Context) error {
 	return errors.Join(err, h.close(ctx))
 }
 
-// cleanupTime bounds the wait for the end of the session.
-const cleanupTime = 5 * time.Second
+// cleanupTimeout limits the request that destroys the session.
+const cleanupTimeout = 5 * time.Second
 
-// close ends what runs and the session. The caller's context may have ended.
+// close stops the goroutines and destroys the session, even if ctx has ended.
 func (h *Held) close(ctx context.Context) error {
-	h.end()
+	h.cancel()
 	h.running.Wait()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
 	return client.DestroySession(ctx, h.config.Agent, h.session)
 }

@@ -20,7 +20,7 @@ func isLost(h *Held) bool {
 	return h.IsLost()
 }
 
-func take(t *testing.T, c Config) *Held {
+func mustAcquire(t *testing.T, c Config) *Held {
 	t.Helper()
 	h, err := Acquire(t.Context(), c)
 	if err != nil {
@@ -29,15 +29,15 @@ func take(t *testing.T, c Config) *Held {
 	return h
 }
 
-func release(t *testing.T, h *Held) {
+func mustRelease(t *testing.T, h *Held) {
 	t.Helper()
 	if err := h.Release(context.Background()); err != nil {
 		t.Error(err)
 	}
 }
 
-// both runs a test for mutexes and for semaphores.
-func both(t *testing.T, test func(t *testing.T, c Config)) {
+// forEachScheme runs a test with a mutex and with a semaphore.
+func forEachScheme(t *testing.T, test func(t *testing.T, c Config)) {
 	for name, limit := range map[string]int{"mutex": 1, "semaphore": 2} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { test(t, Config{Agent: newFakeAgent(), Prefix: "p", Limit: limit, Session: "test"}) })
@@ -46,9 +46,9 @@ func both(t *testing.T, test func(t *testing.T, c Config)) {
 }
 
 func TestNothingIsLeftAfterRelease(t *testing.T) {
-	both(t, func(t *testing.T, c Config) {
+	forEachScheme(t, func(t *testing.T, c Config) {
 		a := c.Agent.(*fakeAgent)
-		h := take(t, c)
+		h := mustAcquire(t, c)
 		flags := uint64(mutexFlags)
 		if c.Limit > 1 {
 			flags = semaphoreFlags
@@ -62,36 +62,36 @@ func TestNothingIsLeftAfterRelease(t *testing.T) {
 		if isLost(h) {
 			t.Error("lost at once")
 		}
-		release(t, h)
+		mustRelease(t, h)
 		if !isLost(h) || len(a.keys)+len(a.sessions) > 0 {
 			t.Errorf("left: %v %v", a.keys, a.sessions)
 		}
 	})
 }
 
-func TestAsManyAsAllowed(t *testing.T) {
-	both(t, func(t *testing.T, c Config) {
+func TestHolderLimit(t *testing.T) {
+	forEachScheme(t, func(t *testing.T, c Config) {
 		var held []*Held
 		for range c.Limit {
-			held = append(held, take(t, c))
+			held = append(held, mustAcquire(t, c))
 		}
 		short, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		begun := time.Now()
-		if _, err := Acquire(short, c); !errors.Is(err, context.DeadlineExceeded) || time.Since(begun) != time.Minute {
-			t.Errorf("one too many: %v after %s", err, time.Since(begun))
+		start := time.Now()
+		if _, err := Acquire(short, c); !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != time.Minute {
+			t.Errorf("one too many: %v after %s", err, time.Since(start))
 		}
 		got := make(chan *Held)
-		go func() { got <- take(t, c) }()
+		go func() { got <- mustAcquire(t, c) }()
 		synctest.Wait()
-		begun = time.Now()
-		release(t, held[0])
+		start = time.Now()
+		mustRelease(t, held[0])
 		held[0] = <-got
-		if time.Since(begun) != 0 {
-			t.Errorf("the next one had to wait for %s", time.Since(begun))
+		if time.Since(start) != 0 {
+			t.Errorf("the next one had to wait for %s", time.Since(start))
 		}
 		for _, h := range held {
-			release(t, h)
+			mustRelease(t, h)
 		}
 		if a := c.Agent.(*fakeAgent); len(a.keys)+len(a.sessions) > 0 {
 			t.Errorf("left: %v %v", a.keys, a.sessions)
@@ -100,8 +100,8 @@ func TestAsManyAsAllowed(t *testing.T) {
 }
 
 func TestSessionIsRenewed(t *testing.T) {
-	both(t, func(t *testing.T, c Config) {
-		h := take(t, c)
+	forEachScheme(t, func(t *testing.T, c Config) {
+		h := mustAcquire(t, c)
 		time.Sleep(time.Hour)
 		if isLost(h) {
 			t.Error("lost")
@@ -109,24 +109,24 @@ func TestSessionIsRenewed(t *testing.T) {
 		if n := c.Agent.(*fakeAgent).renewals; n < 400 {
 			t.Errorf("%d renewals", n)
 		}
-		release(t, h)
+		mustRelease(t, h)
 	})
 }
 
 func TestLoss(t *testing.T) {
-	for name, harm := range map[string]func(*fakeAgent, *Held){
+	for name, fault := range map[string]func(*fakeAgent, *Held){
 		"session destroyed": func(a *fakeAgent, h *Held) { a.kill(h.session) },
 		"key deleted":       func(a *fakeAgent, _ *Held) { delete(a.keys, "p/.lock") },
 		"key overwritten":   func(a *fakeAgent, _ *Held) { a.keys["p/.lock"] = pair{Key: "p/.lock", ModifyIndex: a.index} },
 		"agent refuses":     func(a *fakeAgent, _ *Held) { a.failing = &client.Status{Code: http.StatusForbidden} },
 	} {
 		t.Run(name, func(t *testing.T) {
-			both(t, func(t *testing.T, c Config) {
+			forEachScheme(t, func(t *testing.T, c Config) {
 				c.Retries = 3
 				a := c.Agent.(*fakeAgent)
-				h := take(t, c)
+				h := mustAcquire(t, c)
 				synctest.Wait()
-				a.do(func() { harm(a, h) })
+				a.do(func() { fault(a, h) })
 				if !isLost(h) {
 					t.Error("not noticed at once")
 				}
@@ -142,21 +142,21 @@ func TestLoss(t *testing.T) {
 	}
 }
 
-func TestShortFailuresAreBorne(t *testing.T) {
-	both(t, func(t *testing.T, c Config) {
+func TestShortOutagesAreTolerated(t *testing.T) {
+	forEachScheme(t, func(t *testing.T, c Config) {
 		c.Retries = 3
 		a := c.Agent.(*fakeAgent)
-		h := take(t, c)
+		h := mustAcquire(t, c)
 		synctest.Wait()
-		away := &client.Status{Code: http.StatusInternalServerError, Text: "No cluster leader"}
-		a.do(func() { a.failing = away })
+		noLeader := &client.Status{Code: http.StatusInternalServerError, Text: "No cluster leader"}
+		a.do(func() { a.failing = noLeader })
 		time.Sleep(2500 * time.Millisecond)
 		a.do(func() { a.failing = nil })
 		time.Sleep(time.Minute)
 		if isLost(h) {
 			t.Error("lost after 2.5 s")
 		}
-		a.do(func() { a.failing = away })
+		a.do(func() { a.failing = noLeader })
 		time.Sleep(3500 * time.Millisecond)
 		if !isLost(h) {
 			t.Error("not lost after 3.5 s")
@@ -169,18 +169,18 @@ func TestShortFailuresAreBorne(t *testing.T) {
 
 // A holder cut off from all agents gives up before its session can have expired.
 func TestUnrenewedLockIsLostInTime(t *testing.T) {
-	both(t, func(t *testing.T, c Config) {
+	forEachScheme(t, func(t *testing.T, c Config) {
 		c.Retries = 1000
 		a := c.Agent.(*fakeAgent)
-		h := take(t, c)
+		h := mustAcquire(t, c)
 		a.do(func() { a.failing = errors.New("cut off") })
-		begun := time.Now()
+		start := time.Now()
 		<-h.Lost()
-		if d := time.Since(begun); d > sessionTTL || d < sessionTTL-renewInterval {
+		if d := time.Since(start); d > sessionTTL || d < sessionTTL-renewInterval {
 			t.Errorf("lost after %s", d)
 		}
 		a.do(func() { a.failing = nil })
-		release(t, h)
+		mustRelease(t, h)
 	})
 }
 
@@ -188,27 +188,27 @@ func TestLockDelayIsWaitedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newFakeAgent()
 		c := Config{Agent: a, Prefix: "p", Limit: 1}
-		first := take(t, c)
+		first := mustAcquire(t, c)
 		a.do(func() { a.kill(first.session) })
-		begun := time.Now()
-		second := take(t, c)
-		if d := time.Since(begun); d < 15*time.Second || d > 16*time.Second {
+		start := time.Now()
+		second := mustAcquire(t, c)
+		if d := time.Since(start); d < 15*time.Second || d > 16*time.Second {
 			t.Errorf("got after %s", d)
 		}
-		release(t, first)
+		mustRelease(t, first)
 		if isLost(second) {
 			t.Error("the release of a lost lock has taken it from its holder")
 		}
-		release(t, second)
+		mustRelease(t, second)
 	})
 }
 
 func TestSessionThatEndsWhileWaiting(t *testing.T) {
-	both(t, func(t *testing.T, c Config) {
+	forEachScheme(t, func(t *testing.T, c Config) {
 		a := c.Agent.(*fakeAgent)
 		var held []*Held
 		for range c.Limit {
-			held = append(held, take(t, c))
+			held = append(held, mustAcquire(t, c))
 		}
 		got := make(chan error)
 		go func() {
@@ -227,7 +227,7 @@ func TestSessionThatEndsWhileWaiting(t *testing.T) {
 			t.Error(err)
 		}
 		for _, h := range held {
-			release(t, h)
+			mustRelease(t, h)
 		}
 	})
 }
@@ -236,35 +236,35 @@ func TestConflicts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newFakeAgent()
 		mutex := Config{Agent: a, Prefix: "p", Limit: 1}
-		pairOf := Config{Agent: a, Prefix: "p", Limit: 2}
+		two := Config{Agent: a, Prefix: "p", Limit: 2}
 		three := Config{Agent: a, Prefix: "p", Limit: 3}
 
-		h := take(t, mutex)
-		if _, err := Acquire(t.Context(), pairOf); !errors.Is(err, ErrConflict) {
+		h := mustAcquire(t, mutex)
+		if _, err := Acquire(t.Context(), two); !errors.Is(err, ErrConflict) {
 			t.Errorf("semaphore on a mutex: %v", err)
 		}
-		release(t, h)
-		h = take(t, pairOf)
+		mustRelease(t, h)
+		h = mustAcquire(t, two)
 		if _, err := Acquire(t.Context(), mutex); !errors.Is(err, ErrConflict) {
 			t.Errorf("mutex on a semaphore: %v", err)
 		}
 		if _, err := Acquire(t.Context(), three); !errors.Is(err, ErrLimit) {
 			t.Errorf("other limit: %v", err)
 		}
-		release(t, h)
+		mustRelease(t, h)
 		if len(a.sessions) > 0 {
 			t.Errorf("left: %v", a.sessions)
 		}
 	})
 }
 
-// The roster is what other clients read: it is pinned.
-func TestRosterAsOthersReadIt(t *testing.T) {
+// Other clients read the semaphore's value, so its format is fixed.
+func TestSemaphoreFormat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newFakeAgent()
-		// A holder that has died without taking its name off.
+		// This holder died without releasing the semaphore.
 		a.keys["p/.lock"] = pair{Key: "p/.lock", Flags: semaphoreFlags, ModifyIndex: 1, Value: []byte(`{"Limit":2,"Holders":{"dead":true}}`)}
-		h := take(t, Config{Agent: a, Prefix: "p/", Limit: 2})
+		h := mustAcquire(t, Config{Agent: a, Prefix: "p/", Limit: 2})
 		if got, want := string(a.keys["p/.lock"].Value), `{"Limit":2,"Holders":{"`+h.session+`":true}}`; got != want {
 			t.Errorf("%s, want %s", got, want)
 		}
@@ -274,7 +274,7 @@ func TestRosterAsOthersReadIt(t *testing.T) {
 		if s := a.sessions[h.session]; s.Behavior != "delete" {
 			t.Errorf("session %+v", s)
 		}
-		release(t, h)
+		mustRelease(t, h)
 	})
 }
 

@@ -14,13 +14,12 @@ type mutex struct {
 	key string
 }
 
-// delayRetry is the wait while the key is free and cannot be acquired all the same: the lock delay of a session that has
-// died with it is not over.
+// delayRetry is the wait between attempts while the key is free but a previous session's lock delay is still running.
 const delayRetry = time.Second
 
-// look returns the key as it is, which may be the zero pair.
-func (m mutex) look(ctx context.Context, consistent bool, index uint64) (pair, uint64, error) {
-	all, next, err := m.read(ctx, question{key: m.key, consistent: consistent, index: index})
+// get returns the key, or the zero pair if it does not exist, and the next index to block on.
+func (m mutex) get(ctx context.Context, consistent bool, index uint64) (pair, uint64, error) {
+	all, next, err := m.read(ctx, query{key: m.key, consistent: consistent, index: index})
 	if err != nil || len(all) == 0 {
 		return pair{}, next, err
 	}
@@ -30,7 +29,7 @@ func (m mutex) look(ctx context.Context, consistent bool, index uint64) (pair, u
 func (m mutex) acquire(ctx context.Context, session string) error {
 	var index uint64
 	for {
-		p, next, err := m.look(ctx, false, index)
+		p, next, err := m.get(ctx, false, index)
 		switch {
 		case err != nil:
 			return err
@@ -39,27 +38,28 @@ func (m mutex) acquire(ctx context.Context, session string) error {
 		case p.Session == session:
 			return nil
 		case p.Session != "":
-			if index, err = block(ctx, next); err != nil {
+			if index, err = nextIndex(ctx, next); err != nil {
 				return err
 			}
 			continue
 		}
-		took, err := m.write(ctx, change{key: m.key, verb: "acquire", value: session, flags: mutexFlags})
+		acquired, err := m.write(ctx, change{key: m.key, verb: "acquire", value: session, flags: mutexFlags})
 		if err != nil {
 			return fmt.Errorf("failed to acquire lock: %w", err)
 		}
-		if took {
+		if acquired {
 			return nil
 		}
-		if index, err = m.missed(ctx); err != nil {
+		if index, err = m.afterFailedAcquire(ctx); err != nil {
 			return err
 		}
 	}
 }
 
-// missed finds out why the key could not be acquired, and returns the index to block on if another session has it.
-func (m mutex) missed(ctx context.Context) (uint64, error) {
-	p, next, err := m.look(ctx, false, 0)
+// afterFailedAcquire returns the index to block on if another session holds the key. Otherwise a lock delay is running, so it
+// sleeps and returns 0.
+func (m mutex) afterFailedAcquire(ctx context.Context) (uint64, error) {
+	p, next, err := m.get(ctx, false, 0)
 	if err != nil {
 		return 0, err
 	}
@@ -69,14 +69,14 @@ func (m mutex) missed(ctx context.Context) (uint64, error) {
 	return 0, retry.Sleep(ctx, delayRetry)
 }
 
-func (m mutex) guard(ctx context.Context, session string) {
+func (m mutex) monitor(ctx context.Context, session string) {
 	var index uint64
 	for {
-		p, next, err := m.look(ctx, true, index)
+		p, next, err := m.get(ctx, true, index)
 		if err != nil || p.Session != session {
 			return
 		}
-		if index, err = block(ctx, next); err != nil {
+		if index, err = nextIndex(ctx, next); err != nil {
 			return
 		}
 	}
@@ -86,7 +86,7 @@ func (m mutex) release(ctx context.Context, session string) error {
 	if _, err := m.write(ctx, change{key: m.key, verb: "release", value: session, flags: mutexFlags}); err != nil {
 		return err
 	}
-	p, _, err := m.look(ctx, false, 0)
+	p, _, err := m.get(ctx, false, 0)
 	if err != nil || p.Key == "" || p.Session != "" || p.Flags != mutexFlags {
 		return err
 	}

@@ -8,8 +8,8 @@ import (
 	"path"
 )
 
-// A semaphore is a key that lists the sessions which hold it, changed only by check-and-set, and beside it a key for
-// each session that contends, held by that session: so all see which holders have died.
+// A semaphore is a key that lists the holding sessions and changes only by check-and-set. Each contender also locks a key of its
+// own under the prefix, which shows whether its session is still alive.
 type semaphore struct {
 	store
 	prefix string
@@ -17,19 +17,20 @@ type semaphore struct {
 	limit  int
 }
 
-// roster is the value of a semaphore's key, in the form that all of Consul's clients know.
-type roster struct {
+// semaphoreState is the value of a semaphore's key, in the format that Consul's clients share.
+type semaphoreState struct {
 	Limit   int
 	Holders map[string]bool
 }
 
-// look returns who holds the semaphore and lives, and the key's ModifyIndex, 0 if there is none.
-func (s semaphore) look(ctx context.Context, consistent bool, index uint64) (r roster, modified, next uint64, err error) {
-	all, next, err := s.read(ctx, question{key: s.folder(), recurse: true, consistent: consistent, index: index})
+// get returns the semaphore's state without dead holders, the key's ModifyIndex (0 if it does not exist) and the next index to
+// block on.
+func (s semaphore) get(ctx context.Context, consistent bool, index uint64) (r semaphoreState, modified, next uint64, err error) {
+	all, next, err := s.read(ctx, query{key: s.keyPrefix(), recurse: true, consistent: consistent, index: index})
 	if err != nil {
-		return roster{}, 0, 0, err
+		return semaphoreState{}, 0, 0, err
 	}
-	r = roster{Limit: s.limit}
+	r = semaphoreState{Limit: s.limit}
 	alive := map[string]bool{}
 	for _, p := range all {
 		if p.Session != "" {
@@ -39,12 +40,12 @@ func (s semaphore) look(ctx context.Context, consistent bool, index uint64) (r r
 			continue
 		}
 		if p.Flags != semaphoreFlags {
-			return roster{}, 0, 0, fmt.Errorf("%w semaphore use", ErrConflict)
+			return semaphoreState{}, 0, 0, fmt.Errorf("%w semaphore use", ErrConflict)
 		}
 		modified = p.ModifyIndex
 		if len(p.Value) > 0 {
 			if err := json.Unmarshal(p.Value, &r); err != nil {
-				return roster{}, 0, 0, fmt.Errorf("lock decoding failed: %w", err)
+				return semaphoreState{}, 0, 0, fmt.Errorf("lock decoding failed: %w", err)
 			}
 		}
 	}
@@ -59,14 +60,14 @@ func (s semaphore) look(ctx context.Context, consistent bool, index uint64) (r r
 	return r, modified, next, nil
 }
 
-func (s semaphore) folder() string { return path.Clean(s.prefix) + "/" }
+func (s semaphore) keyPrefix() string { return path.Clean(s.prefix) + "/" }
 
-// contender is the key of a session.
+// contender returns a session's contender key.
 func (s semaphore) contender(session string) string { return path.Join(s.prefix, session) }
 
 func (s semaphore) acquire(ctx context.Context, session string) error {
-	made, err := s.write(ctx, change{key: s.contender(session), verb: "acquire", value: session, flags: semaphoreFlags})
-	if err == nil && !made {
+	created, err := s.write(ctx, change{key: s.contender(session), verb: "acquire", value: session, flags: semaphoreFlags})
+	if err == nil && !created {
 		err = errors.New("the key is locked")
 	}
 	if err != nil {
@@ -74,7 +75,7 @@ func (s semaphore) acquire(ctx context.Context, session string) error {
 	}
 	var index uint64
 	for {
-		r, modified, next, err := s.look(ctx, false, index)
+		r, modified, next, err := s.get(ctx, false, index)
 		switch {
 		case err != nil:
 			return err
@@ -83,49 +84,49 @@ func (s semaphore) acquire(ctx context.Context, session string) error {
 		case r.Holders[session]:
 			return nil
 		case len(r.Holders) >= r.Limit:
-			if index, err = block(ctx, next); err != nil {
+			if index, err = nextIndex(ctx, next); err != nil {
 				return err
 			}
 			continue
 		}
 		r.Holders[session] = true
-		if took, err := s.swap(ctx, r, modified); took || err != nil {
+		if swapped, err := s.swap(ctx, r, modified); swapped || err != nil {
 			return err
 		}
 		index = 0
 	}
 }
 
-// swap writes the roster if nobody else has meanwhile.
-func (s semaphore) swap(ctx context.Context, r roster, modified uint64) (bool, error) {
+// swap writes the state if the key's ModifyIndex is unchanged, and reports whether it did.
+func (s semaphore) swap(ctx context.Context, r semaphoreState, modified uint64) (bool, error) {
 	body, err := json.Marshal(r)
 	if err != nil {
 		return false, err
 	}
-	took, err := s.write(ctx, change{key: s.key, verb: "cas", value: fmt.Sprint(modified), flags: semaphoreFlags, body: body})
+	swapped, err := s.write(ctx, change{key: s.key, verb: "cas", value: fmt.Sprint(modified), flags: semaphoreFlags, body: body})
 	if err != nil {
 		return false, fmt.Errorf("failed to update lock: %w", err)
 	}
-	return took, nil
+	return swapped, nil
 }
 
-func (s semaphore) guard(ctx context.Context, session string) {
+func (s semaphore) monitor(ctx context.Context, session string) {
 	var index uint64
 	for {
-		r, _, next, err := s.look(ctx, true, index)
+		r, _, next, err := s.get(ctx, true, index)
 		if err != nil || !r.Holders[session] {
 			return
 		}
-		if index, err = block(ctx, next); err != nil {
+		if index, err = nextIndex(ctx, next); err != nil {
 			return
 		}
 	}
 }
 
-// release takes the session off the roster, and removes the roster with its last name.
+// release removes the session from the holders, and deletes the semaphore's key if no holder remains.
 func (s semaphore) release(ctx context.Context, session string) error {
 	for done := false; !done; {
-		r, modified, _, err := s.look(ctx, false, 0)
+		r, modified, _, err := s.get(ctx, false, 0)
 		if err != nil {
 			return err
 		}
@@ -140,7 +141,7 @@ func (s semaphore) release(ctx context.Context, session string) error {
 	if err := s.remove(ctx, s.contender(session), 0); err != nil {
 		return err
 	}
-	r, modified, _, err := s.look(ctx, false, 0)
+	r, modified, _, err := s.get(ctx, false, 0)
 	if err != nil || modified == 0 || len(r.Holders) > 0 {
 		return err
 	}

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// sessionTTL is how long a session outlives a holder that has vanished, at least.
+	// sessionTTL is the minimum time for which a session outlives its last renewal.
 	sessionTTL = 15 * time.Second
-	// renewInterval leaves room for a failed renewal or two.
+	// renewInterval leaves time to retry a failed renewal.
 	renewInterval = sessionTTL / 2
 	// renewRetry is the wait after a failed renewal.
 	renewRetry = time.Second
@@ -28,22 +28,22 @@ type newSession struct {
 	Behavior string
 }
 
-// keep renews a session until the context ends, the session is gone, or no renewal has succeeded for as long as the
-// session lives for sure. alive is a time at which it lived.
-func keep(ctx context.Context, agent client.Doer, id string, alive time.Time) {
+// keepAlive renews a session until ctx ends, the session is gone, or no renewal has succeeded for sessionTTL. renewed is the start
+// of the request that created the session.
+func keepAlive(ctx context.Context, agent client.Doer, id string, renewed time.Time) {
 	wait := renewInterval
 	for {
-		if retry.Sleep(ctx, min(wait, time.Until(alive.Add(sessionTTL)))) != nil {
+		if retry.Sleep(ctx, min(wait, time.Until(renewed.Add(sessionTTL)))) != nil {
 			return
 		}
-		begun := time.Now()
-		if !begun.Before(alive.Add(sessionTTL)) {
+		start := time.Now()
+		if !start.Before(renewed.Add(sessionTTL)) {
 			return
 		}
-		err := renew(ctx, agent, id, alive.Add(sessionTTL))
+		err := renew(ctx, agent, id, renewed.Add(sessionTTL))
 		switch {
 		case err == nil:
-			alive, wait = begun, renewInterval
+			renewed, wait = start, renewInterval
 		case client.NotFound(err):
 			return
 		default:
@@ -52,8 +52,8 @@ func keep(ctx context.Context, agent client.Doer, id string, alive time.Time) {
 	}
 }
 
-func renew(ctx context.Context, agent client.Doer, id string, end time.Time) error {
-	ctx, cancel := context.WithDeadline(ctx, end)
+func renew(ctx context.Context, agent client.Doer, id string, deadline time.Time) error {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	_, err := put(ctx, agent, client.Request{Path: "/v1/session/renew/" + id})
 	return err

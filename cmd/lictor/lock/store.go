@@ -15,20 +15,20 @@ import (
 	"lictor/internal/retry"
 )
 
-// lockName is the key of a lock within its folder.
+// lockName is the name of the lock key under the prefix.
 const lockName = ".lock"
 
-// The flags of a key say which kind of lock it is, the same for all of Consul's clients.
+// A key's flags identify the kind of lock. Consul's clients use the same values.
 const (
 	mutexFlags     = 0x2ddccbc058a50c18
 	semaphoreFlags = 0xe0f69a2baa414de0
 )
 
 const (
-	// readRetry is the wait after the agent has failed to answer.
+	// readRetry is the wait after a failed read.
 	readRetry = time.Second
-	// writeTime bounds a write. A write is not given up when its caller is: it might have been done all the same.
-	writeTime = 10 * time.Second
+	// writeTimeout limits a write. Writes ignore the caller's cancellation, which would leave their outcome unknown.
+	writeTimeout = 10 * time.Second
 )
 
 // store reads and writes keys.
@@ -37,7 +37,7 @@ type store struct {
 	retries int
 }
 
-// pair is a key and its value, as the API gives them.
+// pair is a KV entry from the HTTP API.
 type pair struct {
 	Key         string
 	Flags       uint64
@@ -46,16 +46,16 @@ type pair struct {
 	ModifyIndex uint64
 }
 
-// A question asks for a key, or for all below one.
-type question struct {
+// A query reads a key or a prefix.
+type query struct {
 	key        string
 	recurse    bool
 	consistent bool
 	index      uint64 // to block on, or 0
 }
 
-// read asks, again and again if it must, and returns what is there and the index to block on next.
-func (s store) read(ctx context.Context, q question) ([]pair, uint64, error) {
+// read runs a query, retrying transient failures. It returns the entries and the next index to block on.
+func (s store) read(ctx context.Context, q query) ([]pair, uint64, error) {
 	values := url.Values{}
 	if q.recurse {
 		values.Set("recurse", "")
@@ -64,14 +64,14 @@ func (s store) read(ctx context.Context, q question) ([]pair, uint64, error) {
 		values.Set("consistent", "")
 	}
 	for left := s.retries; ; left-- {
-		answer, err := client.Read(ctx, s.agent, client.Request{Path: "/v1/kv/" + q.key, Query: values}, q.index)
+		res, err := client.Read(ctx, s.agent, client.Request{Path: "/v1/kv/" + q.key, Query: values}, q.index)
 		if err == nil {
-			return decode(answer, q.index)
+			return decode(res, q.index)
 		}
 		if ctx.Err() != nil {
 			return nil, 0, ctx.Err()
 		}
-		if left <= 0 || !passing(err) {
+		if left <= 0 || !isTransient(err) {
 			return nil, 0, fmt.Errorf("failed to read lock: %w", err)
 		}
 		if err := retry.Sleep(ctx, readRetry); err != nil {
@@ -81,18 +81,18 @@ func (s store) read(ctx context.Context, q question) ([]pair, uint64, error) {
 	}
 }
 
-func decode(a client.Answer, old uint64) ([]pair, uint64, error) {
+func decode(res client.Answer, old uint64) ([]pair, uint64, error) {
 	var all []pair
-	if !a.Missing {
-		if err := json.Unmarshal(a.Body, &all); err != nil {
+	if !res.Missing {
+		if err := json.Unmarshal(res.Body, &all); err != nil {
 			return nil, 0, fmt.Errorf("failed to read lock: %w", err)
 		}
 	}
-	return all, a.Newer(old), nil
+	return all, res.Newer(old), nil
 }
 
-// passing tells whether a failure may be over soon: all but refusals are.
-func passing(err error) bool {
+// isTransient reports whether a request is worth retrying, which is true for every error but an HTTP status below 500.
+func isTransient(err error) bool {
 	var s *client.Status
 	return !errors.As(err, &s) || s.Code >= http.StatusInternalServerError
 }
@@ -101,34 +101,34 @@ func passing(err error) bool {
 type change struct {
 	key   string
 	verb  string // acquire, release or cas
-	value string // of the verb
+	value string // the verb's argument
 	flags uint64
 	body  []byte
 }
 
-// write tells whether the change was made.
+// write reports whether the write took effect.
 func (s store) write(ctx context.Context, c change) (bool, error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
 	defer cancel()
-	answer, err := put(ctx, s.agent, client.Request{Path: "/v1/kv/" + c.key, Body: bytes.NewReader(c.body),
+	body, err := put(ctx, s.agent, client.Request{Path: "/v1/kv/" + c.key, Body: bytes.NewReader(c.body),
 		Query: url.Values{c.verb: {c.value}, "flags": {strconv.FormatUint(c.flags, 10)}}})
-	return string(bytes.TrimSpace(answer)) == "true", err
+	return string(bytes.TrimSpace(body)) == "true", err
 }
 
-// remove deletes a key, if index is not zero only if that is its ModifyIndex.
+// remove deletes a key. A non-zero index makes it a check-and-set.
 func (s store) remove(ctx context.Context, key string, index uint64) error {
 	q := url.Values{}
 	if index > 0 {
 		q.Set("cas", strconv.FormatUint(index, 10))
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
 	defer cancel()
 	_, err := send(ctx, s.agent, client.Request{Method: http.MethodDelete, Path: "/v1/kv/" + key, Query: q})
 	return err
 }
 
-// block is the index of the next question, after a pause if there is none to block on.
-func block(ctx context.Context, index uint64) (uint64, error) {
+// nextIndex returns index. If that is 0, the next query will not block, so it sleeps first to avoid a busy loop.
+func nextIndex(ctx context.Context, index uint64) (uint64, error) {
 	if index > 0 {
 		return index, nil
 	}
