@@ -1,6 +1,6 @@
-// Package client talks to the HTTP API of an agent on behalf of the command line. It knows addresses (TCP, TLS, unix
-// sockets), tokens, the query parameters that every request shares, and how an agent reports errors. It also has the
-// requests that several commands share, such as creating a session. It reads neither flags nor the environment.
+// Package client is the CLI's client for the agent's HTTP API. It handles addresses (TCP, TLS, Unix sockets), tokens, common query
+// parameters and error responses, and has the requests that several commands share, such as creating a session. It reads neither
+// flags nor the environment.
 package client
 
 import (
@@ -18,12 +18,12 @@ import (
 	"time"
 )
 
-// DefaultAddress is where an agent listens that was not told otherwise.
+// DefaultAddress is the agent's default HTTP address.
 const DefaultAddress = "127.0.0.1:8500"
 
-// Config says which agent to talk to, and how. The zero value means an agent at DefaultAddress.
+// Config configures a Client. The zero value connects to DefaultAddress.
 type Config struct {
-	// Address is host:port, or the same with http:// or https:// before it, or unix:// and the path of a socket.
+	// Address is host:port with an optional http:// or https:// scheme, or unix:// followed by a socket path.
 	Address string
 	// Token is sent with every request unless it is empty.
 	Token string
@@ -32,22 +32,21 @@ type Config struct {
 	// Namespace, Partition, Datacenter and Stale become the query parameters ns, partition, dc and stale of every request.
 	Namespace, Partition, Datacenter string
 	Stale                            bool
-	// TLS is used if Secure is set, also where Address begins with http://, or if that begins with https://. A socket is
-	// spoken to in plaintext.
+	// Secure selects HTTPS even if Address begins with http://. Unix sockets always use plaintext.
 	Secure bool
 	TLS    TLS
-	// Hint is handed on in Unreachable: what the user may do if nothing answers at Address.
+	// Hint is advice for the user if the agent is unreachable: see Unreachable.
 	Hint string
 }
 
-// A Client sends requests to one agent. It may be used by several goroutines.
+// A Client sends requests to one agent. It is safe for concurrent use.
 type Client struct {
 	config Config
 	base   url.URL
 	http   *http.Client
 }
 
-// New makes a client. It reads the certificates that the configuration names and connects to nothing.
+// New returns a Client. It loads the configured certificates but does not connect.
 func New(config Config) (*Client, error) {
 	c := &Client{config: config, http: &http.Client{}}
 	dialer := &net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}
@@ -60,7 +59,7 @@ func New(config Config) (*Client, error) {
 	}
 	switch {
 	case scheme == "http" && config.Secure:
-		scheme = "https" // who has asked for TLS never gets plaintext
+		scheme = "https" // never fall back to plaintext
 	case scheme == "unix":
 		socket := rest
 		transport.Proxy = nil
@@ -80,11 +79,11 @@ func New(config Config) (*Client, error) {
 		c.base.Path = "/" + prefix
 	}
 	var err error
-	transport.TLSClientConfig, err = config.TLS.settings()
+	transport.TLSClientConfig, err = config.TLS.clientConfig()
 	return c, err
 }
 
-// A Request is one call of the API. Query may be nil. Body is sent as it is.
+// A Request is an HTTP API request. Query and Body may be nil.
 type Request struct {
 	Method, Path string
 	Query        url.Values
@@ -92,8 +91,8 @@ type Request struct {
 	LastEventID  string // resumes an event stream
 }
 
-// Do sends a request and returns the answer, whose body the caller closes. An answer other than 200 becomes a
-// *Status; an agent that cannot be reached becomes an *Unreachable.
+// Do sends a request and returns the response, whose body the caller closes. It returns a *Status error for any status but 200, and
+// an *Unreachable error if it cannot connect.
 func (c *Client) Do(ctx context.Context, r Request) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, r.Method, c.url(r), r.Body)
 	if err != nil {
@@ -110,7 +109,7 @@ func (c *Client) Do(ctx context.Context, r Request) (*http.Response, error) {
 	}
 	res, err := c.http.Do(req)
 	if err != nil {
-		return nil, c.explain(err)
+		return nil, c.addHint(err)
 	}
 	if res.StatusCode == http.StatusOK {
 		return res, nil
@@ -120,8 +119,8 @@ func (c *Client) Do(ctx context.Context, r Request) (*http.Response, error) {
 	return nil, &Status{Code: res.StatusCode, Text: strings.TrimSpace(string(text)), header: res.Header}
 }
 
-// explain adds to a failure what can be done about it.
-func (c *Client) explain(err error) error {
+// addHint wraps a connection error in an *Unreachable with advice for the user.
+func (c *Client) addHint(err error) error {
 	var op *net.OpError
 	if errors.As(err, &op) && op.Op == "dial" {
 		return &Unreachable{Err: err, Hint: c.config.Hint}
@@ -132,7 +131,7 @@ func (c *Client) explain(err error) error {
 	return err
 }
 
-// url is a request's address. A path that an HTTP server would tidy up keeps its odd segments percent-encoded.
+// url builds a request's URL. Segments that an HTTP server's path cleaning would change are percent-encoded.
 func (c *Client) url(r Request) string {
 	u := c.base
 	u.Path = c.base.Path + r.Path
@@ -157,8 +156,8 @@ func (c *Client) url(r Request) string {
 	return u.String()
 }
 
-// escapePath is the encoded form of a path with empty or dotted segments, whose slashes and dots must not be read as
-// structure, and empty for all other paths.
+// escapePath encodes the slashes and dots of a KV path with empty or dot segments, so that the server does not clean them. It
+// returns "" for clean paths.
 func escapePath(p string) string {
 	if clean := path.Clean(p); clean == p || clean+"/" == p {
 		return ""
@@ -170,7 +169,7 @@ func escapePath(p string) string {
 	return (&url.URL{Path: head}).EscapedPath() + strings.ReplaceAll(url.PathEscape(key), ".", "%2E")
 }
 
-// Get reads the JSON answer to a path into out.
+// Get sends a GET request and decodes the JSON response into out.
 func (c *Client) Get(ctx context.Context, path string, query url.Values, out any) error {
 	return c.Call(ctx, Request{Method: http.MethodGet, Path: path, Query: query}, out)
 }
@@ -188,7 +187,7 @@ func (c *Client) Put(ctx context.Context, path string, query url.Values, in any)
 	return c.Call(ctx, r, nil)
 }
 
-// Call sends a request and reads the JSON answer into out. A nil out discards the answer.
+// Call sends a request and decodes the JSON response into out. A nil out discards the response.
 func (c *Client) Call(ctx context.Context, r Request, out any) error {
 	res, err := c.Do(ctx, r)
 	if err != nil {
@@ -205,32 +204,32 @@ func (c *Client) Call(ctx context.Context, r Request, out any) error {
 	return nil
 }
 
-// A Status is an answer other than 200.
+// A Status is a response with a status other than 200.
 type Status struct {
 	Code int
-	Text string // the body, without blanks around it
+	Text string // the body, with surrounding space trimmed
 
 	header http.Header
 }
 
-// Error gives the status and the agent's own text, in the words of Consul's clients.
+// Error formats the status and body as Consul's clients do.
 func (s *Status) Error() string {
 	return fmt.Sprintf("Unexpected response code: %d (%s)", s.Code, s.Text)
 }
 
-// NotFound tells whether the agent answered that it has no such thing.
+// NotFound reports whether err is a 404 response.
 func NotFound(err error) bool {
 	var s *Status
 	return errors.As(err, &s) && s.Code == http.StatusNotFound
 }
 
-// Passing tells whether an agent answered that it cannot say now: while there is no leader, say, or a datacenter is away.
+// Passing reports whether err is a 5xx response, which may be temporary, such as a missing leader or an unreachable datacenter.
 func Passing(err error) bool {
 	var s *Status
 	return errors.As(err, &s) && s.Code >= http.StatusInternalServerError
 }
 
-// Unreachable means that no agent answered. Error is the text of Err alone; Hint says what to do.
+// Unreachable means that the connection to the agent failed. Its message omits Hint, which is advice for the user.
 type Unreachable struct {
 	Err  error
 	Hint string
@@ -238,5 +237,5 @@ type Unreachable struct {
 
 func (u *Unreachable) Error() string { return u.Err.Error() }
 
-// Unwrap gives the failure of the connection.
+// Unwrap returns the connection error.
 func (u *Unreachable) Unwrap() error { return u.Err }

@@ -24,9 +24,9 @@ func get(t *testing.T, config Config, path string, q url.Values) (string, error)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var answer string
-	err = c.Get(t.Context(), path, q, &answer)
-	return answer, err
+	var body string
+	err = c.Get(t.Context(), path, q, &body)
+	return body, err
 }
 
 func TestAddresses(t *testing.T) {
@@ -69,16 +69,16 @@ func TestTLS(t *testing.T) {
 	server := httptest.NewTLSServer(http.HandlerFunc(echo))
 	defer server.Close()
 	addr := strings.TrimPrefix(server.URL, "https://")
-	above, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
-	dir := filepath.Join(above, "authorities")
-	if err := errors.Join(os.Mkdir(dir, 0o700), os.Symlink(above, link)); err != nil {
+	parent, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
+	dir := filepath.Join(parent, "authorities")
+	if err := errors.Join(os.Mkdir(dir, 0o700), os.Symlink(parent, link)); err != nil {
 		t.Fatal(err)
 	}
 	ca := filepath.Join(dir, "ca.pem")
 	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	mounted := t.TempDir() // as by Kubernetes: files are behind a link to a directory beside them
+	mounted := t.TempDir() // like a Kubernetes volume, whose files link through ..data
 	if err := errors.Join(os.Symlink(dir, filepath.Join(mounted, "..data")), os.Symlink("..data/ca.pem", filepath.Join(mounted, "ca.pem"))); err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +89,7 @@ func TestTLS(t *testing.T) {
 		"by a mount":        {Config{Address: server.URL, TLS: TLS{CAPath: mounted}}, true},
 		"by file":           {Config{Address: server.URL, TLS: TLS{CAFile: ca}}, true},
 		"by directory":      {Config{Address: server.URL, TLS: TLS{CAPath: dir}}, true},
-		"by what is below":  {Config{Address: server.URL, TLS: TLS{CAPath: above}}, true},
+		"by what is below":  {Config{Address: server.URL, TLS: TLS{CAPath: parent}}, true},
 		"by a link":         {Config{Address: server.URL, TLS: TLS{CAPath: link}}, true},
 		"by setting":        {Config{Address: addr, Secure: true, TLS: TLS{CAFile: ca}}, true},
 		"in spite of http":  {Config{Address: "http://" + addr, Secure: true, TLS: TLS{CAFile: ca}}, true},
@@ -132,8 +132,8 @@ func TestErrors(t *testing.T) {
 		t.Errorf("odd: %v", err)
 	}
 	_, err = get(t, Config{Address: "127.0.0.1:1", Hint: "start it"}, "/v1/x", nil)
-	var away *Unreachable
-	if !errors.As(err, &away) || away.Hint != "start it" || !strings.Contains(err.Error(), "connection refused") {
+	var unreachable *Unreachable
+	if !errors.As(err, &unreachable) || unreachable.Hint != "start it" || !strings.Contains(err.Error(), "connection refused") {
 		t.Errorf("away: %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

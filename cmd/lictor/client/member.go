@@ -15,7 +15,7 @@ type Member struct {
 	Status int
 }
 
-// The lists the status names in numeric order.
+// memberStates lists the status names in numeric order.
 const memberStates = "none alive leaving left failed"
 
 // State returns the name of the gossip status.

@@ -10,22 +10,22 @@ import (
 	"strconv"
 )
 
-// A Doer sends requests as a Client does, which is one.
+// A Doer sends API requests. Client implements it.
 type Doer interface {
-	// Do returns the answer, whose body the caller closes. An answer other than 200 is a *Status.
+	// Do returns the response, whose body the caller closes. Any status but 200 is a *Status error.
 	Do(context.Context, Request) (*http.Response, error)
 }
 
-// An Answer is what an agent has told of something that can be watched.
+// An Answer is the result of a blocking query.
 type Answer struct {
 	Body    []byte // JSON, nil if Missing
-	Missing bool   // the agent has no such thing
-	Hash    string // of the content, where the agent gives that instead of an index
-	Index   uint64 // what a question names that is to be answered once this has changed; 0 if the agent gave none
+	Missing bool   // the response was a 404
+	Hash    string // content hash, from endpoints that block on a hash instead of an index
+	Index   uint64 // X-Consul-Index; 0 if the response has none
 }
 
-// Read asks for something that can be watched. With an index it blocks until the index has changed, or until the agent
-// grows tired of waiting and answers with the same index. That a thing is missing is no error.
+// Read runs a blocking query. With a non-zero index it blocks until the index changes or the agent's wait time ends. A 404 is not
+// an error.
 func Read(ctx context.Context, d Doer, r Request, index uint64) (Answer, error) {
 	q := url.Values{}
 	for k, v := range r.Query {
@@ -51,8 +51,8 @@ func Read(ctx context.Context, d Doer, r Request, index uint64) (Answer, error) 
 	return Answer{Body: body, Index: indexOf(res.Header), Hash: res.Header.Get("X-Consul-ContentHash")}, nil
 }
 
-// Newer is the index to block on after an answer, when the last question named old. An index that goes backwards means
-// that the state was replaced, by a snapshot say: the next question must not block.
+// Newer returns the index for the query that follows one with index old. It is 0 if the index went backwards, as after a snapshot
+// restore, so that the next query does not block.
 func (a Answer) Newer(old uint64) uint64 {
 	if a.Index < old {
 		return 0

@@ -10,7 +10,7 @@ import (
 	"lictor/internal/tlsconfig"
 )
 
-// TLS says whom to trust and who to be. Names are of PEM files, CAPath of a directory with such files, or with directories of them.
+// TLS configures HTTPS. The files are in PEM, and CAPath is a directory that is searched recursively.
 type TLS struct {
 	CAFile, CAPath    string
 	CertFile, KeyFile string
@@ -18,16 +18,16 @@ type TLS struct {
 	SkipVerify        bool
 }
 
-func (t TLS) settings() (*tls.Config, error) {
-	settings := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: t.ServerName, InsecureSkipVerify: t.SkipVerify}
+func (t TLS) clientConfig() (*tls.Config, error) {
+	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: t.ServerName, InsecureSkipVerify: t.SkipVerify}
 	if host, _, err := net.SplitHostPort(t.ServerName); err == nil {
-		settings.ServerName = host
+		config.ServerName = host
 	}
 	roots, err := t.roots()
 	if err != nil {
 		return nil, err
 	}
-	settings.RootCAs = roots
+	config.RootCAs = roots
 	if (t.CertFile == "") != (t.KeyFile == "") {
 		return nil, fmt.Errorf("both client cert and client key must be provided")
 	}
@@ -36,12 +36,12 @@ func (t TLS) settings() (*tls.Config, error) {
 		if err != nil {
 			return nil, fmt.Errorf("load client certificate: %w", err)
 		}
-		settings.Certificates = []tls.Certificate{pair}
+		config.Certificates = []tls.Certificate{pair}
 	}
-	return settings, nil
+	return config, nil
 }
 
-// roots are the authorities to trust; nil means those of the system.
+// roots loads the trusted CA certificates. Nil selects the system's.
 func (t TLS) roots() (*x509.CertPool, error) {
 	files := []string{t.CAFile}
 	if t.CAFile == "" {
