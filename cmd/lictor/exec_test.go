@@ -12,9 +12,9 @@ import (
 const oneServer = `node_name = "s1" server = true bootstrap = true `
 
 func TestExec(t *testing.T) {
-	s := newRealAgent(t, oneServer+`disable_remote_exec = false service { name = "web" tags = ["blue"] }`).leads()
-	c := newRealAgent(t, fmt.Sprintf(`node_name = "c1" disable_remote_exec = false retry_join = [%q]`, s.gate))
-	newRealAgent(t, fmt.Sprintf(`node_name = "unwilling" retry_join = [%q]`, s.gate))
+	s := newRealAgent(t, oneServer+`disable_remote_exec = false service { name = "web" tags = ["blue"] }`).waitForLeader()
+	c := newRealAgent(t, fmt.Sprintf(`node_name = "c1" disable_remote_exec = false retry_join = [%q]`, s.lan))
+	newRealAgent(t, fmt.Sprintf(`node_name = "unwilling" retry_join = [%q]`, s.lan))
 	eventually(t, "all are members", func() bool {
 		_, out, _ := s.lictor("catalog", "nodes")
 		return strings.Contains(out, "\nc1 ") && strings.Contains(out, "unwilling")

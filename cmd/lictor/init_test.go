@@ -15,18 +15,18 @@ import (
 	"lictor/internal/tlsconfig"
 )
 
-// What init writes is a configuration that can be loaded, with certificates that fit, and secrets for their owner alone.
+// init writes a loadable, secure configuration with matching certificates. Only the owner can read its secrets.
 func TestInit(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "c")
 	run := func(args ...string) (int, string) { return runInit(append(args, "-dir="+dir)...) }
 	if code, text := run("-servers=3", "-clients=1", "-address=10.0.0.1", "-address=10.0.0.2", "-address=10.0.0.3", "-config-dir="+dir+"/server-2"); code != 0 {
 		t.Fatal(text)
 	}
-	before := snapshotOf(t, dir)
+	before := dirContents(t, dir)
 	if code, text := run(); code != 1 || !strings.Contains(text, "already exists") {
 		t.Errorf("again: %d %s", code, text)
 	}
-	if snapshotOf(t, dir) != before {
+	if dirContents(t, dir) != before {
 		t.Error("files were written over")
 	}
 	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
@@ -52,7 +52,7 @@ func TestInit(t *testing.T) {
 		if c.Server.Server != (name == "server-2") || len(c.Network.Endpoints.HTTP) != 0 || len(c.Network.Endpoints.HTTPS) != 1 || !c.TLS.InternalRPC.VerifyIncoming ||
 			!c.TLS.InternalRPC.VerifyOutgoing || !c.TLS.InternalRPC.VerifyName || !c.TLS.HTTPS.VerifyIncoming || c.ACL.DefaultPolicy != "deny" || !c.ACL.Enabled ||
 			!c.Gossip.VerifyIncoming || !c.Gossip.VerifyOutgoing || c.Gossip.EncryptKey == "" || len(c.Join.RetryJoin) != 3 {
-			t.Errorf("%s is not closed", name)
+			t.Errorf("%s is not secure", name)
 		}
 		if name == "server-2" {
 			s := tlsconfig.Settings{CAFile: c.TLS.HTTPS.CAFile, CertFile: c.TLS.HTTPS.CertFile, KeyFile: c.TLS.HTTPS.KeyFile}
@@ -63,7 +63,7 @@ func TestInit(t *testing.T) {
 	}
 }
 
-// runInit runs init, and returns its exit code and what it prints.
+// runInit runs init and returns its exit code and output.
 func runInit(args ...string) (int, string) {
 	var out bytes.Buffer
 	c := &cli.Console{In: strings.NewReader(""), Out: &out, Err: &out, Getenv: func(string) string { return "" }}
@@ -71,7 +71,7 @@ func runInit(args ...string) (int, string) {
 	return code, out.String()
 }
 
-// A further datacenter has the authority and the key of gossip of the first, joins it and owns no tokens.
+// A secondary datacenter shares the primary's CA and gossip key, joins it over the WAN and replicates its tokens.
 func TestInitBeside(t *testing.T) {
 	dir := t.TempDir()
 	one, two, guessed := filepath.Join(dir, "one"), filepath.Join(dir, "two"), filepath.Join(dir, "guessed")
@@ -105,18 +105,18 @@ func TestInitBeside(t *testing.T) {
 		t.Errorf("got %+v %+v", server.Federate, client.Federate)
 	}
 	if _, err := os.Stat(filepath.Join(two, "ca")); err == nil {
-		t.Error("the authority's key was copied")
+		t.Error("the CA key was copied")
 	}
 	if err := os.Remove(filepath.Join(one, "ca", "ca-key.pem")); err != nil {
 		t.Fatal(err)
 	}
 	if code, text := runInit("-dir="+filepath.Join(dir, "three"), "-beside="+one, "-dc=dc3"); code != 1 || !strings.Contains(text, "ca-key.pem") {
-		t.Errorf("without the authority's key: %d %s", code, text)
+		t.Errorf("without the CA key: %d %s", code, text)
 	}
 }
 
-// snapshotOf is all files of a directory with what is in them.
-func snapshotOf(t *testing.T, dir string) string {
+// dirContents returns the paths and contents of all files under dir.
+func dirContents(t *testing.T, dir string) string {
 	t.Helper()
 	var all strings.Builder
 	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {

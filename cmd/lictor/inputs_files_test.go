@@ -21,16 +21,16 @@ func TestFilesWithUTF8ByteOrderMark(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	a.finds(0, "kv put -token-file token color blue")
-	a.finds(0, "services register -token-file token service.json", "Registered service: web")
-	a.finds(0, "acl policy create -token-file token -name reader -rules @policy.hcl")
-	a.finds(0, "acl token create -token-file token -policy-name reader -secret "+reader)
-	a.finds(0, "kv get -token "+reader+" color", "blue")
+	a.expectOutput(0, "kv put -token-file token color blue")
+	a.expectOutput(0, "services register -token-file token service.json", "Registered service: web")
+	a.expectOutput(0, "acl policy create -token-file token -name reader -rules @policy.hcl")
+	a.expectOutput(0, "acl token create -token-file token -policy-name reader -secret "+reader)
+	a.expectOutput(0, "kv get -token "+reader+" color", "blue")
 }
 
 func TestWatchPassingOnlyTakesASeparateValue(t *testing.T) {
-	a := newRealAgent(t, oneServer+`service { name = "web" check { ttl = "1h" } }`).leads()
-	a.finds(0, "watch -type service -service web -passingonly false", `"critical"`)
+	a := newRealAgent(t, oneServer+`service { name = "web" check { ttl = "1h" } }`).waitForLeader()
+	a.expectOutput(0, "watch -type service -service web -passingonly false", `"critical"`)
 	if code, out, _ := a.lictor(strings.Fields("watch -type service -service web -passingonly true")...); code != 0 || strings.TrimSpace(out) != "[]" {
 		t.Errorf("exit code %d, output %q; want no instances", code, out)
 	}

@@ -12,24 +12,24 @@ import (
 )
 
 func TestDoubledSlashes(t *testing.T) {
-	a := newRealAgent(t, oneServer).leads()
+	a := newRealAgent(t, oneServer).waitForLeader()
 	step := func(line, want string) {
 		t.Helper()
-		a.finds(0, line)
+		a.expectOutput(0, line)
 		if _, out, _ := a.lictor("kv", "get", "-recurse"); strings.Join(strings.Fields(out), " ") != want {
 			t.Fatalf("after %s: got %q, want %q", line, out, want)
 		}
 	}
 	step("kv put a//b blue", "a/b:blue")
-	a.finds(0, "kv get a//b", "blue")
-	a.finds(0, "watch -type key -key /a//b", `"a/b"`)
-	a.finds(0, "watch -type keyprefix -prefix /", `"a/b"`)
+	a.expectOutput(0, "kv get a//b", "blue")
+	a.expectOutput(0, "watch -type key -key /a//b", `"a/b"`)
+	a.expectOutput(0, "watch -type keyprefix -prefix /", `"a/b"`)
 	step("kv delete -recurse a//", "a/b:blue")
 	step("kv delete a//b", "")
 	step(`kv import -prefix=a [{"key":"/b","value":"MQ=="}]`, "a/b:1")
 	step(`kv import [{"key":"a//b","value":"Mg=="},{"key":"a/b","value":"MQ=="}]`, "a//b:2 a/b:1")
 	step("kv put a//b red", "a//b:red a/b:1")
-	a.finds(0, "kv get a//b", "red")
+	a.expectOutput(0, "kv get a//b", "red")
 	step("kv delete a//b", "a/b:1")
 }
 
@@ -47,7 +47,7 @@ func saveUTF16(t *testing.T, name, text string) string {
 }
 
 func TestWindowsFiles(t *testing.T) {
-	a := newRealAgent(t, oneServer).leads()
+	a := newRealAgent(t, oneServer).waitForLeader()
 	t.Chdir(t.TempDir())
 	for _, row := range []struct{ command, file, text, want string }{
 		{"services register ", "s.json", `{"service": {"name": "web", "id": "web-1"}}`, "Registered service: web"},
@@ -57,10 +57,10 @@ func TestWindowsFiles(t *testing.T) {
 		{"members -token-file=", "token", "secret", "alive"},
 	} {
 		saveUTF16(t, row.file, row.text+"\n")
-		a.finds(0, row.command+row.file, row.want)
+		a.expectOutput(0, row.command+row.file, row.want)
 	}
 	raw := saveUTF16(t, "value", "a\n")
-	a.finds(0, "kv put -partition= k @value")
+	a.expectOutput(0, "kv put -partition= k @value")
 	if _, out, _ := a.lictor("kv", "get", "k"); out != raw+"\n" {
 		t.Errorf("value %q was stored as %q", raw, out)
 	}

@@ -6,7 +6,7 @@ import (
 )
 
 func TestKVHistoryCommands(t *testing.T) {
-	a := newRealAgent(t, `server = true bootstrap = true`).leads()
+	a := newRealAgent(t, `server = true bootstrap = true`).waitForLeader()
 	for _, step := range []struct {
 		args string
 		code int
@@ -36,9 +36,9 @@ func TestKVHistoryCommands(t *testing.T) {
 		{"history-config disable app/", 0, "Success"},
 		{"history-config disable app/", 1, "no KV history setting"},
 	} {
-		code, out, errors := a.lictor(strings.Fields("kv " + step.args)...)
-		if code != step.code || !strings.Contains(out+errors, step.want) {
-			t.Fatalf("kv %s: exit code %d, want %d and %q:\n%s%s", step.args, code, step.code, step.want, out, errors)
+		code, out, stderr := a.lictor(strings.Fields("kv " + step.args)...)
+		if code != step.code || !strings.Contains(out+stderr, step.want) {
+			t.Fatalf("kv %s: exit code %d, want %d and %q:\n%s%s", step.args, code, step.code, step.want, out, stderr)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func freePorts(t *testing.T, n int) []any {
 	return free
 }
 
-// startAgent runs a whole agent until the test ends, and returns its address and Consul's client of it.
+// startAgent runs an agent until the test ends, and returns its address and a Consul API client for it.
 func startAgent(t *testing.T) (string, *api.Client) {
 	t.Helper()
 	hcl := fmt.Sprintf("ports { http = %d dns = -1 serf_lan = %d serf_wan = %d server = %d grpc_tls = -1 }\n", freePorts(t, 4)...) +
@@ -69,27 +69,27 @@ func startAgent(t *testing.T) (string, *api.Client) {
 	return settings.Address, cl
 }
 
-func eventually(t *testing.T, what string, holds func() bool) {
+func eventually(t *testing.T, description string, condition func() bool) {
 	t.Helper()
-	for end := time.Now().Add(20 * time.Second); !holds(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("never: %s", what)
+	for deadline := time.Now().Add(20 * time.Second); !condition(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("timed out waiting until %s", description)
 		}
 	}
 }
 
-// job is a command line that runs beside the test.
+// A job is a command that runs in the background.
 type job struct {
 	stdin   *io.PipeWriter
-	stdout  *cue
+	stdout  *signalWriter
 	stderr  bytes.Buffer
 	signals chan os.Signal
 	code    chan int
 }
 
-func begin(addr string, args ...string) *job {
+func startJob(addr string, args ...string) *job {
 	in, w := io.Pipe()
-	j := &job{stdin: w, stdout: &cue{seen: make(chan struct{})}, signals: make(chan os.Signal, 4), code: make(chan int, 1)}
+	j := &job{stdin: w, stdout: &signalWriter{seen: make(chan struct{})}, signals: make(chan os.Signal, 4), code: make(chan int, 1)}
 	env := map[string]string{"CONSUL_HTTP_ADDR": addr}
 	c := &cli.Console{In: in, Out: j.stdout, Err: &j.stderr, Getenv: func(name string) string { return env[name] }, Signals: j.signals}
 	go func() {
@@ -100,23 +100,23 @@ func begin(addr string, args ...string) *job {
 	return j
 }
 
-// ended is the exit code and what was printed, once the command has ended.
-func (j *job) ended() string {
+// wait waits for the command to exit and returns its exit code and output.
+func (j *job) wait() string {
 	code := <-j.code
 	return fmt.Sprintf("%d %s%s", code, j.stdout.text.String(), j.stderr.String())
 }
 
-// holder is a command that says when it holds a lock, and holds it until its input ends.
-func holder(addr string, flags ...string) *job {
-	return begin(addr, append(append([]string{"lock", "-pass-stdin"}, flags...), "lk", "echo held; cat")...)
+// startHolder starts a command that prints "held" once it has the lock, and holds it until its input is closed.
+func startHolder(addr string, flags ...string) *job {
+	return startJob(addr, append(append([]string{"lock", "-pass-stdin"}, flags...), "lk", "echo held; cat")...)
 }
 
-func quick(addr string, flags ...string) string {
-	return begin(addr, append(append([]string{"lock"}, flags...), "lk", "echo quick")...).ended()
+func lockBriefly(addr string, flags ...string) string {
+	return startJob(addr, append(append([]string{"lock"}, flags...), "lk", "echo quick")...).wait()
 }
 
-// Our locks and those of Consul's Go client exclude each other.
-func TestLockBesideTheGoClient(t *testing.T) {
+// Lictor's locks and those of Consul's Go client exclude each other.
+func TestLockExcludesGoClient(t *testing.T) {
 	addr, cl := startAgent(t)
 	theirs := func() *api.Lock {
 		l, err := cl.LockOpts(&api.LockOptions{Key: "lk/.lock", LockTryOnce: true, LockWaitTime: 100 * time.Millisecond})
@@ -125,23 +125,23 @@ func TestLockBesideTheGoClient(t *testing.T) {
 		}
 		return l
 	}
-	ours := holder(addr)
+	ours := startHolder(addr)
 	<-ours.stdout.seen
 	if got, err := theirs().Lock(nil); got != nil || err != nil {
 		t.Fatalf("they got our lock: %v", err)
 	}
 	ours.stdin.Close()
-	if got := ours.ended(); got != "0 held\n" {
+	if got := ours.wait(); got != "0 held\n" {
 		t.Errorf("ours: %s", got)
 	}
 	l := theirs()
 	if got, err := l.Lock(nil); got == nil || err != nil {
 		t.Fatalf("they did not get the lock: %v", err)
 	}
-	if got := quick(addr, "-try=300ms"); !strings.HasPrefix(got, "1 Shutdown triggered or timeout during lock acquisition\nThe lock was not available within 300ms: ") {
+	if got := lockBriefly(addr, "-try=300ms"); !strings.HasPrefix(got, "1 Shutdown triggered or timeout during lock acquisition\nThe lock was not available within 300ms: ") {
 		t.Errorf("we got their lock: %s", got)
 	}
-	waiting := begin(addr, "lock", "lk", "echo waited")
+	waiting := startJob(addr, "lock", "lk", "echo waited")
 	eventually(t, "a second session waits", func() bool {
 		all, _, err := cl.Session().List(nil)
 		return err == nil && len(all) == 2
@@ -149,14 +149,14 @@ func TestLockBesideTheGoClient(t *testing.T) {
 	if err := l.Unlock(); err != nil {
 		t.Fatal(err)
 	}
-	if got := waiting.ended(); got != "0 waited\n" {
+	if got := waiting.wait(); got != "0 waited\n" {
 		t.Errorf("after their unlock: %s", got)
 	}
-	nothingLeft(t, cl)
+	expectNoKeysOrSessions(t, cl)
 }
 
-// Who gives up without a session is not told that others hold the lock.
-func TestLockTellsWhatWasInTheWay(t *testing.T) {
+// A timeout before the session exists is not reported as contention for the lock.
+func TestLockTimeoutNamesItsCause(t *testing.T) {
 	for leader, want := range map[string]string{
 		`""`:               "The cluster has no leader",
 		`"10.0.0.1:8300"`:  "Could not create a session within 50ms",
@@ -164,20 +164,20 @@ func TestLockTellsWhatWasInTheWay(t *testing.T) {
 	} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != "/v1/status/leader" {
-				_, _ = io.Copy(io.Discard, r.Body) // else the end of the request is not noticed
+				_, _ = io.Copy(io.Discard, r.Body) // otherwise the server does not notice the disconnect
 				<-r.Context().Done()
 				return
 			}
 			io.WriteString(w, leader)
 		}))
-		if got := quick(s.Listener.Addr().String(), "-try=50ms"); !strings.HasPrefix(got, "1 Shutdown triggered or timeout during lock acquisition\n"+want) {
+		if got := lockBriefly(s.Listener.Addr().String(), "-try=50ms"); !strings.HasPrefix(got, "1 Shutdown triggered or timeout during lock acquisition\n"+want) {
 			t.Errorf("leader %s: %s", leader, got)
 		}
 		s.Close()
 	}
 }
 
-func TestSemaphoreBesideTheGoClient(t *testing.T) {
+func TestSemaphoreIsSharedWithGoClient(t *testing.T) {
 	addr, cl := startAgent(t)
 	theirs := func(limit int) *api.Semaphore {
 		s, err := cl.SemaphoreOpts(&api.SemaphoreOptions{Prefix: "lk", Limit: limit, SemaphoreTryOnce: true, SemaphoreWaitTime: 100 * time.Millisecond})
@@ -186,7 +186,7 @@ func TestSemaphoreBesideTheGoClient(t *testing.T) {
 		}
 		return s
 	}
-	ours := holder(addr, "-n=2")
+	ours := startHolder(addr, "-n=2")
 	<-ours.stdout.seen
 	second := theirs(2)
 	if got, err := second.Acquire(nil); got == nil || err != nil {
@@ -198,27 +198,27 @@ func TestSemaphoreBesideTheGoClient(t *testing.T) {
 	if _, err := theirs(3).Acquire(nil); err == nil || !strings.Contains(err.Error(), "limit conflict") {
 		t.Fatalf("another limit: %v", err)
 	}
-	if got := quick(addr, "-n=2", "-try=100ms"); !strings.HasPrefix(got, "1 Shutdown triggered or timeout during lock acquisition\n") {
+	if got := lockBriefly(addr, "-n=2", "-try=100ms"); !strings.HasPrefix(got, "1 Shutdown triggered or timeout during lock acquisition\n") {
 		t.Errorf("there was room for a third one of ours: %s", got)
 	}
 	ours.stdin.Close()
-	if got := ours.ended(); got != "0 held\n" {
+	if got := ours.wait(); got != "0 held\n" {
 		t.Errorf("ours: %s", got)
 	}
-	if got := quick(addr, "-n=2"); got != "0 quick\n" {
+	if got := lockBriefly(addr, "-n=2"); got != "0 quick\n" {
 		t.Errorf("after the release: %s", got)
 	}
 	if err := second.Release(); err != nil {
 		t.Fatal(err)
 	}
-	if got := quick(addr, "-n=2"); got != "0 quick\n" {
+	if got := lockBriefly(addr, "-n=2"); got != "0 quick\n" {
 		t.Errorf("after their release: %s", got)
 	}
-	nothingLeft(t, cl)
+	expectNoKeysOrSessions(t, cl)
 }
 
-// Ours and those of Consul's Go client contend for a mutex and for a semaphore: there are never more holders than may be, and
-// each contender gets its turns.
+// The lock command and Consul's Go client contend for a mutex and a semaphore. The limit on holders is never exceeded, and every
+// contender gets the lock.
 func TestContentionWithTheGoClient(t *testing.T) {
 	addr, cl := startAgent(t)
 	for limit := 1; limit <= 2; limit++ {
@@ -228,21 +228,21 @@ func TestContentionWithTheGoClient(t *testing.T) {
 				if n := holding.Add(1); n > int32(limit) {
 					t.Errorf("%d holders of %d", n, limit)
 				}
-				time.Sleep(2 * time.Millisecond) // for others to come in if they can
+				time.Sleep(2 * time.Millisecond) // give others a chance to overlap
 				holding.Add(-1)
 			}
 			ours := func() error {
-				j := holder(addr, fmt.Sprint("-n=", limit))
+				j := startHolder(addr, fmt.Sprint("-n=", limit))
 				<-j.stdout.seen
 				work()
 				j.stdin.Close()
-				if got := j.ended(); got != "0 held\n" {
+				if got := j.wait(); got != "0 held\n" {
 					return errors.New(got)
 				}
 				return nil
 			}
 			theirs := func() error {
-				take, release := theirLock(t, cl, limit)
+				take, release := apiLock(t, cl, limit)
 				if lost, err := take(nil); err != nil || lost == nil {
 					return fmt.Errorf("not taken: %w", err)
 				}
@@ -263,13 +263,13 @@ func TestContentionWithTheGoClient(t *testing.T) {
 			}
 			all.Wait()
 			removeLock(t, cl)
-			nothingLeft(t, cl)
+			expectNoKeysOrSessions(t, cl)
 		})
 	}
 }
 
-// theirLock is a mutex or a semaphore of Consul's client, which is taken once.
-func theirLock(t *testing.T, cl *api.Client, limit int) (take func(<-chan struct{}) (<-chan struct{}, error), release func() error) {
+// apiLock returns the operations of a single-use mutex or semaphore of Consul's Go client.
+func apiLock(t *testing.T, cl *api.Client, limit int) (take func(<-chan struct{}) (<-chan struct{}, error), release func() error) {
 	if limit > 1 {
 		s, err := cl.SemaphorePrefix("lk", limit)
 		if err != nil {
@@ -284,7 +284,7 @@ func theirLock(t *testing.T, cl *api.Client, limit int) (take func(<-chan struct
 	return l.Lock, l.Unlock
 }
 
-// removeLock removes what Consul's client leaves of a lock that nobody holds.
+// removeLock deletes the key that Consul's Go client leaves behind after a release.
 func removeLock(t *testing.T, cl *api.Client) {
 	t.Helper()
 	if _, err := cl.KV().Delete("lk/.lock", nil); err != nil {
@@ -292,7 +292,7 @@ func removeLock(t *testing.T, cl *api.Client) {
 	}
 }
 
-func nothingLeft(t *testing.T, cl *api.Client) {
+func expectNoKeysOrSessions(t *testing.T, cl *api.Client) {
 	t.Helper()
 	eventually(t, "neither keys nor sessions are left", func() bool {
 		keys, _, err := cl.KV().Keys("", "", nil)
@@ -303,7 +303,7 @@ func nothingLeft(t *testing.T, cl *api.Client) {
 
 func TestCommandEndsWithItsLock(t *testing.T) {
 	addr, cl := startAgent(t)
-	j := begin(addr, "lock", "lk", "trap 'echo told; exit 0' TERM; echo held; while :; do :; done")
+	j := startJob(addr, "lock", "lk", "trap 'echo told; exit 0' TERM; echo held; while :; do :; done")
 	<-j.stdout.seen
 	all, _, err := cl.Session().List(nil)
 	if err != nil || len(all) != 1 {
@@ -312,7 +312,7 @@ func TestCommandEndsWithItsLock(t *testing.T) {
 	if _, err := cl.Session().Destroy(all[0].ID, nil); err != nil {
 		t.Fatal(err)
 	}
-	if got := j.ended(); got != "1 held\ntold\nThe lock was lost, so the command was terminated\n" {
+	if got := j.wait(); got != "1 held\ntold\nThe lock was lost, so the command was terminated\n" {
 		t.Error(got)
 	}
 }
@@ -323,30 +323,30 @@ func TestSignalsReachTheCommand(t *testing.T) {
 	}
 	addr, cl := startAgent(t)
 	hung := filepath.Join(t.TempDir(), "hung")
-	j := begin(addr, "lock", "-child-exit-code", "lk", "trap 'echo hang-up; : >"+hung+"' HUP; trap 'echo told; exit 7' TERM; echo held; while :; do :; done")
+	j := startJob(addr, "lock", "-child-exit-code", "lk", "trap 'echo hang-up; : >"+hung+"' HUP; trap 'echo told; exit 7' TERM; echo held; while :; do :; done")
 	<-j.stdout.seen
 	j.signals <- syscall.SIGHUP
-	eventually(t, "the hang-up is passed on", func() bool { _, err := os.Stat(hung); return err == nil }) // a shell may do the newest of two first
+	eventually(t, "the hang-up is passed on", func() bool { _, err := os.Stat(hung); return err == nil }) // a shell may handle two pending signals in either order
 	j.signals <- os.Interrupt
-	got := j.ended()
+	got := j.wait()
 	if !strings.Contains(got, "hang-up\n") || !strings.HasPrefix(got, "2 held\n") || !strings.HasSuffix(got, "told\nError running handler: exit status 7\n") {
 		t.Error(got)
 	}
-	nothingLeft(t, cl)
+	expectNoKeysOrSessions(t, cl)
 
-	ours := holder(addr)
+	ours := startHolder(addr)
 	<-ours.stdout.seen
-	waiting := begin(addr, "lock", "lk", "echo never")
+	waiting := startJob(addr, "lock", "lk", "echo never")
 	waiting.signals <- os.Interrupt
-	if got := waiting.ended(); got != "1 Shutdown triggered or timeout during lock acquisition\n" {
+	if got := waiting.wait(); got != "1 Shutdown triggered or timeout during lock acquisition\n" {
 		t.Error(got)
 	}
 	ours.stdin.Close()
-	ours.ended()
-	nothingLeft(t, cl)
+	ours.wait()
+	expectNoKeysOrSessions(t, cl)
 }
 
-// A handler runs for each change, with the change on its input, and once only. The first that fails ends the watch.
+// The handler runs once per change, with the result on its input. A handler failure ends the watch.
 func TestWatchRunsItsHandler(t *testing.T) {
 	addr, cl := startAgent(t)
 	put := func(value string) {
@@ -356,7 +356,7 @@ func TestWatchRunsItsHandler(t *testing.T) {
 	}
 	put("a")
 	dir := t.TempDir()
-	j := begin(addr, "watch", "-type=key", "-key=w", "cat >> "+dir+"/seen; echo index $CONSUL_INDEX >>"+dir+"/seen; ! grep -q Yw== "+dir+"/seen")
+	j := startJob(addr, "watch", "-type=key", "-key=w", "cat >> "+dir+"/seen; echo index $CONSUL_INDEX >>"+dir+"/seen; ! grep -q Yw== "+dir+"/seen")
 	seen := func() []string {
 		text, _ := os.ReadFile(dir + "/seen")
 		return strings.Split(strings.TrimSpace(string(text)), "\n")
@@ -366,7 +366,7 @@ func TestWatchRunsItsHandler(t *testing.T) {
 	eventually(t, "the second change", func() bool { return len(seen()) == 4 })
 	put("b")
 	put("c")
-	if got := j.ended(); got != "1 Error executing handler: exit status 1\n" {
+	if got := j.wait(); got != "1 Error executing handler: exit status 1\n" {
 		t.Error(got)
 	}
 	for i, value := range []string{"YQ==", "Yg==", "Yw=="} {
@@ -378,18 +378,18 @@ func TestWatchRunsItsHandler(t *testing.T) {
 	}
 }
 
-// A watch that begins while its datacenter is away, or has no leader, waits for it.
-func TestWatchBeginsInBadTimes(t *testing.T) {
-	asked := atomic.Int32{}
+// A watch that starts while its datacenter is unreachable or has no leader keeps retrying.
+func TestWatchStartsDuringOutage(t *testing.T) {
+	requests := atomic.Int32{}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if asked.Add(1) <= 2 {
+		if requests.Add(1) <= 2 {
 			http.Error(w, "No path to datacenter", http.StatusInternalServerError)
 			return
 		}
 		io.WriteString(w, "{}")
 	}))
 	t.Cleanup(server.Close)
-	j := begin(strings.TrimPrefix(server.URL, "http://"), "watch", "-type=services", "-datacenter=dc2", "echo running; cat >/dev/null; sleep 10")
+	j := startJob(strings.TrimPrefix(server.URL, "http://"), "watch", "-type=services", "-datacenter=dc2", "echo running; cat >/dev/null; sleep 10")
 	select {
 	case <-j.stdout.seen:
 		j.signals <- os.Interrupt
@@ -397,37 +397,37 @@ func TestWatchBeginsInBadTimes(t *testing.T) {
 		t.Fatalf("ended with %d: %s", code, j.stderr.String())
 	}
 	const waited = "Error querying Consul agent, trying again in 1s: Unexpected response code: 500 (No path to datacenter)\n"
-	if got := j.ended(); got != "0 running\n"+waited {
+	if got := j.wait(); got != "0 running\n"+waited {
 		t.Error(got)
 	}
-	asked.Store(0)
-	if got := begin(strings.TrimPrefix(server.URL, "http://"), "watch", "-type=services").ended(); got != "0 {}\n"+waited {
+	requests.Store(0)
+	if got := startJob(strings.TrimPrefix(server.URL, "http://"), "watch", "-type=services").wait(); got != "0 {}\n"+waited {
 		t.Errorf("without a handler: %s", got)
 	}
 }
 
 func TestWatchEndsItsHandler(t *testing.T) {
 	agent := newFakeAgent(t)
-	agent.learn(`GET /v1/catalog/services 200 {}`)
-	j := begin(agent.addr, "watch", "-type=services", "-shell=false", "sh", "-c", "trap 'echo told; exit 1' TERM; echo running; while :; do :; done")
+	agent.addResponse(`GET /v1/catalog/services 200 {}`)
+	j := startJob(agent.addr, "watch", "-type=services", "-shell=false", "sh", "-c", "trap 'echo told; exit 1' TERM; echo running; while :; do :; done")
 	<-j.stdout.seen
 	j.signals <- os.Interrupt
-	if got := j.ended(); got != "0 running\ntold\n" {
+	if got := j.wait(); got != "0 running\ntold\n" {
 		t.Error(got)
 	}
-	j = begin(agent.addr, "watch", "-type=services", "-shell=false", "./nothing")
-	if got := j.ended(); !strings.HasPrefix(got, "1 Error starting handler: fork/exec ./nothing") {
+	j = startJob(agent.addr, "watch", "-type=services", "-shell=false", "./nothing")
+	if got := j.wait(); !strings.HasPrefix(got, "1 Error starting handler: fork/exec ./nothing") {
 		t.Error(got)
 	}
 }
 
-// cue is a writer that closes seen on the first write.
-type cue struct {
+// signalWriter is a writer that closes seen on the first write.
+type signalWriter struct {
 	text bytes.Buffer
 	seen chan struct{}
 }
 
-func (c *cue) Write(p []byte) (int, error) {
+func (c *signalWriter) Write(p []byte) (int, error) {
 	first := c.text.Len() == 0
 	n, err := c.text.Write(p)
 	if first { // Signal after writing, so that the waiter sees the text.

@@ -45,7 +45,7 @@ func TestLoginWithAWS(t *testing.T) {
 	if _, out, stderr := a.lictor("acl", "token", "read", "-self", "-token="+string(secret)); !strings.Contains(out, "web-of-blue") {
 		t.Errorf("%s%s", out, stderr)
 	}
-	for says, more := range map[string][]string{
+	for want, more := range map[string][]string{
 		"not signed for this server": {"-aws-server-id-header-value=there"},
 		"-aws-include-entity":        {"-aws-include-entity=false"},
 		"add -aws-auto-bearer-token": {"-aws-auto-bearer-token=false"},
@@ -57,7 +57,7 @@ func TestLoginWithAWS(t *testing.T) {
 		"add -aws-access-key-id":              {"-aws-secret-access-key=y"},
 		"the STS endpoint must be a URL that": {"-aws-sts-endpoint=localhost"},
 	} {
-		if code, _, stderr := a.lictor(append(login, more...)...); code != 1 || !strings.Contains(stderr, says) {
+		if code, _, stderr := a.lictor(append(login, more...)...); code != 1 || !strings.Contains(stderr, want) {
 			t.Errorf("%v: %d %s", more, code, stderr)
 		}
 	}

@@ -18,13 +18,13 @@ import (
 
 const managementToken = "11111111-1111-4111-8111-111111111111"
 
-// told waits until the command has told where to log in.
-func (j *job) told(t *testing.T) string {
+// authURL waits for the command to print the login URL and returns it.
+func (j *job) authURL(t *testing.T) string {
 	t.Helper()
 	select {
 	case <-j.stdout.seen:
 	case code := <-j.code:
-		t.Fatalf("it has ended: %d %s", code, j.stderr.String())
+		t.Fatalf("the command exited: %d %s", code, j.stderr.String())
 	}
 	for _, line := range strings.Split(j.stdout.text.String(), "\n") {
 		if u, err := url.Parse(strings.TrimSpace(line)); err == nil && u.Host != "" {
@@ -35,7 +35,7 @@ func (j *job) told(t *testing.T) string {
 	return ""
 }
 
-func page(t *testing.T, address string) (int, string) {
+func getPage(t *testing.T, address string) (int, string) {
 	t.Helper()
 	r, err := http.Get(address)
 	if err != nil {
@@ -59,10 +59,10 @@ func TestLoginWithABrowser(t *testing.T) {
 	})
 	addr := a.HTTPAddrs()[0].String()
 	listen := fmt.Sprintf("localhost:%d", freePorts(t, 1)...)
-	home := "http://" + listen + "/oidc/callback"
+	callback := "http://" + listen + "/oidc/callback"
 	config := filepath.Join(t.TempDir(), "config.json")
 	if err := os.WriteFile(config, mustJSON(t, map[string]any{"OIDCDiscoveryURL": p.URL, "OIDCClientID": fakeoidc.ClientID, "OIDCClientSecret": fakeoidc.ClientSecret,
-		"AllowedRedirectURIs": []string{home}, "ClaimMappings": map[string]string{"sub": "user"}}), 0o600); err != nil {
+		"AllowedRedirectURIs": []string{callback}, "ClaimMappings": map[string]string{"sub": "user"}}), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for _, line := range [][]string{
@@ -75,20 +75,20 @@ func TestLoginWithABrowser(t *testing.T) {
 	}
 	sink := filepath.Join(t.TempDir(), "token")
 	login := func(more ...string) *job {
-		return begin(addr, append([]string{"login", "-type=oidc", "-method=people", "-token-sink-file=" + sink, "-oidc-callback-listen-addr=" + listen}, more...)...)
+		return startJob(addr, append([]string{"login", "-type=oidc", "-method=people", "-token-sink-file=" + sink, "-oidc-callback-listen-addr=" + listen}, more...)...)
 	}
 
 	j := login("-meta=from=here")
-	there := j.told(t)
-	for _, stranger := range []string{home + "?state=x&code=y", home, strings.TrimSuffix(home, "/oidc/callback") + "/"} {
-		if status, body := page(t, stranger); status != http.StatusBadRequest && status != http.StatusNotFound {
-			t.Errorf("%s: %d %s", stranger, status, body)
+	loginURL := j.authURL(t)
+	for _, unrelated := range []string{callback + "?state=x&code=y", callback, strings.TrimSuffix(callback, "/oidc/callback") + "/"} {
+		if status, body := getPage(t, unrelated); status != http.StatusBadRequest && status != http.StatusNotFound {
+			t.Errorf("%s: %d %s", unrelated, status, body)
 		}
 	}
-	if status, body := page(t, there); status != http.StatusOK || !strings.Contains(body, "close this window") {
+	if status, body := getPage(t, loginURL); status != http.StatusOK || !strings.Contains(body, "close this window") {
 		t.Errorf("%d %s", status, body)
 	}
-	if got := j.ended(); !strings.HasPrefix(got, "0 ") {
+	if got := j.wait(); !strings.HasPrefix(got, "0 ") {
 		t.Fatal(got)
 	}
 	secret, err := os.ReadFile(sink)
@@ -103,7 +103,7 @@ func TestLoginWithABrowser(t *testing.T) {
 		t.Errorf("%s%s", out, stderr)
 	}
 
-	// A provider that refuses says why, and nothing of that is a page.
+	// The provider's error is reported, and is never rendered as HTML.
 	j = login()
 	state := func(address string) string {
 		u, err := url.Parse(address)
@@ -112,82 +112,82 @@ func TestLoginWithABrowser(t *testing.T) {
 		}
 		return u.Query().Get("state")
 	}
-	status, body := page(t, home+"?"+url.Values{"state": {state(j.told(t))}, "error": {"access_denied"}, "error_description": {"<b>not you"}}.Encode())
+	status, body := getPage(t, callback+"?"+url.Values{"state": {state(j.authURL(t))}, "error": {"access_denied"}, "error_description": {"<b>not you"}}.Encode())
 	if status != http.StatusOK || strings.Contains(body, "<b>") || !strings.Contains(body, "not logged in") {
 		t.Errorf("%d %s", status, body)
 	}
-	if got := j.ended(); !strings.HasPrefix(got, "1 ") || !strings.Contains(got, `Error logging in: the OIDC provider rejected the login: "<b>not you"`) {
+	if got := j.wait(); !strings.HasPrefix(got, "1 ") || !strings.Contains(got, `Error logging in: the OIDC provider rejected the login: "<b>not you"`) {
 		t.Error(got)
 	}
 
-	// A browser that somebody else has sent, or that does not say who has, is not let in.
-	for iss, says := range map[string]string{"&iss=https://evil.example": "names a different issuer (iss)", "": "lacks the issuer parameter (iss)"} {
+	// A callback with a wrong or missing issuer is rejected.
+	for iss, want := range map[string]string{"&iss=https://evil.example": "names a different issuer (iss)", "": "lacks the issuer parameter (iss)"} {
 		j = login()
-		if status, body := page(t, home+"?code=x&state="+state(j.told(t))+iss); status != http.StatusOK {
+		if status, body := getPage(t, callback+"?code=x&state="+state(j.authURL(t))+iss); status != http.StatusOK {
 			t.Errorf("%d %s", status, body)
 		}
-		if got := j.ended(); !strings.HasPrefix(got, "1 ") || !strings.Contains(got, says) {
+		if got := j.wait(); !strings.HasPrefix(got, "1 ") || !strings.Contains(got, want) {
 			t.Errorf("%s: %s", iss, got)
 		}
 	}
 
-	// Who does not come back is waited for until somebody interrupts.
+	// Without a callback, the command waits until it is interrupted.
 	j = login()
-	j.told(t)
+	j.authURL(t)
 	j.signals <- os.Interrupt
-	if got := j.ended(); !strings.HasPrefix(got, "1 ") || !strings.Contains(got, "interrupted") {
+	if got := j.wait(); !strings.HasPrefix(got, "1 ") || !strings.Contains(got, "interrupted") {
 		t.Error(got)
 	}
-	for says, line := range map[string][]string{
+	for want, line := range map[string][]string{
 		"unauthorized RedirectURI":     {"-oidc-callback-listen-addr=127.0.0.1:0"},
 		"-oidc-callback-listen-addr:":  {"-oidc-callback-listen-addr=nowhere"},
 		"'-bearer-token-file'":         {"-bearer-token-file=x"},
 		`auth method "none" not found`: {"-method=none"},
 	} {
-		if got := login(line...).ended(); !strings.HasPrefix(got, "1 ") || !strings.Contains(got, says) {
+		if got := login(line...).wait(); !strings.HasPrefix(got, "1 ") || !strings.Contains(got, want) {
 			t.Errorf("%v: %s", line, got)
 		}
 	}
 }
 
-// A token that cannot be kept is not left behind.
-func TestLoginThatCannotBeKept(t *testing.T) {
-	made, asked := aclstore.Token{SecretID: "made"}, make(chan string, 3)
+// A token that cannot be written to the sink file is logged out.
+func TestLoginLogsOutWhenSinkFails(t *testing.T) {
+	token, requests := aclstore.Token{SecretID: "made"}, make(chan string, 3)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		asked <- r.URL.Path + " " + r.Header.Get("X-Consul-Token")
-		_ = json.NewEncoder(w).Encode(&made)
+		requests <- r.URL.Path + " " + r.Header.Get("X-Consul-Token")
+		_ = json.NewEncoder(w).Encode(&token)
 	}))
 	defer server.Close()
-	proof := filepath.Join(t.TempDir(), "proof")
-	if err := os.WriteFile(proof, []byte("x"), 0o600); err != nil {
+	bearerFile := filepath.Join(t.TempDir(), "proof")
+	if err := os.WriteFile(bearerFile, []byte("x"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	got := begin(server.URL, "login", "-method=m", "-token=mine", "-bearer-token-file="+proof, "-token-sink-file="+filepath.Join(proof, "none")).ended()
+	got := startJob(server.URL, "login", "-method=m", "-token=mine", "-bearer-token-file="+bearerFile, "-token-sink-file="+filepath.Join(bearerFile, "none")).wait()
 	if !strings.HasPrefix(got, "1 ") || !strings.Contains(got, "Error writing token to file sink") {
 		t.Error(got)
 	}
-	close(asked)
+	close(requests)
 	for _, want := range []string{"/v1/acl/login mine", "/v1/acl/logout made"} {
-		if got := <-asked; got != want {
-			t.Errorf("asked for %q, not %q", got, want)
+		if got := <-requests; got != want {
+			t.Errorf("request %q, want %q", got, want)
 		}
 	}
 }
 
-// What an agent wants to be shown to the user is an address for a browser, and what comes back is known by its state.
-func TestLoginAtNoAddress(t *testing.T) {
-	for _, odd := range []string{"file:///etc/passwd?state=x", "-option", "javascript:x?state=x", "https://login.example.com/?client_id=x", ""} {
+// The authorization URL from the agent must be a web URL with a state parameter, which identifies the callback.
+func TestLoginRejectsInvalidAuthURL(t *testing.T) {
+	for _, invalid := range []string{"file:///etc/passwd?state=x", "-option", "javascript:x?state=x", "https://login.example.com/?client_id=x", ""} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			_ = json.NewEncoder(w).Encode(aclstore.OIDCAddress{AuthURL: odd})
+			_ = json.NewEncoder(w).Encode(aclstore.OIDCAddress{AuthURL: invalid})
 		}))
-		j := begin(server.URL, "login", "-type=oidc", "-method=m", "-token-sink-file=x", "-oidc-callback-listen-addr=127.0.0.1:0")
+		j := startJob(server.URL, "login", "-type=oidc", "-method=m", "-token-sink-file=x", "-oidc-callback-listen-addr=127.0.0.1:0")
 		select {
 		case code := <-j.code:
-			if says := j.stderr.String(); code != 1 || !strings.Contains(says, "invalid authorization URL") {
-				t.Errorf("%s: %d %s", odd, code, says)
+			if stderr := j.stderr.String(); code != 1 || !strings.Contains(stderr, "invalid authorization URL") {
+				t.Errorf("%s: %d %s", invalid, code, stderr)
 			}
 		case <-j.stdout.seen:
-			t.Errorf("%s: the user is sent there", odd)
+			t.Errorf("%s: the user is sent there", invalid)
 			j.signals <- os.Interrupt
 			<-j.code
 		}

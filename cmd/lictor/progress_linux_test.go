@@ -56,7 +56,7 @@ func screenText(raw string) string {
 }
 
 func TestProgressOfLongCommands(t *testing.T) {
-	a := newRealAgent(t, `server = true bootstrap = true`).leads()
+	a := newRealAgent(t, `server = true bootstrap = true`).waitForLeader()
 	env := map[string]string{"CONSUL_HTTP_ADDR": a.HTTPAddrs()[0].String()}
 	t.Chdir(t.TempDir())
 	for _, c := range []struct{ line, until, progress, screen string }{

@@ -12,15 +12,15 @@ import (
 	"lictor/cmd/lictor/cli"
 )
 
-// realAgent is an agent of this process, on loopback.
+// realAgent is an in-process agent on loopback.
 type realAgent struct {
 	*agent.Agent
-	t    *testing.T
-	gate string // where its pool listens
-	wan  string // where its pool of the WAN does, if it is a server
+	t   *testing.T
+	lan string // Serf LAN address
+	wan string // Serf WAN address; servers only
 }
 
-// newRealAgent starts an agent on free ports, with further HCL, until the test ends.
+// newRealAgent runs an agent on free ports, with extra HCL configuration, until the test ends.
 func newRealAgent(t *testing.T, hcl string) *realAgent {
 	t.Helper()
 	ports := freePorts(t, 5)
@@ -43,7 +43,7 @@ func newRealAgent(t *testing.T, hcl string) *realAgent {
 }
 
 // lictor runs a command line against the agent.
-func (a *realAgent) lictor(args ...string) (code int, out, errors string) {
+func (a *realAgent) lictor(args ...string) (code int, out, errOut string) {
 	var stdout, stderr bytes.Buffer
 	c := &cli.Console{In: strings.NewReader(""), Out: &stdout, Err: &stderr, Getenv: func(name string) string {
 		if name == "CONSUL_HTTP_ADDR" {
@@ -55,8 +55,8 @@ func (a *realAgent) lictor(args ...string) (code int, out, errors string) {
 	return code, stdout.String(), stderr.String()
 }
 
-// leads waits until the catalog has the agent's own node.
-func (a *realAgent) leads() *realAgent {
+// waitForLeader waits until a leader has registered the agent's node in the catalog.
+func (a *realAgent) waitForLeader() *realAgent {
 	a.t.Helper()
 	eventually(a.t, "the agent leads", func() bool {
 		_, out, _ := a.lictor("catalog", "nodes")

@@ -23,7 +23,7 @@ import (
 
 const recoveredID = "adf4238a-882b-9ddc-4a9d-5b6758e4159e"
 
-// openRecovered opens the log of a server of one in a data directory.
+// openRecovered opens the Raft log of a single server in a data directory.
 func openRecovered(t *testing.T, dir string) *raftstore.Node {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -46,7 +46,7 @@ func openRecovered(t *testing.T, dir string) *raftstore.Node {
 	return n
 }
 
-func TestRecoverAsksFirst(t *testing.T) {
+func TestRecoverRequiresConfirmation(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "node-id"), []byte(recoveredID), 0o600); err != nil {
 		t.Fatal(err)
@@ -78,7 +78,7 @@ func TestRecoverAsksFirst(t *testing.T) {
 		t.Errorf("%v\n%s", err, text)
 	}
 	if text, _ = run("no\n", "-server=other=10.0.0.9:8300"); !strings.Contains(text, recoveredID+", is not in the new configuration") {
-		t.Errorf("nothing is said of a list without this server:\n%s", text)
+		t.Errorf("no warning about a configuration without this server:\n%s", text)
 	}
 	unlock, err := agent.LockDir(dir)
 	if err != nil {

@@ -22,7 +22,7 @@ import (
 
 var update = flag.Bool("update", false, "write what the commands print into testdata")
 
-// A probe of memberlist outlives the pool by its own time-out.
+// A memberlist probe outlives its pool until the probe times out, so the leak check ignores it.
 func TestMain(m *testing.M) {
 	if root := os.Getenv("LICTOR_TEST_IMAGE_ROOT"); root != "" { // a child process of the container tests
 		imageRoot = root
@@ -87,7 +87,7 @@ func newScript(t *testing.T) *script {
 	return &script{t: t, agent: agent, env: map[string]string{"CONSUL_HTTP_ADDR": agent.addr}}
 }
 
-// play runs a script and returns it with what was seen instead of what was expected.
+// play runs a script and returns it with the actual output in place of the expected output.
 func (s *script) play(text string) string {
 	var out strings.Builder
 	for line := range strings.SplitSeq(strings.TrimSuffix(text, "\n"), "\n") {
@@ -107,7 +107,7 @@ func (s *script) play(text string) string {
 		case "stdin":
 			s.stdin = strings.ReplaceAll(rest, `\n`, "\n")
 		case ">":
-			s.agent.learn(rest)
+			s.agent.addResponse(rest)
 		case "#":
 		default:
 			if line != "" {
@@ -119,8 +119,8 @@ func (s *script) play(text string) string {
 	return out.String()
 }
 
-// run runs one command line and returns all that it did. Blank lines are shown as a dot, as those of the script separate
-// commands.
+// run runs one command line and returns its requests, output and exit code. A blank output line is shown as a dot, because blank
+// lines separate a script's commands.
 func (s *script) run(line string) string {
 	args := splitLine(strings.ReplaceAll(line, "ADDR", s.agent.addr))
 	var stdout, stderr bytes.Buffer
@@ -128,7 +128,7 @@ func (s *script) run(line string) string {
 	s.stdin = ""
 	code := run(context.Background(), c, args[1:])
 	var out strings.Builder
-	for _, r := range s.agent.taken() {
+	for _, r := range s.agent.takeRequests() {
 		fmt.Fprintf(&out, "=> %s\n", r)
 	}
 	show := func(prefix, text string) {
@@ -141,11 +141,11 @@ func (s *script) run(line string) string {
 		}
 	}
 	show("", stdout.String())
-	errors := stderr.String()
-	if at := strings.Index(errors, "Usage: lictor"); at >= 0 {
-		errors = errors[:at] + "(help)\n"
+	errOut := stderr.String()
+	if at := strings.Index(errOut, "Usage: lictor"); at >= 0 {
+		errOut = errOut[:at] + "(help)\n"
 	}
-	show("2> ", errors)
+	show("2> ", errOut)
 	if code != 0 {
 		fmt.Fprintf(&out, "exit %d\n", code)
 	}
@@ -178,42 +178,42 @@ func splitLine(line string) []string {
 	return words
 }
 
-// fakeAgent answers what it was told to, and remembers what was asked of it.
+// fakeAgent serves canned responses and records requests.
 type fakeAgent struct {
 	addr string
 
-	mu       sync.Mutex // guards what follows
-	answers  map[string]fakeAnswer
-	requests []string
+	mu        sync.Mutex // guards the fields below
+	responses map[string]fakeResponse
+	requests  []string
 }
 
-type fakeAnswer struct {
+type fakeResponse struct {
 	code int
 	body string
 }
 
 func newFakeAgent(t *testing.T) *fakeAgent {
-	a := &fakeAgent{answers: map[string]fakeAnswer{}}
+	a := &fakeAgent{responses: map[string]fakeResponse{}}
 	server := httptest.NewServer(a)
 	t.Cleanup(server.Close)
 	a.addr = strings.TrimPrefix(server.URL, "http://")
 	return a
 }
 
-// learn takes "METHOD URI CODE BODY".
-func (a *fakeAgent) learn(line string) {
+// addResponse adds a canned response, given as "METHOD URI CODE BODY".
+func (a *fakeAgent) addResponse(line string) {
 	method, rest, _ := strings.Cut(line, " ")
 	uri, rest, _ := strings.Cut(rest, " ")
 	code, body, _ := strings.Cut(rest, " ")
-	answer := fakeAnswer{body: body}
-	fmt.Sscan(code, &answer.code)
+	response := fakeResponse{body: body}
+	fmt.Sscan(code, &response.code)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.answers[method+" "+uri] = answer
+	a.responses[method+" "+uri] = response
 }
 
-// taken are the requests that were not GET since the last call.
-func (a *fakeAgent) taken() []string {
+// takeRequests returns the requests other than GET since the last call.
+func (a *fakeAgent) takeRequests() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	r := a.requests
@@ -223,11 +223,11 @@ func (a *fakeAgent) taken() []string {
 
 func (a *fakeAgent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
-	subject := r.Method + " " + r.RequestURI
+	request := r.Method + " " + r.RequestURI
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if r.Method != http.MethodGet {
-		line := subject
+		line := request
 		if len(body) > 0 {
 			line += " " + strings.ReplaceAll(string(body), "\n", `\n`)
 		}
@@ -238,11 +238,11 @@ func (a *fakeAgent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		a.requests = append(a.requests, line)
 	}
-	answer, ok := a.answers[subject]
+	response, ok := a.responses[request]
 	if !ok {
-		http.Error(w, "the script has no answer to "+subject, http.StatusNotImplemented)
+		http.Error(w, "the script has no answer to "+request, http.StatusNotImplemented)
 		return
 	}
-	w.WriteHeader(answer.code)
-	io.WriteString(w, answer.body)
+	w.WriteHeader(response.code)
+	io.WriteString(w, response.body)
 }

@@ -29,9 +29,9 @@ func TestInterruptDuringSessionCreation(t *testing.T) {
 			server := httptest.NewServer(proxy)
 			defer server.Close()
 
-			j := begin(server.URL, args...)
+			j := startJob(server.URL, args...)
 			signals <- j.signals
-			output := j.ended()
+			output := j.wait()
 			if sessions, _, err := cl.Session().List(nil); err != nil || len(sessions) > 0 {
 				t.Errorf("%d sessions remain (%v) after: %s", len(sessions), err, output)
 			}

@@ -18,7 +18,7 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// archiveOf is an archive with a state of three keys and a node. damage changes a file after it was summed.
+// archiveOf builds a snapshot archive with four keys and a node. damage, if set, modifies each file after its checksum is computed.
 func archiveOf(t testing.TB, damage func(name, content string) string) []byte {
 	t.Helper()
 	state := msgp.AppendUint(msgp.AppendString(nil, "lictor-state"), 1)
@@ -61,12 +61,12 @@ func archiveOf(t testing.TB, damage func(name, content string) string) []byte {
 
 func TestSnapshotSaveAndRestore(t *testing.T) {
 	archive := archiveOf(t, nil)
-	answer := archive
+	response := archive
 	var restored bytes.Buffer
 	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.Method + " " + r.URL.Path {
 		case "GET /v1/snapshot":
-			w.Write(answer)
+			w.Write(response)
 		case "PUT /v1/snapshot":
 			restored.ReadFrom(r.Body)
 		default:
@@ -91,7 +91,7 @@ func TestSnapshotSaveAndRestore(t *testing.T) {
 		t.Error(err)
 	}
 
-	answer = archive[:len(archive)/2]
+	response = archive[:len(archive)/2]
 	code, _, stderr = invoke("snapshot", "save", "-http-addr="+agent.URL, "half.snap")
 	if code != 1 || !strings.HasPrefix(stderr, "Error verifying snapshot file: ") {
 		t.Errorf("half: exit %d, %s", code, stderr)
@@ -103,7 +103,7 @@ func TestSnapshotSaveAndRestore(t *testing.T) {
 
 func TestSnapshotInspect(t *testing.T) {
 	t.Chdir(t.TempDir())
-	archive := archiveOf(t, func(name, content string) string { // as a server has the files, too
+	archive := archiveOf(t, func(name, content string) string { // also write the files unpacked, as on a server
 		if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -176,7 +176,7 @@ func TestSnapshotDamage(t *testing.T) {
 	}
 }
 
-// Whatever an archive holds, it is read to its end or refused.
+// Any input is either inspected consistently or rejected.
 func FuzzArchive(f *testing.F) {
 	f.Add(archiveOf(f, nil))
 	f.Add([]byte("not a snapshot"))

@@ -22,12 +22,12 @@ func TestExportAndImport(t *testing.T) {
 	{"key":"dir//x","flags":0,"value":""},
 	{"key":"ü/<&>é\"\\","flags":1,"value":"w7w="}
 ]`
-	from := newRealAgent(t, oneServer).leads()
+	from := newRealAgent(t, oneServer).waitForLeader()
 	file := filepath.Join(t.TempDir(), "odd.json")
 	if err := os.WriteFile(file, []byte(odd), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	from.finds(0, "kv import @"+file)
+	from.expectOutput(0, "kv import @"+file)
 	_, first, _ := from.lictor("kv", "export")
 	if n := strings.Count(first, `"key"`); n != 11 {
 		t.Fatalf("%d keys were exported:\n%s", n, first)
@@ -40,18 +40,18 @@ func TestExportAndImport(t *testing.T) {
 	if err := os.WriteFile(file, []byte(first), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	to := newRealAgent(t, oneServer).leads()
-	to.finds(0, "kv import @"+file)
+	to := newRealAgent(t, oneServer).waitForLeader()
+	to.expectOutput(0, "kv import @"+file)
 	if _, second, _ := to.lictor("kv", "export"); second != first {
 		t.Errorf("%s\nhas become\n%s", first, second)
 	}
-	to.finds(0, "kv import -prefix=p/ @"+file)
+	to.expectOutput(0, "kv import -prefix=p/ @"+file)
 	_, below, _ := to.lictor("kv", "export", "p/")
 	if got := strings.ReplaceAll(below, `"key": "p/`, `"key": "`); got != first {
 		t.Errorf("%s\nhas become, below a prefix,\n%s", first, below)
 	}
-	to.finds(1, "kv import -prefix=/p @"+file, "Invalid prefix")
-	to.finds(1, `kv import [{"key":"x","value":""},{"value":""}]`, "Entry 2 of the data has no key")
+	to.expectOutput(1, "kv import -prefix=/p @"+file, "Invalid prefix")
+	to.expectOutput(1, `kv import [{"key":"x","value":""},{"value":""}]`, "Entry 2 of the data has no key")
 	if _, out, _ := to.lictor("kv", "get", "-keys", "x"); out != "" {
 		t.Errorf("something was written: %s", out)
 	}

@@ -11,7 +11,7 @@ import (
 	"lictor/cmd/lictor/cli"
 )
 
-// Each row of the list says what it is for and how it is called, and its example can be typed.
+// Every command has a description, help for its flags and an example that parses.
 func TestCommandsAreDescribed(t *testing.T) {
 	seen := map[string]bool{"": true}
 	for _, row := range commands() {
@@ -70,7 +70,7 @@ func TestHelp(t *testing.T) {
 	}
 }
 
-// The images of Consul look in the help whether their first argument is a command: consul --help "$1" | grep "consul $1".
+// Consul's container images test whether their first argument is a command with: consul --help "$1" | grep "consul $1".
 func TestHelpUnderConsulsName(t *testing.T) {
 	for _, c := range []struct {
 		word string
@@ -89,7 +89,7 @@ func TestUnknownCommands(t *testing.T) {
 	for _, c := range []struct {
 		line string
 		code int
-		says string
+		want string
 	}{
 		{"nonsense", 127, `lictor has no command "nonsense"`},
 		{"resource a b", 127, `lictor has no command "resource"`},
@@ -99,7 +99,7 @@ func TestUnknownCommands(t *testing.T) {
 		{"operator raft nonsense", 1, `lictor has no command "operator raft nonsense"`},
 	} {
 		code, _, stderr := invoke(strings.Fields(c.line)...)
-		if code != c.code || !strings.Contains(stderr, c.says) {
+		if code != c.code || !strings.Contains(stderr, c.want) {
 			t.Errorf("%q: exit %d\n%s", c.line, code, stderr)
 		}
 	}

@@ -11,14 +11,14 @@ import (
 	"testing"
 )
 
-// TestUnitRefusesBadReload runs what dist/lictor.service runs first on a reload, where the configuration is refused:
-// systemd must not take the end of it for a success, or it goes on and says that the agent was reloaded.
+// When the unit's first reload command rejects the configuration, systemd must not treat its exit code as a success, or it would
+// continue and report a successful reload.
 func TestUnitRefusesBadReload(t *testing.T) {
 	unit, err := os.ReadFile("../../dist/lictor.service")
 	if err != nil {
 		t.Fatal(err)
 	}
-	reload := settings(string(unit), "ExecReload")
+	reload := unitValues(string(unit), "ExecReload")
 	if len(reload) == 0 {
 		t.Fatal("the unit has no ExecReload")
 	}
@@ -31,8 +31,8 @@ func TestUnitRefusesBadReload(t *testing.T) {
 	if !errors.As(err, &exit) {
 		t.Fatalf("%s: got %v, want a refusal", reload[0], err)
 	}
-	taken := strings.Fields(strings.Join(settings(string(unit), "SuccessExitStatus"), " "))
-	if code := strconv.Itoa(exit.ExitCode()); slices.Contains(taken, code) {
+	successCodes := strings.Fields(strings.Join(unitValues(string(unit), "SuccessExitStatus"), " "))
+	if code := strconv.Itoa(exit.ExitCode()); slices.Contains(successCodes, code) {
 		t.Errorf("%s ends with %s, which SuccessExitStatus takes for a success", reload[0], code)
 	}
 }
@@ -43,7 +43,7 @@ func TestUnitReloadNeedsOnlyTheShell(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	command := settings(string(unit), "ExecReload")[1]
+	command := unitValues(string(unit), "ExecReload")[1]
 	script, ok := strings.CutPrefix(command, "/bin/sh -c ")
 	if !ok {
 		t.Fatalf("%s needs a program other than the shell", command)
@@ -69,18 +69,18 @@ func TestUnitKeepsRestartingAndAllowsDocumentedPaths(t *testing.T) {
 		t.Fatal(err)
 	}
 	unitSection, serviceSection, _ := strings.Cut(string(unit), "\n[Service]\n")
-	if got := settings(unitSection, "StartLimitIntervalSec"); !slices.Equal(got, []string{"0"}) {
+	if got := unitValues(unitSection, "StartLimitIntervalSec"); !slices.Equal(got, []string{"0"}) {
 		t.Errorf("StartLimitIntervalSec in [Unit] is %q: a quickly failing agent would stay down", got)
 	}
 	for _, name := range []string{"StateDirectory", "LogsDirectory", "RuntimeDirectory"} {
-		if got := settings(serviceSection, name); !slices.Equal(got, []string{"lictor"}) {
+		if got := unitValues(serviceSection, name); !slices.Equal(got, []string{"lictor"}) {
 			t.Errorf("%s is %q: ProtectSystem makes the documented directory read-only", name, got)
 		}
 	}
 }
 
-// settings returns the values of a setting of a unit file, in their order.
-func settings(unit, name string) []string {
+// unitValues returns the values of a unit file's setting, in order.
+func unitValues(unit, name string) []string {
 	var values []string
 	for line := range strings.Lines(unit) {
 		if value, ok := strings.CutPrefix(strings.TrimSpace(line), name+"="); ok {
