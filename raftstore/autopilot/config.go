@@ -51,13 +51,13 @@ type SetConfig struct {
 // Apply returns a bool that reports whether the configuration was replaced.
 func (s *SetConfig) Apply(tx *state.Tx) (any, error) {
 	old := storedConfig(tx)
-	var at uint64
+	var currentIndex uint64
 	config := s.Config
 	config.CreateIndex, config.ModifyIndex = tx.Index(), tx.Index()
 	if old != nil {
-		at, config.CreateIndex = old.ModifyIndex, old.CreateIndex
+		currentIndex, config.CreateIndex = old.ModifyIndex, old.CreateIndex
 	}
-	if s.CAS && at != s.Index {
+	if s.CAS && currentIndex != s.Index {
 		return false, nil
 	}
 	autopilotTable.Insert(tx, &config)
@@ -77,8 +77,8 @@ func (s *Service) GetConfig(ctx context.Context, az acl.Authorizer, opts *state.
 	}
 	config := DefaultConfig()
 	_, err := state.Read(ctx, s.Node, *opts, func(tx *state.Tx) error {
-		if have := storedConfig(tx); have != nil {
-			config = *have
+		if stored := storedConfig(tx); stored != nil {
+			config = *stored
 		}
 		return nil
 	})
@@ -93,19 +93,19 @@ func (s *Service) SetConfig(ctx context.Context, az acl.Authorizer, set *SetConf
 	if set.Config.LastContactThreshold < 0 || set.Config.ServerStabilizationTime < 0 {
 		return false, rpc.Errorf(rpc.Invalid, "LastContactThreshold and ServerStabilizationTime must not be negative")
 	}
-	answer, err := s.Node.Apply(ctx, set)
+	result, err := s.Node.Apply(ctx, set)
 	if err != nil {
 		return false, err
 	}
-	return answer.(bool), nil
+	return result.(bool), nil
 }
 
 // EnsureConfig stores the initial configuration unless one exists. Only the leader calls it.
-func (s *Service) EnsureConfig(ctx context.Context, first Config) error {
+func (s *Service) EnsureConfig(ctx context.Context, initial Config) error {
 	if storedConfig(s.Node.DB().Read()) != nil {
 		return nil
 	}
-	_, err := s.Node.Apply(ctx, &SetConfig{Config: first, CAS: true})
+	_, err := s.Node.Apply(ctx, &SetConfig{Config: initial, CAS: true})
 	return err
 }
 

@@ -66,9 +66,9 @@ type State struct {
 
 // stability tracks when each server's health last changed.
 type stability struct {
-	mu    sync.Mutex
-	known map[string]condition // by ID; guarded by mu
-	last  map[string]uint64    // by ID: the last index of the server's log; guarded by mu
+	mu          sync.Mutex
+	conditions  map[string]condition // by ID; guarded by mu
+	lastIndexes map[string]uint64    // by ID: the last index of the server's log; guarded by mu
 }
 
 type condition struct {
@@ -80,13 +80,13 @@ type condition struct {
 func (s *stability) record(id string, healthy bool, now time.Time) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c, ok := s.known[id]
+	c, ok := s.conditions[id]
 	if !ok || c.healthy != healthy {
 		c = condition{healthy, now}
-		if s.known == nil {
-			s.known = map[string]condition{}
+		if s.conditions == nil {
+			s.conditions = map[string]condition{}
 		}
-		s.known[id] = c
+		s.conditions[id] = c
 	}
 	return c.since
 }
@@ -95,23 +95,23 @@ func (s *stability) record(id string, healthy bool, now time.Time) time.Time {
 func (s *stability) recordIndex(id string, index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.last == nil {
-		s.last = map[string]uint64{}
+	if s.lastIndexes == nil {
+		s.lastIndexes = map[string]uint64{}
 	}
-	s.last[id] = max(s.last[id], index)
+	s.lastIndexes[id] = max(s.lastIndexes[id], index)
 }
 
 // lastIndex returns the highest index that a server has reported, or 0.
 func (s *stability) lastIndex(id string) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.last[id]
+	return s.lastIndexes[id]
 }
 
 func (s *stability) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.known, s.last = nil, nil
+	s.conditions, s.lastIndexes = nil, nil
 }
 
 // State returns the health of all servers.
@@ -119,8 +119,8 @@ func (s *Service) State(ctx context.Context, az acl.Authorizer, _ *struct{}) (St
 	if err := acl.Require(az, acl.Operator, "", acl.Read); err != nil {
 		return State{}, err
 	}
-	f, _, err := s.poll(ctx)
-	return f, err
+	cluster, _, err := s.poll(ctx)
+	return cluster, err
 }
 
 // poll queries all servers and evaluates their health. It fails on a follower.
@@ -135,11 +135,11 @@ func (s *Service) poll(ctx context.Context) (State, Config, error) {
 	tx := s.Node.DB().Read().Unwatched()
 	config := storedConfig(tx)
 	if config == nil {
-		first := DefaultConfig()
-		config = &first
+		defaults := DefaultConfig()
+		config = &defaults
 	}
-	own := s.Node.LogStats()
-	reported := s.fetchAll(ctx, servers, own, time.Duration(config.LastContactThreshold))
+	leaderStats := s.Node.LogStats()
+	reported := s.fetchAll(ctx, servers, leaderStats, time.Duration(config.LastContactThreshold))
 	now := time.Now()
 	for i := range servers {
 		server := &servers[i]
@@ -156,7 +156,7 @@ func (s *Service) poll(ctx context.Context) (State, Config, error) {
 			}
 		}
 		s.stable.recordIndex(server.ID, server.LastIndex)
-		server.Healthy = reported[i] != nil && server.Status == aliveStatus && config.keepsUp(*reported[i], own)
+		server.Healthy = reported[i] != nil && server.Status == aliveStatus && config.withinThresholds(*reported[i], leaderStats)
 		server.StableSince = s.stable.record(server.ID, server.Healthy, now)
 		if node := catalog.FindNode(tx, server.Name); node != nil {
 			server.Meta = node.Meta
@@ -165,8 +165,8 @@ func (s *Service) poll(ctx context.Context) (State, Config, error) {
 	return summary(servers, s.Node.ID), *config, nil
 }
 
-// keepsUp reports whether a server is within the contact and log lag thresholds.
-func (c *Config) keepsUp(server, leader raftstore.LogStats) bool {
+// withinThresholds reports whether a server is within the contact and log lag thresholds.
+func (c *Config) withinThresholds(server, leader raftstore.LogStats) bool {
 	return server.LastContact >= 0 && server.LastContact <= time.Duration(c.LastContactThreshold) &&
 		server.LastTerm == leader.LastTerm && server.LastIndex+c.MaxTrailingLogs >= leader.LastIndex
 }
@@ -177,23 +177,23 @@ func (s *Service) listServers() ([]ServerState, error) {
 	if err != nil {
 		return nil, err
 	}
-	known := map[string]raftstore.Member{}
+	members := map[string]raftstore.Member{}
 	for _, m := range s.Members() {
-		known[m.ID] = m
+		members[m.ID] = m
 	}
 	var all []ServerState
 	for _, p := range peers {
-		m, ok := known[p.ID]
+		m, ok := members[p.ID]
 		if !ok {
 			m = raftstore.Member{ID: p.ID, Status: noStatus, Address: p.Address}
 		}
-		delete(known, p.ID)
+		delete(members, p.ID)
 		if m.Address == "" {
 			m.Address = p.Address
 		}
 		all = append(all, ServerState{Member: m, Role: roleOf(p), configured: p.ConfiguredAddress()})
 	}
-	for _, m := range known {
+	for _, m := range members {
 		if m.Status == aliveStatus {
 			all = append(all, ServerState{Member: m, Role: RoleNone})
 		}
@@ -217,34 +217,34 @@ func roleOf(s raftstore.Server) string {
 const minFetchTimeout = time.Second
 
 // fetchAll queries all log positions concurrently. The result is nil for a server that does not respond in time.
-func (s *Service) fetchAll(ctx context.Context, servers []ServerState, own raftstore.LogStats, threshold time.Duration) []*raftstore.LogStats {
+func (s *Service) fetchAll(ctx context.Context, servers []ServerState, local raftstore.LogStats, threshold time.Duration) []*raftstore.LogStats {
 	ctx, cancel := context.WithTimeout(ctx, max(threshold, minFetchTimeout))
 	defer cancel()
 	reported := make([]*raftstore.LogStats, len(servers))
-	var asked sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range servers {
 		if servers[i].ID == s.Node.ID {
-			reported[i] = &own
+			reported[i] = &local
 		} else if s.FetchStats != nil && servers[i].Status == aliveStatus {
-			asked.Go(func() {
+			wg.Go(func() {
 				if stats, err := s.FetchStats(ctx, servers[i].Member); err == nil {
 					reported[i] = &stats
 				}
 			})
 		}
 	}
-	asked.Wait()
+	wg.Wait()
 	return reported
 }
 
 // summary computes cluster health and failure tolerance.
 func summary(servers []ServerState, leader string) State {
-	f := State{Healthy: true, Leader: leader, Servers: servers}
+	cluster := State{Healthy: true, Leader: leader, Servers: servers}
 	for i := range servers {
-		f.Healthy = f.Healthy && servers[i].Healthy
+		cluster.Healthy = cluster.Healthy && servers[i].Healthy
 	}
-	f.FailureTolerance = max(0, tolerance(countVoters(servers)))
-	return f
+	cluster.FailureTolerance = max(0, tolerance(countVoters(servers)))
+	return cluster
 }
 
 // countVoters counts all voters and the healthy ones.
@@ -277,7 +277,7 @@ func (s *Service) ObservedHealth(ctx context.Context) State {
 		return State{}
 	}
 	for i := range servers {
-		servers[i].Healthy = stats[i] != nil && servers[i].Status == aliveStatus && config.keepsUp(*stats[i], *stats[leader])
+		servers[i].Healthy = stats[i] != nil && servers[i].Status == aliveStatus && config.withinThresholds(*stats[i], *stats[leader])
 	}
 	return summary(servers, servers[leader].ID)
 }

@@ -46,16 +46,16 @@ const unknownTimeout = time.Minute
 const discoveryGrace = 10 * time.Second
 
 // plan returns the changes to apply, in order. It has no side effects.
-func plan(s planner) []change {
+func plan(p planner) []change {
 	var all []change
-	for i := range s.servers {
-		if c, ok := s.reconcile(&s.servers[i]); ok {
+	for i := range p.servers {
+		if c, ok := p.reconcile(&p.servers[i]); ok {
 			all = append(all, c)
 		}
 	}
-	all = append(all, s.vote()...)
-	if s.config.CleanupDeadServers {
-		all = append(all, s.cleanUp()...)
+	all = append(all, p.planVoters()...)
+	if p.config.CleanupDeadServers {
+		all = append(all, p.cleanUp()...)
 	}
 	return all
 }
@@ -63,14 +63,14 @@ func plan(s planner) []change {
 // reconcile matches a server's Raft membership to its gossip status. Raft requires unique addresses: a new server replaces a
 // dead peer at its address, and a peer that took another peer's address waits until that one has moved. RPCs reach it by ID
 // meanwhile.
-func (s planner) reconcile(x *ServerState) (change, bool) {
-	other := s.configuredAt(x.Address)
+func (p planner) reconcile(x *ServerState) (change, bool) {
+	other := p.configuredAt(x.Address)
 	switch member := x.Role != RoleNone; {
 	case member && (x.Status == leftStatus || x.Status == leavingStatus) && x.Role != RoleLeader:
 		return change{removeServer, x, "left the cluster"}, true
 	case !member && x.Status == aliveStatus && x.rejection == "" && other == nil:
 		return change{addServer, x, "joined the cluster"}, true
-	case !member && x.Status == aliveStatus && x.rejection == "" && s.absent(other):
+	case !member && x.Status == aliveStatus && x.rejection == "" && p.absent(other):
 		return change{removeServer, other, "server " + x.ID + " took over its address"}, true
 	case member && x.Status == aliveStatus && x.configured != x.Address && other == nil:
 		return change{moveServer, x, "address changed from " + x.configured}, true
@@ -79,14 +79,14 @@ func (s planner) reconcile(x *ServerState) (change, bool) {
 }
 
 // absent reports whether a peer is known not to be alive.
-func (s planner) absent(x *ServerState) bool {
-	return x.Status != aliveStatus && (x.Status != noStatus || s.now.Sub(s.since) >= discoveryGrace)
+func (p planner) absent(x *ServerState) bool {
+	return x.Status != aliveStatus && (x.Status != noStatus || p.now.Sub(p.since) >= discoveryGrace)
 }
 
 // configuredAt returns the peer with an address in the Raft configuration, or nil.
-func (s planner) configuredAt(address string) *ServerState {
-	for i := range s.servers {
-		if x := &s.servers[i]; x.Role != RoleNone && x.configured == address {
+func (p planner) configuredAt(address string) *ServerState {
+	for i := range p.servers {
+		if x := &p.servers[i]; x.Role != RoleNone && x.configured == address {
 			return x
 		}
 	}
@@ -95,12 +95,12 @@ func (s planner) configuredAt(address string) *ServerState {
 
 // ready reports whether a non-voter has been healthy long enough for promotion. A new leader skips the stabilization time,
 // so that a new cluster need not wait.
-func (s planner) ready(x *ServerState) bool {
-	stable := time.Duration(s.config.ServerStabilizationTime)
-	if s.now.Sub(s.since) < stable+stable/10 {
+func (p planner) ready(x *ServerState) bool {
+	stable := time.Duration(p.config.ServerStabilizationTime)
+	if p.now.Sub(p.since) < stable+stable/10 {
 		stable = 0
 	}
-	return x.Role == RoleNonVoter && x.Status == aliveStatus && x.Healthy && !x.ReadReplica && s.now.Sub(x.StableSince) >= stable
+	return x.Role == RoleNonVoter && x.Status == aliveStatus && x.Healthy && !x.ReadReplica && p.now.Sub(x.StableSince) >= stable
 }
 
 // A zone groups the servers with one value of RedundancyZoneTag, of which one votes. An untagged server is its own zone.
@@ -113,15 +113,15 @@ type zone struct {
 }
 
 // zones groups the potential voters. During an upgrade migration, servers of the new version form separate zones.
-func (s planner) zones(m migration) map[string]*zone {
+func (p planner) zones(m migration) map[string]*zone {
 	all := map[string]*zone{}
-	for i := range s.servers {
-		x := &s.servers[i]
+	for i := range p.servers {
+		x := &p.servers[i]
 		if x.ReadReplica || x.Role == RoleNone {
 			continue
 		}
 		key := "server " + x.ID
-		if zone := s.config.ZoneOf(x); zone != "" {
+		if zone := p.config.ZoneOf(x); zone != "" {
 			key = "zone " + zone
 		}
 		if m.isNew(x) {
@@ -138,39 +138,40 @@ func (s planner) zones(m migration) map[string]*zone {
 			z.voters = append(z.voters, x)
 		case x.Votes() && x.Status == aliveStatus:
 			z.unhealthy = append(z.unhealthy, x)
-		case s.ready(x) && !m.waits(x):
+		case p.ready(x) && !m.blocksPromotion(x):
 			z.standby = append(z.standby, x)
 		}
 	}
 	for _, z := range all {
-		slices.SortStableFunc(z.voters, longest)
-		slices.SortStableFunc(z.standby, longest)
+		slices.SortStableFunc(z.voters, bySeniority)
+		slices.SortStableFunc(z.standby, bySeniority)
 	}
 	return all
 }
 
-func longest(a, b *ServerState) int {
+// bySeniority orders the leader first, then the servers that have been stable the longest.
+func bySeniority(a, b *ServerState) int {
 	if (a.Role == RoleLeader) != (b.Role == RoleLeader) {
 		return map[bool]int{true: -1, false: 1}[a.Role == RoleLeader]
 	}
 	return cmp.Or(a.StableSince.Compare(b.StableSince), cmp.Compare(a.ID, b.ID))
 }
 
-// vote selects one healthy voter per zone, plus one for each zone without a healthy server. Promotions precede demotions.
-func (s planner) vote() []change {
-	m := s.migration()
-	zones := s.zones(m)
-	var given, taken []change
-	lost, healthy := 0, 0
+// planVoters selects one healthy voter per zone, plus one for each zone without a healthy server. Promotions precede demotions.
+func (p planner) planVoters() []change {
+	m := p.migration()
+	zones := p.zones(m)
+	var promotions, demotions []change
+	lostZones, healthy := 0, 0
 	keys := slices.Sorted(maps.Keys(zones))
 	for _, key := range keys {
 		z := zones[key]
 		healthy += len(z.voters)
 		switch {
 		case len(z.voters) == 0 && len(z.standby) > 0:
-			given = append(given, change{promoteServer, z.standby[0], "healthy and stable"})
-		case z.votes && !z.healthy && s.config.RedundancyZoneTag != "":
-			lost++
+			promotions = append(promotions, change{promoteServer, z.standby[0], "healthy and stable"})
+		case z.votes && !z.healthy && p.config.RedundancyZoneTag != "":
+			lostZones++
 		}
 	}
 	for _, key := range keys {
@@ -179,35 +180,35 @@ func (s planner) vote() []change {
 			continue
 		}
 		for _, x := range z.voters[1:] {
-			if lost--; lost < 0 && healthy > minVoters {
-				taken = append(taken, change{demoteServer, x, "redundancy zone has another voter"})
+			if lostZones--; lostZones < 0 && healthy > minVoters {
+				demotions = append(demotions, change{demoteServer, x, "redundancy zone has another voter"})
 				healthy--
 			}
 		}
 		for _, x := range z.unhealthy {
-			taken = append(taken, change{demoteServer, x, "unhealthy, and its redundancy zone has a healthy voter"})
+			demotions = append(demotions, change{demoteServer, x, "unhealthy, and its redundancy zone has a healthy voter"})
 		}
 	}
 	for _, key := range keys {
 		for _, x := range zones[key].standby {
-			if lost > 0 && len(zones[key].voters) > 0 {
-				given = append(given, change{promoteServer, x, "another zone has no healthy server"})
-				lost--
+			if lostZones > 0 && len(zones[key].voters) > 0 {
+				promotions = append(promotions, change{promoteServer, x, "another zone has no healthy server"})
+				lostZones--
 			}
 		}
 	}
-	taken = append(taken, s.replicas()...)
-	if len(given) == 0 {
-		taken = append(taken, m.retire(healthy)...)
+	demotions = append(demotions, p.demoteReplicas()...)
+	if len(promotions) == 0 {
+		demotions = append(demotions, m.retire(healthy)...)
 	}
-	return append(given, taken...)
+	return append(promotions, demotions...)
 }
 
-// replicas demotes read replicas.
-func (s planner) replicas() []change {
+// demoteReplicas demotes read replicas.
+func (p planner) demoteReplicas() []change {
 	var all []change
-	for i := range s.servers {
-		if x := &s.servers[i]; x.ReadReplica && x.Role == RoleVoter && x.Status == aliveStatus {
+	for i := range p.servers {
+		if x := &p.servers[i]; x.ReadReplica && x.Role == RoleVoter && x.Status == aliveStatus {
 			all = append(all, change{demoteServer, x, "read replica"})
 		}
 	}
@@ -216,23 +217,23 @@ func (s planner) replicas() []change {
 
 // cleanUp removes dead non-voters, and dead voters whose removal raises the failure tolerance. It removes at most a minority
 // of the voters and keeps at least MinQuorum.
-func (s planner) cleanUp() []change {
+func (p planner) cleanUp() []change {
 	var all []change
 	var dead []*ServerState
-	voters, healthy := countVoters(s.servers)
-	for i := range s.servers {
-		x := &s.servers[i]
-		switch gone := x.Status == failedStatus || x.Status == noStatus && !x.Healthy && s.now.Sub(x.StableSince) >= unknownTimeout; {
-		case gone && x.Votes() && x.Role != RoleLeader:
+	voters, healthy := countVoters(p.servers)
+	for i := range p.servers {
+		x := &p.servers[i]
+		switch failed := x.Status == failedStatus || x.Status == noStatus && !x.Healthy && p.now.Sub(x.StableSince) >= unknownTimeout; {
+		case failed && x.Votes() && x.Role != RoleLeader:
 			dead = append(dead, x)
-		case gone && x.Role == RoleNonVoter:
+		case failed && x.Role == RoleNonVoter:
 			all = append(all, change{removeServer, x, "server failed"})
 		}
 	}
-	slices.SortStableFunc(dead, longest)
-	most := min(len(dead), (voters-1)/2, voters-int(min(s.config.MinQuorum, uint(voters))))
+	slices.SortStableFunc(dead, bySeniority)
+	limit := min(len(dead), (voters-1)/2, voters-int(min(p.config.MinQuorum, uint(voters))))
 	best := 0
-	for n := 1; n <= most; n++ {
+	for n := 1; n <= limit; n++ {
 		if tolerance(voters-n, healthy) > tolerance(voters-best, healthy) {
 			best = n
 		}

@@ -12,9 +12,9 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 )
 
-// servers reads a situation's servers from lines of "id role status words", where words are healthy, replica, since=D
-// (how long it has been as it is; an hour if left out), at=ADDRESS (in the configuration), and KEY=VALUE of its metadata.
-func servers(now time.Time, lines ...string) []ServerState {
+// parseServers parses lines of the form "ID ROLE STATUS WORD...". A word is healthy, replica, since=DURATION (time since the last
+// health change, by default an hour), at=ADDRESS (in the Raft configuration), or KEY=VALUE (node metadata).
+func parseServers(now time.Time, lines ...string) []ServerState {
 	var all []ServerState
 	for _, line := range lines {
 		words := strings.Fields(line)
@@ -50,33 +50,33 @@ func TestPlan(t *testing.T) {
 	for name, x := range map[string]struct {
 		servers []string
 		config  func(*Config)
-		leads   time.Duration // how long autopilot has run; an hour if 0
+		uptime  time.Duration // how long autopilot has run; an hour if 0
 		want    string
 	}{
-		"all is well":   {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter alive healthy"}},
-		"one joins":     {servers: []string{"a leader alive healthy", "b none alive"}, want: "add b"},
-		"one has left":  {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter left"}, want: "remove c"},
-		"one leaves":    {servers: []string{"a leader alive healthy", "b voter alive healthy", "c non-voter leaving healthy"}, want: "remove c"},
-		"leader leaves": {servers: []string{"a leader leaving healthy", "b voter alive healthy"}},
-		"one has moved": {servers: []string{"a leader alive healthy at=x:1", "b voter alive healthy at=y:1", "c voter failed at=z:1"}, want: "move a, move b"},
+		"healthy cluster": {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter alive healthy"}},
+		"one joins":       {servers: []string{"a leader alive healthy", "b none alive"}, want: "add b"},
+		"one has left":    {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter left"}, want: "remove c"},
+		"one leaves":      {servers: []string{"a leader alive healthy", "b voter alive healthy", "c non-voter leaving healthy"}, want: "remove c"},
+		"leader leaves":   {servers: []string{"a leader leaving healthy", "b voter alive healthy"}},
+		"one has moved":   {servers: []string{"a leader alive healthy at=x:1", "b voter alive healthy at=y:1", "c voter failed at=z:1"}, want: "move a, move b"},
 
-		"in a dead one's place": {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter none at=d:8300 since=1s", "d none alive"}, want: "remove c"},
-		"perhaps not dead":      {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter none at=d:8300 since=1s", "d none alive"}, leads: 5 * time.Second},
-		"two have swapped":      {servers: []string{"a leader alive healthy", "b voter alive healthy at=c:8300", "c voter alive healthy at=b:8300", "d none alive"}, want: "add d"},
-		"one after another":     {servers: []string{"a leader alive healthy", "b voter alive healthy at=c:8300", "c voter alive healthy at=d:8300", "d none alive"}, want: "move b"},
+		"new server at a dead peer's address":     {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter none at=d:8300 since=1s", "d none alive"}, want: "remove c"},
+		"unknown peer within the discovery grace": {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter none at=d:8300 since=1s", "d none alive"}, uptime: 5 * time.Second},
+		"two have swapped":                        {servers: []string{"a leader alive healthy", "b voter alive healthy at=c:8300", "c voter alive healthy at=b:8300", "d none alive"}, want: "add d"},
+		"one after another":                       {servers: []string{"a leader alive healthy", "b voter alive healthy at=c:8300", "c voter alive healthy at=d:8300", "d none alive"}, want: "move b"},
 
-		"not stable yet":   {servers: []string{"a leader alive healthy", "b non-voter alive healthy since=9s"}},
-		"stable":           {servers: []string{"a leader alive healthy", "b non-voter alive healthy since=10s"}, want: "promote b"},
-		"stable for long":  {servers: []string{"a leader alive healthy", "b non-voter alive since=1m"}},
-		"stable, but left": {servers: []string{"a leader alive healthy", "b non-voter failed healthy"}, config: func(c *Config) { c.CleanupDeadServers = false }},
-		"new leader": {servers: []string{"a leader alive healthy since=1s", "b non-voter alive healthy since=1s", "c non-voter alive"}, leads: 10 * time.Second,
+		"not stable yet":     {servers: []string{"a leader alive healthy", "b non-voter alive healthy since=9s"}},
+		"stable":             {servers: []string{"a leader alive healthy", "b non-voter alive healthy since=10s"}, want: "promote b"},
+		"unhealthy for long": {servers: []string{"a leader alive healthy", "b non-voter alive since=1m"}},
+		"stable, but left":   {servers: []string{"a leader alive healthy", "b non-voter failed healthy"}, config: func(c *Config) { c.CleanupDeadServers = false }},
+		"new leader": {servers: []string{"a leader alive healthy since=1s", "b non-voter alive healthy since=1s", "c non-voter alive"}, uptime: 10 * time.Second,
 			want: "promote b"},
 		"replica":     {servers: []string{"a leader alive healthy", "b non-voter alive healthy replica"}},
 		"was a voter": {servers: []string{"a leader alive healthy", "b voter alive healthy replica", "c voter alive healthy"}, want: "demote b"},
 
-		"no replacement":    {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter failed"}},
-		"replacement":       {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter failed", "d voter alive healthy"}, want: "remove c"},
-		"not healthy alone": {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter alive", "d voter alive healthy"}},
+		"no replacement":      {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter failed"}},
+		"replacement":         {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter failed", "d voter alive healthy"}, want: "remove c"},
+		"unhealthy but alive": {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter alive", "d voter alive healthy"}},
 		"no clean-up": {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter failed", "d voter alive healthy", "e non-voter failed"},
 			config: func(c *Config) { c.CleanupDeadServers = false }},
 		"min quorum": {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter failed", "d voter alive healthy"},
@@ -85,10 +85,10 @@ func TestPlan(t *testing.T) {
 			config: func(c *Config) { c.MinQuorum = 3 }, want: "remove c"},
 		"two of five": {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter failed", "d voter alive healthy", "e voter failed"},
 			want: "remove c, remove e"},
-		"one of five":   {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter failed", "d voter alive healthy", "e voter alive healthy"}},
-		"dead standby":  {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter alive healthy", "d non-voter failed"}, want: "remove d"},
-		"not known yet": {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter none since=5s", "d voter alive healthy"}},
-		"forgotten":     {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter none", "d voter alive healthy"}, want: "remove c"},
+		"one of five":         {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter failed", "d voter alive healthy", "e voter alive healthy"}},
+		"dead standby":        {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter alive healthy", "d non-voter failed"}, want: "remove d"},
+		"not known yet":       {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter none since=5s", "d voter alive healthy"}},
+		"missing from gossip": {servers: []string{"a leader alive healthy", "b voter alive healthy", "c voter none", "d voter alive healthy"}, want: "remove c"},
 		"too many": {servers: []string{"a leader alive healthy", "b voter failed", "c voter failed", "d voter failed", "e voter alive healthy", "f voter alive healthy", "g voter alive healthy"},
 			want: "remove b, remove c"},
 
@@ -98,21 +98,21 @@ func TestPlan(t *testing.T) {
 			want: "promote c"},
 		"a zone's voter fails": {config: zones, servers: []string{"a leader alive healthy zone=1", "b voter failed zone=2", "c voter alive healthy zone=3", "d non-voter alive healthy zone=2"},
 			want: "promote d"},
-		"it is replaced": {config: zones, servers: []string{"a leader alive healthy zone=1", "b voter failed zone=2", "c voter alive healthy zone=3", "d voter alive healthy zone=2"},
+		"a zone's failed voter is replaced": {config: zones, servers: []string{"a leader alive healthy zone=1", "b voter failed zone=2", "c voter alive healthy zone=3", "d voter alive healthy zone=2"},
 			want: "remove b"},
-		"it is ailing": {config: zones, servers: []string{"a leader alive healthy zone=1", "b voter alive zone=2", "c voter alive healthy zone=3", "d voter alive healthy zone=2"},
+		"a zone's voter is unhealthy": {config: zones, servers: []string{"a leader alive healthy zone=1", "b voter alive zone=2", "c voter alive healthy zone=3", "d voter alive healthy zone=2"},
 			want: "demote b"},
 		"a zone is lost": {config: zones, servers: []string{"a leader alive healthy zone=1", "b voter failed zone=2", "c voter alive healthy zone=3", "d non-voter failed zone=2",
 			"e non-voter alive healthy zone=1", "f non-voter alive healthy zone=3"}, want: "promote e, remove d"},
-		"and stood in for": {config: zones, servers: []string{"a leader alive healthy zone=1", "b voter alive zone=2", "c voter alive healthy zone=3",
+		"a lost zone has an extra voter": {config: zones, servers: []string{"a leader alive healthy zone=1", "b voter alive zone=2", "c voter alive healthy zone=3",
 			"e voter alive healthy zone=1", "f non-voter alive healthy zone=3"}},
-		"and is back": {config: zones, servers: []string{"a leader alive healthy zone=1", "b voter alive healthy zone=2", "c voter alive healthy zone=3", "e voter alive healthy zone=1"},
+		"a lost zone recovers": {config: zones, servers: []string{"a leader alive healthy zone=1", "b voter alive healthy zone=2", "c voter alive healthy zone=3", "e voter alive healthy zone=1"},
 			want: "demote e"},
 		"no zone": {config: zones, servers: []string{"a leader alive healthy zone=1", "b non-voter alive healthy", "c non-voter alive healthy"}, want: "promote b, promote c"},
 
 		"old and new, too few": {config: versions, servers: []string{"a leader alive healthy v=1.9.0", "b voter alive healthy v=1.9.0", "c voter alive healthy v=1.9.0",
 			"d non-voter alive healthy v=1.10.0", "e non-voter alive healthy v=1.10.0"}},
-		"as many": {config: versions, servers: []string{"a leader alive healthy v=1.9.0", "b voter alive healthy v=1.9.0", "c voter alive healthy v=1.9.0",
+		"enough new servers": {config: versions, servers: []string{"a leader alive healthy v=1.9.0", "b voter alive healthy v=1.9.0", "c voter alive healthy v=1.9.0",
 			"d non-voter alive healthy v=1.10.0", "e non-voter alive healthy v=1.10.0", "f non-voter alive healthy v=1.10.0"}, want: "promote d, promote e, promote f"},
 		"all vote": {config: versions, servers: []string{"a leader alive healthy v=1.9.0", "b voter alive healthy v=1.9.0", "c voter alive healthy v=1.9.0",
 			"d voter alive healthy v=1.10.0", "e voter alive healthy v=1.10.0", "f voter alive healthy v=1.10.0"}, want: "transfer leadership to d"},
@@ -120,7 +120,7 @@ func TestPlan(t *testing.T) {
 			"d leader alive healthy v=1.10.0", "e voter alive healthy v=1.10.0", "f voter alive healthy v=1.10.0"}, want: "demote a, demote b, demote c"},
 		"retired": {config: versions, servers: []string{"a non-voter alive healthy v=1.9.0", "b non-voter alive healthy v=1.9.0", "d leader alive healthy v=1.10.0",
 			"e voter alive healthy v=1.10.0", "f voter alive healthy v=1.10.0"}, want: ""},
-		"one after the other": {config: versions, servers: []string{"a leader alive healthy v=1.10.0", "b voter alive healthy v=1.10.0", "c voter alive healthy v=1.9.0"}},
+		"rolling upgrade": {config: versions, servers: []string{"a leader alive healthy v=1.10.0", "b voter alive healthy v=1.10.0", "c voter alive healthy v=1.9.0"}},
 		"no migration": {config: func(c *Config) { versions(c); c.DisableUpgradeMigration = true },
 			servers: []string{"a leader alive healthy v=1.9.0", "d non-voter alive healthy v=1.10.0"}, want: "promote d"},
 	} {
@@ -129,9 +129,9 @@ func TestPlan(t *testing.T) {
 		if x.config != nil {
 			x.config(&config)
 		}
-		since := now.Add(-cmp.Or(x.leads, time.Hour))
+		since := now.Add(-cmp.Or(x.uptime, time.Hour))
 		var got []string
-		for _, c := range plan(planner{servers(now, x.servers...), config, since, now}) {
+		for _, c := range plan(planner{parseServers(now, x.servers...), config, since, now}) {
 			got = append(got, string(c.action)+" "+c.server.ID)
 		}
 		if diff := gocmp.Diff(x.want, strings.Join(got, ", ")); diff != "" {
@@ -157,11 +157,11 @@ func TestRejectionReason(t *testing.T) {
 		reported *raftstore.LogStats
 		ok       bool
 	}{
-		"silent":             {nil, false},
-		"new":                {&raftstore.LogStats{}, true},
-		"of this cluster":    {&raftstore.LogStats{LastIndex: 5, Cluster: "ours"}, true},
-		"of another cluster": {&raftstore.LogStats{LastIndex: 5, Cluster: "theirs"}, false},
-		"founder":            {&raftstore.LogStats{LastIndex: 1}, false},
+		"no response":              {nil, false},
+		"new":                      {&raftstore.LogStats{}, true},
+		"of this cluster":          {&raftstore.LogStats{LastIndex: 5, Cluster: "ours"}, true},
+		"of another cluster":       {&raftstore.LogStats{LastIndex: 5, Cluster: "theirs"}, false},
+		"log without a cluster ID": {&raftstore.LogStats{LastIndex: 1}, false},
 	} {
 		if reason := rejectionReason(x.reported, "ours"); (reason == "") != x.ok {
 			t.Errorf("%s: %q", name, reason)

@@ -32,10 +32,10 @@ func (c *Config) ZoneOf(x *ServerState) string {
 }
 
 // Zones returns the redundancy zones by name.
-func (f *State) Zones(c *Config) map[string]*Zone {
+func (s *State) Zones(c *Config) map[string]*Zone {
 	zones, healthy := map[string]*Zone{}, map[string]int{}
-	for i := range f.Servers {
-		x := &f.Servers[i]
+	for i := range s.Servers {
+		x := &s.Servers[i]
 		name := c.ZoneOf(x)
 		if name == "" {
 			continue
@@ -58,10 +58,10 @@ func (f *State) Zones(c *Config) map[string]*Zone {
 }
 
 // Types returns the type of each server by ID.
-func (f *State) Types(c *Config) map[string]string {
+func (s *State) Types(c *Config) map[string]string {
 	types, voters := map[string]string{}, map[string][]*ServerState{}
-	for i := range f.Servers {
-		x := &f.Servers[i]
+	for i := range s.Servers {
+		x := &s.Servers[i]
 		switch zone := c.ZoneOf(x); {
 		case x.ReadReplica:
 			types[x.ID] = TypeReadReplica
@@ -79,7 +79,7 @@ func (f *State) Types(c *Config) map[string]string {
 			if a.Healthy != b.Healthy {
 				return map[bool]int{true: -1, false: 1}[a.Healthy]
 			}
-			return longest(a, b)
+			return bySeniority(a, b)
 		})
 		types[first.ID] = TypeZoneVoter
 	}
@@ -87,11 +87,11 @@ func (f *State) Types(c *Config) map[string]string {
 }
 
 // OptimisticFailureTolerance returns how many servers can fail in sequence if standbys are promoted in between.
-func (f *State) OptimisticFailureTolerance(c *Config) int {
-	voters, healthy := countVoters(f.Servers)
+func (s *State) OptimisticFailureTolerance(c *Config) int {
+	voters, healthy := countVoters(s.Servers)
 	standby := 0
-	for i := range f.Servers {
-		if x := &f.Servers[i]; x.Healthy && x.Role == RoleNonVoter && c.ZoneOf(x) != "" {
+	for i := range s.Servers {
+		if x := &s.Servers[i]; x.Healthy && x.Role == RoleNonVoter && c.ZoneOf(x) != "" {
 			standby++
 		}
 	}
@@ -133,14 +133,14 @@ func (v *UpgradeVersions) add(x *ServerState, target bool) {
 }
 
 // Upgrade returns the migration's progress, or nil without UpgradeVersionTag.
-func (f *State) Upgrade(c *Config, now time.Time) *Upgrade {
+func (s *State) Upgrade(c *Config, now time.Time) *Upgrade {
 	if c.UpgradeVersionTag == "" {
 		return nil
 	}
-	s := planner{servers: f.Servers, config: *c, now: now}
-	u := &Upgrade{Status: s.upgradeStatus(), TargetVersion: s.newest()}
-	for i := range f.Servers {
-		x := &f.Servers[i]
+	p := planner{servers: s.Servers, config: *c, now: now}
+	u := &Upgrade{Status: p.upgradeStatus(), TargetVersion: p.newest()}
+	for i := range s.Servers {
+		x := &s.Servers[i]
 		target := compareVersions(x.Meta[c.UpgradeVersionTag], u.TargetVersion) == 0
 		switch {
 		case x.ReadReplica && target:
@@ -164,17 +164,17 @@ func (f *State) Upgrade(c *Config, now time.Time) *Upgrade {
 }
 
 // upgradeStatus names the migration's current step.
-func (s planner) upgradeStatus() string {
-	m := s.migration()
+func (p planner) upgradeStatus() string {
+	m := p.migration()
 	switch {
-	case s.config.DisableUpgradeMigration:
+	case p.config.DisableUpgradeMigration:
 		return "disabled"
 	case m.tag == "":
 		return "idle"
 	case m.wait:
 		return "await-new-voters"
 	}
-	for _, c := range s.vote() {
+	for _, c := range p.planVoters() {
 		switch c.action {
 		case promoteServer:
 			return "promoting"

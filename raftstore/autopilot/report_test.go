@@ -10,7 +10,7 @@ import (
 
 func TestZones(t *testing.T) {
 	now, config := time.Now(), DefaultConfig()
-	all := servers(now, "a leader alive healthy zone=1", "b voter alive healthy zone=1 since=2h", "c non-voter alive healthy zone=2", "d voter failed zone=2",
+	all := parseServers(now, "a leader alive healthy zone=1", "b voter alive healthy zone=1 since=2h", "c non-voter alive healthy zone=2", "d voter failed zone=2",
 		"e voter alive healthy zone=3", "f non-voter alive zone=3", "g voter alive healthy", "h non-voter alive healthy replica zone=3")
 	f := summary(all, "a")
 	if got := f.OptimisticFailureTolerance(&config); len(f.Zones(&config)) != 0 || got != f.FailureTolerance || f.Types(&config)["c"] != TypeVoter {
@@ -37,10 +37,10 @@ func TestOptimisticFailureTolerance(t *testing.T) {
 	}{
 		"three zones of two": {[]string{"a leader alive healthy zone=1", "b voter alive healthy zone=2", "c voter alive healthy zone=3",
 			"d non-voter alive healthy zone=1", "e non-voter alive healthy zone=2", "f non-voter alive healthy zone=3"}, 4},
-		"an ailing standby": {[]string{"a leader alive healthy zone=1", "b voter alive healthy zone=2", "c voter alive healthy zone=3", "d non-voter alive zone=1"}, 1},
-		"no quorum":         {[]string{"a leader alive healthy zone=1", "b voter failed zone=2", "c voter failed zone=3", "d non-voter alive healthy zone=1"}, 0},
+		"an unhealthy standby": {[]string{"a leader alive healthy zone=1", "b voter alive healthy zone=2", "c voter alive healthy zone=3", "d non-voter alive zone=1"}, 1},
+		"no quorum":            {[]string{"a leader alive healthy zone=1", "b voter failed zone=2", "c voter failed zone=3", "d non-voter alive healthy zone=1"}, 0},
 	} {
-		f := summary(servers(time.Now(), x.servers...), "a")
+		f := summary(parseServers(time.Now(), x.servers...), "a")
 		if got := f.OptimisticFailureTolerance(&config); got != x.want {
 			t.Errorf("%s: %d, want %d", name, got, x.want)
 		}
@@ -59,7 +59,7 @@ func TestUpgrade(t *testing.T) {
 		"await-server-removal": "a non-voter alive healthy v=1.9, d leader alive healthy v=1.10, e voter alive healthy v=1.10",
 	} {
 		now, config := time.Now(), DefaultConfig()
-		f := State{Servers: servers(now, strings.Split(all, ", ")...)}
+		f := State{Servers: parseServers(now, strings.Split(all, ", ")...)}
 		if u := f.Upgrade(&config, now); u != nil {
 			t.Errorf("without a tag: %+v", u)
 		}
@@ -77,7 +77,7 @@ func TestUpgrade(t *testing.T) {
 func TestServersByVersion(t *testing.T) {
 	now, config := time.Now(), DefaultConfig()
 	config.UpgradeVersionTag, config.RedundancyZoneTag = "v", "zone"
-	f := State{Servers: servers(now, "a leader alive healthy v=1.9 zone=1", "b non-voter alive healthy v=1.9", "c voter alive healthy v=1.10", "d non-voter alive healthy v=1.10 zone=1",
+	f := State{Servers: parseServers(now, "a leader alive healthy v=1.9 zone=1", "b non-voter alive healthy v=1.9", "c voter alive healthy v=1.10", "d non-voter alive healthy v=1.10 zone=1",
 		"e non-voter alive healthy replica v=1.9", "f non-voter alive healthy replica v=1.10")}
 	want := &Upgrade{TargetVersion: "1.10", UpgradeVersions: UpgradeVersions{[]string{"c"}, []string{"d"}, []string{"a"}, []string{"b"}},
 		TargetVersionReadReplicas: []string{"f"}, OtherVersionReadReplicas: []string{"e"},

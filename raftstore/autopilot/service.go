@@ -30,7 +30,7 @@ type Service struct {
 
 	stable stability
 	once   sync.Once
-	nudge  chan struct{} // created by once
+	wake   chan struct{} // created by once
 }
 
 // LastIndex returns the log index that a server last reported, or 0.
@@ -39,15 +39,15 @@ func (s *Service) LastIndex(id string) uint64 { return s.stable.lastIndex(id) }
 // MembersChanged triggers a reconciliation. It does not block.
 func (s *Service) MembersChanged() {
 	select {
-	case s.nudges() <- struct{}{}:
+	case s.wakeCh() <- struct{}{}:
 	default:
 	}
 }
 
-// nudges returns the channel that wakes Run.
-func (s *Service) nudges() chan struct{} {
-	s.once.Do(func() { s.nudge = make(chan struct{}, 1) })
-	return s.nudge
+// wakeCh returns the channel that wakes Run.
+func (s *Service) wakeCh() chan struct{} {
+	s.once.Do(func() { s.wake = make(chan struct{}, 1) })
+	return s.wake
 }
 
 // Run reconciles the Raft configuration at least once per interval until ctx is done, and reports each State. Only the
@@ -55,25 +55,25 @@ func (s *Service) nudges() chan struct{} {
 func (s *Service) Run(ctx context.Context, interval time.Duration, report func(State)) {
 	s.stable.reset()
 	since := time.Now()
-	refused := map[string]string{} // logged rejections, by server ID
+	logged := map[string]string{} // logged rejections, by server ID
 	for {
-		soon := false
-		if f, config, err := s.poll(ctx); err == nil {
-			report(f)
-			s.logRejections(f, refused)
-			soon = s.applyAll(ctx, plan(planner{f.Servers, config, since, time.Now()}))
-			for i := range f.Servers {
-				soon = soon || f.Servers[i].Role == RoleNonVoter && !f.Servers[i].ReadReplica
+		busy := false
+		if cluster, config, err := s.poll(ctx); err == nil {
+			report(cluster)
+			s.logRejections(cluster, logged)
+			busy = s.applyAll(ctx, plan(planner{cluster.Servers, config, since, time.Now()}))
+			for i := range cluster.Servers {
+				busy = busy || cluster.Servers[i].Role == RoleNonVoter && !cluster.Servers[i].ReadReplica
 			}
 		}
-		pause := min(interval, maxInterval)
-		if soon {
-			pause = min(interval, busyInterval)
+		delay := min(interval, maxInterval)
+		if busy {
+			delay = min(interval, busyInterval)
 		}
-		timer := time.NewTimer(pause)
+		timer := time.NewTimer(delay)
 		select {
 		case <-timer.C:
-		case <-s.nudges():
+		case <-s.wakeCh():
 		case <-ctx.Done():
 		}
 		timer.Stop()
@@ -84,15 +84,15 @@ func (s *Service) Run(ctx context.Context, interval time.Duration, report func(S
 }
 
 // logRejections logs each rejection once. It skips servers that have not responded, which may still be starting.
-func (s *Service) logRejections(f State, refused map[string]string) {
-	for _, x := range f.Servers {
-		if x.outdated && x.rejection != refused[x.ID] {
-			refused[x.ID] = x.rejection
+func (s *Service) logRejections(cluster State, logged map[string]string) {
+	for _, x := range cluster.Servers {
+		if x.outdated && x.rejection != logged[x.ID] {
+			logged[x.ID] = x.rejection
 			s.Node.Log.Error("refusing to add server to the Raft configuration; upgrade it",
 				"server", x.ID, "name", x.Name, "address", x.Address, "reason", x.rejection)
 		}
-		if x.rejection != refused[x.ID] && x.LastIndex > 0 {
-			refused[x.ID] = x.rejection
+		if x.rejection != logged[x.ID] && x.LastIndex > 0 {
+			logged[x.ID] = x.rejection
 			if x.rejection != "" {
 				s.Node.Log.Error("refusing to add server to the Raft configuration; to add it, stop it and delete its data directory",
 					"server", x.ID, "name", x.Name, "address", x.Address, "reason", x.rejection)
@@ -102,7 +102,7 @@ func (s *Service) logRejections(f State, refused map[string]string) {
 }
 
 // applyAll applies changes until one fails, and reports whether any succeeded.
-func (s *Service) applyAll(ctx context.Context, changes []change) (some bool) {
+func (s *Service) applyAll(ctx context.Context, changes []change) (changed bool) {
 	log := s.Node.Log
 	for _, c := range changes {
 		attrs := []any{"server", c.server.ID, "name", c.server.Name, "address", c.server.Address, "reason", c.reason}
@@ -110,12 +110,12 @@ func (s *Service) applyAll(ctx context.Context, changes []change) (some bool) {
 			if ctx.Err() == nil && rpc.CodeOf(err) != rpc.NoLeader {
 				log.Warn("failed to "+string(c.action)+" a server", append(attrs, "error", err)...)
 			}
-			return some
+			return changed
 		}
 		log.Info("autopilot changed the Raft cluster", append(attrs, "action", string(c.action))...)
-		some = true
+		changed = true
 	}
-	return some
+	return changed
 }
 
 // apply executes one change.

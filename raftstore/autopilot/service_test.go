@@ -55,7 +55,7 @@ func TestAutopilotConfiguration(t *testing.T) {
 		t.Errorf("%+v", was)
 	}
 	if set(SetConfig{Config: first, CAS: true, Index: was.ModifyIndex - 1}) || set(SetConfig{Config: first, CAS: true}) {
-		t.Error("written in spite of another index")
+		t.Error("CAS succeeded with the wrong index")
 	}
 	if !set(SetConfig{Config: first, CAS: true, Index: was.ModifyIndex}) {
 		t.Error("not written")
@@ -68,11 +68,11 @@ func TestAutopilotConfiguration(t *testing.T) {
 		t.Error("a negative duration is accepted")
 	}
 	if _, err := s.SetConfig(ctx, acl.DenyAll(), &SetConfig{}); err == nil {
-		t.Error("a stranger may write")
+		t.Error("the write succeeded without permission")
 	}
 }
 
-func TestKeepsUp(t *testing.T) {
+func TestHealthThresholds(t *testing.T) {
 	c := DefaultConfig()
 	leader := raftstore.LogStats{LastTerm: 5, LastIndex: 1000}
 	for name, x := range map[string]struct {
@@ -82,12 +82,12 @@ func TestKeepsUp(t *testing.T) {
 		"the leader":     {leader, true},
 		"close":          {raftstore.LogStats{LastContact: 200 * time.Millisecond, LastTerm: 5, LastIndex: 750}, true},
 		"out of contact": {raftstore.LogStats{LastContact: 201 * time.Millisecond, LastTerm: 5, LastIndex: 1000}, false},
-		"never heard":    {raftstore.LogStats{LastContact: -1, LastTerm: 5, LastIndex: 1000}, false},
+		"no contact yet": {raftstore.LogStats{LastContact: -1, LastTerm: 5, LastIndex: 1000}, false},
 		"far behind":     {raftstore.LogStats{LastContact: 0, LastTerm: 5, LastIndex: 749}, false},
 		"an old term":    {raftstore.LogStats{LastContact: 0, LastTerm: 4, LastIndex: 1000}, false},
 		"ahead":          {raftstore.LogStats{LastContact: 0, LastTerm: 5, LastIndex: 1001}, true},
 	} {
-		if got := c.keepsUp(x.stats, leader); got != x.want {
+		if got := c.withinThresholds(x.stats, leader); got != x.want {
 			t.Errorf("%s: %v", name, got)
 		}
 	}
@@ -127,7 +127,7 @@ func TestState(t *testing.T) {
 			own.LastContact = time.Millisecond
 			return own, nil
 		}
-		return raftstore.LogStats{}, errors.New("no answer")
+		return raftstore.LogStats{}, errors.New("no response")
 	}
 	poll := func() State {
 		t.Helper()
@@ -152,14 +152,14 @@ func TestState(t *testing.T) {
 		t.Errorf("%+v", f)
 	}
 	if again := poll(); again.Servers[2].StableSince != one.StableSince {
-		t.Error("what has not changed is not stable")
+		t.Error("StableSince changed without a health change")
 	}
 	s.FetchStats = nil
 	if later := poll(); !later.Servers[4].StableSince.After(f.Servers[4].StableSince) {
-		t.Error("what has changed is stable")
+		t.Error("StableSince did not change with the health")
 	}
 	if _, err := s.State(context.Background(), acl.DenyAll(), &struct{}{}); err == nil {
-		t.Error("a stranger is told")
+		t.Error("the read succeeded without permission")
 	}
 }
 
@@ -178,7 +178,7 @@ func TestRunReportsUntilCanceled(t *testing.T) {
 		}
 	})
 	if seen < 3 {
-		t.Errorf("told %d times", seen)
+		t.Errorf("reported %d times", seen)
 	}
 }
 

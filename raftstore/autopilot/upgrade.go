@@ -11,51 +11,51 @@ import (
 // voters in number. They are then promoted, one becomes the leader, and the old ones are demoted. It requires
 // UpgradeVersionTag, because all servers must keep voting during an in-place rolling upgrade.
 type migration struct {
-	tag    string // "" if no migration is in progress
-	newest string
-	wait   bool // there are too few new servers yet
-	old    []*ServerState
-	fresh  []*ServerState // healthy voters of the newest version
-	leader *ServerState
+	tag      string // "" if no migration is in progress
+	newest   string
+	wait     bool // there are too few new servers yet
+	old      []*ServerState
+	upgraded []*ServerState // healthy voters of the newest version
+	leader   *ServerState
 }
 
 // migration returns the migration in progress, or the zero value.
-func (s planner) migration() migration {
-	m := migration{tag: s.config.UpgradeVersionTag}
-	if m.tag == "" || s.config.DisableUpgradeMigration {
+func (p planner) migration() migration {
+	m := migration{tag: p.config.UpgradeVersionTag}
+	if m.tag == "" || p.config.DisableUpgradeMigration {
 		return migration{}
 	}
-	m.newest = s.newest()
+	m.newest = p.newest()
 	ready, older := 0, false
-	for i := range s.servers {
-		x := &s.servers[i]
+	for i := range p.servers {
+		x := &p.servers[i]
 		older = older || x.Role != RoleNone && !m.isNew(x)
 		switch {
 		case x.Role == RoleLeader:
 			m.leader = x
-		case m.isNew(x) && s.ready(x):
+		case m.isNew(x) && p.ready(x):
 			ready++
 		}
 		switch {
 		case x.Votes() && !m.isNew(x):
 			m.old = append(m.old, x)
 		case x.Votes() && x.Healthy:
-			m.fresh = append(m.fresh, x)
+			m.upgraded = append(m.upgraded, x)
 		}
 	}
 	if !older {
 		return migration{}
 	}
-	m.wait = ready+len(m.fresh) < len(m.old)
+	m.wait = ready+len(m.upgraded) < len(m.old)
 	return m
 }
 
 // newest returns the highest version among live servers.
-func (s planner) newest() string {
+func (p planner) newest() string {
 	newest := ""
-	for i := range s.servers {
-		x := &s.servers[i]
-		if v := x.Meta[s.config.UpgradeVersionTag]; x.Status == aliveStatus && !x.ReadReplica && compareVersions(v, newest) > 0 {
+	for i := range p.servers {
+		x := &p.servers[i]
+		if v := x.Meta[p.config.UpgradeVersionTag]; x.Status == aliveStatus && !x.ReadReplica && compareVersions(v, newest) > 0 {
 			newest = v
 		}
 	}
@@ -67,16 +67,16 @@ func (m migration) isNew(x *ServerState) bool {
 	return m.tag != "" && compareVersions(x.Meta[m.tag], m.newest) == 0
 }
 
-// waits reports whether the migration blocks a server's promotion.
-func (m migration) waits(x *ServerState) bool { return m.tag != "" && m.isNew(x) == m.wait }
+// blocksPromotion reports whether the migration blocks a server's promotion.
+func (m migration) blocksPromotion(x *ServerState) bool { return m.tag != "" && m.isNew(x) == m.wait }
 
 // retire demotes old servers once the new ones vote. healthy is the number of healthy voters.
 func (m migration) retire(healthy int) []change {
-	if m.tag == "" || m.wait || len(m.fresh) == 0 {
+	if m.tag == "" || m.wait || len(m.upgraded) == 0 {
 		return nil
 	}
 	if m.leader != nil && !m.isNew(m.leader) {
-		return []change{{transferLeader, slices.MinFunc(m.fresh, longest), "upgrade migration: server has the target version"}}
+		return []change{{transferLeader, slices.MinFunc(m.upgraded, bySeniority), "upgrade migration: server has the target version"}}
 	}
 	var all []change
 	for _, x := range m.old {
