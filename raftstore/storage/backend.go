@@ -57,7 +57,7 @@ func (s *backends) openAs(backend string) (raft.LogStore, func() error, error) {
 	default:
 		return nil, nil, fmt.Errorf("unknown Raft log store backend %q: run the version that wrote this data directory", owner)
 	}
-	if err := s.empty(other(backend)); err != nil {
+	if err := s.empty(otherBackend(backend)); err != nil {
 		return nil, nil, err
 	}
 	if err := s.inject("emptied"); err != nil {
@@ -66,7 +66,7 @@ func (s *backends) openAs(backend string) (raft.LogStore, func() error, error) {
 	return s.openBackend(backend)
 }
 
-func other(backend string) string {
+func otherBackend(backend string) string {
 	if backend == BackendWAL {
 		return BackendBolt
 	}
@@ -164,7 +164,7 @@ func (s *backends) inject(step string) error {
 const copyBatch = 4 << 20
 
 func (s *backends) copyLog(source, target raft.LogStore) error {
-	first, last, err := s.extent(source)
+	first, last, err := s.rangeToCopy(source)
 	if err != nil || last == 0 {
 		return err
 	}
@@ -206,8 +206,8 @@ func checkRange(target raft.LogStore, first, last uint64) error {
 	return nil
 }
 
-// extent returns the range to copy: all entries after the last gap, which a snapshot must cover.
-func (s *backends) extent(source raft.LogStore) (first, last uint64, err error) {
+// rangeToCopy returns the range to copy: all entries after the last gap, which a snapshot must cover.
+func (s *backends) rangeToCopy(source raft.LogStore) (first, last uint64, err error) {
 	if first, err = source.FirstIndex(); err != nil {
 		return 0, 0, err
 	}
@@ -216,7 +216,7 @@ func (s *backends) extent(source raft.LogStore) (first, last uint64, err error) 
 	}
 	for i := last; i > first; i-- {
 		if err := source.GetLog(i-1, new(raft.Log)); errors.Is(err, raft.ErrLogNotFound) {
-			return i, last, s.covered(i - 1)
+			return i, last, s.checkCovered(i - 1)
 		} else if err != nil {
 			return 0, 0, fmt.Errorf("read entry %d: %w", i-1, err)
 		}
@@ -224,13 +224,13 @@ func (s *backends) extent(source raft.LogStore) (first, last uint64, err error) 
 	return first, last, nil
 }
 
-// covered checks that a snapshot holds the state up to an entry.
-func (s *backends) covered(index uint64) error {
-	have, err := s.snapshots.List()
+// checkCovered checks that a snapshot holds the state up to an entry.
+func (s *backends) checkCovered(index uint64) error {
+	snapshots, err := s.snapshots.List()
 	if err != nil {
 		return err
 	}
-	if len(have) == 0 || have[0].Index < index {
+	if len(snapshots) == 0 || snapshots[0].Index < index {
 		return fmt.Errorf("the log lacks entry %d, and no snapshot covers it", index)
 	}
 	return nil

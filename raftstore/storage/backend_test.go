@@ -13,17 +13,17 @@ import (
 
 var errKilled = errors.New("killed")
 
-// start opens a log with a backend, as the start of a server does.
-func start(dir, backend string, fault func(string) error) (*Store, error) {
-	c := quiet(dir)
+// openStore opens a store as a starting server does.
+func openStore(dir, backend string, fault func(string) error) (*Store, error) {
+	c := testConfig(dir)
 	c.Backend, c.DisableLogCache, c.Fault = backend, true, fault
 	return Open(c)
 }
 
-// filled makes a log that has the entries 8 to 200.
-func filled(t *testing.T, dir, backend string) *Store {
+// openFilled opens a store with the entries 8 to 200.
+func openFilled(t *testing.T, dir, backend string) *Store {
 	t.Helper()
-	s, err := start(dir, backend, nil)
+	s, err := openStore(dir, backend, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,8 +38,8 @@ func filled(t *testing.T, dir, backend string) *Store {
 	return s
 }
 
-// check compares a log with what filled has stored.
-func check(t *testing.T, log raft.LogStore) {
+// checkFilled checks that a log has the entries that openFilled stored.
+func checkFilled(t *testing.T, log raft.LogStore) {
 	t.Helper()
 	if err := checkRange(log, 8, 200); err != nil {
 		t.Fatal(err)
@@ -59,10 +59,10 @@ func TestConversion(t *testing.T) {
 			for _, kill := range []string{"batch", "copied", "owned", "emptied", "never"} {
 				t.Run(fmt.Sprint(from, " killed at ", kill, " then ", next), func(t *testing.T) {
 					dir := t.TempDir()
-					if err := filled(t, dir, from).Close(); err != nil {
+					if err := openFilled(t, dir, from).Close(); err != nil {
 						t.Fatal(err)
 					}
-					s, err := start(dir, other(from), func(step string) error {
+					s, err := openStore(dir, otherBackend(from), func(step string) error {
 						if step == kill {
 							return errKilled
 						}
@@ -72,23 +72,23 @@ func TestConversion(t *testing.T) {
 						t.Fatal(err)
 					}
 					if s != nil {
-						check(t, s.Logs)
+						checkFilled(t, s.Logs)
 						if err := s.Close(); err != nil {
 							t.Fatal(err)
 						}
 					}
 					for range 2 {
-						s, err := start(dir, next, nil)
+						s, err := openStore(dir, next, nil)
 						if err != nil {
 							t.Fatal(err)
 						}
-						check(t, s.Logs)
+						checkFilled(t, s.Logs)
 						if err := s.Close(); err != nil {
 							t.Fatal(err)
 						}
 					}
 					if _, err := os.Stat(filepath.Join(dir, "wal")); (err == nil) != (next == BackendWAL) {
-						t.Error("the old place is not empty")
+						t.Error("the WAL directory does not match the backend")
 					}
 				})
 			}
@@ -100,18 +100,18 @@ func TestConversion(t *testing.T) {
 func TestOwnerIsFound(t *testing.T) {
 	for _, backend := range []string{BackendWAL, BackendBolt} {
 		dir := t.TempDir()
-		s := filled(t, dir, backend)
+		s := openFilled(t, dir, backend)
 		if err := s.Stable.Set(ownerKey, nil); err != nil {
 			t.Fatal(err)
 		}
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
-		s, err := start(dir, other(backend), nil)
+		s, err := openStore(dir, otherBackend(backend), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		check(t, s.Logs)
+		checkFilled(t, s.Logs)
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -120,26 +120,26 @@ func TestOwnerIsFound(t *testing.T) {
 
 func TestConversionRefuses(t *testing.T) {
 	dir := t.TempDir()
-	s := filled(t, dir, BackendBolt)
+	s := openFilled(t, dir, BackendBolt)
 	if err := s.Logs.DeleteRange(100, 110); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	_, err := start(dir, BackendWAL, nil)
+	_, err := openStore(dir, BackendWAL, nil)
 	if err == nil || !strings.Contains(err.Error(), "the log lacks entry 110") || !strings.Contains(err.Error(), "raft_logstore.backend") {
 		t.Errorf("a gap: %v", err)
 	}
 	dir = t.TempDir()
-	s = filled(t, dir, BackendBolt)
+	s = openFilled(t, dir, BackendBolt)
 	if err := s.Stable.Set(ownerKey, nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := errors.Join(s.Close(), os.Mkdir(filepath.Join(dir, "wal"), 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err = start(dir, BackendWAL, nil); err == nil || !strings.Contains(err.Error(), "both raft.db and") {
+	if _, err = openStore(dir, BackendWAL, nil); err == nil || !strings.Contains(err.Error(), "both raft.db and") {
 		t.Errorf("two logs: %v", err)
 	}
 }
@@ -160,7 +160,7 @@ func TestCacheIsBounded(t *testing.T) {
 		t.Errorf("%d entries, %d bytes", c.next-c.first, c.bytes)
 	}
 	if err := c.StoreLog(&raft.Log{Index: 621, Data: make([]byte, 2*cachedBytes)}); err != nil || c.first != c.next {
-		t.Error("one that is larger than the bound stays", err)
+		t.Error("an oversized entry stayed in the cache", err)
 	}
 	for _, i := range []uint64{1, 300, 600, 610, 620, 621} {
 		var e raft.Log

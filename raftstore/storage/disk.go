@@ -16,11 +16,11 @@ type WriteFailure struct {
 // A DiskMonitor is a raft.LogStore that tracks slow and failed writes. Its owner sets Stalled.
 type DiskMonitor struct {
 	raft.LogStore
-	fault   func(step string) error // see Config.Fault
-	made    time.Time
-	begun   atomic.Int64 // start of the write in flight, in nanoseconds since made, or 0
-	Stalled atomic.Bool
-	failed  atomic.Pointer[WriteFailure] // of the last write; nil if it succeeded
+	fault      func(step string) error // see Config.Fault
+	epoch      time.Time
+	writeStart atomic.Int64 // start of the write in flight, in nanoseconds since epoch, or 0
+	Stalled    atomic.Bool
+	failed     atomic.Pointer[WriteFailure] // of the last write; nil if it succeeded
 }
 
 // StoreLog stores one entry.
@@ -38,8 +38,8 @@ func (d *DiskMonitor) StoreLogs(entries []*raft.Log) error {
 }
 
 func (d *DiskMonitor) store(entries []*raft.Log) error {
-	d.begun.Store(int64(max(1, time.Since(d.made))))
-	defer d.begun.Store(0)
+	d.writeStart.Store(int64(max(1, time.Since(d.epoch))))
+	defer d.writeStart.Store(0)
 	if d.fault != nil {
 		if err := d.fault("store"); err != nil {
 			return err
@@ -50,11 +50,11 @@ func (d *DiskMonitor) store(entries []*raft.Log) error {
 
 // Pending returns the age of the write in flight, or 0.
 func (d *DiskMonitor) Pending() time.Duration {
-	begun := d.begun.Load()
-	if begun == 0 {
+	start := d.writeStart.Load()
+	if start == 0 {
 		return 0
 	}
-	return time.Since(d.made) - time.Duration(begun)
+	return time.Since(d.epoch) - time.Duration(start)
 }
 
 // LastFailure returns the failure of the last write, or nil if it succeeded.

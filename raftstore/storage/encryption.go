@@ -85,15 +85,15 @@ func (s *encryption) check(log raft.LogStore, snapshots raft.SnapshotStore) erro
 	keys := s.ring.Keys()
 	current, encrypts := keys.Writes()
 	stale := false
-	err := s.scanKeys(log, snapshots, func(entry uint64, what string, id atrest.ID, encrypted bool) error {
+	err := s.scanKeys(log, snapshots, func(entry uint64, item string, id atrest.ID, encrypted bool) error {
 		stale = stale || entry != 0 && (encrypted != encrypts || encrypted && id != current)
 		if !encrypted {
 			return nil
 		}
 		if err := keys.Has(id); err != nil && entry == 0 {
-			return fmt.Errorf("%s in %s cannot be read: %w", what, s.dir, err)
+			return fmt.Errorf("%s in %s cannot be read: %w", item, s.dir, err)
 		} else if err != nil {
-			return fmt.Errorf("entry %d of %s in %s cannot be read: %w", entry, what, s.dir, err)
+			return fmt.Errorf("entry %d of %s in %s cannot be read: %w", entry, item, s.dir, err)
 		}
 		return nil
 	})
@@ -104,12 +104,12 @@ func (s *encryption) check(log raft.LogStore, snapshots raft.SnapshotStore) erro
 }
 
 // scanKeys visits the key ID of each snapshot (as entry 0) and each log entry.
-func (s *encryption) scanKeys(log raft.LogStore, snapshots raft.SnapshotStore, visit func(entry uint64, what string, id atrest.ID, encrypted bool) error) error {
-	have, err := snapshots.List()
+func (s *encryption) scanKeys(log raft.LogStore, snapshots raft.SnapshotStore, visit func(entry uint64, item string, id atrest.ID, encrypted bool) error) error {
+	metas, err := snapshots.List()
 	if err != nil {
 		return fmt.Errorf("list the snapshots: %w", err)
 	}
-	for _, meta := range have {
+	for _, meta := range metas {
 		head, err := readHeader(filepath.Join(s.dir, "snapshots", meta.ID, stateFile))
 		if errors.Is(err, os.ErrNotExist) {
 			continue // removed concurrently
@@ -347,10 +347,10 @@ func (s encryptedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, 
 		plain.Size = atrest.PlainSize(meta.Size)
 		meta = &plain
 	}
-	return meta, opened{text, file}, nil
+	return meta, readCloser{text, file}, nil
 }
 
-type opened struct {
+type readCloser struct {
 	io.Reader
 	io.Closer
 }

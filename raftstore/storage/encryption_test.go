@@ -35,8 +35,8 @@ func newKeyring(t testing.TB) *atrest.Ring {
 }
 
 // An entry decrypts only at its own index, term and type.
-func TestEntriesStayInPlace(t *testing.T) {
-	c := quiet(t.TempDir())
+func TestCiphertextIsBoundToItsEntry(t *testing.T) {
+	c := testConfig(t.TempDir())
 	c.AtRest, c.DisableLogCache = newKeyring(t), true
 	s, err := Open(c)
 	if err != nil {
@@ -78,9 +78,9 @@ func TestEntriesStayInPlace(t *testing.T) {
 }
 
 // A truncated or substituted snapshot is rejected even with a valid checksum.
-func TestSnapshotsStayWhole(t *testing.T) {
+func TestTamperedSnapshotIsRejected(t *testing.T) {
 	dir := t.TempDir()
-	c := quiet(dir)
+	c := testConfig(dir)
 	c.AtRest = newKeyring(t)
 	s, err := Open(c)
 	if err != nil {
@@ -143,8 +143,8 @@ func TestSnapshotsStayWhole(t *testing.T) {
 }
 
 // A crash during segment rotation does not change the log.
-func TestCrashWhileCutting(t *testing.T) {
-	c := quiet(t.TempDir())
+func TestCrashDuringForcedRotation(t *testing.T) {
+	c := testConfig(t.TempDir())
 	c.DisableLogCache = true
 	s, err := Open(c)
 	if err != nil {
@@ -183,7 +183,7 @@ func TestCrashWhileCutting(t *testing.T) {
 func BenchmarkStoreLogs(b *testing.B) {
 	for _, keyed := range []bool{false, true} {
 		b.Run(fmt.Sprint("encrypted=", keyed), func(b *testing.B) {
-			c := quiet(b.TempDir())
+			c := testConfig(b.TempDir())
 			c.SegmentSize = 64 << 20
 			if keyed {
 				c.AtRest = newKeyring(b)

@@ -16,22 +16,22 @@ import (
 // crash never removes one of them, so the server refuses to start.
 
 // missingError describes an incomplete Raft directory.
-func missingError(c *Config, part, because string) error {
+func missingError(c *Config, part, evidence string) error {
 	return fmt.Errorf("%s is missing, but %s: the Raft directory %s is incomplete. If files were moved, put them back. "+
 		"Otherwise, if the other servers are healthy, remove all of %s and restart to resync from the leader. "+
 		"If this is the only server, remove all of %s, restart and restore a snapshot",
-		part, because, c.Dir, c.Dir, c.Dir)
+		part, evidence, c.Dir, c.Dir, c.Dir)
 }
 
 // checkStable fails if a log or snapshots exist without raft.db. Call it before opening raft.db creates the file.
 func checkStable(c *Config) error {
 	path := filepath.Join(c.Dir, "raft.db")
-	if there, err := exists(path); there || err != nil {
+	if found, err := exists(path); found || err != nil {
 		return err
 	}
-	if there, err := exists(filepath.Join(c.Dir, "wal", metadb.FileName)); err != nil {
+	if found, err := exists(filepath.Join(c.Dir, "wal", metadb.FileName)); err != nil {
 		return err
-	} else if there {
+	} else if found {
 		return missingError(c, path, "there is a log in "+filepath.Join(c.Dir, "wal"))
 	}
 	snapshots := filepath.Join(c.Dir, "snapshots")
@@ -52,7 +52,7 @@ func checkLog(c *Config, owner string, stable raft.StableStore, dir string) erro
 	if owner != BackendWAL {
 		return nil
 	}
-	if there, err := exists(filepath.Join(dir, metadb.FileName)); there || err != nil {
+	if found, err := exists(filepath.Join(dir, metadb.FileName)); found || err != nil {
 		return err
 	}
 	term, err := currentTerm(stable)
@@ -78,11 +78,11 @@ func (s *Store) CheckComplete(c *Config) error {
 	if first > 0 && term == 0 {
 		return missingError(c, "the content of "+filepath.Join(c.Dir, "raft.db"), "there is a log")
 	}
-	have, err := s.Snapshots.List()
+	snapshots, err := s.Snapshots.List()
 	if err != nil {
 		return err
 	}
-	if first > 1 && (len(have) == 0 || have[0].Index < first-1) {
+	if first > 1 && (len(snapshots) == 0 || snapshots[0].Index < first-1) {
 		return missingError(c, "a snapshot in "+filepath.Join(c.Dir, "snapshots"), fmt.Sprintf("the log begins at entry %d", first))
 	}
 	return nil

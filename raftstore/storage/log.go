@@ -58,8 +58,8 @@ func (r *Log) GetLog(index uint64, into *raft.Log) error {
 	return r.LogStore.GetLog(index, into)
 }
 
-// set records truncated entries and whether to restore them.
-func (r *Log) set(tail []raft.Log, torn bool) {
+// setTail records truncated entries and whether to restore them.
+func (r *Log) setTail(tail []raft.Log, torn bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.tail, r.torn = tail, torn && len(tail) > 0
@@ -95,22 +95,22 @@ func (r *Log) DeleteRange(from, to uint64) error {
 	if err := r.undo(); err != nil {
 		return err
 	}
-	tail, members := r.read(from, to)
+	tail, hasConfig := r.read(from, to)
 	r.final = tail == nil
 	err = r.LogStore.DeleteRange(from, to)
-	r.check(err)
-	r.final = err == nil && (tail == nil || members) // Raft has rolled back its configuration
-	r.set(tail, err != nil)
+	r.haltIfFinal(err)
+	r.final = err == nil && (tail == nil || hasConfig) // Raft has rolled back its configuration
+	r.setTail(tail, err != nil)
 	return err
 }
 
 // SnapshotIndex returns the index of the latest snapshot, or 0.
 func (r *Log) SnapshotIndex() (uint64, error) {
-	have, err := r.snapshots.List()
-	if err != nil || len(have) == 0 {
+	snapshots, err := r.snapshots.List()
+	if err != nil || len(snapshots) == 0 {
 		return 0, err
 	}
-	return have[0].Index, nil
+	return snapshots[0].Index, nil
 }
 
 // compact deletes entries up to the snapshot index end. Raft relies on later entries even after asking to delete all. The
@@ -122,7 +122,7 @@ func (r *Log) compact(from, to, end uint64) error {
 	}
 	if r.torn {
 		rest := slices.DeleteFunc(slices.Clone(r.tail), func(e raft.Log) bool { return e.Index <= end })
-		r.set(rest, true)
+		r.setTail(rest, true)
 	}
 	err = r.LogStore.DeleteRange(from, min(to, end))
 	if r.stale = err != nil && end >= last; r.stale {
@@ -132,20 +132,20 @@ func (r *Log) compact(from, to, end uint64) error {
 }
 
 // read returns a range of entries, or nil on error, and reports whether it has a configuration change.
-func (r *Log) read(from, to uint64) (entries []raft.Log, members bool) {
+func (r *Log) read(from, to uint64) (entries []raft.Log, hasConfig bool) {
 	for i := from; i <= to; i++ {
 		var e raft.Log
 		if err := r.LogStore.GetLog(i, &e); err != nil {
 			return nil, false
 		}
-		entries, members = append(entries, e), members || e.Type == raft.LogConfiguration
+		entries, hasConfig = append(entries, e), hasConfig || e.Type == raft.LogConfiguration
 	}
-	return entries, members
+	return entries, hasConfig
 }
 
-// check halts the server if a write failed after a deletion that cannot be undone. Raft would otherwise acknowledge entries behind
+// haltIfFinal halts the server if a write failed after a deletion that cannot be undone. Raft would otherwise acknowledge entries behind
 // a gap, or use a configuration that its log does not have.
-func (r *Log) check(err error) {
+func (r *Log) haltIfFinal(err error) {
 	if err == nil || !r.final {
 		return
 	}
@@ -179,21 +179,21 @@ func (r *Log) StoreLogs(entries []*raft.Log) error {
 	}
 	err := r.undo()
 	if err == nil {
-		err = r.clear(entries[0].Index)
+		err = r.clearLeftovers(entries[0].Index)
 	}
 	if err == nil {
 		err = r.LogStore.StoreLogs(entries)
 	}
-	r.check(err)
+	r.haltIfFinal(err)
 	r.final = false
 	switch {
 	case err != nil:
-		r.set(r.tail, true)
+		r.setTail(r.tail, true)
 		if !r.stale {
 			r.hide(entries[0].Index)
 		}
 	case len(r.tail) > 0 || r.hidden != 0:
-		r.set(nil, false)
+		r.setTail(nil, false)
 		r.hide(0)
 	}
 	if err != nil && entries[0].Type == raft.LogConfiguration {
@@ -205,8 +205,8 @@ func (r *Log) StoreLogs(entries []*raft.Log) error {
 // ErrConfigurationNotStored marks a failed write of a configuration change, which a leader's Raft uses regardless.
 var ErrConfigurationNotStored = errors.New("configuration change was not written to the Raft log")
 
-// clear deletes leftover entries that would block an append at an index. The caller holds writes.
-func (r *Log) clear(from uint64) error {
+// clearLeftovers deletes leftover entries that would block an append at an index. The caller holds writes.
+func (r *Log) clearLeftovers(from uint64) error {
 	last, err := r.LastIndex()
 	if err != nil || last == 0 || last+1 == from && !r.stale {
 		return err
@@ -230,7 +230,7 @@ func (r *Log) undo() error {
 	if !r.torn {
 		return nil
 	}
-	if err := r.clear(r.tail[0].Index); err != nil { // old or replacement entries may remain
+	if err := r.clearLeftovers(r.tail[0].Index); err != nil { // old or replacement entries may remain
 		return err
 	}
 	var entries []*raft.Log
@@ -241,7 +241,7 @@ func (r *Log) undo() error {
 		return err
 	}
 	r.hide(0)
-	r.set(nil, false)
+	r.setTail(nil, false)
 	return nil
 }
 

@@ -29,7 +29,7 @@ func TestLogIsOpenedAgainByReaders(t *testing.T) {
 		}
 		fails = true
 		if err := r.forceReopen(); err == nil || r.ready() {
-			t.Fatal("opened on a disk that fails")
+			t.Fatal("the WAL opened on a failing disk")
 		}
 		if _, err := r.LastIndex(); err == nil {
 			t.Error("read while it is not open")
@@ -44,7 +44,7 @@ func TestLogIsOpenedAgainByReaders(t *testing.T) {
 		}
 		time.Sleep(ReopenPause)
 		if _, err := r.LastIndex(); err == nil {
-			t.Error("opened after its end")
+			t.Error("the WAL reopened after Close")
 		}
 	})
 }
@@ -52,7 +52,7 @@ func TestLogIsOpenedAgainByReaders(t *testing.T) {
 // The next write removes a separator whose deletion failed.
 func TestSeparatorIsDeletedLater(t *testing.T) {
 	syncs, fail := 0, 0
-	s, err := start(t.TempDir(), BackendWAL, func(step string) error {
+	s, err := openStore(t.TempDir(), BackendWAL, func(step string) error {
 		if step == "sync" {
 			if syncs++; syncs == fail {
 				return syscall.EIO
@@ -86,7 +86,7 @@ func TestDeletionFromAnEmptyLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	if last, err := s.Logs.LastIndex(); err != nil || last != 0 {
-		t.Fatalf("the log ends with %d: %v", last, err)
+		t.Fatalf("last index is %d: %v", last, err)
 	}
 	if err := s.Logs.StoreLogs(entries(6, 1, 10)); err != nil {
 		t.Error(err)

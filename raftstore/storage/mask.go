@@ -32,11 +32,11 @@ func mask(entries []*raft.Log) []*raft.Log {
 		}
 		pad := make([]byte, padSize)
 		_, _ = rand.Read(pad) // never fails
-		hidden := *e
-		hidden.Data = append(append(make([]byte, 0, len(maskPrefix)+padSize+len(e.Data)), maskPrefix...), pad...)
-		hidden.Data = append(hidden.Data, e.Data...)
-		xorPad(hidden.Data[len(maskPrefix)+padSize:], pad)
-		out[i] = &hidden
+		masked := *e
+		masked.Data = append(append(make([]byte, 0, len(maskPrefix)+padSize+len(e.Data)), maskPrefix...), pad...)
+		masked.Data = append(masked.Data, e.Data...)
+		xorPad(masked.Data[len(maskPrefix)+padSize:], pad)
+		out[i] = &masked
 	}
 	if out == nil {
 		return entries

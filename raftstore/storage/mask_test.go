@@ -27,7 +27,7 @@ func lookalike() []byte {
 // A torn write is never mistaken for corruption, whatever its payload.
 func TestTornLookalike(t *testing.T) {
 	dir := t.TempDir()
-	s, err := start(dir, BackendWAL, nil)
+	s, err := openStore(dir, BackendWAL, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,12 +40,12 @@ func TestTornLookalike(t *testing.T) {
 	}
 	var got raft.Log
 	if err := s.Logs.GetLog(4, &got); err != nil || !bytes.Equal(got.Data, torn.Data) {
-		t.Errorf("read as something else: %v", err)
+		t.Errorf("the entry did not round-trip: %v", err)
 	}
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	name := newest(t, filepath.Join(dir, "wal"))
+	name := lastSegment(t, filepath.Join(dir, "wal"))
 	content, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
@@ -55,12 +55,12 @@ func TestTornLookalike(t *testing.T) {
 	if err := os.WriteFile(name, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if s, err = start(dir, BackendWAL, nil); err != nil {
+	if s, err = openStore(dir, BackendWAL, nil); err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
 	if last, err := s.Logs.LastIndex(); last != 3 || err != nil {
-		t.Errorf("the log ends with %d: %v", last, err)
+		t.Errorf("last index is %d: %v", last, err)
 	}
 }
 

@@ -24,44 +24,44 @@ type memorySnapshots struct {
 	newest *raft.InmemSnapshotStore
 }
 
-func (k *memorySnapshots) store() *raft.InmemSnapshotStore {
-	k.mu.RLock()
-	defer k.mu.RUnlock()
-	return k.newest
+func (m *memorySnapshots) store() *raft.InmemSnapshotStore {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.newest
 }
 
 // List lists the snapshot, if there is one.
-func (k *memorySnapshots) List() ([]*raft.SnapshotMeta, error) { return k.store().List() }
+func (m *memorySnapshots) List() ([]*raft.SnapshotMeta, error) { return m.store().List() }
 
 // Open opens the snapshot.
-func (k *memorySnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	return k.store().Open(id)
+func (m *memorySnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	return m.store().Open(id)
 }
 
 // Create starts a snapshot, which becomes visible on Close.
-func (k *memorySnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport) (raft.SnapshotSink, error) {
-	own := raft.NewInmemSnapshotStore()
-	sink, err := own.Create(v, index, term, c, at, t)
+func (m *memorySnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, configIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
+	staging := raft.NewInmemSnapshotStore()
+	sink, err := staging.Create(v, index, term, c, configIndex, t)
 	if err != nil {
 		return nil, err
 	}
-	return &memorySink{sink, k, own, Position{term, index}}, nil
+	return &memorySink{sink, m, staging, Position{term, index}}, nil
 }
 
 type memorySink struct {
 	raft.SnapshotSink
-	in  *memorySnapshots
-	own *raft.InmemSnapshotStore
-	end Position
+	parent  *memorySnapshots
+	staging *raft.InmemSnapshotStore
+	end     Position
 }
 
 // Close publishes the snapshot unless a newer one exists.
 func (s *memorySink) Close() error {
-	s.in.mu.Lock()
-	defer s.in.mu.Unlock()
-	if have, err := s.in.newest.List(); err != nil || len(have) > 0 && s.end.before(Position{have[0].Term, have[0].Index}) {
+	s.parent.mu.Lock()
+	defer s.parent.mu.Unlock()
+	if snapshots, err := s.parent.newest.List(); err != nil || len(snapshots) > 0 && s.end.before(Position{snapshots[0].Term, snapshots[0].Index}) {
 		return err
 	}
-	s.in.newest = s.own
+	s.parent.newest = s.staging
 	return nil
 }

@@ -30,7 +30,7 @@ func mapped(file *os.File) (content []byte, unmap func(), err error) {
 	return all[:min((end+frameHeader-1)/frameHeader*frameHeader, len(all))], func() { _ = syscall.Munmap(all) }, nil
 }
 
-// dataEnd is where the last hole of a file begins.
+// dataEnd returns the offset at which a file's trailing hole begins.
 func dataEnd(file *os.File) (int, error) {
 	info, err := file.Stat()
 	if err != nil {

@@ -29,28 +29,28 @@ func (s *Store) KeyUsage() (*KeyUsage, error) {
 		return u, nil
 	}
 	err := log.scanKeys(log.LogStore, s.Snapshots, func(entry uint64, _ string, id atrest.ID, encrypted bool) error {
-		into, name := u.Entries, ""
+		counts, name := u.Entries, ""
 		if entry == 0 {
-			into = u.Snapshots
+			counts = u.Snapshots
 		}
 		if encrypted {
 			name = id.String()
 		}
-		into[name]++
+		counts[name]++
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	u.Remains, err = log.remains()
+	u.Remains, err = log.hasRemnants()
 	return u, err
 }
 
 // emptyBoltSize is the maximum size of a raft.db that has never held a log.
 const emptyBoltSize = 256 << 10
 
-// remains reports whether raft.db may hold deleted data.
-func (l *encryptedLog) remains() (bool, error) {
+// hasRemnants reports whether raft.db may hold deleted data.
+func (l *encryptedLog) hasRemnants() (bool, error) {
 	if err := l.trackKey(l.ring.Keys()); err != nil {
 		return false, err
 	}
@@ -95,11 +95,11 @@ func (s *Store) Reencrypt(ctx context.Context, takeSnapshot func() (index uint64
 			return err
 		}
 	}
-	now, err := s.KeyUsage()
+	usage, err := s.KeyUsage()
 	if err != nil {
 		return err
 	}
-	if !now.Stale(current) {
+	if !usage.Stale(current) {
 		return nil
 	}
 	upTo, err := log.rotate()

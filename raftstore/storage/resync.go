@@ -31,15 +31,15 @@ func (e Position) before(o Position) bool {
 
 // discardIfScheduled deletes the log and the snapshots for a resync, unless an outage recovery needs them. It is crash-safe.
 func (s *Store) discardIfScheduled(c *Config, logs raft.LogStore) error {
-	had, err := getPosition(s.Stable, resyncKey)
-	if err != nil || had == (Position{}) || c.AsFound {
+	last, err := getPosition(s.Stable, resyncKey)
+	if err != nil || last == (Position{}) || c.AsFound {
 		return err
 	}
 	if recovers, err := exists(filepath.Join(c.Dir, PeersFile)); err != nil || recovers {
 		return err
 	}
-	if s.Discarded.before(had) {
-		if err := s.SetDiscarded(had); err != nil {
+	if s.Discarded.before(last) {
+		if err := s.SetDiscarded(last); err != nil {
 			return err
 		}
 	}
@@ -70,7 +70,7 @@ func getPosition(stable raft.StableStore, key []byte) (Position, error) {
 }
 
 // Behind reports whether a position precedes the end of the discarded log.
-func (s *Store) Behind(there Position) bool { return there.before(s.Discarded) }
+func (s *Store) Behind(p Position) bool { return p.before(s.Discarded) }
 
 // LastPosition returns the last entry in the log or the latest snapshot.
 func LastPosition(logs raft.LogStore, snapshots raft.SnapshotStore) (last Position, err error) {
@@ -85,9 +85,9 @@ func LastPosition(logs raft.LogStore, snapshots raft.SnapshotStore) (last Positi
 		}
 		last = Position{e.Term, e.Index}
 	}
-	have, err := snapshots.List()
-	if err == nil && len(have) > 0 {
-		if s := (Position{have[0].Term, have[0].Index}); last.before(s) {
+	metas, err := snapshots.List()
+	if err == nil && len(metas) > 0 {
+		if s := (Position{metas[0].Term, metas[0].Index}); last.before(s) {
 			last = s
 		}
 	}

@@ -31,14 +31,14 @@ func (d metaSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error
 }
 
 // removeSnapshots deletes the snapshot directories whose names match.
-func removeSnapshots(dir string, which func(name string) bool) error {
+func removeSnapshots(dir string, match func(name string) bool) error {
 	dir = filepath.Join(dir, "snapshots")
-	have, err := os.ReadDir(dir)
+	dirs, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	for _, s := range have {
-		if which(s.Name()) {
+	for _, s := range dirs {
+		if match(s.Name()) {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, s.Name())))
 		}
 	}

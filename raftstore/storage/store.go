@@ -88,7 +88,7 @@ func Open(c *Config) (*Store, error) {
 			m = NewMemory()
 		}
 		s := &Store{Stable: m.InmemStore, Snapshots: metaSnapshots{m.snapshots}}
-		s.watch(m.InmemStore, c)
+		s.addLayers(m.InmemStore, c)
 		return s, nil
 	}
 	s := &Store{}
@@ -163,13 +163,13 @@ func (s *Store) open(c *Config) error {
 	if !c.DisableLogCache {
 		logs = newCache(logs)
 	}
-	s.watch(logs, c)
+	s.addLayers(logs, c)
 	return nil
 }
 
-// watch adds the upper layers to a log.
-func (s *Store) watch(logs raft.LogStore, c *Config) {
-	s.Disk = &DiskMonitor{LogStore: logs, fault: c.Fault, made: time.Now()}
+// addLayers adds the upper layers to a log.
+func (s *Store) addLayers(logs raft.LogStore, c *Config) {
+	s.Disk = &DiskMonitor{LogStore: logs, fault: c.Fault, epoch: time.Now()}
 	s.Observer = newLogObserver(s.Disk)
 	s.Logs = &Log{LogStore: s.Observer, snapshots: s.Snapshots, writes: make(chan struct{}, 1)}
 }
@@ -188,8 +188,8 @@ func (s *Store) Has(index, term uint64) (bool, error) {
 	if err := s.Logs.GetLog(index, &e); err == nil {
 		return e.Term == term, nil
 	}
-	have, err := s.Snapshots.List()
-	return err == nil && len(have) > 0 && have[0].Index == index && have[0].Term == term, err
+	snapshots, err := s.Snapshots.List()
+	return err == nil && len(snapshots) > 0 && snapshots[0].Index == index && snapshots[0].Term == term, err
 }
 
 // InLog reports whether an entry is in the log. Entry 0 is, if the log starts at index 1.
@@ -208,8 +208,8 @@ func (s *Store) InLog(index, term uint64) (bool, error) {
 // align deletes a log that ends before the latest snapshot or conflicts with it, as after a crash during a restore. Raft
 // appends after the snapshot, and the WAL allows no gap.
 func (s *Store) align(c *Config, logs raft.LogStore) error {
-	have, err := s.Snapshots.List()
-	if err != nil || len(have) == 0 {
+	snapshots, err := s.Snapshots.List()
+	if err != nil || len(snapshots) == 0 {
 		return err
 	}
 	last, err := logs.LastIndex()
@@ -220,20 +220,20 @@ func (s *Store) align(c *Config, logs raft.LogStore) error {
 	if err != nil {
 		return err
 	}
-	if last >= have[0].Index {
+	if last >= snapshots[0].Index {
 		var e raft.Log
-		if err := logs.GetLog(have[0].Index, &e); err != nil || e.Term == have[0].Term {
+		if err := logs.GetLog(snapshots[0].Index, &e); err != nil || e.Term == snapshots[0].Term {
 			return nil // the log continues the snapshot
 		}
 	}
-	c.Log.Warn("discarding a Raft log that ends before the latest snapshot or conflicts with it", "last", last, "snapshot", have[0].Index)
+	c.Log.Warn("discarding a Raft log that ends before the latest snapshot or conflicts with it", "last", last, "snapshot", snapshots[0].Index)
 	return logs.DeleteRange(first, last)
 }
 
 // openBolt opens raft.db and emits its metrics until it is closed.
 func (s *Store) openBolt(c *Config) (*boltdb.BoltStore, error) {
 	path := filepath.Join(c.Dir, "raft.db")
-	_, missing := os.Stat(path)
+	_, statErr := os.Stat(path)
 	open := func() (*boltdb.BoltStore, error) {
 		bolt, err := boltdb.New(boltdb.Options{
 			Path: path, BoltOptions: &bbolt.Options{NoFreelistSync: c.NoFreelistSync, Timeout: lockTimeout},
@@ -259,7 +259,7 @@ func (s *Store) openBolt(c *Config) (*boltdb.BoltStore, error) {
 		}
 	}
 	s.closers = append(s.closers, bolt.Close)
-	if missing != nil {
+	if statErr != nil {
 		if err := atomicfile.SyncDir(c.Dir); err != nil {
 			return nil, err
 		}

@@ -11,12 +11,12 @@ import (
 )
 
 // The WAL accepts writes again once it can create its next segment.
-func TestNoRoomForTheNextFile(t *testing.T) {
-	full, room := errors.New("no space left on device"), new(atomic.Bool) // raft-wal rotates segments in the background
-	room.Store(true)
-	c := quiet(t.TempDir())
+func TestSegmentCreationFails(t *testing.T) {
+	full, hasSpace := errors.New("no space left on device"), new(atomic.Bool) // raft-wal rotates segments in the background
+	hasSpace.Store(true)
+	c := testConfig(t.TempDir())
 	c.Fault = func(step string) error {
-		if step == "create" && !room.Load() {
+		if step == "create" && !hasSpace.Load() {
 			return full
 		}
 		return nil
@@ -27,10 +27,10 @@ func TestNoRoomForTheNextFile(t *testing.T) {
 	}
 	last, failed := 0, 0
 	for round := range 60 {
-		room.Store(round%20 < 10)
+		hasSpace.Store(round%20 < 10)
 		if err := log.StoreLogs(entries(last+1, 3, 3000)); err == nil {
 			last += 3
-		} else if failed++; room.Load() || !errors.Is(err, full) {
+		} else if failed++; hasSpace.Load() || !errors.Is(err, full) {
 			t.Fatalf("round %d: %v", round, err)
 		}
 	}
@@ -38,20 +38,20 @@ func TestNoRoomForTheNextFile(t *testing.T) {
 		t.Errorf("%d writes failed", failed)
 	}
 	var e raft.Log
-	if err := log.GetLog(uint64(last), &e); !room.Load() && err == nil {
+	if err := log.GetLog(uint64(last), &e); !hasSpace.Load() && err == nil {
 		t.Errorf("entry %d is read from a log that is not open", last)
 	}
 	if err := closer(); err != nil {
 		t.Fatal(err)
 	}
-	holds(t, c.Dir, last)
+	checkAndAppend(t, c.Dir, last)
 }
 
 // Entries before a truncation survive a restart.
 func TestDroppedEntries(t *testing.T) {
 	dir := t.TempDir()
 	for range 2 { // in the first and in a later segment
-		log, closer, err := openWAL(quiet(dir), dir)
+		log, closer, err := openWAL(testConfig(dir), dir)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -68,7 +68,7 @@ func TestDroppedEntries(t *testing.T) {
 		if err := closer(); err != nil {
 			t.Fatal(err)
 		}
-		holds(t, dir, int(last)+14)
+		checkAndAppend(t, dir, int(last)+14)
 	}
 	if names, err := filepath.Glob(filepath.Join(dir, "*.wal")); err != nil || len(names) != 3 {
 		t.Errorf("files %v %v", names, err)
@@ -76,10 +76,10 @@ func TestDroppedEntries(t *testing.T) {
 }
 
 // After a failed fsync the WAL starts a new segment, and a restart finds exactly the acknowledged entries.
-func TestNoSyncIsBelievedAfterOneThatFailed(t *testing.T) {
+func TestFailedSyncStartsNewSegment(t *testing.T) {
 	dir := t.TempDir()
 	fails := false
-	s, err := start(dir, BackendWAL, func(step string) error {
+	s, err := openStore(dir, BackendWAL, func(step string) error {
 		if step == "sync" && fails {
 			fails = false
 			return syscall.EIO
@@ -92,18 +92,18 @@ func TestNoSyncIsBelievedAfterOneThatFailed(t *testing.T) {
 	if err := s.Logs.StoreLogs(entries(1, 3, 100)); err != nil {
 		t.Fatal(err)
 	}
-	before := newest(t, filepath.Join(dir, "wal"))
+	before := lastSegment(t, filepath.Join(dir, "wal"))
 	fails = true
 	if err := s.Logs.StoreLogs(entries(4, 5, 100)); !errors.Is(err, syscall.EIO) {
 		t.Fatalf("a sync that fails: %v", err)
 	}
 	if last, err := s.Logs.LastIndex(); err != nil || last != 3 {
-		t.Fatalf("the log ends with %d: %v", last, err)
+		t.Fatalf("last index is %d: %v", last, err)
 	}
 	if err := s.Logs.StoreLogs(entries(4, 2, 50)); err != nil {
 		t.Fatal(err)
 	}
-	if after := newest(t, filepath.Join(dir, "wal")); after == before {
+	if after := lastSegment(t, filepath.Join(dir, "wal")); after == before {
 		t.Error("the file whose sync failed is written to")
 	}
 	for range 2 {
@@ -119,7 +119,7 @@ func TestNoSyncIsBelievedAfterOneThatFailed(t *testing.T) {
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if s, err = start(dir, BackendWAL, nil); err != nil {
+		if s, err = openStore(dir, BackendWAL, nil); err != nil {
 			t.Fatal(err)
 		}
 	}

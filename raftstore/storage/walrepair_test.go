@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 )
 
-func quiet(dir string) *Config {
+func testConfig(dir string) *Config {
 	return &Config{Dir: dir, SegmentSize: 64 << 10, Log: slog.New(slog.DiscardHandler), RaftLog: hclog.NewNullLogger()}
 }
 
@@ -30,8 +30,8 @@ func entries(from, n, size int) []*raft.Log {
 	return out
 }
 
-// newest is the newest file of a log.
-func newest(t *testing.T, dir string) string {
+// lastSegment returns the path of the last WAL segment.
+func lastSegment(t *testing.T, dir string) string {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(dir, "*.wal"))
 	if err != nil || len(names) == 0 {
@@ -40,10 +40,10 @@ func newest(t *testing.T, dir string) string {
 	return names[len(names)-1]
 }
 
-// written makes a log of batches of n entries and returns its newest file's content and the ends of its batches.
-func written(t *testing.T, dir string, batches, n, size int) (content []byte, ends []int) {
+// writeBatches writes batches of n entries, and returns the last segment's content and the end offsets of its batches.
+func writeBatches(t *testing.T, dir string, batches, n, size int) (content []byte, ends []int) {
 	t.Helper()
-	log, closer, err := openWAL(quiet(dir), dir)
+	log, closer, err := openWAL(testConfig(dir), dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func written(t *testing.T, dir string, batches, n, size int) (content []byte, en
 	if err := closer(); err != nil {
 		t.Fatal(err)
 	}
-	content, err = os.ReadFile(newest(t, dir))
+	content, err = os.ReadFile(lastSegment(t, dir))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,10 +69,10 @@ func written(t *testing.T, dir string, batches, n, size int) (content []byte, en
 	}
 }
 
-// holds opens the log and checks that it has the entries 1 to want, and takes another one.
-func holds(t *testing.T, dir string, want int) {
+// checkAndAppend checks that the WAL has the entries 1 to want, and appends one more.
+func checkAndAppend(t *testing.T, dir string, want int) {
 	t.Helper()
-	log, closer, err := openWAL(quiet(dir), dir)
+	log, closer, err := openWAL(testConfig(dir), dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func holds(t *testing.T, dir string, want int) {
 		}
 	}
 	if err := log.StoreLogs(entries(want+1, 1, 100)); err != nil {
-		t.Fatalf("the log takes no more entries: %v", err)
+		t.Fatalf("append failed: %v", err)
 	}
 	if err := closer(); err != nil {
 		t.Fatal(err)
@@ -99,7 +99,7 @@ func TestTornTail(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for round := range 60 {
 		dir := t.TempDir()
-		content, ends := written(t, dir, 5, 3, 100)
+		content, ends := writeBatches(t, dir, 5, 3, 100)
 		last, before := ends[4], ends[3]
 		torn := bytes.Clone(content[before:last])
 		switch cut := random.IntN(len(torn)); round % 3 {
@@ -114,29 +114,29 @@ func TestTornTail(t *testing.T) {
 		if round%2 == 0 { // the file is as long as before
 			damaged = append(damaged, content[last:]...)
 		}
-		if err := os.WriteFile(newest(t, dir), damaged, 0o600); err != nil {
+		if err := os.WriteFile(lastSegment(t, dir), damaged, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if whole := bytes.Equal(torn, content[before:last]); whole {
 			continue // it was zero already
 		}
-		holds(t, dir, 12)
-		holds(t, dir, 13)
+		checkAndAppend(t, dir, 12)
+		checkAndAppend(t, dir, 13)
 	}
 }
 
 func TestShortFile(t *testing.T) {
 	for cut := range 6 {
 		dir := t.TempDir()
-		content, ends := written(t, dir, 5, 3, 100)
+		content, ends := writeBatches(t, dir, 5, 3, 100)
 		at := fileHeader / 2 // not even the header
 		if cut > 0 {
 			at = ends[cut-1] + 5*(cut%2)
 		}
-		if err := os.WriteFile(newest(t, dir), content[:at], 0o600); err != nil {
+		if err := os.WriteFile(lastSegment(t, dir), content[:at], 0o600); err != nil {
 			t.Fatal(err)
 		}
-		holds(t, dir, 3*cut)
+		checkAndAppend(t, dir, 3*cut)
 	}
 }
 
@@ -145,26 +145,26 @@ func TestDamagedMiddle(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	for range 50 {
 		dir := t.TempDir()
-		content, ends := written(t, dir, 5, 3, 100)
+		content, ends := writeBatches(t, dir, 5, 3, 100)
 		at := random.IntN(ends[3])
 		if content[at] == 0 && at > fileHeader { // padding or a length: make sure that it matters
 			continue
 		}
 		content[at] ^= 0x41
-		if err := os.WriteFile(newest(t, dir), content, 0o600); err != nil {
+		if err := os.WriteFile(lastSegment(t, dir), content, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		_, _, err := openWAL(quiet(dir), dir)
-		if err == nil || !strings.Contains(err.Error(), "is damaged at byte") || !strings.Contains(err.Error(), newest(t, dir)) {
+		_, _, err := openWAL(testConfig(dir), dir)
+		if err == nil || !strings.Contains(err.Error(), "is damaged at byte") || !strings.Contains(err.Error(), lastSegment(t, dir)) {
 			t.Fatalf("byte %d: %v", at, err)
 		}
 	}
 }
 
 // A crash between sealing a segment and updating the metadata would make raft-wal reject all writes.
-func TestCrashBetweenFiles(t *testing.T) {
+func TestCrashDuringSegmentRotation(t *testing.T) {
 	dir := t.TempDir()
-	content, ends := written(t, dir, 3, 10, 1000)
+	content, ends := writeBatches(t, dir, 3, 10, 1000)
 	if len(ends) != 3 {
 		t.Fatal("the file is full already")
 	}
@@ -172,8 +172,8 @@ func TestCrashBetweenFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	name := newest(t, dir)
-	log, closer, err := openWAL(quiet(dir), dir)
+	name := lastSegment(t, dir)
+	log, closer, err := openWAL(testConfig(dir), dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -191,7 +191,7 @@ func TestCrashBetweenFiles(t *testing.T) {
 	if index == 0 {
 		t.Fatal("the file is not full")
 	}
-	back := func(t *testing.T, content []byte) string {
+	restoreWith := func(t *testing.T, content []byte) string {
 		dir := t.TempDir()
 		if err := os.WriteFile(filepath.Join(dir, "wal-meta.db"), meta, 0o600); err != nil {
 			t.Fatal(err)
@@ -202,32 +202,32 @@ func TestCrashBetweenFiles(t *testing.T) {
 		return dir
 	}
 	t.Run("whole", func(t *testing.T) {
-		dir := back(t, full)
-		holds(t, dir, 64)
-		holds(t, dir, 65)
+		dir := restoreWith(t, full)
+		checkAndAppend(t, dir, 64)
+		checkAndAppend(t, dir, 65)
 	})
 	t.Run("torn", func(t *testing.T) { // the index is there, but not all of the entries
 		torn := bytes.Clone(full)
 		clear(torn[len(content[:ends[2]])+2000 : ends[2]+3000])
-		dir := back(t, torn)
-		holds(t, dir, 30)
-		holds(t, dir, 31)
+		dir := restoreWith(t, torn)
+		checkAndAppend(t, dir, 30)
+		checkAndAppend(t, dir, 31)
 	})
 	t.Run("commit lost", func(t *testing.T) {
 		torn := bytes.Clone(full)
 		clear(torn[index+4*64:])
-		dir := back(t, torn)
-		holds(t, dir, 30)
-		holds(t, dir, 31)
+		dir := restoreWith(t, torn)
+		checkAndAppend(t, dir, 30)
+		checkAndAppend(t, dir, 31)
 	})
-	t.Run("without mending", func(t *testing.T) { // tail.rotate can be removed once this fails
-		log, err := wal.Open(back(t, full), wal.WithSegmentSize(64<<10), wal.WithLogger(hclog.NewNullLogger()))
+	t.Run("without repair", func(t *testing.T) { // tail.rotate can be removed once this fails
+		log, err := wal.Open(restoreWith(t, full), wal.WithSegmentSize(64<<10), wal.WithLogger(hclog.NewNullLogger()))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer log.Close()
 		if err := log.StoreLogs(entries(65, 1, 10)); err == nil {
-			t.Error("raft-wal completes the change of files by itself now")
+			t.Error("raft-wal now completes the rotation by itself")
 		}
 	})
 }
@@ -235,7 +235,7 @@ func TestCrashBetweenFiles(t *testing.T) {
 // Entries with sizes around the read buffer sizes round-trip, in open and sealed segments.
 func TestReadsOfAllSizes(t *testing.T) {
 	dir := t.TempDir()
-	c := quiet(dir)
+	c := testConfig(dir)
 	c.SegmentSize = 512 << 10
 	log, closer, err := openWAL(c, dir)
 	if err != nil {
