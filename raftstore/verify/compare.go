@@ -82,7 +82,7 @@ func largest(groups map[string][]*Replica) (group []*Replica) {
 	return group
 }
 
-// isMajority reports whether a group has a majority of all voters, including those that were not compared. A sole voter is none:
+// isMajority reports whether a group has a majority of all voters, including those that were not compared. A sole voter has none:
 // nothing confirms its state.
 func (r *round) isMajority(group []*Replica) bool {
 	voters := 0

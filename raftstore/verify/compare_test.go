@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// compared returns a round over servers written as "STATE/LINEAGE", or "-" for one that did not answer. The suffix "?" marks a
+// compared returns a round over servers written as "STATE/LINEAGE", or "-" for one that did not respond. The suffix "?" marks a
 // nonvoter. The first server is the leader.
 func compared(servers string) *round {
 	r := &round{Report: Report{Status: NotCompared}, leader: "0", digests: map[string]*Digest{}, diverged: map[string]bool{}}

@@ -38,7 +38,7 @@ type Replica struct {
 	ID      string
 	Name    string
 	Voter   bool
-	Build   string // empty if the server did not answer
+	Build   string // empty if the server did not respond
 	Status  string
 	Hash    string   // of all tables; empty if the state was not hashed
 	Tables  []string `json:",omitempty" msg:"Tables,allownil"` // that differ

@@ -176,7 +176,7 @@ func (s *Service) collect(ctx context.Context, r *round, timeout time.Duration) 
 	}
 }
 
-// publish sends a report to the servers that answered, last to those that will stop.
+// publish sends a report to the servers that responded, last to those that will stop.
 func (s *Service) publish(ctx context.Context, report *Report) {
 	for _, stopped := range []bool{false, true} {
 		var calls sync.WaitGroup
