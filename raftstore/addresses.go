@@ -16,8 +16,8 @@ var addressHistoryKey = []byte("AddressHistory")
 // maxAddresses limits an addressHistory.
 const maxAddresses = 8
 
-// An addressHistory lists the addresses that servers have advertised from one data directory. A copy of the directory
-// starts a new history, which is how a cloneGuard tells it from a server that moved.
+// An addressHistory lists the addresses that servers have advertised from one data directory. A copy of the directory starts a new
+// history, which is how a cloneGuard distinguishes it from a server that moved.
 type addressHistory struct {
 	Directory string   // see directoryID
 	Addresses []string // oldest first
@@ -63,7 +63,7 @@ func (g *cloneGuard) recordAddress() error {
 	self, _ := n.store.Membership().Find(raft.ServerID(n.ID))
 	history = history.advance(directory, string(self.Address), n.Advertise.String())
 	g.history.Store(&history.Addresses)
-	if !g.selfConfirmed() && !n.peers.alone() {
+	if !g.selfConfirmed() && !n.peers.isSoleVoter() {
 		n.Log.Warn("data directory was copied from a server at another address: this server does not count towards a quorum "+
 			"until a leader readmits it or all voters are reachable. If the other servers are lost, recover with peers.json",
 			"configured_address", self.Address, "address", n.Advertise.String())

@@ -13,19 +13,19 @@ import (
 	"lictor/internal/acl"
 )
 
-// A pool is what gossip knows, in tests: who of a cluster's servers is there, and how.
-type pool struct {
+// A fakeGossip is the gossip pool of a test cluster.
+type fakeGossip struct {
 	mu      sync.Mutex // guards members
 	members map[string]Member
 }
 
-func (p *pool) say(id, address, status string) {
+func (p *fakeGossip) setMember(id, address, status string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.members[id] = Member{ID: id, Name: "n-" + id, Address: address, Status: status}
 }
 
-func (p *pool) list() []Member {
+func (p *fakeGossip) list() []Member {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var all []Member
@@ -35,19 +35,19 @@ func (p *pool) list() []Member {
 	return all
 }
 
-func (p *pool) address(id string) (string, bool) {
+func (p *fakeGossip) address(id string) (string, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	m, ok := p.members[id]
 	return m.Address, ok
 }
 
-// overseen starts a cluster of one server, whose leaders look after the others.
-func overseen(t *testing.T) (*cluster, *pool) {
-	p := &pool{members: map[string]Member{}}
-	p.say("a", "a:8300", "alive")
+// newAutopilotCluster starts a single-server cluster whose leaders run autopilot.
+func newAutopilotCluster(t *testing.T) (*cluster, *fakeGossip) {
+	p := &fakeGossip{members: map[string]Member{}}
+	p.setMember("a", "a:8300", "alive")
 	c := newCluster(t, nil)
-	c.change = func(conf *Config) {
+	c.configure = func(conf *Config) {
 		id, forceLeave := conf.ID, c.forceLeave
 		conf.Bootstrap = id == "a"
 		conf.AddressOf = p.address
@@ -65,13 +65,13 @@ func overseen(t *testing.T) (*cluster, *pool) {
 		}
 	}
 	c.add("a")
-	c.elected()
+	c.awaitLeader()
 	return c, p
 }
 
-// members lists who is a member: voters in capitals.
+// members returns the sorted IDs of the Raft peers, with voters in upper case.
 func (c *cluster) members() string {
-	l := c.at(c.leader())
+	l := c.server(c.leader())
 	if l == nil {
 		return ""
 	}
@@ -91,42 +91,42 @@ func (c *cluster) members() string {
 	return strings.Join(all, "")
 }
 
-func (c *cluster) become(members string) time.Duration {
+func (c *cluster) awaitMembers(members string) time.Duration {
 	c.t.Helper()
-	begin := time.Now()
+	start := time.Now()
 	c.await("the members are "+members, func() bool { return c.members() == members })
-	return time.Since(begin)
+	return time.Since(start)
 }
 
 func TestClusterGrowsAndShrinks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, p := overseen(t)
+		c, p := newAutopilotCluster(t)
 		join := func(ids ...string) {
 			for _, id := range ids {
 				c.add(id)
-				p.say(id, c.at(id).address, "alive")
+				p.setMember(id, c.server(id).address, "alive")
 			}
 		}
 		join("b", "c")
-		if took := c.become("ABC"); took > 5*time.Second {
-			t.Errorf("a new cluster takes %s", took)
+		if took := c.awaitMembers("ABC"); took > 5*time.Second {
+			t.Errorf("forming the cluster took %s", took)
 		}
 		c.put("key", "1")
 		time.Sleep(time.Minute)
 		join("d", "e")
-		if took := c.become("ABCde"); took > time.Second {
-			t.Errorf("servers are taken in after %s", took)
+		if took := c.awaitMembers("ABCde"); took > time.Second {
+			t.Errorf("servers were added after %s", took)
 		}
-		if took := c.become("ABCDE"); took < 9*time.Second || took > 13*time.Second {
-			t.Errorf("stable servers are given a vote after %s", took)
+		if took := c.awaitMembers("ABCDE"); took < 9*time.Second || took > 13*time.Second {
+			t.Errorf("stable servers were promoted after %s", took)
 		}
-		for _, id := range []string{"a", "b"} { // one of them leads
-			if err := c.at(id).Handover(t.Context()); err != nil {
+		for _, id := range []string{"a", "b"} { // one of them is the leader
+			if err := c.server(id).Handover(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			p.say(id, c.at(id).address, "left")
+			p.setMember(id, c.server(id).address, "left")
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-			ask := func(ctx context.Context) (member bool, err error) {
+			isPeer := func(ctx context.Context) (member bool, err error) {
 				err = c.call(ctx, id, c.leader(), func(l *testServer) error {
 					servers, _, err := l.Servers()
 					member = slices.ContainsFunc(servers, func(s Server) bool { return s.ID == id })
@@ -134,77 +134,77 @@ func TestClusterGrowsAndShrinks(t *testing.T) {
 				})
 				return member, err
 			}
-			if err := c.at(id).Removed(ctx, ask); err != nil {
-				t.Errorf("%s waits in vain for its removal: %v", id, err)
+			if err := c.server(id).Removed(ctx, isPeer); err != nil {
+				t.Errorf("%s was not removed: %v", id, err)
 			}
 			cancel()
 			c.kill(id)
-			c.forget(id)
+			c.remove(id)
 		}
-		c.become("CDE")
+		c.awaitMembers("CDE")
 		c.put("key", "2")
-		c.equal()
+		c.requireConverged()
 	})
 }
 
 func TestDeadServerIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, p := overseen(t)
-		forgotten := make(chan string, 10)
-		c.forceLeave = func(m Member) { forgotten <- m.ID }
+		c, p := newAutopilotCluster(t)
+		forceLeft := make(chan string, 10)
+		c.forceLeave = func(m Member) { forceLeft <- m.ID }
 		for _, id := range []string{"b", "c"} {
 			c.add(id)
-			p.say(id, c.at(id).address, "alive")
+			p.setMember(id, c.server(id).address, "alive")
 		}
-		c.become("ABC")
+		c.awaitMembers("ABC")
 		time.Sleep(time.Minute)
 		dead := c.leader()
 		c.kill(dead)
-		p.say(dead, c.at(dead).address, "failed")
+		p.setMember(dead, c.server(dead).address, "failed")
 		c.put("key", "1")
 		time.Sleep(time.Minute)
 		if got := c.members(); got != "ABC" {
 			t.Errorf("members are %s before there is a replacement", got)
 		}
 		c.add("d")
-		p.say("d", "d:8300", "alive")
-		c.become(strings.Replace("ABCD", strings.ToUpper(dead), "", 1))
-		if got := <-forgotten; got != dead {
-			t.Errorf("gossip forgets %s", got)
+		p.setMember("d", "d:8300", "alive")
+		c.awaitMembers(strings.Replace("ABCD", strings.ToUpper(dead), "", 1))
+		if got := <-forceLeft; got != dead {
+			t.Errorf("force-left %s instead of the dead server", got)
 		}
-		p.say(dead, c.at(dead).address, "alive") // and it comes back
+		p.setMember(dead, c.server(dead).address, "alive") // the dead server returns
 		c.start(dead)
-		c.become("ABCD")
-		c.equal()
+		c.awaitMembers("ABCD")
+		c.requireConverged()
 	})
 }
 
-// Servers that come back with other addresses, all at once, find one another by their ids.
+// Servers that all restart at new addresses find each other by ID.
 func TestAllAddressesChange(t *testing.T) {
-	if racing {
+	if raceEnabled {
 		t.Skip("raft reads a peer's id without a lock while its address is changed; the id stays the same")
 	}
 	synctest.Test(t, func(t *testing.T) {
-		c, p := overseen(t)
+		c, p := newAutopilotCluster(t)
 		ids := []string{"a", "b", "c"}
 		for _, id := range ids[1:] {
 			c.add(id)
-			p.say(id, c.at(id).address, "alive")
+			p.setMember(id, c.server(id).address, "alive")
 		}
-		c.become("ABC")
+		c.awaitMembers("ABC")
 		c.put("key", "1")
 		for _, id := range ids {
 			c.kill(id)
 		}
 		for _, id := range ids {
-			c.set(id, &testServer{memory: c.at(id).memory, address: id + "-new:8300"})
-			p.say(id, c.at(id).address, "alive")
+			c.set(id, &testServer{memory: c.server(id).memory, address: id + "-new:8300"})
+			p.setMember(id, c.server(id).address, "alive")
 			c.start(id)
 		}
-		c.elected()
+		c.awaitLeader()
 		c.put("key", "2")
 		c.await("the configuration has the new addresses", func() bool {
-			l := c.at(c.leader())
+			l := c.server(c.leader())
 			if l == nil {
 				return false
 			}
@@ -215,7 +215,7 @@ func TestAllAddressesChange(t *testing.T) {
 			}
 			return true
 		})
-		l := c.elected()
+		l := c.awaitLeader()
 		if address, id := l.Leader(); id != l.ID || address != id+"-new:8300" {
 			t.Errorf("the leader is %s at %s", id, address)
 		}
@@ -223,6 +223,6 @@ func TestAllAddressesChange(t *testing.T) {
 		if slices.Sort(peers); err != nil || fmt.Sprint(peers) != "[a-new:8300 b-new:8300 c-new:8300]" {
 			t.Errorf("the peers are %v, %v", peers, err)
 		}
-		c.equal()
+		c.requireConverged()
 	})
 }

@@ -8,99 +8,98 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A batcher puts the entries of several callers before Raft in one go, so that they share a write of the log, a message
-// to each follower and a commit. Raft by itself takes up an entry as soon as there is one, alone if need be; what comes
-// meanwhile waits for a write that was made for one. Whoever comes first lets the others that are about to write come,
-// and puts all before Raft; a caller that is alone loses no time.
+// A batcher submits concurrent writes to Raft together (group commit), so that they share a log write, a message to each follower
+// and a commit. Raft alone would sync the first write by itself while the others wait. The first caller yields the processor to
+// other writers and then submits the whole batch, so a lone caller is not delayed.
 type batcher struct {
-	put  func(entry []byte, wait time.Duration) raft.ApplyFuture
-	busy func() bool // there are so many writes that one may have to wait for a place in Raft's queue
+	enqueue func(entry []byte, wait time.Duration) raft.ApplyFuture
+	busy    func() bool // reports whether Raft's queue may be full
 
 	mu      sync.Mutex // guards waiting
-	waiting []*submission
+	pending []*submission
 
-	submissions sync.Pool
-	followed    chan []*submission // those whose callers wait for done
+	pool      sync.Pool
+	submitted chan []*submission // writes whose callers wait on done
 }
 
-// A submission is an entry that somebody wants to be written.
+// A submission is one caller's write.
 type submission struct {
 	entry    []byte
-	deadline time.Time // for a place in Raft's queue; zero waits until there is one
+	deadline time.Time // for entering Raft's queue; zero means none
 	future   raft.ApplyFuture
 	err      error
-	done     chan struct{} // has room for one
+	done     chan struct{} // capacity 1
 }
 
-func newBatcher(put func([]byte, time.Duration) raft.ApplyFuture, busy func() bool) *batcher {
+func newBatcher(enqueue func([]byte, time.Duration) raft.ApplyFuture, busy func() bool) *batcher {
 	return &batcher{
-		put: put, busy: busy, followed: make(chan []*submission, 64),
-		submissions: sync.Pool{New: func() any { return &submission{done: make(chan struct{}, 1)} }},
+		enqueue: enqueue, busy: busy, submitted: make(chan []*submission, 64),
+		pool: sync.Pool{New: func() any { return &submission{done: make(chan struct{}, 1)} }},
 	}
 }
 
-// apply writes an entry and blocks until Raft has answered.
-func (g *batcher) apply(entry []byte, deadline time.Time) (any, error) {
-	s := g.submissions.Get().(*submission)
+// apply writes an entry and blocks until Raft returns its result.
+func (b *batcher) apply(entry []byte, deadline time.Time) (any, error) {
+	s := b.pool.Get().(*submission)
 	s.entry, s.deadline = entry, deadline
-	g.mu.Lock()
-	g.waiting = append(g.waiting, s)
-	first := len(g.waiting) == 1
-	g.mu.Unlock()
+	b.mu.Lock()
+	b.pending = append(b.pending, s)
+	first := len(b.pending) == 1
+	b.mu.Unlock()
 	if first {
-		runtime.Gosched() // others that are about to write come first
-		g.submit()
+		runtime.Gosched() // let concurrent writers join the batch
+		b.submit()
 		s.wait()
 	} else {
 		<-s.done
 	}
-	var answer any
+	var result any
 	if s.err == nil {
-		answer = s.future.Response()
+		result = s.future.Response()
 	}
 	err := s.err
 	*s = submission{done: s.done}
-	g.submissions.Put(s)
-	return answer, err
+	b.pool.Put(s)
+	return result, err
 }
 
-// submit puts all that wait before Raft. The first of them is for the caller to wait for.
-func (g *batcher) submit() {
-	g.mu.Lock()
-	all := g.waiting
-	g.waiting = nil
-	g.mu.Unlock()
-	for _, s := range all {
-		var wait time.Duration
-		if !s.deadline.IsZero() && g.busy() {
-			if wait = time.Until(s.deadline); wait <= 0 {
+// submit enqueues all pending writes. The caller waits for the first, and deliverResults for the rest.
+func (b *batcher) submit() {
+	b.mu.Lock()
+	batch := b.pending
+	b.pending = nil
+	b.mu.Unlock()
+	for _, s := range batch {
+		var timeout time.Duration
+		if !s.deadline.IsZero() && b.busy() {
+			if timeout = time.Until(s.deadline); timeout <= 0 {
 				s.err = raft.ErrEnqueueTimeout
 				continue
 			}
 		}
-		s.future = g.put(s.entry, wait)
+		s.future = b.enqueue(s.entry, timeout)
 	}
-	if len(all) > 1 {
-		g.followed <- all[1:]
+	if len(batch) > 1 {
+		b.submitted <- batch[1:]
 	}
 }
 
-// wait blocks until Raft has answered.
+// wait blocks until the write has completed.
 func (s *submission) wait() {
 	if s.err == nil {
 		s.err = s.future.Error()
 	}
 }
 
-// follow tells callers of Raft's answers, which come in the order of the entries, until stop is called.
-func (g *batcher) follow() {
-	for all := range g.followed {
-		for _, s := range all {
+// deliverResults wakes callers as their writes complete, which happens in log order. It runs until stop.
+func (b *batcher) deliverResults() {
+	for batch := range b.submitted {
+		for _, s := range batch {
 			s.wait()
 			s.done <- struct{}{}
 		}
 	}
 }
 
-// stop ends follow. Nobody may be in apply any more.
-func (g *batcher) stop() { close(g.followed) }
+// stop ends deliverResults. No call to apply may be in flight.
+func (b *batcher) stop() { close(b.submitted) }

@@ -11,44 +11,44 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A fakeFuture is answered when its channel is closed.
+// A fakeFuture completes when done is closed.
 type fakeFuture struct {
-	answered chan struct{}
+	done     chan struct{}
 	err      error
 	response any
 }
 
-func (f *fakeFuture) Error() error  { <-f.answered; return f.err }
+func (f *fakeFuture) Error() error  { <-f.done; return f.err }
 func (f *fakeFuture) Response() any { return f.response }
 func (f *fakeFuture) Index() uint64 { return 0 }
 
-func TestGatheringAnswersEachCaller(t *testing.T) {
+func TestBatcherReturnsEachResult(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		bad := errors.New("bad")
 		put := func(entry []byte, wait time.Duration) raft.ApplyFuture {
-			f := &fakeFuture{answered: make(chan struct{}), response: string(entry)}
+			f := &fakeFuture{done: make(chan struct{}), response: string(entry)}
 			if entry[0] == '7' {
 				f.err = bad
 			}
-			time.AfterFunc(time.Second, func() { close(f.answered) })
+			time.AfterFunc(time.Second, func() { close(f.done) })
 			return f
 		}
 		g := newBatcher(put, func() bool { return false })
 		done := make(chan struct{})
-		go func() { g.follow(); close(done) }()
+		go func() { g.deliverResults(); close(done) }()
 		var callers sync.WaitGroup
 		for i := range 100 {
 			callers.Go(func() {
 				entry := fmt.Sprint(i)
-				answer, err := g.apply([]byte(entry), time.Time{})
+				result, err := g.apply([]byte(entry), time.Time{})
 				switch entry[0] {
 				case '7':
-					if !errors.Is(err, bad) || answer != nil {
-						t.Errorf("%s: %v, %v", entry, answer, err)
+					if !errors.Is(err, bad) || result != nil {
+						t.Errorf("%s: %v, %v", entry, result, err)
 					}
 				default:
-					if err != nil || answer != entry {
-						t.Errorf("%s: %v, %v", entry, answer, err)
+					if err != nil || result != entry {
+						t.Errorf("%s: %v, %v", entry, result, err)
 					}
 				}
 			})
@@ -59,35 +59,35 @@ func TestGatheringAnswersEachCaller(t *testing.T) {
 	})
 }
 
-// Who comes while another one lets the others come is put before Raft together with that one.
-func TestGatheringGathers(t *testing.T) {
+// Writes that arrive while the first caller yields join its batch.
+func TestBatcherGroupsPendingWrites(t *testing.T) {
 	var entries []string
-	f := &fakeFuture{answered: make(chan struct{})}
-	close(f.answered)
+	f := &fakeFuture{done: make(chan struct{})}
+	close(f.done)
 	g := newBatcher(func(entry []byte, _ time.Duration) raft.ApplyFuture {
 		entries = append(entries, string(entry))
 		return f
 	}, func() bool { return false })
 	for _, entry := range []string{"a", "b", "c"} {
-		g.waiting = append(g.waiting, &submission{entry: []byte(entry), done: make(chan struct{}, 1)})
+		g.pending = append(g.pending, &submission{entry: []byte(entry), done: make(chan struct{}, 1)})
 	}
 	g.submit()
-	if followed := <-g.followed; len(followed) != 2 || fmt.Sprint(entries) != "[a b c]" || g.waiting != nil {
-		t.Errorf("%v were put, %d are followed", entries, len(followed))
+	if rest := <-g.submitted; len(rest) != 2 || fmt.Sprint(entries) != "[a b c]" || g.pending != nil {
+		t.Errorf("enqueued %v, with %d awaiting delivery", entries, len(rest))
 	}
 }
 
-// An entry that finds no place in Raft's queue until its deadline was certainly not written.
-func TestGatheringGivesUpAtTheDeadline(t *testing.T) {
+// A write that cannot enter Raft's queue by its deadline is not submitted.
+func TestBatcherHonorsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		busy, puts := false, 0
 		g := newBatcher(func(_ []byte, wait time.Duration) raft.ApplyFuture {
 			puts++
 			if busy != (wait == time.Second) {
-				t.Errorf("waits for a place for %v", wait)
+				t.Errorf("enqueue timeout is %v", wait)
 			}
-			f := &fakeFuture{answered: make(chan struct{})}
-			close(f.answered)
+			f := &fakeFuture{done: make(chan struct{})}
+			close(f.done)
 			return f
 		}, func() bool { return busy })
 		now := time.Now()
@@ -100,10 +100,10 @@ func TestGatheringGivesUpAtTheDeadline(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		if _, err := g.apply(nil, now.Add(time.Second)); !errors.Is(err, raft.ErrEnqueueTimeout) {
-			t.Errorf("too late: %v", err)
+			t.Errorf("write after the deadline: %v", err)
 		}
 		if puts != 2 {
-			t.Errorf("%d were put before Raft", puts)
+			t.Errorf("enqueued %d writes, want 2", puts)
 		}
 	})
 }

@@ -68,7 +68,7 @@ func (c *checkpoints) capture(index uint64, db *state.DB) {
 	c.expiry = time.AfterFunc(checkpointTTL, func() { c.claim(index) })
 }
 
-// claim hands out the checkpoint at index once, or returns nil.
+// claim returns the checkpoint at index once, and nil otherwise.
 func (c *checkpoints) claim(index uint64) *Checkpoint {
 	c.mu.Lock()
 	defer c.mu.Unlock()

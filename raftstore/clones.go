@@ -33,7 +33,7 @@ type cloneGuard struct {
 	election *election
 }
 
-// An election is what this server knows of the voters in a term in which it is a candidate or the leader.
+// An election holds the votes and confirmations of a term in which this server is a candidate or the leader.
 type election struct {
 	term      uint64
 	granted   map[raft.ServerID]string // the address from which each other voter granted its vote
@@ -52,7 +52,7 @@ func (g *cloneGuard) moveOf(id raft.ServerID, address string) move {
 	return move{id, string(s.Address), address}
 }
 
-// electionOf returns the state of a term, which is empty for a past one. It needs mu.
+// electionOf returns the state of a term, which is empty for a past term. The caller holds mu.
 func (g *cloneGuard) electionOf(term uint64) *election {
 	if g.election != nil && g.election.term == term {
 		return g.election
@@ -64,7 +64,7 @@ func (g *cloneGuard) electionOf(term uint64) *election {
 	return e
 }
 
-// matches reports whether a server is no voter, or its configured address is one of these.
+// matches reports whether a server is not a voter, or its configured address is among addresses.
 func (g *cloneGuard) matches(id raft.ServerID, addresses ...string) bool {
 	s, ok := g.node.store.Membership().Find(id)
 	return !ok || s.Suffrage != raft.Voter || slices.Contains(addresses, string(s.Address))
@@ -156,7 +156,7 @@ func (g *cloneGuard) countVote(id raft.ServerID, address string, term uint64, re
 	}
 }
 
-// declareUnanimous confirms all voters and releases their votes. It needs mu.
+// declareUnanimous confirms all voters and releases their votes. The caller holds mu.
 func (g *cloneGuard) declareUnanimous(e *election) {
 	select {
 	case <-e.unanimous:

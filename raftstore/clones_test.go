@@ -45,7 +45,7 @@ func copyOf(t *testing.T, from *storage.Memory) *storage.Memory {
 func TestCloneGivesNoSecondLeader(t *testing.T) {
 	for withClone, withOriginal := range map[string]string{"a": "b", "b": "a"} {
 		synctest.Test(t, func(t *testing.T) {
-			gossip := &pool{members: map[string]Member{}}
+			gossip := &fakeGossip{members: map[string]Member{}}
 			c := newCluster(t, func(conf *Config) {
 				switch conf.ID {
 				case withClone:
@@ -58,16 +58,16 @@ func TestCloneGivesNoSecondLeader(t *testing.T) {
 			time.Sleep(time.Second)
 			half := []string{withClone, "clone"}
 			for _, id := range half {
-				c.net.cut(id, withOriginal, true)
-				c.net.cut(id, "c", true)
+				c.net.partition(id, withOriginal, true)
+				c.net.partition(id, "c", true)
 			}
-			c.set("clone", &testServer{memory: copyOf(t, c.at("c").memory), address: "clone:8300"})
+			c.set("clone", &testServer{memory: copyOf(t, c.server("c").memory), address: "clone:8300"})
 			c.start("clone")
-			gossip.say("c", "clone:8300", "alive")
-			c.at(withClone).Reconnect()
+			gossip.setMember("c", "clone:8300", "alive")
+			c.server(withClone).Reconnect()
 			for range 100 {
 				for _, id := range half {
-					if _, err := c.at(id).Apply(context.Background(), &kv.Put{Key: "key"}); err == nil {
+					if _, err := c.server(id).Apply(context.Background(), &kv.Put{Key: "key"}); err == nil {
 						t.Fatalf("%s committed a write in the half %v", id, half)
 					}
 				}
@@ -78,56 +78,56 @@ func TestCloneGivesNoSecondLeader(t *testing.T) {
 	}
 }
 
-func threeOverseen(t *testing.T) (*cluster, *pool) {
-	if racing {
+func newThreeServerAutopilotCluster(t *testing.T) (*cluster, *fakeGossip) {
+	if raceEnabled {
 		t.Skip("Raft reads a peer's ID without a lock while its address changes")
 	}
-	c, p := overseen(t)
+	c, p := newAutopilotCluster(t)
 	for _, id := range []string{"b", "c"} {
-		p.say(id, c.add(id).address, "alive")
+		p.setMember(id, c.add(id).address, "alive")
 	}
-	c.become("ABC")
-	c.equal()
+	c.awaitMembers("ABC")
+	c.requireConverged()
 	return c, p
 }
 
 // restartAt restarts a server at an address with the given storage.
-func (c *cluster) restartAt(p *pool, id, address string, disk *storage.Memory) {
+func (c *cluster) restartAt(p *fakeGossip, id, address string, disk *storage.Memory) {
 	c.kill(id)
 	c.set(id, &testServer{memory: disk, address: address})
-	p.say(id, address, "alive")
+	p.setMember(id, address, "alive")
 	c.start(id)
 }
 
 func (c *cluster) awaitVoterAt(id, address string) {
 	c.t.Helper()
 	c.await(id+" is a voter at "+address, func() bool {
-		s, _ := c.elected().store.Membership().Find(raft.ServerID(id))
+		s, _ := c.awaitLeader().store.Membership().Find(raft.ServerID(id))
 		return s.Suffrage == raft.Voter && string(s.Address) == address
 	})
 }
 
 func TestMovedServerCompletesQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, p := threeOverseen(t)
+		c, p := newThreeServerAutopilotCluster(t)
 		c.kill("a")
-		c.restartAt(p, "b", "b-new:8300", c.at("b").memory)
-		c.restartAt(p, "c", "c-new:8300", c.at("c").memory)
+		c.restartAt(p, "b", "b-new:8300", c.server("b").memory)
+		c.restartAt(p, "c", "c-new:8300", c.server("c").memory)
 		c.awaitVoterAt("b", "b-new:8300")
 		c.awaitVoterAt("c", "c-new:8300")
-		c.equal()
+		c.requireConverged()
 	})
 }
 
 func TestCloneReplacesOriginal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, p := threeOverseen(t)
-		original := c.at("c").memory
+		c, p := newThreeServerAutopilotCluster(t)
+		original := c.server("c").memory
 		c.restartAt(p, "c", "clone:8300", copyOf(t, original))
 		c.awaitVoterAt("c", "clone:8300")
-		c.equal()
+		c.requireConverged()
 		c.kill("a")
-		c.equal()
+		c.requireConverged()
 
 		c.restartAt(p, "c", "c:8300", original)
 		time.Sleep(30 * time.Second)
@@ -139,7 +139,7 @@ func TestCloneReplacesOriginal(t *testing.T) {
 
 func TestWholeClusterIsCopiedToNewHosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, p := threeOverseen(t)
+		c, p := newThreeServerAutopilotCluster(t)
 		c.stop()
 		for id, s := range c.all() {
 			c.restartAt(p, id, id+"-new:8300", copyOf(t, s.memory))
@@ -147,8 +147,8 @@ func TestWholeClusterIsCopiedToNewHosts(t *testing.T) {
 		for id := range c.all() {
 			c.awaitVoterAt(id, id+"-new:8300")
 		}
-		c.kill(c.elected().ID)
-		c.equal()
+		c.kill(c.awaitLeader().ID)
+		c.requireConverged()
 	})
 }
 

@@ -15,7 +15,7 @@ func BenchmarkClusterApply(b *testing.B) {
 			a := open(b, nil)
 			defer a.Stop()
 			for _, id := range []string{"two", "three"} {
-				defer follower(b, a, id).Stop()
+				defer addFollower(b, a, id).Stop()
 			}
 			b.SetParallelism(writers)
 			if writers == 1 {
@@ -33,15 +33,15 @@ func BenchmarkClusterApply(b *testing.B) {
 	}
 }
 
-// BenchmarkFresh is what it takes to know that a read is fresh.
+// BenchmarkFresh measures the read barrier.
 func BenchmarkFresh(b *testing.B) {
 	a := open(b, nil)
 	defer a.Stop()
-	run := func(name string, how state.Consistency) {
+	run := func(name string, consistency state.Consistency) {
 		b.Run(name, func(b *testing.B) {
 			b.RunParallel(func(pb *testing.PB) {
 				for pb.Next() {
-					if _, err := a.Fresh(context.Background(), state.ReadOptions{Consistency: how}); err != nil {
+					if _, err := a.Fresh(context.Background(), state.ReadOptions{Consistency: consistency}); err != nil {
 						b.Fatal(err)
 					}
 				}
@@ -51,7 +51,7 @@ func BenchmarkFresh(b *testing.B) {
 	run("alone/default", state.Default)
 	run("alone/consistent", state.Consistent)
 	for _, id := range []string{"two", "three"} {
-		defer follower(b, a, id).Stop()
+		defer addFollower(b, a, id).Stop()
 	}
 	run("three/default", state.Default)
 	run("three/consistent", state.Consistent)

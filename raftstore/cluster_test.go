@@ -22,40 +22,40 @@ import (
 	"lictor/raftstore/storage"
 )
 
-// A cluster is several servers on a network, in fake time.
+// A cluster is a set of servers on an in-memory network, in fake time.
 type cluster struct {
-	t          *testing.T
-	net        *network
-	mu         sync.Mutex // guards servers
-	servers    map[string]*testServer
-	change     func(*Config)
-	forceLeave func(Member)
-	revives    bool      // servers that end themselves are started again, as by a service manager
-	lives      chan bool // is full while a server is started or killed; fake time would stand still for who waits for a mutex
+	t           *testing.T
+	net         *network
+	mu          sync.Mutex // guards servers
+	servers     map[string]*testServer
+	configure   func(*Config)
+	forceLeave  func(Member)
+	autoRestart bool      // restart halted servers, as a service manager would
+	lifecycle   chan bool // held while a server starts or is killed; waiting for a mutex would stop fake time
 }
 
-// A testServer is one of them, in one of its lives, or between them.
+// A testServer is a running or stopped server of a cluster.
 type testServer struct {
-	*Node   // nil between its lives
+	*Node   // nil while stopped
 	service *Service
 	memory  *storage.Memory
 	address string
 }
 
-var errUnreachable = errors.New("out of reach")
+var errUnreachable = errors.New("unreachable")
 
-// newCluster starts servers that make a cluster.
-func newCluster(t *testing.T, change func(*Config), ids ...string) *cluster {
+// newCluster starts and bootstraps the servers.
+func newCluster(t *testing.T, configure func(*Config), ids ...string) *cluster {
 	t.Helper()
-	c := &cluster{t: t, net: newNetwork(), servers: map[string]*testServer{}, change: change, lives: make(chan bool, 1)}
+	c := &cluster{t: t, net: newNetwork(), servers: map[string]*testServer{}, configure: configure, lifecycle: make(chan bool, 1)}
 	t.Cleanup(c.stop)
 	var first []Server
 	for _, id := range ids {
 		c.add(id)
-		first = append(first, Server{ID: id, Address: c.at(id).address})
+		first = append(first, Server{ID: id, Address: c.server(id).address})
 	}
 	if len(ids) > 0 {
-		if err := c.at(ids[0]).Bootstrap(first); err != nil {
+		if err := c.server(ids[0]).Bootstrap(first); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -66,11 +66,11 @@ func newCluster(t *testing.T, change func(*Config), ids ...string) *cluster {
 func (c *cluster) add(id string) *testServer {
 	c.set(id, &testServer{memory: storage.NewMemory(), address: id + ":8300"})
 	c.start(id)
-	return c.at(id)
+	return c.server(id)
 }
 
-// at is a server as it is now; nil if there is none.
-func (c *cluster) at(id string) *testServer {
+// server returns the current instance of a server, or nil.
+func (c *cluster) server(id string) *testServer {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.servers[id]
@@ -82,7 +82,7 @@ func (c *cluster) set(id string, s *testServer) {
 	c.servers[id] = s
 }
 
-func (c *cluster) forget(id string) {
+func (c *cluster) remove(id string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.servers, id)
@@ -94,34 +94,34 @@ func (c *cluster) all() map[string]*testServer {
 	return maps.Clone(c.servers)
 }
 
-// start begins a server's next life, unless it runs.
+// start starts a server unless it is running.
 func (c *cluster) start(id string) {
 	c.t.Helper()
-	c.lives <- true
-	defer func() { <-c.lives }()
-	s := c.at(id)
+	c.lifecycle <- true
+	defer func() { <-c.lifecycle }()
+	s := c.server(id)
 	if s.Node != nil {
 		return
 	}
 	conf := Config{
 		Schema: NewSchema(nil), ID: id, Listener: c.net.listen(id, s.address), Advertise: address(s.address), memory: s.memory,
 		Dial: func(ctx context.Context, _, address string) (net.Conn, error) { return c.net.dial(ctx, id, address) },
-		AskLeader: func(ctx context.Context, r ReadIndex) (from ReadPoint, err error) {
-			s := c.at(id).Node
+		AskLeader: func(ctx context.Context, r ReadIndex) (point ReadPoint, err error) {
+			s := c.server(id).Node
 			if s == nil {
 				return ReadPoint{}, errUnreachable
 			}
 			_, leader := s.Leader()
 			err = c.call(ctx, id, leader, func(s *testServer) error {
-				from, err = s.service.ReadIndex(ctx, acl.AllowAll(), &r)
+				point, err = s.service.ReadIndex(ctx, acl.AllowAll(), &r)
 				return err
 			})
-			return from, err
+			return point, err
 		},
 		Log: slog.New(slog.DiscardHandler), RaftLog: hclog.NewNullLogger(),
 		Fail: func(error) {
-			if !c.revives {
-				panic(id + " ends itself")
+			if !c.autoRestart {
+				panic(id + " halted")
 			}
 			go func() {
 				c.kill(id)
@@ -133,8 +133,8 @@ func (c *cluster) start(id string) {
 		conf.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("server", id)
 		conf.RaftLog = hclog.New(&hclog.LoggerOptions{Name: id, Level: hclog.Debug})
 	}
-	if c.change != nil {
-		c.change(&conf)
+	if c.configure != nil {
+		c.configure(&conf)
 	}
 	n, err := Open(conf)
 	if err != nil {
@@ -144,37 +144,37 @@ func (c *cluster) start(id string) {
 	c.set(id, &testServer{Node: n, service: service, memory: s.memory, address: s.address})
 }
 
-// service is a server's in its present life, once it has begun.
+// service waits until a server has started and returns its Service.
 func (c *cluster) service(id string) *Service {
 	for {
-		if s := c.at(id); s.Node != nil {
+		if s := c.server(id); s.Node != nil {
 			return s.service
 		}
 		time.Sleep(time.Millisecond)
 	}
 }
 
-// call makes a call from one server to another one, over the network.
+// call simulates an RPC between two servers.
 func (c *cluster) call(ctx context.Context, from, to string, do func(*testServer) error) error {
-	if err := c.net.passable(ctx, from, to); err != nil {
+	if err := c.net.transmit(ctx, from, to); err != nil {
 		return err
 	}
-	s := c.at(to)
+	s := c.server(to)
 	if s == nil || s.Node == nil {
 		return errUnreachable
 	}
 	err := do(s)
-	if c.at(to) != s {
+	if c.server(to) != s {
 		return errUnreachable
 	}
-	return errors.Join(err, c.net.passable(ctx, to, from))
+	return errors.Join(err, c.net.transmit(ctx, to, from))
 }
 
-// kill ends a server as kill -9 does, if it runs.
+// kill stops a running server as kill -9 would.
 func (c *cluster) kill(id string) {
-	c.lives <- true
-	defer func() { <-c.lives }()
-	s := c.at(id)
+	c.lifecycle <- true
+	defer func() { <-c.lifecycle }()
+	s := c.server(id)
 	if s.Node == nil {
 		return
 	}
@@ -185,11 +185,11 @@ func (c *cluster) kill(id string) {
 	}
 }
 
-// isolate cuts a server off from all others, or heals that.
+// isolate partitions a server from all others, or heals the partition.
 func (c *cluster) isolate(id string, down bool) {
 	for other := range c.all() {
 		if other != id {
-			c.net.cut(id, other, down)
+			c.net.partition(id, other, down)
 		}
 	}
 }
@@ -202,7 +202,7 @@ func (c *cluster) stop() {
 	}
 }
 
-// leader is the id of the server that leads the most.
+// leader returns the ID of the leader with the highest term, or "".
 func (c *cluster) leader() string {
 	var leader string
 	var term uint64
@@ -214,27 +214,27 @@ func (c *cluster) leader() string {
 	return leader
 }
 
-// await waits, in fake time, until something holds.
-func (c *cluster) await(what string, holds func() bool) {
+// await waits in fake time until the condition is true.
+func (c *cluster) await(description string, condition func() bool) {
 	c.t.Helper()
-	for begin := time.Now(); !holds(); time.Sleep(time.Millisecond) {
-		if time.Since(begin) > time.Minute {
-			c.t.Fatalf("never: %s", what)
+	for start := time.Now(); !condition(); time.Sleep(time.Millisecond) {
+		if time.Since(start) > time.Minute {
+			c.t.Fatalf("timed out waiting for: %s", description)
 		}
 	}
 }
 
-// elected waits for a leader and returns it.
-func (c *cluster) elected() *testServer {
+// awaitLeader waits for a leader and returns it.
+func (c *cluster) awaitLeader() *testServer {
 	c.t.Helper()
 	c.await("a leader", func() bool { return c.leader() != "" })
-	return c.at(c.leader())
+	return c.server(c.leader())
 }
 
-// other is a server that runs and is none of these.
+// other returns a running server that is not among ids.
 func (c *cluster) other(ids ...string) *testServer {
 	for _, id := range slices.Sorted(maps.Keys(c.all())) {
-		if s := c.at(id); s.Node != nil && !slices.Contains(ids, id) {
+		if s := c.server(id); s.Node != nil && !slices.Contains(ids, id) {
 			return s
 		}
 	}
@@ -242,11 +242,11 @@ func (c *cluster) other(ids ...string) *testServer {
 	return nil
 }
 
-// put writes through whoever leads, until it is acknowledged.
+// put writes through the current leader, retrying until the write is acknowledged.
 func (c *cluster) put(key, value string) {
 	c.t.Helper()
 	c.await("a write", func() bool {
-		s := c.at(c.leader())
+		s := c.server(c.leader())
 		if s == nil {
 			return false
 		}
@@ -255,20 +255,20 @@ func (c *cluster) put(key, value string) {
 	})
 }
 
-// equal checks that all servers that run have the same state in the end.
-func (c *cluster) equal() {
+// requireConverged checks that all running servers reach the same state.
+func (c *cluster) requireConverged() {
 	c.t.Helper()
 	c.put("the end", fmt.Sprint(time.Now().UnixNano()))
-	want := string(content(c.t, c.elected().Node))
+	want := string(encodedState(c.t, c.awaitLeader().Node))
 	for id, s := range c.all() {
 		if s.Node != nil {
-			c.await(id+" has the same state", func() bool { return string(content(c.t, s.Node)) == want })
+			c.await(id+" has the same state", func() bool { return string(encodedState(c.t, s.Node)) == want })
 		}
 	}
 }
 
-// fresh reads a key on a server.
-func (s *testServer) fresh(consistency state.Consistency, key string) (string, error) {
+// read reads a key after the read barrier.
+func (s *testServer) read(consistency state.Consistency, key string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	if _, err := s.Fresh(ctx, state.ReadOptions{Consistency: consistency}); err != nil {

@@ -12,15 +12,15 @@ import (
 
 //go:generate go tool msgp -o clusterid_gen.go -tests=false -io=false
 
-// A Cluster is what the servers of one cluster have in common.
+// A Cluster is the stored identity of a cluster.
 type Cluster struct {
-	ID string // which keeps the agents of two clusters from taking each other for their own
+	ID string // keeps agents of different clusters from joining each other
 }
 
-// clusterTable has one row, once the first leader has named the cluster. Restored archives leave it as it is: see Schema.Preserved.
+// clusterTable has one row once the first leader has assigned the ID. A snapshot restore keeps it: see Schema.Preserved.
 var clusterTable = state.NewTable("cluster", func(*Cluster) string { return state.Key("cluster") })
 
-// ClusterID is the cluster's id, or "" before it has one.
+// ClusterID returns the cluster ID, or "" if none has been assigned.
 func ClusterID(tx *state.Tx) string {
 	if c := clusterTable.Get(tx, state.Key("cluster")); c != nil {
 		return c.ID
@@ -28,12 +28,12 @@ func ClusterID(tx *state.Tx) string {
 	return ""
 }
 
-// A NameCluster gives the cluster its id, unless it has one. It answers the id that the cluster has then.
+// NameCluster is the command that assigns the cluster ID, unless the cluster has one.
 type NameCluster struct {
 	ID string
 }
 
-// Apply answers a string.
+// Apply returns the resulting cluster ID as a string.
 func (c *NameCluster) Apply(tx *state.Tx) (any, error) {
 	if id := ClusterID(tx); id != "" {
 		return id, nil
@@ -42,8 +42,7 @@ func (c *NameCluster) Apply(tx *state.Tx) (any, error) {
 	return c.ID, nil
 }
 
-// EnsureCluster gives the cluster an id, made by newID, unless it has one, and returns the one that it has: a duty of
-// the leader.
+// EnsureCluster returns the cluster ID, after assigning one from newID if there is none. Only the leader calls it.
 func (s *Service) EnsureCluster(ctx context.Context, newID func() string) (string, error) {
 	if id := ClusterID(s.Node.DB().Read().Unwatched()); id != "" {
 		return id, nil
@@ -55,36 +54,36 @@ func (s *Service) EnsureCluster(ctx context.Context, newID func() string) (strin
 	return id.(string), nil
 }
 
-// clusterKey has in raft.db the id of the cluster that the log is of. After a start the state is only as new as the newest
-// snapshot until there is a leader, and may not have it.
-var clusterKey = []byte("Cluster")
+// clusterIDKey holds the cluster ID in raft.db. Until a restarted server has a leader, its state is that of its latest snapshot,
+// which may lack the ID.
+var clusterIDKey = []byte("Cluster")
 
-// recallCluster reads of which cluster the log is.
-func (n *Node) recallCluster() error {
-	id, err := n.store.Stable.Get(clusterKey)
+// loadClusterID reads the cluster ID from raft.db.
+func (n *Node) loadClusterID() error {
+	id, err := n.store.Stable.Get(clusterIDKey)
 	if err != nil && !errors.Is(err, boltdb.ErrKeyNotFound) && n.Dir != "" {
 		return fmt.Errorf("read the cluster ID from raft.db: %w", err)
 	}
 	if len(id) > 0 {
-		n.cluster.Store(new(string(id)))
+		n.clusterID.Store(new(string(id)))
 	}
 	return nil
 }
 
-// FollowCluster tells the id of the cluster that this server's log is of, as soon as it is known and whenever it changes, until
-// ctx ends.
-func (n *Node) FollowCluster(ctx context.Context, tell func(id string)) {
-	if id := n.cluster.Load(); id != nil {
-		tell(*id)
+// WatchClusterID calls notify with the cluster ID as soon as it is known and whenever it changes, and persists it in raft.db. It
+// blocks until ctx is done.
+func (n *Node) FollowCluster(ctx context.Context, notify func(id string)) {
+	if id := n.clusterID.Load(); id != nil {
+		notify(*id)
 	}
 	for {
 		tx := n.db.Read()
-		if id, known := ClusterID(tx), n.cluster.Load(); id != "" && (known == nil || *known != id) {
-			if err := n.store.Stable.Set(clusterKey, []byte(id)); err != nil {
+		if id, cached := ClusterID(tx), n.clusterID.Load(); id != "" && (cached == nil || *cached != id) {
+			if err := n.store.Stable.Set(clusterIDKey, []byte(id)); err != nil {
 				n.Log.Error("failed to persist cluster ID", "error", err)
 			}
-			n.cluster.Store(&id)
-			tell(id)
+			n.clusterID.Store(&id)
+			notify(id)
 		}
 		if tx.Watch().Wait(ctx) != nil {
 			return
@@ -93,15 +92,14 @@ func (n *Node) FollowCluster(ctx context.Context, tell func(id string)) {
 }
 
 // SharesLog reports whether a server that stopped before it learned its cluster ID has a prefix of this server's log.
-func (n *Node) SharesLog(heard *LogStats) bool {
-	return heard != nil && heard.LastDigest != "" && heard.LastDigest == n.store.EntryDigest(heard.LastIndex)
+func (n *Node) SharesLog(stats *LogStats) bool {
+	return stats != nil && stats.LastDigest != "" && stats.LastDigest == n.store.EntryDigest(stats.LastIndex)
 }
 
-// A Begin is the first entry that each leader writes, and changes nothing: once it is applied, so is all that was
-// committed before. Raft's own first entry, and its barrier, never reach the state machine, so that nobody could wait
-// until a follower has come that far.
+// Begin is the first command that each leader writes. It changes nothing, but once it is applied, so are all earlier committed
+// entries. Raft's no-op and barrier entries never reach the FSM, so a follower could not wait for them.
 type Begin struct {
-	Leader string // its id, for who reads the log; or checkpointMarker
+	Leader string // the leader's ID, for debugging, or checkpointMarker
 }
 
 // Apply changes nothing.

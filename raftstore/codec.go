@@ -9,7 +9,8 @@ import (
 	"lictor/internal/state"
 )
 
-// A Codec turns commands into log entries and back. All but the ID is MessagePack. The time and accessor, a state.Origin, are optional.
+// A Codec converts between commands and log entries. Everything after the ID is MessagePack. The time and accessor, a state.Origin,
+// are optional.
 //
 //	+--------+---------+ - - - + - - - - -+
 //	| ID     | command | time  | accessor |

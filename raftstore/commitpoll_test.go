@@ -12,7 +12,7 @@ import (
 func TestFollowersApplyCommitsPromptly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, nil, "a", "b", "c", "d", "e")
-		c.elected()
+		c.awaitLeader()
 		for i := range 20 {
 			time.Sleep(300 * time.Millisecond)
 			want := fmt.Sprint(i)
@@ -37,7 +37,7 @@ func TestNoCommitPollsWhenBusyOrIdle(t *testing.T) {
 				return next(ctx, r)
 			}
 		}, "a", "b", "c")
-		c.elected()
+		c.awaitLeader()
 		write := func() int64 {
 			for range 3 * commitPollBurst {
 				c.put("key", "value")

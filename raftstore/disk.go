@@ -12,26 +12,27 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A disk that hangs stops a leader in the middle of a write, while its heartbeats, which need no disk, keep the other
-// servers from electing one that works. So the leader watches its own disk: after diskPatience without progress it
-// falls silent, takes no more writes, and the others elect. A server that is alone has nobody to hand over to: it says
-// so, and refuses writes rather than let them wait.
+// defaultDiskTimeout is how long a log write may stall, and how long a failed write disqualifies a server from leading.
 //
-// A disk that fails is another thing: Raft steps down at the first write that does, and tells who asked for it. But a
-// server that cannot write would be elected again as likely as not, fail again, and hold up the cluster. So it opens no
-// connection, requests no vote and refuses leadership transfers until a write succeeds or diskPatience has passed.
-const diskPatience = 5 * time.Second
+// A stalled disk blocks the leader's writes, while its heartbeats, which need no disk, prevent an election. So after this long
+// without progress the leader rejects writes and disconnects, and the other servers elect a new one. A sole voter has no successor:
+// it logs the error and rejects writes instead of blocking them.
+//
+// After a failed write, Raft steps down and returns the error to the caller. But the server could be re-elected, fail again and
+// hold up the cluster. So it opens no connection, requests no vote and refuses leadership transfers until a write succeeds or the
+// timeout has passed.
+const defaultDiskTimeout = 5 * time.Second
 
 // A diskGuard keeps a server with a stalled or failing disk from leading.
 type diskGuard struct{ node *Node }
 
-// watch looks at the disk until Stop.
+// watch monitors the disk until Stop.
 func (g *diskGuard) watch() {
 	n := g.node
-	defer n.done.Done()
-	tick := time.NewTicker(n.patience / 5)
+	defer n.workers.Done()
+	tick := time.NewTicker(n.diskTimeout / 5)
 	defer tick.Stop()
-	var told *storage.WriteFailure
+	var logged *storage.WriteFailure
 	for {
 		select {
 		case <-tick.C:
@@ -39,28 +40,28 @@ func (g *diskGuard) watch() {
 			return
 		}
 		d := n.store.Disk
-		switch stalled := d.Pending() > n.patience; {
+		switch stalled := d.Pending() > n.diskTimeout; {
 		case stalled && !d.Stalled.Swap(true):
-			n.Log.Error("Raft log write stalled: rejecting writes and giving up leadership; check the disk", "path", n.Dir, "since", n.patience)
+			n.Log.Error("Raft log write stalled: rejecting writes and giving up leadership; check the disk", "path", n.Dir, "since", n.diskTimeout)
 			if n.raft.State() == raft.Leader {
 				n.transfer.resign(n.raft.CurrentTerm())
 			}
-			n.trans.wire.sever() // dialer opens no others
+			n.trans.streams.closeConns() // dial refuses to open new ones
 		case !stalled && d.Stalled.Swap(false):
 			n.Log.Info("Raft log writes resumed", "path", n.Dir)
 		}
 		switch f := d.LastFailure(); {
-		case f != nil && told == nil:
+		case f != nil && logged == nil:
 			n.Log.Error("Raft log writes are failing: this server cannot acknowledge writes or lead; check the disk and its free space", "path", n.Dir, "error", f.Err)
-			told = f
-		case f == nil && told != nil:
+			logged = f
+		case f == nil && logged != nil:
 			n.Log.Info("Raft log writes recovered", "path", n.Dir)
-			told = nil
+			logged = nil
 		}
 	}
 }
 
-// writable is an error while the disk hangs.
+// writable returns an error while the disk is stalled.
 func (g *diskGuard) writable() error {
 	if g.node.store.Disk.Stalled.Load() {
 		return fmt.Errorf("write to the log: disk write stalled in %s", g.node.Dir)
@@ -68,11 +69,11 @@ func (g *diskGuard) writable() error {
 	return nil
 }
 
-// dialTimeout bounds how long a server is dialed: one that comes back is not found by the attempts that began before,
-// whose packets are repeated more and more rarely.
+// dialTimeout limits a connection attempt. TCP retransmits less and less often, so an old attempt would be slow to reach a server
+// that has come back.
 const dialTimeout = 3 * time.Second
 
-// dial opens a connection to another server. It refuses to while the disk hangs or fails.
+// dial connects to another server. It fails while the disk is stalled or failing.
 func (g *diskGuard) dial(ctx context.Context, id, address string) (net.Conn, error) {
 	if err := g.canLead(); err != nil {
 		return nil, err
@@ -85,9 +86,9 @@ func (g *diskGuard) dial(ctx context.Context, id, address string) (net.Conn, err
 // canLead returns an error while the disk is stalled or has recently failed.
 func (g *diskGuard) canLead() error { return cmp.Or(g.writable(), g.recentFailure()) }
 
-// recentFailure is an error for a while after a write has failed.
+// recentFailure returns an error if the last write failed within the disk timeout.
 func (g *diskGuard) recentFailure() error {
-	if f := g.node.store.Disk.LastFailure(); f != nil && time.Since(f.At) < g.node.patience {
+	if f := g.node.store.Disk.LastFailure(); f != nil && time.Since(f.At) < g.node.diskTimeout {
 		return fmt.Errorf("recent disk write failure in %s: %w", g.node.Dir, f.Err)
 	}
 	return nil

@@ -15,12 +15,12 @@ import (
 	"lictor/kv"
 )
 
-// A server whose disk hangs says so to whoever writes, answers readers, and goes on when the disk does.
+// A server with a stalled disk rejects writes, serves reads, and recovers with the disk.
 func TestDiskHangs(t *testing.T) {
 	var hang atomic.Bool
 	release := make(chan struct{})
 	n := open(t, func(c *Config) {
-		c.patience = 50 * time.Millisecond
+		c.diskTimeout = 50 * time.Millisecond
 		c.DiskFault = func(step string) error {
 			if step == "store" && hang.Load() {
 				<-release
@@ -36,38 +36,38 @@ func TestDiskHangs(t *testing.T) {
 		_, err := n.Apply(t.Context(), &kv.Put{Key: "a", Value: []byte("2")})
 		first <- err
 	}()
-	until(t, func() bool { return n.disk.writable() != nil })
-	begin := time.Now()
-	if _, err := n.Apply(t.Context(), &kv.Put{Key: "b"}); err == nil || time.Since(begin) > time.Second {
-		t.Errorf("a write: %v", err)
+	eventually(t, func() bool { return n.disk.writable() != nil })
+	start := time.Now()
+	if _, err := n.Apply(t.Context(), &kv.Put{Key: "b"}); err == nil || time.Since(start) > time.Second {
+		t.Errorf("write on a stalled disk: %v", err)
 	}
 	if _, err := n.Fresh(t.Context(), state.ReadOptions{}); err != nil {
-		t.Errorf("a read of a server that is alone: %v", err)
+		t.Errorf("read on a sole voter: %v", err)
 	}
 	if _, err := n.disk.dial(t.Context(), "other", "127.0.0.1:1"); err == nil {
-		t.Error("it still speaks to others")
+		t.Error("dial succeeded on a stalled disk")
 	}
 	hang.Store(false)
 	close(release)
 	if err := <-first; err != nil {
-		t.Errorf("the write that hung: %v", err)
+		t.Errorf("stalled write: %v", err)
 	}
-	until(t, func() bool { return n.disk.writable() == nil })
+	eventually(t, func() bool { return n.disk.writable() == nil })
 	put(t, n, "b", "1")
 }
 
-// until waits for a condition.
-func until(t *testing.T, done func() bool) {
+// eventually waits in real time for a condition.
+func eventually(t *testing.T, done func() bool) {
 	t.Helper()
 	for end := time.Now().Add(10 * time.Second); !done(); {
 		if time.Now().After(end) {
-			t.Fatal("waited in vain")
+			t.Fatal("timed out waiting for the condition")
 		}
 		time.Sleep(time.Millisecond)
 	}
 }
 
-// A leader whose disk hangs is followed by one whose disk does not, and nothing that was acknowledged is lost.
+// A leader with a stalled disk is replaced, and no acknowledged write is lost.
 func TestLeaderWithAHangingDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var hangs atomic.Value
@@ -82,36 +82,36 @@ func TestLeaderWithAHangingDisk(t *testing.T) {
 				return nil
 			}
 		}, "a", "b", "c")
-		old := c.elected()
+		old := c.awaitLeader()
 		c.put("key", "1")
 		hangs.Store(old.ID)
-		begin := time.Now()
-		under := make(chan error, 1)
+		start := time.Now()
+		inFlight := make(chan error, 1)
 		go func() {
 			_, err := old.Apply(t.Context(), &kv.Put{Key: "key", Value: []byte("2")})
-			under <- err
+			inFlight <- err
 		}()
 		c.await("another leader", func() bool { l := c.leader(); return l != "" && l != old.ID })
 		c.put("key", "3")
-		if took := time.Since(begin); took > 8*time.Second {
-			t.Errorf("a leader that hangs stays for %s", took)
+		if took := time.Since(start); took > 8*time.Second {
+			t.Errorf("replacing the stalled leader took %s", took)
 		}
-		if got, err := old.fresh(state.Default, "key"); err == nil {
-			t.Errorf("it reads %s", got)
+		if got, err := old.read(state.Default, "key"); err == nil {
+			t.Errorf("the stalled leader read %s", got)
 		}
 		hangs.Store("")
 		close(release)
-		if err := <-under; err == nil {
-			t.Error("a write that no quorum has is acknowledged")
+		if err := <-inFlight; err == nil {
+			t.Error("a write was acknowledged without a quorum")
 		}
-		c.equal()
+		c.requireConverged()
 		if got := value(old.Node, "key"); got != "3" {
 			t.Errorf("key is %s", got)
 		}
 	})
 }
 
-// A leader whose disk fails acknowledges nothing, says so, and leaves the lead to others.
+// A leader with a failing disk returns the error and gives up the leadership.
 func TestLeaderWithAFailingDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		full := errors.New("no space left on device")
@@ -126,37 +126,37 @@ func TestLeaderWithAFailingDisk(t *testing.T) {
 				return nil
 			}
 		}, "a", "b", "c")
-		old := c.elected()
+		old := c.awaitLeader()
 		c.put("key", "1")
 		fails.Store(old.ID)
 		_, err := old.Apply(t.Context(), &kv.Put{Key: "key", Value: []byte("2")})
 		if !errors.Is(err, full) {
 			t.Errorf("got %v", err)
 		}
-		begin := time.Now()
+		start := time.Now()
 		c.put("key", "3")
-		if took := time.Since(begin); took > time.Second {
+		if took := time.Since(start); took > time.Second {
 			t.Errorf("no leader for %s", took)
 		}
 		for range 30 {
 			time.Sleep(time.Second)
 			if c.leader() == old.ID {
-				t.Fatal("a server that cannot write leads")
+				t.Fatal("the server with the failing disk is the leader")
 			}
 		}
 		fails.Store("")
-		c.equal()
-		l := c.elected() // all disks fail, and recover
+		c.requireConverged()
+		l := c.awaitLeader() // all disks fail, and recover
 		for _, id := range []string{"a", "b", "c"} {
 			fails.Store(id)
 			_, _ = l.Apply(t.Context(), &kv.Put{Key: "key", Value: []byte("4")})
 		}
 		fails.Store("")
-		c.equal()
+		c.requireConverged()
 	})
 }
 
-func TestFailingDiskOfAServerThatIsAlone(t *testing.T) {
+func TestSoleVoterWithFailingDisk(t *testing.T) {
 	var fails atomic.Bool
 	full := errors.New("no space left on device")
 	n := open(t, func(c *Config) {
@@ -169,20 +169,20 @@ func TestFailingDiskOfAServerThatIsAlone(t *testing.T) {
 		}
 	})
 	defer n.Stop()
-	until(t, n.Leads)
+	eventually(t, n.Leads)
 	put(t, n, "a", "1")
 	fails.Store(true)
 	if _, err := n.Apply(t.Context(), &kv.Put{Key: "a", Value: []byte("2")}); !errors.Is(err, full) {
 		t.Errorf("got %v", err)
 	}
 	fails.Store(false)
-	until(t, func() bool { _, err := n.Apply(t.Context(), &kv.Put{Key: "a", Value: []byte("3")}); return err == nil })
+	eventually(t, func() bool { _, err := n.Apply(t.Context(), &kv.Put{Key: "a", Value: []byte("3")}); return err == nil })
 }
 
-// A leader whose disk fails as it removes a member goes by the members that the log has, and can change them.
-func TestMembersThatCouldNotBeStored(t *testing.T) {
+// A leader that fails to persist a peer's removal uses the configuration in its log, and can change it later.
+func TestConfigurationWriteFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var fails atomic.Value // the id of a server
+		var fails atomic.Value // a server ID
 		fails.Store("")
 		c := newCluster(t, onDisk(t.TempDir(), func(c *Config) {
 			id := c.ID
@@ -193,29 +193,29 @@ func TestMembersThatCouldNotBeStored(t *testing.T) {
 				return nil
 			}
 		}), "a", "b", "c")
-		c.revives = true
-		leader := c.elected().ID
+		c.autoRestart = true
+		leader := c.awaitLeader().ID
 		kept := c.other(leader).ID
 		fails.Store(leader)
-		if err := c.at(leader).Remove(t.Context(), kept); err == nil {
-			t.Fatal("removed")
+		if err := c.server(leader).Remove(t.Context(), kept); err == nil {
+			t.Fatal("the removal succeeded on a failing disk")
 		}
 		fails.Store("")
 		time.Sleep(20 * time.Second)
-		if now := c.elected(); now.ID != leader {
+		if now := c.awaitLeader(); now.ID != leader {
 			if err := now.Transfer(t.Context(), Peer{ID: leader}); err != nil {
 				t.Fatal(err)
 			}
 		}
 		time.Sleep(10 * time.Second)
-		if now := c.elected().ID; now != leader {
+		if now := c.awaitLeader().ID; now != leader {
 			t.Fatal(now, "leads")
 		}
 		c.put("key", "1")
-		c.await(kept+" is a member", func() bool { return value(c.at(kept).Node, "key") == "1" })
+		c.await(kept+" is a member", func() bool { return value(c.server(kept).Node, "key") == "1" })
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		if err := c.at(leader).AddNonVoter(ctx, "d", "d:8300"); err != nil {
+		if err := c.server(leader).AddNonVoter(ctx, "d", "d:8300"); err != nil {
 			t.Errorf("another change: %v", err)
 		}
 	})
@@ -235,19 +235,19 @@ func TestFullDisksCauseFewElections(t *testing.T) {
 		}, "a", "b", "c")
 		c.put("key", "1")
 		time.Sleep(time.Second)
-		leader := c.elected()
+		leader := c.awaitLeader()
 		before := leader.raft.CurrentTerm()
 		full.Store(true)
 		if _, err := leader.Apply(t.Context(), &kv.Put{Key: "key"}); !errors.Is(err, syscall.ENOSPC) {
 			t.Fatalf("write: %v", err)
 		}
 		const rounds = 5
-		time.Sleep(rounds * diskPatience)
+		time.Sleep(rounds * defaultDiskTimeout)
 		if elections := leader.raft.CurrentTerm() - before; elections > 3*(rounds+1) {
-			t.Errorf("%d elections in %s", elections, rounds*diskPatience)
+			t.Errorf("%d elections in %s", elections, rounds*defaultDiskTimeout)
 		}
 		full.Store(false)
-		c.equal()
+		c.requireConverged()
 	})
 }
 
@@ -267,14 +267,14 @@ func TestLeadershipSkipsFullDisks(t *testing.T) {
 		c.put("key", "1")
 		time.Sleep(time.Second)
 		full.Store(true)
-		if _, err := c.elected().Apply(t.Context(), &kv.Put{Key: "key"}); !errors.Is(err, syscall.ENOSPC) {
+		if _, err := c.awaitLeader().Apply(t.Context(), &kv.Put{Key: "key"}); !errors.Is(err, syscall.ENOSPC) {
 			t.Fatalf("write: %v", err)
 		}
 		time.Sleep(500 * time.Millisecond)
-		if state := c.at("e").raft.State(); state != raft.Leader {
+		if state := c.server("e").raft.State(); state != raft.Leader {
 			t.Errorf("the server with a working disk is a %s", state)
 		}
 		full.Store(false)
-		c.equal()
+		c.requireConverged()
 	})
 }

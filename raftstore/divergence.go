@@ -11,25 +11,26 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A snapshot ends what Raft can compare: it only looks in the log for the entry before those that a leader sends, refuses them if that is in the
-// snapshot, and is sent the snapshot again, for which it deletes the log. So what a snapshot has is compared here.
+// Raft looks for the entry that precedes an AppendEntries only in the log. If a snapshot covers that entry, Raft rejects the
+// request, receives the snapshot again and deletes its log. The transport therefore also matches requests against the snapshot.
 //
-// A snapshot may also be foreign: a leader has restored it from outside, and was cut off before enough others had it. Those who elected another
-// leader meanwhile have another history, which the server has to take over (see requestResync).
+// A snapshot can also conflict with the leader's log: an earlier leader restored it and was partitioned before a quorum had it, and
+// the other servers elected a new leader. This server must then resync (see requestResync).
 
-// compare takes entries out of what a leader sends that the newest snapshot has, with the one before them, unless the log goes on from that.
-func (t *transport) compare(args *raft.AppendEntriesRequest) error {
-	if there, err := t.node.store.InLog(args.PrevLogEntry, args.PrevLogTerm); err != nil || there {
-		return nil // Raft says so itself
+// matchSnapshot checks a request against the latest snapshot, unless the log has the request's previous entry. It strips the
+// entries that the snapshot covers and disables Raft's check of the previous entry. On a conflict it halts the server.
+func (t *transport) matchSnapshot(args *raft.AppendEntriesRequest) error {
+	if found, err := t.node.store.InLog(args.PrevLogEntry, args.PrevLogTerm); err != nil || found {
+		return nil // Raft can decide by itself
 	}
-	s := t.newest()
+	s := t.latestSnapshot()
 	if s == nil || args.Term < t.node.raft.CurrentTerm() {
 		return nil
 	}
-	if contradicts(s, args.PrevLogEntry, args.PrevLogTerm) {
+	if conflictsWithSnapshot(s, args.PrevLogEntry, args.PrevLogTerm) {
 		return t.requestResync(s.Term, min(s.Index, args.PrevLogEntry))
 	}
-	if i := slices.IndexFunc(args.Entries, func(e *raft.Log) bool { return contradicts(s, e.Index, e.Term) }); i >= 0 {
+	if i := slices.IndexFunc(args.Entries, func(e *raft.Log) bool { return conflictsWithSnapshot(s, e.Index, e.Term) }); i >= 0 {
 		return t.requestResync(s.Term, min(s.Index, args.Entries[i].Index))
 	}
 	if s.Index < args.PrevLogEntry || s.Index > t.node.raft.AppliedIndex() {
@@ -40,49 +41,51 @@ func (t *transport) compare(args *raft.AppendEntriesRequest) error {
 	return nil
 }
 
-// contradicts tells whether an entry of a leader, who has all that is committed, shows that a snapshot is of something else.
-func contradicts(s *raft.SnapshotMeta, index, term uint64) bool {
+// conflictsWithSnapshot reports whether an entry of the leader, which has all committed entries, proves that the snapshot has
+// diverged. Terms never decrease along a log.
+func conflictsWithSnapshot(s *raft.SnapshotMeta, index, term uint64) bool {
 	return index <= s.Index && term > s.Term || index >= s.Index && term < s.Term
 }
 
-// newest is the newest snapshot; nil if there is none.
-func (t *transport) newest() *raft.SnapshotMeta {
-	have, err := t.node.store.Snapshots.List()
-	if err != nil || len(have) == 0 {
+// latestSnapshot returns the latest snapshot's metadata, or nil.
+func (t *transport) latestSnapshot() *raft.SnapshotMeta {
+	snapshots, err := t.node.store.Snapshots.List()
+	if err != nil || len(snapshots) == 0 {
 		return nil
 	}
-	return have[0]
+	return snapshots[0]
 }
 
-// snapshot passes on a snapshot, unless this server has applied all that it has. It may have acknowledged what is behind that, which Raft would delete.
-func (t *transport) snapshot(call raft.RPC, args *raft.InstallSnapshotRequest) {
-	answer := &raft.InstallSnapshotResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: args.ProtocolVersion}, Term: args.Term}
-	strays, err := t.strays(args)
-	s, term := t.newest(), t.node.raft.CurrentTerm()
+// handleInstallSnapshot passes a snapshot to Raft, unless this server already has all its entries. Installing it would then delete
+// later entries, which this server may have acknowledged.
+func (t *transport) handleInstallSnapshot(call raft.RPC, args *raft.InstallSnapshotRequest) {
+	response := &raft.InstallSnapshotResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: args.ProtocolVersion}, Term: args.Term}
+	diverged, err := t.logDivergesFrom(args)
+	s, term := t.latestSnapshot(), t.node.raft.CurrentTerm()
 	switch {
 	case err != nil: // Raft could not delete the log that the snapshot replaces
 		err = fmt.Errorf("%s%w", diskFails, err)
-	case args.Term < term: // Raft would refuse it as well, but only once all of it has come, for which its main loop waits
-		answer.Term = term
-	case s != nil && contradicts(s, args.LastLogIndex, args.LastLogTerm):
-		err = t.requestResync(s.Term, min(s.Index, args.LastLogIndex)) // before the rest comes, as all may be different by then
-	case strays:
+	case args.Term < term: // Raft would reject it too, but would block its main loop until all data has arrived
+		response.Term = term
+	case s != nil && conflictsWithSnapshot(s, args.LastLogIndex, args.LastLogTerm):
+		err = t.requestResync(s.Term, min(s.Index, args.LastLogIndex)) // before reading the data, because the state may change meanwhile
+	case diverged:
 		err = t.requestResync(args.LastLogTerm, args.LastLogIndex)
-	case t.node.raft.AppliedIndex() < args.LastLogIndex && !t.reaches(args):
-		t.pass(call, 0)
+	case t.node.raft.AppliedIndex() < args.LastLogIndex && !t.logContains(args):
+		t.dispatch(call, 0)
 		return
 	default:
-		answer.Success = true
+		response.Success = true
 	}
-	if _, cut := io.Copy(io.Discard, call.Reader); cut != nil && err == nil {
-		answer.Success, err = false, cut
+	if _, readErr := io.Copy(io.Discard, call.Reader); readErr != nil && err == nil {
+		response.Success, err = false, readErr
 	}
-	call.Respond(answer, err)
+	call.Respond(response, err)
 }
 
-// strays tells whether the log has something else where a snapshot ends, and goes on from there. Raft would take what is behind the snapshot for what follows
-// it, and so would a leader who has that: it would go on upon another state.
-func (t *transport) strays(args *raft.InstallSnapshotRequest) (bool, error) {
+// logDivergesFrom reports whether the log has a different entry at the snapshot's last index and continues past it. Raft would keep
+// the later entries, and a leader that has them would continue from a different state.
+func (t *transport) logDivergesFrom(args *raft.InstallSnapshotRequest) (bool, error) {
 	last, err := t.node.store.Logs.LastIndex()
 	if err != nil || last <= args.LastLogIndex {
 		return false, err
@@ -95,20 +98,21 @@ func (t *transport) strays(args *raft.InstallSnapshotRequest) (bool, error) {
 	return e.Term != args.LastLogTerm, err
 }
 
-// reaches tells whether the log has the last entry of a snapshot, and so all of them. Raft would forget changes of the members behind it.
-func (t *transport) reaches(args *raft.InstallSnapshotRequest) bool {
-	there, err := t.node.store.InLog(args.LastLogIndex, args.LastLogTerm)
-	return err == nil && there
+// logContains reports whether the log has the snapshot's last entry, and therefore all its entries. Installing the snapshot would
+// make Raft forget later configuration changes.
+func (t *transport) logContains(args *raft.InstallSnapshotRequest) bool {
+	found, err := t.node.store.InLog(args.LastLogIndex, args.LastLogTerm)
+	return err == nil && found
 }
 
-// ask passes a call on and blocks for what Raft answers.
-func (t *transport) ask(call raft.RPC) raft.RPCResponse {
-	answer := make(chan raft.RPCResponse, 1)
-	call.RespChan = answer
-	t.pass(call, 0)
+// dispatchAndWait passes an RPC to Raft and waits for the response.
+func (t *transport) dispatchAndWait(call raft.RPC) raft.RPCResponse {
+	responses := make(chan raft.RPCResponse, 1)
+	call.RespChan = responses
+	t.dispatch(call, 0)
 	select {
-	case a := <-answer:
-		return a
+	case response := <-responses:
+		return response
 	case <-t.node.ctx.Done():
 		return raft.RPCResponse{Error: raft.ErrRaftShutdown}
 	}
@@ -116,8 +120,8 @@ func (t *transport) ask(call raft.RPC) raft.RPCResponse {
 
 var errDiverged = errors.New("the Raft log has diverged from the leader's: the server resyncs after a restart")
 
-// requestResync makes this server drop what it has, for which it has to be started again. Of entries up to a term, only those before an index can be committed:
-// the leader has something else there.
+// requestResync halts the server and schedules a resync for its next start. The leader has a different entry at index, so of the
+// entries up to term, only those before index can be committed.
 func (t *transport) requestResync(term, index uint64) error {
 	n := t.node
 	if err := n.store.ScheduleResync(storage.Position{Term: term, Index: index - 1}); err != nil {

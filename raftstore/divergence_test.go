@@ -19,80 +19,80 @@ import (
 	"lictor/raftstore/storage"
 )
 
-// A leader restores a snapshot and is cut off before anybody else has it. When it comes back it takes over what the others have written meanwhile, and
-// has that after a restart, too: whether their log is shorter or longer than its own, and whether or not it was started anew.
-func TestRestoreThatNobodyFollowed(t *testing.T) {
-	for name, c := range map[string]struct {
+// A leader restores a snapshot and is partitioned before replicating it. When it returns, it adopts the other servers' log and
+// keeps it across restarts, whether that log is shorter or longer than its own.
+func TestUnreplicatedRestore(t *testing.T) {
+	for name, tc := range map[string]struct {
 		backend string
-		index   uint64 // at which the snapshot claims to be
+		index   uint64 // claimed by the snapshot
 		restart bool
 		writes  int
 	}{
-		"shorter":               {storage.BackendWAL, 0, false, 10},
-		"longer":                {storage.BackendWAL, 0, false, 300},
-		"shorter, restarted":    {storage.BackendWAL, 0, true, 10},
-		"longer, restarted":     {storage.BackendWAL, 0, true, 300},
-		"of the far future":     {storage.BackendWAL, 100_000, true, 10},
-		"of the future, longer": {storage.BackendWAL, 250, true, 300},
-		"shorter, in BoltDB":    {storage.BackendBolt, 0, false, 10},
-		"longer, in BoltDB":     {storage.BackendBolt, 0, true, 300},
+		"shorter":              {storage.BackendWAL, 0, false, 10},
+		"longer":               {storage.BackendWAL, 0, false, 300},
+		"shorter, restarted":   {storage.BackendWAL, 0, true, 10},
+		"longer, restarted":    {storage.BackendWAL, 0, true, 300},
+		"much higher index":    {storage.BackendWAL, 100_000, true, 10},
+		"higher index, longer": {storage.BackendWAL, 250, true, 300},
+		"shorter, in BoltDB":   {storage.BackendBolt, 0, false, 10},
+		"longer, in BoltDB":    {storage.BackendBolt, 0, true, 300},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				all := newCluster(t, onDisk(t.TempDir(), func(conf *Config) { conf.Backend = c.backend }), "a", "b", "c")
-				all.revives = true
-				old := all.elected()
+				c := newCluster(t, onDisk(t.TempDir(), func(conf *Config) { conf.Backend = tc.backend }), "a", "b", "c")
+				c.autoRestart = true
+				old := c.awaitLeader()
 				for i := range 100 {
-					all.put("key", fmt.Sprint("before ", i))
+					c.put("key", fmt.Sprint("before ", i))
 				}
 				time.Sleep(time.Second)
-				for id, s := range all.all() {
+				for id, s := range c.all() {
 					if id != old.ID {
 						if err := s.Snapshot(); err != nil {
 							t.Fatal(err)
 						}
 					}
 				}
-				all.put("common", "yes")
-				all.isolate(old.ID, true)
-				for range 3 { // which nobody else gets
+				c.put("common", "yes")
+				c.isolate(old.ID, true)
+				for range 3 { // never replicated
 					go func() { _, _ = old.Apply(context.Background(), &kv.Put{Key: "stale"}) }()
 				}
 				time.Sleep(100 * time.Millisecond)
-				archive := crafted(t, raft.SnapshotMeta{Index: c.index, Term: 1}, stateOf(t, &kv.Entry{Key: "key", Value: []byte("foreign")}))
+				archive := buildArchive(t, raft.SnapshotMeta{Index: tc.index, Term: 1}, encodeState(t, &kv.Entry{Key: "key", Value: []byte("foreign")}))
 				if _, err := old.service.Restore(t.Context(), acl.AllowAll(), archive); err == nil {
-					t.Fatal("restored without the others")
+					t.Fatal("the restore succeeded without a quorum")
 				}
-				if c.restart {
-					all.kill(old.ID)
+				if tc.restart {
+					c.kill(old.ID)
 				}
 				time.Sleep(10 * time.Second)
-				if c.restart {
-					all.start(old.ID)
+				if tc.restart {
+					c.start(old.ID)
 				}
-				for i := range c.writes {
-					all.put("key", fmt.Sprint("after ", i))
+				for i := range tc.writes {
+					c.put("key", fmt.Sprint("after ", i))
 				}
-				all.isolate(old.ID, false)
+				c.isolate(old.ID, false)
 				time.Sleep(15 * time.Second)
 				for range 2 {
-					all.kill(old.ID)
-					all.start(old.ID)
+					c.kill(old.ID)
+					c.start(old.ID)
 					time.Sleep(5 * time.Second)
-					all.put("last", fmt.Sprint(time.Now()))
+					c.put("last", fmt.Sprint(time.Now()))
 				}
-				all.equal()
+				c.requireConverged()
 			})
 		})
 	}
 }
 
-// What a leader has restored reaches one follower of four, which gives it up later, and then follows yet another leader.
-func TestRestoreThatAMinorityFollowed(t *testing.T) {
+// A restore reaches one of four followers, which later resyncs and then follows a third leader.
+func TestRestoreReplicatedToMinority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, onDisk(t.TempDir(), nil), "a", "b", "c", "d", "e")
-		c.revives = true
-		old := c.elected().ID
+		c.autoRestart = true
+		old := c.awaitLeader().ID
 		for i := range 50 {
 			c.put("key", fmt.Sprint("before ", i))
 		}
@@ -103,98 +103,98 @@ func TestRestoreThatAMinorityFollowed(t *testing.T) {
 			}
 		}
 		for i := range 20 {
-			c.put("key", fmt.Sprint("behind the snapshot ", i))
+			c.put("key", fmt.Sprint("after the snapshot ", i))
 		}
 		time.Sleep(time.Second)
-		with := c.other(old).ID
+		follower := c.other(old).ID
 		for id := range c.all() {
-			if id != old && id != with {
-				c.net.cut(old, id, true)
-				c.net.cut(with, id, true)
+			if id != old && id != follower {
+				c.net.partition(old, id, true)
+				c.net.partition(follower, id, true)
 			}
 		}
 		go func() {
-			for value(c.at(with).Node, "key") != "foreign" {
+			for value(c.server(follower).Node, "key") != "foreign" {
 				time.Sleep(10 * time.Microsecond)
 			}
-			c.net.cut(old, with, true) // before it sends what comes behind that
+			c.net.partition(old, follower, true) // before the next entries are sent
 		}()
-		archive := crafted(t, raft.SnapshotMeta{Term: 1}, stateOf(t, &kv.Entry{Key: "key", Value: []byte("foreign")}))
-		if _, err := c.at(old).service.Restore(t.Context(), acl.AllowAll(), archive); err == nil {
-			t.Fatal("restored without the others")
+		archive := buildArchive(t, raft.SnapshotMeta{Term: 1}, encodeState(t, &kv.Entry{Key: "key", Value: []byte("foreign")}))
+		if _, err := c.server(old).service.Restore(t.Context(), acl.AllowAll(), archive); err == nil {
+			t.Fatal("the restore succeeded without a quorum")
 		}
 		time.Sleep(10 * time.Second)
 		c.kill(old)
 		c.put("key", "after")
-		c.isolate(with, false)
+		c.isolate(follower, false)
 		time.Sleep(20 * time.Second)
-		if err := c.elected().Handover(t.Context()); err != nil {
+		if err := c.awaitLeader().Handover(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		c.put("key", "last")
 		time.Sleep(10 * time.Second)
-		if got := value(c.at(with).Node, "key"); got != "last" {
-			t.Errorf("%s has %q", with, got)
+		if got := value(c.server(follower).Node, "key"); got != "last" {
+			t.Errorf("%s has %q", follower, got)
 		}
 	})
 }
 
-// A follower has acknowledged a change of the members behind a snapshot that it gets: it still goes by that change.
-func TestMembersBehindASnapshot(t *testing.T) {
-	each(t, func(t *testing.T, backend string) {
-		l := lead(t, backend, nil)
-		more := both.Clone()
+// A follower keeps an acknowledged configuration change when it receives a snapshot that ends before it.
+func TestSnapshotKeepsLaterConfiguration(t *testing.T) {
+	forEachBackend(t, func(t *testing.T, backend string) {
+		l := newFakeLeader(t, backend, nil)
+		more := twoServers.Clone()
 		more.Servers = append(more.Servers, raft.Server{ID: "third", Address: "third"})
-		sent := of(1, 2, 8)
+		sent := termEntries(1, 2, 8)
 		sent[6].Type, sent[6].Data = raft.LogConfiguration, raft.EncodeConfiguration(more) // entry 8
-		l.must(1, 1, 1, sent)                                                              // the answer is lost, and the leader's log gone up to 5
+		l.mustAccept(1, 1, 1, sent)                                                        // the response is lost, and the leader compacts up to 5
 		l.mustInstall(1, 5)
 		l.committed = 9
-		l.must(1, 5, 1, sent[4:])
+		l.mustAccept(1, 5, 1, sent[4:])
 		if now := l.raft.GetConfiguration().Configuration(); len(now.Servers) != 3 {
 			t.Errorf("%+v", now)
 		}
 	})
 }
 
-// shut is a store whose snapshots cannot be opened for a while, as by a process that has no more descriptors.
-type shut struct {
+// unopenableSnapshots fails to open snapshots while fail is set, like a process without free file descriptors.
+type unopenableSnapshots struct {
 	raft.SnapshotStore
-	now *atomic.Bool
+	fail *atomic.Bool
 }
 
-func (s shut) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	if s.now.Load() {
+func (s unopenableSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	if s.fail.Load() {
 		return nil, nil, syscall.EMFILE
 	}
 	return s.SnapshotStore.Open(id)
 }
 
-// A snapshot that was received and could not be restored, or was not received whole, is not taken for one that this server has.
+// A snapshot that failed to restore or arrived incomplete does not count as installed.
 func TestSnapshotThatWasNotRestored(t *testing.T) {
-	follower := func(t *testing.T, s *storage.Store, fails *atomic.Bool) *leading {
-		s.Snapshots = shut{s.Snapshots, fails}
-		l := &leading{t: t, store: s}
+	follower := func(t *testing.T, s *storage.Store, fails *atomic.Bool) *fakeLeader {
+		s.Snapshots = unopenableSnapshots{s.Snapshots, fails}
+		l := &fakeLeader{t: t, store: s}
 		stop := l.run(true, nil)
 		t.Cleanup(func() {
 			if err := stop(); err != nil {
 				t.Error(err)
 			}
 		})
-		l.must(1, 1, 1, of(1, 2, 2))
+		l.mustAccept(1, 1, 1, termEntries(1, 2, 2))
 		return l
 	}
-	again := func(l *leading) {
+	reinstall := func(l *fakeLeader) {
 		l.t.Helper()
 		l.mustInstall(1, 10)
 		l.committed = 11
-		l.must(1, 10, 1, of(1, 11, 1))
+		l.mustAccept(1, 10, 1, termEntries(1, 11, 1))
 		if l.raft.AppliedIndex() != 11 {
 			l.t.Errorf("applied up to %d", l.raft.AppliedIndex())
 		}
 	}
 	t.Run("not opened", func(t *testing.T) {
-		s, err := start(t.TempDir(), storage.BackendWAL, nil)
+		s, err := openStore(t.TempDir(), storage.BackendWAL, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -202,75 +202,74 @@ func TestSnapshotThatWasNotRestored(t *testing.T) {
 		l := follower(t, s, fails)
 		fails.Store(true)
 		if ok, _ := l.install(1, 10, 1); ok {
-			t.Fatal("taken")
+			t.Fatal("the request was accepted")
 		}
 		fails.Store(false)
-		again(l)
+		reinstall(l)
 	})
-	t.Run("cut off", func(t *testing.T) {
+	t.Run("truncated", func(t *testing.T) {
 		s, err := storage.Open(&storage.Config{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		l := follower(t, s, new(atomic.Bool))
-		var answer raft.InstallSnapshotResponse
-		_ = l.wire.InstallSnapshot("follower", "follower", &raft.InstallSnapshotRequest{
-			RPCHeader: head, SnapshotVersion: 1, Term: 1, LastLogIndex: 10, LastLogTerm: 1, Size: 100,
-			Configuration: raft.EncodeConfiguration(both), ConfigurationIndex: 1,
-		}, &answer, bytes.NewReader([]byte{0x90}))
-		if answer.Success {
-			t.Fatal("taken")
+		var response raft.InstallSnapshotResponse
+		_ = l.trans.InstallSnapshot("follower", "follower", &raft.InstallSnapshotRequest{
+			RPCHeader: leaderHeader, SnapshotVersion: 1, Term: 1, LastLogIndex: 10, LastLogTerm: 1, Size: 100,
+			Configuration: raft.EncodeConfiguration(twoServers), ConfigurationIndex: 1,
+		}, &response, bytes.NewReader([]byte{0x90}))
+		if response.Success {
+			t.Fatal("the request was accepted")
 		}
-		again(l)
+		reinstall(l)
 	})
 }
 
-// What a cut-off leader has written, and nobody else has, does not stay in its log below a snapshot that it gets, where it would be taken for what the
-// others have once this server leads again.
+// Installing a snapshot deletes a partitioned leader's uncommitted entries. It would otherwise replicate them when it leads again.
 func TestStaleEntriesBelowASnapshot(t *testing.T) {
-	each(t, func(t *testing.T, backend string) {
+	forEachBackend(t, func(t *testing.T, backend string) {
 		synctest.Test(t, func(t *testing.T) {
-			all := newCluster(t, onDisk(t.TempDir(), func(c *Config) { c.Backend, c.TrailingLogs = backend, 10_240 }), "a", "b", "c", "d", "e")
-			all.revives = true
-			cut := all.elected()
+			cl := newCluster(t, onDisk(t.TempDir(), func(c *Config) { c.Backend, c.TrailingLogs = backend, 10_240 }), "a", "b", "c", "d", "e")
+			cl.autoRestart = true
+			isolated := cl.awaitLeader()
 			for i := range 10 {
-				all.put("key", fmt.Sprint("before ", i))
+				cl.put("key", fmt.Sprint("before ", i))
 			}
-			down := all.other(cut.ID).ID
+			down := cl.other(isolated.ID).ID
 			time.Sleep(time.Second)
-			all.kill(down)
-			all.isolate(cut.ID, true)
+			cl.kill(down)
+			cl.isolate(isolated.ID, true)
 			for range 40 {
-				go func() { _, _ = cut.Apply(context.Background(), &kv.Put{Key: "stale"}) }()
+				go func() { _, _ = isolated.Apply(context.Background(), &kv.Put{Key: "stale"}) }()
 				time.Sleep(time.Millisecond)
 			}
 			time.Sleep(10 * time.Second)
-			leader := all.elected()
-			archive := crafted(t, raft.SnapshotMeta{Term: 1}, stateOf(t, &kv.Entry{Key: "restored", Value: []byte("yes")}))
+			leader := cl.awaitLeader()
+			archive := buildArchive(t, raft.SnapshotMeta{Term: 1}, encodeState(t, &kv.Entry{Key: "restored", Value: []byte("yes")}))
 			if _, err := leader.service.Restore(t.Context(), acl.AllowAll(), archive); err != nil {
 				t.Fatal(err)
 			}
-			all.put("key", "after the restore")
+			cl.put("key", "after the restore")
 			time.Sleep(time.Minute)
-			all.isolate(cut.ID, false)
+			cl.isolate(isolated.ID, false)
 			time.Sleep(90 * time.Second)
-			all.put("key", "after it is back")
+			cl.put("key", "after it is back")
 			time.Sleep(5 * time.Second)
-			if err := leader.Transfer(t.Context(), Peer{ID: cut.ID}); err != nil {
+			if err := leader.Transfer(t.Context(), Peer{ID: isolated.ID}); err != nil {
 				t.Fatal(err)
 			}
-			all.start(down)
-			all.equal()
+			cl.start(down)
+			cl.requireConverged()
 		})
 	})
 }
 
-// Nor does what a crash has left, between a snapshot that was received and the log that it replaces.
+// A crash between installing a snapshot and deleting the old log leaves no diverged entries.
 func TestCrashBeforeTheOldLogIsDeleted(t *testing.T) {
-	each(t, func(t *testing.T, backend string) {
-		l := lead(t, backend, nil)
-		l.must(1, 1, 1, of(1, 2, 11))
-		sink, err := l.store.Snapshots.Create(1, 8, 2, both, 1, l.wire)
+	forEachBackend(t, func(t *testing.T, backend string) {
+		l := newFakeLeader(t, backend, nil)
+		l.mustAccept(1, 1, 1, termEntries(1, 2, 11))
+		sink, err := l.store.Snapshots.Create(1, 8, 2, twoServers, 1, l.trans)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -279,8 +278,8 @@ func TestCrashBeforeTheOldLogIsDeleted(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.restart(backend)
-		if missing := l.without(1, 12); len(missing) != 12 {
-			t.Errorf("of 12 entries of another history %v are gone", missing)
+		if missing := l.missingEntries(1, 12); len(missing) != 12 {
+			t.Errorf("only %v of 12 diverged entries were deleted", missing)
 		}
 	})
 }

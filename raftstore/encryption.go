@@ -6,8 +6,8 @@ import (
 	"lictor/raftstore/storage"
 )
 
-// Sealed reports which keys encrypt the log and the snapshots.
+// KeyUsage reports which keys encrypt the log and the snapshots.
 func (n *Node) Sealed() (*storage.KeyUsage, error) { return n.store.KeyUsage() }
 
-// Reseal re-encrypts the log and the snapshots with the current key.
+// Reencrypt re-encrypts the log and the snapshots with the current key.
 func (n *Node) Reseal(ctx context.Context) error { return n.store.Reencrypt(ctx, n.snapshots.take) }

@@ -21,22 +21,22 @@ import (
 	"lictor/raftstore/storage"
 )
 
-// secret makes a line of a file of keys.
-func secret() string {
+// newKeyLine returns a line of a key file with a random key.
+func newKeyLine() string {
 	key := make([]byte, atrest.KeySize)
 	rand.Read(key)
 	return base64.StdEncoding.EncodeToString(key) + "\n"
 }
 
-// ringOf puts keys of these lines in force.
-func ringOf(t testing.TB, plain bool, lines ...string) *atrest.Ring {
+// newKeyring returns a keyring with the given key file lines.
+func newKeyring(t testing.TB, plain bool, lines ...string) *atrest.Ring {
 	t.Helper()
 	ring := new(atrest.Ring)
-	use(t, ring, plain, lines...)
+	loadKeys(t, ring, plain, lines...)
 	return ring
 }
 
-func use(t testing.TB, ring *atrest.Ring, plain bool, lines ...string) {
+func loadKeys(t testing.TB, ring *atrest.Ring, plain bool, lines ...string) {
 	t.Helper()
 	if len(lines) == 0 {
 		ring.Use(nil)
@@ -53,7 +53,7 @@ func use(t testing.TB, ring *atrest.Ring, plain bool, lines ...string) {
 	ring.Use(keys)
 }
 
-// filesWith tells which files of a directory have a text in them.
+// filesWith lists the files under dir that contain text.
 func filesWith(t testing.TB, dir, text string) (files []string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -80,7 +80,7 @@ const plaintext = "a value that nobody is to see"
 func TestNothingIsPlaintextOnDisk(t *testing.T) {
 	for _, backend := range []string{storage.BackendWAL, storage.BackendBolt} {
 		t.Run(backend, func(t *testing.T) {
-			dir, ring := t.TempDir(), ringOf(t, false, secret())
+			dir, ring := t.TempDir(), newKeyring(t, false, newKeyLine())
 			change := func(c *Config) { c.Dir, c.Backend, c.AtRest = dir, backend, ring }
 			n := open(t, change)
 			for i := range 50 {
@@ -96,37 +96,37 @@ func TestNothingIsPlaintextOnDisk(t *testing.T) {
 			}
 			save()
 			if index, err := snapshot.Verify(bytes.NewReader(archive.Bytes()), n.Schema.Tables...); err != nil || index == 0 {
-				t.Fatalf("the archive is of %d, %v", index, err)
+				t.Fatalf("snapshot index is %d: %v", index, err)
 			}
 			if _, err := s.Restore(context.Background(), acl.AllowAll(), bytes.NewReader(archive.Bytes())); err != nil {
 				t.Fatal(err)
 			}
 			put(t, n, "last", plaintext)
 			if found := filesWith(t, dir, "nobody is to see"); found != nil {
-				t.Errorf("it is in %v", found)
+				t.Errorf("found plaintext in %v", found)
 			}
 			if err := n.Stop(); err != nil {
 				t.Fatal(err)
 			}
-			change2 := func(c *Config) { change(c); c.Backend = other(backend) }
-			for _, how := range []func(*Config){change, change2, change} {
-				n = open(t, how)
+			change2 := func(c *Config) { change(c); c.Backend = otherBackend(backend) }
+			for _, configure := range []func(*Config){change, change2, change} {
+				n = open(t, configure)
 				if value(n, "key/7") != plaintext || value(n, "last") != plaintext {
-					t.Error("what was written is not there after a start")
+					t.Error("data is missing after a restart")
 				}
 				if err := n.Stop(); err != nil {
 					t.Fatal(err)
 				}
 				if found := filesWith(t, dir, "nobody is to see"); found != nil {
-					t.Errorf("it is in %v", found)
+					t.Errorf("found plaintext in %v", found)
 				}
 			}
 		})
 	}
 }
 
-// whole reseals, and then again after a start if raft.db has remains.
-func whole(t *testing.T, n *Node, change func(*Config)) *Node {
+// reencryptAndRestart re-encrypts, restarts to compact raft.db, and checks that no data under an old key remains.
+func reencryptAndRestart(t *testing.T, n *Node, change func(*Config)) *Node {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
@@ -142,20 +142,20 @@ func whole(t *testing.T, n *Node, change func(*Config)) *Node {
 		key = id.String()
 	}
 	if u.Stale(key) {
-		t.Fatalf("something is left: %+v", u)
+		t.Fatalf("data under an old key remains: %+v", u)
 	}
 	if err := n.Stop(); err != nil {
 		t.Fatal(err)
 	}
 	n = open(t, change)
 	if u, err := n.Sealed(); err != nil || u.Remains {
-		t.Errorf("after a start: %+v, %v", u, err)
+		t.Errorf("after a restart: %+v, %v", u, err)
 	}
 	return n
 }
 
-// It is turned on over plaintext, the key is replaced, and it is turned off again. Nothing of before is left each time.
-func TestOnRotatedAndOff(t *testing.T) {
+// Enabling encryption, rotating the key and disabling encryption each leave no data in the previous form.
+func TestEnableRotateAndDisableEncryption(t *testing.T) {
 	for _, backend := range []string{storage.BackendWAL, storage.BackendBolt} {
 		t.Run(backend, func(t *testing.T) {
 			dir, ring := t.TempDir(), new(atrest.Ring)
@@ -165,27 +165,27 @@ func TestOnRotatedAndOff(t *testing.T) {
 				put(t, n, fmt.Sprint("key/", i), plaintext+strings.Repeat(".", 1000))
 			}
 			if filesWith(t, dir, "nobody is to see") == nil {
-				t.Fatal("the test finds nothing")
+				t.Fatal("found no plaintext before enabling encryption")
 			}
-			first, second := secret(), secret()
-			use(t, ring, false, first)
+			first, second := newKeyLine(), newKeyLine()
+			loadKeys(t, ring, false, first)
 			put(t, n, "new", plaintext)
-			n = whole(t, n, change)
+			n = reencryptAndRestart(t, n, change)
 			if found := filesWith(t, dir, "nobody is to see"); found != nil {
-				t.Errorf("after it was turned on: it is in %v", found)
+				t.Errorf("after enabling encryption, found plaintext in %v", found)
 			}
 			old := ring.Keys().IDs()[0]
-			use(t, ring, false, second, first)
+			loadKeys(t, ring, false, second, first)
 			put(t, n, "newer", plaintext)
-			n = whole(t, n, change)
+			n = reencryptAndRestart(t, n, change)
 			if found := filesWith(t, dir, string(old[:])); found != nil {
-				t.Errorf("after the key was replaced: the old one is in %v", found)
+				t.Errorf("after the rotation, found the old key ID in %v", found)
 			}
-			use(t, ring, true, second)
+			loadKeys(t, ring, true, second)
 			put(t, n, "newest", plaintext)
-			n = whole(t, n, change)
+			n = reencryptAndRestart(t, n, change)
 			defer n.Stop()
-			use(t, ring, true)
+			loadKeys(t, ring, true)
 			for _, key := range []string{"key/7", "new", "newer", "newest"} {
 				if !strings.HasPrefix(value(n, key), plaintext) {
 					t.Errorf("%s is lost", key)
@@ -199,10 +199,10 @@ func TestOnRotatedAndOff(t *testing.T) {
 func TestStartWithoutTheKey(t *testing.T) {
 	for _, backend := range []string{storage.BackendWAL, storage.BackendBolt} {
 		t.Run(backend, func(t *testing.T) {
-			dir, good := t.TempDir(), ringOf(t, false, secret())
+			dir, good := t.TempDir(), newKeyring(t, false, newKeyLine())
 			n := open(t, func(c *Config) { c.Dir, c.Backend, c.AtRest = dir, backend, good })
 			put(t, n, "key", plaintext)
-			if _, _, err := n.snapshots.newest(); err != nil {
+			if _, _, err := n.snapshots.openLatest(); err != nil {
 				t.Fatal(err)
 			}
 			put(t, n, "key", plaintext)
@@ -210,60 +210,60 @@ func TestStartWithoutTheKey(t *testing.T) {
 				t.Fatal(err)
 			}
 			id := good.Keys().IDs()[0].String()
-			for _, ring := range []*atrest.Ring{nil, new(atrest.Ring), ringOf(t, false, secret()), ringOf(t, true, secret())} {
+			for _, ring := range []*atrest.Ring{nil, new(atrest.Ring), newKeyring(t, false, newKeyLine()), newKeyring(t, true, newKeyLine())} {
 				for _, b := range []string{storage.BackendWAL, storage.BackendBolt} {
-					c := quiet(dir)
+					c := testConfig(dir)
 					c.Backend, c.AtRest = b, ring
 					s, err := storage.Open(c.storageConfig())
 					if err == nil {
 						s.Close()
-						t.Fatal("it starts without the key")
+						t.Fatal("the store opened without its key")
 					}
 					if !strings.Contains(err.Error(), id) || !strings.Contains(err.Error(), "encryption_at_rest.key_file") || ring.Keys() != nil && !strings.Contains(err.Error(), ring.Keys().Path()) {
-						t.Errorf("the error does not say enough: %v", err)
+						t.Errorf("the error lacks the key ID, setting or path: %v", err)
 					}
 				}
 			}
 			n = open(t, func(c *Config) { c.Dir, c.Backend, c.AtRest = dir, backend, good })
 			defer n.Stop()
 			if value(n, "key") != plaintext {
-				t.Error("what was written is lost")
+				t.Error("data is missing")
 			}
 		})
 	}
 }
 
-// Each server has a key of its own. One that joins gets a snapshot, and then the log.
-func TestServersWithOtherKeys(t *testing.T) {
+// Each server has its own key. A joining server gets a snapshot and then the log.
+func TestServersWithDifferentKeys(t *testing.T) {
 	ring := new(atrest.Ring)
 	a := open(t, func(c *Config) { c.AtRest = ring })
 	defer a.Stop()
 	for i := range 100 {
 		put(t, a, fmt.Sprint("key/", i), plaintext+strings.Repeat(".", 2000))
 	}
-	use(t, ring, false, secret())
+	loadKeys(t, ring, false, newKeyLine())
 	if err := a.Reseal(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	b := follower(t, a, "two", func(c *Config) { c.AtRest = ringOf(t, false, secret()) })
+	b := addFollower(t, a, "two", func(c *Config) { c.AtRest = newKeyring(t, false, newKeyLine()) })
 	defer b.Stop()
 	put(t, a, "last", plaintext)
 	if err := b.reads.awaitApplied(t.Context(), a.applied.Index()); err != nil {
 		t.Fatal(err)
 	}
 	if value(b, "last") != plaintext || !strings.HasPrefix(value(b, "key/99"), plaintext) {
-		t.Error("the other server does not have everything")
+		t.Error("the follower is missing data")
 	}
 	if err := b.Reseal(t.Context()); err != nil {
 		t.Error(err)
 	}
 	put(t, a, "last", plaintext+"!")
 	if err := b.reads.awaitApplied(t.Context(), a.applied.Index()); err != nil || value(b, "last") != plaintext+"!" {
-		t.Error("the other server does not go on", err)
+		t.Error("the follower stopped replicating:", err)
 	}
 	for _, n := range []*Node{a, b} {
 		if found := filesWith(t, n.Dir, "nobody is to see"); found != nil {
-			t.Errorf("it is in %v", found)
+			t.Errorf("found plaintext in %v", found)
 		}
 	}
 }
@@ -274,7 +274,7 @@ func BenchmarkApplyAtRest(b *testing.B) {
 		b.Run(fmt.Sprint("encrypted=", keyed), func(b *testing.B) {
 			n := open(b, func(c *Config) {
 				if keyed {
-					c.AtRest = ringOf(b, false, secret())
+					c.AtRest = newKeyring(b, false, newKeyLine())
 				}
 			})
 			defer n.Stop()

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// An extension is a list of words in a field of a Raft message that Raft ignores. Its presence says that the sender has
-// a fence. A legacy server puts its address in these fields and never reads them.
+// An extension is a list of words in a Raft message field that Raft ignores. Its presence shows that the sender has a fence. A
+// legacy server puts its address in these fields and never reads them.
 //
 //	"lictor1" [" " word]...
 //

@@ -13,207 +13,206 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A leader whose process has ended is not missed for a heartbeat time-out, one to two seconds at raft_multiplier 1,
-// although its operating system says so at once: it closes the leader's connections, and refuses new ones. A failover
-// makes use of that without ever deposing a leader that is merely slow:
+// A failover starts an election as soon as the leader's process exits. Raft would wait for the heartbeat timeout, one to two
+// seconds at raft_multiplier 1, although the leader's host closes its connections and refuses new ones at once. A leader that is
+// merely slow is never deposed:
 //
-//   - A connection that ends is a hint, no more. The server that sees it dials the leader. A refusal usually means that
-//     the process has exited, but a firewall or a restarting proxy in front of a live leader causes one too. A process
-//     that is paused, starved or unreachable causes none, and is left to the heartbeat timeout.
-//   - One server's word is not enough. It asks the voters whether they would vote for it: Raft's own pre-vote. A voter
-//     that still has a leader refuses, except that it dials the leader then and there, and does as if it had none if
-//     it is refused, too. So a quorum has to be refused, and a leader that a quorum can dial stays.
-//   - Then, and only then, does the server stand, by Raft's own message for a transfer of leadership, which the voters
-//     accept whatever they believe of the old leader. That it skips the pre-vote does no harm: there has just been one.
-//   - So that they do not split the vote, servers ask one after the other, in the order of their ids; who asks promises
-//     its vote to nobody; and who has promised it waits for longer than an election takes. A voter that is asked takes
-//     that for a hint of its own: at once if it refuses because it has more of the log, else for the case that the one
-//     whom it has promised its vote comes to nothing.
+//   - A closed connection is only a hint, on which the server dials the leader. A refusal usually means that the process has
+//     exited, but a firewall or a restarting proxy in front of a live leader causes one too. A paused, starved or unreachable
+//     process causes none, and is left to the heartbeat timeout.
+//   - One server's observation is not enough, so it requests pre-votes. A voter that still has a leader dials it, and grants the
+//     pre-vote only if it is refused too. A leader that a quorum can dial therefore stays.
+//   - The server then starts an election with a local TimeoutNow, Raft's message for a leadership transfer, so that voters
+//     disregard the old leader. TimeoutNow skips the pre-vote, which has just been held.
+//   - To avoid split votes, servers take turns in ID order. A server grants no pre-vote while it requests them, and after granting
+//     one it waits longer than an election takes. A voter treats a pre-vote request as a hint of its own: it acts at once if it
+//     refused because its log is ahead, and otherwise only if the candidate fails.
 //
-// Nothing here can do harm to what is committed: who leads is decided by votes alone, as ever. What a mistake could cost
-// is a change of leader. Reads are safe too: the winner waits for the old leader's read lease to expire (see fence).
+// Ordinary votes still decide the election, so committed entries are safe and a false alarm costs one leader change. Reads are safe
+// too: the winner waits for the old leader's read lease to expire (see fence).
 type failover struct {
 	node  *Node
-	hints chan struct{} // of capacity 1
+	hints chan struct{} // capacity 1
 
-	mu       sync.Mutex // guards what follows
-	promised time.Time  // when this server last promised its vote
-	asking   bool       // asks for promises itself
+	mu          sync.Mutex // guards the fields below
+	lastGrant   time.Time  // when this server last granted a pre-vote
+	campaigning bool       // this server is requesting pre-votes
 }
 
 const (
-	turn        = 40 * time.Millisecond  // between one server's turn to stand and the next one's
-	promiseTime = 300 * time.Millisecond // an election takes less as a rule
-	dialTime    = 100 * time.Millisecond // how long a leader may take to be dialed; a refusal comes at once
-	lingering   = 50 * time.Millisecond  // a process that ends may accept connections for as long
+	campaignStagger   = 40 * time.Millisecond  // between the turns of successive servers
+	grantHoldoff      = 300 * time.Millisecond // usually longer than an election
+	leaderDialTimeout = 100 * time.Millisecond // a refusal arrives at once
+	exitGrace         = 50 * time.Millisecond  // how long an exiting process may still accept connections
 )
 
 func newFailover(n *Node) *failover {
 	return &failover{node: n, hints: make(chan struct{}, 1)}
 }
 
-// suspect takes a hint that the leader's process may have ended.
-func (s *failover) suspect() {
+// suspect signals that the leader's process may have exited. It does not block.
+func (f *failover) suspect() {
 	select {
-	case s.hints <- struct{}{}:
+	case f.hints <- struct{}{}:
 	default:
 	}
 }
 
-// run follows hints until Stop.
-func (s *failover) run() {
-	defer s.node.done.Done()
+// run handles hints until Stop.
+func (f *failover) run() {
+	defer f.node.workers.Done()
 	for {
 		select {
-		case <-s.hints:
-		case <-s.node.ctx.Done():
+		case <-f.hints:
+		case <-f.node.ctx.Done():
 			return
 		}
-		if r, ok := s.reign(); ok && s.ended(r) {
-			s.succeed(r)
+		if leader, ok := f.currentLeader(); ok && f.leaderExited(leader) {
+			f.campaign(leader)
 		}
 	}
 }
 
-// A reign is one server's leadership, as another one knows it.
-type reign struct {
-	leader raft.ServerID
-	term   uint64
+// A leaderTerm identifies a leader and its term.
+type leaderTerm struct {
+	id   raft.ServerID
+	term uint64
 }
 
-// reign is the one that this server lives under, if that is another server's, and this one has a vote.
-func (s *failover) reign() (reign, bool) {
-	n := s.node
+// currentLeader returns the leader that this server follows. It returns false unless this server is a voter and another server is
+// the leader.
+func (f *failover) currentLeader() (leaderTerm, bool) {
+	n := f.node
 	term := n.raft.CurrentTerm()
 	_, leader := n.raft.LeaderWithID()
-	return reign{leader, term}, leader != "" && string(leader) != n.ID && n.store.Membership().IsVoter(raft.ServerID(n.ID))
+	return leaderTerm{leader, term}, leader != "" && string(leader) != n.ID && n.store.Membership().IsVoter(raft.ServerID(n.ID))
 }
 
-// lasts tells whether this server still lives under the reign.
-func (s *failover) lasts(r reign) bool {
-	now, ok := s.reign()
-	return ok && now == r
+// stillFollows reports whether the leader and the term are unchanged.
+func (f *failover) stillFollows(leader leaderTerm) bool {
+	current, ok := f.currentLeader()
+	return ok && current == leader
 }
 
-// ended tells whether the leader's process has. It looks again and again until the leader has been heard of since the
-// hint, or is overdue, as a process that ends may accept connections for a moment.
-func (s *failover) ended(r reign) bool {
-	begin := time.Now()
-	for pause := 2 * time.Millisecond; time.Since(begin) < s.node.HeartbeatTimeout; pause *= 2 {
-		if s.gone(r.leader) {
+// leaderExited reports whether the leader's process has exited. An exiting process may still accept connections, so it dials
+// repeatedly until the leader makes contact or the heartbeat timeout passes.
+func (f *failover) leaderExited(leader leaderTerm) bool {
+	start := time.Now()
+	for delay := 2 * time.Millisecond; time.Since(start) < f.node.HeartbeatTimeout; delay *= 2 {
+		if f.refusesConnections(leader.id) {
 			return true
 		}
-		if !s.node.sleep(pause) || !s.lasts(r) {
+		if !f.node.sleep(delay) || !f.stillFollows(leader) {
 			return false
 		}
-		if time.Since(begin) >= lingering && s.node.lastContact().After(begin) {
+		if time.Since(start) >= exitGrace && f.node.lastContact().After(start) {
 			return false
 		}
 	}
 	return false
 }
 
-// gone reports whether the leader's address refuses connections.
-func (s *failover) gone(leader raft.ServerID) bool {
-	return errors.Is(s.reach(leader), syscall.ECONNREFUSED)
+// refusesConnections reports whether the leader's address refuses connections.
+func (f *failover) refusesConnections(leader raft.ServerID) bool {
+	return errors.Is(f.dialLeader(leader), syscall.ECONNREFUSED)
 }
 
-// reach tells why the leader cannot be dialed; nil if it can.
-func (s *failover) reach(leader raft.ServerID) error {
-	address := s.node.peers.address(leader, "")
+// dialLeader opens and closes a connection to the leader, and returns the dial error.
+func (f *failover) dialLeader(leader raft.ServerID) error {
+	address := f.node.peers.address(leader, "")
 	if address == "" {
 		return errNoAddress
 	}
-	ctx, cancel := context.WithTimeout(s.node.ctx, dialTime)
+	ctx, cancel := context.WithTimeout(f.node.ctx, leaderDialTimeout)
 	defer cancel()
-	conn, err := s.node.Dial(ctx, string(leader), address)
+	conn, err := f.node.Dial(ctx, string(leader), address)
 	if err == nil {
 		conn.Close()
 	}
 	return err
 }
 
-// succeed stands for election in this server's turn, unless another one has been faster. That the leader could not be
-// dialed for another reason than a refusal, as on a host that is short of processors, does not end it: that it can be does.
-func (s *failover) succeed(r reign) {
-	for rank := s.rank(r); ; rank = 1 + rand.IntN(3) {
-		wait := time.Duration(rank) * turn
-		if promised := s.sincePromise(); promised < promiseTime {
-			wait = max(wait, promiseTime-promised)
+// campaign tries to start an election in this server's turn, until it does, the leader changes, or the leader accepts a connection.
+// Other dial errors, such as a timeout on an overloaded host, do not end it.
+func (f *failover) campaign(leader leaderTerm) {
+	for rank := f.rank(leader); ; rank = 1 + rand.IntN(3) {
+		wait := time.Duration(rank) * campaignStagger
+		if elapsed := f.sinceLastGrant(); elapsed < grantHoldoff {
+			wait = max(wait, grantHoldoff-elapsed)
 		}
-		if wait > 0 && !s.node.sleep(wait) || !s.lasts(r) || s.stand(r) || s.reach(r.leader) == nil {
+		if wait > 0 && !f.node.sleep(wait) || !f.stillFollows(leader) || f.tryElection(leader) || f.dialLeader(leader.id) == nil {
 			return
 		}
 	}
 }
 
-// stand stands for election if a quorum has promised its votes, and tells whether it did.
-func (s *failover) stand(r reign) bool {
-	s.mu.Lock()
-	s.asking = time.Since(s.promised) >= promiseTime
-	may := s.asking
-	s.mu.Unlock()
-	if !may {
+// tryElection starts an election if a quorum grants pre-votes, and reports whether it did.
+func (f *failover) tryElection(leader leaderTerm) bool {
+	f.mu.Lock()
+	f.campaigning = time.Since(f.lastGrant) >= grantHoldoff
+	allowed := f.campaigning
+	f.mu.Unlock()
+	if !allowed {
 		return false
 	}
 	defer func() {
-		s.mu.Lock()
-		s.asking = false
-		s.mu.Unlock()
+		f.mu.Lock()
+		f.campaigning = false
+		f.mu.Unlock()
 	}()
-	if !s.elected(r) {
+	if !f.winPreVote(leader) {
 		return false
 	}
-	s.node.Log.Info("leader refuses connections: starting an election", "leader", r.leader, "term", r.term)
-	s.node.trans.standNow(r.term)
+	f.node.Log.Info("leader refuses connections: starting an election", "leader", leader.id, "term", leader.term)
+	f.node.trans.startElection(leader.term)
 	return true
 }
 
-// rank is this server's place among those that may succeed.
-func (s *failover) rank(r reign) int {
+// rank returns this server's position, in ID order, among the voters other than the leader.
+func (f *failover) rank(leader leaderTerm) int {
 	rank := 0
-	for _, id := range s.node.store.Membership().Voters {
-		if id != r.leader && id < raft.ServerID(s.node.ID) {
+	for _, id := range f.node.store.Membership().Voters {
+		if id != leader.id && id < raft.ServerID(f.node.ID) {
 			rank++
 		}
 	}
 	return rank
 }
 
-func (s *failover) sincePromise() time.Duration {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return time.Since(s.promised)
+func (f *failover) sinceLastGrant() time.Duration {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return time.Since(f.lastGrant)
 }
 
-// elected asks for pre-votes and tells whether a quorum has given theirs, while the reign lasts.
-func (s *failover) elected(r reign) bool {
-	n := s.node
+// winPreVote requests pre-votes, and reports whether a quorum granted them while the leader stayed unchanged.
+func (f *failover) winPreVote(leader leaderTerm) bool {
+	n := f.node
 	members := n.store.Membership()
 	index, term := n.lastEntry()
-	ask := &raft.RequestPreVoteRequest{RPCHeader: n.trans.header(), Term: r.term + 1, LastLogIndex: index, LastLogTerm: term}
-	answers := make(chan bool, len(members.Voters))
-	asked := 0
+	request := &raft.RequestPreVoteRequest{RPCHeader: n.trans.header(), Term: leader.term + 1, LastLogIndex: index, LastLogTerm: term}
+	votes := make(chan bool, len(members.Voters))
+	requested := 0
 	for _, voter := range members.Voters {
-		if voter == r.leader || voter == raft.ServerID(n.ID) {
+		if voter == leader.id || voter == raft.ServerID(n.ID) {
 			continue
 		}
-		asked++
-		n.done.Go(func() {
-			var answer raft.RequestPreVoteResponse
-			err := n.trans.RequestPreVote(voter, "", ask, &answer)
-			answers <- err == nil && answer.Granted
+		requested++
+		n.workers.Go(func() {
+			var response raft.RequestPreVoteResponse
+			err := n.trans.RequestPreVote(voter, "", request, &response)
+			votes <- err == nil && response.Granted
 		})
 	}
-	granted := 1 // its own
-	limit := time.After(n.ElectionTimeout)
-	for range asked {
+	granted := 1 // this server's own
+	timeout := time.After(n.ElectionTimeout)
+	for range requested {
 		select {
-		case yes := <-answers:
-			if yes {
+		case ok := <-votes:
+			if ok {
 				granted++
 			}
-		case <-limit:
+		case <-timeout:
 			return false
 		case <-n.ctx.Done():
 			return false
@@ -222,36 +221,36 @@ func (s *failover) elected(r reign) bool {
 			break
 		}
 	}
-	return granted >= members.Quorum() && s.lasts(r)
+	return granted >= members.Quorum() && f.stillFollows(leader)
 }
 
-// answer answers a candidate whom Raft would refuse because there is a leader, if that leader's process has ended. It
-// tells whether it did.
-func (s *failover) answer(call raft.RPC, ask *raft.RequestPreVoteRequest) bool {
-	r, ok := s.reign()
-	candidate := raft.ServerID(ask.ID)
-	if !ok || candidate == r.leader || ask.Term <= r.term || s.node.trans.abstains() > 0 || !s.node.store.Membership().IsVoter(candidate) || !s.gone(r.leader) || !s.lasts(r) {
+// handlePreVote responds to a pre-vote request if the leader refuses connections, and reports whether it did. Raft would reject the
+// request, because it still has a leader.
+func (f *failover) handlePreVote(call raft.RPC, request *raft.RequestPreVoteRequest) bool {
+	leader, ok := f.currentLeader()
+	candidate := raft.ServerID(request.ID)
+	if !ok || candidate == leader.id || request.Term <= leader.term || f.node.trans.abstainDelay() > 0 || !f.node.store.Membership().IsVoter(candidate) || !f.refusesConnections(leader.id) || !f.stillFollows(leader) {
 		return false
 	}
-	index, term := s.node.lastEntry()
-	ahead := cmp.Or(cmp.Compare(term, ask.LastLogTerm), cmp.Compare(index, ask.LastLogIndex)) > 0
-	s.suspect()
-	promise := !ahead && s.promise()
-	call.Respond(&raft.RequestPreVoteResponse{RPCHeader: s.node.trans.header(), Term: ask.Term, Granted: promise}, nil)
+	index, term := f.node.lastEntry()
+	ahead := cmp.Or(cmp.Compare(term, request.LastLogTerm), cmp.Compare(index, request.LastLogIndex)) > 0
+	f.suspect()
+	granted := !ahead && f.tryGrant()
+	call.Respond(&raft.RequestPreVoteResponse{RPCHeader: f.node.trans.header(), Term: request.Term, Granted: granted}, nil)
 	return true
 }
 
-// promise notes a promise, unless this server asks for promises itself.
-func (s *failover) promise() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.asking {
-		s.promised = time.Now()
+// tryGrant records a granted pre-vote. It returns false while this server is campaigning.
+func (f *failover) tryGrant() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.campaigning {
+		f.lastGrant = time.Now()
 	}
-	return !s.asking
+	return !f.campaigning
 }
 
-// lastEntry is where the log of this server ends.
+// lastEntry returns the position of the last entry in the log or the latest snapshot.
 func (n *Node) lastEntry() (index, term uint64) {
 	stats := n.raft.Stats()
 	number := func(name string) uint64 {
@@ -265,7 +264,7 @@ func (n *Node) lastEntry() (index, term uint64) {
 	return snapshot, number("last_snapshot_term")
 }
 
-// sleep waits, and returns false if Stop has ended it.
+// sleep waits for d. It returns false if the node stops first.
 func (n *Node) sleep(d time.Duration) bool {
 	if d <= 0 {
 		return true

@@ -13,37 +13,36 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The end of a leader's process costs no heartbeat time-out.
-func TestSuccessionIsSwift(t *testing.T) {
+// Failover after the leader's process exits does not wait for the heartbeat timeout.
+func TestFastFailover(t *testing.T) {
 	for _, ids := range [][]string{{"a", "b", "c"}, {"a", "b", "c", "d", "e"}} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, nil, ids...)
 			for range 3 {
-				old := c.elected().ID
+				old := c.awaitLeader().ID
 				c.put("key", "value")
-				term := c.at(old).raft.CurrentTerm()
-				begin := time.Now()
+				term := c.server(old).raft.CurrentTerm()
+				start := time.Now()
 				c.kill(old)
 				c.put("key", "later")
-				took := time.Since(begin)
+				took := time.Since(start)
 				if took > 300*time.Millisecond {
 					t.Errorf("%d servers: %s without a leader", len(ids), took)
 				}
-				if now := c.at(c.leader()).raft.CurrentTerm(); now != term+1 {
+				if now := c.server(c.leader()).raft.CurrentTerm(); now != term+1 {
 					t.Errorf("%d elections", now-term)
 				}
 				t.Log(len(ids), "servers:", took)
 				c.start(old)
 				time.Sleep(10 * time.Second)
 			}
-			c.equal()
+			c.requireConverged()
 		})
 	}
 }
 
-// A host that is short of processors may take longer to refuse a connection than anybody waits. That alone is no reason to
-// wait for the time-out.
-func TestSuccessionOutlivesDialsThatTimeOut(t *testing.T) {
+// On an overloaded host a dial can time out before it is refused. That must not end the fast failover.
+func TestFastFailoverSurvivesDialTimeouts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var killed atomic.Int64 // in Unix nanoseconds
 		c := newCluster(t, func(conf *Config) {
@@ -59,62 +58,62 @@ func TestSuccessionOutlivesDialsThatTimeOut(t *testing.T) {
 				return conn, err
 			}
 		}, "a", "b", "c")
-		c.elected()
+		c.awaitLeader()
 		c.put("key", "value")
 		time.Sleep(10 * time.Second)
 		old := c.leader()
-		term := c.at(old).raft.CurrentTerm()
-		begin := time.Now()
-		killed.Store(begin.UnixNano())
+		term := c.server(old).raft.CurrentTerm()
+		start := time.Now()
+		killed.Store(start.UnixNano())
 		c.kill(old)
 		c.put("key", "later")
-		took := time.Since(begin)
+		took := time.Since(start)
 		if took > 1500*time.Millisecond {
 			t.Errorf("%s without a leader", took)
 		}
-		if now := c.at(c.leader()).raft.CurrentTerm(); now != term+1 {
+		if now := c.server(c.leader()).raft.CurrentTerm(); now != term+1 {
 			t.Errorf("%d elections", now-term)
 		}
-		c.equal()
+		c.requireConverged()
 	})
 }
 
-// Who has led before has kept connections to the others, and wins its election though they have been started anew since.
-func TestHandOverAfterRestarts(t *testing.T) {
-	for _, resets := range []bool{false, true} { // of processes, or of their machines
-		synctest.Test(t, func(t *testing.T) { handOverAfterRestarts(t, resets) })
+// A former leader wins its election even though its pooled connections predate the other servers' restarts.
+func TestTransferAfterPeerRestarts(t *testing.T) {
+	for _, resets := range []bool{false, true} { // a process restart, or a host reboot
+		synctest.Test(t, func(t *testing.T) { transferAfterRestarts(t, resets) })
 	}
 }
 
-func handOverAfterRestarts(t *testing.T, resets bool) {
+func transferAfterRestarts(t *testing.T, resets bool) {
 	c := newCluster(t, nil, "a", "b", "c")
 	c.net.resets.Store(resets)
-	c.elected()
-	lead := func(id string) time.Duration {
+	c.awaitLeader()
+	transferTo := func(id string) time.Duration {
 		t.Helper()
-		begun := time.Now()
-		if l := c.elected(); l.ID != id {
+		start := time.Now()
+		if l := c.awaitLeader(); l.ID != id {
 			if err := l.transfer.run(t.Context(), []raft.ServerID{raft.ServerID(id)}); err != nil {
-				t.Fatalf("%s hands over to %s: %v", l.ID, id, err)
+				t.Fatalf("transfer from %s to %s: %v", l.ID, id, err)
 			}
 		}
 		c.await(id+" leads", func() bool { return c.leader() == id })
-		return time.Since(begun)
+		return time.Since(start)
 	}
 	for range 5 {
 		for _, id := range []string{"a", "b"} {
-			lead(id)
+			transferTo(id)
 			time.Sleep(5 * time.Second)
 		}
 		c.kill("c")
 		c.start("c")
 		time.Sleep(5 * time.Second)
-		lead("c")
+		transferTo("c")
 		c.kill("b")
 		c.start("b")
 		time.Sleep(5 * time.Second)
-		if took := lead("a"); took > 300*time.Millisecond {
-			t.Errorf("it took %s", took)
+		if took := transferTo("a"); took > 300*time.Millisecond {
+			t.Errorf("the transfer took %s", took)
 		}
 	}
 }

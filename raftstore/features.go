@@ -103,10 +103,10 @@ func (g *FeatureGate) ifSupported(names []string, write func() error) error {
 
 // logEndOfRollback warns if features that were not required before have raised the oldest release that can read the data.
 func (g *FeatureGate) logEndOfRollback(before *state.Tx, names []string) {
-	was, is := g.Releases.oldest(requiredNames(before)), g.Releases.oldest(requiredNames(g.Node.DB().Read().Unwatched()))
-	if is > was && ClusterID(before) != "" {
+	previous, current := g.Releases.oldest(requiredNames(before)), g.Releases.oldest(requiredNames(g.Node.DB().Read().Unwatched()))
+	if current > previous && ClusterID(before) != "" {
 		g.Node.Log.Warn("rollback to older releases is no longer possible", "features", strings.Join(names, ","),
-			"oldest_release", g.Releases[is].Version)
+			"oldest_release", g.Releases[current].Version)
 	}
 }
 

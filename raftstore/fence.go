@@ -20,30 +20,30 @@ const firstTerm = 2
 
 // A fence keeps a new leader from committing anything until the read leases of all earlier leaders have expired.
 //
-// Safety argument. A lease of term T ends readLease after a time S, where a quorum accepted requests of term T that were
-// sent at S or later. A leader of a later term was elected by a quorum, so one voter is in both. That voter accepted the
-// request before it voted, because afterwards it rejects term T, also across a restart. So S precedes the election, and
-// the lease has expired fenceTime after the election. Until then the new leader sends only heartbeats: it commits
-// nothing, so it acknowledges no write and serves no read. The argument does not depend on why the election started,
-// on connection errors or on raft_multiplier. It assumes that monotonic clocks run at about the same rate.
+// Safety argument. A lease of term T ends readLease after a time S, where a quorum accepted requests of term T that were sent at S
+// or later. A leader of a later term was elected by a quorum, so one voter is in both. That voter accepted the request before it
+// voted, because afterwards it rejects term T, also across a restart. So S precedes the election, and the lease has expired
+// fenceTime after the election. Until then the new leader sends only heartbeats: it commits nothing, so it acknowledges no write
+// and serves no read. The argument does not depend on why the election started, on connection errors or on raft_multiplier. It
+// assumes that monotonic clocks run at about the same rate.
 //
-// A leadership transfer needs no wait. The old leader voids its lease first, and has passed its own fence, because the
-// request that checks the target's log (hasAll) waits for it.
+// A leadership transfer needs no wait. The old leader voids its lease first, and has passed its own fence, because the request that
+// checks the target's log (isCaughtUp) waits for it.
 //
 // Legacy servers, which send no extension, have no fence and hold a lease of LeaseTimeout. In a mixed cluster:
 //
-//   - Only voters with a fence count towards a lease, and they delay a vote for a legacy candidate by fenceTime. The
-//     voter that is in both quorums thus waits on behalf of that candidate.
-//   - A server neither releases a vote nor replicates until LeaseTimeout after the last request from a legacy leader.
-//     This covers that leader's lease unless it has a larger raft_multiplier or the common voter is a legacy server.
+//   - Only voters with a fence count towards a lease, and they delay a vote for a legacy candidate by fenceTime. The voter that is
+//     in both quorums thus waits on behalf of that candidate.
+//   - A server neither releases a vote nor replicates until LeaseTimeout after the last request from a legacy leader. This covers
+//     that leader's lease unless it has a larger raft_multiplier or the common voter is a legacy server.
 type fence struct {
 	legacyLease time.Duration
 
-	mu          sync.Mutex // guards what follows
+	mu          sync.Mutex // guards the fields below
 	term        uint64     // the latest term in which this server led
 	opens       time.Time  // when replication may start in that term
 	released    uint64     // the latest term whose leader transferred its leadership to this server
-	legacyUntil time.Time  // when a legacy leader's lease no longer rests on this server
+	legacyUntil time.Time  // when a legacy leader's lease no longer depends on this server
 }
 
 // observe records a request from a leader. Call it before Raft handles the request.

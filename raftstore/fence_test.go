@@ -24,7 +24,7 @@ func (c *cluster) requireNoStaleRead(old *testServer) {
 	c.t.Helper()
 	c.await("another leader", func() bool { id := c.leader(); return id != "" && id != old.ID })
 	c.put("key", "new")
-	if got, err := old.fresh(state.Default, "key"); err == nil && got != "new" {
+	if got, err := old.read(state.Default, "key"); err == nil && got != "new" {
 		c.t.Errorf("old leader read %q after the new leader acknowledged a write", got)
 	}
 }
@@ -45,7 +45,7 @@ func TestNoStaleReadWhenLiveLeaderRefusesConnections(t *testing.T) {
 						return dial(ctx, id, address)
 					}
 				}, "a", "b", "c")
-				old := c.elected()
+				old := c.awaitLeader()
 				time.Sleep(2 * time.Second)
 				c.put("key", "old")
 				if !old.lease.holds(old.raft.CurrentTerm()) {
@@ -53,7 +53,7 @@ func TestNoStaleReadWhenLiveLeaderRefusesConnections(t *testing.T) {
 				}
 				refusing.Store(true)
 				c.isolate("a", stalls)
-				c.at("b").failover.suspect()
+				c.server("b").failover.suspect()
 				c.requireNoStaleRead(old)
 			})
 		})
@@ -67,7 +67,7 @@ func TestNoStaleReadWithMixedMultipliers(t *testing.T) {
 				setMultiplier(conf, 10)
 			}
 		}, "a", "b", "c")
-		old := c.elected()
+		old := c.awaitLeader()
 		time.Sleep(3 * time.Second)
 		c.put("key", "old")
 		c.isolate("a", true)
@@ -78,11 +78,11 @@ func TestNoStaleReadWithMixedMultipliers(t *testing.T) {
 func TestIdleLeaderReadsWithoutRoundTrip(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, func(conf *Config) { setMultiplier(conf, 10) }, "a", "b", "c")
-		leader := c.elected()
+		leader := c.awaitLeader()
 		time.Sleep(3 * time.Second)
 		for range 500 {
 			start := time.Now()
-			if _, err := leader.fresh(state.Default, "key"); err != nil || time.Since(start) > 0 {
+			if _, err := leader.read(state.Default, "key"); err != nil || time.Since(start) > 0 {
 				t.Fatalf("read took %s: %v", time.Since(start), err)
 			}
 			time.Sleep(7 * time.Millisecond)
@@ -95,7 +95,7 @@ func TestLeadershipTransferSkipsFence(t *testing.T) {
 		c := newCluster(t, nil, "a", "b", "c")
 		c.put("key", "old")
 		start := time.Now()
-		if err := c.elected().Handover(t.Context()); err != nil {
+		if err := c.awaitLeader().Handover(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		c.put("key", "new")
@@ -112,8 +112,8 @@ func TestAwaitCatchUpOutlastsFence(t *testing.T) {
 		c.kill("a")
 		var next *testServer
 		c.await("an election", func() bool {
-			_, id := c.at("b").raft.LeaderWithID()
-			next = c.at(string(id))
+			_, id := c.server("b").raft.LeaderWithID()
+			next = c.server(string(id))
 			return id != "" && id != "a"
 		})
 		if next.Leads() {
@@ -130,7 +130,7 @@ func TestLegacyVoterGrantsNoLease(t *testing.T) {
 		members := storage.NewMembership(1, configurationOf("a", "b", "c"))
 		for _, extended := range []bool{false, true} {
 			l := newLease("a", readLease)
-			l.note(exchange{id: "b", term: 3, sent: time.Now(), agrees: true, heartbeat: true, extended: extended}, members)
+			l.record(appendResult{id: "b", term: 3, sent: time.Now(), accepted: true, heartbeat: true, extended: extended}, members)
 			if l.holds(3) != extended {
 				t.Errorf("extension %t: lease holds: %t", extended, l.holds(3))
 			}
@@ -145,7 +145,7 @@ func TestLegacyVoterGrantsNoLease(t *testing.T) {
 func TestVoteForLegacyCandidateWaitsForLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, nil, "a", "b", "c")
-		old, candidate := c.elected(), c.at("b")
+		old, candidate := c.awaitLeader(), c.server("b")
 		time.Sleep(time.Second)
 		c.put("key", "old")
 		c.isolate("a", true)
@@ -163,7 +163,7 @@ func TestFailoverWaitsForLegacyLease(t *testing.T) {
 	for _, follower := range []raft.ServerID{"b", "c"} { // the candidate, then its voter
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, nil, "a", "b", "c")
-			old := c.elected()
+			old := c.awaitLeader()
 			time.Sleep(time.Second)
 			start := time.Now()
 			heartbeat := &raft.AppendEntriesRequest{RPCHeader: old.trans.header(), Term: old.raft.CurrentTerm()}

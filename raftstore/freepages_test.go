@@ -9,11 +9,11 @@ import (
 )
 
 func TestRotatedKeyLeavesFreePages(t *testing.T) {
-	// These are the orders in which old entries are deleted by log compaction rather than by Reseal.
+	// In these orders, log compaction rather than re-encryption deletes the old entries.
 	for _, steps := range []string{"truncate rotate reseal", "rotate truncate reseal", "rotate truncate", "rotate restart restart truncate"} {
 		t.Run(steps, func(t *testing.T) {
-			first := secret()
-			dir, ring := t.TempDir(), ringOf(t, false, first)
+			first := newKeyLine()
+			dir, ring := t.TempDir(), newKeyring(t, false, first)
 			old := ring.Keys().IDs()[0]
 			change := func(c *Config) { c.Dir, c.Backend, c.AtRest = dir, storage.BackendBolt, ring }
 			n := open(t, change)
@@ -32,7 +32,7 @@ func TestRotatedKeyLeavesFreePages(t *testing.T) {
 			for step := range strings.FieldsSeq(steps) {
 				switch step {
 				case "rotate":
-					use(t, ring, false, secret(), first)
+					loadKeys(t, ring, false, newKeyLine(), first)
 				case "restart":
 					restart()
 				case "reseal":

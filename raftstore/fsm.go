@@ -16,17 +16,17 @@ import (
 	"lictor/raftstore/storage"
 )
 
-// fsm applies the log to the state. Raft calls it from one goroutine, except for the Persist of a snapshot.
+// fsm applies the log to the state. Raft calls it from one goroutine, except for a snapshot's Persist.
 type fsm struct {
 	db     *state.DB
 	codec  *Codec
 	log    *slog.Logger
 	schema *Schema
-	times  *durations
-	// reached and members are nil where nobody takes part yet.
-	reached  *storage.Progress
-	members  *storage.LogObserver
-	restores atomic.Int64 // how often the state was replaced
+	timers *timers
+	// applied and observer are nil during outage recovery.
+	applied  *storage.Progress
+	observer *storage.LogObserver
+	restores atomic.Int64 // number of snapshot restores so far
 
 	checkpoints *checkpoints // may be nil
 	panics      int          // recovered so far
@@ -37,8 +37,8 @@ type fsm struct {
 	halt   func(error) // may be nil
 }
 
-// applied is the answer of one command, as it travels through a raft future.
-type applied struct {
+// An applyResult is the result of one command, as returned through a Raft future.
+type applyResult struct {
 	value any
 	err   error
 }
@@ -46,41 +46,41 @@ type applied struct {
 // Apply applies one entry.
 func (f *fsm) Apply(entry *raft.Log) any { return f.ApplyBatch([]*raft.Log{entry})[0] }
 
-// ApplyBatch applies entries in one transaction, so that a batch costs one commit and one wake-up. Commands that may
-// fail half-way get a transaction of their own.
+// ApplyBatch applies entries in one transaction, so that a batch costs one commit and one watch notification. A command that can
+// fail after partial changes gets its own transaction.
 func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
-	answers := make([]any, len(entries))
-	for at := 0; at < len(entries); {
-		n, ok := f.together(entries[at:], answers[at:])
-		if !ok { // one of them panicked: find it, and keep the others
+	results := make([]any, len(entries))
+	for start := 0; start < len(entries); {
+		n, ok := f.applyGroup(entries[start:], results[start:])
+		if !ok { // a command panicked: retry one by one, so that only that command fails
 			before := f.panics
 			for i := range n {
-				if entry := entries[at+i]; entry.Type == raft.LogCommand {
-					answers[at+i] = f.alone(entry)
+				if entry := entries[start+i]; entry.Type == raft.LogCommand {
+					results[start+i] = f.applyIsolated(entry)
 				}
 			}
 			if f.panics == before { // it panicked only as part of the batch
 				f.countPanic()
 			}
 		}
-		at += n
+		start += n
 	}
-	if f.reached != nil && f.failed == nil {
-		f.reached.Set(entries[len(entries)-1].Index)
+	if f.applied != nil && f.failed == nil {
+		f.applied.Set(entries[len(entries)-1].Index)
 	}
-	return answers
+	return results
 }
 
 func (f *fsm) countPanic() {
 	f.panics++
-	f.times.panics.Inc()
+	f.timers.panics.Inc()
 }
 
-// together applies entries up to the first one that has to be alone, and tells how many that were. If one panics
-// nothing is changed and ok is false.
-func (f *fsm) together(entries []*raft.Log, answers []any) (n int, ok bool) {
+// applyGroup applies entries in one transaction, up to the first that needs its own, and returns how many it consumed. If a command
+// panics, the transaction is rolled back and ok is false.
+func (f *fsm) applyGroup(entries []*raft.Log, results []any) (n int, ok bool) {
 	var tx *state.Tx
-	var clock lap
+	var clock stopwatch
 	defer func() {
 		if p := recover(); p != nil {
 			f.log.Error("command panicked; applying its batch one entry at a time", "panic", p)
@@ -99,7 +99,7 @@ func (f *fsm) together(entries []*raft.Log, answers []any) (n int, ok bool) {
 		kind, cmd, err := f.decode(entry, &origin)
 		if _, isolated := cmd.(state.Isolated); isolated || err != nil || isCheckpoint(cmd) {
 			if i == 0 {
-				answers[0] = f.alone(entry)
+				results[0] = f.applyIsolated(entry)
 				return 1, true
 			}
 			break
@@ -107,13 +107,13 @@ func (f *fsm) together(entries []*raft.Log, answers []any) (n int, ok bool) {
 		n = i + 1
 		if tx == nil {
 			tx = f.db.Write(entry.Index)
-			clock.end()
+			clock.lap()
 		}
 		tx.Advance(entry.Index)
 		tx.SetOrigin(origin)
-		answers[i] = f.run(tx, cmd)
+		results[i] = f.run(tx, cmd)
 		f.schema.Applied(tx)
-		f.times.applied(kind.ID, cmd, clock.end())
+		f.timers.observeApply(kind.ID, cmd, clock.lap())
 	}
 	if tx != nil {
 		tx.Commit()
@@ -134,14 +134,14 @@ func (f *fsm) decode(entry *raft.Log, origin *state.Origin) (kind *Command, cmd 
 	return f.codec.decode(entry.Data, origin)
 }
 
-func (f *fsm) run(tx *state.Tx, cmd state.Command) applied {
+func (f *fsm) run(tx *state.Tx, cmd state.Command) applyResult {
 	value, err := cmd.Apply(tx)
 	f.schema.Cascade(tx)
-	return applied{value, err}
+	return applyResult{value, err}
 }
 
-// alone applies one entry in a transaction of its own, which is undone if the command fails.
-func (f *fsm) alone(entry *raft.Log) (answer applied) {
+// applyIsolated applies one entry in its own transaction, which is rolled back if the command fails.
+func (f *fsm) applyIsolated(entry *raft.Log) (result applyResult) {
 	var origin state.Origin
 	kind, cmd, err := f.decode(entry, &origin)
 	if err != nil {
@@ -151,10 +151,10 @@ func (f *fsm) alone(entry *raft.Log) (answer applied) {
 		if f.halt != nil {
 			f.halt(f.failed)
 		}
-		return applied{err: state.ErrUncertain} // It is committed, and other servers may apply it.
+		return applyResult{err: state.ErrUncertain} // It is committed, and other servers may apply it.
 	}
-	begun := time.Now()
-	defer func() { f.times.applied(kind.ID, cmd, time.Since(begun)) }()
+	start := time.Now()
+	defer func() { f.timers.observeApply(kind.ID, cmd, time.Since(start)) }()
 	tx := f.db.Write(entry.Index)
 	tx.SetOrigin(origin)
 	defer func() {
@@ -162,33 +162,33 @@ func (f *fsm) alone(entry *raft.Log) (answer applied) {
 			tx.Abort()
 			f.countPanic()
 			f.log.Error("command panicked and was rolled back", "index", entry.Index, "command", fmt.Sprintf("%T", cmd), "panic", p)
-			answer = applied{err: fmt.Errorf("internal error in %T", cmd)}
+			result = applyResult{err: fmt.Errorf("internal error in %T", cmd)}
 		}
 	}()
-	answer = f.run(tx, cmd)
-	if answer.err != nil {
+	result = f.run(tx, cmd)
+	if result.err != nil {
 		tx.Abort()
-		return answer
+		return result
 	}
 	f.schema.Applied(tx)
 	tx.Commit()
 	if isCheckpoint(cmd) {
 		f.checkpoints.capture(entry.Index, f.db)
-		answer.value = entry.Index
+		result.value = entry.Index
 	}
-	return answer
+	return result
 }
 
-// Snapshot takes the state of this moment; it is written while later entries are applied.
+// Snapshot captures the current state. Raft persists it while later entries are applied.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if f.failed != nil {
 		return nil, f.failed
 	}
 	restores := f.restores.Load()
-	return fsmSnapshot{f.db.Snapshot(), f.times, func() bool { return f.restores.Load() != restores }, f.checkpoints.lineageRecorder()}, nil
+	return fsmSnapshot{f.db.Snapshot(), f.timers, func() bool { return f.restores.Load() != restores }, f.checkpoints.lineageRecorder()}, nil
 }
 
-// Restore replaces the state by that of a snapshot from a described store.
+// Restore replaces the state with a snapshot. Except during outage recovery, r must be or wrap a storage.SnapshotReader.
 func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	f.restores.Add(1)
@@ -200,14 +200,14 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	if err := f.db.Restore(io.TeeReader(r, checksum)); err != nil {
 		return err
 	}
-	if f.reached == nil {
+	if f.applied == nil {
 		return nil
 	}
 	for {
-		if d, ok := r.(storage.SnapshotReader); ok {
-			f.members.Replace(d.Meta.ConfigurationIndex, d.Meta.Configuration)
-			f.checkpoints.restored(d.Meta, checksum.Sum32())
-			f.reached.Set(d.Meta.Index)
+		if reader, ok := r.(storage.SnapshotReader); ok {
+			f.observer.Replace(reader.Meta.ConfigurationIndex, reader.Meta.Configuration)
+			f.checkpoints.restored(reader.Meta, checksum.Sum32())
+			f.applied.Set(reader.Meta.Index)
 			return nil
 		}
 		wrapped, ok := r.(raft.ReadCloserWrapper)
@@ -220,21 +220,21 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 
 type fsmSnapshot struct {
 	*state.Snapshot
-	times         *durations
-	overtaken     func() bool
+	timers        *timers
+	superseded    func() bool
 	recordLineage func(snapshotID string)
 }
 
-// errOvertaken is why a snapshot does not count that was written while a newer one was restored. Raft would go by the older one, find nothing in the log
-// behind it, and send the restored one to followers that have it, again and again.
-var errOvertaken = errors.New("snapshot superseded by a concurrent restore")
+// errSuperseded fails a snapshot that overlaps a restore. Raft would treat the older snapshot as the latest, find no log entries
+// after it, and send the restored one again and again to followers that have it.
+var errSuperseded = errors.New("snapshot superseded by a concurrent restore")
 
 // Persist streams the snapshot to the sink.
 func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
-	if s.overtaken() {
-		return errors.Join(errOvertaken, sink.Cancel())
+	if s.superseded() {
+		return errors.Join(errSuperseded, sink.Cancel())
 	}
-	defer s.times.persist.Since(time.Now())
+	defer s.timers.persist.Since(time.Now())
 	if _, err := s.WriteTo(sink); err != nil {
 		sink.Cancel()
 		return fmt.Errorf("write the snapshot: %w", err)
@@ -242,12 +242,12 @@ func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := sink.Close(); err != nil {
 		return err
 	}
-	if s.overtaken() {
-		return errOvertaken
+	if s.superseded() {
+		return errSuperseded
 	}
 	s.recordLineage(sink.ID())
 	return nil
 }
 
-// Release does nothing: what is no longer referred to is collected.
+// Release does nothing: the garbage collector frees the captured state.
 func (fsmSnapshot) Release() {}

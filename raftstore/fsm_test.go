@@ -26,7 +26,7 @@ func TestPanicInBatchWithConfigurationEntry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fsm{db: db, schema: NewSchema(nil), codec: NewCodec(NewSchema(nil).Commands), log: slog.New(slog.DiscardHandler), times: newDurations(NewSchema(nil), nil)}
+	f := &fsm{db: db, schema: NewSchema(nil), codec: NewCodec(NewSchema(nil).Commands), log: slog.New(slog.DiscardHandler), timers: newTimers(NewSchema(nil), nil)}
 	f.codec.byID[1] = &Command{ID: 1, Name: "kvs", New: func() state.Command { return new(panickingPut) }}
 	entry := func(index uint64, key string) *raft.Log {
 		data, err := f.codec.Encode(&kv.Put{Key: key, Value: []byte("v")})
@@ -35,9 +35,9 @@ func TestPanicInBatchWithConfigurationEntry(t *testing.T) {
 		}
 		return &raft.Log{Index: index, Data: data}
 	}
-	members := &raft.Log{Index: 2, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(both)}
+	members := &raft.Log{Index: 2, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(twoServers)}
 	results := f.ApplyBatch([]*raft.Log{entry(1, "before"), members, entry(3, "bad"), entry(4, "after")})
-	if results[0].(applied).err != nil || results[1] != nil || results[2].(applied).err == nil || results[3].(applied).err != nil {
+	if results[0].(applyResult).err != nil || results[1] != nil || results[2].(applyResult).err == nil || results[3].(applyResult).err != nil {
 		t.Errorf("results: %v", results)
 	}
 	if f.panics != 1 {
@@ -58,7 +58,7 @@ func TestCheckpointSplitsItsBatch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fsm{db: db, schema: schema, codec: NewCodec(schema.Commands), times: newDurations(schema, nil), checkpoints: new(checkpoints)}
+	f := &fsm{db: db, schema: schema, codec: NewCodec(schema.Commands), timers: newTimers(schema, nil), checkpoints: new(checkpoints)}
 	var batch []*raft.Log
 	for i, cmd := range []state.Command{&kv.Put{Key: "before"}, &Begin{Leader: checkpointMarker}, &kv.Put{Key: "after"}} {
 		data, err := f.codec.Encode(cmd)

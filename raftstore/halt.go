@@ -23,7 +23,7 @@ func (n *Node) HaltForResync(cause error) {
 	if !n.enter() {
 		return
 	}
-	defer n.asks.Done()
+	defer n.inFlight.Done()
 	first := n.isolate(cause) // before reading the position, which must cover every acknowledged entry
 	last, err := storage.LastPosition(n.store.Logs, n.store.Snapshots)
 	if err == nil {
@@ -43,7 +43,7 @@ func (n *Node) isolate(cause error) bool {
 	n.mu.Lock()
 	n.stopped = true
 	n.mu.Unlock()
-	_ = n.trans.wire.Close() // never fails
+	_ = n.trans.streams.Close() // never fails
 	n.stop()
 	return first
 }

@@ -19,7 +19,7 @@ func TestUnknownCommandHalts(t *testing.T) {
 	n := open(t, func(c *Config) { c.Fail = func(err error) { failed <- err } })
 	put(t, n, "before", "v")
 	future := n.raft.Apply([]byte{0xf0}, 0)
-	if err := future.Error(); err != nil || future.Response().(applied).err == nil {
+	if err := future.Error(); err != nil || future.Response().(applyResult).err == nil {
 		t.Fatalf("result %v, %v", future.Response(), err)
 	}
 	if err := <-failed; !strings.Contains(err.Error(), "unknown command") {
@@ -47,8 +47,8 @@ func TestHaltedFollowerAcknowledgesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		failed := make(chan error, 1)
 		c := newCluster(t, func(c *Config) { c.Fail = func(err error) { failed <- err } }, "a", "b")
-		c.equal()
-		leader := c.elected()
+		c.requireConverged()
+		leader := c.awaitLeader()
 		follower := c.other(leader.ID)
 		last := follower.raft.LastIndex()
 		if err := (haltingStore{fullStableStore{}, follower.Node}).SetUint64([]byte("CurrentTerm"), 9); err != nil {
@@ -62,11 +62,11 @@ func TestHaltedFollowerAcknowledgesNothing(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		if c.leader() != "" || follower.raft.LastIndex() != last {
-			t.Error("the halted server still takes part")
+			t.Error("the halted server still participates in Raft")
 		}
 		c.kill(follower.ID)
 		c.start(follower.ID)
-		c.equal()
+		c.requireConverged()
 	})
 }
 

@@ -18,20 +18,20 @@ import (
 // heartbeat is a delayed message, which Raft tolerates.
 type heartbeats struct {
 	pending chan *raft.AppendEntriesRequest // acknowledged, and not yet passed to the main loop; further ones are dropped
-	last    atomic.Pointer[time.Time]       // of the latest acknowledgement
+	last    atomic.Pointer[time.Time]       // time of the latest acknowledgement
 }
 
 // SetHeartbeatHandler implements raft.Transport. It discards Raft's fast path.
 func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// startHeartbeats handles heartbeats until Stop. Those that arrive earlier wait for serve.
+// startHeartbeats handles heartbeats until Stop. Those that arrive earlier are queued for serve.
 func (t *transport) startHeartbeats() {
 	t.NetworkTransport.SetHeartbeatHandler(t.untilStop(t.heartbeat))
-	t.node.done.Go(func() {
+	t.node.workers.Go(func() {
 		for {
 			select {
-			case args := <-t.beats.pending:
-				t.ask(raft.RPC{Command: args})
+			case args := <-t.heartbeats.pending:
+				t.dispatchAndWait(raft.RPC{Command: args})
 			case <-t.node.ctx.Done():
 				return
 			}
@@ -46,7 +46,7 @@ func (t *transport) untilStop(handle func(raft.RPC)) func(raft.RPC) {
 			call.Respond(nil, raft.ErrRaftShutdown)
 			return
 		}
-		defer t.node.asks.Done()
+		defer t.node.inFlight.Done()
 		handle(call)
 	}
 }
@@ -59,7 +59,7 @@ func (t *transport) heartbeat(call raft.RPC) {
 	if _, leader := t.node.raft.LeaderWithID(); leader == raft.ServerID(args.ID) && t.follows(args.Term) {
 		result.Response = t.acknowledge(args)
 	} else {
-		result = t.ask(raft.RPC{Command: args})
+		result = t.dispatchAndWait(raft.RPC{Command: args})
 	}
 	if response, ok := result.Response.(*raft.AppendEntriesResponse); ok {
 		response.Addr = extension(t.clones.addresses()...)
@@ -73,9 +73,9 @@ func (t *transport) follows(term uint64) bool {
 
 func (t *transport) acknowledge(args *raft.AppendEntriesRequest) *raft.AppendEntriesResponse {
 	now := time.Now()
-	t.beats.last.Store(&now)
+	t.heartbeats.last.Store(&now)
 	select {
-	case t.beats.pending <- args:
+	case t.heartbeats.pending <- args:
 	default:
 	}
 	return &raft.AppendEntriesResponse{RPCHeader: t.header(), Term: args.Term, LastLog: t.node.raft.LastIndex(), Success: true}
@@ -88,7 +88,7 @@ func isHeartbeat(args *raft.AppendEntriesRequest) bool {
 // lastContact returns when this server last heard from a leader, or the zero time.
 func (n *Node) lastContact() time.Time {
 	last := n.raft.LastContact()
-	if beat := n.trans.beats.last.Load(); beat != nil && beat.After(last) {
+	if beat := n.trans.heartbeats.last.Load(); beat != nil && beat.After(last) {
 		return *beat
 	}
 	return last

@@ -30,13 +30,13 @@ func TestDeposedLeaderDoesNotWriteInSuccessorTerm(t *testing.T) {
 				return dial(ctx, id, address)
 			}
 		}, "a", "b", "c")
-		old, relay := c.elected(), c.add("relay")
+		old, relay := c.awaitLeader(), c.add("relay")
 		time.Sleep(2 * time.Second)
 		c.put("key", "old")
 		time.Sleep(time.Second)
 
-		release, put := make(chan struct{}), old.batcher.put
-		old.batcher.put = func(entry []byte, wait time.Duration) raft.ApplyFuture {
+		release, put := make(chan struct{}), old.batcher.enqueue
+		old.batcher.enqueue = func(entry []byte, wait time.Duration) raft.ApplyFuture {
 			<-release
 			return put(entry, wait)
 		}
@@ -46,18 +46,18 @@ func TestDeposedLeaderDoesNotWriteInSuccessorTerm(t *testing.T) {
 			written <- err
 		}()
 		refusing.Store(true)
-		c.net.cut("a", "b", true)
-		c.net.cut("a", "c", true)
-		c.at("b").failover.suspect()
+		c.net.partition("a", "b", true)
+		c.net.partition("a", "c", true)
+		c.server("b").failover.suspect()
 		c.await("a successor", func() bool { id := c.leader(); return id != "" && id != "a" })
 		if old.raft.State() != raft.Leader {
 			t.Fatal("the old leader stepped down before the heartbeat")
 		}
 
 		// Only the successor's heartbeat reaches the old leader.
-		successor := c.elected()
+		successor := c.awaitLeader()
 		heartbeat := &raft.AppendEntriesRequest{RPCHeader: successor.trans.header(), Term: successor.raft.CurrentTerm()}
-		err := relay.trans.NetworkTransport.AppendEntries("a", join("a", old.address), heartbeat, new(raft.AppendEntriesResponse))
+		err := relay.trans.NetworkTransport.AppendEntries("a", joinAddress("a", old.address), heartbeat, new(raft.AppendEntriesResponse))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -94,7 +94,7 @@ func TestSlowDisksCauseNoElection(t *testing.T) {
 					}
 				}, "a", "b", "c")
 				c.put("key", "1")
-				leader := c.elected()
+				leader := c.awaitLeader()
 				term := leader.raft.CurrentTerm()
 				time.Sleep(time.Second)
 				slow.Store(true)
@@ -106,7 +106,7 @@ func TestSlowDisksCauseNoElection(t *testing.T) {
 					}()
 					for len(written) == 0 {
 						time.Sleep(100 * time.Millisecond)
-						if since := c.at("b").LogStats().LastContact; since > 300*time.Millisecond {
+						if since := c.server("b").LogStats().LastContact; since > 300*time.Millisecond {
 							t.Fatalf("follower reports no leader contact for %s", since)
 						}
 					}
@@ -120,7 +120,7 @@ func TestSlowDisksCauseNoElection(t *testing.T) {
 						t.Errorf("%s is in term %d, want %d", id, got, term)
 					}
 				}
-				c.equal()
+				c.requireConverged()
 			})
 		})
 	}

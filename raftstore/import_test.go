@@ -44,27 +44,27 @@ func TestImport(t *testing.T) {
 	watched := n.DB().Read()
 	kv.Entries.Get(watched, "before")
 
-	done, err := s.Restore(t.Context(), acl.AllowAll(), bytes.NewReader(archive))
+	imported, err := s.Restore(t.Context(), acl.AllowAll(), bytes.NewReader(archive))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if !watched.Watch().Fired() {
-		t.Error("a watcher sleeps on")
+		t.Error("the watch did not fire")
 	}
 	for kind, want := range map[string]int{"Register": 21, "KVS": 123, "Session": 1, "Tombstone": 1, "Autopilot": 1, "ServiceVirtualIP": 2, "ConfigEntry": 3, "PreparedQuery": 1, "Index": 0,
 		"ACLToken": 3, "ACLPolicy": 3, "ACLRole": 1} {
-		if done.TakenOver[kind] != want {
-			t.Errorf("%d of kind %s, not %d", done.TakenOver[kind], kind, want)
+		if imported.TakenOver[kind] != want {
+			t.Errorf("imported %d rows of type %s, want %d", imported.TakenOver[kind], kind, want)
 		}
 	}
 	for kind, want := range map[string]int{"ConnectCA": 0, "FederationState": 0} {
-		if done.NotSupported[kind] != want {
-			t.Errorf("%d of kind %s left out, not %d", done.NotSupported[kind], kind, want)
+		if imported.NotSupported[kind] != want {
+			t.Errorf("skipped %d rows of type %s, want %d", imported.NotSupported[kind], kind, want)
 		}
 	}
 
 	tx := n.DB().Read()
-	rights := &aclstore.Resolver{Datacenter: "dc1"}
+	resolver := &aclstore.Resolver{Datacenter: "dc1"}
 	for _, c := range []struct {
 		secret, key string
 		access      acl.Access
@@ -76,7 +76,7 @@ func TestImport(t *testing.T) {
 		{"aaaaaaaa-bbbb-cccc-dddd-eeeeeeeeeeee", "other", acl.Read, false},
 		{"", "app/x", acl.Read, false},
 	} {
-		az, err := rights.Within(tx, c.secret)
+		az, err := resolver.Within(tx, c.secret)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -85,7 +85,7 @@ func TestImport(t *testing.T) {
 		}
 	}
 	if aclstore.BootstrapIndex(tx) == 0 {
-		t.Error("who comes first may have a token of all rights, though there is one")
+		t.Error("ACL bootstrap is allowed although a management token was imported")
 	}
 	if kv.Entries.Get(tx, "before") != nil {
 		t.Error("the old state is still there")
@@ -130,12 +130,12 @@ func TestImport(t *testing.T) {
 		t.Error(err)
 	}
 	if e := kv.Entries.Get(n.DB().Read(), "after"); e == nil || e.ModifyIndex <= 161 {
-		t.Errorf("the log goes on at %+v", e)
+		t.Errorf("write after the import: %+v", e)
 	}
 
-	for cut := range len(archive) / 64 { // what is damaged changes nothing
+	for cut := range len(archive) / 64 { // a truncated archive changes nothing
 		if _, err := s.Restore(t.Context(), acl.AllowAll(), bytes.NewReader(archive[:cut*64])); err == nil {
-			t.Fatalf("cut after %d bytes: restored", cut*64)
+			t.Fatalf("restored an archive truncated to %d bytes", cut*64)
 		}
 	}
 	if kv.Entries.Get(n.DB().Read(), "after") == nil {
@@ -143,7 +143,7 @@ func TestImport(t *testing.T) {
 	}
 }
 
-// sampleState is the state in the sample.
+// sampleState returns the state file of the sample archive.
 func sampleState(t testing.TB) []byte {
 	file, err := os.Open(sample)
 	if err != nil {
@@ -162,14 +162,14 @@ func sampleState(t testing.TB) []byte {
 	return b
 }
 
-// Whatever the state of an archive holds, it is taken over or refused, and what is taken over can be saved again.
+// Any input is either imported or rejected, and an imported state can be saved again.
 func FuzzImport(f *testing.F) {
 	whole := sampleState(f)
 	in, err := consulsnap.NewReader(bytes.NewReader(whole))
 	if err != nil {
 		f.Fatal(err)
 	}
-	for { // each row alone: a large seed takes the fuzzer minutes to make smaller
+	for { // one seed per row: minimizing a large seed takes minutes
 		row, err := in.Next()
 		if err != nil {
 			break

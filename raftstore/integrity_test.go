@@ -9,12 +9,12 @@ import (
 	"lictor/raftstore/storage"
 )
 
-// A server from which a part of its storage was taken does not start, says which part and what to do, and leaves what there
-// is as it is: with the part back in its place it goes on.
+// A server with incomplete storage refuses to start, names the missing part and the remedy, and changes nothing. It starts once the
+// part is put back.
 func TestMissingParts(t *testing.T) {
-	for _, c := range []struct{ name, backend, part, says string }{
+	for _, c := range []struct{ name, backend, part, wantErr string }{
 		{"the log", storage.BackendWAL, "wal", "the log in "},
-		{"what is known of the log", storage.BackendWAL, "wal/wal-meta.db", "the log in "},
+		{"WAL metadata", storage.BackendWAL, "wal/wal-meta.db", "the log in "},
 		{"raft.db", storage.BackendWAL, "raft.db", "raft.db is missing, but there is a log"},
 		{"raft.db with the log", storage.BackendBolt, "raft.db", "raft.db is missing, but there are snapshots"},
 		{"the snapshots", storage.BackendWAL, "snapshots", "snapshots is missing, but the log begins at"},
@@ -38,17 +38,17 @@ func TestMissingParts(t *testing.T) {
 			if err := os.Rename(part, away); err != nil {
 				t.Fatal(err)
 			}
-			for range 2 { // the first refusal must not pave the way
-				conf := quiet(dir)
+			for range 2 { // the first attempt must not create the missing part
+				conf := testConfig(dir)
 				conf.Backend = c.backend
 				if n, err := Open(*conf); err == nil {
 					n.Stop()
-					t.Fatal("a server without a part of its storage starts")
-				} else if !strings.Contains(err.Error(), c.says) || !strings.Contains(err.Error(), "remove all of "+dir) {
-					t.Fatalf("the error does not help: %v", err)
+					t.Fatal("the server started with incomplete storage")
+				} else if !strings.Contains(err.Error(), c.wantErr) || !strings.Contains(err.Error(), "remove all of "+dir) {
+					t.Fatalf("the error lacks the missing part or the remedy: %v", err)
 				}
 			}
-			if err := os.RemoveAll(part); err != nil { // an empty directory, if anything
+			if err := os.RemoveAll(part); err != nil { // at most an empty directory
 				t.Fatal(err)
 			}
 			if err := os.Rename(away, part); err != nil {

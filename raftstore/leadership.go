@@ -11,19 +11,19 @@ import (
 	"lictor/internal/state"
 )
 
-// leadership is what is known of this server's own.
+// leadership tracks this server's own leadership.
 type leadership struct {
 	node     *Node
 	elected  atomic.Uint64 // the latest term whose election this server won
-	caughtUp atomic.Uint64 // the term in which it leads and has applied all that was committed before; 0 is none
-	ready    atomic.Bool   // leads, and Lead has called ready
+	caughtUp atomic.Uint64 // the term in which this server leads and has applied all earlier entries, or 0
+	ready    atomic.Bool   // set once Config.Lead has called ready
 
 	mu      sync.Mutex    // guards changed
-	changed chan struct{} // closed at the next change of caughtUp; nil if nobody waits
+	changed chan struct{} // closed at the next change of caughtUp; nil without waiters
 }
 
-// set changes caughtUp and wakes who waits for that.
-func (l *leadership) set(term uint64) {
+// setCaughtUp updates caughtUp and wakes waiters.
+func (l *leadership) setCaughtUp(term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.caughtUp.Store(term)
@@ -33,11 +33,11 @@ func (l *leadership) set(term uint64) {
 	}
 }
 
-// catchUpTimeout bounds how long a read waits for a new leader to catch up.
+// catchUpTimeout limits how long a read waits for a server to catch up.
 const catchUpTimeout = 2 * time.Second
 
-// await blocks while a new leader catches up, which takes it about fenceTime: somebody who has just been told
-// that his write was accepted is not told then that there is no leader. It returns at the next change.
+// await blocks while a new leader catches up, which takes about fenceTime, so that a client whose write was just accepted does not
+// get a no-leader error. It returns at the next change of caughtUp, or after catchUpTimeout.
 func (l *leadership) await(ctx context.Context, term uint64) {
 	l.mu.Lock()
 	if l.caughtUp.Load() == term {
@@ -49,11 +49,11 @@ func (l *leadership) await(ctx context.Context, term uint64) {
 	}
 	changed := l.changed
 	l.mu.Unlock()
-	limit := time.NewTimer(catchUpTimeout)
-	defer limit.Stop()
+	timeout := time.NewTimer(catchUpTimeout)
+	defer timeout.Stop()
 	select {
 	case <-changed:
-	case <-limit.C:
+	case <-timeout.C:
 	case <-ctx.Done():
 	}
 }
@@ -71,27 +71,27 @@ func (n *Node) AwaitCatchUp(ctx context.Context) error {
 	return nil
 }
 
-// beginPause is how long a new leader waits before it tries again to write its first entry.
-const beginPause = 10 * time.Millisecond
+// beginRetryInterval is the delay between a new leader's attempts to write its Begin entry.
+const beginRetryInterval = 10 * time.Millisecond
 
-// begin writes the first entry of this server's leadership, and blocks until it is applied.
-func (l *leadership) begin() error {
+// writeBegin writes this term's Begin entry and blocks until it is applied.
+func (l *leadership) writeBegin() error {
 	n := l.node
 	entry, err := n.codec.Encode(&Begin{Leader: n.ID})
 	if err != nil {
 		return err
 	}
-	return n.ask(func() raft.Future { return n.raft.Apply(entry, 0) })
+	return n.awaitFuture(func() raft.Future { return n.raft.Apply(entry, 0) })
 }
 
-// watch starts and ends Lead as leadership comes and goes. Stop ends it.
-func (l *leadership) watch(led <-chan bool) {
-	defer l.node.done.Done()
+// watch runs Config.Lead for each term in which this server is the leader, until Stop.
+func (l *leadership) watch(leaderCh <-chan bool) {
+	defer l.node.workers.Done()
 	for {
 		select {
-		case leads := <-led:
-			if leads {
-				l.runTerm(led)
+		case isLeader := <-leaderCh:
+			if isLeader {
+				l.runTerm(leaderCh)
 			}
 		case <-l.node.ctx.Done():
 			return
@@ -99,23 +99,23 @@ func (l *leadership) watch(led <-chan bool) {
 	}
 }
 
-// runTerm runs Lead until the leadership is lost.
-func (l *leadership) runTerm(led <-chan bool) {
+// runTerm catches up and then runs Config.Lead, until the leadership is lost.
+func (l *leadership) runTerm(leaderCh <-chan bool) {
 	n := l.node
 	ctx, cancel := context.WithCancel(n.ctx)
-	var duties sync.WaitGroup
+	var tasks sync.WaitGroup
 	term := n.raft.CurrentTerm()
-	duties.Go(func() {
-		n.times.begun.Inc()
-		begun := time.Now()
-		for l.begin() != nil {
-			if !n.sleep(beginPause) || ctx.Err() != nil || n.raft.State() != raft.Leader {
+	tasks.Go(func() {
+		n.timers.barriers.Inc()
+		start := time.Now()
+		for l.writeBegin() != nil {
+			if !n.sleep(beginRetryInterval) || ctx.Err() != nil || n.raft.State() != raft.Leader {
 				return
 			}
 		}
-		n.times.barrier.Since(begun)
+		n.timers.barrier.Since(start)
 		n.reads.replayed.Store(true)
-		l.set(term)
+		l.setCaughtUp(term)
 		if n.Lead != nil {
 			n.Lead(ctx, func() { l.ready.Store(true) })
 		} else {
@@ -124,27 +124,27 @@ func (l *leadership) runTerm(led <-chan bool) {
 	})
 	for lost := false; !lost; {
 		select {
-		case leads := <-led:
-			lost = !leads
+		case isLeader := <-leaderCh:
+			lost = !isLeader
 		case <-n.ctx.Done():
 			lost = true
 		}
 	}
-	l.set(0)
-	n.lease.lost()
+	l.setCaughtUp(0)
+	n.lease.leadershipLost()
 	if n.disk.recentFailure() != nil {
 		n.transfer.resign(term)
 	}
 	cancel()
-	duties.Wait()
-	l.set(0) // the duties may have caught up just then
+	tasks.Wait()
+	l.setCaughtUp(0) // the goroutine may have set it meanwhile
 	l.ready.Store(false)
 }
 
 // observe records a won election. As the filter of a raft.Observer it runs on Raft's main goroutine, so it also sees a
 // leadership that ends at the first write.
 func (l *leadership) observe(*raft.Observation) bool {
-	if term := l.node.raft.CurrentTerm(); l.node.leadsIn(term) {
+	if term := l.node.raft.CurrentTerm(); l.node.isLeaderIn(term) {
 		l.elected.Store(term)
 	}
 	return false

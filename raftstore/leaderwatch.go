@@ -6,11 +6,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// WatchLeader calls changed after each change of the server that leads, until ctx is done, which it blocks for. Leader may
-// change once more without a call: when this server's own duties have begun, which Lead is told of.
+// WatchLeader calls changed after each leader change, and blocks until ctx is done. It is not called when this server becomes ready
+// (see Config.Lead), although that also changes the result of Leader.
 func (n *Node) WatchLeader(ctx context.Context, changed func()) {
-	news := make(chan raft.Observation, 1) // one is enough: it says that something has changed, and is read after that
-	observer := raft.NewObserver(news, false, func(o *raft.Observation) bool {
+	observations := make(chan raft.Observation, 1) // one pending signal is enough: the callback reads the current state
+	observer := raft.NewObserver(observations, false, func(o *raft.Observation) bool {
 		_, ok := o.Data.(raft.LeaderObservation)
 		return ok
 	})
@@ -18,7 +18,7 @@ func (n *Node) WatchLeader(ctx context.Context, changed func()) {
 	defer n.raft.DeregisterObserver(observer)
 	for {
 		select {
-		case <-news:
+		case <-observations:
 			changed()
 		case <-ctx.Done():
 			return

@@ -19,75 +19,76 @@ import (
 type lease struct {
 	self   raft.ServerID
 	length time.Duration
-	zero   time.Time     // of until
-	until  atomic.Int64  // when the lease ends, since zero
-	voided atomic.Uint64 // the term in which the lease does not count
+	epoch  time.Time     // origin of until
+	until  atomic.Int64  // end of the lease, in nanoseconds since epoch
+	voided atomic.Uint64 // the term whose lease is void
 
-	mu      sync.Mutex // guards what follows
-	term    uint64
-	agreed  map[raft.ServerID]time.Time // when the newest message was sent that a voter has agreed to, in this term
-	fenced  map[raft.ServerID]bool      // voters whose last heartbeat response had the extension
-	proof   time.Time                   // a quorum has agreed to messages that were sent then or later
-	over    uint64                      // a term in which another server has told of a later one
-	changed chan struct{}               // closed at the next change; nil if nobody waits
+	mu          sync.Mutex // guards the fields below
+	term        uint64
+	acked       map[raft.ServerID]time.Time // send time of the latest request that each voter accepted in this term
+	fenced      map[raft.ServerID]bool      // voters whose last heartbeat response had the extension
+	confirmedAt time.Time                   // a quorum has accepted requests sent at this time or later
+	deposedIn   uint64                      // a term in which another server reported a later one
+	changed     chan struct{}               // closed at the next change; nil without waiters
 }
 
 func newLease(self string, length time.Duration) *lease {
-	return &lease{self: raft.ServerID(self), length: length, zero: time.Now()}
+	return &lease{self: raft.ServerID(self), length: length, epoch: time.Now()}
 }
 
-// An exchange is a message to another server, and what came of it.
-type exchange struct {
-	id     raft.ServerID
-	term   uint64
-	sent   time.Time
-	failed bool
-	agrees bool
-	later  bool // the other server knows a later term
+// An appendResult is the outcome of one AppendEntries RPC.
+type appendResult struct {
+	id        raft.ServerID
+	term      uint64
+	sent      time.Time
+	failed    bool
+	accepted  bool
+	newerTerm bool // the follower is in a later term
 
 	heartbeat bool
 	extended  bool // the response has the extension, which only heartbeat responses carry
 }
 
-// note takes an exchange into account.
-func (l *lease) note(e exchange, m *storage.Membership) {
+// record updates the lease with the outcome of an RPC.
+func (l *lease) record(r appendResult, m *storage.Membership) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if e.term > l.term {
-		l.term, l.agreed, l.proof = e.term, map[raft.ServerID]time.Time{}, time.Time{}
+	if r.term > l.term {
+		l.term, l.acked, l.confirmedAt = r.term, map[raft.ServerID]time.Time{}, time.Time{}
 		l.fenced = map[raft.ServerID]bool{}
 	}
 	switch {
-	case e.term < l.term:
+	case r.term < l.term:
 		return
-	case e.later:
-		l.over = e.term
-	case e.failed:
-		delete(l.agreed, e.id) // it may have ended and forgotten
-		delete(l.fenced, e.id)
-	case e.agrees && e.sent.After(l.agreed[e.id]):
-		l.agreed[e.id] = e.sent
+	case r.newerTerm:
+		l.deposedIn = r.term
+	case r.failed:
+		delete(l.acked, r.id) // the voter may have restarted and lost its leader
+		delete(l.fenced, r.id)
+	case r.accepted && r.sent.After(l.acked[r.id]):
+		l.acked[r.id] = r.sent
 	}
-	if e.agrees && e.heartbeat {
-		l.fenced[e.id] = e.extended
+	if r.accepted && r.heartbeat {
+		l.fenced[r.id] = r.extended
 	}
-	l.proof = l.proven(m, false)
+	l.confirmedAt = l.quorumTime(m, false)
 	end := int64(0)
-	if start := l.proven(m, true); !start.IsZero() {
-		end = int64(start.Add(l.length).Sub(l.zero))
+	if start := l.quorumTime(m, true); !start.IsZero() {
+		end = int64(start.Add(l.length).Sub(l.epoch))
 	}
 	l.until.Store(end)
 	l.wake()
 }
 
-// proven finds the newest moment after which a quorum was sent what it agreed to. It needs mu.
-func (l *lease) proven(m *storage.Membership, fencedOnly bool) time.Time {
+// quorumTime returns the latest time such that a quorum accepted requests sent then or later, or the zero time. The caller holds
+// mu.
+func (l *lease) quorumTime(m *storage.Membership, fencedOnly bool) time.Time {
 	need := m.Quorum()
 	times := make([]time.Time, 0, 8)
 	for _, id := range m.Voters {
 		if id == l.self {
 			need--
-		} else if t, ok := l.agreed[id]; ok && (!fencedOnly || l.fenced[id]) {
+		} else if t, ok := l.acked[id]; ok && (!fencedOnly || l.fenced[id]) {
 			times = append(times, t)
 		}
 	}
@@ -98,30 +99,29 @@ func (l *lease) proven(m *storage.Membership, fencedOnly bool) time.Time {
 	return times[need-1]
 }
 
-// holds tells whether the lease of a term is still running.
+// holds reports whether the lease of a term is still valid.
 func (l *lease) holds(term uint64) bool {
-	if l.voided.Load() == term || time.Since(l.zero) >= time.Duration(l.until.Load()) {
+	if l.voided.Load() == term || time.Since(l.epoch) >= time.Duration(l.until.Load()) {
 		return false
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.term == term && l.over != term
+	return l.term == term && l.deposedIn != term
 }
 
-// void ends the lease of a term for good: another server has been asked to stand for election, and nobody knows when it
-// will.
+// void permanently ends the lease of a term. After a TimeoutNow is sent, its target may start an election at any time.
 func (l *lease) void(term uint64) { l.voided.Store(term) }
 
-// await blocks until a quorum has agreed to messages that were sent at this moment or later. It returns false if it
-// will not, the server no longer leads, or ctx is done.
-func (l *lease) await(ctx context.Context, term uint64, since time.Time, leads func() bool) bool {
-	for leads() {
+// await blocks until a quorum has accepted requests sent at since or later. It returns false if the term is over, this server is no
+// longer the leader, or ctx is done.
+func (l *lease) await(ctx context.Context, term uint64, since time.Time, isLeader func() bool) bool {
+	for isLeader() {
 		l.mu.Lock()
 		switch {
-		case l.term > term, l.over == term:
+		case l.term > term, l.deposedIn == term:
 			l.mu.Unlock()
 			return false
-		case l.term == term && !l.proof.IsZero() && !l.proof.Before(since):
+		case l.term == term && !l.confirmedAt.IsZero() && !l.confirmedAt.Before(since):
 			l.mu.Unlock()
 			return true
 		}
@@ -139,14 +139,14 @@ func (l *lease) await(ctx context.Context, term uint64, since time.Time, leads f
 	return false
 }
 
-// lost makes those who await look whether the server still leads.
-func (l *lease) lost() {
+// leadershipLost wakes callers of await, so that they check the leadership again.
+func (l *lease) leadershipLost() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.wake()
 }
 
-// wake wakes who awaits. It needs mu.
+// wake wakes callers of await. The caller holds mu.
 func (l *lease) wake() {
 	if l.changed != nil {
 		close(l.changed)

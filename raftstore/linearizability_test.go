@@ -21,9 +21,9 @@ import (
 	"lictor/kv"
 )
 
-var seed = flag.Uint64("seed", 0, "of the histories and scenarios; 0 runs the first few")
+var seed = flag.Uint64("seed", 0, "seed for the randomized tests; 0 runs the first few")
 
-// seeds are the one that was asked for, or so many that follow one another.
+// seeds returns the seed given with -seed, or the seeds 1 to n.
 func seeds(n uint64) (all []uint64) {
 	if *seed != 0 {
 		return []uint64{*seed}
@@ -34,22 +34,22 @@ func seeds(n uint64) (all []uint64) {
 	return all
 }
 
-// An operation on one key.
+// An operation is a read or write of one key.
 type operation struct {
-	at       string // which server was asked, and when
+	at       string // server and time, for debugging
 	kind     string // "get", "put" or "cas"
 	key      string
 	old, new string
 }
 
-// What came of it. A write that is uncertain has no answer.
+// An outcome is the result of an operation. unknown marks a write that may or may not have been applied.
 type outcome struct {
 	value   string
 	swapped bool
 	unknown bool
 }
 
-// registers is what keys are to their readers.
+// registers models each key as a register.
 var registers = porcupine.Model{
 	Partition: func(history []porcupine.Operation) [][]porcupine.Operation {
 		byKey := map[string][]porcupine.Operation{}
@@ -72,7 +72,7 @@ var registers = porcupine.Model{
 		case "put":
 			return true, in.new
 		}
-		if !out.swapped { // it may have met a write of which nobody knows
+		if !out.swapped { // a CAS may fail because of a write with an unknown outcome
 			return true, value
 		}
 		return value == in.old, in.new
@@ -80,15 +80,15 @@ var registers = porcupine.Model{
 	DescribeOperation: func(input, output any) string { return fmt.Sprintf("%+v: %+v", input, output) },
 }
 
-// A history is what several clients did.
+// A history records the operations of all clients.
 type history struct {
 	clock atomic.Int64
 	mu    sync.Mutex // guards ops
 	ops   []porcupine.Operation
 }
 
-// note carries out one operation.
-func (h *history) note(in operation, do func() (outcome, error)) {
+// record executes and records one operation.
+func (h *history) record(in operation, do func() (outcome, error)) {
 	in.at += " " + time.Now().Format("05.000")
 	op := porcupine.Operation{Input: in, Call: h.clock.Add(1)}
 	out, err := do()
@@ -108,12 +108,12 @@ func (h *history) note(in operation, do func() (outcome, error)) {
 
 // A client reads and writes through all servers.
 type client struct {
-	c      *cluster
-	h      *history
-	random *rand.Rand
-	name   string
-	writes int
-	known  map[string]*kv.Entry // what it last read
+	c        *cluster
+	h        *history
+	random   *rand.Rand
+	name     string
+	writes   int
+	lastRead map[string]*kv.Entry // by key
 }
 
 func (cl *client) run(ctx context.Context) {
@@ -123,52 +123,52 @@ func (cl *client) run(ctx context.Context) {
 		if len(ids) == 0 {
 			continue
 		}
-		at := cl.c.at(ids[cl.random.IntN(len(ids))])
+		at := cl.c.server(ids[cl.random.IntN(len(ids))])
 		key := fmt.Sprint("key", cl.random.IntN(3))
 		switch n := cl.random.IntN(10); {
 		case n < 3:
 			cl.get(at, key, state.Default)
 		case n < 6:
 			cl.get(at, key, state.Consistent)
-		case n < 9 || cl.known[key] == nil:
+		case n < 9 || cl.lastRead[key] == nil:
 			cl.write(at, operation{kind: "put", key: key})
 		default:
-			cl.write(at, operation{kind: "cas", key: key, old: string(cl.known[key].Value)})
+			cl.write(at, operation{kind: "cas", key: key, old: string(cl.lastRead[key].Value)})
 		}
 	}
 }
 
-func (cl *client) get(at *testServer, key string, how state.Consistency) {
-	n := at.Node
-	cl.h.note(operation{at: fmt.Sprint(n.ID, " ", how), kind: "get", key: key}, func() (outcome, error) {
+func (cl *client) get(server *testServer, key string, consistency state.Consistency) {
+	n := server.Node
+	cl.h.record(operation{at: fmt.Sprint(n.ID, " ", consistency), kind: "get", key: key}, func() (outcome, error) {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
-		if _, err := n.Fresh(ctx, state.ReadOptions{Consistency: how}); err != nil {
+		if _, err := n.Fresh(ctx, state.ReadOptions{Consistency: consistency}); err != nil {
 			return outcome{}, err
 		}
-		if cl.c.at(n.ID) != at {
+		if cl.c.server(n.ID) != server {
 			return outcome{}, errUnreachable
 		}
 		e := kv.Entries.Get(n.DB().Read(), key)
 		if e == nil {
 			return outcome{value: "missing"}, nil
 		}
-		cl.known[key] = e
+		cl.lastRead[key] = e
 		return outcome{value: string(e.Value)}, nil
 	})
 }
 
-// write writes through the server, or through the leader that it knows.
-func (cl *client) write(at *testServer, op operation) {
+// write writes through a server, which forwards to its leader if necessary.
+func (cl *client) write(server *testServer, op operation) {
 	cl.writes++
 	op.new = fmt.Sprint(cl.name, cl.writes)
 	cmd := &kv.Put{Key: op.key, Value: []byte(op.new), CAS: op.kind == "cas"}
 	if cmd.CAS {
-		cmd.Index = cl.known[op.key].ModifyIndex
+		cmd.Index = cl.lastRead[op.key].ModifyIndex
 	}
-	n := at.Node
+	n := server.Node
 	op.at = n.ID
-	cl.h.note(op, func() (outcome, error) {
+	cl.h.record(op, func() (outcome, error) {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
 		done, err := n.Apply(ctx, cmd)
@@ -182,7 +182,7 @@ func (cl *client) write(at *testServer, op operation) {
 	})
 }
 
-// running are the ids of the servers that run.
+// running returns the sorted IDs of the running servers.
 func (c *cluster) running() []string {
 	var ids []string
 	for id, s := range c.all() {
@@ -194,63 +194,62 @@ func (c *cluster) running() []string {
 	return ids
 }
 
-// trouble cuts lines, kills and starts servers and moves the leadership, until ctx ends.
-func (c *cluster) trouble(ctx context.Context, random *rand.Rand) {
+// injectFaults partitions, kills and restarts servers and transfers the leadership, until ctx is done.
+func (c *cluster) injectFaults(ctx context.Context, random *rand.Rand) {
 	var ids []string
 	for id := range c.all() {
 		ids = append(ids, id)
 	}
 	slices.Sort(ids)
-	some := func() string { return ids[random.IntN(len(ids))] }
+	randomID := func() string { return ids[random.IntN(len(ids))] }
 	for ctx.Err() == nil {
 		time.Sleep(time.Duration(random.IntN(int(1500 * time.Millisecond))))
 		switch random.IntN(7) {
 		case 0:
-			c.isolate(some(), true)
+			c.isolate(randomID(), true)
 		case 1:
-			c.net.cut(some(), some(), true)
+			c.net.partition(randomID(), randomID(), true)
 		case 2, 3:
 			for _, id := range ids {
 				c.isolate(id, false)
 			}
 		case 4:
-			if id := some(); c.at(id).Node != nil {
+			if id := randomID(); c.server(id).Node != nil {
 				c.kill(id)
 			}
 		case 5:
 			for _, id := range ids {
-				if c.at(id).Node == nil {
+				if c.server(id).Node == nil {
 					c.start(id)
 				}
 			}
 		case 6:
-			if s := c.at(c.leader()); s != nil {
-				to := some()
+			if s := c.server(c.leader()); s != nil {
+				to := randomID()
 				go s.Transfer(ctx, Peer{ID: to})
 			}
 		}
 	}
 	for _, id := range ids {
 		c.isolate(id, false)
-		if c.at(id).Node == nil {
+		if c.server(id).Node == nil {
 			c.start(id)
 		}
 	}
 }
 
-// What clients read by default and consistently, from whichever server, is one history with what they write, whatever
-// happens to servers and lines.
+// Default and consistent reads on any server are linearizable under partitions, kills and leadership transfers.
 func TestReadsAreLinearizable(t *testing.T) {
 	for _, s := range seeds(3) {
 		t.Run(fmt.Sprint("seed=", s), func(t *testing.T) {
 			var ops []porcupine.Operation
-			synctest.Test(t, func(t *testing.T) { ops = record(t, s) })
+			synctest.Test(t, func(t *testing.T) { ops = recordHistory(t, s) })
 			result, info := porcupine.CheckOperationsVerbose(registers, ops, time.Minute)
 			if result == porcupine.Ok {
 				return
 			}
 			t.Errorf("not linearizable (%s): run with -seed=%d", result, s)
-			explain(t, ops)
+			logStaleReads(t, ops)
 			if file, err := os.CreateTemp("", "history-*.html"); err == nil {
 				t.Log("see", file.Name(), porcupine.Visualize(registers, info, file), file.Close())
 			}
@@ -258,41 +257,41 @@ func TestReadsAreLinearizable(t *testing.T) {
 	}
 }
 
-// record makes a history.
-func record(t *testing.T, seed uint64) []porcupine.Operation {
+// recordHistory runs clients against a cluster with faults and returns their operations.
+func recordHistory(t *testing.T, seed uint64) []porcupine.Operation {
 	ids := []string{"a", "b", "c"}
 	if seed%3 == 0 {
 		ids = append(ids, "d", "e")
 	}
 	c := newCluster(t, nil, ids...)
 	if seed%2 == 0 {
-		c.net.slow.Store(int64(30 * time.Millisecond))
+		c.net.maxLatency.Store(int64(30 * time.Millisecond))
 	}
-	c.elected()
+	c.awaitLeader()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var h history
 	var all sync.WaitGroup
-	all.Go(func() { c.trouble(ctx, rand.New(rand.NewPCG(seed, 0))) })
+	all.Go(func() { c.injectFaults(ctx, rand.New(rand.NewPCG(seed, 0))) })
 	for i := range 5 {
-		cl := &client{c: c, h: &h, random: rand.New(rand.NewPCG(seed, uint64(i+1))), name: fmt.Sprint("client", i, "/"), known: map[string]*kv.Entry{}}
+		cl := &client{c: c, h: &h, random: rand.New(rand.NewPCG(seed, uint64(i+1))), name: fmt.Sprint("client", i, "/"), lastRead: map[string]*kv.Entry{}}
 		all.Go(func() { cl.run(ctx) })
 	}
 	all.Wait()
 	time.Sleep(15 * time.Second)
-	c.equal()
-	ops, counts := h.settled()
+	c.requireConverged()
+	ops, counts := h.resolved()
 	if counts["get"] < 500 || counts["put"] < 200 {
-		t.Errorf("few operations were answered: %v", counts)
+		t.Errorf("too few operations completed: %v", counts)
 	}
 	t.Log(counts)
 	return ops
 }
 
-// settled is the history without writes of which nobody knows whether they happened and whose value nobody has read:
-// they may have happened last. Those whose value was read had happened by then.
-func (h *history) settled() (ops []porcupine.Operation, counts map[string]int) {
-	read := map[string]int64{} // when a value had been read
+// resolved returns the history with unknown outcomes resolved. Such a write is dropped if its value was never read, because it may
+// have happened last. Otherwise it had completed by the first read.
+func (h *history) resolved() (ops []porcupine.Operation, counts map[string]int) {
+	read := map[string]int64{} // first read of each value
 	for _, op := range h.ops {
 		if out := op.Output.(outcome); op.Input.(operation).kind == "get" && (read[out.value] == 0 || read[out.value] > op.Return) {
 			read[out.value] = op.Return
@@ -314,8 +313,8 @@ func (h *history) settled() (ops []porcupine.Operation, counts map[string]int) {
 	return ops, counts
 }
 
-// explain tells of reads that are plainly too old: a later value had been written whole before they began.
-func explain(t *testing.T, ops []porcupine.Operation) {
+// logStaleReads logs each read whose value had been overwritten before the read began.
+func logStaleReads(t *testing.T, ops []porcupine.Operation) {
 	written := map[string]porcupine.Operation{}
 	for _, op := range ops {
 		if in := op.Input.(operation); in.kind == "put" || in.kind == "cas" && op.Output.(outcome).swapped {
@@ -329,12 +328,12 @@ func explain(t *testing.T, ops []porcupine.Operation) {
 		}
 		was, ok := written[out.value]
 		if !ok && out.value != "missing" {
-			t.Logf("%+v reads %s, which nobody has written", in, out.value)
+			t.Logf("%+v read %s, which was never written", in, out.value)
 			continue
 		}
 		for _, later := range written {
 			if later.Input.(operation).key == in.key && later.Call > was.Return && later.Return < op.Call {
-				t.Logf("%+v is too old: it reads %+v, %+v had been written", in, was.Input, later.Input)
+				t.Logf("%+v is stale: it read %+v after %+v had completed", in, was.Input, later.Input)
 				break
 			}
 		}

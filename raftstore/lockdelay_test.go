@@ -11,8 +11,8 @@ import (
 	"lictor/kv"
 )
 
-// A transaction that is undone begins no lock delay.
-func TestNoDelayOfWhatWasUndone(t *testing.T) {
+// A rolled-back transaction starts no lock delay.
+func TestNoLockDelayAfterRollback(t *testing.T) {
 	delays := new(session.Delays)
 	n := open(t, func(c *Config) { c.Schema = NewSchema(delays) })
 	defer n.Stop()
@@ -35,12 +35,12 @@ func TestNoDelayOfWhatWasUndone(t *testing.T) {
 		{KV: &txn.KVOp{Verb: "check-not-exists", Key: "k"}},
 	}})
 	if err == nil {
-		t.Fatal("the transaction was carried out")
+		t.Fatal("the transaction succeeded")
 	}
 	if e := kv.Entries.Get(n.DB().Read(), "k"); e.Session != s.ID {
 		t.Error("the lock is gone")
 	}
 	if delays.Active("k") {
-		t.Error("a lock delay has begun although nobody lost the lock")
+		t.Error("a lock delay started although the lock is still held")
 	}
 }

@@ -11,39 +11,39 @@ import (
 
 //go:generate go tool msgp -o logstats_gen.go -tests=false -io=false
 
-// LogStats are where a server is in the log.
+// LogStats describes a server's Raft log position.
 type LogStats struct {
-	LastContact time.Duration // with the leader; 0 on the leader itself, negative if there was none
+	LastContact time.Duration // time since leader contact; 0 on the leader, negative if there was none
 	LastTerm    uint64
 	LastIndex   uint64
-	Cluster     string // of which the log is; "" while that is not known
+	Cluster     string // cluster ID; "" if unknown
 	LastDigest  string // of the entry at LastIndex, set only while Cluster is ""
 	Resyncing   bool   // the server has discarded its log and has not caught up
 }
 
-// A Member is what gossip knows of a server.
+// A Member is a server as seen in the gossip pool.
 type Member struct {
 	ID          string
 	Name        string
-	Address     string // of Raft, IP:port
+	Address     string // Raft address, IP:port
 	Status      string // such as "alive"
 	Version     string
 	ReadReplica bool
 }
 
-// LogStatsMethod asks a server where it is in the log.
+// LogStatsMethod queries a server's log position.
 var LogStatsMethod = rpc.Method[struct{}, LogStats]{Name: "Operator.LogStats", Anywhere: true, Repeatable: true, Servers: true}
 
-// LogStats tells where this server is in the log, to anybody: the leader asks all servers.
+// LogStats serves LogStatsMethod. It requires no ACL permission, because the leader polls every server.
 func (s *Service) LogStats(context.Context, acl.Authorizer, *struct{}) (LogStats, error) {
 	return s.Node.LogStats(), nil
 }
 
-// LogStats tells where this server is in the log.
+// LogStats returns this server's log position.
 func (n *Node) LogStats() LogStats {
 	index, term := n.lastEntry()
 	stats := LogStats{LastTerm: term, LastIndex: index, Resyncing: n.store.Behind(storage.Position{Term: term, Index: index})}
-	if id := n.cluster.Load(); id != nil {
+	if id := n.clusterID.Load(); id != nil {
 		stats.Cluster = *id
 	} else {
 		stats.LastDigest = n.store.EntryDigest(index)

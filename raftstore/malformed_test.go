@@ -14,7 +14,7 @@ import (
 	"lictor/kv"
 )
 
-func crafted(t *testing.T, meta raft.SnapshotMeta, body []byte) *bytes.Buffer {
+func buildArchive(t *testing.T, meta raft.SnapshotMeta, body []byte) *bytes.Buffer {
 	t.Helper()
 	var b bytes.Buffer
 	meta.Version, meta.Size = 1, int64(len(body))
@@ -24,7 +24,7 @@ func crafted(t *testing.T, meta raft.SnapshotMeta, body []byte) *bytes.Buffer {
 	return &b
 }
 
-func stateOf(t *testing.T, rows ...*kv.Entry) []byte {
+func encodeState(t *testing.T, rows ...*kv.Entry) []byte {
 	out := msgp.AppendUint(msgp.AppendString(nil, "lictor-state"), 1)
 	for _, r := range rows {
 		var err error
@@ -40,7 +40,7 @@ func TestRowWithoutKey(t *testing.T) {
 	defer n.Stop()
 	put(t, n, "a", "1")
 	s := &Service{Node: n}
-	_, err := s.Restore(t.Context(), acl.AllowAll(), crafted(t, raft.SnapshotMeta{Index: 5, Term: 1}, stateOf(t, &kv.Entry{Key: ""})))
+	_, err := s.Restore(t.Context(), acl.AllowAll(), buildArchive(t, raft.SnapshotMeta{Index: 5, Term: 1}, encodeState(t, &kv.Entry{Key: ""})))
 	if err == nil {
 		t.Error("accepted")
 	}
@@ -52,16 +52,16 @@ func TestIndexOverflow(t *testing.T) {
 	defer n.Stop()
 	put(t, n, "a", "1")
 	s := &Service{Node: n}
-	_, err := s.Restore(t.Context(), acl.AllowAll(), crafted(t, raft.SnapshotMeta{Index: math.MaxUint64, Term: 1}, stateOf(t, &kv.Entry{Key: "b"})))
+	_, err := s.Restore(t.Context(), acl.AllowAll(), buildArchive(t, raft.SnapshotMeta{Index: math.MaxUint64, Term: 1}, encodeState(t, &kv.Entry{Key: "b"})))
 	t.Log(err, n.raft.LastIndex())
 	put(t, n, "a", "2")
 	t.Log(n.raft.LastIndex(), value(n, "a"))
 	if n.raft.LastIndex() < 3 {
-		t.Error("the log begins anew")
+		t.Error("the log index wrapped around")
 	}
 }
 
-func TestLength(t *testing.T) {
+func TestRestoreRejectsOversizedLengths(t *testing.T) {
 	n := open(t, nil)
 	defer n.Stop()
 	put(t, n, "a", "1")
@@ -77,7 +77,7 @@ func TestLength(t *testing.T) {
 		runtime.ReadMemStats(&m0)
 		func() {
 
-			a := crafted(t, raft.SnapshotMeta{Index: 5, Term: 1}, body)
+			a := buildArchive(t, raft.SnapshotMeta{Index: 5, Term: 1}, body)
 			if _, err := s.Restore(t.Context(), acl.AllowAll(), a); err == nil {
 				t.Error("accepted")
 			} else {

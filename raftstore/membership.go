@@ -13,15 +13,15 @@ import (
 	"lictor/raftstore/storage"
 )
 
-// AddVoter gives a server a vote, and makes it a member at this address if it is none. Like all changes of the members it
-// is for the leader, blocks until the change is committed, and fails if the members have changed meanwhile. A deadline of
-// ctx bounds the wait for changes that are under way already.
+// AddVoter adds or promotes a server as a voter at the given address. Like all membership changes, it works only on the leader,
+// blocks until the change is committed, and fails if the configuration changes concurrently. The deadline of ctx limits the wait
+// for earlier changes.
 func (n *Node) AddVoter(ctx context.Context, id, address string) error {
-	return n.peers.change(ctx, id, func(have raft.Server, member bool, index uint64, wait time.Duration) raft.Future {
-		if member && have.Suffrage == raft.Voter && string(have.Address) == address {
+	return n.peers.change(ctx, id, func(current raft.Server, member bool, index uint64, timeout time.Duration) raft.Future {
+		if member && current.Suffrage == raft.Voter && string(current.Address) == address {
 			return nil
 		}
-		return n.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(address), index, wait)
+		return n.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(address), index, timeout)
 	})
 }
 
@@ -29,7 +29,7 @@ func (n *Node) AddVoter(ctx context.Context, id, address string) error {
 // promotes it again once it has caught up.
 func (n *Node) MoveVoter(ctx context.Context, id, address string) error {
 	term := n.raft.CurrentTerm()
-	if !n.leadsIn(term) {
+	if !n.isLeaderIn(term) {
 		return state.ErrNoLeader
 	}
 	switch err := n.trans.clones.verify(raft.ServerID(id), address, term); {
@@ -48,45 +48,47 @@ func (n *Node) MoveVoter(ctx context.Context, id, address string) error {
 	return n.AddNonVoter(ctx, id, address)
 }
 
-// AddNonVoter makes a server a member without a vote. A member that has a vote keeps it, at this address.
+// AddNonVoter adds a server as a non-voter. An existing peer keeps its suffrage and gets the address.
 func (n *Node) AddNonVoter(ctx context.Context, id, address string) error {
-	return n.peers.change(ctx, id, func(have raft.Server, member bool, index uint64, wait time.Duration) raft.Future {
-		if member && string(have.Address) == address {
+	return n.peers.change(ctx, id, func(current raft.Server, member bool, index uint64, timeout time.Duration) raft.Future {
+		if member && string(current.Address) == address {
 			return nil
 		}
-		return n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), index, wait)
+		return n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), index, timeout)
 	})
 }
 
-// Demote takes a member's vote. A leader that is to lose its own hands the leadership over, and answers ErrNoLeader: the next
-// leader can take it.
+// Demote makes a voter a non-voter. A leader that is asked to demote itself transfers the leadership and returns state.ErrNoLeader,
+// so that the caller retries on the next leader.
 func (n *Node) Demote(ctx context.Context, id string) error {
 	if err := n.transfer.yield(ctx, id); err != nil {
 		return err
 	}
-	return n.peers.change(ctx, id, func(have raft.Server, member bool, index uint64, wait time.Duration) raft.Future {
-		if !member || have.Suffrage != raft.Voter {
+	return n.peers.change(ctx, id, func(current raft.Server, member bool, index uint64, timeout time.Duration) raft.Future {
+		if !member || current.Suffrage != raft.Voter {
 			return nil
 		}
-		return n.raft.DemoteVoter(raft.ServerID(id), index, wait)
+		return n.raft.DemoteVoter(raft.ServerID(id), index, timeout)
 	})
 }
 
-// Remove makes a server a member no more. The last voter cannot be removed, and a leader that is to be does as for Demote.
+// Remove removes a server from the Raft configuration. The last voter cannot be removed. A leader that is asked to remove itself
+// behaves as in Demote.
 func (n *Node) Remove(ctx context.Context, id string) error {
 	if err := n.transfer.yield(ctx, id); err != nil {
 		return err
 	}
-	return n.peers.change(ctx, id, func(_ raft.Server, member bool, index uint64, wait time.Duration) raft.Future {
+	return n.peers.change(ctx, id, func(_ raft.Server, member bool, index uint64, timeout time.Duration) raft.Future {
 		if !member {
 			return nil
 		}
-		return n.raft.RemoveServer(raft.ServerID(id), index, wait)
+		return n.raft.RemoveServer(raft.ServerID(id), index, timeout)
 	})
 }
 
-// yield hands the leadership over if this server leads and has that id. Were it to end its own vote and be cut off before anybody has that change,
-// it would neither stand for election nor vote for those who lack it, without whom there may be no majority ever again.
+// yield transfers the leadership if id is this server and it is the leader. A leader that removed its own vote and was partitioned
+// before replicating the change would neither start an election nor vote for servers that lack the change. The cluster might then
+// never reach a quorum again.
 func (t *leaderTransfer) yield(ctx context.Context, id string) error {
 	n := t.node
 	if id != n.ID || !n.Leads() || len(n.peers.otherVoters()) == 0 {
@@ -95,15 +97,15 @@ func (t *leaderTransfer) yield(ctx context.Context, id string) error {
 	return cmp.Or(n.Handover(ctx), state.ErrNoLeader)
 }
 
-// change changes the members as they stand now. No future means that there is nothing to change.
-func (ps *peerSet) change(ctx context.Context, id string, how func(have raft.Server, member bool, index uint64, wait time.Duration) raft.Future) error {
+// change applies a change to the latest Raft configuration. submit returns nil if there is nothing to change.
+func (ps *peerSet) change(ctx context.Context, id string, submit func(current raft.Server, member bool, index uint64, timeout time.Duration) raft.Future) error {
 	n := ps.node
 	if !n.Leads() {
 		return state.ErrNoLeader
 	}
-	var wait time.Duration
-	if at, ok := ctx.Deadline(); ok {
-		if wait = time.Until(at); wait <= 0 {
+	var timeout time.Duration
+	if deadline, ok := ctx.Deadline(); ok {
+		if timeout = time.Until(deadline); timeout <= 0 {
 			return context.DeadlineExceeded
 		}
 	}
@@ -111,12 +113,12 @@ func (ps *peerSet) change(ctx context.Context, id string, how func(have raft.Ser
 		return err
 	}
 	members := n.store.Membership()
-	have, member := members.Find(raft.ServerID(id))
-	err := n.ask(func() raft.Future {
-		if future := how(have, member, members.Index, wait); future != nil {
+	current, member := members.Find(raft.ServerID(id))
+	err := n.awaitFuture(func() raft.Future {
+		if future := submit(current, member, members.Index, timeout); future != nil {
 			return future
 		}
-		return done{}
+		return noopFuture{}
 	})
 	if errors.Is(err, storage.ErrConfigurationNotStored) {
 		n.halt(fmt.Errorf("failed to persist a Raft configuration change; check the disk: %w", err))
@@ -124,31 +126,30 @@ func (ps *peerSet) change(ctx context.Context, id string, how func(have raft.Ser
 	return translatePeerError(err)
 }
 
-// done is the future of what needs not be done.
-type done struct{}
+// noopFuture is the future of a change that is not needed.
+type noopFuture struct{}
 
-func (done) Error() error { return nil }
+func (noopFuture) Error() error { return nil }
 
-// askMembersEvery is how often a server that leaves asks whether it is still a member.
-const askMembersEvery = 200 * time.Millisecond
+// removalPollInterval is how often a leaving server queries whether it is still a peer.
+const removalPollInterval = 200 * time.Millisecond
 
-// Removed blocks until this server is no longer a member, or ctx is done: what a server that leaves waits for, after it has
-// handed over the leadership and told the others, whose leader takes it out. Its own log may not get to say so; ask, if
-// it is not nil, asks another server whether this one is a member. Removed returns at once if this server is the only voter: there
-// is nobody to leave to.
-func (n *Node) Removed(ctx context.Context, ask func(context.Context) (member bool, err error)) error {
-	for asked := time.Now(); ; {
+// AwaitRemoval blocks until this server is no longer a Raft peer or ctx is done. A leaving server calls it after it has transferred
+// the leadership and announced its departure. The removal may never reach its own log, so isPeer, if not nil, queries another
+// server. AwaitRemoval returns at once if this server is the only voter.
+func (n *Node) Removed(ctx context.Context, isPeer func(context.Context) (member bool, err error)) error {
+	for lastQuery := time.Now(); ; {
 		members := n.store.Membership()
-		if _, member := members.Find(raft.ServerID(n.ID)); !member || n.peers.alone() {
+		if _, member := members.Find(raft.ServerID(n.ID)); !member || n.peers.isSoleVoter() {
 			return nil
 		}
-		if ask != nil && time.Since(asked) >= askMembersEvery {
-			asked = time.Now()
-			if member, err := ask(ctx); err == nil && !member {
+		if isPeer != nil && time.Since(lastQuery) >= removalPollInterval {
+			lastQuery = time.Now()
+			if member, err := isPeer(ctx); err == nil && !member {
 				return nil
 			}
 		}
-		if err := n.pause(ctx); err != nil {
+		if err := n.waitPollInterval(ctx); err != nil {
 			return err
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Without TLS whoever reaches the port can speak Raft's protocol. What a message claims to be long takes no memory
-// until it is there: this holds Raft's transport and its decoder to it.
+// Without TLS, any client that reaches the port can send Raft messages. Raft's transport and decoder must not allocate memory for a
+// declared length before the data arrives.
 func TestClaimedLengthsTakeNoMemory(t *testing.T) {
 	str := func(s string) []byte { return append([]byte{0xa0 | byte(len(s))}, s...) }
 	claims := func(lead byte) []byte { return binary.BigEndian.AppendUint32([]byte{lead}, 1<<30) }
@@ -39,8 +39,8 @@ func TestClaimedLengthsTakeNoMemory(t *testing.T) {
 		"fields":               slices.Concat([]byte{0}, claims(0xdf)),
 		"vote":                 slices.Concat([]byte{1, 0x81}, str("Candidate"), claims(0xc6)),
 		"snapshot's servers":   slices.Concat([]byte{2, 0x81}, str("Configuration"), claims(0xc6)),
-		"who asks to stand":    slices.Concat([]byte{3, 0x81}, str("Addr"), claims(0xc6)),
-		"vote before a vote":   slices.Concat([]byte{4, 0x81}, str("ID"), claims(0xc6)),
+		"TimeoutNow address":   slices.Concat([]byte{3, 0x81}, str("Addr"), claims(0xc6)),
+		"pre-vote":             slices.Concat([]byte{4, 0x81}, str("ID"), claims(0xc6)),
 		"a heartbeat's leader": slices.Concat([]byte{0, 0x82}, str("Term"), []byte{1}, str("Leader"), claims(0xc6)),
 	} {
 		conn, err := net.Dial("tcp", string(transport.LocalAddr()))
@@ -55,7 +55,7 @@ func TestClaimedLengthsTakeNoMemory(t *testing.T) {
 		if err := conn.(*net.TCPConn).CloseWrite(); err != nil {
 			t.Fatal(err)
 		}
-		// The other side closes once it has seen that the message is too short.
+		// The server closes the connection once it sees that the message is truncated.
 		_, _ = io.Copy(io.Discard, conn)
 		runtime.ReadMemStats(&after)
 		if took := after.TotalAlloc - before.TotalAlloc; took > 16<<20 {

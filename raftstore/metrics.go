@@ -7,70 +7,69 @@ import (
 	"lictor/internal/telemetry"
 )
 
-// durations are the timers of the package. Those of the state machine are on the path of every write, which costs tens
-// of microseconds in all: a command costs one reading of the clock, as the end of one is the begin of the next, and one
-// observation, together about 60 ns.
-type durations struct {
+// timers holds the package's metrics. The FSM timers are on the path of every write, which takes tens of microseconds in all. They
+// cost each command about 60 ns: one observation and one clock reading, because the end of a command is the start of the next.
+type timers struct {
 	operation func(state.Command) string
 
-	apply    [256]*telemetry.Sample       // in the state machine, by the command's id
-	written  [256]*telemetry.Sample       // from the call to the answer, on the server that leads
-	byOp     map[string]*telemetry.Sample // replaces apply for commands with an operation
-	persist  *telemetry.Sample
-	entry    *telemetry.Sample  // in the state machine, of any command
-	fresh    *telemetry.Sample  // until a consistent read is known to be fresh
-	barrier  *telemetry.Sample  // until a new leader has applied what was committed before
-	begun    *telemetry.Counter // such waits
-	verified *telemetry.Counter // leadership checks for consistent reads
-	panics   *telemetry.Counter // recovered while applying a command
+	apply          [256]*telemetry.Sample       // time in the FSM, by command ID
+	write          [256]*telemetry.Sample       // time of the whole write on the leader, by command ID
+	byOp           map[string]*telemetry.Sample // replaces apply for commands with an operation
+	persist        *telemetry.Sample
+	entry          *telemetry.Sample  // time in the FSM, for all commands
+	consistentRead *telemetry.Sample  // time to pass the read barrier
+	barrier        *telemetry.Sample  // time for a new leader to catch up
+	barriers       *telemetry.Counter // catch-ups started
+	verified       *telemetry.Counter // leadership checks for consistent reads
+	panics         *telemetry.Counter // recovered while applying a command
 }
 
-func newDurations(schema *Schema, r *telemetry.Registry) *durations {
-	d := &durations{operation: schema.Operation, persist: r.Sample("fsm.persist"), entry: r.Sample("raft.fsm.apply"), fresh: r.Sample("rpc.consistentRead"),
-		barrier: r.Sample("leader.barrier"), begun: r.Counter("raft.barrier"), verified: r.Counter("raft.verify_leader"), byOp: map[string]*telemetry.Sample{},
+func newTimers(schema *Schema, r *telemetry.Registry) *timers {
+	t := &timers{operation: schema.Operation, persist: r.Sample("fsm.persist"), entry: r.Sample("raft.fsm.apply"), consistentRead: r.Sample("rpc.consistentRead"),
+		barrier: r.Sample("leader.barrier"), barriers: r.Counter("raft.barrier"), verified: r.Counter("raft.verify_leader"), byOp: map[string]*telemetry.Sample{},
 		panics: r.Counter("fsm.panics")}
 	for _, c := range schema.Commands {
 		for _, op := range c.Operations {
-			d.byOp[op] = r.Sample("fsm."+c.Name, telemetry.Label{Name: "op", Value: op})
+			t.byOp[op] = r.Sample("fsm."+c.Name, telemetry.Label{Name: "op", Value: op})
 		}
-		if d.operation(c.New()) == "" {
-			d.apply[c.ID] = r.Sample("fsm." + c.Name)
+		if t.operation(c.New()) == "" {
+			t.apply[c.ID] = r.Sample("fsm." + c.Name)
 		}
 		if name := c.WriteMetric; name != "" {
-			d.written[c.ID] = r.Sample(name)
+			t.write[c.ID] = r.Sample(name)
 		}
 	}
-	return d
+	return t
 }
 
-// applied notes how long a command took in the state machine.
-func (d *durations) applied(id byte, cmd state.Command, took time.Duration) {
-	timer := d.apply[id]
+// observeApply records how long a command took in the FSM.
+func (t *timers) observeApply(id byte, cmd state.Command, elapsed time.Duration) {
+	timer := t.apply[id]
 	if timer == nil {
-		timer = d.byOp[d.operation(cmd)]
+		timer = t.byOp[t.operation(cmd)]
 	}
-	timer.Duration(took)
-	d.entry.Duration(took)
+	timer.Duration(elapsed)
+	t.entry.Duration(elapsed)
 }
 
-// gauges tells where this server is.
+// gauges emits the leadership status and the log indexes.
 func (n *Node) gauges(emit telemetry.Emit) {
-	leads := 0.0
+	isLeader := 0.0
 	if n.Leads() {
-		leads = 1
+		isLeader = 1
 	}
-	emit("server.isLeader", leads)
+	emit("server.isLeader", isLeader)
 	emit("raft.applied_index", float64(n.raft.AppliedIndex()))
 	emit("raft.last_index", float64(n.raft.LastIndex()))
 }
 
-// A lap tells the time between two moments.
-type lap struct{ last time.Time }
+// A stopwatch measures consecutive intervals with one clock reading each.
+type stopwatch struct{ last time.Time }
 
-// end tells how long it is since the last end, or since the begin.
-func (l *lap) end() time.Duration {
+// lap returns the time since the previous call.
+func (s *stopwatch) lap() time.Duration {
 	now := time.Now()
-	took := now.Sub(l.last)
-	l.last = now
-	return took
+	elapsed := now.Sub(s.last)
+	s.last = now
+	return elapsed
 }

@@ -16,17 +16,16 @@ import (
 	"time"
 )
 
-// A network carries streams between hosts, in memory. What is sent between hosts that are cut off from one another
-// waits, as on a line that is down, and arrives when the cut is healed.
+// A network connects hosts in memory. Data sent across a partition is delayed until the partition heals.
 type network struct {
-	resets atomic.Bool  // who has a connection to a process that has ended learns it when it has sent something
-	slow   atomic.Int64 // messages take up to so long, in nanoseconds, and keep their order; 0 is a millisecond for each
+	resets     atomic.Bool  // a connection to an exited process is reset instead of closed
+	maxLatency atomic.Int64 // in nanoseconds; 0 means a fixed 1 ms. Messages stay in order.
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	cuts      map[[2]string]bool
 	listeners map[string]*listener // by address
 	conns     map[*conn]bool
-	changed   chan struct{} // closed at the next change of the cuts
+	changed   chan struct{} // closed at the next change of cuts
 }
 
 func newNetwork() *network {
@@ -34,9 +33,9 @@ func newNetwork() *network {
 		changed: make(chan struct{})}
 }
 
-// latency is how long the next message takes.
+// latency returns the delay of the next message.
 func (n *network) latency() time.Duration {
-	if slow := n.slow.Load(); slow > 0 {
+	if slow := n.maxLatency.Load(); slow > 0 {
 		return time.Duration(rand.Int64N(slow))
 	}
 	return time.Millisecond
@@ -44,8 +43,8 @@ func (n *network) latency() time.Duration {
 
 func pair(a, b string) [2]string { return [2]string{min(a, b), max(a, b)} }
 
-// cut cuts hosts off from one another, or heals that.
-func (n *network) cut(a, b string, down bool) {
+// partition disconnects two hosts, or reconnects them.
+func (n *network) partition(a, b string, down bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cuts[pair(a, b)] = down
@@ -56,15 +55,15 @@ func (n *network) cut(a, b string, down bool) {
 	}
 }
 
-// down tells whether hosts are cut off from one another, and what is closed when that may have changed.
+// down reports whether two hosts are partitioned, and returns a channel that is closed when that may have changed.
 func (n *network) down(a, b string) (bool, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.cuts[pair(a, b)], n.changed
 }
 
-// passable blocks while hosts are cut off from one another, and for the time that a message takes.
-func (n *network) passable(ctx context.Context, a, b string) error {
+// transmit blocks while two hosts are partitioned, and then for one message's latency.
+func (n *network) transmit(ctx context.Context, a, b string) error {
 	arrived := time.After(n.latency())
 	for {
 		down, changed := n.down(a, b)
@@ -83,7 +82,7 @@ func (n *network) passable(ctx context.Context, a, b string) error {
 	}
 }
 
-// kill ends all that a host has, as the end of its process does.
+// kill closes a host's listeners and connections, as a process exit does.
 func (n *network) kill(host string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -95,7 +94,7 @@ func (n *network) kill(host string) {
 	}
 	for c := range n.conns {
 		if c.local == host {
-			c.end()
+			c.closePipes()
 			delete(n.conns, c)
 		}
 	}
@@ -117,7 +116,7 @@ func (n *network) dial(ctx context.Context, from, address string) (net.Conn, err
 	if l != nil {
 		to = l.host
 	}
-	if err := n.passable(ctx, from, to); err != nil {
+	if err := n.transmit(ctx, from, to); err != nil {
 		return nil, err
 	}
 	n.mu.Lock()
@@ -126,12 +125,12 @@ func (n *network) dial(ctx context.Context, from, address string) (net.Conn, err
 	if l == nil {
 		return nil, fmt.Errorf("dial %s: %w", address, syscall.ECONNREFUSED)
 	}
-	there, back := newHalf(), newHalf()
-	mine := &conn{net: n, local: from, remote: l.host, in: back, out: there}
-	theirs := &conn{net: n, local: l.host, remote: from, in: there, out: back}
-	n.conns[mine], n.conns[theirs] = true, true
-	l.conns <- theirs
-	return mine, nil
+	outbound, inbound := newPipe(), newPipe()
+	clientConn := &conn{net: n, local: from, remote: l.host, in: inbound, out: outbound}
+	serverConn := &conn{net: n, local: l.host, remote: from, in: outbound, out: inbound}
+	n.conns[clientConn], n.conns[serverConn] = true, true
+	l.conns <- serverConn
+	return clientConn, nil
 }
 
 type listener struct {
@@ -159,30 +158,30 @@ type address string
 func (address) Network() string  { return "memory" }
 func (a address) String() string { return string(a) }
 
-// A half is what is on its way from one end of a connection to the other.
-type half struct {
-	mu     sync.Mutex // guards what follows
-	chunks []chunk
-	ended  bool // by who writes
-	broken bool // by who reads
-	wake   chan struct{}
+// A pipe is one direction of a connection.
+type pipe struct {
+	mu           sync.Mutex // guards the fields below
+	chunks       []chunk
+	writerClosed bool
+	readerClosed bool
+	wake         chan struct{}
 }
 
 type chunk struct {
-	at   time.Time // when it arrives
+	at   time.Time // arrival time
 	data []byte
 }
 
-func newHalf() *half { return &half{wake: make(chan struct{})} }
+func newPipe() *pipe { return &pipe{wake: make(chan struct{})} }
 
-func (h *half) notify() {
+func (h *pipe) notify() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	close(h.wake)
 	h.wake = make(chan struct{})
 }
 
-func (h *half) change(do func()) {
+func (h *pipe) update(do func()) {
 	h.mu.Lock()
 	do()
 	h.mu.Unlock()
@@ -193,10 +192,10 @@ func (h *half) change(do func()) {
 type conn struct {
 	net           *network
 	local, remote string
-	in, out       *half
+	in, out       *pipe
 
 	mu       sync.Mutex // guards deadline
-	deadline time.Time  // of reading
+	deadline time.Time  // for reads
 }
 
 func (c *conn) Read(p []byte) (int, error) {
@@ -205,7 +204,7 @@ func (c *conn) Read(p []byte) (int, error) {
 		deadline := c.deadline
 		c.mu.Unlock()
 		down, _ := c.net.down(c.local, c.remote)
-		n, wake, next, err := c.take(p, down)
+		n, wake, next, err := c.tryRead(p, down)
 		if n > 0 || err != nil {
 			return n, err
 		}
@@ -228,18 +227,18 @@ func (c *conn) Read(p []byte) (int, error) {
 	}
 }
 
-// take takes what has arrived; else it tells when to look again.
-func (c *conn) take(p []byte, down bool) (n int, wake <-chan struct{}, next time.Time, err error) {
+// tryRead reads data that has arrived. Otherwise it returns a channel and a time at which to retry.
+func (c *conn) tryRead(p []byte, down bool) (n int, wake <-chan struct{}, next time.Time, err error) {
 	h := c.in
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
-	case h.broken:
+	case h.readerClosed:
 		return 0, nil, next, net.ErrClosed
 	case down:
-	case len(h.chunks) == 0 && h.ended && c.net.resets.Load():
+	case len(h.chunks) == 0 && h.writerClosed && c.net.resets.Load():
 		return 0, nil, next, syscall.ECONNRESET
-	case len(h.chunks) == 0 && h.ended:
+	case len(h.chunks) == 0 && h.writerClosed:
 		return 0, nil, next, io.EOF
 	case len(h.chunks) > 0 && !h.chunks[0].at.After(time.Now()):
 		first := &h.chunks[0]
@@ -255,12 +254,12 @@ func (c *conn) take(p []byte, down bool) (n int, wake <-chan struct{}, next time
 
 func (c *conn) Write(p []byte) (int, error) {
 	var err error
-	c.out.change(func() {
+	c.out.update(func() {
 		switch {
-		case c.out.ended:
+		case c.out.writerClosed:
 			err = net.ErrClosed
-		case c.out.broken && c.net.resets.Load(): // the answer is the reset
-		case c.out.broken:
+		case c.out.readerClosed && c.net.resets.Load(): // the next read returns the reset
+		case c.out.readerClosed:
 			err = syscall.EPIPE
 		default:
 			at := time.Now().Add(c.net.latency())
@@ -276,17 +275,17 @@ func (c *conn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// end closes the connection without the network's knowledge.
-func (c *conn) end() {
-	c.out.change(func() { c.out.ended = true })
-	c.in.change(func() { c.in.broken = true })
+// closePipes closes the connection without unregistering it from the network.
+func (c *conn) closePipes() {
+	c.out.update(func() { c.out.writerClosed = true })
+	c.in.update(func() { c.in.readerClosed = true })
 }
 
 func (c *conn) Close() error {
 	c.net.mu.Lock()
 	delete(c.net.conns, c)
 	c.net.mu.Unlock()
-	c.end()
+	c.closePipes()
 	return nil
 }
 
@@ -315,13 +314,13 @@ func TestNetwork(t *testing.T) {
 			t.Fatal(err)
 		}
 		b, _ := l.Accept()
-		n.cut("a", "b", true)
+		n.partition("a", "b", true)
 		io.WriteString(a, "hello")
-		time.AfterFunc(time.Second, func() { n.cut("b", "a", false) })
-		begin := time.Now()
+		time.AfterFunc(time.Second, func() { n.partition("b", "a", false) })
+		start := time.Now()
 		p := make([]byte, 10)
-		if k, err := b.Read(p); string(p[:k]) != "hello" || err != nil || time.Since(begin) < time.Second {
-			t.Errorf("%q, %v after %s", p[:k], err, time.Since(begin))
+		if k, err := b.Read(p); string(p[:k]) != "hello" || err != nil || time.Since(start) < time.Second {
+			t.Errorf("%q, %v after %s", p[:k], err, time.Since(start))
 		}
 		b.SetReadDeadline(time.Now().Add(time.Second))
 		if _, err := b.Read(p); !errors.Is(err, os.ErrDeadlineExceeded) {

@@ -21,7 +21,7 @@ import (
 	"lictor/kv"
 )
 
-// open starts a node of one server on a port of its own and waits until it leads.
+// open starts a single server on a free port and waits until it is the leader.
 func open(t testing.TB, change func(*Config)) *Node {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -81,7 +81,7 @@ func value(n *Node, key string) string {
 	return "missing"
 }
 
-func content(t *testing.T, n *Node) []byte {
+func encodedState(t *testing.T, n *Node) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	if _, err := n.DB().Snapshot().WriteTo(&b); err != nil {
@@ -103,13 +103,13 @@ func TestRestartFromSnapshotAndLog(t *testing.T) {
 				t.Fatal(err)
 			}
 			put(t, n, "after", "2")
-			want := content(t, n)
+			want := encodedState(t, n)
 			if err := n.Stop(); err != nil {
 				t.Fatal(err)
 			}
 			n = open(t, configure)
 			defer n.Stop()
-			if !bytes.Equal(want, content(t, n)) {
+			if !bytes.Equal(want, encodedState(t, n)) {
 				t.Error("the state differs after a restart")
 			}
 			put(t, n, "later", "3")
@@ -117,7 +117,7 @@ func TestRestartFromSnapshotAndLog(t *testing.T) {
 	}
 }
 
-// A new leader that has taken a write answers reads, too, however soon they come.
+// A new leader that has accepted a write serves reads at once.
 func TestReadRightAfterTheFirstWrite(t *testing.T) {
 	dir := t.TempDir()
 	configure := func(c *Config) { c.Dir = dir }
@@ -151,17 +151,17 @@ func TestReadsWaitForALeaderThatCatchesUp(t *testing.T) {
 		if len(done) > 0 {
 			t.Error("did not wait")
 		}
-		l.set(7)
+		l.setCaughtUp(7)
 		synctest.Wait()
 		if len(done) != 3 {
-			t.Error("not all woke")
+			t.Error("not all waiters woke up")
 		}
-		l.await(t.Context(), 7) // at once
-		l.set(0)
-		begin := time.Now()
+		l.await(t.Context(), 7) // returns at once
+		l.setCaughtUp(0)
+		start := time.Now()
 		l.await(t.Context(), 7)
-		if time.Since(begin) != catchUpTimeout {
-			t.Error("the wait has no bound")
+		if time.Since(start) != catchUpTimeout {
+			t.Error("the wait did not end at catchUpTimeout")
 		}
 	})
 }
@@ -183,7 +183,7 @@ func TestWithoutDiskAndAfterStop(t *testing.T) {
 	}
 }
 
-func TestConsistentReadsShareRounds(t *testing.T) {
+func TestConcurrentConsistentReads(t *testing.T) {
 	n := open(t, nil)
 	defer n.Stop()
 	done := make(chan error)
@@ -215,7 +215,7 @@ func TestSaveAndRestore(t *testing.T) {
 		}
 	}
 	save()
-	save() // nothing new since
+	save() // nothing new to snapshot
 	put(t, n, "a", "2")
 	watched := n.DB().Read()
 	kv.Entries.Get(watched, "a")
@@ -226,7 +226,7 @@ func TestSaveAndRestore(t *testing.T) {
 		t.Errorf("a is %s", got)
 	}
 	if !watched.Watch().Fired() {
-		t.Error("a watcher sleeps on")
+		t.Error("the watch did not fire")
 	}
 	put(t, n, "a", "3")
 }
@@ -247,9 +247,9 @@ func TestDamagedArchivesChangeNothing(t *testing.T) {
 		damaged[i] ^= 0x40
 		_, err := s.Restore(t.Context(), acl.AllowAll(), bytes.NewReader(damaged))
 		if got := value(n, "a"); err != nil && got != "2" {
-			t.Fatalf("byte %d: refused, and yet a is %s", i, got)
+			t.Fatalf("byte %d: the restore failed but changed a to %s", i, got)
 		}
-		if err == nil { // a byte that carries nothing, such as a time
+		if err == nil { // an insignificant byte, such as a timestamp
 			put(t, n, "a", "2")
 		}
 	}
@@ -263,7 +263,7 @@ func TestDamagedArchivesChangeNothing(t *testing.T) {
 	}
 }
 
-// One command that panics is undone and told of; those of its batch stay.
+// A command that panics is rolled back and returns an error. The rest of its batch is applied.
 func TestPanicStaysInItsCommand(t *testing.T) {
 	n := open(t, nil)
 	defer n.Stop()
@@ -272,7 +272,7 @@ func TestPanicStaysInItsCommand(t *testing.T) {
 	if err := future.Error(); err != nil {
 		t.Fatal(err)
 	}
-	if answer := future.Response().(applied); answer.err == nil {
+	if result := future.Response().(applyResult); result.err == nil {
 		t.Error("no error")
 	}
 	if got := value(n, "a"); got != "1" {
@@ -291,7 +291,7 @@ func BenchmarkApply(b *testing.B) {
 	})
 }
 
-// BenchmarkRestart is from the opening of a server with 100,000 writes in its log to the moment at which it leads.
+// BenchmarkRestart measures the time from opening a server with 100,000 log entries until it is the leader.
 func BenchmarkRestart(b *testing.B) {
 	dir := b.TempDir()
 	configure := func(c *Config) {
@@ -321,7 +321,7 @@ func BenchmarkRestart(b *testing.B) {
 	}
 }
 
-// A client that has sent its request may close its half of the connection, which cancels the request's context.
+// A client may half-close its connection after sending a request, which cancels the request's context.
 func TestWriteOutlivesCancellation(t *testing.T) {
 	n := open(t, nil)
 	defer n.Stop()

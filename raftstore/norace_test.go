@@ -2,4 +2,4 @@
 
 package raftstore
 
-const racing = false
+const raceEnabled = false

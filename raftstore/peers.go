@@ -12,13 +12,13 @@ import (
 
 //go:generate go tool msgp -o peers_gen.go -tests=false -io=false
 
-// The methods that change who the servers are and who of them leads. The leader answers them.
+// RPC methods that change the peers or the leader. The leader serves them.
 var (
 	RemovePeerMethod     = rpc.Method[Peer, struct{}]{Name: "Operator.RaftRemovePeer"}
 	TransferLeaderMethod = rpc.Method[Peer, struct{}]{Name: "Operator.TransferLeader"}
 )
 
-// A Peer names a server, by its ID or by its address.
+// A Peer identifies a server by ID or by address.
 type Peer struct {
 	ID      string
 	Address string // IP:port
@@ -30,7 +30,7 @@ const (
 	textUnknownAddress = "address %q was not found in the Raft configuration"
 )
 
-// RemovePeer takes a server out of the cluster.
+// RemovePeer removes a server from the Raft configuration. It requires operator:write.
 func (s *Service) RemovePeer(ctx context.Context, az acl.Authorizer, p *Peer) (struct{}, error) {
 	if err := acl.Require(az, acl.Operator, "", acl.Write); err != nil {
 		return struct{}{}, err
@@ -38,8 +38,8 @@ func (s *Service) RemovePeer(ctx context.Context, az acl.Authorizer, p *Peer) (s
 	return struct{}{}, s.Node.peers.remove(ctx, *p)
 }
 
-// TransferLeader hands the leadership to another server, whichever is ready first if p names none. It returns when this
-// server no longer leads.
+// TransferLeader transfers the leadership to p, or to the first caught-up voter if p is empty. It requires operator:write, and
+// returns once this server is no longer the leader.
 func (s *Service) TransferLeader(ctx context.Context, az acl.Authorizer, p *Peer) (struct{}, error) {
 	if err := acl.Require(az, acl.Operator, "", acl.Write); err != nil {
 		return struct{}{}, err
@@ -58,7 +58,8 @@ func (ps *peerSet) remove(ctx context.Context, p Peer) error {
 	return ps.node.Remove(ctx, found.ID)
 }
 
-// find finds a server in the newest configuration, which only the leader has for sure, and whose index it returns.
+// find looks up a peer in the latest configuration, and also returns that configuration's index. It fails on a follower, whose
+// configuration may be outdated.
 func (ps *peerSet) find(p Peer) (Server, uint64, error) {
 	if !ps.node.Leads() {
 		return Server{}, 0, state.ErrNoLeader
@@ -78,19 +79,19 @@ func (ps *peerSet) find(p Peer) (Server, uint64, error) {
 	return Server{}, 0, rpc.Errorf(rpc.Internal, textUnknownAddress, p.Address)
 }
 
-// translatePeerError is translateError for what does not write to the log as such: Raft's own words tell what is in the way.
+// translatePeerError is like translateError for membership changes, but keeps Raft's text for other errors.
 func translatePeerError(err error) error {
 	if err == nil {
 		return nil
 	}
-	if known := translateError(err); rpc.CodeOf(known) != rpc.Internal {
-		return known
+	if translated := translateError(err); rpc.CodeOf(translated) != rpc.Internal {
+		return translated
 	}
 	return rpc.Errorf(rpc.Internal, "%s", err)
 }
 
-// address is where a server can be reached: what AddressOf says, else what the configuration says, else otherwise.
-func (ps *peerSet) address(id raft.ServerID, otherwise string) string {
+// address returns a server's address from AddressOf, else from the Raft configuration, else fallback.
+func (ps *peerSet) address(id raft.ServerID, fallback string) string {
 	n := ps.node
 	if id == raft.ServerID(n.ID) {
 		return n.Advertise.String()
@@ -103,11 +104,11 @@ func (ps *peerSet) address(id raft.ServerID, otherwise string) string {
 	if s, ok := n.store.Membership().Find(id); ok {
 		return string(s.Address)
 	}
-	return otherwise
+	return fallback
 }
 
-// alone tells whether this server is the only voter of its cluster, so that nobody else can lead.
-func (ps *peerSet) alone() bool {
+// isSoleVoter reports whether this server is the only voter, so that no other server can lead.
+func (ps *peerSet) isSoleVoter() bool {
 	return ps.node.store.Membership().IsOnlyVoter(raft.ServerID(ps.node.ID))
 }
 

@@ -16,8 +16,8 @@ import (
 	"lictor/kv"
 )
 
-// two opens a cluster of two servers, of which the first leads.
-func two(t *testing.T) (a, b *Node) {
+// openTwoServers starts a cluster of two servers, with a as the leader.
+func openTwoServers(t *testing.T) (a, b *Node) {
 	t.Helper()
 	a = open(t, nil)
 	t.Cleanup(func() { a.Stop() })
@@ -27,27 +27,27 @@ func two(t *testing.T) (a, b *Node) {
 		t.Fatal(err)
 	}
 	put(t, a, "key", "value")
-	waitUntil(t, "the second server has all", func() bool { return value(b, "key") == "value" })
+	waitUntil(t, "the second server catches up", func() bool { return value(b, "key") == "value" })
 	return a, b
 }
 
-func waitUntil(t *testing.T, what string, holds func() bool) {
+func waitUntil(t *testing.T, description string, condition func() bool) {
 	t.Helper()
-	for end := time.Now().Add(20 * time.Second); !holds(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(20 * time.Second); !condition(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("never: %s", what)
+			t.Fatalf("timed out waiting for: %s", description)
 		}
 	}
 }
 
 func TestPeersAreRemoved(t *testing.T) {
-	for name, of := range map[string]func(*Node) Peer{
+	for name, peerOf := range map[string]func(*Node) Peer{
 		"by id":      func(n *Node) Peer { return Peer{ID: n.ID} },
 		"by address": func(n *Node) Peer { return Peer{Address: n.Advertise.String()} },
 	} {
 		t.Run(name, func(t *testing.T) {
-			a, b := two(t)
-			if err := a.peers.remove(t.Context(), of(b)); err != nil {
+			a, b := openTwoServers(t)
+			if err := a.peers.remove(t.Context(), peerOf(b)); err != nil {
 				t.Fatal(err)
 			}
 			servers, _, err := a.Servers()
@@ -59,32 +59,33 @@ func TestPeersAreRemoved(t *testing.T) {
 	}
 }
 
-// A leader that is to be removed hands over, and who leads next can remove it. If it is cut off meanwhile, the cluster still finds a leader later.
+// A leader that is asked to remove itself steps down, and the next leader removes it. A partition at that point does not keep the
+// cluster from electing a leader later.
 func TestLeaderIsRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, nil, "a", "b")
-		old := c.elected()
+		old := c.awaitLeader()
 		c.isolate(old.ID, true)
 		if err := old.Remove(t.Context(), old.ID); err == nil {
-			t.Fatal("removed without the other one")
+			t.Fatal("the removal succeeded without a quorum")
 		}
 		other := c.other(old.ID).ID
-		c.kill(other) // and what was on its way is lost
+		c.kill(other) // drops the messages in flight
 		c.start(other)
 		c.isolate(old.ID, false)
 		c.put("key", "value")
-		old = c.elected()
+		old = c.awaitLeader()
 		if err := old.Remove(t.Context(), old.ID); !errors.Is(err, state.ErrNoLeader) {
 			t.Errorf("the leader is asked to remove itself: %v", err)
 		}
-		if err := c.elected().Remove(t.Context(), old.ID); err != nil {
+		if err := c.awaitLeader().Remove(t.Context(), old.ID); err != nil {
 			t.Error(err)
 		}
 	})
 }
 
 func TestLeadershipIsTransferred(t *testing.T) {
-	a, b := two(t)
+	a, b := openTwoServers(t)
 	if err := a.Transfer(t.Context(), Peer{ID: "two"}); err != nil {
 		t.Fatal(err)
 	}
@@ -95,11 +96,11 @@ func TestLeadershipIsTransferred(t *testing.T) {
 	put(t, b, "key", "from two")
 }
 
-// Writes that are under way when the leadership is handed over are let finish first: who is asked to stand has them all, and wins.
+// A transfer drains in-flight writes first, so the target has all of them and wins the election.
 func TestLeadershipIsTransferredUnderWrites(t *testing.T) {
-	a, b := two(t)
+	a, b := openTwoServers(t)
 	stop := make(chan struct{})
-	var late atomic.Bool // a machine that is too slow has not handed over in time, after which writes are uncertain
+	var late atomic.Bool // the transfer timed out on a slow machine, so writes may have unknown outcomes
 	var writing sync.WaitGroup
 	for range 8 {
 		writing.Go(func() {
@@ -107,11 +108,11 @@ func TestLeadershipIsTransferredUnderWrites(t *testing.T) {
 				select {
 				case <-stop:
 					return
-				case <-time.After(time.Millisecond): // or those who are refused would leave no time to the election
+				case <-time.After(time.Millisecond): // keeps rejected writers from starving the election
 				}
 				for _, n := range []*Node{a, b} {
 					if _, err := n.Apply(context.Background(), &kv.Put{Key: "key", Value: []byte("v")}); err != nil && !errors.Is(err, state.ErrNoLeader) && !late.Load() {
-						t.Errorf("a write while the leadership is handed over: %v", err)
+						t.Errorf("write during the transfer: %v", err)
 					}
 				}
 			}
@@ -121,7 +122,7 @@ func TestLeadershipIsTransferredUnderWrites(t *testing.T) {
 	defer close(stop)
 	from, to := a, b
 	for i := 0; i < 20 && !late.Load(); i++ {
-		waitUntil(t, "the leader can hand over", from.Leads)
+		waitUntil(t, "the leader is ready", from.Leads)
 		term := from.raft.CurrentTerm()
 		if err := from.Transfer(t.Context(), Peer{ID: to.ID}); err != nil {
 			late.Store(true)
@@ -130,13 +131,13 @@ func TestLeadershipIsTransferredUnderWrites(t *testing.T) {
 		}
 		waitUntil(t, "there is a leader", func() bool { return from.Leads() || to.Leads() })
 		if !to.Leads() || to.raft.CurrentTerm() != term+1 {
-			t.Fatalf("transfer %d: who was asked to stand was not elected in term %d", i, term+1)
+			t.Fatalf("transfer %d: the target was not elected in term %d", i, term+1)
 		}
 		from, to = to, from
 	}
 }
 
-func TestPeersRefused(t *testing.T) {
+func TestInvalidPeerRequests(t *testing.T) {
 	n := open(t, nil)
 	defer n.Stop()
 	s := &Service{Node: n}
@@ -158,7 +159,7 @@ func TestPeersRefused(t *testing.T) {
 		t.Error("the last server is removed")
 	}
 	if _, err := s.TransferLeader(context.Background(), acl.AllowAll(), &Peer{}); err == nil {
-		t.Error("the leadership goes to nobody")
+		t.Error("the transfer succeeded without another voter")
 	}
 	put(t, n, "key", "still there")
 }

@@ -23,7 +23,7 @@ import (
 	"lictor/kv"
 )
 
-// A process is a server in a process of its own, which is told what to do in lines and answers each with one.
+// A process is a server in a child process. It responds to each command line with one line.
 type process struct {
 	id, dir, address string
 	cmd              *exec.Cmd
@@ -31,11 +31,11 @@ type process struct {
 	out              *bufio.Scanner
 }
 
-// TestServerProcess is what runs in such a process: "ID DIR ADDRESS" in the environment.
+// TestServerProcess is the main function of a child process. RAFTSTORE_PROCESS holds "ID DIR ADDRESS".
 func TestServerProcess(t *testing.T) {
 	var id, dir, address string
 	if _, err := fmt.Sscan(os.Getenv("RAFTSTORE_PROCESS"), &id, &dir, &address); err != nil {
-		t.Skip("not a process of another test")
+		t.Skip("runs only as a child process")
 	}
 	l, err := net.Listen("tcp", address)
 	if err != nil {
@@ -50,7 +50,7 @@ func TestServerProcess(t *testing.T) {
 	mux.Serve()
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		words := strings.Fields(lines.Text())
-		answer := "ok"
+		reply := "ok"
 		switch words[0] {
 		case "bootstrap":
 			var servers []Server
@@ -61,14 +61,14 @@ func TestServerProcess(t *testing.T) {
 		case "put":
 			_, err = n.Apply(context.Background(), &kv.Put{Key: words[1], Value: []byte(words[2])})
 		case "get":
-			answer, err = value(n, words[1]), nil
+			reply, err = value(n, words[1]), nil
 		case "state":
-			answer, err = fmt.Sprint(n.Leads(), n.raft.CurrentTerm()), nil
+			reply, err = fmt.Sprint(n.Leads(), n.raft.CurrentTerm()), nil
 		}
 		if err != nil {
-			answer = err.Error()
+			reply = err.Error()
 		}
-		fmt.Println("answer:", answer)
+		fmt.Println("answer:", reply)
 	}
 	os.Exit(0)
 }
@@ -91,24 +91,24 @@ func (p *process) start(t testing.TB) {
 	}
 }
 
-func (p *process) ask(line string) string {
+func (p *process) send(line string) string {
 	fmt.Fprintln(p.in, line)
 	for p.out.Scan() {
-		if answer, ok := strings.CutPrefix(p.out.Text(), "answer: "); ok {
-			return answer
+		if reply, ok := strings.CutPrefix(p.out.Text(), "answer: "); ok {
+			return reply
 		}
 	}
-	return "no answer"
+	return "no response"
 }
 
-// kill is kill -9.
+// kill sends SIGKILL and waits for the exit.
 func (p *process) kill() {
 	p.cmd.Process.Kill()
 	p.cmd.Wait()
 }
 
-// processes starts servers that make a cluster.
-func processes(t testing.TB, ids ...string) []*process {
+// startProcesses starts and bootstraps a cluster of child processes.
+func startProcesses(t testing.TB, ids ...string) []*process {
 	t.Helper()
 	var all []*process
 	line := "bootstrap"
@@ -119,66 +119,66 @@ func processes(t testing.TB, ids ...string) []*process {
 		all = append(all, p)
 		line += " " + p.id + " " + p.address
 	}
-	if answer := all[0].ask(line); answer != "ok" {
-		t.Fatal(answer)
+	if reply := all[0].send(line); reply != "ok" {
+		t.Fatal(reply)
 	}
 	return all
 }
 
-// writtenBy writes through whichever server takes it, and returns that one.
-func writtenBy(t testing.TB, all []*process, key, value string) *process {
+// writeToLeader tries all servers until one accepts the write, and returns that server.
+func writeToLeader(t testing.TB, all []*process, key, value string) *process {
 	t.Helper()
-	for begin := time.Now(); time.Since(begin) < 20*time.Second; time.Sleep(time.Millisecond) {
+	for start := time.Now(); time.Since(start) < 20*time.Second; time.Sleep(time.Millisecond) {
 		for _, p := range all {
-			if p.ask("put "+key+" "+value) == "ok" {
+			if p.send("put "+key+" "+value) == "ok" {
 				return p
 			}
 		}
 	}
-	t.Fatal("nobody takes a write")
+	t.Fatal("no server accepted the write")
 	return nil
 }
 
-// A killed leader is followed in a moment, and nothing is lost: with real processes, sockets and disks.
+// A killed leader is replaced quickly and no write is lost, with real processes, sockets and disks.
 func TestKilledLeader(t *testing.T) {
-	all := processes(t, "a", "b", "c")
-	writtenBy(t, all, "start", "1")
+	all := startProcesses(t, "a", "b", "c")
+	writeToLeader(t, all, "start", "1")
 	var times []time.Duration
 	for i := range 7 {
-		leader := writtenBy(t, all, fmt.Sprint("key", i), "before")
+		leader := writeToLeader(t, all, fmt.Sprint("key", i), "before")
 		rest := slices.DeleteFunc(slices.Clone(all), func(p *process) bool { return p == leader })
 		leader.kill()
-		begin := time.Now()
-		next := writtenBy(t, rest, fmt.Sprint("key", i), "after")
-		times = append(times, time.Since(begin))
-		if got := next.ask("get start"); got != "1" {
-			t.Errorf("what was acknowledged is %s", got)
+		start := time.Now()
+		next := writeToLeader(t, rest, fmt.Sprint("key", i), "after")
+		times = append(times, time.Since(start))
+		if got := next.send("get start"); got != "1" {
+			t.Errorf("the acknowledged key is %s, want 1", got)
 		}
 		leader.start(t)
-		for begin := time.Now(); leader.ask(fmt.Sprint("get key", i)) != "after"; time.Sleep(10 * time.Millisecond) {
-			if time.Since(begin) > 10*time.Second {
-				t.Fatal("a server that has come back gets nothing")
+		for start := time.Now(); leader.send(fmt.Sprint("get key", i)) != "after"; time.Sleep(10 * time.Millisecond) {
+			if time.Since(start) > 10*time.Second {
+				t.Fatal("the restarted server did not catch up")
 			}
 		}
 	}
 	slices.Sort(times)
 	t.Log(times)
 	if median := times[len(times)/2]; median > 700*time.Millisecond {
-		t.Errorf("a killed leader is followed after %s in the median", median)
+		t.Errorf("the median failover took %s", median)
 	}
 }
 
-var busy = flag.Duration("busy", 0, "for how long TestBusyCores runs; 0 skips it")
+var busy = flag.Duration("busy", 0, "duration of TestBusyCores; 0 skips it")
 
-// With every core busy no leader changes.
+// The leader does not change while all cores are busy.
 func TestBusyCores(t *testing.T) {
 	if *busy == 0 {
-		t.Skip("takes long: -busy says how long")
+		t.Skip("set -busy to run this test")
 	}
-	all := processes(t, "a", "b", "c")
-	leader := writtenBy(t, all, "key", "1")
+	all := startProcesses(t, "a", "b", "c")
+	leader := writeToLeader(t, all, "key", "1")
 	time.Sleep(time.Second)
-	before := leader.ask("state")
+	before := leader.send("state")
 	stop := make(chan struct{})
 	defer close(stop)
 	for range 4 * runtime.NumCPU() {
@@ -193,14 +193,14 @@ func TestBusyCores(t *testing.T) {
 		}()
 	}
 	slowest := time.Duration(0)
-	for begin := time.Now(); time.Since(begin) < *busy; time.Sleep(10 * time.Millisecond) {
+	for start := time.Now(); time.Since(start) < *busy; time.Sleep(10 * time.Millisecond) {
 		now := time.Now()
-		if answer := leader.ask("put key 2"); answer != "ok" {
-			t.Fatalf("after %s: %s", time.Since(begin), answer)
+		if reply := leader.send("put key 2"); reply != "ok" {
+			t.Fatalf("after %s: %s", time.Since(start), reply)
 		}
 		slowest = max(slowest, time.Since(now))
 	}
-	if after := leader.ask("state"); after != before {
+	if after := leader.send("state"); after != before {
 		t.Errorf("the leader and its term were %s, and are %s", before, after)
 	}
 	t.Log("the slowest write took", slowest)

@@ -2,4 +2,4 @@
 
 package raftstore
 
-const racing = true
+const raceEnabled = true

@@ -17,27 +17,26 @@ import (
 	"lictor/internal/state"
 )
 
-// ReadIndexMethod asks the leader from where on a read is fresh. A follower answers reads itself once it has applied
-// the log up to there.
+// ReadIndexMethod fetches the read index from the leader. A follower serves a read once it has applied the log up to that index.
 var ReadIndexMethod = rpc.Method[ReadIndex, ReadPoint]{Name: "Raft.ReadIndex", Repeatable: true, Servers: true}
 
-// A ReadIndex is the question of ReadIndexMethod.
+// ReadIndex is the request of ReadIndexMethod.
 type ReadIndex struct {
-	Consistent bool   // after the leader has made sure that it still leads; else under its lease
-	Asker      string // the id of the server that asks; "" if it is nobody's word
-	Term       uint64 // the newest one that Asker knew after those had come for whom it asks
-	Address    string // that Asker advertises, which tells it from a clone; "" from a legacy server
+	Consistent bool   // verify the leadership with a quorum instead of relying on the lease
+	Sender     string `msg:"Asker"` // ID of the requesting server; "" for a local read
+	Term       uint64 // the sender's term, read after its waiting reads arrived
+	Address    string // the sender's advertised address, to detect a clone; "" from a legacy server
 }
 
-// A ReadPoint is the answer: who has applied the log up to Index sees every write that was acknowledged before the question,
-// and all that a reader of any server can have seen before it. It is the newest committed entry, and not the newest one
-// that the leader has applied: a follower may have heard of the commit and have applied it before the leader does.
+// A ReadPoint is the response of ReadIndexMethod. The state at Index includes every write that was acknowledged, and everything
+// that was read on any server, before the request. Index is therefore the leader's commit index and not its applied index: a
+// follower may apply an entry before the leader does.
 type ReadPoint struct {
 	Index uint64
 	Term  uint64 // of the entry and of the leader
 }
 
-// ReadIndex answers from where on a read is fresh. Anybody may ask.
+// ReadIndex serves ReadIndexMethod. It requires no ACL permission.
 func (s *Service) ReadIndex(ctx context.Context, _ acl.Authorizer, r *ReadIndex) (ReadPoint, error) {
 	return s.Node.reads.readIndex(ctx, *r)
 }
@@ -51,16 +50,16 @@ func (n *Node) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMet
 	}
 	r := ReadIndex{Consistent: opts.Consistency == state.Consistent}
 	if r.Consistent {
-		defer n.times.fresh.Since(time.Now())
+		defer n.timers.consistentRead.Since(time.Now())
 	}
-	from, err := n.reads.readIndex(ctx, r)
+	point, err := n.reads.readIndex(ctx, r)
 	if errors.Is(err, state.ErrNoLeader) {
-		from, err = n.reads.queryLeader(ctx, r)
+		point, err = n.reads.queryLeader(ctx, r)
 	}
 	if err != nil {
 		return state.ReadMeta{}, err
 	}
-	if err := n.reads.awaitApplied(ctx, from.Index); err != nil {
+	if err := n.reads.awaitApplied(ctx, point.Index); err != nil {
 		return state.ReadMeta{}, err
 	}
 	if !n.Replayed() {
@@ -72,13 +71,13 @@ func (n *Node) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMet
 // A readBarrier makes reads linearizable, on the leader and on followers.
 type readBarrier struct {
 	node                         *Node
-	proofs                       coalesce.Group[bool]      // leadership checks
-	requests, consistentRequests coalesce.Group[ReadPoint] // to the leader
-	canvass                      canvass
+	leaderChecks                 coalesce.Group[bool]      // coalesces verifyLeader
+	requests, consistentRequests coalesce.Group[ReadPoint] // coalesce RPCs to the leader
+	heartbeats                   heartbeatScheduler
 	replayed                     atomic.Bool // see Node.Replayed
 }
 
-// readIndex is ReadIndex, by the leader.
+// readIndex returns the read index. It fails with state.ErrNoLeader on a follower.
 func (b *readBarrier) readIndex(ctx context.Context, r ReadIndex) (ReadPoint, error) {
 	n := b.node
 	if !n.Leads() {
@@ -90,55 +89,55 @@ func (b *readBarrier) readIndex(ctx context.Context, r ReadIndex) (ReadPoint, er
 		}
 	}
 	if r.Consistent {
-		n.times.verified.Inc()
+		n.timers.verified.Inc()
 	}
 	term := n.lead.caughtUp.Load()
 	index := n.store.Observer.LastFSMIndex(n.raft.CommitIndex())
 	switch {
-	case n.store.Membership().IsOnlyVoter(raft.ServerID(n.ID)): // nobody else can lead
+	case n.store.Membership().IsOnlyVoter(raft.ServerID(n.ID)): // no other server can lead
 	case !r.Consistent && n.lease.holds(term):
-	case b.vouched(r, term):
+	case b.senderCompletesQuorum(r, term):
 	default:
-		if _, err := b.proofs.Do(ctx, func(context.Context) (bool, error) { return true, b.verifyLeader(term) }); err != nil {
+		if _, err := b.leaderChecks.Do(ctx, func(context.Context) (bool, error) { return true, b.verifyLeader(term) }); err != nil {
 			return ReadPoint{}, err
 		}
 	}
 	return ReadPoint{Index: index, Term: term}, nil
 }
 
-// vouched tells whether who asks and this server are a quorum, so that nobody else has to be asked whether this server leads. A
-// voter knows of a later term before it helps to elect a leader of it. So if neither of the two knew one when the reads had come for
-// which it is asked, no later leader can have acknowledged anything before them.
-func (b *readBarrier) vouched(r ReadIndex, term uint64) bool {
+// senderCompletesQuorum reports whether the sender and this server form a quorum, so that no heartbeat round is needed. A voter
+// enters a later term before it helps to elect that term's leader. If neither server had done so when the reads arrived, no later
+// leader can have acknowledged a write before them.
+func (b *readBarrier) senderCompletesQuorum(r ReadIndex, term uint64) bool {
 	n := b.node
 	members := n.store.Membership()
-	return r.Term == term && members.Quorum() == 2 && r.Asker != n.ID &&
-		(r.Address == "" || n.trans.clones.confirmed(raft.ServerID(r.Asker), r.Address, term)) &&
-		members.IsVoter(raft.ServerID(r.Asker)) && members.IsVoter(raft.ServerID(n.ID)) && n.leadsIn(term)
+	return r.Term == term && members.Quorum() == 2 && r.Sender != n.ID &&
+		(r.Address == "" || n.trans.clones.confirmed(raft.ServerID(r.Sender), r.Address, term)) &&
+		members.IsVoter(raft.ServerID(r.Sender)) && members.IsVoter(raft.ServerID(n.ID)) && n.isLeaderIn(term)
 }
 
-// verifyLeader blocks until a quorum has agreed, from now on, that this server leads in this term.
+// verifyLeader blocks until a quorum has accepted requests of this term that were sent after the call.
 func (b *readBarrier) verifyLeader(term uint64) error {
 	n := b.node
 	if !n.enter() {
 		return state.ErrNoLeader
 	}
-	defer n.asks.Done()
+	defer n.inFlight.Done()
 	ctx, cancel := context.WithTimeout(n.ctx, n.HeartbeatTimeout)
 	defer cancel()
 	now := time.Now()
 	for _, voter := range n.store.Membership().Voters {
 		if voter != raft.ServerID(n.ID) {
-			b.canvass.ask(voter, func() { b.heartbeat(voter, term) })
+			b.heartbeats.schedule(voter, func() { b.heartbeat(voter, term) })
 		}
 	}
-	if !n.lease.await(ctx, term, now, func() bool { return n.leadsIn(term) }) {
+	if !n.lease.await(ctx, term, now, func() bool { return n.isLeaderIn(term) }) {
 		return state.ErrNoLeader
 	}
 	return nil
 }
 
-// heartbeat sends one heartbeat, which the transport notes.
+// heartbeat sends one heartbeat. The transport records the result in the lease.
 func (b *readBarrier) heartbeat(to raft.ServerID, term uint64) {
 	args := &raft.AppendEntriesRequest{RPCHeader: b.node.trans.header(), Term: term}
 	if err := b.node.trans.AppendEntries(to, "", args, &raft.AppendEntriesResponse{}); err != nil {
@@ -146,78 +145,77 @@ func (b *readBarrier) heartbeat(to raft.ServerID, term uint64) {
 	}
 }
 
-// A canvass has at most one question to each voter under way.
-type canvass struct {
-	mu    sync.Mutex             // guards asked
-	asked map[raft.ServerID]bool // under way; true if it has to be asked once more
-	group *sync.WaitGroup
+// A heartbeatScheduler keeps at most one heartbeat in flight to each voter.
+type heartbeatScheduler struct {
+	mu       sync.Mutex             // guards inFlight
+	inFlight map[raft.ServerID]bool // true if another heartbeat must follow
+	group    *sync.WaitGroup
 }
 
-// ask sees to it that a voter is asked from now on: at once, or as soon as the question to it that is under way has
-// ended. It does not block.
-func (c *canvass) ask(voter raft.ServerID, question func()) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if _, under := c.asked[voter]; under {
-		c.asked[voter] = true
+// schedule calls send at once, or after the voter's in-flight heartbeat has completed. It does not block.
+func (s *heartbeatScheduler) schedule(voter raft.ServerID, send func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, busy := s.inFlight[voter]; busy {
+		s.inFlight[voter] = true
 		return
 	}
-	if c.asked == nil {
-		c.asked = map[raft.ServerID]bool{}
+	if s.inFlight == nil {
+		s.inFlight = map[raft.ServerID]bool{}
 	}
-	c.asked[voter] = false
-	c.group.Go(func() {
+	s.inFlight[voter] = false
+	s.group.Go(func() {
 		for again := true; again; {
-			question()
-			c.mu.Lock()
-			if again = c.asked[voter]; again {
-				c.asked[voter] = false
+			send()
+			s.mu.Lock()
+			if again = s.inFlight[voter]; again {
+				s.inFlight[voter] = false
 			} else {
-				delete(c.asked, voter)
+				delete(s.inFlight, voter)
 			}
-			c.mu.Unlock()
+			s.mu.Unlock()
 		}
 	})
 }
 
-// queryLeader is readIndex, by a follower. Those who ask at the same moment share one question.
+// queryLeader fetches the read index from the leader. Concurrent callers share one RPC.
 func (b *readBarrier) queryLeader(ctx context.Context, r ReadIndex) (ReadPoint, error) {
 	n := b.node
 	if _, leader := n.raft.LeaderWithID(); n.AskLeader == nil || leader == "" || string(leader) == n.ID {
 		return ReadPoint{}, state.ErrNoLeader
 	}
-	questions := &b.requests
+	group := &b.requests
 	if r.Consistent {
-		questions = &b.consistentRequests
+		group = &b.consistentRequests
 	}
-	from, err := questions.Do(ctx, func(context.Context) (ReadPoint, error) {
+	point, err := group.Do(ctx, func(context.Context) (ReadPoint, error) {
 		ctx, cancel := context.WithTimeout(n.ctx, n.HeartbeatTimeout)
 		defer cancel()
-		from, err := n.AskLeader(ctx, ReadIndex{Consistent: r.Consistent, Asker: n.ID, Term: n.raft.CurrentTerm(), Address: n.Advertise.String()})
+		point, err := n.AskLeader(ctx, ReadIndex{Consistent: r.Consistent, Sender: n.ID, Term: n.raft.CurrentTerm(), Address: n.Advertise.String()})
 		if err == nil {
-			b.hasten(ctx, from)
+			b.advanceCommit(ctx, point)
 		}
-		return from, err
+		return point, err
 	})
 	if err != nil && ctx.Err() == nil {
 		n.Log.Debug("failed to get the read index from the leader", "error", err)
 		return ReadPoint{}, state.ErrNoLeader
 	}
-	return from, err
+	return point, err
 }
 
-// hasten makes Raft apply the log up to there as soon as it has the entry.
-func (b *readBarrier) hasten(ctx context.Context, upTo ReadPoint) {
+// advanceCommit waits until the entry at upTo is stored, and then tells Raft that it is committed.
+func (b *readBarrier) advanceCommit(ctx context.Context, upTo ReadPoint) {
 	n := b.node
 	for {
-		applied, progress := n.applied.Poll(upTo.Index)
-		stored, arrival := n.store.Observer.Stored.Poll(upTo.Index)
+		applied, appliedChanged := n.applied.Poll(upTo.Index)
+		stored, storedChanged := n.store.Observer.Stored.Poll(upTo.Index)
 		if applied || stored {
 			break
 		}
 		select {
-		case <-progress:
-		case <-arrival:
+		case <-appliedChanged:
+		case <-storedChanged:
 		case <-ctx.Done():
 			return
 		}
@@ -233,11 +231,11 @@ func (b *readBarrier) awaitApplied(ctx context.Context, index uint64) error {
 	applied, members := n.applied.Index(), n.store.Membership()
 	_, member := members.Find(raft.ServerID(n.ID))
 	if applied >= index || member && len(members.Servers) == 1 && applied >= members.Index {
-		return nil // a server that has been alone since then has acknowledged and shown nothing but what it has applied
+		return nil // the only peer has acknowledged and served nothing that it has not applied
 	}
-	limit, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	waitCtx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	if err := n.applied.Await(limit, index); err != nil {
+	if err := n.applied.Await(waitCtx, index); err != nil {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}

@@ -15,7 +15,7 @@ func (z *ReadIndex) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendBool(o, z.Consistent)
 	// string "Asker"
 	o = append(o, 0xa5, 0x41, 0x73, 0x6b, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Asker)
+	o = msgp.AppendString(o, z.Sender)
 	// string "Term"
 	o = append(o, 0xa4, 0x54, 0x65, 0x72, 0x6d)
 	o = msgp.AppendUint64(o, z.Term)
@@ -50,9 +50,9 @@ func (z *ReadIndex) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "Asker":
-			z.Asker, bts, err = msgp.ReadStringBytes(bts)
+			z.Sender, bts, err = msgp.ReadStringBytes(bts)
 			if err != nil {
-				err = msgp.WrapError(err, "Asker")
+				err = msgp.WrapError(err, "Sender")
 				return
 			}
 		case "Term":
@@ -81,7 +81,7 @@ func (z *ReadIndex) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *ReadIndex) Msgsize() (s int) {
-	s = 1 + 11 + msgp.BoolSize + 6 + msgp.StringPrefixSize + len(z.Asker) + 5 + msgp.Uint64Size + 8 + msgp.StringPrefixSize + len(z.Address)
+	s = 1 + 11 + msgp.BoolSize + 6 + msgp.StringPrefixSize + len(z.Sender) + 5 + msgp.Uint64Size + 8 + msgp.StringPrefixSize + len(z.Address)
 	return
 }
 

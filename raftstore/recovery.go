@@ -20,23 +20,23 @@ import (
 	"lictor/raftstore/storage"
 )
 
-// A cluster that has lost its quorum for good is recovered by hand: all servers that are left are stopped, a file that
-// lists them is put into each one's Raft directory, and they are started again. Each makes a snapshot of all that it has,
-// committed or not, with that list as its configuration, and moves the file out of the way.
+// An operator recovers a cluster that has permanently lost its quorum by stopping the remaining servers, listing them in peers.json
+// in each Raft directory, and starting them again. Each server snapshots its whole log, committed or not, with that list as its
+// configuration, and renames the file.
 const (
-	peersFile = storage.PeersFile
-	usedPeers = "peers.json.used" // what it is called afterwards
-	maxPeers  = 1 << 20           // bytes of the file
+	peersFile        = storage.PeersFile
+	usedPeersFile    = "peers.json.used" // its name after the recovery
+	maxPeersFileSize = 1 << 20           // bytes
 )
 
 // A peerEntry is one server in peers.json, as Consul documents it.
 type peerEntry struct {
 	ID       string `json:"id"`
-	Address  string `json:"address"` // IP:port of Raft
+	Address  string `json:"address"` // Raft address, IP:port
 	NonVoter bool   `json:"non_voter"`
 }
 
-// readPeers reads peers.json. A file that is not there is no error.
+// readPeers reads peers.json. A missing file is not an error.
 func readPeers(path string) (servers []Server, found bool, err error) {
 	file, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -46,7 +46,7 @@ func readPeers(path string) (servers []Server, found bool, err error) {
 		return nil, false, err
 	}
 	defer file.Close()
-	content, err := io.ReadAll(io.LimitReader(file, maxPeers+1))
+	content, err := io.ReadAll(io.LimitReader(file, maxPeersFileSize+1))
 	if err == nil {
 		servers, err = parsePeers(content)
 	}
@@ -56,22 +56,22 @@ func readPeers(path string) (servers []Server, found bool, err error) {
 	return servers, true, nil
 }
 
-// parsePeers reads the content of peers.json.
+// parsePeers parses and validates the content of peers.json.
 func parsePeers(content []byte) ([]Server, error) {
-	if len(content) > maxPeers {
-		return nil, fmt.Errorf("has more than %d bytes", maxPeers)
+	if len(content) > maxPeersFileSize {
+		return nil, fmt.Errorf("has more than %d bytes", maxPeersFileSize)
 	}
 	content, err := textfile.Decode(content)
 	if err != nil {
 		return nil, err
 	}
-	in := json.NewDecoder(bytes.NewReader(content))
-	in.DisallowUnknownFields()
+	decoder := json.NewDecoder(bytes.NewReader(content))
+	decoder.DisallowUnknownFields()
 	var entries []peerEntry
-	if err := in.Decode(&entries); err != nil {
+	if err := decoder.Decode(&entries); err != nil {
 		return nil, fmt.Errorf(`is not a list such as [{"id": "<node id>", "address": "10.0.0.1:8300", "non_voter": false}]: %w`, err)
 	}
-	if _, err := in.Token(); !errors.Is(err, io.EOF) {
+	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
 		return nil, errors.New("unexpected data after the list")
 	}
 	var servers []Server
@@ -81,7 +81,7 @@ func parsePeers(content []byte) ([]Server, error) {
 	return servers, checkServers(servers)
 }
 
-// checkServers tells what is wrong with a list of servers.
+// checkServers validates a list of servers.
 func checkServers(servers []Server) error {
 	voters, ids, addresses := 0, map[string]bool{}, map[string]bool{}
 	for i, s := range servers {
@@ -106,62 +106,62 @@ func checkServers(servers []Server) error {
 	return nil
 }
 
-// A Recovery is what recovering a stopped server would do. The caller closes it.
+// A Recovery is the plan for recovering a stopped server. The caller closes it.
 type Recovery struct {
-	LastIndex     uint64 // of the log, or of the newest snapshot if that is later
+	LastIndex     uint64 // of the log, or of the latest snapshot if that is later
 	LastTerm      uint64
-	SnapshotIndex uint64   // of the newest snapshot; 0 if there is none
-	Index         uint64   // of the present configuration; 0 if there is none
-	Now           []Server // the present configuration
-	Next          []Server // what it would become
-	Given         bool     // Next is from peers.json, rather than from the caller
+	SnapshotIndex uint64   // of the latest snapshot, or 0
+	Index         uint64   // of the current configuration, or 0
+	Now           []Server // the current configuration
+	Next          []Server // the configuration after the recovery
+	Given         bool     // Next comes from peers.json and not from the caller
 
 	config Config
 	store  *storage.Store
 }
 
-// PlanRecovery looks at the log of a stopped server, which has to have one, and at what peers.json, or if there is none
-// the caller, makes of the configuration. Of the Config it takes ID, Dir, Schema, Log and RaftLog. It changes nothing but what
-// a crash has left half-done.
-func PlanRecovery(c Config, otherwise []Server) (*Recovery, error) {
+// PlanRecovery opens the Raft state of a stopped server, which must exist, and plans a recovery with the servers in peers.json, or
+// with fallback if there is no such file. It needs ID, Dir, Schema, Log and RaftLog of the Config. It changes nothing except for
+// crash repair.
+func PlanRecovery(c Config, fallback []Server) (*Recovery, error) {
 	if err := storage.CheckPlatform(); err != nil {
 		return nil, err
 	}
 	if _, err := os.Stat(filepath.Join(c.Dir, "raft.db")); err != nil {
 		return nil, fmt.Errorf("no Raft data found in %s: %w", c.Dir, err)
 	}
-	next, given, err := readPeers(filepath.Join(c.Dir, peersFile))
+	next, fromFile, err := readPeers(filepath.Join(c.Dir, peersFile))
 	if err != nil {
 		return nil, err
 	}
-	if !given {
-		next = otherwise
+	if !fromFile {
+		next = fallback
 		if err := checkServers(next); err != nil {
 			return nil, fmt.Errorf("there is no %s in %s, and the given server list is invalid: %w", peersFile, c.Dir, err)
 		}
 	}
-	c.asFound = true
-	r := &Recovery{Next: next, Given: given, config: c}
+	c.preserveLog = true
+	r := &Recovery{Next: next, Given: fromFile, config: c}
 	if r.store, err = storage.Open(r.config.storageConfig()); err != nil {
 		return nil, err
 	}
-	if err := r.look(); err != nil {
+	if err := r.inspect(); err != nil {
 		return nil, errors.Join(err, r.Close())
 	}
 	return r, nil
 }
 
-// look finds out what there is.
-func (r *Recovery) look() error {
-	have, err := r.store.Snapshots.List()
+// inspect reads the log position and the current configuration.
+func (r *Recovery) inspect() error {
+	snapshots, err := r.store.Snapshots.List()
 	if err != nil {
 		return fmt.Errorf("list the snapshots: %w", err)
 	}
 	var first uint64 = 1
-	if len(have) > 0 {
-		r.SnapshotIndex, r.LastIndex, r.LastTerm = have[0].Index, have[0].Index, have[0].Term
-		r.store.Observer.Replace(have[0].ConfigurationIndex, have[0].Configuration)
-		first = have[0].Index + 1
+	if len(snapshots) > 0 {
+		r.SnapshotIndex, r.LastIndex, r.LastTerm = snapshots[0].Index, snapshots[0].Index, snapshots[0].Term
+		r.store.Observer.Replace(snapshots[0].ConfigurationIndex, snapshots[0].Configuration)
+		first = snapshots[0].Index + 1
 	}
 	last, err := r.store.Logs.LastIndex()
 	if err != nil {
@@ -182,22 +182,21 @@ func (r *Recovery) look() error {
 	return nil
 }
 
-// TakesPart tells whether this server is among those that the cluster is recovered with.
-func (r *Recovery) TakesPart() bool { return has(r.Next, r.config.ID) }
+// IncludesSelf reports whether this server is in the recovered configuration.
+func (r *Recovery) TakesPart() bool { return containsServer(r.Next, r.config.ID) }
 
-func has(servers []Server, id string) bool {
+func containsServer(servers []Server, id string) bool {
 	return slices.ContainsFunc(servers, func(s Server) bool { return s.ID == id })
 }
 
-// Carry carries the recovery out, and moves peers.json out of the way if there is one. All entries of the log count as
-// committed then.
-func (r *Recovery) Carry() error { return recoverFrom(r.store, &r.config, r.Next) }
+// Apply performs the recovery, which commits all log entries, and renames peers.json if it exists.
+func (r *Recovery) Carry() error { return recoverCluster(r.store, &r.config, r.Next) }
 
-// Close ends the use of the server's files.
+// Close closes the server's files.
 func (r *Recovery) Close() error { return r.store.Close() }
 
-// recoverByPeers carries out what peers.json asks for, when a server starts.
-func recoverByPeers(store *storage.Store, c *Config) error {
+// recoverFromPeersFile performs a recovery at startup if peers.json exists.
+func recoverFromPeersFile(store *storage.Store, c *Config) error {
 	if c.Dir == "" {
 		return nil
 	}
@@ -205,11 +204,11 @@ func recoverByPeers(store *storage.Store, c *Config) error {
 	if err != nil || !found {
 		return err
 	}
-	return recoverFrom(store, c, servers)
+	return recoverCluster(store, c, servers)
 }
 
-// recoverFrom makes these servers the configuration of what a stopped server has.
-func recoverFrom(store *storage.Store, c *Config, servers []Server) error {
+// recoverCluster replaces the Raft configuration of a stopped server.
+func recoverCluster(store *storage.Store, c *Config, servers []Server) error {
 	conf := raft.DefaultConfig()
 	conf.LocalID, conf.Logger = raft.ServerID(c.ID), c.RaftLog
 	var next raft.Configuration
@@ -220,7 +219,7 @@ func recoverFrom(store *storage.Store, c *Config, servers []Server) error {
 		}
 		next.Servers = append(next.Servers, raft.Server{Suffrage: suffrage, ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.Address)})
 	}
-	if !has(servers, c.ID) {
+	if !containsServer(servers, c.ID) {
 		c.Log.Warn("this server is not in the recovered Raft configuration and will not participate", "id", c.ID)
 	}
 	db, err := state.Open(c.Schema.Tables...)
@@ -230,10 +229,10 @@ func recoverFrom(store *storage.Store, c *Config, servers []Server) error {
 	if err := store.ScheduleResync(storage.Position{}); err != nil {
 		return err
 	}
-	machine := &fsm{db: db, schema: c.Schema, codec: NewCodec(c.Schema.Commands), log: c.Log, times: newDurations(c.Schema, nil)}
-	_, nowhere := raft.NewInmemTransport("nowhere")
-	defer nowhere.Close()
-	if err := raft.RecoverCluster(conf, machine, store.Logs, store.Stable, store.Snapshots, nowhere, next); err != nil {
+	machine := &fsm{db: db, schema: c.Schema, codec: NewCodec(c.Schema.Commands), log: c.Log, timers: newTimers(c.Schema, nil)}
+	_, trans := raft.NewInmemTransport("nowhere")
+	defer trans.Close()
+	if err := raft.RecoverCluster(conf, machine, store.Logs, store.Stable, store.Snapshots, trans, next); err != nil {
 		return fmt.Errorf("recover the cluster in %s: %w", c.Dir, err)
 	}
 	if err := store.SetDiscarded(storage.Position{}); err != nil {
@@ -241,7 +240,7 @@ func recoverFrom(store *storage.Store, c *Config, servers []Server) error {
 	}
 	c.Log.Warn("recovered the Raft configuration; all local log entries are now committed", "servers", next.Servers)
 	path := filepath.Join(c.Dir, peersFile)
-	err = os.Rename(path, filepath.Join(c.Dir, usedPeers))
+	err = os.Rename(path, filepath.Join(c.Dir, usedPeersFile))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}

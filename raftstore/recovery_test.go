@@ -23,12 +23,12 @@ func TestParsePeers(t *testing.T) {
 		`[{"address": "10.0.0.1:1"}]`:          "server 1 has no id",
 		`[{"id": "a"}]`:                        "invalid address",
 		`[{"id": "a", "address": "10.0.0.1"}]`: "invalid address",
-		`[{"id": "a", "address": "10.0.0.1:1", "voter": true}]`:                        "unknown field",
-		`[{"id": "a", "address": "10.0.0.1:1", "non_voter": true}]`:                    "at least one server must be a voter",
-		`[{"id": "a", "address": "10.0.0.1:1"}, {"id": "a", "address": "10.0.0.2:1"}]`: "server a is listed twice",
-		`[{"id": "a", "address": "10.0.0.1:1"}, {"id": "b", "address": "10.0.0.1:1"}]`: "two servers have the address",
-		`[{"id": "a", "address": "10.0.0.1:1"}] []`:                                    "after the list",
-		`[{"id": "a", "address": "10.0.0.1:1"}` + strings.Repeat(" ", maxPeers):        "has more than",
+		`[{"id": "a", "address": "10.0.0.1:1", "voter": true}]`:                         "unknown field",
+		`[{"id": "a", "address": "10.0.0.1:1", "non_voter": true}]`:                     "at least one server must be a voter",
+		`[{"id": "a", "address": "10.0.0.1:1"}, {"id": "a", "address": "10.0.0.2:1"}]`:  "server a is listed twice",
+		`[{"id": "a", "address": "10.0.0.1:1"}, {"id": "b", "address": "10.0.0.1:1"}]`:  "two servers have the address",
+		`[{"id": "a", "address": "10.0.0.1:1"}] []`:                                     "after the list",
+		`[{"id": "a", "address": "10.0.0.1:1"}` + strings.Repeat(" ", maxPeersFileSize): "has more than",
 	} {
 		servers, err := parsePeers([]byte(content))
 		if want == "" && (err != nil || len(servers) == 0 || !servers[0].Voter) || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
@@ -46,11 +46,11 @@ func FuzzParsePeers(f *testing.F) {
 	})
 }
 
-// lostQuorum leaves the directory of a server whose cluster has lost the two others for good.
+// lostQuorum returns the directory of a stopped server whose two peers are permanently lost.
 func lostQuorum(t *testing.T, backend string) (dir string) {
 	dir = t.TempDir()
 	a := open(t, func(c *Config) { c.Dir, c.Backend = dir, backend })
-	b, c := follower(t, a, "two"), follower(t, a, "three")
+	b, c := addFollower(t, a, "two"), addFollower(t, a, "three")
 	for i := range 20 {
 		put(t, a, fmt.Sprint("key", i), "1")
 	}
@@ -83,13 +83,13 @@ func TestRecoveryByPeers(t *testing.T) {
 			for range 2 {
 				n := open(t, func(c *Config) { c.Dir, c.Backend, c.Bootstrap = dir, backend, false })
 				if value(n, "key7") != "1" || value(n, "last") != "1" {
-					t.Error("something is missing")
+					t.Error("data is missing after the recovery")
 				}
 				put(t, n, "later", "2")
 				if servers, index, err := n.Servers(); len(servers) != 1 || index == 0 || err != nil {
 					t.Errorf("servers: %v, %d, %v", servers, index, err)
 				}
-				if err := n.AddNonVoter(t.Context(), "four", "127.0.0.1:4"); err != nil { // by the right index
+				if err := n.AddNonVoter(t.Context(), "four", "127.0.0.1:4"); err != nil { // requires the correct configuration index
 					t.Error(err)
 				}
 				if err := n.Remove(t.Context(), "four"); err != nil {
@@ -137,7 +137,7 @@ func TestPlanRecovery(t *testing.T) {
 		if _, err := PlanRecovery(conf, nil); err == nil || !strings.Contains(err.Error(), "there is no peers.json") {
 			t.Errorf("without a list: %v", err)
 		}
-		for range 2 { // looking changes nothing
+		for range 2 { // planning changes nothing
 			r, err := PlanRecovery(conf, []Server{{ID: "one", Address: "127.0.0.1:1", Voter: true}})
 			if err != nil {
 				t.Fatal(err)
@@ -163,7 +163,7 @@ func TestPlanRecovery(t *testing.T) {
 		n := open(t, func(c *Config) { c.Dir, c.Backend, c.Bootstrap = dir, backend, false })
 		put(t, n, "later", "2")
 		if value(n, "last") != "1" {
-			t.Error("something is missing")
+			t.Error("data is missing after the recovery")
 		}
 		n.Stop()
 	}

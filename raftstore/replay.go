@@ -23,8 +23,8 @@ func (b *readBarrier) catchUp() {
 	}
 }
 
-// Contact reports whether a leader is known and how long ago it was heard from, without blocking. With no contact yet, that is the
-// time since this server started.
+// Contact reports whether a leader is known and the time since its last contact, or since this server started if there was none. It
+// does not block.
 func (n *Node) Contact() state.ReadMeta {
 	if n.Leads() {
 		return state.ReadMeta{KnownLeader: true}

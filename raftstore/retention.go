@@ -2,18 +2,18 @@ package raftstore
 
 import "time"
 
-// Retention says when a snapshot is taken and how much of the log is kept behind it; zero fields are left as they are.
+// Retention controls snapshots and log compaction. Zero fields keep their current values.
 type Retention struct {
-	Threshold uint64        // entries since the last snapshot
-	Interval  time.Duration // how often to look
-	Trailing  uint64        // entries that stay, for followers that are behind
+	Threshold uint64        // entries between snapshots
+	Interval  time.Duration // how often Threshold is checked
+	Trailing  uint64        // entries retained after a snapshot, for lagging followers
 }
 
-// Retain puts a new Retention in force.
+// SetRetention applies new retention settings.
 func (n *Node) Retain(r Retention) error {
 	c := n.raft.ReloadableConfig()
-	set(&c.SnapshotThreshold, r.Threshold)
-	set(&c.SnapshotInterval, r.Interval)
-	set(&c.TrailingLogs, r.Trailing)
+	setIfNonZero(&c.SnapshotThreshold, r.Threshold)
+	setIfNonZero(&c.SnapshotInterval, r.Interval)
+	setIfNonZero(&c.TrailingLogs, r.Trailing)
 	return n.raft.ReloadConfig(c)
 }

@@ -17,7 +17,7 @@ import (
 	"lictor/kv"
 )
 
-// onDisk makes servers keep a log on disk, in small files of which few stay behind a snapshot.
+// onDisk configures an on-disk log with small segments and one trailing entry.
 func onDisk(dir string, change func(*Config)) func(*Config) {
 	return func(c *Config) {
 		c.Dir, c.SegmentSize, c.TrailingLogs = filepath.Join(dir, c.ID), 64<<10, 1
@@ -27,52 +27,51 @@ func onDisk(dir string, change func(*Config)) func(*Config) {
 	}
 }
 
-// A follower gets a snapshot and the first entry behind it, and its answer is lost. What was acknowledged then stays when the leader is killed, and
-// when it comes back.
-func TestAcknowledgedRightBehindASnapshot(t *testing.T) {
+// A follower's response to the first entry after a snapshot is lost. The acknowledged write survives the leader's kill and restart.
+func TestWriteAfterSnapshotSurvivesLostResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, onDisk(t.TempDir(), nil), "a", "b", "c")
-		old := c.elected().ID
+		old := c.awaitLeader().ID
 		behind := c.other(old).ID
 		third := c.other(old, behind).ID
 		c.kill(behind)
 		for i := range 50 {
-			c.put("filler", strings.Repeat("x", 10_000)) // so that the log has several files
+			c.put("filler", strings.Repeat("x", 10_000)) // fills several segments
 			c.put("key", fmt.Sprint(i))
 		}
-		if err := c.at(old).Snapshot(); err != nil {
+		if err := c.server(old).Snapshot(); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(5 * time.Second) // what was on its way has failed
+		time.Sleep(5 * time.Second) // lets in-flight RPCs fail
 		c.start(behind)
-		c.await("the snapshot is installed", func() bool { return value(c.at(behind).Node, "key") == "49" })
+		c.await("the snapshot is installed", func() bool { return value(c.server(behind).Node, "key") == "49" })
 		time.Sleep(5 * time.Second)
-		end := c.at(behind).raft.LastIndex()
+		end := c.server(behind).raft.LastIndex()
 		go func() {
-			for c.at(behind).raft.LastIndex() == end {
+			for c.server(behind).raft.LastIndex() == end {
 				time.Sleep(10 * time.Microsecond)
 			}
-			c.net.cut(old, behind, true)
+			c.net.partition(old, behind, true)
 		}()
 		c.put("acknowledged", "yes")
 		time.Sleep(15 * time.Second)
-		c.net.cut(old, behind, false)
-		has := func(ids ...string) {
+		c.net.partition(old, behind, false)
+		awaitValue := func(ids ...string) {
 			t.Helper()
 			for _, id := range ids {
-				c.await(id+" has what was acknowledged", func() bool { return value(c.at(id).Node, "acknowledged") == "yes" })
+				c.await(id+" has the acknowledged write", func() bool { return value(c.server(id).Node, "acknowledged") == "yes" })
 			}
 		}
-		has(behind)
+		awaitValue(behind)
 		c.kill(old)
 		time.Sleep(4 * time.Second)
-		has(behind, third)
+		awaitValue(behind, third)
 		c.start(old)
-		has(old, behind, third)
+		awaitValue(old, behind, third)
 	})
 }
 
-// After a snapshot was restored, the disks of both followers are full for a while. Writes are answered when there is room again.
+// Both followers' disks fill up after a restore. A write completes once they have space again.
 func TestFullDisksAfterARestore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var leader atomic.Value
@@ -87,7 +86,7 @@ func TestFullDisksAfterARestore(t *testing.T) {
 				return nil
 			}
 		}), "a", "b", "c")
-		l := c.elected()
+		l := c.awaitLeader()
 		leader.Store(l.ID)
 		c.put("key", "saved")
 		var archive bytes.Buffer

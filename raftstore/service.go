@@ -10,35 +10,35 @@ import (
 //msgp:ignore Service
 //go:generate go tool msgp -o service_gen.go -tests=false -io=false
 
-// The methods about the servers themselves.
+// RPC methods that report the leader and the peers.
 var (
 	LeaderMethod        = rpc.Method[struct{}, string]{Name: "Status.Leader", Anywhere: true, Repeatable: true}
 	PeersMethod         = rpc.Method[struct{}, []string]{Name: "Status.Peers", Anywhere: true, Repeatable: true}
 	ConfigurationMethod = rpc.Method[struct{}, Configuration]{Name: "Operator.RaftConfiguration", Repeatable: true}
 )
 
-// A Configuration is the members of the cluster. Index is 0, as Consul answers.
+// A Configuration lists the Raft peers. Index is always 0, as in Consul.
 type Configuration struct {
 	Servers []Server `msg:"Servers,allownil"`
 	Index   uint64
 }
 
-// A Service answers the package's methods.
+// A Service serves the package's RPC methods.
 type Service struct {
 	// Features rejects the restore of a snapshot that a peer could not read. It may be nil.
 	Features *FeatureGate
 
 	Node *Node
-	// NameOf finds the name of the node with this id, or "".
+	// NameOf returns the node name for a server ID, or "".
 	NameOf func(id string) string
 	// LastIndexOf returns the last known log index of a server, or 0.
 	LastIndexOf func(id string) uint64
-	// AwaitingRestore, if set, reports whether the cluster has served no client because it waits for its first restore.
-	// Leader then answers as if there were no leader, and an import keeps Consul's query indexes.
+	// AwaitingRestore, if set, reports whether the cluster has served no client because it waits for its first restore. Leader then
+	// reports no leader, and an import keeps Consul's query indexes.
 	AwaitingRestore func() bool
 }
 
-// Leader tells the address of the leader, to anybody: it is how clients find out whether a cluster works.
+// Leader returns the leader's address, or "". It requires no ACL permission, because clients use it as a health check.
 func (s *Service) Leader(context.Context, acl.Authorizer, *struct{}) (string, error) {
 	if s.AwaitingRestore != nil && s.AwaitingRestore() {
 		return "", nil
@@ -47,7 +47,7 @@ func (s *Service) Leader(context.Context, acl.Authorizer, *struct{}) (string, er
 	return address, nil
 }
 
-// Peers lists the addresses of the servers, to anybody.
+// Peers returns the addresses of the Raft peers. It requires no ACL permission.
 func (s *Service) Peers(context.Context, acl.Authorizer, *struct{}) ([]string, error) {
 	servers, _, err := s.Node.Servers()
 	addresses := []string{}
@@ -57,7 +57,7 @@ func (s *Service) Peers(context.Context, acl.Authorizer, *struct{}) ([]string, e
 	return addresses, err
 }
 
-// Configuration lists the servers, with where their logs end as of the leader's last look at them.
+// Configuration returns the Raft peers with their last known log indexes. It requires operator:read.
 func (s *Service) Configuration(_ context.Context, az acl.Authorizer, _ *struct{}) (Configuration, error) {
 	if err := acl.Require(az, acl.Operator, "", acl.Read); err != nil {
 		return Configuration{}, err

@@ -20,8 +20,8 @@ const (
 
 // appendInChunks sends a batch as RPCs of at most maxAppendBytes, and stops at the first that fails or is rejected.
 //
-// After maxAppendTime it truncates args.Entries to what the follower has acknowledged. Raft takes the follower's position from
-// args after the call, so it commits that part and continues behind it.
+// After maxAppendTime it truncates args.Entries to what the follower has acknowledged. Raft takes the follower's position from args
+// after the call, so it commits that part and continues from there.
 func (t *transport) appendInChunks(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) error {
 	if chunkLen(args.Entries) == len(args.Entries) {
 		return t.NetworkTransport.AppendEntries(id, target, args, response)

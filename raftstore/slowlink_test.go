@@ -57,7 +57,7 @@ func TestSlowFollowerCatchesUp(t *testing.T) {
 						return &throttledConn{Conn: conn, rate: tc.rate}, nil
 					}
 				}, "a", "b", "c")
-				leader := c.elected()
+				leader := c.awaitLeader()
 				id := c.other(leader.ID).ID
 				c.kill(id)
 				for i := range tc.values {
@@ -71,8 +71,8 @@ func TestSlowFollowerCatchesUp(t *testing.T) {
 				time.Sleep(30 * time.Second) // Smaller batches that were started earlier have failed by then.
 				slow.Store(id)
 				c.start(id)
-				c.await("the follower catches up", func() bool { return c.at(id).raft.AppliedIndex() >= leader.raft.LastIndex() })
-				c.equal()
+				c.await("the follower catches up", func() bool { return c.server(id).raft.AppliedIndex() >= leader.raft.LastIndex() })
+				c.requireConverged()
 			})
 		})
 	}

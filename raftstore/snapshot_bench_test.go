@@ -12,23 +12,23 @@ import (
 	"lictor/kv"
 )
 
-// counter counts what is written to it.
-type counter struct{ n int64 }
+// A countingWriter counts the bytes written to it.
+type countingWriter struct{ n int64 }
 
-func (c *counter) Write(p []byte) (int, error) {
+func (c *countingWriter) Write(p []byte) (int, error) {
 	c.n += int64(len(p))
 	return len(p), nil
 }
 
-// hundredThousand opens a server with as many keys.
-func hundredThousand(b *testing.B) *Node {
+// openWithManyKeys starts a server with 100,000 keys.
+func openWithManyKeys(b *testing.B) *Node {
 	a := open(b, nil)
 	b.Cleanup(func() { a.Stop() })
 	value := strings.Repeat("v", 100)
 	done := make(chan error)
 	const keys, writers = 100_000, 100
 	for w := range writers {
-		go func() { // ends with its keys
+		go func() {
 			var err error
 			for i := w; i < keys && err == nil; i += writers {
 				_, err = a.Apply(context.Background(), &kv.Put{Key: fmt.Sprintf("key/%06d", i), Value: []byte(value)})
@@ -44,12 +44,11 @@ func hundredThousand(b *testing.B) *Node {
 	return a
 }
 
-// BenchmarkSave saves an archive of 100,000 keys, as operators do, with a write before each, so that none is the last one
-// again.
+// BenchmarkSave saves a snapshot of 100,000 keys. A write before each save forces a new snapshot.
 func BenchmarkSave(b *testing.B) {
-	a := hundredThousand(b)
+	a := openWithManyKeys(b)
 	s := &Service{Node: a}
-	var size counter
+	var size countingWriter
 	for b.Loop() {
 		put(b, a, "turn", "x")
 		if err := s.Save(context.Background(), acl.AllowAll(), state.ReadOptions{}, &size, func(uint64, state.ReadMeta) {}); err != nil {
@@ -59,9 +58,9 @@ func BenchmarkSave(b *testing.B) {
 	b.ReportMetric(float64(size.n)/float64(b.N), "B/archive")
 }
 
-// BenchmarkRestore restores an archive of 100,000 keys, from its first byte until the server answers from it.
+// BenchmarkRestore restores a snapshot of 100,000 keys, from the first byte until the state is readable.
 func BenchmarkRestore(b *testing.B) {
-	a := hundredThousand(b)
+	a := openWithManyKeys(b)
 	s := &Service{Node: a}
 	var archive bytes.Buffer
 	if err := s.Save(context.Background(), acl.AllowAll(), state.ReadOptions{}, &archive, func(uint64, state.ReadMeta) {}); err != nil {

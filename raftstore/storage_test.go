@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-func quiet(dir string) *Config {
+func testConfig(dir string) *Config {
 	return &Config{Schema: NewSchema(nil), Dir: dir, SegmentSize: 64 << 10, Log: slog.New(slog.DiscardHandler), RaftLog: hclog.NewNullLogger()}
 }
 
@@ -25,16 +25,16 @@ func entries(from, n, size int) []*raft.Log {
 	return out
 }
 
-func other(backend string) string {
+func otherBackend(backend string) string {
 	if backend == storage.BackendWAL {
 		return storage.BackendBolt
 	}
 	return storage.BackendWAL
 }
 
-// start opens a store as a starting server does.
-func start(dir, backend string, fault func(string) error, options ...func(*storage.Config)) (*storage.Store, error) {
-	c := quiet(dir).storageConfig()
+// openStore opens a store as a starting server does.
+func openStore(dir, backend string, fault func(string) error, options ...func(*storage.Config)) (*storage.Store, error) {
+	c := testConfig(dir).storageConfig()
 	c.Backend, c.DisableLogCache, c.Fault = backend, true, fault
 	for _, option := range options {
 		option(c)
@@ -42,19 +42,19 @@ func start(dir, backend string, fault func(string) error, options ...func(*stora
 	return storage.Open(c)
 }
 
-// A whole server keeps its state when the backend changes, and back again.
+// A server keeps its state when the backend changes in either direction.
 func TestServerChangesBackend(t *testing.T) {
 	dir := t.TempDir()
 	var want []byte
 	for i, backend := range []string{"wal", "boltdb", "wal"} {
 		n := open(t, func(c *Config) { c.Dir, c.Backend = dir, backend })
-		if i > 0 && !bytes.Equal(want, content(t, n)) {
+		if i > 0 && !bytes.Equal(want, encodedState(t, n)) {
 			t.Errorf("%s: the state differs", backend)
 		}
 		for k := range 100 {
 			put(t, n, fmt.Sprint(i, "/", k), "value")
 		}
-		want = content(t, n)
+		want = encodedState(t, n)
 		if err := n.Stop(); err != nil {
 			t.Fatal(err)
 		}

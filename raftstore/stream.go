@@ -13,34 +13,34 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A stream is Raft's view of the connections that carry it. An address there is "id@address", so that whoever dials
-// knows which server is meant; nobody but a stream and a transport gets to see such an address.
-type stream struct {
+// A streamLayer implements raft.StreamLayer and tracks its connections. Its addresses have the form "id@address", so that Dial
+// knows which server is meant. Only the streamLayer and the transport see that form.
+type streamLayer struct {
 	net.Listener
-	advertise net.Addr
-	dial      func(ctx context.Context, id, address string) (net.Conn, error)
-	ended     func()          // told when a connection ends from its other end; must not block
-	ctx       context.Context // ends what is being dialed
+	advertise   net.Addr
+	dial        func(ctx context.Context, id, address string) (net.Conn, error)
+	onPeerClose func()          // called when the peer closes an inbound connection; must not block
+	ctx         context.Context // cancels dials
 
-	mu     sync.Mutex // guards what follows
-	links  map[*link]bool
+	mu     sync.Mutex // guards the fields below
+	conns  map[*trackedConn]bool
 	closed bool
 }
 
-// A link is one connection of a stream.
-type link struct {
+// A trackedConn is a connection of a streamLayer.
+type trackedConn struct {
 	net.Conn
-	stream  *stream
+	layer   *streamLayer
 	inbound bool
 }
 
-// join makes an address of a stream.
-func join(id raft.ServerID, address string) raft.ServerAddress {
+// joinAddress returns "id@address".
+func joinAddress(id raft.ServerID, address string) raft.ServerAddress {
 	return raft.ServerAddress(string(id) + "@" + address)
 }
 
-// split takes it apart.
-func split(joined raft.ServerAddress) (id, address string) {
+// splitAddress reverses joinAddress.
+func splitAddress(joined raft.ServerAddress) (id, address string) {
 	at := strings.LastIndexByte(string(joined), '@')
 	if at < 0 {
 		return "", string(joined)
@@ -48,85 +48,83 @@ func split(joined raft.ServerAddress) (id, address string) {
 	return string(joined[:at]), string(joined[at+1:])
 }
 
-// Addr is where the other servers reach this one.
-func (s *stream) Addr() net.Addr { return s.advertise }
+// Addr returns the advertised address.
+func (s *streamLayer) Addr() net.Addr { return s.advertise }
 
 // Dial opens a connection to another server.
-func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+func (s *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
-	id, plain := split(address)
+	id, plain := splitAddress(address)
 	conn, err := s.dial(ctx, id, plain)
 	if err != nil {
 		return nil, err
 	}
-	return s.keep(&link{Conn: conn, stream: s})
+	return s.track(&trackedConn{Conn: conn, layer: s})
 }
 
 // Accept waits for a connection from another server.
-func (s *stream) Accept() (net.Conn, error) {
+func (s *streamLayer) Accept() (net.Conn, error) {
 	conn, err := s.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	return s.keep(&link{Conn: conn, stream: s, inbound: true})
+	return s.track(&trackedConn{Conn: conn, layer: s, inbound: true})
 }
 
-func (s *stream) keep(l *link) (net.Conn, error) {
+func (s *streamLayer) track(c *trackedConn) (net.Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		l.Conn.Close()
+		c.Conn.Close()
 		return nil, net.ErrClosed
 	}
-	if s.links == nil {
-		s.links = map[*link]bool{}
+	if s.conns == nil {
+		s.conns = map[*trackedConn]bool{}
 	}
-	s.links[l] = true
-	return l, nil
+	s.conns[c] = true
+	return c, nil
 }
 
-// sever ends all connections, so that whoever waits for an answer on one of them does so no longer.
-func (s *stream) sever() {
+// closeConns closes all connections, which fails the RPCs that wait on them.
+func (s *streamLayer) closeConns() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for l := range s.links {
-		l.Conn.Close()
+	for c := range s.conns {
+		c.Conn.Close()
 	}
 }
 
-// Reconnect ends the connections with other servers, so that what is sent next opens new ones. It is for when connections are opened in
-// another way from now on.
+// Reconnect closes all Raft connections, so that later RPCs dial again. Call it when the way of dialing has changed.
 func (n *Node) Reconnect() {
-	n.trans.wire.sever()
-	n.trans.CloseStreams() // keeps none of them for later
+	n.trans.streams.closeConns()
+	n.trans.CloseStreams() // empties the connection pool
 }
 
-// Close ends all connections for good. The listener is not ours.
-func (s *stream) Close() error {
+// Close closes all connections and refuses new ones. It leaves the listener open.
+func (s *streamLayer) Close() error {
 	s.mu.Lock()
 	s.closed = true
 	s.mu.Unlock()
-	s.sever()
+	s.closeConns()
 	return nil
 }
 
-// Read reads. A connection that was reset, as by a machine that was switched off and on, has ended like any other: Raft's decoder
-// lets its reader see no error but io.EOF.
-func (l *link) Read(p []byte) (int, error) {
-	n, err := l.Conn.Read(p)
+// Read reports a connection reset, as after the peer's host rebooted, as io.EOF, because Raft's decoder preserves no other error.
+func (c *trackedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
 	if errors.Is(err, syscall.ECONNRESET) {
 		err = io.EOF
 	}
-	if l.inbound && errors.Is(err, io.EOF) {
-		l.stream.ended()
+	if c.inbound && errors.Is(err, io.EOF) {
+		c.layer.onPeerClose()
 	}
 	return n, err
 }
 
-func (l *link) Close() error {
-	l.stream.mu.Lock()
-	delete(l.stream.links, l)
-	l.stream.mu.Unlock()
-	return l.Conn.Close()
+func (c *trackedConn) Close() error {
+	c.layer.mu.Lock()
+	delete(c.layer.conns, c)
+	c.layer.mu.Unlock()
+	return c.Conn.Close()
 }

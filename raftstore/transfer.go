@@ -15,16 +15,16 @@ import (
 
 // Texts that API clients see.
 const (
-	textToItself   = "cannot transfer leadership to itself"
-	textNobody     = "cannot find peer"
-	textNoVote     = "%s is not a voter"
-	textUnderWay   = "leadership transfer in progress"
-	textNotReady   = "leadership transfer failed: no voter caught up in time"
-	textNotElected = "leadership transfer timeout"
+	textTransferToSelf     = "cannot transfer leadership to itself"
+	textNoPeer             = "cannot find peer"
+	textNotVoter           = "%s is not a voter"
+	textTransferInProgress = "leadership transfer in progress"
+	textNotReady           = "leadership transfer failed: no voter caught up in time"
+	textTransferTimeout    = "leadership transfer timeout"
 )
 
-// handingPause is how often the log of who takes over is looked at, and what has come of it.
-const handingPause = time.Millisecond
+// pollInterval is how often a leadership transfer or a leaving server checks its progress.
+const pollInterval = time.Millisecond
 
 // A leaderTransfer moves the leadership to another voter.
 type leaderTransfer struct {
@@ -32,9 +32,9 @@ type leaderTransfer struct {
 	active atomic.Bool // writes are rejected while it is set
 }
 
-// Handover hands the leadership to whichever voter first has the whole log, and blocks until another server is known to
-// lead. It does nothing if this server does not lead, or if nobody else has a vote. A leader calls it before it leaves or
-// stops: writes are refused for as long as an election takes, some ten milliseconds, and not for a heartbeat time-out.
+// StepDown transfers the leadership to the first caught-up voter, and blocks until another leader is known. It does nothing on a
+// follower or a sole voter. A leader calls it before it leaves or stops, so that writes fail only during one election, some tens of
+// milliseconds, instead of a heartbeat timeout.
 func (n *Node) Handover(ctx context.Context) error {
 	others := n.peers.otherVoters()
 	if n.raft.State() != raft.Leader || len(others) == 0 {
@@ -47,81 +47,81 @@ func (n *Node) Handover(ctx context.Context) error {
 		if _, leader := n.raft.LeaderWithID(); leader != "" && string(leader) != n.ID {
 			return nil
 		}
-		if err := n.pause(ctx); err != nil {
+		if err := n.waitPollInterval(ctx); err != nil {
 			return err
 		}
 	}
 }
 
-// Transfer hands the leadership to a server, or to whichever is ready if p names none.
+// Transfer transfers the leadership to p, or to the first caught-up voter if p is empty.
 func (n *Node) Transfer(ctx context.Context, p Peer) error {
 	if !n.Leads() {
 		return state.ErrNoLeader
 	}
-	to := n.peers.otherVoters()
+	candidates := n.peers.otherVoters()
 	if p != (Peer{}) {
 		found, _, err := n.peers.find(p)
 		switch {
 		case err != nil:
 			return err
 		case found.ID == n.ID:
-			return rpc.Errorf(rpc.Internal, textToItself)
+			return rpc.Errorf(rpc.Internal, textTransferToSelf)
 		case !found.Voter:
-			return rpc.Errorf(rpc.Internal, textNoVote, found.ID)
+			return rpc.Errorf(rpc.Internal, textNotVoter, found.ID)
 		}
-		to = []raft.ServerID{raft.ServerID(found.ID)}
+		candidates = []raft.ServerID{raft.ServerID(found.ID)}
 	}
-	if len(to) == 0 {
-		return rpc.Errorf(rpc.Internal, textNobody)
+	if len(candidates) == 0 {
+		return rpc.Errorf(rpc.Internal, textNoPeer)
 	}
-	return n.transfer.run(ctx, to)
+	return n.transfer.run(ctx, candidates)
 }
 
-// run makes one of these servers stand for election and blocks until this server no longer leads. Writes are refused
-// meanwhile, and those under way are let finish first, so that none is left uncertain. Raft could do it, but whoever
-// waits for its transfer to a server that is out of reach waits for ever if the leadership is lost.
-func (t *leaderTransfer) run(ctx context.Context, to []raft.ServerID) error {
+// run makes one of the candidates start an election, and blocks until this server is no longer the leader. It rejects new writes
+// and drains those in flight, so that none has an unknown outcome. Raft's own transfer is not used, because it blocks forever if
+// the target is unreachable and the leadership is lost.
+func (t *leaderTransfer) run(ctx context.Context, candidates []raft.ServerID) error {
 	n := t.node
 	ctx, cancel := context.WithTimeout(ctx, n.ElectionTimeout)
 	defer cancel()
 	if !t.active.CompareAndSwap(false, true) {
-		return rpc.Errorf(rpc.Conflict, textUnderWay)
+		return rpc.Errorf(rpc.Conflict, textTransferInProgress)
 	}
 	defer t.active.Store(false)
 	if !n.enter() {
 		return state.ErrStopped
 	}
-	defer n.asks.Done()
+	defer n.inFlight.Done()
 	term := n.raft.CurrentTerm()
-	if !n.leadsIn(term) {
+	if !n.isLeaderIn(term) {
 		return state.ErrNoLeader
 	}
-	settled := func() bool { return n.writing.Load() == 0 && n.raft.CommitIndex() == n.raft.LastIndex() }
-	heir, err := t.pickTarget(ctx, to, term, settled)
+	drained := func() bool { return n.pendingWrites.Load() == 0 && n.raft.CommitIndex() == n.raft.LastIndex() }
+	target, err := t.pickTarget(ctx, candidates, term, drained)
 	if err != nil {
 		return err
 	}
-	n.Log.Info("transferring leadership", "to", heir, "term", term)
+	n.Log.Info("transferring leadership", "to", target, "term", term)
 	n.lease.void(term)
-	if err := n.trans.askToStand(heir, term); err != nil {
-		return rpc.Errorf(rpc.Internal, "transfer leadership to %s: %s", heir, err)
+	if err := n.trans.sendTimeoutNow(target, term); err != nil {
+		return rpc.Errorf(rpc.Internal, "transfer leadership to %s: %s", target, err)
 	}
-	for n.leadsIn(term) {
-		if err := n.pause(ctx); err != nil {
-			return rpc.Errorf(rpc.Internal, textNotElected)
+	for n.isLeaderIn(term) {
+		if err := n.waitPollInterval(ctx); err != nil {
+			return rpc.Errorf(rpc.Internal, textTransferTimeout)
 		}
 	}
 	return nil
 }
 
-// resign asks whichever voter has the whole log to stand for election, if one is soon found, when this server, which
-// leads or has led in this term, has no disk to lead with.
+// resign asks a caught-up voter to start an election, after a disk failure of this server, which is or was the leader in term. It
+// gives up after resignTimeout.
 func (t *leaderTransfer) resign(term uint64) {
 	n := t.node
 	if n.lead.elected.Load() != term { // Only the leader of a term can void its lease.
 		return
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, resignTime)
+	ctx, cancel := context.WithTimeout(n.ctx, resignTimeout)
 	defer cancel()
 	n.lease.void(term)
 	for candidates := n.peers.otherVoters(); len(candidates) > 0; {
@@ -130,7 +130,7 @@ func (t *leaderTransfer) resign(term uint64) {
 			n.Log.Debug("failed to transfer leadership after a disk failure", "error", err)
 			return
 		}
-		if err = n.trans.askToStand(target, term); err == nil {
+		if err = n.trans.sendTimeoutNow(target, term); err == nil {
 			return
 		}
 		n.Log.Debug("voter did not accept the leadership", "id", target, "error", err) // its disk may be failing too
@@ -138,17 +138,17 @@ func (t *leaderTransfer) resign(term uint64) {
 	}
 }
 
-const resignTime = 200 * time.Millisecond
+const resignTimeout = 200 * time.Millisecond
 
-// pickTarget finds the first of these servers that has all of the log, once that is settled.
-func (t *leaderTransfer) pickTarget(ctx context.Context, of []raft.ServerID, term uint64, settled func() bool) (raft.ServerID, error) {
+// pickTarget returns the first candidate that has the whole log while drained returns true.
+func (t *leaderTransfer) pickTarget(ctx context.Context, candidates []raft.ServerID, term uint64, drained func() bool) (raft.ServerID, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	found := make(chan raft.ServerID, len(of))
-	for _, id := range of {
-		t.node.done.Go(func() {
-			for !settled() || !t.hasAll(id, term) {
-				if t.node.pause(ctx) != nil {
+	found := make(chan raft.ServerID, len(candidates))
+	for _, id := range candidates {
+		t.node.workers.Go(func() {
+			for !drained() || !t.isCaughtUp(id, term) {
+				if t.node.waitPollInterval(ctx) != nil {
 					return
 				}
 			}
@@ -163,21 +163,21 @@ func (t *leaderTransfer) pickTarget(ctx context.Context, of []raft.ServerID, ter
 	}
 }
 
-// hasAll asks a server whether its log is as long as this one's.
-func (t *leaderTransfer) hasAll(id raft.ServerID, term uint64) bool {
+// isCaughtUp reports whether a server has this server's last log entry. It sends an empty AppendEntries.
+func (t *leaderTransfer) isCaughtUp(id raft.ServerID, term uint64) bool {
 	n := t.node
 	index, lastTerm := n.lastEntry()
-	var answer raft.AppendEntriesResponse
+	var response raft.AppendEntriesResponse
 	err := n.trans.AppendEntries(id, "", &raft.AppendEntriesRequest{RPCHeader: n.trans.header(), Term: term,
-		PrevLogEntry: index, PrevLogTerm: lastTerm, LeaderCommitIndex: n.raft.CommitIndex()}, &answer)
-	return err == nil && answer.Success
+		PrevLogEntry: index, PrevLogTerm: lastTerm, LeaderCommitIndex: n.raft.CommitIndex()}, &response)
+	return err == nil && response.Success
 }
 
 var errStopping = errors.New("the server is stopping")
 
-// pause waits for a moment.
-func (n *Node) pause(ctx context.Context) error {
-	t := time.NewTimer(handingPause)
+// waitPollInterval sleeps for pollInterval. It fails if ctx is done or the node stops.
+func (n *Node) waitPollInterval(ctx context.Context) error {
+	t := time.NewTimer(pollInterval)
 	defer t.Stop()
 	select {
 	case <-t.C:

@@ -15,8 +15,8 @@ import (
 func TestDeposedLeaderDoesNotTransfer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, nil, "a", "b", "c")
-		c.equal()
-		leader := c.elected()
+		c.requireConverged()
+		leader := c.awaitLeader()
 		term := leader.raft.CurrentTerm()
 		deposed := c.other(leader.ID)
 		target := c.other(leader.ID, deposed.ID)

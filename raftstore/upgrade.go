@@ -198,19 +198,19 @@ func (s *UpgradeService) servers() ([]ServerRelease, error) {
 	if err != nil {
 		return nil, err
 	}
-	var out []ServerRelease
+	var servers []ServerRelease
 	for _, p := range peers {
-		out = append(out, ServerRelease{ID: p.ID, Address: p.Address, Leader: p.Leader, Peer: true, Status: notInGossip, Release: notInGossip})
+		servers = append(servers, ServerRelease{ID: p.ID, Address: p.Address, Leader: p.Leader, Peer: true, Status: notInGossip, Release: notInGossip})
 	}
 	for _, m := range s.Members() {
-		i := slices.IndexFunc(out, func(server ServerRelease) bool { return server.ID == m.ID })
+		i := slices.IndexFunc(servers, func(server ServerRelease) bool { return server.ID == m.ID })
 		if i < 0 && m.Status == memberAlive {
-			i, out = len(out), append(out, ServerRelease{ID: m.ID, Address: m.Address})
+			i, servers = len(servers), append(servers, ServerRelease{ID: m.ID, Address: m.Address})
 		}
-		if i >= 0 && out[i].Status != memberAlive { // a renamed server is in gossip twice
-			out[i].Name, out[i].Status, out[i].Release = m.Name, m.Status, s.Gate.Releases.versionOf(s.Gate.Advertised(m.ID))
+		if i >= 0 && servers[i].Status != memberAlive { // a renamed server is in gossip twice
+			servers[i].Name, servers[i].Status, servers[i].Release = m.Name, m.Status, s.Gate.Releases.versionOf(s.Gate.Advertised(m.ID))
 		}
 	}
-	slices.SortFunc(out, func(a, b ServerRelease) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
-	return out, nil
+	slices.SortFunc(servers, func(a, b ServerRelease) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	return servers, nil
 }

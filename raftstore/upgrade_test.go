@@ -35,7 +35,7 @@ type upgradeTest struct {
 // runUpgrade runs a test on a cluster of release 3. If upgraded is set, the cluster has existed before.
 func runUpgrade(t *testing.T, upgraded bool, test func(u *upgradeTest)) {
 	synctest.Test(t, func(t *testing.T) {
-		u := &upgradeTest{t: t, leader: newCluster(t, nil, "a", "b", "c").elected(), release: map[string]int{"a": 3, "b": 3, "c": 3}}
+		u := &upgradeTest{t: t, leader: newCluster(t, nil, "a", "b", "c").awaitLeader(), release: map[string]int{"a": 3, "b": 3, "c": 3}}
 		gate := &FeatureGate{Node: u.leader.Node, Releases: testReleases[:3],
 			Advertised: func(id string) []string { return testReleases[:u.release[id]].Features() }}
 		u.leader.service.Features = gate

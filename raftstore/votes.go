@@ -13,7 +13,7 @@ import (
 
 // RequestVote requests a vote. It asks voters to disregard their leader only after a leadership transfer or a fast
 // failover in the previous term.
-func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, answer *raft.RequestVoteResponse) error {
+func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, response *raft.RequestVoteResponse) error {
 	if t.node.store.Behind(storage.Position{Term: args.LastLogTerm, Index: args.LastLogIndex}) {
 		return errBehind
 	}
@@ -28,30 +28,30 @@ func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 		flags = append(flags, flagUnconfirmed)
 	}
 	request := *args // Raft shares args between voters
-	request.LeadershipTransfer = args.LeadershipTransfer && t.asked.Load() == args.Term-1
+	request.LeadershipTransfer = args.LeadershipTransfer && t.timeoutNowTerm.Load() == args.Term-1
 	*candidateField(&request) = extension(flags...)
 	address := t.node.peers.address(id, string(target))
 	err := t.clones.sendTo(id, address, func() error {
-		return insist(func() error { return t.NetworkTransport.RequestVote(id, target, &request, answer) })
+		return retryOnClosedConn(func() error { return t.NetworkTransport.RequestVote(id, target, &request, response) })
 	})
-	if err != nil || !answer.Granted {
+	if err != nil || !response.Granted {
 		return err
 	}
-	return t.clones.countVote(id, address, args.Term, answer.RPCHeader)
+	return t.clones.countVote(id, address, args.Term, response.RPCHeader)
 }
 
-// vote responds to a vote request, and blocks for as long as the fence requires.
-func (t *transport) vote(call raft.RPC, args *raft.RequestVoteRequest) {
+// handleRequestVote responds to a vote request, and blocks for as long as the fence requires.
+func (t *transport) handleRequestVote(call raft.RPC, args *raft.RequestVoteRequest) {
 	flags, extended := parseExtension(*candidateField(args))
 	if slices.Contains(flags, flagUnconfirmed) && t.node.peers.address(raft.ServerID(args.ID), "") != string(args.Addr) {
 		call.Respond(nil, errUnconfirmed) // gossip still has the original
 		return
 	}
-	if !args.LeadershipTransfer && !t.node.sleep(t.node.trans.abstains()) {
+	if !args.LeadershipTransfer && !t.node.sleep(t.node.trans.abstainDelay()) {
 		call.Respond(nil, raft.ErrRaftShutdown)
 		return
 	}
-	result := t.ask(raft.RPC{Command: args})
+	result := t.dispatchAndWait(raft.RPC{Command: args})
 	if response, ok := result.Response.(*raft.RequestVoteResponse); ok && response.Granted {
 		response.Addr = extension(t.clones.addresses()...)
 		if !slices.Contains(flags, flagNoLease) && !t.node.sleep(t.fence.voteDelay(!extended)) {
@@ -63,23 +63,23 @@ func (t *transport) vote(call raft.RPC, args *raft.RequestVoteRequest) {
 
 var errBehind = errors.New("vote refused during resync: candidate's log is behind the log this server discarded")
 
-// A ballot keeps a server from voting for itself while its log is behind what it has dropped. Raft asks nobody else where that is the only one with a vote, as it
-// may be by the first entries of the log.
+// A selfVoteGuard keeps a resyncing server from voting for itself while its log is behind the one it discarded. The first log
+// entries may list it as the only voter, in which case Raft sends no vote request that the transport could refuse.
 type selfVoteGuard struct {
 	raft.StableStore
 	store *storage.Store
-	own   []byte // its address, as Raft notes whom it has voted for
+	self  []byte // this server's address, as Raft records it in a vote
 }
 
-func (b selfVoteGuard) Set(key, value []byte) error {
-	if string(key) == "LastVoteCand" && bytes.Equal(value, b.own) && b.store.Discarded != (storage.Position{}) {
-		if last, err := storage.LastPosition(b.store.Logs, b.store.Snapshots); err != nil || b.store.Behind(last) {
+func (g selfVoteGuard) Set(key, value []byte) error {
+	if string(key) == "LastVoteCand" && bytes.Equal(value, g.self) && g.store.Discarded != (storage.Position{}) {
+		if last, err := storage.LastPosition(g.store.Logs, g.store.Snapshots); err != nil || g.store.Behind(last) {
 			return errBehind
 		}
 	}
-	return b.StableStore.Set(key, value)
+	return g.StableStore.Set(key, value)
 }
 
-// abstains is for how long this server still answers no candidate: it may have promised a leader, in a life that it has
-// forgotten, to wait.
-func (t *transport) abstains() time.Duration { return time.Until(t.node.abstain) }
+// abstainDelay returns how long a restarted server must still delay votes. It may have supported a leader's lease before the
+// restart.
+func (t *transport) abstainDelay() time.Duration { return time.Until(t.node.abstainUntil) }

@@ -14,9 +14,9 @@ import (
 	"lictor/internal/state"
 )
 
-// A server that leads again answers only once it has applied what others committed meanwhile, however slowly the duties
-// of its last time end.
-func TestLeadsAgain(t *testing.T) {
+// A re-elected leader serves reads only after it has caught up in its new term, even if the leader tasks of its previous term are
+// slow to stop.
+func TestReelectedLeaderCatchesUp(t *testing.T) {
 	release := make(chan struct{})
 	first := make(chan struct{}, 10)
 	a := open(t, func(c *Config) {
@@ -28,14 +28,14 @@ func TestLeadsAgain(t *testing.T) {
 				lead(ctx, ready)
 				first <- struct{}{}
 				<-ctx.Done()
-				<-release // a duty that takes its time
+				<-release // a slow leader task
 			}
 		}
 	})
 	defer a.Stop()
 	defer close(release)
 	<-first
-	b := follower(t, a, "two")
+	b := addFollower(t, a, "two")
 	defer b.Stop()
 	put(t, a, "k", "1")
 	move := func(from, to *Node) {
@@ -52,17 +52,17 @@ func TestLeadsAgain(t *testing.T) {
 	}
 	put(t, b, "k", "2")
 	if a.Leads() {
-		t.Error("a follower counts as caught up while its duties end")
+		t.Error("a follower counts as the leader while its leader tasks stop")
 	}
 	move(b, a)
 	meta, err := a.Fresh(t.Context(), state.ReadOptions{})
 	if err == nil {
-		t.Errorf("answers %v before it has caught up in its new term", meta)
+		t.Errorf("served a read (%v) before catching up in the new term", meta)
 	}
 }
 
-// follower starts another server and makes it a voter of a's cluster.
-func follower(t testing.TB, a *Node, id string, change ...func(*Config)) *Node {
+// addFollower starts a server and adds it to a's cluster as a voter.
+func addFollower(t testing.TB, a *Node, id string, change ...func(*Config)) *Node {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
