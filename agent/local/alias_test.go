@@ -8,7 +8,7 @@ import (
 	"lictor/catalog"
 )
 
-func (b *bench) expectStatus(want string, ids ...string) {
+func (b *fixture) expectStatus(want string, ids ...string) {
 	b.t.Helper()
 	synctest.Wait()
 	for _, id := range ids {
@@ -19,7 +19,7 @@ func (b *bench) expectStatus(want string, ids ...string) {
 }
 
 func TestServiceAliasIncludesNodeChecks(t *testing.T) {
-	running(t, scheduled, func(b *bench) {
+	running(t, scheduled, func(b *fixture) {
 		ctx := b.t.Context()
 		b.register(&catalog.ServiceDefinition{Name: "web"})
 		b.register(&catalog.ServiceDefinition{Name: "proxy", Check: &catalog.CheckDefinition{AliasService: "web"}})
@@ -44,7 +44,7 @@ func TestServiceAliasIncludesNodeChecks(t *testing.T) {
 }
 
 func TestAliasRecoversWhenCheckMovesAway(t *testing.T) {
-	running(t, scheduled, func(b *bench) {
+	running(t, scheduled, func(b *fixture) {
 		b.register(&catalog.ServiceDefinition{Name: "web"})
 		b.register(&catalog.ServiceDefinition{Name: "db"})
 		b.register(&catalog.ServiceDefinition{Name: "proxy", Check: &catalog.CheckDefinition{AliasService: "web"}})

@@ -32,7 +32,7 @@ func (w centralWatcher) run(ctx context.Context) {
 			}
 		}
 		for _, e := range w.table.services {
-			if !e.gone && e.row.Kind != "" && watches[e] == nil {
+			if !e.deleted && e.row.Kind != "" && watches[e] == nil {
 				watchCtx, cancel := context.WithCancel(ctx)
 				watches[e] = cancel
 				running.Go(func() { w.watch(watchCtx, e) })
@@ -71,7 +71,7 @@ func (w centralWatcher) watch(ctx context.Context, e *service) {
 		}
 		index, backoff = max(next, 1), 0
 		proxy := resolved.Merge(registered.Proxy)
-		w.registering.Lock()
+		w.registerMu.Lock()
 		w.mu.Lock()
 		e.central = resolved
 		if w.table.service(registered.ID) == e && !sameProxy(&proxy, &e.row.Proxy) {
@@ -81,7 +81,7 @@ func (w centralWatcher) watch(ctx context.Context, e *service) {
 		}
 		w.mu.Unlock()
 		w.exposer.reconcile()
-		w.registering.Unlock()
+		w.registerMu.Unlock()
 	}
 }
 

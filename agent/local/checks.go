@@ -9,35 +9,34 @@ import (
 	"lictor/internal/rpc"
 )
 
-// RegisterCheck adds a check that came over HTTP, of a service or of the node, or replaces the one with its id. Token is
-// the secret it came with, used where the definition has none. The definition has been validated. When RegisterCheck
-// returns, a restart does not lose the check.
+// RegisterCheck adds or replaces a service or node check from the HTTP API. The definition must be valid. token is the request's
+// token, used if the definition has none. The check is persisted before RegisterCheck returns.
 func (s *State) RegisterCheck(ctx context.Context, d *catalog.CheckDefinition, token string) error {
-	defer s.settle(ctx)
-	s.registering.Lock()
-	defer s.registering.Unlock()
-	return s.enterCheck(normalCheck(d), token, API)
+	defer s.waitForSync(ctx)
+	s.registerMu.Lock()
+	defer s.registerMu.Unlock()
+	return s.addCheck(normalizeCheck(d), token, API)
 }
 
-// enterCheck puts a check on the disk, into the table and to the runner. The caller holds registering.
-func (s *State) enterCheck(d *catalog.CheckDefinition, token string, source Source) error {
-	of, _ := s.Service(d.ServiceID)
-	if d.ServiceID != "" && of == nil {
+// addCheck persists a check, adds it to the table and starts it. The caller holds registerMu.
+func (s *State) addCheck(d *catalog.CheckDefinition, token string, source Source) error {
+	svc, _ := s.Service(d.ServiceID)
+	if d.ServiceID != "" && svc == nil {
 		return missingService(d.ServiceID)
 	}
-	if err := s.permit(d, source); err != nil {
+	if err := s.admitCheck(d, source); err != nil {
 		return err
 	}
-	c := &check{def: d, row: checkOf(d, s.Node.Node, of, true), alone: true}
+	c := &check{def: d, row: checkOf(d, s.Node.Node, svc, true), standalone: true}
 	c.source, c.token = source, firstOf(d.Token, token)
 	if source == File {
 		if err := s.disk.remove(s.disk.checkPath(d.ID)); err != nil {
 			return err
 		}
-	} else if err := s.keepCheck(d, c.row, c.token); err != nil {
+	} else if err := s.persistCheck(d, c.row, c.token); err != nil {
 		return err
 	}
-	return s.install(c)
+	return s.installCheck(c)
 }
 
 // missingService is the error for a check that names a service that is not registered here.
@@ -45,25 +44,25 @@ func missingService(id string) error {
 	return rpc.Errorf(rpc.NotFound, "ServiceID %q does not exist", id)
 }
 
-// install puts a check that is kept already into the table and to the runner. The caller holds registering.
-func (s *State) install(c *check) error {
+// installCheck adds an already persisted check to the table and starts it. The caller holds registerMu.
+func (s *State) installCheck(c *check) error {
 	s.mu.Lock()
-	r := s.put(c)
+	r := s.putCheck(c)
 	s.table.checksChanged(c.row.ServiceID)
 	s.mu.Unlock()
 	signal(s.syncer.wake)
-	return s.start([]*check{r})
+	return s.startChecks([]*check{r})
 }
 
 // DeregisterCheck removes a check.
 func (s *State) DeregisterCheck(ctx context.Context, id string) error {
-	defer s.settle(ctx)
-	s.registering.Lock()
-	defer s.registering.Unlock()
+	defer s.waitForSync(ctx)
+	s.registerMu.Lock()
+	defer s.registerMu.Unlock()
 	return s.removeCheck(id)
 }
 
-// removeCheck removes a check. The caller holds registering.
+// removeCheck removes a check. The caller holds registerMu.
 func (s *State) removeCheck(id string) error {
 	s.mu.Lock()
 	c := s.table.check(id)
@@ -71,17 +70,17 @@ func (s *State) removeCheck(id string) error {
 		s.mu.Unlock()
 		return UnknownCheck(id)
 	}
-	s.drop(c)
+	s.dropCheck(c)
 	s.table.checksChanged(c.row.ServiceID)
 	s.mu.Unlock()
 	signal(s.syncer.wake)
 	s.exposer.reconcile()
-	return s.discard(id)
+	return s.purgeCheck(id)
 }
 
-// drop takes a check out of the table. The caller holds mu.
-func (s *State) drop(c *check) {
-	stopTimer(&c.deferral)
+// dropCheck marks a check as deregistered. The caller holds mu.
+func (s *State) dropCheck(c *check) {
+	stopTimer(&c.outputTimer)
 	s.table.dropCheck(c)
 }
 
@@ -92,53 +91,54 @@ func stopTimer(t **time.Timer) {
 	}
 }
 
-// report takes the result of a check that the runner has run.
-func (s *State) report(c *check, status, output string) {
+// handleResult records a result from the runner, unless the check has been replaced or removed.
+func (s *State) handleResult(c *check, status, output string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.table.check(c.row.CheckID) == c {
-		s.apply(c, status, output)
+		s.setCheckState(c, status, output)
 	}
 }
 
-// apply gives a check a new state and sees that the catalog gets it in time. The caller holds mu.
-func (s *State) apply(c *check, status, output string) {
+// setCheckState updates a check and schedules its sync: immediately if the status changed, deferred if only the output did. The
+// caller holds mu.
+func (s *State) setCheckState(c *check, status, output string) {
 	if s.settings.DiscardCheckOutput {
 		output = ""
 	}
 	if status == c.row.Status && output == c.row.Output {
 		return
 	}
-	steady := status == c.row.Status
+	sameStatus := status == c.row.Status
 	row := *c.row
 	row.Status, row.Output = status, output
 	c.row = &row
-	if steady && s.settings.CheckUpdateInterval > 0 {
+	if sameStatus && s.settings.CheckUpdateInterval > 0 {
 		s.deferOutput(c)
 	} else {
-		stopTimer(&c.deferral)
-		s.touchCheck(c)
+		stopTimer(&c.outputTimer)
+		s.markCheckDirty(c)
 	}
 	s.table.checksChanged(row.ServiceID)
 }
 
-func (s *State) touchCheck(c *check) {
-	s.table.touch(key{aCheck, c.row.CheckID}, &c.entry)
+func (s *State) markCheckDirty(c *check) {
+	s.table.markDirty(key{checkKind, c.row.CheckID}, &c.entry)
 	signal(s.syncer.wake)
 }
 
-// deferOutput has a change of output written later, at a moment that differs from check to check.
+// deferOutput schedules the sync of an output change after a jittered CheckUpdateInterval.
 func (s *State) deferOutput(c *check) {
-	if _, dirty := s.table.dirty[key{aCheck, c.row.CheckID}]; dirty || c.deferral != nil {
-		return // it goes along with what is to be written anyway
+	if _, dirty := s.table.dirty[key{checkKind, c.row.CheckID}]; dirty || c.outputTimer != nil {
+		return // a sync is already pending
 	}
 	d := s.settings.CheckUpdateInterval
-	c.deferral = s.after(d/2+rand.N(d), func() {
+	c.outputTimer = s.afterFunc(d/2+rand.N(d), func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if c.deferral != nil && s.table.check(c.row.CheckID) == c {
-			c.deferral = nil
-			s.touchCheck(c)
+		if c.outputTimer != nil && s.table.check(c.row.CheckID) == c {
+			c.outputTimer = nil
+			s.markCheckDirty(c)
 		}
 	})
 }
@@ -156,11 +156,11 @@ func (s *State) warnEarlyDeregistration(c *check) {
 		"raise it, or set check_deregister_interval_min to 1m", "check", c.row.CheckID, "service", c.row.ServiceID, "after", after.String())
 }
 
-// Reap deregisters the service of a check that has been critical for as long as its definition allows. It is what
-// health.Config.Reap calls.
+// Reap deregisters the service of a check that has exceeded deregister_critical_service_after. The scheduler calls it as
+// health.Config.Reap.
 func (s *State) Reap(serviceID, checkID string) {
-	s.registering.Lock()
-	defer s.registering.Unlock()
+	s.registerMu.Lock()
+	defer s.registerMu.Unlock()
 	s.mu.Lock()
 	c := s.table.check(checkID)
 	due := c != nil && c.row.ServiceID == serviceID && c.row.Status == catalog.Critical
@@ -170,23 +170,23 @@ func (s *State) Reap(serviceID, checkID string) {
 	}
 	s.Log.Info("deregistering service: check exceeded deregister_critical_service_after",
 		"service", serviceID, "check", checkID, "after", c.def.DeregisterCriticalServiceAfter.String())
-	if err := s.remove(serviceID); err != nil {
+	if err := s.removeService(serviceID); err != nil {
 		s.Log.Error("failed to deregister a critical service", "service", serviceID, "error", err)
 	}
 }
 
-// after runs do once d has passed, unless the State is stopped before. Stop waits for it.
-func (s *State) after(d time.Duration, do func()) *time.Timer {
+// afterFunc calls fn after d, unless the State has stopped. Stop waits for a running fn.
+func (s *State) afterFunc(d time.Duration, fn func()) *time.Timer {
 	return time.AfterFunc(d, func() {
-		if s.begin() {
+		if s.addRunning() {
 			defer s.running.Done()
-			do()
+			fn()
 		}
 	})
 }
 
-// begin joins those that Stop waits for, unless it is too late.
-func (s *State) begin() bool {
+// addRunning adds the caller to the goroutines that Stop waits for. It returns false if the State has stopped.
+func (s *State) addRunning() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopped {

@@ -22,17 +22,17 @@ type denial struct {
 func (t *table) deny(w *write, token string, now time.Time) (warn bool) {
 	var keys []key
 	if w.node {
-		keys = append(keys, key{kind: theNode})
+		keys = append(keys, key{kind: nodeKind})
 	}
-	for _, c := range w.covers {
+	for _, c := range w.entries {
 		if e := t.entryOf(c.key); e != nil && e.revision == c.revision {
 			keys = append(keys, c.key)
 		}
 	}
 	warn = len(keys) == 0
 	for _, k := range keys {
-		d, known := t.denied[k]
-		if !known || d.token != token {
+		d, ok := t.denied[k]
+		if !ok || d.token != token {
 			d, warn = denial{token: token, since: now}, true
 		}
 		if elapsed := now.Sub(d.since); elapsed < deniedRetryWindow {
@@ -63,15 +63,15 @@ func (t *table) retryDenied(now time.Time) {
 		}
 		d.retryAt = time.Time{}
 		t.denied[k] = d
-		if k.kind == theNode {
+		if k.kind == nodeKind {
 			t.nodeSynced = false
 			continue
 		}
 		t.dirty[k] = struct{}{}
-		if s := t.service(k.id); k.kind == aService && s != nil {
+		if s := t.service(k.id); k.kind == serviceKind && s != nil {
 			for id, c := range s.checks {
-				if c.refused { // possibly because the catalog lacks the service
-					t.dirty[key{aCheck, id}] = struct{}{}
+				if c.rejected { // possibly because the catalog lacks the service
+					t.dirty[key{checkKind, id}] = struct{}{}
 				}
 			}
 		}

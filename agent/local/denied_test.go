@@ -18,7 +18,7 @@ import (
 func noFullSync(c *Config) { c.SyncInterval = 24 * time.Hour }
 
 // attempts counts the writes that were sent with a token.
-func (m *memory) attempts(token string) (n int) {
+func (m *fakeCatalog) attempts(token string) (n int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, used := range m.tokens {
@@ -33,13 +33,13 @@ func TestDeniedRegistrationIsRetriedSoon(t *testing.T) {
 	for name, denial := range map[string]error{"token": acl.ErrNotFound, "policy": rpc.Errorf(rpc.PermissionDenied, "Permission denied")} {
 		for _, lag := range []time.Duration{100 * time.Millisecond, 5 * time.Second, 50 * time.Second} {
 			t.Run(fmt.Sprintf("%s replicates after %s", name, lag), func(t *testing.T) {
-				running(t, noFullSync, func(b *bench) {
-					b.mem.refuse(func(string, *catalog.Register, *catalog.Deregister) error { return denial })
+				running(t, noFullSync, func(b *fixture) {
+					b.mem.failWith(func(string, *catalog.Register, *catalog.Deregister) error { return denial })
 					b.register(&catalog.ServiceDefinition{Name: "shop", Token: "new", Check: httpCheck()})
 					time.Sleep(lag)
-					b.hand.report("service:shop", catalog.Passing, "")
+					b.runner.report("service:shop", catalog.Passing, "")
 					b.wantSyncFailures(2, denial.Error())
-					b.mem.refuse(nil)
+					b.mem.failWith(nil)
 					time.Sleep(max(time.Second, lag))
 					b.wantInCatalog(catalog.Passing, "service:shop")
 					b.wantSyncFailures(0, "")
@@ -59,7 +59,7 @@ func TestDeniedNodeIsRetriedSoon(t *testing.T) {
 		b.revoke("")
 		b.Start()
 		synctest.Wait()
-		b.mem.refuse(nil)
+		b.mem.failWith(nil)
 		time.Sleep(2 * time.Second)
 		if b.mem.count() != 1 {
 			t.Errorf("%d writes, want the node's registration", b.mem.count())
@@ -72,7 +72,7 @@ func TestPermanentDenialIsRetriedOnlyBriefly(t *testing.T) {
 	running(t, func(c *Config) {
 		noFullSync(c)
 		c.Log = slog.New(slog.NewTextHandler(&log, nil))
-	}, func(b *bench) {
+	}, func(b *fixture) {
 		b.revoke("revoked")
 		shop := func(token string) {
 			b.register(&catalog.ServiceDefinition{Name: "shop", Token: token, Check: httpCheck()})
@@ -93,7 +93,7 @@ func TestPermanentDenialIsRetriedOnlyBriefly(t *testing.T) {
 
 		b.revoke("new")
 		shop("new")
-		b.mem.refuse(nil)
+		b.mem.failWith(nil)
 		time.Sleep(2 * time.Second)
 		b.wantSyncFailures(0, "")
 	})

@@ -12,85 +12,84 @@ import (
 	"lictor/internal/mesh/serviceconfig"
 )
 
-// A Source says where a registration came from.
+// A Source is the origin of a registration.
 type Source string
 
-// The sources. What came over HTTP is kept in the data directory; what came from a file lives as long as its
-// definition stands there.
+// API registrations are persisted in the data directory. File registrations last as long as the configuration defines them.
 const (
 	API  Source = "remote"
 	File Source = "local"
 )
 
-// An entry is what services and checks have in common.
+// An entry holds the sync state of a service or check.
 type entry struct {
-	token    string // secret it was registered with, or ""; never a copy of an agent token: see tokens.go
-	source   Source
-	revision uint64 // grows with each change, so that a write of an older state does not pass for the newest
-	gone     bool   // deregistered here, perhaps not yet in the catalog
-	stranger bool   // found in the catalog, never registered here
-	refused  bool   // the catalog has not taken it as it is
-	failure  error  // why the last write was rejected; nil once the entry is in sync
+	token      string // registration token, or ""; never a copy of an agent token: see tokens.go
+	source     Source
+	revision   uint64 // increases with each change, so that a write of an older state cannot mark the entry as synced
+	deleted    bool   // deregistered here, perhaps not yet in the catalog
+	remoteOnly bool   // in the catalog, but never registered here
+	rejected   bool   // the servers rejected the write of this revision
+	failure    error  // why the last write was rejected; nil once the entry is in sync
 }
 
-// A service is one registration. Its row is replaced, never changed, so that readers may keep it.
+// A service is a registered service. Its row is copy-on-write, so readers may retain it.
 type service struct {
 	entry
 	def     *catalog.ServiceDefinition
 	row     *catalog.Instance
 	checks  map[string]*check
-	parent  string        // the service whose sidecar it is
-	changed chan struct{} // closed when the service changes or goes
+	parent  string        // ID of the service that defined this sidecar
+	changed chan struct{} // closed when the service changes or is deregistered
 
-	central *serviceconfig.Resolved // merged into row; nil until the servers have answered
+	central *serviceconfig.Resolved // merged into row; nil until the servers have responded
 }
 
-// A check is one registration. Its row is replaced, never changed, so that readers may keep it.
+// A check is a registered check. Its row is copy-on-write, so readers may retain it.
 type check struct {
 	entry
-	def      *catalog.CheckDefinition
-	row      *catalog.Check
-	alone    bool        // it is not part of its service's definition
-	moved    bool        // the catalog has it at another service or the node, where it has to go first
-	deferral *time.Timer // set while a change of output waits to be written
+	def         *catalog.CheckDefinition
+	row         *catalog.Check
+	standalone  bool        // not part of its service's definition
+	moved       bool        // the catalog has it under another service or the node, and it must be removed there first
+	outputTimer *time.Timer // set while the sync of an output change is deferred
 }
 
-// A kind tells services and checks apart.
+// A kind is the type of an entry.
 type kind uint8
 
 const (
-	aService kind = iota
-	aCheck
-	theNode // has no entry; used only in table.denied
+	serviceKind kind = iota
+	checkKind
+	nodeKind // has no entry; used only in table.denied
 )
 
-// A key names an entry.
+// A key identifies an entry.
 type key struct {
 	kind kind
 	id   string
 }
 
-// sameInstance tells whether the catalog has what it should have. Tags do not count where others may set them.
-func sameInstance(mine, theirs *catalog.Instance) bool {
-	return mine.Kind == theirs.Kind && mine.Service == theirs.Service &&
-		mine.Address == theirs.Address && mine.Port == theirs.Port && mine.SocketPath == theirs.SocketPath &&
-		mine.EnableTagOverride == theirs.EnableTagOverride && mine.Connect == theirs.Connect &&
-		(mine.EnableTagOverride || slices.Equal(mine.Tags, theirs.Tags)) &&
-		slices.Equal(mine.Ports, theirs.Ports) && maps.Equal(mine.Meta, theirs.Meta) &&
-		maps.Equal(mine.TaggedAddresses, withoutVirtual(mine, theirs)) &&
-		equal(mine.Weights, theirs.Weights) && equal(mine.Locality, theirs.Locality) &&
-		sameProxy(&mine.Proxy, &theirs.Proxy)
+// sameInstance reports whether a service is in sync. Tags are ignored with EnableTagOverride.
+func sameInstance(local, remote *catalog.Instance) bool {
+	return local.Kind == remote.Kind && local.Service == remote.Service &&
+		local.Address == remote.Address && local.Port == remote.Port && local.SocketPath == remote.SocketPath &&
+		local.EnableTagOverride == remote.EnableTagOverride && local.Connect == remote.Connect &&
+		(local.EnableTagOverride || slices.Equal(local.Tags, remote.Tags)) &&
+		slices.Equal(local.Ports, remote.Ports) && maps.Equal(local.Meta, remote.Meta) &&
+		maps.Equal(local.TaggedAddresses, withoutVirtual(local, remote)) &&
+		equal(local.Weights, remote.Weights) && equal(local.Locality, remote.Locality) &&
+		sameProxy(&local.Proxy, &remote.Proxy)
 }
 
-// virtualAddress is the tagged address that servers give to mesh services.
+// virtualAddress is the tagged address that servers assign to mesh services.
 const virtualAddress = "consul-virtual"
 
-func withoutVirtual(mine, theirs *catalog.Instance) map[string]catalog.ServiceAddress {
-	_, added := theirs.TaggedAddresses[virtualAddress]
-	if _, own := mine.TaggedAddresses[virtualAddress]; !added || own {
-		return theirs.TaggedAddresses
+func withoutVirtual(local, remote *catalog.Instance) map[string]catalog.ServiceAddress {
+	_, added := remote.TaggedAddresses[virtualAddress]
+	if _, own := local.TaggedAddresses[virtualAddress]; !added || own {
+		return remote.TaggedAddresses
 	}
-	rest := maps.Clone(theirs.TaggedAddresses)
+	rest := maps.Clone(remote.TaggedAddresses)
 	delete(rest, virtualAddress)
 	return rest
 }
@@ -99,26 +98,27 @@ func equal[T comparable](a, b *T) bool {
 	return a == b || a != nil && b != nil && *a == *b
 }
 
-// sameCheck tells whether the catalog has what it should have, apart from the output.
-func sameCheck(mine, theirs *catalog.Check) bool {
-	return mine.Name == theirs.Name && mine.Status == theirs.Status && mine.Notes == theirs.Notes &&
-		mine.ServiceID == theirs.ServiceID && mine.Type == theirs.Type && mine.Interval == theirs.Interval &&
-		mine.Timeout == theirs.Timeout && mine.ExposedPort == theirs.ExposedPort
+// sameCheck reports whether a check is in sync, ignoring its output.
+func sameCheck(local, remote *catalog.Check) bool {
+	return local.Name == remote.Name && local.Status == remote.Status && local.Notes == remote.Notes &&
+		local.ServiceID == remote.ServiceID && local.Type == remote.Type && local.Interval == remote.Interval &&
+		local.Timeout == remote.Timeout && local.ExposedPort == remote.ExposedPort
 }
 
-// sameNode tells whether the catalog knows this node as it is.
-func sameNode(mine, theirs *catalog.Node) bool {
-	return theirs != nil && mine.ID == theirs.ID && mine.Address == theirs.Address &&
-		maps.Equal(mine.TaggedAddresses, theirs.TaggedAddresses) && maps.Equal(mine.Meta, theirs.Meta) &&
-		reflect.DeepEqual(mine.Locality, theirs.Locality)
+// sameNode reports whether the node is in sync.
+func sameNode(local, remote *catalog.Node) bool {
+	return remote != nil && local.ID == remote.ID && local.Address == remote.Address &&
+		maps.Equal(local.TaggedAddresses, remote.TaggedAddresses) && maps.Equal(local.Meta, remote.Meta) &&
+		reflect.DeepEqual(local.Locality, remote.Locality)
 }
 
-// sameProxy compares by the encoding if need be: numbers change their types on the way through the catalog.
-func sameProxy(mine, theirs *catalog.Proxy) bool {
-	if reflect.DeepEqual(mine, theirs) {
+// sameProxy reports whether two proxy configurations are equal. It falls back to comparing JSON, because numbers change type on a
+// round trip through the catalog.
+func sameProxy(local, remote *catalog.Proxy) bool {
+	if reflect.DeepEqual(local, remote) {
 		return true
 	}
-	a, errA := json.Marshal(mine)
-	b, errB := json.Marshal(theirs)
+	a, errA := json.Marshal(local)
+	b, errB := json.Marshal(remote)
 	return errA == nil && errB == nil && bytes.Equal(a, b)
 }

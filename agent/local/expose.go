@@ -47,7 +47,7 @@ func (x *exposer) track(row *catalog.Instance) {
 	}
 }
 
-// reconcile assigns and releases ports, and restarts the checks whose target changed. The caller holds registering, not mu.
+// reconcile assigns and releases ports, and restarts the checks whose target changed. The caller holds registerMu, not mu.
 func (x *exposer) reconcile() {
 	s := x.state
 	s.mu.Lock()
@@ -69,7 +69,7 @@ func (x *exposer) reconcile() {
 		if c == nil {
 			continue
 		}
-		if err := s.run(c, 0); err != nil {
+		if err := s.runCheck(c, 0); err != nil {
 			s.Log.Error("failed to reroute an exposed check", "check", c.def.ID, "error", err)
 		}
 	}
@@ -92,7 +92,7 @@ func (x *exposer) update(id string, old exposure) *check {
 		row := *c.row
 		row.ExposedPort = next.path.ListenerPort
 		c.row = &row
-		s.touchCheck(c)
+		s.markCheckDirty(c)
 	}
 	return c
 }
@@ -130,7 +130,7 @@ func (x *exposer) assignPorts(planned map[string]exposure) {
 	explicit := map[int]bool{}
 	for _, s := range x.state.table.services {
 		for _, p := range s.row.Proxy.Expose.Paths {
-			explicit[p.ListenerPort] = explicit[p.ListenerPort] || !s.gone
+			explicit[p.ListenerPort] = explicit[p.ListenerPort] || !s.deleted
 		}
 	}
 	used := maps.Clone(explicit)

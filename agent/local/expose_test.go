@@ -10,8 +10,8 @@ import (
 )
 
 func TestExposedChecks(t *testing.T) {
-	runner := &hand{checks: map[string]health.Check{}}
-	s, err := New(Config{Node: &catalog.Node{Node: "n", Address: "::1"}, Catalog: newMemory(), Runner: runner,
+	runner := &fakeRunner{checks: map[string]health.Check{}}
+	s, err := New(Config{Node: &catalog.Node{Node: "n", Address: "::1"}, Catalog: newFakeCatalog(), Runner: runner,
 		ExposePorts: PortRange{100, 102}, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)

@@ -24,7 +24,7 @@ func (s *State) SyncFailures() (count int, example error) {
 	if example == nil {
 		return 0, nil
 	}
-	if first.kind == aService {
+	if first.kind == serviceKind {
 		return count, fmt.Errorf("service %q: %w", first.id, example)
 	}
 	return count, fmt.Errorf("check %q: %w", first.id, example)

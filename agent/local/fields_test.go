@@ -17,8 +17,8 @@ func TestEveryFieldOfServiceIsSynced(t *testing.T) {
 			"ID": identifiesRow, "Node": identifiesRow, "PeerName": setByServers, "CreateIndex": setByServers, "ModifyIndex": setByServers,
 		},
 	}
-	mine := c.Input()
-	c.Convert = func(theirs *catalog.Instance) any { return sameInstance(mine, theirs) }
+	local := c.Input()
+	c.Convert = func(remote *catalog.Instance) any { return sameInstance(local, remote) }
 	c.Run(t)
 }
 
@@ -32,7 +32,7 @@ func TestEveryFieldOfCheckIsSynced(t *testing.T) {
 			"Definition": "agents do not write it",
 		},
 	}
-	mine := c.Input()
-	c.Convert = func(theirs *catalog.Check) any { return sameCheck(mine, theirs) }
+	local := c.Input()
+	c.Convert = func(remote *catalog.Check) any { return sameCheck(local, remote) }
 	c.Run(t)
 }

@@ -27,7 +27,7 @@ const (
 
 // openRecorded opens a copy of a recorded directory. Call it in a synctest bubble: it advances the clock to a time at which
 // the TTLs of all recordings are running.
-func openRecorded(t *testing.T, version string) *bench {
+func openRecorded(t *testing.T, version string) *fixture {
 	t.Helper()
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS(filepath.Join("testdata", version))); err != nil {
@@ -39,7 +39,7 @@ func openRecorded(t *testing.T, version string) *bench {
 	return b
 }
 
-func (b *bench) contents(dir string) map[string]string {
+func (b *fixture) contents(dir string) map[string]string {
 	all := map[string]string{}
 	for _, path := range files(b.t, dir) {
 		text, err := os.ReadFile(path)
@@ -49,7 +49,7 @@ func (b *bench) contents(dir string) map[string]string {
 	return all
 }
 
-func (b *bench) decode(path string, into any) {
+func (b *fixture) decode(path string, into any) {
 	b.t.Helper()
 	text, err := os.ReadFile(path)
 	b.must(err)
@@ -68,10 +68,10 @@ func TestRecordedDirectories(t *testing.T) {
 				if b.table.service("web-2").token != secondToken || b.table.check("disk").token != recordedToken {
 					t.Error("registration tokens were lost")
 				}
-				if c, _ := b.hand.find("disk"); c.Remaining <= 0 || c.Remaining >= recordedTTL {
+				if c, _ := b.runner.find("disk"); c.Remaining <= 0 || c.Remaining >= recordedTTL {
 					t.Errorf("remaining TTL = %s", c.Remaining)
 				}
-				if c, ok := b.hand.find("service:web-1-sidecar-proxy:1"); !ok || c.Definition.Interval != sidecarInterval {
+				if c, ok := b.runner.find("service:web-1-sidecar-proxy:1"); !ok || c.Definition.Interval != sidecarInterval {
 					t.Errorf("TCP check runs as %+v", c.Definition)
 				}
 				time.Sleep(recordedTTL)
@@ -96,7 +96,7 @@ func TestRecordedDirectories(t *testing.T) {
 }
 
 // wantRecordedRows compares the services and checks with the API responses of Consul 1.21.4.
-func (b *bench) wantRecordedRows() {
+func (b *fixture) wantRecordedRows() {
 	var want struct {
 		Services map[string]*catalog.Instance `json:"/v1/agent/services"`
 		Checks   map[string]*catalog.Check    `json:"/v1/agent/checks"`
@@ -218,7 +218,7 @@ func TestLongestTTLSurvivesRestart(t *testing.T) {
 	b.register(&catalog.ServiceDefinition{Name: "web", Check: ttl(math.MaxInt64)})
 	c := crash(t, b, nil)
 	defer c.Stop()
-	if got, ok := c.hand.find("service:web"); !ok || got.Definition.TTL != math.MaxInt64 {
+	if got, ok := c.runner.find("service:web"); !ok || got.Definition.TTL != math.MaxInt64 {
 		t.Errorf("restored check: %+v", got.Definition)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"lictor/catalog"
 )
 
-// Maintenance is a critical check that stands for itself.
+// Maintenance mode is a critical check that never runs.
 const (
 	maintenanceType          = "maintenance"
 	nodeMaintenance          = "_node_maintenance"
@@ -16,51 +16,51 @@ const (
 	defaultServiceReason = "Maintenance mode is enabled for this service, but no reason was provided. This is a default message."
 )
 
-// SetServiceMaintenance takes a service out of service, or back. The reason "" stands for a default text; that of a
-// maintenance that is on already does not change.
+// SetServiceMaintenance enables or disables maintenance mode for a service. An empty reason selects a default text. Enabling it
+// again does not change the reason.
 func (s *State) SetServiceMaintenance(ctx context.Context, id string, on bool, reason, token string) error {
-	defer s.settle(ctx)
-	s.registering.Lock()
-	defer s.registering.Unlock()
+	defer s.waitForSync(ctx)
+	s.registerMu.Lock()
+	defer s.registerMu.Unlock()
 	row, _ := s.Service(id)
 	if row == nil {
 		return UnknownService(id)
 	}
-	return s.maintain(on, token, &catalog.CheckDefinition{
+	return s.setMaintenance(on, token, &catalog.CheckDefinition{
 		ID: serviceMaintenancePrefix + id, Name: "Service Maintenance Mode", ServiceID: id,
 		Notes: firstOf(reason, defaultServiceReason), Status: catalog.Critical,
 	})
 }
 
-// SetNodeMaintenance takes the whole node out of service, or back, with the reason as SetServiceMaintenance has it.
+// SetNodeMaintenance is SetServiceMaintenance for the whole node.
 func (s *State) SetNodeMaintenance(ctx context.Context, on bool, reason, token string) error {
-	defer s.settle(ctx)
-	s.registering.Lock()
-	defer s.registering.Unlock()
-	return s.maintain(on, token, &catalog.CheckDefinition{
+	defer s.waitForSync(ctx)
+	s.registerMu.Lock()
+	defer s.registerMu.Unlock()
+	return s.setMaintenance(on, token, &catalog.CheckDefinition{
 		ID: nodeMaintenance, Name: "Node Maintenance Mode",
 		Notes: firstOf(reason, defaultNodeReason), Status: catalog.Critical,
 	})
 }
 
-// maintain enters or removes the check of a maintenance. The caller holds registering.
-func (s *State) maintain(on bool, token string, d *catalog.CheckDefinition) error {
-	if there := s.CheckRow(d.ID) != nil; there == on {
+// setMaintenance adds or removes a maintenance check. The caller holds registerMu.
+func (s *State) setMaintenance(on bool, token string, d *catalog.CheckDefinition) error {
+	if exists := s.CheckRow(d.ID) != nil; exists == on {
 		return nil
 	}
 	if !on {
 		return s.removeCheck(d.ID)
 	}
-	c := s.maintenance(d, token)
-	if err := s.keepCheck(d, c.row, token); err != nil {
+	c := s.newMaintenanceCheck(d, token)
+	if err := s.persistCheck(d, c.row, token); err != nil {
 		return err
 	}
-	return s.install(c)
+	return s.installCheck(c)
 }
 
-func (s *State) maintenance(d *catalog.CheckDefinition, token string) *check {
-	of, _ := s.Service(d.ServiceID)
-	c := &check{def: d, row: checkOf(d, s.Node.Node, of, false)}
+func (s *State) newMaintenanceCheck(d *catalog.CheckDefinition, token string) *check {
+	svc, _ := s.Service(d.ServiceID)
+	c := &check{def: d, row: checkOf(d, s.Node.Node, svc, false)}
 	c.row.Type = maintenanceType
 	c.source, c.token = API, token
 	return c

@@ -35,19 +35,19 @@ func (p *plan) addService(def *catalog.ServiceDefinition) error {
 	if err := def.Validate(); err != nil {
 		return err
 	}
-	r := registration{def: normalService(def), source: File, replace: true}
+	r := registration{def: normalizeService(def), source: File, replace: true}
 	p.services = append(p.services, r)
-	if err := p.claim(key{aService, r.def.ID}); err != nil {
+	if err := p.claim(key{serviceKind, r.def.ID}); err != nil {
 		return err
 	}
 	if r.def.Connect != nil && r.def.Connect.SidecarService != nil {
-		return p.claim(key{aService, sidecarID(r.def.ID)})
+		return p.claim(key{serviceKind, sidecarID(r.def.ID)})
 	}
 	return nil
 }
 
 func (l loader) planCheck(p *plan, def *catalog.CheckDefinition) error {
-	c := normalCheck(def)
+	c := normalizeCheck(def)
 	if c.Name == "" {
 		return rpc.Errorf(rpc.Invalid, "Missing check name")
 	}
@@ -55,10 +55,10 @@ func (l loader) planCheck(p *plan, def *catalog.CheckDefinition) error {
 		return err
 	}
 	p.checks = append(p.checks, c)
-	if err := p.claim(key{aCheck, c.ID}); err != nil {
+	if err := p.claim(key{checkKind, c.ID}); err != nil {
 		return err
 	}
-	return l.permit(c, File)
+	return l.admitCheck(c, File)
 }
 
 func (p *plan) claim(k key) error {
@@ -89,7 +89,7 @@ func (l loader) resolve(p *plan) error {
 	}
 	p.services = expanded
 	for _, c := range p.checks {
-		if c.ServiceID != "" && !p.ids[key{aService, c.ServiceID}] && remaining[c.ServiceID] == nil {
+		if c.ServiceID != "" && !p.ids[key{serviceKind, c.ServiceID}] && remaining[c.ServiceID] == nil {
 			return fmt.Errorf("check %q: %w", c.ID, missingService(c.ServiceID))
 		}
 	}
@@ -102,11 +102,11 @@ func (l loader) remaining(p *plan) map[string]*catalog.Instance {
 	defer l.mu.Unlock()
 	removed := func(id string) bool {
 		e := l.table.service(id)
-		return e != nil && e.source == File && !p.ids[key{aService, id}]
+		return e != nil && e.source == File && !p.ids[key{serviceKind, id}]
 	}
 	rows := map[string]*catalog.Instance{}
 	for id, e := range l.table.services {
-		if !e.gone && !removed(id) && (p.ids[key{aService, id}] || !removed(e.parent)) {
+		if !e.deleted && !removed(id) && (p.ids[key{serviceKind, id}] || !removed(e.parent)) {
 			rows[id] = e.row
 		}
 	}

@@ -13,39 +13,40 @@ import (
 	"lictor/internal/rpc"
 )
 
-// A registration is a completed service definition on its way in.
+// A registration is a normalized service definition that is about to be added.
 type registration struct {
-	def     *catalog.ServiceDefinition
-	token   string
-	source  Source
-	parent  string // the service whose sidecar it is
-	replace bool   // checks that it does not name go
-	kept    bool   // it comes from the data directory
+	def      *catalog.ServiceDefinition
+	token    string
+	source   Source
+	parent   string // ID of the service that defined this sidecar
+	replace  bool   // remove existing checks that def does not list
+	restored bool   // loaded from the data directory
 }
 
-// RegisterService adds a service that came over HTTP with its checks, or replaces the one with its id; other checks of
-// that one stay, unless replaceChecks. Token is the secret it came with, used where the definition has none. The
-// definition has been validated. When RegisterService returns, a restart does not lose the service.
+// RegisterService adds or replaces a service and its checks from the HTTP API. Other checks of a replaced service remain unless
+// replaceChecks is set. The definition must be valid. token is the request's token, used if the definition has none. The service is
+// persisted before RegisterService returns.
 func (s *State) RegisterService(ctx context.Context, d *catalog.ServiceDefinition, token string, replaceChecks bool) error {
-	defer s.settle(ctx)
-	s.registering.Lock()
-	defer s.registering.Unlock()
-	all, err := s.expand(registration{def: normalService(d), token: token, source: API, replace: replaceChecks}, nil)
+	defer s.waitForSync(ctx)
+	s.registerMu.Lock()
+	defer s.registerMu.Unlock()
+	all, err := s.expand(registration{def: normalizeService(d), token: token, source: API, replace: replaceChecks}, nil)
 	if err != nil {
 		return err
 	}
 	for _, r := range all {
-		if err := s.enter(r); err != nil {
+		if err := s.addService(r); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// Concerned names the services that a registration adds, with those that they are a way into, or replaces, its sidecar's too unless that
-// comes with a token of its own, and those that lose a check by it; "" is the node.
+// AffectedServices returns the names of the services that a registration needs permission for: the service and its sidecar (unless
+// that has its own token), their proxy destinations, the services they replace, and those whose checks they take over. "" stands
+// for the node.
 func (s *State) Concerned(d *catalog.ServiceDefinition) ([]string, error) {
-	all, err := s.withSidecar(registration{def: normalService(d)}, nil)
+	all, err := s.withSidecar(registration{def: normalizeService(d)}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -78,8 +79,8 @@ func (s *State) withSidecar(r registration, used portSet) ([]registration, error
 	return []registration{r, *sidecar}, nil
 }
 
-// expand completes a registration with that of its sidecar and makes sure that all their checks may be run. The
-// sidecar gets no port in used; nil means the ports of the registered services.
+// expand returns a registration and that of its sidecar, after verifying that all their checks may run. The sidecar is not assigned
+// a port in used; nil means the ports of the registered services.
 func (s *State) expand(r registration, used portSet) ([]registration, error) {
 	all, err := s.withSidecar(r, used)
 	if err != nil {
@@ -87,7 +88,7 @@ func (s *State) expand(r registration, used portSet) ([]registration, error) {
 	}
 	for _, r := range all {
 		for _, c := range r.def.Checks {
-			if err := s.permit(c, r.source); err != nil {
+			if err := s.admitCheck(c, r.source); err != nil {
 				return nil, err
 			}
 		}
@@ -95,8 +96,8 @@ func (s *State) expand(r registration, used portSet) ([]registration, error) {
 	return all, nil
 }
 
-// permit tells why a check may not be registered.
-func (s *State) permit(d *catalog.CheckDefinition, source Source) error {
+// admitCheck returns an error if a check is invalid, not allowed or not supported on this agent.
+func (s *State) admitCheck(d *catalog.CheckDefinition, source Source) error {
 	if !catalog.ValidStatus(d.Status) {
 		return rpc.Errorf(rpc.Invalid, "Status for checks must 'passing', 'warning', 'critical'")
 	}
@@ -109,9 +110,9 @@ func (s *State) permit(d *catalog.CheckDefinition, source Source) error {
 	return nil
 }
 
-// enter puts a registration on the disk, into the table and to the runner. The caller holds registering.
-func (s *State) enter(r registration) error {
-	if err := s.keepService(r); err != nil {
+// addService persists a registration, adds it to the table and starts its checks. The caller holds registerMu.
+func (s *State) addService(r registration) error {
+	if err := s.persistService(r); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -126,31 +127,32 @@ func (s *State) enter(r registration) error {
 		named[d.ID] = true
 		c := &check{def: d, row: checkOf(d, s.Node.Node, e.row, false)}
 		c.source, c.token = r.source, firstOf(d.Token, r.token)
-		runs = append(runs, s.put(c))
+		runs = append(runs, s.putCheck(c))
 	}
 	var dropped []string
 	for id, c := range e.checks {
-		stays := c.row.Type == maintenanceType || r.source == File && (c.source == API || c.alone)
-		if r.replace && !named[id] && !stays {
+		retain := c.row.Type == maintenanceType || r.source == File && (c.source == API || c.standalone)
+		if r.replace && !named[id] && !retain {
 			dropped = append(dropped, id)
 		}
 	}
 	for _, id := range dropped {
-		s.drop(e.checks[id])
+		s.dropCheck(e.checks[id])
 	}
 	s.table.checksChanged(e.row.ID)
 	s.mu.Unlock()
 	signal(s.syncer.wake)
 	for _, id := range dropped {
-		if err := s.discard(id); err != nil {
+		if err := s.purgeCheck(id); err != nil {
 			return err
 		}
 	}
-	return s.start(runs)
+	return s.startChecks(runs)
 }
 
-// keepService puts a registration that came over HTTP on the disk, and takes another one's older files away.
-func (s *State) keepService(r registration) error {
+// persistService writes an API registration to disk. For a file registration, it removes the files of any API registration with the
+// same IDs.
+func (s *State) persistService(r registration) error {
 	if r.source == File {
 		err := s.disk.remove(s.disk.servicePath(r.def.ID))
 		for _, d := range r.def.Checks {
@@ -158,7 +160,7 @@ func (s *State) keepService(r registration) error {
 		}
 		return err
 	}
-	if r.kept {
+	if r.restored {
 		return nil
 	}
 	file := serviceFile{Token: firstOf(r.def.Token, r.token), Service: &storedService{*r.def}, Source: r.source, LocallyRegisteredAsSidecar: r.parent != ""}
@@ -167,24 +169,24 @@ func (s *State) keepService(r registration) error {
 	}
 	for _, d := range r.def.Checks {
 		row := checkOf(d, s.Node.Node, instanceOf(r.def, s.Node.Node), false)
-		if err := s.keepCheck(d, row, firstOf(d.Token, r.token)); err != nil {
+		if err := s.persistCheck(d, row, firstOf(d.Token, r.token)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *State) keepCheck(d *catalog.CheckDefinition, row *catalog.Check, token string) error {
+func (s *State) persistCheck(d *catalog.CheckDefinition, row *catalog.Check, token string) error {
 	if err := s.disk.write(s.disk.checkPath(row.CheckID), newCheckFile(d, row, token), true); err != nil {
 		return fmt.Errorf("persist check %q: %w", row.CheckID, err)
 	}
 	return nil
 }
 
-// put enters a check into the table and returns it if it is to be run from now on. One that has had its id, and is of its type, leaves
-// its state to it. The caller holds mu.
-func (s *State) put(c *check) *check {
-	written := false
+// putCheck adds a check to the table. It returns the check if it must be started, or nil if an identical one is already running. A
+// check inherits the status and output of a replaced check of the same type. The caller holds mu.
+func (s *State) putCheck(c *check) *check {
+	inSync := false
 	c.row.ExposedPort = s.exposer.checks[c.row.CheckID].path.ListenerPort
 	old := s.table.check(c.row.CheckID)
 	if old == nil || old.def.DeregisterCriticalServiceAfter != c.def.DeregisterCriticalServiceAfter {
@@ -195,37 +197,37 @@ func (s *State) put(c *check) *check {
 		if same {
 			c.row.Status, c.row.Output = old.row.Status, old.row.Output
 		}
-		written = s.table.inCatalog(key{aCheck, c.row.CheckID}) && old.deferral == nil && reflect.DeepEqual(old.row, c.row)
-		if same && c.row.Type != catalog.TypeTTL && reflect.DeepEqual(old.def, c.def) { // it goes on running undisturbed
-			old.row, old.token, old.source, old.alone = c.row, c.token, c.source, c.alone
-			s.table.putCheck(old, written)
+		inSync = s.table.inCatalog(key{checkKind, c.row.CheckID}) && old.outputTimer == nil && reflect.DeepEqual(old.row, c.row)
+		if same && c.row.Type != catalog.TypeTTL && reflect.DeepEqual(old.def, c.def) { // leave it running
+			old.row, old.token, old.source, old.standalone = c.row, c.token, c.source, c.standalone
+			s.table.putCheck(old, inSync)
 			return nil
 		}
-		stopTimer(&old.deferral)
+		stopTimer(&old.outputTimer)
 	}
-	s.table.putCheck(c, written)
+	s.table.putCheck(c, inSync)
 	return c
 }
 
-// start has the runner run checks, in the place of those with the same ids. One that it cannot run is not registered.
-// The caller holds registering, not mu.
-func (s *State) start(checks []*check) error {
+// startChecks starts checks, replacing those with the same IDs. A check that fails to start is deregistered. The caller holds
+// registerMu, not mu.
+func (s *State) startChecks(checks []*check) error {
 	s.exposer.reconcile()
-	var failed error
+	var firstErr error
 	for _, c := range checks {
 		if c == nil {
 			continue
 		}
-		if err := s.run(c, 0); err != nil {
-			failed = cmp.Or(failed, rpc.Errorf(rpc.Invalid, "Invalid check: %v", err))
-			failed = cmp.Or(failed, s.removeCheck(c.def.ID))
+		if err := s.runCheck(c, 0); err != nil {
+			firstErr = cmp.Or(firstErr, rpc.Errorf(rpc.Invalid, "Invalid check: %v", err))
+			firstErr = cmp.Or(firstErr, s.removeCheck(c.def.ID))
 		}
 	}
-	return failed
+	return firstErr
 }
 
-// run has the runner run a check. Remaining is for how long the state of a TTL check is good, 0 for its whole TTL.
-func (s *State) run(c *check, remaining time.Duration) error {
+// runCheck passes a check to the runner. remaining is the time left on a TTL check; 0 means its whole TTL.
+func (s *State) runCheck(c *check, remaining time.Duration) error {
 	s.mu.Lock()
 	row, def := c.row, s.exposer.checks[c.row.CheckID].reroute(c.def)
 	s.mu.Unlock()
@@ -234,20 +236,20 @@ func (s *State) run(c *check, remaining time.Duration) error {
 	}
 	return s.Runner.Add(health.Check{
 		ID: row.CheckID, ServiceID: row.ServiceID, Definition: def, Status: row.Status, Output: row.Output,
-		Remaining: remaining, Report: func(status, output string) { s.report(c, status, output) },
+		Remaining: remaining, Report: func(status, output string) { s.handleResult(c, status, output) },
 	})
 }
 
 // DeregisterService removes a service with its checks and its sidecar.
 func (s *State) DeregisterService(ctx context.Context, id string) error {
-	defer s.settle(ctx)
-	s.registering.Lock()
-	defer s.registering.Unlock()
-	return s.remove(id)
+	defer s.waitForSync(ctx)
+	s.registerMu.Lock()
+	defer s.registerMu.Unlock()
+	return s.removeService(id)
 }
 
-// remove removes a service with its checks and its sidecar. The caller holds registering.
-func (s *State) remove(id string) error {
+// removeService removes a service with its checks and its sidecar. The caller holds registerMu.
+func (s *State) removeService(id string) error {
 	s.mu.Lock()
 	e := s.table.service(id)
 	if e == nil {
@@ -257,7 +259,7 @@ func (s *State) remove(id string) error {
 	sidecar := s.table.service(sidecarID(id))
 	checks := sortedKeys(e.checks)
 	for _, c := range e.checks {
-		stopTimer(&c.deferral)
+		stopTimer(&c.outputTimer)
 	}
 	s.table.dropService(e)
 	if e.row.Kind != "" {
@@ -269,16 +271,16 @@ func (s *State) remove(id string) error {
 	s.exposer.reconcile()
 	err := cmp.Or(s.disk.remove(s.disk.servicePath(id)), s.disk.remove(s.disk.defaultsPath(id)))
 	for _, check := range checks {
-		err = cmp.Or(err, s.discard(check))
+		err = cmp.Or(err, s.purgeCheck(check))
 	}
 	if sidecar != nil && sidecar.parent == id {
-		err = cmp.Or(err, s.remove(sidecarID(id)))
+		err = cmp.Or(err, s.removeService(sidecarID(id)))
 	}
 	return err
 }
 
-// discard ends what runs and what is kept of a check. The caller holds registering, not mu.
-func (s *State) discard(id string) error {
+// purgeCheck stops a check and deletes its files. The caller holds registerMu, not mu.
+func (s *State) purgeCheck(id string) error {
 	s.Runner.Remove(id)
 	return cmp.Or(s.disk.remove(s.disk.checkPath(id)), s.disk.remove(s.disk.statePath(id)))
 }

@@ -41,7 +41,7 @@ func TestCheckNames(t *testing.T) {
 	}
 }
 
-func TestRowsAsRecorded(t *testing.T) {
+func TestCheckRowsMatchConsul(t *testing.T) {
 	b := open(t, nil)
 	defer b.Stop()
 	b.register(&catalog.ServiceDefinition{Name: "web", Tags: []string{"a"}, Check: httpCheck()})
@@ -77,28 +77,28 @@ func TestReplacingKeepsOrRemovesChecks(t *testing.T) {
 	}
 }
 
-func TestSameCheckRunsOn(t *testing.T) {
+func TestUnchangedCheckIsNotRestarted(t *testing.T) {
 	b := open(t, nil)
 	defer b.Stop()
 	for range 3 {
 		b.register(&catalog.ServiceDefinition{Name: "web", Check: httpCheck()})
 	}
-	if b.hand.added != 1 {
-		t.Errorf("the check was started %d times", b.hand.added)
+	if b.runner.added != 1 {
+		t.Errorf("the check was started %d times", b.runner.added)
 	}
-	b.hand.report("service:web", catalog.Passing, "up")
+	b.runner.report("service:web", catalog.Passing, "up")
 	if b.CheckRow("service:web").Status != catalog.Passing {
 		t.Error("a report after a second registration is lost")
 	}
 	changed := httpCheck()
 	changed.HTTP += "new"
 	b.register(&catalog.ServiceDefinition{Name: "web", Check: changed})
-	if b.hand.added != 2 || b.CheckRow("service:web").Status != catalog.Passing {
-		t.Errorf("started %d times, state %s", b.hand.added, b.CheckRow("service:web").Status)
+	if b.runner.added != 2 || b.CheckRow("service:web").Status != catalog.Passing {
+		t.Errorf("started %d times, state %s", b.runner.added, b.CheckRow("service:web").Status)
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestRegistrationErrors(t *testing.T) {
 	b := open(t, nil)
 	defer b.Stop()
 	for text, err := range map[string]error{
@@ -112,14 +112,14 @@ func TestRefusals(t *testing.T) {
 	}
 	script := &catalog.CheckDefinition{Name: "x", ScriptArgs: []string{"true"}, Interval: 1e9}
 	if b.RegisterService(context.Background(), &catalog.ServiceDefinition{Name: "web", Check: script}, "", false) == nil {
-		t.Error("a script came in over HTTP")
+		t.Error("a script check was accepted from the API")
 	}
 	sidecar := &catalog.ConnectDefinition{SidecarService: &catalog.ServiceDefinition{Check: script}}
 	if b.RegisterService(context.Background(), &catalog.ServiceDefinition{Name: "web", Port: 1, Connect: sidecar}, "", false) == nil {
-		t.Error("a script came in with a sidecar")
+		t.Error("a sidecar's script check was accepted from the API")
 	}
 	if len(b.Services()) != 0 {
-		t.Error("a refused registration has left something")
+		t.Error("a rejected registration left a service behind")
 	}
 	b.must(b.RegisterCheck(context.Background(), httpNamed("http"), ""))
 	if err := b.UpdateCheck(context.Background(), "http", catalog.Passing, ""); err == nil || err.Error() != `CheckID "http" does not have associated TTL` {
@@ -133,7 +133,7 @@ func httpNamed(name string) *catalog.CheckDefinition {
 	return d
 }
 
-// The state of a definition is one to begin with: a check that is there keeps its own.
+// A definition's status is only the initial status: an existing check keeps its own.
 func TestCheckRegisteredAgainKeepsItsState(t *testing.T) {
 	b := open(t, nil)
 	defer b.Stop()
@@ -147,7 +147,7 @@ func TestCheckRegisteredAgainKeepsItsState(t *testing.T) {
 }
 
 func TestTTL(t *testing.T) {
-	running(t, scheduled, func(b *bench) {
+	running(t, scheduled, func(b *fixture) {
 		check := ttl(10 * time.Second)
 		check.Status = catalog.Passing
 		b.register(&catalog.ServiceDefinition{Name: "web", Check: check})
@@ -172,30 +172,30 @@ func TestTTL(t *testing.T) {
 }
 
 func TestCriticalServiceIsDeregistered(t *testing.T) {
-	running(t, scheduled, func(b *bench) {
+	running(t, scheduled, func(b *fixture) {
 		check := ttl(time.Minute)
 		check.DeregisterCriticalServiceAfter = catalog.Duration(time.Second)
 		b.register(&catalog.ServiceDefinition{Name: "web", Check: check})
 		time.Sleep(10 * time.Second)
 		if row, _ := b.Service("web"); row == nil {
-			t.Fatal("a service goes before its check was heard of")
+			t.Fatal("the service was deregistered before its check reported")
 		}
 		b.must(b.UpdateCheck(context.Background(), "service:web", catalog.Passing, ""))
 		b.must(b.UpdateCheck(context.Background(), "service:web", catalog.Critical, ""))
 		time.Sleep(999 * time.Millisecond)
 		if row, _ := b.Service("web"); row == nil {
-			t.Fatal("a service goes too early")
+			t.Fatal("the service was deregistered too early")
 		}
 		time.Sleep(time.Millisecond)
 		synctest.Wait()
 		if row, _ := b.Service("web"); row != nil || b.mem.service("web") != nil {
-			t.Error("a critical service stays")
+			t.Error("the critical service was not deregistered")
 		}
 	})
 }
 
 func TestAlias(t *testing.T) {
-	running(t, scheduled, func(b *bench) {
+	running(t, scheduled, func(b *fixture) {
 		b.must(b.RegisterCheck(context.Background(), &catalog.CheckDefinition{ID: "alias", Name: "alias", AliasService: "web"}, ""))
 		status := func(want, output string) {
 			t.Helper()
@@ -218,7 +218,7 @@ func TestAlias(t *testing.T) {
 		b.must(b.DeregisterService(context.Background(), "web"))
 		status(catalog.Critical, "")
 
-		for _, name := range []string{"n1", "n2"} { // two of them do not hold each other up
+		for _, name := range []string{"n1", "n2"} { // two node aliases must not keep each other critical
 			b.must(b.RegisterCheck(context.Background(), &catalog.CheckDefinition{Name: name, AliasNode: "node1"}, ""))
 		}
 		synctest.Wait()
@@ -233,7 +233,7 @@ func TestAlias(t *testing.T) {
 	})
 }
 
-func TestCheckThatCannotBeRun(t *testing.T) {
+func TestCheckThatFailsToStart(t *testing.T) {
 	b := open(t, func(c *Config) { c.DataDir = t.TempDir() })
 	defer b.Stop()
 	wrong := httpNamed("x")
@@ -266,10 +266,10 @@ func TestMaintenance(t *testing.T) {
 		b.must(b.SetNodeMaintenance(ctx, false, "", ""))
 	}
 	if len(b.Checks()) != 0 {
-		t.Error("maintenance is not over")
+		t.Error("maintenance checks remain")
 	}
 	if err := b.SetServiceMaintenance(ctx, "none", true, "", ""); rpc.CodeOf(err) != rpc.NotFound {
-		t.Errorf("maintenance of nothing: %v", err)
+		t.Errorf("maintenance of an unknown service: %v", err)
 	}
 }
 
@@ -309,7 +309,7 @@ func TestSidecar(t *testing.T) {
 	b.must(b.DeregisterService(context.Background(), "web"))
 	b.must(b.DeregisterService(context.Background(), "db"))
 	if len(b.Services())+len(b.Checks()) != 0 {
-		t.Error("a sidecar stays without its service")
+		t.Error("a sidecar outlived its service")
 	}
 }
 
@@ -322,7 +322,7 @@ func TestReload(t *testing.T) {
 	})
 	defer b.Stop()
 	b.register(&catalog.ServiceDefinition{Name: "api"})
-	b.hand.report("service:stays", catalog.Passing, "up")
+	b.runner.report("service:stays", catalog.Passing, "up")
 	b.must(b.UpdateCheck(context.Background(), "service:changes", catalog.Passing, "fine"))
 	b.must(b.UpdateCheck(context.Background(), "mem", catalog.Warning, ""))
 	b.must(b.RegisterCheck(context.Background(), &catalog.CheckDefinition{Name: "added", ServiceID: "changes", TTL: 1e12}, ""))
@@ -337,8 +337,8 @@ func TestReload(t *testing.T) {
 	if got := sortedKeys(b.Checks()); !slices.Equal(got, []string{"added", "mem", "service:changes", "service:stays"}) {
 		t.Errorf("checks %v", got)
 	}
-	if b.hand.added != 1 {
-		t.Error("a check whose definition stays was started again")
+	if b.runner.added != 1 {
+		t.Error("an unchanged check was restarted")
 	}
 	for id, want := range map[string]string{"service:stays": "passing", "service:changes": "passing", "mem": "warning"} {
 		if got := b.CheckRow(id).Status; got != want {
@@ -346,7 +346,7 @@ func TestReload(t *testing.T) {
 		}
 	}
 	if row, _ := b.Service("changes"); row.Port != 2 {
-		t.Error("a changed definition is not taken over")
+		t.Error("a changed definition was not applied")
 	}
 	for about, wrong := range map[string]Definitions{
 		"no name":        {Services: []*catalog.ServiceDefinition{{ID: "x"}}},

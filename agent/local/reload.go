@@ -8,35 +8,33 @@ import (
 	"lictor/internal/rpc"
 )
 
-// A loader enters what stands in files: the definitions of the configuration, and what the data directory holds. Who
-// uses it holds registering.
+// A loader registers services and checks from the configuration and the data directory. Its caller holds registerMu.
 type loader struct{ *State }
 
-// Reload takes over new settings and the definitions of a new configuration: services and checks whose definition has
-// left it go, those whose definition is the same are not touched, and checks keep their states. If a definition is
-// wrong, nothing changes.
+// Reload applies new settings and definitions. It removes services and checks that are no longer defined, leaves unchanged ones
+// alone, and preserves check states. If a definition is invalid, nothing changes.
 func (s *State) Reload(d Definitions, settings Settings) error {
-	s.registering.Lock()
-	defer s.registering.Unlock()
+	s.registerMu.Lock()
+	defer s.registerMu.Unlock()
 	l := loader{s}
 	p, err := l.planReload(d)
 	if err != nil {
 		return err
 	}
-	s.set(settings)
-	if err := l.removeLeft(p); err != nil {
+	s.applySettings(settings)
+	if err := l.removeUndefined(p); err != nil {
 		return err
 	}
-	if err := l.enterServices(p); err != nil {
+	if err := l.addServices(p); err != nil {
 		return err
 	}
-	return l.enterChecks(p)
+	return l.addChecks(p)
 }
 
 // ValidateReload returns the error with which Reload would reject the definitions. It changes nothing.
 func (s *State) ValidateReload(d Definitions) error {
-	s.registering.Lock()
-	defer s.registering.Unlock()
+	s.registerMu.Lock()
+	defer s.registerMu.Unlock()
 	_, err := loader{s}.planReload(d)
 	return err
 }
@@ -49,7 +47,7 @@ func (l loader) planReload(d Definitions) (*plan, error) {
 	return p, l.resolve(p)
 }
 
-// Describe says what the catalog should have of this node from now on. Its name and id are as before.
+// SetNode updates the node that is synced to the catalog. Its name and ID must not change.
 func (s *State) Describe(node *catalog.Node) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -60,14 +58,14 @@ func (s *State) Describe(node *catalog.Node) {
 	signal(s.syncer.wake)
 }
 
-// load takes over the first configuration and what the data directory holds. Persisted services come first: their sidecars
-// keep their ports, and checks in the configuration may refer to them.
+// load registers the initial definitions and the persisted registrations. Persisted services come first: their sidecars keep their
+// ports, and checks in the configuration may refer to them.
 func (l loader) load(d Definitions) error {
 	p, err := l.plan(d)
 	if err != nil {
 		return err
 	}
-	for _, step := range []func(*plan) error{l.restoreServices, l.resolve, l.enterServices, l.enterChecks} {
+	for _, step := range []func(*plan) error{l.restoreServices, l.resolve, l.addServices, l.addChecks} {
 		if err := step(p); err != nil {
 			return err
 		}
@@ -78,18 +76,18 @@ func (l loader) load(d Definitions) error {
 	return l.restoreStates()
 }
 
-// removeLeft removes what an earlier configuration defined and this one does not.
-func (l loader) removeLeft(p *plan) error {
-	services, checks := l.defined()
+// removeUndefined removes file registrations that are not in the plan.
+func (l loader) removeUndefined(p *plan) error {
+	services, checks := l.fileDefinedIDs()
 	for _, id := range services {
-		if !p.ids[key{aService, id}] {
-			if err := l.remove(id); err != nil && rpc.CodeOf(err) != rpc.NotFound { // a sidecar may have gone before
+		if !p.ids[key{serviceKind, id}] {
+			if err := l.removeService(id); err != nil && rpc.CodeOf(err) != rpc.NotFound { // a sidecar may have been removed with its parent
 				return err
 			}
 		}
 	}
 	for _, id := range checks {
-		if !p.ids[key{aCheck, id}] && l.CheckRow(id) != nil {
+		if !p.ids[key{checkKind, id}] && l.CheckRow(id) != nil {
 			if err := l.removeCheck(id); err != nil {
 				return err
 			}
@@ -98,52 +96,52 @@ func (l loader) removeLeft(p *plan) error {
 	return nil
 }
 
-// defined lists the services that came from files, and the checks that did so alone.
-func (l loader) defined() (services, checks []string) {
+// fileDefinedIDs returns the IDs of the services and standalone checks from configuration files.
+func (l loader) fileDefinedIDs() (services, checks []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for id, e := range l.table.services {
-		if e.source == File && !e.gone {
+		if e.source == File && !e.deleted {
 			services = append(services, id)
 		}
 	}
 	for id, c := range l.table.checks {
-		if c.source == File && c.alone && !c.gone {
+		if c.source == File && c.standalone && !c.deleted {
 			checks = append(checks, id)
 		}
 	}
 	return services, checks
 }
 
-func (l loader) enterServices(p *plan) error {
+func (l loader) addServices(p *plan) error {
 	for _, r := range p.services {
-		if l.serviceStands(p, r.def) {
+		if l.serviceUnchanged(p, r.def) {
 			continue
 		}
-		if err := l.enter(r); err != nil {
+		if err := l.addService(r); err != nil {
 			return fmt.Errorf("service %q: %w", r.def.ID, err)
 		}
 	}
 	return nil
 }
 
-func (l loader) enterChecks(p *plan) error {
+func (l loader) addChecks(p *plan) error {
 	for _, d := range p.checks {
-		if l.checkStands(d) {
+		if l.checkUnchanged(d) {
 			continue
 		}
-		if err := l.enterCheck(d, "", File); err != nil {
+		if err := l.addCheck(d, "", File); err != nil {
 			return fmt.Errorf("check %q: %w", d.ID, err)
 		}
 	}
 	return nil
 }
 
-// serviceStands reports whether a service and all its checks are registered from a file exactly as defined. A check that the
+// serviceUnchanged reports whether a service and all its checks are registered from a file exactly as defined. A check that the
 // plan also defines on its own replaces the service's check with that ID.
-func (l loader) serviceStands(p *plan, d *catalog.ServiceDefinition) bool {
+func (l loader) serviceUnchanged(p *plan, d *catalog.ServiceDefinition) bool {
 	for _, c := range d.Checks {
-		if !p.ids[key{aCheck, c.ID}] && !l.checkStands(c) {
+		if !p.ids[key{checkKind, c.ID}] && !l.checkUnchanged(c) {
 			return false
 		}
 	}
@@ -153,22 +151,22 @@ func (l loader) serviceStands(p *plan, d *catalog.ServiceDefinition) bool {
 	return e != nil && e.source == File && reflect.DeepEqual(e.def, d)
 }
 
-// checkStands tells whether a check is registered from a file just so.
-func (l loader) checkStands(d *catalog.CheckDefinition) bool {
+// checkUnchanged reports whether a check is registered from a file exactly as defined.
+func (l loader) checkUnchanged(d *catalog.CheckDefinition) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := l.table.check(d.ID)
 	return c != nil && c.source == File && reflect.DeepEqual(c.def, d)
 }
 
-// set takes over new settings.
-func (s *State) set(settings Settings) {
+// applySettings replaces the settings, and clears existing output if DiscardCheckOutput is set.
+func (s *State) applySettings(settings Settings) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.settings = settings
 	for _, c := range s.table.checks {
-		if settings.DiscardCheckOutput && !c.gone && c.row.Output != "" {
-			s.apply(c, c.row.Status, "")
+		if settings.DiscardCheckOutput && !c.deleted && c.row.Output != "" {
+			s.setCheckState(c, c.row.Status, "")
 		}
 	}
 }

@@ -26,7 +26,7 @@ func TestReloadRestoresChecks(t *testing.T) {
 	for id := range want {
 		b.must(b.DeregisterCheck(t.Context(), id))
 		b.must(b.Reload(defs, Settings{}))
-		if _, runs := b.hand.find(id); !runs || !reflect.DeepEqual(b.Checks(), want) {
+		if _, runs := b.runner.find(id); !runs || !reflect.DeepEqual(b.Checks(), want) {
 			t.Errorf("deregistered check %s was not restored", id)
 		}
 	}

@@ -6,15 +6,15 @@ import (
 	"lictor/catalog"
 )
 
-// restoreServices enters the services that the data directory holds, unless the configuration defines them.
+// restoreServices registers the persisted services, except those that the configuration defines.
 func (l loader) restoreServices(p *plan) error {
 	services, err := loadAll[serviceFile](&l.disk, "services")
 	if err != nil {
 		return err
 	}
 	for _, f := range services {
-		if p.ids[key{aService, f.id()}] {
-			continue // entering the definition removes the file
+		if p.ids[key{serviceKind, f.id()}] {
+			continue // adding the definition removes the file
 		}
 		if err := l.restoreService(f); err != nil {
 			return err
@@ -23,7 +23,7 @@ func (l loader) restoreServices(p *plan) error {
 	return nil
 }
 
-// restoreChecks enters the checks that the data directory holds.
+// restoreChecks registers the persisted checks.
 func (l loader) restoreChecks() error {
 	checks, err := loadAll[checkFile](&l.disk, "checks")
 	if err != nil {
@@ -38,18 +38,18 @@ func (l loader) restoreChecks() error {
 }
 
 func (l loader) restoreService(f *serviceFile) error {
-	d := normalService(&f.Service.ServiceDefinition)
+	d := normalizeService(&f.Service.ServiceDefinition)
 	if err := d.Validate(); err != nil {
 		l.Log.Warn("skipping invalid persisted service; register it again", "service", d.ID, "error", err)
 		return nil
 	}
-	return l.enter(registration{def: d, token: f.Token, source: API, parent: f.parent(), kept: true})
+	return l.addService(registration{def: d, token: f.Token, source: API, parent: f.parent(), restored: true})
 }
 
 func (l loader) restoreCheck(f *checkFile) error {
 	id := f.Check.CheckID
-	of, _ := l.Service(f.Check.ServiceID)
-	orphan := f.Check.ServiceID != "" && of == nil
+	svc, _ := l.Service(f.Check.ServiceID)
+	orphan := f.Check.ServiceID != "" && svc == nil
 	if orphan && l.disk.has(l.disk.servicePath(f.Check.ServiceID)) {
 		return nil // the service was skipped, but Consul may accept it
 	}
@@ -62,15 +62,15 @@ func (l loader) restoreCheck(f *checkFile) error {
 	c.row.Node = l.Node.Node
 	c.row.Output = ""
 	if c.row.Type == maintenanceType {
-		return l.install(c)
+		return l.installCheck(c)
 	}
-	c.row.Status = catalog.Critical // until it is heard of: nobody knows what has happened since
+	c.row.Status = catalog.Critical // the persisted status may be out of date
 	err := c.def.Validate()
 	if err == nil {
-		err = l.permit(c.def, API)
+		err = l.admitCheck(c.def, API)
 	}
 	if err == nil {
-		err = l.install(c)
+		err = l.installCheck(c)
 	}
 	if err != nil {
 		l.Log.Warn("skipping persisted check that can no longer run", "check", id, "error", err)
@@ -78,7 +78,7 @@ func (l loader) restoreCheck(f *checkFile) error {
 	return nil
 }
 
-// restoreStates gives TTL checks the states that are still good.
+// restoreStates restores the unexpired states of TTL checks and deletes the other state files.
 func (l loader) restoreStates() error {
 	states, err := loadAll[stateFile](&l.disk, "checks/state")
 	if err != nil {
@@ -86,7 +86,7 @@ func (l loader) restoreStates() error {
 	}
 	for _, f := range states {
 		if c, remaining := l.restoreState(f); c != nil {
-			err = l.run(c, remaining)
+			err = l.runCheck(c, remaining)
 		} else {
 			err = l.disk.remove(l.disk.statePath(f.CheckID))
 		}
@@ -97,7 +97,8 @@ func (l loader) restoreStates() error {
 	return nil
 }
 
-// restoreState gives a check the state that was kept, and tells for how long that is good; nil if it is not any more.
+// restoreState applies a persisted state and returns the check with its remaining TTL. It returns nil if the state has expired or
+// is unusable.
 func (l loader) restoreState(f *stateFile) (*check, time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -106,6 +107,6 @@ func (l loader) restoreState(f *stateFile) (*check, time.Duration) {
 	if c == nil || c.row.Type != catalog.TypeTTL || remaining <= 0 || f.Status == "" || !catalog.ValidStatus(f.Status) {
 		return nil, 0
 	}
-	l.apply(c, f.Status, f.Output)
+	l.setCheckState(c, f.Status, f.Output)
 	return c, remaining
 }

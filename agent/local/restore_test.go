@@ -15,8 +15,8 @@ import (
 	"lictor/catalog"
 )
 
-// crash opens a second State on what the first has on its disk at this moment, without stopping the first.
-func crash(t *testing.T, b *bench, change func(*Config)) *bench {
+// crash simulates a crash: it opens a second State on a copy of the running State's data directory.
+func crash(t *testing.T, b *fixture, change func(*Config)) *fixture {
 	t.Helper()
 	dir := t.TempDir()
 	b.must(os.CopyFS(dir, os.DirFS(b.DataDir)))
@@ -28,7 +28,7 @@ func crash(t *testing.T, b *bench, change func(*Config)) *bench {
 	})
 }
 
-func TestRegistrationsSurvive(t *testing.T) {
+func TestRegistrationsSurviveCrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		b := open(t, func(c *Config) { c.DataDir = dir })
@@ -43,7 +43,7 @@ func TestRegistrationsSurvive(t *testing.T) {
 		b.must(b.RegisterCheck(ctx, &catalog.CheckDefinition{Name: "mem", TTL: 1e12, Status: catalog.Passing}, ""))
 		b.must(b.UpdateCheck(ctx, "service:a/b c:1", catalog.Warning, "so so"))
 		b.must(b.UpdateCheck(ctx, "service:a/b c:3", catalog.Passing, "short"))
-		b.hand.report("service:a/b c:2", catalog.Passing, "up")
+		b.runner.report("service:a/b c:2", catalog.Passing, "up")
 		b.must(b.SetServiceMaintenance(ctx, "a/b c", true, "why", ""))
 		b.must(b.SetNodeMaintenance(ctx, true, "", ""))
 		b.register(&catalog.ServiceDefinition{Name: "gone", Check: ttl(time.Minute)})
@@ -57,19 +57,19 @@ func TestRegistrationsSurvive(t *testing.T) {
 		}
 		checks := b.Checks()
 		checks["service:a/b c:2"].Status, checks["service:a/b c:2"].Output = catalog.Critical, "" // until it runs
-		checks["service:a/b c:3"].Status, checks["service:a/b c:3"].Output = catalog.Critical, "" // its TTL is over
-		checks["mem"].Status = catalog.Critical                                                   // never heard of
+		checks["service:a/b c:3"].Status, checks["service:a/b c:3"].Output = catalog.Critical, "" // expired
+		checks["mem"].Status = catalog.Critical                                                   // never updated
 		if diff := cmp.Diff(checks, c.Checks()); diff != "" {
 			t.Error(diff)
 		}
 		if c.table.service("a/b c").token != "secret" || c.table.service("a/b c-sidecar-proxy").parent != "a/b c" {
 			t.Error("the token or the parent is lost")
 		}
-		if _, runs := c.hand.find("service:a/b c:2"); !runs {
+		if _, runs := c.runner.find("service:a/b c:2"); !runs {
 			t.Error("a restored check does not run")
 		}
-		if state, _ := c.hand.find("service:a/b c:1"); state.Status != catalog.Warning || state.Remaining != 58*time.Second {
-			t.Errorf("a restored TTL check goes on with %+v", state)
+		if state, _ := c.runner.find("service:a/b c:1"); state.Status != catalog.Warning || state.Remaining != 58*time.Second {
+			t.Errorf("a restored TTL check has state %+v", state)
 		}
 		c.must(c.DeregisterService(ctx, "a/b c"))
 		c.must(c.DeregisterCheck(ctx, "mem"))
@@ -94,7 +94,7 @@ func files(t *testing.T, dir string) (all []string) {
 	return all
 }
 
-func TestFilesWin(t *testing.T) {
+func TestConfigOverridesPersistedService(t *testing.T) {
 	b := open(t, func(c *Config) { c.DataDir = t.TempDir() })
 	defer b.Stop()
 	b.register(&catalog.ServiceDefinition{Name: "web", Port: 1, Check: ttl(time.Hour)})
@@ -104,7 +104,7 @@ func TestFilesWin(t *testing.T) {
 	})
 	defer c.Stop()
 	if row, _ := c.Service("web"); row.Port != 2 {
-		t.Error("what was registered over HTTP wins over the configuration")
+		t.Error("the API registration overrode the configuration")
 	}
 	if got := c.CheckRow("service:web"); got.Status != catalog.Passing || got.Output != "fine" {
 		t.Errorf("the state of a TTL check from a file is lost: %+v", got)
@@ -112,11 +112,11 @@ func TestFilesWin(t *testing.T) {
 	d := crash(t, c, nil)
 	defer d.Stop()
 	if len(d.Services())+len(d.Checks()) != 0 {
-		t.Error("a definition that left the configuration comes back")
+		t.Error("a definition removed from the configuration was restored")
 	}
 }
 
-func TestFileCheckOfKeptService(t *testing.T) {
+func TestConfigCheckForPersistedService(t *testing.T) {
 	b := open(t, func(c *Config) { c.DataDir = t.TempDir() })
 	defer b.Stop()
 	b.register(&catalog.ServiceDefinition{Name: "web"})
@@ -129,7 +129,7 @@ func TestFileCheckOfKeptService(t *testing.T) {
 	}
 }
 
-func TestDamagedFilesAreSetAside(t *testing.T) {
+func TestCorruptFilesAreQuarantined(t *testing.T) {
 	b := open(t, func(c *Config) { c.DataDir = t.TempDir() })
 	defer b.Stop()
 	b.register(&catalog.ServiceDefinition{Name: "web", Check: ttl(time.Hour)})
@@ -142,26 +142,26 @@ func TestDamagedFilesAreSetAside(t *testing.T) {
 	c := crash(t, b, nil)
 	defer c.Stop()
 	if row, _ := c.Service("web"); row == nil || c.CheckRow("service:web").Status != catalog.Passing {
-		t.Error("damaged files keep good ones from being read")
+		t.Error("corrupt files prevented valid ones from loading")
 	}
-	var aside []string
+	var quarantined []string
 	for _, f := range files(t, c.DataDir) {
 		if strings.HasSuffix(f, ".tmp") {
 			t.Errorf("%s is left", f)
 		}
-		if name, ok := strings.CutSuffix(f, damaged); ok {
+		if name, ok := strings.CutSuffix(f, quarantineSuffix); ok {
 			rel, _ := filepath.Rel(c.DataDir, name)
-			aside = append(aside, rel)
+			quarantined = append(quarantined, rel)
 		}
 	}
-	slices.Sort(aside)
-	if want := []string{"checks/empty", "checks/state/x", "checks/x", "services/null", "services/x"}; !slices.Equal(aside, want) {
-		t.Errorf("set aside %v, want %v", aside, want)
+	slices.Sort(quarantined)
+	if want := []string{"checks/empty", "checks/state/x", "checks/x", "services/null", "services/x"}; !slices.Equal(quarantined, want) {
+		t.Errorf("quarantined %v, want %v", quarantined, want)
 	}
-	d := crash(t, c, nil) // and they stay aside
+	d := crash(t, c, nil) // quarantined files must not affect the next start
 	defer d.Stop()
 	if len(d.Services()) != 1 {
-		t.Error("a second restart loses something")
+		t.Error("the service was lost on the second restart")
 	}
 }
 

@@ -7,9 +7,9 @@ import (
 	"lictor/catalog"
 )
 
-// normalService completes a definition: its id, and its checks in one list with their ids, names and tokens. The result
-// shares nothing with d that this package changes.
-func normalService(d *catalog.ServiceDefinition) *catalog.ServiceDefinition {
+// normalizeService returns a copy of d with its ID set and its checks in one list, each with an ID, a name and a token. The copy
+// shares nothing with d that this package modifies.
+func normalizeService(d *catalog.ServiceDefinition) *catalog.ServiceDefinition {
 	n := *d
 	n.ID = d.Identity()
 	n.Check, n.Checks = nil, nil
@@ -38,30 +38,30 @@ func normalService(d *catalog.ServiceDefinition) *catalog.ServiceDefinition {
 	return &n
 }
 
-// normalCheck completes a definition that does not stand in that of a service.
-func normalCheck(d *catalog.CheckDefinition) *catalog.CheckDefinition {
+// normalizeCheck returns a copy of a standalone check definition with its ID set.
+func normalizeCheck(d *catalog.CheckDefinition) *catalog.CheckDefinition {
 	n := *d
 	n.ID = d.Identity()
 	return &n
 }
 
-// instanceOf is the row of a completed definition.
+// instanceOf returns the catalog row of a normalized definition.
 func instanceOf(d *catalog.ServiceDefinition, node string) *catalog.Instance {
 	row := d.Instance(node)
 	row.Tags = slices.Clone(row.Tags)
 	return row
 }
 
-// checkOf is the row of a completed definition. Of what stands in the definition of a service, periods that are not
-// given are empty; of what was registered alone they are zero.
-func checkOf(d *catalog.CheckDefinition, node string, of *catalog.Instance, alone bool) *catalog.Check {
-	row := d.Check(node, of)
+// checkOf returns the catalog row of a normalized definition. An unset interval or timeout is "0s" for a standalone check and ""
+// for a check within a service definition.
+func checkOf(d *catalog.CheckDefinition, node string, svc *catalog.Instance, standalone bool) *catalog.Check {
+	row := d.Check(node, svc)
 	row.CheckID = d.ID
 	row.ServiceTags = append([]string{}, row.ServiceTags...)
-	if !alone && d.Interval == 0 {
+	if !standalone && d.Interval == 0 {
 		row.Interval = ""
 	}
-	if !alone && d.Timeout == 0 {
+	if !standalone && d.Timeout == 0 {
 		row.Timeout = ""
 	}
 	return row

@@ -10,15 +10,15 @@ import (
 	"lictor/internal/view"
 )
 
-// Servers is the Catalog of an agent that reaches the servers through Caller and reads through Views.
+// Servers implements Catalog and CentralConfig. It writes through Caller and reads through Views.
 type Servers struct {
 	Caller rpc.Caller
 	Views  *view.Views
-	Node   string // this agent's
+	Node   string // this agent's node name
 }
 
-// Register makes one write. Servers reject named ports during a rolling upgrade, so a rejected service is registered with
-// its default port only. Anti-entropy sync adds the named ports later.
+// Register implements Catalog. Servers reject named ports during a rolling upgrade, so a rejected service is registered with its
+// default port only. Anti-entropy sync adds the named ports later.
 func (s *Servers) Register(ctx context.Context, token string, r *catalog.Register) error {
 	_, err := catalog.RegisterMethod.Call(ctx, s.Caller, rpc.Header{Token: token}, r)
 	if err != nil && rpc.CodeOf(err) == rpc.Invalid && r.Service != nil && len(r.Service.Ports) > 0 {
@@ -29,13 +29,13 @@ func (s *Servers) Register(ctx context.Context, token string, r *catalog.Registe
 	return err
 }
 
-// Deregister makes one write.
+// Deregister implements Catalog.
 func (s *Servers) Deregister(ctx context.Context, token string, d *catalog.Deregister) error {
 	_, err := catalog.DeregisterMethod.Call(ctx, s.Caller, rpc.Header{Token: token}, d)
 	return err
 }
 
-// Registered reads what the catalog has of the node.
+// Registered implements Catalog.
 func (s *Servers) Registered(ctx context.Context, token string) (*Remote, error) {
 	opts := &view.Options{Header: rpc.Header{Token: token}}
 	services, err := view.Read(ctx, s.Views, catalog.NodeServicesQuery, opts, catalog.OnNode{Node: s.Node})
@@ -52,10 +52,10 @@ func (s *Servers) Registered(ctx context.Context, token string) (*Remote, error)
 
 // Resolve implements CentralConfig.
 func (s *Servers) Resolve(ctx context.Context, token string, req serviceconfig.Request, minIndex uint64) (*serviceconfig.Resolved, uint64, error) {
-	answer, err := view.Read(ctx, s.Views, serviceconfig.Query, &view.Options{Header: rpc.Header{Token: token}, MinIndex: minIndex}, req)
+	result, err := view.Read(ctx, s.Views, serviceconfig.Query, &view.Options{Header: rpc.Header{Token: token}, MinIndex: minIndex}, req)
 	if err != nil {
 		return nil, 0, err
 	}
 	resolved := new(serviceconfig.Resolved)
-	return resolved, answer.Index(), json.Unmarshal([]byte(answer.Value().Text), resolved)
+	return resolved, result.Index(), json.Unmarshal([]byte(result.Value().Text), resolved)
 }

@@ -14,19 +14,18 @@ import (
 	"lictor/internal/view"
 )
 
-// A desk is a rpc.Caller of the catalog's methods in this process, that counts the calls.
-type desk struct {
+// A countingCaller dispatches RPCs in process and counts them.
+type countingCaller struct {
 	registry rpc.Registry[acl.Authorizer]
 	calls    atomic.Int64
 }
 
-func (d *desk) Call(ctx context.Context, _ rpc.Header, method string, args, reply any) error {
+func (d *countingCaller) Call(ctx context.Context, _ rpc.Header, method string, args, reply any) error {
 	d.calls.Add(1)
 	return d.registry.Dispatch(ctx, acl.AllowAll(), method, args, reply)
 }
 
-// TestRealCatalog registers all kinds of services in a real catalog, and expects that the full syncs after that find
-// nothing to repair: no difference, no write.
+// TestRealCatalog registers many kinds of services in a real catalog. Later full syncs must make no writes.
 func TestRealCatalog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log, err := state.NewLocal(10, catalog.Tables()...)
@@ -38,7 +37,7 @@ func TestRealCatalog(t *testing.T) {
 		defer views.Stop()
 		view.Handle(views, catalog.NodeServicesQuery, service.NodeServices)
 		view.HandleList(views, catalog.NodeChecksQuery, service.NodeChecks())
-		d := &desk{}
+		d := &countingCaller{}
 		rpc.Handle(&d.registry, catalog.RegisterMethod, service.Register)
 		rpc.Handle(&d.registry, catalog.DeregisterMethod, service.Deregister)
 		b := open(t, func(c *Config) { c.Catalog = &Servers{Caller: d, Views: views, Node: "node1"} })
@@ -81,7 +80,7 @@ func TestRealCatalog(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		synctest.Wait()
 		if remote, _ := b.Catalog.Registered(context.Background(), ""); len(remote.Services) != len(b.Services()) || len(remote.Checks) != len(b.Checks()) {
-			t.Errorf("of a node that was removed %d services and %d checks came back", len(remote.Services), len(remote.Checks))
+			t.Errorf("after the node was removed, only %d services and %d checks were restored", len(remote.Services), len(remote.Checks))
 		}
 		for id := range b.Services() {
 			_ = b.DeregisterService(context.Background(), id)

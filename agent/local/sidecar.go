@@ -8,7 +8,7 @@ import (
 	"lictor/internal/rpc"
 )
 
-// sidecar is the registration of the proxy that is defined together with a service; nil if there is none.
+// sidecar returns the registration of a service's sidecar proxy, or nil if it defines none.
 func (s *State) sidecar(r registration, used portSet) (*registration, error) {
 	if r.def.Connect == nil || r.def.Connect.SidecarService == nil {
 		return nil, nil
@@ -31,58 +31,58 @@ func (s *State) sidecar(r registration, used portSet) (*registration, error) {
 	if len(d.AllChecks()) == 0 {
 		d.Checks = sidecarChecks(d, r.def.ID)
 	}
-	d.Address = firstOf(d.Address, r.def.Address) // after the checks, which look for it on this host
+	d.Address = firstOf(d.Address, r.def.Address) // after the checks, which default to localhost
 	if err := d.Validate(); err != nil {
 		return nil, err
 	}
-	return &registration{def: normalService(d), token: r.token, source: r.source, parent: r.def.ID, replace: r.replace}, nil
+	return &registration{def: normalizeService(d), token: r.token, source: r.source, parent: r.def.ID, replace: r.replace}, nil
 }
 
-func sidecarID(of string) string { return of + "-sidecar-proxy" }
+func sidecarID(serviceID string) string { return serviceID + "-sidecar-proxy" }
 
-// sidecarDefinition completes what is defined of a sidecar by what stands in its service's definition.
-func sidecarDefinition(of *catalog.ServiceDefinition) *catalog.ServiceDefinition {
-	d := *of.Connect.SidecarService
+// sidecarDefinition returns a sidecar's definition with defaults from its parent service.
+func sidecarDefinition(parent *catalog.ServiceDefinition) *catalog.ServiceDefinition {
+	d := *parent.Connect.SidecarService
 	d.Kind = catalog.ConnectProxy
-	d.ID = sidecarID(of.ID)
+	d.ID = sidecarID(parent.ID)
 	d.Port = d.DefaultPort()
-	d.Name = firstOf(d.Name, of.Name+"-sidecar-proxy")
-	d.Token = firstOf(d.Token, of.Token)
+	d.Name = firstOf(d.Name, parent.Name+"-sidecar-proxy")
+	d.Token = firstOf(d.Token, parent.Token)
 	if d.Tags == nil {
-		d.Tags = of.Tags
+		d.Tags = parent.Tags
 	}
 	if d.Meta == nil {
-		d.Meta = of.Meta
+		d.Meta = parent.Meta
 	}
 	if d.Locality == nil {
-		d.Locality = of.Locality
+		d.Locality = parent.Locality
 	}
 	p := catalog.Proxy{}
 	if d.Proxy != nil {
 		p = *d.Proxy
 	}
-	p.DestinationServiceName = firstOf(p.DestinationServiceName, of.Name)
-	p.DestinationServiceID = firstOf(p.DestinationServiceID, of.ID)
-	reached := p.LocalServiceAddress != "" || p.LocalServicePort != 0 || p.LocalServiceSocketPath != ""
-	if !reached {
-		p.LocalServiceSocketPath = of.SocketPath
+	p.DestinationServiceName = firstOf(p.DestinationServiceName, parent.Name)
+	p.DestinationServiceID = firstOf(p.DestinationServiceID, parent.ID)
+	hasTarget := p.LocalServiceAddress != "" || p.LocalServicePort != 0 || p.LocalServiceSocketPath != ""
+	if !hasTarget {
+		p.LocalServiceSocketPath = parent.SocketPath
 	}
 	if p.LocalServiceSocketPath == "" {
 		p.LocalServiceAddress = firstOf(p.LocalServiceAddress, "127.0.0.1")
 		if p.LocalServicePort == 0 {
-			p.LocalServicePort = of.DefaultPort()
+			p.LocalServicePort = parent.DefaultPort()
 		}
 	}
 	d.Proxy = &p
 	return &d
 }
 
-// sidecarChecks are the checks of a sidecar that defines none: it listens, and its service is well.
-func sidecarChecks(d *catalog.ServiceDefinition, of string) []*catalog.CheckDefinition {
+// sidecarChecks returns the default checks of a sidecar: a TCP check of its listener and an alias of its service.
+func sidecarChecks(d *catalog.ServiceDefinition, serviceID string) []*catalog.CheckDefinition {
 	address := net.JoinHostPort(firstOf(d.Address, "127.0.0.1"), strconv.Itoa(d.Port))
 	return []*catalog.CheckDefinition{
 		{Name: "Connect Sidecar Listening", TCP: address, Interval: sidecarInterval},
-		{Name: "Connect Sidecar Aliasing " + of, AliasService: of},
+		{Name: "Connect Sidecar Aliasing " + serviceID, AliasService: serviceID},
 	}
 }
 

@@ -19,24 +19,24 @@ import (
 
 // Config configures a State. Node, Catalog and Log are required.
 type Config struct {
-	Node    *catalog.Node // this agent's node, as the catalog should have it
-	Server  bool          // this agent is a server: the service consul is not its own to remove
-	DataDir string        // where registrations are kept; "" keeps nothing
-	AtRest  *atrest.Ring  // encrypts them; nil does not
+	Node    *catalog.Node // this agent's node
+	Server  bool          // the agent is a server, so anti-entropy must not remove the consul service
+	DataDir string        // directory for registrations; "" disables persistence
+	AtRest  *atrest.Ring  // encrypts persisted registrations; nil disables encryption
 	Catalog Catalog
 	Central CentralConfig // nil leaves proxies as registered
-	// Health says how checks are run. Its Alias is asked about other nodes only; Reap is the State's own.
+	// Health configures the check scheduler. Alias is used only for other nodes, and Reap is overridden.
 	Health   health.Config
-	Runner   Runner        // runs checks instead of a scheduler as Health says, for tests
-	Settings Settings      // at the start; see Reload
-	Tokens   func() Tokens // nil has none
-	// ClusterSize tells how many members the cluster has, nil means 1: large ones sync more rarely.
+	Runner   Runner        // replaces the scheduler in tests
+	Settings Settings      // initial settings; see Reload
+	Tokens   func() Tokens // nil means no tokens
+	// ClusterSize returns the number of members, which scales the sync interval. Nil means 1.
 	ClusterSize  func() int
 	SyncInterval time.Duration // between full syncs in a small cluster; 0 means a minute
-	SidecarPorts PortRange     // of sidecars that name none; zero means 21000 to 21255
+	SidecarPorts PortRange     // for sidecars without a port; zero means 21000 to 21255
 	ExposePorts  PortRange     // for exposed checks; zero exposes none
-	MaxOutput    int           // of a check, in bytes; 0 means 4096
-	Definitions  Definitions   // at the start; see Reload
+	MaxOutput    int           // maximum check output, in bytes; 0 means 4096
+	Definitions  Definitions   // initial definitions; see Reload
 	Log          *slog.Logger
 }
 
@@ -46,43 +46,43 @@ type Definitions struct {
 	Checks   []*catalog.CheckDefinition
 }
 
-// Settings are what a reload may change.
+// Settings are the reloadable settings.
 type Settings struct {
-	// CheckUpdateInterval is for how long a change of a check's output alone is held back; 0 writes it at once.
+	// CheckUpdateInterval delays the sync of output-only changes; 0 syncs them immediately.
 	CheckUpdateInterval time.Duration
-	DiscardCheckOutput  bool // keep and write no output at all
+	DiscardCheckOutput  bool // neither store nor sync check output
 }
 
-// A PortRange is a range of ports with both its ends.
+// A PortRange is an inclusive range of ports.
 type PortRange struct{ Min, Max int }
 
 // A Runner runs checks, as health.Scheduler does.
 type Runner interface {
-	// Allowed tells why a check must not be registered: remote says that it came over HTTP.
+	// Allowed returns an error if a check is not permitted. remote is true for a check from the HTTP API.
 	Allowed(d *catalog.CheckDefinition, remote bool) error
 	// Supports fails if this agent cannot run a check, so that a registration can be rejected before it changes anything.
 	Supports(d *catalog.CheckDefinition) error
-	// Add runs a check from now on, in the place of the one with its id.
+	// Add starts a check, replacing any with the same ID.
 	Add(c health.Check) error
-	// Remove ends a check. A report may still come.
+	// Remove stops a check. A result in flight may still be reported.
 	Remove(id string)
-	// SetTTL reports the state of a TTL check, and fails if there is none with that id.
+	// SetTTL updates a TTL check. It fails if no TTL check has that ID.
 	SetTTL(id, status, output string) error
 }
 
-// A State is what is registered on one agent. It may be used from any goroutine.
+// A State holds one agent's services and checks. It is safe for concurrent use.
 type State struct {
 	Config
 	disk      store
-	scheduler *health.Scheduler // nil with another Runner
+	scheduler *health.Scheduler // nil if Config.Runner was set
 
-	registering sync.Mutex // orders registrations, so that disk, runner and table agree; taken before mu
+	registerMu sync.Mutex // serializes registrations, so that disk, runner and table agree; taken before mu
 
-	mu       sync.Mutex // guards what follows, and the entries in the table
+	mu       sync.Mutex // guards the fields below and the table's entries
 	table    *table
 	settings Settings
 	stopped  bool
-	stop     context.CancelFunc // ends anti-entropy; nil unless it runs
+	stop     context.CancelFunc // stops anti-entropy; nil unless it is running
 
 	proxiesChanged chan struct{} // wakes the centralWatcher
 
@@ -91,8 +91,8 @@ type State struct {
 	running sync.WaitGroup
 }
 
-// New makes a State with what the configuration defines and what the data directory holds. It fails if the data
-// directory cannot be read, or if a definition is wrong.
+// New returns a State with the configured and persisted registrations. It fails if the data directory is unreadable or a definition
+// is invalid.
 func New(c Config) (*State, error) {
 	if c.Tokens == nil {
 		c.Tokens = func() Tokens { return Tokens{} }
@@ -122,9 +122,9 @@ func New(c Config) (*State, error) {
 	if err := s.disk.open(); err != nil {
 		return nil, err
 	}
-	s.registering.Lock()
+	s.registerMu.Lock()
 	err := loader{s}.load(c.Definitions)
-	s.registering.Unlock()
+	s.registerMu.Unlock()
 	if err != nil {
 		s.Stop()
 		return nil, err
@@ -138,13 +138,13 @@ func (s *State) newScheduler() *health.Scheduler {
 	return health.New(c)
 }
 
-// Reseal brings all files that keep registrations under the key that writes now.
+// Reseal re-encrypts all registration files with the active key.
 func (s *State) Reseal() error {
 	if s.DataDir == "" {
 		return nil
 	}
-	s.registering.Lock()
-	defer s.registering.Unlock()
+	s.registerMu.Lock()
+	defer s.registerMu.Unlock()
 	files, err := s.disk.files()
 	for _, path := range files {
 		err = errors.Join(err, s.AtRest.Reseal(path))
@@ -152,30 +152,30 @@ func (s *State) Reseal() error {
 	return err
 }
 
-// Files lists the files that keep registrations.
+// Files returns the paths of all registration files.
 func (s *State) Files() ([]string, error) {
 	if s.DataDir == "" {
 		return nil, nil
 	}
-	s.registering.Lock()
-	defer s.registering.Unlock()
+	s.registerMu.Lock()
+	defer s.registerMu.Unlock()
 	return s.disk.files()
 }
 
-// Services lists what is registered, by id. The rows are shared and must not be changed.
+// Services returns the registered services by ID. The rows are shared and must not be modified.
 func (s *State) Services() map[string]*catalog.Instance {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	rows := make(map[string]*catalog.Instance, len(s.table.services))
 	for id, e := range s.table.services {
-		if !e.gone {
+		if !e.deleted {
 			rows[id] = e.row
 		}
 	}
 	return rows
 }
 
-// Service finds a service, and a channel that is closed when it changes or goes; nil if it is not registered.
+// Service returns a service and a channel that is closed when it changes or is deregistered. Both are nil if it is not registered.
 func (s *State) Service(id string) (row *catalog.Instance, changed <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -185,20 +185,20 @@ func (s *State) Service(id string) (row *catalog.Instance, changed <-chan struct
 	return nil, nil
 }
 
-// Checks lists what is registered, by id. The rows are shared and must not be changed.
+// Checks returns the registered checks by ID. The rows are shared and must not be modified.
 func (s *State) Checks() map[string]*catalog.Check {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	rows := make(map[string]*catalog.Check, len(s.table.checks))
 	for id, e := range s.table.checks {
-		if !e.gone {
+		if !e.deleted {
 			rows[id] = e.row
 		}
 	}
 	return rows
 }
 
-// CheckRow finds a check; nil if it is not registered. The row is shared and must not be changed.
+// CheckRow returns a check, or nil if it is not registered. The row is shared and must not be modified.
 func (s *State) CheckRow(id string) *catalog.Check {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -208,19 +208,19 @@ func (s *State) CheckRow(id string) *catalog.Check {
 	return nil
 }
 
-// UnknownService is the error of an operation on a service that is not registered here.
+// UnknownService returns the error for a service that is not registered here.
 func UnknownService(id string) error {
 	return rpc.Errorf(rpc.NotFound, "Unknown service ID %q. Ensure that the service ID is passed, not the service name.", id)
 }
 
-// UnknownCheck is the error of an operation on a check that is not registered here.
+// UnknownCheck returns the error for a check that is not registered here.
 func UnknownCheck(id string) error {
 	return rpc.Errorf(rpc.NotFound, "Unknown check ID %q. Ensure that the check ID is passed, not the check name.", id)
 }
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-// signal leaves a token in a channel of one.
+// signal does a non-blocking send on a channel with capacity 1.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

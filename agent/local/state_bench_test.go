@@ -8,10 +8,9 @@ import (
 	"lictor/catalog"
 )
 
-// The agent is meant for ten thousand services with a check each: neither a registration, nor a report, nor a removal
-// may cost more for that.
+// The cost of a registration, a check result and a removal must not grow with 10,000 services.
 
-func crowd(b *testing.B, n int) *bench {
+func stateWithServices(b *testing.B, n int) *fixture {
 	s := open(&testing.T{}, func(c *Config) { c.Server = false })
 	for i := range n {
 		d := &catalog.ServiceDefinition{Name: "web", ID: fmt.Sprint("web", i), Port: i, Check: httpCheck()}
@@ -25,7 +24,7 @@ func crowd(b *testing.B, n int) *bench {
 func BenchmarkRegister(b *testing.B) {
 	for _, n := range []int{100, 10000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			s := crowd(b, n)
+			s := stateWithServices(b, n)
 			defer s.Stop()
 			d := &catalog.ServiceDefinition{Name: "new", Check: httpCheck()}
 			for b.Loop() {
@@ -41,16 +40,16 @@ func BenchmarkRegister(b *testing.B) {
 }
 
 func BenchmarkReport(b *testing.B) {
-	s := crowd(b, 10000)
+	s := stateWithServices(b, 10000)
 	defer s.Stop()
 	b.ResetTimer()
 	for i := 0; b.Loop(); i++ {
-		s.hand.report(fmt.Sprint("service:web", i%10000), catalog.Passing, time.Duration(i).String())
+		s.runner.report(fmt.Sprint("service:web", i%10000), catalog.Passing, time.Duration(i).String())
 	}
 }
 
 func BenchmarkCompare(b *testing.B) {
-	s := crowd(b, 10000)
+	s := stateWithServices(b, 10000)
 	defer s.Stop()
 	s.Start()
 	for len(s.mem.copyServices()) < 10000 {

@@ -22,8 +22,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A memory is a Catalog of one node, in memory.
-type memory struct {
+// A fakeCatalog is an in-memory Catalog of one node.
+type fakeCatalog struct {
 	mu       sync.Mutex
 	node     *catalog.Node
 	services map[string]*catalog.Instance
@@ -34,11 +34,11 @@ type memory struct {
 	fail     func(token string, r *catalog.Register, d *catalog.Deregister) error
 }
 
-func newMemory() *memory {
-	return &memory{services: map[string]*catalog.Instance{}, checks: map[string]*catalog.Check{}}
+func newFakeCatalog() *fakeCatalog {
+	return &fakeCatalog{services: map[string]*catalog.Instance{}, checks: map[string]*catalog.Check{}}
 }
 
-func (m *memory) Register(_ context.Context, token string, r *catalog.Register) error {
+func (m *fakeCatalog) Register(_ context.Context, token string, r *catalog.Register) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.tokens = append(m.tokens, token)
@@ -66,7 +66,7 @@ func (m *memory) Register(_ context.Context, token string, r *catalog.Register) 
 	return nil
 }
 
-func (m *memory) Deregister(_ context.Context, token string, d *catalog.Deregister) error {
+func (m *fakeCatalog) Deregister(_ context.Context, token string, d *catalog.Deregister) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.tokens = append(m.tokens, token)
@@ -84,7 +84,7 @@ func (m *memory) Deregister(_ context.Context, token string, d *catalog.Deregist
 	return nil
 }
 
-func (m *memory) Registered(context.Context, string) (*Remote, error) {
+func (m *fakeCatalog) Registered(context.Context, string) (*Remote, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.fail != nil {
@@ -96,55 +96,55 @@ func (m *memory) Registered(context.Context, string) (*Remote, error) {
 	return &Remote{m.node, slices.Collect(maps.Values(m.services)), slices.Collect(maps.Values(m.checks))}, nil
 }
 
-func (m *memory) refuse(f func(token string, r *catalog.Register, d *catalog.Deregister) error) {
+func (m *fakeCatalog) failWith(f func(token string, r *catalog.Register, d *catalog.Deregister) error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.fail = f
 }
 
-func (m *memory) count() (writes int) {
+func (m *fakeCatalog) count() (writes int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.writes
 }
 
-func (m *memory) copyServices() map[string]*catalog.Instance {
+func (m *fakeCatalog) copyServices() map[string]*catalog.Instance {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return maps.Clone(m.services)
 }
 
-func (m *memory) service(id string) *catalog.Instance {
+func (m *fakeCatalog) service(id string) *catalog.Instance {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.services[id]
 }
 
-func (m *memory) check(id string) *catalog.Check {
+func (m *fakeCatalog) check(id string) *catalog.Check {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.checks[id]
 }
 
-// A hand is a Runner whose checks are reported by hand.
-type hand struct {
+// A fakeRunner is a Runner whose results the test reports.
+type fakeRunner struct {
 	mu     sync.Mutex
 	checks map[string]health.Check
-	added  int // but TTL checks
+	added  int // excluding TTL checks
 }
 
-func (h *hand) Allowed(d *catalog.CheckDefinition, remote bool) error {
+func (h *fakeRunner) Allowed(d *catalog.CheckDefinition, remote bool) error {
 	return (&health.Config{EnableLocalScriptChecks: true}).Allowed(d, remote)
 }
 
-func (h *hand) Supports(d *catalog.CheckDefinition) error {
+func (h *fakeRunner) Supports(d *catalog.CheckDefinition) error {
 	if d.HTTP == "unsupported" {
 		return errors.New("not supported on this agent")
 	}
 	return nil
 }
 
-func (h *hand) Add(c health.Check) error {
+func (h *fakeRunner) Add(c health.Check) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if c.Definition.HTTP == "cannot be run" {
@@ -157,13 +157,13 @@ func (h *hand) Add(c health.Check) error {
 	return nil
 }
 
-func (h *hand) Remove(id string) {
+func (h *fakeRunner) Remove(id string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.checks, id)
 }
 
-func (h *hand) SetTTL(id, status, output string) error {
+func (h *fakeRunner) SetTTL(id, status, output string) error {
 	if c, ok := h.find(id); !ok || c.Definition.TTL == 0 {
 		return fmt.Errorf("CheckID %q does not have associated TTL", id)
 	}
@@ -171,27 +171,27 @@ func (h *hand) SetTTL(id, status, output string) error {
 	return nil
 }
 
-func (h *hand) find(id string) (health.Check, bool) {
+func (h *fakeRunner) find(id string) (health.Check, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	c, ok := h.checks[id]
 	return c, ok
 }
 
-func (h *hand) report(id, status, output string) {
+func (h *fakeRunner) report(id, status, output string) {
 	c, _ := h.find(id)
 	c.Report(status, output)
 }
 
-// scheduled has checks run by a real Scheduler.
+// scheduled selects the real Scheduler.
 func scheduled(c *Config) { c.Runner = nil }
 
-// A bench is a State with what it stands on.
-type bench struct {
+// A fixture is a State with its fakes.
+type fixture struct {
 	*State
-	t    *testing.T
-	mem  *memory
-	hand *hand
+	t      *testing.T
+	mem    *fakeCatalog
+	runner *fakeRunner
 }
 
 func thisNode() *catalog.Node {
@@ -199,11 +199,11 @@ func thisNode() *catalog.Node {
 		TaggedAddresses: map[string]string{"lan": "10.0.0.1"}, Meta: map[string]string{"k": "v"}}
 }
 
-func open(t *testing.T, change func(*Config)) *bench {
+func open(t *testing.T, change func(*Config)) *fixture {
 	t.Helper()
-	b := &bench{t: t, mem: newMemory(), hand: &hand{checks: map[string]health.Check{}}}
+	b := &fixture{t: t, mem: newFakeCatalog(), runner: &fakeRunner{checks: map[string]health.Check{}}}
 	c := Config{
-		Node: thisNode(), Server: true, Catalog: b.mem, Runner: b.hand, Log: slog.New(slog.DiscardHandler),
+		Node: thisNode(), Server: true, Catalog: b.mem, Runner: b.runner, Log: slog.New(slog.DiscardHandler),
 		Settings: Settings{CheckUpdateInterval: 5 * time.Minute},
 	}
 	if change != nil {
@@ -217,22 +217,22 @@ func open(t *testing.T, change func(*Config)) *bench {
 	return b
 }
 
-func (b *bench) register(d *catalog.ServiceDefinition) {
+func (b *fixture) register(d *catalog.ServiceDefinition) {
 	b.t.Helper()
 	if err := b.RegisterService(context.Background(), d, "", false); err != nil {
 		b.t.Fatal(err)
 	}
 }
 
-func (b *bench) must(err error) {
+func (b *fixture) must(err error) {
 	b.t.Helper()
 	if err != nil {
 		b.t.Fatal(err)
 	}
 }
 
-// running opens and starts a State within a bubble, and waits for its first sync.
-func running(t *testing.T, change func(*Config), do func(b *bench)) {
+// running starts a State in a synctest bubble and calls do after the first sync.
+func running(t *testing.T, change func(*Config), do func(b *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := open(t, change)
 		defer b.Stop()
@@ -251,7 +251,7 @@ func httpCheck() *catalog.CheckDefinition {
 }
 
 func TestServiceAndChecksInOneWrite(t *testing.T) {
-	running(t, nil, func(b *bench) {
+	running(t, nil, func(b *fixture) {
 		before := b.mem.count()
 		b.register(&catalog.ServiceDefinition{Name: "web", Port: 80, Checks: []*catalog.CheckDefinition{ttl(time.Hour), httpCheck()}})
 		synctest.Wait()
@@ -267,19 +267,19 @@ func TestServiceAndChecksInOneWrite(t *testing.T) {
 			t.Errorf("after %d writes the service is not gone", got)
 		}
 		if len(b.table.services)+len(b.table.checks)+len(b.table.dirty) != 0 {
-			t.Error("something of a service that is gone is kept")
+			t.Error("entries of a deregistered service remain")
 		}
 	})
 }
 
 func TestChangesAreCoalesced(t *testing.T) {
-	running(t, nil, func(b *bench) {
+	running(t, nil, func(b *fixture) {
 		b.register(&catalog.ServiceDefinition{Name: "web", Check: httpCheck()})
 		synctest.Wait()
 		before := b.mem.count()
 		for range 100 {
-			b.hand.report("service:web", catalog.Passing, "up")
-			b.hand.report("service:web", catalog.Critical, "down")
+			b.runner.report("service:web", catalog.Passing, "up")
+			b.runner.report("service:web", catalog.Critical, "down")
 		}
 		synctest.Wait()
 		if got := b.mem.count() - before; got > 100 {
@@ -295,7 +295,7 @@ func TestSameRegistrationAgainWritesNothing(t *testing.T) {
 	definition := func() *catalog.ServiceDefinition {
 		return &catalog.ServiceDefinition{Name: "web", Port: 80, Tags: []string{"v1"}, Check: ttl(time.Hour)}
 	}
-	running(t, nil, func(b *bench) {
+	running(t, nil, func(b *fixture) {
 		b.register(definition())
 		b.must(b.UpdateCheck(context.Background(), "service:web", catalog.Passing, "up"))
 		synctest.Wait()
@@ -305,7 +305,7 @@ func TestSameRegistrationAgainWritesNothing(t *testing.T) {
 			synctest.Wait()
 		}
 		if got := b.mem.count() - before; got != 0 {
-			t.Errorf("made %d writes of what the catalog has", got)
+			t.Errorf("made %d writes for an unchanged registration", got)
 		}
 		b.must(b.UpdateCheck(context.Background(), "service:web", catalog.Passing, "still up"))
 		b.register(definition())
@@ -324,10 +324,10 @@ func TestSameRegistrationAgainWritesNothing(t *testing.T) {
 	})
 }
 
-// The catalog may be ready now to take what it has refused.
-func TestRefusedRegistrationAgainIsWritten(t *testing.T) {
-	running(t, nil, func(b *bench) {
-		b.mem.refuse(func(_ string, r *catalog.Register, _ *catalog.Deregister) error {
+// Registering a rejected service again retries the write.
+func TestReregistrationRetriesRejectedWrite(t *testing.T) {
+	running(t, nil, func(b *fixture) {
+		b.mem.failWith(func(_ string, r *catalog.Register, _ *catalog.Deregister) error {
 			if r != nil && r.Service != nil {
 				return &acl.Denial{Resource: acl.Service, Name: "web", Access: acl.Write}
 			}
@@ -335,25 +335,25 @@ func TestRefusedRegistrationAgainIsWritten(t *testing.T) {
 		})
 		b.register(&catalog.ServiceDefinition{Name: "web"})
 		synctest.Wait()
-		b.mem.refuse(nil)
+		b.mem.failWith(nil)
 		b.register(&catalog.ServiceDefinition{Name: "web"})
 		synctest.Wait()
 		if b.mem.service("web") == nil {
-			t.Error("the service is not registered when it comes again")
+			t.Error("registering again did not retry the write")
 		}
 	})
 }
 
-func TestOutputAloneIsDeferred(t *testing.T) {
-	running(t, nil, func(b *bench) {
+func TestOutputOnlyChangeIsDeferred(t *testing.T) {
+	running(t, nil, func(b *fixture) {
 		b.register(&catalog.ServiceDefinition{Name: "web", Check: httpCheck()})
-		b.hand.report("service:web", catalog.Passing, "1")
+		b.runner.report("service:web", catalog.Passing, "1")
 		synctest.Wait()
 		before := b.mem.count()
 		for i := range 10 {
-			b.hand.report("service:web", catalog.Passing, string(rune('a'+i)))
+			b.runner.report("service:web", catalog.Passing, string(rune('a'+i)))
 		}
-		time.Sleep(2 * time.Minute) // less than half the interval, but a full sync
+		time.Sleep(2 * time.Minute) // includes a full sync, but is less than half of CheckUpdateInterval
 		synctest.Wait()
 		if got := b.mem.count() - before; got != 0 {
 			t.Errorf("made %d writes for output alone", got)
@@ -366,25 +366,25 @@ func TestOutputAloneIsDeferred(t *testing.T) {
 		if got := b.mem.count() - before; got != 1 || b.mem.check("service:web").Output != "j" {
 			t.Errorf("made %d writes, output %q", got, b.mem.check("service:web").Output)
 		}
-		b.hand.report("service:web", catalog.Passing, "k")
-		b.hand.report("service:web", catalog.Warning, "l")
+		b.runner.report("service:web", catalog.Passing, "k")
+		b.runner.report("service:web", catalog.Warning, "l")
 		synctest.Wait()
 		if got := b.mem.check("service:web"); got.Status != catalog.Warning || got.Output != "l" {
-			t.Errorf("a new state waits: %+v", got)
+			t.Errorf("a status change was deferred: %+v", got)
 		}
 	})
 }
 
-func TestOutputAtOnceOrNever(t *testing.T) {
-	running(t, func(c *Config) { c.Settings.CheckUpdateInterval = 0 }, func(b *bench) {
+func TestImmediateAndDiscardedOutput(t *testing.T) {
+	running(t, func(c *Config) { c.Settings.CheckUpdateInterval = 0 }, func(b *fixture) {
 		b.register(&catalog.ServiceDefinition{Name: "web", Check: httpCheck()})
-		b.hand.report("service:web", catalog.Critical, "x")
+		b.runner.report("service:web", catalog.Critical, "x")
 		synctest.Wait()
 		if got := b.mem.check("service:web").Output; got != "x" {
 			t.Errorf("output %q", got)
 		}
 		b.must(b.Reload(Definitions{}, Settings{DiscardCheckOutput: true}))
-		b.hand.report("service:web", catalog.Passing, "y")
+		b.runner.report("service:web", catalog.Passing, "y")
 		synctest.Wait()
 		if got := b.mem.check("service:web"); got.Output != "" || got.Status != catalog.Passing {
 			t.Errorf("discarded output is in the catalog: %+v", got)
@@ -393,7 +393,7 @@ func TestOutputAtOnceOrNever(t *testing.T) {
 }
 
 func TestFullSyncRepairs(t *testing.T) {
-	running(t, nil, func(b *bench) {
+	running(t, nil, func(b *fixture) {
 		b.register(&catalog.ServiceDefinition{Name: "web", Check: ttl(time.Hour)})
 		synctest.Wait()
 		b.mem.mu.Lock()
@@ -420,7 +420,7 @@ func TestFullSyncRepairs(t *testing.T) {
 }
 
 func TestClientRemovesServiceConsul(t *testing.T) {
-	running(t, func(c *Config) { c.Server = false }, func(b *bench) {
+	running(t, func(c *Config) { c.Server = false }, func(b *fixture) {
 		b.mem.mu.Lock()
 		b.mem.services["consul"] = &catalog.Instance{ID: "consul", Service: "consul"}
 		b.mem.mu.Unlock()
@@ -433,7 +433,7 @@ func TestClientRemovesServiceConsul(t *testing.T) {
 }
 
 func TestTagOverride(t *testing.T) {
-	running(t, nil, func(b *bench) {
+	running(t, nil, func(b *fixture) {
 		b.register(&catalog.ServiceDefinition{Name: "a", Tags: []string{"mine"}, EnableTagOverride: true})
 		b.register(&catalog.ServiceDefinition{Name: "b", Tags: []string{"mine"}})
 		synctest.Wait()
@@ -448,12 +448,12 @@ func TestTagOverride(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		synctest.Wait()
 		if a, _ := b.Service("a"); !slices.Equal(a.Tags, []string{"theirs"}) {
-			t.Errorf("tags %v are not taken over", a.Tags)
+			t.Errorf("tags %v were not adopted from the catalog", a.Tags)
 		}
 		select {
 		case <-changed:
 		default:
-			t.Error("who watches the service is not woken")
+			t.Error("the service's watchers were not notified")
 		}
 		if got := b.mem.service("b").Tags; !slices.Equal(got, []string{"mine"}) {
 			t.Errorf("tags %v are not repaired", got)
@@ -465,11 +465,11 @@ func TestNoLeaderThenLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := open(t, nil)
 		defer b.Stop()
-		b.mem.refuse(func(string, *catalog.Register, *catalog.Deregister) error { return state.ErrNoLeader })
+		b.mem.failWith(func(string, *catalog.Register, *catalog.Deregister) error { return state.ErrNoLeader })
 		b.Start()
 		b.register(&catalog.ServiceDefinition{Name: "web"})
 		synctest.Wait()
-		b.mem.refuse(nil)
+		b.mem.failWith(nil)
 		b.ServersChanged()
 		synctest.Wait()
 		if b.mem.service("web") == nil {
@@ -479,9 +479,9 @@ func TestNoLeaderThenLeader(t *testing.T) {
 }
 
 func TestDenialDoesNotSpin(t *testing.T) {
-	running(t, nil, func(b *bench) {
+	running(t, nil, func(b *fixture) {
 		tries := 0
-		b.mem.refuse(func(_ string, r *catalog.Register, _ *catalog.Deregister) error {
+		b.mem.failWith(func(_ string, r *catalog.Register, _ *catalog.Deregister) error {
 			if r != nil && r.Service != nil && r.Service.ID == "secret" {
 				tries++
 				return &acl.Denial{Resource: acl.Service, Name: "secret", Access: acl.Write}
@@ -504,7 +504,7 @@ func TestDenialDoesNotSpin(t *testing.T) {
 		if tries < 5 || tries > 11 {
 			t.Errorf("tried %d times in ten minutes", tries)
 		}
-		b.mem.refuse(nil)
+		b.mem.failWith(nil)
 		time.Sleep(2 * time.Minute)
 		synctest.Wait()
 		if b.mem.service("secret") == nil {
@@ -513,12 +513,12 @@ func TestDenialDoesNotSpin(t *testing.T) {
 	})
 }
 
-// A check moves to a service whose token may not take it from where it was.
-func TestMovedCheckFollows(t *testing.T) {
-	running(t, func(c *Config) { c.Tokens = func() Tokens { return Tokens{Agent: "agent"} } }, func(b *bench) {
+// A check moves to a service whose token cannot modify the old service.
+func TestCheckMovesToAnotherService(t *testing.T) {
+	running(t, func(c *Config) { c.Tokens = func() Tokens { return Tokens{Agent: "agent"} } }, func(b *fixture) {
 		b.register(&catalog.ServiceDefinition{Name: "a", Token: "a", Check: &catalog.CheckDefinition{CheckID: "health", TTL: catalog.Duration(time.Hour)}})
 		synctest.Wait()
-		b.mem.refuse(func(token string, r *catalog.Register, _ *catalog.Deregister) error {
+		b.mem.failWith(func(token string, r *catalog.Register, _ *catalog.Deregister) error {
 			if r != nil {
 				for _, c := range r.Checks {
 					if old := b.mem.checks[c.CheckID]; old != nil && old.ServiceID != token {
@@ -538,9 +538,9 @@ func TestMovedCheckFollows(t *testing.T) {
 }
 
 func TestFailureIsRetriedSoon(t *testing.T) {
-	running(t, nil, func(b *bench) {
+	running(t, nil, func(b *fixture) {
 		failing := true
-		b.mem.refuse(func(_ string, r *catalog.Register, _ *catalog.Deregister) error {
+		b.mem.failWith(func(_ string, r *catalog.Register, _ *catalog.Deregister) error {
 			if failing && r != nil && r.Service != nil && r.Service.ID == "web" {
 				return errors.New("broken pipe")
 			}
@@ -550,7 +550,7 @@ func TestFailureIsRetriedSoon(t *testing.T) {
 		b.register(&catalog.ServiceDefinition{Name: "other"})
 		synctest.Wait()
 		if b.mem.service("other") == nil {
-			t.Error("one failure holds up all")
+			t.Error("one failed write blocked another")
 		}
 		b.mem.mu.Lock()
 		failing = false
@@ -558,16 +558,17 @@ func TestFailureIsRetriedSoon(t *testing.T) {
 		time.Sleep(31 * time.Second)
 		synctest.Wait()
 		if b.mem.service("web") == nil {
-			t.Error("not tried again within 30 s")
+			t.Error("not retried within 30 s")
 		}
 	})
 }
 
-// An agent that takes the place of another one is refused until the leader has seen it, and learns meanwhile who that is.
-func TestABriefRefusalHoldsUpNothing(t *testing.T) {
-	running(t, nil, func(b *bench) {
+// An agent that replaces a node of the same name is rejected until the leader sees it. ServersChanged calls in that time must not
+// lengthen the retry delay.
+func TestBriefRejectionIsRetriedQuickly(t *testing.T) {
+	running(t, nil, func(b *fixture) {
 		settled := time.Now().Add(500 * time.Millisecond)
-		b.mem.refuse(func(string, *catalog.Register, *catalog.Deregister) error {
+		b.mem.failWith(func(string, *catalog.Register, *catalog.Deregister) error {
 			if time.Now().Before(settled) {
 				return errors.New("the name is reserved")
 			}
@@ -581,13 +582,13 @@ func TestABriefRefusalHoldsUpNothing(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		synctest.Wait()
 		if b.mem.service("web") == nil {
-			t.Error("not tried again within 3 s")
+			t.Error("not retried within 3 s")
 		}
 	})
 }
 
 func TestTokens(t *testing.T) {
-	running(t, func(c *Config) { c.Tokens = func() Tokens { return Tokens{Agent: "agent", Default: "default"} } }, func(b *bench) {
+	running(t, func(c *Config) { c.Tokens = func() Tokens { return Tokens{Agent: "agent", Default: "default"} } }, func(b *fixture) {
 		b.register(&catalog.ServiceDefinition{Name: "plain"})
 		synctest.Wait()
 		b.must(b.RegisterService(context.Background(), &catalog.ServiceDefinition{Name: "header", Check: ttl(time.Hour)}, "header", false))
@@ -603,15 +604,15 @@ func TestTokens(t *testing.T) {
 	})
 }
 
-// Whoever registers a service may revoke its token before the catalog hears that the service is gone.
-func TestRemovalNeedsNoTokenOfTheService(t *testing.T) {
-	running(t, func(c *Config) { c.Tokens = func() Tokens { return Tokens{Agent: "agent"} } }, func(b *bench) {
+// A service's token may be revoked before its deregistration is synced.
+func TestDeregistrationFallsBackToAgentToken(t *testing.T) {
+	running(t, func(c *Config) { c.Tokens = func() Tokens { return Tokens{Agent: "agent"} } }, func(b *fixture) {
 		alone := ttl(time.Hour)
 		alone.Name, alone.Token = "alone", "job"
 		b.must(b.RegisterCheck(context.Background(), alone, ""))
 		b.register(&catalog.ServiceDefinition{Name: "web", Token: "job", Check: ttl(time.Hour)})
 		synctest.Wait()
-		b.mem.refuse(func(token string, _ *catalog.Register, _ *catalog.Deregister) error {
+		b.mem.failWith(func(token string, _ *catalog.Register, _ *catalog.Deregister) error {
 			if token == "job" {
 				return acl.ErrNotFound
 			}
@@ -635,7 +636,7 @@ func TestScale(t *testing.T) {
 }
 
 func TestStopSync(t *testing.T) {
-	running(t, nil, func(b *bench) {
+	running(t, nil, func(b *fixture) {
 		b.StopSync()
 		writes, start := b.mem.count(), time.Now()
 		b.register(&catalog.ServiceDefinition{Name: "web"})

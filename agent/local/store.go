@@ -14,15 +14,14 @@ import (
 	"lictor/internal/sys/atomicfile"
 )
 
-// A store keeps registrations in the data directory, one JSON file each, named by the hash of the id:
+// A store persists registrations in the data directory, one JSON file each, named by the hash of the ID:
 //
 //	services/<hash>          services registered through the HTTP API
 //	services/configs/<hash>  Consul's cache of central defaults; not read, and removed with the service
 //	checks/<hash>            checks registered through the HTTP API, and maintenance mode
 //	checks/state/<hash>      the last state of a TTL check
 //
-// A file is written beside its place, brought to the disk and then renamed. A store without a directory keeps nothing.
-// It has no lock: its owner orders the calls.
+// A store without a directory persists nothing. It is not safe for concurrent use.
 type store struct {
 	dir    string
 	log    *slog.Logger
@@ -52,9 +51,8 @@ func (s *store) has(path string) bool {
 	return s.dir != "" && err == nil
 }
 
-// write puts a value into a file that is there as a whole or not at all. Durably says that it must outlive a loss of
-// power and not only the process.
-func (s *store) write(path string, value any, durably bool) error {
+// write atomically replaces a file with value as JSON. If durable is set, it syncs the file so that it survives a power loss.
+func (s *store) write(path string, value any, durable bool) error {
 	if s.dir == "" {
 		return nil
 	}
@@ -63,7 +61,7 @@ func (s *store) write(path string, value any, durably bool) error {
 		return fmt.Errorf("encode %s: %w", path, err)
 	}
 	content = s.atRest.Seal(path, content)
-	if durably {
+	if durable {
 		return atomicfile.Replace(path, content, 0o600)
 	}
 	next := path + atomicfile.Temporary
@@ -73,7 +71,7 @@ func (s *store) write(path string, value any, durably bool) error {
 	return atomicfile.Rename(next, path)
 }
 
-// remove deletes a file, if it is there.
+// remove deletes a file if it exists.
 func (s *store) remove(path string) error {
 	if s.dir == "" {
 		return nil
@@ -97,10 +95,10 @@ func loadAll[T record](s *store, dir string) ([]*T, error) {
 	misnamed := map[string]string{} // current path to expected path
 	for _, f := range files {
 		path := filepath.Join(s.dir, dir, f.Name())
-		if f.IsDir() || strings.HasSuffix(path, damaged) {
+		if f.IsDir() || strings.HasSuffix(path, quarantineSuffix) {
 			continue
 		}
-		if strings.HasSuffix(path, atomicfile.Temporary) { // the process died while it wrote this
+		if strings.HasSuffix(path, atomicfile.Temporary) { // left by a crash during a write
 			os.Remove(path)
 			continue
 		}
@@ -110,7 +108,7 @@ func loadAll[T record](s *store, dir string) ([]*T, error) {
 			return nil, err
 		}
 		if err != nil {
-			s.setAside(path, err)
+			s.quarantine(path, err)
 			continue
 		}
 		if want := s.path(dir, (*v).id()); !strings.EqualFold(path, want) { // the file system may ignore case
@@ -130,7 +128,7 @@ func loadAll[T record](s *store, dir string) ([]*T, error) {
 	return loadAll[T](s, dir)
 }
 
-// files lists all that is kept, what could not be read among it.
+// files returns the paths of all files, including quarantined ones.
 func (s *store) files() ([]string, error) {
 	var all []string
 	for _, dir := range []string{"services", "checks", filepath.Join("checks", "state")} {
@@ -164,12 +162,12 @@ func load[T record](ring *atrest.Ring, path string) (*T, error) {
 	return v, nil
 }
 
-// damaged is the ending of files that could not be read.
-const damaged = ".damaged"
+// quarantineSuffix is appended to the name of a corrupt file.
+const quarantineSuffix = ".damaged"
 
-func (s *store) setAside(path string, reason error) {
-	s.log.Warn("quarantined corrupt registration file; register its service or check again", "file", path, "moved_to", path+damaged, "error", reason)
-	if err := atomicfile.Rename(path, path+damaged); err != nil {
+func (s *store) quarantine(path string, reason error) {
+	s.log.Warn("quarantined corrupt registration file; register its service or check again", "file", path, "moved_to", path+quarantineSuffix, "error", reason)
+	if err := atomicfile.Rename(path, path+quarantineSuffix); err != nil {
 		s.log.Warn("failed to quarantine corrupt registration file", "file", path, "error", err)
 	}
 }

@@ -14,41 +14,41 @@ import (
 	"lictor/internal/state"
 )
 
-// Catalog is what a State needs of the servers.
+// Catalog is the part of the servers' catalog API that anti-entropy uses.
 type Catalog interface {
-	// Register and Deregister make one write, on behalf of a token.
+	// Register and Deregister send one write with the given token.
 	Register(ctx context.Context, token string, r *catalog.Register) error
 	Deregister(ctx context.Context, token string, d *catalog.Deregister) error
-	// Registered reads what the catalog has of this node, from the leader.
+	// Registered reads this node's catalog entries from the leader.
 	Registered(ctx context.Context, token string) (*Remote, error)
 }
 
-// The rhythm of anti-entropy.
+// Anti-entropy timing and limits. Each retry delay is jittered by up to 100%.
 const (
-	retryFirst   = time.Second      // after a failure, and up to as much again
-	retryAfter   = 15 * time.Second // likewise, where attempts have failed for as long as settling
-	settling     = 5 * time.Second
-	seekLeader   = time.Second // between attempts while there is no leader, and up to as much again
-	writeTimeout = 30 * time.Second
-	writers      = 8   // writes that are made at once
-	smallCluster = 128 // members, up to which the interval is as configured
+	shortRetry          = time.Second      // after a failure
+	longRetry           = 15 * time.Second // after failures have lasted for shortRetryWindow
+	shortRetryWindow    = 5 * time.Second
+	noLeaderRetry       = time.Second // while no leader is reachable
+	writeTimeout        = 30 * time.Second
+	maxConcurrentWrites = 8
+	smallCluster        = 128 // largest cluster that uses the configured interval unscaled
 )
 
-// A syncer brings the catalog in line with a State. Its one goroutine is all that writes to the catalog.
+// A syncer runs anti-entropy. Only its loop writes the State to the catalog.
 type syncer struct {
 	*State
-	wake    chan struct{} // has a token when something is dirty
-	resync  chan struct{} // has a token when the whole is to be compared
-	round   *round        // that is under way, or comes next; guarded by the State's mu
-	failure error         // of the last round; guarded by the State's mu
+	wake    chan struct{} // signaled when an entry becomes dirty
+	resync  chan struct{} // signaled to request a full sync
+	round   *round        // current or next round; guarded by State.mu
+	failure error         // error of the last round; guarded by State.mu
 }
 
 func newSyncer(s *State) *syncer {
 	return &syncer{State: s, wake: make(chan struct{}, 1), resync: make(chan struct{}, 1), round: &round{done: make(chan struct{})}}
 }
 
-// Start begins to keep the catalog in line: at once with a comparison of everything, and again after each change, when
-// ServersChanged is called, and on a schedule.
+// Start starts anti-entropy. A full sync runs immediately, periodically and after ServersChanged. Changes are synced as they
+// happen.
 func (s *State) Start() {
 	ctx, stop := context.WithCancel(context.Background())
 	s.mu.Lock()
@@ -64,13 +64,12 @@ func (s *State) Start() {
 	}()
 }
 
-// Stop ends the State's work and waits for it. What is registered stays readable. It may be called twice, and without
-// Start.
+// Stop stops checks and anti-entropy and waits for them. Registrations remain readable. It may be called twice, and without Start.
 func (s *State) Stop() {
 	s.mu.Lock()
 	s.stopped = true
 	for _, c := range s.table.checks {
-		stopTimer(&c.deferral)
+		stopTimer(&c.outputTimer)
 	}
 	s.mu.Unlock()
 	if s.scheduler != nil {
@@ -94,44 +93,44 @@ func (s *State) StopSync() {
 // ServersChanged requests a full sync soon. Call it when there is a new leader or an agent token has changed.
 func (s *State) ServersChanged() { signal(s.syncer.resync) }
 
-// loop compares and writes until ctx is done.
+// loop runs sync rounds until ctx is done.
 func (s *syncer) loop(ctx context.Context) {
-	due := time.Now()     // at the start nobody knows what the catalog has
-	var failing time.Time // since when attempts fail; zero if the last one did not, or nobody answered
-	known := false        // whether the catalog has had the node as it is
+	due := time.Now()          // begin with a full sync
+	var failingSince time.Time // zero if the last round succeeded or reached no server
+	synced := false            // a full sync has succeeded
 	for ctx.Err() == nil {
 		full := !time.Now().Before(due)
 		err := s.run(ctx, full)
 		s.finish(err)
-		if err == nil || unanswered(err) {
-			failing = time.Time{}
-		} else if failing.IsZero() {
-			failing = time.Now()
+		if err == nil || isUnavailable(err) {
+			failingSince = time.Time{}
+		} else if failingSince.IsZero() {
+			failingSince = time.Now()
 		}
 		switch {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
-			due = time.Now().Add(s.retry(err, time.Since(failing) >= settling))
+			due = time.Now().Add(s.retryDelay(err, time.Since(failingSince) >= shortRetryWindow))
 		case full:
 			due = time.Now().Add(s.interval())
-			if !known {
-				s.Log.Info("Synced node info") // in Consul's words, for which others wait
+			if !synced {
+				s.Log.Info("Synced node info") // Consul's message, which scripts wait for
 			}
-			known = true
+			synced = true
 		}
-		if s.pause(ctx, time.Until(due), err) {
+		if s.waitForWork(ctx, time.Until(due), err) {
 			due = time.Now()
 		}
 	}
 }
 
-// run compares everything if full, and then writes what is dirty until nothing is.
+// run compares the State with the catalog if full is set, and then writes until no entry is dirty.
 func (s *syncer) run(ctx context.Context, full bool) error {
-	var fails error
+	var failure error
 	if full {
-		if fails = s.compareAll(ctx); transient(fails) {
-			return fails
+		if failure = s.compareAll(ctx); isTransient(failure) {
+			return failure
 		}
 	}
 	for {
@@ -143,12 +142,12 @@ func (s *syncer) run(ctx context.Context, full bool) error {
 		wrote := false
 		for _, step := range steps {
 			wrote = wrote || len(step) > 0
-			if err := s.makeAll(ctx, step); fails == nil || transient(err) {
-				fails = err
+			if err := s.applyAll(ctx, step); failure == nil || isTransient(err) {
+				failure = err
 			}
 		}
-		if !wrote || transient(fails) || ctx.Err() != nil {
-			return fails
+		if !wrote || isTransient(failure) || ctx.Err() != nil {
+			return failure
 		}
 	}
 }
@@ -162,18 +161,18 @@ func (s *syncer) compareAll(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err != nil {
-		s.table.retryRefused()
+		s.table.retryRejected()
 		return err
 	}
 	s.table.compare(remote)
 	return nil
 }
 
-// pause waits until there is something to do, for d at most, and tells whether that is everything. While nothing can be
-// written, changes have to wait as well. After a failed round, denied writes wait for the full sync that follows it.
-func (s *syncer) pause(ctx context.Context, d time.Duration, failure error) (full bool) {
+// waitForWork waits up to d for work and reports whether a full sync is due. After a transient failure, changes do not end the
+// wait. After any failure, denied writes wait for the next full sync.
+func (s *syncer) waitForWork(ctx context.Context, d time.Duration, failure error) (full bool) {
 	wake := s.wake
-	if transient(failure) {
+	if isTransient(failure) {
 		wake = nil
 	}
 	s.mu.Lock()
@@ -192,7 +191,7 @@ func (s *syncer) pause(ctx context.Context, d time.Duration, failure error) (ful
 	case <-timer.C:
 		return true
 	case <-s.resync:
-		if n := s.ClusterSize(); n > 1 { // not all members at the same moment
+		if n := s.ClusterSize(); n > 1 {
 			s.stagger(ctx, n)
 		}
 		return true
@@ -200,7 +199,8 @@ func (s *syncer) pause(ctx context.Context, d time.Duration, failure error) (ful
 	return false
 }
 
-// stagger spreads what all members do when the leader changes over up to three seconds, by their number.
+// stagger sleeps for a random time of up to three seconds, scaled by cluster size, so that agents do not all sync at once after a
+// leader change.
 func (s *syncer) stagger(ctx context.Context, members int) {
 	timer := time.NewTimer(rand.N(min(3*time.Second, time.Duration(members)*10*time.Millisecond)))
 	defer timer.Stop()
@@ -210,13 +210,13 @@ func (s *syncer) stagger(ctx context.Context, members int) {
 	}
 }
 
-// interval is the time to the next full comparison: longer in a large cluster, and different on each member.
+// interval returns the jittered time until the next full sync.
 func (s *syncer) interval() time.Duration {
 	d := time.Duration(scale(s.ClusterSize())) * s.SyncInterval
 	return d + rand.N(d)
 }
 
-// scale is the factor by which a cluster's size lengthens the interval: one more for each doubling of a small cluster.
+// scale returns the multiplier of the sync interval: 1 up to smallCluster members, plus 1 for each doubling.
 func scale(members int) int {
 	if members <= smallCluster {
 		return 1
@@ -224,39 +224,39 @@ func scale(members int) int {
 	return 1 + int(math.Ceil(math.Log2(float64(members))-math.Log2(smallCluster)))
 }
 
-// retry is the time to the next attempt after a failure. What has not failed for long may be about to be settled, as when an agent
-// takes the place of another one in the catalog.
-func (s *syncer) retry(err error, long bool) time.Duration {
-	if unanswered(err) {
+// retryDelay logs a failure and returns the time until the next attempt. Early retries are quick because many failures are brief,
+// as when an agent replaces another node of the same name.
+func (s *syncer) retryDelay(err error, persistent bool) time.Duration {
+	if isUnavailable(err) {
 		s.Log.Debug("anti-entropy sync is waiting for a server", "error", err)
-		d := time.Duration(scale(s.ClusterSize())) * seekLeader
+		d := time.Duration(scale(s.ClusterSize())) * noLeaderRetry
 		return d + rand.N(d)
 	}
-	d := retryFirst + rand.N(retryFirst)
-	if long {
-		d = retryAfter + rand.N(retryAfter)
+	d := shortRetry + rand.N(shortRetry)
+	if persistent {
+		d = longRetry + rand.N(longRetry)
 	}
 	s.Log.Error("anti-entropy sync failed; retrying", "after", d, "error", err)
 	return d
 }
 
-// makeAll makes writes, several at once, and returns an error that asks for a retry.
-func (s *syncer) makeAll(ctx context.Context, writes []*write) error {
+// applyAll sends writes concurrently and returns an error if the round must be retried. A transient error takes precedence.
+func (s *syncer) applyAll(ctx context.Context, writes []*write) error {
 	var (
-		wg    sync.WaitGroup
-		mu    sync.Mutex // guards fails
-		fails error
+		wg      sync.WaitGroup
+		mu      sync.Mutex // guards failure
+		failure error
 	)
 	queue := make(chan *write)
-	for range min(writers, len(writes)) {
+	for range min(maxConcurrentWrites, len(writes)) {
 		wg.Add(1)
 		go func() {
 			defer wg.Done()
 			for w := range queue {
-				if err := s.make(ctx, w); err != nil {
+				if err := s.applyWrite(ctx, w); err != nil {
 					mu.Lock()
-					if fails == nil || transient(err) {
-						fails = err
+					if failure == nil || isTransient(err) {
+						failure = err
 					}
 					mu.Unlock()
 				}
@@ -268,34 +268,34 @@ func (s *syncer) makeAll(ctx context.Context, writes []*write) error {
 	}
 	close(queue)
 	wg.Wait()
-	return fails
+	return failure
 }
 
-// make makes one write. One that fails for its own sake is shelved, so that it does not hold up others. It is repeated
-// at the next full comparison, or sooner if ACLs denied it.
-func (s *syncer) make(ctx context.Context, w *write) error {
+// applyWrite sends one write. A write that fails with a non-transient error is marked as rejected, so that it does not block
+// others. It is retried at the next full sync, or sooner if ACLs denied it.
+func (s *syncer) applyWrite(ctx context.Context, w *write) error {
 	token := s.tokenFor(w)
 	err := s.send(ctx, w, token)
-	if transient(err) || ctx.Err() != nil {
+	if isTransient(err) || ctx.Err() != nil {
 		return err
 	}
-	if parts := s.table.singly(w); err != nil && parts != nil {
-		return s.makeAll(ctx, parts)
+	if parts := s.table.splitChecks(w); err != nil && parts != nil {
+		return s.applyAll(ctx, parts)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil {
-		s.table.done(w)
-		s.Log.Log(ctx, w.level(), w.deed(), "registrations", w.names())
+		s.table.markWritten(w)
+		s.Log.Log(ctx, w.logLevel(), w.logMessage(), "registrations", w.names())
 		return nil
 	}
-	s.table.shelve(w, err)
+	s.table.markRejected(w, err)
 	level := slog.LevelWarn
 	if rpc.CodeOf(err) == rpc.PermissionDenied && !s.table.deny(w, token, time.Now()) {
 		level = slog.LevelDebug
 	}
 	s.Log.Log(ctx, level, "catalog rejected a local registration", "registrations", w.names(), "error", err)
-	if refused(err) {
+	if isRejection(err) {
 		return nil
 	}
 	return err
@@ -315,7 +315,7 @@ func (s *syncer) send(ctx context.Context, w *write, token string) error {
 		err = s.Catalog.Deregister(ctx, s.agentToken(), w.deregister)
 	}
 	if rpc.CodeOf(err) == rpc.NotFound {
-		return nil // it is gone as it should be
+		return nil // already removed
 	}
 	return err
 }
@@ -328,14 +328,14 @@ func (s *syncer) tokenFor(w *write) string {
 	return firstOf(w.token, s.Tokens().Default)
 }
 
-// agentToken is the secret for the agent's own business.
+// agentToken returns the agent token, or the default token if none is set.
 func (s *syncer) agentToken() string {
 	t := s.Tokens()
 	return firstOf(t.Agent, t.Default)
 }
 
-// refused tells errors that the same write would meet again.
-func refused(err error) bool {
+// isRejection reports whether repeating the same write would fail again.
+func isRejection(err error) bool {
 	switch rpc.CodeOf(err) {
 	case rpc.PermissionDenied, rpc.Invalid, rpc.NotFound, rpc.Conflict:
 		return true
@@ -343,14 +343,14 @@ func refused(err error) bool {
 	return false
 }
 
-// transient tells errors that say nothing about the write.
-func transient(err error) bool {
-	return err != nil && (unanswered(err) || rpc.CodeOf(err) == rpc.Limited ||
+// isTransient reports whether an error is unrelated to the content of the write.
+func isTransient(err error) bool {
+	return err != nil && (isUnavailable(err) || rpc.CodeOf(err) == rpc.Limited ||
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled))
 }
 
-// unanswered tells errors of calls for which there was no server, or no answer.
-func unanswered(err error) bool {
+// isUnavailable reports whether an RPC found no leader or server, or has an unknown outcome.
+func isUnavailable(err error) bool {
 	code := rpc.CodeOf(err)
 	return code == rpc.NoLeader || code == rpc.Unreachable || errors.Is(err, state.ErrUncertain)
 }

@@ -8,17 +8,16 @@ import (
 	"lictor/catalog"
 )
 
-// A table is what is registered on this agent beside what is known of the catalog: a state machine without clock,
-// disk or network. Its owner guards it.
+// A table holds the registered services and checks and their sync state. It does no I/O and reads no clock. State.mu guards it.
 type table struct {
 	node       *catalog.Node
 	nodeSynced bool
 	server     bool
 	services   map[string]*service
 	checks     map[string]*check
-	nodeChecks map[string]*check        // those of no service, without what is gone
-	watches    map[string]chan struct{} // closed when checks of a service change, by its id; "" is the node
-	dirty      map[key]struct{}         // entries that the catalog may not have as they are
+	nodeChecks map[string]*check        // checks without a service, excluding deleted ones
+	watches    map[string]chan struct{} // by service ID, "" for the node; closed when its checks change
+	dirty      map[key]struct{}         // entries that may differ from the catalog
 	denied     map[key]denial           // entries that ACLs denied, until they are in sync
 	revision   uint64
 	registered chan struct{} // closed and replaced at each service registration
@@ -32,46 +31,46 @@ func newTable(node *catalog.Node, server bool) *table {
 	}
 }
 
-// service finds a service that is registered here.
+// service returns a registered service, or nil.
 func (t *table) service(id string) *service {
-	if s := t.services[id]; s != nil && !s.gone {
+	if s := t.services[id]; s != nil && !s.deleted {
 		return s
 	}
 	return nil
 }
 
-// check finds a check that is registered here.
+// check returns a registered check, or nil.
 func (t *table) check(id string) *check {
-	if c := t.checks[id]; c != nil && !c.gone {
+	if c := t.checks[id]; c != nil && !c.deleted {
 		return c
 	}
 	return nil
 }
 
-// putService adds a service or replaces the one with its id, whose checks it takes over.
+// putService adds or replaces a service. A replacement inherits the existing checks.
 func (t *table) putService(s *service) {
 	s.checks = map[string]*check{}
-	k := key{aService, s.row.ID}
-	written := false
+	k := key{serviceKind, s.row.ID}
+	inSync := false
 	if old := t.services[s.row.ID]; old != nil {
 		s.checks = old.checks
-		written = t.inCatalog(k) && reflect.DeepEqual(old.row, s.row)
+		inSync = t.inCatalog(k) && reflect.DeepEqual(old.row, s.row)
 		close(old.changed)
 	}
 	s.changed = make(chan struct{})
 	t.services[s.row.ID] = s
 	close(t.registered)
 	t.registered = make(chan struct{})
-	t.touch(k, &s.entry)
-	if written {
-		t.settle(k, s.revision)
+	t.markDirty(k, &s.entry)
+	if inSync {
+		t.markSynced(k, s.revision)
 	}
 	for _, c := range s.checks {
 		if c.row.ServiceName != s.row.Service || !slices.Equal(c.row.ServiceTags, s.row.Tags) {
 			row := *c.row
 			row.ServiceName, row.ServiceTags = s.row.Service, s.row.Tags
 			c.row = &row
-			t.touch(key{aCheck, row.CheckID}, &c.entry)
+			t.markDirty(key{checkKind, row.CheckID}, &c.entry)
 		}
 	}
 }
@@ -82,11 +81,11 @@ func (t *table) setProxy(s *service, proxy catalog.Proxy) {
 	row.Proxy = proxy
 	close(s.changed)
 	s.row, s.changed = &row, make(chan struct{})
-	t.touch(key{aService, row.ID}, &s.entry)
+	t.markDirty(key{serviceKind, row.ID}, &s.entry)
 }
 
-// putCheck adds a check or replaces the one with its id; written says that the catalog has it like this.
-func (t *table) putCheck(c *check, written bool) {
+// putCheck adds or replaces a check. If inSync is set, the catalog already has the same row.
+func (t *table) putCheck(c *check, inSync bool) {
 	if old := t.checks[c.row.CheckID]; old != nil {
 		t.unlink(old)
 		t.checksChanged(old.row.ServiceID) // the check may move to another service
@@ -97,10 +96,10 @@ func (t *table) putCheck(c *check, written bool) {
 	} else if c.row.ServiceID == "" {
 		t.nodeChecks[c.row.CheckID] = c
 	}
-	k := key{aCheck, c.row.CheckID}
-	t.touch(k, &c.entry)
-	if written {
-		t.settle(k, c.revision)
+	k := key{checkKind, c.row.CheckID}
+	t.markDirty(k, &c.entry)
+	if inSync {
+		t.markSynced(k, c.revision)
 	}
 }
 
@@ -117,42 +116,42 @@ func (t *table) dropService(s *service) {
 	for _, c := range s.checks {
 		t.dropCheck(c)
 	}
-	s.gone = true
+	s.deleted = true
 	close(s.changed)
 	s.changed = make(chan struct{})
-	t.touch(key{aService, s.row.ID}, &s.entry)
+	t.markDirty(key{serviceKind, s.row.ID}, &s.entry)
 }
 
 // dropCheck marks a check as deregistered.
 func (t *table) dropCheck(c *check) {
 	t.unlink(c)
-	c.gone = true
-	t.touch(key{aCheck, c.row.CheckID}, &c.entry)
+	c.deleted = true
+	t.markDirty(key{checkKind, c.row.CheckID}, &c.entry)
 }
 
-// touch notes that an entry has changed.
-func (t *table) touch(k key, e *entry) {
+// markDirty gives a changed entry a new revision and queues it for syncing.
+func (t *table) markDirty(k key, e *entry) {
 	t.revision++
 	e.revision = t.revision
-	e.refused = false
+	e.rejected = false
 	t.dirty[k] = struct{}{}
 }
 
-// inCatalog tells whether the catalog has an entry as it is, as far as is known here.
+// inCatalog reports whether an entry is registered and believed to be in sync.
 func (t *table) inCatalog(k key) bool {
 	e := t.entryOf(k)
 	_, dirty := t.dirty[k]
-	return e != nil && !dirty && !e.gone && !e.refused
+	return e != nil && !dirty && !e.deleted && !e.rejected
 }
 
-// entryOf finds the entry of a key; nil if it is forgotten.
+// entryOf returns the entry for a key, including a deleted one, or nil.
 func (t *table) entryOf(k key) *entry {
 	switch k.kind {
-	case aService:
+	case serviceKind:
 		if s := t.services[k.id]; s != nil {
 			return &s.entry
 		}
-	case aCheck:
+	case checkKind:
 		if c := t.checks[k.id]; c != nil {
 			return &c.entry
 		}
@@ -164,38 +163,40 @@ func (t *table) entryOf(k key) *entry {
 func (t *table) entries() iter.Seq2[key, *entry] {
 	return func(yield func(key, *entry) bool) {
 		for id, s := range t.services {
-			if !yield(key{aService, id}, &s.entry) {
+			if !yield(key{serviceKind, id}, &s.entry) {
 				return
 			}
 		}
 		for id, c := range t.checks {
-			if !yield(key{aCheck, id}, &c.entry) {
+			if !yield(key{checkKind, id}, &c.entry) {
 				return
 			}
 		}
 	}
 }
 
-// settle notes that the catalog has an entry as it was at a revision, or will not take it.
-func (t *table) settle(k key, revision uint64) {
+// markSynced records that a revision of an entry is in sync, and removes the entry if it is deleted. It ignores an outdated
+// revision.
+func (t *table) markSynced(k key, revision uint64) {
 	e := t.entryOf(k)
 	if e == nil || e.revision != revision {
 		return
 	}
 	delete(t.dirty, k)
 	delete(t.denied, k)
-	e.refused, e.failure = false, nil
-	if !e.gone {
+	e.rejected, e.failure = false, nil
+	if !e.deleted {
 		return
 	}
-	if k.kind == aService {
+	if k.kind == serviceKind {
 		delete(t.services, k.id)
 	} else {
 		delete(t.checks, k.id)
 	}
 }
 
-// watchChecks gives a channel that is closed when checks of a service or the node change, or the service comes or goes.
+// watchChecks returns a channel that is closed when the checks of a service or the node change, or when the service is registered
+// or deregistered.
 func (t *table) watchChecks(service string) <-chan struct{} {
 	w := t.watches[service]
 	if w == nil {

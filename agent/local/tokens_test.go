@@ -16,8 +16,8 @@ import (
 )
 
 // revoke makes the catalog reject writes with a token.
-func (b *bench) revoke(revoked string) {
-	b.mem.refuse(func(token string, r *catalog.Register, d *catalog.Deregister) error {
+func (b *fixture) revoke(revoked string) {
+	b.mem.failWith(func(token string, r *catalog.Register, d *catalog.Deregister) error {
 		if token == revoked && (r != nil || d != nil) {
 			return acl.ErrNotFound
 		}
@@ -25,7 +25,7 @@ func (b *bench) revoke(revoked string) {
 	})
 }
 
-func (b *bench) wantInCatalog(status string, ids ...string) {
+func (b *fixture) wantInCatalog(status string, ids ...string) {
 	b.t.Helper()
 	synctest.Wait()
 	for _, id := range ids {
@@ -35,7 +35,7 @@ func (b *bench) wantInCatalog(status string, ids ...string) {
 	}
 }
 
-func (b *bench) wantSyncFailures(want int, cause string) {
+func (b *fixture) wantSyncFailures(want int, cause string) {
 	b.t.Helper()
 	synctest.Wait()
 	if got, err := b.SyncFailures(); got != want || (err == nil) != (want == 0) || err != nil && !strings.Contains(err.Error(), cause) {
@@ -68,7 +68,7 @@ func TestConfigFileTokenRotation(t *testing.T) {
 			Services: []*catalog.ServiceDefinition{withSidecar("shop", httpCheck())},
 			Checks:   []*catalog.CheckDefinition{httpNamed("disk")},
 		}
-	}, func(b *bench) {
+	}, func(b *fixture) {
 		added := httpNamed("added")
 		added.ServiceID = "shop"
 		b.must(b.RegisterCheck(b.t.Context(), added, ""))
@@ -76,7 +76,7 @@ func TestConfigFileTokenRotation(t *testing.T) {
 		b.revoke("old")
 		ids := []string{"service:shop", "service:shop-sidecar-proxy:1", "disk", "added"}
 		for _, id := range ids {
-			b.hand.report(id, catalog.Warning, "")
+			b.runner.report(id, catalog.Warning, "")
 		}
 		b.wantInCatalog(catalog.Warning, ids...)
 		time.Sleep(2 * time.Minute)
@@ -87,14 +87,14 @@ func TestConfigFileTokenRotation(t *testing.T) {
 }
 
 func TestCheckFollowsServiceToken(t *testing.T) {
-	running(t, nil, func(b *bench) {
+	running(t, nil, func(b *fixture) {
 		b.register(&catalog.ServiceDefinition{Name: "shop", Token: "old"})
 		added := httpNamed("added")
 		added.ServiceID = "shop"
 		b.must(b.RegisterCheck(b.t.Context(), added, ""))
 		b.register(&catalog.ServiceDefinition{Name: "shop", Token: "new"})
 		b.revoke("old")
-		b.hand.report("added", catalog.Warning, "")
+		b.runner.report("added", catalog.Warning, "")
 		b.wantInCatalog(catalog.Warning, "added")
 	})
 }
@@ -118,25 +118,25 @@ func TestRemoteAliasKeepsItsTokenAfterRestart(t *testing.T) {
 }
 
 func TestSyncFailures(t *testing.T) {
-	running(t, nil, func(b *bench) {
+	running(t, nil, func(b *fixture) {
 		b.register(&catalog.ServiceDefinition{Name: "shop", Token: "shop", Check: httpCheck()})
 		b.wantSyncFailures(0, "")
 
 		b.revoke("shop")
-		b.hand.report("service:shop", catalog.Passing, "")
+		b.runner.report("service:shop", catalog.Passing, "")
 		b.wantSyncFailures(1, `check "service:shop": ACL not found`)
 		time.Sleep(10 * time.Minute)
 		b.wantSyncFailures(1, "ACL not found")
-		b.mem.refuse(nil)
+		b.mem.failWith(nil)
 		b.ServersChanged()
 		b.wantSyncFailures(0, "")
 
-		b.mem.refuse(func(string, *catalog.Register, *catalog.Deregister) error {
+		b.mem.failWith(func(string, *catalog.Register, *catalog.Deregister) error {
 			return rpc.Errorf(rpc.NoLeader, "No cluster leader")
 		})
-		b.hand.report("service:shop", catalog.Critical, "")
+		b.runner.report("service:shop", catalog.Critical, "")
 		b.wantSyncFailures(1, "No cluster leader")
-		b.mem.refuse(nil)
+		b.mem.failWith(nil)
 		time.Sleep(time.Minute)
 		b.wantSyncFailures(0, "")
 	})
@@ -144,12 +144,12 @@ func TestSyncFailures(t *testing.T) {
 
 // A full sync reads the catalog with the agent token. Checks with a valid token must be synced even if that read is denied.
 func TestInvalidAgentTokenDoesNotBlockChecks(t *testing.T) {
-	running(t, nil, func(b *bench) {
+	running(t, nil, func(b *fixture) {
 		b.register(&catalog.ServiceDefinition{Name: "shop", Token: "shop", Check: httpCheck()})
 		b.revoke("shop")
-		b.hand.report("service:shop", catalog.Warning, "")
+		b.runner.report("service:shop", catalog.Warning, "")
 		b.wantInCatalog(catalog.Critical, "service:shop")
-		b.mem.refuse(func(token string, _ *catalog.Register, _ *catalog.Deregister) error {
+		b.mem.failWith(func(token string, _ *catalog.Register, _ *catalog.Deregister) error {
 			if token != "shop" {
 				return acl.ErrNotFound
 			}

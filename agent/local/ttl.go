@@ -9,16 +9,16 @@ import (
 	"lictor/catalog"
 )
 
-// UpdateCheck sets the state of a TTL check, which then is good for its TTL.
+// UpdateCheck sets the status and output of a TTL check and restarts its TTL.
 func (s *State) UpdateCheck(ctx context.Context, id, status, output string) error {
-	defer s.settle(ctx)
-	s.registering.Lock()
-	defer s.registering.Unlock()
+	defer s.waitForSync(ctx)
+	s.registerMu.Lock()
+	defer s.registerMu.Unlock()
 	d := s.definition(id)
 	if d == nil {
 		return UnknownCheck(id)
 	}
-	output = s.cut(output, d.OutputMaxSize)
+	output = s.truncateOutput(output, d.OutputMaxSize)
 	if err := s.Runner.SetTTL(id, status, output); err != nil {
 		return err
 	}
@@ -27,7 +27,7 @@ func (s *State) UpdateCheck(ctx context.Context, id, status, output string) erro
 	return s.disk.write(s.disk.statePath(id), &file, false)
 }
 
-// definition finds what a check was registered with; nil if there is none.
+// definition returns a check's definition, or nil if it is not registered.
 func (s *State) definition(id string) *catalog.CheckDefinition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -37,8 +37,8 @@ func (s *State) definition(id string) *catalog.CheckDefinition {
 	return nil
 }
 
-// cut bounds an output to limit bytes, or to the agent's limit if that is 0. Its words are Consul's.
-func (s *State) cut(output string, limit int) string {
+// truncateOutput cuts output to limit bytes, or to MaxOutput if limit is 0, and appends Consul's truncation notice.
+func (s *State) truncateOutput(output string, limit int) string {
 	if limit <= 0 {
 		limit = s.MaxOutput
 	}

@@ -1,0 +1,249 @@
+package local
+
+import (
+	"cmp"
+	"log/slog"
+	"maps"
+	"slices"
+
+	"lictor/catalog"
+)
+
+// A write is one catalog request. Either register or deregister is set.
+type write struct {
+	token      string // "" means the default token
+	byAgent    bool   // sent with the agent token
+	register   *catalog.Register
+	deregister *catalog.Deregister
+	entries    []entryRevision
+	node       bool          // registers the node itself
+	nodeRow    *catalog.Node // the node being registered, if node is set
+}
+
+// An entryRevision is the revision of an entry that a write carries.
+type entryRevision struct {
+	key
+	revision uint64
+}
+
+const maxChecksPerWrite = 64
+
+// writes returns the writes that sync the dirty entries, in steps. The steps must run in order; the writes of one step may run
+// concurrently.
+func (t *table) writes(tokens Tokens) [][]*write {
+	if !t.nodeSynced {
+		return [][]*write{{t.nodeWrite()}} // all other writes need the node to exist
+	}
+	var services, removals, checks []*write
+	var unbatched []*check
+	batched := map[key]bool{}
+	keys := t.dirtyKeys()
+	deletedChecks := t.deletedChecksByService(keys)
+	for _, k := range keys {
+		if s := t.services[k.id]; k.kind == serviceKind && s != nil {
+			w := t.serviceWrite(s, tokens)
+			if s.deleted {
+				w.entries = append(w.entries, deletedChecks[k.id]...)
+			}
+			for _, c := range w.entries {
+				batched[c.key] = true
+			}
+			if s.deleted {
+				removals = append(removals, w)
+			} else {
+				services = append(services, w)
+			}
+		}
+	}
+	for _, k := range keys {
+		c := t.checks[k.id]
+		if k.kind == checkKind && c != nil && c.moved { // the new service's token may not be allowed to modify the old service
+			removals = append(removals, t.checkMove(c))
+		}
+		switch {
+		case k.kind != checkKind || batched[k] || c == nil:
+		case c.deleted:
+			removals = append(removals, t.checkRemoval(c, tokens))
+		default:
+			unbatched = append(unbatched, c)
+		}
+	}
+	checks = t.checkWrites(unbatched, tokens)
+	return [][]*write{removals, services, checks}
+}
+
+// deletedChecksByService groups deleted checks by service ID. Deregistering a service removes them too.
+func (t *table) deletedChecksByService(keys []key) map[string][]entryRevision {
+	f := map[string][]entryRevision{}
+	for _, k := range keys {
+		if c := t.checks[k.id]; k.kind == checkKind && c != nil && c.deleted && c.row.ServiceID != "" {
+			f[c.row.ServiceID] = append(f[c.row.ServiceID], entryRevision{k, c.revision})
+		}
+	}
+	return f
+}
+
+// dirtyKeys returns the dirty keys, sorted by ID.
+func (t *table) dirtyKeys() []key {
+	keys := make([]key, 0, len(t.dirty))
+	for k := range t.dirty {
+		keys = append(keys, k)
+	}
+	slices.SortFunc(keys, func(a, b key) int { return cmp.Compare(a.id, b.id) })
+	return keys
+}
+
+// baseRequest returns a registration with only the node's fields set.
+func (t *table) baseRequest() *catalog.Register {
+	n := t.node
+	return &catalog.Register{
+		Node: n.Node, ID: n.ID, Address: n.Address, TaggedAddresses: n.TaggedAddresses, NodeMeta: n.Meta,
+		Locality: n.Locality, Datacenter: n.Datacenter, SkipNodeUpdate: t.nodeSynced,
+	}
+}
+
+func (t *table) nodeWrite() *write {
+	return &write{byAgent: true, node: true, nodeRow: t.node, register: t.baseRequest()}
+}
+
+// serviceWrite returns the write for a service, including its dirty checks that use the same token.
+func (t *table) serviceWrite(s *service, tokens Tokens) *write {
+	w := &write{token: tokens.forEntry(&s.entry), byAgent: s.remoteOnly, entries: []entryRevision{{key{serviceKind, s.row.ID}, s.revision}}}
+	if s.deleted {
+		w.deregister = &catalog.Deregister{Node: t.node.Node, Datacenter: t.node.Datacenter, ServiceID: s.row.ID}
+		return w
+	}
+	w.register = t.baseRequest()
+	w.register.Service = copyInstance(s.row)
+	for _, id := range sortedKeys(s.checks) {
+		c := s.checks[id]
+		k := key{checkKind, id}
+		if _, dirty := t.dirty[k]; dirty && t.checkToken(c, tokens) == w.token {
+			w.register.Checks = append(w.register.Checks, copyCheck(c.row))
+			w.entries = append(w.entries, entryRevision{k, c.revision})
+		}
+	}
+	return w
+}
+
+// checkMove removes a moved check from its old service or node. Revision 0 matches no entry, so the check stays dirty and is then
+// registered again.
+func (t *table) checkMove(c *check) *write {
+	id := c.row.CheckID
+	return &write{byAgent: true, entries: []entryRevision{{key{checkKind, id}, 0}},
+		deregister: &catalog.Deregister{Node: t.node.Node, Datacenter: t.node.Datacenter, CheckID: id}}
+}
+
+func (t *table) checkRemoval(c *check, tokens Tokens) *write {
+	id := c.row.CheckID
+	return &write{
+		token: t.checkToken(c, tokens), byAgent: c.remoteOnly, entries: []entryRevision{{key{checkKind, id}, c.revision}},
+		deregister: &catalog.Deregister{Node: t.node.Node, Datacenter: t.node.Datacenter, CheckID: id},
+	}
+}
+
+// checkWrites batches checks that use the same token.
+func (t *table) checkWrites(checks []*check, tokens Tokens) []*write {
+	batches := map[string]*write{}
+	var all []*write
+	for _, c := range checks {
+		token := t.checkToken(c, tokens)
+		w := batches[token]
+		if w == nil || len(w.register.Checks) == maxChecksPerWrite {
+			w = &write{token: token, register: t.baseRequest()}
+			batches[token] = w
+			all = append(all, w)
+		}
+		w.register.Checks = append(w.register.Checks, copyCheck(c.row))
+		w.entries = append(w.entries, entryRevision{key{checkKind, c.row.CheckID}, c.revision})
+	}
+	return all
+}
+
+// splitChecks splits a batch into one write per check, to isolate the rejected one. It returns nil unless w is a batch of several
+// checks.
+func (t *table) splitChecks(w *write) []*write {
+	if w.register == nil || w.register.Service != nil || len(w.register.Checks) < 2 {
+		return nil
+	}
+	var all []*write
+	for i, row := range w.register.Checks {
+		part := *w.register
+		part.Checks = []*catalog.Check{row}
+		all = append(all, &write{token: w.token, register: &part, entries: w.entries[i : i+1]})
+	}
+	return all
+}
+
+// markRejected records a rejected write. The write is not retried before the next full sync, unless deny schedules a retry.
+func (t *table) markRejected(w *write, cause error) {
+	if w.node && w.nodeRow == t.node {
+		t.nodeSynced = true // services and checks may still be accepted if another client registered the node
+	}
+	for _, c := range w.entries {
+		if e := t.entryOf(c.key); e != nil && e.revision == c.revision {
+			delete(t.dirty, c.key)
+			e.rejected, e.failure = true, cause
+		}
+	}
+}
+
+// retryRejected marks the entries that the catalog rejected as dirty again.
+func (t *table) retryRejected() {
+	for k, e := range t.entries() {
+		if e.rejected {
+			t.dirty[k] = struct{}{}
+		}
+	}
+}
+
+// markWritten records a successful write.
+func (t *table) markWritten(w *write) {
+	if w.node && w.nodeRow == t.node {
+		t.nodeSynced = true
+		delete(t.denied, key{kind: nodeKind})
+	}
+	for _, c := range w.entries {
+		t.markSynced(c.key, c.revision)
+	}
+}
+
+// logLevel is Info for service and node writes, and Debug for the more frequent check writes.
+func (w *write) logLevel() slog.Level {
+	if w.node || w.entries[0].kind == serviceKind {
+		return slog.LevelInfo
+	}
+	return slog.LevelDebug
+}
+
+// logMessage describes a successful write.
+func (w *write) logMessage() string {
+	if w.deregister != nil {
+		return "Deregistered in the catalog"
+	}
+	return "Synced to the catalog"
+}
+
+// names returns the IDs and node name in a write, for logging.
+func (w *write) names() []string {
+	names := []string{}
+	for _, c := range w.entries {
+		names = append(names, c.id)
+	}
+	if w.node {
+		names = append(names, w.register.Node)
+	}
+	return names
+}
+
+// copyInstance and copyCheck copy a row, because an in-process RPC handler may modify it.
+func copyInstance(row *catalog.Instance) *catalog.Instance {
+	c := *row
+	c.TaggedAddresses = maps.Clone(row.TaggedAddresses)
+	return &c
+}
+
+func copyCheck(row *catalog.Check) *catalog.Check {
+	c := *row
+	return &c
+}
