@@ -17,7 +17,7 @@ type ACL struct {
 	MSPDisableBootstrap bool          `config:"msp_disable_bootstrap"`                                      // refuse to bootstrap ACLs over the API
 }
 
-// Tokens are what the agent itself acts with.
+// Tokens are the tokens that the agent uses for its own requests.
 type Tokens struct {
 	InitialManagement string                   `config:"initial_management" debug:"ACLInitialManagementToken,secret"`                    // management token created at first startup
 	Replication       string                   `config:"replication" debug:"ACLReplicationToken,secret"`                                 // token for replicating ACLs and config entries from the primary datacenter
@@ -29,7 +29,7 @@ type Tokens struct {
 	ServiceProvider   []ManagedServiceProvider `config:"managed_service_provider"`                                                       // tokens of a provider that runs the cluster for others
 }
 
-// A ManagedServiceProvider is a token of who runs the cluster for others.
+// A ManagedServiceProvider is a token of a managed cluster's operator.
 type ManagedServiceProvider struct {
 	AccessorID string `config:"accessor_id"` // token accessor ID
 	SecretID   string `config:"secret_id"`   // token secret ID

@@ -14,7 +14,7 @@ type AtRest struct {
 
 func (c *AtRest) check(r *report, dataDir string) {
 	if r.isSet("encryption_at_rest.enabled") && c.Enabled && c.KeyFile == "" {
-		r.refuse("encryption_at_rest.enabled", "needs encryption_at_rest.key_file")
+		r.reject("encryption_at_rest.enabled", "needs encryption_at_rest.key_file")
 	}
 	if c.KeyFile == "" || dataDir == "" {
 		return
@@ -25,6 +25,6 @@ func (c *AtRest) check(r *report, dataDir string) {
 	}
 	dir, err := filepath.Abs(dataDir)
 	if err == nil && strings.HasPrefix(file, strings.TrimSuffix(dir, "/")+"/") {
-		r.refuse("encryption_at_rest.key_file", "is %q, which is in data_dir: store the key file outside the data directory", c.KeyFile)
+		r.reject("encryption_at_rest.key_file", "is %q, which is in data_dir: store the key file outside the data directory", c.KeyFile)
 	}
 }

@@ -14,7 +14,7 @@ type Auto struct {
 	Config  AutoConfig  `config:"auto_config"`
 }
 
-// AutoEncrypt gets a client agent its certificate.
+// AutoEncrypt configures how a client agent obtains its certificate.
 type AutoEncrypt struct {
 	TLS      bool     `config:"tls" debug:"AutoEncryptTLS"`            // on clients: request a certificate from the servers
 	DNSSAN   []string `config:"dns_san" debug:"AutoEncryptDNSSAN"`     // additional DNS SANs for the certificate
@@ -22,7 +22,7 @@ type AutoEncrypt struct {
 	AllowTLS bool     `config:"allow_tls" debug:"AutoEncryptAllowTLS"` // on servers: accept auto-encrypt requests
 }
 
-// AutoConfig gets a client agent its settings.
+// AutoConfig configures how a client agent obtains its settings.
 type AutoConfig struct {
 	Enabled       bool              `config:"enabled"`          // request configuration from the servers
 	IntroToken    string            `config:"intro_token"`      // JWT that authorizes the request; the CONSUL_INTRO_TOKEN environment variable takes precedence
@@ -33,13 +33,13 @@ type AutoConfig struct {
 	Authorization AutoAuthorization `config:"authorization"`
 }
 
-// AutoAuthorization is whom servers answer.
+// AutoAuthorization configures how servers authorize auto-config requests.
 type AutoAuthorization struct {
 	Enabled bool       `config:"enabled"` // accept auto-config requests
 	Static  AutoStatic `config:"static"`
 }
 
-// AutoStatic is how introducing JWTs are checked.
+// AutoStatic configures the validation of intro tokens.
 type AutoStatic struct {
 	Assertions   []string          `config:"claim_assertions"`        // expressions that the JWT claims must satisfy
 	AllowReuse   bool              `config:"allow_reuse"`             // let a JWT be used more than once
@@ -57,30 +57,30 @@ type AutoStatic struct {
 	NotBefore    string            `config:"not_before_leeway"`       // validity before expiry of a JWT with no start time; negative means none (default 150s)
 	ClockSkew    string            `config:"clock_skew_leeway"`       // allowed clock skew; negative means none (default 60s)
 
-	Leeways struct{ Expiration, NotBefore, ClockSkew time.Duration } `config:"-"` // those above, parsed; 0 is the default
+	Leeways struct{ Expiration, NotBefore, ClockSkew time.Duration } `config:"-"` // the three leeways, parsed; 0 means the default
 }
 
 func (a *Auto) check(r *report, server bool) {
 	if a.Encrypt.TLS && server {
-		r.refuse("auto_encrypt.tls", "is for clients only: set auto_encrypt.allow_tls on servers")
+		r.reject("auto_encrypt.tls", "is for clients only: set auto_encrypt.allow_tls on servers")
 	}
 	a.Encrypt.IPSAN = validIPs(r, "auto_encrypt.ip_san", a.Encrypt.IPSAN)
 	a.Config.IPSANs = validIPs(r, "auto_config.ip_sans", a.Config.IPSANs)
 	if a.Encrypt.AllowTLS && !server {
-		r.refuse("auto_encrypt.allow_tls", "is for servers only: set auto_encrypt.tls on clients")
+		r.reject("auto_encrypt.allow_tls", "is for servers only: set auto_encrypt.tls on clients")
 	}
 	if a.Config.Enabled && server {
-		r.refuse("auto_config.enabled", "is for clients only: set auto_config.authorization.enabled on servers")
+		r.reject("auto_config.enabled", "is for clients only: set auto_config.authorization.enabled on servers")
 	}
 	if a.Config.Authorization.Enabled && !server {
-		r.refuse("auto_config.authorization.enabled", "is for servers only")
+		r.reject("auto_config.authorization.enabled", "is for servers only")
 	}
 	if a.Config.Enabled {
 		a.Config.check(r)
 	}
 	a.Config.Authorization.Static.check(r)
 	if a.Config.Enabled && a.Encrypt.TLS {
-		r.refuse("auto_config.enabled", "cannot be used together with auto_encrypt.tls")
+		r.reject("auto_config.enabled", "cannot be used together with auto_encrypt.tls")
 	}
 }
 
@@ -95,33 +95,33 @@ func validIPs(r *report, key string, texts []string) []string {
 	})
 }
 
-// IntroVariable is the environment variable whose JWT introduces the agent, rather than that of the configuration.
+// IntroTokenEnv is the environment variable that overrides the configured intro token.
 const IntroVariable = "CONSUL_INTRO_TOKEN"
 
-// check refuses an agent that could not introduce itself.
+// check requires an intro token and a server address.
 func (c *AutoConfig) check(r *report) {
 	if c.IntroToken == "" && c.IntroFile == "" && os.Getenv(IntroVariable) == "" {
-		r.refuse("auto_config.enabled", "needs intro_token, intro_token_file or the environment variable %s", IntroVariable)
+		r.reject("auto_config.enabled", "needs intro_token, intro_token_file or the environment variable %s", IntroVariable)
 	}
 	if len(c.Servers) == 0 {
-		r.refuse("auto_config.server_addresses", "must list at least one server")
+		r.reject("auto_config.server_addresses", "must list at least one server")
 	}
 }
 
 func (s *AutoStatic) check(r *report) {
-	for _, one := range []struct {
+	for _, leeway := range []struct {
 		key, text string
 		into      *time.Duration
 	}{{"expiration_leeway", s.ExpirySlack, &s.Leeways.Expiration}, {"not_before_leeway", s.NotBefore, &s.Leeways.NotBefore}, {"clock_skew_leeway", s.ClockSkew, &s.Leeways.ClockSkew}} {
-		if one.text == "" {
+		if leeway.text == "" {
 			continue
 		}
 		var err error
-		if *one.into, err = time.ParseDuration(one.text); err != nil {
-			r.refuse("auto_config.authorization.static."+one.key, "is %q, which is not a duration such as \"60s\"", one.text)
+		if *leeway.into, err = time.ParseDuration(leeway.text); err != nil {
+			r.reject("auto_config.authorization.static."+leeway.key, "is %q, which is not a duration such as \"60s\"", leeway.text)
 		}
 	}
 }
 
-// ValidNode tells whether a text can be the name of a node that servers introduce.
+// ValidNodeName reports whether name is allowed as the node name in an auto-config request.
 func ValidNode(name string) bool { return onlyOf(name, ".-_") && len(name) <= 128 }

@@ -30,7 +30,7 @@ type Backup struct {
 	Log        map[string]any `config:"log"`                // ignored; the agent's log is used
 }
 
-// BackupSchedule is when archives are made and how many are kept.
+// BackupSchedule configures the interval and retention of snapshots.
 type BackupSchedule struct {
 	Interval    time.Duration `config:"interval"`           // interval between snapshots, preserved across leader changes
 	Retain      int           `config:"retain"`             // number of this cluster's snapshots to retain
@@ -43,12 +43,12 @@ type BackupSchedule struct {
 	Scratch     string        `config:"local_scratch_path"` // ignored; no scratch files are written
 }
 
-// BackupLocal is a directory for archives.
+// BackupLocal configures a directory as the snapshot destination.
 type BackupLocal struct {
 	Path string `config:"path"` // existing directory for snapshots, preferably shared by all servers
 }
 
-// BackupS3 is a bucket of S3, or of what speaks its API.
+// BackupS3 configures an S3-compatible bucket as the snapshot destination.
 type BackupS3 struct {
 	AccessKey string `config:"access_key_id"`             // access key ID; if empty, environment or instance credentials are used
 	SecretKey string `config:"secret_access_key"`         // secret access key; redacted in output
@@ -69,40 +69,40 @@ func defaultBackup() Backup {
 	return Backup{Snapshot: BackupSchedule{Interval: time.Hour, Retain: 30, MaxFailures: 3, Service: "consul-snapshot"}, S3: BackupS3{Prefix: "consul-snapshot"}}
 }
 
-// On tells whether there are automatic backups.
+// Enabled reports whether scheduled snapshots are configured.
 func (b *Backup) On() bool { return b.Local.Path != "" || b.S3.Bucket != "" }
 
-// Place tells for people where archives are kept, without secrets.
+// Destination describes where snapshots are stored, without secrets.
 func (b *Backup) Place() string {
 	if b.Local.Path != "" {
 		return "directory " + b.Local.Path
 	}
-	host, _, _ := backup.SplitEndpoint(b.S3.Endpoint) // which was checked
-	place := fmt.Sprintf("bucket %s at %s", b.S3.Bucket, host)
+	host, _, _ := backup.SplitEndpoint(b.S3.Endpoint) // already validated
+	description := fmt.Sprintf("bucket %s at %s", b.S3.Bucket, host)
 	if prefix := strings.Trim(b.S3.Prefix, "/"); prefix != "" {
-		place += " under " + prefix + "/"
+		description += " under " + prefix + "/"
 	}
-	return place
+	return description
 }
 
 func (b *Backup) check(r *report) {
 	s := &b.Snapshot
 	if s.Interval < time.Second {
-		r.refuse("snapshot_agent.snapshot.interval", "is %s, but must be 1s or more", s.Interval)
+		r.reject("snapshot_agent.snapshot.interval", "is %s, but must be 1s or more", s.Interval)
 	}
 	atLeast(r, "snapshot_agent.snapshot.retain", s.Retain, 1)
 	atLeast(r, "snapshot_agent.snapshot.max_failures", s.MaxFailures, 1)
 	if s.MaxAge != 0 && s.MaxAge <= s.Interval {
-		r.refuse("snapshot_agent.snapshot.max_age", "is %s, but must be 0s or more than snapshot_agent.snapshot.interval, %s", s.MaxAge, s.Interval)
+		r.reject("snapshot_agent.snapshot.max_age", "is %s, but must be 0s or more than snapshot_agent.snapshot.interval, %s", s.MaxAge, s.Interval)
 	}
 	if s.Service == "consul" || strings.Contains(s.Service, "\x00") {
-		r.refuse("snapshot_agent.snapshot.service", "is %q, but must not be the servers' own service", s.Service)
+		r.reject("snapshot_agent.snapshot.service", "is %q, but must not be the servers' own service", s.Service)
 	}
 	if b.Local.Path != "" && b.S3.Bucket != "" {
-		r.refuse("snapshot_agent.aws_storage.s3_bucket", "cannot be used together with snapshot_agent.local_storage.path")
+		r.reject("snapshot_agent.aws_storage.s3_bucket", "cannot be used together with snapshot_agent.local_storage.path")
 	}
 	if b.Local.Path != "" && !filepath.IsAbs(b.Local.Path) {
-		r.refuse("snapshot_agent.local_storage.path", "is %q, but must begin with a slash", b.Local.Path)
+		r.reject("snapshot_agent.local_storage.path", "is %q, but must begin with a slash", b.Local.Path)
 	}
 	b.S3.check(r)
 }
@@ -111,20 +111,20 @@ func (s *BackupS3) check(r *report) {
 	_, secure, err := backup.SplitEndpoint(s.Endpoint)
 	switch {
 	case err != nil:
-		r.refuse("snapshot_agent.aws_storage.s3_endpoint", "%s", err)
+		r.reject("snapshot_agent.aws_storage.s3_endpoint", "%s", err)
 	case s.CAFile != "" && !secure:
-		r.refuse("snapshot_agent.aws_storage.s3_ca_file", "requires an HTTPS s3_endpoint")
+		r.reject("snapshot_agent.aws_storage.s3_ca_file", "requires an HTTPS s3_endpoint")
 	}
 	if (s.AccessKey == "") != (s.SecretKey == "") {
-		r.refuse("snapshot_agent.aws_storage.access_key_id", "and secret_access_key must be set together")
+		r.reject("snapshot_agent.aws_storage.access_key_id", "and secret_access_key must be set together")
 	}
 	if strings.Contains(s.Static, "/") {
-		r.refuse("snapshot_agent.aws_storage.s3_static_snapshot_name", "is %q, but must not contain a slash: use s3_key_prefix for the path", s.Static)
+		r.reject("snapshot_agent.aws_storage.s3_static_snapshot_name", "is %q, but must not contain a slash: use s3_key_prefix for the path", s.Static)
 	}
 	if s.KMS && s.KMSKey == "" {
-		r.refuse("snapshot_agent.aws_storage.s3_enable_kms", "needs s3_kms_key")
+		r.reject("snapshot_agent.aws_storage.s3_enable_kms", "needs s3_kms_key")
 	}
 	if s.Bucket == "" && (s.AccessKey != "" || s.Endpoint != "" || s.CAFile != "" || s.Static != "") {
-		r.refuse("snapshot_agent.aws_storage", "needs s3_bucket")
+		r.reject("snapshot_agent.aws_storage", "needs s3_bucket")
 	}
 }

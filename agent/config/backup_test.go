@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestBackupsThatCannotWork(t *testing.T) {
+func TestInvalidBackupConfig(t *testing.T) {
 	for _, c := range []struct{ hcl, want string }{
 		{`snapshot { interval = "10ms" }`, `snapshot_agent.snapshot.interval: is 10ms, but must be 1s or more`},
 		{`snapshot { retain = 0 }`, `snapshot_agent.snapshot.retain: is 0`},
@@ -20,7 +20,7 @@ func TestBackupsThatCannotWork(t *testing.T) {
 		{`aws_storage { s3_bucket = "b" s3_enable_kms = true }`, `needs s3_kms_key`},
 		{`aws_storage { s3_ca_file = "/ca.pem" }`, `snapshot_agent.aws_storage: needs s3_bucket`},
 	} {
-		if _, err := replicating(t, "snapshot_agent { "+c.hcl+" }"); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := loadServerConfig(t, "snapshot_agent { "+c.hcl+" }"); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v", c.hcl, err)
 		}
 	}

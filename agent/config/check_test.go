@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestCheck loads small configurations; want is part of the error, or empty if it is good.
+// TestCheck loads small configurations. want is a substring of the error, or empty if there is none.
 func TestCheck(t *testing.T) {
 	for _, row := range []struct{ text, want string }{
 		{`performance { raft_multiplier = 20 }`, "performance.raft_multiplier: is 20, but must be from 1 to 10"},
@@ -120,15 +120,15 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-func checkError(t *testing.T, what string, err error, want string) {
+func checkError(t *testing.T, name string, err error, want string) {
 	t.Helper()
 	switch {
 	case want == "" && err != nil:
-		t.Errorf("%s: %v", what, err)
+		t.Errorf("%s: %v", name, err)
 	case want != "" && err == nil:
-		t.Errorf("%s: accepted, want %q", what, want)
+		t.Errorf("%s: accepted, want %q", name, want)
 	case want != "" && !strings.Contains(err.Error(), want):
-		t.Errorf("%s: got %v, want %q", what, err, want)
+		t.Errorf("%s: got %v, want %q", name, err, want)
 	}
 }
 
@@ -179,7 +179,7 @@ func TestCheckDefinitions(t *testing.T) {
 }
 
 func TestWarnings(t *testing.T) {
-	t.Setenv("PATH", t.TempDir()) // where nothing is
+	t.Setenv("PATH", t.TempDir()) // hides the discover program
 	for _, row := range []struct{ text, want string }{
 		{`server = true bootstrap_expect = 2`, "cannot tolerate a failure"},
 		{`server = true bootstrap_expect = 4`, "even number"},

@@ -35,7 +35,7 @@ func ReadServiceIDs(paths []string) (services []*catalog.ServiceDefinition, warn
 	return readServices(paths, func(r *report, c *Checks) {
 		for i, s := range c.Services {
 			if s.ID = s.Identity(); s.ID == "" {
-				r.refuse(fmt.Sprintf("services[%d]", i), "a service needs an id or a name")
+				r.reject(fmt.Sprintf("services[%d]", i), "a service needs an id or a name")
 			}
 		}
 		c.Services = lastByID(r, "services", c.Services)
@@ -67,7 +67,7 @@ func defaultChecks() Checks {
 
 func (c *Checks) check(r *report) {
 	if c.OutputMaxSize < 1 {
-		r.refuse("check_output_max_size", "is %d, but must be 1 or more", c.OutputMaxSize)
+		r.reject("check_output_max_size", "is %d, but must be 1 or more", c.OutputMaxSize)
 	}
 	found := len(r.problems)
 	scripts := checkDefinitions(r, c.Services, c.Checks)
@@ -80,16 +80,16 @@ func (c *Checks) check(r *report) {
 	}
 }
 
-// validate refuses what else would keep the agent from starting, in the words in which it says so.
+// validate rejects definitions that would fail at agent startup, with the same error messages.
 func (c *Checks) validate(r *report) {
 	for i, s := range c.Services {
 		if err := s.Validate(); err != nil {
-			r.refuse(fmt.Sprintf("services[%d]", i), "%v", err)
+			r.reject(fmt.Sprintf("services[%d]", i), "%v", err)
 		}
 	}
 	for i, d := range c.Checks {
 		if err := d.Validate(); err != nil {
-			r.refuse(fmt.Sprintf("checks[%d]", i), "%v", err)
+			r.reject(fmt.Sprintf("checks[%d]", i), "%v", err)
 		}
 	}
 }

@@ -35,7 +35,7 @@ type Config struct {
 	Paid      Paid      `config:",inline"`
 }
 
-// Default is the configuration of an agent for which no key is set, before anything is derived from other keys.
+// Default returns the default configuration, without derived values.
 func Default() *Config {
 	return &Config{
 		Node:      defaultNode(),
@@ -64,9 +64,9 @@ func Default() *Config {
 	}
 }
 
-// develop changes the defaults to those of -dev: a server of its own, in memory, on loopback only, with the web
-// interface, the mesh and a talkative log.
-func (c *Config) develop() {
+// applyDevDefaults sets the defaults of -dev: a single in-memory server on loopback, with the web UI, the service mesh and debug
+// logging.
+func (c *Config) applyDevDefaults() {
 	c.Node.DevMode = true
 	c.Server.Server = true
 	c.Server.Bootstrap = true
@@ -86,7 +86,7 @@ func (c *Config) develop() {
 	}
 }
 
-// check refuses what cannot work, feature by feature, and completes what follows from other keys.
+// check validates each section and fills in derived values.
 func (c *Config) check(r *report) {
 	c.applyFallbacks(r)
 	c.Node.check(r)

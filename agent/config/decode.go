@@ -16,19 +16,18 @@ type Origin struct {
 	Line int    // 0 for flags
 }
 
-// A decoder writes parsed sources into one configuration, one after the other: scalars override, lists append, maps
-// and objects merge.
+// A decoder merges parsed sources into one configuration, in order: scalars override, lists append, maps and objects merge.
 type decoder struct {
 	file     string
-	shapes   map[reflect.Type]*shape
+	schemas  map[reflect.Type]*schema
 	origins  map[string]Origin // by dotted key
 	problems Problems
 
-	older, newer []part // what is still to be decoded, in this order
+	deprecated, current []parsedSource // queued sources; deprecated keys are decoded first
 }
 
 func newDecoder() *decoder {
-	return &decoder{shapes: map[reflect.Type]*shape{}, origins: map[string]Origin{}}
+	return &decoder{schemas: map[reflect.Type]*schema{}, origins: map[string]Origin{}}
 }
 
 var (
@@ -37,7 +36,7 @@ var (
 	timeType            = reflect.TypeFor[time.Time]()
 )
 
-// decode writes a value, found under a dotted key, to a field. Null leaves it alone.
+// decode stores the value of a dotted key in a field. A null leaves the field unchanged.
 func (d *decoder) decode(to reflect.Value, key string, v *value) {
 	if v.kind == nullKind {
 		return
@@ -61,7 +60,7 @@ func (d *decoder) byKind(to reflect.Value, key string, v *value) {
 		if to.IsNil() {
 			to.Set(reflect.New(to.Type().Elem()))
 			if w, ok := to.Interface().(*catalog.Weights); ok {
-				*w = catalog.Weights{Passing: 1, Warning: 1} // what a file leaves out; the API has zeros there
+				*w = catalog.Weights{Passing: 1, Warning: 1} // defaults in files; the API defaults to zero
 			}
 		}
 		d.decode(to.Elem(), key, v)
@@ -81,25 +80,25 @@ func (d *decoder) byKind(to reflect.Value, key string, v *value) {
 func (d *decoder) scalar(to reflect.Value, key string, v *value) {
 	switch to.Kind() {
 	case reflect.String:
-		if d.wants(stringKind, key, v) {
+		if d.expectKind(stringKind, key, v) {
 			to.SetString(v.text)
 		}
 	case reflect.Bool:
-		if d.wants(boolKind, key, v) {
+		if d.expectKind(boolKind, key, v) {
 			to.SetBool(v.flag)
 		}
 	case reflect.Float64:
-		if d.wants(numberKind, key, v) {
+		if d.expectKind(numberKind, key, v) {
 			d.float(to, key, v)
 		}
 	default:
-		if d.wants(numberKind, key, v) {
+		if d.expectKind(numberKind, key, v) {
 			d.integer(to, key, v)
 		}
 	}
 }
 
-func (d *decoder) wants(k kind, key string, v *value) bool {
+func (d *decoder) expectKind(k kind, key string, v *value) bool {
 	if v.kind != k {
 		d.wrongType(key, v, k.describe())
 	}
@@ -180,7 +179,7 @@ func (d *decoder) time(to reflect.Value, key string, v *value) {
 	to.Set(reflect.ValueOf(t))
 }
 
-// list appends the elements of a list. A single object stands for a list of one, as HCL blocks want it.
+// list appends the elements of a list. A single object, such as an HCL block, counts as a list of one.
 func (d *decoder) list(to reflect.Value, key string, v *value) {
 	elements := v.list
 	if v.kind == objectKind && isObject(to.Type().Elem()) {
@@ -248,7 +247,7 @@ func (d *decoder) object(to reflect.Value, key string, v *value) {
 	if !d.allObjects(key, v) {
 		return
 	}
-	s := d.shape(to.Type())
+	s := d.schemaOf(to.Type())
 	for _, object := range v.objects() {
 		for _, f := range object.fields {
 			dotted := f.name

@@ -16,7 +16,7 @@ type DNS struct {
 	Config    DNSConfig `config:"dns_config"`
 }
 
-// DNSConfig tunes the answers.
+// DNSConfig configures DNS responses.
 type DNSConfig struct {
 	AllowStale         bool                     `config:"allow_stale" debug:"DNSAllowStale"`                      // allow stale reads from any server
 	ARecordLimit       int                      `config:"a_record_limit" debug:"DNSARecordLimit"`                 // maximum A or AAAA records per response; 0 means unlimited
@@ -73,17 +73,17 @@ func (c *DNSConfig) check(r *report) {
 	}
 }
 
-// domain checks the name of a domain and writes it in lower case, with a dot at its end.
+// domain validates a domain name and returns it in lower case with a trailing dot.
 func domain(r *report, key, name string) string {
 	name = strings.ToLower(strings.TrimSuffix(name, "."))
 	r.matches(key, name, `^[a-z0-9_]([a-z0-9_-]{0,62})(\.[a-z0-9_]([a-z0-9_-]{0,62}))*$`, "a domain such as \"consul\"")
 	return name + "."
 }
 
-// hostName is the form of a recursor that is not an address.
+// hostName matches a recursor's host name.
 const hostName = `^[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?)*\.?$`
 
-// recursors reads the addresses of recursors. A text may hold several, or be a template that gives several; each counts once.
+// recursors returns the recursor addresses without duplicates. Each entry may be a space-separated list or a template.
 func recursors(r *report, texts []string) []string {
 	var all []string
 	for _, text := range texts {
@@ -91,7 +91,7 @@ func recursors(r *report, texts []string) []string {
 		if strings.Contains(text, "{{") {
 			var err error
 			if words, err = evaluate(text); err != nil {
-				r.warn("recursors: %v", err) // others in the list may do, as with Consul
+				r.warn("recursors: %v", err) // as in Consul, other entries may still work
 			}
 		}
 		for _, word := range words {
@@ -103,7 +103,7 @@ func recursors(r *report, texts []string) []string {
 	return all
 }
 
-// recursor completes the address of a recursor with the port of DNS.
+// recursor validates a recursor address and adds the default port.
 func recursor(r *report, text string) (string, bool) {
 	if addr, err := netip.ParseAddr(strings.Trim(text, "[]")); err == nil {
 		return netip.AddrPortFrom(addr, 53).String(), true
@@ -119,7 +119,7 @@ func recursor(r *report, text string) (string, bool) {
 	portOK, _ := regexp.MatchString(`^[1-9][0-9]{0,4}$`, port)
 	digits, _ := regexp.MatchString(`^[0-9.]+$`, host)
 	if !hostOK || !portOK || digits {
-		r.refuse("recursors", "contains %q, which is not an address such as \"10.0.0.2\" or \"10.0.0.2:53\"", text)
+		r.reject("recursors", "contains %q, which is not an address such as \"10.0.0.2\" or \"10.0.0.2:53\"", text)
 		return "", false
 	}
 	return host + ":" + port, true

@@ -49,7 +49,7 @@ its private IPv4 address. If there are several, advertise_addr or bind_addr must
 In the last column, **R** marks keys that may change on reload, and **-** those that have no effect yet.
 `
 
-// TestDocs keeps docs/reference/config.md equal to what the schema says, and every key explained.
+// TestDocs verifies that docs/reference/config.md matches the schema and that every key has a description.
 func TestDocs(t *testing.T) {
 	b := &docsBuilder{comments: map[string]string{}, t: t}
 	b.parse(".")
@@ -64,7 +64,7 @@ func TestDocs(t *testing.T) {
 	}
 	have, err := os.ReadFile(docsFile)
 	if err != nil || string(have) != got {
-		t.Errorf("docs/reference/config.md is not what the schema says (%v); run: go test ./agent/config -run TestDocs -update", err)
+		t.Errorf("docs/reference/config.md does not match the schema (%v); run: go test ./agent/config -run TestDocs -update", err)
 	}
 }
 
@@ -191,20 +191,20 @@ func definitions() map[reflect.Type]string {
 	}
 }
 
-// row writes one row. Fields of the configuration explain themselves by their comments.
+// row writes one key, described by its field comment.
 func (b *docsBuilder) row(field, key string, v reflect.Value) {
 	meaning, ok := definitionMeanings()[field]
 	if !ok {
 		meaning = b.comments[field]
 	}
 	if meaning == "" {
-		b.t.Errorf("%s (%s) has no comment that says what it means", field, key)
+		b.t.Errorf("%s (%s) has no description", field, key)
 	}
 	mark, plain := "", strings.ReplaceAll(key, "[]", "")
 	if covers(reloadable(), plain) {
 		mark = "R"
 	}
-	if slices.ContainsFunc(notYet(), func(n NoEffect) bool { return covers([]string{n.Key}, plain) }) {
+	if slices.ContainsFunc(noEffectKeys(), func(n NoEffect) bool { return covers([]string{n.Key}, plain) }) {
 		mark += "-"
 	}
 	fmt.Fprintf(&b.out, "| %s | %s | %s | %s | %s |\n", key, typeName(v.Type()), shownDefault(v), meaning, mark)
@@ -260,12 +260,12 @@ func (b *docsBuilder) older() {
 	b.out.WriteString("\n## Deprecated keys\n\nThese keys are accepted, most with a warning. If both keys are set, the replacement takes precedence.\n\n| deprecated | replacement |\n|---|---|\n")
 	for _, row := range renames() {
 		also := ""
-		if key, ok := turnsOn()[row.from]; ok {
+		if key, ok := impliedKeys()[row.from]; ok {
 			also = "; turns on " + key
 		}
 		fmt.Fprintf(&b.out, "| %s | %s%s |\n", row.from, row.to, also)
 	}
-	for _, name := range dropped() {
+	for _, name := range removedKeys() {
 		fmt.Fprintf(&b.out, "| %s | (none: it has no effect) |\n", name)
 	}
 }
@@ -277,7 +277,7 @@ func (b *docsBuilder) flags() {
 	}
 }
 
-// definitionMeanings explain keys of definitions of the catalog's types, whose comments are not read here.
+// definitionMeanings describes the keys of catalog types, whose comments are not parsed.
 func definitionMeanings() map[string]string {
 	return map[string]string{
 		"CheckDefinition.ID":                             "ID of the check on its agent; defaults to its name",

@@ -4,38 +4,38 @@ import "net/netip"
 
 // Endpoints are all addresses of an agent, resolved and with their ports.
 type Endpoints struct {
-	HTTP    []Listen `debug:"HTTPAddrs"`    // of HTTP; empty if it is off
-	HTTPS   []Listen `debug:"HTTPSAddrs"`   // of HTTPS; empty if it is off
-	DNS     []Listen `debug:"DNSAddrs"`     // of DNS, each for UDP and TCP; empty if it is off
-	GRPC    []Listen `debug:"GRPCAddrs"`    // of gRPC; empty if it is off
-	GRPCTLS []Listen `debug:"GRPCTLSAddrs"` // of gRPC over TLS; empty if it is off
+	HTTP    []Listen `debug:"HTTPAddrs"`    // empty if disabled
+	HTTPS   []Listen `debug:"HTTPSAddrs"`   // empty if disabled
+	DNS     []Listen `debug:"DNSAddrs"`     // each for UDP and TCP; empty if disabled
+	GRPC    []Listen `debug:"GRPCAddrs"`    // empty if disabled
+	GRPCTLS []Listen `debug:"GRPCTLSAddrs"` // empty if disabled
 
-	Bind         netip.Addr `debug:"BindAddr"`         // of all that is for other agents; may be unspecified (0.0.0.0)
-	Advertise    netip.Addr `debug:"AdvertiseAddrLAN"` // that other agents of the datacenter reach; never unspecified
-	AdvertiseWAN netip.Addr `debug:"AdvertiseAddrWAN"` // that agents of other datacenters reach; never unspecified
+	Bind         netip.Addr `debug:"BindAddr"`         // for gossip and RPC; may be unspecified (0.0.0.0)
+	Advertise    netip.Addr `debug:"AdvertiseAddrLAN"` // within the datacenter; never unspecified
+	AdvertiseWAN netip.Addr `debug:"AdvertiseAddrWAN"` // to other datacenters; never unspecified
 
-	SerfBindLAN      netip.AddrPort `debug:"SerfBindAddrLAN"`      // of LAN gossip, to listen on
-	SerfBindWAN      netip.AddrPort `debug:"SerfBindAddrWAN"`      // of WAN gossip, to listen on; invalid if it is off
-	SerfAdvertiseLAN netip.AddrPort `debug:"SerfAdvertiseAddrLAN"` // of LAN gossip, as others reach it
-	SerfAdvertiseWAN netip.AddrPort `debug:"SerfAdvertiseAddrWAN"` // of WAN gossip, as others reach it; invalid if it is off
-	RPCBind          netip.AddrPort `debug:"RPCBindAddr"`          // of RPC and Raft, to listen on
-	RPCAdvertise     netip.AddrPort `debug:"RPCAdvertiseAddr"`     // of RPC and Raft, as others reach it
+	SerfBindLAN      netip.AddrPort `debug:"SerfBindAddrLAN"`
+	SerfBindWAN      netip.AddrPort `debug:"SerfBindAddrWAN"` // invalid if disabled
+	SerfAdvertiseLAN netip.AddrPort `debug:"SerfAdvertiseAddrLAN"`
+	SerfAdvertiseWAN netip.AddrPort `debug:"SerfAdvertiseAddrWAN"` // invalid if disabled
+	RPCBind          netip.AddrPort `debug:"RPCBindAddr"`          // for RPC and Raft
+	RPCAdvertise     netip.AddrPort `debug:"RPCAdvertiseAddr"`     // for RPC and Raft
 
 	// Tagged are the node's addresses in the catalog: lan, lan_ipv4, wan, wan_ipv4 (or _ipv6), and tagged_addresses.
 	Tagged map[string]string `debug:"TaggedAddresses"`
-	Client []netip.Addr      `debug:"ClientAddrs"` // of client_addr
+	Client []netip.Addr      `debug:"ClientAddrs"` // from client_addr
 }
 
-// A Listen is where a listener of the agent is: Network "tcp" with "ip:port", or "unix" with a path.
+// A Listen is a listener address: Network "tcp" with "ip:port", or "unix" with a path.
 type Listen struct {
 	Network string
 	Address string
 }
 
-// String is the address as a URL, such as "tcp://127.0.0.1:8500".
+// String returns the address as a URL, such as "tcp://127.0.0.1:8500".
 func (l Listen) String() string { return l.Network + "://" + l.Address }
 
-// assemble puts resolved addresses and ports together.
+// assemble combines the resolved addresses with their ports.
 func (e *Endpoints) assemble(p *Ports, server bool) {
 	at := func(addr netip.Addr, port int) netip.AddrPort {
 		if port <= 0 || port > 65535 {
@@ -54,8 +54,8 @@ func (e *Endpoints) assemble(p *Ports, server bool) {
 	}
 }
 
-// collide refuses two listeners on one port of addresses that overlap.
-func (e *Endpoints) collide(r *report, server bool) {
+// checkPortConflicts rejects two listeners with the same port on overlapping addresses.
+func (e *Endpoints) checkPortConflicts(r *report, server bool) {
 	type claim struct {
 		key  string
 		addr netip.AddrPort
@@ -64,7 +64,7 @@ func (e *Endpoints) collide(r *report, server bool) {
 	add := func(key string, addr netip.AddrPort) {
 		for _, c := range claims {
 			if c.key != key && addr.Port() == c.addr.Port() && overlap(addr.Addr(), c.addr.Addr()) {
-				r.refuse(key, "port %d is already used by %s", addr.Port(), c.key)
+				r.reject(key, "port %d is already used by %s", addr.Port(), c.key)
 				return
 			}
 		}
@@ -74,7 +74,7 @@ func (e *Endpoints) collide(r *report, server bool) {
 		key string
 		on  []Listen
 	}{
-		{"ports.http", e.HTTP}, {"ports.https", e.HTTPS}, {"ports.dns", e.DNS}, // a gRPC port that collides stays closed
+		{"ports.http", e.HTTP}, {"ports.https", e.HTTPS}, {"ports.dns", e.DNS}, // a conflicting gRPC port is left closed instead
 	}
 	for _, c := range clients {
 		for _, l := range c.on {
@@ -95,8 +95,8 @@ func (e *Endpoints) collide(r *report, server bool) {
 
 func overlap(a, b netip.Addr) bool { return a == b || a.IsUnspecified() || b.IsUnspecified() }
 
-// tag names the advertised addresses for the catalog.
-func (e *Endpoints) tag(n *Network) {
+// setTagged computes the node's tagged addresses.
+func (e *Endpoints) setTagged(n *Network) {
 	e.Tagged = map[string]string{"lan": e.Advertise.String(), "wan": e.AdvertiseWAN.String()}
 	family := func(addr netip.Addr) string {
 		if addr.Is4() {

@@ -62,7 +62,7 @@ func (c *Config) applyFallbacks(r *report) {
 func defaultValues(dev bool) map[string]any {
 	defaults := Default()
 	if dev {
-		defaults.develop()
+		defaults.applyDevDefaults()
 	}
 	values := map[string]any{}
 	walk(reflect.ValueOf(defaults).Elem(), "", func(key string, _ reflect.StructField, v reflect.Value) {

@@ -9,19 +9,19 @@ import (
 
 // The kinds of values that flags take.
 const (
-	BoolFlag     = "bool"     // may stand without a value
-	StringFlag   = "string"   // one text; the last one counts
-	IntFlag      = "int"      // a whole number
+	BoolFlag     = "bool"     // the value is optional
+	StringFlag   = "string"   // the last occurrence wins
+	IntFlag      = "int"      // an integer
 	DurationFlag = "duration" // such as 10s
-	ListFlag     = "list"     // may come several times
-	MapFlag      = "map"      // key:value, may come several times
+	ListFlag     = "list"     // may be repeated
+	MapFlag      = "map"      // key:value; may be repeated
 )
 
 // A Flag is a command-line flag of the agent.
 type Flag struct {
 	Name string
 	Kind string // one of the constants above
-	Key  string // the dotted key that it sets; empty for those that FromFlags itself understands
+	Key  string // the dotted key that it sets; empty if FromFlags handles the flag itself
 	Help string
 }
 
@@ -31,7 +31,7 @@ type FlagValue struct {
 	Value string
 }
 
-// AgentFlags is the list of all flags of the agent command.
+// AgentFlags returns all flags of the agent command.
 func AgentFlags() []Flag {
 	return []Flag{
 		{"advertise", StringFlag, "advertise_addr", "Address advertised to agents in this datacenter."},
@@ -106,17 +106,16 @@ func AgentFlags() []Flag {
 	}
 }
 
-// FromFlags sorts the flags of a command line, in the order given, into the Options of Load. An unknown flag or a value
-// of the wrong kind is an error.
+// FromFlags converts command-line flags, in order, to Options. An unknown flag or a value of the wrong type is an error.
 func FromFlags(given []FlagValue) (Options, error) {
-	known := map[string]Flag{}
+	byName := map[string]Flag{}
 	for _, f := range AgentFlags() {
-		known[f.Name] = f
+		byName[f.Name] = f
 	}
 	var o Options
 	var problems Problems
 	for _, g := range given {
-		f, ok := known[g.Name]
+		f, ok := byName[g.Name]
 		if !ok {
 			problems = append(problems, Problem{File: "-" + g.Name, Text: "unknown flag"})
 			continue
@@ -126,7 +125,7 @@ func FromFlags(given []FlagValue) (Options, error) {
 			problems = append(problems, Problem{File: "-" + g.Name, Text: err.Error()})
 			continue
 		}
-		o.take(f, g.Value, v)
+		o.addFlag(f, g.Value, v)
 	}
 	if len(problems) > 0 {
 		return o, Invalid{problems}
@@ -134,7 +133,7 @@ func FromFlags(given []FlagValue) (Options, error) {
 	return o, nil
 }
 
-func (o *Options) take(f Flag, text string, v *value) {
+func (o *Options) addFlag(f Flag, text string, v *value) {
 	switch f.Name {
 	case "config-file", "config-dir":
 		o.Paths = append(o.Paths, text)
@@ -153,7 +152,7 @@ func (o *Options) take(f Flag, text string, v *value) {
 	}
 }
 
-// parse makes a value of a flag's text.
+// parse converts a flag's text to a value.
 func (f Flag) parse(text string) (*value, error) {
 	switch f.Kind {
 	case BoolFlag:

@@ -23,10 +23,10 @@ func FuzzJSON(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) { try(text, "json") })
 }
 
-// try takes a text as far as it goes: nothing may panic.
+// try loads text and must not panic.
 func try(text, format string) {
 	l, d := &Loaded{Config: Default()}, newDecoder()
-	l.apply(d, []byte(text), format)
+	l.parseSource(d, []byte(text), format)
 	_ = d.problems.Error()
 	if len(d.problems) > 0 {
 		return

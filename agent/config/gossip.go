@@ -33,7 +33,7 @@ type Tuning struct {
 	RetransmitMult int           `config:"retransmit_mult" debug:"RetransmitMult"` // multiplier for the number of gossip retransmissions
 }
 
-// WANGossip is how servers of several datacenters talk to each other.
+// WANGossip configures the WAN gossip pool.
 type WANGossip struct {
 	Tuning    `config:",inline"`
 	Transport string `config:"transport"` // udp; tcp, for links that drop UDP; or tls, over ports.server with the certificates of tls.internal_rpc, and no other port
@@ -57,7 +57,7 @@ func (g *Gossip) check(r *report) {
 	if g.EncryptKey != "" {
 		key, err := base64.StdEncoding.DecodeString(g.EncryptKey)
 		if err != nil || len(key) != 16 && len(key) != 24 && len(key) != 32 {
-			r.refuse("encrypt", "must be the base64 form of 16, 24 or 32 bytes; \"lictor keygen\" makes one")
+			r.reject("encrypt", "must be the base64 form of 16, 24 or 32 bytes; \"lictor keygen\" makes one")
 		}
 	}
 	g.NetworksLAN = r.networks("serf_lan_allowed_cidrs", g.AllowedLAN)
@@ -65,10 +65,10 @@ func (g *Gossip) check(r *report) {
 	r.oneOf("gossip_wan.transport", g.WAN.Transport, gossip.Transports()...)
 }
 
-// checkTransport refuses to gossip over TLS without certificates. It comes after the check of TLS.
+// checkTransport rejects gossip over TLS without certificates. It must run after TLS.check.
 func (g *Gossip) checkTransport(r *report, c *Config) {
 	t := &c.TLS.InternalRPC
 	if c.Server.Server && g.WAN.Transport == gossip.OverTLS.String() && (t.CertFile == "" || t.CAFile == "" && t.CAPath == "") {
-		r.refuse("gossip_wan.transport", "is tls, which needs tls.internal_rpc.ca_file or ca_path, cert_file and key_file")
+		r.reject("gossip_wan.transport", "is tls, which needs tls.internal_rpc.ca_file or ca_path, cert_file and key_file")
 	}
 }

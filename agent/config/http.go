@@ -38,7 +38,7 @@ func (h *HTTP) check(r *report) {
 	h.WriteNetworks = r.networks("http_config.allow_write_http_from", h.Config.AllowWriteFrom)
 	for _, host := range h.Config.AllowedHosts {
 		if !onlyOf(strings.TrimPrefix(host, "*."), ".-_") {
-			r.refuse("http_config.allowed_hosts", "contains %q, which is not a host name such as \"consul.example.com\" or \"*.example.com\", without a port", host)
+			r.reject("http_config.allowed_hosts", "contains %q, which is not a host name such as \"consul.example.com\" or \"*.example.com\", without a port", host)
 		}
 	}
 	for name, content := range h.Config.ResponseHeaders {

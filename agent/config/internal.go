@@ -7,7 +7,7 @@ type Internal struct {
 	SyncInterval      time.Duration `config:"ae_interval" debug:"AEInterval"`                                   // interval between full anti-entropy syncs
 	DeregisterMin     time.Duration `config:"check_deregister_interval_min" debug:"CheckDeregisterIntervalMin"` // minimum deregister_critical_service_after
 	ReapInterval      time.Duration `config:"check_reap_interval" debug:"CheckReapInterval"`                    // ignored; each critical service is deregistered by its own timer
-	Consul            Pace          `config:"consul"`
+	Consul            ConsulTiming  `config:"consul"`
 	Revision          string        `config:"revision" debug:"Revision"`                                      // ignored; set at build time
 	SegmentLimit      int           `config:"segment_limit" debug:"SegmentLimit"`                             // maximum number of network segments
 	SegmentNameLimit  int           `config:"segment_name_limit" debug:"SegmentNameLimit"`                    // maximum length of a segment name
@@ -19,8 +19,8 @@ type Internal struct {
 	BuildDate         time.Time     `config:"build_date"`                                                     // ignored; set at build time
 }
 
-// Pace is the pace of the leader's work and of Raft. With -dev it is quicker.
-type Pace struct {
+// ConsulTiming holds coordinate batching, Raft and server health timing. -dev shortens the Raft timeouts.
+type ConsulTiming struct {
 	BatchSize        int           `config:"update_batch_size" debug:"ConsulCoordinateUpdateBatchSize"`   // maximum coordinates per batch
 	MaxBatches       int           `config:"update_max_batches" debug:"ConsulCoordinateUpdateMaxBatches"` // maximum coordinate batches per period
 	UpdatePeriod     time.Duration `config:"update_period" debug:"ConsulCoordinateUpdatePeriod"`          // period in which coordinates are collected
@@ -34,7 +34,7 @@ func defaultInternal() Internal {
 	return Internal{
 		SyncInterval: time.Minute, DeregisterMin: time.Second, ReapInterval: 30 * time.Second, SegmentLimit: 64,
 		SegmentNameLimit: 64, CoordinateMin: 15 * time.Second, CoordinateRate: 64,
-		Consul: Pace{
+		Consul: ConsulTiming{
 			BatchSize: 128, MaxBatches: 5, UpdatePeriod: 5 * time.Second, ElectionTimeout: time.Second,
 			HeartbeatTimeout: time.Second, LeaseTimeout: 500 * ms, HealthInterval: 2 * time.Second,
 		},

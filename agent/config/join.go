@@ -24,7 +24,7 @@ func defaultJoin() Join {
 	return Join{RetryInterval: 30 * time.Second, ReconnectTimeout: 72 * time.Hour, LeaveOnTerminate: true}
 }
 
-// complete derives the rules of leaving from the agent's kind and checks the rest.
+// complete sets the leave defaults, which differ between servers and clients, and validates the other keys.
 func (j *Join) complete(r *report, server bool) {
 	if !r.isSet("leave_on_terminate") {
 		j.LeaveOnTerminate = !server
@@ -33,25 +33,24 @@ func (j *Join) complete(r *report, server bool) {
 		j.SkipLeaveOnInt = server
 	}
 	checkReconnect(r, "reconnect_timeout", j.ReconnectTimeout)
-	j.RetryJoin = targets(r, "retry_join", j.RetryJoin)
+	j.RetryJoin = joinAddresses(r, "retry_join", j.RetryJoin)
 }
 
-// Discoverer is the program that asks clouds for addresses: github.com/hashicorp/go-discover/cmd/discover.
+// DiscoverProgram is the program for cloud auto-join: github.com/hashicorp/go-discover/cmd/discover.
 const Discoverer = "discover"
 
-// AsksCloud tells whether what is to be joined is no address, but a question to a cloud, as in "provider=aws tag_key=role tag_value=consul".
+// IsCloudAutoJoin reports whether a join address is a cloud auto-join query, such as "provider=aws tag_key=role tag_value=consul".
 func AsksCloud(address string) bool { return strings.Contains(address, "provider=") }
 
-// targets puts addresses in the place of templates that give them, leaves out what is empty and warns of what cannot be joined. Others in the
-// list may do, so it is not refused.
-func targets(r *report, key string, texts []string) []string {
+// joinAddresses expands templates and drops empty entries. An unusable entry is only a warning, because another entry may work.
+func joinAddresses(r *report, key string, texts []string) []string {
 	var all []string
 	for _, text := range texts {
 		found, err := []string{text}, error(nil)
 		switch {
 		case AsksCloud(text):
 			if _, err := exec.LookPath(Discoverer); err != nil {
-				r.warn("%s uses cloud auto-join, which requires the program %q in PATH (github.com/hashicorp/go-discover/cmd/discover): %s", key, Discoverer, err) // without the question, which may have secrets
+				r.warn("%s uses cloud auto-join, which requires the program %q in PATH (github.com/hashicorp/go-discover/cmd/discover): %s", key, Discoverer, err) // omit the query, which may contain secrets
 			}
 		case strings.Contains(text, "{{"):
 			if found, err = evaluate(text); err != nil {
@@ -65,17 +64,17 @@ func targets(r *report, key string, texts []string) []string {
 	}
 	for _, address := range all {
 		_, port, err := net.SplitHostPort(address)
-		if n, wrong := strconv.ParseUint(port, 10, 16); err == nil && !AsksCloud(address) && (wrong != nil || n == 0) {
+		if n, parseErr := strconv.ParseUint(port, 10, 16); err == nil && !AsksCloud(address) && (parseErr != nil || n == 0) {
 			r.warn("%s: %q has no port from 1 to 65535, and cannot be joined", key, address)
 		}
 	}
 	return all
 }
 
-// shortReconnect is a time in which a host may well be repaired.
+// shortReconnect is a typical time to repair a host.
 const shortReconnect = 8 * time.Hour
 
-// checkReconnect takes any time, and warns of one so short that failed members are gone before somebody has looked.
+// checkReconnect warns about a timeout so short that failed members may be reaped before an operator notices.
 func checkReconnect(r *report, key string, d time.Duration) {
 	if d < shortReconnect && r.isSet(key) {
 		r.warn("%s is %s: failed members and their services are reaped after this short timeout", key, d)

@@ -31,19 +31,19 @@ func parseJSON(text []byte) (*value, *Problem) {
 	return v, nil
 }
 
-// A jsonReader turns tokens into values and keeps count of the lines.
+// A jsonReader converts JSON tokens to values and tracks line numbers.
 type jsonReader struct {
 	text    []byte
 	decoder *json.Decoder
-	counted int // bytes of text whose line ends are in line
+	counted int // bytes of text already scanned for newlines
 	line    int
 }
 
 func (r *jsonReader) problem(err error) *Problem {
 	p := &Problem{Text: err.Error(), Line: r.lineAt(len(r.text)), summary: err.Error()}
-	var free any
-	if err := json.Unmarshal(r.text, &free); err != nil {
-		p.summary = err.Error() // the words that a reader of whole texts has for it
+	var discard any
+	if err := json.Unmarshal(r.text, &discard); err != nil {
+		p.summary = err.Error() // json.Unmarshal's wording, which differs from the tokenizer's
 	}
 	var syntax *json.SyntaxError
 	switch {
@@ -56,7 +56,7 @@ func (r *jsonReader) problem(err error) *Problem {
 	return p
 }
 
-// lineAt is the line of an offset that is not before the last one asked for.
+// lineAt returns the line number of an offset. Offsets must not decrease between calls.
 func (r *jsonReader) lineAt(offset int) int {
 	if offset > r.counted {
 		r.line += bytes.Count(r.text[r.counted:offset], []byte{'\n'})
@@ -124,7 +124,7 @@ func (r *jsonReader) object(v *value, depth int) error {
 	return err
 }
 
-// number is a number of free content: a float64, as encoding/json gives, or an int64 that a float64 cannot hold.
+// number parses an untyped number as a float64, like encoding/json, or as an int64 if a float64 would lose precision.
 func number(text string) any {
 	if n, err := strconv.ParseInt(text, 0, 64); err == nil && int64(float64(n)) != n {
 		return n

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func replicating(t *testing.T, hcl string) (*Config, error) {
+func loadServerConfig(t *testing.T, hcl string) (*Config, error) {
 	t.Helper()
 	loaded, err := Load(Options{Fragments: []string{`server = true data_dir = "/tmp/none" bind_addr = "127.0.0.1" datacenter = "dc2"`, hcl}})
 	if err != nil {
@@ -16,17 +16,17 @@ func replicating(t *testing.T, hcl string) (*Config, error) {
 	return loaded.Config, nil
 }
 
-func TestReplicationOfKeys(t *testing.T) {
-	_, err := replicating(t, `
+func TestKVReplication(t *testing.T) {
+	_, err := loadServerConfig(t, `
 		kv_replication { datacenter = "DC1" token = "s3cr3t-read" write_token = "s3cr3t-write"
 			prefix { source = "global/" exclude = ["global/tmp/"] }
 			prefix { source = "a/" destination = "" exclude = [] }
 		}
 		kv_replication { datacenter = "dc3" prefix { source = "global/tmp/" } max_keys_per_second = 0 max_bytes_per_second = 7 full_comparison_interval = "0s" }`)
 	if err == nil {
-		t.Fatal("a destination that is all keys was taken beside others")
+		t.Fatal("an overlapping empty destination was accepted")
 	}
-	c, err := replicating(t, `
+	c, err := loadServerConfig(t, `
 		kv_replication { datacenter = "DC1" token = "s3cr3t-read" write_token = "s3cr3t-write"
 			prefix { source = "global/" exclude = ["global/tmp/"] }
 			prefix { source = "a/" destination = "b/" }
@@ -49,7 +49,7 @@ func TestReplicationOfKeys(t *testing.T) {
 	}
 }
 
-func TestReplicationThatCannotWork(t *testing.T) {
+func TestInvalidKVReplication(t *testing.T) {
 	for _, c := range []struct{ hcl, want string }{
 		{`kv_replication { prefix { source = "a/" } }`, "kv_replication[0].datacenter: is \"\", but must be 1 to 64 letters"},
 		{`kv_replication { datacenter = "dc2" prefix { source = "a/" } }`, "but must be a remote datacenter"},
@@ -66,7 +66,7 @@ func TestReplicationThatCannotWork(t *testing.T) {
 		{`kv_replication { datacenter = "dc1" prefix { } }`, "kv_replication[0].prefix[0].source: is missing"},
 		{`kv_replication { datacenter = "dc1" prefix { sauce = "a/" } }`, "invalid config key kv_replication[0].prefix[0].sauce"},
 	} {
-		if _, err := replicating(t, c.hcl); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := loadServerConfig(t, c.hcl); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s\n%v", c.hcl, err)
 		}
 	}

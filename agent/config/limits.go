@@ -16,7 +16,7 @@ type Limits struct {
 	TxnMaxReqLen     uint64        `config:"txn_max_req_len" debug:"TxnMaxReqLen"`                  // maximum transaction size, in bytes; at least kv_max_value_size
 }
 
-// RequestLimits bound the calls that a server takes.
+// RequestLimits configures a server's RPC rate limits.
 type RequestLimits struct {
 	Mode      string  `config:"mode" debug:"RequestLimitsMode"`            // disabled, permissive (only logs) or enforcing
 	ReadRate  float64 `config:"read_rate" debug:"RequestLimitsReadRate"`   // reads per second; -1 means no limit

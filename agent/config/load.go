@@ -19,36 +19,36 @@ import (
 // Options are the sources of a configuration.
 type Options struct {
 	Paths     []string // configuration files and directories, in the order of the command line
-	Fragments []string // texts in HCL that are read after all files and flags
-	Format    string   // "hcl" or "json" for all files; empty means by the ends of their names
+	Fragments []string // HCL fragments, applied after all files and flags
+	Format    string   // "hcl" or "json" for all files; empty selects by file extension
 	Dev       bool     // start from the defaults of -dev
-	Hostname  string   // default of node_name; empty asks the system
+	Hostname  string   // default of node_name; empty uses the system's hostname
 	DataDir   string   // default of data_dir
 
 	Inline *InlineFile // optional
 
-	given string // JSON that is read before all files; see Under
+	baseJSON string // applied before all other sources; see WithDefaults
 
-	// Interfaces gives the addresses of this host; nil asks the system.
+	// Interfaces returns the host's addresses. Nil means net.InterfaceAddrs.
 	Interfaces func() ([]net.Addr, error)
 
-	// What flags set, in the order of the command line; see FromFlags. What they add to lists comes before what files do.
+	// Values from FromFlags, in command-line order. List flags are applied before files, other flags after them.
 	flags, lists []field
 }
 
-// A part is what one source sets, or why it cannot be read.
-type part struct {
+// A parsedSource is the content of one source, or the error from reading it.
+type parsedSource struct {
 	file    string
 	root    *value
 	problem *Problem
 }
 
-// Loaded is a configuration that an agent can start with.
+// Loaded is a validated configuration.
 type Loaded struct {
 	Config   *Config
-	Warnings []string   // what works, but hardly as it is meant
-	NoEffect []NoEffect // what is set, but does nothing in this version
-	Sources  Sources    // where it was read from
+	Warnings []string   // settings that are accepted but probably unintended
+	NoEffect []NoEffect // keys that are set but have no effect
+	Sources  Sources
 	options  Options
 	Origins  map[string]Origin // where each key was set, by dotted key; keys that are not in it have their default
 }
@@ -59,8 +59,7 @@ type Sources struct {
 	Format string
 }
 
-// Files are the configuration files that are there now, in the order in which they are read. A path that cannot be read
-// is left out.
+// Files returns the configuration files that currently exist, in load order. It skips unreadable paths.
 func (s Sources) Files() []string {
 	var files []string
 	for _, path := range s.Paths {
@@ -70,10 +69,9 @@ func (s Sources) Files() []string {
 	return files
 }
 
-// Load reads, merges and checks a configuration. Later sources win: defaults, those of -dev, files in the order given
-// (those of a directory in the order of their names), flags, fragments. Scalars override, lists append (but what flags
-// add comes first), maps and objects merge. The error is Problems if a source cannot be read or understood, and Invalid if the values of the
-// whole cannot be used; both list all that was found.
+// Load reads, merges and validates a configuration. Later sources win: defaults, -dev defaults, files in the order given (by name
+// within a directory), flags, fragments. Scalars override, lists append (flag values first), maps and objects merge. The error is
+// Problems if a source cannot be read or decoded, and Invalid if the merged values are invalid. Both list every problem found.
 func Load(o Options) (*Loaded, error) {
 	if o.Format != "" && o.Format != "hcl" && o.Format != "json" {
 		return nil, Invalid{Problems{{File: "-config-format", Text: fmt.Sprintf("is %q, but must be hcl or json", o.Format)}}}
@@ -81,7 +79,7 @@ func Load(o Options) (*Loaded, error) {
 	cfg := Default()
 	cfg.Node.DataDir = o.DataDir
 	if o.Dev {
-		cfg.develop()
+		cfg.applyDevDefaults()
 	}
 	l := &Loaded{Config: cfg, Sources: Sources{o.Paths, o.Format}, options: o}
 	d := newDecoder()
@@ -100,30 +98,30 @@ func Load(o Options) (*Loaded, error) {
 	return l, nil
 }
 
-// Under loads the same sources again, over settings in JSON that they win over: those that servers give to a client agent.
-func (l *Loaded) Under(given string) (*Loaded, error) {
+// WithDefaults loads the same sources again on top of JSON settings, such as those from auto-config.
+func (l *Loaded) Under(baseJSON string) (*Loaded, error) {
 	o := l.options
-	o.given = given
+	o.baseJSON = baseJSON
 	return Load(o)
 }
 
-// read decodes all sources in their order, older keys of all of them first: a newer key wins, whichever source it is in.
+// read decodes all sources in order. Deprecated keys are decoded first, so that a current key wins in any source.
 func (l *Loaded) read(d *decoder, o Options) {
-	if o.given != "" {
+	if o.baseJSON != "" {
 		d.file = "auto_config"
-		l.apply(d, []byte(o.given), "json")
+		l.parseSource(d, []byte(o.baseJSON), "json")
 		l.decode(d)
 	}
 	l.readFlags(d, o.lists)
 	for _, path := range o.Paths {
 		files, p := expandPath(path, o.Format)
 		if p != nil {
-			d.newer = append(d.newer, part{file: path, problem: p})
+			d.current = append(d.current, parsedSource{file: path, problem: p})
 		}
 		for _, file := range o.Inline.addTo(path, files) {
 			if o.Inline != nil && file == o.Inline.Path {
 				d.file = o.Inline.Name
-				l.apply(d, []byte(o.Inline.JSON), "json")
+				l.parseSource(d, []byte(o.Inline.JSON), "json")
 				continue
 			}
 			l.readFile(d, file, o.Format)
@@ -135,20 +133,20 @@ func (l *Loaded) read(d *decoder, o Options) {
 		if len(o.Fragments) > 1 {
 			d.file = fmt.Sprintf("-hcl (number %d)", i+1)
 		}
-		l.apply(d, []byte(strings.TrimPrefix(text, "\ufeff")), "hcl")
+		l.parseSource(d, []byte(strings.TrimPrefix(text, "\ufeff")), "hcl")
 	}
 	l.decode(d)
 }
 
-// readFlags decodes what flags set.
+// readFlags queues the values of flags.
 func (l *Loaded) readFlags(d *decoder, flags []field) {
 	for _, f := range flags {
 		d.file = "-" + f.name
-		l.take(d, f.value)
+		l.queue(d, f.value)
 	}
 }
 
-// expandPath gives the files that a path stands for: the configuration files of a directory, or the path itself.
+// expandPath returns the configuration files in a directory, or the path itself if it is a file.
 func expandPath(path, format string) ([]string, *Problem) {
 	info, err := stat(path)
 	if err != nil {
@@ -174,7 +172,7 @@ func expandPath(path, format string) ([]string, *Problem) {
 	return files, nil
 }
 
-// stat opens a path to see what it is, so that errors are those of opening.
+// stat is like os.Stat, but opens the path so that it returns the errors of os.Open.
 func stat(path string) (os.FileInfo, error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -193,7 +191,7 @@ func unreadable(path string, err error) *Problem {
 	return &Problem{File: path, Text: text, summary: fmt.Sprintf("config: Open failed on %s. %v", path, err)}
 }
 
-// formatOf is the format that the end of a file's name stands for; empty if it stands for none.
+// formatOf returns the format for a file's extension, or "" if the extension is unknown.
 func formatOf(path string) string {
 	switch filepath.Ext(path) {
 	case ".hcl":
@@ -212,10 +210,10 @@ func (l *Loaded) readFile(d *decoder, file, format string) {
 	}
 	text, err := textfile.Read(file)
 	if err != nil {
-		d.newer = append(d.newer, part{file: file, problem: unreadable(file, err)})
+		d.current = append(d.current, parsedSource{file: file, problem: unreadable(file, err)})
 		return
 	}
-	l.apply(d, text, format)
+	l.parseSource(d, text, format)
 }
 
 // skipFile warns about a named file of unknown format, which Consul skips. A file with security settings is an error instead:
@@ -224,7 +222,7 @@ func (l *Loaded) skipFile(d *decoder, file string) {
 	const hint = "the name must end in .hcl or .json, or -config-format must be given"
 	if key := securitySetting(file); key != "" {
 		text := fmt.Sprintf("cannot skip a file with the security setting %s: %s", key, hint)
-		d.newer = append(d.newer, part{file: file, problem: &Problem{File: file, Text: text, summary: file + ": " + text}})
+		d.current = append(d.current, parsedSource{file: file, problem: &Problem{File: file, Text: text, summary: file + ": " + text}})
 		return
 	}
 	l.Warnings = append(l.Warnings, fmt.Sprintf("skipping file %s: %s", file, hint))
@@ -259,39 +257,39 @@ func parseAs(text []byte, format string) (*value, *Problem) {
 	return parseHCL(text)
 }
 
-// apply parses one text and decodes it. An empty text is an empty configuration.
-func (l *Loaded) apply(d *decoder, text []byte, format string) {
+// parseSource parses one source and queues it for decode. Empty text is an empty configuration.
+func (l *Loaded) parseSource(d *decoder, text []byte, format string) {
 	if len(bytes.TrimSpace(text)) == 0 {
 		return
 	}
 	root, p := parseAs(text, format)
 	if p != nil {
 		p.summary = fmt.Sprintf("failed to parse %s: %s", d.file, cmp.Or(p.summary, p.Text))
-		d.newer = append(d.newer, part{file: d.file, problem: p})
+		d.current = append(d.current, parsedSource{file: d.file, problem: p})
 		return
 	}
-	l.take(d, root)
+	l.queue(d, root)
 }
 
-// take keeps what a source sets for decode.
-func (l *Loaded) take(d *decoder, root *value) {
-	older, warnings := modernize(root)
+// queue separates a source's deprecated keys from its current ones and queues both for decode.
+func (l *Loaded) queue(d *decoder, root *value) {
+	deprecated, warnings := extractDeprecated(root)
 	for _, w := range warnings {
 		w = d.file + ": " + w
 		if !slices.Contains(l.Warnings, w) {
 			l.Warnings = append(l.Warnings, w)
 		}
 	}
-	d.older, d.newer = append(d.older, part{file: d.file, root: older}), append(d.newer, part{file: d.file, root: root})
+	d.deprecated, d.current = append(d.deprecated, parsedSource{file: d.file, root: deprecated}), append(d.current, parsedSource{file: d.file, root: root})
 }
 
-// decode decodes what was taken.
+// decode merges the queued sources into l.Config.
 func (l *Loaded) decode(d *decoder) {
-	order := map[string]int{} // of the sources
-	for i, p := range d.newer {
+	order := map[string]int{} // position of each source, for sorting problems
+	for i, p := range d.current {
 		order[p.file] = i
 	}
-	for _, p := range slices.Concat(d.older, d.newer) {
+	for _, p := range slices.Concat(d.deprecated, d.current) {
 		if d.file = p.file; p.problem != nil {
 			d.problem(*p.problem)
 			continue
@@ -299,10 +297,10 @@ func (l *Loaded) decode(d *decoder) {
 		d.decode(reflect.ValueOf(l.Config).Elem(), "", p.root)
 	}
 	slices.SortStableFunc(d.problems, func(a, b Problem) int { return cmp.Compare(order[a.File], order[b.File]) })
-	d.older, d.newer = nil, nil
+	d.deprecated, d.current = nil, nil
 }
 
-// finish completes and checks the merged configuration.
+// finish fills in derived values and validates the merged configuration.
 func (l *Loaded) finish(r *report, o Options) {
 	c := l.Config
 	if c.Node.Name == "" {

@@ -31,7 +31,7 @@ func networks(texts ...string) ([]net.Addr, error) {
 	return all, nil
 }
 
-// write makes files in a new directory and returns it.
+// write creates files in a new directory and returns its path.
 func write(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -43,7 +43,7 @@ func write(t *testing.T, files map[string]string) string {
 	return dir
 }
 
-// loadText loads one text as the only file, and names the node.
+// loadText loads text as the only file, with a fixed hostname.
 func loadText(t *testing.T, name, text string) (*Loaded, error) {
 	t.Helper()
 	dir := write(t, map[string]string{name: text})
@@ -95,10 +95,10 @@ func TestSourcesMergeInOrder(t *testing.T) {
 	checkEqual(t, "origin of a flag", l.Origins["server"], Origin{File: "-server"})
 }
 
-func checkEqual(t *testing.T, what string, got, want any) {
+func checkEqual(t *testing.T, name string, got, want any) {
 	t.Helper()
 	if !reflect.DeepEqual(got, want) {
-		t.Errorf("%s: got %v, want %v", what, got, want)
+		t.Errorf("%s: got %v, want %v", name, got, want)
 	}
 }
 
@@ -151,7 +151,7 @@ func TestDev(t *testing.T) {
 	checkEqual(t, "client", c.Server.Server || c.Server.Bootstrap, false)
 }
 
-func TestDerivedByKindOfAgent(t *testing.T) {
+func TestServerAndClientDefaults(t *testing.T) {
 	for _, row := range []struct {
 		text              string
 		skip, leave, mode bool
@@ -168,7 +168,7 @@ func TestDerivedByKindOfAgent(t *testing.T) {
 	}
 }
 
-func TestShapesOfBlocks(t *testing.T) {
+func TestBlockAndListSyntax(t *testing.T) {
 	for name, text := range map[string]string{
 		"blocks.hcl":  "data_dir = \"/x\"\nservice {\n name = \"a\"\n check { ttl = \"5s\" }\n}\nservices { name = \"b\" }\nservices = [{ name = \"c\" }]",
 		"lists.json":  `{"data_dir": "/x", "service": [{"name": "a", "check": {"ttl": "5s"}}], "services": [{"Name": "b"}, {"ID": "c", "name": "c", "EnableTagOverride": true}]}`,
@@ -188,8 +188,8 @@ func TestShapesOfBlocks(t *testing.T) {
 	}
 }
 
-// The check of a service comes after its checks, and a weight that is left out is 1, as Consul has it in files.
-func TestServiceIsCompleted(t *testing.T) {
+// As in Consul's files, a service's check is ordered after its checks, and an omitted weight is 1.
+func TestServiceDefaults(t *testing.T) {
 	l, err := loadText(t, "a.hcl", `data_dir = "/x" service { name = "a" weights { warning = 5 } check { name = "last" ttl = "5s" } checks { name = "first" ttl = "5s" } }`)
 	if err != nil {
 		t.Fatal(err)
@@ -199,7 +199,7 @@ func TestServiceIsCompleted(t *testing.T) {
 	checkEqual(t, "checks", []string{s.Checks[0].Name, s.Checks[1].Name}, []string{"first", "last"})
 }
 
-func TestFreeContent(t *testing.T) {
+func TestFreeFormValues(t *testing.T) {
 	l, err := loadText(t, "a.hcl", `data_dir = "/x" connect { ca_config { leaf_cert_ttl = "72h" rotate = 5 csr { a = true } csr { a = false } } }`)
 	if err != nil {
 		t.Fatal(err)
@@ -209,7 +209,7 @@ func TestFreeContent(t *testing.T) {
 	})
 }
 
-func TestProblemsSayWhere(t *testing.T) {
+func TestProblemLocations(t *testing.T) {
 	dir := write(t, map[string]string{
 		"a.json": "{\n \"nonsense\": true,\n \"ports\": {\n  \"htp\": 1, \"dns\": \"x\"}}",
 		"b.hcl":  "datacenter = 5\nsyslog = true\nservice {\n  port = 1.5\n  zzz = 1\n}\nretry_interval = \"abc\"",
@@ -250,7 +250,7 @@ func TestUnknownKeyTextIsConsuls(t *testing.T) {
 	checkEqual(t, "text", err.Error(), "failed to parse a.json: 1 error occurred:\n\t* invalid config key nonsense")
 }
 
-func TestTextsOfFilesThatCannotBeRead(t *testing.T) {
+func TestUnreadableFileErrors(t *testing.T) {
 	t.Chdir(write(t, map[string]string{"bad.json": `{"service":`, "bad2.json": "{\"a\":\n 1]", "bad.hcl": "a = ["}))
 	for _, row := range []struct{ file, want, explained string }{
 		{"bad.json", "failed to parse bad.json: unexpected end of JSON input", "bad.json:1: the JSON text ends too early"},
@@ -283,8 +283,8 @@ func TestJSONWhereHCLIsExpected(t *testing.T) {
 	checkEqual(t, "data_dir", l.Config.Node.DataDir, "/x")
 }
 
-// TestUsualFiles loads what guides and charts tell people to write.
-func TestUsualFiles(t *testing.T) {
+// TestTypicalFiles loads configurations like those in guides and Helm charts.
+func TestTypicalFiles(t *testing.T) {
 	for name, text := range map[string]string{
 		"server.hcl": `
 			datacenter = "dc1"
@@ -351,7 +351,7 @@ func TestTypedValues(t *testing.T) {
 func TestFormats(t *testing.T) {
 	dir := write(t, map[string]string{"plain": `data_dir = "/x"`, "odd.txt": `{"data_dir": "/y"}`})
 	if _, err := Load(Options{Paths: []string{filepath.Join(dir, "plain")}}); err == nil {
-		t.Error("a file without a known ending was read")
+		t.Error("a file without a known extension was read")
 	}
 	l := mustLoad(t, Options{Paths: []string{filepath.Join(dir, "plain")}, Format: "hcl"})
 	checkEqual(t, "hcl", l.Config.Node.DataDir, "/x")

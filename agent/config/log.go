@@ -44,7 +44,7 @@ func ParseLevel(name string) (slog.Level, bool) {
 
 func (l *Log) check(r *report) {
 	if _, ok := ParseLevel(l.Level); !ok {
-		r.refuse("log_level", "is %q, but must be one of: trace, debug, info, warn, error", l.Level)
+		r.reject("log_level", "is %q, but must be one of: trace, debug, info, warn, error", l.Level)
 	}
 	l.Level = strings.ToUpper(l.Level)
 	if l.RotateMaxFiles < -1 {

@@ -54,7 +54,7 @@ func (s source) text(t *testing.T) string {
 	return ports + string(raw[1:])
 }
 
-// TestMergeIsAFold compares the merge of sources with the plain meaning of its rules.
+// TestMergeIsAFold compares the merge of random sources with a reference model.
 func TestMergeIsAFold(t *testing.T) {
 	property := func(first source, rest []source) bool {
 		first.DataDir = "/first"

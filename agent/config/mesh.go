@@ -21,7 +21,7 @@ type Mesh struct {
 	Central       bool          `config:"enable_central_service_config" debug:"EnableCentralServiceConfig"` // apply central defaults to services
 }
 
-// Connect is the certificate authority and what belongs to it.
+// Connect configures the service mesh CA.
 type Connect struct {
 	Enabled      bool           `config:"enabled" debug:"ConnectEnabled"`                                                    // run the certificate authority
 	CAProvider   string         `config:"ca_provider" debug:"ConnectCAProvider"`                                             // only consul is supported; vault and aws-pca fall back to it with a warning
@@ -31,12 +31,12 @@ type Connect struct {
 	TestSpread   time.Duration  `config:"test_ca_leaf_root_change_spread"`                                                   // for tests: period over which leaf certificates are renewed after root rotation
 }
 
-// XDS is how proxies are told their settings.
+// XDS configures the xDS server.
 type XDS struct {
 	UpdateRate float64 `config:"update_max_per_second" debug:"XDSUpdateRateLimit"` // maximum proxy updates per second
 }
 
-// ConfigEntries are entries that the first leader writes.
+// ConfigEntries holds the config entries that the leader bootstraps.
 type ConfigEntries struct {
 	Bootstrap []map[string]any `config:"bootstrap" debug:"ConfigEntryBootstrap"` // config entries to create if they do not exist
 }
@@ -83,7 +83,7 @@ func (m *Mesh) check(r *report) {
 				err = configentry.CheckBootstrap(e)
 			}
 			if err != nil {
-				r.refuse("config_entries.bootstrap", "entry %d (%s): %v", i, name, err)
+				r.reject("config_entries.bootstrap", "entry %d (%s): %v", i, name, err)
 			} else if err := configentry.Check(e); err != nil {
 				r.warnKey("config_entries.bootstrap", "entry %d (%s) is bootstrapped, but the API would reject it and it should be corrected: %v", i, name, err)
 			}
@@ -93,6 +93,6 @@ func (m *Mesh) check(r *report) {
 		if kind != nil {
 			has = fmt.Sprintf("the kind %v", kind)
 		}
-		r.refuse("config_entries.bootstrap", "entry %d has %s, but must have one of: %s", i, has, strings.Join(kinds, ", "))
+		r.reject("config_entries.bootstrap", "entry %d has %s, but must have one of: %s", i, has, strings.Join(kinds, ", "))
 	}
 }

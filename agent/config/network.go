@@ -25,10 +25,10 @@ type Network struct {
 	Tagged         map[string]string `config:"tagged_addresses"`                              // additional addresses of this node in the catalog
 	TranslateWAN   bool              `config:"translate_wan_addrs" debug:"TranslateWANAddrs"` // return WAN addresses for nodes in remote datacenters
 	Sockets        Sockets           `config:"unix_sockets"`
-	Endpoints      Endpoints         `config:"-"` // what follows from the keys above
+	Endpoints      Endpoints         `config:"-"` // resolved from the keys above
 }
 
-// Addresses override client_addr for one service of the agent each. Several are separated by spaces.
+// Addresses override client_addr for individual listeners. Each is a space-separated list.
 type Addresses struct {
 	DNS     string `config:"dns"`      // bind addresses for DNS
 	HTTP    string `config:"http"`     // bind addresses for HTTP, or unix://PATH
@@ -55,13 +55,13 @@ type Ports struct {
 	ExposeMax  int `config:"expose_max_port" debug:"ExposeMaxPort"`          // last port given to an exposed check
 }
 
-// Sockets are owner and mode of Unix sockets.
+// Sockets configures the owner and mode of Unix sockets.
 type Sockets struct {
 	Group string `config:"group" debug:"UnixSocketGroup"` // group of sockets, by name or number
 	Mode  string `config:"mode" debug:"UnixSocketMode"`   // mode of sockets, in octal
 	User  string `config:"user" debug:"UnixSocketUser"`   // owner of sockets, by name or number
 
-	Permissions fs.FileMode `config:"-"` // Mode, parsed; 0 leaves what the system gives
+	Permissions fs.FileMode `config:"-"` // Mode, parsed; 0 keeps the system default
 }
 
 func defaultNetwork() Network {
@@ -74,7 +74,7 @@ func defaultNetwork() Network {
 	}
 }
 
-// complete derives ports that depend on the agent's kind, and checks ports and sockets.
+// complete sets the port defaults that differ between servers and clients, and validates ports and sockets.
 func (n *Network) complete(r *report, server bool) {
 	if server && !r.isSet("ports.grpc_tls") {
 		n.Ports.GRPCTLS = 8503
@@ -102,26 +102,26 @@ func (p *Ports) check(r *report) {
 	}
 	for _, port := range p.listeners() {
 		if *port.number > 65535 {
-			r.refuse("ports."+port.name, "is %d, but must be 65535 or less", *port.number)
+			r.reject("ports."+port.name, "is %d, but must be 65535 or less", *port.number)
 		}
 	}
 	for _, g := range ranges {
 		if g.min > g.max || g.max > 65535 {
-			r.refuse("ports."+g.name+"_min_port", "%d to %d is not a range of ports", g.min, g.max)
+			r.reject("ports."+g.name+"_min_port", "%d to %d is not a range of ports", g.min, g.max)
 		}
 	}
 	for _, port := range p.listeners() {
-		if *port.number == -1 && port.needed {
-			r.refuse("ports."+port.name, "must be a port: this listener cannot be disabled")
+		if *port.number == -1 && port.required {
+			r.reject("ports."+port.name, "must be a port: this listener cannot be disabled")
 		}
 	}
 }
 
-// A listenerPort is one of the ports, for what holds of all of them.
+// A listenerPort describes one listener's port for validation.
 type listenerPort struct {
-	name   string
-	number *int
-	needed bool
+	name     string
+	number   *int
+	required bool
 }
 
 func (p *Ports) listeners() []listenerPort {
@@ -135,18 +135,18 @@ func (s *Sockets) check(r *report) {
 	if s.Mode != "" {
 		mode, err := strconv.ParseUint(s.Mode, 8, 32)
 		if err != nil || mode > 0o7777 {
-			r.refuse("unix_sockets.mode", "is %q, but must be octal digits such as \"0660\"", s.Mode)
+			r.reject("unix_sockets.mode", "is %q, but must be octal digits such as \"0660\"", s.Mode)
 		}
 		s.Permissions = fs.FileMode(mode).Perm()
 	}
 	if _, err := strconv.Atoi(s.User); s.User != "" && err != nil {
 		if _, err := user.Lookup(s.User); err != nil {
-			r.refuse("unix_sockets.user", "there is no user %q", s.User)
+			r.reject("unix_sockets.user", "there is no user %q", s.User)
 		}
 	}
 	if _, err := strconv.Atoi(s.Group); s.Group != "" && err != nil {
 		if _, err := user.LookupGroup(s.Group); err != nil {
-			r.refuse("unix_sockets.group", "there is no group %q", s.Group)
+			r.reject("unix_sockets.group", "there is no group %q", s.Group)
 		}
 	}
 }

@@ -23,7 +23,7 @@ type Node struct {
 	DisableSignature  bool              `config:"disable_anonymous_signature" debug:"DisableAnonymousSignature"` // ignored; there is no update check
 	DisableRemoteExec bool              `config:"disable_remote_exec" debug:"DisableRemoteExec"`                 // refuse remote execution
 	Experiments       []string          `config:"experiments" debug:"Experiments"`                               // experimental features to turn on
-	DevMode           bool              `config:"-" debug:"DevMode"`                                             // whether this is -dev: nothing is kept on disk
+	DevMode           bool              `config:"-" debug:"DevMode"`                                             // set by -dev; nothing is persisted
 }
 
 func defaultNode() Node {
@@ -51,14 +51,14 @@ func (n *Node) check(r *report) {
 		r.problems = append(r.problems, Problem{File: o.File, Line: o.Line, Text: "data_dir cannot be empty"})
 	}
 	if info, err := os.Stat(n.DataDir); n.DataDir != "" && err == nil && !info.IsDir() {
-		r.refuse("data_dir", "is %q, which is not a directory", n.DataDir)
+		r.reject("data_dir", "is %q, which is not a directory", n.DataDir)
 	}
 }
 
 func (n *Node) checkName(r *report) {
 	switch {
 	case strings.TrimSpace(n.Name) == "":
-		r.refuse("node_name", "must not be empty")
+		r.reject("node_name", "must not be empty")
 	case len(n.Name) > 63:
 		r.warn("node_name %q is longer than 63 characters: the node cannot be found by DNS", n.Name)
 	case !onlyOf(n.Name, "-"):
@@ -68,19 +68,19 @@ func (n *Node) checkName(r *report) {
 
 func (n *Node) checkMeta(r *report) {
 	if len(n.Meta) > maxMetaPairs {
-		r.refuse("node_meta", "contains %d pairs, but at most %d are allowed", len(n.Meta), maxMetaPairs)
+		r.reject("node_meta", "contains %d pairs, but at most %d are allowed", len(n.Meta), maxMetaPairs)
 	}
 	for key, content := range n.Meta {
 		at := "node_meta." + key
 		switch {
 		case !onlyOf(key, "_-"):
-			r.refuse(at, "the key %q must contain only letters, digits, dashes and underscores", key)
+			r.reject(at, "the key %q must contain only letters, digits, dashes and underscores", key)
 		case len(key) > maxMetaKey:
-			r.refuse(at, "the key is longer than %d characters", maxMetaKey)
+			r.reject(at, "the key is longer than %d characters", maxMetaKey)
 		case strings.HasPrefix(key, "consul-"):
-			r.refuse(at, "keys that start with \"consul-\" are reserved")
+			r.reject(at, "keys that start with \"consul-\" are reserved")
 		case len(content) > maxMetaValue:
-			r.refuse(at, "the value is longer than %d characters", maxMetaValue)
+			r.reject(at, "the value is longer than %d characters", maxMetaValue)
 		}
 	}
 }

@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// A NoEffect is something that is set, but does nothing in this version.
+// A NoEffect is a key that is accepted but has no effect.
 type NoEffect struct {
-	Key     string // the dotted key; it stands for all keys below it, too
-	Feature string // the capability that it belongs to, which this version does not have yet
+	Key     string // dotted key; includes all keys below it
+	Feature string // the unsupported feature that it configures
 }
 
-// notYet is the list of keys whose capability is not there yet. Who builds the capability deletes its rows.
-func notYet() []NoEffect {
+// noEffectKeys lists the keys that have no effect. Delete a row when its feature is implemented.
+func noEffectKeys() []NoEffect {
 	return []NoEffect{
 		{"acl.tokens.managed_service_provider", "managed clusters"},
 		{"auto_config.authorization.static.allow_reuse", "single-use tokens"},
@@ -48,19 +48,19 @@ func notYet() []NoEffect {
 	}
 }
 
-// noEffect finds what sources set, to other than its default, that does nothing yet.
+// noEffect returns the keys without effect that a source sets to a non-default value.
 func (c *Config) noEffect(origins map[string]Origin, dev bool) []NoEffect {
-	standard := defaultValues(dev)
+	defaults := defaultValues(dev)
 	changed := map[string]bool{}
 	walk(reflect.ValueOf(c).Elem(), "", func(key string, _ reflect.StructField, v reflect.Value) {
 		port, closed := v.Interface().(int)
 		closed = closed && port < 0 && strings.HasPrefix(key, "ports.")
-		if _, set := origins[key]; set && !closed && !reflect.DeepEqual(standard[key], v.Interface()) {
+		if _, set := origins[key]; set && !closed && !reflect.DeepEqual(defaults[key], v.Interface()) {
 			changed[key] = true
 		}
 	})
 	var found []NoEffect
-	for _, row := range notYet() {
+	for _, row := range noEffectKeys() {
 		for key := range changed {
 			if key == row.Key || strings.HasPrefix(key, row.Key+".") {
 				found = append(found, row)

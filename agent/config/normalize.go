@@ -61,14 +61,14 @@ func lastByID[T interface{ Identity() string }](r *report, key string, all []T) 
 	for i, d := range all {
 		last[d.Identity()] = i
 	}
-	var kept []T
+	var unique []T
 	for i, d := range all {
 		if j := last[d.Identity()]; j != i {
 			later := r.origin(fmt.Sprintf("%s[%d]", key, j))
 			r.warnKey(fmt.Sprintf("%s[%d]", key, i), "duplicate ID %q: replaced by the definition at %s:%d", d.Identity(), later.File, later.Line)
 			continue
 		}
-		kept = append(kept, d)
+		unique = append(unique, d)
 	}
-	return kept
+	return unique
 }

@@ -6,19 +6,19 @@ import (
 	"strings"
 )
 
-// A Problem is one thing that is wrong with a configuration, and where.
+// A Problem is a configuration error and its location.
 type Problem struct {
 	File    string // a path, or the flag; empty if no source is at fault
 	Line    int    // 0 if not known
 	Key     string // the dotted key; empty for a syntax error
-	Text    string // what is wrong, without the key
-	Unknown bool   // whether Key is not a key at all
-	Hint    string // what is allowed or probably meant; may be empty
+	Text    string // the error message, without the key
+	Unknown bool   // Key is not in the schema
+	Hint    string // allowed values or a suggested key; may be empty
 
-	summary string // of a file that could not be read at all: what Error says of it
+	summary string // the text of Problems.Error for an unreadable or unparsable file
 }
 
-// String says where the problem is, what it is and what is allowed: "agent.hcl:3: ports.htp: unknown key; ...".
+// String formats the location, the error and the hint: "agent.hcl:3: ports.htp: unknown key; ...".
 func (p Problem) String() string {
 	var b strings.Builder
 	if p.File != "" {
@@ -38,7 +38,7 @@ func (p Problem) String() string {
 	return b.String()
 }
 
-// short is the problem as a row in the list of one file, where the file need not be named again.
+// short formats the problem without its file name.
 func (p Problem) short() string {
 	if p.Unknown {
 		return "invalid config key " + p.Key
@@ -47,11 +47,11 @@ func (p Problem) short() string {
 	return p.String()
 }
 
-// Problems are all that is wrong with a configuration, as one error.
+// Problems is a list of configuration errors.
 type Problems []Problem
 
-// Error says what Consul says: one sentence for a file that could not be read or has a syntax error, else the problems
-// of a file as a list. Problems without a file are one a line.
+// Error uses Consul's format: one line for an unreadable or unparsable file, otherwise a list per file. Problems without a file get
+// one line each.
 func (ps Problems) Error() string {
 	var parts []string
 	for rest := ps; len(rest) > 0; {
@@ -89,7 +89,7 @@ func (ps Problems) ofFile(file string) string {
 	return b.String()
 }
 
-// Explain lists the problems one a line, each with file, line, key and what is allowed.
+// Explain returns one line per problem, with file, line, key and hint.
 func (ps Problems) Explain() string {
 	lines := make([]string, len(ps))
 	for i, p := range ps {
@@ -98,11 +98,11 @@ func (ps Problems) Explain() string {
 	return strings.Join(lines, "\n")
 }
 
-// Invalid are the problems of a configuration whose files were read well, but whose values cannot be used.
+// Invalid holds the problems of a configuration that was decoded but failed validation.
 type Invalid struct{ Problems }
 
-// Error lists the problems one a line.
+// Error returns one line per problem.
 func (e Invalid) Error() string { return e.Explain() }
 
-// Unwrap gives the problems.
+// Unwrap returns the Problems.
 func (e Invalid) Unwrap() error { return e.Problems }

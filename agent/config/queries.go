@@ -13,13 +13,13 @@ type Queries struct {
 	Cache             Cache         `config:"cache"`
 }
 
-// RPC is what servers offer to clients.
+// RPC configures the protocols that servers offer to client agents.
 type RPC struct {
 	EnableConsulProtocol bool `config:"enable_consul_protocol" debug:"RPCConfigEnableConsulProtocol"` // serve Consul client agents on the server port
 	EnableStreaming      bool `config:"enable_streaming" debug:"RPCConfigEnableStreaming"`            // ignored; identical blocking queries always share results
 }
 
-// Cache bounds the agent's cache.
+// Cache holds Consul's agent cache keys.
 type Cache struct {
 	MaxBurst int     `config:"entry_fetch_max_burst" debug:"CacheEntryFetchMaxBurst"` // burst size for refreshing a cache entry
 	Rate     float64 `config:"entry_fetch_rate" debug:"CacheEntryFetchRate"`          // refreshes per second for each cache entry; -1 means no limit

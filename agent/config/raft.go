@@ -13,7 +13,7 @@ type Raft struct {
 	PreVoteDisabled   bool          `config:"raft_prevote_disabled" debug:"RaftPreVoteDisabled"`     // disable the Raft pre-vote phase
 }
 
-// Performance is how patient servers are with each other.
+// Performance configures Raft, RPC and gRPC timeouts.
 type Performance struct {
 	Multiplier        int           `config:"raft_multiplier" debug:"PerformanceRaftMultiplier"`        // multiplier for Raft timeouts, 1 to 10
 	LeaveDrainTime    time.Duration `config:"leave_drain_time" debug:"LeaveDrainTime"`                  // how long a leaving agent continues to serve requests
@@ -23,7 +23,7 @@ type Performance struct {
 	BalanceXDS        bool          `config:"enable_xds_load_balancing" debug:"EnableXDSLoadBalancing"` // spread proxies evenly over servers
 }
 
-// LogStore is where Raft's log is kept.
+// LogStore configures Raft log storage.
 type LogStore struct {
 	Backend         string       `config:"backend" debug:"Backend"`                   // "wal" or "boltdb"
 	DisableLogCache bool         `config:"disable_log_cache" debug:"DisableLogCache"` // always read Raft log entries from disk
@@ -32,7 +32,7 @@ type LogStore struct {
 	WAL             WAL          `config:"wal" debug:"WAL"`
 }
 
-// Verification checks the log of followers against the leader's.
+// Verification holds Consul's Raft log verification keys.
 type Verification struct {
 	Enabled  bool          `config:"enabled" debug:"Enabled"`   // compare checksums of the log between servers
 	Interval time.Duration `config:"interval" debug:"Interval"` // interval between log verifications
@@ -64,16 +64,16 @@ func defaultRaft() Raft {
 
 func (c *Raft) check(r *report) {
 	if m := c.Performance.Multiplier; m < 1 || m > 10 {
-		r.refuse("performance.raft_multiplier", "is %d, but must be from 1 to 10", m)
+		r.reject("performance.raft_multiplier", "is %d, but must be from 1 to 10", m)
 	}
 	if c.Protocol != 3 {
-		r.refuse("raft_protocol", "is %d, but only 3 is supported", c.Protocol)
+		r.reject("raft_protocol", "is %d, but only 3 is supported", c.Protocol)
 	}
 	if c.LogStore.Backend == "default" {
 		c.LogStore.Backend = "wal"
 	}
 	r.oneOf("raft_logstore.backend", c.LogStore.Backend, "wal", "boltdb")
 	if mb := c.LogStore.WAL.SegmentSizeMB; mb < 1 || mb > 1024 {
-		r.refuse("raft_logstore.wal.segment_size_mb", "is %d, but must be from 1 to 1024", mb)
+		r.reject("raft_logstore.wal.segment_size_mb", "is %d, but must be from 1 to 1024", mb)
 	}
 }

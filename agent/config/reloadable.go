@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// reloadable is the list of keys that may change while the agent runs. A name stands for all keys below it, too.
+// reloadable lists the keys that a reload applies. Each name includes all keys below it.
 func reloadable() []string {
 	return []string{
 		"acl.tokens",
@@ -42,8 +42,7 @@ func reloadable() []string {
 	}
 }
 
-// Diff lists the keys, in the order of the schema, that differ between two loaded configurations and cannot change
-// while the agent runs.
+// Diff returns the non-reloadable keys that differ between two configurations, in schema order.
 func Diff(old, new *Config) (notReloadable []string) {
 	before := map[string]any{}
 	walk(reflect.ValueOf(old).Elem(), "", func(key string, _ reflect.StructField, v reflect.Value) {
@@ -57,22 +56,21 @@ func Diff(old, new *Config) (notReloadable []string) {
 	return notReloadable
 }
 
-// Reloaded is the configuration of a running agent once it has taken over another one: a copy with the other's values
-// of what can change while the agent runs.
-func (c *Config) Reloaded(fresh *Config) *Config {
+// Reloaded returns a copy of c with the reloadable keys taken from next.
+func (c *Config) Reloaded(next *Config) *Config {
 	values := map[string]reflect.Value{}
-	walk(reflect.ValueOf(fresh).Elem(), "", func(key string, _ reflect.StructField, v reflect.Value) { values[key] = v })
+	walk(reflect.ValueOf(next).Elem(), "", func(key string, _ reflect.StructField, v reflect.Value) { values[key] = v })
 	out := *c
 	walk(reflect.ValueOf(&out).Elem(), "", func(key string, _ reflect.StructField, v reflect.Value) {
 		if covers(reloadable(), key) {
 			v.Set(values[key])
 		}
 	})
-	out.Telemetry.Allowed, out.Telemetry.Blocked = fresh.Telemetry.Allowed, fresh.Telemetry.Blocked
+	out.Telemetry.Allowed, out.Telemetry.Blocked = next.Telemetry.Allowed, next.Telemetry.Blocked
 	return &out
 }
 
-// covers says whether a list names a key or something that the key is below of.
+// covers reports whether names contains key or one of its parents.
 func covers(names []string, key string) bool {
 	return slices.ContainsFunc(names, func(name string) bool {
 		return key == name || strings.HasPrefix(key, name+".")

@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// A rename is an older or shorter spelling of a key.
+// A rename maps a deprecated or alternative key to its current name.
 type rename struct {
-	from, to string
-	old      bool // whether to warn; the others are spellings as good as the first
+	from, to   string
+	deprecated bool // using it causes a warning
 }
 
-// renames is the list of keys that have another name.
+// renames lists the deprecated and alternative keys.
 func renames() []rename {
 	return []rename{
 		{"service", "services", false},
@@ -70,14 +70,13 @@ func renames() []rename {
 	}
 }
 
-// turnsOn tells which older keys also turn something on, unless its own key says otherwise.
-func turnsOn() map[string]string {
+// impliedKeys maps deprecated keys to the keys that they also enable, unless those are set explicitly.
+func impliedKeys() map[string]string {
 	return map[string]string{"acl_datacenter": "acl.enabled", "acl_replication_token": "acl.enable_token_replication"}
 }
 
-// dropped are keys that mean nothing any more, link a cluster to HCP or send metrics to Circonus, which are not there. They are accepted,
-// with a warning.
-func dropped() []string {
+// removedKeys lists obsolete keys and those for HCP and Circonus, which are unsupported. They are accepted with a warning.
+func removedKeys() []string {
 	names := []string{
 		"acl_enforce_version_8", "cloud", "tls_prefer_server_cipher_suites", "telemetry.disable_compat_1.9",
 		"tls.defaults.tls_prefer_server_cipher_suites",
@@ -91,12 +90,12 @@ func dropped() []string {
 	return names
 }
 
-// modernize takes the values of older keys out of what a source sets, and gives them as if the keys were those of now. The warnings
-// name what to change.
-func modernize(root *value) (older *value, warnings []string) {
-	older = &value{kind: objectKind, line: root.line}
-	for _, name := range dropped() {
-		if len(root.lift(name)) > 0 {
+// extractDeprecated removes deprecated and alternative keys from root and returns them under their current names, with deprecation
+// warnings.
+func extractDeprecated(root *value) (renamed *value, warnings []string) {
+	renamed = &value{kind: objectKind, line: root.line}
+	for _, name := range removedKeys() {
+		if len(root.extract(name)) > 0 {
 			warnings = append(warnings, fmt.Sprintf("'%s' is deprecated and has no effect: remove it", name))
 		}
 	}
@@ -106,22 +105,22 @@ func modernize(root *value) (older *value, warnings []string) {
 		}
 	}
 	for _, row := range renames() {
-		found := root.lift(row.from)
+		found := root.extract(row.from)
 		for _, f := range found {
 			f.value.wrap(row.to)
-			older.fields = append(older.fields, nest(row.to, f.value))
-			if key, ok := turnsOn()[row.from]; ok && f.value.kind != nullKind {
-				older.fields = append(older.fields, nest(key, &value{kind: boolKind, line: f.line, flag: true}))
+			renamed.fields = append(renamed.fields, nest(row.to, f.value))
+			if key, ok := impliedKeys()[row.from]; ok && f.value.kind != nullKind {
+				renamed.fields = append(renamed.fields, nest(key, &value{kind: boolKind, line: f.line, flag: true}))
 			}
 		}
-		if len(found) > 0 && row.old {
+		if len(found) > 0 && row.deprecated {
 			warnings = append(warnings, fmt.Sprintf("'%s' is deprecated: use '%s' instead", row.from, row.to))
 		}
 	}
-	return older, warnings
+	return renamed, warnings
 }
 
-// wrap makes a single value that moves to a key of several a list.
+// wrap converts a single value to a list if the new key takes a list.
 func (v *value) wrap(to string) {
 	if to == "recursors" && v.kind == stringKind {
 		inner := *v

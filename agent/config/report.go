@@ -15,26 +15,26 @@ const (
 	week = 7 * day
 )
 
-// A report collects what is found wrong with a merged configuration.
+// A report collects validation errors and warnings.
 type report struct {
 	origins  map[string]Origin
 	problems Problems
 	warnings []string
 }
 
-// isSet says whether a source set the key.
+// isSet reports whether a source set the key.
 func (r *report) isSet(key string) bool {
 	_, ok := r.origins[key]
 	return ok
 }
 
-// refuse notes that a key's value cannot be used. The place is that of the key or of what it is part of.
-func (r *report) refuse(key, format string, args ...any) {
+// reject records an error, located at the key or its nearest parent that a source set.
+func (r *report) reject(key, format string, args ...any) {
 	o := r.origin(key)
 	r.problems = append(r.problems, Problem{File: o.File, Line: o.Line, Key: key, Text: fmt.Sprintf(format, args...)})
 }
 
-// warn notes something that works, but hardly as it is meant.
+// warn records a warning.
 func (r *report) warn(format string, args ...any) {
 	r.warnings = append(r.warnings, fmt.Sprintf(format, args...))
 }
@@ -68,44 +68,44 @@ func (r *report) origin(key string) Origin {
 	return Origin{}
 }
 
-// atLeast refuses a value below a limit.
+// atLeast rejects a value below a limit.
 func atLeast[T int | ~int64 | uint | uint64 | float64](r *report, key string, v, limit T) {
 	if v < limit {
-		r.refuse(key, "is %v, but must be %v or more", v, limit)
+		r.reject(key, "is %v, but must be %v or more", v, limit)
 	}
 }
 
-// oneOf refuses a word that is not among those allowed.
+// oneOf rejects a value that is not in allowed.
 func (r *report) oneOf(key, word string, allowed ...string) {
 	if !slices.Contains(allowed, word) {
-		r.refuse(key, "is %q, but must be one of: %s", word, strings.Join(allowed, ", "))
+		r.reject(key, "is %q, but must be one of: %s", word, strings.Join(allowed, ", "))
 	}
 }
 
-// matches refuses a text that does not have a form, which is said in words.
-func (r *report) matches(key, text, form, words string) {
-	if ok, err := regexp.MatchString(form, text); err != nil || !ok {
-		r.refuse(key, "is %q, but must be %s", text, words)
+// matches rejects text that does not match pattern. description explains the pattern in the error.
+func (r *report) matches(key, text, pattern, description string) {
+	if ok, err := regexp.MatchString(pattern, text); err != nil || !ok {
+		r.reject(key, "is %q, but must be %s", text, description)
 	}
 }
 
-// onlyOf says whether a text is not empty and only of ASCII letters, digits and some further characters.
-func onlyOf(text, further string) bool {
+// onlyOf reports whether text is non-empty and contains only ASCII letters, digits and characters in extra.
+func onlyOf(text, extra string) bool {
 	for _, c := range text {
-		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && !strings.ContainsRune(further, c) {
+		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && !strings.ContainsRune(extra, c) {
 			return false
 		}
 	}
 	return text != ""
 }
 
-// networks reads networks and refuses texts that are none.
+// networks parses CIDR blocks and rejects invalid ones.
 func (r *report) networks(key string, texts []string) []netip.Prefix {
 	var all []netip.Prefix
 	for _, text := range texts {
 		network, err := netip.ParsePrefix(text)
 		if err != nil {
-			r.refuse(key, "contains %q, which is not a network such as \"10.0.0.0/8\"", text)
+			r.reject(key, "contains %q, which is not a network such as \"10.0.0.0/8\"", text)
 			continue
 		}
 		all = append(all, network.Masked())

@@ -17,17 +17,16 @@ type resolver struct {
 	interfaces func() ([]net.Addr, error)
 }
 
-// resolve evaluates all templates, applies the defaults between addresses and fills in the Endpoints. The keys
-// themselves hold what their templates gave.
+// resolve evaluates address templates, applies defaults and fills in Endpoints. It replaces each template in n with its result.
 func (s *resolver) resolve(n *Network, server bool) {
 	before := len(s.report.problems)
 	e := &n.Endpoints
-	e.Bind = s.one("bind_addr", &n.Bind)
+	e.Bind = s.singleAddr("bind_addr", &n.Bind)
 	e.Client = s.clientAddrs(&n.Client)
 	if e.Bind.IsValid() {
 		s.advertise(n)
 	}
-	s.pools(n)
+	s.gossipBindAddrs(n)
 	for _, c := range []struct {
 		key  string
 		text *string
@@ -46,8 +45,8 @@ func (s *resolver) resolve(n *Network, server bool) {
 		return
 	}
 	e.assemble(&n.Ports, server)
-	e.tag(n)
-	e.collide(s.report, server)
+	e.setTagged(n)
+	e.checkPortConflicts(s.report, server)
 }
 
 // clientAddrs resolves client_addr, which may yield no address.
@@ -60,10 +59,10 @@ func (s *resolver) clientAddrs(text *string) []netip.Addr {
 		s.report.warnKey("client_addr", "yields no address: HTTP and DNS listen only on addresses set in the addresses block")
 		return nil
 	}
-	return s.several("client_addr", text)
+	return s.addrList("client_addr", text)
 }
 
-// advertise finds the addresses that others are told.
+// advertise resolves the LAN and WAN advertise addresses.
 func (s *resolver) advertise(n *Network) {
 	e := &n.Endpoints
 	for _, key := range []struct {
@@ -76,9 +75,9 @@ func (s *resolver) advertise(n *Network) {
 		if *key.text == "" {
 			continue
 		}
-		addr := s.told(key.name, key.text)
+		addr := s.advertiseAddr(key.name, key.text)
 		if addr.IsValid() && addr.Is4() != strings.HasSuffix(key.name, "4") {
-			s.report.refuse(key.name, "is %s, which is in the wrong address family", addr)
+			s.report.reject(key.name, "is %s, which is in the wrong address family", addr)
 		}
 	}
 	family := []string{n.AdvertiseV4, n.AdvertiseV6}
@@ -87,9 +86,9 @@ func (s *resolver) advertise(n *Network) {
 	}
 	switch {
 	case n.Advertise != "":
-		e.Advertise = s.told("advertise_addr", &n.Advertise)
+		e.Advertise = s.advertiseAddr("advertise_addr", &n.Advertise)
 	case family[0] != "" || family[1] != "":
-		e.Advertise = first(family...)
+		e.Advertise = firstAddr(family...)
 	case !e.Bind.IsUnspecified():
 		e.Advertise = e.Bind
 	default:
@@ -97,14 +96,14 @@ func (s *resolver) advertise(n *Network) {
 	}
 	e.AdvertiseWAN = e.Advertise
 	if n.AdvertiseWAN != "" {
-		e.AdvertiseWAN = s.told("advertise_addr_wan", &n.AdvertiseWAN)
-	} else if wan := first(n.AdvertiseWANV4, n.AdvertiseWANV6); wan.IsValid() {
+		e.AdvertiseWAN = s.advertiseAddr("advertise_addr_wan", &n.AdvertiseWAN)
+	} else if wan := firstAddr(n.AdvertiseWANV4, n.AdvertiseWANV6); wan.IsValid() {
 		e.AdvertiseWAN = wan
 	}
 }
 
-// first is the first of the texts that is an address.
-func first(texts ...string) netip.Addr {
+// firstAddr returns the first text that parses as an IP address.
+func firstAddr(texts ...string) netip.Addr {
 	for _, text := range texts {
 		if addr, err := netip.ParseAddr(text); err == nil {
 			return addr
@@ -113,45 +112,45 @@ func first(texts ...string) netip.Addr {
 	return netip.Addr{}
 }
 
-// pools finds the addresses that gossip listens on. The ports are put in later.
-func (s *resolver) pools(n *Network) {
+// gossipBindAddrs resolves the gossip bind addresses. Endpoints.assemble adds the ports.
+func (s *resolver) gossipBindAddrs(n *Network) {
 	for _, pool := range []struct {
-		key  string
-		text *string
-		to   *netip.AddrPort
-		told netip.Addr
+		key        string
+		text       *string
+		to         *netip.AddrPort
+		advertised netip.Addr
 	}{
 		{"serf_lan", &n.SerfLAN, &n.Endpoints.SerfBindLAN, n.Endpoints.Advertise}, {"serf_wan", &n.SerfWAN, &n.Endpoints.SerfBindWAN, n.Endpoints.AdvertiseWAN},
 	} {
 		addr := n.Endpoints.Bind
 		if *pool.text != "" {
-			addr = s.one(pool.key, pool.text)
+			addr = s.singleAddr(pool.key, pool.text)
 		}
 		*pool.to = netip.AddrPortFrom(addr, 0)
-		if told := n.Endpoints.Bind; addr != told && told == pool.told && specific(addr) && specific(told) {
-			s.report.warn("%s is %s, but gossip does not listen on the advertised address %s: set advertise_addr or advertise_addr_wan", pool.key, addr, told)
+		if bind := n.Endpoints.Bind; addr != bind && bind == pool.advertised && isSpecific(addr) && isSpecific(bind) {
+			s.report.warn("%s is %s, but gossip does not listen on the advertised address %s: set advertise_addr or advertise_addr_wan", pool.key, addr, bind)
 		}
 	}
 }
 
-// specific tells whether an address is that of one interface.
-func specific(addr netip.Addr) bool { return addr.IsValid() && !addr.IsUnspecified() }
+// isSpecific reports whether addr is valid and not a wildcard.
+func isSpecific(addr netip.Addr) bool { return addr.IsValid() && !addr.IsUnspecified() }
 
-// told is an address that others can reach.
-func (s *resolver) told(key string, text *string) netip.Addr {
-	addr := s.one(key, text)
+// advertiseAddr resolves a key to one address and rejects a wildcard.
+func (s *resolver) advertiseAddr(key string, text *string) netip.Addr {
+	addr := s.singleAddr(key, text)
 	if addr.IsValid() && addr.IsUnspecified() {
-		s.report.refuse(key, "is %s, which no other agent can reach: set the address of one interface", addr)
+		s.report.reject(key, "is %s, which no other agent can reach: set the address of one interface", addr)
 		return netip.Addr{}
 	}
 	return addr
 }
 
-// one resolves a key that must give exactly one IP address.
-func (s *resolver) one(key string, text *string) netip.Addr {
-	all := s.several(key, text)
+// singleAddr resolves a key to exactly one IP address.
+func (s *resolver) singleAddr(key string, text *string) netip.Addr {
+	all := s.addrList(key, text)
 	if len(all) > 1 {
-		s.report.refuse(key, "gives several addresses (%s), but must give one", *text)
+		s.report.reject(key, "gives several addresses (%s), but must give one", *text)
 	}
 	if len(all) != 1 {
 		return netip.Addr{}
@@ -159,14 +158,14 @@ func (s *resolver) one(key string, text *string) netip.Addr {
 	return all[0]
 }
 
-// several resolves a key that gives one or more IP addresses.
-func (s *resolver) several(key string, text *string) []netip.Addr {
+// addrList resolves a key to one or more IP addresses.
+func (s *resolver) addrList(key string, text *string) []netip.Addr {
 	words := s.expand(key, text)
 	var all []netip.Addr
 	for _, word := range words {
 		addr, err := netip.ParseAddr(strings.Trim(word, "[]"))
 		if err != nil {
-			s.report.refuse(key, "contains %q, which is not an IP address", word)
+			s.report.reject(key, "contains %q, which is not an IP address", word)
 			return nil
 		}
 		all = append(all, addr.Unmap())
@@ -174,7 +173,7 @@ func (s *resolver) several(key string, text *string) []netip.Addr {
 	return all
 }
 
-// evaluate gives the addresses that a template stands for on this host, at least one.
+// evaluate returns the addresses that a template yields on this host, or an error if there are none.
 func evaluate(text string) ([]string, error) {
 	out, err := template.Parse(text)
 	if err != nil {
@@ -187,24 +186,24 @@ func evaluate(text string) ([]string, error) {
 	return found, nil
 }
 
-// expand evaluates the templates of a key and splits what they give at blanks.
+// expand evaluates a key's templates and splits the result at white space.
 func (s *resolver) expand(key string, text *string) []string {
 	if strings.Contains(*text, "{{") {
 		found, err := evaluate(*text)
 		if err != nil {
-			s.report.refuse(key, "%v", err)
+			s.report.reject(key, "%v", err)
 			return nil
 		}
 		*text = strings.Join(found, " ")
 	}
 	words := strings.Fields(*text)
 	if len(words) == 0 {
-		s.report.refuse(key, "must not be empty")
+		s.report.reject(key, "must not be empty")
 	}
 	return words
 }
 
-// listens gives the listeners of one service: Unix sockets always, others if the port is on.
+// listens returns the addresses of one listener. Unix sockets are included even if its port is disabled.
 func (s *resolver) listens(key string, text *string, port int, client []netip.Addr) []Listen {
 	var all []Listen
 	var addrs []netip.Addr
@@ -214,12 +213,12 @@ func (s *resolver) listens(key string, text *string, port int, client []netip.Ad
 		for _, word := range s.expand(key, text) {
 			if path, ok := strings.CutPrefix(word, "unix://"); ok {
 				if key == "addresses.dns" || path == "" {
-					s.report.refuse(key, "%q cannot be used: expected an IP address", word)
+					s.report.reject(key, "%q cannot be used: expected an IP address", word)
 				}
 				all = append(all, Listen{Network: "unix", Address: path})
 				continue
 			}
-			addrs = append(addrs, s.several(key, &word)...)
+			addrs = append(addrs, s.addrList(key, &word)...)
 		}
 	}
 	if port <= 0 {
@@ -234,8 +233,8 @@ func (s *resolver) listens(key string, text *string, port int, client []netip.Ad
 	return all
 }
 
-// detect finds the address of this host that others reach: its only private IPv4 address or, failing that, its only
-// other one; with IPv6 its only global one. A host without any is on its own, and loopback will do.
+// detect returns the host's advertise address: its only private IPv4 address or, failing that, its only public one. For IPv6 it
+// prefers a public address. Several candidates are an error; with none, it returns loopback.
 func (s *resolver) detect(v4 bool) netip.Addr {
 	loopback := netip.IPv6Loopback()
 	if v4 {
@@ -243,10 +242,10 @@ func (s *resolver) detect(v4 bool) netip.Addr {
 	}
 	addrs, err := s.interfaces()
 	if err != nil {
-		s.report.refuse("advertise_addr", "must be set: the addresses of this host cannot be found: %v", err)
+		s.report.reject("advertise_addr", "must be set: the addresses of this host cannot be found: %v", err)
 		return loopback
 	}
-	candidates := pick(addrs, v4)
+	candidates := advertiseCandidates(addrs, v4)
 	switch {
 	case len(candidates) == 1:
 		return candidates[0]
@@ -258,13 +257,13 @@ func (s *resolver) detect(v4 bool) netip.Addr {
 	for i, addr := range candidates {
 		names[i] = addr.String()
 	}
-	s.report.refuse("advertise_addr", "must be set (or bind_addr): this host has several addresses: %s", strings.Join(names, ", "))
+	s.report.reject("advertise_addr", "must be set (or bind_addr): this host has several addresses: %s", strings.Join(names, ", "))
 	return loopback
 }
 
-// pick chooses the addresses of one IP version among which an agent may advertise one.
-func pick(addrs []net.Addr, v4 bool) []netip.Addr {
-	var better, others []netip.Addr
+// advertiseCandidates returns the preferred global unicast addresses of one IP version.
+func advertiseCandidates(addrs []net.Addr, v4 bool) []netip.Addr {
+	var preferred, others []netip.Addr
 	for _, a := range addrs {
 		prefix, err := netip.ParsePrefix(a.String())
 		if err != nil {
@@ -275,13 +274,13 @@ func pick(addrs []net.Addr, v4 bool) []netip.Addr {
 			continue
 		}
 		if addr.IsPrivate() == v4 {
-			better = append(better, addr)
+			preferred = append(preferred, addr)
 		} else {
 			others = append(others, addr)
 		}
 	}
-	if len(better) > 0 {
-		return better
+	if len(preferred) > 0 {
+		return preferred
 	}
 	return others
 }

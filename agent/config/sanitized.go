@@ -12,33 +12,33 @@ import (
 	"lictor/catalog"
 )
 
-// hidden stands for a secret that is set.
+// hidden replaces a non-empty secret.
 const hidden = "hidden"
 
-// Sanitized is the configuration as /v1/agent/self shows it in DebugConfig: flat, under Consul's names, durations and
-// addresses as strings, without secrets.
+// Sanitized returns the DebugConfig of /v1/agent/self: a flat map with Consul's names, durations and addresses as strings, and
+// secrets redacted.
 func (c *Config) Sanitized() map[string]any {
-	shown := map[string]any{}
-	flatten(reflect.ValueOf(c).Elem(), "", shown)
-	flatten(reflect.ValueOf(c.Network.Endpoints), "", shown)
+	out := map[string]any{}
+	flatten(reflect.ValueOf(c).Elem(), "", out)
+	flatten(reflect.ValueOf(c.Network.Endpoints), "", out)
 	for from, prefix := range map[*Tuning]string{&c.Gossip.LAN: "GossipLAN", &c.Gossip.WAN.Tuning: "GossipWAN"} {
-		flatten(reflect.ValueOf(*from), prefix, shown)
+		flatten(reflect.ValueOf(*from), prefix, out)
 	}
-	shown["DNSAddrs"] = shownDNS(c.Network.Endpoints.DNS)
-	shown["UIConfig"] = shownStruct(reflect.ValueOf(c.UI))
-	shown["Telemetry"] = shownStruct(reflect.ValueOf(c.Telemetry))
-	shown["TLS"] = shownStruct(reflect.ValueOf(c.TLS))
-	shown["RaftLogStoreConfig"] = shownStruct(reflect.ValueOf(c.Raft.LogStore))
-	shown["DNSSOA"] = shownStruct(reflect.ValueOf(c.DNS.Config.SOA))
-	shown["ACLResolverSettings"] = c.aclSettings()
-	shown["Services"] = shownServices(c.Checks.Services)
-	shown["Checks"] = shownChecks(c.Checks.Checks)
-	shown["LocalServerName"], shown["Logging"] = c.Server.Name, c.shownLog()
-	return shown
+	out["DNSAddrs"] = debugDNSAddrs(c.Network.Endpoints.DNS)
+	out["UIConfig"] = debugStruct(reflect.ValueOf(c.UI))
+	out["Telemetry"] = debugStruct(reflect.ValueOf(c.Telemetry))
+	out["TLS"] = debugStruct(reflect.ValueOf(c.TLS))
+	out["RaftLogStoreConfig"] = debugStruct(reflect.ValueOf(c.Raft.LogStore))
+	out["DNSSOA"] = debugStruct(reflect.ValueOf(c.DNS.Config.SOA))
+	out["ACLResolverSettings"] = c.aclSettings()
+	out["Services"] = redactServices(c.Checks.Services)
+	out["Checks"] = redactChecks(c.Checks.Checks)
+	out["LocalServerName"], out["Logging"] = c.Server.Name, c.debugLogging()
+	return out
 }
 
-// apart are the groups that Sanitized shows as objects of their own, and not flat.
-func apart(t reflect.Type) bool {
+// isNested reports whether Sanitized shows a section as its own object instead of flattening it.
+func isNested(t reflect.Type) bool {
 	switch t {
 	case reflect.TypeFor[UI](), reflect.TypeFor[Telemetry](), reflect.TypeFor[TLS](), reflect.TypeFor[LogStore](),
 		reflect.TypeFor[SOA](), reflect.TypeFor[Tuning](), reflect.TypeFor[Endpoints](), reflect.TypeFor[Reporting]():
@@ -47,33 +47,33 @@ func apart(t reflect.Type) bool {
 	return false
 }
 
-// flatten collects the named fields of a struct and of the groups in it.
-func flatten(v reflect.Value, prefix string, shown map[string]any) {
+// flatten adds the fields with a debug tag to out, descending into nested structs.
+func flatten(v reflect.Value, prefix string, out map[string]any) {
 	for i := range v.NumField() {
 		field := v.Type().Field(i)
 		name, option, _ := strings.Cut(field.Tag.Get("debug"), ",")
 		switch {
 		case name != "":
-			shown[prefix+name] = shownValue(v.Field(i), option == "secret")
-		case field.Type.Kind() == reflect.Struct && !apart(field.Type) && field.Type != timeType:
-			flatten(v.Field(i), prefix, shown)
+			out[prefix+name] = debugValue(v.Field(i), option == "secret")
+		case field.Type.Kind() == reflect.Struct && !isNested(field.Type) && field.Type != timeType:
+			flatten(v.Field(i), prefix, out)
 		}
 	}
 }
 
-// shownStruct shows a group as an object.
-func shownStruct(v reflect.Value) map[string]any {
+// debugStruct converts the fields with a debug tag to an object.
+func debugStruct(v reflect.Value) map[string]any {
 	object := map[string]any{}
 	for i := range v.NumField() {
 		name, option, _ := strings.Cut(v.Type().Field(i).Tag.Get("debug"), ",")
 		if name != "" {
-			object[name] = shownValue(v.Field(i), option == "secret")
+			object[name] = debugValue(v.Field(i), option == "secret")
 		}
 	}
 	return object
 }
 
-func shownValue(v reflect.Value, secret bool) any {
+func debugValue(v reflect.Value, secret bool) any {
 	if secret {
 		if v.IsZero() || (v.Kind() == reflect.Map || v.Kind() == reflect.Slice) && v.Len() == 0 {
 			return reflect.Zero(v.Type()).Interface()
@@ -87,7 +87,7 @@ func shownValue(v reflect.Value, secret bool) any {
 		}
 		return "tcp://" + x.String()
 	case []Listen:
-		return shownListens(x)
+		return debugListens(x)
 	case time.Duration, netip.Addr:
 		return fmt.Sprint(x)
 	}
@@ -96,18 +96,18 @@ func shownValue(v reflect.Value, secret bool) any {
 		if v.IsNil() {
 			return nil
 		}
-		return shownValue(v.Elem(), false)
+		return debugValue(v.Elem(), false)
 	case reflect.Struct:
-		return shownStruct(v)
+		return debugStruct(v)
 	case reflect.Slice:
-		return shownList(v)
+		return debugList(v)
 	case reflect.Map:
-		return shownMap(v)
+		return debugMap(v)
 	}
 	return v.Interface()
 }
 
-func shownListens(all []Listen) []string {
+func debugListens(all []Listen) []string {
 	texts := []string{}
 	for _, l := range all {
 		texts = append(texts, l.String())
@@ -115,8 +115,8 @@ func shownListens(all []Listen) []string {
 	return texts
 }
 
-// shownDNS shows each address of DNS for both of its transports.
-func shownDNS(all []Listen) []string {
+// debugDNSAddrs lists each DNS address for both TCP and UDP.
+func debugDNSAddrs(all []Listen) []string {
 	texts := []string{}
 	for _, l := range all {
 		texts = append(texts, "tcp://"+l.Address, "udp://"+l.Address)
@@ -124,23 +124,23 @@ func shownDNS(all []Listen) []string {
 	return texts
 }
 
-func shownList(v reflect.Value) []any {
+func debugList(v reflect.Value) []any {
 	list := []any{}
 	for i := range v.Len() {
-		list = append(list, shownValue(v.Index(i), false))
+		list = append(list, debugValue(v.Index(i), false))
 	}
 	return list
 }
 
-func shownMap(v reflect.Value) map[string]any {
+func debugMap(v reflect.Value) map[string]any {
 	object := map[string]any{}
 	for _, key := range v.MapKeys() {
-		object[key.String()] = shownPlain(v.MapIndex(key))
+		object[key.String()] = debugPlain(v.MapIndex(key))
 	}
 	return object
 }
 
-func shownPlain(v reflect.Value) any {
+func debugPlain(v reflect.Value) any {
 	if d, ok := v.Interface().(time.Duration); ok {
 		return d.String()
 	}
@@ -155,7 +155,7 @@ func (c *Config) aclSettings() map[string]any {
 	}
 }
 
-func (c *Config) shownLog() map[string]any {
+func (c *Config) debugLogging() map[string]any {
 	return map[string]any{
 		"LogLevel": c.Log.Level, "LogJSON": c.Log.JSON, "LogFilePath": c.Log.File, "EnableSyslog": c.Log.Syslog,
 		"LogRotateBytes": c.Log.RotateBytes, "LogRotateDuration": c.Log.RotateDuration.String(),
@@ -163,36 +163,37 @@ func (c *Config) shownLog() map[string]any {
 	}
 }
 
-// shownServices are copies of the services without their tokens.
-func shownServices(all []*catalog.ServiceDefinition) []catalog.ServiceDefinition {
-	shown := []catalog.ServiceDefinition{}
+// redactServices returns copies of the services with tokens redacted.
+func redactServices(all []*catalog.ServiceDefinition) []catalog.ServiceDefinition {
+	redacted := []catalog.ServiceDefinition{}
 	for _, s := range all {
-		shown = append(shown, *withoutTokens(s))
+		redacted = append(redacted, *withoutTokens(s))
 	}
-	return shown
+	return redacted
 }
 
 func withoutTokens(s *catalog.ServiceDefinition) *catalog.ServiceDefinition {
-	shown := *s
-	shown.Token = hide(s.Token)
-	shown.Checks = nil
-	for _, c := range shownChecks(s.Checks) {
-		shown.Checks = append(shown.Checks, &c)
+	redacted := *s
+	redacted.Token = hide(s.Token)
+	redacted.Checks = nil
+	for _, c := range redactChecks(s.Checks) {
+		redacted.Checks = append(redacted.Checks, &c)
 	}
 	if s.Check != nil {
-		shown.Check = &shownChecks([]*catalog.CheckDefinition{s.Check})[0]
+		redacted.Check = &redactChecks([]*catalog.CheckDefinition{s.Check})[0]
 	}
 	if s.Connect != nil && s.Connect.SidecarService != nil {
 		connect := *s.Connect
 		connect.SidecarService = withoutTokens(s.Connect.SidecarService)
-		shown.Connect = &connect
+		redacted.Connect = &connect
 	}
-	return &shown
+	return &redacted
 }
 
-// shownChecks are copies of the checks without their tokens and without what they send, which may hold those of others.
-func shownChecks(all []*catalog.CheckDefinition) []catalog.CheckDefinition {
-	shown := []catalog.CheckDefinition{}
+// redactChecks returns copies of the checks with tokens redacted, and also bodies, headers and URL passwords, which may contain
+// credentials.
+func redactChecks(all []*catalog.CheckDefinition) []catalog.CheckDefinition {
+	redacted := []catalog.CheckDefinition{}
 	for _, c := range all {
 		copied := *c
 		copied.Token, copied.Body = hide(c.Token), hide(c.Body)
@@ -203,9 +204,9 @@ func shownChecks(all []*catalog.CheckDefinition) []catalog.CheckDefinition {
 		for name := range copied.Header {
 			copied.Header[name] = []string{hidden}
 		}
-		shown = append(shown, copied)
+		redacted = append(redacted, copied)
 	}
-	return shown
+	return redacted
 }
 
 func hide(secret string) string {

@@ -8,12 +8,12 @@ import (
 	"lictor/catalog"
 )
 
-// A shape is what the decoder knows of one struct type: its keys, those of inlined structs among them.
-type shape struct {
+// A schema lists the keys of one struct type, including those of inlined structs.
+type schema struct {
 	keys    []keyField
 	byName  map[string]int
 	aliases map[string]string
-	loose   bool // whether case and underscores of keys do not matter
+	loose   bool // ignore underscores in keys, as well as case
 }
 
 // A keyField is one key and the field that it sets.
@@ -22,17 +22,17 @@ type keyField struct {
 	index []int
 }
 
-func (d *decoder) shape(t reflect.Type) *shape {
-	s := d.shapes[t]
+func (d *decoder) schemaOf(t reflect.Type) *schema {
+	s := d.schemas[t]
 	if s == nil {
-		s = newShape(t)
-		d.shapes[t] = s
+		s = newSchema(t)
+		d.schemas[t] = s
 	}
 	return s
 }
 
-func newShape(t reflect.Type) *shape {
-	s := &shape{byName: map[string]int{}, loose: t.PkgPath() == reflect.TypeFor[catalog.CheckDefinition]().PkgPath()}
+func newSchema(t reflect.Type) *schema {
+	s := &schema{byName: map[string]int{}, loose: t.PkgPath() == reflect.TypeFor[catalog.CheckDefinition]().PkgPath()}
 	if t == reflect.TypeFor[catalog.CheckDefinition]() {
 		s.aliases = map[string]string{"scriptargs": "args", "checkid": "id"}
 	}
@@ -42,7 +42,7 @@ func newShape(t reflect.Type) *shape {
 
 // add collects the keys of a struct. A tag is `config:"name"`, `config:",inline"` for a struct whose keys belong to
 // the level above, or `config:"-"` for a field that no key sets.
-func (s *shape) add(t reflect.Type, at []int) {
+func (s *schema) add(t reflect.Type, at []int) {
 	for i := range t.NumField() {
 		f := t.Field(i)
 		name, option, _ := strings.Cut(f.Tag.Get("config"), ",")
@@ -57,32 +57,32 @@ func (s *shape) add(t reflect.Type, at []int) {
 	}
 }
 
-// find looks a key up; case does not matter, and in what the catalog defines underscores do not either.
-func (s *shape) find(name string) (keyField, bool) {
+// find looks up a key, ignoring case. For catalog types it also ignores underscores.
+func (s *schema) find(name string) (keyField, bool) {
 	if i, ok := s.byName[name]; ok {
 		return s.keys[i], true
 	}
-	if alias, ok := s.aliases[squeeze(name)]; ok {
+	if alias, ok := s.aliases[foldKey(name)]; ok {
 		name = alias
 	}
 	for _, k := range s.keys {
-		if strings.EqualFold(k.name, name) || s.loose && squeeze(k.name) == squeeze(name) {
+		if strings.EqualFold(k.name, name) || s.loose && foldKey(k.name) == foldKey(name) {
 			return k, true
 		}
 	}
 	return keyField{}, false
 }
 
-func squeeze(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
+func foldKey(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
 
-// hint says what was probably meant, or what is allowed where there is little to choose from.
-func (s *shape) hint(name string) string {
+// hint suggests keys similar to an unknown one, or lists all keys if there are few.
+func (s *schema) hint(name string) string {
 	best, distance := "", 3
 	if len(name) < 5 {
 		distance = 2
 	}
 	for _, k := range s.keys {
-		if n := editDistance(squeeze(name), squeeze(k.name)); n < distance {
+		if n := editDistance(foldKey(name), foldKey(k.name)); n < distance {
 			best, distance = k.name, n
 		}
 	}
@@ -102,18 +102,18 @@ func (s *shape) hint(name string) string {
 	return "allowed here: " + strings.Join(names, ", ")
 }
 
-// containing lists the keys that hold a word.
-func (s *shape) containing(word string) []string {
+// containing returns the keys that contain word.
+func (s *schema) containing(word string) []string {
 	var names []string
 	for _, k := range s.keys {
-		if len(word) > 3 && strings.Contains(squeeze(k.name), squeeze(word)) {
+		if len(word) > 3 && strings.Contains(foldKey(k.name), foldKey(word)) {
 			names = append(names, k.name)
 		}
 	}
 	return names
 }
 
-// editDistance is the number of letters to add, drop or change between two words.
+// editDistance returns the Levenshtein distance between a and b.
 func editDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
@@ -134,7 +134,7 @@ func editDistance(a, b string) int {
 	return row[len(b)]
 }
 
-// walk calls f with each key of a struct that is not an object itself, in the order of the struct.
+// walk calls f for each leaf key of a struct, in field order.
 func walk(v reflect.Value, prefix string, f func(key string, field reflect.StructField, v reflect.Value)) {
 	for i := range v.NumField() {
 		field := v.Type().Field(i)

@@ -32,7 +32,7 @@ func TestEveryKey(t *testing.T) {
 			}
 			d := newDecoder()
 			l := &Loaded{Config: Default()}
-			l.take(d, root)
+			l.queue(d, root)
 			l.decode(d)
 			if len(d.problems) > 0 {
 				t.Errorf("%s: %v", text, d.problems)
@@ -63,7 +63,7 @@ func asJSON(key, kind string) string {
 	return text
 }
 
-// keys are all keys of the schema, objects among them.
+// keys returns all keys of the schema, including those of objects.
 func keys() map[string]bool {
 	all := map[string]bool{}
 	walk(reflect.ValueOf(Default()).Elem(), "", func(key string, _ reflect.StructField, _ reflect.Value) {
@@ -86,9 +86,9 @@ func TestListsNameKeysThatExist(t *testing.T) {
 			t.Errorf("reloadable: there is no key %s", name)
 		}
 	}
-	for _, row := range notYet() {
+	for _, row := range noEffectKeys() {
 		if !all[row.Key] {
-			t.Errorf("notYet: there is no key %s", row.Key)
+			t.Errorf("noEffectKeys: there is no key %s", row.Key)
 		}
 	}
 	older := map[string]bool{}
@@ -111,8 +111,8 @@ func TestListsNameKeysThatExist(t *testing.T) {
 	}
 }
 
-// TestRenamesArriveAtTheirTarget sets each older key, with a value that its new one takes.
-func TestRenamesArriveAtTheirTarget(t *testing.T) {
+// Each deprecated key sets its replacement.
+func TestDeprecatedKeysSetReplacements(t *testing.T) {
 	kinds := map[string]string{}
 	walk(reflect.ValueOf(Default()).Elem(), "", func(key string, f reflect.StructField, _ reflect.Value) {
 		kinds[key] = f.Type.String()
@@ -129,23 +129,23 @@ func TestRenamesArriveAtTheirTarget(t *testing.T) {
 			t.Fatal(row.from, text, p)
 		}
 		l, d := &Loaded{Config: Default()}, newDecoder()
-		l.take(d, root)
+		l.queue(d, root)
 		l.decode(d)
 		_, arrived := d.origins[row.to]
-		if len(d.problems) > 0 || !arrived || row.old != (len(l.Warnings) == 1) {
+		if len(d.problems) > 0 || !arrived || row.deprecated != (len(l.Warnings) == 1) {
 			t.Errorf("%s: problems %v, warnings %v, arrived %v", text, d.problems, l.Warnings, arrived)
 		}
 	}
 }
 
-func TestNewSpellingWins(t *testing.T) {
+func TestCurrentKeyWins(t *testing.T) {
 	l := mustLoad(t, Options{Fragments: []string{`data_dir = "/x" acl { tokens { default = "new" } } acl_token = "old" ui_config { enabled = false } ui = true`}})
 	checkEqual(t, "token", l.Config.ACL.Tokens.Default, "new")
 	checkEqual(t, "ui", l.Config.UI.Enabled, false)
 }
 
-// It also wins where the older one is in a later file.
-func TestNewSpellingWinsInAnyFile(t *testing.T) {
+// A current key wins even if the deprecated one is in a later file.
+func TestCurrentKeyWinsInAnyFile(t *testing.T) {
 	dir := write(t, map[string]string{
 		"a.hcl":  `data_dir = "/x" acl { enabled = true default_policy = "deny" enable_token_replication = false } retry_join = ["a"]`,
 		"b.hcl":  `acl_default_policy = "allow" acl_replication_token = "x" start_join = ["b"]`,
@@ -157,19 +157,19 @@ func TestNewSpellingWinsInAnyFile(t *testing.T) {
 	checkEqual(t, "retry_join", c.Join.RetryJoin, []string{"b", "a"})
 }
 
-// Configurations from before the acl section have no other key that switches ACLs on.
-func TestOlderKeysOfACLs(t *testing.T) {
+// Configurations that predate the acl block have no other key that enables ACLs.
+func TestLegacyACLKeys(t *testing.T) {
 	c := mustLoad(t, Options{Fragments: []string{`data_dir = "/x" server = true acl_datacenter = "dc1" acl_replication_token = "x"`}}).Config
 	checkEqual(t, "ACLs", c.ACL.Enabled, true)
 	checkEqual(t, "replication of tokens", c.ACL.TokenReplication, true)
 	c = mustLoad(t, Options{Fragments: []string{`data_dir = "/x" acl_datacenter = "dc1" acl { enabled = false }`}}).Config
 	checkEqual(t, "ACLs that are switched off", c.ACL.Enabled, false)
 	c = mustLoad(t, Options{Fragments: []string{`{"data_dir": "/x", "acl_datacenter": null}`}}).Config
-	checkEqual(t, "ACLs of which nothing is said", c.ACL.Enabled, false)
+	checkEqual(t, "ACLs with a null acl_datacenter", c.ACL.Enabled, false)
 }
 
 // A transaction may always be as large as a value.
-func TestLimitOfTransactions(t *testing.T) {
+func TestTxnSizeLimit(t *testing.T) {
 	for text, want := range map[string]uint64{
 		`kv_max_value_size = 700000`: 700000, `kv_max_value_size = 700000 txn_max_req_len = 600000`: 700000, `txn_max_req_len = 600000`: 600000, `txn_max_req_len = 1000`: 524288,
 	} {
@@ -178,7 +178,7 @@ func TestLimitOfTransactions(t *testing.T) {
 	}
 }
 
-func TestFlagsOfCommandLine(t *testing.T) {
+func TestFromFlags(t *testing.T) {
 	for _, row := range []struct{ name, text, want string }{
 		{"nonsense", "", "-nonsense: unknown flag"},
 		{"server", "maybe", "-server: expected true or false"},
@@ -230,12 +230,12 @@ func TestReloaded(t *testing.T) {
 	checkEqual(t, "before", before.Log.Level, "INFO")
 }
 
-// TestDevGivesWayToUIDir has the page of -dev replaced by another directory.
-func TestDevGivesWayToUIDir(t *testing.T) {
+// ui_config.dir replaces the UI that -dev enables.
+func TestUIDirOverridesDev(t *testing.T) {
 	mustLoad(t, Options{Dev: true, Fragments: []string{`ui_config { dir = "/x" }`}})
 }
 
-// TestNoEffectOfClosedPorts has nothing to say of listeners that are not wanted.
+// Disabling a listener causes no warning.
 func TestNoEffectOfClosedPorts(t *testing.T) {
 	l := mustLoad(t, Options{Dev: true, Fragments: []string{`ports { grpc = -1 grpc_tls = -1 https = -1 }`}})
 	checkEqual(t, "rows", len(l.NoEffect), 0)

@@ -19,10 +19,10 @@ func (s *Server) check(r *report, n *Node) {
 		s.Bootstrap = s.Server && s.BootstrapExpect == 0
 	}
 	if s.BootstrapExpect < 0 {
-		r.refuse("bootstrap_expect", "is %d, but must be 0 or more", s.BootstrapExpect)
+		r.reject("bootstrap_expect", "is %d, but must be 0 or more", s.BootstrapExpect)
 	}
 	if s.Bootstrap && !s.Server {
-		r.refuse("bootstrap", "needs server = true")
+		r.reject("bootstrap", "needs server = true")
 	}
 	if s.BootstrapExpect > 0 {
 		s.checkExpect(r, n)
@@ -36,10 +36,10 @@ func (s *Server) check(r *report, n *Node) {
 		s.AwaitRestore = false
 	}
 	if s.Protocol < 2 || s.Protocol > 3 {
-		r.refuse("protocol", "is %d, but must be 2 or 3", s.Protocol)
+		r.reject("protocol", "is %d, but must be 2 or 3", s.Protocol)
 	}
 	if s.RejoinAgeMax < 6*time.Hour {
-		r.refuse("server_rejoin_age_max", "is %s, but must be 6h or more", s.RejoinAgeMax)
+		r.reject("server_rejoin_age_max", "is %s, but must be 6h or more", s.RejoinAgeMax)
 	}
 	if s.Bootstrap && !n.DevMode && r.isSet("bootstrap") {
 		r.warn("bootstrap = true: set it on only one server per datacenter to avoid a split brain")
@@ -49,14 +49,14 @@ func (s *Server) check(r *report, n *Node) {
 func (s *Server) checkExpect(r *report, n *Node) {
 	switch {
 	case n.DevMode && s.BootstrapExpect > 1:
-		r.refuse("bootstrap_expect", "cannot be more than 1 with -dev")
+		r.reject("bootstrap_expect", "cannot be more than 1 with -dev")
 	case !s.Server:
-		r.refuse("bootstrap_expect", "needs server = true")
+		r.reject("bootstrap_expect", "needs server = true")
 	case s.BootstrapExpect == 1:
 		r.warn("bootstrap_expect = 1 is the same as bootstrap = true")
 		s.Bootstrap, s.BootstrapExpect = true, 0
 	case s.Bootstrap:
-		r.refuse("bootstrap_expect", "cannot be used together with bootstrap = true")
+		r.reject("bootstrap_expect", "cannot be used together with bootstrap = true")
 	case s.BootstrapExpect == 2:
 		r.warn("bootstrap_expect = 2: a cluster of two servers cannot tolerate a failure; use three")
 	case s.BootstrapExpect%2 == 0:

@@ -22,8 +22,8 @@ type Telemetry struct {
 	StatsdAddr       string         `config:"statsd_address" debug:"StatsdAddr"`                                       // host:port of a statsd agent
 	StatsiteAddr     string         `config:"statsite_address" debug:"StatsiteAddr"`                                   // host:port of a statsite agent
 	Certificate      map[string]any `config:"certificate"`                                                             // ignored; settings of Consul 2.0 for certificate expiry metrics
-	Allowed          []string       `config:"-" debug:"AllowedPrefixes"`                                               // prefixes of prefix_filter that pass
-	Blocked          []string       `config:"-" debug:"BlockedPrefixes"`                                               // prefixes of prefix_filter that do not pass
+	Allowed          []string       `config:"-" debug:"AllowedPrefixes"`                                               // allowed prefixes from prefix_filter
+	Blocked          []string       `config:"-" debug:"BlockedPrefixes"`                                               // blocked prefixes from prefix_filter
 }
 
 func defaultTelemetry() Telemetry {

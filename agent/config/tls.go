@@ -18,7 +18,7 @@ type TLS struct {
 	GRPC        TLSProtocol `config:"grpc" debug:"GRPC"`
 }
 
-// TLSProtocol is encryption of one protocol. After Load the three protocols hold what they take from the defaults.
+// TLSProtocol configures TLS for one protocol. After Load, it includes the values inherited from tls.defaults.
 type TLSProtocol struct {
 	CAFile         string `config:"ca_file" debug:"CAFile"`                              // CA bundle for verifying peer certificates
 	CAPath         string `config:"ca_path" debug:"CAPath"`                              // directory of CA certificates
@@ -34,7 +34,7 @@ type TLSProtocol struct {
 
 func defaultTLS() TLS { return TLS{Defaults: TLSProtocol{MinVersion: "TLSv1_2"}} }
 
-// check completes the protocols from the defaults. auto says whether the agent gets its certificate from the servers.
+// check applies tls.defaults to each protocol and validates it. auto is true if the agent gets its certificate from the servers.
 func (t *TLS) check(r *report, auto bool) {
 	protocols := []struct {
 		key string
@@ -59,18 +59,18 @@ func (t *TLS) check(r *report, auto bool) {
 			p.to.CertFile, p.to.KeyFile = "", ""
 		}
 		if !auto {
-			r.ifUsed(p.to != &t.GRPC, "it affects only connections to ports.grpc_tls", func(r *report) { p.to.needs(r, p.key) })
+			r.ifUsed(p.to != &t.GRPC, "it affects only connections to ports.grpc_tls", func(r *report) { p.to.checkVerification(r, p.key) })
 		}
 	}
 	if rpc := &t.InternalRPC; rpc.VerifyName {
-		if !auto && !rpc.VerifyOutgoing && !rpc.authority() {
-			r.refuse("tls.internal_rpc.verify_server_hostname", "needs ca_file or ca_path")
+		if !auto && !rpc.VerifyOutgoing && !rpc.hasCA() {
+			r.reject("tls.internal_rpc.verify_server_hostname", "needs ca_file or ca_path")
 		}
 		rpc.VerifyOutgoing = true // a name can only be verified with the certificate
 	}
 }
 
-// inherit takes over from the defaults what a protocol does not set itself.
+// inherit copies the defaults for the keys that a protocol does not set.
 func inherit(r *report, key string, to, from *TLSProtocol) {
 	t, f := reflect.ValueOf(to).Elem(), reflect.ValueOf(from).Elem()
 	for i := range t.NumField() {
@@ -80,23 +80,23 @@ func inherit(r *report, key string, to, from *TLSProtocol) {
 	}
 }
 
-// authority tells whether there is what to verify with.
-func (p *TLSProtocol) authority() bool { return p.CAFile != "" || p.CAPath != "" }
+// hasCA reports whether a CA file or directory is set.
+func (p *TLSProtocol) hasCA() bool { return p.CAFile != "" || p.CAPath != "" }
 
-// needs refuses to verify without what to verify with.
-func (p *TLSProtocol) needs(r *report, key string) {
-	if p.VerifyIncoming && (!p.authority() || p.CertFile == "") {
-		r.refuse(key+".verify_incoming", "needs ca_file or ca_path, cert_file and key_file")
+// checkVerification rejects verification settings that lack the files they need.
+func (p *TLSProtocol) checkVerification(r *report, key string) {
+	if p.VerifyIncoming && (!p.hasCA() || p.CertFile == "") {
+		r.reject(key+".verify_incoming", "needs ca_file or ca_path, cert_file and key_file")
 	}
-	if p.VerifyOutgoing && !p.authority() {
-		r.refuse(key+".verify_outgoing", "needs ca_file or ca_path")
+	if p.VerifyOutgoing && !p.hasCA() {
+		r.reject(key+".verify_outgoing", "needs ca_file or ca_path")
 	}
 }
 
 func (p *TLSProtocol) check(r *report, key string) {
 	versions := []string{"TLSv1_0", "TLSv1_1", "TLSv1_2", "TLSv1_3"}
-	older := []string{"tls10", "tls11", "tls12", "tls13"}
-	if i := slices.Index(older, strings.ToLower(p.MinVersion)); i >= 0 {
+	deprecated := []string{"tls10", "tls11", "tls12", "tls13"}
+	if i := slices.Index(deprecated, strings.ToLower(p.MinVersion)); i >= 0 {
 		p.MinVersion = versions[i]
 	}
 	if p.MinVersion != "TLS_AUTO" && r.isSet(key+".tls_min_version") {
@@ -105,7 +105,7 @@ func (p *TLSProtocol) check(r *report, key string) {
 	p.dropInsecureSuites(r, key+".tls_cipher_suites")
 	set := r.isSet(key + ".tls_cipher_suites")
 	if _, err := tlsconfig.Suites(p.CipherSuites); set && err != nil {
-		r.refuse(key+".tls_cipher_suites", "%s", err)
+		r.reject(key+".tls_cipher_suites", "%s", err)
 	}
 	if p.MinVersion == "TLSv1_3" && p.CipherSuites != "" && (set || r.isSet(key+".tls_min_version")) {
 		r.warnKey(key+".tls_cipher_suites", "is ignored with tls_min_version TLSv1_3, whose cipher suites are fixed")

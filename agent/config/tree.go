@@ -2,7 +2,7 @@ package config
 
 import "strings"
 
-// The kinds of a value in a parsed file.
+// A kind is the type of a parsed value.
 type kind uint8
 
 const (
@@ -19,15 +19,14 @@ func (k kind) describe() string {
 	return [...]string{"null", "a string", "a number", "true or false", "a list", "an object"}[k]
 }
 
-// A value is one value of a parsed file, with the line that it starts on. HCL and JSON both become values, and so do
-// flags, so that one decoder serves all.
+// A value is a parsed value and its line number. HCL, JSON and flags are all converted to values, so that they share one decoder.
 type value struct {
 	kind   kind
 	line   int
-	text   string   // of a string, or a number as it was written
-	flag   bool     // of a bool
-	list   []*value // of a list
-	fields []field  // of an object, in the order of the file; a name may come more than once (HCL blocks)
+	text   string   // for a string, or a number's literal text
+	flag   bool     // for a bool
+	list   []*value // for a list
+	fields []field  // for an object, in file order; HCL blocks may repeat a name
 }
 
 // A field is one key of an object.
@@ -37,33 +36,33 @@ type field struct {
 	value *value
 }
 
-// lift takes the values at a dotted path out of an object and returns them. An object that is empty then goes, too.
-func (v *value) lift(path string) []field {
+// extract removes and returns the values at a dotted path. It also removes parent objects that become empty.
+func (v *value) extract(path string) []field {
 	head, rest, nested := strings.Cut(path, ".")
 	var taken []field
 	for _, object := range v.objects() {
-		kept := object.fields[:0]
+		remaining := object.fields[:0]
 		for _, f := range object.fields {
 			switch {
 			case strings.EqualFold(f.name, path):
 				taken = append(taken, f)
 			case nested && strings.EqualFold(f.name, head):
-				found := f.value.lift(rest)
+				found := f.value.extract(rest)
 				taken = append(taken, found...)
-				if len(found) == 0 || !f.value.hollow() {
-					kept = append(kept, f)
+				if len(found) == 0 || !f.value.isEmpty() {
+					remaining = append(remaining, f)
 				}
 			default:
-				kept = append(kept, f)
+				remaining = append(remaining, f)
 			}
 		}
-		object.fields = kept
+		object.fields = remaining
 	}
 	return taken
 }
 
-// hollow says whether nothing is in an object, or in the objects of a list.
-func (v *value) hollow() bool {
+// isEmpty reports whether an object, or every object in a list, has no fields.
+func (v *value) isEmpty() bool {
 	for _, object := range v.objects() {
 		if len(object.fields) > 0 {
 			return false
@@ -72,7 +71,7 @@ func (v *value) hollow() bool {
 	return true
 }
 
-// objects is the value itself if it is an object, or the objects of a list.
+// objects returns v if it is an object, or the objects in v if it is a list.
 func (v *value) objects() []*value {
 	switch v.kind {
 	case objectKind:
@@ -99,7 +98,7 @@ func nest(path string, v *value) field {
 	return field{name: head, line: v.line, value: v}
 }
 
-// plain is the value as encoding/json would give it, for keys whose content is free. Repeated blocks become a list.
+// plain returns the value as encoding/json would decode it, for free-form keys. Repeated blocks become a list.
 func (v *value) plain() any {
 	switch v.kind {
 	case stringKind:
@@ -125,11 +124,11 @@ func (v *value) plainObject() map[string]any {
 	repeated := map[string]bool{}
 	for _, f := range v.fields {
 		p := f.value.plain()
-		earlier, again := object[f.name]
+		earlier, exists := object[f.name]
 		switch {
-		case again && repeated[f.name]:
+		case exists && repeated[f.name]:
 			object[f.name] = append(earlier.([]any), p)
-		case again && f.value.kind == objectKind:
+		case exists && f.value.kind == objectKind:
 			object[f.name], repeated[f.name] = []any{earlier, p}, true
 		default:
 			object[f.name] = p

@@ -42,35 +42,35 @@ func (u *UI) check(r *report) {
 	}
 	r.matches("ui_config.content_path", u.ContentPath, `^/[A-Za-z0-9/_-]*/?$`, "a path of letters, digits, dashes and underscores")
 	if version, _ := regexp.MatchString(`^/v[0-9]+/$`, u.ContentPath); version {
-		r.refuse("ui_config.content_path", "is %q, which belongs to the API", u.ContentPath)
+		r.reject("ui_config.content_path", "is %q, which belongs to the API", u.ContentPath)
 	}
-	if u.Enabled && u.Dir != "" && r.isSet("ui_config.enabled") { // -dev alone gives way
-		r.refuse("ui_config.dir", "cannot be used together with ui_config.enabled")
+	if u.Enabled && u.Dir != "" && r.isSet("ui_config.enabled") { // ui_config.dir overrides the default of -dev
+		r.reject("ui_config.dir", "cannot be used together with ui_config.enabled")
 	}
 	if u.Provider != "" {
 		r.matches("ui_config.metrics_provider", u.Provider, `^[a-z0-9_-]+$`, "lower-case letters, digits, dashes and underscores")
 	}
 	var options map[string]any
 	if u.ProviderJSON != "" && json.Unmarshal([]byte(u.ProviderJSON), &options) != nil {
-		r.refuse("ui_config.metrics_provider_options_json", "must be a JSON object")
+		r.reject("ui_config.metrics_provider_options_json", "must be a JSON object")
 	}
-	if u.Proxy.BaseURL != "" && !webAddress(u.Proxy.BaseURL) {
-		r.refuse("ui_config.metrics_proxy.base_url", "is %q, but must be a URL with http or https", u.Proxy.BaseURL)
+	if u.Proxy.BaseURL != "" && !isHTTPURL(u.Proxy.BaseURL) {
+		r.reject("ui_config.metrics_proxy.base_url", "is %q, but must be a URL with http or https", u.Proxy.BaseURL)
 	}
 	for _, p := range u.Proxy.Allowlist {
 		if !path.IsAbs(p) {
-			r.refuse("ui_config.metrics_proxy.path_allowlist", "contains %q, which is not an absolute path", p)
+			r.reject("ui_config.metrics_proxy.path_allowlist", "contains %q, which is not an absolute path", p)
 		}
 	}
 	for name, link := range u.DashboardURLs {
-		if !webAddress(link) {
-			r.refuse("ui_config.dashboard_url_templates."+name, "is %q, but must be a URL with http or https", link)
+		if !isHTTPURL(link) {
+			r.reject("ui_config.dashboard_url_templates."+name, "is %q, but must be a URL with http or https", link)
 		}
 	}
 }
 
-// webAddress says whether a text starts like an address of the web. The rest may be a template.
-func webAddress(text string) bool {
+// isHTTPURL reports whether text is an http or https URL. The part after the scheme may be a template.
+func isHTTPURL(text string) bool {
 	scheme, rest, _ := strings.Cut(text, "://")
 	if rest == "" || scheme != "http" && scheme != "https" {
 		return false

@@ -16,7 +16,7 @@ func (w *Watches) check(r *report) {
 		key := fmt.Sprintf("watches[%d]", i)
 		d, err := watch.Parse(parameters)
 		if err != nil {
-			r.refuse(key, "%s", err)
+			r.reject(key, "%s", err)
 		}
 		for _, warning := range d.Warnings {
 			r.warnKey(key, "%s", warning)
@@ -24,7 +24,7 @@ func (w *Watches) check(r *report) {
 	}
 }
 
-// Definitions are the watches, ready for use, in their order. The configuration has been checked.
+// Definitions returns the parsed watches in order. The configuration must have been validated.
 func (w *Watches) Definitions() []watch.Definition {
 	var out []watch.Definition
 	for _, parameters := range w.List {

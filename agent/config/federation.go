@@ -33,11 +33,11 @@ func (f *Federate) check(r *report, c *Config) {
 		f.RetryJoin = nil
 	}
 	if len(f.RetryJoin) > 0 && c.Server.Server && c.Network.Ports.SerfWAN < 0 {
-		r.refuse("retry_join_wan", "needs ports.serf_wan, which is disabled")
+		r.reject("retry_join_wan", "needs ports.serf_wan, which is disabled")
 	}
 	checkReconnect(r, "reconnect_timeout_wan", f.ReconnectTimeout)
-	f.RetryJoin = targets(r, "retry_join_wan", f.RetryJoin)
+	f.RetryJoin = joinAddresses(r, "retry_join_wan", f.RetryJoin)
 	if f.Primary != c.Node.Datacenter && c.ACL.Enabled && !c.ACL.TokenReplication && c.Auto.Config.Authorization.Enabled {
-		r.refuse("auto_config.authorization.enabled", "needs acl.enable_token_replication in a secondary datacenter")
+		r.reject("auto_config.authorization.enabled", "needs acl.enable_token_replication in a secondary datacenter")
 	}
 }

@@ -23,28 +23,28 @@ type Paid struct {
 	Reporting         Reporting     `config:"reporting"`
 }
 
-// Audit is the log of who did what: a record in JSON at the start and at the end of each request. A reload turns it on or off
-// without a lost record.
+// Audit configures the audit log, which has a JSON record for the start and the end of each request. A reload enables or disables
+// it without losing records.
 type Audit struct {
 	Enabled bool                 `config:"enabled"`     // enable audit logging
 	Sink    map[string]AuditSink `config:"sink"`        // audit sinks by name, each with: type, format, path, delivery_guarantee, mode, rotate_bytes, rotate_duration, rotate_max_files, facility
 	RPC     bool                 `config:"rpc_enabled"` // ignored; RPCs between agents are not audited
 }
 
-// An AuditSink is a place that the audit log is written to.
+// An AuditSink is a destination for the audit log.
 type AuditSink struct {
-	Type           string        `config:"type"`               // file, or syslog (Lictor's own)
+	Type           string        `config:"type"`               // file, or syslog (Lictor only)
 	Format         string        `config:"format"`             // json
-	Delivery       string        `config:"delivery_guarantee"` // best-effort: requests go on if the sink cannot be written
+	Delivery       string        `config:"delivery_guarantee"` // best-effort: requests continue if a write fails
 	Path           string        `config:"path"`               // file to write
 	Mode           string        `config:"mode"`               // permissions of the file, octal
-	RotateBytes    int           `config:"rotate_bytes"`       // size at which the file is rotated; 0 is any size
+	RotateBytes    int           `config:"rotate_bytes"`       // size at which the file is rotated; 0 means no limit
 	RotateDuration time.Duration `config:"rotate_duration"`    // age at which the file is rotated; 0s is 24h
-	RotateMaxFiles int           `config:"rotate_max_files"`   // rotated files to keep; 0 is all
+	RotateMaxFiles int           `config:"rotate_max_files"`   // rotated files to retain; 0 means all
 	Facility       string        `config:"facility"`           // facility of syslog; "" is LOCAL0
 }
 
-// Permissions are those of the file.
+// Permissions returns the file mode, which defaults to 0600.
 func (s *AuditSink) Permissions() fs.FileMode {
 	mode, err := strconv.ParseUint(s.Mode, 8, 9)
 	if err != nil {
@@ -53,23 +53,23 @@ func (s *AuditSink) Permissions() fs.FileMode {
 	return fs.FileMode(mode)
 }
 
-// Names are those of the sinks, in order.
+// Names returns the sink names, sorted.
 func (a *Audit) Names() []string { return slices.Sorted(maps.Keys(a.Sink)) }
 
 func (a *Audit) check(r *report) {
 	if a.Enabled && len(a.Sink) == 0 {
-		r.refuse("audit.enabled", "is true, but there is no audit.sink to write to")
+		r.reject("audit.enabled", "is true, but there is no audit.sink to write to")
 	}
-	taken := map[string]string{}
+	byDestination := map[string]string{}
 	for _, name := range a.Names() {
 		s := a.Sink[name]
 		key := "audit.sink." + name
 		s.check(r, key)
-		place := s.Type + " " + filepath.Clean(s.Path)
-		if other, ok := taken[place]; ok && s.Type != "" {
-			r.refuse(key, "has the same destination as audit.sink.%s", other)
+		destination := s.Type + " " + filepath.Clean(s.Path)
+		if other, ok := byDestination[destination]; ok && s.Type != "" {
+			r.reject(key, "has the same destination as audit.sink.%s", other)
 		}
-		taken[place] = name
+		byDestination[destination] = name
 	}
 }
 
@@ -77,30 +77,30 @@ func (s *AuditSink) check(r *report, key string) {
 	switch s.Type {
 	case "file":
 		if s.Path == "" {
-			r.refuse(key+".path", "is missing, but a sink of type file needs it")
+			r.reject(key+".path", "is missing, but a sink of type file needs it")
 		}
 	case "syslog":
 		if s.Path != "" {
-			r.refuse(key+".path", "is for sinks of type file")
+			r.reject(key+".path", "is for sinks of type file")
 		}
 	default:
-		r.refuse(key+".type", "is %q, but must be file or syslog", s.Type)
+		r.reject(key+".type", "is %q, but must be file or syslog", s.Type)
 	}
 	if s.Format != "" && s.Format != "json" {
-		r.refuse(key+".format", "is %q, but must be json", s.Format)
+		r.reject(key+".format", "is %q, but must be json", s.Format)
 	}
 	if s.Delivery != "" && s.Delivery != "best-effort" {
-		r.refuse(key+".delivery_guarantee", "is %q, but must be best-effort", s.Delivery)
+		r.reject(key+".delivery_guarantee", "is %q, but must be best-effort", s.Delivery)
 	}
 	if mode, err := strconv.ParseUint(s.Mode, 8, 9); s.Mode != "" && (err != nil || mode&0o200 == 0) {
-		r.refuse(key+".mode", "is %q, but must be octal permissions that let the owner write, such as 0600", s.Mode)
+		r.reject(key+".mode", "is %q, but must be octal permissions that let the owner write, such as 0600", s.Mode)
 	}
 	atLeast(r, key+".rotate_bytes", s.RotateBytes, 0)
 	atLeast(r, key+".rotate_duration", int64(s.RotateDuration), 0)
 	atLeast(r, key+".rotate_max_files", s.RotateMaxFiles, 0)
 }
 
-// A Segment is a part of the LAN pool whose members do not reach those of others.
+// A Segment is a network segment, an isolated part of the LAN gossip pool.
 type Segment struct {
 	Advertise string `config:"advertise" debug:"Advertise"`      // advertise address of the segment
 	Bind      string `config:"bind" debug:"Bind"`                // address to listen on
@@ -109,7 +109,7 @@ type Segment struct {
 	RPC       bool   `config:"rpc_listener" debug:"RPCListener"` // listen for RPC on the segment's address, too
 }
 
-// Reporting is what is told to a licensor: nothing.
+// Reporting holds Consul's license reporting keys. Lictor reports nothing.
 type Reporting struct {
 	License ReportingLicense `config:"license"`
 	WAL     WAL              `config:"wal"`
@@ -118,7 +118,7 @@ type Reporting struct {
 	SnapshotRetention string `config:"snapshot_retention_time"` // ignored; nothing is reported
 }
 
-// ReportingLicense is accepted, and nothing is told.
+// ReportingLicense is accepted and ignored.
 type ReportingLicense struct {
 	Enabled bool `config:"enabled"` // ignored; nothing is reported
 }
