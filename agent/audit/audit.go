@@ -13,30 +13,30 @@ import (
 	"github.com/google/uuid"
 )
 
-// Config says what all records have in common. Log is required.
+// Config configures a Log. Log is required.
 type Config struct {
 	Datacenter string
 	Node       string
-	Log        *slog.Logger // takes what is wrong with sinks
-	Written    func()       // counts what sinks have taken; nil counts nothing
-	Lost       func()       // counts what they have not
+	Log        *slog.Logger // receives sink errors
+	Written    func()       // called for each record that a sink writes; may be nil
+	Lost       func()       // called for each record that a sink drops; may be nil
 }
 
-// A Log is where records arrive. Its methods may be called by many goroutines at once.
+// A Log writes audit records to its sinks. It is safe for concurrent use.
 type Log struct {
 	Config
-	current atomic.Pointer[sinks] // where records go; nil nowhere
+	current atomic.Pointer[sinkSet] // nil if there are no sinks
 
-	reloading sync.Mutex // one reload, or end, at a time; held before mu
-	mu        sync.Mutex // guards what follows
-	on        bool
-	stopped   bool
-	begun     int // operations that have begun and not ended
+	reloadMu sync.Mutex // serializes reloads and shutdown; taken before mu
+	mu       sync.Mutex // guards the fields below
+	enabled  bool
+	stopped  bool
+	inFlight int // operations between Begin and End
 
-	closing sync.WaitGroup // of a log that was turned off, by the last operation; none begins once it is stopped
+	closing sync.WaitGroup // closeIfDisabled goroutines; none starts after Stop
 }
 
-// New makes a Log that is off. Reload turns it on, Stop ends it.
+// New returns a disabled Log. Reload enables it.
 func New(c Config) *Log {
 	for _, f := range []*func(){&c.Written, &c.Lost} {
 		if *f == nil {
@@ -46,65 +46,64 @@ func New(c Config) *Log {
 	return &Log{Config: c}
 }
 
-// Reload puts other sinks in force; none turns the log off. A sink with the path of one that is there continues it. Operations
-// that began before are recorded to their end, even by a log that was turned off. If a sink cannot be opened nothing
-// changes.
-func (l *Log) Reload(wanted []Sink) error {
-	l.reloading.Lock()
-	defer l.reloading.Unlock()
-	if len(wanted) == 0 {
+// Reload replaces the sinks; an empty list disables the log. A sink with the same destination as a current one keeps its queue.
+// Operations in flight still get their completion record, even if the log is disabled. If a sink cannot be opened, nothing changes.
+func (l *Log) Reload(configs []Sink) error {
+	l.reloadMu.Lock()
+	defer l.reloadMu.Unlock()
+	if len(configs) == 0 {
 		l.mu.Lock()
-		l.on = false
-		idle := l.begun == 0
+		l.enabled = false
+		idle := l.inFlight == 0
 		l.mu.Unlock()
 		if idle {
 			l.replace(nil)
 		}
 		return nil
 	}
-	next, err := l.open(wanted)
+	next, err := l.open(configs)
 	if err != nil {
 		return err
 	}
 	l.replace(next)
 	l.mu.Lock()
-	l.on = true
+	l.enabled = true
 	l.mu.Unlock()
 	return nil
 }
 
-// Stop ends the log. What is recorded later is dropped.
+// Stop flushes and closes the sinks. Later records are dropped.
 func (l *Log) Stop() error {
 	l.mu.Lock()
-	l.on, l.stopped = false, true
+	l.enabled, l.stopped = false, true
 	l.mu.Unlock()
 	l.closing.Wait()
-	l.reloading.Lock()
-	defer l.reloading.Unlock()
+	l.reloadMu.Lock()
+	defer l.reloadMu.Unlock()
 	return l.replace(nil)
 }
 
-// An Operation is something whose start was recorded.
+// An Operation is a request whose start has been recorded.
 type Operation struct {
-	log   *Log
-	event Event
-	hold  hold
+	log    *Log
+	event  Event
+	budget waitBudget
 }
 
-// Begin records the start of an operation; it returns nil if the log is off. End has to be called in the end.
-func (l *Log) Begin(kind string, who *Auth, what Request) *Operation {
+// Begin records the start of an operation. The caller must call End on the result, which is nil if the log is disabled.
+func (l *Log) Begin(kind string, auth *Auth, req Request) *Operation {
 	l.mu.Lock()
-	on := l.on
+	on := l.enabled
 	if on {
-		l.begun++
+		l.inFlight++
 	}
 	l.mu.Unlock()
 	if !on {
 		return nil
 	}
-	o := &Operation{l, l.event(kind, who, what), hold{patience}}
+	o := &Operation{l, l.event(kind, auth, req), waitBudget{maxWait}}
 	o.event.Stage = Start
-	l.put(o.event.line(), &o.hold)
+	l.write(o.event.line(), &o.budget)
 	return o
 }
 
@@ -115,107 +114,108 @@ func (o *Operation) End(r Response) {
 	}
 	e := o.event
 	e.Timestamp, e.Stage, e.Response = time.Now(), Complete, &r
-	o.log.put(e.line(), &o.hold)
-	o.log.ended()
+	o.log.write(e.line(), &o.budget)
+	o.log.finishOperation()
 }
 
-// ended closes a log that was turned off, once nothing is under way any more. The last request does not wait for that.
-func (l *Log) ended() {
+// finishOperation closes the sinks of a disabled log after its last operation. It does so in the background, so that the request
+// does not wait.
+func (l *Log) finishOperation() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.begun--; l.begun == 0 && !l.on && !l.stopped {
-		l.closing.Go(l.rest)
+	if l.inFlight--; l.inFlight == 0 && !l.enabled && !l.stopped {
+		l.closing.Go(l.closeIfDisabled)
 	}
 }
 
-// rest closes a log that was turned off.
-func (l *Log) rest() {
-	l.reloading.Lock()
-	defer l.reloading.Unlock()
+// closeIfDisabled closes the sinks if the log is still disabled and idle.
+func (l *Log) closeIfDisabled() {
+	l.reloadMu.Lock()
+	defer l.reloadMu.Unlock()
 	l.mu.Lock()
-	over := l.begun == 0 && !l.on
+	idle := l.inFlight == 0 && !l.enabled
 	l.mu.Unlock()
-	if over {
-		_ = l.replace(nil) // a sink says itself what is wrong with it
+	if idle {
+		_ = l.replace(nil) // sinks log their own write errors
 	}
 }
 
-// Note records something that is over, if the log is on.
-func (l *Log) Note(kind string, who *Auth, what Request, r Response) {
+// Record writes a single completion record, if the log is enabled.
+func (l *Log) Note(kind string, auth *Auth, req Request, r Response) {
 	l.mu.Lock()
-	on := l.on
+	on := l.enabled
 	l.mu.Unlock()
 	if on {
-		e := l.event(kind, who, what)
+		e := l.event(kind, auth, req)
 		e.Stage, e.Response = Complete, &r
-		l.put(e.line(), &hold{patience})
+		l.write(e.line(), &waitBudget{maxWait})
 	}
 }
 
-// On tells whether anything is recorded.
-func (l *Log) On() bool {
+// Enabled reports whether the log is enabled.
+func (l *Log) Enabled() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.on
+	return l.enabled
 }
 
-func (l *Log) event(kind string, who *Auth, what Request) Event {
-	return Event{ID: uuid.NewString(), Version: "1", Type: kind, Timestamp: time.Now(), Datacenter: l.Datacenter, Node: l.Node, Auth: who, Request: what}
+func (l *Log) event(kind string, auth *Auth, req Request) Event {
+	return Event{ID: uuid.NewString(), Version: "1", Type: kind, Timestamp: time.Now(), Datacenter: l.Datacenter, Node: l.Node, Auth: auth, Request: req}
 }
 
-// put hands a line to all sinks that are in force.
-func (l *Log) put(line []byte, h *hold) {
+// write queues a line on all current sinks, retrying if a reload replaces them.
+func (l *Log) write(line []byte, budget *waitBudget) {
 	for {
 		s := l.current.Load()
-		if s == nil || s.put(line, h) {
+		if s == nil || s.write(line, budget) {
 			return
 		}
 	}
 }
 
-// sinks are those that are in force together.
-type sinks struct {
-	mu   sync.RWMutex // held for reading by who is about to write
-	over bool         // others are in force, guarded by mu
-	all  []*sink
+// A sinkSet is the sinks of one configuration.
+type sinkSet struct {
+	mu       sync.RWMutex // guards replaced
+	replaced bool
+	all      []*sink
 }
 
-// put hands a line to all, unless they are not in force any more.
-func (s *sinks) put(line []byte, h *hold) bool {
-	if !s.enter() {
+// write queues a line on all sinks. It returns false if the set has been replaced.
+func (s *sinkSet) write(line []byte, budget *waitBudget) bool {
+	if !s.acquire() {
 		return false
 	}
-	for _, one := range s.all {
-		one.offer(line, h)
-		one.offering.Done()
+	for _, dst := range s.all {
+		dst.enqueue(line, budget)
+		dst.senders.Done()
 	}
 	return true
 }
 
-// enter keeps all from being closed, unless they are not in force any more. Who waits for room in a queue does not hold mu: others
-// would wait for a reload, and that for the one who waits.
-func (s *sinks) enter() bool {
+// acquire prevents the sinks from closing until the caller calls senders.Done on each. It returns false if the set has been
+// replaced. mu is not held while waiting for queue space: that would block a reload, which would in turn block all other senders.
+func (s *sinkSet) acquire() bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if s.over {
+	if s.replaced {
 		return false
 	}
-	for _, one := range s.all {
-		one.offering.Add(1)
+	for _, dst := range s.all {
+		dst.senders.Add(1)
 	}
 	return true
 }
 
-// open opens what is wanted, and takes over what is open already. The caller holds reloading.
-func (l *Log) open(wanted []Sink) (*sinks, error) {
+// open opens the configured sinks, reusing those that are already open. The caller holds reloadMu.
+func (l *Log) open(configs []Sink) (*sinkSet, error) {
 	old := l.current.Load()
-	next := &sinks{}
-	var fresh []*sink
-	for _, w := range wanted {
+	next := &sinkSet{}
+	var opened []*sink
+	for _, w := range configs {
 		if old != nil {
-			if i := slices.IndexFunc(old.all, func(s *sink) bool { return s.place == w.place() }); i >= 0 {
-				if err := old.all[i].change(w); err != nil {
-					return nil, errors.Join(err, closeAll(fresh))
+			if i := slices.IndexFunc(old.all, func(s *sink) bool { return s.destination == w.destination() }); i >= 0 {
+				if err := old.all[i].reopen(w); err != nil {
+					return nil, errors.Join(err, closeAll(opened))
 				}
 				next.all = append(next.all, old.all[i])
 				continue
@@ -223,30 +223,30 @@ func (l *Log) open(wanted []Sink) (*sinks, error) {
 		}
 		s, err := l.openSink(w)
 		if err != nil {
-			return nil, errors.Join(err, closeAll(fresh))
+			return nil, errors.Join(err, closeAll(opened))
 		}
-		fresh = append(fresh, s)
+		opened = append(opened, s)
 		next.all = append(next.all, s)
 	}
 	return next, nil
 }
 
-// replace puts other sinks in force and closes those that are not among them. The caller holds reloading.
-func (l *Log) replace(next *sinks) error {
+// replace installs next and closes the old sinks that it does not reuse. The caller holds reloadMu.
+func (l *Log) replace(next *sinkSet) error {
 	old := l.current.Swap(next)
 	if old == nil {
 		return nil
 	}
 	old.mu.Lock()
-	old.over = true
+	old.replaced = true
 	old.mu.Unlock()
-	var leaving []*sink
+	var unused []*sink
 	for _, s := range old.all {
 		if next == nil || !slices.Contains(next.all, s) {
-			leaving = append(leaving, s)
+			unused = append(unused, s)
 		}
 	}
-	return closeAll(leaving)
+	return closeAll(unused)
 }
 
 func closeAll(all []*sink) error {

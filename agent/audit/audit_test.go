@@ -23,7 +23,7 @@ func file(path string) Sink {
 	return Sink{Name: "test", Type: FileSink, File: logging.FileConfig{Path: path}}
 }
 
-// count counts whole records in files, by ID.
+// count returns the number of records per ID in the files.
 func count(t *testing.T, paths ...string) map[string]int {
 	t.Helper()
 	seen := map[string]int{}
@@ -43,7 +43,7 @@ func count(t *testing.T, paths ...string) map[string]int {
 	return seen
 }
 
-// Whatever is reloaded meanwhile: what has begun has two records.
+// Every operation that begins gets two records, despite concurrent reloads.
 func TestNoRecordIsLostByReloads(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	dir := t.TempDir()
@@ -55,13 +55,13 @@ func TestNoRecordIsLostByReloads(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var begun atomic.Int64
+	var started atomic.Int64
 	var all sync.WaitGroup
 	for range 8 {
 		all.Go(func() {
 			for range 500 {
 				if o := l.Begin(HTTP, nil, Request{Operation: "GET", Endpoint: "/"}); o != nil {
-					begun.Add(1)
+					started.Add(1)
 					o.End(Response{Status: "200"})
 				}
 			}
@@ -81,8 +81,8 @@ func TestNoRecordIsLostByReloads(t *testing.T) {
 		t.Fatal(err)
 	}
 	seen := count(t, paths...)
-	if int64(len(seen)) != begun.Load() {
-		t.Errorf("%d operations have begun, %d have records", begun.Load(), len(seen))
+	if int64(len(seen)) != started.Load() {
+		t.Errorf("%d operations started, %d have records", started.Load(), len(seen))
 	}
 	for id, n := range seen {
 		if n != 2 {
@@ -91,7 +91,7 @@ func TestNoRecordIsLostByReloads(t *testing.T) {
 	}
 }
 
-// A sink that cannot be written is told of once, and counted; nobody waits for it.
+// A failing sink logs one error, counts its lost records and blocks no request.
 func TestSinkThatFails(t *testing.T) {
 	if _, err := os.Stat("/dev/full"); err != nil {
 		t.Skip("there is no /dev/full here")
@@ -156,56 +156,56 @@ func TestSinkThatCannotBeOpened(t *testing.T) {
 	}
 }
 
-// A hanger is a place that takes nothing until it is let go.
-type hanger chan struct{}
+// A blockedWriter blocks each write until it receives a value or is closed.
+type blockedWriter chan struct{}
 
-func (h hanger) Write([]byte) error { <-h; return nil }
-func (h hanger) Close() error       { return nil }
+func (h blockedWriter) Write([]byte) error { <-h; return nil }
+func (h blockedWriter) Close() error       { return nil }
 
-// hanging makes a log that is on, whose sinks write to the hanger.
-func hanging(h hanger, n int) *Log {
+// newBlockedLog returns an enabled log with n sinks that write to h.
+func newBlockedLog(h blockedWriter, n int) *Log {
 	l := New(Config{Log: slog.New(slog.DiscardHandler)})
 	var all []*sink
 	for i := range n {
-		all = append(all, l.begin(Sink{Name: fmt.Sprint(i), File: logging.FileConfig{Path: fmt.Sprint(i)}}, h))
+		all = append(all, l.startSink(Sink{Name: fmt.Sprint(i), File: logging.FileConfig{Path: fmt.Sprint(i)}}, h))
 	}
-	l.replace(&sinks{all: all})
-	l.on = true
+	l.replace(&sinkSet{all: all})
+	l.enabled = true
 	return l
 }
 
-// fill fills the queues of hanging sinks, without waiting.
+// fill fills the queues of blocked sinks.
 func fill(l *Log) {
 	for range queueSize + 1 {
 		l.Note(DNS, nil, Request{}, Response{})
-		synctest.Wait() // until the sink has the first, which it does not get rid of
+		synctest.Wait() // until the sink is blocked on the first line
 	}
 }
 
-// Sinks that hang hold nobody up for longer than patience: both records together, and however many sinks there are.
-func TestHangingSinksHoldNobodyUpForLong(t *testing.T) {
+// Blocked sinks delay a request by at most maxWait, in total over both records and all sinks.
+func TestBlockedSinksDelayIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := make(hanger)
-		l := hanging(h, 3)
+		h := make(blockedWriter)
+		l := newBlockedLog(h, 3)
 		fill(l)
 		var all sync.WaitGroup
 		request := func() {
 			begin := time.Now()
 			l.Begin(HTTP, nil, Request{}).End(Response{})
-			if took := time.Since(begin); took > patience {
-				t.Errorf("a request was held up for %v", took)
+			if took := time.Since(begin); took > maxWait {
+				t.Errorf("a request was delayed by %v", took)
 			}
 		}
 		for i := range 100 {
 			all.Go(func() {
-				time.Sleep(time.Duration(i) * patience / 40)
+				time.Sleep(time.Duration(i) * maxWait / 40)
 				request()
 			})
 		}
 		all.Wait()
 		begin := time.Now()
 		if request(); time.Since(begin) > 0 {
-			t.Errorf("who comes later still waits, for %v", time.Since(begin))
+			t.Errorf("a later request still waited for %v", time.Since(begin))
 		}
 		close(h)
 		if err := l.Stop(); err != nil {
@@ -214,13 +214,13 @@ func TestHangingSinksHoldNobodyUpForLong(t *testing.T) {
 	})
 }
 
-// A sink that writes, but too slowly for those who ask, holds each of them up for patience at most.
-func TestSlowSinkHoldsNobodyUpForLong(t *testing.T) {
+// A slow sink delays each request by at most maxWait.
+func TestSlowSinkDelayIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := make(hanger)
-		l := hanging(h, 2)
+		h := make(blockedWriter)
+		l := newBlockedLog(h, 2)
 		fill(l)
-		slow := time.NewTicker(patience * 2 / 3)
+		slow := time.NewTicker(maxWait * 2 / 3)
 		over := make(chan struct{})
 		var all, writer sync.WaitGroup
 		writer.Go(func() {
@@ -241,8 +241,8 @@ func TestSlowSinkHoldsNobodyUpForLong(t *testing.T) {
 				for range 10 {
 					begin := time.Now()
 					l.Begin(HTTP, nil, Request{}).End(Response{})
-					if took := time.Since(begin); took > patience {
-						t.Errorf("a request was held up for %v", took)
+					if took := time.Since(begin); took > maxWait {
+						t.Errorf("a request was delayed by %v", took)
 					}
 				}
 			})
@@ -257,27 +257,27 @@ func TestSlowSinkHoldsNobodyUpForLong(t *testing.T) {
 	})
 }
 
-// Neither a reload to other sinks nor the end of a log whose sink hangs holds requests up for longer.
-func TestReloadOfHangingSinkHoldsNobodyUpForLong(t *testing.T) {
+// Replacing or disabling a blocked sink delays requests by at most maxWait.
+func TestReloadOfBlockedSinkDelayIsBounded(t *testing.T) {
 	for name, wanted := range map[string][]Sink{"other sinks": {file(filepath.Join(t.TempDir(), "audit.json"))}, "off": nil} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				h := make(hanger)
-				l := hanging(h, 1)
+				h := make(blockedWriter)
+				l := newBlockedLog(h, 1)
 				fill(l)
 				var all sync.WaitGroup
 				for i := range 40 {
 					all.Go(func() {
-						time.Sleep(time.Duration(i) * patience / 20)
+						time.Sleep(time.Duration(i) * maxWait / 20)
 						begin := time.Now()
 						l.Begin(HTTP, nil, Request{}).End(Response{})
-						if took := time.Since(begin); took > patience {
-							t.Errorf("a request was held up for %v", took)
+						if took := time.Since(begin); took > maxWait {
+							t.Errorf("a request was delayed by %v", took)
 						}
 					})
 				}
-				time.Sleep(patience / 2)
-				_ = l.Reload(wanted) // which tells of what is not written
+				time.Sleep(maxWait / 2)
+				_ = l.Reload(wanted) // fails because records are still unwritten
 				all.Wait()
 				close(h)
 				if err := l.Stop(); err != nil {

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// The types of events. HTTPEvent is Consul's, the others are Lictor's own.
+// Event types. HTTPEvent is Consul's; the others are specific to Lictor.
 const (
 	HTTP  = "HTTPEvent"
-	DNS   = "DNSEvent"   // a question that was asked with the token that the agent has for DNS
-	Local = "LocalEvent" // something done on the host, beside the API
+	DNS   = "DNSEvent"   // a DNS query that used the agent's DNS token
+	Local = "LocalEvent" // an action on the host, outside the API
 )
 
 // The stages of an operation.
@@ -20,47 +20,46 @@ const (
 	Complete = "OperationComplete"
 )
 
-// An Event is one record: who did what. Its fields are those that Consul writes; datacenter, node, query and error are
-// Lictor's own.
+// An Event is one audit record. It has Consul's fields, plus datacenter, node, query and error.
 type Event struct {
-	ID         string    `json:"id"` // the same at the start of an operation and at its end
+	ID         string    `json:"id"` // shared by an operation's start and completion records
 	Version    string    `json:"version"`
 	Type       string    `json:"type"`
 	Timestamp  time.Time `json:"timestamp"`
 	Datacenter string    `json:"datacenter,omitempty"`
-	Node       string    `json:"node,omitempty"` // that was asked
-	Auth       *Auth     `json:"auth,omitempty"` // nil where there are no ACLs
+	Node       string    `json:"node,omitempty"` // node that received the request
+	Auth       *Auth     `json:"auth,omitempty"` // nil if ACLs are disabled
 	Request    Request   `json:"request"`
-	Response   *Response `json:"response,omitempty"` // nil at the start
+	Response   *Response `json:"response,omitempty"` // nil in the start record
 	Stage      string    `json:"stage"`
 }
 
-// Auth is who did it. It never holds a secret.
+// Auth identifies the caller. It never contains a secret.
 type Auth struct {
 	Accessor    string    `json:"accessor_id"`
 	Description string    `json:"description"`
 	CreateTime  time.Time `json:"create_time,omitzero"`
-	Error       string    `json:"error,omitempty"` // why it is not known who it is
+	Error       string    `json:"error,omitempty"` // why the token could not be resolved
 }
 
-// Request is what was done.
+// Request describes the audited request.
 type Request struct {
-	Operation  string              `json:"operation"` // the method, or the type of a DNS question
-	Endpoint   string              `json:"endpoint"`  // the path as it is understood, or the name that was asked for
+	Operation  string              `json:"operation"` // HTTP method or DNS query type
+	Endpoint   string              `json:"endpoint"`  // normalized path or DNS name
 	Query      map[string][]string `json:"query,omitempty"`
-	Datacenter string              `json:"datacenter,omitempty"` // another one than that of the agent, if that was asked for
+	Datacenter string              `json:"datacenter,omitempty"` // set for a request to a remote datacenter
 	RemoteAddr string              `json:"remote_addr,omitempty"`
 	UserAgent  string              `json:"user_agent,omitempty"`
 	Host       string              `json:"host,omitempty"`
 }
 
-// Response is what came of it.
+// Response describes the outcome of a request.
 type Response struct {
-	Status string `json:"status"`          // of HTTP, or the code of a DNS answer
-	Error  string `json:"error,omitempty"` // the class of the failure
+	Status string `json:"status"`          // HTTP status or DNS response code
+	Error  string `json:"error,omitempty"` // error class
 }
 
-// line is an event as it is written.
+// line encodes the event as one line of JSON.
 func (e *Event) line() []byte {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
@@ -70,7 +69,7 @@ func (e *Event) line() []byte {
 		EventType string    `json:"event_type"`
 		Payload   *Event    `json:"payload"`
 	}{e.Timestamp, "audit", e})
-	if err != nil { // of a time that JSON cannot write, at most
+	if err != nil { // only an out-of-range time can fail
 		return fmt.Appendf(nil, "{\"event_type\":\"audit\",\"payload\":{\"id\":%q,\"stage\":%q}}\n", e.ID, e.Stage)
 	}
 	return b.Bytes()

@@ -13,20 +13,19 @@ import (
 	"github.com/google/uuid"
 )
 
-// pendingName is the file, in the data directory, of what was done there while no agent ran. The next agent with an audit
-// log takes it over.
+// pendingName is the file in the data directory that records offline actions. The next agent with audit logging imports it.
 const pendingName = "audit-pending.json"
 
-// maxPending bounds that file.
+// maxPending is the size limit of that file, in bytes.
 const maxPending = 1 << 20
 
-// Leave records something that was done on this host with the data directory of a stopped agent.
-func Leave(dataDir, node string, what Request, r Response) error {
-	who := &Auth{Description: "user of the host"}
+// AppendPending records an action on the data directory of a stopped agent.
+func Leave(dataDir, node string, req Request, r Response) error {
+	auth := &Auth{Description: "user of the host"}
 	if u, err := user.Current(); err == nil {
-		who.Description += " " + u.Username
+		auth.Description += " " + u.Username
 	}
-	e := Event{ID: uuid.NewString(), Version: "1", Type: Local, Timestamp: time.Now(), Node: node, Auth: who, Request: what, Response: &r, Stage: Complete}
+	e := Event{ID: uuid.NewString(), Version: "1", Type: Local, Timestamp: time.Now(), Node: node, Auth: auth, Request: req, Response: &r, Stage: Complete}
 	f, err := os.OpenFile(filepath.Join(dataDir, pendingName), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
@@ -44,10 +43,10 @@ func Leave(dataDir, node string, what Request, r Response) error {
 	return errors.Join(err, f.Close())
 }
 
-// TakeOver writes what was done in the data directory while no agent ran. It does so if the log is on; otherwise that is
-// kept for later.
+// ImportPending writes the pending records to the sinks and deletes their file. If the log is disabled, it leaves the file in
+// place.
 func (l *Log) TakeOver(dataDir string) error {
-	if !l.On() {
+	if !l.Enabled() {
 		return nil
 	}
 	path := filepath.Join(dataDir, pendingName)
@@ -60,7 +59,7 @@ func (l *Log) TakeOver(dataDir string) error {
 	}
 	for line := range bytes.Lines(text) {
 		if len(bytes.TrimSpace(line)) > 0 {
-			l.put(line, &hold{patience})
+			l.write(line, &waitBudget{maxWait})
 		}
 	}
 	return os.Remove(path)

@@ -16,16 +16,16 @@ const (
 	SyslogSink = "syslog"
 )
 
-// A Sink is where records are written to.
+// A Sink configures a destination for records.
 type Sink struct {
 	Name     string
 	Type     string             // FileSink or SyslogSink
-	File     logging.FileConfig // of FileSink
-	Facility string             // of SyslogSink
+	File     logging.FileConfig // for FileSink
+	Facility string             // for SyslogSink
 }
 
-// place is what two sinks cannot share.
-func (s *Sink) place() string {
+// destination returns a key that no two sinks may share.
+func (s *Sink) destination() string {
 	if s.Type == SyslogSink {
 		return SyslogSink + " " + s.Facility
 	}
@@ -33,94 +33,92 @@ func (s *Sink) place() string {
 }
 
 const (
-	// queueSize is how many records may wait for a sink.
+	// queueSize is the number of records that a sink buffers.
 	queueSize = 4096
-	// patience is how long a request waits for sinks with full queues, before its records are dropped: for all sinks and for both
-	// records together.
-	patience = time.Second
-	// farewell is how long the end of a sink waits for what is in its queue.
-	farewell = 5 * time.Second
+	// maxWait is how long a request waits for full queues before its records are dropped, in total over all sinks and both records.
+	maxWait = time.Second
+	// drainTimeout is how long closing or reopening a sink waits for its queue.
+	drainTimeout = 5 * time.Second
 )
 
-// A taker takes lines.
-type taker interface {
+// A lineWriter is an open file or syslog connection.
+type lineWriter interface {
 	Write(line []byte) error
 	Close() error
 }
 
-// An entry is a line, or a change of the sink.
+// An entry is a queued line or a request to reopen the sink.
 type entry struct {
 	line   []byte
 	change *Sink
-	done   chan error // of the change
+	done   chan error // receives the result of change
 }
 
-// A sink stands before a file or syslog, whose goroutine is the only one that writes there; it ends with close. If the queue is
-// full those who write wait a moment, so that nobody escapes the log by asking fast; if nothing moves for longer, they do
-// not wait any more, and what they bring is lost.
+// A sink queues lines for one goroutine, which writes them until close is called. Senders wait briefly for a full queue, so that a
+// fast client cannot evade the log. Once the writer has been blocked for maxWait, they drop their records without waiting.
 type sink struct {
-	log      *Log
-	name     string
-	place    string
-	waiting  chan entry
-	offering sync.WaitGroup            // who hands lines over; none comes once other sinks are in force
-	stuck    atomic.Pointer[time.Time] // when the queue was first found full since a line was last written
-	told     atomic.Bool               // that nothing has been written for patience
-	dropped  atomic.Int64              // since a line was last written
-	ended    chan struct{}
-	err      error // of closing; set before ended is closed
+	log         *Log
+	name        string
+	destination string
+	queue       chan entry
+	senders     sync.WaitGroup            // senders in progress; none starts after the sink is replaced
+	fullSince   atomic.Pointer[time.Time] // when the queue was first found full since a line was last written
+	warned      atomic.Bool               // the blocked write has been logged
+	dropped     atomic.Int64              // since a line was last written
+	done        chan struct{}
+	err         error // result of Close; set before done is closed
 }
 
 func (l *Log) openSink(c Sink) (*sink, error) {
-	to, err := open(c)
+	w, err := open(c)
 	if err != nil {
 		return nil, err
 	}
-	return l.begin(c, to), nil
+	return l.startSink(c, w), nil
 }
 
-// begin starts a sink that writes to a taker, which it closes in the end.
-func (l *Log) begin(c Sink, to taker) *sink {
-	s := &sink{log: l, name: c.Name, place: c.place(), waiting: make(chan entry, queueSize), ended: make(chan struct{})}
-	go s.run(to)
+// startSink starts a sink that writes to w and eventually closes it.
+func (l *Log) startSink(c Sink, w lineWriter) *sink {
+	s := &sink{log: l, name: c.Name, destination: c.destination(), queue: make(chan entry, queueSize), done: make(chan struct{})}
+	go s.run(w)
 	return s
 }
 
-func open(c Sink) (taker, error) {
+func open(c Sink) (lineWriter, error) {
 	if c.Type == SyslogSink {
-		to, err := logging.OpenSyslog(c.Facility)
+		w, err := logging.OpenSyslog(c.Facility)
 		if err != nil {
 			return nil, fmt.Errorf("audit.sink %q: %w", c.Name, err)
 		}
-		return to, nil
+		return w, nil
 	}
 	if c.File.Mode == 0 {
 		c.File.Mode = fs.FileMode(0o600)
 	}
-	to, err := logging.OpenFile(c.File)
+	w, err := logging.OpenFile(c.File)
 	if err != nil {
 		return nil, fmt.Errorf("audit.sink %q: path: %w", c.Name, err)
 	}
-	return to, nil
+	return w, nil
 }
 
-// run writes what is offered.
-func (s *sink) run(to taker) {
-	defer close(s.ended)
-	var failed int64 // lines in a row
-	for e := range s.waiting {
+// run writes queued entries until the queue is closed.
+func (s *sink) run(w lineWriter) {
+	defer close(s.done)
+	var failed int64 // consecutive failed writes
+	for e := range s.queue {
 		if e.change != nil {
 			next, err := open(*e.change)
 			if err == nil {
-				_ = to.Close() // what was written is written
-				to = next
+				_ = w.Close() // the old writer has nothing left to write
+				w = next
 			}
 			e.done <- err
 			continue
 		}
-		err := to.Write(e.line)
-		s.stuck.Store(nil)
-		s.told.Store(false)
+		err := w.Write(e.line)
+		s.fullSince.Store(nil)
+		s.warned.Store(false)
 		if err != nil {
 			s.log.Lost()
 			if failed++; failed == 1 {
@@ -134,54 +132,54 @@ func (s *sink) run(to taker) {
 			failed = 0
 		}
 	}
-	s.err = to.Close()
+	s.err = w.Close()
 }
 
-// A hold is how long somebody may still be held up.
-type hold struct{ left time.Duration }
+// A waitBudget is how much longer a request may wait for full queues.
+type waitBudget struct{ left time.Duration }
 
-// offer hands a line over, or drops it once the hold is used up.
-func (s *sink) offer(line []byte, h *hold) {
+// enqueue queues a line, or drops it if the queue stays full for the rest of the budget.
+func (s *sink) enqueue(line []byte, budget *waitBudget) {
 	select {
-	case s.waiting <- entry{line: line}:
+	case s.queue <- entry{line: line}:
 	default:
-		if !s.await(line, h) {
+		if !s.enqueueBlocking(line, budget) {
 			s.dropped.Add(1)
 			s.log.Lost()
 		}
 	}
 }
 
-// await is offer where the queue is full; it tells whether the line was taken.
-func (s *sink) await(line []byte, h *hold) bool {
+// enqueueBlocking waits for space in a full queue and reports whether the line was queued.
+func (s *sink) enqueueBlocking(line []byte, budget *waitBudget) bool {
 	begin := time.Now()
-	s.stuck.CompareAndSwap(nil, &begin)
-	left := h.left
-	if since := s.stuck.Load(); since != nil {
-		left = min(left, patience-begin.Sub(*since))
+	s.fullSince.CompareAndSwap(nil, &begin)
+	left := budget.left
+	if since := s.fullSince.Load(); since != nil {
+		left = min(left, maxWait-begin.Sub(*since))
 	}
 	timer := time.NewTimer(max(left, 0))
 	defer timer.Stop()
 	select {
-	case s.waiting <- entry{line: line}:
-		h.left -= time.Since(begin)
+	case s.queue <- entry{line: line}:
+		budget.left -= time.Since(begin)
 		return true
 	case <-timer.C:
 	}
-	h.left -= time.Since(begin)
-	if since := s.stuck.Load(); since != nil && time.Since(*since) >= patience && !s.told.Swap(true) {
+	budget.left -= time.Since(begin)
+	if since := s.fullSince.Load(); since != nil && time.Since(*since) >= maxWait && !s.warned.Swap(true) {
 		s.log.Log.Error("audit log write is blocked; requests continue unaudited", "sink", s.name)
 	}
 	return false
 }
 
-// change opens the sink anew, with other settings. If it cannot be opened, it goes on as it is.
-func (s *sink) change(c Sink) error {
+// reopen applies new settings. If opening fails, the sink keeps its old ones.
+func (s *sink) reopen(c Sink) error {
 	e := entry{change: &c, done: make(chan error, 1)}
-	timer := time.NewTimer(farewell)
+	timer := time.NewTimer(drainTimeout)
 	defer timer.Stop()
 	select {
-	case s.waiting <- e:
+	case s.queue <- e:
 	case <-timer.C:
 		return fmt.Errorf("audit.sink %q: write is blocked", c.Name)
 	}
@@ -193,17 +191,16 @@ func (s *sink) change(c Sink) error {
 	}
 }
 
-// close ends the sink once all is written that was offered. One that hangs is left to the end of the process. Nobody may
-// offer anything any more, except those who do so already.
+// close flushes and closes the sink. After drainTimeout it abandons a blocked writer. No new sender may start once close is called.
 func (s *sink) close() error {
-	s.offering.Wait() // which takes patience at most
-	close(s.waiting)
-	timer := time.NewTimer(farewell)
+	s.senders.Wait() // takes at most maxWait
+	close(s.queue)
+	timer := time.NewTimer(drainTimeout)
 	defer timer.Stop()
 	select {
-	case <-s.ended:
+	case <-s.done:
 		return s.err
 	case <-timer.C:
-		return fmt.Errorf("audit.sink %q: failed to write %d records", s.name, len(s.waiting))
+		return fmt.Errorf("audit.sink %q: failed to write %d records", s.name, len(s.queue))
 	}
 }
