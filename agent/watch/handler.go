@@ -14,26 +14,25 @@ import (
 	"lictor/internal/sys/subprocess"
 )
 
-// A Handler does something for a change.
+// A Handler is invoked for each change.
 type Handler interface {
-	// Handle returns the end of what the handler printed or answered, and an error if it failed. When ctx is done it ends
-	// what it has started, and returns.
+	// Handle returns the tail of the handler's output or response body. When ctx is done, it stops the handler and returns.
 	Handle(ctx context.Context, c Change) (output string, err error)
 }
 
-// maxOutput is how many bytes of a handler's output are kept.
+// maxOutput is the number of bytes of handler output that are retained.
 const maxOutput = 4 << 10
 
 // A Script is a command that reads the change as JSON from its standard input. CONSUL_INDEX in its environment is the
 // index of the change.
 type Script struct {
 	Args []string
-	Line string // for a shell, instead of Args
+	Line string // shell command, used instead of Args
 	// Drainer keeps the command's background jobs alive. It may be nil.
 	Drainer *subprocess.Drainer `json:"-"`
 }
 
-// Handle implements Handler. The command may run for as long as it likes.
+// Handle implements Handler. The command has no timeout.
 func (s *Script) Handle(ctx context.Context, c Change) (string, error) {
 	args := s.Args
 	if s.Line != "" {
@@ -55,15 +54,15 @@ func (s *Script) Handle(ctx context.Context, c Change) (string, error) {
 	return out.Text(), nil
 }
 
-// An HTTP handler sends the change as JSON to an address. The header X-Consul-Index is the index of the change.
+// An HTTP handler sends the change as JSON to a URL, with its index in the X-Consul-Index header.
 type HTTP struct {
 	URL, Method string
 	Header      http.Header
 	Timeout     time.Duration
-	SkipVerify  bool // whether any certificate will do
+	SkipVerify  bool // skip TLS certificate verification
 }
 
-// Handle implements Handler. An answer other than 2xx is an error.
+// Handle implements Handler. A status other than 2xx is an error.
 func (h *HTTP) Handle(ctx context.Context, c Change) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, h.Timeout)
 	defer cancel()
@@ -76,20 +75,20 @@ func (h *HTTP) Handle(ctx context.Context, c Change) (string, error) {
 	httpheader.Replace(r.Header, "X-Consul-Index", strconv.FormatUint(c.Index, 10))
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true,
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: h.SkipVerify}}
-	answer, err := (&http.Client{Transport: transport}).Do(r)
+	resp, err := (&http.Client{Transport: transport}).Do(r)
 	if err != nil {
 		return "", err
 	}
-	defer answer.Body.Close()
+	defer resp.Body.Close()
 	out := subprocess.NewTail(maxOutput)
-	if _, err := io.Copy(out, io.LimitReader(answer.Body, 16*maxOutput)); err != nil {
+	if _, err := io.Copy(out, io.LimitReader(resp.Body, 16*maxOutput)); err != nil {
 		return out.Text(), err
 	}
-	if answer.StatusCode/100 != 2 {
-		return out.Text(), fmt.Errorf("unexpected HTTP status %s", answer.Status)
+	if resp.StatusCode/100 != 2 {
+		return out.Text(), fmt.Errorf("unexpected HTTP status %s", resp.Status)
 	}
 	return out.Text(), nil
 }
 
-// line is the change as handlers read it.
+// line returns the change's JSON followed by a newline.
 func (c Change) line() []byte { return append(c.JSON[:len(c.JSON):len(c.JSON)], '\n') }

@@ -11,10 +11,10 @@ import (
 // An object is a decoded JSON object.
 type object = map[string]any
 
-func serviceEntries() shape { return rewriteRows(rewriteEntry) }
-func healthChecks() shape   { return rewriteRows(rewriteCheck) }
+func serviceEntries() encoder { return rewriteRows(rewriteEntry) }
+func healthChecks() encoder   { return rewriteRows(rewriteCheck) }
 
-func rewriteRows(rewrite func(object)) shape {
+func rewriteRows(rewrite func(object)) encoder {
 	return func(a Answer) ([]byte, error) {
 		var rows []any
 		d := json.NewDecoder(bytes.NewReader(a.Body))

@@ -9,17 +9,17 @@ import (
 	"strings"
 )
 
-// A Query says what to watch. Which fields have a meaning depends on the type.
+// A Query selects the data to watch. Type determines which fields apply.
 type Query struct {
 	// Type is one of Types.
 	Type string
-	// Key is for type key, Prefix for keyprefix, Name for event: that of the events, all of them if it is empty.
+	// Key is for type key, Prefix for keyprefix and Name for event. An empty Name matches all events.
 	Key, Prefix, Name string
-	// Service is for types service, checks and connect_leaf. Tags and PassingOnly narrow what is told of a service.
+	// Service is for types service, checks and connect_leaf. Tags and PassingOnly filter the instances of type service.
 	Service     string
 	Tags        []string
 	PassingOnly bool
-	// ServiceID is for type agent_service: one that is registered on the agent itself.
+	// ServiceID is for type agent_service. It names a service on the local agent.
 	ServiceID string
 	// State is for type checks: any, passing, warning or critical.
 	State string
@@ -30,38 +30,38 @@ type Query struct {
 // Types lists all types, sorted.
 func Types() []string { return slices.Sorted(maps.Keys(kinds())) }
 
-// A kind is one type of things that can be watched.
+// A kind describes one watch type.
 type kind struct {
-	needs     string // the field that must be given
-	takes     string // other fields that may be given
-	question  func(Query) Question
-	shape     func() shape
-	unordered bool // an index is not a number that grows but only differs from the one before
-	absent    bool // that the agent has no such thing is an answer, and no error
+	required     string // name of the required parameter
+	optional     string // names of the optional parameters, separated by spaces
+	request      func(Query) Question
+	newEncoder   func() encoder
+	unordered    bool // the index is opaque and may decrease
+	allowMissing bool // a 404 response is a result, not an error
 }
 
 func kinds() map[string]kind {
-	whole := func() shape { return compact }
+	verbatim := func() encoder { return compact }
 	at := func(path string) func(Query) Question {
 		return func(q Query) Question { return Question{Path: path, Query: q.filter()} }
 	}
 	return map[string]kind{
-		"key": {needs: "key", shape: func() shape { return onePair }, absent: true,
-			question: func(q Query) Question { return Question{Path: "/v1/kv/", Name: strings.TrimPrefix(q.Key, "/")} }},
-		"keyprefix": {needs: "prefix", shape: func() shape { return allPairs }, absent: true,
-			question: func(q Query) Question {
+		"key": {required: "key", newEncoder: func() encoder { return onePair }, allowMissing: true,
+			request: func(q Query) Question { return Question{Path: "/v1/kv/", Name: strings.TrimPrefix(q.Key, "/")} }},
+		"keyprefix": {required: "prefix", newEncoder: func() encoder { return allPairs }, allowMissing: true,
+			request: func(q Query) Question {
 				return Question{Path: "/v1/kv/", Name: strings.TrimPrefix(q.Prefix, "/"), Query: url.Values{"recurse": {""}}}
 			}},
-		"services":      {takes: "filter", shape: whole, question: at("/v1/catalog/services")},
-		"nodes":         {takes: "filter", shape: whole, question: at("/v1/catalog/nodes")},
-		"service":       {needs: "service", takes: "tag passingonly filter", shape: serviceEntries, question: Query.instances},
-		"checks":        {takes: "service state filter", shape: healthChecks, question: Query.checks},
-		"event":         {takes: "name", shape: newEvents, question: Query.events, unordered: true},
-		"connect_roots": {shape: whole, question: at("/v1/agent/connect/ca/roots")},
-		"connect_leaf": {needs: "service", shape: whole,
-			question: func(q Query) Question { return Question{Path: "/v1/agent/connect/ca/leaf/", Name: q.Service} }},
-		"agent_service": {needs: "service_id", shape: whole, absent: true,
-			question: func(q Query) Question { return Question{Path: "/v1/agent/service/", Name: q.ServiceID} }},
+		"services":      {optional: "filter", newEncoder: verbatim, request: at("/v1/catalog/services")},
+		"nodes":         {optional: "filter", newEncoder: verbatim, request: at("/v1/catalog/nodes")},
+		"service":       {required: "service", optional: "tag passingonly filter", newEncoder: serviceEntries, request: Query.instances},
+		"checks":        {optional: "service state filter", newEncoder: healthChecks, request: Query.checks},
+		"event":         {optional: "name", newEncoder: newEvents, request: Query.events, unordered: true},
+		"connect_roots": {newEncoder: verbatim, request: at("/v1/agent/connect/ca/roots")},
+		"connect_leaf": {required: "service", newEncoder: verbatim,
+			request: func(q Query) Question { return Question{Path: "/v1/agent/connect/ca/leaf/", Name: q.Service} }},
+		"agent_service": {required: "service_id", newEncoder: verbatim, allowMissing: true,
+			request: func(q Query) Question { return Question{Path: "/v1/agent/service/", Name: q.ServiceID} }},
 	}
 }
 
@@ -102,22 +102,22 @@ func (q Query) events() Question {
 	return Question{Path: "/v1/event/list", Query: values}
 }
 
-// kind finds a query's type, and tells what is missing from the query or does not belong to its type.
+// kind returns the query's watch type, or an error if a parameter is missing or does not apply to it.
 func (q Query) kind() (kind, error) {
-	k, known := kinds()[q.Type]
+	k, ok := kinds()[q.Type]
 	if q.Type == "" {
 		return k, errors.New("Watch type must be specified")
 	}
-	if !known {
+	if !ok {
 		return k, fmt.Errorf("Unsupported watch type: %s", q.Type)
 	}
 	given := map[string]bool{"key": q.Key != "", "prefix": q.Prefix != "", "name": q.Name != "", "service": q.Service != "",
 		"tag": len(q.Tags) > 0, "passingonly": q.PassingOnly, "service_id": q.ServiceID != "", "state": q.State != "", "filter": q.Filter != ""}
-	if k.needs != "" && !given[k.needs] {
-		return k, fmt.Errorf("Must specify a single %s to watch", k.needs)
+	if k.required != "" && !given[k.required] {
+		return k, fmt.Errorf("Must specify a single %s to watch", k.required)
 	}
-	taken := strings.Fields(k.needs + " " + k.takes)
-	maps.DeleteFunc(given, func(name string, is bool) bool { return !is || slices.Contains(taken, name) })
+	allowed := strings.Fields(k.required + " " + k.optional)
+	maps.DeleteFunc(given, func(name string, is bool) bool { return !is || slices.Contains(allowed, name) })
 	if len(given) > 0 {
 		return k, fmt.Errorf("Invalid parameters: %v", slices.Sorted(maps.Keys(given)))
 	}

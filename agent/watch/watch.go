@@ -14,110 +14,110 @@ import (
 	"lictor/internal/retry"
 )
 
-// A Source answers questions about an agent's state, in the terms of the HTTP API.
+// A Source sends HTTP API requests to an agent.
 type Source interface {
-	// Ask blocks, if the question says what is known already, until the answer differs or the agent grows tired of waiting.
+	// Get sends a request. If Index or Hash is set, it blocks until the result changes or the query times out.
 	Ask(ctx context.Context, q Question) (Answer, error)
 }
 
-// A Question is a GET of Path and Name. Name may hold any characters, none of which has a meaning in a path.
+// A Request is a GET of Path followed by Name. Name is literal text, so a Source must escape it.
 type Question struct {
 	Path, Name string
 	Query      url.Values
-	// Index and Hash are those of the last answer, zero to be answered at once.
+	// Index and Hash come from the last response. Without them, the request does not block.
 	Index uint64
 	Hash  string
 }
 
-// An Answer is what an agent tells.
+// A Response is the result of a Request.
 type Answer struct {
 	Body    []byte // JSON, nil if Missing
-	Missing bool   // the agent has no such thing
-	Index   uint64 // of the state; 0 if the agent gave none
-	Hash    string // of the content, where the agent gives that and no index
+	Missing bool   // the status was 404
+	Index   uint64 // 0 if the response has no index
+	Hash    string // content hash, for endpoints without an index
 }
 
-// A Change is what a watched thing has become.
+// A Change is a new result of a watch.
 type Change struct {
-	Index uint64 // of the state that it was read from
-	JSON  []byte // the thing, in one line
+	Index uint64 // index of the response
+	JSON  []byte // the result, on one line
 }
 
-// A Watch follows one thing. It is for one goroutine.
+// A Watch runs one query repeatedly. It is not safe for concurrent use.
 type Watch struct {
-	agent    Source
-	question Question // with what is known so far
-	kind     kind
-	shape    shape
+	agent   Source
+	request Question // with the last index or hash
+	kind    kind
+	encode  encoder
 
-	last      []byte // what Next has returned
-	delivered bool   // whether it has
+	last      []byte // last result returned by Next
+	delivered bool   // Next has returned a result
 }
 
-// New prepares to watch what a query describes. It asks nothing yet. It fails if the query makes no sense.
+// New returns a Watch, or an error if the query is invalid. It sends no request.
 func New(agent Source, q Query) (*Watch, error) {
 	k, err := q.kind()
 	if err != nil {
 		return nil, err
 	}
-	return &Watch{agent: agent, question: k.question(q), kind: k, shape: k.shape()}, nil
+	return &Watch{agent: agent, request: k.request(q), kind: k, encode: k.newEncoder()}, nil
 }
 
-// unindexedPause keeps an agent that gives no index from being asked without rest.
+// unindexedPause is the polling interval when responses have no index or hash.
 const unindexedPause = time.Second
 
-// Next returns how the thing is when it is called for the first time, and then blocks until the thing differs from what
-// was returned last. An error leaves the watch usable.
+// Next returns the current result on the first call. Later calls block until the result changes. The Watch remains usable after an
+// error.
 func (w *Watch) Next(ctx context.Context) (Change, error) {
-	q := &w.question
+	q := &w.request
 	for {
-		known := q.Index > 0 || q.Hash != ""
-		if w.delivered && !known {
+		blocking := q.Index > 0 || q.Hash != ""
+		if w.delivered && !blocking {
 			if err := retry.Sleep(ctx, unindexedPause); err != nil {
 				return Change{}, err
 			}
 		}
-		answer, err := w.agent.Ask(ctx, *q)
+		resp, err := w.agent.Ask(ctx, *q)
 		if err != nil {
 			return Change{}, err
 		}
-		if answer.Missing && !w.kind.absent {
+		if resp.Missing && !w.kind.allowMissing {
 			return Change{}, fmt.Errorf("agent endpoint not found: %s%s", q.Path, q.Name)
 		}
-		if w.delivered && known && answer.Index == q.Index && answer.Hash == q.Hash {
-			continue // the agent grew tired of waiting
+		if w.delivered && blocking && resp.Index == q.Index && resp.Hash == q.Hash {
+			continue // the blocking query timed out
 		}
-		text, err := w.shape(answer)
+		text, err := w.encode(resp)
 		if err != nil {
 			return Change{}, fmt.Errorf("unexpected response from %s%s: %w", q.Path, q.Name, err)
 		}
-		w.advance(answer)
+		w.advance(resp)
 		if w.delivered && (bytes.Equal(text, w.last) || w.kind.unordered && string(text) == noEvents) {
 			continue
 		}
 		w.last, w.delivered = text, true
-		return Change{Index: answer.Index, JSON: text}, nil
+		return Change{Index: resp.Index, JSON: text}, nil
 	}
 }
 
-// advance notes what is known from now on. An index that goes backwards means that the state was replaced, by a snapshot
-// say: the next question must not block.
+// advance records the index and hash for the next request. If the index went backwards, as after a snapshot restore, the next
+// request must not block.
 func (w *Watch) advance(a Answer) {
-	backwards := !w.kind.unordered && a.Index < w.question.Index
-	w.question.Index, w.question.Hash = a.Index, a.Hash
+	backwards := !w.kind.unordered && a.Index < w.request.Index
+	w.request.Index, w.request.Hash = a.Index, a.Hash
 	if backwards {
-		w.question.Index = 0
+		w.request.Index = 0
 	}
 }
 
-// The waits after failures in a row.
+// Backoff limits after failed requests.
 const (
 	firstRetry = time.Second
 	lastRetry  = 30 * time.Second
 )
 
-// Run calls handle with each change until the context ends, whose error it returns, or handle fails. If the agent does
-// not answer, failed is told when the next attempt will be; the waits between attempts grow.
+// Run calls handle for each change until ctx is done or handle fails, and returns that error. It retries failed requests with
+// backoff, and calls failed with each error and the next delay.
 func (w *Watch) Run(ctx context.Context, handle func(Change) error, failed func(error, time.Duration)) error {
 	wait := firstRetry
 	for {
@@ -131,7 +131,7 @@ func (w *Watch) Run(ctx context.Context, handle func(Change) error, failed func(
 				return err
 			}
 			wait = min(2*wait, lastRetry)
-			w.question.Index, w.question.Hash = 0, "" // what an agent knows that has come back is told at once
+			w.request.Index, w.request.Hash = 0, "" // do not block: the agent may have restarted
 			continue
 		}
 		wait = firstRetry
@@ -141,10 +141,10 @@ func (w *Watch) Run(ctx context.Context, handle func(Change) error, failed func(
 	}
 }
 
-// A shape turns an answer into the JSON of a change.
-type shape func(Answer) ([]byte, error)
+// An encoder converts a response to the JSON that handlers receive.
+type encoder func(Answer) ([]byte, error)
 
-// compact is an answer as the agent gave it, in one line.
+// compact returns the response body on one line.
 func compact(a Answer) ([]byte, error) {
 	if a.Missing {
 		return []byte("null"), nil
@@ -154,7 +154,7 @@ func compact(a Answer) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// pair is a key and its value as clients of the API print them: with all fields.
+// A pair is a KV entry as API clients encode it, with no fields omitted.
 type pair struct {
 	Key         string
 	CreateIndex uint64
@@ -192,8 +192,8 @@ func allPairs(a Answer) ([]byte, error) {
 
 const noEvents = "[]"
 
-// newEvents returns a shape for lists of events, which drops those that an earlier list has ended with.
-func newEvents() shape {
+// newEvents returns an encoder for event lists that omits the events it has already returned.
+func newEvents() encoder {
 	last := ""
 	return func(a Answer) ([]byte, error) {
 		var all []json.RawMessage

@@ -11,17 +11,17 @@ import (
 	"time"
 )
 
-// reply is one answer of a fake agent. Without a body the agent has no such thing.
+// A reply is one response of a fakeAgent. An empty body means 404.
 type reply struct {
 	index string
 	body  string
 	err   error
 }
 
-// fakeAgent gives one reply after the other, and then none until the context ends.
+// A fakeAgent returns its replies in order and then blocks until the context is done.
 type fakeAgent struct {
 	replies []reply
-	asked   []string // the index of each request
+	indexes []string // the index of each request
 }
 
 func (a *fakeAgent) Ask(ctx context.Context, q Question) (Answer, error) {
@@ -29,20 +29,20 @@ func (a *fakeAgent) Ask(ctx context.Context, q Question) (Answer, error) {
 	if q.Index > 0 {
 		known = strconv.FormatUint(q.Index, 10)
 	}
-	a.asked = append(a.asked, known)
+	a.indexes = append(a.indexes, known)
 	if len(a.replies) == 0 {
 		<-ctx.Done()
 		return Answer{}, ctx.Err()
 	}
 	next := a.replies[0]
 	a.replies = a.replies[1:]
-	answer := Answer{Body: []byte(next.body), Missing: next.body == ""}
+	resp := Answer{Body: []byte(next.body), Missing: next.body == ""}
 	if index, err := strconv.ParseUint(next.index, 10, 64); err == nil {
-		answer.Index = index
+		resp.Index = index
 	} else {
-		answer.Hash = next.index
+		resp.Hash = next.index
 	}
-	return answer, next.err
+	return resp, next.err
 }
 
 func TestChangesAreReportedOnce(t *testing.T) {
@@ -61,15 +61,15 @@ func TestChangesAreReportedOnce(t *testing.T) {
 			[]string{"50 cmVk", "4 Ymx1"}, ",50,,3,4"},
 		{"no index", Query{Type: "key", Key: "a"}, []reply{{"", red, nil}, {"", red, nil}, {"", blue, nil}}, []string{"0 cmVk", "0 Ymx1"}, ",,,"},
 		{"deleted", Query{Type: "key", Key: "a"}, []reply{{"5", red, nil}, {"6", `[]`, nil}}, []string{"5 cmVk", "6 null"}, ",5,6"},
-		{"agent away", Query{Type: "key", Key: "a"}, []reply{{"5", red, nil}, {"", "", errors.New("away")}, {"5", red, nil}, {"6", blue, nil}},
+		{"agent unreachable", Query{Type: "key", Key: "a"}, []reply{{"5", red, nil}, {"", "", errors.New("away")}, {"5", red, nil}, {"6", blue, nil}},
 			[]string{"5 cmVk", "6 Ymx1"}, ",5,,5,6"},
 		{"hashes", Query{Type: "agent_service", ServiceID: "a"}, []reply{{"aa", `{"ID":1}`, nil}, {"aa", `{"ID":1}`, nil}, {"bb", `{"ID":2}`, nil}, {"", "", nil}},
 			[]string{`0 {"ID":1}`, `0 {"ID":2}`, "0 null"}, ",aa,aa,bb,"},
 		{"events", Query{Type: "event"}, []reply{{"900", `[{"ID":"e1"}]`, nil}, {"100", `[{"ID":"e1"},{"ID":"e2"},{"ID":"e3"}]`, nil}, {"100", `[]`, nil}},
 			[]string{`900 [{"ID":"e1"}]`, `100 [{"ID":"e2"},{"ID":"e3"}]`}, ",900,100,100"},
-		{"events forgotten", Query{Type: "event"}, []reply{{"900", `[{"ID":"e1"}]`, nil}, {"100", `[{"ID":"e7"},{"ID":"e8"}]`, nil}},
+		{"events evicted", Query{Type: "event"}, []reply{{"900", `[{"ID":"e1"}]`, nil}, {"100", `[{"ID":"e7"},{"ID":"e8"}]`, nil}},
 			[]string{`900 [{"ID":"e1"}]`, `100 [{"ID":"e7"},{"ID":"e8"}]`}, ",900,100"},
-		{"events before", Query{Type: "event"}, []reply{{"900", `[{"ID":"e1"}]`, nil}, {"", "", errors.New("away")}, {"900", `[{"ID":"e1"}]`, nil}},
+		{"events already seen", Query{Type: "event"}, []reply{{"900", `[{"ID":"e1"}]`, nil}, {"", "", errors.New("away")}, {"900", `[{"ID":"e1"}]`, nil}},
 			[]string{`900 [{"ID":"e1"}]`}, ",900,,900"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -93,15 +93,15 @@ func TestChangesAreReportedOnce(t *testing.T) {
 				if !errors.Is(err, context.DeadlineExceeded) || seen != len(c.want) {
 					t.Errorf("%d changes, %v", seen, err)
 				}
-				if got := strings.Join(a.asked, ","); got != c.asked {
-					t.Errorf("asked for %s, want %s", got, c.asked)
+				if got := strings.Join(a.indexes, ","); got != c.asked {
+					t.Errorf("requested indexes %s, want %s", got, c.asked)
 				}
 			})
 		})
 	}
 }
 
-func TestWaitsGrowWithFailures(t *testing.T) {
+func TestBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := &fakeAgent{}
 		for range 10 {
@@ -153,7 +153,7 @@ func TestRequests(t *testing.T) {
 		if err != nil {
 			got = err.Error()
 		} else {
-			got = w.question.Path + w.question.Name + "?" + w.question.Query.Encode()
+			got = w.request.Path + w.request.Name + "?" + w.request.Query.Encode()
 		}
 		if got != c.want {
 			t.Errorf("%+v: %s, want %s", c.query, got, c.want)
@@ -161,7 +161,7 @@ func TestRequests(t *testing.T) {
 	}
 }
 
-func TestBadAnswers(t *testing.T) {
+func TestInvalidResponses(t *testing.T) {
 	for _, q := range []Query{{Type: "key", Key: "a"}, {Type: "keyprefix", Prefix: "a"}, {Type: "services"}, {Type: "event"}} {
 		w, err := New(&fakeAgent{replies: []reply{{"1", "no JSON", nil}}}, q)
 		if err != nil {
