@@ -22,208 +22,210 @@ import (
 )
 
 const (
-	maxKept     = 4096             // how many certificates are kept; those that were asked for last
-	usualSpread = 30 * time.Second // over what time certificates are renewed after a change of the root
-	shortWait   = time.Second      // between looks at a certificate that could not be renewed
-	renewWithin = 5 * time.Second  // how long the renewal of one that is still good may hold up who asks
-	againMin    = 10 * time.Second // until a renewal that has failed is tried again; up to twice as long
-	signWithin  = 30 * time.Second // how long who asks may wait for the first one
-	limitedFor  = 10 * time.Second // how long servers are asked again that sign too much
+	maxEntries      = 4096             // the least recently used certificate is evicted
+	defaultSpread   = 30 * time.Second // default of Config.Spread
+	minWait         = time.Second      // minimum wait between renewal checks in a blocking query
+	renewTimeout    = 5 * time.Second  // how long renewing a valid certificate may delay a caller
+	renewRetry      = 10 * time.Second // delay after a failed renewal, jittered by up to 100%
+	signTimeout     = 30 * time.Second // how long a caller waits when there is no valid certificate
+	rateLimitWindow = 10 * time.Second // how long rate-limited signing requests are retried
 )
 
-// Config configures a Keeper. All is required but Spread.
+// Config configures a Cache. All fields but Spread are required.
 type Config struct {
 	Caller rpc.Caller
 	Views  *view.Views
 	Log    *slog.Logger
-	Spread time.Duration // over what time certificates are renewed after a change of the root; 0 means 30 seconds
+	Spread time.Duration // period over which certificates are renewed after a root rotation; 0 means 30 seconds
 }
 
-// A Keeper keeps certificates, with their keys, in memory alone. It may be used from any goroutine.
-type Keeper struct {
+// A Cache holds certificates and their private keys, in memory only. It is safe for concurrent use.
+type Cache struct {
 	Config
-	mu   sync.Mutex // guards what follows
-	kept map[name]*kept
+	mu      sync.Mutex // guards entries
+	entries map[cacheKey]*entry
 }
 
-type name struct{ datacenter, service string }
+type cacheKey struct{ datacenter, service string }
 
-// New makes a Keeper that has none yet.
-func New(c Config) *Keeper {
-	c.Spread = cmp.Or(c.Spread, usualSpread)
-	return &Keeper{Config: c, kept: map[name]*kept{}}
+// New returns an empty Cache.
+func New(c Config) *Cache {
+	c.Spread = cmp.Or(c.Spread, defaultSpread)
+	return &Cache{Config: c, entries: map[cacheKey]*entry{}}
 }
 
-// Leaf gives the certificate of a service to who may register the service. It is shared and must not be changed. Where opts
-// have an index, that of the certificate which the caller has, it blocks until there is another one, for as long as opts say.
-func (k *Keeper) Leaf(ctx context.Context, opts *view.Options, service string) (*ca.Leaf, error) {
-	ask := &view.Options{Header: opts.Header, Cached: true}
-	end := time.Now().Add(min(cmp.Or(max(opts.Wait, 0), k.Views.DefaultWait), k.Views.MaxWait))
+// Leaf returns a service's certificate if the token may register the service. The result is shared and must not be modified. If
+// opts.MinIndex is the certificate's index, Leaf blocks until the certificate is replaced or opts.Wait has passed.
+func (k *Cache) Leaf(ctx context.Context, opts *view.Options, service string) (*ca.Leaf, error) {
+	termsOpts := &view.Options{Header: opts.Header, Cached: true}
+	deadline := time.Now().Add(min(cmp.Or(max(opts.Wait, 0), k.Views.DefaultWait), k.Views.MaxWait))
 	for {
-		terms, err := view.Read(ctx, k.Views, ca.TermsQuery, ask, ca.ForService{Service: service})
+		terms, err := view.Read(ctx, k.Views, ca.TermsQuery, termsOpts, ca.ForService{Service: service})
 		if err != nil {
 			return nil, err
 		}
-		l, left, err := k.find(opts.Header, service).current(ctx, k, opts.Header, service, terms.Value())
+		l, left, err := k.entryFor(opts.Header, service).current(ctx, k, opts.Header, service, terms.Value())
 		if err != nil {
 			return nil, err
 		}
-		rest := time.Until(end)
-		if opts.MinIndex == 0 || l.ModifyIndex != opts.MinIndex || rest <= 0 {
+		remaining := time.Until(deadline)
+		if opts.MinIndex == 0 || l.ModifyIndex != opts.MinIndex || remaining <= 0 {
 			return l, nil
 		}
-		ask = &view.Options{Header: opts.Header, MinIndex: terms.Index(), Wait: min(rest, max(left, shortWait))}
+		termsOpts = &view.Options{Header: opts.Header, MinIndex: terms.Index(), Wait: min(remaining, max(left, minWait))}
 	}
 }
 
 // Cached returns the cached certificate of a service, which may have expired, or nil. It checks no permission.
-func (k *Keeper) Cached(datacenter, service string) *ca.Leaf {
+func (k *Cache) Cached(datacenter, service string) *ca.Leaf {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if one := k.kept[k.nameOf(datacenter, service)]; one != nil {
-		return one.latest.Load()
+	if e := k.entries[k.keyOf(datacenter, service)]; e != nil {
+		return e.latest.Load()
 	}
 	return nil
 }
 
-func (k *Keeper) nameOf(datacenter, service string) name {
+func (k *Cache) keyOf(datacenter, service string) cacheKey {
 	if datacenter == k.Views.Datacenter {
 		datacenter = ""
 	}
-	return name{datacenter, service}
+	return cacheKey{datacenter, service}
 }
 
-// find finds what is kept of a service, and makes room for it if it is new.
-func (k *Keeper) find(h rpc.Header, service string) *kept {
-	key := k.nameOf(h.Datacenter, service)
+// entryFor returns a service's entry, creating it and evicting another if necessary.
+func (k *Cache) entryFor(h rpc.Header, service string) *entry {
+	key := k.keyOf(h.Datacenter, service)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	one := k.kept[key]
-	if one == nil {
-		if len(k.kept) >= maxKept {
-			k.forget()
+	e := k.entries[key]
+	if e == nil {
+		if len(k.entries) >= maxEntries {
+			k.evictOldest()
 		}
-		one = &kept{turn: make(chan struct{}, 1)}
-		k.kept[key] = one
+		e = &entry{lock: make(chan struct{}, 1)}
+		k.entries[key] = e
 	}
-	one.asked = time.Now()
-	return one
+	e.lastUsed = time.Now()
+	return e
 }
 
-// forget drops the one that was not asked for the longest. Who waits for it gets a new one then. The caller holds k.mu.
-func (k *Keeper) forget() {
-	var oldest name
+// evictOldest removes the least recently used entry. Its blocking queries then get a new certificate. The caller holds k.mu.
+func (k *Cache) evictOldest() {
+	var oldest cacheKey
 	var since time.Time
-	for key, one := range k.kept {
-		if since.IsZero() || one.asked.Before(since) {
-			oldest, since = key, one.asked
+	for key, e := range k.entries {
+		if since.IsZero() || e.lastUsed.Before(since) {
+			oldest, since = key, e.lastUsed
 		}
 	}
-	delete(k.kept, oldest)
+	delete(k.entries, oldest)
 }
 
-// kept is one certificate with what is to become of it.
-type kept struct {
-	latest atomic.Pointer[ca.Leaf] // leaf, for readers that do not hold turn
+// An entry holds one certificate and its renewal schedule.
+type entry struct {
+	latest atomic.Pointer[ca.Leaf] // leaf, for readers that do not hold lock
 
-	asked time.Time     // guarded by Keeper.mu
-	turn  chan struct{} // holds one element while somebody looks at what follows, or renews it
-	leaf  *ca.Leaf      // nil if there is none yet
-	made  time.Time
-	life  time.Duration // from then on
-	renew time.Duration // after made
-	root  string        // the newest root that is known
-	again time.Time     // not to be renewed before; the zero time is no bound
+	lastUsed   time.Time     // guarded by Cache.mu
+	lock       chan struct{} // cancelable mutex that guards the fields below; held during renewal
+	leaf       *ca.Leaf      // nil until the first certificate is signed
+	issued     time.Time
+	lifetime   time.Duration // measured from issued
+	renewAfter time.Duration // measured from issued
+	root       string        // ID of the latest root seen
+	retryAt    time.Time     // earliest next renewal attempt; zero if there is no limit
 
-	failed error     // of the last attempt to get the first one, for all who waited for that
-	at     time.Time // when that was
+	lastErr  error // last failure without a valid certificate, shared with the callers that waited for that attempt
+	failedAt time.Time
 }
 
-// current gives the certificate and how long it is not due. If it is, it is renewed first; if that fails, one that is still good
-// is given all the same.
-func (e *kept) current(ctx context.Context, k *Keeper, h rpc.Header, service string, terms *ca.Terms) (*ca.Leaf, time.Duration, error) {
-	came := time.Now()
+// current returns the certificate and the time until it is due for renewal, renewing it first if it is due. If renewal fails, it
+// returns the old certificate as long as that is valid.
+func (e *entry) current(ctx context.Context, k *Cache, h rpc.Header, service string, terms *ca.Terms) (*ca.Leaf, time.Duration, error) {
+	start := time.Now()
 	select {
-	case e.turn <- struct{}{}:
-		defer func() { <-e.turn }()
+	case e.lock <- struct{}{}:
+		defer func() { <-e.lock }()
 	case <-ctx.Done():
 		return nil, 0, ctx.Err()
 	}
-	good := e.leaf != nil && age(e.made) < e.life && (e.leaf.ServiceURI == terms.URI || slices.Contains(terms.Retired, e.leaf.Root))
-	if good {
-		e.notice(terms.Root, k.Spread)
+	valid := e.leaf != nil && age(e.issued) < e.lifetime && (e.leaf.ServiceURI == terms.URI || slices.Contains(terms.Retired, e.leaf.Root))
+	if valid {
+		e.observeRoot(terms.Root, k.Spread)
 		if e.leaf.ServiceURI != terms.URI { // other datacenters do not accept the former trust domain
-			e.renew = 0
+			e.renewAfter = 0
 		}
-		if left := e.left(); left > 0 {
+		if left := e.untilRenewal(); left > 0 {
 			return e.leaf, left, nil
 		}
-	} else if e.failed != nil && e.at.After(came) {
-		return nil, 0, e.failed
+	} else if e.lastErr != nil && e.failedAt.After(start) {
+		return nil, 0, e.lastErr
 	}
-	patience := signWithin
-	if good {
-		patience = renewWithin
+	timeout := signTimeout
+	if valid {
+		timeout = renewTimeout
 	}
-	bounded, cancel := context.WithTimeout(ctx, patience)
+	signCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	next, err := k.sign(bounded, h, service, terms)
+	next, err := k.sign(signCtx, h, service, terms)
 	switch {
 	case err == nil:
-		e.take(next)
-	case ctx.Err() != nil: // nobody wants it any more
+		e.store(next)
+	case ctx.Err() != nil: // the caller has canceled
 		return nil, 0, err
-	case good:
+	case valid:
 		k.Log.Warn("failed to renew leaf certificate; the cached certificate is still valid", "service", service, "until", e.leaf.ValidBefore, "error", err)
-		e.again = time.Now().Add(againMin + rand.N(againMin))
+		e.retryAt = time.Now().Add(renewRetry + rand.N(renewRetry))
 	default:
-		e.failed, e.at = nil, time.Now()
+		e.lastErr, e.failedAt = nil, time.Now()
 		if rpc.CodeOf(err) != rpc.PermissionDenied {
-			e.failed = err
+			e.lastErr = err
 		}
 		return nil, 0, err
 	}
-	return e.leaf, e.left(), nil
+	return e.leaf, e.untilRenewal(), nil
 }
 
-// notice lets a certificate be renewed soon that was not signed under the newest root, though not all at once.
-func (e *kept) notice(root string, spread time.Duration) {
+// observeRoot schedules renewal at a random time within spread if the certificate was signed under another root.
+func (e *entry) observeRoot(root string, spread time.Duration) {
 	if e.root == root {
 		return
 	}
 	e.root = root
 	if e.leaf.Root != root {
-		e.renew = min(e.renew, age(e.made)+rand.N(spread))
+		e.renewAfter = min(e.renewAfter, age(e.issued)+rand.N(spread))
 	}
 }
 
-// left is how long the certificate is not to be renewed.
-func (e *kept) left() time.Duration { return max(e.renew-age(e.made), time.Until(e.again)) }
-
-func (e *kept) take(l *ca.Leaf) {
-	e.leaf, e.root, e.made, e.again, e.failed = l, l.Root, time.Now(), time.Time{}, nil
-	e.latest.Store(l)
-	e.life = l.ValidBefore.Sub(l.ValidAfter)
-	e.renew = ca.RenewAfter(e.life)
+// untilRenewal returns the time until the next renewal attempt.
+func (e *entry) untilRenewal() time.Duration {
+	return max(e.renewAfter-age(e.issued), time.Until(e.retryAt))
 }
 
-// age is how long ago something was. Of the two clocks that tell, one stands still while the machine sleeps, and the other
-// may be set: the longer time counts.
+func (e *entry) store(l *ca.Leaf) {
+	e.leaf, e.root, e.issued, e.retryAt, e.lastErr = l, l.Root, time.Now(), time.Time{}, nil
+	e.latest.Store(l)
+	e.lifetime = l.ValidBefore.Sub(l.ValidAfter)
+	e.renewAfter = ca.RenewAfter(e.lifetime)
+}
+
+// age returns the time elapsed since a timestamp. The monotonic clock stops during suspend and the wall clock can be set back, so
+// it returns the larger of the two readings.
 func age(since time.Time) time.Duration {
 	now := time.Now()
 	return max(now.Sub(since), now.Round(0).Sub(since.Round(0)))
 }
 
-// sign makes a key, and has the servers sign its certificate. It asks again for a while if they sign too much.
-func (k *Keeper) sign(ctx context.Context, h rpc.Header, service string, terms *ca.Terms) (*ca.Leaf, error) {
+// sign generates a key and has the servers sign its certificate. It retries rate-limited requests for rateLimitWindow.
+func (k *Cache) sign(ctx context.Context, h rpc.Header, service string, terms *ca.Terms) (*ca.Leaf, error) {
 	csr, key, err := ca.NewLeafRequest(terms.URI)
 	if err != nil {
 		return nil, err
 	}
-	begun := time.Now()
-	for pause := shortWait / 10; ; pause = min(2*pause, shortWait) {
+	start := time.Now()
+	for pause := minWait / 10; ; pause = min(2*pause, minWait) {
 		l, err := ca.SignLeafMethod.Call(ctx, k.Caller, h, &ca.LeafRequest{Service: service, CSR: csr})
-		if rpc.CodeOf(err) == rpc.Limited && time.Since(begun) < limitedFor {
+		if rpc.CodeOf(err) == rpc.Limited && time.Since(start) < rateLimitWindow {
 			select {
 			case <-time.After(pause/2 + rand.N(pause)):
 				continue

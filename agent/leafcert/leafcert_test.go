@@ -21,15 +21,15 @@ import (
 
 const cluster = "11111111-2222-3333-4444-555555555555"
 
-// servers sign for a Keeper. They are those of its own agent.
-type servers struct {
+// fakeServers signs certificates in process.
+type fakeServers struct {
 	*ca.Signer
-	asked atomic.Int64
-	fail  atomic.Pointer[error] // what they answer instead
+	calls atomic.Int64
+	fail  atomic.Pointer[error] // if set, returned by every call
 }
 
-func (s *servers) Call(ctx context.Context, _ rpc.Header, _ string, args, reply any) error {
-	s.asked.Add(1)
+func (s *fakeServers) Call(ctx context.Context, _ rpc.Header, _ string, args, reply any) error {
+	s.calls.Add(1)
 	if err := s.fail.Load(); err != nil {
 		return *err
 	}
@@ -38,7 +38,7 @@ func (s *servers) Call(ctx context.Context, _ rpc.Header, _ string, args, reply 
 	return err
 }
 
-func newKeeper(t *testing.T) (*Keeper, *servers) {
+func newCache(t *testing.T) (*Cache, *fakeServers) {
 	t.Helper()
 	log, err := state.NewLocal(1, ca.Tables()...)
 	if err != nil {
@@ -47,9 +47,9 @@ func newKeeper(t *testing.T) (*Keeper, *servers) {
 	if err := ca.Ensure(t.Context(), log, cluster, time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	s := &servers{Signer: ca.NewSigner(&ca.Service{Log: log, Enabled: true}, true, "dc1")}
+	s := &fakeServers{Signer: ca.NewSigner(&ca.Service{Log: log, Enabled: true}, true, "dc1")}
 	views := view.New(view.Config{Log: log, Datacenter: "dc1", Resolve: func(_ context.Context, token string) (acl.Authorizer, error) {
-		if token == "stranger" {
+		if token == "unauthorized" {
 			return acl.DenyAll(), nil
 		}
 		return acl.AllowAll(), nil
@@ -59,7 +59,7 @@ func newKeeper(t *testing.T) (*Keeper, *servers) {
 	return New(Config{Caller: s, Views: views, Log: slog.New(slog.DiscardHandler)}), s
 }
 
-func (k *Keeper) ask(t *testing.T, service string, index uint64) *ca.Leaf {
+func (k *Cache) mustLeaf(t *testing.T, service string, index uint64) *ca.Leaf {
 	t.Helper()
 	l, err := k.Leaf(t.Context(), &view.Options{MinIndex: index}, service)
 	if err != nil {
@@ -68,29 +68,29 @@ func (k *Keeper) ask(t *testing.T, service string, index uint64) *ca.Leaf {
 	return l
 }
 
-// All share one certificate. Who waits for the next one gets it in good time, and soon after the root has changed.
+// Concurrent callers share one certificate. A blocking query gets a new one before expiry, and soon after a root rotation.
 func TestRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k, s := newKeeper(t)
+		k, s := newCache(t)
 		var all sync.WaitGroup
 		for range 20 {
-			all.Go(func() { k.ask(t, "web", 0) })
+			all.Go(func() { k.mustLeaf(t, "web", 0) })
 		}
 		all.Wait()
-		first := k.ask(t, "web", 0)
-		if n := s.asked.Load(); n != 1 || first.PrivateKeyPEM == "" {
-			t.Errorf("asked for %d certificates: %+v", n, first)
+		first := k.mustLeaf(t, "web", 0)
+		if n := s.calls.Load(); n != 1 || first.PrivateKeyPEM == "" {
+			t.Errorf("signed %d certificates: %+v", n, first)
 		}
-		if _, err := k.Leaf(t.Context(), &view.Options{Header: rpc.Header{Token: "stranger"}}, "web"); rpc.CodeOf(err) != rpc.PermissionDenied {
-			t.Errorf("a stranger gets %v", err)
+		if _, err := k.Leaf(t.Context(), &view.Options{Header: rpc.Header{Token: "unauthorized"}}, "web"); rpc.CodeOf(err) != rpc.PermissionDenied {
+			t.Errorf("an unauthorized token gets %v", err)
 		}
 		begin := time.Now()
-		next := k.ask(t, "web", first.ModifyIndex)
+		next := k.mustLeaf(t, "web", first.ModifyIndex)
 		for next == first {
 			if waited := time.Since(begin); waited < 5*time.Minute || waited > 48*time.Hour+20*time.Minute {
-				t.Fatalf("nothing new after %s", waited)
+				t.Fatalf("blocking query returned the old certificate after %s", waited)
 			}
-			next = k.ask(t, "web", first.ModifyIndex)
+			next = k.mustLeaf(t, "web", first.ModifyIndex)
 		}
 		if after := time.Since(begin); after < 36*time.Hour || next.ModifyIndex <= first.ModifyIndex || next.PrivateKeyPEM == first.PrivateKeyPEM {
 			t.Errorf("after %s: %+v", after, next)
@@ -107,59 +107,59 @@ func TestRenewal(t *testing.T) {
 				t.Error(err)
 			}
 		})
-		last := k.ask(t, "web", next.ModifyIndex)
+		last := k.mustLeaf(t, "web", next.ModifyIndex)
 		if after := time.Since(begin); after > 40*time.Second || last.Root != root.Root.ID {
 			t.Errorf("after %s it is signed under %s, not %s", after, last.Root, root.Root.ID)
 		}
 	})
 }
 
-// A certificate is good until its end, whether it can be renewed or not.
-func TestServersAway(t *testing.T) {
+// A certificate is served until it expires, even if renewal fails.
+func TestServersUnreachable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k, s := newKeeper(t)
-		away := errors.New("no servers")
-		first := k.ask(t, "web", 0)
-		s.fail.Store(&away)
+		k, s := newCache(t)
+		errDown := errors.New("no servers")
+		first := k.mustLeaf(t, "web", 0)
+		s.fail.Store(&errDown)
 		time.Sleep(71 * time.Hour)
-		before := s.asked.Load()
+		before := s.calls.Load()
 		for range 100 {
-			if k.ask(t, "web", 0) != first {
-				t.Error("it is another one")
+			if k.mustLeaf(t, "web", 0) != first {
+				t.Error("got a different certificate")
 			}
 		}
-		if n := s.asked.Load() - before; n != 1 {
-			t.Errorf("asked %d times", n)
+		if n := s.calls.Load() - before; n != 1 {
+			t.Errorf("%d signing requests, want 1", n)
 		}
 		time.Sleep(2 * time.Hour)
-		if _, err := k.Leaf(t.Context(), &view.Options{}, "web"); !errors.Is(err, away) {
-			t.Errorf("after its end: %v", err)
+		if _, err := k.Leaf(t.Context(), &view.Options{}, "web"); !errors.Is(err, errDown) {
+			t.Errorf("after expiry: %v", err)
 		}
 		busy := rpc.Errorf(rpc.Limited, "too many")
 		s.fail.Store(&busy)
 		time.AfterFunc(5*time.Second, func() { s.fail.Store(nil) })
-		if k.ask(t, "web", 0) == first {
-			t.Error("it is still the old one")
+		if k.mustLeaf(t, "web", 0) == first {
+			t.Error("the expired certificate was not replaced")
 		}
 	})
 }
 
-// Names that somebody makes up do not fill the memory.
-func TestBound(t *testing.T) {
-	k, _ := newKeeper(t)
-	for i := range maxKept + 100 {
-		k.find(rpc.Header{}, fmt.Sprint(i))
+// Requests for arbitrary service names cannot grow the cache beyond its limit.
+func TestEviction(t *testing.T) {
+	k, _ := newCache(t)
+	for i := range maxEntries + 100 {
+		k.entryFor(rpc.Header{}, fmt.Sprint(i))
 	}
-	if len(k.kept) != maxKept || k.kept[name{"", "0"}] != nil || k.kept[name{"", fmt.Sprint(maxKept + 99)}] == nil {
-		t.Errorf("%d are kept", len(k.kept))
+	if len(k.entries) != maxEntries || k.entries[cacheKey{"", "0"}] != nil || k.entries[cacheKey{"", fmt.Sprint(maxEntries + 99)}] == nil {
+		t.Errorf("%d entries are cached", len(k.entries))
 	}
 }
 
 func TestTrustDomainChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k, s := newKeeper(t)
-		first := k.ask(t, "web", 0)
-		k.ask(t, "db", 0)
+		k, s := newCache(t)
+		first := k.mustLeaf(t, "web", 0)
+		k.mustLeaf(t, "db", 0)
 		next, err := ca.Generate("99999999-2222-3333-4444-555555555555", time.Now())
 		if err != nil {
 			t.Fatal(err)
@@ -169,12 +169,12 @@ func TestTrustDomainChange(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
-		if k.ask(t, "db", 0).Root != next.Root.ID {
+		if k.mustLeaf(t, "db", 0).Root != next.Root.ID {
 			t.Error("the certificate was not renewed at once")
 		}
 		failure := context.DeadlineExceeded
 		s.fail.Store(&failure)
-		if k.ask(t, "web", 0) != first {
+		if k.mustLeaf(t, "web", 0) != first {
 			t.Error("a failed renewal must return the valid certificate")
 		}
 	})
