@@ -23,34 +23,34 @@ import (
 	"lictor/internal/sys/subprocess"
 )
 
-// Limits of jobs.
+// Job limits.
 const (
-	maxJobs     = 4         // at once; more wait
-	maxQueue    = 64        // of those that wait; more are dropped
-	maxTime     = time.Hour // of one job
-	checkPeriod = 2 * time.Second
-	maxPrefix   = 512
+	maxJobs              = 4         // concurrent jobs; others are queued
+	maxQueue             = 64        // queued jobs; others are dropped
+	maxTime              = time.Hour // run time of one job
+	sessionCheckInterval = 2 * time.Second
+	maxPrefix            = 512
 )
 
-// failed is the exit code of a job that could not run, or was killed.
-const failed = 255
+// exitFailure is the exit code of a job that could not start or was killed.
+const exitFailure = 255
 
-// A Job is what to run: a script, or arguments without a shell, or a command for the shell.
+// A Job is a script, an argument list or a shell command, in that order of precedence.
 type Job struct {
 	Command string        `json:",omitempty"`
 	Args    []string      `json:",omitempty"`
 	Script  []byte        `json:",omitempty"`
-	Wait    time.Duration // how long whoever asked waits for a sign of life
+	Wait    time.Duration // how long the client waits for output or a heartbeat
 }
 
-// A Call is the payload of the event that tells of a job.
-type Call struct{ Prefix, Session string }
+// An Event is the payload of the user event that announces a job.
+type Event struct{ Prefix, Session string }
 
 var sessionID = regexp.MustCompile(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$`)
 
-// ReadCall reads the payload of an event.
-func ReadCall(payload []byte) (Call, error) {
-	var c Call
+// ParseEvent decodes and validates an event payload.
+func ReadCall(payload []byte) (Event, error) {
+	var c Event
 	if err := json.Unmarshal(payload, &c); err != nil {
 		return c, fmt.Errorf("decode remote exec event: %w", err)
 	}
@@ -64,17 +64,17 @@ func ReadCall(payload []byte) (Call, error) {
 	return c, nil
 }
 
-// A Store keeps keys and sessions.
+// A Store gives access to KV and sessions.
 type Store interface {
-	// Get reads a key, nil if there is none.
+	// Get returns a key's value, or nil if it does not exist.
 	Get(ctx context.Context, key string) ([]byte, error)
-	// Put writes a key and locks it for a session, and tells whether it could: a session that is gone locks nothing.
+	// Put writes a key and acquires it for a session. It reports false if it cannot, as when the session is invalid.
 	Put(ctx context.Context, key string, value []byte, session string) (bool, error)
-	// Lives tells whether a session is there.
+	// SessionExists reports whether a session is valid.
 	Lives(ctx context.Context, session string) (bool, error)
 }
 
-// A Runner runs jobs. Wait returns when all have ended.
+// A Runner runs jobs.
 type Runner struct {
 	store Store
 	node  string
@@ -86,13 +86,13 @@ type Runner struct {
 	drainer subprocess.Drainer
 }
 
-// New makes a Runner for a node.
+// New returns a Runner for a node.
 func New(store Store, node string, log *slog.Logger) *Runner {
 	return &Runner{store: store, node: node, log: log, slots: make(chan struct{}, maxJobs), queue: make(chan struct{}, maxJobs+maxQueue)}
 }
 
-// Start runs the job of a call in a goroutine, until it ends by itself, its session does, or ctx.
-func (r *Runner) Start(ctx context.Context, c Call) {
+// Start runs an event's job in the background until it exits, its session is invalidated or ctx is done.
+func (r *Runner) Start(ctx context.Context, c Event) {
 	select {
 	case r.queue <- struct{}{}:
 	default:
@@ -113,13 +113,13 @@ func (r *Runner) Start(ctx context.Context, c Call) {
 	})
 }
 
-// Wait returns when no job runs any more, and closes the output of processes that jobs left behind.
+// Wait blocks until all jobs have ended, and closes the output of processes that they left behind.
 func (r *Runner) Wait() {
 	r.running.Wait()
 	r.drainer.Close()
 }
 
-func (r *Runner) run(ctx context.Context, c Call) error {
+func (r *Runner) run(ctx context.Context, c Event) error {
 	base := c.Prefix + "/" + c.Session + "/"
 	text, err := r.store.Get(ctx, base+"job")
 	if err != nil {
@@ -132,22 +132,22 @@ func (r *Runner) run(ctx context.Context, c Call) error {
 	if err := json.Unmarshal(text, &job); err != nil {
 		return fmt.Errorf("read the job: %w", err)
 	}
-	report := &report{store: r.store, session: c.Session, base: base + r.node + "/"}
+	report := &reporter{store: r.store, session: c.Session, base: base + r.node + "/"}
 	if job.Wait > 0 {
-		report.silence = max(job.Wait/2, minSilence)
+		report.heartbeat = max(job.Wait/2, minHeartbeat)
 	}
 	if err := report.put(ctx, "ack", nil); err != nil {
 		return fmt.Errorf("acknowledge job: %w", err)
 	}
 	r.log.Info("remote exec job started", "session", c.Session, "command", job.Command)
-	timed, cancel := context.WithTimeout(ctx, maxTime)
+	jobCtx, cancel := context.WithTimeout(ctx, maxTime)
 	defer cancel()
-	code, err := r.carryOut(timed, job, report)
+	code, err := r.execute(jobCtx, job, report)
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case timed.Err() != nil:
-		code, err = failed, report.say(ctx, fmt.Sprintf("[killed after %s]", maxTime))
+	case jobCtx.Err() != nil:
+		code, err = exitFailure, report.putLine(ctx, fmt.Sprintf("[killed after %s]", maxTime))
 	}
 	if err != nil {
 		return err
@@ -156,50 +156,50 @@ func (r *Runner) run(ctx context.Context, c Call) error {
 	return report.put(ctx, "exit", []byte(strconv.Itoa(code)))
 }
 
-// carryOut runs a job and reports what it prints. That it could not run is part of the report, and no error.
-func (r *Runner) carryOut(ctx context.Context, job Job, report *report) (int, error) {
+// execute runs a job, streams its output and returns its exit code. A failure to start is reported as output, not as an error.
+func (r *Runner) execute(ctx context.Context, job Job, report *reporter) (int, error) {
 	args, cleanup, err := job.arguments()
 	defer cleanup()
 	if err != nil {
-		return failed, report.say(ctx, err.Error())
+		return exitFailure, report.putLine(ctx, err.Error())
 	}
-	alive, cancel := context.WithCancel(ctx)
+	runCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	out := newChunks()
+	out := newOutputBuffer()
 	var sending sync.WaitGroup
-	var sent error
+	var sendErr error
 	sending.Go(func() {
-		if sent = report.send(alive, out); sent != nil {
-			cancel() // nobody is there any more to read it
+		if sendErr = report.stream(runCtx, out); sendErr != nil {
+			cancel() // the output can no longer be delivered
 		}
 	})
-	sending.Go(func() { r.watch(alive, report.session, cancel) })
-	code, err := subprocess.Run(alive, subprocess.Command{Args: args, Output: out, Drainer: &r.drainer})
+	sending.Go(func() { r.watchSession(runCtx, report.session, cancel) })
+	code, err := subprocess.Run(runCtx, subprocess.Command{Args: args, Output: out, Drainer: &r.drainer})
 	if err != nil {
 		fmt.Fprintf(out, "%s\n", err)
-		code = failed
+		code = exitFailure
 	}
 	out.close()
 	if code < 0 {
-		code = failed
+		code = exitFailure
 	}
 	select {
 	case <-out.drained:
-	case <-alive.Done():
+	case <-runCtx.Done():
 	}
 	cancel()
 	sending.Wait()
-	return code, sent
+	return code, sendErr
 }
 
-// watch calls lost once the session has ended.
-func (r *Runner) watch(ctx context.Context, session string, lost func()) {
-	tick := time.NewTicker(checkPeriod)
+// watchSession polls the session and calls lost once it is invalid.
+func (r *Runner) watchSession(ctx context.Context, session string, lost func()) {
+	tick := time.NewTicker(sessionCheckInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-			if lives, err := r.store.Lives(ctx, session); err == nil && !lives {
+			if exists, err := r.store.Lives(ctx, session); err == nil && !exists {
 				lost()
 				return
 			}
@@ -209,7 +209,7 @@ func (r *Runner) watch(ctx context.Context, session string, lost func()) {
 	}
 }
 
-// arguments are what to run, and cleanup removes what they need afterwards.
+// arguments returns the command line, and a function that removes any temporary script file.
 func (j Job) arguments() (args []string, cleanup func(), err error) {
 	cleanup = func() {}
 	switch {

@@ -19,7 +19,7 @@ import (
 
 const session = "8f5a2c1e-0000-4000-8000-123456789abc"
 
-// fakeStore keeps keys, and one session until it ends.
+// fakeStore is an in-memory Store with one session.
 type fakeStore struct {
 	mu   sync.Mutex
 	keys map[string]string
@@ -57,8 +57,8 @@ func (s *fakeStore) end() {
 	s.gone = true
 }
 
-// told is what the node n has reported: whether it has taken the job, what was printed, and the exit code.
-func (s *fakeStore) told() (taken bool, output, exit string) {
+// results returns the acknowledgement, output and exit code that node n reported.
+func (s *fakeStore) results() (acked bool, output, exit string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	base := "p/" + session + "/n/"
@@ -72,14 +72,14 @@ func (s *fakeStore) told() (taken bool, output, exit string) {
 	for _, name := range names {
 		output += s.keys[name]
 	}
-	_, taken = s.keys[base+"ack"]
-	return taken, output, s.keys[base+"exit"]
+	_, acked = s.keys[base+"ack"]
+	return acked, output, s.keys[base+"exit"]
 }
 
 func start(t *testing.T, job string) (*Runner, *fakeStore) {
 	s := &fakeStore{keys: map[string]string{"p/" + session + "/job": job}}
 	r := New(s, "n", slog.New(slog.DiscardHandler))
-	r.Start(t.Context(), Call{"p", session})
+	r.Start(t.Context(), Event{"p", session})
 	return r, s
 }
 
@@ -95,34 +95,34 @@ func TestJobs(t *testing.T) {
 		t.Run(x.name, func(t *testing.T) {
 			r, s := start(t, x.job)
 			r.Wait()
-			if taken, output, exit := s.told(); !taken || output != x.output || exit != x.exit {
-				t.Errorf("%t, %q, %q", taken, output, exit)
+			if acked, output, exit := s.results(); !acked || output != x.output || exit != x.exit {
+				t.Errorf("%t, %q, %q", acked, output, exit)
 			}
 		})
 	}
 }
 
-// Consul's command line gives a job up that says nothing for as long as -wait, so a silent one gives signs of life.
+// Consul's CLI abandons a job that is silent for -wait, so a silent job sends heartbeats.
 func TestSilentJob(t *testing.T) {
 	for job, want := range map[string]int{`{"Command":"sleep 0.5","Wait":200000000}`: 3, `{"Command":"sleep 0.5"}`: 0} {
 		r, s := start(t, job)
 		r.Wait()
-		signs := 0
+		heartbeats := 0
 		for key := range s.keys {
 			if strings.Contains(key, "/out/") {
-				signs++
+				heartbeats++
 			}
 		}
-		if _, output, exit := s.told(); output != "" || exit != "0" || signs < want || want == 0 && signs > 0 {
-			t.Errorf("%s: %d signs of life, output %q, exit %q", job, signs, output, exit)
+		if _, output, exit := s.results(); output != "" || exit != "0" || heartbeats < want || want == 0 && heartbeats > 0 {
+			t.Errorf("%s: %d heartbeats, output %q, exit %q", job, heartbeats, output, exit)
 		}
 	}
 }
 
-func TestLongOutputIsCut(t *testing.T) {
+func TestLongOutputIsTruncated(t *testing.T) {
 	r, s := start(t, `{"Command":"head -c 3000000 /dev/zero | tr '\\0' x"}`)
 	r.Wait()
-	_, output, exit := s.told()
+	_, output, exit := s.results()
 	if exit != "0" || strings.Count(output, "x") < maxOutput || len(output) > maxOutput+100 || !strings.Contains(output, "output truncated after") {
 		t.Errorf("%d bytes, exit %q", len(output), exit)
 	}
@@ -131,14 +131,14 @@ func TestLongOutputIsCut(t *testing.T) {
 func TestNoJob(t *testing.T) {
 	s := &fakeStore{keys: map[string]string{}}
 	r := New(s, "n", slog.New(slog.DiscardHandler))
-	r.Start(t.Context(), Call{"p", session})
+	r.Start(t.Context(), Event{"p", session})
 	r.Wait()
-	if taken, _, _ := s.told(); taken {
-		t.Error("a job was taken that is not there")
+	if acked, _, _ := s.results(); acked {
+		t.Error("a missing job was acknowledged")
 	}
 }
 
-// A job ends with its session, and with the agent, and so does what it has started.
+// A job and its child processes are killed when the session is invalidated or the agent stops.
 func TestJobsEnd(t *testing.T) {
 	for _, by := range []string{"session", "agent"} {
 		t.Run(by, func(t *testing.T) {
@@ -147,11 +147,11 @@ func TestJobsEnd(t *testing.T) {
 			r := New(s, "n", slog.New(slog.DiscardHandler))
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			r.Start(ctx, Call{"p", session})
-			number := ""
-			for end := time.Now().Add(20 * time.Second); number == "" && time.Now().Before(end); time.Sleep(time.Millisecond) {
+			r.Start(ctx, Event{"p", session})
+			pidText := ""
+			for end := time.Now().Add(20 * time.Second); pidText == "" && time.Now().Before(end); time.Sleep(time.Millisecond) {
 				text, _ := os.ReadFile(pid)
-				number = strings.TrimSpace(string(text))
+				pidText = strings.TrimSpace(string(text))
 			}
 			if by == "session" {
 				s.end()
@@ -159,28 +159,28 @@ func TestJobsEnd(t *testing.T) {
 				cancel()
 			}
 			r.Wait()
-			if number == "" {
-				t.Fatal("the job has not begun")
+			if pidText == "" {
+				t.Fatal("the job did not start")
 			}
-			for end := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) { // it has been killed, but may not know yet
-				stat, err := os.ReadFile("/proc/" + number + "/stat")
+			for end := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) { // the signal is delivered asynchronously
+				stat, err := os.ReadFile("/proc/" + pidText + "/stat")
 				if err != nil || bytes.Contains(stat, []byte(") Z ")) {
 					break
 				}
 				if time.Now().After(end) {
-					t.Fatalf("process %q is left: %s", number, stat)
+					t.Fatalf("process %q is left: %s", pidText, stat)
 				}
 			}
-			if _, _, exit := s.told(); exit != "" {
-				t.Errorf("exit %s was told", exit)
+			if _, _, exit := s.results(); exit != "" {
+				t.Errorf("exit code %s was reported", exit)
 			}
 		})
 	}
 }
 
-// Who prints faster than reports are taken waits, and goes on once nobody takes them.
+// A writer blocks while the buffer is full, and resumes when the reader stops.
 func TestUnsentOutputIsBounded(t *testing.T) {
-	c := newChunks()
+	c := newOutputBuffer()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -206,7 +206,7 @@ func TestUnsentOutputIsBounded(t *testing.T) {
 	<-done
 }
 
-func FuzzReadCall(f *testing.F) {
+func FuzzParseEvent(f *testing.F) {
 	f.Add([]byte(`{"Prefix":"_rexec","Session":"` + session + `"}`))
 	f.Add([]byte(`{"Prefix":"","Session":"x"}`))
 	f.Fuzz(func(t *testing.T, payload []byte) {
@@ -215,7 +215,7 @@ func FuzzReadCall(f *testing.F) {
 			t.Errorf("%+v", c)
 		}
 		if err != nil && errors.Unwrap(err) == nil && err.Error() == "" {
-			t.Error("an error says nothing")
+			t.Error("the error text is empty")
 		}
 	})
 }

@@ -8,58 +8,60 @@ import (
 	"time"
 )
 
-// Limits of what is reported.
+// Output limits.
 const (
-	chunkSize  = 4 << 10
-	chunkDelay = 500 * time.Millisecond // how long little output waits for more
-	minSilence = 50 * time.Millisecond
-	maxOutput  = 1 << 20
-	maxUnsent  = 256 << 10 // a command that prints more waits
+	chunkSize    = 4 << 10
+	chunkDelay   = 500 * time.Millisecond // how long a partial chunk waits for more output
+	minHeartbeat = 50 * time.Millisecond
+	maxOutput    = 1 << 20
+	maxUnsent    = 256 << 10 // the command blocks when this much is buffered
 )
 
-// A report is where a node tells of a job.
-type report struct {
+// A reporter writes a job's results to KV.
+type reporter struct {
 	store         Store
 	session, base string
 	chunks        int
-	silence       time.Duration // after which an empty chunk says that the job goes on; 0 is never
+	heartbeat     time.Duration // idle time after which an empty chunk is sent; 0 means never
 }
 
-// errGone tells that the job's session has ended: nobody wants the report.
-var errGone = errors.New("job session was invalidated")
+// errSessionGone means that the client is no longer waiting for results.
+var errSessionGone = errors.New("job session was invalidated")
 
-func (r *report) put(ctx context.Context, name string, value []byte) error {
-	done, err := r.store.Put(ctx, r.base+name, value, r.session)
-	if err == nil && !done {
-		err = errGone
+func (r *reporter) put(ctx context.Context, name string, value []byte) error {
+	ok, err := r.store.Put(ctx, r.base+name, value, r.session)
+	if err == nil && !ok {
+		err = errSessionGone
 	}
 	return err
 }
 
-// say reports a line of our own.
-func (r *report) say(ctx context.Context, text string) error { return r.chunk(ctx, []byte(text+"\n")) }
+// putLine adds a line from the agent to the output.
+func (r *reporter) putLine(ctx context.Context, text string) error {
+	return r.putChunk(ctx, []byte(text+"\n"))
+}
 
-func (r *report) chunk(ctx context.Context, text []byte) error {
+func (r *reporter) putChunk(ctx context.Context, text []byte) error {
 	err := r.put(ctx, fmt.Sprintf("out/%05x", r.chunks), text)
 	r.chunks++
 	return err
 }
 
-// send reports what comes, until that ends or a write fails. Who waits for a job takes it for lost after a silence.
-func (r *report) send(ctx context.Context, from *chunks) error {
-	defer from.stop()
+// stream sends output until it ends or a write fails. It sends heartbeats, because the client abandons a silent job.
+func (r *reporter) stream(ctx context.Context, out *outputBuffer) error {
+	defer out.stop()
 	delay := chunkDelay
-	if r.silence > 0 {
-		delay = min(delay, r.silence)
+	if r.heartbeat > 0 {
+		delay = min(delay, r.heartbeat)
 	}
-	said := time.Now()
+	lastSent := time.Now()
 	for {
-		text, more := from.next(ctx, delay)
-		if len(text) > 0 || more && r.silence > 0 && time.Since(said) >= r.silence {
-			if err := r.chunk(ctx, text); err != nil {
+		text, more := out.next(ctx, delay)
+		if len(text) > 0 || more && r.heartbeat > 0 && time.Since(lastSent) >= r.heartbeat {
+			if err := r.putChunk(ctx, text); err != nil {
 				return fmt.Errorf("report output: %w", err)
 			}
-			said = time.Now()
+			lastSent = time.Now()
 		}
 		if !more {
 			return nil
@@ -67,33 +69,33 @@ func (r *report) send(ctx context.Context, from *chunks) error {
 	}
 }
 
-// chunks collects what a command prints, in bounded memory.
-type chunks struct {
-	mu      sync.Mutex // guards what follows
-	room    *sync.Cond // told when there is room again
+// An outputBuffer is a bounded buffer for a command's output.
+type outputBuffer struct {
+	mu      sync.Mutex // guards the fields below
+	notFull *sync.Cond // broadcast when unsent shrinks or the reader stops
 	unsent  []byte
 	total   int
-	ended   bool // nothing comes any more
-	stopped bool // nobody takes anything any more
+	closed  bool // the writer has finished
+	stopped bool // the reader has finished
 
-	ready   chan struct{} // has an element if there is a whole chunk, or the end
-	drained chan struct{} // closed when all has been taken
+	ready   chan struct{} // signaled when a full chunk is available or the buffer is closed
+	drained chan struct{} // closed when the reader has finished
 }
 
-func newChunks() *chunks {
-	c := &chunks{ready: make(chan struct{}, 1), drained: make(chan struct{})}
-	c.room = sync.NewCond(&c.mu)
+func newOutputBuffer() *outputBuffer {
+	c := &outputBuffer{ready: make(chan struct{}, 1), drained: make(chan struct{})}
+	c.notFull = sync.NewCond(&c.mu)
 	return c
 }
 
-// Write takes all of p and never fails. It blocks while too much is unsent.
-func (c *chunks) Write(p []byte) (int, error) {
+// Write never fails. It blocks while the buffer is full, and discards output beyond maxOutput.
+func (c *outputBuffer) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := len(p)
 	for len(p) > 0 && !c.stopped && c.total < maxOutput {
 		if len(c.unsent) >= maxUnsent {
-			c.room.Wait()
+			c.notFull.Wait()
 			continue
 		}
 		part := p[:min(len(p), chunkSize, maxOutput-c.total)]
@@ -109,32 +111,32 @@ func (c *chunks) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-func (c *chunks) wake() {
+func (c *outputBuffer) wake() {
 	select {
 	case c.ready <- struct{}{}:
 	default:
 	}
 }
 
-// close says that the command has ended, and nothing will be written any more.
-func (c *chunks) close() {
+// close marks the end of the output.
+func (c *outputBuffer) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.ended = true
+	c.closed = true
 	c.wake()
 }
 
-// stop lets writers go on, though nobody takes what they write.
-func (c *chunks) stop() {
+// stop unblocks writers and discards their further output.
+func (c *outputBuffer) stop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stopped = true
-	c.room.Broadcast()
+	c.notFull.Broadcast()
 	close(c.drained)
 }
 
-// next waits for a chunk, or for what has come after the delay. more is false once there is no more to come.
-func (c *chunks) next(ctx context.Context, delay time.Duration) (text []byte, more bool) {
+// next returns a full chunk, or a partial one after delay. more is false at the end of the output.
+func (c *outputBuffer) next(ctx context.Context, delay time.Duration) (text []byte, more bool) {
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
 	select {
@@ -148,9 +150,9 @@ func (c *chunks) next(ctx context.Context, delay time.Duration) (text []byte, mo
 	n := min(len(c.unsent), chunkSize)
 	text = append([]byte(nil), c.unsent[:n]...)
 	c.unsent = append(c.unsent[:0:0], c.unsent[n:]...)
-	c.room.Broadcast()
-	if c.ended || len(c.unsent) >= chunkSize {
+	c.notFull.Broadcast()
+	if c.closed || len(c.unsent) >= chunkSize {
 		c.wake()
 	}
-	return text, !c.ended || len(c.unsent) > 0
+	return text, !c.closed || len(c.unsent) > 0
 }
