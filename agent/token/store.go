@@ -135,15 +135,15 @@ func (s *Store) Get(name string) string {
 
 // Set stores a token from the API and persists it if persistence is enabled.
 func (s *Store) Set(name, value string) error {
-	known, ok := aliases[name]
+	canonical, ok := aliases[name]
 	if !ok {
 		return rpc.Errorf(rpc.NotFound, "Token %q is unknown", name)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	fromAPI := map[string]string{known: value}
+	fromAPI := map[string]string{canonical: value}
 	for other, v := range s.fromAPI {
-		if other != known {
+		if other != canonical {
 			fromAPI[other] = v
 		}
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // A token set through the API overrides the configured one, with a warning, until it is cleared.
-func TestConfiguredTokenBehindOneOfTheAPI(t *testing.T) {
+func TestAPITokenOverridesConfiguredToken(t *testing.T) {
 	var text bytes.Buffer
 	s := Store{atRest: &atrest.Ring{}, path: filepath.Join(t.TempDir(), "acl-tokens.json"), log: slog.New(slog.NewTextHandler(&text, nil))}
 	set := func(value string) {
@@ -26,7 +26,7 @@ func TestConfiguredTokenBehindOneOfTheAPI(t *testing.T) {
 	set("posted")
 	s.Configure(&config.Tokens{Agent: "posted"})
 	if text.Len() > 0 {
-		t.Errorf("nothing is wrong, but the log has %s", &text)
+		t.Errorf("unexpected log output: %s", &text)
 	}
 	s.Configure(&config.Tokens{Agent: "newer"})
 	if s.Get(Agent) != "posted" || strings.Count(text.String(), "set-agent-token") != 1 || strings.Contains(text.String(), "newer") {
@@ -34,11 +34,11 @@ func TestConfiguredTokenBehindOneOfTheAPI(t *testing.T) {
 	}
 	set("")
 	if got := s.Get(Agent); got != "" {
-		t.Errorf("%q is in use, though it was taken back", got)
+		t.Errorf("%q is in use after it was cleared", got)
 	}
 	s.Configure(&config.Tokens{Agent: "newer"})
 	if got := s.Get(Agent); got != "newer" {
-		t.Errorf("%q is in use, though none is set over the API any more", got)
+		t.Errorf("%q is in use, want the configured token", got)
 	}
 }
 
