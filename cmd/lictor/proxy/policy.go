@@ -121,6 +121,9 @@ func defaultAction(ctx context.Context, cl *client.Client, service string) (stri
 	case err != nil:
 		return "", fmt.Errorf("read the default intention policy: %w", err)
 	case strings.HasPrefix(verdict.Reason, "Matched"):
+		// Only Reason shows whether an intention or the default policy decided: the Consul-compatible response has no
+		// field for it. A match means that a wildcard intention was added after the list was read, and its action must
+		// not be taken for the default.
 		return "", errors.New("a wildcard intention changed while reading the default intention policy")
 	case verdict.Authorized:
 		return "allow", nil
