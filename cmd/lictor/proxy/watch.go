@@ -111,6 +111,7 @@ func (q query[T]) run(ctx context.Context, s *watchSet, w *watch) {
 	limiter := rate.NewLimiter(20, 5)
 	var at cursor
 	var delay time.Duration
+	backoff := retry.Backoff{Min: minRetryDelay, Max: maxRetryDelay}
 	var failure string // the last one logged
 	for retry.Sleep(ctx, delay) == nil && limiter.Wait(ctx) == nil {
 		value, next, err := q.fetch(ctx, s.client, at)
@@ -126,7 +127,7 @@ func (q query[T]) run(ctx context.Context, s *watchSet, w *watch) {
 			if w.result.Load().err != nil {
 				s.publish(w, watchResult{err: err})
 			}
-			delay = min(max(2*delay, minRetryDelay), maxRetryDelay)
+			delay = backoff.Next()
 			continue
 		}
 		if failure != "" {
@@ -134,6 +135,7 @@ func (q query[T]) run(ctx context.Context, s *watchSet, w *watch) {
 		}
 		s.publish(w, watchResult{value: value})
 		failure, delay = "", 0
+		backoff.Reset()
 		if q.poll {
 			at, delay = cursor{}, pollInterval
 		}

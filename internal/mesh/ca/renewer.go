@@ -49,10 +49,12 @@ func (r *Renewer) Run(ctx context.Context) {
 	var index uint64
 	var warned time.Time
 	var warning string
-	for pause := minRetry; retry.Sleep(ctx, pause) == nil; {
+	backoff := retry.Backoff{Min: minRetry, Max: maxRetry}
+	for backoff.Sleep(ctx) == nil {
 		var err error
 		if index, err = r.sync(ctx, index); err == nil || ctx.Err() != nil {
-			pause, warning = minRetry, ""
+			backoff.Reset()
+			warning = ""
 			continue
 		}
 		if err.Error() != warning || time.Since(warned) > warnInterval {
@@ -61,7 +63,7 @@ func (r *Renewer) Run(ctx context.Context) {
 				"primary", r.CA.Primary, "error", err)
 		}
 		r.ensureRoot(ctx)
-		index, pause = 0, min(2*pause, maxRetry)
+		index = 0
 	}
 }
 

@@ -3,7 +3,6 @@ package proxystate
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"reflect"
 	"sync"
 	"time"
@@ -107,16 +106,17 @@ func (m *Manager) release(w *Watch, key sourceKey) {
 }
 
 func (m *Manager) runSource(ctx context.Context, key sourceKey, s *source, run feed) {
-	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff, Jitter: true}
+	for {
 		err := run(ctx, s.publish)
 		if ctx.Err() != nil {
 			return
 		}
 		if s.fail(err) {
-			backoff = minBackoff
+			backoff.Reset()
 			m.Log.Warn("failed to read proxy configuration; retrying", "query", key.name, "args", key.args, "datacenter", key.datacenter, "error", err)
 		}
-		if retry.Sleep(ctx, backoff/2+rand.N(backoff/2)) != nil {
+		if backoff.Sleep(ctx) != nil {
 			return
 		}
 	}

@@ -53,12 +53,13 @@ func (m *Manager) NotifyDeleted(p *peering.Peering, streamSecret string) {
 func (m *Manager) request(ctx context.Context, p *peering.Peering, h *hello, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for backoff := minBackoff; ; backoff = min(2*backoff, timeout/30) {
+	backoff := retry.Backoff{Min: minBackoff, Max: timeout / 30}
+	for {
 		conn, err := m.dialLeader(ctx, p, h)
 		if err == nil {
 			conn.Close()
 		}
-		if err == nil || refused(err) || retry.Sleep(ctx, backoff) != nil {
+		if err == nil || refused(err) || backoff.Sleep(ctx) != nil {
 			return err
 		}
 	}
@@ -66,13 +67,13 @@ func (m *Manager) request(ctx context.Context, p *peering.Peering, h *hello, tim
 
 // dialLoop maintains a stream for as long as the peering has this secret.
 func (m *Manager) dialLoop(ctx context.Context, p *peering.Peering, secret string) {
-	var backoff time.Duration
-	for logged := (time.Time{}); retry.Sleep(ctx, backoff) == nil; {
+	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff}
+	var logged time.Time
+	for delay := time.Duration(0); retry.Sleep(ctx, delay) == nil; delay = backoff.Next() {
 		tx := m.read()
 		if p = peering.Find(tx, p.ID); p == nil || peering.SecretsOf(tx, p.ID).StreamSecret != secret {
 			return
 		}
-		backoff = min(2*backoff+minBackoff, maxBackoff)
 		h := &hello{Operation: opStream, PeerID: p.PeerID, StreamSecret: secret, Datacenter: m.Datacenter}
 		if identity := peering.FindIdentity(tx); identity != nil {
 			h.Certificate = identity.Certificate
@@ -82,7 +83,7 @@ func (m *Manager) dialLoop(ctx context.Context, p *peering.Peering, secret strin
 		case err == nil:
 			m.replicate(ctx, conn, &peering.Connect{ID: p.ID, StreamHash: peering.Hash(secret)})
 			if time.Since(start) > maxBackoff || p.State == peering.Establishing {
-				backoff = minBackoff
+				backoff.Reset()
 			}
 		case errors.Is(err, errDeleted):
 			m.Logger.Info("peer has deleted the peering", "peer", p.Name)

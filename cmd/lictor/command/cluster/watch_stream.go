@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"strings"
@@ -65,8 +64,8 @@ func streamQuery(q watch.Query, selectors []string) (url.Values, error) {
 // runStream prints events until ctx ends or the agent refuses the request. After any other failure it reconnects, unless
 // it has never reached the agent.
 func runStream(ctx context.Context, c *cli.Console, cl *client.Client, query url.Values) error {
-	p := eventPrinter{out: json.NewEncoder(c.Out), delay: minReconnectDelay}
-	for reached := false; ; p.delay = min(2*p.delay, maxReconnectDelay) {
+	p := eventPrinter{out: json.NewEncoder(c.Out), backoff: retry.Backoff{Min: minReconnectDelay, Max: maxReconnectDelay, Jitter: true}}
+	for reached := false; ; {
 		err := cl.Events(ctx, client.Request{Path: "/v1/watch", Query: query, LastEventID: p.lastID}, p.print)
 		status, responded := errors.AsType[*client.Status](err)
 		reached = reached || responded || p.lastID != ""
@@ -80,7 +79,7 @@ func runStream(ctx context.Context, c *cli.Console, cl *client.Client, query url
 		case !reached, responded && status.Code < http.StatusInternalServerError && status.Code != http.StatusTooManyRequests:
 			return cli.Failf("Error streaming events: %w", err)
 		}
-		delay := (p.delay/2 + rand.N(p.delay/2)).Round(time.Millisecond)
+		delay := p.backoff.Next().Round(time.Millisecond)
 		c.Warnf("Stream interrupted, reconnecting in %s: %s\n", delay, err)
 		if retry.Sleep(ctx, delay) != nil {
 			return nil
@@ -90,10 +89,10 @@ func runStream(ctx context.Context, c *cli.Console, cl *client.Client, query url
 
 // An eventPrinter prints events as JSON lines and tracks where to resume.
 type eventPrinter struct {
-	out    *json.Encoder
-	lastID string
-	delay  time.Duration // before the next reconnect
-	err    error         // of printing
+	out     *json.Encoder
+	lastID  string
+	backoff retry.Backoff // between reconnects
+	err     error         // of printing
 }
 
 func (p *eventPrinter) print(e client.Event) error {
@@ -111,7 +110,7 @@ func (p *eventPrinter) print(e client.Event) error {
 		}
 		return &client.Status{Code: failure.Status, Text: failure.Error}
 	case "synced":
-		p.delay = minReconnectDelay
+		p.backoff.Reset()
 	}
 	p.err = p.out.Encode(struct {
 		Event string
