@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"lictor/internal/mesh/ca"
+	"lictor/internal/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/view"
 )
@@ -223,14 +224,11 @@ func (k *Cache) sign(ctx context.Context, h rpc.Header, service string, terms *c
 		return nil, err
 	}
 	start := time.Now()
-	for pause := minWait / 10; ; pause = min(2*pause, minWait) {
+	backoff := retry.Backoff{Min: 150 * time.Millisecond, Max: 1500 * time.Millisecond, Jitter: true}
+	for {
 		l, err := ca.SignLeafMethod.Call(ctx, k.Caller, h, &ca.LeafRequest{Service: service, CSR: csr})
-		if rpc.CodeOf(err) == rpc.Limited && time.Since(start) < rateLimitWindow {
-			select {
-			case <-time.After(pause/2 + rand.N(pause)):
-				continue
-			case <-ctx.Done():
-			}
+		if rpc.CodeOf(err) == rpc.Limited && time.Since(start) < rateLimitWindow && backoff.Sleep(ctx) == nil {
+			continue
 		}
 		if err != nil {
 			return nil, err

@@ -47,7 +47,8 @@ func (w centralWatcher) run(ctx context.Context) {
 	}
 }
 
-// watch follows the configuration of one registration. The last result stays in effect while the query fails.
+// watch follows the configuration of one registration. The last result stays in effect while the query fails. It uses
+// blocking queries instead of view.Subscribe, so that each query picks up a rotated token.
 func (w centralWatcher) watch(ctx context.Context, e *service) {
 	w.mu.Lock()
 	registered := instanceOf(e.def, w.Node.Node)
@@ -57,19 +58,21 @@ func (w centralWatcher) watch(ctx context.Context, e *service) {
 		return
 	}
 	var index uint64
-	var backoff time.Duration
+	backoff := retry.Backoff{Min: 250 * time.Millisecond, Max: 30 * time.Second}
+	failing := false
 	for ctx.Err() == nil {
 		tokens := w.Tokens()
 		resolved, next, err := w.Central.Resolve(ctx, firstOf(tokens.forEntry(&e.entry), tokens.Default), req, index)
 		if err != nil {
-			if backoff == 0 && ctx.Err() == nil {
+			if !failing && ctx.Err() == nil {
 				w.Log.Warn("failed to read central service config; retrying", "service", registered.ID, "error", err)
 			}
-			index, backoff = 0, min(2*backoff+250*time.Millisecond, 30*time.Second)
-			_ = retry.Sleep(ctx, backoff) // the loop checks ctx
+			index, failing = 0, true
+			_ = backoff.Sleep(ctx) // the loop checks ctx
 			continue
 		}
-		index, backoff = max(next, 1), 0
+		index, failing = max(next, 1), false
+		backoff.Reset()
 		proxy := resolved.Merge(registered.Proxy)
 		w.registerMu.Lock()
 		w.mu.Lock()

@@ -110,31 +110,25 @@ func (w *Watch) advance(a Answer) {
 	}
 }
 
-// Backoff limits after failed requests.
-const (
-	firstRetry = time.Second
-	lastRetry  = 30 * time.Second
-)
-
 // Run calls handle for each change until ctx is done or handle fails, and returns that error. It retries failed requests with
 // backoff, and calls failed with each error and the next delay.
 func (w *Watch) Run(ctx context.Context, handle func(Change) error, failed func(error, time.Duration)) error {
-	wait := firstRetry
+	backoff := retry.Backoff{Min: time.Second, Max: 30 * time.Second}
 	for {
 		change, err := w.Next(ctx)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		if err != nil {
+			wait := backoff.Next()
 			failed(err, wait)
 			if err := retry.Sleep(ctx, wait); err != nil {
 				return err
 			}
-			wait = min(2*wait, lastRetry)
 			w.request.Index, w.request.Hash = 0, "" // do not block: the agent may have restarted
 			continue
 		}
-		wait = firstRetry
+		backoff.Reset()
 		if err := handle(change); err != nil {
 			return err
 		}
