@@ -26,7 +26,7 @@ type Tokens struct {
 	Agent             string                   `config:"agent" debug:"ACLAgentToken,secret"`                                             // token for the agent's internal operations
 	ConfigFile        string                   `config:"config_file_service_registration" debug:"ACLConfigFileRegistrationToken,secret"` // token for registering services and checks defined in configuration files
 	DNS               string                   `config:"dns" debug:"ACLDNSToken,secret"`                                                 // token for DNS queries
-	ServiceProvider   []ManagedServiceProvider `config:"managed_service_provider"`                                                       // tokens of a provider that runs the cluster for others
+	ServiceProvider   []ManagedServiceProvider `config:"managed_service_provider"`                                                       // tokens of a managed cluster's operator
 }
 
 // A ManagedServiceProvider is a token of a managed cluster's operator.

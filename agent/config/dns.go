@@ -31,7 +31,7 @@ type DNSConfig struct {
 	UDPAnswerLimit     int                      `config:"udp_answer_limit" debug:"DNSUDPAnswerLimit"`             // maximum instances in a 512-byte response, up to 8
 	NodeMetaTXT        bool                     `config:"enable_additional_node_meta_txt" debug:"DNSNodeMetaTXT"` // add node_meta as TXT records
 	SOA                SOA                      `config:"soa" debug:"DNSSOA"`
-	UseCache           bool                     `config:"use_cache" debug:"DNSUseCache"`        // ignored; results come from live views, not from a cache
+	UseCache           bool                     `config:"use_cache" debug:"DNSUseCache"`        // ignored; DNS results are always kept up to date, without a separate cache
 	CacheMaxAge        time.Duration            `config:"cache_max_age" debug:"DNSCacheMaxAge"` // ignored; max_stale limits the age of a result
 	PreferNamespace    bool                     `config:"prefer_namespace"`                     // ignored; there are no namespaces
 }

@@ -46,7 +46,8 @@ each is reported with its file and line. ` + "`lictor validate`" + ` runs the sa
 Addresses may be go-sockaddr templates such as ` + "`{{ GetPrivateIP }}`" + `. If bind_addr is 0.0.0.0, the agent advertises
 its private IPv4 address. If there are several, advertise_addr or bind_addr must be set.
 
-In the last column, **R** marks keys that may change on reload, and **-** those that have no effect yet.
+In the last column, **R** marks keys that may change on reload, and **-** those that are accepted but have no effect.
+Setting such a key causes a warning if it belongs to an unsupported feature.
 `
 
 // TestDocs verifies that docs/reference/config.md matches the schema and that every key has a description.
@@ -206,6 +207,11 @@ func (b *docsBuilder) row(field, key string, v reflect.Value) {
 	}
 	if slices.ContainsFunc(noEffectKeys(), func(n NoEffect) bool { return covers([]string{n.Key}, plain) }) {
 		mark += "-"
+		if !strings.HasPrefix(meaning, "ignored") {
+			meaning += " (no effect)"
+		}
+	} else if !ok && strings.HasPrefix(meaning, "ignored") {
+		b.t.Errorf("%s is described as ignored, but is not in noEffectKeys", key)
 	}
 	fmt.Fprintf(&b.out, "| %s | %s | %s | %s | %s |\n", key, typeName(v.Type()), shownDefault(v), meaning, mark)
 }

@@ -23,7 +23,7 @@ type HTTPConfig struct {
 	AllowedHosts    []string          `config:"allowed_hosts" debug:"AllowedHosts"`               // additional host names allowed in browser requests, such as "consul.example.com" or "*.example.com"
 	AllowWriteFrom  []string          `config:"allow_write_http_from" debug:"AllowWriteHTTPFrom"` // CIDR blocks allowed to call write endpoints; empty allows all
 	ResponseHeaders map[string]string `config:"response_headers" debug:"HTTPResponseHeaders"`     // headers added to every response
-	UseCache        bool              `config:"use_cache" debug:"HTTPUseCache"`                   // ignored; ?cached reads a live view either way
+	UseCache        bool              `config:"use_cache" debug:"HTTPUseCache"`                   // ignored; ?cached requests work regardless of this key
 	MaxHeaderBytes  int               `config:"max_header_bytes" debug:"HTTPMaxHeaderBytes"`      // maximum size of request headers, in bytes; 0 means 1 MiB
 
 	ReadHeaderTimeout time.Duration `config:"read_header_timeout" debug:"HTTPReadHeaderTimeout"` // time limit for reading request headers; 0 means 10s, negative means no limit

@@ -23,7 +23,7 @@ type Internal struct {
 type ConsulTiming struct {
 	BatchSize        int           `config:"update_batch_size" debug:"ConsulCoordinateUpdateBatchSize"`   // maximum coordinates per batch
 	MaxBatches       int           `config:"update_max_batches" debug:"ConsulCoordinateUpdateMaxBatches"` // maximum coordinate batches per period
-	UpdatePeriod     time.Duration `config:"update_period" debug:"ConsulCoordinateUpdatePeriod"`          // period in which coordinates are collected
+	UpdatePeriod     time.Duration `config:"update_period" debug:"ConsulCoordinateUpdatePeriod"`          // interval between writes of batched coordinates
 	ElectionTimeout  time.Duration `config:"election_timeout" debug:"ConsulRaftElectionTimeout"`          // Raft's election timeout, before raft_multiplier
 	HeartbeatTimeout time.Duration `config:"heartbeat_timeout" debug:"ConsulRaftHeartbeatTimeout"`        // Raft's heartbeat timeout, before raft_multiplier
 	LeaseTimeout     time.Duration `config:"leader_lease_timeout" debug:"ConsulRaftLeaderLeaseTimeout"`   // Raft's leader lease, before raft_multiplier

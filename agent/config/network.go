@@ -47,8 +47,8 @@ type Ports struct {
 	Server     int `config:"server" debug:"ServerPort"`                      // port for RPC and Raft on servers
 	GRPC       int `config:"grpc" debug:"GRPCPort"`                          // port for gRPC
 	GRPCTLS    int `config:"grpc_tls" debug:"GRPCTLSPort"`                   // port for gRPC over TLS; defaults to 8503 on servers, off on clients
-	ProxyMin   int `config:"proxy_min_port"`                                 // deprecated and unused
-	ProxyMax   int `config:"proxy_max_port"`                                 // deprecated and unused
+	ProxyMin   int `config:"proxy_min_port"`                                 // ignored; there are no managed proxies
+	ProxyMax   int `config:"proxy_max_port"`                                 // ignored; there are no managed proxies
 	SidecarMin int `config:"sidecar_min_port" debug:"ConnectSidecarMinPort"` // first port given to a sidecar proxy
 	SidecarMax int `config:"sidecar_max_port" debug:"ConnectSidecarMaxPort"` // last port given to a sidecar proxy
 	ExposeMin  int `config:"expose_min_port" debug:"ExposeMinPort"`          // first port given to an exposed check

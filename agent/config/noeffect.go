@@ -1,14 +1,11 @@
 package config
 
-import (
-	"reflect"
-	"strings"
-)
+import "reflect"
 
 // A NoEffect is a key that is accepted but has no effect.
 type NoEffect struct {
 	Key     string // dotted key; includes all keys below it
-	Feature string // the unsupported feature that it configures
+	Feature string // the unsupported feature that it configures; "" if the key needs no warning
 }
 
 // noEffectKeys lists the keys that have no effect. Delete a row when its feature is implemented.
@@ -45,24 +42,65 @@ func noEffectKeys() []NoEffect {
 		{"ui_config.metrics_provider_options_json", "metrics in the web UI"},
 		{"ui_config.metrics_proxy", "metrics in the web UI"},
 		{"xds", "xDS update rate limit"},
+
+		// No feature is missing for these keys, so setting them causes no warning.
+		{Key: "audit.rpc_enabled"},
+		{Key: "build_date"},
+		{Key: "check_reap_interval"},
+		{Key: "disable_anonymous_signature"},
+		{Key: "disable_kv_key_validation"},
+		{Key: "disable_update_check"},
+		{Key: "dns_config.prefer_namespace"},
+		{Key: "license_path"},
+		{Key: "license_poll_base_time"},
+		{Key: "license_poll_max_time"},
+		{Key: "license_update_base_time"},
+		{Key: "license_update_max_time"},
+		{Key: "ports.proxy_max_port"},
+		{Key: "ports.proxy_min_port"},
+		{Key: "protocol"},
+		{Key: "reporting.boltdb"},
+		{Key: "reporting.license"},
+		{Key: "reporting.wal"},
+		{Key: "revision"},
+		{Key: "rpc.enable_streaming"},
+		{Key: "segment_limit"},
+		{Key: "segment_name_limit"},
+		{Key: "snapshot_agent.ca_file"},
+		{Key: "snapshot_agent.ca_path"},
+		{Key: "snapshot_agent.cert_file"},
+		{Key: "snapshot_agent.datacenter"},
+		{Key: "snapshot_agent.http_addr"},
+		{Key: "snapshot_agent.key_file"},
+		{Key: "snapshot_agent.license_path"},
+		{Key: "snapshot_agent.log"},
+		{Key: "snapshot_agent.login"},
+		{Key: "snapshot_agent.snapshot.deregister_after"},
+		{Key: "snapshot_agent.snapshot.local_scratch_path"},
+		{Key: "snapshot_agent.snapshot.lock_key"},
+		{Key: "snapshot_agent.snapshot.stale"},
+		{Key: "snapshot_agent.tls_server_name"},
+		{Key: "snapshot_agent.token"},
+		{Key: "use_streaming_backend"},
+		{Key: "version"},
+		{Key: "version_metadata"},
+		{Key: "version_prerelease"},
 	}
 }
 
-// noEffect returns the keys without effect that a source sets to a non-default value.
+// noEffect returns the keys of unsupported features that a source sets to a non-default value.
 func (c *Config) noEffect(origins map[string]Origin, dev bool) []NoEffect {
 	defaults := defaultValues(dev)
 	changed := map[string]bool{}
 	walk(reflect.ValueOf(c).Elem(), "", func(key string, _ reflect.StructField, v reflect.Value) {
-		port, closed := v.Interface().(int)
-		closed = closed && port < 0 && strings.HasPrefix(key, "ports.")
-		if _, set := origins[key]; set && !closed && !reflect.DeepEqual(defaults[key], v.Interface()) {
+		if _, set := origins[key]; set && !reflect.DeepEqual(defaults[key], v.Interface()) {
 			changed[key] = true
 		}
 	})
 	var found []NoEffect
 	for _, row := range noEffectKeys() {
 		for key := range changed {
-			if key == row.Key || strings.HasPrefix(key, row.Key+".") {
+			if row.Feature != "" && covers([]string{row.Key}, key) {
 				found = append(found, row)
 				break
 			}

@@ -10,7 +10,7 @@ type Server struct {
 	AwaitRestore    bool          `config:"await_restore" debug:"AwaitRestore"`               // for a new cluster: answer "No cluster leader" until a snapshot is restored; has no effect afterwards
 	ReadReplica     bool          `config:"read_replica" debug:"ReadReplica"`                 // run as a non-voting server
 	Name            string        `config:"server_name" debug:"ServerName"`                   // name in this server's certificate
-	Protocol        int           `config:"protocol" debug:"RPCProtocol"`                     // version of the protocol between agents
+	Protocol        int           `config:"protocol" debug:"RPCProtocol"`                     // ignored; must be 2 or 3
 	RejoinAgeMax    time.Duration `config:"server_rejoin_age_max" debug:"ServerRejoinAgeMax"` // maximum downtime after which a server refuses to start; to override, delete server_metadata.json from data_dir
 }
 

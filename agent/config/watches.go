@@ -6,7 +6,7 @@ import (
 	"lictor/agent/watch"
 )
 
-// Watches are handlers that run when something changes.
+// Watches run a script or HTTP handler when the result of a query changes.
 type Watches struct {
 	List []map[string]any `config:"watches" debug:"Watches,secret"` // watch definitions: each has a type, its parameters, and args or http_handler_config
 }
