@@ -31,7 +31,7 @@ func TestBlockingQueriesHaveSmallStacks(t *testing.T) {
 		defer conn.Close()
 		fmt.Fprintf(conn, "GET /v1/health/service/web?index=%s HTTP/1.1\r\nHost: %s\r\n\r\n", response.Header.Get("X-Consul-Index"), conn.RemoteAddr())
 	}
-	s.eventually("all queries are blocking", func() bool { return running("lictor/internal/view.(*entry).wait") >= waiters })
+	s.eventually("all queries are blocking", func() bool { return running("lictor/internal/view.(*localEntry).wait") >= waiters })
 	each := 0
 	for range 10 { // each collection halves oversized stacks
 		if each = (stacks() - before) / waiters; each <= 8<<10 {

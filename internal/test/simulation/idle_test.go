@@ -37,7 +37,7 @@ func goroutines() map[string]int {
 				entry, _, _ = strings.Cut(f[2], "+0x")
 			}
 		}
-		if entry != "lictor/internal/rpc.(*workers).work" || strings.Contains(group, "(*call).serve") {
+		if entry != "lictor/internal/rpc.(*workerPool).work" || strings.Contains(group, "(*serverCall).serve") {
 			count, _ := strconv.Atoi(strings.Fields(group)[0])
 			counts[entry] += count
 		}
