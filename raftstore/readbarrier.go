@@ -71,7 +71,7 @@ func (n *Node) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMet
 // A readBarrier makes reads linearizable, on the leader and on followers.
 type readBarrier struct {
 	node                         *Node
-	leaderChecks                 coalesce.Group[bool]      // coalesces verifyLeader
+	leaderChecks                 coalesce.Group[uint64]    // coalesces verifyLeader, and yields the verified term
 	requests, consistentRequests coalesce.Group[ReadPoint] // coalesce RPCs to the leader
 	heartbeats                   heartbeatScheduler
 	replayed                     atomic.Bool // see Node.Replayed
@@ -98,8 +98,12 @@ func (b *readBarrier) readIndex(ctx context.Context, r ReadIndex) (ReadPoint, er
 	case !r.Consistent && n.lease.holds(term):
 	case b.senderCompletesQuorum(r, term):
 	default:
-		if _, err := b.leaderChecks.Do(ctx, func(context.Context) (bool, error) { return true, b.verifyLeader(term) }); err != nil {
+		verified, err := b.leaderChecks.Do(ctx, func(context.Context) (uint64, error) { return term, b.verifyLeader(term) })
+		if err != nil {
 			return ReadPoint{}, err
+		}
+		if verified != term { // the check was another caller's, and a different leader may have committed beyond index
+			return ReadPoint{}, state.ErrNoLeader
 		}
 	}
 	return ReadPoint{Index: index, Term: term}, nil

@@ -236,3 +236,22 @@ func TestNoReadIndexRequestWithoutLeader(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A read that stalls through two elections can share a leadership check of the later term. That check does not cover its index.
+func TestLeadershipCheckOfAnotherTermIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader := newCluster(t, nil, "a", "b", "c").awaitLeader()
+		release := make(chan struct{})
+		for range 2 { // one check in flight, and the first caller of the next batch
+			go leader.reads.leaderChecks.Do(t.Context(), func(context.Context) (uint64, error) {
+				<-release
+				return leader.raft.CurrentTerm() + 2, nil
+			})
+			synctest.Wait()
+		}
+		time.AfterFunc(time.Millisecond, func() { close(release) })
+		if point, err := leader.reads.readIndex(t.Context(), ReadIndex{Consistent: true}); !errors.Is(err, state.ErrNoLeader) {
+			t.Errorf("got %+v, %v", point, err)
+		}
+	})
+}
