@@ -116,7 +116,7 @@ func sentAsDeltas[A comparable, R any](r *aclAgent, q rpc.Query[A, R], names []s
 		var records []byte
 		for _, args := range all {
 			for _, summary := range []*rowset.Summary{nil, {Digests: []uint64{0}}} {
-				ask := &view.Ask{Query: q.Name, Args: encodeCall[A, R](r.t, args, requirement{}).args, Deltas: true, Summary: summary}
+				ask := &view.Request{Query: q.Name, Args: encodeCall[A, R](r.t, args, requirement{}).args, Deltas: true, Summary: summary}
 				records = append(records, r.firstPatch(token, ask)...)
 			}
 		}
@@ -127,12 +127,12 @@ func sentAsDeltas[A comparable, R any](r *aclAgent, q rpc.Query[A, R], names []s
 }
 
 // firstPatch returns the decompressed first patch of a stream, or nil if the token is refused.
-func (r *aclAgent) firstPatch(token string, ask *view.Ask) (records []byte) {
+func (r *aclAgent) firstPatch(token string, ask *view.Request) (records []byte) {
 	args, err := ask.MarshalMsg(nil)
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	var p view.Packed
+	var p view.Response
 	request := &rpc.Request{Header: rpc.Header{Token: token}, Method: router.FollowMethod, Args: args}
 	err = r.server.Handler.Stream(timeoutCtx(r.t), request, func(message []byte) error { return cmp.Or(rpc.Decode(message, &p), io.EOF) })
 	if rpc.CodeOf(err) == rpc.PermissionDenied {

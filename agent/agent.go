@@ -51,10 +51,10 @@ type Config struct {
 
 // Build is a version of the program.
 type Build struct {
-	Version  string // of Consul that this agent is compatible with, such as "1.21.4"
-	Revision string
-	Date     string // RFC 3339
-	Own      string // Lictor's version
+	Version       string // of Consul that this agent is compatible with, such as "1.21.4"
+	Revision      string
+	Date          string // RFC 3339
+	LictorVersion string // Lictor's version
 }
 
 // An Agent is a server or client agent. It cannot be restarted after Stop.
@@ -290,10 +290,10 @@ func (a *Agent) ExchangeDNS(ctx context.Context, query []byte) []byte {
 }
 
 // IsServer reports whether the agent is configured as a server.
-func (a *Agent) Serves() bool { return a.Cfg.Server.Server }
+func (a *Agent) IsServer() bool { return a.Cfg.Server.Server }
 
 // IsLeader reports whether the agent is the Raft leader.
-func (a *Agent) Leads() bool { return a.server != nil && a.server.Raft.Leads() }
+func (a *Agent) IsLeader() bool { return a.server != nil && a.server.Raft.IsLeader() }
 
 // HTTPAddrs returns the addresses of the HTTP listeners.
 func (a *Agent) HTTPAddrs() []net.Addr {

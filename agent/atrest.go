@@ -125,7 +125,7 @@ func (k *keyRotator) keyUsage() (*atRestReport, error) {
 		return nil, err
 	}
 	if k.server != nil {
-		sealed, err := k.server.Raft.Sealed()
+		sealed, err := k.server.Raft.KeyUsage()
 		if err != nil {
 			return nil, err
 		}
@@ -225,7 +225,7 @@ func (k *keyRotator) reencrypt(ctx context.Context) error {
 	if k.server == nil {
 		return nil
 	}
-	if err := k.server.Raft.Reseal(ctx); err != nil {
+	if err := k.server.Raft.Reencrypt(ctx); err != nil {
 		return fmt.Errorf("raft: %w", err)
 	}
 	return nil

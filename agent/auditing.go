@@ -33,7 +33,7 @@ func (t *auditTrail) openAudit() error {
 	t.sinks = l
 	t.onStop(l.Stop)
 	if dir := t.Cfg.DataDir(); dir != "" {
-		if err := l.TakeOver(dir); err != nil {
+		if err := l.ImportPending(dir); err != nil {
 			return fmt.Errorf("import audit events of offline commands: %w", err)
 		}
 	}
@@ -65,7 +65,7 @@ func (t *auditTrail) httpAuditor(c *config.Config) httpapi.Auditor {
 		return nil
 	}
 	return func(o *httpapi.Operation) func(httpapi.Outcome) {
-		op := t.sinks.Begin(audit.HTTP, t.auditAuth(o.Who, o.WhoErr), audit.Request{Operation: o.Method, Endpoint: o.Path, Query: o.Query, Datacenter: o.Datacenter,
+		op := t.sinks.Begin(audit.HTTP, t.auditAuth(o.Authorizer, o.AuthorizerErr), audit.Request{Operation: o.Method, Endpoint: o.Path, Query: o.Query, Datacenter: o.Datacenter,
 			RemoteAddr: o.RemoteAddr, UserAgent: o.UserAgent, Host: o.Host})
 		if op == nil {
 			return nil
@@ -75,15 +75,15 @@ func (t *auditTrail) httpAuditor(c *config.Config) httpapi.Auditor {
 }
 
 // dnsAuditor returns the auditor for DNS queries, or nil if audit logging is disabled.
-func (t *auditTrail) dnsAuditor(c *config.Config) func(*dnsserver.Asked) {
+func (t *auditTrail) dnsAuditor(c *config.Config) func(*dnsserver.AuditEvent) {
 	if !c.Paid.Audit.Enabled || !t.Cfg.ACL.Enabled {
 		return nil
 	}
-	return func(q *dnsserver.Asked) {
+	return func(q *dnsserver.AuditEvent) {
 		ctx, cancel := context.WithTimeout(t.ctx, time.Second)
 		defer cancel()
 		who, err := t.acls.resolve(ctx, q.Token)
-		t.sinks.Note(audit.DNS, t.auditAuth(who, err), audit.Request{Operation: q.Type, Endpoint: q.Name, RemoteAddr: q.From}, audit.Response{Status: q.Rcode})
+		t.sinks.Record(audit.DNS, t.auditAuth(who, err), audit.Request{Operation: q.Type, Endpoint: q.Name, RemoteAddr: q.From}, audit.Response{Status: q.Rcode})
 	}
 }
 
@@ -106,6 +106,6 @@ func (t *auditTrail) auditAuth(who acl.Authorizer, err error) *audit.Auth {
 // auditBootstrapReset records the use of an ACL bootstrap reset file.
 func (t *auditTrail) auditBootstrapReset(path string) {
 	if t.sinks != nil {
-		t.sinks.Note(audit.Local, &audit.Auth{Description: "user of the host"}, audit.Request{Operation: "acl bootstrap reset", Endpoint: path}, audit.Response{Status: "used"})
+		t.sinks.Record(audit.Local, &audit.Auth{Description: "user of the host"}, audit.Request{Operation: "acl bootstrap reset", Endpoint: path}, audit.Response{Status: "used"})
 	}
 }

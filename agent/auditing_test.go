@@ -287,7 +287,7 @@ func TestAuditOfRecovery(t *testing.T) {
 	if err := os.MkdirAll(data, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := audit.Leave(data, "", audit.Request{Operation: "operator raft recover", Endpoint: data}, audit.Response{Status: "done"}); err != nil {
+	if err := audit.AppendPending(data, "", audit.Request{Operation: "operator raft recover", Endpoint: data}, audit.Response{Status: "done"}); err != nil {
 		t.Fatal(err)
 	}
 	s := startManaged(t, data, auditHCL(path))

@@ -45,7 +45,7 @@ func (a *Agent) load() (*config.Loaded, error) {
 	if err != nil || a.autoSettings == "" {
 		return loaded, err
 	}
-	return loaded.Under(a.autoSettings)
+	return loaded.WithDefaults(a.autoSettings)
 }
 
 // startCerts starts certificate renewal on client agents, and makes servers trust the agent certificates that they sign.

@@ -210,7 +210,7 @@ func TestWrongRPCLengths(t *testing.T) {
 		for _, field := range fields {
 			for _, claim := range [][]byte{msgp.AppendArrayHeader(nil, claimed), msgp.AppendMapHeader(nil, claimed), {0xdb, 1, 0, 0, 0}, {0xc6, 1, 0, 0, 0}} {
 				r := &rpc.Request{Method: method, Args: append(msgp.AppendString([]byte{0x81}, field), claim...), Peer: rpc.Peer{Server: true}}
-				if _, err := s.server.Handler.Answer(timeoutCtx(t), r); err == nil {
+				if _, err := s.server.Handler.Call(timeoutCtx(t), r); err == nil {
 					t.Errorf("%s, %s: RPC with %x succeeded", method, field, claim)
 				}
 				if err := s.server.Handler.Stream(timeoutCtx(t), r, func([]byte) error { return nil }); err == nil {

@@ -31,7 +31,7 @@ func (a *Agent) banner() string {
 	}
 	row("Version", "'%s'", a.Build.Version)
 	row("Build Date", "'%s'", a.Build.Date)
-	row("Lictor", "'%s'", a.Build.Own)
+	row("Lictor", "'%s'", a.Build.LictorVersion)
 	row("Node ID", "'%s'", a.NodeID)
 	row("Node name", "'%s'", c.Node.Name)
 	row("Datacenter", "'%s' (Segment: '%s')", c.Node.Datacenter, segment)

@@ -11,7 +11,7 @@ import (
 // advertiseClusterID publishes the cluster ID as soon as this server knows it.
 func (a *Agent) advertiseClusterID() {
 	if a.server != nil {
-		a.tasks.Go(func() { a.server.Raft.FollowCluster(a.ctx, a.pools.setClusterID) })
+		a.tasks.Go(func() { a.server.Raft.WatchClusterID(a.ctx, a.pools.setClusterID) })
 	}
 }
 

@@ -29,7 +29,7 @@ func (a *Agent) startCoordinateUpdates() {
 // coordinateInterval returns the minimum time between updates. It grows with the cluster to meet sync_coordinate_rate_target.
 func (a *Agent) coordinateInterval() time.Duration {
 	i := &a.Cfg.Internal
-	return max(coordinate.Pacing{Rate: i.CoordinateRate, Min: i.CoordinateMin}.Interval(a.pools.lan.NumMembers()), time.Millisecond)
+	return max(coordinate.UpdateRate{Rate: i.CoordinateRate, Min: i.CoordinateMin}.Interval(a.pools.lan.NumMembers()), time.Millisecond)
 }
 
 func (a *Agent) updateCoordinate() {

@@ -26,7 +26,7 @@ func discover(ctx context.Context, addresses []string) ([]string, error) {
 	var found []string
 	var errs error
 	for _, address := range addresses {
-		if !config.AsksCloud(address) {
+		if !config.IsCloudAutoJoin(address) {
 			found = append(found, address)
 			continue
 		}
@@ -41,18 +41,18 @@ func runDiscover(ctx context.Context, entry string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, discoverTimeout)
 	defer cancel()
 	stdout, stderr := subprocess.NewTail(maxDiscoverOutput), subprocess.NewTail(maxDiscoverOutput)
-	code, err := subprocess.Run(ctx, subprocess.Command{Args: []string{config.Discoverer, "addrs", entry}, Output: stdout, Stderr: stderr})
+	code, err := subprocess.Run(ctx, subprocess.Command{Args: []string{config.DiscoverProgram, "addrs", entry}, Output: stdout, Stderr: stderr})
 	if err != nil {
 		return nil, fmt.Errorf("cloud auto-join: %w", err)
 	}
 	if stdout.Total() > maxDiscoverOutput {
-		return nil, fmt.Errorf("%s printed more than %d bytes of addresses", config.Discoverer, maxDiscoverOutput)
+		return nil, fmt.Errorf("%s printed more than %d bytes of addresses", config.DiscoverProgram, maxDiscoverOutput)
 	}
 	found := strings.Fields(stdout.Text()) // IP addresses or host names, with or without a port
 	if code != 0 || len(found) == 0 {
 		text := strings.TrimSpace(cmp.Or(stderr.Text(), stdout.Text()))
 		lastLine := text[strings.LastIndexByte(text, '\n')+1:]
-		return nil, fmt.Errorf("%s found no addresses (exit code %d): %s", config.Discoverer, code, lastLine)
+		return nil, fmt.Errorf("%s found no addresses (exit code %d): %s", config.DiscoverProgram, code, lastLine)
 	}
 	return found, nil
 }

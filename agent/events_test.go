@@ -39,7 +39,7 @@ func TestEventFilters(t *testing.T) {
 			return strings.Join(names, " ") == x.want
 		})
 	}
-	s.Welcome()
+	s.LogStartup()
 	// Container tooling waits for these lines.
 	for _, line := range []string{"agent: Consul agent running!", "agent: Synced node info", "New leader elected: payload=n1"} {
 		s.eventually("the log has "+line, func() bool { return strings.Contains(s.log.String(), line) })

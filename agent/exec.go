@@ -27,7 +27,7 @@ func (d *eventDispatcher) handleExecEvent(e *userevent.Event) {
 		d.Log.Warn("ignoring remote exec request: disable_remote_exec is set", "id", e.ID)
 		return
 	}
-	call, err := remoteexec.ReadCall(e.Payload)
+	call, err := remoteexec.ParseEvent(e.Payload)
 	if err != nil {
 		d.Log.Warn("failed to decode remote exec event", "id", e.ID, "error", err)
 		return
@@ -55,15 +55,15 @@ func (j *execStore) Get(ctx context.Context, key string) ([]byte, error) {
 func (j *execStore) Put(ctx context.Context, key string, value []byte, id string) (bool, error) {
 	done, err := session.LockMethod.Call(ctx, j.agent.caller, j.header(), &session.Lock{Key: key, Value: value, Session: id})
 	if err != nil {
-		if alive, lookupErr := j.Lives(ctx, id); lookupErr == nil && !alive {
+		if alive, lookupErr := j.SessionExists(ctx, id); lookupErr == nil && !alive {
 			return false, nil
 		}
 	}
 	return done, err
 }
 
-// Lives implements remoteexec.Store.
-func (j *execStore) Lives(ctx context.Context, id string) (bool, error) {
+// SessionExists implements remoteexec.Store.
+func (j *execStore) SessionExists(ctx context.Context, id string) (bool, error) {
 	found, err := view.Read(ctx, j.agent.views, session.InfoQuery, &view.Options{Header: j.header()}, session.Info{ID: id})
 	if err != nil {
 		return false, err

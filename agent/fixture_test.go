@@ -76,7 +76,7 @@ func serverHCL(t testing.TB, dir string) string {
 func newTestAgent(t testing.TB, hcl ...string) (*testAgent, error) {
 	s := &testAgent{t: t, log: &logBuffer{}, hcl: hcl, http: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitTimeout}}
 	var err error
-	s.Agent, err = New(Config{Output: s.log, Build: Build{Version: "1.21.4", Own: "0"}, Load: func() (*config.Loaded, error) {
+	s.Agent, err = New(Config{Output: s.log, Build: Build{Version: "1.21.4", LictorVersion: "0"}, Load: func() (*config.Loaded, error) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return config.Load(config.Options{Fragments: s.hcl})

@@ -76,7 +76,7 @@ func (p process) stats() map[string]map[string]string {
 	count := func(n int) string { return strconv.Itoa(n) }
 	out := map[string]map[string]string{
 		"agent": {"check_monitors": count(byType[catalog.TypeScript]), "check_ttls": count(byType[catalog.TypeTTL]), "checks": count(len(checks)), "services": count(len(services))},
-		"build": {"revision": p.Build.Revision, "version": p.Build.Version, "version_metadata": "", "prerelease": "", "lictor": p.Build.Own},
+		"build": {"revision": p.Build.Revision, "version": p.Build.Version, "version_metadata": "", "prerelease": "", "lictor": p.Build.LictorVersion},
 		"runtime": {"arch": runtime.GOARCH, "os": runtime.GOOS, "version": runtime.Version(), "cpu_count": count(runtime.NumCPU()),
 			"goroutines": count(runtime.NumGoroutine()), "max_procs": count(runtime.GOMAXPROCS(0))},
 		"serf_lan": p.pools.lan.Stats(),
@@ -94,7 +94,7 @@ func (p process) stats() map[string]map[string]string {
 	if p.server != nil {
 		address, _ := p.server.Raft.Leader()
 		out["raft"] = p.server.Raft.Stats()
-		out["consul"]["leader"] = strconv.FormatBool(p.server.Raft.Leads())
+		out["consul"]["leader"] = strconv.FormatBool(p.server.Raft.IsLeader())
 		out["consul"]["leader_addr"] = address
 		out["consul"]["bootstrap"] = strconv.FormatBool(p.pools.tags().Bootstrap)
 		out["consul"]["known_datacenters"] = count(len(p.server.Federation.DatacenterNames()))
@@ -183,10 +183,10 @@ func (a *Agent) httpConfig() httpapi.Config {
 	c := httpapi.Config{
 		Caller: a.caller, Views: a.views, Resolve: a.acls.resolveLocal, ACLBarrier: process{a}.agentACLBarrier, DefaultToken: func() string { return a.Tokens.Get(token.Default) }, SetToken: process{a}.setToken,
 		ACLs: a.Cfg.ACL.Enabled, DefaultPolicy: defaultPolicy(a.Cfg), DownPolicy: a.Cfg.ACL.DownPolicy, Datacenter: a.Cfg.Node.Datacenter, Primary: a.Cfg.Primary(), Node: a.Cfg.Node.Name, TranslateWAN: a.Cfg.Network.TranslateWAN,
-		Log: a.Log.With("module", "agent.http"), Process: process{a}, Security: func() any { return process{a}.securityFindings() }, Pools: a.pools, Metrics: a.Metrics, Snapshots: a.snapshots, Monitor: process{a}.monitor, Ends: a.ctx.Done(),
+		Log: a.Log.With("module", "agent.http"), Process: process{a}, Security: func() any { return process{a}.securityFindings() }, Pools: a.pools, Metrics: a.Metrics, Snapshots: a.snapshots, Monitor: process{a}.monitor, Shutdown: a.ctx.Done(),
 		MaxValueSize: int64(a.Cfg.Limits.KVMaxValueSize), MaxTxnSize: int64(a.Cfg.Limits.TxnMaxReqLen), DiscoveryMaxStale: a.Cfg.Queries.DiscoveryMaxStale,
 		ResponseHeaders: a.Cfg.HTTP.Config.ResponseHeaders, AllowUnprintable: a.Cfg.HTTP.NoFilter,
-		Services: a.local, Checks: a.local, Maintain: a.local.SetNodeMaintenance, Events: a.events, Rules: httpRules(a.audit, a.Cfg),
+		Services: a.local, Checks: a.local, SetNodeMaintenance: a.local.SetNodeMaintenance, Events: a.events, Rules: httpRules(a.audit, a.Cfg),
 		Hosts: httpapi.Hosts{Own: []string{a.Cfg.Node.Name, hostName()}, Domains: []string{a.Cfg.DNS.Domain, a.Cfg.DNS.AltDomain}, Allowed: a.Cfg.HTTP.Config.AllowedHosts},
 	}
 	c.Leaves = leafcert.New(leafcert.Config{Caller: a.caller, Views: a.views, Log: a.Log.With("module", "agent.leaf-certs"), Spread: a.Cfg.Mesh.Connect.TestSpread})

@@ -47,4 +47,4 @@ func (a *Agent) openMode() error {
 }
 
 // id identifies the source of a build. The date stands in for an unknown revision.
-func (b Build) id() string { return b.Own + ":" + cmp.Or(b.Revision, b.Date) }
+func (b Build) id() string { return b.LictorVersion + ":" + cmp.Or(b.Revision, b.Date) }

@@ -264,11 +264,11 @@ func TestRequestLimits(t *testing.T) {
 		s := start(t, t.TempDir(), fmt.Sprintf(`telemetry { prometheus_retention_time = "1h" } limits { request_limits { mode = %q read_rate = 2 write_rate = 1 } }`, mode))
 		var reads, writes int
 		for range 10 {
-			q := must((&view.Ask{Query: catalog.NodesQuery.Name}).MarshalMsg(nil))
-			if _, err := s.server.Handler.Answer(timeoutCtx(t), &rpc.Request{Method: router.FetchMethod, Args: q}); errors.Is(err, server.ErrRateLimited) {
+			q := must((&view.Request{Query: catalog.NodesQuery.Name}).MarshalMsg(nil))
+			if _, err := s.server.Handler.Call(timeoutCtx(t), &rpc.Request{Method: router.FetchMethod, Args: q}); errors.Is(err, server.ErrRateLimited) {
 				reads++
 			}
-			if _, err := s.server.Handler.Answer(timeoutCtx(t), &rpc.Request{Method: "Catalog.Deregister", Args: []byte{0x80}, Peer: rpc.Peer{Address: "192.0.2.7"}}); errors.Is(err, server.ErrRateLimited) {
+			if _, err := s.server.Handler.Call(timeoutCtx(t), &rpc.Request{Method: "Catalog.Deregister", Args: []byte{0x80}, Peer: rpc.Peer{Address: "192.0.2.7"}}); errors.Is(err, server.ErrRateLimited) {
 				writes++
 			}
 		}

@@ -72,7 +72,7 @@ func (gp *gossipPools) poolConfig(kind gossip.Kind, bind, advertise netip.AddrPo
 	}
 	if kind == gossip.WAN {
 		c.AllowedCIDRs, c.Tuning, c.ReconnectTimeout = prefixes(g.AllowedWAN), tuning(g.WAN.Tuning), gp.Cfg.Federate.ReconnectTimeout
-		c.Transport, c.Secure = gp.Cfg.WANTransport(), &gossip.Secure{Listener: gp.transport.mux.Protocol(rpc.ProtocolGossip), Dial: gp.transport.dialGossip}
+		c.Transport, c.TLS = gp.Cfg.WANTransport(), &gossip.TLSTransport{Listener: gp.transport.mux.Protocol(rpc.ProtocolGossip), Dial: gp.transport.dialGossip}
 		c.Logger = gp.Log.With("module", "agent.gossip.wan")
 	}
 	return c
@@ -134,7 +134,7 @@ func (a *Agent) probeServer(ctx context.Context, m gossip.Member) bool {
 	if m.Meta.Datacenter != a.Cfg.Node.Datacenter {
 		t.Datacenter = m.Meta.Datacenter
 	}
-	return a.route.Pool.Reach(ctx, t) == nil
+	return a.route.Pool.Ping(ctx, t) == nil
 }
 
 // awaitingRestore implements gossip.Config.AwaitingRestore. The pools start after the server has opened.
@@ -164,7 +164,7 @@ func (a *Agent) startPools() error {
 func (gp *gossipPools) countMembers(emit telemetry.Emit) {
 	count := map[bool]int{}
 	for _, m := range gp.lan.Members() {
-		if m.Ours && m.Status == gossip.StatusAlive {
+		if m.Recognized && m.Status == gossip.StatusAlive {
 			count[m.Meta.Server]++
 		}
 	}

@@ -51,7 +51,7 @@ func TestSecondaryRejectsDirectPrimaryWrites(t *testing.T) {
 		}
 		for _, server := range []bool{false, true} {
 			r := &rpc.Request{Header: rpc.Header{Direct: true}, Method: method, Args: body, Peer: rpc.Peer{Server: server}}
-			if _, err := s.server.Handler.Answer(timeoutCtx(t), r); rpc.CodeOf(err) != rpc.NoDatacenter || !strings.Contains(err.Error(), "dc9") {
+			if _, err := s.server.Handler.Call(timeoutCtx(t), r); rpc.CodeOf(err) != rpc.NoDatacenter || !strings.Contains(err.Error(), "dc9") {
 				t.Errorf("%s, from a server %t: %v", method, server, err)
 			}
 		}
@@ -62,7 +62,7 @@ func TestSecondaryRejectsDirectPrimaryWrites(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := &rpc.Request{Header: rpc.Header{Direct: true}, Method: method, Args: body, Peer: rpc.Peer{Server: true}}
-		if _, err := s.server.Handler.Answer(timeoutCtx(t), r); rpc.CodeOf(err) != rpc.PermissionDenied {
+		if _, err := s.server.Handler.Call(timeoutCtx(t), r); rpc.CodeOf(err) != rpc.PermissionDenied {
 			t.Errorf("%s of a local token: %v", method, err)
 		}
 	}

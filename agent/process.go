@@ -23,7 +23,7 @@ func (a *Agent) ReloadNow() { _ = a.Reload() }
 func (a *Agent) DumpMetrics(w io.Writer) error { return a.Metrics.Summary().Dump(w) }
 
 // LogStartup prints the startup banner and logs the agent's listeners.
-func (a *Agent) Welcome() {
+func (a *Agent) LogStartup() {
 	a.printBanner()
 	for _, l := range a.listeners {
 		scheme := l.Addr().Network()

@@ -67,7 +67,7 @@ func (a *Agent) applyReload() error {
 	current := a.Cfg.Reloaded(fresh)
 	a.current.Store(current)
 	a.nodeConfig.Store(&current.Node)
-	a.local.Describe(a.node())
+	a.local.SetNode(a.node())
 	a.dns.Reload(dnsSettings(a.audit, fresh))
 	a.logs.SetLevel(level)
 	a.http.Reload(httpRules(a.audit, fresh))

@@ -128,7 +128,7 @@ func TestReloadRPCConnectionLimit(t *testing.T) {
 			return new(net.Dialer).DialContext(ctx, "tcp", t.Address)
 		}})
 		t.Cleanup(p.Stop)
-		return p.Reach(t.Context(), rpc.Target{Address: fmt.Sprint("127.0.0.1:", s.Cfg.Network.Ports.Server)}) == nil
+		return p.Ping(t.Context(), rpc.Target{Address: fmt.Sprint("127.0.0.1:", s.Cfg.Network.Ports.Server)}) == nil
 	}
 	if !admitted() {
 		t.Fatal("the first connection is refused")

@@ -96,19 +96,19 @@ func (s *testAgent) incoming(token, name string, w *encodedCall, peer rpc.Peer) 
 	s.t.Helper()
 	r := &rpc.Request{Header: rpc.Header{Token: token}, Method: name, Args: w.args, Peer: peer}
 	if !w.query {
-		reply, err := s.server.Handler.Answer(timeoutCtx(s.t), r)
+		reply, err := s.server.Handler.Call(timeoutCtx(s.t), r)
 		if err != nil {
 			return "", err
 		}
 		return w.text(reply), nil
 	}
-	ask := view.Ask{Query: name, Args: w.args}
+	ask := view.Request{Query: name, Args: w.args}
 	body, err := ask.MarshalMsg(nil)
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	r.Method, r.Args = router.FetchMethod, body
-	fetched, fetchErr := s.server.Handler.Answer(timeoutCtx(s.t), r)
+	fetched, fetchErr := s.server.Handler.Call(timeoutCtx(s.t), r)
 	r.Method = router.FollowMethod
 	errStop := errors.New("stop after the first result")
 	var followed []byte
@@ -124,7 +124,7 @@ func (s *testAgent) incoming(token, name string, w *encodedCall, peer rpc.Peer) 
 	}
 	var texts [2]string
 	for i, message := range [][]byte{fetched, followed} {
-		var p view.Packed
+		var p view.Response
 		if _, err := p.UnmarshalMsg(message); err != nil {
 			s.t.Fatal(err)
 		}
@@ -181,8 +181,8 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addMethod(d, aclstore.ResolveMethod, struct{}{}, requirement{open: "concerns only the caller's token"})
 	addMethod(d, aclstore.ResolveGlobalMethod, aclstore.ResolveGlobalRequest{Datacenter: "dc2"}, requirement{open: "concerns only the caller's token"})
 	addMethod(d, aclstore.ReplicationMethod, struct{}{}, requirement{open: "as in Consul"})
-	addMethod(d, replicator.ListMethod, replicator.Question{Kinds: []replicator.Seen{{Kind: "acl-tokens"}}}, aclRead)
-	addMethod(d, replicator.FetchMethod, replicator.Selection{Kind: "acl-tokens", Keys: []string{aclstore.AnonymousID}}, aclWrite(""))
+	addMethod(d, replicator.ListMethod, replicator.ListRequest{Kinds: []replicator.KindIndex{{Kind: "acl-tokens"}}}, aclRead)
+	addMethod(d, replicator.FetchMethod, replicator.FetchRequest{Kind: "acl-tokens", Keys: []string{aclstore.AnonymousID}}, aclWrite(""))
 	addMethod(d, aclstore.SetPolicyMethod, aclstore.PolicyChange{Policy: aclstore.Policy{Name: "mine"}}, aclWrite(""))
 	addMethod(d, aclstore.DeletePolicyMethod, aclstore.ByID{ID: unknownID}, aclWrite(""))
 	addMethod(d, aclstore.SetRoleMethod, aclstore.RoleChange{Role: aclstore.Role{Name: "mine"}}, aclWrite(""))
@@ -221,8 +221,8 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addMethod(d, ca.SignMethod, ca.SignRequest{Node: "secret-node"}, requirement{rules: onNode("write"), insufficient: onNode("read"), fails: "auto_encrypt"})
 	addMethod(d, ca.SignLeafMethod, ca.LeafRequest{Service: "secret-service"}, requirement{rules: onService("write"), insufficient: onService("read"), fails: "CSR must be"})
 	addQuery(d, ca.TermsQuery, ca.ForService{Service: "secret-service"}, requirement{rules: onService("write"), insufficient: onService("read")})
-	addMethod(d, ca.IntroduceMethod, ca.Introduce{}, requirement{open: "authorized by the intro token"})
-	addMethod(d, ca.AgentTokenMethod, ca.Introduce{}, requirement{open: "authorized by the intro token"})
+	addMethod(d, ca.AutoConfigMethod, ca.AutoConfigRequest{}, requirement{open: "authorized by the intro token"})
+	addMethod(d, ca.AgentTokenMethod, ca.AutoConfigRequest{}, requirement{open: "authorized by the intro token"})
 	addMethod(d, ca.SignCSRMethod, foreignServiceCSR(), requirement{rules: onService("write"), insufficient: onService("read"), fails: "CSR must be"})
 	addQuery(d, aclstore.LinksQuery, aclstore.Self{}, requirement{open: "returns only the caller's token"})
 	addQuery(d, ca.RootsQuery, struct{}{}, requirement{open: "root certificates are public"})
@@ -242,8 +242,8 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addMethod(d, autopilot.GetConfigMethod, state.ReadOptions{}, operator("read", ""))
 	addMethod(d, autopilot.SetConfigMethod, autopilot.SetConfig{Config: autopilot.DefaultConfig()}, operator("write", ""))
 	addMethod(d, replication.StatusMethod, struct{}{}, operator("read", ""))
-	addMethod(d, replicator.ListMethod, replicator.Question{Kinds: []replicator.Seen{{Kind: "acl-tokens"}}}, aclRead)
-	addMethod(d, replicator.FetchMethod, replicator.Selection{Kind: "acl-tokens", Keys: []string{aclstore.AnonymousID}}, aclWrite(""))
+	addMethod(d, replicator.ListMethod, replicator.ListRequest{Kinds: []replicator.KindIndex{{Kind: "acl-tokens"}}}, aclRead)
+	addMethod(d, replicator.FetchMethod, replicator.FetchRequest{Kind: "acl-tokens", Keys: []string{aclstore.AnonymousID}}, aclWrite(""))
 	addMethod(d, raftstore.RemovePeerMethod, raftstore.Peer{ID: "x"}, operator("write", "x"))
 	addMethod(d, raftstore.TransferLeaderMethod, raftstore.Peer{}, operator("write", "peer"))
 	addMethod(d, gossip.KeyringMethod, gossip.KeyringRequest{Operation: gossip.ListKeys}, requirement{rules: `keyring = "read"`, insufficient: `operator = "write"`, fails: "encrypt"})
@@ -349,7 +349,7 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addMethod(d, preparedquery.CreateMethod, preparedquery.Set{Query: preparedquery.Query{Name: "secret-new", Service: target}}, requirement{rules: `query "secret-new" { policy = "write" }`, insufficient: onQuery("write")})
 	addMethod(d, preparedquery.UpdateMethod, preparedquery.Set{Query: preparedquery.Query{ID: query, Name: "secret-query", Service: target}}, ofQuery)
 	addMethod(d, preparedquery.DeleteMethod, preparedquery.Delete{ID: deletedQuery}, requirement{rules: `query "secret-gone" { policy = "write" }`, insufficient: onQuery("write")})
-	addMethod(d, preparedquery.ElsewhereMethod, preparedquery.Elsewhere{Execute: preparedquery.Execute{Name: "secret-query"}}, requirement{open: "the query has no failover, so the result is empty"})
+	addMethod(d, preparedquery.FailoverMethod, preparedquery.FailoverRequest{Execute: preparedquery.Execute{Name: "secret-query"}}, requirement{open: "the query has no failover, so the result is empty"})
 	addMethod(d, preparedquery.SearchMethod, preparedquery.Search{Service: target}, found)
 	addQuery(d, preparedquery.ListQuery, preparedquery.List{}, shown(onQuery("read"), onService("write"), "secret-query"))
 	addQuery(d, preparedquery.GetQuery, preparedquery.Get{ID: query}, requirement{rules: onQuery("read"), insufficient: onService("write")})
@@ -371,8 +371,8 @@ func TestRPCPermissions(t *testing.T) {
 			continue
 		}
 		kind, _ := r.server.Registry.Traits(name)
-		peer := rpc.Peer{Server: kind.Servers}
-		if kind.Servers {
+		peer := rpc.Peer{Server: kind.ServersOnly}
+		if kind.ServersOnly {
 			if _, err := r.incoming(management, name, &w, rpc.Peer{}); rpc.CodeOf(err) != rpc.PermissionDenied {
 				t.Errorf("%s from a client agent: %v", name, err)
 			}

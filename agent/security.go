@@ -180,7 +180,7 @@ func holdsSecrets(c *config.Config) bool {
 		return d.Token != "" || checkHasToken(d.Check) || slices.ContainsFunc(d.Checks, checkHasToken)
 	}
 	return cmp.Or(c.Gossip.EncryptKey, t.Agent, t.Default, t.InitialManagement, t.AgentRecovery, t.Replication, t.ConfigFile, t.DNS,
-		c.Auto.Config.IntroToken, c.Backup.S3.SecretKey) != "" || c.Replicate.Secret() ||
+		c.Auto.Config.IntroToken, c.Backup.S3.SecretKey) != "" || c.Replicate.HasTokens() ||
 		slices.ContainsFunc(c.Checks.Services, serviceHasToken) || slices.ContainsFunc(c.Checks.Checks, checkHasToken) ||
 		slices.ContainsFunc(c.Watches.List, func(w map[string]any) bool { return w["token"] != nil })
 }

@@ -42,7 +42,7 @@ func TestStartStop(t *testing.T) {
 	if err := a.Start(); err != nil {
 		t.Fatal(err)
 	}
-	for !a.server.Raft.Leads() {
+	for !a.server.Raft.IsLeader() {
 		time.Sleep(10 * time.Millisecond)
 	}
 	if err := a.Stop(); err != nil {

@@ -125,7 +125,7 @@ func acceptsProtocol(t *testing.T, address string, c *tls.Config, protocol byte)
 		}
 		conn = secure
 	}
-	if err := rpc.Greet(conn, protocol, ""); err != nil {
+	if err := rpc.WritePreamble(conn, protocol, ""); err != nil {
 		return false
 	}
 	conn.SetReadDeadline(time.Now().Add(300 * time.Millisecond))
@@ -219,7 +219,7 @@ func TestServerOnlyRPCs(t *testing.T) {
 			traits, _ := s.server.Registry.Traits(method)
 			_, err := pool.Call(timeoutCtx(t), rpc.Target{Address: s.rpcAddr()}, rpc.Header{Direct: true}, method, nil)
 			refused := errors.Is(err, server.ErrNotServer) || err != nil && err.Error() == server.ErrNotServer.Error()
-			if want := traits.Servers && !allowed; refused != want {
+			if want := traits.ServersOnly && !allowed; refused != want {
 				t.Errorf("a %s calls %s: %v", kind, method, err)
 			}
 		}

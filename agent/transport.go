@@ -138,7 +138,7 @@ func (a *Agent) enforceTLS(before tlsRequirements) {
 	now := a.transport.tlsRequirements()
 	outbound, inbound := now.outbound && !before.outbound, now.inbound && !before.inbound
 	if outbound {
-		a.route.Pool.Renew()
+		a.route.Pool.RetireAll()
 	}
 	if a.server != nil && (outbound || inbound) {
 		a.server.RequireTLS(inbound)
@@ -228,7 +228,7 @@ func sendPreamble(ctx context.Context, conn net.Conn, address string, protocol b
 	deadline, _ := ctx.Deadline()
 	err := conn.SetDeadline(deadline)
 	if err == nil {
-		err = rpc.Greet(conn, protocol, id)
+		err = rpc.WritePreamble(conn, protocol, id)
 	}
 	if err == nil {
 		err = conn.SetDeadline(time.Time{})

@@ -193,11 +193,11 @@ type localAPI struct {
 	stale             bool
 }
 
-// Ask implements watch.Source.
-func (o *localAPI) Ask(ctx context.Context, q watch.Question) (watch.Answer, error) {
+// Get implements watch.Source.
+func (o *localAPI) Get(ctx context.Context, q watch.Request) (watch.Response, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://127.0.0.1"+q.Path, nil)
 	if err != nil {
-		return watch.Answer{}, err
+		return watch.Response{}, err
 	}
 	r.URL.Path = q.Path + q.Name
 	r.URL.RawPath = q.Path + strings.ReplaceAll(url.PathEscape(q.Name), ".", "%2E")
@@ -211,11 +211,11 @@ func (o *localAPI) Ask(ctx context.Context, q watch.Question) (watch.Answer, err
 	o.handler.ServeHTTP(got, r)
 	switch {
 	case ctx.Err() != nil:
-		return watch.Answer{}, ctx.Err()
+		return watch.Response{}, ctx.Err()
 	case got.full:
-		return watch.Answer{}, errors.New("watch response exceeds the size limit")
+		return watch.Response{}, errors.New("watch response exceeds the size limit")
 	}
-	result := watch.Answer{Hash: got.header.Get("X-Consul-ContentHash")}
+	result := watch.Response{Hash: got.header.Get("X-Consul-ContentHash")}
 	result.Index, _ = strconv.ParseUint(got.header.Get("X-Consul-Index"), 10, 64)
 	switch got.status {
 	case 0, http.StatusOK:
@@ -223,12 +223,12 @@ func (o *localAPI) Ask(ctx context.Context, q watch.Question) (watch.Answer, err
 	case http.StatusNotFound:
 		result.Missing = true
 	default:
-		return watch.Answer{}, fmt.Errorf("Unexpected response code: %d (%s)", got.status, bytes.TrimSpace(got.body.Bytes()))
+		return watch.Response{}, fmt.Errorf("Unexpected response code: %d (%s)", got.status, bytes.TrimSpace(got.body.Bytes()))
 	}
 	return result, nil
 }
 
-func (o *localAPI) parameters(q watch.Question) url.Values {
+func (o *localAPI) parameters(q watch.Request) url.Values {
 	out := url.Values{}
 	for name, values := range q.Query {
 		out[name] = values

@@ -52,7 +52,7 @@ type Instance struct {
 
 // LeaderTaskMeta is the metadata key that marks a service which the leader registers on its own node. Its value names the leader
 // task.
-const DutyMeta = "lictor-duty"
+const LeaderTaskMeta = "lictor-duty"
 
 // The service mesh values of Instance.Kind. Any other kind is a plain service.
 const (

@@ -86,7 +86,7 @@ func RemoveCheck(tx *state.Tx, node, id string) {
 func removeCheck(tx *state.Tx, c *Check) {
 	checks.Delete(tx, c)
 	c.touch(tx)
-	tx.Emit(CheckGone{Node: c.Node, CheckID: c.CheckID})
+	tx.Emit(CheckRemoved{Node: c.Node, CheckID: c.CheckID})
 }
 
 // touch advances the query indexes that depend on the check. A node check affects every service on the node.

@@ -50,14 +50,14 @@ func TestEvents(t *testing.T) {
 		{"check turns critical", ptr(Register{Node: "n", SkipNodeUpdate: true, Checks: []*Check{check("c", Critical, "w1")}}), []any{CheckCritical{"n", "c"}}},
 		{"stays critical", ptr(Register{Node: "n", SkipNodeUpdate: true, Checks: []*Check{{CheckID: "c", Status: Critical, ServiceID: "w1", Output: "more"}}}), nil},
 		{"born critical", ptr(Register{Node: "n", SkipNodeUpdate: true, Checks: []*Check{check("d", Critical, "")}}), []any{CheckCritical{"n", "d"}}},
-		{"check goes", &Deregister{Node: "n", CheckID: "d"}, []any{CheckGone{"n", "d"}}},
+		{"check goes", &Deregister{Node: "n", CheckID: "d"}, []any{CheckRemoved{"n", "d"}}},
 		{"check goes again", &Deregister{Node: "n", CheckID: "d"}, nil},
-		{"service renamed", ptr(registration("n", "w1", "site")), []any{ServiceGone{"n", "w1", "web"}}},
-		{"service goes", &Deregister{Node: "N", ServiceID: "W1"}, []any{CheckGone{"n", "c"}, ServiceGone{"n", "w1", "site"}}},
+		{"service renamed", ptr(registration("n", "w1", "site")), []any{ServiceRemoved{"n", "w1", "web"}}},
+		{"service goes", &Deregister{Node: "N", ServiceID: "W1"}, []any{CheckRemoved{"n", "c"}, ServiceRemoved{"n", "w1", "site"}}},
 		{"service again", ptr(registration("n", "w2", "web")), nil},
-		{"node goes", &Deregister{Node: "n"}, []any{ServiceGone{"n", "w2", "web"}, CheckGone{"n", "n"}, NodeGone{"n"}}},
+		{"node goes", &Deregister{Node: "n"}, []any{ServiceRemoved{"n", "w2", "web"}, CheckRemoved{"n", "n"}, NodeRemoved{"n"}}},
 		{"node with an ID", ptr(Register{Node: "n", ID: id1, Address: "a"}), nil},
-		{"node renamed", ptr(Register{Node: "m", ID: id1, Address: "a"}), []any{NodeGone{"n"}}},
+		{"node renamed", ptr(Register{Node: "m", ID: id1, Address: "a"}), []any{NodeRemoved{"n"}}},
 	} {
 		if got := s.applyForEvents(c.cmd); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: got %v, want %v", c.desc, got, c.want)
@@ -196,21 +196,21 @@ func TestManualAddresses(t *testing.T) {
 	for _, c := range []struct {
 		service   string
 		addresses []string
-		want      Moved
+		want      SetManualResult
 		one, two  string
 	}{
-		{"none", []string{"1.1.1.1"}, Moved{}, "", ""},
-		{"one", []string{"2.2.2.2", "1.1.1.1", "::ffff:1.1.1.1"}, Moved{Found: true}, "1.1.1.1 2.2.2.2", ""},
-		{"Two", []string{"2.2.2.2"}, Moved{Found: true, From: []string{"one"}}, "1.1.1.1", "2.2.2.2"},
-		{"none", []string{"1.1.1.1"}, Moved{}, "1.1.1.1", "2.2.2.2"},
-		{"two", nil, Moved{Found: true}, "1.1.1.1", ""},
+		{"none", []string{"1.1.1.1"}, SetManualResult{}, "", ""},
+		{"one", []string{"2.2.2.2", "1.1.1.1", "::ffff:1.1.1.1"}, SetManualResult{Found: true}, "1.1.1.1 2.2.2.2", ""},
+		{"Two", []string{"2.2.2.2"}, SetManualResult{Found: true, From: []string{"one"}}, "1.1.1.1", "2.2.2.2"},
+		{"none", []string{"1.1.1.1"}, SetManualResult{}, "1.1.1.1", "2.2.2.2"},
+		{"two", nil, SetManualResult{Found: true}, "1.1.1.1", ""},
 	} {
 		got, err := s.SetManual(t.Context(), allow, &SetManual{Service: c.service, Addresses: c.addresses})
 		if err != nil || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s %v: %+v, %v, not %+v", c.service, c.addresses, got, err, c.want)
 		}
 		for service, want := range map[string]string{"one": c.one, "two": c.two} {
-			if v, _ := InMesh(s.log.DB().Read(), service); strings.Join(v.Manual, " ") != want {
+			if v, _ := FindVirtualIP(s.log.DB().Read(), service); strings.Join(v.Manual, " ") != want {
 				t.Errorf("%s %v: %s has %v, not %s", c.service, c.addresses, service, v.Manual, want)
 			}
 		}
@@ -239,7 +239,7 @@ func TestManualAddresses(t *testing.T) {
 			t.Errorf("%q: %v", bad, err)
 		}
 	}
-	if v, _ := InMesh(s.log.DB().Read(), "one"); strings.Join(v.Manual, " ") != "1.1.1.1 239.255.255.255" {
+	if v, _ := FindVirtualIP(s.log.DB().Read(), "one"); strings.Join(v.Manual, " ") != "1.1.1.1 239.255.255.255" {
 		t.Errorf("a rejected request changed the addresses to %v", v.Manual)
 	}
 }
@@ -250,11 +250,11 @@ func TestImportedManualAddresses(t *testing.T) {
 	given := []any{"::ffff:2.2.2.2", "1.1.1.1", "2.2.2.2", "FD00::0:1", "", "x", "fe80::1%eth0", int64(7), "240.0.0.2"}
 	row := consulsnap.Fields{"IP": "\x00\x00\x00\x01", "ManualIPs": given, "Service": map[string]any{"ServiceName": map[string]any{"Name": "one"}}}
 	tx := s.log.DB().Write(1)
-	if err := ImportVirtual(tx, row); !errors.Is(err, consulsnap.ErrChanged) || !strings.Contains(err.Error(), "240.0.0.2") {
+	if err := ImportVirtualIP(tx, row); !errors.Is(err, consulsnap.ErrChanged) || !strings.Contains(err.Error(), "240.0.0.2") {
 		t.Fatal(err)
 	}
 	tx.Commit()
-	v, _ := InMesh(s.log.DB().Read(), "one")
+	v, _ := FindVirtualIP(s.log.DB().Read(), "one")
 	if got := strings.Join(v.Manual, " "); got != "1.1.1.1 2.2.2.2 fd00::1" || v.Address() != "240.0.0.1" {
 		t.Errorf("%s %s", v.Address(), got)
 	}

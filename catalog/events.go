@@ -4,13 +4,13 @@ package catalog
 // transaction. Names have the letter case with which they were registered.
 
 // NodeRemoved reports that a node was removed. Its instances and checks have their own events.
-type NodeGone struct{ Node string }
+type NodeRemoved struct{ Node string }
 
 // ServiceRemoved reports that an instance was removed, or was registered again under another service name.
-type ServiceGone struct{ Node, ServiceID, Service string }
+type ServiceRemoved struct{ Node, ServiceID, Service string }
 
 // CheckRemoved reports that a check was removed.
-type CheckGone struct{ Node, CheckID string }
+type CheckRemoved struct{ Node, CheckID string }
 
 // CheckCritical reports that a check became critical.
 type CheckCritical struct{ Node, CheckID string }

@@ -27,7 +27,7 @@ func (s *Service) withLinkedVirtualIPs(tx *state.Tx, gateway *Instance) (*Instan
 	maps.DeleteFunc(result.TaggedAddresses, func(tag string, _ ServiceAddress) bool { return strings.HasPrefix(tag, prefix) })
 	services, index := s.Gateways.Linked(tx, gateway.Service)
 	for _, service := range services {
-		v, at := InMesh(tx, service)
+		v, at := FindVirtualIP(tx, service)
 		index = max(index, at)
 		if v == nil {
 			continue

@@ -85,7 +85,7 @@ func importCheck(tx *state.Tx, node string, f consulsnap.Fields) error {
 }
 
 // ImportVirtualIP stores a service's virtual IP from a Consul snapshot, with those of its manual IPs that SetManual would accept.
-func ImportVirtual(tx *state.Tx, f consulsnap.Fields) error {
+func ImportVirtualIP(tx *state.Tx, f consulsnap.Fields) error {
 	service := f.Struct("Service")
 	number, err := virtualIPOffset(f)
 	if err != nil {
@@ -95,7 +95,7 @@ func ImportVirtual(tx *state.Tx, f consulsnap.Fields) error {
 		return fmt.Errorf("%w virtual IP of service %q of peer %q: Consul's peerings cannot be imported",
 			consulsnap.ErrNotSupported, service.Struct("ServiceName").String("Name"), service.String("Peer"))
 	}
-	v := &Virtual{Service: service.Struct("ServiceName").String("Name"), Number: number}
+	v := &VirtualIP{Service: service.Struct("ServiceName").String("Name"), Number: number}
 	manual, _ := f["ManualIPs"].([]any)
 	var dropped []string
 	for _, value := range manual {
@@ -120,10 +120,10 @@ func ImportVirtual(tx *state.Tx, f consulsnap.Fields) error {
 
 // ImportFreeVirtualIP stores a released virtual IP from a Consul snapshot. It ignores Consul's counter row, because the next number
 // is derived from the tables.
-func ImportSpare(tx *state.Tx, f consulsnap.Fields) error {
+func ImportFreeVirtualIP(tx *state.Tx, f consulsnap.Fields) error {
 	number, err := virtualIPOffset(f)
 	if err == nil && !f.Bool("IsCounter") {
-		freeVirtualIPs.Insert(tx, &Spare{number})
+		freeVirtualIPs.Insert(tx, &FreeVirtualIP{number})
 	}
 	return err
 }

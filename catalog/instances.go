@@ -66,7 +66,7 @@ func PutInstance(tx *state.Tx, node string, i *Instance) *Instance {
 		old.detach(tx)
 	}
 	if old != nil && !strings.EqualFold(old.Service, row.Service) {
-		tx.Emit(ServiceGone{Node: old.Node, ServiceID: old.ID, Service: old.Service})
+		tx.Emit(ServiceRemoved{Node: old.Node, ServiceID: old.ID, Service: old.Service})
 	}
 	return &row
 }
@@ -95,7 +95,7 @@ func touchOrDrop(tx *state.Tx, kind, name string, exists bool) {
 	if exists {
 		touch(tx, kind, name)
 	} else {
-		tx.Forget(kind + strings.ToLower(name))
+		tx.RemoveIndex(kind + strings.ToLower(name))
 	}
 }
 
@@ -113,5 +113,5 @@ func removeInstance(tx *state.Tx, i *Instance) {
 	instances.Delete(tx, i)
 	touch(tx, onNodeIndex, i.Node)
 	i.detach(tx)
-	tx.Emit(ServiceGone{Node: i.Node, ServiceID: i.ID, Service: i.Service})
+	tx.Emit(ServiceRemoved{Node: i.Node, ServiceID: i.ID, Service: i.Service})
 }

@@ -45,7 +45,9 @@ type Lists map[string][]string
 func (l Lists) MarshalMsg(b []byte) ([]byte, error) { return rpc.Append(b, (*map[string][]string)(&l)) }
 
 // UnmarshalMsg implements msgp.Unmarshaler.
-func (l *Lists) UnmarshalMsg(b []byte) ([]byte, error) { return rpc.Next(b, (*map[string][]string)(l)) }
+func (l *Lists) UnmarshalMsg(b []byte) ([]byte, error) {
+	return rpc.DecodeNext(b, (*map[string][]string)(l))
+}
 
 // Msgsize implements msgp.Sizer.
 func (l Lists) Msgsize() int {

@@ -173,8 +173,8 @@ func (s *Service) GatewayServices(tx *state.Tx, az acl.Authorizer, q *GatewaySer
 }
 
 // AtAddress serves AddressQuery.
-func (s *Service) AtAddress(tx *state.Tx, az acl.Authorizer, q *AtAddress) (*Holders, uint64, error) {
-	owners := &Holders{}
+func (s *Service) AtAddress(tx *state.Tx, az acl.Authorizer, q *AtAddress) (*AddressOwners, uint64, error) {
+	owners := &AddressOwners{}
 	for n := range nodes.Each(tx, "address", foldKey(q.Address)) {
 		if az.Allow(acl.Node, n.Node, acl.Read) {
 			owners.Nodes = append(owners.Nodes, n)
@@ -191,7 +191,7 @@ func (s *Service) AtAddress(tx *state.Tx, az acl.Authorizer, q *AtAddress) (*Hol
 
 // VirtualAddress serves VirtualAddressQuery.
 func (s *Service) VirtualAddress(tx *state.Tx, az acl.Authorizer, q *VirtualAddress) (string, uint64, error) {
-	v, index := InMesh(tx, q.Service)
+	v, index := FindVirtualIP(tx, q.Service)
 	if v == nil || !az.Allow(acl.Service, q.Service, acl.Read) {
 		return "", index, nil
 	}

@@ -13,7 +13,7 @@ import (
 //go:generate go tool msgp -o manualip_gen.go -tests=false -io=false
 
 // SetManualMethod assigns manual virtual IPs to a service, in addition to its automatic one.
-var SetManualMethod = rpc.Method[SetManual, Moved]{Name: "Catalog.SetManualAddresses"}
+var SetManualMethod = rpc.Method[SetManual, SetManualResult]{Name: "Catalog.SetManualAddresses"}
 
 // SetManual is the command that replaces the manual virtual IPs of a service and removes them from any other service. It is a no-op
 // for a service without an automatic virtual IP.
@@ -27,7 +27,7 @@ type SetManual struct {
 }
 
 // SetManualResult is the result of SetManual.
-type Moved struct {
+type SetManualResult struct {
 	Found bool     // the service has an automatic virtual IP
 	From  []string `msg:"From,allownil"` // services that lost an address, sorted
 }
@@ -36,17 +36,17 @@ type Moved struct {
 const maxManual = 64
 
 // SetManual serves SetManualMethod. It requires service:write on the service and on each service that loses an address.
-func (s *Service) SetManual(ctx context.Context, az acl.Authorizer, m *SetManual) (Moved, error) {
+func (s *Service) SetManual(ctx context.Context, az acl.Authorizer, m *SetManual) (SetManualResult, error) {
 	if err := acl.Require(az, acl.Service, m.Service, acl.Write); err != nil {
-		return Moved{}, err
+		return SetManualResult{}, err
 	}
 	if len(m.Addresses) > maxManual {
-		return Moved{}, rpc.Errorf(rpc.Invalid, "ManualVIPs: %d addresses exceed the limit of %d", len(m.Addresses), maxManual)
+		return SetManualResult{}, rpc.Errorf(rpc.Invalid, "ManualVIPs: %d addresses exceed the limit of %d", len(m.Addresses), maxManual)
 	}
 	for i, text := range m.Addresses {
 		a, err := parseManualIP(text)
 		if err != nil {
-			return Moved{}, err
+			return SetManualResult{}, err
 		}
 		m.Addresses[i] = a
 	}
@@ -55,15 +55,15 @@ func (s *Service) SetManual(ctx context.Context, az acl.Authorizer, m *SetManual
 	m.Checked, m.From = true, nil
 	for _, v := range m.previousOwners(s.Log.DB().Read().Unwatched()) {
 		if err := acl.Require(az, acl.Service, v.Service, acl.Write); err != nil {
-			return Moved{}, err
+			return SetManualResult{}, err
 		}
 		m.From = append(m.From, v.Service)
 	}
 	result, err := s.Log.Apply(ctx, m)
 	if err != nil {
-		return Moved{}, err
+		return SetManualResult{}, err
 	}
-	return result.(Moved), nil
+	return result.(SetManualResult), nil
 }
 
 // parseManualIP validates a manual virtual IP and returns its canonical form.
@@ -79,8 +79,8 @@ func parseManualIP(text string) (string, error) {
 }
 
 // previousOwners returns the other services that currently have any of the addresses.
-func (m *SetManual) previousOwners(tx *state.Tx) []*Virtual {
-	var all []*Virtual
+func (m *SetManual) previousOwners(tx *state.Tx) []*VirtualIP {
+	var all []*VirtualIP
 	for _, a := range m.Addresses {
 		for v := range virtualIPs.Each(tx, "manual", state.Key(a)) {
 			if foldKey(v.Service) != foldKey(m.Service) && !slices.Contains(all, v) {
@@ -100,7 +100,7 @@ func (m *SetManual) Apply(tx *state.Tx) (any, error) {
 	}
 	v := virtualIPs.Get(tx, foldKey(m.Service))
 	if v == nil {
-		return Moved{}, nil
+		return SetManualResult{}, nil
 	}
 	owners := m.previousOwners(tx)
 	for _, other := range owners {
@@ -108,7 +108,7 @@ func (m *SetManual) Apply(tx *state.Tx) (any, error) {
 			return nil, rpc.Errorf(rpc.Conflict, "ManualVIPs: some of the addresses were concurrently assigned to service %q: try again", other.Service)
 		}
 	}
-	moved := Moved{Found: true}
+	moved := SetManualResult{Found: true}
 	for _, other := range owners {
 		row := *other
 		row.Manual = slices.DeleteFunc(slices.Clone(row.Manual), func(a string) bool { return slices.Contains(m.Addresses, a) })

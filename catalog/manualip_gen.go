@@ -7,95 +7,6 @@ import (
 )
 
 // MarshalMsg implements msgp.Marshaler
-func (z *Moved) MarshalMsg(b []byte) (o []byte, err error) {
-	o = msgp.Require(b, z.Msgsize())
-	// map header, size 2
-	// string "Found"
-	o = append(o, 0x82, 0xa5, 0x46, 0x6f, 0x75, 0x6e, 0x64)
-	o = msgp.AppendBool(o, z.Found)
-	// string "From"
-	o = append(o, 0xa4, 0x46, 0x72, 0x6f, 0x6d)
-	if z.From == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.From)))
-		for za0001 := range z.From {
-			o = msgp.AppendString(o, z.From[za0001])
-		}
-	}
-	return
-}
-
-// UnmarshalMsg implements msgp.Unmarshaler
-func (z *Moved) UnmarshalMsg(bts []byte) (o []byte, err error) {
-	var field []byte
-	_ = field
-	var zb0001 uint32
-	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
-	if err != nil {
-		err = msgp.WrapError(err)
-		return
-	}
-	for zb0001 > 0 {
-		zb0001--
-		field, bts, err = msgp.ReadMapKeyZC(bts)
-		if err != nil {
-			err = msgp.WrapError(err)
-			return
-		}
-		switch msgp.UnsafeString(field) {
-		case "Found":
-			z.Found, bts, err = msgp.ReadBoolBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Found")
-				return
-			}
-		case "From":
-			if msgp.IsNil(bts) {
-				bts = bts[1:]
-				z.From = nil
-			} else {
-				var zb0002 uint32
-				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-				if err != nil {
-					err = msgp.WrapError(err, "From")
-					return
-				}
-				if z.From != nil && cap(z.From) >= int(zb0002) {
-					z.From = (z.From)[:zb0002]
-				} else {
-					z.From = make([]string, zb0002)
-				}
-				for za0001 := range z.From {
-					z.From[za0001], bts, err = msgp.ReadStringBytes(bts)
-					if err != nil {
-						err = msgp.WrapError(err, "From", za0001)
-						return
-					}
-				}
-			}
-		default:
-			bts, err = msgp.Skip(bts)
-			if err != nil {
-				err = msgp.WrapError(err)
-				return
-			}
-		}
-	}
-	o = bts
-	return
-}
-
-// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z *Moved) Msgsize() (s int) {
-	s = 1 + 6 + msgp.BoolSize + 5 + msgp.ArrayHeaderSize
-	for za0001 := range z.From {
-		s += msgp.StringPrefixSize + len(z.From[za0001])
-	}
-	return
-}
-
-// MarshalMsg implements msgp.Marshaler
 func (z *SetManual) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// map header, size 4
@@ -227,6 +138,95 @@ func (z *SetManual) Msgsize() (s int) {
 	s += 8 + msgp.BoolSize + 5 + msgp.ArrayHeaderSize
 	for za0002 := range z.From {
 		s += msgp.StringPrefixSize + len(z.From[za0002])
+	}
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z *SetManualResult) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// map header, size 2
+	// string "Found"
+	o = append(o, 0x82, 0xa5, 0x46, 0x6f, 0x75, 0x6e, 0x64)
+	o = msgp.AppendBool(o, z.Found)
+	// string "From"
+	o = append(o, 0xa4, 0x46, 0x72, 0x6f, 0x6d)
+	if z.From == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.From)))
+		for za0001 := range z.From {
+			o = msgp.AppendString(o, z.From[za0001])
+		}
+	}
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *SetManualResult) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var field []byte
+	_ = field
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	for zb0001 > 0 {
+		zb0001--
+		field, bts, err = msgp.ReadMapKeyZC(bts)
+		if err != nil {
+			err = msgp.WrapError(err)
+			return
+		}
+		switch msgp.UnsafeString(field) {
+		case "Found":
+			z.Found, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Found")
+				return
+			}
+		case "From":
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.From = nil
+			} else {
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "From")
+					return
+				}
+				if z.From != nil && cap(z.From) >= int(zb0002) {
+					z.From = (z.From)[:zb0002]
+				} else {
+					z.From = make([]string, zb0002)
+				}
+				for za0001 := range z.From {
+					z.From[za0001], bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "From", za0001)
+						return
+					}
+				}
+			}
+		default:
+			bts, err = msgp.Skip(bts)
+			if err != nil {
+				err = msgp.WrapError(err)
+				return
+			}
+		}
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *SetManualResult) Msgsize() (s int) {
+	s = 1 + 6 + msgp.BoolSize + 5 + msgp.ArrayHeaderSize
+	for za0001 := range z.From {
+		s += msgp.StringPrefixSize + len(z.From[za0001])
 	}
 	return
 }

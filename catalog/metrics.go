@@ -8,13 +8,13 @@ import (
 )
 
 // LookupCounters counts service lookups by service name. Clients choose the names, so the registry limits the number of series.
-type Lookups struct{ service, connect, health, healthConnect, healthIngress endpointCounters }
+type LookupCounters struct{ service, connect, health, healthConnect, healthIngress endpointCounters }
 
 type endpointCounters struct{ all, tag, tags, missing *telemetry.Counters }
 
 // NewLookupCounters registers the counters.
-func NewLookups(r *telemetry.Registry) *Lookups {
-	return &Lookups{newEndpointCounters(r, "catalog.service"), newEndpointCounters(r, "catalog.connect"),
+func NewLookupCounters(r *telemetry.Registry) *LookupCounters {
+	return &LookupCounters{newEndpointCounters(r, "catalog.service"), newEndpointCounters(r, "catalog.connect"),
 		newEndpointCounters(r, "health.service"), newEndpointCounters(r, "health.connect"), newEndpointCounters(r, "health.ingress")}
 }
 
@@ -24,7 +24,7 @@ func newEndpointCounters(r *telemetry.Registry, prefix string) endpointCounters 
 }
 
 // Count counts one response to ServiceNodesQuery.
-func (c *Lookups) Count(q ServiceNodes, rows int) {
+func (c *LookupCounters) Count(q ServiceNodes, rows int) {
 	l := &c.service
 	if q.Connect {
 		l = &c.connect
@@ -33,7 +33,7 @@ func (c *Lookups) Count(q ServiceNodes, rows int) {
 }
 
 // CountHealth counts one response to ServiceHealthQuery.
-func (c *Lookups) CountHealth(q ServiceHealth, rows int) {
+func (c *LookupCounters) CountHealth(q ServiceHealth, rows int) {
 	l := &c.health
 	if q.Connect {
 		l = &c.healthConnect

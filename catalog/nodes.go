@@ -97,9 +97,9 @@ func RemoveNode(tx *state.Tx, name string) {
 	}
 	nodes.Delete(tx, n)
 	for _, kind := range []string{nodeIndex, onNodeIndex, nodeChecksIndex} {
-		tx.Forget(kind + strings.ToLower(name))
+		tx.RemoveIndex(kind + strings.ToLower(name))
 	}
-	tx.Emit(NodeGone{Node: n.Node})
+	tx.Emit(NodeRemoved{Node: n.Node})
 }
 
 // touchServicesOn advances the query indexes of every service on a node.

@@ -53,7 +53,7 @@ func DeletePeerEntry(tx *state.Tx, e *Entry) {
 		tx.Touch(index)
 		return
 	}
-	tx.Forget(index)
+	tx.RemoveIndex(index)
 }
 
 // PeerEntries iterates over the instances imported from a peer, or from all peers if peer is "", in order of peer and node.

@@ -24,7 +24,7 @@ var (
 	NodeChecksQuery     = rpc.Query[NodeChecks, Listing[*Check]]{Name: "Health.NodeChecks"}
 	ServiceChecksQuery  = rpc.Query[ServiceChecks, Listing[*Check]]{Name: "Health.ServiceChecks"}
 	ChecksInStateQuery  = rpc.Query[ChecksInState, Listing[*Check]]{Name: "Health.ChecksInState"}
-	AddressQuery        = rpc.Query[AtAddress, *Holders]{Name: "Catalog.AtAddress"}
+	AddressQuery        = rpc.Query[AtAddress, *AddressOwners]{Name: "Catalog.AtAddress"}
 	VirtualAddressQuery = rpc.Query[VirtualAddress, string]{Name: "Catalog.VirtualAddress"}
 	UsageQuery          = rpc.Query[Count, Usage]{Name: "Catalog.Usage"}
 )
@@ -200,7 +200,7 @@ const AnyState = "any"
 type AtAddress struct{ Address string }
 
 // AddressOwners holds the nodes and instances whose own Address field matches.
-type Holders struct {
+type AddressOwners struct {
 	Nodes     []*Node  `msg:"Nodes,allownil"`
 	Instances []*Entry `msg:"Instances,allownil"` // without checks
 }

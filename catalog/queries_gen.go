@@ -7,6 +7,170 @@ import (
 )
 
 // MarshalMsg implements msgp.Marshaler
+func (z *AddressOwners) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// map header, size 2
+	// string "Nodes"
+	o = append(o, 0x82, 0xa5, 0x4e, 0x6f, 0x64, 0x65, 0x73)
+	if z.Nodes == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Nodes)))
+		for za0001 := range z.Nodes {
+			if z.Nodes[za0001] == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				o, err = z.Nodes[za0001].MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Nodes", za0001)
+					return
+				}
+			}
+		}
+	}
+	// string "Instances"
+	o = append(o, 0xa9, 0x49, 0x6e, 0x73, 0x74, 0x61, 0x6e, 0x63, 0x65, 0x73)
+	if z.Instances == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Instances)))
+		for za0002 := range z.Instances {
+			if z.Instances[za0002] == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				o, err = z.Instances[za0002].MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Instances", za0002)
+					return
+				}
+			}
+		}
+	}
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *AddressOwners) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var field []byte
+	_ = field
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	for zb0001 > 0 {
+		zb0001--
+		field, bts, err = msgp.ReadMapKeyZC(bts)
+		if err != nil {
+			err = msgp.WrapError(err)
+			return
+		}
+		switch msgp.UnsafeString(field) {
+		case "Nodes":
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Nodes = nil
+			} else {
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Nodes")
+					return
+				}
+				if z.Nodes != nil && cap(z.Nodes) >= int(zb0002) {
+					z.Nodes = (z.Nodes)[:zb0002]
+				} else {
+					z.Nodes = make([]*Node, zb0002)
+				}
+				for za0001 := range z.Nodes {
+					if msgp.IsNil(bts) {
+						bts, err = msgp.ReadNilBytes(bts)
+						if err != nil {
+							return
+						}
+						z.Nodes[za0001] = nil
+					} else {
+						if z.Nodes[za0001] == nil {
+							z.Nodes[za0001] = new(Node)
+						}
+						bts, err = z.Nodes[za0001].UnmarshalMsg(bts)
+						if err != nil {
+							err = msgp.WrapError(err, "Nodes", za0001)
+							return
+						}
+					}
+				}
+			}
+		case "Instances":
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Instances = nil
+			} else {
+				var zb0003 uint32
+				zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Instances")
+					return
+				}
+				if z.Instances != nil && cap(z.Instances) >= int(zb0003) {
+					z.Instances = (z.Instances)[:zb0003]
+				} else {
+					z.Instances = make([]*Entry, zb0003)
+				}
+				for za0002 := range z.Instances {
+					if msgp.IsNil(bts) {
+						bts, err = msgp.ReadNilBytes(bts)
+						if err != nil {
+							return
+						}
+						z.Instances[za0002] = nil
+					} else {
+						if z.Instances[za0002] == nil {
+							z.Instances[za0002] = new(Entry)
+						}
+						bts, err = z.Instances[za0002].UnmarshalMsg(bts)
+						if err != nil {
+							err = msgp.WrapError(err, "Instances", za0002)
+							return
+						}
+					}
+				}
+			}
+		default:
+			bts, err = msgp.Skip(bts)
+			if err != nil {
+				err = msgp.WrapError(err)
+				return
+			}
+		}
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *AddressOwners) Msgsize() (s int) {
+	s = 1 + 6 + msgp.ArrayHeaderSize
+	for za0001 := range z.Nodes {
+		if z.Nodes[za0001] == nil {
+			s += msgp.NilSize
+		} else {
+			s += z.Nodes[za0001].Msgsize()
+		}
+	}
+	s += 10 + msgp.ArrayHeaderSize
+	for za0002 := range z.Instances {
+		if z.Instances[za0002] == nil {
+			s += msgp.NilSize
+		} else {
+			s += z.Instances[za0002].Msgsize()
+		}
+	}
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
 func (z AtAddress) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// map header, size 1
@@ -704,170 +868,6 @@ func (z *GatewayServices) UnmarshalMsg(bts []byte) (o []byte, err error) {
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z GatewayServices) Msgsize() (s int) {
 	s = 1 + 8 + msgp.StringPrefixSize + len(z.Gateway)
-	return
-}
-
-// MarshalMsg implements msgp.Marshaler
-func (z *Holders) MarshalMsg(b []byte) (o []byte, err error) {
-	o = msgp.Require(b, z.Msgsize())
-	// map header, size 2
-	// string "Nodes"
-	o = append(o, 0x82, 0xa5, 0x4e, 0x6f, 0x64, 0x65, 0x73)
-	if z.Nodes == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Nodes)))
-		for za0001 := range z.Nodes {
-			if z.Nodes[za0001] == nil {
-				o = msgp.AppendNil(o)
-			} else {
-				o, err = z.Nodes[za0001].MarshalMsg(o)
-				if err != nil {
-					err = msgp.WrapError(err, "Nodes", za0001)
-					return
-				}
-			}
-		}
-	}
-	// string "Instances"
-	o = append(o, 0xa9, 0x49, 0x6e, 0x73, 0x74, 0x61, 0x6e, 0x63, 0x65, 0x73)
-	if z.Instances == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Instances)))
-		for za0002 := range z.Instances {
-			if z.Instances[za0002] == nil {
-				o = msgp.AppendNil(o)
-			} else {
-				o, err = z.Instances[za0002].MarshalMsg(o)
-				if err != nil {
-					err = msgp.WrapError(err, "Instances", za0002)
-					return
-				}
-			}
-		}
-	}
-	return
-}
-
-// UnmarshalMsg implements msgp.Unmarshaler
-func (z *Holders) UnmarshalMsg(bts []byte) (o []byte, err error) {
-	var field []byte
-	_ = field
-	var zb0001 uint32
-	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
-	if err != nil {
-		err = msgp.WrapError(err)
-		return
-	}
-	for zb0001 > 0 {
-		zb0001--
-		field, bts, err = msgp.ReadMapKeyZC(bts)
-		if err != nil {
-			err = msgp.WrapError(err)
-			return
-		}
-		switch msgp.UnsafeString(field) {
-		case "Nodes":
-			if msgp.IsNil(bts) {
-				bts = bts[1:]
-				z.Nodes = nil
-			} else {
-				var zb0002 uint32
-				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-				if err != nil {
-					err = msgp.WrapError(err, "Nodes")
-					return
-				}
-				if z.Nodes != nil && cap(z.Nodes) >= int(zb0002) {
-					z.Nodes = (z.Nodes)[:zb0002]
-				} else {
-					z.Nodes = make([]*Node, zb0002)
-				}
-				for za0001 := range z.Nodes {
-					if msgp.IsNil(bts) {
-						bts, err = msgp.ReadNilBytes(bts)
-						if err != nil {
-							return
-						}
-						z.Nodes[za0001] = nil
-					} else {
-						if z.Nodes[za0001] == nil {
-							z.Nodes[za0001] = new(Node)
-						}
-						bts, err = z.Nodes[za0001].UnmarshalMsg(bts)
-						if err != nil {
-							err = msgp.WrapError(err, "Nodes", za0001)
-							return
-						}
-					}
-				}
-			}
-		case "Instances":
-			if msgp.IsNil(bts) {
-				bts = bts[1:]
-				z.Instances = nil
-			} else {
-				var zb0003 uint32
-				zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
-				if err != nil {
-					err = msgp.WrapError(err, "Instances")
-					return
-				}
-				if z.Instances != nil && cap(z.Instances) >= int(zb0003) {
-					z.Instances = (z.Instances)[:zb0003]
-				} else {
-					z.Instances = make([]*Entry, zb0003)
-				}
-				for za0002 := range z.Instances {
-					if msgp.IsNil(bts) {
-						bts, err = msgp.ReadNilBytes(bts)
-						if err != nil {
-							return
-						}
-						z.Instances[za0002] = nil
-					} else {
-						if z.Instances[za0002] == nil {
-							z.Instances[za0002] = new(Entry)
-						}
-						bts, err = z.Instances[za0002].UnmarshalMsg(bts)
-						if err != nil {
-							err = msgp.WrapError(err, "Instances", za0002)
-							return
-						}
-					}
-				}
-			}
-		default:
-			bts, err = msgp.Skip(bts)
-			if err != nil {
-				err = msgp.WrapError(err)
-				return
-			}
-		}
-	}
-	o = bts
-	return
-}
-
-// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z *Holders) Msgsize() (s int) {
-	s = 1 + 6 + msgp.ArrayHeaderSize
-	for za0001 := range z.Nodes {
-		if z.Nodes[za0001] == nil {
-			s += msgp.NilSize
-		} else {
-			s += z.Nodes[za0001].Msgsize()
-		}
-	}
-	s += 10 + msgp.ArrayHeaderSize
-	for za0002 := range z.Instances {
-		if z.Instances[za0002] == nil {
-			s += msgp.NilSize
-		} else {
-			s += z.Instances[za0002].Msgsize()
-		}
-	}
 	return
 }
 

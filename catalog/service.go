@@ -34,7 +34,7 @@ type Service struct {
 
 // Register serves RegisterMethod. It needs no node:write to repeat a node unchanged.
 func (s *Service) Register(ctx context.Context, az acl.Authorizer, r *Register) (bool, error) {
-	if err := s.MayRegister(az, r); err != nil {
+	if err := s.AuthorizeRegister(az, r); err != nil {
 		return false, err
 	}
 	if err := s.prepare(r); err != nil {
@@ -76,7 +76,7 @@ func (s *Service) keepNodeSpelling(r *Register) {
 //   - permission to deregister a check that moves to another instance, or between an instance and the node.
 //
 // It does not validate the request; prepare does.
-func (s *Service) MayRegister(az acl.Authorizer, r *Register) error {
+func (s *Service) AuthorizeRegister(az acl.Authorizer, r *Register) error {
 	tx := s.Log.DB().Read()
 	old := FindNode(tx, r.Node)
 	unchanged := old != nil && (r.SkipNodeUpdate || s.withDefaultDatacenter(r.node()).same(old))
@@ -106,7 +106,7 @@ func (s *Service) MayRegister(az acl.Authorizer, r *Register) error {
 			return err
 		}
 		if old := FindCheck(tx, r.Node, cmp.Or(c.CheckID, c.Name)); old != nil && !strings.EqualFold(old.ServiceID, c.ServiceID) {
-			if err := s.MayDeregister(az, &Deregister{Node: r.Node, CheckID: old.CheckID}); err != nil {
+			if err := s.AuthorizeDeregister(az, &Deregister{Node: r.Node, CheckID: old.CheckID}); err != nil {
 				return err
 			}
 		}
@@ -154,7 +154,7 @@ func (s *Service) withDefaultDatacenter(n *Node) *Node {
 
 // Deregister serves DeregisterMethod. It requires node:write, or service:write to remove an instance or service check.
 func (s *Service) Deregister(ctx context.Context, az acl.Authorizer, d *Deregister) (bool, error) {
-	if err := s.MayDeregister(az, d); err != nil {
+	if err := s.AuthorizeDeregister(az, d); err != nil {
 		return false, err
 	}
 	switch {
@@ -168,7 +168,7 @@ func (s *Service) Deregister(ctx context.Context, az acl.Authorizer, d *Deregist
 }
 
 // AuthorizeDeregister checks the permissions for Deregister.
-func (s *Service) MayDeregister(az acl.Authorizer, d *Deregister) error {
+func (s *Service) AuthorizeDeregister(az acl.Authorizer, d *Deregister) error {
 	tx := s.Log.DB().Read()
 	node := d.Node
 	if n := FindNode(tx, node); n != nil {

@@ -11,7 +11,7 @@ import (
 //go:generate go tool msgp -o virtualip_gen.go -tests=false -io=false
 
 // A VirtualIP holds the mesh addresses of a service. Its automatic address is 240.0.0.0 plus Number.
-type Virtual struct {
+type VirtualIP struct {
 	Service  string
 	Number   uint32
 	Reserved bool // a config entry names the service, so it needs no instances to retain the address
@@ -20,19 +20,19 @@ type Virtual struct {
 }
 
 // A FreeVirtualIP is a released number that can be assigned again.
-type Spare struct{ Number uint32 }
+type FreeVirtualIP struct{ Number uint32 }
 
 var (
-	virtualIPs = state.NewTable("virtual-ips", func(v *Virtual) string { return foldKey(v.Service) },
-		state.Index[Virtual]{Name: "number", Keys: state.One(func(v *Virtual) string { return numberKey(v.Number) })},
-		state.Index[Virtual]{Name: "manual", Keys: func(v *Virtual) []string {
+	virtualIPs = state.NewTable("virtual-ips", func(v *VirtualIP) string { return foldKey(v.Service) },
+		state.Index[VirtualIP]{Name: "number", Keys: state.One(func(v *VirtualIP) string { return numberKey(v.Number) })},
+		state.Index[VirtualIP]{Name: "manual", Keys: func(v *VirtualIP) []string {
 			keys := make([]string, len(v.Manual))
 			for i, a := range v.Manual {
 				keys[i] = state.Key(a)
 			}
 			return keys
 		}})
-	freeVirtualIPs = state.NewTable("free-virtual-ips", func(s *Spare) string { return numberKey(s.Number) })
+	freeVirtualIPs = state.NewTable("free-virtual-ips", func(s *FreeVirtualIP) string { return numberKey(s.Number) })
 )
 
 // numberKey returns a table key that sorts numerically.
@@ -49,18 +49,18 @@ const maxVirtualIPNumber = 1<<28 - 2
 func inAutomaticRange(a netip.Addr) bool { return a.Is4() && a.As4()[0] >= 240 }
 
 // Address returns the service's automatic virtual IP.
-func (v *Virtual) Address() string {
+func (v *VirtualIP) Address() string {
 	n := 240<<24 | v.Number
 	return netip.AddrFrom4([4]byte{byte(n >> 24), byte(n >> 16), byte(n >> 8), byte(n)}).String()
 }
 
 // assignVirtualIP returns the virtual IP of a service, assigning the lowest free one if it has none. It returns nil if the range is
 // exhausted.
-func assignVirtualIP(tx *state.Tx, service string) *Virtual {
+func assignVirtualIP(tx *state.Tx, service string) *VirtualIP {
 	if v := virtualIPs.Get(tx, foldKey(service)); v != nil {
 		return v
 	}
-	v := &Virtual{Service: service, Number: 1}
+	v := &VirtualIP{Service: service, Number: 1}
 	if s := lowestFreeVirtualIP(tx); s != nil {
 		v.Number = s.Number
 		freeVirtualIPs.Delete(tx, s)
@@ -74,7 +74,7 @@ func assignVirtualIP(tx *state.Tx, service string) *Virtual {
 	return v
 }
 
-func lowestFreeVirtualIP(tx *state.Tx) *Spare {
+func lowestFreeVirtualIP(tx *state.Tx) *FreeVirtualIP {
 	for s := range freeVirtualIPs.All(tx) {
 		return s
 	}
@@ -82,7 +82,7 @@ func lowestFreeVirtualIP(tx *state.Tx) *Spare {
 }
 
 // ReserveVirtualIP assigns a virtual IP to a service that a config entry names, and retains it until ReleaseVirtualIP.
-func Reserve(tx *state.Tx, service string) {
+func ReserveVirtualIP(tx *state.Tx, service string) {
 	if v := assignVirtualIP(tx, service); v != nil && !v.Reserved {
 		reserved := *v
 		reserved.Reserved = true
@@ -91,7 +91,7 @@ func Reserve(tx *state.Tx, service string) {
 }
 
 // ReleaseVirtualIP ends a reservation. The service retains its address as long as it has instances.
-func Release(tx *state.Tx, service string) {
+func ReleaseVirtualIP(tx *state.Tx, service string) {
 	if v := virtualIPs.Get(tx, foldKey(service)); v != nil && v.Reserved {
 		free := *v
 		free.Reserved = false
@@ -101,7 +101,7 @@ func Release(tx *state.Tx, service string) {
 }
 
 // FindVirtualIP returns the virtual IPs of a service, or nil, and the index at which any virtual IP last changed.
-func InMesh(tx *state.Tx, service string) (*Virtual, uint64) {
+func FindVirtualIP(tx *state.Tx, service string) (*VirtualIP, uint64) {
 	return virtualIPs.Get(tx, foldKey(service)), tx.Unwatched().Changed(virtualIPs.Name())
 }
 
@@ -112,7 +112,7 @@ func freeUnusedVirtualIP(tx *state.Tx, service string) {
 		return
 	}
 	virtualIPs.Delete(tx, v)
-	freeVirtualIPs.Insert(tx, &Spare{v.Number})
+	freeVirtualIPs.Insert(tx, &FreeVirtualIP{v.Number})
 }
 
 // addVirtualIP adds the virtual IP of an instance's mesh destination to its tagged addresses, assigning one if needed.

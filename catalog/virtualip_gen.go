@@ -7,7 +7,7 @@ import (
 )
 
 // MarshalMsg implements msgp.Marshaler
-func (z Spare) MarshalMsg(b []byte) (o []byte, err error) {
+func (z FreeVirtualIP) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// map header, size 1
 	// string "Number"
@@ -17,7 +17,7 @@ func (z Spare) MarshalMsg(b []byte) (o []byte, err error) {
 }
 
 // UnmarshalMsg implements msgp.Unmarshaler
-func (z *Spare) UnmarshalMsg(bts []byte) (o []byte, err error) {
+func (z *FreeVirtualIP) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var field []byte
 	_ = field
 	var zb0001 uint32
@@ -53,13 +53,13 @@ func (z *Spare) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z Spare) Msgsize() (s int) {
+func (z FreeVirtualIP) Msgsize() (s int) {
 	s = 1 + 7 + msgp.Uint32Size
 	return
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z *Virtual) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *VirtualIP) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// map header, size 4
 	// string "Service"
@@ -85,7 +85,7 @@ func (z *Virtual) MarshalMsg(b []byte) (o []byte, err error) {
 }
 
 // UnmarshalMsg implements msgp.Unmarshaler
-func (z *Virtual) UnmarshalMsg(bts []byte) (o []byte, err error) {
+func (z *VirtualIP) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var field []byte
 	_ = field
 	var zb0001 uint32
@@ -157,7 +157,7 @@ func (z *Virtual) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z *Virtual) Msgsize() (s int) {
+func (z *VirtualIP) Msgsize() (s int) {
 	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 7 + msgp.Uint32Size + 9 + msgp.BoolSize + 7 + msgp.ArrayHeaderSize
 	for za0001 := range z.Manual {
 		s += msgp.StringPrefixSize + len(z.Manual[za0001])

@@ -23,7 +23,7 @@ type fakeServers struct {
 
 var errUnreachable = errors.New("servers unreachable")
 
-func (s *fakeServers) Fetch(ctx context.Context, q *view.Ask) (*view.Packed, error) {
+func (s *fakeServers) Fetch(ctx context.Context, q *view.Request) (*view.Response, error) {
 	s.fetches.Add(1)
 	if s.cancel.Load() == nil {
 		return nil, errUnreachable
@@ -31,7 +31,7 @@ func (s *fakeServers) Fetch(ctx context.Context, q *view.Ask) (*view.Packed, err
 	return s.Views.Answer(ctx, q.Header, q)
 }
 
-func (s *fakeServers) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Packed) error) error {
+func (s *fakeServers) Subscribe(ctx context.Context, q *view.Request, deliver func(*view.Response) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if old := s.cancel.Load(); old == nil || !s.cancel.CompareAndSwap(old, &cancel) {

@@ -13,7 +13,7 @@ func (s *Server) audit(packet, out []byte, from net.Addr) {
 	if audit == nil {
 		return
 	}
-	event := Asked{Token: s.Token(), From: from.String(), Rcode: "none"}
+	event := AuditEvent{Token: s.Token(), From: from.String(), Rcode: "none"}
 	if event.Token == "" {
 		return
 	}

@@ -84,7 +84,7 @@ type remoteDatacenter struct {
 	err   error
 }
 
-func (d *remoteDatacenter) Fetch(ctx context.Context, q *view.Ask) (*view.Packed, error) {
+func (d *remoteDatacenter) Fetch(ctx context.Context, q *view.Request) (*view.Response, error) {
 	select {
 	case <-d.down:
 		return nil, d.err
@@ -93,7 +93,7 @@ func (d *remoteDatacenter) Fetch(ctx context.Context, q *view.Ask) (*view.Packed
 	}
 }
 
-func (d *remoteDatacenter) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Packed) error) error {
+func (d *remoteDatacenter) Subscribe(ctx context.Context, q *view.Request, deliver func(*view.Response) error) error {
 	p, err := d.Fetch(ctx, q)
 	if err != nil {
 		return err

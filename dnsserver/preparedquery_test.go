@@ -27,7 +27,7 @@ import (
 // A queryFixture serves prepared queries from a local catalog. It also fakes datacenter dc2, which has the service "remote".
 type queryFixture struct {
 	*testing.T
-	*preparedquery.Keeper
+	*preparedquery.Manager
 	views *view.Views
 	dns   *Server
 	calls int // to other datacenters
@@ -44,7 +44,7 @@ func runQueryTest(t *testing.T, settings Settings, test func(b *queryFixture)) {
 					t.Fatal(err)
 				}
 				entries := &catalog.Service{Log: log, Datacenter: "dc1", Distance: coordinate.Distance}
-				b.Keeper = &preparedquery.Keeper{Log: log, Catalog: entries, Datacenter: "dc1", Remotes: b}
+				b.Manager = &preparedquery.Manager{Log: log, Catalog: entries, Datacenter: "dc1", Remotes: b}
 				b.views = view.New(view.Config{Log: log, Datacenter: "dc1"})
 				defer b.views.Stop()
 				view.Handle(b.views, preparedquery.ExecuteQuery, b.Execute)
@@ -76,7 +76,7 @@ func (b *queryFixture) Search(_ context.Context, dc, _ string, s *preparedquery.
 
 // Call implements rpc.Caller for the failover RPC.
 func (b *queryFixture) Call(ctx context.Context, _ rpc.Header, _ string, args, reply any) error {
-	found, err := b.Elsewhere(ctx, acl.AllowAll(), args.(*preparedquery.Elsewhere))
+	found, err := b.ExecuteFailover(ctx, acl.AllowAll(), args.(*preparedquery.FailoverRequest))
 	*reply.(**preparedquery.Response) = found
 	return err
 }

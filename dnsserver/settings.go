@@ -28,11 +28,11 @@ type Settings struct {
 	RandomRecursor  bool     // try the recursors in random order
 	RecursorTimeout time.Duration
 
-	Audit func(*Asked) // called for each query that used an ACL token; may be nil
+	Audit func(*AuditEvent) // called for each query that used an ACL token; may be nil
 }
 
 // AuditEvent describes an answered query.
-type Asked struct {
+type AuditEvent struct {
 	Token string
 	Name  string
 	Type  string

@@ -91,7 +91,7 @@ func (v *viewLookup) Address(ctx context.Context, scope *Scope, addr netip.Addr)
 	return toResult(a, err, ownersOf)
 }
 
-func ownersOf(h *catalog.Holders) Owner {
+func ownersOf(h *catalog.AddressOwners) Owner {
 	var o Owner
 	if h == nil {
 		return o
@@ -116,7 +116,7 @@ func (v *viewLookup) Query(ctx context.Context, scope *Scope, q QueryRequest) (R
 	if r := a.Value(); r == nil || len(r.Nodes) > 0 || !r.FailsOver {
 		return toResult(a, nil, queryResultOf)
 	}
-	r, err := preparedquery.ElsewhereMethod.Call(ctx, v.servers, opts.Header, &preparedquery.Elsewhere{Execute: args, Token: scope.Token})
+	r, err := preparedquery.FailoverMethod.Call(ctx, v.servers, opts.Header, &preparedquery.FailoverRequest{Execute: args, Token: scope.Token})
 	if err != nil {
 		return Result[*QueryResult]{}, err
 	}

@@ -73,7 +73,7 @@ type Config struct {
 	Transport Transport
 	// TLS connects to members that use OverTLS, and may be nil otherwise. OverTLS requires it, ignores BindAddr and BindPort, and
 	// expects the server RPC port in AdvertisePort.
-	Secure *Secure
+	TLS *TLSTransport
 	// AllowedCIDRs restricts members to these networks. Empty allows all.
 	AllowedCIDRs []netip.Prefix
 
@@ -204,10 +204,10 @@ func (c *Config) validate() error {
 	if c.Kind == WAN && !c.Tags.Server {
 		return errors.New("only servers can join the WAN pool")
 	}
-	if c.Kind == LAN && (c.Transport != OverUDP || c.Secure != nil) {
+	if c.Kind == LAN && (c.Transport != OverUDP || c.TLS != nil) {
 		return errors.New("gossip transport can only be set for the WAN pool")
 	}
-	if c.Transport == OverTLS && c.Secure == nil {
+	if c.Transport == OverTLS && c.TLS == nil {
 		return errors.New("gossip transport tls requires TLS on the server RPC port")
 	}
 	for _, f := range []struct{ name, addr string }{{"bind", c.BindAddr}, {"advertise", c.AdvertiseAddr}} {

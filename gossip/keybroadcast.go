@@ -11,7 +11,7 @@ import (
 
 // BroadcastKeyring runs a keyring operation in h.Datacenter, which must be set, and, unless it is local-only, in the LAN pools
 // of all other datacenters. The error covers every remote datacenter that failed.
-func BroadcastKeyring(ctx context.Context, c rpc.Caller, h rpc.Header, args *KeyringRequest) ([]KeyringAnswer, error) {
+func BroadcastKeyring(ctx context.Context, c rpc.Caller, h rpc.Header, args *KeyringRequest) ([]KeyringResponse, error) {
 	switch {
 	case args.RelayFactor > MaxRelayFactor:
 		return nil, rpc.Errorf(rpc.Invalid, "relay factor must be at most %d", MaxRelayFactor)

@@ -39,8 +39,8 @@ type Member struct {
 	// Tags are the tags that API clients may see.
 	Tags map[string]string
 	// Meta is the parsed form of all tags, including hidden ones. Recognized is false if the member lacks valid agent tags.
-	Meta Tags
-	Ours bool
+	Meta       Tags
+	Recognized bool
 	// ConsulServer marks a server that is not known to run Lictor. Recognized is false for it, but true for Consul client agents.
 	ConsulServer bool
 
@@ -59,13 +59,13 @@ func (m Member) AddrPort() netip.AddrPort { return netip.AddrPortFrom(m.Addr, m.
 func memberOf(m serf.Member) Member {
 	meta, recognized := ParseTags(m.Tags)
 	return Member{
-		Name:   m.Name,
-		Addr:   addrOf(m.Addr),
-		Port:   m.Port,
-		Status: Status(m.Status),
-		Tags:   publicTags(m.Tags),
-		Meta:   meta,
-		Ours:   recognized,
+		Name:       m.Name,
+		Addr:       addrOf(m.Addr),
+		Port:       m.Port,
+		Status:     Status(m.Status),
+		Tags:       publicTags(m.Tags),
+		Meta:       meta,
+		Recognized: recognized,
 		Versions: MemberVersions{
 			ProtocolMin: m.ProtocolMin, ProtocolMax: m.ProtocolMax, ProtocolCur: m.ProtocolCur,
 			DelegateMin: m.DelegateMin, DelegateMax: m.DelegateMax, DelegateCur: m.DelegateCur,

@@ -285,7 +285,7 @@ func TestMemberWithoutAgentTagsIsTolerated(t *testing.T) {
 		s.join(b, 1)
 		s.until(10*time.Second, "the member has joined", func() bool { return alive(a) == 2 })
 		for _, m := range a.Members() {
-			if m.Name == "node2" && (m.Ours || m.Tags["colour"] != "red") {
+			if m.Name == "node2" && (m.Recognized || m.Tags["colour"] != "red") {
 				t.Errorf("member %+v", m)
 			}
 		}

@@ -33,7 +33,9 @@ func (t Tags) mayBeUntaggedLictor() bool {
 	return !t.Lictor && (t.provesLictor() || strings.HasPrefix(t.Build, untaggedVersion+":"))
 }
 
-func (m Member) mayBeConsulServer() bool { return m.Ours && m.Meta.Server && !m.Meta.provesLictor() }
+func (m Member) mayBeConsulServer() bool {
+	return m.Recognized && m.Meta.Server && !m.Meta.provesLictor()
+}
 
 // serverProducts distinguishes Lictor servers from Consul servers. A server counts as Consul until its tags or a probe prove
 // otherwise.
@@ -63,7 +65,7 @@ func (s *serverProducts) classify(m Member) Member {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c := s.candidates[m.Name]; c == nil || !c.lictor {
-		m.Ours, m.ConsulServer = false, true
+		m.Recognized, m.ConsulServer = false, true
 	}
 	return m
 }

@@ -19,7 +19,7 @@ func lictorServer(c *Config) {
 
 func usableServers(p *Pool) (names []string) {
 	for _, m := range p.Members() {
-		if m.Ours && m.Meta.Server {
+		if m.Recognized && m.Meta.Server {
 			names = append(names, m.Name)
 		}
 	}
@@ -96,7 +96,7 @@ func TestUntaggedServerIsUsedOnlyAfterProbe(t *testing.T) {
 		s.until(time.Minute, "join event for node2", func() bool {
 			select {
 			case e := <-client.Events():
-				return e.Type == MemberJoin && e.Member.Name == "node2" && e.Member.Ours
+				return e.Type == MemberJoin && e.Member.Name == "node2" && e.Member.Recognized
 			default:
 				return false
 			}

@@ -23,7 +23,7 @@ func TestRejoinMergesSplitGroups(t *testing.T) {
 		s.until(time.Minute, "the pool has converged", all(s.pools, func(p *Pool) bool { return alive(p) == 4 }))
 		time.Sleep(time.Second)
 		for i, p := range s.pools {
-			s.net.Vanish(simHost(i))
+			s.net.PowerOff(simHost(i))
 			p.Stop()
 		}
 		s.pools = nil
@@ -76,7 +76,7 @@ func TestRejoinWithoutSerfSnapshot(t *testing.T) {
 			t.Error(diff, err)
 		}
 		p := s.pools[len(s.pools)-1]
-		s.net.Vanish(simHost(2))
+		s.net.PowerOff(simHost(2))
 		p.Stop()
 		if err := os.Remove(filepath.Join(dir, "serf", "local.snapshot")); err != nil { // undo the flush by Stop
 			t.Fatal(err)

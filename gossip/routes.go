@@ -38,7 +38,7 @@ func ParseTransport(name string) Transport {
 }
 
 // TLSTransport carries gossip over TLS on a port that is shared with other protocols.
-type Secure struct {
+type TLSTransport struct {
 	// Listener accepts connections whose peer has authenticated as a server. The pool closes it.
 	Listener net.Listener
 	// Dial connects to host:port and verifies that the peer is a server of the datacenter, or of any datacenter if that is "".

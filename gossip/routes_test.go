@@ -22,7 +22,7 @@ func (s *sim) wan(i int, transport Transport, change ...func(*Config)) *Pool {
 	return s.start(i, func(c *Config) {
 		c.Kind, c.Transport = WAN, transport
 		c.Tags.Server, c.Tags.Datacenter, c.Tags.Transport, c.Tags.Ports.Server = true, "dc"+c.NodeName[4:], transport, simRPCPort
-		c.Secure = &Secure{Listener: l, Dial: func(ctx context.Context, datacenter, address string) (net.Conn, error) {
+		c.TLS = &TLSTransport{Listener: l, Dial: func(ctx context.Context, datacenter, address string) (net.Conn, error) {
 			if want := simDatacenter(address); datacenter != "" && datacenter != want {
 				s.t.Errorf("dialed %s with the wrong datacenter %q", address, datacenter)
 			}
@@ -46,7 +46,7 @@ func simDatacenter(address string) string {
 func (s *sim) noPackets(hosts int) {
 	for i := range hosts {
 		for k := range i {
-			s.net.NoPackets(simHost(i), simHost(k))
+			s.net.BlockUDP(simHost(i), simHost(k))
 		}
 	}
 }
@@ -90,7 +90,7 @@ func TestWANWithoutUDP(t *testing.T) {
 			s.until(time.Minute, "the partition is detected", all(s.pools[:2], func(p *Pool) bool { return alive(p) == 2 }))
 			s.net.HealAll()
 			s.until(2*time.Minute, "the partition has healed", all(s.pools, func(p *Pool) bool { return alive(p) == 3 }))
-			s.net.Vanish(simHost(2))
+			s.net.PowerOff(simHost(2))
 			s.until(time.Minute, "the failure is detected", all(s.pools[:2], func(p *Pool) bool { return statusOf(p, "node2.dc2") == StatusFailed }))
 		})
 	}
@@ -169,7 +169,7 @@ func TestTransportNames(t *testing.T) {
 
 func TestInvalidTransportConfig(t *testing.T) {
 	for _, c := range []Config{
-		{NodeName: "n", Transport: OverTCP}, {NodeName: "n", Secure: &Secure{}},
+		{NodeName: "n", Transport: OverTCP}, {NodeName: "n", TLS: &TLSTransport{}},
 		{NodeName: "n", Kind: WAN, Tags: Tags{Server: true}, Transport: OverTLS},
 	} {
 		if _, err := New(c); err == nil {

@@ -118,7 +118,7 @@ func TestScale(t *testing.T) {
 
 		victim := simConfig(n / 3).NodeName
 		c.watch("fail " + victim)
-		s.net.Vanish(simHost(n / 3))
+		s.net.PowerOff(simHost(n / 3))
 		first, middle, last = c.spread("fail "+victim, n, 5*time.Minute)
 		probe := tuning.ProbeInterval.Seconds() * math.E / (math.E - 1)
 		suspicion := float64(tuning.SuspicionMult) * math.Max(1, math.Log10(float64(n))) * tuning.ProbeInterval.Seconds()

@@ -153,7 +153,7 @@ func TestIPv6(t *testing.T) {
 		if got := s.address(pools[0], "node1"); got != netip.MustParseAddrPort("[fd00::2]:8301") {
 			t.Errorf("address %v", got)
 		}
-		s.net.Vanish("fd00::3")
+		s.net.PowerOff("fd00::3")
 		s.until(time.Minute, "the member has failed", all(pools[:2], func(p *Pool) bool { return statusOf(p, "node2") == StatusFailed }))
 	})
 }
@@ -171,7 +171,7 @@ func TestAllRestartAtOnce(t *testing.T) {
 		s.until(time.Minute, "the pool has converged", all(s.pools, func(p *Pool) bool { return alive(p) == 4 }))
 		time.Sleep(time.Second)
 		for i, p := range s.pools {
-			s.net.Vanish(simHost(i))
+			s.net.PowerOff(simHost(i))
 			p.Stop()
 		}
 		s.pools = nil

@@ -15,7 +15,7 @@ import (
 //go:generate go tool msgp -o service_gen.go -tests=false -io=false
 
 // KeyringMethod lists or changes the gossip keys of a datacenter's LAN pool and of the WAN pool.
-var KeyringMethod = rpc.Method[KeyringRequest, []KeyringAnswer]{Name: "Operator.Keyring", Anywhere: true, Repeatable: true}
+var KeyringMethod = rpc.Method[KeyringRequest, []KeyringResponse]{Name: "Operator.Keyring", AnyServer: true, Idempotent: true}
 
 // KeyringOperation selects the action of a KeyringRequest.
 type KeyringOperation string
@@ -37,7 +37,7 @@ type KeyringRequest struct {
 }
 
 // A KeyringResponse describes the keyring of one pool in the format of the HTTP API.
-type KeyringAnswer struct {
+type KeyringResponse struct {
 	WAN         bool
 	Datacenter  string
 	Segment     string
@@ -55,7 +55,7 @@ type Service struct {
 
 // Keyring applies an operation to the WAN pool and then the LAN pool. If either fails, it returns one error that lists every
 // failure.
-func (s *Service) Keyring(ctx context.Context, az acl.Authorizer, r *KeyringRequest) ([]KeyringAnswer, error) {
+func (s *Service) Keyring(ctx context.Context, az acl.Authorizer, r *KeyringRequest) ([]KeyringResponse, error) {
 	access := acl.Write
 	if r.Operation == ListKeys {
 		access = acl.Read
@@ -63,7 +63,7 @@ func (s *Service) Keyring(ctx context.Context, az acl.Authorizer, r *KeyringRequ
 	if err := acl.Require(az, acl.Keyring, "", access); err != nil {
 		return nil, err
 	}
-	var responses []KeyringAnswer
+	var responses []KeyringResponse
 	var failures []string
 	for _, p := range []*Pool{s.WAN, s.LAN} {
 		if p == nil || r.LocalOnly && p.cfg.Kind == WAN {
@@ -73,7 +73,7 @@ func (s *Service) Keyring(ctx context.Context, az acl.Authorizer, r *KeyringRequ
 		if err != nil {
 			failures = append(failures, s.describeFailures(p, report, err)...)
 		}
-		responses = append(responses, KeyringAnswer{WAN: p.cfg.Kind == WAN, Datacenter: s.Datacenter, Messages: report.Messages,
+		responses = append(responses, KeyringResponse{WAN: p.cfg.Kind == WAN, Datacenter: s.Datacenter, Messages: report.Messages,
 			Keys: report.Keys, PrimaryKeys: report.PrimaryKeys, NumNodes: report.NumNodes})
 	}
 	if len(failures) > 0 {

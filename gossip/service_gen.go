@@ -7,7 +7,118 @@ import (
 )
 
 // MarshalMsg implements msgp.Marshaler
-func (z *KeyringAnswer) MarshalMsg(b []byte) (o []byte, err error) {
+func (z KeyringOperation) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	o = msgp.AppendString(o, string(z))
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *KeyringOperation) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	{
+		var zb0001 string
+		zb0001, bts, err = msgp.ReadStringBytes(bts)
+		if err != nil {
+			err = msgp.WrapError(err)
+			return
+		}
+		(*z) = KeyringOperation(zb0001)
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z KeyringOperation) Msgsize() (s int) {
+	s = msgp.StringPrefixSize + len(string(z))
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z *KeyringRequest) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// map header, size 4
+	// string "Operation"
+	o = append(o, 0x84, 0xa9, 0x4f, 0x70, 0x65, 0x72, 0x61, 0x74, 0x69, 0x6f, 0x6e)
+	o = msgp.AppendString(o, string(z.Operation))
+	// string "Key"
+	o = append(o, 0xa3, 0x4b, 0x65, 0x79)
+	o = msgp.AppendString(o, z.Key)
+	// string "RelayFactor"
+	o = append(o, 0xab, 0x52, 0x65, 0x6c, 0x61, 0x79, 0x46, 0x61, 0x63, 0x74, 0x6f, 0x72)
+	o = msgp.AppendUint8(o, z.RelayFactor)
+	// string "LocalOnly"
+	o = append(o, 0xa9, 0x4c, 0x6f, 0x63, 0x61, 0x6c, 0x4f, 0x6e, 0x6c, 0x79)
+	o = msgp.AppendBool(o, z.LocalOnly)
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *KeyringRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var field []byte
+	_ = field
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	for zb0001 > 0 {
+		zb0001--
+		field, bts, err = msgp.ReadMapKeyZC(bts)
+		if err != nil {
+			err = msgp.WrapError(err)
+			return
+		}
+		switch msgp.UnsafeString(field) {
+		case "Operation":
+			{
+				var zb0002 string
+				zb0002, bts, err = msgp.ReadStringBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Operation")
+					return
+				}
+				z.Operation = KeyringOperation(zb0002)
+			}
+		case "Key":
+			z.Key, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Key")
+				return
+			}
+		case "RelayFactor":
+			z.RelayFactor, bts, err = msgp.ReadUint8Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "RelayFactor")
+				return
+			}
+		case "LocalOnly":
+			z.LocalOnly, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "LocalOnly")
+				return
+			}
+		default:
+			bts, err = msgp.Skip(bts)
+			if err != nil {
+				err = msgp.WrapError(err)
+				return
+			}
+		}
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *KeyringRequest) Msgsize() (s int) {
+	s = 1 + 10 + msgp.StringPrefixSize + len(string(z.Operation)) + 4 + msgp.StringPrefixSize + len(z.Key) + 12 + msgp.Uint8Size + 10 + msgp.BoolSize
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z *KeyringResponse) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// map header, size 7
 	// string "WAN"
@@ -59,7 +170,7 @@ func (z *KeyringAnswer) MarshalMsg(b []byte) (o []byte, err error) {
 }
 
 // UnmarshalMsg implements msgp.Unmarshaler
-func (z *KeyringAnswer) UnmarshalMsg(bts []byte) (o []byte, err error) {
+func (z *KeyringResponse) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var field []byte
 	_ = field
 	var zb0001 uint32
@@ -212,7 +323,7 @@ func (z *KeyringAnswer) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z *KeyringAnswer) Msgsize() (s int) {
+func (z *KeyringResponse) Msgsize() (s int) {
 	s = 1 + 4 + msgp.BoolSize + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 8 + msgp.StringPrefixSize + len(z.Segment) + 9 + msgp.MapHeaderSize
 	if z.Messages != nil {
 		for za0001, za0002 := range z.Messages {
@@ -235,116 +346,5 @@ func (z *KeyringAnswer) Msgsize() (s int) {
 		}
 	}
 	s += 9 + msgp.IntSize
-	return
-}
-
-// MarshalMsg implements msgp.Marshaler
-func (z KeyringOperation) MarshalMsg(b []byte) (o []byte, err error) {
-	o = msgp.Require(b, z.Msgsize())
-	o = msgp.AppendString(o, string(z))
-	return
-}
-
-// UnmarshalMsg implements msgp.Unmarshaler
-func (z *KeyringOperation) UnmarshalMsg(bts []byte) (o []byte, err error) {
-	{
-		var zb0001 string
-		zb0001, bts, err = msgp.ReadStringBytes(bts)
-		if err != nil {
-			err = msgp.WrapError(err)
-			return
-		}
-		(*z) = KeyringOperation(zb0001)
-	}
-	o = bts
-	return
-}
-
-// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z KeyringOperation) Msgsize() (s int) {
-	s = msgp.StringPrefixSize + len(string(z))
-	return
-}
-
-// MarshalMsg implements msgp.Marshaler
-func (z *KeyringRequest) MarshalMsg(b []byte) (o []byte, err error) {
-	o = msgp.Require(b, z.Msgsize())
-	// map header, size 4
-	// string "Operation"
-	o = append(o, 0x84, 0xa9, 0x4f, 0x70, 0x65, 0x72, 0x61, 0x74, 0x69, 0x6f, 0x6e)
-	o = msgp.AppendString(o, string(z.Operation))
-	// string "Key"
-	o = append(o, 0xa3, 0x4b, 0x65, 0x79)
-	o = msgp.AppendString(o, z.Key)
-	// string "RelayFactor"
-	o = append(o, 0xab, 0x52, 0x65, 0x6c, 0x61, 0x79, 0x46, 0x61, 0x63, 0x74, 0x6f, 0x72)
-	o = msgp.AppendUint8(o, z.RelayFactor)
-	// string "LocalOnly"
-	o = append(o, 0xa9, 0x4c, 0x6f, 0x63, 0x61, 0x6c, 0x4f, 0x6e, 0x6c, 0x79)
-	o = msgp.AppendBool(o, z.LocalOnly)
-	return
-}
-
-// UnmarshalMsg implements msgp.Unmarshaler
-func (z *KeyringRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
-	var field []byte
-	_ = field
-	var zb0001 uint32
-	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
-	if err != nil {
-		err = msgp.WrapError(err)
-		return
-	}
-	for zb0001 > 0 {
-		zb0001--
-		field, bts, err = msgp.ReadMapKeyZC(bts)
-		if err != nil {
-			err = msgp.WrapError(err)
-			return
-		}
-		switch msgp.UnsafeString(field) {
-		case "Operation":
-			{
-				var zb0002 string
-				zb0002, bts, err = msgp.ReadStringBytes(bts)
-				if err != nil {
-					err = msgp.WrapError(err, "Operation")
-					return
-				}
-				z.Operation = KeyringOperation(zb0002)
-			}
-		case "Key":
-			z.Key, bts, err = msgp.ReadStringBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Key")
-				return
-			}
-		case "RelayFactor":
-			z.RelayFactor, bts, err = msgp.ReadUint8Bytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "RelayFactor")
-				return
-			}
-		case "LocalOnly":
-			z.LocalOnly, bts, err = msgp.ReadBoolBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "LocalOnly")
-				return
-			}
-		default:
-			bts, err = msgp.Skip(bts)
-			if err != nil {
-				err = msgp.WrapError(err)
-				return
-			}
-		}
-	}
-	o = bts
-	return
-}
-
-// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z *KeyringRequest) Msgsize() (s int) {
-	s = 1 + 10 + msgp.StringPrefixSize + len(string(z.Operation)) + 4 + msgp.StringPrefixSize + len(z.Key) + 12 + msgp.Uint8Size + 10 + msgp.BoolSize
 	return
 }

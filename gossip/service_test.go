@@ -19,7 +19,7 @@ func startService(s *sim, change func(*Config)) *Service {
 	return &Service{LAN: lan, WAN: wan, Datacenter: "dc1"}
 }
 
-func callKeyring(s *sim, service *Service, r KeyringRequest) ([]KeyringAnswer, string) {
+func callKeyring(s *sim, service *Service, r KeyringRequest) ([]KeyringResponse, string) {
 	s.t.Helper()
 	responses, err := service.Keyring(context.Background(), acl.AllowAll(), &r)
 	if err != nil {

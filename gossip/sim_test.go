@@ -78,7 +78,7 @@ func (s *sim) start(i int, change func(*Config)) *Pool {
 // kill disconnects host i and stops its pool without a leave.
 func (s *sim) kill(i int) {
 	s.t.Helper()
-	s.net.Vanish(simHost(i))
+	s.net.PowerOff(simHost(i))
 	for at, p := range s.pools {
 		if p.cfg.BindAddr == simHost(i) {
 			if err := p.Stop(); err != nil {

@@ -43,7 +43,7 @@ type netTransport struct {
 	net       Network
 	listeners []net.Listener
 	udp       net.PacketConn // nil unless the transport is OverUDP
-	tls       *Secure        // nil if TLS is not configured
+	tls       *TLSTransport  // nil if TLS is not configured
 	validator *validate.Validator
 	admission *admission
 	joinCheck *joinCheck // nil on client agents
@@ -80,7 +80,7 @@ func (p *Pool) openTransport() (*netTransport, error) {
 		addr = a
 	}
 	t := &netTransport{
-		net: p.cfg.Network, tls: p.cfg.Secure, admission: p.admission, log: p.log, countUDP: p.udpCounter(),
+		net: p.cfg.Network, tls: p.cfg.TLS, admission: p.admission, log: p.log, countUDP: p.udpCounter(),
 		validator:  validate.New(p.keys.ring, p.cfg.Encryption.AcceptPlaintext),
 		packets:    make(chan *memberlist.Packet, packetBacklog),
 		streams:    make(chan net.Conn),

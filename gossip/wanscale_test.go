@@ -140,7 +140,7 @@ func measureWAN(t *testing.T, datacenters int) (l wanResult) {
 			c.watch(lost[i-serversEach])
 		}
 		for i := serversEach; i < 2*serversEach; i++ {
-			s.net.Vanish(simHost(i))
+			s.net.PowerOff(simHost(i))
 		}
 		survivors := l.servers + joinsEach - serversEach
 		for _, key := range lost {

@@ -24,7 +24,7 @@ func (h agentServiceHandler) nodeMaintenance(w http.ResponseWriter, r *http.Requ
 	if err := h.checkTargetNode(r); err != nil {
 		return nil, err
 	}
-	return emptyResponse(w, h.Maintain(r.Context(), enable, parameters(r).Get("reason"), requestToken(r)))
+	return emptyResponse(w, h.SetNodeMaintenance(r.Context(), enable, parameters(r).Get("reason"), requestToken(r)))
 }
 
 // serviceMaintenance handles PUT /v1/agent/service/maintenance/ID, with ?enable and ?reason.

@@ -51,7 +51,7 @@ func (h agentHandler) monitor(w http.ResponseWriter, r *http.Request) (any, erro
 			}
 		case <-ctx.Done():
 			return written, nil
-		case <-h.Ends:
+		case <-h.Shutdown:
 			return written, nil
 		}
 	}

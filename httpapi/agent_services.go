@@ -22,7 +22,7 @@ type Services interface {
 	Service(id string) (instance *catalog.Instance, changed <-chan struct{})
 	// AffectedServices returns the services on which a registration needs write access: those that it adds, proxies, replaces or
 	// takes checks from. An empty name stands for the node.
-	Concerned(d *catalog.ServiceDefinition) ([]string, error)
+	AffectedServices(d *catalog.ServiceDefinition) ([]string, error)
 	// RegisterService adds or replaces a service and its checks. Existing checks remain unless replaceChecks is set. The definition
 	// must be valid, and token is the request's secret.
 	RegisterService(ctx context.Context, d *catalog.ServiceDefinition, token string, replaceChecks bool) error
@@ -147,7 +147,7 @@ func (h agentServiceHandler) register(w http.ResponseWriter, r *http.Request) (a
 	if err := checkProxies(d); err != nil {
 		return nil, err
 	}
-	affected, err := h.Services.Concerned(d)
+	affected, err := h.Services.AffectedServices(d)
 	if err != nil {
 		return nil, err
 	}

@@ -47,7 +47,7 @@ func (r *fakeRegistry) Service(id string) (*catalog.Instance, <-chan struct{}) {
 	return r.services[id], r.changed
 }
 
-func (r *fakeRegistry) Concerned(d *catalog.ServiceDefinition) ([]string, error) {
+func (r *fakeRegistry) AffectedServices(d *catalog.ServiceDefinition) ([]string, error) {
 	names := []string{d.Name}
 	if old := r.services[d.Identity()]; old != nil {
 		names = append(names, old.Service)
@@ -108,7 +108,7 @@ func (r *fakeRegistry) UpdateCheck(_ context.Context, id, status, output string)
 func newAgentServer(r *fakeRegistry) *Server {
 	return New(Config{
 		Services: r, Checks: r, Datacenter: "dc1", Node: "node1", Log: slog.New(slog.DiscardHandler),
-		Maintain: r.SetNodeMaintenance,
+		SetNodeMaintenance: r.SetNodeMaintenance,
 		Resolve: func(_ context.Context, token string) (acl.Authorizer, error) {
 			if token == "none" {
 				return acl.DenyAll(), nil

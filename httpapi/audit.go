@@ -18,15 +18,15 @@ import (
 
 // An Operation describes a request for the audit log. Secrets are redacted.
 type Operation struct {
-	Method     string
-	Path       string     // decoded and cleaned, so that equivalent paths are logged alike
-	Query      url.Values // with secret values redacted
-	Datacenter string     // as requested; "" is the local datacenter
-	RemoteAddr string
-	UserAgent  string
-	Host       string
-	Who        acl.Authorizer // of the request's token; nil if it could not be resolved
-	WhoErr     error
+	Method        string
+	Path          string     // decoded and cleaned, so that equivalent paths are logged alike
+	Query         url.Values // with secret values redacted
+	Datacenter    string     // as requested; "" is the local datacenter
+	RemoteAddr    string
+	UserAgent     string
+	Host          string
+	Authorizer    acl.Authorizer // of the request's token; nil if it could not be resolved
+	AuthorizerErr error
 }
 
 // An Outcome is the result of an Operation.
@@ -52,7 +52,7 @@ func (s *Server) serveAudited(audit Auditor, w http.ResponseWriter, r *http.Requ
 	s.applyDefaultToken(r)
 	o := newOperation(r)
 	ctx, cancel := context.WithTimeout(r.Context(), auditResolveTimeout)
-	o.Who, o.WhoErr = s.Resolve(ctx, requestToken(r))
+	o.Authorizer, o.AuthorizerErr = s.Resolve(ctx, requestToken(r))
 	o.Path = s.redactTokenPath(ctx, o.Path)
 	cancel()
 	recorder := &auditWriter{ResponseWriter: w}

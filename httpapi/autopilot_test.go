@@ -49,9 +49,9 @@ func newOperatorServer() (*Server, *fakeOperator) {
 		return !s.CAS, nil
 	})
 	rpc.Handle(&o.registry, coordinate.NamesMethod, new(coordinate.Service).ListNames)
-	rpc.Handle(&o.registry, gossip.KeyringMethod, func(_ context.Context, _ acl.Authorizer, r *gossip.KeyringRequest) ([]gossip.KeyringAnswer, error) {
+	rpc.Handle(&o.registry, gossip.KeyringMethod, func(_ context.Context, _ acl.Authorizer, r *gossip.KeyringRequest) ([]gossip.KeyringResponse, error) {
 		o.keyring = *r
-		return []gossip.KeyringAnswer{{WAN: true, Datacenter: "dc1", NumNodes: 1}}, nil
+		return []gossip.KeyringResponse{{WAN: true, Datacenter: "dc1", NumNodes: 1}}, nil
 	})
 	peer := func(_ context.Context, _ acl.Authorizer, p *raftstore.Peer) (struct{}, error) {
 		o.peer = *p

@@ -49,7 +49,7 @@ func newCatalogServer(t testing.TB, az acl.Authorizer) *catalogServer {
 	}
 	s := &catalogServer{t: t, az: az}
 	c := &catalog.Service{Log: log, Datacenter: "dc1", Distance: coordinate.Distance}
-	o := &coordinate.Service{Log: log, Known: catalog.HasNode}
+	o := &coordinate.Service{Log: log, HasNode: catalog.HasNode}
 	rpc.Handle(&s.registry, catalog.RegisterMethod, c.Register)
 	rpc.Handle(&s.registry, catalog.DeregisterMethod, c.Deregister)
 	rpc.Handle(&s.registry, coordinate.UpdateMethod, o.Update)

@@ -26,7 +26,7 @@ type remoteSource struct {
 	streams atomic.Int64
 }
 
-func (s *remoteSource) Fetch(ctx context.Context, q *view.Ask) (*view.Packed, error) {
+func (s *remoteSource) Fetch(ctx context.Context, q *view.Request) (*view.Response, error) {
 	s.fetches.Add(1)
 	p, err := s.Views.Answer(ctx, q.Header, roundTrip(q))
 	if err != nil {
@@ -35,9 +35,9 @@ func (s *remoteSource) Fetch(ctx context.Context, q *view.Ask) (*view.Packed, er
 	return roundTrip(p), nil
 }
 
-func (s *remoteSource) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Packed) error) error {
+func (s *remoteSource) Subscribe(ctx context.Context, q *view.Request, deliver func(*view.Response) error) error {
 	s.streams.Add(1)
-	return s.Views.Stream(ctx, q.Header, roundTrip(q), func(p *view.Packed) error { return deliver(roundTrip(p)) })
+	return s.Views.Stream(ctx, q.Header, roundTrip(q), func(p *view.Response) error { return deliver(roundTrip(p)) })
 }
 
 func roundTrip[T any](sent *T) *T {

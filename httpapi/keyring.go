@@ -21,7 +21,7 @@ func (h keyringHandler) list(w http.ResponseWriter, r *http.Request) (any, error
 	return h.broadcast(r, &args)
 }
 
-func (h keyringHandler) broadcast(r *http.Request, args *gossip.KeyringRequest) ([]gossip.KeyringAnswer, error) {
+func (h keyringHandler) broadcast(r *http.Request, args *gossip.KeyringRequest) ([]gossip.KeyringResponse, error) {
 	hdr := rpcHeader(r)
 	hdr.Datacenter = cmp.Or(hdr.Datacenter, h.Datacenter)
 	return gossip.BroadcastKeyring(r.Context(), h.Caller, hdr, args)

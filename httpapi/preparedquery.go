@@ -156,7 +156,7 @@ func (h preparedQueryHandler) execute(w http.ResponseWriter, r *http.Request, na
 	found := result.Value()
 	if found.FailsOver && len(found.Nodes) == 0 {
 		reportCache(w.Header(), false)
-		found, err = call(h.Server, r, preparedquery.ElsewhereMethod, &preparedquery.Elsewhere{Execute: args, Token: requestToken(r), Limit: limit})
+		found, err = call(h.Server, r, preparedquery.FailoverMethod, &preparedquery.FailoverRequest{Execute: args, Token: requestToken(r), Limit: limit})
 		if err == nil && found == nil {
 			err = preparedquery.ErrNotFound
 		}

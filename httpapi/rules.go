@@ -33,7 +33,7 @@ type ruleSet struct {
 	blockedPaths  []string       // path prefixes
 	writeNetworks []netip.Prefix // networks that may send writes; empty allows all
 	enforce       bool
-	limiter       *ratelimit.Pace
+	limiter       *ratelimit.Limiter
 	limitLog      *ratelimit.Log
 	audit         Auditor
 

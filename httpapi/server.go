@@ -28,28 +28,28 @@ type Config struct {
 	// Resolve returns the authorizer for a token.
 	Resolve func(ctx context.Context, token string) (acl.Authorizer, error)
 	// DefaultToken, if set, returns the token for requests that have none. SetToken sets an agent token.
-	DefaultToken func() string
-	SetToken     func(name, secret string) error
-	ACLs         bool // ACLs are enabled
-	ACLDefaults  acl.Defaults
-	Snapshots    Snapshots
-	ScratchDir   string // for the temporary file of a snapshot export; "" is the system default
-	Process      Process
-	Security     func() any // returns the insecure settings and how to fix them
-	Pools        Pools
-	Metrics      *telemetry.Registry
-	Monitor      Monitor
-	Services     Services
-	Checks       Checks
-	Leaves       Leaves
-	Maintain     Maintenance
-	Events       Events
-	Datacenter   string
-	Primary      string // the primary datacenter, which may hold tokens that are missing here; "" if there is none
-	TranslateWAN bool   // return WAN addresses for other datacenters
-	Node         string // this agent's node name
-	Log          *slog.Logger
-	Ends         <-chan struct{} // closed when the agent stops, which ends streaming responses; may be nil
+	DefaultToken       func() string
+	SetToken           func(name, secret string) error
+	ACLs               bool // ACLs are enabled
+	ACLDefaults        acl.Defaults
+	Snapshots          Snapshots
+	ScratchDir         string // for the temporary file of a snapshot export; "" is the system default
+	Process            Process
+	Security           func() any // returns the insecure settings and how to fix them
+	Pools              Pools
+	Metrics            *telemetry.Registry
+	Monitor            Monitor
+	Services           Services
+	Checks             Checks
+	Leaves             Leaves
+	SetNodeMaintenance Maintenance
+	Events             Events
+	Datacenter         string
+	Primary            string // the primary datacenter, which may hold tokens that are missing here; "" if there is none
+	TranslateWAN       bool   // return WAN addresses for other datacenters
+	Node               string // this agent's node name
+	Log                *slog.Logger
+	Shutdown           <-chan struct{} // closed when the agent stops, which ends streaming responses; may be nil
 
 	MaxValueSize int64 // limit for a KV value, in bytes; 0 means 512 KiB
 	MaxTxnSize   int64 // limit for a transaction body, in bytes; 0 means 512 KiB

@@ -34,7 +34,7 @@ func (h watchHandler) stream(w http.ResponseWriter, r *http.Request) (any, error
 	defer cancel(nil)
 	go func() {
 		select {
-		case <-h.Ends:
+		case <-h.Shutdown:
 			cancel(errShuttingDown)
 		case <-ctx.Done():
 		}

@@ -61,9 +61,11 @@ func TestWatchRejectsOversizedRegexp(t *testing.T) {
 // failingSource is a view.Source whose servers refuse every query.
 type failingSource struct{ err error }
 
-func (s failingSource) Fetch(context.Context, *view.Ask) (*view.Packed, error) { return nil, s.err }
+func (s failingSource) Fetch(context.Context, *view.Request) (*view.Response, error) {
+	return nil, s.err
+}
 
-func (s failingSource) Follow(context.Context, *view.Ask, func(*view.Packed) error) error {
+func (s failingSource) Subscribe(context.Context, *view.Request, func(*view.Response) error) error {
 	return s.err
 }
 

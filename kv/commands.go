@@ -120,7 +120,7 @@ func (r *ReapTombstones) Apply(tx *state.Tx) (any, error) {
 		Tombstones.Delete(tx, t)
 	}
 	if len(reaped) > 0 {
-		reapMarks.Insert(tx, &Forgotten{r.UpTo})
+		reapMarks.Insert(tx, &ReapMark{r.UpTo})
 	}
 	return nil, nil
 }

@@ -78,7 +78,7 @@ type Expiry struct {
 // NewExpiry returns an Expiry that is idle until Run is called.
 func NewExpiry(log state.Log, logger *slog.Logger) *Expiry {
 	e := &Expiry{log: log, logger: logger}
-	e.queue = expiry.New(expiry.Work{Load: e.load, Due: e.due, End: e.expire})
+	e.queue = expiry.New(expiry.Hooks{Load: e.load, Due: e.due, Expire: e.expire})
 	return e
 }
 
@@ -94,7 +94,7 @@ func (e *Expiry) load() {
 }
 
 // Reset restarts the TTL of a key, if it has one. Call it after writing the key.
-func (e *Expiry) Written(key string) {
+func (e *Expiry) Reset(key string) {
 	if e == nil {
 		return
 	}

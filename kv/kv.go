@@ -53,7 +53,7 @@ var (
 		})},
 	).Track("id")
 	Tombstones = state.NewTable("tombstones", func(t *Tombstone) string { return t.Key })
-	reapMarks  = state.NewTable("forgotten-tombstones", func(*Forgotten) string { return state.Key("kv") })
+	reapMarks  = state.NewTable("forgotten-tombstones", func(*ReapMark) string { return state.Key("kv") })
 )
 
 // Tables lists the tables that KV commands write.
@@ -62,11 +62,11 @@ func Tables() []state.AnyTable {
 }
 
 // A ReapMark records the Raft index up to which tombstones have been reaped.
-type Forgotten struct{ Index uint64 }
+type ReapMark struct{ Index uint64 }
 
 // ReapedUpTo returns the Raft index after which every deletion still has its tombstone, or 0 if none has been reaped. It adds no
 // watch.
-func ForgottenUpTo(tx *state.Tx) uint64 {
+func ReapedUpTo(tx *state.Tx) uint64 {
 	if mark := reapMarks.Get(tx.Unwatched(), state.Key("kv")); mark != nil {
 		return mark.Index
 	}

@@ -149,7 +149,7 @@ func (z *Entry) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z Forgotten) MarshalMsg(b []byte) (o []byte, err error) {
+func (z ReapMark) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// map header, size 1
 	// string "Index"
@@ -159,7 +159,7 @@ func (z Forgotten) MarshalMsg(b []byte) (o []byte, err error) {
 }
 
 // UnmarshalMsg implements msgp.Unmarshaler
-func (z *Forgotten) UnmarshalMsg(bts []byte) (o []byte, err error) {
+func (z *ReapMark) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var field []byte
 	_ = field
 	var zb0001 uint32
@@ -195,7 +195,7 @@ func (z *Forgotten) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z Forgotten) Msgsize() (s int) {
+func (z ReapMark) Msgsize() (s int) {
 	s = 1 + 6 + msgp.Uint64Size
 	return
 }

@@ -115,7 +115,7 @@ func (q *List) index(tx *state.Tx, changed []list.Span, index uint64) uint64 {
 		} else if t := Tombstones.Get(tx, key.Prefix); t != nil {
 			index = max(index, t.Index)
 		} else {
-			index = max(index, ForgottenUpTo(tx))
+			index = max(index, ReapedUpTo(tx))
 		}
 	}
 	return index

@@ -33,7 +33,7 @@ func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, err
 	}
 	written, err := s.apply(ctx, p)
 	if written && p.TTL != "" {
-		s.Expiry.Written(p.Key)
+		s.Expiry.Reset(p.Key)
 	}
 	return written, err
 }

@@ -121,7 +121,7 @@ func TestClusterGrowsAndShrinks(t *testing.T) {
 			t.Errorf("stable servers were promoted after %s", took)
 		}
 		for _, id := range []string{"a", "b"} { // one of them is the leader
-			if err := c.server(id).Handover(t.Context()); err != nil {
+			if err := c.server(id).StepDown(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			p.setMember(id, c.server(id).address, "left")
@@ -134,7 +134,7 @@ func TestClusterGrowsAndShrinks(t *testing.T) {
 				})
 				return member, err
 			}
-			if err := c.server(id).Removed(ctx, isPeer); err != nil {
+			if err := c.server(id).AwaitRemoval(ctx, isPeer); err != nil {
 				t.Errorf("%s was not removed: %v", id, err)
 			}
 			cancel()

@@ -111,7 +111,7 @@ func (n *Node) Leader() (address, id string) {
 
 // IsLeader reports whether this server is the leader and has applied all entries of earlier terms. It is false while the disk is
 // stalled, unless this server is the only voter.
-func (n *Node) Leads() bool {
+func (n *Node) IsLeader() bool {
 	return n.raft.State() == raft.Leader && n.lead.caughtUp.Load() == n.raft.CurrentTerm() && (!n.store.Disk.Stalled.Load() || n.peers.isSoleVoter())
 }
 

@@ -41,7 +41,7 @@ func BenchmarkFresh(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			b.RunParallel(func(pb *testing.PB) {
 				for pb.Next() {
-					if _, err := a.Fresh(context.Background(), state.ReadOptions{Consistency: consistency}); err != nil {
+					if _, err := a.ReadBarrier(context.Background(), state.ReadOptions{Consistency: consistency}); err != nil {
 						b.Fatal(err)
 					}
 				}

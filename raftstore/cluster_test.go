@@ -106,7 +106,7 @@ func (c *cluster) start(id string) {
 	conf := Config{
 		Schema: NewSchema(nil), ID: id, Listener: c.net.listen(id, s.address), Advertise: address(s.address), memory: s.memory,
 		Dial: func(ctx context.Context, _, address string) (net.Conn, error) { return c.net.dial(ctx, id, address) },
-		AskLeader: func(ctx context.Context, r ReadIndex) (point ReadPoint, err error) {
+		FetchReadIndex: func(ctx context.Context, r ReadIndex) (point ReadPoint, err error) {
 			s := c.server(id).Node
 			if s == nil {
 				return ReadPoint{}, errUnreachable
@@ -207,7 +207,7 @@ func (c *cluster) leader() string {
 	var leader string
 	var term uint64
 	for id, s := range c.all() {
-		if s.Node != nil && s.Leads() && s.raft.CurrentTerm() > term {
+		if s.Node != nil && s.IsLeader() && s.raft.CurrentTerm() > term {
 			leader, term = id, s.raft.CurrentTerm()
 		}
 	}
@@ -271,7 +271,7 @@ func (c *cluster) requireConverged() {
 func (s *testServer) read(consistency state.Consistency, key string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	if _, err := s.Fresh(ctx, state.ReadOptions{Consistency: consistency}); err != nil {
+	if _, err := s.ReadBarrier(ctx, state.ReadOptions{Consistency: consistency}); err != nil {
 		return "", err
 	}
 	return value(s.Node, key), nil

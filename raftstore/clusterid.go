@@ -72,7 +72,7 @@ func (n *Node) loadClusterID() error {
 
 // WatchClusterID calls notify with the cluster ID as soon as it is known and whenever it changes, and persists it in raft.db. It
 // blocks until ctx is done.
-func (n *Node) FollowCluster(ctx context.Context, notify func(id string)) {
+func (n *Node) WatchClusterID(ctx context.Context, notify func(id string)) {
 	if id := n.clusterID.Load(); id != nil {
 		notify(*id)
 	}

@@ -31,8 +31,8 @@ func TestNoCommitPollsWhenBusyOrIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var polls atomic.Int64
 		c := newCluster(t, func(conf *Config) {
-			next := conf.AskLeader
-			conf.AskLeader = func(ctx context.Context, r ReadIndex) (ReadPoint, error) {
+			next := conf.FetchReadIndex
+			conf.FetchReadIndex = func(ctx context.Context, r ReadIndex) (ReadPoint, error) {
 				polls.Add(1)
 				return next(ctx, r)
 			}

@@ -41,7 +41,7 @@ func TestDiskHangs(t *testing.T) {
 	if _, err := n.Apply(t.Context(), &kv.Put{Key: "b"}); err == nil || time.Since(start) > time.Second {
 		t.Errorf("write on a stalled disk: %v", err)
 	}
-	if _, err := n.Fresh(t.Context(), state.ReadOptions{}); err != nil {
+	if _, err := n.ReadBarrier(t.Context(), state.ReadOptions{}); err != nil {
 		t.Errorf("read on a sole voter: %v", err)
 	}
 	if _, err := n.disk.dial(t.Context(), "other", "127.0.0.1:1"); err == nil {
@@ -169,7 +169,7 @@ func TestSoleVoterWithFailingDisk(t *testing.T) {
 		}
 	})
 	defer n.Stop()
-	eventually(t, n.Leads)
+	eventually(t, n.IsLeader)
 	put(t, n, "a", "1")
 	fails.Store(true)
 	if _, err := n.Apply(t.Context(), &kv.Put{Key: "a", Value: []byte("2")}); !errors.Is(err, full) {

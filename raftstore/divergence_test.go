@@ -128,7 +128,7 @@ func TestRestoreReplicatedToMinority(t *testing.T) {
 		c.put("key", "after")
 		c.isolate(follower, false)
 		time.Sleep(20 * time.Second)
-		if err := c.awaitLeader().Handover(t.Context()); err != nil {
+		if err := c.awaitLeader().StepDown(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		c.put("key", "last")

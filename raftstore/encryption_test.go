@@ -130,10 +130,10 @@ func reencryptAndRestart(t *testing.T, n *Node, change func(*Config)) *Node {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	if err := n.Reseal(ctx); err != nil {
+	if err := n.Reencrypt(ctx); err != nil {
 		t.Fatal(err)
 	}
-	u, err := n.Sealed()
+	u, err := n.KeyUsage()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -148,7 +148,7 @@ func reencryptAndRestart(t *testing.T, n *Node, change func(*Config)) *Node {
 		t.Fatal(err)
 	}
 	n = open(t, change)
-	if u, err := n.Sealed(); err != nil || u.Remains {
+	if u, err := n.KeyUsage(); err != nil || u.Remains {
 		t.Errorf("after a restart: %+v, %v", u, err)
 	}
 	return n
@@ -242,7 +242,7 @@ func TestServersWithDifferentKeys(t *testing.T) {
 		put(t, a, fmt.Sprint("key/", i), plaintext+strings.Repeat(".", 2000))
 	}
 	loadKeys(t, ring, false, newKeyLine())
-	if err := a.Reseal(t.Context()); err != nil {
+	if err := a.Reencrypt(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	b := addFollower(t, a, "two", func(c *Config) { c.AtRest = newKeyring(t, false, newKeyLine()) })
@@ -254,7 +254,7 @@ func TestServersWithDifferentKeys(t *testing.T) {
 	if value(b, "last") != plaintext || !strings.HasPrefix(value(b, "key/99"), plaintext) {
 		t.Error("the follower is missing data")
 	}
-	if err := b.Reseal(t.Context()); err != nil {
+	if err := b.Reencrypt(t.Context()); err != nil {
 		t.Error(err)
 	}
 	put(t, a, "last", plaintext+"!")

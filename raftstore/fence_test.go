@@ -95,7 +95,7 @@ func TestLeadershipTransferSkipsFence(t *testing.T) {
 		c := newCluster(t, nil, "a", "b", "c")
 		c.put("key", "old")
 		start := time.Now()
-		if err := c.awaitLeader().Handover(t.Context()); err != nil {
+		if err := c.awaitLeader().StepDown(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		c.put("key", "new")
@@ -116,7 +116,7 @@ func TestAwaitCatchUpOutlastsFence(t *testing.T) {
 			next = c.server(string(id))
 			return id != "" && id != "a"
 		})
-		if next.Leads() {
+		if next.IsLeader() {
 			t.Fatal("new leader did not wait for its fence")
 		}
 		if err := next.AwaitCatchUp(t.Context()); err != nil || value(next.Node, "key") != "value" {

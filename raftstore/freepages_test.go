@@ -36,20 +36,20 @@ func TestRotatedKeyLeavesFreePages(t *testing.T) {
 				case "restart":
 					restart()
 				case "reseal":
-					must(n.Reseal(t.Context()))
+					must(n.Reencrypt(t.Context()))
 				case "truncate":
 					must(n.Snapshot())
 					must(n.store.Logs.DeleteRange(1, n.raft.LastIndex()))
 				}
 			}
-			if u, err := n.Sealed(); err != nil || !u.Remains {
+			if u, err := n.KeyUsage(); err != nil || !u.Remains {
 				t.Errorf("no restart is requested: %+v, %v", u, err)
 			}
 			restart()
 			if found := filesWith(t, dir, string(old[:])); found != nil {
 				t.Errorf("data under the old key is in %v", found)
 			}
-			if u, err := n.Sealed(); err != nil || u.Remains || value(n, "19") == "" {
+			if u, err := n.KeyUsage(); err != nil || u.Remains || value(n, "19") == "" {
 				t.Errorf("after the restart: %+v, %v", u, err)
 			}
 		})

@@ -151,7 +151,7 @@ func (f *fsm) applyIsolated(entry *raft.Log) (result applyResult) {
 		if f.halt != nil {
 			f.halt(f.failed)
 		}
-		return applyResult{err: state.ErrUncertain} // It is committed, and other servers may apply it.
+		return applyResult{err: state.ErrOutcomeUnknown} // It is committed, and other servers may apply it.
 	}
 	start := time.Now()
 	defer func() { f.timers.observeApply(kind.ID, cmd, time.Since(start)) }()
@@ -192,7 +192,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	f.restores.Add(1)
-	if !f.db.Untouched() {
+	if !f.db.IsEmpty() {
 		done := gctune.Spare()
 		defer func() { go done() }() // writes need not wait until the old state is freed
 	}

@@ -65,7 +65,7 @@ func (n *Node) AwaitCatchUp(ctx context.Context) error {
 	if n.raft.State() != raft.Leader || n.lead.caughtUp.Load() == term {
 		return nil
 	}
-	if n.lead.await(ctx, term); !n.Leads() {
+	if n.lead.await(ctx, term); !n.IsLeader() {
 		return state.ErrNoLeader
 	}
 	return nil

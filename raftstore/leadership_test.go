@@ -47,15 +47,15 @@ func TestReelectedLeaderCatchesUp(t *testing.T) {
 		}
 	}
 	move(a, b)
-	for !b.Leads() {
+	for !b.IsLeader() {
 		time.Sleep(time.Millisecond)
 	}
 	put(t, b, "k", "2")
-	if a.Leads() {
+	if a.IsLeader() {
 		t.Error("a follower counts as the leader while its leader tasks stop")
 	}
 	move(b, a)
-	meta, err := a.Fresh(t.Context(), state.ReadOptions{})
+	meta, err := a.ReadBarrier(t.Context(), state.ReadOptions{})
 	if err == nil {
 		t.Errorf("served a read (%v) before catching up in the new term", meta)
 	}

@@ -14,7 +14,7 @@ import (
 // awaitLeadership waits until a server considers itself the leader.
 func (c *cluster) awaitLeadership(s *testServer) {
 	c.t.Helper()
-	c.await(s.ID+" leads", s.Leads)
+	c.await(s.ID+" leads", s.IsLeader)
 }
 
 // A leader that has sent TimeoutNow no longer uses its lease, because it may have been replaced without knowing.
@@ -34,7 +34,7 @@ func TestNoLeaseAfterTransfer(t *testing.T) {
 		c.isolate(old.ID, true)
 		c.awaitLeadership(target)
 		c.put("key", "new")
-		if !old.Leads() {
+		if !old.IsLeader() {
 			t.Fatal("the old leader stepped down too early for this test")
 		}
 		if got, err := old.read(state.Default, "key"); err == nil {
@@ -112,7 +112,7 @@ func TestOutdatedTimeoutNowIsRejected(t *testing.T) {
 			t.Errorf("outdated TimeoutNow: got %v", err)
 		}
 		for range 1000 {
-			if third.Leads() && second.Leads() && second.lease.holds(term) {
+			if third.IsLeader() && second.IsLeader() && second.lease.holds(term) {
 				t.Fatal("two leaders with a lease")
 			}
 			time.Sleep(time.Millisecond)
@@ -135,14 +135,14 @@ func TestStepDown(t *testing.T) {
 			c.put("key", "value")
 			c.isolate(c.other(old.ID).ID, true) // an unreachable voter is not chosen
 			start := time.Now()
-			if err := old.Handover(t.Context()); err != nil {
+			if err := old.StepDown(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			c.put("key", "later")
 			if took := time.Since(start); took > 300*time.Millisecond || c.leader() == old.ID {
 				t.Errorf("%s leads, after %s", c.leader(), took)
 			}
-			if err := old.Handover(t.Context()); err != nil {
+			if err := old.StepDown(t.Context()); err != nil {
 				t.Errorf("stepping down on a follower: %v", err)
 			}
 			for id := range c.all() {
@@ -154,7 +154,7 @@ func TestStepDown(t *testing.T) {
 	})
 	n := open(t, nil)
 	defer n.Stop()
-	if err := n.Handover(t.Context()); err != nil {
+	if err := n.StepDown(t.Context()); err != nil {
 		t.Errorf("stepping down on a sole voter: %v", err)
 	}
 }

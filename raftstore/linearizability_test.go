@@ -143,7 +143,7 @@ func (cl *client) get(server *testServer, key string, consistency state.Consiste
 	cl.h.record(operation{at: fmt.Sprint(n.ID, " ", consistency), kind: "get", key: key}, func() (outcome, error) {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
-		if _, err := n.Fresh(ctx, state.ReadOptions{Consistency: consistency}); err != nil {
+		if _, err := n.ReadBarrier(ctx, state.ReadOptions{Consistency: consistency}); err != nil {
 			return outcome{}, err
 		}
 		if cl.c.server(n.ID) != server {

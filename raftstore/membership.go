@@ -91,16 +91,16 @@ func (n *Node) Remove(ctx context.Context, id string) error {
 // never reach a quorum again.
 func (t *leaderTransfer) yield(ctx context.Context, id string) error {
 	n := t.node
-	if id != n.ID || !n.Leads() || len(n.peers.otherVoters()) == 0 {
+	if id != n.ID || !n.IsLeader() || len(n.peers.otherVoters()) == 0 {
 		return nil
 	}
-	return cmp.Or(n.Handover(ctx), state.ErrNoLeader)
+	return cmp.Or(n.StepDown(ctx), state.ErrNoLeader)
 }
 
 // change applies a change to the latest Raft configuration. submit returns nil if there is nothing to change.
 func (ps *peerSet) change(ctx context.Context, id string, submit func(current raft.Server, member bool, index uint64, timeout time.Duration) raft.Future) error {
 	n := ps.node
-	if !n.Leads() {
+	if !n.IsLeader() {
 		return state.ErrNoLeader
 	}
 	var timeout time.Duration
@@ -137,7 +137,7 @@ const removalPollInterval = 200 * time.Millisecond
 // AwaitRemoval blocks until this server is no longer a Raft peer or ctx is done. A leaving server calls it after it has transferred
 // the leadership and announced its departure. The removal may never reach its own log, so isPeer, if not nil, queries another
 // server. AwaitRemoval returns at once if this server is the only voter.
-func (n *Node) Removed(ctx context.Context, isPeer func(context.Context) (member bool, err error)) error {
+func (n *Node) AwaitRemoval(ctx context.Context, isPeer func(context.Context) (member bool, err error)) error {
 	for lastQuery := time.Now(); ; {
 		members := n.store.Membership()
 		if _, member := members.Find(raft.ServerID(n.ID)); !member || n.peers.isSoleVoter() {

@@ -55,7 +55,7 @@ func (t *timers) observeApply(id byte, cmd state.Command, elapsed time.Duration)
 // gauges emits the leadership status and the log indexes.
 func (n *Node) gauges(emit telemetry.Emit) {
 	isLeader := 0.0
-	if n.Leads() {
+	if n.IsLeader() {
 		isLeader = 1
 	}
 	emit("server.isLeader", isLeader)

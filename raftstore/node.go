@@ -36,7 +36,7 @@ type Config struct {
 	// the server, the address in the Raft configuration is used.
 	AddressOf func(id string) (address string, ok bool)
 	// FetchReadIndex calls ReadIndexMethod on the leader. If it is nil, followers serve only stale reads.
-	AskLeader func(ctx context.Context, r ReadIndex) (ReadPoint, error)
+	FetchReadIndex func(ctx context.Context, r ReadIndex) (ReadPoint, error)
 
 	Bootstrap bool // create a single-server cluster, unless there is Raft state
 
@@ -293,7 +293,7 @@ func translateError(err error) error {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return state.ErrNoLeader
 	case errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, raft.ErrAbortedByRestore):
-		return state.ErrUncertain
+		return state.ErrOutcomeUnknown
 	case errors.Is(err, raft.ErrRaftShutdown):
 		return state.ErrStopped
 	case errors.Is(err, raft.ErrEnqueueTimeout):
@@ -308,6 +308,6 @@ func (n *Node) DB() *state.DB { return n.db }
 func (c *Config) storageConfig() *storage.Config {
 	return &storage.Config{
 		Dir: c.Dir, Backend: c.Backend, SegmentSize: c.SegmentSize, NoFreelistSync: c.NoFreelistSync, DisableLogCache: c.DisableLogCache,
-		AtRest: c.AtRest, AsFound: c.preserveLog, Memory: c.memory, Log: c.Log, RaftLog: c.RaftLog, Fault: c.DiskFault,
+		AtRest: c.AtRest, PreserveLog: c.preserveLog, Memory: c.memory, Log: c.Log, RaftLog: c.RaftLog, Fault: c.DiskFault,
 	}
 }

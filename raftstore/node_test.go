@@ -62,7 +62,7 @@ func open(t testing.TB, change func(*Config)) *Node {
 func dialTCP(ctx context.Context, id, address string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err == nil {
-		err = rpc.Greet(conn, rpc.ProtocolRaft, id)
+		err = rpc.WritePreamble(conn, rpc.ProtocolRaft, id)
 	}
 	return conn, err
 }
@@ -131,7 +131,7 @@ func TestReadRightAfterTheFirstWrite(t *testing.T) {
 				break
 			}
 		}
-		if _, err := n.Fresh(t.Context(), state.ReadOptions{}); err != nil {
+		if _, err := n.ReadBarrier(t.Context(), state.ReadOptions{}); err != nil {
 			t.Error(err)
 		}
 		if err := n.Stop(); err != nil {
@@ -175,10 +175,10 @@ func TestWithoutDiskAndAfterStop(t *testing.T) {
 	if _, err := n.Apply(t.Context(), &kv.Put{Key: "b"}); !errors.Is(err, state.ErrStopped) {
 		t.Errorf("a write after the stop: %v", err)
 	}
-	if _, err := n.Fresh(t.Context(), state.ReadOptions{}); !errors.Is(err, state.ErrNoLeader) {
+	if _, err := n.ReadBarrier(t.Context(), state.ReadOptions{}); !errors.Is(err, state.ErrNoLeader) {
 		t.Errorf("a read after the stop: %v", err)
 	}
-	if _, err := n.Fresh(t.Context(), state.ReadOptions{Consistency: state.Stale}); err != nil {
+	if _, err := n.ReadBarrier(t.Context(), state.ReadOptions{Consistency: state.Stale}); err != nil {
 		t.Errorf("a stale read after the stop: %v", err)
 	}
 }
@@ -189,7 +189,7 @@ func TestConcurrentConsistentReads(t *testing.T) {
 	done := make(chan error)
 	for range 200 {
 		go func() {
-			_, err := n.Fresh(t.Context(), state.ReadOptions{Consistency: state.Consistent})
+			_, err := n.ReadBarrier(t.Context(), state.ReadOptions{Consistency: state.Consistent})
 			done <- err
 		}()
 	}

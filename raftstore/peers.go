@@ -61,7 +61,7 @@ func (ps *peerSet) remove(ctx context.Context, p Peer) error {
 // find looks up a peer in the latest configuration, and also returns that configuration's index. It fails on a follower, whose
 // configuration may be outdated.
 func (ps *peerSet) find(p Peer) (Server, uint64, error) {
-	if !ps.node.Leads() {
+	if !ps.node.IsLeader() {
 		return Server{}, 0, state.ErrNoLeader
 	}
 	servers, index, err := ps.node.Servers()

@@ -89,7 +89,7 @@ func TestLeadershipIsTransferred(t *testing.T) {
 	if err := a.Transfer(t.Context(), Peer{ID: "two"}); err != nil {
 		t.Fatal(err)
 	}
-	waitUntil(t, "the second server leads", b.Leads)
+	waitUntil(t, "the second server leads", b.IsLeader)
 	if err := a.peers.remove(t.Context(), Peer{ID: "two"}); !errors.Is(err, state.ErrNoLeader) {
 		t.Errorf("a follower removes a peer: %v", err)
 	}
@@ -122,15 +122,15 @@ func TestLeadershipIsTransferredUnderWrites(t *testing.T) {
 	defer close(stop)
 	from, to := a, b
 	for i := 0; i < 20 && !late.Load(); i++ {
-		waitUntil(t, "the leader is ready", from.Leads)
+		waitUntil(t, "the leader is ready", from.IsLeader)
 		term := from.raft.CurrentTerm()
 		if err := from.Transfer(t.Context(), Peer{ID: to.ID}); err != nil {
 			late.Store(true)
 			t.Logf("transfer %d: %v", i, err)
 			break
 		}
-		waitUntil(t, "there is a leader", func() bool { return from.Leads() || to.Leads() })
-		if !to.Leads() || to.raft.CurrentTerm() != term+1 {
+		waitUntil(t, "there is a leader", func() bool { return from.IsLeader() || to.IsLeader() })
+		if !to.IsLeader() || to.raft.CurrentTerm() != term+1 {
 			t.Fatalf("transfer %d: the target was not elected in term %d", i, term+1)
 		}
 		from, to = to, from

@@ -63,7 +63,7 @@ func TestServerProcess(t *testing.T) {
 		case "get":
 			reply, err = value(n, words[1]), nil
 		case "state":
-			reply, err = fmt.Sprint(n.Leads(), n.raft.CurrentTerm()), nil
+			reply, err = fmt.Sprint(n.IsLeader(), n.raft.CurrentTerm()), nil
 		}
 		if err != nil {
 			reply = err.Error()

@@ -18,7 +18,7 @@ import (
 )
 
 // ReadIndexMethod fetches the read index from the leader. A follower serves a read once it has applied the log up to that index.
-var ReadIndexMethod = rpc.Method[ReadIndex, ReadPoint]{Name: "Raft.ReadIndex", Repeatable: true, Servers: true}
+var ReadIndexMethod = rpc.Method[ReadIndex, ReadPoint]{Name: "Raft.ReadIndex", Idempotent: true, ServersOnly: true}
 
 // ReadIndex is the request of ReadIndexMethod.
 type ReadIndex struct {
@@ -41,8 +41,8 @@ func (s *Service) ReadIndex(ctx context.Context, _ acl.Authorizer, r *ReadIndex)
 	return s.Node.reads.readIndex(ctx, *r)
 }
 
-// Fresh implements state.Log.
-func (n *Node) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
+// ReadBarrier implements state.Log.
+func (n *Node) ReadBarrier(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
 	if opts.Consistency == state.Stale && n.Replayed() {
 		if meta := n.Contact(); opts.MaxStale <= 0 || meta.LastContact <= opts.MaxStale {
 			return meta, nil
@@ -80,11 +80,11 @@ type readBarrier struct {
 // readIndex returns the read index. It fails with state.ErrNoLeader on a follower.
 func (b *readBarrier) readIndex(ctx context.Context, r ReadIndex) (ReadPoint, error) {
 	n := b.node
-	if !n.Leads() {
+	if !n.IsLeader() {
 		if n.raft.State() == raft.Leader {
 			n.lead.await(ctx, n.raft.CurrentTerm())
 		}
-		if !n.Leads() {
+		if !n.IsLeader() {
 			return ReadPoint{}, state.ErrNoLeader
 		}
 	}
@@ -185,7 +185,7 @@ func (s *heartbeatScheduler) schedule(voter raft.ServerID, send func()) {
 // queryLeader fetches the read index from the leader. Concurrent callers share one RPC.
 func (b *readBarrier) queryLeader(ctx context.Context, r ReadIndex) (ReadPoint, error) {
 	n := b.node
-	if _, leader := n.raft.LeaderWithID(); n.AskLeader == nil || leader == "" || string(leader) == n.ID {
+	if _, leader := n.raft.LeaderWithID(); n.FetchReadIndex == nil || leader == "" || string(leader) == n.ID {
 		return ReadPoint{}, state.ErrNoLeader
 	}
 	group := &b.requests
@@ -195,7 +195,7 @@ func (b *readBarrier) queryLeader(ctx context.Context, r ReadIndex) (ReadPoint, 
 	point, err := group.Do(ctx, func(context.Context) (ReadPoint, error) {
 		ctx, cancel := context.WithTimeout(n.ctx, n.HeartbeatTimeout)
 		defer cancel()
-		point, err := n.AskLeader(ctx, ReadIndex{Consistent: r.Consistent, Sender: n.ID, Term: n.raft.CurrentTerm(), Address: n.Advertise.String()})
+		point, err := n.FetchReadIndex(ctx, ReadIndex{Consistent: r.Consistent, Sender: n.ID, Term: n.raft.CurrentTerm(), Address: n.Advertise.String()})
 		if err == nil {
 			b.advanceCommit(ctx, point)
 		}

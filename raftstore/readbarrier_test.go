@@ -42,7 +42,7 @@ func TestPartitionedFollower(t *testing.T) {
 		c.await("the follower catches up", func() bool { return f.Replayed() && value(f.Node, "key") == "old" })
 		stale := func(opts state.ReadOptions) (state.ReadMeta, error) {
 			opts.Consistency = state.Stale
-			return f.Fresh(t.Context(), opts)
+			return f.ReadBarrier(t.Context(), opts)
 		}
 		if meta, err := stale(state.ReadOptions{MaxStale: time.Second}); err != nil || meta.Refreshed || !meta.KnownLeader || meta.LastContact > 250*time.Millisecond {
 			t.Errorf("%+v, %v", meta, err)
@@ -141,7 +141,7 @@ func TestInFlightWriteHasUnknownOutcome(t *testing.T) {
 		old := c.awaitLeader()
 		c.put("key", "old")
 		c.isolate(old.ID, true)
-		if _, err := old.Apply(t.Context(), &kv.Put{Key: "key", Value: []byte("lost")}); !errors.Is(err, state.ErrUncertain) {
+		if _, err := old.Apply(t.Context(), &kv.Put{Key: "key", Value: []byte("lost")}); !errors.Is(err, state.ErrOutcomeUnknown) {
 			t.Errorf("got %v", err)
 		}
 		c.put("key", "new")
@@ -223,13 +223,13 @@ func TestReadIndexSkipsNoopEntries(t *testing.T) {
 func TestNoReadIndexRequestWithoutLeader(t *testing.T) {
 	n := open(t, func(c *Config) {
 		c.Bootstrap, c.Lead = false, nil
-		c.AskLeader = func(context.Context, ReadIndex) (ReadPoint, error) {
+		c.FetchReadIndex = func(context.Context, ReadIndex) (ReadPoint, error) {
 			t.Error("fetched the read index without a leader")
 			return ReadPoint{}, nil
 		}
 	})
 	defer n.Stop()
-	if _, err := n.Fresh(t.Context(), state.ReadOptions{}); !errors.Is(err, state.ErrNoLeader) {
+	if _, err := n.ReadBarrier(t.Context(), state.ReadOptions{}); !errors.Is(err, state.ErrNoLeader) {
 		t.Error(err)
 	}
 	if _, err := (&Service{Node: n}).ReadIndex(t.Context(), acl.AllowAll(), &ReadIndex{}); !errors.Is(err, state.ErrNoLeader) {

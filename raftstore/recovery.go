@@ -112,9 +112,9 @@ type Recovery struct {
 	LastTerm      uint64
 	SnapshotIndex uint64   // of the latest snapshot, or 0
 	Index         uint64   // of the current configuration, or 0
-	Now           []Server // the current configuration
+	Current       []Server // the current configuration
 	Next          []Server // the configuration after the recovery
-	Given         bool     // Next comes from peers.json and not from the caller
+	FromPeersFile bool     // Next comes from peers.json and not from the caller
 
 	config Config
 	store  *storage.Store
@@ -141,7 +141,7 @@ func PlanRecovery(c Config, fallback []Server) (*Recovery, error) {
 		}
 	}
 	c.preserveLog = true
-	r := &Recovery{Next: next, Given: fromFile, config: c}
+	r := &Recovery{Next: next, FromPeersFile: fromFile, config: c}
 	if r.store, err = storage.Open(r.config.storageConfig()); err != nil {
 		return nil, err
 	}
@@ -177,20 +177,20 @@ func (r *Recovery) inspect() error {
 	members := r.store.Membership()
 	r.Index = members.Index
 	for _, s := range members.Servers {
-		r.Now = append(r.Now, Server{ID: string(s.ID), Address: string(s.Address), Voter: s.Suffrage == raft.Voter})
+		r.Current = append(r.Current, Server{ID: string(s.ID), Address: string(s.Address), Voter: s.Suffrage == raft.Voter})
 	}
 	return nil
 }
 
 // IncludesSelf reports whether this server is in the recovered configuration.
-func (r *Recovery) TakesPart() bool { return containsServer(r.Next, r.config.ID) }
+func (r *Recovery) IncludesSelf() bool { return containsServer(r.Next, r.config.ID) }
 
 func containsServer(servers []Server, id string) bool {
 	return slices.ContainsFunc(servers, func(s Server) bool { return s.ID == id })
 }
 
 // Apply performs the recovery, which commits all log entries, and renames peers.json if it exists.
-func (r *Recovery) Carry() error { return recoverCluster(r.store, &r.config, r.Next) }
+func (r *Recovery) Apply() error { return recoverCluster(r.store, &r.config, r.Next) }
 
 // Close closes the server's files.
 func (r *Recovery) Close() error { return r.store.Close() }

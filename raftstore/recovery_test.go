@@ -142,7 +142,7 @@ func TestPlanRecovery(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if len(r.Now) != 3 || len(r.Next) != 1 || r.Given || r.LastIndex <= r.SnapshotIndex || r.SnapshotIndex == 0 || r.LastTerm == 0 || r.Index == 0 {
+			if len(r.Current) != 3 || len(r.Next) != 1 || r.FromPeersFile || r.LastIndex <= r.SnapshotIndex || r.SnapshotIndex == 0 || r.LastTerm == 0 || r.Index == 0 {
 				t.Errorf("%+v", r)
 			}
 			if err := r.Close(); err != nil {
@@ -151,10 +151,10 @@ func TestPlanRecovery(t *testing.T) {
 		}
 		writePeers(t, dir, `[{"id": "one", "address": "127.0.0.1:1"}]`)
 		r, err := PlanRecovery(conf, nil)
-		if err != nil || !r.Given {
+		if err != nil || !r.FromPeersFile {
 			t.Fatal(err)
 		}
-		if err := r.Carry(); err != nil {
+		if err := r.Apply(); err != nil {
 			t.Fatal(err)
 		}
 		if err := r.Close(); err != nil {

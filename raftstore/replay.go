@@ -19,14 +19,14 @@ const replayRetry = 100 * time.Millisecond
 // catchUp passes the first read barrier without waiting for a read, so that the server can serve stale reads in a later outage.
 func (b *readBarrier) catchUp() {
 	for n := b.node; n.sleep(replayRetry) && !n.Replayed(); {
-		_, _ = n.Fresh(n.ctx, state.ReadOptions{}) // success sets replayed
+		_, _ = n.ReadBarrier(n.ctx, state.ReadOptions{}) // success sets replayed
 	}
 }
 
 // Contact reports whether a leader is known and the time since its last contact, or since this server started if there was none. It
 // does not block.
 func (n *Node) Contact() state.ReadMeta {
-	if n.Leads() {
+	if n.IsLeader() {
 		return state.ReadMeta{KnownLeader: true}
 	}
 	return state.ReadMeta{KnownLeader: n.raft.Leader() != "", LastContact: time.Since(cmp.Or(n.lastContact(), n.started))}

@@ -86,7 +86,7 @@ func TestReadAfterSnapshotInstall(t *testing.T) {
 			got, err := c.server(behind).read(state.Consistent, "key")
 			return got == "49" && err == nil
 		})
-		if err := l.Handover(t.Context()); err != nil {
+		if err := l.StepDown(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		n := c.awaitLeader()

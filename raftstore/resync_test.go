@@ -196,7 +196,7 @@ func TestResyncingServerDoesNotElectItself(t *testing.T) {
 		}
 		c.start("a")
 		time.Sleep(time.Minute)
-		if c.server("a").Leads() {
+		if c.server("a").IsLeader() {
 			t.Error("the resyncing server elected itself")
 		}
 		c.isolate("a", false)

@@ -10,7 +10,7 @@ type Retention struct {
 }
 
 // SetRetention applies new retention settings.
-func (n *Node) Retain(r Retention) error {
+func (n *Node) SetRetention(r Retention) error {
 	c := n.raft.ReloadableConfig()
 	setIfNonZero(&c.SnapshotThreshold, r.Threshold)
 	setIfNonZero(&c.SnapshotInterval, r.Interval)

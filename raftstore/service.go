@@ -12,9 +12,9 @@ import (
 
 // RPC methods that report the leader and the peers.
 var (
-	LeaderMethod        = rpc.Method[struct{}, string]{Name: "Status.Leader", Anywhere: true, Repeatable: true}
-	PeersMethod         = rpc.Method[struct{}, []string]{Name: "Status.Peers", Anywhere: true, Repeatable: true}
-	ConfigurationMethod = rpc.Method[struct{}, Configuration]{Name: "Operator.RaftConfiguration", Repeatable: true}
+	LeaderMethod        = rpc.Method[struct{}, string]{Name: "Status.Leader", AnyServer: true, Idempotent: true}
+	PeersMethod         = rpc.Method[struct{}, []string]{Name: "Status.Peers", AnyServer: true, Idempotent: true}
+	ConfigurationMethod = rpc.Method[struct{}, Configuration]{Name: "Operator.RaftConfiguration", Idempotent: true}
 )
 
 // A Configuration lists the Raft peers. Index is always 0, as in Consul.

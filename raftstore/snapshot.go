@@ -23,7 +23,7 @@ func (s *Service) Save(ctx context.Context, az acl.Authorizer, opts state.ReadOp
 	if err := acl.Require(az, acl.ACL, "", acl.Write); err != nil {
 		return err
 	}
-	readMeta, err := s.Node.Fresh(ctx, opts)
+	readMeta, err := s.Node.ReadBarrier(ctx, opts)
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (s *Service) Restore(ctx context.Context, az acl.Authorizer, r io.Reader) (
 	if err := s.keepFinalized(staged, features); err != nil {
 		return nil, fmt.Errorf("failed to restore snapshot: %w", err)
 	}
-	if !s.Node.Leads() {
+	if !s.Node.IsLeader() {
 		return nil, state.ErrNoLeader
 	}
 	err = s.Features.ifSupported(features, func() error {

@@ -35,7 +35,7 @@ type leaderTransfer struct {
 // StepDown transfers the leadership to the first caught-up voter, and blocks until another leader is known. It does nothing on a
 // follower or a sole voter. A leader calls it before it leaves or stops, so that writes fail only during one election, some tens of
 // milliseconds, instead of a heartbeat timeout.
-func (n *Node) Handover(ctx context.Context) error {
+func (n *Node) StepDown(ctx context.Context) error {
 	others := n.peers.otherVoters()
 	if n.raft.State() != raft.Leader || len(others) == 0 {
 		return nil
@@ -55,7 +55,7 @@ func (n *Node) Handover(ctx context.Context) error {
 
 // Transfer transfers the leadership to p, or to the first caught-up voter if p is empty.
 func (n *Node) Transfer(ctx context.Context, p Peer) error {
-	if !n.Leads() {
+	if !n.IsLeader() {
 		return state.ErrNoLeader
 	}
 	candidates := n.peers.otherVoters()

@@ -17,8 +17,8 @@ import (
 
 // The methods of lictor operator upgrade. Any server reports the status, because the leader is upgraded last.
 var (
-	UpgradeStatusMethod   = rpc.Method[struct{}, UpgradeStatus]{Name: "Operator.UpgradeStatus", Anywhere: true, Repeatable: true}
-	FinalizeUpgradeMethod = rpc.Method[struct{}, UpgradeStatus]{Name: "Operator.FinalizeUpgrade", Repeatable: true}
+	UpgradeStatusMethod   = rpc.Method[struct{}, UpgradeStatus]{Name: "Operator.UpgradeStatus", AnyServer: true, Idempotent: true}
+	FinalizeUpgradeMethod = rpc.Method[struct{}, UpgradeStatus]{Name: "Operator.FinalizeUpgrade", Idempotent: true}
 )
 
 // FinalizeUpgrade finalizes the upgrade to a release. It is both the command and the stored row. Releases before 0.3.0 know
@@ -83,7 +83,7 @@ func (s *UpgradeService) Status(ctx context.Context, az acl.Authorizer, _ *struc
 	if err := acl.Require(az, acl.Operator, "", acl.Read); err != nil {
 		return UpgradeStatus{}, err
 	}
-	if _, err := s.Gate.Node.Fresh(ctx, state.ReadOptions{}); err != nil {
+	if _, err := s.Gate.Node.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return UpgradeStatus{}, err
 	}
 	return s.status()
@@ -94,7 +94,7 @@ func (s *UpgradeService) Finalize(ctx context.Context, az acl.Authorizer, _ *str
 	if err := acl.Require(az, acl.Operator, "", acl.Write); err != nil {
 		return UpgradeStatus{}, err
 	}
-	if _, err := s.Gate.Node.Fresh(ctx, state.ReadOptions{}); err != nil {
+	if _, err := s.Gate.Node.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return UpgradeStatus{}, err
 	}
 	if err := s.finalize(ctx); err != nil {

@@ -141,7 +141,7 @@ func (l *Log) closeIfDisabled() {
 }
 
 // Record writes a single completion record, if the log is enabled.
-func (l *Log) Note(kind string, auth *Auth, req Request, r Response) {
+func (l *Log) Record(kind string, auth *Auth, req Request, r Response) {
 	l.mu.Lock()
 	on := l.enabled
 	l.mu.Unlock()

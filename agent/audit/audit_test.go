@@ -103,7 +103,7 @@ func TestSinkThatFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 10 {
-		l.Note(DNS, nil, Request{}, Response{})
+		l.Record(DNS, nil, Request{}, Response{})
 	}
 	l.Stop()
 	if lost.Load() != 10 || written.Load() != 0 || strings.Count(text.String(), "failed to write audit log") != 1 {
@@ -120,7 +120,7 @@ func TestRotation(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 200 {
-		l.Note(HTTP, nil, Request{Endpoint: "/"}, Response{Status: "200"})
+		l.Record(HTTP, nil, Request{Endpoint: "/"}, Response{Status: "200"})
 	}
 	l.Stop()
 	names, _ := filepath.Glob(filepath.Join(dir, "audit*.json"))
@@ -149,7 +149,7 @@ func TestSinkThatCannotBeOpened(t *testing.T) {
 	if err := l.Reload([]Sink{file(path), {Name: "sys", Type: SyslogSink, Facility: "LOCAL9"}}); err == nil || !strings.HasPrefix(err.Error(), `audit.sink "sys": unknown syslog facility "LOCAL9"`) {
 		t.Errorf("%v", err)
 	}
-	l.Note(HTTP, nil, Request{}, Response{})
+	l.Record(HTTP, nil, Request{}, Response{})
 	l.Stop()
 	if n := len(count(t, path)); n != 1 {
 		t.Errorf("%d records", n)
@@ -177,7 +177,7 @@ func newBlockedLog(h blockedWriter, n int) *Log {
 // fill fills the queues of blocked sinks.
 func fill(l *Log) {
 	for range queueSize + 1 {
-		l.Note(DNS, nil, Request{}, Response{})
+		l.Record(DNS, nil, Request{}, Response{})
 		synctest.Wait() // until the sink is blocked on the first line
 	}
 }

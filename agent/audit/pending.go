@@ -20,7 +20,7 @@ const pendingName = "audit-pending.json"
 const maxPending = 1 << 20
 
 // AppendPending records an action on the data directory of a stopped agent.
-func Leave(dataDir, node string, req Request, r Response) error {
+func AppendPending(dataDir, node string, req Request, r Response) error {
 	auth := &Auth{Description: "user of the host"}
 	if u, err := user.Current(); err == nil {
 		auth.Description += " " + u.Username
@@ -45,7 +45,7 @@ func Leave(dataDir, node string, req Request, r Response) error {
 
 // ImportPending writes the pending records to the sinks and deletes their file. If the log is disabled, it leaves the file in
 // place.
-func (l *Log) TakeOver(dataDir string) error {
+func (l *Log) ImportPending(dataDir string) error {
 	if !l.Enabled() {
 		return nil
 	}

@@ -157,7 +157,7 @@ func (ac *Client) request(ctx context.Context, pool *rpc.Pool) (*response, error
 	if err != nil {
 		return nil, err
 	}
-	request := &ca.Introduce{Node: ac.cfg.NodeName, Datacenter: ac.cfg.Datacenter, JWT: token, CSR: string(csr)}
+	request := &ca.AutoConfigRequest{Node: ac.cfg.NodeName, Datacenter: ac.cfg.Datacenter, JWT: token, CSR: string(csr)}
 	args, err := rpc.Append(nil, request)
 	if err != nil {
 		return nil, err
@@ -183,11 +183,11 @@ func serverAddress(text string, port int) string {
 }
 
 func (ac *Client) requestFrom(ctx context.Context, pool *rpc.Pool, address string, args []byte) (*response, error) {
-	reply, err := pool.Call(ctx, rpc.Target{Address: address}, rpc.Header{}, ca.IntroduceMethod.Name, args)
+	reply, err := pool.Call(ctx, rpc.Target{Address: address}, rpc.Header{}, ca.AutoConfigMethod.Name, args)
 	if err != nil {
 		return nil, err
 	}
-	var resp *ca.Introduction
+	var resp *ca.AutoConfigResponse
 	if err := rpc.Decode(reply, &resp); err != nil {
 		return nil, err
 	}
@@ -200,7 +200,7 @@ func (ac *Client) requestFrom(ctx context.Context, pool *rpc.Pool, address strin
 // introToken returns the intro token from the environment, the configuration or the token file.
 func (ac *Client) introToken() (string, error) {
 	c := &ac.cfg.Auto.Config
-	if token := cmp.Or(os.Getenv(config.IntroVariable), c.IntroToken); token != "" {
+	if token := cmp.Or(os.Getenv(config.IntroTokenEnv), c.IntroToken); token != "" {
 		return token, nil
 	}
 	text, err := textfile.Read(c.IntroFile)

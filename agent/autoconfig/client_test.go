@@ -54,7 +54,7 @@ func TestRenewal(t *testing.T) {
 }
 
 func TestIntroTokenFileEncodings(t *testing.T) {
-	t.Setenv(config.IntroVariable, "")
+	t.Setenv(config.IntroTokenEnv, "")
 	const text = "a.b.c\r\n"
 	for name, content := range map[string]string{
 		"UTF-8 with BOM": "\ufeff" + text,

@@ -72,8 +72,8 @@ var (
 	errInvalidToken = rpc.Errorf(rpc.PermissionDenied, "Permission denied: the intro token is not valid for this agent")
 )
 
-// Handle serves ca.IntroduceMethod. The intro token authorizes the request; ACLs do not apply.
-func (h *Server) Handle(ctx context.Context, _ acl.Authorizer, q *ca.Introduce) (*ca.Introduction, error) {
+// Handle serves ca.AutoConfigMethod. The intro token authorizes the request; ACLs do not apply.
+func (h *Server) Handle(ctx context.Context, _ acl.Authorizer, q *ca.AutoConfigRequest) (*ca.AutoConfigResponse, error) {
 	if err := h.authenticate(ctx, q); err != nil {
 		return nil, err
 	}
@@ -86,11 +86,11 @@ func (h *Server) Handle(ctx context.Context, _ acl.Authorizer, q *ca.Introduce) 
 		return nil, err
 	}
 	h.cfg.Log.Info("auto_config: issued configuration to agent", "node", q.Node)
-	return &ca.Introduction{Settings: settings, Signed: signed}, nil
+	return &ca.AutoConfigResponse{Settings: settings, Signed: signed}, nil
 }
 
 // AgentToken serves ca.AgentTokenMethod on the leader. The intro token authorizes the request.
-func (h *Server) AgentToken(ctx context.Context, _ acl.Authorizer, q *ca.Introduce) (string, error) {
+func (h *Server) AgentToken(ctx context.Context, _ acl.Authorizer, q *ca.AutoConfigRequest) (string, error) {
 	if err := h.authenticate(ctx, q); err != nil {
 		return "", err
 	}
@@ -102,14 +102,14 @@ func (h *Server) AgentToken(ctx context.Context, _ acl.Authorizer, q *ca.Introdu
 }
 
 // authenticate checks that the intro token is valid for the requested node.
-func (h *Server) authenticate(ctx context.Context, q *ca.Introduce) error {
+func (h *Server) authenticate(ctx context.Context, q *ca.AutoConfigRequest) error {
 	if h.checker == nil {
 		return errDisabled
 	}
 	if q.Datacenter != h.cfg.Datacenter {
 		return rpc.Errorf(rpc.Invalid, "this server is in datacenter %q, not %q", h.cfg.Datacenter, q.Datacenter)
 	}
-	if !config.ValidNode(q.Node) || q.Segment != "" || q.Partition != "" && q.Partition != "default" {
+	if !config.ValidNodeName(q.Node) || q.Segment != "" || q.Partition != "" && q.Partition != "default" {
 		return rpc.Errorf(rpc.Invalid, "node name may contain only letters, digits, dots, dashes and underscores; segments and partitions are not supported")
 	}
 	if _, err := h.checker.Check(ctx, q.JWT, map[string]string{"node": q.Node, "segment": q.Segment, "partition": q.Partition}); err != nil {
@@ -125,7 +125,7 @@ func (h *Server) settingsFor(node string) (string, error) {
 	rpcTLS := &c.TLS.InternalRPC
 	var join []string
 	for _, m := range h.cfg.LAN.Members() {
-		if m.Ours && m.Meta.Server && m.Status == gossip.StatusAlive {
+		if m.Recognized && m.Meta.Server && m.Status == gossip.StatusAlive {
 			join = append(join, m.AddrPort().String())
 		}
 	}

@@ -49,7 +49,7 @@ func TestIntroTokenAudience(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = server.Handle(t.Context(), acl.AllowAll(), &ca.Introduce{Datacenter: cfg.Node.Datacenter, Node: "c1", JWT: token})
+		_, err = server.Handle(t.Context(), acl.AllowAll(), &ca.AutoConfigRequest{Datacenter: cfg.Node.Datacenter, Node: "c1", JWT: token})
 		if !errors.Is(err, row.want) {
 			t.Errorf("bound_audiences %q, aud %q: got %v, want %v", row.bound, row.audience, err, row.want)
 		}

@@ -42,7 +42,7 @@ func New(cfg Config) *Client {
 		}
 		return rpc.Target{}, false
 	})
-	c.Views = view.New(view.Config{Source: c, Counts: view.NewCounts(cfg.Routing.Metrics, false), Datacenter: cfg.Routing.Datacenter,
+	c.Views = view.New(view.Config{Source: c, Metrics: view.NewMetrics(cfg.Routing.Metrics, false), Datacenter: cfg.Routing.Datacenter,
 		HoldTimeout: cfg.Routing.HoldTimeout, DefaultWait: cfg.DefaultWait, MaxWait: cfg.MaxWait})
 	return c
 }
@@ -81,7 +81,7 @@ func (c *Client) choose(h rpc.Header, opts state.ReadOptions) func() (rpc.Target
 
 // chooseFor selects the server for a query. Streamed results come from the agent's preferred server, which spreads the
 // streams of a datacenter over all servers.
-func (c *Client) chooseFor(q *view.Ask) func() (rpc.Target, bool) {
+func (c *Client) chooseFor(q *view.Request) func() (rpc.Target, bool) {
 	if q.Subscribed {
 		return c.Router.Servers.Best
 	}
@@ -90,20 +90,20 @@ func (c *Client) chooseFor(q *view.Ask) func() (rpc.Target, bool) {
 
 // headerFor sets Direct for a streamed result, so that a server without a leader refuses the query and the agent tries
 // another. Once all servers have failed, the query waits on one of them for the election.
-func (c *Client) headerFor(q *view.Ask, t rpc.Target) rpc.Header {
+func (c *Client) headerFor(q *view.Request, t rpc.Target) rpc.Header {
 	h := q.Header
 	h.Direct = q.Subscribed && q.Consistency != state.Stale && !c.Router.IsRemote(h) && c.Router.Servers.IsHealthy(t.ID)
 	return h
 }
 
 // Fetch implements view.Source.
-func (c *Client) Fetch(ctx context.Context, q *view.Ask) (*view.Packed, error) {
+func (c *Client) Fetch(ctx context.Context, q *view.Request) (*view.Response, error) {
 	args, err := q.MarshalMsg(nil)
 	if err != nil {
 		return nil, err
 	}
 	route := c.Router
-	p := new(view.Packed)
+	p := new(view.Response)
 	err = route.Do(ctx, c.chooseFor(q), true, func(ctx context.Context, t rpc.Target) error {
 		reply, err := route.Pool.Call(ctx, t, c.headerFor(q, t), router.FetchMethod, args)
 		if err != nil {
@@ -114,8 +114,8 @@ func (c *Client) Fetch(ctx context.Context, q *view.Ask) (*view.Packed, error) {
 	return p, err
 }
 
-// Follow implements view.Source.
-func (c *Client) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Packed) error) error {
+// Subscribe implements view.Source.
+func (c *Client) Subscribe(ctx context.Context, q *view.Request, deliver func(*view.Response) error) error {
 	t, ok := c.chooseFor(q)()
 	if !ok {
 		return router.ErrNoServers
@@ -125,7 +125,7 @@ func (c *Client) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Pac
 		return err
 	}
 	return c.Router.Stream(ctx, t, c.headerFor(q, t), router.FollowMethod, args, func(body []byte) error {
-		p := new(view.Packed)
+		p := new(view.Response)
 		if err := rpc.Decode(body, p); err != nil {
 			return err
 		}

@@ -96,12 +96,12 @@ func validIPs(r *report, key string, texts []string) []string {
 }
 
 // IntroTokenEnv is the environment variable that overrides the configured intro token.
-const IntroVariable = "CONSUL_INTRO_TOKEN"
+const IntroTokenEnv = "CONSUL_INTRO_TOKEN"
 
 // check requires an intro token and a server address.
 func (c *AutoConfig) check(r *report) {
-	if c.IntroToken == "" && c.IntroFile == "" && os.Getenv(IntroVariable) == "" {
-		r.reject("auto_config.enabled", "needs intro_token, intro_token_file or the environment variable %s", IntroVariable)
+	if c.IntroToken == "" && c.IntroFile == "" && os.Getenv(IntroTokenEnv) == "" {
+		r.reject("auto_config.enabled", "needs intro_token, intro_token_file or the environment variable %s", IntroTokenEnv)
 	}
 	if len(c.Servers) == 0 {
 		r.reject("auto_config.server_addresses", "must list at least one server")
@@ -124,4 +124,4 @@ func (s *AutoStatic) check(r *report) {
 }
 
 // ValidNodeName reports whether name is allowed as the node name in an auto-config request.
-func ValidNode(name string) bool { return onlyOf(name, ".-_") && len(name) <= 128 }
+func ValidNodeName(name string) bool { return onlyOf(name, ".-_") && len(name) <= 128 }

@@ -70,10 +70,10 @@ func defaultBackup() Backup {
 }
 
 // Enabled reports whether scheduled snapshots are configured.
-func (b *Backup) On() bool { return b.Local.Path != "" || b.S3.Bucket != "" }
+func (b *Backup) Enabled() bool { return b.Local.Path != "" || b.S3.Bucket != "" }
 
 // Destination describes where snapshots are stored, without secrets.
-func (b *Backup) Place() string {
+func (b *Backup) Destination() string {
 	if b.Local.Path != "" {
 		return "directory " + b.Local.Path
 	}

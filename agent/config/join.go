@@ -37,10 +37,10 @@ func (j *Join) complete(r *report, server bool) {
 }
 
 // DiscoverProgram is the program for cloud auto-join: github.com/hashicorp/go-discover/cmd/discover.
-const Discoverer = "discover"
+const DiscoverProgram = "discover"
 
 // IsCloudAutoJoin reports whether a join address is a cloud auto-join query, such as "provider=aws tag_key=role tag_value=consul".
-func AsksCloud(address string) bool { return strings.Contains(address, "provider=") }
+func IsCloudAutoJoin(address string) bool { return strings.Contains(address, "provider=") }
 
 // joinAddresses expands templates and drops empty entries. An unusable entry is only a warning, because another entry may work.
 func joinAddresses(r *report, key string, texts []string) []string {
@@ -48,9 +48,9 @@ func joinAddresses(r *report, key string, texts []string) []string {
 	for _, text := range texts {
 		found, err := []string{text}, error(nil)
 		switch {
-		case AsksCloud(text):
-			if _, err := exec.LookPath(Discoverer); err != nil {
-				r.warn("%s uses cloud auto-join, which requires the program %q in PATH (github.com/hashicorp/go-discover/cmd/discover): %s", key, Discoverer, err) // omit the query, which may contain secrets
+		case IsCloudAutoJoin(text):
+			if _, err := exec.LookPath(DiscoverProgram); err != nil {
+				r.warn("%s uses cloud auto-join, which requires the program %q in PATH (github.com/hashicorp/go-discover/cmd/discover): %s", key, DiscoverProgram, err) // omit the query, which may contain secrets
 			}
 		case strings.Contains(text, "{{"):
 			if found, err = evaluate(text); err != nil {
@@ -64,7 +64,7 @@ func joinAddresses(r *report, key string, texts []string) []string {
 	}
 	for _, address := range all {
 		_, port, err := net.SplitHostPort(address)
-		if n, parseErr := strconv.ParseUint(port, 10, 16); err == nil && !AsksCloud(address) && (parseErr != nil || n == 0) {
+		if n, parseErr := strconv.ParseUint(port, 10, 16); err == nil && !IsCloudAutoJoin(address) && (parseErr != nil || n == 0) {
 			r.warn("%s: %q has no port from 1 to 65535, and cannot be joined", key, address)
 		}
 	}

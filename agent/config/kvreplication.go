@@ -51,7 +51,7 @@ func (p *Replicate) Feeds() []replication.Feed {
 }
 
 // HasTokens reports whether any block contains a token.
-func (p *Replicate) Secret() bool {
+func (p *Replicate) HasTokens() bool {
 	return slices.ContainsFunc(p.KV, func(k KVReplication) bool { return k.Token != "" || k.WriteToken != "" })
 }
 

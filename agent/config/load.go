@@ -99,7 +99,7 @@ func Load(o Options) (*Loaded, error) {
 }
 
 // WithDefaults loads the same sources again on top of JSON settings, such as those from auto-config.
-func (l *Loaded) Under(baseJSON string) (*Loaded, error) {
+func (l *Loaded) WithDefaults(baseJSON string) (*Loaded, error) {
 	o := l.options
 	o.baseJSON = baseJSON
 	return Load(o)

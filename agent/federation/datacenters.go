@@ -19,7 +19,7 @@ func (f *Federation) Datacenters() []coordinate.Datacenter {
 		return nil
 	}
 	for _, m := range f.cfg.WAN.Members() {
-		if !m.Ours || m.Status == gossip.StatusLeft {
+		if !m.Recognized || m.Status == gossip.StatusLeft {
 			continue
 		}
 		dc := byName[m.Meta.Datacenter]

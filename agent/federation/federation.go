@@ -124,7 +124,7 @@ func (f *Federation) updateServers(name string, eventType gossip.EventType, chan
 
 // isRemoteServer reports whether m is a server in another datacenter.
 func (f *Federation) isRemoteServer(m gossip.Member) bool {
-	return m.Ours && m.Meta.Server && m.Meta.Datacenter != f.cfg.Datacenter
+	return m.Recognized && m.Meta.Server && m.Meta.Datacenter != f.cfg.Datacenter
 }
 
 // remote returns the state of a datacenter, creating it if needed.
@@ -158,7 +158,7 @@ func (f *Federation) find(ctx context.Context, h *rpc.Header) (*remoteDC, error)
 // left reports whether all servers of a datacenter have left. Failed servers may still return.
 func (f *Federation) left(name string) bool {
 	return !slices.ContainsFunc(f.cfg.WAN.Members(), func(m gossip.Member) bool {
-		return m.Ours && m.Meta.Datacenter == name && m.Status != gossip.StatusLeft
+		return m.Recognized && m.Meta.Datacenter == name && m.Status != gossip.StatusLeft
 	})
 }
 
@@ -232,27 +232,27 @@ func (f *Federation) relayCandidates(to *remoteDC) []*remoteDC {
 }
 
 // Fetch implements view.Source.
-func (f *Federation) Fetch(ctx context.Context, q *view.Ask) (*view.Packed, error) {
+func (f *Federation) Fetch(ctx context.Context, q *view.Request) (*view.Response, error) {
 	args, err := q.MarshalMsg(nil)
 	if err != nil {
 		return nil, err
 	}
-	reply, err := f.Call(ctx, q.Header, router.FetchMethod, args, rpc.Traits{Repeatable: true})
+	reply, err := f.Call(ctx, q.Header, router.FetchMethod, args, rpc.Traits{Idempotent: true})
 	if err != nil {
 		return nil, err
 	}
-	p := new(view.Packed)
+	p := new(view.Response)
 	return p, rpc.Decode(reply, p)
 }
 
-// Follow implements view.Source.
-func (f *Federation) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Packed) error) error {
+// Subscribe implements view.Source.
+func (f *Federation) Subscribe(ctx context.Context, q *view.Request, deliver func(*view.Response) error) error {
 	args, err := q.MarshalMsg(nil)
 	if err != nil {
 		return err
 	}
 	return f.Stream(ctx, q.Header, router.FollowMethod, args, func(body []byte) error {
-		p := new(view.Packed)
+		p := new(view.Response)
 		if err := rpc.Decode(body, p); err != nil {
 			return err
 		}

@@ -94,7 +94,7 @@ func (r *remoteDC) disconnect(t rpc.Target) {
 	if !r.servers.AnyAlive() {
 		r.openCircuit()
 	}
-	r.route.Pool.GiveUp(t)
+	r.route.Pool.DisconnectUnresponsive(t)
 }
 
 // probe pings a server. If that is slow, it also probes the others and searches for a relay.

@@ -82,7 +82,7 @@ func (r *remoteDC) searchRelay() *remoteDC {
 	found := make(chan *remoteDC, len(relays))
 	for _, relay := range relays {
 		go func() {
-			_, err := relay.call(ctx, rpc.Header{Datacenter: r.name, Hops: hopRelay}, coordinate.NamesMethod.Name, nil, rpc.Traits{Repeatable: true})
+			_, err := relay.call(ctx, rpc.Header{Datacenter: r.name, Hops: hopRelay}, coordinate.NamesMethod.Name, nil, rpc.Traits{Idempotent: true})
 			if rpc.CodeOf(err) == rpc.NoDatacenter || ctx.Err() != nil {
 				relay = nil
 			}

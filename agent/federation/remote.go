@@ -236,7 +236,7 @@ func (r *remoteDC) ping(ctx context.Context, t rpc.Target) bool {
 // call sends an encoded RPC to the datacenter.
 func (r *remoteDC) call(ctx context.Context, h rpc.Header, method string, args []byte, traits rpc.Traits) ([]byte, error) {
 	var reply []byte
-	err := r.do(ctx, traits.Repeatable, func(ctx context.Context, t rpc.Target) error {
+	err := r.do(ctx, traits.Idempotent, func(ctx context.Context, t rpc.Target) error {
 		var err error
 		reply, err = r.route.Pool.Call(ctx, t, h, method, args)
 		return err

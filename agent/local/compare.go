@@ -49,7 +49,7 @@ func (t *table) compare(r *Remote) {
 
 // managedByLeader reports whether the leader registers this service on a server's node.
 func (t *table) managedByLeader(row *catalog.Instance) bool {
-	return t.server && (row.ID == consulService || row.Meta[catalog.DutyMeta] != "")
+	return t.server && (row.ID == consulService || row.Meta[catalog.LeaderTaskMeta] != "")
 }
 
 // markRemoteOnlyService schedules the removal of a catalog service that is not registered here.

@@ -45,7 +45,7 @@ func (s *State) RegisterService(ctx context.Context, d *catalog.ServiceDefinitio
 // AffectedServices returns the names of the services that a registration needs permission for: the service and its sidecar (unless
 // that has its own token), their proxy destinations, the services they replace, and those whose checks they take over. "" stands
 // for the node.
-func (s *State) Concerned(d *catalog.ServiceDefinition) ([]string, error) {
+func (s *State) AffectedServices(d *catalog.ServiceDefinition) ([]string, error) {
 	all, err := s.withSidecar(registration{def: normalizeService(d)}, nil)
 	if err != nil {
 		return nil, err

@@ -48,7 +48,7 @@ func (l loader) planReload(d Definitions) (*plan, error) {
 }
 
 // SetNode updates the node that is synced to the catalog. Its name and ID must not change.
-func (s *State) Describe(node *catalog.Node) {
+func (s *State) SetNode(node *catalog.Node) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if sameNode(s.table.node, node) {

@@ -352,5 +352,5 @@ func isTransient(err error) bool {
 // isUnavailable reports whether an RPC found no leader or server, or has an unknown outcome.
 func isUnavailable(err error) bool {
 	code := rpc.CodeOf(err)
-	return code == rpc.NoLeader || code == rpc.Unreachable || errors.Is(err, state.ErrUncertain)
+	return code == rpc.NoLeader || code == rpc.Unreachable || errors.Is(err, state.ErrOutcomeUnknown)
 }

@@ -49,7 +49,7 @@ type Event struct{ Prefix, Session string }
 var sessionID = regexp.MustCompile(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$`)
 
 // ParseEvent decodes and validates an event payload.
-func ReadCall(payload []byte) (Event, error) {
+func ParseEvent(payload []byte) (Event, error) {
 	var c Event
 	if err := json.Unmarshal(payload, &c); err != nil {
 		return c, fmt.Errorf("decode remote exec event: %w", err)
@@ -71,7 +71,7 @@ type Store interface {
 	// Put writes a key and acquires it for a session. It reports false if it cannot, as when the session is invalid.
 	Put(ctx context.Context, key string, value []byte, session string) (bool, error)
 	// SessionExists reports whether a session is valid.
-	Lives(ctx context.Context, session string) (bool, error)
+	SessionExists(ctx context.Context, session string) (bool, error)
 }
 
 // A Runner runs jobs.
@@ -199,7 +199,7 @@ func (r *Runner) watchSession(ctx context.Context, session string, lost func()) 
 	for {
 		select {
 		case <-tick.C:
-			if exists, err := r.store.Lives(ctx, session); err == nil && !exists {
+			if exists, err := r.store.SessionExists(ctx, session); err == nil && !exists {
 				lost()
 				return
 			}

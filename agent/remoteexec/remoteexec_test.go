@@ -45,7 +45,7 @@ func (s *fakeStore) Put(_ context.Context, key string, value []byte, id string) 
 	return true, nil
 }
 
-func (s *fakeStore) Lives(context.Context, string) (bool, error) {
+func (s *fakeStore) SessionExists(context.Context, string) (bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return !s.gone, nil
@@ -210,7 +210,7 @@ func FuzzParseEvent(f *testing.F) {
 	f.Add([]byte(`{"Prefix":"_rexec","Session":"` + session + `"}`))
 	f.Add([]byte(`{"Prefix":"","Session":"x"}`))
 	f.Fuzz(func(t *testing.T, payload []byte) {
-		c, err := ReadCall(payload)
+		c, err := ParseEvent(payload)
 		if err == nil && (c.Prefix == "" || len(c.Prefix) > maxPrefix || len(c.Session) != 36) {
 			t.Errorf("%+v", c)
 		}

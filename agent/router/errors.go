@@ -17,14 +17,14 @@ var errRateLimited = rpc.Errorf(rpc.Limited, "RPC rate limit exceeded")
 
 // Sentinels are the errors that errors.Is still recognizes after an RPC.
 var Sentinels = []error{
-	state.ErrNoLeader, state.ErrUncertain, state.ErrStopped, rpc.ErrNoDatacenter, ErrNoServers, errRateLimited,
+	state.ErrNoLeader, state.ErrOutcomeUnknown, state.ErrStopped, rpc.ErrNoDatacenter, ErrNoServers, errRateLimited,
 	acl.ErrNotFound, acl.ErrNoToken, acl.ErrNotBootstrapped,
 }
 
 // notExecuted returns the error for an RPC whose context ended before any server executed it.
 func notExecuted(ctx context.Context) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
-		return rpc.Unbegun(state.ErrNoLeader)
+		return rpc.NotExecuted(state.ErrNoLeader)
 	}
 	return ctx.Err()
 }
@@ -40,7 +40,7 @@ func OutcomeUnknown(err error, idempotent bool) error {
 	if idempotent || !errors.As(err, &connErr) || !connErr.Sent {
 		return err
 	}
-	return rpc.Errorf(rpc.CodeOf(state.ErrUncertain), "lost connection to server %s before it responded; the request may or may not have been applied: %s", connErr.Target.Address, connErr.Err)
+	return rpc.Errorf(rpc.CodeOf(state.ErrOutcomeUnknown), "lost connection to server %s before it responded; the request may or may not have been applied: %s", connErr.Target.Address, connErr.Err)
 }
 
 // IsNoLeader reports whether err means that no leader was available.

@@ -120,7 +120,7 @@ func (r *Router) Ping(t rpc.Target) bool {
 	slow := time.AfterFunc(SuspectAfter, func() { r.Servers.markUnreachable(t.ID) })
 	defer slow.Stop()
 	switch {
-	case r.Pool.Reach(ctx, t) == nil:
+	case r.Pool.Ping(ctx, t) == nil:
 		r.Servers.MarkHealthy(t.ID)
 	case r.ctx.Err() == nil: // ignore failures during shutdown
 		r.Servers.markUnreachable(t.ID)

@@ -68,7 +68,7 @@ func (r *Router) Do(ctx context.Context, choose func() (rpc.Target, bool), idemp
 			}
 		}
 		if r.Removed.Load() && IsNoLeader(err) {
-			return rpc.Unbegun(r.countFailure(err))
+			return rpc.NotExecuted(r.countFailure(err))
 		}
 		now := time.Now()
 		if end.IsZero() {
@@ -127,7 +127,7 @@ func (r *Router) countFailure(err error) error {
 
 // Disconnect closes connections to removed servers. After a graceful leave, in-flight RPCs may finish.
 func (r *Router) Disconnect(removed []rpc.Target, eventType gossip.EventType) {
-	end := r.Pool.Forget
+	end := r.Pool.Disconnect
 	if eventType == gossip.MemberLeave {
 		end = r.Pool.Retire
 	}
@@ -140,10 +140,10 @@ func (r *Router) Disconnect(removed []rpc.Target, eventType gossip.EventType) {
 func (r *Router) Call(ctx context.Context, h rpc.Header, method string, args []byte, traits rpc.Traits) ([]byte, error) {
 	var reply []byte
 	choose := r.LeaderOrBest
-	if traits.Anywhere || h.Direct || r.IsRemote(h) {
+	if traits.AnyServer || h.Direct || r.IsRemote(h) {
 		choose = r.Servers.Best
 	}
-	err := r.Do(ctx, choose, traits.Repeatable, func(ctx context.Context, t rpc.Target) error {
+	err := r.Do(ctx, choose, traits.Idempotent, func(ctx context.Context, t rpc.Target) error {
 		var err error
 		reply, err = r.Pool.Call(ctx, t, h, method, args)
 		return err

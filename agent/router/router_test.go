@@ -146,7 +146,7 @@ func TestBrokenConnections(t *testing.T) {
 					return nil
 				})
 				if !c.retried {
-					if len(tried) != 1 || rpc.CodeOf(err) != rpc.CodeOf(state.ErrUncertain) {
+					if len(tried) != 1 || rpc.CodeOf(err) != rpc.CodeOf(state.ErrOutcomeUnknown) {
 						t.Errorf("tried %v, got %v", tried, err)
 					}
 				} else if err != nil || len(tried) != 2 || tried[0] != "id-1" || tried[1] != "id-2" {

@@ -92,7 +92,7 @@ func (r *ServerList) Update(e gossip.Event) (removed []rpc.Target) {
 
 // IsLiveServer reports whether m is a live Lictor server.
 func IsLiveServer(m gossip.Member) bool {
-	return m.Ours && m.Meta.Server && m.Status == gossip.StatusAlive
+	return m.Recognized && m.Meta.Server && m.Status == gossip.StatusAlive
 }
 
 // rank orders the servers. The caller holds mu.

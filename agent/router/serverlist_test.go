@@ -14,7 +14,7 @@ import (
 
 // serverMember returns the gossip member of a live server.
 func serverMember(i int) gossip.Member {
-	return gossip.Member{Name: fmt.Sprintf("s%d", i), Addr: netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), Status: gossip.StatusAlive, Ours: true,
+	return gossip.Member{Name: fmt.Sprintf("s%d", i), Addr: netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), Status: gossip.StatusAlive, Recognized: true,
 		Meta: gossip.Tags{Server: true, ID: fmt.Sprintf("id-%d", i), Ports: gossip.Ports{Server: 8300}}}
 }
 
@@ -25,7 +25,7 @@ func TestServerListFollowsServers(t *testing.T) {
 	client := serverMember(9)
 	client.Meta.Server = false
 	foreign := serverMember(8)
-	foreign.Ours = false
+	foreign.Recognized = false
 	r.Set([]gossip.Member{serverMember(1), client, foreign})
 	if all := r.All(); len(all) != 1 || all[0] != (rpc.Target{ID: "id-1", Address: "10.0.0.1:8300"}) {
 		t.Fatalf("%v", all)

@@ -31,7 +31,7 @@ func (s *Server) aclBarrier(ctx context.Context, method, token string) error {
 			return s.SyncACLs(ctx, true)
 		}
 		// An event runs handlers on other nodes, so the token must be confirmed by a leader.
-		_, err := (&holdingLog{s.Raft, s}).Fresh(ctx, state.ReadOptions{})
+		_, err := (&holdingLog{s.Raft, s}).ReadBarrier(ctx, state.ReadOptions{})
 		return err
 	case gossip.KeyringMethod.Name, ca.SignMethod.Name:
 		return s.SyncACLs(ctx, true)
@@ -56,7 +56,7 @@ func (s *Server) SyncACLs(ctx context.Context, write bool) error {
 		return err
 	}
 	meta := s.Raft.Contact()
-	lagging := !s.Raft.Leads() && meta.KnownLeader && meta.LastContact < time.Since(start)
+	lagging := !s.Raft.IsLeader() && meta.KnownLeader && meta.LastContact < time.Since(start)
 	if lagging || s.Settings.ACL.DownPolicy == acl.DownDeny {
 		return state.ErrNoLeader
 	}
@@ -67,6 +67,6 @@ func (s *Server) SyncACLs(ctx context.Context, write bool) error {
 func CaughtUp(ctx context.Context, node *raftstore.Node) bool {
 	ctx, cancel := context.WithTimeout(ctx, readIndexTimeout)
 	defer cancel()
-	_, err := node.Fresh(ctx, state.ReadOptions{})
+	_, err := node.ReadBarrier(ctx, state.ReadOptions{})
 	return err == nil
 }

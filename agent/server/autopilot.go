@@ -41,10 +41,10 @@ const followerHealthInterval = 5 * time.Second
 // reportHealthAsFollower keeps the autopilot gauges current while this server is not the leader, until ctx ends.
 func (l *leaderLoop) reportHealthAsFollower(ctx context.Context) {
 	for retry.Sleep(ctx, followerHealthInterval) == nil {
-		if l.node.Leads() {
+		if l.node.IsLeader() {
 			continue
 		}
-		if health := l.services.autopilot.ObservedHealth(ctx); ctx.Err() == nil && !l.node.Leads() {
+		if health := l.services.autopilot.ObservedHealth(ctx); ctx.Err() == nil && !l.node.IsLeader() {
 			l.reportHealth(health)
 		}
 	}
@@ -65,7 +65,7 @@ func (s *Server) forceLeaveServer(m raftstore.Member) {
 func (s *Server) servers() []raftstore.Member {
 	var out []raftstore.Member
 	for _, m := range s.LAN.Members() {
-		if m.Ours && m.Meta.Server {
+		if m.Recognized && m.Meta.Server {
 			out = append(out, serverOf(m))
 		}
 	}

@@ -94,7 +94,7 @@ func (s *Server) RestoreInitial(ctx context.Context, token string, r io.Reader, 
 		return rpc.Errorf(rpc.Conflict, "initial restore refused: another one is in progress")
 	}
 	defer s.gate.initial.Store(false)
-	if !s.Raft.Leads() || !CaughtUp(ctx, s.Raft) {
+	if !s.Raft.IsLeader() || !CaughtUp(ctx, s.Raft) {
 		return rpc.Errorf(rpc.Conflict, "initial restore refused: this server is not the leader")
 	}
 	if !s.gate.closed() {

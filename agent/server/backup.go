@@ -24,7 +24,7 @@ const (
 	backupPoll     = time.Second // how often the schedule is checked
 	backupRetry    = 10 * time.Second
 	backupRetryMax = 10 * time.Minute
-	backupDuty     = "backup" // in catalog.DutyMeta
+	backupDuty     = "backup" // in catalog.LeaderTaskMeta
 )
 
 // backupScheduler takes scheduled snapshots on the leader and reports their status as a health check. It is not safe for
@@ -87,7 +87,7 @@ func (k *backupScheduler) poll(ctx context.Context) {
 	if conf := k.current().Backup; k.running == nil && !reflect.DeepEqual(conf, k.conf) {
 		k.configure(ctx, conf, now)
 	}
-	if k.conf.On() && k.running == nil && !now.Before(k.due(now)) {
+	if k.conf.Enabled() && k.running == nil && !now.Before(k.due(now)) {
 		k.begin(ctx, now)
 	}
 	k.updateCatalog(ctx, now)
@@ -96,7 +96,7 @@ func (k *backupScheduler) poll(ctx context.Context) {
 // configure applies new settings. A backup is due immediately if the destination changed or lacks the last snapshot.
 func (k *backupScheduler) configure(ctx context.Context, conf config.Backup, now time.Time) {
 	k.close()
-	k.forced = k.conf.On() && (k.conf.Local != conf.Local || k.conf.S3 != conf.S3)
+	k.forced = k.conf.Enabled() && (k.conf.Local != conf.Local || k.conf.S3 != conf.S3)
 	old := k.conf.Snapshot.Service
 	k.conf, k.since, k.retry, k.failed, k.cleanedUp, k.unverified = conf, now, time.Time{}, 0, false, true
 	k.job, k.close = nil, func() {}
@@ -134,7 +134,7 @@ func (k *backupScheduler) upToDate(last *backup.Last, now time.Time) bool {
 // atDestination reports whether last was written to the configured destination.
 func (k *backupScheduler) atDestination(last *backup.Last) bool {
 	static := k.conf.S3.Static
-	return last.Name != "" && last.Place == k.conf.Place() && (static == "" || last.Name == static)
+	return last.Name != "" && last.Place == k.conf.Destination() && (static == "" || last.Name == static)
 }
 
 // backupLookupTimeout limits the lookup of the last snapshot. On timeout a new one is taken.
@@ -177,7 +177,7 @@ func (k *backupScheduler) open() (*backup.Job, error) {
 	if k.job != nil {
 		return k.job, nil
 	}
-	job := &backup.Job{Retain: k.conf.Snapshot.Retain, Store: backup.Directory(k.conf.Local.Path), Place: k.conf.Place(), Verify: schema.VerifySnapshot,
+	job := &backup.Job{Retain: k.conf.Snapshot.Retain, Store: backup.Directory(k.conf.Local.Path), Place: k.conf.Destination(), Verify: schema.VerifySnapshot,
 		Cluster: raftstore.ClusterID(k.node.DB().Read().Unwatched()),
 		Save: func(ctx context.Context, w io.Writer) (index uint64, err error) {
 			err = k.raft.Save(ctx, acl.AllowAll(), state.ReadOptions{}, w, func(at uint64, _ state.ReadMeta) { index = at })
@@ -257,7 +257,7 @@ func (k *backupScheduler) checkStatus(now time.Time) (status, output string) {
 	}
 	atDestination := k.atDestination(&last)
 	if last.Name != "" && !atDestination {
-		output += fmt.Sprintf(" No snapshot exists yet in %s, the current destination.", k.conf.Place())
+		output += fmt.Sprintf(" No snapshot exists yet in %s, the current destination.", k.conf.Destination())
 	}
 	if last.Failures > 0 {
 		output += fmt.Sprintf(" Consecutive failures: %d, last error: %s", last.Failures, last.Error)
@@ -277,12 +277,12 @@ func (k *backupScheduler) updateCatalog(ctx context.Context, now time.Time) {
 	if !k.cleanedUp && name != "" {
 		k.cleanedUp = k.deregister(ctx, name)
 	}
-	if !k.conf.On() || name == "" {
+	if !k.conf.Enabled() || name == "" {
 		return
 	}
 	node, tx := k.nodeName, k.node.DB().Read().Unwatched()
 	existing := catalog.FindInstance(tx, node, name)
-	if existing != nil && existing.Meta[catalog.DutyMeta] != backupDuty {
+	if existing != nil && existing.Meta[catalog.LeaderTaskMeta] != backupDuty {
 		return // a user's service has this name
 	}
 	id := "service:" + name
@@ -293,7 +293,7 @@ func (k *backupScheduler) updateCatalog(ctx context.Context, now time.Time) {
 	r := k.members.selfRegistration()
 	r.SkipNodeUpdate = true
 	r.Service = &catalog.Instance{ID: name, Service: name, Tags: []string{}, Weights: &catalog.Weights{Passing: 1, Warning: 1},
-		Meta: map[string]string{catalog.DutyMeta: backupDuty}}
+		Meta: map[string]string{catalog.LeaderTaskMeta: backupDuty}}
 	r.Checks = []*catalog.Check{{Node: node, CheckID: id, Name: "Automatic backups", Status: status, Output: output, ServiceID: name, ServiceName: name}}
 	if err := k.members.write(ctx, r); err != nil && ctx.Err() == nil {
 		k.log.Warn("failed to update the backup health check", "error", err)
@@ -306,8 +306,8 @@ func (k *backupScheduler) deregister(ctx context.Context, service string) bool {
 	tx := k.node.DB().Read().Unwatched()
 	for n := range catalog.AllNodes(tx) {
 		i := catalog.FindInstance(tx, n.Node, service)
-		stays := n.Node == k.nodeName && k.conf.On() && k.conf.Snapshot.Service == service
-		if i == nil || stays || i.Meta[catalog.DutyMeta] != backupDuty {
+		stays := n.Node == k.nodeName && k.conf.Enabled() && k.conf.Snapshot.Service == service
+		if i == nil || stays || i.Meta[catalog.LeaderTaskMeta] != backupDuty {
 			continue
 		}
 		_, err := k.node.Apply(ctx, &catalog.Deregister{Node: n.Node, ServiceID: i.ID})
@@ -319,7 +319,7 @@ func (k *backupScheduler) deregister(ctx context.Context, service string) bool {
 // startBackupMetrics reports backup metrics on every server, from replicated state.
 func (s *Server) startBackupMetrics(r *telemetry.Registry) {
 	r.Collect(func(emit telemetry.Emit) {
-		if !s.Current().Backup.On() {
+		if !s.Current().Backup.Enabled() {
 			return
 		}
 		last := backup.Newest(s.Raft.DB().Read().Unwatched())

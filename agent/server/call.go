@@ -23,7 +23,7 @@ func (s *Server) Call(ctx context.Context, h rpc.Header, method string, args, re
 	} else if forwarded {
 		return rpc.Decode(encoded, reply)
 	}
-	if local := traits.Anywhere || h.Direct; local || s.Raft.Leads() {
+	if local := traits.AnyServer || h.Direct; local || s.Raft.IsLeader() {
 		if err := s.dispatch(ctx, h, method, args, reply); local || !router.IsNoLeader(err) {
 			s.Router.CountLocalCall()
 			return err
@@ -80,7 +80,7 @@ func (s *Server) withAuthorizer(ctx context.Context, method, token string, do fu
 
 // toLeader runs try against the leader, which may be this server, with retries.
 func (s *Server) toLeader(ctx context.Context, traits rpc.Traits, try router.Attempt) error {
-	return s.explainNoLeader(ctx, s.Router.Do(ctx, s.leader, traits.Repeatable, try))
+	return s.explainNoLeader(ctx, s.Router.Do(ctx, s.leader, traits.Idempotent, try))
 }
 
 // leader returns the Raft leader, preferring its gossip address.
@@ -108,7 +108,7 @@ func (s *Server) Restore(ctx context.Context, h rpc.Header, r io.Reader, report 
 	if s.Router.IsRemote(h) {
 		return s.Federation.RestoreSnapshot(ctx, h, r, report)
 	}
-	if t, ok := s.leader(); !s.Raft.Leads() && !h.Direct && ok && t.ID != s.NodeID {
+	if t, ok := s.leader(); !s.Raft.IsLeader() && !h.Direct && ok && t.ID != s.NodeID {
 		h.Direct = true
 		return s.Router.RestoreSnapshot(ctx, s.leader, h, r, report)
 	}

@@ -46,5 +46,5 @@ func (s *Server) observeConsul(ctx context.Context, method string, write bool, s
 	} else if write {
 		requestType = "write"
 	}
-	s.count.took.With(method, strconv.FormatBool(err != nil), requestType, "net/rpc", strconv.FormatBool(s.Raft.Leads())).Since(start)
+	s.count.took.With(method, strconv.FormatBool(err != nil), requestType, "net/rpc", strconv.FormatBool(s.Raft.IsLeader())).Since(start)
 }

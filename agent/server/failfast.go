@@ -31,15 +31,15 @@ func failsFast(ctx context.Context) bool {
 
 // canRetryElsewhere reports whether a query from another agent should fail instead of waiting for a leader here. That holds for a
 // stale read at a restarted server, because a server that kept running can answer it without a leader.
-func (s *Server) canRetryElsewhere(r *rpc.Request, q *view.Ask) bool {
+func (s *Server) canRetryElsewhere(r *rpc.Request, q *view.Request) bool {
 	return r.Direct || q.Consistency == state.Stale && !s.Raft.Replayed()
 }
 
-// freshOrFail is Fresh without rpc_hold_timeout.
-func (h *holdingLog) freshOrFail(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
+// barrierOrFail is ReadBarrier without rpc_hold_timeout.
+func (h *holdingLog) barrierOrFail(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
 	unlimited := opts.Consistency == state.Stale && opts.MaxStale == 0
 	if !h.Replayed() || !unlimited && h.Contact().LastContact > maxLeaderSilence {
 		return state.ReadMeta{}, state.ErrNoLeader
 	}
-	return h.Node.Fresh(ctx, opts)
+	return h.Node.ReadBarrier(ctx, opts)
 }

@@ -24,14 +24,14 @@ type handler struct {
 	limiter rateLimiter
 }
 
-// Answer implements rpc.Handler.
-func (rh *handler) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
+// Call implements rpc.Handler.
+func (rh *handler) Call(ctx context.Context, r *rpc.Request) ([]byte, error) {
 	remote := rh.server.Router.IsRemote(r.Header)
 	if r.Peer.Unauthenticated && !slices.Contains(UnauthenticatedMethods, r.Method) {
 		return nil, errNoCertificate
 	}
 	if r.Method == router.FetchMethod && remote && r.Hops > 0 {
-		return rh.server.Federation.Call(ctx, r.Header, r.Method, r.Args, rpc.Traits{Repeatable: true})
+		return rh.server.Federation.Call(ctx, r.Header, r.Method, r.Args, rpc.Traits{Idempotent: true})
 	}
 	if r.Method == router.FetchMethod {
 		if err := rh.rateLimit(r, true); err != nil {
@@ -43,11 +43,11 @@ func (rh *handler) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
 	if !ok {
 		return nil, rpc.Errorf(rpc.NotImplemented, "unknown method %q", r.Method)
 	}
-	if traits.Servers && !r.Peer.Server {
+	if traits.ServersOnly && !r.Peer.Server {
 		return nil, ErrNotServer
 	}
-	if !r.Peer.Server || !traits.Servers && !r.Direct { // internal server traffic is not rate limited
-		if err := rh.rateLimit(r, traits.Repeatable); err != nil {
+	if !r.Peer.Server || !traits.ServersOnly && !r.Direct { // internal server traffic is not rate limited
+		if err := rh.rateLimit(r, traits.Idempotent); err != nil {
 			return nil, err
 		}
 	}
@@ -55,12 +55,12 @@ func (rh *handler) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
 	if err != nil || forwarded {
 		return reply, err
 	}
-	if r.Direct && !traits.Anywhere { // followers forward to a new leader before its state is current
+	if r.Direct && !traits.AnyServer { // followers forward to a new leader before its state is current
 		if err := rh.server.Raft.AwaitCatchUp(ctx); err != nil {
 			return nil, err
 		}
 	}
-	if local := traits.Anywhere || r.Direct; local || rh.server.Raft.Leads() {
+	if local := traits.AnyServer || r.Direct; local || rh.server.Raft.IsLeader() {
 		if reply, err = rh.execute(ctx, r.Header, r.Method, r.Args); local || !router.IsNoLeader(err) { // leadership may just have been lost
 			return reply, err
 		}
@@ -80,7 +80,7 @@ func (rh *handler) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
 
 // fetch runs a query once.
 func (rh *handler) fetch(ctx context.Context, r *rpc.Request) ([]byte, error) {
-	q := new(view.Ask)
+	q := new(view.Request)
 	if err := rpc.Decode(r.Args, q); err != nil {
 		return nil, fmt.Errorf("decode query: %w", err)
 	}
@@ -95,7 +95,7 @@ func (rh *handler) fetch(ctx context.Context, r *rpc.Request) ([]byte, error) {
 }
 
 // UnauthenticatedMethods may be called without a client certificate.
-var UnauthenticatedMethods = []string{ca.SignMethod.Name, ca.IntroduceMethod.Name}
+var UnauthenticatedMethods = []string{ca.SignMethod.Name, ca.AutoConfigMethod.Name}
 
 // Errors for callers without the required certificate.
 var (
@@ -109,7 +109,7 @@ func (rh *handler) execute(ctx context.Context, h rpc.Header, method string, arg
 		return nil, err
 	}
 	err = rh.server.withAuthorizer(ctx, method, h.Token, func(az acl.Authorizer) (err error) {
-		reply, err = rh.server.Registry.Answer(rh.server.attributed(ctx, az), az, method, args)
+		reply, err = rh.server.Registry.DispatchEncoded(rh.server.attributed(ctx, az), az, method, args)
 		return err
 	})
 	return reply, err
@@ -128,12 +128,12 @@ func (rh *handler) Stream(ctx context.Context, r *rpc.Request, send func([]byte)
 		if err := rh.rateLimit(r, true); err != nil {
 			return err
 		}
-		q := new(view.Ask)
+		q := new(view.Request)
 		if err := rpc.Decode(r.Args, q); err != nil {
 			return fmt.Errorf("decode query: %w", err)
 		}
 		ctx, failFast := withFailFast(ctx, rh.server.canRetryElsewhere(r, q))
-		return rh.server.Views.Stream(ctx, r.Header, q, func(p *view.Packed) error {
+		return rh.server.Views.Stream(ctx, r.Header, q, func(p *view.Response) error {
 			failFast.Store(true) // only the initial result may wait for a leader
 			return sendResult(p, send)
 		})
@@ -211,7 +211,7 @@ func (rh *handler) serveSave(ctx context.Context, r *rpc.Request, reply io.Write
 var resultBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // sendResult encodes one message of a view stream. Streams are many and mostly idle, so they share their buffers.
-func sendResult(p *view.Packed, send func([]byte) error) error {
+func sendResult(p *view.Response, send func([]byte) error) error {
 	const maxPooled = 64 << 10
 	buffer := resultBuffers.Get().(*[]byte)
 	defer resultBuffers.Put(buffer)

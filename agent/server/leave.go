@@ -27,12 +27,12 @@ func (s *Server) TransferLeadership(ctx context.Context) (others bool) {
 	if err != nil || !hasOtherVoter(servers, s.NodeID) {
 		return false
 	}
-	if !s.Raft.Leads() {
+	if !s.Raft.IsLeader() {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
-	if err := s.Raft.Handover(ctx); err != nil {
+	if err := s.Raft.StepDown(ctx); err != nil {
 		s.Log.Warn("failed to transfer leadership", "error", err)
 	}
 	return true
@@ -68,7 +68,7 @@ func (s *Server) AwaitRemoval(ctx context.Context) {
 	defer drained.Stop()
 	waitCtx, cancel := context.WithTimeout(ctx, removalTimeout)
 	defer cancel()
-	err := s.Raft.Removed(waitCtx, s.isPeer)
+	err := s.Raft.AwaitRemoval(waitCtx, s.isPeer)
 	s.Router.Removed.Store(true)
 	if err != nil {
 		s.Log.Warn("this server has not been removed from the Raft configuration; check lictor operator raft list-peers", "error", err)

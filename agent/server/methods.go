@@ -46,7 +46,7 @@ type services struct {
 	kvReplication *replication.Manager
 	peering       *peering.Service
 	peerStreams   *stream.Manager
-	query         *preparedquery.Keeper
+	query         *preparedquery.Manager
 	raft          *raftstore.Service
 	autopilot     *autopilot.Service
 	verify        *verify.Service
@@ -110,7 +110,7 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, preparedquery.CreateMethod, s.query.Create)
 	rpc.Handle(r, preparedquery.UpdateMethod, s.query.Update)
 	rpc.Handle(r, preparedquery.DeleteMethod, s.query.Delete)
-	rpc.Handle(r, preparedquery.ElsewhereMethod, s.query.Elsewhere)
+	rpc.Handle(r, preparedquery.FailoverMethod, s.query.ExecuteFailover)
 	rpc.Handle(r, preparedquery.SearchMethod, s.query.Search)
 	rpc.Handle(r, raftstore.LeaderMethod, s.raft.Leader)
 	rpc.Handle(r, raftstore.PeersMethod, s.raft.Peers)

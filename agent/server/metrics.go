@@ -22,7 +22,7 @@ import (
 
 // startMetrics reports the metrics that every server derives from the replicated state and from its peers.
 func (s *Server) startMetrics() {
-	lookups := catalog.NewLookups(s.Metrics)
+	lookups := catalog.NewLookupCounters(s.Metrics)
 	view.Observe(s.Views, catalog.ServiceNodesQuery, lookups.Count)
 	view.Observe(s.Views, catalog.ServiceHealthQuery, lookups.CountHealth)
 	s.Metrics.Collect((&stateGauges{db: s.Raft.DB(), datacenter: s.Settings.Node.Datacenter}).collect)
@@ -80,14 +80,14 @@ func (s *Server) observeCall(method, kind string, start time.Time, err *error) {
 	if requestType == "unreported" {
 		method = requestType // unknown methods must not create label values
 	}
-	s.count.took.With(method, strconv.FormatBool(*err != nil), requestType, kind, strconv.FormatBool(s.Raft.Leads())).Since(start)
+	s.count.took.With(method, strconv.FormatBool(*err != nil), requestType, kind, strconv.FormatBool(s.Raft.IsLeader())).Since(start)
 }
 
 // requestType returns the request_type label of a method.
 func (s *Server) requestType(method string) string {
 	kind, ok := s.Registry.Traits(method)
 	switch {
-	case method == router.FetchMethod || ok && (kind.Anywhere || kind.Repeatable):
+	case method == router.FetchMethod || ok && (kind.AnyServer || kind.Idempotent):
 		return "read"
 	case ok:
 		return "write"
@@ -98,10 +98,10 @@ func (s *Server) requestType(method string) string {
 // meteredHandler adds metrics to the RPC handler.
 type meteredHandler struct{ next *handler }
 
-// Answer implements rpc.Handler.
-func (s *meteredHandler) Answer(ctx context.Context, r *rpc.Request) (reply []byte, err error) {
+// Call implements rpc.Handler.
+func (s *meteredHandler) Call(ctx context.Context, r *rpc.Request) (reply []byte, err error) {
 	defer s.next.server.observeCall(r.Method, "net/rpc", time.Now(), &err)
-	reply, err = s.next.Answer(ctx, r)
+	reply, err = s.next.Call(ctx, r)
 	s.counted(ctx, err)
 	return reply, err
 }

@@ -41,7 +41,7 @@ func (l *leaderLoop) runPeering(ctx context.Context) {
 // peeringAddresses lists the servers' gRPC TLS addresses. It includes failed servers, which may lead by the time a peer dials.
 func (s *Server) peeringAddresses() (addresses []string) {
 	for _, m := range s.LAN.Members() {
-		if port := m.Meta.Ports.GRPCTLS; m.Ours && m.Meta.Server && port > 0 && m.Status != gossip.StatusLeft {
+		if port := m.Meta.Ports.GRPCTLS; m.Recognized && m.Meta.Server && port > 0 && m.Status != gossip.StatusLeft {
 			addresses = append(addresses, netip.AddrPortFrom(m.Addr, uint16(port)).String())
 		}
 	}
@@ -54,7 +54,7 @@ func (s *Server) peeringGauges(emit telemetry.Emit) {
 	tx := s.Raft.DB().Read().Unwatched()
 	for p := range peering.Peerings.All(tx) {
 		healthy, established := map[string]float64{peering.Active: 1, peering.Failing: 0}[p.State]
-		if !established || !s.Raft.Leads() {
+		if !established || !s.Raft.IsLeader() {
 			continue
 		}
 		labels := []telemetry.Label{{Name: "peer_name", Value: p.Name}, {Name: "peer_id", Value: p.ID}}

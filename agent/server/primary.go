@@ -43,7 +43,7 @@ func (s *Server) toPrimary(ctx context.Context, h *rpc.Header, method string, ar
 	if primary == "" || s.Router.IsRemote(*h) {
 		return false, nil
 	}
-	owned, err := s.Registry.Owned(ctx, *h, method, args)
+	owned, err := s.Registry.RoutesToPrimary(ctx, *h, method, args)
 	if err != nil || !owned {
 		return false, err
 	}
@@ -81,11 +81,11 @@ func (s *Server) outboundToken(ctx context.Context, token string) string {
 }
 
 // primaryReplicator replicates from the primary datacenter on the leader. A nil value does nothing.
-type primaryReplicator = *replicator.Copier[acl.Authorizer]
+type primaryReplicator = *replicator.Replicator[acl.Authorizer]
 
 // newReplicator returns a replicator for the given kinds of rows.
 func (s *Server) newReplicator(kinds []replicator.Kind[acl.Authorizer]) primaryReplicator {
-	return &replicator.Copier[acl.Authorizer]{Log: s.Raft, Kinds: kinds, Caller: s, Journal: s.Log.With("module", "agent.server.replication"), Metrics: s.Metrics,
+	return &replicator.Replicator[acl.Authorizer]{Log: s.Raft, Kinds: kinds, Caller: s, Logger: s.Log.With("module", "agent.server.replication"), Metrics: s.Metrics,
 		Wait: min(replicationWait, s.Settings.Limits.RPCClientTimeout/2),
 		Header: func() rpc.Header {
 			return rpc.Header{Datacenter: s.Settings.Primary(), Token: s.ReplicationToken()}
@@ -98,15 +98,15 @@ const replicationWait = 30 * time.Second
 // openReplication registers the replication RPCs and, in a secondary datacenter, creates the replicators.
 func (s *Server) openReplication() {
 	acls := s.services.acl
-	owner := &replicator.Owner[acl.Authorizer]{Log: s.Raft, Kinds: append(acls.Replicated(true), s.services.entry.Copied()...), Current: acl.Current}
+	owner := &replicator.Primary[acl.Authorizer]{Log: s.Raft, Kinds: append(acls.Replicated(true), s.services.entry.ReplicatedTables()...), CheckAuthorizer: acl.Current}
 	rpc.Handle(&s.Registry, replicator.ListMethod, owner.List)
 	rpc.Handle(&s.Registry, replicator.FetchMethod, owner.Fetch)
 	if s.Settings.Primary() == "" {
 		return
 	}
 	acls.Own(&s.Registry)
-	configentry.Own(&s.Registry)
-	s.leaderLoop.entries = s.newReplicator(s.services.entry.Copied())
+	configentry.ForwardWritesToPrimary(&s.Registry)
+	s.leaderLoop.entries = s.newReplicator(s.services.entry.ReplicatedTables())
 	if s.Settings.ACL.Enabled {
 		s.leaderLoop.acls = s.newReplicator(acls.Replicated(s.Settings.ACL.TokenReplication))
 		acls.ReplicationStatus = s.leaderLoop.acls.Status

@@ -43,21 +43,21 @@ type holdingLog struct {
 	server *Server
 }
 
-// Fresh implements state.Log.
-func (h *holdingLog) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
+// ReadBarrier implements state.Log.
+func (h *holdingLog) ReadBarrier(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
 	if failsFast(ctx) {
-		return h.freshOrFail(ctx, opts)
+		return h.barrierOrFail(ctx, opts)
 	}
 	if opts.Consistency == state.Stale && !h.Replayed() { // wait for a leader, like a default read
 		opts = state.ReadOptions{}
 	}
-	meta, err := h.Node.Fresh(ctx, opts)
+	meta, err := h.Node.ReadBarrier(ctx, opts)
 	if err == nil || opts.Consistency == state.Stale && opts.MaxStale == 0 || !router.IsNoLeader(err) {
 		return meta, err
 	}
 	here := func() (rpc.Target, bool) { return rpc.Target{ID: h.server.NodeID}, true }
 	err = h.server.Router.Do(ctx, here, true, func(ctx context.Context, _ rpc.Target) (err error) {
-		meta, err = h.Node.Fresh(ctx, opts)
+		meta, err = h.Node.ReadBarrier(ctx, opts)
 		return err
 	})
 	return meta, h.server.explainNoLeader(ctx, err)

@@ -14,7 +14,7 @@ type rateLimiter struct{ rules atomic.Pointer[rateLimits] }
 
 type rateLimits struct {
 	enforce bool
-	limiter *ratelimit.Pace
+	limiter *ratelimit.Limiter
 	log     *ratelimit.Log
 }
 

@@ -148,7 +148,7 @@ func (rc *reconciler) reconcileMember(ctx context.Context, m gossip.Member) {
 	if m.ConsulServer {
 		m.Meta.Server = false
 		rc.deregisterConsulService(ctx, m)
-	} else if !m.Ours {
+	} else if !m.Recognized {
 		return
 	}
 	defer rc.metrics.Sample("leader.reconcileMember").Since(time.Now())
@@ -195,7 +195,7 @@ func (rc *reconciler) deregister(ctx context.Context, node string) {
 // registerSelf registers this server's node before its leadership is announced.
 func (rc *reconciler) registerSelf(ctx context.Context) error {
 	r := rc.selfRegistration()
-	m := gossip.Member{Name: rc.nodeName, Addr: rc.advertise, Meta: rc.tags(), Ours: true,
+	m := gossip.Member{Name: rc.nodeName, Addr: rc.advertise, Meta: rc.tags(), Recognized: true,
 		Versions: gossip.MemberVersions{ProtocolMin: 1, ProtocolMax: 5, ProtocolCur: 2}}
 	r.Checks = []*catalog.Check{serfCheck(m.Name, catalog.Passing, serfAlive)}
 	r.Service = serverInstance(m)

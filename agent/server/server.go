@@ -111,7 +111,7 @@ func (s *Server) Open() error {
 	}
 	conf := s.raftConfig()
 	conf.Listener = CountAccepts(mux.Protocol(rpc.ProtocolRaft), s.Metrics.Counter("rpc.raft_handoff"))
-	conf.AskLeader, conf.Build = s.readIndex, s.Build
+	conf.FetchReadIndex, conf.Build = s.readIndex, s.Build
 	calls := rpc.NewServer(rpc.ServerConfig{Calls: mux.Protocol(rpc.ProtocolCalls), Bulk: mux.Protocol(rpc.ProtocolBulk), Handler: &meteredHandler{s.Handler},
 		Log: s.Log.With("module", "agent.rpc"), Handshake: l.RPCHandshake, MaxArgs: maxArgs(l)})
 	conf.Lead = func(ctx context.Context, ready func()) {
@@ -140,10 +140,10 @@ func (s *Server) Open() error {
 	s.leaderLoop = s.newLeaderLoop()
 	s.services.registerMethods(&s.Registry)
 	rpc.Handle(&s.Registry, InviteMethod, s.bootstrapper.handleInvite)
-	rpc.Handle(&s.Registry, ca.IntroduceMethod, autoConfig.Handle)
+	rpc.Handle(&s.Registry, ca.AutoConfigMethod, autoConfig.Handle)
 	rpc.Handle(&s.Registry, ca.AgentTokenMethod, autoConfig.AgentToken)
 	s.openReplication()
-	s.Views = view.New(view.Config{Log: &holdingLog{s.Raft, s}, Source: s.Federation, Counts: view.NewCounts(s.Metrics, true), Resolve: s.resolve, Datacenter: s.Settings.Node.Datacenter,
+	s.Views = view.New(view.Config{Log: &holdingLog{s.Raft, s}, Source: s.Federation, Metrics: view.NewMetrics(s.Metrics, true), Resolve: s.resolve, Datacenter: s.Settings.Node.Datacenter,
 		DefaultWait: s.Settings.Queries.DefaultTime, MaxWait: s.Settings.Queries.MaxTime})
 	s.services.registerQueries(s.Views)
 	s.startMetrics()
@@ -195,22 +195,22 @@ func (s *Server) RequireTLS(incoming bool) {
 				defer consul.Wait()
 				consul.Go(func() { s.consul.ClosePlaintext(ctx) })
 			}
-			s.calls.Expel(ctx, func(p rpc.Peer) bool { return !p.Encrypted })
+			s.calls.Disconnect(ctx, func(p rpc.Peer) bool { return !p.Encrypted })
 		})
 	}
 }
 
 // Reload applies the reloadable server settings.
 func (s *Server) Reload(fresh *config.Config) error {
-	s.Mux.Limit(fresh.Limits.RPCMaxConns)
+	s.Mux.SetMaxConnsPerClient(fresh.Limits.RPCMaxConns)
 	s.Handler.limiter.set(&fresh.Limits.Requests)
 	s.services.kvReplication.Configure(fresh.Replicate.Feeds())
 	r := &fresh.Raft
-	err := s.Raft.Retain(raftstore.Retention{Threshold: uint64(r.SnapshotThreshold), Interval: r.SnapshotInterval, Trailing: uint64(r.TrailingLogs)})
+	err := s.Raft.SetRetention(raftstore.Retention{Threshold: uint64(r.SnapshotThreshold), Interval: r.SnapshotInterval, Trailing: uint64(r.TrailingLogs)})
 	if err != nil {
 		return fmt.Errorf("raft_snapshot_threshold, raft_snapshot_interval, raft_trailing_logs: %w", err)
 	}
-	if s.Raft.Leads() {
+	if s.Raft.IsLeader() {
 		s.leaderLoop.ensureEntries(s.Context)
 	}
 	return nil

@@ -58,8 +58,8 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		kv:            &kv.Service{Log: node, Expiry: keys},
 		kvHistory:     &history.Service{Log: node, Logger: s.Log.With("module", "agent.server"), RequireFeature: features.Require},
 		kvReplication: s.newKVReplication(node),
-		query: &preparedquery.Keeper{Log: node, Catalog: entries, Datacenter: s.Settings.Node.Datacenter, Remotes: queryFailover{s}, Resolve: s.ResolveInTx,
-			Times: preparedquery.NewTimes(s.Metrics)},
+		query: &preparedquery.Manager{Log: node, Catalog: entries, Datacenter: s.Settings.Node.Datacenter, Remotes: queryFailover{s}, Resolve: s.ResolveInTx,
+			Timers: preparedquery.NewTimers(s.Metrics)},
 		raft: &raftstore.Service{Node: node, Features: features, AwaitingRestore: s.gate.closed, LastIndexOf: pilot.LastIndex, NameOf: func(id string) string {
 			for _, m := range s.LAN.Members() {
 				if m.Meta.ID == id {
@@ -69,11 +69,11 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 			return ""
 		}},
 		chain: discoverychain.Service{Datacenter: s.Settings.Node.Datacenter},
-		entry: &configentry.Service{Log: node, Datacenter: s.Settings.Node.Datacenter, DenyCalls: s.defaultDeny(), AfterWrite: binder.EntryWritten,
+		entry: &configentry.Service{Log: node, Datacenter: s.Settings.Node.Datacenter, DefaultDeny: s.defaultDeny(), AfterWrite: binder.EntryWritten,
 			ClusterVersion: func() int { return s.configEntryVersion(node) }, Logger: s.Log.With("module", "agent.server")},
 		routeBinder: binder,
 		session: &session.Service{Log: node, Delays: &s.lockDelays, Expiry: session.NewExpiry(node, s.Log.With("module", "agent.server"), s.Metrics),
-			Keys: keys, MinTTL: s.Settings.Queries.SessionTTLMin, Renewed: s.Metrics.Sample("session.renew")},
+			Keys: keys, MinTTL: s.Settings.Queries.SessionTTLMin, RenewTime: s.Metrics.Sample("session.renew")},
 		summary:  summary.Service{Gateways: configentry.Gateways{}, Datacenter: s.Settings.Node.Datacenter, Domain: s.Settings.DNS.Domain},
 		topology: topology.Service{Datacenter: s.Settings.Node.Datacenter, DefaultAllow: !s.defaultDeny()},
 		upgrade:  s.newUpgradeService(features),
@@ -95,7 +95,7 @@ func (s *Server) newCoordinates(node *raftstore.Node) *coordinate.Service {
 	timing := &s.Settings.Internal.Consul
 	batching := coordinate.Batching{Period: timing.UpdatePeriod, Size: timing.BatchSize, MaxBatches: timing.MaxBatches}
 	report := func(err error) { s.Log.Warn("failed to write network coordinates", "error", err) }
-	return &coordinate.Service{Log: node, Known: known, Datacenters: s.Federation.Datacenters, Names: s.Federation.DatacenterNames, Batcher: coordinate.NewBatcher(node, batching, known, report)}
+	return &coordinate.Service{Log: node, HasNode: known, Datacenters: s.Federation.Datacenters, Names: s.Federation.DatacenterNames, Batcher: coordinate.NewBatcher(node, batching, known, report)}
 }
 
 // newACLService builds the ACL service.

@@ -15,7 +15,7 @@ func serviceEntries() encoder { return rewriteRows(rewriteEntry) }
 func healthChecks() encoder   { return rewriteRows(rewriteCheck) }
 
 func rewriteRows(rewrite func(object)) encoder {
-	return func(a Answer) ([]byte, error) {
+	return func(a Response) ([]byte, error) {
 		var rows []any
 		d := json.NewDecoder(bytes.NewReader(a.Body))
 		d.UseNumber()

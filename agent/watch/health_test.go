@@ -31,7 +31,7 @@ func TestHealthResultsMatchTheGoClient(t *testing.T) {
 		if err := json.Unmarshal([]byte(c.body), c.client); err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(tree(json.Marshal(c.client)), tree(kinds()[name].newEncoder()(Answer{Body: []byte(c.body)}))); diff != "" {
+		if diff := cmp.Diff(tree(json.Marshal(c.client)), tree(kinds()[name].newEncoder()(Response{Body: []byte(c.body)}))); diff != "" {
 			t.Errorf("%s: %s", name, diff)
 		}
 	}

@@ -34,7 +34,7 @@ func Types() []string { return slices.Sorted(maps.Keys(kinds())) }
 type kind struct {
 	required     string // name of the required parameter
 	optional     string // names of the optional parameters, separated by spaces
-	request      func(Query) Question
+	request      func(Query) Request
 	newEncoder   func() encoder
 	unordered    bool // the index is opaque and may decrease
 	allowMissing bool // a 404 response is a result, not an error
@@ -42,15 +42,15 @@ type kind struct {
 
 func kinds() map[string]kind {
 	verbatim := func() encoder { return compact }
-	at := func(path string) func(Query) Question {
-		return func(q Query) Question { return Question{Path: path, Query: q.filter()} }
+	at := func(path string) func(Query) Request {
+		return func(q Query) Request { return Request{Path: path, Query: q.filter()} }
 	}
 	return map[string]kind{
 		"key": {required: "key", newEncoder: func() encoder { return onePair }, allowMissing: true,
-			request: func(q Query) Question { return Question{Path: "/v1/kv/", Name: strings.TrimPrefix(q.Key, "/")} }},
+			request: func(q Query) Request { return Request{Path: "/v1/kv/", Name: strings.TrimPrefix(q.Key, "/")} }},
 		"keyprefix": {required: "prefix", newEncoder: func() encoder { return allPairs }, allowMissing: true,
-			request: func(q Query) Question {
-				return Question{Path: "/v1/kv/", Name: strings.TrimPrefix(q.Prefix, "/"), Query: url.Values{"recurse": {""}}}
+			request: func(q Query) Request {
+				return Request{Path: "/v1/kv/", Name: strings.TrimPrefix(q.Prefix, "/"), Query: url.Values{"recurse": {""}}}
 			}},
 		"services":      {optional: "filter", newEncoder: verbatim, request: at("/v1/catalog/services")},
 		"nodes":         {optional: "filter", newEncoder: verbatim, request: at("/v1/catalog/nodes")},
@@ -59,9 +59,9 @@ func kinds() map[string]kind {
 		"event":         {optional: "name", newEncoder: newEvents, request: Query.events, unordered: true},
 		"connect_roots": {newEncoder: verbatim, request: at("/v1/agent/connect/ca/roots")},
 		"connect_leaf": {required: "service", newEncoder: verbatim,
-			request: func(q Query) Question { return Question{Path: "/v1/agent/connect/ca/leaf/", Name: q.Service} }},
+			request: func(q Query) Request { return Request{Path: "/v1/agent/connect/ca/leaf/", Name: q.Service} }},
 		"agent_service": {required: "service_id", newEncoder: verbatim, allowMissing: true,
-			request: func(q Query) Question { return Question{Path: "/v1/agent/service/", Name: q.ServiceID} }},
+			request: func(q Query) Request { return Request{Path: "/v1/agent/service/", Name: q.ServiceID} }},
 	}
 }
 
@@ -72,7 +72,7 @@ func (q Query) filter() url.Values {
 	return url.Values{"filter": {q.Filter}}
 }
 
-func (q Query) instances() Question {
+func (q Query) instances() Request {
 	values := q.filter()
 	if len(q.Tags) > 0 {
 		values["tag"] = q.Tags
@@ -80,11 +80,11 @@ func (q Query) instances() Question {
 	if q.PassingOnly {
 		values.Set("passing", "1")
 	}
-	return Question{Path: "/v1/health/service/", Name: q.Service, Query: values}
+	return Request{Path: "/v1/health/service/", Name: q.Service, Query: values}
 }
 
-func (q Query) checks() Question {
-	out := Question{Path: "/v1/health/state/", Name: "any", Query: q.filter()}
+func (q Query) checks() Request {
+	out := Request{Path: "/v1/health/state/", Name: "any", Query: q.filter()}
 	switch {
 	case q.Service != "":
 		out.Path, out.Name = "/v1/health/checks/", q.Service
@@ -94,12 +94,12 @@ func (q Query) checks() Question {
 	return out
 }
 
-func (q Query) events() Question {
+func (q Query) events() Request {
 	values := url.Values{}
 	if q.Name != "" {
 		values.Set("name", q.Name)
 	}
-	return Question{Path: "/v1/event/list", Query: values}
+	return Request{Path: "/v1/event/list", Query: values}
 }
 
 // kind returns the query's watch type, or an error if a parameter is missing or does not apply to it.

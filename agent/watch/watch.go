@@ -17,11 +17,11 @@ import (
 // A Source sends HTTP API requests to an agent.
 type Source interface {
 	// Get sends a request. If Index or Hash is set, it blocks until the result changes or the query times out.
-	Ask(ctx context.Context, q Question) (Answer, error)
+	Get(ctx context.Context, q Request) (Response, error)
 }
 
 // A Request is a GET of Path followed by Name. Name is literal text, so a Source must escape it.
-type Question struct {
+type Request struct {
 	Path, Name string
 	Query      url.Values
 	// Index and Hash come from the last response. Without them, the request does not block.
@@ -30,7 +30,7 @@ type Question struct {
 }
 
 // A Response is the result of a Request.
-type Answer struct {
+type Response struct {
 	Body    []byte // JSON, nil if Missing
 	Missing bool   // the status was 404
 	Index   uint64 // 0 if the response has no index
@@ -46,7 +46,7 @@ type Change struct {
 // A Watch runs one query repeatedly. It is not safe for concurrent use.
 type Watch struct {
 	agent   Source
-	request Question // with the last index or hash
+	request Request // with the last index or hash
 	kind    kind
 	encode  encoder
 
@@ -77,7 +77,7 @@ func (w *Watch) Next(ctx context.Context) (Change, error) {
 				return Change{}, err
 			}
 		}
-		resp, err := w.agent.Ask(ctx, *q)
+		resp, err := w.agent.Get(ctx, *q)
 		if err != nil {
 			return Change{}, err
 		}
@@ -102,7 +102,7 @@ func (w *Watch) Next(ctx context.Context) (Change, error) {
 
 // advance records the index and hash for the next request. If the index went backwards, as after a snapshot restore, the next
 // request must not block.
-func (w *Watch) advance(a Answer) {
+func (w *Watch) advance(a Response) {
 	backwards := !w.kind.unordered && a.Index < w.request.Index
 	w.request.Index, w.request.Hash = a.Index, a.Hash
 	if backwards {
@@ -136,10 +136,10 @@ func (w *Watch) Run(ctx context.Context, handle func(Change) error, failed func(
 }
 
 // An encoder converts a response to the JSON that handlers receive.
-type encoder func(Answer) ([]byte, error)
+type encoder func(Response) ([]byte, error)
 
 // compact returns the response body on one line.
-func compact(a Answer) ([]byte, error) {
+func compact(a Response) ([]byte, error) {
 	if a.Missing {
 		return []byte("null"), nil
 	}
@@ -159,7 +159,7 @@ type pair struct {
 	Session     string
 }
 
-func pairs(a Answer) ([]pair, error) {
+func pairs(a Response) ([]pair, error) {
 	if a.Missing {
 		return nil, nil
 	}
@@ -168,7 +168,7 @@ func pairs(a Answer) ([]pair, error) {
 	return all, err
 }
 
-func onePair(a Answer) ([]byte, error) {
+func onePair(a Response) ([]byte, error) {
 	all, err := pairs(a)
 	if err != nil || len(all) == 0 {
 		return []byte("null"), err
@@ -176,7 +176,7 @@ func onePair(a Answer) ([]byte, error) {
 	return json.Marshal(all[0])
 }
 
-func allPairs(a Answer) ([]byte, error) {
+func allPairs(a Response) ([]byte, error) {
 	all, err := pairs(a)
 	if err != nil {
 		return nil, err
@@ -189,7 +189,7 @@ const noEvents = "[]"
 // newEvents returns an encoder for event lists that omits the events it has already returned.
 func newEvents() encoder {
 	last := ""
-	return func(a Answer) ([]byte, error) {
+	return func(a Response) ([]byte, error) {
 		var all []json.RawMessage
 		if err := json.Unmarshal(a.Body, &all); err != nil {
 			return nil, err

@@ -24,7 +24,7 @@ type fakeAgent struct {
 	indexes []string // the index of each request
 }
 
-func (a *fakeAgent) Ask(ctx context.Context, q Question) (Answer, error) {
+func (a *fakeAgent) Get(ctx context.Context, q Request) (Response, error) {
 	known := q.Hash
 	if q.Index > 0 {
 		known = strconv.FormatUint(q.Index, 10)
@@ -32,11 +32,11 @@ func (a *fakeAgent) Ask(ctx context.Context, q Question) (Answer, error) {
 	a.indexes = append(a.indexes, known)
 	if len(a.replies) == 0 {
 		<-ctx.Done()
-		return Answer{}, ctx.Err()
+		return Response{}, ctx.Err()
 	}
 	next := a.replies[0]
 	a.replies = a.replies[1:]
-	resp := Answer{Body: []byte(next.body), Missing: next.body == ""}
+	resp := Response{Body: []byte(next.body), Missing: next.body == ""}
 	if index, err := strconv.ParseUint(next.index, 10, 64); err == nil {
 		resp.Index = index
 	} else {

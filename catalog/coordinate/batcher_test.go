@@ -143,15 +143,15 @@ func TestFailingWritesAreReported(t *testing.T) {
 }
 
 func TestInterval(t *testing.T) {
-	p := Pacing{Rate: 64, Min: 15 * time.Second}
+	p := UpdateRate{Rate: 64, Min: 15 * time.Second}
 	for _, c := range []struct {
-		p       Pacing
+		p       UpdateRate
 		members int
 		want    time.Duration
 	}{
 		{p, 0, 15 * time.Second}, {p, 960, 15 * time.Second}, {p, 1920, 30 * time.Second}, {p, 64_000, 1000 * time.Second},
-		{Pacing{Rate: 0, Min: time.Second}, 1000, time.Second}, {Pacing{Rate: -1, Min: time.Second}, 1000, time.Second},
-		{Pacing{Rate: 1e-300}, 1, math.MaxInt64}, {Pacing{Rate: math.NaN(), Min: time.Second}, 1, time.Second},
+		{UpdateRate{Rate: 0, Min: time.Second}, 1000, time.Second}, {UpdateRate{Rate: -1, Min: time.Second}, 1000, time.Second},
+		{UpdateRate{Rate: 1e-300}, 1, math.MaxInt64}, {UpdateRate{Rate: math.NaN(), Min: time.Second}, 1, time.Second},
 	} {
 		if got := c.p.Interval(c.members); got != c.want {
 			t.Errorf("%+v, %d: %v, want %v", c.p, c.members, got, c.want)

@@ -11,7 +11,7 @@ import (
 
 // Updated is the event for a written coordinate. This package does not know the catalog, so the event's handler must call Remove in
 // the same transaction if the node does not exist.
-type Placed struct{ Node string }
+type Updated struct{ Node string }
 
 // BatchUpdate is the command that writes coordinates. It skips invalid and unchanged ones, and emits Updated for the rest.
 type BatchUpdate struct {
@@ -28,7 +28,7 @@ func (b *BatchUpdate) Apply(tx *state.Tx) (any, error) {
 			continue
 		}
 		entries.Insert(tx, e)
-		tx.Emit(Placed{e.Node})
+		tx.Emit(Updated{e.Node})
 		tx.Touch(nodeIndex + strings.ToLower(e.Node))
 	}
 	return nil, nil

@@ -101,7 +101,7 @@ func (z *BatchUpdate) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z Placed) MarshalMsg(b []byte) (o []byte, err error) {
+func (z Updated) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// map header, size 1
 	// string "Node"
@@ -111,7 +111,7 @@ func (z Placed) MarshalMsg(b []byte) (o []byte, err error) {
 }
 
 // UnmarshalMsg implements msgp.Unmarshaler
-func (z *Placed) UnmarshalMsg(bts []byte) (o []byte, err error) {
+func (z *Updated) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var field []byte
 	_ = field
 	var zb0001 uint32
@@ -147,7 +147,7 @@ func (z *Placed) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z Placed) Msgsize() (s int) {
+func (z Updated) Msgsize() (s int) {
 	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node)
 	return
 }

@@ -94,7 +94,7 @@ func Remove(tx *state.Tx, node string) {
 	for e := range entries.Prefix(tx, "id", key(node)) {
 		entries.Delete(tx, e)
 	}
-	tx.Forget(nodeIndex + strings.ToLower(node))
+	tx.RemoveIndex(nodeIndex + strings.ToLower(node))
 }
 
 // nodeIndex is the name prefix of the query index that covers one node's coordinates.

@@ -76,7 +76,7 @@ func newStore(t *testing.T) (*Service, *state.Local) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Service{Log: log, Known: func(_ *state.Tx, node string) bool { return node != "unknown" }}, log
+	return &Service{Log: log, HasNode: func(_ *state.Tx, node string) bool { return node != "unknown" }}, log
 }
 
 func TestUpdate(t *testing.T) {

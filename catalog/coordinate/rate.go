@@ -6,14 +6,14 @@ import (
 )
 
 // UpdateRate limits how often agents send coordinate updates.
-type Pacing struct {
+type UpdateRate struct {
 	Rate float64       // updates per second for the whole cluster; 0 or less means unlimited
 	Min  time.Duration // minimum interval between one agent's updates
 }
 
 // Interval returns the time between one agent's updates in a cluster of this size. Callers add up to 100% of jitter, so that agents
 // do not send at the same time.
-func (r Pacing) Interval(members int) time.Duration {
+func (r UpdateRate) Interval(members int) time.Duration {
 	if !(r.Rate > 0) { // also true for NaN
 		return r.Min
 	}

@@ -14,9 +14,9 @@ import (
 
 // The coordinate RPCs.
 var (
-	UpdateMethod      = rpc.Method[Update, struct{}]{Name: "Coordinate.Update", Repeatable: true}
-	NamesMethod       = rpc.Method[struct{}, []string]{Name: "Catalog.Datacenters", Anywhere: true, Repeatable: true}
-	DatacentersMethod = rpc.Method[struct{}, []Datacenter]{Name: "Coordinate.Datacenters", Anywhere: true, Repeatable: true}
+	UpdateMethod      = rpc.Method[Update, struct{}]{Name: "Coordinate.Update", Idempotent: true}
+	NamesMethod       = rpc.Method[struct{}, []string]{Name: "Catalog.Datacenters", AnyServer: true, Idempotent: true}
+	DatacentersMethod = rpc.Method[struct{}, []Datacenter]{Name: "Coordinate.Datacenters", AnyServer: true, Idempotent: true}
 )
 
 // An Update sets the coordinate of one node. It is the body of /v1/coordinate/update.
@@ -40,7 +40,7 @@ type Service struct {
 	// Batcher batches the updates. If it is nil, each update is written immediately.
 	Batcher *Batcher
 	// HasNode reports whether a node is in the catalog. Nil accepts all nodes.
-	Known func(tx *state.Tx, node string) bool
+	HasNode func(tx *state.Tx, node string) bool
 	// Datacenters returns the coordinates from the WAN gossip pool. It may be nil.
 	Datacenters func() []Datacenter
 	// Names lists the datacenters, nearest first. It may be nil.
@@ -59,7 +59,7 @@ func (s *Service) Update(ctx context.Context, az acl.Authorizer, u *Update) (str
 	if !u.Coord.Valid() || strings.Contains(u.Node+u.Segment, "\x00") {
 		return struct{}{}, ErrIncompatible
 	}
-	if u.Node == "" || s.Known != nil && !s.Known(s.Log.DB().Read(), u.Node) {
+	if u.Node == "" || s.HasNode != nil && !s.HasNode(s.Log.DB().Read(), u.Node) {
 		return struct{}{}, nil
 	}
 	e := &Entry{Node: u.Node, Segment: u.Segment, Coord: u.Coord}

@@ -15,8 +15,8 @@ import (
 const localWindow = 10
 
 // Execute serves ExecuteQuery in the local datacenter. It returns nil if there is no such query.
-func (m *Keeper) Execute(tx *state.Tx, az acl.Authorizer, e *Execute) (*Response, uint64, error) {
-	defer m.Times.Execute.Since(time.Now())
+func (m *Manager) Execute(tx *state.Tx, az acl.Authorizer, e *Execute) (*Response, uint64, error) {
+	defer m.Timers.Execute.Since(time.Now())
 	index := tx.Changed(Queries.Name())
 	q, err := e.find(tx)
 	if err != nil || q == nil {
@@ -62,7 +62,7 @@ type search struct {
 }
 
 // searchCatalog stores the result of a search in r and returns its query index.
-func (m *Keeper) searchCatalog(tx *state.Tx, az acl.Authorizer, r *Response, s *search) (uint64, error) {
+func (m *Manager) searchCatalog(tx *state.Tx, az acl.Authorizer, r *Response, s *search) (uint64, error) {
 	found, at, err := m.Catalog.Instances(tx, az, &catalog.ServiceHealth{Service: s.Service.Service, Connect: s.Connect,
 		NodeMeta: catalog.PairsOf(s.NodeMeta), Near: s.near, NearNamed: s.nearNamed, Peer: s.Peer})
 	if err != nil {
@@ -98,7 +98,7 @@ func nullEmptyLists(e *catalog.Entry) {
 }
 
 // resolveNear returns the node to sort by, or "". The request's Near overrides near, which is the query's.
-func (m *Keeper) resolveNear(tx *state.Tx, az acl.Authorizer, r *Response, e *Execute, near string) (string, error) {
+func (m *Manager) resolveNear(tx *state.Tx, az acl.Authorizer, r *Response, e *Execute, near string) (string, error) {
 	if e.Near != "" {
 		near = e.Near
 	}

@@ -17,13 +17,13 @@ import (
 // The failover RPCs. FailoverMethod executes a query and tries its failover targets if there are no local instances; it returns nil
 // if there is no such query. SearchMethod is the request that it sends to each remote datacenter.
 var (
-	ElsewhereMethod = rpc.Method[Elsewhere, *Response]{Name: "PreparedQuery.Elsewhere", Anywhere: true, Repeatable: true}
-	SearchMethod    = rpc.Method[Search, *Response]{Name: "PreparedQuery.Search", Anywhere: true, Repeatable: true}
+	FailoverMethod = rpc.Method[FailoverRequest, *Response]{Name: "PreparedQuery.Elsewhere", AnyServer: true, Idempotent: true}
+	SearchMethod   = rpc.Method[Search, *Response]{Name: "PreparedQuery.Search", AnyServer: true, Idempotent: true}
 )
 
 // A FailoverRequest executes a query with failover. Token is the caller's token, which is sent to other datacenters unless the
 // query has its own.
-type Elsewhere struct {
+type FailoverRequest struct {
 	Execute Execute
 	Token   string
 	Limit   int // maximum number of instances; 0 or less means all
@@ -52,7 +52,7 @@ func (f *Failover) enabled() bool {
 // ExecuteFailover serves FailoverMethod. It returns the local instances if there are any by now, and otherwise the first non-empty
 // result from a failover target. Unknown and failing targets are skipped. Failover runs on servers, so that a query's token never
 // reaches a client agent.
-func (m *Keeper) Elsewhere(ctx context.Context, az acl.Authorizer, e *Elsewhere) (*Response, error) {
+func (m *Manager) ExecuteFailover(ctx context.Context, az acl.Authorizer, e *FailoverRequest) (*Response, error) {
 	tx := m.Log.DB().Read().Unwatched()
 	r, _, err := m.Execute(tx, az, &e.Execute)
 	if err != nil || r == nil || len(r.Nodes) > 0 || m.Remotes == nil {
@@ -87,7 +87,7 @@ func (m *Keeper) Elsewhere(ctx context.Context, az acl.Authorizer, e *Elsewhere)
 }
 
 // searchPeer searches the instances imported from a peer, with the query's own token if it has one.
-func (m *Keeper) searchPeer(az acl.Authorizer, token string, s *Search) (r *Response, err error) {
+func (m *Manager) searchPeer(az acl.Authorizer, token string, s *Search) (r *Response, err error) {
 	tx := m.Log.DB().Read().Unwatched()
 	if token != "" && m.Resolve != nil {
 		if az, err = m.Resolve(tx, token); err != nil {
@@ -152,12 +152,12 @@ func searchEach[T any](ctx context.Context, targets []T, search func(context.Con
 }
 
 // Search serves SearchMethod.
-func (m *Keeper) Search(ctx context.Context, az acl.Authorizer, s *Search) (*Response, error) {
-	defer m.Times.Remote.Since(time.Now())
+func (m *Manager) Search(ctx context.Context, az acl.Authorizer, s *Search) (*Response, error) {
+	defer m.Timers.Remote.Since(time.Now())
 	if err := s.Service.validate(); err != nil {
 		return nil, rpc.Errorf(rpc.Invalid, "Invalid prepared query: %v", err)
 	}
-	if _, err := m.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
+	if _, err := m.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return nil, err
 	}
 	if err := acl.Current(az); err != nil {

@@ -7,7 +7,7 @@ import (
 )
 
 // MarshalMsg implements msgp.Marshaler
-func (z *Elsewhere) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *FailoverRequest) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// map header, size 3
 	// string "Execute"
@@ -27,7 +27,7 @@ func (z *Elsewhere) MarshalMsg(b []byte) (o []byte, err error) {
 }
 
 // UnmarshalMsg implements msgp.Unmarshaler
-func (z *Elsewhere) UnmarshalMsg(bts []byte) (o []byte, err error) {
+func (z *FailoverRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var field []byte
 	_ = field
 	var zb0001 uint32
@@ -75,7 +75,7 @@ func (z *Elsewhere) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z *Elsewhere) Msgsize() (s int) {
+func (z *FailoverRequest) Msgsize() (s int) {
 	s = 1 + 8 + z.Execute.Msgsize() + 6 + msgp.StringPrefixSize + len(z.Token) + 6 + msgp.IntSize
 	return
 }

@@ -121,7 +121,7 @@ func (q *Query) needsACL() bool { return q.Name != "" || q.isTemplate() }
 // events again for later handlers.
 func Cascade(tx *state.Tx) {
 	for _, event := range tx.Events() {
-		if ended, ok := event.(session.Ended); ok {
+		if ended, ok := event.(session.Invalidated); ok {
 			for q := range Queries.Each(tx, "session", state.Key(ended.ID)) {
 				Queries.Delete(tx, q)
 			}

@@ -34,14 +34,14 @@ func (l log) Apply(ctx context.Context, c state.Command) (any, error) {
 	return l.Local.Apply(ctx, cascading{c})
 }
 
-func newManager(t testing.TB) *Keeper {
+func newManager(t testing.TB) *Manager {
 	t.Helper()
 	tables := slices.Concat(kv.Tables(), coordinate.Tables(), catalog.Tables(), session.Tables(), Tables())
 	local, err := state.NewLocal(1, tables...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := &Keeper{Log: log{local}, Catalog: &catalog.Service{Log: log{local}, Datacenter: "dc1"}, Datacenter: "dc1"}
+	k := &Manager{Log: log{local}, Catalog: &catalog.Service{Log: log{local}, Datacenter: "dc1"}, Datacenter: "dc1"}
 	for _, node := range []string{"n1", "n2"} {
 		r := &catalog.Register{Node: node, Address: "10.0.0.1", Service: &catalog.Instance{ID: "web", Service: "web", Tags: []string{"all", node}}}
 		if _, err := k.Catalog.Register(t.Context(), acl.AllowAll(), r); err != nil {
@@ -51,7 +51,7 @@ func newManager(t testing.TB) *Keeper {
 	return k
 }
 
-func (k *Keeper) add(t testing.TB, q Query) string {
+func (k *Manager) add(t testing.TB, q Query) string {
 	t.Helper()
 	id, err := k.Create(t.Context(), acl.AllowAll(), &Set{q})
 	if err != nil {
@@ -60,7 +60,7 @@ func (k *Keeper) add(t testing.TB, q Query) string {
 	return id
 }
 
-func (k *Keeper) run(t *testing.T, name string) *Response {
+func (k *Manager) run(t *testing.T, name string) *Response {
 	t.Helper()
 	r, _, err := k.Execute(k.Log.DB().Read(), acl.AllowAll(), &Execute{Name: name})
 	if err != nil {
@@ -160,7 +160,7 @@ func TestFailover(t *testing.T) {
 	execute := func(name string) *Response {
 		t.Helper()
 		*w = fakeRemotes{}
-		r, err := k.Elsewhere(t.Context(), acl.AllowAll(), &Elsewhere{Execute: Execute{Name: name}, Token: "the caller's", Limit: 3})
+		r, err := k.ExecuteFailover(t.Context(), acl.AllowAll(), &FailoverRequest{Execute: Execute{Name: name}, Token: "the caller's", Limit: 3})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -58,7 +58,7 @@ func (q *Query) redacted(az acl.Authorizer) *Query {
 func hasACLWrite(az acl.Authorizer) bool { return az.Allow(acl.ACL, "", acl.Write) }
 
 // List serves ListQuery. Unnamed queries are listed only with acl:write.
-func (m *Keeper) List(tx *state.Tx, az acl.Authorizer, _ *List) (catalog.Listing[*Query], uint64, error) {
+func (m *Manager) List(tx *state.Tx, az acl.Authorizer, _ *List) (catalog.Listing[*Query], uint64, error) {
 	var l catalog.Listing[*Query]
 	index := tx.Changed(Queries.Name())
 	all := hasACLWrite(az)
@@ -74,7 +74,7 @@ func (m *Keeper) List(tx *state.Tx, az acl.Authorizer, _ *List) (catalog.Listing
 }
 
 // Get serves GetQuery. The ID alone grants access to an unnamed query.
-func (m *Keeper) Get(tx *state.Tx, az acl.Authorizer, g *Get) (catalog.Listing[*Query], uint64, error) {
+func (m *Manager) Get(tx *state.Tx, az acl.Authorizer, g *Get) (catalog.Listing[*Query], uint64, error) {
 	var l catalog.Listing[*Query]
 	if err := checkID(g.ID); err != nil {
 		return l, 0, err
@@ -136,8 +136,8 @@ func longestTemplate(tx *state.Tx, name string) *Query {
 }
 
 // Explain serves ExplainQuery. An unnamed query requires acl:write, as it does in List.
-func (m *Keeper) Explain(tx *state.Tx, az acl.Authorizer, e *Explain) (*Query, uint64, error) {
-	defer m.Times.Explain.Since(time.Now())
+func (m *Manager) Explain(tx *state.Tx, az acl.Authorizer, e *Explain) (*Query, uint64, error) {
+	defer m.Timers.Explain.Since(time.Now())
 	index := tx.Changed(Queries.Name())
 	q, err := resolve(tx.Unwatched(), e.Name, e.Segment)
 	if err != nil || q == nil {

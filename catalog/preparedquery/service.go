@@ -23,7 +23,7 @@ var (
 )
 
 // A Manager serves the prepared query RPCs on a server.
-type Keeper struct {
+type Manager struct {
 	Log        state.Log
 	Catalog    *catalog.Service
 	Datacenter string
@@ -32,20 +32,20 @@ type Keeper struct {
 	// Resolve returns the authorizer for a query's stored token. It reads through tx, so that a change to the token invalidates
 	// cached results. It is nil if ACLs are disabled.
 	Resolve func(tx *state.Tx, token string) (acl.Authorizer, error)
-	Times   Times
+	Timers  Timers
 }
 
 // Timers holds the latency metrics.
-type Times struct{ Apply, Execute, Explain, Remote *telemetry.Sample }
+type Timers struct{ Apply, Execute, Explain, Remote *telemetry.Sample }
 
 // NewTimers registers the latency metrics.
-func NewTimes(r *telemetry.Registry) Times {
-	return Times{r.Sample("prepared-query.apply"), r.Sample("prepared-query.execute"), r.Sample("prepared-query.explain"), r.Sample("prepared-query.execute_remote")}
+func NewTimers(r *telemetry.Registry) Timers {
+	return Timers{r.Sample("prepared-query.apply"), r.Sample("prepared-query.execute"), r.Sample("prepared-query.explain"), r.Sample("prepared-query.execute_remote")}
 }
 
 // Create serves CreateMethod.
-func (m *Keeper) Create(ctx context.Context, az acl.Authorizer, s *Set) (string, error) {
-	defer m.Times.Apply.Since(time.Now())
+func (m *Manager) Create(ctx context.Context, az acl.Authorizer, s *Set) (string, error) {
+	defer m.Timers.Apply.Since(time.Now())
 	if s.Query.ID != "" {
 		return "", errHasID
 	}
@@ -57,8 +57,8 @@ func (m *Keeper) Create(ctx context.Context, az acl.Authorizer, s *Set) (string,
 }
 
 // Update serves UpdateMethod. The query must exist.
-func (m *Keeper) Update(ctx context.Context, az acl.Authorizer, s *Set) (bool, error) {
-	defer m.Times.Apply.Since(time.Now())
+func (m *Manager) Update(ctx context.Context, az acl.Authorizer, s *Set) (bool, error) {
+	defer m.Timers.Apply.Since(time.Now())
 	if err := authorizeWrite(az, &s.Query); err != nil {
 		return false, err
 	}
@@ -70,8 +70,8 @@ func (m *Keeper) Update(ctx context.Context, az acl.Authorizer, s *Set) (bool, e
 }
 
 // Delete serves DeleteMethod. The query must exist.
-func (m *Keeper) Delete(ctx context.Context, az acl.Authorizer, d *Delete) (bool, error) {
-	defer m.Times.Apply.Since(time.Now())
+func (m *Manager) Delete(ctx context.Context, az acl.Authorizer, d *Delete) (bool, error) {
+	defer m.Timers.Apply.Since(time.Now())
 	if err := m.authorizeChange(ctx, az, d.ID); err != nil {
 		return false, err
 	}
@@ -79,7 +79,7 @@ func (m *Keeper) Delete(ctx context.Context, az acl.Authorizer, d *Delete) (bool
 	return err == nil, err
 }
 
-func (m *Keeper) write(ctx context.Context, s *Set) error {
+func (m *Manager) write(ctx context.Context, s *Set) error {
 	if err := s.Query.validate(); err != nil {
 		return rpc.Errorf(rpc.Internal, "Invalid prepared query: %v", err)
 	}
@@ -98,8 +98,8 @@ func authorizeWrite(az acl.Authorizer, q *Query) error {
 }
 
 // authorizeChange checks that a query exists and that the token may write it.
-func (m *Keeper) authorizeChange(ctx context.Context, az acl.Authorizer, id string) error {
-	if _, err := m.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
+func (m *Manager) authorizeChange(ctx context.Context, az acl.Authorizer, id string) error {
+	if _, err := m.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return err
 	}
 	if err := checkID(id); err != nil {

@@ -56,12 +56,12 @@ func agentCommand(fs *flag.FlagSet, c *cli.Console, loadFlags func([]config.Flag
 func runAgent(c *cli.Console, load func() (*config.Loaded, error)) error {
 	revision, date := revision()
 	a, err := agent.New(agent.Config{Load: load, Output: c.Out,
-		Build: agent.Build{Version: consulVersion, Revision: revision, Date: date, Own: lictorVersion}})
+		Build: agent.Build{Version: consulVersion, Revision: revision, Date: date, LictorVersion: lictorVersion}})
 	if err != nil {
 		return explainConfig(err)
 	}
 	room := uint64(gctune.ServerRoom)
-	if !a.Serves() {
+	if !a.IsServer() {
 		room = gctune.ClientRoom
 	}
 	gctune.Pace(room)
@@ -69,7 +69,7 @@ func runAgent(c *cli.Console, load func() (*config.Loaded, error)) error {
 	if err := a.Start(); err != nil {
 		return fmt.Errorf("failed to start the agent: %w", err)
 	}
-	a.Welcome()
+	a.LogStartup()
 	return serve(c, a)
 }
 

@@ -52,7 +52,7 @@ func getPage(t *testing.T, address string) (int, string) {
 func TestLoginWithABrowser(t *testing.T) {
 	a := newRealAgent(t, `server = true bootstrap = true node_name = "n1" acl { enabled = true default_policy = "deny" tokens { initial_management = "`+managementToken+`" agent = "`+managementToken+`" } }`)
 	p := fakeoidc.New(t)
-	p.NamesItself = true
+	p.SendIssuer = true
 	eventually(t, "the agent leads", func() bool {
 		code, _, _ := a.lictor("acl", "policy", "list", "-token="+managementToken)
 		return code == 0

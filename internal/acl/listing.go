@@ -42,7 +42,7 @@ func (l *Listing[T]) UnmarshalMsg(b []byte) ([]byte, error) {
 		case "Filtered":
 			l.Filtered, b, err = msgp.ReadBoolBytes(b)
 		case "Rows":
-			b, err = rpc.Next(b, &l.Rows)
+			b, err = rpc.DecodeNext(b, &l.Rows)
 		default:
 			b, err = msgp.Skip(b)
 		}

@@ -16,12 +16,12 @@ import (
 
 // autoConfigInitial serves auto_config. Its arguments and reply are protobuf messages inside a MessagePack string.
 func autoConfigInitial(ctx context.Context, a *Adapter, args *[]byte) ([]byte, error) {
-	var in ca.Introduce
+	var in ca.AutoConfigRequest
 	if err := readProtoStrings(*args, map[protowire.Number]*string{1: &in.Datacenter, 2: &in.Node, 5: &in.JWT, 7: &in.CSR}); err != nil {
 		return nil, rpc.Errorf(rpc.Invalid, "failed to decode auto_config request: %v", err)
 	}
 	in.Datacenter = cmp.Or(in.Datacenter, a.Datacenter)
-	out, err := ca.IntroduceMethod.Call(ctx, a.Caller, rpc.Header{}, &in)
+	out, err := ca.AutoConfigMethod.Call(ctx, a.Caller, rpc.Header{}, &in)
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +43,7 @@ func autoConfigInitial(ctx context.Context, a *Adapter, args *[]byte) ([]byte, e
 		text(4, cert.ManualCARoots...), nil
 }
 
-// autoConfigSettings is the agent configuration in a ca.Introduction.
+// autoConfigSettings is the agent configuration in a ca.AutoConfigResponse.
 type autoConfigSettings struct {
 	Datacenter     string
 	Primary        string   `json:"primary_datacenter"`

@@ -96,7 +96,7 @@ type keyringRequest struct {
 	gossip.KeyringRequest
 }
 
-type keyringReply struct{ Responses []gossip.KeyringAnswer }
+type keyringReply struct{ Responses []gossip.KeyringResponse }
 
 // keyringOperation reports failures as one RPC error, which has the text that a client would build from per-pool errors.
 func keyringOperation(ctx context.Context, a *Adapter, args *keyringRequest) (keyringReply, error) {

@@ -106,7 +106,7 @@ func preparedQueryExecute(ctx context.Context, a *Adapter, args *preparedQueryEx
 		found, meta, err = resolvePreparedQuery(ctx, a, args.queryRequest, preparedquery.ExecuteQuery, execute)
 	}
 	if err == nil && found.FailsOver && len(found.Nodes) == 0 {
-		found, err = preparedquery.ElsewhereMethod.Call(ctx, a.Caller, args.header(), &preparedquery.Elsewhere{Execute: execute, Token: args.Token, Limit: args.Limit})
+		found, err = preparedquery.FailoverMethod.Call(ctx, a.Caller, args.header(), &preparedquery.FailoverRequest{Execute: execute, Token: args.Token, Limit: args.Limit})
 		if err == nil && found == nil {
 			err = preparedquery.ErrNotFound
 		}

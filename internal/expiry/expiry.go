@@ -10,7 +10,7 @@ import (
 
 // A Queue holds the deadlines of named items. It is safe for concurrent use.
 type Queue struct {
-	hooks Work
+	hooks Hooks
 	wake  chan struct{} // capacity 1; signals that the earliest deadline changed
 
 	mu      sync.Mutex // guards timers and pending, which are nil unless Run is active
@@ -19,13 +19,13 @@ type Queue struct {
 }
 
 // Hooks connects a Queue to the items that it expires. Run calls the hooks without holding the queue's lock.
-type Work struct {
+type Hooks struct {
 	// Load schedules the items that have no deadline yet. It is called at the start of Run and every rescanInterval.
 	Load func()
 	// Due reports whether an item whose deadline has passed should expire. It may set a new deadline instead.
 	Due func(Item) bool
 	// Expire removes up to MaxBatch items. If it fails, they are retried after retryDelay.
-	End func(context.Context, []Item) error
+	Expire func(context.Context, []Item) error
 }
 
 // An Item identifies something with a deadline. Version distinguishes successive uses of one name.
@@ -49,7 +49,7 @@ const (
 )
 
 // New returns a Queue that is idle until Run is called.
-func New(hooks Work) *Queue { return &Queue{hooks: hooks, wake: make(chan struct{}, 1)} }
+func New(hooks Hooks) *Queue { return &Queue{hooks: hooks, wake: make(chan struct{}, 1)} }
 
 // Run expires items until ctx is done. Each call starts with an empty queue and fills it with Hooks.Load.
 func (q *Queue) Run(ctx context.Context) {
@@ -192,7 +192,7 @@ func (q *Queue) expire(ctx context.Context, items []Item) {
 	if len(items) == 0 {
 		return
 	}
-	err := q.hooks.End(ctx, items)
+	err := q.hooks.Expire(ctx, items)
 	for _, i := range items {
 		if err == nil {
 			q.drop(i)

@@ -13,11 +13,11 @@ import (
 )
 
 // run starts a queue and returns it with a log of the expired items and their times.
-func run(t *testing.T, hooks expiry.Work) (*expiry.Queue, *[]string) {
+func run(t *testing.T, hooks expiry.Hooks) (*expiry.Queue, *[]string) {
 	var expired []string
 	begin := time.Now()
-	expire := hooks.End
-	hooks.End = func(ctx context.Context, items []expiry.Item) error {
+	expire := hooks.Expire
+	hooks.Expire = func(ctx context.Context, items []expiry.Item) error {
 		if expire != nil {
 			if err := expire(ctx, items); err != nil {
 				return err
@@ -57,7 +57,7 @@ func check(t *testing.T, got *[]string, want ...string) {
 
 func TestDeadlinesInAnyOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, expired := run(t, expiry.Work{})
+		q, expired := run(t, expiry.Hooks{})
 		q.Set(item("b"), in(2*time.Second))
 		q.Set(item("a"), in(time.Second))
 		q.Set(item("c"), in(3*time.Second))
@@ -76,7 +76,7 @@ func TestNotDue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var q *expiry.Queue
 		calls := 0
-		q, expired := run(t, expiry.Work{Due: func(i expiry.Item) bool {
+		q, expired := run(t, expiry.Hooks{Due: func(i expiry.Item) bool {
 			calls++
 			if calls == 1 {
 				q.Set(i, in(time.Second))
@@ -97,7 +97,7 @@ func TestFailedExpiryIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var q *expiry.Queue
 		attempts := 0
-		q, expired := run(t, expiry.Work{End: func(context.Context, []expiry.Item) error {
+		q, expired := run(t, expiry.Hooks{Expire: func(context.Context, []expiry.Item) error {
 			attempts++
 			if q.Extend(item("a"), in(time.Hour)) {
 				t.Error("an item that is being expired was extended")
@@ -120,9 +120,9 @@ func TestBatchLimitAndRescan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var q *expiry.Queue
 		loads, largest := 0, 0
-		w := expiry.Work{
-			Load: func() { loads++ },
-			End:  func(_ context.Context, items []expiry.Item) error { largest = max(largest, len(items)); return nil },
+		w := expiry.Hooks{
+			Load:   func() { loads++ },
+			Expire: func(_ context.Context, items []expiry.Item) error { largest = max(largest, len(items)); return nil },
 		}
 		q, expired := run(t, w)
 		for i := range 2 * expiry.MaxBatch {
@@ -143,8 +143,8 @@ func TestBatchLimitAndRescan(t *testing.T) {
 func TestRunStartsEmpty(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		expired := 0
-		q := expiry.New(expiry.Work{Load: func() {}, Due: func(expiry.Item) bool { return true },
-			End: func(context.Context, []expiry.Item) error { expired++; return nil }})
+		q := expiry.New(expiry.Hooks{Load: func() {}, Due: func(expiry.Item) bool { return true },
+			Expire: func(context.Context, []expiry.Item) error { expired++; return nil }})
 		q.Set(item("early"), in(time.Second))
 		if !q.Extend(item("early"), in(time.Second)) {
 			t.Error("Extend returned false on a stopped queue")

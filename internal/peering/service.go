@@ -155,7 +155,7 @@ func (s *Service) Delete(ctx context.Context, az acl.Authorizer, name *string) (
 	if err := s.authorize(az, acl.Write); err != nil {
 		return none, err
 	}
-	if _, err := s.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
+	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return none, err
 	}
 	tx := s.Log.DB().Read().Unwatched()

@@ -4,7 +4,7 @@ import "log/slog"
 
 // A Log reports requests that exceed a limit, without flooding the agent's log: one line per source and method every ten
 // seconds, and ten lines a second in total. It is safe for concurrent use.
-type Log struct{ lines *Pace }
+type Log struct{ lines *Limiter }
 
 // NewLog returns a Log that has reported nothing yet.
 func NewLog() *Log { return &Log{New(Rates{Write: 10, SourceWrite: 0.1})} }

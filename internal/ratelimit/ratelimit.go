@@ -16,7 +16,7 @@ type Rates struct {
 }
 
 // A Limiter enforces Rates, with bursts of one second's allowance. It is safe for concurrent use.
-type Pace struct {
+type Limiter struct {
 	rates        Rates
 	read, write  *rate.Limiter // nil means unlimited
 	mu           sync.Mutex    // guards the following fields
@@ -39,8 +39,8 @@ const (
 )
 
 // New returns a Limiter with full buckets.
-func New(r Rates) *Pace {
-	return &Pace{rates: r, read: newBucket(r.Read), write: newBucket(r.Write), reads: map[string]*source{}, writes: map[string]*source{}}
+func New(r Rates) *Limiter {
+	return &Limiter{rates: r, read: newBucket(r.Read), write: newBucket(r.Write), reads: map[string]*source{}, writes: map[string]*source{}}
 }
 
 func newBucket(perSecond float64) *rate.Limiter {
@@ -52,7 +52,7 @@ func newBucket(perSecond float64) *rate.Limiter {
 
 // Allow reports whether a request is within the limits, and counts it. A request that exceeds its source's limit does not count
 // against the global one.
-func (l *Pace) Allow(read bool, from string) bool {
+func (l *Limiter) Allow(read bool, from string) bool {
 	global, perSource, sources := l.write, l.rates.SourceWrite, l.writes
 	if read {
 		global, perSource, sources = l.read, l.rates.SourceRead, l.reads
@@ -64,7 +64,7 @@ func (l *Pace) Allow(read bool, from string) bool {
 }
 
 // bucketFor returns the token bucket of a source, creating it if needed.
-func (l *Pace) bucketFor(sources map[string]*source, from string, perSecond float64) *rate.Limiter {
+func (l *Limiter) bucketFor(sources map[string]*source, from string, perSecond float64) *rate.Limiter {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
@@ -85,7 +85,7 @@ func (l *Pace) bucketFor(sources map[string]*source, from string, perSecond floa
 }
 
 // evictIdle removes idle sources, at most once per second. The caller holds mu.
-func (l *Pace) evictIdle(now time.Time) {
+func (l *Limiter) evictIdle(now time.Time) {
 	if now.Sub(l.lastEviction) < time.Second {
 		return
 	}

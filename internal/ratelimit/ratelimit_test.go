@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func count(p *Pace, n int, read bool, from string) (allowed int) {
+func count(p *Limiter, n int, read bool, from string) (allowed int) {
 	for range n {
 		if p.Allow(read, from) {
 			allowed++

@@ -58,8 +58,8 @@ func authorize(token string, r *record, whole bool) error {
 type pair struct {
 	*testing.T
 	primary, secondary *state.Local
-	server             *Owner[string]
-	replicator         *Copier[string]
+	server             *Primary[string]
+	replicator         *Replicator[string]
 
 	mu         sync.Mutex // guards the following fields
 	token      string
@@ -73,8 +73,8 @@ func withPair(t *testing.T, test func(p *pair)) {
 		p := &pair{T: t, token: "root", beforeCall: func(string) error { return nil }}
 		p.primary, p.secondary = p.newLog(), p.newLog()
 		kinds := []Kind[string]{p.kind(policies), p.kind(tokens)}
-		p.server = &Owner[string]{Log: p.primary, Kinds: kinds, Current: func(string) error { return nil }}
-		p.replicator = &Copier[string]{Log: p.secondary, Kinds: kinds, Caller: p, Journal: slog.New(slog.DiscardHandler),
+		p.server = &Primary[string]{Log: p.primary, Kinds: kinds, CheckAuthorizer: func(string) error { return nil }}
+		p.replicator = &Replicator[string]{Log: p.secondary, Kinds: kinds, Caller: p, Logger: slog.New(slog.DiscardHandler),
 			Header: func() (h rpc.Header) { p.locked(func() { h.Token = p.token }); return h }}
 		test(p)
 	})
@@ -101,10 +101,10 @@ func (p *pair) newLog() *state.Local {
 
 func (p *pair) kind(table *state.Table[record]) Kind[string] {
 	return &Table[string, record]{
-		Name: table.Name(), Rows: table, Key: recordKey, May: authorize,
-		Takes: func(r *record) bool { return !strings.HasPrefix(r.Key, "local") },
-		Over:  func(r *record) bool { return r.Key == "expired" },
-		Bare:  func(r record) record { r.Digest = nil; return r },
+		Name: table.Name(), Rows: table, Key: recordKey, Authorize: authorize,
+		Replicates: func(r *record) bool { return !strings.HasPrefix(r.Key, "local") },
+		Expired:    func(r *record) bool { return r.Key == "expired" },
+		Normalize:  func(r record) record { r.Digest = nil; return r },
 		Command: func(set []*record, deleted []string) (state.Command, error) {
 			p.locked(func() { p.commands = append(p.commands, fmt.Sprintf("%s+%d-%d", table.Name(), len(set), len(deleted))) })
 			return &change{table: table, set: set, deleted: deleted}, nil
@@ -118,9 +118,9 @@ func (p *pair) Call(ctx context.Context, h rpc.Header, method string, args, repl
 		return err
 	}
 	if method == ListMethod.Name {
-		*reply.(**Listing), err = p.server.List(ctx, h.Token, args.(*Question))
+		*reply.(**Listing), err = p.server.List(ctx, h.Token, args.(*ListRequest))
 	} else {
-		*reply.(**Rows), err = p.server.Fetch(ctx, h.Token, args.(*Selection))
+		*reply.(**Rows), err = p.server.Fetch(ctx, h.Token, args.(*FetchRequest))
 	}
 	return err
 }

@@ -9,19 +9,19 @@ import (
 )
 
 // A Primary serves the replication RPCs in the primary datacenter.
-type Owner[Z any] struct {
+type Primary[Z any] struct {
 	Log   state.Log
 	Kinds []Kind[Z]
 	// CheckAuthorizer returns an error if the permissions of az's token have changed since az was resolved. A blocking List then
 	// returns.
-	Current func(az Z) error
+	CheckAuthorizer func(az Z) error
 }
 
 // maxWait caps ListRequest.Wait.
 const maxWait = time.Minute
 
 // List serves ListMethod. It blocks until the index of a requested kind differs from the caller's, or the wait elapses.
-func (p *Owner[Z]) List(ctx context.Context, az Z, q *Question) (*Listing, error) {
+func (p *Primary[Z]) List(ctx context.Context, az Z, q *ListRequest) (*Listing, error) {
 	if err := p.readBarrier(ctx, az); err != nil {
 		return nil, err
 	}
@@ -33,22 +33,22 @@ func (p *Owner[Z]) List(ctx context.Context, az Z, q *Question) (*Listing, error
 		if err != nil || changed {
 			return list, err
 		}
-		if tx.Watch().Wait(wait) != nil || p.Current(az) != nil { // the caller's next request resolves its token again
+		if tx.Watch().Wait(wait) != nil || p.CheckAuthorizer(az) != nil { // the caller's next request resolves its token again
 			return list, ctx.Err()
 		}
 	}
 }
 
 // readBarrier waits until the local state is current, and then checks that az is still valid.
-func (p *Owner[Z]) readBarrier(ctx context.Context, az Z) error {
-	if _, err := p.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
+func (p *Primary[Z]) readBarrier(ctx context.Context, az Z) error {
+	if _, err := p.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return err
 	}
-	return p.Current(az)
+	return p.CheckAuthorizer(az)
 }
 
 // list builds a listing from tx and reports whether the index of any kind differs from the caller's.
-func (p *Owner[Z]) list(tx *state.Tx, az Z, q *Question) (*Listing, bool, error) {
+func (p *Primary[Z]) list(tx *state.Tx, az Z, q *ListRequest) (*Listing, bool, error) {
 	var list Listing
 	changed := false
 	unwatched := tx.Unwatched()
@@ -71,7 +71,7 @@ func (p *Owner[Z]) list(tx *state.Tx, az Z, q *Question) (*Listing, bool, error)
 }
 
 // Fetch serves FetchMethod. It omits rows that no longer exist.
-func (p *Owner[Z]) Fetch(ctx context.Context, az Z, q *Selection) (*Rows, error) {
+func (p *Primary[Z]) Fetch(ctx context.Context, az Z, q *FetchRequest) (*Rows, error) {
 	kind, err := p.kind(q.Kind)
 	if err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func (p *Owner[Z]) Fetch(ctx context.Context, az Z, q *Selection) (*Rows, error)
 	return &Rows{rows}, nil
 }
 
-func (p *Owner[Z]) kind(name string) (Kind[Z], error) {
+func (p *Primary[Z]) kind(name string) (Kind[Z], error) {
 	for _, k := range p.Kinds {
 		if k.name() == name {
 			return k, nil

@@ -12,7 +12,7 @@ func TestListBlocksUntilChangeOrMaxWait(t *testing.T) {
 	withPair(t, func(p *pair) {
 		list := func(index uint64) (Stubs, time.Duration) {
 			start := time.Now()
-			l, err := p.server.List(p.Context(), "root", &Question{[]Seen{{"tokens", index}}, time.Hour})
+			l, err := p.server.List(p.Context(), "root", &ListRequest{[]KindIndex{{"tokens", index}}, time.Hour})
 			p.check(err)
 			return l.Kinds[0], time.Since(start)
 		}
@@ -36,15 +36,15 @@ func TestListBlocksUntilChangeOrMaxWait(t *testing.T) {
 func TestPrimaryRejectsUnknownKindAndRevokedToken(t *testing.T) {
 	withPair(t, func(p *pair) {
 		request := func(kind string) (listErr, fetchErr error) {
-			_, listErr = p.server.List(p.Context(), "root", &Question{Kinds: []Seen{{Kind: kind}}})
-			_, fetchErr = p.server.Fetch(p.Context(), "root", &Selection{Kind: kind})
+			_, listErr = p.server.List(p.Context(), "root", &ListRequest{Kinds: []KindIndex{{Kind: kind}}})
+			_, fetchErr = p.server.Fetch(p.Context(), "root", &FetchRequest{Kind: kind})
 			return listErr, fetchErr
 		}
 		if list, fetch := request("future"); rpc.CodeOf(list) != rpc.NotImplemented || rpc.CodeOf(fetch) != rpc.NotImplemented {
 			p.Errorf("unknown kind: %v, %v", list, fetch)
 		}
 		revoked := errors.New("revoked")
-		p.server.Current = func(string) error { return revoked }
+		p.server.CheckAuthorizer = func(string) error { return revoked }
 		if list, fetch := request("tokens"); !errors.Is(list, revoked) || !errors.Is(fetch, revoked) {
 			p.Errorf("revoked token: %v, %v", list, fetch)
 		}

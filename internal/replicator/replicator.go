@@ -19,19 +19,19 @@ import (
 
 // The RPCs that the primary datacenter serves.
 var (
-	ListMethod  = rpc.Method[Question, *Listing]{Name: "Replica.List", Anywhere: true, Repeatable: true}
-	FetchMethod = rpc.Method[Selection, *Rows]{Name: "Replica.Fetch", Anywhere: true, Repeatable: true}
+	ListMethod  = rpc.Method[ListRequest, *Listing]{Name: "Replica.List", AnyServer: true, Idempotent: true}
+	FetchMethod = rpc.Method[FetchRequest, *Rows]{Name: "Replica.Fetch", AnyServer: true, Idempotent: true}
 )
 
 // A ListRequest is a blocking query for the keys and digests of some kinds. It returns when the index of any kind differs from the
 // given one, or after Wait.
-type Question struct {
-	Kinds []Seen `msg:"Kinds,allownil"`
+type ListRequest struct {
+	Kinds []KindIndex `msg:"Kinds,allownil"`
 	Wait  time.Duration
 }
 
 // A KindIndex is the last index that the caller has received for a kind, or 0.
-type Seen struct {
+type KindIndex struct {
 	Kind  string
 	Index uint64
 }
@@ -55,7 +55,7 @@ type Stub struct {
 }
 
 // A FetchRequest requests rows of one kind by key.
-type Selection struct {
+type FetchRequest struct {
 	Kind string
 	Keys []string `msg:"Keys,allownil"`
 }
@@ -98,14 +98,14 @@ type Table[Z, T any] struct {
 	Rows *state.Table[T]
 	Key  func(row *T) string // primary key in the table
 	// Replicates reports whether a row is subject to replication. Nil selects all rows.
-	Takes func(row *T) bool
+	Replicates func(row *T) bool
 	// Expired reports whether a row has expired by this server's clock, which may be hours off the primary's. Expired rows are
 	// neither listed nor written. Nil means that rows never expire.
-	Over func(row *T) bool
+	Expired func(row *T) bool
 	// Normalize clears the fields that differ between datacenters, such as Raft indexes.
-	Bare func(row T) T
+	Normalize func(row T) T
 	// Authorize checks that az may list a row or, if whole is set, read its contents. A nil row stands for the table as a whole.
-	May func(az Z, row *T, whole bool) error
+	Authorize func(az Z, row *T, whole bool) error
 	// Command builds the Raft command that writes rows and deletes keys. It returns an error for rows that must not be written.
 	Command func(rows []*T, deleted []string) (state.Command, error)
 }
@@ -133,12 +133,12 @@ func (t *Table[Z, T]) all(tx *state.Tx) iter.Seq[*T] {
 	}
 }
 
-func (t *Table[Z, T]) replicates(r *T) bool { return t.Takes == nil || t.Takes(r) }
+func (t *Table[Z, T]) replicates(r *T) bool { return t.Replicates == nil || t.Replicates(r) }
 
-func (t *Table[Z, T]) expired(r *T) bool { return t.Over != nil && t.Over(r) }
+func (t *Table[Z, T]) expired(r *T) bool { return t.Expired != nil && t.Expired(r) }
 
 func (t *Table[Z, T]) encode(r *T) []byte {
-	normalized := t.Bare(*r)
+	normalized := t.Normalize(*r)
 	body, err := any(&normalized).(marshaler).MarshalMsg(nil)
 	if err != nil {
 		panic("replica: " + t.Name + ": " + err.Error()) // rows are plain data
@@ -148,11 +148,11 @@ func (t *Table[Z, T]) encode(r *T) []byte {
 
 // authorizeList fails unless az may list every row. Filtering the list instead would make the secondary delete the hidden rows.
 func (t *Table[Z, T]) authorizeList(tx *state.Tx, az Z) error {
-	if err := t.May(az, nil, false); err != nil {
+	if err := t.Authorize(az, nil, false); err != nil {
 		return err
 	}
 	for r := range t.all(tx) {
-		if err := t.May(az, r, false); err != nil {
+		if err := t.Authorize(az, r, false); err != nil {
 			return err
 		}
 	}
@@ -169,7 +169,7 @@ func (t *Table[Z, T]) stubs(tx *state.Tx) []Stub {
 
 // fetch returns the rows with these keys. It fails if az may not read one of them.
 func (t *Table[Z, T]) fetch(tx *state.Tx, az Z, keys []string) ([]Row, error) {
-	if err := t.May(az, nil, true); err != nil {
+	if err := t.Authorize(az, nil, true); err != nil {
 		return nil, err
 	}
 	var found []Row
@@ -178,7 +178,7 @@ func (t *Table[Z, T]) fetch(tx *state.Tx, az Z, keys []string) ([]Row, error) {
 		if r == nil || !t.replicates(r) || t.expired(r) {
 			continue
 		}
-		if err := t.May(az, r, true); err != nil {
+		if err := t.Authorize(az, r, true); err != nil {
 			return nil, err
 		}
 		body := t.encode(r)

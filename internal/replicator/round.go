@@ -25,7 +25,7 @@ type diff[Z any] struct {
 // sync applies the differences between a listing and the local rows. Rows are written after the rows that they may refer to, and
 // deleted before them. Deletions of the last kind come first of all, because they revoke access and nothing refers to those rows.
 // If one kind fails, the kinds before it are still replicated.
-func (r *Copier[Z]) sync(ctx context.Context, list *Listing) error {
+func (r *Replicator[Z]) sync(ctx context.Context, list *Listing) error {
 	diffs, compareErr := r.compare(ctx, list)
 	err := r.write(ctx, diffs, compareErr == nil)
 	if err != nil {
@@ -36,7 +36,7 @@ func (r *Copier[Z]) sync(ctx context.Context, list *Listing) error {
 }
 
 // compare returns the diff of each kind, up to the first kind that fails.
-func (r *Copier[Z]) compare(ctx context.Context, list *Listing) ([]*diff[Z], error) {
+func (r *Replicator[Z]) compare(ctx context.Context, list *Listing) ([]*diff[Z], error) {
 	tx := r.Log.DB().Read().Unwatched()
 	var diffs []*diff[Z]
 	for i, k := range r.Kinds {
@@ -58,7 +58,7 @@ func (r *Copier[Z]) compare(ctx context.Context, list *Listing) ([]*diff[Z], err
 }
 
 // computeDiff compares the stubs with the local digests and fetches the rows that differ.
-func (r *Copier[Z]) computeDiff(ctx context.Context, tx *state.Tx, d *diff[Z], stubs []Stub) error {
+func (r *Replicator[Z]) computeDiff(ctx context.Context, tx *state.Tx, d *diff[Z], stubs []Stub) error {
 	listed := make(map[string]bool, len(stubs))
 	var wanted []string
 	for _, s := range stubs {
@@ -85,11 +85,11 @@ func (r *Copier[Z]) computeDiff(ctx context.Context, tx *state.Tx, d *diff[Z], s
 }
 
 // fetch adds one batch of rows to d. A row that changed since the listing is skipped and marks d as outdated.
-func (r *Copier[Z]) fetch(ctx context.Context, tx *state.Tx, d *diff[Z], keys []string) error {
+func (r *Replicator[Z]) fetch(ctx context.Context, tx *state.Tx, d *diff[Z], keys []string) error {
 	if err := r.batches.Wait(ctx); err != nil {
 		return err
 	}
-	fetched, err := FetchMethod.Call(ctx, r.Caller, r.Header(), &Selection{d.kind.name(), keys})
+	fetched, err := FetchMethod.Call(ctx, r.Caller, r.Header(), &FetchRequest{d.kind.name(), keys})
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func (r *Copier[Z]) fetch(ctx context.Context, tx *state.Tx, d *diff[Z], keys []
 
 // write applies the diffs; complete means that there is one for every kind. After an outdated diff it stops without an error,
 // because later kinds may refer to the skipped rows. The next round continues.
-func (r *Copier[Z]) write(ctx context.Context, diffs []*diff[Z], complete bool) error {
+func (r *Replicator[Z]) write(ctx context.Context, diffs []*diff[Z], complete bool) error {
 	if complete {
 		if err := r.remove(ctx, diffs[len(diffs)-1]); err != nil {
 			return err
@@ -140,7 +140,7 @@ func (r *Copier[Z]) write(ctx context.Context, diffs []*diff[Z], complete bool) 
 }
 
 // put writes the changed rows in batches.
-func (r *Copier[Z]) put(ctx context.Context, d *diff[Z]) error {
+func (r *Replicator[Z]) put(ctx context.Context, d *diff[Z]) error {
 	for rows := d.changed; len(rows) > 0; {
 		n, size := 0, 0
 		for n < len(rows) && n < batchRows && (n == 0 || size+len(rows[n].Body) <= batchBytes) {
@@ -157,7 +157,7 @@ func (r *Copier[Z]) put(ctx context.Context, d *diff[Z]) error {
 }
 
 // remove deletes the removed rows in batches.
-func (r *Copier[Z]) remove(ctx context.Context, d *diff[Z]) error {
+func (r *Replicator[Z]) remove(ctx context.Context, d *diff[Z]) error {
 	for len(d.deleted) > 0 {
 		n := min(len(d.deleted), batchRows)
 		if err := r.apply(ctx, d.kind, nil, d.deleted[:n]); err != nil {
@@ -173,7 +173,7 @@ func (r *Copier[Z]) remove(ctx context.Context, d *diff[Z]) error {
 }
 
 // apply commits one rate-limited batch. The command's result lists the rows that it could not write.
-func (r *Copier[Z]) apply(ctx context.Context, k Kind[Z], rows []Row, deleted []string) error {
+func (r *Replicator[Z]) apply(ctx context.Context, k Kind[Z], rows []Row, deleted []string) error {
 	if err := r.batches.Wait(ctx); err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 // A Replicator replicates rows from the primary datacenter. It runs on the leader of a secondary datacenter.
-type Copier[Z any] struct {
+type Replicator[Z any] struct {
 	Log state.Log
 	// Kinds are replicated together. Rows may refer to rows of earlier kinds, and never become visible before those.
 	Kinds  []Kind[Z]
@@ -27,7 +27,7 @@ type Copier[Z any] struct {
 	Header func() rpc.Header
 	// Wait is the timeout of the blocking query on the primary. The default is 30 seconds.
 	Wait    time.Duration
-	Journal *slog.Logger
+	Logger  *slog.Logger
 	Metrics *telemetry.Registry
 
 	mu      sync.Mutex // guards status and healthy
@@ -75,7 +75,7 @@ const (
 )
 
 // Status returns the replication status on this server.
-func (r *Copier[Z]) Status() Status {
+func (r *Replicator[Z]) Status() Status {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := r.status
@@ -87,7 +87,7 @@ func (r *Copier[Z]) Status() Status {
 }
 
 // Run replicates until ctx is done, retrying failures with backoff. It returns immediately for a nil Replicator.
-func (r *Copier[Z]) Run(ctx context.Context) {
+func (r *Replicator[Z]) Run(ctx context.Context) {
 	if r == nil {
 		return
 	}
@@ -105,7 +105,7 @@ func (r *Copier[Z]) Run(ctx context.Context) {
 		}
 		pause := r.rounds.Reserve().Delay()
 		if err != nil {
-			r.Journal.Warn("failed to replicate from the primary datacenter", "datacenter", r.Header().Datacenter, "type", r.name(), "error", err)
+			r.Logger.Warn("failed to replicate from the primary datacenter", "datacenter", r.Header().Datacenter, "type", r.name(), "error", err)
 			pause = backoff.Next()
 		} else {
 			backoff.Reset()
@@ -116,7 +116,7 @@ func (r *Copier[Z]) Run(ctx context.Context) {
 }
 
 // sleep waits for pause, but returns within roundInterval if the replication token changes.
-func (r *Copier[Z]) sleep(ctx context.Context, token string, pause time.Duration) {
+func (r *Replicator[Z]) sleep(ctx context.Context, token string, pause time.Duration) {
 	end := time.Now().Add(pause)
 	for left := pause; left > 0 && r.Header().Token == token && ctx.Err() == nil; left = time.Until(end) {
 		_ = retry.Sleep(ctx, min(left, roundInterval)) // the loop condition checks ctx
@@ -124,7 +124,7 @@ func (r *Copier[Z]) sleep(ctx context.Context, token string, pause time.Duration
 }
 
 // reset discards the state of this server's previous leadership.
-func (r *Copier[Z]) reset() {
+func (r *Replicator[Z]) reset() {
 	r.cursors, r.restoreWatch = nil, nil
 	for range r.Kinds {
 		r.cursors = append(r.cursors, &cursor{})
@@ -139,7 +139,7 @@ func (r *Copier[Z]) reset() {
 }
 
 // gauges emits the replication gauges on the leader only, so that a former leader reports no stale values.
-func (r *Copier[Z]) gauges(emit telemetry.Emit) {
+func (r *Replicator[Z]) gauges(emit telemetry.Emit) {
 	r.mu.Lock()
 	healthy, indexes := slices.Clone(r.healthy), slices.Clone(r.status.Indexes)
 	r.mu.Unlock()
@@ -150,16 +150,16 @@ func (r *Copier[Z]) gauges(emit telemetry.Emit) {
 	}
 }
 
-func (r *Copier[Z]) name() string { return r.Kinds[len(r.Kinds)-1].name() }
+func (r *Replicator[Z]) name() string { return r.Kinds[len(r.Kinds)-1].name() }
 
-func (r *Copier[Z]) updateStatus(change func(s *Status)) {
+func (r *Replicator[Z]) updateStatus(change func(s *Status)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	change(&r.status)
 }
 
 // recordRound publishes the outcome of a round in the status.
-func (r *Copier[Z]) recordRound(err error) {
+func (r *Replicator[Z]) recordRound(err error) {
 	now := time.Now().UTC().Truncate(time.Second)
 	r.updateStatus(func(s *Status) {
 		for i, cur := range r.cursors {
@@ -175,24 +175,24 @@ func (r *Copier[Z]) recordRound(err error) {
 }
 
 // invalidate makes the next round compare all rows.
-func (r *Copier[Z]) invalidate() {
+func (r *Replicator[Z]) invalidate() {
 	for _, cur := range r.cursors {
 		cur.synced = nil
 	}
 }
 
 // round blocks until the primary reports a change or Wait elapses, and replicates the differences.
-func (r *Copier[Z]) round(ctx context.Context) error {
+func (r *Replicator[Z]) round(ctx context.Context) error {
 	if r.restoreWatch == nil || r.restoreWatch.Abandoned() || time.Since(r.lastFullSync) > fullSyncInterval { // the cached digests may be wrong
 		r.restoreWatch, r.lastFullSync = r.Log.DB().Read().Watch(), time.Now()
 		r.invalidate()
 	}
-	q := &Question{Wait: r.Wait}
+	q := &ListRequest{Wait: r.Wait}
 	if q.Wait == 0 {
 		q.Wait = defaultWait
 	}
 	for i, k := range r.Kinds {
-		seen := Seen{Kind: k.name()}
+		seen := KindIndex{Kind: k.name()}
 		if cur := r.cursors[i]; cur.synced != nil {
 			seen.Index = cur.syncedIndex
 		}

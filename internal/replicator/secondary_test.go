@@ -44,7 +44,7 @@ func TestLocalAndExpiredRowsAreNotReplicated(t *testing.T) {
 		if got := contents(p.secondary, tokens); !maps.Equal(got, map[string]string{"global": "1", "local-secondary": "2"}) {
 			p.Errorf("secondary has %v", got)
 		}
-		rows, err := p.server.Fetch(p.Context(), "root", &Selection{"tokens", []string{"local-primary", "expired", "missing"}})
+		rows, err := p.server.Fetch(p.Context(), "root", &FetchRequest{"tokens", []string{"local-primary", "expired", "missing"}})
 		if err != nil || len(rows.Rows) != 0 {
 			p.Errorf("fetch by key: got %v, %v, want no rows", rows, err)
 		}

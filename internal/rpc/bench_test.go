@@ -17,7 +17,7 @@ import (
 // echo is a handler that returns its input.
 type echo struct{}
 
-func (echo) Answer(_ context.Context, r *rpc.Request) ([]byte, error) {
+func (echo) Call(_ context.Context, r *rpc.Request) ([]byte, error) {
 	return append([]byte(nil), r.Args...), nil
 }
 
@@ -62,9 +62,9 @@ func cpu() time.Duration {
 // deep is an echo handler that uses about 10 KiB of stack, like a real handler.
 type deep struct{ echo }
 
-func (d deep) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
+func (d deep) Call(ctx context.Context, r *rpc.Request) ([]byte, error) {
 	stack(30, r.Args)
-	return d.echo.Answer(ctx, r)
+	return d.echo.Call(ctx, r)
 }
 
 //go:noinline

@@ -34,7 +34,7 @@ func Decode(b []byte, v any) error {
 		return &Error{Invalid, "message is shorter than its declared length"}
 	}
 	if len(rest) == 0 {
-		rest, err = Next(b, v)
+		rest, err = DecodeNext(b, v)
 	}
 	if err == nil && len(rest) > 0 {
 		err = Errorf(Invalid, "%d trailing bytes after message", len(rest))
@@ -44,7 +44,7 @@ func Decode(b []byte, v any) error {
 
 // DecodeNext decodes the first value in b and returns the remaining bytes. It trusts declared lengths, so it is only for
 // UnmarshalMsg methods, whose input Decode has checked.
-func Next(b []byte, v any) ([]byte, error) {
+func DecodeNext(b []byte, v any) ([]byte, error) {
 	var rest []byte
 	var err error
 	if m, ok := v.(msgp.Unmarshaler); ok {

@@ -110,18 +110,18 @@ func TestDispatchEncoded(t *testing.T) {
 		}
 		return []string{*s, *s}, nil
 	})
-	b, err := r.Answer(t.Context(), true, "Test.Twice", msgp.AppendString(nil, "x"))
+	b, err := r.DispatchEncoded(t.Context(), true, "Test.Twice", msgp.AppendString(nil, "x"))
 	var got []string
 	if err != nil || rpc.Decode(b, &got) != nil || !reflect.DeepEqual(got, []string{"x", "x"}) {
 		t.Errorf("%q, %v", got, err)
 	}
-	if _, err := r.Answer(t.Context(), false, "Test.Twice", msgp.AppendString(nil, "x")); !errors.Is(err, refused) {
+	if _, err := r.DispatchEncoded(t.Context(), false, "Test.Twice", msgp.AppendString(nil, "x")); !errors.Is(err, refused) {
 		t.Errorf("refused with %v", err)
 	}
-	if _, err := r.Answer(t.Context(), true, "Test.Twice", []byte{0xc0}); rpc.CodeOf(err) != rpc.Invalid {
+	if _, err := r.DispatchEncoded(t.Context(), true, "Test.Twice", []byte{0xc0}); rpc.CodeOf(err) != rpc.Invalid {
 		t.Errorf("malformed: %v", err)
 	}
-	if _, err := r.Answer(t.Context(), true, "Test.Thrice", nil); rpc.CodeOf(err) != rpc.NotImplemented {
+	if _, err := r.DispatchEncoded(t.Context(), true, "Test.Thrice", nil); rpc.CodeOf(err) != rpc.NotImplemented {
 		t.Errorf("unknown: %v", err)
 	}
 	if types := r.Types()["Test.Twice"]; types.Args != reflect.TypeFor[string]() || types.Reply != reflect.TypeFor[[]string]() {

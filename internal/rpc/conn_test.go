@@ -87,7 +87,7 @@ func TestPing(t *testing.T) {
 	withBlockingHandler(t, setup{pool: rpc.PoolConfig{Idle: time.Hour}}, func(p *pair, _ chan error) {
 		for range 3 { // first a new connection, then the existing one
 			assertWithin(p, 0, func() {
-				if err := p.pool.Reach(p.Context(), p.target); err != nil {
+				if err := p.pool.Ping(p.Context(), p.target); err != nil {
 					p.Error(err)
 				}
 			})
@@ -99,22 +99,22 @@ func TestPing(t *testing.T) {
 			pings.Go(func() {
 				ctx, cancel := context.WithTimeout(p.Context(), time.Second)
 				defer cancel()
-				if err := p.pool.Reach(ctx, p.target); !errors.Is(err, context.DeadlineExceeded) {
+				if err := p.pool.Ping(ctx, p.target); !errors.Is(err, context.DeadlineExceeded) {
 					p.Errorf("ping during a partition: %v", err)
 				}
 			})
 		}
 		pings.Wait()
 		pings.Go(func() {
-			if err := p.pool.Reach(p.Context(), p.target); err != nil {
+			if err := p.pool.Ping(p.Context(), p.target); err != nil {
 				p.Errorf("ping after reconnecting: %v", err)
 			}
 		})
 		synctest.Wait()
-		p.pool.Forget(p.target)
+		p.pool.Disconnect(p.target)
 		assertConnError(p, <-caller, true)
 		pings.Wait()
-		assertConnError(p, p.pool.Reach(p.Context(), rpc.Target{Address: "unknown:1"}), false)
+		assertConnError(p, p.pool.Ping(p.Context(), rpc.Target{Address: "unknown:1"}), false)
 	})
 }
 
@@ -123,7 +123,7 @@ func TestUnreachableClientIsDropped(t *testing.T) {
 	withPair(t, echoHandler(nil), setup{pool: rpc.PoolConfig{Idle: time.Hour}, limits: rpc.Limits{MaxConnsPerClient: 1}}, func(p *pair) {
 		p.assertServing()
 		p.network.partition()
-		p.pool.Forget(p.target)
+		p.pool.Disconnect(p.target)
 		_, err := p.call(p.Context(), "Echo", nil)
 		assertConnError(p, err, false) // The first connection still counts toward the limit.
 		time.Sleep(time.Minute)
@@ -154,10 +154,10 @@ func TestIdleConnectionIsClosed(t *testing.T) {
 func TestPoolDisconnect(t *testing.T) {
 	withBlockingHandler(t, setup{}, func(p *pair, _ chan error) {
 		caller := p.startWait(p.Context())
-		p.pool.Forget(p.target)
+		p.pool.Disconnect(p.target)
 		assertConnError(p, <-caller, true)
 		p.assertServing()
-		p.pool.Forget(rpc.Target{Address: "unknown:1"})
+		p.pool.Disconnect(rpc.Target{Address: "unknown:1"})
 	})
 }
 
@@ -171,7 +171,7 @@ func TestServerStops(t *testing.T) {
 		case "Fail":
 			return nil, &rpc.Error{Code: rpc.NotFound, Text: "gone"}
 		case "NotExecuted":
-			return nil, rpc.Unbegun(ctx.Err())
+			return nil, rpc.NotExecuted(ctx.Err())
 		default:
 			return nil, ctx.Err()
 		}
@@ -247,7 +247,7 @@ func TestRetire(t *testing.T) {
 		if n := p.network.open(); n != 1 {
 			p.Errorf("%d connections are open", n)
 		}
-		for _, end := range []func(){func() { p.pool.GiveUp(p.target) }, p.pool.Stop} {
+		for _, end := range []func(){func() { p.pool.DisconnectUnresponsive(p.target) }, p.pool.Stop} {
 			caller := p.startWait(p.Context())
 			p.pool.Retire(p.target)
 			assertWithin(p, 0, func() {
@@ -301,7 +301,7 @@ func TestRetireAll(t *testing.T) {
 	withPair(t, slowHandler, setup{}, func(p *pair) {
 		s := p.stream(p.Context(), "Subscribe", nil)
 		caller := p.startWait(p.Context())
-		p.pool.Renew()
+		p.pool.RetireAll()
 		_, err := s.Next(p.Context())
 		assertConnError(p, err, true)
 		next := p.startWait(p.Context())
@@ -317,11 +317,11 @@ func TestRetireAll(t *testing.T) {
 // Matching peers are disconnected once their calls are complete or the context ends.
 func TestServerDisconnect(t *testing.T) {
 	withPair(t, slowHandler, setup{}, func(p *pair) {
-		p.server.Expel(p.Context(), func(peer rpc.Peer) bool { return peer.Encrypted }) // matches no peer
+		p.server.Disconnect(p.Context(), func(peer rpc.Peer) bool { return peer.Encrypted }) // matches no peer
 		s := p.stream(p.Context(), "Subscribe", nil)
 		caller := p.startWait(p.Context())
 		begin := time.Now()
-		p.server.Expel(p.Context(), func(peer rpc.Peer) bool { return !peer.Encrypted })
+		p.server.Disconnect(p.Context(), func(peer rpc.Peer) bool { return !peer.Encrypted })
 		if took := time.Since(begin); took != time.Second {
 			p.Errorf("took %s, want 1s", took)
 		}
@@ -339,7 +339,7 @@ func TestServerDisconnect(t *testing.T) {
 		caller := p.startWait(p.Context())
 		ctx, cancel := context.WithTimeout(p.Context(), time.Second)
 		defer cancel()
-		p.server.Expel(ctx, func(rpc.Peer) bool { return true })
+		p.server.Disconnect(ctx, func(rpc.Peer) bool { return true })
 		assertConnError(p, <-caller, true)
 	})
 }
@@ -437,7 +437,7 @@ func TestDialIsShared(t *testing.T) {
 		})
 		synctest.Wait()
 		assertWithin(t, 0, func() { // cancels the dial
-			pool.Forget(target)
+			pool.Disconnect(target)
 			running.Wait()
 		})
 		if dials != 2 {
@@ -495,7 +495,7 @@ func TestConnsPerClient(t *testing.T) {
 		}
 		_, err := other.Call(p.Context(), rpc.Target{Address: p.target.Address}, rpc.Header{}, "Echo", nil)
 		assertConnError(p, err, false)
-		p.pool.Forget(p.target)
+		p.pool.Disconnect(p.target)
 		time.Sleep(100 * time.Millisecond)
 		if _, err := other.Call(p.Context(), rpc.Target{Address: p.target.Address}, rpc.Header{}, "Echo", nil); err != nil {
 			p.Error(err)

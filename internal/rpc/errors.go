@@ -142,7 +142,7 @@ func (e *wrappedSentinel) Unwrap() error { return e.sentinel }
 
 // NotExecuted marks a handler's error to say that the request had no effect and never will, for example because the server is
 // stopping or has left the cluster. The caller gets a ConnError with Sent false and can safely retry on another server.
-func Unbegun(err error) error { return notExecutedError{err} }
+func NotExecuted(err error) error { return notExecutedError{err} }
 
 type notExecutedError struct{ error }
 

@@ -25,7 +25,7 @@ type fakeHandler struct {
 	transfer func(ctx context.Context, r *rpc.Request, body io.Reader, reply io.Writer) error
 }
 
-func (h fakeHandler) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
+func (h fakeHandler) Call(ctx context.Context, r *rpc.Request) ([]byte, error) {
 	return h.call(ctx, r)
 }
 

@@ -17,7 +17,7 @@ import (
 // stressHandler echoes its input, blocks in Wait, and counts running handlers.
 type stressHandler struct{ running atomic.Int64 }
 
-func (s *stressHandler) Answer(ctx context.Context, r *rpc.Request) ([]byte, error) {
+func (s *stressHandler) Call(ctx context.Context, r *rpc.Request) ([]byte, error) {
 	s.running.Add(1)
 	defer s.running.Add(-1)
 	if r.Method == "Wait" {
@@ -99,7 +99,7 @@ func runOperation(t *testing.T, ctx context.Context, pool *rpc.Pool, target rpc.
 		}
 	default:
 		if len(text)%4 == 0 {
-			pool.Forget(target)
+			pool.Disconnect(target)
 		}
 	}
 	if err != nil && !errors.Is(err, context.DeadlineExceeded) && rpc.CodeOf(err) != rpc.Unreachable {

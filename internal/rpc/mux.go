@@ -50,7 +50,7 @@ func NewMux(l net.Listener, id string, log *slog.Logger, limits Limits) *Mux {
 }
 
 // SetMaxConnsPerClient changes Limits.MaxConnsPerClient. It does not close open connections.
-func (m *Mux) Limit(connsPerClient int) { m.clients.setLimit(connsPerClient) }
+func (m *Mux) SetMaxConnsPerClient(connsPerClient int) { m.clients.setLimit(connsPerClient) }
 
 // Protocol returns a listener for protocol b. Its Accept returns connections whose preamble has been read.
 func (m *Mux) Protocol(b byte) net.Listener {

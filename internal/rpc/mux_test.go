@@ -72,7 +72,7 @@ func TestFirstByteSelectsProtocol(t *testing.T) {
 	address, _ := serveMux(t, registered)
 	for first := range 256 {
 		conn := dial(t, address)
-		if err := rpc.Greet(conn, byte(first), ""); err != nil {
+		if err := rpc.WritePreamble(conn, byte(first), ""); err != nil {
 			t.Fatal(err)
 		}
 		if first != registered {
@@ -93,7 +93,7 @@ func TestMuxCloseClosesPendingConnections(t *testing.T) {
 	address, mux := serveMux(t, 20)
 	silent := dial(t, address)
 	other := dial(t, address) // accepted after the silent one
-	if err := rpc.Greet(other, 9, ""); err != nil {
+	if err := rpc.WritePreamble(other, 9, ""); err != nil {
 		t.Fatal(err)
 	}
 	assertClosed(t, other)

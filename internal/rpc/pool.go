@@ -122,7 +122,7 @@ func (p *Pool) Stream(ctx context.Context, t Target, h Header, method string, ar
 
 // Ping blocks until t proves to be alive, by any data on the existing connection or by the handshake of a new one. It returns a
 // ConnError if connecting fails, and ctx.Err() if ctx is done first. A live node may still be slow to respond to calls.
-func (p *Pool) Reach(ctx context.Context, t Target) error {
+func (p *Pool) Ping(ctx context.Context, t Target) error {
 	for {
 		entry, err := p.get(ctx, t)
 		if err != nil {
@@ -257,7 +257,7 @@ func clientHandshake(ctx context.Context, conn net.Conn, protocol byte, id strin
 			return nil, err
 		}
 	}
-	if err := Greet(conn, protocol, id); err != nil {
+	if err := WritePreamble(conn, protocol, id); err != nil {
 		return nil, err
 	}
 	if _, err := conn.Write(hello()); err != nil {
@@ -315,7 +315,7 @@ func (p *Pool) Retire(t Target) {
 }
 
 // RetireAll retires every connection, so that new dial settings take effect.
-func (p *Pool) Renew() {
+func (p *Pool) RetireAll() {
 	p.mu.RLock()
 	targets := slices.Collect(maps.Keys(p.entries))
 	p.mu.RUnlock()
@@ -325,10 +325,10 @@ func (p *Pool) Renew() {
 }
 
 // Disconnect closes the connections to a target that has left, and fails their calls. The next call dials again.
-func (p *Pool) Forget(t Target) { p.disconnect(t, errNodeLeft) }
+func (p *Pool) Disconnect(t Target) { p.disconnect(t, errNodeLeft) }
 
 // DisconnectUnresponsive is like Disconnect, but the calls' error says that the target is not responding.
-func (p *Pool) GiveUp(t Target) { p.disconnect(t, errDead) }
+func (p *Pool) DisconnectUnresponsive(t Target) { p.disconnect(t, errDead) }
 
 func (p *Pool) disconnect(t Target, reason error) {
 	for _, pe := range p.removeMatching(func(pe *poolEntry) bool { return pe.target == t }) {

@@ -29,7 +29,7 @@ var errProtocol = errors.New("unknown protocol")
 //	+----------+----------+----- ... -----+
 //	| protocol | length   | id            |
 //	+----------+----------+----- ... -----+
-func Greet(conn net.Conn, protocol byte, id string) error {
+func WritePreamble(conn net.Conn, protocol byte, id string) error {
 	if len(id) > 255 {
 		return fmt.Errorf("node ID of %d bytes exceeds the limit of 255", len(id))
 	}

@@ -24,7 +24,7 @@ type handler[Z any] struct {
 }
 
 // Traits are the properties of a Method that determine how it is routed and retried.
-type Traits struct{ Anywhere, Repeatable, Servers bool }
+type Traits struct{ AnyServer, Idempotent, ServersOnly bool }
 
 // Types are the argument and reply types of a method or query.
 type Types struct{ Args, Reply reflect.Type }
@@ -67,12 +67,12 @@ func Handle[Z, A, R any](r *Registry[Z], m Method[A, R], fn func(ctx context.Con
 		}
 		return Append(nil, &reply)
 	}
-	r.methods[m.Name] = handler[Z]{call, callEncoded, TypesOf[A, R](m.Name), Traits{m.Anywhere, m.Repeatable, m.Servers}, nil}
+	r.methods[m.Name] = handler[Z]{call, callEncoded, TypesOf[A, R](m.Name), Traits{m.AnyServer, m.Idempotent, m.ServersOnly}, nil}
 }
 
 // RouteToPrimary sets the predicate that selects the requests of a method that must be forwarded to the primary datacenter. It
 // panics if the method is not registered.
-func Own[Z, A, R any](r *Registry[Z], m Method[A, R], predicate func(ctx context.Context, h Header, args *A) bool) {
+func RouteToPrimary[Z, A, R any](r *Registry[Z], m Method[A, R], predicate func(ctx context.Context, h Header, args *A) bool) {
 	entry, err := r.find(m.Name)
 	if err != nil {
 		panic(err)
@@ -92,7 +92,7 @@ func Own[Z, A, R any](r *Registry[Z], m Method[A, R], predicate func(ctx context
 
 // RoutesToPrimary reports whether a request must be forwarded to the primary datacenter. args is a pointer as for Dispatch, or
 // encoded as for DispatchEncoded.
-func (r *Registry[Z]) Owned(ctx context.Context, h Header, method string, args any) (bool, error) {
+func (r *Registry[Z]) RoutesToPrimary(ctx context.Context, h Header, method string, args any) (bool, error) {
 	if entry, ok := r.methods[method]; ok && entry.toPrimary != nil {
 		return entry.toPrimary(ctx, h, args)
 	}
@@ -109,7 +109,7 @@ func (r *Registry[Z]) Dispatch(ctx context.Context, az Z, method string, args, r
 }
 
 // DispatchEncoded calls the named method for a remote caller. The arguments and the reply are encoded as by Append.
-func (r *Registry[Z]) Answer(ctx context.Context, az Z, method string, args []byte) ([]byte, error) {
+func (r *Registry[Z]) DispatchEncoded(ctx context.Context, az Z, method string, args []byte) ([]byte, error) {
 	h, err := r.find(method)
 	if err != nil {
 		return nil, err

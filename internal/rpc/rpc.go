@@ -29,11 +29,11 @@ type Method[A, R any] struct {
 	// Name is "Group.Verb"; it is unique and part of the protocol.
 	Name string
 	// AnyServer means that any server executes the method from its local state. Other methods are forwarded to the leader.
-	Anywhere bool
+	AnyServer bool
 	// Idempotent means that a request may be retried when its outcome is unknown.
-	Repeatable bool
+	Idempotent bool
 	// ServersOnly means that only servers may call the method.
-	Servers bool
+	ServersOnly bool
 }
 
 // A Query is a read of the replicated state whose result can be shared and watched. A is comparable because queries with equal

@@ -21,7 +21,7 @@ type Request struct {
 // and the handler must then return. The caller receives an error's code and text.
 type Handler interface {
 	// Call serves a unary RPC. The returned slice must never be modified afterwards, and may be shared between responses.
-	Answer(ctx context.Context, r *Request) ([]byte, error)
+	Call(ctx context.Context, r *Request) ([]byte, error)
 	// Stream serves a server stream. send blocks while the stream has no credit and fails once ctx is done. It must not be called
 	// concurrently. A message may be reused after send returns.
 	Stream(ctx context.Context, r *Request, send func(message []byte) error) error
@@ -172,7 +172,7 @@ func (s *Server) drain(ctx context.Context, match func(Peer) bool) (drained []se
 
 // Disconnect closes the connections whose peer matches, and blocks until they are closed. Calls in flight complete unless ctx is
 // done first. Streams and transfers are canceled.
-func (s *Server) Expel(ctx context.Context, match func(Peer) bool) {
+func (s *Server) Disconnect(ctx context.Context, match func(Peer) bool) {
 	conns := s.drain(ctx, match)
 	for _, c := range conns {
 		c.cancel()

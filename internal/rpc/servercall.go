@@ -67,7 +67,7 @@ func (call *serverCall) handle() (reply []byte, err error) {
 	if call.stream != nil {
 		return nil, handler.Stream(call.ctx, &call.request, call.send)
 	}
-	return handler.Answer(call.ctx, &call.request)
+	return handler.Call(call.ctx, &call.request)
 }
 
 // respond sends the call's final frame. It blocks until the send queue has copied the response or is closed, so the limit on calls

@@ -128,7 +128,7 @@ func TestStreamEnds(t *testing.T) {
 		{"closed", func(_ *pair, s *rpc.Stream, _ func()) { s.Close() }, func(err error) bool { return errors.Is(err, net.ErrClosed) }},
 		{"canceled", func(_ *pair, _ *rpc.Stream, cancel func()) { cancel() }, func(err error) bool { return errors.Is(err, context.Canceled) }},
 		{"connection closed", func(p *pair, _ *rpc.Stream, _ func()) { p.network.closeAll() }, isConnError},
-		{"disconnected", func(p *pair, _ *rpc.Stream, _ func()) { p.pool.Forget(p.target) }, isConnError},
+		{"disconnected", func(p *pair, _ *rpc.Stream, _ func()) { p.pool.Disconnect(p.target) }, isConnError},
 		{"stopped", func(p *pair, _ *rpc.Stream, _ func()) { p.pool.Stop() }, isConnError},
 	}
 	for _, c := range ends {

@@ -35,7 +35,7 @@ func New(delays *session.Delays) *raftstore.Schema {
 			session.Cascade(tx)
 			preparedquery.Cascade(tx)
 		},
-		Applied:     delays.Note,
+		Applied:     delays.Record,
 		Operation:   operationLabel,
 		NeedsOrigin: revision.Enabled,
 		Import:      importConsul,

@@ -10,22 +10,22 @@ import (
 // coordinates of missing nodes. It consumes the transaction's events and leaves only the Invalidated ones, for Delays.Record. Call
 // it after each command, in the same transaction; repeated calls are safe.
 func Cascade(tx *state.Tx) {
-	var invalidated []Ended
+	var invalidated []Invalidated
 	for events := tx.Events(); len(events) > 0; events = tx.Events() {
 		for _, e := range events {
 			switch e := e.(type) {
-			case coordinate.Placed:
+			case coordinate.Updated:
 				if !catalog.HasNode(tx, e.Node) {
 					coordinate.Remove(tx, e.Node)
 				}
-			case catalog.NodeGone:
+			case catalog.NodeRemoved:
 				coordinate.Remove(tx, e.Node)
 				invalidateAll(tx, "node", foldKey(e.Node))
-			case catalog.CheckGone:
+			case catalog.CheckRemoved:
 				invalidateAll(tx, "check", foldKey(e.Node, e.CheckID))
 			case catalog.CheckCritical:
 				invalidateAll(tx, "check", foldKey(e.Node, e.CheckID))
-			case Ended:
+			case Invalidated:
 				invalidated = append(invalidated, e)
 			}
 		}

@@ -80,7 +80,7 @@ type Outcome uint8
 const (
 	Refused Outcome = iota // another session holds the lock or, for a release, this one does not
 	Done
-	Again // the key changed after the lock delay was checked: check it again
+	Retry // the key changed after the lock delay was checked: check it again
 )
 
 // Acquire locks e.Key for e.Session and writes e. It fails if the session does not exist.
@@ -96,7 +96,7 @@ func Acquire(tx *state.Tx, e *kv.Entry, seen uint64) (Outcome, error) {
 		return Refused, commandErrorf("invalid session %q", e.Session)
 	}
 	if at := kv.ChangedAt(tx, e.Key); at > seen && at < tx.Index() && Holder(tx, e.Key) == "" {
-		return Again, nil
+		return Retry, nil
 	}
 	if kv.Acquire(tx, e) {
 		return Done, nil

@@ -22,15 +22,15 @@ const MaxLockDelay = time.Minute
 
 // Record consumes the events that Cascade left in tx and starts the lock delays of the released keys. Call it before tx commits, so
 // that any reader that sees a key unlocked also finds its delay.
-func (d *Delays) Note(tx *state.Tx) {
+func (d *Delays) Record(tx *state.Tx) {
 	for _, event := range tx.Events() {
-		if e, ok := event.(Ended); ok && d != nil && e.LockDelay > 0 && len(e.Keys) > 0 {
+		if e, ok := event.(Invalidated); ok && d != nil && e.LockDelay > 0 && len(e.Keys) > 0 {
 			d.start(e)
 		}
 	}
 }
 
-func (d *Delays) start(e Ended) {
+func (d *Delays) start(e Invalidated) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.until == nil {
@@ -63,6 +63,6 @@ func (d *Delays) Active(key string) bool {
 }
 
 // DelayIndex returns a Raft index up to which all lock delays have been recorded. Call it before Delays.Active; see Acquire.
-func Seen(db *state.DB) uint64 {
+func DelayIndex(db *state.DB) uint64 {
 	return db.Read().Unwatched().Changed(kv.Entries.Name(), kv.Tombstones.Name())
 }

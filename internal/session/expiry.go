@@ -25,7 +25,7 @@ const graceFactor = 2
 // NewExpiry returns an Expiry that is idle until Run is called.
 func NewExpiry(log state.Log, logger *slog.Logger, metrics *telemetry.Registry) *Expiry {
 	e := &Expiry{log: log, logger: logger, invalidateTime: metrics.Sample("session_ttl.invalidate")}
-	e.queue = expiry.New(expiry.Work{Load: e.load, Due: e.due, End: e.expire})
+	e.queue = expiry.New(expiry.Hooks{Load: e.load, Due: e.due, Expire: e.expire})
 	metrics.GaugeFunc("session_ttl.active", func() float64 { return float64(e.queue.Len()) })
 	return e
 }

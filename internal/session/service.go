@@ -22,7 +22,7 @@ import (
 var (
 	CreateMethod  = rpc.Method[Create, string]{Name: "Session.Create"}
 	DestroyMethod = rpc.Method[Destroy, bool]{Name: "Session.Destroy"}
-	RenewMethod   = rpc.Method[Renew, *Session]{Name: "Session.Renew", Repeatable: true}
+	RenewMethod   = rpc.Method[Renew, *Session]{Name: "Session.Renew", Idempotent: true}
 	LockMethod    = rpc.Method[Lock, bool]{Name: "KV.Lock"}
 )
 
@@ -43,7 +43,7 @@ type Service struct {
 	Keys   *kv.Expiry    // expires keys that are written with a TTL
 	MinTTL time.Duration // 0 means MinTTL
 	// RenewTime measures the duration of Renew. It may be nil.
-	Renewed *telemetry.Sample
+	RenewTime *telemetry.Sample
 }
 
 // Create serves CreateMethod. It requires session:write on the node.
@@ -99,7 +99,7 @@ func (s *Service) prepare(session *Session) error {
 
 // Destroy serves DestroyMethod. It writes nothing if none of the sessions exists.
 func (s *Service) Destroy(ctx context.Context, az acl.Authorizer, d *Destroy) (bool, error) {
-	if _, err := s.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
+	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return false, err
 	}
 	tx := s.Log.DB().Read().Unwatched()
@@ -123,8 +123,8 @@ func (s *Service) Destroy(ctx context.Context, az acl.Authorizer, d *Destroy) (b
 
 // Renew restarts a session's TTL and returns the session. It writes nothing to Raft.
 func (s *Service) Renew(ctx context.Context, az acl.Authorizer, r *Renew) (*Session, error) {
-	defer s.Renewed.Since(time.Now())
-	if _, err := s.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
+	defer s.RenewTime.Since(time.Now())
+	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return nil, err
 	}
 	found := Find(s.Log.DB().Read().Unwatched(), r.ID)
@@ -153,16 +153,16 @@ func (s *Service) Lock(ctx context.Context, az acl.Authorizer, l *Lock) (bool, e
 	}
 	for {
 		attempt := *l
-		if attempt.Seen = Seen(s.Log.DB()); !l.Release && s.Delays.Active(l.Key) {
+		if attempt.Seen = DelayIndex(s.Log.DB()); !l.Release && s.Delays.Active(l.Key) {
 			return false, nil
 		}
 		result, err := s.Log.Apply(ctx, &attempt)
 		if err != nil {
 			return false, wrapCommandError("raft apply failed", err)
 		}
-		if outcome := result.(Outcome); outcome != Again {
+		if outcome := result.(Outcome); outcome != Retry {
 			if outcome == Done && l.TTL != "" {
-				s.Keys.Written(l.Key)
+				s.Keys.Reset(l.Key)
 			}
 			return outcome == Done, nil
 		}

@@ -147,11 +147,11 @@ func Remove(tx *state.Tx, id string) {
 	}
 	Sessions.Delete(tx, s)
 	failChecks(tx, s)
-	tx.Emit(Ended{ID: s.ID, Keys: keys, LockDelay: s.LockDelay})
+	tx.Emit(Invalidated{ID: s.ID, Keys: keys, LockDelay: s.LockDelay})
 }
 
 // Invalidated is the event for a removed session. Keys lists the keys that it had locked.
-type Ended struct {
+type Invalidated struct {
 	ID        string
 	Keys      []string
 	LockDelay time.Duration

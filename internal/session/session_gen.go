@@ -50,7 +50,7 @@ func (z CheckIDs) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z *Ended) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *Invalidated) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// map header, size 3
 	// string "ID"
@@ -69,7 +69,7 @@ func (z *Ended) MarshalMsg(b []byte) (o []byte, err error) {
 }
 
 // UnmarshalMsg implements msgp.Unmarshaler
-func (z *Ended) UnmarshalMsg(bts []byte) (o []byte, err error) {
+func (z *Invalidated) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var field []byte
 	_ = field
 	var zb0001 uint32
@@ -130,7 +130,7 @@ func (z *Ended) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z *Ended) Msgsize() (s int) {
+func (z *Invalidated) Msgsize() (s int) {
 	s = 1 + 3 + msgp.StringPrefixSize + len(z.ID) + 5 + msgp.ArrayHeaderSize
 	for za0001 := range z.Keys {
 		s += msgp.StringPrefixSize + len(z.Keys[za0001])

@@ -43,7 +43,7 @@ type cascading struct {
 func (c cascading) Apply(tx *state.Tx) (any, error) {
 	result, err := c.Command.Apply(tx)
 	session.Cascade(tx)
-	c.delays.Note(tx)
+	c.delays.Record(tx)
 	return result, err
 }
 
@@ -54,8 +54,8 @@ func (c *cluster) Apply(ctx context.Context, cmd state.Command) (any, error) {
 	return c.log.Apply(ctx, cascading{cmd, c.delays})
 }
 
-func (c *cluster) Fresh(ctx context.Context, o state.ReadOptions) (state.ReadMeta, error) {
-	return c.log.Fresh(ctx, o)
+func (c *cluster) ReadBarrier(ctx context.Context, o state.ReadOptions) (state.ReadMeta, error) {
+	return c.log.ReadBarrier(ctx, o)
 }
 
 func (c *cluster) DB() *state.DB { return c.log.DB() }
@@ -279,12 +279,12 @@ func TestLockDelayStartsAfterCheck(t *testing.T) {
 	c := newCluster(t)
 	a, b := c.create(t, session.Session{LockDelay: time.Hour}), c.create(t, session.Session{})
 	c.lock(t, "k", a)
-	seen := session.Seen(c.DB())
+	seen := session.DelayIndex(c.DB())
 	c.do(t, &session.Destroy{IDs: []string{a}})
-	if got := c.do(t, &session.Lock{Key: "k", Session: b, Seen: seen}); got != session.Again {
+	if got := c.do(t, &session.Lock{Key: "k", Session: b, Seen: seen}); got != session.Retry {
 		t.Errorf("outcome %v", got)
 	}
-	if got := c.do(t, &session.Lock{Key: "k", Session: b, Seen: session.Seen(c.DB())}); got != session.Done {
+	if got := c.do(t, &session.Lock{Key: "k", Session: b, Seen: session.DelayIndex(c.DB())}); got != session.Done {
 		t.Errorf("outcome %v", got)
 	}
 }

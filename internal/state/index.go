@@ -18,7 +18,7 @@ func (tx *Tx) Touch(name string) {
 }
 
 // RemoveIndex deletes the named index and wakes its watchers. Call it when the object that it tracks is deleted.
-func (tx *Tx) Forget(name string) {
+func (tx *Tx) RemoveIndex(name string) {
 	delete(tx.writing().touched, name)
 	tx.edit.delete(indexes.slot(tx), name)
 }

@@ -23,13 +23,13 @@ func TestIndexes(t *testing.T) {
 			t.Errorf("%v: %d, not %d", c.names, got, c.want)
 		}
 	}
-	z.write(func(tx *state.Tx) { tx.Forget("dogs") })
+	z.write(func(tx *state.Tx) { tx.RemoveIndex("dogs") })
 	if got := changed("dogs"); got != 0 {
 		t.Errorf("a removed index is %d", got)
 	}
 	z.write(func(tx *state.Tx) {
 		tx.Touch("dogs")
-		tx.Forget("dogs")
+		tx.RemoveIndex("dogs")
 		if tx.Changed("dogs") != 0 {
 			t.Error("index exists after its removal")
 		}
@@ -78,8 +78,8 @@ func TestBatchRemovesIndexes(t *testing.T) {
 	if got := tx.Unwatched().Changed("dogs", "birds"); got != 5 {
 		t.Errorf("touched at 5: %d", got)
 	}
-	tx.Forget("dogs")
-	tx.Forget("cats")
+	tx.RemoveIndex("dogs")
+	tx.RemoveIndex("cats")
 	if got := tx.Changed("dogs", "cats"); got != 0 {
 		t.Errorf("removed: %d", got)
 	}

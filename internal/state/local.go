@@ -40,7 +40,7 @@ func (l *Local) Apply(ctx context.Context, cmd Command) (any, error) {
 }
 
 // ReadBarrier returns immediately.
-func (l *Local) Fresh(context.Context, ReadOptions) (ReadMeta, error) {
+func (l *Local) ReadBarrier(context.Context, ReadOptions) (ReadMeta, error) {
 	return ReadMeta{KnownLeader: true}, nil
 }
 

@@ -60,14 +60,14 @@ type Log interface {
 	// the write starts.
 	Apply(ctx context.Context, cmd Command) (any, error)
 	// ReadBarrier blocks until a read from DB satisfies opts.
-	Fresh(ctx context.Context, opts ReadOptions) (ReadMeta, error)
+	ReadBarrier(ctx context.Context, opts ReadOptions) (ReadMeta, error)
 	// DB returns the local state store.
 	DB() *DB
 }
 
 // Read waits for the read barrier and then calls fn in a read transaction.
 func Read(ctx context.Context, log Log, opts ReadOptions, fn func(tx *Tx) error) (ReadMeta, error) {
-	meta, err := log.Fresh(ctx, opts)
+	meta, err := log.ReadBarrier(ctx, opts)
 	if err != nil {
 		return meta, err
 	}
@@ -87,7 +87,7 @@ var ErrNoLeader error = &logError{"No cluster leader", "no_leader"}
 
 // ErrOutcomeUnknown means that leadership was lost while a write was in flight. The write may still commit, so a retry may apply it
 // twice.
-var ErrUncertain error = &logError{"leadership lost while committing log", "uncertain"}
+var ErrOutcomeUnknown error = &logError{"leadership lost while committing log", "uncertain"}
 
 // ErrStopped means that the log is closed.
 var ErrStopped error = &logError{"the server is stopping", "stopped"}

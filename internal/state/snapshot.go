@@ -40,7 +40,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 }
 
 // ErrCorrupt means that a snapshot is invalid or truncated.
-var ErrDamaged = errors.New("snapshot is corrupt")
+var ErrCorrupt = errors.New("snapshot is corrupt")
 
 // Restore replaces the whole state with the snapshot in r and wakes every watcher. On error, the state is unchanged.
 func (db *DB) Restore(r io.Reader) error {
@@ -117,10 +117,10 @@ const maxNameLen = 1 << 10
 func scan(in *msgp.Reader, known []AnyTable, visit func(AnyTable, Row) error) error {
 	in.SetMaxStringLength(maxNameLen)
 	if magic, err := in.ReadString(); err != nil || magic != snapshotMagic {
-		return fmt.Errorf("%w: missing Lictor snapshot header", ErrDamaged)
+		return fmt.Errorf("%w: missing Lictor snapshot header", ErrCorrupt)
 	}
 	if v, err := in.ReadUint(); err != nil || v != snapshotVersion {
-		return fmt.Errorf("%w: unsupported version %d, this server reads version %d", ErrDamaged, v, snapshotVersion)
+		return fmt.Errorf("%w: unsupported version %d, this server reads version %d", ErrCorrupt, v, snapshotVersion)
 	}
 	tables := map[string]AnyTable{}
 	for _, t := range known {
@@ -130,21 +130,21 @@ func scan(in *msgp.Reader, known []AnyTable, visit func(AnyTable, Row) error) er
 	for {
 		name, err := in.ReadString()
 		if err != nil {
-			return fmt.Errorf("%w: %w", ErrDamaged, err)
+			return fmt.Errorf("%w: %w", ErrCorrupt, err)
 		}
 		if name == "" {
 			return expectEOF(in)
 		}
 		t := tables[name]
 		if t == nil {
-			return fmt.Errorf("%w: unknown table %q; a newer Lictor version may have saved it", ErrDamaged, name)
+			return fmt.Errorf("%w: unknown table %q; a newer Lictor version may have saved it", ErrCorrupt, name)
 		}
 		row, err := readRow(in, t, &raw)
 		if err == nil {
 			err = visit(t, row)
 		}
 		if err != nil {
-			return fmt.Errorf("%w: table %s: %w", ErrDamaged, name, err)
+			return fmt.Errorf("%w: table %s: %w", ErrCorrupt, name, err)
 		}
 	}
 }
@@ -152,7 +152,7 @@ func scan(in *msgp.Reader, known []AnyTable, visit func(AnyTable, Row) error) er
 // expectEOF returns an error if data follows the end marker.
 func expectEOF(in *msgp.Reader) error {
 	if _, err := in.R.Peek(1); !errors.Is(err, io.EOF) {
-		return fmt.Errorf("%w: trailing data after the end marker", ErrDamaged)
+		return fmt.Errorf("%w: trailing data after the end marker", ErrCorrupt)
 	}
 	return nil
 }

@@ -35,11 +35,11 @@ func TestSnapshotRoundTrip(t *testing.T) {
 		t.Errorf("the snapshot changed after it was taken: %v", err)
 	}
 	other := newFixture(t)
-	if !other.db.Untouched() {
+	if !other.db.IsEmpty() {
 		t.Error("a new DB is not empty")
 	}
 	other.insert(&pet{Name: "gone"})
-	if other.db.Untouched() {
+	if other.db.IsEmpty() {
 		t.Error("the DB is empty after a write")
 	}
 	if err := other.db.Restore(bytes.NewReader(before)); err != nil {
@@ -112,10 +112,10 @@ func TestCorruptSnapshots(t *testing.T) {
 	expectRejected := func(name string, corrupt []byte) {
 		t.Helper()
 		err := z.db.Restore(bytes.NewReader(corrupt))
-		if !errors.Is(err, state.ErrDamaged) {
+		if !errors.Is(err, state.ErrCorrupt) {
 			t.Errorf("%s: %v", name, err)
 		}
-		if err := state.Verify(bytes.NewReader(corrupt), newPets()); !errors.Is(err, state.ErrDamaged) {
+		if err := state.Verify(bytes.NewReader(corrupt), newPets()); !errors.Is(err, state.ErrCorrupt) {
 			t.Errorf("%s: Verify = %v", name, err)
 		}
 		if watched.Watch().Fired() || !bytes.Equal(z.snapshot(), before) {

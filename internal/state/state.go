@@ -75,7 +75,7 @@ func newGeneration(roots []*node) *generation {
 }
 
 // IsEmpty reports whether the DB has no rows, not even index rows.
-func (db *DB) Untouched() bool {
+func (db *DB) IsEmpty() bool {
 	for _, root := range *db.live.Load().roots.Load() {
 		if root.leaf != nil || len(root.edges) > 0 {
 			return false

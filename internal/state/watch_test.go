@@ -47,8 +47,8 @@ func TestWatch(t *testing.T) {
 			{"delete rex", func(z *fixture) { z.write(func(tx *state.Tx) { z.pets.Delete(tx, &pet{Name: "rex"}) }) }},
 			{"delete nobody", func(z *fixture) { z.write(func(tx *state.Tx) { z.pets.Delete(tx, &pet{Name: "nobody"}) }) }},
 			{"touch tom", func(z *fixture) { z.write(func(tx *state.Tx) { tx.Touch("tom") }) }},
-			{"forget tom", func(z *fixture) { z.write(func(tx *state.Tx) { tx.Forget("tom") }) }},
-			{"forget nobody", func(z *fixture) { z.write(func(tx *state.Tx) { tx.Forget("nobody") }) }},
+			{"forget tom", func(z *fixture) { z.write(func(tx *state.Tx) { tx.RemoveIndex("tom") }) }},
+			{"forget nobody", func(z *fixture) { z.write(func(tx *state.Tx) { tx.RemoveIndex("nobody") }) }},
 			{"abort", func(z *fixture) {
 				tx := z.db.Write(99)
 				z.pets.Insert(tx, &pet{Name: "rex", Age: 3})

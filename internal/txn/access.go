@@ -228,10 +228,10 @@ func (s *Service) authorizeNode(az acl.Authorizer, op *NodeOp) error {
 		if err := acl.Require(az, acl.Node, n.Node, acl.Write); err != nil { // required even if the node would not change
 			return err
 		}
-		return s.Catalog.MayRegister(az, &catalog.Register{ID: n.ID, Node: n.Node, Address: n.Address, Datacenter: n.Datacenter,
+		return s.Catalog.AuthorizeRegister(az, &catalog.Register{ID: n.ID, Node: n.Node, Address: n.Address, Datacenter: n.Datacenter,
 			TaggedAddresses: n.TaggedAddresses, NodeMeta: n.Meta, PeerName: n.PeerName, Locality: n.Locality})
 	}
-	return s.Catalog.MayDeregister(az, &catalog.Deregister{Node: n.Node})
+	return s.Catalog.AuthorizeDeregister(az, &catalog.Deregister{Node: n.Node})
 }
 
 func (s *Service) authorizeService(az acl.Authorizer, op *ServiceOp) error {
@@ -243,9 +243,9 @@ func (s *Service) authorizeService(az acl.Authorizer, op *ServiceOp) error {
 		}
 		return acl.Require(az, acl.Service, old.Service, acl.Read)
 	case Set, CAS:
-		return s.Catalog.MayRegister(az, s.registration(op.Node, &op.Service))
+		return s.Catalog.AuthorizeRegister(az, s.registration(op.Node, &op.Service))
 	}
-	return s.Catalog.MayDeregister(az, &catalog.Deregister{Node: op.Node, ServiceID: op.Service.ID})
+	return s.Catalog.AuthorizeDeregister(az, &catalog.Deregister{Node: op.Node, ServiceID: op.Service.ID})
 }
 
 // authorizeMissingRow allows a token to learn that a row is missing if it can read the node or the named service.
@@ -274,7 +274,7 @@ func (s *Service) authorizeCheck(az acl.Authorizer, op *CheckOp, written map[ins
 			r.Service = written[nameOf(c.Node, c.ServiceID)]
 		}
 		r.Checks = []*catalog.Check{c}
-		return s.Catalog.MayRegister(az, r)
+		return s.Catalog.AuthorizeRegister(az, r)
 	}
-	return s.Catalog.MayDeregister(az, &catalog.Deregister{Node: c.Node, CheckID: c.CheckID})
+	return s.Catalog.AuthorizeDeregister(az, &catalog.Deregister{Node: c.Node, CheckID: c.CheckID})
 }

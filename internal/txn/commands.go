@@ -85,7 +85,7 @@ func (r *runner) apply(op *Op) error {
 func (r *runner) cascade(err error) error {
 	session.Cascade(r.tx)
 	for _, event := range r.tx.Events() {
-		if e, ok := event.(session.Ended); ok && e.LockDelay > 0 {
+		if e, ok := event.(session.Invalidated); ok && e.LockDelay > 0 {
 			for _, key := range e.Keys {
 				r.markDelayed(key)
 			}

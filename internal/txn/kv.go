@@ -73,7 +73,7 @@ func (r *runner) lock(op *KVOp) error {
 	switch {
 	case err != nil:
 		return err
-	case outcome == session.Again:
+	case outcome == session.Retry:
 		r.retry = true
 		return nil
 	case outcome == session.Refused:

@@ -21,7 +21,7 @@ import (
 // The transaction RPCs. Read-only transactions use ReadMethod, and all others WriteMethod.
 var (
 	WriteMethod = rpc.Method[Ops, Response]{Name: "Txn.Write"}
-	ReadMethod  = rpc.Method[Read, ReadResponse]{Name: "Txn.Read", Anywhere: true, Repeatable: true}
+	ReadMethod  = rpc.Method[Read, ReadResponse]{Name: "Txn.Read", AnyServer: true, Idempotent: true}
 )
 
 // Read requests a read-only transaction.
@@ -86,7 +86,7 @@ func (s *Service) Write(ctx context.Context, az acl.Authorizer, ops *Ops) (Respo
 		}
 		for i := range *ops {
 			if op := (*ops)[i].KV; op != nil && op.TTL != "" {
-				s.Keys.Written(op.Key)
+				s.Keys.Reset(op.Key)
 			}
 		}
 		return Response{Results: filterReadable(az, result.([]Result))}, nil
@@ -106,7 +106,7 @@ func (s *Service) checkLockDelays(ops Ops) (seen uint64, errs []OpError) {
 			continue
 		}
 		if seen == 0 {
-			seen = session.Seen(s.Log.DB())
+			seen = session.DelayIndex(s.Log.DB())
 		}
 		if s.Delays.Active(op.Key) {
 			errs = append(errs, OpError{i, errDelayed(op.Key).Error()})

@@ -69,13 +69,13 @@ type recipient struct {
 	summary *rowset.Summary
 }
 
-func recipientOf(q *Ask) *recipient {
-	return &recipient{heldResult: heldResult{version: q.Have}, deltas: q.Deltas, hasRows: q.HaveRows, summary: q.Summary}
+func recipientOf(q *Request) *recipient {
+	return &recipient{heldResult: heldResult{version: q.CachedVersion}, deltas: q.Deltas, hasRows: q.CachedRows, summary: q.Summary}
 }
 
 // update returns the message that brings the recipient to r, and records that.
-func (to *recipient) update(r *Result, meta state.ReadMeta, tokenTTL time.Duration) (p *Packed, err error) {
-	p = &Packed{Index: r.index, Applied: r.appliedIndex(), Tag: r.version, LastContact: meta.LastContact, KnownLeader: meta.KnownLeader, Refreshed: meta.Refreshed, Left: tokenTTL}
+func (to *recipient) update(r *Result, meta state.ReadMeta, tokenTTL time.Duration) (p *Response, err error) {
+	p = &Response{Index: r.index, Applied: r.appliedIndex(), Version: r.version, LastContact: meta.LastContact, KnownLeader: meta.KnownLeader, Refreshed: meta.Refreshed, TokenTTL: tokenTTL}
 	switch {
 	case r.version == to.version:
 		p.Unchanged = true
@@ -130,9 +130,9 @@ func (to *recipient) base(r *Result) *rowList {
 var errResync = errors.New("server asked for a result summary")
 
 // withResync makes a request, and repeats it with a summary of base if the server asks for one.
-func withResync(q *Ask, base *Result, request func(*Ask) error) error {
+func withResync(q *Request, base *Result, request func(*Request) error) error {
 	err := request(q)
-	if !errors.Is(err, errResync) || !q.HaveRows {
+	if !errors.Is(err, errResync) || !q.CachedRows {
 		return err
 	}
 	withSummary := *q
@@ -143,7 +143,7 @@ func withResync(q *Ask, base *Result, request func(*Ask) error) error {
 }
 
 // receiveRows returns the rows that a message leads to from base. They are nil for a message with a Body.
-func (m *remoteEntry) receiveRows(p *Packed, base *rowList) (*rowList, error) {
+func (m *remoteEntry) receiveRows(p *Response, base *rowList) (*rowList, error) {
 	current, d := m.snapshot.Load().result, p.Delta
 	switch {
 	case p.Resync:
@@ -154,7 +154,7 @@ func (m *remoteEntry) receiveRows(p *Packed, base *rowList) (*rowList, error) {
 		return nil, nil
 	case m.query.list == nil || !d.Full && base == nil:
 		return nil, rpc.Errorf(rpc.Internal, "server sent a delta for %s, but this agent has no rows to apply it to", m.query.name)
-	case current != nil && current.version == p.Tag && current.list != nil: // a fetch and the stream carried the same version
+	case current != nil && current.version == p.Version && current.list != nil: // a fetch and the stream carried the same version
 		return current.list, nil
 	}
 	from := m.query.list.empty

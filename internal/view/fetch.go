@@ -18,12 +18,12 @@ type outcome struct {
 }
 
 // newRequest returns the request of a caller that holds cached, which may be nil.
-func (e *remoteEntry) newRequest(opts state.ReadOptions, cached *Result) *Ask {
+func (e *remoteEntry) newRequest(opts state.ReadOptions, cached *Result) *Request {
 	req := e.request
 	req.ReadOptions = opts
 	req.Subscribed = e.snapshot.Load().state != inactive || e.watchedUntil() > e.views.clock()
 	if cached != nil {
-		req.Have, req.HaveRows = cached.version, cached.list != nil
+		req.CachedVersion, req.CachedRows = cached.version, cached.list != nil
 	}
 	return &req
 }
@@ -46,16 +46,16 @@ func (e *remoteEntry) fetchOnce(ctx context.Context, opts state.ReadOptions) out
 	defer cancel()
 	defer context.AfterFunc(e.views.ctx, cancel)()
 	from := e.basis(opts.Consistency != state.Stale)
-	var resp *Packed
+	var resp *Response
 	var rows *rowList
-	err := withResync(e.newRequest(opts, from.result), from.result, func(req *Ask) (err error) {
+	err := withResync(e.newRequest(opts, from.result), from.result, func(req *Request) (err error) {
 		if resp, err = e.views.Source.Fetch(ctx, req); err == nil {
 			rows, err = e.receiveRows(resp, listOf(from.result))
 		}
 		return err
 	})
 	if err != nil {
-		e.views.Counts.Failed.Inc()
+		e.views.Metrics.Failed.Inc()
 		if e.views.ctx.Err() != nil {
 			err = state.ErrStopped
 		} else if from.strict && !isTransient(err) || errors.Is(err, acl.ErrNotFound) { // a lagging server never reports a token as unknown
@@ -63,8 +63,8 @@ func (e *remoteEntry) fetchOnce(ctx context.Context, opts state.ReadOptions) out
 		}
 		return outcome{err: err}
 	}
-	e.views.Counts.Fetched.Inc()
-	e.moveStreamTo(resp.Tag.Server)
+	e.views.Metrics.Fetched.Inc()
+	e.moveStreamTo(resp.Version.Server)
 	r, err := e.accept(resp, rows, from)
 	if errors.Is(err, errBehind) {
 		return e.fetchBehind(ctx, opts, resp.KnownLeader)

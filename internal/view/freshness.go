@@ -9,10 +9,10 @@ type freshness struct {
 }
 
 // confirm records a response that carried or confirmed the cached result.
-func (f *freshness) confirm(now time.Duration, resp *Packed, strict bool) {
+func (f *freshness) confirm(now time.Duration, resp *Response, strict bool) {
 	f.tokenExpiry = 0
-	if resp.Left != 0 {
-		f.tokenExpiry = now + resp.Left
+	if resp.TokenTTL != 0 {
+		f.tokenExpiry = now + resp.TokenTTL
 	}
 	if strict {
 		f.confirmed = now

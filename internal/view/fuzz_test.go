@@ -21,7 +21,7 @@ func FuzzRequest(f *testing.F) {
 	f.Cleanup(views.Stop)
 	view.Handle(views, kv.GetQuery, (&kv.Service{}).Get)
 	view.HandleList(views, catalog.ServiceHealthQuery, (&catalog.Service{}).ServiceHealth())
-	for _, q := range []view.Ask{
+	for _, q := range []view.Request{
 		{Query: kv.GetQuery.Name, Args: must(rpc.Append(nil, &kv.Get{Key: "a"})), ReadOptions: state.ReadOptions{Consistency: 77}},
 		{Query: catalog.ServiceHealthQuery.Name, Args: must(rpc.Append(nil, &catalog.ServiceHealth{Service: "a", NodeMeta: catalog.PairsOf(map[string]string{"a": "b"})}))},
 		{Query: kv.GetQuery.Name, Args: []byte{0xdf, 0xff, 0xff, 0xff, 0xff}},
@@ -29,7 +29,7 @@ func FuzzRequest(f *testing.F) {
 		f.Add(must(rpc.Append(nil, &q)))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		var q view.Ask
+		var q view.Request
 		if rpc.Decode(b, &q) != nil {
 			return
 		}
@@ -37,23 +37,23 @@ func FuzzRequest(f *testing.F) {
 		if err != nil {
 			return
 		}
-		q.Have = p.Tag
-		if p, err = views.Answer(t.Context(), rpc.Header{}, &q); err != nil || p.Unchanged != (p.Tag == q.Have) || p.Unchanged == (p.Body != nil) {
+		q.CachedVersion = p.Version
+		if p, err = views.Answer(t.Context(), rpc.Header{}, &q); err != nil || p.Unchanged != (p.Version == q.CachedVersion) || p.Unchanged == (p.Body != nil) {
 			t.Errorf("second request: %+v, %v", p, err)
 		}
 	})
 }
 
 // fixedSource returns the same response to every request.
-type fixedSource view.Packed
+type fixedSource view.Response
 
-func (s *fixedSource) Fetch(context.Context, *view.Ask) (*view.Packed, error) {
-	return (*view.Packed)(s), nil
+func (s *fixedSource) Fetch(context.Context, *view.Request) (*view.Response, error) {
+	return (*view.Response)(s), nil
 }
 
-func (s *fixedSource) Follow(ctx context.Context, _ *view.Ask, deliver func(*view.Packed) error) error {
+func (s *fixedSource) Subscribe(ctx context.Context, _ *view.Request, deliver func(*view.Response) error) error {
 	for range 2 {
-		if err := deliver((*view.Packed)(s)); err != nil {
+		if err := deliver((*view.Response)(s)); err != nil {
 			return err
 		}
 	}
@@ -64,15 +64,15 @@ func (s *fixedSource) Follow(ctx context.Context, _ *view.Ask, deliver func(*vie
 // FuzzResponse sends an agent arbitrary responses.
 func FuzzResponse(f *testing.F) {
 	entries := []*kv.Entry{{Key: "a", Value: []byte("1")}, nil}
-	for _, p := range []view.Packed{
-		{Index: 1, Tag: view.Version{Server: 1, Seq: 2}, KnownLeader: true, Body: must(rpc.Append(nil, &entries))},
+	for _, p := range []view.Response{
+		{Index: 1, Version: view.Version{Server: 1, Seq: 2}, KnownLeader: true, Body: must(rpc.Append(nil, &entries))},
 		{Unchanged: true}, {LastContact: -1, Body: []byte{0xdd, 0xff, 0xff, 0xff, 0xff}},
 	} {
 		f.Add(must(rpc.Append(nil, &p)))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var s fixedSource
-		if rpc.Decode(b, (*view.Packed)(&s)) != nil {
+		if rpc.Decode(b, (*view.Response)(&s)) != nil {
 			return
 		}
 		agent := view.New(view.Config{Source: &s, Datacenter: "dc1"})

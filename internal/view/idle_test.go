@@ -72,11 +72,11 @@ type limitedLink struct {
 	maxStreams int64
 }
 
-func (l limitedLink) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Packed) error) error {
+func (l limitedLink) Subscribe(ctx context.Context, q *view.Request, deliver func(*view.Response) error) error {
 	if l.streams.Load() >= l.maxStreams {
 		return rpc.Errorf(rpc.Limited, "too many streams")
 	}
-	return l.link.Follow(ctx, q, deliver)
+	return l.link.Subscribe(ctx, q, deliver)
 }
 
 func TestIdleSubscriptionsCloseAtServerLimit(t *testing.T) {

@@ -86,7 +86,7 @@ func (l *link) wait(ctx context.Context) error {
 	}
 }
 
-func (l *link) Fetch(ctx context.Context, q *view.Ask) (*view.Packed, error) {
+func (l *link) Fetch(ctx context.Context, q *view.Request) (*view.Response, error) {
 	l.fetches.Add(1)
 	server, ctx, cancel, err := l.dial(ctx)
 	if err != nil {
@@ -106,7 +106,7 @@ func (l *link) Fetch(ctx context.Context, q *view.Ask) (*view.Packed, error) {
 	return l.receiveResponse(p), nil
 }
 
-func (l *link) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Packed) error) error {
+func (l *link) Subscribe(ctx context.Context, q *view.Request, deliver func(*view.Response) error) error {
 	l.subscribes.Add(1)
 	server, ctx, cancel, err := l.dial(ctx)
 	if err != nil {
@@ -115,7 +115,7 @@ func (l *link) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Packe
 	defer cancel(nil)
 	l.streams.Add(1)
 	defer l.streams.Add(-1)
-	err = server.Stream(ctx, q.Header, l.sendRequest(q), func(p *view.Packed) error {
+	err = server.Stream(ctx, q.Header, l.sendRequest(q), func(p *view.Response) error {
 		if err := l.wait(ctx); err != nil {
 			return err
 		}
@@ -127,15 +127,15 @@ func (l *link) Follow(ctx context.Context, q *view.Ask, deliver func(*view.Packe
 	return err
 }
 
-func (l *link) sendRequest(q *view.Ask) *view.Ask {
+func (l *link) sendRequest(q *view.Request) *view.Request {
 	q = roundTrip(q)
 	if l.legacy.Load() {
-		q.Deltas, q.HaveRows, q.Summary = false, false, nil
+		q.Deltas, q.CachedRows, q.Summary = false, false, nil
 	}
 	return q
 }
 
-func (l *link) receiveResponse(p *view.Packed) *view.Packed {
+func (l *link) receiveResponse(p *view.Response) *view.Response {
 	l.received.Add(int64(p.Msgsize()))
 	if p.Resync {
 		l.resyncs.Add(1)

@@ -162,7 +162,7 @@ func (e *localEntry) join() (*Result, error) {
 		return nil, err
 	}
 	e.addWaiters(1)
-	e.views.Counts.Blocking.Add(1)
+	e.views.Metrics.Blocking.Add(1)
 	e.startWatcher()
 	return r, nil
 }
@@ -170,7 +170,7 @@ func (e *localEntry) join() (*Result, error) {
 func (e *localEntry) leave() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.views.Counts.Blocking.Add(-1)
+	e.views.Metrics.Blocking.Add(-1)
 	if e.addWaiters(-1); e.waiters == 0 {
 		e.stopWatcher()
 	}

@@ -85,7 +85,7 @@ func (r *Result) precedes(other *Result) bool {
 var errBehind = rpc.Errorf(rpc.NoLeader, "server returned a result older than the cached one")
 
 // accept applies a response to the cache, and returns the result for the caller, or errBehind.
-func (e *remoteEntry) accept(resp *Packed, rows *rowList, from basis) (*Result, error) {
+func (e *remoteEntry) accept(resp *Response, rows *rowList, from basis) (*Result, error) {
 	r, err := e.resultOf(resp, rows, from)
 	if err != nil {
 		return nil, err
@@ -102,7 +102,7 @@ func (e *remoteEntry) accept(resp *Packed, rows *rowList, from basis) (*Result, 
 	case ignore:
 		return cached, nil
 	case confirm:
-		if cached.version == resp.Tag && (resp.Applied > cached.applied.Load() || from.supersedes(cached)) {
+		if cached.version == resp.Version && (resp.Applied > cached.applied.Load() || from.supersedes(cached)) {
 			cached.applied.Store(resp.Applied)
 		}
 		r = cached
@@ -118,17 +118,17 @@ func (e *remoteEntry) accept(resp *Packed, rows *rowList, from basis) (*Result, 
 }
 
 // resultOf returns the result that a response names, and decodes it only if it is new. rows is nil for a response with a Body.
-func (e *remoteEntry) resultOf(resp *Packed, rows *rowList, from basis) (r *Result, err error) {
+func (e *remoteEntry) resultOf(resp *Response, rows *rowList, from basis) (r *Result, err error) {
 	switch cached := e.snapshot.Load().result; {
 	case resp.Unchanged && from.result == nil:
 		return nil, rpc.Errorf(rpc.Internal, "server reported %s as unchanged, but no result is cached", e.query.name)
 	case resp.Unchanged:
 		return from.result, nil
-	case cached != nil && cached.version == resp.Tag:
+	case cached != nil && cached.version == resp.Version:
 		return cached, nil
 	}
 	index := max(resp.Index, 1)
-	r = &Result{meter: meter{views: e.views}, list: rows, index: index, serverIndex: index, version: resp.Tag,
+	r = &Result{meter: meter{views: e.views}, list: rows, index: index, serverIndex: index, version: resp.Version,
 		changed: make(chan struct{}), query: e.query, remote: e}
 	r.applied.Store(resp.Applied)
 	if rows == nil {
@@ -176,6 +176,6 @@ func Barrier[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, 
 	if err != nil {
 		return err
 	}
-	_, err = v.Source.Fetch(ctx, &Ask{Header: h, Query: q.Name, Args: encoded, Subscribed: true})
+	_, err = v.Source.Fetch(ctx, &Request{Header: h, Query: q.Name, Args: encoded, Subscribed: true})
 	return err
 }

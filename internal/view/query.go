@@ -73,7 +73,7 @@ func Observe[A comparable, R any](v *Views, q rpc.Query[A, R], report func(args 
 
 // observe counts a read. r is nil if it failed.
 func (e *localEntry) observe(r *Result) {
-	e.views.Counts.Query.Inc()
+	e.views.Metrics.Query.Inc()
 	if r != nil && e.query.observe != nil {
 		e.query.observe(e.key.args, r.Len())
 	}

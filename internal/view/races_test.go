@@ -56,7 +56,7 @@ func newPair(t *testing.T) *pair {
 	return p
 }
 
-func (p *pair) Fetch(ctx context.Context, q *view.Ask) (*view.Packed, error) {
+func (p *pair) Fetch(ctx context.Context, q *view.Request) (*view.Response, error) {
 	defer time.Sleep(time.Duration(p.delay.Swap(0)))
 	return p.link.Fetch(ctx, q)
 }
@@ -109,9 +109,9 @@ func TestStreamAppliesACLChangeAfterFetchOvertookIt(t *testing.T) {
 		p.keys(p.server, view.Options{})
 		p.policy.Store(wide)
 		// Another agent makes the server renew the streamed result. The rows are the same, so only a fetch sees it.
-		ask := &view.Ask{Query: kv.ListQuery.Name, Args: succeed(rpc.Append(nil, &kv.List{}))}
-		ask.Have = succeed(p.Fetch(t.Context(), ask)).Tag
-		ask.Have.Seq++
+		ask := &view.Request{Query: kv.ListQuery.Name, Args: succeed(rpc.Append(nil, &kv.List{}))}
+		ask.CachedVersion = succeed(p.Fetch(t.Context(), ask)).Version
+		ask.CachedVersion.Seq++
 		succeed(p.Fetch(t.Context(), ask))
 		p.keys(p.client, view.Options{})
 

@@ -7,7 +7,7 @@ import (
 )
 
 // relayOnce serves another agent's fetch for a remote datacenter. Concurrent fetches are coalesced across agents.
-func (v *Views) relayOnce(ctx context.Context, h rpc.Header, q *Ask) (*Packed, error) {
+func (v *Views) relayOnce(ctx context.Context, h rpc.Header, q *Request) (*Response, error) {
 	m, err := v.relayedEntry(h, q)
 	if err != nil {
 		return nil, err
@@ -20,7 +20,7 @@ func (v *Views) relayOnce(ctx context.Context, h rpc.Header, q *Ask) (*Packed, e
 }
 
 // relay serves another agent's stream for a remote datacenter. All subscribers of a result share one upstream stream.
-func (v *Views) relay(ctx context.Context, h rpc.Header, q *Ask, send func(*Packed) error) error {
+func (v *Views) relay(ctx context.Context, h rpc.Header, q *Request, send func(*Response) error) error {
 	m, err := v.relayedEntry(h, q)
 	if err != nil {
 		return err
@@ -50,13 +50,13 @@ func (v *Views) relay(ctx context.Context, h rpc.Header, q *Ask, send func(*Pack
 // fetchForRelay is fetch for a client that may hold a later version, obtained through another relay from the same remote server
 // under the token's previous permissions. The client would prefer that version, so the remote server is made to evaluate a newer
 // one (see localEntry.newerThan).
-func (m *remoteEntry) fetchForRelay(ctx context.Context, q *Ask) outcome {
+func (m *remoteEntry) fetchForRelay(ctx context.Context, q *Request) outcome {
 	out := m.fetch(ctx, q.ReadOptions)
-	if out.err != nil || out.result.version.Server != q.Have.Server || out.result.version.Seq >= q.Have.Seq {
+	if out.err != nil || out.result.version.Server != q.CachedVersion.Server || out.result.version.Seq >= q.CachedVersion.Seq {
 		return out
 	}
 	req := m.newRequest(q.ReadOptions, nil)
-	req.Have = q.Have
+	req.CachedVersion = q.CachedVersion
 	if _, err := m.views.Source.Fetch(ctx, req); err != nil {
 		return outcome{err: err}
 	}
@@ -64,7 +64,7 @@ func (m *remoteEntry) fetchForRelay(ctx context.Context, q *Ask) outcome {
 }
 
 // relayedEntry returns the entry for another agent's request.
-func (v *Views) relayedEntry(h rpc.Header, q *Ask) (*remoteEntry, error) {
+func (v *Views) relayedEntry(h rpc.Header, q *Request) (*remoteEntry, error) {
 	def, err := v.find(q.Query)
 	if err != nil {
 		return nil, err

@@ -13,7 +13,7 @@ import (
 // slot.mu guards all that changes. It is never held across an RPC or a wait. Readers that cannot afford it load the snapshot.
 type remoteEntry struct {
 	slot
-	request Ask                        // without ReadOptions and the cached version
+	request Request                    // without ReadOptions and the cached version
 	fetches [3]coalesce.Group[outcome] // by consistency mode
 
 	snapshot  atomic.Pointer[snapshot] // never nil; replaced only by publish
@@ -72,7 +72,7 @@ func (v *Views) remoteEntryFor(def *query, h rpc.Header, args any) (*remoteEntry
 	}
 	e := &remoteEntry{
 		slot:    slot{views: v, key: k, query: def, keySize: k.size() + int64(len(k.reader)+len(k.datacenter)+len(encoded))},
-		request: Ask{Header: h, Query: def.name, Args: encoded, Deltas: def.list != nil},
+		request: Request{Header: h, Query: def.name, Args: encoded, Deltas: def.list != nil},
 	}
 	spawn := v.spawn
 	for i := range e.fetches {
@@ -98,7 +98,7 @@ func (e *remoteEntry) evict() bool {
 		return false
 	}
 	e.unsubscribe(nil)
-	e.views.Counts.Evicted.Inc()
+	e.views.Metrics.Evicted.Inc()
 	return true
 }
 

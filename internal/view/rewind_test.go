@@ -21,7 +21,7 @@ import (
 // restarted is the log of a server that serves stale reads from its last snapshot and has never heard from a leader.
 type restarted struct{ state.Log }
 
-func (restarted) Fresh(_ context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
+func (restarted) ReadBarrier(_ context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
 	if opts.Consistency != state.Stale {
 		return state.ReadMeta{}, state.ErrNoLeader
 	}

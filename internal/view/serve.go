@@ -13,7 +13,7 @@ import (
 )
 
 // Answer serves a fetch from another agent, in the request's consistency mode, from the result that local reads share.
-func (v *Views) Answer(ctx context.Context, h rpc.Header, q *Ask) (*Packed, error) {
+func (v *Views) Answer(ctx context.Context, h rpc.Header, q *Request) (*Response, error) {
 	if v.isRemoteDatacenter(h) {
 		return v.relayOnce(ctx, h, q)
 	}
@@ -23,7 +23,7 @@ func (v *Views) Answer(ctx context.Context, h rpc.Header, q *Ask) (*Packed, erro
 	}
 	r, err := e.fresh()
 	if err == nil {
-		r, err = e.newerThan(q.Have, r)
+		r, err = e.newerThan(q.CachedVersion, r)
 	}
 	e.observe(r)
 	if err != nil {
@@ -33,7 +33,7 @@ func (v *Views) Answer(ctx context.Context, h rpc.Header, q *Ask) (*Packed, erro
 }
 
 // entryForRequest runs prepareRead for another agent's request and returns its entry.
-func (v *Views) entryForRequest(ctx context.Context, h rpc.Header, q *Ask, oneOff bool) (*localEntry, acl.Authorizer, state.ReadMeta, error) {
+func (v *Views) entryForRequest(ctx context.Context, h rpc.Header, q *Request, oneOff bool) (*localEntry, acl.Authorizer, state.ReadMeta, error) {
 	az, meta, err := v.prepareRead(ctx, h, q.ReadOptions)
 	if err != nil {
 		return nil, az, meta, err
@@ -52,13 +52,13 @@ const leaderCheckInterval = 5 * time.Second
 
 // Stream sends another agent the result of a query, and again whenever a blocking query for it would return. Changes while send
 // blocks are coalesced. It returns when ctx ends, send or the query fails, or this server has lost its leader.
-func (v *Views) Stream(ctx context.Context, h rpc.Header, q *Ask, send func(*Packed) error) error {
+func (v *Views) Stream(ctx context.Context, h rpc.Header, q *Request, send func(*Response) error) error {
 	if v.isRemoteDatacenter(h) {
 		return v.relay(ctx, h, q, send)
 	}
 	leaderCheck := time.NewTicker(leaderCheckInterval - rand.N(leaderCheckInterval/5))
 	defer leaderCheck.Stop()
-	for to := (&subscriber{recipientOf(q), q.Have, leaderCheck.C, send}); ; {
+	for to := (&subscriber{recipientOf(q), q.CachedVersion, leaderCheck.C, send}); ; {
 		tokenChanged, err := v.stream(ctx, h, q, to)
 		if !tokenChanged || err != nil {
 			return err
@@ -72,11 +72,11 @@ type subscriber struct {
 	*recipient
 	newest      Version // the highest version that the agent may hold; a fetch can be ahead of the stream
 	leaderCheck <-chan time.Time
-	send        func(*Packed) error
+	send        func(*Response) error
 }
 
 // stream is Stream until the subscriber's token must be resolved again.
-func (v *Views) stream(ctx context.Context, h rpc.Header, q *Ask, to *subscriber) (tokenChanged bool, err error) {
+func (v *Views) stream(ctx context.Context, h rpc.Header, q *Request, to *subscriber) (tokenChanged bool, err error) {
 	e, az, meta, err := v.entryForRequest(ctx, h, q, false)
 	if err != nil {
 		return false, err
@@ -138,7 +138,7 @@ func (v *Views) awaitChange(ctx context.Context, r *Result, leaderCheck <-chan t
 
 // checkLeaderContact returns the staleness of local state, or an error if the leader has been gone for too long.
 func (v *Views) checkLeaderContact(ctx context.Context) (state.ReadMeta, error) {
-	return v.Log.Fresh(ctx, state.ReadOptions{Consistency: state.Stale, MaxStale: leaderCheckInterval})
+	return v.Log.ReadBarrier(ctx, state.ReadOptions{Consistency: state.Stale, MaxStale: leaderCheckInterval})
 }
 
 // prepareRead resolves the token and waits until local state satisfies the consistency mode.
@@ -151,7 +151,7 @@ func (v *Views) prepareRead(ctx context.Context, h rpc.Header, opts state.ReadOp
 	if err != nil && !unresolved {
 		return nil, state.ReadMeta{}, err
 	}
-	meta, barrierErr := v.Log.Fresh(ctx, opts)
+	meta, barrierErr := v.Log.ReadBarrier(ctx, opts)
 	if barrierErr != nil {
 		return nil, meta, barrierErr
 	}

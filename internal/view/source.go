@@ -17,37 +17,37 @@ import (
 // reached, its error has the code NoLeader, Unreachable or none, and is worth a retry.
 type Source interface {
 	// Fetch returns one response, in the request's consistency mode.
-	Fetch(ctx context.Context, q *Ask) (*Packed, error)
+	Fetch(ctx context.Context, q *Request) (*Response, error)
 	// Subscribe delivers the result now and after each change, until ctx ends, deliver fails or the server goes away. deliver is
 	// called by one goroutine at a time and may retain the Patch of a Delta.
-	Follow(ctx context.Context, q *Ask, deliver func(*Packed) error) error
+	Subscribe(ctx context.Context, q *Request, deliver func(*Response) error) error
 }
 
 // A Request is the wire form of a query.
-type Ask struct {
+type Request struct {
 	Header            rpc.Header `msg:"-"` // sent as the RPC's header
 	Query             string     `msg:"q"`
 	Args              []byte     `msg:"a"` // as package rpc encodes them
 	state.ReadOptions `msg:"o"`
-	Have              Version `msg:"h"` // of the result that the caller has cached; zero if none
+	CachedVersion     Version `msg:"h"` // of the result that the caller has cached; zero if none
 
-	Deltas   bool            `msg:"d,omitempty"` // the caller understands Response.Delta and Response.Resync
-	HaveRows bool            `msg:"r,omitempty"` // the caller can apply a delta to its cached result
-	Summary  *rowset.Summary `msg:"s,omitempty"` // of that result, after a Resync
+	Deltas     bool            `msg:"d,omitempty"` // the caller understands Response.Delta and Response.Resync
+	CachedRows bool            `msg:"r,omitempty"` // the caller can apply a delta to its cached result
+	Summary    *rowset.Summary `msg:"s,omitempty"` // of that result, after a Resync
 	// Subscribed tells the Source that the result is streamed. It should send such requests to one server, which then recognizes
 	// the cached version, and spread its agents over all servers.
 	Subscribed bool `msg:"-"`
 }
 
 // A Response is the wire form of a result.
-type Packed struct {
+type Response struct {
 	Index       uint64        `msg:"i"`
 	Applied     uint64        `msg:"a,omitempty"` // a Raft index at which this is the result; 0 from servers up to 0.2.0
-	Tag         Version       `msg:"t"`
+	Version     Version       `msg:"t"`
 	LastContact time.Duration `msg:"l"`
 	KnownLeader bool          `msg:"k"`
 	Refreshed   bool          `msg:"r,omitempty"`
-	Left        time.Duration `msg:"e,omitempty"` // until the caller's token expires; 0 if it never does
+	TokenTTL    time.Duration `msg:"e,omitempty"` // until the caller's token expires; 0 if it never does
 	Unchanged   bool          `msg:"u"`           // the caller's cached result is current; there is no Body
 	Body        []byte        `msg:"b,omitempty"` // the result, as package rpc encodes it; shared, must not be changed
 	Delta       *Delta        `msg:"d,omitempty"` // replaces Body for a list
@@ -61,7 +61,7 @@ type Delta struct {
 	Patch    [][]byte `msg:"p"`           // a rowset.Patch; shared, must not be changed
 }
 
-func (p *Packed) meta() state.ReadMeta {
+func (p *Response) meta() state.ReadMeta {
 	return state.ReadMeta{LastContact: p.LastContact, KnownLeader: p.KnownLeader, Refreshed: p.Refreshed}
 }
 

@@ -9,185 +9,6 @@ import (
 )
 
 // MarshalMsg implements msgp.Marshaler
-func (z *Ask) MarshalMsg(b []byte) (o []byte, err error) {
-	o = msgp.Require(b, z.Msgsize())
-	// check for omitted fields
-	zb0001Len := uint32(7)
-	var zb0001Mask uint8 /* 7 bits */
-	_ = zb0001Mask
-	if z.Deltas == false {
-		zb0001Len--
-		zb0001Mask |= 0x10
-	}
-	if z.HaveRows == false {
-		zb0001Len--
-		zb0001Mask |= 0x20
-	}
-	if z.Summary == nil {
-		zb0001Len--
-		zb0001Mask |= 0x40
-	}
-	// variable map header, size zb0001Len
-	o = append(o, 0x80|uint8(zb0001Len))
-
-	// skip if no fields are to be emitted
-	if zb0001Len != 0 {
-		// string "q"
-		o = append(o, 0xa1, 0x71)
-		o = msgp.AppendString(o, z.Query)
-		// string "a"
-		o = append(o, 0xa1, 0x61)
-		o = msgp.AppendBytes(o, z.Args)
-		// string "o"
-		o = append(o, 0xa1, 0x6f)
-		o, err = z.ReadOptions.MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "ReadOptions")
-			return
-		}
-		// string "h"
-		o = append(o, 0xa1, 0x68)
-		// array header, size 2
-		o = append(o, 0x92)
-		o = msgp.AppendUint64(o, z.Have.Server)
-		o = msgp.AppendUint64(o, z.Have.Seq)
-		if (zb0001Mask & 0x10) == 0 { // if not omitted
-			// string "d"
-			o = append(o, 0xa1, 0x64)
-			o = msgp.AppendBool(o, z.Deltas)
-		}
-		if (zb0001Mask & 0x20) == 0 { // if not omitted
-			// string "r"
-			o = append(o, 0xa1, 0x72)
-			o = msgp.AppendBool(o, z.HaveRows)
-		}
-		if (zb0001Mask & 0x40) == 0 { // if not omitted
-			// string "s"
-			o = append(o, 0xa1, 0x73)
-			if z.Summary == nil {
-				o = msgp.AppendNil(o)
-			} else {
-				o, err = z.Summary.MarshalMsg(o)
-				if err != nil {
-					err = msgp.WrapError(err, "Summary")
-					return
-				}
-			}
-		}
-	}
-	return
-}
-
-// UnmarshalMsg implements msgp.Unmarshaler
-func (z *Ask) UnmarshalMsg(bts []byte) (o []byte, err error) {
-	var field []byte
-	_ = field
-	var zb0001 uint32
-	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
-	if err != nil {
-		err = msgp.WrapError(err)
-		return
-	}
-	for zb0001 > 0 {
-		zb0001--
-		field, bts, err = msgp.ReadMapKeyZC(bts)
-		if err != nil {
-			err = msgp.WrapError(err)
-			return
-		}
-		switch msgp.UnsafeString(field) {
-		case "q":
-			z.Query, bts, err = msgp.ReadStringBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Query")
-				return
-			}
-		case "a":
-			z.Args, bts, err = msgp.ReadBytesBytes(bts, z.Args)
-			if err != nil {
-				err = msgp.WrapError(err, "Args")
-				return
-			}
-		case "o":
-			bts, err = z.ReadOptions.UnmarshalMsg(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "ReadOptions")
-				return
-			}
-		case "h":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Have")
-				return
-			}
-			if zb0002 != 2 {
-				err = msgp.ArrayError{Wanted: 2, Got: zb0002}
-				return
-			}
-			z.Have.Server, bts, err = msgp.ReadUint64Bytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Have", "Server")
-				return
-			}
-			z.Have.Seq, bts, err = msgp.ReadUint64Bytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Have", "Seq")
-				return
-			}
-		case "d":
-			z.Deltas, bts, err = msgp.ReadBoolBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Deltas")
-				return
-			}
-		case "r":
-			z.HaveRows, bts, err = msgp.ReadBoolBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "HaveRows")
-				return
-			}
-		case "s":
-			if msgp.IsNil(bts) {
-				bts, err = msgp.ReadNilBytes(bts)
-				if err != nil {
-					return
-				}
-				z.Summary = nil
-			} else {
-				if z.Summary == nil {
-					z.Summary = new(rowset.Summary)
-				}
-				bts, err = z.Summary.UnmarshalMsg(bts)
-				if err != nil {
-					err = msgp.WrapError(err, "Summary")
-					return
-				}
-			}
-		default:
-			bts, err = msgp.Skip(bts)
-			if err != nil {
-				err = msgp.WrapError(err)
-				return
-			}
-		}
-	}
-	o = bts
-	return
-}
-
-// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z *Ask) Msgsize() (s int) {
-	s = 1 + 2 + msgp.StringPrefixSize + len(z.Query) + 2 + msgp.BytesPrefixSize + len(z.Args) + 2 + z.ReadOptions.Msgsize() + 2 + 1 + msgp.Uint64Size + msgp.Uint64Size + 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2
-	if z.Summary == nil {
-		s += msgp.NilSize
-	} else {
-		s += z.Summary.Msgsize()
-	}
-	return
-}
-
-// MarshalMsg implements msgp.Marshaler
 func (z *Delta) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
@@ -298,7 +119,186 @@ func (z *Delta) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z *Packed) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// check for omitted fields
+	zb0001Len := uint32(7)
+	var zb0001Mask uint8 /* 7 bits */
+	_ = zb0001Mask
+	if z.Deltas == false {
+		zb0001Len--
+		zb0001Mask |= 0x10
+	}
+	if z.CachedRows == false {
+		zb0001Len--
+		zb0001Mask |= 0x20
+	}
+	if z.Summary == nil {
+		zb0001Len--
+		zb0001Mask |= 0x40
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "q"
+		o = append(o, 0xa1, 0x71)
+		o = msgp.AppendString(o, z.Query)
+		// string "a"
+		o = append(o, 0xa1, 0x61)
+		o = msgp.AppendBytes(o, z.Args)
+		// string "o"
+		o = append(o, 0xa1, 0x6f)
+		o, err = z.ReadOptions.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "ReadOptions")
+			return
+		}
+		// string "h"
+		o = append(o, 0xa1, 0x68)
+		// array header, size 2
+		o = append(o, 0x92)
+		o = msgp.AppendUint64(o, z.CachedVersion.Server)
+		o = msgp.AppendUint64(o, z.CachedVersion.Seq)
+		if (zb0001Mask & 0x10) == 0 { // if not omitted
+			// string "d"
+			o = append(o, 0xa1, 0x64)
+			o = msgp.AppendBool(o, z.Deltas)
+		}
+		if (zb0001Mask & 0x20) == 0 { // if not omitted
+			// string "r"
+			o = append(o, 0xa1, 0x72)
+			o = msgp.AppendBool(o, z.CachedRows)
+		}
+		if (zb0001Mask & 0x40) == 0 { // if not omitted
+			// string "s"
+			o = append(o, 0xa1, 0x73)
+			if z.Summary == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				o, err = z.Summary.MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Summary")
+					return
+				}
+			}
+		}
+	}
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *Request) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var field []byte
+	_ = field
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	for zb0001 > 0 {
+		zb0001--
+		field, bts, err = msgp.ReadMapKeyZC(bts)
+		if err != nil {
+			err = msgp.WrapError(err)
+			return
+		}
+		switch msgp.UnsafeString(field) {
+		case "q":
+			z.Query, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Query")
+				return
+			}
+		case "a":
+			z.Args, bts, err = msgp.ReadBytesBytes(bts, z.Args)
+			if err != nil {
+				err = msgp.WrapError(err, "Args")
+				return
+			}
+		case "o":
+			bts, err = z.ReadOptions.UnmarshalMsg(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "ReadOptions")
+				return
+			}
+		case "h":
+			var zb0002 uint32
+			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "CachedVersion")
+				return
+			}
+			if zb0002 != 2 {
+				err = msgp.ArrayError{Wanted: 2, Got: zb0002}
+				return
+			}
+			z.CachedVersion.Server, bts, err = msgp.ReadUint64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "CachedVersion", "Server")
+				return
+			}
+			z.CachedVersion.Seq, bts, err = msgp.ReadUint64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "CachedVersion", "Seq")
+				return
+			}
+		case "d":
+			z.Deltas, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Deltas")
+				return
+			}
+		case "r":
+			z.CachedRows, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "CachedRows")
+				return
+			}
+		case "s":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.Summary = nil
+			} else {
+				if z.Summary == nil {
+					z.Summary = new(rowset.Summary)
+				}
+				bts, err = z.Summary.UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Summary")
+					return
+				}
+			}
+		default:
+			bts, err = msgp.Skip(bts)
+			if err != nil {
+				err = msgp.WrapError(err)
+				return
+			}
+		}
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *Request) Msgsize() (s int) {
+	s = 1 + 2 + msgp.StringPrefixSize + len(z.Query) + 2 + msgp.BytesPrefixSize + len(z.Args) + 2 + z.ReadOptions.Msgsize() + 2 + 1 + msgp.Uint64Size + msgp.Uint64Size + 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2
+	if z.Summary == nil {
+		s += msgp.NilSize
+	} else {
+		s += z.Summary.Msgsize()
+	}
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z *Response) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
 	zb0001Len := uint32(11)
@@ -312,7 +312,7 @@ func (z *Packed) MarshalMsg(b []byte) (o []byte, err error) {
 		zb0001Len--
 		zb0001Mask |= 0x20
 	}
-	if z.Left == 0 {
+	if z.TokenTTL == 0 {
 		zb0001Len--
 		zb0001Mask |= 0x40
 	}
@@ -345,8 +345,8 @@ func (z *Packed) MarshalMsg(b []byte) (o []byte, err error) {
 		o = append(o, 0xa1, 0x74)
 		// array header, size 2
 		o = append(o, 0x92)
-		o = msgp.AppendUint64(o, z.Tag.Server)
-		o = msgp.AppendUint64(o, z.Tag.Seq)
+		o = msgp.AppendUint64(o, z.Version.Server)
+		o = msgp.AppendUint64(o, z.Version.Seq)
 		// string "l"
 		o = append(o, 0xa1, 0x6c)
 		o = msgp.AppendDuration(o, z.LastContact)
@@ -361,7 +361,7 @@ func (z *Packed) MarshalMsg(b []byte) (o []byte, err error) {
 		if (zb0001Mask & 0x40) == 0 { // if not omitted
 			// string "e"
 			o = append(o, 0xa1, 0x65)
-			o = msgp.AppendDuration(o, z.Left)
+			o = msgp.AppendDuration(o, z.TokenTTL)
 		}
 		// string "u"
 		o = append(o, 0xa1, 0x75)
@@ -394,7 +394,7 @@ func (z *Packed) MarshalMsg(b []byte) (o []byte, err error) {
 }
 
 // UnmarshalMsg implements msgp.Unmarshaler
-func (z *Packed) UnmarshalMsg(bts []byte) (o []byte, err error) {
+func (z *Response) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var field []byte
 	_ = field
 	var zb0001 uint32
@@ -427,21 +427,21 @@ func (z *Packed) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			var zb0002 uint32
 			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 			if err != nil {
-				err = msgp.WrapError(err, "Tag")
+				err = msgp.WrapError(err, "Version")
 				return
 			}
 			if zb0002 != 2 {
 				err = msgp.ArrayError{Wanted: 2, Got: zb0002}
 				return
 			}
-			z.Tag.Server, bts, err = msgp.ReadUint64Bytes(bts)
+			z.Version.Server, bts, err = msgp.ReadUint64Bytes(bts)
 			if err != nil {
-				err = msgp.WrapError(err, "Tag", "Server")
+				err = msgp.WrapError(err, "Version", "Server")
 				return
 			}
-			z.Tag.Seq, bts, err = msgp.ReadUint64Bytes(bts)
+			z.Version.Seq, bts, err = msgp.ReadUint64Bytes(bts)
 			if err != nil {
-				err = msgp.WrapError(err, "Tag", "Seq")
+				err = msgp.WrapError(err, "Version", "Seq")
 				return
 			}
 		case "l":
@@ -463,9 +463,9 @@ func (z *Packed) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "e":
-			z.Left, bts, err = msgp.ReadDurationBytes(bts)
+			z.TokenTTL, bts, err = msgp.ReadDurationBytes(bts)
 			if err != nil {
-				err = msgp.WrapError(err, "Left")
+				err = msgp.WrapError(err, "TokenTTL")
 				return
 			}
 		case "u":
@@ -516,7 +516,7 @@ func (z *Packed) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z *Packed) Msgsize() (s int) {
+func (z *Response) Msgsize() (s int) {
 	s = 1 + 2 + msgp.Uint64Size + 2 + msgp.Uint64Size + 2 + 1 + msgp.Uint64Size + msgp.Uint64Size + 2 + msgp.DurationSize + 2 + msgp.BoolSize + 2 + msgp.BoolSize + 2 + msgp.DurationSize + 2 + msgp.BoolSize + 2 + msgp.BytesPrefixSize + len(z.Body) + 2
 	if z.Delta == nil {
 		s += msgp.NilSize

@@ -111,7 +111,7 @@ func (e *remoteEntry) runStream(ctx context.Context) (received bool, err error) 
 	from := e.basis(true) // only the first message passes a read barrier
 	base := from.result
 	rows := listOf(base) // the base of the stream's next delta; a fetch may have brought a newer result
-	deliver := func(resp *Packed) error {
+	deliver := func(resp *Response) error {
 		next, err := e.receiveRows(resp, rows)
 		if err != nil {
 			return err
@@ -120,15 +120,15 @@ func (e *remoteEntry) runStream(ctx context.Context) (received bool, err error) 
 			return err
 		}
 		from, rows, received = e.basis(false), next, true
-		return e.markLive(ctx, st, resp.Tag.Server)
+		return e.markLive(ctx, st, resp.Version.Server)
 	}
 	req := e.newRequest(state.ReadOptions{}, base)
 	req.Subscribed = true
-	err = withResync(req, base, func(req *Ask) error {
+	err = withResync(req, base, func(req *Request) error {
 		if received { // the summary is outdated, so the next stream starts over
 			return errResync
 		}
-		return e.views.Source.Follow(streamCtx, req, deliver)
+		return e.views.Source.Subscribe(streamCtx, req, deliver)
 	})
 	if streamCtx.Err() != nil {
 		err = streamCtx.Err()

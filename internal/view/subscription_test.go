@@ -116,7 +116,7 @@ type leaderless struct {
 	lost func() time.Duration // time since the leader was lost; 0 if there is one
 }
 
-func (l *leaderless) Fresh(_ context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
+func (l *leaderless) ReadBarrier(_ context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
 	if lost := l.lost(); lost > 0 {
 		if opts.Consistency == state.Stale && (opts.MaxStale == 0 || lost <= opts.MaxStale) {
 			return state.ReadMeta{LastContact: lost}, nil
@@ -180,8 +180,8 @@ type holdingLog struct {
 	hold time.Duration
 }
 
-func (l *holdingLog) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
-	meta, err := l.leaderless.Fresh(ctx, opts)
+func (l *holdingLog) ReadBarrier(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
+	meta, err := l.leaderless.ReadBarrier(ctx, opts)
 	if err != nil {
 		time.Sleep(l.hold)
 	}
@@ -463,12 +463,12 @@ func TestStreamCoalescesChanges(t *testing.T) {
 		b.put(t, "a", "0")
 		ctx, cancel := context.WithCancel(t.Context())
 		args := must(rpc.Append(nil, &kv.Get{Key: "a"}))
-		first := must(b.views.Answer(ctx, rpc.Header{}, &view.Ask{Query: kv.GetQuery.Name, Args: args}))
+		first := must(b.views.Answer(ctx, rpc.Header{}, &view.Request{Query: kv.GetQuery.Name, Args: args}))
 		var got []uint64
 		var bodies int
 		done := make(chan error)
 		go func() {
-			done <- b.views.Stream(ctx, rpc.Header{}, &view.Ask{Query: kv.GetQuery.Name, Args: args, Have: first.Tag}, func(p *view.Packed) error {
+			done <- b.views.Stream(ctx, rpc.Header{}, &view.Request{Query: kv.GetQuery.Name, Args: args, CachedVersion: first.Version}, func(p *view.Response) error {
 				got = append(got, p.Index)
 				if !p.Unchanged {
 					bodies++
@@ -495,7 +495,7 @@ func TestStreamCoalescesChanges(t *testing.T) {
 func TestServerRejectsInvalidRequests(t *testing.T) {
 	b := start(t, view.Config{})
 	defer b.views.Stop()
-	for name, q := range map[string]*view.Ask{"unknown": {Query: "Test.None"}, "malformed": {Query: kv.GetQuery.Name, Args: []byte{0xc1}}} {
+	for name, q := range map[string]*view.Request{"unknown": {Query: "Test.None"}, "malformed": {Query: kv.GetQuery.Name, Args: []byte{0xc1}}} {
 		_, err := b.views.Answer(t.Context(), rpc.Header{}, q)
 		if code := rpc.CodeOf(err); code != rpc.NotImplemented && code != rpc.Invalid {
 			t.Errorf("%s: %v", name, err)

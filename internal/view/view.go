@@ -35,13 +35,13 @@ type Config struct {
 	// open; 0 means 7 seconds and 3 minutes.
 	MaxIdleStreams           int64
 	HoldTimeout, IdleTimeout time.Duration
-	Counts                   Counts
+	Metrics                  Metrics
 	// DefaultWait and MaxWait bound blocking reads; 0 means 5 and 10 minutes, as Consul documents.
 	DefaultWait, MaxWait time.Duration
 }
 
 // Metrics counts reads. Any field may be nil.
-type Counts struct {
+type Metrics struct {
 	Query    *telemetry.Counter // rpc.query: reads served from local state
 	Local    *telemetry.Counter // client.rpc: reads by this server's own agent
 	Blocking *telemetry.Gauge   // rpc.queries_blocking: blocking queries and streams on local state
@@ -51,11 +51,11 @@ type Counts struct {
 }
 
 // NewMetrics registers the metrics of a server or of a client agent.
-func NewCounts(r *telemetry.Registry, server bool) Counts {
+func NewMetrics(r *telemetry.Registry, server bool) Metrics {
 	if server {
-		return Counts{Query: r.Counter("rpc.query"), Local: r.Counter("client.rpc"), Blocking: r.Gauge("rpc.queries_blocking")}
+		return Metrics{Query: r.Counter("rpc.query"), Local: r.Counter("client.rpc"), Blocking: r.Gauge("rpc.queries_blocking")}
 	}
-	return Counts{Fetched: r.Counter("cache.fetch_success"), Failed: r.Counter("cache.fetch_error"), Evicted: r.Counter("cache.evict_expired")}
+	return Metrics{Fetched: r.Counter("cache.fetch_success"), Failed: r.Counter("cache.fetch_error"), Evicted: r.Counter("cache.evict_expired")}
 }
 
 // Views caches the query results of one agent. It is safe for concurrent use.
@@ -186,7 +186,7 @@ func Read[A comparable, R any](ctx context.Context, v *Views, q rpc.Query[A, R],
 			err = acl.Reworded(err, az)
 		}
 		e.observe(r)
-		v.Counts.Local.Inc()
+		v.Metrics.Local.Inc()
 		meta.Hit = r != nil && r == previous
 		return Answer[R]{r, meta}, err
 	}

@@ -73,7 +73,7 @@ func (s *Service) Enable(ctx context.Context, az acl.Authorizer, in *revision.Se
 	case <-ctx.Done():
 		return false, ctx.Err()
 	}
-	if _, err := s.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
+	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return false, err
 	}
 	tx := s.Log.DB().Read().Unwatched()
@@ -126,7 +126,7 @@ func (s *Service) Disable(ctx context.Context, az acl.Authorizer, c *Disable) (b
 	if err := authorizeSetting(az, c.Prefix); err != nil {
 		return false, err
 	}
-	if _, err := s.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
+	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return false, err
 	}
 	if revision.SettingAt(s.Log.DB().Read().Unwatched(), c.Prefix) == nil {
@@ -147,7 +147,7 @@ func (s *Service) Purge(ctx context.Context, az acl.Authorizer, c *Purge) (bool,
 	if c.Key == "" && !c.Recurse {
 		return false, kv.ErrMissingKey
 	}
-	if _, err := s.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
+	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return false, err
 	}
 	if !revision.Enabled(s.Log.DB()) {
@@ -161,7 +161,7 @@ func (s *Service) Rollback(ctx context.Context, az acl.Authorizer, c *Rollback) 
 	if err := acl.Require(az, acl.Key, c.Key, acl.Write); err != nil {
 		return false, err
 	}
-	if _, err := s.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
+	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return false, err
 	}
 	if !revision.Enabled(s.Log.DB()) {

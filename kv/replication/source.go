@@ -95,7 +95,7 @@ func (s *Source) Follow(ctx context.Context, resolve func(context.Context) (acl.
 	if err := q.validate(); err != nil {
 		return err
 	}
-	if _, err := s.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
+	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return err
 	}
 	st := &stream{Follow: q, source: s}
@@ -150,7 +150,7 @@ func (st *stream) wait(ctx context.Context, pause time.Duration) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	_, err := st.source.Log.Fresh(ctx, state.ReadOptions{Consistency: state.Stale, MaxStale: 2 * Heartbeat})
+	_, err := st.source.Log.ReadBarrier(ctx, state.ReadOptions{Consistency: state.Stale, MaxStale: 2 * Heartbeat})
 	return err
 }
 
@@ -184,7 +184,7 @@ func (st *stream) advance() error {
 
 // canResume reports whether the current state can supply every change after the client's index since.
 func (st *stream) canResume(page *Page, since uint64) bool {
-	return since > 0 && st.Epoch == page.Epoch && since <= page.Index && kv.ForgottenUpTo(st.tx) <= since
+	return since > 0 && st.Epoch == page.Epoch && since <= page.Index && kv.ReapedUpTo(st.tx) <= since
 }
 
 // epoch identifies a state's history. Indexes are comparable only within one epoch.
@@ -214,7 +214,7 @@ func (st *stream) sendChanges(page *Page, since uint64, old *state.Tx) error {
 		page.Deleted = append(page.Deleted, key[len(st.Prefix):])
 		return st.flushIfFull(page, len(key)+itemBytes, &size)
 	}
-	if old != nil && kv.ForgottenUpTo(st.tx) > since { // tombstones were reaped while the stream was stalled: compare with the old state
+	if old != nil && kv.ReapedUpTo(st.tx) > since { // tombstones were reaped while the stream was stalled: compare with the old state
 		for e := range kv.Entries.Prefix(old.Unwatched(), "id", st.Prefix) {
 			if err := remove(e.Key); err != nil {
 				return err

@@ -66,7 +66,7 @@ func (s *SetConfig) Apply(tx *state.Tx) (any, error) {
 
 // RPC methods for the configuration.
 var (
-	GetConfigMethod = rpc.Method[state.ReadOptions, Config]{Name: "Operator.AutopilotGetConfiguration", Anywhere: true, Repeatable: true}
+	GetConfigMethod = rpc.Method[state.ReadOptions, Config]{Name: "Operator.AutopilotGetConfiguration", AnyServer: true, Idempotent: true}
 	SetConfigMethod = rpc.Method[SetConfig, bool]{Name: "Operator.AutopilotSetConfiguration"}
 )
 

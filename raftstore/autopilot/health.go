@@ -20,7 +20,7 @@ import (
 //go:generate go tool msgp -o health_gen.go -tests=false -io=false
 
 // StateMethod queries the leader for the health of all servers.
-var StateMethod = rpc.Method[struct{}, State]{Name: "Operator.AutopilotState", Repeatable: true}
+var StateMethod = rpc.Method[struct{}, State]{Name: "Operator.AutopilotState", Idempotent: true}
 
 // Raft roles, as the API names them.
 const (
@@ -125,7 +125,7 @@ func (s *Service) State(ctx context.Context, az acl.Authorizer, _ *struct{}) (St
 
 // poll queries all servers and evaluates their health. It fails on a follower.
 func (s *Service) poll(ctx context.Context) (State, Config, error) {
-	if !s.Node.Leads() {
+	if !s.Node.IsLeader() {
 		return State{}, Config{}, state.ErrNoLeader
 	}
 	servers, err := s.listServers()

@@ -32,7 +32,7 @@ func (e Position) before(o Position) bool {
 // discardIfScheduled deletes the log and the snapshots for a resync, unless an outage recovery needs them. It is crash-safe.
 func (s *Store) discardIfScheduled(c *Config, logs raft.LogStore) error {
 	last, err := getPosition(s.Stable, resyncKey)
-	if err != nil || last == (Position{}) || c.AsFound {
+	if err != nil || last == (Position{}) || c.PreserveLog {
 		return err
 	}
 	if recovers, err := exists(filepath.Join(c.Dir, PeersFile)); err != nil || recovers {

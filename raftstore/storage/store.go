@@ -39,7 +39,7 @@ type Config struct {
 	NoFreelistSync  bool
 	DisableLogCache bool
 	AtRest          *atrest.Ring // may be nil
-	AsFound         bool         // skips backend conversion and a scheduled resync
+	PreserveLog     bool         // skips backend conversion and a scheduled resync
 	Memory          *Memory      // used without Dir; nil creates an empty one
 	Log             *slog.Logger
 	RaftLog         hclog.Logger
@@ -132,7 +132,7 @@ func (s *Store) open(c *Config) error {
 	if err := checkLog(c, owner, bolt, backends.walDir); err != nil {
 		return err
 	}
-	if c.AsFound {
+	if c.PreserveLog {
 		backend = cmp.Or(owner, backend)
 	}
 	logs, closer, err := backends.openAs(backend)

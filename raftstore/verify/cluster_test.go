@@ -25,7 +25,7 @@ func must[T any](v T, err error) T {
 
 func request(c *testcluster.Cluster, n *testcluster.Node, method string) (report verify.Report) {
 	c.Helper()
-	answer := n.Ask(method, "/v1/operator/verify", "")
+	answer := n.Request(method, "/v1/operator/verify", "")
 	if err := json.Unmarshal([]byte(answer.Body), &report); err != nil || !answer.OK() {
 		c.Fatalf("%s /v1/operator/verify: %d %s", method, answer.Status, answer.Body)
 	}
@@ -61,7 +61,7 @@ func awaitLocalValue(c *testcluster.Cluster, n *testcluster.Node, want string) {
 // another ID, as if another release had written it.
 func corrupt(c *testcluster.Cluster, n *testcluster.Node, foreign bool) {
 	c.Helper()
-	n.PutAgain("key", "good")
+	n.PutWithRetry("key", "good")
 	awaitLocalValue(c, n, "good")
 	n.Get("/v1/snapshot?stale")
 	n.Shutdown()
@@ -84,7 +84,7 @@ func corrupt(c *testcluster.Cluster, n *testcluster.Node, foreign bool) {
 		must(0, os.WriteFile(filepath.Join(dir, "meta.json"), must(json.Marshal(meta)), 0o600))
 	}
 	n.Start()
-	c.Settled()
+	c.WaitStable()
 	awaitLocalValue(c, n, "evil")
 }
 
@@ -100,9 +100,9 @@ func expectResync(c *testcluster.Cluster, n *testcluster.Node) {
 		c.Fatal("the diverged server did not stop")
 	}
 	n.Crash()
-	c.Leader().PutAgain("later", "x")
+	c.Leader().PutWithRetry("later", "x")
 	n.Start()
-	c.Settled()
+	c.WaitStable()
 	awaitLocalValue(c, n, "good")
 	expectEqual(c, n)
 }
@@ -113,13 +113,13 @@ func TestNoFalseAlarmUnderWritesRestartsAndRestores(t *testing.T) {
 		if report := request(c, client, "GET"); report.Status != verify.NotCompared || report.Time != nil {
 			c.Errorf("before the first verification: %+v", report)
 		}
-		client.Ask("PUT", "/v1/agent/service/register", `{"Name": "web", "Tags": [], "Meta": {}, "Check": {"TTL": "1h"}}`)
+		client.Request("PUT", "/v1/agent/service/register", `{"Name": "web", "Tags": [], "Meta": {}, "Check": {"TTL": "1h"}}`)
 		client.Put("empty", "")
 		var writers sync.WaitGroup
 		for w := range 4 {
 			writers.Go(func() {
 				for i := range 50 {
-					client.Ask("PUT", fmt.Sprintf("/v1/kv/%d/%d", w, i%7), fmt.Sprint(i))
+					client.Request("PUT", fmt.Sprintf("/v1/kv/%d/%d", w, i%7), fmt.Sprint(i))
 				}
 			})
 		}
@@ -135,11 +135,11 @@ func TestNoFalseAlarmUnderWritesRestartsAndRestores(t *testing.T) {
 			c.Errorf("with %s down: %+v", follower.Name, report)
 		}
 		follower.Start()
-		c.Settled()
+		c.WaitStable()
 		c.Sleep(15 * time.Second)
 		expectEqual(c, client)
 
-		if answer := c.Leader().Ask("PUT", "/v1/snapshot", saved); !answer.OK() {
+		if answer := c.Leader().Request("PUT", "/v1/snapshot", saved); !answer.OK() {
 			c.Fatalf("restore: %+v", answer)
 		}
 		c.Sleep(15 * time.Second)
@@ -171,8 +171,8 @@ func TestDivergedLeaderStepsDownAndResyncs(t *testing.T) {
 		bad := c.Follower()
 		corrupt(c, bad, false)
 		c.Eventually("the diverged server leads", func() bool {
-			bad.Ask("POST", "/v1/operator/raft/transfer-leader?id="+bad.NodeID, "")
-			return bad.Leads()
+			bad.Request("POST", "/v1/operator/raft/transfer-leader?id="+bad.NodeID, "")
+			return bad.IsLeader()
 		})
 		if row := rowOf(request(c, bad, "POST"), bad); !row.Stopped {
 			c.Fatalf("got %+v", row)
@@ -196,7 +196,7 @@ func TestForeignSnapshotIsReportedButNotStopped(t *testing.T) {
 		}
 
 		// Once it has matched the majority, it shares their lineage.
-		bad.PutAgain("key", "other")
+		bad.PutWithRetry("key", "other")
 		expectEqual(c, bad)
 		corrupt(c, bad, false)
 		if row := rowOf(request(c, bad, "POST"), bad); !row.Stopped {

@@ -72,7 +72,7 @@ func (s *Service) stop(ctx context.Context, cause error) {
 	if retry.Sleep(ctx, stopGrace) == nil {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
-		if err := s.Node.Handover(ctx); err != nil {
+		if err := s.Node.StepDown(ctx); err != nil {
 			s.Node.Log.Warn("failed to transfer leadership before stopping", "error", err)
 		}
 	}

@@ -11,10 +11,10 @@ import (
 
 // RPC methods. The last two are sent by the leader to each server.
 var (
-	RunMethod     = rpc.Method[struct{}, Report]{Name: "Operator.Verify", Repeatable: true}
-	LastMethod    = rpc.Method[struct{}, Report]{Name: "Operator.VerifyReport", Repeatable: true}
-	DigestMethod  = rpc.Method[DigestRequest, Digest]{Name: "Raft.Digest", Anywhere: true, Servers: true}
-	PublishMethod = rpc.Method[Report, struct{}]{Name: "Raft.PublishVerifyReport", Anywhere: true, Servers: true}
+	RunMethod     = rpc.Method[struct{}, Report]{Name: "Operator.Verify", Idempotent: true}
+	LastMethod    = rpc.Method[struct{}, Report]{Name: "Operator.VerifyReport", Idempotent: true}
+	DigestMethod  = rpc.Method[DigestRequest, Digest]{Name: "Raft.Digest", AnyServer: true, ServersOnly: true}
+	PublishMethod = rpc.Method[Report, struct{}]{Name: "Raft.PublishVerifyReport", AnyServer: true, ServersOnly: true}
 )
 
 // Values of Report.Status and Replica.Status.

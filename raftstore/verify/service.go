@@ -119,7 +119,7 @@ func (s *Service) verify(ctx context.Context) (Report, error) {
 
 // round compares the servers at a new checkpoint. It writes none unless two servers can be compared.
 func (s *Service) round(ctx context.Context) (*round, error) {
-	if !s.Node.Leads() {
+	if !s.Node.IsLeader() {
 		return nil, state.ErrNoLeader
 	}
 	peers, _, err := s.Node.Servers()

@@ -223,8 +223,8 @@ func NotFound(err error) bool {
 	return errors.As(err, &s) && s.Code == http.StatusNotFound
 }
 
-// Passing reports whether err is a 5xx response, which may be temporary, such as a missing leader or an unreachable datacenter.
-func Passing(err error) bool {
+// IsServerError reports whether err is a 5xx response, which may be temporary, such as a missing leader or an unreachable datacenter.
+func IsServerError(err error) bool {
 	var s *Status
 	return errors.As(err, &s) && s.Code >= http.StatusInternalServerError
 }

@@ -51,9 +51,9 @@ func Read(ctx context.Context, d Doer, r Request, index uint64) (Answer, error) 
 	return Answer{Body: body, Index: indexOf(res.Header), Hash: res.Header.Get("X-Consul-ContentHash")}, nil
 }
 
-// Newer returns the index for the query that follows one with index old. It is 0 if the index went backwards, as after a snapshot
+// NextIndex returns the index for the query that follows one with index old. It is 0 if the index went backwards, as after a snapshot
 // restore, so that the next query does not block.
-func (a Answer) Newer(old uint64) uint64 {
+func (a Answer) NextIndex(old uint64) uint64 {
 	if a.Index < old {
 		return 0
 	}

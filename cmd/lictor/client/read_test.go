@@ -41,7 +41,7 @@ func TestRead(t *testing.T) {
 		{"/unindexed", 3, "", false, 0},
 	} {
 		got, err := Read(t.Context(), c, Request{Path: want.path, Query: map[string][]string{"q": {"1"}}}, want.index)
-		if err != nil || string(got.Body) != want.body || got.Missing != want.missing || got.Newer(want.index) != want.next {
+		if err != nil || string(got.Body) != want.body || got.Missing != want.missing || got.NextIndex(want.index) != want.next {
 			t.Errorf("%s: %+v, %v", want.path, got, err)
 		}
 	}

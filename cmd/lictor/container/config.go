@@ -55,7 +55,7 @@ func (im Image) Load(flags []config.FlagValue) (*config.Loaded, error) {
 	loaded, err := config.Load(o)
 	if err == nil && loaded.Config.Server.Server && !loaded.Config.UI.Enabled {
 		// The flag -ui would override a configuration that disables the UI.
-		loaded, err = loaded.Under(`{"ui_config": {"enabled": true}}`)
+		loaded, err = loaded.WithDefaults(`{"ui_config": {"enabled": true}}`)
 	}
 	if err == nil {
 		loaded.Warnings = append(loaded.Warnings, warnings...)

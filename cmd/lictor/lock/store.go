@@ -88,7 +88,7 @@ func decode(res client.Answer, old uint64) ([]pair, uint64, error) {
 			return nil, 0, fmt.Errorf("failed to read lock: %w", err)
 		}
 	}
-	return all, res.Newer(old), nil
+	return all, res.NextIndex(old), nil
 }
 
 // isTransient reports whether a request is worth retrying, which is true for every error but an HTTP status below 500.

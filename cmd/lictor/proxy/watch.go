@@ -165,5 +165,5 @@ func (q query[T]) fetch(ctx context.Context, cl *client.Client, at cursor) (*T, 
 	if err != nil {
 		return nil, cursor{}, err
 	}
-	return value, cursor{max(response.Newer(at.index), 1), response.Hash}, nil
+	return value, cursor{max(response.NextIndex(at.index), 1), response.Hash}, nil
 }

@@ -66,7 +66,7 @@ func TestGarbageFromProviders(t *testing.T) {
 	} {
 		h, p := newFixture(t), fakeoidc.New(t)
 		h.method("sso", "oidc", oidc(p))
-		p.Instead = map[string]http.HandlerFunc{c.path: c.as}
+		p.Overrides = map[string]http.HandlerFunc{c.path: c.as}
 		h.rule("sso", "", "service", "web")
 		within := func() context.Context {
 			ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
@@ -112,14 +112,14 @@ func TestProviderOverTLS(t *testing.T) {
 	// An HTTPS request is never downgraded to HTTP.
 	bare := fakeoidc.New(t)
 	h.Keys = jwt.Remembering()
-	p.Instead = map[string]http.HandlerFunc{"/keys": http.RedirectHandler(bare.URL+"/keys", http.StatusFound).ServeHTTP}
+	p.Overrides = map[string]http.HandlerFunc{"/keys": http.RedirectHandler(bare.URL+"/keys", http.StatusFound).ServeHTTP}
 	if err := start(); err == nil || !strings.Contains(err.Error(), "refused redirect from https:// to http://") {
 		t.Errorf("keys in the clear: %v", err)
 	}
 	h.Keys = jwt.Remembering()
-	p.Instead = map[string]http.HandlerFunc{"/.well-known/openid-configuration": page("application/json", `{"issuer": "`+p.URL+`", "jwks_uri": "`+p.URL+
+	p.Overrides = map[string]http.HandlerFunc{"/.well-known/openid-configuration": page("application/json", `{"issuer": "`+p.URL+`", "jwks_uri": "`+p.URL+
 		`/keys", "authorization_endpoint": "`+p.URL+`/authorize", "token_endpoint": "`+bare.URL+`/token"}`)}
-	p.Instead["/keys"] = page("application/json", `{"keys": []}`)
+	p.Overrides["/keys"] = page("application/json", `{"keys": []}`)
 	if err := start(); err == nil || !strings.Contains(err.Error(), `advertises the insecure endpoint "`+bare.URL) {
 		t.Errorf("codes in the clear: %v", err)
 	}
@@ -143,9 +143,9 @@ func otherCA(t *testing.T) string {
 // The code is redeemed only if the iss parameter matches the provider.
 func TestProvidersThatNameThemselves(t *testing.T) {
 	h, honest, other := newFixture(t), fakeoidc.New(t), fakeoidc.New(t)
-	honest.NamesItself = true
+	honest.SendIssuer = true
 	told := make(chan string, 9)
-	other.Instead = map[string]http.HandlerFunc{"/token": func(_ http.ResponseWriter, r *http.Request) { told <- r.FormValue("code") }}
+	other.Overrides = map[string]http.HandlerFunc{"/token": func(_ http.ResponseWriter, r *http.Request) { told <- r.FormValue("code") }}
 	h.method("honest", "oidc", oidc(honest))
 	h.method("other", "oidc", oidc(other))
 	h.rule("honest", "", "service", "web")
@@ -214,7 +214,7 @@ func TestUserInfoThatFails(t *testing.T) {
 		"does not match the ID token  ": page("application/json", `null`),
 		"307 Temporary Redirect":        http.RedirectHandler(elsewhere.URL, http.StatusTemporaryRedirect).ServeHTTP,
 	} {
-		p.Instead = map[string]http.HandlerFunc{"/userinfo": as}
+		p.Overrides = map[string]http.HandlerFunc{"/userinfo": as}
 		p.Claims = nil
 		made, err := h.browse(t)
 		if err == nil || !strings.Contains(err.Error(), strings.TrimSpace(says)) || !strings.Contains(err.Error(), "lacks mapped claims (groups)") {

@@ -57,7 +57,7 @@ func TestLoginByOIDC(t *testing.T) {
 		made.Description != `token created via login: {"who":"alice"}` {
 		t.Errorf("%+v", made)
 	}
-	if asked := p.Asked(); asked.Get("scope") != "openid groups" || asked.Get("acr_values") != "gold silver" || asked.Get("nonce") == "" {
+	if asked := p.LastAuthRequest(); asked.Get("scope") != "openid groups" || asked.Get("acr_values") != "gold silver" || asked.Get("nonce") == "" {
 		t.Errorf("the browser was sent with %v", asked)
 	}
 	// A user in none of the groups is denied.
@@ -148,12 +148,12 @@ func TestForgedIDTokens(t *testing.T) {
 		`no claim "sub"`:  func(all jwt.MapClaims) { delete(all, "sub") },
 		`no claim "sub" `: func(all jwt.MapClaims) { all["sub"] = 7 },
 	} {
-		p.Forge = forge
+		p.EditClaims = forge
 		if made, err := h.browse(t); err == nil || !strings.Contains(err.Error(), strings.TrimSpace(says)) {
 			t.Errorf("%s: %v, %v", says, made, err)
 		}
 	}
-	p.Forge = nil
+	p.EditClaims = nil
 	if _, err := h.browse(t); err != nil {
 		t.Error(err)
 	}
@@ -233,7 +233,7 @@ func TestCodesAreNotSentOn(t *testing.T) {
 	}))
 	defer elsewhere.Close()
 	p.SecretInBody = true
-	p.Instead = map[string]http.HandlerFunc{"/token": http.RedirectHandler(elsewhere.URL, http.StatusTemporaryRedirect).ServeHTTP}
+	p.Overrides = map[string]http.HandlerFunc{"/token": http.RedirectHandler(elsewhere.URL, http.StatusTemporaryRedirect).ServeHTTP}
 	h.method("sso", "oidc", oidc(p))
 	if made, err := h.browse(t); err == nil || !strings.Contains(err.Error(), "307") {
 		t.Errorf("%v, %v", made, err)

@@ -18,22 +18,22 @@ func (s *Service) Replicated(tokens bool) []replicator.Kind[acl.Authorizer] {
 	readers := func(az acl.Authorizer) error { return s.require(az, acl.Read) }
 	kinds := []replicator.Kind[acl.Authorizer]{
 		&replicator.Table[acl.Authorizer, Policy]{Name: "acl-policies", Rows: Policies, Key: func(p *Policy) string { return p.ID },
-			Bare:    func(p Policy) Policy { p.CreateIndex, p.ModifyIndex = 0, 0; return p },
-			May:     func(az acl.Authorizer, _ *Policy, _ bool) error { return readers(az) },
-			Command: func(rows []*Policy, gone []string) (state.Command, error) { return &ReplicatePolicies{rows, gone}, nil }},
+			Normalize: func(p Policy) Policy { p.CreateIndex, p.ModifyIndex = 0, 0; return p },
+			Authorize: func(az acl.Authorizer, _ *Policy, _ bool) error { return readers(az) },
+			Command:   func(rows []*Policy, gone []string) (state.Command, error) { return &ReplicatePolicies{rows, gone}, nil }},
 		&replicator.Table[acl.Authorizer, Role]{Name: "acl-roles", Rows: Roles, Key: func(r *Role) string { return r.ID },
-			Bare:    func(r Role) Role { r.CreateIndex, r.ModifyIndex = 0, 0; return r },
-			May:     func(az acl.Authorizer, _ *Role, _ bool) error { return readers(az) },
-			Command: func(rows []*Role, gone []string) (state.Command, error) { return &ReplicateRoles{rows, gone}, nil }},
+			Normalize: func(r Role) Role { r.CreateIndex, r.ModifyIndex = 0, 0; return r },
+			Authorize: func(az acl.Authorizer, _ *Role, _ bool) error { return readers(az) },
+			Command:   func(rows []*Role, gone []string) (state.Command, error) { return &ReplicateRoles{rows, gone}, nil }},
 	}
 	if !tokens {
 		return kinds
 	}
 	return append(kinds, &replicator.Table[acl.Authorizer, Token]{Name: "acl-tokens", Rows: Tokens, Key: (*Token).key,
-		Takes: func(t *Token) bool { return !t.Local },
-		Over:  func(t *Token) bool { return t.Expired(time.Now()) }, // each datacenter reaps expired tokens itself
-		Bare:  func(t Token) Token { t.CreateIndex, t.ModifyIndex = 0, 0; return t },
-		May: func(az acl.Authorizer, _ *Token, whole bool) error {
+		Replicates: func(t *Token) bool { return !t.Local },
+		Expired:    func(t *Token) bool { return t.Expired(time.Now()) }, // each datacenter reaps expired tokens itself
+		Normalize:  func(t Token) Token { t.CreateIndex, t.ModifyIndex = 0, 0; return t },
+		Authorize: func(az acl.Authorizer, _ *Token, whole bool) error {
 			if whole { // the full row includes the secret
 				return s.require(az, acl.Write)
 			}

@@ -44,8 +44,8 @@ func (w *replica) Apply(ctx context.Context, cmd state.Command) (any, error) {
 	return w.fixture.Log.Apply(ctx, cmd)
 }
 
-func (w *replica) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
-	return w.fixture.Log.Fresh(ctx, opts)
+func (w *replica) ReadBarrier(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
+	return w.fixture.Log.ReadBarrier(ctx, opts)
 }
 
 func (w *replica) DB() *state.DB { return w.fixture.Log.DB() }
@@ -63,7 +63,7 @@ func (w *replica) Call(ctx context.Context, h rpc.Header, method string, args, r
 	if err != nil {
 		return err
 	}
-	answer, err := w.known.Answer(ctx, az, method, body)
+	answer, err := w.known.DispatchEncoded(ctx, az, method, body)
 	if err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func (w *replica) Call(ctx context.Context, h rpc.Header, method string, args, r
 func newReplica(t *testing.T) *replica {
 	t.Helper()
 	w := &replica{fixture: newSecondary(t), primary: newFixture(t), token: rootSecret}
-	owner := &replicator.Owner[acl.Authorizer]{Log: w.primary.Log, Kinds: w.primary.Replicated(true), Current: acl.Current}
+	owner := &replicator.Primary[acl.Authorizer]{Log: w.primary.Log, Kinds: w.primary.Replicated(true), CheckAuthorizer: acl.Current}
 	rpc.Handle(&w.known, replicator.ListMethod, owner.List)
 	rpc.Handle(&w.known, replicator.FetchMethod, owner.Fetch)
 	return w
@@ -128,8 +128,8 @@ func (w *replica) during(do func()) replicator.Status {
 		w.Fatal(err)
 	}
 	kinds := w.Replicated(true)
-	kinds[len(kinds)-1].(*replicator.Table[acl.Authorizer, Token]).Over = func(t *Token) bool { return t.Expired(time.Now().Add(time.Duration(w.ahead.Load()))) }
-	c := &replicator.Copier[acl.Authorizer]{Log: w, Kinds: kinds, Caller: w, Journal: slog.New(slog.DiscardHandler), Metrics: metrics,
+	kinds[len(kinds)-1].(*replicator.Table[acl.Authorizer, Token]).Expired = func(t *Token) bool { return t.Expired(time.Now().Add(time.Duration(w.ahead.Load()))) }
+	c := &replicator.Replicator[acl.Authorizer]{Log: w, Kinds: kinds, Caller: w, Logger: slog.New(slog.DiscardHandler), Metrics: metrics,
 		Header: func() rpc.Header { return rpc.Header{Token: w.token} }}
 	ctx, cancel := context.WithCancel(w.Context())
 	done := make(chan struct{})
@@ -383,16 +383,16 @@ func TestWithheldSecrets(t *testing.T) {
 	reader := w.primary.policy("reader", `acl = "read"`)
 	whose := w.primary.token(Token{Grants: Grants{Policies: []Link{{ID: reader.ID}}}})
 	w.token = whose.SecretID
-	_, err := replicator.FetchMethod.Call(t.Context(), w, rpc.Header{Token: w.token}, &replicator.Selection{Kind: "acl-tokens", Keys: []string{AnonymousID}})
+	_, err := replicator.FetchMethod.Call(t.Context(), w, rpc.Header{Token: w.token}, &replicator.FetchRequest{Kind: "acl-tokens", Keys: []string{AnonymousID}})
 	if rpc.CodeOf(err) != rpc.PermissionDenied {
 		t.Errorf("whole tokens for who may read: %v", err)
 	}
-	owner := &replicator.Owner[acl.Authorizer]{Log: w.primary.Log, Kinds: w.primary.Replicated(true), Current: acl.Current}
-	list, err := owner.List(t.Context(), acl.AllowAll(), &replicator.Question{Kinds: []replicator.Seen{{Kind: "acl-policies"}}})
+	owner := &replicator.Primary[acl.Authorizer]{Log: w.primary.Log, Kinds: w.primary.Replicated(true), CheckAuthorizer: acl.Current}
+	list, err := owner.List(t.Context(), acl.AllowAll(), &replicator.ListRequest{Kinds: []replicator.KindIndex{{Kind: "acl-policies"}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := owner.List(t.Context(), acl.DenyAll(), &replicator.Question{Kinds: []replicator.Seen{{Kind: "acl-policies", Index: list.Kinds[0].Index}}}); rpc.CodeOf(err) != rpc.PermissionDenied {
+	if _, err := owner.List(t.Context(), acl.DenyAll(), &replicator.ListRequest{Kinds: []replicator.KindIndex{{Kind: "acl-policies", Index: list.Kinds[0].Index}}}); rpc.CodeOf(err) != rpc.PermissionDenied {
 		t.Errorf("who has guessed an index: %v", err)
 	}
 	gone, err := w.primary.resolver.Resolve(w.token)
@@ -402,10 +402,10 @@ func TestWithheldSecrets(t *testing.T) {
 	if _, err := w.primary.DeleteToken(t.Context(), acl.AllowAll(), &ByID{whose.AccessorID}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := owner.List(t.Context(), gone, &replicator.Question{Kinds: []replicator.Seen{{Kind: "acl-policies"}}}); !errors.Is(err, acl.ErrOutdated) {
+	if _, err := owner.List(t.Context(), gone, &replicator.ListRequest{Kinds: []replicator.KindIndex{{Kind: "acl-policies"}}}); !errors.Is(err, acl.ErrOutdated) {
 		t.Errorf("whose token ended meanwhile lists policies: %v", err)
 	}
-	if _, err := owner.Fetch(t.Context(), gone, &replicator.Selection{Kind: "acl-policies", Keys: []string{reader.ID}}); !errors.Is(err, acl.ErrOutdated) {
+	if _, err := owner.Fetch(t.Context(), gone, &replicator.FetchRequest{Kind: "acl-policies", Keys: []string{reader.ID}}); !errors.Is(err, acl.ErrOutdated) {
 		t.Errorf("whose token ended meanwhile has a policy: %v", err)
 	}
 }
@@ -455,13 +455,13 @@ type laggingLog struct {
 	failing   bool // there is no leader
 }
 
-func (l *laggingLog) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
+func (l *laggingLog) ReadBarrier(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
 	if l.failing {
 		<-ctx.Done()
 		return state.ReadMeta{}, ctx.Err()
 	}
 	l.refreshed = true
-	return l.Log.Fresh(ctx, opts)
+	return l.Log.ReadBarrier(ctx, opts)
 }
 
 func (l *laggingLog) DB() *state.DB {
@@ -499,7 +499,7 @@ func TestNewLocalTokenOnFollower(t *testing.T) {
 			DeleteTokenMethod.Name: &ByID{ID: strings.ToUpper(mine.AccessorID)}, LogoutMethod.Name: &struct{}{}}
 		for method, args := range calls {
 			_, _, r := follower()
-			if owned, err := r.Owned(t.Context(), rpc.Header{Token: mine.SecretID}, method, args); owned || err != nil {
+			if owned, err := r.RoutesToPrimary(t.Context(), rpc.Header{Token: mine.SecretID}, method, args); owned || err != nil {
 				t.Errorf("%s goes to the primary datacenter: %v", method, err)
 			}
 		}

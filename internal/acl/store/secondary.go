@@ -18,22 +18,22 @@ func (s *Service) Own(r *rpc.Registry[acl.Authorizer]) {
 	if s.Primary == "" {
 		return
 	}
-	rpc.Own(r, SetPolicyMethod, func(context.Context, rpc.Header, *PolicyChange) bool { return true })
-	rpc.Own(r, DeletePolicyMethod, func(context.Context, rpc.Header, *ByID) bool { return true })
-	rpc.Own(r, SetRoleMethod, func(context.Context, rpc.Header, *RoleChange) bool { return true })
-	rpc.Own(r, DeleteRoleMethod, func(context.Context, rpc.Header, *ByID) bool { return true })
+	rpc.RouteToPrimary(r, SetPolicyMethod, func(context.Context, rpc.Header, *PolicyChange) bool { return true })
+	rpc.RouteToPrimary(r, DeletePolicyMethod, func(context.Context, rpc.Header, *ByID) bool { return true })
+	rpc.RouteToPrimary(r, SetRoleMethod, func(context.Context, rpc.Header, *RoleChange) bool { return true })
+	rpc.RouteToPrimary(r, DeleteRoleMethod, func(context.Context, rpc.Header, *ByID) bool { return true })
 	forward := func(ctx context.Context, h rpc.Header, id string) bool {
 		return !handledLocally(h, s.find(ctx, func(tx *state.Tx) *Token { return tokenByAccessor(tx, id) }))
 	}
-	rpc.Own(r, SetTokenMethod, func(ctx context.Context, h rpc.Header, c *TokenChange) bool {
+	rpc.RouteToPrimary(r, SetTokenMethod, func(ctx context.Context, h rpc.Header, c *TokenChange) bool {
 		if c.Create {
 			return !c.Token.Local
 		}
 		return forward(ctx, h, c.Token.AccessorID)
 	})
-	rpc.Own(r, CloneTokenMethod, func(ctx context.Context, h rpc.Header, c *Clone) bool { return forward(ctx, h, c.AccessorID) })
-	rpc.Own(r, DeleteTokenMethod, func(ctx context.Context, h rpc.Header, q *ByID) bool { return forward(ctx, h, q.ID) })
-	rpc.Own(r, LogoutMethod, func(ctx context.Context, h rpc.Header, _ *struct{}) bool {
+	rpc.RouteToPrimary(r, CloneTokenMethod, func(ctx context.Context, h rpc.Header, c *Clone) bool { return forward(ctx, h, c.AccessorID) })
+	rpc.RouteToPrimary(r, DeleteTokenMethod, func(ctx context.Context, h rpc.Header, q *ByID) bool { return forward(ctx, h, q.ID) })
+	rpc.RouteToPrimary(r, LogoutMethod, func(ctx context.Context, h rpc.Header, _ *struct{}) bool {
 		return !handledLocally(h, s.find(ctx, withSecret(h.Token)))
 	})
 }
@@ -66,7 +66,7 @@ func (s *Service) find(ctx context.Context, by func(tx *state.Tx) *Token) *Token
 	if t == nil && s.allowsLocalTokens() {
 		ctx, cancel := context.WithTimeout(ctx, barrierTimeout)
 		defer cancel()
-		if _, err := s.Log.Fresh(ctx, state.ReadOptions{}); err == nil {
+		if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err == nil {
 			t = by(s.Log.DB().Read().Unwatched())
 		}
 	}

@@ -33,14 +33,14 @@ var (
 	SetBindingRuleMethod    = rpc.Method[BindingRuleChange, *BindingRule]{Name: "ACL.BindingRuleSet"}
 	DeleteBindingRuleMethod = rpc.Method[ByID, bool]{Name: "ACL.BindingRuleDelete"}
 	LoginMethod             = rpc.Method[Login, *Token]{Name: "ACL.Login"}
-	ListOIDCMethod          = rpc.Method[struct{}, []*OIDCMethodName]{Name: "ACL.OIDCMethodList", Repeatable: true}
-	StartOIDCMethod         = rpc.Method[OIDCStart, *OIDCAddress]{Name: "ACL.OIDCAuthURL", Repeatable: true}
+	ListOIDCMethod          = rpc.Method[struct{}, []*OIDCMethodName]{Name: "ACL.OIDCMethodList", Idempotent: true}
+	StartOIDCMethod         = rpc.Method[OIDCStart, *OIDCAddress]{Name: "ACL.OIDCAuthURL", Idempotent: true}
 	FinishOIDCMethod        = rpc.Method[OIDCCallback, *Token]{Name: "ACL.OIDCCallback"}
 	LogoutMethod            = rpc.Method[struct{}, bool]{Name: "ACL.Logout"}
-	ExplainMethod           = rpc.Method[ExplainRequest, *Explanation]{Name: "ACL.Explain", Anywhere: true, Repeatable: true}
-	ResolveMethod           = rpc.Method[struct{}, *Resolution]{Name: "ACL.Resolve", Anywhere: true, Repeatable: true}
-	ResolveGlobalMethod     = rpc.Method[ResolveGlobalRequest, *Resolution]{Name: "ACL.ResolveGlobal", Anywhere: true, Repeatable: true}
-	ReplicationMethod       = rpc.Method[struct{}, *Replication]{Name: "ACL.ReplicationStatus", Repeatable: true}
+	ExplainMethod           = rpc.Method[ExplainRequest, *Explanation]{Name: "ACL.Explain", AnyServer: true, Idempotent: true}
+	ResolveMethod           = rpc.Method[struct{}, *Resolution]{Name: "ACL.Resolve", AnyServer: true, Idempotent: true}
+	ResolveGlobalMethod     = rpc.Method[ResolveGlobalRequest, *Resolution]{Name: "ACL.ResolveGlobal", AnyServer: true, Idempotent: true}
+	ReplicationMethod       = rpc.Method[struct{}, *Replication]{Name: "ACL.ReplicationStatus", Idempotent: true}
 )
 
 // ResolveGlobalRequest names the datacenter for which a token is resolved.
@@ -114,7 +114,7 @@ func (s *Service) require(az acl.Authorizer, access acl.Access) error {
 
 // read returns a transaction after a read barrier.
 func (s *Service) read(ctx context.Context) (*state.Tx, error) {
-	if _, err := s.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
+	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return nil, err
 	}
 	return s.Log.DB().Read().Unwatched(), nil

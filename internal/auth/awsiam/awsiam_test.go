@@ -174,19 +174,19 @@ func TestWhatIsNotSentOn(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: %+v, %v", name, who, err)
 		}
-		if asked := a.Asked(); len(asked) != 0 {
+		if asked := a.TakeRequests(); len(asked) != 0 {
 			t.Errorf("%s: AWS is asked for %v", name, asked)
 		}
 	}
 	unsigned := forged(t, a, web, func(r *request) { r.header.Set("X-Amz-Target", "x"); r.header.Set("Accept", "application/json") })
-	a.Answer = func(w http.ResponseWriter, r *http.Request) {
+	a.Override = func(w http.ResponseWriter, r *http.Request) {
 		t.Logf("sent on: %v", r.Header)
 		w.WriteHeader(http.StatusTeapot)
 	}
 	if _, err := k.Check(t.Context(), unsigned); err == nil || !strings.Contains(err.Error(), "418") {
 		t.Errorf("%v", err)
 	}
-	a.Answer = func(w http.ResponseWriter, r *http.Request) {
+	a.Override = func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("X-Amz-Target")+r.Header.Get("Accept") != "" {
 			t.Errorf("what is not signed is sent on: %v", r.Header)
 		}
@@ -211,7 +211,7 @@ func TestRefusedSignatures(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v", says, err)
 		}
-		if asked := a.Asked(); len(asked) != 1 {
+		if asked := a.TakeRequests(); len(asked) != 1 {
 			t.Errorf("%s: AWS is asked %d times", says, len(asked))
 		}
 	}
@@ -293,7 +293,7 @@ func TestOddAnswers(t *testing.T) {
 		"the account itself": {"text/xml", strings.Replace(whole, "role/web", "root", 1), false},
 		"too much":           {"text/xml", whole + strings.Repeat(" ", maxAnswer), false},
 	} {
-		a.Answer = func(w http.ResponseWriter, _ *http.Request) {
+		a.Override = func(w http.ResponseWriter, _ *http.Request) {
 			w.Header()["Content-Type"] = []string{c.kind}
 			fmt.Fprint(w, c.body)
 		}
@@ -313,14 +313,14 @@ func TestRetries(t *testing.T) {
 		code          string
 		retries, want int
 	}{{503, "503", 0, 1}, {503, "503", 1, 2}, {400, "Throttling", 1, 2}, {400, "ValidationError", 1, 1}} {
-		a.Answer = func(w http.ResponseWriter, _ *http.Request) {
+		a.Override = func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(c.status)
 			fmt.Fprintf(w, refused, c.code)
 		}
 		if _, err := checker(t, Config{BoundIAMPrincipalARNs: []string{role}, STSEndpoint: a.URL, MaxRetries: c.retries}).Check(t.Context(), bearer); err == nil || !strings.Contains(err.Error(), c.code) {
 			t.Error(err)
 		}
-		if asked := a.Asked(); len(asked) != c.want {
+		if asked := a.TakeRequests(); len(asked) != c.want {
 			t.Errorf("%d %s: with %d retries AWS is asked %d times", c.status, c.code, c.retries, len(asked))
 		}
 	}

@@ -39,11 +39,11 @@ type fixture struct {
 	limited    atomic.Bool
 }
 
-func (f *fixture) Fresh(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
+func (f *fixture) ReadBarrier(ctx context.Context, opts state.ReadOptions) (state.ReadMeta, error) {
 	meta := f.leaderless.Load()
 	switch {
 	case meta == nil:
-		return f.Local.Fresh(ctx, opts)
+		return f.Local.ReadBarrier(ctx, opts)
 	case opts.Consistency == state.Stale:
 		return *meta, nil
 	}

@@ -97,12 +97,12 @@ func snapshotConsistency(ctx context.Context, v *view.Views, datacenter string) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	meta, err := v.Log.Fresh(ctx, state.ReadOptions{Consistency: state.Stale})
+	meta, err := v.Log.ReadBarrier(ctx, state.ReadOptions{Consistency: state.Stale})
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 	case err != nil || meta.KnownLeader:
 		return state.Default, err
-	case meta.LastContact > 0 && !v.Log.DB().Untouched():
+	case meta.LastContact > 0 && !v.Log.DB().IsEmpty():
 		return state.Stale, nil
 	}
 	return state.Default, state.ErrNoLeader

@@ -87,7 +87,7 @@ func listTrustBundles(ctx context.Context, c *Config, opts *view.Options, body m
 	if err := body.decode(fields{1: &service, 4: &kind}); err != nil {
 		return nil, err
 	}
-	meta, err := c.Views.Log.Fresh(ctx, opts.ReadOptions)
+	meta, err := c.Views.Log.ReadBarrier(ctx, opts.ReadOptions)
 	if err != nil {
 		return nil, err
 	}

@@ -32,7 +32,7 @@ func errorText(err error, write bool) string {
 // canRetry reports whether err is temporary and the RPC has certainly changed nothing.
 func canRetry(err error, write bool) bool {
 	code := rpc.CodeOf(err)
-	if errors.Is(err, state.ErrUncertain) || code == rpc.CodeOf(state.ErrUncertain) {
+	if errors.Is(err, state.ErrOutcomeUnknown) || code == rpc.CodeOf(state.ErrOutcomeUnknown) {
 		return !write
 	}
 	if code == rpc.Unreachable {

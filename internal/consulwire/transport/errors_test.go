@@ -21,8 +21,8 @@ func TestOnlySafeErrorsMakeClientsRetry(t *testing.T) {
 		{&rpc.ConnError{Err: io.EOF}, true, true},
 		{&rpc.ConnError{Err: io.EOF, Sent: true}, true, false},
 		{rpc.Errorf(rpc.Unreachable, "relayed by another server"), true, false},
-		{state.ErrUncertain, true, false},
-		{errors.Join(state.ErrNoLeader, state.ErrUncertain), true, false},
+		{state.ErrOutcomeUnknown, true, false},
+		{errors.Join(state.ErrNoLeader, state.ErrOutcomeUnknown), true, false},
 		{rpc.ErrNoDatacenter, false, false},
 		{errors.New(""), false, false},
 	} {

@@ -7,7 +7,7 @@ import (
 )
 
 // MarshalMsg implements msgp.Marshaler
-func (z *Introduce) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *AutoConfigRequest) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// map header, size 6
 	// string "Node"
@@ -32,7 +32,7 @@ func (z *Introduce) MarshalMsg(b []byte) (o []byte, err error) {
 }
 
 // UnmarshalMsg implements msgp.Unmarshaler
-func (z *Introduce) UnmarshalMsg(bts []byte) (o []byte, err error) {
+func (z *AutoConfigRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var field []byte
 	_ = field
 	var zb0001 uint32
@@ -98,13 +98,13 @@ func (z *Introduce) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z *Introduce) Msgsize() (s int) {
+func (z *AutoConfigRequest) Msgsize() (s int) {
 	s = 1 + 5 + msgp.StringPrefixSize + len(z.Node) + 11 + msgp.StringPrefixSize + len(z.Datacenter) + 8 + msgp.StringPrefixSize + len(z.Segment) + 10 + msgp.StringPrefixSize + len(z.Partition) + 4 + msgp.StringPrefixSize + len(z.JWT) + 4 + msgp.StringPrefixSize + len(z.CSR)
 	return
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z *Introduction) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *AutoConfigResponse) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// map header, size 2
 	// string "Settings"
@@ -125,7 +125,7 @@ func (z *Introduction) MarshalMsg(b []byte) (o []byte, err error) {
 }
 
 // UnmarshalMsg implements msgp.Unmarshaler
-func (z *Introduction) UnmarshalMsg(bts []byte) (o []byte, err error) {
+func (z *AutoConfigResponse) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	var field []byte
 	_ = field
 	var zb0001 uint32
@@ -178,7 +178,7 @@ func (z *Introduction) UnmarshalMsg(bts []byte) (o []byte, err error) {
 }
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
-func (z *Introduction) Msgsize() (s int) {
+func (z *AutoConfigResponse) Msgsize() (s int) {
 	s = 1 + 9 + msgp.StringPrefixSize + len(z.Settings) + 7
 	if z.Signed == nil {
 		s += msgp.NilSize

@@ -15,7 +15,7 @@ import (
 
 // SignCSRMethod signs a CSR for the identity in its URI. Consul client agents use it for services and gateways, and to renew
 // their own certificates.
-var SignCSRMethod = rpc.Method[CSRRequest, *Certificate]{Name: "ConnectCA.SignCSR", Repeatable: true}
+var SignCSRMethod = rpc.Method[CSRRequest, *Certificate]{Name: "ConnectCA.SignCSR", Idempotent: true}
 
 // A CSRRequest holds a PEM-encoded CSR.
 type CSRRequest struct{ CSR string }

@@ -17,7 +17,7 @@ import (
 const Feature = "shared-ca"
 
 // SignIntermediateMethod asks the primary datacenter for a secondary datacenter's signing certificate.
-var SignIntermediateMethod = rpc.Method[CSRRequest, *Intermediate]{Name: "ConnectCA.SignIntermediate", Repeatable: true}
+var SignIntermediateMethod = rpc.Method[CSRRequest, *Intermediate]{Name: "ConnectCA.SignIntermediate", Idempotent: true}
 
 // An Intermediate is a signed intermediate certificate and the primary datacenter's roots at that time.
 type Intermediate struct {
@@ -41,7 +41,7 @@ func (s *Service) SignIntermediate(ctx context.Context, az acl.Authorizer, r *CS
 	if err != nil {
 		return nil, err
 	}
-	if _, err := s.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
+	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return nil, err
 	}
 	if err := s.RequireFeature(ctx, Feature); err != nil {

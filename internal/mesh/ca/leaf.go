@@ -21,7 +21,7 @@ var (
 	// TermsQuery returns a service's Terms. A change of the result means that the certificate must be renewed.
 	TermsQuery = rpc.Query[ForService, *Terms]{Name: "ConnectCA.Terms"}
 	// SignLeafMethod signs a service's certificate.
-	SignLeafMethod = rpc.Method[LeafRequest, *Leaf]{Name: "ConnectCA.Sign", Repeatable: true}
+	SignLeafMethod = rpc.Method[LeafRequest, *Leaf]{Name: "ConnectCA.Sign", Idempotent: true}
 )
 
 // ForService names a service.

@@ -136,7 +136,7 @@ func (s *Service) Settings(ctx context.Context, az acl.Authorizer, _ *struct{}) 
 	if !s.Enabled {
 		return nil, ErrDisabled
 	}
-	if _, err := s.Log.Fresh(ctx, state.ReadOptions{}); err != nil {
+	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return nil, err
 	}
 	return settings(s.Log.DB().Read().Unwatched()), nil

@@ -107,7 +107,7 @@ func TestProtocolKeyIgnoresCase(t *testing.T) {
 		t.Error("a version 0 log entry that failed before now succeeds")
 	}
 	s.mustWrite(t, router)
-	l7 := Intention{SourceName: "a", DestinationName: "web", Permissions: []*PermissionToCall{{Action: Allow, HTTP: &HTTPPermission{PathPrefix: "/"}}}}
+	l7 := Intention{SourceName: "a", DestinationName: "web", Permissions: []*Permission{{Action: Allow, HTTP: &HTTPPermission{PathPrefix: "/"}}}}
 	if err := s.writeIntention(t, UpsertIntention, l7); err != "" {
 		t.Error(err)
 	}
@@ -119,7 +119,7 @@ func TestUpsertIntentionValidation(t *testing.T) {
 	i := Intention{SourceName: "a", DestinationName: "web", Action: Deny, Meta: map[string]string{"k": "v"}}
 	legacy, changed := i, i
 	legacy.ID, changed.Meta = idA, map[string]string{"k": "w"}
-	l7 := Intention{SourceName: "b", DestinationName: "web", Permissions: []*PermissionToCall{{Action: Allow, HTTP: &HTTPPermission{Methods: []string{"TAKE"}}}}}
+	l7 := Intention{SourceName: "b", DestinationName: "web", Permissions: []*Permission{{Action: Allow, HTTP: &HTTPPermission{Methods: []string{"TAKE"}}}}}
 	for _, c := range []struct {
 		verb string
 		i    Intention

@@ -309,8 +309,8 @@ func TestEntryDependencies(t *testing.T) {
 	write(whole, "okta")
 	write(`{"Kind":"service-intentions","Name":"web","JWT":{"Providers":[{"Name":"*"}]},"Sources":[{"Name":"*","Action":"allow"}]}`, "") // any provider
 	write(part, "okta")
-	exact, err := Exact(&Intention{SourceName: "a", DestinationName: "api", Permissions: []*PermissionToCall{nil, {Action: Allow,
-		JWT: &JWTRequirement{Providers: []*JWTNeed{{Name: "okta"}}}}}}, UpsertIntention)
+	exact, err := Exact(&Intention{SourceName: "a", DestinationName: "api", Permissions: []*Permission{nil, {Action: Allow,
+		JWT: &JWTRequirement{Providers: []*JWTProviderRef{{Name: "okta"}}}}}}, UpsertIntention)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -121,7 +121,7 @@ func TestTerminatingGatewayVirtualIPs(t *testing.T) {
 	s := newService(t)
 	expect := func(when string, want bool) {
 		t.Helper()
-		if v, _ := catalog.InMesh(s.Log.DB().Read(), "web"); (v != nil) != want {
+		if v, _ := catalog.FindVirtualIP(s.Log.DB().Read(), "web"); (v != nil) != want {
 			t.Errorf("%s: virtual IP %v, want one: %v", when, v, want)
 		}
 	}

@@ -23,10 +23,10 @@ type Intention struct {
 	DestinationNS   string
 	DestinationName string
 	SourceType      string
-	Action          string              `json:",omitempty"`
-	Permissions     []*PermissionToCall `json:",omitempty"`
-	JWT             *JWTRequirement     `json:",omitempty"` // of the destination; ignored in writes
-	Meta            map[string]string   `json:",omitempty"`
+	Action          string            `json:",omitempty"`
+	Permissions     []*Permission     `json:",omitempty"`
+	JWT             *JWTRequirement   `json:",omitempty"` // of the destination; ignored in writes
+	Meta            map[string]string `json:",omitempty"`
 	Precedence      int
 	CreatedAt       *time.Time `json:",omitempty"`
 	UpdatedAt       *time.Time `json:",omitempty"`

@@ -41,11 +41,11 @@ func TestIntentionsDecideByPrecedence(t *testing.T) {
 	if v := s.verdict(t, "web", "db"); !v.Allowed {
 		t.Errorf("no intentions, default allow: %+v", v)
 	}
-	s.DenyCalls = true
+	s.DefaultDeny = true
 	if v := s.verdict(t, "web", "db"); v.Allowed {
 		t.Errorf("no intentions, default deny: %+v", v)
 	}
-	s.DenyCalls = false
+	s.DefaultDeny = false
 	for _, i := range []Intention{
 		{SourceName: "*", DestinationName: "*", Action: Deny},
 		{SourceName: "web", DestinationName: "*", Action: Allow},
@@ -126,7 +126,7 @@ func TestInvalidIntentionsAreRejected(t *testing.T) {
 			t.Errorf("got %q, want %q", err, c.want)
 		}
 	}
-	l7 := Intention{SourceName: "a", DestinationName: "x", Permissions: []*PermissionToCall{{Action: Allow, HTTP: &HTTPPermission{PathPrefix: "/"}}}}
+	l7 := Intention{SourceName: "a", DestinationName: "x", Permissions: []*Permission{{Action: Allow, HTTP: &HTTPPermission{PathPrefix: "/"}}}}
 	if err := s.writeIntention(t, UpsertIntention, l7); err != `service "x" has protocol "tcp", which is incompatible with L7 intentions permissions` {
 		t.Error(err)
 	}
@@ -214,12 +214,12 @@ func TestIntentionIDValidation(t *testing.T) {
 // Adding a deny intention never allows a connection that was denied before.
 func TestAddingDenyNeverAllowsMore(t *testing.T) {
 	names := []string{"a", "b", "c", wildcard}
-	permissions := []*PermissionToCall{{Action: Allow, HTTP: &HTTPPermission{PathPrefix: "/"}}, {Action: Deny, HTTP: &HTTPPermission{PathExact: "/x"}}}
+	permissions := []*Permission{{Action: Allow, HTTP: &HTTPPermission{PathPrefix: "/"}}, {Action: Deny, HTTP: &HTTPPermission{PathExact: "/x"}}}
 	denied := 0
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		s := newService(t)
-		s.DenyCalls = seed%2 == 0
+		s.DefaultDeny = seed%2 == 0
 		if err := s.write(t, `{"Kind": "service-defaults", "Name": "a", "Protocol": "http"}`); err != "" { // Permissions require an L7 protocol
 			t.Fatal(err)
 		}

@@ -24,10 +24,10 @@ type (
 	// Source allows or denies a calling service. Sources are stored in evaluation order.
 	Source struct {
 		Name             string
-		Peer             string              `json:",omitempty"`
-		SamenessGroup    string              `json:",omitempty"`
-		Action           string              `json:",omitempty"`
-		Permissions      []*PermissionToCall `json:",omitempty"`
+		Peer             string        `json:",omitempty"`
+		SamenessGroup    string        `json:",omitempty"`
+		Action           string        `json:",omitempty"`
+		Permissions      []*Permission `json:",omitempty"`
 		Precedence       int
 		Type             string
 		Description      string            `json:",omitempty"`
@@ -36,8 +36,8 @@ type (
 		LegacyCreateTime *time.Time        `json:",omitempty"`
 		LegacyUpdateTime *time.Time        `json:",omitempty"`
 	}
-	// PermissionToCall allows or denies matching L7 requests.
-	PermissionToCall struct {
+	// Permission allows or denies matching L7 requests.
+	Permission struct {
 		Action string
 		HTTP   *HTTPPermission `json:",omitempty"`
 		JWT    *JWTRequirement `json:",omitempty"`
@@ -64,10 +64,10 @@ type (
 	}
 	// JWTRequirement lists the providers whose JWTs are accepted.
 	JWTRequirement struct {
-		Providers []*JWTNeed `json:",omitempty"`
+		Providers []*JWTProviderRef `json:",omitempty"`
 	}
-	// JWTNeed names a JWT provider and the claims to verify.
-	JWTNeed struct {
+	// JWTProviderRef names a JWT provider and the claims to verify.
+	JWTProviderRef struct {
 		Name         string   `json:",omitempty"`
 		VerifyClaims []*Claim `json:",omitempty"`
 	}

@@ -309,7 +309,7 @@ func (s *Service) Check(tx *state.Tx, az acl.Authorizer, q *CheckCall) (Verdict,
 		return Verdict{}, 0, err
 	}
 	unwatched, index := watchIntentions(tx)
-	rules, err := rulesFor(unwatched, q.Destination, !s.DenyCalls)
+	rules, err := rulesFor(unwatched, q.Destination, !s.DefaultDeny)
 	return rules.Decide(q.Source), index, err
 }
 
@@ -322,6 +322,6 @@ func (s *Service) Rules(tx *state.Tx, az acl.Authorizer, q *RulesFor) (Rules, ui
 	if !az.Allow(acl.Intention, q.Destination, acl.Read) {
 		return nil, index, nil
 	}
-	rules, err := rulesFor(unwatched, q.Destination, !s.DenyCalls)
+	rules, err := rulesFor(unwatched, q.Destination, !s.DefaultDeny)
 	return rules, index, err
 }

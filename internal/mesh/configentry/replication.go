@@ -11,12 +11,12 @@ import (
 
 //go:generate go tool msgp -o replication_gen.go -tests=false -io=false
 
-// Copied returns the tables that secondary datacenters replicate from the primary.
-func (s *Service) Copied() []replicator.Kind[acl.Authorizer] {
+// ReplicatedTables returns the tables that secondary datacenters replicate from the primary.
+func (s *Service) ReplicatedTables() []replicator.Kind[acl.Authorizer] {
 	return []replicator.Kind[acl.Authorizer]{&replicator.Table[acl.Authorizer, Entry]{Name: "config-entries", Rows: Entries,
-		Key:  func(e *Entry) string { return key(e.Kind, e.Name) },
-		Bare: func(e Entry) Entry { e.CreateIndex, e.ModifyIndex = 0, 0; return e },
-		May: func(az acl.Authorizer, e *Entry, _ bool) error {
+		Key:       func(e *Entry) string { return key(e.Kind, e.Name) },
+		Normalize: func(e Entry) Entry { e.CreateIndex, e.ModifyIndex = 0, 0; return e },
+		Authorize: func(az acl.Authorizer, e *Entry, _ bool) error {
 			if e == nil {
 				return acl.Require(az, acl.Operator, "", acl.Read)
 			}
@@ -48,9 +48,9 @@ func (c *Copy) Apply(tx *state.Tx) (any, error) {
 	return nil, nil
 }
 
-// Own makes a secondary datacenter forward all writes of entries and intentions to the primary.
-func Own(r *rpc.Registry[acl.Authorizer]) {
-	rpc.Own(r, PutMethod, func(context.Context, rpc.Header, *Put) bool { return true })
-	rpc.Own(r, DeleteMethod, func(context.Context, rpc.Header, *Delete) bool { return true })
-	rpc.Own(r, ChangeIntentionMethod, func(context.Context, rpc.Header, *ChangeIntention) bool { return true })
+// ForwardWritesToPrimary makes a secondary datacenter forward all writes of entries and intentions to the primary.
+func ForwardWritesToPrimary(r *rpc.Registry[acl.Authorizer]) {
+	rpc.RouteToPrimary(r, PutMethod, func(context.Context, rpc.Header, *Put) bool { return true })
+	rpc.RouteToPrimary(r, DeleteMethod, func(context.Context, rpc.Header, *Delete) bool { return true })
+	rpc.RouteToPrimary(r, ChangeIntentionMethod, func(context.Context, rpc.Header, *ChangeIntention) bool { return true })
 }

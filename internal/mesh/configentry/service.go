@@ -22,8 +22,8 @@ var (
 type Service struct {
 	Log        state.Log
 	Datacenter string
-	// DenyCalls denies connections that match no intention.
-	DenyCalls bool
+	// DefaultDeny denies connections that match no intention.
+	DefaultDeny bool
 	// ClusterVersion returns the highest command version that all servers can apply. Nil means CommandVersion.
 	ClusterVersion func() int
 	// Logger receives warnings about accepted entries. Nil discards them.

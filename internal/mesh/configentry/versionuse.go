@@ -30,6 +30,6 @@ func UsesVersion1(tx *state.Tx) bool {
 
 // reservedByGateway reports whether a service has a reserved virtual IP that none of its own entries accounts for.
 func reservedByGateway(tx *state.Tx, service string) bool {
-	v, _ := catalog.InMesh(tx, service)
+	v, _ := catalog.FindVirtualIP(tx, service)
 	return v != nil && v.Reserved && !slices.ContainsFunc(reservingKinds, func(kind string) bool { return Find(tx, kind, service) != nil })
 }

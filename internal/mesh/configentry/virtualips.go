@@ -26,7 +26,7 @@ func (e *Entry) virtualServices(version int) []string {
 
 func reserveVirtualIPs(tx *state.Tx, e *Entry, version int) {
 	for _, service := range e.virtualServices(version) {
-		catalog.Reserve(tx, service)
+		catalog.ReserveVirtualIP(tx, service)
 	}
 }
 
@@ -36,7 +36,7 @@ func releaseVirtualIPs(tx *state.Tx, old *Entry, version int) {
 		named := slices.ContainsFunc(reservingKinds, func(kind string) bool { return Find(tx, kind, service) != nil })
 		linked := version >= 1 && len(gatewaysNaming(tx, TerminatingGateway, service)) > 0
 		if !named && !linked {
-			catalog.Release(tx, service)
+			catalog.ReleaseVirtualIP(tx, service)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 func TestEntriesReserveVirtualIPs(t *testing.T) {
 	s := newService(t)
 	address := func(service string) string {
-		if v, _ := catalog.InMesh(s.Log.DB().Read(), service); v != nil {
+		if v, _ := catalog.FindVirtualIP(s.Log.DB().Read(), service); v != nil {
 			return v.Address()
 		}
 		return ""

@@ -78,7 +78,7 @@ func (s Service) Get(tx *state.Tx, az acl.Authorizer, q *Request) (configentry.D
 	if err != nil {
 		return configentry.Document{}, 0, err
 	}
-	v, at := catalog.InMesh(tx, req.Service)
+	v, at := catalog.FindVirtualIP(tx, req.Service)
 	if v != nil {
 		chain.AutoVirtualIPs, chain.ManualVirtualIPs = []string{v.Address()}, append([]string{}, v.Manual...)
 	}

@@ -48,5 +48,5 @@ func buildTerminatingGateway(b *builder) {
 }
 
 func requiresJWT(i *configentry.Intention) bool {
-	return i.JWT != nil || slices.ContainsFunc(i.Permissions, func(p *configentry.PermissionToCall) bool { return p.JWT != nil })
+	return i.JWT != nil || slices.ContainsFunc(i.Permissions, func(p *configentry.Permission) bool { return p.JWT != nil })
 }

@@ -70,10 +70,10 @@ func (b *builder) preparedQuery(key EndpointKey) {
 		b.setEndpoints(key, result[[]*catalog.Entry]{b, queryInstances(r.value), r.ok, r.err})
 		return
 	}
-	method := preparedquery.ElsewhereMethod
+	method := preparedquery.FailoverMethod
 	failover := read[[]*catalog.Entry](b, sourceKey{method.Name, key.Datacenter, b.token, args}, func(ctx context.Context, publish func(any)) error {
 		for {
-			found, err := method.Call(ctx, m.Caller, header, &preparedquery.Elsewhere{Execute: args, Token: header.Token})
+			found, err := method.Call(ctx, m.Caller, header, &preparedquery.FailoverRequest{Execute: args, Token: header.Token})
 			if err != nil {
 				return err
 			}

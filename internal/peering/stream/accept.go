@@ -53,7 +53,7 @@ func (m *Manager) serve(ctx context.Context, conn net.Conn, h *hello) {
 // authenticate keeps unauthenticated clients from causing Raft writes. The commands check the secrets again.
 func (m *Manager) authenticate(ctx context.Context, h *hello) string {
 	// A deposed leader must not report a new peering as deleted.
-	if _, err := m.Log.Fresh(ctx, state.ReadOptions{Consistency: state.Consistent}); err != nil {
+	if _, err := m.Log.ReadBarrier(ctx, state.ReadOptions{Consistency: state.Consistent}); err != nil {
 		return unavailable
 	}
 	tx := m.read()

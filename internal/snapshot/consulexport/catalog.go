@@ -34,7 +34,7 @@ func (s *source) writeCatalog(out *encoder) {
 	linked := s.linkedAddresses(out)
 	exported := make(map[string]bool, len(s.services))
 	for _, service := range s.services {
-		if service.Meta[catalog.DutyMeta] != "" {
+		if service.Meta[catalog.LeaderTaskMeta] != "" {
 			out.omitted["Status services of scheduled backups"]++
 			continue
 		}

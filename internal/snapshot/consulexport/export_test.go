@@ -212,7 +212,7 @@ func TestLictorOnlyDataIsReported(t *testing.T) {
 		tableRow{"kv-history-settings", &revision.Setting{}},
 		tableRow{"kv-replication", &replication.Progress{}},
 		tableRow{"nodes", &catalog.Node{Node: "n"}},
-		tableRow{"services", &catalog.Instance{Node: "n", ID: "b", Meta: map[string]string{catalog.DutyMeta: "backup"}}},
+		tableRow{"services", &catalog.Instance{Node: "n", ID: "b", Meta: map[string]string{catalog.LeaderTaskMeta: "backup"}}},
 		tableRow{"checks", &catalog.Check{Node: "n", CheckID: "c", ServiceID: "b"}},
 		tableRow{"acl-auth-methods", &aclstore.AuthMethod{Name: "SSO", Type: "oidc"}},
 		tableRow{"acl-binding-rules", &aclstore.BindingRule{AuthMethod: "sso"}},
@@ -278,7 +278,7 @@ func TestTerminatingGatewayIsExportedWithLinkedAddresses(t *testing.T) {
 		tableRow{"nodes", &catalog.Node{Node: "n"}},
 		tableRow{"services", &catalog.Instance{Node: "n", ID: "out", Service: "out", Kind: catalog.TerminatingGateway,
 			TaggedAddresses: map[string]catalog.ServiceAddress{"wan": {Address: "192.0.2.1"}, "consul-virtual:unlinked": {Address: "240.0.0.9"}}}},
-		tableRow{"virtual-ips", &catalog.Virtual{Service: "db", Number: 2}},
+		tableRow{"virtual-ips", &catalog.VirtualIP{Service: "db", Number: 2}},
 		tableRow{"config-entries", &configentry.Entry{Kind: configentry.TerminatingGateway, Name: "out", Text: `{"Services":[{"Name":"db"},{"Name":"*"}]}`}},
 	))
 	want := fields{"wan": fields{"Address": "192.0.2.1"}, "consul-virtual:db": fields{"Address": "240.0.0.2"}}

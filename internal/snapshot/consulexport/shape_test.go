@@ -63,7 +63,7 @@ func fullState() []byte {
 	rows := []tableRow{
 		{"kvs", &kv.Entry{}}, {"tombstones", &kv.Tombstone{}}, {"sessions", &session.Session{}},
 		{"nodes", &catalog.Node{}}, {"services", &catalog.Instance{}}, {"checks", &catalog.Check{}},
-		{"virtual-ips", &catalog.Virtual{}}, {"free-virtual-ips", &catalog.Spare{}}, {"coordinates", &coordinate.Entry{}},
+		{"virtual-ips", &catalog.VirtualIP{}}, {"free-virtual-ips", &catalog.FreeVirtualIP{}}, {"coordinates", &coordinate.Entry{}},
 		{"prepared-queries", &preparedquery.Query{}}, {"autopilot-config", &autopilot.Config{}},
 		{"acl-tokens", &aclstore.Token{}}, {"acl-policies", &aclstore.Policy{}}, {"acl-roles", &aclstore.Role{}},
 		{"acl-auth-methods", &aclstore.AuthMethod{}}, {"acl-binding-rules", &aclstore.BindingRule{}}, {"acl-begun", &aclstore.BootstrapState{}},

@@ -28,8 +28,8 @@ type source struct {
 	nodes       []*catalog.Node
 	services    []*catalog.Instance
 	checks      []*catalog.Check
-	virtualIPs  []*catalog.Virtual
-	freeIPs     []*catalog.Spare
+	virtualIPs  []*catalog.VirtualIP
+	freeIPs     []*catalog.FreeVirtualIP
 	coordinates []*coordinate.Entry
 	sessions    []*session.Session
 	queries     []*preparedquery.Query

@@ -58,7 +58,7 @@ func launchWith(t testing.TB, dev bool, hcl ...string) *Server {
 	log, err := os.Create(s.logPath)
 	must(t, err)
 	t.Cleanup(func() { log.Close() })
-	s.Agent, err = agent.New(agent.Config{Output: log, Build: agent.Build{Version: "1.21.4", Own: "0"}, Load: func() (*config.Loaded, error) {
+	s.Agent, err = agent.New(agent.Config{Output: log, Build: agent.Build{Version: "1.21.4", LictorVersion: "0"}, Load: func() (*config.Loaded, error) {
 		return config.Load(config.Options{Dev: dev, Fragments: append([]string{base}, hcl...)})
 	}})
 	must(t, err)

@@ -36,7 +36,7 @@ const Window = 15 * time.Minute
 type AWS struct {
 	URL        string
 	Principals map[string]*Principal // by access key ID
-	Answer     http.HandlerFunc      // if set, handles requests after their signature is verified
+	Override   http.HandlerFunc      // if set, handles requests after their signature is verified
 
 	mu       sync.Mutex // guards requests
 	requests []string
@@ -52,7 +52,7 @@ func Start(t testing.TB) *AWS {
 }
 
 // TakeRequests returns the host and action of each request since the last call.
-func (a *AWS) Asked() []string {
+func (a *AWS) TakeRequests() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	requests := a.requests
@@ -83,8 +83,8 @@ func (a *AWS) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusForbidden, "SignatureDoesNotMatch", err.Error()+"\n\nThe Canonical String for this request should have been\nsecret")
 		return
 	}
-	if a.Answer != nil {
-		a.Answer(w, r)
+	if a.Override != nil {
+		a.Override(w, r)
 		return
 	}
 	switch action := form.Get("Action"); action {

@@ -150,7 +150,7 @@ func (n *Network) Heal(a, b string) {
 }
 
 // BlockUDP drops all packets between two hosts, like a firewall. It does not affect connections, and HealAll does not undo it.
-func (n *Network) NoPackets(a, b string) {
+func (n *Network) BlockUDP(a, b string) {
 	n.update(func(m []*machine) { n.udpBlocked[pair(m[0], m[1])] = true }, a, b)
 }
 
@@ -220,7 +220,7 @@ func (n *Network) Kill(addr string) { n.terminate(addr, false) }
 
 // PowerOff simulates a power failure: it terminates the process without notifying its peers. The machine does not respond until
 // Network.Host starts it again.
-func (n *Network) Vanish(addr string) { n.terminate(addr, true) }
+func (n *Network) PowerOff(addr string) { n.terminate(addr, true) }
 
 func (n *Network) terminate(addr string, silently bool) {
 	n.update(func(ms []*machine) {

@@ -168,7 +168,7 @@ func TestFullWindowBlocksWrite(t *testing.T) {
 func TestDial(t *testing.T) {
 	withFixture(t, func(p *fixture) {
 		p.net.Host("10.0.0.9")
-		p.net.Vanish("10.0.0.9")
+		p.net.PowerOff("10.0.0.9")
 		for addr, want := range map[string]error{
 			ipB + ":81": syscall.ECONNREFUSED, "127.0.0.1:80": syscall.ECONNREFUSED,
 			"10.0.0.9:80": context.DeadlineExceeded, "10.0.0.77:80": context.DeadlineExceeded,
@@ -286,7 +286,7 @@ func dial(t *testing.T, h *Host, addr string) error {
 
 func TestPowerOff(t *testing.T) {
 	withFixture(t, func(p *fixture) {
-		p.net.Vanish(ipB)
+		p.net.PowerOff(ipB)
 		p.expectBroken(p.far, net.ErrClosed)
 		p.expectNoData(p.near)
 		p.write(p.near, "are you there")
@@ -367,7 +367,7 @@ func TestPackets(t *testing.T) {
 			t.Errorf("%d arrive over a cut link", n)
 		}
 		p.net.HealAll()
-		p.net.NoPackets(ipA, "10.0.0.3")
+		p.net.BlockUDP(ipA, "10.0.0.3")
 		if n := p.countDelivered(p.pa, p.pb); n != 1000 {
 			t.Errorf("%d arrive with UDP blocked to another host", n)
 		}
@@ -382,7 +382,7 @@ func TestPackets(t *testing.T) {
 		if n, _, err := p.pa.ReadFrom(make([]byte, 10)); n != 5 || err != nil || time.Since(start) < 59*time.Second {
 			t.Errorf("paused: %d bytes, %v, after %v", n, err, time.Since(start))
 		}
-		p.net.NoPackets(ipB, ipA)
+		p.net.BlockUDP(ipB, ipA)
 		p.net.HealAll()
 		for _, direction := range [][2]net.PacketConn{{p.pa, p.pb}, {p.pb, p.pa}} {
 			if n := p.countDelivered(direction[0], direction[1]); n != 0 {

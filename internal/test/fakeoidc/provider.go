@@ -34,12 +34,12 @@ type Provider struct {
 	URL          string
 	Claims       map[string]any             // additional ID token claims
 	UserInfo     map[string]any             // the UserInfo endpoint's response
-	Forge        func(claims jwt.MapClaims) // modifies the ID token before it is signed
+	EditClaims   func(claims jwt.MapClaims) // modifies the ID token before it is signed
 	SecretInBody bool                       // require client_secret_post
-	NamesItself  bool                       // add the iss parameter to the redirect (RFC 9207)
+	SendIssuer   bool                       // add the iss parameter to the redirect (RFC 9207)
 	CA           string                     // PEM certificate, set by NewTLS
 	// Overrides replaces the handlers of paths such as /token.
-	Instead map[string]http.HandlerFunc
+	Overrides map[string]http.HandlerFunc
 
 	key          *ecdsa.PrivateKey
 	mu           sync.Mutex // guards the fields below
@@ -67,7 +67,7 @@ func start(t testing.TB, serve func(*httptest.Server)) *Provider {
 	mux.HandleFunc("POST /token", p.token)
 	mux.HandleFunc("GET /userinfo", p.userInfo)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if override := p.Instead[r.URL.Path]; override != nil {
+		if override := p.Overrides[r.URL.Path]; override != nil {
 			override(w, r)
 			return
 		}
@@ -84,7 +84,7 @@ func start(t testing.TB, serve func(*httptest.Server)) *Provider {
 }
 
 // LastAuthRequest returns the query parameters of the last valid authorization request.
-func (p *Provider) Asked() url.Values {
+func (p *Provider) LastAuthRequest() url.Values {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.lastAuth
@@ -124,7 +124,7 @@ func (p *Provider) discovery(w http.ResponseWriter, _ *http.Request) {
 		authMethod = "client_secret_post"
 	}
 	metadata := map[string]any{"issuer": p.URL, "jwks_uri": p.URL + "/keys", "authorization_endpoint": p.URL + "/authorize",
-		"token_endpoint": p.URL + "/token", "token_endpoint_auth_methods_supported": []string{authMethod}, "authorization_response_iss_parameter_supported": p.NamesItself}
+		"token_endpoint": p.URL + "/token", "token_endpoint_auth_methods_supported": []string{authMethod}, "authorization_response_iss_parameter_supported": p.SendIssuer}
 	if p.UserInfo != nil {
 		metadata["userinfo_endpoint"] = p.URL + "/userinfo"
 	}
@@ -150,7 +150,7 @@ func (p *Provider) authorize(w http.ResponseWriter, r *http.Request) {
 	p.codes[code], p.lastAuth = q, q
 	p.mu.Unlock()
 	params := url.Values{"code": {code}, "state": {q.Get("state")}}
-	if p.NamesItself {
+	if p.SendIssuer {
 		params.Set("iss", p.URL)
 	}
 	redirect.RawQuery = params.Encode()
@@ -192,8 +192,8 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 	for name, claim := range p.Claims {
 		claims[name] = claim
 	}
-	if p.Forge != nil {
-		p.Forge(claims)
+	if p.EditClaims != nil {
+		p.EditClaims(claims)
 	}
 	t := jwt.NewWithClaims(jwt.SigningMethodES256, claims)
 	t.Header["kid"] = "1"

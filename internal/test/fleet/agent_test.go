@@ -29,7 +29,7 @@ type version struct {
 
 // apply returns the version and index that a message leads to.
 func (t *topic) apply(base *version, message []byte) (*version, uint64, error) {
-	var p view.Packed
+	var p view.Response
 	switch _, err := p.UnmarshalMsg(message); {
 	case err != nil:
 		return nil, 0, err

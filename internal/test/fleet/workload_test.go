@@ -29,7 +29,7 @@ const (
 // A topic is a query that agents subscribe to.
 type topic struct {
 	name    string
-	request []byte // an encoded view.Ask
+	request []byte // an encoded view.Request
 	rows    int
 	empty   *version
 
@@ -46,7 +46,7 @@ type event struct {
 func newTopic(b *testing.B, name, query string, args any, newRow func() rowset.Value) *topic {
 	encoded, err := rpc.Append(nil, args)
 	check(b, err)
-	request, err := (&view.Ask{Query: query, Args: encoded, Deltas: true}).MarshalMsg(nil)
+	request, err := (&view.Request{Query: query, Args: encoded, Deltas: true}).MarshalMsg(nil)
 	check(b, err)
 	return &topic{name: name, request: request, empty: &version{rows: rowset.Empty(&rowset.Format{New: newRow})}}
 }

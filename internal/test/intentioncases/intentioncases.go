@@ -91,7 +91,7 @@ func store(t *testing.T, intentions []string, defaultAllow bool) Case {
 	}
 	log, err := state.NewLocal(1, append(configentry.Tables(), catalog.Tables()...)...)
 	check(err)
-	c := Case{Service: &configentry.Service{Log: log, DenyCalls: !defaultAllow}, DefaultAllow: defaultAllow}
+	c := Case{Service: &configentry.Service{Log: log, DefaultDeny: !defaultAllow}, DefaultAllow: defaultAllow}
 	for _, text := range entries(intentions) {
 		var form configentry.Form
 		check(json.Unmarshal([]byte(text), &form))

@@ -200,7 +200,7 @@ func (s *simulation) mustRequest(n *node, method, path, body string) (r response
 
 // setUp creates the data that the workload relies on and waits until every server has it.
 func (s *simulation) setUp() {
-	s.Settled()
+	s.WaitStable()
 	first := s.nodes[0]
 	var policy struct{ ID string }
 	var created token

@@ -19,7 +19,7 @@ var faults = []fault{
 	{name: "isolate", inject: func(s *simulation, n *node) { s.Net.Isolate(n.Addr) }},
 	{name: "cut the other servers off from", server: true, inject: (*simulation).cutFromServers},
 	{name: "cut random links one way in the datacenter of", inject: (*simulation).cutOneWay},
-	{name: "cut the WAN of", inject: func(s *simulation, _ *node) { s.Part(1, 2) }},
+	{name: "cut the WAN of", inject: func(s *simulation, _ *node) { s.Partition(1, 2) }},
 	{name: "reset the connections of", inject: (*simulation).resetConnections},
 	{name: "pause", inject: func(s *simulation, n *node) { s.Net.Pause(n.Addr) }},
 	{name: "delay and drop packets of", inject: func(s *simulation, n *node) { s.Net.Delay(n.Addr, 80*time.Millisecond); s.Net.Loss(n.Addr, 0.1) }},
@@ -70,7 +70,7 @@ func (s *simulation) inject(f fault) {
 	n := pick(s.rng, s.nodesWhere(func(n *node) bool { return n.Server || !f.server }))
 	if s.rng.IntN(2) == 0 && n.Server {
 		for _, server := range s.servers(n.dc) {
-			if server.running() && server.Leads() {
+			if server.running() && server.IsLeader() {
 				n = server
 			}
 		}
@@ -118,7 +118,7 @@ func (s *simulation) stopServers(dc string, unplug func(addr string)) {
 	}
 }
 
-func (s *simulation) powerOffServers(n *node) { s.stopServers(n.dc, s.Net.Vanish) }
+func (s *simulation) powerOffServers(n *node) { s.stopServers(n.dc, s.Net.PowerOff) }
 
 func (s *simulation) restartWithoutQuorum(n *node) {
 	s.stopServers(n.dc, s.Net.Kill)

@@ -17,24 +17,24 @@ const aclDenyConfig = `acl { enabled = true default_policy = "deny" tokens { ini
 func TestNewTokenIsValidOnEveryAgent(t *testing.T) {
 	Run(t, 3, 1, aclDenyConfig, func(c *Cluster) {
 		leader := c.Leader()
-		c.Eventually("ACLs are initialized", func() bool { return leader.Ask("GET", "/v1/acl/tokens", "").OK() })
+		c.Eventually("ACLs are initialized", func() bool { return leader.Request("GET", "/v1/acl/tokens", "").OK() })
 		for i := range 10 {
-			a := leader.Ask("PUT", "/v1/acl/token", fmt.Sprintf(`{"Description": "%d", "NodeIdentities": [{"NodeName": "x", "Datacenter": "dc1"}]}`, i))
+			a := leader.Request("PUT", "/v1/acl/token", fmt.Sprintf(`{"Description": "%d", "NodeIdentities": [{"NodeName": "x", "Datacenter": "dc1"}]}`, i))
 			var token struct{ SecretID string }
 			if err := json.Unmarshal([]byte(a.Body), &token); err != nil || !a.OK() {
 				t.Fatalf("%d %s", a.Status, a.Body)
 			}
 			for _, n := range c.Running() {
-				if a := n.Ask("GET", "/v1/acl/token/self?token="+token.SecretID, ""); !a.OK() {
+				if a := n.Request("GET", "/v1/acl/token/self?token="+token.SecretID, ""); !a.OK() {
 					t.Errorf("at %s: %d %s", n.Name, a.Status, a.Body)
 				}
-				if a := n.Ask("GET", "/v1/catalog/nodes?stale&token="+token.SecretID, ""); !a.OK() {
+				if a := n.Request("GET", "/v1/catalog/nodes?stale&token="+token.SecretID, ""); !a.OK() {
 					t.Errorf("at %s, a stale read: %d %s", n.Name, a.Status, a.Body)
 				}
 			}
 		}
 		for _, n := range c.Running() {
-			if a := n.Ask("GET", "/v1/catalog/nodes?token=00000000-1111-2222-3333-444444444444", ""); a.Status != 403 {
+			if a := n.Request("GET", "/v1/catalog/nodes?token=00000000-1111-2222-3333-444444444444", ""); a.Status != 403 {
 				t.Errorf("unknown token at %s: %d %s", n.Name, a.Status, a.Body)
 			}
 		}
@@ -49,12 +49,12 @@ func TestBlockingQueryEndsWhenPermissionIsLost(t *testing.T) {
 		put := func(path, body, field string) string {
 			t.Helper()
 			var row map[string]any
-			if a := remote.Ask("PUT", path, body); !a.OK() || json.Unmarshal([]byte(a.Body), &row) != nil {
+			if a := remote.Request("PUT", path, body); !a.OK() || json.Unmarshal([]byte(a.Body), &row) != nil {
 				t.Fatalf("PUT %s: %d %s", path, a.Status, a.Body)
 			}
 			return row[field].(string)
 		}
-		remote.PutAgain("k", "1")
+		remote.PutWithRetry("k", "1")
 		for _, n := range append(f.DC(1).Running(), f.DC(2).Running()...) {
 			for _, narrowed := range []bool{false, true} {
 				policy := put("/v1/acl/policy", `{"Name": "read", "Rules": "key \"k\" { policy = \"read\" }"}`, "ID")
@@ -65,13 +65,13 @@ func TestBlockingQueryEndsWhenPermissionIsLost(t *testing.T) {
 				}
 				path := "/v1/kv/k?dc=dc2&token=" + token.SecretID
 				for _, mode := range []string{"", "&cached"} {
-					f.DC(1).Eventually("the token is valid at "+n.Name, func() bool { return n.Ask("GET", path+mode, "").OK() })
+					f.DC(1).Eventually("the token is valid at "+n.Name, func() bool { return n.Request("GET", path+mode, "").OK() })
 				}
-				index := n.Ask("GET", path, "").Header.Get("X-Consul-Index")
+				index := n.Request("GET", path, "").Header.Get("X-Consul-Index")
 				modes := []string{"", "&stale", "&consistent", "&cached"}
 				ended := make(chan Response, len(modes))
 				for _, mode := range modes {
-					go func() { ended <- n.Ask("GET", path+"&wait=5m&index="+index+mode, "") }()
+					go func() { ended <- n.Request("GET", path+"&wait=5m&index="+index+mode, "") }()
 				}
 				f.DC(1).Sleep(2 * time.Second)
 				if len(ended) > 0 {
@@ -82,7 +82,7 @@ func TestBlockingQueryEndsWhenPermissionIsLost(t *testing.T) {
 				if narrowed {
 					want = "Permission denied"
 					put("/v1/acl/policy/"+policy, `{"Name": "read", "Rules": "key \"other\" { policy = \"read\" }"}`, "ID")
-				} else if a := remote.Ask("DELETE", "/v1/acl/token/"+accessor, ""); !a.OK() {
+				} else if a := remote.Request("DELETE", "/v1/acl/token/"+accessor, ""); !a.OK() {
 					t.Fatalf("%d %s", a.Status, a.Body)
 				}
 				for range modes {
@@ -93,14 +93,14 @@ func TestBlockingQueryEndsWhenPermissionIsLost(t *testing.T) {
 				}
 				refused := func(a Response) bool { return a.Status == http.StatusForbidden && strings.Contains(a.Body, want) }
 				f.DC(1).Eventually("a stale read is refused, too, at "+n.Name, func() bool { // the server may be lagging
-					return refused(n.Ask("GET", path+"&stale", ""))
+					return refused(n.Request("GET", path+"&stale", ""))
 				})
 				for _, mode := range []string{"", "&consistent", "&cached"} {
-					if a := n.Ask("GET", path+mode, ""); !refused(a) {
+					if a := n.Request("GET", path+mode, ""); !refused(a) {
 						t.Errorf("%s, afterwards, %q: %d %s", n.Name, mode, a.Status, a.Body)
 					}
 				}
-				remote.Ask("DELETE", "/v1/acl/policy/"+policy, "")
+				remote.Request("DELETE", "/v1/acl/policy/"+policy, "")
 			}
 		}
 	})
@@ -110,24 +110,24 @@ func TestBlockingQueryEndsWhenPermissionIsLost(t *testing.T) {
 func TestLaggingServerRejectsRevokedToken(t *testing.T) {
 	Run(t, 3, 0, aclDenyConfig, func(c *Cluster) {
 		leader := c.Leader()
-		leader.PutAgain("k", "1")
+		leader.PutWithRetry("k", "1")
 		for _, n := range c.Running() {
 			for _, kind := range []string{"transaction", "snapshot"} {
 				var token struct{ AccessorID, SecretID string }
-				a := leader.Ask("PUT", "/v1/acl/token", `{"Policies": [{"Name": "global-management"}]}`)
+				a := leader.Request("PUT", "/v1/acl/token", `{"Policies": [{"Name": "global-management"}]}`)
 				if err := json.Unmarshal([]byte(a.Body), &token); err != nil || !a.OK() {
 					t.Fatalf("%d %s", a.Status, a.Body)
 				}
 				reads := map[string]func() Response{
 					"transaction": func() Response {
-						return n.Ask("PUT", "/v1/txn?token="+token.SecretID, `[{"KV": {"Verb": "get", "Key": "k"}}]`)
+						return n.Request("PUT", "/v1/txn?token="+token.SecretID, `[{"KV": {"Verb": "get", "Key": "k"}}]`)
 					},
-					"snapshot": func() Response { return n.Ask("GET", "/v1/snapshot?token="+token.SecretID, "") },
+					"snapshot": func() Response { return n.Request("GET", "/v1/snapshot?token="+token.SecretID, "") },
 				}
 				if a := reads[kind](); !a.OK() {
 					t.Fatalf("%s at %s: %d %s", kind, n.Name, a.Status, a.Body)
 				}
-				if a := leader.Ask("DELETE", "/v1/acl/token/"+token.AccessorID, ""); !a.OK() {
+				if a := leader.Request("DELETE", "/v1/acl/token/"+token.AccessorID, ""); !a.OK() {
 					t.Fatalf("%d %s", a.Status, a.Body)
 				}
 				if a := reads[kind](); a.Status != http.StatusForbidden {

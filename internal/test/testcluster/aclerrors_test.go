@@ -14,9 +14,9 @@ func TestClientRecognizesUnknownToken(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "audit.json")
 	Run(t, 1, 0, aclDenyConfig, func(c *Cluster) {
 		client := c.Add("c1", false, fmt.Sprintf(`audit { enabled = true sink "all" { type = "file" format = "json" path = %q } }`, path))
-		c.Settled()
+		c.WaitStable()
 		accessor, secret := c.Leader().newToken("writers", false)
-		a := client.Ask("GET", "/v1/acl/token/self?token="+accessor, "")
+		a := client.Request("GET", "/v1/acl/token/self?token="+accessor, "")
 		if a.Status != http.StatusForbidden || a.Body != "token does not exist: ACL not found" {
 			c.Errorf("unknown token: %d %s", a.Status, a.Body)
 		}

@@ -51,7 +51,7 @@ func TestAwaitRestore(t *testing.T) {
 						"GET /v1/health/service/web?cached", "GET /v1/health/service/web?stale&index=1&wait=1s", "GET /v1/snapshot?stale",
 						"GET /v1/connect/ca/roots", "PUT /v1/session/renew/" + unknown} {
 						method, path, _ := strings.Cut(request, " ")
-						if a := n.Ask(method, path, ""); a.Status < 500 || !strings.Contains(a.Body, "No cluster leader") {
+						if a := n.Request(method, path, ""); a.Status < 500 || !strings.Contains(a.Body, "No cluster leader") {
 							c.Errorf("%s: %s: %d %.200s", n.Name, request, a.Status, a.Body)
 						}
 					}
@@ -59,17 +59,17 @@ func TestAwaitRestore(t *testing.T) {
 						c.Errorf("%s reports leader %s", n.Name, got)
 					}
 				}
-				if a := client.Ask(http.MethodGet, "/v1/health/service/web?stale", ""); a.Status < 500 {
+				if a := client.Request(http.MethodGet, "/v1/health/service/web?stale", ""); a.Status < 500 {
 					c.Errorf("the client answered before the restore: %d %.200s", a.Status, a.Body)
 				}
 				if acls != "" {
 					for _, path := range []string{"/v1/snapshot?token=" + unknown, "/v1/snapshot?initial&token=" + unknown, "/v1/snapshot?initial&token=anonymous"} {
-						if leader.Ask(http.MethodPut, path, snapshot).OK() {
+						if leader.Request(http.MethodPut, path, snapshot).OK() {
 							c.Fatalf("%s was accepted", path)
 						}
 					}
 				}
-				if a := leader.Ask(http.MethodPut, "/v1/snapshot?initial", snapshot); !a.OK() {
+				if a := leader.Request(http.MethodPut, "/v1/snapshot?initial", snapshot); !a.OK() {
 					c.Fatalf("restore: %d %s", a.Status, a.Body)
 				}
 				everywhere := func(want string) {
@@ -83,7 +83,7 @@ func TestAwaitRestore(t *testing.T) {
 				c.Add("s4", true, "await_restore = true")
 				everywhere("newer")
 				for _, n := range c.Running() {
-					if a := n.Ask(http.MethodPut, "/v1/snapshot?initial", snapshot); a.Status/100 != 4 {
+					if a := n.Request(http.MethodPut, "/v1/snapshot?initial", snapshot); a.Status/100 != 4 {
 						c.Errorf("second initial restore on %s: %d %s", n.Name, a.Status, a.Body)
 					}
 				}

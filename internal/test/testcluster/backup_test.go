@@ -28,7 +28,7 @@ func TestBackupScheduleAndKeyTTLSurviveLeaderChange(t *testing.T) {
 			return strings.Count(got, `"service:consul-snapshot"`) == 1 && strings.Contains(got, fmt.Sprintf(`"Node":%q`, n.Name))
 		}
 		c.Eventually("a backup is saved and reported", func() bool { return count() == 1 && registeredOn(old) })
-		if a := old.Ask("PUT", "/v1/kv/mortal?ttl=60s", "v"); !a.OK() {
+		if a := old.Request("PUT", "/v1/kv/mortal?ttl=60s", "v"); !a.OK() {
 			t.Fatal(a.Body)
 		}
 		c.Sleep(50 * time.Second)
@@ -39,7 +39,7 @@ func TestBackupScheduleAndKeyTTLSurviveLeaderChange(t *testing.T) {
 		if got := next.Get("/v1/kv/mortal?raw"); got != "v" {
 			t.Errorf("the key expired early: %q", got)
 		}
-		c.Eventually("the key expires", func() bool { return !next.Ask("GET", "/v1/kv/mortal", "").OK() })
+		c.Eventually("the key expires", func() bool { return !next.Request("GET", "/v1/kv/mortal", "").OK() })
 		c.Sleep(5 * time.Minute)
 		if n := count(); n != 1 {
 			t.Errorf("%d backups before the interval is over", n)
@@ -75,7 +75,7 @@ func TestNewLeaderReportsFailingBackups(t *testing.T) {
 		first.Kill()
 		c.Eventually("the second leader reports the failures", reports("critical", "Consecutive failures: 2, "))
 		first.Start()
-		c.Settled()
+		c.WaitStable()
 		c.Leader().Kill()
 		c.Eventually("the third leader reports the failures", reports("critical", "Consecutive failures: "))
 		if err := os.Mkdir(dir, 0o700); err != nil {
@@ -91,7 +91,7 @@ func snapshotOfOtherCluster(t *testing.T, hcl string) (snapshot string) {
 		n := c.Leader()
 		n.Put("k", "saved")
 		c.Eventually("a backup is saved", func() bool { return strings.Contains(n.Get("/v1/health/state/passing"), "The last good snapshot") })
-		a := n.Ask("GET", "/v1/snapshot", "")
+		a := n.Request("GET", "/v1/snapshot", "")
 		if !a.OK() {
 			t.Fatal(a.Body)
 		}
@@ -119,17 +119,17 @@ func TestRestoredClusterKeepsItsIdentity(t *testing.T) {
 			return len(backups()) == 2 && strings.Contains(c.Leader().Get("/v1/health/state/passing"), "The last good snapshot")
 		})
 		before := backups()
-		if a := c.Node("c1").Ask("PUT", "/v1/snapshot", snapshot); !a.OK() {
+		if a := c.Node("c1").Request("PUT", "/v1/snapshot", snapshot); !a.OK() {
 			t.Fatal(a.Body)
 		}
 		c.Sleep(5 * time.Minute)
 		if now := backups(); !slices.Equal(now, before) {
 			t.Errorf("a backup was saved early: %q, then %q", before, now)
 		}
-		c.Settled()
+		c.WaitStable()
 		c.Add("c2", false)
 		c.Leader().Kill()
-		c.Settled()
+		c.WaitStable()
 		c.Sleep(5 * time.Minute)
 		c.Eventually("the next backup replaces this cluster's previous one", func() bool {
 			now := backups()
@@ -146,22 +146,22 @@ func TestRestoredClusterReplacesLostCluster(t *testing.T) {
 	Run(t, 1, 1, "", func(c *Cluster) {
 		lost, client := c.Leader(), c.Node("c1")
 		client.Put("k", "saved")
-		snapshot := client.Ask("GET", "/v1/snapshot", "")
+		snapshot := client.Request("GET", "/v1/snapshot", "")
 		if !snapshot.OK() {
 			t.Fatal(snapshot.Body)
 		}
 		lost.Kill()
 		next := c.Add("s2", true, "bootstrap_expect = 1")
-		c.Eventually("the new server leads", next.Leads)
-		if a := next.Ask("PUT", "/v1/snapshot", snapshot.Body); !a.OK() {
+		c.Eventually("the new server leads", next.IsLeader)
+		if a := next.Request("PUT", "/v1/snapshot", snapshot.Body); !a.OK() {
 			t.Fatal(a.Body)
 		}
-		c.Settled()
+		c.WaitStable()
 		if got := client.Get("/v1/kv/k?raw"); got != "saved" {
 			t.Errorf("restored: %q", got)
 		}
 		c.Sleep(10 * time.Minute)
-		c.Settled()
+		c.WaitStable()
 		client.Put("k", "changed")
 	})
 }

@@ -70,10 +70,10 @@ func Run(t *testing.T, servers, clients int, extra string, scenario func(c *Clus
 			scenario(c)
 			return
 		}
-		c.Settled()
+		c.WaitStable()
 		scenario(c)
 		c.Net.HealAll()
-		c.Settled()
+		c.WaitStable()
 		c.checkReplicas()
 	})
 }
@@ -103,7 +103,7 @@ func (n *Node) Start() {
 
 // tryStart is like Start but returns the error.
 func (n *Node) tryStart() error {
-	a, err := agent.New(agent.Config{Output: n.log, Build: agent.Build{Version: "1.21.4", Own: "0"}, Network: n.cluster.Net.Host(n.Addr),
+	a, err := agent.New(agent.Config{Output: n.log, Build: agent.Build{Version: "1.21.4", LictorVersion: "0"}, Network: n.cluster.Net.Host(n.Addr),
 		Disk: n.Disk.fault,
 		Load: func() (*config.Loaded, error) {
 			return config.Load(config.Options{Fragments: slices.Concat([]string{n.baseConfig(), n.cluster.extra}, n.hcl, []string{n.Settings})})
@@ -138,7 +138,7 @@ func (n *Node) baseConfig() string {
 // Kill stops an agent like a power failure: its peers are not notified.
 func (n *Node) Kill() {
 	n.cluster.Helper()
-	n.cluster.Net.Vanish(n.Addr)
+	n.cluster.Net.PowerOff(n.Addr)
 	n.stop()
 }
 
@@ -170,7 +170,7 @@ func (n *Node) stop() {
 }
 
 // WaitStable waits until there is a leader and every running agent sees exactly the running agents as alive.
-func (c *Cluster) Settled() {
+func (c *Cluster) WaitStable() {
 	c.Helper()
 	c.Eventually("every agent sees the others and the leader", func() bool {
 		for _, n := range c.Running() {
@@ -215,7 +215,7 @@ func (c *Cluster) Leader() *Node {
 
 func (c *Cluster) leader() *Node {
 	for _, n := range c.Running() {
-		if n.Server && n.Leads() {
+		if n.Server && n.IsLeader() {
 			return n
 		}
 	}

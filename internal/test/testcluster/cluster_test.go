@@ -35,7 +35,7 @@ func TestMaxStaleFallsBackToLeader(t *testing.T) {
 		f := c.Follower()
 		for limit, want := range map[string]string{"1m": "stale", "1ns": "leader"} {
 			c.Eventually("an answer is no older than "+limit, func() bool {
-				a := f.Ask("GET", "/v1/catalog/nodes?stale&max_stale="+limit, "")
+				a := f.Request("GET", "/v1/catalog/nodes?stale&max_stale="+limit, "")
 				return a.OK() && a.Header.Get("X-Consul-Effective-Consistency") == want
 			})
 		}
@@ -49,24 +49,24 @@ func TestLeaderCutOff(t *testing.T) {
 		c.Cut(old)
 		start := time.Now()
 		c.Eventually("the others have a leader", func() bool {
-			return slices.ContainsFunc(c.Running(), func(n *Node) bool { return n != old && n.Leads() })
+			return slices.ContainsFunc(c.Running(), func(n *Node) bool { return n != old && n.IsLeader() })
 		})
 		t.Logf("a new leader after %s", time.Since(start))
-		c.Node("c1").PutAgain("a", "2")
-		c.Eventually("the old leader steps down", func() bool { return !old.Leads() })
+		c.Node("c1").PutWithRetry("a", "2")
+		c.Eventually("the old leader steps down", func() bool { return !old.IsLeader() })
 		for _, mode := range freshModes {
 			if v, err := old.Value("a", mode); err == nil {
 				t.Errorf("the side without a quorum answers %q with mode %q", v, mode)
 			}
 		}
-		if a := old.Ask("PUT", "/v1/kv/b", "x"); a.OK() || !strings.Contains(a.Body, "No cluster leader") {
+		if a := old.Request("PUT", "/v1/kv/b", "x"); a.OK() || !strings.Contains(a.Body, "No cluster leader") {
 			t.Errorf("the side without a quorum accepted a write: %d %s", a.Status, a.Body)
 		}
-		if a := old.Ask("GET", "/v1/kv/a?raw&stale", ""); a.Body != "1" || a.Header.Get("X-Consul-Knownleader") != "false" {
+		if a := old.Request("GET", "/v1/kv/a?raw&stale", ""); a.Body != "1" || a.Header.Get("X-Consul-Knownleader") != "false" {
 			t.Errorf("stale: %q, known leader: %s", a.Body, a.Header.Get("X-Consul-Knownleader"))
 		}
 		c.Heal()
-		c.Settled()
+		c.WaitStable()
 		if v, err := old.Value("a", ""); v != "2" || err != nil {
 			t.Errorf("after healing: %q, %v", v, err)
 		}
@@ -80,12 +80,12 @@ func TestClientFailsOver(t *testing.T) {
 		for range 2 { // with three servers one may be gone at a time
 			leader := c.Leader()
 			leader.Crash()
-			client.PutAgain("a", leader.Name)
+			client.PutWithRetry("a", leader.Name)
 			if v, err := client.Value("a", "consistent"); v != leader.Name || err != nil {
 				t.Errorf("%q, %v", v, err)
 			}
 			leader.Start()
-			c.Settled()
+			c.WaitStable()
 		}
 	})
 }
@@ -124,7 +124,7 @@ func TestClientAvoidsLeaderlessServer(t *testing.T) {
 				}
 			}
 			c.Net.HealAll()
-			c.Settled()
+			c.WaitStable()
 		}
 	})
 }
@@ -133,7 +133,7 @@ func TestClientAvoidsLeaderlessServer(t *testing.T) {
 func TestClusterWithoutWANPool(t *testing.T) {
 	Run(t, 3, 1, `ports { serf_wan = -1 }`, func(c *Cluster) {
 		c.Node("c1").Put("k", "v")
-		if a := c.Node("c1").Ask("GET", "/v1/kv/k?dc=dc2", ""); a.OK() || !strings.Contains(a.Body, "No path to datacenter") {
+		if a := c.Node("c1").Request("GET", "/v1/kv/k?dc=dc2", ""); a.OK() || !strings.Contains(a.Body, "No path to datacenter") {
 			t.Errorf("%d %s", a.Status, a.Body)
 		}
 	})
@@ -145,9 +145,9 @@ func TestRollingRestart(t *testing.T) {
 		for i, name := range []string{"s1", "s2", "s3"} {
 			n := c.Node(name)
 			n.Shutdown()
-			client.PutAgain(fmt.Sprintf("while/%s", name), "x")
+			client.PutWithRetry(fmt.Sprintf("while/%s", name), "x")
 			n.Start()
-			c.Settled()
+			c.WaitStable()
 			if got := strings.Count(client.Get("/v1/kv/while/?keys"), "while/"); got != i+1 {
 				t.Errorf("%d keys after restart %d", got, i+1)
 			}
@@ -167,7 +167,7 @@ func TestServersRestartAtNewAddresses(t *testing.T) {
 		for _, n := range c.all {
 			n.Start()
 		}
-		c.Settled()
+		c.WaitStable()
 		if v, err := c.Leader().Value("a", "consistent"); v != "1" || err != nil {
 			t.Errorf("%q, %v", v, err)
 		}
@@ -194,7 +194,7 @@ func TestGrowAndShrink(t *testing.T) {
 		c.Eventually("there are five voters", func() bool { return len(c.Voters()) == 5 })
 		for range 2 {
 			c.Leader().Quit()
-			c.Node("c1").PutAgain("a", "x")
+			c.Node("c1").PutWithRetry("a", "x")
 		}
 		c.Eventually("there are three voters", func() bool { return len(c.Voters()) == 3 })
 	})
@@ -219,8 +219,8 @@ func TestLossyNodeStaysAlive(t *testing.T) {
 func TestOtherClusterIsRefused(t *testing.T) {
 	Run(t, 1, 1, "", func(c *Cluster) {
 		other := c.Add("s9", true, "bootstrap_expect = 1", "retry_join = []")
-		c.Eventually("another cluster", other.Leads)
-		if a := other.Ask("PUT", "/v1/agent/join/"+c.Node("s1").Addr, ""); a.OK() {
+		c.Eventually("another cluster", other.IsLeader)
+		if a := other.Request("PUT", "/v1/agent/join/"+c.Node("s1").Addr, ""); a.OK() {
 			t.Errorf("two clusters have merged: %s", other.Get("/v1/agent/members"))
 		}
 		other.Shutdown()
@@ -241,7 +241,7 @@ func TestMismatchedBootstrapExpect(t *testing.T) {
 				t.Errorf("the log of %s should contain exactly once: %s\n%s", name, want, log)
 			}
 		}
-		a := c.Node("s1").Ask("GET", "/v1/kv/a", "")
+		a := c.Node("s1").Request("GET", "/v1/kv/a", "")
 		if want := "No cluster leader (no voters yet: 2 of bootstrap_expect = 3 servers are known)"; a.Body != want {
 			t.Errorf("%d %s", a.Status, a.Body)
 		}
@@ -267,7 +267,7 @@ func TestMoreServersThanExpected(t *testing.T) {
 		for i := range 5 {
 			c.Add(fmt.Sprintf("s%d", i+1), true, "bootstrap_expect = 3")
 		}
-		c.Settled()
+		c.WaitStable()
 		c.Eventually("all servers are voters", func() bool { return len(c.Voters()) == 5 })
 		bootstraps := 0
 		for _, n := range c.all {
@@ -281,7 +281,7 @@ func TestMoreServersThanExpected(t *testing.T) {
 
 func TestEventsReachMatchingNodes(t *testing.T) {
 	Run(t, 3, 2, "", func(c *Cluster) {
-		if a := c.Node("c1").Ask("PUT", "/v1/event/fire/deploy?node=^s", "now"); !a.OK() {
+		if a := c.Node("c1").Request("PUT", "/v1/event/fire/deploy?node=^s", "now"); !a.OK() {
 			t.Fatalf("%d %s", a.Status, a.Body)
 		}
 		c.Sleep(5 * time.Second)
@@ -298,13 +298,13 @@ func TestBlockingQuerySurvivesLeaderChange(t *testing.T) {
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
 		client.Put("a", "1")
-		index := client.Ask("GET", "/v1/kv/a", "").Header.Get("X-Consul-Index")
+		index := client.Request("GET", "/v1/kv/a", "").Header.Get("X-Consul-Index")
 		done := make(chan Response, 1)
-		go func() { done <- client.Ask("GET", "/v1/kv/a?raw&wait=25s&index="+index, "") }()
+		go func() { done <- client.Request("GET", "/v1/kv/a?raw&wait=25s&index="+index, "") }()
 		c.Sleep(time.Second)
 		c.Leader().Crash()
 		c.Sleep(3 * time.Second)
-		client.PutAgain("a", "2")
+		client.PutWithRetry("a", "2")
 		if a := <-done; a.Body != "2" {
 			t.Errorf("%d %s", a.Status, a.Body)
 		}
@@ -315,7 +315,7 @@ func TestBlockingQuerySurvivesLeaderChange(t *testing.T) {
 func TestServicesOfClients(t *testing.T) {
 	Run(t, 3, 2, "", func(c *Cluster) {
 		for _, name := range []string{"c1", "c2"} {
-			if a := c.Node(name).Ask("PUT", "/v1/agent/service/register", `{"Name": "web", "Port": 80}`); !a.OK() {
+			if a := c.Node(name).Request("PUT", "/v1/agent/service/register", `{"Name": "web", "Port": 80}`); !a.OK() {
 				t.Fatalf("%d %s", a.Status, a.Body)
 			}
 		}
@@ -336,13 +336,13 @@ func TestServicesOfClients(t *testing.T) {
 func TestAgentCacheServesDuringServerOutage(t *testing.T) {
 	Run(t, 1, 1, "", func(c *Cluster) {
 		client, server := c.Node("c1"), c.Node("s1")
-		if a := client.Ask("POST", "/v1/query", `{"Name": "q", "Service": {"Service": "consul"}}`); !a.OK() {
+		if a := client.Request("POST", "/v1/query", `{"Name": "q", "Service": {"Service": "consul"}}`); !a.OK() {
 			t.Fatalf("%d %s", a.Status, a.Body)
 		}
 		paths := []string{"/v1/agent/connect/ca/roots", "/v1/agent/connect/ca/roots?pem=true", "/v1/query/q/execute?cached", "/v1/catalog/services?cached", "/v1/health/service/consul?cached"}
 		before := map[string]string{}
 		for _, path := range paths {
-			a := client.Ask("GET", path, "")
+			a := client.Request("GET", path, "")
 			if before[path] = a.Body; !a.OK() {
 				t.Fatalf("%s: %d %s", path, a.Status, a.Body)
 			}
@@ -351,7 +351,7 @@ func TestAgentCacheServesDuringServerOutage(t *testing.T) {
 		c.Sleep(time.Minute)
 		for _, path := range paths {
 			start := time.Now()
-			a := client.Ask("GET", path, "")
+			a := client.Request("GET", path, "")
 			if took := time.Since(start); !a.OK() || took > time.Millisecond || !strings.Contains(path, "/query/") && a.Body != before[path] {
 				t.Errorf("%s without servers: %d %.200s after %s", path, a.Status, a.Body, took)
 			}

@@ -44,9 +44,9 @@ func runImported(t *testing.T, version string, servers int, test func(c *Cluster
 		for i := range servers {
 			c.Add(fmt.Sprintf("new%d", i+1), true, fmt.Sprintf("bootstrap_expect = %d", servers))
 		}
-		c.Settled()
+		c.WaitStable()
 		c.Leader().Get("/v1/agent/connect/ca/leaf/web") // caches a certificate of the CA that the restore replaces
-		a := c.Leader().Ask("PUT", "/v1/snapshot", readRecording(c, version, "snap"))
+		a := c.Leader().Request("PUT", "/v1/snapshot", readRecording(c, version, "snap"))
 		c.Sleep(time.Minute)
 		test(c, decodeJSON[struct{ Warnings []string }](c, a.Body).Warnings)
 	})
@@ -100,7 +100,7 @@ func TestConsulImportMatchesRecordedContents(t *testing.T) {
 				}
 				recorded, got := map[string]any{}, map[string]any{}
 				for path, body := range decodeJSON[map[string]any](c, readRecording(c, version, "contents.json")) {
-					a := c.Leader().Ask("GET", path, "")
+					a := c.Leader().Request("GET", path, "")
 					flattenJSON(recorded, path, body)
 					flattenJSON(got, path, decodeJSON[any](c, a.Body))
 					if index, err := strconv.Atoi(a.Header.Get("X-Consul-Index")); err == nil && index <= want.index {
@@ -165,7 +165,7 @@ func TestConsulImportKeepsLegacyTokenPermissions(t *testing.T) {
 	runImported(t, "1.7", 1, func(c *Cluster, _ []string) {
 		for request, want := range map[string]int{"GET app/a": http.StatusOK, "PUT app/a": http.StatusForbidden, "GET secret/s": http.StatusForbidden} {
 			method, key, _ := strings.Cut(request, " ")
-			if a := c.Leader().Ask(method, "/v1/kv/"+key+"?token=a2ff7193-2bd0-42f3-39ff-1dc60d09bf70", ""); a.Status != want {
+			if a := c.Leader().Request(method, "/v1/kv/"+key+"?token=a2ff7193-2bd0-42f3-39ff-1dc60d09bf70", ""); a.Status != want {
 				c.Errorf("%s: %d %s", request, a.Status, a.Body)
 			}
 		}
@@ -176,7 +176,7 @@ func TestConsulImportGracePeriodSurvivesLeaderChange(t *testing.T) {
 	runImported(t, "1.21", 3, func(c *Cluster, _ []string) {
 		expect := func(path, text string, want bool) {
 			c.Helper()
-			if a := c.Leader().Ask("GET", path, ""); !a.OK() || strings.Contains(a.Body, text) != want {
+			if a := c.Leader().Request("GET", path, ""); !a.OK() || strings.Contains(a.Body, text) != want {
 				c.Fatalf("%s should contain %s: %t, got %s", path, text, want, a.Body)
 			}
 		}

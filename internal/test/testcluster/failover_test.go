@@ -16,7 +16,7 @@ func TestPreparedQueriesFailOver(t *testing.T) {
 		register := func(dc int, service, node string) {
 			t.Helper()
 			body := fmt.Sprintf(`{"Node": %q, "Address": "10.0.0.%d", "Service": {"ID": %q, "Service": %q, "Port": 80}}`, node, dc, service, service)
-			if a := f.DC(dc).Leader().Ask("PUT", "/v1/catalog/register", body); !a.OK() {
+			if a := f.DC(dc).Leader().Request("PUT", "/v1/catalog/register", body); !a.OK() {
 				t.Fatalf("%d %s", a.Status, a.Body)
 			}
 		}
@@ -25,7 +25,7 @@ func TestPreparedQueriesFailOver(t *testing.T) {
 		for name, failover := range map[string]string{"named": `{"Datacenters": ["dc9", "dc2", "dc3"]}`, "nearest": `{"NearestN": 2}`,
 			"targets": `{"Targets": [{"Datacenter": "dc3"}]}`, "dc2 alone": `{"Datacenters": ["dc2"]}`} {
 			q := fmt.Sprintf(`{"Name": %q, "Service": {"Service": "web", "Failover": %s}, "DNS": {"TTL": "3s"}}`, name, failover)
-			if a := f.DC(1).Leader().Ask("POST", "/v1/query", q); !a.OK() {
+			if a := f.DC(1).Leader().Request("POST", "/v1/query", q); !a.OK() {
 				t.Fatalf("%d %s", a.Status, a.Body)
 			}
 		}
@@ -39,7 +39,7 @@ func TestPreparedQueriesFailOver(t *testing.T) {
 		}
 		run := func(n *Node, name, params string) (r result) {
 			t.Helper()
-			a := n.Ask("GET", "/v1/query/"+strings.ReplaceAll(name, " ", "%20")+"/execute"+params, "")
+			a := n.Request("GET", "/v1/query/"+strings.ReplaceAll(name, " ", "%20")+"/execute"+params, "")
 			if err := json.Unmarshal([]byte(a.Body), &r); err != nil || !a.OK() {
 				t.Fatalf("%s on %s: %d %s", name, n.Name, a.Status, a.Body)
 			}
@@ -81,12 +81,12 @@ func TestFailoverWithinTwoProbes(t *testing.T) {
 			Federate(t, 4, servers, 1, "", func(f *Federation) {
 				for _, dc := range []int{2, 3} {
 					body := fmt.Sprintf(`{"Node": "ext%d", "Address": "10.9.9.9", "Service": {"Service": "web", "Port": 80}}`, dc)
-					if a := f.DC(dc).Leader().Ask("PUT", "/v1/catalog/register", body); !a.OK() {
+					if a := f.DC(dc).Leader().Request("PUT", "/v1/catalog/register", body); !a.OK() {
 						t.Fatalf("%d %s", a.Status, a.Body)
 					}
 				}
 				query := `{"Name": "q", "Service": {"Service": "web", "Failover": {"Datacenters": ["dc2", "dc3"]}}}`
-				if a := f.DC(1).Leader().Ask("POST", "/v1/query", query); !a.OK() {
+				if a := f.DC(1).Leader().Request("POST", "/v1/query", query); !a.OK() {
 					t.Fatalf("%d %s", a.Status, a.Body)
 				}
 				for _, n := range f.DC(1).Running() {
@@ -103,7 +103,7 @@ func TestFailoverWithinTwoProbes(t *testing.T) {
 						queries.Go(func() {
 							f.DC(1).Sleep(time.Duration(i) * 200 * time.Millisecond)
 							start := time.Now()
-							a := n.Ask("GET", "/v1/query/q/execute", "")
+							a := n.Request("GET", "/v1/query/q/execute", "")
 							took := time.Since(start)
 							mu.Lock()
 							longest = max(longest, took)
@@ -153,10 +153,10 @@ func TestStreamLeavesUnresponsiveServer(t *testing.T) {
 				continue
 			}
 			if unresponsive == remote.Leader() {
-				if a := unresponsive.Ask("POST", "/v1/operator/raft/transfer-leader", ""); !a.OK() {
+				if a := unresponsive.Request("POST", "/v1/operator/raft/transfer-leader", ""); !a.OK() {
 					t.Fatalf("%d %s", a.Status, a.Body)
 				}
-				remote.Settled()
+				remote.WaitStable()
 			}
 			type result struct {
 				node *Node
@@ -166,10 +166,10 @@ func TestStreamLeavesUnresponsiveServer(t *testing.T) {
 			results := make(chan result, 4)
 			waiting := 0
 			for _, n := range f.DC(1).Running() {
-				index := n.Ask("GET", "/v1/kv/k?dc=dc2", "").Header.Get("X-Consul-Index")
+				index := n.Request("GET", "/v1/kv/k?dc=dc2", "").Header.Get("X-Consul-Index")
 				waiting++
 				go func() {
-					body := n.Ask("GET", "/v1/kv/k?raw&dc=dc2&wait=60s&index="+index, "").Body
+					body := n.Request("GET", "/v1/kv/k?raw&dc=dc2&wait=60s&index="+index, "").Body
 					results <- result{n, body, time.Now()}
 				}()
 			}
@@ -183,7 +183,7 @@ func TestStreamLeavesUnresponsiveServer(t *testing.T) {
 				}
 			}
 			f.Net.HealAll()
-			f.Settled()
+			f.WaitStable()
 		}
 	})
 }
@@ -198,9 +198,9 @@ func TestBlockingQueryToLostDatacenterFails(t *testing.T) {
 			for round := range 4 {
 				var cut time.Time
 				for _, n := range f.DC(1).Running() {
-					index := n.Ask("GET", "/v1/kv/k?dc=dc2", "").Header.Get("X-Consul-Index")
+					index := n.Request("GET", "/v1/kv/k?dc=dc2", "").Header.Get("X-Consul-Index")
 					go func() {
-						if a := n.Ask("GET", "/v1/kv/k?dc=dc2&wait=5m&index="+index, ""); a.Status != 500 {
+						if a := n.Request("GET", "/v1/kv/k?dc=dc2&wait=5m&index="+index, ""); a.Status != 500 {
 							t.Errorf("%s: %d %s", n.Name, a.Status, a.Body)
 						}
 						results <- time.Since(cut)
@@ -217,7 +217,7 @@ func TestBlockingQueryToLostDatacenterFails(t *testing.T) {
 					}
 				}
 				f.Net.HealAll()
-				f.Settled()
+				f.WaitStable()
 				for _, n := range f.DC(1).Running() {
 					f.DC(1).Eventually("dc2 is reachable again", func() bool { return n.remoteValue(2, "k") == "v" })
 				}

@@ -45,10 +45,10 @@ func Federate(t *testing.T, datacenters, servers, clients int, extra string, sce
 			}
 			wanSeeds = append(wanSeeds, c.all[0].Addr)
 		}
-		f.Settled()
+		f.WaitStable()
 		scenario(f)
 		f.Net.HealAll()
-		f.Settled()
+		f.WaitStable()
 		for _, c := range f.All {
 			c.checkReplicas()
 		}
@@ -56,11 +56,11 @@ func Federate(t *testing.T, datacenters, servers, clients int, extra string, sce
 }
 
 // WaitStable waits until each datacenter is stable and all servers see each other in the WAN pool.
-func (f *Federation) Settled() {
+func (f *Federation) WaitStable() {
 	f.Helper()
 	want := 0
 	for _, c := range f.All {
-		c.Settled()
+		c.WaitStable()
 		want += len(c.servers())
 	}
 	f.All[0].Eventually("the servers of all datacenters see each other", func() bool {
@@ -79,7 +79,7 @@ func (f *Federation) Settled() {
 func (f *Federation) DC(number int) *Cluster { return f.All[number-1] }
 
 // Partition cuts all links between two datacenters until Net.HealAll.
-func (f *Federation) Part(a, b int) {
+func (f *Federation) Partition(a, b int) {
 	for _, x := range f.DC(a).all {
 		for _, y := range f.DC(b).all {
 			f.Net.Cut(x.Addr, y.Addr)
@@ -88,12 +88,12 @@ func (f *Federation) Part(a, b int) {
 }
 
 // BlockUDP drops all UDP traffic between datacenters.
-func (f *Federation) NoPackets() {
+func (f *Federation) BlockUDP() {
 	for i, a := range f.All {
 		for _, b := range f.All[:i] {
 			for _, x := range a.all {
 				for _, y := range b.all {
-					f.Net.NoPackets(x.Addr, y.Addr)
+					f.Net.BlockUDP(x.Addr, y.Addr)
 				}
 			}
 		}

@@ -16,7 +16,7 @@ func TestAgentsReachOtherDatacenters(t *testing.T) {
 	Federate(t, 2, 2, 1, "", func(f *Federation) {
 		for i, n := range f.DC(1).Running() {
 			key := "from-" + n.Name
-			if a := n.Ask("PUT", "/v1/kv/"+key+"?dc=dc2", "v"); !a.OK() {
+			if a := n.Request("PUT", "/v1/kv/"+key+"?dc=dc2", "v"); !a.OK() {
 				t.Fatalf("%s writes: %d %s", n.Name, a.Status, a.Body)
 			}
 			for _, mode := range []string{"", "&consistent", "&stale", "&cached"} {
@@ -25,19 +25,19 @@ func TestAgentsReachOtherDatacenters(t *testing.T) {
 			if got, _ := n.Value(key, ""); got != "" {
 				t.Errorf("%s: the key was also written locally", n.Name)
 			}
-			a := n.Ask("GET", "/v1/catalog/nodes?dc=dc2", "")
+			a := n.Request("GET", "/v1/catalog/nodes?dc=dc2", "")
 			if !a.OK() || strings.Count(a.Body, `"Datacenter":"dc2"`) != 3 || strings.Contains(a.Body, `"dc1-`) {
 				t.Errorf("%s: nodes of dc2: %d %s", n.Name, a.Status, a.Body)
 			}
-			if a := n.Ask("GET", "/v1/kv/x?dc=dc9", ""); a.Status != http.StatusInternalServerError || a.Body != "No path to datacenter" {
+			if a := n.Request("GET", "/v1/kv/x?dc=dc9", ""); a.Status != http.StatusInternalServerError || a.Body != "No path to datacenter" {
 				t.Errorf("%s: an unknown datacenter: %d %q", n.Name, a.Status, a.Body)
 			}
-			if a := n.Ask("PUT", "/v1/event/fire/deploy?dc=dc2", ""); !a.OK() {
+			if a := n.Request("PUT", "/v1/event/fire/deploy?dc=dc2", ""); !a.OK() {
 				t.Errorf("%s: event: %d %s", n.Name, a.Status, a.Body)
 			}
 			f.DC(2).Eventually("the event arrives", func() bool { return strings.Count(f.DC(2).Node("dc2-c1").Get("/v1/event/list"), "deploy") == i+1 })
 			for _, mode := range []string{"", "&stale"} {
-				if a := n.Ask("GET", "/v1/operator/raft/configuration?dc=dc2"+mode, ""); !a.OK() || strings.Count(a.Body, `"Node":"dc2-`) != 2 {
+				if a := n.Request("GET", "/v1/operator/raft/configuration?dc=dc2"+mode, ""); !a.OK() || strings.Count(a.Body, `"Node":"dc2-`) != 2 {
 					t.Errorf("%s: servers of dc2 with %s: %d %s", n.Name, mode, a.Status, a.Body)
 				}
 			}
@@ -47,11 +47,11 @@ func TestAgentsReachOtherDatacenters(t *testing.T) {
 			if got := n.Get("/v1/operator/usage?global"); !strings.Contains(got, `"dc1":{"Nodes":3`) || !strings.Contains(got, `"dc2":{"Nodes":3`) {
 				t.Errorf("%s: global usage: %s", n.Name, got)
 			}
-			snapshot := n.Ask("GET", "/v1/snapshot?dc=dc2", "")
+			snapshot := n.Request("GET", "/v1/snapshot?dc=dc2", "")
 			if !snapshot.OK() || len(snapshot.Body) < 100 {
 				t.Errorf("%s: snapshot: %d", n.Name, snapshot.Status)
 			}
-			if a := n.Ask("PUT", "/v1/snapshot?dc=dc2", snapshot.Body); !a.OK() {
+			if a := n.Request("PUT", "/v1/snapshot?dc=dc2", snapshot.Body); !a.OK() {
 				t.Errorf("%s: restore: %d %s", n.Name, a.Status, a.Body)
 			}
 		}
@@ -64,10 +64,10 @@ func TestBlockingQueryAcrossDatacenters(t *testing.T) {
 		remote := f.DC(2).Leader()
 		remote.Put("k", "1")
 		for _, n := range f.DC(1).Running() {
-			index := n.Ask("GET", "/v1/kv/k?dc=dc2", "").Header.Get("X-Consul-Index")
+			index := n.Request("GET", "/v1/kv/k?dc=dc2", "").Header.Get("X-Consul-Index")
 			done := make(chan string, 50)
 			for range cap(done) {
-				go func() { done <- n.Ask("GET", "/v1/kv/k?raw&dc=dc2&wait=20s&index="+index, "").Body }()
+				go func() { done <- n.Request("GET", "/v1/kv/k?raw&dc=dc2&wait=20s&index="+index, "").Body }()
 			}
 			f.DC(1).Sleep(time.Second)
 			if len(done) > 0 {
@@ -86,18 +86,18 @@ func TestBlockingQueryAcrossDatacenters(t *testing.T) {
 // A coordinate update goes to the datacenter in ?dc. WAN coordinates are served locally regardless of ?dc.
 func TestCoordinatesAcrossDatacenters(t *testing.T) {
 	Federate(t, 2, 1, 1, "", func(f *Federation) {
-		if a := f.DC(2).Leader().Ask("PUT", "/v1/catalog/register", `{"Node":"other","Address":"10.9.9.9"}`); !a.OK() {
+		if a := f.DC(2).Leader().Request("PUT", "/v1/catalog/register", `{"Node":"other","Address":"10.9.9.9"}`); !a.OK() {
 			t.Fatal(a.Body)
 		}
 		for i, n := range f.DC(1).Running() {
 			body := fmt.Sprintf(`{"Node":"other","Coord":{"Vec":[0,0,0,0,0,0,0,0],"Error":1.5,"Height":%d}}`, i+7)
-			if a := n.Ask("PUT", "/v1/coordinate/update?dc=dc2", body); !a.OK() {
+			if a := n.Request("PUT", "/v1/coordinate/update?dc=dc2", body); !a.OK() {
 				t.Errorf("%s: %d %s", n.Name, a.Status, a.Body)
 			}
 			f.DC(1).Eventually("the coordinate is stored", func() bool {
 				return strings.Contains(n.Get("/v1/coordinate/node/other?dc=dc2"), fmt.Sprintf(`"Height":%d`, i+7))
 			})
-			if a := n.Ask("PUT", "/v1/coordinate/update?dc=dc9", body); a.Status != http.StatusInternalServerError || a.Body != "No path to datacenter" {
+			if a := n.Request("PUT", "/v1/coordinate/update?dc=dc9", body); a.Status != http.StatusInternalServerError || a.Body != "No path to datacenter" {
 				t.Errorf("%s: an unknown datacenter: %d %q", n.Name, a.Status, a.Body)
 			}
 			if got := n.Get("/v1/coordinate/datacenters?dc=dc9"); !strings.Contains(got, `"dc1"`) || !strings.Contains(got, `"dc2"`) {
@@ -120,7 +120,7 @@ func TestForwardedReadCostsOneRoundTrip(t *testing.T) {
 					if got := n.remoteValue(2, "k"); got != "v" {
 						t.Fatalf("%s read %q", n.Name, got)
 					}
-				} else if a := n.Ask("GET", "/v1/query/00000000-0000-0000-0000-000000000001?dc=dc2", ""); a.Status != http.StatusNotFound {
+				} else if a := n.Request("GET", "/v1/query/00000000-0000-0000-0000-000000000001?dc=dc2", ""); a.Status != http.StatusNotFound {
 					t.Fatalf("%s: missing prepared query: %d %s", n.Name, a.Status, a.Body)
 				}
 				limit := 89 * time.Millisecond
@@ -148,10 +148,10 @@ func TestWANLinkCutAndHealed(t *testing.T) {
 		if client.remoteValue(2, "k") != "v" {
 			t.Fatal("the link does not work")
 		}
-		f.Part(1, 2)
-		f.Part(3, 2)    // prevents relaying
-		for range 200 { // too many to time out one after another
-			go client.Ask("GET", "/v1/kv/k?dc=dc2", "")
+		f.Partition(1, 2)
+		f.Partition(3, 2) // prevents relaying
+		for range 200 {   // too many to time out one after another
+			go client.Request("GET", "/v1/kv/k?dc=dc2", "")
 		}
 		for range 20 {
 			start := time.Now()
@@ -168,7 +168,7 @@ func TestWANLinkCutAndHealed(t *testing.T) {
 			f.DC(1).Sleep(500 * time.Millisecond)
 		}
 		start := time.Now()
-		a := client.Ask("GET", "/v1/kv/k?dc=dc2", "")
+		a := client.Request("GET", "/v1/kv/k?dc=dc2", "")
 		if a.Status != http.StatusInternalServerError || !strings.HasPrefix(a.Body, "Remote DC has no server currently reachable") || time.Since(start) > 4*time.Second {
 			t.Errorf("over a cut link: %d %s after %s", a.Status, a.Body, time.Since(start))
 		}
@@ -199,11 +199,11 @@ func TestLostDatacenterReturnsAtNewAddress(t *testing.T) {
 		})
 		f.DC(1).Sleep(time.Minute)
 		start := time.Now()
-		if a := local.Ask("GET", "/v1/kv/k?dc=dc2", ""); a.OK() || time.Since(start) > 10*time.Millisecond {
+		if a := local.Request("GET", "/v1/kv/k?dc=dc2", ""); a.OK() || time.Since(start) > 10*time.Millisecond {
 			t.Errorf("a lost datacenter: %d after %s", a.Status, time.Since(start))
 		}
 		for _, path := range cached {
-			a := local.Ask("GET", path, "")
+			a := local.Request("GET", path, "")
 			if age, _ := strconv.Atoi(a.Header.Get("Age")); !a.OK() || age < 60 || age > 70 {
 				t.Errorf("%s, a minute after its datacenter was lost: %d, age %q", path, a.Status, a.Header.Get("Age"))
 			}
@@ -230,12 +230,12 @@ func TestForceLeaveRemoteServer(t *testing.T) {
 		for _, query := range []string{"", "?wan"} {
 			dead.Crash()
 			f.DC(1).Eventually("the server is marked failed", func() bool { return strings.Contains(local.Get("/v1/agent/members?wan=1"), `"Status":4`) })
-			if a := local.Ask("PUT", "/v1/agent/force-leave/"+dead.Name+".dc2"+query, ""); !a.OK() {
+			if a := local.Request("PUT", "/v1/agent/force-leave/"+dead.Name+".dc2"+query, ""); !a.OK() {
 				t.Errorf("with %q: %d %s", query, a.Status, a.Body)
 			}
 			f.DC(1).Eventually("the server has left", func() bool { return strings.Contains(local.Get("/v1/agent/members?wan=1"), `"Status":3`) })
 			dead.Start()
-			f.Settled()
+			f.WaitStable()
 		}
 	})
 }
@@ -249,13 +249,13 @@ func TestRequestsSkipCrashedRemoteServer(t *testing.T) {
 			n.Crash()
 			f.DC(2).Leader()
 			for range 10 {
-				if a := local.Ask("GET", "/v1/kv/k?raw&dc=dc2", ""); a.Body != "v" {
+				if a := local.Request("GET", "/v1/kv/k?raw&dc=dc2", ""); a.Body != "v" {
 					t.Errorf("without %s: %d %s", n.Name, a.Status, a.Body)
 				}
 				f.DC(1).Sleep(200 * time.Millisecond)
 			}
 			n.Start()
-			f.Settled()
+			f.WaitStable()
 		}
 	})
 }
@@ -264,11 +264,11 @@ func TestRequestsSkipCrashedRemoteServer(t *testing.T) {
 // detects a failure promptly.
 func TestFederationWithoutUDP(t *testing.T) {
 	Federate(t, 3, 2, 0, `gossip_wan { transport = "tcp" }`, func(f *Federation) {
-		f.NoPackets()
-		f.Part(1, 2)
+		f.BlockUDP()
+		f.Partition(1, 2)
 		f.DC(1).Sleep(2 * time.Minute)
 		f.Net.HealAll()
-		f.Settled()
+		f.WaitStable()
 		for range 300 {
 			f.DC(1).Sleep(time.Second)
 			for _, c := range f.All {
@@ -302,13 +302,13 @@ func TestSlowDatacenterDoesNotDelayOthers(t *testing.T) {
 		const many = 3000
 		responses := make(chan Response, many)
 		for i := range many {
-			go func() { responses <- local.Ask("GET", fmt.Sprintf("/v1/kv/k%d?dc=dc2", i), "") }()
+			go func() { responses <- local.Request("GET", fmt.Sprintf("/v1/kv/k%d?dc=dc2", i), "") }()
 		}
 		f.DC(1).Sleep(10 * time.Millisecond)
 		early := len(responses)
 		for range 20 {
 			start := time.Now()
-			if a := local.Ask("PUT", "/v1/kv/local", "v"); !a.OK() || time.Since(start) > 5*time.Millisecond {
+			if a := local.Request("PUT", "/v1/kv/local", "v"); !a.OK() || time.Since(start) > 5*time.Millisecond {
 				t.Errorf("a local write: %d after %s", a.Status, time.Since(start))
 			}
 			start = time.Now()
@@ -332,11 +332,11 @@ func TestWANAddressesOfOtherDatacenters(t *testing.T) {
 		remote := f.DC(2).Leader()
 		body := `{"Node": "ext", "Address": "10.9.9.9", "TaggedAddresses": {"wan": "1.2.3.4"}, "Service": {"Service": "web", "Port": 80,
 			"Address": "10.9.9.8", "TaggedAddresses": {"wan": {"Address": "1.2.3.5", "Port": 8080}}}}`
-		if a := remote.Ask("PUT", "/v1/catalog/register", body); !a.OK() {
+		if a := remote.Request("PUT", "/v1/catalog/register", body); !a.OK() {
 			t.Fatal(a.Body)
 		}
 		query := `{"Name": "far", "Service": {"Service": "web", "Failover": {"Datacenters": ["dc2"]}}}`
-		if a := f.DC(1).Leader().Ask("POST", "/v1/query", query); !a.OK() {
+		if a := f.DC(1).Leader().Request("POST", "/v1/query", query); !a.OK() {
 			t.Fatal(a.Body)
 		}
 		for _, n := range f.DC(1).Running() {
@@ -348,7 +348,7 @@ func TestWANAddressesOfOtherDatacenters(t *testing.T) {
 				"/v1/catalog/service/web": {`"Address":"1.2.3.4"`, `"ServiceAddress":"1.2.3.5"`, `"ServicePort":8080`},
 				"/v1/health/service/web":  {`"Address":"1.2.3.4"`, `"Address":"1.2.3.5"`, `"Port":8080`},
 			} {
-				got := n.Ask("GET", path+"?dc=dc2", "")
+				got := n.Request("GET", path+"?dc=dc2", "")
 				for _, w := range want {
 					if !strings.Contains(got.Body, w) {
 						t.Errorf("%s at %s lacks %s: %s", path, n.Name, w, got.Body)
@@ -368,13 +368,13 @@ func TestPreparedQueryFailsOverFromCriticalInstances(t *testing.T) {
 		for i, n := range []*Node{f.DC(1).Leader(), f.DC(3).Leader()} {
 			status := []string{"critical", "passing"}[i]
 			body := fmt.Sprintf(`{"Node": "ext%d", "Address": "10.9.9.9", "Service": {"Service": "web", "Port": 80}, "Check": {"CheckID": "c", "Name": "c", "Status": %q, "ServiceID": "web"}}`, i, status)
-			if a := n.Ask("PUT", "/v1/catalog/register", body); !a.OK() {
+			if a := n.Request("PUT", "/v1/catalog/register", body); !a.OK() {
 				t.Fatal(a.Body)
 			}
 		}
 		for name, failover := range map[string]string{"near": `"NearestN": 2`, "named": `"Datacenters": ["dc9", "dc2", "dc3"]`, "none": `"NearestN": 0`} {
 			body := fmt.Sprintf(`{"Name": %q, "Service": {"Service": "web", "Failover": {%s}}, "DNS": {"TTL": "7s"}}`, name, failover)
-			if a := f.DC(1).Leader().Ask("POST", "/v1/query", body); !a.OK() {
+			if a := f.DC(1).Leader().Request("POST", "/v1/query", body); !a.OK() {
 				t.Fatal(a.Body)
 			}
 		}
@@ -397,16 +397,16 @@ func TestRequestIsRelayedAroundCutLink(t *testing.T) {
 	Federate(t, 3, 1, 1, "", func(f *Federation) {
 		remote := f.DC(3).Leader()
 		remote.Put("k", "v")
-		f.Part(1, 3)
+		f.Partition(1, 3)
 		for _, n := range f.DC(1).Running() {
 			f.DC(1).Eventually("a relay is found", func() bool { return n.remoteValue(3, "k") == "v" })
 			start := time.Now()
-			if a := n.Ask("PUT", "/v1/kv/"+n.Name+"?dc=dc3", "v"); !a.OK() || time.Since(start) > 50*time.Millisecond {
+			if a := n.Request("PUT", "/v1/kv/"+n.Name+"?dc=dc3", "v"); !a.OK() || time.Since(start) > 50*time.Millisecond {
 				t.Errorf("%s writes: %d %s after %s", n.Name, a.Status, a.Body, time.Since(start))
 			}
-			index := n.Ask("GET", "/v1/kv/k?dc=dc3", "").Header.Get("X-Consul-Index")
+			index := n.Request("GET", "/v1/kv/k?dc=dc3", "").Header.Get("X-Consul-Index")
 			done := make(chan string, 1)
-			go func() { done <- n.Ask("GET", "/v1/kv/k?raw&dc=dc3&wait=20s&index="+index, "").Body }()
+			go func() { done <- n.Request("GET", "/v1/kv/k?raw&dc=dc3&wait=20s&index="+index, "").Body }()
 			f.DC(1).Sleep(2 * time.Second)
 			remote.Put("k", "by "+n.Name)
 			start = time.Now()
@@ -415,7 +415,7 @@ func TestRequestIsRelayedAroundCutLink(t *testing.T) {
 			}
 			remote.Put("k", "v")
 		}
-		f.Part(2, 3) // dc3 is now unreachable, and requests must not loop
+		f.Partition(2, 3) // dc3 is now unreachable, and requests must not loop
 		f.DC(1).Eventually("dc3 is unreachable", func() bool { return strings.HasPrefix(f.DC(1).Leader().remoteValue(3, "k"), "Remote DC has no server") })
 	})
 }
@@ -426,7 +426,7 @@ func TestFirstRequestIsRelayedPromptly(t *testing.T) {
 	Federate(t, 3, 1, 0, "", func(f *Federation) {
 		local, remote := f.DC(1).Leader(), f.DC(3).Leader()
 		remote.Put("k", "v")
-		f.Part(1, 3)
+		f.Partition(1, 3)
 		for _, n := range []*Node{local, remote} {
 			n.Shutdown()
 			f.DC(1).Sleep(2 * time.Minute)
@@ -464,7 +464,7 @@ func TestNoLeaderErrorThroughRelay(t *testing.T) {
 		remote := f.DC(3)
 		second := remote.Add("dc3-s2", true)
 		remote.Eventually("there are two voters", func() bool { return len(remote.Voters()) == 2 })
-		f.Part(1, 3)
+		f.Partition(1, 3)
 		local := f.DC(1).Leader()
 		remote.Node("dc3-s1").Put("k", "v")
 		f.DC(1).Eventually("a relay is found", func() bool { return local.remoteValue(3, "k") == "v" })
@@ -545,7 +545,7 @@ func TestLocalServerRelaysForOthers(t *testing.T) {
 				}
 			}
 			f.Net.HealAll()
-			f.Settled()
+			f.WaitStable()
 		}
 	})
 }
@@ -565,7 +565,7 @@ func TestRequestsAvoidLeaderlessRemoteServer(t *testing.T) {
 				t.Errorf("with %s isolated, %d of 600 writes failed", isolated.Name, failed)
 			}
 			f.Net.HealAll()
-			f.Settled()
+			f.WaitStable()
 		}
 	})
 }
@@ -583,7 +583,7 @@ acl { enabled = true default_policy = "allow" enable_token_replication = true to
 		f.DC(1).Sleep(time.Minute)
 		local.Start()
 		write := func(i int) string {
-			return caller.Ask("PUT", "/v1/acl/policy?dc=dc1", fmt.Sprintf(`{"Name": "p%d"}`, i)).Body
+			return caller.Request("PUT", "/v1/acl/policy?dc=dc1", fmt.Sprintf(`{"Name": "p%d"}`, i)).Body
 		}
 		f.DC(1).Eventually("the datacenter is back", func() bool { return !strings.HasPrefix(write(0), "No path") })
 		for i := range 20 {
@@ -601,7 +601,7 @@ func TestRollingReplacementOfRemoteServers(t *testing.T) {
 		remote.Add("dc2-s2", true)
 		remote.Add("dc2-s3", true)
 		remote.Eventually("there are three voters", func() bool { return len(remote.Voters()) == 3 })
-		f.Settled()
+		f.WaitStable()
 		f.Net.Latency(10 * time.Millisecond) // so that an RPC is always in flight
 		var running sync.WaitGroup
 		stop := make(chan struct{})
@@ -614,7 +614,7 @@ func TestRollingReplacementOfRemoteServers(t *testing.T) {
 					default:
 					}
 					value := fmt.Sprint(i)
-					if a := n.Ask("PUT", "/v1/kv/of-"+n.Name+"?dc=dc2", value); !a.OK() {
+					if a := n.Request("PUT", "/v1/kv/of-"+n.Name+"?dc=dc2", value); !a.OK() {
 						t.Errorf("%s writes %s: %d %s", n.Name, value, a.Status, a.Body)
 					}
 					if got := n.remoteValue(2, "of-"+n.Name); got != value {
@@ -640,12 +640,12 @@ func TestPreparedQueryFailsOverFromLostDatacenter(t *testing.T) {
 	Federate(t, 3, 1, 1, "", func(f *Federation) {
 		for i := range f.All[1:] {
 			body := fmt.Sprintf(`{"Node": "ext%d", "Address": "10.9.9.9", "Service": {"Service": "web", "Port": 80}}`, i+2)
-			if a := f.DC(i+2).Leader().Ask("PUT", "/v1/catalog/register", body); !a.OK() {
+			if a := f.DC(i+2).Leader().Request("PUT", "/v1/catalog/register", body); !a.OK() {
 				t.Fatal(a.Body)
 			}
 		}
 		body := `{"Name": "q", "Service": {"Service": "web", "Failover": {"Datacenters": ["dc2", "dc3"]}}}`
-		if a := f.DC(1).Leader().Ask("POST", "/v1/query", body); !a.OK() {
+		if a := f.DC(1).Leader().Request("POST", "/v1/query", body); !a.OK() {
 			t.Fatal(a.Body)
 		}
 		const within = 10 * time.Second // two WAN gossip probes
@@ -678,13 +678,13 @@ func TestKeyringWithUnreachableDatacenter(t *testing.T) {
 	const old, fresh = "cg8StVXbQJ0gPvMd9o7yrg==", "4leC33rgtXKIVUr9Nr0snQ=="
 	Federate(t, 3, 1, 0, `encrypt = "`+old+`"`, func(f *Federation) {
 		local := f.DC(1).Leader()
-		f.Part(1, 2)
-		f.Part(3, 2)
+		f.Partition(1, 2)
+		f.Partition(3, 2)
 		f.DC(1).Eventually("the loss of dc2 is detected", func() bool {
 			return strings.HasPrefix(local.Get("/v1/operator/keyring"), `datacenter "dc2"`) // the WAN pool no longer expects a response from dc2
 		})
 		body := `{"Key": "` + fresh + `"}`
-		if a := local.Ask("POST", "/v1/operator/keyring", body); a.OK() || !strings.Contains(a.Body, `datacenter "dc2"`) || strings.Contains(a.Body, `"dc3"`) {
+		if a := local.Request("POST", "/v1/operator/keyring", body); a.OK() || !strings.Contains(a.Body, `datacenter "dc2"`) || strings.Contains(a.Body, `"dc3"`) {
 			t.Errorf("install: %d %s", a.Status, a.Body)
 		}
 		last := f.DC(3).Leader()
@@ -692,7 +692,7 @@ func TestKeyringWithUnreachableDatacenter(t *testing.T) {
 			t.Errorf("the key is not installed in dc3: %s", got)
 		}
 		for _, method := range []string{"PUT", "DELETE"} {
-			if a := local.Ask(method, "/v1/operator/keyring", body); a.OK() || !strings.Contains(a.Body, `nothing was changed: datacenter "dc2"`) {
+			if a := local.Request(method, "/v1/operator/keyring", body); a.OK() || !strings.Contains(a.Body, `nothing was changed: datacenter "dc2"`) {
 				t.Errorf("%s: %d %s", method, a.Status, a.Body)
 			}
 		}

@@ -18,10 +18,10 @@ func TestAutopilotGaugesAreCurrentOnEveryServer(t *testing.T) {
 		}
 		expect(1)
 		former := c.Leader()
-		if a := former.Ask("POST", "/v1/operator/raft/transfer-leader", ""); !a.OK() {
+		if a := former.Request("POST", "/v1/operator/raft/transfer-leader", ""); !a.OK() {
 			t.Fatalf("%d %s", a.Status, a.Body)
 		}
-		c.Settled()
+		c.WaitStable()
 		leader := c.Leader()
 		for _, n := range c.Running() {
 			if n != former && n != leader {

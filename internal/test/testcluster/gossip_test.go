@@ -24,15 +24,15 @@ func TestEnableGossipEncryptionByRollingRestart(t *testing.T) {
 				n.Shutdown()
 				n.hcl = append(slices.DeleteFunc(n.hcl, func(s string) bool { return strings.HasPrefix(s, "encrypt") }), fmt.Sprintf("encrypt = %q %s", gossipKey, flags))
 				n.Start()
-				c.Settled()
+				c.WaitStable()
 			}
 			c.Sleep(30 * time.Second)
-			c.Settled()
-			client.PutAgain("a", fmt.Sprint(step+1))
+			c.WaitStable()
+			client.PutWithRetry("a", fmt.Sprint(step+1))
 		}
 		plain := c.Add("stranger", false)
 		c.Sleep(30 * time.Second)
-		if got := c.Leader().Ask("GET", "/v1/agent/members", ""); len(got.Body) == 0 || strings.Contains(got.Body, "stranger") {
+		if got := c.Leader().Request("GET", "/v1/agent/members", ""); len(got.Body) == 0 || strings.Contains(got.Body, "stranger") {
 			t.Errorf("an agent without the key joined: %s", got.Body)
 		}
 		plain.Kill()

@@ -25,7 +25,7 @@ const hidingRules = `
 
 func (c *Cluster) tokenWith(rules string) string {
 	c.Helper()
-	c.Eventually("ACLs are ready", func() bool { return c.Leader().Ask("GET", "/v1/acl/tokens", "").OK() })
+	c.Eventually("ACLs are ready", func() bool { return c.Leader().Request("GET", "/v1/acl/tokens", "").OK() })
 	var policy struct{ ID string }
 	var token struct{ SecretID string }
 	body := fmt.Sprintf(`{"Name": "p%d", "Rules": %q}`, time.Now().UnixNano(), rules)
@@ -147,7 +147,7 @@ func TestHiddenRowsDoNotShowInAnyList(t *testing.T) {
 			responses := map[string]Response{}
 			for _, n := range c.Running() {
 				for _, path := range listPaths() {
-					responses[n.Name+path] = n.Ask("GET", path+"&token="+token, "")
+					responses[n.Name+path] = n.Request("GET", path+"&token="+token, "")
 				}
 			}
 			return responses
@@ -194,12 +194,12 @@ func TestServiceListFollowsNodeRules(t *testing.T) {
 		c.registerHidden("secret")
 		for _, n := range c.Running() {
 			const want = `{"hidden-service":["secret"],"web":["open"]}`
-			first := n.Ask("GET", path, "")
+			first := n.Request("GET", path, "")
 			if strings.TrimSpace(first.Body) != want || first.Header.Get(filteredHeader) != "true" {
 				t.Fatalf("%s: got %s with %v, want %s", n.Name, first.Body, first.Header, want)
 			}
 			woken := make(chan Response)
-			go func() { woken <- n.Ask("GET", path+"&wait=20s&index="+first.Header.Get("X-Consul-Index"), "") }()
+			go func() { woken <- n.Request("GET", path+"&wait=20s&index="+first.Header.Get("X-Consul-Index"), "") }()
 			c.Sleep(time.Second)
 			c.registerLabeled("hidden-node", "web", "new-"+n.Name, "")
 			c.Sleep(time.Second)
@@ -219,7 +219,7 @@ func TestAgentHealthListsNodeChecksOnlyWithNodeRead(t *testing.T) {
 		c.atLeader("PUT", "/v1/agent/service/register", `{"Name": "web"}`)
 		c.atLeader("PUT", "/v1/agent/check/register", `{"Name": "disk", "TTL": "1h"}`)
 		for _, path := range []string{"/v1/agent/health/service/id/web", "/v1/agent/health/service/name/web"} {
-			if a := c.Leader().Ask("GET", path+"?token="+token, ""); a.Status != 503 || strings.Contains(a.Body, "disk") {
+			if a := c.Leader().Request("GET", path+"?token="+token, ""); a.Status != 503 || strings.Contains(a.Body, "disk") {
 				t.Errorf("%s: got %d %s, want 503 without the node check", path, a.Status, a.Body)
 			}
 			if body := c.Leader().Get(path); !strings.Contains(body, "disk") {

@@ -13,7 +13,7 @@ func TestKVHistoryRecordsEveryKindOfWrite(t *testing.T) {
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
 		must := func(method, path, body string) string {
-			a := client.Ask(method, path, body)
+			a := client.Request(method, path, body)
 			if !a.OK() {
 				c.Fatalf("%s %s: %+v", method, path, a)
 			}
@@ -34,8 +34,8 @@ func TestKVHistoryRecordsEveryKindOfWrite(t *testing.T) {
 		client.Put("app/a", "old")
 		must("PUT", "/v1/kv-history/settings/app/", `{"MaxAge": "1m"}`)
 		must("PUT", "/v1/txn", `[{"KV": {"Verb": "set", "Key": "app/a", "Value": "dHhu"}}]`)
-		client.Ask("PUT", "/v1/txn", `[{"KV": {"Verb": "delete", "Key": "app/a"}}, {"KV": {"Verb": "get", "Key": "missing"}}]`)
-		client.Ask("DELETE", "/v1/kv/app/a?history", "")
+		client.Request("PUT", "/v1/txn", `[{"KV": {"Verb": "delete", "Key": "app/a"}}, {"KV": {"Verb": "get", "Key": "missing"}}]`)
+		client.Request("DELETE", "/v1/kv/app/a?history", "")
 		expect("set:txn initial:old")
 		must("DELETE", "/v1/kv/?recurse", "")
 		must("PUT", "/v1/kv/app/a?ttl=1s", "ttl")

@@ -34,7 +34,7 @@ type ruleStatus struct {
 func (c *Cluster) kvReplicationStatus() []ruleStatus {
 	c.Helper()
 	var status struct{ Rules []ruleStatus }
-	a := c.Leader().Ask("GET", "/v1/operator/kv-replication", "")
+	a := c.Leader().Request("GET", "/v1/operator/kv-replication", "")
 	if !a.OK() || json.Unmarshal([]byte(a.Body), &status) != nil {
 		return nil
 	}
@@ -68,7 +68,7 @@ func TestKVReplicationSurvivesFaults(t *testing.T) {
 	Federate(t, 2, 3, 0, "", func(f *Federation) {
 		source, replica := f.DC(1), f.DC(2)
 		request := func(method, path, body string) Response {
-			a := source.Leader().Ask(method, path, body)
+			a := source.Leader().Request(method, path, body)
 			if !a.OK() {
 				t.Fatalf("%s %s: %d %s", method, path, a.Status, a.Body)
 			}
@@ -86,7 +86,7 @@ func TestKVReplicationSurvivesFaults(t *testing.T) {
 		replica.awaitKeys("copy/", "copy/a=1")
 		snapshot := request("GET", "/v1/snapshot", "").Body
 
-		f.Part(1, 2)
+		f.Partition(1, 2)
 		source.Leader().Put("g/b", "2")
 		request("DELETE", "/v1/kv/g/a", "")
 		replica.Eventually("the status reports the partition", func() bool { all := replica.kvReplicationStatus(); return len(all) == 1 && all[0].State == "failing" })
@@ -101,17 +101,17 @@ func TestKVReplicationSurvivesFaults(t *testing.T) {
 			t.Errorf("the new leader did not resume incrementally: %+v", all)
 		}
 		old.Start()
-		f.Settled()
+		f.WaitStable()
 		gone := source.Leader()
 		gone.Crash()
-		source.Leader().PutAgain("g/d", "4")
+		source.Leader().PutWithRetry("g/d", "4")
 		replica.awaitKeys("copy/", "copy/b=2", "copy/c=3", "copy/d=4")
 		gone.Start()
-		f.Settled()
+		f.WaitStable()
 
 		request("PUT", "/v1/snapshot", snapshot)
 		replica.awaitKeys("copy/", "copy/a=1")
-		source.Leader().PutAgain("g/e", "5")
+		source.Leader().PutWithRetry("g/e", "5")
 		replica.awaitKeys("copy/", "copy/a=1", "copy/e=5")
 		replica.configure("")
 		replica.Eventually("replication stops", func() bool { all := replica.kvReplicationStatus(); return all != nil && len(all) == 0 })

@@ -18,27 +18,27 @@ func TestOIDCLoginSurvivesLeaderChange(t *testing.T) {
 	p := fakeoidc.New(t) // the provider runs in real time, the servers in fake time
 	Run(t, 3, 1, aclDenyConfig, func(c *Cluster) {
 		now := time.Now()
-		p.Forge = func(claims jwt.MapClaims) { claims["iat"], claims["exp"] = now.Unix(), now.Add(time.Hour).Unix() }
+		p.EditClaims = func(claims jwt.MapClaims) { claims["iat"], claims["exp"] = now.Unix(), now.Add(time.Hour).Unix() }
 		leader := c.Leader()
-		c.Eventually("ACLs are initialized", func() bool { return leader.Ask("GET", "/v1/acl/tokens", "").OK() })
+		c.Eventually("ACLs are initialized", func() bool { return leader.Request("GET", "/v1/acl/tokens", "").OK() })
 		method := fmt.Sprintf(`{"Name": "sso", "Type": "oidc", "Config": {"OIDCDiscoveryURL": %q, "OIDCClientID": %q, "OIDCClientSecret": %q,
 			"AllowedRedirectURIs": [%q], "ClaimMappings": {"sub": "user"}}}`, p.URL, fakeoidc.ClientID, fakeoidc.ClientSecret, redirectURI)
-		if a := leader.Ask("PUT", "/v1/acl/auth-method", method); !a.OK() || strings.Contains(a.Body, "LoginKey") {
+		if a := leader.Request("PUT", "/v1/acl/auth-method", method); !a.OK() || strings.Contains(a.Body, "LoginKey") {
 			t.Fatal(a.Body)
 		}
-		if a := leader.Ask("PUT", "/v1/acl/binding-rule", `{"AuthMethod": "sso", "BindType": "service", "BindName": "of-${value.user}"}`); !a.OK() {
+		if a := leader.Request("PUT", "/v1/acl/binding-rule", `{"AuthMethod": "sso", "BindType": "service", "BindName": "of-${value.user}"}`); !a.OK() {
 			t.Fatal(a.Body)
 		}
 		finish := func(n *Node, state, code string) {
 			t.Helper()
-			a := n.Ask("POST", "/v1/acl/oidc/callback", fmt.Sprintf(`{"AuthMethod": "sso", "State": %q, "Code": %q, "ClientNonce": "mine"}`, state, code))
+			a := n.Request("POST", "/v1/acl/oidc/callback", fmt.Sprintf(`{"AuthMethod": "sso", "State": %q, "Code": %q, "ClientNonce": "mine"}`, state, code))
 			if !a.OK() || !strings.Contains(a.Body, "of-alice") {
 				t.Errorf("at %s: %d %s", n.Name, a.Status, a.Body)
 			}
 		}
 		begin := func(n *Node) (state, code string) {
 			t.Helper()
-			a := n.Ask("POST", "/v1/acl/oidc/auth-url", fmt.Sprintf(`{"AuthMethod": "sso", "RedirectURI": %q, "ClientNonce": "mine"}`, redirectURI))
+			a := n.Request("POST", "/v1/acl/oidc/auth-url", fmt.Sprintf(`{"AuthMethod": "sso", "RedirectURI": %q, "ClientNonce": "mine"}`, redirectURI))
 			var reply struct{ AuthURL string }
 			if err := json.Unmarshal([]byte(a.Body), &reply); err != nil || !a.OK() {
 				t.Fatalf("at %s: %d %s", n.Name, a.Status, a.Body)
@@ -51,7 +51,7 @@ func TestOIDCLoginSurvivesLeaderChange(t *testing.T) {
 		finish(c.Leader(), state, code)
 		state, code = begin(c.Node("c1"))
 		leader.Start()
-		c.Settled()
+		c.WaitStable()
 		finish(leader, state, code)
 	})
 }

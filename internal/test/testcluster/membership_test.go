@@ -19,8 +19,8 @@ func TestBootstrappedServersDoNotMerge(t *testing.T) {
 		c.Add("s2", true, "bootstrap = true", `retry_join = ["10.0.0.1"]`)
 		c.Sleep(time.Minute)
 		for _, name := range []string{"s1", "s2"} {
-			if n := c.Node(name); !n.Leads() || !slices.Equal(n.voters(), []string{name}) {
-				t.Errorf("%s: leader %t, voters %q", name, n.Leads(), n.voters())
+			if n := c.Node(name); !n.IsLeader() || !slices.Equal(n.voters(), []string{name}) {
+				t.Errorf("%s: leader %t, voters %q", name, n.IsLeader(), n.voters())
 			}
 		}
 	})
@@ -30,7 +30,7 @@ func TestBootstrappedServersDoNotMerge(t *testing.T) {
 func TestForeignLogIsRefused(t *testing.T) {
 	Run(t, 3, 0, `autopilot { server_stabilization_time = "1s" }`, func(c *Cluster) {
 		other := c.Add("s9", true, "bootstrap_expect = 1", "retry_join = []")
-		c.Eventually("another cluster", other.Leads)
+		c.Eventually("another cluster", other.IsLeader)
 		other.Shutdown()
 		other.hcl = nil
 		other.Start()
@@ -54,11 +54,11 @@ func TestNewLeaderKeepsRejoinedNode(t *testing.T) {
 		c.Eventually("the client is registered again", registered)
 		var session string
 		c.Eventually("a session is created", func() bool {
-			a := client.Ask("PUT", "/v1/session/create", "")
+			a := client.Request("PUT", "/v1/session/create", "")
 			session = a.Body
 			return a.OK()
 		})
-		c.Settled()
+		c.WaitStable()
 		c.Leader().Crash()
 		c.Leader()
 		c.Sleep(10 * time.Second)
@@ -136,7 +136,7 @@ func TestForcedServerLeavesBothPools(t *testing.T) {
 			for _, pool := range pools {
 				c.Eventually("the server is marked failed", func() bool { return failed(pool) })
 			}
-			if got := via.Ask("PUT", "/v1/agent/force-leave/"+dead.Name, ""); got.Status != 200 {
+			if got := via.Request("PUT", "/v1/agent/force-leave/"+dead.Name, ""); got.Status != 200 {
 				t.Fatalf("got %v", got)
 			}
 			for _, pool := range pools {
@@ -153,7 +153,7 @@ func TestAgentsStartedTogetherJoinPromptly(t *testing.T) {
 		c.Sleep(2 * time.Second)
 		c.Add("s1", true, "bootstrap_expect = 1", "retry_join = []")
 		start := time.Now()
-		c.Settled()
+		c.WaitStable()
 		if took := time.Since(start); took > 10*time.Second {
 			t.Errorf("joining took %s", took)
 		}
@@ -175,7 +175,7 @@ func TestReplicaWaitsForTheServers(t *testing.T) {
 		for i := range 3 {
 			c.Add(fmt.Sprintf("s%d", i+1), true)
 		}
-		c.Settled()
+		c.WaitStable()
 		c.Eventually("the other servers are the voters", func() bool { return len(c.Voters()) == 3 && !slices.Contains(c.Voters(), "r") })
 	})
 }
@@ -186,7 +186,7 @@ func TestRestartedServerKeepsLiveNodes(t *testing.T) {
 		server := c.Node("s1")
 		var session string
 		c.Eventually("there is a session", func() bool {
-			a := c.Node("c1").Ask("PUT", "/v1/session/create", "")
+			a := c.Node("c1").Request("PUT", "/v1/session/create", "")
 			session = a.Body
 			return a.OK()
 		})

@@ -26,13 +26,13 @@ func populate(t *testing.T, n *Node) {
 		{"/v1/session/create", `{"Name": "t", "Behavior": "delete"}`},
 		{"/v1/coordinate/update", `{"Node": "ext", "Coord": {"Vec": [0.1, 0.2, 0, 0, 0, 0, 0, 0], "Error": 1.5, "Adjustment": 0, "Height": 1e-5}}`},
 	} {
-		if a := n.Ask("PUT", w.path, w.body); !a.OK() {
+		if a := n.Request("PUT", w.path, w.body); !a.OK() {
 			t.Fatalf("PUT %s: %d %s", w.path, a.Status, a.Body)
 		}
 	}
 	for _, q := range []string{`{"Name": "q", "Token": "t", "Service": {"Service": "web", "Near": "_agent", "Failover": {"Datacenters": ["elsewhere"]}}, "DNS": {"TTL": "5s"}}`,
 		`{"Name": "to-", "Template": {"Type": "name_prefix_match"}, "Service": {"Service": "${name.suffix}", "Failover": {"NearestN": 2}}}`} {
-		if a := n.Ask("POST", "/v1/query", q); !a.OK() {
+		if a := n.Request("POST", "/v1/query", q); !a.OK() {
 			t.Fatalf("POST /v1/query: %d %s", a.Status, a.Body)
 		}
 	}
@@ -83,7 +83,7 @@ func (c *Cluster) expectSameResponse(a, b *Node, url string) {
 	c.Helper()
 	var want, got Response
 	for range 40 {
-		want, got = a.Ask("GET", url, ""), b.Ask("GET", url, "")
+		want, got = a.Request("GET", url, ""), b.Request("GET", url, "")
 		for _, resp := range []*Response{&want, &got} {
 			for _, h := range volatileHeaders {
 				resp.Header.Del(h)

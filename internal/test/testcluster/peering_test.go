@@ -29,13 +29,13 @@ func (c *Cluster) otherCluster(site, servers int) *Cluster {
 	for i := range servers {
 		other.Add(fmt.Sprintf("site%d-s%d", site, i+1), true, fmt.Sprintf("bootstrap_expect = %d", servers))
 	}
-	other.Settled()
+	other.WaitStable()
 	return other
 }
 
 func (c *Cluster) atLeader(method, path, body string) string {
 	c.Helper()
-	a := c.Leader().Ask(method, path, body)
+	a := c.Leader().Request(method, path, body)
 	if !a.OK() {
 		c.Fatalf("%s %s: %d %s", method, path, a.Status, a.Body)
 	}
@@ -98,7 +98,7 @@ func TestPeeringSurvivesLeaderChanges(t *testing.T) {
 			a.awaitImported(nodes...)
 			b.awaitImported(nodes...)
 			old.Start()
-			c.Settled()
+			c.WaitStable()
 		}
 		added := a.Add("s4", true)
 		b.Eventually("the dialer learns the new server", func() bool { return strings.Contains(b.Leader().Get("/v1/peering/far"), added.Addr) })
@@ -189,14 +189,14 @@ func TestPeeringTokenWorksOnce(t *testing.T) {
 		c := a.otherCluster(2, 1)
 		defer c.stopAgents()
 		replaced, token := a.peeringToken(), a.peeringToken()
-		if got := b.Leader().Ask("POST", "/v1/peering/establish", establishBody(replaced)); got.Status != http.StatusForbidden {
+		if got := b.Leader().Request("POST", "/v1/peering/establish", establishBody(replaced)); got.Status != http.StatusForbidden {
 			a.Errorf("replaced token: %+v", got)
 		}
 		dialers, statuses := []*Cluster{b, c, b, c}, make([]int, 4)
 		var all sync.WaitGroup
 		for i, dialer := range dialers {
 			n := dialer.Leader()
-			all.Go(func() { statuses[i] = n.Ask("POST", "/v1/peering/establish", establishBody(token)).Status })
+			all.Go(func() { statuses[i] = n.Request("POST", "/v1/peering/establish", establishBody(token)).Status })
 		}
 		all.Wait()
 		if !slices.Equal(slices.Sorted(slices.Values(statuses)), []int{200, 403, 403, 403}) {
@@ -253,6 +253,6 @@ func TestPeeringLifecycle(t *testing.T) {
 		expect(a, peering.Active)
 		expect(b, peering.Active)
 		a.atLeader("DELETE", "/v1/peering/far", "")
-		a.Eventually("the peering is gone", func() bool { return a.Leader().Ask("GET", "/v1/peering/far", "").Status == http.StatusNotFound })
+		a.Eventually("the peering is gone", func() bool { return a.Leader().Request("GET", "/v1/peering/far", "").Status == http.StatusNotFound })
 	})
 }

@@ -11,7 +11,7 @@ func TestReadiness(t *testing.T) {
 	Run(t, 3, 1, aclDenyConfig, func(c *Cluster) {
 		expect := func(n *Node, query string, status int, body string) {
 			t.Helper()
-			if a := n.Ask("GET", "/v1/agent/ready?token=unknown&"+query, ""); a.Status != status || !strings.Contains(a.Body, body) {
+			if a := n.Request("GET", "/v1/agent/ready?token=unknown&"+query, ""); a.Status != status || !strings.Contains(a.Body, body) {
 				t.Errorf("%s at %s: %d %q, want %d %q", query, n.Name, a.Status, a.Body, status, body)
 			}
 		}
@@ -25,17 +25,17 @@ func TestReadiness(t *testing.T) {
 		leader.Put("color", "new")
 		c.Sleep(6 * time.Second)
 		follower.Start()
-		c.Eventually("the restarted server is ready", func() bool { return follower.Ask("GET", "/v1/agent/ready?voter", "").OK() })
+		c.Eventually("the restarted server is ready", func() bool { return follower.Request("GET", "/v1/agent/ready?voter", "").OK() })
 		c.Cut(follower)
 		if got, err := follower.Value("color", "stale"); got != "new" {
 			t.Errorf("ready server has %q, %v", got, err)
 		}
 		expect(follower, "", http.StatusServiceUnavailable, "no leader confirms")
 		c.Heal()
-		c.Settled()
+		c.WaitStable()
 
 		replica := c.Add("s4", true, "read_replica = true")
-		c.Eventually("the read replica is ready", func() bool { return replica.Ask("GET", "/v1/agent/ready", "").OK() })
+		c.Eventually("the read replica is ready", func() bool { return replica.Request("GET", "/v1/agent/ready", "").OK() })
 		expect(replica, "voter", http.StatusServiceUnavailable, "not a voter")
 	})
 }

@@ -18,7 +18,7 @@ func replicationConfig(replicateTokens bool, extraACL string) string {
 // mustPut sends a PUT request that must succeed, and returns the decoded response.
 func (n *Node) mustPut(path, body string) map[string]any {
 	n.cluster.Helper()
-	a := n.Ask("PUT", path, body)
+	a := n.Request("PUT", path, body)
 	var fields map[string]any
 	if err := json.Unmarshal([]byte(a.Body), &fields); err != nil || !a.OK() {
 		n.cluster.Fatalf("%s at %s: %d %s\n%s", path, n.Name, a.Status, a.Body, n.cluster.logs())
@@ -30,14 +30,14 @@ func (n *Node) mustPut(path, body string) map[string]any {
 func (n *Node) newToken(name string, local bool) (accessor, secret string) {
 	n.cluster.Helper()
 	n.mustPut("/v1/acl/policy", fmt.Sprintf(`{"Name": %q, "Rules": "key_prefix \"\" { policy = \"write\" }"}`, name))
-	n.cluster.Eventually("the policy is replicated", func() bool { return n.Ask("GET", "/v1/acl/policy/name/"+name, "").OK() })
+	n.cluster.Eventually("the policy is replicated", func() bool { return n.Request("GET", "/v1/acl/policy/name/"+name, "").OK() })
 	t := n.mustPut("/v1/acl/token", fmt.Sprintf(`{"Local": %t, "Policies": [{"Name": %q}]}`, local, name))
 	return t["AccessorID"].(string), t["SecretID"].(string)
 }
 
 // readStatus returns the HTTP status of reading a missing key with a token. It is granted if the read is allowed.
 func (n *Node) readStatus(secret string) int {
-	return n.Ask("GET", "/v1/kv/none?token="+secret, "").Status
+	return n.Request("GET", "/v1/kv/none?token="+secret, "").Status
 }
 
 const granted = http.StatusNotFound
@@ -46,7 +46,7 @@ const granted = http.StatusNotFound
 func (n *Node) replicatedIndexes() string {
 	var all []string
 	for _, path := range []string{"/v1/acl/policies", "/v1/acl/roles", "/v1/acl/tokens", "/v1/config/service-defaults", "/v1/connect/intentions"} {
-		all = append(all, n.Ask("GET", path, "").Header.Get("X-Consul-Index"))
+		all = append(all, n.Request("GET", path, "").Header.Get("X-Consul-Index"))
 	}
 	return strings.Join(all, " ")
 }
@@ -63,7 +63,7 @@ type replicationStatus struct {
 func (n *Node) replication() replicationStatus {
 	n.cluster.Helper()
 	var s replicationStatus
-	a := n.Ask("GET", "/v1/acl/replication", "")
+	a := n.Request("GET", "/v1/acl/replication", "")
 	if err := json.Unmarshal([]byte(a.Body), &s); err != nil || !a.OK() {
 		n.cluster.Fatalf("%d %s", a.Status, a.Body)
 	}
@@ -80,16 +80,16 @@ func TestSecondaryReplicatesPrimary(t *testing.T) {
 		byRole := primary.mustPut("/v1/acl/token", `{"Roles": [{"Name": "r"}]}`)["SecretID"].(string)
 		for _, body := range []string{`{"Kind": "proxy-defaults", "Name": "global", "Config": {"protocol": "http"}}`, `{"Kind": "service-defaults", "Name": "web", "Protocol": "http"}`,
 			`{"Kind": "service-splitter", "Name": "web", "Splits": [{"Weight": 100, "Service": "web"}]}`} {
-			if a := primary.Ask("PUT", "/v1/config", body); !a.OK() {
+			if a := primary.Request("PUT", "/v1/config", body); !a.OK() {
 				t.Fatalf("%s: %d %s", body, a.Status, a.Body)
 			}
 		}
-		if a := primary.Ask("PUT", "/v1/connect/intentions/exact?source=a&destination=web", `{"Action": "allow"}`); !a.OK() {
+		if a := primary.Request("PUT", "/v1/connect/intentions/exact?source=a&destination=web", `{"Action": "allow"}`); !a.OK() {
 			t.Fatalf("intention: %d %s", a.Status, a.Body)
 		}
 		for _, n := range secondary.Running() {
 			secondary.Eventually("everything is replicated", func() bool {
-				return n.readStatus(secret) == granted && n.readStatus(byRole) == granted && n.Ask("GET", "/v1/config/service-splitter/web", "").OK() &&
+				return n.readStatus(secret) == granted && n.readStatus(byRole) == granted && n.Request("GET", "/v1/config/service-splitter/web", "").OK() &&
 					strings.Contains(n.Get("/v1/connect/intentions"), `"SourceName":"a"`)
 			})
 		}
@@ -97,7 +97,7 @@ func TestSecondaryReplicatesPrimary(t *testing.T) {
 		secondary.Eventually("the status reports success", func() bool {
 			s := follower.replication()
 			return s.Enabled && s.Running && s.SourceDatacenter == "dc1" && s.ReplicationType == "tokens" && !s.LastSuccess.IsZero() &&
-				fmt.Sprint(s.ReplicatedIndex) == primary.Ask("GET", "/v1/acl/policies", "").Header.Get("X-Consul-Index") &&
+				fmt.Sprint(s.ReplicatedIndex) == primary.Request("GET", "/v1/acl/policies", "").Header.Get("X-Consul-Index") &&
 				s.ReplicatedRoleIndex > 0 && s.ReplicatedTokenIndex > 0
 		})
 		if s := primary.replication(); s != (replicationStatus{}) {
@@ -107,7 +107,7 @@ func TestSecondaryReplicatesPrimary(t *testing.T) {
 		before := follower.replicatedIndexes()
 		secondary.Sleep(10 * time.Minute)
 		old := secondary.Leader()
-		if a := old.Ask("POST", "/v1/operator/raft/transfer-leader", ""); !a.OK() {
+		if a := old.Request("POST", "/v1/operator/raft/transfer-leader", ""); !a.OK() {
 			t.Fatalf("%d %s", a.Status, a.Body)
 		}
 		secondary.Eventually("a new leader is replicating", func() bool {
@@ -119,14 +119,14 @@ func TestSecondaryReplicatesPrimary(t *testing.T) {
 		}
 
 		primary.mustPut("/v1/acl/role/"+role, `{"Name": "r2"}`)
-		if a := primary.Ask("DELETE", "/v1/acl/token/"+accessor, ""); !a.OK() {
+		if a := primary.Request("DELETE", "/v1/acl/token/"+accessor, ""); !a.OK() {
 			t.Fatalf("%d %s", a.Status, a.Body)
 		}
-		primary.Ask("DELETE", "/v1/config/service-splitter/web", "")
+		primary.Request("DELETE", "/v1/config/service-splitter/web", "")
 		for _, n := range secondary.Running() {
 			secondary.Eventually("updates and deletions are replicated", func() bool {
-				return n.readStatus(secret) == http.StatusForbidden && n.readStatus(byRole) == http.StatusForbidden && n.Ask("GET", "/v1/config/service-splitter/web", "").Status == 404 &&
-					n.Ask("GET", "/v1/acl/role/name/r2", "").OK()
+				return n.readStatus(secret) == http.StatusForbidden && n.readStatus(byRole) == http.StatusForbidden && n.Request("GET", "/v1/config/service-splitter/web", "").Status == 404 &&
+					n.Request("GET", "/v1/acl/role/name/r2", "").OK()
 			})
 		}
 	})
@@ -140,10 +140,10 @@ func TestReplicationIsPrompt(t *testing.T) {
 		for i := range 4 {
 			name := fmt.Sprint("p", i)
 			primary.mustPut("/v1/acl/policy", fmt.Sprintf(`{"Name": %q}`, name))
-			primary.Ask("PUT", "/v1/config", fmt.Sprintf(`{"Kind": "service-defaults", "Name": %q}`, name))
+			primary.Request("PUT", "/v1/config", fmt.Sprintf(`{"Kind": "service-defaults", "Name": %q}`, name))
 			f.DC(2).Sleep(300 * time.Millisecond)
 			for _, path := range []string{"/v1/acl/policy/name/", "/v1/config/service-defaults/"} {
-				if a := secondary.Ask("GET", path+name, ""); !a.OK() {
+				if a := secondary.Request("GET", path+name, ""); !a.OK() {
 					t.Errorf("%s%s: %d %s", path, name, a.Status, a.Body)
 				}
 			}
@@ -165,20 +165,20 @@ func TestWritesInSecondary(t *testing.T) {
 			if changed := n.mustPut("/v1/acl/token/"+accessor, `{"Description": "changed"}`); changed["Description"] != "changed" {
 				t.Errorf("%v", changed)
 			}
-			if a := n.Ask("DELETE", "/v1/acl/token/"+accessor, ""); !a.OK() || primary.readStatus(secret) != http.StatusForbidden {
+			if a := n.Request("DELETE", "/v1/acl/token/"+accessor, ""); !a.OK() || primary.readStatus(secret) != http.StatusForbidden {
 				t.Errorf("deleted at %s: %d %s", n.Name, a.Status, a.Body)
 			}
-			if a := n.Ask("PUT", "/v1/config", `{"Kind": "service-defaults", "Name": "`+n.Name+`", "Protocol": "grpc"}`); !a.OK() || !primary.Ask("GET", "/v1/config/service-defaults/"+n.Name, "").OK() {
+			if a := n.Request("PUT", "/v1/config", `{"Kind": "service-defaults", "Name": "`+n.Name+`", "Protocol": "grpc"}`); !a.OK() || !primary.Request("GET", "/v1/config/service-defaults/"+n.Name, "").OK() {
 				t.Errorf("an entry written at %s: %d %s", n.Name, a.Status, a.Body)
 			}
-			if a := n.Ask("PUT", "/v1/connect/intentions/exact?source=a&destination="+n.Name, `{"Action": "deny"}`); !a.OK() || !strings.Contains(primary.Get("/v1/connect/intentions"), n.Name) {
+			if a := n.Request("PUT", "/v1/connect/intentions/exact?source=a&destination="+n.Name, `{"Action": "deny"}`); !a.OK() || !strings.Contains(primary.Get("/v1/connect/intentions"), n.Name) {
 				t.Errorf("an intention written at %s: %d %s", n.Name, a.Status, a.Body)
 			}
-			if a := n.Ask("PUT", "/v1/acl/bootstrap", ""); a.Status != http.StatusForbidden {
+			if a := n.Request("PUT", "/v1/acl/bootstrap", ""); a.Status != http.StatusForbidden {
 				t.Errorf("bootstrap at %s: %d %s", n.Name, a.Status, a.Body)
 			}
 		}
-		if a := primary.Ask("PUT", "/v1/acl/policy?dc=dc2", `{"Name": "round"}`); !a.OK() || !primary.Ask("GET", "/v1/acl/policy/name/round", "").OK() {
+		if a := primary.Request("PUT", "/v1/acl/policy?dc=dc2", `{"Name": "round"}`); !a.OK() || !primary.Request("GET", "/v1/acl/policy/name/round", "").OK() {
 			t.Errorf("write through the secondary: %d %s", a.Status, a.Body)
 		}
 
@@ -189,11 +189,11 @@ func TestWritesInSecondary(t *testing.T) {
 			t.Errorf("a local token is rejected in its own datacenter: %d, %d", secondary.readStatus(local), client.readStatus(local))
 		}
 		for name, a := range map[string]Response{
-			"in the primary":       primary.Ask("GET", "/v1/kv/none?token="+local, ""),
-			"sent there":           secondary.Ask("GET", "/v1/kv/none?dc=dc1&token="+local, ""),
-			"sent there by client": client.Ask("GET", "/v1/kv/none?dc=dc1&token="+local, ""),
-			"for a snapshot":       secondary.Ask("GET", "/v1/snapshot?dc=dc1&token="+local, ""),
-			"to write a policy":    secondary.Ask("PUT", "/v1/acl/policy?token="+local, `{"Name": "x"}`),
+			"in the primary":       primary.Request("GET", "/v1/kv/none?token="+local, ""),
+			"sent there":           secondary.Request("GET", "/v1/kv/none?dc=dc1&token="+local, ""),
+			"sent there by client": client.Request("GET", "/v1/kv/none?dc=dc1&token="+local, ""),
+			"for a snapshot":       secondary.Request("GET", "/v1/snapshot?dc=dc1&token="+local, ""),
+			"to write a policy":    secondary.Request("PUT", "/v1/acl/policy?token="+local, `{"Name": "x"}`),
 		} {
 			explained := strings.Contains(a.Body, `the token is local to datacenter "dc2"`)
 			if a.Status != http.StatusForbidden || strings.Contains(a.Body, accessor) || explained != (name != "in the primary") {
@@ -205,11 +205,11 @@ func TestWritesInSecondary(t *testing.T) {
 		if got := secondary.readStatus(primaryLocal); got != http.StatusForbidden {
 			t.Errorf("the primary's local token in the secondary: %d", got)
 		}
-		if a := secondary.Ask("DELETE", "/v1/acl/token/"+accessor, ""); !a.OK() || secondary.readStatus(local) != http.StatusForbidden {
+		if a := secondary.Request("DELETE", "/v1/acl/token/"+accessor, ""); !a.OK() || secondary.readStatus(local) != http.StatusForbidden {
 			t.Errorf("%d %s", a.Status, a.Body)
 		}
 		method := `{"Name": "m", "Type": "jwt", "TokenLocality": %q, "Config": {"JWTValidationPubKeys": ["x"]}}`
-		if a := secondary.Ask("PUT", "/v1/acl/auth-method", fmt.Sprintf(method, "global")); a.OK() || !strings.Contains(a.Body, "TokenLocality") {
+		if a := secondary.Request("PUT", "/v1/acl/auth-method", fmt.Sprintf(method, "global")); a.OK() || !strings.Contains(a.Body, "TokenLocality") {
 			t.Errorf("a global auth method: %d %s", a.Status, a.Body)
 		}
 	})
@@ -243,24 +243,24 @@ func TestGlobalTokensWithoutTokenReplication(t *testing.T) {
 						}
 					}
 					for _, dc := range []string{"", "dc=dc1&"} { // a token's holder need not know where it is stored
-						if a := n.Ask("GET", "/v1/acl/token/self?"+dc+"token="+secret, ""); !a.OK() || !strings.Contains(a.Body, accessor) {
+						if a := n.Request("GET", "/v1/acl/token/self?"+dc+"token="+secret, ""); !a.OK() || !strings.Contains(a.Body, accessor) {
 							t.Errorf("%s with %q: %d %s", n.Name, dc, a.Status, a.Body)
 						}
 					}
-					if a := n.Ask("GET", "/v1/acl/token/self?dc=dc2&token="+secret, ""); a.Status != http.StatusForbidden {
+					if a := n.Request("GET", "/v1/acl/token/self?dc=dc2&token="+secret, ""); a.Status != http.StatusForbidden {
 						t.Errorf("%s returned a token that dc2 does not store: %d %s", n.Name, a.Status, a.Body)
 					}
-					if a := n.Ask("GET", "/v1/acl/token/self?token="+local, ""); a.Status != http.StatusForbidden {
+					if a := n.Request("GET", "/v1/acl/token/self?token="+local, ""); a.Status != http.StatusForbidden {
 						t.Errorf("%s returned another datacenter's local token: %d %s", n.Name, a.Status, a.Body)
 					}
-					if a := n.Ask("PUT", "/v1/acl/token", `{"Local": true}`); a.Status != 500 || a.Body != "Local tokens are disabled" {
+					if a := n.Request("PUT", "/v1/acl/token", `{"Local": true}`); a.Status != 500 || a.Body != "Local tokens are disabled" {
 						t.Errorf("%s: %d %s", n.Name, a.Status, a.Body)
 					}
 				}
-				f.Part(1, 2)
+				f.Partition(1, 2)
 				f.DC(2).Sleep(time.Minute) // twice the TTL
 				for _, n := range []*Node{secondary, client} {
-					if a := n.Ask("GET", "/v1/kv/none?token="+other, ""); c.policy == "deny" && !strings.Contains(a.Body, "down_policy") {
+					if a := n.Request("GET", "/v1/kv/none?token="+other, ""); c.policy == "deny" && !strings.Contains(a.Body, "down_policy") {
 						t.Errorf("the denial does not say why: %s", a.Body)
 					}
 					if got := n.readStatus(secret); got != c.cached {
@@ -270,7 +270,7 @@ func TestGlobalTokensWithoutTokenReplication(t *testing.T) {
 						t.Errorf("%s: uncached token at %s: %d", c.policy, n.Name, got)
 					}
 				}
-				if a := primary.Ask("DELETE", "/v1/acl/token/"+accessor, ""); !a.OK() {
+				if a := primary.Request("DELETE", "/v1/acl/token/"+accessor, ""); !a.OK() {
 					t.Fatalf("%d %s", a.Status, a.Body)
 				}
 				f.Net.HealAll()
@@ -303,12 +303,12 @@ func TestRevocationReachesTheSecondary(t *testing.T) {
 				var waits []chan Response
 				for _, n := range f.DC(2).Running() {
 					f.DC(2).Eventually("the tokens are valid", func() bool { return n.readStatus(secret) == granted && n.readStatus(changed) == granted })
-					index := n.Ask("GET", "/v1/kv/there?token="+secret, "").Header.Get("X-Consul-Index")
+					index := n.Request("GET", "/v1/kv/there?token="+secret, "").Header.Get("X-Consul-Index")
 					done := make(chan Response, 1)
-					go func() { done <- n.Ask("GET", "/v1/kv/there?wait=25s&index="+index+"&token="+secret, "") }()
+					go func() { done <- n.Request("GET", "/v1/kv/there?wait=25s&index="+index+"&token="+secret, "") }()
 					waits = append(waits, done)
 				}
-				if a := primary.Ask("DELETE", "/v1/acl/token/"+accessor, ""); !a.OK() {
+				if a := primary.Request("DELETE", "/v1/acl/token/"+accessor, ""); !a.OK() {
 					t.Fatalf("%d %s", a.Status, a.Body)
 				}
 				id := map[string]any{}
@@ -337,19 +337,19 @@ func TestReplicationResumesAfterFaults(t *testing.T) {
 		secondary := f.DC(2)
 		awaitPolicy := func(description, name string) {
 			t.Helper()
-			secondary.Eventually(description, func() bool { return secondary.Leader().Ask("GET", "/v1/acl/policy/name/"+name, "").OK() })
+			secondary.Eventually(description, func() bool { return secondary.Leader().Request("GET", "/v1/acl/policy/name/"+name, "").OK() })
 		}
 		policy := func(name string) { f.DC(1).Leader().mustPut("/v1/acl/policy", `{"Name": "`+name+`"}`) }
 		policy("first")
 		awaitPolicy("a policy is replicated", "first")
 
-		f.Part(1, 2)
+		f.Partition(1, 2)
 		policy("cut")
 		secondary.Eventually("the status reports the error", func() bool {
 			s := secondary.Leader().replication()
 			return s.LastError.After(s.LastSuccess) && s.LastErrorMessage != ""
 		})
-		if secondary.Leader().Ask("GET", "/v1/acl/policy/name/cut", "").OK() {
+		if secondary.Leader().Request("GET", "/v1/acl/policy/name/cut", "").OK() {
 			t.Error("the link is not cut")
 		}
 		f.Net.HealAll()
@@ -358,26 +358,26 @@ func TestReplicationResumesAfterFaults(t *testing.T) {
 		snapshot := f.DC(1).Leader().Get("/v1/snapshot")
 		policy("undone")
 		awaitPolicy("the policy created after the snapshot is replicated", "undone")
-		if a := f.DC(1).Leader().Ask("PUT", "/v1/snapshot", snapshot); !a.OK() {
+		if a := f.DC(1).Leader().Request("PUT", "/v1/snapshot", snapshot); !a.OK() {
 			t.Fatalf("%d %s", a.Status, a.Body)
 		}
 		secondary.Eventually("the policy that the restore removed is deleted", func() bool {
-			return secondary.Leader().Ask("GET", "/v1/acl/policy/name/undone", "").Status == 404
+			return secondary.Leader().Request("GET", "/v1/acl/policy/name/undone", "").Status == 404
 		})
 		policy("redone")
 		awaitPolicy("replication resumes after the restore", "redone")
 
-		if a := f.DC(1).Leader().Ask("POST", "/v1/operator/raft/transfer-leader", ""); !a.OK() {
+		if a := f.DC(1).Leader().Request("POST", "/v1/operator/raft/transfer-leader", ""); !a.OK() {
 			t.Fatalf("%d %s", a.Status, a.Body)
 		}
-		f.DC(1).Eventually("a policy can be created", func() bool { return f.DC(1).Leader().Ask("PUT", "/v1/acl/policy", `{"Name": "later"}`).OK() })
+		f.DC(1).Eventually("a policy can be created", func() bool { return f.DC(1).Leader().Request("PUT", "/v1/acl/policy", `{"Name": "later"}`).OK() })
 		awaitPolicy("replication resumes after the leader change", "later")
 
 		snapshot = secondary.Leader().Get("/v1/snapshot")
 		policy("after")
 		awaitPolicy("the policy created after the secondary's snapshot is replicated", "after")
 		secondary.Sleep(5 * time.Second) // lets the next blocking query reach the primary datacenter
-		if a := secondary.Leader().Ask("PUT", "/v1/snapshot", snapshot); !a.OK() {
+		if a := secondary.Leader().Request("PUT", "/v1/snapshot", snapshot); !a.OK() {
 			t.Fatalf("%d %s", a.Status, a.Body)
 		}
 		restored := time.Now()
@@ -405,18 +405,18 @@ func TestReplicationTokenWithoutWrite(t *testing.T) {
 		primary, secondary := f.DC(1).Leader(), f.DC(2).Leader()
 		policy := primary.mustPut("/v1/acl/policy?token="+managementToken, `{"Name": "replication", "Rules": "acl = \"read\""}`)["ID"].(string)
 		secret := primary.mustPut("/v1/acl/token?token="+managementToken, `{"Policies": [{"Name": "replication"}]}`)["SecretID"].(string)
-		if a := secondary.Ask("PUT", "/v1/agent/token/replication", `{"Token": "`+secret+`"}`); !a.OK() {
+		if a := secondary.Request("PUT", "/v1/agent/token/replication", `{"Token": "`+secret+`"}`); !a.OK() {
 			t.Fatalf("%d %s", a.Status, a.Body)
 		}
 		f.DC(2).Eventually("policies are replicated, and the status says why tokens are not", func() bool {
 			s := secondary.replication()
 			return s.ReplicatedIndex > 0 && s.ReplicatedTokenIndex == 0 && strings.Contains(s.LastErrorMessage, "acl:write")
 		})
-		if a := secondary.Ask("GET", "/v1/acl/tokens?token=<hidden>", ""); a.Status != http.StatusForbidden {
+		if a := secondary.Request("GET", "/v1/acl/tokens?token=<hidden>", ""); a.Status != http.StatusForbidden {
 			t.Errorf("%d %s", a.Status, a.Body)
 		}
 		primary.mustPut("/v1/acl/policy/"+policy+"?token="+managementToken, `{"Name": "replication", "Rules": "acl = \"write\""}`)
-		f.DC(2).Eventually("tokens are replicated with acl:write", func() bool { return secondary.Ask("GET", "/v1/acl/tokens?token="+managementToken, "").OK() })
+		f.DC(2).Eventually("tokens are replicated with acl:write", func() bool { return secondary.Request("GET", "/v1/acl/tokens?token="+managementToken, "").OK() })
 	})
 }
 
@@ -430,13 +430,13 @@ func TestSetReplicationTokenInNewSecondary(t *testing.T) {
 		})
 		f.DC(2).Sleep(3 * time.Minute) // lets the retry backoff grow
 		for _, n := range f.DC(2).Running() {
-			if a := n.Ask("GET", "/v1/agent/self?token=5d1c4d1e-9a5e-4a0b-8a39-000000000000", ""); a.Status != http.StatusForbidden {
+			if a := n.Request("GET", "/v1/agent/self?token=5d1c4d1e-9a5e-4a0b-8a39-000000000000", ""); a.Status != http.StatusForbidden {
 				t.Errorf("unknown token at %s: %d %s", n.Name, a.Status, a.Body)
 			}
-			if a := n.Ask("GET", "/v1/acl/token/self?token="+managementToken, ""); !a.OK() || !strings.Contains(a.Body, managementToken) {
+			if a := n.Request("GET", "/v1/acl/token/self?token="+managementToken, ""); !a.OK() || !strings.Contains(a.Body, managementToken) {
 				t.Errorf("a token of the primary datacenter reads itself at %s: %d %s", n.Name, a.Status, a.Body)
 			}
-			if a := n.Ask("PUT", "/v1/agent/token/replication?token="+managementToken, `{"Token": "`+managementToken+`"}`); !a.OK() {
+			if a := n.Request("PUT", "/v1/agent/token/replication?token="+managementToken, `{"Token": "`+managementToken+`"}`); !a.OK() {
 				t.Fatalf("at %s: %d %s", n.Name, a.Status, a.Body)
 			}
 		}
@@ -445,7 +445,7 @@ func TestSetReplicationTokenInNewSecondary(t *testing.T) {
 		if took := time.Since(start); took > 3*time.Second {
 			t.Errorf("a new token is tried after %s", took)
 		}
-		f.Part(1, 2)
+		f.Partition(1, 2)
 		for _, n := range f.DC(2).Running() {
 			f.DC(2).Eventually("the replicated token is valid at "+n.Name, func() bool { return n.readStatus(managementToken) == granted })
 			if got := n.readStatus("5d1c4d1e-9a5e-4a0b-8a39-000000000000"); got != http.StatusForbidden {

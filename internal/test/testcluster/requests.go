@@ -24,7 +24,7 @@ type Response struct {
 func (a Response) OK() bool { return a.Status == http.StatusOK }
 
 // Request calls the agent's HTTP API.
-func (n *Node) Ask(method, path, body string) Response {
+func (n *Node) Request(method, path, body string) Response {
 	return n.requestWithin(requestTimeout, method, path, body)
 }
 
@@ -49,25 +49,25 @@ func (n *Node) countFailures(times int, method, path string, want int) (failed i
 }
 
 // Get returns the response body of a GET request.
-func (n *Node) Get(path string) string { return n.Ask("GET", path, "").Body }
+func (n *Node) Get(path string) string { return n.Request("GET", path, "").Body }
 
 // Put writes a key and fails the test if the write fails.
 func (n *Node) Put(key, value string) {
 	n.cluster.Helper()
-	if a := n.Ask("PUT", "/v1/kv/"+key, value); !a.OK() || strings.TrimSpace(a.Body) != "true" {
+	if a := n.Request("PUT", "/v1/kv/"+key, value); !a.OK() || strings.TrimSpace(a.Body) != "true" {
 		n.cluster.Fatalf("put %s at %s: %d %s\n%s", key, n.Name, a.Status, a.Body, n.cluster.logs())
 	}
 }
 
 // PutWithRetry retries a write until it is acknowledged. A response can be lost when a server fails.
-func (n *Node) PutAgain(key, value string) {
+func (n *Node) PutWithRetry(key, value string) {
 	n.cluster.Helper()
-	n.cluster.Eventually("a write succeeds", func() bool { return n.Ask("PUT", "/v1/kv/"+key, value).OK() })
+	n.cluster.Eventually("a write succeeds", func() bool { return n.Request("PUT", "/v1/kv/"+key, value).OK() })
 }
 
 // Value reads a key and returns "" if it does not exist. mode is "", "stale" or "consistent".
 func (n *Node) Value(key, mode string) (string, error) {
-	a := n.Ask("GET", "/v1/kv/"+key+"?raw&"+mode, "")
+	a := n.Request("GET", "/v1/kv/"+key+"?raw&"+mode, "")
 	switch a.Status {
 	case http.StatusOK:
 		return a.Body, nil

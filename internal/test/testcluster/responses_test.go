@@ -13,7 +13,7 @@ func (c *Cluster) exchange(all []exchange) {
 	c.Helper()
 	for _, e := range all {
 		method, path, _ := strings.Cut(e.request, " ")
-		if a := c.Leader().Ask(method, path, e.body); !strings.Contains(a.Body, e.want) || e.want == "" && !a.OK() {
+		if a := c.Leader().Request(method, path, e.body); !strings.Contains(a.Body, e.want) || e.want == "" && !a.OK() {
 			c.Errorf("%s %s: got %d %s, want %s", e.request, e.body, a.Status, a.Body, e.want)
 		}
 	}
@@ -106,7 +106,7 @@ func TestConnectLookupWithoutServiceReadRevealsNothing(t *testing.T) {
 	Run(t, 1, 0, aclDenyConfig, func(c *Cluster) {
 		token := c.tokenWith(`node_prefix "" { policy = "read" }`)
 		c.registerLabeled("n1", "web-proxy", "open", sidecarOf("web", "direct", "db"))
-		if a := c.Leader().Ask("GET", "/v1/catalog/connect/web?token="+token, ""); strings.TrimSpace(a.Body) != "[]" || a.Header.Get(filteredHeader) != "" {
+		if a := c.Leader().Request("GET", "/v1/catalog/connect/web?token="+token, ""); strings.TrimSpace(a.Body) != "[]" || a.Header.Get(filteredHeader) != "" {
 			t.Errorf("got %s with %v", a.Body, a.Header)
 		}
 	})

@@ -21,7 +21,7 @@ func TestStoppedLeadersLoseNoWrites(t *testing.T) {
 			writers.Go(func() {
 				for !stop.Load() {
 					start := time.Now()
-					if a := client.Ask("PUT", fmt.Sprintf("/v1/kv/by/%d", i), "v"); !a.OK() {
+					if a := client.Request("PUT", fmt.Sprintf("/v1/kv/by/%d", i), "v"); !a.OK() {
 						t.Errorf("%d %s", a.Status, a.Body)
 					}
 					if took := time.Since(start); took > 300*time.Millisecond {
@@ -35,7 +35,7 @@ func TestStoppedLeadersLoseNoWrites(t *testing.T) {
 			old := c.Leader()
 			old.Shutdown()
 			old.Start()
-			c.Settled()
+			c.WaitStable()
 		}
 		stop.Store(true)
 		writers.Wait()
@@ -72,24 +72,24 @@ func TestRestartedServersDoNotDenyFromStaleState(t *testing.T) {
 		secondary.Sleep(time.Minute) // twice the TTL
 		for _, n := range servers {
 			for _, mode := range []string{"", "&stale", "&consistent"} {
-				if a := n.Ask("GET", "/v1/kv/none?token="+secret+mode, ""); a.Status != http.StatusInternalServerError || !strings.HasPrefix(a.Body, "No cluster leader") {
+				if a := n.Request("GET", "/v1/kv/none?token="+secret+mode, ""); a.Status != http.StatusInternalServerError || !strings.HasPrefix(a.Body, "No cluster leader") {
 					t.Errorf("a read at %s, %q: %d %s", n.Name, mode, a.Status, a.Body)
 				}
 			}
-			if a := n.Ask("PUT", "/v1/kv/k?token="+secret, "v"); a.Status != http.StatusInternalServerError {
+			if a := n.Request("PUT", "/v1/kv/k?token="+secret, "v"); a.Status != http.StatusInternalServerError {
 				t.Errorf("a write at %s: %d %s", n.Name, a.Status, a.Body)
 			}
 		}
 		for _, n := range secondary.Running() {
-			if a := n.Ask("GET", "/v1/kv/none?token="+secret, ""); a.Status != granted {
+			if a := n.Request("GET", "/v1/kv/none?token="+secret, ""); a.Status != granted {
 				t.Errorf("cached token at %s: %d %s", n.Name, a.Status, a.Body)
 			}
-			if a := n.Ask("GET", "/v1/kv/none?token="+uncached, ""); a.Status != http.StatusInternalServerError {
+			if a := n.Request("GET", "/v1/kv/none?token="+uncached, ""); a.Status != http.StatusInternalServerError {
 				t.Errorf("uncached token at %s: %d %s", n.Name, a.Status, a.Body)
 			}
 		}
 		f.Net.HealAll()
-		f.Settled()
+		f.WaitStable()
 		for _, n := range append(primary.Running(), secondary.Running()...) {
 			n.cluster.Eventually("all tokens are valid at "+n.Name, func() bool { return n.readStatus(secret) == granted && n.readStatus(uncached) == granted })
 		}

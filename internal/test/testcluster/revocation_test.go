@@ -12,15 +12,15 @@ import (
 func revocableToken(t *testing.T, leader, n *Node) (secret string, revoke func()) {
 	t.Helper()
 	var token struct{ AccessorID, SecretID string }
-	a := leader.Ask("PUT", "/v1/acl/token", `{"Policies": [{"Name": "global-management"}]}`)
+	a := leader.Request("PUT", "/v1/acl/token", `{"Policies": [{"Name": "global-management"}]}`)
 	if err := json.Unmarshal([]byte(a.Body), &token); err != nil {
 		t.Fatalf("create token: %d %s", a.Status, a.Body)
 	}
-	if a := n.Ask("PUT", "/v1/event/fire/e?token="+token.SecretID, ""); !a.OK() {
+	if a := n.Request("PUT", "/v1/event/fire/e?token="+token.SecretID, ""); !a.OK() {
 		t.Fatalf("use token: %d %s", a.Status, a.Body)
 	}
 	return token.SecretID, func() {
-		if a := leader.Ask("DELETE", "/v1/acl/token/"+token.AccessorID, ""); !a.OK() {
+		if a := leader.Request("DELETE", "/v1/acl/token/"+token.AccessorID, ""); !a.OK() {
 			t.Fatalf("delete token: %d %s", a.Status, a.Body)
 		}
 	}
@@ -34,7 +34,7 @@ func TestFollowerRejectsRevokedToken(t *testing.T) {
 			secret, revoke := revocableToken(t, leader, follower)
 			revoke()
 			method, path, _ := strings.Cut(request, " ")
-			if a := follower.Ask(method, path+"token="+secret, ""); a.Status != http.StatusForbidden {
+			if a := follower.Request(method, path+"token="+secret, ""); a.Status != http.StatusForbidden {
 				t.Errorf("%s: %d %.100s", request, a.Status, a.Body)
 			}
 		}
@@ -61,12 +61,12 @@ func TestTokensAtServerWithoutLeader(t *testing.T) {
 					"GET /v1/kv/k?stale&token=rescue":          403,
 				} {
 					method, path, _ := strings.Cut(request, " ")
-					if a := follower.Ask(method, path, "{}"); a.Status != want {
+					if a := follower.Request(method, path, "{}"); a.Status != want {
 						t.Errorf("%s: %d %.100s, want %d", request, a.Status, a.Body, want)
 					}
 				}
 				c.Heal()
-				c.Settled()
+				c.WaitStable()
 			})
 		})
 	}

@@ -11,7 +11,7 @@ import (
 func (n *Node) snapshotNow() {
 	n.cluster.Helper()
 	n.cluster.Sleep(time.Second)
-	if a := n.Ask("GET", "/v1/snapshot?stale", ""); !a.OK() {
+	if a := n.Request("GET", "/v1/snapshot?stale", ""); !a.OK() {
 		n.cluster.Fatalf("snapshot at %s: %d %s", n.Name, a.Status, a.Body)
 	}
 }
@@ -38,7 +38,7 @@ func TestRestartedServerDoesNotServeItsSnapshot(t *testing.T) {
 			"GET /v1/agent/self?token=" + revoked, "PUT /v1/agent/maintenance?enable=true&token=" + revoked} {
 			method, path, _ := strings.Cut(request, " ")
 			for _, n := range []*Node{first, client} {
-				a := n.Ask(method, path, "")
+				a := n.Request(method, path, "")
 				if a.OK() || n == first && !strings.HasPrefix(a.Body, "No cluster leader") {
 					t.Errorf("%s at %s: %d %.100s", request, n.Name, a.Status, a.Body)
 				}
@@ -46,7 +46,7 @@ func TestRestartedServerDoesNotServeItsSnapshot(t *testing.T) {
 		}
 		// An operator can still diagnose and end the outage.
 		for _, path := range []string{"/v1/status/leader", "/v1/status/peers", "/v1/agent/members?token=rescue", "/v1/agent/self?token=rescue"} {
-			if a := first.Ask("GET", path, ""); !a.OK() {
+			if a := first.Request("GET", path, ""); !a.OK() {
 				t.Errorf("%s: %d %s", path, a.Status, a.Body)
 			}
 		}
@@ -56,11 +56,11 @@ func TestRestartedServerDoesNotServeItsSnapshot(t *testing.T) {
 				n.Start()
 			}
 		}
-		c.Settled()
+		c.WaitStable()
 		if got, err := first.Value("color", "stale"); got != "new" {
 			t.Errorf("stale read after the election: %q, %v", got, err)
 		}
-		if a := first.Ask("GET", "/v1/agent/self?token="+revoked, ""); a.Status != http.StatusForbidden {
+		if a := first.Request("GET", "/v1/agent/self?token="+revoked, ""); a.Status != http.StatusForbidden {
 			t.Errorf("revoked token after the election: %d %.100s", a.Status, a.Body)
 		}
 	})
@@ -111,7 +111,7 @@ func TestStaleReadSkipsRestartedServer(t *testing.T) {
 		client, servers := c.Node("c1"), c.servers()
 		for i, survivor := range servers {
 			key := "color/" + survivor.Name
-			c.Leader().PutAgain(key, "new")
+			c.Leader().PutWithRetry(key, "new")
 			c.Sleep(time.Second)
 			for _, n := range servers {
 				if n != survivor {
@@ -129,7 +129,7 @@ func TestStaleReadSkipsRestartedServer(t *testing.T) {
 					n.Start()
 				}
 			}
-			c.Settled()
+			c.WaitStable()
 			c.Sleep(30 * time.Second)
 		}
 	})

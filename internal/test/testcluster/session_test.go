@@ -14,7 +14,7 @@ func (n *Node) session(body string) string {
 	n.cluster.Helper()
 	var created struct{ ID string }
 	n.cluster.Eventually("a session is created", func() bool {
-		a := n.Ask("PUT", "/v1/session/create", body)
+		a := n.Request("PUT", "/v1/session/create", body)
 		return a.OK() && json.Unmarshal([]byte(a.Body), &created) == nil
 	})
 	return created.ID
@@ -22,7 +22,7 @@ func (n *Node) session(body string) string {
 
 // acquire reports whether the session got the lock.
 func (n *Node) acquire(key, session string) bool {
-	a := n.Ask("PUT", "/v1/kv/"+key+"?acquire="+session, session)
+	a := n.Request("PUT", "/v1/kv/"+key+"?acquire="+session, session)
 	return a.OK() && strings.TrimSpace(a.Body) == "true"
 }
 
@@ -31,7 +31,7 @@ func (n *Node) renew(session string) bool {
 	n.cluster.Helper()
 	var a Response
 	n.cluster.Eventually("a renewal is answered", func() bool {
-		a = n.Ask("PUT", "/v1/session/renew/"+session, "")
+		a = n.Request("PUT", "/v1/session/renew/"+session, "")
 		return a.Status < http.StatusInternalServerError
 	})
 	return a.OK()
@@ -39,7 +39,7 @@ func (n *Node) renew(session string) bool {
 
 // sessionExists reports whether a session exists. ok is false if the request failed.
 func (n *Node) sessionExists(session string) (exists, ok bool) {
-	a := n.Ask("GET", "/v1/session/info/"+session+"?consistent", "")
+	a := n.Request("GET", "/v1/session/info/"+session+"?consistent", "")
 	return strings.Contains(a.Body, session), a.OK()
 }
 
@@ -72,7 +72,7 @@ func TestTTLAcrossLeaders(t *testing.T) {
 		}{
 			{"crashed", func(leader *Node) { leader.Crash() }},
 			{"powered off", func(leader *Node) { leader.Kill() }},
-			{"transferred", func(leader *Node) { leader.Ask("POST", "/v1/operator/raft/transfer-leader", "") }},
+			{"transferred", func(leader *Node) { leader.Request("POST", "/v1/operator/raft/transfer-leader", "") }},
 			{"cut off", func(leader *Node) { c.Cut(leader) }},
 		} {
 			old, created := c.Leader(), time.Now()
@@ -85,7 +85,7 @@ func TestTTLAcrossLeaders(t *testing.T) {
 			change.inject(old)
 			c.Eventually("another server leads", func() bool {
 				for _, n := range c.Running() {
-					if n != old && n.Server && n.Leads() {
+					if n != old && n.Server && n.IsLeader() {
 						return true
 					}
 				}
@@ -105,7 +105,7 @@ func TestTTLAcrossLeaders(t *testing.T) {
 			if !old.running {
 				old.Start()
 			}
-			c.Settled()
+			c.WaitStable()
 		}
 	})
 }
@@ -162,9 +162,9 @@ func TestHolderCutOff(t *testing.T) {
 			t.Errorf("fence %d, then %+v", fence, now)
 		}
 		c.Heal()
-		c.Settled()
+		c.WaitStable()
 		write := fmt.Sprintf(`[{"KV": {"Verb": "check-session", "Key": "k", "Session": %q}}, {"KV": {"Verb": "set", "Key": "register", "Value": "eA=="}}]`, first)
-		if a := old.Ask("PUT", "/v1/txn", write); a.Status != http.StatusConflict || !strings.Contains(a.Body, "failed session check") {
+		if a := old.Request("PUT", "/v1/txn", write); a.Status != http.StatusConflict || !strings.Contains(a.Body, "failed session check") {
 			t.Errorf("%d %s", a.Status, a.Body)
 		}
 		if old.renew(first) || old.acquire("k", first) {
@@ -201,7 +201,7 @@ func TestNodeDeathWithLockDelay(t *testing.T) {
 				t.Errorf("not in one commit: %+v", all)
 			}
 		}
-		if a := other.Ask("GET", "/v1/kv/delete?recurse&consistent", ""); a.Status != http.StatusNotFound {
+		if a := other.Request("GET", "/v1/kv/delete?recurse&consistent", ""); a.Status != http.StatusNotFound {
 			t.Errorf("%d %s", a.Status, a.Body)
 		}
 		leader := c.Leader()
@@ -214,7 +214,7 @@ func TestNodeDeathWithLockDelay(t *testing.T) {
 			t.Errorf("LockIndex %d", got)
 		}
 		leader.Start()
-		c.Settled()
+		c.WaitStable()
 	})
 }
 
@@ -224,11 +224,11 @@ func TestTransactionsEverywhere(t *testing.T) {
 		read := `[{"KV": {"Verb": "get", "Key": "a"}}, {"KV": {"Verb": "get-tree", "Key": "a"}}]`
 		for i, n := range c.Running() {
 			value := fmt.Sprintf("%q", []string{"MA==", "MQ==", "Mg==", "Mw=="}[i])
-			if a := n.Ask("PUT", "/v1/txn", `[{"KV": {"Verb": "set", "Key": "a", "Value": `+value+`}}]`); !a.OK() {
+			if a := n.Request("PUT", "/v1/txn", `[{"KV": {"Verb": "set", "Key": "a", "Value": `+value+`}}]`); !a.OK() {
 				t.Fatalf("%s: %d %s", n.Name, a.Status, a.Body)
 			}
 			half := `[{"KV": {"Verb": "set", "Key": "half", "Value": "eA=="}}, {"KV": {"Verb": "check-index", "Key": "a", "Index": 1}}]`
-			if a := n.Ask("PUT", "/v1/txn", half); a.Status != http.StatusConflict || !strings.Contains(a.Body, `"OpIndex":1`) {
+			if a := n.Request("PUT", "/v1/txn", half); a.Status != http.StatusConflict || !strings.Contains(a.Body, `"OpIndex":1`) {
 				t.Errorf("%s: %d %s", n.Name, a.Status, a.Body)
 			}
 			if v, err := n.Value("half", "consistent"); v != "" || err != nil {
@@ -236,7 +236,7 @@ func TestTransactionsEverywhere(t *testing.T) {
 			}
 			for _, reader := range c.Running() {
 				for _, mode := range freshModes {
-					a := reader.Ask("PUT", "/v1/txn?"+mode, read)
+					a := reader.Request("PUT", "/v1/txn?"+mode, read)
 					if !a.OK() || strings.Count(a.Body, `"Value":`+value) != 2 || !strings.Contains(a.Body, `"KnownLeader":true`) {
 						t.Errorf("written at %s, read at %s with mode %q: %d %s", n.Name, reader.Name, mode, a.Status, a.Body)
 					}
@@ -247,16 +247,16 @@ func TestTransactionsEverywhere(t *testing.T) {
 		c.Cut(isolated)
 		c.Leader().Put("a", "new")
 		c.Eventually("the isolated server has no leader", func() bool {
-			a := isolated.Ask("PUT", "/v1/txn?stale", read)
+			a := isolated.Request("PUT", "/v1/txn?stale", read)
 			return a.OK() && strings.Count(a.Body, `"Value":"Mw=="`) == 2 && strings.Contains(a.Body, `"KnownLeader":false`) &&
 				a.Header.Get("X-Consul-Knownleader") == "false"
 		})
 		for _, mode := range freshModes {
-			if a := isolated.Ask("PUT", "/v1/txn?"+mode, read); a.Status != http.StatusInternalServerError || !strings.HasPrefix(a.Body, "No cluster leader") {
+			if a := isolated.Request("PUT", "/v1/txn?"+mode, read); a.Status != http.StatusInternalServerError || !strings.HasPrefix(a.Body, "No cluster leader") {
 				t.Errorf("cut off, mode %q: %d %s", mode, a.Status, a.Body)
 			}
 		}
-		if a := isolated.Ask("PUT", "/v1/txn?stale&consistent", read); a.Status != http.StatusBadRequest {
+		if a := isolated.Request("PUT", "/v1/txn?stale&consistent", read); a.Status != http.StatusBadRequest {
 			t.Errorf("both modes: %d %s", a.Status, a.Body)
 		}
 	})

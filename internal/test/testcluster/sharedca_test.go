@@ -30,23 +30,23 @@ func TestSecondaryMovesToThePrimaryCA(t *testing.T) {
 	Federate(t, 2, 2, 1, extra, func(f *Federation) {
 		const path = "/v1/connect/ca/roots?pem=true"
 		dc2, client := f.DC(2), f.DC(2).Node("dc2-c1")
-		dc2.Eventually("dc2 has a root", func() bool { return strings.Contains(client.Ask("GET", path, "").Body, "BEGIN") })
+		dc2.Eventually("dc2 has a root", func() bool { return strings.Contains(client.Request("GET", path, "").Body, "BEGIN") })
 		own, shared := client.Get(path), f.DC(1).Leader().Get(path)
 		if client.leafVerifies("web", shared) {
 			t.Fatal("got an intermediate without operator:write")
 		}
 		old := decodeJSON[struct{ ServiceURI string }](dc2, client.Get("/v1/agent/connect/ca/leaf/web"))
 		for _, n := range dc2.servers() {
-			n.Ask("PUT", "/v1/agent/token/replication", fmt.Sprintf(`{"Token":%q}`, managementToken))
+			n.Request("PUT", "/v1/agent/token/replication", fmt.Sprintf(`{"Token":%q}`, managementToken))
 		}
-		client.Ask("PUT", "/v1/connect/intentions/exact?source=web&destination=db", `{"Action":"allow"}`)
+		client.Request("PUT", "/v1/connect/intentions/exact?source=web&destination=db", `{"Action":"allow"}`)
 		dc2.Sleep(30 * time.Second)
 		dc2.Eventually("the leaf is renewed", func() bool { return client.leafVerifies("web", shared) })
 		if !client.leafVerifies("web", own) {
 			t.Error("the new leaf is not cross-signed")
 		}
 		dc2.Eventually("the former identity is authorized", func() bool {
-			a := client.Ask("POST", "/v1/agent/connect/authorize", fmt.Sprintf(`{"Target":"db","ClientCertURI":%q}`, old.ServiceURI))
+			a := client.Request("POST", "/v1/agent/connect/authorize", fmt.Sprintf(`{"Target":"db","ClientCertURI":%q}`, old.ServiceURI))
 			return strings.Contains(a.Body, `"Authorized":true`)
 		})
 	})

@@ -17,30 +17,30 @@ import (
 func TestSnapshotIsRelayedAroundCutLink(t *testing.T) {
 	Federate(t, 3, 1, 1, "", func(f *Federation) {
 		remote := f.DC(3).Leader()
-		f.Part(1, 3)
+		f.Partition(1, 3)
 		for _, n := range f.DC(1).Running() {
 			remote.Put("k", "saved at "+n.Name)
-			snapshot := n.Ask("GET", "/v1/snapshot?dc=dc3", "")
+			snapshot := n.Request("GET", "/v1/snapshot?dc=dc3", "")
 			if !snapshot.OK() || snapshot.Header.Get("X-Consul-Index") == "" || len(snapshot.Body) < 100 {
 				t.Fatalf("%s saves: %d %v %d bytes", n.Name, snapshot.Status, snapshot.Header, len(snapshot.Body))
 			}
 			remote.Put("k", "changed")
-			if a := n.Ask("PUT", "/v1/snapshot?dc=dc3", snapshot.Body); !a.OK() {
+			if a := n.Request("PUT", "/v1/snapshot?dc=dc3", snapshot.Body); !a.OK() {
 				t.Fatalf("%s restores: %d %s", n.Name, a.Status, a.Body)
 			}
 			f.DC(3).Eventually("the key is restored", func() bool { return remote.Get("/v1/kv/k?raw") == "saved at "+n.Name })
-			if a := n.Ask("PUT", "/v1/snapshot?dc=dc3", snapshot.Body[:len(snapshot.Body)/2]); a.OK() {
+			if a := n.Request("PUT", "/v1/snapshot?dc=dc3", snapshot.Body[:len(snapshot.Body)/2]); a.OK() {
 				t.Errorf("%s restored a truncated snapshot", n.Name)
 			}
 		}
-		f.Part(2, 3)
+		f.Partition(2, 3)
 		for _, n := range f.DC(1).Running() {
 			f.DC(1).Eventually("dc3 is unreachable", func() bool {
-				a := n.Ask("GET", "/v1/snapshot?dc=dc3", "")
+				a := n.Request("GET", "/v1/snapshot?dc=dc3", "")
 				return a.Status == http.StatusInternalServerError && strings.HasPrefix(a.Body, "Remote DC has no server currently reachable")
 			})
 			start := time.Now()
-			a := n.Ask("PUT", "/v1/snapshot?dc=dc3", "x")
+			a := n.Request("PUT", "/v1/snapshot?dc=dc3", "x")
 			if took := time.Since(start); a.Status != http.StatusInternalServerError || !strings.HasPrefix(a.Body, "Remote DC has no server currently reachable") || took > time.Second {
 				t.Errorf("%s: restore without a route: %d %s after %s", n.Name, a.Status, a.Body, took)
 			}
@@ -57,13 +57,13 @@ func TestLinkCutDuringSnapshotTransfer(t *testing.T) {
 			_, _ = rand.Read(value)
 			remote.Put(fmt.Sprintf("big%d", i), string(value))
 		}
-		f.Part(1, 3) // requests are relayed through dc2
-		snapshot := local.Ask("GET", "/v1/snapshot?dc=dc3", "")
+		f.Partition(1, 3) // requests are relayed through dc2
+		snapshot := local.Request("GET", "/v1/snapshot?dc=dc3", "")
 		if !snapshot.OK() {
 			t.Fatalf("%d %s", snapshot.Status, snapshot.Body)
 		}
 		remote.Put("since", "v")
-		cut := func() { f.Part(2, 3) }
+		cut := func() { f.Partition(2, 3) }
 
 		start := time.Now()
 		saved, aborted := local.transferSnapshot("GET", nil, &faultTrigger{after: 1 << 20, fault: cut})
@@ -71,7 +71,7 @@ func TestLinkCutDuringSnapshotTransfer(t *testing.T) {
 			t.Errorf("interrupted save: %d, aborted %t, %d bytes of %d, after %s", saved.Code, aborted, saved.Body.Len(), len(snapshot.Body), took)
 		}
 		f.Net.HealAll()
-		f.Part(1, 3)
+		f.Partition(1, 3)
 		f.DC(1).Eventually("dc3 is reached", func() bool { return local.remoteValue(3, "since") == "v" })
 
 		start = time.Now()

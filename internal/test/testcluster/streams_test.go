@@ -10,7 +10,7 @@ import (
 // watchKey starts a blocking query and waits until its stream is open.
 func (n *Node) watchKey(key string) <-chan Response {
 	path := "/v1/kv/" + key + "?raw"
-	index := n.Ask("GET", path, "").Header.Get("X-Consul-Index")
+	index := n.Request("GET", path, "").Header.Get("X-Consul-Index")
 	done := make(chan Response, 1)
 	go func() { done <- n.requestWithin(time.Minute, "GET", path+"&index="+index, "") }()
 	n.cluster.Sleep(200 * time.Millisecond)
@@ -38,7 +38,7 @@ func runWithStreams(t *testing.T, scenario func(c *Cluster, queries map[*Node]<-
 		for i := range 9 {
 			queries[c.Add(fmt.Sprint("c", i+1), false, id(100+i))] = nil
 		}
-		c.Settled()
+		c.WaitStable()
 		c.Leader().Put("key", "old")
 		before := map[*Node]int{}
 		for _, s := range c.servers() {

@@ -70,7 +70,7 @@ func (o *certIssuer) startCluster(servers, clients int) {
 		name := fmt.Sprintf("c%d", i+1)
 		o.Add(name, false, o.issue(name, "client", "dc1"))
 	}
-	o.Settled()
+	o.WaitStable()
 }
 
 // A cluster with mutual TLS keeps working through a CA rotation.
@@ -96,9 +96,9 @@ func TestEncryptedCluster(t *testing.T) {
 			}
 			leader := c.Leader()
 			leader.Crash()
-			client.PutAgain("a", fmt.Sprint(step))
+			client.PutWithRetry("a", fmt.Sprint(step))
 			leader.Start()
-			c.Settled()
+			c.WaitStable()
 			if v, err := client.Value("a", "consistent"); v != fmt.Sprint(step) || err != nil {
 				t.Errorf("step %d: %q, %v", step, v, err)
 			}
@@ -122,10 +122,10 @@ func TestNoServerWithoutItsCertificate(t *testing.T) {
 			name := fmt.Sprintf("x%d", i+1)
 			x := c.Add(name, true, "bootstrap_expect = 3", hcl)
 			c.Sleep(time.Minute)
-			if a := x.Ask("GET", "/v1/kv/a?raw&stale", ""); a.Body == "1" {
+			if a := x.Request("GET", "/v1/kv/a?raw&stale", ""); a.Body == "1" {
 				t.Errorf("%s received the replicated state", name)
 			}
-			if x.Leads() {
+			if x.IsLeader() {
 				t.Errorf("%s leads", name)
 			}
 			x.Kill()
@@ -146,20 +146,20 @@ func TestAutoEncrypt(t *testing.T) {
 		}
 		hcl := fmt.Sprintf(`tls { defaults { ca_file = "%s" verify_outgoing = true } internal_rpc { verify_server_hostname = true } } auto_encrypt { tls = true }`, filepath.Join(c.dir, "s1-ca.pem"))
 		client := o.Add("c1", false, hcl)
-		o.Settled()
-		client.PutAgain("a", "1")
+		o.WaitStable()
+		client.PutWithRetry("a", "1")
 		if v, err := client.Value("a", "consistent"); v != "1" || err != nil {
 			t.Errorf("%q, %v", v, err)
 		}
 		client.Crash()
 		client.Start()
-		o.Settled()
-		client.PutAgain("a", "2")
+		o.WaitStable()
+		client.PutWithRetry("a", "2")
 		leader := c.Leader()
 		leader.Crash()
-		client.PutAgain("a", "3")
+		client.PutWithRetry("a", "3")
 		leader.Start()
-		c.Settled()
+		c.WaitStable()
 	})
 }
 
@@ -183,7 +183,7 @@ func TestAutoConfig(t *testing.T) {
 				jwt_validation_pub_keys = [%q] jwt_supported_algs = ["ES256"] bound_audiences = ["cluster"] bound_issuer = "me"
 				claim_mappings { sub = "node" } claim_assertions = ["value.node == \"${node}\""] } } }`, gossipKey, public), o.issue(name, "server", "dc1"))
 		}
-		o.Settled()
+		o.WaitStable()
 		token := func(node string) string {
 			text, err := jwt.NewWithClaims(jwt.SigningMethodES256, jwt.MapClaims{"iss": "me", "aud": "cluster", "sub": node, "exp": time.Now().Add(time.Minute).Unix()}).SignedString(secret)
 			if err != nil {
@@ -196,13 +196,13 @@ func TestAutoConfig(t *testing.T) {
 				auto_config { enabled = true intro_token = %q server_addresses = ["10.0.0.2:8300", "10.0.0.1:8300"] }`, filepath.Join(c.dir, "s1-ca.pem"), token)
 		}
 		client := o.Add("c1", false, hcl(token("c1")))
-		o.Settled()
-		client.PutAgain("a", "1")
+		o.WaitStable()
+		client.PutWithRetry("a", "1")
 		client.Crash()
 		c.Sleep(3 * time.Minute) // the token has expired, and is not needed
 		client.Start()
-		o.Settled()
-		client.PutAgain("a", "2")
+		o.WaitStable()
+		client.PutWithRetry("a", "2")
 		client.Quit()
 
 		err = c.newNode("c2", false, hcl(token("c1"))).tryStart()

@@ -15,7 +15,7 @@ func TestUnknownPrimaryIsNotAnUnknownDNSName(t *testing.T) {
 		tokens { initial_management = %[1]q agent = %[1]q default = %[1]q replication = %[1]q } }`, token)
 	Federate(t, 2, 1, 1, config, func(f *Federation) {
 		server := f.DC(2).Leader()
-		f.Part(1, 2)
+		f.Partition(1, 2)
 		server.Crash()
 		server.Start()
 		f.DC(2).Leader()

@@ -43,7 +43,7 @@ func (n *Node) restartAsUpgraded(hcl string) {
 	if err != nil {
 		c.Fatal(err)
 	}
-	c.Eventually("the log is replayed", node.Leads)
+	c.Eventually("the log is replayed", node.IsLeader)
 	for _, step := range []func() error{node.Snapshot, node.Stop} {
 		if err := step(); err != nil {
 			c.Fatal(err)
@@ -64,7 +64,7 @@ func (n *Node) expectUpgradeStatus(want string) {
 
 func (n *Node) finalizeUpgrade() {
 	n.cluster.Helper()
-	if a := n.Ask("POST", "/v1/operator/upgrade/finalize", ""); !a.OK() {
+	if a := n.Request("POST", "/v1/operator/upgrade/finalize", ""); !a.OK() {
 		n.cluster.Fatalf("%s: finalize: %d %s", n.Name, a.Status, a.Body)
 	}
 }
@@ -102,7 +102,7 @@ func TestSharedCAWaitsForBothDatacenters(t *testing.T) {
 			for _, n := range servers {
 				n.restartAsUpgraded(`primary_datacenter = "dc1"`)
 			}
-			f.Settled()
+			f.WaitStable()
 			shared := servers[0].Get("/v1/connect/ca/roots?pem=true")
 			time.Sleep(time.Minute)
 			servers[first].expectUpgradeStatus(untouchedUpgrade)
@@ -127,7 +127,7 @@ func TestOnlyExplicitActionsEndRollback(t *testing.T) {
 		n := c.Leader()
 		n.restartAsUpgraded("")
 		put := func(path, body string) {
-			if a := n.Ask("PUT", path, body); !a.OK() {
+			if a := n.Request("PUT", path, body); !a.OK() {
 				c.Fatalf("%s: %d %s", path, a.Status, a.Body)
 			}
 		}

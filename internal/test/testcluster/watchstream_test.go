@@ -72,7 +72,7 @@ func (s *watchStream) expect(want ...string) string {
 
 func writeForWatch(n *Node, method, path, body string) (created struct{ ID, AccessorID, SecretID string }) {
 	n.cluster.Helper()
-	a := n.Ask(method, path, body)
+	a := n.Request(method, path, body)
 	if !a.OK() || strings.HasPrefix(a.Body, "{") && json.Unmarshal([]byte(a.Body), &created) != nil {
 		n.cluster.Fatalf("%s %s: %d %s", method, path, a.Status, a.Body)
 	}
@@ -85,7 +85,7 @@ const watchedInstance = `{"Node": "N", "Address": "10.9.0.1", "TaggedAddresses":
 func TestWatchStreamACLs(t *testing.T) {
 	Run(t, 2, 1, aclDenyConfig, func(c *Cluster) {
 		leader := c.Leader()
-		leader.PutAgain("a", "1")
+		leader.PutWithRetry("a", "1")
 		writeForWatch(leader, "PUT", "/v1/catalog/register", watchedInstance)
 		for _, n := range c.Running() {
 			rules := func(key string) string {
@@ -94,7 +94,7 @@ func TestWatchStreamACLs(t *testing.T) {
 			policy := writeForWatch(leader, "PUT", "/v1/acl/policy", rules("a"))
 			grant := `{"Policies": [{"ID": "` + policy.ID + `"}]`
 			token := writeForWatch(leader, "PUT", "/v1/acl/token", grant+"}")
-			if a := n.Ask("GET", "/v1/watch?key=a&key=b&token="+token.SecretID, ""); a.Status != 403 || !strings.Contains(a.Body, `"key=b"`) {
+			if a := n.Request("GET", "/v1/watch?key=a&key=b&token="+token.SecretID, ""); a.Status != 403 || !strings.Contains(a.Body, `"key=b"`) {
 				c.Errorf("denied key at %s: %d %s", n.Name, a.Status, a.Body)
 			}
 			query := "prefix&nodes&services&checks&service=web&node=N&node-checks=N&service-checks=web&token=" + token.SecretID
@@ -167,8 +167,8 @@ func TestWatchStreamEndsInPartitionAndResumes(t *testing.T) {
 			c.Sleep(time.Minute)
 			s.expect("error 500")
 			c.Heal()
-			c.Settled()
-			c.Eventually("reads succeed", func() bool { return n.Ask("GET", "/v1/kv/k", "").OK() })
+			c.WaitStable()
+			c.Eventually("reads succeed", func() bool { return n.Request("GET", "/v1/kv/k", "").OK() })
 			s = openWatchStream(n, "key=unchanged&key=k", id)
 			s.expect("put key=k k", "synced")
 			c.Sleep(5 * time.Second) // the RPC stream's reconnect backoff

@@ -76,7 +76,7 @@ func (x *execution) pollResults(ctx context.Context, index uint64, wait time.Dur
 			return nil, 0, err
 		}
 	}
-	return entries, a.Newer(index), nil
+	return entries, a.NextIndex(index), nil
 }
 
 // read prints new results and reports whether there were any. A node's output precedes its exit code.

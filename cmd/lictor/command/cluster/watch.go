@@ -75,7 +75,7 @@ func NewWatch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if ctx.Err() != nil {
 			return nil
 		}
-		if err != nil && !client.Passing(err) {
+		if err != nil && !client.IsServerError(err) {
 			return cli.Failf("Error querying Consul agent: %w", err)
 		}
 		handle := func(change watch.Change) error {
@@ -94,15 +94,15 @@ func NewWatch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 // apiSource runs watch queries over the HTTP API.
 type apiSource struct{ client *client.Client }
 
-// Ask implements watch.Source.
-func (s apiSource) Ask(ctx context.Context, q watch.Question) (watch.Answer, error) {
+// Get implements watch.Source.
+func (s apiSource) Get(ctx context.Context, q watch.Request) (watch.Response, error) {
 	r := client.Request{Path: q.Path + q.Name, Query: url.Values{}}
 	maps.Copy(r.Query, q.Query)
 	if q.Hash != "" {
 		r.Query.Set("hash", q.Hash)
 	}
 	a, err := client.Read(ctx, s.client, r, q.Index)
-	return watch.Answer{Body: a.Body, Missing: a.Missing, Index: a.Index, Hash: a.Hash}, err
+	return watch.Response{Body: a.Body, Missing: a.Missing, Index: a.Index, Hash: a.Hash}, err
 }
 
 // errShown ends a watch without a handler.

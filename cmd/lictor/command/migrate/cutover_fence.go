@@ -58,7 +58,7 @@ type runningServer struct {
 func probeOldServer(ctx context.Context, c *cutover, s *oldServer) (*serverStatus, error) {
 	status, err := s.api.status(ctx)
 	// A Lictor server on the same address cannot resolve tokens until its cluster has formed.
-	replaced := err == nil && status.isLictor() || c.inPlace && c.journal.StartRequested && client.Passing(err)
+	replaced := err == nil && status.isLictor() || c.inPlace && c.journal.StartRequested && client.IsServerError(err)
 	switch {
 	case s.StopRequested && (isDown(err) || replaced):
 		return nil, nil

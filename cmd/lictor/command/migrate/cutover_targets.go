@@ -23,7 +23,7 @@ func probeTargets(ctx context.Context, c *cutover) ([]*serverStatus, error) {
 	for _, api := range c.to {
 		status, err := api.status(ctx)
 		switch {
-		case client.Passing(err):
+		case client.IsServerError(err):
 			return nil, fmt.Errorf("%w; the servers must have joined each other and have your token as acl.tokens.initial_management", err)
 		case err != nil:
 			return nil, err

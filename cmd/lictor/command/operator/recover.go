@@ -75,7 +75,7 @@ func NewRaftRecover(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if !*yes && !confirm(c) {
 			return cli.Failf("Nothing was changed.")
 		}
-		err = plan.Carry()
+		err = plan.Apply()
 		noted := auditRecovery(*dir, plan, err)
 		if err != nil {
 			return cli.Failf("Error recovering: %w", err)
@@ -98,21 +98,21 @@ func auditRecovery(dir string, plan *raftstore.Recovery, err error) error {
 	if err != nil {
 		r = audit.Response{Status: "failed", Error: err.Error()}
 	}
-	return audit.Leave(dir, "", audit.Request{Operation: "operator raft recover", Endpoint: dir, Query: map[string][]string{"server": servers}}, r)
+	return audit.AppendPending(dir, "", audit.Request{Operation: "operator raft recover", Endpoint: dir, Query: map[string][]string{"server": servers}}, r)
 }
 
 // describeRecovery prints the current and the planned Raft configuration.
 func describeRecovery(c *cli.Console, id string, r *raftstore.Recovery) {
 	c.Printf("The log ends at index %d, term %d. Compare this with the other servers: the most recent log has the highest term, then the\n"+
 		"highest index.\n\nCurrent Raft configuration:\n", r.LastIndex, r.LastTerm)
-	c.Columns(recoveryTable(r.Now))
+	c.Columns(recoveryTable(r.Current))
 	from := "from the command line"
-	if r.Given {
+	if r.FromPeersFile {
 		from = "from peers.json"
 	}
 	c.Printf("\nNew Raft configuration, %s:\n", from)
 	c.Columns(recoveryTable(r.Next))
-	if !r.TakesPart() {
+	if !r.IncludesSelf() {
 		c.Printf("\nThis server, %s, is not in the new configuration and will not be a Raft peer.\n", id)
 	}
 	c.Printf("\nRecovery commits every entry in this log. Writes stored only on the lost servers cannot be recovered.\n")

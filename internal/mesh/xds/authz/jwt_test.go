@@ -20,7 +20,7 @@ func policyWithKeys(keys *configentry.KeySet) Policy {
 	return Policy{
 		Providers: map[string]*configentry.Provider{"idp": {JSONWebKeySet: keys}},
 		Intentions: []*configentry.Intention{{SourceName: "api", DestinationName: "web", Action: "allow",
-			JWT: &configentry.JWTRequirement{Providers: []*configentry.JWTNeed{{Name: "idp"}}}}},
+			JWT: &configentry.JWTRequirement{Providers: []*configentry.JWTProviderRef{{Name: "idp"}}}}},
 	}
 }
 

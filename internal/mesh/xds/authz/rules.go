@@ -120,7 +120,7 @@ func (p Policy) exceptions(i *configentry.Intention, source *rbacv3.Principal, h
 
 // requestExceptions matches the requests for which permissions differ from the default policy. The first permission
 // whose HTTP criteria match decides. It allows only if its action is allow and its JWT requirement is met.
-func (p Policy) requestExceptions(permissions []*configentry.PermissionToCall) []*rbacv3.Permission {
+func (p Policy) requestExceptions(permissions []*configentry.Permission) []*rbacv3.Permission {
 	var exceptions, notEarlier []*rbacv3.Permission
 	for _, permission := range permissions {
 		request := requestRule(permission.HTTP)

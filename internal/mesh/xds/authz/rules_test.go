@@ -55,11 +55,11 @@ func modelAllows(p Policy, http bool, c call) bool {
 func modelDecides(i *configentry.Intention, c call, defaultAllow bool) bool {
 	known := func(r *configentry.JWTRequirement) bool { return r == nil || r.Providers[0].Name != "missing" }
 	met := func(r *configentry.JWTRequirement) bool {
-		return r == nil || slices.ContainsFunc(r.Providers, func(need *configentry.JWTNeed) bool {
+		return r == nil || slices.ContainsFunc(r.Providers, func(need *configentry.JWTProviderRef) bool {
 			return need.Name == c.provider && (need.VerifyClaims == nil || c.role == "admin")
 		})
 	}
-	if !met(i.JWT) || !every(i.Permissions, func(p *configentry.PermissionToCall) bool { return known(p.JWT) && meaning(p.HTTP) != nil }) {
+	if !met(i.JWT) || !every(i.Permissions, func(p *configentry.Permission) bool { return known(p.JWT) && meaning(p.HTTP) != nil }) {
 		return false
 	}
 	for _, p := range i.Permissions {
@@ -76,8 +76,8 @@ func randomRequirement(r *rand.Rand) *configentry.JWTRequirement {
 	if r.IntN(4) > 0 {
 		return nil
 	}
-	admin := &configentry.JWTNeed{Name: "staff", VerifyClaims: []*configentry.Claim{{Path: []string{"user", "role"}, Value: "admin"}}}
-	return &configentry.JWTRequirement{Providers: pick(r, [][]*configentry.JWTNeed{{admin}, {{Name: "staff"}}, {admin, {Name: "guests"}}, {{Name: "missing"}}}...)}
+	admin := &configentry.JWTProviderRef{Name: "staff", VerifyClaims: []*configentry.Claim{{Path: []string{"user", "role"}, Value: "admin"}}}
+	return &configentry.JWTRequirement{Providers: pick(r, [][]*configentry.JWTProviderRef{{admin}, {{Name: "staff"}}, {admin, {Name: "guests"}}, {{Name: "missing"}}}...)}
 }
 
 func randomPolicy(r *rand.Rand) Policy {
@@ -94,7 +94,7 @@ func randomPolicy(r *rand.Rand) Policy {
 				i := &configentry.Intention{SourceName: source, SourcePeer: peer, DestinationName: destination, JWT: jwt, Action: pick(r, "allow", "deny")}
 				for destination != "*" && r.IntN(5) < 3 {
 					i.Action = ""
-					i.Permissions = append(i.Permissions, &configentry.PermissionToCall{Action: pick(r, "allow", "deny"), HTTP: pick(r, criteria...).http, JWT: randomRequirement(r)})
+					i.Permissions = append(i.Permissions, &configentry.Permission{Action: pick(r, "allow", "deny"), HTTP: pick(r, criteria...).http, JWT: randomRequirement(r)})
 				}
 				p.Intentions = slices.Insert(p.Intentions, r.IntN(len(p.Intentions)+1), i)
 			}
@@ -146,7 +146,7 @@ func TestFiltersAreDeterministic(t *testing.T) {
 }
 
 func TestWildcardDeniesButDoesNotAllowOtherIdentities(t *testing.T) {
-	deniedPath := []*configentry.PermissionToCall{{Action: "deny", HTTP: &configentry.HTTPPermission{PathPrefix: "/"}}}
+	deniedPath := []*configentry.Permission{{Action: "deny", HTTP: &configentry.HTTPPermission{PathPrefix: "/"}}}
 	for name, c := range map[string]struct {
 		defaultAllow bool
 		wildcard     configentry.Intention

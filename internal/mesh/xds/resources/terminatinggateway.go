@@ -120,7 +120,7 @@ func (g terminatingGateway) filters(s *proxystate.LinkedService, cluster string)
 
 // matchesPaths reports whether an intention has criteria that a path such as /public/../admin would evade.
 func matchesPaths(i *configentry.Intention) bool {
-	return slices.ContainsFunc(i.Permissions, func(p *configentry.PermissionToCall) bool {
+	return slices.ContainsFunc(i.Permissions, func(p *configentry.Permission) bool {
 		h := orZero(p.HTTP)
 		return h.PathExact != "" || h.PathPrefix != "" || h.PathRegex != ""
 	})
