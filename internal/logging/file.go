@@ -6,58 +6,58 @@ import (
 	"time"
 )
 
-// FileConfig says how a File is written.
+// FileConfig configures a File.
 type FileConfig struct {
-	Path     string        // the file itself; what is not a regular file, such as /dev/stdout, is never rotated
-	Mode     fs.FileMode   // of files that are made
-	MaxBytes int64         // the size at which it is rotated; 0 means any size
-	MaxAge   time.Duration // the age at which it is rotated; 0 means 24 hours
-	Keep     int           // how many rotated files are kept; 0 means all
+	Path     string        // non-regular files, such as /dev/stdout, are never rotated
+	Mode     fs.FileMode   // permissions of new files
+	MaxBytes int64         // size that triggers rotation; 0 means no limit
+	MaxAge   time.Duration // age that triggers rotation; 0 means 24 hours
+	Keep     int           // number of rotated files to retain; 0 means all
 }
 
-// A File takes lines of another log than the agent's, and rotates as that one does. It is for one goroutine at a time.
-type File struct{ rotated *rotated }
+// A File is a rotating file for a separate log, such as the audit log. It is not safe for concurrent use.
+type File struct{ out *rotatingFile }
 
-// OpenFile continues a file or begins one, and makes its directory. Close closes it.
+// OpenFile opens a file for appending, creating it and its directory if needed. The caller must close it.
 func OpenFile(c FileConfig) (*File, error) {
-	r := &rotated{path: c.Path, mode: c.Mode, maxBytes: c.MaxBytes, maxAge: c.MaxAge, keep: c.Keep}
-	if err := r.begin(0o700); err != nil {
+	r := &rotatingFile{path: c.Path, mode: c.Mode, maxBytes: c.MaxBytes, maxAge: c.MaxAge, maxFiles: c.Keep}
+	if err := r.init(0o700); err != nil {
 		return nil, err
 	}
 	return &File{r}, nil
 }
 
-// Write appends a line. If it fails, as little as the disk allows is left of the line, and the next call opens the file again:
-// a disk that was full for a while costs no start.
+// Write appends a line. On failure it tries to truncate the partial line, and the next call reopens the file, so a temporarily full
+// disk does not require a restart.
 func (f *File) Write(line []byte) error {
-	r := f.rotated
+	r := f.out
 	err := r.write(line)
 	if err != nil && r.file != nil {
-		if !r.whole && r.torn > 0 {
-			_ = r.file.Truncate(r.size - r.torn)
+		if !r.special && r.partial > 0 {
+			_ = r.file.Truncate(r.size - r.partial)
 		}
-		_ = r.close() // what is wrong has been told
+		_ = r.close() // the write error is returned instead
 	}
 	return err
 }
 
 // Close closes the file.
-func (f *File) Close() error { return f.rotated.close() }
+func (f *File) Close() error { return f.out.close() }
 
-// Syslog takes lines of another log than the agent's, at the level info.
-type Syslog struct{ to priorityWriter }
+// Syslog writes a separate log, such as the audit log, to syslog at the info level.
+type Syslog struct{ w priorityWriter }
 
 // OpenSyslog connects to the local syslog; an empty facility means LOCAL0.
 func OpenSyslog(facility string) (*Syslog, error) {
-	to, err := dialSyslog(facility)
+	w, err := dialSyslog(facility)
 	if err != nil {
 		return nil, err
 	}
-	return &Syslog{to}, nil
+	return &Syslog{w}, nil
 }
 
 // Write sends a line.
-func (s *Syslog) Write(line []byte) error { return s.to.write(slog.LevelInfo, line) }
+func (s *Syslog) Write(line []byte) error { return s.w.write(slog.LevelInfo, line) }
 
-// Close ends the connection.
-func (s *Syslog) Close() error { return s.to.Close() }
+// Close closes the connection.
+func (s *Syslog) Close() error { return s.w.Close() }

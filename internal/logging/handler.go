@@ -7,25 +7,25 @@ import (
 	"time"
 )
 
-// Module is the key of the attribute that names who logs, such as "agent.http". It comes before the message in the text
-// form. The last one given to a logger holds.
+// Module is the attribute key for the name of the logging component, such as "agent.http". The text format prints it before the
+// message. The last value set on a logger wins.
 const Module = "module"
 
-// handler collects attributes on the way to a Logger. It is never changed.
+// handler is an immutable slog.Handler that writes to a Logger.
 type handler struct {
-	to     *Logger
+	logger *Logger
 	module string
-	group  string // what keys begin with: names of open groups, with dots
+	group  string // key prefix: the names of the open groups, each followed by a dot
 	attrs  []field
 }
 
-// field is an attribute without groups.
+// field is an attribute with its groups flattened into the key.
 type field struct {
 	key   string
 	value slog.Value
 }
 
-// record is what one line says.
+// record is one log entry.
 type record struct {
 	time    time.Time
 	level   slog.Level
@@ -34,9 +34,9 @@ type record struct {
 	fields  []field
 }
 
-// Enabled reports whether the outputs or a subscriber want the level.
+// Enabled reports whether the level is enabled for the outputs or any subscriber.
 func (h *handler) Enabled(ctx context.Context, level slog.Level) bool {
-	return h.to.enabled(ctx, level)
+	return h.logger.enabled(ctx, level)
 }
 
 // Handle writes one record.
@@ -50,20 +50,20 @@ func (h *handler) Handle(_ context.Context, r slog.Record) error {
 			return true
 		})
 	}
-	return h.to.write(&line)
+	return h.logger.write(&line)
 }
 
 // WithAttrs returns a handler that adds attributes to each record.
 func (h *handler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	more := *h
-	more.attrs = slices.Clone(h.attrs)
+	clone := *h
+	clone.attrs = slices.Clone(h.attrs)
 	for _, a := range attrs {
-		more.attrs = flatten(more.attrs, h.group, a, &more.module)
+		clone.attrs = flatten(clone.attrs, h.group, a, &clone.module)
 	}
-	return &more
+	return &clone
 }
 
-// WithGroup returns a handler whose later attributes have keys that begin with a name and a dot.
+// WithGroup returns a handler that prefixes the keys of later attributes with name and a dot.
 func (h *handler) WithGroup(name string) slog.Handler {
 	if name == "" {
 		return h
@@ -73,7 +73,7 @@ func (h *handler) WithGroup(name string) slog.Handler {
 	return &inner
 }
 
-// flatten adds an attribute, or those of its group, to fields. The module is taken out.
+// flatten appends an attribute, or the members of a group, to fields. It stores a Module attribute in *module instead.
 func flatten(fields []field, group string, a slog.Attr, module *string) []field {
 	value := a.Value.Resolve()
 	switch {

@@ -12,128 +12,128 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// Hclog returns a logger for libraries that want hashicorp/go-hclog, whose lines come under the name of a module.
-func Hclog(to *slog.Logger, module string) hclog.Logger {
-	return &bridge{root: to, to: to.With(Module, module), name: module}
+// Hclog adapts logger for libraries that require hashicorp/go-hclog. Records are logged under the given module.
+func Hclog(logger *slog.Logger, module string) hclog.Logger {
+	return &hclogAdapter{root: logger, logger: logger.With(Module, module), name: module}
 }
 
-// bridge is a hclog.Logger. It is never changed; its level is that of the Logger behind it.
-type bridge struct {
-	root *slog.Logger // without module and implied
-	to   *slog.Logger
-	name string
-	args []any
+// hclogAdapter is an immutable hclog.Logger that uses the level of the underlying Logger.
+type hclogAdapter struct {
+	root   *slog.Logger // without the module and implied arguments
+	logger *slog.Logger
+	name   string
+	args   []any
 }
 
 // Log writes a record.
-func (b *bridge) Log(level hclog.Level, msg string, args ...any) {
-	at := slogLevel(level)
-	if !b.to.Enabled(context.Background(), at) {
+func (b *hclogAdapter) Log(level hclog.Level, msg string, args ...any) {
+	mapped := slogLevel(level)
+	if !b.logger.Enabled(context.Background(), mapped) {
 		return
 	}
-	b.to.Log(context.Background(), at, msg, convert(args)...)
+	b.logger.Log(context.Background(), mapped, msg, toAttrs(args)...)
 }
 
-// Trace writes a record of that level.
-func (b *bridge) Trace(msg string, args ...any) { b.Log(hclog.Trace, msg, args...) }
+// Trace logs at the trace level.
+func (b *hclogAdapter) Trace(msg string, args ...any) { b.Log(hclog.Trace, msg, args...) }
 
-// Debug writes a record of that level.
-func (b *bridge) Debug(msg string, args ...any) { b.Log(hclog.Debug, msg, args...) }
+// Debug logs at the debug level.
+func (b *hclogAdapter) Debug(msg string, args ...any) { b.Log(hclog.Debug, msg, args...) }
 
-// Info writes a record of that level.
-func (b *bridge) Info(msg string, args ...any) { b.Log(hclog.Info, msg, args...) }
+// Info logs at the info level.
+func (b *hclogAdapter) Info(msg string, args ...any) { b.Log(hclog.Info, msg, args...) }
 
-// Warn writes a record of that level.
-func (b *bridge) Warn(msg string, args ...any) { b.Log(hclog.Warn, msg, args...) }
+// Warn logs at the warn level.
+func (b *hclogAdapter) Warn(msg string, args ...any) { b.Log(hclog.Warn, msg, args...) }
 
-// Error writes a record of that level.
-func (b *bridge) Error(msg string, args ...any) { b.Log(hclog.Error, msg, args...) }
+// Error logs at the error level.
+func (b *hclogAdapter) Error(msg string, args ...any) { b.Log(hclog.Error, msg, args...) }
 
-// IsTrace reports whether the level is wanted.
-func (b *bridge) IsTrace() bool { return b.wants(hclog.Trace) }
+// IsTrace reports whether the trace level is enabled.
+func (b *hclogAdapter) IsTrace() bool { return b.enabled(hclog.Trace) }
 
-// IsDebug reports whether the level is wanted.
-func (b *bridge) IsDebug() bool { return b.wants(hclog.Debug) }
+// IsDebug reports whether the debug level is enabled.
+func (b *hclogAdapter) IsDebug() bool { return b.enabled(hclog.Debug) }
 
-// IsInfo reports whether the level is wanted.
-func (b *bridge) IsInfo() bool { return b.wants(hclog.Info) }
+// IsInfo reports whether the info level is enabled.
+func (b *hclogAdapter) IsInfo() bool { return b.enabled(hclog.Info) }
 
-// IsWarn reports whether the level is wanted.
-func (b *bridge) IsWarn() bool { return b.wants(hclog.Warn) }
+// IsWarn reports whether the warn level is enabled.
+func (b *hclogAdapter) IsWarn() bool { return b.enabled(hclog.Warn) }
 
-// IsError reports whether the level is wanted.
-func (b *bridge) IsError() bool { return b.wants(hclog.Error) }
+// IsError reports whether the error level is enabled.
+func (b *hclogAdapter) IsError() bool { return b.enabled(hclog.Error) }
 
-func (b *bridge) wants(level hclog.Level) bool {
-	return b.to.Enabled(context.Background(), slogLevel(level))
+func (b *hclogAdapter) enabled(level hclog.Level) bool {
+	return b.logger.Enabled(context.Background(), slogLevel(level))
 }
 
-// ImpliedArgs returns what With was given.
-func (b *bridge) ImpliedArgs() []any { return slices.Clone(b.args) }
+// ImpliedArgs returns the arguments passed to With.
+func (b *hclogAdapter) ImpliedArgs() []any { return slices.Clone(b.args) }
 
 // With returns a logger that adds keys and values to each record.
-func (b *bridge) With(args ...any) hclog.Logger {
-	return b.under(b.name, append(slices.Clone(b.args), args...))
+func (b *hclogAdapter) With(args ...any) hclog.Logger {
+	return b.derive(b.name, append(slices.Clone(b.args), args...))
 }
 
 // Name returns the module.
-func (b *bridge) Name() string { return b.name }
+func (b *hclogAdapter) Name() string { return b.name }
 
-// Named returns a logger for a part of the module.
-func (b *bridge) Named(name string) hclog.Logger {
+// Named returns a logger for a submodule.
+func (b *hclogAdapter) Named(name string) hclog.Logger {
 	if b.name != "" {
 		name = b.name + "." + name
 	}
-	return b.under(name, b.args)
+	return b.derive(name, b.args)
 }
 
 // ResetNamed returns a logger for another module.
-func (b *bridge) ResetNamed(name string) hclog.Logger { return b.under(name, b.args) }
+func (b *hclogAdapter) ResetNamed(name string) hclog.Logger { return b.derive(name, b.args) }
 
-func (b *bridge) under(name string, args []any) hclog.Logger {
-	return &bridge{root: b.root, to: b.root.With(Module, name).With(convert(args)...), name: name, args: args}
+func (b *hclogAdapter) derive(name string, args []any) hclog.Logger {
+	return &hclogAdapter{root: b.root, logger: b.root.With(Module, name).With(toAttrs(args)...), name: name, args: args}
 }
 
-// SetLevel does nothing: the level belongs to the whole agent.
-func (b *bridge) SetLevel(hclog.Level) {}
+// SetLevel does nothing, because the level is agent-wide.
+func (b *hclogAdapter) SetLevel(hclog.Level) {}
 
-// GetLevel returns the lowest level that is wanted.
-func (b *bridge) GetLevel() hclog.Level {
+// GetLevel returns the lowest enabled level.
+func (b *hclogAdapter) GetLevel() hclog.Level {
 	for _, level := range []hclog.Level{hclog.Trace, hclog.Debug, hclog.Info, hclog.Warn, hclog.Error} {
-		if b.wants(level) {
+		if b.enabled(level) {
 			return level
 		}
 	}
 	return hclog.Off
 }
 
-// StandardLogger returns a logger of the standard library with this one behind it.
-func (b *bridge) StandardLogger(o *hclog.StandardLoggerOptions) *log.Logger {
+// StandardLogger returns a log.Logger that writes to this logger.
+func (b *hclogAdapter) StandardLogger(o *hclog.StandardLoggerOptions) *log.Logger {
 	return log.New(b.StandardWriter(o), "", 0)
 }
 
-// StandardWriter returns a writer of lines, which may begin with a level in brackets.
-func (b *bridge) StandardWriter(o *hclog.StandardLoggerOptions) io.Writer {
+// StandardWriter returns a writer that logs each line, honoring a prefix such as "[WARN]" unless o forces a level.
+func (b *hclogAdapter) StandardWriter(o *hclog.StandardLoggerOptions) io.Writer {
 	if o != nil && o.ForceLevel != hclog.NoLevel {
 		return forcedWriter{b, o.ForceLevel}
 	}
-	return Writer(b.to, slog.LevelInfo)
+	return Writer(b.logger, slog.LevelInfo)
 }
 
-// forcedWriter gives all lines one level, whatever they say.
+// forcedWriter logs every line at one level, ignoring level prefixes.
 type forcedWriter struct {
-	to    *bridge
-	level hclog.Level
+	logger *hclogAdapter
+	level  hclog.Level
 }
 
-// Write takes one line.
+// Write logs one line.
 func (w forcedWriter) Write(line []byte) (int, error) {
 	_, text := cutLevel(line, slog.LevelInfo)
-	w.to.Log(w.level, string(text))
+	w.logger.Log(w.level, string(text))
 	return len(line), nil
 }
 
-// levelNever is below all levels that anybody can want.
+// levelNever is lower than any level that can be enabled.
 const levelNever = slog.Level(math.MinInt32)
 
 func slogLevel(level hclog.Level) slog.Level {
@@ -152,24 +152,25 @@ func slogLevel(level hclog.Level) slog.Level {
 	return slog.LevelInfo
 }
 
-// convert turns pairs into attributes, with hclog's ways to print numbers. A value without a key gets one.
-func convert(args []any) []any {
+// toAttrs converts key-value pairs to attributes. A trailing value gets the key hclog.MissingKey.
+func toAttrs(args []any) []any {
 	attrs := make([]any, 0, (len(args)+1)/2)
 	for len(args) > 1 {
 		key, ok := args[0].(string)
 		if !ok {
 			key = fmt.Sprint(args[0])
 		}
-		attrs = append(attrs, slog.Any(key, printed(args[1])))
+		attrs = append(attrs, slog.Any(key, formatHclogValue(args[1])))
 		args = args[2:]
 	}
 	if len(args) == 1 {
-		attrs = append(attrs, slog.Any(hclog.MissingKey, printed(args[0])))
+		attrs = append(attrs, slog.Any(hclog.MissingKey, formatHclogValue(args[0])))
 	}
 	return attrs
 }
 
-func printed(v any) any {
+// formatHclogValue applies hclog's formatting types and returns other values unchanged.
+func formatHclogValue(v any) any {
 	switch v := v.(type) {
 	case hclog.Hex:
 		return fmt.Sprintf("0x%x", int(v))

@@ -7,11 +7,10 @@ import (
 	"log/slog"
 )
 
-// jsonTime is the form of times in JSON.
+// jsonTime is the timestamp layout of the JSON format.
 const jsonTime = "2006-01-02T15:04:05.000000Z07:00"
 
-// json returns the record as a line of JSON: an object with @level, @message, @module, @timestamp and one key for each
-// attribute, in the order of the alphabet.
+// json formats the record as one line: an object with @level, @message, @module, @timestamp and the attributes, sorted by key.
 func (r *record) json() []byte {
 	object := make(map[string]any, 4+len(r.fields))
 	for _, f := range r.fields {
@@ -27,17 +26,17 @@ func (r *record) json() []byte {
 	}
 	line, err := json.Marshal(object)
 	if err != nil {
-		line = plain(object)
+		line = marshalAsStrings(object)
 	}
 	return append(line, '\n')
 }
 
-// plain is for objects with values that JSON cannot hold: all values become text.
-func plain(object map[string]any) []byte {
+// marshalAsStrings converts every value to a string. It is the fallback for objects that JSON cannot encode.
+func marshalAsStrings(object map[string]any) []byte {
 	for k, v := range object {
 		object[k] = fmt.Sprint(v)
 	}
-	line, _ := json.Marshal(object) // text always can
+	line, _ := json.Marshal(object) // strings always encode
 	return line
 }
 

@@ -9,7 +9,7 @@ import (
 // LevelTrace is the level below slog.LevelDebug.
 const LevelTrace = slog.Level(-8)
 
-// ParseLevel returns the level of a name in any case: trace, debug, info, warn, err or error.
+// ParseLevel parses a case-insensitive level name: trace, debug, info, warn, err or error.
 func ParseLevel(name string) (slog.Level, error) {
 	switch strings.ToLower(strings.TrimSpace(name)) {
 	case "trace":
@@ -26,7 +26,7 @@ func ParseLevel(name string) (slog.Level, error) {
 	return 0, fmt.Errorf("unknown log level %q: must be one of trace, debug, info, warn, err", name)
 }
 
-// LevelName returns the name of a level as the JSON form has it. Levels between two names have the lower one's.
+// LevelName returns a level's name in the JSON format, rounding down to the nearest named level.
 func LevelName(level slog.Level) string {
 	switch {
 	case level < slog.LevelDebug:
@@ -41,8 +41,8 @@ func LevelName(level slog.Level) string {
 	return "error"
 }
 
-// bracketed returns the name of a level as the text form has it, of constant width.
-func bracketed(level slog.Level) string {
+// levelLabel returns a level's fixed-width label in the text format.
+func levelLabel(level slog.Level) string {
 	switch LevelName(level) {
 	case "trace":
 		return "[TRACE]"

@@ -8,30 +8,30 @@ import (
 	"log/slog"
 )
 
-// Writer returns a writer for libraries that log lines such as "[WARN] serf: text": each line becomes a record of the
-// level in brackets, or of fallback if it has none.
-func Writer(to *slog.Logger, fallback slog.Level) io.Writer { return lineWriter{to, fallback} }
+// Writer returns a writer for libraries that log lines such as "[WARN] serf: text". Each line is logged at its bracketed level, or
+// at fallback if it has none.
+func Writer(logger *slog.Logger, fallback slog.Level) io.Writer { return lineWriter{logger, fallback} }
 
-// Standard returns a logger of the standard library that writes to Writer.
-func Standard(to *slog.Logger, fallback slog.Level) *log.Logger {
-	return log.New(Writer(to, fallback), "", 0)
+// Standard returns a log.Logger that writes to Writer.
+func Standard(logger *slog.Logger, fallback slog.Level) *log.Logger {
+	return log.New(Writer(logger, fallback), "", 0)
 }
 
 type lineWriter struct {
-	to       *slog.Logger
+	logger   *slog.Logger
 	fallback slog.Level
 }
 
-// Write takes one line.
+// Write logs one line.
 func (w lineWriter) Write(line []byte) (int, error) {
 	level, text := cutLevel(line, w.fallback)
-	if w.to.Enabled(context.Background(), level) {
-		w.to.Log(context.Background(), level, string(text))
+	if w.logger.Enabled(context.Background(), level) {
+		w.logger.Log(context.Background(), level, string(text))
 	}
 	return len(line), nil
 }
 
-// cutLevel takes the level in brackets off a line.
+// cutLevel splits a line into its bracketed level, or fallback, and the remaining text.
 func cutLevel(line []byte, fallback slog.Level) (slog.Level, []byte) {
 	line = bytes.TrimSpace(line)
 	if len(line) == 0 || line[0] != '[' {

@@ -14,55 +14,55 @@ import (
 	"time"
 )
 
-// DefaultModule is the name of what logs without saying who it is.
+// DefaultModule is the module of records that set none.
 const DefaultModule = "agent"
 
-// Config says what is logged where.
+// Config configures a Logger.
 type Config struct {
-	// Level (log_level) is the name of the lowest level that is logged; empty means info.
+	// Level (log_level) is the minimum level; empty means info.
 	Level string
-	// JSON (log_json) writes JSON in place of text.
+	// JSON (log_json) selects JSON instead of text.
 	JSON bool
-	// Output takes all lines, mostly the standard output. Nil means none.
+	// Output is usually standard output. It may be nil.
 	Output io.Writer
 
-	// File (log_file) is a file, or a directory if it ends in a slash, that takes all lines, too. Empty means none.
+	// File (log_file) is the log file, or its directory if it ends in a slash. Empty disables file logging.
 	File string
-	// RotateBytes (log_rotate_bytes) is the size at which the file is rotated; 0 means any size.
+	// RotateBytes (log_rotate_bytes) is the size at which the file is rotated; 0 means no limit.
 	RotateBytes int
 	// RotateDuration (log_rotate_duration) is the age at which the file is rotated; 0 means 24 hours.
 	RotateDuration time.Duration
 	// RotateMaxFiles (log_rotate_max_files) is how many rotated files are kept; 0 means all and -1 means none.
 	RotateMaxFiles int
 
-	// Syslog (enable_syslog) sends all lines to the local syslog, too.
+	// Syslog (enable_syslog) enables logging to the local syslog.
 	Syslog bool
 	// SyslogFacility (syslog_facility) is the name of the facility; empty means LOCAL0.
 	SyslogFacility string
 }
 
-// Logger is where all records of one agent arrive. Its methods may be called by many goroutines at once.
+// Logger writes an agent's log records to its outputs and subscribers. It is safe for concurrent use.
 type Logger struct {
 	json   bool
 	module string
 
-	// level is the configured level, lowest the lowest that anybody wants.
-	level  atomic.Int64
-	lowest atomic.Int64
+	// level is the configured level. minLevel is the minimum of level and all subscribers' levels.
+	level    atomic.Int64
+	minLevel atomic.Int64
 
-	// mu guards the outputs and keeps lines whole and in order.
-	mu   sync.Mutex
-	out  io.Writer
-	file *rotated
-	sys  priorityWriter
+	// mu guards the outputs and serializes writes.
+	mu     sync.Mutex
+	out    io.Writer
+	file   *rotatingFile
+	syslog priorityWriter
 
-	// subscribing guards changes of subscribers and of the levels; the list itself is never changed in place.
-	subscribing sync.Mutex
-	subscribers atomic.Pointer[[]*Subscription]
+	// subscribersMu serializes changes to the subscribers and levels. The slice is copied on write.
+	subscribersMu sync.Mutex
+	subscribers   atomic.Pointer[[]*Subscription]
 }
 
-// New opens the outputs. It fails on an unknown level or facility, and on a file or syslog that cannot be opened; then
-// nothing is open. Close ends a Logger.
+// New opens the outputs. It fails, leaving nothing open, if the level or facility is unknown or an output cannot be opened. The
+// caller must close the Logger.
 func New(cfg Config) (*Logger, error) {
 	level := slog.LevelInfo
 	if cfg.Level != "" {
@@ -82,10 +82,10 @@ func New(cfg Config) (*Logger, error) {
 		if err != nil {
 			return nil, fmt.Errorf("enable_syslog: %w", err)
 		}
-		l.sys = enqueue(sys)
+		l.syslog = newQueue(sys)
 	}
 	if cfg.File != "" {
-		file, err := openRotated(cfg)
+		file, err := openRotatingFile(cfg)
 		if err != nil {
 			return nil, errors.Join(err, l.Close())
 		}
@@ -94,21 +94,21 @@ func New(cfg Config) (*Logger, error) {
 	return l, nil
 }
 
-// Slog returns the logger to hand to all others. Its attribute Module names who logs.
-func (l *Logger) Slog() *slog.Logger { return slog.New(&handler{to: l, module: l.module}) }
+// Slog returns a slog.Logger that writes to l. Components identify themselves with the Module attribute.
+func (l *Logger) Slog() *slog.Logger { return slog.New(&handler{logger: l, module: l.module}) }
 
-// SetLevel changes the lowest level that is logged, as a reload of the configuration does.
+// SetLevel changes the configured level, for example on a configuration reload.
 func (l *Logger) SetLevel(level slog.Level) {
-	l.subscribing.Lock()
-	defer l.subscribing.Unlock()
+	l.subscribersMu.Lock()
+	defer l.subscribersMu.Unlock()
 	l.level.Store(int64(level))
-	l.settle()
+	l.updateMinLevel()
 }
 
-// Level returns the lowest level that is logged.
+// Level returns the configured level.
 func (l *Logger) Level() slog.Level { return slog.Level(l.level.Load()) }
 
-// Close closes the file and syslog. What is logged later goes to Output and to subscribers only. It may be called twice.
+// Close closes the file and syslog. Later records go only to Output and subscribers. Close is idempotent.
 func (l *Logger) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -117,39 +117,39 @@ func (l *Logger) Close() error {
 		errs = append(errs, l.file.close())
 		l.file = nil
 	}
-	if l.sys != nil {
-		errs = append(errs, l.sys.Close())
-		l.sys = nil
+	if l.syslog != nil {
+		errs = append(errs, l.syslog.Close())
+		l.syslog = nil
 	}
 	return errors.Join(errs...)
 }
 
-// settle computes the lowest level that anybody wants. The caller holds subscribing.
-func (l *Logger) settle() {
+// updateMinLevel recomputes minLevel. The caller must hold subscribersMu.
+func (l *Logger) updateMinLevel() {
 	lowest := l.level.Load()
 	for _, s := range *l.subscribers.Load() {
 		lowest = min(lowest, int64(s.level))
 	}
-	l.lowest.Store(lowest)
+	l.minLevel.Store(lowest)
 }
 
-// write hands one record to the outputs and to the subscribers that want it.
+// write sends a record to the outputs and subscribers whose level admits it.
 func (l *Logger) write(r *record) error {
-	var forms [2]form
-	err := l.output(r, &forms)
+	var cache [2]formatted
+	err := l.writeOutputs(r, &cache)
 	for _, s := range *l.subscribers.Load() {
 		if r.level >= s.level {
-			s.offer(forms[index(s.json)].line(r, s.json).bytes)
+			s.offer(cache[formatIndex(s.json)].encode(r, s.json).bytes)
 		}
 	}
 	return err
 }
 
-func (l *Logger) output(r *record, forms *[2]form) error {
+func (l *Logger) writeOutputs(r *record, cache *[2]formatted) error {
 	if int64(r.level) < l.level.Load() {
 		return nil
 	}
-	f := forms[index(l.json)].line(r, l.json)
+	f := cache[formatIndex(l.json)].encode(r, l.json)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var errs []error
@@ -160,8 +160,8 @@ func (l *Logger) output(r *record, forms *[2]form) error {
 	if l.file != nil {
 		errs = append(errs, l.file.write(f.bytes))
 	}
-	if l.sys != nil {
-		errs = append(errs, l.sys.write(r.level, f.bytes[f.stamp:]))
+	if l.syslog != nil {
+		errs = append(errs, l.syslog.write(r.level, f.bytes[f.timeLen:]))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("log: %w", err)
@@ -169,32 +169,32 @@ func (l *Logger) output(r *record, forms *[2]form) error {
 	return nil
 }
 
-// form is one form of a record, made when first asked for. The first stamp bytes of a line are its time.
-type form struct {
-	bytes []byte
-	stamp int
+// formatted caches a record's text or JSON encoding. The first timeLen bytes are the timestamp, which syslog does not need.
+type formatted struct {
+	bytes   []byte
+	timeLen int
 }
 
-func (f *form) line(r *record, json bool) *form {
+func (f *formatted) encode(r *record, json bool) *formatted {
 	switch {
 	case f.bytes != nil:
 	case json:
 		f.bytes = r.json()
 	default:
 		f.bytes = r.text()
-		f.stamp = max(0, bytes.IndexByte(f.bytes, '['))
+		f.timeLen = max(0, bytes.IndexByte(f.bytes, '['))
 	}
 	return f
 }
 
-func index(json bool) int {
+func formatIndex(json bool) int {
 	if json {
 		return 1
 	}
 	return 0
 }
 
-// enabled reports whether anybody wants a level.
+// enabled reports whether the level is enabled for the outputs or any subscriber.
 func (l *Logger) enabled(_ context.Context, level slog.Level) bool {
-	return int64(level) >= l.lowest.Load()
+	return int64(level) >= l.minLevel.Load()
 }

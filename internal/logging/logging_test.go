@@ -36,23 +36,23 @@ func open(t testing.TB, cfg logging.Config) *logging.Logger {
 	return l
 }
 
-// stamp matches the time in both forms.
-var stamp = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}(\d{3})?(Z|[+-]\d\d:?\d\d)`)
+// timestampPattern matches the timestamp in both formats.
+var timestampPattern = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}(\d{3})?(Z|[+-]\d\d:?\d\d)`)
 
 func withoutTime(t *testing.T, out string) string {
 	t.Helper()
-	if !stamp.MatchString(out) {
-		t.Errorf("no time in %q", out)
+	if !timestampPattern.MatchString(out) {
+		t.Errorf("no timestamp in %q", out)
 	}
-	return stamp.ReplaceAllString(out, "TIME")
+	return timestampPattern.ReplaceAllString(out, "TIME")
 }
 
-func TestTextForm(t *testing.T) {
+func TestTextFormat(t *testing.T) {
 	var out bytes.Buffer
 	log := open(t, logging.Config{Level: "trace", Output: &out}).Slog()
 	http := log.With(logging.Module, "agent.http")
 	for _, c := range []struct {
-		say  func()
+		log  func()
 		want string
 	}{
 		{func() { log.Info("ready") }, "TIME [INFO]  agent: ready\n"},
@@ -71,14 +71,14 @@ func TestTextForm(t *testing.T) {
 		{func() { log.Info("x", "k", "\x1b[31m") }, "TIME [INFO]  agent: x: k=\"\\x1b[31m\"\n"},
 	} {
 		out.Reset()
-		c.say()
+		c.log()
 		if got := withoutTime(t, out.String()); got != c.want {
 			t.Errorf("got  %q\nwant %q", got, c.want)
 		}
 	}
 }
 
-func TestJSONForm(t *testing.T) {
+func TestJSONFormat(t *testing.T) {
 	var out bytes.Buffer
 	log := open(t, logging.Config{JSON: true, Output: &out}).Slog()
 	log.With(logging.Module, "agent.http").Warn("slow <b>", "took", 1500*time.Millisecond, "error", errors.New("bad"), "n", 3)
@@ -93,8 +93,8 @@ func TestJSONForm(t *testing.T) {
 	}
 }
 
-// TestFormsAreThoseOfHclog compares with the library that Consul logs through.
-func TestFormsAreThoseOfHclog(t *testing.T) {
+// TestFormatsMatchHclog compares the output with that of hclog, which Consul uses.
+func TestFormatsMatchHclog(t *testing.T) {
 	list := [][]any{
 		nil,
 		{"key", "value", "other", "with spaces"},
@@ -105,12 +105,12 @@ func TestFormsAreThoseOfHclog(t *testing.T) {
 		{"addr", netip.MustParseAddr("::1"), "fmt", hclog.Fmt("%d/%d", 1, 2)},
 		{"multi", "one\ntwo", "after", 1},
 	}
-	for _, jsonForm := range []bool{false, true} {
+	for _, useJSON := range []bool{false, true} {
 		for i, args := range list {
-			t.Run(fmt.Sprintf("json=%v/%d", jsonForm, i), func(t *testing.T) {
+			t.Run(fmt.Sprintf("json=%v/%d", useJSON, i), func(t *testing.T) {
 				var ours, theirs bytes.Buffer
-				log := logging.Hclog(open(t, logging.Config{Output: &ours, JSON: jsonForm}).Slog(), "agent.server.raft")
-				reference := hclog.New(&hclog.LoggerOptions{Name: "agent.server.raft", Output: &theirs, JSONFormat: jsonForm})
+				log := logging.Hclog(open(t, logging.Config{Output: &ours, JSON: useJSON}).Slog(), "agent.server.raft")
+				reference := hclog.New(&hclog.LoggerOptions{Name: "agent.server.raft", Output: &theirs, JSONFormat: useJSON})
 				log.Info("entering follower state", args...)
 				reference.Info("entering follower state", args...)
 				if a, b := withoutTime(t, ours.String()), withoutTime(t, theirs.String()); a != b {
@@ -217,7 +217,7 @@ func TestLevelChangesWhileRunning(t *testing.T) {
 	}
 }
 
-// TestSlogContract runs the standard library's tests of handlers on the JSON form.
+// TestSlogContract runs the standard library's handler tests on the JSON format.
 func TestSlogContract(t *testing.T) {
 	var out bytes.Buffer
 	log := open(t, logging.Config{JSON: true, Output: &out}).Slog()
@@ -237,10 +237,10 @@ func TestSlogContract(t *testing.T) {
 	}
 }
 
-// standardKeys turns Consul's keys into slog's, and keys with dots into groups.
-func standardKeys(from map[string]any) map[string]any {
+// standardKeys converts Consul's keys to slog's, and dotted keys to groups.
+func standardKeys(record map[string]any) map[string]any {
 	m := map[string]any{}
-	for k, v := range from {
+	for k, v := range record {
 		switch k {
 		case "@level":
 			m[slog.LevelKey] = v

@@ -27,8 +27,8 @@ func read(t *testing.T, path string) string {
 	return string(b)
 }
 
-// archives returns the rotated files of a directory, oldest first.
-func archives(t *testing.T, dir string) []string {
+// rotatedFiles returns the rotated files in dir, oldest first.
+func rotatedFiles(t *testing.T, dir string) []string {
 	t.Helper()
 	paths, err := filepath.Glob(filepath.Join(dir, "consul-[0-9]*.log"))
 	if err != nil {
@@ -58,7 +58,7 @@ func TestFileNames(t *testing.T) {
 	}
 }
 
-func TestFileIsContinuedAfterRestart(t *testing.T) {
+func TestFileIsAppendedToAfterRestart(t *testing.T) {
 	dir := t.TempDir() + "/"
 	for i := range 2 {
 		l := open(t, logging.Config{File: dir})
@@ -66,7 +66,7 @@ func TestFileIsContinuedAfterRestart(t *testing.T) {
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
 		}
-		l.Slog().Info("after the end")
+		l.Slog().Info("after Close")
 	}
 	if got := read(t, dir+"consul.log"); strings.Count(got, "\n") != 2 || !strings.Contains(got, "n=0") {
 		t.Errorf("got %q", got)
@@ -85,13 +85,13 @@ func TestRotationBySize(t *testing.T) {
 			for i := range 10 {
 				log.Info(strings.Repeat("x", 60), "n", i)
 			}
-			old := archives(t, dir)
+			old := rotatedFiles(t, dir)
 			if len(old) != c.want {
 				t.Errorf("%d rotated files: %v", len(old), old)
 			}
 			for i, path := range old {
 				if got, want := read(t, path), fmt.Sprintf("n=%d\n", 9-c.want+i); !strings.HasSuffix(got, want) {
-					t.Errorf("%s holds %q, not %q", path, got, want)
+					t.Errorf("%s contains %q, want suffix %q", path, got, want)
 				}
 			}
 			if got := read(t, filepath.Join(dir, "consul.log")); !strings.HasSuffix(got, "n=9\n") {
@@ -111,13 +111,13 @@ func TestRotationByAge(t *testing.T) {
 		log.Info("first")
 		time.Sleep(59 * time.Minute)
 		log.Info("second")
-		if got := archives(t, dir); len(got) != 0 {
-			t.Errorf("too early: %v", got)
+		if got := rotatedFiles(t, dir); len(got) != 0 {
+			t.Errorf("rotated too early: %v", got)
 		}
 		time.Sleep(time.Minute)
 		log.Info("third")
 	})
-	old := archives(t, dir)
+	old := rotatedFiles(t, dir)
 	if len(old) != 1 || strings.Count(read(t, old[0]), "\n") != 2 {
 		t.Errorf("rotated: %v", old)
 	}
@@ -126,7 +126,7 @@ func TestRotationByAge(t *testing.T) {
 	}
 }
 
-func TestFileThatCannotBe(t *testing.T) {
+func TestInvalidFilePath(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file.log")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -153,7 +153,7 @@ func next(t *testing.T, s *logging.Subscription) string {
 	}
 }
 
-func TestSubscribersHaveLevelsOfTheirOwn(t *testing.T) {
+func TestSubscriberLevels(t *testing.T) {
 	var out bytes.Buffer
 	l := open(t, logging.Config{Level: "warn", Output: &out})
 	log := l.Slog()
@@ -174,21 +174,21 @@ func TestSubscribersHaveLevelsOfTheirOwn(t *testing.T) {
 		t.Errorf("output %q", got)
 	}
 	if !log.Enabled(t.Context(), slog.LevelDebug) {
-		t.Error("debug is off while somebody wants it")
+		t.Error("debug is disabled despite a debug subscriber")
 	}
 	debug.Close()
 	debug.Close()
 	errs.Close()
 	if log.Enabled(t.Context(), slog.LevelInfo) {
-		t.Error("info is on although nobody wants it")
+		t.Error("info is still enabled after all subscribers closed")
 	}
 	log.Error("unheard")
 	if got := next(t, errs); got != "" {
-		t.Errorf("after the end: %q", got)
+		t.Errorf("after Close: %q", got)
 	}
 }
 
-func TestSlowSubscriberLosesLinesAndHoldsNobodyUp(t *testing.T) {
+func TestSlowSubscriberDropsLinesWithoutBlocking(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := open(t, logging.Config{})
 		s := l.Subscribe(slog.LevelInfo, false)
@@ -215,9 +215,9 @@ func TestSlowSubscriberLosesLinesAndHoldsNobodyUp(t *testing.T) {
 func TestConcurrentUse(t *testing.T) {
 	var out bytes.Buffer
 	l := open(t, logging.Config{Output: &out, File: t.TempDir() + "/", RotateBytes: 2000, RotateMaxFiles: 2})
-	var wait sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range 4 {
-		wait.Go(func() {
+		wg.Go(func() {
 			s := l.Subscribe(slog.LevelDebug, i%2 == 0)
 			defer s.Close()
 			for range 200 {
@@ -226,7 +226,7 @@ func TestConcurrentUse(t *testing.T) {
 			}
 		})
 	}
-	wait.Wait()
+	wg.Wait()
 	if got := strings.Count(out.String(), "[INFO]  agent: x: who="); got != 800 {
 		t.Errorf("%d lines", got)
 	}
@@ -236,7 +236,7 @@ type brokenOutput struct{}
 
 func (brokenOutput) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
 
-func TestOneBrokenOutputDoesNotSilenceTheOthers(t *testing.T) {
+func TestFailedOutputDoesNotAffectOthers(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, logging.Config{Output: brokenOutput{}, File: dir + "/"})
 	err := l.Slog().Handler().Handle(t.Context(), slog.NewRecord(time.Now(), slog.LevelInfo, "x", 0))

@@ -7,75 +7,75 @@ import (
 )
 
 const (
-	// queueSize is how many lines may wait for a receiver that is slow.
+	// queueSize is the maximum number of lines buffered for a slow writer.
 	queueSize = 1024
-	// farewell is how long the end of a queue waits for its receiver.
-	farewell = time.Second
+	// drainTimeout limits how long Close waits for the queue to drain.
+	drainTimeout = time.Second
 )
 
-// A queue stands before a receiver that may hang, so that those who log never wait for it. What does not fit is lost,
-// and once there is room again a line says how much that was.
+// A queue buffers lines for a writer that may hang, so that logging never blocks on it. It drops lines while it is full, and logs
+// their count once there is space.
 type queue struct {
-	to      priorityWriter
-	waiting chan waitingLine
-	lost    int           // lines since the last that fitted; guarded by the Logger, whose calls come one at a time
-	ended   chan struct{} // closed when the receiver is closed
-	err     error         // of closing it; set before ended is closed
+	w       priorityWriter
+	pending chan queuedLine
+	dropped int           // lines dropped since the last notice; guarded by Logger.mu
+	done    chan struct{} // closed after w is closed
+	err     error         // result of closing w; set before done is closed
 }
 
-type waitingLine struct {
+type queuedLine struct {
 	level slog.Level
 	text  []byte
 }
 
-// enqueue starts a queue. Its Close ends it, and closes the receiver.
-func enqueue(to priorityWriter) *queue {
-	q := &queue{to: to, waiting: make(chan waitingLine, queueSize), ended: make(chan struct{})}
+// newQueue starts a queue. Close stops its goroutine and closes w.
+func newQueue(w priorityWriter) *queue {
+	q := &queue{w: w, pending: make(chan queuedLine, queueSize), done: make(chan struct{})}
 	go q.run()
 	return q
 }
 
-// run hands lines on until Close is called, and then closes the receiver.
+// run writes queued lines until Close is called, then closes the writer.
 func (q *queue) run() {
-	defer close(q.ended)
-	for line := range q.waiting {
-		// A line that cannot be sent has nowhere else to go; the standard output has it, too.
-		_ = q.to.write(line.level, line.text)
+	defer close(q.done)
+	for line := range q.pending {
+		// The error cannot be logged, and the line also went to standard output.
+		_ = q.w.write(line.level, line.text)
 	}
-	q.err = q.to.Close()
+	q.err = q.w.Close()
 }
 
 func (q *queue) write(level slog.Level, line []byte) error {
-	if q.lost > 0 {
-		notice := fmt.Sprintf("[WARN]  agent: dropped log lines because syslog is not accepting writes: lines=%d\n", q.lost)
-		if !q.offer(waitingLine{slog.LevelWarn, []byte(notice)}) {
-			q.lost++
+	if q.dropped > 0 {
+		notice := fmt.Sprintf("[WARN]  agent: dropped log lines because syslog is not accepting writes: lines=%d\n", q.dropped)
+		if !q.offer(queuedLine{slog.LevelWarn, []byte(notice)}) {
+			q.dropped++
 			return nil
 		}
-		q.lost = 0
+		q.dropped = 0
 	}
-	if !q.offer(waitingLine{level, line}) {
-		q.lost++
+	if !q.offer(queuedLine{level, line}) {
+		q.dropped++
 	}
 	return nil
 }
 
-func (q *queue) offer(line waitingLine) bool {
+func (q *queue) offer(line queuedLine) bool {
 	select {
-	case q.waiting <- line:
+	case q.pending <- line:
 		return true
 	default:
 		return false
 	}
 }
 
-// Close waits a moment for the lines that wait. A receiver that hangs is left to the end of the process.
+// Close waits up to drainTimeout for the queue to drain. If the writer hangs, its goroutine is abandoned.
 func (q *queue) Close() error {
-	close(q.waiting)
+	close(q.pending)
 	select {
-	case <-q.ended:
+	case <-q.done:
 		return q.err
-	case <-time.After(farewell):
-		return fmt.Errorf("syslog: failed to write %d log lines", len(q.waiting)+1)
+	case <-time.After(drainTimeout):
+		return fmt.Errorf("syslog: failed to write %d log lines", len(q.pending)+1)
 	}
 }

@@ -8,41 +8,41 @@ import (
 	"testing/synctest"
 )
 
-// A receiver takes lines, or hangs while somebody holds it.
-type receiver struct {
-	held  chan struct{} // full while it is held
+// A fakeSyslog records lines. Its writes block between hold and release.
+type fakeSyslog struct {
+	held  chan struct{} // full while writes are blocked
 	lines []string
 }
 
-func newReceiver() *receiver { return &receiver{held: make(chan struct{}, 1)} }
+func newFakeSyslog() *fakeSyslog { return &fakeSyslog{held: make(chan struct{}, 1)} }
 
-func (r *receiver) hold() { r.held <- struct{}{} }
+func (r *fakeSyslog) hold() { r.held <- struct{}{} }
 
-func (r *receiver) release() { <-r.held }
+func (r *fakeSyslog) release() { <-r.held }
 
-func (r *receiver) write(_ slog.Level, line []byte) error {
+func (r *fakeSyslog) write(_ slog.Level, line []byte) error {
 	r.hold()
 	defer r.release()
 	r.lines = append(r.lines, string(line))
 	return nil
 }
 
-func (r *receiver) Close() error { return r.write(0, []byte("closed")) }
+func (r *fakeSyslog) Close() error { return r.write(0, []byte("closed")) }
 
-func TestHungReceiverHoldsUpNobody(t *testing.T) {
+func TestHungSyslogDoesNotBlockLogging(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newReceiver()
+		r := newFakeSyslog()
 		l, err := New(Config{Level: "info"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		l.sys = enqueue(r)
+		l.syslog = newQueue(r)
 		r.hold()
 		const sent = 3 * queueSize
 		for i := range sent {
 			l.Slog().Info(fmt.Sprintf("line %d", i))
 			if i == 0 {
-				synctest.Wait() // the receiver hangs on it, and makes no room later
+				synctest.Wait() // the writer blocks on this line, so it frees no queue slot later
 			}
 		}
 		synctest.Wait()
@@ -52,27 +52,27 @@ func TestHungReceiverHoldsUpNobody(t *testing.T) {
 		if err := l.Close(); err != nil {
 			t.Error(err)
 		}
-		kept := len(r.lines) - 3 // the notice, "after" and "closed"
-		want := fmt.Sprintf("[WARN]  agent: dropped log lines because syslog is not accepting writes: lines=%d\n", sent-kept)
-		if end := r.lines[kept:]; end[0] != want || !strings.Contains(end[1], "after") || end[2] != "closed" {
-			t.Errorf("got %q after %d lines, want %q", end, kept, want)
+		delivered := len(r.lines) - 3 // the notice, "after" and "closed"
+		want := fmt.Sprintf("[WARN]  agent: dropped log lines because syslog is not accepting writes: lines=%d\n", sent-delivered)
+		if end := r.lines[delivered:]; end[0] != want || !strings.Contains(end[1], "after") || end[2] != "closed" {
+			t.Errorf("got %q after %d lines, want %q", end, delivered, want)
 		}
-		if kept < queueSize {
-			t.Errorf("%d lines were kept, of which %d fit", kept, queueSize)
+		if delivered < queueSize {
+			t.Errorf("delivered %d lines, want at least %d", delivered, queueSize)
 		}
 	})
 }
 
-func TestEndWithHungReceiver(t *testing.T) {
+func TestCloseWithHungSyslog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newReceiver()
-		q := enqueue(r)
+		r := newFakeSyslog()
+		q := newQueue(r)
 		r.hold()
 		if err := q.write(slog.LevelInfo, []byte("x")); err != nil {
 			t.Fatal(err)
 		}
 		if err := q.Close(); err == nil {
-			t.Error("nothing is said of the line that was not taken")
+			t.Error("Close did not report the unwritten line")
 		}
 		r.release()
 	})

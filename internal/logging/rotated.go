@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// defaultFileName is the file in a directory.
+	// defaultFileName is used when log_file names a directory.
 	defaultFileName = "consul.log"
 
 	defaultRotateDuration = 24 * time.Hour
@@ -22,43 +22,43 @@ const (
 	directoryMode = 0o755
 )
 
-// rotated is a file that is renamed to name-<nanoseconds since 1970>.ext when it is too large or too old, and begun
-// anew. Its owner's mutex guards it.
-type rotated struct {
+// rotatingFile is a log file that is renamed to name-<Unix nanoseconds>.ext and recreated when it becomes too large or too old. Its
+// owner must serialize calls.
+type rotatingFile struct {
 	path     string
 	maxBytes int64
 	maxAge   time.Duration
-	keep     int
+	maxFiles int
 	mode     fs.FileMode
 
-	file  *os.File
-	size  int64
-	begun time.Time
-	stamp int64 // timestamp in the name of the last rotated file
-	whole bool  // not a regular file: it is never rotated
-	torn  int64 // bytes that the last write has left of a line that it could not write whole
+	file      *os.File
+	size      int64
+	created   time.Time
+	lastStamp int64 // timestamp in the name of the last rotated file
+	special   bool  // not a regular file, so never rotated
+	partial   int64 // bytes written by the last write, if it failed
 }
 
-func openRotated(cfg Config) (*rotated, error) {
-	r := &rotated{
+func openRotatingFile(cfg Config) (*rotatingFile, error) {
+	r := &rotatingFile{
 		path:     filePath(cfg.File),
 		maxBytes: int64(cfg.RotateBytes),
 		maxAge:   cfg.RotateDuration,
-		keep:     cfg.RotateMaxFiles,
+		maxFiles: cfg.RotateMaxFiles,
 		mode:     fileMode,
 	}
-	if err := r.begin(directoryMode); err != nil {
+	if err := r.init(directoryMode); err != nil {
 		return nil, fmt.Errorf("log file: %w", err)
 	}
 	return r, nil
 }
 
-// begin opens the file for the first time, and makes its directory. If it fails nothing is open.
-func (r *rotated) begin(directory fs.FileMode) error {
+// init creates the directory, opens the file and prunes old files. On failure nothing is left open.
+func (r *rotatingFile) init(dirMode fs.FileMode) error {
 	if r.maxAge <= 0 {
 		r.maxAge = defaultRotateDuration
 	}
-	if err := os.MkdirAll(filepath.Dir(r.path), directory); err != nil {
+	if err := os.MkdirAll(filepath.Dir(r.path), dirMode); err != nil {
 		return err
 	}
 	if err := errors.Join(r.open(), r.prune()); err != nil {
@@ -67,7 +67,7 @@ func (r *rotated) begin(directory fs.FileMode) error {
 	return nil
 }
 
-// filePath returns the file that a setting means.
+// filePath resolves the log_file setting to a file path.
 func filePath(setting string) string {
 	if info, err := os.Stat(setting); strings.HasSuffix(filepath.ToSlash(setting), "/") || (err == nil && info.IsDir()) {
 		return filepath.Join(setting, defaultFileName)
@@ -78,8 +78,8 @@ func filePath(setting string) string {
 	return setting
 }
 
-// open continues the file that is there, or begins one.
-func (r *rotated) open() error {
+// open opens the file for appending, creating it if needed.
+func (r *rotatingFile) open() error {
 	file, err := os.OpenFile(r.path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, r.mode)
 	if err != nil {
 		return err
@@ -88,49 +88,49 @@ func (r *rotated) open() error {
 	if err != nil {
 		return errors.Join(err, file.Close())
 	}
-	r.file, r.size, r.begun = file, info.Size(), time.Now()
-	r.whole = !info.Mode().IsRegular()
+	r.file, r.size, r.created = file, info.Size(), time.Now()
+	r.special = !info.Mode().IsRegular()
 	if r.size > 0 {
-		r.begun = info.ModTime() // the file system does not tell when it was begun
+		r.created = info.ModTime() // the creation time is not portably available
 	}
 	return nil
 }
 
-func (r *rotated) write(line []byte) error {
-	var problem error
-	if r.due(len(line)) {
-		problem = r.rotate()
+func (r *rotatingFile) write(line []byte) error {
+	var rotateErr error
+	if r.needsRotation(len(line)) {
+		rotateErr = r.rotate()
 	}
 	if r.file == nil {
 		if err := r.open(); err != nil {
-			return errors.Join(problem, err)
+			return errors.Join(rotateErr, err)
 		}
 	}
 	n, err := r.file.Write(line)
 	r.size += int64(n)
-	if r.torn = 0; err != nil {
-		r.torn = int64(n)
+	if r.partial = 0; err != nil {
+		r.partial = int64(n)
 	}
-	return errors.Join(problem, err)
+	return errors.Join(rotateErr, err)
 }
 
-// due reports whether the file must be rotated before more bytes are written. An empty file never is.
-func (r *rotated) due(more int) bool {
-	if r.size == 0 || r.whole {
+// needsRotation reports whether the file must be rotated before n more bytes are written. An empty file is never rotated.
+func (r *rotatingFile) needsRotation(n int) bool {
+	if r.size == 0 || r.special {
 		return false
 	}
-	return (r.maxBytes > 0 && r.size+int64(more) > r.maxBytes) || time.Since(r.begun) >= r.maxAge
+	return (r.maxBytes > 0 && r.size+int64(n) > r.maxBytes) || time.Since(r.created) >= r.maxAge
 }
 
-// rotate renames the file; the next write begins another. If it cannot be renamed it is continued.
-func (r *rotated) rotate() error {
+// rotate renames the file, so the next write creates a new one. If the rename fails, writes keep appending to the old file.
+func (r *rotatingFile) rotate() error {
 	err := r.close()
 	prefix, ext := r.nameParts()
-	r.stamp = max(r.stamp+1, time.Now().UnixNano()) // the clock of Windows may not advance between rotations
-	return errors.Join(err, os.Rename(r.path, prefix+strconv.FormatInt(r.stamp, 10)+ext), r.prune())
+	r.lastStamp = max(r.lastStamp+1, time.Now().UnixNano()) // the Windows clock may not advance between rotations
+	return errors.Join(err, os.Rename(r.path, prefix+strconv.FormatInt(r.lastStamp, 10)+ext), r.prune())
 }
 
-func (r *rotated) close() error {
+func (r *rotatingFile) close() error {
 	if r.file == nil {
 		return nil
 	}
@@ -139,30 +139,30 @@ func (r *rotated) close() error {
 	return err
 }
 
-// nameParts returns what is before and after the time in the names of rotated files.
-func (r *rotated) nameParts() (prefix, ext string) {
+// nameParts returns the parts of a rotated file's path before and after the timestamp.
+func (r *rotatingFile) nameParts() (prefix, ext string) {
 	ext = filepath.Ext(r.path)
 	return strings.TrimSuffix(r.path, ext) + "-", ext
 }
 
-// prune removes the oldest rotated files beyond those to keep.
-func (r *rotated) prune() error {
-	if r.keep == 0 {
+// prune removes the oldest rotated files in excess of maxFiles.
+func (r *rotatingFile) prune() error {
+	if r.maxFiles == 0 {
 		return nil
 	}
-	old, err := r.archives()
+	old, err := r.rotatedFiles()
 	if err != nil {
 		return err
 	}
 	var errs []error
-	for _, path := range old[:max(0, len(old)-max(0, r.keep))] {
+	for _, path := range old[:max(0, len(old)-max(0, r.maxFiles))] {
 		errs = append(errs, os.Remove(path))
 	}
 	return errors.Join(errs...)
 }
 
-// archives returns the rotated files, oldest first.
-func (r *rotated) archives() ([]string, error) {
+// rotatedFiles returns the paths of the rotated files, oldest first.
+func (r *rotatingFile) rotatedFiles() ([]string, error) {
 	entries, err := os.ReadDir(filepath.Dir(r.path))
 	if err != nil {
 		return nil, err

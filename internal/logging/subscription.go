@@ -6,44 +6,44 @@ import (
 	"sync/atomic"
 )
 
-// subscriptionBuffer is how many lines wait for a subscriber before lines are dropped.
+// subscriptionBuffer is the number of lines buffered per subscriber.
 const subscriptionBuffer = 512
 
-// Subscription is a live copy of what is logged, at a level of its own.
+// Subscription is a live stream of log lines with its own level.
 type Subscription struct {
-	from    *Logger
+	logger  *Logger
 	level   slog.Level
 	json    bool
 	lines   chan []byte
 	dropped atomic.Uint64
 }
 
-// Subscribe begins to copy all lines from a level upwards, as text or JSON, whatever the outputs take. The subscriber
-// must call Close. One that is slow loses lines, and holds nobody up.
+// Subscribe streams lines at or above level as text or JSON, regardless of the configured level and format. A slow subscriber loses
+// lines and never blocks logging. The caller must call Close.
 func (l *Logger) Subscribe(level slog.Level, json bool) *Subscription {
-	s := &Subscription{from: l, level: level, json: json, lines: make(chan []byte, subscriptionBuffer)}
-	l.subscribing.Lock()
-	defer l.subscribing.Unlock()
-	more := append(slices.Clone(*l.subscribers.Load()), s)
-	l.subscribers.Store(&more)
-	l.settle()
+	s := &Subscription{logger: l, level: level, json: json, lines: make(chan []byte, subscriptionBuffer)}
+	l.subscribersMu.Lock()
+	defer l.subscribersMu.Unlock()
+	subscribers := append(slices.Clone(*l.subscribers.Load()), s)
+	l.subscribers.Store(&subscribers)
+	l.updateMinLevel()
 	return s
 }
 
-// Lines delivers lines, each with its line feed. It is never closed. The receiver must not change the bytes.
+// Lines returns the channel of newline-terminated lines. It is never closed. The receiver must not modify the bytes.
 func (s *Subscription) Lines() <-chan []byte { return s.lines }
 
-// Dropped returns how many lines were lost so far.
+// Dropped returns the number of lines dropped because the buffer was full.
 func (s *Subscription) Dropped() uint64 { return s.dropped.Load() }
 
-// Close ends the subscription. It may be called twice.
+// Close ends the subscription. It is idempotent.
 func (s *Subscription) Close() {
-	l := s.from
-	l.subscribing.Lock()
-	defer l.subscribing.Unlock()
-	fewer := slices.DeleteFunc(slices.Clone(*l.subscribers.Load()), func(other *Subscription) bool { return other == s })
-	l.subscribers.Store(&fewer)
-	l.settle()
+	l := s.logger
+	l.subscribersMu.Lock()
+	defer l.subscribersMu.Unlock()
+	subscribers := slices.DeleteFunc(slices.Clone(*l.subscribers.Load()), func(other *Subscription) bool { return other == s })
+	l.subscribers.Store(&subscribers)
+	l.updateMinLevel()
 }
 
 func (s *Subscription) offer(line []byte) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// syslogTag names the program in syslog. Rules that sort lines by it were written for Consul.
+// syslogTag is Consul's program name, so that existing syslog routing rules keep matching.
 const syslogTag = "consul"
 
 const defaultFacility = "LOCAL0"
@@ -17,7 +17,7 @@ type priorityWriter interface {
 	Close() error
 }
 
-// facilities returns the codes of facilities by their names.
+// facilities maps facility names to codes.
 func facilities() map[string]int {
 	return map[string]int{
 		"KERN": 0, "USER": 1, "MAIL": 2, "DAEMON": 3, "AUTH": 4, "SYSLOG": 5, "LPR": 6, "NEWS": 7, "UUCP": 8, "CRON": 9,
@@ -26,7 +26,7 @@ func facilities() map[string]int {
 	}
 }
 
-// facilityCode returns the code of a facility.
+// facilityCode returns the code for a case-insensitive facility name; empty means LOCAL0.
 func facilityCode(name string) (int, error) {
 	if name == "" {
 		name = defaultFacility

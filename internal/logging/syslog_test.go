@@ -32,7 +32,7 @@ func TestSyslogPriorities(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.sys = syslogWriter{w}
+	l.syslog = syslogWriter{w}
 	buf := make([]byte, 2048)
 	for level, want := range map[slog.Level]string{ // 16<<3 and the severity
 		LevelTrace:      `^<135>.* consul\[\d+\]: \[TRACE\] agent: x: k=v\n$`,

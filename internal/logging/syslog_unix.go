@@ -8,7 +8,7 @@ import (
 	"log/syslog"
 )
 
-// syslogWriter sends lines with the priority of their level. The standard library connects again when it has to.
+// syslogWriter maps log levels to syslog severities. Package syslog reconnects automatically.
 type syslogWriter struct{ *syslog.Writer }
 
 func dialSyslog(facility string) (priorityWriter, error) {

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 )
 
-// textTime is the form of times in text. It has no space.
+// textTime is the timestamp layout of the text format. It contains no spaces.
 const textTime = "2006-01-02T15:04:05.000Z0700"
 
 // text returns the record as a line of text:
@@ -22,7 +22,7 @@ func (r *record) text() []byte {
 	if !r.time.IsZero() {
 		b = append(r.time.AppendFormat(b, textTime), ' ')
 	}
-	b = append(b, bracketed(r.level)...)
+	b = append(b, levelLabel(r.level)...)
 	b = append(b, ' ')
 	if r.module != "" {
 		b = append(append(b, r.module...), ": "...)
@@ -37,7 +37,7 @@ func (r *record) text() []byte {
 	return append(b, '\n')
 }
 
-// appendMessage adds a message without what could pass for another line or steer a terminal.
+// appendMessage appends text with control characters escaped, so that it cannot forge log lines or control a terminal.
 func appendMessage(b []byte, text string) []byte {
 	text = strings.TrimRight(text, "\r\n")
 	for _, c := range text {
@@ -51,7 +51,7 @@ func appendMessage(b []byte, text string) []byte {
 	return b
 }
 
-// appendField adds " key=value". Values of several lines follow indented.
+// appendField appends " key=value". A multi-line value is written as an indented block.
 func appendField(b []byte, f field) []byte {
 	value := textValue(f.value)
 	if f.value.Kind() == slog.KindAny && isList(f.value.Any()) {
